@@ -43,6 +43,7 @@ struct frontend_options {
 	unsigned node;           /* from 1 */
 	struct timings *timings; /* of the gateway's threads but the HTTP workers, who have their own */
 	struct slow_log *slow_log;
+	struct feed_settings *feed;
 	/* Whether GET /ready succeeds, and a replica has caught up since it started. Any thread. */
 	bool (*is_ready)(void *arg, char *reason, size_t size);
 	void (*share_tokens)(void *arg); /* waits until the other partitions have the tokens */

@@ -154,6 +154,7 @@ static enum db_err start_gateway(struct node_env *env, struct errmsg *em)
 					   .node = env->options.node,
 					   .timings = &env->timings,
 					   .slow_log = &env->slow_log,
+					   .feed = &env->feed,
 					   .is_ready = readiness_is_current,
 					   .arg = env,
 					   .sinks = env->sinks,

@@ -105,6 +105,8 @@ static struct envelope_part put_source(struct translation *t, size_t at, const c
 	put_member(t->b, ',', "table", line_find(&t->line.members, table_member));
 	put_member(t->b, ',', "lsn", line_find(&t->line.members, "lsn"));
 	put_member(t->b, ',', "seq", line_find(&t->line.members, "seq"));
+	if (line_find(&t->line.members, "partition") != NULL)
+		put_member(t->b, ',', "partition", line_find(&t->line.members, "partition"));
 	buf_puts(t->b, "}}");
 	return part_since(t->b, at);
 }

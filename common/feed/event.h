@@ -8,7 +8,7 @@
  *	'U'     = row row                  old and new; a new value that equals the old one is FEED_SAME_VALUE
  *	'S'     = change type name sql
  *	'C'     = request_id [id parts]    NULL if there is none; the rest is for one part of a group's transaction
- *	'B'     = partitions id            a barrier (common/partition/merge.h), as four raw u64; never sent to clients
+ *	'B'     = partitions empty id      a barrier (common/partition/merge.h), as six raw u64; never sent to clients
  *	row     = rowid value*count        the rowid is NULL in a table WITHOUT ROWID
  *
  * Every field of a body is a value of typed_value.h. 'T' is not an event: it describes the table of the rows that
@@ -23,7 +23,7 @@
 #define FEED_VERSION     1
 #define FEED_ENTRY_HEAD  5
 #define FEED_SAME_VALUE  0x05
-#define FEED_BARRIER_BYTES 32
+#define FEED_BARRIER_BYTES 48
 #define FEED_CHUNK_BYTES (32 << 10) /* a stored row ends with the event that reaches this size */
 
 enum feed_op {

@@ -12,8 +12,10 @@
  * clients it is off. With 'group', _grizzly_changes is the partition's local feed, and clients read these tables of
  * partition 1. Their floor is 0 if they continue the local feed, whose row at the growth is then also their first.
  *
- *	_grizzly_merge(state, floor, lsn, error)     one row; the state of merge.h, and the LSN of the growth
+ *	_grizzly_merge(state, floor, lsn, error, sinks)     one row; the state of merge.h, and the LSN of the growth
  *	_grizzly_merged(seq, count, lsn, time_us, tag, total, partition, origin_lsn, continues, data)
+ *
+ * The other partitions use only `sinks`, a JSON array with the names of partition 1's sinks.
  *
  * The caller holds one read transaction around calls that belong together. The functions return INTERNAL if SQLite
  * fails.

@@ -8,9 +8,12 @@
 #define GROUP_BYTES     (32 << 10) /* small batches share one pass, which saves statements and changed pages */
 #define PAUSE_US        20000
 #define INTERVAL_MAX_US 60000000
+#define UNMERGED_FACTOR 4
 
 static bool is_beyond(const struct feed_pruning *p, const struct feed_row *row)
 {
+	if (p->unmerged_seq != 0 && row->seq > p->floor && row->seq + row->count > p->unmerged_seq)
+		return p->total - row->total >= UNMERGED_FACTOR * p->retention.keep_bytes;
 	return row->seq <= p->floor || p->total - row->total >= p->retention.keep_bytes ||
 	       row->time_us + p->retention.keep_s * 1000000 <= p->now_us;
 }

@@ -16,6 +16,7 @@
 struct feed_settings {
 	atomic_uint_fast64_t keep_bytes, keep_s;
 	atomic_bool has_kafka_sink;
+	atomic_uint_fast64_t merged_seq; /* not a setting: the group's feed has the local events up to this one */
 };
 
 struct feed_retention {
@@ -26,6 +27,7 @@ struct feed_retention {
 struct feed_pruning {
 	struct feed_retention retention;
 	uint64_t floor, total; /* of _grizzly_feed, and of the newest row */
+	uint64_t unmerged_seq; /* if not 0, the group's feed still needs the events from this one on */
 	uint64_t now_us;
 	uint64_t budget_bytes; /* the pass ends when it has freed this much */
 

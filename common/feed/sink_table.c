@@ -81,8 +81,14 @@ struct json *sink_table_read(sqlite3 *db, const struct json *listed, struct errm
 		feed_reader_row(&reader, UINT64_MAX, 0, &newest, &(struct query_error){0});
 		feed_reader_fini(&reader);
 	}
-	if (reader.is_group && reader.partition > 1)
+	if (reader.is_group && reader.partition > 1) {
+		query_error_set(&feed, QUERY_CONFLICT, "the sinks of a group's feed run in partition 1; list it there");
+		for (const struct json *entry = json_first(listed); entry != NULL; entry = json_next(entry))
+			if (sql_query_int(db, NULL, "SELECT instr(sinks, json_quote(%Q)) = 0 FROM main._grizzly_merge",
+					  json_get_string(entry, "name")))
+				add_waiting_row(rows, json_get_string(entry, "name"), &feed);
 		return rows;
+	}
 	rc = prepare_last(db, sqls, &stmt);
 	if (rc == SQLITE_OK && newest.count > 0)
 		rc = sqlite3_bind_int64(stmt, 1, (int64_t)feed_row_end(&newest).seq);

@@ -40,6 +40,7 @@ void merge_save(const struct merge *m, struct buf *state)
 		buf_put_u32le(state, s->cursor.tag);
 		buf_put_u64le(state, s->total);
 		buf_put_u8(state, s->is_in_barrier);
+		buf_put_u8(state, s->is_empty);
 	}
 }
 
@@ -55,6 +56,7 @@ void merge_load(struct merge *m, struct rd in)
 		s->cursor.tag = rd_u32le(&in);
 		s->total = rd_u64le(&in);
 		s->is_in_barrier = rd_u8(&in);
+		s->is_empty = rd_u8(&in);
 	}
 }
 
@@ -169,7 +171,7 @@ static unsigned next_part(const struct run *r, unsigned p)
 	if (p == 0 || !r->m->sources[1].is_in_barrier)
 		return p == 0 ? r->m->open : 0;
 	while (++p <= PARTITIONS_MAX)
-		if (r->m->sources[p].is_in_barrier)
+		if (r->m->sources[p].is_in_barrier && (!r->m->sources[p].is_empty || partition_set_has(r->members, p)))
 			return p;
 	return 0;
 }
@@ -178,10 +180,14 @@ static bool pass_barrier(struct run *r)
 {
 	struct merge_source *sources = r->m->sources;
 	struct rd body = sources[1].decoder.body;
-	struct partition_set set;
+	struct partition_set set, empty;
 
 	for (unsigned i = 0; i < 2; i++)
 		set.bits[i] = rd_u64le(&body);
+	for (unsigned i = 0; i < 2; i++) {
+		empty.bits[i] = rd_u64le(&body);
+		set.bits[i] &= r->members.bits[i] | ~empty.bits[i];
+	}
 	partition_set_add(&set, 1);
 	for (unsigned p = 0; (p = partition_set_next(set, p)) != 0;)
 		if (peek(r, p) != FEED_BARRIER ||
@@ -189,6 +195,7 @@ static bool pass_barrier(struct run *r)
 			return false;
 	for (unsigned p = 0; (p = partition_set_next(set, p)) != 0;) {
 		sources[p].is_in_barrier = true;
+		sources[p].is_empty = partition_set_has(empty, p);
 		consume(r, &sources[p]);
 	}
 	return true;

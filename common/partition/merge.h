@@ -20,6 +20,7 @@ struct merge_source {
 
 	/* Private. */
 	bool is_in_barrier;
+	bool is_empty; /* it had no buckets at that barrier, so its part is not needed once it has been removed */
 	struct buf input;
 	struct rd rows;
 	struct feed_row row; /* its seq advances with the decoder */

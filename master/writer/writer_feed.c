@@ -192,10 +192,16 @@ static struct feed_retention retention_of(const struct writer *w)
 				       atomic_load(&w->options.feed->keep_s)};
 }
 
+static uint64_t unmerged_seq(const struct writer *w)
+{
+	return w->feed.is_group ? atomic_load(&w->options.feed->merged_seq) + 1 : 0;
+}
+
 static int prune_for_batch(void *arg, uint64_t bytes)
 {
 	struct writer *w = arg;
 	struct feed_pruning pass = {.retention = retention_of(w),
+				    .unmerged_seq = unmerged_seq(w),
 				    .budget_bytes = feed_pruning_budget(&w->feed.added_bytes, bytes)};
 	int rc = pass.budget_bytes > 0 ? feed_state_prune(w->conn, &pass) : SQLITE_OK;
 
@@ -205,7 +211,7 @@ static int prune_for_batch(void *arg, uint64_t bytes)
 
 static enum query_code prune_step(struct writer *w, struct query_error *error)
 {
-	struct feed_pruning pass = {.retention = w->feed.retention, .budget_bytes = STEP_BYTES};
+	struct feed_pruning pass = {w->feed.retention, .unmerged_seq = unmerged_seq(w), .budget_bytes = STEP_BYTES};
 	int rc = feed_state_prune(w->conn, &pass);
 
 	w->feed.has_backlog = pass.has_backlog;
@@ -301,6 +307,7 @@ static enum query_code resume(struct writer *w, struct query_error *error)
 	if (feed_state_read(w->conn, &state, error) != QUERY_OK)
 		return error->code;
 	w->feed.has_backlog = state.has_tables;
+	w->feed.is_group = state.is_group;
 	if (!state.has_tables)
 		return lists_sinks(w) && is_unwritten_restore(w) ? writer_run_batch(w, stop_sinks, error) : QUERY_OK;
 	if (!state.is_on)

@@ -62,6 +62,7 @@ struct writer_txn {
 /* The change feed (writer_feed.c). */
 struct writer_feed {
 	bool is_current;                 /* capturing is on or off as the tables say; until then no job is executed */
+	bool is_group;                   /* the feed is part of the group's */
 	bool is_signed;                  /* _grizzly_feed has this term */
 	uint64_t ready_lsn;              /* see writer_ready_lsn() */
 	uint64_t retry_us;               /* when to repeat a failed attempt to resume or to prune; 0: none has failed */

@@ -12,9 +12,12 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/sql/cursor.h"
 
 #define CHECK_MS     1000 /* between two messages to a partition that has no new events */
-#define GATHER_MS    2    /* the pause after a pass, so that several commits share the next one */
+#define PAUSE_MS     2    /* after a pass, so that several commits share the next one */
+#define GATHER_MS    12   /* the same under load */
+#define FEW_EVENTS   4    /* a pass with more is a sign of load */
 #define RETRY_MS     100
 #define LOCK_MS      2000
 #define RECORD_BYTES (2u << 20)
@@ -28,11 +31,13 @@ struct collector {
 	struct catalog *catalog;
 	struct merge merge;
 	struct buf state;                    /* of merge, as it is stored */
-	bool is_failing;                     /* an error is stored with it */
+	struct errmsg delay;                 /* the error that is stored with it */
 	uint64_t newest[PARTITIONS_MAX + 1]; /* the last known event of each local feed */
 	struct partition_set away;
 	struct query_error away_error;
 	bool has_advanced;   /* in the last pass */
+	bool has_backlog;    /* it has left events in a partition */
+	uint64_t events;     /* that were new in it */
 	uint64_t stalled_at; /* the last result of find_stall() that was not 0 */
 	uint64_t checked_ms;
 };
@@ -46,7 +51,7 @@ static bool are_equal(const struct buf *a, const struct buf *b)
 static enum query_code load(struct collector *c)
 {
 	struct buf own = {0};
-	enum query_code code = feed_state_read_merge(c->m->conn, &c->state, &c->is_failing, &c->m->error);
+	enum query_code code = feed_state_read_merge(c->m->conn, &c->state, &c->delay, &c->m->error);
 
 	merge_save(&c->merge, &own);
 	if (!are_equal(&own, &c->state))
@@ -55,11 +60,19 @@ static enum query_code load(struct collector *c)
 	return code == QUERY_OK ? group_feed_refresh(c->m, &c->catalog) : code;
 }
 
-/* Merges the input, and stores whatever has changed. */
-static enum query_code store(struct collector *c, uint64_t floor)
+static enum query_code write_own(struct mover *m, const char *sql, const struct feed_append *a)
 {
 	static const struct partition_claim no_keys = {.version = 1};
 	static const struct query_request request = {.claim = &no_keys};
+
+	return mover_write_job(m, (struct write_job){&request, .trusted_sql = sql, .append = a,
+						     .uses_reserve = a == NULL || a->rows.len == 0});
+}
+
+/* Merges the input, and stores whatever has changed. If that fails, as on a full disk, it stores the error. */
+static enum query_code store(struct collector *c, uint64_t floor)
+{
+	const bool is_failing = c->delay.text[0] != '\0';
 	const size_t len_max = MIN(c->m->f->options.config->store.transaction_bytes_max / 8, RECORD_BYTES);
 	struct feed_append append = {.old_state = &c->state, .floor = floor};
 	enum query_code code = QUERY_OK;
@@ -73,9 +86,13 @@ static enum query_code store(struct collector *c, uint64_t floor)
 	}
 	merge_save(&c->merge, &append.state);
 	c->has_advanced = floor != 0 || !are_equal(&append.state, &c->state);
-	if (code == QUERY_OK && (c->has_advanced || c->is_failing != (append.error != NULL)))
-		code = mover_write_job(c->m,
-				       (struct write_job){.request = &request, .trusted_sql = "", .append = &append});
+	if (code == QUERY_OK && (c->has_advanced || is_failing != (append.error != NULL)))
+		code = write_own(c->m, "", &append);
+	if ((code == QUERY_NO_MASTER || code == QUERY_INTERNAL || code == QUERY_TOO_LARGE) && !is_failing &&
+	    c->state.len > 0) {
+		errmsg_set(&c->delay, DB_IO, FEED_UNSTORED "%s", c->m->error.message);
+		write_own(c->m, "", &(struct feed_append){&c->state, c->state, .error = c->delay.text});
+	}
 	buf_fini(&append.rows);
 	buf_fini(&append.state);
 	return code;
@@ -167,6 +184,7 @@ static enum query_code collect(struct collector *c, struct step step, bool check
 		const struct query_error *error = &m->round.parts[p].error;
 		const struct feed_head head = feed_step_head(m, p);
 
+		c->events += head.newest.seq - MIN(head.newest.seq, c->newest[p]);
 		c->newest[p] = head.newest.seq;
 		has_gap |= error->code == QUERY_GONE;
 		partition_set_remove(&c->away, p);
@@ -179,8 +197,14 @@ static enum query_code collect(struct collector *c, struct step step, bool check
 			c->away_error = *error;
 		}
 	}
-	if (store(c, 0) != QUERY_OK)
+	/* The merge takes a partition that a barrier names, and that the catalog lacks, for a removed one. */
+	if (group_feed_refresh(m, &c->catalog) != QUERY_OK || store(c, 0) != QUERY_OK)
 		return m->error.code;
+	for (unsigned p = 0; (p = partition_set_next(to, p)) != 0;) {
+		c->has_backlog |= c->has_advanced && c->merge.sources[p].cursor.seq < c->newest[p];
+		if (c->events > FEW_EVENTS && feed_step_head(m, p).rest.left > 0)
+			atomic_store(&c->is_notified[p], true); /* Its own pause would add to this one. */
+	}
 	stall = checks_all && step.id.time_us == 0 ? find_stall(c, to) : 0;
 	if (has_gap || (stall != 0 && stall == c->stalled_at))
 		return query_error_set(&m->error, QUERY_GONE, "a partition has pruned or lost events");
@@ -188,14 +212,28 @@ static enum query_code collect(struct collector *c, struct step step, bool check
 	return QUERY_OK;
 }
 
+static enum query_code store_sinks(struct mover *m, struct rd names)
+{
+	char *sql = sqlite3_mprintf("UPDATE _grizzly_merge SET sinks = %.*Q", (int)names.left, names.p);
+	enum query_code code = mover_check(m, sql == NULL ? SQLITE_NOMEM : SQLITE_OK);
+
+	if (code == QUERY_OK &&
+	    sql_query_int(m->conn->db, NULL, "SELECT sinks IS NOT %.*Q FROM _grizzly_merge", (int)names.left, names.p))
+		code = write_own(m, sql, NULL);
+	sqlite3_free(sql);
+	return code;
+}
+
 /* A partition that has missed STOP FEED learns of it here. */
-static enum query_code notify(struct collector *c)
+static enum query_code notify(struct collector *c, enum feed_step_op op)
 {
 	struct mover *m = c->m;
 
-	if (feed_step_send(m, c->catalog, partition_set_of(1), (struct step){.op = FEED_STEP_NOTIFY}, NULL) != QUERY_OK)
+	if (feed_step_send(m, c->catalog, partition_set_of(1), (struct step){.op = op}, NULL) != QUERY_OK)
 		return m->error.code;
-	return feed_step_head(m, 1).is_group ? QUERY_OK : mover_write(m, NULL, FEED_SWITCH_GROUP_OFF);
+	if (!feed_step_head(m, 1).is_group)
+		return mover_write(m, NULL, FEED_SWITCH_GROUP_OFF);
+	return op == FEED_STEP_SINKS ? store_sinks(m, feed_step_head(m, 1).rest) : QUERY_OK;
 }
 
 /* Sets *wait_ms to the time until the next pass is due, if the group has a feed. */
@@ -205,7 +243,6 @@ static enum query_code look_after_feed(struct collector *c, uint64_t *wait_ms)
 	struct mover *m = c->m;
 	struct feed_state feed;
 	enum query_code code;
-	bool has_events;
 
 	if (mover_connect(m) != QUERY_OK || feed_state_read(m->conn, &feed, &m->error) != QUERY_OK ||
 	    (feed.is_group && group_feed_refresh(m, &c->catalog) != QUERY_OK))
@@ -213,17 +250,18 @@ static enum query_code look_after_feed(struct collector *c, uint64_t *wait_ms)
 	if (!feed.is_group)
 		return QUERY_OK;
 	*wait_ms = CHECK_MS;
-	has_events = c->newest[c->catalog->self] != feed_row_end(&feed.newest).seq;
+	c->events = feed_row_end(&feed.newest).seq - c->newest[c->catalog->self];
+	c->has_backlog = false;
 	c->newest[c->catalog->self] = feed_row_end(&feed.newest).seq;
 	if (c->catalog->self != 1)
-		code = (has_events || checks_all) && partition_set_has(c->catalog->members, c->catalog->self)
-			   ? notify(c)
+		code = (c->events > 0 || checks_all) && partition_set_has(c->catalog->members, c->catalog->self)
+			   ? notify(c, checks_all ? FEED_STEP_SINKS : FEED_STEP_NOTIFY)
 			   : QUERY_OK;
 	else if ((code = collect(c, (struct step){0}, checks_all)) == QUERY_GONE)
 		code = load(c) == QUERY_OK ? restart(c) : m->error.code;
 	if (checks_all || code != QUERY_OK)
 		c->checked_ms = code == QUERY_OK ? clock_mono_ms() : 0;
-	if (c->has_advanced || has_events)
+	if (c->has_advanced || c->events > 0)
 		*wait_ms = 0;
 	return code;
 }
@@ -240,6 +278,7 @@ static void run(void *arg)
 		const bool is_master =
 		    mover_is_master(m, &view) && fence_check(m->f, &(struct query_error){0}) == QUERY_OK;
 		const bool had_failed = has_failed;
+		int pause_ms;
 
 		wait_ms = view.role == WIRE_ROLE_MASTER && !is_master ? RETRY_MS : THREAD_FOREVER;
 		pthread_mutex_lock(&c->mutex);
@@ -255,9 +294,10 @@ static void run(void *arg)
 			m->conn = NULL;
 			c->checked_ms = 0;
 		}
+		pause_ms = has_failed ? RETRY_MS : c->has_backlog ? 0 : c->events > FEW_EVENTS ? GATHER_MS : PAUSE_MS;
 		pthread_mutex_unlock(&c->mutex);
 		if (wait_ms == 0)
-			poll(NULL, 0, has_failed ? RETRY_MS : GATHER_MS);
+			poll(NULL, 0, pause_ms);
 	}
 }
 
@@ -286,7 +326,7 @@ enum query_code collector_pin(struct collector *c, struct step pin, uint64_t dea
 	struct feed_state feed = {0};
 	enum query_code code = QUERY_OK;
 
-	for (bool is_reached = false; code == QUERY_OK && !is_reached; poll(NULL, 0, GATHER_MS)) {
+	for (bool is_reached = false; code == QUERY_OK && !is_reached; poll(NULL, 0, PAUSE_MS)) {
 		pthread_mutex_lock(&c->mutex);
 		if (try_pin(c, pin, catalog, &is_reached) != QUERY_OK)
 			code = query_error_set(error, QUERY_REMOTE_ERROR, "%s", c->m->error.message);

@@ -37,6 +37,8 @@ static enum query_code check_progress(struct mover *m, struct wait *w, bool *is_
 {
 	struct partition_set unknown = {0};
 	struct feed_head head;
+	const char *delay;
+	size_t len = 0;
 
 	if (group_feed_refresh(m, &w->catalog) != QUERY_OK ||
 	    feed_step_send(m, w->catalog, partition_set_of(1), (struct step){.op = FEED_STEP_PROGRESS}, NULL) !=
@@ -46,7 +48,10 @@ static enum query_code check_progress(struct mover *m, struct wait *w, bool *is_
 	*is_done = !head.is_group;
 	if (*is_done)
 		return QUERY_OK;
-	if (rd_u8(&head.rest) != 0) /* The merge is failing, so ask the partitions again for the reason. */
+	delay = (const char *)rd_blob(&head.rest, ERRMSG_TEXT_MAX, &len);
+	if (len > strlen(FEED_UNSTORED) && memcmp(delay, FEED_UNSTORED, strlen(FEED_UNSTORED)) == 0)
+		return query_error_set(&m->error, QUERY_REMOTE_ERROR, "%.*s", (int)len, delay);
+	if (len > 0) /* A partition was unreachable, so ask again. */
 		memset(w->target, 0, sizeof(w->target));
 	merge_load(&w->merge, head.rest);
 	*is_done = w->merge.open == 0;

@@ -1,6 +1,7 @@
 /* feed_step.c - see group_feed.h: sends and answers the step `feed`. */
 #include "partition/feed/group_feed.h"
 
+#include "common/json/json.h"
 #include "common/partition/moved_rows.h"
 #include "partition/router/kept_cuts.h"
 
@@ -106,7 +107,6 @@ static enum query_code put_answer(struct query_conn *c, struct feed_reader *r, c
 	const struct rd in = {.p = step->other_results, .left = step->other_results_len};
 	struct feed_row oldest, newest = {.seq = 1};
 	struct sql_cursor q;
-	bool is_failing;
 
 	if (feed_reader_bounds(r, &oldest, &newest, error) != QUERY_OK && error->code != QUERY_CONFLICT)
 		return error->code;
@@ -124,9 +124,10 @@ static enum query_code put_answer(struct query_conn *c, struct feed_reader *r, c
 		return put_rows(c, in, out, error);
 	if (step->op == FEED_STEP_PROGRESS && r->is_group) {
 		struct buf state = {0};
-		enum query_code code = feed_state_read_merge(c, &state, &is_failing, error);
+		struct errmsg delay;
+		enum query_code code = feed_state_read_merge(c, &state, &delay, error);
 
-		buf_put_u8(out, is_failing);
+		buf_put_blob(out, delay.text, strlen(delay.text));
 		buf_put(out, state.data, state.len);
 		buf_fini(&state);
 		return code;
@@ -136,6 +137,20 @@ static enum query_code put_answer(struct query_conn *c, struct feed_reader *r, c
 	return put_events(r, in, step->op == FEED_STEP_EVENTS ? feed_row_end(&newest).seq : 0, out, error);
 }
 
+static enum query_code put_sinks(const struct frontend_options *o, struct query_conn *c, struct buf *out,
+				 struct query_error *error)
+{
+	struct errmsg em = {0};
+	struct json *rows = o->describe_sinks(o->sinks, c->db, &em), *names = json_new_array();
+
+	for (const struct json *row = json_first(rows); row != NULL; row = json_next(row))
+		json_add_string(names, NULL, json_get_string(row, "name"));
+	json_write(out, names);
+	json_free(names);
+	json_free(rows);
+	return em.err == DB_OK ? QUERY_OK : query_error_set(error, QUERY_INTERNAL, "%s", em.text);
+}
+
 enum query_code feed_step_answer(struct frontend *f, struct query_conn *c, const struct step *step, struct buf *answer,
 				 struct query_error *error)
 {
@@ -143,7 +158,7 @@ enum query_code feed_step_answer(struct frontend *f, struct query_conn *c, const
 	struct cut_view view = {0};
 	enum query_code code = QUERY_OK;
 
-	if (step->op == FEED_STEP_NOTIFY)
+	if (step->op == FEED_STEP_NOTIFY || step->op == FEED_STEP_SINKS)
 		collector_notify(f->collector, step->router);
 	if (step->op == FEED_STEP_PIN) {
 		kept_cuts_release(f->cuts, step->id);
@@ -160,9 +175,13 @@ enum query_code feed_step_answer(struct frontend *f, struct query_conn *c, const
 		authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
 		code = rc == SQLITE_OK ? put_answer(c, &reader, step, answer, error) : conn_error(c, rc, error);
 		feed_reader_fini(&reader);
+		if (code == QUERY_OK && step->op == FEED_STEP_SINKS)
+			code = put_sinks(&f->options, c, answer, error);
 		conn_rollback(c);
 		store_read_at(c->db, NULL);
 	}
+	if (code == QUERY_OK && step->op == FEED_STEP_EVENTS && step->other_results_len >= sizeof(uint64_t))
+		atomic_store(&f->options.feed->merged_seq, load_u64le(step->other_results));
 	kept_cuts_return(f->cuts, &view);
 	return error->code = code == QUERY_OK && answer->failed ? query_error_set_memory(error) : code;
 }

@@ -265,12 +265,12 @@ enum query_code capture_end_transaction(struct query_conn *c, const char *reques
 	return capture_result(cp, error);
 }
 
-/* A partition without buckets is in no barrier, so it can join and leave at any time. */
+/* A barrier names the partitions that have or get buckets, and those of them that have none yet. */
 void capture_begin_part(struct query_conn *c, const struct step *step)
 {
 	struct buf *out = &c->capture->buffer.tail;
 	const struct catalog *catalog = group_last_catalog(c);
-	struct partition_set owners;
+	struct partition_set owners, empty;
 	size_t offset;
 
 	if (!c->capture->is_group || !(step->op & STEP_OP_BARRIER) || catalog == NULL)
@@ -278,9 +278,14 @@ void capture_begin_part(struct query_conn *c, const struct step *step)
 	owners = catalog_owners(catalog);
 	if (!partition_set_has(owners, catalog->self) || !capture_begin_event(c->capture, NULL))
 		return;
+	empty = owners;
+	for (unsigned bucket = 0; bucket < PARTITION_BUCKETS; bucket++)
+		partition_set_remove(&empty, catalog->owners[bucket]);
 	offset = feed_entry_begin(out, FEED_BARRIER);
 	buf_put_u64le(out, owners.bits[0]);
 	buf_put_u64le(out, owners.bits[1]);
+	buf_put_u64le(out, empty.bits[0]);
+	buf_put_u64le(out, empty.bits[1]);
 	buf_put_u64le(out, step->id.time_us);
 	buf_put_u64le(out, step->id.random);
 	feed_entry_end(out, offset);

@@ -88,6 +88,7 @@ enum query_code feed_state_reset(struct query_conn *c, bool is_on, struct query_
 static bool take_row(struct feed_pruning *pass, sqlite3_stmt *rows)
 {
 	const struct feed_row row = {.seq = (uint64_t)sqlite3_column_int64(rows, 0),
+				     .count = (uint64_t)sqlite3_column_int64(rows, 6),
 				     .time_us = (uint64_t)sqlite3_column_int64(rows, 1),
 				     .total = (uint64_t)sqlite3_column_int64(rows, 2),
 				     .len = (size_t)sqlite3_column_int64(rows, 3)};
@@ -100,7 +101,7 @@ static bool take_row(struct feed_pruning *pass, sqlite3_stmt *rows)
 static int prune(struct query_conn *c, struct feed_pruning *pass, const char *state, const char *rows)
 {
 	static const char list[] = "SELECT seq, time_us, total, length(data), (SELECT floor FROM %s), "
-				   "(SELECT total FROM %s ORDER BY seq DESC LIMIT 1) FROM %s ORDER BY seq";
+				   "(SELECT total FROM %s ORDER BY seq DESC LIMIT 1), count FROM %s ORDER BY seq";
 	const enum authorizer_phase phase = c->authorizer.phase; /* the INSERTs of the batch may follow */
 	struct sql_cursor q = conn_open_cursor(c, list, state, rows, rows);
 
@@ -115,7 +116,7 @@ static int prune(struct query_conn *c, struct feed_pruning *pass, const char *st
 
 int feed_state_prune(struct query_conn *c, struct feed_pruning *pass)
 {
-	struct feed_pruning merged = *pass;
+	struct feed_pruning merged = {.retention = pass->retention, .budget_bytes = pass->budget_bytes};
 	int rc = prune(c, pass, "_grizzly_feed", "_grizzly_changes");
 
 	if (rc == SQLITE_OK && has_merged(c))
@@ -129,7 +130,7 @@ int feed_state_prune(struct query_conn *c, struct feed_pruning *pass)
 
 enum query_code feed_state_join_group(struct query_conn *c, const struct feed_row *continues, struct query_error *error)
 {
-	int rc = conn_run(c, "CREATE TABLE IF NOT EXISTS _grizzly_merge(state, floor, lsn, error);"
+	int rc = conn_run(c, "CREATE TABLE IF NOT EXISTS _grizzly_merge(state, floor, lsn, error, sinks);"
 			     "CREATE TABLE IF NOT EXISTS _grizzly_merged(seq INTEGER PRIMARY KEY, count, lsn, time_us,"
 			     "  tag, total, partition, origin_lsn, continues, data);"
 			     "DELETE FROM _grizzly_merged; REPLACE INTO _grizzly_merge(rowid, floor) VALUES (1, 0);"
@@ -154,16 +155,16 @@ enum query_code feed_state_join_group(struct query_conn *c, const struct feed_ro
 	return rc == SQLITE_OK ? QUERY_OK : conn_error(c, rc, error);
 }
 
-enum query_code feed_state_read_merge(struct query_conn *c, struct buf *state, bool *is_failing,
+enum query_code feed_state_read_merge(struct query_conn *c, struct buf *state, struct errmsg *delay,
 				      struct query_error *error)
 {
-	struct sql_cursor q = conn_open_cursor(c, "SELECT state, length(state), error NOT NULL FROM _grizzly_merge");
+	struct sql_cursor q = conn_open_cursor(c, "SELECT state, length(state), error FROM _grizzly_merge");
 	const bool has_row = sql_next(&q);
 
 	buf_clear(state);
 	if (has_row)
 		buf_put(state, sqlite3_column_blob(q.stmt, 0), (size_t)sql_int(&q, 1));
-	*is_failing = has_row && sql_int(&q, 2) != 0;
+	errmsg_set(delay, DB_OK, "%s", has_row ? sql_text(&q, 2) : "");
 	sql_check(&q, state->failed ? SQLITE_NOMEM : SQLITE_OK);
 	return sql_close(&q) == SQLITE_OK ? QUERY_OK : conn_error(c, q.rc, error);
 }

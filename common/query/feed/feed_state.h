@@ -34,8 +34,9 @@ int feed_state_prune(struct query_conn *c, struct feed_pruning *pass);
 /* In a batch, while the feed is on. continues is its newest row if its positions stay valid, and else NULL. */
 enum query_code feed_state_join_group(struct query_conn *c, const struct feed_row *continues,
 				      struct query_error *error);
-/* Replaces *state by the stored one of merge.h, which is empty before the merge has begun. */
-enum query_code feed_state_read_merge(struct query_conn *c, struct buf *state, bool *is_failing,
+/* Replaces *state by the stored one of merge.h, which is empty before the merge has begun. The text of *delay is
+ * the stored error, or empty. */
+enum query_code feed_state_read_merge(struct query_conn *c, struct buf *state, struct errmsg *delay,
 				      struct query_error *error);
 
 struct feed_append {

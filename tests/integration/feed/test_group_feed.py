@@ -1,10 +1,12 @@
 """The feed of a group has each change once, in one order, at every endpoint."""
 import json
+import os
 import random
 import shutil
 import threading
 
 from support import feed
+from support.faults import Faults
 from support.feed_copy import Copy, Follower
 from support.group import Group
 from support.harness import scenario
@@ -160,7 +162,7 @@ def a_missing_partition_or_event_is_an_error(ctx):
     assert feed.events(g[2].client(), after=after) == []
 
     g[1].stop()
-    for _ in range(6):  # Partition 2 prunes events that have not been merged.
+    for _ in range(12):  # Partition 2 prunes events that have not been merged.
         g.ok("UPDATE a SET n = hex(randomblob(200000)) WHERE id = 1", at=2)
     g[1].start()
     feed.assert_gone(g[2], after)
@@ -203,3 +205,49 @@ def an_accepted_old_disk_ends_all_positions_and_stops_the_sinks(ctx):
     first.wait_ready()
     feed.assert_gone(first, after)
     assert_copy(g, feed.changes(first.client(), snapshot=1))
+
+
+@scenario(start=False, timeout_s=120)
+def a_full_disk_in_partition_1_is_an_error_and_loses_nothing(ctx):
+    faults = Faults(ctx)
+    first = faults.prepare(ctx.cluster(replicas=0)).start()
+    g = start(ctx, 2, first=first, settings={"feed": {"keep_bytes": 1 << 20, "keep_s": 1}})
+    after = feed.newest(first.client())
+    with feed.Stream(g[2].client()) as stream:
+        faults.space(os.path.realpath(first.data_dir), 40 << 20)
+        first.wait(lambda: first.node_status("node1")["low_space"], 30, "the disk to be full")
+        for _ in range(8):  # more than partition 2's keep_bytes
+            g.ok("UPDATE a SET n = randomblob(150000) WHERE id = 1", at=2)
+        assert "partition 1 cannot store" in list(stream)[-1]["message"]
+    first.client().request("GET", "/changes?follow=0").must_fail(502, "REMOTE_ERROR")
+    faults.off("space")
+    first.wait(lambda: g.query("SHOW FEED").ok, 30, "the feed to continue")
+    assert [line["op"] for line in feed.events(first.client(), after=after)] == ["update", "commit"] * 8
+
+
+@scenario(start=False, timeout_s=120)
+def a_sink_that_partition_1_does_not_list_is_a_problem(ctx):
+    settings = {"feed": {"sinks": [{"name": "hook", "url": "http://" + Webhook().address}]}}
+    g = start(ctx, 2, first=ctx.cluster(replicas=0).start(), settings=settings)
+    g[2].wait(lambda: "list it there" in str(g[2].status()["problems"]), 30, "the problem")
+    g[1].config.update(settings)
+    g[1].write_config()
+    assert g[1].command("reload").returncode == 0
+    g[2].wait(lambda: not has_problem(g[2], "sink_failing"), 30, "the problem to end")
+
+
+@scenario(start=False, timeout_s=120, cases={"running": (False,), "lost": (True,)})
+def positions_survive_the_removal_of_a_moves_target(ctx, is_lost):
+    g = start(ctx, 1, "START FEED")
+    g.add(*g.start_empty())
+    g[2].stop()
+    g[2].config["store"]["low_space_bytes"] = 1 << 40  # blocks the move
+    g[2].write_config()
+    g[2].start().wait(lambda: g[2].node_status("node1")["low_space"], 30, "the disk to be full")
+    g.ok("REBALANCE PARTITIONS")
+    after = feed.newest(g[1].client())
+    if is_lost:
+        g[2].stop()
+    g.ok("REMOVE PARTITION 2")
+    g.ok("UPDATE kinds SET n = 1")
+    assert [line["op"] for line in feed.events(g[1].client(), after=after)] == ["update", "commit"]

@@ -81,8 +81,8 @@ static void lock_all(struct world *w)
 		struct buf *out = event(w, p);
 		const size_t offset = feed_entry_begin(out, FEED_BARRIER);
 
-		for (int i = 0; i < 4; i++)
-			buf_put_u64le(out, i == 0 ? (2u << w->members) - 2 : i == 3 ? (uint64_t)w->transaction : 0);
+		for (int i = 0; i < 6; i++)
+			buf_put_u64le(out, i == 0 ? (2u << w->members) - 2 : i == 5 ? (uint64_t)w->transaction : 0);
 		feed_entry_end(out, offset);
 	}
 	for (unsigned kind; (kind = roll(w, 5)) != 0;) {
