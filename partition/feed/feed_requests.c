@@ -7,6 +7,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
+#include "common/sql/cursor.h"
 #include "partition/router/describe.h"
 
 #define PAUSE_MAX_MS 20
@@ -167,6 +168,11 @@ static enum query_code execute(struct mover *m, const struct front_request *req)
 
 	if (req->kind == REQUEST_STEP)
 		return switch_here(m, switches[req->step->op]);
+	if (req->kind == REQUEST_SHOW_SINKS) { /* The lag counts only merged events. The rows report a failure. */
+		if (sql_query_int(m->conn->db, NULL, "SELECT error IS NULL FROM _grizzly_merge"))
+			group_feed_await(m, (clock_mono_ms() + req->deadline_ms) / 2);
+		return QUERY_OK;
+	}
 	catalog = req->plan->catalog;
 	others = catalog->members;
 	partition_set_remove(&others, 1);
@@ -232,7 +238,7 @@ static void on_done(struct slow_fill *fill)
 		front_request_fail_with(job->req, &fill->error);
 	else if (job->req->kind == REQUEST_STEP)
 		answer_step(job->req);
-	else if (job->req->kind == REQUEST_SHOW_FEED)
+	else if (job->req->kind == REQUEST_SHOW_FEED || job->req->kind == REQUEST_SHOW_SINKS)
 		show_here(job->req);
 	else
 		write_here(job->req, true);
@@ -278,7 +284,7 @@ bool group_feed_takes(struct front_request *req)
 	    !(s.kind == ADMIN_START_FEED ? s.is_everywhere && partition_set_count(catalog->members) > 1
 					 : feed.is_group))
 		return false;
-	if (catalog->self == 1 && (s.kind == ADMIN_SHOW_SINKS || s.kind == ADMIN_REMOVE_SINK))
+	if (catalog->self == 1 && s.kind == ADMIN_REMOVE_SINK)
 		return false;
 	request_plan_free(req->plan);
 	if ((req->plan = malloc(sizeof(*req->plan))) == NULL) {

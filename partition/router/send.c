@@ -241,6 +241,8 @@ static void try_elsewhere(struct step_call *call)
 
 	try.is_gone = call->is_silent || call->kind == STEP_KIND_STATUS || call->sending.addresses != NULL;
 	try.may_recover = remote_access_partition_failed(options_of(call)->access, &call->tries, clock_mono_ms());
+	/* The partition may answer other steps at a new address, while the whole feed waits for this one. */
+	try.may_recover &= call->kind != STEP_KIND_FEED || call->tries.failures * PAUSE_MS < REMOTE_PATIENCE_MS;
 	pthread_mutex_lock(&f->mutex);
 	try.is_final = call->status == query_code_http_status(QUERY_REMOTE_ERROR) &&
 		       partition_set_has(f->partitions_outdated, call->sending.partition);

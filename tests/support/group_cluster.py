@@ -60,11 +60,12 @@ class DdlWatch:
 
 
 class GroupCluster(Cluster):
+    first = None  # partition 1
+
     def __init__(self, ctx, settings=None, **options):
         # Scenarios for one cluster may rely on ascending ids, which a random placement would break in some runs.
         query = {"spread_keys": False, **(settings or {}).get("query", {})}
         super().__init__(ctx, settings={**(settings or {}), "query": query}, **options)
-        self.first = None       # partition 1
         self.refused = set()    # the definitions of the tables that must stay ordinary
         self.placing = threading.Lock()
         self.listeners = {}     # of the proxy, by port
@@ -91,6 +92,17 @@ class GroupCluster(Cluster):
     def stop(self):
         super().stop()
         self.first.stop()
+
+    def write_config(self):
+        super().write_config()
+        if self.first is not None and "feed" in self.config:  # Sinks run in partition 1.
+            self.first.config["feed"] = self.config["feed"]
+            self.first.write_config()
+
+    def command(self, *words, timeout_s=60):
+        if words == ("reload",):
+            self.first.command(*words)
+        return super().command(*words, timeout_s=timeout_s)
 
     def client(self, node_id=None, timeout_s=30.0, keep_alive=False):
         return PlacingClient(self, super().client(node_id, timeout_s, keep_alive))

@@ -35,7 +35,7 @@ int feed_state_prune(struct query_conn *c, struct feed_pruning *pass);
 enum query_code feed_state_join_group(struct query_conn *c, const struct feed_row *continues,
 				      struct query_error *error);
 /* Replaces *state by the stored one of merge.h, which is empty before the merge has begun. The text of *delay is
- * the stored error, or empty. */
+ * the stored error, or empty; delay may be NULL. */
 enum query_code feed_state_read_merge(struct query_conn *c, struct buf *state, struct errmsg *delay,
 				      struct query_error *error);
 

@@ -300,7 +300,7 @@ static enum query_code undo_unmerged(struct past *p, struct feed_row *newest, bo
 {
 	struct merge merge = {0};
 	struct buf state = {0};
-	enum query_code code = feed_state_read_merge(p->c, &state, &(bool){false}, p->error);
+	enum query_code code = feed_state_read_merge(p->c, &state, NULL, p->error);
 	struct feed_position at;
 
 	merge_load(&merge, (struct rd){.p = state.data, .left = state.len});

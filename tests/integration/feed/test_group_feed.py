@@ -3,6 +3,7 @@ import json
 import os
 import random
 import shutil
+import sys
 import threading
 
 from support import feed
@@ -10,7 +11,7 @@ from support.faults import Faults
 from support.feed_copy import Copy, Follower
 from support.group import Group
 from support.harness import scenario
-from support.receivers import Webhook, events_of
+from support.receivers import MockKafka, Webhook, events_of
 
 SCHEMA = """CREATE TABLE kinds(id INTEGER PRIMARY KEY, n); ALTER TABLE kinds COPY TO ALL PARTITIONS;
     CREATE TABLE a(id INTEGER PRIMARY KEY, n); ALTER TABLE a PARTITION BY (id);
@@ -251,3 +252,21 @@ def positions_survive_the_removal_of_a_moves_target(ctx, is_lost):
     g.ok("REMOVE PARTITION 2")
     g.ok("UPDATE kinds SET n = 1")
     assert [line["op"] for line in feed.events(g[1].client(), after=after)] == ["update", "commit"]
+
+
+@scenario(start=False, timeout_s=120)
+def kafka_and_a_program_have_all_changes_once_their_lag_is_0(ctx):
+    kafka, path = MockKafka(ctx), os.path.join(ctx.directory, "lines")
+    program = ("import sys\nf = open(sys.argv[1], 'a', buffering=1)\n"
+               "for line in sys.stdin: f.write(line) if line.strip() else print('ok', flush=True)")
+    g = start(ctx, 2, first=ctx.cluster(replicas=0, settings={"feed": {"sinks": [
+        {"name": "kafka", "url": "kafka://%s/db" % kafka.address},
+        {"name": "program", "command": [sys.executable, "-S", "-c", program, path]}]}}).start())
+    wait_sinks(g)
+    g.ok("UPDATE a SET n = id")
+    g[1].wait(lambda: [row[3] for row in g.query("SHOW SINKS").rows] == [0, 0], 60, "the lag to end")
+    with open(path) as f:
+        assert_copy(g, [json.loads(line) for line in f])
+    values = {key["id"]: value for _, key, value in kafka.read("db.a")}
+    assert sorted(value["after"]["n"] for value in values.values()) == list(range(1, 301))
+    assert [values[key]["source"]["partition"] for key in (1, 2)] == [2, 1]
