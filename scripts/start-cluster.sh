@@ -252,6 +252,8 @@ add_partitions() {
 			die "partition $k did not start"
 		rm "$dir.json"
 		run_sql "ADD PARTITION $address" >/dev/null || die "partition $k was not added"
+		[ "$count" -gt 1 ] || [ "$(run_sql 'SELECT state FROM _grizzly_feed' 2>/dev/null)" != group ] ||
+			say "the change feed now covers the group; for one in each partition, run STOP FEED, then START FEED in each"
 	done
 	[[ $(run_sql 'SHOW PARTITIONS') == *'|up|0|'* ]] || return 0
 	run_sql 'REBALANCE PARTITIONS' >/dev/null || die "the buckets were not rebalanced"
