@@ -15,11 +15,11 @@
 #define ROUND_STATE_PATH "run/backups.json"
 
 struct round_state {
-	uint64_t lsn, size_bytes;         /* of the newest backup */
-	uint64_t backup_us;               /* when it was made; 0: no backup is known */
-	uint64_t proved_us;               /* when the newest proved backup was made; 0: none is known */
-	uint64_t clusters_hash;           /* of the bucket's clusters, so that they are not read again */
-	bool done;                        /* nothing is left to retry, even if there is an error */
+	uint64_t lsn, size_bytes; /* of the newest backup */
+	uint64_t backup_us;       /* when it was made; 0: no backup is known */
+	uint64_t proved_us;       /* when the newest proved backup was made; 0: none is known */
+	uint64_t clusters_hash;   /* of the bucket's clusters, so that they are not read again */
+	bool done;                /* nothing is left to retry, even if there is an error */
 	char error[ERRMSG_TEXT_MAX];
 };
 

@@ -20,11 +20,11 @@
 
 #include "common/api/typed_value.h"
 
-#define FEED_VERSION     1
-#define FEED_ENTRY_HEAD  5
-#define FEED_SAME_VALUE  0x05
+#define FEED_VERSION       1
+#define FEED_ENTRY_HEAD    5
+#define FEED_SAME_VALUE    0x05
 #define FEED_BARRIER_BYTES 48
-#define FEED_CHUNK_BYTES (32 << 10) /* a stored row ends with the event that reaches this size */
+#define FEED_CHUNK_BYTES   (32 << 10) /* a stored row ends with the event that reaches this size */
 
 enum feed_op {
 	FEED_TABLE = 'T',

@@ -33,7 +33,7 @@
 struct feed_position {
 	uint64_t seq;
 	uint32_t tag;
-	uint64_t lsn; /* of that event; 0 until the position has been verified */
+	uint64_t lsn;       /* of that event; 0 until the position has been verified */
 	unsigned partition; /* these two are as in its row */
 	uint64_t origin_lsn;
 };
@@ -56,7 +56,7 @@ struct feed_row {
 	uint64_t lsn, time_us, total;
 	uint32_t tag;
 	size_t len;
-	const void *data; /* valid until the reader's next call; NULL if len exceeds what the caller asked for */
+	const void *data;    /* valid until the reader's next call; NULL if len exceeds what the caller asked for */
 	unsigned partition;  /* where the events happened; 0 outside a group */
 	uint64_t origin_lsn; /* in a group's feed, the LSN in that partition; else 0 */
 	bool continues;      /* in a group's feed, the row begins inside a transaction */

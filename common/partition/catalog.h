@@ -52,7 +52,7 @@
 #define FORMER_TABLES "_grizzly_former_tables"
 #define FORMER_TABLES_SQL                                                                                              \
 	"CREATE TABLE IF NOT EXISTS " FORMER_TABLES "(name TEXT PRIMARY KEY COLLATE NOCASE, is_refilled) WITHOUT "     \
-						    "ROWID;"
+	"ROWID;"
 
 #define CATALOG_CLUSTER_ID_SIZE 16
 

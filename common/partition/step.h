@@ -91,7 +91,7 @@ struct step {
 		    is_whole; /* of `cut`: it covers all partitions. Of `execute`: it begins again, on a new snapshot */
 		bool is_rejoin; /* of the other kinds: it comes from partition/rebalance/rejoin.c */
 	};
-	unsigned op;   /* depends on the kind. The payload of `intake` is in other_results */
+	unsigned op; /* depends on the kind. The payload of `intake` is in other_results */
 	const struct step_statement *statements;
 	size_t statement_count;
 	struct rd marks; /* a list (marks.h), which the record of the step stores. step_send() fills it in */

@@ -28,9 +28,9 @@ struct statement_plan {
 	enum sql_kind kind;
 	enum plan_action action;
 	bool writes;
-	bool uses_counters;  /* it calls last_insert_rowid(), changes() or total_changes() */
+	bool uses_counters;   /* it calls last_insert_rowid(), changes() or total_changes() */
 	bool merges_sequence; /* it reads sqlite_sequence of all partitions */
-	bool changes_schema; /* later statements need planner_apply(); also for a temporary table, with PLAN_ONE */
+	bool changes_schema;  /* later statements need planner_apply(); also for a temporary table, with PLAN_ONE */
 	/* What it reads and writes, in all partitions. For an INSERT with PLAN_REWRITE this omits the new rows' keys. */
 	struct partition_claim claim;
 	struct partition_set partitions; /* those that the claim concerns */
@@ -74,7 +74,7 @@ struct plan_walk {
 	struct binder binder;
 	unsigned index;
 	bool is_outside_migration; /* foreign keys are known to be on, and no interactive transaction has run DDL */
-	unsigned id_partition; /* preferred for generated keys; 0: this one */
+	unsigned id_partition;     /* preferred for generated keys; 0: this one */
 };
 
 /* Plans the next statement; *out is NULL after the last. It fails as the statement would on one cluster when it is

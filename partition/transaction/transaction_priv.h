@@ -85,8 +85,8 @@ struct txn_operation {
 	/* The operation keeps these fields across attempts. */
 	unsigned tries;
 	unsigned id_partition; /* chosen at random for generated keys; 0: none */
-	bool has_begin;  /* the request has a BEGIN, as a dump does */
-	bool on_writers; /* it runs as in GROUP_ON_WRITERS, whatever the mode */
+	bool has_begin;        /* the request has a BEGIN, as a dump does */
+	bool on_writers;       /* it runs as in GROUP_ON_WRITERS, whatever the mode */
 
 	/* Its result. */
 	enum group_end end;

@@ -14,9 +14,9 @@
 struct partition_file {
 	unsigned self;
 	uint64_t version;
-	bool has_others;    /* the catalog has another partition, so the file lacks rows */
-	bool has_addresses; /* the catalog has the address and the id of a cluster */
-	bool is_alone;      /* it was restored without the others, and has not rejoined */
+	bool has_others;     /* the catalog has another partition, so the file lacks rows */
+	bool has_addresses;  /* the catalog has the address and the id of a cluster */
+	bool is_alone;       /* it was restored without the others, and has not rejoined */
 	uint64_t generation; /* 0: release 0.3.0 has written it, so it has no marks */
 	struct partition_set members;
 	uint8_t ids[PARTITIONS_MAX + 1][16];

@@ -76,5 +76,6 @@ def measure(p: Any) -> None:
                                          for k, c in enumerate(group)]) for _ in range(min(p.rounds, 3))]
             title = "restore of %d MB" % (rows // 2000)
             p.show(title, "%.2f s", [(whole["s"], sum(c["s"] for c in alone)) for whole, alone in costs])
-            p.show(title + ": memory", "%.0f MB", [(whole["mb"], max(c["mb"] for c in alone)) for whole, alone in costs])
+            p.show(title + ": memory", "%.0f MB",
+                   [(whole["mb"], max(c["mb"] for c in alone)) for whole, alone in costs])
         p.show("writes lost with all disks; the interval", "%.0f ms", [(lost_ms(run, group, stack), INTERVAL_MS)])

@@ -1,4 +1,4 @@
-"""The lifecycle test's cluster grows into a group, whose partitions are added, removed, lost, rolled back and copied."""
+"""The lifecycle test of a group: partitions are added, removed, lost, rolled back and copied."""
 import contextlib
 import pathlib
 import re

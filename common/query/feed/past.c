@@ -302,14 +302,15 @@ static enum query_code undo_unmerged(struct past *p, struct feed_row *newest, bo
 	struct buf state = {0};
 	enum query_code code = feed_state_read_merge(p->c, &state, NULL, p->error);
 	struct feed_position at;
+	struct feed_after merged;
+	bool is_ahead;
 
 	merge_load(&merge, (struct rd){.p = state.data, .left = state.len});
 	at = merge.sources[1].cursor;
+	merged = (struct feed_after){FEED_AFTER_ID, at.seq, at.tag};
 	merge_fini(&merge);
 	buf_fini(&state);
-	if (code != QUERY_OK ||
-	    feed_reader_find(&p->reader, &(struct feed_after){FEED_AFTER_ID, at.seq, at.tag}, &at, &(bool){false},
-			     p->error) != QUERY_OK ||
+	if (code != QUERY_OK || feed_reader_find(&p->reader, &merged, &at, &is_ahead, p->error) != QUERY_OK ||
 	    undo_events(p, at.seq, feed_row_end(newest).seq, only_checks) != QUERY_OK)
 		return p->error->code;
 	p->reader.is_local = false;
