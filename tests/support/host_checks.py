@@ -41,7 +41,8 @@ def settled(host, sql):
     """A change of the members, once the one before it is over and the voters answer."""
     def answer():
         got = host.query(sql)
-        return None if any(text in got.text for text in ("under way", "no master", "would have no quorum")) else [got]
+        not_yet = "under way", "no master", "would have no quorum", "does not hear a majority"
+        return None if any(text in got.text for text in not_yet) else [got]
     return host.wait(answer, 20, sql)[0]
 
 

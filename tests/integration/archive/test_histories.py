@@ -115,9 +115,8 @@ def no_cut_includes_a_partition_with_an_old_disk(ctx):
     shutil.copytree(old.data_dir, second.data_dir)
     second.write_config()
     await_refusal(second.start())
-    g[1].stop()
-    g[1].start()  # so that the cut is a new one
-    g[1].wait(lambda: "partition 2: the archive holds" in last_round(g[1]).get("error", ""), 60, "the cut to fail")
+    g[1].wait(lambda: "partition 2: the archive holds" in a.run("archive", "cut", "--data-dir", g[1].data_dir, code=1),
+              60, "the cut to fail")
 
 
 @scenario(start=False, timeout_s=120)
