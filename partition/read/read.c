@@ -281,8 +281,13 @@ static enum query_code rewrite_statement(struct general *g, const struct read_st
 static enum query_code rewrite(void *arg, struct remote_query *q, struct query_request *out, struct query_error *error)
 {
 	struct reading *r = arg;
-	struct general g = {q,     planner_conn(r->planner), r->here, r->partitions, r->reads_listing,
-			    error, .planner = r->planner};
+	struct general g = {.q = q,
+			    .schema = planner_conn(r->planner),
+			    .here = r->here,
+			    .partitions = r->partitions,
+			    .reads_listing = r->reads_listing,
+			    .error = error,
+			    .planner = r->planner};
 	enum query_code code = QUERY_OK;
 
 	q->group = &r->group;

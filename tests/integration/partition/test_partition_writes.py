@@ -106,7 +106,7 @@ def requests(a, b, c):
 
 
 def essence(answer):
-    return answer.http, answer.text.split(',"lsn":')[0]
+    return answer.http, answer.text.split(',"lsn":')[0].split(',"message":"only partition')[0]  # of VACUUM
 
 
 @scenario(start=False)
