@@ -294,6 +294,8 @@ class Run:
                     "archive": self.archive.settings | {"interval_ms": 1000}}
         self.group = Group(self.ctx, o.partitions, replicas=2, settings=settings)
         self.group.ok(";".join([SCHEMA, *transactions.TABLES, *transactions.PARTITIONING]))
+        for c in self.group.clusters.values():
+            await_backup(c, 1)
         self.group.ok("START FEED ON ALL PARTITIONS")
         self.follower = Follower(o.seed, lambda dice: dice.choice(list(self.group.clusters.values())).client(),
                                  snapshot=1)
