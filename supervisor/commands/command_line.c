@@ -83,7 +83,7 @@ static const char usage_text[] =
     "  archive backup  upload a backup to archive.url now, verify it, and delete what has expired\n"
     "      --if-needed     only if the bucket has no proved backup that its log continues\n"
     "  archive cut     in partition 1: wait until all partitions have archived this moment, and record it\n"
-    "      --if-needed     only if there were writes since the last cut from this host\n"
+    "      --if-needed     only if a partition runs release 0.3.0\n"
     "  scrub       check every page and the kept log of this host's nodes, and repair them; exit code 1: damage "
     "remains\n"
     "  stop        end the nodes and the supervisor of this host\n"
