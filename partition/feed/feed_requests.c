@@ -281,8 +281,7 @@ bool group_feed_takes(struct front_request *req)
 	if (catalog == NULL || !partition_set_has(catalog->members, catalog->self) ||
 	    admin_sql_parse(req->query, &s, &error) != QUERY_OK ||
 	    feed_state_read(req->worker->conn, &feed, &error) != QUERY_OK ||
-	    !(s.kind == ADMIN_START_FEED ? s.is_everywhere && partition_set_count(catalog->members) > 1
-					 : feed.is_group))
+	    !(s.kind == ADMIN_START_FEED ? s.is_everywhere && catalog_has_others(catalog) : feed.is_group))
 		return false;
 	if (catalog->self == 1 && s.kind == ADMIN_REMOVE_SINK)
 		return false;

@@ -7,10 +7,10 @@
 
 #define LOOKAHEAD_BYTES 16384 /* of the statements that follow, so that a long script takes linear time */
 
-/* What the rest of the request does. */
+/* The effects of the request's later statements on the copy. */
 struct sequel {
-	bool renames;     /* it gives the copy the table's name */
-	bool adds_unique; /* it creates a UNIQUE index without the key */
+	bool renames;     /* an ALTER gives the copy the table's name */
+	bool adds_unique; /* a new UNIQUE index lacks the key */
 };
 
 static void read_statement(struct sequel *s, struct sql_lexer l, const char *copy, const struct catalog_table *table)

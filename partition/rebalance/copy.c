@@ -439,8 +439,8 @@ enum query_code change_commit(struct mover *m, const struct catalog *catalog, st
 	if (partition_set_count(next->members) < partition_set_count(catalog->members))
 		code = group_feed_drain(m);
 	next->version = catalog->version + 1;
-	if (copy ==
-	    NULL) /* A copy under way restarts with the new version, and its targets must first delete its rows. */
+	/* A copy under way restarts with the new version, and its targets must first delete its rows. */
+	if (copy == NULL)
 		buf_printf(&sql, "UPDATE _grizzly_intake SET filled = %" PRIu64 " WHERE abs(filled) = %" PRIu64 ";",
 			   next->version, catalog->version);
 	change_put_sql(&sql, next);

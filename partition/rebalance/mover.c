@@ -14,6 +14,7 @@
 #include "common/json/json.h"
 #include "common/partition/shares.h"
 #include "common/query/feed/feed_state.h"
+#include "common/query/partition_rules/group.h"
 
 #define POLL_MS      1000 /* in a group: for a move whose beginning this master has missed */
 #define RETRY_MS     250
@@ -423,12 +424,16 @@ static enum query_code notice_removal(struct mover *m, const struct catalog *cat
 /* Sets *wait_ms to the time until it should be called again. */
 static enum query_code look_after_group(struct mover *m, uint64_t *wait_ms)
 {
+	const struct catalog *cached;
 	struct catalog *catalog;
 	bool has_advanced = false;
-	enum query_code code = mover_read_catalog(m, &catalog);
+	enum query_code code;
 
-	if (catalog == NULL)
-		return code;
+	if (mover_connect(m) != QUERY_OK || group_catalog(m->conn, &cached, &m->error) != QUERY_OK)
+		return m->error.code;
+	if (cached == NULL)
+		return QUERY_OK;
+	catalog = catalog_ref(cached);
 	code = move_advance(m, catalog, &has_advanced);
 	if (code == QUERY_OK)
 		code = stop_private_feed(m);

@@ -279,7 +279,7 @@ enum query_code rejoin_if_needed(struct mover *m, struct catalog *catalog, unsig
 {
 	enum query_code code;
 
-	if (partition_set_count(catalog->members) == 1)
+	if (!catalog_has_others(catalog))
 		return mover_greet(m, catalog, catalog->members);
 	m->repairs = true;
 	code = take_back(&(struct rejoin){.m = m, .catalog = catalog, .number = number}, is_confirmed);

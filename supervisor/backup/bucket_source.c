@@ -162,8 +162,9 @@ static struct catalog *step_to_origin(const struct bucket_source *s, struct cata
 	return c;
 }
 
-enum db_err bucket_source_choose(struct bucket_source *s, const struct replay_goal *goal, struct catalog **out,
-				 struct errmsg *em)
+/* Reads the catalogs, and finds the current cluster, or its origin if the goal precedes it. */
+static enum db_err choose_cluster(struct bucket_source *s, const struct replay_goal *goal, struct catalog **out,
+				  struct errmsg *em)
 {
 	char id[33], list[ERRMSG_TEXT_MAX] = "";
 	bool is_ambiguous = false;
@@ -331,7 +332,7 @@ enum db_err bucket_source_restore(struct bucket_source *s, const struct replay_g
 	enum db_err err = object_keys_load(&keys, s->config->archive.key_file, em);
 
 	if (err == DB_OK)
-		err = bucket_source_choose(s, goal, &c, em);
+		err = choose_cluster(s, goal, &c, em);
 	if (err != DB_OK)
 		return err;
 	log.cluster_id = memcpy(origin->cluster_id, c->cluster_id, sizeof(c->cluster_id));

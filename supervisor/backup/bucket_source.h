@@ -35,10 +35,6 @@ void bucket_source_close(struct bucket_source *s);
 void bucket_source_select(struct bucket_source *s, const uint8_t cluster_id[16]);
 /* Lists and measures the catalog of every cluster. all: as in catalog_measure(). */
 enum db_err bucket_source_read(struct bucket_source *s, bool all, struct errmsg *em) MUST_CHECK;
-/* Reads the catalogs, and finds the current cluster, or its origin if the goal precedes it. The errors are those of
- * bucket_source_restore(). */
-enum db_err bucket_source_choose(struct bucket_source *s, const struct replay_goal *goal, struct catalog **out,
-				 struct errmsg *em) MUST_CHECK;
 
 /* Chooses the current cluster and the best backup, and writes the database at the goal to the empty file state->fd.
  * *origin becomes that cluster. DB_NOTFOUND: there is nothing to restore, or an object is missing. DB_INVALID: several
