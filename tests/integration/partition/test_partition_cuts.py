@@ -36,8 +36,12 @@ def reads_show_whole_transactions(ctx):
         transfers.stop()
     assert transfers.failed == 0
 
-    # The read does not ask the decider, and the other partitions may not have finished yet.
+    # Partitions 2 and 3 each decide a write of all, so no later heartbeat has a mark left to store.
     keys = [g.keys_of(p, "bank", "id")[0] for p in (1, 2, 3)]
+    for first in keys[1:]:
+        g.ok("".join("UPDATE bank SET balance = 0 WHERE id = %d;" % key for key in [first, *keys]))
+
+    # The read does not ask the decider, and the other partitions may not have finished yet.
     for n in range(15):
         g.ok("".join("UPDATE bank SET balance = %d WHERE id = %d;" % (n, key) for key in keys))
         answer = g.query("SELECT balance FROM bank WHERE id IN (?, ?)", keys[1:], at=3)
