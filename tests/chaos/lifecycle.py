@@ -146,7 +146,7 @@ def restore_drill(life):
 
 def stop_and_copy(life):
     life.c.stop()
-    shutil.copytree(life.c.data_dir, life.path("copy"), ignore=shutil.ignore_patterns("run", "log"))
+    lifecycle_group.copy_directory(life.c.data_dir, life.path("copy"))
 
 
 def go_on(life):

@@ -7,13 +7,10 @@ import shutil
 from lifecycle_model import Life
 from support.buckets import await_backup
 from support.cluster import Ports
+from support.group import address
 
 PARTITIONING = {"item": "PARTITION BY (id)", "note": "PARTITION BY (item)", "tag": "COPY TO ALL PARTITIONS"}
 NUMBER_MAX = 10  # that `restore` lays out on one host
-
-
-def address(c):
-    return "%s:%d" % (c.address, c.port)
 
 
 def cluster_id(directory):

@@ -30,11 +30,11 @@ sys.path.insert(0, os.path.dirname(HERE))
 
 import history  # noqa: E402
 import transactions  # noqa: E402
-from lifecycle_group import address, restore_partition, start  # noqa: E402
+from lifecycle_group import restore_partition, start  # noqa: E402
 from support.buckets import Archive, await_backup  # noqa: E402
 from support.cluster import NOT_YET, alive, remove_directory  # noqa: E402
 from support.feed_copy import Follower  # noqa: E402
-from support.group import Group  # noqa: E402
+from support.group import Group, address  # noqa: E402
 from support.harness import Context, build_sanitizer  # noqa: E402
 from support.hrana import CLOSE, HranaError, Stream  # noqa: E402
 from support.s3_mock import S3Mock  # noqa: E402

@@ -7,6 +7,10 @@ from . import certs
 BUCKETS = 4096
 
 
+def address(c):
+    return "%s:%d" % (c.address, c.port)
+
+
 class Group:
     """g[1] is the Cluster of partition 1. Requests go there, unless `at` names another partition."""
 
@@ -42,9 +46,8 @@ class Group:
 
     def add(self, c):
         """Returns the new partition's number."""
-        address = "%s:%d" % (c.address, c.port)
-        self.ok("ADD PARTITION " + address)
-        number, = [p["partition"] for p in self.show() if p["address"] == address]
+        self.ok("ADD PARTITION " + address(c))
+        number, = [p["partition"] for p in self.show() if p["address"] == address(c)]
         self.clusters[number] = c
         return number
 

@@ -100,11 +100,8 @@ def a_cluster_reports_a_copy_that_reached_the_bucket_first(ctx):
 def no_cut_includes_a_partition_with_an_old_disk(ctx):
     a = Archive(ctx, S3Mock(ctx))
     g = Group(ctx, partitions=1, settings={"archive": dict(a.settings)})
-    second = a.cluster()
-    shutil.copy(os.path.join(g[1].data_dir, "token"), second.data_dir)
-    with open(os.path.join(second.data_dir, "partition"), "w") as f:
-        print(2, file=f)
-    g.add(second.start())
+    second, = g.start_empty()
+    g.add(second)
     g.wait_unlocked()
     second.stop()
     old = copy_of(second)

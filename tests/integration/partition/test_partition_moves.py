@@ -12,7 +12,7 @@ from support import hrana, tokens
 from support.fakes import Listener
 from support.feed import events, show_feed
 from support.faults import Faults
-from support.group import Group
+from support.group import Group, address
 from support.harness import scenario
 from support.metrics import metrics
 
@@ -60,10 +60,6 @@ WRITES = [
     "UPDATE kinds SET uses = uses + 1 WHERE rowid = 3 * {0}",
     "DELETE FROM kinds WHERE rowid = 3 * {0}",
 ]
-
-
-def address(c):
-    return "%s:%d" % (c.address, c.port)
 
 
 def refused(answer, code, words):

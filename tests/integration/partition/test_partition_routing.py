@@ -8,7 +8,7 @@ import shutil
 from support import tokens
 from support.client import read_to_end
 from support.fakes import Listener
-from support.group import Group
+from support.group import Group, address
 from support.harness import scenario
 
 SCHEMA = """
@@ -21,10 +21,6 @@ LONG = "SELECT id, value FROM acct, generate_series(1, 20000) WHERE id = %d"
 
 def asked(response):
     return [entry["node"] for entry in response.get("remote", [])]
-
-
-def address(c):
-    return "%s:%d" % (c.address, c.port)
 
 
 def without_trailer(answer):
