@@ -238,6 +238,7 @@ def heavy_writes_make_few_objects_and_a_huge_record_gets_its_own(ctx):
     s3 = S3Mock(ctx)
     c = archiving(ctx, s3, replicas=0, interval_ms=3600000)
     wait_first_round(c)
+    wait_archived(c, 1)  # the log up to a backup is sent without waiting for the interval
     before = len(log_objects(s3))
     for n in range(1, 21):  # more than a segment of the log
         c.ok("INSERT INTO t VALUES (?, printf('%.1000000c', 'x'))", [n])
