@@ -122,7 +122,7 @@ void election_start(struct cluster *c, enum election_cause cause, uint64_t now_m
 	for (n = 0; n < c->count; n++) {
 		struct member *m = &c->members[n];
 
-		m->wait = member_votes(c, n) && (m->local || n != c->last_failed || n == c->preferred) &&
+		m->wait = member_votes(c, n) && (m->local || n != c->last_failed) &&
 			  (cause == ELECTION_COLD ? member_runs(m)
 						  : m->phase == MEMBER_ALIVE && !member_silent(c, m, now_ms));
 		m->promised = false;
@@ -552,10 +552,11 @@ static bool waits_for(const struct cluster *c, unsigned candidate, unsigned n, u
 {
 	const struct member *m = &c->members[n];
 	bool needed = n == c->preferred || !member_fit(c, &c->members[candidate]);
+	/* A switchover's target has just answered. If it is silent now, it is probably syncing its promise. */
+	bool expected = (c->hosts && n == c->preferred) || (m->wait && !member_silent(c, m, now_ms));
 	uint64_t window_ms = needed ? long_window_ms(c) : c->window_ms;
 
-	return m->wait && member_runs(m) && !m->promised && !m->refused && !member_silent(c, m, now_ms) &&
-	       now_ms - c->phase_ms < window_ms;
+	return expected && member_runs(m) && !m->promised && !m->refused && now_ms - c->phase_ms < window_ms;
 }
 
 /* Notes the position of each voter. */

@@ -414,6 +414,20 @@ static void a_switchover_ends_when_the_new_master_has_its_lease(void)
 	CU_ASSERT(master() == 2 && s.switchovers == 1);
 }
 
+static void a_switchover_waits_for_a_target_that_promises_late(void)
+{
+	serve("abc", 'b');
+	step((struct cluster_event){.type = CLUSTER_SWITCHOVER, .node = 2});
+	for (unsigned ms = 0; ms < 20 && s.set_terms == 0; ms++)
+		run(1);
+	s.nodes[2].silent = true;
+	run(450);
+	CU_ASSERT(s.nodes[0].status.promised_term > TERM && s.nodes[2].status.promised_term == TERM);
+	s.nodes[2].silent = false;
+	run(20);
+	CU_ASSERT(master() == 2 && s.switchovers == 1);
+}
+
 static void a_switchover_starts_from_a_master_that_another_host_has_just_elected(void)
 {
 	serve("abc", 'b');
@@ -846,6 +860,7 @@ static const struct unit_test tests[] = {
     TEST(no_promise_is_asked_before_the_coordinator_grants_the_term),
     TEST(a_switchover_works_from_a_third_host),
     TEST(a_switchover_ends_when_the_new_master_has_its_lease),
+    TEST(a_switchover_waits_for_a_target_that_promises_late),
     TEST(a_switchover_starts_from_a_master_that_another_host_has_just_elected),
     TEST(stop_waits_for_a_replica_to_hand_over_to),
     TEST(the_drain_of_another_supervisor_is_left_alone),
