@@ -10,5 +10,6 @@ $(goals): configured
 	+$(MAKE) -C build $@
 
 configured:
+	@sh scripts/check-system.sh
 	@bash -c 'set -e; . scripts/lib.sh; ensure_programs' make
 endif

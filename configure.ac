@@ -6,6 +6,24 @@ AC_CONFIG_SRCDIR([common/wal/record.h])
 AC_CONFIG_HEADERS([config.h])
 AM_INIT_AUTOMAKE([foreign subdir-objects 1.16 -Wall tar-pax])
 AM_SILENT_RULES([yes])
+
+# unmet TEXT [DEBIAN-PACKAGE] notes an unmet requirement, and stop_if_unmet reports all of them.
+unmet_lines=
+unmet_packages=
+unmet() {
+	unmet_lines="$unmet_lines$as_nl  $[]1"
+	AS_CASE(["$unmet_packages "], [*" $[]2 "*], [], [unmet_packages="$unmet_packages${2:+ $[]2}"])
+}
+stop_if_unmet() {
+	test -n "$unmet_lines" || return 0
+	AS_IF([test -n "$unmet_packages" && command -v dpkg-query >/dev/null && command -v apt-get >/dev/null],
+	      [unmet_lines="$unmet_lines${as_nl}To install what is missing: apt-get install$unmet_packages"])
+	AC_MSG_ERROR([Grizzly cannot be built on this system:$unmet_lines$as_nl$(cat $srcdir/scripts/container.txt)])
+}
+
+test "$(uname -s)" = Linux || test -n "$host_alias" || unmet "Linux is needed; found: $(uname -s)"
+test -n "$CC$(command -v gcc || command -v cc || command -v clang)" || unmet "a C compiler is missing" build-essential
+stop_if_unmet
 AC_PROG_CC
 AM_PROG_AR
 AC_PROG_RANLIB
@@ -16,12 +34,11 @@ AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[#include <features.h>
 #error
 #endif]])], [AC_MSG_RESULT([yes])], [
 	AC_MSG_RESULT([no])
-	found_libc=$(getconf GNU_LIBC_VERSION 2>/dev/null) || found_libc="no glibc"
-	AC_MSG_ERROR([Grizzly needs Linux with glibc 2.36 or later, as in Debian 12 and Ubuntu 24.04.
-This system has $found_libc. Use the container image instead.])
+	found_libc=$(getconf GNU_LIBC_VERSION 2>/dev/null) || found_libc="another C library, such as musl"
+	unmet "glibc 2.36 or later is needed; found: $found_libc"
 ])
 AC_PATH_PROG([PKG_CONFIG], [pkg-config], [no])
-AS_IF([test "$PKG_CONFIG" = no], [AC_MSG_ERROR([pkg-config is missing; Debian package: pkg-config])])
+AS_IF([test "$PKG_CONFIG" = no], [unmet "pkg-config is missing" pkg-config; stop_if_unmet])
 
 AC_ARG_ENABLE([asan], [AS_HELP_STRING([--enable-asan], [build with AddressSanitizer and UBSan])], [], [enable_asan=no])
 AC_ARG_ENABLE([tsan], [AS_HELP_STRING([--enable-tsan], [build with ThreadSanitizer])], [], [enable_tsan=no])
@@ -40,11 +57,12 @@ AC_DEFUN([GRIZZLY_PKG], [
 	       $1_CFLAGS=$($PKG_CONFIG --cflags $2)
 	       $1_LIBS=$($PKG_CONFIG --libs $2)],
 	      [AC_MSG_RESULT([no])
-	       missing_libraries="$missing_libraries $2 (Debian package: $4);"])
+	       AS_IF([found=$($PKG_CONFIG --modversion $2 2>/dev/null)],
+		     [unmet "$2 $3 or later is needed; found: $found"],
+		     [unmet "$2 $3 or later is missing (library and headers)" $4])])
 	AC_SUBST([$1_CFLAGS])
 	AC_SUBST([$1_LIBS])
 ])
-missing_libraries=
 # Each version is the first that has all that the code calls; of libevent and SQLite, whose behaviour counts as much, the
 # oldest that the tests pass with, Debian 12's.
 GRIZZLY_PKG([EVENT], [libevent], [2.1.12], [libevent-dev])
@@ -88,14 +106,14 @@ AC_SUBST([ISAL_LIBS])
 GRIZZLY_PKG([EDIT], [libedit], [3.1], [libedit-dev])
 GRIZZLY_PKG([CUNIT], [cunit], [2.1], [libcunit1-dev])
 # NNG ships no pkg-config file on Debian 12: the newest function that the code calls is looked for.
-AC_CHECK_LIB([nng], [nng_aio_reap], [NNG_LIBS=-lnng],
-             [missing_libraries="$missing_libraries nng (Debian package: libnng-dev);"])
-AC_CHECK_HEADER([nng/nng.h], [], [missing_libraries="$missing_libraries nng/nng.h (Debian package: libnng-dev);"])
+AC_CHECK_HEADER([nng/nng.h],
+		[AC_CHECK_LIB([nng], [nng_aio_reap], [NNG_LIBS=-lnng],
+			      [unmet "nng 1.5 or later is needed; found: one without nng_aio_reap()"])],
+		[unmet "nng 1.5 or later is missing (library and headers)" libnng-dev])
 AC_SUBST([NNG_LIBS])
 dnl grizzly-sink loads librdkafka at run time, so only its header is needed.
-AC_CHECK_HEADER([librdkafka/rdkafka.h], [],
-		[missing_libraries="$missing_libraries librdkafka/rdkafka.h (Debian package: librdkafka-dev);"])
-AS_IF([test -n "$missing_libraries"], [AC_MSG_ERROR([missing:$missing_libraries install them with apt-get install])])
+AC_CHECK_HEADER([librdkafka/rdkafka.h], [], [unmet "librdkafka is missing (library and headers)" librdkafka-dev])
+stop_if_unmet
 
 GRIZZLY_CFLAGS="-std=gnu11 -pthread -fno-strict-aliasing -ffp-contract=off -Wall -Wextra -Wshadow -Wconversion -Wno-sign-conversion dnl
 -Wmissing-prototypes -Wstrict-prototypes -Wpointer-arith -Wundef -Wvla"

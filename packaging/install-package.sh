@@ -4,7 +4,11 @@
 # The Dockerfile makes its image with this script, and tests/package/run.sh its chroot.
 set -eu
 
-package=$(realpath "${1:?usage: install-package.sh PACKAGE.deb [NAME...]}")
+usage="usage: install-package.sh PACKAGE.deb [NAME...]"
+case ${1:-} in
+--help | -h) exec echo "$usage" ;;
+esac
+package=$(realpath "${1:?$usage}")
 shift
 export DEBIAN_FRONTEND=noninteractive
 apt-get update -qq

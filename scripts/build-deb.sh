@@ -1,6 +1,9 @@
-#!/usr/bin/env bash
+#!/bin/sh
+# shellcheck shell=bash
 # build-deb.sh - a Debian package from this source tree, or from a tarball of it; `make deb` calls it.
 # Exit codes: 0 built, 1 failed, 2 bad options.
+# shellcheck source=scripts/check-system.sh
+. "$(dirname "$0")/check-system.sh"
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -48,6 +51,7 @@ while [ $# -gt 0 ]; do
 done
 
 install_packages "${build_packages[@]}" debhelper
+require_programs dpkg-buildpackage
 mkdir -p "$out"
 out=$(cd "$out" && pwd)
 work=$(mktemp -d -t grizzly-deb-XXXXXX)
@@ -69,7 +73,7 @@ date=$(date -u -R -d "@${SOURCE_DATE_EPOCH:-$(stat -c %Y "$source_dir/configure.
 sed -e "s/@VERSION@/$version/" -e "s/@DATE@/$date/" "$source_dir/debian/changelog.in" >"$source_dir/debian/changelog"
 rm "$source_dir/debian/changelog.in"
 chmod +x "$source_dir/debian/rules"
-(cd "$source_dir" && DEB_BUILD_OPTIONS="parallel=2 ${DEB_BUILD_OPTIONS:-}" \
-	run_logged "$out/build-deb.log" dpkg-buildpackage dpkg-buildpackage -b -us -uc)
+(cd "$source_dir" && DEB_BUILD_OPTIONS="parallel=$(build_jobs) ${DEB_BUILD_OPTIONS:-}" dpkg-buildpackage -b -us -uc) 2>&1 |
+	tee "$out/build-deb.log" | show_progress 0 || die_with_log "$out/build-deb.log" dpkg-buildpackage
 find "$work" -maxdepth 1 -name '*.deb' -exec mv -t "$out" {} +
 find "$out" -maxdepth 1 -name "grizzly_${version}_*.deb"

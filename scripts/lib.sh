@@ -20,6 +20,11 @@ die() {
 	exit 1
 }
 
+# die_unsupported TEXT: for what this system lacks.
+die_unsupported() {
+	die "$*"$'\n'"$(cat "$top_dir/scripts/container.txt")"
+}
+
 usage_error() {
 	printf '%s: %s\nTry --help.\n' "$(basename "$0")" "$*" >&2
 	exit 2
@@ -60,19 +65,17 @@ run_as_root() {
 	fi
 }
 
-# install_packages PACKAGE…: installs those that are missing, all in one go.
+# install_packages PACKAGE…: installs those that are missing, all in one go. On other systems than Debian and its
+# derivatives, build() and configure name what is missing.
 install_packages() {
 	local missing=() package log
-	if ! command -v dpkg-query >/dev/null 2>&1; then
-		say "this is not Debian: install these packages yourself: $*"
-		return 0
-	fi
+	command -v dpkg-query >/dev/null && command -v apt-get >/dev/null || return 0
 	for package in "$@"; do
 		package_installed "$package" || missing+=("$package")
 	done
 	[ "${#missing[@]}" -gt 0 ] || return 0
 	if [ "$(id -u)" -ne 0 ] && ! command -v sudo >/dev/null 2>&1; then
-		die "packages are missing, and there is no sudo: as root, run apt-get install ${missing[*]}"
+		die_unsupported "packages are missing, and there is no sudo: as root, run apt-get install ${missing[*]}"
 	fi
 	say "installing ${missing[*]}"
 	log=$(mktemp)
@@ -81,7 +84,7 @@ install_packages() {
 			"${missing[@]}" >>"$log" 2>&1; then
 		tail -n 20 "$log" >&2
 		rm -f "$log"
-		die "apt-get could not install ${missing[*]}"
+		die_unsupported "apt-get could not install ${missing[*]}"
 	fi
 	rm -f "$log"
 }
@@ -179,20 +182,103 @@ check_place() {
 	esac
 }
 
+# require_programs NAME…
+require_programs() {
+	local name missing=()
+	for name in "$@"; do
+		command -v "$name" >/dev/null || missing+=("$name")
+	done
+	[ "${#missing[@]}" -eq 0 ] || die_unsupported "install these programs first: ${missing[*]}"
+}
+
+# die_with_log LOG WHAT
+die_with_log() {
+	tail -n 40 "$1" | sed '/^checking /d' >&2
+	die "$2 failed; the whole output is in $1"
+}
+
 # run_logged LOG WHAT COMMAND…: quiet unless it fails, then the end of its output is shown.
 run_logged() {
-	local log=$1 what=$2
-	shift 2
-	if ! "$@" >"$log" 2>&1; then
-		tail -n 40 "$log" >&2
-		die "$what failed; the whole output is in $log"
-	fi
+	"${@:3}" >"$1" 2>&1 || die_with_log "$1" "$2"
+}
+
+# Prints the available memory and the limits of this process's cgroups, in bytes.
+memory_limits() {
+	local group
+	awk '$1 == "MemAvailable:" { printf "%.0f\n", $2 * 1024 }' /proc/meminfo
+	group=$(sed -n 's/^0:://p' /proc/self/cgroup)
+	cat /sys/fs/cgroup/{memory.max,"$group/memory.max",memory/memory.limit_in_bytes} || true # each may be absent
+}
+
+# The number of compilers to run at once: one for each core, if each can have 256 MiB.
+build_jobs() {
+	memory_limits 2>/dev/null | awk -v jobs="$(nproc)" '
+		/^[0-9]+$/ && $1 / 2^28 < jobs { jobs = int($1 / 2^28) }
+		END { print (jobs < 1 ? 1 : jobs) }'
+}
+
+# show_progress TOTAL: counts the compiler's runs in the output of make; TOTAL is 0 if unknown. A terminal gets one line
+# that is rewritten; a log gets a line every 100 files or 10 seconds.
+show_progress() {
+	local total=$1 line count=0 text shown=$SECONDS
+	while IFS= read -r line; do
+		[[ $line == '  CC  '* || $line == *' -c -o '* ]] || continue
+		text="compiling file $((++count))"
+		((count > total)) || text+=" of $total ($((100 * count / total))%)"
+		if [ -t 1 ]; then
+			printf '\r%s\033[K' "$text"
+		elif ((count == 1 || count == total || count % 100 == 0 || SECONDS - shown >= 10)); then
+			say "$text"
+			shown=$SECONDS
+		fi
+	done
+	[[ $count -eq 0 || ! -t 1 ]] || say
+}
+
+# run_make LOG ARGUMENT…: runs make in the directory of LOG, in parallel, and shows the progress.
+run_make() {
+	local log=$1 total
+	shift
+	total=$(make -C "${log%/*}" -n "$@" 2>/dev/null | grep -c -e ' -c -o ') || true # the real run reports errors
+	make -C "${log%/*}" -j"$(build_jobs)" "$@" 2>&1 | tee "$log" | show_progress "$total" || die_with_log "$log" make
 }
 
 # take_sqlite PREFIX: the builds of this script use that SQLite. A build keeps it until another one is named.
 take_sqlite() {
 	[ -f "$1/include/sqlite3.h" ] || usage_error "--with-sqlite: there is no $1/include/sqlite3.h"
 	sqlite_option=--with-sqlite=$(cd "$1" && pwd)
+}
+
+# run_configure DIRECTORY OPTION…
+run_configure() {
+	say "configure ${*:2} ($1)"
+	(cd "$1" && run_logged "$1/configure.log" configure "$top_dir/configure" "${@:2}") || exit
+}
+
+# configured_sources DIRECTORY: where the sources were when that build was configured; nothing if it is not.
+configured_sources() {
+	[[ ! -f $1/Makefile || ! -x $1/config.status ]] || sed -n 's/^abs_top_srcdir = //p' "$1/Makefile"
+}
+
+# follow_sources DIRECTORY: configures a build again if the checkout was renamed or copied. It keeps its options and
+# its objects.
+follow_sources() {
+	local old
+	old=$(configured_sources "$1")
+	[[ -n $old && ! $old -ef $top_dir ]] || return 0
+	eval "run_configure \"\$1\" $("$1/config.status" --config)"
+	# shellcheck disable=SC2016 # perl expands them
+	OLD=$old/ NEW=$top_dir/ find "$1" -name '*.Po' -exec perl -pi -e 's/(?<!\S)\Q$ENV{OLD}/$ENV{NEW}/g' {} +
+}
+
+# copy_objects FROM TO: starts the new build TO with the objects of FROM, if start-cluster.sh has built that with its
+# default options. make compiles again what has changed since.
+copy_objects() {
+	[[ ! -e $2 && -z $sqlite_option && $(configured_sources "$1") -ef $top_dir ]] || return 0
+	[ "$("$1/config.status" --config | tr -d "'")" = 'CFLAGS=-O2 -g1' ] || return 0
+	mkdir "$2"
+	(cd "$1" && find . \( -path ./tests -o -path './beside-*' \) -prune -o \
+		\( -name '*.o' -o -name '*.Po' -o -name .dirstamp -o -path ./config.h \) -exec cp -p --parents -t "$2" {} +)
 }
 
 # build DIRECTORY TARGETS [CONFIGURE-OPTIONS…]: TARGETS is one string of make targets ("" for the default one).
@@ -207,20 +293,22 @@ build() {
 	fi
 	mkdir -p "$dir"
 	if [ ! -x "$top_dir/configure" ] || [ ! -f "$top_dir/Makefile.in" ]; then
+		require_programs autoconf autoreconf automake make
 		say "autoreconf"
 		(cd "$top_dir" && run_logged "$dir/autoreconf.log" autoreconf autoreconf -fi)
 	fi
+	require_programs make
+	follow_sources "$dir"
 	set -- "$@" ${sqlite_option:+"$sqlite_option"}
 	if [[ -n $sqlite_option && -f $dir/Makefile && "$("$dir/config.status" --config | tr -d "'") " != *"$sqlite_option "* ]]; then
 		run_logged "$dir/make.log" "make clean" make -C "$dir" clean
 		rm "$dir/Makefile"
 	fi
 	if [ ! -f "$dir/Makefile" ] || [ ! -x "$dir/config.status" ]; then
-		say "configure $* ($dir)"
-		(cd "$dir" && run_logged "$dir/configure.log" configure "$top_dir/configure" "$@")
+		run_configure "$dir" "$@"
 	fi
-	say "make ${targets:-all} ($dir)"
-	run_logged "$dir/make.log" make make -C "$dir" -j"$(nproc)" "${words[@]}"
+	say "make -j$(build_jobs) ${targets:-all} ($dir)"
+	run_make "$dir/make.log" "${words[@]}"
 }
 
 # The files of this source tree, each ended by a NUL: neither what git ignores nor what was built.

@@ -6,6 +6,16 @@ set -euo pipefail
 # shellcheck source=scripts/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
+case ${1:-} in
+'') ;;
+--help | -h)
+	say "Usage: scripts/lint.sh"
+	say "Runs clang-format, cppcheck, shellcheck, flake8 and mypy, and installs those that are missing."
+	exit 0
+	;;
+*) usage_error "unknown option: $1" ;;
+esac
+
 last_unchecked=b312b91 # the files of this commit are not checked
 passed=0
 failed=0

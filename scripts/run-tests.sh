@@ -1,7 +1,10 @@
-#!/usr/bin/env bash
+#!/bin/sh
+# shellcheck shell=bash
 # run-tests.sh - everything that is tested, from a clean checkout: packages, three builds, unit and integration tests.
 # The last line is "N passed, N failed" (unit tests, fuzz targets, other test programs, scenarios and chaos tests).
 # Exit codes: 0 all passed, 1 something failed, 2 bad options.
+# shellcheck source=scripts/check-system.sh
+. "$(dirname "$0")/check-system.sh"
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -233,15 +236,16 @@ build_test_programs() {
 	if [[ $suite == quick || $stage != plain ]]; then
 		options=(CFLAGS='-O0 -g1' check_PROGRAMS="$(test_programs "$dir" "$stage")")
 		is_skipped "$stage" tests/sim/sim || optimized+=(tests/sim/sim)
-		run_logged "$dir/make-rigs.log" "make ${optimized[*]}" make -C "$dir" -j"$(nproc)" "${optimized[@]}" || return 1
+		run_make "$dir/make-rigs.log" "${optimized[@]}"
 	fi
 	# `check` without tests builds the test programs.
-	run_logged "$dir/make-check.log" "make check" make -C "$dir" -j"$(nproc)" check TESTS= "${options[@]}"
+	run_make "$dir/make-check.log" check TESTS= "${options[@]}"
 }
 
 export GRIZZLY_TESTS_NPM=$top_dir/build-npm # the three builds share the clients
 if [ "${GRIZZLY_TESTS_PART:-packages}" = packages ]; then
 	install_packages "${build_packages[@]}" python3
+	require_programs python3
 	if [ "$suite" != quick ]; then
 		install_packages chromium-driver iproute2 libsqlite3-mod-spatialite nftables vde-switch vde-wirefilter
 		install_packages kcat nng-utils
@@ -273,7 +277,10 @@ if [ -n "${GRIZZLY_TESTS_PART:-}" ]; then
 	scenario_options=()
 	[ -z "$filter" ] || scenario_options=(--filter "$filter")
 	case $GRIZZLY_TESTS_PART in
-	plain:build) build_for_tests plain --enable-werror CFLAGS='-O2 -g1' LDFLAGS="$linker" || true ;;
+	plain:build)
+		[ "$suite" != quick ] || copy_objects "$top_dir/build" "$dir"
+		build_for_tests plain --enable-werror CFLAGS='-O2 -g1' LDFLAGS="$linker" || true
+		;;
 	[at]san:build)
 		# -Og compiles faster, and the plain build checks the warnings. Without PIE, a process starts faster.
 		build_for_tests "$stage" "--enable-$stage" CFLAGS='-Og -g1' LDFLAGS="-no-pie $linker" || true

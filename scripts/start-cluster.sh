@@ -1,6 +1,9 @@
-#!/usr/bin/env bash
+#!/bin/sh
+# shellcheck shell=bash
 # start-cluster.sh - from a checkout to an answering cluster: packages, build, start, wait until it is ready.
 # Exit codes: 0 the cluster runs (started now or before), 1 it does not and the reason was printed, 2 bad options.
+# shellcheck source=scripts/check-system.sh
+. "$(dirname "$0")/check-system.sh"
 set -euo pipefail
 # shellcheck source=scripts/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -50,7 +53,8 @@ print_help() {
 	  --standby         wait in the background until the cluster gets ADD REPLICA ADDRESS:PORT
 
 	The other options about settings are for the first start; later starts read DIR/cluster.json, and may repeat them.
-	If the cluster runs already, the script says so. If only the supervisor has died, a new one takes over the nodes.
+	If the cluster runs already, the script says so, and warns of each option that would change it.
+	If only the supervisor has died, a new one takes over the nodes.
 	GRIZZLY_TOKEN sets the access token at the first start; by default a random one is written to DIR/token.
 	Exit codes: 0 running, 1 failed, 2 bad options.
 	END
@@ -347,13 +351,18 @@ start_failed() {
 }
 
 ensure_programs CFLAGS="${CFLAGS:--O2 -g1}"
+require_programs curl
 mkdir -p "$data_dir" || die "cannot create $data_dir"
 data_dir=$(cd "$data_dir" && pwd)
 
 if is_running; then
 	if [ "$joins" = yes ]; then # waits for the vote
 		"$programs_dir/grizzly-supervisor" run --data-dir "$data_dir" "${run_options[@]}" --daemon
+	elif [ "${#run_options[@]}" -gt 0 ]; then # warns of the options that are ignored
+		"$programs_dir/grizzly-supervisor" run --data-dir "$data_dir" "${run_options[@]}" --daemon >/dev/null
 	fi
+	[ "$foreground" = no ] || say "warning: --foreground is ignored: stop the cluster first" >&2
+	[ -z "$sqlite_option" ] || say "warning: a new --with-sqlite takes effect after grizzly-supervisor restart all" >&2
 	wait_until_ready || die "a cluster runs in $data_dir but does not answer; see $data_dir/log"
 	start_partitions
 	say "the cluster in $data_dir is running already"

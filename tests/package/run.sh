@@ -154,6 +154,7 @@ expect "has a user" "$(in_root id grizzly)" "(grizzly)"
 expect "the data directory is private" "$(in_root stat -c '%a %U' /var/lib/grizzly)" "700 grizzly"
 expect "manual pages" "$(find "$root/usr/share/man" -name 'grizzly*' | wc -l)" "6"
 expect "the sink's program runs" "$(in_root grizzly-sink --version)" "grizzly-sink"
+expect "make-certs.sh runs" "$(in_root /usr/share/grizzly/scripts/make-certs.sh --help)" "Usage"
 expect "the service file is clean" "$(in_root systemd-analyze verify --man=no grizzly.service 2>&1 | grep -i grizzly ||
 	echo clean)" "clean"
 sed -i "s|^GRIZZLY_OPTIONS=.*|GRIZZLY_OPTIONS=\"--http-port $port --replicas 2\"|" "$root/etc/default/grizzly"

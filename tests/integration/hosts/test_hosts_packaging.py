@@ -75,6 +75,21 @@ def shrink(hosts, count, *variables):
 
 
 @scenario(start=False, timeout_s=120)
+def container_of_the_readme_serves_the_shell_and_other_machines(ctx):
+    command, options = re.search(r"(docker run .* grizzly (--.*))", packaged(ctx, "../README.md")).groups()
+    assert command in packaged(ctx, "../scripts/container.txt")
+    container, outside = Peers(ctx, 2)
+    directory = os.path.join(ctx.directory, "volume")
+    succeeds(container.run(os.path.join(ctx.source_dir, "scripts", "start-cluster.sh"), "--data-dir", directory,
+                           *options.split()))
+    shell = os.path.join(ctx.build_dir, "grizzly")
+    succeeds(container.run(shell, "--data-dir", directory, "CREATE TABLE t AS SELECT 'Bo'"))
+    succeeds(outside.run(shell, "--url", "http://%s:8080" % container.address, "--token-file", directory + "/token",
+                         "SELECT * FROM t"), "Bo")
+    succeeds(container.run(shell + "-supervisor", "stop", "--data-dir", directory))
+
+
+@scenario(start=False, timeout_s=120)
 def containers_form_a_cluster_that_shrinks_and_restarts(ctx):
     entrypoint = json.loads(re.search(r"^ENTRYPOINT (.*)", packaged(ctx, "Dockerfile"), re.M).group(1))
     assert entrypoint == ["grizzly-supervisor", "run", "--data-dir", "/var/lib/grizzly"]
