@@ -30,13 +30,10 @@ static enum query_code run_job(struct remote_job *job, struct query_conn *c, str
 
 /* ---- INSERT INTO table SELECT …, which alone needs the other nodes */
 
-/* The SELECT alone, as a request; one whose tables are all of one node in parentheses, so that it may be sent there
- * whole. *text is its SQL. */
-static enum query_code take_select(const struct federated_request *fr, const struct remote_fill_parts *parts,
-				   struct query_request *request, struct query_statement *statement, struct buf *text,
-				   struct federated_request **select, struct query_error *error)
+/* Appends the SELECT alone; in parentheses if its tables are all of one node, so that it may be sent there whole. */
+static enum query_code put_select(struct buf *text, const struct query_statement *whole,
+				  const struct remote_fill_parts *parts, struct query_error *error)
 {
-	const struct query_statement *whole = &fr->request->statements[0];
 	const char *sql = whole->sql + parts->select;
 	size_t len = parts->select_end - parts->select;
 	struct federated_text *found;
@@ -46,26 +43,9 @@ static enum query_code take_select(const struct federated_request *fr, const str
 		return error->code;
 	alone = found->statements[0].one_address && !found->statements[0].names_local && whole->param_count == 0;
 	federated_text_free(found);
-	if (alone)
-		buf_puts(text, "SELECT * FROM (");
-	buf_put(text, sql, len);
-	if (alone)
-		buf_puts(text, "\n)"); /* it may end in a comment */
+	buf_printf(text, alone ? "SELECT * FROM (%.*s\n)" : "%.*s", (int)len, sql); /* it may end in a comment */
 	buf_put_u8(text, '\0');
-	if (text->failed)
-		return query_error_set(error, QUERY_INTERNAL, "out of memory");
-	*statement = *whole;
-	statement->sql = (const char *)text->data;
-	statement->sql_len = text->len - 1;
-	*request = *fr->request;
-	request->document = NULL;
-	request->statements = statement;
-	request->from_statements = false;
-	request->format = QUERY_ROWS;
-	if (federated_request_scan(select, request, error) != QUERY_OK)
-		return error->code;
-	(*select)->hops = fr->hops;
-	return QUERY_OK;
+	return text->failed ? query_error_set(error, QUERY_INTERNAL, "out of memory") : QUERY_OK;
 }
 
 static enum query_code fill_by_select(struct remote_job *job, struct query_conn *c,
@@ -74,11 +54,19 @@ static enum query_code fill_by_select(struct remote_job *job, struct query_conn 
 {
 	const struct federated_request *fr = job->request;
 	struct federated_request *select = NULL;
-	struct query_statement statement;
-	struct query_request request;
+	struct query_request request = *fr->request;
+	struct query_statement statement = request.statements[0];
 	struct buf text = {0}, rows = {0};
-	enum query_code code = take_select(fr, parts, &request, &statement, &text, &select, error);
+	enum query_code code = put_select(&text, &statement, parts, error);
 
+	statement.sql = (const char *)text.data;
+	statement.sql_len = text.len - 1;
+	request.document = NULL;
+	request.statements = &statement;
+	request.from_statements = false;
+	request.format = QUERY_ROWS;
+	if (code == QUERY_OK)
+		code = federated_request_scan(&select, &request, error);
 	if (code == QUERY_OK) {
 		job->request = select;
 		code = run_job(job, c, &rows, error);
@@ -143,6 +131,6 @@ enum query_code fill_here(const struct federation *f, struct query_conn *c, cons
 	if (code == QUERY_OK)
 		remote_asker_put(job.asker, remote);
 	buf_fini(&rows);
-	remote_job_fini(&job);
+	remote_asker_fini(job.asker);
 	return code;
 }

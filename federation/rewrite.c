@@ -15,7 +15,6 @@ struct rewrite {
 	struct remote_query *q;
 	const struct federated_text *text;
 	const char *sql;
-	char *plain; /* the same without what only the other node can heed; owned */
 	struct query_error *error;
 	struct buf out;
 	enum query_code code;
@@ -34,37 +33,26 @@ static bool has_word(const char *text, size_t len, const char *words)
 	return false;
 }
 
-static enum query_code find_schema(struct remote_query *q, struct remote_table *table, const char *source,
-				   bool *refused, struct query_error *error)
+/* Adds the table with its schema, or finds it. Frees module and source, which are NULL if memory ran out. */
+static enum query_code get_table(struct remote_query *q, struct remote_table **out, char *module, char *source,
+				 struct remote_lookup *l)
 {
-	const struct remote_name name = {table->address, table->name};
-	struct query_error theirs = {.statement = -1};
-	enum query_code code;
+	struct remote_table *t =
+	    module != NULL && source != NULL ? remote_table_add(q, module, l->address, l->name, l->table) : NULL;
+	enum query_code code = t != NULL ? QUERY_OK : query_error_set(l->error, QUERY_INTERNAL, "out of memory");
 
-	*refused = false;
-	if (table->schema != NULL)
-		return QUERY_OK;
-	code = remote_schemas_get(q->schemas, &table->schema, q->asker, &name, source, table->bare_name, &table->cached,
-				  error, &theirs);
-	*refused = code != QUERY_OK && theirs.code == QUERY_SQL_ERROR;
-	if (code == QUERY_OK && !table->cached)
-		code = remote_table_note_version(table, table->schema->version, error);
+	if (t != NULL && t->schema == NULL) {
+		code = remote_schemas_get(q->schemas, &t->schema, l, source, &t->cached);
+		if (code == QUERY_OK && !t->cached)
+			code = remote_table_note_version(t, t->schema->version, l->error);
+	}
+	/* RIGHT and FULL JOIN remember by their rowids which rows have found another. */
+	if (t != NULL && code == QUERY_OK && (q->traits.outer_joins || q->number_rows))
+		t->numbered = t->schema->rowid_name == NULL && !t->schema->without_rowid;
+	sqlite3_free(module);
+	sqlite3_free(source);
+	*out = t;
 	return code;
-}
-
-/* RIGHT and FULL JOIN remember by their rowids which rows have found another. */
-static void settle_numbered(const struct rewrite *w, struct remote_table *table)
-{
-	table->numbered = table->numbered || ((w->q->traits.outer_joins || w->q->number_rows) &&
-					      table->schema->rowid_name == NULL && !table->schema->without_rowid);
-}
-
-static void put_module_name(struct buf *out, const struct federated_ref *ref)
-{
-	buf_puts(out, ref->address);
-	buf_put_u8(out, '@');
-	buf_put(out, ref->table, ref->table_len);
-	buf_put_u8(out, '\0');
 }
 
 /* SQLite refuses INDEXED BY when there is no such index. */
@@ -85,34 +73,19 @@ static enum query_code check_hint(const struct rewrite *w, const struct remote_t
 			       sql_shown_len(t.start, t.end), t.start);
 }
 
-static void add_table(struct rewrite *w, const struct federated_ref *ref)
+static enum query_code add_table(struct rewrite *w, const struct federated_ref *ref, struct remote_table **table)
 {
 	char name[FEDERATED_NAME_MAX];
-	struct buf module = {0}, source = {0};
-	struct remote_table *table = NULL;
-	bool refused;
+	struct remote_lookup l = {w->q->asker, ref->address, name, ref->table, w->error, QUERY_OK};
+	enum query_code code;
 
 	federated_ref_name(name, sizeof(name), ref);
-	if (ref->has_arguments && !ref->has_alias) {
-		w->code = query_error_set(w->error, QUERY_SQL_ERROR,
-					  "%s: with arguments it needs an alias here: %s(…) AS x", name, name);
-		return;
-	}
-	put_module_name(&module, ref);
-	federated_ref_put_shipped(NULL, &source, ref);
-	buf_put_u8(&source, '\0');
-	if (!module.failed && !source.failed)
-		table = remote_table_add(w->q, (const char *)module.data, ref->address, name, ref->table);
-	if (table == NULL)
-		w->code = query_error_set(w->error, QUERY_INTERNAL, "out of memory");
-	else
-		w->code = find_schema(w->q, table, (const char *)source.data, &refused, w->error);
-	if (w->code == QUERY_OK) {
-		settle_numbered(w, table);
-		w->code = check_hint(w, table, ref);
-	}
-	buf_fini(&module);
-	buf_fini(&source);
+	if (ref->has_arguments && !ref->has_alias)
+		return query_error_set(w->error, QUERY_SQL_ERROR,
+				       "%s: with arguments it needs an alias here: %s(…) AS x", name, name);
+	code = get_table(w->q, table, sqlite3_mprintf("%s@%s", ref->address, ref->table),
+			 sqlite3_mprintf("main.\"%w\"", ref->table), &l);
+	return code == QUERY_OK ? check_hint(w, *table, ref) : code;
 }
 
 /* Columns that are expressions are so here, too: a plus takes the affinity that a column would have. */
@@ -151,15 +124,12 @@ static bool has_expression(const struct remote_table *table)
  * that keeps them so. */
 static void put_table(void *arg, struct buf *out, const struct federated_ref *ref)
 {
-	struct remote_query *q = arg;
-	struct buf name = {0};
-	struct remote_table *table;
+	struct rewrite *w = arg;
+	struct remote_table *table = NULL;
 
-	put_module_name(&name, ref);
-	table = !name.failed ? remote_table_find(q, (const char *)name.data) : NULL;
-	out->failed = out->failed || name.failed;
-	buf_fini(&name);
-	if (table == NULL || !has_expression(table)) {
+	if (w->code != QUERY_OK || (w->code = add_table(w, ref, &table)) != QUERY_OK)
+		return;
+	if (!has_expression(table)) {
 		federated_ref_put_local(NULL, out, ref);
 		return;
 	}
@@ -213,36 +183,27 @@ static bool depends_on_encoding(const char *text, size_t len)
 static bool add_query(struct rewrite *w, const struct federated_query *query)
 {
 	const struct federated_ref *ref = &w->text->refs[query->first_ref];
-	char name[FEDERATED_NAME_MAX], module[FEDERATED_ADDRESS_MAX + 64];
+	char name[FEDERATED_NAME_MAX];
 	struct query_error error = {.statement = -1};
-	struct remote_table *table = NULL;
+	struct remote_lookup l = {w->q->asker, ref->address, name, NULL, &error, QUERY_OK};
+	struct remote_table *table;
 	struct buf source = {0};
 	enum query_code code;
-	bool refused = false;
 
 	federated_ref_name(name, sizeof(name), ref);
-	snprintf(module, sizeof(module), "%s@(subquery %zu)", ref->address, w->q->table_count + 1);
-	buf_put_u8(&source, '(');
 	federated_text_rewrite(&source, w->text, w->sql, query->start, query->end, federated_ref_put_shipped, NULL);
-	buf_puts(&source, "\n)"); /* it may end in a comment */
-	buf_put_u8(&source, '\0');
-	if (!source.failed)
-		table = remote_table_add(w->q, module, ref->address, name, NULL);
-	if (table == NULL) {
-		buf_fini(&source);
-		w->code = query_error_set(w->error, QUERY_INTERNAL, "out of memory");
-		return false;
-	}
-	code = find_schema(w->q, table, (const char *)source.data, &refused, &error);
+	buf_put_u8(&source, '\n'); /* it may end in a comment */
+	code = get_table(w->q, &table, sqlite3_mprintf("%s@(subquery %d)", ref->address, (int)w->q->table_count + 1),
+			 source.failed ? NULL : sqlite3_mprintf("(%.*s)", (int)source.len, source.data), &l);
 	buf_fini(&source);
 	if (code == QUERY_OK && (strcmp(table->schema->encoding, w->q->encoding) == 0 ||
 				 !depends_on_encoding(w->sql + query->start, query->end - query->start))) {
-		settle_numbered(w, table);
 		put_select(&w->out, table);
 		return true;
 	}
-	remote_table_drop(w->q, table);
-	if (!refused && code != QUERY_OK) {
+	if (table != NULL)
+		remote_table_drop(w->q, table);
+	if (l.refused != QUERY_SQL_ERROR && code != QUERY_OK) {
 		*w->error = error;
 		w->code = code;
 	}
@@ -275,32 +236,6 @@ static bool has_row_list(const char *sql, size_t len)
 	return false;
 }
 
-/* The text without INDEXED BY and NOT INDEXED: how a table is searched is its own node's to choose. */
-static char *copy_without_hints(const struct federated_text *text, const char *sql, size_t len)
-{
-	char *copy = malloc(len + 1);
-	size_t i;
-
-	if (copy == NULL)
-		return NULL;
-	memcpy(copy, sql, len);
-	copy[len] = '\0';
-	for (i = 0; i < text->ref_count; i++)
-		memset(copy + text->refs[i].hint, ' ', text->refs[i].hint_end - text->refs[i].hint);
-	return copy;
-}
-
-static void put_text(struct rewrite *w, size_t start, size_t end)
-{
-	size_t i;
-
-	for (i = 0; i < w->text->ref_count && w->code == QUERY_OK; i++)
-		if (w->text->refs[i].start >= start && w->text->refs[i].end <= end)
-			add_table(w, &w->text->refs[i]);
-	if (w->code == QUERY_OK)
-		federated_text_rewrite(&w->out, w->text, w->plain, start, end, put_table, w->q);
-}
-
 void remote_note_traits(struct remote_traits *traits, const char *sql, size_t len)
 {
 	traits->row_lists = traits->row_lists || has_row_list(sql, len);
@@ -315,26 +250,28 @@ static enum query_code rewrite_text(struct rewrite *w, size_t len)
 	const struct federated_text *text = w->text;
 	size_t i;
 	size_t at = text->statements[0].verb == FEDERATED_PLAN ? text->statements[0].body : 0;
+	char *plain = malloc(len);
 
-	w->plain = copy_without_hints(text, w->sql, len);
-	if (w->plain == NULL)
-		return w->code = query_error_set(w->error, QUERY_INTERNAL, "out of memory");
+	if (plain == NULL)
+		return query_error_set(w->error, QUERY_INTERNAL, "out of memory");
+	/* INDEXED BY and NOT INDEXED are dropped, because a table's own node chooses how to search it. */
+	memcpy(plain, w->sql, len);
+	for (i = 0; i < text->ref_count; i++)
+		memset(plain + text->refs[i].hint, ' ', text->refs[i].hint_end - text->refs[i].hint);
 	remote_note_traits(&w->q->traits, w->sql, len);
 	for (i = 0; i < text->query_count && w->code == QUERY_OK; i++) {
 		const struct federated_query *query = &text->queries[i];
 
 		if (!is_worth_sending(w->q, text, query, w->sql))
 			continue;
-		put_text(w, at, query->start);
+		federated_text_rewrite(&w->out, text, plain, at, query->start, put_table, w);
 		at = query->start;
 		if (w->code == QUERY_OK && add_query(w, query))
 			at = query->end;
 	}
-	if (w->code == QUERY_OK)
-		put_text(w, at, len);
+	federated_text_rewrite(&w->out, text, plain, at, len, put_table, w);
 	buf_put_u8(&w->out, '\0');
-	if (w->code == QUERY_OK && w->out.failed)
-		w->code = query_error_set(w->error, QUERY_INTERNAL, "out of memory");
+	free(plain);
 	return w->code;
 }
 
@@ -366,7 +303,6 @@ enum query_code remote_rewrite(struct remote_query *q, const struct federated_re
 			out->statements[i].sql = (const char *)buf_take(&w.out, &(size_t){0});
 		}
 		buf_fini(&w.out);
-		free(w.plain);
 		if (code != QUERY_OK && from->statement_count > 1)
 			error->statement = (int)i;
 	}

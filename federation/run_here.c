@@ -8,7 +8,6 @@
 #include "federation/rewrite.h"
 #include "federation/run_passes.h"
 #include "federation/scan/scan.h"
-#include "federation/scan/scan_cursor.h"
 #include "federation/scan/virtual_table.h"
 #include "common/query/typed_rows.h"
 
@@ -51,16 +50,12 @@ static enum query_outcome run_in_snapshot(struct remote_query *q, struct run *r,
 	statement_cache_free(c->cache);
 	c->cache = shared;
 	remote_vtab_unregister(q, c->db);
-	if (outcome != QUERY_ANSWERED) {
-		conn_rollback(c);
-		return outcome;
-	}
-	rc = conn_control(c, CONN_COMMIT);
-	if (rc != SQLITE_OK) {
+	if (outcome == QUERY_ANSWERED && (rc = conn_control(c, CONN_COMMIT)) != SQLITE_OK) {
 		conn_error(c, rc, r->error);
-		conn_rollback(c);
-		return QUERY_FAILED;
+		outcome = QUERY_FAILED;
 	}
+	if (outcome != QUERY_ANSWERED)
+		conn_rollback(c);
 	return outcome;
 }
 
@@ -166,16 +161,11 @@ void remote_job_init(struct remote_job *job, const struct federation *f, const s
 	*job = (struct remote_job){.federation = f, .request = fr, .limits = limits};
 	job->asker = &job->own_asker;
 	job->own_asker = (struct remote_asker){.pool = f->pool,
-					   .access = f->access,
-					   .deadline_ms = limits->deadline_ms,
-					   .cancelled = limits->cancelled,
-					   .hops = fr->hops};
+					       .access = f->access,
+					       .deadline_ms = limits->deadline_ms,
+					       .cancelled = limits->cancelled,
+					       .hops = fr->hops};
 	remote_asker_init(job->asker);
-}
-
-void remote_job_fini(struct remote_job *job)
-{
-	remote_asker_fini(job->asker);
 }
 
 enum query_outcome remote_job_run(struct remote_job *job, const struct run *fresh)
@@ -200,7 +190,6 @@ enum query_outcome remote_job_run(struct remote_job *job, const struct run *fres
 
 		outcome = begin(&q, &r, job, &again);
 		number_rows = q.number_rows;
-		remote_rows_free(&q);
 		remote_scans_free(&q);
 		remote_tables_free(&q);
 	}
@@ -225,6 +214,6 @@ enum query_outcome run_here(const struct federation *f, struct query_conn *c, co
 	job.sink = sink;
 	job.started_us = started_us;
 	outcome = remote_job_run(&job, &fresh);
-	remote_job_fini(&job);
+	remote_asker_fini(job.asker);
 	return outcome;
 }

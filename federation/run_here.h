@@ -26,7 +26,7 @@ enum query_outcome run_here(const struct federation *f, struct query_conn *c, co
 struct remote_query;
 
 struct remote_job {
-	struct remote_asker own_asker; /* of remote_job_init() */
+	struct remote_asker own_asker; /* of remote_job_init(); for remote_asker_fini() */
 	struct remote_asker *asker;
 	const struct federation *federation; /* this and what follows: borrowed */
 	const struct federated_request *request;
@@ -45,7 +45,6 @@ struct remote_job {
 
 void remote_job_init(struct remote_job *job, const struct federation *f, const struct federated_request *fr,
 		     const struct query_read_limits *limits);
-void remote_job_fini(struct remote_job *job);
 /* fresh: how each beginning's run starts. */
 enum query_outcome remote_job_run(struct remote_job *job, const struct run *fresh);
 

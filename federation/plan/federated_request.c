@@ -4,41 +4,26 @@
 #include <stdlib.h>
 #include <string.h>
 
-static enum query_code scan_each(struct federated_request *fr, bool *found, struct query_error *error)
-{
-	const struct query_request *request = fr->request;
-	enum query_code code = QUERY_OK;
-	size_t i;
-
-	for (i = 0; i < request->statement_count && code == QUERY_OK; i++) {
-		const struct query_statement *s = &request->statements[i];
-
-		if (!federated_text_possible(s->sql, s->sql_len))
-			continue;
-		code = federated_text_scan(&fr->texts[i], s->sql, s->sql_len, error);
-		if (code != QUERY_OK && request->statement_count > 1)
-			error->statement = (int)i;
-		*found = *found || fr->texts[i] != NULL;
-	}
-	return code;
-}
-
 enum query_code federated_request_scan(struct federated_request **out, struct query_request *request,
 				       struct query_error *error)
 {
-	struct federated_request *fr = calloc(1, sizeof(*fr));
+	struct federated_request *fr = calloc(1, sizeof(*fr) + request->statement_count * sizeof(fr->texts[0]));
 	enum query_code code = QUERY_OK;
 	bool found = false;
 
 	*out = NULL;
-	if (fr != NULL) {
-		fr->request = request;
-		fr->texts = calloc(request->statement_count, sizeof(struct federated_text *));
+	if (fr == NULL)
+		return query_error_set(error, QUERY_INTERNAL, "out of memory");
+	fr->request = request;
+	for (size_t i = 0; i < request->statement_count && code == QUERY_OK; i++) {
+		const struct query_statement *s = &request->statements[i];
+
+		if (federated_text_possible(s->sql, s->sql_len))
+			code = federated_text_scan(&fr->texts[i], s->sql, s->sql_len, error);
+		if (code != QUERY_OK && request->statement_count > 1)
+			error->statement = (int)i;
+		found = found || fr->texts[i] != NULL;
 	}
-	if (fr == NULL || fr->texts == NULL)
-		code = query_error_set(error, QUERY_INTERNAL, "out of memory");
-	if (code == QUERY_OK)
-		code = scan_each(fr, &found, error);
 	if (code == QUERY_OK && found)
 		*out = fr;
 	else
@@ -140,12 +125,7 @@ enum query_code federated_request_plan(const struct federated_request *fr, enum 
 
 void federated_request_free(struct federated_request *fr)
 {
-	size_t i;
-
-	if (fr == NULL)
-		return;
-	for (i = 0; fr->texts != NULL && i < fr->request->statement_count; i++)
+	for (size_t i = 0; fr != NULL && i < fr->request->statement_count; i++)
 		federated_text_free(fr->texts[i]);
-	free(fr->texts);
 	free(fr);
 }

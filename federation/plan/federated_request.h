@@ -12,9 +12,9 @@
 #include "common/api/request.h"
 
 struct federated_request {
-	struct query_request *request; /* as the client wrote it; borrowed or owned as the holder says */
-	struct federated_text **texts; /* of each of request->statements; an entry is NULL when it has no reference */
-	unsigned hops;                 /* nodes that have passed the request on before this one */
+	struct query_request *request;  /* as the client wrote it; borrowed or owned as the holder says */
+	unsigned hops;                  /* nodes that have passed the request on before this one */
+	struct federated_text *texts[]; /* of each of request->statements; an entry is NULL when it has no reference */
 };
 
 /* What becomes of a request with references. */

@@ -1,41 +1,38 @@
 /* ship_request.c - see ship_request.h. */
 #include "federation/plan/ship_request.h"
 
-static void put_params(struct buf *out, const struct query_statement *s)
+#include <inttypes.h>
+
+void ship_put_statement(struct buf *out, const struct query_statement *s)
 {
 	bool named = s->param_count > 0 && s->params[0].name != NULL;
-	size_t i;
 
-	if (s->param_count == 0)
-		return;
-	buf_puts(out, ",\"params\":");
-	buf_puts(out, named ? "{" : "[");
-	for (i = 0; i < s->param_count; i++) {
-		if (i > 0)
-			buf_put_u8(out, ',');
+	buf_puts(out, "\"sql\":");
+	json_put_string(out, s->sql, s->sql_len);
+	for (size_t i = 0; i < s->param_count; i++) {
+		buf_puts(out, i > 0 ? "," : named ? ",\"params\":{" : ",\"params\":[");
 		if (named) {
 			json_put_string(out, s->params[i].name, strlen(s->params[i].name));
 			buf_put_u8(out, ':');
 		}
 		json_put_value(out, &s->params[i].value);
 	}
-	buf_puts(out, named ? "}" : "]");
+	if (s->param_count > 0)
+		buf_puts(out, named ? "}" : "]");
 }
 
 static void put_statement(struct buf *out, const struct query_statement *s, const struct federated_text *scan)
 {
+	struct query_statement shipped = *s;
 	struct buf sql = {0};
 
-	buf_puts(out, "\"sql\":");
-	if (scan == NULL) {
-		json_put_string(out, s->sql, s->sql_len);
-	} else {
+	if (scan != NULL) {
 		federated_text_rewrite(&sql, scan, s->sql, 0, s->sql_len, federated_ref_put_shipped, NULL);
-		json_put_string(out, (const char *)sql.data, sql.len);
+		shipped = (struct query_statement){(const char *)sql.data, sql.len, s->params, s->param_count};
 	}
+	ship_put_statement(out, &shipped);
 	out->failed = out->failed || sql.failed;
 	buf_fini(&sql);
-	put_params(out, s);
 }
 
 static void put_statements(struct buf *out, const struct federated_request *fr)
@@ -49,11 +46,6 @@ static void put_statements(struct buf *out, const struct federated_request *fr)
 		buf_put_u8(out, '}');
 	}
 	buf_put_u8(out, ']');
-}
-
-static void put_uint(struct buf *out, const char *key, uint64_t value)
-{
-	buf_printf(out, ",\"%s\":%llu", key, (unsigned long long)value);
 }
 
 void ship_request_put(struct buf *out, const struct federated_request *fr, enum query_format format, bool integer_texts,
@@ -71,11 +63,11 @@ void ship_request_put(struct buf *out, const struct federated_request *fr, enum 
 	buf_printf(out, ",\"consistency\":\"%s\",\"format\":\"%s\"", consistencies[r->consistency], formats[format]);
 	if (integer_texts)
 		buf_puts(out, ",\"integers\":\"text\"");
-	put_uint(out, "timeout_ms", timeout_ms);
+	buf_printf(out, ",\"timeout_ms\":%" PRIu64, timeout_ms);
 	if (r->min_lsn > 0)
-		put_uint(out, "min_lsn", r->min_lsn);
+		buf_printf(out, ",\"min_lsn\":%" PRIu64, r->min_lsn);
 	if (r->max_lag_ms != UINT64_MAX)
-		put_uint(out, "max_lag_ms", r->max_lag_ms);
+		buf_printf(out, ",\"max_lag_ms\":%" PRIu64, r->max_lag_ms);
 	if (r->request_id != NULL) {
 		buf_puts(out, ",\"request_id\":");
 		json_put_string(out, r->request_id, strlen(r->request_id));

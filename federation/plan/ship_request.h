@@ -13,5 +13,7 @@
  * memory. */
 void ship_request_put(struct buf *out, const struct federated_request *fr, enum query_format format, bool integer_texts,
 		      uint64_t timeout_ms);
+/* Appends the members "sql" and "params", without braces. */
+void ship_put_statement(struct buf *out, const struct query_statement *s);
 
 #endif

@@ -7,11 +7,14 @@
 
 #include <assert.h>
 #include <inttypes.h>
+#include <sqlite3.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "common/base/clock.h"
 #include "common/client/retry.h"
+#include "federation/plan/ship_request.h"
 
 #define RETRY_MS       10 /* before a partition is asked again */
 #define CANCEL_LOOK_US 20000
@@ -134,18 +137,6 @@ void remote_asker_put(const struct remote_asker *a, struct buf *out)
 	buf_puts(out, "]");
 }
 
-static void tally_begin(struct remote_tally *t)
-{
-	if (t->under_way++ == 0)
-		t->since_us = clock_mono_us();
-}
-
-static void tally_end(struct remote_tally *t)
-{
-	if (--t->under_way == 0)
-		t->us += clock_mono_us() - t->since_us;
-}
-
 /* ---- errors */
 
 const char *remote_failure_text(enum db_err err)
@@ -197,34 +188,40 @@ static void fail_refused(struct source *s, struct query_error *error, const stru
 	if (s->at.partition != 0 && is_about_request(theirs)) {
 		query_error_set(error, theirs->code, "%s", theirs->message);
 		error->reason = theirs->reason;
-		return;
-	}
-	if (s->at.partition != 0 && (theirs->code == QUERY_TIMEOUT || theirs->reason == QUERY_REASON_CUT_GONE)) {
+	} else if (s->at.partition != 0 && (theirs->code == QUERY_TIMEOUT || theirs->reason == QUERY_REASON_CUT_GONE)) {
 		fail(s, error, theirs->code, theirs->message, "");
 		error->reason = theirs->reason;
-		return;
-	}
-	if (theirs->code == QUERY_UNAUTHORIZED) {
+	} else if (theirs->code == QUERY_UNAUTHORIZED) {
 		fail(s, error, QUERY_REMOTE_ERROR, remote_token_text(s->has_token), "");
-		return;
-	}
-	if (strncmp(theirs->message, "no such table: main.", 20) == 0) {
+	} else if (strncmp(theirs->message, "no such table: main.", 20) == 0) {
 		fail(s, error, QUERY_REMOTE_ERROR, "that node has no such table", "");
-		return;
+	} else {
+		snprintf(what, sizeof(what), "that node answered %s", query_code_name(theirs->code));
+		fail(s, error, QUERY_REMOTE_ERROR, what, theirs->message);
 	}
-	snprintf(what, sizeof(what), "that node answered %s", query_code_name(theirs->code));
-	fail(s, error, QUERY_REMOTE_ERROR, what, theirs->message);
 }
 
 /* ---- asking */
 
-void remote_put_statement(struct buf *out, const char *sql, size_t len)
+void remote_put_statement(struct buf *out, const struct query_statement *s)
 {
-	if (out->len > 0)
-		buf_put_u8(out, ',');
-	buf_puts(out, "{\"sql\":");
-	json_put_string(out, sql, len);
+	buf_puts(out, out->len > 0 ? ",{" : "{");
+	ship_put_statement(out, s);
 	buf_put_u8(out, '}');
+}
+
+void remote_put_sql(struct buf *out, const char *format, ...)
+{
+	va_list ap;
+	char *sql;
+
+	va_start(ap, format);
+	sql = sqlite3_vmprintf(format, ap);
+	va_end(ap);
+	out->failed |= sql == NULL;
+	if (sql != NULL)
+		remote_put_statement(out, &(struct query_statement){.sql = sql, .sql_len = strlen(sql)});
+	sqlite3_free(sql);
 }
 
 static void put_body(struct buf *body, const struct source *s, uint64_t timeout_ms)
@@ -310,7 +307,7 @@ static enum query_code start(struct source *s, struct query_error *error)
 	return err == DB_OK ? QUERY_OK : fail_transport(s, error, err, &em);
 }
 
-static struct remote_ask *create_ask(struct remote_asker *a, size_t count, const char *statements, size_t len,
+static struct remote_ask *create_ask(struct remote_asker *a, size_t count, const struct buf *statements,
 				     struct remote_taker taker)
 {
 	struct remote_ask *ask = calloc(1, sizeof(*ask) + count * sizeof(ask->sources[0]));
@@ -321,7 +318,8 @@ static struct remote_ask *create_ask(struct remote_asker *a, size_t count, const
 	ask->taker = taker;
 	ask->count = count;
 	ask->started_ms = clock_coarse_ms();
-	buf_put(&ask->statements, statements, len);
+	buf_put(&ask->statements, statements->data, statements->len);
+	ask->statements.failed |= statements->failed;
 	return ask;
 }
 
@@ -344,7 +342,8 @@ static enum query_code start_all(struct remote_ask **out, struct remote_ask *ask
 		s->under_way = true;
 		if (ask->under_way++ == 0)
 			TAILQ_INSERT_TAIL(&ask->asker->under_way, ask, link);
-		tally_begin(s->tally);
+		if (s->tally->under_way++ == 0)
+			s->tally->since_us = clock_mono_us();
 		code = start(s, error);
 	}
 	if (code == QUERY_OK)
@@ -354,24 +353,23 @@ static enum query_code start_all(struct remote_ask **out, struct remote_ask *ask
 	return code;
 }
 
-enum query_code remote_ask_start(struct remote_ask **out, struct remote_asker *a, const struct remote_name *name,
-				 const char *statements, size_t len, struct remote_taker taker,
-				 struct query_error *error)
+enum query_code remote_ask_start(struct remote_ask **out, struct remote_asker *a, const char *address, const char *name,
+				 const struct buf *statements, struct remote_taker taker, struct query_error *error)
 {
-	struct remote_ask *ask = create_ask(a, 1, statements, len, taker);
+	struct remote_ask *ask = create_ask(a, 1, statements, taker);
 
 	if (ask != NULL) {
-		snprintf(ask->sources[0].at.address, sizeof(ask->sources[0].at.address), "%s", name->address);
-		snprintf(ask->sources[0].name, sizeof(ask->sources[0].name), "%s", name->name);
+		snprintf(ask->sources[0].at.address, sizeof(ask->sources[0].at.address), "%s", address);
+		snprintf(ask->sources[0].name, sizeof(ask->sources[0].name), "%s", name);
 	}
 	return start_all(out, ask, error);
 }
 
 enum query_code remote_ask_partitions(struct remote_ask **out, struct remote_asker *a, const struct remote_group *group,
-				      struct partition_set partitions, const char *statements, size_t len,
+				      struct partition_set partitions, const struct buf *statements,
 				      struct remote_taker taker, struct query_error *error)
 {
-	struct remote_ask *ask = create_ask(a, partition_set_count(partitions), statements, len, taker);
+	struct remote_ask *ask = create_ask(a, partition_set_count(partitions), statements, taker);
 
 	assert(partition_set_count(partitions) > 0);
 	for (unsigned p = 0, i = 0; ask != NULL && (p = partition_set_next(partitions, p)) != 0; i++) {
@@ -392,22 +390,18 @@ static void end_source(struct source *s)
 		TAILQ_REMOVE(&s->ask->asker->under_way, s->ask, link);
 	remote_fetch_free(s->fetch);
 	s->fetch = NULL;
-	tally_end(s->tally);
-}
-
-static void end(struct remote_ask *ask)
-{
-	for (size_t i = 0; i < ask->count; i++)
-		end_source(&ask->sources[i]);
+	if (--s->tally->under_way == 0)
+		s->tally->us += clock_mono_us() - s->tally->since_us;
 }
 
 void remote_ask_free(struct remote_ask *ask)
 {
 	if (ask == NULL)
 		return;
-	end(ask);
-	for (size_t i = 0; i < ask->count; i++)
+	for (size_t i = 0; i < ask->count; i++) {
+		end_source(&ask->sources[i]);
 		rows_reader_free(ask->sources[i].reader);
+	}
 	buf_fini(&ask->statements);
 	free(ask);
 }
@@ -454,11 +448,10 @@ static enum query_code broken(struct source *s, enum db_err err, const struct er
 	return s->at.partition != 0 ? QUERY_OK : start(s, error);
 }
 
-/* The answer's head. DB_BUSY: it is not there. */
-static enum db_err take_head(struct source *s, enum query_code *code, struct query_error *error)
+/* The answer's head. DB_BUSY: it is not there. Any other error is the fetch's. */
+static enum db_err take_head(struct source *s, struct errmsg *em, enum query_code *code, struct query_error *error)
 {
 	const char *content_type;
-	struct errmsg em = {0};
 	char what[80];
 	enum db_err err;
 	int status;
@@ -469,13 +462,9 @@ static enum db_err take_head(struct source *s, enum query_code *code, struct que
 		*code = start(s, error);
 		return DB_OK;
 	}
-	err = remote_fetch_try_head(s->fetch, &status, &content_type, &em);
-	if (err == DB_BUSY)
+	err = remote_fetch_try_head(s->fetch, &status, &content_type, em);
+	if (err != DB_OK)
 		return err;
-	if (err != DB_OK) {
-		*code = broken(s, err, &em, error);
-		return DB_OK;
-	}
 	if (s->at.partition != 0)
 		remote_access_partition_answered(s->ask->asker->access, &s->at);
 	if (s->at.partition != 0 && status == 401 && remote_access_partition_refused(s->ask->asker->access, &s->at)) {
@@ -483,41 +472,28 @@ static enum db_err take_head(struct source *s, enum query_code *code, struct que
 		s->fetch = NULL;
 		return DB_OK;
 	}
-	err = rows_reader_create(&s->reader, status, content_type, NULL, &em);
-	if (err == DB_NOMEM) {
-		*code = fail(s, error, QUERY_INTERNAL, "out of memory for its answer", "");
-	} else if (err != DB_OK) {
-		snprintf(what, sizeof(what), "the server there (HTTP %d) is not a Grizzly node", status);
-		*code = fail(s, error, QUERY_REMOTE_ERROR, what, "");
-	}
+	err = rows_reader_create(&s->reader, status, content_type, NULL, em);
+	if (err == DB_OK || err == DB_NOMEM)
+		return err;
+	snprintf(what, sizeof(what), "the server there (HTTP %d) is not a Grizzly node", status);
+	*code = fail(s, error, QUERY_REMOTE_ERROR, what, "");
 	return DB_OK;
 }
 
 /* Feeds the reader. DB_BUSY: nothing has come. */
-static enum db_err take_piece(struct source *s, enum query_code *code, struct query_error *error)
+static enum db_err take_piece(struct source *s, struct errmsg *em)
 {
-	struct errmsg em = {0};
 	size_t got;
-	enum db_err err;
+	enum db_err err = remote_fetch_try_read(s->fetch, s->ask->piece, sizeof(s->ask->piece), &got, em);
 
-	err = remote_fetch_try_read(s->fetch, s->ask->piece, sizeof(s->ask->piece), &got, &em);
-	if (err == DB_BUSY)
+	if (err != DB_OK)
 		return err;
-	if (err != DB_OK) {
-		*code = broken(s, err, &em, error);
-	} else if (got == 0) {
+	s->tally->bytes += got;
+	if (got == 0)
 		rows_reader_finish(s->reader);
-	} else {
-		s->tally->bytes += got;
-		if (rows_reader_feed(s->reader, s->ask->piece, got) != DB_OK)
-			*code = fail(s, error, QUERY_INTERNAL, "out of memory for its answer", "");
-	}
+	else if (rows_reader_feed(s->reader, s->ask->piece, got) != DB_OK)
+		return DB_NOMEM;
 	return DB_OK;
-}
-
-static bool is_cancelled(const struct remote_ask *ask)
-{
-	return ask->asker->cancelled != NULL && atomic_load(ask->asker->cancelled);
 }
 
 /* Until something comes for any request, or a moment has passed. */
@@ -558,6 +534,7 @@ static int take_others(const struct remote_ask *waited_for)
 static bool take_any(struct remote_ask *ask, enum query_code *code, struct query_error *error)
 {
 	const bool is_long = clock_coarse_ms() >= ask->started_ms + IN_ORDER_MS;
+	struct errmsg em = {0};
 	size_t first = 0;
 
 	while (first < ask->count && !ask->sources[first].under_way)
@@ -565,12 +542,16 @@ static bool take_any(struct remote_ask *ask, enum query_code *code, struct query
 	for (size_t i = 1; i <= ask->count; i++) {
 		size_t at = (ask->current + i) % ask->count;
 		struct source *s = &ask->sources[at];
+		enum db_err err = DB_BUSY;
 
-		if ((at == first || (is_long && s->fetch != NULL && remote_fetch_is_paused(s->fetch))) &&
-		    (s->reader == NULL ? take_head(s, code, error) : take_piece(s, code, error)) != DB_BUSY) {
-			ask->current = at;
-			return true;
-		}
+		if (at == first || (is_long && s->fetch != NULL && remote_fetch_is_paused(s->fetch)))
+			err = s->reader == NULL ? take_head(s, &em, code, error) : take_piece(s, &em);
+		if (err == DB_BUSY)
+			continue;
+		if (err != DB_OK)
+			*code = broken(s, err, &em, error);
+		ask->current = at;
+		return true;
 	}
 	return false;
 }
@@ -582,16 +563,11 @@ static enum query_code get_more(struct remote_ask *ask, bool wait, bool *busy, s
 	enum query_code code = QUERY_OK;
 	int taken;
 
-	*busy = false;
-	while (!take_any(ask, &code, error)) {
-		if (!wait) {
-			*busy = true;
-			return QUERY_OK;
-		}
+	while ((*busy = !take_any(ask, &code, error)) && wait) {
 		taken = take_others(ask);
 		if (taken < 0)
 			return fail(s, error, QUERY_REMOTE_ERROR, "another request failed", "");
-		if (is_cancelled(ask))
+		if (ask->asker->cancelled != NULL && atomic_load(ask->asker->cancelled))
 			return fail(s, error, QUERY_TIMEOUT, "the client has gone", "");
 		if (taken == 0)
 			wait_a_moment(ask->asker);
@@ -601,18 +577,17 @@ static enum query_code get_more(struct remote_ask *ask, bool wait, bool *busy, s
 
 static enum remote_event failed(struct remote_ask *ask)
 {
-	end(ask);
+	for (size_t i = 0; i < ask->count; i++)
+		end_source(&ask->sources[i]);
 	return REMOTE_FAILED;
 }
 
 enum remote_event remote_ask_next(struct remote_ask *ask, bool wait, struct query_error *error,
-				  struct query_error *refused)
+				  enum query_code *refused)
 {
 	struct query_error theirs = {.statement = -1};
 	bool busy;
 
-	if (refused != NULL)
-		refused->code = QUERY_OK;
 	for (;;) {
 		struct source *s = &ask->sources[ask->current];
 
@@ -636,7 +611,7 @@ enum remote_event remote_ask_next(struct remote_ask *ask, bool wait, struct quer
 		case ROWS_REFUSED:
 			fail_refused(s, error, &theirs);
 			if (refused != NULL)
-				*refused = theirs;
+				*refused = theirs.code;
 			return failed(ask);
 		case ROWS_BROKEN:
 			fail(s, error, theirs.code, theirs.message, "");

@@ -1,7 +1,7 @@
 /*
  * ask.h - one request of several reads to another node or to some partitions, and the rows that they answer with.
  *
- * The lowest step of a federated query: schema_fetch.c asks for schemas with it, table.c for rows. A remote_asker is
+ * The lowest step of a federated query: schema_cache.c asks for schemas with it, table.c for rows. A remote_asker is
  * what all requests of one query share: where they go through, how long, on whose behalf, and the tally of what each
  * node was asked. On the query's thread, which blocks for the answers; several requests may be under way meanwhile. A
  * read whose connection breaks before a first row came is asked again a few times.
@@ -71,12 +71,6 @@ bool remote_asker_mention(struct remote_asker *a, const char *address);
 /* Counts a step that another partition has answered. "remote" omits it if memory is short. */
 void remote_asker_count_step(struct remote_asker *a, const struct catalog *catalog, unsigned partition, uint64_t us);
 
-/* Who is asked, and what errors name. */
-struct remote_name {
-	const char *address; /* "host:port" */
-	const char *name;    /* "host:port@table" */
-};
-
 /* While the thread waits for one request's answer, take() reads the rows that have come for its other requests.
  * Otherwise the other node's threads may all be busy sending those, and none is left for the answer that is waited for.
  * take() returns 1 when it read rows, 0 when none had come, -1 when it failed; its owner then has the reason. */
@@ -86,12 +80,12 @@ struct remote_taker {
 };
 
 /* Appends a statement's JSON, {"sql":…}, with a comma before it when out has content. */
-void remote_put_statement(struct buf *out, const char *sql, size_t len);
-/* Sends statements, the content of a JSON array [{"sql":…},…] without its brackets. name is copied. QUERY_OK: *out is
- * the caller's; nothing has come yet. */
-enum query_code remote_ask_start(struct remote_ask **out, struct remote_asker *a, const struct remote_name *name,
-				 const char *statements, size_t len, struct remote_taker taker,
-				 struct query_error *error);
+void remote_put_statement(struct buf *out, const struct query_statement *s);
+void remote_put_sql(struct buf *out, const char *format, ...); /* the format is that of sqlite3_mprintf() */
+/* Sends statements, the content of a JSON array [{"sql":…},…] without its brackets. Errors begin with name.
+ * QUERY_OK: *out is the caller's; nothing has come yet. */
+enum query_code remote_ask_start(struct remote_ask **out, struct remote_asker *a, const char *address, const char *name,
+				 const struct buf *statements, struct remote_taker taker, struct query_error *error);
 
 /* How the partitions of a group are asked. */
 struct remote_group {
@@ -105,7 +99,7 @@ struct remote_group {
  * the order of the partitions (large results interleave after 20 s), and REMOTE_DONE follows the last.
  * If one fails, all do. */
 enum query_code remote_ask_partitions(struct remote_ask **out, struct remote_asker *a, const struct remote_group *group,
-				      struct partition_set partitions, const char *statements, size_t len,
+				      struct partition_set partitions, const struct buf *statements,
 				      struct remote_taker taker, struct query_error *error);
 /* Gives up what has not come. NULL is fine. */
 void remote_ask_free(struct remote_ask *ask);
@@ -115,12 +109,12 @@ enum remote_event {
 	REMOTE_ROW,    /* of that result */
 	REMOTE_DONE,   /* all has come, and is good */
 	REMOTE_BUSY,   /* nothing yet, and it was not to be waited for */
-	REMOTE_FAILED, /* *error says why; *refused, if given, what the other node itself said (code OK: nothing) */
+	REMOTE_FAILED, /* *error says why; *refused, if given, what the other node itself said (unchanged: nothing) */
 };
 
 /* The next; wait: blocks for it. */
 enum remote_event remote_ask_next(struct remote_ask *ask, bool wait, struct query_error *error,
-				  struct query_error *refused);
+				  enum query_code *refused);
 /* The row that came last is one of the data: the tally has it. */
 void remote_ask_count_row(struct remote_ask *ask);
 /* For columns and values. NULL before the first event. */

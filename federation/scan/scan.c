@@ -1,12 +1,359 @@
-/* scan.c - see scan.h. */
+/*
+ * scan.c - see scan.h: chooses which part of a statement the other node does: columns, conditions, order, limit.
+ *
+ * xBestIndex turns what SQLite offers into a remote_scan, and idxNum is its id. It pushes every condition it can write,
+ * and lets SQLite check each again: what the other node compares is at least what SQLite would find (scan_sql.h). LIMIT
+ * is pushed only when all conditions are, with constants whose comparison is known to be exact, and none can be hidden.
+ *
+ * Costs are in SQLite's measure, about one for a row stepped over here: a remote row costs some for its way, a request
+ * far more; a scan in a loop asks for many keys at once, so that a key costs little.
+ */
 #include "federation/scan/scan.h"
 
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/array.h"
+#include "federation/scan/scan_keys.h"
+#include "federation/scan/scan_result.h"
+
+#define COST_REQUEST  1000.0
+#define COST_ROW      3.0  /* one that comes over */
+#define COST_LOOK     0.3  /* one that the other node looks at, for a condition without an index */
+#define COST_KEY      40.0 /* one of many keys */
+#define ROWS_UNKNOWN  1000
+#define PREFER_ROWS   2000   /* query.prefer_keys: a scan of more rows than this … */
+#define PREFER_FACTOR 1000.0 /* … is made so much dearer */
+
+/* What is being put together. */
+struct choice {
+	const struct remote_schema *schema;
+	sqlite3_index_info *info;
+	struct remote_shape shape;
+	bool exact;      /* all that SQLite offered is pushed, and the other node decides as SQLite would */
+	double selected; /* share of the rows that remain */
+	bool by_index;
+	bool by_key; /* at most one row */
+	const struct remote_query *q;
+	bool numbered;           /* all rows and columns are fetched */
+	int limit_at, offset_at; /* in info's constraints; -1: none */
+};
+
+/* The collation of constraint i, when it is not the column's own. False: it is one that the other node may not have. */
+static bool find_collation(const struct choice *c, int i, const struct remote_column *column, const char **collation)
+{
+	const char *wanted = sqlite3_vtab_collation(c->info, i), *own = column != NULL ? column->collation : "BINARY";
+	unsigned char op = c->info->aConstraint[i].op;
+
+	*collation = NULL;
+	if (column == NULL || wanted == NULL || op == SQLITE_INDEX_CONSTRAINT_LIKE ||
+	    op == SQLITE_INDEX_CONSTRAINT_GLOB || op == SQLITE_INDEX_CONSTRAINT_ISNULL ||
+	    op == SQLITE_INDEX_CONSTRAINT_ISNOTNULL || sqlite3_stricmp(wanted, own) == 0)
+		return true;
+	*collation = remote_known_collation(wanted);
+	return *collation != NULL;
+}
+
+/* Whether the comparison has one meaning, known now. */
+static bool is_exact(const struct choice *c, int i, const struct remote_column *column)
+{
+	unsigned char op = c->info->aConstraint[i].op;
+	sqlite3_value *value;
+
+	if (op == SQLITE_INDEX_CONSTRAINT_ISNULL || op == SQLITE_INDEX_CONSTRAINT_ISNOTNULL)
+		return true;
+	if (sqlite3_vtab_rhs_value(c->info, i, &value) != SQLITE_OK || value == NULL)
+		return false;
+	if (column == NULL || column->affinity == REMOTE_NUMERIC)
+		return true;
+	return sqlite3_value_type(value) == SQLITE_TEXT || sqlite3_value_type(value) == SQLITE_BLOB;
+}
+
+/* How far a condition narrows things down. */
+static void weigh(struct choice *c, const struct remote_condition *condition, const struct remote_column *column)
+{
+	bool indexed = condition->collation == NULL && (column == NULL || column->indexed);
+
+	switch (condition->op) {
+	case SQLITE_INDEX_CONSTRAINT_EQ:
+	case SQLITE_INDEX_CONSTRAINT_IS:
+		if (condition->collation == NULL && (column == NULL || column->unique) && !condition->is_in)
+			c->by_key = true;
+		c->selected *= condition->is_in ? 0.05 : 0.01;
+		break;
+	case SQLITE_INDEX_CONSTRAINT_ISNULL:
+		c->selected *= 0.1;
+		break;
+	case SQLITE_INDEX_CONSTRAINT_ISNOTNULL:
+		c->selected *= 0.9;
+		return;
+	case SQLITE_INDEX_CONSTRAINT_LIKE:
+	case SQLITE_INDEX_CONSTRAINT_GLOB:
+		c->selected *= 0.25;
+		return;
+	default:
+		c->selected *= 0.25;
+	}
+	c->by_index = c->by_index || indexed;
+}
+
+/*
+ * What must not be pushed, for it would find too little. LIKE and GLOB of an outer join's ON clause: SQLite 3.40 offers
+ * them for the left table, too. An upper bound for texts, unless it is a constant: one of a numeric column makes
+ * numbers of the texts, which are then below any text. A = that may be a part of (a, b) IN (SELECT …): SQLite leaves
+ * that to a virtual table, and then compares without the affinity of what was selected.
+ */
+static bool is_misleading(const struct choice *c, int i, const struct remote_column *column)
+{
+	unsigned char op = c->info->aConstraint[i].op;
+
+	if (op == SQLITE_INDEX_CONSTRAINT_LIKE || op == SQLITE_INDEX_CONSTRAINT_GLOB)
+		return c->q->traits.outer_joins || c->q->traits.left_joins;
+	if (op == SQLITE_INDEX_CONSTRAINT_EQ && c->q->traits.row_lists && sqlite3_vtab_in(c->info, i, -1) == 0)
+		return column != NULL && column->affinity != REMOTE_NUMERIC;
+	if (op != SQLITE_INDEX_CONSTRAINT_LT && op != SQLITE_INDEX_CONSTRAINT_LE)
+		return false;
+	return column != NULL && column->affinity != REMOTE_NUMERIC && !is_exact(c, i, column);
+}
+
+/* A range of texts that the other node may put in another order. Of a column of numbers it is known when its value
+ * is. */
+static bool needs_order(const struct choice *c, int i, const struct remote_column *column,
+			const struct remote_condition *condition)
+{
+	sqlite3_value *value;
+
+	if (!remote_condition_is_range(condition) ||
+	    remote_shape_orders_alike(&c->shape, condition->column, condition->collation))
+		return false;
+	if (sqlite3_vtab_rhs_value(c->info, i, &value) == SQLITE_OK && value != NULL)
+		return sqlite3_value_type(value) == SQLITE_TEXT;
+	return column->affinity != REMOTE_NUMERIC;
+}
+
+static void add_condition(struct choice *c, int i)
+{
+	const struct sqlite3_index_constraint *from = &c->info->aConstraint[i];
+	const struct remote_column *column = from->iColumn >= 0 ? &c->schema->columns[from->iColumn] : NULL;
+	struct remote_condition *condition = &c->shape.conditions[c->shape.condition_count];
+
+	if (c->numbered || is_misleading(c, i, column) || !from->usable || remote_operator(from->op) == NULL ||
+	    from->op == SQLITE_INDEX_CONSTRAINT_MATCH || from->iColumn >= (int)c->schema->column_count ||
+	    (column == NULL && c->schema->rowid_name == NULL) || (column != NULL && column->affinity == REMOTE_NONE) ||
+	    !find_collation(c, i, column, &condition->collation)) {
+		c->exact = false;
+		return;
+	}
+	condition->column = from->iColumn;
+	condition->op = from->op;
+	if (needs_order(c, i, column, condition)) {
+		c->exact = false;
+		return;
+	}
+	condition->is_in = from->op == SQLITE_INDEX_CONSTRAINT_EQ && sqlite3_vtab_in(c->info, i, -1) != 0;
+	if (condition->is_in)
+		sqlite3_vtab_in(c->info, i, 1);
+	c->exact = c->exact && !condition->is_in && is_exact(c, i, column);
+	c->info->aConstraintUsage[i].argvIndex = (int)++c->shape.condition_count;
+	weigh(c, condition, column);
+}
+
+/* Whether the condition gives a value to a hidden column of a partition's virtual table, as f(x) or k = 10 do. */
+static bool is_argument(const struct choice *c, int i)
+{
+	const struct sqlite3_index_constraint *from = &c->info->aConstraint[i];
+	const struct remote_column *column = from->iColumn >= 0 ? &c->schema->columns[from->iColumn] : NULL;
+
+	return c->schema->in_group && from->op == SQLITE_INDEX_CONSTRAINT_EQ && column != NULL && column->hidden &&
+	       column->expression == NULL && sqlite3_stricmp(column->name, "docid") != 0;
+}
+
+/* Whether only the other node's virtual table can check the condition: MATCH, and = with the FTS5 column that is named
+ * like the table. */
+static bool is_match(const struct choice *c, int i)
+{
+	const struct sqlite3_index_constraint *from = &c->info->aConstraint[i];
+
+	if (from->op == SQLITE_INDEX_CONSTRAINT_MATCH)
+		return from->iColumn >= 0;
+	return from->op == SQLITE_INDEX_CONSTRAINT_EQ && from->iColumn >= 0 && c->schema->is_fts5 &&
+	       c->schema->columns[from->iColumn].hidden &&
+	       sqlite3_stricmp(c->schema->columns[from->iColumn].name, "rank") != 0;
+}
+
+/* Takes the MATCH conditions; they are not checked again here. False: one of them needs a table that is to be read
+ * later. */
+static bool add_matches(struct choice *c)
+{
+	int i;
+
+	for (i = 0; i < c->info->nConstraint; i++) {
+		if (!is_match(c, i) && !is_argument(c, i))
+			continue;
+		if (!c->info->aConstraint[i].usable)
+			return false;
+		c->shape.conditions[c->shape.condition_count] =
+		    (struct remote_condition){.column = c->info->aConstraint[i].iColumn,
+					      .op = SQLITE_INDEX_CONSTRAINT_MATCH,
+					      .is_argument = is_argument(c, i)};
+		c->info->aConstraintUsage[i].argvIndex = (int)++c->shape.condition_count;
+		c->info->aConstraintUsage[i].omit = 1;
+		c->selected *= 0.01;
+		c->by_index = true;
+	}
+	return true;
+}
+
+static void add_conditions(struct choice *c)
+{
+	int i;
+
+	for (i = 0; i < c->info->nConstraint; i++) {
+		unsigned char op = c->info->aConstraint[i].op;
+
+		if (op == SQLITE_INDEX_CONSTRAINT_LIMIT && c->info->aConstraint[i].usable)
+			c->limit_at = i;
+		else if (op == SQLITE_INDEX_CONSTRAINT_OFFSET && c->info->aConstraint[i].usable)
+			c->offset_at = i;
+		else if (op == SQLITE_INDEX_CONSTRAINT_LIMIT || op == SQLITE_INDEX_CONSTRAINT_OFFSET)
+			c->exact = false;
+		else
+			add_condition(c, i);
+	}
+}
+
+static void add_orders(struct choice *c)
+{
+	sqlite3_index_info *info = c->info;
+	int i;
+
+	if (c->numbered)
+		return;
+	for (i = 0; i < info->nOrderBy; i++) {
+		int column = info->aOrderBy[i].iColumn;
+
+		if ((column < 0 && c->schema->rowid_name == NULL) ||
+		    (column >= 0 && c->schema->columns[column].affinity == REMOTE_NONE) ||
+		    !remote_shape_orders_alike(&c->shape, column, NULL))
+			return;
+	}
+	for (i = 0; i < info->nOrderBy; i++)
+		c->shape.orders[c->shape.order_count++] = (struct remote_order){
+		    .column = info->aOrderBy[i].iColumn, .descending = info->aOrderBy[i].desc != 0};
+	info->orderByConsumed = info->nOrderBy > 0;
+	c->shape.distinct =
+	    info->nOrderBy > 0 && !c->q->traits.outer_joins && !c->q->number_rows && sqlite3_vtab_distinct(info) >= 2;
+}
+
+static void add_limit(struct choice *c)
+{
+	sqlite3_index_info *info = c->info;
+	int arguments = (int)c->shape.condition_count, i;
+
+	if (c->limit_at < 0 || c->numbered || c->q->traits.where || !c->exact ||
+	    (info->nOrderBy > 0 && !info->orderByConsumed))
+		return;
+	for (i = 0; i < info->nConstraint; i++)
+		if (info->aConstraintUsage[i].argvIndex > 0)
+			info->aConstraintUsage[i].omit = 1;
+	c->shape.limit = arguments;
+	info->aConstraintUsage[c->limit_at].argvIndex = ++arguments;
+	if (c->offset_at >= 0) {
+		c->shape.offset = arguments;
+		info->aConstraintUsage[c->offset_at].argvIndex = ++arguments;
+	}
+}
+
+/* The rows of several partitions arrive interleaved, so SQLite must sort them. An order only serves a LIMIT. */
+static void interleave(struct choice *c)
+{
+	c->info->orderByConsumed = 0;
+	c->shape.distinct = false;
+	if (c->shape.limit < 0)
+		c->shape.order_count = 0;
+}
+
+/* ---- what is asked for */
+
+static bool wants_column(const struct choice *c, size_t column)
+{
+	const struct remote_schema *schema = c->schema;
+	size_t i;
+
+	if ((c->numbered && !schema->columns[column].hidden) ||
+	    (c->info->colUsed & ((sqlite3_uint64)1 << (column < 63 ? column : 63))) != 0 ||
+	    (int)column == schema->rowid_column)
+		return true;
+	for (i = 0; i < c->shape.condition_count; i++)
+		if (c->shape.conditions[i].column == (int)column &&
+		    c->shape.conditions[i].op == SQLITE_INDEX_CONSTRAINT_EQ)
+			return true; /* rows may have to be found by it */
+	for (i = 0; schema->without_rowid && i < schema->key_count; i++)
+		if (schema->key_columns[i] == column)
+			return true; /* SQLite tells rows apart by it */
+	for (i = 0; c->shape.distinct && i < c->shape.order_count; i++)
+		if (c->shape.orders[i].column == (int)column)
+			return true; /* ORDER BY of a SELECT DISTINCT */
+	return false;
+}
+
+static bool wants_rowid(const struct choice *c)
+{
+	size_t i;
+
+	if (c->schema->rowid_name == NULL || c->schema->rowid_column >= 0)
+		return false;
+	if (!c->shape.distinct)
+		return true; /* SQLite does not say whether it needs it */
+	for (i = 0; i < c->shape.order_count; i++)
+		if (c->shape.orders[i].column < 0)
+			return true;
+	return false;
+}
+
+static void add_columns(struct choice *c)
+{
+	struct remote_shape *shape = &c->shape;
+	size_t i;
+
+	for (i = 0; i < c->schema->column_count; i++)
+		if (wants_column(c, i))
+			shape->columns[shape->column_count++] = (int)i;
+	if (wants_rowid(c))
+		shape->columns[shape->column_count++] = REMOTE_ROWID;
+	if (shape->column_count == 0)
+		shape->columns[shape->column_count++] = -2;
+}
+
+/*
+ * A view's or subquery's rows cannot be told apart, and SQLite may take two scans of them together (OR) only if it can:
+ * so there two scans with conditions must look dearer than one without.
+ */
+static void set_cost(struct choice *c)
+{
+	uint64_t known = atomic_load(&c->schema->rows);
+	double rows = known == UINT64_MAX ? ROWS_UNKNOWN : (double)MAX(known, 1), all = COST_REQUEST + COST_ROW * rows,
+	       cost;
+	bool plain = c->shape.condition_count == 0;
+
+	rows = c->by_key ? 1 : MAX(rows * c->selected, 1);
+	cost = COST_KEY + COST_ROW * rows;
+	if (!c->by_index)
+		cost += COST_LOOK * (all / COST_ROW);
+	if (plain || cost > all)
+		cost = all;
+	if (!plain && c->schema->rowid_name == NULL && !c->schema->without_rowid && cost < 0.6 * all)
+		cost = 0.6 * all;
+	if (c->q->prefer_keys && rows > PREFER_ROWS)
+		cost *= PREFER_FACTOR;
+	c->info->estimatedCost = cost;
+	c->info->estimatedRows = (sqlite3_int64)rows;
+}
+
+/* ---- the scans of a query */
 
 static void free_shape(struct remote_shape *shape)
 {
@@ -15,49 +362,43 @@ static void free_shape(struct remote_shape *shape)
 	free(shape->orders);
 }
 
-static void free_scan(struct remote_scan *scan)
-{
-	assert(TAILQ_EMPTY(&scan->results) && scan->whole == NULL && scan->keys == NULL);
-	free_shape(&scan->shape);
-	free(scan->position);
-	free(scan->shape_text);
-	free(scan);
-}
-
 void remote_scans_free(struct remote_query *q)
 {
-	while (q->scan_count > 0)
-		free_scan(q->scans[--q->scan_count]);
+	for (size_t i = 0; i < q->scan_count; i++) {
+		struct remote_scan *scan = q->scans[i];
+
+		row_index_free(scan->whole.index);
+		free(scan->whole.fixed);
+		remote_keys_free(scan);
+		remote_results_free(scan);
+		free_shape(&scan->shape);
+		free(scan);
+	}
 	free(q->scans);
-	q->scans = NULL;
-	q->scan_room = 0;
 }
 
-static void put_shape(struct buf *out, const struct remote_table *table, const struct remote_shape *shape)
+static bool is_same_shape(const struct remote_shape *a, const struct remote_shape *b)
 {
-	size_t i;
+	bool same = a->column_count == b->column_count && a->condition_count == b->condition_count &&
+		    a->order_count == b->order_count && a->distinct == b->distinct && a->limit == b->limit &&
+		    a->offset == b->offset && memcmp(a->columns, b->columns, a->column_count * sizeof(int)) == 0;
 
-	buf_printf(out, "%p", (const void *)table);
-	for (i = 0; i < shape->column_count; i++)
-		buf_printf(out, ",%d", shape->columns[i]);
-	for (i = 0; i < shape->condition_count; i++)
-		buf_printf(out, ";%d:%d:%s:%d", shape->conditions[i].column, shape->conditions[i].op,
-			   shape->conditions[i].collation != NULL ? shape->conditions[i].collation : "",
-			   shape->conditions[i].is_in + 2 * shape->conditions[i].is_argument);
-	for (i = 0; i < shape->order_count; i++)
-		buf_printf(out, "/%d:%d", shape->orders[i].column, shape->orders[i].descending);
-	buf_printf(out, "|%d|%d|%d", shape->distinct, shape->limit, shape->offset);
-	buf_put_u8(out, '\0');
+	for (size_t i = 0; same && i < a->condition_count; i++) {
+		const struct remote_condition *x = &a->conditions[i], *y = &b->conditions[i];
+
+		same = x->column == y->column && x->op == y->op && x->collation == y->collation &&
+		       x->is_in == y->is_in && x->is_argument == y->is_argument;
+	}
+	for (size_t i = 0; same && i < a->order_count; i++)
+		same = a->orders[i].column == b->orders[i].column && a->orders[i].descending == b->orders[i].descending;
+	return same;
 }
 
-static bool fill_positions(struct remote_scan *scan)
+static void fill_positions(struct remote_scan *scan)
 {
 	size_t columns = scan->table->schema->column_count, i;
 	const struct remote_shape *shape = &scan->shape;
 
-	scan->position = malloc((columns + 1) * sizeof(*scan->position));
-	if (scan->position == NULL)
-		return false;
 	for (i = 0; i <= columns; i++)
 		scan->position[i] = -1;
 	for (i = 0; i < shape->column_count; i++) {
@@ -67,62 +408,76 @@ static bool fill_positions(struct remote_scan *scan)
 		    (shape->columns[i] >= 0 && shape->columns[i] == shape->schema->rowid_column))
 			scan->position[columns] = (int)i;
 	}
-	return true;
 }
 
-static bool is_keyed(const struct remote_shape *shape)
+/* The scan of that shape. A new one takes the shape's arrays, and empties it. NULL: no memory. */
+static struct remote_scan *get_scan(struct remote_table *table, struct remote_shape *shape)
 {
-	size_t i;
+	struct remote_query *q = table->query;
+	struct remote_scan *scan;
 
-	for (i = 0; i < shape->condition_count; i++)
-		if (!shape->conditions[i].is_in && !remote_condition_is_unary(&shape->conditions[i]))
-			return true;
-	return false;
-}
-
-static struct remote_scan *create_scan(struct remote_query *q, struct remote_table *table, struct remote_shape *shape)
-{
-	struct remote_scan *scan = calloc(1, sizeof(*scan));
-
-	if (scan == NULL)
+	for (size_t i = 0; i < q->scan_count; i++)
+		if (q->scans[i]->table == table && is_same_shape(&q->scans[i]->shape, shape))
+			return q->scans[i];
+	if (!ARRAY_RESERVE(q->scans, q->scan_room, q->scan_count + 1) ||
+	    (scan = malloc(sizeof(*scan) + (table->schema->column_count + 1) * sizeof(int))) == NULL)
 		return NULL;
-	scan->query = q;
-	scan->table = table;
-	scan->id = q->scan_count;
-	scan->shape = *shape;
+	*scan = (struct remote_scan){.query = q, .table = table, .id = q->scan_count, .shape = *shape};
 	scan->in_loop = true; /* until it is known better */
 	TAILQ_INIT(&scan->results);
-	scan->keyed = is_keyed(shape) && !table->schema->is_partial;
+	scan->keyed = remote_shape_key_width(shape) > 0 && !table->schema->is_partial;
 	snprintf(scan->label, sizeof(scan->label), "#%zu", scan->id);
-	if (ARRAY_RESERVE(q->scans, q->scan_room, q->scan_count + 1) && fill_positions(scan)) {
-		q->scans[q->scan_count++] = scan;
-		return scan;
-	}
-	memset(&scan->shape, 0, sizeof(scan->shape)); /* the caller's still */
-	free_scan(scan);
-	return NULL;
+	fill_positions(scan);
+	*shape = (struct remote_shape){0};
+	return q->scans[q->scan_count++] = scan;
 }
 
-struct remote_scan *remote_scan_add(struct remote_query *q, struct remote_table *table, struct remote_shape *shape)
+static bool make_room(struct choice *c)
 {
-	struct remote_scan *scan = NULL;
-	struct buf text = {0};
-	size_t i, len;
+	size_t constraints = (size_t)c->info->nConstraint, orders = (size_t)c->info->nOrderBy;
 
-	put_shape(&text, table, shape);
-	for (i = 0; !text.failed && i < q->scan_count; i++)
-		if (strcmp(q->scans[i]->shape_text, (const char *)text.data) == 0)
-			break;
-	if (text.failed) {
-		free_shape(shape);
-	} else if (i < q->scan_count) {
-		free_shape(shape);
-		scan = q->scans[i];
-	} else if ((scan = create_scan(q, table, shape)) != NULL) {
-		scan->shape_text = (char *)buf_take(&text, &len);
-	} else {
-		free_shape(shape);
+	c->shape.columns = calloc(c->schema->column_count + 2, sizeof(*c->shape.columns));
+	c->shape.conditions = calloc(constraints + 1, sizeof(*c->shape.conditions));
+	c->shape.orders = calloc(orders + 1, sizeof(*c->shape.orders));
+	return c->shape.columns != NULL && c->shape.conditions != NULL && c->shape.orders != NULL;
+}
+
+int remote_choose(struct remote_table *table, sqlite3_index_info *info)
+{
+	struct choice c = {.schema = table->schema,
+			   .info = info,
+			   .exact = true,
+			   .selected = 1,
+			   .q = table->query,
+			   .numbered = table->numbered || table->statement.len > 0,
+			   .limit_at = -1,
+			   .offset_at = -1};
+	struct remote_scan *scan;
+	int rc;
+
+	c.shape.schema = table->schema;
+	c.shape.other_encoding = strcmp(table->schema->encoding, table->query->encoding) != 0;
+	c.shape.limit = c.shape.offset = -1;
+	rc = !make_room(&c) ? SQLITE_NOMEM : add_matches(&c) ? SQLITE_OK : SQLITE_CONSTRAINT;
+	if (rc != SQLITE_OK) {
+		free_shape(&c.shape);
+		return rc;
 	}
-	buf_fini(&text);
-	return scan;
+	if (c.shape.condition_count == 0)
+		add_conditions(&c);
+	else
+		c.exact = false;
+	add_orders(&c);
+	add_limit(&c);
+	if (partition_set_count(table->partitions) > 1)
+		interleave(&c);
+	add_columns(&c);
+	set_cost(&c);
+	scan = get_scan(table, &c.shape);
+	free_shape(&c.shape);
+	if (scan == NULL)
+		return SQLITE_NOMEM;
+	info->idxNum = (int)scan->id;
+	info->idxStr = scan->label;
+	return SQLITE_OK;
 }

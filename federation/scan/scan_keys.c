@@ -7,9 +7,11 @@
 #include "federation/scan/scan_keys.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 #include <xxhash.h>
 
 #include "common/base/array.h"
+#include "federation/scan/scan_result.h"
 #include "federation/scan/scan_sql.h"
 #include "federation/scan/scan_whole.h"
 
@@ -20,7 +22,7 @@
 #define KEYS_FEW_QUERY   500  /* the same of a subquery or view */
 #define ROUNDS_MAX       8    /* of collecting: a recursive query finds its keys one level at a time */
 #define STRANGE_MAX      1000 /* keys that no collecting pass has seen */
-#define RANGE_ROUNDS_MAX 100 /* the same for ranges in a group, where a query must not run out of passes */
+#define RANGE_ROUNDS_MAX 100  /* the same for ranges in a group, where a query must not run out of passes */
 
 /* One set of values that a scan in a loop looks for. */
 struct remote_key {
@@ -101,11 +103,6 @@ static bool grow_slots(struct remote_keys *keys)
 	return true;
 }
 
-static bool make_room(struct remote_keys *keys)
-{
-	return grow_slots(keys) && ARRAY_RESERVE(keys->all, keys->room, keys->count + 1);
-}
-
 /* The key with these values, added when it is new. NULL: it failed. */
 static struct remote_key *find_key(struct remote_scan *scan, const struct remote_argument *arguments,
 				   struct query_value *values)
@@ -115,7 +112,7 @@ static struct remote_key *find_key(struct remote_scan *scan, const struct remote
 	uint32_t hash;
 	size_t i, at;
 
-	if (!make_room(keys)) {
+	if (!grow_slots(keys) || !ARRAY_RESERVE(keys->all, keys->room, keys->count + 1)) {
 		remote_query_no_memory(scan->query);
 		return NULL;
 	}
@@ -210,66 +207,55 @@ static enum query_code take_row(const struct key_request *r, const struct query_
 	return QUERY_OK;
 }
 
-/* Reads the request's rows to the end or, unless wait, as far as they have come. *read: some have. */
-static enum query_code read_request(struct key_request *r, bool wait, bool *read)
+/* Reads the request's rows to the end or, unless wait, as far as they have come. Returns as remote_taker.take(). */
+static int read_request(struct key_request *r, bool wait)
 {
+	const size_t columns = r->scan->shape.column_count + 1;
 	const struct query_value *values;
-	enum query_code code = QUERY_OK;
-	bool busy = false;
-	size_t i;
+	int taken = 0;
 
-	*read = false;
-	while (code == QUERY_OK && r->ask != NULL && !busy && !repeats_rows(r->scan)) {
-		code = remote_table_next_row(r->scan->table, r->ask, r->scan->shape.column_count + 1, wait, &values,
-					     &busy);
-		*read = *read || !busy;
-		if (code == QUERY_OK && values != NULL) {
-			code = take_row(r, values);
-		} else if (code == QUERY_OK && !busy) {
-			remote_ask_free(r->ask);
-			r->ask = NULL;
-			for (i = 0; i < r->count; i++)
-				r->scan->keys->all[r->first + i].known = true;
-		}
+	for (; r->ask != NULL && !repeats_rows(r->scan); taken = 1) {
+		if (remote_table_next_row(r->scan->table, &r->ask, columns, wait, &values) != QUERY_OK ||
+		    (values != NULL && take_row(r, values) != QUERY_OK))
+			return -1;
+		if (values == NULL && r->ask != NULL)
+			break;
+		for (size_t i = 0; r->ask == NULL && i < r->count; i++)
+			r->scan->keys->all[r->first + i].known = true;
 	}
-	return code;
+	return taken;
 }
 
 /* For remote_taker: another answer is waited for. */
 static int take_meanwhile(void *arg)
 {
-	bool read;
-
-	return read_request(arg, false, &read) == QUERY_OK ? read : -1;
+	return read_request(arg, false);
 }
 
 static enum query_code start_request(struct key_request *r)
 {
 	const struct remote_scan *scan = r->scan;
 	size_t conditions = scan->shape.condition_count, i;
-	struct remote_key_values *keys = calloc(r->count, sizeof(*keys));
 	struct query_value *values = calloc(r->count * conditions, sizeof(*values));
 	struct remote_argument *arguments = calloc(conditions, sizeof(*arguments));
 	struct partition_set owners = {0};
 	struct buf statements = {0};
 	enum query_code code;
 
-	if (keys == NULL || values == NULL || arguments == NULL) {
+	if (values == NULL || arguments == NULL) {
 		code = remote_query_no_memory(scan->query);
 	} else {
 		for (i = 0; i < r->count; i++) {
 			get_values(scan->keys, r->first + i, values + i * conditions);
-			keys[i].values = values + i * conditions;
 			for (size_t j = 0; j < conditions; j++)
-				arguments[j] = (struct remote_argument){.value = keys[i].values[j],
+				arguments[j] = (struct remote_argument){.value = values[i * conditions + j],
 									.skip = scan->shape.conditions[j].is_in};
 			remote_table_add_owners(scan->table, &scan->shape, arguments, &owners);
 		}
-		remote_sql_put_keys(&statements, &scan->shape, keys, r->count);
+		remote_sql_put_keys(&statements, &scan->shape, values, r->count);
 		code = remote_table_ask(scan->table, owners, &statements, (struct remote_taker){take_meanwhile, r},
 					&r->ask);
 	}
-	free(keys);
 	free(values);
 	free(arguments);
 	buf_fini(&statements);
@@ -282,9 +268,7 @@ static size_t share_keys(const struct remote_scan *scan)
 	size_t pending = scan->keys->count - scan->keys->asked, max = remote_sql_keys_max(&scan->shape);
 	size_t share = (pending + REQUESTS_AT_ONCE - 1) / REQUESTS_AT_ONCE;
 
-	if (share < KEYS_PER_REQUEST)
-		share = KEYS_PER_REQUEST;
-	return share < max ? share : max;
+	return MIN(MAX(share, KEYS_PER_REQUEST), max);
 }
 
 /* All keys that were not asked for, a few requests at once. If rows repeat, some keys stay unknown. */
@@ -294,21 +278,19 @@ static enum query_code fetch_keys(struct remote_scan *scan)
 	size_t per_request = share_keys(scan), i, begun = 0, ended = 0;
 	struct remote_keys *keys = scan->keys;
 	enum query_code code = QUERY_OK;
-	bool read;
 
 	keys->rounds++;
 	while (code == QUERY_OK && !repeats_rows(scan) && (keys->asked < keys->count || ended < begun)) {
 		if (keys->asked < keys->count && begun - ended < REQUESTS_AT_ONCE) {
 			struct key_request *r = &requests[begun % REQUESTS_AT_ONCE];
-			size_t left = keys->count - keys->asked;
 
-			*r = (struct key_request){
-			    .scan = scan, .first = keys->asked, .count = left < per_request ? left : per_request};
+			*r = (struct key_request){scan, keys->asked,
+						  .count = MIN(keys->count - keys->asked, per_request)};
 			code = start_request(r);
 			keys->asked += r->count;
 			begun++;
-		} else {
-			code = read_request(&requests[ended++ % REQUESTS_AT_ONCE], true, &read);
+		} else if (read_request(&requests[ended++ % REQUESTS_AT_ONCE], true) < 0) {
+			code = scan->query->error.code;
 		}
 	}
 	for (i = 0; i < REQUESTS_AT_ONCE; i++)
@@ -318,8 +300,8 @@ static enum query_code fetch_keys(struct remote_scan *scan)
 
 /* ---- asking for the table */
 
-/* The conditions that all keys so far have in common; the others are skipped. NULL: no memory. */
-static struct remote_argument *find_fixed(const struct remote_scan *scan)
+/* Asks for the table with the conditions that all keys so far have in common; the others are skipped. */
+static enum query_code start_whole(struct remote_scan *scan)
 {
 	const struct remote_condition *conditions = scan->shape.conditions;
 	const struct remote_keys *keys = scan->keys;
@@ -330,33 +312,23 @@ static struct remote_argument *find_fixed(const struct remote_scan *scan)
 	if (values == NULL || fixed == NULL) {
 		free(values);
 		free(fixed);
-		return NULL;
+		return remote_query_no_memory(scan->query);
 	}
 	if (keys->count > 0)
 		get_values(keys, 0, values);
 	for (i = 0; i < count; i++) {
 		fixed[i].value = values[i]; /* its bytes are in keys->values */
 		fixed[i].skip = !remote_condition_is_unary(&conditions[i]) &&
-				(conditions[i].is_in || scan->whole != NULL || keys->count < 2 ||
+				(conditions[i].is_in || scan->whole.rows != NULL || keys->count < 2 ||
 				 !remote_condition_may_push(&scan->shape, &conditions[i], &values[i]));
 	}
 	for (k = 1; k < keys->count; k++) {
 		get_values(keys, k, values);
-		for (i = 0; i < count; i++) {
-			const struct remote_argument other = {.value = values[i]};
-
-			fixed[i].skip = fixed[i].skip || !remote_arguments_are_same(&fixed[i], &other);
-		}
+		for (i = 0; i < count; i++)
+			fixed[i].skip = fixed[i].skip || !remote_values_are_same(&fixed[i].value, &values[i]);
 	}
 	free(values);
-	return fixed;
-}
-
-static enum query_code start_whole(struct remote_scan *scan)
-{
-	struct remote_argument *fixed = find_fixed(scan);
-
-	return fixed != NULL ? remote_whole_start(scan, fixed) : remote_query_no_memory(scan->query);
+	return remote_whole_start(scan, fixed);
 }
 
 static enum query_code finish_whole(struct remote_scan *scan)
@@ -404,7 +376,7 @@ enum query_code remote_keys_fetch(struct remote_query *q)
 
 bool remote_keys_may_be_missed(const struct remote_scan *scan)
 {
-	return scan->in_loop && scan->keyed && scan->whole == NULL &&
+	return scan->in_loop && scan->keyed && scan->whole.rows == NULL &&
 	       (scan->chosen || (scan->keys != NULL && scan->keys->count > 0));
 }
 
@@ -436,14 +408,6 @@ static bool is_pushable(const struct remote_scan *scan, const struct remote_argu
 	return true;
 }
 
-/* Rows have gone to the client: the table is fetched now. */
-static enum query_code fetch_whole(struct remote_scan *scan)
-{
-	enum query_code code = start_whole(scan);
-
-	return code == QUERY_OK ? finish_whole(scan) : code;
-}
-
 enum query_code remote_keys_look_up(struct remote_scan *scan, const struct remote_argument *arguments,
 				    struct query_value *room, enum remote_key_state *state,
 				    const struct stored_row **first)
@@ -455,7 +419,7 @@ enum query_code remote_keys_look_up(struct remote_scan *scan, const struct remot
 	*state = REMOTE_KEY_IN_WHOLE;
 	if (keys == NULL)
 		return q->error.code;
-	if (remote_whole_is_loaded(scan) && !keys->want_whole) {
+	if (scan->whole.rows != NULL && remote_result_has_ended(scan->whole.rows) && !keys->want_whole) {
 		if (remote_whole_has(scan, arguments))
 			return QUERY_OK;
 		keys->want_whole = true; /* without what was fixed */
@@ -472,8 +436,8 @@ enum query_code remote_keys_look_up(struct remote_scan *scan, const struct remot
 		}
 		keys->want_whole = are_too_many(scan);
 	}
-	if (q->sent)
-		return fetch_whole(scan);
+	if (q->sent) /* rows have gone to the client, so the table is fetched now */
+		return start_whole(scan) == QUERY_OK ? finish_whole(scan) : q->error.code;
 	*state = REMOTE_KEY_MISSED;
 	q->missed = true;
 	q->abort = keys->want_whole;

@@ -1,7 +1,7 @@
 /*
  * scan_keys.h - the rows of a scan in a loop, whose conditions depend on the outer rows: asked for many keys at a time.
  *
- * A key is one set of values for the scan's conditions. scan_cursor.c looks keys up while SQLite runs a pass; those
+ * A key is one set of values for the scan's conditions. virtual_table.c looks keys up during a pass; those
  * that are new are recorded, and run_passes.c has them fetched between two passes. When the keys are a good part of the
  * table, it is fetched whole instead (scan_whole.h). What may fail: whatever fetching may.
  */

@@ -12,7 +12,7 @@
 struct remote_result {
 	TAILQ_ENTRY(remote_result) link;
 	struct remote_scan *scan;
-	struct buf arguments;              /* the values, as put_arguments() writes them */
+	struct buf arguments;              /* the values, as remote_arguments_put() writes them */
 	struct remote_ask *ask;            /* NULL: all has come */
 	struct row_store *store;           /* rows that are kept; NULL: they go by */
 	bool keep;                         /* all rows are in the store, from the first */
@@ -22,19 +22,12 @@ struct remote_result {
 
 /* ---- life */
 
-void remote_result_free(struct remote_result *r)
+static void remote_result_free(struct remote_result *r)
 {
-	if (r == NULL)
-		return;
 	remote_ask_free(r->ask);
 	row_store_free(r->store);
 	buf_fini(&r->arguments);
 	free(r);
-}
-
-void remote_result_list(struct remote_result *r)
-{
-	TAILQ_INSERT_HEAD(&r->scan->results, r, link);
 }
 
 void remote_results_free(struct remote_scan *scan)
@@ -59,24 +52,13 @@ static enum query_code store_row(struct remote_result *r, const struct query_val
 	return code;
 }
 
-/* Takes the next row from the answer; into the store when there is one. QUERY_OK with *values NULL: there is none, or
- * (*busy) none has come and it was not to be waited for. */
-static enum query_code pull(struct remote_result *r, bool wait, const struct query_value **values, bool *busy)
+/* As remote_table_next_row(). The row also goes into the store, if there is one. */
+static enum query_code pull(struct remote_result *r, bool wait, const struct query_value **values)
 {
-	enum query_code code;
+	enum query_code code =
+	    remote_table_next_row(r->scan->table, &r->ask, r->scan->shape.column_count, wait, values);
 
-	*values = NULL;
-	*busy = false;
-	if (r->ask == NULL)
-		return QUERY_OK;
-	code = remote_table_next_row(r->scan->table, r->ask, r->scan->shape.column_count, wait, values, busy);
-	if (code == QUERY_OK && *values != NULL && r->store != NULL)
-		code = store_row(r, *values);
-	if (code == QUERY_OK && *values == NULL && !*busy) {
-		remote_ask_free(r->ask);
-		r->ask = NULL;
-	}
-	return code;
+	return *values != NULL && r->store != NULL ? store_row(r, *values) : code;
 }
 
 /* Rows that went by go into a store from here on. The last one belongs to the answer's reader: it is saved first. */
@@ -91,28 +73,11 @@ static enum query_code begin_store(struct remote_result *r)
 enum query_code remote_result_next(struct remote_result *r, const struct query_value **values)
 {
 	enum query_code code;
-	bool busy;
 
 	r->passing = NULL;
-	code = pull(r, true, values, &busy);
+	code = pull(r, true, values);
 	if (r->store == NULL)
 		r->passing = *values;
-	return code;
-}
-
-enum query_code remote_result_load(struct remote_result *r)
-{
-	const struct query_value *values;
-	enum query_code code = QUERY_OK;
-	bool busy;
-
-	if (r->store == NULL && r->ask != NULL)
-		code = begin_store(r);
-	if (code != QUERY_OK)
-		return code;
-	do
-		code = pull(r, true, &values, &busy);
-	while (code == QUERY_OK && values != NULL);
 	return code;
 }
 
@@ -122,14 +87,13 @@ static int take_meanwhile(void *arg)
 	struct remote_result *r = arg;
 	const struct query_value *values;
 	int taken = 0, i;
-	bool busy;
 
 	if (r->store == NULL && begin_store(r) != QUERY_OK)
 		return -1;
 	for (i = 0; i < MEANWHILE_ROWS && r->ask != NULL; i++) {
-		if (pull(r, false, &values, &busy) != QUERY_OK)
+		if (pull(r, false, &values) != QUERY_OK)
 			return -1;
-		if (busy)
+		if (values == NULL && r->ask != NULL)
 			break;
 		taken = 1;
 	}
@@ -156,13 +120,6 @@ void remote_result_leave(struct remote_result *r)
 
 /* ---- asking */
 
-static void put_arguments(struct buf *out, const struct remote_scan *scan, const struct remote_argument *arguments,
-			  uint64_t limit)
-{
-	remote_arguments_put(out, arguments, scan->shape.condition_count);
-	buf_put_u64le(out, limit);
-}
-
 struct remote_result *remote_result_start(struct remote_scan *scan, const struct remote_argument *arguments,
 					  uint64_t limit, bool keep)
 {
@@ -179,7 +136,7 @@ struct remote_result *remote_result_start(struct remote_scan *scan, const struct
 	r->keep = keep;
 	if (keep)
 		r->store = row_store_create(&scan->query->budget, scan->shape.column_count);
-	put_arguments(&r->arguments, scan, arguments, limit);
+	remote_arguments_put(&r->arguments, arguments, scan->shape.condition_count, limit);
 	if (table->statement.len == 0)
 		remote_sql_put_scan(&statements, &scan->shape, arguments, limit);
 	remote_table_add_owners(table, &scan->shape, arguments, &owners);
@@ -193,6 +150,7 @@ struct remote_result *remote_result_start(struct remote_scan *scan, const struct
 		remote_result_free(r);
 		return NULL;
 	}
+	TAILQ_INSERT_HEAD(&scan->results, r, link);
 	return r;
 }
 
@@ -209,7 +167,7 @@ struct remote_result *remote_result_get(struct remote_scan *scan, const struct r
 	struct buf bytes = {0};
 	bool again = false;
 
-	put_arguments(&bytes, scan, arguments, limit);
+	remote_arguments_put(&bytes, arguments, scan->shape.condition_count, limit);
 	if (bytes.failed) {
 		buf_fini(&bytes);
 		remote_query_no_memory(scan->query);
@@ -223,13 +181,10 @@ struct remote_result *remote_result_get(struct remote_scan *scan, const struct r
 		again = true; /* it went by; this time it is kept */
 	}
 	buf_fini(&bytes);
-	if (r == NULL) {
+	if (r == NULL)
 		r = remote_result_start(scan, arguments, limit, again || must_keep(scan));
-		if (r == NULL)
-			return NULL;
-		remote_result_list(r);
-	}
-	r->taken = true;
+	if (r != NULL)
+		r->taken = true;
 	return r;
 }
 
@@ -263,7 +218,6 @@ enum query_code remote_results_prefetch(struct remote_query *q)
 		free(none);
 		if (r == NULL)
 			return q->error.code;
-		remote_result_list(r);
 		started++;
 	}
 	return QUERY_OK;

@@ -1,7 +1,7 @@
 /*
  * scan_result.h - the answer to one scan of another node's table, with the values it was begun with.
  *
- * scan_cursor.c reads it for SQLite, scan_whole.c loads all of it. Rows are taken from the answer as SQLite steps on,
+ * virtual_table.c reads it for SQLite, scan_whole.c loads it. Rows are taken from the answer as SQLite steps on,
  * and stored only where they may be needed again. While the thread waits for another answer, rows that come for this
  * one are stored as well, behind the present row. What may fail: the other node, the disk, and memory.
  */
@@ -12,12 +12,9 @@
 
 struct remote_result;
 
-/* Asks for the rows. keep: all of them go into the store. NULL: it failed. */
+/* Asks for the rows; the scan owns the result. keep: all of them go into the store. NULL: it failed. */
 struct remote_result *remote_result_start(struct remote_scan *scan, const struct remote_argument *arguments,
 					  uint64_t limit, bool keep);
-void remote_result_free(struct remote_result *r); /* NULL is fine */
-/* Puts it on the scan's list, where it is found, and freed at the end. */
-void remote_result_list(struct remote_result *r);
 void remote_results_free(struct remote_scan *scan);
 
 /* The result of a scan with these values, that may be read from the start; asked for when there is none. NULL: it
@@ -29,8 +26,6 @@ enum query_code remote_results_prefetch(struct remote_query *q);
 
 /* The next row that has not been read, NULL behind the last. Blocks. With a store it is there, too. */
 enum query_code remote_result_next(struct remote_result *r, const struct query_value **values);
-/* Reads all that is still to come into the store. */
-enum query_code remote_result_load(struct remote_result *r);
 /* All has come. */
 bool remote_result_has_ended(const struct remote_result *r);
 /* NULL: rows go by. When it comes to be, the row that was read last is the first in it. */

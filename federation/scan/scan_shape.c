@@ -4,26 +4,44 @@
 #include <sqlite3.h>
 #include <string.h>
 
+#include "common/api/typed_value.h"
 #include "common/base/text.h"
-
-static bool is_utf8(const char *text, size_t len)
-{
-	size_t at, size;
-
-	for (at = 0; at < len; at += size) {
-		size = text_utf8_size(text + at, len - at);
-		if (size == 0)
-			return false;
-	}
-	return true;
-}
 
 bool remote_text_is_odd(const struct query_value *v)
 {
-	return v->type == QUERY_TEXT && !is_utf8(v->data.bytes, v->data.len);
+	for (size_t at = 0, size; v->type == QUERY_TEXT && at < v->data.len; at += size)
+		if ((size = text_utf8_size(v->data.bytes + at, v->data.len - at)) == 0)
+			return true;
+	return false;
 }
 
 /* ---- what may be asked */
+
+const char *remote_operator(unsigned char op)
+{
+	static const char *const texts[UINT8_MAX + 1] = {[SQLITE_INDEX_CONSTRAINT_EQ] = " = ",
+							 [SQLITE_INDEX_CONSTRAINT_GT] = " > ",
+							 [SQLITE_INDEX_CONSTRAINT_GE] = " >= ",
+							 [SQLITE_INDEX_CONSTRAINT_LT] = " < ",
+							 [SQLITE_INDEX_CONSTRAINT_LE] = " <= ",
+							 [SQLITE_INDEX_CONSTRAINT_IS] = " IS ",
+							 [SQLITE_INDEX_CONSTRAINT_LIKE] = " LIKE ",
+							 [SQLITE_INDEX_CONSTRAINT_GLOB] = " GLOB ",
+							 [SQLITE_INDEX_CONSTRAINT_MATCH] = " MATCH ",
+							 [SQLITE_INDEX_CONSTRAINT_ISNULL] = " IS NULL",
+							 [SQLITE_INDEX_CONSTRAINT_ISNOTNULL] = " IS NOT NULL"};
+
+	return texts[op];
+}
+
+size_t remote_shape_key_width(const struct remote_shape *shape)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i < shape->condition_count; i++)
+		count += !shape->conditions[i].is_in && !remote_condition_is_unary(&shape->conditions[i]);
+	return count;
+}
 
 bool remote_condition_is_unary(const struct remote_condition *c)
 {
@@ -58,11 +76,6 @@ bool remote_shape_orders_alike(const struct remote_shape *shape, int column, con
 	return strcmp(collation, "BINARY") != 0;
 }
 
-static enum remote_affinity affinity_of(const struct remote_shape *shape, int column)
-{
-	return column == REMOTE_ROWID ? REMOTE_NUMERIC : shape->schema->columns[column].affinity;
-}
-
 /*
  * How SQLite compares depends on the affinity of both sides, and that of the value's side is not known. A numeric
  * column decides alone. Any other, compared with a column of numbers, is turned into a number itself ('05' = 5), which
@@ -77,56 +90,30 @@ bool remote_condition_may_push(const struct remote_shape *shape, const struct re
 	    ((remote_condition_is_range(c) && !remote_shape_orders_alike(shape, c->column, c->collation)) ||
 	     (shape->other_encoding && remote_text_is_odd(v))))
 		return false;
-	if (affinity_of(shape, c->column) == REMOTE_NUMERIC)
+	if (c->column == REMOTE_ROWID || shape->schema->columns[c->column].affinity == REMOTE_NUMERIC)
 		return true;
 	return v->type == QUERY_TEXT || v->type == QUERY_BLOB;
 }
 
 /* ---- comparing values */
 
-static void put_bytes(struct buf *out, const struct query_value *v)
+void remote_arguments_put(struct buf *out, const struct remote_argument *arguments, size_t count, uint64_t limit)
 {
-	uint64_t n = 0;
-
-	buf_put_u8(out, (uint8_t)v->type);
-	if (v->type == QUERY_INTEGER) {
-		buf_put_u64le(out, (uint64_t)v->integer);
-	} else if (v->type == QUERY_REAL) {
-		memcpy(&n, &v->real, sizeof(n));
-		buf_put_u64le(out, n);
-	} else if (v->type != QUERY_NULL) {
-		buf_put_u64le(out, v->data.len);
-		buf_put(out, v->data.bytes, v->data.len);
-	}
-}
-
-void remote_arguments_put(struct buf *out, const struct remote_argument *arguments, size_t count)
-{
-	size_t i, j;
-
-	for (i = 0; i < count; i++) {
-		const struct remote_argument *a = &arguments[i];
-
-		buf_put_u8(out, (uint8_t)(a->skip ? 2 : a->list != NULL));
-		if (a->list == NULL) {
-			put_bytes(out, &a->value);
-			continue;
-		}
+	for (const struct remote_argument *a = arguments; a < arguments + count; a++) {
+		buf_put_u8(out, a->skip);
 		buf_put_u64le(out, a->list_len);
-		for (j = 0; j < a->list_len; j++)
-			put_bytes(out, &a->list[j]);
+		typed_value_put(out, &a->value);
+		for (size_t i = 0; i < a->list_len; i++)
+			typed_value_put(out, &a->list[i]);
 	}
+	buf_put_u64le(out, limit);
 }
 
-bool remote_arguments_are_same(const struct remote_argument *a, const struct remote_argument *b)
+bool remote_values_are_same(const struct query_value *a, const struct query_value *b)
 {
-	struct buf x = {0}, y = {0};
-	bool same;
-
-	remote_arguments_put(&x, a, 1);
-	remote_arguments_put(&y, b, 1);
-	same = !x.failed && !y.failed && x.len == y.len && memcmp(x.data, y.data, x.len) == 0;
-	buf_fini(&x);
-	buf_fini(&y);
-	return same;
+	if (a->type != b->type || a->type == QUERY_NULL)
+		return a->type == b->type;
+	if (a->type == QUERY_INTEGER || a->type == QUERY_REAL)
+		return a->integer == b->integer; /* a real has the same bits in the union */
+	return a->data.len == b->data.len && memcmp(a->data.bytes, b->data.bytes, a->data.len) == 0;
 }

@@ -2,7 +2,7 @@
  * scan_shape.h - what SQLite wants of one scan of another node's table: columns, conditions, order, limit; and what of
  * it the other node can be asked without losing a row.
  *
- * scan_choose.c makes shapes, scan_sql.c writes them as SQL. A scan's values come later, as arguments, one for each
+ * scan.c makes shapes, scan_sql.c writes them as SQL. A scan's values come later, as arguments, one for each
  * condition. Pure, cannot fail.
  */
 #ifndef GRIZZLY_FEDERATION_SCAN_SCAN_SHAPE_H
@@ -47,13 +47,17 @@ struct remote_argument {
 };
 
 /* Appends values so that equal bytes are equal arguments. */
-void remote_arguments_put(struct buf *out, const struct remote_argument *arguments, size_t count);
-/* False, too, when there is no memory to compare them. */
-bool remote_arguments_are_same(const struct remote_argument *a, const struct remote_argument *b);
+void remote_arguments_put(struct buf *out, const struct remote_argument *arguments, size_t count, uint64_t limit);
+/* Whether their types and bits are equal. */
+bool remote_values_are_same(const struct query_value *a, const struct query_value *b);
 
 /* A text that is no UTF-8, which JSON cannot carry. */
 bool remote_text_is_odd(const struct query_value *v);
 
+/* The SQL of an SQLITE_INDEX_CONSTRAINT_…, between spaces. NULL: it is never sent. */
+const char *remote_operator(unsigned char op);
+/* How many values a key has: one for each condition that takes a single value. */
+size_t remote_shape_key_width(const struct remote_shape *shape);
 /* An operator that takes no value. */
 bool remote_condition_is_unary(const struct remote_condition *c);
 /* Whether the condition can come true only for a value that is not NULL. */

@@ -15,14 +15,9 @@
 void remote_sql_put_scan(struct buf *out, const struct remote_shape *shape, const struct remote_argument *arguments,
 			 uint64_t limit);
 
-/* One of several keys: an argument for each condition. */
-struct remote_key_values {
-	const struct query_value *values;
-};
-
 /* Appends the statements that ask for count keys at once: rows are those of a scan with the key's number, from 0,
- * before them, and come in the keys' order. Conditions with a list are left out. */
-void remote_sql_put_keys(struct buf *out, const struct remote_shape *shape, const struct remote_key_values *keys,
+ * before them, and come in the keys' order. A key has a value for each condition; those with a list are left out. */
+void remote_sql_put_keys(struct buf *out, const struct remote_shape *shape, const struct query_value *keys,
 			 size_t count);
 /* How many keys one request may ask for. */
 size_t remote_sql_keys_max(const struct remote_shape *shape);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/base/array.h"
+#include "common/sql/lexer.h"
 #include "federation/scan/scan.h"
 
 #define SMALL_SHARE 5 /* a table is small beside one that has so many times its rows */
@@ -21,17 +22,9 @@ struct program {
 	size_t count, room;
 };
 
-static bool is_one_of(const char *word, const char *const *words)
-{
-	for (; *words != NULL; words++)
-		if (strcmp(word, *words) == 0)
-			return true;
-	return false;
-}
-
 static bool add_step(struct program *p, sqlite3_stmt *explain)
 {
-	static const char *const loops[] = {"Next", "Prev", "VNext", "SorterNext", "Goto", NULL};
+	static const char loops[] = "Next Prev VNext SorterNext Goto";
 	const char *opcode = (const char *)sqlite3_column_text(explain, 1);
 	const char *p4 = (const char *)sqlite3_column_text(explain, 5);
 	struct step *s;
@@ -46,7 +39,7 @@ static bool add_step(struct program *p, sqlite3_stmt *explain)
 	if (strcmp(opcode, "VFilter") == 0 && p4 != NULL && p4[0] == '#') {
 		s->kind = STEP_SCAN;
 		s->scan = strtoul(p4 + 1, NULL, 10);
-	} else if (is_one_of(opcode, loops) && s->target > 1 && s->target < (int)p->count) {
+	} else if (s->target > 1 && s->target < (int)p->count && sql_has_token(opcode, strchr(opcode, '\0'), loops)) {
 		s->kind = STEP_LOOP; /* a Goto to 1 is the end of what is done once, before all else */
 	} else if (strcmp(opcode, "OpenRead") == 0 && sqlite3_column_int(explain, 4) == 0) {
 		s->kind = STEP_OPEN;
@@ -143,17 +136,6 @@ static enum query_code study_statement(struct remote_query *q, struct query_conn
 	return ok ? QUERY_OK : query_error_set(error, QUERY_INTERNAL, "out of memory");
 }
 
-void remote_study_forget(struct remote_query *q)
-{
-	size_t i;
-
-	for (i = 0; i < q->scan_count; i++) {
-		q->scans[i]->chosen = false;
-		q->scans[i]->in_loop = true;
-	}
-	q->has_keyed = false;
-}
-
 /* How many rows the table with that root page has, at most; -1: it is no table. */
 static int64_t count_rows(struct query_conn *c, int root, int64_t at_most)
 {
@@ -211,6 +193,11 @@ enum query_code remote_study(struct remote_query *q, struct query_conn *c, const
 	struct statement *s;
 	size_t i, index = 0;
 
+	for (i = 0; i < q->scan_count; i++) { /* those of an earlier study */
+		q->scans[i]->chosen = false;
+		q->scans[i]->in_loop = true;
+	}
+	q->has_keyed = false;
 	for (i = 0; i < request->statement_count && code == QUERY_OK; i++) {
 		if (script_walk_begin(&walk, c->cache, request->statements[i].sql, request->statements[i].sql_len) !=
 		    SQLITE_OK)

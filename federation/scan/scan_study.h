@@ -24,9 +24,6 @@ struct remote_roots {
 enum query_code remote_study(struct remote_query *q, struct query_conn *c, const struct query_request *request,
 			     struct remote_roots *roots, struct query_error *error);
 
-/* Forgets what the statements were, for they are to be prepared anew. */
-void remote_study_forget(struct remote_query *q);
-
 /* Whether q->prefer_keys is worth a try: a scan would bring a whole table over, though a table of this node that it is
  * joined with is a small part of it. SQLite takes tables without statistics for large ones. */
 bool remote_study_small_tables(const struct remote_query *q, struct query_conn *c, const struct remote_roots *roots);

@@ -11,12 +11,6 @@
 #include <string.h>
 #include <xxhash.h>
 
-struct remote_whole {
-	struct remote_result *rows;
-	struct row_index *index;       /* NULL: no condition can be found by hash */
-	struct remote_argument *fixed; /* what rows were fetched with */
-};
-
 /* ---- hashing */
 
 /* So that an integer and a real that are equal have the same. */
@@ -165,14 +159,25 @@ bool remote_scan_is_indexed(const struct remote_scan *scan)
 
 /* ---- fetching */
 
-static enum query_code build_index(struct remote_scan *scan)
+enum query_code remote_whole_start(struct remote_scan *scan, struct remote_argument *fixed)
 {
-	struct row_store *store = remote_result_store(scan->whole->rows);
+	row_index_free(scan->whole.index);
+	free(scan->whole.fixed);
+	scan->whole = (struct remote_whole){.rows = remote_result_start(scan, fixed, UINT64_MAX, true), .fixed = fixed};
+	return scan->whole.rows != NULL ? QUERY_OK : scan->query->error.code;
+}
+
+enum query_code remote_whole_finish(struct remote_scan *scan)
+{
+	struct row_store *store = remote_result_store(scan->whole.rows);
 	struct row_walk walk = {0};
 	struct query_value *values;
 	struct stored_row *row;
 	bool ok = remote_scan_has_hashed(scan);
 
+	for (const struct query_value *next; !remote_result_has_ended(scan->whole.rows);)
+		if (remote_result_next(scan->whole.rows, &next) != QUERY_OK)
+			return scan->query->error.code;
 	values = calloc(scan->shape.column_count, sizeof(*values));
 	if (values == NULL)
 		return remote_query_no_memory(scan->query);
@@ -181,68 +186,21 @@ static enum query_code build_index(struct remote_scan *scan)
 		ok = hash_row(scan, values, &row->hash);
 	}
 	free(values);
-	if (ok && row_index_create(&scan->whole->index, store) != DB_OK)
+	if (ok && row_index_create(&scan->whole.index, store) != DB_OK)
 		return remote_query_no_memory(scan->query);
 	return QUERY_OK;
 }
 
-enum query_code remote_whole_start(struct remote_scan *scan, struct remote_argument *fixed)
-{
-	struct remote_whole *whole = scan->whole != NULL ? scan->whole : calloc(1, sizeof(*whole));
-	struct remote_result *rows = NULL;
-
-	if (whole == NULL)
-		remote_query_no_memory(scan->query);
-	else
-		rows = remote_result_start(scan, fixed, UINT64_MAX, true);
-	if (rows == NULL) {
-		free(fixed);
-		if (whole != scan->whole)
-			free(whole);
-		return scan->query->error.code;
-	}
-	if (whole->rows != NULL)
-		remote_result_list(whole->rows); /* a cursor may still look at them */
-	row_index_free(whole->index);
-	free(whole->fixed);
-	*whole = (struct remote_whole){.rows = rows, .fixed = fixed};
-	scan->whole = whole;
-	return QUERY_OK;
-}
-
-enum query_code remote_whole_finish(struct remote_scan *scan)
-{
-	enum query_code code = remote_result_load(scan->whole->rows);
-
-	return code == QUERY_OK ? build_index(scan) : code;
-}
-
-void remote_whole_free(struct remote_scan *scan)
-{
-	if (scan->whole == NULL)
-		return;
-	row_index_free(scan->whole->index);
-	remote_result_free(scan->whole->rows);
-	free(scan->whole->fixed);
-	free(scan->whole);
-	scan->whole = NULL;
-}
-
 /* ---- finding */
-
-bool remote_whole_is_loaded(const struct remote_scan *scan)
-{
-	return scan->whole != NULL && remote_result_has_ended(scan->whole->rows);
-}
 
 bool remote_whole_has(const struct remote_scan *scan, const struct remote_argument *arguments)
 {
-	const struct remote_argument *fixed = scan->whole->fixed;
+	const struct remote_argument *fixed = scan->whole.fixed;
 	size_t i;
 
 	for (i = 0; i < scan->shape.condition_count; i++)
 		if (!fixed[i].skip && !remote_condition_is_unary(&scan->shape.conditions[i]) &&
-		    !remote_arguments_are_same(&fixed[i], &arguments[i]))
+		    (arguments[i].skip || !remote_values_are_same(&fixed[i].value, &arguments[i].value)))
 			return false;
 	return true;
 }
@@ -252,13 +210,8 @@ bool remote_whole_find(const struct remote_scan *scan, const struct remote_argum
 {
 	uint32_t hash;
 
-	if (scan->whole->index == NULL || !hash_key(scan, arguments, &hash))
+	if (scan->whole.index == NULL || !hash_key(scan, arguments, &hash))
 		return false;
-	*row = row_index_find(scan->whole->index, hash);
+	*row = row_index_find(scan->whole.index, hash);
 	return true;
-}
-
-struct remote_result *remote_whole_rows(const struct remote_scan *scan)
-{
-	return scan->whole->rows;
 }

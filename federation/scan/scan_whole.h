@@ -18,15 +18,11 @@ bool remote_scan_is_indexed(const struct remote_scan *scan);
 enum query_code remote_whole_start(struct remote_scan *scan, struct remote_argument *fixed);
 /* Reads it, and makes the index. */
 enum query_code remote_whole_finish(struct remote_scan *scan);
-void remote_whole_free(struct remote_scan *scan);
 
-/* It has been fetched, and all of it is here. */
-bool remote_whole_is_loaded(const struct remote_scan *scan);
 /* Whether it has the rows of this key. */
 bool remote_whole_has(const struct remote_scan *scan, const struct remote_argument *arguments);
 /* Sets *row to the first row of the key's hash, or NULL. False: the key's rows may be any of the table's. */
 bool remote_whole_find(const struct remote_scan *scan, const struct remote_argument *arguments,
 		       const struct stored_row **row);
-struct remote_result *remote_whole_rows(const struct remote_scan *scan);
 
 #endif

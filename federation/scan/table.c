@@ -27,8 +27,6 @@ void remote_tables_free(struct remote_query *q)
 	while (q->table_count > 0)
 		free_table(q->tables[--q->table_count]);
 	free(q->tables);
-	q->tables = NULL;
-	q->table_room = 0;
 }
 
 struct remote_table *remote_table_find(struct remote_query *q, const char *module)
@@ -103,14 +101,13 @@ enum query_code remote_tables_confirm(struct remote_query *q)
 
 	for (i = 0; i < q->table_count && q->error.code == QUERY_OK; i++) {
 		struct remote_table *t = q->tables[i];
-		const struct remote_name name = {t->address, t->name};
 		struct query_error error = {.statement = -1};
+		const struct remote_lookup lookup = {q->asker, t->address, t->name, t->bare_name, &error, QUERY_OK};
 		bool changed;
 
 		if (t->confirmed)
 			continue;
-		if (remote_schemas_look(q->schemas, t->schema, q->asker, &name, t->bare_name, &changed, &error) !=
-			QUERY_OK ||
+		if (remote_schemas_look(q->schemas, t->schema, lookup, &changed) != QUERY_OK ||
 		    remote_table_note_version(t, changed ? REMOTE_ANY_VERSION : t->schema->version, &error) != QUERY_OK)
 			remote_query_fail(q, &error);
 	}
@@ -155,21 +152,16 @@ void remote_table_add_owners(const struct remote_table *table, const struct remo
 enum query_code remote_table_ask(struct remote_table *table, struct partition_set owners, const struct buf *statements,
 				 struct remote_taker taker, struct remote_ask **ask)
 {
-	const struct remote_name name = {table->address, table->name};
-	const char *text = (const char *)statements->data;
 	struct query_error error = {.statement = -1};
 	struct remote_query *q = table->query;
 	enum query_code code;
 
-	*ask = NULL;
-	if (statements->failed)
-		return remote_query_no_memory(q);
 	if (q->group == NULL) {
-		code = remote_ask_start(ask, q->asker, &name, text, statements->len, taker, &error);
+		code = remote_ask_start(ask, q->asker, table->address, table->name, statements, taker, &error);
 	} else {
 		if (partition_set_count(owners) == 0) /* no row matters, so any partition may answer */
 			owners = partition_set_of(partition_set_next(table->partitions, 0));
-		code = remote_ask_partitions(ask, q->asker, q->group, owners, text, statements->len, taker, &error);
+		code = remote_ask_partitions(ask, q->asker, q->group, owners, statements, taker, &error);
 	}
 	return code == QUERY_OK ? QUERY_OK : remote_query_fail(q, &error);
 }
@@ -202,30 +194,30 @@ static enum query_code take_head(struct remote_table *table, const struct rows_r
 }
 
 /* The other node does not know what we took for granted: what we know of it may be old. */
-static void note_refusal(struct remote_table *table, const struct query_error *refused)
+static void note_refusal(struct remote_table *table, enum query_code refused)
 {
-	if (refused->code != QUERY_SQL_ERROR || table->schema->in_group)
+	if (refused != QUERY_SQL_ERROR || table->schema->in_group)
 		return;
 	table->query->stale = table->cached || table->query->beginnings < REFUSALS_MAX;
 	remote_schemas_forget(table->query->schemas, table->address, REMOTE_ANY_VERSION);
 }
 
-enum query_code remote_table_next_row(struct remote_table *table, struct remote_ask *ask, size_t columns, bool wait,
-				      const struct query_value **values, bool *busy)
+enum query_code remote_table_next_row(struct remote_table *table, struct remote_ask **ask, size_t columns, bool wait,
+				      const struct query_value **values)
 {
-	struct query_error error = {.statement = -1}, refused;
+	struct query_error error = {.statement = -1};
+	enum query_code refused = QUERY_OK;
 	size_t results = table->schema->in_group ? 1 : 3; /* the last one has the rows */
 
 	*values = NULL;
-	*busy = false;
-	for (;;) {
-		enum remote_event event = remote_ask_next(ask, wait, &error, &refused);
-		const struct rows_reader *r = remote_ask_reader(ask);
+	while (*ask != NULL) {
+		enum remote_event event = remote_ask_next(*ask, wait, &error, &refused);
+		const struct rows_reader *r = remote_ask_reader(*ask);
 
 		switch (event) {
 		case REMOTE_ROW:
 			if (rows_reader_result_count(r) == results) {
-				remote_ask_count_row(ask);
+				remote_ask_count_row(*ask);
 				*values = rows_reader_values(r);
 				return QUERY_OK;
 			}
@@ -238,15 +230,19 @@ enum query_code remote_table_next_row(struct remote_table *table, struct remote_
 				return fail_damaged(table);
 			break;
 		case REMOTE_DONE:
-			return rows_reader_result_count(r) == results ? QUERY_OK : fail_damaged(table);
+			if (rows_reader_result_count(r) != results)
+				return fail_damaged(table);
+			remote_ask_free(*ask);
+			*ask = NULL;
+			break;
 		case REMOTE_BUSY:
-			*busy = true;
 			return QUERY_OK;
 		case REMOTE_FAILED:
-			note_refusal(table, &refused);
+			note_refusal(table, refused);
 			return remote_query_fail(table->query, &error);
 		}
 	}
+	return QUERY_OK;
 }
 
 enum query_code remote_table_store(struct remote_table *table, struct row_store *store,

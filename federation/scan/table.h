@@ -53,9 +53,9 @@ void remote_table_add_owners(const struct remote_table *table, const struct remo
 enum query_code remote_table_ask(struct remote_table *table, struct partition_set owners, const struct buf *statements,
 				 struct remote_taker taker, struct remote_ask **ask);
 /* The next row of the answer, whose rows have so many columns; what stands before them is checked on the way. wait:
- * blocks. QUERY_OK with *values NULL: that was the last, or (*busy) nothing has come. */
-enum query_code remote_table_next_row(struct remote_table *table, struct remote_ask *ask, size_t columns, bool wait,
-				      const struct query_value **values, bool *busy);
+ * blocks. QUERY_OK with *values NULL: nothing has come, or all has, and then *ask is freed and NULL. */
+enum query_code remote_table_next_row(struct remote_table *table, struct remote_ask **ask, size_t columns, bool wait,
+				      const struct query_value **values);
 /* Keeps a row. */
 enum query_code remote_table_store(struct remote_table *table, struct row_store *store,
 				   const struct query_value *values, struct stored_row **row);

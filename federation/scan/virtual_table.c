@@ -9,17 +9,28 @@
 #include "common/api/typed_value.h"
 #include "common/base/array.h"
 #include "common/base/container.h"
-#include "federation/scan/scan_choose.h"
-#include "federation/scan/scan_cursor.h"
+#include "federation/scan/scan.h"
+#include "federation/scan/scan_keys.h"
+#include "federation/scan/scan_result.h"
+#include "federation/scan/scan_whole.h"
 
 struct vtab {
 	sqlite3_vtab base;
 	struct remote_table *table;
 };
 
-struct remote_vtab_cursor {
+/* Its rows come from the answer as it arrives, a store, the list of one key, or a table that was fetched whole. */
+struct remote_cursor {
 	sqlite3_vtab_cursor base;
-	struct remote_cursor at;
+	struct remote_scan *scan; /* NULL: nowhere yet */
+	enum remote_source { SOURCE_NONE, SOURCE_STREAM, SOURCE_STORE, SOURCE_LIST, SOURCE_INDEX } source;
+	struct remote_result *result; /* of STREAM and STORE */
+	struct row_walk walk;         /* of STORE */
+	const struct row_store *store;
+	const struct stored_row *row;
+	const struct query_value *values; /* of the current row, when they are known */
+	struct query_value *room;         /* for them; owned */
+	size_t room_len;
 };
 
 static struct remote_table *table_of(sqlite3_vtab *base)
@@ -27,9 +38,9 @@ static struct remote_table *table_of(sqlite3_vtab *base)
 	return CONTAINER_OF(base, struct vtab, base)->table;
 }
 
-static struct remote_vtab_cursor *cursor_of(sqlite3_vtab_cursor *base)
+static struct remote_cursor *cursor_of(sqlite3_vtab_cursor *base)
 {
-	return CONTAINER_OF(base, struct remote_vtab_cursor, base);
+	return CONTAINER_OF(base, struct remote_cursor, base);
 }
 
 /* ---- connecting */
@@ -72,25 +83,142 @@ static int table_best_index(sqlite3_vtab *base, sqlite3_index_info *info)
 	return remote_choose(table_of(base), info);
 }
 
+/* It stands on no row. */
+static void remote_cursor_clear(struct remote_cursor *c)
+{
+	if (c->result != NULL)
+		remote_result_leave(c->result);
+	c->source = SOURCE_NONE;
+	c->result = NULL;
+	c->row = NULL;
+	c->values = NULL;
+}
+
+/* ---- beginning */
+
+static enum query_code remote_cursor_next(struct remote_cursor *c);
+
+static enum query_code begin_result(struct remote_cursor *c, struct remote_result *result)
+{
+	c->result = result;
+	c->store = remote_result_store(result);
+	c->source = c->store != NULL ? SOURCE_STORE : SOURCE_STREAM;
+	memset(&c->walk, 0, sizeof(c->walk));
+	return remote_cursor_next(c);
+}
+
+static enum query_code begin_whole(struct remote_cursor *c, const struct remote_argument *arguments)
+{
+	struct remote_result *rows = c->scan->whole.rows;
+
+	if (!remote_whole_find(c->scan, arguments, &c->row))
+		return begin_result(c, rows);
+	c->source = SOURCE_INDEX;
+	c->store = remote_result_store(rows);
+	return QUERY_OK;
+}
+
+static enum query_code begin_keyed(struct remote_cursor *c, struct remote_argument *arguments)
+{
+	enum remote_key_state state;
+	enum query_code code = remote_keys_look_up(c->scan, arguments, c->room, &state, &c->row);
+
+	if (code != QUERY_OK || state == REMOTE_KEY_MISSED)
+		return code;
+	if (state == REMOTE_KEY_IN_WHOLE)
+		return begin_whole(c, arguments);
+	c->source = SOURCE_LIST;
+	c->store = remote_keys_store(c->scan);
+	return QUERY_OK;
+}
+
+/* Begins a scan. arguments: one for each condition; borrowed. */
+static enum query_code remote_cursor_filter(struct remote_cursor *c, struct remote_scan *scan,
+					    struct remote_argument *arguments, uint64_t limit)
+{
+	struct remote_result *result;
+
+	remote_cursor_clear(c);
+	c->scan = scan;
+	if (!ARRAY_RESERVE(c->room, c->room_len, scan->shape.column_count + scan->shape.condition_count))
+		return remote_query_no_memory(scan->query);
+	if (scan->in_loop && scan->keyed)
+		return begin_keyed(c, arguments);
+	result = remote_result_get(scan, arguments, limit);
+	return result != NULL ? begin_result(c, result) : scan->query->error.code;
+}
+
+/* ---- stepping */
+
+/* Rows that went by may have begun to go into a store: the cursor goes on there, its present row being the first. */
+static void follow_store(struct remote_cursor *c)
+{
+	if (c->source != SOURCE_STREAM || remote_result_store(c->result) == NULL)
+		return;
+	c->source = SOURCE_STORE;
+	c->store = remote_result_store(c->result);
+	if (c->values != NULL)
+		c->row = row_store_next(c->store, &c->walk);
+	c->values = NULL;
+}
+
+/* The next row of the store or, behind its last, of the answer. */
+static enum query_code step_store(struct remote_cursor *c)
+{
+	const struct query_value *values;
+	enum query_code code;
+
+	c->row = row_store_next(c->store, &c->walk);
+	if (c->row != NULL || remote_result_has_ended(c->result))
+		return QUERY_OK;
+	code = remote_result_next(c->result, &values);
+	if (code == QUERY_OK && values != NULL)
+		c->row = row_store_next(c->store, &c->walk);
+	return code;
+}
+
+static enum query_code remote_cursor_next(struct remote_cursor *c)
+{
+	follow_store(c);
+	c->values = NULL;
+	if (c->source == SOURCE_STREAM)
+		return remote_result_next(c->result, &c->values);
+	if (c->source == SOURCE_STORE)
+		return step_store(c);
+	if (c->source != SOURCE_NONE)
+		c->row = c->source == SOURCE_LIST ? c->row->next : row_index_next(c->row);
+	return QUERY_OK;
+}
+
+static const struct query_value *remote_cursor_values(struct remote_cursor *c)
+{
+	follow_store(c);
+	if (c->values == NULL && c->row != NULL) {
+		row_store_values(c->store, c->row, c->room);
+		c->values = c->room;
+	}
+	return c->values;
+}
+
 /* ---- cursors */
 
 static int table_open(sqlite3_vtab *base, sqlite3_vtab_cursor **out)
 {
-	struct remote_vtab_cursor *c = calloc(1, sizeof(*c));
+	struct remote_cursor *c = calloc(1, sizeof(*c));
 
 	(void)base;
 	if (c == NULL)
 		return SQLITE_NOMEM;
-	c->at.eof = true;
 	*out = &c->base;
 	return SQLITE_OK;
 }
 
 static int cursor_close(sqlite3_vtab_cursor *base)
 {
-	struct remote_vtab_cursor *c = cursor_of(base);
+	struct remote_cursor *c = cursor_of(base);
 
-	remote_cursor_fini(&c->at);
+	remote_cursor_clear(c);
+	free(c->room);
 	free(c);
 	return SQLITE_OK;
 }
@@ -123,48 +251,31 @@ static void make_numeric(sqlite3_value *from, struct query_value *to)
 static int take_list(struct remote_scan *scan, const struct remote_condition *condition, sqlite3_value *from,
 		     struct remote_argument *to)
 {
-	struct query_value *list = NULL;
-	size_t room = 0, count = 0;
+	struct query_value *list = NULL, v;
 	sqlite3_value *item;
+	size_t room = 0;
 	int rc;
 
 	for (rc = sqlite3_vtab_in_first(from, &item); rc == SQLITE_OK && item != NULL;
 	     rc = sqlite3_vtab_in_next(from, &item)) {
-		struct query_value v = {.type = QUERY_NULL};
-		char *copy;
-
-		if (!query_value_from_sqlite(&v, item)) {
-			rc = SQLITE_NOMEM;
-			break;
-		}
+		if (!query_value_from_sqlite(&v, item) || !ARRAY_RESERVE(list, room, to->list_len + 1))
+			return SQLITE_NOMEM;
+		to->list = list;
 		if (v.type == QUERY_NULL)
 			continue;
 		if (!remote_condition_may_push(&scan->shape, condition, &v) ||
 		    (v.type == QUERY_TEXT && scan->query->traits.collates && condition->collation == NULL))
 			to->skip = true;
-		if (!ARRAY_RESERVE(list, room, count + 1)) {
-			rc = SQLITE_NOMEM;
-			break;
-		}
 		if (v.type == QUERY_TEXT || v.type == QUERY_BLOB) {
-			copy = malloc(v.data.len + 1);
-			if (copy == NULL) {
-				rc = SQLITE_NOMEM;
-				break;
-			}
-			if (v.data.len > 0)
-				memcpy(copy, v.data.bytes, v.data.len);
-			v.data.bytes = copy;
+			char *copy = malloc(v.data.len + 1);
+
+			if (copy == NULL)
+				return SQLITE_NOMEM;
+			v.data.bytes = v.data.len > 0 ? memcpy(copy, v.data.bytes, v.data.len) : copy;
 		}
-		list[count++] = v;
+		list[to->list_len++] = v;
 	}
-	if (list == NULL)
-		list = calloc(1, sizeof(*list));
-	to->list = list;
-	to->list_len = count;
-	if (rc == SQLITE_DONE)
-		rc = SQLITE_OK;
-	return list == NULL ? SQLITE_NOMEM : rc;
+	return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
 static void free_arguments(struct remote_argument *arguments, size_t count)
@@ -227,21 +338,15 @@ static int take_arguments(struct remote_scan *scan, sqlite3_value **argv, struct
 /* How many rows LIMIT and OFFSET leave to be asked for. */
 static uint64_t take_limit(const struct remote_shape *shape, sqlite3_value **argv)
 {
-	sqlite3_int64 limit, offset = 0;
+	sqlite3_int64 limit = shape->limit >= 0 ? sqlite3_value_int64(argv[shape->limit]) : -1;
+	sqlite3_int64 offset = shape->offset >= 0 ? sqlite3_value_int64(argv[shape->offset]) : 0;
 
-	if (shape->limit < 0)
-		return UINT64_MAX;
-	limit = sqlite3_value_int64(argv[shape->limit]);
-	if (shape->offset >= 0)
-		offset = sqlite3_value_int64(argv[shape->offset]);
-	if (limit < 0)
-		return UINT64_MAX;
-	return (uint64_t)limit + (uint64_t)(offset > 0 ? offset : 0);
+	return limit < 0 ? UINT64_MAX : (uint64_t)limit + (uint64_t)(offset > 0 ? offset : 0);
 }
 
 static int cursor_filter(sqlite3_vtab_cursor *base, int id, const char *label, int argc, sqlite3_value **argv)
 {
-	struct remote_vtab_cursor *c = cursor_of(base);
+	struct remote_cursor *c = cursor_of(base);
 	struct remote_query *q = table_of(base->pVtab)->query;
 	struct remote_scan *scan = q->scans[id];
 	struct remote_argument *arguments = calloc(scan->shape.condition_count + 1, sizeof(*arguments));
@@ -253,33 +358,33 @@ static int cursor_filter(sqlite3_vtab_cursor *base, int id, const char *label, i
 	(void)argc;
 	rc = arguments != NULL ? take_arguments(scan, argv, arguments, &empty) : SQLITE_NOMEM;
 	if (rc == SQLITE_OK && empty)
-		remote_cursor_clear(&c->at);
+		remote_cursor_clear(c);
 	else if (rc == SQLITE_OK)
-		code = remote_cursor_filter(&c->at, scan, arguments, take_limit(&scan->shape, argv));
+		code = remote_cursor_filter(c, scan, arguments, take_limit(&scan->shape, argv));
 	free_arguments(arguments, scan->shape.condition_count);
 	return rc != SQLITE_OK ? rc : step_result(base, code);
 }
 
 static int cursor_next(sqlite3_vtab_cursor *base)
 {
-	return step_result(base, remote_cursor_next(&cursor_of(base)->at));
+	return step_result(base, remote_cursor_next(cursor_of(base)));
 }
 
 static int cursor_eof(sqlite3_vtab_cursor *base)
 {
-	return cursor_of(base)->at.eof;
+	return cursor_of(base)->row == NULL && cursor_of(base)->values == NULL;
 }
 
 static int cursor_column(sqlite3_vtab_cursor *base, sqlite3_context *context, int column)
 {
-	struct remote_cursor *c = &cursor_of(base)->at;
+	struct remote_cursor *c = cursor_of(base);
 	const struct query_value *values = remote_cursor_values(c);
 	int at = values != NULL && column >= 0 && (size_t)column < c->scan->shape.schema->column_count
 		     ? c->scan->position[column]
 		     : -1;
 
 	if (at >= 0)
-		query_value_to_result(context, &values[at], c->lasting);
+		query_value_to_result(context, &values[at], c->source != SOURCE_STREAM);
 	else
 		sqlite3_result_null(context);
 	return SQLITE_OK;
@@ -287,7 +392,7 @@ static int cursor_column(sqlite3_vtab_cursor *base, sqlite3_context *context, in
 
 static int cursor_rowid(sqlite3_vtab_cursor *base, sqlite3_int64 *rowid)
 {
-	struct remote_cursor *c = &cursor_of(base)->at;
+	struct remote_cursor *c = cursor_of(base);
 	struct remote_query *q = table_of(base->pVtab)->query;
 	const struct query_value *values = remote_cursor_values(c);
 	int at = c->scan->position[c->scan->shape.schema->column_count];

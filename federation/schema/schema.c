@@ -82,6 +82,11 @@ int remote_schema_find_column(const struct remote_schema *schema, const struct q
 	return -1;
 }
 
+int remote_schema_column(const struct remote_schema *schema, const char *name)
+{
+	return remote_schema_find_column(schema, &(struct query_value){QUERY_TEXT, .data = {name, strlen(name)}});
+}
+
 /* ---- what SQLite is told */
 
 /* The column's own type when SQLite may be shown it and makes the same of it here; else one with its affinity. The
@@ -105,14 +110,9 @@ void remote_schema_put_create(struct buf *out, const struct remote_schema *schem
 		if (i > 0)
 			buf_put_u8(out, ',');
 		sql_put_identifier(out, c->name, strlen(c->name));
-		buf_put_u8(out, ' ');
-		buf_puts(out, declared_type(c, strict));
-		if (c->hidden)
-			buf_puts(out, " HIDDEN");
-		if (strcmp(c->collation, "BINARY") != 0) {
-			buf_puts(out, " COLLATE ");
-			buf_puts(out, c->collation);
-		}
+		buf_printf(out, " %s%s", declared_type(c, strict), c->hidden ? " HIDDEN" : "");
+		if (strcmp(c->collation, "BINARY") != 0)
+			buf_printf(out, " COLLATE %s", c->collation);
 	}
 	if (schema->without_rowid) {
 		buf_puts(out, ", PRIMARY KEY(");

@@ -2,7 +2,7 @@
  * schema.h - what is known of a table of another node, or of a subquery that is sent there whole: columns, keys,
  * indexes, size.
  *
- * Fetched by schema_fetch.c, kept for all queries by schema_cache.c, read by everything that asks for rows. Any thread
+ * Fetched and kept for all queries by schema_cache.c, read by everything that asks for rows. Any thread
  * may hold a reference: once it is fetched, only its size changes. How a table's columns compare (affinity,
  * collation) follows from how they were declared; of views and subqueries schema_shadow.c finds it out. What may fail:
  * memory.
@@ -81,6 +81,7 @@ void remote_schema_release(struct remote_schema *schema);               /* NULL 
 struct remote_column *remote_schema_add_column(struct remote_schema *schema, const char *name, const char *type);
 /* -1: it has none of that name. */
 int remote_schema_find_column(const struct remote_schema *schema, const struct query_value *name);
+int remote_schema_column(const struct remote_schema *schema, const char *name);
 
 /* Appends CREATE TABLE x with the first columns of the schema. */
 void remote_schema_put_create(struct buf *out, const struct remote_schema *schema, size_t columns);

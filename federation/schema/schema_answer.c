@@ -8,8 +8,8 @@
 
 #include "common/sql/lexer.h"
 #include "federation/remote/ask.h"
-#include "federation/schema/schema_ddl.h"
 #include "federation/schema/schema_shadow.h"
+#include "federation/schema/schema_types.h"
 
 #define ROWS_GUESS_QUERY 1000   /* nothing is known of what a subquery or view yields */
 #define COUNT_MAX        20000  /* rows counted one by one */
@@ -29,40 +29,19 @@ enum second_result { SECOND_VERSION, SECOND_SIZE, SECOND_STAT };
 
 /* ---- writing */
 
-static void put_plain(struct buf *out, const char *sql)
-{
-	remote_put_statement(out, sql, strlen(sql));
-}
-
 /* One parameter: the table's name, or a subquery. */
 static void put_about(struct buf *out, const char *sql, const char *what)
 {
-	const struct query_value name = {.type = QUERY_TEXT, .data = {what, strlen(what)}};
+	struct query_param name = {.value = {.type = QUERY_TEXT, .data = {what, strlen(what)}}};
 
-	buf_puts(out, ",{\"sql\":");
-	json_put_string(out, sql, strlen(sql));
-	buf_puts(out, ",\"params\":[");
-	json_put_value(out, &name);
-	buf_puts(out, "]}");
-}
-
-static void put_built(struct buf *out, struct buf *sql)
-{
-	remote_put_statement(out, (const char *)sql->data, sql->len);
-	out->failed = out->failed || sql->failed;
-	buf_fini(sql);
+	remote_put_statement(out, &(struct query_statement){sql, strlen(sql), &name, 1});
 }
 
 void remote_draft_put_questions(struct buf *out, const struct remote_schema *schema, const char *table)
 {
-	struct buf sql = {0};
-
-	put_plain(out, REMOTE_VERSION_SQL);
-	buf_puts(&sql, "SELECT * FROM ");
-	buf_puts(&sql, schema->source);
-	buf_puts(&sql, " LIMIT 0");
-	put_built(out, &sql);
-	put_plain(out, "PRAGMA encoding");
+	remote_put_sql(out, REMOTE_VERSION_SQL);
+	remote_put_sql(out, "SELECT * FROM %s LIMIT 0", schema->source);
+	remote_put_sql(out, "PRAGMA encoding");
 	put_about(out, remote_shadow_question(table == NULL), table != NULL ? table : schema->source);
 	if (table == NULL)
 		return;
@@ -76,38 +55,23 @@ void remote_draft_put_questions(struct buf *out, const struct remote_schema *sch
 	    "SELECT l.name, l.\"unique\", l.origin, l.partial, i.seqno, i.name, i.coll FROM pragma_index_list(?) AS l, "
 	    "pragma_index_xinfo(l.name) AS i WHERE i.\"key\" ORDER BY l.seq, i.seqno",
 	    table);
-	put_plain(out, "SELECT count(*) FROM sqlite_schema WHERE name = 'sqlite_stat1'");
+	remote_put_sql(out, "SELECT count(*) FROM sqlite_schema WHERE name = 'sqlite_stat1'");
 }
 
 void remote_schema_put_size(struct buf *out, const struct remote_schema *schema, const char *table)
 {
-	struct buf sql = {0};
-
-	put_plain(out, REMOTE_VERSION_SQL);
-	if (schema->without_rowid || schema->is_virtual) {
-		buf_printf(&sql, "SELECT count(*) FROM (SELECT 1 FROM %s LIMIT %d)", schema->source, COUNT_MAX + 1);
-	} else if (schema->rowid_name == NULL) {
-		buf_puts(&sql, "SELECT NULL");
-	} else {
-		buf_printf(&sql, "SELECT max(%s) FROM %s", schema->rowid_name, schema->source);
-	}
-	put_built(out, &sql);
+	remote_put_sql(out, REMOTE_VERSION_SQL);
+	if (schema->without_rowid || schema->is_virtual)
+		remote_put_sql(out, "SELECT count(*) FROM (SELECT 1 FROM %s LIMIT %d)", schema->source, COUNT_MAX + 1);
+	else if (schema->rowid_name == NULL)
+		remote_put_sql(out, "SELECT NULL");
+	else
+		remote_put_sql(out, "SELECT max(%s) FROM %s", schema->rowid_name, schema->source);
 	if (schema->has_stat && table != NULL)
 		put_about(out, "SELECT stat FROM sqlite_stat1 WHERE tbl = ? COLLATE NOCASE", table);
 }
 
 /* ---- columns */
-
-bool remote_schema_take_columns(struct remote_schema *schema, const struct rows_reader *r)
-{
-	size_t i;
-
-	for (i = 0; i < rows_reader_column_count(r); i++)
-		if (remote_schema_add_column(schema, rows_reader_column_name(r, i), rows_reader_column_type(r, i)) ==
-		    NULL)
-			return false;
-	return true;
-}
 
 static bool text_is(const struct query_value *v, const char *text)
 {
@@ -204,13 +168,10 @@ static bool take_info(struct remote_draft *d, const struct query_value *v, size_
 /* NULL: SQLite does not have it of itself. */
 static const char *find_collation(const struct query_value *name)
 {
-	static const char *const known[] = {"BINARY", "NOCASE", "RTRIM"};
-	size_t i;
-
-	for (i = 0; i < sizeof(known) / sizeof(known[0]); i++)
-		if (text_is(name, known[i]))
-			return known[i];
-	return NULL;
+	return text_is(name, "BINARY")   ? "BINARY"
+	       : text_is(name, "NOCASE") ? "NOCASE"
+	       : text_is(name, "RTRIM")  ? "RTRIM"
+					 : NULL;
 }
 
 /* An index's column: index, unique, origin, partial, position, column, collation. */
@@ -288,10 +249,7 @@ static bool take_stat(struct remote_schema *schema, const struct query_value *v,
 	snprintf(text, sizeof(text), "%.*s", (int)(v[0].data.len < 20 ? v[0].data.len : 20), v[0].data.bytes);
 	rows = strtoull(text, NULL, 10);
 	if (schema->rowid_name == NULL || rows < atomic_load(&schema->rows) / 4)
-		rows = rows > 0 ? rows : 1;
-	else
-		return true;
-	atomic_store(&schema->rows, rows);
+		atomic_store(&schema->rows, rows > 0 ? rows : 1);
 	return true;
 }
 

@@ -1,7 +1,7 @@
 /*
  * schema_answer.h - what another node is asked about a table, and what its answers mean.
  *
- * Used by schema_fetch.c, which sends the questions and hands the rows of the answers over. Pure but for the database
+ * Used by schema_cache.c, which sends the questions and hands the rows of the answers over. Pure but for the database
  * in memory of schema_shadow.h. The answers may hold anything; what may fail: an answer that makes no sense, and
  * memory.
  */
@@ -22,9 +22,7 @@ struct remote_draft {
 /* Appends the first request's statements: columns, and of a table its kind, primary key and indexes. table: its bare
  * name, NULL for a subquery. */
 void remote_draft_put_questions(struct buf *out, const struct remote_schema *schema, const char *table);
-/* The columns of statement 1. False: no memory. */
-bool remote_schema_take_columns(struct remote_schema *schema, const struct rows_reader *r);
-/* A row of one of the others. False: it is nothing that was asked for. */
+/* A row of its answer, after the version and the columns. False: it is nothing that was asked for. */
 bool remote_draft_take(struct remote_draft *d, size_t result, const struct query_value *v, size_t columns);
 /* All has come: sets what follows from it. False: it does not fit together. */
 bool remote_draft_settle(struct remote_draft *d);

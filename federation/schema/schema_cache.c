@@ -6,7 +6,9 @@
 #include <string.h>
 
 #include "common/base/clock.h"
-#include "federation/schema/schema_fetch.h"
+#include "federation/remote/ask.h"
+#include "federation/schema/schema.h"
+#include "federation/schema/schema_answer.h"
 
 #define CACHED_MAX  256
 #define TRIES_MAX   4
@@ -90,15 +92,70 @@ void remote_schemas_forget(struct remote_schemas *s, const char *address, int64_
 	pthread_mutex_unlock(&s->mutex);
 }
 
-enum query_code remote_schemas_look(struct remote_schemas *s, struct remote_schema *schema, struct remote_asker *asker,
-				    const struct remote_name *name, const char *table, bool *changed,
-				    struct query_error *error)
-{
-	struct query_error refused = {.statement = -1};
-	int64_t version;
-	enum query_code code = remote_schema_fetch_size(schema, asker, name, table, &version, error, &refused);
+/* ---- fetching: one request asks for columns, keys and indexes, and a second for the size. Both read the version. */
 
-	*changed = refused.code == QUERY_SQL_ERROR || (code == QUERY_OK && version != schema->version);
+/* Without a draft, only the size was asked for. False: the row is nothing that was asked for. */
+static bool take_row(struct remote_schema *schema, struct remote_draft *draft, const struct rows_reader *r,
+		     int64_t *version)
+{
+	size_t result = rows_reader_result_count(r) - 1, columns = rows_reader_column_count(r);
+	const struct query_value *v = rows_reader_values(r);
+
+	if (result > 0)
+		return draft != NULL ? remote_draft_take(draft, result, v, columns)
+				     : remote_schema_take_size(schema, result, v, columns);
+	if (columns != 1 || v[0].type != QUERY_INTEGER)
+		return false;
+	*version = v[0].integer;
+	return true;
+}
+
+static enum query_code fail_damaged(const struct remote_lookup *l, const char *why)
+{
+	return query_error_set(l->error, QUERY_REMOTE_ERROR, "%s: its answer is damaged: %s", l->name, why);
+}
+
+static enum query_code ask(struct remote_lookup *l, struct remote_schema *schema, struct remote_draft *draft,
+			   int64_t *version)
+{
+	struct buf statements = {0};
+	enum remote_event event;
+	struct remote_ask *ask;
+	enum query_code code;
+
+	if (draft != NULL)
+		remote_draft_put_questions(&statements, schema, l->table);
+	else
+		remote_schema_put_size(&statements, schema, l->table);
+	code = remote_ask_start(&ask, l->asker, l->address, l->name, &statements, (struct remote_taker){0}, l->error);
+	buf_fini(&statements);
+	while (code == QUERY_OK && (event = remote_ask_next(ask, true, l->error, &l->refused)) != REMOTE_DONE) {
+		const struct rows_reader *r = remote_ask_reader(ask);
+		bool has_columns = event == REMOTE_RESULT && draft != NULL && rows_reader_result_count(r) == 2;
+
+		if (event == REMOTE_FAILED)
+			code = l->error->code;
+		else if ((event == REMOTE_ROW && !take_row(schema, draft, r, version)) ||
+			 (has_columns && rows_reader_column_count(r) == 0))
+			code = fail_damaged(l, "its answer does not describe the table");
+		for (size_t i = 0; has_columns && code == QUERY_OK && i < rows_reader_column_count(r); i++)
+			if (!remote_schema_add_column(schema, rows_reader_column_name(r, i),
+						      rows_reader_column_type(r, i)))
+				code = query_error_set(l->error, QUERY_INTERNAL, "out of memory");
+	}
+	remote_ask_free(ask);
+	if (code == QUERY_OK && draft == NULL)
+		atomic_store(&schema->looked_ms, clock_mono_ms());
+	return code;
+}
+
+enum query_code remote_schemas_look(struct remote_schemas *s, struct remote_schema *schema, struct remote_lookup l,
+				    bool *changed)
+{
+	int64_t version = REMOTE_ANY_VERSION;
+	enum query_code code = ask(&l, schema, NULL, &version);
+
+	*changed = l.refused == QUERY_SQL_ERROR || (code == QUERY_OK && version != schema->version);
 	if (!*changed)
 		return code;
 	remote_schemas_forget(s, schema->address, version);
@@ -106,23 +163,27 @@ enum query_code remote_schemas_look(struct remote_schemas *s, struct remote_sche
 }
 
 /* Until the other node's schema stands still. */
-static enum query_code fetch(struct remote_schemas *s, struct remote_schema **out, struct remote_asker *asker,
-			     const struct remote_name *name, const char *source, const char *table,
-			     struct query_error *error, struct query_error *refused)
+static enum query_code fetch(struct remote_schemas *s, struct remote_schema **out, struct remote_lookup *l,
+			     const char *source)
 {
-	struct remote_schema *schema;
-	enum query_code code;
-	bool changed;
-	int i;
+	for (int i = 0; i < TRIES_MAX; i++) {
+		struct remote_schema *schema = remote_schema_create(l->address, source);
+		struct remote_draft draft = {.schema = schema};
+		int64_t first_version = 0;
+		enum query_code code;
 
-	for (i = 0; i < TRIES_MAX; i++) {
-		schema = remote_schema_create(name->address, source);
 		if (schema == NULL)
-			return query_error_set(error, QUERY_INTERNAL, "out of memory");
-		schema->is_query = table == NULL;
-		code = remote_schema_fetch(schema, asker, name, table, &changed, error, refused);
-		if (code == QUERY_OK && !changed) {
-			remote_schemas_forget(s, name->address, schema->version);
+			return query_error_set(l->error, QUERY_INTERNAL, "out of memory");
+		schema->is_query = l->table == NULL;
+		schema->version = REMOTE_ANY_VERSION;
+		code = ask(l, schema, &draft, &first_version);
+		if (code == QUERY_OK && !remote_draft_settle(&draft))
+			code = fail_damaged(l, "it contradicts itself about the table");
+		remote_draft_fini(&draft);
+		if (code == QUERY_OK)
+			code = ask(l, schema, NULL, &schema->version);
+		if (code == QUERY_OK && schema->version == first_version) {
+			remote_schemas_forget(s, l->address, schema->version);
 			add(s, schema);
 			*out = schema;
 			return QUERY_OK;
@@ -131,25 +192,23 @@ static enum query_code fetch(struct remote_schemas *s, struct remote_schema **ou
 		if (code != QUERY_OK)
 			return code;
 	}
-	return query_error_set(error, QUERY_REMOTE_ERROR, "%s: its schema changes again and again", name->name);
+	return query_error_set(l->error, QUERY_REMOTE_ERROR, "%s: its schema changes again and again", l->name);
 }
 
-enum query_code remote_schemas_get(struct remote_schemas *s, struct remote_schema **out, struct remote_asker *asker,
-				   const struct remote_name *name, const char *source, const char *table, bool *cached,
-				   struct query_error *error, struct query_error *refused)
+enum query_code remote_schemas_get(struct remote_schemas *s, struct remote_schema **out, struct remote_lookup *l,
+				   const char *source, bool *cached)
 {
-	struct remote_schema *schema = find(s, name->address, source);
+	struct remote_schema *schema = find(s, l->address, source);
 	enum query_code code = QUERY_OK;
 	bool changed = false;
 
-	refused->code = QUERY_OK;
-	if (schema != NULL && table != NULL && clock_mono_ms() - atomic_load(&schema->looked_ms) > LOOK_AGE_MS)
-		code = remote_schemas_look(s, schema, asker, name, table, &changed, error);
+	if (schema != NULL && l->table != NULL && clock_mono_ms() - atomic_load(&schema->looked_ms) > LOOK_AGE_MS)
+		code = remote_schemas_look(s, schema, *l, &changed);
 	*cached = schema != NULL && !changed;
 	if (*cached && code == QUERY_OK) {
 		*out = schema;
 		return QUERY_OK;
 	}
 	remote_schema_release(schema);
-	return *cached ? code : fetch(s, out, asker, name, source, table, error, refused);
+	return *cached ? code : fetch(s, out, l, source);
 }

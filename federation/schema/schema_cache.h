@@ -1,5 +1,5 @@
 /*
- * schema_cache.h - the schemas of other nodes' tables that this process remembers, for all queries.
+ * schema_cache.h - fetches the schemas of other nodes' tables, and remembers them for all queries.
  *
  * One per process; rewrite.c takes the schemas of a statement from it. A schema is as good as its version: whoever uses
  * one reads REMOTE_VERSION_SQL in the same remote transaction as the rows, and calls remote_schemas_forget() with what
@@ -19,16 +19,21 @@ struct remote_schemas;
 struct remote_schemas *remote_schemas_create(void); /* NULL: no memory */
 void remote_schemas_free(struct remote_schemas *s); /* nobody uses it any more; NULL is fine */
 
-/* The schema of source at name->address: remembered (*cached) or fetched. table: the table's bare name, NULL when
- * source is a subquery. QUERY_OK: *out is to be released. Otherwise *error says why; *refused is what the other node
- * said. */
-enum query_code remote_schemas_get(struct remote_schemas *s, struct remote_schema **out, struct remote_asker *asker,
-				   const struct remote_name *name, const char *source, const char *table, bool *cached,
-				   struct query_error *error, struct query_error *refused);
+/* Whom to ask about which table. */
+struct remote_lookup {
+	struct remote_asker *asker;
+	const char *address, *name; /* as for remote_ask_start() */
+	const char *table;          /* its bare name; NULL: a subquery */
+	struct query_error *error;
+	enum query_code refused; /* QUERY_OK at first; set as by remote_ask_next() */
+};
+
+/* The schema of source: remembered (*cached) or fetched. QUERY_OK: *out is to be released. */
+enum query_code remote_schemas_get(struct remote_schemas *s, struct remote_schema **out, struct remote_lookup *l,
+				   const char *source, bool *cached);
 /* Asks for the version and the size. *changed: it is not what the other node has any more, and is forgotten. */
-enum query_code remote_schemas_look(struct remote_schemas *s, struct remote_schema *schema, struct remote_asker *asker,
-				    const struct remote_name *name, const char *table, bool *changed,
-				    struct query_error *error);
+enum query_code remote_schemas_look(struct remote_schemas *s, struct remote_schema *schema, struct remote_lookup l,
+				    bool *changed);
 /* The node has that version: what is remembered of another one goes. REMOTE_ANY_VERSION: all of that node goes. */
 void remote_schemas_forget(struct remote_schemas *s, const char *address, int64_t version);
 

@@ -13,12 +13,9 @@ static const char *find_rowid_name(const struct remote_schema *schema)
 	static const char *const names[] = {"rowid", "_rowid_", "oid"};
 	size_t i;
 
-	for (i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-		const struct query_value name = {.type = QUERY_TEXT, .data = {names[i], strlen(names[i])}};
-
-		if (remote_schema_find_column(schema, &name) < 0)
+	for (i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (remote_schema_column(schema, names[i]) < 0)
 			return names[i];
-	}
 	return NULL;
 }
 
@@ -101,22 +98,16 @@ bool remote_draft_settle(struct remote_draft *d)
 		return false;
 	if (schema->key_count != 1 || schema->rowid_name == NULL)
 		schema->rowid_column = -1;
-	if (schema->rowid_column >= 0) {
-		schema->columns[schema->rowid_column].indexed = true;
-		schema->columns[schema->rowid_column].unique = true;
-	}
+	if (schema->rowid_column >= 0)
+		schema->columns[schema->rowid_column].indexed = schema->columns[schema->rowid_column].unique = true;
 	if (schema->index_names.failed)
 		return false;
 	if (schema->key_count == 1)
 		schema->columns[schema->key_columns[0]].unique = true;
-	for (i = 0; i < schema->column_count; i++) {
-		/* Two columns of one name no table has. A subquery's are made unique by SQLite. */
-		size_t j;
-
-		for (j = 0; j < i; j++)
-			if (strcasecmp(schema->columns[i].name, schema->columns[j].name) == 0)
-				return false;
-	}
+	/* Two columns of one name no table has. A subquery's are made unique by SQLite. */
+	for (i = 0; i < schema->column_count; i++)
+		if (remote_schema_column(schema, schema->columns[i].name) != (int)i)
+			return false;
 	return true;
 }
 

@@ -3,12 +3,12 @@
 
 #include <stdlib.h>
 
-#include "common/sql/cursor.h"
-#include "federation/schema/schema_ddl.h"
 #include "common/query/authorizer.h"
 #include "common/query/functions/functions.h"
+#include "common/sql/cursor.h"
 #include "common/sql/lexer.h"
 #include "common/sql/literal.h"
+#include "federation/schema/schema_types.h"
 
 #define STEPS_BETWEEN_LOOKS 1000
 #define LOOKS_MAX           2000    /* so two million steps of SQLite, some ten milliseconds */
@@ -160,19 +160,17 @@ static void put_column(struct remote_shadow *s, const struct query_value *name, 
 	free(text);
 }
 
+static bool begins_with(const struct query_value *v, const char *start)
+{
+	return v->type == QUERY_TEXT && v->data.len > strlen(start) &&
+	       strncasecmp(v->data.bytes, start, strlen(start)) == 0;
+}
+
 /* Views and virtual tables are made by their own text: a virtual table has functions and hidden columns. Nothing else
  * that the other node may have sent as a text is run: CREATE TABLE … AS SELECT could fill the memory. */
 static bool is_made_by_text(const struct query_value *sql)
 {
-	static const char *const begins[] = {"CREATE VIEW ", "CREATE VIRTUAL "};
-	size_t i, len;
-
-	for (i = 0; i < sizeof(begins) / sizeof(begins[0]) && sql->type == QUERY_TEXT; i++) {
-		len = strlen(begins[i]);
-		if (sql->data.len > len && sqlite3_strnicmp(sql->data.bytes, begins[i], (int)len) == 0)
-			return true;
-	}
-	return false;
+	return begins_with(sql, "CREATE VIEW ") || begins_with(sql, "CREATE VIRTUAL ");
 }
 
 bool remote_shadow_take(struct remote_shadow *s, const struct query_value *v, size_t columns)

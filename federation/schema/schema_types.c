@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "common/sql/affinity.h"
+#include "common/sql/outline.h"
 
 enum remote_affinity remote_type_affinity(const char *type)
 {
@@ -31,28 +32,21 @@ const char *remote_known_collation(const char *name)
 	return NULL;
 }
 
-/* Whether SQLite would take text for a type and nothing but a type: words, and one or two numbers in parentheses. */
 bool remote_type_is_plain(const char *type)
 {
-	static const char *const keywords[] = {
-	    "constraint", "primary",   "not", "null",   "unique",  "check", "default", "collate",
-	    "references", "generated", "as",  "always", "foreign", "hidden"}; /* a virtual table's word */
+	static const char keywords[] =
+	    "CONSTRAINT PRIMARY NOT NULL UNIQUE CHECK DEFAULT COLLATE REFERENCES GENERATED AS "
+	    "ALWAYS FOREIGN HIDDEN"; /* the last is a virtual table's word */
 	const char *p = type;
-	size_t i;
 
 	while (*p != '\0' && *p != '(') {
 		size_t len = 0;
 
 		while (isalnum((unsigned char)p[len]) || p[len] == '_')
 			len++;
-		if (len == 0 || isdigit((unsigned char)*p))
+		if (len == 0 || isdigit((unsigned char)*p) || sql_has_token(p, p + len, keywords))
 			return false;
-		for (i = 0; i < sizeof(keywords) / sizeof(keywords[0]); i++)
-			if (strlen(keywords[i]) == len && strncasecmp(p, keywords[i], len) == 0)
-				return false;
-		p += len;
-		while (*p == ' ')
-			p++;
+		p += len + strspn(p + len, " ");
 	}
 	if (*p == '\0')
 		return true;
@@ -66,4 +60,38 @@ bool remote_type_is_plain(const char *type)
 		p += strspn(p, "0123456789");
 	}
 	return strcmp(p, ")") == 0 && p[-1] != '(' && p[-1] != ',' && p[-1] != ' ';
+}
+
+/* The last COLLATE of a column's definition counts. */
+static const char *find_collation(struct sql_lexer column)
+{
+	const char *found = "BINARY";
+
+	for (struct sql_token t; sql_token_next_outer(&column, &t);)
+		if (sql_token_is_word(&t, "COLLATE"))
+			found = sql_take(&column, "NOCASE")  ? "NOCASE"
+				: sql_take(&column, "RTRIM") ? "RTRIM"
+							     : "BINARY";
+	return found;
+}
+
+size_t remote_ddl_collations(const char *sql, size_t len, const char **out, size_t max)
+{
+	struct sql_lexer list = sql_table_definitions(sql, sql + len), item;
+	struct sql_token first;
+	size_t count = 0;
+
+	/* The table's constraints follow the last column. */
+	while (count < max && sql_take_item(&list, &item) && sql_token_next(&item, &first) &&
+	       !sql_token_is_any(&first, "CONSTRAINT PRIMARY UNIQUE CHECK FOREIGN"))
+		out[count++] = find_collation(item);
+	return count;
+}
+
+bool remote_ddl_is_strict(const char *sql, size_t len)
+{
+	struct sql_lexer l = sql_table_definitions(sql, sql + len);
+
+	sql_take_until(&l, 0);
+	return sql_has_token(l.p, l.end, "STRICT");
 }

@@ -1,12 +1,14 @@
 /*
- * schema_types.h - what a column's declared type says of how its values compare: SQLite's affinities.
+ * schema_types.h - what a column's declaration says of how its values compare: its affinity and collation.
  *
- * Used by the other files schema*.c for types that another node sent: any text may come. Pure, cannot fail.
+ * Used by the other files schema*.c for types and CREATE TABLE texts that another node sent: any text may come.
+ * Pure, cannot fail.
  */
 #ifndef GRIZZLY_FEDERATION_SCHEMA_SCHEMA_TYPES_H
 #define GRIZZLY_FEDERATION_SCHEMA_SCHEMA_TYPES_H
 
 #include <stdbool.h>
+#include <stddef.h>
 
 enum remote_affinity {
 	REMOTE_NONE, /* an expression's: what it is compared with decides */
@@ -23,5 +25,13 @@ const char *remote_plain_type(const char *type, bool strict);
 const char *remote_known_collation(const char *name);
 /* Whether SQLite would take text for a type and nothing but a type: words, and one or two numbers in parentheses. */
 bool remote_type_is_plain(const char *type);
+
+/* Sets out[i] to the collation of column i, in the order of the text: "BINARY", "NOCASE" or "RTRIM". A collation that
+ * SQLite does not have of itself counts as BINARY: no node could compare with it. Returns how many columns there are,
+ * at most max. */
+size_t remote_ddl_collations(const char *sql, size_t len, const char **out, size_t max);
+
+/* Whether the table is STRICT, where the type ANY leaves values as they are. */
+bool remote_ddl_is_strict(const char *sql, size_t len);
 
 #endif

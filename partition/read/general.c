@@ -76,11 +76,9 @@ static enum query_code ask_for_count(struct general *g, const char *sql, int64_t
 	struct remote_ask *ask = NULL;
 	struct buf json = {0};
 
-	remote_put_statement(&json, sql, strlen(sql));
-	if (json.failed)
-		no_memory(g);
-	else if (remote_ask_partitions(&ask, g->q->asker, g->q->group, general_choose(g, 1), (const char *)json.data,
-				       json.len, (struct remote_taker){0}, g->error) == QUERY_OK)
+	remote_put_sql(&json, "%s", sql);
+	if (remote_ask_partitions(&ask, g->q->asker, g->q->group, general_choose(g, 1), &json, (struct remote_taker){0},
+				  g->error) == QUERY_OK)
 		while ((event = remote_ask_next(ask, true, g->error, NULL)) <= REMOTE_ROW)
 			if (event == REMOTE_ROW)
 				*count = rows_reader_values(remote_ask_reader(ask))->integer;
@@ -161,29 +159,22 @@ static bool is_table(const struct general *g, const char *name)
 
 /* ---- views */
 
-static int take_view(void *arg, int count, char **values, char **names)
-{
-	struct general *g = arg;
-	struct general_view *view;
-
-	(void)count;
-	(void)names;
-	if (!ARRAY_RESERVE(g->views, g->view_capacity, g->view_count + 1))
-		return 1;
-	view = &g->views[g->view_count++];
-	*view = (struct general_view){strdup(values[0]), strdup(values[1]), VIEW_UNUSED};
-	return view->name == NULL || view->sql == NULL;
-}
-
 static enum query_code read_views(struct general *g)
 {
-	int rc = sqlite3_exec(g->schema->db,
-			      "SELECT name, sql FROM sqlite_schema WHERE type = 'view' AND sql LIKE '" VIEW_BEGIN "%' "
-			      "ORDER BY name COLLATE NOCASE",
-			      take_view, g, NULL);
+	struct sql_cursor q = sql_open(g->schema->db,
+				       "SELECT name, sql FROM sqlite_schema WHERE type = 'view' AND sql LIKE %Q "
+				       "ORDER BY name COLLATE NOCASE",
+				       VIEW_BEGIN "%");
 
+	while (sql_next(&q) &&
+	       sql_check(&q, ARRAY_RESERVE(g->views, g->view_capacity, g->view_count + 1) ? SQLITE_OK : SQLITE_NOMEM)) {
+		const struct general_view view = {strdup(sql_text(&q, 0)), strdup(sql_text(&q, 1)), VIEW_UNUSED};
+
+		g->views[g->view_count++] = view;
+		sql_check(&q, view.name != NULL && view.sql != NULL ? SQLITE_OK : SQLITE_NOMEM);
+	}
 	g->has_views = true;
-	return rc == SQLITE_OK ? QUERY_OK : conn_error(g->schema, rc == SQLITE_ABORT ? SQLITE_NOMEM : rc, g->error);
+	return sql_close(&q) == SQLITE_OK ? QUERY_OK : conn_error(g->schema, q.rc, g->error);
 }
 
 static int compare_view(const void *name, const void *view)

@@ -190,13 +190,7 @@ static enum query_code add_gathered(struct general *g, const struct read_stateme
 
 	if (table == NULL)
 		return no_memory(g->error);
-	buf_puts(&table->statement, "{\"sql\":");
-	json_put_string(&table->statement, sent->sql, sent->sql_len);
-	for (size_t i = 0; i < sent->param_count; i++) {
-		buf_puts(&table->statement, i == 0 ? ",\"params\":[" : ",");
-		json_put_value(&table->statement, &sent->params[i].value);
-	}
-	buf_puts(&table->statement, sent->param_count > 0 ? "]}" : "}");
+	remote_put_statement(&table->statement, sent);
 	return table->statement.failed ? no_memory(g->error) : QUERY_OK;
 }
 

@@ -55,15 +55,10 @@ void scope_put_column(struct buf *out, const struct select_scope *s, const struc
 	sql_put_identifier(out, ref->column->name, strlen(ref->column->name));
 }
 
-static bool has_column(const struct remote_schema *schema, const char *name)
-{
-	return remote_schema_find_column(schema, &(struct query_value){QUERY_TEXT, .data = {name, strlen(name)}}) >= 0;
-}
-
 static bool is_in_earlier_table(const struct select_scope *s, const struct column_ref *ref)
 {
 	for (size_t i = 0; i < ref->table; i++)
-		if (has_column(s->tables[i], ref->column->name))
+		if (remote_schema_column(s->tables[i], ref->column->name) >= 0)
 			return true;
 	return false;
 }
@@ -405,7 +400,7 @@ static bool keeps_names(sqlite3_stmt *stmt)
 	for (int i = 0; ok && i < sqlite3_column_count(stmt); i++) {
 		const char *name = sqlite3_column_name(stmt, i);
 
-		ok = name != NULL && !has_column(seen, name) && table_schema_add(seen, name, NULL);
+		ok = name != NULL && remote_schema_column(seen, name) < 0 && table_schema_add(seen, name, NULL);
 	}
 	remote_schema_release(seen);
 	return ok;

@@ -77,23 +77,18 @@ static bool call_at(const struct select_form *f, size_t i, struct call *call)
 	return true;
 }
 
-static int take_special(void *arg, int count, char **values, char **names)
-{
-	(void)count;
-	(void)names;
-	buf_put(arg, values[0], strlen(values[0]) + 1);
-	return 0;
-}
-
 /* Whether the router must call the function: it is another aggregate, a window function, or not deterministic. */
 static bool is_special(struct splitting *s, const struct sql_token *name)
 {
 	if (sql_token_is_named(name, "min") || sql_token_is_named(name, "max"))
 		return false;
-	if (s->special.len == 0 &&
-	    (sqlite3_exec(s->scope.context.db, SPECIAL_SQL, take_special, &s->special, NULL) != SQLITE_OK ||
-	     s->special.failed))
-		s->ok = false;
+	if (s->special.len == 0) {
+		struct sql_cursor q = sql_open(s->scope.context.db, SPECIAL_SQL);
+
+		while (sql_next(&q))
+			buf_put(&s->special, sql_text(&q, 0), strlen(sql_text(&q, 0)) + 1);
+		s->ok &= sql_close(&q) == SQLITE_OK && !s->special.failed;
+	}
 	for (size_t at = 0; s->ok && at < s->special.len; at += strlen((const char *)s->special.data + at) + 1)
 		if (sql_token_is_named(name, (const char *)s->special.data + at))
 			return true;

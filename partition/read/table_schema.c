@@ -5,7 +5,7 @@
 #include "common/sql/table.h"
 #include "federation/scan/scan_shape.h"
 #include "federation/schema/schema_answer.h"
-#include "federation/schema/schema_ddl.h"
+#include "federation/schema/schema_types.h"
 
 #define TEXT_SQL "SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = %Q COLLATE NOCASE"
 #define INDEXED_SQL                                                                                                    \

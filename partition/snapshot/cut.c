@@ -135,13 +135,14 @@ struct call {
 static enum query_code send_step(struct reading *r, struct call *call, struct query_error *error)
 {
 	const struct remote_group group = {r->cut->catalog, put_step, r};
+	const struct buf query = {(uint8_t[]){NO_STATEMENT}, .len = strlen(NO_STATEMENT)};
 	const uint64_t early_ms = clock_mono_ms() + HOST_WAIT_MS;
 	const bool has_hosts = strchr(group.catalog->partitions[call->partition].addresses, ',') != NULL;
 
 	call->try_deadline_ms = has_hosts && early_ms + HOST_WAIT_MS < call->deadline_ms ? early_ms : call->deadline_ms;
 	r->asker.deadline_ms = call->try_deadline_ms;
-	return remote_ask_partitions(&call->ask, &r->asker, &group, partition_set_of(call->partition), NO_STATEMENT,
-				     strlen(NO_STATEMENT), (struct remote_taker){0}, error);
+	return remote_ask_partitions(&call->ask, &r->asker, &group, partition_set_of(call->partition), &query,
+				     (struct remote_taker){0}, error);
 }
 
 static enum query_code receive_row(struct remote_ask *ask, uint64_t row[CUT_COLUMNS], struct query_error *error)

@@ -23,6 +23,8 @@
 	"EXISTS (SELECT 1 FROM pragma_foreign_key_list(?1, 'main') WHERE \"table\" = ?1 COLLATE NOCASE) "              \
 	"FROM pragma_table_xinfo(?1, 'main') WHERE cid = ?2"
 
+/* Takes a number of rows; the result column and " FROM n" follow. */
+#define REPEAT_SQL "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %lld) SELECT "
 #define ID_IS_CHOSEN                                                                                                   \
 	"%s.%s is not the partition key, so only generated values are unique: omit the column, or partition the "      \
 	"table by it"
@@ -87,14 +89,6 @@ static bool describe_key(struct rewrite *r, struct insert *in)
 	return conn_close_cursor(r->conn, &q, r->error) == QUERY_OK;
 }
 
-static void put_repeated(struct buf *sql, const struct buf *expression, size_t count)
-{
-	buf_printf(sql, "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %zu) SELECT ", count);
-	buf_put(sql, expression->data, expression->len);
-	buf_puts(sql, " FROM n");
-	sql->failed |= expression->failed;
-}
-
 /* ---- keys */
 
 static bool takes_default(const struct rewrite *r, const struct insert *in, const struct selected_row *row)
@@ -114,7 +108,8 @@ static bool evaluate_defaults(struct rewrite *r, const struct insert *in)
 		count += takes_default(r, in, &s->rows[i]);
 	if (count == 0)
 		return true;
-	put_repeated(&select.sql, &in->key_default, count);
+	buf_printf(&select.sql, REPEAT_SQL "%.*s FROM n", (long long)count, (int)in->key_default.len,
+		   in->key_default.data);
 	if (!selection_read(&r->defaults, r, &select))
 		return false;
 	for (size_t i = 0, next = 0; i < s->count && next < r->defaults.count; i++)
@@ -212,7 +207,7 @@ static struct id_stock *find_stock(struct rewrite *r)
 static bool ask_for_ids(struct rewrite *r, const struct insert *in, struct id_stock *stock, struct remote_ask **ask)
 {
 	const struct remote_group group = {r->catalog, r->reader->put_step, r->reader->arg};
-	struct buf call = {0}, sql = {0}, statements = {0};
+	struct buf statements = {0};
 	struct partition_set partitions = {0};
 	size_t most = 1;
 	bool ok;
@@ -231,16 +226,11 @@ static bool ask_for_ids(struct rewrite *r, const struct insert *in, struct id_st
 	}
 	if (partition_set_count(partitions) == 0)
 		return true;
-	buf_puts(&call, GENERATED_ID_FUNCTION "(");
-	sql_put_quoted(&call, r->table->name, strlen(r->table->name), '\'');
-	buf_printf(&call, ", %" PRId64 ")", in->largest_id);
-	put_repeated(&sql, &call, most);
-	remote_put_statement(&statements, (const char *)sql.data, sql.len);
-	ok = rewrite_check(r, sql.failed || statements.failed ? SQLITE_NOMEM : SQLITE_OK) &&
-	     remote_ask_partitions(ask, r->reader->asker, &group, partitions, (const char *)statements.data,
-				   statements.len, (struct remote_taker){0}, r->error) == QUERY_OK;
-	buf_fini(&call);
-	buf_fini(&sql);
+	remote_put_sql(&statements, REPEAT_SQL GENERATED_ID_FUNCTION "(%Q, %lld) FROM n", (long long)most,
+		       r->table->name, (long long)in->largest_id);
+	ok = rewrite_check(r, statements.failed ? SQLITE_NOMEM : SQLITE_OK) &&
+	     remote_ask_partitions(ask, r->reader->asker, &group, partitions, &statements, (struct remote_taker){0},
+				   r->error) == QUERY_OK;
 	buf_fini(&statements);
 	return ok;
 }

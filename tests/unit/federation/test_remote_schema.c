@@ -8,9 +8,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "federation/schema/schema_ddl.h"
 #include "federation/schema/schema_answer.h"
 #include "federation/schema/schema_shadow.h"
+#include "federation/schema/schema_types.h"
 #include "tests/unit/unit.h"
 
 static void test_collations_in_a_text(void)

@@ -154,7 +154,7 @@ static void test_scans(void)
 	assert_scan(&s, a, 2, "NULL;NULL;");
 }
 
-static void assert_keys(const struct remote_shape *shape, const struct remote_key_values *keys, size_t count,
+static void assert_keys(const struct remote_shape *shape, const struct query_value *keys, size_t count,
 			const char *expected)
 {
 	sqlite3 *db = open_db();
@@ -174,7 +174,7 @@ static void test_many_keys_in_one_request(void)
 	struct remote_condition c[2] = {{.column = 0, .op = SQLITE_INDEX_CONSTRAINT_EQ},
 					{.column = 2, .op = SQLITE_INDEX_CONSTRAINT_ISNOTNULL}};
 	struct query_value values[3][2] = {{integer(3)}, {integer(7)}, {integer(1)}};
-	struct remote_key_values keys[3] = {{values[0]}, {values[1]}, {values[2]}};
+	const struct query_value *keys = (const struct query_value *)values;
 	struct remote_shape s = {
 	    .schema = &schema, .columns = ids, .column_count = 2, .conditions = c, .condition_count = 2, .limit = -1};
 
