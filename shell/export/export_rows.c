@@ -29,7 +29,8 @@ static bool is_ambiguous(const char *text, size_t len)
 	for (size_t i = 0; i < len; i++)
 		if (text[i] == ',' || text[i] == ';' || text[i] == '|')
 			return true;
-	return len == 0 || text[0] == '#' || text[0] == '-' || (len == 2 && text[0] == '\\') ||
+	return len == 0 || text[0] == '#' || text[0] == '-' ||
+	       (len >= 2 && text[0] == '\\' && (len == 2 || text[1] == 'x')) ||
 	       (len > 2 && (text[0] | 0x20) == 'x' && text[1] == '\'') || numeral_is_number(text, len) ||
 	       numeral_is_inf(text, len);
 }

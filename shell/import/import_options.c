@@ -4,6 +4,8 @@
 #include <getopt.h>
 
 #include "common/json/json_reader.h"
+#include "common/query/functions/vector.h"
+#include "shell/import/read/foreign.h"
 
 /* The letters only tell the options apart. */
 #define CSV_OPTIONS  "sKRbqB0"
@@ -57,7 +59,8 @@ void import_options_print_help(void)
 	     "  --encoding NAME     such as cp1252 (default: UTF-8, or by byte-order mark)\n"
 	     "CSV and JSON:\n"
 	     "  --exact             take every row and value as grizzly export wrote it\n"
-	     "  --type COLUMN=TYPE  TEXT, INTEGER, REAL, NUMERIC, BLOB or ANY\n"
+	     "  --type COLUMN=TYPE  TEXT, INTEGER, REAL, NUMERIC, BOOLEAN, BLOB, ANY, or a vector\n"
+	     "                      type such as F32_BLOB(384)\n"
 	     "  --date COLUMN=FORM  make ISO dates of dmy, mdy, ymd, serial, epoch, epoch-ms\n"
 	     "  --decimal .|,       the decimal mark\n"
 	     "  --alter             add the columns that the table lacks\n"
@@ -80,12 +83,14 @@ void import_options_print_help(void)
 
 static const char *type_named(const char *name)
 {
-	static const char *const types[] = {"TEXT", "INTEGER", "INT", "REAL", "NUMERIC", "BLOB"};
+	static const char *const types[] = {"TEXT", "INTEGER", "INT", "REAL", "NUMERIC", "BLOB", "BOOLEAN"};
+	bool is_vector =
+	    vector_type_shape(name) != 0 && foreign_matches("\\`\\w+\\([0-9]+\\)\\'", name, strchr(name, 0));
 
 	for (size_t i = 0; i < sizeof(types) / sizeof(types[0]); i++)
 		if (strcasecmp(name, types[i]) == 0)
 			return types[i];
-	return strcasecmp(name, "ANY") == 0 ? "" : NULL;
+	return strcasecmp(name, "ANY") == 0 ? "" : is_vector ? name : NULL;
 }
 
 static bool take_choice(struct plan_options *o, const char *value, bool is_type)

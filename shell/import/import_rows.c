@@ -18,11 +18,11 @@ static bool take_column(void *arg, const struct query_value *values, size_t coun
 	struct table *t = arg;
 	struct table_column *c;
 
-	if (count != 5 || t->column_count == COLUMNS_MAX)
+	if (count != 6 || t->column_count == COLUMNS_MAX)
 		return false;
 	c = &t->columns[t->column_count++];
 	*c = (struct table_column){remote_copy_text(&values[0]), remote_copy_text(&values[1]), values[2].integer != 0,
-				   values[3].integer != 0, values[4].integer != 0};
+				   values[3].integer != 0,       values[4].integer != 0,       values[5].integer != 0};
 	return c->name != NULL && c->type != NULL;
 }
 
@@ -30,11 +30,20 @@ static enum db_err read_table(struct rows_job *r, struct errmsg *em)
 {
 	const char *name = r->job->options.table;
 
+	r->table.may_ignore_rows =
+	    remote_integer(
+		r->job->client, em,
+		"SELECT max(rootpage) AND max(sql LIKE '%%CONFLICT%%IGNORE%%' OR sql LIKE '%%RAISE%%IGNORE%%') "
+		"FROM sqlite_schema WHERE tbl_name = %Q COLLATE NOCASE",
+		name) != 0;
+	r->job->loader.counts_skipped = r->table.may_ignore_rows || r->job->options.on_conflict == CONFLICT_SKIP;
+	/* Outside a STRICT table, ANY has numeric affinity like any unknown type. */
 	return remote_query(
 	    r->job->client, &(struct result_sink){.row = take_column, .arg = &r->table}, em,
-	    "SELECT name, type, \"notnull\", pk AND 'pk' NOT IN (SELECT origin FROM pragma_index_list(%Q)), "
-	    "hidden FROM pragma_table_xinfo(%Q) WHERE hidden <> 1",
-	    name, name);
+	    "SELECT name, iif(type LIKE 'ANY' AND NOT (SELECT strict FROM pragma_table_list(%Q)), 'ANY, not STRICT', "
+	    "type), \"notnull\", pk AND 'pk' NOT IN (SELECT origin FROM pragma_index_list(%Q)), hidden, "
+	    "\"notnull\" AND dflt_value IS NULL AND NOT pk FROM pragma_table_xinfo(%Q) WHERE hidden <> 1",
+	    name, name, name);
 }
 
 static enum db_err survey_file(struct rows_job *r, struct errmsg *em)
@@ -176,6 +185,8 @@ static void run(struct rows_job *r, struct errmsg *em)
 		check_rows(r, em);
 	if (r->job->options.no_foreign_keys)
 		loader_ignore_foreign_keys(&r->job->loader, em);
+	if (em->err == DB_OK && r->job->options.dry_run && r->table.column_count > 0)
+		fputs("a dry run does not check keys, CHECK constraints or triggers\n", stderr);
 	if (!job_may_write(r->job, em))
 		return;
 	r->records->rewind(r->records, em);

@@ -21,6 +21,7 @@ struct script {
 	bool creates_tables, inserts_rows, has_removals, removes_own_rows, has_state;
 	bool is_for_sqlite;            /* beyond doubt */
 	struct errmsg against_batches; /* the first reason why the file cannot go in batches */
+	struct errmsg fault;           /* the first one; in a single request the server reports it */
 	struct tally vacuums, unended, mysql_values, auto_increments;
 	struct batch virtual_tables; /* not yet registered */
 	char last_table[STATEMENT_TABLE_SIZE];
@@ -53,10 +54,10 @@ static void check_dialect(struct script *s, const struct file_statement *st)
 
 static void check_for_batches(struct script *s, const struct file_statement *st)
 {
-	struct errmsg *em = &s->against_batches;
+	struct errmsg *em = &s->fault;
 
-	if (st->effect == EFFECT_STATEFUL || st->kind == SQL_ROLLBACK)
-		stop_at_line(em, st->line,
+	if ((st->effect == EFFECT_STATEFUL || st->kind == SQL_ROLLBACK) && s->against_batches.err == DB_OK)
+		stop_at_line(&s->against_batches, st->line,
 			     "a file of this size goes in several requests, which cannot share ROLLBACK, savepoints, "
 			     "temporary tables or last_insert_rowid(); split it, or run it with grizzly -f");
 	else if (st->effect == EFFECT_CREATE_TABLE && !s->has_removals && !loader_is_replaying(&s->job->loader) &&
@@ -93,7 +94,7 @@ static void check_statement(struct script *s, const struct file_statement *st, s
 		tally_add(&s->unended, st->line, st->sql, st->len);
 		check_syntax(s->parser, st, em);
 	}
-	if (s->against_batches.err == DB_OK)
+	if (s->fault.err == DB_OK)
 		check_for_batches(s, st);
 }
 
@@ -102,7 +103,7 @@ static enum db_err restart_if_dropped(struct job *job, struct errmsg *em)
 {
 	bool is_dropped = loader_is_replaying(&job->loader) && text_stream_rewind(&job->input.text, em) == DB_OK;
 	struct buf asked = {0}; /* the names, each between NULs */
-	struct file_statement st;
+	struct file_statement st = {0};
 
 	buf_put_u8(&asked, '\0');
 	while (is_dropped && !asked.failed && statements_next(&job->input.text, &st, em)) {
@@ -147,6 +148,7 @@ static enum db_err check_script(struct script *s, struct errmsg *em)
 	if (st.kind == SQL_ROLLBACK)
 		return stop_at_line(em, st.line,
 				    "the file ends with ROLLBACK, as a dump that failed does; make it again");
+	notes_add(&job->notes, NULL, &st.comments_with_cr, "CR alone ends no comment, so this text is part of one");
 	notes_add(&job->notes, NULL, &s->vacuums, "VACUUM is left out; run it by itself");
 	notes_add(&job->notes, NULL, &s->unended, "the last statement has no semicolon");
 	if (!s->is_for_sqlite)
@@ -160,6 +162,8 @@ static enum db_err check_script(struct script *s, struct errmsg *em)
 	job->loader.total = s->count - (job->loader.is_one_request ? 0 : s->transaction_marks);
 	if (!job->loader.is_one_request)
 		*em = s->against_batches;
+	if (em->err == DB_OK && (!job->loader.is_one_request || job->options.dry_run))
+		*em = s->fault;
 	return em->err;
 }
 
@@ -201,7 +205,7 @@ static void load_statement(struct script *s, const struct file_statement *st, st
 static void load_script(struct script *s, struct errmsg *em)
 {
 	struct job *job = s->job;
-	struct file_statement st;
+	struct file_statement st = {0};
 	/* Only between BEGIN and COMMIT does the server let a script fill a table before its parent. */
 	bool needs_begin =
 	    job->loader.is_one_request && s->creates_tables && s->transaction_marks == 0 && !s->has_state;

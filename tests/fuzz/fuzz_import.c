@@ -63,6 +63,9 @@ static void check_rows(struct records *r, const struct plan *plan)
 			    (struct conversion){.kind = kind, .mark = ',', .is_forced = true, .cuts_unit = true});
 		for (enum date_form form = DATE_DMY; form <= DATE_EPOCH_MS; form++)
 			check_conversion(r->cells, (struct conversion){.date = form});
+		for (int shape = -2; shape <= 2; shape += 2)
+			check_conversion(r->cells, (struct conversion){KIND_NUMERIC, .mark = '.', .is_boolean = true,
+								       .is_binary = true, .vector_shape = shape});
 	}
 	FUZZ_CHECK(em.err == DB_OK && rows == plan->survey->rows);
 }
@@ -89,7 +92,7 @@ static void check_text(struct text_stream *s, struct notes *notes)
 {
 	static const struct csv_options csv[] = {{0}, {.backslash = true, .null_text = "NULL"}};
 	static const struct json_options json[] = {{0}, {.path = "."}, {.path = "a[0].rows"}};
-	struct file_statement statement;
+	struct file_statement statement = {0};
 	struct errmsg em = {0};
 
 	foreign_refuse_text(s->p, s->end, &(struct errmsg){0});

@@ -99,11 +99,11 @@ shell/export                   common/sql common/query/functions common/query sh
 shell/export                   common/api shell/import/read shell/output
 shell/session                  common/sql common/query shell/base shell/client shell/transfer shell/output shell/export
 shell                          shell/client shell/session
-shell/import/types             common/api shell/base shell/import/read
+shell/import/types             common/sql common/query/functions common/api shell/base shell/import/read
 shell/import/load              common/sql common/api common/query shell/transfer shell/import/read
 shell/import/load              shell/import/types
 shell/import                   common/sql shell/base shell/client shell/transfer shell/import/read shell/import/types
-shell/import                   common/api shell/import/load
+shell/import                   common/query/functions common/api shell/import/load
 shell/prompt                   common/sql shell/base shell/client shell/output shell/session
 sink                           common/api common/client common/wire
 supervisor

@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,7 +12,7 @@
 
 _Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "blobs are read as they are");
 
-static const char *read_blob(struct vector *v, const unsigned char *bytes, size_t len)
+const char *vector_read_blob(struct vector *v, const unsigned char *bytes, size_t len)
 {
 	int type = len % 2 == 1 ? bytes[--len] : 1;
 	size_t size = type == VECTOR_DOUBLES ? sizeof(double) : sizeof(float);
@@ -50,7 +51,7 @@ static const char *read_elements(struct vector *v, const char *p, const char *en
 	return *p == ']' && p + 1 + strspn(p + 1, SPACE) == end ? NULL : "vector: the text must end with ']'";
 }
 
-static const char *read_text(struct vector *v, const char *text, size_t len)
+const char *vector_read_text(struct vector *v, const char *text, size_t len)
 {
 	const char *p = text + strspn(text, SPACE), *fault;
 	size_t room = 1;
@@ -82,7 +83,19 @@ const char *vector_read(struct vector *v, sqlite3_value *value, bool text_as_dou
 		return "vector: unexpected value type: expected TEXT or BLOB";
 	if (bytes == NULL && (len > 0 || type == SQLITE_TEXT))
 		return "out of memory";
-	return type == SQLITE_TEXT ? read_text(v, (const char *)bytes, len) : read_blob(v, bytes, len);
+	return type == SQLITE_TEXT ? vector_read_text(v, (const char *)bytes, len) : vector_read_blob(v, bytes, len);
+}
+
+int vector_type_shape(const char *type)
+{
+	char name[10] = "";
+	int length = 0;
+
+	if (sscanf(type, " %9[^( ] ( %6d", name, &length) != 2 || length < 1 || length > VECTOR_LENGTH_MAX)
+		return 0;
+	if (strcasecmp(name, "F32_BLOB") == 0 || strcasecmp(name, "FLOAT32") == 0)
+		return length;
+	return strcasecmp(name, "F64_BLOB") == 0 || strcasecmp(name, "FLOAT64") == 0 ? -length : 0;
 }
 
 double vector_element(const struct vector *v, size_t i)

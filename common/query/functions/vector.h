@@ -23,6 +23,11 @@ struct vector {
 
 /* text_as_doubles: the type that a text is read into. NULL, or why the value is no vector. */
 const char *vector_read(struct vector *v, sqlite3_value *value, bool text_as_doubles);
+/* Its two halves. The text ends with a NUL, and *v is zero except for has_doubles. */
+const char *vector_read_blob(struct vector *v, const unsigned char *bytes, size_t len);
+const char *vector_read_text(struct vector *v, const char *text, size_t len);
+/* The length that a type such as F32_BLOB(3) declares, negative for doubles; 0: it is no vector type. */
+int vector_type_shape(const char *type);
 double vector_element(const struct vector *v, size_t i);
 
 /* Both have the same length and type. Every processor gives the same bits. The cosine is NaN for a vector of zeros. */

@@ -102,19 +102,13 @@ static void index_value(sqlite3_context *context, int argc, sqlite3_value **argv
 /* The result of index_value() that the column's declared type requires; 0: the type is not a vector type. */
 static int wanted_value(sqlite3 *db, const struct vector_index *x)
 {
-	char *column = sql_token_name(&x->column), name[10] = "";
+	char *column = sql_token_name(&x->column);
 	const char *type = NULL;
-	int length = 0;
 
 	if (column != NULL)
 		sqlite3_table_column_metadata(db, "main", x->table, column, &type, NULL, NULL, NULL, NULL);
 	sqlite3_free(column);
-	if (type == NULL || sscanf(type, " %9[^( ] ( %6d", name, &length) != 2 || length < 1 ||
-	    length > VECTOR_LENGTH_MAX)
-		return 0;
-	if (strcasecmp(name, "F32_BLOB") == 0 || strcasecmp(name, "FLOAT32") == 0)
-		return length;
-	return strcasecmp(name, "F64_BLOB") == 0 || strcasecmp(name, "FLOAT64") == 0 ? -length : 0;
+	return type != NULL ? vector_type_shape(type) : 0;
 }
 
 static void put_case(sqlite3_str *sql, sqlite3 *db, const struct vector_index *x)

@@ -92,7 +92,7 @@ static enum db_err await_batch(struct loader *l, struct errmsg *em)
 {
 	if (!l->sender.thread.started || sender_wait(&l->sender, em) != DB_OK)
 		return em->err;
-	if (l->target.on_conflict == CONFLICT_SKIP)
+	if (l->counts_skipped)
 		l->skipped += l->sent - l->committed - l->sender.rows_affected;
 	l->committed = l->sent;
 	if (l->total > 0)

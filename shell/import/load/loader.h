@@ -16,6 +16,7 @@ struct loader {
 	/* The caller sets these after loader_open(). */
 	uint64_t total;         /* of rows, or of statements */
 	bool counts_statements; /* the file is SQL */
+	bool counts_skipped;    /* an INSERT may leave rows out */
 	bool is_one_request;
 	/* The rest is private. */
 	struct bookmark bookmark;

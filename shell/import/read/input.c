@@ -45,10 +45,14 @@ static bool is_like(const char *pattern, const char *p, const char *end)
 
 static const char *skip_comments(const char *p, const char *end)
 {
-	p = sql_skip_space(p, end);
-	while (end - p >= 2 && (p[0] == '#' || (p[0] == '/' && p[1] == '/')))
-		p = sql_skip_space(csv_line_end(p, end), end);
-	return p;
+	for (;; p = csv_line_end(p, end)) {
+		p = sql_skip_white(p, end);
+		if (end - p >= 2 && memcmp(p, "--", 2) == 0 && memchr(p, '\n', end - p) == NULL)
+			continue; /* the lines end with CR */
+		p = sql_skip_space(p, end);
+		if (end - p < 2 || (p[0] != '#' && memcmp(p, "//", 2) != 0))
+			return p;
+	}
 }
 
 /* A file that is named .sql is CSV only if its first line looks like names between separators. */

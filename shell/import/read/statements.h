@@ -30,6 +30,7 @@ struct file_statement {
 	enum sql_kind kind;
 	enum load_effect effect;
 	char table[STATEMENT_TABLE_SIZE]; /* that it creates (without IF NOT EXISTS), changes or drops; "": not known */
+	struct tally comments_with_cr;    /* so far; zero it before the first statement */
 };
 
 /* False at the end, and after an error: em->err tells which. */

@@ -3,13 +3,19 @@
 
 #include <ctype.h>
 #include <math.h>
+#include <stdlib.h>
 
-#include "common/base/hex.h"
 #include "common/api/answer.h"
+#include "common/base/hex.h"
+#include "common/json/base64.h"
+#include "common/query/functions/vector.h"
+#include "common/sql/affinity.h"
+#include "common/sql/lexer.h"
 #include "shell/import/read/numeral.h"
 
 #define NOT_A_NUMBER                                                                                                   \
 	"is not a number; mend it, leave the row out (--skip-row), or store it as it is (--type COLUMN=ANY)"
+#define OR_AS_IT_IS "; correct it, or store it as it is with --type COLUMN=ANY"
 #define ALTERED "would be altered by the column's type; use a TEXT column, or accept that with --type COLUMN=NUMERIC"
 
 static bool has(const char *type, const char *part)
@@ -17,17 +23,16 @@ static bool has(const char *type, const char *part)
 	return strcasestr(type, part) != NULL;
 }
 
-/* In the order of SQLite's rules for affinity. */
 enum column_kind column_kind_of(const char *type)
 {
-	if (has(type, "INT"))
+	static const enum column_kind kinds[] = {
+	    [SQL_AFFINITY_TEXT] = KIND_TEXT, [SQL_AFFINITY_BLOB] = KIND_ANY, [SQL_AFFINITY_REAL] = KIND_REAL};
+	enum sql_affinity affinity = sql_column_affinity(type, true);
+
+	if (affinity == SQL_AFFINITY_INTEGER)
 		return has(type, "POINT") || has(type, "INTERVAL") ? KIND_MIXED : KIND_INTEGER;
-	if (has(type, "CHAR") || has(type, "CLOB") || has(type, "TEXT"))
-		return KIND_TEXT;
-	if (type[0] == '\0' || has(type, "BLOB") || strcasecmp(type, "ANY") == 0)
-		return KIND_ANY;
-	if (has(type, "REAL") || has(type, "FLOA") || has(type, "DOUB"))
-		return KIND_REAL;
+	if (affinity != SQL_AFFINITY_NUMERIC)
+		return kinds[affinity];
 	return strncasecmp(type, "NUM", 3) == 0 || has(type, "DEC") || has(type, "BOOL") ? KIND_NUMERIC : KIND_MIXED;
 }
 
@@ -58,7 +63,10 @@ static const char *put_numeral(struct buf *out, const struct numeral *n)
 static const char *put_word(struct buf *out, const struct cell *cell, const struct conversion *how)
 {
 	enum numeral_word word = numeral_word(cell->text, cell->len);
+	const struct sql_token token = {SQL_TOKEN_WORD, cell->text, .end = cell->text + cell->len};
 
+	if (how->is_boolean && sql_token_is_any(&token, "t y yes on f n no off"))
+		word = sql_token_is_any(&token, "t y yes on") ? WORD_TRUE : WORD_FALSE;
 	if (word == WORD_MISSING)
 		return put_null(out, how);
 	if (word == WORD_TRUE || word == WORD_FALSE)
@@ -111,21 +119,89 @@ static const char *put_quantity(struct buf *out, const struct quantity *q, struc
 	return put_number(out, &cell, &how);
 }
 
-bool convert_hex_blob(struct buf *out, const char *p, size_t len)
+/* Whether the text is a prefix of two characters, pairs of hexadecimal digits, and the prefix's closing quote. */
+static bool is_hex(const char *p, size_t len, const char *prefix)
 {
-	const char *last = p + len - 1;
+	size_t at = 2;
+
+	if (len < 2 || p[1] != prefix[1] || tolower((uint8_t)p[0]) != prefix[0])
+		return false;
+	while (at + 1 < len && hex_byte(p + at) >= 0)
+		at += 2;
+	return prefix[1] == '\'' ? at + 1 == len && p[at] == '\'' : at == len;
+}
+
+bool cell_is_blob(const struct cell *cell, bool all_quoted)
+{
+	return cell->kind == CELL_BLOB || ((cell->kind != CELL_QUOTED || all_quoted) &&
+					   (is_hex(cell->text, cell->len, "\\x") ||
+					    (cell->kind != CELL_STRING && is_hex(cell->text, cell->len, "x'"))));
+}
+
+/* Appends the bytes of a cell for which cell_is_blob() holds. */
+static void decode_blob(struct buf *bytes, const struct cell *cell)
+{
+	const size_t head = strlen("{\"$blob\":\""), tail = strlen("\"}");
+
+	if (cell->kind == CELL_BLOB && buf_reserve(bytes, cell->len))
+		base64_decode(bytes->data, &bytes->len, cell->text + head, cell->len - head - tail);
+	for (size_t at = 2; cell->kind != CELL_BLOB && at + 1 < cell->len; at += 2)
+		buf_put_u8(bytes, (uint8_t)hex_byte(cell->text + at));
+}
+
+/* Frees the bytes. */
+static void put_bytes(struct buf *out, struct buf *bytes)
+{
+	json_put_blob(out, bytes->len > 0 ? bytes->data : (const void *)"", bytes->len);
+	out->failed |= bytes->failed;
+	buf_fini(bytes);
+}
+
+static const char *put_blob(struct buf *out, const struct cell *cell)
+{
 	struct buf bytes = {0};
 
-	if (len < 3 || (p[0] | 0x20) != 'x' || p[1] != '\'' || *last != '\'')
-		return false;
-	p += 2;
-	for (int byte; (byte = hex_byte(p)) >= 0; p += 2)
-		buf_put_u8(&bytes, (uint8_t)byte);
-	if (p == last)
-		json_put_blob(out, bytes.len > 0 ? bytes.data : (const void *)"", bytes.len);
-	out->failed = out->failed || bytes.failed;
-	buf_fini(&bytes);
-	return p == last;
+	decode_blob(&bytes, cell);
+	put_bytes(out, &bytes);
+	return NULL;
+}
+
+bool convert_hex_blob(struct buf *out, const char *text, size_t len)
+{
+	return is_hex(text, len, "x'") && put_blob(out, &(struct cell){.text = text, .len = len}) == NULL;
+}
+
+/* Takes [1, 2.5], PostgreSQL's {1,2.5}, or a blob. */
+static const char *put_vector(struct buf *out, const struct cell *cell, int shape)
+{
+	struct vector v = {.has_doubles = shape < 0};
+	struct buf bytes = {0};
+	bool is_valid;
+
+	if (cell_is_blob(cell, true)) {
+		decode_blob(&bytes, cell);
+		is_valid = vector_read_blob(&v, bytes.data, bytes.len) == NULL && v.has_doubles == (shape < 0);
+	} else {
+		size_t braces = cell->len > 2 && cell->text[0] == '{' && cell->text[cell->len - 1] == '}';
+		char *text =
+		    sqlite3_mprintf(braces ? "[%.*s]" : "%.*s", (int)(cell->len - 2 * braces), cell->text + braces);
+
+		is_valid = text != NULL && vector_read_text(&v, text, strlen(text)) == NULL;
+		for (size_t i = 0; is_valid && i < v.length; i++)
+			is_valid = isfinite(vector_element(&v, i));
+		if (is_valid)
+			buf_put(&bytes, v.elements, v.length * (v.has_doubles ? sizeof(double) : sizeof(float)));
+		if (v.has_doubles)
+			buf_put_u8(&bytes, VECTOR_DOUBLES);
+		sqlite3_free(v.owned);
+		sqlite3_free(text);
+	}
+	put_bytes(out, &bytes);
+	if (!is_valid)
+		return "is not a vector such as [1, 2.5] whose elements fit the column's type" OR_AS_IT_IS;
+	if (v.length < (size_t)abs(shape))
+		return "has fewer dimensions than the column" OR_AS_IT_IS;
+	return v.length > (size_t)abs(shape) ? "has more dimensions than the column" OR_AS_IT_IS : NULL;
 }
 
 /* Whether SQLite's numeric affinity would take the text for a number. */
@@ -163,8 +239,6 @@ static const char *put_date(struct buf *out, const struct cell *cell, const stru
 {
 	char iso[DATE_SIZE];
 
-	if (cell->len == 0 || numeral_word(cell->text, cell->len) == WORD_MISSING)
-		return put_null(out, how);
 	if (!date_to_iso(iso, cell->text, cell->len, how->date))
 		return "is not a date of the form that --date names (a year needs four digits); mend it";
 	json_put_string(out, iso, strlen(iso));
@@ -178,12 +252,19 @@ const char *convert_cell(struct buf *out, const struct cell *cell, const struct 
 
 	if (cell->kind == CELL_NULL || (cell->kind == CELL_QUOTED && cell->len == 0 && (is_number || how->all_quoted)))
 		return put_null(out, how);
+	if ((how->date != DATE_NONE || how->vector_shape != 0) &&
+	    (cell->len == 0 || numeral_word(cell->text, cell->len) == WORD_MISSING))
+		return put_null(out, how);
+	if (how->vector_shape != 0)
+		return put_vector(out, cell, how->vector_shape);
 	if (cell->kind == CELL_BLOB) {
 		buf_put(out, cell->text, cell->len);
 		return NULL;
 	}
 	if (how->date != DATE_NONE)
 		return put_date(out, cell, how);
+	if (how->is_binary && cell_is_blob(cell, how->all_quoted))
+		return put_blob(out, cell);
 	if (is_number && how->cuts_unit && numeral_split_unit(&q, cell->text, cell->len))
 		return put_quantity(out, &q, *how);
 	if (is_number)

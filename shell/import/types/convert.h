@@ -29,6 +29,9 @@ struct conversion {
 	bool all_quoted;    /* quotes mean nothing in this file */
 	bool exact;         /* a bare x'00' is a blob in a TEXT column, too */
 	bool not_null;
+	bool is_boolean;  /* t and f, yes and no are 1 and 0 */
+	bool is_binary;   /* PostgreSQL's \x00ff is a blob */
+	int vector_shape; /* see vector_type_shape() */
 };
 
 enum column_kind column_kind_of(const char *declared_type);
@@ -38,6 +41,8 @@ static inline bool column_kind_is_number(enum column_kind kind)
 	return kind == KIND_INTEGER || kind == KIND_REAL || kind == KIND_NUMERIC;
 }
 
+/* Whether a binary column takes the cell as a blob. */
+bool cell_is_blob(const struct cell *cell, bool all_quoted);
 /* Appends X'00FF', as SQL and an exported CSV file have a blob, as JSON. False: the text is something else. */
 bool convert_hex_blob(struct buf *out, const char *text, size_t len);
 /* Appends the value as JSON and returns NULL; or returns the reason and remedy, to follow the value in a sentence. */

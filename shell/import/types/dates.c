@@ -51,23 +51,19 @@ static int take_month(const char **p)
 	return (int)take_number(p, 1, 2);
 }
 
-static bool take_day(const char **p, const char *order, struct tm *day)
+static bool take_day(const char **p, const char *order, size_t year_digits_min, struct tm *day)
 {
-	struct tm normal;
-
 	for (const char *part = order; *part != '\0'; part++) {
 		if (part > order)
 			*p += strspn(*p, " ,./-");
 		if (*part == 'y')
-			day->tm_year = (int)take_number(p, 4, 4) - 1900;
+			day->tm_year = (int)take_number(p, year_digits_min, 4) - 1900;
 		else if (*part == 'm')
 			day->tm_mon = take_month(p) - 1;
 		else
 			day->tm_mday = (int)take_number(p, 1, 2);
 	}
-	normal = *day;
-	timegm(&normal); /* turns 30 February into a day of March */
-	return day->tm_year > -1900 && normal.tm_mon == day->tm_mon && normal.tm_mday == day->tm_mday;
+	return day->tm_year > -1900 && day->tm_mon >= 0 && day->tm_mon < 12 && day->tm_mday > 0 && day->tm_mday <= 31;
 }
 
 /* Appends the time at p: " 5:07 PM", "T17:07:30.25+01:00". */
@@ -76,6 +72,7 @@ static bool append_time(char out[DATE_SIZE], const char *p)
 	size_t len = strlen(out), gap = strspn(p, " ,T");
 	int hour, minute, second = 0, fraction_len = 0;
 	const char *fraction = "";
+	char offset[sizeof("+01:00")];
 
 	p += gap;
 	hour = (int)take_number(&p, 1, 2);
@@ -95,9 +92,15 @@ static bool append_time(char out[DATE_SIZE], const char *p)
 	}
 	if (hour > 23 || minute < 0 || minute > 59 || second < 0 || second > 60)
 		return false;
+	if (strcmp(p, "UTC") == 0)
+		p = "Z";
 	if (*p != '\0' && strcmp(p, "Z") != 0 &&
 	    !((*p == '+' || *p == '-') && p[1 + strspn(p + 1, DIGITS ":")] == '\0'))
 		return false;
+	if (strchr(p, ':') == NULL && (strlen(p) == 3 || strlen(p) == 5)) { /* SQLite reads neither +01 nor +0100 */
+		snprintf(offset, sizeof(offset), "%.3s:%.2s", p, p[3] != '\0' ? p + 3 : "00");
+		p = offset;
+	}
 	return snprintf(out + len, DATE_SIZE - len, " %02d:%02d:%02d%.*s%s", hour, minute, second, fraction_len,
 			fraction, p) < (int)(DATE_SIZE - len);
 }
@@ -134,7 +137,7 @@ bool date_to_iso(char out[DATE_SIZE], const char *text, size_t len, enum date_fo
 {
 	char copy[DATE_TEXT_MAX + 1] = {0};
 	const char *p = copy;
-	struct tm day = {0};
+	struct tm day = {0}, normal;
 
 	if (len > DATE_TEXT_MAX)
 		return false;
@@ -145,8 +148,39 @@ bool date_to_iso(char out[DATE_SIZE], const char *text, size_t len, enum date_fo
 		return count_to_iso(out, p, form);
 	if (strspn(p, DIGITS) > 4 && strspn(p, DIGITS) != 8) /* 2024111 may be January or November */
 		return false;
-	if (!take_day(&p, form_names[form], &day))
+	if (!take_day(&p, form_names[form], 4, &day))
 		return false;
+	normal = day;
+	timegm(&normal); /* turns 30 February into a day of March */
 	strftime(out, DATE_SIZE, "%04Y-%m-%d", &day);
-	return *p == '\0' || append_time(out, p);
+	return normal.tm_mday == day.tm_mday && (*p == '\0' || append_time(out, p));
+}
+
+unsigned date_forms_of(const char *text, size_t len)
+{
+	char copy[DATE_TEXT_MAX + 1] = {0};
+	unsigned forms = 0;
+
+	if (len < strlen("1/2/24") || len > DATE_TEXT_MAX)
+		return 0;
+	memcpy(copy, text, len);
+	if (copy[4] == '-' && copy[7] == '-' && strspn(copy, DIGITS "-") == 10) {
+		bool has_odd_end =
+		    len > 16 && (strchr("+- U", copy[len - 3]) != NULL || strchr("+-", copy[len - 5]) != NULL);
+
+		return has_odd_end ? DATE_ANY_ORDER : 1u << DATE_NONE;
+	}
+	for (enum date_form form = DATE_DMY; form <= DATE_YMD && strspn(copy, DIGITS) <= 4; form++) {
+		/* 1.2.24 is more likely a version, and "May 2024" or 12/2024 has no day. */
+		const char *first = strpbrk(copy, "/.-"), *p = copy;
+		bool has_three_parts = first != NULL && strchr(first + 1, *first) != NULL;
+		bool may_be_short =
+		    form != DATE_YMD && has_three_parts && (*first != '.' || (copy[2] == '.' && copy[5] == '.'));
+
+		if ((has_three_parts || strchr(copy, ' ') != strrchr(copy, ' ')) &&
+		    take_day(&p, form_names[form], may_be_short ? 2 : 4, &(struct tm){0}) &&
+		    (*p == '\0' || (strchr(" ,T", *p) != NULL && strchr(p, ':') != NULL)))
+			forms |= 1u << form;
+	}
+	return forms;
 }

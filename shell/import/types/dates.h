@@ -17,6 +17,10 @@ enum date_form {
 	DATE_EPOCH_MS, /* milliseconds */
 };
 
+#define DATE_ANY_ORDER (1u << DATE_DMY | 1u << DATE_MDY | 1u << DATE_YMD)
+
+/* A bit for each order in which the text looks like a date, or the bit DATE_NONE if SQLite can read it. */
+unsigned date_forms_of(const char *text, size_t len);
 enum date_form date_form_named(const char *name); /* DATE_NONE: unknown */
 /* Writes "2024-01-31" or "2024-01-31 17:05:00", with fraction and offset as given. False: the text is not such a date.
  * A year needs four digits. */

@@ -1,6 +1,7 @@
 /* plan.c - names the file's columns and matches them with the table's; see plan.h. */
 #include "shell/import/types/plan.h"
 
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <locale.h>
 #include <stdlib.h>
@@ -81,10 +82,17 @@ static bool is_date(const char *text)
 	       date_to_iso(iso, text, len, DATE_MDY);
 }
 
+/* Whether the name is an address, or recurs in its column. One letter that fills a column is only a placeholder. */
+static bool is_like_value(const char *name, const struct column_survey *c, const struct survey *s)
+{
+	return fnmatch("?*@?*.?*", name, 0) == 0 || fnmatch("http*://*", name, 0) == 0 ||
+	       (c->own_names > s->repeated_headers.count && (name[1] != '\0' || c->own_names < c->values));
+}
+
 static enum db_err check_header(const struct plan *p, struct errmsg *em)
 {
 	uint64_t line = p->records->header_line, names_line = MAX(line + 1, p->records->later_header_line);
-	struct tally dates = {0};
+	struct tally dates = {0}, values = {0};
 	size_t unnamed = 0;
 
 	for (size_t i = 0; i < p->column_count; i++) {
@@ -93,6 +101,8 @@ static enum db_err check_header(const struct plan *p, struct errmsg *em)
 		unnamed += name[0] == '\0';
 		if (is_date(name) && !table_has(p->table, name))
 			tally_add(&dates, line, name, strlen(name));
+		if (!table_has(p->table, name) && is_like_value(name, &p->survey->columns[i], p->survey))
+			tally_add(&values, line, name, strlen(name));
 		if (p->survey->rows == 0 && (strstr(name, "\xc2\x85") != NULL || strstr(name, "\u2028") != NULL))
 			return stop_at_line(em, line,
 					    "the lines end with U+0085 or U+2028; replace these by line feeds");
@@ -113,6 +123,8 @@ static enum db_err check_header(const struct plan *p, struct errmsg *em)
 				    " if it is a rule or a row of units, else --header",
 				    p->survey->first_line);
 	notes_add(p->notes, NULL, &dates, "a date is taken as a column's name; use --no-header if the row is data");
+	notes_add(p->notes, NULL, &values,
+		  "a column's name looks like one of its values; use --no-header if the row is data, else --header");
 	return DB_OK;
 }
 
@@ -147,10 +159,16 @@ static enum db_err match_columns(struct plan *p, struct errmsg *em)
 		key = key_of(targets[i].name, strlen(targets[i].name));
 		if (key == NULL)
 			return errmsg_set(em, DB_NOMEM, "out of memory");
-		if (!match(p, &targets[i], key) && !targets[i].is_generated)
+		matched[i] = match(p, &targets[i], key) || targets[i].is_generated;
+		free(key);
+		if (!matched[i] && targets[i].needs_value && !p->table->may_ignore_rows && p->survey->rows > 0)
+			return stop_at_line(em, p->survey->first_line,
+					    "NOT NULL constraint failed: the file has no column \"%.100s\"; add it, "
+					    "or use --no-header if the first line is data",
+					    targets[i].name);
+		if (!matched[i])
 			notes_add(p->notes, targets[i].name, NULL, "not in the file; it gets %s",
 				  targets[i].is_rowid ? "new numbers" : "its default, or NULL");
-		free(key);
 	}
 	return DB_OK;
 }
@@ -225,7 +243,7 @@ enum db_err plan_make(struct plan *p, struct errmsg *em)
 	if (p->table->column_count == 0 && p->survey->rows == 0 && count == 1)
 		notes_add(p->notes, p->columns[0].name, NULL,
 			  "the file has only this name; is it a message, not a table?");
-	if (p->table->column_count == 0 && p->survey->rows == 1)
+	if (p->table->column_count == 0 && p->survey->rows == 1 && p->options->choice_count == 0)
 		notes_add(
 		    p->notes, NULL, &r->nested,
 		    "the only row has arrays or objects, which are stored as JSON; if these hold the rows, name them "

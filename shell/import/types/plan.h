@@ -31,13 +31,14 @@ struct plan_options {
 
 struct table_column {
 	char *name, *type;
-	bool not_null, is_rowid, is_generated;
+	bool not_null, is_rowid, is_generated, needs_value;
 };
 
 /* The table as the database has it; without columns if it does not exist. */
 struct table {
 	struct table_column columns[COLUMNS_MAX];
 	size_t column_count;
+	bool may_ignore_rows; /* by a conflict clause or a trigger */
 };
 
 struct planned_column {

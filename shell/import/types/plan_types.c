@@ -1,9 +1,12 @@
 /* plan_types.c - chooses each column's decimal mark and type, and notes what the choice does to values; see plan.h. */
+#include <ctype.h>
 #include <inttypes.h>
 
+#include "common/query/functions/vector.h"
 #include "shell/import/types/plan.h"
 
 #define WORDS_PER_NUMBER_MAX 9 /* with more words it is a column of texts, and a number among them needs no note */
+#define EMBEDDING_DIMENSIONS_MIN 8 /* shorter arrays are more often coordinates or colours */
 
 /* One column and what is known of it. */
 struct evidence {
@@ -16,6 +19,7 @@ struct evidence {
 /* Which decimal marks the columns of a file prove. */
 struct marks {
 	bool point, comma;
+	bool groups; /* such a column also separates thousands */
 };
 
 static void note(const struct evidence *e, const struct tally *seen, const char *text)
@@ -23,12 +27,16 @@ static void note(const struct evidence *e, const struct tally *seen, const char 
 	notes_add(e->plan->notes, e->column->name, seen, "%s", text);
 }
 
+/* The quote that an option with this text needs in a shell. */
+static const char *quote_for(const char *text)
+{
+	return strpbrk(text, " \t!\"#$&()*;<>?[\\]`{|}~") != NULL ? "'" : strchr(text, '\'') != NULL ? "\"" : "";
+}
+
 void plan_note_type(const struct plan *p, const struct planned_column *c, const struct tally *seen, const char *text,
 		    const char *type)
 {
-	const char *quote = strpbrk(c->name, " \t!\"#$&()*;<>?[\\]`{|}~") != NULL ? "'"
-			    : strchr(c->name, '\'') != NULL                       ? "\""
-										  : "";
+	const char *quote = quote_for(c->name);
 
 	notes_add(p->notes, c->name, seen, "%s --type %s%.100s=%s%s", text, quote, c->name, type, quote);
 }
@@ -60,12 +68,26 @@ static bool proves(const struct reading *r)
 	return r->proofs.count > 0 && r->words.count == 0;
 }
 
+/* The mark that the other columns show, for a column of numbers like 1,200; else 0. Files with decimal commas often
+ * have coordinates or versions with points, so those need more evidence. */
+static char mark_of_file(const struct evidence *e, struct marks file)
+{
+	const struct column_survey *seen = e->seen;
+
+	if (file.point == file.comma || seen->two_readings.count == 0 ||
+	    seen->point.proofs.count + seen->comma.proofs.count > 0)
+		return 0;
+	if (file.point)
+		return file.groups || e->plan->records->separator != ';' ? '.' : 0;
+	return file.groups || seen->comma.grouped.count == 0 ? ',' : 0;
+}
+
 static void choose_mark(struct evidence *e, struct marks file)
 {
 	const struct column_survey *seen = e->seen;
 	struct conversion *how = &e->column->conversion;
 	bool is_json = e->plan->records->separator == 0;
-	char named = e->plan->options->decimal;
+	char named = e->plan->options->decimal != 0 ? e->plan->options->decimal : mark_of_file(e, file);
 
 	how->mark = named != 0 ? named : seen->comma.proofs.count > seen->point.proofs.count ? ',' : '.';
 	e->reading = e->column->reading = how->mark == ',' && !is_json ? &seen->comma : &seen->point;
@@ -75,13 +97,15 @@ static void choose_mark(struct evidence *e, struct marks file)
 		how->mark_in_doubt = e->reading->grouped.count > 0 || (file.comma && seen->two_readings.count > 0);
 }
 
-/* A column of numbers whose only word is in the first or last row. */
+/* A column of numbers whose only word is in the first or last row. (7.75) and $5 are values, not words. */
 static enum db_err check_units_and_totals(const struct evidence *e, struct errmsg *em)
 {
 	const struct tally *word = &e->reading->words;
 	const struct survey *s = e->plan->survey;
+	bool is_value = e->seen->units.count > 0 || (strpbrk(word->example, "0123456789") != NULL &&
+						     !isalpha((uint8_t)word->example[word->example[0] == '(']));
 
-	if (word->count != 1 || e->reading->numbers.count < 2 || e->reading->codes.count > 0 ||
+	if (word->count != 1 || is_value || e->reading->numbers.count < 2 || e->reading->codes.count > 0 ||
 	    (word->line != s->first_line && word->line != s->last_line))
 		return DB_OK;
 	return stop_at_line(
@@ -164,23 +188,73 @@ static const char *json_type(const struct evidence *e)
 	return seen->blobs.count > 0 ? "BLOB" : seen->booleans.count > 0 ? "INTEGER" : "TEXT";
 }
 
+/* Notes the texts that are stored unchanged, although they stand for something else. */
+static void note_kept_texts(const struct evidence *e)
+{
+	const struct planned_column *c = e->column;
+	const struct column_survey *seen = e->seen;
+	const unsigned orders = ~seen->wrong_orders & DATE_ANY_ORDER;
+	const bool is_sure = orders == DATE_ANY_ORDER || __builtin_popcount(orders) == 1;
+	const char *order = (orders & 1u << DATE_YMD) != 0 ? "ymd" : orders == 1u << DATE_MDY ? "mdy" : "dmy";
+
+	if (seen->dates.count > seen->non_dates)
+		notes_add(e->plan->notes, c->name, &seen->dates,
+			  "SQL cannot sort or read dates in this form; to convert them, use --date %s%.100s=%s%s%s",
+			  quote_for(c->name), c->name, order, quote_for(c->name), is_sure ? "" : " or =mdy");
+	if (c->target != NULL && c->conversion.kind == KIND_TEXT)
+		return;
+	if (seen->dimensions >= EMBEDDING_DIMENSIONS_MIN && strcasestr(c->type, "JSON") == NULL)
+		notes_add(e->plan->notes, c->name, NULL,
+			  "arrays of numbers stay text; to store vectors, use --type '%.100s=F32_BLOB(%zu)'", c->name,
+			  seen->dimensions);
+	if (c->conversion.kind == KIND_TEXT && seen->values > 0 && seen->non_blobs.count == 0)
+		note_type(e, NULL, "hexadecimal values stay text; to store blobs, use", "BLOB");
+}
+
+/* Notes what the declaration of the column does to its values. */
+static void note_target(const struct evidence *e)
+{
+	const struct table_column *target = e->column->target;
+	const struct conversion *how = &e->column->conversion;
+	const enum column_kind kind = target != NULL ? column_kind_of(target->type) : KIND_ANY;
+	const struct column_survey *seen = e->seen;
+
+	if (how->is_binary)
+		note(e, &seen->non_blobs, "stored as it is, not as a blob; write a blob as x'00ff' or \\x00ff");
+	if (how->is_binary && seen->non_blobs.count == 0 && !how->is_forced &&
+	    seen->strings.count > seen->missing_strings.count)
+		note_type(e, &seen->strings, "a string is read as a blob; to confirm that, use", "BLOB");
+	if (target != NULL && target->is_rowid && seen->values < e->plan->survey->rows)
+		note(e, NULL, "rows without a value get new numbers");
+	if (kind != KIND_TEXT && kind != KIND_ANY && !column_kind_is_number(how->kind) && how->date == DATE_NONE) {
+		note(e, &seen->quoted_numbers, "the column's type turns this string into a number");
+		if (how->is_forced)
+			note(e, &seen->point.codes, "the column's type turns this text into a number");
+	}
+}
+
 static void note_changes(const struct evidence *e, struct marks file)
 {
 	const struct conversion *how = &e->column->conversion;
 	const struct column_survey *seen = e->seen;
 	bool is_number = column_kind_is_number(how->kind);
+	bool is_parsed = how->date != DATE_NONE || how->vector_shape != 0;
 	char separator = e->plan->records->separator;
 
 	note(e, &seen->blanks_cut, "blanks around a value are cut; --keep-blanks keeps them");
 	note(e, &seen->nul_cut, "a NUL at the end of a value is cut");
-	if (is_number || separator == 0 || how->date != DATE_NONE)
+	if (is_parsed)
+		note(e, &seen->missing_strings, "stored as NULL");
+	else if (!is_number && !how->is_forced && !how->exact)
+		note_kept_texts(e);
+	if (is_number || separator == 0 || is_parsed)
 		note(e, &seen->missing, "stored as NULL");
 	else if (!how->exact)
 		note(e, &seen->backslash_nulls,
 		     "stored as text; --null '\\N' makes it NULL, and --backslash also undoes escapes such as \\n");
 	if (how->kind != KIND_TEXT && how->kind != KIND_INTEGER && !how->is_forced)
 		note(e, &e->reading->rounded, "REAL rounds this number; a TEXT column would keep its digits");
-	if (!is_number || how->date != DATE_NONE)
+	if (!is_number || is_parsed)
 		return;
 	if (!how->is_forced || seen->quoted_numbers.count + seen->units.count < seen->strings.count)
 		note(e, &seen->strings, "a string is read as a number, or as NULL if it is a word like n/a");
@@ -220,17 +294,29 @@ static enum db_err plan_type(struct evidence *e, struct marks file, struct errms
 	how->kind = column_kind_of(c->type);
 	if (how->exact && !how->is_forced && column_kind_is_number(how->kind))
 		how->kind = KIND_MIXED;
+	if (!how->exact || how->is_forced) {
+		how->vector_shape = vector_type_shape(c->type);
+		how->is_boolean = strcasestr(c->type, "BOOL") != NULL;
+		how->is_binary = how->vector_shape == 0 &&
+				 (strcasestr(c->type, "BLOB") != NULL || strcasestr(c->type, "BINARY") != NULL ||
+				  strcasecmp(c->type, "BYTEA") == 0);
+		note_target(e);
+	}
 	note_changes(e, file);
 	return DB_OK;
 }
 
 enum db_err plan_types(struct plan *p, struct errmsg *em)
 {
-	struct marks file = {false, false};
+	struct marks file = {0};
 
 	for (size_t i = 0; i < p->column_count; i++) {
-		file.point = file.point || proves(&p->survey->columns[i].point);
-		file.comma = file.comma || proves(&p->survey->columns[i].comma);
+		const struct reading *point = &p->survey->columns[i].point, *comma = &p->survey->columns[i].comma;
+
+		file.point |= proves(point);
+		file.comma |= proves(comma);
+		file.groups |=
+		    (proves(point) && point->grouped.count > 0) || (proves(comma) && comma->grouped.count > 0);
 	}
 	for (size_t i = 0; i < p->column_count; i++) {
 		struct evidence e = {.plan = p, .column = &p->columns[i], .seen = &p->survey->columns[i]};

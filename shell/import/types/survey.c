@@ -4,7 +4,9 @@
 #include <strings.h>
 #include <sys/param.h>
 
-#define PLAIN_WORDS_LEAD 8 /* with so many more plain words than units, a column is no longer searched for units */
+#include "shell/import/types/convert.h"
+
+#define PLAIN_WORDS_LEAD 8 /* with so many more plain words than units or dates, the search for these ends */
 
 static inline void count_if(bool applies, struct tally *t, const struct cell *cell, uint64_t line)
 {
@@ -49,8 +51,6 @@ static void count_unit(struct column_survey *c, const struct cell *cell, uint64_
 	bool in_brackets = cell->len > 2 && cell->text[0] == '(' && cell->text[cell->len - 1] == ')';
 	struct quantity q;
 
-	if (cell->len == 0 || numeral_word(cell->text, cell->len) != WORD_OTHER)
-		return;
 	if (!numeral_split_unit(&q, cell->text + in_brackets, cell->len - 2 * in_brackets)) {
 		c->plain_words++;
 		return;
@@ -60,6 +60,27 @@ static void count_unit(struct column_survey *c, const struct cell *cell, uint64_
 	if (strcmp(c->unit, q.unit) != 0)
 		strcpy(c->unit, c->units.count == 0 ? q.unit : "");
 	tally_add(&c->units, line, cell->text, cell->len);
+}
+
+/* For a text that numeral_word() does not know. */
+static void count_text(struct column_survey *c, const struct cell *cell, uint64_t line)
+{
+	if (c->plain_words < c->units.count + PLAIN_WORDS_LEAD)
+		count_unit(c, cell, line);
+	if (c->non_dates < c->dates.count + PLAIN_WORDS_LEAD) {
+		unsigned forms = date_forms_of(cell->text, cell->len);
+
+		c->non_dates += forms == 0;
+		c->wrong_orders |= (forms & DATE_ANY_ORDER) != 0 ? ~forms : 0;
+		count_if((forms & DATE_ANY_ORDER) != 0, &c->dates, cell, line);
+	}
+	if (c->values == 1 && cell->text[0] == '[' && memchr(cell->text, '.', cell->len) != NULL) {
+		c->dimensions = 1;
+		for (size_t i = 1; i < cell->len && c->dimensions > 0; i++)
+			c->dimensions = strchr("0123456789+-.eE, ]", cell->text[i]) != NULL
+					    ? c->dimensions + (cell->text[i] == ',')
+					    : 0;
+	}
 }
 
 static void count_word(struct column_survey *c, const struct cell *cell, uint64_t line)
@@ -73,10 +94,9 @@ static void count_word(struct column_survey *c, const struct cell *cell, uint64_
 	count_if(word == WORD_OTHER, &c->comma.words, cell, line);
 	count_if(word == WORD_MISSING && cell->kind == CELL_BARE && memcmp(cell->text, "\\N", MIN(cell->len, 2)) == 0,
 		 &c->backslash_nulls, cell, line);
-	count_if(cell->text[cell->len - 1] == '\'' && cell->kind == CELL_BARE && strncasecmp(cell->text, "x'", 2) == 0,
-		 &c->blobs, cell, line);
-	if (c->plain_words < c->units.count + PLAIN_WORDS_LEAD)
-		count_unit(c, cell, line);
+	count_if(cell->text[cell->len - 1] == '\'' && cell_is_blob(cell, false), &c->blobs, cell, line);
+	if (word == WORD_OTHER)
+		count_text(c, cell, line);
 }
 
 static void count_untyped(struct column_survey *c, const struct cell *cell, uint64_t line)
@@ -107,11 +127,14 @@ static void count_cell(struct column_survey *c, const struct cell *cell, uint64_
 	count_if(cell->nul_cut, &c->nul_cut, cell, line);
 	c->values += cell->len > 0;
 	if (cell->kind == CELL_STRING) {
+		enum numeral_word word = cell->len > 0 ? numeral_word(cell->text, cell->len) : WORD_MISSING;
+
 		tally_add(&c->strings, line, cell->text, cell->len);
 		count_if(numeral_parse(&n, cell->text, cell->len, '.') && n.group == 0 && !numeral_is_code(&n, false),
 			 &c->quoted_numbers, cell, line);
-		if (c->plain_words < c->units.count + PLAIN_WORDS_LEAD)
-			count_unit(c, cell, line);
+		count_if(word == WORD_MISSING, &c->missing_strings, cell, line);
+		if (word == WORD_OTHER)
+			count_text(c, cell, line);
 	} else if (cell->kind == CELL_BLOB) {
 		tally_add(&c->blobs, line, cell->text, cell->len);
 	} else if (cell->len > 0) {
@@ -140,17 +163,19 @@ static bool has_only_dashes(const struct records *r)
 	return true;
 }
 
-/* As in files that were joined with cat; the later ones may bring their byte-order marks. */
+/* Files that were joined with cat may bring their byte-order marks. */
+static bool is_name(const struct cell *cell, const char *name)
+{
+	size_t mark = cell->len >= 3 && memcmp(cell->text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+
+	return cell->len - mark == strlen(name) && memcmp(cell->text + mark, name, cell->len - mark) == 0;
+}
+
 static bool repeats_header(const struct records *r)
 {
-	for (size_t i = 0; i < r->column_count; i++) {
-		const struct cell *cell = &r->cells[i];
-		size_t mark = cell->len >= 3 && memcmp(cell->text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
-
-		if (cell->len - mark != strlen(r->names[i]) ||
-		    memcmp(cell->text + mark, r->names[i], cell->len - mark) != 0)
+	for (size_t i = 0; i < r->column_count; i++)
+		if (!is_name(&r->cells[i], r->names[i]))
 			return false;
-	}
 	return r->header_line != 0 && r->column_count > 1;
 }
 
@@ -163,10 +188,16 @@ void survey_add_row(struct survey *s, const struct records *r)
 		s->first_line = r->line;
 	s->last_line = r->line;
 	for (size_t i = 0; i < r->column_count; i++) {
-		count_cell(&s->columns[i], &r->cells[i], r->line);
-		if (first == NULL && r->cells[i].len > 0)
-			first = &r->cells[i];
-		bytes += r->cells[i].len;
+		struct column_survey *c = &s->columns[i];
+		const struct cell *cell = &r->cells[i];
+
+		count_cell(c, cell, r->line);
+		if (cell->len == 0)
+			continue;
+		count_if(!cell_is_blob(cell, r->all_quoted), &c->non_blobs, cell, r->line);
+		c->own_names += cell->text[0] == r->names[i][0] && is_name(cell, r->names[i]);
+		first = first != NULL ? first : cell;
+		bytes += cell->len;
 	}
 	s->row_bytes_max = MAX(s->row_bytes_max, bytes);
 	if (s->rows == 1)

@@ -41,6 +41,13 @@ struct column_survey {
 	struct tally units;           /* $9.00, 5 kg */
 	uint64_t plain_words;         /* without a unit; no longer counted when they are far more */
 	char unit[NUMERAL_UNIT_SIZE]; /* "": the values have different ones */
+	struct tally missing_strings; /* JSON: "" and "n/a" */
+	uint64_t own_names;           /* values that equal the column's name */
+	struct tally non_blobs;
+	struct tally dates;    /* that SQLite cannot read */
+	uint64_t non_dates;    /* words; no longer counted when they are far more */
+	unsigned wrong_orders; /* a bit for each enum date_form that some date contradicts */
+	size_t dimensions;     /* of the first value, if it is an array of numbers with a fraction */
 };
 
 struct survey {

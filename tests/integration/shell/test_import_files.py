@@ -1,5 +1,7 @@
 """How `grizzly import` reads CSV and JSON as people save them: docs/import.md, "How input is interpreted"."""
+import base64
 import gzip
+import struct
 
 from support.harness import scenario
 from support.transfer import assert_same, columns_of, fresh_name, grizzly, rows_of, save
@@ -37,6 +39,14 @@ def stops(content, *says, options="", into=None):
     return check
 
 
+def script(content, *says, code=1):
+    """A check that a dry run and an import of this SQL end alike."""
+    def check(c):
+        for options in (["--dry-run"], []):
+            grizzly(c, "import", save(c, content), *options, code=code, says=says)
+    return check
+
+
 def column(texts, values=None, **more):
     """A CSV column "v" with these texts; without values they must stay as typed."""
     return reads("k\tv\n" + "".join("k\t%s\n" % text for text in texts), [["k", v] for v in values or texts], **more)
@@ -46,12 +56,17 @@ def key(texts, values, **more):
     return reads("".join('{"v":%s}\n' % text for text in texts), [[v] for v in values], **more)
 
 
+def blob(layout, *values):
+    return {"$blob": base64.b64encode(struct.pack(layout, *values)).decode()}
+
+
 def stays_text(*words, **more):
     """Each word, in a column of its own between two integers, makes that column TEXT."""
     rows = [["1"] * len(words), list(words), ["2"] * len(words)]
     return reads("".join("\t".join(row) + "\n" for row in ["abcdefgh"[:len(words)]] + rows), rows, **more)
 
 
+FLOATS, DOUBLES = blob("<2f", 1, 0.1), blob("<2dB", 1, 0.1, 2)
 FILES = {
     "byte_order_marks": [reads(("\ufeff" + text).encode(encoding), ROWS, "a INTEGER, b TEXT") for text, encoding in (
         (CSV, "utf-8"), (CSV, "utf-16-le"), (CSV, "utf-32-le"), (JSON, "utf-8"), (JSON, "utf-16-be"))],
@@ -157,6 +172,7 @@ FILES = {
     "infinity": [
         column(["1", "inf", "-Infinity"], [1.0, INF, MINUS_INF]), key(["1", "-Infinity"], [1.0, MINUS_INF])],
     "units_and_totals": [
+        column(["1.5", "2.5", "(3.5)"], note="TEXT"),
         stops("a,b\nkg,\n1,x\n2,y\n", "--skip-row 2"), stops(CSV + "Total,\n", "--skip-row 4"),
         reads(CSV + "Total,\n", ROWS, options="--skip-row 4"), stops("a,b\n-,\n1,x\n", "--skip-row 2"),
         reads("a,b\nx,1\nTotal,1\n", [["x", 1], ["Total", 1]], note="--skip-row 3")],
@@ -184,10 +200,41 @@ FILES = {
         column(["192.168.100.200"]), column(["1.5", "2,5", "3.5"], note="TEXT"), key(['"12,5"'], ["12,5"]),
         reads("a;b\n1,5;1.234\n", [[1.5, "1.234"]], note="--decimal"),
         stops("a;b\n1;1,234\n", "line 2", "--decimal", into="a, b REAL")],
+    "the_decimal_mark_of_another_column": [
+        reads('a,b\n1.5,"2,300"\n', [[1.5, 2300]], note="decimal point"),
+        reads("a;b;c\n1.000,5;2.300;2,300\n", [[1000.5, 2300, 2.3]], note="decimal comma")],
+    "vectors": [
+        key(["[1, 0.1]", '"[1,1e-1]"', '{"$blob":"%s"}' % FLOATS["$blob"]], [FLOATS] * 3, into="v F32_BLOB(2)"),
+        column(["[1,0.1]", "{1,0.1}", "x'0000803fcdcccc3d'", ""], [FLOATS] * 3 + [None], into="k, v float32(2)"),
+        key(["[1,0.1]"], [DOUBLES], into="v FLOAT64(2)"), key(["[1,0.1]"], [DOUBLES], options="--type v=F64_BLOB(2)"),
+        *(stops("k;v\nk;%s\n" % text, "line 2", why, into="k, v F32_BLOB(2)") for text, why in (
+            ("[1,2,3]", "more dimensions"), ("x'0000803f'", "fewer"), ("[1,1e39]", "vector"), ("[1,null]", "vector"))),
+        column([str([0.5] * 8)], note="F32_BLOB(8)"), column(["[1]"], into="k, v F16_BLOB(1)", note="not as a blob")],
+    "blobs": [
+        column([r"\x0aff", r"\x"], [blob("2B", 10, 255), blob("")], into="k, v BLOB"),
+        key([r'"\\x0a"'], [blob("B", 10)], into="v bytea", note="as a blob"), column([r"\x0a"], note="v=BLOB"),
+        column([r"\x0", "AP8="], into="k, v BLOB", note="2 times")],
+    "values_that_the_table_changes": [
+        stops("a\n007\n", "altered", into="a ANY"), key(['"1.10"'], [1.1], into="v JSON", note="into a number"),
+        column(["007"], [7], into="k, v INT", options="--type v=TEXT", note="into a number"),
+        column([""], [1], into="k, v INTEGER PRIMARY KEY", note="new numbers"),
+        lambda c: run(c, "a\n1\n1\n", "", "a UNIQUE ON CONFLICT IGNORE", says=["1 row ", "1 skipped"])],
+    "comments_that_hide_sql": [
+        script("-- a\rSELECT 1;\r", "line 1", "CR alone"), script("SELECT 1;\n/* a\nSELECT 2;", "never closed"),
+        script("SELECT 1 -- a\r, 2\n;", "note:", code=0), script("SELECT '--\r;';\r-- a\r-- b;\r", code=0)],
+    "faults_in_a_dry_run": [
+        stops("a\n1\n", "NOT NULL", into="a, b NOT NULL", options="--dry-run"),
+        script("SELECT 1;\nSELEC 2;", "line 2", "syntax error")],
     "booleans": [
+        column(["t", "F", "yes", "off"], [1, 0, 1, 0], into="k, v BOOLEAN"), column(["t", "f"]),
         column(["true", "FALSE", ""], [1, 0, None]), column(["true", "maybe"]), key(["true", "false"], [1, 0])],
     "dates": [
-        column(["01/02/2024", "31.01.2024", "2024-01-31T10:00+01:00"]),
+        column(["01/02/2024", "31.01.2024", "2024-01-31T10:00+01:00"], note="--date v=dmy\n"),
+        key(['"1/31/24"'], ["1/31/24"], note="v=mdy"), column(["2024-01-31 10:00:00+01"], note="--date"),
+        column(["2024-01-31 10:00:00+01"], ["2024-01-31 10:00:00+01:00"], options="--date v=ymd"),
+        key(['"n/a"'], [None], note="NULL", options="--date v=dmy"),
+        reads("a,b,c,d\n1.2.24,May 2024,2024-01-31 10:00:00,10.11.12.13\n",
+              [["1.2.24", "May 2024", "2024-01-31 10:00:00", "10.11.12.13"]]),
         column(["01/02/2024", "31 Jan 2024 5:07 PM"], ["2024-02-01", "2024-01-31 17:07:00"], options="--date v=dmy"),
         key(['"01/02/2024"'], ["2024-01-02"], options="--date v=mdy"),
         stops("v\n30.02.2024\n", "line 2", "not a date", options="--date v=dmy")],
@@ -202,6 +249,8 @@ FILES = {
         reads("Bears, 2024\na,b,c\n1,2,3\n", [[1, 2, 3]], note="skipped"),
         reads("a, b\nx,y\n", [["x", "y"]], note="blanks")],
     "doubtful_headers": [
+        reads("oak,tall\nfir,tall\n", [["fir", "tall"]], note="--no-header"),
+        reads("Bo,bo@example.org\nCy,cy@example.org\n", [["Cy", "cy@example.org"]], note="--no-header"),
         reads("2024-01-01,x\n2024-01-02,y\n", [["2024-01-02", "y"]], note="--no-header"),
         reads("a,b\nx,y\na,b\n", [["x", "y"], ["a", "b"]], note="repeats the names"),
         stops(CSV.replace("\n", "\x85"), "U+0085")],
