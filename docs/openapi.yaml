@@ -190,7 +190,7 @@ paths:
       description: Sends committed changes in order, and stays open. The page `changes.md` describes the lines.
       x-role: read
       parameters:
-        - {name: after, in: query, description: "An id, an LSN, a time in RFC 3339, or `oldest`.", schema: {type: string}}
+        - {name: after, in: query, description: "An id, an LSN, a time (RFC 3339 or `-5m`), or `oldest`.", schema: {type: string}}
         - {name: Last-Event-ID, in: header, description: It overrides `after` and `snapshot`., schema: {type: string}}
         - {name: snapshot, in: query, description: Begin with all rows., schema: {type: integer, enum: [0, 1]}}
         - {name: tables, in: query, description: Comma-separated table names., schema: {type: string}}
@@ -913,7 +913,7 @@ components:
       description: Reads the database as it was at this position of the change feed. The request must not write.
       oneOf:
         - {type: integer, format: int64, minimum: 0, description: An LSN.}
-        - {type: string, description: "An event's id, or a time in RFC 3339."}
+        - {type: string, description: "An event's id, or a time (RFC 3339 or `-5m`)."}
     MaxLag:
       description: The largest replication lag that a `stale` read accepts. Not allowed with `session`.
       type: integer

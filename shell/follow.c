@@ -185,6 +185,7 @@ enum shell_status changes_command(struct client *client, int argc, char **argv)
 					      {NULL, 0, NULL, 0}};
 	struct changes c = {.stream = {.client = client, .put_request = put_changes_request, .on_line = print_change}};
 	enum shell_status status;
+	char time[TIME_TEXT_MAX];
 	int letter;
 
 	if (client == NULL) {
@@ -203,7 +204,7 @@ enum shell_status changes_command(struct client *client, int argc, char **argv)
 		if (letter == '?' || letter == ':')
 			return shell_report(SHELL_USAGE, "%s %s; try changes --help",
 					    letter == '?' ? "unknown option" : "a value must follow", argv[optind - 1]);
-		c.after = letter == 'a' ? optarg : c.after;
+		c.after = letter == 'a' ? options_fix_position(optarg, time) : c.after;
 		c.tables = letter == 't' ? optarg : c.tables;
 		c.snapshot |= letter == 's';
 		c.stream.is_finite |= letter == 'n';

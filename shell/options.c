@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/base/clock.h"
 #include "shell/session/hints.h"
 
 #define SECONDS_MAX 86400
@@ -15,6 +16,7 @@ void options_print_help(void)
 	puts("Usage: grizzly [OPTION]... [SQL]...\n"
 	     "       grizzly [OPTION]... import FILE|- [TABLE]       see grizzly import --help\n"
 	     "       grizzly [OPTION]... export TABLE|SQL [-o FILE]  see grizzly export --help\n"
+	     "       grizzly [OPTION]... dump [TABLE]...             see grizzly dump --help\n"
 	     "       grizzly [OPTION]... changes                     see grizzly changes --help\n"
 	     "       grizzly [OPTION]... watch SQL                   see grizzly watch --help\n"
 	     "Runs SQL from the arguments, from files or from standard input.\n"
@@ -29,7 +31,8 @@ void options_print_help(void)
 	     "  --timeout SECONDS    for each statement (the most that the server allows)\n"
 	     "  --retry-for SECONDS  how long to try again after a failure (30)\n"
 	     "  --consistency LEVEL  linearizable (default), session or stale\n"
-	     "  --as-of POSITION     read the past, as of an LSN, an event's id or a time\n"
+	     "  --as-of POSITION     read the past, as of an LSN, an event's id or a time:\n"
+	     "                       '2026-12-25 08:00:00' (UTC), -5m, '2 hours ago'\n"
 	     "Input:\n"
 	     "  -c SQL               the same as SQL without -c\n"
 	     "  -f FILE              run this script; - is standard input\n"
@@ -182,6 +185,7 @@ enum shell_status options_parse(struct options *o, const struct subcommand *subc
 		}
 	}
 	o->words[o->word_count] = NULL;
+	o->as_of = options_fix_position(o->as_of, o->as_of_time);
 	if (!o->mode_given && isatty(STDOUT_FILENO))
 		o->style.mode = OUTPUT_BOX;
 	return SHELL_OK;
@@ -196,6 +200,17 @@ static bool parse_seconds(const char *text, unsigned long *ms)
 		return false;
 	*ms = (unsigned long)(seconds * 1000);
 	return true;
+}
+
+const char *options_fix_position(const char *position, char time[TIME_TEXT_MAX])
+{
+	uint64_t us;
+
+	if (position == NULL || position[strspn(position, ".0123456789")] == '\0' ||
+	    !time_text_parse_near(position, clock_wall_us(), TIME_PAST, &us) || us == 0)
+		return position;
+	time_text_put(us, time);
+	return time;
 }
 
 enum shell_status options_apply(const struct options *o, struct client *client)

@@ -10,7 +10,7 @@
 #include "common/api/request.h"
 
 #define OPTIONS_NAMES "consistency min_lsn max_lag_ms timeout_ms format integers column_names request_id as_of"
-#define OPTIONS_AS_OF "an LSN (a number), an event's id, or a time such as 2026-12-25T08:00:00Z"
+#define OPTIONS_AS_OF "an LSN (a number), an event's id, or a time such as 2026-12-25T08:00:00Z or -5m"
 /* The other protocols ignore unknown options, and would silently return current rows. */
 #define OPTIONS_NO_AS_OF "\"as_of\" works only in the JSON body of POST /query, or in its URL if the body is SQL text"
 

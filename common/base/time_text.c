@@ -11,6 +11,7 @@
 #include "common/base/integer.h"
 
 #define SECONDS_MAX 253402300799u /* the end of the year 9999 */
+#define DURATION_MAX_US (36500 * UINT64_C(86400000000))
 
 /* Exactly so many digits. */
 static bool take_digits(const char **at, unsigned digits, unsigned min, unsigned max, unsigned *out)
@@ -49,14 +50,14 @@ static bool take_fraction(const char **at, uint64_t *us)
 	return true;
 }
 
-/* "Z" or "+01:00": seconds east of Greenwich. */
+/* "Z" or "+01:00": seconds east of Greenwich. Without a zone the time is in UTC, as in SQLite. */
 static bool take_zone(const char **at, int64_t *east_s)
 {
 	int64_t sign = **at == '-' ? -1 : 1;
 	unsigned hours, minutes;
 
 	*east_s = 0;
-	if (take_char(at, "Zz"))
+	if (**at == '\0' || take_char(at, "Zz"))
 		return true;
 	if (!take_char(at, "+-") || !take_digits(at, 2, 0, 23, &hours) || !take_char(at, ":") ||
 	    !take_digits(at, 2, 0, 59, &minutes))
@@ -67,16 +68,19 @@ static bool take_zone(const char **at, int64_t *east_s)
 
 static bool parse_date(const char *at, uint64_t *time_us)
 {
-	unsigned year, month, day, hour, minute, second;
+	unsigned year, month, day, hour = 0, minute = 0, second = 0;
 	struct tm tm = {0}, back;
 	int64_t seconds, east_s;
-	uint64_t us;
+	uint64_t us = 0;
 	time_t t;
 
 	if (!take_digits(&at, 4, 1970, 9999, &year) || !take_char(&at, "-") || !take_digits(&at, 2, 1, 12, &month) ||
-	    !take_char(&at, "-") || !take_digits(&at, 2, 1, 31, &day) || !take_char(&at, "Tt ") ||
-	    !take_digits(&at, 2, 0, 23, &hour) || !take_char(&at, ":") || !take_digits(&at, 2, 0, 59, &minute) ||
-	    !take_char(&at, ":") || !take_digits(&at, 2, 0, 60, &second) || !take_fraction(&at, &us) ||
+	    !take_char(&at, "-") || !take_digits(&at, 2, 1, 31, &day))
+		return false;
+	if (*at != '\0' && (!take_char(&at, "Tt ") || !take_digits(&at, 2, 0, 23, &hour) || !take_char(&at, ":") ||
+			    !take_digits(&at, 2, 0, 59, &minute)))
+		return false;
+	if ((take_char(&at, ":") && (!take_digits(&at, 2, 0, 60, &second) || !take_fraction(&at, &us))) ||
 	    !take_zone(&at, &east_s) || *at != '\0')
 		return false;
 	tm.tm_year = (int)year - 1900;
@@ -106,6 +110,51 @@ static bool parse_seconds(const char *at, uint64_t *time_us)
 bool time_text_parse(const char *text, uint64_t *time_us)
 {
 	return parse_date(text, time_us) || parse_seconds(text, time_us);
+}
+
+/* Takes "5m" or "1.5 hours", and the spaces after it. Returns microseconds, or 0. */
+static uint64_t take_duration(const char **at)
+{
+	static const struct {
+		const char *names;
+		uint64_t ms;
+	} units[] = {{" ms ", 1},
+		     {" s sec secs second seconds ", 1000},
+		     {" m min mins minute minutes ", 60000},
+		     {" h hr hrs hour hours ", 3600000},
+		     {" d day days ", 86400000},
+		     {" w week weeks ", 604800000}};
+	uint64_t count, millionths;
+	const char *p = integer_take(*at, 0, UINT32_MAX, &count);
+	char name[12];
+	size_t len;
+
+	if (p == NULL || !take_fraction(&p, &millionths))
+		return 0;
+	p += strspn(p, " ");
+	len = strcspn(p, " 0123456789");
+	snprintf(name, sizeof(name), " %.*s ", (int)len, p);
+	for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
+		if (strstr(units[i].names, name) != NULL && count * units[i].ms <= DURATION_MAX_US / 1000) {
+			*at = p + len + strspn(p + len, " ");
+			return count * units[i].ms * 1000 + millionths * units[i].ms / 1000;
+		}
+	}
+	return 0;
+}
+
+bool time_text_parse_near(const char *text, uint64_t now_us, enum time_direction direction, uint64_t *time_us)
+{
+	const bool is_past = direction == TIME_PAST;
+	const char *at = text + (*text == (is_past ? '-' : '+'));
+	uint64_t us = 0;
+
+	for (const char *before = NULL; at != before && us <= DURATION_MAX_US; us += take_duration(&at))
+		before = at;
+	if (us == 0)
+		return time_text_parse(text, time_us);
+	*time_us = is_past ? now_us - us : now_us + us;
+	return us <= (is_past ? now_us : DURATION_MAX_US) && (*at == '\0' || (is_past && strcmp(at, "ago") == 0));
 }
 
 static const char *put_time(uint64_t time_us, int digits, unsigned fraction, char out[TIME_TEXT_MAX])

@@ -9,9 +9,13 @@
 
 #define TIME_TEXT_MAX 40
 
-/* RFC 3339 ("2026-11-23T08:00:00Z", "2026-11-23 09:00:00.25+01:00"; the zone must be there) or seconds since 1970
- * ("1795420800", "1795420800.5"). Up to six digits of a fraction count, further ones are cut. False: neither. */
+enum time_direction { TIME_PAST, TIME_FUTURE };
+
+/* RFC 3339 ("2026-11-23T09:00:00.25+01:00"), SQLite's shorter forms in UTC ("2026-11-23 08:00", "2026-11-23"), or
+ * seconds since 1970 ("1795420800.5"). Up to six digits of a fraction count, further ones are cut. */
 bool time_text_parse(const char *text, uint64_t *time_us);
+/* For times that users type: the same, or a duration in that direction, as in "90d", "-1h30m" or "5 minutes ago". */
+bool time_text_parse_near(const char *text, uint64_t now_us, enum time_direction direction, uint64_t *time_us);
 /* "2026-11-23T08:00:00.123456Z"; "unknown" for 0. */
 void time_text_put(uint64_t time_us, char out[TIME_TEXT_MAX]);
 /* "2026-11-23T08:00:00.123Z": the time of a line in any of our logs. Returns out. */

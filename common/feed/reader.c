@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/base/time_text.h"
 #include "common/json/number.h"
@@ -32,18 +33,20 @@ bool feed_after_parse(struct feed_after *after, const char *text)
 	const char *rest = text + digits;
 
 	*after = (struct feed_after){.number = strtoull(text, NULL, 10)};
-	if (digits == 0) {
+	if (digits == 0 && *text != '-') {
 		after->kind = strcmp(text, "oldest") == 0 ? FEED_AFTER_OLDEST : FEED_AFTER_NOW;
 		return after->kind == FEED_AFTER_OLDEST || strcmp(text, "now") == 0;
 	}
 	if (*rest == '\0') {
 		after->kind = FEED_AFTER_LSN;
-	} else if (*rest == '-' && strlen(rest + 1) == TAG_DIGITS && hex_is_digits(rest + 1, TAG_DIGITS)) {
+	} else if (digits > 0 && *rest == '-' && strlen(rest + 1) == TAG_DIGITS &&
+		   hex_is_digits(rest + 1, TAG_DIGITS)) {
 		after->kind = FEED_AFTER_ID;
 		after->tag = (uint32_t)strtoul(rest + 1, NULL, 16);
 	} else {
 		after->kind = FEED_AFTER_TIME;
-		return *rest == '-' && time_text_parse(text, &after->number);
+		return rest[strspn(rest, ".0123456789")] != '\0' &&
+		       time_text_parse_near(text, clock_wall_us(), TIME_PAST, &after->number);
 	}
 	return after->number <= INT64_MAX;
 }

@@ -48,7 +48,7 @@ struct feed_after {
 	uint32_t tag;
 };
 
-/* Parses an id, an LSN, a time in RFC 3339, "oldest" or "now". Returns false for any other text. */
+/* Parses an id, an LSN, a time (time_text.h), "oldest" or "now". Returns false for any other text. */
 bool feed_after_parse(struct feed_after *after, const char *text);
 
 struct feed_row {

@@ -90,6 +90,7 @@ static enum reply_end attempt(struct client *c, struct call *call, struct query_
 	c->outcome_unknown |= reply_leaves_outcome_unknown(end, error);
 	if (reply.json.last_rowid != 0)
 		c->last_rowid = reply.json.last_rowid;
+	strcpy(c->notice, reply.json.notice);
 	c->lsn_outdated &= reply.lsn == 0;
 	c->lsn = MAX(c->lsn, reply.lsn);
 	if (call->resume.delivered.calls > delivered)

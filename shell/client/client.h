@@ -35,6 +35,7 @@ struct client {
 	int64_t last_rowid;                        /* of the last row inserted */
 	char request_id[QUERY_REQUEST_ID_MAX + 1]; /* of the last query; "": it had none */
 	bool outcome_unknown;                      /* the last request failed, but may have been executed */
+	char notice[2 * ERRMSG_TEXT_MAX];          /* the "message" or "warning" of the last response */
 };
 
 /* Opens no connection yet. Reports its errors. Call client_fini() in any case. */

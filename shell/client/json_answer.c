@@ -124,6 +124,8 @@ static bool take_columns(struct json_answer *a, struct json_reader *r)
 
 static void take_text(struct json_answer *a, const char *text)
 {
+	if (same(a->framer.key, "message") || same(a->framer.key, "warning"))
+		snprintf(a->notice, sizeof(a->notice), "%s", text);
 	if (same(a->framer.key, "code") && a->error.code == QUERY_OK) {
 		a->error.code = QUERY_SQL_ERROR; /* unless the code is one of ours: Hrana has SQLite's */
 		a->error.statement = -1;

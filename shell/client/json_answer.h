@@ -19,6 +19,7 @@ struct json_answer {
 	bool recognized;                /* the answer has a "status" or a "baton" */
 	struct query_error error;       /* the first error in the answer; QUERY_OK: none */
 	uint64_t lsn;
+	char notice[2 * ERRMSG_TEXT_MAX];  /* the "message" or "warning" */
 	int64_t last_rowid;                /* 0: nothing was inserted */
 	char baton[JSON_ANSWER_BATON_MAX]; /* Hrana; "": the stream is closed */
 	bool autocommit;                   /* Hrana: no transaction is open */

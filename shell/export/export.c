@@ -28,15 +28,25 @@ struct export_job {
 	struct rows_written rows;
 };
 
-static void print_help(void)
+static void print_dump_help(void)
 {
-	puts("Usage: grizzly export [OPTION]... TABLE|SQL\n"
-	     "       grizzly dump [OPTION]... [TABLE]...\n"
-	     "export writes the rows of a table or a query. dump writes tables with their\n"
-	     "indexes and triggers, or the whole database. Both read one snapshot.\n"
+	puts("Usage: grizzly dump [OPTION]... [TABLE]...\n"
+	     "Writes one snapshot of the database, or of these tables with their indexes and\n"
+	     "triggers. TABLE may be a pattern with %.\n"
 	     "\n"
 	     "  -o, --output FILE  appears only when it is whole; FILE.gz is compressed\n"
-	     "  --format FORMAT    default: by FILE's extension, else csv; for dump sql\n"
+	     "  --format FORMAT    sql or sqlite (default: by FILE's extension, else sql)\n"
+	     "\n"
+	     "grizzly --help lists the options of the connection.");
+}
+
+static void print_export_help(void)
+{
+	puts("Usage: grizzly export [OPTION]... TABLE|SQL\n"
+	     "Writes the rows of a table or a query, from one snapshot.\n"
+	     "\n"
+	     "  -o, --output FILE  appears only when it is whole; FILE.gz is compressed\n"
+	     "  --format FORMAT    default: by FILE's extension, else csv\n"
 	     "  --csv --tsv --json --jsonl --sql --sqlite   the formats, in short\n"
 	     "  --bom              CSV for a spreadsheet: with a byte-order mark, and with '\n"
 	     "                     before each text that begins with = + - @, tab or CR\n"
@@ -85,14 +95,15 @@ static enum shell_status parse_options(struct export_job *e, int argc, char **ar
 		const char *value = optarg != NULL ? optarg : known[index].name;
 
 		if (letter == '?' || letter == ':')
-			return shell_report(SHELL_USAGE, "%s %s; try export --help",
-					    letter == '?' ? "unknown option" : "a value must follow", argv[optind - 1]);
+			return shell_report(SHELL_USAGE, "%s %s; try %s --help",
+					    letter == '?' ? "unknown option" : "a value must follow", argv[optind - 1],
+					    argv[0]);
 		if (letter == 'f' && (e->style.format = file_format_named(value)) == FILE_UNKNOWN)
-			return shell_report(SHELL_USAGE, "unknown format \"%s\"; try export --help", value);
+			return shell_report(SHELL_USAGE, "unknown format \"%s\"; try %s --help", value, argv[0]);
 		if ((letter == 's' && !take_separator(&e->style, value)) ||
 		    (letter == 'd' && !take_decimal(&e->style, value)))
-			return shell_report(SHELL_USAGE, "--%s cannot be \"%s\"; try export --help", known[index].name,
-					    value);
+			return shell_report(SHELL_USAGE, "--%s cannot be \"%s\"; try %s --help", known[index].name,
+					    value, argv[0]);
 		if (letter == 'o')
 			e->path = strcmp(value, "-") != 0 ? value : NULL;
 		if (letter == 't')
@@ -230,7 +241,7 @@ static enum shell_status run(struct export_job *e, int argc, char **argv)
 	if (parse_options(e, argc, argv) != SHELL_OK)
 		return SHELL_USAGE;
 	if (e->help || e->client == NULL) {
-		print_help();
+		(e->is_dump ? print_dump_help : print_export_help)();
 		return SHELL_OK;
 	}
 	misuse = usage_error(e);

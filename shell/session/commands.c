@@ -311,6 +311,10 @@ static enum shell_status dispatch(struct session *s, const char *typed, char *co
 		return session_report(s, SHELL_FAILED, "unknown command %s; %s", line.words[0],
 				      advice != NULL ? advice : ".help lists the commands");
 	line.words[0] = (char *)c->name;
+	if (c->run != NULL && strcmp(line.rest, "--help") == 0) {
+		printf("Usage: %s %s   %s\n", c->name, c->arguments, c->help != NULL ? c->help : "");
+		return SHELL_OK;
+	}
 	if (c->arguments_max < 0 ||
 	    (well_formed && line.count > c->arguments_min && line.count - 1 <= c->arguments_max))
 		status = c->run != NULL ? c->run(s, &line) : run_subcommand(s, &line);

@@ -73,6 +73,8 @@ enum shell_status session_submit(struct session *s, struct submission *what)
 	elapsed_us = clock_mono_us() - begun_us;
 	shown = display_end(&s->display);
 	buf_fini(&generated);
+	if (status == SHELL_OK && !what->in_transaction && s->client->notice[0] != '\0')
+		session_report(s, status, "%s", s->client->notice);
 	if (s->timer)
 		fprintf(stderr, "Time: %.3f ms\n", (double)elapsed_us / 1000);
 	if (status != SHELL_OK && what->error.code != QUERY_OK)

@@ -143,6 +143,9 @@ def one_line_undoes_a_delete(c):
     grizzly(c, stdin=undo.stdout)
     assert repr(c.query("SELECT * FROM bear").rows) == repr(before)
     assert grizzly(c, "--as-of=%d" % lsn, "SELECT count(*) FROM bear").stdout == b"0\n"
+    assert grizzly(c, "--as-of", then["time"].replace("T", " ")[:-1], "SELECT 1").stdout == b"1\n"
+    assert grizzly(c, "--as-of", "-1ms", "SELECT 1").stdout == b"1\n"
+    assert c.query("SELECT 1", as_of="0.001 seconds ago").rows == [[1]]
     grizzly(c, "--as-of", then["id"], "DELETE FROM bear", code=1, says=["must not write"])
     grizzly(c, "--as-of", then["id"], stdin=b"BEGIN;\nSELECT 1;\n.mode csv\n", code=1, says=["cannot read the past"])
     grizzly(c, "--as-of", then["id"], "dump", code=2, says=["--as-of"])

@@ -429,3 +429,17 @@ def scripts_results_and_transactions_survive_failovers(c):
         run(c, "INSERT INTO t VALUES (2)")
         assert t.enter("DELETE FROM t WHERE a = 1;").endswith("rolled back\ngrizzly> ")
     assert run(c, "SELECT a FROM t") == "0\n1\n2\n"
+
+
+@scenario(shared=True)
+def each_command_has_its_own_help(c):
+    for name in ("import", "export", "dump", "changes", "watch"):
+        assert run(c, name, "--help").startswith("Usage: grizzly " + name)
+    assert run(c, ".backup --help").startswith("Usage: .backup FILE")
+
+
+@scenario(shared=True, cases={"message": ["message"], "warning": ["warning"]})
+def a_success_is_shown_with_its(c, key):
+    node = FakeNode(lambda _, s: s.sendall(response(json.dumps({"status": "ok", key: "only one"}).encode())))
+    assert finish(start(c, "--url", node.address, "VACUUM")) == ("", "grizzly: only one\n")
+    node.close()

@@ -21,14 +21,15 @@ static void test_times_are_read_as_they_are_meant(void)
 		    {"2026-11-23t09:30:00.000001+01:30", 1795420800000001u},
 		    {"2026-11-22T23:00:00-09:00", 1795420800000000u},
 		    {"2024-02-29T00:00:00.1234567Z", 1709164800123456u},
+		    {"2026-11-23 08:00:00", 1795420800000000u},
+		    {"2026-11-23T08:00", 1795420800000000u},
+		    {"1970-01-02", 86400000000u},
 		    {"1795420800", 1795420800000000u},
 		    {"1795420800.25", 1795420800250000u},
 		    {"0", 0}};
 	static const char *const bad[] = {"",
 					  "yesterday",
-					  "2026-11-23",
-					  "2026-11-23T08:00:00",
-					  "2026-11-23T08:00Z",
+					  "2026-11-23T08Z",
 					  "2026-02-30T08:00:00Z",
 					  "2026-13-01T08:00:00Z",
 					  "2026-11-23T24:00:00Z",
@@ -55,6 +56,13 @@ static void test_times_are_read_as_they_are_meant(void)
 	time_text_put(1795420800000001u, text);
 	CU_ASSERT_STRING_EQUAL(text, "2026-11-23T08:00:00.000001Z");
 	CU_ASSERT(time_text_parse(text, &us) && us == 1795420800000001u);
+	CU_ASSERT(time_text_parse_near("-1h0m30s", 3630000007, TIME_PAST, &us) && us == 7);
+	CU_ASSERT(time_text_parse_near("1.5 minutes ago", 90000007, TIME_PAST, &us) && us == 7);
+	CU_ASSERT(time_text_parse_near("2d", 7, TIME_FUTURE, &us) && us == 172800000007);
+	CU_ASSERT_FALSE(time_text_parse_near("2d ago", 7, TIME_FUTURE, &us));
+	CU_ASSERT_FALSE(time_text_parse_near("-2d", 7, TIME_PAST, &us));
+	CU_ASSERT_FALSE(time_text_parse_near("1 month", 7, TIME_FUTURE, &us));
+	CU_ASSERT_FALSE(time_text_parse_near("4000000000w", 7, TIME_FUTURE, &us));
 	time_text_put(0, text);
 	CU_ASSERT_STRING_EQUAL(text, "unknown");
 }
