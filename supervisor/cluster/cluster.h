@@ -262,7 +262,6 @@ struct cluster_view {
 	bool ending;                   /* the change is committed, only the process of a removed node still ends */
 	char change[CLUSTER_TEXT_MAX]; /* which change, and what it waits for; empty when there is none */
 	bool stopping;
-	bool has_peers; /* as in the options */
 	bool rejoins;   /* it stops by itself; the caller then sets this host's nodes aside and joins anew (gather.h) */
 	bool outdated;                  /* see CLUSTER_OUTDATED: no node runs or will run */
 	char reason[CLUSTER_TEXT_MAX];  /* why there is no master; empty when there is one */
@@ -270,11 +269,11 @@ struct cluster_view {
 	unsigned ending_node;           /* when ending: the node whose process ends */
 };
 
-void cluster_view(const struct cluster *c, struct cluster_view *out);
+struct cluster_view cluster_view(const struct cluster *c);
 /* Why there is no master, and what each node lacks for it at now_ms; empty when there is one. At most size - 1
  * bytes. */
 void cluster_reason(const struct cluster *c, uint64_t now_ms, char *out, size_t size);
 bool cluster_node_is_present(const struct cluster *c, unsigned node); /* `present` of its view, which costs more */
-void cluster_node_view(const struct cluster *c, unsigned node, uint64_t now_ms, struct cluster_node_view *out);
+struct cluster_node_view cluster_node_view(const struct cluster *c, unsigned node, uint64_t now_ms);
 
 #endif

@@ -13,28 +13,29 @@
 
 #define NO_LEASE_FMT NODE_NAME_FMT " is the master of term %" PRIu64 ", but does not hear a majority of the voters"
 
-void cluster_view(const struct cluster *c, struct cluster_view *out)
+struct cluster_view cluster_view(const struct cluster *c)
 {
-	memset(out, 0, sizeof(*out));
-	out->term = c->term;
-	out->failovers = c->failovers;
-	out->node_count = c->count;
-	out->master = cluster_serves(c) ? c->master : CLUSTER_NOBODY;
-	out->switching = c->switchover.stage != SWITCHOVER_NONE;
-	change_describe(c, out->change, sizeof(out->change));
-	out->ending = change_is_ending(c);
-	out->ending_node = c->change.node;
-	if (out->ending && c->change.ok)
-		memcpy(out->outcome, c->change.text, sizeof(out->outcome));
-	out->has_peers = c->opt.has_peers;
-	out->rejoins = c->rejoins;
-	out->outdated = c->outdated;
-	out->changing = out->change[0] != '\0';
-	out->stopping = c->phase == PHASE_STOPPING || c->phase == PHASE_ENDED || c->hands_over;
-	if (out->master == CLUSTER_NOBODY && c->phase == PHASE_SERVING)
-		snprintf(out->reason, sizeof(out->reason), NO_LEASE_FMT, NODE_NAME(c->master), c->term);
-	else if (out->master == CLUSTER_NOBODY)
-		memcpy(out->reason, c->reason, sizeof(out->reason));
+	struct cluster_view v = {0};
+
+	v.term = c->term;
+	v.failovers = c->failovers;
+	v.node_count = c->count;
+	v.master = cluster_serves(c) ? c->master : CLUSTER_NOBODY;
+	v.switching = c->switchover.stage != SWITCHOVER_NONE;
+	change_describe(c, v.change, sizeof(v.change));
+	v.ending = change_is_ending(c);
+	v.ending_node = c->change.node;
+	if (v.ending && c->change.ok)
+		memcpy(v.outcome, c->change.text, sizeof(v.outcome));
+	v.rejoins = c->rejoins;
+	v.outdated = c->outdated;
+	v.changing = v.change[0] != '\0';
+	v.stopping = c->phase == PHASE_STOPPING || c->phase == PHASE_ENDED || c->hands_over;
+	if (v.master == CLUSTER_NOBODY && c->phase == PHASE_SERVING)
+		snprintf(v.reason, sizeof(v.reason), NO_LEASE_FMT, NODE_NAME(c->master), c->term);
+	else if (v.master == CLUSTER_NOBODY)
+		memcpy(v.reason, c->reason, sizeof(v.reason));
+	return v;
 }
 
 static const char *state_of(const struct cluster *c, const struct member *m, uint64_t now_ms)
@@ -59,39 +60,37 @@ bool cluster_node_is_present(const struct cluster *c, unsigned n)
 	return member_present(c, n) || c->members[n].phase != MEMBER_ABSENT;
 }
 
-void cluster_node_view(const struct cluster *c, unsigned n, uint64_t now_ms, struct cluster_node_view *out)
+struct cluster_node_view cluster_node_view(const struct cluster *c, unsigned n, uint64_t now_ms)
 {
+	struct cluster_node_view v = {0};
 	const struct member *m;
 	bool is_master;
 
 	assert(n < CLUSTER_NODES_MAX);
 	m = &c->members[n];
-	memset(out, 0, sizeof(*out));
-	out->entry = c->membership.entries[n].state != MEMBERS_NONE ? c->membership.entries[n] : *cluster_entry(c, n);
-	out->local = members_is_on(&out->entry, c->opt.host);
-	out->membership = out->entry.state;
-	out->present = cluster_node_is_present(c, n);
-	out->voting = member_votes(c, n);
-	out->forgot = m->forgot;
-	out->running = m->local ? member_has_process(m) : member_runs(m) && !member_silent(c, m, now_ms);
-	out->answered = m->status.role != 0;
-	out->state = state_of(c, m, now_ms);
-	is_master = out->running && (out->answered ? m->status.role == WIRE_ROLE_MASTER : n == c->master);
-	out->role = is_master ? "master" : "replica";
-	out->heard_ms = m->silent_since_ms;
-	out->round_trip_ms = distance_to(m);
-	out->restarts = m->restarts;
-	out->status = m->status;
-	out->keeps_up = out->running && member_usable(m) && strcmp(out->state, "hung") != 0 && member_keeps_up(m);
-	memcpy(out->ended, m->ended, sizeof(out->ended));
-	if (!out->local && !out->running) {
-		snprintf(out->reason, sizeof(out->reason), "no answer from %.200s", out->entry.host);
-		return;
-	}
-	if (member_stalled(c, m, out->reason))
-		return;
-	snprintf(out->reason, sizeof(out->reason), "%s",
-		 m->phase == MEMBER_ALIVE && m->status.role != 0 ? m->status.reason : m->reason);
+	v.entry = c->membership.entries[n].state != MEMBERS_NONE ? c->membership.entries[n] : *cluster_entry(c, n);
+	v.local = members_is_on(&v.entry, c->opt.host);
+	v.membership = v.entry.state;
+	v.present = cluster_node_is_present(c, n);
+	v.voting = member_votes(c, n);
+	v.forgot = m->forgot;
+	v.running = m->local ? member_has_process(m) : member_runs(m) && !member_silent(c, m, now_ms);
+	v.answered = m->status.role != 0;
+	v.state = state_of(c, m, now_ms);
+	is_master = v.running && (v.answered ? m->status.role == WIRE_ROLE_MASTER : n == c->master);
+	v.role = is_master ? "master" : "replica";
+	v.heard_ms = m->silent_since_ms;
+	v.round_trip_ms = distance_to(m);
+	v.restarts = m->restarts;
+	v.status = m->status;
+	v.keeps_up = v.running && member_usable(m) && strcmp(v.state, "hung") != 0 && member_keeps_up(m);
+	memcpy(v.ended, m->ended, sizeof(v.ended));
+	if (!v.local && !v.running)
+		snprintf(v.reason, sizeof(v.reason), "no answer from %.200s", v.entry.host);
+	else if (!member_stalled(c, m, v.reason))
+		snprintf(v.reason, sizeof(v.reason), "%s",
+			 m->phase == MEMBER_ALIVE && m->status.role != 0 ? m->status.reason : m->reason);
+	return v;
 }
 
 /* ---- why there is no master */

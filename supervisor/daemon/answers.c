@@ -1,6 +1,7 @@
 /* answers.c - see answers.h. */
 #include "supervisor/daemon/answers.h"
 
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -11,8 +12,11 @@
 #include "common/base/log.h"
 #include "supervisor/net/addresses.h"
 #include "supervisor/daemon/status_json.h"
+#include "supervisor/net/peers.h"
 
-void answers_put_result(struct buf *reply, const char *status, const char *code, const char *message, uint64_t id)
+#define CHANGE_UNDER_WAY "another change of the members is under way"
+
+static struct json *result_of(const char *status, const char *code, const char *message, uint64_t id)
 {
 	struct json *json = json_new_object();
 
@@ -21,35 +25,42 @@ void answers_put_result(struct buf *reply, const char *status, const char *code,
 	json_add_string(json, "message", message);
 	json_add_int(json, "id", (int64_t)id);
 	json_add_int(json, "pid", getpid());
-	json_write(reply, json);
-	json_free(json);
+	return json;
 }
 
-/* A node that asked for its own removal cannot wait for its end: it gets the outcome as soon as only that is left. */
-static bool put_ending(const struct answers *a, uint64_t id, struct buf *reply)
+struct json *answers_result(const char *code, const char *message)
 {
-	struct cluster_view v;
-	char code[32];
-
-	cluster_view(a->cluster, &v);
-	snprintf(code, sizeof(code), "ENDING node%u", cluster_number(a->cluster, v.ending_node));
-	if (id != a->change.id || a->change.done || v.outcome[0] == '\0')
-		return false;
-	answers_put_result(reply, "running", code, v.outcome, id);
-	return true;
+	return result_of(code[0] == '\0' ? "ok" : "error", code, message, 0);
 }
 
-static void put_pending(const struct pending_answer *p, const char *what, uint64_t id, struct buf *reply)
+void answers_put(struct buf *reply, struct json *answer)
+{
+	(json_get(answer, "code") != NULL ? json_write : json_write_indented)(reply, answer); /* a result is one line */
+	json_free(answer);
+}
+
+static struct json *answer_pending(const struct pending_answer *p, const char *what, uint64_t id)
 {
 	char text[64];
 
 	snprintf(text, sizeof(text), "another %s was requested meanwhile", what);
 	if (id != p->id)
-		answers_put_result(reply, "error", "OUTCOME_UNKNOWN", text, id);
-	else if (!p->done)
-		answers_put_result(reply, "running", "", "", id);
-	else
-		answers_put_result(reply, p->code[0] == '\0' ? "ok" : "error", p->code, p->text, id);
+		return result_of("error", "OUTCOME_UNKNOWN", text, id);
+	if (!p->done)
+		return result_of("running", "", "", id);
+	return result_of(p->code[0] == '\0' ? "ok" : "error", p->code, p->text, id);
+}
+
+/* A node that asked for its own removal cannot wait for its end: it gets the outcome as soon as only that is left. */
+static struct json *answer_change_result(const struct answers *a, uint64_t id)
+{
+	const struct cluster_view v = cluster_view(a->env->cluster);
+	char code[32];
+
+	snprintf(code, sizeof(code), "ENDING node%u", cluster_number(a->env->cluster, v.ending_node));
+	if (id == a->change.id && !a->change.done && v.outcome[0] != '\0')
+		return result_of("running", code, v.outcome, id);
+	return answer_pending(id == a->change_before.id ? &a->change_before : &a->change, "change of the members", id);
 }
 
 static void set_done(struct pending_answer *p, const char *code, const char *text)
@@ -59,30 +70,27 @@ static void set_done(struct pending_answer *p, const char *code, const char *tex
 	snprintf(p->text, sizeof(p->text), "%s", text);
 }
 
-static enum db_err find_node(const struct answers *a, unsigned *out, const char *text, struct errmsg *em)
+static struct addresses addresses_of(const struct answers *a, const char *resolved)
 {
-	return addresses_find(out, text, &(struct addresses){cluster_members(a->cluster), a->config, a->host, NULL},
-			      em);
+	return (struct addresses){cluster_members(a->env->cluster), &a->env->config, a->env->host, resolved};
 }
 
-static void answer_switchover(struct answers *a, const char *to, struct buf *reply)
+static struct json *answer_switchover(struct answers *a, const char *to)
 {
+	const struct addresses addresses = addresses_of(a, NULL);
 	struct cluster_event ev = {.type = CLUSTER_SWITCHOVER, .node = CLUSTER_NOBODY};
 	struct errmsg em = {0};
 
-	if (to != NULL && (strncmp(to, "node", 4) != 0 || find_node(a, &ev.node, to, &em) != DB_OK)) {
+	if (to != NULL && (strncmp(to, "node", 4) != 0 || addresses_find(&ev.node, to, &addresses, &em) != DB_OK)) {
 		errmsg_set(&em, DB_NOTFOUND, "there is no node \"%.60s\" in this cluster", to);
-		answers_put_result(reply, "error", "UNKNOWN_NODE", em.text, 0);
-		return;
+		return answers_result("UNKNOWN_NODE", em.text);
 	}
-	if (a->switchover.id != 0 && !a->switchover.done) {
-		answers_put_result(reply, "error", "FAILED", "another switchover is under way", 0);
-		return;
-	}
+	if (a->switchover.id != 0 && !a->switchover.done)
+		return answers_result("FAILED", "another switchover is under way");
 	a->switchover.id++;
 	a->switchover.done = false;
-	a->feed(a->arg, &ev);
-	put_pending(&a->switchover, "switchover", a->switchover.id, reply);
+	a->env->tell(a->env, &ev);
+	return answer_pending(&a->switchover, "switchover", a->switchover.id);
 }
 
 /* ---- members */
@@ -93,41 +101,22 @@ static bool is_answered_at_once(struct answers *a, const struct cluster_event *e
 {
 	a->asking_change = true;
 	a->immediate = (struct pending_answer){0};
-	a->feed(a->arg, ev);
+	a->env->tell(a->env, ev);
 	a->asking_change = false;
 	return a->immediate.done;
 }
 
-static void begin_change(struct answers *a, struct buf *reply)
+static struct json *begin_change(struct answers *a)
 {
 	a->change_before = a->change;
 	a->change.id++;
 	a->change.done = false;
-	put_pending(&a->change, "change", a->change.id, reply);
+	return answer_pending(&a->change, "change", a->change.id);
 }
 
-static void ask_for_change(struct answers *a, const struct cluster_event *ev, struct buf *reply)
+static struct json *ask_for_change(struct answers *a, const struct cluster_event *ev)
 {
-	if (is_answered_at_once(a, ev))
-		put_pending(&a->immediate, "change", 0, reply);
-	else
-		begin_change(a, reply);
-}
-
-static void put_busy(struct buf *reply)
-{
-	answers_put_result(reply, "error", "BUSY", "another change of the members is under way", 0);
-}
-
-/* The client of a removed master has its answer before that process has ended, and may send its next change at once. */
-static bool put_again(const struct answers *a, struct buf *reply)
-{
-	struct cluster_view v;
-
-	cluster_view(a->cluster, &v);
-	if (v.ending)
-		answers_put_result(reply, "error", "AGAIN", "another change of the members is under way", 0);
-	return v.ending;
+	return is_answered_at_once(a, ev) ? answer_pending(&a->immediate, "change", 0) : begin_change(a);
 }
 
 static void on_invited(void *arg, const char *refusal)
@@ -142,132 +131,71 @@ static void on_invited(void *arg, const char *refusal)
 }
 
 /* The core hears of a node on another host only when that host has said that it can run it. */
-static void invite(struct answers *a, const struct cluster_event *ev, struct buf *reply)
+static struct json *invite(struct answers *a, const struct cluster_event *ev)
 {
 	struct errmsg em = {0};
 
-	if (a->change.id != 0 && !a->change.done) {
-		put_busy(reply);
-		return;
-	}
+	if (a->change.id != 0 && !a->change.done)
+		return answers_result("BUSY", CHANGE_UNDER_WAY);
 	a->invited = *ev;
-	if (peers_invite(a->peers, &a->invited.u.add, on_invited, a, &em) != DB_OK) {
-		answers_put_result(reply, "error", "FAILED", em.text, 0);
-	} else {
-		a->inviting = true;
-		begin_change(a, reply);
-	}
+	if (peers_invite(a->env->peers, &a->invited.u.add, on_invited, a, &em) != DB_OK)
+		return answers_result("FAILED", em.text);
+	a->inviting = true;
+	return begin_change(a);
+}
+
+static struct json *answer_add(struct answers *a, const char *address, const struct addresses *addresses, bool readonly)
+{
+	struct cluster_event ev = {.type = CLUSTER_ADD};
+	struct errmsg em = {0};
+	enum db_err err = addresses_new(&ev.node, &ev.u.add, address, addresses, &em);
+	bool is_new = err == DB_OK && !members_present(addresses->members->entries[ev.node].state);
+
+	if (is_new && members_is_on(&ev.u.add, a->env->host))
+		err = addresses_check_free(&ev.u.add, &a->env->config, &em);
+	if (is_new && err == DB_OK && members_is_on(&ev.u.add, a->env->host))
+		err = peers_check_versions(a->env->peers, &ev.u.add, WIRE_MINOR, &em);
+	ev.u.add.state = readonly ? MEMBERS_READONLY : MEMBERS_VOTER;
+	if (err != DB_OK)
+		return answers_result(err == DB_BUSY || err == DB_FULL ? "FAILED" : "BAD_REQUEST", em.text);
+	if (a->inviting)
+		return answers_result("BUSY", CHANGE_UNDER_WAY);
+	return is_new && !members_is_on(&ev.u.add, a->env->host) ? invite(a, &ev) : ask_for_change(a, &ev);
 }
 
 /* "given" is the operator's text, and "address" is the same after address_book_resolve_alias(). */
-static const char *given_address(struct addresses *out, const struct answers *a, const struct json *request)
+static struct json *answer_change(struct answers *a, const struct json *request)
 {
-	const char *given = json_get_string(request, "given");
-
-	*out = (struct addresses){cluster_members(a->cluster), a->config, a->host, json_get_string(request, "address")};
-	return given != NULL ? given : out->resolved;
-}
-
-static void answer_add(struct answers *a, const struct json *request, struct buf *reply)
-{
-	const struct members *members = cluster_members(a->cluster);
-	struct cluster_event ev = {.type = CLUSTER_ADD};
-	struct addresses addresses;
-	const char *address = given_address(&addresses, a, request);
+	const struct addresses addresses = addresses_of(a, json_get_string(request, "address"));
+	const char *given = json_get_string(request, "given"), *address = given != NULL ? given : addresses.resolved;
+	struct cluster_event removal = {.type = CLUSTER_REMOVE};
 	struct errmsg em = {0};
-	enum db_err err = addresses_new(&ev.node, &ev.u.add, address, &addresses, &em);
-	bool is_new = err == DB_OK && !members_present(members->entries[ev.node].state);
 
-	if (is_new && members_is_on(&ev.u.add, a->host))
-		err = addresses_check_free(&ev.u.add, a->config, &em);
-	if (is_new && err == DB_OK && members_is_on(&ev.u.add, a->host))
-		err = peers_check_versions(a->peers, &ev.u.add, WIRE_MINOR, &em);
-	ev.u.add.state = json_get_bool(request, "readonly") ? MEMBERS_READONLY : MEMBERS_VOTER;
-	if (err != DB_OK)
-		answers_put_result(reply, "error", err == DB_BUSY || err == DB_FULL ? "FAILED" : "BAD_REQUEST", em.text,
-				   0);
-	else if (a->inviting)
-		put_busy(reply);
-	else if (is_new && !members_is_on(&ev.u.add, a->host))
-		invite(a, &ev, reply);
-	else
-		ask_for_change(a, &ev, reply);
-}
-
-static void answer_remove(struct answers *a, const struct json *request, struct buf *reply)
-{
-	struct cluster_event ev = {.type = CLUSTER_REMOVE};
-	struct addresses addresses;
-	const char *address = given_address(&addresses, a, request);
-	struct errmsg em = {0};
-	enum db_err err = addresses_find(&ev.node, address, &addresses, &em);
-
-	if (err == DB_OK && a->inviting)
-		put_busy(reply);
-	else if (err == DB_OK)
-		ask_for_change(a, &ev, reply);
-	else
-		answers_put_result(reply, "error", err == DB_NOTFOUND ? "UNKNOWN_NODE" : "BAD_REQUEST", em.text, 0);
-}
-
-static struct status_source source_of(const struct answers *a)
-{
-	struct status_source s = {.cluster = a->cluster,
-				  .config = a->config,
-				  .host = a->host,
-				  .peers = a->peers,
-				  .started_ms = a->started_ms,
-				  .now_ms = clock_mono_ms()};
-
-	a->get_pids(a->arg, s.pids);
-	return s;
-}
-
-static void answer_replicas(struct answers *a, struct buf *reply)
-{
-	const struct status_source s = source_of(a);
-
-	replicas_json_put(reply, &s);
-}
-
-struct json *answers_status(const struct answers *a)
-{
-	const struct status_source s = source_of(a);
-
-	return status_json_create(&s);
-}
-
-static void answer_status(struct answers *a, struct buf *reply)
-{
-	struct json *status = answers_status(a);
-
-	json_write_indented(reply, status);
-	json_free(status);
-}
-
-struct json *answers_own_nodes(const struct answers *a)
-{
-	const struct status_source s = source_of(a);
-
-	return status_json_own_nodes(&s);
+	/* The client of a removed master has its answer before that process has ended, and may ask again at once. */
+	if (cluster_view(a->env->cluster).ending)
+		return answers_result("AGAIN", CHANGE_UNDER_WAY);
+	if (host_message_is(request, "add-replica"))
+		return answer_add(a, address, &addresses, json_get_bool(request, "readonly"));
+	if (addresses_find(&removal.node, address, &addresses, &em) != DB_OK)
+		return answers_result(em.err == DB_NOTFOUND ? "UNKNOWN_NODE" : "BAD_REQUEST", em.text);
+	return a->inviting ? answers_result("BUSY", CHANGE_UNDER_WAY) : ask_for_change(a, &removal);
 }
 
 /* Why the node's process may not be restarted now; NULL: it may. */
 static const char *objection(const struct answers *a, unsigned node)
 {
 	struct cluster_node_view v;
-	struct cluster_view c;
+	const struct cluster_view c = cluster_view(a->env->cluster);
 	unsigned n, voters = 0, others_up = 0;
 
-	cluster_view(a->cluster, &c);
 	for (n = 0; n < c.node_count; n++) {
-		cluster_node_view(a->cluster, n, clock_mono_ms(), &v);
+		v = cluster_node_view(a->env->cluster, n, clock_mono_ms());
 		if (!v.present || !v.voting)
 			continue;
 		voters++;
 		others_up += n != node && v.keeps_up;
 	}
-	cluster_node_view(a->cluster, node, clock_mono_ms(), &v);
+	v = cluster_node_view(a->env->cluster, node, clock_mono_ms());
 	if (c.stopping || c.switching || c.changing)
 		return "the cluster is stopping, or a switchover or a change of the members is under way";
 	if (!v.local)
@@ -281,59 +209,44 @@ static const char *objection(const struct answers *a, unsigned node)
 	return NULL;
 }
 
-static void answer_restart(struct answers *a, const char *address, struct buf *reply)
+static struct json *answer_restart(struct answers *a, const char *address)
 {
+	const struct addresses addresses = addresses_of(a, NULL);
 	struct errmsg em = {0};
-	char text[CLUSTER_TEXT_MAX];
 	const char *why;
 	unsigned node;
 
-	if (find_node(a, &node, address, &em) != DB_OK) {
-		answers_put_result(reply, "error", "UNKNOWN_NODE", em.text, 0);
-		return;
+	if (addresses_find(&node, address, &addresses, &em) != DB_OK)
+		return answers_result("UNKNOWN_NODE", em.text);
+	if ((why = objection(a, node)) != NULL) {
+		errmsg_set(&em, DB_BUSY, "node%u is not restarted: %s", cluster_number(a->env->cluster, node), why);
+		return answers_result("NOT_NOW", em.text);
 	}
-	why = objection(a, node);
-	snprintf(text, sizeof(text), "node%u is not restarted: %s", cluster_number(a->cluster, node),
-		 why != NULL ? why : "");
-	if (why != NULL)
-		answers_put_result(reply, "error", "NOT_NOW", text, 0);
-	else if (a->restart(a->arg, node, &em) != DB_OK)
-		answers_put_result(reply, "error", "FAILED", em.text, 0);
-	else
-		answers_put_result(reply, "ok", "", "it is being restarted", 0);
+	log_info("node%u is restarted on demand", cluster_number(a->env->cluster, node));
+	if (process_signal(&a->env->processes[node], SIGTERM, &em) != DB_OK)
+		return answers_result("FAILED", em.text);
+	return answers_result("", "it is being restarted");
 }
 
-static void answer_replace(struct answers *a, const char *program, struct buf *reply)
-{
-	struct errmsg em = {0};
-
-	if (a->replace(a->arg, program, &em) != DB_OK)
-		answers_put_result(reply, "error", "FAILED", em.text, 0);
-	else
-		answers_put_result(reply, "ok", "", "the supervisor is being replaced", 0);
-}
-
-static void answer_reload(struct answers *a, struct buf *reply)
+static struct json *answer_reload(struct answers *a)
 {
 	struct buf said = {0};
 	bool ok = a->reload(a->arg, &said);
+	struct json *result;
 
 	buf_put(&said, "", 1);
-	if (said.failed)
-		reply->failed = true;
-	else
-		answers_put_result(reply, ok ? "ok" : "error", ok ? "" : "FAILED", (const char *)said.data, 0);
+	result = said.failed ? NULL : answers_result(ok ? "" : "FAILED", (const char *)said.data);
 	buf_fini(&said);
+	return result;
 }
 
 /* Commands that change something are logged with their outcome; questions are not. */
-static void audit(const char *command, const struct json *json, const struct buf *reply)
+static void audit(const struct json *json, const struct json *answer)
 {
 	static const char *const audited[] = {"switchover", "add-replica", "remove-replica", "reload", "restart",
 					      "replace",    "stop"};
 	const char *by = json_get_string(json, "by");
 	const char *detail = json_get_string(json, "address");
-	struct json *answer = json_parse(reply->data, reply->len, NULL);
 	const char *status = json_get_string(answer, "status");
 	const char *message = json_get_string(answer, "message");
 	char outcome[CLUSTER_TEXT_MAX + 32];
@@ -344,76 +257,76 @@ static void audit(const char *command, const struct json *json, const struct buf
 	if (detail == NULL)
 		detail = json_get_string(json, "program");
 	if (json_get_string(answer, "code") != NULL && strcmp(json_get_string(answer, "code"), "NOT_NOW") == 0)
-		goto done; /* the command line repeats it many times */
+		return; /* the command line repeats it many times */
 	snprintf(outcome, sizeof(outcome), "%s%s%s", status == NULL ? "no answer" : status,
 		 message != NULL && message[0] != '\0' ? ": " : "", message == NULL ? "" : message);
 	log_set_request_id(json_get_string(json, "request_id"));
 	for (i = 0; i < sizeof(audited) / sizeof(audited[0]); i++)
-		if (strcmp(command, audited[i]) == 0)
-			audit_write("supervisor", command, detail == NULL ? "" : detail, by == NULL ? "unknown" : by,
+		if (host_message_is(json, audited[i]))
+			audit_write("supervisor", audited[i], detail == NULL ? "" : detail, by == NULL ? "unknown" : by,
 				    outcome);
 	log_set_request_id(NULL);
-done:
-	json_free(answer);
+}
+
+static struct json *dispatch(struct answers *a, const struct json *request)
+{
+	const char *command = json_get_string(request, "command");
+	const char *address = json_get_string(request, "address"), *program = json_get_string(request, "program");
+	uint64_t id = (uint64_t)json_get_int(request, "id");
+	struct errmsg em = {0};
+
+	if (command == NULL)
+		return answers_result("BAD_REQUEST", "the request is not understood");
+	if (strcmp(command, "status") == 0)
+		return status_json_create(a->env, clock_mono_ms());
+	if (strcmp(command, "switchover") == 0)
+		return answer_switchover(a, json_get_string(request, "to"));
+	if (strcmp(command, "switchover-result") == 0)
+		return answer_pending(&a->switchover, "switchover", id);
+	if (strcmp(command, "replicas") == 0)
+		return status_json_replicas(a->env, clock_mono_ms());
+	if ((strcmp(command, "add-replica") == 0 || strcmp(command, "remove-replica") == 0) && address != NULL)
+		return answer_change(a, request);
+	if (strcmp(command, "change-result") == 0)
+		return answer_change_result(a, id);
+	if (strcmp(command, "reload") == 0)
+		return answer_reload(a);
+	if (strcmp(command, "restart") == 0 && address != NULL)
+		return answer_restart(a, address);
+	if (strcmp(command, "replace") == 0 && program != NULL)
+		return a->replace(a->arg, program, &em) == DB_OK
+			   ? answers_result("", "the supervisor is being replaced")
+			   : answers_result("FAILED", em.text);
+	if (strcmp(command, "stop") != 0)
+		return answers_result("BAD_REQUEST", "there is no such command");
+	a->stop(a->arg, json_get_bool(request, "all"));
+	return answers_result("", "stopping");
+}
+
+struct json *answers_execute(void *arg, const struct json *request)
+{
+	struct json *answer = dispatch(arg, request);
+
+	audit(request, answer);
+	return answer;
 }
 
 void answers_command(void *arg, const char *text, size_t len, struct buf *reply)
 {
-	struct answers *a = arg;
-	struct json *json = json_parse(text, len, NULL);
-	const char *command = json_get_string(json, "command");
-	const char *address = json_get_string(json, "address");
-	uint64_t id = (uint64_t)json_get_int(json, "id");
+	struct json *request = json_parse(text, len, NULL);
 
-	if (command == NULL) {
-		answers_put_result(reply, "error", "BAD_REQUEST", "the request is not understood", 0);
-	} else if (strcmp(command, "status") == 0) {
-		answer_status(a, reply);
-	} else if (strcmp(command, "switchover") == 0) {
-		answer_switchover(a, json_get_string(json, "to"), reply);
-	} else if (strcmp(command, "switchover-result") == 0) {
-		put_pending(&a->switchover, "switchover", id, reply);
-	} else if (strcmp(command, "replicas") == 0) {
-		answer_replicas(a, reply);
-	} else if (strcmp(command, "add-replica") == 0 && address != NULL) {
-		if (!put_again(a, reply))
-			answer_add(a, json, reply);
-	} else if (strcmp(command, "remove-replica") == 0 && address != NULL) {
-		if (!put_again(a, reply))
-			answer_remove(a, json, reply);
-	} else if (strcmp(command, "change-result") == 0) {
-		if (!put_ending(a, id, reply))
-			put_pending(id == a->change_before.id ? &a->change_before : &a->change, "change of the members",
-				    id, reply);
-	} else if (strcmp(command, "reload") == 0) {
-		answer_reload(a, reply);
-	} else if (strcmp(command, "restart") == 0 && address != NULL) {
-		answer_restart(a, address, reply);
-	} else if (strcmp(command, "replace") == 0 && json_get_string(json, "program") != NULL) {
-		answer_replace(a, json_get_string(json, "program"), reply);
-	} else if (strcmp(command, "stop") == 0) {
-		answers_put_result(reply, "ok", "", "stopping", 0);
-		a->stop(a->arg, json_get_bool(json, "all"));
-	} else {
-		answers_put_result(reply, "error", "BAD_REQUEST", "there is no such command", 0);
-	}
-	if (command != NULL)
-		audit(command, json, reply);
-	json_free(json);
+	answers_put(reply, answers_execute(arg, request));
+	json_free(request);
 }
 
-void answers_switchover_done(struct answers *a, bool ok, const char *text)
+void answers_on_done(struct answers *a, const struct cluster_action *done)
 {
-	set_done(&a->switchover, ok ? "" : "FAILED", text);
-}
+	const struct cluster_view v = cluster_view(a->env->cluster);
 
-void answers_change_done(struct answers *a, bool ok, const char *text)
-{
-	struct cluster_view v;
-
-	cluster_view(a->cluster, &v);
-	if (a->asking_change && !a->immediate.done)
-		set_done(&a->immediate, ok ? "" : v.changing ? "BUSY" : "FAILED", text);
+	if (done->type == CLUSTER_SWITCHOVER_DONE)
+		set_done(&a->switchover, done->u.ok ? "" : "FAILED", done->text);
+	else if (a->asking_change && !a->immediate.done)
+		set_done(&a->immediate, done->u.ok ? "" : v.changing ? "BUSY" : "FAILED", done->text);
 	else
-		set_done(&a->change, ok ? "" : v.stopping ? "OUTCOME_UNKNOWN" : "FAILED", text);
+		set_done(&a->change, done->u.ok ? "" : v.stopping ? "OUTCOME_UNKNOWN" : "FAILED", done->text);
 }

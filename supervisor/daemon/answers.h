@@ -12,14 +12,8 @@
 #ifndef GRIZZLY_SUPERVISOR_DAEMON_ANSWERS_H
 #define GRIZZLY_SUPERVISOR_DAEMON_ANSWERS_H
 
-#include <stdbool.h>
-#include <stdint.h>
-#include <sys/types.h>
-
-#include "common/base/buf.h"
-#include "common/config/config.h"
-#include "supervisor/cluster/cluster.h"
-#include "supervisor/net/peers.h"
+#include "common/json/json.h"
+#include "supervisor/env.h"
 
 /* The last switchover, or change of the members, that was asked for. */
 struct pending_answer {
@@ -30,20 +24,10 @@ struct pending_answer {
 };
 
 struct answers {
-	const struct cluster *cluster; /* borrowed, like config */
-	const struct cluster_config *config;
-	const char *host;
-	struct peers *peers;
-	void (*feed)(void *arg,
-		     const struct cluster_event *ev); /* gives the core an event, and carries out what follows */
-	void (*get_pids)(void *arg, pid_t *pids);     /* each node's, 0: none runs */
+	struct supervisor_env *env;
 	void (*stop)(void *arg, bool all_hosts);      /* after drain_ms, unless all hosts stop */
 	bool (*reload)(void *arg, struct buf *said);  /* takes up the configuration; said: what came of it */
-	enum db_err (*restart)(void *arg, unsigned node,
-			       struct errmsg *em); /* ends its process, which is started again */
-	enum db_err (*replace)(void *arg, const char *program,
-			       struct errmsg *em); /* a moment later, after the answer */
-	uint64_t started_ms;                       /* of this program: clock_mono_ms() */
+	enum db_err (*replace)(void *arg, const char *program, struct errmsg *em); /* a moment after the answer */
 	void *arg;
 	struct pending_answer switchover;
 	struct pending_answer change;
@@ -56,13 +40,11 @@ struct answers {
 
 /* Fills reply; reply->failed when memory is short. arg: struct answers (it is a control_answer_fn). */
 void answers_command(void *arg, const char *text, size_t len, struct buf *reply);
-void answers_put_result(struct buf *reply, const char *status, const char *code, const char *message, uint64_t id);
-struct json *answers_status(const struct answers *a); /* for json_free() */
-/* See struct peers_options. */
-struct json *answers_own_nodes(const struct answers *a);
-/* The core's CLUSTER_SWITCHOVER_DONE. */
-void answers_switchover_done(struct answers *a, bool ok, const char *text);
-/* The core's CLUSTER_CHANGE_DONE. */
-void answers_change_done(struct answers *a, bool ok, const char *text);
+struct json *answers_execute(void *arg, const struct json *request); /* the same as a host_answer_fn */
+/* The result of a command, for answers_put(). code "": it has succeeded. */
+struct json *answers_result(const char *code, const char *message);
+void answers_put(struct buf *reply, struct json *answer); /* frees answer */
+/* Takes the core's CLUSTER_SWITCHOVER_DONE or CLUSTER_CHANGE_DONE. */
+void answers_on_done(struct answers *a, const struct cluster_action *done);
 
 #endif

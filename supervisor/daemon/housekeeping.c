@@ -18,17 +18,16 @@
 #include "supervisor/daemon/refusal.h"
 #include "supervisor/daemon/rounds.h"
 #include "supervisor/datadir/salvage_list.h"
+#include "supervisor/process/loop_event.h"
 
-#define ROUND_MS             250
-#define ENDPOINT_PATIENCE_MS 5000u
+#define ROUND_MS 250
 
 struct housekeeping {
-	struct housekeeping_options options;
-	struct event *timer;
+	struct supervisor_env *env;
+	struct loop_event timer;
 	struct rounds rounds;
 	struct ledger *ledger;              /* NULL: it cannot be written */
-	struct refusal *refusal;            /* NULL: there is no endpoint */
-	uint64_t absent_ms;                 /* since when no node accepts at the endpoint; 0: one does */
+	struct refusal *refusal;
 	pid_t spared;                       /* see launcher_collect_orphans() */
 	bool removed;                       /* the data directory was removed, which was logged */
 	bool failing;                       /* run/no-master could not be written, which was logged */
@@ -80,30 +79,28 @@ static void note_file(struct housekeeping *h, unsigned n, const struct salvage_f
 	salvage_describe(f, what, sizeof(what));
 	snprintf(text, sizeof(text), "%s: %s", f->path, what);
 	note.last.lsn = f->last_lsn;
-	timeline_append(h->options.timeline, &note, h->numbers[n], text);
+	timeline_append(&h->env->timeline, &note, h->numbers[n], text);
 	log_warn("node%u had records that the cluster lacks: %s", h->numbers[n], text);
 }
 
 /* File names begin with the time, so a new file sorts behind the last one noted. */
 static void look_at_salvage(struct housekeeping *h, unsigned n, bool tell)
 {
-	struct salvage_files *files = malloc(sizeof(*files));
+	struct salvage_files files;
 	struct errmsg em = {0};
 	size_t i;
 
-	if (files == NULL || salvage_list(files, h->numbers[n], &em) != DB_OK) {
-		log_error("salvaged tails of node%u: %s", h->numbers[n], files == NULL ? "no memory" : em.text);
-		free(files);
+	if (salvage_list(&files, h->numbers[n], &em) != DB_OK) {
+		log_error("salvaged tails of node%u: %s", h->numbers[n], em.text);
 		return;
 	}
-	for (i = 0; i < files->count; i++) {
-		if (strcmp(files->items[i].path, h->noted[n]) <= 0)
+	for (i = 0; i < files.count; i++) {
+		if (strcmp(files.items[i].path, h->noted[n]) <= 0)
 			continue;
-		snprintf(h->noted[n], sizeof(h->noted[n]), "%s", files->items[i].path);
+		snprintf(h->noted[n], sizeof(h->noted[n]), "%s", files.items[i].path);
 		if (tell)
-			note_file(h, n, &files->items[i]);
+			note_file(h, n, &files.items[i]);
 	}
-	free(files);
 }
 
 static void watch_salvage(struct housekeeping *h)
@@ -111,11 +108,11 @@ static void watch_salvage(struct housekeeping *h)
 	uint64_t stamp;
 	unsigned n;
 
-	for (n = 0; n < h->options.node_count; n++) {
-		if (h->numbers[n] != cluster_number(h->options.cluster, n))
+	for (n = 0; n < CLUSTER_NODES_MAX; n++) {
+		if (h->numbers[n] != cluster_number(h->env->cluster, n))
 			h->noted[n][0] = '\0';
-		h->numbers[n] = cluster_number(h->options.cluster, n);
-		if (!cluster_node_is_present(h->options.cluster, n))
+		h->numbers[n] = cluster_number(h->env->cluster, n);
+		if (!cluster_node_is_present(h->env->cluster, n))
 			continue;
 		stamp = salvage_stamp(h->numbers[n]);
 		if (stamp == h->stamps[n])
@@ -149,65 +146,34 @@ static void note_positions(struct housekeeping *h, uint64_t now_ms)
 	struct cluster_node_view view;
 	unsigned n;
 
-	for (n = 0; n < h->options.node_count && h->ledger != NULL; n++) {
-		if (!cluster_node_is_present(h->options.cluster, n))
+	for (n = 0; n < CLUSTER_NODES_MAX && h->ledger != NULL; n++) {
+		if (!cluster_node_is_present(h->env->cluster, n))
 			continue;
-		cluster_node_view(h->options.cluster, n, now_ms, &view);
+		view = cluster_node_view(h->env->cluster, n, now_ms);
 		if (view.answered)
-			ledger_note(h->ledger, n,
-				    &(struct ledger_entry){
-					.last = view.status.last,
-					.committed_lsn = view.status.committed_lsn,
-					.generation = seats_generation(cluster_number(h->options.cluster, n)),
-					.seen_us = clock_wall_us() - (now_ms - view.heard_ms) * 1000});
+			ledger_note(
+			    h->ledger, n,
+			    &(struct ledger_entry){.last = view.status.last,
+						   .committed_lsn = view.status.committed_lsn,
+						   .generation = seats_generation(cluster_number(h->env->cluster, n)),
+						   .seen_us = clock_wall_us() - (now_ms - view.heard_ms) * 1000});
 	}
-	if (h->ledger != NULL && members_name_hosts(cluster_members(h->options.cluster)))
-		ledger_note_floors(h->ledger, cluster_floors(h->options.cluster));
+	if (h->ledger != NULL && members_name_hosts(cluster_members(h->env->cluster)))
+		ledger_note_floors(h->ledger, cluster_floors(h->env->cluster));
 }
 
-/* Whether no node accepts at the endpoint. On one host only the master does; with several hosts replicas do, too. */
-static bool is_unattended(void *arg)
-{
-	const struct housekeeping *h = arg;
-	struct cluster_node_view node;
-	struct cluster_view view;
-	unsigned n;
-
-	cluster_view(h->options.cluster, &view);
-	if (!members_name_hosts(cluster_members(h->options.cluster)))
-		return view.master == CLUSTER_NOBODY;
-	for (n = 0; n < view.node_count; n++) {
-		cluster_node_view(h->options.cluster, n, clock_mono_ms(), &node);
-		if (node.local && node.running && node.answered)
-			return false;
-	}
-	return true;
-}
-
-static void on_round(evutil_socket_t fd, short what, void *arg)
+static void on_round(void *arg)
 {
 	struct housekeeping *h = arg;
 	uint64_t now_ms = clock_mono_ms();
 	char reason[CLUSTER_REASON_MAX];
-	struct cluster_view view;
 
-	(void)fd;
-	(void)what;
-	cluster_view(h->options.cluster, &view);
-	cluster_reason(h->options.cluster, now_ms, reason, sizeof(reason));
+	cluster_reason(h->env->cluster, now_ms, reason, sizeof(reason));
 	tell_reason(h, reason);
-	if (reason[0] == '\0')
-		snprintf(reason, sizeof(reason), "no node of this host runs: ask another host");
-	if (!is_unattended(h))
-		h->absent_ms = 0;
-	else if (h->absent_ms == 0)
-		h->absent_ms = now_ms;
-	refusal_set(h->refusal, view.outdated || (h->absent_ms > 0 && now_ms - h->absent_ms >= ENDPOINT_PATIENCE_MS)
-				    ? reason
-				    : NULL);
+	refusal_update(h->refusal, reason[0] != '\0' ? reason : "no node of this host runs: ask another host", now_ms);
 	watch_directory(h);
 	watch_salvage(h);
-	rounds_tick(&h->rounds, h->options.cluster, h->options.config, now_ms);
+	rounds_tick(&h->rounds, h->env->cluster, &h->env->config, now_ms);
 	note_positions(h, now_ms);
 	if (getpid() == 1)
 		launcher_collect_orphans(&h->spared);
@@ -215,54 +181,34 @@ static void on_round(evutil_socket_t fd, short what, void *arg)
 
 /* ---- life */
 
-enum db_err housekeeping_create(struct housekeeping **out, const struct housekeeping_options *options,
-				struct errmsg *em)
+enum db_err housekeeping_create(struct housekeeping **out, struct supervisor_env *env, struct errmsg *em)
 {
-	const struct timeval every = {0, ROUND_MS * 1000};
-	struct housekeeping *h = calloc(1, sizeof(*h));
-	const struct refusal_options refusal = {.base = options->base,
-						.listen_fd = options->endpoint_fd,
-						.config = options->config,
-						.wanted = is_unattended,
-						.arg = h};
+	struct housekeeping *h = *out = calloc(1, sizeof(*h));
 	struct errmsg ledger_em = {0};
-	enum db_err err = DB_OK;
 	unsigned n;
 
-	*out = NULL;
 	if (h == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for housekeeping");
-	h->options = *options;
+	h->env = env;
 	h->rounds = ROUNDS_NONE;
 	if (unlink(DATADIR_NO_MASTER) != 0 && errno != ENOENT)
 		log_error("\"%s\" of an earlier supervisor cannot be removed: %s", DATADIR_NO_MASTER, strerror(errno));
-	if (ledger_create(&h->ledger, options->node_count, &ledger_em) != DB_OK)
+	if (ledger_create(&h->ledger, CLUSTER_NODES_MAX, &ledger_em) != DB_OK)
 		log_error("%s", ledger_em.text); /* only an estimate is lost */
-	for (n = 0; n < options->node_count; n++) {
-		h->numbers[n] = cluster_number(options->cluster, n);
+	for (n = 0; n < CLUSTER_NODES_MAX; n++) {
+		h->numbers[n] = cluster_number(env->cluster, n);
 		look_at_salvage(h, n, false);
 	}
-	if (options->endpoint_fd >= 0)
-		err = refusal_create(&h->refusal, &refusal, em);
-	h->timer = event_new(options->base, -1, EV_PERSIST, on_round, h);
-	if (err == DB_OK && (h->timer == NULL || event_add(h->timer, &every) != 0))
-		err = errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
-	if (err != DB_OK) {
-		housekeeping_free(h);
-		return err;
-	}
-	*out = h;
-	return DB_OK;
+	loop_event_init(&h->timer, env->base, -1, EV_PERSIST, on_round, h);
+	return refusal_create(&h->refusal, env, em) == DB_OK ? loop_event_add(&h->timer, ROUND_MS, em) : em->err;
 }
 
 void housekeeping_free(struct housekeeping *h)
 {
 	if (h == NULL)
 		return;
-	if (h->timer != NULL)
-		event_free(h->timer);
-	if (h->ledger != NULL)
-		note_positions(h, clock_mono_ms());
+	loop_event_cancel(&h->timer);
+	note_positions(h, clock_mono_ms());
 	rounds_fini(&h->rounds);
 	refusal_free(h->refusal);
 	ledger_free(h->ledger);

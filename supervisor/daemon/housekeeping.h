@@ -13,24 +13,11 @@
 #ifndef GRIZZLY_SUPERVISOR_DAEMON_HOUSEKEEPING_H
 #define GRIZZLY_SUPERVISOR_DAEMON_HOUSEKEEPING_H
 
-#include "common/base/err.h"
-#include "supervisor/cluster/cluster.h"
-#include "supervisor/datadir/timeline.h"
+#include "supervisor/env.h"
 
-struct event_base;
 struct housekeeping;
 
-struct housekeeping_options {
-	struct event_base *base; /* all borrowed, and outlive it */
-	const struct cluster *cluster;
-	struct timeline *timeline;
-	unsigned node_count;
-	int endpoint_fd;
-	const struct cluster_config *config;
-};
-
-enum db_err housekeeping_create(struct housekeeping **out, const struct housekeeping_options *options,
-				struct errmsg *em);
+enum db_err housekeeping_create(struct housekeeping **out, struct supervisor_env *env, struct errmsg *em);
 void housekeeping_free(struct housekeeping *h); /* NULL is fine */
 
 #endif

@@ -11,6 +11,8 @@
 #include "common/base/log.h"
 #include "common/base/metrics_text.h"
 #include "common/file/textfile.h"
+#include "supervisor/daemon/status_json.h"
+#include "supervisor/process/loop_event.h"
 
 #define LOOK_MS  200  /* how soon the file follows what happens */
 #define COUNT_MS 1000 /* how often the problems are counted while no event happens */
@@ -22,8 +24,8 @@ static const struct histogram_scale outage_us = {.count = 14,
 							    2000000, 5000000, 10000000, 30000000, 60000000, 300000000}};
 
 struct metrics {
-	struct metrics_options options;
-	struct event *timer;
+	struct supervisor_env *env;
+	struct loop_event timer;
 	bool changed; /* since the file was written */
 	bool failing; /* it could not be written, which was logged */
 	bool switching;
@@ -35,8 +37,6 @@ struct metrics {
 
 void metrics_note(struct metrics *m, const struct timeline_note *note)
 {
-	if (m == NULL)
-		return;
 	m->kinds[note->kind]++;
 	m->changed = true;
 	if (note->kind == TIMELINE_SWITCHOVER_BEGIN)
@@ -70,7 +70,7 @@ static void put_nodes(struct metrics_text *t, const struct cluster *c, unsigned 
 		for (n = 0; n < count; n++) {
 			if (!members_present(cluster_members(c)->entries[n].state))
 				continue;
-			cluster_node_view(c, n, now_ms, &view);
+			view = cluster_node_view(c, n, now_ms);
 			snprintf(label, sizeof(label), "member=\"node%u\"", cluster_number(c, n));
 			metrics_sample(t, label,
 				       pass == 0   ? strcmp(view.state, "up") == 0
@@ -101,9 +101,8 @@ static void put_events(struct metrics_text *t, const struct metrics *m)
 static void put_text(struct buf *out, const struct metrics *m, uint64_t now_ms)
 {
 	struct metrics_text t = {.out = out, .labels = ""};
-	struct cluster_view view;
+	const struct cluster_view view = cluster_view(m->env->cluster);
 
-	cluster_view(m->options.cluster, &view);
 	metrics_one(&t, "supervisor_seen_timestamp_seconds", "gauge",
 		    "When the supervisor last wrote these figures, in seconds since 1970.", clock_wall_us() / 1000000);
 	metrics_one(&t, "problems", "gauge", "Problems that grizzly-supervisor status lists.", m->problems);
@@ -116,13 +115,13 @@ static void put_text(struct buf *out, const struct metrics *m, uint64_t now_ms)
 		       "moment writes were held).");
 	metrics_histogram(&t, "cause=\"failover\"", &m->failover_outages, &outage_us, true);
 	metrics_histogram(&t, "cause=\"switchover\"", &m->switchover_outages, &outage_us, true);
-	put_nodes(&t, m->options.cluster, view.node_count, now_ms);
+	put_nodes(&t, m->env->cluster, view.node_count, now_ms);
 	put_events(&t, m);
 }
 
 /* ---- the file */
 
-static void on_timer(evutil_socket_t fd, short what, void *arg)
+static void on_timer(void *arg)
 {
 	struct metrics *m = arg;
 	uint64_t now_ms = clock_mono_ms();
@@ -130,11 +129,11 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	struct buf text = {0};
 	enum db_err err;
 
-	(void)fd;
-	(void)what;
 	if (m->changed || now_ms - m->counted_ms >= COUNT_MS) {
-		size_t problems = operators_count_problems(m->options.operators);
+		struct json *status = status_json_create(m->env, now_ms);
+		size_t problems = json_count(json_get(status, "problems"));
 
+		json_free(status);
 		m->changed |= problems != m->problems;
 		m->problems = problems;
 		m->counted_ms = now_ms;
@@ -151,30 +150,22 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	buf_fini(&text);
 }
 
-enum db_err metrics_create(struct metrics **out, const struct metrics_options *options, struct errmsg *em)
+enum db_err metrics_create(struct metrics **out, struct supervisor_env *env, struct errmsg *em)
 {
-	const struct timeval every = {0, LOOK_MS * 1000};
-	struct metrics *m = calloc(1, sizeof(*m));
+	struct metrics *m = *out = calloc(1, sizeof(*m));
 
-	*out = NULL;
 	if (m == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for the metrics");
-	m->options = *options;
-	m->timer = event_new(options->base, -1, EV_PERSIST, on_timer, m);
-	if (m->timer == NULL || event_add(m->timer, &every) != 0) {
-		metrics_free(m);
-		return errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
-	}
-	*out = m;
-	return DB_OK;
+	m->env = env;
+	loop_event_init(&m->timer, env->base, -1, EV_PERSIST, on_timer, m);
+	return loop_event_add(&m->timer, LOOK_MS, em);
 }
 
 void metrics_free(struct metrics *m)
 {
 	if (m == NULL)
 		return;
-	if (m->timer != NULL)
-		event_free(m->timer);
+	loop_event_cancel(&m->timer);
 	if (unlink(METRICS_PATH) != 0 && errno != ENOENT)
 		log_warn("\"%s\" cannot be removed: %s", METRICS_PATH, strerror(errno));
 	free(m);

@@ -9,25 +9,14 @@
 #ifndef GRIZZLY_SUPERVISOR_DAEMON_METRICS_H
 #define GRIZZLY_SUPERVISOR_DAEMON_METRICS_H
 
-#include <event2/event.h>
-
-#include "common/base/err.h"
-#include "supervisor/cluster/cluster.h"
-#include "supervisor/cluster/timeline_note.h"
-#include "supervisor/daemon/operators.h"
+#include "supervisor/env.h"
 
 #define METRICS_PATH "run/metrics"
 
 struct metrics; /* body in metrics.c */
 
-struct metrics_options {
-	struct event_base *base;       /* borrowed, like the rest */
-	const struct cluster *cluster; /* asked for its view */
-	const struct operators *operators;
-};
-
-enum db_err metrics_create(struct metrics **out, const struct metrics_options *options, struct errmsg *em);
-/* Counts an event of the timeline. m may be NULL. */
+enum db_err metrics_create(struct metrics **out, struct supervisor_env *env, struct errmsg *em);
+/* Counts an event of the timeline. */
 void metrics_note(struct metrics *m, const struct timeline_note *note);
 void metrics_free(struct metrics *m); /* removes the file; NULL is fine */
 

@@ -14,43 +14,32 @@
 #include "common/base/log.h"
 #include "common/base/wake.h"
 #include "common/wire/drain_mark.h"
-#include "supervisor/daemon/answers.h"
+#include "supervisor/daemon/nodes.h"
+#include "supervisor/daemon/status_json.h"
 #include "supervisor/net/control.h"
 #include "supervisor/datadir/config_watch.h"
 #include "supervisor/datadir/datadir.h"
+#include "supervisor/net/peers.h"
+#include "supervisor/process/loop_event.h"
 #include "supervisor/process/reexec.h"
 #include "supervisor/process/service_manager.h"
-
-/* See OPERATORS_PRIORITIES. All other events have the priority in between. */
-enum { PRIORITY_SIGNAL = 0, PRIORITY_ANSWER = OPERATORS_PRIORITIES - 1 };
 
 #define OVERDUE_MS       2000 /* if the core's timer is later than that, the loop is stuck */
 #define REPLACE_DELAY_MS 100  /* the answer has been sent by then */
 
 struct operators {
-	struct operators_options options;
-	struct nodes *nodes;
+	struct supervisor_env *env;
 	struct control *control;
-	struct answers answers;
 	struct service_manager *service_manager; /* NULL: there is none */
 	struct config_watch *watch;
-	struct event *term_event;
-	struct event *int_event;
-	struct event *hup_event;
-	struct event *control_event;
-	struct event *answer_event; /* made active by control_event */
-	struct event *replace_event;
-	struct event *drain_event; /* pending during the drain */
+	struct loop_event term_event;
+	struct loop_event int_event;
+	struct loop_event hup_event;
+	struct loop_event replace_event;
+	struct loop_event drain_event; /* pending during the drain */
 	bool stops;                /* a stop was requested */
 	char successor[PATH_MAX]; /* the program that this process is about to become */
 };
-
-static void tell(void *arg, const struct cluster_event *ev)
-{
-	const struct operators *o = arg;
-
-	o->options.tell(o->options.arg, ev);
-}
 
 /* ---- stopping and reloading */
 
@@ -59,41 +48,32 @@ static void signal_nodes(struct operators *o, int sig, const char *purpose)
 	struct errmsg em = {0};
 
 	for (unsigned n = 0; n < CLUSTER_NODES_MAX; n++)
-		if (nodes_signal(o->nodes, n, sig, &em) != DB_OK)
-			log_error("node%u is not told to %s: %s", cluster_number(o->options.cluster, n), purpose,
-				  em.text);
-}
-
-static bool is_draining(const struct operators *o)
-{
-	return evtimer_pending(o->drain_event, NULL) != 0;
+		if (process_signal(&o->env->processes[n], sig, &em) != DB_OK)
+			log_error("node%u is not told to %s: %s", cluster_number(o->env->cluster, n), purpose, em.text);
 }
 
 static void stop_now(struct operators *o, bool all_hosts)
 {
-	event_del(o->drain_event);
-	tell(o, &(struct cluster_event){.type = CLUSTER_STOP, .u.all_hosts = all_hosts});
+	loop_event_cancel(&o->drain_event);
+	o->env->tell(o->env, &(struct cluster_event){.type = CLUSTER_STOP, .u.all_hosts = all_hosts});
 }
 
-static void on_drain_end(evutil_socket_t fd, short what, void *arg)
+static void on_drain_end(void *arg)
 {
-	(void)fd;
-	(void)what;
 	stop_now(arg, false);
 }
 
 static void stop(void *arg, bool all_hosts)
 {
 	struct operators *o = arg;
-	uint64_t ms = all_hosts || o->stops ? 0 : o->options.config->drain_ms;
-	const struct timeval span = {(time_t)(ms / 1000), (suseconds_t)(ms % 1000 * 1000)};
+	uint64_t ms = all_hosts || o->stops ? 0 : o->env->config.drain_ms;
 	struct errmsg em = {0};
 
-	if (is_draining(o) && !all_hosts)
+	if (evtimer_pending(&o->drain_event.event, NULL) && !all_hosts)
 		return;
 	o->stops = true;
 	service_manager_stopping(o->service_manager, ms);
-	if (ms == 0 || event_add(o->drain_event, &span) != 0) {
+	if (ms == 0 || loop_event_add(&o->drain_event, ms, NULL) != DB_OK) {
 		stop_now(o, all_hosts);
 		return;
 	}
@@ -101,17 +81,17 @@ static void stop(void *arg, bool all_hosts)
 	if (drain_mark_set(ms, &em) != DB_OK)
 		log_error("the nodes are not told to drain: %s", em.text);
 	signal_nodes(o, DRAIN_MARK_SIGNAL, "drain");
-	tell(o, &(struct cluster_event){.type = CLUSTER_HAND_OVER});
+	o->env->tell(o->env, &(struct cluster_event){.type = CLUSTER_HAND_OVER});
 }
 
-static void on_stop_signal(evutil_socket_t sig, short what, void *arg)
+static void on_stop_signal(void *arg)
 {
 	struct operators *o = arg;
+	const int sig = event_get_signal(event_base_get_running_event(o->env->base));
 
-	(void)what;
-	log_info("signal %d: stopping", (int)sig);
+	log_info("signal %d: stopping", sig);
 	audit_write("supervisor", "stop", "", sig == SIGTERM ? "SIGTERM" : "SIGINT", "ok: stopping");
-	event_del(o->drain_event); /* a signal during the drain ends it */
+	loop_event_cancel(&o->drain_event); /* a signal during the drain ends it */
 	stop(o, false);
 }
 
@@ -179,7 +159,7 @@ static void reload_links_and_nodes(struct operators *o, bool tls_ok)
 {
 	struct errmsg em = {0};
 
-	if (tls_ok && (nodes_reload(o->nodes, &em) != DB_OK || peers_reload(o->answers.peers, &em) != DB_OK))
+	if (tls_ok && (nodes_reload(o->env->nodes, &em) != DB_OK || peers_reload(o->env->peers, &em) != DB_OK))
 		log_error("the links to other hosts keep the old certificate: %s", em.text);
 	signal_nodes(o, SIGHUP, "reload");
 }
@@ -192,8 +172,8 @@ static bool reload(void *arg, struct buf *said)
 	bool ok, tls_ok;
 
 	service_manager_reloading(o->service_manager);
-	ok = reload_config(o->options.config, said, &em);
-	tls_ok = !ok || try_tls(o->options.config, said);
+	ok = reload_config(&o->env->config, said, &em);
+	tls_ok = !ok || try_tls(&o->env->config, said);
 	if (ok)
 		reload_links_and_nodes(o, tls_ok);
 	if (ok)
@@ -204,12 +184,10 @@ static bool reload(void *arg, struct buf *said)
 	return ok && tls_ok;
 }
 
-static void on_reload_signal(evutil_socket_t sig, short what, void *arg)
+static void on_reload_signal(void *arg)
 {
 	struct buf said = {0};
 
-	(void)sig;
-	(void)what;
 	audit_write("supervisor", "reload", "", "SIGHUP", reload(arg, &said) ? "ok" : "error");
 	buf_fini(&said);
 }
@@ -230,7 +208,7 @@ static void on_files_changed(void *arg, bool new_tls)
 static bool gets_on(void *arg)
 {
 	const struct operators *o = arg;
-	uint64_t wake_ms = cluster_wake_ms(o->options.cluster);
+	uint64_t wake_ms = cluster_wake_ms(o->env->cluster);
 
 	return wake_ms == UINT64_MAX || clock_mono_ms() < wake_ms + OVERDUE_MS;
 }
@@ -238,19 +216,18 @@ static bool gets_on(void *arg)
 static void describe(void *arg, char *out, size_t size)
 {
 	const struct operators *o = arg;
-	struct cluster_view view;
+	const struct cluster_view view = cluster_view(o->env->cluster);
 	unsigned n, running = 0;
 
-	cluster_view(o->options.cluster, &view);
 	for (n = 0; n < CLUSTER_NODES_MAX; n++)
-		running += nodes_pid(o->nodes, n) != 0;
+		running += o->env->processes[n].pidfd >= 0;
 	if (o->stops || view.stopping)
 		snprintf(out, size, "stopping");
 	else if (view.master == CLUSTER_NOBODY)
 		snprintf(out, size, "no master: %s", view.reason);
 	else
 		snprintf(out, size, "node%u is master of term %" PRIu64 ", %u nodes run",
-			 cluster_number(o->options.cluster, view.master), view.term, running);
+			 cluster_number(o->env->cluster, view.master), view.term, running);
 }
 
 void operators_ready(struct operators *o)
@@ -260,225 +237,83 @@ void operators_ready(struct operators *o)
 
 /* ---- commands */
 
-static void get_pids(void *arg, pid_t *pids)
-{
-	const struct operators *o = arg;
-	unsigned n;
-
-	for (n = 0; n < CLUSTER_NODES_MAX; n++)
-		pids[n] = nodes_pid(o->nodes, n);
-}
-
-static enum db_err restart_node(void *arg, unsigned node, struct errmsg *em)
-{
-	struct operators *o = arg;
-
-	log_info("node%u is restarted on demand", cluster_number(o->options.cluster, node));
-	return nodes_signal(o->nodes, node, SIGTERM, em);
-}
-
-static void on_replace_due(evutil_socket_t fd, short what, void *arg)
+static void on_replace_due(void *arg)
 {
 	struct operators *o = arg;
 	struct errmsg em = {0};
 
-	(void)fd;
-	(void)what;
-	nodes_record(o->nodes);
+	nodes_record(o->env->nodes);
 	log_info("is replaced by \"%s\"", o->successor);
-	if (datadir_follow(o->options.data_dir, &em) == DB_OK)
-		replace_run(o->successor, o->options.data_dir, o->options.config, o->options.peer_list, &em);
+	if (datadir_follow(o->env->data_dir, &em) == DB_OK)
+		replace_run(o->successor, o->env->data_dir, &o->env->config, o->env->peer_list, &em);
 	log_error("the supervisor is not replaced: %s", em.text);
 }
 
 static enum db_err replace(void *arg, const char *program, struct errmsg *em)
 {
-	const struct timeval delay = {0, REPLACE_DELAY_MS * 1000};
 	struct operators *o = arg;
 	struct cluster_config fresh;
 	enum db_err err = o->stops ? errmsg_set(em, DB_BUSY, "this host is stopping") : replace_check(program, em);
 
 	if (err == DB_OK)
-		err = load_anew(&fresh, o->options.config, em);
+		err = load_anew(&fresh, &o->env->config, em);
 	if (err != DB_OK)
 		return err;
 	snprintf(o->successor, sizeof(o->successor), "%s", program);
-	return event_add(o->replace_event, &delay) == 0 ? DB_OK : errmsg_set(em, DB_NOMEM, "cannot arm a timer");
-}
-
-static void on_answer_due(evutil_socket_t fd, short what, void *arg)
-{
-	struct operators *o = arg;
-
-	(void)fd;
-	(void)what;
-	control_serve(o->control);
-}
-
-static void on_control(evutil_socket_t fd, short what, void *arg)
-{
-	struct operators *o = arg;
-
-	(void)fd;
-	(void)what;
-	wake_clear(control_fd(o->control));
-	event_active(o->answer_event, EV_TIMEOUT, 0);
-}
-
-void operators_switchover_done(struct operators *o, bool ok, const char *text)
-{
-	answers_switchover_done(&o->answers, ok, text);
-	nodes_record_soon(o->nodes);
-}
-
-void operators_change_done(struct operators *o, bool ok, const char *text)
-{
-	answers_change_done(&o->answers, ok, text);
-	nodes_record_soon(o->nodes);
-}
-
-/* ---- other hosts */
-
-static struct json *own_nodes(void *arg)
-{
-	const struct operators *o = arg;
-
-	return answers_own_nodes(&o->answers);
-}
-
-static struct json *command_from_peer(void *arg, const struct json *request)
-{
-	struct operators *o = arg;
-	struct buf text = {0}, reply = {0};
-	struct json *answer;
-
-	json_write(&text, request);
-	answers_command(&o->answers, (const char *)text.data, text.len, &reply);
-	answer = json_parse(reply.data, reply.len, NULL);
-	buf_fini(&text);
-	buf_fini(&reply);
-	return answer;
-}
-
-static enum db_err create_peers(struct operators *o, struct errmsg *em)
-{
-	const struct peers_options peers = {.base = o->options.base,
-					    .cluster = o->options.cluster,
-					    .config = o->options.config,
-					    .host = o->options.host,
-					    .timeline = o->options.timeline,
-					    .tell = tell,
-					    .own_nodes = own_nodes,
-					    .command = command_from_peer,
-					    .arg = o};
-
-	return peers_create(&o->answers.peers, &peers, em);
-}
-
-size_t operators_count_problems(const struct operators *o)
-{
-	struct json *status = answers_status(&o->answers);
-	size_t count = json_count(json_get(status, "problems"));
-
-	json_free(status);
-	return count;
-}
-
-void operators_members_changed(struct operators *o)
-{
-	peers_members_changed(o->answers.peers);
+	return loop_event_add(&o->replace_event, REPLACE_DELAY_MS, em);
 }
 
 /* ---- life */
 
-static struct event *take_signal(struct operators *o, int sig, event_callback_fn fn)
+enum db_err operators_create(struct operators **out, struct supervisor_env *env, struct errmsg *em)
 {
-	struct event *ev = evsignal_new(o->options.base, sig, fn, o);
+	struct operators *o = *out = calloc(1, sizeof(*o));
 
-	if (ev != NULL && event_priority_set(ev, PRIORITY_SIGNAL) == 0 && event_add(ev, NULL) == 0)
-		return ev;
-	if (ev != NULL)
-		event_free(ev);
-	return NULL;
-}
-
-enum db_err operators_create(struct operators **out, const struct operators_options *options, struct errmsg *em)
-{
-	struct operators *o = calloc(1, sizeof(*o));
-
-	*out = NULL;
 	if (o == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for the supervisor's commands");
-	o->options = *options;
-	o->term_event = take_signal(o, SIGTERM, on_stop_signal);
-	o->int_event = take_signal(o, SIGINT, on_stop_signal);
-	o->hup_event = take_signal(o, SIGHUP, on_reload_signal);
-	o->replace_event = event_new(options->base, -1, 0, on_replace_due, o);
-	o->drain_event = event_new(options->base, -1, 0, on_drain_end, o);
-	o->answer_event = event_new(options->base, -1, 0, on_answer_due, o);
-	if (o->term_event == NULL || o->int_event == NULL || o->hup_event == NULL || o->replace_event == NULL ||
-	    o->drain_event == NULL || o->answer_event == NULL ||
-	    event_priority_set(o->answer_event, PRIORITY_ANSWER) != 0 ||
-	    config_watch_create(&o->watch, options->base, options->config, on_files_changed, o, em) != DB_OK) {
-		operators_free(o);
-		return errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
-	}
-	*out = o;
-	return DB_OK;
+	o->env = env;
+	loop_event_init(&o->term_event, env->base, SIGTERM, EV_SIGNAL | EV_PERSIST, on_stop_signal, o);
+	loop_event_init(&o->int_event, env->base, SIGINT, EV_SIGNAL | EV_PERSIST, on_stop_signal, o);
+	loop_event_init(&o->hup_event, env->base, SIGHUP, EV_SIGNAL | EV_PERSIST, on_reload_signal, o);
+	loop_event_init(&o->replace_event, env->base, -1, 0, on_replace_due, o);
+	loop_event_init(&o->drain_event, env->base, -1, 0, on_drain_end, o);
+	if (loop_event_add(&o->term_event, 0, em) != DB_OK || loop_event_add(&o->int_event, 0, em) != DB_OK ||
+	    loop_event_add(&o->hup_event, 0, em) != DB_OK)
+		return em->err;
+	return config_watch_create(&o->watch, env->base, &env->config, on_files_changed, o, em);
 }
 
-enum db_err operators_listen(struct operators *o, struct nodes *nodes, struct errmsg *em)
+enum db_err operators_listen(struct operators *o, struct answers *answers, struct errmsg *em)
 {
+	struct supervisor_env *env = o->env;
 	const struct service_manager_options manager = {
-	    .base = o->options.base, .alive = gets_on, .describe = describe, .arg = o};
-	enum db_err err;
+	    .base = env->base, .alive = gets_on, .describe = describe, .arg = o};
+	const struct peers_options peers = {status_json_own_nodes, answers_execute, answers};
+	enum db_err err = drain_mark_remove(em); /* of the previous supervisor */
 
-	o->nodes = nodes;
-	o->answers = (struct answers){.cluster = o->options.cluster,
-				      .config = o->options.config,
-				      .host = o->options.host,
-				      .feed = tell,
-				      .get_pids = get_pids,
-				      .stop = stop,
-				      .reload = reload,
-				      .restart = restart_node,
-				      .replace = replace,
-				      .started_ms = o->options.started_ms,
-				      .arg = o};
-	err = drain_mark_remove(em); /* of the previous supervisor */
+	*answers = (struct answers){.env = env, .stop = stop, .reload = reload, .replace = replace, .arg = o};
 	if (err == DB_OK)
-		err = create_peers(o, em);
+		err = peers_create(&env->peers, env, &peers, em);
 	if (err == DB_OK)
-		err = control_create(&o->control, DATADIR_CONTROL_URL, o->options.config->cluster_id, answers_command,
-				     &o->answers, em);
-	if (err != DB_OK)
-		return err;
-	o->control_event = event_new(o->options.base, control_fd(o->control), EV_READ | EV_PERSIST, on_control, o);
-	if (o->control_event == NULL || event_add(o->control_event, NULL) != 0)
-		return errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
-	return service_manager_create(&o->service_manager, &manager, em);
-}
-
-static void free_event(struct event *ev)
-{
-	if (ev != NULL)
-		event_free(ev);
+		err = control_create(&o->control, DATADIR_CONTROL_URL, env->config.cluster_id, answers_command, answers,
+				     em);
+	if (err == DB_OK)
+		err = control_watch(o->control, env->base, true, em);
+	return err == DB_OK ? service_manager_create(&o->service_manager, &manager, em) : err;
 }
 
 void operators_free(struct operators *o)
 {
 	if (o == NULL)
 		return;
-	free_event(o->control_event); /* before its descriptor is closed */
 	control_free(o->control);
 	config_watch_free(o->watch);
-	peers_free(o->answers.peers);
+	peers_free(o->env->peers);
 	service_manager_free(o->service_manager);
-	free_event(o->answer_event);
-	free_event(o->replace_event);
-	free_event(o->drain_event);
-	free_event(o->term_event);
-	free_event(o->int_event);
-	free_event(o->hup_event);
+	loop_event_cancel(&o->replace_event);
+	loop_event_cancel(&o->drain_event);
+	loop_event_cancel(&o->term_event);
+	loop_event_cancel(&o->int_event);
+	loop_event_cancel(&o->hup_event);
 	free(o);
 }

@@ -17,11 +17,13 @@
 #include <unistd.h>
 
 #include "common/auth/tls.h"
+#include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/http/cors.h"
 #include "common/api/answer.h"
 #include "console/assets.h"
 #include "supervisor/cluster/cluster.h"
+#include "supervisor/process/loop_event.h"
 
 struct client {
 	struct refusal *owner;
@@ -33,12 +35,12 @@ struct client {
 };
 
 struct refusal {
-	struct refusal_options options;
-	struct event *accept_event;
+	struct supervisor_env *env;
+	struct loop_event accept_event;
 	struct tls_server *tls; /* while clients are refused */
 	LIST_HEAD(, client) clients;
 	unsigned count;
-	bool accepting;
+	uint64_t absent_ms; /* since when no node accepts at the endpoint; 0: one does */
 	bool tls_tried;
 	char reason[CLUSTER_REASON_MAX];
 };
@@ -65,7 +67,7 @@ static bool wants_events(const char *head, size_t len)
 /* The head lies at the beginning of the input, or what there is of it. */
 static void answer(struct client *c, size_t head_len)
 {
-	const struct config_cors *cors = &c->owner->options.config->http.cors;
+	const struct config_cors *cors = &c->owner->env->config.http.cors;
 	const char *head = (const char *)evbuffer_pullup(bufferevent_get_input(c->bev), (ev_ssize_t)head_len);
 	char message[CLUSTER_REASON_MAX + 64];
 	struct buf out = {0}, body = {0};
@@ -164,10 +166,10 @@ static void on_end(struct bufferevent *bev, short what, void *arg)
 
 static struct bufferevent *open_client(struct client *c, int fd)
 {
-	struct event_base *base = c->owner->options.base;
+	struct event_base *base = c->owner->env->base;
 	struct bufferevent *bev;
 
-	if (!config_has_tls(c->owner->options.config))
+	if (!config_has_tls(&c->owner->env->config))
 		return bufferevent_socket_new(base, fd, BEV_OPT_CLOSE_ON_FREE);
 	c->ssl = c->owner->tls == NULL ? NULL : tls_server_accept(c->owner->tls);
 	if (c->ssl == NULL)
@@ -201,14 +203,29 @@ static void admit(struct refusal *r, int fd)
 		client_free(c);
 }
 
-static void on_connection(evutil_socket_t listen_fd, short what, void *arg)
+/* Whether no node accepts at the endpoint. On one host only the master does; with several hosts replicas do, too. */
+static bool is_unattended(const struct cluster *c)
+{
+	const struct cluster_view view = cluster_view(c);
+
+	if (!members_name_hosts(cluster_members(c)))
+		return view.master == CLUSTER_NOBODY;
+	for (unsigned n = 0; n < view.node_count; n++) {
+		const struct cluster_node_view node = cluster_node_view(c, n, clock_mono_ms());
+
+		if (node.local && node.running && node.answered)
+			return false;
+	}
+	return true;
+}
+
+static void on_connection(void *arg)
 {
 	struct refusal *r = arg;
 	int fd;
 
-	(void)what;
-	while (r->count < REFUSAL_CONNECTIONS_MAX && r->options.wanted(r->options.arg)) {
-		fd = accept4((int)listen_fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+	while (r->count < REFUSAL_CONNECTIONS_MAX && is_unattended(r->env->cluster)) {
+		fd = accept4(r->env->endpoint_fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 		if (fd < 0 && (errno == EAGAIN || errno == ECONNABORTED || errno == EINTR))
 			return;
 		if (fd < 0) {
@@ -217,8 +234,7 @@ static void on_connection(evutil_socket_t listen_fd, short what, void *arg)
 		}
 		admit(r, fd);
 	}
-	event_del(r->accept_event); /* else the event would fire again at once; refusal_set() adds it again later */
-	r->accepting = false;
+	loop_event_cancel(&r->accept_event); /* else it would fire again at once; refusal_update() adds it later */
 }
 
 /* False: clients keep waiting, as they could not be answered. */
@@ -226,22 +242,23 @@ static bool has_tls_ready(struct refusal *r)
 {
 	struct errmsg em = {0};
 
-	if (!config_has_tls(r->options.config) || r->tls != NULL)
+	if (!config_has_tls(&r->env->config) || r->tls != NULL)
 		return true;
-	if (!r->tls_tried && tls_server_create_late(&r->tls, r->options.config, &em) != DB_OK)
+	if (!r->tls_tried && tls_server_create_late(&r->tls, &r->env->config, &em) != DB_OK)
 		log_error("clients cannot be told that there is no master: %s", em.text);
 	r->tls_tried = true;
 	return r->tls != NULL;
 }
 
-void refusal_set(struct refusal *r, const char *reason)
+void refusal_update(struct refusal *r, const char *reason, uint64_t now_ms)
 {
-	if (r == NULL)
-		return;
-	if (reason == NULL) {
-		if (r->accepting)
-			event_del(r->accept_event);
-		r->accepting = false;
+	if (!is_unattended(r->env->cluster))
+		r->absent_ms = 0;
+	else if (r->absent_ms == 0)
+		r->absent_ms = now_ms;
+	if (!cluster_view(r->env->cluster).outdated &&
+	    (r->absent_ms == 0 || now_ms - r->absent_ms < REFUSAL_AFTER_MS)) {
+		loop_event_cancel(&r->accept_event);
 		tls_server_free(r->tls);
 		r->tls = NULL;
 		r->tls_tried = false;
@@ -250,24 +267,18 @@ void refusal_set(struct refusal *r, const char *reason)
 	if (!has_tls_ready(r))
 		return;
 	snprintf(r->reason, sizeof(r->reason), "%s", reason);
-	if (!r->accepting && r->count < REFUSAL_CONNECTIONS_MAX)
-		r->accepting = event_add(r->accept_event, NULL) == 0;
+	if (r->count < REFUSAL_CONNECTIONS_MAX && loop_event_add(&r->accept_event, 0, NULL) != DB_OK)
+		log_error("no memory to refuse a client");
 }
 
-enum db_err refusal_create(struct refusal **out, const struct refusal_options *options, struct errmsg *em)
+enum db_err refusal_create(struct refusal **out, struct supervisor_env *env, struct errmsg *em)
 {
-	struct refusal *r = calloc(1, sizeof(*r));
+	struct refusal *r = *out = calloc(1, sizeof(*r));
 
-	*out = NULL;
 	if (r == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for the endpoint");
-	r->options = *options;
-	r->accept_event = event_new(options->base, options->listen_fd, EV_READ | EV_PERSIST, on_connection, r);
-	if (r->accept_event == NULL) {
-		free(r);
-		return errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
-	}
-	*out = r;
+	r->env = env;
+	loop_event_init(&r->accept_event, env->base, env->endpoint_fd, EV_READ | EV_PERSIST, on_connection, r);
 	return DB_OK;
 }
 
@@ -277,7 +288,7 @@ void refusal_free(struct refusal *r)
 		return;
 	while (!LIST_EMPTY(&r->clients))
 		client_free(LIST_FIRST(&r->clients));
-	event_free(r->accept_event);
+	loop_event_cancel(&r->accept_event);
 	tls_server_free(r->tls);
 	free(r);
 }

@@ -13,30 +13,19 @@
 #ifndef GRIZZLY_SUPERVISOR_DAEMON_REFUSAL_H
 #define GRIZZLY_SUPERVISOR_DAEMON_REFUSAL_H
 
-#include <stdbool.h>
-
-#include "common/config/config.h"
-#include "common/base/err.h"
+#include "supervisor/env.h"
 
 #define REFUSAL_CONNECTIONS_MAX 64
+#define REFUSAL_AFTER_MS        5000u
 #define REFUSAL_MS              2000
 #define REFUSAL_BYTES_MAX       (1u << 20) /* read of a request; the rest of a longer one is not awaited */
 
-struct event_base;
 struct refusal;
 
-struct refusal_options {
-	struct event_base *base; /* borrowed, like listen_fd */
-	int listen_fd;
-	const struct cluster_config *config; /* borrowed: "tls" and "http.cors_origins" */
-	bool (*wanted)(void *arg); /* is there still no master? Asked before each connection is taken from its queue */
-	void *arg;
-};
-
-/* Does nothing until refusal_set(). DB_NOMEM. */
-enum db_err refusal_create(struct refusal **out, const struct refusal_options *options, struct errmsg *em);
-/* reason: accept, and say this. NULL: leave the connections to a master. r may be NULL. */
-void refusal_set(struct refusal *r, const char *reason);
+/* Does nothing until refusal_update(). DB_NOMEM. */
+enum db_err refusal_create(struct refusal **out, struct supervisor_env *env, struct errmsg *em);
+/* Call it a few times a second, with the reason that clients are told if they are refused. */
+void refusal_update(struct refusal *r, const char *reason, uint64_t now_ms);
 void refusal_free(struct refusal *r); /* NULL is fine */
 
 #endif

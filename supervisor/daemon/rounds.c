@@ -96,10 +96,10 @@ void rounds_tick(struct rounds *r, const struct cluster *cluster, const struct c
 
 	if (r->child.pidfd >= 0 && process_gone(&r->child))
 		collect(r, config, now_ms);
-	cluster_view(cluster, &view);
+	view = cluster_view(cluster);
 	if (config->archive.url[0] == '\0' || r->child.pidfd >= 0 || view.master == CLUSTER_NOBODY || view.stopping)
 		return;
-	cluster_node_view(cluster, view.master, now_ms, &master);
+	master = cluster_node_view(cluster, view.master, now_ms);
 	if (file_stamp_update(&r->last_stamp, ROUND_STATE_PATH))
 		round_state_read(&r->last);
 	/* Another host makes the backups now. */

@@ -2,15 +2,18 @@
 #include "supervisor/daemon/status_hosts.h"
 
 #include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "config.h"
 
 #include "common/query/functions/functions.h"
-#include "supervisor/daemon/status_clocks.h"
+#include "supervisor/net/peers.h"
 
 /* A master uses 0.9 of its lease, and gets its renewal a round trip late. Longer ones than this leave no margin. */
 #define ROUND_TRIP_PERCENT_MAX 42
+#define CLOCK_TOLERANCE_MS     3000
 
 static unsigned count_of(uint32_t nodes)
 {
@@ -54,15 +57,15 @@ void status_hosts_put_risk(struct buf *out, const struct members *m)
 	put_removals(out, m, most, count_of(most) - kept);
 }
 
-static void put_minority(struct buf *out, const struct status_source *s)
+static void put_minority(struct buf *out, const struct supervisor_env *env, uint64_t now_ms)
 {
-	const struct members *m = cluster_members(s->cluster);
+	const struct members *m = cluster_members(env->cluster);
 	uint32_t voters = members_new_set(m), away = 0;
 	unsigned n, need = count_of(voters) / 2 + 1;
 	struct cluster_node_view v;
 
 	for (n = 0; n < MEMBERS_MAX; n++) {
-		cluster_node_view(s->cluster, n, s->now_ms, &v);
+		v = cluster_node_view(env->cluster, n, now_ms);
 		if ((voters >> n & 1) != 0 && !v.local && strcmp(v.state, "away") == 0)
 			away |= 1u << n;
 	}
@@ -109,7 +112,7 @@ static const char *put_peer_trouble(struct buf *out, const struct members *m, co
 	return "host_misconfigured";
 }
 
-int64_t status_hosts_round_trip_ms(const struct status_source *s, uint32_t nodes)
+int64_t status_hosts_round_trip_ms(const struct supervisor_env *env, uint64_t now_ms, uint32_t nodes)
 {
 	struct cluster_node_view v;
 	int64_t longest_ms = -1;
@@ -118,7 +121,7 @@ int64_t status_hosts_round_trip_ms(const struct status_source *s, uint32_t nodes
 	for (n = 0; n < MEMBERS_MAX; n++) {
 		if ((nodes >> n & 1) == 0)
 			continue;
-		cluster_node_view(s->cluster, n, s->now_ms, &v);
+		v = cluster_node_view(env->cluster, n, now_ms);
 		if (v.running && v.round_trip_ms != UINT64_MAX && (int64_t)v.round_trip_ms > longest_ms)
 			longest_ms = (int64_t)v.round_trip_ms;
 	}
@@ -126,25 +129,25 @@ int64_t status_hosts_round_trip_ms(const struct status_source *s, uint32_t nodes
 }
 
 /* The round trips between two other hosts count too, for either may become the master. */
-static void put_distance(struct buf *out, const struct status_source *s)
+static void put_distance(struct buf *out, const struct supervisor_env *env, uint64_t now_ms)
 {
-	const struct members *m = cluster_members(s->cluster);
-	int64_t longest_ms = status_hosts_round_trip_ms(s, UINT32_MAX);
+	const struct members *m = cluster_members(env->cluster);
+	int64_t longest_ms = status_hosts_round_trip_ms(env, now_ms, UINT32_MAX);
 	unsigned n;
 
 	for (n = 0; n < MEMBERS_MAX && members_name_hosts(m); n++) {
-		int64_t ms = json_get_int(peers_view(s->peers, m->entries[n].host).nodes, STATUS_HOSTS_FARTHEST);
+		int64_t ms = json_get_int(peers_view(env->peers, m->entries[n].host).nodes, STATUS_HOSTS_FARTHEST);
 
 		if (members_present(m->entries[n].state) && ms > longest_ms && ms <= INT32_MAX)
 			longest_ms = ms;
 	}
-	if (longest_ms * 100 <= (int64_t)config_patience_ms(s->config) * ROUND_TRIP_PERCENT_MAX)
+	if (longest_ms * 100 <= (int64_t)config_patience_ms(&env->config) * ROUND_TRIP_PERCENT_MAX)
 		return;
 	buf_printf(out,
 		   "round trips between the hosts take up to %" PRId64 " ms, too long for lease_ms %" PRIu64
 		   ": a failover may fail. Set lease_ms to %" PRId64
 		   " on every host (stop --all, edit cluster.json, start)",
-		   longest_ms, s->config->lease_ms, (3 * longest_ms + 499) / 500 * 500);
+		   longest_ms, env->config.lease_ms, (3 * longest_ms + 499) / 500 * 500);
 }
 
 /* Adds text to the list unless it is empty, and empties it. The warnings that have no code yet get this one. */
@@ -193,9 +196,53 @@ static void add_measurement(struct json *list, const char *host, const char *key
 	json_add(list, NULL, to);
 }
 
-void status_hosts_add(struct json *status, struct json *codes, const struct status_source *s)
+static long long ahead_ms(const struct json *host, const struct json *other)
 {
-	const struct members *m = cluster_members(s->cluster);
+	return json_get_int(host, "clock_offset_ms") - json_get_int(other, "clock_offset_ms");
+}
+
+static const struct json *find_reference(const struct json *hosts, const char *own_host)
+{
+	const struct json *reference = NULL;
+	unsigned best = 0;
+
+	for (const struct json *host = json_first(hosts); host != NULL; host = json_next(host)) {
+		unsigned score = strcmp(json_get_string(host, "host"), own_host) == 0;
+
+		for (const struct json *other = json_first(hosts); other != NULL; other = json_next(other))
+			if (llabs(ahead_ms(host, other)) <= CLOCK_TOLERANCE_MS)
+				score += 2;
+		if (score > best) {
+			reference = host;
+			best = score;
+		}
+	}
+	return reference;
+}
+
+/* Warns of each host that differs from the clock on which most hosts agree; in a tie, from that of own_host. */
+static void warn_of_clocks(struct json *warnings, const struct json *hosts, const char *own_host)
+{
+	const struct json *reference = find_reference(hosts, own_host);
+
+	for (const struct json *host = json_first(hosts); host != NULL; host = json_next(host)) {
+		long long ms = ahead_ms(host, reference);
+		char text[256 + 2 * MEMBERS_HOST_MAX];
+
+		if (llabs(ms) <= CLOCK_TOLERANCE_MS)
+			continue;
+		snprintf(text, sizeof(text),
+			 "the clock of host %s is %lld s %s that of host %s: synchronize the clocks. The expiry of "
+			 "tokens and certificates, and restore --to-time, depend on them",
+			 json_get_string(host, "host"), (llabs(ms) + 500) / 1000, ms > 0 ? "ahead of" : "behind",
+			 json_get_string(reference, "host"));
+		json_add_string(warnings, NULL, text);
+	}
+}
+
+void status_hosts_add(struct json *status, struct json *codes, const struct supervisor_env *env, uint64_t now_ms)
+{
+	const struct members *m = cluster_members(env->cluster);
 	const uint32_t first_on_hosts = members_first_on_hosts(m, UINT32_MAX);
 	const struct peer_view self = {.up = true, .has_clock = true};
 	struct json *hosts = json_new_array(), *warnings = json_new_array(), *round_trips = json_new_array();
@@ -203,25 +250,25 @@ void status_hosts_add(struct json *status, struct json *codes, const struct stat
 	struct buf text = {0};
 	unsigned n;
 
-	if (members_on_host(m, s->host) == 0)
+	if (members_on_host(m, env->host) == 0)
 		buf_puts(&text, "this host has no node in the cluster any more: stop it, or add it with ADD REPLICA");
-	else if (peers_is_called(s->peers))
+	else if (peers_is_called(env->peers))
 		buf_puts(&text,
 			 "another cluster calls this host as its member. If this data directory was emptied or is an "
 			 "older copy, stop this host and see `status` on the others; else stop the old hosts");
 	add_warning(warnings, codes, "host_misconfigured", &text);
 	if (json_count(warnings) == 0)
-		put_minority(&text, s);
+		put_minority(&text, env, now_ms);
 	add_warning(warnings, codes, "no_quorum", &text);
 	for (n = 0; n < MEMBERS_MAX; n++) {
-		bool own = members_is_on(&m->entries[n], s->host);
-		const char *host = own ? s->host : m->entries[n].host;
-		const struct peer_view peer = own ? self : peers_view(s->peers, host);
+		bool own = members_is_on(&m->entries[n], env->host);
+		const char *host = own ? env->host : m->entries[n].host;
+		const struct peer_view peer = own ? self : peers_view(env->peers, host);
 		int64_t round_trip_ms;
 
 		if ((first_on_hosts >> n & 1) == 0)
 			continue;
-		round_trip_ms = status_hosts_round_trip_ms(s, members_on_host(m, host));
+		round_trip_ms = status_hosts_round_trip_ms(env, now_ms, members_on_host(m, host));
 		json_add(hosts, NULL, host_to_json(host, &peer));
 		if (round_trip_ms >= 0)
 			add_measurement(round_trips, host, "round_trip_ms", round_trip_ms);
@@ -236,21 +283,21 @@ void status_hosts_add(struct json *status, struct json *codes, const struct stat
 				   peer.libraries, functions_libraries().text);
 		add_warning(warnings, codes, "versions_differ", &text);
 		if (!own && peer.up)
-			put_other_extensions(&text, s->config, host, peer.extensions != NULL ? peer.extensions : "");
+			put_other_extensions(&text, &env->config, host, peer.extensions != NULL ? peer.extensions : "");
 		add_warning(warnings, codes, "host_misconfigured", &text);
 	}
-	status_clocks_warn(warnings, clocks, s->host);
+	warn_of_clocks(warnings, clocks, env->host);
 	add_warning(warnings, codes, "clock_skew", &text);
 	if (m->awaited > 0)
 		buf_printf(&text, "this cluster is new, and serves once all %u hosts of --peers have joined",
 			   m->awaited);
 	add_warning(warnings, codes, "members_changing", &text);
-	put_distance(&text, s);
+	put_distance(&text, env, now_ms);
 	add_warning(warnings, codes, "host_misconfigured", &text);
 	status_hosts_put_risk(&text, m);
 	add_warning(warnings, codes, "host_not_redundant", &text);
 	buf_fini(&text);
-	json_add_string(status, "host", s->host);
+	json_add_string(status, "host", env->host);
 	json_add(status, "hosts", hosts);
 	json_add(status, "round_trips", round_trips);
 	json_add(status, "clock_offsets", clocks);

@@ -10,10 +10,10 @@
 #define STATUS_HOSTS_FARTHEST "round_trip_ms"
 
 /* The longest round trip from this host to those of these nodes that answer; -1: none is known. */
-int64_t status_hosts_round_trip_ms(const struct status_source *s, uint32_t nodes);
+int64_t status_hosts_round_trip_ms(const struct supervisor_env *env, uint64_t now_ms, uint32_t nodes);
 
 /* Adds "host", "hosts", "round_trips", "clock_offsets" and "warnings", and to `codes` the problem code of each warning. */
-void status_hosts_add(struct json *status, struct json *codes, const struct status_source *s);
+void status_hosts_add(struct json *status, struct json *codes, const struct supervisor_env *env, uint64_t now_ms);
 
 /* Appends a warning if the death of a single host would leave no majority of the voters, and what helps. Nothing while
  * the members name no hosts. Pure. */

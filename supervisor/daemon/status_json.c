@@ -21,6 +21,7 @@
 #include "common/wire/drain_mark.h"
 #include "supervisor/datadir/salvage_list.h"
 #include "supervisor/daemon/status_hosts.h"
+#include "supervisor/net/peers.h"
 
 static void add_number(struct json *to, const char *key, uint64_t v)
 {
@@ -43,20 +44,17 @@ static void add_text(struct json *to, const char *key, const char *text)
 /* The change files that a node left; null when they cannot be listed. */
 static void add_salvage(struct json *to, unsigned number)
 {
-	struct salvage_files *files = malloc(sizeof(*files));
-	struct errmsg em = {0};
+	struct salvage_files files;
 	struct json *list;
-	size_t i;
 
-	if (files == NULL || salvage_list(files, number, &em) != DB_OK) {
+	if (salvage_list(&files, number, &(struct errmsg){0}) != DB_OK) {
 		json_add_null(to, "salvage");
-	} else {
-		list = json_new_array();
-		for (i = 0; i < files->count; i++)
-			json_add_string(list, NULL, files->items[i].path);
-		json_add(to, "salvage", list);
+		return;
 	}
-	free(files);
+	list = json_new_array();
+	for (size_t i = 0; i < files.count; i++)
+		json_add_string(list, NULL, files.items[i].path);
+	json_add(to, "salvage", list);
 }
 
 /* How far a replica has caught up; null: it has. */
@@ -139,17 +137,18 @@ static void add_id(struct json *to, const char *key, unsigned number)
 }
 
 /* Fills *v. For a node of another host returns what its supervisor reports of it; NULL: nothing. */
-static const struct json *look_at(struct cluster_node_view *v, const struct status_source *s, unsigned n)
+static const struct json *look_at(struct cluster_node_view *v, const struct supervisor_env *env, uint64_t now_ms,
+				  unsigned n)
 {
 	const struct json *told;
 	const char *state, *reason, *ended;
 	char id[16];
 
-	cluster_node_view(s->cluster, n, s->now_ms, v);
+	*v = cluster_node_view(env->cluster, n, now_ms);
 	if (v->local)
 		return NULL;
-	snprintf(id, sizeof(id), "node%u", cluster_number(s->cluster, n));
-	told = json_get(peers_view(s->peers, v->entry.host).nodes, id);
+	snprintf(id, sizeof(id), "node%u", cluster_number(env->cluster, n));
+	told = json_get(peers_view(env->peers, v->entry.host).nodes, id);
 	state = json_get_string(told, "state");
 	reason = json_get_string(told, "reason");
 	ended = json_get_string(told, "last_end");
@@ -200,28 +199,30 @@ static void add_own_facts(struct json *to, const struct cluster_node_view *v, co
 	json_free(facts);
 }
 
-static struct json *node_to_json(const struct status_source *s, unsigned n)
+static struct json *node_to_json(const struct supervisor_env *env, uint64_t now_ms, unsigned n)
 {
 	struct json *to = json_new_object();
 	struct cluster_node_view v;
-	const struct json *told = look_at(&v, s, n);
-	pid_t pid = v.local ? s->pids[n] : strcmp(v.state, "away") == 0 ? 0 : (pid_t)json_get_int(told, "pid");
+	const struct json *told = look_at(&v, env, now_ms, n);
+	pid_t pid = v.local || strcmp(v.state, "away") == 0 ? 0 : (pid_t)json_get_int(told, "pid");
 	char checksum[17];
 
+	if (v.local && env->processes[n].pidfd >= 0)
+		pid = env->processes[n].pid;
 	if (!v.local && v.keeps_up)
 		pid = (pid_t)v.status.pid;
 	snprintf(checksum, sizeof(checksum), "%016" PRIx64, v.status.db_checksum);
-	add_id(to, "id", cluster_number(s->cluster, n));
+	add_id(to, "id", cluster_number(env->cluster, n));
 	json_add_string(to, "role", v.role);
 	json_add_string(to, "state", v.state);
 	add_known(to, "pid", pid > 0, (uint64_t)pid);
-	add_addresses(to, &v, s->config, "http");
+	add_addresses(to, &v, &env->config, "http");
 	add_known(to, "term", v.answered, v.status.promised_term);
 	add_known(to, "durable_lsn", v.answered, v.status.durable_lsn);
 	add_known(to, "applied_lsn", v.answered, v.status.applied_lsn);
 	add_known(to, "committed_lsn", v.answered, v.status.committed_lsn);
 	add_known(to, "lag_ms", v.answered, v.status.lag_ms);
-	add_known(to, "heartbeat_age_ms", v.answered, s->now_ms - v.heard_ms);
+	add_known(to, "heartbeat_age_ms", v.answered, now_ms - v.heard_ms);
 	add_number(to, "restarts", v.restarts);
 	json_add_string(to, "db_checksum", v.answered ? checksum : NULL);
 	json_add_bool(to, "draining", v.status.draining);
@@ -232,14 +233,14 @@ static struct json *node_to_json(const struct status_source *s, unsigned n)
 	if (json_get(told, "salvage") != NULL)
 		json_add(to, "salvage", json_copy(json_get(told, "salvage")));
 	else
-		add_salvage(to, cluster_number(s->cluster, n));
+		add_salvage(to, cluster_number(env->cluster, n));
 	add_disk(to, &v);
 	add_links(to, &v);
 	if (v.running && v.local)
-		add_own_facts(to, &v, s->config);
+		add_own_facts(to, &v, &env->config);
 	else if (v.running)
 		copy_facts(to, told);
-	json_add_string(to, "host", v.local ? s->host : v.entry.host);
+	json_add_string(to, "host", v.local ? env->host : v.entry.host);
 	return to;
 }
 
@@ -265,42 +266,41 @@ static void sort_seats(unsigned seats[CLUSTER_NODES_MAX], const struct cluster *
 	}
 }
 
-static void add_nodes(struct json *to, const struct status_source *s)
+static void add_nodes(struct json *to, const struct supervisor_env *env, uint64_t now_ms)
 {
 	struct json *nodes = json_new_array();
 	unsigned seats[CLUSTER_NODES_MAX], i;
 
-	sort_seats(seats, s->cluster);
+	sort_seats(seats, env->cluster);
 	for (i = 0; i < CLUSTER_NODES_MAX; i++)
-		if (cluster_node_is_present(s->cluster, seats[i]))
-			json_add(nodes, NULL, node_to_json(s, seats[i]));
+		if (cluster_node_is_present(env->cluster, seats[i]))
+			json_add(nodes, NULL, node_to_json(env, now_ms, seats[i]));
 	json_add(to, "nodes", nodes);
 }
 
-struct json *status_json_own_nodes(const struct status_source *s)
+struct json *status_json_own_nodes(const struct supervisor_env *env, uint64_t now_ms)
 {
-	uint32_t own = members_on_host(cluster_members(s->cluster), s->host);
+	uint32_t own = members_on_host(cluster_members(env->cluster), env->host);
 	struct json *nodes = json_new_object();
 	char id[16];
 	unsigned i;
 
 	for (i = 0; i < CLUSTER_NODES_MAX; i++) {
-		snprintf(id, sizeof(id), "node%u", cluster_number(s->cluster, i));
+		snprintf(id, sizeof(id), "node%u", cluster_number(env->cluster, i));
 		if ((own >> i & 1) != 0)
-			json_add(nodes, id, node_to_json(s, i));
+			json_add(nodes, id, node_to_json(env, now_ms, i));
 	}
-	json_add_int(nodes, STATUS_HOSTS_FARTHEST, status_hosts_round_trip_ms(s, UINT32_MAX));
+	json_add_int(nodes, STATUS_HOSTS_FARTHEST, status_hosts_round_trip_ms(env, now_ms, UINT32_MAX));
 	return nodes;
 }
 
 static void add_cluster(struct json *to, const struct cluster *c, const struct cluster_config *config, uint64_t now_ms)
 {
-	struct cluster_view v;
+	const struct cluster_view v = cluster_view(c);
 	char endpoint[CONFIG_ADDRESS_MAX];
 	char cluster_id[33];
 	char reason[CLUSTER_REASON_MAX];
 
-	cluster_view(c, &v);
 	cluster_reason(c, now_ms, reason, sizeof(reason));
 	config_host_address(config_shown_host(config), config->http_port, endpoint);
 	hex_format(cluster_id, config->cluster_id, 16);
@@ -345,15 +345,15 @@ static void add_refused(struct json *to)
 	json_add(to, "refused_statements", list);
 }
 
-struct json *status_json_create(const struct status_source *s)
+struct json *status_json_create(const struct supervisor_env *env, uint64_t now_ms)
 {
 	struct json *v = json_new_object(), *warning_codes = json_new_array();
 
-	add_cluster(v, s->cluster, s->config, s->now_ms);
-	add_nodes(v, s);
-	status_hosts_add(v, warning_codes, s);
+	add_cluster(v, env->cluster, &env->config, now_ms);
+	add_nodes(v, env, now_ms);
+	status_hosts_add(v, warning_codes, env, now_ms);
 	json_add_string(v, "version", PACKAGE_VERSION);
-	add_number(v, "uptime_ms", s->now_ms - s->started_ms);
+	add_number(v, "uptime_ms", now_ms - env->started_ms);
 	add_refused(v);
 	problems_add(v, warning_codes, clock_wall_us());
 	json_free(warning_codes);
@@ -362,12 +362,12 @@ struct json *status_json_create(const struct status_source *s)
 
 /* ---- the members */
 
-static struct json *replica_to_json(const struct cluster_node_view *v, const struct status_source *s, unsigned n)
+static struct json *replica_to_json(const struct cluster_node_view *v, const struct supervisor_env *env, unsigned n)
 {
 	struct json *to = json_new_object();
 
-	add_id(to, "id", cluster_number(s->cluster, n));
-	add_addresses(to, v, s->config, "address");
+	add_id(to, "id", cluster_number(env->cluster, n));
+	add_addresses(to, v, &env->config, "address");
 	json_add_string(to, "role", v->role);
 	json_add_bool(to, "voting", v->voting);
 	json_add_string(to, "member", members_state_name(v->membership));
@@ -375,28 +375,26 @@ static struct json *replica_to_json(const struct cluster_node_view *v, const str
 	add_known(to, "durable_lsn", v->answered, v->status.durable_lsn);
 	add_known(to, "applied_lsn", v->answered, v->status.applied_lsn);
 	add_known(to, "lag_ms", v->answered, v->status.lag_ms);
-	json_add_string(to, "host", v->local ? s->host : v->entry.host);
+	json_add_string(to, "host", v->local ? env->host : v->entry.host);
 	return to;
 }
 
-void replicas_json_put(struct buf *b, const struct status_source *s)
+struct json *status_json_replicas(const struct supervisor_env *env, uint64_t now_ms)
 {
 	struct json *v = json_new_object(), *list = json_new_array();
 	struct cluster_node_view node;
-	struct cluster_view view;
+	const struct cluster_view view = cluster_view(env->cluster);
 	unsigned seats[CLUSTER_NODES_MAX], i;
 
-	cluster_view(s->cluster, &view);
-	sort_seats(seats, s->cluster);
+	sort_seats(seats, env->cluster);
 	for (i = 0; i < CLUSTER_NODES_MAX; i++) {
-		look_at(&node, s, seats[i]);
+		look_at(&node, env, now_ms, seats[i]);
 		if (seats[i] < view.node_count && members_present(node.membership))
-			json_add(list, NULL, replica_to_json(&node, s, seats[i]));
+			json_add(list, NULL, replica_to_json(&node, env, seats[i]));
 	}
 	json_add_string(v, "status", "ok");
 	add_text(v, "change", view.change);
-	add_number(v, "version", cluster_members(s->cluster)->version);
+	add_number(v, "version", cluster_members(env->cluster)->version);
 	json_add(v, "replicas", list);
-	json_write_indented(b, v);
-	json_free(v);
+	return v;
 }

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
+#include "common/base/container.h"
 #include "common/base/log.h"
 #include "common/query/crash_list.h"
 #include "common/wire/drain_mark.h"
@@ -37,29 +38,23 @@
 #include "supervisor/datadir/recovery_mark.h"
 #include "supervisor/datadir/timeline.h"
 #include "supervisor/etcd/etcd.h"
+#include "supervisor/net/peers.h"
+#include "supervisor/process/loop_event.h"
 
 #define QUEUE_MAX (4 * CLUSTER_NODES_MAX)
 
 struct supervisor {
-	struct cluster_config config;
-	char host[MEMBERS_HOST_MAX];
-	char data_dir[PATH_MAX];
-	const char *peer_list;
-	uint64_t started_ms;
+	struct supervisor_env env;
 	struct coordinator coordinator;
-	bool coordinator_is_open;
 	struct coordinator_state stored;
 	struct recovery_mark recovery;
 	char outdated[CLUSTER_TEXT_MAX]; /* outdated_read() at the start */
-	int endpoint_fd;
 	struct cluster *cluster;
-	struct event_base *base;
-	struct event *tick_event;
-	struct nodes *nodes;
+	struct loop_event tick_event;
+	struct answers answers;
 	struct operators *operators;
 	struct housekeeping *housekeeping;
 	struct metrics *metrics;
-	struct timeline timeline;
 	struct etcd *etcd;         /* NULL: the settings name none */
 	bool stepping;
 	size_t queue_count;
@@ -67,7 +62,7 @@ struct supervisor {
 	struct cluster_actions actions; /* of the step under way */
 };
 
-static void feed(void *arg, const struct cluster_event *ev);
+static void feed(struct supervisor_env *env, const struct cluster_event *ev);
 
 /* ---- what the core decided is carried out */
 
@@ -77,16 +72,16 @@ static void start_node(struct supervisor *s, const struct cluster_action *a, boo
 
 	failed.u.exited.code = -1;
 	failed.u.exited.why =
-	    stored || !a->u.spawn.as_master ? nodes_start(s->nodes, a) : "its term could not be stored";
+	    stored || !a->u.spawn.as_master ? nodes_start(s->env.nodes, a) : "its term could not be stored";
 	if (failed.u.exited.why != NULL)
-		feed(s, &failed);
+		feed(&s->env, &failed);
 }
 
 static void kill_node(struct supervisor *s, const struct cluster_action *a)
 {
 	struct errmsg em = {0};
 
-	if (nodes_signal(s->nodes, a->node, a->u.signal, &em) != DB_OK)
+	if (process_signal(&s->env.processes[a->node], a->u.signal, &em) != DB_OK)
 		log_error("%s", em.text); /* the core waits for its exit; status says so */
 }
 
@@ -95,24 +90,24 @@ static void ask_node(struct supervisor *s, const struct cluster_action *a)
 	struct cluster_event failed = {.type = CLUSTER_NO_REPLY, .node = a->node};
 
 	failed.u.reply.seq = a->u.send.seq;
-	if ((a->u.send.type == WIRE_PROMOTE && !recovery_mark_end(&s->recovery)) || !nodes_ask(s->nodes, a))
-		feed(s, &failed);
+	if ((a->u.send.type == WIRE_PROMOTE && !recovery_mark_end(&s->recovery)) || !nodes_ask(s->env.nodes, a))
+		feed(&s->env, &failed);
 }
 
 static void probe_node(struct supervisor *s, const struct cluster_action *a)
 {
 	struct cluster_event ev = {.type = CLUSTER_PROGRESS, .node = a->node};
 
-	ev.u.advancing = nodes_probe(s->nodes, a->node, a->u.probe.starting);
+	ev.u.advancing = nodes_probe(s->env.nodes, a->node, a->u.probe.starting);
 	if (a->u.probe.compare)
-		feed(s, &ev);
+		feed(&s->env, &ev);
 }
 
 /* With several hosts each event says where it was noted. */
 static void name_host(struct supervisor *s)
 {
 	if (members_name_hosts(&s->stored.members))
-		s->timeline.host = s->host;
+		s->env.timeline.host = s->env.host;
 }
 
 /* Only after the members are stored, and the former nodes' processes were killed. */
@@ -128,7 +123,7 @@ static bool persist(struct supervisor *s, const struct cluster_action *a)
 {
 	const struct coordinator_state state = {.term = a->u.persist.term,
 						.failovers = a->u.persist.failovers,
-						.nodes = config_node_count(&s->config),
+						.nodes = config_node_count(&s->env.config),
 						.members = *a->u.persist.members};
 	const struct cluster_event failed = {.type = CLUSTER_PERSIST_FAILED};
 	struct errmsg em = {0};
@@ -138,7 +133,7 @@ static bool persist(struct supervisor *s, const struct cluster_action *a)
 
 		s->stored = state;
 		if (changed) {
-			operators_members_changed(s->operators);
+			peers_members_changed(s->env.peers);
 			retire_former_nodes(s);
 		}
 		name_host(s);
@@ -146,7 +141,7 @@ static bool persist(struct supervisor *s, const struct cluster_action *a)
 	}
 	log_error("term %" PRIu64 " (members version %" PRIu64 ") cannot be stored: %s", a->u.persist.term,
 		  a->u.persist.members->version, em.text);
-	feed(s, &failed);
+	feed(&s->env, &failed);
 	return false;
 }
 
@@ -164,7 +159,7 @@ static void log_line(const struct cluster_action *a)
 
 static void note(struct supervisor *s, const struct cluster_action *a)
 {
-	timeline_append(&s->timeline, &a->u.note, a->number, a->text);
+	timeline_append(&s->env.timeline, &a->u.note, a->number, a->text);
 	metrics_note(s->metrics, &a->u.note);
 	if (a->u.note.kind == TIMELINE_MASTER_READY)
 		recovery_mark_end(&s->recovery);
@@ -213,10 +208,9 @@ static void carry_out(struct supervisor *s)
 			note(s, a);
 			break;
 		case CLUSTER_SWITCHOVER_DONE:
-			operators_switchover_done(s->operators, a->u.ok, a->text);
-			break;
 		case CLUSTER_CHANGE_DONE:
-			operators_change_done(s->operators, a->u.ok, a->text);
+			answers_on_done(&s->answers, a);
+			nodes_record_soon(s->env.nodes);
 			break;
 		case CLUSTER_RETIRE:
 			if (stored)
@@ -224,7 +218,7 @@ static void carry_out(struct supervisor *s)
 			break;
 		case CLUSTER_STOPPED:
 			log_info("every node has ended");
-			event_base_loopbreak(s->base);
+			event_base_loopbreak(s->env.base);
 			break;
 		}
 	}
@@ -240,14 +234,14 @@ static void arm_tick(struct supervisor *s)
 	struct timeval tv = {(time_t)(wait_us / 1000000), (suseconds_t)(wait_us % 1000000)};
 
 	if (wake_ms == UINT64_MAX)
-		event_del(s->tick_event);
-	else if (event_add(s->tick_event, &tv) != 0)
+		loop_event_cancel(&s->tick_event);
+	else if (event_add(&s->tick_event.event, &tv) != 0)
 		log_error("cannot arm the timer of the cluster core");
 }
 
-static void feed(void *arg, const struct cluster_event *ev)
+static void feed(struct supervisor_env *env, const struct cluster_event *ev)
 {
-	struct supervisor *s = arg;
+	struct supervisor *s = CONTAINER_OF(env, struct supervisor, env);
 	struct cluster_event next;
 
 	assert(s->queue_count < QUEUE_MAX); /* a step has at most three failing actions per node, and a few PERSISTs */
@@ -268,13 +262,9 @@ static void feed(void *arg, const struct cluster_event *ev)
 	arm_tick(s);
 }
 
-static void on_tick(evutil_socket_t fd, short what, void *arg)
+static void on_tick(void *arg)
 {
-	const struct cluster_event ev = {.type = CLUSTER_TICK};
-
-	(void)fd;
-	(void)what;
-	feed(arg, &ev);
+	feed(arg, &(struct cluster_event){.type = CLUSTER_TICK});
 }
 
 /* ---- the start: what is stored, what runs already */
@@ -292,35 +282,34 @@ static void read_floors(struct floor floors[CLUSTER_NODES_MAX])
 
 static enum db_err create_cluster(struct supervisor *s, struct errmsg *em)
 {
-	struct cluster_options o = {.node_count = config_node_count(&s->config),
-				    .all = s->config.durability == DURABILITY_ALL,
+	struct cluster_options o = {.node_count = config_node_count(&s->env.config),
+				    .all = s->env.config.durability == DURABILITY_ALL,
 				    .members = &s->stored.members,
-				    .ack_nodes = config_ack_nodes(&s->config),
-				    .async = s->config.durability == DURABILITY_ASYNC,
-				    .interval_ms = s->config.heartbeat.interval_ms,
-				    .misses = s->config.heartbeat.misses,
-				    .endpoint_port = (uint16_t)s->config.http_port,
-				    .lease_ms = config_patience_ms(&s->config),
-				    .has_peers = s->peer_list != NULL,
-				    .claims = s->config.coordinator.etcd.count > 0,
-				    .stall_ms = s->config.heartbeat.stall_ms};
+				    .ack_nodes = config_ack_nodes(&s->env.config),
+				    .async = s->env.config.durability == DURABILITY_ASYNC,
+				    .interval_ms = s->env.config.heartbeat.interval_ms,
+				    .misses = s->env.config.heartbeat.misses,
+				    .endpoint_port = (uint16_t)s->env.config.http_port,
+				    .lease_ms = config_patience_ms(&s->env.config),
+				    .has_peers = s->env.peer_list != NULL,
+				    .claims = s->env.config.coordinator.etcd.count > 0,
+				    .stall_ms = s->env.config.heartbeat.stall_ms};
 	enum db_err err;
 
 	err = coordinator_open(&s->coordinator, DATADIR_TERM, &s->stored, em);
 	if (err != DB_OK)
 		return err;
-	s->coordinator_is_open = true;
-	err = addresses_own_host(s->host, &s->config, em);
+	err = addresses_own_host(s->env.host, &s->env.config, em);
 	if (err == DB_OK)
-		err = founding_check(&s->stored, &s->config, s->host, em);
+		err = founding_check(&s->stored, &s->env.config, s->env.host, em);
 	if (err == DB_OK)
-		err = membership_check(&s->config, &s->coordinator, &s->stored, em);
+		err = membership_check(&s->env.config, &s->coordinator, &s->stored, em);
 	if (err != DB_OK)
 		return err;
 	name_host(s);
 	if (members_name_hosts(&s->stored.members))
 		read_floors(o.floors);
-	memcpy(o.host, s->host, sizeof(o.host));
+	memcpy(o.host, s->env.host, sizeof(o.host));
 	o.term = s->stored.term;
 	o.failovers = s->stored.failovers;
 	return cluster_create(&s->cluster, &o, em);
@@ -332,53 +321,13 @@ static enum db_err create_loop(struct supervisor *s, struct errmsg *em)
 
 	if (options != NULL) {
 		event_config_set_flag(options, EVENT_BASE_FLAG_PRECISE_TIMER); /* else 5 ms polls would take 6 */
-		s->base = event_base_new_with_config(options);
+		s->env.base = event_base_new_with_config(options);
 		event_config_free(options);
 	}
-	if (s->base != NULL && event_base_priority_init(s->base, OPERATORS_PRIORITIES) == 0)
-		s->tick_event = event_new(s->base, -1, 0, on_tick, s);
-	return s->tick_event != NULL ? DB_OK : errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
-}
-
-static enum db_err create_operators(struct supervisor *s, struct errmsg *em)
-{
-	const struct operators_options o = {.base = s->base,
-					    .cluster = s->cluster,
-					    .config = &s->config,
-					    .data_dir = s->data_dir,
-					    .host = s->host,
-					    .peer_list = s->peer_list,
-					    .timeline = &s->timeline,
-					    .started_ms = s->started_ms,
-					    .tell = feed,
-					    .arg = s};
-
-	return operators_create(&s->operators, &o, em);
-}
-
-static enum db_err create_nodes(struct supervisor *s, struct errmsg *em)
-{
-	const struct nodes_options o = {.base = s->base,
-					.cluster = s->cluster,
-					.config = &s->config,
-					.host = s->host,
-					.timeline = &s->timeline,
-					.data_dir = s->data_dir,
-					.endpoint_fd = s->endpoint_fd,
-					.tell = feed,
-					.arg = s};
-
-	return nodes_create(&s->nodes, &o, em);
-}
-
-static uint32_t running_of(const struct process *processes)
-{
-	uint32_t running = 0;
-	unsigned n;
-
-	for (n = 0; n < CONFIG_NODES_MAX; n++)
-		running |= processes[n].pidfd >= 0 ? 1u << n : 0;
-	return running;
+	if (s->env.base == NULL || event_base_priority_init(s->env.base, OPERATORS_PRIORITIES) != 0)
+		return errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
+	loop_event_init(&s->tick_event, s->env.base, -1, 0, on_tick, &s->env);
+	return DB_OK;
 }
 
 static bool is_first_start(const struct supervisor *s)
@@ -386,75 +335,34 @@ static bool is_first_start(const struct supervisor *s)
 	return s->stored.term == 0 && !members_name_hosts(&s->stored.members) && !datadir_has_nodes();
 }
 
-/* Checks that the cluster can run here beside these processes, and gets the endpoint from them or binds it. */
-static enum db_err check_place(struct supervisor *s, struct process *processes, struct errmsg *em)
-{
-	uint32_t elsewhere = ~members_on_host(&s->stored.members, s->host);
-	enum db_err err = adopt_check_copy(em);
-
-	if (err == DB_OK)
-		err = adopt_check_surplus(processes, &s->config, &s->stored.members, em);
-	if (err == DB_OK)
-		err = endpoint_open(&s->endpoint_fd, &s->config, &s->stored.members, processes, em);
-	if (err == DB_OK)
-		err = addresses_check_members(&s->stored.members, running_of(processes) | elsewhere, is_first_start(s),
-					      &s->config, em);
-	return err;
-}
-
-/* Adopts the running nodes, and adds them to *begin. */
+/* Checks that the cluster can run here beside the running nodes, and gets the endpoint from them or binds it. Then it
+ * adopts them, and adds them to *begin. */
 static enum db_err adopt_nodes(struct supervisor *s, struct cluster_event *begin, struct errmsg *em)
 {
-	struct process processes[CONFIG_NODES_MAX];
-	struct roster *roster = calloc(1, sizeof(*roster));
+	const struct members *members = &s->stored.members;
+	struct process *processes = s->env.processes;
+	struct roster roster = {0};
 	enum db_err err;
-	unsigned n;
 
-	if (roster == NULL)
-		return errmsg_set(em, DB_NOMEM, "no memory for the roster");
-	for (n = 0; n < CONFIG_NODES_MAX; n++)
-		processes[n] = PROCESS_NONE;
-	adopt_running(processes, roster);
-	err = adopt_end_former(processes, roster, &s->stored.members, em);
+	adopt_running(processes, &roster);
+	err = adopt_end_former(processes, &roster, members, em);
 	if (err == DB_OK)
-		err = check_place(s, processes, em);
+		err = adopt_check_copy(em);
 	if (err == DB_OK)
-		err = create_nodes(s, em);
-	for (n = 0; n < CONFIG_NODES_MAX; n++) {
-		begin->u.begin.restarts[n] = roster->nodes[n].restarts;
-		if (err != DB_OK || processes[n].pidfd < 0) {
-			process_close(&processes[n]);
+		err = adopt_check_surplus(processes, &s->env.config, members, em);
+	if (err == DB_OK)
+		err = endpoint_open(&s->env.endpoint_fd, &s->env.config, members, processes, em);
+	for (unsigned n = 0; n < CONFIG_NODES_MAX; n++) {
+		begin->u.begin.restarts[n] = roster.nodes[n].restarts;
+		if (processes[n].pidfd < 0)
 			continue;
-		}
 		begin->u.begin.adopted |= 1u << n;
-		begin->u.begin.answered |= roster->nodes[n].answered ? 1u << n : 0;
-		err = nodes_adopt(s->nodes, n, &processes[n], &roster->nodes[n], em);
+		begin->u.begin.answered |= roster.nodes[n].answered ? 1u << n : 0;
 	}
-	free(roster);
-	return err;
-}
-
-static enum db_err create_housekeeping(struct supervisor *s, struct errmsg *em)
-{
-	const struct housekeeping_options o = {.base = s->base,
-					       .cluster = s->cluster,
-					       .timeline = &s->timeline,
-					       .node_count = CLUSTER_NODES_MAX,
-					       .endpoint_fd = s->endpoint_fd,
-					       .config = &s->config};
-
-	const struct metrics_options metrics = {.base = s->base, .cluster = s->cluster, .operators = s->operators};
-	enum db_err err = housekeeping_create(&s->housekeeping, &o, em);
-
-	return err == DB_OK ? metrics_create(&s->metrics, &metrics, em) : err;
-}
-
-static enum db_err create_etcd(struct supervisor *s, struct errmsg *em)
-{
-	const struct etcd_options o = {
-	    .base = s->base, .cluster = s->cluster, .config = &s->config, .host = s->host, .tell = feed, .arg = s};
-
-	return etcd_create(&s->etcd, &o, em);
+	if (err == DB_OK)
+		err = addresses_check_members(members, begin->u.begin.adopted | ~members_on_host(members, s->env.host),
+					      is_first_start(s), &s->env.config, em);
+	return err == DB_OK ? nodes_create(&s->env.nodes, &s->env, &roster, em) : err;
 }
 
 /* Everything but the first decisions. Fills *begin, their event. */
@@ -462,23 +370,26 @@ static enum db_err prepare(struct supervisor *s, struct cluster_event *begin, st
 {
 	enum db_err err = create_cluster(s, em);
 
+	s->env.cluster = s->cluster;
 	if (err == DB_OK)
 		err = create_loop(s, em);
 	if (err == DB_OK)
-		err = create_operators(s, em);
+		err = operators_create(&s->operators, &s->env, em);
 	if (err == DB_OK)
 		err = adopt_nodes(s, begin, em);
 	if (err == DB_OK)
 		err = recovery_mark_begin(&s->recovery, &s->stored.members, begin->u.begin.adopted != 0,
 					  &begin->u.begin.recover, &begin->u.begin.master, em);
 	if (err == DB_OK)
-		err = operators_listen(s->operators, s->nodes, em);
+		err = operators_listen(s->operators, &s->answers, em);
 	if (err == DB_OK)
-		err = create_housekeeping(s, em);
+		err = housekeeping_create(&s->housekeeping, &s->env, em);
 	if (err == DB_OK)
-		err = create_etcd(s, em);
+		err = metrics_create(&s->metrics, &s->env, em);
+	if (err == DB_OK && s->env.config.coordinator.etcd.count > 0)
+		err = etcd_create(&s->etcd, &s->env, em);
 	begin->u.begin.first_start = !begin->u.begin.recover && begin->u.begin.adopted == 0 && is_first_start(s);
-	if (err == DB_OK && begin->u.begin.first_start && addresses_is_reachable(s->host))
+	if (err == DB_OK && begin->u.begin.first_start && addresses_is_reachable(s->env.host))
 		err = outdated_note_founding(em);
 	if (err == DB_OK)
 		err = outdated_read(s->outdated, em);
@@ -488,7 +399,7 @@ static enum db_err prepare(struct supervisor *s, struct cluster_event *begin, st
 
 static void note_supervisor(struct supervisor *s, enum timeline_kind kind, const char *text)
 {
-	timeline_append_process(&s->timeline, kind, TIMELINE_NOBODY, s->stored.term, (uint64_t)getpid(), text);
+	timeline_append_process(&s->env.timeline, kind, TIMELINE_NOBODY, s->stored.term, (uint64_t)getpid(), text);
 }
 
 enum db_err supervisor_create(struct supervisor **out, const struct cluster_config *config, const char *data_dir,
@@ -501,11 +412,14 @@ enum db_err supervisor_create(struct supervisor **out, const struct cluster_conf
 	*out = NULL;
 	if (s == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for the supervisor");
-	s->config = *config;
-	s->peer_list = peers;
-	s->endpoint_fd = s->timeline.fd = -1;
-	s->started_ms = clock_mono_ms();
-	snprintf(s->data_dir, sizeof(s->data_dir), "%s", data_dir);
+	s->env.config = *config;
+	s->env.peer_list = peers;
+	s->env.tell = feed;
+	s->env.endpoint_fd = s->env.timeline.fd = s->coordinator.file.fd = -1;
+	for (unsigned n = 0; n < CONFIG_NODES_MAX; n++)
+		s->env.processes[n] = PROCESS_NONE;
+	s->env.started_ms = clock_mono_ms();
+	snprintf(s->env.data_dir, sizeof(s->env.data_dir), "%s", data_dir);
 	if (crash_list_open(CRASH_LIST_PATH, "supervisor", em) != DB_OK)
 		log_warn("statements that crashed a node are not shown in status: %s", em->text);
 	err = prepare(s, &begin, em);
@@ -517,8 +431,8 @@ enum db_err supervisor_create(struct supervisor **out, const struct cluster_conf
 	note_supervisor(s, TIMELINE_SUPERVISOR_START,
 			begin.u.begin.adopted != 0 ? "took over running nodes" : "started");
 	retire_former_nodes(s);
-	feed(s, &begin);
-	nodes_record(s->nodes);
+	feed(&s->env, &begin);
+	nodes_record(s->env.nodes);
 	operators_ready(s->operators);
 	*out = s;
 	return DB_OK;
@@ -526,37 +440,32 @@ enum db_err supervisor_create(struct supervisor **out, const struct cluster_conf
 
 enum db_err supervisor_run(struct supervisor *s, struct errmsg *em)
 {
-	struct cluster_view view;
-
-	if (event_base_dispatch(s->base) < 0)
+	if (event_base_dispatch(s->env.base) < 0)
 		return errmsg_set(em, DB_IO, "the event loop failed");
 	note_supervisor(s, TIMELINE_SUPERVISOR_STOP, "every node has ended");
-	nodes_record(s->nodes);
-	cluster_view(s->cluster, &view);
+	nodes_record(s->env.nodes);
 	if (drain_mark_exists()) /* then the operator has asked for this stop */
 		return drain_mark_remove(em);
-	return view.rejoins ? errmsg_set(em, DB_NOTFOUND, "this host was removed") : DB_OK;
+	return cluster_view(s->cluster).rejoins ? errmsg_set(em, DB_NOTFOUND, "this host was removed") : DB_OK;
 }
 
 void supervisor_free(struct supervisor *s)
 {
-	if (s == NULL)
-		return;
 	operators_free(s->operators);
 	etcd_free(s->etcd);
 	metrics_free(s->metrics);
 	housekeeping_free(s->housekeeping);
-	nodes_free(s->nodes);
-	if (s->tick_event != NULL)
-		event_free(s->tick_event);
-	if (s->base != NULL)
-		event_base_free(s->base);
+	nodes_free(s->env.nodes);
+	for (unsigned n = 0; n < CONFIG_NODES_MAX; n++)
+		process_close(&s->env.processes[n]);
+	loop_event_cancel(&s->tick_event);
+	if (s->env.base != NULL)
+		event_base_free(s->env.base);
 	cluster_free(s->cluster);
-	if (s->timeline.fd >= 0)
-		close(s->timeline.fd);
-	if (s->coordinator_is_open)
-		coordinator_close(&s->coordinator);
-	if (s->endpoint_fd >= 0)
-		close(s->endpoint_fd);
+	if (s->env.timeline.fd >= 0)
+		close(s->env.timeline.fd);
+	coordinator_close(&s->coordinator);
+	if (s->env.endpoint_fd >= 0)
+		close(s->env.endpoint_fd);
 	free(s);
 }

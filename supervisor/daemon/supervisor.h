@@ -22,6 +22,6 @@ enum db_err supervisor_create(struct supervisor **out, const struct cluster_conf
 /* Runs until the cluster was stopped by a command, SIGTERM or SIGINT. DB_NOTFOUND, only with peers: it has learned
  * at its start that this host was removed, and the caller joins anew. */
 enum db_err supervisor_run(struct supervisor *s, struct errmsg *em);
-void supervisor_free(struct supervisor *s); /* nodes that run go on running; NULL is fine */
+void supervisor_free(struct supervisor *s); /* nodes that run go on running */
 
 #endif

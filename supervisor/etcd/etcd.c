@@ -11,6 +11,7 @@
 #include "common/base/wake.h"
 #include "supervisor/etcd/etcd_keys.h"
 #include "supervisor/etcd/etcd_kv.h"
+#include "supervisor/process/loop_event.h"
 
 #define CLAIM_RETRY_MS 50u
 #define STOP_MS        500u
@@ -22,11 +23,11 @@ struct worker {
 };
 
 struct etcd {
-	struct etcd_options options;
+	struct supervisor_env *env;
 	struct cluster_config config; /* with our host as bind, which might be a name */
 	struct worker claimer, publisher;
 	int wake_fd; /* claimed is new */
-	struct event *wake_event;
+	struct loop_event wake_event;
 
 	pthread_mutex_t mutex; /* guards what follows */
 	uint64_t wanted_term;  /* 0: no claim is open */
@@ -115,18 +116,17 @@ void etcd_claim(struct etcd *e, uint64_t term)
 	thread_wake(&e->claimer.thread);
 }
 
-static void on_claimed(evutil_socket_t fd, short what, void *arg)
+static void on_claimed(void *arg)
 {
 	struct cluster_event claimed;
 	struct etcd *e = arg;
 
-	(void)what;
-	if (!wake_clear(fd))
+	if (!wake_clear(e->wake_fd))
 		return;
 	pthread_mutex_lock(&e->mutex);
 	claimed = e->claimed;
 	pthread_mutex_unlock(&e->mutex);
-	e->options.tell(e->options.arg, &claimed);
+	e->env->tell(e->env, &claimed);
 }
 
 void etcd_follow(struct etcd *e)
@@ -137,10 +137,9 @@ void etcd_follow(struct etcd *e)
 
 	if (e == NULL)
 		return;
-	cluster_view(e->options.cluster, &view);
-	report.members = *cluster_agreed_members(e->options.cluster);
-	is_here =
-	    view.master != CLUSTER_NOBODY && (members_on_host(&report.members, e->options.host) >> view.master & 1);
+	view = cluster_view(e->env->cluster);
+	report.members = *cluster_agreed_members(e->env->cluster);
+	is_here = view.master != CLUSTER_NOBODY && (members_on_host(&report.members, e->env->host) >> view.master & 1);
 	report.master = is_here ? view.master : MEMBERS_NOBODY;
 	report.term = is_here ? view.term : 0;
 	pthread_mutex_lock(&e->mutex);
@@ -159,42 +158,25 @@ static enum db_err start_worker(struct etcd *e, struct worker *w, const char *na
 	return err == DB_OK ? thread_start(&w->thread, name, 0, run, e, em) : err;
 }
 
-static enum db_err start(struct etcd *e, struct errmsg *em)
+enum db_err etcd_create(struct etcd **out, struct supervisor_env *env, struct errmsg *em)
 {
+	struct etcd *e = *out = calloc(1, sizeof(*e));
 	enum db_err err;
 
+	if (e == NULL)
+		return errmsg_set(em, DB_NOMEM, "no memory for etcd");
+	e->env = env;
+	e->config = env->config;
+	if (!members_host_is_name(env->host))
+		snprintf(e->config.bind, sizeof(e->config.bind), "%.*s", (int)sizeof(e->config.bind) - 1, env->host);
+	e->report.master = MEMBERS_NOBODY;
+	pthread_mutex_init(&e->mutex, NULL);
 	e->wake_fd = wake_create();
-	if (e->wake_fd >= 0)
-		e->wake_event = event_new(e->options.base, e->wake_fd, EV_READ | EV_PERSIST, on_claimed, e);
-	if (e->wake_event == NULL || event_add(e->wake_event, NULL) != 0)
+	loop_event_init(&e->wake_event, env->base, e->wake_fd, EV_READ | EV_PERSIST, on_claimed, e);
+	if (e->wake_fd < 0 || loop_event_add(&e->wake_event, 0, NULL) != DB_OK)
 		return errmsg_set(em, DB_IO, "cannot wait for answers of etcd");
 	err = start_worker(e, &e->claimer, "etcd-claim", run_claimer, em);
 	return err == DB_OK ? start_worker(e, &e->publisher, "etcd-publish", run_publisher, em) : err;
-}
-
-enum db_err etcd_create(struct etcd **out, const struct etcd_options *options, struct errmsg *em)
-{
-	struct etcd *e;
-	enum db_err err;
-
-	*out = NULL;
-	if (options->config->coordinator.etcd.count == 0)
-		return DB_OK;
-	e = calloc(1, sizeof(*e));
-	if (e == NULL)
-		return errmsg_set(em, DB_NOMEM, "no memory for etcd");
-	e->options = *options;
-	e->config = *options->config;
-	if (!members_host_is_name(options->host))
-		snprintf(e->config.bind, sizeof(e->config.bind), "%s", options->host);
-	e->report.master = MEMBERS_NOBODY;
-	pthread_mutex_init(&e->mutex, NULL);
-	err = start(e, em);
-	if (err == DB_OK)
-		*out = e;
-	else
-		etcd_free(e);
-	return err;
 }
 
 static void end_worker(struct worker *w, uint64_t grace_ms)
@@ -213,8 +195,7 @@ void etcd_free(struct etcd *e)
 	thread_request_stop(&e->publisher.thread);
 	end_worker(&e->claimer, 0);
 	end_worker(&e->publisher, STOP_MS);
-	if (e->wake_event != NULL)
-		event_free(e->wake_event);
+	loop_event_cancel(&e->wake_event);
 	if (e->wake_fd >= 0)
 		close(e->wake_fd);
 	pthread_mutex_destroy(&e->mutex);

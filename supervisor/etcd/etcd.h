@@ -7,23 +7,12 @@
 #ifndef GRIZZLY_SUPERVISOR_ETCD_ETCD_H
 #define GRIZZLY_SUPERVISOR_ETCD_ETCD_H
 
-#include <event2/event.h>
-
-#include "supervisor/cluster/cluster.h"
+#include "supervisor/env.h"
 
 struct etcd;
 
-struct etcd_options {
-	struct event_base *base;
-	const struct cluster *cluster;
-	const struct cluster_config *config; /* copied */
-	const char *host;                    /* ours, as the members name it; copied */
-	void (*tell)(void *arg, const struct cluster_event *ev);
-	void *arg;
-};
-
-/* *out stays NULL where the settings name no etcd. */
-enum db_err etcd_create(struct etcd **out, const struct etcd_options *options, struct errmsg *em);
+/* The settings must name an etcd. */
+enum db_err etcd_create(struct etcd **out, struct supervisor_env *env, struct errmsg *em);
 /* Removes this host's keys, if etcd answers within a moment. NULL is fine. */
 void etcd_free(struct etcd *e);
 

@@ -11,6 +11,7 @@
 #include "common/base/log.h"
 #include "common/client/http_client.h"
 #include "supervisor/net/addresses.h"
+#include "supervisor/process/loop_event.h"
 
 #define RETRY_MS         300
 #define CALL_TIMEOUT_MS  10000u
@@ -21,7 +22,7 @@ struct join_request {
 	char endpoints[CONFIG_NODES_MAX][CONFIG_REMOTE_ADDRESS_MAX];
 	unsigned count, turn;
 	struct http_client *client;
-	struct event *timer;
+	struct loop_event timer;
 	uint64_t give_up_ms;
 	unsigned old_node; /* to be removed; 0: this host is to be added */
 	uint8_t cluster_id[16];
@@ -54,7 +55,6 @@ static enum db_err judge_answer(const struct join_request *j, struct errmsg *em)
 
 static void on_end(void *arg, enum db_err err, const struct errmsg *failure)
 {
-	const struct timeval pause = {0, RETRY_MS * 1000};
 	struct join_request *j = arg;
 	struct errmsg em = {0};
 
@@ -75,14 +75,15 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *failure)
 	}
 	errmsg_context(&em, "cannot join the cluster at %s", j->endpoints[j->turn]);
 	j->turn = (j->turn + 1) % j->count;
-	if (em.err == DB_INVALID || clock_mono_ms() >= j->give_up_ms || event_add(j->timer, &pause) != 0)
+	if (em.err == DB_INVALID || clock_mono_ms() >= j->give_up_ms ||
+	    loop_event_add(&j->timer, RETRY_MS, NULL) != DB_OK)
 		j->options.failed(j->options.arg, &em);
 	else if (strcmp(em.text, j->logged.text) != 0)
 		log_info("%s; trying again", em.text);
 	j->logged = em;
 }
 
-static void on_due(evutil_socket_t fd, short what, void *arg)
+static void on_due(void *arg)
 {
 	struct join_request *j = arg;
 	const struct http_call_handler handler = {
@@ -96,8 +97,6 @@ static void on_due(evutil_socket_t fd, short what, void *arg)
 	struct errmsg em = {0};
 	struct http_call *call;
 
-	(void)fd;
-	(void)what;
 	if (j->old_node != 0)
 		snprintf(body, sizeof(body), "{\"sql\":\"REMOVE REPLICA node%u\"}", j->old_node);
 	else
@@ -116,7 +115,7 @@ void join_request_send(struct join_request *j, const char *endpoint, unsigned ol
 	snprintf(j->endpoints[0], sizeof(j->endpoints[0]), "%s", endpoint);
 	j->old_node = old_node;
 	j->has_cluster_id = old_node != 0 && hex_parse(j->cluster_id, sizeof(j->cluster_id), cluster);
-	on_due(-1, 0, j);
+	on_due(j);
 }
 
 /* Always offers our certificate: whether the cluster asks clients for one is not known yet. */
@@ -157,29 +156,20 @@ static enum db_err read_endpoints(struct join_request *j, struct errmsg *em)
 enum db_err join_request_create(struct join_request **out, const struct join_request_options *options,
 				struct errmsg *em)
 {
-	struct join_request *j = calloc(1, sizeof(*j));
+	struct join_request *j = *out = calloc(1, sizeof(*j));
 	const struct http_client_options client = {.tls_of = tls_of, .tls_arg = j};
-	enum db_err err;
 
-	*out = NULL;
 	if (j == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	j->options = *options;
 	j->give_up_ms = clock_mono_ms() + JOIN_PATIENCE_MS;
-	j->timer = event_new(options->base, -1, 0, on_due, j);
-	err = j->timer == NULL ? errmsg_set(em, DB_NOMEM, "cannot set up the event loop") : DB_OK;
-	if (err == DB_OK && options->endpoints != NULL)
-		err = read_endpoints(j, em);
-	if (err == DB_OK)
-		err = http_client_create(&j->client, options->base, &client, em);
-	if (err != DB_OK) {
-		join_request_free(j);
-		return err;
+	loop_event_init(&j->timer, options->base, -1, 0, on_due, j);
+	if (options->endpoints != NULL) {
+		if (read_endpoints(j, em) != DB_OK)
+			return em->err;
+		event_active(&j->timer.event, EV_TIMEOUT, 0);
 	}
-	if (options->endpoints != NULL)
-		event_active(j->timer, EV_TIMEOUT, 0);
-	*out = j;
-	return DB_OK;
+	return http_client_create(&j->client, options->base, &client, em);
 }
 
 void join_request_free(struct join_request *j)
@@ -187,8 +177,7 @@ void join_request_free(struct join_request *j)
 	if (j == NULL)
 		return;
 	http_client_free(j->client);
-	if (j->timer != NULL)
-		event_free(j->timer);
+	loop_event_cancel(&j->timer);
 	buf_fini(&j->answer);
 	free(j);
 }

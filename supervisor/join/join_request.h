@@ -27,7 +27,7 @@ struct join_request_options {
 	void *arg;
 };
 
-/* DB_INVALID: an endpoint is no address, or all are on this host. */
+/* DB_INVALID: an endpoint is no address, or all are on this host. Free *out also after an error. */
 enum db_err join_request_create(struct join_request **out, const struct join_request_options *options,
 				struct errmsg *em);
 void join_request_free(struct join_request *j); /* NULL is fine */

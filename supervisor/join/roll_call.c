@@ -7,6 +7,7 @@
 
 #include "common/base/clock.h"
 #include "supervisor/net/state_message.h"
+#include "supervisor/process/loop_event.h"
 
 #define ROUND_MS       100
 #define ASK_TIMEOUT_MS 800u
@@ -23,7 +24,7 @@ struct listed {
 struct roll_call {
 	struct roll_call_options options;
 	struct buf peers; /* our list */
-	struct event *round_event;
+	struct loop_event round_event;
 	struct join_request *request;
 	enum gather_action action; /* as last decided */
 	uint64_t action_ms;        /* since when */
@@ -167,14 +168,12 @@ static void on_state(void *arg, enum db_err err, const struct json *answer)
 	decide(r);
 }
 
-static void on_round(evutil_socket_t fd, short what, void *arg)
+static void on_round(void *arg)
 {
 	struct roll_call *r = arg;
 	const struct peer_list *l = r->options.list;
 	struct listed *h;
 
-	(void)fd;
-	(void)what;
 	for (h = r->hosts; h < r->hosts + l->count; h++) {
 		if (h->link == NULL || h->asked_ms != 0)
 			continue;
@@ -204,47 +203,33 @@ bool roll_call_accepts(const struct roll_call *r, const struct json *welcome)
 
 /* ---- life */
 
-static enum db_err begin(struct roll_call *r, struct errmsg *em)
+enum db_err roll_call_create(struct roll_call **out, const struct roll_call_options *options, struct errmsg *em)
 {
-	const struct timeval interval = {0, ROUND_MS * 1000};
-	const struct peer_list *l = r->options.list;
+	struct roll_call *r = *out = calloc(1, sizeof(*r));
+	const struct peer_list *l = options->list;
 	enum db_err err;
 	unsigned i;
 
-	r->options.request.failed = on_refused;
-	r->options.request.arg = r;
-	r->states[l->self].kind = r->options.was_removed ? GATHER_FORMER : GATHER_EMPTY;
-	peer_list_put(&r->peers, l);
-	r->round_event = event_new(r->options.request.base, -1, EV_PERSIST, on_round, r);
-	if (r->peers.failed || r->round_event == NULL || event_add(r->round_event, &interval) != 0)
-		return errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
-	event_active(r->round_event, EV_TIMEOUT, 0);
-	err = join_request_create(&r->request, &r->options.request, em);
-	for (i = 0; i < l->count && err == DB_OK; i++) {
-		r->hosts[i].owner = r;
-		if (i != l->self)
-			err = host_link_create(&r->hosts[i].link, r->options.links, &l->hosts[i], em);
-	}
-	if (err == DB_OK)
-		r->options.say(r->options.arg, "this host waits for the other hosts of --peers");
-	return err;
-}
-
-enum db_err roll_call_create(struct roll_call **out, const struct roll_call_options *options, struct errmsg *em)
-{
-	struct roll_call *r = calloc(1, sizeof(*r));
-	enum db_err err;
-
-	*out = NULL;
 	if (r == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	r->options = *options;
 	r->ticket = (int64_t)clock_wall_us();
-	err = begin(r, em);
+	r->options.request.failed = on_refused;
+	r->options.request.arg = r;
+	r->states[l->self].kind = r->options.was_removed ? GATHER_FORMER : GATHER_EMPTY;
+	peer_list_put(&r->peers, l);
+	loop_event_init(&r->round_event, r->options.request.base, -1, EV_PERSIST, on_round, r);
+	if (r->peers.failed || loop_event_add(&r->round_event, ROUND_MS, NULL) != DB_OK)
+		return errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
+	event_active(&r->round_event.event, EV_TIMEOUT, 0);
+	err = join_request_create(&r->request, &r->options.request, em);
+	for (i = 0; i < l->count && err == DB_OK; i++) {
+		r->hosts[i].owner = r;
+		if (i != l->self)
+			err = host_link_create(&r->hosts[i].link, r->options.links, &l->hosts[i], false, em);
+	}
 	if (err == DB_OK)
-		*out = r;
-	else
-		roll_call_free(r);
+		r->options.say(r->options.arg, "this host waits for the other hosts of --peers");
 	return err;
 }
 
@@ -259,8 +244,7 @@ void roll_call_free(struct roll_call *r)
 		buf_fini(&r->hosts[i].detail);
 	}
 	join_request_free(r->request);
-	if (r->round_event != NULL)
-		event_free(r->round_event);
+	loop_event_cancel(&r->round_event);
 	buf_fini(&r->peers);
 	free(r);
 }

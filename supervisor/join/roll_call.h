@@ -25,7 +25,7 @@ struct roll_call_options {
 };
 
 enum db_err roll_call_create(struct roll_call **out, const struct roll_call_options *options, struct errmsg *em);
-void roll_call_free(struct roll_call *r); /* NULL is fine */
+void roll_call_free(struct roll_call *r); /* also after an error; NULL is fine */
 
 struct json *roll_call_answer(const struct roll_call *r);            /* to a "state" request; for json_free() */
 void roll_call_add_ticket(struct roll_call *r, struct json *answer); /* to an invitation; see gather.h */

@@ -21,12 +21,11 @@
 #include "supervisor/net/control.h"
 #include "supervisor/net/host_link.h"
 #include "supervisor/net/state_message.h"
+#include "supervisor/process/loop_event.h"
 #include "supervisor/process/procfs.h"
 #include "supervisor/process/service_manager.h"
 
 #define TEXT_MAX 4096
-
-enum { EVENT_TERM, EVENT_INT, EVENT_COMMAND, EVENT_COUNT };
 
 struct standby {
 	struct cluster_config *config;
@@ -37,9 +36,9 @@ struct standby {
 	pthread_mutex_t text_mutex; /* a job writes text on its own thread */
 	char text[TEXT_MAX];
 	struct event_base *base;
-	struct event *events[EVENT_COUNT];
+	struct loop_event term_event, int_event;
 	struct control *control;
-	struct host_links *links;
+	struct host_links links;
 	struct service_manager *service_manager;
 	struct join_request *join_request;
 	struct roll_call *roll_call;
@@ -109,16 +108,9 @@ static struct json *answer_cluster(void *arg, const struct json *request)
 
 /* ---- operators */
 
-static void stop(struct standby *s)
+static void stop(void *arg)
 {
-	finish(s, &(struct errmsg){.err = DB_CLOSED, .text = "stopped before this host has joined"});
-}
-
-static void on_signal(evutil_socket_t sig, short what, void *arg)
-{
-	(void)sig;
-	(void)what;
-	stop(arg);
+	finish(arg, &(struct errmsg){.err = DB_CLOSED, .text = "stopped before this host has joined"});
 }
 
 /* The start that follows the join loads everything again, so a setting that was removed keeps its value until then. */
@@ -134,7 +126,7 @@ static void on_files_changed(void *arg, bool new_tls)
 		config_apply(s->config, &fresh);
 	else
 		log_error("the settings are not reloaded: %s", em.text);
-	if (host_links_reload(s->links, &em) != DB_OK)
+	if (far_net_reload(&s->links.net, &em) != DB_OK)
 		log_error("the old certificate stays in use: %s", em.text);
 }
 
@@ -150,8 +142,7 @@ static void put_status(struct buf *reply, const struct standby *s, const char *r
 	json_add(status, "nodes", json_new_array());
 	json_add_string(status, "host", s->host);
 	json_add(status, "hosts", json_new_array());
-	json_write_indented(reply, status);
-	json_free(status);
+	answers_put(reply, status);
 }
 
 static void answer_operator(void *arg, const char *text, size_t len, struct buf *reply)
@@ -164,44 +155,27 @@ static void answer_operator(void *arg, const char *text, size_t len, struct buf 
 	if (host_message_is(request, "status")) {
 		put_status(reply, s, reason);
 	} else if (host_message_is(request, "stop")) {
-		answers_put_result(reply, "ok", "", "stopping", 0);
+		answers_put(reply, answers_result("", "stopping"));
 		stop(s);
 	} else {
-		answers_put_result(reply, "error", "FAILED", reason, 0);
+		answers_put(reply, answers_result("FAILED", reason));
 	}
 	json_free(request);
 }
 
-static void on_command(evutil_socket_t fd, short what, void *arg)
-{
-	(void)fd;
-	(void)what;
-	control_serve(arg);
-}
-
-static bool is_alive(void *arg)
-{
-	(void)arg;
-	return true;
-}
-
 static enum db_err listen_to_operators(struct standby *s, struct errmsg *em)
 {
-	const struct service_manager_options manager = {
-	    .base = s->base, .alive = is_alive, .describe = describe, .arg = s};
+	const struct service_manager_options manager = {.base = s->base, .describe = describe, .arg = s};
 	enum db_err err =
 	    control_create(&s->control, DATADIR_CONTROL_URL, s->config->cluster_id, answer_operator, s, em);
-	unsigned i;
 
 	if (err != DB_OK)
 		return err;
-	s->events[EVENT_TERM] = evsignal_new(s->base, SIGTERM, on_signal, s);
-	s->events[EVENT_INT] = evsignal_new(s->base, SIGINT, on_signal, s);
-	s->events[EVENT_COMMAND] =
-	    event_new(s->base, control_fd(s->control), EV_READ | EV_PERSIST, on_command, s->control);
-	for (i = 0; i < EVENT_COUNT; i++)
-		if (s->events[i] == NULL || event_add(s->events[i], NULL) != 0)
-			return errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
+	loop_event_init(&s->term_event, s->base, SIGTERM, EV_SIGNAL | EV_PERSIST, stop, s);
+	loop_event_init(&s->int_event, s->base, SIGINT, EV_SIGNAL | EV_PERSIST, stop, s);
+	if (loop_event_add(&s->term_event, 0, em) != DB_OK || loop_event_add(&s->int_event, 0, em) != DB_OK ||
+	    control_watch(s->control, s->base, false, em) != DB_OK)
+		return em->err;
 	return service_manager_create(&s->service_manager, &manager, em);
 }
 
@@ -236,7 +210,7 @@ static enum db_err begin_to_ask(struct standby *s, const struct standby_options 
 							      .token = s->token,
 							      .failed = finish,
 							      .arg = s},
-						  .links = s->links,
+						  .links = &s->links,
 						  .list = o->peers,
 						  .was_removed = o->was_removed,
 						  .say = say,
@@ -256,25 +230,6 @@ static enum db_err begin_to_ask(struct standby *s, const struct standby_options 
 	return o->join != NULL ? join_request_create(&s->join_request, &options.request, em) : DB_OK;
 }
 
-static enum db_err begin(struct standby *s, const struct standby_options *o, struct errmsg *em)
-{
-	enum db_err err = check_place(s, o->peers != NULL, em);
-
-	if (err == DB_OK)
-		err = host_key_load(s->token, DATADIR_TOKEN, em);
-	if (err == DB_OK)
-		err = config_save_overrides(s->config, em);
-	if (err == DB_OK)
-		err = config_watch_create(&s->watch, s->base, s->config, on_files_changed, s, em);
-	if (err == DB_OK)
-		err = host_links_create(&s->links, s->base, s->config, em);
-	if (err == DB_OK)
-		err = host_links_listen(s->links, s->host, s->config->http_port, s->token, answer_cluster, s, em);
-	if (err == DB_OK)
-		err = listen_to_operators(s, em);
-	return err == DB_OK ? begin_to_ask(s, o, em) : err;
-}
-
 /* NULL: memory is short. */
 static struct standby *allocate(struct cluster_config *config)
 {
@@ -289,19 +244,27 @@ static struct standby *allocate(struct cluster_config *config)
 	return s;
 }
 
-enum db_err standby_create(struct standby **out, const struct standby_options *options, struct errmsg *em)
+enum db_err standby_create(struct standby **out, const struct standby_options *o, struct errmsg *em)
 {
-	struct standby *s = allocate(options->config);
+	struct standby *s = *out = allocate(o->config);
 	enum db_err err;
 
-	*out = NULL;
-	log_set(options->config->logging.level, options->config->logging.format);
-	err = s == NULL ? errmsg_set(em, DB_NOMEM, "cannot set up the event loop") : begin(s, options, em);
+	log_set(o->config->logging.level, o->config->logging.format);
+	if (s == NULL)
+		return errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
+	err = check_place(s, o->peers != NULL, em);
 	if (err == DB_OK)
-		*out = s;
-	else
-		standby_free(s);
-	return err;
+		err = host_key_load(s->token, DATADIR_TOKEN, em);
+	if (err == DB_OK)
+		err = config_save_overrides(s->config, em);
+	if (err == DB_OK)
+		err = config_watch_create(&s->watch, s->base, s->config, on_files_changed, s, em);
+	host_links_init(&s->links, s->base, s->config, NULL, s);
+	if (err == DB_OK)
+		err = host_links_listen(&s->links, s->host, s->token, answer_cluster, em);
+	if (err == DB_OK)
+		err = listen_to_operators(s, em);
+	return err == DB_OK ? begin_to_ask(s, o, em) : err;
 }
 
 const char *standby_text(const struct standby *s)
@@ -320,19 +283,16 @@ enum db_err standby_wait(struct standby *s, bool *founds, struct errmsg *em)
 
 void standby_free(struct standby *s)
 {
-	unsigned i;
-
 	if (s == NULL)
 		return;
 	roll_call_free(s->roll_call);
 	join_request_free(s->join_request);
 	service_manager_free(s->service_manager);
-	for (i = 0; i < EVENT_COUNT; i++)
-		if (s->events[i] != NULL)
-			event_free(s->events[i]);
+	loop_event_cancel(&s->term_event);
+	loop_event_cancel(&s->int_event);
 	control_free(s->control);
 	config_watch_free(s->watch);
-	host_links_free(s->links);
+	host_links_fini(&s->links);
 	event_base_free(s->base);
 	pthread_mutex_destroy(&s->text_mutex);
 	free(s);

@@ -31,7 +31,7 @@ const char *standby_text(const struct standby *s);
 /* DB_OK: the data directory is a member's now, or *founds: this host is to found the cluster. DB_CLOSED: it was
  * stopped. */
 enum db_err standby_wait(struct standby *s, bool *founds, struct errmsg *em);
-void standby_free(struct standby *s); /* NULL is fine */
+void standby_free(struct standby *s); /* also after an error; NULL is fine */
 
 /* A job returns soon after *stopping is set. */
 typedef enum db_err (*standby_job_fn)(void *arg, struct standby *s, const atomic_bool *stopping, struct errmsg *em);

@@ -17,6 +17,7 @@
 #include "common/base/wake.h"
 #include "common/wire/rpc_server.h"
 #include "common/wire/wire.h"
+#include "supervisor/process/loop_event.h"
 
 #define ANSWER_TIMEOUT_S 3
 
@@ -28,6 +29,7 @@ struct control {
 	control_answer_fn answer;
 	void *arg;
 	int fd;
+	struct loop_event wake_event, serve_event;
 	pthread_mutex_t lock;
 	pthread_cond_t changed;
 	bool closing;
@@ -35,23 +37,6 @@ struct control {
 	struct buf request;
 	struct buf reply;
 };
-
-static void encode_reply(const struct control *c, const struct buf *text, struct buf *out)
-{
-	struct wire_msg *msg = calloc(1, sizeof(*msg));
-
-	if (msg == NULL) {
-		out->failed = true;
-		return;
-	}
-	msg->head.type = WIRE_CLI_REPLY;
-	memcpy(msg->head.cluster_id, c->cluster_id, sizeof(c->cluster_id));
-	memcpy(msg->head.sender, "supervisor", sizeof("supervisor"));
-	msg->body.text.text = (const char *)text->data;
-	msg->body.text.len = text->len;
-	wire_encode(out, msg);
-	free(msg);
-}
 
 /* With lock held: waits until the loop has answered, the time is over, or the supervisor ends. */
 static void await_answer(struct control *c)
@@ -81,8 +66,12 @@ static void on_request(void *arg, const void *bytes, size_t len, struct buf *out
 	c->state = SLOT_WAITING;
 	wake_up(c->fd);
 	await_answer(c);
-	if (c->state == SLOT_ANSWERED && !c->reply.failed)
-		encode_reply(c, &c->reply, out);
+	if (c->state == SLOT_ANSWERED && !c->reply.failed) {
+		msg.head = (struct wire_head){.type = WIRE_CLI_REPLY, .sender = "supervisor"};
+		memcpy(msg.head.cluster_id, c->cluster_id, sizeof(c->cluster_id));
+		msg.body.text = (struct wire_text){(const char *)c->reply.data, c->reply.len};
+		wire_encode(out, &msg);
+	}
 	c->state = c->state == SLOT_TAKEN ? SLOT_ABANDONED : SLOT_IDLE;
 unlock:
 	pthread_mutex_unlock(&c->lock);
@@ -91,10 +80,8 @@ unlock:
 enum db_err control_create(struct control **out, const char *url, const uint8_t cluster_id[16],
 			   control_answer_fn answer, void *arg, struct errmsg *em)
 {
-	struct control *c = calloc(1, sizeof(*c));
-	enum db_err err;
+	struct control *c = *out = calloc(1, sizeof(*c));
 
-	*out = NULL;
 	if (c == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for the control socket");
 	memcpy(c->cluster_id, cluster_id, sizeof(c->cluster_id));
@@ -103,27 +90,14 @@ enum db_err control_create(struct control **out, const char *url, const uint8_t 
 	pthread_mutex_init(&c->lock, NULL);
 	pthread_cond_init(&c->changed, NULL);
 	c->fd = wake_create();
-	if (c->fd < 0) {
-		err = errmsg_errno(em, errno, "cannot create an eventfd");
-		goto free_control;
-	}
-	err = rpc_server_create(&c->rep, url, on_request, c, em);
-	if (err != DB_OK)
-		goto free_control;
-	*out = c;
-	return DB_OK;
-free_control:
-	control_free(c);
-	return err;
+	if (c->fd < 0)
+		return errmsg_errno(em, errno, "cannot create an eventfd");
+	return rpc_server_create(&c->rep, url, on_request, c, em);
 }
 
-int control_fd(const struct control *c)
+static void serve(void *arg)
 {
-	return c->fd;
-}
-
-void control_serve(struct control *c)
-{
+	struct control *c = arg;
 	bool mine;
 
 	wake_clear(c->fd);
@@ -142,6 +116,22 @@ void control_serve(struct control *c)
 	pthread_mutex_unlock(&c->lock);
 }
 
+static void serve_later(void *arg)
+{
+	struct control *c = arg;
+
+	wake_clear(c->fd);
+	event_active(&c->serve_event.event, EV_TIMEOUT, 0);
+}
+
+enum db_err control_watch(struct control *c, struct event_base *base, bool yields, struct errmsg *em)
+{
+	loop_event_init(&c->serve_event, base, -1, 0, serve, c);
+	event_priority_set(&c->serve_event.event, event_base_get_npriorities(base) - 1);
+	loop_event_init(&c->wake_event, base, c->fd, EV_READ | EV_PERSIST, yields ? serve_later : serve, c);
+	return loop_event_add(&c->wake_event, 0, em);
+}
+
 void control_free(struct control *c)
 {
 	if (c == NULL)
@@ -150,6 +140,8 @@ void control_free(struct control *c)
 	c->closing = true;
 	pthread_cond_broadcast(&c->changed);
 	pthread_mutex_unlock(&c->lock);
+	loop_event_cancel(&c->wake_event);
+	loop_event_cancel(&c->serve_event);
 	rpc_server_free(c->rep);
 	if (c->fd >= 0)
 		close(c->fd);

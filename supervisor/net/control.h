@@ -7,7 +7,7 @@
 #ifndef GRIZZLY_SUPERVISOR_NET_CONTROL_H
 #define GRIZZLY_SUPERVISOR_NET_CONTROL_H
 
-#include <stdint.h>
+#include <event2/event.h>
 
 #include "common/base/buf.h"
 #include "common/base/err.h"
@@ -17,11 +17,11 @@ struct control; /* body in control.c */
 /* Answers one request: JSON text in, JSON text out. On the loop thread. */
 typedef void (*control_answer_fn)(void *arg, const char *text, size_t len, struct buf *reply);
 
-/* Listens at url; cluster_id is put on answers. DB_BUSY: somebody listens there. */
+/* Listens at url; cluster_id is put on answers. DB_BUSY: somebody listens there. Free *out also after an error. */
 enum db_err control_create(struct control **out, const char *url, const uint8_t cluster_id[16],
 			   control_answer_fn answer, void *arg, struct errmsg *em);
-int control_fd(const struct control *c); /* readable: call control_serve(), now or after wake_clear() */
-void control_serve(struct control *c);   /* loop thread; does nothing when no request waits */
-void control_free(struct control *c);    /* loop thread; NULL is fine */
+/* Lets the loop answer. yields: it first polls once more, and handles all other events. DB_NOMEM. */
+enum db_err control_watch(struct control *c, struct event_base *base, bool yields, struct errmsg *em);
+void control_free(struct control *c); /* loop thread; NULL is fine */
 
 #endif

@@ -11,28 +11,7 @@
 #include "common/base/thread.h"
 #include "common/config/bind.h"
 
-#define HOSTS_MAX          (4 * MEMBERS_MAX)
 #define LOOKUP_INTERVAL_MS 1000u
-
-struct dns_result {
-	char ips[FINDER_DNS_MAX][INET6_ADDRSTRLEN]; /* "": unused */
-};
-
-struct known_host {
-	struct finder *owner;
-	char name[MEMBERS_HOST_MAX];
-	char announced[INET6_ADDRSTRLEN];
-	struct dns_result dns;
-	struct event *lookup; /* waits for the thread's result, and owns the socket; NULL: no lookup is in progress */
-	uint64_t next_lookup_ms, used_ms;
-};
-
-struct finder {
-	struct event_base *base;
-	finder_changed_fn changed;
-	void *arg;
-	struct known_host hosts[HOSTS_MAX];
-};
 
 /* ---- DNS */
 
@@ -114,9 +93,9 @@ static struct known_host *get_host(struct finder *f, const char *name)
 {
 	struct known_host *h, *oldest = f->hosts;
 
-	for (h = f->hosts; h < f->hosts + HOSTS_MAX && strcmp(h->name, name) != 0; h++)
+	for (h = f->hosts; h < f->hosts + FINDER_HOSTS_MAX && strcmp(h->name, name) != 0; h++)
 		oldest = h->used_ms < oldest->used_ms ? h : oldest;
-	if (h == f->hosts + HOSTS_MAX) {
+	if (h == f->hosts + FINDER_HOSTS_MAX) {
 		h = oldest;
 		end_lookup(h);
 		*h = (struct known_host){.owner = f};
@@ -174,23 +153,10 @@ void finder_get(struct finder *f, const char *host, bool is_lost, struct finder_
 	out->lacks_dns = h->next_lookup_ms != 0 && h->dns.ips[0][0] == '\0';
 }
 
-struct finder *finder_create(struct event_base *base, finder_changed_fn changed, void *arg)
-{
-	struct finder *f = calloc(1, sizeof(*f));
-
-	if (f == NULL)
-		return NULL;
-	f->base = base;
-	f->changed = changed;
-	f->arg = arg;
-	return f;
-}
-
-void finder_free(struct finder *f)
+void finder_fini(struct finder *f)
 {
 	unsigned i;
 
-	for (i = 0; f != NULL && i < HOSTS_MAX; i++)
+	for (i = 0; i < FINDER_HOSTS_MAX; i++)
 		end_lookup(&f->hosts[i]);
-	free(f);
 }

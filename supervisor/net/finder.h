@@ -14,8 +14,7 @@
 
 #define FINDER_DNS_MAX        4u
 #define FINDER_CANDIDATES_MAX (2u + FINDER_DNS_MAX)
-
-struct finder;
+#define FINDER_HOSTS_MAX      (4 * MEMBERS_MAX)
 
 struct finder_candidates {
 	unsigned count;
@@ -27,8 +26,28 @@ struct finder_candidates {
 /* Is called when a lookup for the host has ended, or the host has announced another address. */
 typedef void (*finder_changed_fn)(void *arg, const char *host);
 
-struct finder *finder_create(struct event_base *base, finder_changed_fn changed, void *arg); /* NULL: no memory */
-void finder_free(struct finder *f);                                                          /* NULL is fine */
+struct dns_result {
+	char ips[FINDER_DNS_MAX][INET6_ADDRSTRLEN]; /* "": unused */
+};
+
+struct known_host {
+	struct finder *owner;
+	char name[MEMBERS_HOST_MAX];
+	char announced[INET6_ADDRSTRLEN];
+	struct dns_result dns;
+	struct event *lookup; /* waits for the thread's result, and owns the socket; NULL: no lookup is in progress */
+	uint64_t next_lookup_ms, used_ms;
+};
+
+/* The owner sets the first three fields, and zeroes the rest. */
+struct finder {
+	struct event_base *base;
+	finder_changed_fn changed;
+	void *arg;
+	struct known_host hosts[FINDER_HOSTS_MAX];
+};
+
+void finder_fini(struct finder *f);
 
 /* Notes the address that a host has announced, or at which it has responded. Ignores an invalid or NULL host or ip. */
 void finder_announce(struct finder *f, const char *host, const char *ip);

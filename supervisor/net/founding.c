@@ -55,26 +55,24 @@ static struct json *on_outsider(void *arg, const struct json *request)
 }
 
 /* Without this an old disk would answer from the past until the first call, although the other hosts run. *is_asked:
- * see host_links_is_asked_for(). */
+ * see struct host_links. */
 static enum db_err await_claim(bool *is_asked, const struct members *m, const struct cluster_config *config,
 			       const char *host, struct errmsg *em)
 {
 	const struct timeval span = {LISTEN_MS / 1000, LISTEN_MS % 1000 * 1000};
 	struct listener l = {.base = event_base_new(), .config = config, .members = m};
-	struct host_links *links;
-	enum db_err err;
+	struct host_links links;
+	enum db_err err = DB_OK;
 
 	if (l.base == NULL)
 		return errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
-	err = host_links_create(&links, l.base, config, em);
-	if (err == DB_OK)
-		host_links_hear_outsiders(links, on_outsider, &l);
+	host_links_init(&links, l.base, config, on_outsider, &l);
 	/* A cluster on one host runs without this port, too. */
-	if (err == DB_OK && host_links_listen(links, host, config->http_port, "", NULL, NULL, NULL) == DB_OK &&
+	if (host_links_listen(&links, host, "", NULL, NULL) == DB_OK &&
 	    (event_base_loopexit(l.base, &span) != 0 || event_base_dispatch(l.base) < 0))
 		err = errmsg_set(em, DB_IO, "the event loop failed");
-	*is_asked = err == DB_OK && host_links_is_asked_for(links);
-	host_links_free(links);
+	*is_asked = err == DB_OK && links.is_asked_for;
+	host_links_fini(&links);
 	event_base_free(l.base);
 	return err;
 }

@@ -5,6 +5,8 @@
  * the host answered last. Without one, it goes to all the finder's candidates at once, so that an old address that
  * drops packets does not delay the right one. Each copy of the request is an attempt.
  */
+#include "supervisor/net/host_link.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,7 +15,7 @@
 #include "common/base/clock.h"
 #include "common/config/bind.h"
 #include "supervisor/datadir/datadir.h"
-#include "supervisor/net/host_links_priv.h"
+#include "supervisor/process/loop_event.h"
 
 #define AFTER_REFUSAL_MS 100u /* how long the other attempts may take, once a host of that name has refused */
 #define BEFORE_DNS_MS    250u /* how long a new link tries the known addresses alone */
@@ -44,7 +46,7 @@ struct host_link {
 	enum search search;
 	char ip[INET6_ADDRSTRLEN]; /* of the last answer or refusal */
 	struct attempt attempts[FINDER_CANDIDATES_MAX];
-	struct event *end_event, *dns_event;
+	struct loop_event end_event, dns_event;
 	/* The current request: */
 	struct json *request; /* NULL: there is none */
 	bool is_follow_up;
@@ -69,8 +71,8 @@ static void end_within(struct host_link *l, uint64_t ms)
 		l->deadline_ms = now_ms + ms;
 	ms = l->deadline_ms > now_ms ? l->deadline_ms - now_ms : 0;
 	event_base_update_cache_time(l->owner->net.base); /* the caller may have waited for a disk */
-	if (event_add(l->end_event, &(struct timeval){(time_t)(ms / 1000), (suseconds_t)(ms % 1000 * 1000)}) != 0)
-		event_active(l->end_event, EV_TIMEOUT, 0);
+	if (loop_event_add(&l->end_event, ms, NULL) != DB_OK)
+		event_active(&l->end_event.event, EV_TIMEOUT, 0);
 }
 
 static void end_if_decided(struct host_link *l)
@@ -91,14 +93,12 @@ static void close_attempt(struct attempt *a)
 	*a = (struct attempt){0};
 }
 
-static void on_end(evutil_socket_t fd, short what, void *arg)
+static void on_end(void *arg)
 {
 	struct host_link *l = arg;
 	struct json *answer = l->answer;
 	struct attempt *a;
 
-	(void)fd;
-	(void)what;
 	for (a = l->attempts; a < l->attempts + FINDER_CANDIDATES_MAX; a++) {
 		if (!l->is_follow_up && (a->request.len == 0 || (l->err == DB_OK && strcmp(a->ip, l->ip) != 0)))
 			close_attempt(a);
@@ -152,7 +152,7 @@ static void take_reply(struct host_link *l, const struct attempt *a, const void 
 	else
 		json_free(answer);
 	if (err == DB_EXISTS && strcmp(responder, a->ip) != 0)
-		finder_announce(l->owner->finder, responder, a->ip); /* hosts that swap addresses then need no DNS */
+		finder_announce(&l->owner->finder, responder, a->ip); /* hosts that swap addresses then need no DNS */
 	if (err == DB_EXISTS && l->err == DB_INVALID)
 		return;
 	if (err == DB_INVALID && l->search != SEARCH_ANNOUNCED)
@@ -240,7 +240,7 @@ static void send_to_candidates(struct host_link *l)
 	struct finder_candidates c;
 	unsigned i;
 
-	finder_get(l->owner->finder, l->to.host, l->search == SEARCH_LOST, &c);
+	finder_get(&l->owner->finder, l->to.host, l->search == SEARCH_LOST, &c);
 	l->awaits_dns = c.awaits_dns;
 	l->lacks_dns = c.lacks_dns;
 	for (i = 0; i < c.count; i++)
@@ -258,8 +258,8 @@ static void begin_request(struct host_link *l, const char *key, struct json *req
 	l->awaits_dns = l->lacks_dns = false;
 	l->deadline_ms = UINT64_MAX;
 	end_within(l, timeout_ms);
-	if (l->search == SEARCH_NEW && (!members_host_is_name(l->to.host) ||
-					event_add(l->dns_event, &(struct timeval){0, BEFORE_DNS_MS * 1000}) != 0))
+	if (l->search == SEARCH_NEW &&
+	    (!members_host_is_name(l->to.host) || loop_event_add(&l->dns_event, BEFORE_DNS_MS, NULL) != DB_OK))
 		l->search = SEARCH_LOST;
 	if (l->search == SEARCH_FOUND || l->is_follow_up)
 		send_to(l, l->ip);
@@ -291,12 +291,10 @@ static void widen_search(struct host_link *l)
 	end_if_decided(l);
 }
 
-static void on_dns_due(evutil_socket_t fd, short what, void *arg)
+static void on_dns_due(void *arg)
 {
 	struct host_link *l = arg;
 
-	(void)fd;
-	(void)what;
 	if (l->search != SEARCH_NEW)
 		return;
 	l->search = SEARCH_LOST;
@@ -330,7 +328,7 @@ static bool has_link(const struct host_links *ls, unsigned number)
 }
 
 enum db_err host_link_create(struct host_link **out, struct host_links *ls, const struct members_entry *entry,
-			     struct errmsg *em)
+			     bool allows_alias, struct errmsg *em)
 {
 	struct tunnels *tunnels;
 	struct host_link *l;
@@ -344,16 +342,13 @@ enum db_err host_link_create(struct host_link **out, struct host_links *ls, cons
 		return errmsg_set(em, DB_NOMEM, "no memory for a link to host %s", entry->host);
 	l->owner = ls;
 	l->to = *entry;
+	l->allows_alias = allows_alias;
 	while (has_link(ls, l->number))
 		l->number++;
 	snprintf(l->name, sizeof(l->name), "%s-%u", ls->process, l->number);
 	LIST_INSERT_HEAD(&ls->links, l, listed);
-	l->end_event = evtimer_new(ls->net.base, on_end, l);
-	l->dns_event = evtimer_new(ls->net.base, on_dns_due, l);
-	if (l->end_event == NULL || l->dns_event == NULL) {
-		host_link_free(l);
-		return errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
-	}
+	loop_event_init(&l->end_event, ls->net.base, -1, 0, on_end, l);
+	loop_event_init(&l->dns_event, ls->net.base, -1, 0, on_dns_due, l);
 	*out = l;
 	return DB_OK;
 }
@@ -367,18 +362,11 @@ void host_link_free(struct host_link *l)
 	for (i = 0; i < FINDER_CANDIDATES_MAX; i++)
 		close_attempt(&l->attempts[i]);
 	LIST_REMOVE(l, listed);
-	if (l->end_event != NULL)
-		event_free(l->end_event);
-	if (l->dns_event != NULL)
-		event_free(l->dns_event);
+	loop_event_cancel(&l->end_event);
+	loop_event_cancel(&l->dns_event);
 	json_free(l->request);
 	json_free(l->answer);
 	free(l);
-}
-
-void host_link_allow_alias(struct host_link *l)
-{
-	l->allows_alias = true;
 }
 
 const char *host_link_address(const struct host_link *l)
@@ -393,37 +381,15 @@ const char *host_link_responder(const struct host_link *l)
 
 /* ---- what the links share */
 
-enum db_err host_links_create(struct host_links **out, struct event_base *base, const struct cluster_config *config,
-			      struct errmsg *em)
+void host_links_init(struct host_links *ls, struct event_base *base, const struct cluster_config *config,
+		     host_answer_fn answer_outsider, void *arg)
 {
-	struct host_links *ls = calloc(1, sizeof(*ls));
-
-	*out = NULL;
-	if (ls == NULL || (ls->finder = finder_create(base, on_candidates_changed, ls)) == NULL) {
-		free(ls);
-		return errmsg_set(em, DB_NOMEM, "no memory for links to other hosts");
-	}
-	ls->net.base = base;
-	ls->net.config = config;
-	strcpy(ls->process, "supervisor");
+	*ls = (struct host_links){.net = {.base = base, .config = config},
+				  .finder = {.base = base, .changed = on_candidates_changed, .arg = ls},
+				  .process = "supervisor",
+				  .answer_outsider = answer_outsider,
+				  .arg = arg};
 	snprintf(ls->host, sizeof(ls->host), "%s", config->name);
-	*out = ls;
-	return DB_OK;
-}
-
-enum db_err host_links_reload(struct host_links *ls, struct errmsg *em)
-{
-	return far_net_reload(&ls->net, em);
-}
-
-void host_links_free(struct host_links *ls)
-{
-	if (ls == NULL)
-		return;
-	host_port_close(ls);
-	finder_free(ls->finder);
-	far_net_fini(&ls->net);
-	free(ls);
 }
 
 /* ---- one request */
@@ -449,15 +415,14 @@ enum db_err host_link_call(struct json **answer, const struct cluster_config *co
 			   struct errmsg *em)
 {
 	struct call call = {.base = event_base_new(), .answer = answer, .err = DB_IO};
-	struct host_links *ls = NULL;
+	struct host_links ls;
 	struct host_link *link = NULL;
 
-	if (call.base == NULL)
+	host_links_init(&ls, call.base, config, NULL, NULL);
+	snprintf(ls.process, sizeof(ls.process), "command%d", (int)getpid());
+	if (call.base == NULL) {
 		call.err = errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
-	else if (host_links_create(&ls, call.base, config, em) == DB_OK)
-		snprintf(ls->process, sizeof(ls->process), "command%d", (int)getpid());
-	if (ls != NULL && host_link_create(&link, ls, to, em) == DB_OK) {
-		link->allows_alias = allows_alias;
+	} else if (host_link_create(&link, &ls, to, allows_alias, em) == DB_OK) {
 		host_link_ask(link, key, request, timeout_ms, end_call, &call);
 		if (event_base_dispatch(call.base) < 0)
 			call.err = DB_IO;
@@ -468,7 +433,7 @@ enum db_err host_link_call(struct json **answer, const struct cluster_config *co
 	if (link == NULL)
 		json_free(request);
 	host_link_free(link);
-	host_links_free(ls);
+	host_links_fini(&ls);
 	if (call.base != NULL)
 		event_base_free(call.base);
 	return call.err;

@@ -12,10 +12,10 @@
 #ifndef GRIZZLY_SUPERVISOR_NET_HOST_LINK_H
 #define GRIZZLY_SUPERVISOR_NET_HOST_LINK_H
 
-#include <event2/event.h>
+#include <sys/queue.h>
 
-#include "common/base/err.h"
-#include "common/config/members.h"
+#include "supervisor/net/far_link.h"
+#include "supervisor/net/finder.h"
 #include "supervisor/net/host_message.h"
 
 /* Reads a key from a file of the form of D/token. */
@@ -28,40 +28,47 @@ bool host_link_outsider_key(char key[HOST_KEY_MAX], const struct cluster_config 
 
 /* ---- what the links of a process share */
 
-struct host_links;
-
-/* config is borrowed. */
-enum db_err host_links_create(struct host_links **out, struct event_base *base, const struct cluster_config *config,
-			      struct errmsg *em);
-void host_links_free(struct host_links *ls); /* after its links; NULL is fine */
-/* Reads the files of "tls" again. */
-enum db_err host_links_reload(struct host_links *ls, struct errmsg *em);
-
 /* Returns the answer, which the caller frees; NULL refuses. */
 typedef struct json *(*host_answer_fn)(void *arg, const struct json *request);
 
-/* Answers the requests that are signed with key ("": none), until host_links_free(). host: addresses_own_host(). A
- * further call replaces key and answer. DB_BUSY: the port is in use. */
-enum db_err host_links_listen(struct host_links *ls, const char *host, unsigned endpoint_port, const char *key,
-			      host_answer_fn answer, void *arg, struct errmsg *em);
+struct host_links {
+	struct far_net net;
+	struct finder finder;
+	LIST_HEAD(, host_link) links;
+	char process[20];            /* begins the names of the links' files in run/ */
+	char host[MEMBERS_HOST_MAX]; /* ours; "": it has no name, and listens at no address or at all of them */
+	/* While it listens: */
+	struct tunnel_gate *gate;
+	struct control *control;
+	char key[HOST_KEY_MAX];
+	host_answer_fn answer, answer_outsider;
+	void *arg;
+	bool is_asked_for; /* a supervisor has asked this host by name for its report, even without a valid key */
+};
 
-/* Gets the other requests. request is NULL unless it is signed with a host_link_outsider_key(). */
-void host_links_hear_outsiders(struct host_links *ls, host_answer_fn answer, void *arg);
-/* Whether a supervisor has asked this host, by name, for its report. The request need not have had a valid key. */
-bool host_links_is_asked_for(const struct host_links *ls);
+/* config is borrowed. answer_outsider may be NULL. It gets the requests without the key of host_links_listen(); their
+ * content is NULL unless they are signed with a host_link_outsider_key(). */
+void host_links_init(struct host_links *ls, struct event_base *base, const struct cluster_config *config,
+		     host_answer_fn answer_outsider, void *arg);
+void host_links_fini(struct host_links *ls); /* after its links; ls may be all zero */
+
+/* Answers the requests that are signed with key ("": none). host: addresses_own_host(). A further call replaces key and
+ * answer. DB_BUSY: the port is in use. */
+enum db_err host_links_listen(struct host_links *ls, const char *host, const char *key, host_answer_fn answer,
+			      struct errmsg *em);
 
 /* ---- one link */
-
-struct host_link;
 
 /* answer is borrowed, and NULL unless err is DB_OK. DB_INVALID: the other supervisor has another key. DB_NOTFOUND:
  * it has not answered, and DNS has no address for it. DB_EXISTS: only another host answers at its address. Any other
  * error: it has not answered. The callback may send the next request, or free the link. */
 typedef void (*host_reply_fn)(void *arg, enum db_err err, const struct json *answer);
 
-/* To the supervisor of the entry's host. */
+/* To the supervisor of the entry's host. allows_alias is for a host that an operator has named: the link then also
+ * accepts a host without a name behind a DNS name, and a host with a name behind an IP address. Its requests have no
+ * "to", so they must be harmless to any host. */
 enum db_err host_link_create(struct host_link **out, struct host_links *ls, const struct members_entry *entry,
-			     struct errmsg *em);
+			     bool allows_alias, struct errmsg *em);
 void host_link_free(struct host_link *l); /* a request under way gets no callback; NULL is fine */
 /* Takes request. One at a time; on_reply is called once, in a later turn of the loop. */
 void host_link_ask(struct host_link *l, const char *key, struct json *request, uint64_t timeout_ms,
@@ -69,9 +76,6 @@ void host_link_ask(struct host_link *l, const char *key, struct json *request, u
 /* Like host_link_ask(), but sends the request only to the address that has just responded. */
 void host_link_follow_up(struct host_link *l, const char *key, struct json *request, uint64_t timeout_ms,
 			 host_reply_fn on_reply, void *arg);
-/* For a host that an operator has named. The link then also accepts a host without a name behind a DNS name, and a host
- * with a name behind an IP address. Its requests have no "to", so they must be harmless to any host. */
-void host_link_allow_alias(struct host_link *l);
 /* After DB_OK, DB_INVALID or DB_EXISTS: the IP address that has responded, and that host's name or IP address. */
 const char *host_link_address(const struct host_link *l);
 const char *host_link_responder(const struct host_link *l);

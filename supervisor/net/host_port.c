@@ -9,7 +9,7 @@
 #include "common/wire/link.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/net/control.h"
-#include "supervisor/net/host_links_priv.h"
+#include "supervisor/net/host_link.h"
 
 #define BEHIND_TUNNEL "run/supervisor.hosts"
 
@@ -26,17 +26,10 @@ enum db_err host_key_load(char key[HOST_KEY_MAX], const char *path, struct errms
 
 bool host_link_outsider_key(char key[HOST_KEY_MAX], const struct cluster_config *config, unsigned i)
 {
-	struct buf id = {0};
-	bool has;
-
 	if (i == 0)
 		return host_key_load(key, DATADIR_TOKEN, NULL) == DB_OK;
-	hex_put(&id, config->cluster_id, sizeof(config->cluster_id));
-	has = config_has_tls(config) && config->tls.ca_file[0] != '\0' && !id.failed;
-	if (has)
-		snprintf(key, HOST_KEY_MAX, "%.*s", (int)id.len, (const char *)id.data);
-	buf_fini(&id);
-	return has;
+	hex_format(key, config->cluster_id, sizeof(config->cluster_id));
+	return config_has_tls(config) && config->tls.ca_file[0] != '\0';
 }
 
 /* key gets the one that fits. */
@@ -76,11 +69,12 @@ static void answer_request(void *arg, const char *text, size_t len, struct buf *
 	if (!is_for_other_host(ls, request, text, len)) {
 		ls->is_asked_for |=
 		    host_message_mentions(text, len, "command", "report") && host_message_mentions(text, len, "to", "");
-		finder_announce(ls->finder, json_get_string(request, "from"), json_get_string(request, "from_address"));
+		finder_announce(&ls->finder, json_get_string(request, "from"),
+				json_get_string(request, "from_address"));
 		if (has_our_key)
 			answer = ls->answer(ls->arg, request);
 		else if (ls->answer_outsider != NULL)
-			answer = ls->answer_outsider(ls->outsider_arg, request);
+			answer = ls->answer_outsider(ls->arg, request);
 	}
 	if (answer != NULL) {
 		if (ls->host[0] != '\0')
@@ -94,26 +88,16 @@ static void answer_request(void *arg, const char *text, size_t len, struct buf *
 	json_free(request);
 }
 
-static void on_request(evutil_socket_t fd, short what, void *arg)
+static void close_port(struct host_links *ls)
 {
-	(void)fd;
-	(void)what;
-	control_serve(arg);
-}
-
-void host_port_close(struct host_links *ls)
-{
-	if (ls->request_event != NULL)
-		event_free(ls->request_event);
 	tunnel_close(ls->gate);
 	control_free(ls->control);
-	ls->request_event = NULL;
 	ls->gate = NULL;
 	ls->control = NULL;
 }
 
-enum db_err host_links_listen(struct host_links *ls, const char *host, unsigned endpoint_port, const char *key,
-			      host_answer_fn answer, void *arg, struct errmsg *em)
+enum db_err host_links_listen(struct host_links *ls, const char *host, const char *key, host_answer_fn answer,
+			      struct errmsg *em)
 {
 	static const uint8_t no_cluster[16];
 	char address[CONFIG_ADDRESS_MAX], url[LINK_URL_MAX];
@@ -124,36 +108,27 @@ enum db_err host_links_listen(struct host_links *ls, const char *host, unsigned 
 		return err;
 	snprintf(ls->key, sizeof(ls->key), "%s", key);
 	ls->answer = answer;
-	ls->arg = arg;
 	if (ls->control != NULL)
 		return DB_OK;
 	snprintf(ls->host, sizeof(ls->host), "%s", bind_is_wildcard(host) ? "" : host);
 	config_host_address(ls->net.config->name[0] != '\0' ? ls->net.config->bind : host,
-			    endpoint_port + MEMBERS_CONTROL_SPREAD, address);
+			    ls->net.config->http_port + MEMBERS_CONTROL_SPREAD, address);
 	err = tunnels != NULL ? link_ipc_url(url, BEHIND_TUNNEL, em) : link_tcp_url(url, address, em);
 	if (err == DB_OK)
 		err = control_create(&ls->control, url, no_cluster, answer_request, ls, em);
 	if (err == DB_OK && tunnels != NULL)
 		err = tunnel_listen(&ls->gate, tunnels, address, BEHIND_TUNNEL, em);
-	if (err == DB_OK) {
-		ls->request_event =
-		    event_new(ls->net.base, control_fd(ls->control), EV_READ | EV_PERSIST, on_request, ls->control);
-		if (ls->request_event == NULL || event_add(ls->request_event, NULL) != 0)
-			err = errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
-	}
+	if (err == DB_OK)
+		err = control_watch(ls->control, ls->net.base, false, em);
 	if (err == DB_OK)
 		return DB_OK;
-	host_port_close(ls);
+	close_port(ls);
 	return errmsg_context(em, "the port for other hosts (http_port + %u)", MEMBERS_CONTROL_SPREAD);
 }
 
-void host_links_hear_outsiders(struct host_links *ls, host_answer_fn answer, void *arg)
+void host_links_fini(struct host_links *ls)
 {
-	ls->answer_outsider = answer;
-	ls->outsider_arg = arg;
-}
-
-bool host_links_is_asked_for(const struct host_links *ls)
-{
-	return ls->is_asked_for;
+	close_port(ls);
+	finder_fini(&ls->finder);
+	far_net_fini(&ls->net);
 }

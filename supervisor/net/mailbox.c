@@ -9,50 +9,46 @@
 
 #include "common/base/wake.h"
 
-struct mailbox {
-	pthread_mutex_t lock;
-	struct mail_list list;
-	int fd;
-	uint8_t cluster_id[16];
-};
-
-enum db_err mailbox_create(struct mailbox **out, const uint8_t cluster_id[16], struct errmsg *em)
+static void on_mail(void *arg)
 {
-	struct mailbox *m = calloc(1, sizeof(*m));
+	struct mailbox *m = arg;
+	struct mail_list list = STAILQ_HEAD_INITIALIZER(list);
+	struct mail *mail;
 
-	*out = NULL;
-	if (m == NULL)
-		return errmsg_set(em, DB_NOMEM, "no memory for a mailbox");
-	m->fd = wake_create();
-	if (m->fd < 0) {
-		free(m);
-		return errmsg_errno(em, errno, "cannot create an eventfd");
+	wake_clear(m->fd); /* before the list is taken: a post in between wakes again */
+	pthread_mutex_lock(&m->lock);
+	STAILQ_CONCAT(&list, &m->list);
+	pthread_mutex_unlock(&m->lock);
+	while ((mail = STAILQ_FIRST(&list)) != NULL) {
+		STAILQ_REMOVE_HEAD(&list, entry);
+		m->deliver(m->arg, mail);
+		free(mail);
 	}
-	memcpy(m->cluster_id, cluster_id, sizeof(m->cluster_id));
-	pthread_mutex_init(&m->lock, NULL);
-	STAILQ_INIT(&m->list);
-	*out = m;
-	return DB_OK;
 }
 
-void mailbox_free(struct mailbox *m)
+enum db_err mailbox_init(struct mailbox *m, const struct supervisor_env *env,
+			 void (*deliver)(void *, const struct mail *), void *arg, struct errmsg *em)
+{
+	*m = (struct mailbox){env->config.cluster_id, deliver, arg, PTHREAD_MUTEX_INITIALIZER, .fd = wake_create()};
+	STAILQ_INIT(&m->list);
+	if (m->fd < 0)
+		return errmsg_errno(em, errno, "cannot create an eventfd");
+	loop_event_init(&m->event, env->base, m->fd, EV_READ | EV_PERSIST, on_mail, m);
+	return loop_event_add(&m->event, 0, em);
+}
+
+void mailbox_fini(struct mailbox *m)
 {
 	struct mail *mail;
 
-	if (m == NULL)
-		return;
+	loop_event_cancel(&m->event);
 	while ((mail = STAILQ_FIRST(&m->list)) != NULL) {
 		STAILQ_REMOVE_HEAD(&m->list, entry);
 		free(mail);
 	}
-	close(m->fd);
+	if (m->fd >= 0)
+		close(m->fd);
 	pthread_mutex_destroy(&m->lock);
-	free(m);
-}
-
-int mailbox_fd(const struct mailbox *m)
-{
-	return m->fd;
 }
 
 static void post(struct mailbox *m, struct mail *mail)
@@ -65,15 +61,6 @@ static void post(struct mailbox *m, struct mail *mail)
 	pthread_mutex_unlock(&m->lock);
 	if (was_empty)
 		wake_up(m->fd);
-}
-
-void mailbox_take(struct mailbox *m, struct mail_list *out)
-{
-	STAILQ_INIT(out);
-	wake_clear(m->fd); /* before the list is taken: a post in between wakes again */
-	pthread_mutex_lock(&m->lock);
-	STAILQ_CONCAT(out, &m->list);
-	pthread_mutex_unlock(&m->lock);
 }
 
 /* On a thread of NNG, or for another host on the loop. */
@@ -99,34 +86,25 @@ enum db_err mailbox_ask(struct mailbox *m, struct link_req *link, struct rpc_cli
 {
 	struct mail *mail = calloc(1, sizeof(*mail));
 	struct buf bytes = {0};
-	struct wire_msg *msg;
+	struct wire_msg msg = {.head = {.type = a->u.send.type, .term = a->u.send.term, .sender = "supervisor"}};
 	enum db_err err;
 
-	msg = calloc(1, sizeof(*msg));
-	if (mail == NULL || msg == NULL) {
-		err = DB_NOMEM;
-		goto free_all;
-	}
-	mail->owner = m;
-	mail->node = a->node;
-	mail->seq = a->u.send.seq;
-	msg->head = (struct wire_head){.type = a->u.send.type, .term = a->u.send.term, .sender = "supervisor"};
-	memcpy(msg->head.cluster_id, m->cluster_id, sizeof(m->cluster_id));
+	if (mail == NULL)
+		return DB_NOMEM;
+	*mail = (struct mail){.owner = m, .node = a->node, .seq = a->u.send.seq};
+	memcpy(msg.head.cluster_id, m->cluster_id, sizeof(msg.head.cluster_id));
 	if (a->u.send.members != NULL)
-		msg->body.members = *a->u.send.members;
+		msg.body.members = *a->u.send.members;
 	else
-		msg->body.ask = a->u.send.ask;
-	wire_encode(&bytes, msg);
+		msg.body.ask = a->u.send.ask;
+	wire_encode(&bytes, &msg);
 	if (link == NULL)
 		err = rpc_client_send(far, &bytes, a->u.send.timeout_ms, on_reply, mail);
 	else
 		err = bytes.failed ? DB_NOMEM
 				   : link_req_send(link, bytes.data, bytes.len, a->u.send.timeout_ms, on_reply, mail);
-	if (err == DB_OK)
-		mail = NULL; /* it comes back through on_reply() */
-free_all:
+	if (err != DB_OK)
+		free(mail); /* otherwise it comes back through on_reply() */
 	buf_fini(&bytes);
-	free(msg);
-	free(mail);
 	return err;
 }

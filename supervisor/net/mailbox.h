@@ -8,17 +8,12 @@
 #ifndef GRIZZLY_SUPERVISOR_NET_MAILBOX_H
 #define GRIZZLY_SUPERVISOR_NET_MAILBOX_H
 
-#include <stdbool.h>
-#include <stdint.h>
+#include <pthread.h>
 #include <sys/queue.h>
 
-#include "common/base/err.h"
-#include "common/wire/link.h"
-#include "common/wire/wire.h"
-#include "supervisor/cluster/cluster.h"
+#include "supervisor/env.h"
 #include "supervisor/net/rpc_client.h"
-
-struct mailbox; /* body in mailbox.c */
+#include "supervisor/process/loop_event.h"
 
 struct mail {
 	STAILQ_ENTRY(mail) entry;
@@ -30,15 +25,21 @@ struct mail {
 	struct mailbox *owner;
 };
 
-STAILQ_HEAD(mail_list, mail);
+struct mailbox {
+	const uint8_t *cluster_id; /* answers without it are DB_INVALID */
+	void (*deliver)(void *arg, const struct mail *mail);
+	void *arg;
+	pthread_mutex_t lock;
+	STAILQ_HEAD(mail_list, mail) list;
+	int fd;
+	struct loop_event event;
+};
 
-/* Answers that do not carry cluster_id are DB_INVALID. */
-enum db_err mailbox_create(struct mailbox **out, const uint8_t cluster_id[16], struct errmsg *em);
-/* Frees what was not taken. Free every link that mailbox_ask() used before. NULL is fine. */
-void mailbox_free(struct mailbox *m);
-int mailbox_fd(const struct mailbox *m); /* readable when there is mail */
-/* Sets *out to everything that has come, oldest first; the caller free()s each. Loop thread. */
-void mailbox_take(struct mailbox *m, struct mail_list *out);
+/* deliver() runs on the loop, for the oldest mail first. Call mailbox_fini() also after an error. */
+enum db_err mailbox_init(struct mailbox *m, const struct supervisor_env *env,
+			 void (*deliver)(void *, const struct mail *), void *arg, struct errmsg *em);
+/* Frees what was not delivered. Free every link that mailbox_ask() used before. */
+void mailbox_fini(struct mailbox *m);
 
 /* Sends the request of a CLUSTER_SEND over link, or over far if link is NULL. The outcome comes as mail with its node and seq. DB_NOMEM,
  * DB_CLOSED: no mail will come. Loop thread. */

@@ -34,7 +34,7 @@ static int64_t wall_ms(void)
 
 static struct json *own_floors(const struct peers *ps)
 {
-	const struct floor *floors = cluster_floors(ps->options.cluster);
+	const struct floor *floors = cluster_floors(ps->env->cluster);
 	struct json *list = json_new_array();
 	unsigned n;
 
@@ -64,13 +64,13 @@ static void tell_floors(const struct peers *ps, const struct json *message, unsi
 		    (struct floor){(uint64_t)json_get_int(told, "term"), (uint64_t)json_get_int(told, "lsn"),
 				   (uint64_t)json_get_int(told, "members"), (uint32_t)json_get_int(told, "generation")};
 	if (n == CLUSTER_NODES_MAX)
-		ps->options.tell(ps->options.arg, &ev);
+		ps->env->tell(ps->env, &ev);
 }
 
 /* A host that was off may know none of the nodes that could tell it the members. theirs: its last message, or NULL. */
 static void add_members(struct json *message, const struct peers *ps, const struct json *theirs)
 {
-	const struct members *agreed = cluster_agreed_members(ps->options.cluster);
+	const struct members *agreed = cluster_agreed_members(ps->env->cluster);
 
 	json_add_int(message, "members_version", (int64_t)agreed->version);
 	if ((uint64_t)json_get_int(theirs, "members_version") < agreed->version)
@@ -82,19 +82,16 @@ static void tell_members(const struct peers *ps, const struct json *message)
 	struct members agreed;
 
 	if (admission_get_members(&agreed, message))
-		ps->options.tell(ps->options.arg, &(struct cluster_event){.type = CLUSTER_AGREED, .u.agreed = &agreed});
+		ps->env->tell(ps->env, &(struct cluster_event){.type = CLUSTER_AGREED, .u.agreed = &agreed});
 }
 
 static bool has_forgetful_node(const struct peers *ps)
 {
-	struct cluster_node_view view = {0};
-	struct cluster_view whole;
-	unsigned n;
-
-	cluster_view(ps->options.cluster, &whole);
-	for (n = 0; n < CLUSTER_NODES_MAX && !(view.present && view.forgot); n++)
-		cluster_node_view(ps->options.cluster, n, clock_mono_ms(), &view);
-	return whole.outdated || (view.present && view.forgot);
+	for (unsigned n = 0; n < CLUSTER_NODES_MAX; n++)
+		if (cluster_node_is_present(ps->env->cluster, n) &&
+		    cluster_node_view(ps->env->cluster, n, clock_mono_ms()).forgot)
+			return true;
+	return cluster_view(ps->env->cluster).outdated;
 }
 
 static struct json *own_report(const struct peers *ps, const struct json *request)
@@ -102,18 +99,18 @@ static struct json *own_report(const struct peers *ps, const struct json *reques
 	struct json *report = json_new_object();
 	struct buf extensions = {0};
 
-	config_put_extensions(&extensions, ps->options.config);
+	config_put_extensions(&extensions, &ps->env->config);
 	buf_put_u8(&extensions, '\0');
 	json_add_string(report, "extensions", extensions.failed ? "?" : (const char *)extensions.data);
 	buf_fini(&extensions);
 	json_add_string(report, "version", PACKAGE_VERSION);
 	json_add_string(report, "libraries", functions_libraries().text);
 	json_add_int(report, "time_ms", wall_ms());
-	json_add(report, "settings", config_agreed(ps->options.config));
+	json_add(report, "settings", config_agreed(&ps->env->config));
 	json_add(report, "floors", own_floors(ps));
 	add_members(report, ps, request);
 	json_add_bool(report, "forgot", has_forgetful_node(ps));
-	json_add(report, "nodes", ps->options.own_nodes(ps->options.arg));
+	json_add(report, "nodes", ps->options.own_nodes(ps->env, clock_mono_ms()));
 	return report;
 }
 
@@ -128,10 +125,10 @@ static struct json *answer(void *arg, const struct json *request)
 		return own_report(ps, request);
 	}
 	if (host_message_is(request, "invite")) {
-		struct json *reply = admission_answer_invite(request, ps->options.config, ps->options.host);
+		struct json *reply = admission_answer_invite(request, &ps->env->config, ps->env->host);
 
 		if (json_get(reply, "error") == NULL)
-			ps->options.tell(ps->options.arg, &(struct cluster_event){.type = CLUSTER_INVITED});
+			ps->env->tell(ps->env, &(struct cluster_event){.type = CLUSTER_INVITED});
 		return reply;
 	}
 	if (host_message_is(request, "restart") || host_message_is(request, "stop"))
@@ -145,11 +142,11 @@ static struct json *answer_claim(struct peers *ps, const struct json *request)
 {
 	char why[CLUSTER_TEXT_MAX] = "";
 	const struct cluster_event ev = {.type = CLUSTER_OUTDATED, .u.outdated = why};
-	struct json *reply = outdated_answer(request, ps->options.config, cluster_members(ps->options.cluster), why);
+	struct json *reply = outdated_answer(request, &ps->env->config, cluster_members(ps->env->cluster), why);
 
 	ps->called_ms = clock_mono_ms();
 	if (why[0] != '\0')
-		ps->options.tell(ps->options.arg, &ev);
+		ps->env->tell(ps->env, &ev);
 	return reply;
 }
 
@@ -160,32 +157,17 @@ static struct json *answer_outsider(void *arg, const struct json *request)
 
 	if (state_asker(request) == NULL)
 		return answer_claim(ps, request);
-	state = gather_answer(ps->options.cluster, state_asker(request), clock_mono_ms());
-	hex_format(state.cluster, ps->options.config->cluster_id, sizeof(ps->options.config->cluster_id));
+	state = gather_answer(ps->env->cluster, state_asker(request), clock_mono_ms());
+	hex_format(state.cluster, ps->env->config.cluster_id, sizeof(ps->env->config.cluster_id));
 	return state_answer(&state, NULL);
 }
 
 bool peers_is_called(const struct peers *ps)
 {
-	struct cluster_view view;
-
 	if (ps == NULL || ps->called_ms == 0)
 		return false;
-	cluster_view(ps->options.cluster, &view);
-	return !view.outdated && !members_name_hosts(cluster_members(ps->options.cluster)) &&
+	return !cluster_view(ps->env->cluster).outdated && !members_name_hosts(cluster_members(ps->env->cluster)) &&
 	       clock_mono_ms() - ps->called_ms < AWAY_MS;
-}
-
-/* A cluster on one host runs without this port, too. */
-static void open_port_for_claims(struct peers *ps)
-{
-	struct cluster_view view;
-	struct errmsg em = {0};
-
-	cluster_view(ps->options.cluster, &view);
-	if ((addresses_is_reachable(ps->options.host) || view.has_peers) &&
-	    host_links_listen(ps->links, ps->options.host, ps->options.config->http_port, "", NULL, NULL, &em) != DB_OK)
-		log_info("other hosts cannot tell this one that it is their member: %s", em.text);
 }
 
 enum db_err peers_open_port(struct peers *ps, struct errmsg *em)
@@ -198,7 +180,7 @@ enum db_err peers_open_port(struct peers *ps, struct errmsg *em)
 		errmsg_context(em, "copy \"%s\" from another host of the cluster", DATADIR_HOSTS_KEY);
 		return DB_INVALID;
 	}
-	err = host_links_listen(ps->links, ps->options.host, ps->options.config->http_port, ps->key, answer, ps, em);
+	err = host_links_listen(&ps->links, ps->env->host, ps->key, answer, em);
 	if (err != DB_OK)
 		ps->key[0] = '\0';
 	return err;
@@ -213,7 +195,7 @@ static void note(const struct peer *p, enum timeline_kind kind, const char *what
 
 	snprintf(text, sizeof(text), "host %s: %s", p->at.host, what);
 	(kind == TIMELINE_HOST_UP ? log_info : log_warn)("%s", text);
-	timeline_append(p->owner->options.timeline, &event, TIMELINE_NOBODY, text);
+	timeline_append(&p->owner->env->timeline, &event, TIMELINE_NOBODY, text);
 }
 
 /* The peer read its clock between our request and now, so a slow answer does not count as an offset. */
@@ -242,7 +224,7 @@ static void note_address(struct peer *p)
 
 static void take_report(struct peer *p, const struct json *report)
 {
-	uint32_t there = members_on_host(cluster_members(p->owner->options.cluster), p->at.host);
+	uint32_t there = members_on_host(cluster_members(p->owner->env->cluster), p->at.host);
 	bool agreed = p->differences[0] == '\0';
 
 	note_address(p);
@@ -252,7 +234,7 @@ static void take_report(struct peer *p, const struct json *report)
 	p->report = json_copy(report);
 	p->heard_ms = clock_mono_ms();
 	p->clock_offset_ms = clock_offset_ms(p->asked_wall_ms, json_get_int(report, "time_ms"), wall_ms());
-	config_compare_agreed(p->owner->options.config, json_get(report, "settings"), p->differences,
+	config_compare_agreed(&p->owner->env->config, json_get(report, "settings"), p->differences,
 			      sizeof(p->differences));
 	tell_members(p->owner, report);
 	if (p->differences[0] == '\0' && there != 0)
@@ -274,22 +256,21 @@ static void on_told(void *arg, enum db_err err, const struct json *reply)
 /* Only a supervisor that sees a master knows that its members are the present ones. */
 static void welcome(struct peer *p)
 {
-	const struct peers_options *o = &p->owner->options;
-	const struct members *agreed = cluster_agreed_members(o->cluster);
+	const struct supervisor_env *env = p->owner->env;
+	const struct members *agreed = cluster_agreed_members(env->cluster);
 	char token[HOST_KEY_MAX];
-	struct cluster_view view;
 	struct errmsg em = {0};
 	struct json *request;
 
-	cluster_view(o->cluster, &view);
-	if (view.master == CLUSTER_NOBODY || !admission_is_new(cluster_members(o->cluster), p->at.host))
+	if (cluster_view(env->cluster).master == CLUSTER_NOBODY ||
+	    !admission_is_new(cluster_members(env->cluster), p->at.host))
 		return;
 	if (host_key_load(token, DATADIR_TOKEN, &em) != DB_OK ||
-	    admission_welcome(&request, o->config, agreed, p->owner->key, &em) != DB_OK) {
+	    admission_welcome(&request, &env->config, agreed, p->owner->key, &em) != DB_OK) {
 		log_error("host %s cannot be taken in: %s", p->at.host, em.text);
 		return;
 	}
-	json_add_int(request, "ticket", (int64_t)gather_get_ticket(&p->owner->ticket, o->cluster));
+	json_add_int(request, "ticket", (int64_t)gather_get_ticket(&p->owner->ticket, env->cluster));
 	p->asking = true;
 	p->refuses = false;
 	host_link_follow_up(p->link, token, request, REPORT_TIMEOUT_MS, on_told, p);
@@ -297,16 +278,17 @@ static void welcome(struct peer *p)
 
 static void claim(struct peer *p)
 {
-	const struct peers_options *o = &p->owner->options;
+	const struct supervisor_env *env = p->owner->env;
 	char key[HOST_KEY_MAX];
 
-	if (!host_link_outsider_key(key, o->config, p->claims++ % HOST_OUTSIDER_KEYS) &&
-	    !host_link_outsider_key(key, o->config, 0))
+	if (!host_link_outsider_key(key, &env->config, p->claims++ % HOST_OUTSIDER_KEYS) &&
+	    !host_link_outsider_key(key, &env->config, 0))
 		return;
 	p->asking = true;
-	host_link_follow_up(p->link, key,
-			    outdated_claim(o->config, cluster_agreed_members(o->cluster), o->host, p->at.host, false),
-			    REPORT_TIMEOUT_MS, on_told, p);
+	host_link_follow_up(
+	    p->link, key,
+	    outdated_claim(&env->config, cluster_agreed_members(env->cluster), env->host, p->at.host, false),
+	    REPORT_TIMEOUT_MS, on_told, p);
 }
 
 enum db_err peers_explain_search(const struct host_link *link, enum db_err err, struct errmsg *em)
@@ -343,7 +325,7 @@ static void on_report(void *arg, enum db_err err, const struct json *report)
 		p->report = NULL;
 		p->differences[0] = '\0';
 	}
-	if (p->refuses && admission_is_new(cluster_agreed_members(p->owner->options.cluster), p->at.host))
+	if (p->refuses && admission_is_new(cluster_agreed_members(p->owner->env->cluster), p->at.host))
 		welcome(p);
 	else if (p->refuses)
 		claim(p);
@@ -371,7 +353,7 @@ static void forget(struct peer *p)
 /* Keeps one peer for each other host with a member. */
 static enum db_err follow_members(struct peers *ps, struct errmsg *em)
 {
-	const struct members *m = cluster_members(ps->options.cluster);
+	const struct members *m = cluster_members(ps->env->cluster);
 	enum db_err err = DB_OK;
 	unsigned i;
 
@@ -388,26 +370,24 @@ static enum db_err follow_members(struct peers *ps, struct errmsg *em)
 		const struct members_entry *e = &m->entries[i];
 		struct host_link *link;
 
-		if (!members_present(e->state) || members_is_on(e, ps->options.host) ||
+		if (!members_present(e->state) || members_is_on(e, ps->env->host) ||
 		    place_of(ps, e->host) < MEMBERS_MAX)
 			continue;
-		err = host_link_create(&link, ps->links, e, em);
+		err = host_link_create(&link, &ps->links, e, false, em);
 		if (err == DB_OK)
 			ps->items[place_of(ps, "")] = (struct peer){.owner = ps, .at = *e, .link = link};
 	}
 	return err;
 }
 
-static void on_round(evutil_socket_t fd, short what, void *arg)
+static void on_round(void *arg)
 {
-	struct timeval pause = {0, ROUND_MS * 1000};
+	uint64_t pause_ms = ROUND_MS;
 	struct peers *ps = arg;
 	struct errmsg em = {0};
 	bool ok = peers_open_port(ps, &em) == DB_OK && follow_members(ps, &em) == DB_OK;
 	struct peer *p;
 
-	(void)fd;
-	(void)what;
 	if (!ok && !ps->failing)
 		log_error("the other hosts cannot be asked: %s", em.text);
 	ps->failing = !ok;
@@ -415,8 +395,8 @@ static void on_round(evutil_socket_t fd, short what, void *arg)
 		struct json *request;
 
 		if (p->link != NULL && p->report == NULL &&
-		    admission_is_new(cluster_members(ps->options.cluster), p->at.host))
-			pause.tv_usec = NEW_HOST_ROUND_MS * 1000;
+		    admission_is_new(cluster_members(ps->env->cluster), p->at.host))
+			pause_ms = NEW_HOST_ROUND_MS;
 		if (p->link == NULL || p->asking)
 			continue;
 		request = host_message_new("report");
@@ -426,14 +406,14 @@ static void on_round(evutil_socket_t fd, short what, void *arg)
 		p->asked_wall_ms = wall_ms();
 		host_link_ask(p->link, ps->key, request, REPORT_TIMEOUT_MS, on_report, p);
 	}
-	if (event_add(ps->round_event, &pause) != 0)
+	if (loop_event_add(&ps->round_event, pause_ms, NULL) != DB_OK)
 		log_error("cannot arm the timer for the other hosts");
 }
 
 void peers_members_changed(struct peers *ps)
 {
-	if (members_name_hosts(cluster_members(ps->options.cluster)))
-		event_active(ps->round_event, EV_TIMEOUT, 0);
+	if (members_name_hosts(cluster_members(ps->env->cluster)))
+		event_active(&ps->round_event.event, EV_TIMEOUT, 0);
 }
 
 struct peer_view peers_view(const struct peers *ps, const char *host)
@@ -461,35 +441,28 @@ struct peer_view peers_view(const struct peers *ps, const char *host)
 
 enum db_err peers_reload(struct peers *ps, struct errmsg *em)
 {
-	return host_links_reload(ps->links, em);
+	return far_net_reload(&ps->links.net, em);
 }
 
-enum db_err peers_create(struct peers **out, const struct peers_options *options, struct errmsg *em)
+enum db_err peers_create(struct peers **out, struct supervisor_env *env, const struct peers_options *options,
+			 struct errmsg *em)
 {
-	struct peers *ps = calloc(1, sizeof(*ps));
-	enum db_err err;
+	struct peers *ps = *out = calloc(1, sizeof(*ps));
+	struct errmsg why = {0};
 
-	*out = NULL;
 	if (ps == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for the other hosts");
+	ps->env = env;
 	ps->options = *options;
-	ps->round_event = event_new(options->base, -1, 0, on_round, ps);
-	if (ps->round_event == NULL)
-		err = errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
-	else
-		err = host_links_create(&ps->links, options->base, options->config, em);
-	if (err == DB_OK)
-		host_links_hear_outsiders(ps->links, answer_outsider, ps);
-	if (err == DB_OK && members_name_hosts(cluster_members(options->cluster)))
-		err = peers_open_port(ps, em);
-	else if (err == DB_OK)
-		open_port_for_claims(ps);
-	if (err != DB_OK) {
-		peers_free(ps);
-		return err;
-	}
+	loop_event_init(&ps->round_event, env->base, -1, 0, on_round, ps);
+	host_links_init(&ps->links, env->base, &env->config, answer_outsider, ps);
 	peers_members_changed(ps);
-	*out = ps;
+	if (members_name_hosts(cluster_members(env->cluster)))
+		return peers_open_port(ps, em);
+	/* A cluster on one host listens only for claims, and runs without this port, too. */
+	if ((addresses_is_reachable(env->host) || env->peer_list != NULL) &&
+	    host_links_listen(&ps->links, env->host, "", NULL, &why) != DB_OK)
+		log_info("other hosts cannot tell this one that it is their member: %s", why.text);
 	return DB_OK;
 }
 
@@ -502,8 +475,7 @@ void peers_free(struct peers *ps)
 	for (i = 0; i < MEMBERS_MAX; i++)
 		forget(&ps->items[i]);
 	peers_end_invitation(ps);
-	host_links_free(ps->links);
-	if (ps->round_event != NULL)
-		event_free(ps->round_event);
+	host_links_fini(&ps->links);
+	loop_event_cancel(&ps->round_event);
 	free(ps);
 }

@@ -16,26 +16,19 @@
 #ifndef GRIZZLY_SUPERVISOR_NET_PEERS_H
 #define GRIZZLY_SUPERVISOR_NET_PEERS_H
 
-#include "supervisor/cluster/cluster.h"
+#include "supervisor/env.h"
 #include "supervisor/net/host_link.h"
-#include "supervisor/datadir/timeline.h"
-
-struct peers;
 
 struct peers_options {
-	struct event_base *base; /* borrowed, like the rest */
-	const struct cluster *cluster;
-	const struct cluster_config *config;
-	const char *host;
-	struct timeline *timeline;
-	void (*tell)(void *arg, const struct cluster_event *ev);
-	struct json *(*own_nodes)(void *arg); /* for the report: this host's nodes as `status --json` shows them */
-	host_answer_fn command;               /* carries out an operator's command from another host */
+	/* For the report: this host's nodes as `status --json` shows them. */
+	struct json *(*own_nodes)(const struct supervisor_env *env, uint64_t now_ms);
+	host_answer_fn command; /* carries out an operator's command from another host */
 	void *arg;
 };
 
 /* DB_BUSY: the port is in use. DB_INVALID: the members name hosts, and D/hosts.key cannot be used. */
-enum db_err peers_create(struct peers **out, const struct peers_options *options, struct errmsg *em);
+enum db_err peers_create(struct peers **out, struct supervisor_env *env, const struct peers_options *options,
+			 struct errmsg *em);
 void peers_free(struct peers *ps); /* NULL is fine */
 void peers_members_changed(struct peers *ps);
 enum db_err peers_reload(struct peers *ps, struct errmsg *em); /* the files of "tls" */

@@ -15,18 +15,18 @@ enum db_err peers_check_versions(const struct peers *ps, const struct members_en
 				 struct errmsg *em)
 {
 	const char *const what = "host names and node numbers above 31";
-	const struct members *m = cluster_members(ps->options.cluster);
+	const struct members *m = cluster_members(ps->env->cluster);
 	struct cluster_node_view v;
 	unsigned n;
 
 	if (!members_need_form2(m) && entry->generation == 0 && !members_host_is_name(entry->host) &&
-	    (entry->host[0] == '\0' || !members_host_is_name(ps->options.host)))
+	    (entry->host[0] == '\0' || !members_host_is_name(ps->env->host)))
 		return DB_OK;
 	if (minor < WIRE_MINOR_NAMES)
 		return errmsg_set(em, DB_BUSY, "host %s runs a version that does not support %s: upgrade it first",
 				  entry->host, what);
 	for (n = 0; n < MEMBERS_MAX && !members_need_form2(m); n++) {
-		cluster_node_view(ps->options.cluster, n, clock_mono_ms(), &v);
+		v = cluster_node_view(ps->env->cluster, n, clock_mono_ms());
 		if (!v.present)
 			continue;
 		if (!v.local && peers_view(ps, m->entries[n].host).minor < WIRE_MINOR_NAMES)
@@ -73,8 +73,8 @@ static bool is_invited_by_alias(const struct peers *ps)
 	const char *responder = host_link_responder(ps->invitation.link);
 
 	return members_host_is_name(ps->invitation.entry->host) && !members_host_is_name(responder) &&
-	       strcmp(responder, ps->options.host) != 0 &&
-	       addresses_endpoint_port(cluster_members(ps->options.cluster), responder) == 0;
+	       strcmp(responder, ps->env->host) != 0 &&
+	       addresses_endpoint_port(cluster_members(ps->env->cluster), responder) == 0;
 }
 
 static enum db_err judge_invitation(const struct peers *ps, enum db_err err, const struct json *reply,
@@ -88,7 +88,7 @@ static enum db_err judge_invitation(const struct peers *ps, enum db_err err, con
 	if (admission_judge_answer(inv->entry, err, reply, em) != DB_OK)
 		return em->err;
 	if (!bind_is_loopback(ip) &&
-	    bind_is_loopback(ps->options.config->name[0] != '\0' ? ps->options.config->bind : ps->options.host))
+	    bind_is_loopback(ps->env->config.name[0] != '\0' ? ps->env->config.bind : ps->env->host))
 		return errmsg_set(em, DB_INVALID, "host %s cannot reach this one, whose \"bind\" is a loopback address",
 				  inv->entry->host);
 	return peers_check_versions(ps, inv->entry, json_get_int(reply, "minor"), em);
@@ -98,7 +98,7 @@ static enum db_err judge_invitation(const struct peers *ps, enum db_err err, con
 static void on_invited(void *arg, enum db_err err, const struct json *reply)
 {
 	struct peers *ps = arg;
-	const struct members *m = cluster_members(ps->options.cluster);
+	const struct members *m = cluster_members(ps->env->cluster);
 	const struct invitation *inv = &ps->invitation;
 	bool by_alias = (err == DB_OK || err == DB_INVALID) && is_invited_by_alias(ps);
 	bool needs_token = err == DB_INVALID && !inv->with_token && addresses_endpoint_port(m, inv->entry->host) == 0;
@@ -114,11 +114,11 @@ static void on_invited(void *arg, enum db_err err, const struct json *reply)
 		err = judge_invitation(ps, err, reply, &em);
 	}
 	if (err == DB_OK && !members_name_hosts(m))
-		err = admission_prepare(ps->options.config, m, &em);
+		err = admission_prepare(&ps->env->config, m, &em);
 	if (err == DB_OK)
 		err = peers_open_port(ps, &em);
 	if (err == DB_OK)
-		gather_keep_ticket(&ps->ticket, ps->options.cluster, (uint64_t)json_get_int(reply, "ticket"));
+		gather_keep_ticket(&ps->ticket, ps->env->cluster, (uint64_t)json_get_int(reply, "ticket"));
 	peers_end_invitation(ps);
 	inv->done(inv->arg, err == DB_OK ? NULL : em.text);
 }
@@ -129,11 +129,9 @@ enum db_err peers_invite(struct peers *ps, struct members_entry *entry, peers_in
 	enum db_err err;
 
 	ps->invitation = (struct invitation){.entry = entry, .done = done, .arg = arg};
-	err = host_link_create(&ps->invitation.link, ps->links, entry, em);
-	if (err != DB_OK)
-		return err;
-	host_link_allow_alias(ps->invitation.link);
-	err = send_invite(ps, true, ps->key[0] == '\0', em);
+	err = host_link_create(&ps->invitation.link, &ps->links, entry, true, em);
+	if (err == DB_OK)
+		err = send_invite(ps, true, ps->key[0] == '\0', em);
 	if (err != DB_OK)
 		peers_end_invitation(ps);
 	return err;

@@ -6,6 +6,7 @@
 
 #include "supervisor/cluster/gather.h"
 #include "supervisor/net/peers.h"
+#include "supervisor/process/loop_event.h"
 
 struct peer {
 	struct peers *owner;
@@ -32,8 +33,9 @@ struct invitation {
 
 struct peers {
 	struct peers_options options;
-	struct event *round_event;
-	struct host_links *links;
+	struct supervisor_env *env;
+	struct loop_event round_event;
+	struct host_links links;
 	char key[HOST_KEY_MAX]; /* "" until the port is open */
 	bool failing;           /* the port cannot be opened, which was logged */
 	uint64_t called_ms;     /* the last request without our key; 0: none */

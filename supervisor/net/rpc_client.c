@@ -6,13 +6,14 @@
 
 #include "common/wire/endpoint.h"
 #include "common/wire/rpc_conn.h"
+#include "supervisor/process/loop_event.h"
 
 #define REDIAL_MS 50u
 
 struct rpc_client {
 	struct endpoint to;
 	struct rpc_conn conn;
-	struct event *io_event, *dial_event, *deadline_event;
+	struct loop_event io_event, dial_event, deadline_event;
 	link_reply_fn on_reply; /* NULL: no request is under way */
 	void *arg;
 	struct buf request;
@@ -20,14 +21,12 @@ struct rpc_client {
 	bool sent;
 };
 
-static void on_io(evutil_socket_t fd, short what, void *arg);
+static void on_io(void *arg);
 
-static bool arm(struct event *timer, uint64_t ms)
+static bool arm(struct loop_event *timer, uint64_t ms)
 {
-	const struct timeval after = {(time_t)(ms / 1000), (suseconds_t)(ms % 1000 * 1000)};
-
-	event_base_update_cache_time(event_get_base(timer)); /* the caller may have waited for a disk */
-	return event_add(timer, &after) == 0;
+	event_base_update_cache_time(event_get_base(&timer->event)); /* the caller may have waited for a disk */
+	return loop_event_add(timer, ms, NULL) == DB_OK;
 }
 
 static void finish(struct rpc_client *c, enum db_err err, const void *bytes, size_t len)
@@ -37,42 +36,42 @@ static void finish(struct rpc_client *c, enum db_err err, const void *bytes, siz
 	if (on_reply == NULL)
 		return;
 	c->on_reply = NULL;
-	event_del(c->deadline_event);
-	event_del(c->dial_event);
+	loop_event_cancel(&c->deadline_event);
+	loop_event_cancel(&c->dial_event);
 	on_reply(c->arg, err, bytes, len);
 }
 
 static void disconnect(struct rpc_client *c)
 {
-	event_del(c->io_event);
+	loop_event_cancel(&c->io_event);
 	rpc_conn_fini(&c->conn);
-	if (c->on_reply != NULL && (c->sent || !arm(c->dial_event, REDIAL_MS)))
+	if (c->on_reply != NULL && (c->sent || !arm(&c->dial_event, REDIAL_MS)))
 		finish(c, DB_UNAVAILABLE, NULL, 0);
 }
 
 /* Sends what can be sent, and waits for the socket. The request leaves only once the peer has said hello. */
 static void push(struct rpc_client *c)
 {
+	bool ok;
+
 	if (c->on_reply != NULL && !c->sent && c->conn.in.greeted) {
 		rpc_conn_queue(&c->conn, &(struct rpc_message){c->id, c->request.data, c->request.len});
 		c->sent = true;
 	}
-	event_del(c->io_event);
-	if (!rpc_conn_write(&c->conn) ||
-	    event_assign(c->io_event, event_get_base(c->io_event), c->conn.fd,
-			 c->conn.out.len > 0 ? EV_READ | EV_WRITE : EV_READ, on_io, c) != 0 ||
-	    event_add(c->io_event, NULL) != 0)
+	loop_event_cancel(&c->io_event);
+	ok = rpc_conn_write(&c->conn);
+	loop_event_init(&c->io_event, event_get_base(&c->dial_event.event), c->conn.fd,
+			c->conn.out.len > 0 ? EV_READ | EV_WRITE : EV_READ, on_io, c);
+	if (!ok || loop_event_add(&c->io_event, 0, NULL) != DB_OK)
 		disconnect(c);
 }
 
-static void on_io(evutil_socket_t fd, short what, void *arg)
+static void on_io(void *arg)
 {
 	struct rpc_client *c = arg;
 	enum pipeline_next next = PIPELINE_BROKEN;
 	struct rpc_message reply;
 
-	(void)fd;
-	(void)what;
 	if (rpc_conn_read(&c->conn))
 		while ((next = rpc_conn_next(&c->conn, &reply)) == PIPELINE_MESSAGE)
 			if (c->sent && reply.id == c->id)
@@ -83,8 +82,9 @@ static void on_io(evutil_socket_t fd, short what, void *arg)
 		disconnect(c);
 }
 
-static void dial(struct rpc_client *c)
+static void dial(void *arg)
 {
+	struct rpc_client *c = arg;
 	int fd = socket(c->to.at.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
 	if (fd >= 0)
@@ -95,19 +95,10 @@ static void dial(struct rpc_client *c)
 		disconnect(c);
 }
 
-static void on_dial_due(evutil_socket_t fd, short what, void *arg)
-{
-	(void)fd;
-	(void)what;
-	dial(arg);
-}
-
-static void on_deadline(evutil_socket_t fd, short what, void *arg)
+static void on_deadline(void *arg)
 {
 	struct rpc_client *c = arg;
 
-	(void)fd;
-	(void)what;
 	finish(c, c->sent ? DB_TIMEOUT : DB_UNAVAILABLE, NULL, 0);
 }
 
@@ -117,7 +108,7 @@ enum db_err rpc_client_send(struct rpc_client *c, const struct buf *request, uin
 	finish(c, DB_CLOSED, NULL, 0);
 	buf_clear(&c->request);
 	buf_put(&c->request, request->data, request->len);
-	if (request->failed || c->request.failed || !arm(c->deadline_event, timeout_ms))
+	if (request->failed || c->request.failed || !arm(&c->deadline_event, timeout_ms))
 		return DB_NOMEM;
 	c->on_reply = on_reply;
 	c->arg = arg;
@@ -140,25 +131,14 @@ bool rpc_client_is_connected(const struct rpc_client *c)
 
 enum db_err rpc_client_create(struct rpc_client **out, struct event_base *base, const char *url, struct errmsg *em)
 {
-	struct rpc_client *c = calloc(1, sizeof(*c));
-	enum db_err err;
+	struct rpc_client *c = *out = calloc(1, sizeof(*c));
 
-	*out = NULL;
 	if (c == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	c->conn.fd = -1;
-	c->io_event = evtimer_new(base, on_io, c);
-	c->dial_event = evtimer_new(base, on_dial_due, c);
-	c->deadline_event = evtimer_new(base, on_deadline, c);
-	if (c->io_event == NULL || c->dial_event == NULL || c->deadline_event == NULL)
-		err = errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
-	else
-		err = endpoint_of_url(&c->to, url, false, em);
-	if (err == DB_OK)
-		*out = c;
-	else
-		rpc_client_free(c);
-	return err;
+	loop_event_init(&c->dial_event, base, -1, 0, dial, c);
+	loop_event_init(&c->deadline_event, base, -1, 0, on_deadline, c);
+	return endpoint_of_url(&c->to, url, false, em);
 }
 
 void rpc_client_free(struct rpc_client *c)
@@ -166,12 +146,9 @@ void rpc_client_free(struct rpc_client *c)
 	if (c == NULL)
 		return;
 	finish(c, DB_CLOSED, NULL, 0);
-	if (c->io_event != NULL)
-		event_free(c->io_event);
-	if (c->dial_event != NULL)
-		event_free(c->dial_event);
-	if (c->deadline_event != NULL)
-		event_free(c->deadline_event);
+	loop_event_cancel(&c->io_event);
+	loop_event_cancel(&c->dial_event);
+	loop_event_cancel(&c->deadline_event);
 	rpc_conn_fini(&c->conn);
 	buf_fini(&c->request);
 	free(c);

@@ -12,7 +12,7 @@
 
 struct rpc_client;
 
-/* url: ipc://, or tcp:// with an IP address. Connects at the first request. DB_INVALID, DB_NOMEM. */
+/* url: ipc://, or tcp:// with an IP address. Connects at the first request. Free *out also after an error. */
 enum db_err rpc_client_create(struct rpc_client **out, struct event_base *base, const char *url, struct errmsg *em);
 /* As link_req_send(). A request that is still under way ends with DB_CLOSED. on_reply must not use the client. */
 enum db_err rpc_client_send(struct rpc_client *c, const struct buf *request, uint64_t timeout_ms,

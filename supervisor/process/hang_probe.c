@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
+#include "supervisor/process/procfs.h"
 
 #define NS_PER_S          1000000000u
 #define OPENS_FRACTION    1000u /* a thread that waits for a slow disk uses more than this part of the time */
@@ -20,19 +21,6 @@ struct thread_sample {
 	uint64_t run_ns;
 	uint64_t wait_ns;
 };
-
-static bool read_text(int dir, const char *name, char *text, size_t size)
-{
-	int fd = openat(dir, name, O_RDONLY | O_CLOEXEC);
-	ssize_t n;
-
-	if (fd < 0)
-		return false;
-	n = read(fd, text, size - 1);
-	close(fd);
-	text[n > 0 ? n : 0] = '\0';
-	return n > 0;
-}
 
 /* Fields 3, 14 and 15 of a stat file. The name in field 2 may hold anything, even ')'. */
 static bool parse_stat(const char *text, struct thread_sample *out)
@@ -50,48 +38,50 @@ static bool parse_stat(const char *text, struct thread_sample *out)
 }
 
 /* False: the thread has ended. */
-static bool take_thread(int tasks, const char *tid, struct thread_sample *out)
+static bool take_thread(pid_t pid, pid_t tid, struct thread_sample *out)
 {
 	char name[64];
 	char text[1024];
 	uint64_t run_ns, wait_ns;
 
 	memset(out, 0, sizeof(*out));
-	snprintf(name, sizeof(name), "%.20s/stat", tid);
-	if (!read_text(tasks, name, text, sizeof(text)) || !parse_stat(text, out))
+	snprintf(name, sizeof(name), "/proc/%d/task/%d/stat", (int)pid, (int)tid);
+	if (procfs_read(name, text, sizeof(text)) <= 0 || !parse_stat(text, out))
 		return false;
-	snprintf(name, sizeof(name), "%.20s/schedstat", tid);
+	snprintf(name, sizeof(name), "/proc/%d/task/%d/schedstat", (int)pid, (int)tid);
 	/* Without scheduler statistics all its numbers are 0. */
-	if (read_text(tasks, name, text, sizeof(text)) &&
-	    sscanf(text, "%" SCNu64 " %" SCNu64, &run_ns, &wait_ns) == 2 && run_ns > 0) {
+	if (procfs_read(name, text, sizeof(text)) > 0 && sscanf(text, "%" SCNu64 " %" SCNu64, &run_ns, &wait_ns) == 2 &&
+	    run_ns > 0) {
 		out->run_ns = run_ns;
 		out->wait_ns = wait_ns;
 	}
 	return true;
 }
 
-static DIR *open_tasks(pid_t pid)
-{
-	char path[64];
-
-	snprintf(path, sizeof(path), "/proc/%d/task", (int)pid);
-	return opendir(path);
-}
-
-static void take_process(struct progress_sample *out, pid_t pid)
+/* is_own: it is the supervisor's process, of which only the waits count. */
+static void take_process(struct progress_sample *out, pid_t pid, bool is_own)
 {
 	struct thread_sample t;
 	struct dirent *entry;
-	DIR *tasks = open_tasks(pid);
+	char path[64];
+	DIR *tasks;
 
-	if (tasks == NULL)
+	snprintf(path, sizeof(path), "/proc/%d/task", (int)pid);
+	if ((tasks = opendir(path)) == NULL)
 		return;
 	while ((entry = readdir(tasks)) != NULL) {
-		if (entry->d_name[0] == '.' || !take_thread(dirfd(tasks), entry->d_name, &t))
+		const pid_t tid = atoi(entry->d_name);
+
+		if (tid == 0 || !take_thread(pid, tid, &t))
 			continue;
+		if (is_own) {
+			out->own_wait_ns += t.wait_ns;
+			out->own_waits |= t.state == 'R' && tid != gettid();
+			continue;
+		}
 		out->run_ns += t.run_ns;
 		out->runnable = out->runnable || t.state == 'R';
-		if (atoi(entry->d_name) != (int)pid)
+		if (tid != pid)
 			continue;
 		out->taken = true;
 		out->first_state = t.state;
@@ -100,29 +90,11 @@ static void take_process(struct progress_sample *out, pid_t pid)
 	closedir(tasks);
 }
 
-static void take_own(struct progress_sample *out)
-{
-	struct thread_sample t;
-	struct dirent *entry;
-	DIR *tasks = open_tasks(getpid());
-
-	if (tasks == NULL)
-		return;
-	while ((entry = readdir(tasks)) != NULL) {
-		if (entry->d_name[0] == '.' || !take_thread(dirfd(tasks), entry->d_name, &t))
-			continue;
-		out->own_wait_ns += t.wait_ns;
-		if (t.state == 'R' && atoi(entry->d_name) != (int)gettid())
-			out->own_waits = true;
-	}
-	closedir(tasks);
-}
-
 void progress_take(struct progress_sample *out, pid_t pid)
 {
 	memset(out, 0, sizeof(*out));
-	take_process(out, pid);
-	take_own(out);
+	take_process(out, pid, false);
+	take_process(out, getpid(), true);
 	out->taken_ns = clock_mono_us() * 1000;
 }
 

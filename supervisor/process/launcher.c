@@ -20,20 +20,19 @@
 
 #include "common/base/buf.h"
 #include "common/base/integer.h"
+#include "common/json/number.h"
+#include "supervisor/process/procfs.h"
 
 #define LISTEN_FD         3  /* first descriptor of the LISTEN_FDS convention */
 #define FIRST_SAFE_FD     10 /* descriptors below are rearranged in the child */
-#define LISTEN_PID_DIGITS 20
 #define EXEC_FAILED_CODE  127
-
-extern char **environ;
 
 /* ---- starting */
 
 struct child_plan {
 	const struct launch *launch;
 	char **envp;      /* owned */
-	char *listen_pid; /* the digits inside envp's LISTEN_PID, zero-filled; NULL: none */
+	char listen_pid[sizeof("LISTEN_PID=") + NUMBER_TEXT_MAX]; /* the child appends its pid */
 	int null_fd;
 	int log_fd;
 	int listen_fd; /* duplicate at a safe number; -1: none */
@@ -49,7 +48,6 @@ static bool is_replaced_variable(const char *entry)
 	       strncmp(entry, "GRIZZLY_SET_", 12) == 0;
 }
 
-/* One allocation holds the pointers and, behind them, the text of LISTEN_PID. */
 static enum db_err plan_environment(struct child_plan *plan, struct errmsg *em)
 {
 	static char listen_fds[] = "LISTEN_FDS=1";
@@ -57,12 +55,11 @@ static enum db_err plan_environment(struct child_plan *plan, struct errmsg *em)
 	static char tunables[] = "GLIBC_TUNABLES=glibc.malloc.tcache_count=256";
 	size_t count = 0;
 	size_t used = 0;
-	char *listen_pid;
 	size_t i;
 
 	while (environ[count] != NULL)
 		count++;
-	plan->envp = calloc(1, (count + 4) * sizeof(char *) + sizeof("LISTEN_PID=") + LISTEN_PID_DIGITS);
+	plan->envp = calloc(count + 4, sizeof(char *));
 	if (plan->envp == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for an environment");
 	for (i = 0; i < count; i++)
@@ -72,10 +69,7 @@ static enum db_err plan_environment(struct child_plan *plan, struct errmsg *em)
 		plan->envp[used++] = tunables;
 	if (plan->listen_fd < 0)
 		return DB_OK;
-	listen_pid = (char *)(plan->envp + count + 4);
-	memcpy(listen_pid, "LISTEN_PID=", 11);
-	plan->listen_pid = listen_pid + 11;
-	plan->envp[used++] = listen_pid;
+	plan->envp[used++] = strcpy(plan->listen_pid, "LISTEN_PID=");
 	plan->envp[used++] = listen_fds;
 	return DB_OK;
 }
@@ -104,10 +98,9 @@ static int open_safely(const char *path, int flags)
 	return safe;
 }
 
+/* Call plan_fini() also after an error. */
 static enum db_err plan_init(struct child_plan *plan, const struct launch *l, struct errmsg *em)
 {
-	enum db_err err;
-
 	*plan = (struct child_plan){.launch = l, .null_fd = -1, .log_fd = -1, .listen_fd = -1};
 	if (!program_exists(l->program))
 		return errmsg_set(em, DB_NOTFOUND, "\"%s\" is not an executable file", l->program);
@@ -116,54 +109,23 @@ static enum db_err plan_init(struct child_plan *plan, const struct launch *l, st
 		return errmsg_errno(em, errno, "cannot open /dev/null");
 	plan->log_fd = l->log_path != NULL ? open_safely(l->log_path, O_WRONLY | O_APPEND | O_CREAT)
 					   : fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, FIRST_SAFE_FD);
-	if (plan->log_fd < 0) {
-		err = errmsg_errno(em, errno, "cannot open \"%s\"", l->log_path != NULL ? l->log_path : "stderr");
-		goto fini;
-	}
-	if (l->listen_fd >= 0) {
-		plan->listen_fd = fcntl(l->listen_fd, F_DUPFD_CLOEXEC, FIRST_SAFE_FD);
-		if (plan->listen_fd < 0) {
-			err = errmsg_errno(em, errno, "cannot duplicate the listening socket");
-			goto fini;
-		}
-	}
-	err = plan_environment(plan, em);
-	if (err == DB_OK)
-		return DB_OK;
-fini:
-	plan_fini(plan);
-	return err;
+	if (plan->log_fd < 0)
+		return errmsg_errno(em, errno, "cannot open \"%s\"", l->log_path != NULL ? l->log_path : "stderr");
+	if (l->listen_fd >= 0 && (plan->listen_fd = fcntl(l->listen_fd, F_DUPFD_CLOEXEC, FIRST_SAFE_FD)) < 0)
+		return errmsg_errno(em, errno, "cannot duplicate the listening socket");
+	return plan_environment(plan, em);
 }
 
 /* ---- the child: async-signal-safe calls only */
 
-static void child_put_pid(char *digits)
-{
-	char reversed[LISTEN_PID_DIGITS];
-	unsigned long pid = (unsigned long)getpid();
-	size_t n = 0;
-
-	do {
-		reversed[n++] = (char)('0' + pid % 10);
-		pid /= 10;
-	} while (pid > 0);
-	while (n > 0)
-		*digits++ = reversed[--n];
-}
-
 static void child_reset_signals(void)
 {
-	struct sigaction dfl;
 	sigset_t none;
-	int sig;
 
-	memset(&dfl, 0, sizeof(dfl));
-	dfl.sa_handler = SIG_DFL;
-	for (sig = 1; sig < NSIG; sig++)
-		sigaction(sig, &dfl, NULL); /* fails for SIGKILL, SIGSTOP and libc's own: as it should */
+	for (int sig = 1; sig < NSIG; sig++)
+		signal(sig, SIG_DFL); /* fails for SIGKILL, SIGSTOP and libc's own: as it should */
 	/* A node that is told to reload before it can has read the new file anyway. */
-	dfl.sa_handler = SIG_IGN;
-	sigaction(SIGHUP, &dfl, NULL);
+	signal(SIGHUP, SIG_IGN);
 	sigemptyset(&none);
 	sigprocmask(SIG_SETMASK, &none, NULL);
 }
@@ -179,7 +141,7 @@ static _Noreturn void child_fail(const char *what)
 	_exit(EXEC_FAILED_CODE);
 }
 
-static _Noreturn void child_run(const struct child_plan *plan)
+static _Noreturn void child_run(struct child_plan *plan)
 {
 	int first_closed = plan->listen_fd >= 0 ? LISTEN_FD + 1 : LISTEN_FD;
 
@@ -193,8 +155,7 @@ static _Noreturn void child_run(const struct child_plan *plan)
 	child_reset_signals();
 	if (setsid() < 0)
 		child_fail("setsid");
-	if (plan->listen_pid != NULL)
-		child_put_pid(plan->listen_pid);
+	number_put_int(plan->listen_pid + strlen(plan->listen_pid), getpid());
 	execve(plan->launch->program, (char *const *)plan->launch->args, plan->envp);
 	child_fail(plan->launch->program);
 }
@@ -208,32 +169,22 @@ static enum db_err read_start_ticks(pid_t pid, uint64_t *ticks, struct errmsg *e
 	char text[1024];
 	const char *p;
 	ssize_t n;
-	int field;
-	int fd;
 
 	snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
+	n = procfs_read(path, text, sizeof(text));
+	if (n < 0)
 		return errmsg_errno(em, errno, "cannot open \"%s\"", path);
-	n = read(fd, text, sizeof(text) - 1);
-	close(fd);
-	if (n <= 0)
+	if (n == 0)
 		return errmsg_set(em, DB_NOTFOUND, "process %d is gone", (int)pid);
-	text[n] = '\0';
 	p = strrchr(text, ')');
-	if (p == NULL || p[1] != ' ')
-		return errmsg_set(em, DB_IO, "\"%s\" is not understood", path);
-	p += 2;
-	for (field = 3; field < 22 && p != NULL; field++) {
-		p = strchr(p, ' ');
-		p = p == NULL ? NULL : p + 1;
-	}
-	if (integer_take(p, 0, UINT64_MAX, ticks) == NULL)
+	for (int field = 2; field < 22 && p != NULL; field++)
+		p = strchr(p + 1, ' ');
+	if (p == NULL || integer_take(p + 1, 0, UINT64_MAX, ticks) == NULL)
 		return errmsg_set(em, DB_IO, "\"%s\" is not understood", path);
 	return DB_OK;
 }
 
-static enum db_err fork_child(const struct child_plan *plan, pid_t *out, struct errmsg *em)
+static enum db_err fork_child(struct child_plan *plan, pid_t *out, struct errmsg *em)
 {
 	sigset_t all;
 	sigset_t before;
@@ -259,23 +210,18 @@ enum db_err launcher_spawn(const struct launch *l, struct process *out, struct e
 
 	*out = PROCESS_NONE;
 	err = plan_init(&plan, l, em);
-	if (err != DB_OK)
-		return err;
-	err = fork_child(&plan, &out->pid, em);
+	if (err == DB_OK)
+		err = fork_child(&plan, &out->pid, em);
 	plan_fini(&plan);
 	if (err != DB_OK)
 		return err;
 	/* Our child stays at least a zombie until we collect it, so its pid cannot mean another process. */
 	out->pidfd = pidfd_open(out->pid, 0);
-	if (out->pidfd < 0) {
-		err = errmsg_errno(em, errno, "cannot watch process %d", (int)out->pid);
-		goto kill_child;
-	}
-	err = read_start_ticks(out->pid, &out->start_ticks, em);
+	err = out->pidfd < 0 ? errmsg_errno(em, errno, "cannot watch process %d", (int)out->pid)
+			     : read_start_ticks(out->pid, &out->start_ticks, em);
 	if (err == DB_OK)
 		return DB_OK;
 	process_close(out);
-kill_child:
 	kill(out->pid, SIGKILL);
 	while (waitpid(out->pid, NULL, 0) < 0 && errno == EINTR)
 		;
@@ -365,17 +311,10 @@ void process_close(struct process *p)
 enum db_err launcher_boot_id(char out[64], struct errmsg *em)
 {
 	static const char path[] = "/proc/sys/kernel/random/boot_id";
-	ssize_t n;
-	int fd;
+	const ssize_t n = procfs_read(path, out, 64);
 
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
+	if (n < 0)
 		return errmsg_errno(em, errno, "cannot open \"%s\"", path);
-	n = read(fd, out, 63);
-	close(fd);
-	if (n <= 0)
-		return errmsg_set(em, DB_IO, "cannot read \"%s\"", path);
-	out[n] = '\0';
 	out[strcspn(out, "\n")] = '\0';
-	return DB_OK;
+	return n > 0 ? DB_OK : errmsg_set(em, DB_IO, "cannot read \"%s\"", path);
 }

@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <dirent.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,26 +14,33 @@
 #include "common/config/seats.h"
 
 #define COMMAND_LINE_MAX 4096
-#define INODES_MAX       8 /* sockets that listen at one port, at several addresses */
 #define LISTENING        0x0a
+/* A removed lock file: only a running supervisor has it open, not the program's other commands. */
+#define LOST_LOCK "?*/run/supervisor.lock (deleted)"
 
 /* ---- one process */
+
+ssize_t procfs_read(const char *path, char *text, size_t size)
+{
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	ssize_t n;
+
+	if (fd < 0)
+		return -1;
+	n = read(fd, text, size - 1);
+	close(fd);
+	text[n > 0 ? n : 0] = '\0';
+	return n > 0 ? n : 0;
+}
 
 /* Reads the words of its command line, each ended by a zero byte, with one more at the end. */
 static bool read_command_line(pid_t pid, char out[COMMAND_LINE_MAX])
 {
 	char path[64];
-	ssize_t n;
-	int fd;
 
 	snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)pid);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return false;
-	n = read(fd, out, COMMAND_LINE_MAX - 2);
-	close(fd);
-	out[n > 0 ? n : 0] = out[n > 0 ? n + 1 : 1] = '\0';
-	return n > 0;
+	memset(out, 0, COMMAND_LINE_MAX);
+	return procfs_read(path, out, COMMAND_LINE_MAX - 1) > 0;
 }
 
 static void look_at_directory(struct resident *r)
@@ -93,22 +101,21 @@ bool resident_is_elsewhere(pid_t pid)
 
 /* ---- all of them */
 
-/* Calls use() for each process until that says false. */
-static void for_processes(bool (*use)(void *arg, pid_t pid), void *arg)
+/* Finds the next process of /proc, other than this one. After the last it closes proc, which may be NULL. */
+static bool next_process(DIR *proc, pid_t *pid)
 {
-	DIR *proc = opendir("/proc");
 	struct dirent *entry;
-	bool more = true;
 
-	while (proc != NULL && more && (entry = readdir(proc)) != NULL)
-		if (isdigit((unsigned char)entry->d_name[0]))
-			more = use(arg, (pid_t)strtol(entry->d_name, NULL, 10));
+	while (proc != NULL && (entry = readdir(proc)) != NULL)
+		if ((*pid = atoi(entry->d_name)) > 0 && *pid != getpid())
+			return true;
 	if (proc != NULL)
 		closedir(proc);
+	return false;
 }
 
-/* True: is() accepts the name, as /proc shows it, of something that the process has open. */
-static bool has_open(pid_t pid, bool (*is)(const void *arg, const char *target), const void *arg)
+/* Whether the process has something open whose name, as /proc shows it, matches the pattern. */
+static bool has_open(pid_t pid, const char *pattern)
 {
 	char path[64], target[PATH_MAX];
 	struct dirent *entry;
@@ -121,36 +128,32 @@ static bool has_open(pid_t pid, bool (*is)(const void *arg, const char *target),
 	while (fds != NULL && !found && (entry = readdir(fds)) != NULL) {
 		n = readlinkat(dirfd(fds), entry->d_name, target, sizeof(target) - 1);
 		target[n > 0 ? n : 0] = '\0';
-		found = is(arg, target);
+		found = fnmatch(pattern, target, FNM_EXTMATCH) == 0;
 	}
 	if (fds != NULL)
 		closedir(fds);
 	return found;
 }
 
-static bool note_node(void *arg, pid_t pid)
+void resident_nodes(struct resident_node *out)
 {
-	struct resident_node *found = arg;
 	char words[COMMAND_LINE_MAX];
 	struct resident r;
 	const char *w;
 	unsigned number;
+	pid_t pid;
 
-	if (!resident_look(pid, &r) || !r.grizzly || r.supervisor || !r.here || !read_command_line(pid, words))
-		return true;
-	for (w = words; *w != '\0' && strcmp(w, "--id") != 0; w += strlen(w) + 1)
-		;
-	w += *w == '\0' ? 0 : strlen(w) + 1;
-	number = seats_parse_id(w, "");
-	if (number > 0 && number > found[members_seat(number)].number)
-		found[members_seat(number)] = (struct resident_node){pid, number};
-	return true;
-}
-
-void resident_nodes(struct resident_node *out)
-{
 	memset(out, 0, CONFIG_NODES_MAX * sizeof(*out));
-	for_processes(note_node, out);
+	for (DIR *proc = opendir("/proc"); next_process(proc, &pid);) {
+		if (!resident_look(pid, &r) || !r.grizzly || r.supervisor || !r.here || !read_command_line(pid, words))
+			continue;
+		for (w = words; *w != '\0' && strcmp(w, "--id") != 0; w += strlen(w) + 1)
+			;
+		w += *w == '\0' ? 0 : strlen(w) + 1;
+		number = seats_parse_id(w, "");
+		if (number > 0 && number > out[members_seat(number)].number)
+			out[members_seat(number)] = (struct resident_node){pid, number};
+	}
 }
 
 bool resident_any_node(void)
@@ -164,104 +167,61 @@ bool resident_any_node(void)
 	return n < CONFIG_NODES_MAX;
 }
 
-struct left_search {
-	const char *dir;
-	struct resident *found;
-};
-
-/* A removed lock file: only a running supervisor has it open, not the program's other commands. */
-static bool is_lost_lock(const void *arg, const char *target)
-{
-	static const char mark[] = "/run/supervisor.lock (deleted)";
-	size_t len = strlen(target);
-
-	(void)arg;
-	return len >= sizeof(mark) && strcmp(target + len - strlen(mark), mark) == 0;
-}
-
-static bool note_left(void *arg, pid_t pid)
-{
-	const struct left_search *s = arg;
-	struct resident r;
-	bool was_there;
-
-	if (pid == getpid() || !resident_look(pid, &r) || !r.grizzly)
-		return true;
-	was_there = s->dir != NULL && r.removed && strcmp(r.dir, s->dir) == 0;
-	if (r.supervisor ? (r.here || was_there) && has_open(pid, is_lost_lock, NULL) : was_there)
-		resident_add(s->found, &r);
-	return true;
-}
-
 bool resident_left_behind(const char *dir, struct resident *out)
 {
-	struct left_search s = {.dir = dir, .found = out};
+	struct resident r;
+	bool was_there;
+	pid_t pid;
 
 	memset(out, 0, sizeof(*out));
-	for_processes(note_left, &s);
+	for (DIR *proc = opendir("/proc"); next_process(proc, &pid);) {
+		if (!resident_look(pid, &r) || !r.grizzly)
+			continue;
+		was_there = dir != NULL && r.removed && strcmp(r.dir, dir) == 0;
+		if (r.supervisor ? (r.here || was_there) && has_open(pid, LOST_LOCK) : was_there)
+			resident_add(out, &r);
+	}
 	return out->pid != 0;
 }
 
 /* ---- ports */
 
-struct port_search {
-	unsigned long inodes[INODES_MAX];
-	size_t count;
-	struct resident *found;
-};
-
-/* Finds the sockets that listen at port in a table of the kernel; its columns are those of proc(5). */
-static void find_sockets(struct port_search *s, const char *table, unsigned port)
+/* Adds the inodes that listen at port to a pattern. The columns of the kernel's table are those of proc(5). */
+static void find_sockets(struct buf *pattern, const char *table, unsigned port)
 {
 	FILE *f = fopen(table, "re");
 	char line[512];
 	unsigned local, state;
 	unsigned long inode;
 
-	while (f != NULL && s->count < INODES_MAX && fgets(line, sizeof(line), f) != NULL)
+	while (f != NULL && fgets(line, sizeof(line), f) != NULL)
 		if (sscanf(line, " %*u: %*[0-9A-Fa-f]:%x %*[0-9A-Fa-f]:%*x %x %*x:%*x %*x:%*x %*x %*u %*u %lu", &local,
 			   &state, &inode) == 3 &&
 		    local == port && state == LISTENING)
-			s->inodes[s->count++] = inode;
+			buf_printf(pattern, "%s%lu", pattern->len == 0 ? "socket:\\[@(" : "|", inode);
 	if (f != NULL)
 		fclose(f);
-}
-
-static bool is_socket(const void *arg, const char *target)
-{
-	const struct port_search *s = arg;
-	unsigned long inode;
-	size_t i;
-
-	if (sscanf(target, "socket:[%lu]", &inode) != 1)
-		return false;
-	for (i = 0; i < s->count; i++)
-		if (s->inodes[i] == inode)
-			return true;
-	return false;
-}
-
-static bool note_owner(void *arg, pid_t pid)
-{
-	struct port_search *s = arg;
-	struct resident r;
-
-	if (pid != getpid() && has_open(pid, is_socket, s) && resident_look(pid, &r))
-		resident_add(s->found, &r);
-	return !s->found->supervisor;
 }
 
 /* Finds the process that listens at a TCP port, a supervisor rather than its nodes. False: there is none, or we may not
  * see it. */
 static bool find_at_port(unsigned port, struct resident *out)
 {
-	struct port_search s = {.found = out};
+	struct buf pattern = {0};
+	struct resident r;
+	DIR *proc;
+	pid_t pid;
 
 	memset(out, 0, sizeof(*out));
-	find_sockets(&s, "/proc/net/tcp", port);
-	find_sockets(&s, "/proc/net/tcp6", port);
-	if (s.count > 0)
-		for_processes(note_owner, &s);
+	find_sockets(&pattern, "/proc/net/tcp", port);
+	find_sockets(&pattern, "/proc/net/tcp6", port);
+	proc = pattern.len > 0 ? opendir("/proc") : NULL;
+	buf_put(&pattern, ")]", sizeof(")]"));
+	while (next_process(proc, &pid))
+		if (!pattern.failed && !out->supervisor && has_open(pid, (const char *)pattern.data) &&
+		    resident_look(pid, &r))
+			resident_add(out, &r);
+	buf_fini(&pattern);
 	return out->pid != 0;
 }
 

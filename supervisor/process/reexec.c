@@ -14,15 +14,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-extern char **environ;
+#include "common/file/program.h"
 
 enum db_err replace_check(const char *program, struct errmsg *em)
 {
-	struct stat st;
-
 	if (program[0] != '/')
 		return errmsg_set(em, DB_INVALID, "\"%.200s\" is not an absolute path", program);
-	if (stat(program, &st) != 0 || !S_ISREG(st.st_mode) || access(program, X_OK) != 0)
+	if (!program_exists(program))
 		return errmsg_set(em, DB_NOTFOUND, "\"%.200s\" is not an executable file", program);
 	return DB_OK;
 }

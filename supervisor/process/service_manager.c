@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -14,6 +15,7 @@
 #include "common/base/clock.h"
 #include "common/base/integer.h"
 #include "common/base/log.h"
+#include "supervisor/process/loop_event.h"
 
 #define STATUS_EVERY_US  2000000u /* how often the status line is checked */
 #define PINGS_PER_PERIOD 4u       /* a ping may be late without harm */
@@ -31,15 +33,21 @@ struct service_manager {
 	bool ready_untold;     /* READY=1 must be sent again, as the manager waits for it */
 	uint64_t status_us;    /* when the status line was last checked */
 	char told[STATUS_MAX]; /* the last status line sent */
-	struct event *timer;
+	struct loop_event timer;
 };
 
 /* False: not sent, for example because the manager has not read earlier datagrams. */
-static bool tell(struct service_manager *m, const char *text)
+static bool PRINTF_LIKE(2, 3) tell(struct service_manager *m, const char *fmt, ...)
 {
-	bool failed = sendto(m->fd, text, strlen(text), MSG_NOSIGNAL | MSG_DONTWAIT,
-			     (const struct sockaddr *)&m->address, m->address_len) < 0;
+	char text[STATUS_MAX + 16];
+	va_list ap;
+	bool failed;
 
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	failed = sendto(m->fd, text, strlen(text), MSG_NOSIGNAL | MSG_DONTWAIT, (const struct sockaddr *)&m->address,
+			m->address_len) < 0;
 	if (failed && !m->failing)
 		log_warn("the service manager cannot be told \"%.40s\": %s", text, strerror(errno));
 	m->failing = failed;
@@ -48,25 +56,19 @@ static bool tell(struct service_manager *m, const char *text)
 
 static void tell_status(struct service_manager *m)
 {
-	char line[STATUS_MAX + 16];
 	char status[STATUS_MAX] = "";
 
 	m->options.describe(m->options.arg, status, sizeof(status));
-	if (strcmp(status, m->told) == 0)
-		return;
-	snprintf(line, sizeof(line), "STATUS=%s", status);
-	if (tell(m, line))
+	if (strcmp(status, m->told) != 0 && tell(m, "STATUS=%s", status))
 		memcpy(m->told, status, sizeof(m->told));
 }
 
-static void on_timer(evutil_socket_t fd, short what, void *arg)
+static void on_timer(void *arg)
 {
 	struct service_manager *m = arg;
 	uint64_t now_us = clock_mono_us();
-	bool alive = m->options.alive(m->options.arg);
+	bool alive = m->options.alive == NULL || m->options.alive(m->options.arg);
 
-	(void)fd;
-	(void)what;
 	if (m->ready_untold)
 		service_manager_ready(m);
 	if (m->watchdog && alive)
@@ -105,90 +107,57 @@ static enum db_err set_address(struct service_manager *m, const char *path, stru
 	return DB_OK;
 }
 
-static enum db_err start(struct service_manager *m, const char *path, struct errmsg *em)
-{
-	uint64_t period_us = watchdog_us();
-	uint64_t every_us = period_us > 0 ? period_us / PINGS_PER_PERIOD : STATUS_EVERY_US;
-	struct timeval every;
-	enum db_err err = set_address(m, path, em);
-
-	if (every_us > STATUS_EVERY_US)
-		every_us = STATUS_EVERY_US;
-	every = (struct timeval){(time_t)(every_us / 1000000), (suseconds_t)(every_us % 1000000)};
-	if (err != DB_OK)
-		return err;
-	m->watchdog = period_us > 0;
-	m->fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	if (m->fd < 0)
-		return errmsg_errno(em, errno, "cannot create a socket for the service manager");
-	m->timer = event_new(m->options.base, -1, EV_PERSIST, on_timer, m);
-	if (m->timer == NULL || event_add(m->timer, &every) != 0)
-		return errmsg_set(em, DB_NOMEM, "cannot set up the watchdog's timer");
-	return DB_OK;
-}
-
 enum db_err service_manager_create(struct service_manager **out, const struct service_manager_options *options,
 				   struct errmsg *em)
 {
 	const char *path = getenv("NOTIFY_SOCKET");
+	const uint64_t period_us = watchdog_us();
+	const uint64_t every_us = period_us > 0 ? MIN(period_us / PINGS_PER_PERIOD, STATUS_EVERY_US) : STATUS_EVERY_US;
+	const struct timeval every = {(time_t)(every_us / 1000000), (suseconds_t)(every_us % 1000000)};
 	struct service_manager *m;
-	enum db_err err;
 
 	*out = NULL;
 	if (path == NULL || path[0] == '\0')
 		return DB_OK;
-	m = calloc(1, sizeof(*m));
+	m = *out = calloc(1, sizeof(*m));
 	if (m == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for the service manager's socket");
-	m->fd = -1;
 	m->options = *options;
-	err = start(m, path, em);
-	if (err != DB_OK) {
-		service_manager_free(m);
-		return err;
-	}
-	*out = m;
-	return DB_OK;
+	m->watchdog = period_us > 0;
+	m->fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+	if (m->fd < 0)
+		return errmsg_errno(em, errno, "cannot create a socket for the service manager");
+	loop_event_init(&m->timer, options->base, -1, EV_PERSIST, on_timer, m);
+	if (event_add(&m->timer.event, &every) != 0)
+		return errmsg_set(em, DB_NOMEM, "cannot set up the watchdog's timer");
+	return set_address(m, path, em);
 }
 
 void service_manager_ready(struct service_manager *m)
 {
-	char text[64];
-
-	if (m == NULL)
-		return;
-	snprintf(text, sizeof(text), "READY=1\nMAINPID=%d", (int)getpid());
-	m->ready_untold = !tell(m, text);
+	if (m != NULL)
+		m->ready_untold = !tell(m, "READY=1\nMAINPID=%d", (int)getpid());
 }
 
 void service_manager_reloading(struct service_manager *m)
 {
-	char text[96];
-
-	if (m == NULL)
-		return;
-	snprintf(text, sizeof(text), "RELOADING=1\nMONOTONIC_USEC=%" PRIu64, clock_mono_us());
-	tell(m, text);
+	if (m != NULL)
+		tell(m, "RELOADING=1\nMONOTONIC_USEC=%" PRIu64, clock_mono_us());
 }
 
 void service_manager_stopping(struct service_manager *m, uint64_t drain_ms)
 {
-	char text[96] = "STOPPING=1\nSTATUS=stopping";
-
-	if (m == NULL)
-		return;
-	if (drain_ms > 0)
-		snprintf(text + strlen(text), sizeof(text) - strlen(text), "\nEXTEND_TIMEOUT_USEC=%" PRIu64,
-			 drain_ms * 1000 + STOP_US);
-	tell(m, text);
+	if (m != NULL && drain_ms > 0)
+		tell(m, "STOPPING=1\nSTATUS=stopping\nEXTEND_TIMEOUT_USEC=%" PRIu64, drain_ms * 1000 + STOP_US);
+	else if (m != NULL)
+		tell(m, "STOPPING=1\nSTATUS=stopping");
 }
 
 void service_manager_free(struct service_manager *m)
 {
 	if (m == NULL)
 		return;
-	if (m->timer != NULL)
-		event_free(m->timer);
+	loop_event_cancel(&m->timer);
 	if (m->fd >= 0)
 		close(m->fd);
 	free(m);

@@ -19,13 +19,13 @@ struct service_manager; /* body in service_manager.c */
 
 struct service_manager_options {
 	struct event_base *base;                             /* borrowed */
-	bool (*alive)(void *arg);                            /* does the supervisor's loop make progress? */
+	bool (*alive)(void *arg); /* does the supervisor's loop make progress? NULL: always */
 	void (*describe)(void *arg, char *out, size_t size); /* one line for `systemctl status` */
 	void *arg;
 };
 
 /* DB_OK with *out NULL: there is no service manager. DB_INVALID: $NOTIFY_SOCKET names no usable socket; DB_IO,
- * DB_NOMEM. */
+ * DB_NOMEM. Free *out also after an error. */
 enum db_err service_manager_create(struct service_manager **out, const struct service_manager_options *options,
 				   struct errmsg *em);
 /* m may be NULL in all of these. What cannot be sent is logged. */

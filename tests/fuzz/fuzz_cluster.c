@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "common/api/problems.h"
+#include "common/base/container.h"
 #include "common/json/json.h"
 #include "common/wire/wire.h"
 #include "supervisor/daemon/answers.h"
@@ -33,7 +34,7 @@ struct world {
 	bool hosts;
 	uint64_t claimed_term;
 	struct cluster *c;
-	struct cluster_config config;
+	struct supervisor_env env;
 	unsigned node_count;
 	uint64_t now_ms;
 	uint64_t persisted_term, promoted_term;
@@ -131,7 +132,7 @@ static void carry_out(struct world *w, const struct cluster_actions *actions)
 		else if (a->type == CLUSTER_STOPPED)
 			w->stopped = true;
 		else if (a->type == CLUSTER_SWITCHOVER_DONE)
-			answers_switchover_done(&w->answers, a->u.ok, a->text);
+			answers_on_done(&w->answers, a);
 	}
 	if (lost)
 		step(w, &failed);
@@ -264,9 +265,9 @@ static void pass_time(struct world *w, struct fuzz_in *in)
 
 /* ---- what is shown */
 
-static void feed(void *arg, const struct cluster_event *ev)
+static void feed(struct supervisor_env *env, const struct cluster_event *ev)
 {
-	step(arg, ev);
+	step(CONTAINER_OF(env, struct world, env), ev);
 }
 
 static void stop(void *arg, bool all_hosts)
@@ -274,13 +275,17 @@ static void stop(void *arg, bool all_hosts)
 	step(arg, &(struct cluster_event){.type = CLUSTER_STOP, .u.all_hosts = all_hosts});
 }
 
-static void get_pids(void *arg, pid_t *pids)
+static bool reload(void *arg, struct buf *said)
 {
-	struct world *w = arg;
-	unsigned n;
+	(void)arg;
+	buf_puts(said, "reloaded");
+	return true;
+}
 
-	for (n = 0; n < w->node_count; n++)
-		pids[n] = w->nodes[n].running ? 1000 + (pid_t)n : 0;
+static enum db_err replace(void *arg, const char *program, struct errmsg *em)
+{
+	(void)arg;
+	return errmsg_set(em, DB_NOTFOUND, "%s", program);
 }
 
 static void check_json(const struct buf *b)
@@ -306,7 +311,7 @@ static void check_nodes(const struct world *w)
 
 	cluster_reason(w->c, w->now_ms, reason, sizeof(reason));
 	for (n = 0; n < w->node_count; n++) {
-		cluster_node_view(w->c, n, w->now_ms, &view);
+		view = cluster_node_view(w->c, n, w->now_ms);
 		FUZZ_CHECK(!view.present || view.local == !is_far(w, n));
 	}
 }
@@ -329,7 +334,7 @@ static void check_view(struct world *w)
 	struct cluster_view view;
 	struct errmsg em = {0};
 
-	cluster_view(w->c, &view);
+	view = cluster_view(w->c);
 	FUZZ_CHECK(view.term <= WIRE_TERM_MAX && (w->hosts || view.node_count == w->node_count));
 	FUZZ_CHECK(view.master == CLUSTER_NOBODY || (view.master < w->node_count && view.reason[0] == '\0'));
 	if (w->hosts) {
@@ -371,9 +376,9 @@ static void begin(struct world *w, struct fuzz_in *in, bool hosts)
 
 	memset(w, 0, sizeof(*w));
 	w->node_count = options.node_count = 1 + (how & 7) % 5;
-	config_init(&w->config);
-	w->config.replicas = w->node_count - 1;
-	options.ack_nodes = config_ack_nodes(&w->config);
+	config_init(&w->env.config);
+	w->env.config.replicas = w->node_count - 1;
+	options.ack_nodes = config_ack_nodes(&w->env.config);
 	options.async = (how & 8) != 0;
 	options.term = how & 16 ? in_number(in, 7) % (CLUSTER_TERM_MAX + 2) : 0;
 	w->persisted_term = w->promoted_term = options.term;
@@ -385,9 +390,12 @@ static void begin(struct world *w, struct fuzz_in *in, bool hosts)
 		FUZZ_CHECK(w->c == NULL && em.text[0] != '\0');
 		return;
 	}
-	w->answers =
-	    (struct answers){.cluster = w->c, .config = &w->config, .host = "192.0.2.1", .feed = feed, .stop = stop,
-			     .get_pids = get_pids, .arg = w};
+	w->env.cluster = w->c;
+	w->env.tell = feed;
+	strcpy(w->env.host, OUR_HOST);
+	for (n = 0; n < CLUSTER_NODES_MAX; n++)
+		w->env.processes[n] = PROCESS_NONE;
+	w->answers = (struct answers){.env = &w->env, .stop = stop, .reload = reload, .replace = replace, .arg = w};
 	ev.u.begin.first_start = options.term == 0 && (how & 32) != 0;
 	for (n = 0; n < w->node_count && !ev.u.begin.first_start; n++) {
 		if (in_u8(in) % 2 == 0 || is_far(w, n))

@@ -106,14 +106,14 @@ shell/import                   common/sql shell/base shell/client shell/transfer
 shell/import                   common/query/functions common/api shell/import/load
 shell/prompt                   common/sql shell/base shell/client shell/output shell/session
 sink                           common/api common/client common/wire
-supervisor
 supervisor/cluster             common/wal common/wire
 supervisor/process
 supervisor/datadir             common/auth common/wal common/wire supervisor/cluster supervisor/process common/archive
-supervisor/etcd                common/client supervisor/cluster
+supervisor                     supervisor/cluster supervisor/process supervisor/datadir
+supervisor/etcd                common/client supervisor/process supervisor
 supervisor/net                 common/auth common/wire supervisor/cluster supervisor/process supervisor/datadir
-supervisor/net                 common/query/functions
-supervisor/daemon              common/query/functions
+supervisor/net                 common/query/functions supervisor
+supervisor/daemon              common/query/functions supervisor
 supervisor/daemon              common/auth common/api common/http common/query common/query/diagnostics common/wire
 supervisor/daemon              console supervisor/cluster supervisor/process supervisor/datadir supervisor/etcd
 supervisor/daemon              common/archive supervisor/net

@@ -267,7 +267,7 @@ static bool is_shut_out(const struct node *n)
 	struct cluster_node_view view = {0};
 
 	if (n->host->supervisor.alive)
-		cluster_node_view(n->host->supervisor.cluster, n->seat, host_now_ms(n->host), &view);
+		view = cluster_node_view(n->host->supervisor.cluster, n->seat, host_now_ms(n->host));
 	return view.forgot && !n->alive;
 }
 

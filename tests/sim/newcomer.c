@@ -178,7 +178,7 @@ void newcomer_welcome(const struct sim_supervisor *s, struct host *h)
 
 	if (!is_new(agreed, h) || !is_new(cluster_members(s->cluster), h))
 		return;
-	cluster_view(s->cluster, &view);
+	view = cluster_view(s->cluster);
 	if (view.master != CLUSTER_NOBODY)
 		post(s->host, h, ev, agreed, sizeof(*agreed));
 }

@@ -80,9 +80,9 @@ static bool has_stopped(const struct host *h)
 
 	if (!s->alive)
 		return false;
-	cluster_view(s->cluster, &view);
+	view = cluster_view(s->cluster);
 	for (n = 0; n < SIM_NODES_MAX && !view.outdated; n++) {
-		cluster_node_view(s->cluster, n, host_now_ms(h), &node);
+		node = cluster_node_view(s->cluster, n, host_now_ms(h));
 		if ((members >> n & 1) && h->world->nodes[n].forgot && node.present && (!node.forgot || node.running) &&
 		    node.status.log_members.version < check_committed_members(h->world)->version)
 			return false;

@@ -188,7 +188,7 @@ static void bring_back(struct host *h)
 
 	if (!s->alive)
 		return;
-	cluster_view(s->cluster, &view);
+	view = cluster_view(s->cluster);
 	own = members_on_host(cluster_members(s->cluster), h->address);
 	if (own != 0)
 		s->was_joining = cluster_members(s->cluster)->entries[__builtin_ctz(own)].state == MEMBERS_JOINING;

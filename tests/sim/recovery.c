@@ -159,7 +159,7 @@ static const char *supervisor_trouble(const struct sim_supervisor *s, const stru
 		return NULL;
 	if (!s->alive)
 		return "a host has no supervisor";
-	cluster_view(s->cluster, &view);
+	view = cluster_view(s->cluster);
 	if (view.master != master->seat)
 		return "a supervisor does not know the master";
 	if (!members_equal(cluster_members(s->cluster), members))

@@ -48,7 +48,7 @@ static void write_roster(struct sim_supervisor *s)
 
 	s->roster_due = false;
 	for (n = 0; n < SIM_NODES_MAX; n++) {
-		cluster_node_view(s->cluster, n, host_now_ms(s->host), &view);
+		view = cluster_node_view(s->cluster, n, host_now_ms(s->host));
 		s->files.roster_restarts[n] = view.restarts;
 		s->files.roster_process[n] = s->watched[n];
 		s->files.roster_answered[n] = s->answered[n];
@@ -237,7 +237,7 @@ static void stopped(struct sim_supervisor *s)
 {
 	struct cluster_view view;
 
-	cluster_view(s->cluster, &view);
+	view = cluster_view(s->cluster);
 	super_die(s);
 	if (view.rejoins)
 		newcomer_start(s);

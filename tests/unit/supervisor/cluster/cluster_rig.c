@@ -475,7 +475,7 @@ unsigned rig_master(const struct rig *r)
 {
 	struct cluster_view v;
 
-	cluster_view(r->c, &v);
+	v = cluster_view(r->c);
 	return v.master;
 }
 
@@ -483,7 +483,7 @@ const char *rig_reason(struct rig *r)
 {
 	static struct cluster_view v;
 
-	cluster_view(r->c, &v);
+	v = cluster_view(r->c);
 	return v.reason;
 }
 

@@ -27,7 +27,7 @@ static const char *state_of(struct rig *r, unsigned n)
 {
 	static struct cluster_node_view v;
 
-	cluster_node_view(r->c, n, r->now_ms, &v);
+	v = cluster_node_view(r->c, n, r->now_ms);
 	return v.state;
 }
 
@@ -35,7 +35,7 @@ static const char *node_reason(struct rig *r, unsigned n)
 {
 	static struct cluster_node_view v;
 
-	cluster_node_view(r->c, n, r->now_ms, &v);
+	v = cluster_node_view(r->c, n, r->now_ms);
 	return v.reason;
 }
 
@@ -930,7 +930,7 @@ static uint64_t restarts_of(struct rig *r, unsigned n)
 {
 	static struct cluster_node_view v;
 
-	cluster_node_view(r->c, n, r->now_ms, &v);
+	v = cluster_node_view(r->c, n, r->now_ms);
 	return v.restarts;
 }
 

@@ -226,7 +226,7 @@ static unsigned master(void)
 {
 	struct cluster_view view;
 
-	cluster_view(s.c, &view);
+	view = cluster_view(s.c);
 	return view.master;
 }
 
@@ -808,7 +808,7 @@ static bool rejoins_after(uint64_t ms, bool has_peers)
 	run(ms);
 	log_version(0, 2, MEMBERS_REMOVED, true);
 	run(1000);
-	cluster_view(s.c, &view);
+	view = cluster_view(s.c);
 	return view.rejoins && view.stopping;
 }
 

@@ -15,7 +15,7 @@ static struct cluster_node_view look(struct rig *r, unsigned n)
 {
 	struct cluster_node_view v;
 
-	cluster_node_view(r->c, n, r->now_ms, &v);
+	v = cluster_node_view(r->c, n, r->now_ms);
 	return v;
 }
 
