@@ -8,8 +8,6 @@
 #include <stdbool.h>
 #include <string.h>
 
-#include "common/json/number_powers.h"
-
 #define FRACTION_BITS 52
 #define EXPONENT_BIAS (1023 + FRACTION_BITS)
 #define EXPONENT_MASK 0x7FFu
@@ -18,8 +16,6 @@
 /* Plain notation from 0.0001 up to 17 digits before the point, an exponent beyond. */
 #define PLAIN_POINT_MIN (-3)
 #define PLAIN_POINT_MAX 17
-
-__extension__ typedef unsigned __int128 uint128;
 
 static const char digit_pairs[201] = "00010203040506070809101112131415161718192021222324"
 				     "25262728293031323334353637383940414243444546474849"
@@ -67,11 +63,35 @@ static int floor_log2_pow10(int e)
 	return (e * 1741647) >> 19; /* exact for |e| <= 1233 */
 }
 
-/* g * cp / 2^128 rounded to odd: the lowest bit says whether anything was cut off. */
-static uint64_t round_to_odd(struct number_power g, uint64_t cp)
+/* Multiplies by 10 repeatedly, with a 64-bit fraction that is rounded down. The product thus stays just below the exact
+ * value, and adding 1 rounds it up. */
+void number_make_powers(uint128 out[NUMBER_POWER_COUNT])
 {
-	uint128 low = (uint128)g.low * cp;
-	uint128 high = (uint128)g.high * cp + (uint64_t)(low >> 64);
+	uint128 whole = (uint128)0xFF77B1FCBEBCDC4F << 64 | 0x25E8E89C13BB0F7A; /* of 10^NUMBER_POWER_MIN */
+	uint64_t fraction = 0xDF9B302944A88414;
+
+	for (int k = NUMBER_POWER_MIN; k <= NUMBER_POWER_MAX; k++) {
+		int shift = floor_log2_pow10(k + 1) - floor_log2_pow10(k);
+		uint128 rest = ((whole & ((1u << shift) - 1)) << 64 | fraction) * 10 >> shift;
+
+		out[k - NUMBER_POWER_MIN] = whole + 1;
+		whole = (whole >> shift) * 10 + (rest >> 64);
+		fraction = (uint64_t)rest;
+	}
+}
+
+static uint128 powers[NUMBER_POWER_COUNT]; /* constant once main() runs */
+
+__attribute__((constructor)) static void fill_powers(void)
+{
+	number_make_powers(powers);
+}
+
+/* g * cp / 2^128 rounded to odd: the lowest bit says whether anything was cut off. */
+static uint64_t round_to_odd(uint128 g, uint64_t cp)
+{
+	uint128 low = (g & UINT64_MAX) * cp;
+	uint128 high = (g >> 64) * cp + (uint64_t)(low >> 64);
 
 	return (uint64_t)(high >> 64) | ((uint64_t)high > 1);
 }
@@ -81,7 +101,7 @@ static struct decimal shortest_decimal(uint64_t c, int q, bool lower_is_closer)
 {
 	int k = (q * 1262611 - (lower_is_closer ? 524031 : 0)) >> 22; /* floor(log10(interval's width)) */
 	int h = q + floor_log2_pow10(-k) + 1;
-	struct number_power g = number_powers[-k - NUMBER_POWER_MIN];
+	uint128 g = powers[-k - NUMBER_POWER_MIN];
 	uint64_t odd = c & 1; /* an odd c's interval excludes its ends: IEEE rounds half to even */
 	uint64_t vb = round_to_odd(g, 4 * c << h);
 	uint64_t lower = round_to_odd(g, (4 * c - 2 + lower_is_closer) << h) + odd;

@@ -17,4 +17,13 @@ size_t number_put_uint(char *out, uint64_t v);
 size_t number_put_int(char *out, int64_t v);
 size_t number_put_real(char *out, double v); /* v is finite */
 
+#define NUMBER_POWER_MIN   (-292)
+#define NUMBER_POWER_MAX   324
+#define NUMBER_POWER_COUNT (NUMBER_POWER_MAX - NUMBER_POWER_MIN + 1)
+
+__extension__ typedef unsigned __int128 uint128;
+
+/* The first 128 bits of each power of ten in that range, rounded up. */
+void number_make_powers(uint128 out[NUMBER_POWER_COUNT]);
+
 #endif

@@ -2,13 +2,13 @@
 #include "common/api/answer.h"
 
 #include <math.h>
+#include <openssl/bn.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "common/json/json.h"
 #include "common/json/base64.h"
 #include "common/json/number.h"
-#include "common/json/number_powers.h"
 #include "tests/unit/unit.h"
 
 #define RANDOM_REALS 300000
@@ -192,21 +192,26 @@ static void test_every_power_of_two_and_ten_reads_back(void)
 	}
 }
 
-/* g(k+1) is 10 * g(k), halved as often as it takes, but for what rounding up adds. */
-static void test_powers_of_ten_follow_each_other(void)
+/* Compares with the first 128 bits of 10^k * 2^2000, rounded up. */
+static void test_powers_of_ten_are_exact(void)
 {
-	int i;
+	uint128 powers[NUMBER_POWER_COUNT], expected;
+	BIGNUM *n = BN_new();
 
-	for (i = 0; i + 1 < NUMBER_POWER_MAX - NUMBER_POWER_MIN + 1; i++) {
-		long double a = ldexpl((long double)number_powers[i].high, 64) + (long double)number_powers[i].low;
-		long double b =
-		    ldexpl((long double)number_powers[i + 1].high, 64) + (long double)number_powers[i + 1].low;
-		long double ratio = b / a;
+	number_make_powers(powers);
+	for (int k = NUMBER_POWER_MIN; k <= NUMBER_POWER_MAX; k++) {
+		bool is_exact = k >= 0 && k <= 55; /* 5^55 < 2^128 < 5^56 */
 
-		CU_ASSERT(fabsl(ratio - 1.25L) < 1e-17L || fabsl(ratio - 0.625L) < 1e-17L);
+		CU_ASSERT(BN_lshift(n, BN_value_one(), 2000));
+		for (int i = 0; i < k; i++)
+			BN_mul_word(n, 10);
+		for (int i = 0; i > k; i--)
+			BN_div_word(n, 10);
+		CU_ASSERT(BN_rshift(n, n, BN_num_bits(n) - 128));
+		UNIT_EQ(BN_bn2nativepad(n, (unsigned char *)&expected, sizeof(expected)), 16);
+		CU_ASSERT(powers[k - NUMBER_POWER_MIN] == expected + !is_exact);
 	}
-	CU_ASSERT(number_powers[-NUMBER_POWER_MIN].high == (uint64_t)1 << 63 &&
-		  number_powers[-NUMBER_POWER_MIN].low == 0);
+	BN_free(n);
 }
 
 /* Writes s as JSON and reads it with a parser that checks UTF-8. */
@@ -411,7 +416,7 @@ int main(void)
 	    {"reals of any bits read back", test_reals_of_any_bits_read_back},
 	    {"reals have the fewest digits", test_reals_have_the_fewest_digits},
 	    {"every power of two and ten reads back", test_every_power_of_two_and_ten_reads_back},
-	    {"powers of ten follow each other", test_powers_of_ten_follow_each_other},
+	    {"powers of ten follow each other", test_powers_of_ten_are_exact},
 	    {"text survives with controls, quotes and NULs", test_text_survives_with_controls_quotes_and_nuls},
 	    {"each invalid UTF-8 byte is replaced", test_each_invalid_utf8_byte_is_replaced},
 	    {"random bytes make valid JSON", test_random_bytes_make_valid_json},
