@@ -36,11 +36,6 @@ struct throttle *throttle_create(uint64_t seed)
 	return t;
 }
 
-void throttle_free(struct throttle *t)
-{
-	free(t);
-}
-
 bool throttle_address_of(struct throttle_address *out, const struct sockaddr *address)
 {
 	const struct sockaddr_in *four = (const struct sockaddr_in *)address;

@@ -37,8 +37,7 @@ struct throttle_verdict {
 	uint64_t not_shown; /* lines that were not written since the last one, for there were too many */
 };
 
-struct throttle *throttle_create(uint64_t seed); /* NULL: no memory. seed: of the table's hash */
-void throttle_free(struct throttle *t);          /* NULL is fine */
+struct throttle *throttle_create(uint64_t seed); /* for free(); NULL: no memory. seed: of the table's hash */
 
 /* False: neither IPv4 nor IPv6. */
 bool throttle_address_of(struct throttle_address *out, const struct sockaddr *address);

@@ -35,35 +35,22 @@ void http_accept_show(struct http_worker *w)
 	}
 }
 
-void http_accept_pause(struct http_worker *w)
+void http_accept_set_paused(struct http_worker *w, bool paused)
 {
-	w->paused = true;
-	http_accept_show(w);
-}
-
-static void resume(struct http_worker *w)
-{
-	w->paused = false;
+	w->paused = paused;
 	http_accept_show(w);
 }
 
 static void run_resume(struct http_task *task)
 {
-	resume(CONTAINER_OF(task, struct http_worker, resume_task));
+	http_accept_set_paused(CONTAINER_OF(task, struct http_worker, resume_task), false);
 }
 
 static void on_resume(evutil_socket_t fd, short what, void *arg)
 {
 	(void)fd;
 	(void)what;
-	resume(arg);
-}
-
-static void resume_after(struct http_worker *w, suseconds_t us)
-{
-	struct timeval delay = {0, us};
-
-	event_add(w->resume_event, &delay);
+	http_accept_set_paused(arg, false);
 }
 
 /* accept() failed, most likely for want of descriptors. The socket stays readable, so trying on would only spin: the
@@ -77,39 +64,35 @@ static void on_accept_error(struct evconnlistener *listener, void *http)
 	log_warn("http cannot accept: %s", strerror(saved_errno));
 }
 
-static unsigned least_connections(const struct http_server *s)
+static bool has_more_than_another(const struct http_worker *w)
 {
-	unsigned i, n, least = UINT32_MAX;
-
-	for (i = 0; i < s->worker_count; i++) {
-		n = atomic_load_explicit(&s->workers[i].connections, memory_order_relaxed);
-		if (n < least)
-			least = n;
-	}
-	return least;
+	for (unsigned i = 0; i < w->server->worker_count; i++)
+		if (w->counts.connections_open > w->server->workers[i].counts.connections_open + 1)
+			return true;
+	return false;
 }
 
 void http_accept_after(struct http_worker *w)
 {
 	struct http_server *s = w->server;
 
-	if (atomic_load(&s->connections) >= s->options.connections_max && !http_conn_can_evict(w)) {
+	if (atomic_load(&s->connections) >= s->options.connections_max && http_conn_find_useless(w, NULL) == NULL) {
 		atomic_store(&w->full, true);
 		/* A connection may have been closed between the two; whoever resets the flag resumes. */
 		if (atomic_load(&s->connections) >= s->options.connections_max || !atomic_exchange(&w->full, false))
 			return;
 	}
-	if (atomic_load_explicit(&w->connections, memory_order_relaxed) > least_connections(s) + 1)
-		resume_after(w, GIVE_WAY_US);
+	if (has_more_than_another(w))
+		event_add(&w->resume_event, &(struct timeval){0, GIVE_WAY_US});
 	else
-		resume(w);
+		http_accept_set_paused(w, false);
 }
 
 /* Time has passed: who was busy may be idle now, and make room for whoever comes. */
 void http_accept_make_room(struct http_worker *w)
 {
-	if (atomic_load(&w->full) && http_conn_can_evict(w) && atomic_exchange(&w->full, false))
-		resume(w);
+	if (atomic_load(&w->full) && http_conn_find_useless(w, NULL) != NULL && atomic_exchange(&w->full, false))
+		http_accept_set_paused(w, false);
 }
 
 void http_accept_slot_freed(struct http_server *s)
@@ -186,20 +169,9 @@ void http_accept_sync(struct http_server *s)
 	}
 }
 
-enum db_err http_accept_init(struct http_worker *w, struct errmsg *em)
+void http_accept_init(struct http_worker *w)
 {
 	w->accept_task.run = run_accept;
 	w->resume_task.run = run_resume;
-	w->resume_event = evtimer_new(w->base, on_resume, w);
-	if (w->resume_event == NULL)
-		return errmsg_set(em, DB_NOMEM, "events of an HTTP worker: out of memory");
-	return DB_OK;
-}
-
-void http_accept_fini(struct http_worker *w)
-{
-	if (w->resume_event != NULL)
-		event_free(w->resume_event);
-	w->resume_event = NULL;
-	memset(w->listeners, 0, sizeof(w->listeners));
+	evtimer_assign(&w->resume_event, w->base, on_resume, w);
 }

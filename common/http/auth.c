@@ -24,18 +24,19 @@
 
 #define RETRY_AFTER_S "2"
 
-struct peer {
-	struct sockaddr_storage address;
-	bool known;
+union peer {
+	struct sockaddr any; /* AF_UNSPEC: the client has gone */
+	struct sockaddr_in four;
+	struct sockaddr_in6 six;
 };
 
-static struct peer peer_of(const struct http_request *req)
+static union peer peer_of(const struct http_request *req)
 {
-	struct peer p = {0};
-	socklen_t len = sizeof(p.address);
+	union peer p = {.six = {0}};
 
-	p.known = req->conn != NULL &&
-		  getpeername(bufferevent_getfd(req->conn->bev), (struct sockaddr *)&p.address, &len) == 0;
+	if (req->conn != NULL && getpeername(bufferevent_getfd(req->conn->bev), &p.any, &(socklen_t){sizeof(p)}) == 0 &&
+	    p.any.sa_family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(&p.six.sin6_addr)) /* "bind" is "::" */
+		return (union peer){.four = {AF_INET, .sin_addr = {p.six.sin6_addr.s6_addr32[3]}}};
 	return p;
 }
 
@@ -52,31 +53,19 @@ uint16_t http_request_local_port(const struct http_request *req)
 	return req->conn->local_port;
 }
 
-static void peer_text(char out[INET6_ADDRSTRLEN], const struct peer *p)
+static void peer_text(char out[INET6_ADDRSTRLEN], const union peer *p)
 {
-	const struct in6_addr *six = &((const struct sockaddr_in6 *)&p->address)->sin6_addr;
-	int family = p->address.ss_family;
-	const void *bytes =
-	    family == AF_INET ? (const void *)&((const struct sockaddr_in *)&p->address)->sin_addr : (const void *)six;
+	const void *bytes = p->any.sa_family == AF_INET ? (const void *)&p->four.sin_addr : &p->six.sin6_addr;
 
-	if (p->known && family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(six)) { /* "bind" is "::" */
-		family = AF_INET;
-		bytes = six->s6_addr + 12;
-	}
-	if (!p->known || inet_ntop(family, bytes, out, INET6_ADDRSTRLEN) == NULL)
+	if (inet_ntop(p->any.sa_family, bytes, out, INET6_ADDRSTRLEN) == NULL)
 		snprintf(out, INET6_ADDRSTRLEN, "an unknown address");
 }
 
-static bool is_loopback(const struct peer *p)
+static bool is_loopback(const union peer *p)
 {
-	const struct in6_addr *six = &((const struct sockaddr_in6 *)&p->address)->sin6_addr;
-
-	if (!p->known)
-		return false;
-	if (p->address.ss_family == AF_INET)
-		return ntohl(((const struct sockaddr_in *)&p->address)->sin_addr.s_addr) >> 24 == 127;
-	return p->address.ss_family == AF_INET6 &&
-	       (IN6_IS_ADDR_LOOPBACK(six) || (IN6_IS_ADDR_V4MAPPED(six) && six->s6_addr[12] == 127));
+	if (p->any.sa_family == AF_INET)
+		return ntohl(p->four.sin_addr.s_addr) >> 24 == 127;
+	return p->any.sa_family == AF_INET6 && IN6_IS_ADDR_LOOPBACK(&p->six.sin6_addr);
 }
 
 /* ---- checking */
@@ -85,7 +74,7 @@ bool http_request_authenticate(struct http_request *req, const char *token)
 {
 	struct auth *auth = req->worker->server->options.auth;
 	size_t len = strlen(token);
-	struct peer peer;
+	union peer peer;
 
 	req->role = AUTH_NONE;
 	if (auth == NULL || req->conn == NULL)
@@ -163,14 +152,11 @@ const char *http_request_bearer(const struct http_request *req)
 
 static void reply_unauthorized(struct http_request *req)
 {
-	struct query_error error = {.statement = -1};
-
 	http_reply_add_header(req, "WWW-Authenticate", "Bearer");
 	if (req->verdict == AUTH_EXPIRED)
-		query_error_set(&error, QUERY_UNAUTHORIZED, "the token has expired");
+		http_reply_errorf(req, QUERY_UNAUTHORIZED, "the token has expired");
 	else
-		query_error_set(&error, QUERY_UNAUTHORIZED, "a valid token is needed: Authorization: Bearer <token>");
-	http_reply_error(req, &error);
+		http_reply_errorf(req, QUERY_UNAUTHORIZED, "a valid token is needed: Authorization: Bearer <token>");
 }
 
 static void reply_too_many(struct http_request *req)
@@ -181,17 +167,21 @@ static void reply_too_many(struct http_request *req)
 	http_reply_errorf(req, QUERY_OVERLOADED, "too many requests without a valid token from this address");
 }
 
-void http_reply_forbidden(struct http_request *req, enum auth_role needed)
+void http_refuse_token(struct http_request *req, enum auth_role needed)
 {
 	struct query_error error = {.statement = -1};
 
+	if (req->role == AUTH_NONE || req->role >= needed) {
+		http_reply_unauthorized(req);
+		return;
+	}
 	query_error_set_role(&error, "this", needed, req->role);
 	http_reply_error(req, &error);
 }
 
 void http_request_put_client(const struct http_request *req, char *out, size_t size)
 {
-	struct peer peer = peer_of(req);
+	union peer peer = peer_of(req);
 	char from[INET6_ADDRSTRLEN];
 	const char *name = req->conn != NULL ? req->conn->memo.name : "";
 
@@ -204,7 +194,7 @@ void http_request_put_client(const struct http_request *req, char *out, size_t s
 		snprintf(out, size, "token \"%s\" from %s", name, from);
 }
 
-static void log_failure(const struct http_request *req, const struct peer *peer, const struct throttle_verdict *v)
+static void log_failure(const struct http_request *req, const union peer *peer, const struct throttle_verdict *v)
 {
 	char from[INET6_ADDRSTRLEN], what[TOKEN_NAME_MAX + 64], left_out[64] = "";
 
@@ -221,12 +211,12 @@ static void log_failure(const struct http_request *req, const struct peer *peer,
 		 v->failures, left_out);
 }
 
-static struct throttle_verdict ask_throttle(struct http_request *req, const struct peer *peer)
+static struct throttle_verdict ask_throttle(struct http_request *req, const union peer *peer)
 {
 	struct http_server *s = req->worker->server;
 	struct throttle_verdict v = {0};
 
-	if (!peer->known || !throttle_address_of(&req->delayed_address, (const struct sockaddr *)&peer->address))
+	if (!throttle_address_of(&req->delayed_address, &peer->any))
 		return v; /* the client has gone */
 	pthread_mutex_lock(&s->throttle_lock);
 	v = throttle_failed(s->throttle, &req->delayed_address, clock_mono_ms());
@@ -234,16 +224,9 @@ static struct throttle_verdict ask_throttle(struct http_request *req, const stru
 	return v;
 }
 
-static void arm(struct http_worker *w, uint64_t now_ms)
+static void arm(struct http_worker *w, uint64_t ms)
 {
-	uint64_t left_ms;
-	struct timeval after;
-
-	if (w->delayed == NULL)
-		return;
-	left_ms = w->delayed->due_ms > now_ms ? w->delayed->due_ms - now_ms : 0;
-	after = (struct timeval){(time_t)(left_ms / 1000), (suseconds_t)(left_ms % 1000 * 1000)};
-	if (event_add(w->delayed_event, &after) != 0)
+	if (event_add(&w->delayed_event, &(struct timeval){(time_t)(ms / 1000), (suseconds_t)(ms % 1000 * 1000)}) != 0)
 		log_error("http: cannot add a timer: requests without a valid token wait too long");
 }
 
@@ -252,16 +235,15 @@ static void delay(struct http_request *req, uint64_t delay_ms)
 {
 	struct http_worker *w = req->worker;
 	struct http_request **at = &w->delayed;
-	uint64_t now_ms = clock_mono_ms();
 
-	req->due_ms = now_ms + delay_ms;
+	req->due_ms = clock_mono_ms() + delay_ms;
 	while (*at != NULL && (*at)->due_ms <= req->due_ms)
 		at = &(*at)->next_delayed;
 	req->next_delayed = *at;
 	*at = req;
 	http_count(&w->counts.auth_delayed_total);
 	if (w->delayed == req)
-		arm(w, now_ms);
+		arm(w, delay_ms);
 }
 
 static void http_delayed_answer(struct http_request *req)
@@ -276,7 +258,7 @@ static void http_delayed_answer(struct http_request *req)
 
 void http_reply_unauthorized(struct http_request *req)
 {
-	struct peer peer = peer_of(req);
+	union peer peer = peer_of(req);
 	struct throttle_verdict v = ask_throttle(req, &peer);
 
 	http_count(&req->worker->counts.auth_failures_total);
@@ -292,7 +274,7 @@ void http_reply_unauthorized(struct http_request *req)
 		reply_unauthorized(req);
 }
 
-static void answer_until(struct http_worker *w, uint64_t until_ms)
+void http_delayed_answer_until(struct http_worker *w, uint64_t until_ms)
 {
 	struct http_request *req;
 
@@ -300,22 +282,14 @@ static void answer_until(struct http_worker *w, uint64_t until_ms)
 		w->delayed = req->next_delayed;
 		http_delayed_answer(req);
 		log_set_request_id(NULL);
-	}
+}
+if (req != NULL)
+	arm(w, req->due_ms - until_ms);
 }
 
 void http_delayed_due(evutil_socket_t fd, short what, void *worker)
 {
-	struct http_worker *w = worker;
-	uint64_t now_ms = clock_mono_ms();
-
 	(void)fd;
 	(void)what;
-	answer_until(w, now_ms);
-	arm(w, now_ms);
-}
-
-void http_delayed_answer_all(struct http_worker *w)
-{
-	answer_until(w, UINT64_MAX);
-	event_del(w->delayed_event);
+	http_delayed_answer_until(worker, clock_mono_ms());
 }

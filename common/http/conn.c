@@ -57,11 +57,6 @@ void http_conn_enable(struct http_conn *c, short what)
 		http_tls_read_on(c);
 }
 
-static void wake_soon(struct http_worker *w)
-{
-	event_active(w->fresh_event, EV_TIMEOUT, 0);
-}
-
 /* In the loop's next turn, after the other connections. While fresh ones wait for the event in this turn it is coming
  * anyway, and must not be put off: their own events would be first. */
 static void wake_later(struct http_worker *w)
@@ -69,13 +64,7 @@ static void wake_later(struct http_worker *w)
 	static const struct timeval at_once = {0, 0};
 
 	if (!w->accepted)
-		event_add(w->fresh_event, &at_once);
-}
-
-/* A connection goes to the head of the list at its birth and after each answer. */
-static void list_first(struct http_conn *c)
-{
-	TAILQ_INSERT_HEAD(&c->worker->conns, c, entry);
+		event_add(&w->fresh_event, &at_once);
 }
 
 static void remove_held(struct http_conn *c)
@@ -107,7 +96,7 @@ static void conn_free(struct http_conn *c)
 	remove_flush(c);
 	remove_held(c);
 	atomic_fetch_sub(&s->body_bytes, c->body_bytes);
-	http_addresses_leave(s->addresses, c->address);
+	http_addresses_leave(&s->addresses, c->address);
 	http_frame_fini(&c->frame);
 	free(c->headers);
 	http_upload_free(c->upload);
@@ -170,11 +159,8 @@ static void send_continue(struct http_conn *c)
 	static const char line[] = "HTTP/1.1 100 Continue\r\n\r\n";
 
 	c->frame.expect_continue = false;
-	if (bufferevent_write(c->bev, line, sizeof(line) - 1) == 0 && bufferevent_enable(c->bev, EV_WRITE) == 0)
-		return;
-	query_error_set(&c->frame.error, QUERY_INTERNAL, "out of memory");
-	c->frame.error.statement = -1;
-	c->frame.state = FRAME_BAD;
+	if (bufferevent_write(c->bev, line, sizeof(line) - 1) != 0 || bufferevent_enable(c->bev, EV_WRITE) != 0)
+		http_frame_out_of_memory(&c->frame);
 }
 
 static bool awaits_continue(const struct http_frame *f)
@@ -192,16 +178,6 @@ static bool wants_more(const struct http_conn *c)
 	return c->frame.state != FRAME_COMPLETE && c->frame.state != FRAME_BAD && !is_uploading(c);
 }
 
-/* Feeds one piece of input; true when it was all taken and more is wanted. */
-static bool feed(struct http_conn *c, const uint8_t *bytes, size_t len)
-{
-	size_t used = 0;
-
-	while (used < len && wants_more(c))
-		used += http_frame_feed(&c->frame, bytes + used, len - used);
-	return wants_more(c);
-}
-
 /* What follows a large body is far to walk to, so what need not be seen is not looked for. */
 static void feed_added(struct http_conn *c, struct evbuffer *input, size_t added)
 {
@@ -213,11 +189,11 @@ static void feed_added(struct http_conn *c, struct evbuffer *input, size_t added
 	while (done < added && wants_more(c)) {
 		evbuffer_ptr_set(input, &at, offset + done, EVBUFFER_PTR_SET);
 		count = evbuffer_peek(input, (ev_ssize_t)(added - done), &at, vecs, PEEK_VECS);
-		if (count > PEEK_VECS)
-			count = PEEK_VECS;
-		for (i = 0; i < count; i++) {
-			if (!feed(c, vecs[i].iov_base, vecs[i].iov_len))
-				return;
+		for (i = 0; i < count && i < PEEK_VECS; i++) {
+			const uint8_t *bytes = vecs[i].iov_base;
+
+			for (size_t used = 0; used < vecs[i].iov_len && wants_more(c);)
+				used += http_frame_feed(&c->frame, bytes + used, vecs[i].iov_len - used);
 			done += vecs[i].iov_len;
 		}
 	}
@@ -245,7 +221,6 @@ static void refuse_overload(struct http_conn *c, const char *why)
 	struct query_error error = {.statement = -1};
 
 	query_error_set(&error, QUERY_OVERLOADED, "%s; try again later", why);
-	error.statement = -1;
 	http_conn_refuse(c, &error);
 }
 
@@ -256,7 +231,7 @@ static void run_soon(struct http_conn *c)
 	struct http_worker *w = c->worker;
 
 	if (TAILQ_EMPTY(&w->ready))
-		event_active(w->ready_event, EV_TIMEOUT, 0);
+		event_active(&w->ready_event, EV_TIMEOUT, 0);
 	TAILQ_INSERT_TAIL(&w->ready, c, in_ready);
 	c->is_ready = true;
 }
@@ -277,10 +252,12 @@ static bool make_readable(struct http_conn *c)
 	return false;
 }
 
-void http_conn_run_ready(struct http_worker *w)
+void http_conn_run_ready(evutil_socket_t fd, short what, void *worker)
 {
+	struct http_worker *w = worker;
 	struct http_conn *c;
 
+	(void)fd, (void)what;
 	w->round++;
 	TAILQ_FOREACH(c, &w->held, in_held)
 		if (c->ssl == NULL)                           /* under TLS such an end closes it anyway */
@@ -352,7 +329,7 @@ static void on_reply_sent(struct evhttp_request *ereq, void *arg)
 	(void)ereq;
 	http_conn_set_state(c, CONN_READING);
 	TAILQ_REMOVE(&c->worker->conns, c, entry);
-	list_first(c);
+	TAILQ_INSERT_HEAD(&c->worker->conns, c, entry);
 	http_frame_reset(&c->frame);
 	c->half_closed = false; /* it will be heard of again */
 	c->asked = 0;
@@ -366,7 +343,7 @@ static void on_reply_sent(struct evhttp_request *ereq, void *arg)
 	}
 	TAILQ_INSERT_TAIL(&c->worker->held, c, in_held);
 	c->is_held = true;
-	event_active(c->worker->ready_event, EV_TIMEOUT, 0); /* which turns reading off */
+	event_active(&c->worker->ready_event, EV_TIMEOUT, 0); /* which turns reading off */
 	wake_later(c->worker);
 }
 
@@ -430,15 +407,17 @@ void http_conn_flush_soon(struct http_conn *c)
 	if (c->is_flush)
 		return;
 	if (TAILQ_EMPTY(&w->flush))
-		event_active(w->flush_event, EV_TIMEOUT, 0);
+		event_active(&w->flush_event, EV_TIMEOUT, 0);
 	TAILQ_INSERT_HEAD(&w->flush, c, in_flush);
 	c->is_flush = true;
 }
 
-void http_conn_flush_all(struct http_worker *w)
+void http_conn_flush_all(evutil_socket_t fd, short what, void *worker)
 {
+	struct http_worker *w = worker;
 	struct http_conn *c;
 
+	(void)fd, (void)what;
 	while ((c = TAILQ_FIRST(&w->flush)) != NULL) {
 		remove_flush(c);
 		http_conn_flush(c);
@@ -454,7 +433,7 @@ struct bufferevent *http_conn_create(struct event_base *base, void *worker)
 	const struct http_options *options = &w->server->options;
 	struct http_conn *c = calloc(1, sizeof(*c));
 
-	http_accept_pause(w);
+	http_accept_set_paused(w, true);
 	http_worker_set_idle(w, false);
 	w->accepted = true;
 	if (c != NULL) {
@@ -465,7 +444,7 @@ struct bufferevent *http_conn_create(struct event_base *base, void *worker)
 		if (c->bev != NULL)
 			c->input_cb = evbuffer_add_cb(bufferevent_get_input(c->bev), on_input, c);
 	}
-	wake_soon(w);
+	event_active(&w->fresh_event, EV_TIMEOUT, 0);
 	if (c == NULL || c->bev == NULL || c->input_cb == NULL) {
 		if (c != NULL && c->bev != NULL)
 			bufferevent_free(c->bev);
@@ -486,7 +465,6 @@ struct bufferevent *http_conn_create(struct event_base *base, void *worker)
 	SLIST_INSERT_HEAD(&w->fresh, c, in_fresh);
 	http_count(&w->counts.connections_open);
 	http_count(&w->counts.connections_total);
-	atomic_fetch_add(&w->connections, 1);
 	atomic_fetch_add(&w->server->connections, 1);
 	return c->bev;
 }
@@ -501,9 +479,9 @@ static void check_address(struct http_conn *c)
 	unsigned count;
 
 	if (getpeername(bufferevent_getfd(c->bev), (struct sockaddr *)&address, &len) == 0)
-		c->address = http_addresses_enter(w->server->addresses, (struct sockaddr *)&address);
+		c->address = http_addresses_enter(&w->server->addresses, (struct sockaddr *)&address);
 	count = http_address_connections(c->address);
-	if (max == 0 || count <= max || http_conn_evict_of(w, c->address))
+	if (max == 0 || count <= max || http_conn_evict(w, c->address))
 		return;
 	http_count(&w->counts.connections_refused_total);
 	if (count > max + ADDRESS_REFUSED_MAX)
@@ -536,36 +514,9 @@ void http_conn_settle_fresh(struct http_worker *w)
 		bufferevent_decref(bev);
 		c->evcon = evcon;
 		evhttp_connection_set_closecb(c->evcon, on_close, c);
-		list_first(c);
+		TAILQ_INSERT_HEAD(&c->worker->conns, c, entry);
 		check_address(c);
-		http_conn_make_room(w);
+		if (atomic_load(&w->server->connections) > w->server->options.connections_max)
+			http_conn_evict(w, NULL);
 	}
-}
-
-/* --- The end. --- */
-
-void http_conn_drain(struct http_worker *w)
-{
-	struct http_conn *c, *next;
-
-	w->draining = true;
-	http_conn_settle_fresh(w);
-	for (c = TAILQ_FIRST(&w->conns); c != NULL; c = next) {
-		next = TAILQ_NEXT(c, entry);
-		if (http_conn_is_idle(c) || c->state == CONN_LINGER)
-			http_conn_close(c);
-	}
-	if (!TAILQ_EMPTY(&w->conns) || !SLIST_EMPTY(&w->fresh))
-		return;
-	pthread_mutex_lock(&w->server->accept_lock);
-	w->drained = true;
-	pthread_cond_broadcast(&w->server->accept_cond);
-	pthread_mutex_unlock(&w->server->accept_lock);
-}
-
-void http_conn_close_all(struct http_worker *w)
-{
-	http_conn_settle_fresh(w);
-	while (!TAILQ_EMPTY(&w->conns))
-		http_conn_close(TAILQ_FIRST(&w->conns));
 }

@@ -14,27 +14,6 @@ struct http_cors {
 	struct http_cors *older;
 };
 
-/* Calls put for each of these headers in the answer to a request from origin; NULL: the request names none. There are
- * no headers when no origin is allowed. */
-static void put_headers(const struct config_cors *cors, const char *origin,
-			void (*put)(void *arg, const char *name, const char *value), void *arg)
-{
-	const char *allowed = origin != NULL ? config_cors_allowed(cors, origin) : NULL;
-
-	if (!config_cors_is_set(cors))
-		return;
-	put(arg, "Vary", "Origin"); /* also where there is none: a cache must not give this answer to a page */
-	if (allowed == NULL)
-		return;
-	put(arg, "Access-Control-Allow-Origin", allowed);
-	put(arg, "Access-Control-Expose-Headers", EXPOSED);
-}
-
-static void put_line(void *out, const char *name, const char *value)
-{
-	buf_printf(out, "%s: %s\r\n", name, value);
-}
-
 /* The value of the line "Origin: value" in a head, if it is whole. */
 static bool find_origin(char out[CONFIG_ORIGIN_MAX], const char *head, size_t len)
 {
@@ -64,9 +43,14 @@ static bool find_origin(char out[CONFIG_ORIGIN_MAX], const char *head, size_t le
 void http_cors_put_lines(struct buf *out, const struct config_cors *cors, const char *head, size_t len)
 {
 	char origin[CONFIG_ORIGIN_MAX];
+	const char *allowed;
 
-	if (config_cors_is_set(cors))
-		put_headers(cors, find_origin(origin, head, len) ? origin : NULL, put_line, out);
+	if (!config_cors_is_set(cors))
+		return;
+	buf_puts(out, "Vary: Origin\r\n");
+	if (find_origin(origin, head, len) && (allowed = config_cors_allowed(cors, origin)) != NULL)
+		buf_printf(out, "Access-Control-Allow-Origin: %s\r\nAccess-Control-Expose-Headers: " EXPOSED "\r\n",
+			   allowed);
 }
 
 bool http_cors_put_preflight(struct buf *out, const struct config_cors *cors, const char *head, size_t len)
@@ -87,7 +71,7 @@ const struct config_cors *http_cors_of(const struct http_server *s)
 {
 	const struct http_cors *cors = atomic_load_explicit(&s->cors, memory_order_acquire);
 
-	return cors == NULL ? NULL : &cors->config;
+	return cors == NULL || !config_cors_is_set(&cors->config) ? NULL : &cors->config;
 }
 
 enum db_err http_server_set_cors(struct http_server *s, const struct config_cors *config)
@@ -123,18 +107,16 @@ bool http_request_origin_allowed(const struct http_request *req)
 	return origin == NULL || (cors != NULL && config_cors_allowed(cors, origin) != NULL);
 }
 
-static void put_header(void *headers, const char *name, const char *value)
+void http_cors_answer(struct http_request *req, const struct config_cors *cors)
 {
-	evhttp_add_header(headers, name, value);
-}
+	const char *origin = http_request_header(req, "Origin");
+	const char *allowed = origin != NULL ? config_cors_allowed(cors, origin) : NULL;
 
-void http_cors_answer(struct http_request *req)
-{
-	const struct config_cors *cors = http_cors_of(req->worker->server);
-
-	if (cors != NULL)
-		put_headers(cors, http_request_header(req, "Origin"), put_header,
-			    evhttp_request_get_output_headers(req->ereq));
+	http_reply_add_header(req, "Vary", "Origin"); /* also without one: a cache must not give this to a page */
+	if (allowed == NULL)
+		return;
+	http_reply_add_header(req, "Access-Control-Allow-Origin", allowed);
+	http_reply_add_header(req, "Access-Control-Expose-Headers", EXPOSED);
 }
 
 void http_cors_preflight(struct http_request *req, const char *methods)

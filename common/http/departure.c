@@ -84,9 +84,9 @@ static char next_byte(const struct http_conn *c)
 {
 	const char *begin = c->frame.version_1_0 ? "HTTP/1.0 " : "HTTP/1.1 ";
 
-	if (c->req->stream == NULL || !http_stream_has_begun(c->req->stream))
+	if (!c->req->has_begun)
 		return begin[c->asked];
-	return http_stream_is_between_chunks(c->req->stream) && c->asked < ZEROS_MAX ? '0' : '\0';
+	return c->req->is_chunked && c->asked < ZEROS_MAX ? '0' : '\0';
 }
 
 /* Sends that byte. False: the client has gone. */

@@ -33,8 +33,7 @@ void http_refuse_early(struct http_conn *c, struct evbuffer *input)
 	if (head != NULL && evbuffer_add(head, bytes + f->skipped, f->head_bytes) == 0 && http_headers_take(c, head))
 		line = evbuffer_readln(head, NULL, EVBUFFER_EOL_CRLF);
 	if (line == NULL) {
-		f->state = FRAME_BAD;
-		query_error_set(&f->error, QUERY_INTERNAL, "out of memory");
+		http_frame_out_of_memory(f);
 	} else if (will_be_refused(c, line)) {
 		http_frame_drop_body(f);
 		f->is_upload = false;

@@ -18,9 +18,7 @@
 
 void http_frame_init(struct http_frame *f, size_t head_bytes_max, size_t body_bytes_max)
 {
-	memset(f, 0, sizeof(*f));
-	f->head_bytes_max = head_bytes_max;
-	f->body_bytes_max = body_bytes_max;
+	*f = (struct http_frame){.head_bytes_max = head_bytes_max, .body_bytes_max = body_bytes_max};
 }
 
 void http_frame_fini(struct http_frame *f)
@@ -30,29 +28,17 @@ void http_frame_fini(struct http_frame *f)
 
 void http_frame_reset(struct http_frame *f)
 {
-	struct buf line = f->line;
-	size_t head_bytes_max = f->head_bytes_max;
-	size_t body_bytes_max = f->body_bytes_max;
-	const char *long_paths = f->long_paths;
-	const struct http_uploads *uploads = f->uploads;
-
 	if (f->long_line_bytes > 0)
-		buf_fini(&line);
+		buf_fini(&f->line);
 	/* The error's text, the bulk of the struct, is only ever read in FRAME_BAD, which nothing follows. */
 	memset(f, 0, offsetof(struct http_frame, error));
-	buf_clear(&line);
-	f->line = line;
-	f->uploads = uploads;
-	f->head_bytes_max = head_bytes_max;
-	f->body_bytes_max = body_bytes_max;
-	f->long_paths = long_paths;
+	buf_clear(&f->line);
 }
 
 static bool refuse(struct http_frame *f, enum query_code code, const char *why)
 {
 	f->state = FRAME_BAD;
 	query_error_set(&f->error, code, "%s", why);
-	f->error.statement = -1;
 	return false;
 }
 
@@ -60,6 +46,11 @@ static bool refuse_as(struct http_frame *f, int status, enum query_code code, co
 {
 	f->status = status;
 	return refuse(f, code, why);
+}
+
+bool http_frame_out_of_memory(struct http_frame *f)
+{
+	return refuse(f, QUERY_INTERNAL, "out of memory");
 }
 
 /* Whether the body may have so many bytes more. */
@@ -142,17 +133,17 @@ static void take_method(struct http_frame *f, const uint8_t *method, size_t len)
 {
 	static const struct {
 		const char *name;
-		enum http_frame_method method;
-	} known[] = {{"POST", FRAME_POST},       {"GET", FRAME_GET},     {"HEAD", FRAME_HEAD_ONLY},
-		     {"OPTIONS", FRAME_OPTIONS}, {"TRACE", FRAME_TRACE}, {"CONNECT", FRAME_CONNECT}};
+		enum http_method method;
+	} known[] = {{"POST", HTTP_POST},       {"GET", HTTP_GET},     {"HEAD", HTTP_HEAD},
+		     {"OPTIONS", HTTP_OPTIONS}, {"TRACE", HTTP_TRACE}, {"CONNECT", HTTP_CONNECT}};
 	size_t i, shown = len < FRAME_METHOD_MAX ? len : FRAME_METHOD_MAX;
 
-	for (i = 0; i < sizeof(known) / sizeof(known[0]) && f->method == FRAME_OTHER; i++)
+	for (i = 0; i < sizeof(known) / sizeof(known[0]) && f->method == HTTP_OTHER; i++)
 		if (equals(method, len, known[i].name))
 			f->method = known[i].method;
 	memcpy(f->method_name, method, shown);
 	f->method_name[shown] = '\0';
-	f->rewrite = f->method != FRAME_POST && f->method != FRAME_GET && f->method != FRAME_HEAD_ONLY;
+	f->rewrite = f->method != HTTP_POST && f->method != HTTP_GET && f->method != HTTP_HEAD;
 }
 
 /* uri-host [ ":" port ], which may be empty: RFC 9110 7.2. */
@@ -211,7 +202,7 @@ const uint8_t *http_target_path(const uint8_t *target, size_t *len)
 
 static bool is_upload(const struct http_frame *f, const uint8_t *path, size_t len)
 {
-	const char *const *begin = f->method == FRAME_POST && f->uploads != NULL ? f->uploads->paths : NULL;
+	const char *const *begin = f->method == HTTP_POST && f->uploads != NULL ? f->uploads->paths : NULL;
 
 	for (; begin != NULL && *begin != NULL; begin++)
 		if (len > 1 && path[1] == (*begin)[1] && len >= strlen(*begin) && equals(path, strlen(*begin), *begin))
@@ -224,10 +215,10 @@ static bool check_target(struct http_frame *f, const uint8_t *target, size_t len
 {
 	const uint8_t *path = target;
 
-	if (f->method == FRAME_CONNECT)
+	if (f->method == HTTP_CONNECT)
 		return (memchr(target, ':', len) != NULL && is_host(target, len)) ||
 		       refuse(f, QUERY_BAD_REQUEST, "the target of CONNECT must be host:port");
-	if (f->method == FRAME_OPTIONS && equals(target, len, "*"))
+	if (f->method == HTTP_OPTIONS && equals(target, len, "*"))
 		return true;
 	if (len > 0 && target[0] != '/') {
 		f->rewrite = true;
@@ -259,13 +250,10 @@ static bool check_version(struct http_frame *f, const uint8_t *version, size_t l
 static bool check_request_line(struct http_frame *f, const uint8_t *line, size_t len)
 {
 	const uint8_t *space = memchr(line, ' ', len);
-	const uint8_t *target, *version;
+	const uint8_t *target = space != NULL ? space + 1 : line;
+	const uint8_t *version = memchr(target, ' ', len - (size_t)(target - line));
 
-	if (space == NULL || !all_are(line, (size_t)(space - line), TOKEN_CHAR) || space == line)
-		return refuse(f, QUERY_BAD_REQUEST, "the request line is not valid HTTP");
-	target = space + 1;
-	version = memchr(target, ' ', len - (size_t)(target - line));
-	if (version == NULL)
+	if (version == NULL || space == line || !all_are(line, (size_t)(space - line), TOKEN_CHAR))
 		return refuse(f, QUERY_BAD_REQUEST, "the request line is not valid HTTP");
 	if (has_control(line, len) || memchr(line, '\t', len) != NULL)
 		return refuse(f, QUERY_BAD_REQUEST, "the request line has a control character");
@@ -286,18 +274,14 @@ static bool take_content_length(struct http_frame *f, const uint8_t *value, size
 
 	if (f->has_length)
 		return refuse(f, QUERY_BAD_REQUEST, "more than one Content-Length");
-	if (len == 0)
-		return refuse(f, QUERY_BAD_REQUEST, "Content-Length is not a number");
-	for (i = 0; i < len; i++) {
-		if (value[i] < '0' || value[i] > '9')
-			return refuse(f, QUERY_BAD_REQUEST, "Content-Length is not a number");
+	for (i = 0; i < len && value[i] >= '0' && value[i] <= '9'; i++) {
 		if (n > UINT64_MAX / 10 - 10)
 			return refuse(f, QUERY_TOO_LARGE, "the request's body is too large");
 		n = n * 10 + (value[i] - '0');
 	}
 	f->has_length = true;
 	f->content_length = n;
-	return true;
+	return (len > 0 && i == len) || refuse(f, QUERY_BAD_REQUEST, "Content-Length is not a number");
 }
 
 static bool take_transfer_encoding(struct http_frame *f, const uint8_t *value, size_t len)
@@ -437,12 +421,12 @@ static bool check_head(struct http_frame *f)
 		return refuse(f, QUERY_BAD_REQUEST, "the last Transfer-Encoding must be chunked");
 	if (f->has_unknown_transfer)
 		return refuse_as(f, 501, QUERY_BAD_REQUEST, "the only supported Transfer-Encoding is chunked");
-	if (body && (f->method == FRAME_GET || f->method == FRAME_HEAD_ONLY || f->method == FRAME_TRACE))
+	if (body && (f->method == HTTP_GET || f->method == HTTP_HEAD || f->method == HTTP_TRACE))
 		return refuse(f, QUERY_BAD_REQUEST, "this method takes no body");
 	if (body && f->coding == FRAME_UNKNOWN_CODING)
 		return refuse_as(f, 415, QUERY_BAD_REQUEST,
 				 "the body's Content-Encoding is not supported; use gzip, deflate or none");
-	f->is_upload |= f->has_large_path && f->method == FRAME_POST && f->content_length > f->body_bytes_max;
+	f->is_upload |= f->has_large_path && f->method == HTTP_POST && f->content_length > f->body_bytes_max;
 	return check_size(f, f->content_length);
 }
 
@@ -453,7 +437,7 @@ static void end_head(struct http_frame *f)
 	f->left = f->content_length;
 	f->state = f->chunked ? FRAME_CHUNK_SIZE : f->left > 0 ? FRAME_BODY : FRAME_COMPLETE;
 	/* Without a length evhttp would not know where a request ends that keeps its connection. */
-	if (f->chunked || f->coding != FRAME_PLAIN || (f->method == FRAME_POST && !f->has_length && f->has_connection))
+	if (f->chunked || f->coding != FRAME_PLAIN || (f->method == HTTP_POST && !f->has_length && f->has_connection))
 		f->rewrite = true;
 }
 
@@ -484,15 +468,6 @@ static void chunk_size_line(struct http_frame *f, const uint8_t *line, size_t le
 	f->state = size == 0 ? FRAME_TRAILER : FRAME_CHUNK_DATA;
 }
 
-static void trailer_line(struct http_frame *f, const uint8_t *line, size_t len)
-{
-	f->extra_bytes += len;
-	if (len == 0)
-		f->state = FRAME_COMPLETE;
-	else
-		check_header(f, line, len);
-}
-
 /* ---- lines */
 
 /* A whole line without its end. */
@@ -520,7 +495,11 @@ static void take_line(struct http_frame *f, const uint8_t *line, size_t len)
 			refuse(f, QUERY_BAD_REQUEST, "a chunk is longer than its size says");
 		break;
 	default:
-		trailer_line(f, line, len);
+		f->extra_bytes += len;
+		if (len == 0)
+			f->state = FRAME_COMPLETE;
+		else
+			check_header(f, line, len);
 		break;
 	}
 }
@@ -593,7 +572,7 @@ static size_t feed_line(struct http_frame *f, const uint8_t *bytes, size_t len)
 	}
 	buf_put(&f->line, bytes, used);
 	if (f->line.failed) {
-		refuse(f, QUERY_INTERNAL, "out of memory");
+		http_frame_out_of_memory(f);
 		return 0;
 	}
 	if (lf != NULL) {
@@ -626,16 +605,11 @@ size_t http_frame_feed(struct http_frame *f, const void *bytes, size_t len)
 		refuse(f, QUERY_BAD_REQUEST, "this port speaks plain HTTP; the client began with TLS (https)");
 		return 0;
 	}
-	while (used < len && f->state != FRAME_COMPLETE && f->state != FRAME_BAD) {
-		if (f->state == FRAME_BODY || f->state == FRAME_CHUNK_DATA) {
-			if (in_head)
-				break;
+	while (used < len && f->state < (in_head ? FRAME_BODY : FRAME_COMPLETE)) {
+		if (f->state == FRAME_BODY || f->state == FRAME_CHUNK_DATA)
 			used += http_frame_skip(f, len - used);
-		} else if (in_head && f->state == FRAME_CHUNK_SIZE) {
-			break;
-		} else {
+		else
 			used += feed_line(f, p + used, len - used);
-		}
 	}
 	return used;
 }

@@ -34,24 +34,20 @@ enum http_frame_state {
 	FRAME_BAD, /* error says why */
 };
 
-enum http_frame_method {
-	FRAME_OTHER,
-	FRAME_GET,
-	FRAME_HEAD_ONLY,
-	FRAME_POST,
-	FRAME_OPTIONS,
-	FRAME_TRACE,
-	FRAME_CONNECT
+/* Bits, so that a route can name several. */
+enum http_method {
+	HTTP_OTHER,
+	HTTP_GET,
+	HTTP_POST,
+	HTTP_HEAD = 4,
+	HTTP_OPTIONS = 8,
+	HTTP_TRACE = 16,
+	HTTP_CONNECT = 32
 };
 enum http_frame_coding { FRAME_PLAIN, FRAME_GZIP, FRAME_DEFLATE, FRAME_UNKNOWN_CODING };
 
 struct http_frame {
-	size_t head_bytes_max;
-	size_t body_bytes_max;
-	const char *long_paths; /* as in http_options; may be set after http_frame_init() */
-	const struct http_uploads *uploads; /* borrowed; NULL, as at first: there are none */
 	enum http_frame_state state;
-	struct buf line; /* a line of which only a part has come */
 	size_t skipped;  /* bytes of empty lines before the request line */
 	size_t head_bytes;
 	size_t long_line_bytes; /* of a request line to long_paths, which do not count towards head_bytes_max */
@@ -60,7 +56,7 @@ struct http_frame {
 	uint64_t left;       /* of the body or chunk */
 	uint64_t body_bytes;
 	unsigned lines; /* of the head */
-	enum http_frame_method method;
+	enum http_method method;
 	enum http_frame_coding coding; /* Content-Encoding */
 	bool version_1_0;
 	bool is_upload;
@@ -78,7 +74,13 @@ struct http_frame {
 	bool wants_websocket;
 	int status; /* why it is bad: 0, or an HTTP status that says more than that of error's code */
 	uint64_t content_length;
+	/* http_frame_reset() does not zero the rest. */
 	struct query_error error;
+	size_t head_bytes_max;
+	size_t body_bytes_max;
+	const char *long_paths;             /* as in http_options; may be set after http_frame_init() */
+	const struct http_uploads *uploads; /* borrowed; NULL, as at first: there are none */
+	struct buf line;                    /* a line of which only a part has come */
 	char method_name[FRAME_METHOD_MAX + 1];
 };
 
@@ -92,6 +94,7 @@ size_t http_frame_feed(struct http_frame *f, const void *bytes, size_t len);
  * the next one must be seen. */
 size_t http_frame_skip(struct http_frame *f, size_t len);
 
+bool http_frame_out_of_memory(struct http_frame *f); /* makes it FRAME_BAD, and returns false */
 /* Completes a request whose head has come, as one without a body. */
 void http_frame_drop_body(struct http_frame *f);
 

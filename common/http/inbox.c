@@ -11,9 +11,7 @@
 
 enum db_err http_inbox_init(struct http_inbox *inbox, struct errmsg *em)
 {
-	atomic_init(&inbox->top, NULL);
-	atomic_init(&inbox->posting, 0);
-	inbox->fd = wake_create();
+	*inbox = (struct http_inbox){.fd = wake_create()};
 	if (inbox->fd == -1)
 		return errmsg_errno(em, errno, "eventfd");
 	return DB_OK;
@@ -26,9 +24,7 @@ void http_inbox_fini(struct http_inbox *inbox)
 	 * whatever is opened next. */
 	while (atomic_load_explicit(&inbox->posting, memory_order_acquire) > 0)
 		sched_yield();
-	if (inbox->fd != -1)
-		close(inbox->fd);
-	inbox->fd = -1;
+	close(inbox->fd);
 }
 
 void http_inbox_post(struct http_inbox *inbox, struct http_task *task)
@@ -49,7 +45,6 @@ void http_inbox_post(struct http_inbox *inbox, struct http_task *task)
 size_t http_inbox_run(struct http_inbox *inbox)
 {
 	struct http_task *task, *next, *first = NULL;
-	size_t count = 0;
 
 	wake_clear(inbox->fd); /* before the stack is emptied: a post in between wakes again */
 	task = atomic_exchange_explicit(&inbox->top, NULL, memory_order_acquire);
@@ -58,7 +53,14 @@ size_t http_inbox_run(struct http_inbox *inbox)
 		task->next = first;
 		first = task;
 	}
-	for (; first != NULL; first = next, count++) {
+	return http_tasks_run(first);
+}
+
+size_t http_tasks_run(struct http_task *first)
+{
+	size_t count = 0;
+
+	for (struct http_task *next; first != NULL; first = next, count++) {
 		next = first->next; /* run() may free or post the task again */
 		first->run(first);
 		log_set_request_id(NULL); /* whoever it was about */

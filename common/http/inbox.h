@@ -23,5 +23,6 @@ void http_inbox_fini(struct http_inbox *inbox);
 void http_inbox_post(struct http_inbox *inbox, struct http_task *task);
 /* Owner's thread: runs what was there when it was called. Returns how many. */
 size_t http_inbox_run(struct http_inbox *inbox);
+size_t http_tasks_run(struct http_task *first); /* the same for a list of tasks */
 
 #endif

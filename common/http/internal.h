@@ -9,6 +9,7 @@
 
 #include <event2/buffer.h>
 #include <event2/bufferevent.h>
+#include <event2/event_struct.h>
 #include <event2/http.h>
 #include <event2/listener.h>
 #include <pthread.h>
@@ -18,14 +19,13 @@
 
 #include "common/auth/throttle.h"
 #include "common/base/thread.h"
-#include "common/http/addresses.h"
-#include "common/http/frame.h"
 #include "common/http/inbox.h"
 #include "common/http/server.h"
 #include "common/json/number.h"
 #include "common/api/request.h"
 
 #define HTTP_LISTENERS_MAX      4
+#define HTTP_ADDRESS_CHAINS     4096u
 #define HTTP_HOLD               SIZE_MAX /* read watermark that keeps evhttp from its input */
 #define HTTP_STREAM_PENDING_MAX (256u * 1024u)
 #define HTTP_COPY_MAX           2048u       /* replies up to this are copied, longer ones referenced */
@@ -93,11 +93,10 @@ struct http_listener {
 	bool accepting; /* wanted; under server->accept_lock */
 };
 
-struct http_counts {
-	atomic_uint_fast64_t connections_open, connections_total, requests_total, requests_in_flight;
-	atomic_uint_fast64_t replies_by_class[6];
-	atomic_uint_fast64_t connections_evicted_total, connections_refused_total;
-	atomic_uint_fast64_t auth_failures_total, auth_delayed_total, auth_refused_total;
+struct http_addresses {
+	pthread_mutex_t lock; /* guards the chains */
+	uint64_t seed;
+	LIST_HEAD(, http_address) chains[HTTP_ADDRESS_CHAINS];
 };
 
 struct http_worker {
@@ -109,16 +108,16 @@ struct http_worker {
 	struct event_base *base;
 	struct evhttp *http;
 	struct http_inbox inbox;
-	struct event *inbox_event;
+	struct event inbox_event;
 	struct http_task *local_first, **local_last; /* posted by this thread itself */
-	struct event *local_event;                   /* timer of 0 */
-	struct event *sweep_event;
-	struct event *fresh_event;
-	struct event *ready_event; /* made active by hand, as the next: they run after the events of this turn */
-	struct event *flush_event;
-	struct event *delayed_event;  /* timer: the first of delayed is due */
+	struct event local_event;                    /* timer of 0 */
+	struct event sweep_event;
+	struct event fresh_event;
+	struct event ready_event; /* made active by hand, as the next: they run after the events of this turn */
+	struct event flush_event;
+	struct event delayed_event;   /* timer: the first of delayed is due */
 	struct http_request *delayed; /* auth.c; by due_ms */
-	struct event *resume_event;   /* accept again after a pause */
+	struct event resume_event;    /* accept again after a pause */
 	struct http_task accept_task, drain_task, close_task, quit_task;
 	struct evconnlistener *listeners[HTTP_LISTENERS_MAX];
 	bool listening[HTTP_LISTENERS_MAX]; /* wanted, as applied last */
@@ -146,8 +145,7 @@ struct http_worker {
 	uint64_t trace_count; /* requests that were named here */
 	enum db_err start_err;
 	struct errmsg start_em;
-	struct http_counts counts;
-	atomic_uint connections; /* this worker's share, for balancing */
+	struct http_counters counts;
 };
 
 /* How many lines of a kind were written lately. */
@@ -163,7 +161,7 @@ struct http_server {
 	struct http_worker *workers;
 	atomic_uint connections;
 	atomic_size_t body_bytes; /* of large bodies, arriving or being worked on */
-	struct http_addresses *addresses;
+	struct http_addresses addresses;
 	pthread_mutex_t accept_lock;
 	pthread_cond_t accept_cond; /* a worker applied a generation, drained, or started */
 	struct http_listener listeners[HTTP_LISTENERS_MAX];
@@ -198,11 +196,12 @@ struct http_request {
 	uint64_t due_ms;
 	struct throttle_address delayed_address;
 	size_t body_bytes; /* as counted in the server's */
-	enum http_frame_method method;
+	enum http_method method;
 	char method_name[FRAME_METHOD_MAX + 1];
 	char id[QUERY_REQUEST_ID_MAX + 1]; /* trace.c */
 	uint64_t started_us;
 	struct http_stream *stream;
+	bool has_begun, is_chunked; /* the stream's head was sent; its end shows by a last chunk */
 	atomic_bool gone;
 	struct http_request *child; /* its subrequest; NULL: none */
 	/* Of a subrequest. */
@@ -219,13 +218,13 @@ struct http_lent {
 	unsigned count;
 };
 
-static inline void http_count(atomic_uint_fast64_t *counter)
+static inline void http_count(_Atomic uint64_t *counter)
 {
 	/* Only the worker's thread writes: a plain add with an atomic store, no locked instruction. */
 	atomic_store_explicit(counter, atomic_load_explicit(counter, memory_order_relaxed) + 1, memory_order_relaxed);
 }
 
-static inline void http_uncount(atomic_uint_fast64_t *counter)
+static inline void http_uncount(_Atomic uint64_t *counter)
 {
 	atomic_store_explicit(counter, atomic_load_explicit(counter, memory_order_relaxed) - 1, memory_order_relaxed);
 }
@@ -238,10 +237,9 @@ void http_worker_set_idle(struct http_worker *w, bool is_idle);
 void http_worker_conn_closed(struct http_worker *w);
 
 /* accept.c */
-enum db_err http_accept_init(struct http_worker *w, struct errmsg *em);
-void http_accept_fini(struct http_worker *w);
+void http_accept_init(struct http_worker *w);
 void http_accept_show(struct http_worker *w); /* turns the listeners on or off, as wanted and possible */
-void http_accept_pause(struct http_worker *w);
+void http_accept_set_paused(struct http_worker *w, bool paused);
 void http_accept_after(struct http_worker *w);     /* decides whether to go on after a connection came */
 void http_accept_make_room(struct http_worker *w); /* now and then, while connections_max is reached */
 void http_accept_slot_freed(struct http_server *s);
@@ -256,21 +254,28 @@ void http_conn_close(struct http_conn *c);
 void http_conn_set_state(struct http_conn *c, enum http_conn_state state);
 void http_conn_hold(struct http_conn *c, bool on); /* keeps evhttp from its input */
 void http_conn_enable(struct http_conn *c, short what);
-void http_conn_run_ready(struct http_worker *w);
+void http_conn_run_ready(evutil_socket_t fd, short what, void *worker);
 void http_conn_flush_soon(struct http_conn *c); /* at the end of this turn of the loop */
-void http_conn_flush_all(struct http_worker *w);
+void http_conn_flush_all(evutil_socket_t fd, short what, void *worker);
 void http_conn_flush(struct http_conn *c); /* writes at once what the socket takes; may free c */
 void http_conn_set_pending(struct http_conn *c, struct http_request *req);
 void http_conn_set_writing(struct http_conn *c);
-void http_conn_drain(struct http_worker *w);
-void http_conn_close_all(struct http_worker *w);
 
 /* sweep.c */
 void http_conn_sweep(struct http_worker *w);
-bool http_conn_can_evict(struct http_worker *w); /* there is a connection of no use, to be closed when one comes */
-void http_conn_make_room(struct http_worker *w); /* a connection has come, perhaps one too many */
-bool http_conn_evict_of(struct http_worker *w, const struct http_address *address); /* false: there was none to close */
+/* These two look only at the connections of address, unless that is NULL. */
+struct http_conn *http_conn_find_useless(struct http_worker *w, const struct http_address *address);
+bool http_conn_evict(struct http_worker *w, const struct http_address *address); /* false: there was none to close */
 bool http_conn_is_idle(const struct http_conn *c);
+
+/* addresses.c */
+struct http_address *http_addresses_enter(struct http_addresses *t, const struct sockaddr *address);
+void http_addresses_leave(struct http_addresses *t, struct http_address *a);
+unsigned http_address_connections(const struct http_address *a);
+
+/* unpack.c. Fills out, which is empty. BAD_REQUEST: the bytes are not in that coding; TOO_LARGE; INTERNAL. */
+enum query_code http_unpack(struct buf *out, const void *bytes, size_t len, enum http_frame_coding coding,
+			    size_t bytes_max, struct query_error *error);
 
 /* headers.c */
 bool http_header_is_for_evhttp(const void *name, size_t len);
@@ -317,11 +322,10 @@ void http_request_put_headers(struct http_request *req, int status, const char *
 void http_request_take_headers_back(struct evhttp_request *ereq, struct http_lent *lent);
 void http_request_forget(struct http_request *req); /* frees it, evhttp's stays the connection's */
 
-
 /* cors.c */
 const struct config_cors *http_cors_of(const struct http_server *s); /* NULL: no origin is allowed */
 void http_cors_free(struct http_server *s);
-void http_cors_answer(struct http_request *req);                         /* adds the headers of an answer */
+void http_cors_answer(struct http_request *req, const struct config_cors *cors); /* adds its headers */
 void http_cors_preflight(struct http_request *req, const char *methods); /* replies */
 
 /* early_refusal.c. The input has the head of a request, whose body is still to come. */
@@ -329,8 +333,8 @@ void http_refuse_early(struct http_conn *c, struct evbuffer *input);
 
 /* auth.c */
 void http_request_read_header(struct http_request *req); /* sets bearer, role, has_authorization */
-void http_reply_forbidden(struct http_request *req, enum auth_role needed);
-void http_delayed_answer_all(struct http_worker *w);
+void http_refuse_token(struct http_request *req, enum auth_role needed); /* replies with 401 or 403 */
+void http_delayed_answer_until(struct http_worker *w, uint64_t until_ms);
 void http_delayed_due(evutil_socket_t fd, short what, void *worker);
 
 /* trace.c */
@@ -349,7 +353,5 @@ void http_subrequest_end(struct http_request *sub, bool whole); /* frees it */
 void http_stream_pause(struct http_stream *st, bool paused); /* of a subrequest */
 void http_stream_client_gone(struct http_stream *st);
 void http_stream_note_progress(struct http_stream *st); /* the client took something that does not show in the output */
-bool http_stream_has_begun(const struct http_stream *st);         /* its head was sent */
-bool http_stream_is_between_chunks(const struct http_stream *st); /* what comes next is a chunk's size */
 
 #endif

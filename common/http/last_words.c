@@ -121,7 +121,7 @@ void http_conn_refuse(struct http_conn *c, const struct query_error *error)
 	buf_puts(&head, "Connection: close\r\n\r\n");
 	evbuffer_drain(input, evbuffer_get_length(input));
 	evbuffer_add(output, head.data, head.len);
-	if (c->frame.method != FRAME_HEAD_ONLY)
+	if (c->frame.method != HTTP_HEAD)
 		evbuffer_add(output, body.data, body.len);
 	buf_fini(&head);
 	buf_fini(&body);

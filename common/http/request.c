@@ -81,6 +81,7 @@ void http_request_put_headers(struct http_request *req, int status, const char *
 {
 	struct evkeyvalq *headers = evhttp_request_get_output_headers(req->ereq);
 	struct http_worker *w = req->worker;
+	const struct config_cors *cors = http_cors_of(w->server);
 	const atomic_bool *closes = w->server->options.closes;
 
 	assert(status >= 200 && status <= 599);
@@ -96,8 +97,8 @@ void http_request_put_headers(struct http_request *req, int status, const char *
 		evhttp_add_header(headers, "Retry-After", HTTP_RETRY_AFTER_S);
 	if (w->draining || (closes != NULL && atomic_load_explicit(closes, memory_order_relaxed)))
 		evhttp_add_header(headers, "Connection", "close");
-	if (http_cors_of(w->server) != NULL)
-		http_cors_answer(req);
+	if (cors != NULL)
+		http_cors_answer(req, cors);
 }
 
 void http_free_reference(const void *bytes, size_t len, void *arg)
@@ -137,7 +138,7 @@ void http_reply(struct http_request *req, int status, const char *content_type, 
 {
 	struct evhttp_request *ereq = req->ereq;
 	struct http_conn *c = req->conn;
-	bool has_body = req->method != FRAME_HEAD_ONLY;
+	bool has_body = req->method != HTTP_HEAD;
 	struct http_lent lent;
 
 	if (req->parent != NULL) {
@@ -153,7 +154,7 @@ void http_reply(struct http_request *req, int status, const char *content_type, 
 		buf_fini(body);
 		answer_put_error(body, &(struct query_error){.code = QUERY_INTERNAL,
 							     .statement = -1,
-							     .outcome_unknown = req->method == FRAME_POST,
+							     .outcome_unknown = req->method == HTTP_POST,
 							     .message = "out of memory for the answer"});
 		status = 500;
 		content_type = json_type;
@@ -207,20 +208,6 @@ void http_reply_add_header(struct http_request *req, const char *name, const cha
 
 /* --- What it asks. --- */
 
-static enum http_method method_of(const struct http_request *req)
-{
-	switch (req->method) {
-	case FRAME_GET:
-		return HTTP_GET;
-	case FRAME_POST:
-		return HTTP_POST;
-	case FRAME_HEAD_ONLY:
-		return HTTP_HEAD;
-	default:
-		return HTTP_OTHER;
-	}
-}
-
 const char *http_request_method_name(const struct http_request *req)
 {
 	return req->method_name;
@@ -240,12 +227,8 @@ const void *http_request_body(struct http_request *req, size_t *len)
 		*len = req->body_len;
 		return req->body;
 	}
-	*len = evbuffer_get_length(in);
-	if (*len == 0)
-		return "";
-	bytes = evbuffer_pullup(in, -1);
-	if (bytes == NULL)
-		*len = 0; /* out of memory: an empty body, which no handler takes for a request */
+	bytes = evbuffer_pullup(in, -1); /* NULL also without memory: no handler takes an empty body for a request */
+	*len = bytes == NULL ? 0 : evbuffer_get_length(in);
 	return bytes == NULL ? "" : bytes;
 }
 
@@ -310,33 +293,13 @@ static void reply_not_found(struct http_request *req)
 	http_reply_errorf(req, QUERY_NOT_FOUND, "no such path: \"%s\"", req->path);
 }
 
-/* Those of a route, or of the server as a whole ("*"). */
-static void put_methods(char out[48], const struct http_server *s, const struct http_route *route)
-{
-	const struct config_cors *cors = http_cors_of(s);
-	unsigned methods = route != NULL ? route->methods : HTTP_GET | HTTP_HEAD | HTTP_POST;
-
-	snprintf(out, 48, "%s%s%s%s", (methods & HTTP_GET) != 0 ? "GET, " : "",
-		 (methods & HTTP_HEAD) != 0 ? "HEAD, " : "", (methods & HTTP_POST) != 0 ? "POST, " : "",
-		 cors != NULL && config_cors_is_set(cors) ? "OPTIONS, " : "");
-	if (out[0] != '\0')
-		out[strlen(out) - 2] = '\0';
-}
-
-static void reply_wrong_method(struct http_request *req, const char *allow)
-{
-	http_reply_add_header(req, "Allow", allow);
-	http_reply_errorf(req, QUERY_METHOD_NOT_ALLOWED, "%s is not allowed for \"%s\"; use %s",
-			  http_request_method_name(req), req->path, allow);
-}
-
 /* Browsers and probes ask for a page at "/". */
 static void reply_at_root(struct http_request *req)
 {
 	const char *home = req->worker->server->options.home_path, *accept = http_request_header(req, "Accept");
 	struct buf nothing = {0};
 
-	if (home == NULL || (method_of(req) & (HTTP_GET | HTTP_HEAD)) == 0 || accept == NULL ||
+	if (home == NULL || (req->method & (HTTP_GET | HTTP_HEAD)) == 0 || accept == NULL ||
 	    strcasestr(accept, "text/html") == NULL) {
 		reply_not_found(req);
 		return;
@@ -348,16 +311,23 @@ static void reply_at_root(struct http_request *req)
 /* A browser asks with OPTIONS before it lets a page of another origin send its request. */
 static void reply_other_method(struct http_request *req, const struct http_route *route)
 {
-	const struct config_cors *cors = http_cors_of(req->worker->server);
-	char allow[48];
+	bool has_cors = http_cors_of(req->worker->server) != NULL;
+	unsigned methods = route != NULL ? route->methods : HTTP_GET | HTTP_HEAD | HTTP_POST; /* NULL: the path "*" */
+	char list[48] = "";
+	const char *allow = list + strlen(", ");
 
-	put_methods(allow, req->worker->server, route);
-	if (req->method == FRAME_OPTIONS && cors != NULL && config_cors_is_set(cors))
+	snprintf(list, sizeof(list), "%s%s%s%s", (methods & HTTP_GET) != 0 ? ", GET" : "",
+		 (methods & HTTP_HEAD) != 0 ? ", HEAD" : "", (methods & HTTP_POST) != 0 ? ", POST" : "",
+		 has_cors ? ", OPTIONS" : "");
+	if (req->method == HTTP_OPTIONS && has_cors) {
 		http_cors_preflight(req, allow);
-	else if (strcmp(req->path, "/") == 0)
+	} else if (strcmp(req->path, "/") == 0) {
 		reply_at_root(req);
-	else
-		reply_wrong_method(req, allow);
+	} else {
+		http_reply_add_header(req, "Allow", allow);
+		http_reply_errorf(req, QUERY_METHOD_NOT_ALLOWED, "%s is not allowed for \"%s\"; use %s",
+				  req->method_name, req->path, allow);
+	}
 }
 
 /* All bodies here are texts, and handlers know UTF-8. False: it has been answered. */
@@ -417,19 +387,14 @@ static void dispatch(struct http_request *req)
 		reply_not_found(req);
 		return;
 	}
-	if (route == NULL || (route->methods & method_of(req)) == 0) {
+	if (route == NULL || (route->methods & req->method) == 0) {
 		reply_other_method(req, route);
 		return;
 	}
 	http_request_read_header(req);
-	if (!http_request_is_allowed(req, route) || req->conn->has_unread_body) {
-		if (req->role != AUTH_NONE && req->role < route->role)
-			http_reply_forbidden(req, route->role);
-		else
-			http_reply_unauthorized(req);
-		return;
-	}
-	if (read_text(req))
+	if (!http_request_is_allowed(req, route) || req->conn->has_unread_body)
+		http_refuse_token(req, route->role);
+	else if (read_text(req))
 		route->handle(s->options.arg, req);
 }
 
@@ -439,15 +404,11 @@ void http_request_arrived(struct evhttp_request *ereq, void *worker)
 	struct http_worker *w = worker;
 	struct http_conn *c = w->parsing;
 	struct evhttp_connection *evcon = evhttp_request_get_connection(ereq);
-	struct http_request *req;
+	/* calloc() would bypass the thread's cache of free blocks. */
+	struct http_request *req = c != NULL && c->evcon == evcon ? malloc(sizeof(*req)) : NULL;
 
-	if (c == NULL || c->evcon != evcon) {
-		evhttp_connection_free(evcon); /* conn.c had no memory to watch over it */
-		return;
-	}
-	req = malloc(sizeof(*req)); /* calloc() bypasses the thread's cache of free blocks */
 	if (req == NULL) {
-		evhttp_connection_free(evcon);
+		evhttp_connection_free(evcon); /* there is no memory, or conn.c had none to watch over it */
 		return;
 	}
 	*req = (struct http_request){.worker = w, .conn = c, .ereq = ereq, .headers = c->headers, .upload = c->upload};
@@ -457,7 +418,6 @@ void http_request_arrived(struct evhttp_request *ereq, void *worker)
 	req->method = c->frame.method;
 	memcpy(req->method_name, c->frame.method_name, sizeof(req->method_name));
 	req->started_us = clock_mono_us();
-	atomic_init(&req->gone, false);
 	http_count(&w->counts.requests_total);
 	http_count(&w->counts.requests_in_flight);
 	http_trace_begin(req);

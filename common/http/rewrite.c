@@ -10,15 +10,13 @@
 
 #include <string.h>
 
-#include "common/http/unpack.h"
-
 static void put_request_line(struct buf *out, const struct http_frame *f, const uint8_t *line, size_t len)
 {
 	const uint8_t *target = (const uint8_t *)memchr(line, ' ', len) + 1;
 	size_t path_len = (size_t)((const uint8_t *)memchr(target, ' ', len - (size_t)(target - line)) - target);
 	const uint8_t *path = http_target_path(target, &path_len);
 
-	buf_puts(out, f->method == FRAME_GET ? "GET " : f->method == FRAME_HEAD_ONLY ? "HEAD " : "POST ");
+	buf_puts(out, f->method == HTTP_GET ? "GET " : f->method == HTTP_HEAD ? "HEAD " : "POST ");
 	if (path_len == 0 || path[0] == '?') /* of an URL that ends with the host */
 		buf_puts(out, "/");
 	buf_put(out, path, path_len);
@@ -71,13 +69,11 @@ static size_t join_chunks(uint8_t *body)
 /* Puts head and body into request. False: f->error says why not. */
 static bool make_request(struct evbuffer *request, struct http_frame *f, uint8_t *bytes)
 {
-	size_t len = (size_t)f->content_length, unpacked_len;
 	uint8_t *body = bytes + f->head_bytes;
+	size_t len = f->chunked ? join_chunks(body) : (size_t)f->content_length;
 	struct buf head = {0}, unpacked = {0};
-	bool ok = true;
+	bool ok;
 
-	if (f->chunked)
-		len = join_chunks(body);
 	if (f->coding != FRAME_PLAIN && len > 0) {
 		if (http_unpack(&unpacked, body, len, f->coding, f->body_bytes_max, &f->error) != QUERY_OK) {
 			buf_fini(&unpacked);
@@ -86,22 +82,22 @@ static bool make_request(struct evbuffer *request, struct http_frame *f, uint8_t
 		len = unpacked.len;
 	}
 	put_head(&head, f, bytes);
-	if (f->method != FRAME_GET && f->method != FRAME_HEAD_ONLY)
+	if (f->method != HTTP_GET && f->method != HTTP_HEAD)
 		buf_printf(&head, "Content-Length: %zu\r\n", len);
 	buf_puts(&head, "\r\n");
 	f->head_bytes = head.len;
 	ok = !head.failed && evbuffer_add(request, head.data, head.len) == 0;
 	if (ok && unpacked.len > 0) {
-		body = buf_take(&unpacked, &unpacked_len);
-		ok = evbuffer_add_reference(request, body, unpacked_len, http_free_reference, NULL) == 0;
+		body = buf_take(&unpacked, &len);
+		ok = evbuffer_add_reference(request, body, len, http_free_reference, NULL) == 0;
 		if (!ok)
-			http_free_reference(body, unpacked_len, NULL);
+			http_free_reference(body, len, NULL);
 	} else if (ok && len > 0) {
 		ok = evbuffer_add(request, body, len) == 0;
 	}
 	buf_fini(&unpacked);
 	buf_fini(&head);
-	return ok || query_error_set(&f->error, QUERY_INTERNAL, "out of memory") == QUERY_OK;
+	return ok || http_frame_out_of_memory(f);
 }
 
 bool http_rewrite(struct http_conn *c)
@@ -109,12 +105,8 @@ bool http_rewrite(struct http_conn *c)
 	struct evbuffer *input = bufferevent_get_input(c->bev), *request = evbuffer_new();
 	size_t len = (size_t)c->frame.wire_bytes;
 	uint8_t *bytes = request == NULL ? NULL : evbuffer_pullup(input, (ev_ssize_t)len);
-	bool ok = false;
+	bool ok = bytes != NULL ? make_request(request, &c->frame, bytes) : http_frame_out_of_memory(&c->frame);
 
-	if (bytes == NULL)
-		query_error_set(&c->frame.error, QUERY_INTERNAL, "out of memory");
-	else
-		ok = make_request(request, &c->frame, bytes);
 	if (ok) {
 		/* on_input() must not count these bytes as new ones of the client. */
 		evbuffer_cb_clear_flags(input, c->input_cb, EVBUFFER_CB_ENABLED);

@@ -36,7 +36,7 @@ static void fill_defaults(struct http_options *o)
 		o->idle_timeout_ms = 60000;
 }
 
-static void join_workers(struct http_server *s)
+static void destroy(struct http_server *s)
 {
 	unsigned i;
 
@@ -44,17 +44,13 @@ static void join_workers(struct http_server *s)
 		http_worker_post(&s->workers[i], &s->workers[i].quit_task);
 	for (i = 0; i < s->worker_count; i++)
 		http_worker_join(&s->workers[i]);
-}
-
-static void destroy(struct http_server *s)
-{
 	pthread_cond_destroy(&s->accept_cond);
 	pthread_mutex_destroy(&s->accept_lock);
 	pthread_mutex_destroy(&s->throttle_lock);
 	pthread_mutex_destroy(&s->failures_lock);
+	pthread_mutex_destroy(&s->addresses.lock);
 	http_cors_free(s);
-	throttle_free(s->throttle);
-	http_addresses_free(s->addresses);
+	free(s->throttle);
 	free(s->workers);
 	free(s);
 }
@@ -62,9 +58,7 @@ static void destroy(struct http_server *s)
 enum db_err http_server_create(struct http_server **out, const struct http_options *options, struct errmsg *em)
 {
 	struct http_server *s = calloc(1, sizeof(*s));
-	uint64_t seed = 0;
 	enum db_err err;
-	unsigned i;
 
 	*out = NULL;
 	if (s == NULL)
@@ -75,30 +69,22 @@ enum db_err http_server_create(struct http_server **out, const struct http_optio
 	pthread_mutex_init(&s->accept_lock, NULL);
 	pthread_cond_init(&s->accept_cond, NULL);
 	pthread_mutex_init(&s->failures_lock, NULL);
+	pthread_mutex_init(&s->addresses.lock, NULL);
 	err = http_trace_init(s, em);
-	if (err != DB_OK)
-		goto destroy;
 	s->workers = calloc(s->options.worker_count, sizeof(*s->workers));
-	if (getentropy(&seed, sizeof(seed)) == 0)
-		s->throttle = throttle_create(seed);
-	s->addresses = http_addresses_create(seed);
-	if (s->workers == NULL || s->throttle == NULL || s->addresses == NULL ||
-	    (options->cors != NULL && http_server_set_cors(s, options->cors) != DB_OK)) {
+	if (getentropy(&s->addresses.seed, sizeof(s->addresses.seed)) == 0)
+		s->throttle = throttle_create(s->addresses.seed);
+	if (err == DB_OK && (s->workers == NULL || s->throttle == NULL ||
+			     (options->cors != NULL && http_server_set_cors(s, options->cors) != DB_OK)))
 		err = errmsg_set(em, DB_NOMEM, "HTTP server: out of memory");
-		goto destroy;
+	while (err == DB_OK && s->worker_count < s->options.worker_count) {
+		err = http_worker_start(&s->workers[s->worker_count], s, s->worker_count, em);
+		s->worker_count += err == DB_OK;
 	}
-	for (i = 0; i < s->options.worker_count; i++) {
-		err = http_worker_start(&s->workers[i], s, i, em);
-		if (err != DB_OK)
-			goto join;
-		s->worker_count = i + 1;
-	}
-	*out = s;
-	return DB_OK;
-join:
-	join_workers(s);
-destroy:
-	destroy(s);
+	if (err == DB_OK)
+		*out = s;
+	else
+		destroy(s);
 	return err;
 }
 
@@ -130,9 +116,7 @@ enum db_err http_server_listen(struct http_server *s, int fd, bool accepting, in
 		return errmsg_set(em, DB_FULL, "an HTTP server has at most %d listeners", HTTP_LISTENERS_MAX);
 	}
 	*listener = (int)s->listener_count;
-	s->listeners[s->listener_count].fd = fd;
-	s->listeners[s->listener_count].accepting = accepting;
-	s->listener_count++;
+	s->listeners[s->listener_count++] = (struct http_listener){fd, accepting};
 	http_accept_sync(s);
 	err = s->listen_err;
 	pthread_mutex_unlock(&s->accept_lock);
@@ -158,14 +142,6 @@ static bool all_drained(const struct http_server *s)
 	return true;
 }
 
-static void wait_drained(struct http_server *s, uint64_t deadline_ms)
-{
-	pthread_mutex_lock(&s->accept_lock);
-	while (!all_drained(s) && clock_wait(&s->accept_cond, &s->accept_lock, deadline_ms * 1000))
-		;
-	pthread_mutex_unlock(&s->accept_lock);
-}
-
 void http_server_stop(struct http_server *s, uint64_t grace_ms)
 {
 	uint64_t deadline_ms = clock_mono_ms() + grace_ms;
@@ -180,14 +156,13 @@ void http_server_stop(struct http_server *s, uint64_t grace_ms)
 	for (i = 0; i < s->listener_count; i++)
 		s->listeners[i].accepting = false;
 	http_accept_sync(s);
-	pthread_mutex_unlock(&s->accept_lock);
 
 	for (i = 0; i < s->worker_count; i++)
 		http_worker_post(&s->workers[i], &s->workers[i].drain_task);
-	wait_drained(s, deadline_ms);
+	while (!all_drained(s) && clock_wait(&s->accept_cond, &s->accept_lock, deadline_ms * 1000))
+		;
 	for (i = 0; i < s->worker_count; i++)
 		http_worker_post(&s->workers[i], &s->workers[i].close_task);
-	pthread_mutex_lock(&s->accept_lock);
 	while (!all_drained(s))
 		pthread_cond_wait(&s->accept_cond, &s->accept_lock);
 	pthread_mutex_unlock(&s->accept_lock);
@@ -202,31 +177,27 @@ void http_server_free(struct http_server *s)
 	while (s->streams > 0) /* their clients are gone: producers learn it with their next write */
 		pthread_cond_wait(&s->accept_cond, &s->accept_lock);
 	pthread_mutex_unlock(&s->accept_lock);
-	join_workers(s);
 	destroy(s);
 }
 
 void http_server_get_counters(struct http_server *s, struct http_counters *out)
 {
-	const struct http_counts *c;
+	const struct http_counters *c;
 	unsigned i, class;
 
 	memset(out, 0, sizeof(*out));
 	for (i = 0; i < s->worker_count; i++) {
 		c = &s->workers[i].counts;
-		out->connections_open += atomic_load_explicit(&c->connections_open, memory_order_relaxed);
-		out->connections_total += atomic_load_explicit(&c->connections_total, memory_order_relaxed);
-		out->requests_total += atomic_load_explicit(&c->requests_total, memory_order_relaxed);
-		out->requests_in_flight += atomic_load_explicit(&c->requests_in_flight, memory_order_relaxed);
-		out->connections_evicted_total +=
-		    atomic_load_explicit(&c->connections_evicted_total, memory_order_relaxed);
-		out->connections_refused_total +=
-		    atomic_load_explicit(&c->connections_refused_total, memory_order_relaxed);
-		out->auth_failures_total += atomic_load_explicit(&c->auth_failures_total, memory_order_relaxed);
-		out->auth_delayed_total += atomic_load_explicit(&c->auth_delayed_total, memory_order_relaxed);
-		out->auth_refused_total += atomic_load_explicit(&c->auth_refused_total, memory_order_relaxed);
+		out->connections_open += c->connections_open;
+		out->connections_total += c->connections_total;
+		out->requests_total += c->requests_total;
+		out->requests_in_flight += c->requests_in_flight;
+		out->connections_evicted_total += c->connections_evicted_total;
+		out->connections_refused_total += c->connections_refused_total;
+		out->auth_failures_total += c->auth_failures_total;
+		out->auth_delayed_total += c->auth_delayed_total;
+		out->auth_refused_total += c->auth_refused_total;
 		for (class = 0; class < 6; class ++)
-			out->replies_by_class[class] +=
-			    atomic_load_explicit(&c->replies_by_class[class], memory_order_relaxed);
+			out->replies_by_class[class] += c->replies_by_class[class];
 	}
 }

@@ -20,14 +20,12 @@
 #include "common/auth/tls.h"
 #include "common/base/buf.h"
 #include "common/base/err.h"
-#include "common/http/upload.h"
+#include "common/http/frame.h"
 #include "common/api/answer.h"
 
 struct http_server;
 struct http_worker;
 struct http_request;
-
-enum http_method { HTTP_GET = 1, HTTP_POST = 2, HTTP_HEAD = 4, HTTP_OTHER = 8 };
 
 enum http_access {
 	HTTP_OPEN,          /* no token asked */
@@ -90,13 +88,13 @@ void http_server_free(struct http_server *s);
 enum db_err http_server_set_cors(struct http_server *s, const struct config_cors *cors);
 
 struct http_counters {
-	uint64_t connections_open, connections_total, requests_total, requests_in_flight;
-	uint64_t replies_by_class[6];       /* index 2: 2xx … 5: 5xx */
-	uint64_t connections_evicted_total; /* idle or slow ones, closed to make room for others */
-	uint64_t connections_refused_total; /* with 429, for their address had too many */
-	uint64_t auth_failures_total;       /* requests without a valid token */
-	uint64_t auth_delayed_total;        /* of these: answered late, for there were many from that address */
-	uint64_t auth_refused_total;        /* of these: answered with 429, for too many were waiting */
+	_Atomic uint64_t connections_open, connections_total, requests_total, requests_in_flight;
+	_Atomic uint64_t replies_by_class[6];       /* index 2: 2xx … 5: 5xx */
+	_Atomic uint64_t connections_evicted_total; /* idle or slow ones, closed to make room for others */
+	_Atomic uint64_t connections_refused_total; /* with 429, for their address had too many */
+	_Atomic uint64_t auth_failures_total;       /* requests without a valid token */
+	_Atomic uint64_t auth_delayed_total;        /* of these: answered late, for there were many from that address */
+	_Atomic uint64_t auth_refused_total;        /* of these: answered with 429, for too many were waiting */
 };
 void http_server_get_counters(struct http_server *s, struct http_counters *out);
 

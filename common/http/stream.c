@@ -40,11 +40,8 @@ struct http_stream {
 	struct http_request *req; /* the worker's; its `gone` is anybody's */
 	struct evbuffer *chunk;   /* the worker's */
 	int status;
-	char *content_type;
 	bool (*retry)(struct http_request *req, const struct query_error *error);
-	bool started;         /* the worker's: the head was sent */
-	bool chunked;         /* the worker's: its end shows by a last chunk */
-	bool has_length;      /* Content-Length was announced: it shows by that */
+	bool has_length;      /* Content-Length was announced */
 	pthread_mutex_t lock; /* guards what follows */
 	pthread_cond_t room;
 	struct pieces pieces;
@@ -62,6 +59,7 @@ struct http_stream {
 	void *wakeup_arg;
 	enum stream_end end;
 	struct query_error error; /* STREAM_ERROR */
+	char content_type[];
 };
 
 static void free_pieces(struct pieces *pieces)
@@ -76,25 +74,21 @@ static void free_pieces(struct pieces *pieces)
 }
 
 /* The server is not freed while a producer may still call (http_server_free()). */
-static void count_stream(struct http_server *s, bool one_more)
+static void count_stream(struct http_server *s, int change)
 {
 	pthread_mutex_lock(&s->accept_lock);
-	if (one_more)
-		s->streams++;
-	else
-		s->streams--;
+	s->streams += change;
 	pthread_cond_broadcast(&s->accept_cond);
 	pthread_mutex_unlock(&s->accept_lock);
 }
 
 static void stream_free(struct http_stream *st)
 {
-	count_stream(st->worker->server, false);
+	count_stream(st->worker->server, -1);
 	free_pieces(&st->pieces);
 	pthread_cond_destroy(&st->room);
 	pthread_mutex_destroy(&st->lock);
 	evbuffer_free(st->chunk);
-	free(st->content_type);
 	free(st);
 }
 
@@ -165,24 +159,14 @@ static void http_stream_on_output(struct evbuffer *output, const struct evbuffer
 	pthread_mutex_unlock(&st->lock);
 }
 
-bool http_stream_has_begun(const struct http_stream *st)
-{
-	return st->started;
-}
-
-bool http_stream_is_between_chunks(const struct http_stream *st)
-{
-	return st->started && st->chunked;
-}
-
 static void start(struct http_stream *st)
 {
 	struct http_request *req = st->req;
 	struct http_conn *c = req->conn;
 	struct http_lent lent;
 
-	st->started = true;
-	st->chunked = !c->frame.version_1_0 && req->method != FRAME_HEAD_ONLY && !st->has_length;
+	st->req->has_begun = true;
+	st->req->is_chunked = !c->frame.version_1_0 && req->method != HTTP_HEAD && !st->has_length;
 	http_conn_set_reset(c, c->frame.version_1_0); /* until the whole response is written */
 	if (c->frame.version_1_0) /* or evhttp would promise to keep the connection, and a Content-Length of 0 */
 		evhttp_remove_header(evhttp_request_get_input_headers(req->ereq), "Connection");
@@ -196,7 +180,7 @@ static void start(struct http_stream *st)
 /* Returns false if memory ran out; the caller then still owns bytes. */
 static bool put_chunk(struct http_stream *st, const void *bytes, size_t len, http_release release, void *arg)
 {
-	if (!st->started)
+	if (!st->req->has_begun)
 		start(st);
 	if (evbuffer_add_reference(st->chunk, bytes, len, release, arg) != 0)
 		return false;
@@ -213,7 +197,7 @@ static bool send_pieces(struct http_stream *st, struct pieces *pieces)
 
 	if (st->req->parent != NULL) {
 		STAILQ_FOREACH(piece, pieces, entry) {
-			st->started = true;
+			st->req->has_begun = true;
 			http_subrequest_deliver(st->req, piece->bytes, piece->len);
 		}
 		return true;
@@ -224,7 +208,7 @@ static bool send_pieces(struct http_stream *st, struct pieces *pieces)
 		STAILQ_REMOVE_HEAD(pieces, entry);
 		free(piece);
 	}
-	if (st->started) {
+	if (st->req->has_begun) {
 		http_conn_watch(st->req->conn);
 		http_conn_flush(st->req->conn);
 	}
@@ -243,18 +227,17 @@ static void detach(struct http_stream *st)
 
 static void finish_whole(struct http_stream *st)
 {
-	struct evhttp_request *ereq = st->req->ereq;
 	struct http_conn *c = st->req->conn;
 
-	if (!st->started)
+	if (!st->req->has_begun)
 		start(st);
 	if (st->worker->draining) /* Close the connection, or it would delay the stop. */
-		evhttp_add_header(evhttp_request_get_output_headers(ereq), "Connection", "close");
+		http_reply_add_header(st->req, "Connection", "close");
 	detach(st);
 	http_conn_set_writing(c);
+	if (st->req->is_chunked)
+		evhttp_send_reply_end(st->req->ereq); /* adds the last chunk */
 	http_request_forget(st->req);
-	if (st->chunked)
-		evhttp_send_reply_end(ereq); /* adds the last chunk */
 	http_conn_watch(c);
 	http_conn_flush(c);
 }
@@ -263,7 +246,7 @@ static void finish_broken(struct http_stream *st)
 {
 	struct http_conn *c = st->req->conn;
 
-	if (!st->started) {
+	if (!st->req->has_begun) {
 		http_conn_close(c);
 		http_request_drop(st->req);
 		return;
@@ -277,11 +260,11 @@ static void finish(struct http_stream *st, enum stream_end end)
 {
 	struct http_request *req = st->req;
 
-	if (req->parent != NULL && (end != STREAM_ERROR || st->started)) {
+	if (req->parent != NULL && (end != STREAM_ERROR || st->req->has_begun)) {
 		http_subrequest_end(req, end == STREAM_WHOLE);
 	} else if (req->parent == NULL && req->conn == NULL) {
 		http_request_drop(req);
-	} else if (end == STREAM_ERROR && !st->started) {
+	} else if (end == STREAM_ERROR && !st->req->has_begun) {
 		evhttp_remove_header(evhttp_request_get_output_headers(req->ereq), "Content-Length");
 		req->stream = NULL;
 		if (st->retry == NULL || st->worker->draining || !st->retry(req, &st->error))
@@ -296,13 +279,8 @@ static void finish(struct http_stream *st, enum stream_end end)
 	stream_free(st);
 }
 
-static void note_stalled(struct http_stream *st)
-{
-	struct query_error error = {0};
-
-	query_error_set(&error, QUERY_TIMEOUT, "the client does not read its answer: the connection is closed");
-	http_trace_failed(st->req, &error);
-}
+static const struct query_error not_read = {.code = QUERY_TIMEOUT,
+					    .message = "the client does not read its answer: the connection is closed"};
 
 static void run_stream(struct http_task *task)
 {
@@ -323,7 +301,7 @@ static void run_stream(struct http_task *task)
 		http_conn_close(st->req->conn); /* no memory */
 	free_pieces(&pieces);
 	if (stalled && st->req->conn != NULL) {
-		note_stalled(st);
+		http_trace_failed(st->req, &not_read);
 		http_conn_close(st->req->conn);
 	}
 
@@ -348,20 +326,14 @@ static void run_stream(struct http_task *task)
 
 enum db_err http_stream_create(struct http_stream **out, struct http_request *req, int status, const char *content_type)
 {
-	struct http_stream *st = calloc(1, sizeof(*st));
+	struct http_stream *st = calloc(1, sizeof(*st) + strlen(content_type) + 1);
 
 	*out = NULL;
-	if (st == NULL)
-		return DB_NOMEM;
-	st->content_type = strdup(content_type);
-	st->chunk = evbuffer_new();
-	if (st->content_type == NULL || st->chunk == NULL) {
-		if (st->chunk != NULL)
-			evbuffer_free(st->chunk);
-		free(st->content_type);
+	if (st == NULL || (st->chunk = evbuffer_new()) == NULL) {
 		free(st);
 		return DB_NOMEM;
 	}
+	strcpy(st->content_type, content_type);
 	pthread_mutex_init(&st->lock, NULL);
 	pthread_cond_init(&st->room, NULL);
 	st->task.run = run_stream;
@@ -374,7 +346,7 @@ enum db_err http_stream_create(struct http_stream **out, struct http_request *re
 	st->client_gone = req->conn == NULL;
 	st->progress_ms = clock_mono_ms();
 	req->stream = st;
-	count_stream(st->worker->server, true);
+	count_stream(st->worker->server, 1);
 	*out = st;
 	return DB_OK;
 }
@@ -393,38 +365,6 @@ static void post_and_unlock(struct http_stream *st)
 		http_worker_post(w, &st->task);
 }
 
-/* Takes bytes, also on an error. *out is NULL when there are none, for an empty chunk would end the answer. */
-static enum db_err make_piece(struct piece **out, uint8_t *bytes, size_t len)
-{
-	struct piece *piece;
-
-	*out = NULL;
-	if (len == 0) {
-		free(bytes);
-		return DB_OK;
-	}
-	piece = calloc(1, sizeof(*piece));
-	if (piece == NULL || bytes == NULL) {
-		free(piece);
-		free(bytes);
-		return DB_NOMEM;
-	}
-	piece->bytes = bytes;
-	piece->len = len;
-	*out = piece;
-	return DB_OK;
-}
-
-/* Lock held. */
-static void enqueue(struct http_stream *st, struct piece *piece)
-{
-	if (st->queued + st->in_output == 0)
-		st->progress_ms = clock_mono_ms();
-	STAILQ_INSERT_TAIL(&st->pieces, piece, entry);
-	memory_hold_response(piece->len);
-	st->queued += piece->len;
-}
-
 /* Lock held. Why no more is taken, if so. Giving up ends the connection, so the client's going does not hide it. */
 static enum db_err refusal(const struct http_stream *st)
 {
@@ -433,45 +373,31 @@ static enum db_err refusal(const struct http_stream *st)
 	return st->client_gone ? DB_CLOSED : DB_OK;
 }
 
-/* Lock held. Waits until there is room; false when the client took nothing for stall_ms. */
-static bool wait_for_room(struct http_stream *st, uint64_t stall_ms)
-{
-	uint64_t deadline_ms;
-
-	while (st->queued + st->in_output > HTTP_STREAM_PENDING_MAX && refusal(st) == DB_OK) {
-		deadline_ms = st->progress_ms + stall_ms;
-		if (clock_mono_ms() >= deadline_ms)
-			return false;
-		clock_wait(&st->room, &st->lock, deadline_ms * 1000);
-	}
-	return true;
-}
-
 /* Takes b's content for the worker, however much waits already. */
 static enum db_err hand_over(struct http_stream *st, struct buf *b)
 {
-	bool failed = b->failed;
+	enum db_err err = b->failed ? DB_NOMEM : DB_OK;
 	struct piece *piece;
-	enum db_err err;
-	uint8_t *bytes;
-	size_t len = 0;
 
-	bytes = buf_take(b, &len);
-	buf_fini(b);
-	if (failed)
-		return DB_NOMEM;
-	err = make_piece(&piece, bytes, len);
-	if (piece == NULL)
+	if (err != DB_OK || b->len == 0) { /* an empty chunk would end the answer */
+		buf_fini(b);
 		return err;
+	}
+	piece = calloc(1, sizeof(*piece));
 	pthread_mutex_lock(&st->lock);
-	err = refusal(st);
+	err = piece != NULL ? refusal(st) : DB_NOMEM;
 	if (err != DB_OK) {
 		pthread_mutex_unlock(&st->lock);
-		free(piece->bytes);
+		buf_fini(b);
 		free(piece);
 		return err;
 	}
-	enqueue(st, piece);
+	if (st->queued + st->in_output == 0)
+		st->progress_ms = clock_mono_ms();
+	piece->bytes = buf_take(b, &piece->len);
+	STAILQ_INSERT_TAIL(&st->pieces, piece, entry);
+	memory_hold_response(piece->len);
+	st->queued += piece->len;
 	post_and_unlock(st);
 	return DB_OK;
 }
@@ -485,12 +411,14 @@ enum db_err http_stream_write(struct http_stream *st, struct buf *b, uint64_t st
 	if (err != DB_OK || is_empty)
 		return err;
 	pthread_mutex_lock(&st->lock);
-	if (!wait_for_room(st, stall_ms)) {
-		st->stalled = true;
-		post_and_unlock(st);
-		return DB_TIMEOUT;
+	while ((err = refusal(st)) == DB_OK && st->queued + st->in_output > HTTP_STREAM_PENDING_MAX) {
+		if (clock_mono_ms() >= st->progress_ms + stall_ms) {
+			st->stalled = true;
+			post_and_unlock(st);
+			return DB_TIMEOUT;
+		}
+		clock_wait(&st->room, &st->lock, (st->progress_ms + stall_ms) * 1000);
 	}
-	err = refusal(st);
 	pthread_mutex_unlock(&st->lock);
 	return err;
 }
@@ -505,7 +433,6 @@ void http_stream_give_up(struct http_stream *st)
 
 enum db_err http_stream_try_write(struct http_stream *st, const void *bytes, size_t len)
 {
-	struct piece *piece;
 	enum db_err err = DB_OK;
 	uint8_t *copy;
 
@@ -521,15 +448,9 @@ enum db_err http_stream_try_write(struct http_stream *st, const void *bytes, siz
 	if (err != DB_OK || len == 0)
 		return err;
 	copy = malloc(len);
-	if (copy != NULL)
-		memcpy(copy, bytes, len);
-	err = make_piece(&piece, copy, len);
-	if (piece == NULL)
-		return err;
-	pthread_mutex_lock(&st->lock);
-	enqueue(st, piece);
-	post_and_unlock(st);
-	return DB_OK;
+	if (copy == NULL)
+		return DB_NOMEM;
+	return hand_over(st, &(struct buf){.data = memcpy(copy, bytes, len), .len = len, .cap = len});
 }
 
 enum db_err http_stream_put(struct http_stream *st, struct buf *b)

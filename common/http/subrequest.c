@@ -23,6 +23,7 @@ struct http_request *http_subrequest_create(struct http_request *parent, const v
 	sub->body_len = len;
 	sub->handler = *handler;
 	sub->stream = NULL;
+	sub->has_begun = false;
 	if (sub->role > role_max)
 		sub->role = role_max;
 	parent->child = sub;

@@ -24,25 +24,19 @@ static bool is_of_no_use(const struct http_conn *c)
 	return c->worker->now_ms >= c->since_ms + HTTP_EVICT_MS;
 }
 
-static void evict(struct http_conn *c)
-{
-	http_count(&c->worker->counts.connections_evicted_total);
-	http_conn_close(c);
-}
-
 /* The connection to close for a new one, looked for among those that have been of no use for the longest: one of the
  * address with the most connections, and of these rather an idle one than one that is sending. NULL: there is none. */
-static struct http_conn *find_useless(struct http_worker *w)
+struct http_conn *http_conn_find_useless(struct http_worker *w, const struct http_address *address)
 {
 	struct http_conn *c, *best = NULL;
 	unsigned looked = 0, count, best_count = 0;
 
 	TAILQ_FOREACH_REVERSE(c, &w->conns, http_conns, entry) {
-		if (looked++ >= EVICT_LOOKS && best != NULL)
+		if (looked++ >= EVICT_LOOKS && best != NULL && (address == NULL || http_conn_is_idle(best)))
 			break;
-		if (!is_of_no_use(c))
+		if (!is_of_no_use(c) || (address != NULL && c->address != address))
 			continue;
-		count = http_address_connections(c->address);
+		count = address == NULL ? http_address_connections(c->address) : 0;
 		if (best == NULL || count > best_count ||
 		    (count == best_count && http_conn_is_idle(c) && !http_conn_is_idle(best))) {
 			best = c;
@@ -52,35 +46,15 @@ static struct http_conn *find_useless(struct http_worker *w)
 	return best;
 }
 
-bool http_conn_can_evict(struct http_worker *w)
+bool http_conn_evict(struct http_worker *w, const struct http_address *address)
 {
-	return find_useless(w) != NULL;
-}
+	struct http_conn *c = http_conn_find_useless(w, address);
 
-void http_conn_make_room(struct http_worker *w)
-{
-	struct http_conn *c;
-
-	if (atomic_load(&w->server->connections) <= w->server->options.connections_max)
-		return;
-	c = find_useless(w);
-	if (c != NULL)
-		evict(c);
-}
-
-bool http_conn_evict_of(struct http_worker *w, const struct http_address *address)
-{
-	struct http_conn *c, *best = NULL;
-
-	TAILQ_FOREACH_REVERSE(c, &w->conns, http_conns, entry) {
-		if (best != NULL && http_conn_is_idle(best))
-			break;
-		if (c->address == address && is_of_no_use(c) && (best == NULL || http_conn_is_idle(c)))
-			best = c;
-	}
-	if (best != NULL)
-		evict(best);
-	return best != NULL;
+	if (c == NULL)
+		return false;
+	http_count(&w->counts.connections_evicted_total);
+	http_conn_close(c);
+	return true;
 }
 
 /* --- Deadlines. --- */

@@ -139,9 +139,8 @@ void http_trace_failed(struct http_request *req, const struct query_error *error
 	enum log_level level = level_of(req, error->code);
 	char skipped[24];
 	char path[LOGGED_PATH_MAX];
-	struct log_field fields[5] = {{"method", http_request_method_name(req)},
-				      {"path", path_for_log(req, path)},
-				      {"code", query_code_name(error->code)}};
+	struct log_field fields[5] = {
+	    {"method", req->method_name}, {"path", path_for_log(req, path)}, {"code", query_code_name(error->code)}};
 	uint64_t left_out = 0;
 	size_t count = 3;
 
@@ -168,9 +167,7 @@ void http_trace_answered(struct http_request *req, int status)
 	snprintf(ms, sizeof(ms), "%" PRIu64 ".%03u", us / 1000, (unsigned)(us % 1000));
 	log_set_request_id(req->id);
 	log_event(LOG_LEVEL_DEBUG, "request answered",
-		  (const struct log_field[]){{"method", http_request_method_name(req)},
-					     {"path", path_for_log(req, path)},
-					     {"status", code},
-					     {"ms", ms}},
+		  (const struct log_field[]){
+		      {"method", req->method_name}, {"path", path_for_log(req, path)}, {"status", code}, {"ms", ms}},
 		  4);
 }

@@ -1,7 +1,12 @@
-/* unpack.c - see unpack.h. */
-#include "common/http/unpack.h"
+/*
+ * unpack.c - unpacks a request's body (Content-Encoding: gzip or deflate).
+ *
+ * The limit is checked on the way: a small body that unpacks to a huge one costs no more memory than the limit.
+ */
+#include "common/http/internal.h"
 
 #include <limits.h>
+#include <sys/param.h>
 #include <zlib.h>
 
 #define STEP_BYTES ((size_t)64 << 10) /* the output grows by as much as it has, and at least by this */
@@ -17,49 +22,32 @@ static int window_bits(const uint8_t *bytes, size_t len, enum http_frame_coding 
 	return is_zlib ? MAX_WBITS : -MAX_WBITS;
 }
 
-static uInt cut(size_t len)
-{
-	return len < UINT_MAX ? (uInt)len : UINT_MAX;
-}
-
-/* Grows out to bytes_max + 1 at the most: the last byte shows that there are too many. */
-static bool make_room(struct buf *out, size_t start, size_t bytes_max)
-{
-	size_t have = out->len - start, more = have > STEP_BYTES ? have : STEP_BYTES;
-
-	return buf_reserve(out, more < bytes_max + 1 - have ? more : bytes_max + 1 - have);
-}
-
 /* Z_STREAM_END: all of it was read. A gzip file may consist of several, one after the other. */
 static int unpack_all(z_stream *z, struct buf *out, size_t len, size_t bytes_max, bool several)
 {
-	size_t start = out->len, room, taken, left = len;
+	const uint8_t *end = z->next_in + len;
 	int rc = Z_OK;
 
-	while (out->len - start <= bytes_max && (rc == Z_OK || (rc == Z_STREAM_END && several && left > 0))) {
+	while (out->len <= bytes_max && (rc == Z_OK || (rc == Z_STREAM_END && several && z->next_in < end))) {
+		size_t room = MIN(MAX(out->len, STEP_BYTES), bytes_max + 1 - out->len); /* 1 more shows an excess */
+
 		if (rc == Z_STREAM_END && inflateReset(z) != Z_OK)
 			return Z_STREAM_ERROR;
-		if (!make_room(out, start, bytes_max))
+		if (!buf_reserve(out, room))
 			return Z_MEM_ERROR;
-		room = out->cap - out->len < bytes_max + 1 - (out->len - start) ? out->cap - out->len
-										: bytes_max + 1 - (out->len - start);
 		z->next_out = out->data + out->len;
-		z->avail_out = cut(room);
-		z->avail_in = cut(left);
-		taken = z->avail_in;
-		room = z->avail_out;
+		z->avail_out = (uInt)MIN(room, UINT_MAX);
+		z->avail_in = (uInt)MIN((size_t)(end - z->next_in), UINT_MAX);
 		rc = inflate(z, Z_NO_FLUSH);
-		left -= taken - z->avail_in;
-		out->len += room - z->avail_out;
+		out->len = (size_t)(z->next_out - out->data);
 	}
-	return rc == Z_STREAM_END && left > 0 ? Z_DATA_ERROR : rc;
+	return rc == Z_STREAM_END && z->next_in < end ? Z_DATA_ERROR : rc;
 }
 
 enum query_code http_unpack(struct buf *out, const void *bytes, size_t len, enum http_frame_coding coding,
 			    size_t bytes_max, struct query_error *error)
 {
 	const char *name = coding == FRAME_GZIP ? "gzip" : "deflate";
-	size_t start = out->len;
 	z_stream z = {.next_in = (Bytef *)(uintptr_t)bytes};
 	int rc = inflateInit2(&z, window_bits(bytes, len, coding));
 
@@ -69,7 +57,7 @@ enum query_code http_unpack(struct buf *out, const void *bytes, size_t len, enum
 	}
 	if (rc == Z_MEM_ERROR)
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");
-	if (out->len - start > bytes_max)
+	if (out->len > bytes_max)
 		return query_error_set(error, QUERY_TOO_LARGE, "the request's body is too large when decompressed");
 	if (rc != Z_STREAM_END)
 		return query_error_set(error, QUERY_BAD_REQUEST, "the body does not match its Content-Encoding: %s",

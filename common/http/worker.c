@@ -11,6 +11,7 @@
 #include "common/http/internal.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
@@ -36,24 +37,18 @@ void http_worker_post(struct http_worker *w, struct http_task *task)
 	/* A timer of zero runs in the next turn of the loop, after sockets have had theirs. */
 	task->next = NULL;
 	if (w->local_first == NULL)
-		event_add(w->local_event, &at_once);
+		event_add(&w->local_event, &at_once);
 	*w->local_last = task;
 	w->local_last = &task->next;
 }
 
 static size_t run_local(struct http_worker *w)
 {
-	struct http_task *task = w->local_first, *next;
-	size_t count = 0;
+	struct http_task *first = w->local_first;
 
 	w->local_first = NULL;
 	w->local_last = &w->local_first;
-	for (; task != NULL; task = next, count++) {
-		next = task->next;
-		task->run(task);
-		log_set_request_id(NULL); /* whoever it was about */
-	}
-	return count;
+	return http_tasks_run(first);
 }
 
 static void on_inbox(evutil_socket_t fd, short what, void *arg)
@@ -86,38 +81,15 @@ static void on_fresh(evutil_socket_t fd, short what, void *arg)
 	http_conn_run_held(w);
 }
 
-static void on_ready(evutil_socket_t fd, short what, void *arg)
-{
-	(void)fd;
-	(void)what;
-	http_conn_run_ready(arg);
-}
-
-static void on_flush(evutil_socket_t fd, short what, void *arg)
-{
-	(void)fd;
-	(void)what;
-	http_conn_flush_all(arg);
-}
-
-static uint64_t sweep_interval_ms(const struct http_options *options)
-{
-	uint64_t shortest = options->request_timeout_ms < options->idle_timeout_ms ? options->request_timeout_ms
-										   : options->idle_timeout_ms;
-
-	if (shortest / 4 < SWEEP_MS_MIN)
-		return SWEEP_MS_MIN;
-	return shortest / 4 > SWEEP_MS_MAX ? SWEEP_MS_MAX : shortest / 4;
-}
-
 void http_worker_set_idle(struct http_worker *w, bool is_idle)
 {
-	uint64_t ms = is_idle ? SWEEP_MS_IDLE : sweep_interval_ms(&w->server->options);
+	uint64_t quarter_ms = MIN(w->server->options.request_timeout_ms, w->server->options.idle_timeout_ms) / 4;
+	uint64_t ms = is_idle ? SWEEP_MS_IDLE : MAX(SWEEP_MS_MIN, MIN(quarter_ms, SWEEP_MS_MAX));
 
 	if (is_idle == w->is_idle)
 		return;
 	w->now_ms = clock_mono_ms();
-	if (event_add(w->sweep_event, &(struct timeval){(time_t)(ms / 1000), (suseconds_t)(ms % 1000 * 1000)}) == 0)
+	if (event_add(&w->sweep_event, &(struct timeval){(time_t)(ms / 1000), (suseconds_t)(ms % 1000 * 1000)}) == 0)
 		w->is_idle = is_idle; /* otherwise the next sweep tries again */
 }
 
@@ -134,12 +106,29 @@ static void on_sweep(evutil_socket_t fd, short what, void *arg)
 	http_worker_set_idle(w, TAILQ_EMPTY(&w->conns) && SLIST_EMPTY(&w->fresh));
 }
 
+static void note_if_drained(struct http_worker *w)
+{
+	if (!w->draining || !TAILQ_EMPTY(&w->conns) || !SLIST_EMPTY(&w->fresh))
+		return;
+	pthread_mutex_lock(&w->server->accept_lock);
+	w->drained = true;
+	pthread_cond_broadcast(&w->server->accept_cond);
+	pthread_mutex_unlock(&w->server->accept_lock);
+}
+
 static void run_drain(struct http_task *task)
 {
 	struct http_worker *w = CONTAINER_OF(task, struct http_worker, drain_task);
 
-	http_conn_drain(w);
-	http_delayed_answer_all(w);
+	w->draining = true;
+	http_conn_settle_fresh(w);
+	for (struct http_conn *c = TAILQ_FIRST(&w->conns), *next; c != NULL; c = next) {
+		next = TAILQ_NEXT(c, entry);
+		if (http_conn_is_idle(c) || c->state == CONN_LINGER)
+			http_conn_close(c);
+	}
+	note_if_drained(w);
+	http_delayed_answer_until(w, UINT64_MAX);
 }
 
 static void run_close(struct http_task *task)
@@ -147,8 +136,10 @@ static void run_close(struct http_task *task)
 	struct http_worker *w = CONTAINER_OF(task, struct http_worker, close_task);
 
 	w->draining = true;
-	http_conn_close_all(w);
-	http_delayed_answer_all(w); /* whose clients have just gone */
+	http_conn_settle_fresh(w);
+	while (!TAILQ_EMPTY(&w->conns))
+		http_conn_close(TAILQ_FIRST(&w->conns));
+	http_delayed_answer_until(w, UINT64_MAX); /* whose clients have just gone */
 }
 
 static void run_quit(struct http_task *task)
@@ -156,26 +147,6 @@ static void run_quit(struct http_task *task)
 	struct http_worker *w = CONTAINER_OF(task, struct http_worker, quit_task);
 
 	event_base_loopbreak(w->base);
-}
-
-static enum db_err create_events(struct http_worker *w, struct errmsg *em)
-{
-	uint64_t interval_ms = sweep_interval_ms(&w->server->options);
-	struct timeval interval = {(time_t)(interval_ms / 1000), (suseconds_t)(interval_ms % 1000 * 1000)};
-
-	w->inbox_event = event_new(w->base, w->inbox.fd, EV_READ | EV_PERSIST, on_inbox, w);
-	w->local_event = evtimer_new(w->base, on_local, w);
-	w->sweep_event = event_new(w->base, -1, EV_PERSIST, on_sweep, w);
-	w->fresh_event = evtimer_new(w->base, on_fresh, w);
-	w->ready_event = evtimer_new(w->base, on_ready, w);
-	w->flush_event = evtimer_new(w->base, on_flush, w);
-	w->delayed_event = evtimer_new(w->base, http_delayed_due, w);
-	if (w->inbox_event == NULL || w->local_event == NULL || w->sweep_event == NULL || w->fresh_event == NULL ||
-	    w->ready_event == NULL || w->flush_event == NULL || w->delayed_event == NULL)
-		return errmsg_set(em, DB_NOMEM, "events of an HTTP worker: out of memory");
-	if (event_add(w->inbox_event, NULL) != 0 || event_add(w->sweep_event, &interval) != 0)
-		return errmsg_set(em, DB_IO, "cannot add the events of an HTTP worker");
-	return http_accept_init(w, em);
 }
 
 /* The changelist nets out what evhttp turns off and on again within one turn of the loop: most requests then need no
@@ -199,32 +170,18 @@ static enum db_err create_loop(struct http_worker *w, struct errmsg *em)
 	evhttp_set_allowed_methods(w->http, UINT16_MAX);
 	evhttp_set_bevcb(w->http, http_conn_create, w);
 	evhttp_set_gencb(w->http, http_request_arrived, w);
-	return create_events(w, em);
-}
-
-static void free_event(struct event **event)
-{
-	if (*event != NULL)
-		event_free(*event);
-	*event = NULL;
-}
-
-static void free_loop(struct http_worker *w)
-{
-	http_accept_fini(w);
-	free_event(&w->inbox_event);
-	free_event(&w->local_event);
-	free_event(&w->sweep_event);
-	free_event(&w->fresh_event);
-	free_event(&w->ready_event);
-	free_event(&w->flush_event);
-	free_event(&w->delayed_event);
-	if (w->http != NULL)
-		evhttp_free(w->http);
-	w->http = NULL;
-	if (w->base != NULL)
-		event_base_free(w->base);
-	w->base = NULL;
+	event_assign(&w->inbox_event, w->base, w->inbox.fd, EV_READ | EV_PERSIST, on_inbox, w);
+	event_assign(&w->sweep_event, w->base, -1, EV_PERSIST, on_sweep, w);
+	evtimer_assign(&w->local_event, w->base, on_local, w);
+	evtimer_assign(&w->fresh_event, w->base, on_fresh, w);
+	evtimer_assign(&w->ready_event, w->base, http_conn_run_ready, w);
+	evtimer_assign(&w->flush_event, w->base, http_conn_flush_all, w);
+	evtimer_assign(&w->delayed_event, w->base, http_delayed_due, w);
+	http_accept_init(w);
+	http_worker_set_idle(w, true);
+	if (event_add(&w->inbox_event, NULL) != 0 || !w->is_idle)
+		return errmsg_set(em, DB_IO, "cannot add the events of an HTTP worker");
+	return DB_OK;
 }
 
 /* Tells http_worker_start() how starting went. */
@@ -244,7 +201,6 @@ static void worker_main(void *arg)
 	enum db_err err;
 
 	w->self = pthread_self();
-	w->now_ms = clock_mono_ms();
 	err = create_loop(w, &w->start_em);
 	if (err == DB_OK && options->worker_start != NULL)
 		err = options->worker_start(options->arg, w, &w->data, &w->start_em);
@@ -252,9 +208,7 @@ static void worker_main(void *arg)
 	if (err != DB_OK)
 		goto free_loop;
 	event_base_dispatch(w->base);
-	w->draining = true;
-	http_conn_close_all(w);
-	http_delayed_answer_all(w);
+	run_close(&w->close_task);
 	while (http_inbox_run(&w->inbox) + run_local(w) > 0)
 		; /* (2) */
 	if (options->worker_stop != NULL)
@@ -262,7 +216,11 @@ static void worker_main(void *arg)
 	while (http_inbox_run(&w->inbox) + run_local(w) > 0)
 		;
 free_loop:
-	free_loop(w);
+	memset(w->listeners, 0, sizeof(w->listeners)); /* evhttp frees them */
+	if (w->http != NULL)
+		evhttp_free(w->http);
+	if (w->base != NULL)
+		event_base_free(w->base); /* which deletes the events */
 }
 
 enum db_err http_worker_start(struct http_worker *w, struct http_server *s, unsigned index, struct errmsg *em)
@@ -294,8 +252,7 @@ enum db_err http_worker_start(struct http_worker *w, struct http_server *s, unsi
 	pthread_mutex_unlock(&s->accept_lock);
 	if (err == DB_OK)
 		return DB_OK;
-	thread_join(&w->thread);
-	http_inbox_fini(&w->inbox);
+	http_worker_join(w);
 	if (em != NULL)
 		*em = w->start_em;
 	return err;
@@ -312,15 +269,9 @@ void http_worker_join(struct http_worker *w)
 void http_worker_conn_closed(struct http_worker *w)
 {
 	http_uncount(&w->counts.connections_open);
-	atomic_fetch_sub(&w->connections, 1);
 	atomic_fetch_sub(&w->server->connections, 1);
 	http_accept_slot_freed(w->server);
-	if (!w->draining || !TAILQ_EMPTY(&w->conns) || !SLIST_EMPTY(&w->fresh))
-		return;
-	pthread_mutex_lock(&w->server->accept_lock);
-	w->drained = true;
-	pthread_cond_broadcast(&w->server->accept_cond);
-	pthread_mutex_unlock(&w->server->accept_lock);
+	note_if_drained(w);
 }
 
 void *http_worker_data(const struct http_worker *w)

@@ -219,7 +219,7 @@ static void expect(struct expected *e, const uint8_t *data, size_t size)
 		at += http_frame_feed(&f, data + at, size - at);
 		e->bad = f.state == FRAME_BAD;
 		FUZZ_CHECK(e->requests < REQUESTS_MAX);
-		e->is_head[e->requests] = f.method == FRAME_HEAD_ONLY;
+		e->is_head[e->requests] = f.method == HTTP_HEAD;
 		e->may_close = e->may_close || f.is_upload || f.expect_continue; /* a refusal before the body */
 		if (f.state != FRAME_COMPLETE)
 			continue;

@@ -363,7 +363,7 @@ static void test_flood_is_slowed_and_others_are_not(void)
 	CU_ASSERT(!throttle_failed(t, &bad, 1000).refuse);
 	v = throttle_failed(t, &bad, 1000 + 60000);
 	CU_ASSERT(v.delay_ms == 0 && !v.refuse);
-	throttle_free(t);
+	free(t);
 }
 
 static void test_one_failure_a_second_is_free(void)
@@ -374,7 +374,7 @@ static void test_one_failure_a_second_is_free(void)
 
 	for (i = 0; i < 1000; i++)
 		CU_ASSERT_EQUAL(throttle_failed(t, &a, 5000 + i * 1000).delay_ms, 0);
-	throttle_free(t);
+	free(t);
 }
 
 static void test_addresses(void)
@@ -413,7 +413,7 @@ static void test_log_lines_are_few(void)
 	v = throttle_failed(t, &a, 12000);
 	left_out = v.not_shown;
 	CU_ASSERT(v.log && left_out >= 5000 - THROTTLE_LINES_MAX);
-	throttle_free(t);
+	free(t);
 }
 
 /* Far more addresses than places, with answers waiting: what is forgotten stays harmless. */
@@ -435,7 +435,7 @@ static void test_forgotten_addresses(void)
 		throttle_answered(t, &a);
 	}
 	CU_ASSERT(!throttle_failed(t, &a, 1000000).refuse);
-	throttle_free(t);
+	free(t);
 }
 
 int main(void)
