@@ -43,18 +43,16 @@ static int64_t integer_of(struct span value)
 	return strtoll(digits, NULL, 10);
 }
 
-/* The response is this node's, so only its key reports an unknown outcome. The message may quote a table's name. */
+/* The response is this node's, so only its key reports an unknown outcome. The message may quote a table's name.
+ * A NUL follows the key. */
 static void take_error_member(struct query_error *error, struct span key, struct span value)
 {
 	struct json_reader json;
-	char name[16] = "";
 	bool outcome_unknown = error->outcome_unknown || (span_is(key, "outcome") && span_is(value, "\"unknown\""));
 
-	if (span_len(key) < sizeof(name))
-		memcpy(name, key.p, span_len(key));
 	json_reader_init(&json, value.p, span_len(value));
 	if (json_reader_next(&json) && json.value.type == JSON_STRING)
-		query_error_read_member(error, name, json.value.text, json.value.len);
+		query_error_read_member(error, key.p, json.value.text, json.value.len);
 	error->outcome_unknown = outcome_unknown;
 	json_reader_fini(&json);
 }

@@ -107,51 +107,32 @@ static int rows_next(sqlite3_vtab_cursor *base)
 {
 	struct rows_cursor *c = cursor_of(base);
 	struct query_error error = {.statement = -1};
+	enum rows_event event;
 
-	for (;;) {
-		switch (rows_reader_next(c->reader, &error)) {
-		case ROWS_RESULT:
-			c->result++;
-			if (c->result <= c->wanted)
-				continue;
-			c->eof = true;
-			return SQLITE_OK;
-		case ROWS_ROW:
-			if (c->result < c->wanted)
-				continue;
-			c->row++;
-			return SQLITE_OK;
-		case ROWS_DONE:
-			c->eof = true;
-			return SQLITE_OK;
-		default:
-			sqlite3_free(base->pVtab->zErrMsg);
-			base->pVtab->zErrMsg = sqlite3_mprintf("grizzly_rows: %s", error.message);
-			return SQLITE_ERROR;
-		}
-	}
+	do {
+		event = rows_reader_next(c->reader, &error);
+		c->result += event == ROWS_RESULT;
+	} while (event == ROWS_RESULT ? c->result <= c->wanted : event == ROWS_ROW && c->result < c->wanted);
+	c->row++;
+	c->eof = event == ROWS_RESULT || event == ROWS_DONE;
+	if (c->eof || event == ROWS_ROW)
+		return SQLITE_OK;
+	sqlite3_free(base->pVtab->zErrMsg);
+	base->pVtab->zErrMsg = sqlite3_mprintf("grizzly_rows: %s", error.message);
+	return SQLITE_ERROR;
 }
 
 static int rows_filter(sqlite3_vtab_cursor *base, int index, const char *name, int argc, sqlite3_value **argv)
 {
 	struct rows_cursor *c = cursor_of(base);
-	struct errmsg em = {0};
-	const void *bytes;
-	size_t len;
+	const void *bytes = sqlite3_value_blob(argv[0]);
 
 	(void)index;
 	(void)name;
 	rows_reader_free(c->reader);
-	c->reader = NULL;
-	c->row = 0;
-	c->result = -1;
-	c->wanted = argc > 1 ? sqlite3_value_int64(argv[1]) : 0;
-	c->eof = false;
-	bytes = sqlite3_value_blob(argv[0]);
-	len = (size_t)sqlite3_value_bytes(argv[0]);
-	if (rows_reader_create(&c->reader, 200, TYPED_ROWS_TYPE, NULL, &em) != DB_OK)
-		return SQLITE_NOMEM;
-	if (len > 0 && rows_reader_feed(c->reader, bytes, len) != DB_OK)
+	*c = (struct rows_cursor){.base = *base, .result = -1, .wanted = argc > 1 ? sqlite3_value_int64(argv[1]) : 0};
+	if (rows_reader_create(&c->reader, 200, TYPED_ROWS_TYPE, NULL, NULL) != DB_OK ||
+	    rows_reader_feed(c->reader, bytes, (size_t)sqlite3_value_bytes(argv[0])) != DB_OK)
 		return SQLITE_NOMEM;
 	rows_reader_finish(c->reader);
 	return rows_next(base);

@@ -202,16 +202,6 @@ enum query_code results_each(const struct buf *list, bool (*take)(void *arg, con
 
 /* ---- the response */
 
-static const char *column_name(const void *reader, size_t i)
-{
-	return rows_reader_column_name(reader, i);
-}
-
-static const char *column_type(const void *reader, size_t i)
-{
-	return rows_reader_column_type(reader, i);
-}
-
 struct rows_reader *results_open(const struct step_result *r, struct query_error *error)
 {
 	struct rows_reader *reader = NULL;
@@ -232,9 +222,7 @@ static enum query_code put_rows(struct buf *out, const struct step_result *r, un
 	struct rows_reader *reader = results_open(r, error);
 	uint64_t rows = 0;
 
-	if (reader != NULL && result_shape_make(&shape, format,
-						&(struct result_columns){rows_reader_column_count(reader), column_name,
-									 column_type, reader})) {
+	if (reader != NULL && rows_reader_make_shape(reader, format, &shape)) {
 		buf_put(out, shape.head.data, shape.head.len);
 		while ((event = rows_reader_next(reader, error)) == ROWS_ROW)
 			result_put_values(out, &shape, format, rows++, rows_reader_values(reader));

@@ -15,35 +15,19 @@
 
 #define ROWS_MESSAGE_MAX ((size_t)16 << 10) /* bytes of an error's message as it comes */
 
-/* What became of something that may be cut. */
-enum rows_take {
-	ROWS_TOOK,
-	ROWS_CUT, /* it goes on in bytes that have not come */
-	ROWS_BAD, /* rows_broken() was called */
-};
-
-struct rows_json {
-	size_t written_from, written_to; /* the results of a write, in `in` */
-};
-
-struct rows_typed {
-	unsigned state;
-	uint64_t columns; /* of the result whose names come */
-};
-
 struct rows_reader {
 	bool is_typed;
 	int http_status;
 	struct rows_reader_options options;
 	struct buf in;
 	size_t pos, keep;
-	bool in_row;
+	enum { ROWS_AT_MAGIC, ROWS_AT_RESULT, ROWS_AT_NAME, ROWS_AT_ROW, ROWS_AT_VALUE, ROWS_AT_END } state; /* typed */
 	bool finished;
 	enum rows_event end; /* ROWS_MORE: not yet */
 	struct query_error error;
 
 	size_t column_count;
-	size_t type_count;
+	size_t name_count; /* names and types so far */
 	struct buf names; /* names, then types, each NUL-terminated */
 	size_t *name_at;  /* where in names; names first, types behind them */
 	size_t name_room;
@@ -55,10 +39,7 @@ struct rows_reader {
 	size_t result_count;
 	uint64_t rows, result_rows;
 	uint64_t lsn;
-	union {
-		struct rows_json json;
-		struct rows_typed typed;
-	};
+	size_t written_from, written_to; /* JSON: the results of a write, in `in` */
 };
 
 /* One step of a form: ROWS_MORE when something is cut, else what was found; the end is set with the functions below. */
@@ -71,15 +52,5 @@ enum rows_event rows_too_large(struct rows_reader *r, const char *what);
 enum rows_event rows_no_memory(struct rows_reader *r);
 /* It ended as it should: r->error has the other node's error, or there is none. */
 enum rows_event rows_ended(struct rows_reader *r, bool is_error);
-
-/* Forgets the columns: a result begins. */
-void rows_begin_columns(struct rows_reader *r);
-/* Adds a name or, behind all of those, a type. False: the end was set. */
-bool rows_add_name(struct rows_reader *r, bool is_type, const char *text, size_t len);
-/* The columns are complete. ROWS_RESULT. */
-enum rows_event rows_begin_result(struct rows_reader *r);
-void rows_begin_row(struct rows_reader *r);
-/* The row ends at pos. ROWS_ROW. */
-enum rows_event rows_row_complete(struct rows_reader *r);
 
 #endif

@@ -48,8 +48,8 @@ static void take_lsn(struct rows_reader *r, struct json_reader *j)
 	if (j->from <= before + behind || memcmp(r->in.data, BEFORE_RESULTS, before) != 0 ||
 	    memcmp(r->in.data + j->from - behind, BEHIND_RESULTS, behind) != 0)
 		return; /* it is no answer to a write */
-	r->json.written_from = before;
-	r->json.written_to = j->from - behind;
+	r->written_from = before;
+	r->written_to = j->from - behind;
 	r->lsn = (uint64_t)j->value.integer;
 }
 
@@ -101,7 +101,7 @@ enum rows_event rows_json_next(struct rows_reader *r)
 		event = rows_no_memory(r);
 	else if (j.error.err != DB_OK)
 		event = rows_broken(r, j.error.text);
-	else if (!is_error && (!r->options.writes || r->json.written_to == 0))
+	else if (!is_error && (!r->options.writes || r->written_to == 0))
 		event = rows_broken(r, "it is JSON, and neither an error nor an answer to a write");
 	else
 		event = rows_ended(r, is_error);

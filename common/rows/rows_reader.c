@@ -6,7 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/base/array.h"
+#include "common/query/result_shape.h"
 #include "common/rows/rows_form.h"
 
 #define COLUMNS_MAX   32767u
@@ -64,7 +64,6 @@ void rows_reader_free(struct rows_reader *r)
 static enum rows_event end_with(struct rows_reader *r, enum rows_event end)
 {
 	r->end = end;
-	r->in_row = false;
 	if (end != ROWS_DONE) /* rows_reader_written() */
 		buf_fini(&r->in);
 	r->pos = r->keep = 0;
@@ -102,82 +101,6 @@ enum rows_event rows_ended(struct rows_reader *r, bool is_error)
 	return end_with(r, ROWS_DONE);
 }
 
-/* ---- columns and rows */
-
-void rows_begin_columns(struct rows_reader *r)
-{
-	buf_clear(&r->names);
-	r->column_count = r->type_count = 0;
-}
-
-bool rows_add_name(struct rows_reader *r, bool is_type, const char *text, size_t len)
-{
-	size_t count = r->column_count + r->type_count;
-
-	if (memchr(text, '\0', len) != NULL) {
-		rows_broken(r, "a column's name is not a string");
-		return false;
-	}
-	if (is_type ? r->type_count == r->column_count : r->column_count == r->options.columns_max) {
-		rows_broken(r, is_type ? "it has more types than columns" : "it has too many columns");
-		return false;
-	}
-	if (r->names.len + len > r->options.row_bytes_max) {
-		rows_too_large(r, "the head");
-		return false;
-	}
-	if (!ARRAY_RESERVE(r->name_at, r->name_room, count + 1)) {
-		rows_no_memory(r);
-		return false;
-	}
-	r->name_at[count] = r->names.len;
-	buf_put(&r->names, text, len);
-	buf_put_u8(&r->names, '\0');
-	if (r->names.failed) {
-		rows_no_memory(r);
-		return false;
-	}
-	if (is_type)
-		r->type_count++;
-	else
-		r->column_count++;
-	return true;
-}
-
-enum rows_event rows_begin_result(struct rows_reader *r)
-{
-	if (r->type_count != r->column_count)
-		return rows_broken(r, "it does not have as many types as columns");
-	if (!ARRAY_RESERVE(r->values, r->value_room, r->column_count) ||
-	    !ARRAY_RESERVE(r->value_at, r->value_at_room, r->column_count))
-		return rows_no_memory(r);
-	r->result_count++;
-	r->result_rows = 0;
-	return ROWS_RESULT;
-}
-
-void rows_begin_row(struct rows_reader *r)
-{
-	r->in_row = true;
-	r->keep = r->pos;
-	r->value_count = 0;
-}
-
-enum rows_event rows_row_complete(struct rows_reader *r)
-{
-	size_t i;
-
-	assert(r->value_count == r->column_count);
-	if (r->pos - r->keep > r->options.row_bytes_max)
-		return rows_too_large(r, "a row");
-	for (i = 0; i < r->column_count; i++)
-		if (r->values[i].type == QUERY_TEXT || r->values[i].type == QUERY_BLOB)
-			r->values[i].data.bytes = (const char *)r->in.data + r->value_at[i];
-	r->rows++;
-	r->result_rows++;
-	return ROWS_ROW;
-}
-
 /* ---- what others call */
 
 enum db_err rows_reader_feed(struct rows_reader *r, const void *bytes, size_t len)
@@ -185,18 +108,14 @@ enum db_err rows_reader_feed(struct rows_reader *r, const void *bytes, size_t le
 	if (r->end != ROWS_MORE)
 		return DB_OK; /* it does not matter any more */
 	assert(!r->finished);
-	if (!r->in_row)
+	if (r->state != ROWS_AT_VALUE)
 		r->keep = r->pos;
 	if (r->keep > r->in.len / 2) { /* seldom worth it before */
 		memmove(r->in.data, r->in.data + r->keep, r->in.len - r->keep);
 		r->in.len -= r->keep;
 		r->pos -= r->keep;
-		if (r->in_row) {
-			size_t i;
-
-			for (i = 0; i < r->value_count; i++)
-				r->value_at[i] -= r->keep;
-		}
+		for (size_t i = 0; r->state == ROWS_AT_VALUE && i < r->value_count; i++)
+			r->value_at[i] -= r->keep;
 		r->keep = 0;
 	}
 	buf_put(&r->in, bytes, len);
@@ -213,16 +132,15 @@ void rows_reader_finish(struct rows_reader *r)
 
 enum rows_event rows_reader_next(struct rows_reader *r, struct query_error *error)
 {
-	enum rows_event event;
+	enum rows_event event = r->end;
 
-	if (r->end == ROWS_MORE) {
+	if (event == ROWS_MORE) {
 		event = r->is_typed ? rows_typed_next(r) : rows_json_next(r);
 		if (event == ROWS_MORE && r->finished)
 			event = rows_broken(r, "it is cut short");
-		else if (event == ROWS_MORE && r->in.len - (r->in_row ? r->keep : r->pos) > r->options.row_bytes_max)
+		else if (event == ROWS_MORE &&
+			 r->in.len - (r->state == ROWS_AT_VALUE ? r->keep : r->pos) > r->options.row_bytes_max)
 			event = rows_too_large(r, "a row");
-	} else {
-		event = r->end;
 	}
 	if (event == ROWS_REFUSED || event == ROWS_BROKEN)
 		*error = r->error;
@@ -242,8 +160,23 @@ const char *rows_reader_column_name(const struct rows_reader *r, size_t i)
 
 const char *rows_reader_column_type(const struct rows_reader *r, size_t i)
 {
-	assert(i < r->type_count);
+	assert(i < r->column_count);
 	return (const char *)r->names.data + r->name_at[r->column_count + i];
+}
+
+static const char *column_name(const void *reader, size_t i)
+{
+	return rows_reader_column_name(reader, i);
+}
+
+static const char *column_type(const void *reader, size_t i)
+{
+	return rows_reader_column_type(reader, i);
+}
+
+bool rows_reader_make_shape(const struct rows_reader *r, enum query_format format, struct result_shape *shape)
+{
+	return result_shape_make(shape, format, &(struct result_columns){r->column_count, column_name, column_type, r});
 }
 
 const struct query_value *rows_reader_values(const struct rows_reader *r)
@@ -269,6 +202,6 @@ uint64_t rows_reader_lsn(const struct rows_reader *r)
 const char *rows_reader_written(const struct rows_reader *r, size_t *len)
 {
 	assert(r->end == ROWS_DONE && !r->is_typed);
-	*len = r->json.written_to - r->json.written_from;
-	return (const char *)r->in.data + r->json.written_from;
+	*len = r->written_to - r->written_from;
+	return (const char *)r->in.data + r->written_from;
 }

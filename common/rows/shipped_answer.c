@@ -57,24 +57,11 @@ static void end_result(struct shipped_answer *a)
 	buf_puts(&a->out, a->has_results ? "}" : "");
 }
 
-static const char *column_name(const void *reader, size_t i)
-{
-	return rows_reader_column_name(reader, i);
-}
-
-static const char *column_type(const void *reader, size_t i)
-{
-	return rows_reader_column_type(reader, i);
-}
-
 static void begin_result(struct shipped_answer *a)
 {
-	const struct result_columns columns = {rows_reader_column_count(a->reader), column_name, column_type,
-					       a->reader};
-
 	end_result(a);
 	result_shape_fini(&a->shape);
-	if (!result_shape_make(&a->shape, a->format, &columns))
+	if (!rows_reader_make_shape(a->reader, a->format, &a->shape))
 		a->out.failed = true;
 	a->shape.integer_texts = a->integer_texts;
 	if (a->format != QUERY_NDJSON) {
