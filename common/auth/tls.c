@@ -25,8 +25,7 @@ struct tls_server {
 	pthread_mutex_t mutex; /* guards what follows */
 	SSL_CTX *ctx;
 	char text[TLS_TEXT_MAX];
-	int64_t expires_s;
-	_Atomic int64_t ca_expires_s;
+	_Atomic int64_t expires_s, ca_expires_s;
 };
 
 /* What OpenSSL says last says most. */
@@ -58,7 +57,7 @@ static int no_passphrase(char *out, int size, int writing, void *arg)
 	return -1;
 }
 
-enum db_err tls_check_dates(const SSL_CTX *ctx, const struct cluster_config *config, struct errmsg *em)
+static enum db_err check_dates(const SSL_CTX *ctx, const struct cluster_config *config, struct errmsg *em)
 {
 	const X509 *cert = SSL_CTX_get0_certificate(ctx);
 
@@ -72,7 +71,7 @@ enum db_err tls_check_dates(const SSL_CTX *ctx, const struct cluster_config *con
 	return DB_OK;
 }
 
-enum db_err tls_load_own(SSL_CTX *ctx, const struct cluster_config *config, struct errmsg *em)
+enum db_err tls_load_own(SSL_CTX *ctx, const struct cluster_config *config, bool late, struct errmsg *em)
 {
 	enum db_err err = tls_check_readable("tls.cert_file", config->tls.cert_file, em);
 
@@ -83,15 +82,13 @@ enum db_err tls_load_own(SSL_CTX *ctx, const struct cluster_config *config, stru
 	SSL_CTX_set_default_passwd_cb(ctx, no_passphrase);
 	if (SSL_CTX_use_certificate_chain_file(ctx, config->tls.cert_file) != 1)
 		return tls_refuse(em, "tls.cert_file", config->tls.cert_file);
-	if (SSL_CTX_use_PrivateKey_file(ctx, config->tls.key_file, SSL_FILETYPE_PEM) != 1)
+	if (SSL_CTX_use_PrivateKey_file(ctx, config->tls.key_file, SSL_FILETYPE_PEM) != 1 ||
+	    SSL_CTX_check_private_key(ctx) != 1)
 		return tls_refuse(em, "tls.key_file", config->tls.key_file);
-	if (SSL_CTX_check_private_key(ctx) != 1)
-		return tls_refuse(em, "tls.key_file", config->tls.key_file);
-	return DB_OK;
+	return late ? DB_OK : check_dates(ctx, config, em);
 }
 
-/* Nodes show this certificate to each other as clients do. */
-static enum db_err check_own_as_client(SSL_CTX *ctx, struct errmsg *em)
+enum db_err tls_verify_own(SSL_CTX *ctx, int purpose, unsigned long flags, struct errmsg *em)
 {
 	X509_STORE_CTX *check = X509_STORE_CTX_new();
 	STACK_OF(X509) *chain = NULL;
@@ -99,16 +96,14 @@ static enum db_err check_own_as_client(SSL_CTX *ctx, struct errmsg *em)
 
 	SSL_CTX_get0_chain_certs(ctx, &chain);
 	if (check == NULL ||
-	    X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(ctx), SSL_CTX_get0_certificate(ctx), chain) != 1) {
+	    X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(ctx), SSL_CTX_get0_certificate(ctx), chain) != 1 ||
+	    X509_STORE_CTX_set_purpose(check, purpose) != 1) {
 		err = errmsg_set(em, DB_NOMEM, "TLS: out of memory");
 	} else {
-		X509_STORE_CTX_set_purpose(check, X509_PURPOSE_SSL_CLIENT);
+		X509_STORE_CTX_set_flags(check, flags);
 		if (X509_verify_cert(check) != 1)
-			err =
-			    errmsg_set(em, DB_INVALID,
-				       "tls.client_certificates is \"required\", which holds for nodes, too, but "
-				       "tls.client_ca_file does not accept tls.cert_file as a client's certificate: %s",
-				       X509_verify_cert_error_string(X509_STORE_CTX_get_error(check)));
+			err = errmsg_set(em, DB_INVALID, "%s",
+					 X509_verify_cert_error_string(X509_STORE_CTX_get_error(check)));
 	}
 	X509_STORE_CTX_free(check);
 	ERR_clear_error();
@@ -137,7 +132,11 @@ static enum db_err load_clients(SSL_CTX *ctx, const struct cluster_config *confi
 	if (config->tls.client_certificates == CLIENT_CERTIFICATES_REQUIRED)
 		mode |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
 	SSL_CTX_set_verify(ctx, mode, NULL);
-	return mode == SSL_VERIFY_PEER ? DB_OK : check_own_as_client(ctx, em);
+	/* Nodes show this certificate to each other as clients do. */
+	if (mode != SSL_VERIFY_PEER && (err = tls_verify_own(ctx, X509_PURPOSE_SSL_CLIENT, 0, em)) == DB_INVALID)
+		errmsg_context(em, "tls.client_certificates is \"required\", which holds for nodes, too, but "
+				   "tls.client_ca_file does not accept tls.cert_file as a client's certificate");
+	return err;
 }
 
 bool tls_set_rules(SSL_CTX *ctx)
@@ -156,29 +155,6 @@ bool tls_set_rules(SSL_CTX *ctx)
 	       SSL_CTX_set_session_id_context(ctx, sessions, sizeof(sessions) - 1) == 1;
 }
 
-static enum db_err make_context(SSL_CTX **out, const struct cluster_config *config, bool late, struct errmsg *em)
-{
-	SSL_CTX *ctx = SSL_CTX_new(TLS_server_method());
-	enum db_err err;
-
-	*out = NULL;
-	if (ctx == NULL || !tls_set_rules(ctx))
-		err = errmsg_set(em, DB_NOMEM, "TLS: OpenSSL cannot be set up");
-	else
-		err = tls_load_own(ctx, config, em);
-	if (err == DB_OK && !late)
-		err = tls_check_dates(ctx, config, em);
-	if (err == DB_OK)
-		err = load_clients(ctx, config, em);
-	if (err != DB_OK) {
-		SSL_CTX_free(ctx);
-		ERR_clear_error();
-		return err;
-	}
-	*out = ctx;
-	return DB_OK;
-}
-
 /* What is not printable in a name stays out: the text goes to logs. */
 static void describe(struct tls_server *t)
 {
@@ -193,11 +169,9 @@ static void describe(struct tls_server *t)
 	for (i = 0; name[i] != '\0'; i++)
 		if (name[i] < ' ' || name[i] > '~')
 			name[i] = '?';
-	t->expires_s = 0;
-	if (ASN1_TIME_to_tm(X509_get0_notAfter(cert), &until) == 1) {
+	if (ASN1_TIME_to_tm(X509_get0_notAfter(cert), &until) == 1)
 		strftime(date, sizeof(date), "%Y-%m-%d %H:%M:%S UTC", &until);
-		t->expires_s = timegm(&until);
-	}
+	t->expires_s = date[0] != '\0' ? timegm(&until) : 0;
 	snprintf(t->text, TLS_TEXT_MAX, "CN=%s, valid until %s", name, date);
 }
 
@@ -240,6 +214,30 @@ static int64_t find_ca_expiry(SSL_CTX *ctx, const char *ca_file)
 	return first_s;
 }
 
+static enum db_err load(struct tls_server *t, const struct cluster_config *config, bool late, struct errmsg *em)
+{
+	SSL_CTX *ctx = SSL_CTX_new(TLS_server_method()), *unused = ctx;
+	enum db_err err;
+
+	if (ctx == NULL || !tls_set_rules(ctx))
+		err = errmsg_set(em, DB_NOMEM, "TLS: OpenSSL cannot be set up");
+	else
+		err = tls_load_own(ctx, config, late, em);
+	if (err == DB_OK)
+		err = load_clients(ctx, config, em);
+	if (err == DB_OK) {
+		t->ca_expires_s = find_ca_expiry(ctx, config->tls.ca_file);
+		pthread_mutex_lock(&t->mutex);
+		unused = t->ctx;
+		t->ctx = ctx;
+		describe(t);
+		pthread_mutex_unlock(&t->mutex);
+	}
+	SSL_CTX_free(unused); /* its connections hold on to it */
+	ERR_clear_error();
+	return err;
+}
+
 static enum db_err create(struct tls_server **out, const struct cluster_config *config, bool late, struct errmsg *em)
 {
 	struct tls_server *t = calloc(1, sizeof(*t));
@@ -248,16 +246,12 @@ static enum db_err create(struct tls_server **out, const struct cluster_config *
 	*out = NULL;
 	if (t == NULL)
 		return errmsg_set(em, DB_NOMEM, "TLS: out of memory");
-	err = make_context(&t->ctx, config, late, em);
-	if (err != DB_OK) {
-		free(t);
-		return err;
-	}
-	describe(t);
-	t->ca_expires_s = find_ca_expiry(t->ctx, config->tls.ca_file);
 	pthread_mutex_init(&t->mutex, NULL);
-	*out = t;
-	return DB_OK;
+	if ((err = load(t, config, late, em)) == DB_OK)
+		*out = t;
+	else
+		tls_server_free(t);
+	return err;
 }
 
 enum db_err tls_server_create(struct tls_server **out, const struct cluster_config *config, struct errmsg *em)
@@ -281,19 +275,7 @@ void tls_server_free(struct tls_server *t)
 
 enum db_err tls_server_reload(struct tls_server *t, const struct cluster_config *config, struct errmsg *em)
 {
-	SSL_CTX *fresh, *old;
-	enum db_err err = make_context(&fresh, config, false, em);
-
-	if (err != DB_OK)
-		return err;
-	t->ca_expires_s = find_ca_expiry(fresh, config->tls.ca_file);
-	pthread_mutex_lock(&t->mutex);
-	old = t->ctx;
-	t->ctx = fresh;
-	describe(t);
-	pthread_mutex_unlock(&t->mutex);
-	SSL_CTX_free(old); /* its connections hold on to it */
-	return DB_OK;
+	return load(t, config, false, em);
 }
 
 SSL *tls_server_accept(struct tls_server *t)
@@ -310,12 +292,7 @@ SSL *tls_server_accept(struct tls_server *t)
 
 int64_t tls_server_expires_s(struct tls_server *t)
 {
-	int64_t expires_s;
-
-	pthread_mutex_lock(&t->mutex);
-	expires_s = t->expires_s;
-	pthread_mutex_unlock(&t->mutex);
-	return expires_s;
+	return t->expires_s;
 }
 
 int64_t tls_server_ca_expires_s(const struct tls_server *t)

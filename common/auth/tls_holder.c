@@ -5,18 +5,16 @@
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/buf.h"
 
 #define NAMES_MAX 256 /* a certificate with more is compared by its key alone */
 
-/* Each begins with its kind and ends with NUL; sorted by `at`. */
+/* Each begins with its kind and has a NUL on either side. */
 struct names {
 	struct buf text;
 	size_t count;
-	const char *at[NAMES_MAX];
 };
 
 static void add_name(struct names *n, int kind, const ASN1_STRING *name)
@@ -26,6 +24,7 @@ static void add_name(struct names *n, int kind, const ASN1_STRING *name)
 
 	if (len == 0)
 		return; /* no name that could tell one certificate from another */
+	buf_put_u8(&n->text, '\0');
 	buf_put_u8(&n->text, (uint8_t)('a' + kind));
 	for (i = 0; i < len; i++)
 		if (kind == GEN_IPADD)
@@ -36,19 +35,12 @@ static void add_name(struct names *n, int kind, const ASN1_STRING *name)
 	n->count++;
 }
 
-static int compare(const void *a, const void *b)
-{
-	return strcmp(*(const char *const *)a, *(const char *const *)b);
-}
-
 /* The common name counts as one of DNS, which it mostly repeats. False: none, or too many. */
 static bool read_names(struct names *n, const X509 *cert)
 {
 	GENERAL_NAMES *others = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
 	const X509_NAME *subject = X509_get_subject_name(cert);
 	int i, at = X509_NAME_get_index_by_NID((X509_NAME *)(uintptr_t)subject, NID_commonName, -1), type;
-	size_t k, kept = 0;
-	const char *p;
 	void *value;
 
 	if (at >= 0)
@@ -59,26 +51,25 @@ static bool read_names(struct names *n, const X509 *cert)
 			add_name(n, type, value);
 	}
 	GENERAL_NAMES_free(others);
-	if (n->text.failed || n->count == 0 || n->count >= NAMES_MAX)
-		return false;
-	for (k = 0, p = (const char *)n->text.data; k < n->count; k++, p += strlen(p) + 1)
-		n->at[k] = p;
-	qsort(n->at, n->count, sizeof(n->at[0]), compare);
-	for (k = 0; k < n->count; k++)
-		if (kept == 0 || strcmp(n->at[kept - 1], n->at[k]) != 0)
-			n->at[kept++] = n->at[k];
-	n->count = kept;
+	return !n->text.failed && n->count > 0 && n->count < NAMES_MAX;
+}
+
+static bool has_all(const struct buf *names, const struct buf *wanted)
+{
+	for (size_t at = 0, len; at < wanted->len; at += len) {
+		len = strlen((const char *)wanted->data + at + 1) + 2;
+		if (memmem(names->data, names->len, wanted->data + at, len) == NULL)
+			return false;
+	}
 	return true;
 }
 
 static bool same_names(const X509 *a, const X509 *b)
 {
 	struct names of_a = {0}, of_b = {0};
-	bool same = read_names(&of_a, a) && read_names(&of_b, b) && of_a.count == of_b.count;
-	size_t i;
+	bool same = read_names(&of_a, a) && read_names(&of_b, b) && has_all(&of_a.text, &of_b.text) &&
+		    has_all(&of_b.text, &of_a.text);
 
-	for (i = 0; same && i < of_a.count; i++)
-		same = strcmp(of_a.at[i], of_b.at[i]) == 0;
 	buf_fini(&of_a.text);
 	buf_fini(&of_b.text);
 	return same;

@@ -45,32 +45,6 @@ static enum db_err trust_ca(SSL_CTX *ctx, const struct cluster_config *config, s
 	return err;
 }
 
-/* What the other members will find when they look at our certificate as we look at theirs. */
-static enum db_err check_own(SSL_CTX *ctx, const struct cluster_config *config, struct errmsg *em)
-{
-	X509_STORE_CTX *check = X509_STORE_CTX_new();
-	STACK_OF(X509) *chain = NULL;
-	enum db_err err = DB_OK;
-
-	SSL_CTX_get0_chain_certs(ctx, &chain);
-	if (check == NULL ||
-	    X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(ctx), SSL_CTX_get0_certificate(ctx), chain) != 1 ||
-	    X509_STORE_CTX_set_purpose(check, X509_PURPOSE_SSL_SERVER) != 1) {
-		err = errmsg_set(em, DB_NOMEM, "TLS: out of memory");
-	} else {
-		X509_STORE_CTX_set_flags(check, X509_V_FLAG_PARTIAL_CHAIN);
-		if (X509_verify_cert(check) != 1)
-			err = errmsg_set(em, DB_INVALID,
-					 "tls.cert_file: \"%s\" cannot be used: other members would refuse it, because "
-					 "tls.ca_file does not accept it: %s",
-					 config->tls.cert_file,
-					 X509_verify_cert_error_string(X509_STORE_CTX_get_error(check)));
-	}
-	X509_STORE_CTX_free(check);
-	ERR_clear_error();
-	return err;
-}
-
 static enum db_err check_own_name(const SSL_CTX *ctx, const struct cluster_config *config, struct errmsg *em)
 {
 	const char *name = config->tls.member_name;
@@ -98,29 +72,17 @@ static enum db_err make_context(SSL_CTX **out, const SSL_METHOD *method, const s
 	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
 	SSL_CTX_set_verify_depth(ctx, TLS_CHAIN_MAX);
 	X509_VERIFY_PARAM_set_flags(SSL_CTX_get0_param(ctx), X509_V_FLAG_PARTIAL_CHAIN);
-	err = tls_load_own(ctx, config, em);
-	if (err == DB_OK)
-		err = tls_check_dates(ctx, config, em);
+	err = tls_load_own(ctx, config, false, em);
 	if (err == DB_OK)
 		err = check_own_name(ctx, config, em);
 	if (err == DB_OK)
 		err = config->tls.ca_file[0] == '\0' ? trust_own(ctx, config, em) : trust_ca(ctx, config, em);
-	return err == DB_OK ? check_own(ctx, config, em) : err;
-}
-
-static enum db_err make_pair(struct pair *out, const struct cluster_config *config, struct errmsg *em)
-{
-	enum db_err err;
-
-	*out = (struct pair){0};
-	err = make_context(&out->accept, TLS_server_method(), config, em);
-	if (err == DB_OK)
-		err = make_context(&out->connect, TLS_client_method(), config, em);
-	if (err != DB_OK) {
-		pair_free(out);
-		*out = (struct pair){0};
-	}
-	ERR_clear_error();
+	if (err == DB_OK &&
+	    (err = tls_verify_own(ctx, X509_PURPOSE_SSL_SERVER, X509_V_FLAG_PARTIAL_CHAIN, em)) == DB_INVALID)
+		errmsg_context(em,
+			       "tls.cert_file: \"%s\" cannot be used: other members would refuse it, because "
+			       "tls.ca_file does not accept it",
+			       config->tls.cert_file);
 	return err;
 }
 
@@ -132,14 +94,12 @@ enum db_err tls_members_create(struct tls_members **out, const struct cluster_co
 	*out = NULL;
 	if (t == NULL)
 		return errmsg_set(em, DB_NOMEM, "TLS: out of memory");
-	err = make_pair(&t->pair, config, em);
-	if (err != DB_OK) {
-		free(t);
-		return err;
-	}
 	pthread_mutex_init(&t->mutex, NULL);
-	*out = t;
-	return DB_OK;
+	if ((err = tls_members_reload(t, config, em)) == DB_OK)
+		*out = t;
+	else
+		tls_members_free(t);
+	return err;
 }
 
 void tls_members_free(struct tls_members *t)
@@ -153,11 +113,16 @@ void tls_members_free(struct tls_members *t)
 
 enum db_err tls_members_reload(struct tls_members *t, const struct cluster_config *config, struct errmsg *em)
 {
-	struct pair fresh, old;
-	enum db_err err = make_pair(&fresh, config, em);
+	struct pair fresh = {0}, old;
+	enum db_err err = make_context(&fresh.accept, TLS_server_method(), config, em);
 
-	if (err != DB_OK)
+	if (err == DB_OK)
+		err = make_context(&fresh.connect, TLS_client_method(), config, em);
+	ERR_clear_error();
+	if (err != DB_OK) {
+		pair_free(&fresh);
 		return err;
+	}
 	pthread_mutex_lock(&t->mutex);
 	old = t->pair;
 	t->pair = fresh;
@@ -166,7 +131,7 @@ enum db_err tls_members_reload(struct tls_members *t, const struct cluster_confi
 	return DB_OK;
 }
 
-static SSL *new_connection(struct tls_members *t, bool accepted)
+SSL *tls_members_new_connection(struct tls_members *t, bool accepted)
 {
 	SSL *ssl;
 
@@ -180,16 +145,6 @@ static SSL *new_connection(struct tls_members *t, bool accepted)
 	else
 		SSL_set_connect_state(ssl);
 	return ssl;
-}
-
-SSL *tls_members_accept(struct tls_members *t)
-{
-	return new_connection(t, true);
-}
-
-SSL *tls_members_connect(struct tls_members *t)
-{
-	return new_connection(t, false);
 }
 
 bool tls_members_lend(struct tls_members *t, SSL_CTX *to, bool trust, bool certificate)

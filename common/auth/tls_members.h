@@ -27,8 +27,7 @@ void tls_members_free(struct tls_members *t); /* NULL is fine; connections may o
 enum db_err tls_members_reload(struct tls_members *t, const struct cluster_config *config, struct errmsg *em);
 /* The state of a connection that we accepted, or made; the caller's for SSL_free(). NULL: out of memory. Partial writes
  * are told, and need not be repeated from the same place. */
-SSL *tls_members_accept(struct tls_members *t);
-SSL *tls_members_connect(struct tls_members *t);
+SSL *tls_members_new_connection(struct tls_members *t, bool accepted);
 /* Gives an HTTPS client's context the rules for a member's certificate, and optionally the trusted CAs and our own
  * certificate, as they were last loaded. False: out of memory. */
 bool tls_members_lend(struct tls_members *t, SSL_CTX *to, bool trust, bool certificate);

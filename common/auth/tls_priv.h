@@ -14,10 +14,10 @@
 
 /* Versions, ciphers, key sizes, no renegotiation. False: OpenSSL refuses. */
 bool tls_set_rules(SSL_CTX *ctx);
-/* tls.cert_file and tls.key_file. DB_NOTFOUND, DB_IO, DB_INVALID. */
-enum db_err tls_load_own(SSL_CTX *ctx, const struct cluster_config *config, struct errmsg *em);
-/* DB_INVALID: the certificate that was loaded is not valid now. */
-enum db_err tls_check_dates(const SSL_CTX *ctx, const struct cluster_config *config, struct errmsg *em);
+/* tls.cert_file and tls.key_file. DB_NOTFOUND, DB_IO, DB_INVALID. late: the certificate need not be valid now. */
+enum db_err tls_load_own(SSL_CTX *ctx, const struct cluster_config *config, bool late, struct errmsg *em);
+/* Verifies the loaded certificate as a peer would. DB_INVALID, with OpenSSL's reason; DB_NOMEM. */
+enum db_err tls_verify_own(SSL_CTX *ctx, int purpose, unsigned long flags, struct errmsg *em);
 /* DB_OK: path can be read. key: the setting that names it, as in a sentence. */
 enum db_err tls_check_readable(const char *key, const char *path, struct errmsg *em);
 /* DB_INVALID, with what OpenSSL said last; its queue is left empty. */

@@ -1,6 +1,7 @@
 /* token_file.c - see token_file.h. */
 #include "common/auth/token_file.h"
 
+#include <endian.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -326,18 +327,14 @@ static enum db_err parse_entry(struct parser *p, struct token_file *f, char **at
 
 static enum db_err parse_end(struct parser *p, struct token_file *f, char *at, uint64_t checksum)
 {
-	uint8_t bytes[8];
 	uint64_t count, said = 0;
 	char *words[3];
-	size_t i;
 
 	p->line++;
 	if (!cut_line(&at, words, 3) || *at != '\0' || !parse_u64(words[1], &count) || count != f->count ||
-	    !hex_parse(bytes, sizeof(bytes), words[2]))
+	    !hex_parse((uint8_t *)&said, sizeof(said), words[2]))
 		return damaged(p, "its last line is wrong");
-	for (i = 0; i < sizeof(bytes); i++)
-		said = said << 8 | bytes[i];
-	if (said != checksum)
+	if (be64toh(said) != checksum)
 		return damaged(p, "its checksum is wrong: only `grizzly-supervisor token` may change it");
 	f->checksum = checksum;
 	return DB_OK;
@@ -382,39 +379,18 @@ enum db_err token_file_parse(struct token_file *out, const char *text, size_t le
 
 /* ---- files */
 
-static enum db_err read_all(struct buf *out, const char *path, struct errmsg *em)
-{
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-	enum db_err err = DB_OK;
-	ssize_t n;
-
-	if (fd < 0 && errno == ENOENT)
-		return errmsg_set(em, DB_NOTFOUND, "there is no \"%s\"", path);
-	if (fd < 0)
-		return errmsg_errno(em, errno, "cannot open \"%s\"", path);
-	do {
-		if (!buf_reserve(out, 4096)) {
-			err = errmsg_set(em, DB_NOMEM, "out of memory for \"%s\"", path);
-			break;
-		}
-		n = read(fd, out->data + out->len, 4096);
-		if (n < 0 && errno != EINTR)
-			err = errmsg_errno(em, errno, "cannot read \"%s\"", path);
-		out->len += n > 0 ? (size_t)n : 0;
-	} while (err == DB_OK && n != 0 && out->len <= FILE_BYTES_MAX);
-	close(fd);
-	return err;
-}
-
 enum db_err token_file_load(struct token_file *out, const char *path, const uint8_t cluster_id[16], struct errmsg *em)
 {
 	struct buf text = {0};
-	enum db_err err = read_all(&text, path, em);
+	enum db_err err;
 
 	*out = (struct token_file){0};
-	if (err == DB_OK)
-		err =
-		    token_file_parse(out, text.len > 0 ? (const char *)text.data : "", text.len, cluster_id, path, em);
+	if (access(path, R_OK) != 0)
+		return errno == ENOENT ? errmsg_set(em, DB_NOTFOUND, "there is no \"%s\"", path)
+				       : errmsg_errno(em, errno, "cannot open \"%s\"", path);
+	err = textfile_read(&text, AT_FDCWD, path, FILE_BYTES_MAX, em);
+	if (err == DB_OK || text.len > FILE_BYTES_MAX) /* the parser reports a file that is too long as damaged */
+		err = token_file_parse(out, (const char *)text.data, text.len, cluster_id, path, em);
 	buf_fini(&text);
 	return err;
 }

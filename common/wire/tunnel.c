@@ -249,7 +249,7 @@ static void begin_handshake(struct tunnel *t)
 	setsockopt(t->net.fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, sizeof(idle_s));
 	setsockopt(t->net.fd, IPPROTO_TCP, TCP_KEEPINTVL, &probe_s, sizeof(probe_s));
 	setsockopt(t->net.fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof(probes));
-	t->ssl = t->gate->inward ? tls_members_accept(hub->tls) : tls_members_connect(hub->tls);
+	t->ssl = tls_members_new_connection(hub->tls, t->gate->inward);
 	if (t->ssl == NULL || SSL_set_fd(t->ssl, t->net.fd) != 1) {
 		errmsg_set(&em, DB_NOMEM, "out of memory");
 		fail_tunnel(t, &em);

@@ -803,7 +803,7 @@ static void a_link_dropped_while_the_peer_takes_nothing_leaves_nothing(void)
 	CU_ASSERT_EQUAL(send(local, "hello", 5, 0), 5);
 	net = accept(port, NULL, NULL);
 	CU_ASSERT_TRUE_FATAL(net >= 0);
-	ssl = tls_members_accept(far->tls);
+	ssl = tls_members_new_connection(far->tls, true);
 	CU_ASSERT_EQUAL(SSL_set_fd(ssl, net), 1);
 	CU_ASSERT_EQUAL_FATAL(SSL_accept(ssl), 1);
 	fill(local);
