@@ -1,13 +1,6 @@
 /* backoff.c - see backoff.h. */
 #include "common/client/backoff.h"
 
-#include <assert.h>
-
-bool backoff_is_failing(const struct backoff *b)
-{
-	return b->failures > 0;
-}
-
 bool backoff_may_go(struct backoff *b, uint64_t now_ms, bool *probe)
 {
 	*probe = false;
@@ -21,17 +14,6 @@ bool backoff_may_go(struct backoff *b, uint64_t now_ms, bool *probe)
 	b->until_ms = now_ms + BACKOFF_PROBE_MS;
 	*probe = true;
 	return true;
-}
-
-uint64_t backoff_next_ms(const struct backoff *b)
-{
-	assert(b->failures > 0);
-	return b->until_ms;
-}
-
-void backoff_answered(struct backoff *b)
-{
-	*b = (struct backoff){0};
 }
 
 bool backoff_failed(struct backoff *b, uint64_t now_ms)

@@ -16,21 +16,16 @@
 #define BACKOFF_MAX_MS   5000
 #define BACKOFF_PROBE_MS 1000
 
-/* Zeroed: an address that never failed. */
+/* Zeroed: an address that never failed, or has answered since. */
 struct backoff {
 	unsigned failures; /* looks in a row that failed; 0: all is well */
 	bool probing;      /* somebody looks */
 	uint64_t until_ms; /* nobody goes before: the end of the pause, or the time the probe is given */
 };
 
-bool backoff_is_failing(const struct backoff *b);
 /* Whether a request may go at now_ms. While the address is failing, *probe says that it is the one that looks: how that
  * ends must be told. */
 bool backoff_may_go(struct backoff *b, uint64_t now_ms, bool *probe);
-/* When backoff_may_go() is worth asking again, after it said no. */
-uint64_t backoff_next_ms(const struct backoff *b);
-/* It answered, whatever it said, to whomever. */
-void backoff_answered(struct backoff *b);
 /* It could not be reached, or broke off before it answered. True: the failure counts, a pause begins. */
 bool backoff_failed(struct backoff *b, uint64_t now_ms);
 /* The probe ended and showed nothing (it was given up): the next one looks. */

@@ -63,12 +63,16 @@ static curl_socket_t open_socket(void *arg, curlsocktype purpose, struct curl_so
 	return CURL_SOCKET_BAD;
 }
 
-static bool add_header(struct curl_slist **headers, const char *line)
+static bool add_header(struct curl_slist **headers, const char *start, const char *rest)
 {
-	struct curl_slist *longer = curl_slist_append(*headers, line);
+	struct curl_slist *longer;
+	char *line;
 
-	if (longer != NULL)
+	if (asprintf(&line, "%s%s", start, rest) < 0)
+		return false;
+	if ((longer = curl_slist_append(*headers, line)) != NULL)
 		*headers = longer;
+	free(line);
 	return longer != NULL;
 }
 
@@ -76,33 +80,23 @@ static bool add_headers(struct curl_slist **headers, const struct http_transfer 
 {
 	const char *const *header;
 	bool has_type = false;
-	char *line;
-	bool ok;
+	char id[2 * 16 + 1];
 
 	for (header = t->headers; header != NULL && *header != NULL; header++) {
 		has_type = has_type || strncasecmp(*header, "Content-Type:", 13) == 0;
-		if (!add_header(headers, *header))
+		if (!add_header(headers, *header, ""))
 			return false;
 	}
-	if (t->body != NULL && !has_type && !add_header(headers, "Content-Type: application/json"))
+	if (t->body != NULL && !has_type && !add_header(headers, "Content-Type: ", "application/json"))
 		return false;
-	if (!t->expects_continue && !add_header(headers, "Expect:")) /* removes libcurl's header */
+	if (!t->expects_continue && !add_header(headers, "Expect:", "")) /* removes libcurl's header */
 		return false;
-	if (t->bearer_token == NULL)
+	if (t->bearer_token != NULL && !add_header(headers, "Authorization: Bearer ", t->bearer_token))
+		return false;
+	if (t->tls.cluster_id == NULL)
 		return true;
-	if (asprintf(&line, "Authorization: Bearer %s", t->bearer_token) < 0)
-		return false;
-	ok = add_header(headers, line);
-	free(line);
-	return ok;
-}
-
-static bool add_cluster_header(struct curl_slist **headers, const uint8_t id[16])
-{
-	char line[sizeof(CLUSTER_HEADER ": ") + 32] = CLUSTER_HEADER ": ";
-
-	hex_format(line + strlen(line), id, 16);
-	return add_header(headers, line);
+	hex_format(id, t->tls.cluster_id, 16);
+	return add_header(headers, CLUSTER_HEADER ": ", id);
 }
 
 static bool set_url(CURL *easy, const struct http_transfer *t)
@@ -171,7 +165,6 @@ static bool set_options(struct run *r)
 	       SET(easy, CURLOPT_CONNECTTIMEOUT_MS, (long)t->connect_timeout_ms) && resolver_apply(easy) &&
 	       set_url(easy, t) && (!t->tls.on || set_tls(easy, &t->tls)) && set_body(easy, t) &&
 	       add_headers(&r->headers, t) &&
-	       (t->tls.cluster_id == NULL || add_cluster_header(&r->headers, t->tls.cluster_id)) &&
 	       SET(easy, CURLOPT_HTTPHEADER, r->headers);
 }
 

@@ -70,16 +70,13 @@ static bool is_running(const struct http_call *call)
 
 /* ---- the end of a call */
 
-static void count_connection(const struct http_call *call, bool opened)
+static void count_connection(const struct http_call *call, int change)
 {
 	struct http_client *c = call->client;
 
-	if (opened)
-		c->counters.connections_open++;
-	else
-		c->counters.connections_open--;
+	c->counters.connections_open += change;
 	if (c->options.on_connection != NULL)
-		c->options.on_connection(c->options.arg, call->address, opened);
+		c->options.on_connection(c->options.arg, call->address, change);
 }
 
 static void disconnect(struct http_call *call)
@@ -95,7 +92,7 @@ static void call_close(struct http_call *call)
 	disconnect(call);
 	event_del(&call->timer);
 	LIST_REMOVE(call, listed);
-	count_connection(call, false);
+	count_connection(call, -1);
 	buf_fini(&call->out);
 	if (!call->in_handler)
 		free(call);
@@ -361,7 +358,7 @@ static struct http_call *call_create(struct http_client *c, const char *address,
 	evtimer_assign(&call->resumed, c->base, on_input, call);
 	evtimer_assign(&call->timer, c->base, on_timer, call);
 	LIST_INSERT_HEAD(&c->calls, call, listed);
-	count_connection(call, true);
+	count_connection(call, 1);
 	connect_soon(call);
 	return call;
 }

@@ -20,9 +20,9 @@ struct http_client_options {
 	uint64_t connect_timeout_ms;               /* 0: 1000 */
 	uint64_t idle_timeout_ms;                  /* an unused connection is closed; 0: 45000 */
 	uint64_t per_address_max, connections_max; /* limit the connections, unless the first is 0 */
-	/* Told of each connection that is opened (made or not) and closed, the last ones by http_client_free(). NULL:
-	 * not. */
-	void (*on_connection)(void *arg, const char *address, bool opened);
+	/* Told of each connection that is opened (+1, made or not) and closed (-1), the last ones by
+	 * http_client_free(). May be NULL. */
+	void (*on_connection)(void *arg, const char *address, int change);
 	void *arg;
 	/* Fills *tls, which is all zero, for a call to address; member: see struct remote_request. NULL: never
 	 * TLS. */

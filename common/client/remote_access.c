@@ -8,22 +8,21 @@
 #include "common/client/remote_access.h"
 
 #include <arpa/inet.h>
+#include <fnmatch.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
-#include <sys/stat.h>
 
-#include "common/base/clock.h"
 #include "common/auth/token.h"
 #include "common/base/array.h"
+#include "common/base/clock.h"
+#include "common/file/stamp.h"
 
 /* A token file's content as it was when last looked at. */
 struct token_cache {
-	struct timespec modified;
-	ino_t inode;
-	off_t size;
+	struct file_stamp stamp;
 	char token[REMOTE_TOKEN_MAX]; /* "": nothing is cached */
 };
 
@@ -46,14 +45,14 @@ struct remote_access {
 	const struct cluster_config *config;
 	const char *own_token_path;
 	struct tls_members *tls;
-	char (*own)[CONFIG_ADDRESS_MAX]; /* the endpoint and the members */
-	size_t own_count;
 	struct known_members *known;
 	_Atomic bool allows_partitions;
 	pthread_mutex_t mutex; /* guards what follows */
 	struct token_cache cache[CONFIG_REMOTE_NODES_MAX];
 	struct token_cache own_cache;
 	uint64_t own_checked_ms; /* when a request to a partition last compared own_cache with its file */
+	size_t own_count;
+	char own[][CONFIG_ADDRESS_MAX]; /* the endpoint and the members; constant */
 };
 
 /* ---- addresses and patterns */
@@ -76,43 +75,9 @@ static bool split(const char *address, char host[CONFIG_REMOTE_ADDRESS_MAX], con
 	return true;
 }
 
-/* '*' stands for any run of characters. Goes back to the last star only, so in time proportional to the product at
- * most. */
-static bool glob(const char *pattern, const char *text)
+static bool is_ip(int family, const char *host)
 {
-	const char *star = NULL, *from = NULL;
-
-	while (*text != '\0') {
-		if (*pattern == '*') {
-			star = pattern++;
-			from = text;
-		} else if (*pattern == *text) {
-			pattern++;
-			text++;
-		} else if (star != NULL) {
-			pattern = star + 1;
-			text = ++from;
-		} else {
-			return false;
-		}
-	}
-	while (*pattern == '*')
-		pattern++;
-	return *pattern == '\0';
-}
-
-static bool is_ipv4(const char *host)
-{
-	struct in_addr address;
-
-	return inet_pton(AF_INET, host, &address) == 1;
-}
-
-static bool is_ipv6(const char *host)
-{
-	struct in6_addr address;
-
-	return inet_pton(AF_INET6, host, &address) == 1;
+	return inet_pton(family, host, &(struct in6_addr){0}) == 1;
 }
 
 /* Two spellings of an IPv6 address are one address; anything else is its text. */
@@ -138,12 +103,13 @@ bool remote_access_matches(const char *pattern, const char *address)
 		return same_host(pattern_host, host);
 	/* What reads as part of an IP address covers no name: names can be registered to fit. */
 	if (strcmp(pattern_host, "*") != 0) {
-		if (strspn(pattern_host, "0123456789.*") == strlen(pattern_host) && !is_ipv4(host))
+		if (strspn(pattern_host, "0123456789.*") == strlen(pattern_host) && !is_ip(AF_INET, host))
 			return false;
-		if (strchr(pattern_host, ':') != NULL && !is_ipv6(host))
+		if (strchr(pattern_host, ':') != NULL && !is_ip(AF_INET6, host))
 			return false;
 	}
-	return glob(pattern_host, host);
+	/* No host has fnmatch()'s other special characters. */
+	return strpbrk(pattern_host, "[?\\") == NULL && fnmatch(pattern_host, host, 0) == 0;
 }
 
 static bool is_loopback(const char *address)
@@ -164,41 +130,18 @@ static bool is_loopback(const char *address)
 
 /* ---- tokens */
 
-static bool is_unchanged(const struct token_cache *cache, const struct stat *st)
-{
-	return cache->token[0] != '\0' && cache->inode == st->st_ino && cache->size == st->st_size &&
-	       cache->modified.tv_sec == st->st_mtim.tv_sec && cache->modified.tv_nsec == st->st_mtim.tv_nsec;
-}
-
-/* Looked at before it is read: a change in between is seen the next time. */
-static enum db_err load_token(struct token_cache *cache, const char *path, struct errmsg *em)
-{
-	struct stat st;
-	char *token;
-	enum db_err err;
-
-	memset(&st, 0, sizeof(st));
-	if (stat(path, &st) == 0 && is_unchanged(cache, &st))
-		return DB_OK;
-	cache->token[0] = '\0';
-	err = token_load(&token, path, em);
-	if (err != DB_OK)
-		return err;
-	snprintf(cache->token, sizeof(cache->token), "%s", token);
-	free(token);
-	cache->modified = st.st_mtim;
-	cache->inode = st.st_ino;
-	cache->size = st.st_size;
-	return DB_OK;
-}
-
 static enum db_err token_from(struct remote_access *a, struct token_cache *cache, const char *path, const char *address,
 			      char token[REMOTE_TOKEN_MAX], struct errmsg *em)
 {
-	enum db_err err;
+	enum db_err err = DB_OK;
+	char *loaded;
 
 	pthread_mutex_lock(&a->mutex);
-	err = load_token(cache, path, em);
+	if (file_stamp_update(&cache->stamp, path) || cache->token[0] == '\0') {
+		err = token_load(&loaded, path, em);
+		snprintf(cache->token, sizeof(cache->token), "%s", err == DB_OK ? loaded : "");
+		free(loaded);
+	}
 	if (err == DB_OK)
 		memcpy(token, cache->token, REMOTE_TOKEN_MAX);
 	pthread_mutex_unlock(&a->mutex);
@@ -208,19 +151,18 @@ static enum db_err token_from(struct remote_access *a, struct token_cache *cache
 	return err == DB_INVALID ? DB_IO : err; /* DB_INVALID says "not allowed" here */
 }
 
-/* The entry of remote.nodes for an address: an exact one before patterns; node_count when there is none. */
-static size_t find_node(const struct remote_access *a, const char *address)
+/* The entry of remote.nodes for an address: an exact one before patterns; NULL when there is none. */
+static const struct config_remote_node *find_node(const struct remote_access *a, const char *address)
 {
-	const struct config_remote_node *nodes = a->config->remote.nodes;
-	size_t i, found = a->config->remote.node_count;
+	const struct config_remote_node *nodes = a->config->remote.nodes, *found = NULL;
 
-	for (i = 0; i < a->config->remote.node_count; i++) {
+	for (size_t i = 0; i < a->config->remote.node_count; i++) {
 		if (!remote_access_matches(nodes[i].address, address))
 			continue;
 		if (strchr(nodes[i].address, '*') == NULL)
-			return i;
-		if (found == a->config->remote.node_count)
-			found = i;
+			return &nodes[i];
+		if (found == NULL)
+			found = &nodes[i];
 	}
 	return found;
 }
@@ -279,11 +221,11 @@ static bool is_allowed(const struct remote_access *a, const char *address)
 enum db_err remote_access_token(struct remote_access *a, const char *address, char token[REMOTE_TOKEN_MAX],
 				struct errmsg *em)
 {
-	size_t node = find_node(a, address);
+	const struct config_remote_node *node = find_node(a, address);
 
 	token[0] = '\0';
-	if (node < a->config->remote.node_count)
-		return token_from(a, &a->cache[node], a->config->remote.nodes[node].token_file, address, token, em);
+	if (node != NULL)
+		return token_from(a, &a->cache[node - a->config->remote.nodes], node->token_file, address, token, em);
 	if (is_own(a, address))
 		return token_from(a, &a->own_cache, a->own_token_path, address, token, em);
 	if (is_allowed(a, address))
@@ -363,10 +305,9 @@ static bool copy_recent_token(struct remote_access *a, char token[REMOTE_TOKEN_M
 
 static bool needs_system_cas(const struct remote_access *a, const char *address)
 {
-	const struct config_remote_node *nodes = a->config->remote.nodes;
-	size_t i = find_node(a, address);
+	const struct config_remote_node *node = find_node(a, address);
 
-	return i < a->config->remote.node_count && nodes[i].tls && nodes[i].ca_file[0] == '\0';
+	return node != NULL && node->tls && node->ca_file[0] == '\0';
 }
 
 void remote_access_allow_partitions(struct remote_access *a)
@@ -469,21 +410,17 @@ void remote_access_set_tls(struct remote_access *a, struct tls_members *tls)
 void remote_access_tls(const void *access, const char *address, bool member, struct client_tls *tls)
 {
 	const struct remote_access *a = access;
-	const struct config_remote_node *node;
-	size_t i = member ? a->config->remote.node_count : find_node(a, address);
+	const struct config_remote_node *node = member ? NULL : find_node(a, address);
+	const bool own = member || (node == NULL && is_own(a, address));
 
 	memset(tls, 0, sizeof(*tls));
-	if (member || (i == a->config->remote.node_count && is_own(a, address))) {
-		client_tls_own(tls, a->config);
-		tls->loaded = a->tls;
-	} else if (i < a->config->remote.node_count) {
-		node = &a->config->remote.nodes[i];
+	if (node != NULL) {
 		tls->on = node->tls;
 		tls->ca_file = node->ca_file[0] != '\0' ? node->ca_file : NULL;
-	} else if (config_has_tls(a->config) && is_partition(a->known, address)) {
+	} else if (own || (config_has_tls(a->config) && is_partition(a->known, address))) {
 		client_tls_own(tls, a->config);
 		tls->loaded = a->tls;
-		tls->cluster_id = NULL;
+		tls->cluster_id = own ? tls->cluster_id : NULL;
 	}
 }
 
@@ -492,12 +429,8 @@ void remote_access_tls(const void *access, const char *address, bool member, str
 /* Where every address is bound to, the loopback ones lead to us, too. */
 static void add_own(struct remote_access *a, const char *address)
 {
-	static const struct {
-		const char *any, *loopback;
-	} wildcards[] = {{"0.0.0.0", "127.0.0.1"}, {"::", "[::1]"}};
 	char host[CONFIG_REMOTE_ADDRESS_MAX];
 	const char *port;
-	size_t i;
 
 	snprintf(a->own[a->own_count++], CONFIG_ADDRESS_MAX, "%s", address);
 	if (!split(address, host, &port))
@@ -506,26 +439,20 @@ static void add_own(struct remote_access *a, const char *address)
 		config_host_address(a->config->name, (unsigned)strtoul(port, NULL, 10), a->own[a->own_count++]);
 	if (strcmp(config_local_host(a->config), a->config->bind) != 0)
 		snprintf(a->own[a->own_count++], CONFIG_ADDRESS_MAX, "%s:%.5s", config_local_host(a->config), port);
-	for (i = 0; i < sizeof(wildcards) / sizeof(wildcards[0]); i++)
-		if (strcmp(host, wildcards[i].any) == 0)
-			snprintf(a->own[a->own_count++], CONFIG_ADDRESS_MAX, "%s:%.5s", wildcards[i].loopback, port);
+	if (strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0)
+		snprintf(a->own[a->own_count++], CONFIG_ADDRESS_MAX, "%s:%.5s", host[0] == ':' ? "[::1]" : "127.0.0.1",
+			 port);
 }
 
 enum db_err remote_access_create(struct remote_access **out, const struct cluster_config *config,
 				 const char *own_token_path, struct errmsg *em)
 {
-	struct remote_access *a = calloc(1, sizeof(*a));
+	struct remote_access *a = calloc(1, sizeof(*a) + 4 * ((size_t)config_node_count(config) + 2) * sizeof(*a->own));
 	char address[CONFIG_ADDRESS_MAX];
 	unsigned node;
 
 	*out = NULL;
-	if (a == NULL)
-		return errmsg_set(em, DB_NOMEM, "out of memory");
-	a->own = calloc(4 * ((size_t)config_node_count(config) + 2), sizeof(*a->own));
-	a->known = calloc(1, sizeof(*a->known));
-	if (a->own == NULL || a->known == NULL) {
-		free(a->own);
-		free(a->known);
+	if (a == NULL || (a->known = calloc(1, sizeof(*a->known))) == NULL) {
 		free(a);
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	}
@@ -557,7 +484,6 @@ void remote_access_free(struct remote_access *a)
 		free(a->known->partitions[i].addresses);
 	free(a->known->partitions);
 	free(a->known);
-	free(a->own);
 	explicit_bzero(a->cache, sizeof(a->cache));
 	explicit_bzero(&a->own_cache, sizeof(a->own_cache));
 	free(a);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/client/remote_pool_priv.h"
@@ -17,8 +18,12 @@
 
 /* ---- life */
 
-static void fetch_destroy(struct remote_fetch *f)
+void remote_fetch_unref(struct remote_fetch *f)
 {
+	struct remote_pool *p = f->pool;
+
+	if (atomic_fetch_sub(&f->refs, 1) > 1)
+		return;
 	if (f->head.data != NULL)
 		explicit_bzero(f->head.data, f->head.len); /* it has the token */
 	buf_fini(&f->head);
@@ -29,15 +34,6 @@ static void fetch_destroy(struct remote_fetch *f)
 	pthread_cond_destroy(&f->changed);
 	pthread_mutex_destroy(&f->mutex);
 	free(f);
-}
-
-void remote_fetch_unref(struct remote_fetch *f)
-{
-	struct remote_pool *p = f->pool;
-
-	if (atomic_fetch_sub(&f->refs, 1) > 1)
-		return;
-	fetch_destroy(f);
 	p->fetches--;
 }
 
@@ -77,14 +73,15 @@ enum db_err remote_fetch_start(struct remote_fetch **out, struct remote_pool *p,
 	if (f == NULL)
 		return errmsg_set(em, DB_NOMEM, "%s: request: out of memory", r->address);
 	f->pool = p;
-	atomic_init(&f->refs, 2); /* the reader's and the pool's */
+	atomic_init(&f->refs, 1); /* the reader's */
+	p->fetches++;
 	pthread_mutex_init(&f->mutex, NULL);
 	pthread_cond_init(&f->changed, NULL);
 	if (!copy_request(f, r)) {
-		fetch_destroy(f);
+		remote_fetch_unref(f);
 		return errmsg_set(em, DB_NOMEM, "%s: request: out of memory", r->address);
 	}
-	p->fetches++;
+	f->refs++; /* the pool's */
 	remote_pool_post(p, f, REMOTE_POST_START);
 	*out = f;
 	return DB_OK;
@@ -123,10 +120,12 @@ void remote_fetch_on_head(struct remote_fetch *f, int status, const char *conten
 	pthread_mutex_unlock(&f->mutex);
 }
 
-bool remote_fetch_on_body(struct remote_fetch *f, const void *bytes, size_t len)
+bool remote_fetch_on_body(void *fetch, const void *bytes, size_t len)
 {
+	struct remote_fetch *f = fetch;
 	bool taken;
 
+	remote_pool_mark_dirty(f);
 	pthread_mutex_lock(&f->mutex);
 	taken = (f->in.len == 0 || f->in.len + len <= HALF_BYTES) && buf_reserve(&f->in, len);
 	if (taken)
@@ -204,21 +203,11 @@ static bool exchange(struct remote_fetch *f)
 	return resume;
 }
 
-static size_t copy_out(struct remote_fetch *f, void *bytes, size_t max)
-{
-	size_t left = f->out.len - f->out_at, n = left < max ? left : max;
-
-	memcpy(bytes, f->out.data + f->out_at, n);
-	f->out_at += n;
-	return n;
-}
-
 enum db_err remote_fetch_try_read(struct remote_fetch *f, void *bytes, size_t max, size_t *got, struct errmsg *em)
 {
 	enum db_err err = DB_OK;
 	bool resume = false;
 
-	*got = 0;
 	if (f->out_at == f->out.len) {
 		pthread_mutex_lock(&f->mutex);
 		if (f->in.failed)
@@ -231,8 +220,10 @@ enum db_err remote_fetch_try_read(struct remote_fetch *f, void *bytes, size_t ma
 	}
 	if (resume)
 		remote_pool_post(f->pool, f, REMOTE_POST_RESUME);
-	if (err == DB_OK && f->out_at < f->out.len)
-		*got = copy_out(f, bytes, max);
+	*got = MIN(f->out.len - f->out_at, max);
+	if (*got > 0)
+		memcpy(bytes, f->out.data + f->out_at, *got);
+	f->out_at += *got;
 	return err;
 }
 

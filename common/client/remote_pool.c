@@ -14,7 +14,6 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
-#include "common/base/thread.h"
 #include "common/base/wake.h"
 #include "common/client/remote_access.h"
 #include "common/client/remote_pool_priv.h"
@@ -91,21 +90,18 @@ static void serve(struct remote_fetch *f, unsigned posted)
 static void run_inbox(struct remote_pool *p)
 {
 	struct remote_fetch *f;
-	unsigned posted;
 
-	for (;;) {
-		pthread_mutex_lock(&p->mutex);
-		f = STAILQ_FIRST(&p->inbox);
-		if (f == NULL) {
-			pthread_mutex_unlock(&p->mutex);
-			return;
-		}
+	pthread_mutex_lock(&p->mutex);
+	while ((f = STAILQ_FIRST(&p->inbox)) != NULL) {
+		unsigned posted = f->posted;
+
 		STAILQ_REMOVE_HEAD(&p->inbox, in_inbox);
-		posted = f->posted;
 		f->posted = 0;
 		pthread_mutex_unlock(&p->mutex);
 		serve(f, posted);
+		pthread_mutex_lock(&p->mutex);
 	}
+	pthread_mutex_unlock(&p->mutex);
 }
 
 static void on_wake(evutil_socket_t fd, short what, void *arg)
@@ -166,7 +162,6 @@ enum db_err remote_pool_create(struct remote_pool **out, const struct remote_poo
 	p->options = *options;
 	if (p->options.max_connections == 0)
 		p->options.max_connections = 10;
-	p->wake_fd = -1;
 	pthread_mutex_init(&p->mutex, NULL);
 	STAILQ_INIT(&p->inbox);
 	STAILQ_INIT(&p->dirty);

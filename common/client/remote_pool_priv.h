@@ -114,8 +114,8 @@ struct remote_pool {
 
 /* The reader is not told yet: remote_fetch_flush(). */
 void remote_fetch_on_head(struct remote_fetch *f, int status, const char *content_type);
-/* False: nothing was taken, because the buffer is full or memory is short. */
-bool remote_fetch_on_body(struct remote_fetch *f, const void *bytes, size_t len);
+/* False: nothing was taken, because the buffer is full or memory is short. REMOTE_POST_RESUME goes on. */
+bool remote_fetch_on_body(void *fetch, const void *bytes, size_t len);
 void remote_fetch_on_end(struct remote_fetch *f, enum db_err err, const struct errmsg *em);
 void remote_fetch_flush(struct remote_fetch *f); /* tells the reader that something came */
 void remote_fetch_unref(struct remote_fetch *f);
@@ -125,7 +125,7 @@ void remote_fetch_unref(struct remote_fetch *f);
 /* Passes a request to the pool's thread. */
 void remote_pool_post(struct remote_pool *p, struct remote_fetch *f, enum remote_post what);
 
-/* ---- remote_pool.c, for remote_queue.c */
+/* ---- remote_pool.c, for the pool's thread */
 
 void remote_pool_mark_dirty(struct remote_fetch *f); /* its reader is told at the end of this turn */
 
@@ -133,7 +133,7 @@ void remote_pool_mark_dirty(struct remote_fetch *f); /* its reader is told at th
 
 void remote_fetch_begin(struct remote_fetch *f); /* it goes, or waits for its turn */
 void remote_fetch_cancel(struct remote_fetch *f);
-void remote_on_connection(void *pool, const char *address, bool opened); /* http_client_options.on_connection */
+void remote_on_connection(void *pool, const char *address, int change); /* http_client_options.on_connection */
 void remote_address_free(struct remote_pool *p, struct remote_address *a);
 
 #endif

@@ -77,15 +77,12 @@ static struct remote_address *address_get(struct remote_pool *p, const char *nam
 	return a;
 }
 
-void remote_on_connection(void *arg, const char *address, bool opened)
+void remote_on_connection(void *arg, const char *address, int change)
 {
 	struct remote_address *a = address_find(arg, address);
 
 	assert(a != NULL); /* (3) */
-	if (opened)
-		a->connections++;
-	else
-		a->connections--;
+	a->connections += change;
 }
 
 /* The queue goes on in the loop's next turn. */
@@ -98,9 +95,9 @@ static void note_answered(struct remote_address *a)
 {
 	uint64_t since_ms = a->failing_since_ms;
 
-	if (!backoff_is_failing(&a->backoff))
+	if (a->backoff.failures == 0)
 		return;
-	backoff_answered(&a->backoff);
+	a->backoff = (struct backoff){0};
 	a->failing_since_ms = 0;
 	log_info("remote: %s answers again after %" PRIu64 " ms", a->name, clock_mono_ms() - since_ms);
 	advance_soon(a);
@@ -170,23 +167,6 @@ static void on_head(void *arg, int status, const char *content_type)
 	remote_pool_mark_dirty(f);
 }
 
-static bool on_body(void *arg, const void *bytes, size_t len)
-{
-	remote_pool_mark_dirty(arg);
-	return remote_fetch_on_body(arg, bytes, len); /* after false, REMOTE_POST_RESUME goes on */
-}
-
-/* Notes whether the address answered, from how a call to it ended. */
-static void judge(struct remote_fetch *f, enum db_err err, const struct errmsg *em)
-{
-	if (f->head_known)
-		return; /* it answered */
-	if (err == DB_UNAVAILABLE || err == DB_IO)
-		note_failed(f->at, em->text);
-	else if (f->is_probe)
-		backoff_undecided(&f->at->backoff);
-}
-
 static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 {
 	struct remote_fetch *f = arg;
@@ -195,7 +175,10 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 	f->call = NULL;
 	a->in_flight--;
 	f->pool->in_flight--;
-	judge(f, err, em);
+	if (!f->head_known && (err == DB_UNAVAILABLE || err == DB_IO))
+		note_failed(a, em->text);
+	else if (!f->head_known && f->is_probe)
+		backoff_undecided(&a->backoff);
 	fetch_end(f, err, em);
 	if (!TAILQ_EMPTY(&a->queue))
 		advance_soon(a);
@@ -206,7 +189,8 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 /* It may go now; it is in no queue. */
 static void fetch_go(struct remote_fetch *f)
 {
-	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = f};
+	const struct http_call_handler handler = {
+	    .on_head = on_head, .on_body = remote_fetch_on_body, .on_end = on_end, .arg = f};
 	struct errmsg em = {0};
 	enum db_err err = http_call_start(&f->call, f->pool->client, &f->request, &handler, &em);
 
@@ -238,7 +222,7 @@ static void fetch_refuse(struct remote_fetch *f)
 /* The address fails: those stay that the next look comes early enough for. While somebody looks all do. */
 static void refuse_impatient(struct remote_address *a, uint64_t now_ms)
 {
-	uint64_t next_ms = backoff_next_ms(&a->backoff);
+	uint64_t next_ms = a->backoff.until_ms;
 	struct remote_fetch *f, *next;
 
 	for (f = TAILQ_FIRST(&a->queue); f != NULL; f = next) {
@@ -284,22 +268,18 @@ static void address_advance(struct remote_address *a)
 {
 	uint64_t now_ms = clock_mono_ms();
 	struct remote_fetch *f;
-	bool blocked = false, probe;
 
 	while ((f = TAILQ_FIRST(&a->queue)) != NULL && has_room(a, f)) {
-		blocked = !backoff_may_go(&a->backoff, now_ms, &probe);
-		if (blocked)
-			break;
-		f->is_probe = probe;
+		if (!backoff_may_go(&a->backoff, now_ms, &f->is_probe)) {
+			let_bold_go(a);
+			refuse_impatient(a, now_ms);
+			if (!TAILQ_EMPTY(&a->queue))
+				arm(&a->timer, now_ms, a->backoff.until_ms);
+			return;
+		}
 		leave_queue(f);
 		fetch_go(f);
 	}
-	if (!blocked)
-		return;
-	let_bold_go(a);
-	refuse_impatient(a, now_ms);
-	if (!TAILQ_EMPTY(&a->queue))
-		arm(&a->timer, now_ms, backoff_next_ms(&a->backoff));
 }
 
 static void on_address_timer(evutil_socket_t fd, short what, void *arg)
@@ -315,7 +295,7 @@ static void on_deadline(evutil_socket_t fd, short what, void *arg)
 
 	(void)fd;
 	(void)what;
-	if (backoff_is_failing(&f->at->backoff) && !f->request.at_once) {
+	if (f->at->backoff.failures > 0 && !f->request.at_once) {
 		fetch_refuse(f);
 		return;
 	}
@@ -370,7 +350,7 @@ void remote_fetch_begin(struct remote_fetch *f)
 	if (f->request.deadline_ms <= a->asked_ms)
 		fetch_end_with(f, DB_TIMEOUT, "no time left for a request");
 	else if (has_room(a, f) && (first == NULL || first->request.level < f->request.level) &&
-		 (f->request.at_once || !backoff_is_failing(&a->backoff)))
+		 (f->request.at_once || a->backoff.failures == 0))
 		fetch_go(f);
 	else
 		enqueue(f);
@@ -378,22 +358,12 @@ void remote_fetch_begin(struct remote_fetch *f)
 
 void remote_fetch_cancel(struct remote_fetch *f)
 {
-	const char *why = "the request was cancelled";
-	struct remote_address *a = f->at;
-
-	switch (f->place) {
-	case FETCH_NEW:
-		fetch_end_with(f, DB_CLOSED, why);
-		break;
-	case FETCH_QUEUED:
+	if (f->place == FETCH_QUEUED) {
 		leave_queue(f);
-		fetch_end_with(f, DB_CLOSED, why);
-		advance_soon(a);
-		break;
-	case FETCH_RUNNING:
-		http_call_cancel(f->call); /* on_end() */
-		break;
-	case FETCH_ENDED:
-		break;
+		advance_soon(f->at);
 	}
+	if (f->place == FETCH_RUNNING)
+		http_call_cancel(f->call); /* on_end() */
+	else if (f->place != FETCH_ENDED)
+		fetch_end_with(f, DB_CLOSED, "the request was cancelled");
 }
