@@ -7,11 +7,9 @@
 #include "common/http/internal.h"
 
 #include <assert.h>
-#include <event2/keyvalq_struct.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/queue.h>
 
 #include "common/base/clock.h"
 #include "common/base/hex.h"

@@ -17,7 +17,6 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
-#include "common/api/request.h"
 
 #define LOGGED_PATH_MAX 256
 #define LINES_MAX       10u /* a second, of a code */

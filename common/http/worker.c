@@ -15,7 +15,6 @@
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
-#include "common/base/log.h"
 
 #define SWEEP_MS_MIN 10u
 #define SWEEP_MS_MAX 250u

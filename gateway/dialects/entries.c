@@ -21,10 +21,7 @@ struct entry {
 
 static struct entry entry_at(const struct entries *e, size_t i)
 {
-	struct entry entry;
-
-	memcpy(&entry, e->index.data + i * sizeof(entry), sizeof(entry));
-	return entry;
+	return ((const struct entry *)(const void *)e->index.data)[i];
 }
 
 void entries_fini(struct entries *e)
@@ -70,7 +67,7 @@ static void put_element(struct buf *out, const char *sql, const char *end, const
 	buf_puts(out, "},");
 }
 
-static void add(struct entries *e, const char *sql, size_t len, const struct buf *whole, struct rqlite_params *dealt)
+void entries_add(struct entries *e, const char *sql, size_t len, const struct buf *whole, struct rqlite_params *dealt)
 {
 	struct entry entry = {.text_from = e->text.len, .first_statement = e->statement_count, .kind = ENTRY_READS};
 	const char *end = sql + len, *p = sql_skip_blank(sql, end);
@@ -103,17 +100,6 @@ static void add(struct entries *e, const char *sql, size_t len, const struct buf
 	entry.is_split = whole == NULL && entry.last_statement > entry.first_statement;
 	buf_put(&e->index, &entry, sizeof(entry));
 	e->count++;
-}
-
-void entries_add(struct entries *e, const char *sql, size_t len, const struct buf *params)
-{
-	add(e, sql, len, params->len > 0 ? params : NULL, NULL);
-	e->text.failed = e->text.failed || params->failed;
-}
-
-void entries_add_dealt(struct entries *e, const char *sql, size_t len, struct rqlite_params *params)
-{
-	add(e, sql, len, NULL, params);
 }
 
 enum query_code entries_check(const struct entries *e, const struct json_error *json, struct query_error *error)

@@ -27,10 +27,8 @@ struct entries {
 };
 
 void entries_fini(struct entries *e);
-/* params: their JSON as /query takes it; empty: none. */
-void entries_add(struct entries *e, const char *sql, size_t len, const struct buf *params);
-/* The same with values that are dealt out to the text's statements; NULL: none. */
-void entries_add_dealt(struct entries *e, const char *sql, size_t len, struct rqlite_params *params);
+/* The parameters are `whole`, their JSON as /query takes it, or are `dealt` out to the text's statements; NULL: none. */
+void entries_add(struct entries *e, const char *sql, size_t len, const struct buf *whole, struct rqlite_params *dealt);
 /* Whether the list is complete and within its limit. json: of the body that it was read from; NULL: that was none. */
 enum query_code entries_check(const struct entries *e, const struct json_error *json, struct query_error *error);
 

@@ -64,14 +64,6 @@ static void put_params(struct buf *out, struct json_reader *json)
 	buf_put_u8(out, named ? '}' : ']');
 }
 
-static void read_params(struct buf *params, struct json_reader *json)
-{
-	if (json->value.type == JSON_ARRAY || json->value.type == JSON_OBJECT)
-		put_params(params, json);
-	else if (json->value.type != JSON_NULL)
-		json_reader_refuse(json, "\"params\" must be an array or an object");
-}
-
 static void read_entry(struct entries *entries, struct json_reader *json)
 {
 	bool is_object = json->value.type == JSON_OBJECT;
@@ -81,15 +73,18 @@ static void read_entry(struct entries *entries, struct json_reader *json)
 	while (is_object && json_reader_next(json)) {
 		if (strcmp(json->key, "q") == 0)
 			sql = json->value;
-		if (strcmp(json->key, "params") == 0)
-			read_params(&params, json);
-		else
+		if (strcmp(json->key, "params") != 0)
 			json_reader_skip(json);
+		else if (json->value.type == JSON_ARRAY || json->value.type == JSON_OBJECT)
+			put_params(&params, json);
+		else if (json->value.type != JSON_NULL)
+			json_reader_refuse(json, "\"params\" must be an array or an object");
 	}
 	if (sql.type == JSON_STRING)
-		entries_add(entries, sql.text, sql.len, &params);
+		entries_add(entries, sql.text, sql.len, params.len > 0 ? &params : NULL, NULL);
 	else
 		json_reader_refuse(json, "a statement is a string, or an object with the string \"q\"");
+	entries->text.failed |= params.failed;
 	buf_fini(&params);
 }
 
@@ -204,18 +199,15 @@ static void fail(struct batch *b, const struct query_error *error)
 static void on_end(void *arg, const struct query_error *error, uint64_t lsn)
 {
 	struct batch *b = arg;
-	struct query_error incomplete;
 
 	(void)lsn;
 	b->t.is_done = true;
-	if (error->code != QUERY_OK) {
+	if (error->code != QUERY_OK)
 		fail(b, error);
-	} else if (b->next < b->entries.count) {
-		translation_lacks_result(&incomplete);
-		fail(b, &incomplete);
-	} else {
+	else if (b->next < b->entries.count)
+		fail(b, &translation_lacks_result);
+	else
 		buf_puts(&b->t.out, "]\n");
-	}
 }
 
 /* ---- life */

@@ -26,13 +26,12 @@ enum rpc_code {
 static const char *const versions[] = {"2026-07-28", "2025-11-25", "2025-06-18", "2025-03-26", NULL};
 
 struct mcp {
-	struct translation t;
+	struct mcp_call call; /* first, because it begins with the translation */
 	struct json *message;
 	const struct json *id;     /* NULL: it has no valid one */
 	const struct json *params; /* NULL: none */
 	const char *method;
 	bool is_current; /* of versions[0] */
-	struct mcp_call call;
 };
 
 static bool is_same(const char *a, const char *b)
@@ -61,34 +60,35 @@ static void put_versions(struct buf *out)
 /* Up to the opening brace of the member "result" or "error". */
 static void begin_answer(struct mcp *m, const char *member)
 {
-	buf_puts(&m->t.out, "{\"jsonrpc\":\"2.0\"");
+	buf_puts(&m->call.t.out, "{\"jsonrpc\":\"2.0\"");
 	if (m->id != NULL) {
-		buf_puts(&m->t.out, ",\"id\":");
-		json_write(&m->t.out, m->id);
+		buf_puts(&m->call.t.out, ",\"id\":");
+		json_write(&m->call.t.out, m->id);
 	}
-	buf_printf(&m->t.out, ",\"%s\":{", member);
+	buf_printf(&m->call.t.out, ",\"%s\":{", member);
 }
 
 static void end_answer(struct mcp *m, int status)
 {
-	buf_puts(&m->t.out, "}}\n");
-	m->t.status = status;
-	m->t.is_done = true;
+	buf_puts(&m->call.t.out, "}}\n");
+	m->call.t.status = status;
+	m->call.t.is_done = true;
 }
 
 static void end_result(struct mcp *m)
 {
 	if (m->is_current)
-		buf_puts(&m->t.out,
+		buf_puts(&m->call.t.out,
 			 ",\"resultType\":\"complete\",\"_meta\":{\"" META_PREFIX "serverInfo\":" SERVER_INFO "}");
 	end_answer(m, 200);
 }
 
 static void begin_error(struct mcp *m, enum rpc_code code, const char *message)
 {
+	buf_clear(&m->call.t.out);
 	begin_answer(m, "error");
-	buf_printf(&m->t.out, "\"code\":%d,\"message\":", code);
-	json_put_string(&m->t.out, message, strlen(message));
+	buf_printf(&m->call.t.out, "\"code\":%d,\"message\":", code);
+	json_put_string(&m->call.t.out, message, strlen(message));
 }
 
 static void fail(struct mcp *m, int status, enum rpc_code code, const char *message)
@@ -100,37 +100,15 @@ static void fail(struct mcp *m, int status, enum rpc_code code, const char *mess
 static void refuse_version(struct mcp *m, const char *version)
 {
 	begin_error(m, RPC_UNSUPPORTED_VERSION, "unsupported protocol version");
-	buf_puts(&m->t.out, ",\"data\":{\"supported\":");
-	put_versions(&m->t.out);
-	buf_puts(&m->t.out, ",\"requested\":");
-	json_put_string(&m->t.out, version, strlen(version));
-	buf_put_u8(&m->t.out, '}');
+	buf_puts(&m->call.t.out, ",\"data\":{\"supported\":");
+	put_versions(&m->call.t.out);
+	buf_puts(&m->call.t.out, ",\"requested\":");
+	json_put_string(&m->call.t.out, version, strlen(version));
+	buf_put_u8(&m->call.t.out, '}');
 	end_answer(m, 400);
 }
 
 /* ---- calling a tool */
-
-static void put_query(void *arg, struct buf *body)
-{
-	const struct mcp *m = arg;
-
-	mcp_call_put_query(&m->call, body);
-}
-
-static void on_row(void *arg, const struct answer_result *result, struct span row)
-{
-	struct mcp *m = arg;
-
-	mcp_call_add_row(&m->call, result, row);
-	m->t.has_enough = m->call.is_truncated;
-}
-
-static void on_result(void *arg, const struct answer_result *result)
-{
-	struct mcp *m = arg;
-
-	mcp_call_end_result(&m->call, result);
-}
 
 static void on_end(void *arg, const struct query_error *error, uint64_t lsn)
 {
@@ -138,7 +116,7 @@ static void on_end(void *arg, const struct query_error *error, uint64_t lsn)
 
 	(void)lsn;
 	begin_answer(m, "result");
-	mcp_call_put_result(&m->call, error, &m->t.out);
+	mcp_call_put_result(&m->call, error, &m->call.t.out);
 	end_result(m);
 }
 
@@ -157,51 +135,32 @@ static void call_tool(struct mcp *m)
 
 /* ---- the other methods */
 
-static void initialize(struct mcp *m)
+/* Appends the members of the result. False: there is no such method. */
+static bool put_method_result(const struct mcp *m, struct buf *out)
 {
 	const char *wanted = json_get_string(m->params, "protocolVersion");
 
-	begin_answer(m, "result");
-	buf_printf(&m->t.out, "\"protocolVersion\":\"%s\"," CAPABILITIES ",\"serverInfo\":" SERVER_INFO,
-		   is_among(wanted, versions + 1) ? wanted : versions[1]);
-	end_result(m);
-}
-
-static void discover(struct mcp *m)
-{
-	begin_answer(m, "result");
-	buf_puts(&m->t.out, CAPABILITIES CACHE_HINTS ",\"supportedVersions\":");
-	put_versions(&m->t.out);
-	end_result(m);
-}
-
-static void list_tools(struct mcp *m)
-{
-	begin_answer(m, "result");
-	buf_puts(&m->t.out, "\"tools\":");
-	mcp_tools_put_list(&m->t.out);
-	buf_puts(&m->t.out, m->is_current ? CACHE_HINTS : "");
-	end_result(m);
-}
-
-static void ping(struct mcp *m)
-{
-	begin_answer(m, "result");
-	end_result(m);
+	if (is_same(m->method, "tools/list")) {
+		buf_puts(out, "\"tools\":");
+		mcp_tools_put_list(out);
+		buf_puts(out, m->is_current ? CACHE_HINTS : "");
+	} else if (is_same(m->method, "server/discover")) {
+		buf_puts(out, CAPABILITIES CACHE_HINTS ",\"supportedVersions\":");
+		put_versions(out);
+	} else if (!m->is_current && is_same(m->method, "initialize")) {
+		buf_printf(out, "\"protocolVersion\":\"%s\"," CAPABILITIES ",\"serverInfo\":" SERVER_INFO,
+			   is_among(wanted, versions + 1) ? wanted : versions[1]);
+	} else {
+		return !m->is_current && is_same(m->method, "ping");
+	}
+	return true;
 }
 
 static void run_method(struct mcp *m)
 {
-	if (is_same(m->method, "tools/call"))
-		call_tool(m);
-	else if (is_same(m->method, "tools/list"))
-		list_tools(m);
-	else if (is_same(m->method, "server/discover"))
-		discover(m);
-	else if (!m->is_current && is_same(m->method, "initialize"))
-		initialize(m);
-	else if (!m->is_current && is_same(m->method, "ping"))
-		ping(m);
+	begin_answer(m, "result");
+	if (put_method_result(m, &m->call.t.out))
+		end_result(m);
 	else
 		fail(m, m->is_current ? 404 : 200, RPC_METHOD_NOT_FOUND,
 		     "method not found; this server has tools only");
@@ -249,6 +208,8 @@ static void take_request(struct mcp *m, const struct mcp_input *input)
 	else if (m->is_current && !headers_agree(m, input, in_body))
 		fail(m, 400, RPC_HEADER_MISMATCH,
 		     "the headers MCP-Protocol-Version, Mcp-Method and Mcp-Name must repeat the values of the body");
+	else if (is_same(m->method, "tools/call"))
+		call_tool(m);
 	else
 		run_method(m);
 }
@@ -265,8 +226,8 @@ static void take_message(struct mcp *m, const struct mcp_input *input)
 	} else if (id != NULL) {
 		take_request(m, input);
 	} else { /* a notification; none concerns a server without sessions */
-		m->t.status = 202;
-		m->t.is_done = true;
+		m->call.t.status = 202;
+		m->call.t.is_done = true;
 	}
 }
 
@@ -276,24 +237,25 @@ static void destroy(void *arg)
 
 	json_free(m->message);
 	buf_fini(&m->call.output);
-	buf_fini(&m->t.out);
+	buf_fini(&m->call.t.out);
 	free(m);
 }
 
 struct translation *mcp_translate(const struct mcp_input *input)
 {
-	static const struct dialect dialect = {put_query, {on_row, on_result}, on_end, destroy};
+	static const struct dialect dialect = {
+	    mcp_call_put_query, {mcp_call_add_row, mcp_call_end_result}, on_end, destroy};
 	struct mcp *m = calloc(1, sizeof(*m));
 	struct json_error error;
 
 	if (m == NULL)
 		return NULL;
-	m->t = (struct translation){.dialect = &dialect, .role_max = AUTH_READ, .status = 200};
+	m->call.t = (struct translation){.dialect = &dialect, .role_max = AUTH_READ, .status = 200};
 	if (input->body_len > BODY_BYTES_MAX)
 		fail(m, 413, RPC_INVALID_REQUEST, "the message is larger than 1 MiB");
 	else if ((m->message = json_parse(input->body, input->body_len, &error)) == NULL)
 		fail(m, 400, RPC_PARSE_ERROR, error.text);
 	else
 		take_message(m, input);
-	return &m->t;
+	return &m->call.t;
 }

@@ -126,8 +126,9 @@ static bool has_step(const struct mcp_call *call, size_t i)
 	return i < STEPS_MAX && call->tool->steps[i].key != NULL;
 }
 
-void mcp_call_put_query(const struct mcp_call *call, struct buf *body)
+void mcp_call_put_query(void *arg, struct buf *body)
 {
+	const struct mcp_call *call = arg;
 	size_t i;
 
 	buf_puts(body, "{\"format\":\"objects\",\"integers\":\"text\",\"statements\":");
@@ -143,7 +144,7 @@ void mcp_call_put_query(const struct mcp_call *call, struct buf *body)
 /* Begins the result's array unless it has begun. False: the result is not shown. */
 static bool open_rows(struct mcp_call *call, const struct answer_result *result)
 {
-	if (call->is_truncated || !has_step(call, result->index))
+	if (call->t.has_enough || !has_step(call, result->index))
 		return false;
 	if (!call->in_rows)
 		buf_printf(&call->output, "%c\"%s\":[", result->index == 0 ? '{' : ',',
@@ -152,21 +153,25 @@ static bool open_rows(struct mcp_call *call, const struct answer_result *result)
 	return true;
 }
 
-void mcp_call_add_row(struct mcp_call *call, const struct answer_result *result, struct span row)
+void mcp_call_add_row(void *arg, const struct answer_result *result, struct span row)
 {
+	struct mcp_call *call = arg;
+
 	if (!open_rows(call, result))
 		return;
-	call->is_truncated =
+	call->t.has_enough =
 	    call->row_count++ == MCP_ROWS_MAX || call->output.len + span_len(row) > MCP_OUTPUT_BYTES_MAX;
-	if (call->is_truncated)
+	if (call->t.has_enough)
 		return;
 	if (result->row_count > 0)
 		buf_put_u8(&call->output, ',');
 	span_put(&call->output, row);
 }
 
-void mcp_call_end_result(struct mcp_call *call, const struct answer_result *result)
+void mcp_call_end_result(void *arg, const struct answer_result *result)
 {
+	struct mcp_call *call = arg;
+
 	if (open_rows(call, result))
 		buf_put_u8(&call->output, ']');
 	call->in_rows = false;
@@ -175,7 +180,7 @@ void mcp_call_end_result(struct mcp_call *call, const struct answer_result *resu
 /* Replaces the output by a message if the call has failed. A read that was stopped for its length has not. */
 static bool put_failure(struct mcp_call *call, const struct query_error *error)
 {
-	bool has_error = error->code != QUERY_OK && !call->is_truncated;
+	bool has_error = error->code != QUERY_OK && !call->t.has_enough;
 
 	if (!has_error && (call->tool->input != INPUT_TABLE || call->row_count > 0))
 		return false;
@@ -194,7 +199,7 @@ void mcp_call_put_result(struct mcp_call *call, const struct query_error *error,
 	bool has_failed = put_failure(call, error);
 
 	if (!has_failed) {
-		buf_puts(&call->output, call->is_truncated ? "],\"truncated\":true}" : "}");
+		buf_puts(&call->output, call->t.has_enough ? "],\"truncated\":true}" : "}");
 		buf_puts(out, "\"structuredContent\":");
 		span_put(out, span_of(&call->output));
 		buf_put_u8(out, ',');

@@ -205,7 +205,6 @@ static void on_cluster_failure(struct rqlite *r, const struct query_error *error
 static void on_end(void *arg, const struct query_error *error, uint64_t lsn)
 {
 	struct rqlite *r = arg;
-	struct query_error incomplete;
 
 	if (r->request.entries.count == 0 && error->code != QUERY_OK) {
 		translation_refuse(&r->t, error);
@@ -213,8 +212,7 @@ static void on_end(void *arg, const struct query_error *error, uint64_t lsn)
 		r->lsn = lsn;
 		go_on(r, 2 * (r->end - r->first));
 	} else if (error->code == QUERY_OK) {
-		translation_lacks_result(&incomplete);
-		on_cluster_failure(r, &incomplete);
+		on_cluster_failure(r, &translation_lacks_result);
 	} else if (is_turned_away(error) && r->first == 0 && !r->t.has_sent) {
 		translation_refuse(&r->t, error);
 	} else if (is_all_or_nothing(r)) {

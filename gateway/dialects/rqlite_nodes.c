@@ -26,7 +26,7 @@ struct probe {
 	struct survey *survey; /* NULL: the member is not listed */
 	struct buf body;
 	struct errmsg error;
-	bool is_reachable, is_ready;
+	int status; /* 0: it was not reached */
 	uint64_t elapsed_us;
 	char version[32];
 	int64_t master_term; /* 0: it is not a master that serves */
@@ -93,11 +93,11 @@ static struct json *describe(const struct survey *s, unsigned index, const char 
 	json_add_string(node, "api_addr", url);
 	get_address(s, e, e->replication_port, address);
 	json_add_string(node, "addr", address);
-	json_add_string(node, "version", p->is_reachable ? p->version : "");
+	json_add_string(node, "version", p->status != 0 ? p->version : "");
 	json_add_bool(node, "voter", members_votes(e->state));
-	json_add_bool(node, "reachable", p->is_reachable);
+	json_add_bool(node, "reachable", p->status != 0);
 	json_add_bool(node, "leader", p->master_term > 0 && p->master_term == s->master_term);
-	if (p->is_reachable)
+	if (p->status != 0)
 		add_time(node, p->elapsed_us);
 	else
 		json_add_string(node, "error", p->error.text);
@@ -141,15 +141,6 @@ static void count_down(struct survey *s)
 
 /* ---- asking the members */
 
-static void on_head(void *arg, int status, const char *content_type)
-{
-	struct probe *p = arg;
-
-	(void)content_type;
-	p->is_reachable = true;
-	p->is_ready = status == 200;
-}
-
 static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 {
 	struct probe *p = arg;
@@ -160,7 +151,7 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 	snprintf(p->version, sizeof(p->version), "%s", version != NULL ? version : "unknown");
 	if (err != DB_OK)
 		p->error = *em;
-	if (p->is_ready && role != NULL && strcmp(role, "master") == 0)
+	if (p->status == 200 && role != NULL && strcmp(role, "master") == 0)
 		p->master_term = json_get_int(ready, "term");
 	if (p->master_term > p->survey->master_term)
 		p->survey->master_term = p->master_term;
@@ -174,7 +165,7 @@ static void start_probe(struct survey *s, struct front_worker *w, unsigned index
 	struct probe *p = &s->probes[index];
 	char address[CONFIG_ADDRESS_MAX];
 	const struct http_call_handler handler = {
-	    .on_head = on_head, .on_end = on_end, .arg = p, .body = &p->body, .body_max = PROBE_BODY_MAX};
+	    .on_end = on_end, .arg = p, .status = &p->status, .body = &p->body, .body_max = PROBE_BODY_MAX};
 	const struct remote_request request = {.address = address,
 					       .path = "/ready?version",
 					       .token = http_request_bearer(s->http),

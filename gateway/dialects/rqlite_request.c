@@ -157,7 +157,7 @@ static void read_entry(struct entries *entries, struct json_reader *json)
 	entries->may_be_empty = true; /* "" has no result */
 	if (is_array)
 		rqlite_params_read(&params, json, &sql);
-	entries_add_dealt(entries, sql.text, sql.len, is_array ? &params : NULL);
+	entries_add(entries, sql.text, sql.len, NULL, is_array ? &params : NULL);
 	if (is_array)
 		rqlite_params_fini(&params);
 }
@@ -187,7 +187,7 @@ static enum query_code read_sql(struct entries *entries, const char *sql, size_t
 		if (size == 0)
 			return query_error_set(error, QUERY_BAD_REQUEST, "the SQL is not UTF-8 at byte %zu", i + 1);
 	}
-	entries_add_dealt(entries, sql, len, NULL);
+	entries_add(entries, sql, len, NULL, NULL);
 	return entries_check(entries, NULL, error);
 }
 

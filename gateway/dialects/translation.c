@@ -13,8 +13,8 @@ void translation_refuse(struct translation *t, const struct query_error *error)
 	t->is_done = true;
 }
 
-void translation_lacks_result(struct query_error *error)
-{
-	query_error_set(error, QUERY_INTERNAL, "the statement was executed, but the answer has no result for it");
-	error->outcome_unknown = true;
-}
+const struct query_error translation_lacks_result = {
+    .code = QUERY_INTERNAL,
+    .statement = -1,
+    .outcome_unknown = true,
+    .message = "the statement was executed, but the answer has no result for it"};

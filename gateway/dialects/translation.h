@@ -41,7 +41,7 @@ struct translation {
 
 /* Makes an error the whole answer, of which nothing has been sent. It has the keys of our own errors, and "error". */
 void translation_refuse(struct translation *t, const struct query_error *error);
-/* Sets the error for a successful response of /query that has too few results. */
-void translation_lacks_result(struct query_error *error);
+/* The error for a successful response of /query that has too few results. */
+extern const struct query_error translation_lacks_result;
 
 #endif

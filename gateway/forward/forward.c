@@ -87,15 +87,10 @@ static enum db_err write_body(struct forward *f, size_t kept)
 	return DB_OK;
 }
 
-/* After an error f->stream tells whether the stream exists. */
 static enum db_err start_stream(struct forward *f)
 {
-	enum db_err err = f->body.failed ? DB_NOMEM : DB_OK;
-
-	if (err == DB_OK)
-		err = http_stream_create(&f->stream, f->req->http, f->status, f->content_type);
-	if (err != DB_OK)
-		return err;
+	if (f->body.failed || http_stream_create(&f->stream, f->req->http, f->status, f->content_type) != DB_OK)
+		return DB_NOMEM;
 	http_stream_set_wakeup(f->stream, on_wakeup, f);
 	return DB_OK;
 }
@@ -144,35 +139,18 @@ static bool is_repeatable(struct front_request *req)
 	return forward_is_read(req) || req->query->request_id != NULL || req->step != NULL;
 }
 
-static void end_stream(struct forward *f, enum db_err err, const struct errmsg *em)
-{
-	if (err == DB_IO || err == DB_TIMEOUT)
-		log_warn("forward: an answer breaks off: %s", em->text);
-	if (f->body.len > 0 && http_stream_put(f->stream, &f->body) == DB_NOMEM)
-		err = DB_NOMEM;
-	http_stream_end(f->stream, err == DB_OK);
-	if (err == DB_OK && f->status == 200)
-		front_request_note(f->req, TIMING_FORWARD_WHOLE);
-	front_request_free(f->req);
-}
-
-/* The answer broke off while it was small. What the master said so far may tell why. */
-static void relay_broken(struct forward *f, enum db_err err, const struct errmsg *em)
-{
-	if (start_stream(f) == DB_OK || f->stream != NULL)
-		end_stream(f, err, em);
-	else
-		front_request_fail(f->req, QUERY_INTERNAL, "out of memory");
-}
-
 void forward_relay(struct forward *f, enum db_err err, const struct errmsg *em)
 {
-	if (f->stream != NULL) {
-		end_stream(f, err, em);
-		return;
+	if (f->stream == NULL) {
+		http_reply(f->req->http, f->status, f->content_type, &f->body);
+	} else {
+		if (err == DB_IO || err == DB_TIMEOUT)
+			log_warn("forward: an answer breaks off: %s", em->text);
+		if (f->body.len > 0 && http_stream_put(f->stream, &f->body) == DB_NOMEM)
+			err = DB_NOMEM;
+		http_stream_end(f->stream, err == DB_OK);
 	}
-	http_reply(f->req->http, f->status, f->content_type, &f->body);
-	if (f->status == 200)
+	if (f->status == 200 && (err == DB_OK || f->stream == NULL))
 		front_request_note(f->req, TIMING_FORWARD_WHOLE);
 	front_request_free(f->req);
 }
@@ -259,8 +237,10 @@ static void end_unanswered(struct forward *f, enum db_err err, const struct errm
 	else if (!reads)
 		front_request_fail_unknown(req, QUERY_REMOTE_ERROR,
 					   "the connection to the master broke; the write may have been committed");
+	else if (try.is_final && start_stream(f) == DB_OK)
+		forward_relay(f, err, em); /* what the master has said so far may tell why */
 	else if (try.is_final)
-		relay_broken(f, err, em);
+		front_request_fail(req, QUERY_INTERNAL, "out of memory");
 	else
 		front_request_fail(req, QUERY_REMOTE_ERROR,
 				   "the connection to the master broke again and again before it answered the read");
@@ -275,7 +255,7 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 	if (f->on_end != NULL)
 		f->on_end(f, err, em);
 	else if (f->stream != NULL)
-		end_stream(f, err, em);
+		forward_relay(f, err, em);
 	else if (err == DB_OK)
 		relay(f);
 	else
@@ -285,15 +265,6 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 }
 
 /* ---- asking */
-
-/* Nothing was sent. */
-static void end_unasked(struct front_request *req, enum db_err err, const struct errmsg *em)
-{
-	if (err == DB_TIMEOUT || err == DB_CLOSED)
-		park_request(req); /* which says what became of it */
-	else
-		front_request_fail(req, QUERY_INTERNAL, em->text);
-}
 
 static bool cancels_on_close(const struct front_request *req)
 {
@@ -350,24 +321,24 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 
 void forward_start(struct front_request *req, const char *master_http)
 {
-	struct forward *f;
-	struct errmsg em = {0};
-	enum db_err err;
+	struct forward *f = calloc(1, sizeof(*f));
+	struct errmsg em = {DB_NOMEM, "out of memory"};
+	enum db_err err = DB_NOMEM;
 
-	f = calloc(1, sizeof(*f));
-	if (f == NULL) {
-		front_request_fail(req, QUERY_INTERNAL, "out of memory");
+	if (f != NULL) {
+		f->req = req;
+		snprintf(f->to.address, sizeof(f->to.address), "%s", master_http);
+		err = forward_send(f, http_request_bearer(req->http), &em);
+	}
+	if (err == DB_OK) {
+		log_debug("forwards to the master, %s", master_http);
 		return;
 	}
-	f->req = req;
-	snprintf(f->to.address, sizeof(f->to.address), "%s", master_http);
-	err = forward_send(f, http_request_bearer(req->http), &em);
-	if (err != DB_OK) {
-		free(f);
-		end_unasked(req, err, &em);
-		return;
-	}
-	log_debug("forwards to the master, %s", master_http);
+	free(f);
+	if (err == DB_TIMEOUT || err == DB_CLOSED)
+		park_request(req); /* which says what became of it */
+	else
+		front_request_fail(req, QUERY_INTERNAL, em.text);
 }
 
 /* ---- looking after those under way */

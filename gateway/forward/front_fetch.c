@@ -93,8 +93,11 @@ static enum db_err take_body(struct front_fetch *f, bool *whole, struct errmsg *
 	return DB_BUSY;
 }
 
-static void post(struct front_fetch *f)
+/* Also on the pool's thread. */
+static void post(void *arg)
 {
+	struct front_fetch *f = arg;
+
 	if (!atomic_exchange(&f->posted, true))
 		http_worker_post(f->worker->worker, &f->task);
 }
@@ -127,12 +130,6 @@ static void on_task(struct http_task *task)
 		release(f);
 	else if (!f->paused)
 		pump(f);
-}
-
-/* The pool's thread. */
-static void on_notify(void *arg)
-{
-	post(arg);
 }
 
 static bool on_direct_body(void *arg, const void *bytes, size_t len)
@@ -174,7 +171,7 @@ static enum db_err start_in_pool(struct front_fetch *f, const struct remote_requ
 	int status;
 	enum db_err err;
 
-	notified.notify = on_notify;
+	notified.notify = post;
 	notified.notify_arg = f;
 	err = remote_fetch_start(&f->fetch, frontend_get_options(f->worker->frontend)->pool, &notified, em);
 	if (err == DB_OK && remote_fetch_try_head(f->fetch, &status, &content_type, NULL) != DB_BUSY)

@@ -33,7 +33,7 @@ TAILQ_HEAD(live_list, live);
 struct live_group {
 	struct front_worker *worker;
 	struct live_list all, queue;
-	struct event *tick, *throttle, *resume;
+	struct event tick, throttle, resume;
 	uint64_t lsn;          /* of the latest round */
 	uint64_t delay_end_us; /* when the accumulated delay ends */
 	struct admission_readiness readiness;
@@ -61,7 +61,7 @@ static bool is_due(struct live *l)
 		return false;
 	if (l->not_before_ms == 0 || (now_ms = clock_mono_ms()) >= l->not_before_ms)
 		return true;
-	arm(l->timer, (l->not_before_ms - now_ms) * 1000);
+	arm(&l->timer, (l->not_before_ms - now_ms) * 1000);
 	return false;
 }
 
@@ -70,7 +70,7 @@ static void enqueue_if_due(struct live *l)
 	if (l->is_queued || !is_due(l))
 		return;
 	if (TAILQ_EMPTY(&l->group->queue))
-		arm(l->group->resume, 0);
+		arm(&l->group->resume, 0);
 	TAILQ_INSERT_TAIL(&l->group->queue, l, queued);
 	l->is_queued = l->wants_poll = true;
 	l->seen_lsn = l->group->lsn;
@@ -78,8 +78,7 @@ static void enqueue_if_due(struct live *l)
 
 static void release(struct live *l)
 {
-	if (l->timer != NULL)
-		event_free(l->timer);
+	event_del(&l->timer);
 	free(l->token);
 	l->kind->free(l);
 }
@@ -112,9 +111,9 @@ static void run_queue(struct live_group *g, uint64_t until_us)
 		release(l);
 	}
 	if (l != NULL)
-		arm(g->resume, 0);
+		arm(&g->resume, 0);
 	else
-		event_del(g->resume);
+		event_del(&g->resume);
 }
 
 static void start_round(struct live_group *g)
@@ -126,7 +125,7 @@ static void start_round(struct live_group *g)
 	/* Either the thread that moves the visible LSN sees the flag, or this one sees the new LSN. */
 	atomic_store(&g->worker->live_waits, !is_throttled && !TAILQ_EMPTY(&g->all));
 	if (is_throttled) {
-		arm(g->throttle, g->delay_end_us - now_us - BURST_US);
+		arm(&g->throttle, g->delay_end_us - now_us - BURST_US);
 		return;
 	}
 	lsn = store_visible_lsn(frontend_get_options(g->worker->frontend)->store);
@@ -188,8 +187,7 @@ static void on_back_from_thread(struct slow_fill *fill)
 
 	l->is_on_thread = false;
 	l->wants_thread = !l->has_run; /* The pool drops its jobs when the node stops. */
-	l->wants_poll = true;
-	enqueue_if_due(l);
+	live_again(l);
 }
 
 /* ---- output */
@@ -322,22 +320,10 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
 		enqueue_if_due(l);
 	}
 	if (!TAILQ_EMPTY(&g->all))
-		arm(g->tick, TICK_MS * 1000);
+		arm(&g->tick, TICK_MS * 1000);
 }
 
 /* ---- the group */
-
-static void group_free(struct live_group *g)
-{
-	struct event *events[] = {g->tick, g->throttle, g->resume};
-
-	assert(TAILQ_EMPTY(&g->all)); /* frontend_finish() has waited for the slow-query threads */
-	for (size_t i = 0; i < sizeof(events) / sizeof(events[0]); i++)
-		if (events[i] != NULL)
-			event_free(events[i]);
-	g->worker->live = NULL;
-	free(g);
-}
 
 static const struct query_error stopping = {
     .code = QUERY_NO_MASTER, .statement = -1, .message = "the node is stopping"};
@@ -357,8 +343,14 @@ static void look_after(struct front_worker *w)
 		live_end(l, &stopping);
 	}
 	run_queue(g, UINT64_MAX);
-	if (w->stopping)
-		group_free(g);
+	if (!w->stopping)
+		return;
+	assert(TAILQ_EMPTY(&g->all)); /* frontend_finish() has waited for the slow-query threads */
+	event_del(&g->tick);
+	event_del(&g->throttle);
+	event_del(&g->resume);
+	w->live = NULL;
+	free(g);
 }
 
 /* NULL: out of memory. */
@@ -372,14 +364,12 @@ static struct live_group *group_of(struct front_worker *w)
 	g->worker = w;
 	TAILQ_INIT(&g->all);
 	TAILQ_INIT(&g->queue);
-	g->tick = evtimer_new(base, on_tick, g);
-	g->throttle = evtimer_new(base, on_resume, g);
-	g->resume = evtimer_new(base, on_resume, g);
+	evtimer_assign(&g->tick, base, on_tick, g);
+	evtimer_assign(&g->throttle, base, on_resume, g);
+	evtimer_assign(&g->resume, base, on_resume, g);
 	w->live = g;
 	w->look_after_live = look_after;
-	if (g->tick == NULL || g->throttle == NULL || g->resume == NULL)
-		group_free(g);
-	return w->live;
+	return g;
 }
 
 /* ---- starting */
@@ -390,9 +380,9 @@ static void join_group(struct live *l)
 	struct live_group *g = l->group;
 	struct query_error error;
 
-	if (!evtimer_pending(g->tick, NULL)) {
+	if (!evtimer_pending(&g->tick, NULL)) {
 		g->readiness.not_ready_ms = 0;
-		arm(g->tick, TICK_MS * 1000);
+		arm(&g->tick, TICK_MS * 1000);
 	}
 	TAILQ_INSERT_TAIL(&g->all, l, listed);
 	atomic_fetch_add(&f->live_counts[l->kind->counted_as], 1);
@@ -417,6 +407,7 @@ void live_start(struct live *l, const struct live_kind *kind, struct http_reques
 	front_request_init(&timing, http, options->timeout_ms);
 	l->kind = kind;
 	l->worker = timing.worker;
+	evtimer_assign(&l->timer, http_worker_base(l->worker->worker), on_timer, l);
 	token = admission_authorize(http, options);
 	if (token == NULL) {
 		release(l);
@@ -435,10 +426,9 @@ void live_start(struct live *l, const struct live_kind *kind, struct http_reques
 	    .deadline_ms = UINT64_MAX, .read = on_thread, .worker = l->worker->worker, .done = on_back_from_thread};
 	l->token = strdup(token);
 	l->group = group_of(l->worker);
-	l->timer = evtimer_new(http_worker_base(l->worker->worker), on_timer, l);
 	http_reply_add_header(http, "Cache-Control", "no-store");
 	http_reply_add_header(http, "X-Accel-Buffering", "no"); /* for nginx */
-	if (l->token != NULL && l->group != NULL && l->timer != NULL &&
+	if (l->token != NULL && l->group != NULL &&
 	    http_stream_create(&l->stream, http, 200, l->is_sse ? "text/event-stream" : "application/x-ndjson") ==
 		DB_OK) {
 		join_group(l);

@@ -8,6 +8,8 @@
 #ifndef GRIZZLY_GATEWAY_LIVE_LIVE_H
 #define GRIZZLY_GATEWAY_LIVE_LIVE_H
 
+#include <event2/event_struct.h>
+
 #include "gateway/front_request.h"
 #include "gateway/live/live_options.h"
 #include "gateway/slow_pool.h"
@@ -51,7 +53,7 @@ struct live {
 	struct live_group *group;
 	struct http_stream *stream; /* NULL once the response has ended */
 	TAILQ_ENTRY(live) listed, queued;
-	struct event *timer;
+	struct event timer;
 	struct slow_fill fill;
 	uint64_t min_lsn, sent_ms;
 	bool is_event_source; /* is_sse with a token in the URL, as a browser's EventSource sends it */
