@@ -164,8 +164,7 @@ static bool set_options(struct run *r)
 	       SET(easy, CURLOPT_TCP_KEEPALIVE, 1L) &&
 	       SET(easy, CURLOPT_CONNECTTIMEOUT_MS, (long)t->connect_timeout_ms) && resolver_apply(easy) &&
 	       set_url(easy, t) && (!t->tls.on || set_tls(easy, &t->tls)) && set_body(easy, t) &&
-	       add_headers(&r->headers, t) &&
-	       SET(easy, CURLOPT_HTTPHEADER, r->headers);
+	       add_headers(&r->headers, t) && SET(easy, CURLOPT_HTTPHEADER, r->headers);
 }
 
 static CURLcode drive(CURLM *multi, struct run *r)

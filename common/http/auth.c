@@ -281,9 +281,9 @@ void http_delayed_answer_until(struct http_worker *w, uint64_t until_ms)
 		w->delayed = req->next_delayed;
 		http_delayed_answer(req);
 		log_set_request_id(NULL);
-}
-if (req != NULL)
-	arm(w, req->due_ms - until_ms);
+	}
+	if (req != NULL)
+		arm(w, req->due_ms - until_ms);
 }
 
 void http_delayed_due(evutil_socket_t fd, short what, void *worker)

@@ -28,8 +28,8 @@ struct rows_reader {
 
 	size_t column_count;
 	size_t name_count; /* names and types so far */
-	struct buf names; /* names, then types, each NUL-terminated */
-	size_t *name_at;  /* where in names; names first, types behind them */
+	struct buf names;  /* names, then types, each NUL-terminated */
+	size_t *name_at;   /* where in names; names first, types behind them */
 	size_t name_room;
 	struct query_value *values; /* of the row under way */
 	size_t *value_at;           /* offsets in `in` of its texts and blobs */

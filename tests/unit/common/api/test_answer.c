@@ -416,7 +416,7 @@ int main(void)
 	    {"reals of any bits read back", test_reals_of_any_bits_read_back},
 	    {"reals have the fewest digits", test_reals_have_the_fewest_digits},
 	    {"every power of two and ten reads back", test_every_power_of_two_and_ten_reads_back},
-	    {"powers of ten follow each other", test_powers_of_ten_are_exact},
+	    {"powers of ten are exact", test_powers_of_ten_are_exact},
 	    {"text survives with controls, quotes and NULs", test_text_survives_with_controls_quotes_and_nuls},
 	    {"each invalid UTF-8 byte is replaced", test_each_invalid_utf8_byte_is_replaced},
 	    {"random bytes make valid JSON", test_random_bytes_make_valid_json},
