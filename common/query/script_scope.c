@@ -199,7 +199,7 @@ static void forget_undone(struct query_conn *c, size_t depth)
 {
 	dumped_tables_forget(c);
 	pop_to(&c->scope, depth + 1);
-	rebuilds_truncate(&c->rebuilds, c->scope.top->note_count);
+	table_notes_truncate(&c->rebuilds.notes, c->scope.top->note_count);
 }
 
 enum query_code scope_roll_back(struct query_conn *c, struct query_error *error)
@@ -383,6 +383,6 @@ void scope_reset(struct query_conn *c)
 	scope->temporary = scope->temporary_last = false;
 	scope->last_switched = NULL;
 	scope->unenforced_inside = false;
-	rebuilds_truncate(&c->rebuilds, 0);
+	table_notes_truncate(&c->rebuilds.notes, 0);
 	dumped_tables_forget(c);
 }

@@ -7,7 +7,6 @@
 #include "common/query/ddl/alter_column.h"
 
 #include <assert.h>
-#include <stdarg.h>
 #include <string.h>
 
 #include "common/query/conn.h"
@@ -73,23 +72,10 @@ enum fact { KEYS, TYPE, COLLATION, DEFAULT_VALUE, REFERENCES, FACT_COUNT };
 
 struct change {
 	struct query_conn *c;
-	struct query_error *error;   /* after the first, ask() does nothing */
-	enum authorizer_phase phase; /* of ask() */
+	struct query_error *error; /* after the first, schema_ask() does nothing */
 	char *table, *column, *old_text, *new_text;
 	char *old[FACT_COUNT], *new[FACT_COUNT];
 };
-
-/* As schema_ask(). */
-static char *ask(struct change *x, const char *format, ...)
-{
-	va_list ap;
-	char *value;
-
-	va_start(ap, format);
-	value = schema_vask(x->c, x->phase, x->error, format, ap);
-	va_end(ap);
-	return value;
-}
 
 static void refuse_if(struct change *x, bool condition, const char *why)
 {
@@ -97,7 +83,7 @@ static void refuse_if(struct change *x, bool condition, const char *why)
 		query_error_set(x->error, QUERY_SQL_ERROR, "cannot alter column %s.%s: %s", x->table, x->column, why);
 }
 
-/* why: from ask(). */
+/* why: from schema_ask(). */
 static void refuse_with(struct change *x, char *why)
 {
 	refuse_if(x, why != NULL, why);
@@ -116,53 +102,54 @@ static void get_facts(struct change *x, const char *schema, char **facts)
 	const char *collation = NULL;
 	int counts = 0;
 
-	facts[TYPE] =
-	    ask(x, "SELECT upper(type) FROM pragma_table_xinfo(%Q, %Q) WHERE name = %Q COLLATE NOCASE AND NOT hidden",
-		x->table, schema, x->column);
+	facts[TYPE] = schema_ask(
+	    x->c, x->error,
+	    "SELECT upper(type) FROM pragma_table_xinfo(%Q, %Q) WHERE name = %Q COLLATE NOCASE AND NOT hidden",
+	    x->table, schema, x->column);
 	refuse_if(x, facts[TYPE] == NULL, "it is or would become GENERATED");
 	sqlite3_table_column_metadata(x->c->db, schema, x->table, x->column, NULL, &collation, NULL, NULL, &counts);
-	facts[COLLATION] = ask(x, "SELECT upper(%Q)", collation);
-	facts[KEYS] = ask(x,
-			  "SELECT json_array(%d, (SELECT group_concat(pk || iif(wr AND pk, upper(c.type), '')) "
-			  "FROM pragma_table_xinfo(%Q, %Q) c), "
-			  "(SELECT group_concat(l.name || origin || cid || \"desc\" || "
-			  "iif(wr AND origin = 'pk', upper(coll), '')) "
-			  "FROM pragma_index_list(%Q, %Q) l CROSS JOIN pragma_index_xinfo(l.name, %Q) "
-			  "WHERE origin <> 'c' AND key)) FROM pragma_table_list(%Q) t WHERE t.schema = %Q",
-			  counts, x->table, schema, x->table, schema, schema, x->table, schema);
-	facts[DEFAULT_VALUE] =
-	    ask(x, "SELECT dflt_value FROM pragma_table_xinfo(%Q, %Q) WHERE name = %Q COLLATE NOCASE", x->table, schema,
-		x->column);
+	facts[COLLATION] = schema_ask(x->c, x->error, "SELECT upper(%Q)", collation);
+	facts[KEYS] = schema_ask(x->c, x->error,
+				 "SELECT json_array(%d, (SELECT group_concat(pk || iif(wr AND pk, upper(c.type), '')) "
+				 "FROM pragma_table_xinfo(%Q, %Q) c), "
+				 "(SELECT group_concat(l.name || origin || cid || \"desc\" || "
+				 "iif(wr AND origin = 'pk', upper(coll), '')) "
+				 "FROM pragma_index_list(%Q, %Q) l CROSS JOIN pragma_index_xinfo(l.name, %Q) "
+				 "WHERE origin <> 'c' AND key)) FROM pragma_table_list(%Q) t WHERE t.schema = %Q",
+				 counts, x->table, schema, x->table, schema, schema, x->table, schema);
+	facts[DEFAULT_VALUE] = schema_ask(
+	    x->c, x->error, "SELECT dflt_value FROM pragma_table_xinfo(%Q, %Q) WHERE name = %Q COLLATE NOCASE",
+	    x->table, schema, x->column);
 	facts[REFERENCES] =
-	    ask(x,
-		"SELECT group_concat(quote(\"table\") || quote(\"to\")) FROM pragma_foreign_key_list(%Q, %Q) "
-		"WHERE \"from\" = %Q COLLATE NOCASE",
-		x->table, schema, x->column);
+	    schema_ask(x->c, x->error,
+		       "SELECT group_concat(quote(\"table\") || quote(\"to\")) FROM pragma_foreign_key_list(%Q, %Q) "
+		       "WHERE \"from\" = %Q COLLATE NOCASE",
+		       x->table, schema, x->column);
 }
 
 static void find_column(struct change *x, const struct parsed *p)
 {
-	char *found;
-
 	refuse_if(x, !sql_token_same_name(&p->column, &p->new_name),
 		  "TO must repeat its name; RENAME COLUMN gives it another");
 	refuse_if(x, p->schema.kind != SQL_TOKEN_END && !sql_token_is_named(&p->schema, "main"),
 		  "only tables of the schema main can be altered");
 	refuse_with(
 	    x,
-	    ask(x,
+	    schema_ask(
+		x->c, x->error,
 		"SELECT iif(schema = 'main', 'views, virtual tables and the tables of SQLite', 'temporary tables') || "
 		"' cannot be altered' FROM pragma_table_list(%Q) "
 		"WHERE type <> 'table' OR schema <> 'main' OR lower(substr(name, 1, 7)) = 'sqlite_'",
 		x->table));
-	x->old_text =
-	    ask(x, "SELECT sql FROM main.sqlite_schema WHERE type = 'table' AND name = %Q COLLATE NOCASE", x->table);
-	found = ask(x, "SELECT 1 FROM pragma_table_xinfo(%Q) WHERE name = %Q COLLATE NOCASE", x->table, x->column);
-	if (x->error->code == QUERY_OK && found == NULL)
+	x->old_text = schema_ask(x->c, x->error,
+				 "SELECT sql FROM main.sqlite_schema WHERE type = 'table' AND name = %Q COLLATE NOCASE",
+				 x->table);
+	if (!schema_has(x->c, x->error, "SELECT 1 FROM pragma_table_xinfo(%Q) WHERE name = %Q COLLATE NOCASE", x->table,
+			x->column) &&
+	    x->error->code == QUERY_OK)
 		query_error_set(x->error, QUERY_SQL_ERROR,
 				x->old_text == NULL ? "no such table: %s" : "no such column: %s",
 				x->old_text == NULL ? x->table : x->column);
-	sqlite3_free(found);
 	get_facts(x, "main", x->old);
 }
 
@@ -172,9 +159,7 @@ static void try_new_text(struct change *x)
 
 	if (x->error->code != QUERY_OK || query_savepoint_open(x->c, x->error) != QUERY_OK)
 		return;
-	x->phase = AUTHORIZER_PREPARE; /* the text is the client's */
-	ask(x, CREATE "temp.%s", x->new_text + strlen(CREATE));
-	x->phase = AUTHORIZER_TRUSTED;
+	schema_run_checked(x->c, x->error, CREATE "temp.%s", x->new_text + strlen(CREATE));
 	get_facts(x, "temp", x->new);
 	if (conn_in_transaction(x->c))
 		query_savepoint_close(x->c, false, x->error->code == QUERY_OK ? x->error : &ignored);
@@ -191,10 +176,10 @@ static void store_again(struct change *x)
 	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &enforces);
 	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, 0, (int *)NULL);
 	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, (int *)NULL);
-	ask(x,
-	    "UPDATE OR ABORT main.\"%w\" SET \"%w\" = iif(typeof(\"%w\") = 'integer' AND "
-	    "typeof(CAST('1' AS \"%w\")) = 'real', \"%w\" + 0.0, \"%w\")",
-	    x->table, x->column, x->column, x->old[TYPE], x->column, x->column);
+	schema_ask(x->c, x->error,
+		   "UPDATE OR ABORT main.\"%w\" SET \"%w\" = iif(typeof(\"%w\") = 'integer' AND "
+		   "typeof(CAST('1' AS \"%w\")) = 'real', \"%w\" + 0.0, \"%w\")",
+		   x->table, x->column, x->column, x->old[TYPE], x->column, x->column);
 	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_TRIGGER, 1, (int *)NULL);
 	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, enforces, (int *)NULL);
 }
@@ -213,7 +198,7 @@ static void check_conversion(struct change *x)
 	    "WHEN 'integer' THEN goal = 'real' AND CAST(v AS REAL) <> v "
 	    "WHEN 'real' THEN goal = 'text' AND CAST(v || '' AS REAL) <> v END";
 
-	refuse_with(x, ask(x, changed, x->column, x->new[TYPE], x->table, x->new[TYPE], x->table));
+	refuse_with(x, schema_ask(x->c, x->error, changed, x->column, x->new[TYPE], x->table, x->new[TYPE], x->table));
 }
 
 /* The column's own parents, and with a new collation its children. */
@@ -226,8 +211,8 @@ static void check_foreign_keys(struct change *x)
 	    "k.\"from\" = %Q COLLATE NOCASE OR %d AND k.\"table\" = %Q COLLATE NOCASE)";
 
 	if (!x->c->scope.switched[SWITCH_FOREIGN_KEYS])
-		refuse_with(
-		    x, ask(x, orphans, differs(x, REFERENCES), x->table, x->column, differs(x, COLLATION), x->table));
+		refuse_with(x, schema_ask(x->c, x->error, orphans, differs(x, REFERENCES), x->table, x->column,
+					  differs(x, COLLATION), x->table));
 }
 
 static void replace_text(struct change *x)
@@ -247,20 +232,20 @@ static void replace_text(struct change *x)
 	    schema_renew(x->c, x->error) != QUERY_OK)
 		return;
 	if (is_reordered)
-		ask(x, "REINDEX main.\"%w\"", x->table);
+		schema_ask(x->c, x->error, "REINDEX main.\"%w\"", x->table);
 	/* Without rowids SQLite 3.40's quick_check looks for NULLs and types in the wrong columns: the UPDATE checks them. */
 	if (is_reordered || !has_rowids)
 		store_again(x);
-	refuse_with(x, ask(x,
-			   "SELECT * FROM pragma_quick_check(%Q, 'main') WHERE quick_check <> 'ok' AND (%d OR "
-			   "quick_check GLOB 'CHECK*')",
-			   x->table, has_rowids));
+	refuse_with(x, schema_ask(x->c, x->error,
+				  "SELECT * FROM pragma_quick_check(%Q, 'main') WHERE quick_check <> 'ok' AND (%d OR "
+				  "quick_check GLOB 'CHECK*')",
+				  x->table, has_rowids));
 	check_foreign_keys(x);
 }
 
 enum query_code alter_column(struct query_conn *c, const char *sql, struct query_error *error)
 {
-	struct change x = {.c = c, .error = error, .phase = AUTHORIZER_TRUSTED};
+	struct change x = {.c = c, .error = error};
 	struct parsed p;
 	bool is_parsed = parse(&p, sql, sql + strlen(sql));
 

@@ -12,12 +12,17 @@
 	"CROSS JOIN pragma_foreign_key_list(s.name, 'main') k WHERE s.type = 'table' AND s.rootpage > 0 "              \
 	"AND (instr(lower(s.sql), lower(parent)) OR parent GLOB '*[\"''`]*') AND k.\"table\" = parent COLLATE NOCASE)"
 
+#define CHILDREN   "SELECT child FROM " FOREIGN_KEYS " GROUP BY child, id HAVING min(%s)"
 #define SAVED_KEYS "temp." RECEIPTS_PREFIX "keys_%d"
 
 char *children_find(struct query_conn *c, const char *parent, const char *which, struct query_error *error)
 {
-	return schema_ask(c, error, "SELECT child FROM " FOREIGN_KEYS " GROUP BY child, id HAVING min(%s)", parent,
-			  which);
+	return schema_ask(c, error, CHILDREN, parent, which);
+}
+
+bool children_exist(struct query_conn *c, const char *parent, const char *which, struct query_error *error)
+{
+	return schema_has(c, error, CHILDREN, parent, which);
 }
 
 char *children_find_filled(struct query_conn *c, const char *parent, const char *which, struct query_error *error)
@@ -95,16 +100,6 @@ char *children_save_keys(struct query_conn *c, const char *parent, size_t number
 	    parent);
 }
 
-/* The children's triggers are a client's SQL, so the authorizer checks them. */
-static void run_checked(struct query_conn *c, struct query_error *error, const char *format, ...)
-{
-	va_list ap;
-
-	va_start(ap, format);
-	sqlite3_free(schema_vask(c, AUTHORIZER_PREPARE, error, format, ap));
-	va_end(ap);
-}
-
 void children_run_actions(struct query_conn *c, const char *parent, size_t number, const char *definition,
 			  struct query_error *error)
 {
@@ -116,7 +111,8 @@ void children_run_actions(struct query_conn *c, const char *parent, size_t numbe
 	schema_has(c, error, "CREATE TABLE main.\"%w\"(%s)", parent, definition);
 	schema_has(c, error, "INSERT INTO main.\"%w\" SELECT * FROM " SAVED_KEYS, parent, (int)number);
 	scope_enforce(c, true);
-	run_checked(c, error, "DROP TABLE main.\"%w\"", parent);
+	/* The children's triggers are a client's SQL. */
+	schema_run_checked(c, error, "DROP TABLE main.\"%w\"", parent);
 	c->rebuilds.stand_in = NULL;
 	if (error->code == QUERY_OK && c->capture != NULL && (rc = capture_after_step(c, SQLITE_DONE)) != SQLITE_DONE)
 		conn_error(c, rc, error);

@@ -15,6 +15,7 @@
 char *children_find(struct query_conn *c, const char *parent, const char *which, struct query_error *error);
 /* The same for a child that has a row whose foreign key is not NULL. */
 char *children_find_filled(struct query_conn *c, const char *parent, const char *which, struct query_error *error);
+bool children_exist(struct query_conn *c, const char *parent, const char *which, struct query_error *error);
 
 /* Counts the rows that lack their row in parent. If there are some and `child` is not NULL, it gets one's table. */
 int64_t children_count_orphans(struct query_conn *c, const char *parent, char **child, struct query_error *error);

@@ -92,18 +92,15 @@ static enum query_code refuse(struct query_error *error)
 static enum query_code check_name(const char *sql, const char *name, struct query_error *error)
 {
 	static const char begin[] = "CREATE VIRTUAL TABLE ";
-	struct sql_lexer l = {sql, sql + strlen(sql)};
-	struct sql_token t;
-	char *created;
+	struct sql_lexer l = {sql + strnlen(sql, strlen(begin)), sql + strlen(sql)};
+	const struct sql_token t = sql_token_take(&l);
+	char *created = sql_token_name(&t);
 	bool is_same;
 
-	if (strncmp(sql, begin, strlen(begin)) != 0)
-		return refuse(error);
-	l.p += strlen(begin);
-	t = sql_token_take(&l);
-	if ((created = sql_token_name(&t)) == NULL)
+	if (created == NULL)
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");
-	is_same = t.start == sql + strlen(begin) && strcmp(created, name) == 0;
+	is_same =
+	    strncmp(sql, begin, strlen(begin)) == 0 && t.start == sql + strlen(begin) && strcmp(created, name) == 0;
 	sqlite3_free(created);
 	return is_same && sql_take(&l, "USING") ? QUERY_OK : refuse(error);
 }

@@ -29,15 +29,10 @@ static void remove_note(struct table_notes *notes, size_t i)
 	memmove(n, n + 1, (--notes->count - i) * sizeof(*n));
 }
 
-static void truncate_notes(struct table_notes *notes, size_t count)
+void table_notes_truncate(struct table_notes *notes, size_t count)
 {
 	while (notes->count > count)
 		remove_note(notes, notes->count - 1);
-}
-
-void rebuilds_truncate(struct rebuilds *r, size_t count)
-{
-	truncate_notes(&r->notes, count);
 }
 
 void rebuilds_init(struct rebuilds *r)
@@ -48,8 +43,8 @@ void rebuilds_init(struct rebuilds *r)
 
 void rebuilds_fini(struct rebuilds *r)
 {
-	truncate_notes(&r->notes, 0);
-	truncate_notes(&r->own_recent.notes, 0);
+	table_notes_truncate(&r->notes, 0);
+	table_notes_truncate(&r->own_recent.notes, 0);
 	free(r->notes.items);
 	free(r->own_recent.notes.items);
 	pthread_mutex_destroy(&r->own_recent.mutex);
@@ -195,17 +190,17 @@ static bool is_new(struct query_conn *c, const char *schema, const char *table, 
 static void note_rename(struct query_conn *c, const char *from, const struct sql_token *token,
 			struct query_error *error)
 {
-	char *to = sql_token_name(token), *child = children_find(c, from, CHILD_IS_OTHER, error);
+	char *to = sql_token_name(token);
 	struct table_note *n;
 
 	if (to == NULL)
 		conn_error(c, SQLITE_NOMEM, error);
 	rebuild_note(c, NOTE_RENAMED, to, from, error);
-	if (child != NULL && (n = rebuild_note(c, NOTE_SET_ASIDE, to, from, error)) != NULL) {
+	if (children_exist(c, from, CHILD_IS_OTHER, error) &&
+	    (n = rebuild_note(c, NOTE_SET_ASIDE, to, from, error)) != NULL) {
 		n->position = table_position(c, from, error);
 		remember(c->rebuilds.recent, n, error);
 	}
-	sqlite3_free(child);
 	sqlite3_free(to);
 }
 
@@ -253,15 +248,6 @@ static bool is_copy(struct query_conn *c, const char *target, const char *table,
 	       (!is_split || schema_has(c, error, "SELECT 1 FROM \"%w\"", target));
 }
 
-static char *copy_name(struct query_conn *c, const char *name, struct query_error *error)
-{
-	char *copy = sqlite3_mprintf("%s", name);
-
-	if (copy == NULL)
-		conn_error(c, SQLITE_NOMEM, error);
-	return copy;
-}
-
 static void find_copy(struct query_conn *c, const struct table_notes *notes, const char *table, struct rebuild *r,
 		      struct query_error *error)
 {
@@ -276,7 +262,7 @@ static void find_copy(struct query_conn *c, const struct table_notes *notes, con
 			target = r->former_name; /* the copy may have taken that name already */
 		r->is_split = notes != &c->rebuilds.notes;
 		if (is_copy(c, target, table, r->is_split, error))
-			r->copy = copy_name(c, target, error);
+			r->copy = schema_ask(c, error, "SELECT %Q", target);
 	}
 }
 
@@ -290,7 +276,7 @@ struct rebuild rebuild_recognise(struct query_conn *c, const char *table, struct
 	if (aside == NULL)
 		aside = table_notes_find(recent, 0, NOTE_SET_ASIDE, table);
 	if (aside != NULL && aside->position == table_position(c, table, error))
-		r.former_name = copy_name(c, aside->other, error);
+		r.former_name = schema_ask(c, error, "SELECT %Q", aside->other);
 	find_copy(c, own, table, &r, error);
 	find_copy(c, recent, table, &r, error);
 	if (c->rebuilds.recent != NULL)

@@ -66,7 +66,7 @@ struct rebuilds {
 
 void rebuilds_init(struct rebuilds *r);
 void rebuilds_fini(struct rebuilds *r);
-void rebuilds_truncate(struct rebuilds *r, size_t count); /* keeps the first notes of the transaction */
+void table_notes_truncate(struct table_notes *notes, size_t count); /* keeps the first ones */
 
 /* The result is valid until the next note. NULL: an error. */
 struct table_note *rebuild_note(struct query_conn *c, enum note_kind kind, const char *table, const char *other,

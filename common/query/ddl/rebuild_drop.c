@@ -88,15 +88,6 @@ static void before_drop(struct query_conn *c, const char *table, struct query_er
 	rebuild_fini(&r);
 }
 
-static bool has_children(struct query_conn *c, const char *table, struct query_error *error)
-{
-	char *child = children_find(c, table, "1", error);
-	const bool found = child != NULL;
-
-	sqlite3_free(child);
-	return found;
-}
-
 static void before_step(struct query_conn *c, const struct statement *s, struct query_error *error)
 {
 	const char *sql = s->original_sql != NULL ? s->original_sql : sqlite3_sql(s->stmt);
@@ -114,7 +105,7 @@ static void before_step(struct query_conn *c, const struct statement *s, struct 
 	if (head.verb != VERB_DROP_TABLE) {
 		rebuild_watch(c, &head, table, sql, error);
 	} else if (strcmp(head.schema, "main") == 0 && sql_table_exists(c->db, "main", table)) {
-		if (!c->scope.switched[SWITCH_FOREIGN_KEYS] && has_children(c, table, error))
+		if (!c->scope.switched[SWITCH_FOREIGN_KEYS] && children_exist(c, table, "1", error))
 			before_drop(c, table, error);
 		else
 			rebuild_note(c, NOTE_DROPPED, table, "", error);
@@ -130,7 +121,7 @@ static void redirect_children(struct query_conn *c, struct query_error *error)
 		const char *to = n->rebuild.former_name;
 
 		if (to != NULL && !sql_table_exists(c->db, "main", n->table) && sql_table_exists(c->db, "main", to) &&
-		    has_children(c, n->table, error)) {
+		    children_exist(c, n->table, "1", error)) {
 			scope_enforce(c, true);
 			children_redirect(c, n->table, to, error);
 		}
@@ -159,7 +150,7 @@ int rebuild_step(struct query_conn *c, const struct statement *s, rebuild_step_f
 		rc = c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_REFUSED;
 	}
 	if (rc != SQLITE_DONE && rc != SQLITE_ROW)
-		rebuilds_truncate(&c->rebuilds, note_count);
+		table_notes_truncate(&c->rebuilds.notes, note_count);
 	return rc;
 }
 
@@ -236,6 +227,6 @@ enum query_code rebuild_finish(struct query_conn *c, struct query_error *error)
 			 (notes->items[i].kind == NOTE_DROPPED && notes->items[i].other[0] != '\0');
 	code = is_due ? finish_drops(c, error) : QUERY_OK;
 	if (code == QUERY_OK || c->scope.depth == 0)
-		rebuilds_truncate(&c->rebuilds, 0);
+		table_notes_truncate(&c->rebuilds.notes, 0);
 	return code;
 }

@@ -3,6 +3,24 @@
 
 #include "common/query/conn.h"
 
+static char *schema_vask(struct query_conn *c, enum authorizer_phase phase, struct query_error *error,
+			 const char *format, va_list ap)
+{
+	struct sql_cursor q;
+	char *value;
+	int length_max;
+
+	if (error->code != QUERY_OK)
+		return NULL;
+	length_max = sqlite3_limit(c->db, SQLITE_LIMIT_LENGTH, QUERY_VALUE_BYTES_MAX); /* pace.h may have lowered it */
+	authorizer_enter(&c->authorizer, phase);
+	q = sql_vopen(c->db, format, ap);
+	value = sql_next_text(&q);
+	conn_close_cursor(c, &q, error);
+	sqlite3_limit(c->db, SQLITE_LIMIT_LENGTH, length_max);
+	return value;
+}
+
 enum query_code schema_edit(struct query_conn *c, struct query_error *error, const char *format, ...)
 {
 	va_list ap;
@@ -23,24 +41,6 @@ enum query_code schema_renew(struct query_conn *c, struct query_error *error)
 	if (conn_ask(c, "PRAGMA schema_version", NULL, &version, error) != QUERY_OK)
 		return error->code;
 	return schema_edit(c, error, "PRAGMA schema_version=%d", (int)((unsigned)version + 1));
-}
-
-char *schema_vask(struct query_conn *c, enum authorizer_phase phase, struct query_error *error, const char *format,
-		  va_list ap)
-{
-	struct sql_cursor q;
-	char *value;
-	int length_max;
-
-	if (error->code != QUERY_OK)
-		return NULL;
-	length_max = sqlite3_limit(c->db, SQLITE_LIMIT_LENGTH, QUERY_VALUE_BYTES_MAX); /* pace.h may have lowered it */
-	authorizer_enter(&c->authorizer, phase);
-	q = sql_vopen(c->db, format, ap);
-	value = sql_next_text(&q);
-	conn_close_cursor(c, &q, error);
-	sqlite3_limit(c->db, SQLITE_LIMIT_LENGTH, length_max);
-	return value;
 }
 
 char *schema_ask(struct query_conn *c, struct query_error *error, const char *format, ...)
@@ -66,6 +66,15 @@ bool schema_has(struct query_conn *c, struct query_error *error, const char *for
 	has = value != NULL;
 	sqlite3_free(value);
 	return has;
+}
+
+void schema_run_checked(struct query_conn *c, struct query_error *error, const char *format, ...)
+{
+	va_list ap;
+
+	va_start(ap, format);
+	sqlite3_free(schema_vask(c, AUTHORIZER_PREPARE, error, format, ap));
+	va_end(ap);
 }
 
 void schema_refuse(struct query_conn *c, struct query_error *error, const char *format, ...)

@@ -6,8 +6,6 @@
 #ifndef GRIZZLY_COMMON_QUERY_DDL_SCHEMA_EDIT_H
 #define GRIZZLY_COMMON_QUERY_DDL_SCHEMA_EDIT_H
 
-#include <stdarg.h>
-
 #include "common/api/answer.h"
 #include "common/query/authorizer.h"
 
@@ -19,12 +17,12 @@ enum query_code schema_edit(struct query_conn *c, struct query_error *error, con
 /* Gives the schema a new version: every connection reads it again, c too. */
 enum query_code schema_renew(struct query_conn *c, struct query_error *error);
 
-/* These run a statement whose text is made by sqlite3_mprintf(), and do nothing while *error is set. The first two
- * return the first value of its first row, for sqlite3_free(); NULL: there is none, or an error. */
-char *schema_vask(struct query_conn *c, enum authorizer_phase phase, struct query_error *error, const char *format,
-		  va_list ap);
+/* These run a statement whose text is made by sqlite3_mprintf(), and do nothing while *error is set. The first
+ * returns the first value of its first row, for sqlite3_free(); NULL: there is none, or an error. */
 char *schema_ask(struct query_conn *c, struct query_error *error, const char *format, ...);
 bool schema_has(struct query_conn *c, struct query_error *error, const char *format, ...); /* whether there is one */
+/* The authorizer checks this one like a client's. */
+void schema_run_checked(struct query_conn *c, struct query_error *error, const char *format, ...);
 /* If there is such a value, it becomes the message of a FORBIDDEN. */
 void schema_refuse(struct query_conn *c, struct query_error *error, const char *format, ...);
 

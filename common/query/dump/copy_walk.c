@@ -1,6 +1,7 @@
 /* copy_walk.c - see copy_walk.h. */
 #include "common/query/dump/copy_walk.h"
 
+#include "common/api/typed_value.h"
 #include "common/sql/copy_steps.h"
 
 enum query_code copy_walk_fail(struct copy_walk *w, int rc)
@@ -11,20 +12,22 @@ enum query_code copy_walk_fail(struct copy_walk *w, int rc)
 			       sqlite3_errmsg(w->source->db));
 }
 
-static enum query_code walk_rows(struct copy_walk *w, const char *table, const char *select, const char *columns)
+static enum query_code walk_local_rows(struct copy_walk *w, const char *select)
 {
-	char *into = copy_step_into(table, columns);
-	struct sql_cursor rows = {.rc = into != NULL ? SQLITE_OK : SQLITE_NOMEM};
-	enum query_code code = QUERY_OK;
+	struct sql_cursor rows = sql_open(w->source->db, "%s", select);
+	const size_t count = (size_t)sqlite3_column_count(rows.stmt);
+	struct query_value *values = sqlite3_malloc64(count * sizeof(*values));
+	bool is_taken = true;
 
-	if (into != NULL && w->on_table != NULL)
-		code = w->on_table(w, into, select);
-	else if (into != NULL)
-		rows = sql_open(w->source->db, "%s", select);
-	for (bool is_first = true; code == QUERY_OK && sql_next(&rows); is_first = false)
-		code = w->on_row(w, into, rows.stmt, is_first);
-	sqlite3_free(into);
-	return sql_close(&rows) == SQLITE_OK ? code : copy_walk_fail(w, rows.rc);
+	while (is_taken && sql_next(&rows)) {
+		for (size_t i = 0; i < count; i++)
+			if (values == NULL ||
+			    !query_value_from_sqlite(&values[i], sqlite3_column_value(rows.stmt, (int)i)))
+				rows.rc = SQLITE_NOMEM;
+		is_taken = rows.rc == SQLITE_OK && w->on_row(w, values, count);
+	}
+	sqlite3_free(values);
+	return sql_close(&rows) != SQLITE_OK ? copy_walk_fail(w, rows.rc) : is_taken ? QUERY_OK : w->error->code;
 }
 
 static enum query_code walk_step(struct copy_walk *w, sqlite3_stmt *step)
@@ -32,11 +35,20 @@ static enum query_code walk_step(struct copy_walk *w, sqlite3_stmt *step)
 	const char *name = (const char *)sqlite3_column_text(step, STEP_NAME);
 	const char *sql = (const char *)sqlite3_column_text(step, STEP_SQL);
 	const char *columns = (const char *)sqlite3_column_text(step, STEP_COLUMNS);
+	enum query_code code;
 
 	if (name == NULL || sql == NULL || columns == NULL)
 		return query_error_set(w->error, w->is_upload ? QUERY_BAD_REQUEST : QUERY_INTERNAL,
 				       "the schema is damaged");
-	return columns[0] != '\0' ? walk_rows(w, name, sql, columns) : w->on_statement(w, sql);
+	if (columns[0] == '\0')
+		return w->on_statement(w, sql);
+	if ((w->into = copy_step_into(name, columns)) == NULL)
+		return copy_walk_fail(w, SQLITE_NOMEM);
+	w->has_rows = false;
+	code = w->group != NULL ? w->group->read_group(w->group->read_arg, sql, w->on_row, w, w->error)
+				: walk_local_rows(w, sql);
+	sqlite3_free(w->into);
+	return code;
 }
 
 /* The query of the steps holds the read transaction until its last row is done. */

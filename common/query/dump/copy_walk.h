@@ -7,16 +7,18 @@
 #define GRIZZLY_COMMON_QUERY_DUMP_COPY_WALK_H
 
 #include "common/query/conn.h"
+#include "common/query/dump/dump.h"
 
 struct copy_walk {
 	struct query_conn *source;
 	bool is_upload; /* what cannot be read of the source is the client's fault */
 	struct query_error *error;
-	/* Each sets *error when it fails. into: `"table" VALUES(`, perhaps with columns before VALUES. */
+	const struct query_dump *group; /* not NULL: the rows come from its read_group() */
+	char *into; /* for the current table: `"table" VALUES(`, perhaps with columns before VALUES */
+	/* Each sets *error when it fails. The argument of on_row() is the walk. */
 	enum query_code (*on_statement)(struct copy_walk *w, const char *sql);
-	enum query_code (*on_row)(struct copy_walk *w, const char *into, sqlite3_stmt *row, bool is_first);
-	/* If set, it reads a table's rows with that SELECT, instead of the walk and on_row(). */
-	enum query_code (*on_table)(struct copy_walk *w, const char *into, const char *select);
+	dump_row_fn *on_row;
+	bool has_rows; /* on_row() may set it, and each table clears it */
 };
 
 /* The arguments are those of copy_steps_query(). */

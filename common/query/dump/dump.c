@@ -2,7 +2,6 @@
 #include "common/query/dump/dump.h"
 
 #include "common/api/sql_value.h"
-#include "common/api/typed_value.h"
 #include "common/base/container.h"
 #include "common/query/dump/copy_walk.h"
 #include "common/query/partition_rules/group.h"
@@ -12,7 +11,6 @@
 struct script {
 	struct copy_walk walk;
 	const struct query_dump *dump;
-	const char *into; /* of the table that read_group() reads */
 	struct buf out;
 	sqlite3_stmt *read_real; /* what SQLite makes of a number's text */
 };
@@ -26,43 +24,17 @@ static enum query_code flush(struct script *s, size_t least)
 	return QUERY_OK;
 }
 
-static enum query_code on_row(struct copy_walk *w, const char *into, sqlite3_stmt *row, bool is_first)
+static bool on_row(void *arg, const struct query_value *values, size_t count)
 {
-	struct script *s = CONTAINER_OF(w, struct script, walk);
-	int count = sqlite3_column_count(row);
-	struct query_value v;
+	struct script *s = CONTAINER_OF(arg, struct script, walk);
 
-	(void)is_first;
 	buf_puts(&s->out, "INSERT INTO ");
-	buf_puts(&s->out, into);
-	for (int i = 0; i < count; i++) {
-		if (query_value_from_sqlite(&v, sqlite3_column_value(row, i)))
-			sql_put_value(&s->out, &v, 'X', s->read_real);
-		else
-			s->out.failed = true;
-		buf_puts(&s->out, i + 1 < count ? "," : ");\n");
-	}
-	return flush(s, s->dump->sink.chunk_bytes);
-}
-
-static bool take_row(void *arg, const struct query_value *values, size_t count)
-{
-	struct script *s = arg;
-
-	buf_printf(&s->out, "INSERT INTO %s", s->into);
+	buf_puts(&s->out, s->walk.into);
 	for (size_t i = 0; i < count; i++) {
 		sql_put_value(&s->out, &values[i], 'X', s->read_real);
 		buf_puts(&s->out, i + 1 < count ? "," : ");\n");
 	}
 	return flush(s, s->dump->sink.chunk_bytes) == QUERY_OK;
-}
-
-static enum query_code on_table(struct copy_walk *w, const char *into, const char *select)
-{
-	struct script *s = CONTAINER_OF(w, struct script, walk);
-
-	s->into = into;
-	return s->dump->read_group(s->dump->read_arg, select, take_row, s, w->error);
 }
 
 static enum query_code on_statement(struct copy_walk *w, const char *sql)
@@ -89,7 +61,7 @@ enum query_code query_dump(struct query_conn *c, const struct query_dump *dump, 
 	if (catalog != NULL)
 		options |= COPY_FROM_GROUP | COPY_PARTITIONING;
 	if (catalog_has_others(catalog))
-		s.walk.on_table = on_table;
+		s.walk.group = dump;
 	buf_puts(&s.out, "PRAGMA foreign_keys=OFF;\nBEGIN TRANSACTION;\n");
 	guard_arm(&c->guard, 0, 0, dump->cancelled);
 	if (code == QUERY_OK)

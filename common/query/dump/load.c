@@ -24,9 +24,6 @@ struct copy {
 	struct query_conn *c;
 	sqlite3_stmt *insert; /* into the table that is being filled */
 	bool resets_feed;
-	const struct query_dump *dump; /* if the source is a group */
-	const char *into;              /* of the table that read_group() reads */
-	bool has_rows;
 };
 
 bool query_load_is_file(const struct query_load *load)
@@ -123,49 +120,26 @@ static enum query_code on_statement(struct copy_walk *w, const char *sql)
 	return outcome == QUERY_ANSWERED ? QUERY_OK : explain(w->error, "", sql);
 }
 
-/* Inserts row, or else the values. */
-static enum query_code insert_row(struct copy *copy, const char *into, sqlite3_stmt *row,
-				  const struct query_value *values, int count, bool is_first)
+static bool on_row(void *walk, const struct query_value *values, size_t count)
 {
-	const struct copy_walk *w = &copy->walk;
+	struct copy_walk *w = walk;
+	struct copy *copy = CONTAINER_OF(w, struct copy, walk);
 	struct sql_cursor insert = {0};
 
-	if (is_first) {
+	if (!w->has_rows) {
 		authorizer_enter(&copy->c->authorizer, AUTHORIZER_PREPARE);
 		/* OR FAIL: no conflict clause of the table may drop a row. */
-		insert.rc = copy_prepare_insert(copy->c->db, &copy->insert, "INSERT OR FAIL", into, count);
+		insert.rc = copy_prepare_insert(copy->c->db, &copy->insert, "INSERT OR FAIL", w->into, count);
 		copy->c->authorizer.phase = AUTHORIZER_STEP;
 	}
 	insert.stmt = copy->insert;
-	if (row != NULL)
-		sql_bind_columns(&insert, row, 0, count);
-	else
-		sql_bind_values(&insert, values, (size_t)count);
+	w->has_rows = true;
+	sql_bind_values(&insert, values, count);
 	if (sql_run(&insert) == SQLITE_OK)
-		return QUERY_OK;
+		return true;
 	conn_error(copy->c, insert.rc, w->error);
-	return explain(w->error, "INSERT INTO ", into);
-}
-
-static enum query_code on_row(struct copy_walk *w, const char *into, sqlite3_stmt *row, bool is_first)
-{
-	return insert_row(CONTAINER_OF(w, struct copy, walk), into, row, NULL, sqlite3_column_count(row), is_first);
-}
-
-static bool take_row(void *arg, const struct query_value *values, size_t count)
-{
-	struct copy *copy = arg;
-
-	return copy->has_rows = insert_row(copy, copy->into, NULL, values, (int)count, !copy->has_rows) == QUERY_OK;
-}
-
-static enum query_code on_table(struct copy_walk *w, const char *into, const char *select)
-{
-	struct copy *copy = CONTAINER_OF(w, struct copy, walk);
-
-	copy->into = into;
-	copy->has_rows = false;
-	return copy->dump->read_group(copy->dump->read_arg, select, take_row, copy, w->error);
+	explain(w->error, "INSERT INTO ", w->into);
+	return false;
 }
 
 static enum query_code edit_schema(struct query_conn *c, const char *sql, struct query_error *error)
@@ -218,7 +192,7 @@ static enum query_code replace(struct copy *copy)
 	if (code == QUERY_OK)
 		code = query_drop_all(c, error);
 	if (code == QUERY_OK)
-		code = copy_walk(&copy->walk, NULL, 0, COPY_ROWIDS | (copy->dump != NULL ? COPY_FROM_GROUP : 0));
+		code = copy_walk(&copy->walk, NULL, 0, COPY_ROWIDS | (copy->walk.group != NULL ? COPY_FROM_GROUP : 0));
 	guard_disarm(&c->guard);
 	sqlite3_finalize(copy->insert);
 	if (code == QUERY_OK && copy->resets_feed)
@@ -234,10 +208,7 @@ enum query_code query_load_from(struct query_conn *c, struct query_conn *source,
 	int rc = conn_control(source, CONN_BEGIN);
 	enum query_code code = rc == SQLITE_OK ? group_catalog(source, &catalog, error) : conn_error(source, rc, error);
 
-	if (catalog_has_others(catalog)) {
-		copy.dump = dump;
-		copy.walk.on_table = on_table;
-	}
+	copy.walk.group = catalog_has_others(catalog) ? dump : NULL;
 	guard_arm(&source->guard, 0, 0, dump->cancelled);
 	if (code == QUERY_OK)
 		code = replace(&copy);

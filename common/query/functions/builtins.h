@@ -15,6 +15,7 @@
 /* All zero: not opened yet. */
 struct builtins {
 	sqlite3 *db;
+	struct guard *guard; /* of the function that owns it */
 	struct {
 		const char *name;
 		sqlite3_stmt *stmt;

@@ -51,14 +51,24 @@ static void format(sqlite3_context *context, int argc, sqlite3_value **argv)
 	builtins_end(stmt);
 }
 
-static int install_format(sqlite3 *db, const char *name)
+int functions_install_list(sqlite3 *db, const struct sql_function *list, struct guard *guard)
 {
-	struct builtins *b = sqlite3_malloc(sizeof(*b));
+	int rc = SQLITE_OK;
 
-	if (b == NULL)
-		return SQLITE_NOMEM;
-	*b = (struct builtins){0};
-	return sqlite3_create_function_v2(db, name, -1, FUNCTIONS_FLAGS, b, format, NULL, NULL, builtins_free);
+	for (const struct sql_function *f = list; f->name != NULL && rc == SQLITE_OK; f++) {
+		struct builtins *b = NULL;
+
+		if (f->native_since != 0 && sqlite3_libversion_number() >= f->native_since)
+			continue;
+		if (f->uses_builtins && (b = sqlite3_malloc(sizeof(*b))) == NULL)
+			return SQLITE_NOMEM;
+		if (b != NULL)
+			*b = (struct builtins){.guard = guard};
+		rc = sqlite3_create_function_v2(db, f->name, f->argc, FUNCTIONS_FLAGS ^ f->toggled_flags,
+						b != NULL ? (void *)b : guard, f->call, NULL, NULL,
+						b != NULL ? builtins_free : NULL);
+	}
+	return rc;
 }
 
 struct library_versions functions_libraries(void)
@@ -76,24 +86,18 @@ int functions_install(sqlite3 *db, struct guard *guard, struct vector_check *vec
 {
 	static const struct table_function series = {
 	    "generate_series", "(value, start HIDDEN, stop HIDDEN, step HIDDEN)", 0xE, 0, "", complete_series};
+	static const struct sql_function formats[] = {
+	    {"printf", -1, format, .uses_builtins = true}, {"format", -1, format, .uses_builtins = true}, {0}};
+	const struct sql_function *lists[] = {formats, functions_json, functions_newer, functions_regexp,
+					      functions_vectors};
 	int rc = functions_install_text(db, guard);
 
+	for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]) && rc == SQLITE_OK; i++)
+		rc = functions_install_list(db, lists[i], guard);
 	if (rc == SQLITE_OK)
-		rc = install_format(db, "printf");
-	if (rc == SQLITE_OK)
-		rc = install_format(db, "format");
-	if (rc == SQLITE_OK)
-		rc = functions_install_json(db, guard);
-	if (rc == SQLITE_OK)
-		rc = functions_install_unistr(db);
-	if (rc == SQLITE_OK)
-		rc = functions_install_newer(db);
+		rc = functions_install_string_agg(db);
 	if (rc == SQLITE_OK)
 		rc = functions_install_dates(db);
-	if (rc == SQLITE_OK)
-		rc = functions_install_regexp(db, guard);
-	if (rc == SQLITE_OK)
-		rc = functions_install_vectors(db, guard);
 	if (rc == SQLITE_OK)
 		rc = vector_index_install(db, vectors);
 	return rc == SQLITE_OK ? table_function_install(db, &series) : rc;

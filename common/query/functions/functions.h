@@ -19,14 +19,22 @@ struct vector_check;
  * outlives db's use of it; NULL: nothing is interrupted. vectors: as for vector_index_install(). */
 int functions_install(sqlite3 *db, struct guard *guard, struct vector_check *vectors);
 
+/* A list of these ends with a NULL name. Their user data is the guard. */
+struct sql_function {
+	const char *name;
+	int argc;
+	void (*call)(sqlite3_context *context, int argc, sqlite3_value **argv);
+	int native_since;   /* the version of SQLite from which on it is not installed; 0: none */
+	bool uses_builtins; /* its user data is a struct builtins instead */
+	int toggled_flags;  /* those in which it differs from FUNCTIONS_FLAGS */
+};
+
 /* Its parts, one for each file. */
+extern const struct sql_function functions_json[], functions_newer[], functions_regexp[], functions_vectors[];
+int functions_install_list(sqlite3 *db, const struct sql_function *list, struct guard *guard);
 int functions_install_text(sqlite3 *db, struct guard *guard);
-int functions_install_json(sqlite3 *db, struct guard *guard);
-int functions_install_unistr(sqlite3 *db);
-int functions_install_newer(sqlite3 *db);
+int functions_install_string_agg(sqlite3 *db);
 int functions_install_dates(sqlite3 *db);
-int functions_install_regexp(sqlite3 *db, struct guard *guard);
-int functions_install_vectors(sqlite3 *db, struct guard *guard);
 
 /* The versions of the libraries that compute the results of functions. Computed indexes are rebuilt whenever this
  * text changes (index_libraries.h), so extend it if one of our own functions changes its results. */

@@ -18,37 +18,23 @@
 #define SQLITE_RESULT_SUBTYPE 0x001000000
 #endif
 
-struct json_function {
-	struct builtins builtins;
-	struct guard *guard;
-};
-
 /* At least as many as the text has keys. */
 static uint64_t count_keys(sqlite3_value *value)
 {
-	const char *at = (const char *)sqlite3_value_text(value), *end;
+	/* SQLite's binary form: a key and its value take at least two bytes. */
+	const char *text = sqlite3_value_type(value) != SQLITE_BLOB ? (const char *)sqlite3_value_text(value) : NULL;
+	const size_t len = (size_t)sqlite3_value_bytes(value);
 	uint64_t count = 0;
 
-	if (at == NULL)
-		return 0;
-	end = at + sqlite3_value_bytes(value);
-	while ((at = memchr(at, ':', (size_t)(end - at))) != NULL) {
-		at++;
+	for (const char *at = text; at != NULL && (at = memchr(at, ':', len - (size_t)(at - text))) != NULL; at++)
 		count++;
-	}
-	return count;
-}
-
-static uint64_t keys_of(sqlite3_value *value)
-{
-	/* SQLite's binary form: a key and its value take at least two bytes. */
-	return sqlite3_value_type(value) == SQLITE_BLOB ? (uint64_t)sqlite3_value_bytes(value) / 2 : count_keys(value);
+	return text != NULL ? count : len / 2;
 }
 
 static void json_patch(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
-	struct json_function *p = sqlite3_user_data(context);
-	uint64_t pairs = keys_of(argv[0]) * keys_of(argv[1]);
+	const struct builtins *p = sqlite3_user_data(context);
+	uint64_t pairs = count_keys(argv[0]) * count_keys(argv[1]);
 	sqlite3_stmt *stmt;
 
 	if (pairs > KEY_PAIRS_MAX) {
@@ -97,23 +83,7 @@ static void json_error_position(sqlite3_context *context, int argc, sqlite3_valu
 	builtins_end(valid);
 }
 
-static int install(sqlite3 *db, struct guard *guard, const char *name, int argc,
-		   void (*call)(sqlite3_context *, int, sqlite3_value **))
-{
-	struct json_function *f = sqlite3_malloc(sizeof(*f));
-
-	if (f == NULL)
-		return SQLITE_NOMEM;
-	*f = (struct json_function){.guard = guard};
-	return sqlite3_create_function_v2(db, name, argc, FUNCTIONS_FLAGS | SQLITE_RESULT_SUBTYPE, f, call, NULL, NULL,
-					  builtins_free);
-}
-
-int functions_install_json(sqlite3 *db, struct guard *guard)
-{
-	int rc = install(db, guard, "json_patch", 2, json_patch);
-
-	if (rc == SQLITE_OK && sqlite3_libversion_number() < 3042000)
-		rc = install(db, guard, "json_error_position", 1, json_error_position);
-	return rc;
-}
+const struct sql_function functions_json[] = {
+    {"json_patch", 2, json_patch, 0, true, SQLITE_RESULT_SUBTYPE},
+    {"json_error_position", 1, json_error_position, 3042000, true, SQLITE_RESULT_SUBTYPE},
+    {0}};

@@ -2,6 +2,8 @@
 #include <string.h>
 
 #include "common/base/buf.h"
+#include "common/base/hex.h"
+#include "common/base/text.h"
 #include "common/query/functions/functions.h"
 
 void functions_result_str(sqlite3_context *context, sqlite3_str *text)
@@ -79,6 +81,54 @@ static void choose(sqlite3_context *context, int argc, sqlite3_value **argv)
 		sqlite3_result_value(context, argv[i + 1 < argc ? i + 1 : i]);
 }
 
+/* Moves over an escape after its backslash, and returns its character. -1: it is malformed. */
+static int64_t take_escape(const char **p)
+{
+	int digits = **p == 'U' ? 8 : **p == '+' ? 6 : 4;
+	int64_t c = 0;
+
+	if (**p == '\\')
+		return *(*p)++;
+	*p += **p == 'U' || **p == '+' || **p == 'u';
+	for (; digits > 0 && hex_digit(**p) >= 0; digits--)
+		c = c * 16 + hex_digit(*(*p)++);
+	return digits == 0 ? c : -1;
+}
+
+/* Dumps of sqlite3 have control characters as unistr('a\u000ab'). \XXXX, \uXXXX, \+XXXXXX and \UXXXXXXXX are the
+ * character of that hexadecimal number, and \\ is a backslash. The result is never longer than the argument. */
+static void unistr(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+	const char *in = (const char *)sqlite3_value_text(argv[0]);
+	char *result = in != NULL ? sqlite3_malloc64(strlen(in) + 1) : NULL, *out = result;
+	int64_t c = 0;
+
+	(void)argc;
+	while (result != NULL && *in != '\0' && c >= 0)
+		if (*in++ != '\\')
+			*out++ = in[-1];
+		else if ((c = take_escape(&in)) >= 0)
+			out = text_put_utf8(out, (uint32_t)c);
+	if (c < 0) {
+		sqlite3_free(result);
+		sqlite3_result_error(context, "invalid Unicode escape", -1);
+	} else if (result != NULL) {
+		sqlite3_result_text64(context, result, (sqlite3_uint64)(out - result), sqlite3_free, SQLITE_UTF8);
+	} else if (in != NULL) {
+		sqlite3_result_error_nomem(context);
+	}
+}
+
+const struct sql_function functions_newer[] = {
+    {"octet_length", 1, octet_length, .native_since = 3043000},
+    {"concat", -1, concat, .native_since = 3044000},
+    {"concat_ws", -1, concat_ws, .native_since = 3044000},
+    {"if", -1, choose, .native_since = 3048000},
+    {"iif", 2, choose, .native_since = 3048000}, /* with three arguments it stays SQLite's own */
+    /* Not for the schema: the file could not be read by the SQLite that is installed. */
+    {"unistr", 1, unistr, 3050000, .toggled_flags = SQLITE_INNOCUOUS | SQLITE_DIRECTONLY},
+    {0}};
+
 /* ---- string_agg(): its state is a struct buf with a struct piece, the separator and the value of each row */
 
 struct piece {
@@ -152,26 +202,10 @@ static void string_agg_end(sqlite3_context *context)
 		buf_fini(rows);
 }
 
-int functions_install_newer(sqlite3 *db)
+int functions_install_string_agg(sqlite3 *db)
 {
-	/* iif() with three arguments stays SQLite's own. */
-	static const struct {
-		const char *name;
-		int argc, since;
-		void (*call)(sqlite3_context *, int, sqlite3_value **);
-	} functions[] = {{"octet_length", 1, 3043000, octet_length},
-			 {"concat", -1, 3044000, concat},
-			 {"concat_ws", -1, 3044000, concat_ws},
-			 {"if", -1, 3048000, choose},
-			 {"iif", 2, 3048000, choose}};
-	int rc = SQLITE_OK, version = sqlite3_libversion_number();
-
-	for (size_t i = 0; i < sizeof(functions) / sizeof(functions[0]) && rc == SQLITE_OK; i++)
-		if (version < functions[i].since)
-			rc = sqlite3_create_function(db, functions[i].name, functions[i].argc, FUNCTIONS_FLAGS, NULL,
-						     functions[i].call, NULL, NULL);
-	if (rc != SQLITE_OK || version >= 3044000)
-		return rc;
+	if (sqlite3_libversion_number() >= 3044000)
+		return SQLITE_OK;
 	return sqlite3_create_window_function(db, "string_agg", 2, FUNCTIONS_FLAGS, NULL, string_agg_add,
 					      string_agg_end, string_agg_value, string_agg_remove, NULL);
 }

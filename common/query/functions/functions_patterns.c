@@ -111,21 +111,14 @@ static int matches(struct guard *guard, const struct wildcards *w, const unsigne
 	}
 }
 
-/* The user data of the functions. */
-struct patterns {
-	struct guard *guard;
-	bool blobs; /* whether they match as texts do, or never: as SQLite was built */
-};
-
 static void compare(sqlite3_context *context, sqlite3_value **argv, const struct wildcards *w)
 {
-	const struct patterns *patterns = sqlite3_user_data(context);
 	const unsigned char *pattern = sqlite3_value_text(argv[0]), *text = sqlite3_value_text(argv[1]);
 	int matched;
 
 	if (pattern == NULL || text == NULL)
 		return;
-	matched = matches(patterns->guard, w, pattern, text);
+	matched = matches(sqlite3_user_data(context), w, pattern, text);
 	if (matched < 0)
 		sqlite3_result_error_code(context, SQLITE_INTERRUPT);
 	else
@@ -135,10 +128,8 @@ static void compare(sqlite3_context *context, sqlite3_value **argv, const struct
 /* Answers for blobs that never match, and for patterns that are too long. False: texts are to be compared. */
 static bool is_answered(sqlite3_context *context, sqlite3_value **argv)
 {
-	const struct patterns *patterns = sqlite3_user_data(context);
-
-	if (!patterns->blobs &&
-	    (sqlite3_value_type(argv[0]) == SQLITE_BLOB || sqlite3_value_type(argv[1]) == SQLITE_BLOB)) {
+	if ((sqlite3_value_type(argv[0]) == SQLITE_BLOB || sqlite3_value_type(argv[1]) == SQLITE_BLOB) &&
+	    sqlite3_compileoption_used("LIKE_DOESNT_MATCH_BLOBS")) {
 		sqlite3_result_int(context, 0);
 		return true;
 	}
@@ -179,23 +170,10 @@ static void glob(sqlite3_context *context, int argc, sqlite3_value **argv)
 		compare(context, argv, &w);
 }
 
-static int install(sqlite3 *db, const char *name, int argc, struct guard *guard,
-		   void (*call)(sqlite3_context *, int, sqlite3_value **))
-{
-	struct patterns *patterns = sqlite3_malloc(sizeof(*patterns));
-
-	if (patterns == NULL)
-		return SQLITE_NOMEM;
-	patterns->guard = guard;
-	patterns->blobs = !sqlite3_compileoption_used("LIKE_DOESNT_MATCH_BLOBS");
-	return sqlite3_create_function_v2(db, name, argc, FUNCTIONS_FLAGS, patterns, call, NULL, NULL, sqlite3_free);
-}
-
 int functions_install_patterns(sqlite3 *db, struct guard *guard)
 {
-	int rc = install(db, "like", 2, guard, like);
+	static const struct sql_function list[] = {
+	    {"like", 2, .call = like}, {"like", 3, .call = like}, {"glob", 2, .call = glob}, {0}};
 
-	if (rc == SQLITE_OK)
-		rc = install(db, "like", 3, guard, like);
-	return rc == SQLITE_OK ? install(db, "glob", 2, guard, glob) : rc;
+	return functions_install_list(db, list, guard);
 }

@@ -52,16 +52,13 @@ static void fail(sqlite3_context *context, int error)
 {
 	char text[160] = "REGEXP: ";
 
-	if (error == PCRE2_ERROR_CALLOUT) {
-		sqlite3_result_error_code(context, SQLITE_INTERRUPT);
-		return;
-	}
-	if (error == PCRE2_ERROR_NOMEMORY || error == PCRE2_ERROR_HEAP_FAILED) {
-		sqlite3_result_error_nomem(context);
-		return;
-	}
 	pcre2_get_error_message(error, (PCRE2_UCHAR *)text + 8, sizeof(text) - 8);
-	sqlite3_result_error(context, text, -1);
+	if (error == PCRE2_ERROR_CALLOUT)
+		sqlite3_result_error_code(context, SQLITE_INTERRUPT);
+	else if (error == PCRE2_ERROR_NOMEMORY || error == PCRE2_ERROR_HEAP_FAILED)
+		sqlite3_result_error_nomem(context);
+	else
+		sqlite3_result_error(context, text, -1);
 }
 
 /* PCRE2_ALT_BSUX turns \x{e9} off, so it becomes \u{e9}. */
@@ -176,10 +173,4 @@ static void regexpi(sqlite3_context *context, int argc, sqlite3_value **argv)
 	search(context, argv, PCRE2_CASELESS);
 }
 
-int functions_install_regexp(sqlite3 *db, struct guard *guard)
-{
-	int rc = sqlite3_create_function(db, "regexp", 2, FUNCTIONS_FLAGS, guard, regexp, NULL, NULL);
-
-	return rc == SQLITE_OK ? sqlite3_create_function(db, "regexpi", 2, FUNCTIONS_FLAGS, guard, regexpi, NULL, NULL)
-			       : rc;
-}
+const struct sql_function functions_regexp[] = {{"regexp", 2, .call = regexp}, {"regexpi", 2, .call = regexpi}, {0}};

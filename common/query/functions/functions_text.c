@@ -7,6 +7,7 @@
 
 #include <string.h>
 
+#include "common/base/hex.h"
 #include "common/sql/cursor.h"
 
 /* Bytes searched before the guard is asked again: few at first, for the next place may be near, then ever more. */
@@ -28,11 +29,6 @@ uint32_t functions_next_char(const unsigned char **at)
 	}
 	*at = p;
 	return c;
-}
-
-static void interrupted(sqlite3_context *context)
-{
-	sqlite3_result_error_code(context, SQLITE_INTERRUPT);
 }
 
 /* ---- searching */
@@ -88,7 +84,7 @@ static void put_instr(sqlite3_context *context, struct bytes text, struct bytes 
 	if (is_text && continues_char(needle.at[0])) /* only at the beginning can a character be like that */
 		found = text.len >= needle.len && memcmp(text.at, needle.at, needle.len) == 0 ? 0 : text.len;
 	else if (!find(sqlite3_user_data(context), text, 0, needle, &found)) {
-		interrupted(context);
+		sqlite3_result_error_code(context, SQLITE_INTERRUPT);
 		return;
 	}
 	if (found == text.len)
@@ -121,14 +117,11 @@ static void instr(sqlite3_context *context, int argc, sqlite3_value **argv)
 	if (blobs == 2) {
 		text = (struct bytes){sqlite3_value_blob(argv[0]), (size_t)sqlite3_value_bytes(argv[0])};
 		needle = (struct bytes){sqlite3_value_blob(argv[1]), (size_t)sqlite3_value_bytes(argv[1])};
-	} else if (blobs == 0) {
-		text = text_of(argv[0]);
-		needle = text_of(argv[1]);
-	} else { /* copies, for a blob that was read as text would stay one */
-		copies[0] = sqlite3_value_dup(argv[0]);
-		copies[1] = sqlite3_value_dup(argv[1]);
-		text = text_of(copies[0]);
-		needle = text_of(copies[1]);
+	} else {
+		for (int i = 0; blobs == 1 && i < 2; i++) /* a blob that was read as text would stay one */
+			copies[i] = sqlite3_value_dup(argv[i]);
+		text = text_of(blobs == 1 ? copies[0] : argv[0]);
+		needle = text_of(blobs == 1 ? copies[1] : argv[1]);
 	}
 	if (needle.at == NULL || (text.at == NULL && blobs < 2))
 		sqlite3_result_error_nomem(context);
@@ -142,54 +135,32 @@ static void instr(sqlite3_context *context, int argc, sqlite3_value **argv)
 
 /* ---- replace() */
 
-/* How often needle stands in text, one after the other. False: interrupted. */
-static bool count(struct guard *guard, struct bytes text, struct bytes needle, size_t *out)
-{
-	size_t found, from = 0;
-
-	*out = 0;
-	while (from < text.len) {
-		if (!find(guard, text, from, needle, &found))
-			return false;
-		if (found == text.len)
-			return true;
-		++*out;
-		from = found + needle.len;
-	}
-	return true;
-}
-
-/* Writes text with each needle replaced; `to` has room for it. False: interrupted. */
+/* Writes text with each needle replaced, unless `to` is NULL, and sets *len to its length. False: interrupted. */
 static bool put_replaced(struct guard *guard, struct bytes text, struct bytes needle, struct bytes by,
-			 unsigned char *to)
+			 unsigned char *to, size_t *len)
 {
-	size_t found, from = 0;
+	*len = 0;
+	for (size_t found, from = 0; find(guard, text, from, needle, &found); from = found + needle.len) {
+		const size_t added = found < text.len ? by.len : 0;
 
-	for (;;) {
-		if (!find(guard, text, from, needle, &found))
-			return false;
-		memcpy(to, text.at + from, found - from);
-		to += found - from;
+		if (to != NULL)
+			memcpy(mempcpy(to + *len, text.at + from, found - from), by.at, added);
+		*len += found - from + added;
 		if (found == text.len)
 			return true;
-		memcpy(to, by.at, by.len);
-		to += by.len;
-		from = found + needle.len;
 	}
+	return false;
 }
 
 static void replace_text(sqlite3_context *context, sqlite3_value **argv, bool keeps_type)
 {
 	struct guard *guard = sqlite3_user_data(context);
-	struct bytes text = text_of(argv[0]), needle, by;
+	struct bytes text = text_of(argv[0]), needle = text_of(argv[1]), by;
 	sqlite3_int64 max = sqlite3_limit(sqlite3_context_db_handle(context), SQLITE_LIMIT_LENGTH, -1);
 	unsigned char *out;
-	size_t times, len;
+	size_t len;
 
-	if (text.at == NULL)
-		return;
-	needle = text_of(argv[1]);
-	if (needle.at == NULL)
+	if (text.at == NULL || needle.at == NULL)
 		return;
 	if (needle.at[0] == '\0') {
 		if (keeps_type)
@@ -201,29 +172,22 @@ static void replace_text(sqlite3_context *context, sqlite3_value **argv, bool ke
 	by = text_of(argv[2]);
 	if (by.at == NULL)
 		return;
-	if (!count(guard, text, needle, &times)) {
-		interrupted(context);
-		return;
-	}
-	len = text.len + times * by.len - times * needle.len;
-	if (len > (size_t)max) {
+	if (!put_replaced(guard, text, needle, by, NULL, &len)) {
+		sqlite3_result_error_code(context, SQLITE_INTERRUPT);
+	} else if (len > (size_t)max) {
 		sqlite3_result_error_toobig(context);
-		return;
-	}
-	out = sqlite3_malloc64(len + 1);
-	if (out == NULL) {
+	} else if ((out = sqlite3_malloc64(len + 1)) == NULL) {
 		sqlite3_result_error_nomem(context);
-	} else if (!put_replaced(guard, text, needle, by, out)) {
+	} else if (!put_replaced(guard, text, needle, by, out, &len)) {
 		sqlite3_free(out);
-		interrupted(context);
+		sqlite3_result_error_code(context, SQLITE_INTERRUPT);
 	} else {
 		out[len] = '\0';
 		sqlite3_result_text64(context, (char *)out, len, sqlite3_free, SQLITE_UTF8);
 	}
 }
 
-/* With an empty needle newer versions of SQLite return a text, older ones the value as it is: replace_keeps_type()
- * tells. */
+/* With an empty needle newer versions of SQLite return a text, older ones the value as it is. */
 static void replace(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
 	(void)argc;
@@ -290,18 +254,10 @@ static size_t char_set_match(const struct char_set *set, struct bytes text, bool
 enum trim_sides { TRIM_LEFT = 1, TRIM_RIGHT = 2 };
 
 /* False: interrupted. */
-static bool trim_text(struct guard *guard, struct bytes *text, const struct char_set *set, int sides)
+static bool trim_side(struct guard *guard, struct bytes *text, const struct char_set *set, bool at_end)
 {
-	size_t len;
-
-	while ((sides & TRIM_LEFT) != 0 && text->len > 0 && (len = char_set_match(set, *text, false)) > 0) {
-		text->at += len;
-		text->len -= len;
-		if (!guard_work(guard, 1 + set->other_count))
-			return false;
-	}
-	while ((sides & TRIM_RIGHT) != 0 && text->len > 0 && (len = char_set_match(set, *text, true)) > 0) {
-		text->len -= len;
+	for (size_t len; text->len > 0 && (len = char_set_match(set, *text, at_end)) > 0; text->len -= len) {
+		text->at += at_end ? 0 : len;
 		if (!guard_work(guard, 1 + set->other_count))
 			return false;
 	}
@@ -310,23 +266,19 @@ static bool trim_text(struct guard *guard, struct bytes *text, const struct char
 
 static void trim_sides(sqlite3_context *context, int argc, sqlite3_value **argv, int sides)
 {
-	const unsigned char *chars = (const unsigned char *)" ";
+	struct bytes text = text_of(argv[0]);
+	const unsigned char *chars = argc == 2 ? sqlite3_value_text(argv[1]) : (const unsigned char *)" ";
 	struct char_set set;
-	struct bytes text;
 
-	if (sqlite3_value_type(argv[0]) == SQLITE_NULL)
-		return;
-	text = text_of(argv[0]);
-	if (argc == 2)
-		chars = sqlite3_value_text(argv[1]);
 	if (text.at == NULL || chars == NULL)
 		return;
 	if (!char_set_init(&set, chars))
 		sqlite3_result_error_nomem(context);
-	else if (trim_text(sqlite3_user_data(context), &text, &set, sides))
+	else if (((sides & TRIM_LEFT) == 0 || trim_side(sqlite3_user_data(context), &text, &set, false)) &&
+		 ((sides & TRIM_RIGHT) == 0 || trim_side(sqlite3_user_data(context), &text, &set, true)))
 		sqlite3_result_text64(context, (const char *)text.at, text.len, SQLITE_TRANSIENT, SQLITE_UTF8);
 	else
-		interrupted(context);
+		sqlite3_result_error_code(context, SQLITE_INTERRUPT);
 	sqlite3_free(set.others);
 }
 
@@ -347,14 +299,6 @@ static void rtrim(sqlite3_context *context, int argc, sqlite3_value **argv)
 
 /* ---- unhex() */
 
-static int digit(unsigned char c)
-{
-	static const char digits[] = "0123456789abcdef";
-	const char *at = c != '\0' ? strchr(digits, c >= 'A' && c <= 'F' ? c + 'a' - 'A' : c) : NULL;
-
-	return at != NULL ? (int)(at - digits) : -1;
-}
-
 static bool has_char(struct bytes chars, uint32_t c)
 {
 	const unsigned char *p = chars.at;
@@ -372,10 +316,10 @@ static int put_bytes(struct guard *guard, const unsigned char *hex, struct bytes
 {
 	*len = 0;
 	while (*hex != '\0') {
-		if (digit(hex[0]) >= 0) {
-			if (digit(hex[1]) < 0)
+		if (hex_digit(hex[0]) >= 0) {
+			if (hex_digit(hex[1]) < 0)
 				return SQLITE_MISMATCH;
-			to[(*len)++] = (unsigned char)(digit(hex[0]) << 4 | digit(hex[1]));
+			to[(*len)++] = (unsigned char)hex_byte((const char *)hex);
 			hex += 2;
 		} else if (!has_char(skipped, functions_next_char(&hex))) {
 			return SQLITE_MISMATCH;
@@ -407,37 +351,25 @@ static void unhex(sqlite3_context *context, int argc, sqlite3_value **argv)
 	}
 	sqlite3_free(out);
 	if (rc == SQLITE_INTERRUPT)
-		interrupted(context);
-}
-
-/* ---- installing */
-
-/* Asks SQLite's own replace(), which is still installed. */
-static int replace_keeps_type(sqlite3 *db, bool *keeps)
-{
-	int rc = SQLITE_OK;
-
-	*keeps = sql_query_int(db, &rc, "SELECT typeof(replace(1, '', '')) = 'integer'");
-	return rc;
+		sqlite3_result_error_code(context, SQLITE_INTERRUPT);
 }
 
 int functions_install_text(sqlite3 *db, struct guard *guard)
 {
-	struct {
-		const char *name;
-		int argc;
-		void (*call)(sqlite3_context *, int, sqlite3_value **);
-	} functions[] = {{"replace", 3, replace}, {"instr", 2, instr}, {"trim", 1, trim},
-			 {"trim", 2, trim},       {"ltrim", 1, ltrim}, {"ltrim", 2, ltrim},
-			 {"rtrim", 1, rtrim},     {"rtrim", 2, rtrim}, {"unhex", 1, unhex}, {"unhex", 2, unhex}};
-	size_t i, count = sizeof(functions) / sizeof(functions[0]);
-	bool keeps = false;
-	int rc = replace_keeps_type(db, &keeps);
+	int rc = SQLITE_OK;
+	/* SQLite's own replace() is still installed. */
+	const bool keeps_type = sql_query_int(db, &rc, "SELECT typeof(replace(1, '', '')) = 'integer'");
+	const struct sql_function list[] = {{"replace", 3, .call = keeps_type ? replace_keeping_type : replace},
+					    {"instr", 2, .call = instr},
+					    {"trim", 1, .call = trim},
+					    {"trim", 2, .call = trim},
+					    {"ltrim", 1, .call = ltrim},
+					    {"ltrim", 2, .call = ltrim},
+					    {"rtrim", 1, .call = rtrim},
+					    {"rtrim", 2, .call = rtrim},
+					    {"unhex", 1, .call = unhex},
+					    {"unhex", 2, .call = unhex},
+					    {0}};
 
-	if (keeps)
-		functions[0].call = replace_keeping_type;
-	for (i = 0; i < count && rc == SQLITE_OK; i++)
-		rc = sqlite3_create_function_v2(db, functions[i].name, functions[i].argc, FUNCTIONS_FLAGS, guard,
-						functions[i].call, NULL, NULL, NULL);
-	return rc;
+	return rc == SQLITE_OK ? functions_install_list(db, list, guard) : rc;
 }

@@ -154,22 +154,10 @@ static void distance_l2(sqlite3_context *context, int argc, sqlite3_value **argv
 	distance(context, argv, false);
 }
 
-int functions_install_vectors(sqlite3 *db, struct guard *guard)
-{
-	static const struct {
-		const char *name;
-		int argc;
-		void (*call)(sqlite3_context *, int, sqlite3_value **);
-	} functions[] = {{"vector", 1, vector32},
-			 {"vector32", 1, vector32},
-			 {"vector64", 1, vector64},
-			 {"vector_extract", 1, vector_extract},
-			 {"vector_distance_cos", 2, distance_cos},
-			 {"vector_distance_l2", 2, distance_l2}};
-	int rc = SQLITE_OK;
-
-	for (size_t i = 0; i < sizeof(functions) / sizeof(functions[0]) && rc == SQLITE_OK; i++)
-		rc = sqlite3_create_function(db, functions[i].name, functions[i].argc, FUNCTIONS_FLAGS, guard,
-					     functions[i].call, NULL, NULL);
-	return rc;
-}
+const struct sql_function functions_vectors[] = {{"vector", 1, .call = vector32},
+						 {"vector32", 1, .call = vector32},
+						 {"vector64", 1, .call = vector64},
+						 {"vector_extract", 1, .call = vector_extract},
+						 {"vector_distance_cos", 2, .call = distance_cos},
+						 {"vector_distance_l2", 2, .call = distance_l2},
+						 {0}};

@@ -52,23 +52,18 @@ static void random_integer(sqlite3_context *context, int argc, sqlite3_value **a
 
 static void random_blob(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
-	int64_t len = sqlite3_value_int64(argv[0]);
+	int64_t len = MAX(sqlite3_value_int64(argv[0]), 1);
 	void *bytes;
 
 	(void)argc;
-	if (len < 1)
-		len = 1;
 	if (len > sqlite3_limit(sqlite3_context_db_handle(context), SQLITE_LIMIT_LENGTH, -1)) {
 		sqlite3_result_error_toobig(context);
-		return;
-	}
-	bytes = sqlite3_malloc((int)len);
-	if (bytes == NULL) {
+	} else if ((bytes = sqlite3_malloc((int)len)) == NULL) {
 		sqlite3_result_error_nomem(context);
-		return;
+	} else {
+		draw(context, bytes, (size_t)len);
+		sqlite3_result_blob(context, bytes, (int)len, sqlite3_free);
 	}
-	draw(context, bytes, (size_t)len);
-	sqlite3_result_blob(context, bytes, (int)len, sqlite3_free);
 }
 
 int random_tape_install(sqlite3 *db, struct random_tape **tape)

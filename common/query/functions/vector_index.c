@@ -1,7 +1,6 @@
 /* vector_index.c - see vector_index.h. */
 #include "common/query/functions/vector_index.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>

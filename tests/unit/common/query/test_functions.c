@@ -99,7 +99,7 @@ static void compare(const char *encoding, const char *expression, const char *co
 	char sql[200];
 
 	CU_ASSERT_EQUAL_FATAL(functions_install_text(db[0], &guard), SQLITE_OK);
-	CU_ASSERT_EQUAL_FATAL(functions_install_json(db[0], &guard), SQLITE_OK);
+	CU_ASSERT_EQUAL_FATAL(functions_install_list(db[0], functions_json, &guard), SQLITE_OK);
 	CU_ASSERT_EQUAL_FATAL(functions_install_patterns(db[0], &guard), SQLITE_OK);
 	snprintf(sql, sizeof(sql), "SELECT %s, typeof(%s)", expression, expression);
 	for (i = 0; i < 2; i++)
@@ -186,7 +186,7 @@ static void test_they_stay_usable_in_schemas(void)
 
 	CU_ASSERT_EQUAL(sqlite3_db_config(db, SQLITE_DBCONFIG_TRUSTED_SCHEMA, 0, NULL), SQLITE_OK);
 	CU_ASSERT_EQUAL(functions_install_text(db, &guard), SQLITE_OK);
-	CU_ASSERT_EQUAL(functions_install_json(db, &guard), SQLITE_OK);
+	CU_ASSERT_EQUAL(functions_install_list(db, functions_json, &guard), SQLITE_OK);
 	CU_ASSERT_EQUAL(functions_install_patterns(db, &guard), SQLITE_OK);
 	CU_ASSERT_EQUAL(sqlite3_exec(db, sql, NULL, NULL, NULL), SQLITE_OK);
 	CU_ASSERT_EQUAL(sqlite3_exec(db, "INSERT INTO s(a) VALUES('x')", NULL, NULL, NULL), SQLITE_CONSTRAINT);
@@ -292,7 +292,7 @@ static void test_two_large_objects_are_not_merged(void)
 	struct guard guard = {0};
 	char text[400];
 
-	CU_ASSERT_EQUAL(functions_install_json(db, &guard), SQLITE_OK);
+	CU_ASSERT_EQUAL(functions_install_list(db, functions_json, &guard), SQLITE_OK);
 	snprintf(text, sizeof(text), sql, "j");
 	CU_ASSERT_EQUAL(sqlite3_exec(db, text, NULL, NULL, NULL), SQLITE_TOOBIG);
 	CU_ASSERT_PTR_NOT_NULL(strstr(sqlite3_errmsg(db), "too large to be merged"));
