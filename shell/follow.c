@@ -88,7 +88,7 @@ static bool attempt(struct stream *s)
 	if (path.failed || body.failed)
 		s->status = shell_report(SHELL_FAILED, "out of memory");
 	else
-		end = exchange_run(c->connection, &x);
+		end = exchange_run(&c->connection, &x);
 	buf_fini(&path);
 	buf_fini(&body);
 	if (end == EXCHANGE_STOPPED || end == EXCHANGE_INTERRUPTED)

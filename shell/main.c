@@ -13,7 +13,7 @@
 
 /* With --help among the arguments, run() gets no client. */
 static const struct subcommand subcommands[] = {
-    {"import", import_command},   {"export", export_command}, {"dump", dump_command},
+    {"import", import_command},   {"export", export_command}, {"dump", export_command},
     {"changes", changes_command}, {"watch", watch_command},   {NULL, NULL},
 };
 

@@ -83,9 +83,7 @@ static enum shell_status take_flag(struct options *o, const char *word)
 		o->style.table = strchr(name, '=') + 1;
 		name = "insert";
 	}
-	if (output_mode_parse(name, &o->style.mode))
-		o->mode_given = true;
-	else if (strcmp(name, "header") == 0)
+	if (strcmp(name, "header") == 0)
 		o->style.header = HEADER_ON;
 	else if (strcmp(name, "no-header") == 0 || strcmp(name, "noheader") == 0)
 		o->style.header = HEADER_OFF;
@@ -97,7 +95,7 @@ static enum shell_status take_flag(struct options *o, const char *word)
 		return shell_report(
 		    SHELL_USAGE,
 		    "other users could see a token among the arguments: give --token-file FILE or set GRIZZLY_TOKEN");
-	else if (!o->help)
+	else if (!output_mode_parse(name, &o->style.mode) && !o->help)
 		return shell_report(SHELL_USAGE, "unknown option %s; %s", word, advice != NULL ? advice : "try --help");
 	return SHELL_OK;
 }
@@ -159,7 +157,7 @@ static const struct subcommand *find_subcommand(struct options *o, const struct 
 
 enum shell_status options_parse(struct options *o, const struct subcommand *subcommands, int argc, char **argv)
 {
-	*o = (struct options){.words = argv};
+	*o = (struct options){.words = argv, .style.mode = isatty(STDOUT_FILENO) ? OUTPUT_BOX : OUTPUT_LIST};
 	o->subcommand = find_subcommand(o, subcommands, argc, argv);
 	for (int i = 1; i < argc; i++) {
 		char *word = argv[i];
@@ -186,8 +184,6 @@ enum shell_status options_parse(struct options *o, const struct subcommand *subc
 	}
 	o->words[o->word_count] = NULL;
 	o->as_of = options_fix_position(o->as_of, o->as_of_time);
-	if (!o->mode_given && isatty(STDOUT_FILENO))
-		o->style.mode = OUTPUT_BOX;
 	return SHELL_OK;
 }
 

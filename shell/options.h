@@ -12,7 +12,7 @@ struct options {
 	const char *timeout, *retry, *consistency, *as_of; /* NULL: not given */
 	char as_of_time[TIME_TEXT_MAX];
 	struct output_style style;
-	bool mode_given, keep_going, help, version;
+	bool keep_going, help, version;
 	const struct subcommand *subcommand; /* NULL: the shell */
 	char **words; /* the subcommand's arguments; or the shell's SQL texts and pairs of "-f" and a file */
 	int word_count;

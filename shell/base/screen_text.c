@@ -10,8 +10,7 @@
 #define BYTES_BEFORE_MARK_MAX 50
 #define MARKED_BYTES_MAX      74
 
-/* The character at text, and in *size its bytes. */
-static uint32_t decode(const char *text, size_t left, size_t *size)
+uint32_t screen_decode(const char *text, size_t left, size_t *size)
 {
 	uint32_t c = (uint8_t)text[0];
 	size_t bytes = c < 0x80 ? 1 : text_utf8_size(text, left);
@@ -28,7 +27,7 @@ static uint32_t decode(const char *text, size_t left, size_t *size)
 bool screen_is_text(const char *text, size_t len)
 {
 	for (size_t at = 0, size; at < len; at += size)
-		if (decode(text + at, len - at, &size) == NOT_UTF8 || text[at] == '\0')
+		if (screen_decode(text + at, len - at, &size) == NOT_UTF8 || text[at] == '\0')
 			return false;
 	return true;
 }
@@ -42,7 +41,7 @@ static bool changes_direction(uint32_t c)
 void screen_put_escaped(struct buf *out, const char *text, size_t len)
 {
 	for (size_t at = 0, size; at < len; at += size) {
-		uint32_t c = decode(text + at, len - at, &size);
+		uint32_t c = screen_decode(text + at, len - at, &size);
 
 		if (c == NOT_UTF8)
 			buf_printf(out, "\\x%02x", (uint8_t)text[at]);
@@ -68,7 +67,7 @@ struct screen_line screen_wrap(const char *text, size_t len, size_t width_max)
 
 	while (line.len < len) {
 		size_t size;
-		uint32_t c = decode(text + line.len, len - line.len, &size);
+		uint32_t c = screen_decode(text + line.len, len - line.len, &size);
 		size_t width = character_width(c);
 
 		if (c == '\n' || c == ' ' || width > 1)
@@ -102,7 +101,7 @@ size_t screen_word_width(const char *text, size_t len, size_t width_max)
 	size_t widest = 0, word = 0;
 
 	for (size_t at = 0, size = 1; at <= len; at += size) {
-		uint32_t c = at < len ? decode(text + at, len - at, &size) : ' ';
+		uint32_t c = at < len ? screen_decode(text + at, len - at, &size) : ' ';
 		size_t width = c == ' ' || c == '\n' ? 0 : character_width(c);
 
 		if (c == ' ' || c == '\n' || width > 1) {

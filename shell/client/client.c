@@ -17,7 +17,7 @@
 #define PAUSE_FIRST_MS 10
 #define PAUSE_MAX_MS   500
 
-static const char *const consistency_names[] = {
+const char *const client_consistency_names[] = {
     [QUERY_LINEARIZABLE] = "linearizable", [QUERY_SESSION] = "session", [QUERY_STALE] = "stale"};
 
 /* A request through all its attempts. */
@@ -33,35 +33,26 @@ struct call {
 
 enum shell_status client_init(struct client *c, const struct target_options *options)
 {
-	enum shell_status status;
-
-	*c = (struct client){.timeout_ms = TIMEOUT_MS, .retry_ms = RETRY_MS};
-	status = target_find(&c->target, options);
-	if (status == SHELL_OK && (c->connection = connection_create(&c->target)) == NULL)
-		return shell_report(SHELL_FAILED, "out of memory");
-	return status;
+	*c = (struct client){.connection.target = &c->target, .timeout_ms = TIMEOUT_MS, .retry_ms = RETRY_MS};
+	return target_find(&c->target, options);
 }
 
 void client_fini(struct client *c)
 {
-	connection_free(c->connection);
-	target_fini(&c->target);
+	http_blocking_fini(&c->connection.requests);
+	http_blocking_fini(&c->connection.probes);
+	free(c->target.token);
 }
 
 bool client_set_consistency(struct client *c, const char *name)
 {
 	for (enum query_consistency level = QUERY_LINEARIZABLE; level <= QUERY_STALE; level++) {
-		if (strcmp(name, consistency_names[level]) == 0) {
+		if (strcmp(name, client_consistency_names[level]) == 0) {
 			c->consistency = level;
 			return true;
 		}
 	}
 	return false;
-}
-
-const char *client_consistency(const struct client *c)
-{
-	return consistency_names[c->consistency];
 }
 
 static enum shell_status fail(struct query_error *error, enum query_code code, const char *message)
@@ -84,10 +75,12 @@ static enum reply_end attempt(struct client *c, struct call *call, struct query_
 		x.timeout_ms = MAX(1, (long)(c->deadline_ms - clock_mono_ms()));
 	if (!call->once)
 		x.probe_path = c->consistency == QUERY_LINEARIZABLE ? "/ready" : "/health";
-	end = reply_fetch(&reply, c->connection, &x, error);
+	end = reply_fetch(&reply, &c->connection, &x, error);
 	call->file_written = call->file != NULL && x.http_status == 200;
 	c->reached |= end != REPLY_NOT_SENT && end != REPLY_FOREIGN;
-	c->outcome_unknown |= reply_leaves_outcome_unknown(end, error);
+	/* docs/errors.md, "When the outcome is unknown". */
+	c->outcome_unknown |=
+	    end == REPLY_REFUSED ? error->outcome_unknown : end == REPLY_LOST || end == REPLY_INTERRUPTED;
 	if (reply.json.last_rowid != 0)
 		c->last_rowid = reply.json.last_rowid;
 	strcpy(c->notice, reply.json.notice);
@@ -152,8 +145,6 @@ static enum shell_status run_call(struct client *c, struct call *call, struct qu
 
 /* ---- queries */
 
-enum repeat { REPEAT_BY_ID, REPEAT_FREELY, REPEAT_NEVER };
-
 static void put_as_of(struct buf *body, const char *as_of)
 {
 	int64_t lsn;
@@ -166,17 +157,15 @@ static void put_as_of(struct buf *body, const char *as_of)
 	buf_put_u8(body, ',');
 }
 
-static enum shell_status send_query(struct client *c, const struct buf *members, enum repeat repeat,
-				    const struct result_sink *sink, struct query_error *error)
+enum shell_status client_query(struct client *c, const struct buf *members, enum repeat repeat,
+			       const struct result_sink *sink, struct query_error *error)
 {
 	struct buf body = {0};
-	struct call call = {.path = "/query", .body = &body, .once = repeat == REPEAT_NEVER};
+	struct call call = {.path = "/query", .body = &body, .once = repeat == REPEAT_NEVER, .resume.receiver = *sink};
 	enum shell_status status;
 
-	if (sink != NULL)
-		call.resume.receiver = *sink;
 	buf_printf(&body, "{\"timeout_ms\":%lu,\"consistency\":\"%s\",", c->timeout_ms,
-		   consistency_names[c->lsn_outdated ? QUERY_LINEARIZABLE : c->consistency]);
+		   client_consistency_names[c->lsn_outdated ? QUERY_LINEARIZABLE : c->consistency]);
 	if (c->consistency == QUERY_SESSION)
 		buf_printf(&body, "\"min_lsn\":%" PRIu64 ",", c->lsn);
 	if (c->as_of != NULL)
@@ -193,12 +182,6 @@ static enum shell_status send_query(struct client *c, const struct buf *members,
 	    body.failed || members->failed ? fail(error, QUERY_INTERNAL, "out of memory") : run_call(c, &call, error);
 	buf_fini(&body);
 	return status;
-}
-
-enum shell_status client_query(struct client *c, const struct buf *members, const struct result_sink *sink,
-			       struct query_error *error)
-{
-	return send_query(c, members, REPEAT_BY_ID, sink, error);
 }
 
 static enum repeat repeat_of(const char *sql, const char *end)
@@ -218,10 +201,10 @@ enum shell_status client_sql(struct client *c, const char *sql, size_t len, cons
 
 	buf_puts(&members, "\"sql\":");
 	json_put_string(&members, sql, len);
-	status = send_query(c, &members, repeat_of(sql, sql + len), sink, error);
+	status = client_query(c, &members, repeat_of(sql, sql + len), sink, error);
 	/* The write was undone because its RETURNING rows are too many to be recorded with an id. */
 	if (status == SHELL_FAILED && error->reason == QUERY_REASON_REQUEST_ID)
-		status = send_query(c, &members, REPEAT_NEVER, sink, error);
+		status = client_query(c, &members, REPEAT_NEVER, sink, error);
 	buf_fini(&members);
 	return status;
 }

@@ -20,9 +20,11 @@
 
 #define CLIENT_NEEDS_TOKEN "a token is needed: give --token-file FILE or set GRIZZLY_TOKEN"
 
+extern const char *const client_consistency_names[];
+
 struct client {
 	struct target target;
-	struct connection *connection;
+	struct connection connection;
 	size_t url_index;         /* of the address that is asked next */
 	bool reached;             /* some server has taken a request */
 	unsigned long timeout_ms; /* of a statement; the server lowers it to its own maximum */
@@ -43,12 +45,13 @@ enum shell_status client_init(struct client *c, const struct target_options *opt
 void client_fini(struct client *c);
 /* False: there is no consistency of that name. */
 bool client_set_consistency(struct client *c, const char *name);
-const char *client_consistency(const struct client *c);
 
-/* POST /query. members are those of its JSON object, without braces: `"sql":…,"params":…` or `"statements":[…]`. sink may be NULL. */
-enum shell_status client_query(struct client *c, const struct buf *members, const struct result_sink *sink,
-			       struct query_error *error);
-/* The same for SQL text without parameters; VACUUM, which takes no request_id, is allowed here. */
+enum repeat { REPEAT_BY_ID, REPEAT_FREELY, REPEAT_NEVER };
+
+/* POST /query. members are those of its JSON object, without braces: `"sql":…,"params":…` or `"statements":[…]`. */
+enum shell_status client_query(struct client *c, const struct buf *members, enum repeat repeat,
+			       const struct result_sink *sink, struct query_error *error);
+/* The same for SQL text without parameters. It chooses how to repeat the statement. */
 enum shell_status client_sql(struct client *c, const char *sql, size_t len, const struct result_sink *sink,
 			     struct query_error *error);
 

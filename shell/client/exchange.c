@@ -1,21 +1,13 @@
 /* exchange.c - see exchange.h. */
 #include "shell/client/exchange.h"
 
-#include <stdlib.h>
-
 #include "common/base/clock.h"
 #include "common/client/between_nodes.h"
-#include "common/client/http_blocking.h"
 #include "common/rows/rows_reader.h"
 
 #define CONNECT_TIMEOUT_MS 3000u
 #define SILENCE_MS         2000
 #define PROBE_TIMEOUT_MS   3000
-
-struct connection {
-	const struct target *target;
-	struct http_blocking requests, probes;
-};
 
 struct run {
 	struct connection *c;
@@ -24,24 +16,6 @@ struct run {
 	const char *failure; /* what a probe found; NULL: the server works */
 	bool stopped;        /* by on_body() */
 };
-
-struct connection *connection_create(const struct target *target)
-{
-	struct connection *c = calloc(1, sizeof(*c));
-
-	if (c != NULL)
-		c->target = target;
-	return c;
-}
-
-void connection_free(struct connection *c)
-{
-	if (c == NULL)
-		return;
-	http_blocking_fini(&c->requests);
-	http_blocking_fini(&c->probes);
-	free(c);
-}
 
 static bool on_body(struct http_transfer *t, const void *bytes, size_t len)
 {
@@ -61,13 +35,14 @@ static bool stop_at_no_master(struct exchange *x, const void *bytes, size_t len)
 	return memmem(bytes, len, "NO_MASTER", strlen("NO_MASTER")) == NULL;
 }
 
-static enum exchange_end run_on(struct connection *c, struct http_blocking *client, struct exchange *x);
-
 static void probe_server(struct run *r)
 {
-	struct exchange probe = {
-	    .url = r->x->url, .path = r->x->probe_path, .timeout_ms = PROBE_TIMEOUT_MS, .on_body = stop_at_no_master};
-	enum exchange_end end = run_on(r->c, &r->c->probes, &probe);
+	struct exchange probe = {.url = r->x->url,
+				 .path = r->x->probe_path,
+				 .timeout_ms = PROBE_TIMEOUT_MS,
+				 .is_probe = true,
+				 .on_body = stop_at_no_master};
+	enum exchange_end end = exchange_run(r->c, &probe);
 
 	r->heard_ms = clock_mono_ms();
 	if (end != EXCHANGE_WHOLE)
@@ -89,7 +64,7 @@ static bool may_wait(struct http_transfer *t)
 	return true;
 }
 
-static enum exchange_end run_on(struct connection *c, struct http_blocking *client, struct exchange *x)
+enum exchange_end exchange_run(struct connection *c, struct exchange *x)
 {
 	const char *const headers[] = {ROWS_ACCEPT_HEADER, CANCEL_HEADER ": 1", x->header, NULL};
 	struct run r = {.c = c, .x = x, .heard_ms = clock_mono_ms()};
@@ -107,7 +82,7 @@ static enum exchange_end run_on(struct connection *c, struct http_blocking *clie
 				  .on_body = on_body,
 				  .may_wait = may_wait,
 				  .arg = &r};
-	enum db_err err = http_blocking_run(client, &t, &x->why);
+	enum db_err err = http_blocking_run(x->is_probe ? &c->probes : &c->requests, &t, &x->why);
 
 	x->http_status = t.status;
 	if (err == DB_OK)
@@ -121,9 +96,4 @@ static enum exchange_end run_on(struct connection *c, struct http_blocking *clie
 	else if (t.unreachable && c->target->data_dir != NULL)
 		errmsg_set(&x->why, err, "the cluster in \"%s\" is stopped", c->target->data_dir);
 	return t.sent ? EXCHANGE_BROKEN : EXCHANGE_NOT_SENT;
-}
-
-enum exchange_end exchange_run(struct connection *c, struct exchange *x)
-{
-	return run_on(c, &c->requests, x);
 }

@@ -7,6 +7,7 @@
 #ifndef GRIZZLY_SHELL_CLIENT_EXCHANGE_H
 #define GRIZZLY_SHELL_CLIENT_EXCHANGE_H
 
+#include "common/client/http_blocking.h"
 #include "shell/client/target.h"
 
 enum exchange_end {
@@ -23,6 +24,7 @@ struct exchange {
 	const char *header;     /* one more line; NULL: none */
 	const char *probe_path; /* is asked while the server is silent; NULL: no probes */
 	bool once;              /* use a new connection: libcurl repeats a request by itself when a kept one breaks */
+	bool is_probe;          /* use the second connection */
 	long timeout_ms;        /* 0: none */
 	uint64_t silence_ms;    /* if not 0, the read timeout once the body has begun; it replaces the probes */
 	bool (*on_body)(struct exchange *x, const void *bytes, size_t len); /* false: stop. NULL: discard the body */
@@ -33,10 +35,12 @@ struct exchange {
 	struct errmsg why;
 };
 
-struct connection;
+/* Set target, and zero the rest. */
+struct connection {
+	const struct target *target;
+	struct http_blocking requests, probes;
+};
 
-struct connection *connection_create(const struct target *target); /* borrows target; NULL: out of memory */
-void connection_free(struct connection *c);                        /* NULL is fine */
 enum exchange_end exchange_run(struct connection *c, struct exchange *x);
 
 #endif

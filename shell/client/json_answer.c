@@ -30,21 +30,6 @@ static bool plain_value(const struct json_value *from, struct query_value *v)
 	return from->type != JSON_ARRAY && from->type != JSON_OBJECT;
 }
 
-/* Decodes base64, padded or not, where it stands in the reader's copy of the row. */
-static bool decode_blob(struct query_value *v)
-{
-	struct buf padded = {0};
-	bool ok;
-
-	buf_put(&padded, v->data.bytes, v->data.len);
-	buf_put(&padded, "===", (4 - v->data.len % 4) % 4);
-	v->type = QUERY_BLOB;
-	ok = v->data.len == 0 || (!padded.failed && base64_decode((uint8_t *)v->data.bytes, &v->data.len,
-								  (const char *)padded.data, padded.len));
-	buf_fini(&padded);
-	return ok;
-}
-
 /* {"$blob":…} and {"$real":…} of /query, {"type":…,"value":…} of Hrana. */
 static bool tagged_value(struct json_reader *r, struct query_value *v)
 {
@@ -61,8 +46,10 @@ static bool tagged_value(struct json_reader *r, struct query_value *v)
 	}
 	if (v->type != QUERY_TEXT || same(tag, "text"))
 		return true;
-	if (same(tag, "blob"))
-		return decode_blob(v);
+	if (same(tag, "blob")) { /* decoded where it stands in the reader's copy of the row */
+		v->type = QUERY_BLOB;
+		return base64_decode_any_padding((uint8_t *)v->data.bytes, &v->data.len, v->data.bytes, v->data.len);
+	}
 	if (same(tag, "integer")) {
 		v->type = QUERY_INTEGER;
 		return json_parse_int(v->data.bytes, v->data.len, &v->integer);

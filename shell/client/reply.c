@@ -105,12 +105,6 @@ enum reply_end reply_fetch(struct reply *r, struct connection *c, struct exchang
 	return end;
 }
 
-/* docs/errors.md, "When the outcome is unknown". */
-bool reply_leaves_outcome_unknown(enum reply_end end, const struct query_error *error)
-{
-	return end == REPLY_REFUSED ? error->outcome_unknown : end == REPLY_LOST || end == REPLY_INTERRUPTED;
-}
-
 bool reply_error_is_temporary(const struct query_error *error)
 {
 	return error->code == QUERY_NO_MASTER || error->code == QUERY_NO_QUORUM || error->code == QUERY_OVERLOADED ||

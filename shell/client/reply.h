@@ -34,8 +34,6 @@ struct reply {
 
 /* Sets x->on_body and runs x. Fills *error unless the end is REPLY_OK. */
 enum reply_end reply_fetch(struct reply *r, struct connection *c, struct exchange *x, struct query_error *error);
-/* Whether the request failed, and may have been executed all the same. */
-bool reply_leaves_outcome_unknown(enum reply_end end, const struct query_error *error);
 /* Whether the same request may succeed a little later. */
 bool reply_error_is_temporary(const struct query_error *error);
 

@@ -132,8 +132,3 @@ enum shell_status target_find(struct target *t, const struct target_options *opt
 	t->tls.on = true; /* each URL's scheme decides */
 	return status == SHELL_OK ? find_token(t, options->token_file, dir) : status;
 }
-
-void target_fini(struct target *t)
-{
-	free(t->token);
-}

@@ -30,8 +30,7 @@ struct target {
 	char member_name[CONFIG_NAME_MAX];
 };
 
-/* Opens no connection. Reports its errors. Call target_fini() in any case. */
+/* Opens no connection. Reports its errors. The caller frees t->token in any case. */
 enum shell_status target_find(struct target *t, const struct target_options *options);
-void target_fini(struct target *t);
 
 #endif

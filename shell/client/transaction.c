@@ -65,7 +65,7 @@ static enum reply_end send_step(struct transaction *t, const struct step *step, 
 	x.header = timeout;
 	x.once = step->kind == STEP_COMMIT;
 	x.probe_path = "/ready";
-	end = body.failed ? give_up(a, error, "out of memory") : reply_fetch(&reply, t->client->connection, &x, error);
+	end = body.failed ? give_up(a, error, "out of memory") : reply_fetch(&reply, &t->client->connection, &x, error);
 	buf_fini(&body);
 	snprintf(t->baton, sizeof(t->baton), "%s", reply.json.framer.is_complete ? reply.json.baton : "");
 	if (reply.json.last_rowid != 0)
@@ -128,7 +128,7 @@ static void close_stream(struct transaction *t)
 	buf_puts(&body, ",\"requests\":[{\"type\":\"close\"}]}");
 	x.timeout_ms = CLOSE_TIMEOUT_MS;
 	if (t->baton[0] != '\0' && !body.failed)
-		exchange_run(t->client->connection, &x);
+		exchange_run(&t->client->connection, &x);
 	t->baton[0] = '\0';
 	buf_fini(&body);
 }

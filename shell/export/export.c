@@ -207,34 +207,26 @@ static void write_copy(struct export_job *e, struct whole_file *file, struct err
 	sqlite3_close(copy.db);
 }
 
-static void write_rows(struct export_job *e, struct whole_file *file, struct errmsg *em)
-{
-	struct rows_style style = e->style;
-
-	if (style.separator == 0)
-		style.separator = style.format == FILE_TSV ? '\t' : style.decimal == ',' ? ';' : ',';
-	if (style.decimal == 0)
-		style.decimal = '.';
-	e->rows = (struct rows_written){0};
-	export_rows(e->client, e->query, file, &style, &e->rows, em);
-}
-
 static void write_file(struct export_job *e, struct errmsg *em)
 {
 	struct whole_file file;
 	int tried = 0;
 
+	if (e->style.separator == 0)
+		e->style.separator = e->style.format == FILE_TSV ? '\t' : e->style.decimal == ',' ? ';' : ',';
 	do {
 		*em = (struct errmsg){0};
+		e->rows = (struct rows_written){0};
 		if (whole_file_open(&file, e->path, em) == DB_OK && file_format_has_schema(e->style.format))
 			write_copy(e, &file, em);
 		else if (em->err == DB_OK)
-			write_rows(e, &file, em);
+			export_rows(e->client, e->query, &file, &e->style, &e->rows, em);
 	} while (whole_file_close(&file, em) == DB_BUSY && file.temporary[0] != '\0' && ++tried < ATTEMPTS_MAX);
 }
 
-static enum shell_status run(struct export_job *e, int argc, char **argv)
+enum shell_status export_command(struct client *client, int argc, char **argv)
 {
+	struct export_job *e = &(struct export_job){.client = client, .is_dump = strcmp(argv[0], "dump") == 0};
 	struct errmsg em = {0};
 	const char *misuse;
 
@@ -261,14 +253,4 @@ static enum shell_status run(struct export_job *e, int argc, char **argv)
 		fprintf(stderr, "exported %" PRIu64 " row%s to %s\n", e->rows.all, e->rows.all == 1 ? "" : "s",
 			e->path);
 	return remote_report(argv[0], &em);
-}
-
-enum shell_status export_command(struct client *client, int argc, char **argv)
-{
-	return run(&(struct export_job){.client = client}, argc, argv);
-}
-
-enum shell_status dump_command(struct client *client, int argc, char **argv)
-{
-	return run(&(struct export_job){.client = client, .is_dump = true}, argc, argv);
 }

@@ -4,7 +4,6 @@
 
 #include "shell/client/client.h"
 
-enum shell_status export_command(struct client *client, int argc, char **argv);
-enum shell_status dump_command(struct client *client, int argc, char **argv);
+enum shell_status export_command(struct client *client, int argc, char **argv); /* argv[0] tells which */
 
 #endif

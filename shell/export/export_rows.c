@@ -56,7 +56,7 @@ static void put_field(struct writer *w, const struct query_value *v, bool is_las
 		sql_put_quoted(&w->line, text.data.bytes, text.data.len, '"');
 	else
 		value_put_field(&w->line, &text, style->separator, "");
-	if (v->type == QUERY_REAL && !w->line.failed &&
+	if (v->type == QUERY_REAL && style->decimal == ',' && !w->line.failed &&
 	    (point = memchr(w->line.data + from, '.', w->line.len - from)) != NULL)
 		*point = style->decimal;
 	buf_put_u8(&w->line, is_last ? '\n' : style->separator);

@@ -9,19 +9,6 @@
 #define ATTEMPTS_MAX   3         /* the last batch of a killed import may commit after the next import has begun */
 #define HEAP_BLOCK_MAX (2 << 20) /* above the size of an ordinary batch */
 
-/* "exports/cubs.csv.gz" gives "cubs". */
-static void name_after_file(char name[NAME_MAX + 1], const char *path)
-{
-	bool is_gzip = true;
-	char *dot;
-
-	snprintf(name, NAME_MAX + 1, "%s", basename(path));
-	while (is_gzip && (dot = strrchr(name, '.')) != NULL && dot > name) {
-		is_gzip = strcasecmp(dot, ".gz") == 0;
-		*dot = '\0';
-	}
-}
-
 /* `import *.csv` with two files gives the second one as TABLE. */
 static bool is_table_a_file(const struct job *job)
 {
@@ -42,7 +29,7 @@ static enum shell_status check_usage(const struct job *job)
 		return shell_report(SHELL_USAGE,
 				    "%s is a file, too; import one file at a time, or name the table with --table",
 				    o->table);
-	if (o->json_path != NULL && in->format != FILE_JSON && in->format != FILE_JSONL)
+	if (o->read.json_path != NULL && in->format != FILE_JSON && in->format != FILE_JSONL)
 		return shell_report(SHELL_USAGE, "--rows is for JSON; if %s is that, add --format json", o->path);
 	if (o->csv_option != NULL && in->format != FILE_CSV && in->format != FILE_TSV)
 		return shell_report(SHELL_USAGE, "--%s is for CSV; if %s is that, add --format csv", o->csv_option,
@@ -93,7 +80,7 @@ static enum shell_status run(struct job *job)
 	if (check_usage(job) != SHELL_OK)
 		return SHELL_USAGE;
 	if (o->table == NULL && !file_format_has_schema(job->input.format))
-		name_after_file(o->table = job->default_table, o->path);
+		file_format_split_name(o->table = job->default_table, o->path);
 	for (int tried = 1; attempt(job, &em) == DB_BUSY; tried++)
 		if (tried == ATTEMPTS_MAX || o->restart)
 			break;

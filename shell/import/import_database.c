@@ -154,7 +154,7 @@ static enum db_err restart_if_dropped(struct database_job *d, struct errmsg *em)
 	}
 	sqlite3_reset(d->steps); /* the walk meets an error again */
 	if (is_dropped)
-		loader_restart(loader);
+		loader->start = (struct place){0};
 	return em->err;
 }
 

@@ -3,7 +3,7 @@
 
 #include <getopt.h>
 
-#include "common/json/json_reader.h"
+#include "common/base/integer.h"
 #include "common/query/functions/vector.h"
 #include "shell/import/read/foreign.h"
 
@@ -105,15 +105,6 @@ static bool take_choice(struct plan_options *o, const char *value, bool is_type)
 	return is_type ? choice->type != NULL : choice->date != DATE_NONE;
 }
 
-static bool take_count(uint64_t *count, const char *value)
-{
-	int64_t number = -1;
-	bool is_number = json_parse_int(value, strlen(value), &number);
-
-	*count = number;
-	return is_number && number >= 0;
-}
-
 static bool take_value(struct import_options *o, int letter, char *value)
 {
 	switch (letter) {
@@ -130,23 +121,23 @@ static bool take_value(struct import_options *o, int letter, char *value)
 		o->on_conflict = strcmp(value, "skip") == 0 ? CONFLICT_SKIP : CONFLICT_REPLACE;
 		return o->on_conflict == CONFLICT_SKIP || strcmp(value, "replace") == 0;
 	case 's':
-		o->csv.separator = file_format_separator(value);
-		return o->csv.separator != 0;
+		o->read.separator = file_format_separator(value);
+		return o->read.separator != 0;
 	case '0':
-		o->csv.null_text = value;
+		o->read.null_text = value;
 		return true;
 	case 'p':
-		o->json_path = value;
+		o->read.json_path = value;
 		return true;
 	case 'T':
 		o->table = value;
 		o->has_table_option = true;
 		return true;
 	case 'K':
-		return take_count(&o->csv.skip_lines, value);
+		return integer_parse(value, 0, INT64_MAX, &o->read.skip_lines);
 	case 'R':
-		return o->csv.skipped_row_count < SKIPPED_ROWS_MAX &&
-		       take_count(&o->csv.skipped_rows[o->csv.skipped_row_count++], value);
+		return o->read.skipped_row_count < SKIPPED_ROWS_MAX &&
+		       integer_parse(value, 0, INT64_MAX, &o->read.skipped_rows[o->read.skipped_row_count++]);
 	default:
 		return take_choice(&o->plan, value, letter == 't');
 	}
@@ -160,12 +151,12 @@ static void take_flag(struct import_options *o, int letter, const char *name)
 	o->no_foreign_keys |= letter == 'F';
 	o->help |= letter == 'h';
 	o->plan.alter |= letter == 'a';
-	o->plan.header_is_sure = o->csv.header |= letter == 'H';
-	o->csv.no_header |= letter == 'N';
-	o->csv.keep_blanks |= letter == 'b';
-	o->csv.no_quotes |= letter == 'q';
-	o->csv.backslash |= letter == 'B';
-	o->plan.exact = o->csv.exact |= letter == 'x';
+	o->read.header |= letter == 'H';
+	o->read.no_header |= letter == 'N';
+	o->read.keep_blanks |= letter == 'b';
+	o->read.no_quotes |= letter == 'q';
+	o->read.backslash |= letter == 'B';
+	o->read.exact |= letter == 'x';
 	if (letter == 'f')
 		o->format = file_format_named(name);
 }
@@ -192,11 +183,11 @@ enum shell_status import_options_parse(struct import_options *o, int argc, char 
 	if (!o->help && (argc - optind < 1 || argc - optind > 2 - o->has_table_option))
 		return shell_report(SHELL_USAGE,
 				    "usage: import [OPTION]... FILE|- [TABLE]; it takes one file at a time");
-	if (o->csv.header && o->csv.no_header)
+	if (o->read.header && o->read.no_header)
 		return shell_report(SHELL_USAGE, "--header and --no-header exclude each other");
 	o->path = optind < argc ? argv[optind] : NULL;
 	o->table = optind + 1 < argc ? argv[optind + 1] : o->table;
-	if (o->format == FILE_TSV && o->csv.separator == 0)
-		o->csv.separator = '\t';
+	if (o->format == FILE_TSV && o->read.separator == 0)
+		o->read.separator = '\t';
 	return SHELL_OK;
 }

@@ -14,8 +14,7 @@ struct import_options {
 	bool has_table_option; /* so the table may be named like a file */
 	enum file_format format;
 	const char *encoding;
-	struct csv_options csv;
-	const char *json_path;
+	struct read_options read;
 	struct plan_options plan;
 	enum on_conflict on_conflict;
 	bool strict, dry_run, restart, no_foreign_keys, help;

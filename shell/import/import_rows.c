@@ -18,11 +18,16 @@ static bool take_column(void *arg, const struct query_value *values, size_t coun
 	struct table *t = arg;
 	struct table_column *c;
 
-	if (count != 6 || t->column_count == COLUMNS_MAX)
+	if (count != 6 || values[0].type != QUERY_TEXT || values[1].type != QUERY_TEXT ||
+	    t->column_count == COLUMNS_MAX)
 		return false;
 	c = &t->columns[t->column_count++];
-	*c = (struct table_column){remote_copy_text(&values[0]), remote_copy_text(&values[1]), values[2].integer != 0,
-				   values[3].integer != 0,       values[4].integer != 0,       values[5].integer != 0};
+	*c = (struct table_column){strndup(values[0].data.bytes, values[0].data.len),
+				   strndup(values[1].data.bytes, values[1].data.len),
+				   values[2].integer != 0,
+				   values[3].integer != 0,
+				   values[4].integer != 0,
+				   values[5].integer != 0};
 	return c->name != NULL && c->type != NULL;
 }
 
@@ -49,21 +54,17 @@ static enum db_err read_table(struct rows_job *r, struct errmsg *em)
 static enum db_err survey_file(struct rows_job *r, struct errmsg *em)
 {
 	struct job *job = r->job;
-	const struct import_options *o = &job->options;
+	struct import_options *o = &job->options;
 	struct input *in = &job->input;
-	struct json_options json = {.path = o->json_path,
-				    .is_lines = in->format == FILE_JSONL,
-				    .is_row_sure = o->json_path != NULL || o->format == FILE_JSONL,
-				    .header = o->csv.header,
-				    .no_header = o->csv.no_header,
-				    .keep_nuls = o->plan.exact};
 
+	o->read.is_lines = in->format == FILE_JSONL;
+	o->read.is_row_sure = o->read.json_path != NULL || o->format == FILE_JSONL;
 	if (text_stream_rewind(&in->text, em) != DB_OK)
 		return em->err;
 	if (in->format == FILE_JSON || in->format == FILE_JSONL)
-		r->records = json_records_open(&in->text, &json, &job->notes, em);
+		r->records = json_records_open(&in->text, &o->read, &job->notes, em);
 	else
-		r->records = csv_records_open(&in->text, &o->csv, &job->notes, em);
+		r->records = csv_records_open(&in->text, &o->read, &job->notes, em);
 	if (r->records == NULL || r->records->rewind(r->records, em) != DB_OK)
 		return em->err;
 	while (r->records->next(r->records, em) && job_checked(job, r->survey.rows, em) == DB_OK)
@@ -171,7 +172,7 @@ static void run(struct rows_job *r, struct errmsg *em)
 		return;
 	if (loader_is_replaying(&r->job->loader) &&
 	    loader_finds_nothing(&r->job->loader, r->job->options.table, true, em))
-		loader_restart(&r->job->loader);
+		r->job->loader.start = (struct place){0};
 	r->plan.records = r->records;
 	r->plan.survey = &r->survey;
 	r->plan.table = &r->table;

@@ -121,7 +121,7 @@ static enum db_err restart_if_dropped(struct job *job, struct errmsg *em)
 			is_dropped = loader_finds_nothing(&job->loader, st.table, changes_rows, em);
 	}
 	if (is_dropped && asked.len > 1 && !asked.failed)
-		loader_restart(&job->loader);
+		job->loader.start = (struct place){0};
 	buf_fini(&asked);
 	return em->err;
 }

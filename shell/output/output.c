@@ -10,7 +10,7 @@
 #include "shell/output/grid.h"
 #include "shell/output/value_text.h"
 
-static const char *const mode_names[] = {
+const char *const output_mode_names[] = {
     [OUTPUT_LIST] = "list",   [OUTPUT_BOX] = "box",           [OUTPUT_LINE] = "line",
     [OUTPUT_CSV] = "csv",     [OUTPUT_TSV] = "tsv",           [OUTPUT_JSON] = "json",
     [OUTPUT_JSONL] = "jsonl", [OUTPUT_MARKDOWN] = "markdown", [OUTPUT_INSERT] = "insert",
@@ -25,17 +25,12 @@ bool output_mode_parse(const char *name, enum output_mode *mode)
 		if (strcmp(name, of_sqlite3[i][0]) == 0)
 			name = of_sqlite3[i][1];
 	for (enum output_mode m = OUTPUT_LIST; m <= OUTPUT_INSERT; m++) {
-		if (strcmp(name, mode_names[m]) == 0) {
+		if (strcmp(name, output_mode_names[m]) == 0) {
 			*mode = m;
 			return true;
 		}
 	}
 	return false;
-}
-
-const char *output_mode_name(enum output_mode mode)
-{
-	return mode_names[mode];
 }
 
 /* Keeps errno if this is the first failure. Returns whether all went well so far. */

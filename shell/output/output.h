@@ -52,7 +52,7 @@ struct output {
 };
 
 bool output_mode_parse(const char *name, enum output_mode *mode);
-const char *output_mode_name(enum output_mode mode);
+extern const char *const output_mode_names[];
 
 /* The sink takes any number of results, and returns false once o->failure is set. */
 struct result_sink output_init(struct output *o, FILE *file, const struct output_style *style);

@@ -10,6 +10,7 @@
 #include "common/sql/literal.h"
 #include "shell/base/screen_text.h"
 #include "shell/session/inspect.h"
+#include "shell/transfer/remote.h"
 
 #define WAIT_MS 5000
 
@@ -90,16 +91,10 @@ static bool on_function(void *arg, const struct query_value *values, size_t coun
 	return true;
 }
 
-static void ask(struct client *client, const char *sql, const struct result_sink *sink)
-{
-	struct query_error error;
-
-	client_sql(client, sql, strlen(sql), sink, &error); /* the next statement will report what is wrong */
-}
-
 static void offer_names(struct completion *c, struct client *client, const char *sql)
 {
-	ask(client, sql, &(struct result_sink){.row = on_name, .arg = c});
+	/* The next statement will report what is wrong. */
+	remote_query(client, &(struct result_sink){.row = on_name, .arg = c}, &(struct errmsg){0}, "%s", sql);
 }
 
 /* The columns of the tables whose names stand in text. */
@@ -173,7 +168,7 @@ static void complete_sql(struct completion *c, struct client *client, const char
 		return;
 	offer_names(c, client, TABLES_SQL " UNION " COLUMNS_SQL);
 	offer_keywords(c);
-	ask(client, FUNCTIONS_SQL, &(struct result_sink){.row = on_function, .arg = c});
+	remote_query(client, &(struct result_sink){.row = on_function, .arg = c}, &(struct errmsg){0}, FUNCTIONS_SQL);
 }
 
 /* ---- commands */
@@ -196,7 +191,7 @@ static void complete_argument(struct completion *c, struct client *client, const
 
 	if (strstr(arguments, "MODE") != NULL && is_first) {
 		for (enum output_mode mode = OUTPUT_LIST; mode <= OUTPUT_INSERT; mode++)
-			offer(c, output_mode_name(mode));
+			offer(c, output_mode_names[mode]);
 	} else if (file != NULL && (file - arguments <= 1) == is_first) {
 		offer_files(c);
 	} else if (strstr(arguments, "TABLE") != NULL || strstr(arguments, "PATTERN") != NULL) {

@@ -121,7 +121,7 @@ static unsigned char on_paste(EditLine *editor, int key)
 
 static void list_candidates(FILE *terminal, const struct completion *c)
 {
-	size_t width = display_screen_width(fileno(terminal)), column = width;
+	size_t width = display_screen_size(fileno(terminal)).ws_col, column = width;
 	const char *name = (const char *)c->candidates.data;
 	struct buf shown = {0};
 

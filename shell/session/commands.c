@@ -38,7 +38,7 @@ static enum shell_status parse_switch(const char *word, bool *on)
 static enum shell_status set_mode(struct session *s, const struct command_line *line)
 {
 	if (line->count == 1)
-		puts(output_mode_name(s->display.style.mode));
+		puts(output_mode_names[s->display.style.mode]);
 	else if (!output_mode_parse(line->words[1], &s->display.style.mode))
 		return SHELL_USAGE;
 	return line->count == 3 ? keep_text(&s->table, &s->display.style.table, line->words[2]) : SHELL_OK;
@@ -82,7 +82,7 @@ static enum shell_status set_consistency(struct session *s, const struct command
 {
 	if (line->count == 2)
 		return client_set_consistency(s->client, line->words[1]) ? SHELL_OK : SHELL_USAGE;
-	puts(client_consistency(s->client));
+	puts(client_consistency_names[s->client->consistency]);
 	return SHELL_OK;
 }
 
@@ -276,10 +276,9 @@ static enum shell_status run_subcommand(struct session *s, struct command_line *
 		return session_report(s, SHELL_FAILED, ".%s cannot run inside a transaction", name);
 	if (s->client->as_of != NULL)
 		return session_report(s, SHELL_FAILED, "--as-of is for SQL, and cannot be used with .%s", name);
-	while (sub->name != NULL && strcmp(sub->name, name) != 0)
+	while (strcmp(sub->name, name) != 0)
 		sub++;
-	status = sub->name != NULL ? sub->run(s->client, line->count, line->words)
-				   : session_report(s, SHELL_FAILED, "unknown command .%s", name);
+	status = sub->run(s->client, line->count, line->words);
 	return status == SHELL_USAGE ? SHELL_FAILED : status;
 }
 

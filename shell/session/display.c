@@ -4,11 +4,74 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
-#include <sys/ioctl.h>
 #include <unistd.h>
 
 #include "common/base/clock.h"
-#include "shell/output/pager.h"
+
+/* ---- the pager: a file that goes to standard output if its text fits the screen, and else to $PAGER */
+
+static void count_lines(struct pager *p, const char *bytes, size_t len)
+{
+	for (size_t i = 0; i < len && p->lines_left > 0; i++) {
+		bool begins_character = (bytes[i] & 0xc0) != 0x80;
+
+		if (p->in_colour_code || bytes[i] == '\033') {
+			p->in_colour_code = bytes[i] != 'm';
+		} else if (bytes[i] == '\n' || (begins_character && ++p->column > p->width)) {
+			p->column = bytes[i] == '\n' ? 0 : 1;
+			p->lines_left--;
+		}
+	}
+}
+
+static bool release(struct pager *p, FILE *to)
+{
+	bool ok = p->held.len == 0 || (fwrite(p->held.data, 1, p->held.len, to) == p->held.len && fflush(to) == 0);
+
+	buf_clear(&p->held);
+	return ok;
+}
+
+static ssize_t on_write(void *arg, const char *bytes, size_t len)
+{
+	struct pager *p = arg;
+
+	buf_put(&p->held, bytes, len);
+	if (p->held.failed)
+		return 0;
+	count_lines(p, bytes, len);
+	if (p->lines_left > 0)
+		return (ssize_t)len;
+	if (p->pipe == NULL) {
+		setenv("LESS", "FRX", 0); /* pass colours on, and leave the text on the screen */
+		setenv("LESSCHARSET", "utf-8", 0);
+		p->pipe = popen(p->command, "we");
+	}
+	return p->pipe != NULL && release(p, p->pipe) ? (ssize_t)len : 0;
+}
+
+static int on_close(void *arg)
+{
+	struct pager *p = arg;
+	bool ok = p->pipe != NULL ? pclose(p->pipe) != -1 : release(p, stdout);
+
+	buf_fini(&p->held);
+	return ok ? 0 : EOF;
+}
+
+/* Writing fails with EPIPE once the user has left the pager; fclose() waits for the pager. NULL: PAGER is empty, no
+ * pager is installed, or memory is short. */
+static FILE *pager_open(struct pager *p, struct winsize screen)
+{
+	const cookie_io_functions_t functions = {.write = on_write, .close = on_close};
+
+	*p = (struct pager){.command = getenv("PAGER"), .width = screen.ws_col, .lines_left = screen.ws_row};
+	if (p->command == NULL)
+		p->command = access("/usr/bin/pager", X_OK) == 0 ? "/usr/bin/pager" : "";
+	return p->command[0] != '\0' ? fopencookie(p, "w", functions) : NULL;
+}
+
+/* ---- the screen */
 
 bool display_has_colours(void)
 {
@@ -18,18 +81,13 @@ bool display_has_colours(void)
 	       strcmp(term, "dumb") != 0;
 }
 
-static struct winsize screen_size(int terminal_fd)
+struct winsize display_screen_size(int terminal_fd)
 {
 	struct winsize size = {0};
 
 	if (ioctl(terminal_fd, TIOCGWINSZ, &size) != 0 || size.ws_col == 0 || size.ws_row == 0)
 		size = (struct winsize){.ws_col = 80, .ws_row = 24};
 	return size;
-}
-
-size_t display_screen_width(int terminal_fd)
-{
-	return screen_size(terminal_fd).ws_col;
 }
 
 void display_redraw(const char *pace)
@@ -47,12 +105,12 @@ struct result_sink display_begin(struct display *d, const struct output_style *s
 	FILE *pager = NULL;
 
 	if (isatty(STDOUT_FILENO)) {
-		struct winsize size = screen_size(STDOUT_FILENO);
+		struct winsize size = display_screen_size(STDOUT_FILENO);
 
 		fitted.screen_width = size.ws_col;
 		fitted.colours = display_has_colours();
 		if (!d->unpaged && isatty(STDIN_FILENO))
-			pager = pager_open(size.ws_col, size.ws_row);
+			pager = pager_open(&d->pager, size);
 	}
 	return output_init(&d->output, pager != NULL ? pager : stdout, &fitted);
 }

@@ -6,13 +6,25 @@
 #ifndef GRIZZLY_SHELL_SESSION_DISPLAY_H
 #define GRIZZLY_SHELL_SESSION_DISPLAY_H
 
+#include <sys/ioctl.h>
+
 #include "shell/base/status.h"
 #include "shell/output/output.h"
+
+struct pager {
+	const char *command;
+	size_t width, lines_left;
+	size_t column;
+	bool in_colour_code;
+	struct buf held; /* until the screen is full */
+	FILE *pipe;
+};
 
 /* Zero-initialise it and set style. */
 struct display {
 	struct output_style style;
 	bool unpaged;
+	struct pager pager;
 	FILE *redirection; /* NULL: none */
 	bool is_pipe;
 	bool once; /* the redirection ends after the next statement or command */
@@ -23,7 +35,7 @@ struct display {
 
 /* Whether stdout is a terminal that takes escape sequences, and NO_COLOR is not set. */
 bool display_has_colours(void);
-size_t display_screen_width(int terminal_fd);
+struct winsize display_screen_size(int terminal_fd);
 /* On a terminal, clears the screen for a repeated query and prints the time and pace, such as "every 2 s". */
 void display_redraw(const char *pace);
 

@@ -61,15 +61,23 @@ enum shell_status inspect_indexes(struct session *s, const struct command_line *
 	return list_objects(s, line, "name", "type = 'index'", "name");
 }
 
-/* Shows some keys of each object in an array. */
-static enum shell_status show_objects(struct session *s, const struct json *array, const char *const *keys,
+/* Gets a document, and shows some keys of each object in its array `list`. */
+static enum shell_status show_objects(struct session *s, const char *path, const char *list, const char *const *keys,
 				      size_t count)
 {
-	struct result_sink sink = display_begin(&s->display, NULL);
 	struct query_value values[8];
-	bool ok = sink.columns(sink.arg, keys, count);
+	struct query_error error;
+	struct result_sink sink;
+	struct json *answer;
+	enum shell_status status = client_get_json(s->client, path, &answer, &error);
+	bool ok;
 
-	for (const struct json *object = json_first(array); ok && object != NULL; object = json_next(object)) {
+	if (status != SHELL_OK)
+		return session_report(s, status, "%s", error.message);
+	sink = display_begin(&s->display, NULL);
+	ok = sink.columns(sink.arg, keys, count);
+	for (struct json *object = json_first(json_get(answer, list)); ok && object != NULL;
+	     object = json_next(object)) {
 		for (size_t i = 0; i < count; i++) {
 			const struct json *v = json_get(object, keys[i]);
 
@@ -81,42 +89,28 @@ static enum shell_status show_objects(struct session *s, const struct json *arra
 	}
 	if (ok)
 		sink.end(sink.arg, 0);
+	json_free(answer);
 	return display_end(&s->display);
 }
 
 enum shell_status inspect_status(struct session *s, const struct command_line *line)
 {
 	static const char *const keys[] = {"id", "http", "role", "state", "member", "applied_lsn", "lag_ms"};
-	struct query_error error;
-	struct json *answer;
-	enum shell_status status = client_get_json(s->client, "/cluster", &answer, &error);
 
 	(void)line;
-	if (status != SHELL_OK)
-		return session_report(s, status, "%s", error.message);
-	status = show_objects(s, json_get(answer, "nodes"), keys, sizeof(keys) / sizeof(keys[0]));
-	json_free(answer);
-	return status;
+	return show_objects(s, "/cluster", "nodes", keys, sizeof(keys) / sizeof(keys[0]));
 }
 
 enum shell_status inspect_events(struct session *s, const struct command_line *line)
 {
 	static const char *const keys[] = {"time", "event", "node", "text"};
 	int64_t count = EVENTS_SHOWN;
-	struct query_error error;
-	enum shell_status status;
-	struct json *answer;
 	char path[64];
 
 	if (line->count > 1 && (!json_parse_int(line->words[1], strlen(line->words[1]), &count) || count < 1))
 		return SHELL_USAGE;
 	snprintf(path, sizeof(path), "/events?last=%lld", (long long)count);
-	status = client_get_json(s->client, path, &answer, &error);
-	if (status != SHELL_OK)
-		return session_report(s, status, "%s", error.message);
-	status = show_objects(s, json_get(answer, "events"), keys, sizeof(keys) / sizeof(keys[0]));
-	json_free(answer);
-	return status;
+	return show_objects(s, path, "events", keys, sizeof(keys) / sizeof(keys[0]));
 }
 
 enum shell_status inspect_backup(struct session *s, const struct command_line *line)

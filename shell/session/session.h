@@ -9,7 +9,7 @@
 
 #include "shell/client/transaction.h"
 #include "shell/session/display.h"
-#include "shell/session/kept_pragmas.h"
+#include "shell/session/kept_state.h"
 
 /* `grizzly NAME …` and `.NAME …`. run() gets NAME as argv[0], and the arguments without the options of the connection. */
 struct subcommand {
@@ -47,7 +47,7 @@ struct session {
 	struct place place;
 	struct batch batch;
 	struct kept_pragmas pragmas;
-	int64_t changes;           /* for kept_counters.h */
+	int64_t changes;           /* for kept_counters_put() */
 	struct buf last_statement; /* that was typed */
 	char *null_text, *table;   /* of display.style, when a command has set them */
 };

@@ -3,9 +3,7 @@
 
 static void read_pragma(struct statement_facts *facts, struct sql_lexer *lexer)
 {
-	do
-		facts->name = sql_token_take(lexer);
-	while (sql_take_mark(lexer, '.'));
+	facts->name = sql_take_qualified(lexer, &(struct sql_token){0});
 	if (sql_take_mark(lexer, '=') || sql_take_mark(lexer, '('))
 		facts->value = sql_token_take(lexer);
 }

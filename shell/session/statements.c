@@ -4,7 +4,6 @@
 #include <inttypes.h>
 
 #include "shell/base/screen_text.h"
-#include "shell/session/kept_counters.h"
 
 #define BATCH_BYTES_MAX ((size_t)7 << 20) /* with JSON's usual escapes it fits the default http.body_bytes_max */
 
@@ -224,11 +223,11 @@ static enum shell_status route(struct session *s, const struct statement_facts *
 static enum shell_status route_with_counters(struct session *s, const struct statement_facts *facts, const char *sql,
 					     size_t len)
 {
-	const struct kept_counters counters = {s->client->last_rowid, s->changes};
 	struct buf text = {0};
 	enum shell_status status;
 
-	if (!kept_counters_put(&counters, sql, len, &text) && !s->batch.open && !transaction_is_open(&s->transaction)) {
+	if (!kept_counters_put(s->client->last_rowid, s->changes, sql, len, &text) && !s->batch.open &&
+	    !transaction_is_open(&s->transaction)) {
 		status = session_report(
 		    s, SHELL_FAILED,
 		    "this count of changes is known only inside its transaction: ask for it between BEGIN and COMMIT");
@@ -282,7 +281,7 @@ enum shell_status statements_run(struct session *s, const char *sql, size_t len)
 	else
 		status = route(s, &facts, sql, len);
 	if (facts.kind == SQL_COMMIT || facts.kind == SQL_ROLLBACK)
-		kept_pragmas_end_transaction(&s->pragmas);
+		s->pragmas.changed[KEPT_DEFER_FOREIGN_KEYS] = false;
 	if (status == SHELL_OK && s->at_prompt)
 		tell_rows(&s->display.output, facts.kind);
 	return status;

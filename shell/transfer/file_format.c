@@ -1,7 +1,6 @@
 /* file_format.c - see file_format.h. */
 #include "shell/transfer/file_format.h"
 
-#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -20,23 +19,21 @@ enum file_format file_format_named(const char *name)
 	return FILE_UNKNOWN;
 }
 
-/* "" if it has none. */
-static const char *extension_of(char name[NAME_MAX + 1], const char *path)
+const char *file_format_split_name(char name[NAME_MAX + 1], const char *path)
 {
-	char *dot;
-
 	snprintf(name, NAME_MAX + 1, "%s", basename(path));
-	dot = strrchr(name, '.');
-	if (dot != NULL && strcasecmp(dot, ".gz") == 0) {
-		*dot = '\0';
-		dot = strrchr(name, '.');
+	for (char *dot; (dot = strrchr(name, '.')) != NULL;) {
+		if (dot > name)
+			*dot = '\0';
+		if (dot == name || strcasecmp(dot + 1, "gz") != 0)
+			return dot + 1;
 	}
-	return dot != NULL ? dot + 1 : "";
+	return "";
 }
 
 enum file_format file_format_of_path(const char *path)
 {
-	return file_format_named(extension_of((char[NAME_MAX + 1]){0}, path));
+	return file_format_named(file_format_split_name((char[NAME_MAX + 1]){0}, path));
 }
 
 bool file_format_is_foreign(const char *path, bool or_format)
@@ -47,7 +44,7 @@ bool file_format_is_foreign(const char *path, bool or_format)
 				      "pickle pkl pq rds rst rtf sav tex toml xls xlsb xlsm xlsx xml yaml yml ";
 	char word[NAME_MAX + 3];
 
-	snprintf(word, sizeof(word), " %s ", extension_of((char[NAME_MAX + 1]){0}, path));
+	snprintf(word, sizeof(word), " %s ", file_format_split_name((char[NAME_MAX + 1]){0}, path));
 	return strcasestr(compressions, word) != NULL || (or_format && strcasestr(formats, word) != NULL);
 }
 

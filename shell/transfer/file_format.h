@@ -2,6 +2,7 @@
 #ifndef GRIZZLY_SHELL_TRANSFER_FILE_FORMAT_H
 #define GRIZZLY_SHELL_TRANSFER_FILE_FORMAT_H
 
+#include <limits.h>
 #include <stdbool.h>
 
 #define ROW_MIB_MAX   8 /* a row of this size goes out and comes back in every format */
@@ -12,6 +13,8 @@
 
 enum file_format { FILE_UNKNOWN, FILE_CSV, FILE_TSV, FILE_JSON, FILE_JSONL, FILE_SQL, FILE_SQLITE };
 
+/* "exports/cubs.csv.gz" has the name "cubs". Returns the extension "csv", or "". */
+const char *file_format_split_name(char name[NAME_MAX + 1], const char *path);
 enum file_format file_format_named(const char *name);
 enum file_format file_format_of_path(const char *path); /* by its extension, before a ".gz" */
 /* Whether that extension names a compression other than gzip, or, with or_format, a format of another program. */

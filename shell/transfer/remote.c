@@ -77,8 +77,3 @@ size_t remote_bytes(const struct query_value *values, size_t count)
 		bytes += values[i].type == QUERY_TEXT || values[i].type == QUERY_BLOB ? values[i].data.len : 0;
 	return bytes;
 }
-
-char *remote_copy_text(const struct query_value *v)
-{
-	return v->type == QUERY_TEXT && v->data.len > 0 ? strndup(v->data.bytes, v->data.len) : strdup("");
-}

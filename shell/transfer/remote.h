@@ -22,7 +22,5 @@ bool remote_exists(struct client *c, const char *name, struct errmsg *em);
 
 /* The bytes of the texts and blobs among the values. */
 size_t remote_bytes(const struct query_value *values, size_t count);
-/* A copy of a text value, for free(); of another value "". NULL when memory is short. */
-char *remote_copy_text(const struct query_value *v);
 
 #endif

@@ -90,8 +90,8 @@ static void check_records(struct records *r, struct notes *notes)
 
 static void check_text(struct text_stream *s, struct notes *notes)
 {
-	static const struct csv_options csv[] = {{0}, {.backslash = true, .null_text = "NULL"}};
-	static const struct json_options json[] = {{0}, {.path = "."}, {.path = "a[0].rows"}};
+	static const struct read_options csv[] = {{0}, {.backslash = true, .null_text = "NULL"}};
+	static const struct read_options json[] = {{0}, {.json_path = "."}, {.json_path = "a[0].rows"}};
 	struct file_statement statement = {0};
 	struct errmsg em = {0};
 

@@ -104,7 +104,7 @@ shell/import/load              common/sql common/api common/query shell/transfer
 shell/import/load              shell/import/types
 shell/import                   common/sql shell/base shell/client shell/transfer shell/import/read shell/import/types
 shell/import                   common/query/functions common/api shell/import/load
-shell/prompt                   common/sql shell/base shell/client shell/output shell/session
+shell/prompt                   common/sql shell/base shell/client shell/transfer shell/output shell/session
 sink                           common/api common/client common/wire
 supervisor/cluster             common/wal common/wire
 supervisor/process

@@ -55,18 +55,15 @@ static void put_statement(struct buf *out, const char *sql, size_t len)
 	bool may_have_blobs = len > LITERAL_BYTES_MAX && sql_kind_of(l.p, l.end) == SQL_DML;
 
 	while (may_have_blobs && sql_token_next(&l, &t)) {
-		size_t before = params.len;
+		const struct cell blob = {t.start, t.end - t.start, .kind = CELL_BARE};
 
-		if (t.kind != SQL_TOKEN_BLOB || (size_t)(t.end - t.start) <= LITERAL_BYTES_MAX)
+		if (t.kind != SQL_TOKEN_BLOB || blob.len <= LITERAL_BYTES_MAX || !cell_is_blob(&blob, false))
 			continue;
-		buf_puts(&params, before == 0 ? ",\"params\":[" : ",");
-		if (convert_hex_blob(&params, t.start, t.end - t.start)) {
-			buf_put(&text, sql, t.start - sql);
-			buf_puts(&text, "? ");
-			sql = t.end;
-		} else {
-			params.len = before;
-		}
+		buf_puts(&params, params.len == 0 ? ",\"params\":[" : ",");
+		convert_cell(&params, &blob, &(struct conversion){.is_binary = true});
+		buf_put(&text, sql, t.start - sql);
+		buf_puts(&text, "? ");
+		sql = t.end;
 	}
 	if (params.len > 0) {
 		buf_put(&text, sql, l.end - sql);

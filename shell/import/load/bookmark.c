@@ -32,7 +32,7 @@ enum db_err bookmark_read(struct bookmark *b, struct client *c, const char *sour
 			    source, target);
 }
 
-char *bookmark_move(struct bookmark *b, struct place to, bool finished)
+bool bookmark_move(struct bookmark *b, struct place to, bool finished, struct batch *out)
 {
 	/* Another place than the expected one gives NULL, which the column refuses. */
 	char *sql =
@@ -42,9 +42,15 @@ char *bookmark_move(struct bookmark *b, struct place to, bool finished)
 			    b->stored_source, b->target, (long long)to.count, (long long)to.checksum, finished,
 			    b->source, (long long)b->place.count);
 
+	if (sql == NULL)
+		return false;
+	if (!b->has_table)
+		batch_add_statement(out, BOOKMARK_CREATE, strlen(BOOKMARK_CREATE), 0);
+	batch_add_statement(out, sql, strlen(sql), 0);
+	sqlite3_free(sql);
 	snprintf(b->stored_source, sizeof(b->stored_source), "%s", b->source);
 	b->place = to;
 	b->finished = finished;
 	b->has_table = true;
-	return sql;
+	return true;
 }

@@ -10,6 +10,7 @@
 #include <limits.h>
 
 #include "common/sql/copy_steps.h"
+#include "shell/import/load/batch.h"
 #include "shell/transfer/remote.h"
 
 #define BOOKMARK_CREATE                                                                                                \
@@ -31,7 +32,7 @@ struct bookmark {
 
 enum db_err bookmark_read(struct bookmark *b, struct client *c, const char *source, const char *target,
 			  struct errmsg *em);
-/* Moves *b, and returns the statement that does so in the database, for sqlite3_free(); NULL when memory is short. */
-char *bookmark_move(struct bookmark *b, struct place to, bool finished);
+/* Moves *b, and adds the statements that do so in the database. False: memory is short. */
+bool bookmark_move(struct bookmark *b, struct place to, bool finished, struct batch *out);
 
 #endif

@@ -16,6 +16,72 @@
 
 #define OFFER_RESTART "--restart imports the file from its beginning, and deletes nothing"
 
+/* ---- the batch that is under way */
+
+static bool add_rows_affected(void *arg, int64_t rows_affected)
+{
+	((struct sender *)arg)->rows_affected += rows_affected;
+	return true;
+}
+
+static void send_request(struct sender *s, bool one_by_one)
+{
+	buf_clear(&s->request);
+	buf_puts(&s->request, "\"statements\":[");
+	batch_put_statements(&s->opening, &s->request, true);
+	batch_put_statements(&s->batch, &s->request, one_by_one);
+	if (!s->request.failed)
+		s->request.data[s->request.len - 1] = ']';
+	if (one_by_one)
+		buf_fini(&s->batch.text); /* not needed again, and a huge row has enough copies */
+	s->rows_affected = -1;            /* the bookmark is a row, too */
+	s->status = client_query(s->client, &s->request, REPEAT_BY_ID,
+				 &(struct result_sink){.end = add_rows_affected, .arg = s}, &s->error);
+}
+
+static void send_batch(void *arg)
+{
+	struct sender *s = arg;
+	bool has_many_rows = s->batch.row_count > 1;
+
+	send_request(s, !has_many_rows);
+	/* The server names the statement that failed: with one for each row, it names the row. */
+	if (s->status == SHELL_FAILED && s->error.statement >= (int)s->opening.count && has_many_rows)
+		send_request(s, true);
+}
+
+static enum db_err explain_refusal(const struct sender *s, struct errmsg *em)
+{
+	const struct query_error *error = &s->error;
+	size_t index = error->statement - s->opening.count;
+	const struct batch_item *item;
+
+	if (error->statement == (int)s->opening.count - 1 && error->code == QUERY_CONSTRAINT)
+		return errmsg_set(em, DB_BUSY, "another import of this file is running");
+	if (error->statement == 0 && s->opening.count > 1 && error->code == QUERY_FORBIDDEN)
+		return errmsg_set(em, DB_INVALID, "%s. Import once as an admin, or let one run: " BOOKMARK_CREATE,
+				  error->message);
+	if (error->statement < 0 && error->code != QUERY_INTERNAL && s->batch.count > 0)
+		return errmsg_set(em, DB_INVALID, "in the batch that ends with %s %" PRIu64 ": %s", s->line_word,
+				  batch_item(&s->batch, s->batch.count - 1)->line, error->message);
+	if (index >= s->batch.count || batch_item(&s->batch, index)->line == 0)
+		return errmsg_set(em, DB_INVALID, "%s", error->message);
+	item = batch_item(&s->batch, index);
+	return errmsg_set(em, DB_INVALID, "%s %" PRIu64 ": %s%s", s->line_word, item->line, error->message,
+			  item->is_row && strstr(error->message, "UNIQUE") != NULL
+			      ? "; mend the row, or use --on-conflict skip or replace"
+			      : "");
+}
+
+static void sender_fini(struct sender *s)
+{
+	batch_fini(&s->opening);
+	batch_fini(&s->batch);
+	buf_fini(&s->request);
+}
+
+/* ---- the loader */
+
 enum db_err loader_open(struct loader *l, struct client *c, const char *source, const char *target, bool restart,
 			struct errmsg *em)
 {
@@ -59,11 +125,6 @@ bool loader_finds_nothing(struct loader *l, const char *table, bool or_empty, st
 			      table, table) != 0;
 }
 
-void loader_restart(struct loader *l)
-{
-	l->start = (struct place){0};
-}
-
 enum db_err loader_expect(struct loader *l, const char *table, bool has_rows, struct errmsg *em)
 {
 	struct client *c = l->sender.client;
@@ -90,7 +151,12 @@ static enum db_err fail_changed(struct errmsg *em)
 
 static enum db_err await_batch(struct loader *l, struct errmsg *em)
 {
-	if (!l->sender.thread.started || sender_wait(&l->sender, em) != DB_OK)
+	struct sender *s = &l->sender;
+
+	if (!s->thread.started)
+		return em->err;
+	thread_join(&s->thread);
+	if ((s->status == SHELL_FAILED ? explain_refusal(s, em) : remote_error(s->status, &s->error, em)) != DB_OK)
 		return em->err;
 	if (l->counts_skipped)
 		l->skipped += l->sent - l->committed - l->sender.rows_affected;
@@ -104,9 +170,18 @@ static enum db_err await_batch(struct loader *l, struct errmsg *em)
 static enum db_err flush(struct loader *l, bool is_last, struct errmsg *em)
 {
 	bool is_large = l->batch.text.len > 2 * BATCH_BYTES_MAX;
+	struct sender *s = &l->sender;
+	struct batch full = l->batch;
 
-	if (await_batch(l, em) != DB_OK ||
-	    sender_start(&l->sender, &l->batch, &l->bookmark, l->place, is_last, em) != DB_OK)
+	if (await_batch(l, em) != DB_OK)
+		return em->err;
+	l->batch = s->batch;
+	s->batch = full;
+	batch_clear(&l->batch);
+	batch_clear(&s->opening);
+	if (!bookmark_move(&l->bookmark, l->place, is_last, &s->opening))
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	if (thread_start(&s->thread, "import-send", 0, send_batch, s, em) != DB_OK)
 		return em->err;
 	l->sent = l->taken;
 	l->batch_cost = 0;

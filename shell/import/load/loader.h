@@ -7,10 +7,23 @@
 #ifndef GRIZZLY_SHELL_IMPORT_LOAD_LOADER_H
 #define GRIZZLY_SHELL_IMPORT_LOAD_LOADER_H
 
+#include "common/base/thread.h"
+#include "shell/import/load/bookmark.h"
 #include "shell/import/load/progress.h"
-#include "shell/import/load/sender.h"
 
 #define LOADER_SWITCHES 6 /* PRAGMAs that last until their request ends */
+
+/* A thread sends one batch while the next is filled. Until it is joined, this struct and the client belong to it. */
+struct sender {
+	struct client *client;
+	const char *line_word;       /* for messages: "line" or "row" */
+	int64_t rows_affected;       /* by the last batch */
+	struct thread thread;        /* started: a batch is under way */
+	struct batch opening, batch; /* the bookmark's statements, and what follows them */
+	struct buf request;
+	enum shell_status status;
+	struct query_error error;
+};
 
 struct loader {
 	/* The caller sets these after loader_open(). */
@@ -18,9 +31,10 @@ struct loader {
 	bool counts_statements; /* the file is SQL */
 	bool counts_skipped;    /* an INSERT may leave rows out */
 	bool is_one_request;
+	struct place start; /* where this run begins to write; zero it to ignore an earlier run */
 	/* The rest is private. */
 	struct bookmark bookmark;
-	struct place place, start; /* behind the last item taken; where this run begins to write */
+	struct place place; /* behind the last item taken */
 	struct batch batch;
 	struct sender sender;
 	struct row_target target;
@@ -42,8 +56,6 @@ bool loader_is_replaying(const struct loader *l);
 /* Whether the table is missing, or, with or_empty, has neither rows nor triggers: then no row of it can be doubled.
  * SQLite's own tables do not count. */
 bool loader_finds_nothing(struct loader *l, const char *table, bool or_empty, struct errmsg *em);
-/* Before the first item: ignores what an earlier run has written. */
-void loader_restart(struct loader *l);
 /* While replaying, fails if the table has been dropped, or, with has_rows, emptied. */
 enum db_err loader_expect(struct loader *l, const char *table, bool has_rows, struct errmsg *em);
 
@@ -56,7 +68,7 @@ enum db_err loader_statement(struct loader *l, const char *sql, size_t len, uint
 enum db_err loader_begin_rows(struct loader *l, const struct row_target *target, size_t index_count, struct errmsg *em);
 enum db_err loader_row(struct loader *l, const struct buf *values, uint64_t line, struct errmsg *em);
 
-/* Writes the rest unless em has an error, and waits for the batch that is under way. */
+/* Writes the rest unless em has an error, and waits for the last batch. DB_BUSY: another import is running. */
 enum db_err loader_finish(struct loader *l, struct errmsg *em);
 /* The last line on stderr: what was written. */
 void loader_print_summary(const struct loader *l, bool succeeded);

@@ -1,4 +1,4 @@
-/* hang_probe.c - see hang_probe.h. */
+/* progress.c - see progress.h. */
 #include "shell/import/load/progress.h"
 
 #include <inttypes.h>
@@ -25,12 +25,11 @@ void progress_show(struct progress *p, uint64_t count, const char *unit, const c
 		unit, verb, fraction * 100, (double)(count - p->first_count) / elapsed_s, unit, left_s / 60,
 		left_s % 60);
 	p->shown_ms = now_ms;
-	p->is_shown = true;
 }
 
 void progress_clear(struct progress *p)
 {
-	if (p->is_shown)
+	if (p->shown_ms != 0)
 		fputs(ERASE_LINE, stderr);
 	*p = (struct progress){0};
 }

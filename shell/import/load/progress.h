@@ -1,4 +1,4 @@
-/* hang_probe.h - one line on stderr that is rewritten while work goes on, if stderr is a terminal. */
+/* progress.h - one line on stderr that is rewritten while work goes on, if stderr is a terminal. */
 #ifndef GRIZZLY_SHELL_IMPORT_LOAD_PROGRESS_H
 #define GRIZZLY_SHELL_IMPORT_LOAD_PROGRESS_H
 
@@ -10,7 +10,6 @@ struct progress {
 	uint64_t began_ms, shown_ms;
 	uint64_t first_count; /* at the first call: rates leave out what an earlier run did */
 	double first_fraction;
-	bool is_shown;
 };
 
 /* "12000 rows committed, 40%, 6000 rows/s, 0:03 left". fraction: of the whole work, from 0 to 1. */

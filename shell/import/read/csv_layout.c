@@ -81,7 +81,7 @@ static bool opens_quote_inside(const struct csv_row *row)
 	return false;
 }
 
-static void take_sample(struct sample *sample, const struct csv_options *o, const struct text_stream *s,
+static void take_sample(struct sample *sample, const struct read_options *o, const struct text_stream *s,
 			struct csv_row *row)
 {
 	const char *p = s->p;
@@ -98,7 +98,7 @@ static void take_sample(struct sample *sample, const struct csv_options *o, cons
 	rate(sample);
 }
 
-static enum db_err find_separator(struct csv_options *o, const struct text_stream *s, struct csv_row *row,
+static enum db_err find_separator(struct read_options *o, const struct text_stream *s, struct csv_row *row,
 				  struct errmsg *em)
 {
 	static const char separators[] = SEPARATORS;
@@ -132,7 +132,7 @@ static enum db_err find_separator(struct csv_options *o, const struct text_strea
 }
 
 /* Excel's hint, a first line "sep=;". It may be padded with separators. */
-static void take_separator_line(struct csv_options *o, struct text_stream *s)
+static void take_separator_line(struct read_options *o, struct text_stream *s)
 {
 	bool quoted = s->p < s->end && *s->p == '"';
 	const char *p = s->p + quoted, *end = csv_line_end(s->p, s->end);
@@ -185,9 +185,9 @@ static uint64_t find_later_header(const struct sample *sample, const struct text
 	return found != NULL ? s->line + text_stream_count_lines(s->p, found) : 0;
 }
 
-enum db_err csv_layout_find(struct csv_options *o, struct records *r, struct csv_row *row, struct notes *notes,
-			    struct errmsg *em)
+enum db_err csv_layout_find(struct records *r, struct csv_row *row, struct notes *notes, struct errmsg *em)
 {
+	struct read_options *o = &r->options;
 	struct text_stream *s = r->stream;
 	bool is_guess = o->separator == 0 && !o->header && !o->no_header;
 	struct tally titles = {0};

@@ -8,9 +8,8 @@
 
 #include "shell/import/read/csv_split.h"
 
-/* Sets o->separator unless it is set, and moves r's stream over a line "sep=;", titles and comments, within its
+/* Sets the separator unless it is set, and moves r's stream over a line "sep=;", titles and comments, within its
  * present window. Sets r->later_header_line. row is scratch space. */
-enum db_err csv_layout_find(struct csv_options *o, struct records *r, struct csv_row *row, struct notes *notes,
-			    struct errmsg *em);
+enum db_err csv_layout_find(struct records *r, struct csv_row *row, struct notes *notes, struct errmsg *em);
 
 #endif

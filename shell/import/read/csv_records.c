@@ -7,7 +7,6 @@
 
 struct csv_records {
 	struct records records; /* first, so that one pointer is both */
-	struct csv_options options;
 	struct csv_row row;
 	uint64_t table_line; /* of the header, or of the first row if there is none */
 	bool header_quoted;
@@ -34,7 +33,7 @@ static void report(const struct csv_records *c, enum csv_outcome outcome, struct
 	const struct text_stream *s = c->records.stream;
 	uint64_t line = s->line;
 
-	if ((outcome == CSV_OPEN_QUOTE || outcome == CSV_TEXT_AFTER_QUOTE) && !c->options.backslash &&
+	if ((outcome == CSV_OPEN_QUOTE || outcome == CSV_TEXT_AFTER_QUOTE) && !c->records.options.backslash &&
 	    memmem(s->p, s->end - s->p, "\\\"", 2) != NULL)
 		stop_at_line(em, line,
 			     "a quote in this row is left open; if \\\" stands for a quote, use --backslash, else mend "
@@ -56,7 +55,7 @@ static bool split_next(struct csv_records *c, struct errmsg *em)
 	struct text_stream *s = c->records.stream;
 	enum csv_outcome outcome;
 
-	while ((outcome = csv_split(&c->row, &c->options, s->p, s->end, s->is_last)) == CSV_MORE)
+	while ((outcome = csv_split(&c->row, &c->records.options, s->p, s->end, s->is_last)) == CSV_MORE)
 		if (text_stream_more(s, em) != DB_OK)
 			return false;
 	c->records.line = s->line;
@@ -78,8 +77,8 @@ static bool cut_nuls(struct csv_records *c, struct errmsg *em)
 
 static bool is_skipped(const struct csv_records *c)
 {
-	for (size_t i = 0; i < c->options.skipped_row_count; i++)
-		if (c->options.skipped_rows[i] == c->records.line)
+	for (size_t i = 0; i < c->records.options.skipped_row_count; i++)
+		if (c->records.options.skipped_rows[i] == c->records.line)
 			return true;
 	return false;
 }
@@ -95,11 +94,11 @@ static bool read_row(struct csv_records *c, struct errmsg *em)
 		text_stream_advance(s, c->row.next);
 		if (is_skipped(c))
 			continue;
-		if (c->options.exact && c->row.count >= c->records.column_count)
+		if (c->records.options.exact && c->row.count >= c->records.column_count)
 			return true;
-		if ((has_nul || c->options.backslash) && !cut_nuls(c, em))
+		if ((has_nul || c->records.options.backslash) && !cut_nuls(c, em))
 			return false;
-		if (c->options.null_text != NULL && c->row.count == c->records.column_count)
+		if (c->records.options.null_text != NULL && c->row.count == c->records.column_count)
 			return true;
 		if (c->row.filled > 0 || (c->row.quoted > 0 && !c->header_quoted))
 			return true;
@@ -150,7 +149,8 @@ static enum db_err fit_to_header(struct csv_records *c, struct errmsg *em)
 static bool is_all_quoted(const struct csv_records *c)
 {
 	size_t last = c->row.count - 1;
-	bool has_name = last < c->records.column_count && (c->options.no_header || c->records.names[last][0] != '\0');
+	bool has_name =
+	    last < c->records.column_count && (c->records.options.no_header || c->records.names[last][0] != '\0');
 
 	return c->row.quoted + (!has_name && c->row.cells[last].kind == CELL_NULL) == c->row.count;
 }
@@ -185,13 +185,13 @@ static bool holds_rows(const struct csv_records *c, size_t index)
 
 static void find_nulls(struct csv_records *c)
 {
-	const char *null_text = c->options.null_text != NULL ? c->options.null_text : "\\N";
+	const char *null_text = c->records.options.null_text != NULL ? c->records.options.null_text : "\\N";
 
 	for (struct cell *cell = c->row.cells; cell < c->row.cells + c->row.count; cell++)
 		if (cell->kind != CELL_QUOTED && cell->len == strlen(null_text) &&
 		    memcmp(cell->text, null_text, cell->len) == 0)
 			*cell = (struct cell){.text = ""};
-		else if (cell->kind == CELL_NULL && c->options.null_text != NULL)
+		else if (cell->kind == CELL_NULL && c->records.options.null_text != NULL)
 			cell->kind = CELL_QUOTED;
 }
 
@@ -202,12 +202,12 @@ static bool csv_next(struct records *r, struct errmsg *em)
 	if (!read_row(c, em))
 		return false;
 	r->all_quoted = r->all_quoted && is_all_quoted(c);
-	if (c->options.null_text != NULL || c->options.backslash)
+	if (c->records.options.null_text != NULL || c->records.options.backslash)
 		find_nulls(c);
 	if (fit_to_header(c, em) != DB_OK)
 		return false;
 	for (size_t i = 0; r->stream->line > r->line + c->row.has_line_end && i < r->column_count; i++)
-		if (r->column_count > 1 && !c->options.no_quotes && holds_rows(c, i))
+		if (r->column_count > 1 && !c->records.options.no_quotes && holds_rows(c, i))
 			tally_add(&r->merged_rows, r->line, r->cells[i].text, r->cells[i].len);
 	return true;
 }
@@ -239,9 +239,9 @@ static enum db_err read_header(struct csv_records *c, struct notes *notes, struc
 	if (!read_row(c, em))
 		return em->err != DB_OK ? em->err : errmsg_set(em, DB_INVALID, "the file is empty: no header, no rows");
 	c->table_line = r->line;
-	r->header_line = c->options.no_header ? 0 : r->line;
-	r->by_position = c->options.no_header;
-	r->separator = c->options.separator;
+	r->header_line = c->records.options.no_header ? 0 : r->line;
+	r->by_position = c->records.options.no_header;
+	r->separator = c->records.options.separator;
 	for (size_t i = 0; i < c->row.count; i++) {
 		const struct cell *name = &r->cells[i];
 
@@ -250,12 +250,12 @@ static enum db_err read_header(struct csv_records *c, struct notes *notes, struc
 		if (name->blanks_cut && r->header_line != 0)
 			tally_add(&cut, r->line, name->text, name->len);
 	}
-	r->all_quoted = c->header_quoted = !c->options.exact && is_all_quoted(c);
+	r->all_quoted = c->header_quoted = !c->records.options.exact && is_all_quoted(c);
 	notes_add(notes, NULL, &cut, "blanks around a name are cut; --keep-blanks keeps them");
 	return DB_OK;
 }
 
-struct records *csv_records_open(struct text_stream *s, const struct csv_options *options, struct notes *notes,
+struct records *csv_records_open(struct text_stream *s, const struct read_options *options, struct notes *notes,
 				 struct errmsg *em)
 {
 	struct csv_records *c = calloc(1, sizeof(*c));
@@ -268,11 +268,10 @@ struct records *csv_records_open(struct text_stream *s, const struct csv_options
 	c->records.next = csv_next;
 	c->records.free = csv_free;
 	c->records.stream = s;
-	c->options = *options;
+	c->records.options = *options;
 	c->row.cells = c->records.cells;
 	if (skip_to_line(s, options->skip_lines + 1, em) == DB_OK && text_stream_more(s, em) == DB_OK &&
-	    csv_layout_find(&c->options, &c->records, &c->row, notes, em) == DB_OK &&
-	    read_header(c, notes, em) == DB_OK)
+	    csv_layout_find(&c->records, &c->row, notes, em) == DB_OK && read_header(c, notes, em) == DB_OK)
 		return &c->records;
 	records_free(&c->records);
 	return NULL;

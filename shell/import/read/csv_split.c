@@ -22,32 +22,6 @@ static const char *skip_blanks(const char *p, const char *end, char separator)
 	return p;
 }
 
-/* Halves the cell's doubled quotes. out has room. */
-static void unescape(struct cell *cell, struct buf *out)
-{
-	size_t from = out->len;
-
-	for (size_t i = 0; i < cell->len; i += cell->text[i] == '"' ? 2 : 1)
-		out->data[out->len++] = cell->text[i];
-	cell->text = (const char *)out->data + from;
-	cell->len = out->len - from;
-}
-
-/* p is behind the opening quote. Returns the place behind the closing one; NULL: there is none. */
-static const char *read_quoted(struct cell *cell, struct buf *unescaped, const char *p, const char *end)
-{
-	const char *quote = memchr(p, '"', end - p), *first = quote;
-
-	while (quote != NULL && quote + 1 < end && quote[1] == '"')
-		quote = memchr(quote + 2, '"', end - quote - 2);
-	if (quote == NULL)
-		return NULL;
-	*cell = (struct cell){.text = p, .len = quote - p, .kind = CELL_QUOTED};
-	if (quote != first)
-		unescape(cell, unescaped);
-	return quote + 1;
-}
-
 /* The end of a field in which a backslash escapes any byte. In quotes that is the closing quote, or end. */
 static const char *find_escaped_end(const char *p, const char *end, char separator, bool is_quoted)
 {
@@ -80,20 +54,28 @@ static void undo_backslashes(struct cell *cell, struct buf *out)
 	cell->kind = CELL_QUOTED; /* \\N is a text */
 }
 
-/* As read_quoted(), with backslashes. */
-static const char *read_escaped(struct cell *cell, struct buf *unescaped, const char *p, const char *end)
+/* p is behind the opening quote. Returns the place behind the closing one; NULL: there is none. */
+static const char *read_quoted(struct cell *cell, struct buf *unescaped, const char *p, const char *end, bool backslash)
 {
-	const char *quote = find_escaped_end(p, end, 0, true);
+	const char *quote = backslash ? find_escaped_end(p, end, 0, true) : memchr(p, '"', end - p), *first = quote;
 
-	if (quote == end)
+	while (quote != NULL && end - quote > 1 && quote[1] == '"')
+		quote = memchr(quote + 2, '"', end - quote - 2);
+	if (quote == NULL || quote == end)
 		return NULL;
 	*cell = (struct cell){.text = p, .len = quote - p, .kind = CELL_QUOTED};
-	undo_backslashes(cell, unescaped);
+	if (backslash) {
+		undo_backslashes(cell, unescaped);
+	} else if (quote != first) { /* halves the doubled quotes; there is room */
+		cell->text = (const char *)unescaped->data + unescaped->len;
+		for (cell->len = 0; p < quote; p += *p == '"' ? 2 : 1, cell->len++)
+			unescaped->data[unescaped->len++] = *p;
+	}
 	return quote + 1;
 }
 
 /* The field begins at p, and its first byte that is not blank is at text. Returns its end. */
-static const char *read_bare(struct cell *cell, const struct csv_options *o, const char *p, const char *text,
+static const char *read_bare(struct cell *cell, const struct read_options *o, const char *p, const char *text,
 			     const char *end)
 {
 	const char *field_end = o->backslash ? find_escaped_end(text, end, o->separator, false) : text, *text_end;
@@ -127,7 +109,7 @@ static enum csv_outcome end_row(struct csv_row *row, const char *p, const char *
 	return CSV_ROW;
 }
 
-enum csv_outcome csv_split(struct csv_row *row, const struct csv_options *o, const char *p, const char *end,
+enum csv_outcome csv_split(struct csv_row *row, const struct read_options *o, const char *p, const char *end,
 			   bool is_last)
 {
 	end -= is_last && p < end && end[-1] == DOS_END_OF_FILE;
@@ -141,7 +123,7 @@ enum csv_outcome csv_split(struct csv_row *row, const struct csv_options *o, con
 		const char *text = skip_blanks(p, end, o->separator);
 
 		if (text < end && *text == '"' && !o->no_quotes) {
-			p = (o->backslash ? read_escaped : read_quoted)(cell, &row->unescaped, text + 1, end);
+			p = read_quoted(cell, &row->unescaped, text + 1, end, o->backslash);
 			if (p == NULL)
 				return is_last ? CSV_OPEN_QUOTE : CSV_MORE;
 			p = skip_blanks(p, end, o->separator);

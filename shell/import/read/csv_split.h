@@ -33,7 +33,7 @@ struct csv_row {
 const char *csv_line_end(const char *p, const char *end);
 
 /* Splits the row at p. is_last: the file ends at end. */
-enum csv_outcome csv_split(struct csv_row *row, const struct csv_options *o, const char *p, const char *end,
+enum csv_outcome csv_split(struct csv_row *row, const struct read_options *o, const char *p, const char *end,
 			   bool is_last);
 
 #endif

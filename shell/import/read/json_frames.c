@@ -273,14 +273,14 @@ static void take_path(struct json_frames *f, const char *given)
 	f->path[len - (len > 0 && f->path[len - 1] == '.')] = '\0';
 }
 
-enum db_err json_frames_open(struct json_frames *f, struct text_stream *s, const struct json_options *options,
+enum db_err json_frames_open(struct json_frames *f, struct text_stream *s, const struct read_options *options,
 			     struct notes *notes, struct errmsg *em)
 {
 	int first = peek(s, em);
 
-	*f = (struct json_frames){.stream = s, .began = s->line, .is_path_given = options->path != NULL};
+	*f = (struct json_frames){.stream = s, .began = s->line, .is_path_given = options->json_path != NULL};
 	if (f->is_path_given) {
-		take_path(f, options->path);
+		take_path(f, options->json_path);
 		return em->err;
 	}
 	f->notes = notes;
@@ -293,11 +293,6 @@ enum db_err json_frames_open(struct json_frames *f, struct text_stream *s, const
 			f->is_lines = peek(s, em) != EOF;
 	}
 	return em->err;
-}
-
-void json_frames_close(struct json_frames *f)
-{
-	buf_fini(&f->key);
 }
 
 /* ---- the way to the rows and back */

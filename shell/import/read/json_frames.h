@@ -28,10 +28,9 @@ struct json_frames {
 	unsigned long names_crc; /* of the last array "columns" */
 };
 
-/* json_frames_close() must follow, also after an error. */
-enum db_err json_frames_open(struct json_frames *f, struct text_stream *s, const struct json_options *options,
+/* The caller frees f->key, also after an error. */
+enum db_err json_frames_open(struct json_frames *f, struct text_stream *s, const struct read_options *options,
 			     struct notes *notes, struct errmsg *em);
-void json_frames_close(struct json_frames *f);
 enum db_err json_frames_rewind(struct json_frames *f, struct errmsg *em);
 /* Puts the stream at the next row, an object or an array, and returns the row's end, to which the caller advances the
  * stream. NULL at the end, and after an error: em->err tells which. */

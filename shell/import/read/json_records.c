@@ -20,7 +20,6 @@ struct json_records {
 	struct hsearch_data columns; /* from a key to its cell */
 	struct json_reader reader;   /* of the current row; it holds the strings */
 	struct buf nested;           /* the row's arrays and objects without white space */
-	struct json_options options;
 	char row_opening; /* of the first row: '{' or '[' */
 	size_t keys;      /* 1: the first column has the key under which the row stands; else 0 */
 	size_t width;     /* of the current row */
@@ -125,7 +124,7 @@ static struct cell read_cell(struct json_records *j, const char *row, const char
 		if (j->reader.error.err == DB_OK) {
 			struct cell cell = nested_cell(&j->nested, p, json_value_end(p, end));
 
-			if (cell.kind == CELL_STRING && !j->options.is_row_sure)
+			if (cell.kind == CELL_STRING && !j->records.options.is_row_sure)
 				tally_add(&j->records.nested, j->records.line, cell.text, cell.len);
 			return cell;
 		}
@@ -154,7 +153,7 @@ static enum db_err parse_row(struct json_records *j, const char *row, const void
 		if (cell == NULL)
 			return em->err;
 		*cell = read_cell(j, row, row + len);
-		if (cell->kind == CELL_STRING && !j->options.keep_nuls && records_cut_nul(r, cell, em) != DB_OK)
+		if (cell->kind == CELL_STRING && !j->records.options.exact && records_cut_nul(r, cell, em) != DB_OK)
 			return em->err;
 	}
 	return DB_OK;
@@ -229,7 +228,7 @@ static void json_records_free(struct records *r)
 	struct json_records *j = (struct json_records *)r;
 
 	hdestroy_r(&j->columns);
-	json_frames_close(&j->frames);
+	buf_fini(&j->frames.key);
 	json_reader_fini(&j->reader);
 	buf_fini(&j->nested);
 	free(j);
@@ -244,7 +243,7 @@ static void take_names(struct json_records *j, struct errmsg *em)
 		free(r->names[i]);
 	r->column_count = j->keys;
 	for (size_t i = j->keys; i < j->width && em->err == DB_OK; i++)
-		if (!j->options.header && (r->cells[i].kind != CELL_STRING || r->nested.count > 0))
+		if (!j->records.options.header && (r->cells[i].kind != CELL_STRING || r->nested.count > 0))
 			stop_at_line(
 			    em, r->line,
 			    "the rows are arrays, and the first one is no list of names; say --no-header if it "
@@ -264,7 +263,7 @@ static enum db_err find_columns(struct json_records *j, struct notes *notes, str
 	if (em->err != DB_OK || (j->keys > 0 && records_add_column(r, "key", strlen("key"), em) != DB_OK) ||
 	    j->row_opening == '{')
 		return em->err;
-	r->by_position = j->options.no_header;
+	r->by_position = j->records.options.no_header;
 	if (r->by_position)
 		return DB_OK;
 	if (!read_row(j, json_frames_names(&j->frames, em), em)) {
@@ -274,12 +273,12 @@ static enum db_err find_columns(struct json_records *j, struct notes *notes, str
 		r->header_line = r->line;
 	}
 	take_names(j, em);
-	if (em->err == DB_OK && r->header_line != 0 && j->frames.path[0] + j->keys != 0 && !j->options.header)
+	if (em->err == DB_OK && r->header_line != 0 && j->frames.path[0] + j->keys != 0 && !j->records.options.header)
 		notes_add(notes, NULL, NULL, "the first array is taken for the names; use --no-header if it is data");
 	return em->err;
 }
 
-struct records *json_records_open(struct text_stream *s, const struct json_options *options, struct notes *notes,
+struct records *json_records_open(struct text_stream *s, const struct read_options *options, struct notes *notes,
 				  struct errmsg *em)
 {
 	struct json_records *j = calloc(1, sizeof(*j));
@@ -293,7 +292,7 @@ struct records *json_records_open(struct text_stream *s, const struct json_optio
 	j->records.next = json_next;
 	j->records.free = json_records_free;
 	j->records.stream = s;
-	j->options = *options;
+	j->records.options = *options;
 	s->record_mib_max = 6 * ROW_MIB_MAX + 1; /* \u0001 has six bytes */
 	if (json_frames_open(&j->frames, s, options, notes, em) == DB_OK && find_columns(j, notes, em) == DB_OK)
 		return &j->records;

@@ -3,7 +3,6 @@
 
 #include <ctype.h>
 #include <float.h>
-#include <locale.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -90,7 +89,6 @@ static void read_fraction(struct numeral *n, struct cursor *c)
 static bool read_exponent(struct numeral *n, struct cursor *c)
 {
 	bool is_zero;
-	locale_t plain;
 
 	*c->out = '\0';
 	is_zero = strpbrk(n->json, "123456789") == NULL;
@@ -104,9 +102,7 @@ static bool read_exponent(struct numeral *n, struct cursor *c)
 	if (copy_digits(c) == 0)
 		return false;
 	*c->out = '\0';
-	plain = newlocale(LC_ALL_MASK, "C", (locale_t)0); /* a constant of the C library: cannot fail */
-	n->value = strtod_l(n->json, NULL, plain);
-	freelocale(plain);
+	n->value = strtod(n->json, NULL);
 	n->is_infinite = isinf(n->value);
 	n->is_rounded = n->is_rounded || n->is_infinite || (n->value == 0 && !is_zero);
 	return true;

@@ -30,6 +30,21 @@ struct cell {
 	bool blanks_cut, nul_cut;
 };
 
+struct read_options {
+	char separator; /* 0: find it */
+	bool keep_blanks, no_quotes;
+	bool backslash;         /* \n, \t, \" and the like are escapes, and \N is NULL */
+	const char *null_text;  /* a bare field that stands for NULL, instead of the empty one; NULL: none */
+	bool header, no_header; /* the user says what the first line is */
+	bool exact;             /* the file is an export: it has no titles, and all rows and values count */
+	uint64_t skip_lines;
+	uint64_t skipped_rows[SKIPPED_ROWS_MAX]; /* by their lines */
+	size_t skipped_row_count;
+	const char *json_path; /* to the rows; NULL: find it */
+	bool is_lines;         /* a single JSON object is a row, whatever it has */
+	bool is_row_sure;      /* the user has said what the JSON rows are */
+};
+
 struct records {
 	/* Goes before the first row; needed before each pass. */
 	enum db_err (*rewind)(struct records *r, struct errmsg *em);
@@ -37,6 +52,7 @@ struct records {
 	bool (*next)(struct records *r, struct errmsg *em);
 	void (*free)(struct records *r);
 
+	struct read_options options;
 	struct text_stream *stream; /* borrowed */
 	char separator;             /* 0: JSON */
 	uint64_t header_line;       /* 0: there is no header */
@@ -54,30 +70,10 @@ struct records {
 	bool all_quoted;          /* every field so far was in quotes */
 };
 
-struct csv_options {
-	char separator; /* 0: find it */
-	bool keep_blanks, no_quotes;
-	bool backslash;         /* \n, \t, \" and the like are escapes, and \N is NULL */
-	const char *null_text;  /* a bare field that stands for NULL, instead of the empty one; NULL: none */
-	bool header, no_header; /* the user says what the first line is */
-	bool exact;             /* NULs and rows without values are kept; there are no titles */
-	uint64_t skip_lines;
-	uint64_t skipped_rows[SKIPPED_ROWS_MAX]; /* by their lines */
-	size_t skipped_row_count;
-};
-
-struct json_options {
-	const char *path;       /* to the rows; NULL: find it */
-	bool is_lines;          /* a single object is a row, whatever it has */
-	bool is_row_sure;       /* the user has said what the rows are */
-	bool header, no_header; /* for rows that are arrays */
-	bool keep_nuls;
-};
-
 /* Both borrow their arguments, and return NULL after an error. */
-struct records *csv_records_open(struct text_stream *s, const struct csv_options *options, struct notes *notes,
+struct records *csv_records_open(struct text_stream *s, const struct read_options *options, struct notes *notes,
 				 struct errmsg *em);
-struct records *json_records_open(struct text_stream *s, const struct json_options *options, struct notes *notes,
+struct records *json_records_open(struct text_stream *s, const struct read_options *options, struct notes *notes,
 				  struct errmsg *em);
 void records_free(struct records *r); /* NULL is fine */
 

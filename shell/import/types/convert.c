@@ -18,11 +18,6 @@
 #define OR_AS_IT_IS "; correct it, or store it as it is with --type COLUMN=ANY"
 #define ALTERED "would be altered by the column's type; use a TEXT column, or accept that with --type COLUMN=NUMERIC"
 
-static bool has(const char *type, const char *part)
-{
-	return strcasestr(type, part) != NULL;
-}
-
 enum column_kind column_kind_of(const char *type)
 {
 	static const enum column_kind kinds[] = {
@@ -30,10 +25,13 @@ enum column_kind column_kind_of(const char *type)
 	enum sql_affinity affinity = sql_column_affinity(type, true);
 
 	if (affinity == SQL_AFFINITY_INTEGER)
-		return has(type, "POINT") || has(type, "INTERVAL") ? KIND_MIXED : KIND_INTEGER;
+		return strcasestr(type, "POINT") != NULL || strcasestr(type, "INTERVAL") != NULL ? KIND_MIXED
+												 : KIND_INTEGER;
 	if (affinity != SQL_AFFINITY_NUMERIC)
 		return kinds[affinity];
-	return strncasecmp(type, "NUM", 3) == 0 || has(type, "DEC") || has(type, "BOOL") ? KIND_NUMERIC : KIND_MIXED;
+	return strncasecmp(type, "NUM", 3) == 0 || strcasestr(type, "DEC") != NULL || strcasestr(type, "BOOL") != NULL
+		   ? KIND_NUMERIC
+		   : KIND_MIXED;
 }
 
 static const char *put_null(struct buf *out, const struct conversion *how)
@@ -166,11 +164,6 @@ static const char *put_blob(struct buf *out, const struct cell *cell)
 	return NULL;
 }
 
-bool convert_hex_blob(struct buf *out, const char *text, size_t len)
-{
-	return is_hex(text, len, "x'") && put_blob(out, &(struct cell){.text = text, .len = len}) == NULL;
-}
-
 /* Takes [1, 2.5], PostgreSQL's {1,2.5}, or a blob. */
 static const char *put_vector(struct buf *out, const struct cell *cell, int shape)
 {
@@ -232,7 +225,7 @@ static const char *put_as_it_is(struct buf *out, const struct cell *cell, const 
 	}
 	if (how->kind == KIND_MIXED && !how->is_forced && has_affinity(cell->text, cell->len))
 		return ALTERED;
-	return !is_text && convert_hex_blob(out, cell->text, cell->len) ? NULL : put_text(out, cell);
+	return !is_text && is_hex(cell->text, cell->len, "x'") ? put_blob(out, cell) : put_text(out, cell);
 }
 
 static const char *put_date(struct buf *out, const struct cell *cell, const struct conversion *how)
@@ -273,7 +266,6 @@ const char *convert_cell(struct buf *out, const struct cell *cell, const struct 
 		return put_as_it_is(out, cell, how);
 	if (cell->kind == CELL_LITERAL && numeral_word(cell->text, cell->len) == WORD_MISSING)
 		return put_null(out, how);
-	return how->exact && cell->kind == CELL_BARE && convert_hex_blob(out, cell->text, cell->len)
-		   ? NULL
-		   : put_text(out, cell);
+	return how->exact && cell->kind == CELL_BARE && is_hex(cell->text, cell->len, "x'") ? put_blob(out, cell)
+											    : put_text(out, cell);
 }

@@ -43,8 +43,6 @@ static inline bool column_kind_is_number(enum column_kind kind)
 
 /* Whether a binary column takes the cell as a blob. */
 bool cell_is_blob(const struct cell *cell, bool all_quoted);
-/* Appends X'00FF', as SQL and an exported CSV file have a blob, as JSON. False: the text is something else. */
-bool convert_hex_blob(struct buf *out, const char *text, size_t len);
 /* Appends the value as JSON and returns NULL; or returns the reason and remedy, to follow the value in a sentence. */
 const char *convert_cell(struct buf *out, const struct cell *cell, const struct conversion *how);
 

@@ -9,6 +9,7 @@
 #include <wctype.h>
 
 #include "common/base/text.h"
+#include "shell/base/screen_text.h"
 #include "shell/import/read/numeral.h"
 
 /* What names are compared by: "Größe_cm" and "GRÖßE CM" have the same key. NULL when memory is short. */
@@ -17,12 +18,9 @@ static char *key_of(const char *name, size_t len)
 	locale_t unicode = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0);
 	char *key = calloc(len + 1, TEXT_UTF8_MAX), *out = key;
 
-	for (size_t at = 0; key != NULL && at < len;) {
-		size_t size = text_utf8_size(name + at, len - at);
-		uint32_t c = (uint8_t)name[at++] & (size > 1 ? 0x7f >> size : 0xff);
+	for (size_t at = 0, size; key != NULL && at < len; at += size) {
+		uint32_t c = screen_decode(name + at, len - at, &size);
 
-		for (size_t i = 1; i < size; i++)
-			c = c << 6 | (name[at++] & 0x3f);
 		if (c > ' ' && c != '_' && c != 0xa0)
 			out = text_put_utf8(out, unicode != (locale_t)0 ? towlower_l(c, unicode) : towlower(c));
 	}
@@ -225,7 +223,7 @@ enum db_err plan_make(struct plan *p, struct errmsg *em)
 	if (count == 0)
 		return errmsg_set(em, DB_INVALID, "the file is empty: it has no rows with columns");
 	p->column_count = count;
-	if (r->header_line != 0 && !p->options->header_is_sure && !p->options->exact)
+	if (r->header_line != 0 && !r->options.header && !r->options.exact)
 		check_header(p, em);
 	for (size_t i = 0; i < count && em->err == DB_OK; i++)
 		name_column(p, i, em);
@@ -236,7 +234,7 @@ enum db_err plan_make(struct plan *p, struct errmsg *em)
 	if (em->err != DB_OK || plan_types(p, em) != DB_OK)
 		return em->err;
 	notes_add(p->notes, NULL, &r->short_rows, "a row is too short; its missing values are NULL");
-	if (p->options->exact)
+	if (r->options.exact)
 		return DB_OK;
 	notes_add(p->notes, NULL, &r->merged_rows,
 		  "the lines of a value in quotes look like rows; if they are, use --no-quotes");

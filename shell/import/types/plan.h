@@ -25,8 +25,6 @@ struct plan_options {
 	size_t choice_count;
 	char decimal;        /* 0: find it */
 	bool alter;          /* add columns that the table lacks */
-	bool header_is_sure; /* --header */
-	bool exact;          /* the file is an export: each value shows its own type */
 };
 
 struct table_column {

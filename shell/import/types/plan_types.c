@@ -274,7 +274,7 @@ static enum db_err plan_type(struct evidence *e, struct marks file, struct errms
 	struct conversion *how = &c->conversion;
 
 	choose_mark(e, file);
-	how->exact = e->plan->options->exact;
+	how->exact = e->plan->records->options.exact;
 	how->is_forced = c->type != NULL;
 	how->cuts_unit = how->is_forced && has_one_unit(e->seen);
 	how->is_mark_named = e->plan->options->decimal != 0;

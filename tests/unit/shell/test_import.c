@@ -80,8 +80,8 @@ static void check_file(int fd, bool is_json)
 	struct records *r;
 
 	UNIT_OK(text_stream_open(&s, fd, NULL, &em), &em);
-	r = is_json ? json_records_open(&s, &(struct json_options){0}, &notes, &em)
-		    : csv_records_open(&s, &(struct csv_options){.separator = ','}, &notes, &em);
+	r = is_json ? json_records_open(&s, &(struct read_options){0}, &notes, &em)
+		    : csv_records_open(&s, &(struct read_options){.separator = ','}, &notes, &em);
 	CU_ASSERT_FATAL(r != NULL && r->rewind(r, &em) == DB_OK);
 	for (uint64_t line = 2; line <= 3; line++) {
 		CU_ASSERT_FATAL(r->next(r, &em));
