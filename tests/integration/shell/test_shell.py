@@ -217,7 +217,8 @@ def transaction_of_a_script_is_one_request(c):
     assert "line 8: no such table" in fail(c, 1, script=(script + "DELETE FROM nowhere;\nCOMMIT;").encode("utf-8-sig"))
     assert run(c, script=(script + "COMMIT; PRAGMA foreign_keys; SELECT * FROM kid").encode("utf-16")) == "0\né;\n"
     assert run(c, "SAVEPOINT a; CREATE TABLE s(a); SAVEPOINT A; INSERT INTO s VALUES (1); ROLLBACK TO a; RELEASE a",
-               "INSERT INTO s VALUES (2) -- kept", "RELEASE \"a\"; VACUUM; SELECT * FROM s") == "2\n"
+               "INSERT INTO s VALUES (2) -- kept", "RELEASE \"a\"; SELECT * FROM s") == "2\n"
+    assert finish(start(c, "SAVEPOINT a; RELEASE a; VACUUM"))[0] == ""
     assert run(c, "BEGIN CONCURRENT", "UPDATE s SET a = 3", "COMMIT; BEGIN READONLY; SELECT * FROM s; END") == "3\n"
 
 
