@@ -48,7 +48,7 @@ static void parse_arguments(struct sink *s, int argc, char **argv)
 	int64_t ms = TIMEOUT_MS;
 	int c;
 
-	while ((c = getopt_long(argc, argv, "", known, NULL)) != -1) {
+	while ((c = getopt_long(argc, argv, "h", known, NULL)) != -1) {
 		if (c == 't') {
 			s->options.token_file = optarg;
 		} else if (c == 'c') {

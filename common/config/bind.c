@@ -9,21 +9,13 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "common/config/members.h"
+
 bool bind_is_address(const char *host)
 {
 	struct in6_addr address;
 
 	return inet_pton(AF_INET, host, &address) == 1 || inet_pton(AF_INET6, host, &address) == 1;
-}
-
-static bool is_name(const char *text)
-{
-	static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789.-_";
-	size_t len = strlen(text);
-
-	/* Digits and dots alone are an address with a slip in it. */
-	return len > 0 && text[0] != '-' && text[0] != '.' && strspn(text, letters) == len &&
-	       strspn(text, "0123456789.") != len;
 }
 
 bool bind_is_wildcard(const char *host)
@@ -97,7 +89,7 @@ bool bind_take(char *out, size_t size, const char *text)
 		out[len - 2] = '\0';
 		return inet_pton(AF_INET6, out, &six) == 1;
 	}
-	return bind_is_address(out) || is_name(out);
+	return bind_is_address(out) || members_host_is_name(out);
 }
 
 const struct addrinfo *bind_choose(const struct addrinfo *found)
@@ -145,7 +137,7 @@ void bind_resolve_endpoint(char *out, size_t size, const char *text)
 
 	snprintf(out, size, "%s", text);
 	snprintf(name, sizeof(name), "%.*s", port == NULL ? 0 : (int)(port - text), text);
-	if (!is_name(name) || (gethostname(own, sizeof(own) - 1) == 0 && strcasecmp(name, own) == 0))
+	if (!members_host_is_name(name) || (gethostname(own, sizeof(own) - 1) == 0 && strcasecmp(name, own) == 0))
 		return;
 	if (bind_resolve(address, name, NULL) == DB_OK && !bind_is_loopback(address))
 		snprintf(out, size, strchr(address, ':') != NULL ? "[%s]%s" : "%s%s", address, port);

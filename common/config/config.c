@@ -119,17 +119,17 @@ static const struct config_key *find_likely(const char *section, const char *nam
 	return best;
 }
 
-static void refuse_unknown(struct json_reader *r, const char *section)
+static void refuse_unknown(struct json_reader *r, const char *section, const char *name)
 {
-	const struct config_key *likely = find_likely(section, r->key);
+	const struct config_key *likely = find_likely(section, name);
 	const char *dot = section[0] != '\0' ? "." : "";
 	const char *other = likely != NULL && strcmp(likely->section, section) != 0 ? likely->section : "";
 
 	if (likely == NULL)
-		config_refuse(r, NULL, "unknown key \"%s%s%.60s\"", section, dot, r->key);
+		config_refuse(r, NULL, "unknown key \"%s%s%.60s\"", section, dot, name);
 	else
-		config_refuse(r, NULL, "unknown key \"%s%s%.60s\"; did you mean \"%s%s%s\"?", section, dot, r->key,
-			      other, other[0] != '\0' ? "." : "", likely->name);
+		config_refuse(r, NULL, "unknown key \"%s%s%.60s\"; did you mean \"%s%s%s\"?", section, dot, name, other,
+			      other[0] != '\0' ? "." : "", likely->name);
 }
 
 /* ---- reading */
@@ -149,22 +149,32 @@ void config_read_key(struct cluster_config *c, const struct config_key *k, enum 
 		k->type->read(c, k, r);
 }
 
-/* The keys of the object that r has come to. */
-static void read_object(struct cluster_config *c, const char *section, enum config_source source, struct json_reader *r)
-{
-	const struct config_key *k;
+enum spelling { SPELT_NESTED = 1, SPELT_DOTTED = 2 };
 
+/* Reads the keys of the object that r has come to. spelt: how the document has named each setting so far. */
+static void read_object(struct cluster_config *c, const char *object, enum config_source source, uint8_t *spelt,
+			struct json_reader *r)
+{
 	while (json_reader_next(r)) {
-		k = find_key(section, r->key);
+		const char *dot = object[0] == '\0' && r->key[0] != '.' ? strchr(r->key, '.') : NULL;
+		const char *name = dot != NULL ? dot + 1 : r->key;
+		const struct config_key *k;
+		char section[64];
+
+		snprintf(section, sizeof(section), "%s%.*s", object, dot != NULL ? (int)(dot - r->key) : 0, r->key);
+		k = find_key(section, name);
 		if (k != NULL)
+			spelt[k - config_keys] |= dot != NULL ? SPELT_DOTTED : SPELT_NESTED;
+		if (k != NULL && spelt[k - config_keys] == (SPELT_NESTED | SPELT_DOTTED))
+			config_refuse(r, k, "set twice, with a dot and in the object \"%s\"", section);
+		else if (k != NULL)
 			config_read_key(c, k, source, r);
-		else if (section[0] != '\0' || !is_section(r->key))
-			refuse_unknown(r, section);
+		else if (section[0] != '\0' || !is_section(name))
+			refuse_unknown(r, section, name);
 		else if (r->value.type != JSON_OBJECT)
-			config_refuse(r, NULL, "%s: expected an object, found %s", r->key,
-				      json_type_name(r->value.type));
+			config_refuse(r, NULL, "%s: expected an object, found %s", name, json_type_name(r->value.type));
 		else
-			read_object(c, r->key, source, r);
+			read_object(c, name, source, spelt, r);
 	}
 }
 
@@ -178,7 +188,7 @@ static enum db_err read_plain(struct cluster_config *c, const struct buf *text, 
 	json_reader_init(&r, text->data, text->len);
 	if (json_reader_next(&r) && r.value.type != JSON_OBJECT)
 		config_refuse(&r, NULL, "expected an object, found %s", json_type_name(r.value.type));
-	read_object(c, "", source, &r);
+	read_object(c, "", source, (uint8_t[CONFIG_KEYS_MAX]){0}, &r);
 	err = r.error.err;
 	if (err != DB_OK)
 		errmsg_set(em, err, "%s:%u:%u: %s", path, r.error.line, r.error.column, r.error.text);

@@ -251,7 +251,7 @@ unsigned config_ack_nodes(const struct cluster_config *c);
 unsigned config_acks_of(enum durability durability, unsigned nodes);
 
 void config_init(struct cluster_config *c); /* the defaults */
-/* Reads path, and then the overrides in run/settings.json beside it, if there are any (config_overrides.h).
+/* Sets the defaults, reads path, and then any overrides in run/settings.json beside it (config_overrides.h).
  * DB_NOTFOUND: path does not exist. DB_INVALID: the message names path, line or key, and what was expected. */
 enum db_err config_load(struct cluster_config *c, const char *path, struct errmsg *em);
 enum db_err config_parse(struct cluster_config *c, const char *text, size_t len, const char *path, struct errmsg *em);

@@ -24,8 +24,8 @@ enum db_err config_check_exposure(const struct cluster_config *c, const char *pa
 	return errmsg_set(em, DB_INVALID,
 			  "%s: bind: \"%s\" can be reached from other machines, and without TLS whoever listens on the "
 			  "way reads tokens and data and may change them. Set up \"tls\" (scripts/make-certs.sh makes "
-			  "certificates for a trial), or bind to \"127.0.0.1\", or say \"insecure\": true (--insecure) "
-			  "if every machine "
+			  "certificates for a trial; the package has it in /usr/share/grizzly), or bind to "
+			  "\"127.0.0.1\", or say \"insecure\": true (--insecure) if every machine "
 			  "on that network is trusted",
 			  path, c->bind);
 }

@@ -1,7 +1,6 @@
 /* config_cors.c - "http.cors_origins" of cluster.json: the origins whose web pages may use the database from a browser.
  */
 #include <ctype.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 

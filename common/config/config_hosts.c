@@ -6,26 +6,14 @@
 
 #include "common/config/config_key.h"
 
-static bool is_same(const struct buf *a, const struct buf *b)
-{
-	return !a->failed && !b->failed && a->len == b->len && memcmp(a->data, b->data, a->len) == 0;
-}
-
 static bool is_default(const struct cluster_config *c, const struct config_key *k)
 {
-	struct buf value = {0}, initial = {0};
 	struct cluster_config defaults;
-	bool same;
 
 	config_init(&defaults);
 	if (k->type == &config_bind)
 		config_set_name(&defaults, c->name);
-	config_put_value(&value, c, k);
-	config_put_value(&initial, &defaults, k);
-	same = is_same(&value, &initial);
-	buf_fini(&value);
-	buf_fini(&initial);
-	return same;
+	return config_key_equal(c, &defaults, k);
 }
 
 struct json *config_changed(const struct cluster_config *c)
@@ -107,7 +95,7 @@ static void put_difference(struct buf *out, const struct cluster_config *c, cons
 	json_write(&there, value);
 	if (here.failed || there.failed) {
 		out->failed = true;
-	} else if (!is_same(&here, &there)) {
+	} else if (here.len != there.len || memcmp(here.data, there.data, here.len) != 0) {
 		buf_puts(out, out->len > 0 ? ", " : "");
 		config_put_name(out, k);
 		buf_printf(out, " is %.*s there and %.*s here", (int)there.len, (const char *)there.data, (int)here.len,

@@ -72,6 +72,7 @@ enum db_err config_read_document(struct cluster_config *c, const void *bytes, si
 				 enum config_source source, struct errmsg *em);
 enum db_err config_read_file(struct cluster_config *c, const char *path, enum config_source source, struct errmsg *em);
 bool config_is_overridden(const struct cluster_config *c, const struct config_key *k);
+bool config_key_equal(const struct cluster_config *a, const struct cluster_config *b, const struct config_key *k);
 void config_copy_key(struct cluster_config *to, const struct cluster_config *from, const struct config_key *k);
 
 /* Whether the settings go together. DB_INVALID: the message names them. */

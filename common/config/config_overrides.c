@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -187,8 +186,10 @@ enum db_err config_load_overridden(struct cluster_config *c, const char *path, c
 enum db_err config_load(struct cluster_config *c, const char *path, struct errmsg *em)
 {
 	char saved[PATH_MAX];
-	enum db_err err = config_read_file(c, path, CONFIG_FROM_FILE, em);
+	enum db_err err;
 
+	config_init(c);
+	err = config_read_file(c, path, CONFIG_FROM_FILE, em);
 	name_beside(saved, path, CONFIG_OVERRIDES_PATH);
 	if (err == DB_OK && access(saved, F_OK) == 0)
 		err = config_read_file(c, saved, CONFIG_FROM_SETTINGS, em);

@@ -24,24 +24,40 @@ void config_put_json(struct buf *out, const struct cluster_config *c)
 	json_free(root);
 }
 
-void config_put_differences(struct buf *out, const struct cluster_config *a, const struct cluster_config *b)
+bool config_key_equal(const struct cluster_config *a, const struct cluster_config *b, const struct config_key *k)
 {
 	struct buf left = {0}, right = {0};
-	const struct config_key *k;
+	bool same;
 
-	for (k = config_keys; k->name != NULL; k++) {
-		buf_clear(&left);
-		buf_clear(&right);
-		config_put_value(&left, a, k);
-		config_put_value(&right, b, k);
-		out->failed = out->failed || left.failed || right.failed;
-		if (left.len == right.len && memcmp(left.data, right.data, left.len) == 0)
+	config_put_value(&left, a, k);
+	config_put_value(&right, b, k);
+	same = !left.failed && !right.failed && left.len == right.len && memcmp(left.data, right.data, left.len) == 0;
+	buf_fini(&left);
+	buf_fini(&right);
+	return same;
+}
+
+bool config_equal(const struct cluster_config *a, const struct cluster_config *b)
+{
+	for (const struct config_key *k = config_keys; k->name != NULL; k++)
+		if (!config_key_equal(a, b, k))
+			return false;
+	return true;
+}
+
+void config_put_differences(struct buf *out, const struct cluster_config *a, const struct cluster_config *b)
+{
+	for (const struct config_key *k = config_keys; k->name != NULL; k++) {
+		if (config_key_equal(a, b, k))
 			continue;
 		buf_puts(out, out->len > 0 ? ", " : "");
 		config_put_name(out, k);
 	}
-	buf_fini(&left);
-	buf_fini(&right);
+}
+
+bool config_has_id(const struct cluster_config *c)
+{
+	return memcmp(c->cluster_id, (uint8_t[16]){0}, sizeof(c->cluster_id)) != 0;
 }
 
 void config_copy_key(struct cluster_config *to, const struct cluster_config *from, const struct config_key *k)

@@ -32,6 +32,8 @@ bool config_has_kafka_sink(const struct cluster_config *c);
 
 /* Puts the names of the keys that differ, ", " in between; nothing: they are the same. */
 void config_put_differences(struct buf *out, const struct cluster_config *a, const struct cluster_config *b);
+bool config_equal(const struct cluster_config *a, const struct cluster_config *b);
+bool config_has_id(const struct cluster_config *c); /* "cluster" is set */
 
 /* Copies the settings with any of these uses (enum config_use). */
 void config_copy_used(struct cluster_config *to, const struct cluster_config *from, unsigned use);

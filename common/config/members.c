@@ -2,7 +2,6 @@
 #include "common/config/members.h"
 
 #include <assert.h>
-#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -166,15 +165,11 @@ bool members_name_hosts(const struct members *m)
 
 bool members_host_is_name(const char *host)
 {
-	const char *p;
-	bool numeric = true;
+	static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789.-_";
 
-	for (p = host; *p != '\0'; p++) {
-		if (!isalnum((unsigned char)*p) && *p != '-' && *p != '_' && *p != '.')
-			return false;
-		numeric = numeric && (isdigit((unsigned char)*p) || *p == '.');
-	}
-	return !numeric && host[0] != '.' && host[0] != '-';
+	/* Digits and dots alone are an address, perhaps with a slip in it. */
+	return host[strspn(host, "0123456789.")] != '\0' && host[strspn(host, letters)] == '\0' && host[0] != '.' &&
+	       host[0] != '-';
 }
 
 bool members_need_form2(const struct members *m)

@@ -151,6 +151,13 @@ const char *json_get_string(const struct json *object, const char *key)
 	return json_as_string(json_get(object, key));
 }
 
+const char *json_get_string_or(const struct json *object, const char *key, const char *otherwise)
+{
+	const char *text = json_get_string(object, key);
+
+	return text != NULL ? text : otherwise;
+}
+
 int64_t json_get_int(const struct json *object, const char *key)
 {
 	return json_as_int(json_get(object, key));

@@ -38,7 +38,6 @@ struct restore {
 	char working[PATH_MAX]; /* <D>.restoring, or D/restoring */
 	bool inside;
 	int dir_fd; /* of working, locked */
-	int original_dir;
 	char original_path[PATH_MAX];
 	struct cluster_config config;
 	struct group_restore group;
@@ -393,7 +392,7 @@ static enum db_err restore_one_of_group(struct restore *r, struct datadir_option
 	}
 	err = dirs_remove(DATADIR_CONFIG, em);
 	if (err == DB_OK)
-		err = datadir_config(&r->config, options, r->original_dir, em);
+		err = datadir_config(&r->config, options, em);
 	return err == DB_OK ? restore_partition(r, (unsigned)(part - r->group.layout.parts), "", em) : err;
 }
 
@@ -425,7 +424,7 @@ static enum db_err make_datadir(struct restore *r, struct errmsg *em)
 	if (err == DB_OK)
 		err = make_working(r, em);
 	if (err == DB_OK)
-		err = datadir_config(&r->config, &options, r->original_dir, em);
+		err = datadir_config(&r->config, &options, em);
 	if (err == DB_OK && options.token_file[0] != '\0')
 		err = datadir_renew_token(&options, em);
 	owner_return(); /* what it is made from may be root's */
@@ -450,8 +449,6 @@ static void clean_up(struct restore *r, bool made)
 		fprintf(stderr, "grizzly-supervisor: %s\n", em.text);
 	if (r->dir_fd >= 0)
 		close(r->dir_fd);
-	if (r->original_dir >= 0)
-		close(r->original_dir);
 }
 
 enum exit_code command_restore(const struct restore_options *options)
@@ -468,8 +465,7 @@ enum exit_code command_restore(const struct restore_options *options)
 	}
 	r->options = options;
 	r->source.fd = r->dir_fd = -1;
-	r->original_dir = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	err = r->original_dir < 0 ? errmsg_errno(&em, errno, "cannot open the current directory") : resolve(r, &em);
+	err = resolve(r, &em);
 	if (err == DB_OK)
 		err = make_datadir(r, &em);
 	clean_up(r, err == DB_OK);

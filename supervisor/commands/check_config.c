@@ -31,13 +31,7 @@
 
 #define NODE_DESCRIPTORS 512u /* of a node beside its clients: about what the default settings need */
 
-struct findings {
-	unsigned errors;
-};
-
-static void warn_of(const char *fmt, ...) PRINTF_LIKE(1, 2);
-
-static void warn_of(const char *fmt, ...)
+static PRINTF_LIKE(1, 2) void warn_of(const char *fmt, ...)
 {
 	va_list ap;
 
@@ -48,27 +42,20 @@ static void warn_of(const char *fmt, ...)
 	va_end(ap);
 }
 
-static void error_of(struct findings *f, const char *text)
+static void error_of(unsigned *errors, const char *text)
 {
 	fprintf(stderr, "error: %s\n", text);
-	f->errors++;
+	++*errors;
 }
 
-static bool has_identity(const struct cluster_config *c)
-{
-	static const uint8_t none[16];
-
-	return memcmp(c->cluster_id, none, sizeof(none)) != 0;
-}
-
-static void check_tokens(struct findings *f, const struct cluster_config *c, bool in_data_dir)
+static void check_tokens(unsigned *errors, const struct cluster_config *c, bool in_data_dir)
 {
 	struct errmsg em = {0};
 	char *token = NULL;
 	size_t i;
 
 	if (in_data_dir && access(DATADIR_TOKEN, F_OK) == 0 && token_load(&token, DATADIR_TOKEN, &em) != DB_OK)
-		error_of(f, em.text);
+		error_of(errors, em.text);
 	free(token);
 	for (i = 0; in_data_dir && i < c->remote.node_count; i++) {
 		token = NULL;
@@ -99,13 +86,13 @@ static void check_archive_dir(const char *dir, bool in_data_dir)
 		warn_of_path("archive.dir", dir, "cannot be written by this user");
 }
 
-static void check_archive(struct findings *f, const struct cluster_config *c, bool in_data_dir)
+static void check_archive(unsigned *errors, const struct cluster_config *c, bool in_data_dir)
 {
 	const char *dir = c->archive.dir, *key_file = c->archive.key_file;
 	struct errmsg em = {0};
 
 	if ((in_data_dir || key_file[0] == '/') && archive_target_check(c, &em) != DB_OK)
-		error_of(f, em.text);
+		error_of(errors, em.text);
 	if (dir[0] != '\0')
 		check_archive_dir(dir, in_data_dir);
 }
@@ -145,19 +132,19 @@ static void check_sink(const struct json *sink)
 	}
 }
 
-static void check_sinks(struct findings *f, const struct cluster_config *c)
+static void check_sinks(unsigned *errors, const struct cluster_config *c)
 {
 	struct json *sinks = config_sinks(c);
 
 	if (sinks == NULL)
-		error_of(f, "out of memory");
+		error_of(errors, "out of memory");
 	for (const struct json *sink = json_first(sinks); sink != NULL; sink = json_next(sink))
 		check_sink(sink);
 	json_free(sinks);
 }
 
 /* Only while nothing runs here: the cluster's own sockets are no discovery. */
-static void check_address(struct findings *f, const struct cluster_config *c)
+static void check_address(unsigned *errors, const struct cluster_config *c)
 {
 	struct errmsg em = {0};
 	int fd;
@@ -167,7 +154,7 @@ static void check_address(struct findings *f, const struct cluster_config *c)
 		return;
 	}
 	errmsg_context(&em, "bind, http_port");
-	error_of(f, em.text);
+	error_of(errors, em.text);
 }
 
 static void check_disk(const struct cluster_config *c)
@@ -199,16 +186,16 @@ static void check_descriptors(const struct cluster_config *c)
 }
 
 /* Relative files are looked for where the nodes will: in the data directory. */
-static void check_tls(struct findings *f, const struct cluster_config *c, bool in_data_dir)
+static void check_tls(unsigned *errors, const struct cluster_config *c, bool in_data_dir)
 {
 	struct errmsg em = {0};
 
 	if (config_check_exposure(c, DATADIR_CONFIG, &em) != DB_OK)
-		error_of(f, em.text);
+		error_of(errors, em.text);
 	else if (c->insecure && !bind_is_loopback(c->bind) && !config_has_tls(c))
 		warn_of("insecure: tokens and data cross the network in the clear");
 	if (in_data_dir && config_has_tls(c) && tls_check(c, &em) != DB_OK)
-		error_of(f, em.text);
+		error_of(errors, em.text);
 }
 
 static void check_safety(const struct cluster_config *c)
@@ -239,24 +226,24 @@ static enum exit_code print_effective(const struct cluster_config *c)
 
 static enum exit_code check(const struct cluster_config *c, bool in_data_dir)
 {
-	struct findings f = {0};
+	unsigned errors = 0;
 	struct errmsg em = {0};
 
-	if (in_data_dir && !has_identity(c))
-		error_of(&f, DATADIR_CONFIG " has no \"cluster\": 32 hex digits");
-	check_tokens(&f, c, in_data_dir);
-	check_archive(&f, c, in_data_dir);
-	check_sinks(&f, c);
+	if (in_data_dir && !config_has_id(c))
+		error_of(&errors, DATADIR_CONFIG " has no \"cluster\": 32 hex digits");
+	check_tokens(&errors, c, in_data_dir);
+	check_archive(&errors, c, in_data_dir);
+	check_sinks(&errors, c);
 	if (!in_data_dir || datadir_lock_holder() == 0)
-		check_address(&f, c);
+		check_address(&errors, c);
 	if (in_data_dir)
 		check_disk(c);
 	check_descriptors(c);
-	check_tls(&f, c, in_data_dir);
+	check_tls(&errors, c, in_data_dir);
 	check_safety(c);
 	if (in_data_dir && command_check_extensions(c, &em) != DB_OK)
-		error_of(&f, em.text);
-	return f.errors > 0 ? EXIT_USAGE : print_effective(c);
+		error_of(&errors, em.text);
+	return errors > 0 ? EXIT_USAGE : print_effective(c);
 }
 
 static void print_sources(const struct cluster_config *c, const char *path)
@@ -269,22 +256,23 @@ static void print_sources(const struct cluster_config *c, const char *path)
 	buf_fini(&text);
 }
 
-enum exit_code command_check_config(const char *data_dir, const struct datadir_options *o)
+enum exit_code command_check_config(const struct arguments *a)
 {
-	bool in_data_dir = data_dir != NULL && o->config_path == NULL;
-	const char *settings = o->settings;
+	bool in_data_dir = a->data_dir != NULL && a->config.config_path == NULL;
+	const char *settings = a->config.settings;
 	char path[PATH_MAX] = DATADIR_CONFIG;
 	struct cluster_config c;
 	struct errmsg em = {0};
-	enum db_err err = o->config_path != NULL ? datadir_absolute(path, o->config_path, &em) : DB_OK;
+	enum db_err err = a->config.config_path != NULL ? datadir_absolute(path, a->config.config_path, &em) : DB_OK;
 
-	if (err == DB_OK && data_dir != NULL)
-		err = datadir_enter(data_dir, false, &em);
+	if (err == DB_OK && a->data_dir != NULL)
+		err = datadir_enter(a->data_dir, false, &em);
 	if (in_data_dir && settings[0] == '\0' && access(CONFIG_OVERRIDES_PATH, F_OK) == 0)
 		settings = CONFIG_OVERRIDES_PATH;
 	config_init(&c);
 	if (err == DB_OK)
-		err = config_load_overridden(&c, in_data_dir || o->config_path != NULL ? path : NULL, settings, &em);
+		err = config_load_overridden(&c, in_data_dir || a->config.config_path != NULL ? path : NULL, settings,
+					     &em);
 	if (err != DB_OK) {
 		fprintf(stderr, "error: %s\n", em.text);
 		return EXIT_USAGE;

@@ -1,9 +1,10 @@
 /*
  * commands.c - status, switchover, the members, reload: requests over the supervisor's control socket, and what to do
- * without one; events, which needs none.
+ * without one.
  */
 #include "supervisor/commands/commands.h"
 
+#include <errno.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,7 +20,6 @@
 #include "common/json/json.h"
 #include "common/file/owner.h"
 #include "common/query/extensions.h"
-#include "common/wire/link.h"
 #include "supervisor/commands/status_partitions.h"
 #include "supervisor/commands/status_text.h"
 #include "supervisor/process/procfs.h"
@@ -28,6 +28,18 @@
 #define SWITCHOVER_POLL_MS    10
 #define SWITCHOVER_TIMEOUT_MS 60000u
 #define WATCH_SECONDS         1
+
+enum exit_code command_error(enum exit_code code, const char *fmt, ...)
+{
+	char text[2 * PATH_MAX];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
+	fprintf(stderr, "grizzly-supervisor: %s\n", text);
+	return code;
+}
 
 /* Says why nobody could be asked. */
 enum exit_code command_unreachable(const char *data_dir, enum db_err err, const struct errmsg *em)
@@ -50,26 +62,16 @@ enum exit_code command_unreachable(const char *data_dir, enum db_err err, const 
 	return EXIT_UNREACHABLE;
 }
 
-/* The request with the user who asks, for log/audit.jsonl; the caller frees it. NULL: out of memory. */
-static char *signed_request(const char *request)
+enum db_err command_ask(const char *request, struct json **answer, struct errmsg *em)
 {
 	struct json *json = json_parse(request, strlen(request), NULL);
-	char by[AUDIT_BY_MAX];
+	char by[AUDIT_BY_MAX], *text;
+	enum db_err err;
 
-	audit_user(by, sizeof(by));
+	audit_user(by, sizeof(by)); /* for log/audit.jsonl */
 	json_add_string(json, "by", by);
-	return json_to_text(json);
-}
-
-/* Sends one request; *answer is the text of the reply, in memory owned by reply. */
-enum db_err command_ask(const char *request, struct buf *reply, struct wire_text *answer, struct errmsg *em)
-{
-	char url[LINK_URL_MAX];
-	char *text = signed_request(request);
-	enum db_err err = link_ipc_url(url, DATADIR_CONTROL, em);
-
-	if (err == DB_OK)
-		err = link_cli_call(url, "command", text != NULL ? text : request, CALL_TIMEOUT_MS, reply, answer, em);
+	text = json_to_text(json);
+	err = datadir_ask(0, text != NULL ? text : request, CALL_TIMEOUT_MS, answer, em);
 	free(text);
 	return err;
 }
@@ -87,10 +89,7 @@ enum db_err command_check_extensions(const struct cluster_config *config, struct
 
 enum exit_code command_report(enum db_err err, const struct errmsg *em)
 {
-	if (err == DB_OK)
-		return EXIT_OK;
-	fprintf(stderr, "grizzly-supervisor: %s\n", em->text);
-	return err == DB_INVALID ? EXIT_USAGE : EXIT_FAILED;
+	return err == DB_OK ? EXIT_OK : command_error(err == DB_INVALID ? EXIT_USAGE : EXIT_FAILED, "%s", em->text);
 }
 
 enum exit_code command_enter(const char *data_dir)
@@ -98,92 +97,54 @@ enum exit_code command_enter(const char *data_dir)
 	struct errmsg em = {0};
 	enum db_err err = datadir_enter(data_dir, false, &em);
 
+	if (access(err == DB_OK ? DATADIR_RUN : data_dir, X_OK) != 0 && errno == EACCES)
+		return command_error(EXIT_UNREACHABLE, "no permission to use the data directory \"%s\": use sudo",
+				     data_dir);
 	return err == DB_OK ? EXIT_OK : command_unreachable(data_dir, err, &em);
 }
 
 /* ---- status */
 
-typedef enum db_err (*text_put_fn)(struct buf *b, const char *json, size_t len, struct errmsg *em);
-
-/* Asks for JSON and prints it, formatted by put; put NULL: as it is. */
-static enum exit_code print_answer(const char *data_dir, const char *request, text_put_fn put)
+/* Prints the answer to `status`, or else to `replicas`. */
+static enum exit_code print_answer(const struct arguments *a, bool is_status)
 {
-	struct buf reply = {0};
 	struct buf text = {0};
-	struct wire_text answer = {0};
 	struct errmsg em = {0};
-	enum exit_code code = EXIT_OK;
-	enum db_err err;
+	struct json *answer;
+	enum exit_code code = EXIT_FAILED;
+	enum db_err err = command_ask(is_status ? STATUS_REQUEST : "{\"command\":\"replicas\"}", &answer, &em);
 
-	err = command_ask(request, &reply, &answer, &em);
-	if (err != DB_OK) {
-		code = command_unreachable(data_dir, err, &em);
-		goto fini;
-	}
-	if (put == NULL) {
-		buf_put(&text, answer.text, answer.len);
-		buf_puts(&text, "\n");
-	} else {
-		err = put(&text, answer.text, answer.len, &em);
-	}
-	if (err == DB_OK && text.failed)
-		err = errmsg_set(&em, DB_NOMEM, "no memory for the status");
-	if (err != DB_OK) {
-		fprintf(stderr, "grizzly-supervisor: %s\n", em.text);
-		code = EXIT_FAILED;
-		goto fini;
-	}
-	if (fwrite(text.data, 1, text.len, stdout) != text.len || fflush(stdout) != 0)
-		code = EXIT_FAILED;
-fini:
-	buf_fini(&reply);
+	if (err != DB_OK)
+		return command_unreachable(a->data_dir, err, &em);
+	if (is_status)
+		problems_add(answer, NULL, clock_wall_us());
+	if (!a->json)
+		err = is_status ? status_text_put(&text, answer, &em) : replicas_text_put(&text, answer, &em);
+	if (err == DB_OK && is_status)
+		status_partitions_put(&text, answer, a->json);
+	else if (a->json)
+		json_write_indented(&text, answer);
+	buf_puts(&text, a->json ? "\n" : "");
+	if (err != DB_OK || text.failed)
+		command_error(code, "%s", err != DB_OK ? em.text : "no memory for the status");
+	else if (fwrite(text.data, 1, text.len, stdout) == text.len && fflush(stdout) == 0)
+		code = EXIT_OK;
+	json_free(answer);
 	buf_fini(&text);
 	return code;
 }
 
-static enum db_err put_status_as(struct buf *b, const char *text, size_t len, bool as_json, struct errmsg *em)
+enum exit_code command_status(const struct arguments *a)
 {
-	struct json *status = json_parse(text, len, NULL);
-	enum db_err err;
-
-	problems_add(status, NULL, clock_wall_us());
-	err = as_json ? DB_OK : status_text_put(b, status, em);
-	if (err == DB_OK)
-		status_partitions_put(b, status, as_json);
-	json_free(status);
-	return err;
-}
-
-static enum db_err put_status(struct buf *b, const char *json, size_t len, struct errmsg *em)
-{
-	return put_status_as(b, json, len, false, em);
-}
-
-static enum db_err put_status_json(struct buf *b, const char *json, size_t len, struct errmsg *em)
-{
-	enum db_err err = put_status_as(b, json, len, true, em);
-
-	buf_puts(b, "\n");
-	return err;
-}
-
-static enum exit_code print_status(const char *data_dir, bool json, bool clear)
-{
-	if (clear)
-		fputs("\033[H\033[J", stdout);
-	return print_answer(data_dir, "{\"command\":\"status\"}", json ? put_status_json : put_status);
-}
-
-enum exit_code command_status(const char *data_dir, bool json, bool watch)
-{
-	enum exit_code code = command_enter(data_dir);
+	enum exit_code code = command_enter(a->data_dir);
 
 	if (code != EXIT_OK)
 		return code;
-	code = print_status(data_dir, json, watch && isatty(STDOUT_FILENO));
-	/* Until it is interrupted. A supervisor that is away may come back. */
-	while (watch && code != EXIT_FAILED && sleep(WATCH_SECONDS) == 0)
-		code = print_status(data_dir, json, isatty(STDOUT_FILENO));
+	do { /* until it is interrupted: a supervisor that is away may come back */
+		if (a->watch && isatty(STDOUT_FILENO))
+			fputs("\033[H\033[J", stdout);
+		code = print_answer(a, true);
+	} while (a->watch && code != EXIT_FAILED && sleep(WATCH_SECONDS) == 0);
 	return code;
 }
 
@@ -206,17 +167,12 @@ enum db_err command_read_result(const struct json *answer, struct command_result
 
 enum db_err command_ask_for_result(const char *request, struct command_result *out, struct errmsg *em)
 {
-	struct buf reply = {0};
-	struct wire_text answer = {0};
-	enum db_err err = command_ask(request, &reply, &answer, em);
+	struct json *answer;
+	enum db_err err = command_ask(request, &answer, em);
 
-	if (err == DB_OK) {
-		struct json *json = json_parse(answer.text, answer.len, NULL);
-
-		err = command_read_result(json, out, em);
-		json_free(json);
-	}
-	buf_fini(&reply);
+	if (err == DB_OK)
+		err = command_read_result(answer, out, em);
+	json_free(answer);
 	return err;
 }
 
@@ -228,16 +184,6 @@ static enum exit_code tell_result(const struct command_result *r)
 	}
 	fprintf(stderr, "grizzly-supervisor: %s\n", r->message);
 	return strcmp(r->code, "UNKNOWN_NODE") == 0 || strcmp(r->code, "BAD_REQUEST") == 0 ? EXIT_USAGE : EXIT_FAILED;
-}
-
-static char *switchover_request(const char *to)
-{
-	struct json *json = json_new_object();
-
-	json_add_string(json, "command", "switchover");
-	if (to != NULL)
-		json_add_string(json, "to", to);
-	return json_to_text(json);
 }
 
 /* what: "switchover" or "change". timeout_ms 0: as long as it takes. */
@@ -259,13 +205,20 @@ static enum db_err await_result(struct command_result *r, const char *what, uint
 	return err;
 }
 
-/* Sends a request, waits for its outcome and prints it. Takes request; what and timeout_ms as above. */
-static enum exit_code have_done(const char *data_dir, char *request, const char *what, uint64_t timeout_ms)
+/* Sends the command with the members of json, which it frees, and prints the outcome. what and timeout_ms as above. */
+static enum exit_code have_done(const char *data_dir, const char *command, struct json *json, const char *what,
+				uint64_t timeout_ms)
 {
 	struct errmsg em = {0};
 	struct command_result r = {0};
-	enum db_err err = command_ask_for_result(request, &r, &em);
+	enum db_err err;
+	char *request;
 
+	json_add_string(json, "command", command);
+	request = json_to_text(json);
+	if (request == NULL)
+		return command_error(EXIT_FAILED, "out of memory");
+	err = command_ask_for_result(request, &r, &em);
 	free(request);
 	if (err == DB_OK)
 		err = await_result(&r, what, timeout_ms, &em);
@@ -274,102 +227,65 @@ static enum exit_code have_done(const char *data_dir, char *request, const char 
 
 enum exit_code command_hand_over(const char *data_dir, const char *to)
 {
-	char *request = switchover_request(to);
+	struct json *json = json_new_object();
 
-	if (request == NULL) {
-		fprintf(stderr, "grizzly-supervisor: \"%s\" is not a valid node id\n", to == NULL ? "" : to);
-		return EXIT_USAGE;
-	}
-	return have_done(data_dir, request, "switchover", SWITCHOVER_TIMEOUT_MS);
+	if (to != NULL)
+		json_add_string(json, "to", to);
+	return have_done(data_dir, "switchover", json, "switchover", SWITCHOVER_TIMEOUT_MS);
 }
 
-enum exit_code command_switchover(const char *data_dir, const char *to)
+enum exit_code command_switchover(const struct arguments *a)
 {
-	enum exit_code code = command_enter(data_dir);
+	enum exit_code code = command_enter(a->data_dir);
 
-	return code == EXIT_OK ? command_hand_over(data_dir, to) : code;
+	return code == EXIT_OK ? command_hand_over(a->data_dir, a->to) : code;
 }
 
 /* ---- members */
 
-static char *members_request(const char *command, const char *address, bool readonly)
-{
-	struct json *json = json_new_object();
-	struct cluster_config config;
-	char resolved[NI_MAXHOST];
-
-	config_init(&config);
-	if (config_load(&config, DATADIR_CONFIG, NULL) != DB_OK)
-		config_init(&config); /* the file is being edited; the supervisor has the settings */
-	address_book_resolve_alias(resolved, sizeof(resolved), address, &config);
-	json_add_string(json, "command", command);
-	json_add_string(json, "address", resolved);
-	json_add_string(json, "given", address);
-	json_add_bool(json, "readonly", readonly);
-	return json_to_text(json);
-}
-
 /* Without a time limit: a large database takes long to catch up. The change goes on even if this command is
  * interrupted. */
-static enum exit_code change_members(const char *data_dir, const char *command, const char *address, bool readonly)
+static enum exit_code change_members(const struct arguments *a, const char *command)
 {
-	enum exit_code code = command_enter(data_dir);
-	char *request;
+	enum exit_code code = command_enter(a->data_dir);
+	struct cluster_config config;
+	char resolved[NI_MAXHOST];
+	struct json *json;
 
 	if (code != EXIT_OK)
 		return code;
-	request = members_request(command, address, readonly);
-	if (request == NULL) {
-		fprintf(stderr, "grizzly-supervisor: that is not a valid address\n");
-		return EXIT_USAGE;
-	}
-	return have_done(data_dir, request, "change", 0);
+	if (config_load(&config, DATADIR_CONFIG, NULL) != DB_OK)
+		config_init(&config); /* the file is being edited; the supervisor has the settings */
+	address_book_resolve_alias(resolved, sizeof(resolved), a->address, &config);
+	json = json_new_object();
+	json_add_string(json, "address", resolved);
+	json_add_string(json, "given", a->address);
+	json_add_bool(json, "readonly", a->readonly);
+	return have_done(a->data_dir, command, json, "change", 0);
 }
 
-enum exit_code command_add_replica(const char *data_dir, const char *address, bool readonly)
+enum exit_code command_add_replica(const struct arguments *a)
 {
-	return change_members(data_dir, "add-replica", address, readonly);
+	return change_members(a, "add-replica");
 }
 
-enum exit_code command_remove_replica(const char *data_dir, const char *address)
+enum exit_code command_remove_replica(const struct arguments *a)
 {
-	return change_members(data_dir, "remove-replica", address, false);
+	return change_members(a, "remove-replica");
 }
 
-enum exit_code command_replicas(const char *data_dir, bool json)
+enum exit_code command_replicas(const struct arguments *a)
 {
-	enum exit_code code = command_enter(data_dir);
+	enum exit_code code = command_enter(a->data_dir);
 
-	return code == EXIT_OK ? print_answer(data_dir, "{\"command\":\"replicas\"}", json ? NULL : replicas_text_put)
-			       : code;
+	return code == EXIT_OK ? print_answer(a, false) : code;
 }
 
 /* ---- reload */
 
-enum exit_code command_reload(const char *data_dir)
+enum exit_code command_reload(const struct arguments *a)
 {
-	enum exit_code code = command_enter(data_dir);
-	struct errmsg em = {0};
-	struct command_result r = {0};
-	enum db_err err;
+	enum exit_code code = command_enter(a->data_dir);
 
-	if (code != EXIT_OK)
-		return code;
-	err = command_ask_for_result("{\"command\":\"reload\"}", &r, &em);
-	return err == DB_OK ? tell_result(&r) : command_unreachable(data_dir, err, &em);
-}
-
-/* ---- events */
-
-enum exit_code command_events(const char *data_dir, const struct timeline_view *view)
-{
-	struct errmsg em = {0};
-	enum db_err err = datadir_enter(data_dir, false, &em);
-
-	if (err == DB_OK)
-		err = timeline_show(view, &em);
-	if (err == DB_OK)
-		return EXIT_OK;
-	fprintf(stderr, "grizzly-supervisor: %s\n", em.text);
-	return EXIT_FAILED;
+	return code == EXIT_OK ? have_done(a->data_dir, "reload", json_new_object(), "change", 0) : code;
 }

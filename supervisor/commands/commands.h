@@ -7,19 +7,13 @@
 #ifndef GRIZZLY_SUPERVISOR_COMMANDS_COMMANDS_H
 #define GRIZZLY_SUPERVISOR_COMMANDS_COMMANDS_H
 
-#include <stdbool.h>
-#include <stdint.h>
 #include <sys/types.h>
 
-#include "common/archive/replay.h"
-#include "common/auth/role.h"
 #include "common/json/json.h"
-#include "common/wire/wire.h"
 #include "supervisor/cluster/cluster.h"
-#include "supervisor/datadir/datadir.h"
-#include "supervisor/commands/timeline_show.h"
+#include "supervisor/commands/options.h"
 
-enum exit_code { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_UNREACHABLE = 3 };
+#define STATUS_REQUEST "{\"command\":\"status\"}"
 
 struct peer_list;
 
@@ -66,14 +60,6 @@ struct archive_options {
 	bool only_cut; /* `archive cut` */
 };
 
-struct selftest_options {
-	const char *data_dir;
-	unsigned seconds;
-	unsigned replicas;
-	bool json;
-	bool keep; /* the scratch directory */
-};
-
 /* command_line.c: the whole program */
 int command_line(int argc, char **argv);
 
@@ -99,23 +85,23 @@ enum exit_code command_archive_backup(const struct archive_options *o);
 /* commands.c */
 enum exit_code command_report(enum db_err err,
 			      const struct errmsg *em); /* prints an error; DB_INVALID is exit code 2 */
-enum exit_code command_status(const char *data_dir, bool json, bool watch);
-enum exit_code command_switchover(const char *data_dir, const char *to); /* to NULL: the best replica */
-/* The same inside the data directory; data_dir is for messages only. */
+enum exit_code command_error(enum exit_code code, const char *fmt, ...) PRINTF_LIKE(2, 3); /* returns code */
+enum exit_code command_status(const struct arguments *a);
+enum exit_code command_switchover(const struct arguments *a);
+enum exit_code command_add_replica(const struct arguments *a);
+enum exit_code command_remove_replica(const struct arguments *a);
+enum exit_code command_replicas(const struct arguments *a);
+enum exit_code command_reload(const struct arguments *a);
+/* A switchover from inside the data directory; data_dir is for messages only. to NULL: the best replica. */
 enum exit_code command_hand_over(const char *data_dir, const char *to);
-enum exit_code command_add_replica(const char *data_dir, const char *address, bool readonly);
-enum exit_code command_remove_replica(const char *data_dir, const char *address);
-enum exit_code command_replicas(const char *data_dir, bool json);
-enum exit_code command_reload(const char *data_dir);
-enum exit_code command_events(const char *data_dir, const struct timeline_view *view);
 
 /* Requests to the supervisor, also in commands.c. Enters the data directory; an error has been printed. */
 enum exit_code command_enter(const char *data_dir);
 /* In the data directory: whether the files of sql.extensions can be loaded. If there are any, the process first becomes
  * the directory's owner for good: root must not run code that another user names. */
 enum db_err command_check_extensions(const struct cluster_config *config, struct errmsg *em);
-/* Sends a JSON text with "command"; *answer is the text of the reply, in memory owned by reply. */
-enum db_err command_ask(const char *request, struct buf *reply, struct wire_text *answer, struct errmsg *em);
+/* As datadir_ask(), of the supervisor and in the user's name. */
+enum db_err command_ask(const char *request, struct json **answer, struct errmsg *em);
 /* Prints why nobody could be asked. */
 enum exit_code command_unreachable(const char *data_dir, enum db_err err, const struct errmsg *em);
 
@@ -130,28 +116,17 @@ struct command_result {
 enum db_err command_ask_for_result(const char *request, struct command_result *out, struct errmsg *em);
 enum db_err command_read_result(const struct json *answer, struct command_result *out, struct errmsg *em);
 
-/* stop.c */
-enum exit_code command_stop(const char *data_dir, bool all_hosts);
-
-/* restart.c: "node2", "all" or "supervisor" */
-enum exit_code command_restart(const char *data_dir, const char *what);
-
-/* token.c */
-enum exit_code command_token_add(const char *data_dir, const char *name, enum auth_role role, uint64_t expires_us);
-enum exit_code command_token_list(const char *data_dir, bool json);
-enum exit_code command_token_revoke(const char *data_dir, const char *name);
-
-/* check_config.c: checks the data directory's file or o->config_path, with the overrides; data_dir may be NULL */
-enum exit_code command_check_config(const char *data_dir, const struct datadir_options *o);
-
-/* salvage.c */
-enum exit_code command_salvage(const char *data_dir, bool json);
-enum exit_code command_scrub(const char *data_dir);
-
-/* selftest.c */
-enum exit_code command_selftest(const struct selftest_options *options);
-
-/* recover.c */
-enum exit_code command_recover(const char *data_dir, bool accept_loss);
+/* Each of these is in the file of its name. */
+enum exit_code command_check_config(const struct arguments *a);
+enum exit_code command_events(const struct arguments *a);
+enum exit_code command_recover(const struct arguments *a);
+enum exit_code command_restart(const struct arguments *a);
+enum exit_code command_salvage(const struct arguments *a);
+enum exit_code command_scrub(const struct arguments *a);
+enum exit_code command_selftest(const struct arguments *a);
+enum exit_code command_stop(const struct arguments *a);
+enum exit_code command_token_add(const struct arguments *a);
+enum exit_code command_token_list(const struct arguments *a);
+enum exit_code command_token_revoke(const struct arguments *a);
 
 #endif

@@ -93,14 +93,13 @@ static enum db_err take_own_entry(struct run_options *o, const struct cluster_co
 	return DB_OK;
 }
 
-static enum db_err prepare_peers(struct cluster_config *config, struct run_options *o, int original_dir,
-				 struct errmsg *em)
+static enum db_err prepare_peers(struct cluster_config *config, struct run_options *o, struct errmsg *em)
 {
 	enum db_err err = take_own_entry(o, config, em);
 	unsigned port = o->config.http_port, node;
 
 	if (err == DB_OK)
-		err = datadir_own_config(config, &o->config, original_dir, em);
+		err = datadir_own_config(config, &o->config, em);
 	if (err == DB_OK && config->http_port != port)
 		return errmsg_set(em, DB_INVALID, "--peers gives this host port %u, but the setting http_port is %u",
 				  port, config->http_port);
@@ -129,11 +128,10 @@ static enum db_err check_not_cloned(const struct peer_list *peers, const struct 
 			  config->name, l.hosts[l.self].host);
 }
 
-enum db_err join_prepare(bool *needed, struct cluster_config *config, struct run_options *o, int original_dir,
-			 struct errmsg *em)
+enum db_err join_prepare(bool *needed, struct cluster_config *config, struct run_options *o, struct errmsg *em)
 {
 	bool names_hosts = o->join != NULL && strcmp(o->join, "etcd") != 0;
-	enum db_err err = datadir_own_config(config, &o->config, original_dir, em);
+	enum db_err err = datadir_own_config(config, &o->config, em);
 
 	if (err == DB_OK)
 		err = is_needed(needed, config, o, em);
@@ -143,7 +141,7 @@ enum db_err join_prepare(bool *needed, struct cluster_config *config, struct run
 	if (err == DB_OK && !*needed && o->peers != NULL && o->config.name == NULL)
 		err = check_not_cloned(o->peers, config, em);
 	if (err == DB_OK && *needed && o->peers != NULL)
-		err = prepare_peers(config, o, original_dir, em);
+		err = prepare_peers(config, o, em);
 	if (err != DB_OK || !*needed || o->founds)
 		return err;
 	err = config_check_exposure(config, DATADIR_CONFIG, em);
@@ -222,19 +220,14 @@ static enum db_err judge_status(const struct json *status, struct errmsg *em)
 
 static enum db_err look(struct errmsg *em)
 {
-	struct wire_text answer = {0};
-	struct buf reply = {0};
-	enum db_err err = command_ask("{\"command\":\"status\"}", &reply, &answer, em);
+	struct json *status;
+	enum db_err err = command_ask(STATUS_REQUEST, &status, em);
 
-	if (err == DB_OK) {
-		struct json *status = json_parse(answer.text, answer.len, NULL);
-
+	if (err == DB_OK)
 		err = judge_status(status, em);
-		json_free(status);
-	} else if (datadir_lock_holder() == 0) {
+	else if (datadir_lock_holder() == 0)
 		err = errmsg_set(em, DB_NOTFOUND, "the supervisor has ended, see %s", DATADIR_LOG);
-	}
-	buf_fini(&reply);
+	json_free(status);
 	return err;
 }
 
@@ -249,10 +242,8 @@ enum exit_code join_await_vote(const char *data_dir)
 
 		if (err == DB_BUSY)
 			moved_ms = now_ms;
-		if (err == DB_NOTFOUND || now_ms - moved_ms >= STUCK_MS) {
-			fprintf(stderr, "grizzly-supervisor: \"%s\" has not joined: %s\n", data_dir, em.text);
-			return EXIT_FAILED;
-		}
+		if (err == DB_NOTFOUND || now_ms - moved_ms >= STUCK_MS)
+			return command_error(EXIT_FAILED, "\"%s\" has not joined: %s", data_dir, em.text);
 		if (now_ms - told_ms >= PROGRESS_MS) {
 			fprintf(stderr, "joining: %s\n", em.text);
 			told_ms = now_ms;

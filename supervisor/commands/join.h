@@ -13,8 +13,7 @@
  * D/token the cluster's token. DB_INVALID: the directory holds a cluster of its own or is of another one
  * than --join names, or an option is missing.
  * With --peers, *o then also gets the name, address and port of this host's entry, and removed nodes are set aside. */
-enum db_err join_prepare(bool *needed, struct cluster_config *config, struct run_options *o, int original_dir,
-			 struct errmsg *em);
+enum db_err join_prepare(bool *needed, struct cluster_config *config, struct run_options *o, struct errmsg *em);
 
 /* Puts the endpoints that the value of --join names, NUL-terminated. "etcd" names those that coordinator.etcd lists. */
 enum db_err join_find_endpoints(struct buf *out, const char *join, const struct cluster_config *config,

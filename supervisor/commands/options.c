@@ -1,10 +1,10 @@
 /* options.c - see options.h. */
 #include "supervisor/commands/options.h"
 
+#include <fcntl.h>
 #include <getopt.h>
 #include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/clock.h"
@@ -26,52 +26,75 @@ _Static_assert(REPLICAS_MAX + 1 == CONFIG_NODES_MAX, "as many as the configurati
 #define A_TEXT "a value that is not empty"
 #define A_TIME "a time like 2026-01-31T12:00:00Z"
 
-static const struct {
+#define FIELD(name) offsetof(struct arguments, name)
+
+static const struct option_row {
 	const char *name;
+	enum {
+		FLAG,
+		TEXT,
+		PATH,
+		NUMBER,
+		BIND,
+		BUCKET,
+		CONFIG,
+		EXPIRY,
+		NAME,
+		REPLICAS,
+		ROLE,
+		TO_END,
+		TO_LSN,
+		TO_TIME
+	} kind;
+	size_t field;
+	unsigned max;      /* of a number */
 	const char *takes; /* NULL: no value */
-} options[OPTION_COUNT] = {
-    [OPTION_DATA_DIR] = {"data-dir", A_TEXT},
-    [OPTION_ACCEPT_LOSS] = {"accept-loss", NULL},
-    [OPTION_ALL] = {"all", NULL},
-    [OPTION_ALL_PARTITIONS] = {"all-partitions", NULL},
-    [OPTION_ARCHIVE] = {"archive", A_TEXT},
-    [OPTION_BIND] = {"bind", "an IPv4 or IPv6 address, or a name of this host"},
-    [OPTION_BOOTSTRAP] = {"bootstrap", NULL},
-    [OPTION_CA_FILE] = {"ca-file", "a path"},
-    [OPTION_CONFIG] = {"config", A_TEXT},
-    [OPTION_DAEMON] = {"daemon", NULL},
-    [OPTION_EXPIRES] = {"expires", A_TIME ", seconds since 1970, or 90d, 12h, 30m, 45s from now"},
-    [OPTION_FOLLOW] = {"follow", NULL},
-    [OPTION_FORCE] = {"force", NULL},
-    [OPTION_FROM] = {"from", A_TEXT},
-    [OPTION_HTTP_PORT] = {"http-port", "a port from 1 to " RANGE_TO(PORT_MAX)},
-    [OPTION_IF_NEEDED] = {"if-needed", NULL},
-    [OPTION_INSECURE] = {"insecure", NULL},
-    [OPTION_JOIN] = {"join", "the endpoint of a member, like 10.0.0.1:8080"},
-    [OPTION_JSON] = {"json", NULL},
-    [OPTION_KEEP] = {"keep", NULL},
-    [OPTION_LAST] = {"last", "a number from 1"},
-    [OPTION_NAME] = {"name", "a host name of up to 253 letters, digits, dots, hyphens and underscores"},
-    [OPTION_NODE] = {"node", A_TEXT},
-    [OPTION_OFFLINE] = {"offline", NULL},
-    [OPTION_PARTITION] = {"partition", "a number from 1 to " RANGE_TO(PARTITIONS_MAX)},
-    [OPTION_PARTITIONS_AT] = {"partitions-at", "addresses as HOST:PORT, separated by commas"},
-    [OPTION_PEERS] = {"peers", "hosts as NAME or NAME:PORT, separated by commas"},
-    [OPTION_PROGRESS] = {"progress", NULL},
-    [OPTION_READONLY] = {"readonly", NULL},
-    [OPTION_REPLICAS] = {"replicas", "a number from 0 to " RANGE_TO(REPLICAS_MAX)},
-    [OPTION_RESTORE_FROM] = {"restore-from", "a URL like s3://BUCKET/PREFIX"},
-    [OPTION_ROLE] = {"role", "read, write or admin"},
-    [OPTION_SECONDS] = {"seconds", "a number from 1 to " RANGE_TO(SECONDS_MAX)},
-    [OPTION_SETTINGS] = {"settings", "a path"},
-    [OPTION_STANDBY] = {"standby", NULL},
-    [OPTION_TO] = {"to", A_TEXT},
-    [OPTION_TO_END] = {"to-end", NULL},
-    [OPTION_TO_LSN] = {"to-lsn", "a number from 1"},
-    [OPTION_TO_TIME] = {"to-time", A_TIME ", or seconds since 1970"},
-    [OPTION_TOKEN_FILE] = {"token-file", "a path"},
-    [OPTION_WATCH] = {"watch", NULL},
+} options[] = {
+    {"data-dir", TEXT, FIELD(data_dir), 0, A_TEXT},
+    {"accept-loss", FLAG, FIELD(accept_loss), 0, NULL},
+    {"all", FLAG, FIELD(all), 0, NULL},
+    {"all-partitions", FLAG, FIELD(all_partitions), 0, NULL},
+    {"archive", TEXT, FIELD(archive), 0, A_TEXT},
+    {"bind", BIND, FIELD(bind), 0, "an IPv4 or IPv6 address, or a name of this host"},
+    {"bootstrap", FLAG, FIELD(bootstrap), 0, NULL},
+    {"ca-file", PATH, FIELD(config.ca_file), 0, "a path"},
+    {"config", CONFIG, FIELD(config.config_path), 0, "a path that this user can read"},
+    {"daemon", FLAG, FIELD(daemon), 0, NULL},
+    {"expires", EXPIRY, FIELD(expires_us), 0, A_TIME ", seconds since 1970, or 90d, 12h, 30m, 45s from now"},
+    {"follow", FLAG, FIELD(follow), 0, NULL},
+    {"force", FLAG, FIELD(force), 0, NULL},
+    {"from", TEXT, FIELD(from), 0, A_TEXT},
+    {"http-port", NUMBER, FIELD(config.http_port), PORT_MAX, "a port from 1 to " RANGE_TO(PORT_MAX)},
+    {"if-needed", FLAG, FIELD(if_needed), 0, NULL},
+    {"insecure", FLAG, FIELD(config.insecure), 0, NULL},
+    {"join", TEXT, FIELD(join), 0, "the endpoint of a member, like 10.0.0.1:8080"},
+    {"json", FLAG, FIELD(json), 0, NULL},
+    {"keep", FLAG, FIELD(keep), 0, NULL},
+    {"last", NUMBER, FIELD(last), UINT_MAX, "a number from 1"},
+    {"name", NAME, FIELD(name), 0, "a host name of up to 253 letters, digits, dots, hyphens and underscores"},
+    {"node", TEXT, FIELD(node), 0, A_TEXT},
+    {"offline", FLAG, FIELD(offline), 0, NULL},
+    {"partition", NUMBER, FIELD(partition), PARTITIONS_MAX, "a number from 1 to " RANGE_TO(PARTITIONS_MAX)},
+    {"partitions-at", TEXT, FIELD(partitions_at), 0, "addresses as HOST:PORT, separated by commas"},
+    {"peers", TEXT, FIELD(peers), 0, "hosts as NAME or NAME:PORT, separated by commas"},
+    {"progress", FLAG, FIELD(progress), 0, NULL},
+    {"readonly", FLAG, FIELD(readonly), 0, NULL},
+    {"replicas", REPLICAS, FIELD(config.replicas), REPLICAS_MAX, "a number from 0 to " RANGE_TO(REPLICAS_MAX)},
+    {"restore-from", BUCKET, FIELD(restore_from), 0, "a URL like s3://BUCKET/PREFIX"},
+    {"role", ROLE, FIELD(role), 0, "read, write or admin"},
+    {"seconds", NUMBER, FIELD(seconds), SECONDS_MAX, "a number from 1 to " RANGE_TO(SECONDS_MAX)},
+    {"settings", PATH, FIELD(config.settings), 0, "a path"},
+    {"standby", FLAG, FIELD(config.joins), 0, NULL},
+    {"to", TEXT, FIELD(to), 0, A_TEXT},
+    {"to-end", TO_END, FIELD(goal), 0, NULL},
+    {"to-lsn", TO_LSN, FIELD(goal.lsn), 0, "a number from 1"},
+    {"to-time", TO_TIME, FIELD(goal.time_us), 0, A_TIME ", or seconds since 1970"},
+    {"token-file", PATH, FIELD(config.token_file), 0, "a path"},
+    {"watch", FLAG, FIELD(watch), 0, NULL},
 };
+
+#define OPTION_COUNT (sizeof(options) / sizeof(options[0]))
+#define FIRST_ID     256 /* above the characters that getopt_long() returns */
 
 enum exit_code options_error(const char *why, const char *what)
 {
@@ -96,11 +119,6 @@ static bool parse_text(const char *text, const char **out)
 {
 	*out = text;
 	return text[0] != '\0';
-}
-
-static bool parse_path(const char *text, char out[PATH_MAX])
-{
-	return text[0] != '\0' && datadir_absolute(out, text, NULL) == DB_OK;
 }
 
 /* A time, or how long from now. */
@@ -130,122 +148,73 @@ static bool take_goal(struct arguments *a, enum replay_until until)
 }
 
 /* False: the value is none that the option takes. */
-static bool take_value(struct arguments *a, enum option_id id, const char *value)
+static bool take_value(struct arguments *a, const struct option_row *o, const char *value)
 {
-	switch (id) {
-	case OPTION_DATA_DIR:
-		return parse_text(value, &a->data_dir);
-	case OPTION_ARCHIVE:
-		return parse_text(value, &a->archive);
-	case OPTION_BIND:
+	void *field = (char *)a + o->field;
+
+	switch (o->kind) {
+	case FLAG:
+		*(bool *)field = true;
+		return true;
+	case TEXT:
+		return parse_text(value, field);
+	case PATH:
+		return value[0] != '\0' && datadir_absolute(field, value, NULL) == DB_OK;
+	case NUMBER:
+		return parse_number(value, 1, o->max, field);
+	case BIND:
 		a->config.bind = a->bind;
 		return bind_take(a->bind, sizeof(a->bind), value);
-	case OPTION_CA_FILE:
-		return parse_path(value, a->config.ca_file);
-	case OPTION_CONFIG:
-		return parse_text(value, &a->config.config_path);
-	case OPTION_EXPIRES:
+	case BUCKET:
+		return parse_text(value, field) && config_parse_bucket_url(&(struct config_bucket_url){0}, value);
+	case CONFIG:
+		return parse_text(value, field) &&
+		       (value[0] == '/' || (a->config.config_dir = open(".", O_PATH | O_CLOEXEC)) >= 0);
+	case EXPIRY:
 		return parse_expiry(value, &a->expires_us);
-	case OPTION_FROM:
-		return parse_text(value, &a->from);
-	case OPTION_HTTP_PORT:
-		a->config.has_http_port = true;
-		return parse_number(value, 1, PORT_MAX, &a->config.http_port);
-	case OPTION_JOIN:
-		a->config.joins = true;
-		return parse_text(value, &a->join);
-	case OPTION_LAST:
-		return parse_number(value, 1, UINT_MAX, &a->last);
-	case OPTION_NAME:
+	case NAME:
 		a->config.name = a->name;
 		return bind_take_name(a->name, sizeof(a->name), value);
-	case OPTION_NODE:
-		return parse_text(value, &a->node);
-	case OPTION_PARTITION:
-		return parse_number(value, 1, PARTITIONS_MAX, &a->partition);
-	case OPTION_PARTITIONS_AT:
-		return parse_text(value, &a->partitions_at);
-	case OPTION_PEERS:
-		return parse_text(value, &a->peers);
-	case OPTION_REPLICAS:
+	case REPLICAS:
 		a->config.has_replicas = true;
-		return parse_number(value, 0, REPLICAS_MAX, &a->config.replicas);
-	case OPTION_RESTORE_FROM:
-		return parse_text(value, &a->restore_from) &&
-		       config_parse_bucket_url(&(struct config_bucket_url){0}, value);
-	case OPTION_ROLE:
-		return auth_role_parse(value, &a->role);
-	case OPTION_SECONDS:
-		return parse_number(value, 1, SECONDS_MAX, &a->seconds);
-	case OPTION_SETTINGS:
-		return parse_path(value, a->config.settings);
-	case OPTION_TO:
-		return parse_text(value, &a->to);
-	case OPTION_TO_LSN:
-		return take_goal(a, REPLAY_TO_LSN) && integer_parse(value, 1, UINT64_MAX, &a->goal.lsn);
-	case OPTION_TO_TIME:
+		return parse_number(value, 0, o->max, field);
+	case ROLE:
+		return auth_role_parse(value, field);
+	case TO_END:
+		return take_goal(a, REPLAY_TO_END);
+	case TO_LSN:
+		return take_goal(a, REPLAY_TO_LSN) && integer_parse(value, 1, UINT64_MAX, field);
+	case TO_TIME:
 		return take_goal(a, REPLAY_TO_TIME) && time_text_parse(value, &a->goal.time_us);
-	case OPTION_TOKEN_FILE:
-		return parse_path(value, a->config.token_file);
-	default:
-		return false;
 	}
-}
-
-static void take_flag(struct arguments *a, enum option_id id)
-{
-	a->accept_loss |= id == OPTION_ACCEPT_LOSS;
-	a->all |= id == OPTION_ALL;
-	a->all_partitions |= id == OPTION_ALL_PARTITIONS;
-	a->bootstrap |= id == OPTION_BOOTSTRAP;
-	a->config.insecure |= id == OPTION_INSECURE;
-	a->config.joins |= id == OPTION_STANDBY;
-	a->daemon |= id == OPTION_DAEMON;
-	a->follow |= id == OPTION_FOLLOW;
-	a->force |= id == OPTION_FORCE;
-	a->if_needed |= id == OPTION_IF_NEEDED;
-	a->json |= id == OPTION_JSON;
-	a->keep |= id == OPTION_KEEP;
-	a->offline |= id == OPTION_OFFLINE;
-	a->progress |= id == OPTION_PROGRESS;
-	a->readonly |= id == OPTION_READONLY;
-	a->watch |= id == OPTION_WATCH;
-	if (id == OPTION_TO_END)
-		take_goal(a, REPLAY_TO_END);
+	return false;
 }
 
 /* ---- the line */
 
-static void list_options(struct option list[OPTION_COUNT], const enum option_id *ids)
+enum exit_code options_parse(struct arguments *a, int argc, char **argv, const char *help, bool has_argument)
 {
-	enum option_id id = OPTION_DATA_DIR;
-	size_t count = 0;
-
-	memset(list, 0, OPTION_COUNT * sizeof(list[0]));
-	for (; id != OPTION_NONE; id = *ids++)
-		list[count++] = (struct option){.name = options[id].name,
-						.has_arg = options[id].takes != NULL ? required_argument : no_argument,
-						.val = (int)id};
-}
-
-enum exit_code options_parse(struct arguments *a, int argc, char **argv, const enum option_id *ids, bool has_argument)
-{
-	struct option list[OPTION_COUNT];
-	char why[256];
+	struct option list[OPTION_COUNT + 1] = {0}, *next = list;
+	char line[32], why[256];
 	int id;
 
-	list_options(list, ids);
+	for (size_t i = 0; i < OPTION_COUNT; i++) {
+		snprintf(line, sizeof(line), "\n      --%s ", options[i].name);
+		if (options[i].field == FIELD(data_dir) || strstr(help, line) != NULL)
+			*next++ = (struct option){options[i].name, options[i].takes != NULL, NULL, FIRST_ID + (int)i};
+	}
 	opterr = 0;
 	while ((id = getopt_long(argc, argv, "", list, NULL)) != -1) {
 		if (id == '?')
 			return options_error("unknown or incomplete option", argv[optind - 1]);
-		if (options[id].takes == NULL) {
-			take_flag(a, (enum option_id)id);
-		} else if (!take_value(a, (enum option_id)id, optarg)) {
+		id -= FIRST_ID;
+		if (!take_value(a, &options[id], optarg)) {
 			snprintf(why, sizeof(why), "--%s takes %s, not", options[id].name, options[id].takes);
 			return options_error(why, optarg);
 		}
 	}
+	a->config.has_http_port = a->config.http_port != 0;
+	a->config.joins |= a->join != NULL;
 	if (has_argument && optind < argc)
 		a->address = argv[optind++];
 	return optind < argc ? options_error("unexpected argument", argv[optind]) : EXIT_OK;

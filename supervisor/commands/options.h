@@ -1,7 +1,7 @@
 /*
  * options.h - the options of grizzly-supervisor: their names, the values that they take, and the values given.
  *
- * Used by command_line.c. Errors are printed, and say which values are right.
+ * Errors are printed, and say which values are right.
  */
 #ifndef GRIZZLY_SUPERVISOR_COMMANDS_OPTIONS_H
 #define GRIZZLY_SUPERVISOR_COMMANDS_OPTIONS_H
@@ -11,53 +11,9 @@
 
 #include "common/archive/replay.h"
 #include "common/auth/role.h"
-#include "supervisor/commands/commands.h"
+#include "supervisor/datadir/datadir.h"
 
-enum option_id {
-	OPTION_NONE, /* ends a command's list */
-	OPTION_DATA_DIR,
-	OPTION_ACCEPT_LOSS,
-	OPTION_ALL,
-	OPTION_ALL_PARTITIONS,
-	OPTION_ARCHIVE,
-	OPTION_BIND,
-	OPTION_BOOTSTRAP,
-	OPTION_CA_FILE,
-	OPTION_CONFIG,
-	OPTION_DAEMON,
-	OPTION_EXPIRES,
-	OPTION_FOLLOW,
-	OPTION_FORCE,
-	OPTION_FROM,
-	OPTION_HTTP_PORT,
-	OPTION_IF_NEEDED,
-	OPTION_INSECURE,
-	OPTION_JOIN,
-	OPTION_JSON,
-	OPTION_KEEP,
-	OPTION_LAST,
-	OPTION_NAME,
-	OPTION_NODE,
-	OPTION_OFFLINE,
-	OPTION_PARTITION,
-	OPTION_PARTITIONS_AT,
-	OPTION_PEERS,
-	OPTION_PROGRESS,
-	OPTION_READONLY,
-	OPTION_REPLICAS,
-	OPTION_RESTORE_FROM,
-	OPTION_ROLE,
-	OPTION_SECONDS,
-	OPTION_SETTINGS,
-	OPTION_STANDBY,
-	OPTION_TO,
-	OPTION_TO_END,
-	OPTION_TO_LSN,
-	OPTION_TO_TIME,
-	OPTION_TOKEN_FILE,
-	OPTION_WATCH,
-	OPTION_COUNT
-};
+enum exit_code { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_UNREACHABLE = 3 };
 
 /* What was given; zero, false or NULL: it was not. */
 struct arguments {
@@ -89,8 +45,8 @@ struct arguments {
 /* Prints why, and what, which may be NULL, in quotes. */
 enum exit_code options_error(const char *why, const char *what);
 
-/* Reads the words after the command. ids lists its options beside --data-dir; has_argument: it may have a->address.
- * EXIT_USAGE: an error has been printed. */
-enum exit_code options_parse(struct arguments *a, int argc, char **argv, const enum option_id *ids, bool has_argument);
+/* Reads the words after the command. It accepts --data-dir, and the options that have a line in its help.
+ * has_argument: it may have a->address. EXIT_USAGE: an error has been printed. */
+enum exit_code options_parse(struct arguments *a, int argc, char **argv, const char *help, bool has_argument);
 
 #endif

@@ -156,10 +156,8 @@ enum exit_code other_hosts_stop(void)
 	const struct members_entry *entries = k.stored.members.entries;
 	unsigned n;
 
-	if (load(&k, &em) != DB_OK) {
-		fprintf(stderr, "grizzly-supervisor: the other hosts are not stopped: %s\n", em.text);
-		return EXIT_FAILED;
-	}
+	if (load(&k, &em) != DB_OK)
+		return command_error(EXIT_FAILED, "the other hosts are not stopped: %s", em.text);
 	for (n = 0; n < MEMBERS_MAX; n++)
 		if ((others_of(&k) >> n & 1) != 0 &&
 		    (members_host_is_name(entries[n].host) || /* it may have left the address in the book */

@@ -38,29 +38,15 @@
 #define HOSTS_VERSION_LEAP 1000u
 #define HOSTS_TERM_LEAP    (2 * WIRE_TERM_STEP_MAX)
 
-static enum exit_code fail(const struct errmsg *em)
-{
-	fprintf(stderr, "grizzly-supervisor: %s\n", em->text);
-	return EXIT_FAILED;
-}
-
 /* ---- nothing may run */
 
 static enum db_err check_nothing_runs(struct errmsg *em)
 {
 	struct process processes[CONFIG_NODES_MAX];
-	struct roster *roster = calloc(1, sizeof(*roster));
-	unsigned count;
-	unsigned n;
+	unsigned count = adopt_running(processes, &(struct roster){0});
 
-	if (roster == NULL)
-		return errmsg_set(em, DB_NOMEM, "out of memory");
-	for (n = 0; n < CONFIG_NODES_MAX; n++)
-		processes[n] = PROCESS_NONE;
-	count = adopt_running(processes, roster);
-	for (n = 0; n < CONFIG_NODES_MAX; n++)
+	for (unsigned n = 0; n < CONFIG_NODES_MAX; n++)
 		process_close(&processes[n]);
-	free(roster);
 	if (count > 0)
 		return errmsg_set(em, DB_BUSY,
 				  "%u nodes run without a supervisor: stop them first, with grizzly-supervisor stop",
@@ -249,13 +235,11 @@ static bool has_quorum(const struct survey *s, const struct cluster_config *conf
 	return whole > voters / 2 && whole >= o.ack_nodes;
 }
 
-static enum db_err decide(const struct survey *s, const struct cluster_config *config, bool accept, bool *accepted,
-			  struct errmsg *em)
+static enum db_err decide(const struct survey *s, const struct cluster_config *config, bool accept, struct errmsg *em)
 {
 	char by[AUDIT_BY_MAX];
 	enum db_err err;
 
-	*accepted = false;
 	if (s->best == s->node_count)
 		return errmsg_set(em, DB_NOTFOUND, "no node can be the master");
 	if (has_quorum(s, config))
@@ -272,46 +256,42 @@ static enum db_err decide(const struct survey *s, const struct cluster_config *c
 	err = other_hosts_check_gone(em);
 	if (err != DB_OK)
 		return err;
-	*accepted = true;
 	err = accept_loss(s, config, em);
 	audit_user(by, sizeof(by));
 	audit_write("recover", "recover", "--accept-loss", by, err == DB_OK ? "ok" : em->text);
 	return err;
 }
 
-enum exit_code command_recover(const char *data_dir, bool accept)
+enum exit_code command_recover(const struct arguments *a)
 {
 	struct survey *s = calloc(1, sizeof(*s));
 	struct run_options run = {.data_dir = ".", .daemon = true};
 	struct cluster_config config;
 	struct errmsg em = {0};
-	bool accepted = false;
 	int lock_fd = -1;
 	enum db_err err;
 
-	err = s == NULL ? errmsg_set(&em, DB_NOMEM, "out of memory") : datadir_enter(data_dir, false, &em);
-	if (err == DB_OK) {
-		config_init(&config);
+	err = s == NULL ? errmsg_set(&em, DB_NOMEM, "out of memory") : datadir_enter(a->data_dir, false, &em);
+	if (err == DB_OK)
 		err = config_load(&config, DATADIR_CONFIG, &em);
-	}
 	if (err == DB_OK)
 		err = owner_act(DATADIR_ROSTER, &em);
 	if (err == DB_OK)
-		err = lock(&lock_fd, data_dir, &em);
+		err = lock(&lock_fd, a->data_dir, &em);
 	if (err == DB_OK)
 		err = survey_take(s, &config, &em);
 	if (err == DB_OK) {
 		survey_print(s);
 		fflush(stdout);
-		err = decide(s, &config, accept, &accepted, &em);
+		err = decide(s, &config, a->accept_loss, &em);
 	}
 	if (lock_fd >= 0)
 		close(lock_fd);
 	free(s);
 	if (err != DB_OK)
-		return fail(&em);
+		return command_error(EXIT_FAILED, "%s", em.text);
 	fflush(stdout);
 	if (access(CONFIG_OVERRIDES_PATH, F_OK) == 0) /* keep the overrides of the last start */
 		snprintf(run.config.settings, sizeof(run.config.settings), CONFIG_OVERRIDES_PATH);
-	return accepted ? command_run(&run) : EXIT_OK;
+	return command_run(&run);
 }

@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
+#include "common/base/hex.h"
 #include "common/json/json.h"
 #include "supervisor/commands/commands.h"
 #include "supervisor/commands/other_hosts.h"
@@ -27,7 +28,6 @@
 
 struct node_state {
 	char id[16];
-	char role[16];
 	char state[16];
 	char version[64];
 	char reason[256];
@@ -42,6 +42,8 @@ struct node_state {
 struct cluster_state {
 	struct node_state nodes[CONFIG_NODES_MAX];
 	size_t count;
+	uint8_t id[16];
+	bool has_id;
 	char master[16]; /* "": none */
 	char version[64];
 	uint64_t uptime_ms;
@@ -51,21 +53,13 @@ struct cluster_state {
 
 /* ---- how things stand */
 
-static const char *text_in(const struct json *object, const char *key)
-{
-	const char *text = json_get_string(object, key);
-
-	return text == NULL ? "" : text;
-}
-
 static void take_node(struct node_state *n, const struct json *json)
 {
-	snprintf(n->id, sizeof(n->id), "%s", text_in(json, "id"));
-	snprintf(n->role, sizeof(n->role), "%s", text_in(json, "role"));
-	snprintf(n->state, sizeof(n->state), "%s", text_in(json, "state"));
-	snprintf(n->version, sizeof(n->version), "%s", text_in(json, "version"));
-	snprintf(n->reason, sizeof(n->reason), "%s", text_in(json, "reason"));
-	snprintf(n->host, sizeof(n->host), "%s", text_in(json, "host"));
+	snprintf(n->id, sizeof(n->id), "%s", json_get_string_or(json, "id", ""));
+	snprintf(n->state, sizeof(n->state), "%s", json_get_string_or(json, "state", ""));
+	snprintf(n->version, sizeof(n->version), "%s", json_get_string_or(json, "version", ""));
+	snprintf(n->reason, sizeof(n->reason), "%s", json_get_string_or(json, "reason", ""));
+	snprintf(n->host, sizeof(n->host), "%s", json_get_string_or(json, "host", ""));
 	n->pid = (pid_t)json_get_int(json, "pid");
 	n->restarts = (uint64_t)json_get_int(json, "restarts");
 	n->answers = json_type_of(json_get(json, "term")) == JSON_INTEGER;
@@ -76,16 +70,13 @@ static void take_node(struct node_state *n, const struct json *json)
 
 static enum db_err look(struct cluster_state *c, struct errmsg *em)
 {
-	struct buf reply = {0};
-	struct wire_text answer = {0};
-	struct json *json = NULL;
+	struct json *json;
 	const struct json *nodes, *node;
-	enum db_err err = command_ask("{\"command\":\"status\"}", &reply, &answer, em);
+	enum db_err err = command_ask(STATUS_REQUEST, &json, em);
 
 	memset(c, 0, sizeof(*c));
 	if (err != DB_OK)
-		goto fini;
-	json = json_parse(answer.text, answer.len, NULL);
+		return err;
 	nodes = json_get(json, "nodes");
 	if (json_type_of(nodes) != JSON_ARRAY || json_count(nodes) > CONFIG_NODES_MAX) {
 		err = errmsg_set(em, DB_INVALID, "the supervisor's answer is not understood");
@@ -93,14 +84,14 @@ static enum db_err look(struct cluster_state *c, struct errmsg *em)
 	}
 	for (node = json_first(nodes); node != NULL; node = json_next(node))
 		take_node(&c->nodes[c->count++], node);
-	snprintf(c->master, sizeof(c->master), "%s", text_in(json, "master"));
-	snprintf(c->version, sizeof(c->version), "%s", text_in(json, "version"));
-	snprintf(c->host, sizeof(c->host), "%s", text_in(json, "host"));
+	snprintf(c->master, sizeof(c->master), "%s", json_get_string_or(json, "master", ""));
+	snprintf(c->version, sizeof(c->version), "%s", json_get_string_or(json, "version", ""));
+	snprintf(c->host, sizeof(c->host), "%s", json_get_string_or(json, "host", ""));
+	c->has_id = hex_parse(c->id, sizeof(c->id), json_get_string_or(json, "cluster", ""));
 	c->has_hosts = json_count(json_get(json, "hosts")) > 1;
 	c->uptime_ms = (uint64_t)json_get_int(json, "uptime_ms");
 fini:
 	json_free(json);
-	buf_fini(&reply);
 	return err;
 }
 
@@ -128,8 +119,7 @@ static const char *named(const char *version)
 
 static enum exit_code fail(const char *what, const char *why)
 {
-	fprintf(stderr, "grizzly-supervisor: %s%s%s\n", what, why[0] == '\0' ? "" : ": ", why);
-	return EXIT_FAILED;
+	return command_error(EXIT_FAILED, "%s%s%s", what, why[0] == '\0' ? "" : ": ", why);
 }
 
 /* Waits until another process than before->pid is up. */
@@ -188,8 +178,7 @@ static enum exit_code judge(const struct command_result *r)
 {
 	if (strcmp(r->status, "ok") == 0)
 		return EXIT_OK;
-	fprintf(stderr, "grizzly-supervisor: %s\n", r->message);
-	return strcmp(r->code, "UNKNOWN_NODE") == 0 ? EXIT_USAGE : EXIT_FAILED;
+	return command_error(strcmp(r->code, "UNKNOWN_NODE") == 0 ? EXIT_USAGE : EXIT_FAILED, "%s", r->message);
 }
 
 /* The supervisor's objection may pass: just after a handover, or after another node's restart, not every node is up.
@@ -231,10 +220,8 @@ static enum exit_code restart_node(const char *data_dir, const char *id, bool pa
 	struct node_state before;
 	enum exit_code code;
 
-	if (n == NULL) {
-		fprintf(stderr, "grizzly-supervisor: there is no node \"%.60s\" in this cluster\n", id);
-		return EXIT_USAGE;
-	}
+	if (n == NULL)
+		return command_error(EXIT_USAGE, "there is no node \"%.60s\" in this cluster", id);
 	before = *n;
 	patient = patient || c->has_hosts || (strcmp(c->master, id) == 0 && !is_alone(c));
 	code = order_restart(data_dir, &before, patient ? PATIENCE_MS : 0, c);
@@ -289,44 +276,27 @@ static enum exit_code await_successor(const char *data_dir, uint64_t begun_ms, s
 static enum exit_code replace_supervisor(const char *data_dir, const char *self, struct cluster_state *c)
 {
 	uint64_t begun_ms = clock_mono_ms();
-	struct json *json = json_new_object();
-	char *request;
 	struct command_result r = {0};
 	struct cluster_config config;
 	struct errmsg em = {0};
 	enum exit_code code;
+	struct json *json;
+	char *request;
 
+	if (config_load(&config, DATADIR_CONFIG, &em) != DB_OK) /* do not ask for a program that we could not start */
+		return command_error(EXIT_USAGE, "the supervisor is not replaced: %s", em.text);
+	json = json_new_object();
 	json_add_string(json, "command", "replace");
 	json_add_string(json, "program", self);
 	request = json_to_text(json);
-	config_init(&config); /* do not ask for a program that we could not start */
-	if (request == NULL) {
-		code = fail("out of memory", "");
-	} else if (config_load(&config, DATADIR_CONFIG, &em) != DB_OK) {
-		fail("the supervisor is not replaced", em.text);
-		code = EXIT_USAGE;
-	} else {
-		code = order(data_dir, NULL, request, &r);
-		if (code == EXIT_OK)
-			code = judge(&r);
-		if (code == EXIT_OK)
-			code = await_successor(data_dir, begun_ms, c);
-	}
+	code = request == NULL ? fail("out of memory", "") : order(data_dir, NULL, request, &r);
 	free(request);
-	return code;
+	if (code == EXIT_OK)
+		code = judge(&r);
+	return code == EXIT_OK ? await_successor(data_dir, begun_ms, c) : code;
 }
 
 /* ---- the command */
-
-/* A node would not come back without its extensions. Other faults of the file are met where they matter. */
-static bool lacks_extension(struct errmsg *em)
-{
-	struct cluster_config config;
-
-	config_init(&config);
-	return config_load(&config, DATADIR_CONFIG, em) == DB_OK &&
-	       command_check_extensions(&config, em) != DB_OK;
-}
 
 /* Replicas first: a program that does not work does no harm there. */
 static enum exit_code restart_all(const char *data_dir, const char *self, struct cluster_state *c)
@@ -343,34 +313,31 @@ static enum exit_code restart_all(const char *data_dir, const char *self, struct
 	return code == EXIT_OK ? replace_supervisor(data_dir, self, c) : code;
 }
 
-enum exit_code command_restart(const char *data_dir, const char *what)
+enum exit_code command_restart(const struct arguments *a)
 {
-	struct cluster_state *c = calloc(1, sizeof(*c));
-	enum exit_code code = command_enter(data_dir);
+	enum exit_code code = command_enter(a->data_dir);
+	struct cluster_config config;
+	struct cluster_state c;
 	struct errmsg em = {0};
-	char self[PATH_MAX];
-	ssize_t len = readlink("/proc/self/exe", self, sizeof(self) - 1);
+	char self[PATH_MAX] = "";
 	enum db_err err;
 
 	if (code != EXIT_OK)
-		goto free_state;
-	if (c == NULL || len <= 0) {
-		code = fail(c == NULL ? "out of memory" : "/proc/self/exe cannot be read", "");
-		goto free_state;
-	}
-	self[len] = '\0';
-	err = look(c, &em);
+		return code;
+	if (readlink("/proc/self/exe", self, sizeof(self) - 1) <= 0)
+		return fail("/proc/self/exe cannot be read", "");
+	err = look(&c, &em);
 	if (err != DB_OK)
-		code = command_unreachable(data_dir, err, &em);
-	else if (lacks_extension(&em))
-		code = fail("nothing is restarted", em.text);
-	else if (strcmp(what, "all") == 0)
-		code = restart_all(data_dir, self, c);
-	else if (strcmp(what, "supervisor") == 0)
-		code = replace_supervisor(data_dir, self, c);
-	else
-		code = restart_node(data_dir, what, false, c);
-free_state:
-	free(c);
-	return code;
+		return command_unreachable(a->data_dir, err, &em);
+	/* A node would not come back after these two faults. Other faults of the file are met where they matter. */
+	err = config_load(&config, DATADIR_CONFIG, &em);
+	if (err == DB_OK && c.has_id && memcmp(c.id, config.cluster_id, sizeof(c.id)) != 0)
+		return fail("nothing is restarted", DATADIR_ID_CHANGED);
+	if (err == DB_OK && command_check_extensions(&config, &em) != DB_OK)
+		return fail("nothing is restarted", em.text);
+	if (strcmp(a->address, "all") == 0)
+		return restart_all(a->data_dir, self, &c);
+	if (strcmp(a->address, "supervisor") == 0)
+		return replace_supervisor(a->data_dir, self, &c);
+	return restart_node(a->data_dir, a->address, false, &c);
 }

@@ -37,11 +37,15 @@
 
 static void print_outcome(enum exit_code code, const char *text)
 {
+	const char *warnings = strstr(text, "\nwarning: ");
+
 	if (code == EXIT_OK)
-		printf("%s\n", text);
+		printf("%.*s\n", warnings != NULL ? (int)(warnings - text) : -1, text);
 	else
-		fprintf(stderr, "grizzly-supervisor: %s\n", text);
+		command_error(code, "%s", text);
 	fflush(stdout);
+	if (code == EXIT_OK && warnings != NULL)
+		fprintf(stderr, "%s\n", warnings + 1);
 }
 
 /* Reports how the start went. report_fd -1: to the terminal. */
@@ -68,18 +72,6 @@ static enum exit_code report_error(int report_fd, enum db_err err, const struct 
 	return report(report_fd, err == DB_INVALID || err == DB_CORRUPT ? EXIT_USAGE : EXIT_FAILED, em->text);
 }
 
-static enum exit_code serve(struct supervisor *s, bool *rejoins)
-{
-	struct errmsg em = {0};
-	enum db_err err = supervisor_run(s, &em);
-
-	*rejoins = err == DB_NOTFOUND;
-	if (err == DB_OK || *rejoins)
-		return EXIT_OK;
-	log_error("%s", em.text);
-	return EXIT_FAILED;
-}
-
 /* A start that the configuration forbids is noted in the timeline, too. */
 static void note_refusal(const char *text)
 {
@@ -88,11 +80,10 @@ static void note_refusal(const char *text)
 	timeline_append(NULL, &note, TIMELINE_NOBODY, text);
 }
 
-/* With the lock held: the configuration, the user, the tokens. original_dir is where the command was given. */
-static enum db_err prepare(struct cluster_config *config, const struct run_options *o, int original_dir,
-			   struct errmsg *em)
+/* With the lock held: the configuration, the user, the tokens. */
+static enum db_err prepare(struct cluster_config *config, const struct run_options *o, struct errmsg *em)
 {
-	enum db_err err = datadir_config(config, &o->config, original_dir, em);
+	enum db_err err = datadir_config(config, &o->config, em);
 
 	if (err == DB_OK)
 		err = owner_become(DATADIR_ROSTER, em);
@@ -150,11 +141,11 @@ static enum db_err wait_on_standby(struct run_options *o, struct cluster_config 
 
 /* Returns when the data directory is a member's, or *o has become the options of a new cluster. If the start has been
  * reported meanwhile, *report_fd is -1. */
-static enum db_err become_member(struct run_options *o, int original_dir, int *report_fd, struct errmsg *em)
+static enum db_err become_member(struct run_options *o, int *report_fd, struct errmsg *em)
 {
 	struct cluster_config config;
 	bool needed = false;
-	enum db_err err = join_prepare(&needed, &config, o, original_dir, em);
+	enum db_err err = join_prepare(&needed, &config, o, em);
 
 	if (err == DB_OK && needed && o->bootstrap)
 		err = join_probe_bootstrap(&o->founds, o->join, &config, em);
@@ -164,21 +155,19 @@ static enum db_err become_member(struct run_options *o, int original_dir, int *r
 	return err;
 }
 
-static enum exit_code run_member(const struct run_options *o, int original_dir, int report_fd, const char *data_dir,
-				 bool *rejoins)
+static enum exit_code run_member(const struct run_options *o, int report_fd, const char *data_dir, bool *rejoins)
 {
 	char by[AUDIT_BY_MAX];
 	struct cluster_config config;
 	struct supervisor *s = NULL;
 	struct errmsg em = {0};
 	struct datadir_files before;
-	enum exit_code code;
 	enum db_err err;
 	bool prepared;
 
 	datadir_note_files(&before);
 	audit_user(by, sizeof(by));
-	err = prepare(&config, o, original_dir, &em);
+	err = prepare(&config, o, &em);
 	prepared = err == DB_OK;
 	if (prepared)
 		err = first_start_prepare(&config, o->restore_from, &em);
@@ -193,15 +182,17 @@ static enum exit_code run_member(const struct run_options *o, int original_dir, 
 		return report_error(report_fd, err, &em);
 	}
 	report_started(report_fd, &config, data_dir, by);
-	code = serve(s, rejoins);
+	err = supervisor_run(s, &em);
+	*rejoins = err == DB_NOTFOUND;
+	if (err != DB_OK && !*rejoins)
+		log_error("%s", em.text);
 	supervisor_free(s);
-	return code;
+	return err == DB_OK || *rejoins ? EXIT_OK : EXIT_FAILED;
 }
 
 /* Sets *rejoins if the supervisor learns at its start that this host was removed. The caller then calls again with that
  * value, and the host joins as a new node. */
-static enum exit_code run_locked(const struct run_options *o, int original_dir, int report_fd, const char *data_dir,
-				 bool *rejoins)
+static enum exit_code run_locked(const struct run_options *o, int report_fd, const char *data_dir, bool *rejoins)
 {
 	struct errmsg em = {0};
 	struct run_options options = *o;
@@ -212,39 +203,12 @@ static enum exit_code run_locked(const struct run_options *o, int original_dir, 
 	if (err == DB_OK)
 		datadir_remove_refused_config(&o->config);
 	if (err == DB_OK && o->config.joins)
-		err = become_member(&options, original_dir, &report_fd, &em);
+		err = become_member(&options, &report_fd, &em);
 	if (err == DB_OK)
-		return run_member(&options, original_dir, report_fd, data_dir, rejoins);
+		return run_member(&options, report_fd, data_dir, rejoins);
 	if (err != DB_CLOSED)
 		note_refusal(em.text);
 	return report_error(report_fd, err, &em);
-}
-
-/* In the data directory. */
-static enum exit_code run_here(const struct run_options *o, int original_dir, int report_fd)
-{
-	char data_dir[PATH_MAX];
-	struct errmsg em = {0};
-	enum exit_code code;
-	enum db_err err;
-	bool rejoins = false;
-	pid_t holder;
-	int lock_fd;
-
-	if (getcwd(data_dir, sizeof(data_dir)) == NULL)
-		return report(report_fd, EXIT_FAILED, "the data directory has no usable path");
-	err = datadir_prepare(&em);
-	if (err == DB_OK)
-		err = datadir_claim(&lock_fd, &holder, &em);
-	if (err == DB_EXISTS)
-		return report(report_fd, EXIT_OK, em.text);
-	if (err != DB_OK)
-		return report_error(report_fd, err, &em);
-	code = run_locked(o, original_dir, report_fd, data_dir, &rejoins);
-	while (rejoins)
-		code = run_locked(o, original_dir, -1, data_dir, &rejoins);
-	close(lock_fd);
-	return code;
 }
 
 /* stdin and stdout away from the terminal, stderr to the log file. */
@@ -264,16 +228,44 @@ static enum db_err detach(struct errmsg *em)
 	return err;
 }
 
-static enum exit_code run_as_daemon(const struct run_options *o, int original_dir, int report_fd)
+static enum exit_code report_running(int report_fd, const struct run_options *o, const char *first_line)
 {
-	struct errmsg em = {0};
-	enum db_err err = datadir_prepare(&em);
+	struct buf text = {0};
 
-	if (err == DB_OK)
+	buf_puts(&text, first_line);
+	datadir_put_ignored(&text, &o->config);
+	buf_put_u8(&text, '\0');
+	report(report_fd, EXIT_OK, text.failed ? first_line : (const char *)text.data);
+	buf_fini(&text);
+	return EXIT_OK;
+}
+
+/* In the data directory. */
+static enum exit_code run_here(const struct run_options *o, int report_fd)
+{
+	char data_dir[PATH_MAX];
+	struct errmsg em = {0};
+	enum exit_code code;
+	enum db_err err;
+	bool rejoins = false;
+	int lock_fd;
+
+	if (getcwd(data_dir, sizeof(data_dir)) == NULL)
+		return report(report_fd, EXIT_FAILED, "the data directory has no usable path");
+	err = datadir_prepare(&em);
+	if (err == DB_OK && o->daemon)
 		err = detach(&em);
+	if (err == DB_OK)
+		err = datadir_claim(&lock_fd, &em);
+	if (err == DB_EXISTS)
+		return report_running(report_fd, o, em.text);
 	if (err != DB_OK)
 		return report_error(report_fd, err, &em);
-	return run_here(o, original_dir, report_fd);
+	code = run_locked(o, report_fd, data_dir, &rejoins);
+	while (rejoins)
+		code = run_locked(o, -1, data_dir, &rejoins);
+	close(lock_fd);
+	return code;
 }
 
 /* The parent prints what the child reports. */
@@ -288,39 +280,30 @@ static enum exit_code await_report(int fd)
 		used += n > 0 ? (size_t)n : 0;
 	} while ((n > 0 && used < sizeof(message) - 1) || (n < 0 && errno == EINTR));
 	message[used] = '\0';
-	if (used == 0 || message[0] < '0' || message[0] > '3') {
-		fprintf(stderr, "grizzly-supervisor: the supervisor ended before it was up, see %s\n", DATADIR_LOG);
-		return EXIT_FAILED;
-	}
+	if (used == 0 || message[0] < '0' || message[0] > '3')
+		return command_error(EXIT_FAILED, "the supervisor ended before it was up, see %s", DATADIR_LOG);
 	print_outcome((enum exit_code)(message[0] - '0'), message + 1);
 	return (enum exit_code)(message[0] - '0');
 }
 
-static enum exit_code run_in_background(const struct run_options *o, int original_dir)
+static enum exit_code run_in_background(const struct run_options *o)
 {
 	enum exit_code code;
 	int ends[2];
 	pid_t pid;
 
-	if (pipe2(ends, O_CLOEXEC) != 0) {
-		fprintf(stderr, "grizzly-supervisor: cannot create a pipe: %s\n", strerror(errno));
-		return EXIT_FAILED;
-	}
+	if (pipe2(ends, O_CLOEXEC) != 0)
+		return command_error(EXIT_FAILED, "cannot create a pipe: %s", strerror(errno));
 	fflush(NULL);
 	pid = fork();
 	if (pid == 0) {
 		close(ends[0]);
-		code = run_as_daemon(o, original_dir, ends[1]);
+		code = run_here(o, ends[1]);
 		fflush(NULL);
 		_exit((int)code);
 	}
 	close(ends[1]);
-	if (pid < 0) {
-		fprintf(stderr, "grizzly-supervisor: cannot fork: %s\n", strerror(errno));
-		code = EXIT_FAILED;
-	} else {
-		code = await_report(ends[0]);
-	}
+	code = pid < 0 ? command_error(EXIT_FAILED, "cannot fork: %s", strerror(errno)) : await_report(ends[0]);
 	close(ends[0]);
 	return code == EXIT_OK && o->join != NULL ? join_await_vote(o->data_dir) : code;
 }
@@ -334,9 +317,7 @@ static void end_at_once(int sig)
 enum exit_code command_run(const struct run_options *o)
 {
 	struct errmsg em = {0};
-	enum exit_code code;
 	enum db_err err;
-	int original_dir;
 
 	log_init("supervisor", LOG_LEVEL_INFO);
 	/* A peer that goes away is an error of write(), and a terminal that does must not take the cluster along. */
@@ -344,20 +325,12 @@ enum exit_code command_run(const struct run_options *o)
 	signal(SIGHUP, SIG_IGN); /* until the loop handles it as a request to reload */
 	if (getpid() == 1)       /* which would ignore the signal while no event loop handles it */
 		signal(SIGTERM, end_at_once);
-	original_dir = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	if (original_dir < 0) {
-		fprintf(stderr, "grizzly-supervisor: cannot open the current directory: %s\n", strerror(errno));
-		return EXIT_FAILED;
-	}
 	err = datadir_check_restore(o->data_dir, &em);
 	if (err == DB_OK)
 		err = datadir_enter(o->data_dir, true, &em);
 	if (err == DB_OK)
 		err = owner_act(DATADIR_ROSTER, &em);
 	if (err != DB_OK)
-		code = report_error(-1, err, &em);
-	else
-		code = o->daemon ? run_in_background(o, original_dir) : run_here(o, original_dir, -1);
-	close(original_dir);
-	return code;
+		return report_error(-1, err, &em);
+	return o->daemon ? run_in_background(o) : run_here(o, -1);
 }

@@ -3,7 +3,6 @@
  * supervisor.
  */
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "common/json/json.h"
 #include "supervisor/commands/commands.h"
@@ -43,35 +42,30 @@ static void print(const struct salvage_file *f, unsigned node)
 
 static enum db_err list_node(struct json *list, unsigned node, size_t *count, struct errmsg *em)
 {
-	struct salvage_files *files = malloc(sizeof(*files));
-	enum db_err err = DB_OK;
-	size_t i;
+	struct salvage_files files;
+	enum db_err err = salvage_list(&files, node, em);
 
-	if (files == NULL)
-		return errmsg_set(em, DB_NOMEM, "out of memory");
-	err = salvage_list(files, node, em);
-	for (i = 0; err == DB_OK && i < files->count; i++) {
+	for (size_t i = 0; i < files.count; i++) {
 		if (list == NULL)
-			print(&files->items[i], node);
+			print(&files.items[i], node);
 		else
-			json_add(list, NULL, to_json(&files->items[i], node));
+			json_add(list, NULL, to_json(&files.items[i], node));
 	}
-	*count += err == DB_OK ? files->count : 0;
-	free(files);
+	*count += files.count;
 	return err;
 }
 
-enum exit_code command_salvage(const char *data_dir, bool json)
+enum exit_code command_salvage(const struct arguments *a)
 {
-	struct json *list = json ? json_new_array() : NULL;
+	struct json *list = a->json ? json_new_array() : NULL;
 	struct errmsg em = {0};
-	enum db_err err = datadir_enter(data_dir, false, &em);
+	enum db_err err = datadir_enter(a->data_dir, false, &em);
 	size_t count = 0;
 	unsigned number = 0;
 
 	while (err == DB_OK && (number = datadir_next_node(number, ".salvage")) != 0)
 		err = list_node(list, number, &count, &em);
-	if (err == DB_OK && json)
+	if (err == DB_OK && a->json)
 		err = json_print(list) ? DB_OK : errmsg_set(&em, DB_NOMEM, "out of memory");
 	else if (err == DB_OK && count == 0)
 		printf("nothing was salvaged\n");
@@ -80,6 +74,5 @@ enum exit_code command_salvage(const char *data_dir, bool json)
 	json_free(list);
 	if (err == DB_OK && fflush(stdout) == 0)
 		return EXIT_OK;
-	fprintf(stderr, "grizzly-supervisor: %s\n", err == DB_OK ? "cannot write the list" : em.text);
-	return EXIT_FAILED;
+	return command_error(EXIT_FAILED, "%s", err == DB_OK ? "cannot write the list" : em.text);
 }

@@ -8,7 +8,6 @@
 #include <stdio.h>
 
 #include "common/json/json.h"
-#include "common/wire/link.h"
 #include "supervisor/commands/commands.h"
 #include "supervisor/commands/other_partitions.h"
 #include "supervisor/datadir/datadir.h"
@@ -19,23 +18,13 @@
 /* NULL: the node has not answered, or knows no such command; em says which. */
 static struct json *ask_node(unsigned node, const char *request, struct errmsg *em)
 {
-	char path[64], url[LINK_URL_MAX];
-	struct json *json = NULL;
-	struct buf reply = {0};
-	struct wire_text text;
+	struct json *json;
 
-	snprintf(path, sizeof(path), DATADIR_RUN "/node%u.ctl", node);
-	if (link_ipc_url(url, path, em) == DB_OK &&
-	    link_cli_call(url, "command", request, CALL_MS, &reply, &text, em) == DB_OK) {
-		json = json_parse(text.text, text.len, NULL);
-		if (json_get_string(json, "damage") == NULL) {
-			errmsg_set(em, DB_INVALID, "its program is too old for that: restart it");
-			json_free(json);
-			json = NULL;
-		}
-	}
-	buf_fini(&reply);
-	return json;
+	if (datadir_ask(node, request, CALL_MS, &json, em) != DB_OK || json_get_string(json, "damage") != NULL)
+		return json;
+	errmsg_set(em, DB_INVALID, "its program is too old for that: restart it");
+	json_free(json);
+	return NULL;
 }
 
 /* False: damage remains, or the node was not scrubbed. */
@@ -64,20 +53,18 @@ static bool scrub_node(unsigned node)
 	return intact;
 }
 
-enum exit_code command_scrub(const char *data_dir)
+enum exit_code command_scrub(const struct arguments *a)
 {
 	struct errmsg em = {0};
 	unsigned node = 0, count = 0;
 	bool intact = true;
 
-	if (datadir_enter(data_dir, false, &em) != DB_OK) {
-		fprintf(stderr, "grizzly-supervisor: %s\n", em.text);
-		return EXIT_USAGE;
-	}
+	if (datadir_enter(a->data_dir, false, &em) != DB_OK)
+		return command_error(EXIT_USAGE, "%s", em.text);
 	for (; (node = datadir_next_node(node, "")) != 0; count++)
 		intact = scrub_node(node) && intact;
 	other_partitions_print("was not scrubbed; run scrub in its own data directory");
 	if (count == 0)
-		fprintf(stderr, "grizzly-supervisor: \"%s\" has no node\n", data_dir);
+		fprintf(stderr, "grizzly-supervisor: \"%s\" has no node\n", a->data_dir);
 	return intact && count > 0 ? EXIT_OK : EXIT_FAILED;
 }

@@ -11,7 +11,6 @@
 #include "common/json/json.h"
 #include "supervisor/commands/commands.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -20,19 +19,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 #include "common/base/clock.h"
-#include "common/config/config.h"
+#include "common/config/bind.h"
 #include "common/base/log.h"
 #include "common/auth/token.h"
 #include "common/file/dirs.h"
-#include "common/wire/link.h"
 #include "supervisor/process/launcher.h"
 #include "supervisor/commands/selftest_load.h"
 #include "supervisor/datadir/timeline.h"
 
+#define DEFAULT_SECONDS 30u
 #define SYNC_COUNT      500u
 #define SYNC_BYTES      4096u
 #define SYNC_FILE_BYTES (256 * SYNC_BYTES)
@@ -55,18 +53,19 @@ enum verdict { VERDICT_GOOD, VERDICT_BAD, VERDICT_NONE };
 
 struct node_seen {
 	pid_t pid;
-	bool up;
 	char place[64]; /* applied LSN and checksum */
 };
 
 struct seen {
-	unsigned count;
-	int master; /* index; -1: none */
+	unsigned count, up;
+	bool differ; /* in their places */
+	int master;  /* index; -1: none */
 	struct node_seen nodes[CONFIG_NODES_MAX];
 };
 
 struct selftest {
-	const struct selftest_options *options;
+	const struct arguments *options;
+	unsigned replicas, seconds;
 	char scratch[PATH_MAX];
 	char program[PATH_MAX];
 	unsigned port;
@@ -138,22 +137,14 @@ static enum db_err measure_syncs(struct selftest *t, struct errmsg *em)
 
 static bool port_is_free(unsigned port)
 {
-	struct sockaddr_in a = {.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
-	const int one = 1;
-	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-	bool good;
+	int fd;
 
-	a.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-	good = fd >= 0 && setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one)) == 0 &&
-	       bind(fd, (const struct sockaddr *)&a, sizeof(a)) == 0;
-	if (fd >= 0)
-		close(fd);
-	return good;
+	return bind_listen(&fd, "127.0.0.1", port, 1, NULL) == DB_OK && close(fd) == 0;
 }
 
 static enum db_err find_ports(struct selftest *t, struct errmsg *em)
 {
-	unsigned nodes = t->options->replicas + 1, i, n, offset;
+	unsigned nodes = t->replicas + 1, i, n, offset;
 	bool good;
 
 	for (i = 0; i < PORT_TRIES; i++) {
@@ -178,66 +169,31 @@ static enum db_err start_supervisor(struct selftest *t, struct errmsg *em)
 				      .listen_fd = -1};
 
 	snprintf(port, sizeof(port), "%u", t->port);
-	snprintf(replicas, sizeof(replicas), "%u", t->options->replicas);
+	snprintf(replicas, sizeof(replicas), "%u", t->replicas);
 	return launcher_spawn(&launch, &t->supervisor, em);
-}
-
-static void take_node(struct seen *seen, const struct json *node, const char *master)
-{
-	struct node_seen *n = &seen->nodes[seen->count];
-	const char *id = json_get_string(node, "id");
-	const char *state = json_get_string(node, "state");
-	const char *checksum = json_get_string(node, "db_checksum");
-
-	n->pid = (pid_t)json_get_int(node, "pid");
-	n->up = state != NULL && strcmp(state, "up") == 0;
-	snprintf(n->place, sizeof(n->place), "%lld %s", (long long)json_get_int(node, "applied_lsn"),
-		 checksum == NULL ? "" : checksum);
-	if (id != NULL && master != NULL && strcmp(id, master) == 0)
-		seen->master = (int)seen->count;
-	seen->count++;
 }
 
 /* Asks the supervisor for its status; false: it does not answer. */
 static bool look(struct seen *seen)
 {
-	struct buf reply = {0};
-	struct wire_text answer = {0};
-	struct errmsg em = {0};
-	char url[LINK_URL_MAX];
-	struct json *json = NULL;
-	const struct json *node;
-	const char *master;
+	struct json *json;
 
 	*seen = (struct seen){.master = -1};
-	if (link_ipc_url(url, "run/supervisor.ctl", &em) == DB_OK &&
-	    link_cli_call(url, "selftest", "{\"command\":\"status\"}", CALL_TIMEOUT_MS, &reply, &answer, &em) == DB_OK)
-		json = json_parse(answer.text, answer.len, NULL);
-	master = json_get_string(json, "master");
-	for (node = json_first(json_get(json, "nodes")); node != NULL && seen->count < CONFIG_NODES_MAX;
-	     node = json_next(node))
-		take_node(seen, node, master);
+	if (datadir_ask(0, STATUS_REQUEST, CALL_TIMEOUT_MS, &json, NULL) != DB_OK)
+		return false;
+	for (const struct json *node = json_first(json_get(json, "nodes"));
+	     node != NULL && seen->count < CONFIG_NODES_MAX; node = json_next(node), seen->count++) {
+		struct node_seen *n = &seen->nodes[seen->count];
+
+		n->pid = (pid_t)json_get_int(node, "pid");
+		seen->up += strcmp(json_get_string_or(node, "state", ""), "up") == 0;
+		snprintf(n->place, sizeof(n->place), "%" PRId64 " %s", json_get_int(node, "applied_lsn"),
+			 json_get_string_or(node, "db_checksum", ""));
+		seen->differ |= strcmp(n->place, seen->nodes[0].place) != 0;
+		if (strcmp(json_get_string_or(node, "id", ""), json_get_string_or(json, "master", "none")) == 0)
+			seen->master = (int)seen->count;
+	}
 	json_free(json);
-	buf_fini(&reply);
-	return seen->count > 0;
-}
-
-static bool is_whole(const struct selftest *t, const struct seen *seen)
-{
-	unsigned i, up = 0;
-
-	for (i = 0; i < seen->count; i++)
-		up += seen->nodes[i].up;
-	return seen->master >= 0 && up == t->options->replicas + 1;
-}
-
-static bool nodes_agree(const struct seen *seen)
-{
-	unsigned i;
-
-	for (i = 1; i < seen->count; i++)
-		if (strcmp(seen->nodes[i].place, seen->nodes[0].place) != 0)
-			return false;
 	return true;
 }
 
@@ -249,7 +205,7 @@ static enum db_err await_whole(struct selftest *t, bool agree, struct seen *seen
 	while (clock_mono_ms() < until_ms) {
 		if (process_gone(&t->supervisor))
 			return errmsg_set(em, DB_CLOSED, "the supervisor has ended, see %s/selftest.log", t->scratch);
-		if (look(seen) && is_whole(t, seen) && (!agree || nodes_agree(seen)))
+		if (look(seen) && seen->master >= 0 && seen->up == t->replicas + 1 && !(agree && seen->differ))
 			return DB_OK;
 		if (interrupted && !agree)
 			return errmsg_set(em, DB_CLOSED, "interrupted");
@@ -259,27 +215,18 @@ static enum db_err await_whole(struct selftest *t, bool agree, struct seen *seen
 			  agree ? " with the same database" : "", UP_TIMEOUT_MS / 1000);
 }
 
-static enum db_err await_gone(const struct process *p, struct errmsg *em)
-{
-	struct pollfd pfd = {.fd = p->pidfd, .events = POLLIN};
-
-	if (poll(&pfd, 1, (int)UP_TIMEOUT_MS) > 0)
-		return DB_OK;
-	return errmsg_set(em, DB_TIMEOUT, "process %d does not end", (int)p->pid);
-}
-
 static enum db_err end_supervisor(struct selftest *t, int sig, struct errmsg *em)
 {
 	enum db_err err = process_signal(&t->supervisor, sig, em);
 	int code, by;
 
-	if (err == DB_OK)
-		err = await_gone(&t->supervisor, em);
-	if (err == DB_OK)
-		process_collect(&t->supervisor, &code, &by);
-	if (err == DB_OK)
-		process_close(&t->supervisor);
-	return err;
+	if (err != DB_OK)
+		return err;
+	if (poll(&(struct pollfd){.fd = t->supervisor.pidfd, .events = POLLIN}, 1, (int)UP_TIMEOUT_MS) <= 0)
+		return errmsg_set(em, DB_TIMEOUT, "process %d does not end", (int)t->supervisor.pid);
+	process_collect(&t->supervisor, &code, &by);
+	process_close(&t->supervisor);
+	return DB_OK;
 }
 
 /* ---- faults */
@@ -325,7 +272,7 @@ static void say(const struct selftest *t, const char *what)
 /* One fault after the other, each when the cluster has recovered from the last. */
 static enum db_err torment(struct selftest *t, struct errmsg *em)
 {
-	uint64_t until_ms = clock_mono_ms() + t->options->seconds * 1000u;
+	uint64_t until_ms = clock_mono_ms() + t->seconds * 1000u;
 	unsigned next = 0;
 	struct seen seen;
 	enum db_err err = await_whole(t, false, &seen, em);
@@ -333,7 +280,7 @@ static enum db_err torment(struct selftest *t, struct errmsg *em)
 	while (err == DB_OK && !interrupted && clock_mono_ms() + PAUSE_MS < until_ms) {
 		poll(NULL, 0, (int)PAUSE_MS);
 		/* Without replicas no node takes over: the only one has to come back. */
-		if (t->options->replicas == 0 && next % BLOW_COUNT == BLOW_KILL_REPLICA)
+		if (t->replicas == 0 && next % BLOW_COUNT == BLOW_KILL_REPLICA)
 			next++;
 		err = await_whole(t, false, &seen, em);
 		if (err != DB_OK)
@@ -475,14 +422,10 @@ static enum db_err run_load(struct selftest *t, struct errmsg *em)
 	if (err == DB_OK)
 		err = token_load(&token, DATADIR_TOKEN, em);
 	if (err == DB_OK)
-		err = load_create(&t->load, t->port, token, em);
+		err = load_start(&t->load, t->port, token, em);
 	free(token);
 	if (err == DB_OK)
-		err = load_start(t->load, em);
-	if (err == DB_OK)
 		err = torment(t, em);
-	if (t->load != NULL)
-		load_stop(t->load);
 	if (err == DB_OK)
 		err = load_check(t->load, &t->result, em);
 	if (err != DB_OK)
@@ -542,7 +485,7 @@ static void remove_scratch(const struct selftest *t, enum verdict verdict)
 		fprintf(stderr, "grizzly-supervisor: cannot remove \"%s\": %s\n", t->scratch, em.text);
 }
 
-enum exit_code command_selftest(const struct selftest_options *options)
+enum exit_code command_selftest(const struct arguments *options)
 {
 	struct selftest *t = calloc(1, sizeof(*t));
 	struct sigaction action = {.sa_handler = on_interrupt};
@@ -550,20 +493,20 @@ enum exit_code command_selftest(const struct selftest_options *options)
 	enum verdict verdict;
 	enum db_err err;
 
-	if (t == NULL) {
-		fputs("grizzly-supervisor: out of memory\n", stderr);
-		return EXIT_FAILED;
-	}
+	if (t == NULL)
+		return command_error(EXIT_FAILED, "out of memory");
 	log_init("selftest", LOG_LEVEL_ERROR);
 	signal(SIGPIPE, SIG_IGN);
 	sigaction(SIGINT, &action, NULL);
 	sigaction(SIGTERM, &action, NULL);
 	t->options = options;
+	t->replicas = options->config.has_replicas ? options->config.replicas : 2;
+	t->seconds = options->seconds > 0 ? options->seconds : DEFAULT_SECONDS;
 	t->supervisor = PROCESS_NONE;
 	err = make_scratch(t, &em);
 	if (err == DB_OK) {
 		if (!options->json)
-			printf("selftest in %s, %u nodes, %u s\n", t->scratch, options->replicas + 1, options->seconds);
+			printf("selftest in %s, %u nodes, %u s\n", t->scratch, t->replicas + 1, t->seconds);
 		fflush(stdout);
 		err = run_in_scratch(t, &em);
 		say(t, "");

@@ -34,7 +34,6 @@ struct client {
 	uint64_t refused, reads, stale_reads, torn_reads;
 	uint64_t longest_wait_ms;
 	char complaint[256];
-	struct histogram write_us;
 };
 
 struct load {
@@ -97,7 +96,6 @@ static enum settled settle(struct client *c, const char *body)
 		status = post(c, body);
 	}
 	if (status == 200) {
-		histogram_add(&c->write_us, &histogram_us, clock_mono_us() - began_us, 1);
 		took_ms = (clock_mono_us() - began_us) / 1000;
 		c->longest_wait_ms = took_ms > c->longest_wait_ms ? took_ms : c->longest_wait_ms;
 		return SETTLED_DONE;
@@ -210,6 +208,16 @@ static void run_client(void *arg)
 		run_reader(c);
 }
 
+static void load_stop(struct load *l)
+{
+	unsigned i;
+
+	atomic_store(&l->give_up_ms, clock_mono_ms() + SETTLE_MS);
+	atomic_store(&l->stopping, true);
+	for (i = 0; i < CLIENTS; i++)
+		thread_join(&l->clients[i].thread);
+}
+
 /* ---- the tables, and what is in them */
 
 static enum db_err make_tables(struct load *l, struct errmsg *em)
@@ -232,42 +240,35 @@ static enum db_err make_tables(struct load *l, struct errmsg *em)
 	return errmsg_set(em, DB_IO, "the tables cannot be made: %s", c->complaint);
 }
 
+static enum db_err read_row(struct load *l, const char *what, const char *body, int64_t *row, size_t count,
+			    struct errmsg *em)
+{
+	struct client *c = &l->clients[0];
+	long status = post(c, body);
+
+	if (status == 200 && take_row(c, row, count))
+		return DB_OK;
+	complain(c, status);
+	return errmsg_set(em, DB_IO, "the %s cannot be read: %s", what, c->complaint);
+}
+
 /* How much of what client c had acknowledged is missing in table, and how much is there more often than once. */
 static enum db_err compare(struct load *l, struct client *c, const char *table, struct load_result *out,
 			   struct errmsg *em)
 {
-	struct client *asks = &l->clients[0];
 	uint64_t acked = atomic_load(&c->acked);
 	char body[320];
-	int64_t row[2];
-	long status;
+	int64_t row[2] = {0};
 
 	snprintf(body, sizeof(body),
 		 "{\"sql\":\"SELECT count(DISTINCT n) FILTER (WHERE n BETWEEN 1 AND %" PRIu64
 		 "), count(*)-count(DISTINCT n) "
 		 "FROM %s WHERE client=%u\"}",
 		 acked, table, c->index);
-	status = post(asks, body);
-	if (status != 200 || !take_row(asks, row, 2)) {
-		complain(asks, status);
-		return errmsg_set(em, DB_IO, "the tables cannot be read: %s", asks->complaint);
-	}
+	if (read_row(l, "tables", body, row, 2, em) != DB_OK)
+		return DB_IO;
 	out->lost += acked - (uint64_t)row[0];
 	out->doubled += (uint64_t)row[1];
-	return DB_OK;
-}
-
-static enum db_err read_balance(struct load *l, struct load_result *out, struct errmsg *em)
-{
-	struct client *asks = &l->clients[0];
-	long status = post(asks, "{\"sql\":\"SELECT sum(balance) FROM account\"}");
-	int64_t sum;
-
-	if (status != 200 || !take_row(asks, &sum, 1)) {
-		complain(asks, status);
-		return errmsg_set(em, DB_IO, "the accounts cannot be read: %s", asks->complaint);
-	}
-	out->balance_off = sum - ACCOUNTS * BALANCE;
 	return DB_OK;
 }
 
@@ -276,6 +277,7 @@ enum db_err load_check(struct load *l, struct load_result *out, struct errmsg *e
 	enum db_err err = DB_OK;
 	unsigned i;
 
+	load_stop(l);
 	memset(out, 0, sizeof(*out));
 	for (i = 0; i < CLIENTS && err == DB_OK; i++) {
 		struct client *c = &l->clients[i];
@@ -288,7 +290,6 @@ enum db_err load_check(struct load *l, struct load_result *out, struct errmsg *e
 			out->longest_wait_ms = c->longest_wait_ms;
 		if (out->complaint[0] == '\0')
 			memcpy(out->complaint, c->complaint, sizeof(out->complaint));
-		histogram_collect(&out->write_us, &c->write_us);
 		if (i < APPENDERS) {
 			out->appends += atomic_load(&c->acked);
 			err = compare(l, c, "appended", out, em);
@@ -297,18 +298,22 @@ enum db_err load_check(struct load *l, struct load_result *out, struct errmsg *e
 			err = compare(l, c, "transferred", out, em);
 		}
 	}
-	return err == DB_OK ? read_balance(l, out, em) : err;
+	if (err == DB_OK)
+		err =
+		    read_row(l, "accounts", "{\"sql\":\"SELECT sum(balance) FROM account\"}", &out->balance_off, 1, em);
+	out->balance_off -= ACCOUNTS * BALANCE;
+	return err;
 }
 
 /* ---- life */
 
-enum db_err load_create(struct load **out, unsigned port, const char *token, struct errmsg *em)
+enum db_err load_start(struct load **out, unsigned port, const char *token, struct errmsg *em)
 {
 	struct load *l = calloc(1, sizeof(*l));
 	enum db_err err;
 	unsigned i;
 
-	*out = NULL;
+	*out = l;
 	if (l == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for the clients");
 	snprintf(l->address, sizeof(l->address), "127.0.0.1:%u", port);
@@ -319,31 +324,9 @@ enum db_err load_create(struct load **out, unsigned port, const char *token, str
 		l->clients[i].random = i + 1;
 	}
 	err = make_tables(l, em);
-	if (err != DB_OK) {
-		load_free(l);
-		return err;
-	}
-	*out = l;
-	return DB_OK;
-}
-
-enum db_err load_start(struct load *l, struct errmsg *em)
-{
-	enum db_err err = DB_OK;
-
-	for (unsigned i = 0; err == DB_OK && i < CLIENTS; i++)
+	for (i = 0; err == DB_OK && i < CLIENTS; i++)
 		err = thread_start(&l->clients[i].thread, "selftest-client", 0, run_client, &l->clients[i], em);
 	return err;
-}
-
-void load_stop(struct load *l)
-{
-	unsigned i;
-
-	atomic_store(&l->give_up_ms, clock_mono_ms() + SETTLE_MS);
-	atomic_store(&l->stopping, true);
-	for (i = 0; i < CLIENTS; i++)
-		thread_join(&l->clients[i].thread);
 }
 
 void load_free(struct load *l)

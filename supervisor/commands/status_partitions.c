@@ -16,11 +16,6 @@
 #define STATUS_MS 500 /* the rest of the status must not wait long for a node that hangs */
 #define SHOW_MS   6000
 
-static const char *text_of(const struct json *object, const char *key)
-{
-	return json_get_string(object, key) != NULL ? json_get_string(object, key) : "-";
-}
-
 static void put_group(struct buf *b, struct fetch f, int64_t own)
 {
 	struct errmsg em = {0};
@@ -41,7 +36,8 @@ static void put_group(struct buf *b, struct fetch f, int64_t own)
 		if (json_type_of(json_get(row, "prepared")) == JSON_INTEGER)
 			snprintf(prepared, sizeof(prepared), "%" PRId64, json_get_int(row, "prepared"));
 		buf_printf(b, "%9" PRId64 "  %-9s  %7" PRId64 "  %8s  %s\n", json_get_int(row, "partition"),
-			   text_of(row, "state"), json_get_int(row, "buckets"), prepared, text_of(row, "address"));
+			   json_get_string_or(row, "state", "-"), json_get_int(row, "buckets"), prepared,
+			   json_get_string_or(row, "address", "-"));
 	}
 	json_free(answer);
 }
@@ -53,9 +49,9 @@ static const char *find_node(const struct json *status)
 	char path[64];
 
 	for (const struct json *node = json_first(json_get(status, "nodes")); node != NULL; node = json_next(node)) {
-		snprintf(path, sizeof(path), "%s/store.meta", text_of(node, "id"));
-		if (strcmp(text_of(node, "state"), "up") == 0 && meta_is_partition(path) &&
-		    (address == NULL || strcmp(text_of(node, "role"), "master") == 0))
+		snprintf(path, sizeof(path), "%s/store.meta", json_get_string_or(node, "id", "-"));
+		if (strcmp(json_get_string_or(node, "state", "-"), "up") == 0 && meta_is_partition(path) &&
+		    (address == NULL || strcmp(json_get_string_or(node, "role", "-"), "master") == 0))
 			address = json_get_string(node, "http");
 	}
 	return address;
@@ -64,15 +60,15 @@ static const char *find_node(const struct json *status)
 void status_partitions_put(struct buf *b, struct json *json, bool as_json)
 {
 	struct json *node = NULL;
-	struct cluster_config *config = malloc(sizeof(*config));
+	struct cluster_config config;
 	struct client_tls tls;
 	struct fetch f = {.address = find_node(json), .path = "/status", .tls = &tls, .timeout_ms = STATUS_MS};
 	struct errmsg em = {0};
 	char *token = NULL;
 
-	if (f.address != NULL && config != NULL && config_load_for_command(config, ".", NULL, &em) == DB_OK &&
+	if (f.address != NULL && config_load_for_command(&config, ".", NULL, &em) == DB_OK &&
 	    token_load(&token, DATADIR_TOKEN, &em) == DB_OK) {
-		client_tls_own(&tls, config);
+		client_tls_own(&tls, &config);
 		f.token = token;
 		node = fetch_json(&f, &em);
 	}
@@ -89,5 +85,4 @@ void status_partitions_put(struct buf *b, struct json *json, bool as_json)
 	}
 	json_free(node);
 	free(token);
-	free(config);
 }

@@ -7,14 +7,12 @@
 #ifndef GRIZZLY_SUPERVISOR_COMMANDS_STATUS_TEXT_H
 #define GRIZZLY_SUPERVISOR_COMMANDS_STATUS_TEXT_H
 
-#include <stddef.h>
-
 #include "common/base/buf.h"
 #include "common/base/err.h"
 #include "common/json/json.h"
 
-/* DB_INVALID: json is no such answer. DB_NOMEM. */
+/* DB_INVALID: json is no such answer. */
 enum db_err status_text_put(struct buf *b, const struct json *json, struct errmsg *em);
-enum db_err replicas_text_put(struct buf *b, const char *json, size_t len, struct errmsg *em);
+enum db_err replicas_text_put(struct buf *b, const struct json *json, struct errmsg *em);
 
 #endif

@@ -8,7 +8,6 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "common/base/clock.h"
@@ -74,15 +73,11 @@ static enum exit_code stop_supervisor(pid_t pid, bool all_hosts)
 		"grizzly-supervisor: the supervisor (pid %d) does not %s: it is killed, its nodes are stopped\n",
 		(int)pid, heard ? "come to an end" : "answer");
 	/* Only if it still has the lock: another process may have its pid by now. */
-	if (datadir_lock_holder() == pid && process_signal(&supervisor, SIGKILL, &em) != DB_OK) {
-		fprintf(stderr, "grizzly-supervisor: %s\n", em.text);
-		code = EXIT_FAILED;
-	} else if (!await_end(&supervisor, clock_mono_ms() + KILL_TIMEOUT_MS)) {
-		fprintf(stderr,
-			"grizzly-supervisor: the supervisor (pid %d) was killed and is not gone yet: try again\n",
-			(int)pid);
-		code = EXIT_FAILED;
-	}
+	if (datadir_lock_holder() == pid && process_signal(&supervisor, SIGKILL, &em) != DB_OK)
+		code = command_error(EXIT_FAILED, "%s", em.text);
+	else if (!await_end(&supervisor, clock_mono_ms() + KILL_TIMEOUT_MS))
+		code = command_error(EXIT_FAILED, "the supervisor (pid %d) was killed and is not gone yet: try again",
+				     (int)pid);
 close_process:
 	process_close(&supervisor);
 	return code;
@@ -133,18 +128,12 @@ static void end_master(const struct process *processes, const struct roster *ros
 static enum exit_code stop_left_nodes(unsigned *count)
 {
 	struct process processes[CONFIG_NODES_MAX];
-	struct roster *roster = calloc(1, sizeof(*roster));
+	struct roster roster;
 	bool ended = true;
 	unsigned n;
 
-	*count = 0;
-	if (roster == NULL)
-		return EXIT_FAILED;
-	for (n = 0; n < CONFIG_NODES_MAX; n++)
-		processes[n] = PROCESS_NONE;
-	*count = adopt_running(processes, roster);
-	end_master(processes, roster);
-	free(roster);
+	*count = adopt_running(processes, &roster);
+	end_master(processes, &roster);
 	signal_all(processes, SIGTERM);
 	if (!await_all(processes, CLUSTER_STOP_MS)) {
 		signal_all(processes, SIGKILL);
@@ -152,9 +141,7 @@ static enum exit_code stop_left_nodes(unsigned *count)
 	}
 	for (n = 0; n < CONFIG_NODES_MAX; n++)
 		process_close(&processes[n]);
-	if (!ended)
-		fprintf(stderr, "grizzly-supervisor: not every node has ended\n");
-	return ended ? EXIT_OK : EXIT_FAILED;
+	return ended ? EXIT_OK : command_error(EXIT_FAILED, "not every node has ended");
 }
 
 /* True: processes run that the directory's files no longer lead to (resident_left_behind()); prints how to end them. */
@@ -221,10 +208,8 @@ static enum exit_code stop_this_host(const char *data_dir, bool all_hosts)
 			return code;
 		err = lock_as_owner(&lock_fd, &holder, &em);
 	}
-	if (err != DB_OK) {
-		fprintf(stderr, "grizzly-supervisor: %s\n", em.text);
-		return EXIT_FAILED;
-	}
+	if (err != DB_OK)
+		return command_error(EXIT_FAILED, "%s", em.text);
 	code = stop_left_nodes(&count); /* none is left by a supervisor that ended in order */
 	close(lock_fd);
 	if (code == EXIT_OK && had_supervisor)
@@ -238,14 +223,14 @@ static enum exit_code stop_this_host(const char *data_dir, bool all_hosts)
 	return code;
 }
 
-enum exit_code command_stop(const char *data_dir, bool all_hosts)
+enum exit_code command_stop(const struct arguments *a)
 {
 	enum exit_code others, own;
 	char path[PATH_MAX];
 
-	resident_plain_path(path, data_dir);
-	if (!all_hosts || datadir_enter(path, false, NULL) != DB_OK)
-		return stop_this_host(data_dir, all_hosts);
+	resident_plain_path(path, a->data_dir);
+	if (!a->all || datadir_enter(path, false, NULL) != DB_OK)
+		return stop_this_host(a->data_dir, a->all);
 	other_partitions_print("still runs; stop it in its own data directory");
 	others = other_hosts_stop();
 	own = stop_this_host(path, true);

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "common/base/buf.h"
@@ -102,12 +103,6 @@ static bool better(const struct survey *s, unsigned n)
 	return wal_pos_cmp(a->last, b->last) > 0;
 }
 
-static void note_term(struct survey *s, uint64_t term)
-{
-	if (term > s->term)
-		s->term = term;
-}
-
 /* With several hosts only the members on this one are looked at. */
 static enum db_err take_members(struct survey *s, const struct cluster_config *config, struct errmsg *em)
 {
@@ -185,9 +180,9 @@ enum db_err survey_take(struct survey *s, const struct cluster_config *config, s
 			err = look_at(&s->nodes[n], dir, config, em);
 		if (better(s, n))
 			s->best = n;
-		note_term(s, s->nodes[n].promised_term);
-		note_term(s, s->nodes[n].last.term);
-		note_term(s, s->seen.nodes[n].last.term);
+		s->term = MAX(s->term, s->nodes[n].promised_term);
+		s->term = MAX(s->term, s->nodes[n].last.term);
+		s->term = MAX(s->term, s->seen.nodes[n].last.term);
 		if (s->seen.nodes[n].last.lsn > 0 &&
 		    (s->seen_best == s->node_count ||
 		     wal_pos_cmp(s->seen.nodes[n].last, s->seen.nodes[s->seen_best].last) > 0))

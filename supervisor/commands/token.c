@@ -6,7 +6,7 @@
  * goes to stdout, once; everything else to stderr. With several hosts the nodes take the change from the file into the
  * log (token_hosts.h). Main thread.
  */
-#include <pthread.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,11 +14,10 @@
 
 #include "common/auth/token_share.h"
 #include "common/file/audit.h"
-#include "common/base/buf.h"
 #include "common/base/clock.h"
 #include "common/json/json.h"
 #include "common/auth/token.h"
-#include "common/wire/link.h"
+#include "common/base/thread.h"
 #include "supervisor/datadir/adopt.h"
 #include "supervisor/commands/commands.h"
 #include "supervisor/commands/other_partitions.h"
@@ -27,8 +26,7 @@
 #include "supervisor/commands/token_hosts.h"
 
 #define NODE_TIMEOUT_MS 2000u
-
-static const char reload_request[] = "{\"command\":\"reload-tokens\"}";
+#define RETRY_MS        10
 
 /* Enters the data directory and loads its tokens. lock NULL: only to read. */
 static enum db_err open_tokens(const char *data_dir, struct cluster_config *config, struct token_file *f, int *lock,
@@ -37,10 +35,8 @@ static enum db_err open_tokens(const char *data_dir, struct cluster_config *conf
 	enum db_err err = datadir_enter(data_dir, false, em);
 
 	*f = (struct token_file){0};
-	if (err == DB_OK) {
-		config_init(config);
+	if (err == DB_OK)
 		err = config_load(config, DATADIR_CONFIG, em);
-	}
 	if (err == DB_OK && lock != NULL) /* a file that is written anew would revoke the tokens of a lost one */
 		err = token_share_repair(config->cluster_id, em);
 	if (err == DB_OK && lock != NULL)
@@ -55,189 +51,75 @@ static enum db_err open_tokens(const char *data_dir, struct cluster_config *conf
 
 /* One node that is told. */
 struct told {
-	struct telling *telling;
-	struct process process; /* pidfd -1: none runs */
+	struct process process;
 	unsigned number;
-	struct link_req *link;
-	struct buf reply;
-	enum db_err err;
-	struct errmsg em;
-	bool accepts_short; /* after judge() */
+	uint64_t checksum; /* of the tokens file that it must have */
+	struct thread thread;
+	struct errmsg em; /* the outcome */
+	bool accepts_short;
+	bool has_ended; /* then the outcome does not matter: the next process reads the file */
 };
 
-/* All nodes are told at once, so that a hanging one does not delay the others. */
-struct telling {
-	pthread_mutex_t lock; /* guards what follows, and the outcome in nodes */
-	pthread_cond_t answered;
-	unsigned open;
-	struct told nodes[CONFIG_NODES_MAX];
-};
-
-/* A thread of NNG. */
-static void on_reply(void *arg, enum db_err err, const void *bytes, size_t len)
+static void tell(void *arg)
 {
+	const uint64_t deadline_ms = clock_mono_ms() + NODE_TIMEOUT_MS;
 	struct told *n = arg;
-	struct telling *t = n->telling;
-
-	pthread_mutex_lock(&t->lock);
-	n->err = err;
-	if (err == DB_OK)
-		buf_put(&n->reply, bytes, len);
-	t->open--;
-	pthread_cond_signal(&t->answered);
-	pthread_mutex_unlock(&t->lock);
-}
-
-static enum db_err begin(struct told *n)
-{
-	struct wire_msg *msg = calloc(1, sizeof(*msg));
-	char path[64], url[LINK_URL_MAX];
-	struct buf bytes = {0};
-	enum db_err err = DB_NOMEM;
-
-	if (msg == NULL)
-		return errmsg_set(&n->em, DB_NOMEM, "out of memory");
-	msg->head.type = WIRE_CLI_REQUEST;
-	snprintf(msg->head.sender, sizeof(msg->head.sender), "command");
-	msg->body.text.text = reload_request;
-	msg->body.text.len = sizeof(reload_request) - 1;
-	wire_encode(&bytes, msg);
-	snprintf(path, sizeof(path), DATADIR_RUN "/node%u.ctl", n->number);
-	if (!bytes.failed)
-		err = link_ipc_url(url, path, &n->em);
-	if (err == DB_OK)
-		err = link_req_create(&n->link, url, &n->em);
-	if (err == DB_OK) /* a node that is just starting gets it as soon as it listens */
-		err = link_req_send(n->link, bytes.data, bytes.len, NODE_TIMEOUT_MS, on_reply, n);
-	buf_fini(&bytes);
-	free(msg);
-	return err;
-}
-
-static enum db_err read_answer(const char *text, size_t len, uint64_t wanted, struct errmsg *em)
-{
-	struct json *json = json_parse(text, len, NULL);
-	const char *checksum = json_get_string(json, "checksum");
-	const char *message = json_get_string(json, "message");
-	enum db_err err = DB_OK;
-
-	if (checksum == NULL)
-		err = errmsg_set(em, DB_INVALID, "%s", message != NULL ? message : "its answer is not understood");
-	else if (strtoull(checksum, NULL, 16) != wanted)
-		err = errmsg_set(em, DB_INVALID, "it has another version of the tokens file");
-	json_free(json);
-	return err;
-}
-
-/* The outcome. DB_OK also if the process has ended: the next one reads the file. */
-static enum db_err judge(struct told *n, uint64_t checksum)
-{
-	struct wire_msg *msg = calloc(1, sizeof(*msg));
-	enum db_err err = n->err;
-
-	if (err == DB_TIMEOUT || err == DB_UNAVAILABLE)
-		errmsg_set(&n->em, err, "it does not answer");
-	else if (err == DB_OK && (msg == NULL || n->reply.failed))
-		err = errmsg_set(&n->em, DB_NOMEM, "out of memory");
-	if (err == DB_OK)
-		err = wire_decode(msg, n->reply.data, n->reply.len, NULL, &n->em);
-	if (err == DB_OK && msg->head.type != WIRE_CLI_REPLY)
-		err = errmsg_set(&n->em, DB_INVALID, "its answer is not understood");
-	if (err == DB_OK)
-		n->accepts_short = token_answer_accepts_short(msg->body.text.text, msg->body.text.len);
-	if (err == DB_OK)
-		err = read_answer(msg->body.text.text, msg->body.text.len, checksum, &n->em);
-	free(msg);
-	return err != DB_OK && process_gone(&n->process) ? DB_OK : err;
-}
-
-static void tell_all(struct telling *t)
-{
+	struct errmsg em = {0};
+	struct json *answer;
+	const char *checksum;
 	enum db_err err;
-	unsigned i;
 
-	for (i = 0; i < CONFIG_NODES_MAX; i++) {
-		struct told *n = &t->nodes[i];
-
-		if (n->process.pidfd < 0)
-			continue;
-		n->telling = t;
-		pthread_mutex_lock(&t->lock);
-		t->open++;
-		pthread_mutex_unlock(&t->lock);
-		err = begin(n);
-		if (err != DB_OK)
-			on_reply(n, err, NULL, 0);
-	}
-	pthread_mutex_lock(&t->lock);
-	while (t->open > 0)
-		pthread_cond_wait(&t->answered, &t->lock);
-	pthread_mutex_unlock(&t->lock);
+	/* A node that is just starting does not listen yet. */
+	while ((err = datadir_ask(n->number, "{\"command\":\"reload-tokens\"}", NODE_TIMEOUT_MS, &answer, &em)) !=
+		   DB_OK &&
+	       clock_mono_ms() < deadline_ms)
+		poll(NULL, 0, RETRY_MS);
+	checksum = json_get_string(answer, "checksum");
+	if (err != DB_OK)
+		errmsg_set(&n->em, err, "%s",
+			   err == DB_TIMEOUT || err == DB_UNAVAILABLE ? "it does not answer" : em.text);
+	else if (checksum == NULL)
+		errmsg_set(&n->em, DB_INVALID, "%s",
+			   json_get_string_or(answer, "message", "its answer is not understood"));
+	else if (strtoull(checksum, NULL, 16) != n->checksum)
+		errmsg_set(&n->em, DB_INVALID, "it has another version of the tokens file");
+	n->accepts_short = json_get(answer, TOKEN_SHORT_KEY) != NULL;
+	json_free(answer);
 }
 
-static void find_nodes(struct telling *t)
+/* Has every running node load the tokens file, and returns their number. All are told at once, so that a hanging one
+ * does not delay the others. */
+static unsigned tell_all(struct told nodes[CONFIG_NODES_MAX], uint64_t checksum)
 {
 	struct process processes[CONFIG_NODES_MAX];
 	struct roster roster;
-	unsigned i;
+	unsigned count = 0;
 
-	for (i = 0; i < CONFIG_NODES_MAX; i++)
-		processes[i] = PROCESS_NONE;
 	adopt_running(processes, &roster);
-	for (i = 0; i < CONFIG_NODES_MAX; i++) {
-		t->nodes[i].process = processes[i];
-		t->nodes[i].number = roster.nodes[i].number;
-	}
-}
-
-/* Has every running node load the tokens file, and waits for the answers. NULL: out of memory. */
-static struct telling *telling_create(void)
-{
-	struct telling *t = calloc(1, sizeof(*t));
-
-	if (t == NULL)
-		return NULL;
-	pthread_mutex_init(&t->lock, NULL);
-	pthread_cond_init(&t->answered, NULL);
-	find_nodes(t);
-	tell_all(t);
-	return t;
-}
-
-static void telling_free(struct telling *t)
-{
-	struct told *n;
-
-	for (n = t->nodes; n < t->nodes + CONFIG_NODES_MAX; n++) {
-		link_req_free(n->link);
-		buf_fini(&n->reply);
+	for (unsigned i = 0; i < CONFIG_NODES_MAX; i++)
+		if (processes[i].pidfd >= 0)
+			nodes[count++] = (struct told){processes[i], roster.nodes[i].number, .checksum = checksum};
+	for (struct told *n = nodes; n < nodes + count; n++)
+		if (thread_start(&n->thread, "tokens", 0, tell, n, NULL) != DB_OK)
+			tell(n);
+	for (struct told *n = nodes; n < nodes + count; n++) {
+		thread_join(&n->thread);
+		n->has_ended = process_gone(&n->process);
 		process_close(&n->process);
 	}
-	pthread_cond_destroy(&t->answered);
-	pthread_mutex_destroy(&t->lock);
-	free(t);
+	return count;
 }
 
 /* False: a running node does not have it; which one, and why, is printed. */
 static bool tell_nodes(uint64_t checksum)
 {
-	struct telling *t = telling_create();
-	unsigned i, running = 0;
+	struct told nodes[CONFIG_NODES_MAX];
+	unsigned running = tell_all(nodes, checksum);
 	bool all = true;
 
-	if (t == NULL) {
-		fprintf(stderr, "grizzly-supervisor: out of memory: the nodes do not know of the change\n");
-		return false;
-	}
-	for (i = 0; i < CONFIG_NODES_MAX; i++) {
-		struct told *n = &t->nodes[i];
-
-		if (n->process.pidfd < 0)
-			continue;
-		running++;
-		if (judge(n, checksum) != DB_OK) {
-			fprintf(stderr, "grizzly-supervisor: node%u does not have the change yet: %s\n", n->number,
-				n->em.text);
+	for (const struct told *n = nodes; n < nodes + running; n++) {
+		if (n->em.err != DB_OK && !n->has_ended) {
+			command_error(EXIT_FAILED, "node%u does not have the change yet: %s", n->number, n->em.text);
 			all = false;
 		}
 	}
@@ -247,7 +129,6 @@ static bool tell_nodes(uint64_t checksum)
 		fprintf(stderr, "it is in force on all %u nodes that run\n", running);
 	else
 		fprintf(stderr, "no node runs: it is in force when they start\n");
-	telling_free(t);
 	return all;
 }
 
@@ -256,22 +137,13 @@ static bool tell_nodes(uint64_t checksum)
 /* As token_hosts_find_unconfirmed(), on a single host. A node that does not run will start with this program. */
 static unsigned find_unconfirmed(uint64_t checksum)
 {
-	struct telling *t = telling_create();
-	unsigned i, number = 0;
+	struct told nodes[CONFIG_NODES_MAX];
+	unsigned running = tell_all(nodes, checksum);
 
-	if (t == NULL)
-		return 1;
-	for (i = 0; i < CONFIG_NODES_MAX && number == 0; i++) {
-		struct told *n = &t->nodes[i];
-
-		if (n->process.pidfd < 0)
-			continue;
-		judge(n, checksum); /* a node with another version of the file may accept short tokens all the same */
-		if (!n->accepts_short && !process_gone(&n->process))
-			number = n->number;
-	}
-	telling_free(t);
-	return number;
+	for (const struct told *n = nodes; n < nodes + running; n++)
+		if (!n->accepts_short && !n->has_ended) /* whichever version of the file it has */
+			return n->number;
+	return 0;
 }
 
 /* Every node must accept the token, also in the middle of an upgrade. */
@@ -288,11 +160,6 @@ static enum token_form choose_form(const struct token_file *f, const struct clus
 		"cannot send\n",
 		number);
 	return TOKEN_LONG;
-}
-
-static enum db_err store(struct token_file *f, const struct cluster_config *config, struct errmsg *em)
-{
-	return token_file_store(f, DATADIR_TOKENS, config->cluster_id, em);
 }
 
 /* Returns when the nodes have f, in which the token with this id was added or removed. False: see what is printed. */
@@ -321,8 +188,7 @@ static enum exit_code print_token(const char *token, bool all)
 {
 	if (puts(token) >= 0 && fflush(stdout) == 0)
 		return all ? EXIT_OK : EXIT_FAILED;
-	fprintf(stderr, "grizzly-supervisor: the token could not be written: revoke it and make another\n");
-	return EXIT_FAILED;
+	return command_error(EXIT_FAILED, "the token could not be written: revoke it and make another");
 }
 
 /* Logs the change, with the user and the name of the token. em NULL: it succeeded. Nothing is logged outside of a data
@@ -341,9 +207,10 @@ static void audit(const char *action, const char *name, const char *detail, cons
 	audit_write("token", action, what, by, em == NULL ? "ok" : em->text);
 }
 
-enum exit_code command_token_add(const char *data_dir, const char *name, enum auth_role role, uint64_t expires_us)
+enum exit_code command_token_add(const struct arguments *a)
 {
-	struct token_entry entry = {.role = role, .created_us = clock_wall_us(), .expires_us = expires_us};
+	const char *name = a->address;
+	struct token_entry entry = {.role = a->role, .created_us = clock_wall_us(), .expires_us = a->expires_us};
 	char token[TOKEN_TEXT_LEN + 1], until[TIME_TEXT_MAX] = "never", detail[128];
 	struct cluster_config config;
 	struct errmsg em = {0};
@@ -353,11 +220,13 @@ enum exit_code command_token_add(const char *data_dir, const char *name, enum au
 	bool inside;
 	int lock = -1;
 
-	if (expires_us != 0)
-		time_text_put(expires_us, until);
-	err = open_tokens(data_dir, &config, &f, &lock, &em);
+	if (a->role == AUTH_NONE)
+		return options_error("--role is missing: read, write or admin", NULL);
+	if (a->expires_us != 0)
+		time_text_put(a->expires_us, until);
+	err = open_tokens(a->data_dir, &config, &f, &lock, &em);
 	inside = err == DB_OK;
-	if (err == DB_OK && expires_us != 0 && expires_us <= entry.created_us)
+	if (err == DB_OK && a->expires_us != 0 && a->expires_us <= entry.created_us)
 		err = errmsg_set(&em, DB_INVALID, "--expires is a time that has passed");
 	if (err == DB_OK && strlen(name) >= sizeof(entry.name))
 		err = errmsg_set(&em, DB_INVALID, "a token's name has at most %d characters", TOKEN_NAME_MAX);
@@ -366,13 +235,13 @@ enum exit_code command_token_add(const char *data_dir, const char *name, enum au
 		err = token_file_add(&f, &entry, choose_form(&f, &config), config.cluster_id, token, &em);
 	}
 	if (err == DB_OK)
-		err = store(&f, &config, &em);
-	snprintf(detail, sizeof(detail), ", role %s, expires %s", auth_role_name(role), until);
+		err = token_file_store(&f, DATADIR_TOKENS, config.cluster_id, &em);
+	snprintf(detail, sizeof(detail), ", role %s, expires %s", auth_role_name(a->role), until);
 	if (inside)
 		audit("token-add", name, detail, err == DB_OK ? NULL : &em);
 	if (err == DB_OK) {
 		fprintf(stderr, "token \"%s\", role %s, expires %s; it is shown this once\n", name,
-			auth_role_name(role), until);
+			auth_role_name(a->role), until);
 		code = print_token(token, put_in_force(&f, &config, f.entries[f.count - 1].id, &lock));
 	} else {
 		code = command_report(err, &em);
@@ -382,8 +251,9 @@ enum exit_code command_token_add(const char *data_dir, const char *name, enum au
 	return code;
 }
 
-enum exit_code command_token_revoke(const char *data_dir, const char *name)
+enum exit_code command_token_revoke(const struct arguments *a)
 {
+	const char *name = a->address;
 	const struct token_entry *entry;
 	char id[TOKEN_ID_LEN + 1];
 	struct cluster_config config;
@@ -394,14 +264,14 @@ enum exit_code command_token_revoke(const char *data_dir, const char *name)
 	bool inside;
 	int lock = -1;
 
-	err = open_tokens(data_dir, &config, &f, &lock, &em);
+	err = open_tokens(a->data_dir, &config, &f, &lock, &em);
 	inside = err == DB_OK;
 	entry = token_file_find(&f, name);
 	snprintf(id, sizeof(id), "%s", entry != NULL ? entry->id : "");
 	if (err == DB_OK)
 		err = token_file_remove(&f, name, &em);
 	if (err == DB_OK)
-		err = store(&f, &config, &em);
+		err = token_file_store(&f, DATADIR_TOKENS, config.cluster_id, &em);
 	if (inside)
 		audit("token-revoke", name, "", err == DB_OK ? NULL : &em);
 	if (err == DB_OK) {
@@ -462,28 +332,28 @@ static enum db_err print_json(const struct token_file *f, uint64_t now_us, struc
 	return ok ? DB_OK : errmsg_set(em, DB_NOMEM, "out of memory");
 }
 
-enum exit_code command_token_list(const char *data_dir, bool json)
+enum exit_code command_token_list(const struct arguments *a)
 {
 	uint64_t now_us = clock_wall_us();
 	struct cluster_config config;
 	struct errmsg em = {0};
 	struct token_file f;
-	enum db_err err = open_tokens(data_dir, &config, &f, NULL, &em);
+	enum db_err err = open_tokens(a->data_dir, &config, &f, NULL, &em);
 	size_t i, count = f.count;
 
 	for (i = f.count = 0; i < count; i++)
 		if (!token_is_partition(&f.entries[i]))
 			f.entries[f.count++] = f.entries[i];
-	if (err == DB_OK && json)
+	if (err == DB_OK && a->json)
 		err = print_json(&f, now_us, &em);
 	else if (err == DB_OK && f.count == 0)
 		printf("there are no tokens besides the first, in the file \"token\"\n");
 	else if (err == DB_OK)
 		printf("%-24s  %-5s  %-12s  %-27s  %s\n", "NAME", "ROLE", "ID", "CREATED", "EXPIRES");
-	for (i = 0; err == DB_OK && !json && i < f.count; i++)
+	for (i = 0; err == DB_OK && !a->json && i < f.count; i++)
 		print_line(&f.entries[i], now_us);
 	token_file_fini(&f);
 	if (err == DB_OK && fflush(stdout) != 0)
 		err = errmsg_set(&em, DB_IO, "cannot write the list");
-	return err == DB_OK ? EXIT_OK : command_report(err, &em);
+	return command_report(err, &em);
 }

@@ -18,7 +18,6 @@
 #define ASK_MS     1000 /* for one answer */
 #define PAUSE_MS   50
 #define OTHERS_MS  2000 /* for the remaining nodes, once a majority has the change */
-#define ANSWER_MAX 1024
 
 struct waiting {
 	const struct members *members;
@@ -39,50 +38,20 @@ bool token_hosts_load(struct members *out)
 	return members_name_hosts(out);
 }
 
-static enum db_err check_state(const struct buf *answer, const char *wanted, struct errmsg *em)
+/* Reads the first token each time: it may be replaced meanwhile. NULL: w->why[n] says why. */
+static struct json *fetch_state(struct waiting *w, unsigned n)
 {
-	struct json *json = json_parse(answer->data, answer->len, NULL);
-	const char *state = json_get_string(json, "state");
-	bool reached = state != NULL && strcmp(state, wanted) == 0;
-
-	json_free(json);
-	return reached ? DB_OK : errmsg_set(em, DB_BUSY, "it has not read it from the log");
-}
-
-/* Reads the first token each time: it may be replaced meanwhile. */
-static enum db_err fetch_state(const struct waiting *w, unsigned n, struct buf *answer, struct errmsg *em)
-{
+	struct json *answer;
 	char address[CONFIG_ADDRESS_MAX], *token = NULL;
 	struct client_tls tls;
-	enum db_err err = token_load(&token, DATADIR_TOKEN, em);
+	enum db_err err = token_load(&token, DATADIR_TOKEN, &w->why[n]);
 	const struct fetch f = {.address = address, .path = w->path, .token = token, .tls = &tls, .timeout_ms = ASK_MS};
 
 	client_tls_own(&tls, w->config);
 	address_book_dial(&w->members->entries[n], w->config, w->members->entries[n].http_port, address);
-	if (err == DB_OK)
-		err = fetch_text(&f, ANSWER_MAX, answer, em);
+	answer = err == DB_OK ? fetch_json(&f, &w->why[n]) : NULL;
 	free(token);
-	return err;
-}
-
-static enum db_err ask_node(const struct waiting *w, unsigned n, struct errmsg *em)
-{
-	struct buf answer = {0};
-	enum db_err err = fetch_state(w, n, &answer, em);
-
-	if (err == DB_OK)
-		err = check_state(&answer, w->state, em);
-	buf_fini(&answer);
-	return err;
-}
-
-bool token_answer_accepts_short(const void *text, size_t len)
-{
-	struct json *json = json_parse(text, len, NULL);
-	bool accepts = json_get(json, TOKEN_SHORT_KEY) != NULL;
-
-	json_free(json);
-	return accepts;
+	return answer;
 }
 
 unsigned token_hosts_find_unconfirmed(const struct members *members, const struct cluster_config *config)
@@ -92,24 +61,27 @@ unsigned token_hosts_find_unconfirmed(const struct members *members, const struc
 	unsigned n;
 
 	for (n = 0; n < MEMBERS_MAX && confirms; n++) {
-		struct buf answer = {0};
+		bool is_present = members_present(members->entries[n].state);
+		struct json *answer = is_present ? fetch_state(&w, n) : NULL;
 
-		if (members_present(members->entries[n].state))
-			confirms = fetch_state(&w, n, &answer, &w.why[n]) == DB_OK &&
-				   token_answer_accepts_short(answer.data, answer.len);
-		buf_fini(&answer);
+		confirms = !is_present || json_get(answer, TOKEN_SHORT_KEY) != NULL;
+		json_free(answer);
 	}
 	return confirms ? 0 : members_number(members, n - 1);
 }
 
 static void ask_missing(struct waiting *w)
 {
-	unsigned n;
-
 	poll(NULL, 0, PAUSE_MS);
-	for (n = 0; n < MEMBERS_MAX; n++)
-		if ((w->missing & 1u << n) != 0 && ask_node(w, n, &w->why[n]) == DB_OK)
+	for (unsigned n = 0; n < MEMBERS_MAX; n++) {
+		struct json *answer = (w->missing & 1u << n) != 0 ? fetch_state(w, n) : NULL;
+
+		if (strcmp(json_get_string_or(answer, "state", ""), w->state) == 0)
 			w->missing &= ~(1u << n);
+		else if (answer != NULL)
+			errmsg_set(&w->why[n], DB_BUSY, "it has not read it from the log");
+		json_free(answer);
+	}
 }
 
 static bool has_majority(const struct waiting *w)

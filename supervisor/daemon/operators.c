@@ -99,7 +99,11 @@ static void on_stop_signal(void *arg)
 static enum db_err load_anew(struct cluster_config *fresh, const struct cluster_config *running, struct errmsg *em)
 {
 	config_init(fresh);
-	return config_load_overridden(fresh, DATADIR_CONFIG, running->settings_path, em);
+	if (config_load_overridden(fresh, DATADIR_CONFIG, running->settings_path, em) != DB_OK)
+		return em->err;
+	if (memcmp(fresh->cluster_id, running->cluster_id, sizeof(fresh->cluster_id)) == 0)
+		return DB_OK;
+	return errmsg_set(em, DB_INVALID, DATADIR_ID_CHANGED);
 }
 
 /* A node that restarts would not come up with a new tls.member_name for which its own certificate is not valid. */

@@ -3,7 +3,6 @@
 
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/config/term_file.h"
@@ -106,25 +105,22 @@ enum db_err adopt_end_former(struct process *processes, struct roster *roster, c
 /* Processes that run/supervisor.json names, and that work in another directory. */
 static bool find_original(struct resident *out)
 {
-	struct roster *roster = calloc(1, sizeof(*roster));
+	struct roster roster;
 	struct resident r;
 	struct process p;
 	unsigned n;
 
 	memset(out, 0, sizeof(*out));
-	if (roster == NULL)
-		return false;
-	load_roster(roster);
-	for (n = 0; n < roster->node_count; n++) {
-		if (process_adopt(&p, roster->nodes[n].pid, roster->nodes[n].start_ticks, NULL) != DB_OK)
+	load_roster(&roster);
+	for (n = 0; n < roster.node_count; n++) {
+		if (process_adopt(&p, roster.nodes[n].pid, roster.nodes[n].start_ticks, NULL) != DB_OK)
 			continue;
 		if (resident_is_elsewhere(p.pid) && resident_look(p.pid, &r))
 			resident_add(out, &r);
 		process_close(&p);
 	}
-	if (out->pid != 0 && resident_look(roster->supervisor_pid, &r) && r.supervisor && strcmp(r.dir, out->dir) == 0)
+	if (out->pid != 0 && resident_look(roster.supervisor_pid, &r) && r.supervisor && strcmp(r.dir, out->dir) == 0)
 		resident_add(out, &r);
-	free(roster);
 	return out->pid != 0;
 }
 

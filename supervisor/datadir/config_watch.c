@@ -76,16 +76,10 @@ static void on_second(evutil_socket_t fd, short what, void *arg)
 static bool is_current(const struct cluster_config *config)
 {
 	struct cluster_config fresh;
-	struct buf differences = {0};
-	bool same;
 
 	config_init(&fresh);
-	if (config_load_overridden(&fresh, DATADIR_CONFIG, config->settings_path, NULL) != DB_OK)
-		return false;
-	config_put_differences(&differences, config, &fresh);
-	same = differences.len == 0;
-	buf_fini(&differences);
-	return same;
+	return config_load_overridden(&fresh, DATADIR_CONFIG, config->settings_path, NULL) == DB_OK &&
+	       config_equal(config, &fresh);
 }
 
 enum db_err config_watch_create(struct config_watch **out, struct event_base *base, const struct cluster_config *config,

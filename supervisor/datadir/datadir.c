@@ -5,7 +5,6 @@
 #include <errno.h>
 #include <limits.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -13,6 +12,7 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/config/seats.h"
+#include "common/wire/link.h"
 
 #define RETIRED_MAX 1000u
 
@@ -51,7 +51,8 @@ enum db_err datadir_enter(const char *path, bool create, struct errmsg *em)
 	enum db_err err = create ? make_directories(path, em) : DB_OK;
 
 	if (err == DB_OK && chdir(path) != 0)
-		err = errmsg_errno(em, errno, "cannot enter the data directory \"%s\"", path);
+		err = errmsg_errno(em, errno, "cannot enter the data directory \"%s\"%s", path,
+				   errno == EACCES ? " without sudo" : "");
 	return err;
 }
 
@@ -82,6 +83,23 @@ enum db_err datadir_prepare(struct errmsg *em)
 	return DB_OK;
 }
 
+enum db_err datadir_ask(unsigned node, const char *request, uint64_t timeout_ms, struct json **answer,
+			struct errmsg *em)
+{
+	char path[64], url[LINK_URL_MAX];
+	struct wire_text text = {0};
+	struct buf reply = {0};
+	enum db_err err;
+
+	snprintf(path, sizeof(path), DATADIR_RUN "/node%u.ctl", node);
+	err = link_ipc_url(url, node == 0 ? DATADIR_CONTROL : path, em);
+	if (err == DB_OK)
+		err = link_cli_call(url, "command", request, timeout_ms, &reply, &text, em);
+	*answer = err == DB_OK ? json_parse(text.text, text.len, NULL) : NULL;
+	buf_fini(&reply);
+	return err;
+}
+
 /* ---- the directories of the nodes */
 
 unsigned datadir_next_node(unsigned after, const char *suffix)
@@ -100,46 +118,31 @@ unsigned datadir_next_node(unsigned after, const char *suffix)
 	return next;
 }
 
-/* Finds a name that no file has yet. */
-static enum db_err free_name(char out[PATH_MAX], const char *base, struct errmsg *em)
+/* Moves node<node><suffix>, if it exists, to a name that no file has yet. */
+static enum db_err set_aside(unsigned node, const char *suffix, struct errmsg *em)
 {
-	unsigned i;
+	char from[64], to[96];
+	int len = snprintf(to, sizeof(to), "node%u.removed%s", node, suffix);
 
-	snprintf(out, PATH_MAX, "%s", base);
-	for (i = 2; access(out, F_OK) == 0; i++) {
-		if (i > RETIRED_MAX)
-			return errmsg_set(em, DB_FULL, "there are too many of \"%s\": remove some", base);
-		snprintf(out, PATH_MAX, "%s.%u", base, i);
-	}
-	return DB_OK;
-}
-
-static enum db_err set_aside(const char *from, const char *base, struct errmsg *em)
-{
-	char to[PATH_MAX];
-	enum db_err err;
-
+	snprintf(from, sizeof(from), "node%u%s", node, suffix);
 	if (access(from, F_OK) != 0)
 		return DB_OK;
-	err = free_name(to, base, em);
-	if (err == DB_OK && rename(from, to) != 0)
-		err = errmsg_errno(em, errno, "cannot rename \"%s\" to \"%s\"", from, to);
-	if (err == DB_OK)
-		log_info("what was in \"%s\" is kept in \"%s\"", from, to);
-	return err;
+	for (unsigned i = 2; access(to, F_OK) == 0; i++) {
+		if (i > RETIRED_MAX)
+			return errmsg_set(em, DB_FULL, "there are too many of \"%.*s\": remove some", len, to);
+		snprintf(to + len, sizeof(to) - len, ".%u", i);
+	}
+	if (rename(from, to) != 0)
+		return errmsg_errno(em, errno, "cannot rename \"%s\" to \"%s\"", from, to);
+	log_info("what was in \"%s\" is kept in \"%s\"", from, to);
+	return DB_OK;
 }
 
 enum db_err datadir_retire(unsigned node, struct errmsg *em)
 {
-	char from[64], base[64];
-	enum db_err err;
+	enum db_err err = set_aside(node, "", em);
 
-	snprintf(from, sizeof(from), "node%u", node);
-	snprintf(base, sizeof(base), "node%u.removed", node);
-	err = set_aside(from, base, em);
-	snprintf(from, sizeof(from), "node%u.state", node);
-	snprintf(base, sizeof(base), "node%u.removed.state", node);
-	return err == DB_OK ? set_aside(from, base, em) : err;
+	return err == DB_OK ? set_aside(node, ".state", em) : err;
 }
 
 enum db_err datadir_retire_former(const struct members *members, struct errmsg *em)

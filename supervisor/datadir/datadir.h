@@ -23,6 +23,7 @@
 #include "common/base/err.h"
 #include "common/config/members.h"
 #include "common/config/term_file.h"
+#include "common/json/json.h"
 
 #define DATADIR_CONFIG    "cluster.json"
 #define DATADIR_TOKEN     "token"
@@ -42,10 +43,12 @@
 #define DATADIR_RESTORING "restoring" /* a restore works in it, or was interrupted */
 
 #define DATADIR_CONTROL_URL "ipc://" DATADIR_CONTROL
+#define DATADIR_ID_CHANGED  "\"cluster\" has changed in " DATADIR_CONFIG ": put back the id that `status` shows"
 
 /* The options about the configuration. All other settings are in cluster.json only. */
 struct datadir_options {
-	const char *config_path; /* NULL: none. Relative to where the command was given */
+	const char *config_path; /* NULL: none */
+	int config_dir;          /* where a relative config_path begins; open for the life of the process */
 	bool has_replicas;
 	bool has_http_port;
 	const char *bind; /* NULL: not given */
@@ -77,16 +80,21 @@ enum db_err datadir_lock(int *fd, pid_t *holder, struct errmsg *em);
 /* The pid of the process that has the lock; 0: none. */
 pid_t datadir_lock_holder(void);
 
-/* datadir_lock() for a supervisor that starts: it waits for one that is ending. DB_EXISTS: a supervisor runs, and
- * *holder is its pid. DB_BUSY: the holder neither answers nor ends; the message says what to do. DB_IO. */
-enum db_err datadir_claim(int *fd, pid_t *holder, struct errmsg *em);
+/* Sends a JSON text with "command" to the control socket of a node, or with 0 of the supervisor. *answer is for
+ * json_free(); it is NULL after an error, and if the reply is no JSON. */
+enum db_err datadir_ask(unsigned node, const char *request, uint64_t timeout_ms, struct json **answer,
+			struct errmsg *em);
+
+/* datadir_lock() for a supervisor that starts: it waits for one that is ending. DB_EXISTS: a supervisor runs.
+ * DB_BUSY: the holder neither answers nor ends; the message says what to do. DB_IO. */
+enum db_err datadir_claim(int *fd, struct errmsg *em);
 enum datadir_holder {
 	DATADIR_HOLDER_RUNS,   /* it serves */
 	DATADIR_HOLDER_PASSES, /* it has not begun to listen, or is ending: look again */
 	DATADIR_HOLDER_HANGS,  /* it has the socket, and does not answer */
 };
 /* Judges the lock's holder by its response to "status"; err is the error of that request. Pure. */
-enum datadir_holder datadir_judge_holder(enum db_err err, const char *status, size_t len);
+enum datadir_holder datadir_judge_holder(enum db_err err, const struct json *status);
 /* Call it with the lock held. DB_BUSY: another supervisor works here, but its lock file was removed. */
 enum db_err datadir_check_lost_lock(struct errmsg *em);
 /* DB_BUSY: a restore is about to put a directory in the place of path. */
@@ -105,14 +113,14 @@ void datadir_remove_new_files(const struct datadir_files *before);
  * edited since, or if a node has ever run. */
 void datadir_remove_refused_config(const struct datadir_options *options);
 
-/* Loads cluster.json with its overrides, after writing it from the options at the first start. original_dir: where
- * relative paths of the options begin. DB_INVALID: wrong, or an option contradicts it; the message names the key. */
-enum db_err datadir_config(struct cluster_config *config, const struct datadir_options *o, int original_dir,
-			   struct errmsg *em);
+/* Loads cluster.json with its overrides, after writing it from the options at the first start. DB_INVALID: wrong, or an
+ * option contradicts it; the message names the key. */
+enum db_err datadir_config(struct cluster_config *config, const struct datadir_options *o, struct errmsg *em);
+/* Appends a line end and a warning for each option that would change the running cluster. */
+void datadir_put_ignored(struct buf *out, const struct datadir_options *o);
 /* The settings of a host that is about to join: cluster.json or else config_path, the options and the overrides. Writes
  * nothing. */
-enum db_err datadir_own_config(struct cluster_config *config, const struct datadir_options *o, int original_dir,
-			       struct errmsg *em);
+enum db_err datadir_own_config(struct cluster_config *config, const struct datadir_options *o, struct errmsg *em);
 /* Makes the first token's file from token_file, from GRIZZLY_TOKEN or at random, if there is none, and checks the file of further
  * tokens. DB_INVALID: the tokens file cannot be used; or GRIZZLY_TOKEN is the well-known token, and "bind" is an
  * address where that is not accepted. */

@@ -32,6 +32,8 @@
 #include "common/file/textfile.h"
 #include "common/auth/token.h"
 
+#define IGNORED "\nwarning: --%s is ignored: "
+
 static enum db_err new_cluster_id(uint8_t id[16], const struct datadir_options *o, struct errmsg *em)
 {
 	if (o->cluster_id != NULL) {
@@ -41,43 +43,35 @@ static enum db_err new_cluster_id(uint8_t id[16], const struct datadir_options *
 	return getrandom(id, 16, 0) == 16 ? DB_OK : errmsg_errno(em, errno, "cannot make a cluster id");
 }
 
-static bool is_zero(const uint8_t id[16])
+/* DB_INVALID: an option has another value than cluster.json. If ignored is not NULL, each gets a warning there. */
+static enum db_err check_options(const struct cluster_config *c, const struct datadir_options *o, struct buf *ignored,
+				 struct errmsg *em)
 {
-	static const uint8_t zero[16];
+	const char *edit = "change it there, or leave the option out";
+	const struct {
+		const char *option, *key, *remedy;
+		bool differs;
+	} rows[] = {
+	    {"replicas", "replicas",
+	     "leave it out; members of an existing cluster are added and removed with grizzly-supervisor add-replica "
+	     "and remove-replica",
+	     o->has_replicas && o->replicas != c->replicas},
+	    {"http-port", "http_port", edit, o->has_http_port && o->http_port != c->http_port},
+	    {"bind", "bind", edit, o->bind != NULL && strcmp(o->bind, c->bind) != 0},
+	    {"name", "name", edit, o->name != NULL && (ignored || c->name[0] != '\0') && strcmp(o->name, c->name) != 0},
+	    {"insecure", "insecure", edit, o->insecure && !c->insecure},
+	    {"ca-file", "tls", edit, o->ca_file[0] != '\0' && !config_has_tls(c)},
+	};
 
-	return memcmp(id, zero, 16) == 0;
-}
-
-static enum db_err contradiction(const char *key, const char *path, struct errmsg *em)
-{
-	if (strcmp(key, "replicas") == 0)
-		return errmsg_set(
-		    em, DB_INVALID,
-		    "the option for \"replicas\" contradicts \"%s\" in the data directory: leave it out; members of an "
-		    "existing cluster are added and removed with grizzly-supervisor add-replica and remove-replica",
-		    path);
-	return errmsg_set(
-	    em, DB_INVALID,
-	    "the option for \"%s\" contradicts \"%s\" in the data directory: change it there, or leave the "
-	    "option out",
-	    key, path);
-}
-
-/* DB_INVALID: an option has another value than cluster.json. */
-static enum db_err check_options(const struct cluster_config *c, const struct datadir_options *o, struct errmsg *em)
-{
-	if (o->has_replicas && o->replicas != c->replicas)
-		return contradiction("replicas", DATADIR_CONFIG, em);
-	if (o->has_http_port && o->http_port != c->http_port)
-		return contradiction("http_port", DATADIR_CONFIG, em);
-	if (o->bind != NULL && strcmp(o->bind, c->bind) != 0)
-		return contradiction("bind", DATADIR_CONFIG, em);
-	if (o->name != NULL && c->name[0] != '\0' && strcmp(o->name, c->name) != 0)
-		return contradiction("name", DATADIR_CONFIG, em);
-	if (o->insecure && !c->insecure)
-		return contradiction("insecure", DATADIR_CONFIG, em);
-	if (o->ca_file[0] != '\0' && !config_has_tls(c))
-		return contradiction("tls", DATADIR_CONFIG, em);
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		if (!rows[i].differs)
+			continue;
+		errmsg_set(em, DB_INVALID, "the option for \"%s\" contradicts \"%s\" in the data directory: %s",
+			   rows[i].key, DATADIR_CONFIG, rows[i].remedy);
+		if (ignored == NULL)
+			return DB_INVALID;
+		buf_printf(ignored, IGNORED "%s", rows[i].option, em->text);
+	}
 	if (o->ca_file[0] != '\0' && c->tls.ca_file[0] == '\0')
 		log_warn("--ca-file is not followed: add tls.ca_file to \"%s\"", DATADIR_CONFIG);
 	return DB_OK;
@@ -138,13 +132,13 @@ static enum db_err convert(struct buf *text, const char *path, struct errmsg *em
 	return DB_OK;
 }
 
-static enum db_err read_given(struct cluster_config *c, struct buf *text, const struct datadir_options *o, int dir,
+static enum db_err read_given(struct cluster_config *c, struct buf *text, const struct datadir_options *o,
 			      struct errmsg *em)
 {
 	enum db_err err, acted;
 
 	owner_return(); /* the file may be root's */
-	err = textfile_read(text, dir, o->config_path, CONFIG_FILE_BYTES_MAX, em);
+	err = textfile_read(text, o->config_dir, o->config_path, CONFIG_FILE_BYTES_MAX, em);
 	acted = owner_act(DATADIR_ROSTER, em);
 	if (acted != DB_OK)
 		return acted;
@@ -210,14 +204,6 @@ static enum db_err renew_cluster_id(struct buf *text, const struct cluster_confi
 	return err;
 }
 
-static void put_cluster_id(struct buf *b, const uint8_t id[16])
-{
-	char text[33];
-
-	hex_format(text, id, 16);
-	buf_printf(b, "\n\t\"cluster\": \"%s\"", text);
-}
-
 /* Adds "insecure" and "tls" as members for insert_members(), where the options set them and c does not. */
 static enum db_err put_security(struct buf *members, const struct cluster_config *c, const struct datadir_options *o,
 				struct errmsg *em)
@@ -237,8 +223,8 @@ static enum db_err put_security(struct buf *members, const struct cluster_config
 }
 
 /* The first start with --config: copies the file with its comments, and adds the options and a cluster id. With
- * dir AT_FDCWD, the file is cluster.json itself. */
-static enum db_err copy_given(struct cluster_config *c, const struct datadir_options *o, int dir, struct errmsg *em)
+ * config_dir AT_FDCWD, the file is cluster.json itself. */
+static enum db_err copy_given(struct cluster_config *c, const struct datadir_options *o, struct errmsg *em)
 {
 	struct buf text = {0};
 	struct buf members = {0};
@@ -246,12 +232,14 @@ static enum db_err copy_given(struct cluster_config *c, const struct datadir_opt
 	uint8_t id[16];
 	enum db_err err;
 
-	err = read_given(c, &text, o, dir, em);
-	if (err == DB_OK && o->new_cluster && !is_zero(c->cluster_id))
+	err = read_given(c, &text, o, em);
+	if (err == DB_OK && o->new_cluster && config_has_id(c))
 		err = renew_cluster_id(&text, c, o, em);
-	if (err == DB_OK && is_zero(c->cluster_id)) {
+	if (err == DB_OK && !config_has_id(c)) {
 		err = new_cluster_id(id, o, em);
-		put_cluster_id(&members, id);
+		buf_puts(&members, "\n\t\"cluster\": \"");
+		hex_put(&members, id, sizeof(id));
+		buf_puts(&members, "\"");
 	}
 	if (err == DB_OK)
 		err = put_security(&members, c, o, em);
@@ -273,10 +261,10 @@ static enum db_err copy_given(struct cluster_config *c, const struct datadir_opt
 	config_init(c);
 	err = config_parse(c, (const char *)whole.data, whole.len, o->config_path, em);
 	if (err == DB_OK)
-		err = check_options(c, o, em);
+		err = check_options(c, o, NULL, em);
 	if (err == DB_OK)
-		err = textfile_write(DATADIR_CONFIG, &whole, &(struct textfile_options){.exclusive = dir != AT_FDCWD},
-				     em);
+		err = textfile_write(DATADIR_CONFIG, &whole,
+				     &(struct textfile_options){.exclusive = o->config_dir != AT_FDCWD}, em);
 fini:
 	buf_fini(&text);
 	buf_fini(&members);
@@ -290,7 +278,8 @@ static enum db_err complete_own(struct cluster_config *c, const struct datadir_o
 	struct datadir_options own = *o;
 
 	own.config_path = DATADIR_CONFIG;
-	return copy_given(c, &own, AT_FDCWD, em);
+	own.config_dir = AT_FDCWD;
+	return copy_given(c, &own, em);
 }
 
 /* On entry, *c has the defaults and the overrides. A name among them changes the default of "bind", as --name does. */
@@ -323,13 +312,13 @@ static enum db_err create_config(struct cluster_config *c, const struct datadir_
 }
 
 /* --config with an existing cluster.json may only repeat it, except for the settings that a reload applies: those may
- * have been changed since the first start. */
-static enum db_err compare_given(const struct cluster_config *c, const struct datadir_options *o, int dir,
+ * have been changed since the first start. With is_strict, every difference is an error. */
+static enum db_err compare_given(const struct cluster_config *c, const struct datadir_options *o, bool is_strict,
 				 struct errmsg *em)
 {
 	struct cluster_config given;
 	struct buf text = {0}, names = {0}, others = {0};
-	enum db_err err = read_given(&given, &text, o, dir, em);
+	enum db_err err = read_given(&given, &text, o, em);
 
 	buf_fini(&text);
 	if (err == DB_OK)
@@ -338,7 +327,7 @@ static enum db_err compare_given(const struct cluster_config *c, const struct da
 		err = config_read_partition(&given, DATADIR_CONFIG, em);
 	if (err != DB_OK)
 		return err;
-	if (!is_zero(given.cluster_id) && memcmp(given.cluster_id, c->cluster_id, sizeof(c->cluster_id)) != 0)
+	if (config_has_id(&given) && memcmp(given.cluster_id, c->cluster_id, sizeof(c->cluster_id)) != 0)
 		return errmsg_set(em, DB_INVALID, "\"%s\" is of another cluster than the data directory (\"cluster\")",
 				  o->config_path);
 	memcpy(given.cluster_id, c->cluster_id, sizeof(c->cluster_id));
@@ -354,9 +343,9 @@ static enum db_err compare_given(const struct cluster_config *c, const struct da
 	given.insecure |= o->insecure;
 	if (o->ca_file[0] != '\0')
 		given.tls = c->tls;
-	config_copy_used(&given, c, CONFIG_RELOAD);
+	config_copy_used(&given, c, is_strict ? 0 : CONFIG_RELOAD);
 	config_put_differences(&others, c, &given);
-	config_copy_used(&given, c, CONFIG_MAY_DIFFER);
+	config_copy_used(&given, c, is_strict ? 0 : CONFIG_MAY_DIFFER);
 	config_put_differences(&names, c, &given);
 	if (names.failed || others.failed)
 		err = errmsg_set(em, DB_NOMEM, "no memory to compare configurations");
@@ -383,9 +372,7 @@ static enum db_err store_name(const char *name, struct errmsg *em)
 				  "this host has joined without a name, and cannot be renamed: leave out --name, or "
 				  "remove its nodes and join with --name and an empty directory");
 	if (err == DB_OK)
-		err = textfile_read(&text, AT_FDCWD, DATADIR_CONFIG, CONFIG_FILE_BYTES_MAX, em);
-	if (err == DB_OK)
-		err = convert(&text, DATADIR_CONFIG, em);
+		err = textfile_read_utf8(&text, DATADIR_CONFIG, CONFIG_FILE_BYTES_MAX, em);
 	if (err == DB_OK) {
 		buf_printf(&member, "\n\t\"name\": \"%s\"", name);
 		insert_members(&whole, &text, &member);
@@ -397,8 +384,7 @@ static enum db_err store_name(const char *name, struct errmsg *em)
 	return err;
 }
 
-enum db_err datadir_config(struct cluster_config *config, const struct datadir_options *o, int original_dir,
-			   struct errmsg *em)
+enum db_err datadir_config(struct cluster_config *config, const struct datadir_options *o, struct errmsg *em)
 {
 	enum db_err err;
 	bool is_new_name;
@@ -412,8 +398,7 @@ enum db_err datadir_config(struct cluster_config *config, const struct datadir_o
 		config_init(config);
 		err = config_override(config, o->settings, em); /* a wrong override must not leave a cluster.json */
 		if (err == DB_OK)
-			err = o->config_path != NULL ? copy_given(config, o, original_dir, em)
-						     : create_config(config, o, em);
+			err = o->config_path != NULL ? copy_given(config, o, em) : create_config(config, o, em);
 		if (err != DB_OK)
 			return err;
 	} else if (o->joins && o->has_replicas && complete_own(config, o, em) != DB_OK) {
@@ -423,25 +408,24 @@ enum db_err datadir_config(struct cluster_config *config, const struct datadir_o
 	err = config_load_overridden(config, DATADIR_CONFIG, o->settings, em);
 	if (err != DB_OK)
 		return err;
-	if (is_zero(config->cluster_id))
+	if (!config_has_id(config))
 		return errmsg_set(em, DB_INVALID, "\"%s\" has no \"cluster\": 32 hex digits", DATADIR_CONFIG);
 	is_new_name = o->name != NULL && config->name[0] == '\0';
 	if (is_new_name)
 		config_set_name(config, o->name);
 	err = is_new_name ? config_check(config, em) : DB_OK;
 	if (err == DB_OK)
-		err = check_options(config, o, em);
+		err = check_options(config, o, NULL, em);
 	if (err != DB_OK && config_has_overrides(config))
 		errmsg_context(em, CONFIG_WITH_OVERRIDES);
 	if (err == DB_OK)
 		err = config_check_exposure(config, DATADIR_CONFIG, em);
 	if (err == DB_OK && o->config_path != NULL && !o->new_cluster && !o->joins)
-		err = compare_given(config, o, original_dir, em);
+		err = compare_given(config, o, false, em);
 	return err == DB_OK && is_new_name ? store_name(o->name, em) : err;
 }
 
-enum db_err datadir_own_config(struct cluster_config *config, const struct datadir_options *o, int original_dir,
-			       struct errmsg *em)
+enum db_err datadir_own_config(struct cluster_config *config, const struct datadir_options *o, struct errmsg *em)
 {
 	struct buf text = {0};
 	enum db_err err = DB_OK;
@@ -450,17 +434,38 @@ enum db_err datadir_own_config(struct cluster_config *config, const struct datad
 	if (access(DATADIR_CONFIG, F_OK) == 0)
 		err = config_load_overridden(config, DATADIR_CONFIG, o->settings, em);
 	else if (o->config_path != NULL)
-		err = read_given(config, &text, o, original_dir, em);
+		err = read_given(config, &text, o, em);
 	buf_fini(&text);
 	if (err == DB_OK)
 		err = take_options(config, o, em);
 	return err == DB_OK ? config_load_overridden(config, NULL, o->settings, em) : err;
 }
 
-/* Can clients on this host use a loopback address? */
-static bool has_loopback(const char *host)
+void datadir_put_ignored(struct buf *out, const struct datadir_options *o)
 {
-	return bind_is_wildcard(host) || bind_is_loopback(host);
+	struct cluster_config running, given;
+	char *token = NULL, *own = NULL;
+	struct errmsg em = {0};
+
+	if (!datadir_has_nodes() || config_load(&running, DATADIR_CONFIG, NULL) != DB_OK)
+		return; /* the host waits to join, or the file is being edited */
+	check_options(&running, o, out, &em);
+	config_init(&given);
+	if (config_load_overridden(&given, DATADIR_CONFIG, o->settings, &em) != DB_OK)
+		buf_printf(out, "\nwarning: %s", em.text);
+	else if (config_has_overrides(&given) && !config_equal(&running, &given))
+		buf_printf(out, IGNORED "stop the cluster first", "settings or a GRIZZLY_SET_ variable");
+	if (o->config_path != NULL && !o->new_cluster && !o->joins && compare_given(&given, o, true, &em) != DB_OK)
+		buf_printf(out, IGNORED "%s", "config", em.text);
+	if (o->token_file[0] != '\0' && token_load(&own, DATADIR_TOKEN, NULL) == DB_OK &&
+	    (token_load(&token, o->token_file, NULL) != DB_OK || strcmp(token, own) != 0))
+		buf_printf(out, IGNORED "the cluster has another token", "token-file");
+	if (o->joins && access(DATADIR_HOSTS_KEY, F_OK) != 0)
+		buf_printf(out, IGNORED "this host has a cluster of its own", "join, --peers or --standby");
+	if (o->new_cluster && access(DATADIR_ORIGIN, F_OK) != 0)
+		buf_printf(out, IGNORED "it applies only to an empty data directory", "restore-from");
+	free(token);
+	free(own);
 }
 
 static enum db_err replace_secret(const char *path, const char *secret, struct errmsg *em)
@@ -500,7 +505,7 @@ enum db_err datadir_token(const struct cluster_config *config, const struct data
 	enum db_err err;
 
 	if (preset != NULL && strcmp(preset, AUTH_WELL_KNOWN) == 0 && access(DATADIR_TOKEN, F_OK) != 0 &&
-	    !has_loopback(config->bind))
+	    !bind_is_wildcard(config->bind) && !bind_is_loopback(config->bind))
 		return errmsg_set(em, DB_INVALID,
 				  "GRIZZLY_TOKEN is a token that everybody knows: it works on loopback addresses only, "
 				  "and \"bind\" is %s",

@@ -6,7 +6,6 @@
 #include <limits.h>
 #include <poll.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
 #include <unistd.h>
@@ -15,7 +14,6 @@
 #include "common/base/integer.h"
 #include "common/json/json.h"
 #include "common/wire/drain_mark.h"
-#include "common/wire/link.h"
 #include "supervisor/cluster/cluster.h"
 #include "supervisor/process/launcher.h"
 #include "supervisor/process/procfs.h"
@@ -112,52 +110,35 @@ pid_t datadir_lock_holder(void)
 
 /* ---- a supervisor that starts */
 
-enum datadir_holder datadir_judge_holder(enum db_err err, const char *status, size_t len)
+enum datadir_holder datadir_judge_holder(enum db_err err, const struct json *status)
 {
-	struct json *json;
-	bool ends;
-
 	if (err != DB_OK)
 		return err == DB_TIMEOUT ? DATADIR_HOLDER_HANGS : DATADIR_HOLDER_PASSES;
-	json = json_parse(status, len, NULL);
-	ends = json_get_bool(json, "stopping");
-	json_free(json);
-	return ends ? DATADIR_HOLDER_PASSES : DATADIR_HOLDER_RUNS;
+	return json_get_bool(status, "stopping") ? DATADIR_HOLDER_PASSES : DATADIR_HOLDER_RUNS;
 }
 
-static enum datadir_holder ask_holder(void)
-{
-	struct wire_text answer = {0};
-	struct buf reply = {0};
-	char url[LINK_URL_MAX];
-	enum datadir_holder verdict;
-	enum db_err err = link_ipc_url(url, DATADIR_CONTROL, NULL);
-
-	if (err == DB_OK)
-		err = link_cli_call(url, "command", "{\"command\":\"status\"}", ASK_MS, &reply, &answer, NULL);
-	verdict = datadir_judge_holder(err, answer.text, answer.len);
-	buf_fini(&reply);
-	return verdict;
-}
-
-enum db_err datadir_claim(int *fd, pid_t *holder, struct errmsg *em)
+enum db_err datadir_claim(int *fd, struct errmsg *em)
 {
 	uint64_t begun_ms = clock_mono_ms(), heard_ms = begun_ms, now_ms;
 	enum datadir_holder verdict;
+	struct json *status;
+	pid_t holder;
 	enum db_err err;
 
-	while ((err = datadir_lock(fd, holder, em)) == DB_BUSY) {
+	while ((err = datadir_lock(fd, &holder, em)) == DB_BUSY) {
 		now_ms = clock_mono_ms();
 		if (now_ms - heard_ms >= HANG_MS || now_ms - begun_ms >= PATIENCE_MS)
 			return errmsg_set(
 			    em, DB_BUSY,
 			    "a supervisor (pid %d) has this data directory, but %s: kill -9 %d and run this "
 			    "again; the nodes go on meanwhile",
-			    (int)*holder, now_ms - heard_ms >= HANG_MS ? "does not answer" : "neither serves nor ends",
-			    (int)*holder);
-		verdict = ask_holder();
+			    (int)holder, now_ms - heard_ms >= HANG_MS ? "does not answer" : "neither serves nor ends",
+			    (int)holder);
+		err = datadir_ask(0, "{\"command\":\"status\"}", ASK_MS, &status, NULL);
+		verdict = datadir_judge_holder(err, status);
+		json_free(status);
 		if (verdict == DATADIR_HOLDER_RUNS)
-			return errmsg_set(em, DB_EXISTS, "already running, pid %d", (int)*holder);
+			return errmsg_set(em, DB_EXISTS, "already running, pid %d", (int)holder);
 		if (verdict == DATADIR_HOLDER_PASSES)
 			heard_ms = clock_mono_ms();
 		if (drain_mark_left_ms() > 0)

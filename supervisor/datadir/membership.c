@@ -2,7 +2,6 @@
 #include "supervisor/datadir/membership.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "supervisor/cluster/gather.h"
@@ -19,23 +18,11 @@ static enum db_err refuse(const struct cluster_config *config, uint64_t nodes, c
 			  strcmp(witness, DATADIR_TERM) == 0 ? " in the beginning" : "", nodes - 1);
 }
 
-/* The roster's number of nodes; 0: none is known. The start reports an unreadable roster elsewhere. */
-static unsigned roster_nodes(void)
-{
-	struct roster *r = calloc(1, sizeof(*r));
-	struct errmsg em = {0};
-	unsigned nodes = 0;
-
-	if (r != NULL && roster_load(r, DATADIR_ROSTER, &em) == DB_OK)
-		nodes = r->node_count;
-	free(r);
-	return nodes;
-}
-
 enum db_err membership_check(const struct cluster_config *config, struct coordinator *k,
 			     struct coordinator_state *stored, struct errmsg *em)
 {
 	unsigned count = config_node_count(config);
+	struct roster roster;
 	unsigned seen;
 	enum db_err err;
 
@@ -43,7 +30,8 @@ enum db_err membership_check(const struct cluster_config *config, struct coordin
 		members_init(&stored->members, config);
 	if (stored->nodes != 0)
 		return stored->nodes == count ? DB_OK : refuse(config, stored->nodes, DATADIR_TERM, em);
-	seen = roster_nodes();
+	/* The start reports an unreadable roster elsewhere. */
+	seen = roster_load(&roster, DATADIR_ROSTER, &(struct errmsg){0}) == DB_OK ? roster.node_count : 0;
 	if (seen != 0 && seen != count)
 		return refuse(config, seen, DATADIR_ROSTER, em);
 	for (seen = count; datadir_next_node(seen, "") != 0;)

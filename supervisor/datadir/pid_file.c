@@ -66,13 +66,12 @@ static bool get_bool(const struct json *object, const char *key, bool *out)
 
 static bool node_from_json(struct roster_node *n, const struct json *json)
 {
-	const char *id = json_get_string(json, "id");
 	uint64_t pid;
 
 	if (!get_number(json, "pid", &pid) || pid > INT32_MAX || !get_number(json, "start_ticks", &n->start_ticks) ||
 	    !get_number(json, "started_us", &n->started_us) || !get_number(json, "restarts", &n->restarts))
 		return false;
-	n->number = id == NULL ? 0 : seats_parse_id(id, "");
+	n->number = seats_parse_id(json_get_string_or(json, "id", ""), "");
 	n->pid = (pid_t)pid;
 	return get_bool(json, "answered", &n->answered) && get_bool(json, "master", &n->master);
 }

@@ -2,7 +2,6 @@
 #include "supervisor/datadir/recovery_mark.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <unistd.h>
 
 #include "common/archive/marks.h"
@@ -32,15 +31,13 @@ enum db_err recovery_mark_write(unsigned number, struct errmsg *em)
 enum db_err recovery_mark_read(unsigned *seat, const struct members *members, struct errmsg *em)
 {
 	struct json *json;
-	const char *id;
 	unsigned number;
 
 	if (access(RECOVERY_MARK_PATH, F_OK) != 0)
 		return errno == ENOENT ? errmsg_set(em, DB_NOTFOUND, "no recovery was ordered")
 				       : errmsg_errno(em, errno, "cannot read \"%s\"", RECOVERY_MARK_PATH);
 	json_load(&json, RECOVERY_MARK_PATH, em);
-	id = json_get_string(json, "node");
-	number = id == NULL ? 0 : seats_parse_id(id, "");
+	number = seats_parse_id(json_get_string_or(json, "node", ""), "");
 	json_free(json);
 	if (seats_find(members, number) == NULL)
 		return errmsg_set(em, DB_CORRUPT, "\"%s\" is not understood: remove it, or order the recovery again",

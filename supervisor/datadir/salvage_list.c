@@ -16,17 +16,12 @@
 #define HEADER_BYTES 4096u /* replica/salvage/salvage.h */
 #define SUFFIX       ".jsonl"
 
-static void directory_of(char out[32], unsigned number)
-{
-	snprintf(out, 32, "node%u.salvage", number);
-}
-
 uint64_t salvage_stamp(unsigned number)
 {
 	char dir[32];
 	struct stat st;
 
-	directory_of(dir, number);
+	snprintf(dir, sizeof(dir), "node%u.salvage", number);
 	return stat(dir, &st) == 0 ? (uint64_t)st.st_mtim.tv_sec * 1000000000 + (uint64_t)st.st_mtim.tv_nsec : 0;
 }
 
@@ -35,13 +30,6 @@ static uint64_t number_of(const struct json *json, const char *key)
 	int64_t v = json_get_int(json, key);
 
 	return v > 0 ? (uint64_t)v : 0;
-}
-
-static void copy_text(char *out, size_t size, const struct json *json, const char *key)
-{
-	const char *text = json_get_string(json, key);
-
-	snprintf(out, size, "%s", text == NULL ? "" : text);
 }
 
 static void read_header(struct salvage_file *f)
@@ -62,8 +50,8 @@ static void read_header(struct salvage_file *f)
 		f->readable = true;
 		f->complete = json_get_bool(json, "complete");
 		f->certain = json_get_bool(json, "certain");
-		copy_text(f->time, sizeof(f->time), json, "time");
-		copy_text(f->reason, sizeof(f->reason), json, "reason");
+		snprintf(f->time, sizeof(f->time), "%s", json_get_string_or(json, "time", ""));
+		snprintf(f->reason, sizeof(f->reason), "%s", json_get_string_or(json, "reason", ""));
 		f->first_lsn = number_of(json, "first_lsn");
 		f->last_lsn = number_of(json, "last_lsn");
 		f->schema_changes = number_of(json, "schema_changes");
@@ -93,7 +81,7 @@ enum db_err salvage_list(struct salvage_files *out, unsigned number, struct errm
 	DIR *d;
 
 	out->count = 0;
-	directory_of(dir, number);
+	snprintf(dir, sizeof(dir), "node%u.salvage", number);
 	d = opendir(dir);
 	if (d == NULL)
 		return errno == ENOENT ? DB_OK : errmsg_errno(em, errno, "cannot read \"%s\"", dir);

@@ -5,7 +5,7 @@
  *
  * The cluster core decides what is noted (CLUSTER_NOTE actions hold a struct timeline_note and its text); the daemon
  * adds what the core does not know (pids, refused configurations) and writes. Writer: the supervisor's loop thread, or
- * a command that holds the supervisor's lock. Anybody may read at any time (supervisor/commands/timeline_show.c).
+ * a command that holds the supervisor's lock. Anybody may read at any time (supervisor/commands/events.c).
  */
 #ifndef GRIZZLY_SUPERVISOR_DATADIR_TIMELINE_H
 #define GRIZZLY_SUPERVISOR_DATADIR_TIMELINE_H

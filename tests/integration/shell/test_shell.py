@@ -177,7 +177,6 @@ def a_local_cluster_is_found_and_its_state_is_explained(ctx):
 
     c = ctx.cluster(replicas=0, data_dir=os.path.join(ctx.directory, "data")).start()
     assert "node1" in supervisor("status").stdout
-    assert "--data-dir is missing" in supervisor("stop").stderr
     c.stop()
     assert 'the cluster in "data" is stopped' in fail(c, 3, "SELECT 1", cwd=ctx.directory)
     os.chmod(os.path.join(c.data_dir, "cluster.json"), 0)

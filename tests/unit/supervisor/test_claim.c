@@ -22,12 +22,16 @@
 
 static void test_what_a_holder_says_decides_whether_it_is_waited_for(void)
 {
-	static const char serves[] = "{\"stopping\": false}", ends[] = "{\"stopping\": true}";
+	struct json *serves = json_new_object(), *ends = json_new_object();
 
-	CU_ASSERT_EQUAL(datadir_judge_holder(DB_OK, serves, strlen(serves)), DATADIR_HOLDER_RUNS);
-	CU_ASSERT_EQUAL(datadir_judge_holder(DB_OK, ends, strlen(ends)), DATADIR_HOLDER_PASSES);
-	CU_ASSERT_EQUAL(datadir_judge_holder(DB_UNAVAILABLE, NULL, 0), DATADIR_HOLDER_PASSES);
-	CU_ASSERT_EQUAL(datadir_judge_holder(DB_TIMEOUT, NULL, 0), DATADIR_HOLDER_HANGS);
+	json_add_bool(serves, "stopping", false);
+	json_add_bool(ends, "stopping", true);
+	CU_ASSERT_EQUAL(datadir_judge_holder(DB_OK, serves), DATADIR_HOLDER_RUNS);
+	CU_ASSERT_EQUAL(datadir_judge_holder(DB_OK, ends), DATADIR_HOLDER_PASSES);
+	CU_ASSERT_EQUAL(datadir_judge_holder(DB_UNAVAILABLE, NULL), DATADIR_HOLDER_PASSES);
+	CU_ASSERT_EQUAL(datadir_judge_holder(DB_TIMEOUT, NULL), DATADIR_HOLDER_HANGS);
+	json_free(serves);
+	json_free(ends);
 }
 
 static void test_who_is_in_the_way_is_named_with_what_helps(void)
@@ -192,16 +196,12 @@ static void test_nodes_are_not_ended_for_an_address_that_cannot_be_bound(void)
 /* What run --config GIVEN says to a data directory that has a cluster.json. */
 static enum db_err start_with(const char *given, struct errmsg *em)
 {
-	const struct datadir_options options = {.config_path = "given.json"};
-	int here = open(".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	const struct datadir_options options = {.config_path = "given.json", .config_dir = AT_FDCWD};
 	FILE *f = fopen("given.json", "we");
 	struct cluster_config c;
-	enum db_err err;
 
-	CU_ASSERT_FATAL(f != NULL && here >= 0 && fputs(given, f) >= 0 && fclose(f) == 0);
-	err = datadir_config(&c, &options, here, em);
-	close(here);
-	return err;
+	CU_ASSERT_FATAL(f != NULL && fputs(given, f) >= 0 && fclose(f) == 0);
+	return datadir_config(&c, &options, em);
 }
 
 static void test_a_given_configuration_contradicts_the_one_in_force(void)

@@ -554,7 +554,7 @@ static void wrong_starts_say_what_is_wrong(void)
 	CU_ASSERT(strstr(s.out, "from 0 to 30") != NULL && strstr(s.out, "--help") != NULL);
 	CU_ASSERT_PTR_EQUAL(strchr(s.out, '\n'), s.out + strlen(s.out) - 1); /* one line */
 	CU_ASSERT_EQUAL(run(&s, "run", "--data-dir", s.data, "--nonsense", NULL), 2);
-	CU_ASSERT_EQUAL(run(&s, "run", NULL), 2);
+	CU_ASSERT_EQUAL(run(&s, "restore", "--from", "x", NULL), 2);
 	CU_ASSERT_EQUAL(run(&s, "dance", NULL), 2);
 	CU_ASSERT_EQUAL(run(&s, NULL), 2);
 	CU_ASSERT_EQUAL(run(&s, "--help", NULL), 0);

@@ -38,6 +38,19 @@ static void expect_refusal(const char *text, const char *part)
 
 /* ---- reading */
 
+UNIT_TEST(a_dotted_key_names_a_nested_setting)
+{
+	struct cluster_config c;
+	struct errmsg em;
+
+	UNIT_OK(parse(&c, "{\"logging.level\": \"debug\", \"logging\": {\"slow_query_ms\": 7}}", &em), &em);
+	CU_ASSERT(c.logging.level == LOG_LEVEL_DEBUG && c.logging.slow_query_ms == 7);
+	expect_refusal("{\"http.workers\": 3, \"http\": {\"workers\": 4}}", "http.workers: set twice");
+	expect_refusal("{\"http.worker\": 3}", "\"http.worker\"; did you mean \"workers\"");
+	expect_refusal("{\".replicas\": 3}", "unknown key");
+	expect_refusal("{\"tls\": {\"http.workers\": 3}}", "unknown key");
+}
+
 static void an_empty_object_means_the_defaults(void)
 {
 	struct cluster_config c, defaults;

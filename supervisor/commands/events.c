@@ -1,10 +1,10 @@
 /*
- * timeline_show.c - `grizzly-supervisor events`: prints the timeline's two files, whether or not a supervisor runs.
+ * events.c - `grizzly-supervisor events`: prints the timeline's two files, whether or not a supervisor runs.
  *
  * Lines that are no JSON object (torn by a power cut) are skipped and counted on stderr. With follow the file is
  * checked a few times a second; a new file of that name is read from its beginning.
  */
-#include "supervisor/commands/timeline_show.h"
+#include "supervisor/commands/commands.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -31,13 +31,6 @@ struct shown {
 
 /* ---- a line */
 
-static const char *string_of(const struct json *event, const char *key)
-{
-	const char *s = json_get_string(event, key);
-
-	return s == NULL ? "-" : s;
-}
-
 static void put_cell(const struct json *event, const char *key, int width)
 {
 	const struct json *v = json_get(event, key);
@@ -50,12 +43,13 @@ static void put_cell(const struct json *event, const char *key, int width)
 
 static void put_row(const struct json *event, bool hosts)
 {
-	printf("%-24s  %-17s  %-6s", string_of(event, "time"), string_of(event, "event"), string_of(event, "node"));
+	printf("%-24s  %-17s  %-6s", json_get_string_or(event, "time", "-"), json_get_string_or(event, "event", "-"),
+	       json_get_string_or(event, "node", "-"));
 	put_cell(event, "term", 5);
 	put_cell(event, "lsn", 9);
 	if (hosts)
-		printf("  %-15s", string_of(event, "host"));
-	printf("  %s\n", string_of(event, "text"));
+		printf("  %-15s", json_get_string_or(event, "host", "-"));
+	printf("  %s\n", json_get_string_or(event, "text", "-"));
 }
 
 static void show_line(struct shown *s, const char *line, size_t len)
@@ -94,11 +88,13 @@ static enum db_err read_more(struct buf *b, int fd, struct errmsg *em)
 	return DB_OK;
 }
 
-static bool same_inode(int a, int b)
+/* Also true if path is missing: the file is between two names, and the caller looks again later. */
+static bool same_file(int fd, const char *path)
 {
-	struct stat sa, sb;
+	struct stat ours, named;
 
-	return fstat(a, &sa) == 0 && fstat(b, &sb) == 0 && sa.st_dev == sb.st_dev && sa.st_ino == sb.st_ino;
+	return stat(path, &named) != 0 || fstat(fd, &ours) != 0 ||
+	       (ours.st_dev == named.st_dev && ours.st_ino == named.st_ino);
 }
 
 /* The older file, if there is one; not if it is the one that was the current a moment ago. */
@@ -109,7 +105,7 @@ static enum db_err read_old(struct buf *b, int current, struct errmsg *em)
 
 	if (fd < 0)
 		return errno == ENOENT ? DB_OK : errmsg_errno(em, errno, "cannot open \"%s\"", TIMELINE_PATH_OLD);
-	err = same_inode(fd, current) ? DB_OK : read_more(b, fd, em);
+	err = same_file(current, TIMELINE_PATH_OLD) ? DB_OK : read_more(b, fd, em);
 	close(fd);
 	if (err == DB_OK && b->len > 0 && b->data[b->len - 1] != '\n')
 		buf_puts(b, "\n");
@@ -148,15 +144,6 @@ static void show_lines(struct shown *s, struct buf *b, size_t at)
 	fflush(stdout);
 }
 
-static bool same_file(int fd)
-{
-	struct stat ours, named;
-
-	if (stat(TIMELINE_PATH, &named) != 0 || fstat(fd, &ours) != 0)
-		return true; /* between two names: look again later */
-	return ours.st_dev == named.st_dev && ours.st_ino == named.st_ino;
-}
-
 /* Until it is interrupted, or its output is closed. */
 static enum db_err follow(struct shown *s, struct buf *b, int *fd, struct errmsg *em)
 {
@@ -165,7 +152,7 @@ static enum db_err follow(struct shown *s, struct buf *b, int *fd, struct errmsg
 
 	while (err == DB_OK && !ferror(stdout)) {
 		poll(NULL, 0, FOLLOW_POLL_MS);
-		same = same_file(*fd); /* before reading, so that lines written before the exchange are not missed */
+		same = same_file(*fd, TIMELINE_PATH); /* before reading, or the last lines would be missed */
 		err = read_more(b, *fd, em);
 		show_lines(s, b, 0);
 		if (err != DB_OK || same)
@@ -179,9 +166,9 @@ static enum db_err follow(struct shown *s, struct buf *b, int *fd, struct errmsg
 	return err;
 }
 
-enum db_err timeline_show(const struct timeline_view *view, struct errmsg *em)
+static enum db_err show(const struct arguments *a, struct errmsg *em)
 {
-	struct shown s = {.json = view->json};
+	struct shown s = {.json = a->json};
 	struct buf b = {0};
 	enum db_err err;
 	int fd;
@@ -196,11 +183,11 @@ enum db_err timeline_show(const struct timeline_view *view, struct errmsg *em)
 	if (err == DB_OK && b.failed)
 		err = errmsg_set(em, DB_NOMEM, "no memory for the timeline");
 	s.hosts = b.len > 0 && memmem(b.data, b.len, HOST_KEY, strlen(HOST_KEY)) != NULL;
-	if (err == DB_OK && !view->json)
+	if (err == DB_OK && !a->json)
 		put_titles(s.hosts);
 	if (err == DB_OK)
-		show_lines(&s, &b, start_of_last(&b, view->last));
-	if (err == DB_OK && view->follow)
+		show_lines(&s, &b, start_of_last(&b, a->last));
+	if (err == DB_OK && a->follow)
 		err = follow(&s, &b, &fd, em);
 	if (s.damaged > 0)
 		fprintf(stderr, "grizzly-supervisor: %zu damaged line%s skipped\n", s.damaged,
@@ -211,4 +198,13 @@ enum db_err timeline_show(const struct timeline_view *view, struct errmsg *em)
 		close(fd);
 	buf_fini(&b);
 	return err;
+}
+
+enum exit_code command_events(const struct arguments *a)
+{
+	struct errmsg em = {0};
+
+	if (datadir_enter(a->data_dir, false, &em) != DB_OK || show(a, &em) != DB_OK)
+		return command_error(EXIT_FAILED, "%s", em.text);
+	return EXIT_OK;
 }

@@ -1,0 +1,61 @@
+"""The commands explain themselves, find their cluster, and ignore nothing in silence."""
+import os
+import pathlib
+import re
+import subprocess
+
+from support.harness import scenario
+
+
+def shell(c, line, code=0):
+    """Runs a command line beside the data directory; even root obeys the modes of files."""
+    unprivileged = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"] if os.geteuid() == 0 else []
+    done = subprocess.run([*unprivileged, "sh", "-c", line], cwd=c.ctx.directory, env=c.environment(), text=True,
+                          stdin=subprocess.DEVNULL, capture_output=True, check=False)
+    assert done.returncode == code, (done.stdout, done.stderr)
+    return done
+
+
+def single_node(ctx):
+    return ctx.cluster(replicas=0, data_dir=os.path.join(ctx.directory, "data"))
+
+
+@scenario(start=False)
+def each_command_has_its_own_help(ctx):
+    c = single_node(ctx)
+    for words, commands in [("restore --help", ["restore"]), ("help stop", ["stop"]), ("token add -h", ["token"]),
+                            ("token --help", ["token"] * 3)]:
+        assert re.findall(r"^  (\w+)", shell(c, "grizzly-supervisor " + words).stdout, re.M) == commands
+    assert "unknown command" in shell(c, "grizzly-supervisor help dance", 2).stderr
+
+
+@scenario(start=False, timeout_s=120)
+def commands_find_the_cluster_and_need_no_current_directory(ctx):
+    c = single_node(ctx).start()
+    c.ok("CREATE TABLE t(n)")
+    shell(c, "grizzly-supervisor token list && grizzly-supervisor backup --to copy.db")
+    assert "--data-dir is missing" in shell(c, "grizzly-supervisor restore --from copy.db", 2).stderr
+    shell(c, 'top=$PWD; mkdir home; cd home; chmod 0 .; grizzly-supervisor run --data-dir "$top/data" && '
+             'grizzly-supervisor restore --from "$top/copy.db" --data-dir "$top/new" && rmdir "$top/home"')
+    for closed in ("private", "public/run"):
+        line = "mkdir -pm 0 %s; grizzly-supervisor status --data-dir %s" % (closed, closed.split("/")[0])
+        assert "use sudo" in shell(c, line, 3).stderr
+        shell(c, "rmdir " + closed)
+
+
+@scenario(start=False, timeout_s=120)
+def a_running_cluster_reports_ignored_options_and_a_changed_id(ctx):
+    c = single_node(ctx).start()
+    start = os.path.join(ctx.source_dir, "scripts", "start-cluster.sh")
+    assert "warning" not in shell(c, start + " --replicas 0 --token-file data/token --config data/cluster.json").stderr
+    pathlib.Path(ctx.directory, "other").write_text('{"http.workers": 7}')
+    options = " --replicas 2 --http-port 1 --config other --settings other --token-file other --foreground"
+    said = shell(c, start + options).stderr
+    assert "add-replica" in said and all("warning: " + o in said for o in options.split() if o.startswith("--"))
+
+    config = pathlib.Path(c.data_dir, "cluster.json")
+    original = config.read_text()
+    config.write_text(re.sub(r"\b[0-9a-f]{32}\b", "7" * 32, original))
+    for command in ("reload", "restart all"):
+        assert '"cluster" has changed' in shell(c, "grizzly-supervisor " + command, 1).stderr
+    config.write_text(original)
