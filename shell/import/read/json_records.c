@@ -20,9 +20,9 @@ struct json_records {
 	struct hsearch_data columns; /* from a key to its cell */
 	struct json_reader reader;   /* of the current row; it holds the strings */
 	struct buf nested;           /* the row's arrays and objects without white space */
-	char row_opening; /* of the first row: '{' or '[' */
-	size_t keys;      /* 1: the first column has the key under which the row stands; else 0 */
-	size_t width;     /* of the current row */
+	char row_opening;            /* of the first row: '{' or '[' */
+	size_t keys;                 /* 1: the first column has the key under which the row stands; else 0 */
+	size_t width;                /* of the current row */
 };
 
 static bool is_wide_number(const char *text, size_t len)

@@ -16,7 +16,7 @@
 #define NOT_A_NUMBER                                                                                                   \
 	"is not a number; mend it, leave the row out (--skip-row), or store it as it is (--type COLUMN=ANY)"
 #define OR_AS_IT_IS "; correct it, or store it as it is with --type COLUMN=ANY"
-#define ALTERED "would be altered by the column's type; use a TEXT column, or accept that with --type COLUMN=NUMERIC"
+#define ALTERED     "would be altered by the column's type; use a TEXT column, or accept that with --type COLUMN=NUMERIC"
 
 enum column_kind column_kind_of(const char *type)
 {

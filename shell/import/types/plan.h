@@ -23,8 +23,8 @@ struct column_choice {
 struct plan_options {
 	struct column_choice choices[COLUMN_CHOICES_MAX];
 	size_t choice_count;
-	char decimal;        /* 0: find it */
-	bool alter;          /* add columns that the table lacks */
+	char decimal; /* 0: find it */
+	bool alter;   /* add columns that the table lacks */
 };
 
 struct table_column {

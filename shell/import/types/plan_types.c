@@ -5,7 +5,7 @@
 #include "common/query/functions/vector.h"
 #include "shell/import/types/plan.h"
 
-#define WORDS_PER_NUMBER_MAX 9 /* with more words it is a column of texts, and a number among them needs no note */
+#define WORDS_PER_NUMBER_MAX     9 /* with more words it is a column of texts, and a number among them needs no note */
 #define EMBEDDING_DIMENSIONS_MIN 8 /* shorter arrays are more often coordinates or colours */
 
 /* One column and what is known of it. */
