@@ -436,7 +436,7 @@ paths:
       x-role: read
       responses:
         "200":
-          description: One sample for each node and each interval in which it had requests, oldest first.
+          description: One sample for each node and each interval in which it was busy, or one a minute, oldest first.
           content:
             application/json:
               schema:
@@ -475,6 +475,46 @@ paths:
         "401": {$ref: "#/components/responses/Unauthorized"}
         default: {$ref: "#/components/responses/OtherError"}
     head: *head
+
+  /archive:
+    get:
+      operationId: getArchive
+      tags: [Monitoring]
+      summary: List the backups, and how far the archive continues each
+      x-role: read
+      responses:
+        "200":
+          description: The backups in the bucket, or else the last one that each node has sent.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [status, backups]
+                properties:
+                  status: {type: string, const: ok}
+                  log: {$ref: "#/components/schemas/ArchiveRange"}
+                  backups: {type: array, items: {$ref: "#/components/schemas/ArchiveRange"}}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        default: {$ref: "#/components/responses/OtherError"}
+
+  /partitions/{partition}/{report}:
+    parameters:
+      - {name: partition, in: path, required: true, schema: {type: integer}}
+      - {name: report, in: path, required: true, schema: {type: string}}
+    get:
+      operationId: getPartitionReport
+      tags: [Monitoring]
+      summary: Get a report from a partition of the group
+      description: Relays `/cluster`, `/status`, `/events`, `/history`, `/slow`, `/archive` or `/db/query`.
+      x-role: read
+      responses:
+        "200":
+          description: That partition's response. Its errors become REMOTE_ERROR.
+          content:
+            application/json:
+              schema: {type: object}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        default: {$ref: "#/components/responses/OtherError"}
 
   /backup:
     get:
@@ -1356,7 +1396,7 @@ components:
         outage_ms: {type: integer, description: The time since the loss of the master was detected.}
         outage_heard_ms: {type: integer, description: The time since the lost master's last heartbeat.}
     LoadSample:
-      description: The successful requests of one node in one interval, and their estimated latency percentiles.
+      description: The load of one node in one interval. Percentiles are estimates, for the successful requests.
       type: object
       required: [time, node, reads, writes, forwarded, p50_us, p99_us, quorum_p50_us, quorum_p99_us]
       properties:
@@ -1369,6 +1409,21 @@ components:
         p99_us: {type: integer, format: int64}
         quorum_p50_us: {type: integer, format: int64}
         quorum_p99_us: {type: integer, format: int64}
+        client_errors: {type: integer, description: Responses with a status of 4xx.}
+        server_errors: {type: integer, description: Responses with a status of 5xx.}
+        cpu_us: {type: integer, format: int64}
+        memory_bytes: {type: integer, format: int64}
+    ArchiveRange:
+      description: A backup or the start of the log, and the last record before a gap or the end. An unknown time is 0.
+      type: object
+      required: [lsn, time_us, to_lsn, to_time_us]
+      properties:
+        lsn: {$ref: "#/components/schemas/Lsn"}
+        time_us: {type: integer, format: int64}
+        to_lsn: {$ref: "#/components/schemas/Lsn"}
+        to_time_us: {type: integer, format: int64}
+        size_bytes: {type: integer, format: int64}
+        proved: {type: boolean}
     SlowStatement:
       type: object
       required: [time, node, kind, elapsed_us, sql, plan]

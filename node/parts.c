@@ -180,17 +180,8 @@ static enum db_err start_gateway(struct node_env *env, struct errmsg *em)
 	return err == DB_OK ? token_group_create(&env->token_group, env, em) : err;
 }
 
-static void collect_timings(void *arg, struct timings *sum)
-{
-	struct node_env *env = arg;
-
-	timings_collect(sum, &env->timings);
-	frontend_collect_timings(env->frontend, sum);
-}
-
 static enum db_err start_http(struct node_env *env, struct errmsg *em)
 {
-	const struct reports_options reports = {env->options.id, &env->slow_log, collect_timings, env, env};
 	int own_listener;
 	enum db_err err = backups_create(&env->backups, env, em);
 
@@ -198,12 +189,12 @@ static enum db_err start_http(struct node_env *env, struct errmsg *em)
 		err = archiver_create(&env->archiver, env, check_fence, em);
 	if (err == DB_OK)
 		err = token_sync_create(&env->token_sync, env, em);
-	if (err == DB_OK)
-		err = reports_create(&env->reports, &reports, em);
 	if (err == DB_OK && (env->feed_pieces = piece_cache_create()) == NULL)
 		err = errmsg_set(em, DB_NOMEM, "out of memory");
 	if (err == DB_OK)
 		err = endpoints_create_server(&env->server, env, em);
+	if (err == DB_OK)
+		err = reports_create(&env->reports, env, em);
 	if (err == DB_OK && env->endpoint_fd >= 0)
 		err = http_server_listen(env->server, env->endpoint_fd, false, &env->endpoint_listener, em);
 	return err == DB_OK ? http_server_listen(env->server, env->http_fd, true, &own_listener, em) : err;

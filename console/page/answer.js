@@ -1,12 +1,14 @@
 // answer.js - sends SQL, reads the answer with exact numbers and up to a bound, and shows its rows as a table or CSV.
-import {ApiError, request} from './api.js';
-import {counted, html, note, numberCell, table} from './dom.js';
+import {ApiError, get, request} from './api.js';
+import {counted, html, numberCell, showDialog, table} from './dom.js';
 
 const ANSWER_LENGTH_MAX = 4 << 20;
 const CELL_TEXT = /^.{0,48}/u;  // what a cell shows of its value
+const CELL_ELEMENTS = 20;  // of a vector: more than a cell shows
 const TIMEOUT_MS = 300e3;
 const SILENCE_MS = 10e3;  // a live query sends an empty line every 2 s
 const RECONNECT_MS = 500;
+const OUTCOME_TRIES = 20;
 const TEMPORARY_CODES = ['UNREACHABLE', 'NO_MASTER', 'NO_QUORUM', 'TIMEOUT', 'OVERLOADED'];
 const BROKE_OFF = {code: 'UNREACHABLE', message: 'the answer broke off'};
 
@@ -60,6 +62,20 @@ export async function runSql(body, {allowWrites, signal, timeoutMs = TIMEOUT_MS}
   return {results: [answer], ...answer};
 }
 
+// A browser repeats a request by itself when a kept connection breaks, so each write needs an id.
+export const newRequestId = () => [Date.now(), ...crypto.getRandomValues(new Uint32Array(2))].join('-');
+export const isInDoubt = error => error.outcome === 'unknown' || error.code === 'UNREACHABLE';
+
+export async function outcomeOf(requestId) {
+  for (let tries = 0; tries < OUTCOME_TRIES; tries++) {
+    await new Promise(resolve => setTimeout(resolve, 200));
+    const {state} = await get(`/writes/${requestId}`).catch(() => ({}));
+    if (!state) break;
+    if (state !== 'pending') return state === 'committed' ? 'The write was committed.' : 'Nothing was written.';
+  }
+  return `The write may still be committed; GET /writes/${requestId} will tell.`;
+}
+
 // Yields the lines of a response that never ends by itself. A host that has died closes no connection.
 async function* linesOf(response) {
   const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
@@ -101,28 +117,44 @@ export function valueText(value) {
   return `x'${Array.from(atob(value.$blob), byte => byte.charCodeAt(0).toString(16).padStart(2, '0')).join('')}'`;
 }
 
-function showWhole(text, isBlob) {
-  const dialog = html('dialog', {class: 'card', 'aria-label': 'The whole value', onclose: () => dialog.remove()},
-    html('div', {class: 'title'}, note(isBlob ? counted((text.length - 3) / 2, 'byte') : counted([...text].length, 'character')),
-      html('button', {onclick: () => dialog.close()}, 'Close')),
-    html('pre', {tabindex: 0}, text));
-  document.getElementById('page').append(dialog);
-  dialog.showModal();
+// {bits, length} for the declared type of a vector column; otherwise null.
+export function vectorType(type) {
+  const match = /^(?:F(32|64)_BLOB|FLOAT(32|64))\s*\(\s*(\d+)/i.exec(type);
+  return match && {bits: Number(match[1] ?? match[2]), length: Number(match[3])};
 }
 
-function valueCell(value, href) {
+// The first count elements, each with the fewest digits that keep it exact; undefined if the value is no such vector.
+export function vectorText(value, type, count = Infinity) {
+  const {bits, length} = vectorType(type) ?? {};
+  const bytes = bits && value?.$blob && atob(value.$blob);
+  if (!bytes || bytes.length !== length * bits / 8 + (bits === 64)) return undefined;
+  const view = new DataView(Uint8Array.from(bytes.slice(0, count * 8), byte => byte.charCodeAt(0)).buffer);
+  const shortest = x => [6, 7, 8, 9].map(digits => Number(x.toPrecision(digits))).find(y => Math.fround(y) === x) ?? x;
+  return `[${Array.from({length: Math.min(length, count)}, (_, i) =>
+    bits === 64 ? view.getFloat64(i * 8, true) : shortest(view.getFloat32(i * 4, true))).join(', ')}]`;
+}
+
+function showWhole(value, type) {
+  const vector = vectorText(value, type);
+  const text = vector ?? valueText(value);
+  showDialog(vector ? counted(vectorType(type).length, 'dimension') :
+    value.$blob ? counted((text.length - 3) / 2, 'byte') : counted([...text].length, 'character'), html('pre', {tabindex: 0}, text));
+}
+
+function valueCell(value, type, href) {
+  if (value instanceof Node) return value;
   if (value === null) return html('td', {class: 'null'}, 'NULL');
-  const text = valueText(value);
+  const text = vectorText(value, type, CELL_ELEMENTS) ?? valueText(value);
   const isBlob = value.$blob !== undefined;
   const [shown] = text.match(CELL_TEXT);
-  if (shown !== text) return html('button', {class: 'value', title: 'Show the whole value', onclick: () => showWhole(text, isBlob)}, shown, '…');
+  if (shown !== text) return html('button', {class: 'value', title: 'Show the whole value', onclick: () => showWhole(value, type)}, shown, '…');
   const content = html(href ? 'a' : 'span', {class: 'value', href}, text);
   return typeof value === 'string' || isBlob ? content : numberCell(content);
 }
 
 // link(value, column) may give an address for a cell.
-export const resultTable = (label, {columns, rows}, link) =>
-  table(label, columns, rows.map(row => row.map((value, i) => valueCell(value, value !== null && link?.(value, i)))));
+export const resultTable = (label, {columns, types, rows}, link) =>
+  table(label, columns, rows.map(row => row.map((value, i) => valueCell(value, types?.[i], value !== null && link?.(value, i)))));
 
 // The file is for a spreadsheet, which would compute a text that begins like a formula.
 function csvField(value) {

@@ -24,6 +24,6 @@ export async function request(path, {headers, ...options}) {
   throw new ApiError(await response.json().catch(() => unreachable));
 }
 
-export async function get(path) {
-  return (await request(path, {signal: AbortSignal.timeout(REPORT_TIMEOUT_MS)})).json();
+export async function get(path, timeoutMs = REPORT_TIMEOUT_MS) {
+  return (await request(path, {signal: AbortSignal.timeout(timeoutMs)})).json();
 }

@@ -11,10 +11,17 @@ function roundUp(value) {
   return [1, 2, 4, 6, 8, 10].find(factor => factor * unit >= value) * unit;
 }
 
-// A null leaves a gap; a value between two gaps shows as a dot.
+// A null leaves a gap.
 function linePath(times, values, x, y) {
   return values.map((value, i) => value === null ? '' :
-    `${(values[i - 1] ?? null) === null ? 'M' : 'L'}${x(times[i]).toFixed(1)} ${y(value).toFixed(1)}h0`).join('');
+    `${(values[i - 1] ?? null) === null ? 'M' : 'L'}${x(times[i]).toFixed(1)} ${y(value).toFixed(1)}`).join('');
+}
+
+// A value between two gaps has no line, and a narrow peak may fall between two dashes.
+function dots(times, values, x, y) {
+  const peak = values.indexOf(Math.max(...values) || NaN);
+  return values.map((value, i) => value !== null && (i === peak || (values[i - 1] ?? values[i + 1] ?? null) === null) &&
+    svg('circle', {cx: x(times[i]), cy: y(value), r: 1.5}));
 }
 
 function timeLabels(times, x) {
@@ -52,5 +59,5 @@ export function chart(title, series, {times, marks, width}) {
     html('div', {class: 'title'}, html('h2', {}, title), html('ul', {}, series.map(legendItem))),
     svg('svg', {viewBox: `0 0 ${width} ${HEIGHT}`, role: 'img', 'aria-label': `${title}, over time`},
       [0, top / 2, top].map(gridLine), timeLabels(times, x), markLines(marks, x),
-      series.map(({values}, i) => svg('path', {class: `line series${i}`, d: linePath(times, values, x, y)}))));
+      series.map(({values}, i) => svg('g', {class: `line series${i}`}, svg('path', {d: linePath(times, values, x, y)}), dots(times, values, x, y)))));
 }

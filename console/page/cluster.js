@@ -1,7 +1,8 @@
 // cluster.js - the first page: the diagnosis, a picture of the nodes, and some figures.
 import {get} from './api.js';
-import {diagnose, diagnoseFailure} from './diagnosis.js';
+import {diagnose, diagnoseFailure, diagnoseGroup} from './diagnosis.js';
 import {counted, duration, grouped, html, moment, note, size, svg, update, withCode} from './dom.js';
+import {askAll, membersOf} from './group.js';
 
 const PATIENCE_MS = 2000;
 const PARTITIONS_TIMEOUT_MS = 5000;
@@ -71,7 +72,7 @@ function picture(cluster) {
       html('div', {}, byHost && html('h2', {}, `Host ${nodes[0].host}`), nodes.map(node => nodeCard(node, cluster))))));
 }
 
-function figures(cluster, node, events) {
+function figures(cluster, node, events, partition) {
   const figure = (name, value, ...detail) =>
     html('div', {class: 'card'}, html('dt', {}, name), html('dd', {}, html('strong', {}, value), note(detail)));
   const last = events?.findLast(event => event.event === 'master-ready' && event.outage_ms !== undefined);
@@ -83,7 +84,7 @@ function figures(cluster, node, events) {
   return html('dl', {class: 'figures'},
     figure('Majority', spare < 0 ? `lacks ${counted(-spare, 'node')}` : `${spare ? counted(spare, 'node') : 'no node'} may fail`,
       `term ${cluster.term}, ${counted(cluster.failovers, 'failover')}`),
-    last ? figure('Last failover or switchover', html('a', {href: '#timeline'}, `${last.outage_ms} ms outage`),
+    last ? figure('Last failover or switchover', html('a', {href: partition ? `#timeline/${partition}` : '#timeline'}, `${last.outage_ms} ms outage`),
       `to ${last.node}, `, moment(last.time),
       last.outage_heard_ms > 0 && `\n${last.outage_heard_ms} ms from the last heartbeat`) :
       figure('Last failover', events ? 'none' : 'unknown', 'in this host’s recent events'),
@@ -92,32 +93,44 @@ function figures(cluster, node, events) {
     cluster.archive?.startsWith('s3://') && figure('Last backup',
       backupAgeS === null ? 'none known' : `${backupAgeS < 10 ? `${backupAgeS} s` : duration(backupAgeS * 1000)} ago`, cluster.archive),
     master?.sinks?.map(sink => figure(`Sink ${sink.name}`,
-      sink.lag_events === undefined ? 'no position' : `${counted(sink.lag_events, 'event')} behind`, sink.state)));
+      sink.lag_events === undefined ? 'no position' : `${counted(sink.lag_events, 'event')} behind`, sink.state, sink.error && `: ${sink.error}`)));
 }
 
-// SHOW PARTITIONS asks the other partitions, which may take seconds.
-async function partitions(own) {
+// Only SHOW PARTITIONS knows the partitions that are outdated, and the prepared transactions.
+async function partitionTable() {
   const {resultTable, runSql} = await import('./answer.js');
-  const heading = html('h2', {}, `This cluster is partition ${own}`);
-  try {
-    const {results: [result]} = await runSql({sql: 'SHOW PARTITIONS'}, {timeoutMs: PARTITIONS_TIMEOUT_MS});
-    return [heading, resultTable('Partitions', result)];
-  } catch (error) {
-    return [heading, note(`The other partitions are not known: ${error.message}`)];
-  }
+  return runSql({sql: 'SHOW PARTITIONS'}, {timeoutMs: PARTITIONS_TIMEOUT_MS})
+    .then(result => resultTable('Partitions', result), error => note(`SHOW PARTITIONS failed: ${error.message}`));
+}
+
+async function readPartition(prefix) {
+  return {cluster: await get(`${prefix}/cluster`), node: await get(`${prefix}/status`), events: (await get(`${prefix}/events`)).events};
+}
+
+function partitionSection({partition, address, cluster, node, events, error}) {
+  return html('section', {class: 'partition'},
+    html('div', {class: 'toolbar'}, html('h2', {}, `Partition ${partition}`), note(address), node?.move && note(node.move)),
+    error ? html('p', {class: 'banner bad'}, error.message) :
+      [html('div', {class: 'figures'}, cluster.nodes.map(member => nodeCard(member, cluster))), figures(cluster, node, events, partition)]);
 }
 
 export function create() {
   const verdict = html('div', {id: 'verdict', role: 'status'});
   const details = html('div');
-  const group = html('div');
-  let isAsking = false;
 
   // No picture is better than an old one in which all is well.
   function showFailure(error, node) {
     update(verdict, banner([diagnoseFailure(error, node)]));
     update(details);
-    update(group);
+  }
+
+  async function showGroup(status) {
+    const waiting = setTimeout(() => verdict.querySelector('.bad') ||
+      update(verdict, banner([{level: 'warn', text: 'Waiting for the other partitions.'}])), PATIENCE_MS);
+    const [parts, summary] = await Promise.all([askAll(status, readPartition), partitionTable()]).finally(() => clearTimeout(waiting));
+    update(verdict, banner(diagnoseGroup(parts)));
+    update(details, summary, note(`Partition ${status.partition} serves this page.`, parts.every(({node}) => node) &&
+      ` The group’s database has ${size(parts.reduce((sum, {node}) => sum + node.db_size_bytes, 0))}.`), parts.map(partitionSection));
   }
 
   async function refresh() {
@@ -128,13 +141,13 @@ export function create() {
       showFailure(cluster.reason, node.value);
       return;
     }
+    if (membersOf(node.value).length > 0) {
+      await showGroup(node.value);
+      return;
+    }
     update(verdict, banner(diagnose(cluster.value)));
     update(details, picture(cluster.value), figures(cluster.value, node.value, events.value?.events));
-    if (node.value?.partition && !isAsking) {
-      isAsking = true;
-      partitions(node.value.partition).then(content => update(group, content)).finally(() => isAsking = false);
-    }
   }
 
-  return {element: html('div', {}, verdict, details, group), refresh, intervalMs: 1000};
+  return {element: html('div', {}, verdict, details), refresh, intervalMs: 1000};
 }

@@ -4,6 +4,7 @@
 
 // During an upgrade, the endpoint can pass to a node whose status has no list.
 const OLD_NODE = {code: 'versions_differ', message: 'this node runs an older version', remedy: 'Reload this page.'};
+const OLD_PARTITION = {code: 'versions_differ', message: 'it runs an older version, which lists no problems'};
 
 const finding = (level, text, advice, detail) => ({level, text, advice, detail});
 const sentence = text => text ? `${text.replace(/^(?!node\d)./, first => first.toUpperCase())}. ` : '';
@@ -14,6 +15,16 @@ export function diagnose({master, nodes, problems = [OLD_NODE]}) {
   const [first = allIsWell, ...others] = problems.map(({code, severity, message, remedy}) =>
     finding(severity === 'critical' ? 'bad' : 'warn', `Problem (${code.replaceAll('_', ' ')}): ${message}`, remedy));
   return [master ? {...first, text: `${master} is the master. ${first.text}`} : first, ...others];
+}
+
+// The same for a group. parts: [{partition, cluster or error}].
+export function diagnoseGroup(parts) {
+  const findings = parts.flatMap(({partition, cluster, error}) => error ?
+    finding('bad', `Partition ${partition} gives no status.`, 'Run `grizzly-supervisor status` on its hosts.') :
+    diagnose({problems: [OLD_PARTITION], ...cluster, master: null}).map(found => ({...found, text: `Partition ${partition}: ${found.text}`})));
+  const problems = ['bad', 'warn'].flatMap(level => findings.filter(found => found.level === level));
+  return problems.length > 0 ? problems :
+    [finding('good', `All ${parts.flatMap(({cluster}) => cluster.nodes).length} nodes of ${parts.length} partitions are up.`)];
 }
 
 // The finding when GET /cluster failed. node is the answer to GET /status, if there was one.

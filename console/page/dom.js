@@ -49,6 +49,18 @@ export function table(label, columns, rows) {
       html('tbody', {}, rows.map(row => html('tr', {}, row.map(cell))))));
 }
 
+export function showDialog(title, ...content) {
+  const dialog = html('dialog', {class: 'card', 'aria-label': title, onclose: () => dialog.remove()},
+    html('div', {class: 'title'}, html('h2', {}, title), button('Close', () => dialog.close())), content);
+  document.querySelector('dialog')?.remove();
+  document.getElementById('page').append(dialog);
+  dialog.showModal();
+  return dialog;
+}
+
+export const button = (label, onclick, attributes) => html('button', {type: 'button', onclick, ...attributes}, label);
+export const choice = (label, options) => html('select', {'aria-label': label}, options.map(option => html('option', {}, option)));
+export const banner = (level, ...content) => html('p', {class: `banner ${level}`}, content);
 export const numberCell = text => html('td', {class: 'number'}, text);
 export const note = (...content) => html('p', {class: 'note'}, content);
 // Text in which `this` is code.

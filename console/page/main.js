@@ -1,10 +1,11 @@
 // main.js - signs in, shows the page that the address names, and refreshes it.
 //
 // A page is a module with create(...the parts of the address behind its name), which returns
-// {element, refresh, intervalMs, close}; all but the first are optional.
-import {hasToken, setToken} from './api.js';
+// {element, refresh, intervalMs, close, isPerPartition}; all but the first are optional.
+import {get, hasToken, setToken} from './api.js';
 import * as cluster from './cluster.js';
 import {setText} from './dom.js';
+import {partitionLinks} from './group.js';
 
 const byId = id => document.getElementById(id);
 const links = [...document.querySelectorAll('nav a')];
@@ -32,6 +33,7 @@ async function openPage(link, parts, ownVisit) {
   byId('page').replaceChildren(page.element);
   page.element.querySelector('[data-focus]')?.focus();
   if (page.refresh) keepFresh(page, ownVisit);
+  if (page.isPerPartition) page.element.firstChild.after(partitionLinks(link.hash, parts[0], await get('/status')) || '');
 }
 
 function show() {

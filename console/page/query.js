@@ -1,18 +1,16 @@
 // query.js - the page with the SQL editor. Its text and history are kept in sessionStorage; "allow writes" is not.
-import {resultTable, runSql, saveCsv, valueText, watchSql} from './answer.js';
-import {get} from './api.js';
-import {counted, duration, html, note, setText, visible} from './dom.js';
+import {isInDoubt, newRequestId, outcomeOf, resultTable, runSql, saveCsv, watchSql} from './answer.js';
+import {banner, button, counted, duration, html, note, setText, visible} from './dom.js';
+import {PLAN_PREFIX, explain, planSection} from './plan.js';
 import {TABLES_SQL, dangerOf, statementsOf} from './sql.js';
 
 const ROWS_MAX = 1000;
 const CELLS_MAX = 20000;
 const HISTORY_MAX = 30;
 const HISTORY_LENGTH_MAX = 50000;
-const OUTCOME_TRIES = 20;
-const PLAN_PREFIX = 'EXPLAIN QUERY PLAN ';
+const VERBS_WITHOUT_ID = ['VACUUM', 'ADD', 'REMOVE', 'START', 'STOP', 'SHOW', 'CANCEL'];
 const CLUSTER_CODES = ['REMOTE_ERROR', 'NO_QUORUM', 'TIMEOUT'];
 
-const button = (label, onclick, attributes) => html('button', {onclick, ...attributes}, label);
 const readHistory = () => JSON.parse(sessionStorage.getItem('history') ?? '[]');
 
 function remember(sql) {
@@ -20,40 +18,15 @@ function remember(sql) {
   sessionStorage.setItem('history', JSON.stringify([...new Set([sql, ...readHistory()])].slice(0, HISTORY_MAX)));
 }
 
-function resultSection({columns, rows, row_count: total, rows_affected: changed, message}, i) {
+function resultSection({columns, types, rows, row_count: total, rows_affected: changed, message}, i) {
   if (!columns?.length) return html('p', {}, message ?? `${counted(changed ?? 0, 'row')} changed.`);
-  const shown = {columns, rows: rows.slice(0, Math.min(ROWS_MAX, Math.ceil(CELLS_MAX / columns.length)))};
+  const shown = {columns, types, rows: rows.slice(0, Math.min(ROWS_MAX, Math.ceil(CELLS_MAX / columns.length)))};
   const count = counted(shown.rows.length, 'row');
   return html('div', {},
     html('div', {class: 'title'},
       note(total === shown.rows.length ? count : `The first ${count} only; grizzly export saves all of them.`),
       button('Save as CSV', () => saveCsv(shown))),
     resultTable(`Result ${i + 1}`, shown));
-}
-
-function planSection({rows}) {
-  const depths = new Map();
-  const lines = rows.map(row => row.map(valueText)).map(([id, parent, , detail]) => {
-    depths.set(id, (depths.get(parent) ?? -1) + 1);
-    return '   '.repeat(depths.get(id)) + detail;
-  });
-  return html('pre', {class: 'card'}, lines.join('\n') || 'This statement has no plan.');
-}
-
-// A browser repeats a request by itself when a kept connection breaks. The server takes no id for these statements.
-function newRequestId([first]) {
-  if (['VACUUM', 'ADD', 'REMOVE', 'START', 'STOP'].includes(first?.tokens[0])) return undefined;
-  return [Date.now(), ...crypto.getRandomValues(new Uint32Array(2))].join('-');
-}
-
-async function outcomeOf(requestId) {
-  for (let tries = 0; tries < OUTCOME_TRIES; tries++) {
-    await new Promise(resolve => setTimeout(resolve, 200));
-    const {state} = await get(`/writes/${requestId}`).catch(() => ({}));
-    if (!state) break;
-    if (state !== 'pending') return state === 'committed' ? 'The write was committed.' : 'Nothing was written.';
-  }
-  return `The write may still be committed; GET /writes/${requestId} will tell.`;
 }
 
 const lineAt = (text, index) => text.slice(index, index + 80).split('\n')[0];
@@ -160,7 +133,9 @@ class QueryPage {
       this.say('Not executed.');
       return;
     }
-    await this.send({sql, request_id: allowWrites ? newRequestId(statements) : undefined}, allowWrites, resultSection);
+    const requestId = allowWrites && !VERBS_WITHOUT_ID.includes(statements[0]?.tokens[0]) ? newRequestId() : undefined;
+    const isShow = statements.length === 1 && statements[0].tokens[0] === 'SHOW';  // it may need an admin, but never writes
+    await this.send(options => runSql({sql, request_id: requestId}, options), allowWrites || isShow, resultSection, requestId);
     if (allowWrites && statements.some(({tokens}) => ['CREATE', 'ALTER', 'DROP'].includes(tokens[0]))) this.showSchema();
   }
 
@@ -205,9 +180,8 @@ class QueryPage {
     this.say(`${error.code ?? 'Error'}: ${error.message}.`, 'banner bad');
   }
 
-  // As an entry of statements the text must be one statement, so nothing behind it runs.
   explain() {
-    this.send({statements: [{sql: PLAN_PREFIX + this.chosen.sql}]}, this.allowWrites.checked, planSection);
+    this.send(options => explain(this.chosen.sql, options), this.allowWrites.checked, planSection);
   }
 
   say(text, className = '') {
@@ -230,8 +204,7 @@ class QueryPage {
     if (this.running.signal.aborted) this.say('Cancelled.');
     else if (isLocked) this.say('Not executed: “Allow writes” is off.', 'banner bad');
     else this.say(`${error.code ?? 'Error'}: ${error.message}.`, 'banner bad');
-    if (requestId && (error.outcome === 'unknown' || error.code === 'UNREACHABLE'))
-      this.state.append(` ${await outcomeOf(requestId)}`);
+    if (requestId && isInDoubt(error)) this.state.append(` ${await outcomeOf(requestId)}`);
     else if (requestId && CLUSTER_CODES.includes(error.code)) this.state.append(' Nothing was written.');
   }
 
@@ -244,19 +217,19 @@ class QueryPage {
     this.say('Running…');
   }
 
-  async send(body, allowWrites, section) {
+  async send(ask, allowWrites, section, requestId) {
     const {chosen} = this;
     if (this.running || !chosen.sql) return;
     this.begin(chosen.sql);
     this.running = new AbortController();
     try {
-      const answer = await runSql(body, {allowWrites, signal: this.running.signal});
-      this.results.replaceChildren(...answer.results.map(section));
+      const answer = await ask({allowWrites, signal: this.running.signal});
+      this.results.replaceChildren(answer.warning ? banner('warn', answer.warning) : '', ...answer.results.map(section));
       this.say(answer.cut ? 'The answer is long; only its beginning was read.' :
         `Done in ${duration(answer.time_ms)} on ${answer.node}.`);
     } catch (error) {
-      this.showPlace(error, chosen, body.statements ? PLAN_PREFIX : '');
-      await this.sayFailure(error, allowWrites, body.request_id);
+      this.showPlace(error, chosen, section === planSection ? PLAN_PREFIX : '');
+      await this.sayFailure(error, allowWrites, requestId);
     }
     this.running = null;
     this.cancel.disabled = true;

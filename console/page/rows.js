@@ -1,11 +1,23 @@
-// rows.js - the rows of one table by page, with sorting, a filter, and foreign keys as links.
+// rows.js - the rows of one table by page, with sorting, filters, foreign keys as links, and buttons to edit.
 import {resultTable, runSql, valueText} from './answer.js';
-import {grouped, html, setText} from './dom.js';
+import {button, choice, grouped, html, note, setText} from './dom.js';
+import {editRow} from './edit.js';
 import {quoted} from './sql.js';
 
 const PAGE_ROWS = 50;
 const COUNT_TIMEOUT_MS = 10e3;
-const PLAIN_NUMBER = /^-?(0|[1-9]\d*)(\.\d*[1-9]|\.0)?$/;
+const LITERAL = /^(-?(0|[1-9]\d*)(\.\d+)?(e[-+]?\d+)?|x'([\da-f]{2})*')$/i;
+const UNARY = {'is NULL': 'IS NULL', 'is not NULL': 'IS NOT NULL', 'is empty': "= ''"};
+const OPERATORS = ['contains', 'equals', 'differs from', '<', '<=', '>', '>=', ...Object.keys(UNARY)];
+
+// The text is the parameter. A column without a type does not convert it, so a number or blob is also compared as one.
+function condition({name, type}, operator, text, parameter) {
+  const column = `t.${quoted(name)}`;
+  const value = LITERAL.test(text) && !/CHAR|CLOB|TEXT/i.test(type) ? text : parameter;
+  const equals = `${column} IN (${parameter}, ${value})`;
+  return {contains: `instr(lower(${column}), lower(${parameter})) > 0`, equals, 'differs from': `(${equals}) IS NOT 1`}[operator] ??
+    `${column} ${UNARY[operator] ?? `${operator} ${value}`}`;
+}
 
 export const tableLink = (...parts) => ['#tables', ...parts.map(encodeURIComponent)].join('/');
 
@@ -21,22 +33,50 @@ export class RowBrowser {
   total = html('span');
   previous = html('button', {onclick: () => this.turn(this.previous, () => this.starts.pop())}, 'Previous');
   next = html('button', {onclick: () => this.turn(this.next, () => this.starts.push(this.end))}, 'Next');
-  operator = html('select', {'aria-label': 'Comparison'}, html('option', {}, 'contains'), html('option', {}, 'equals'));
-  text = html('input', {id: 'filter', type: 'search', 'aria-label': 'Text to look for', oninput: () => this.text.value || this.filter()});
+  filters = html('div');
+  outcome = html('span', {role: 'status'});
 
-  // parents: a Map from a column to the [table, column] that it refers to. wanted: [column, value] to begin with, or [].
-  constructor(name, columns, parents, [column, value]) {
-    Object.assign(this, {name, columns, parents});
-    this.column = html('select', {'aria-label': 'Column'}, ['Any column', ...columns].map(label => html('option', {}, label)));
-    this.element = html('div', {}, html('div', {class: 'title'},
-      html('form', {class: 'toolbar', onsubmit: event => this.filter(event)}, this.column, this.operator, this.text, html('button', {}, 'Filter')),
+  // source: {name, columns, isTable, hasConflictClause}. parents: a Map from a column to the [table, column] that it
+  // refers to. wanted: [column, value] to begin with, or [].
+  constructor(source, parents, [column, value], onWrite) {
+    Object.assign(this, {source, parents, onWrite, keys: source.columns.filter(({isKey}) => isKey)});
+    this.element = html('div', {},
+      html('form', {class: 'toolbar', onsubmit: event => this.filter(event)}, this.filters, html('button', {}, 'Filter'),
+        button('Add filter', () => this.addFilter()[0].focus())),
+      html('div', {class: 'title'}, html('div', {class: 'toolbar'}, source.isTable && button('Add row', () => this.edit([])), this.outcome,
+        this.keys.length === 0 && note('Rows without a primary key cannot be edited here.')),
       html('div', {class: 'toolbar'}, html('span', {role: 'status'}, this.range, this.total), this.previous, this.next)), this.content);
+    const [columns, operator, text] = this.addFilter();
     if (value !== undefined) {
-      this.column.selectedIndex = columns.indexOf(column) + 1;
-      this.operator.value = 'equals';
-      this.text.value = value;
+      columns.selectedIndex = source.columns.findIndex(({name}) => name === column) + 1;
+      operator.value = 'equals';
+      text.value = value;
     }
     this.filter();
+  }
+
+  // Returns its controls.
+  addFilter() {
+    const isFirst = !this.filters.firstChild;
+    const operator = choice('Comparison', OPERATORS);
+    const text = html('input', {id: isFirst && 'filter', type: 'search', 'aria-label': 'Value', oninput: () => text.value || this.filter()});
+    const row = html('div', {class: 'toolbar', onchange: () => text.disabled = operator.value in UNARY},
+      choice('Column', ['Any column', ...this.source.columns.map(({name}) => name)]), operator, text, !isFirst && button('Remove', () => {
+        row.remove();
+        this.filter();
+      }));
+    this.filters.append(row);
+    return row.children;
+  }
+
+  edit(row) {
+    setText(this.outcome, '');
+    editRow(this.source, row, async outcome => {
+      await this.show();
+      setText(this.outcome, outcome);
+      this.count();
+      if (outcome) this.onWrite();
+    }).catch(error => setText(this.outcome, error.message));
   }
 
   // aria-disabled, unlike disabled, leaves the focus on the button.
@@ -46,14 +86,17 @@ export class RowBrowser {
     this.show();
   }
 
-  // The text is a parameter. A column without a type does not convert it, so a number is also compared as one.
   filter(event) {
-    const text = this.text.value;
-    const index = this.column.selectedIndex;
-    const tests = (index > 0 ? [this.columns[index - 1]] : this.columns).map(quoted).map(column => this.operator.value === 'equals' ?
-      `t.${column} IN (:text${PLAIN_NUMBER.test(text) ? `, ${text}` : ''})` : `instr(lower(t.${column}), lower(:text)) > 0`);
+    const {columns} = this.source;
+    const params = {};
+    const all = [...this.filters.children].flatMap(({children: [{selectedIndex: index}, {value: operator}, {value: text}]}, i) => {
+      if (!text && !UNARY[operator]) return [];
+      const tests = (index > 0 ? [columns[index - 1]] : columns).map(column => condition(column, operator, text, `:text${i}`));
+      if (tests.some(test => test.includes(`:text${i}`))) params[`text${i}`] = text;
+      return tests.length > 1 ? `1 IN (${tests})` : tests;
+    });
     event?.preventDefault();
-    this.where = text ? {sql: `WHERE ${tests.length > 1 ? `1 IN (${tests})` : tests}`, params: {text}} : {sql: ''};
+    this.where = all.length > 0 ? {sql: `WHERE ${all.join(' AND ')}`, params} : {sql: ''};
     this.starts = [0];
     this.show();
     this.count();
@@ -69,7 +112,7 @@ export class RowBrowser {
   }
 
   select(what, rest, options) {
-    return runSql({sql: `SELECT ${what} FROM ${quoted(this.name)} t ${this.where.sql} ${rest}`, params: this.where.params}, options);
+    return runSql({sql: `SELECT ${what} FROM ${quoted(this.source.name)} t ${this.where.sql} ${rest}`, params: this.where.params}, options);
   }
 
   async count() {
@@ -81,12 +124,16 @@ export class RowBrowser {
     if (!signal.aborted) setText(this.total, text);
   }
 
-  table({columns, rows}) {
+  table({rows}) {
+    const [columns, types] = ['name', 'type'].map(key => this.source.columns.map(column => column[key]));
     const head = (name, i) => html('button', {onclick: () => this.sort(i)}, name,
       this.order?.column === i && (this.order.descending ? ' ▼' : ' ▲'));
     const link = (value, i) => this.parents.has(columns[i]) && value.$blob === undefined &&
       tableLink(...this.parents.get(columns[i]), valueText(value));
-    return resultTable('Rows', {columns: columns.map(head), rows: rows.slice(0, PAGE_ROWS)}, link);
+    const action = row => html('td', {class: 'actions'}, row.includes(null, columns.length) ? note('NULL key') : button('Edit', () => this.edit(row)));
+    const hasKey = this.keys.length > 0;
+    return resultTable('Rows', {columns: [...columns.map(head), ...hasKey ? ['Actions'] : []], types,
+      rows: rows.slice(0, PAGE_ROWS).map(row => hasKey ? [...row.slice(0, columns.length), action(row)] : row)}, link);
   }
 
   async show() {
@@ -96,7 +143,8 @@ export class RowBrowser {
     const {signal} = this.loading = new AbortController();
     this.previous.ariaDisabled = this.next.ariaDisabled = true;
     try {
-      const answer = await this.select('*', `${order} LIMIT ${PAGE_ROWS + 1} OFFSET ${offset}`, {signal});
+      const what = [...this.source.columns.map(({name}) => `t.${quoted(name)}`), ...this.keys.map(({name}) => `CAST(t.${quoted(name)} AS BLOB)`)];
+      const answer = await this.select(what, `${order} LIMIT ${PAGE_ROWS + 1} OFFSET ${offset}`, {signal});
       this.end = offset + Math.min(answer.rows.length, PAGE_ROWS);
       setText(this.range, this.end > offset ? `Rows ${grouped(offset + 1)} to ${grouped(this.end)}` : 'No rows');
       this.content.replaceChildren(this.table(answer));

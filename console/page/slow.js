@@ -1,6 +1,7 @@
 // slow.js - the page with slow statements and their plans, from GET /slow.
 import {get} from './api.js';
 import {duration, html, moment, note, numberCell, table, update, withCode} from './dom.js';
+import {prefixOf} from './group.js';
 
 // One row for each SQL text, the one with the most time first.
 function rowsOf(statements) {
@@ -26,14 +27,14 @@ function explanation(thresholdMs, count) {
     '`SCAN` in a plan reads a whole table: an index may help.';
 }
 
-export function create() {
+export function create(partition) {
   const content = html('div');
 
   async function refresh() {
-    const {statements, slow_query_ms: thresholdMs} = await get('/slow');
+    const {statements, slow_query_ms: thresholdMs} = await get(`${prefixOf(partition)}/slow`);
     update(content, html('p', {}, withCode(explanation(thresholdMs, statements.length))), statements.length > 0 &&
       table('Slow statements', ['Statement and plan', 'Times', 'Total', 'Longest', 'Last'], rowsOf(statements)));
   }
 
-  return {element: html('div', {}, html('h1', {}, 'Slow statements'), content), refresh, intervalMs: 2000};
+  return {element: html('div', {}, html('h1', {}, 'Slow statements'), content), refresh, intervalMs: 2000, isPerPartition: true};
 }

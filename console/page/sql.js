@@ -2,12 +2,13 @@
 
 // Comments, quoted texts and names, words, marks. What is left open reaches to the end of the text.
 const TOKEN = /--.*|\/\*[^]*?(?:\*\/|$)|'[^']*'?|"[^"]*"?|`[^`]*`?|\[[^\]]*\]?|[\w$\u0080-\ufefe\uff00-\uffff]+|\S/g;
-const DML = ['SELECT', 'VALUES', 'INSERT', 'REPLACE', 'UPDATE', 'DELETE'];
+export const DML = ['SELECT', 'VALUES', 'INSERT', 'REPLACE', 'UPDATE', 'DELETE'];
 
 export const TABLES_SQL = `SELECT name, type = 'table' AND rootpage > 0 FROM sqlite_schema WHERE type IN ('table', 'view')
   AND name NOT GLOB 'sqlite_*' AND name NOT GLOB '_grizzly_*' AND name <> 'grizzly_import' ORDER BY name`;
 
 export const quoted = name => `"${name.replaceAll('"', '""')}"`;
+export const literal = text => `'${text.replaceAll("'", "''")}'`;
 
 const isInTrigger = tokens => /^(EXPLAIN (QUERY PLAN )?)?CREATE (TEMP\w* )?TRIGGER /.test(tokens.slice(0, 7).join(' ')) &&
   tokens.slice(-2).join(' ') !== '; END';

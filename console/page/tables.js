@@ -1,8 +1,10 @@
 // tables.js - the page that lists tables and views, and shows the rows, columns and indexes of one.
 import {resultTable, runSql, valueText} from './answer.js';
+import {get} from './api.js';
 import {grouped, html, note, setText, size, update, withCode} from './dom.js';
+import {askAll, membersOf} from './group.js';
 import {RowBrowser, tableLink} from './rows.js';
-import {TABLES_SQL, quoted} from './sql.js';
+import {TABLES_SQL, literal, quoted} from './sql.js';
 
 // Counts and sizes read whole tables, so they are bounded.
 const TABLES_COUNTED_MAX = 200;
@@ -19,22 +21,39 @@ const STRUCTURE_SQL = `
   SELECT k."from", parent.name, c.name
     FROM (SELECT * FROM pragma_foreign_key_list(:name) GROUP BY id HAVING count(*) = 1) k
     JOIN sqlite_schema parent ON parent.type = 'table' AND parent.name = k."table" COLLATE NOCASE
-    JOIN pragma_table_info(parent.name) c ON coalesce(c.name = k."to" COLLATE NOCASE, c.pk = 1)`;
-const SIZE_SQL = `SELECT sum((SELECT pgsize FROM dbstat WHERE name = s.name AND aggregate = 1))
-  FROM sqlite_schema s WHERE tbl_name = :name AND rootpage > 0`;
+    JOIN pragma_table_info(parent.name) c ON coalesce(c.name = k."to" COLLATE NOCASE, c.pk = 1);
+  SELECT name, type, dflt_value, nullif(pk, 0), nullif(hidden, 0) FROM pragma_table_xinfo(:name) WHERE hidden <> 1`;
 
-async function showSize(element, name) {
-  setText(element, await runSql({sql: SIZE_SQL, params: {name}}, {timeoutMs: FIGURE_TIMEOUT_MS}).then(
-    ({rows: [[bytes]]}) => bytes ? `${size(Number(valueText(bytes)))} with its indexes` : '', error => `Size not known: ${error.message}`));
+// dbstat covers only the partition that runs it.
+async function sizeText(name, status) {
+  const sql = `SELECT total((SELECT pgsize FROM dbstat WHERE name = s.name AND aggregate = 1))
+    FROM sqlite_schema s WHERE tbl_name = ${literal(name)} AND rootpage > 0`;
+  const parts = await askAll(status, async prefix => {
+    const {results: [{values, error}]} = await get(`${prefix}/db/query?db_timeout=${FIGURE_TIMEOUT_MS}ms&q=${encodeURIComponent(sql)}`);
+    if (error) throw new Error(error);
+    return {bytes: values[0][0]};
+  });
+  const failed = parts.find(part => part.error);
+  if (failed) return `Size not known: ${failed.error.message}`;
+  const total = parts.reduce((sum, part) => sum + part.bytes, 0);
+  const shares = parts.length > 1 ? ` (${parts.map(part => `partition ${part.partition}: ${size(part.bytes)}`).join(', ')})` : '';
+  return total ? `${size(total)} with its indexes${shares}` : '';
 }
 
-async function describe(name, wanted) {
-  const {results: [columns, indexes, definition, keys]} = await runSql({sql: STRUCTURE_SQL, params: {name}});
+async function describe(name, wanted, onWrite) {
+  const [{results: [columns, indexes, definition, keys, details]}, status] =
+    await Promise.all([runSql({sql: STRUCTURE_SQL, params: {name}}), get('/status')]);
+  const [kind, key] = status.partition && (await runSql({sql: 'SELECT kind, key FROM _grizzly_tables WHERE name = ?', params: [name]})).rows[0] || [];
   const parents = new Map(keys.rows.map(([column, ...parent]) => [column, parent]));
+  const source = {name, isTable: !/^CREATE VIEW/.test(definition.rows), hasConflictClause: /\bON\s+CONFLICT\b/i.test(definition.rows),
+    columns: details.rows.map(([column, type, fallback, isKey, isGenerated]) =>
+      ({name: column, type, fallback, isKey, isGenerated, isPartitionKey: column === key}))};
+  const placement = {partitioned: `Partitioned by ${key}`, copied: 'Copied to all partitions'}[kind] ??
+    (source.isTable && membersOf(status).length > 0 && 'In partition 1');
   const bytes = note();
-  showSize(bytes, name);
-  return html('div', {}, html('div', {class: 'toolbar'}, html('h2', {}, name), bytes),
-    new RowBrowser(name, columns.rows.map(([column]) => column), parents, wanted).element,
+  sizeText(name, status).then(text => setText(bytes, text));
+  return html('div', {}, html('div', {class: 'toolbar'}, html('h2', {}, name), placement && html('span', {}, placement), bytes),
+    new RowBrowser(source, parents, wanted, onWrite).element,
     html('h3', {}, 'Columns'), resultTable('Columns', columns),
     html('h3', {}, 'Indexes'), indexes.rows.length > 0 ? resultTable('Indexes', indexes) : note('None.'),
     html('h3', {}, 'Definition'), html('pre', {class: 'card'}, definition.rows));
@@ -45,7 +64,7 @@ async function countRows(names) {
   if (names.length === 0) return new Map();
   const counts = names.map(name => `(SELECT count(*) FROM (SELECT 1 FROM ${quoted(name)} LIMIT ${ROWS_COUNTED_MAX + 1}))`);
   const {rows: [row]} = await runSql({sql: `SELECT ${counts}`}, {timeoutMs: FIGURE_TIMEOUT_MS})
-    .catch(error => ['TIMEOUT', 'SQL_ERROR'].includes(error.code) ? {rows: [[]]} : Promise.reject(error));
+    .catch(error => ['TIMEOUT', 'SQL_ERROR', 'REMOTE_ERROR'].includes(error.code) ? {rows: [[]]} : Promise.reject(error));
   return new Map(row.map(valueText).map((count, i) => [names[i], count > ROWS_COUNTED_MAX ? `${grouped(ROWS_COUNTED_MAX)}+` : grouped(count)]));
 }
 
@@ -61,12 +80,13 @@ export function create(wanted, ...filter) {
     const chosen = names.includes(wanted) ? wanted : names[0];
     const showList = counts => update(list, names.map(name => html('a', {href: tableLink(name), 'aria-current': name === chosen && 'page'},
       html('span', {}, name), html('span', {class: 'count'}, counts.get(name)))));
+    const showCounts = async () => showList(await countRows(stored.slice(0, TABLES_COUNTED_MAX)));
     showList(new Map());
     if (wanted && document.activeElement === document.body) list.querySelector('[aria-current]')?.focus();
     detail.replaceChildren(names.length === 0 ?
       html('p', {}, withCode('There are no tables yet. Create one on the Query page, or with `grizzly import FILE`.')) :
-      await describe(chosen, chosen === wanted ? filter : []));
-    showList(await countRows(stored.slice(0, TABLES_COUNTED_MAX)));
+      await describe(chosen, chosen === wanted ? filter : [], showCounts));
+    await showCounts();
   }
 
   return {element: html('div', {}, html('h1', {}, 'Tables'), html('div', {class: 'browser'}, list, detail)), refresh};

@@ -1,6 +1,7 @@
 // timeline.js - the page with each failover's steps and all other events, from GET /events.
 import {get} from './api.js';
 import {html, moment, note, numberCell, svg, table, update} from './dom.js';
+import {prefixOf} from './group.js';
 
 const BEGINNINGS = ['master-lost', 'switchover-begin'];
 const ENDS = ['master-ready', 'switchover-failed', 'supervisor-stop'];
@@ -48,16 +49,16 @@ function otherEvents(runs) {
     events.map(event => [moment(event.time), event.event, event.node, event.text]));
 }
 
-export function create() {
+export function create(partition) {
   const changes = html('div');
   const others = html('div');
 
   async function refresh() {
-    const runs = runsOf((await get('/events')).events);
+    const runs = runsOf((await get(`${prefixOf(partition)}/events`)).events);
     const sections = runs.filter(run => run.change).reverse().map(changeSection);
     update(changes, sections.length > 0 ? sections : note('There is no failover among the recent events of this host.'));
     update(others, html('h2', {}, 'Other events'), otherEvents(runs));
   }
 
-  return {element: html('div', {}, html('h1', {}, 'Timeline'), changes, others), refresh, intervalMs: 2000};
+  return {element: html('div', {}, html('h1', {}, 'Timeline'), changes, others), refresh, intervalMs: 2000, isPerPartition: true};
 }

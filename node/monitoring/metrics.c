@@ -343,18 +343,17 @@ static void put_catch_up(struct metrics_text *m, const struct wire_catch_up *c)
 		    c->by == WIRE_CATCH_UP_LOG ? left : 0);
 }
 
-/* As top shows it: pages of 4 KiB on every machine we run on, asked all the same. */
-static void put_process(struct metrics_text *m)
+uint64_t metrics_resident_bytes(void)
 {
 	FILE *f = fopen("/proc/self/statm", "re");
-	uint64_t pages = 0;
+	uint64_t pages;
 
 	if (f == NULL)
-		return;
-	if (fscanf(f, "%*u %" SCNu64, &pages) == 1)
-		metrics_one(m, "resident_memory_bytes", "gauge", "Memory of the process.",
-			    pages * (uint64_t)sysconf(_SC_PAGESIZE));
+		return 0;
+	if (fscanf(f, "%*u %" SCNu64, &pages) != 1)
+		pages = 0;
 	fclose(f);
+	return pages * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 
 /* Whole lines of the supervisor's file; it is replaced as a whole, and may be absent. */
@@ -431,7 +430,7 @@ static void put_partition(struct metrics_text *m, const struct node_env *env, st
 
 void metrics_put(struct buf *out, const struct node_env *env, struct http_request *http)
 {
-	uint64_t feed_bytes;
+	uint64_t feed_bytes, resident_bytes = metrics_resident_bytes();
 	struct wire_node_status node;
 	struct store_status store;
 	char labels[64];
@@ -460,7 +459,8 @@ void metrics_put(struct buf *out, const struct node_env *env, struct http_reques
 	metrics_one_ms(&m, "disk_durable_age_seconds", "How long ago the disk last made something durable.",
 		       node.disk_age_ms);
 	metrics_one_ms(&m, "uptime_seconds", "Age of the process.", clock_mono_ms() - env->started_ms);
-	put_process(&m);
+	if (resident_bytes > 0)
+		metrics_one(&m, "resident_memory_bytes", "gauge", "Memory of the process.", resident_bytes);
 	put_http(&m, env->server);
 	put_tokens(&m, env->tokens);
 	put_queries(&m, env);

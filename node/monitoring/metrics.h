@@ -15,5 +15,6 @@ struct node_env;
 
 /* On the HTTP worker of the request. */
 void metrics_put(struct buf *out, const struct node_env *env, struct http_request *http);
+uint64_t metrics_resident_bytes(void); /* of this process, as top shows it; 0: unknown */
 
 #endif

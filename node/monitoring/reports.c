@@ -2,18 +2,26 @@
 #include "node/monitoring/reports.h"
 
 #include <inttypes.h>
+#include <poll.h>
 #include <stdlib.h>
-#include <sys/queue.h>
+#include <time.h>
 
 #include "common/api/problems.h"
 #include "common/base/clock.h"
 #include "common/base/container.h"
-#include "common/file/json_log.h"
 #include "common/base/log.h"
 #include "common/base/thread.h"
+#include "common/client/http_blocking.h"
+#include "common/client/remote_access.h"
+#include "common/file/json_log.h"
+#include "common/partition/catalog.h"
 #include "common/wire/link.h"
+#include "gateway/frontend.h"
+#include "node/env.h"
+#include "node/monitoring/archive_report.h"
 #include "node/monitoring/facts.h"
 #include "node/monitoring/load_sample.h"
+#include "node/monitoring/metrics.h"
 
 #define EVENTS_PATH    "log/events.jsonl"
 #define LOAD_PATH      "log/load.jsonl"
@@ -24,34 +32,54 @@
 #define HISTORY_US            UINT64_C(3600000000)
 #define ENTRIES_DEFAULT       500
 #define ENTRIES_MAX           10000
-#define WAITING_MAX           64
+#define JOBS_MAX              64
 #define SUPERVISOR_TIMEOUT_MS 1000
 #define CLUSTER_FRESH_MS      100 /* however many clients ask, the supervisor is not asked more often */
+#define IDLE_SAMPLE_US        (12 * SAMPLE_US)
+#define IDLE_CPU_US           (SAMPLE_US / 100)
+#define ARCHIVE_TIMEOUT_MS    30000
+#define RELAY_PREFIX          "/partitions/"
+#define RELAY_TIMEOUT_MS      7000 /* an endpoint without a master says why after 5 s */
+#define RELAY_PAUSE_MS        100
 
 struct job {
-	STAILQ_ENTRY(job) queued;
+	struct reports *reports;
 	struct http_task task;
 	struct http_worker *worker;
 	struct http_request *req;
-	enum db_err (*put)(struct reports *r, struct job *job);
-	size_t last; /* how many entries */
+	const struct report *report;
+	uint64_t deadline_ms;
+	size_t last;             /* how many entries */
+	struct catalog *catalog; /* set if the request is relayed, as are the following */
+	unsigned partition;
+	struct buf path;
+	char token[REMOTE_TOKEN_MAX];
 	struct buf body;
 	enum db_err err;
 	struct errmsg em;
 };
 
+struct report {
+	const char *path;
+	enum db_err (*put)(struct reports *r, struct job *job); /* NULL: it is only relayed */
+};
+
 struct reports {
-	struct reports_options options;
-	struct thread thread, sampler;
+	const struct node_env *env;
+	struct thread sampler;
 	/* The sampler's own. */
 	struct timings sampled;
+	struct http_counters sampled_http;
+	uint64_t sampled_cpu_us, recorded_us;
 	bool sampling_fails;
-	/* The thread's own. */
-	struct buf cluster; /* the supervisor's last answer; empty: there was none */
+
+	pthread_mutex_t archive_mutex; /* one job at a time reads the archive */
+	pthread_mutex_t host_mutex;    /* and one this host's files or supervisor; guards what follows */
+	struct buf cluster;            /* the supervisor's last answer; empty: there was none */
 	uint64_t cluster_ms;
 
 	pthread_mutex_t mutex; /* guards what follows */
-	STAILQ_HEAD(job_queue, job) jobs;
+	pthread_cond_t job_ended;
 	size_t job_count;
 };
 
@@ -82,6 +110,7 @@ static enum db_err put_cluster(struct reports *r, struct job *job)
 	struct wire_text answer = {0};
 	struct buf reply = {0};
 
+	pthread_mutex_lock(&r->host_mutex);
 	if (clock_mono_ms() - r->cluster_ms >= CLUSTER_FRESH_MS) {
 		buf_clear(&r->cluster);
 		if (link_cli_call(SUPERVISOR_URL, "node", "{\"command\":\"status\"}", SUPERVISOR_TIMEOUT_MS, &reply,
@@ -91,60 +120,146 @@ static enum db_err put_cluster(struct reports *r, struct job *job)
 		r->cluster_ms = clock_mono_ms();
 	}
 	buf_put(&job->body, r->cluster.data, r->cluster.len);
-	return r->cluster.len > 0 ? DB_OK
-				  : errmsg_set(&job->em, DB_UNAVAILABLE, "the supervisor of this host does not answer");
+	pthread_mutex_unlock(&r->host_mutex);
+	return job->body.len > 0 ? DB_OK
+				 : errmsg_set(&job->em, DB_UNAVAILABLE, "the supervisor of this host does not answer");
 }
 
 /* Ends the answer's object with the array of entries. */
-static enum db_err put_entries(struct job *job, const char *path, size_t count_max, uint64_t since_us)
+static enum db_err put_entries(struct reports *r, struct job *job, const char *path, size_t count_max, uint64_t since_us)
 {
-	enum db_err err = json_log_put_newest(&job->body, path, count_max, since_us, &job->em);
+	enum db_err err;
 
+	pthread_mutex_lock(&r->host_mutex);
+	err = json_log_put_newest(&job->body, path, count_max, since_us, &job->em);
+	pthread_mutex_unlock(&r->host_mutex);
 	buf_puts(&job->body, "}\n");
 	return err;
 }
 
 static enum db_err put_events(struct reports *r, struct job *job)
 {
-	(void)r;
 	buf_puts(&job->body, "{\"status\":\"ok\",\"events\":");
-	return put_entries(job, EVENTS_PATH, job->last, 0);
+	return put_entries(r, job, EVENTS_PATH, job->last, 0);
 }
 
 static enum db_err put_history(struct reports *r, struct job *job)
 {
 	uint64_t now_us = clock_wall_us();
 
-	(void)r;
 	buf_printf(&job->body,
 		   "{\"status\":\"ok\",\"now_ms\":%" PRIu64 ",\"interval_ms\":%" PRIu64 ",\"samples\":", now_us / 1000,
 		   SAMPLE_US / 1000);
-	return put_entries(job, LOAD_PATH, SIZE_MAX, now_us - HISTORY_US);
+	return put_entries(r, job, LOAD_PATH, SIZE_MAX, now_us - HISTORY_US);
 }
 
 static enum db_err put_slow(struct reports *r, struct job *job)
 {
 	buf_printf(&job->body, "{\"status\":\"ok\",\"slow_query_ms\":%" PRIu64 ",\"statements\":",
-		   (uint64_t)r->options.slow_log->threshold_us / 1000);
-	return put_entries(job, SLOW_LOG_PATH, job->last, 0);
+		   (uint64_t)r->env->slow_log.threshold_us / 1000);
+	return put_entries(r, job, SLOW_LOG_PATH, job->last, 0);
 }
+
+static bool is_cancelled(void *arg)
+{
+	const struct job *job = arg;
+
+	return job->reports->sampler.stopping || clock_mono_ms() > job->deadline_ms;
+}
+
+static enum db_err put_archive(struct reports *r, struct job *job)
+{
+	struct archive_target target = {&r->env->config, r->env->options.id, is_cancelled, .arg = job};
+	const struct timespec until = {.tv_sec = time(NULL) + ARCHIVE_TIMEOUT_MS / 1000};
+	enum db_err err = put_cluster(r, job);
+	struct json *cluster;
+
+	if (err != DB_OK)
+		return err;
+	if (pthread_mutex_timedlock(&r->archive_mutex, &until) != 0)
+		return errmsg_set(&job->em, DB_UNAVAILABLE, "the archive does not respond");
+	cluster = json_parse(job->body.data, job->body.len, NULL);
+	buf_clear(&job->body);
+	err = archive_report_put(&job->body, &target, json_get(cluster, "nodes"), &job->em);
+	pthread_mutex_unlock(&r->archive_mutex);
+	json_free(cluster);
+	return err;
+}
+
+static bool may_wait(struct http_transfer *t)
+{
+	return !is_cancelled(t->arg);
+}
+
+/* The request carries the client's token, so the other partition decides what the client may see. */
+static enum db_err relay(struct remote_access *access, struct job *job)
+{
+	struct partition_tries to = {job->partition, .addresses = job->catalog->partitions[job->partition].addresses};
+	struct http_transfer t = {.address = to.address,
+				  .path = (const char *)job->path.data,
+				  .bearer_token = job->token,
+				  .connect_timeout_ms = SUPERVISOR_TIMEOUT_MS,
+				  .response = &job->body,
+				  .response_max = 3 * JSON_LOG_BYTES_MAX,
+				  .may_wait = may_wait,
+				  .arg = job};
+	struct http_blocking client = {0};
+	char own_token[REMOTE_TOKEN_MAX];
+	struct errmsg em = {0};
+	enum db_err err;
+
+	while ((err = remote_access_partition(access, &to, own_token, &em)) == DB_OK) {
+		remote_access_tls(access, to.address, false, &t.tls);
+		if ((err = http_blocking_run(&client, &t, &em)) == DB_OK)
+			remote_access_partition_answered(access, &to);
+		if (err != DB_IO || t.sent || !remote_access_partition_failed(access, &to, clock_mono_ms()))
+			break;
+		poll(NULL, 0, RELAY_PAUSE_MS);
+	}
+	explicit_bzero(own_token, sizeof(own_token));
+	http_blocking_fini(&client);
+	if (err == DB_OK && t.status != 200) {
+		struct json *error = json_parse(job->body.data, job->body.len, NULL);
+		const char *message = json_get_string(error, "message");
+
+		err = errmsg_set(&em, DB_IO, "%s (status %ld)", message != NULL ? message : "error", t.status);
+		json_free(error);
+	}
+	return err == DB_OK ? DB_OK
+			    : errmsg_set(&job->em, DB_UNAVAILABLE, "partition %u: %s", job->partition,
+					 err == DB_CLOSED ? "no response in time" : em.text);
+}
+
+static const struct report reports[] = {
+    {"/cluster", put_cluster}, {"/events", put_events}, {"/history", put_history}, {"/slow", put_slow},
+    {"/archive", put_archive}, {"/status", NULL},       {"/db/query", NULL},
+};
 
 /* ---- the threads */
 
-/* An idle node writes nothing. */
 static void record_load(struct reports *r, uint64_t begun_wall_us)
 {
+	const struct http_counters before = r->sampled_http;
+	const uint64_t cpu_us = (uint64_t)clock() - r->sampled_cpu_us; /* POSIX fixes its unit */
+	uint64_t client_errors, server_errors;
 	struct timings now = {0};
 	struct errmsg em = {0};
 	struct load_sample sample;
 	struct json *entry;
 
-	r->options.collect_timings(r->options.arg, &now);
+	timings_collect(&now, &r->env->timings);
+	frontend_collect_timings(r->env->frontend, &now);
 	sample = load_sample_between(&r->sampled, &now);
 	r->sampled = now;
-	if (sample.reads + sample.writes + sample.forwarded == 0)
+	r->sampled_cpu_us += cpu_us;
+	http_server_get_counters(r->env->server, &r->sampled_http);
+	client_errors = r->sampled_http.replies_by_class[4] - before.replies_by_class[4];
+	server_errors = r->sampled_http.replies_by_class[5] - before.replies_by_class[5];
+	if (sample.reads + sample.writes + sample.forwarded + client_errors + server_errors == 0 &&
+	    cpu_us < IDLE_CPU_US && begun_wall_us - r->recorded_us < IDLE_SAMPLE_US)
 		return;
-	entry = json_log_entry(begun_wall_us, r->options.node_id);
+	r->recorded_us = begun_wall_us;
+	entry = json_log_entry(begun_wall_us, r->env->options.id);
 	json_add_int(entry, "reads", sample.reads);
 	json_add_int(entry, "writes", sample.writes);
 	json_add_int(entry, "forwarded", sample.forwarded);
@@ -152,43 +267,26 @@ static void record_load(struct reports *r, uint64_t begun_wall_us)
 	json_add_int(entry, "p99_us", sample.p99_us);
 	json_add_int(entry, "quorum_p50_us", sample.quorum_p50_us);
 	json_add_int(entry, "quorum_p99_us", sample.quorum_p99_us);
+	json_add_int(entry, "client_errors", client_errors);
+	json_add_int(entry, "server_errors", server_errors);
+	json_add_int(entry, "cpu_us", cpu_us);
+	json_add_int(entry, "memory_bytes", metrics_resident_bytes());
 	if (json_log_append(LOAD_PATH, NULL, entry, &em) != DB_OK && !r->sampling_fails)
 		log_warn("the load history has a gap: %s", em.text);
 	r->sampling_fails = em.err != DB_OK;
 }
 
-/* Returns NULL if no job waits. */
-static struct job *take_job(struct reports *r)
+static void run_job(void *arg)
 {
-	struct job *job;
+	struct job *job = arg;
+	struct reports *r = job->reports;
 
+	job->err = job->catalog != NULL ? relay(r->env->access, job) : job->report->put(r, job);
+	http_worker_post(job->worker, &job->task);
 	pthread_mutex_lock(&r->mutex);
-	job = STAILQ_FIRST(&r->jobs);
-	if (job != NULL) {
-		STAILQ_REMOVE_HEAD(&r->jobs, queued);
-		r->job_count--;
-	}
+	r->job_count--;
+	pthread_cond_signal(&r->job_ended);
 	pthread_mutex_unlock(&r->mutex);
-	return job;
-}
-
-static void run(void *arg)
-{
-	struct reports *r = arg;
-
-	for (;;) {
-		bool stopping = r->thread.stopping; /* read first: after it is set, enqueue() adds no job */
-		struct job *job = take_job(r);
-
-		if (job != NULL) {
-			job->err = job->put(r, job);
-			http_worker_post(job->worker, &job->task);
-		} else if (stopping) {
-			break;
-		} else {
-			thread_wait(&r->thread, THREAD_FOREVER);
-		}
-	}
 }
 
 /* Intervals go by the wall clock, so that those of all nodes begin together. */
@@ -198,7 +296,7 @@ static void run_sampler(void *arg)
 	uint64_t interval = clock_wall_us() / SAMPLE_US;
 	struct facts facts;
 
-	facts_init(&facts, r->options.env);
+	facts_init(&facts, r->env);
 	do {
 		if (clock_wall_us() / SAMPLE_US != interval) {
 			record_load(r, interval * SAMPLE_US);
@@ -212,6 +310,15 @@ static void run_sampler(void *arg)
 
 /* ---- on the HTTP workers */
 
+static void job_free(struct job *job)
+{
+	explicit_bzero(job->token, sizeof(job->token));
+	catalog_unref(job->catalog);
+	buf_fini(&job->path);
+	buf_fini(&job->body);
+	free(job);
+}
+
 static void on_done(struct http_task *task)
 {
 	struct job *job = CONTAINER_OF(task, struct job, task);
@@ -222,96 +329,111 @@ static void on_done(struct http_task *task)
 	else
 		http_reply_errorf(job->req, job->err == DB_UNAVAILABLE ? QUERY_REMOTE_ERROR : QUERY_INTERNAL, "%s",
 				  job->em.text);
-	buf_fini(&job->body);
-	free(job);
+	job_free(job);
 }
 
-static bool parse_request(struct job *job, struct http_request *req)
+/* Returns false if the path names no report, or no member of the group. */
+static bool find_report(struct job *job, const char *path, const char *options)
 {
-	const char *path = http_request_path(req), *options = http_request_options(req);
+	if (strncmp(path, RELAY_PREFIX, strlen(RELAY_PREFIX)) == 0) {
+		const struct catalog *catalog = frontend_get_catalog(job->req);
+		char *rest;
+		const unsigned long p = strtoul(path + strlen(RELAY_PREFIX), &rest, 10);
+
+		if (catalog == NULL || p < 1 || p > PARTITIONS_MAX || !partition_set_has(catalog->members, (unsigned)p))
+			return false;
+		job->catalog = catalog_ref(catalog);
+		job->partition = (unsigned)p;
+		path = rest;
+		buf_printf(&job->path, "%s%s%s%c", path, options != NULL ? "?" : "", options != NULL ? options : "", 0);
+		snprintf(job->token, sizeof(job->token), "%s", http_request_bearer(job->req));
+	}
+	for (size_t i = 0; i < sizeof(reports) / sizeof(reports[0]); i++)
+		if (strcmp(path, reports[i].path) == 0)
+			job->report = &reports[i];
+	return job->report != NULL;
+}
+
+static bool parse_last(struct job *job, const char *options)
+{
 	const size_t key_len = strlen("last=");
 	int64_t last = ENTRIES_DEFAULT;
 
 	if (options != NULL && (strncmp(options, "last=", key_len) != 0 ||
 				!json_parse_int(options + key_len, strlen(options) - key_len, &last)))
 		return false;
-	*job = (struct job){.task.run = on_done,
-			    .worker = http_request_worker(req),
-			    .req = req,
-			    .last = (size_t)last,
-			    .put = put_cluster};
-	if (strcmp(path, "/events") == 0)
-		job->put = put_events;
-	else if (strcmp(path, "/history") == 0)
-		job->put = put_history;
-	else if (strcmp(path, "/slow") == 0)
-		job->put = put_slow;
+	job->last = (size_t)last;
 	return last >= 1 && last <= ENTRIES_MAX;
 }
 
-static bool enqueue(struct reports *r, struct job *job)
+static bool start_job(struct reports *r, struct job *job)
 {
-	bool taken;
+	bool started;
 
+	job->deadline_ms = clock_mono_ms() + (job->report->put == put_archive ? ARCHIVE_TIMEOUT_MS : RELAY_TIMEOUT_MS);
 	pthread_mutex_lock(&r->mutex);
-	taken = !r->thread.stopping && r->job_count < WAITING_MAX;
-	if (taken) {
-		STAILQ_INSERT_TAIL(&r->jobs, job, queued);
-		r->job_count++;
-		thread_wake(&r->thread);
-	}
+	started = !r->sampler.stopping && r->job_count < JOBS_MAX && !job->path.failed &&
+		  thread_start(NULL, "reports", 0, run_job, job, NULL) == DB_OK;
+	r->job_count += started;
 	pthread_mutex_unlock(&r->mutex);
-	return taken;
+	return started;
 }
 
-void reports_on_request(struct reports *r, struct http_request *req)
+void reports_on_request(void *env, struct http_request *req)
 {
+	struct reports *r = ((struct node_env *)env)->reports;
 	struct job *job = malloc(sizeof(*job));
 
-	if (job == NULL)
+	if (job == NULL) {
 		http_reply_errorf(req, QUERY_INTERNAL, "out of memory");
-	else if (!parse_request(job, req))
+		return;
+	}
+	*job = (struct job){r, .task.run = on_done, .worker = http_request_worker(req), .req = req};
+	if (!find_report(job, http_request_path(req), http_request_options(req)))
+		http_reply_errorf(req, QUERY_NOT_FOUND, "no such partition or report");
+	else if (job->catalog == NULL && !parse_last(job, http_request_options(req)))
 		http_reply_errorf(req, QUERY_BAD_REQUEST, "the only option is last=N, with N from 1 to 10000");
-	else if (!enqueue(r, job))
+	else if (!start_job(r, job))
 		http_reply_errorf(req, QUERY_OVERLOADED, "too many requests for reports wait, or the node is stopping");
 	else
 		return;
-	free(job);
+	job_free(job);
 }
 
-enum db_err reports_create(struct reports **out, const struct reports_options *options, struct errmsg *em)
+enum db_err reports_create(struct reports **out, const struct node_env *env, struct errmsg *em)
 {
-	struct reports *r = calloc(1, sizeof(*r));
+	struct reports *r = *out = calloc(1, sizeof(*r));
 
-	*out = NULL;
 	if (r == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
-	r->options = *options;
-	STAILQ_INIT(&r->jobs);
+	r->env = env;
+	r->sampled_cpu_us = (uint64_t)clock();
+	pthread_mutex_init(&r->archive_mutex, NULL);
+	pthread_mutex_init(&r->host_mutex, NULL);
 	pthread_mutex_init(&r->mutex, NULL);
-	if (thread_start(&r->thread, "reports", 0, run, r, em) != DB_OK ||
-	    thread_start(&r->sampler, "sampler", 0, run_sampler, r, em) != DB_OK) {
-		reports_stop(r);
-		reports_free(r);
-		return DB_NOMEM;
-	}
-	*out = r;
-	return DB_OK;
+	pthread_cond_init(&r->job_ended, NULL);
+	return thread_start(&r->sampler, "sampler", 0, run_sampler, r, em);
 }
 
 void reports_stop(struct reports *r)
 {
 	if (r == NULL)
 		return;
-	thread_stop(&r->thread);
 	thread_stop(&r->sampler);
+	pthread_mutex_lock(&r->mutex);
+	while (r->job_count > 0)
+		pthread_cond_wait(&r->job_ended, &r->mutex);
+	pthread_mutex_unlock(&r->mutex);
 }
 
 void reports_free(struct reports *r)
 {
 	if (r == NULL)
 		return;
+	pthread_mutex_destroy(&r->archive_mutex);
+	pthread_mutex_destroy(&r->host_mutex);
 	pthread_mutex_destroy(&r->mutex);
+	pthread_cond_destroy(&r->job_ended);
 	buf_fini(&r->cluster);
 	free(r);
 }

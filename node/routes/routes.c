@@ -165,13 +165,6 @@ static void on_metrics(void *arg, struct http_request *req)
 	http_reply(req, 200, "text/plain; version=0.0.4", &body);
 }
 
-static void on_report(void *arg, struct http_request *req)
-{
-	struct node_env *env = arg;
-
-	reports_on_request(env->reports, req);
-}
-
 static enum db_err worker_start(void *arg, struct http_worker *worker, void **data, struct errmsg *em)
 {
 	struct node_env *env = arg;
@@ -227,10 +220,12 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/info", HTTP_GET, HTTP_OPEN, AUTH_NONE, libsql_on_sync_probe},
 	    {"/mcp", HTTP_POST, HTTP_TOKEN, AUTH_READ, mcp_on_message},
 	    {"/console*", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, console_on_asset},
-	    {"/cluster", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_report},
-	    {"/events", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_report},
-	    {"/history", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_report},
-	    {"/slow", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_report},
+	    {"/cluster", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, reports_on_request},
+	    {"/events", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, reports_on_request},
+	    {"/history", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, reports_on_request},
+	    {"/slow", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, reports_on_request},
+	    {"/archive", HTTP_GET, HTTP_TOKEN, AUTH_READ, reports_on_request},
+	    {"/partitions/*", HTTP_GET, HTTP_TOKEN, AUTH_READ, reports_on_request},
 	    {"/backup", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_backup},
 	    {"/backup/cut", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_backup_cut},
 	    {"/db/backup*", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_current_backup},

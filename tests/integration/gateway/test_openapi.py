@@ -117,8 +117,9 @@ def document_is_valid_and_matches_the_routes_and_responses(c):
     call(400, "/watch", "/watch?sql=VACUUM")
     call(413, "/watch", body='{"sql":"SELECT zeroblob(2000000)"}')
     call(400, "/partition", body="no step")
+    refused = {"/tokens", "/tokens/group", "/partition", "/partitions/{partition}/{report}", "/watch"}
     for path in document["paths"]:
-        if path not in ("/query", "/changes", "/watch", "/tokens", "/tokens/group", "/partition"):
+        if path not in ("/query", "/changes", *refused):
             call(200, path, path.format(request_id="order-1749", file="main.js", id="0"))
     call(200, "/ready", "/ready?version=true")
     call(200, "/status", node=replica)
@@ -127,5 +128,5 @@ def document_is_valid_and_matches_the_routes_and_responses(c):
     call(400, "/events", "/events?last=0")
     call(400, "/tokens", body="a single host shares no tokens")
     call(403, "/tokens/group", body="nor does a plain cluster")
-    assert succeeded == set(document["paths"]) - {"/tokens", "/tokens/group", "/partition", "/watch"}
+    assert succeeded == set(document["paths"]) - refused
     validate(c, samples)

@@ -1,15 +1,20 @@
 """The web console in Chromium against a real cluster, and the reports behind it."""
 import json
 import pathlib
+import re
 import subprocess
 import time
 import urllib.parse
 
 from support import browser
+from support.backups import back_up
 from support.browser import CONTROL, ENTER, ESCAPE, Browser
+from support.buckets import Archive, await_backup, insert
 from support.cluster import Skip
+from support.group import Group
 from support.harness import scenario
 from support.npm import provide_clients
+from support.s3_mock import S3Mock
 from support.tokens import metric
 
 SETTINGS = {"logging": {"slow_query_ms": 1}, "heartbeat": {"misses": 100, "stall_ms": 30000}}
@@ -32,7 +37,7 @@ def token_command(c, *words):
 @scenario(settings=SETTINGS)
 def reports_need_a_token_and_outlive_a_failover(c):
     token = token_command(c, "add", "viewer", "--role", "read")
-    for path in ("/cluster", "/events", "/history", "/slow"):
+    for path in ("/cluster", "/events", "/history", "/slow", "/archive"):
         assert c.client().request("GET", path, token=None).http == 401
         c.client("node2").request("GET", path, token=token).must()
     for options in ("last=0", "last=10001", "last=", "x"):
@@ -42,7 +47,8 @@ def reports_need_a_token_and_outlive_a_failover(c):
     slow = c.wait(lambda: [s for s in get(c, "/slow").json["statements"] if "max" in s["sql"]], 10,
                   "the slow statement")
     sample = c.wait(lambda: [s for s in get(c, "/history").json["samples"] if s["writes"]], 20, "a sample", 0.3)[0]
-    assert 0 < sample["p50_us"] <= sample["p99_us"], sample
+    assert 0 < sample["p50_us"] <= sample["p99_us"] and sample["cpu_us"] and sample["memory_bytes"], sample
+    c.wait(lambda: any(s["client_errors"] for s in get(c, "/history").json["samples"]), 20, "the errors", 0.3)
     c.kill(c.master())
     c.wait_writable()
     assert sample in get(c, "/history").json["samples"] and slow[0] in get(c, "/slow").json["statements"]
@@ -66,6 +72,41 @@ def page_is_small_and_needs_no_token(c):
     assert (answer.http, answer.headers["location"]) == (302, "/console")
     c.client().request("GET", "/", headers={"Accept": "*/*"}).must_fail(404, "NOT_FOUND")
     assert get(c, "/slow").json["slow_query_ms"] == 1000
+
+
+def seconds(time_us):
+    return "%d.%06d" % divmod(time_us, 10 ** 6)
+
+
+@scenario(start=False)
+def range_of_a_bucket_can_be_restored_after_retention(ctx):
+    key = pathlib.Path(ctx.directory, "key")
+    key.write_text("5a" * 32)
+    a = Archive(ctx, S3Mock(ctx), key_file=str(key), keep_ms=1000)
+    c = a.started()
+    first = insert(c, 1)
+    c.wait(lambda: a.back_up(c) and len(a.clusters()[0]["backups"]) == 1, 30, "the first backup to expire", 0.5)
+    last = [insert(c, n) for n in (2, 3)][-1]
+    backup, = get(c, "/archive").must()["backups"]
+    assert (backup["lsn"], backup["to_lsn"]) == (first, last), backup
+    assert a.rows("--to-time", seconds(backup["time_us"])) == [1]
+    assert a.rows("--to-time", seconds(backup["to_time_us"] - 1)) == [1, 2]
+    a.refusal("--to-time", seconds(backup["to_time_us"]))
+    key.write_text("5b" * 32)
+    get(c, "/archive").must_fail(502, "REMOTE_ERROR")
+
+
+@scenario(replicas=0, settings={"archive": {"dir": "archive", "interval_ms": 20}})
+def range_of_a_directory_ends_at_a_gap(c):
+    c.ok("CREATE TABLE t(n, v)")
+    first = insert(c, 1)
+    assert get(c, "/archive").must()["backups"] == []
+    back_up(c, c.ctx.directory + "/backup.db")
+    _, lost, last = [insert(c, n) for n in (2, 3, 4)]
+    backup, = c.wait(lambda: get(c, "/archive").json["backups"], 20, "the backup to be known")
+    assert (backup["lsn"], backup["to_lsn"]) == (first, last) and 0 < backup["time_us"] < backup["to_time_us"], backup
+    next(pathlib.Path(c.data_dir, "archive").glob("*/%020d-*.gza" % lost)).unlink()
+    assert get(c, "/archive").json["backups"][0]["to_lsn"] == lost - 1
 
 
 # ---- in the browser: the steps share one, because its start costs more than they do
@@ -125,6 +166,78 @@ def browse_tables(c, b):
     b.wait_for("two\nlines\\u202e\\x1b", "dialog")
     check_page(c, b)
     b.press("Close")
+
+
+def open_table(c, b, name):
+    b.open("http://127.0.0.1:%d/console#tables/%s" % (c.port, urllib.parse.quote(name, safe="")))
+    b.wait_for(name, ".browser h2")
+
+
+def fill(b, values):
+    """Sets the last control with each label."""
+    b.run("""for (const [label, value] of arguments[0]) {
+        const control = [...document.querySelectorAll('[aria-label]')].findLast(e => e.ariaLabel === label);
+        control.value = value;
+        for (const name of ['input', 'change']) control.dispatchEvent(new Event(name, {bubbles: true}));
+    }""", list(values.items()))
+
+
+def save_row(b, opener, values, awaited):
+    if opener:
+        b.press(opener)
+    b.element("dialog")
+    fill(b, values)
+    b.press("Save")
+    b.wait_for(awaited)
+
+
+def delete_row(b):
+    b.press("Edit")
+    b.press("Delete")
+    b.call("/alert/accept")
+    b.wait_for("The row was deleted.")
+
+
+def edit_rows(c, b):
+    def stored():
+        return c.ok("""SELECT hex(b), quote("x""?"), quote(r), hex(t), d, vector_extract(v)
+                       FROM [o'dd] ORDER BY i""")["rows"]
+
+    c.ok("""CREATE TABLE [o'dd](i INT, b, "x""?", r, t TEXT, d DEFAULT 7, g AS (d + 1), v F32_BLOB(2),
+                PRIMARY KEY(b, i) ON CONFLICT REPLACE) WITHOUT ROWID;
+            INSERT INTO [o'dd] VALUES
+                (9223372036854775806, x'00', '007', 0.1, CAST(x'ff' AS TEXT), 1, vector('[0.1,2]')),
+                (9223372036854775807, x'00', 5, 1.0, 'a' || char(13, 10), NULL, vector('[1,1]'))""")
+    other = stored()[1]
+    open_table(c, b, "o'dd")
+    b.wait_for("[0.1, 2]", "#rows")
+    save_row(b, "Edit", {"d": "1.5"}, "d must be a 64-bit integer")
+    check_page(c, b)
+    save_row(b, None, {"Type of d": "NULL", 'x"?': "008", "r": "3", "t": "", "v": "[3, 4]"}, "The row was saved.")
+    assert stored() == [["00", "'008'", "3.0", "", None, "[3,4]"], other], stored()
+    c.ok("UPDATE [o'dd] SET r = 4 WHERE r = 3")
+    b.run("document.querySelector('#rows table').className = 'old'")
+    save_row(b, "Edit", {"r": "5"}, "changed or deleted meanwhile")
+    b.element("#rows table:not(.old)")
+    b.press("Close")
+    delete_row(b)
+    save_row(b, "Edit", {"t": "b\n"}, "The row was saved.")
+    save_row(b, "Add row", {"i": "9223372036854775807", "Type of b": "blob", "b": "00", "v": "[0,1]"}, "UNIQUE")
+    save_row(b, None, {"i": "-1", 'x"?': MARKUP}, "The row was added.")
+    assert stored() == [["00", "'%s'" % MARKUP, "NULL", "", 7, "[0,1]"], other[:3] + ["620D0A"] + other[4:]], stored()
+    for column, comparison, value, rows in (("d", "is NULL", "", "Rows 1 to 1 of 1"), ("r", ">", "1.50", "No rows")):
+        b.press("Add filter")
+        fill(b, {"Column": column, "Comparison": comparison, "Value": value})
+        b.press("Filter")
+        b.wait_for(rows)
+    fill(b, {"Comparison": "<"})
+    b.press("Filter")
+    b.wait_for("9223372036854775807", "#rows")
+    check_page(c, b)
+    c.ok("CREATE TABLE bytes(k PRIMARY KEY); INSERT INTO bytes VALUES (CAST(x'80' AS TEXT)), (char(65533))")
+    open_table(c, b, "bytes")
+    delete_row(b)
+    assert c.ok("SELECT hex(k) FROM bytes")["rows"] == [["EFBFBD"]]
 
 
 def answer_question(b, sql, reply):
@@ -225,6 +338,11 @@ def lose_the_login(c, b):
     b.press("Query")
     b.type("#allow-writes", " ")
     run_sql(b, "DELETE FROM a WHERE 1", "FORBIDDEN")
+    open_table(c, b, "parent")
+    save_row(b, "Edit", {"note": "x"}, "role")
+    b.press("Close")
+    b.press("Query")
+    b.element("#sql")
     token_command(c, "revoke", "viewer")
     run_sql(b, "SELECT 'kept'", "wrong, expired or revoked")
     b.call("/refresh")
@@ -273,6 +391,45 @@ def open_without_a_master(c, b):
         })""") == ["NO_MASTER", True]
 
 
+def show_a_group(c, b):
+    a = Archive(c.ctx, S3Mock(c.ctx))
+    g = Group(c.ctx, settings={**SETTINGS, "archive": dict(a.settings)})
+    c = g[1]
+    g.ok("CREATE TABLE t(n INTEGER PRIMARY KEY, v); ALTER TABLE t PARTITION BY (n)")
+    for path in ("0/cluster", "3/cluster", "4294967298/cluster", "2/backup", "2", ""):
+        get(c, "/partitions/" + path).must_fail(404, "NOT_FOUND")
+    b.sign_in("127.0.0.1:%d" % c.port, c.token)
+    b.wait_for("127.0.0.1:%d" % g[2].node_port("node1"))
+    b.wait_for("All 2 nodes of 2 partitions are up.")
+    check_page(c, b)
+    key, other = g.keys_of(2, "t", "n", 2)
+    g.ok("INSERT INTO t VALUES (?, zeroblob(40000))", [other])
+    open_table(c, b, "t")
+    assert "Partitioned by n" in b.wait_for("(partition 1: 4 KiB, partition 2: 40 KiB)")
+    delete_row(b)
+    save_row(b, "Add row", {"n": str(key)}, "The row was added.")
+    save_row(b, "Edit", {"v": "x"}, "The row was saved.")
+    b.press("Query")
+    b.type("#sql", "SELECT count(*) FROM t WHERE v = ?")
+    b.press("Plan")
+    assert "SCAN t" in b.wait_for("split\t1,2")
+    b.press("Load")
+    b.press("Partition 2")
+    b.element(".line circle")
+    for part in (c, g[2]):
+        await_backup(part, 1)
+    insert(g[2], other)
+    b.press("Backups")
+    for end in re.findall(r"\d\S+Z", b.wait_for("Restorable: from", "#ranges h2")):
+        a.restore("--to-time", end)
+    check_page(c, b)
+    g[2].stop()
+    b.press("Refresh")
+    b.wait_for("is not known")
+    b.press("Cluster")
+    b.wait_for("Partition 2 gives no status")
+
+
 @scenario(timeout_s=500, settings=SETTINGS)
 def every_page_works_in_chromium(c):
     if not browser.is_installed():
@@ -283,6 +440,7 @@ def every_page_works_in_chromium(c):
     except Skip as reason:
         c.ctx.note("without axe-core: %s" % reason)
     with Browser(c.environment(), 30 * c.ctx.patience) as b:
-        for step in (sign_in, browse_tables, query_and_save, confirm_what_destroys, watch_a_failover,
-                     keep_a_result_live, lose_the_login, diagnose_faults, try_another_origin, open_without_a_master):
+        for step in (sign_in, browse_tables, edit_rows, query_and_save, confirm_what_destroys, watch_a_failover,
+                     keep_a_result_live, lose_the_login, diagnose_faults, try_another_origin, open_without_a_master,
+                     show_a_group):
             step(c, b)

@@ -1,0 +1,91 @@
+// activity.js - the page with SHOW QUERIES and SHOW STATEMENTS, and buttons to cancel a query and to see a plan.
+import {runSql, valueText} from './answer.js';
+import {banner, duration, grouped, html, note, numberCell, showDialog, table, update, visible} from './dom.js';
+import {explain, planSection} from './plan.js';
+import {DML, literal, statementsOf} from './sql.js';
+
+const ROWS_MAX = 200;
+const STATEMENTS_MS = 3000;
+const AS_ADMIN = {allowWrites: true, timeoutMs: 10e3};
+const FIGURES = {calls: 'Calls', total_ms: 'Total', mean_ms: 'Mean', max_ms: 'Longest', rows: 'Rows',
+  full_scan_rows: 'Rows scanned', errors: 'Errors', conflicts: 'Conflicts'};
+
+async function show(what) {
+  const {columns, rows, warning, cut} = await runSql({sql: `SHOW ${what}`}, AS_ADMIN);
+  const plain = value => value === null || typeof value === 'string' ? value : Number(valueText(value));
+  return {warning, cut, rows: rows.map(row => Object.fromEntries(row.map((value, i) => [columns[i], plain(value)]))).filter(row => !/^SHOW (QUERIES|STATEMENTS)$/.test(row.sql))};
+}
+
+// The statements of a request that have a plan.
+const plannable = sql => statementsOf(sql ?? '').flatMap(({start, tokens}, i, all) =>
+  ['WITH', ...DML].includes(tokens[0]) ? sql.slice(start, all[i + 1]?.start) : []);
+const planButton = sql => plannable(sql).length > 0 && html('button', {'data-plan': sql}, 'Plan');
+
+async function showPlan(text) {
+  const dialog = showDialog('Plan');
+  for (const sql of plannable(text)) {
+    dialog.append(html('pre', {}, sql), sql.endsWith('…') ? note('Only the beginning of this statement is kept, so it has no plan.') :
+      await explain(sql, AS_ADMIN).then(({results}) => planSection(results[0]), error => banner('bad', error.message)));
+  }
+}
+
+function listing(label, {warning, cut}, heads, rows, cells) {
+  return [html('h2', {}, label), html('div', {}, warning && banner('warn', `Incomplete: ${warning}.`)),
+    rows.length > 0 ? table(label, [...heads, 'Actions'], rows.slice(0, ROWS_MAX).map(cells)) : note('None.'),
+    rows.length > ROWS_MAX && note(`The first ${ROWS_MAX} of ${grouped(rows.length)}${cut ? ' or more' : ''}.`)];
+}
+
+function queryList(answer) {
+  const blockers = new Set(answer.rows.map(row => row.blocked_by));
+  return listing('Running queries and open transactions', answer, ['Statement', 'State', 'Elapsed', 'Node', 'Token'],
+    answer.rows.filter(row => row.id), row => [
+      [html('code', {}, row.sql), note(row.id)],
+      [row.state, blockers.has(row.id) && note(html('mark', {}, 'blocks others')), row.blocked_by && note(`blocked by ${row.blocked_by}`)],
+      numberCell(duration(row.elapsed_ms)), [row.node, row.partition && note(`partition ${row.partition}`)], row.token,
+      html('td', {class: 'actions'}, html('button', {'data-cancel': row.id, 'data-sql': row.sql ?? ''}, 'Cancel'), planButton(row.sql)),
+    ]);
+}
+
+function statementList(answer, order) {
+  const heads = Object.entries(FIGURES).map(([key, name]) => html('button', {'data-sort': key}, name, key === order && ' ▼'));
+  const rows = answer.rows.filter(row => row.calls > 0).map(row => ({...row, mean_ms: row.total_ms / row.calls}));
+  return listing('Statements', answer, ['Statement', ...heads], rows.sort((a, b) => b[order] - a[order]), row => [
+    html('code', {}, row.sql), ...Object.keys(FIGURES).map(key => numberCell((key.endsWith('_ms') ? duration : grouped)(row[key]))),
+    html('td', {class: 'actions'}, planButton(row.sql)),
+  ]);
+}
+
+export function create() {
+  const outcome = html('div', {role: 'status'});
+  const queries = html('div', {id: 'queries'});
+  const statements = html('div', {id: 'statements'});
+  let order = 'total_ms', totals, totalsDue = 0;
+
+  // Rows move as queries end, so the question shows which one was hit.
+  async function onclick({target: {dataset: {plan, sort, cancel, sql}}}) {
+    if (plan) showPlan(plan);
+    if (sort) update(statements, statementList(totals, order = sort));
+    if (cancel && confirm(visible(`Cancel this query and undo its changes?\n\n${sql}`))) {
+      update(outcome, await runSql({sql: `CANCEL QUERY ${literal(cancel)}`}, AS_ADMIN).then(
+        ({message}) => banner('good', message), error => banner('bad', `${error.code}: ${error.message}`)));
+    }
+  }
+
+  async function refresh() {
+    try {
+      update(queries, queryList(await show('QUERIES')));
+    } catch (error) {
+      if (error.code !== 'FORBIDDEN') throw error;
+      update(queries, banner('warn', 'This page needs a token with the role admin.'));
+      page.intervalMs = undefined;
+      return;
+    }
+    if (performance.now() < totalsDue) return;
+    update(statements, statementList(totals = await show('STATEMENTS'), order),
+      note('Sums of all nodes since each one started. “Rows scanned” counts full scans, which an index may avoid.'));
+    totalsDue = performance.now() + STATEMENTS_MS;
+  }
+
+  const page = {element: html('div', {onclick}, html('h1', {}, 'Activity'), outcome, queries, statements), refresh, intervalMs: 1000};
+  return page;
+}

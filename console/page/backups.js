@@ -1,0 +1,82 @@
+// backups.js - the page with the backups and the times that can be restored, from GET /archive.
+import {get} from './api.js';
+import {banner, button, grouped, html, note, numberCell, size, table, update, withCode} from './dom.js';
+import {askAll} from './group.js';
+
+const ARCHIVE_TIMEOUT_MS = 35e3;
+
+const isBucket = ({cluster}) => cluster.archive?.startsWith('s3://');
+const time = us => us ? html('time', {}, new Date(us / 1000).toISOString().replace('Z', `${String(us).slice(-3)}Z`)) : 'unknown';
+// --to-time needs a record after its time.
+const span = ([from, to]) => from < to ? ['from ', time(from), ' to ', time(to - 1)] : ['the state of ', time(from)];
+
+// [[from, to]] in microseconds. In a bucket, a log that begins with the first record needs no backup.
+function rangesOf(part) {
+  const starts = [...isBucket(part) && part.log?.lsn === 0 ? [part.log] : [], ...part.backups].filter(start => start.time_us);
+  return starts.filter((start, i) => start.to_lsn !== starts[i - 1]?.to_lsn).map(start => [start.time_us, start.to_time_us]);
+}
+
+// The times that all partitions have. One that has archived all its writes does not limit the end.
+function commonRanges(parts) {
+  const end = Math.max(...parts.flatMap(rangesOf).flat());
+  return parts.map(part => {
+    const isComplete = part.cluster.master && part.cluster.nodes.every(node => node.committed_lsn <= part.backups.at(-1)?.to_lsn);
+    return rangesOf(part).map(([from, to], i, all) => [from, isComplete && i === all.length - 1 ? end : to]);
+  }).reduce((common, ranges) => common.flatMap(a => ranges.map(b => [Math.max(a[0], b[0]), Math.min(a[1], b[1])])).filter(([from, to]) => from <= to));
+}
+
+function summary(parts) {
+  if (parts.some(part => part.error)) return banner('bad', 'The range that can be restored is not known.');
+  const [{cluster: {archive, nodes}}] = parts;
+  if (parts.length > 1 && !parts.every(part => isBucket(part) && !part.cluster.problems?.some(({code}) => code === 'partition_unarchived'))) {
+    const last = Math.max(...nodes.map(node => node.group_backup_us ?? 0));
+    return banner('warn', withCode('Unless all partitions archive below one `archive.url`, the group can be restored only to a `backup --all-partitions`. '),
+      last ? ['The last one was sent at ', time(last), '.'] : 'None is known.');
+  }
+  if (!archive) return banner('warn', withCode('There is no archive, so only backup files can be restored. Set `archive.url` or `archive.dir` to restore to any time.'));
+  const ranges = commonRanges(parts);
+  if (ranges.length === 0) return banner('bad', withCode(`The archive continues no known backup yet. To take one, run \`grizzly-supervisor ${isBucket(parts[0]) ? 'archive ' : ''}backup\`.`));
+  return html('div', {class: `banner ${ranges.length > 1 || parts.some(part => warningsOf(part).length > 0) ? 'warn' : 'good'}`, id: 'ranges'},
+    ranges.map(range => html('h2', {}, 'Restorable: ', span(range))),
+    html('code', {}, `grizzly-supervisor restore --from ${isBucket(parts[0]) ? archive : `FILE --archive ${archive}`} --to-time TIME --data-dir NEW`),
+    note(withCode('With `--to-end` instead, the last archived write is included.')));
+}
+
+function warningsOf({cluster, backups, archivedLsn}) {
+  const end = backups.at(-1)?.to_lsn;
+  return [...(cluster.problems ?? []).filter(({code}) => /archive|backup/.test(code)).map(({message}) => message),
+    ...end < archivedLsn ? [`The archive lacks the log after LSN ${grouped(end)}. Take a new backup.`] : []];
+}
+
+function section(part) {
+  const {partition, cluster, backups, log, error} = part;
+  const title = partition ? `Backups of partition ${partition}` : 'Known backups';
+  const cells = backup => [time(backup.time_us), numberCell(grouped(backup.lsn)), time(backup.to_time_us),
+    ...isBucket(part) ? [numberCell(size(backup.size_bytes)), backup.proved ? 'yes' : 'no'] : []];
+  return [html('h2', {}, title), error ? banner('bad', error.message) : [
+    warningsOf(part).map(text => banner('warn', text)),
+    backups.length === 0 ? note('None.') :
+      table(title, ['Last write', 'LSN', 'Log continues to', ...isBucket(part) ? ['Size', 'Verified'] : []], backups.map(cells).reverse()),
+    note(isBucket(part) ? cluster.archive : ['Only the last backup from each node is known, and you must still have its file.',
+      log && [' The archive also continues any backup ', span([log.time_us, log.to_time_us]), '.']]),
+  ]];
+}
+
+async function read(prefix) {
+  const [cluster, {archive}] = [await get(`${prefix}/cluster`), await get(`${prefix}/status`)];
+  const {log, backups} = await get(`${prefix}/archive`, ARCHIVE_TIMEOUT_MS);
+  return {cluster, log, backups: backups.sort((a, b) => a.lsn - b.lsn), archivedLsn: archive?.archived_lsn};
+}
+
+// A bucket charges for listings, so the page does not refresh itself.
+export function create() {
+  const content = html('div');
+
+  async function refresh() {
+    update(content, note('Reading the archive…'));
+    const parts = await get('/status').then(status => askAll(status, read), error => [{error}]);
+    update(content, summary(parts), parts.map(section));
+  }
+
+  return {element: html('div', {}, html('div', {class: 'title'}, html('h1', {}, 'Backups'), button('Refresh', refresh)), content), refresh};
+}

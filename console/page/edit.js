@@ -1,0 +1,142 @@
+// edit.js - the dialog that adds a row, or changes or deletes one by its primary key. Values are always parameters.
+import {isInDoubt, newRequestId, outcomeOf, runSql, valueText, vectorText, vectorType} from './answer.js';
+import {banner, button, choice, html, note, showDialog, update} from './dom.js';
+import {quoted} from './sql.js';
+
+const REAL = /^[-+]?((\d+\.?\d*|\.\d+)(e[-+]?\d+)?|Inf)$/i;
+const AFFINITIES = [[/INT/i, 'integer'], [/CHAR|CLOB|TEXT/i, 'text'], [/BLOB/i, 'blob'], [/REAL|FLOA|DOUB/i, 'real'], [/^/, 'text']];
+
+// Each returns the parameter for a text, or false.
+const PARSERS = {
+  text: text => text,
+  integer: text => /^[-+]?\d+$/.test(text) && BigInt.asIntN(64, BigInt(text)) === BigInt(text) && {$int: String(BigInt(text))},
+  real(text) {
+    const number = Number(text);
+    if (!REAL.test(text)) return false;
+    if (!Number.isFinite(number)) return /f$/i.test(text) && {$real: text[0] === '-' ? '-inf' : 'inf'};
+    return JSON.rawJSON?.(number.toExponential()) ?? number;
+  },
+  blob(text) {
+    const hex = text.replace(/^x'(.*)'$/i, '$1');
+    return !/[^\da-f]/i.test(hex) && hex.length % 2 === 0 && {$blob: btoa(hex.replace(/../g, pair => String.fromCharCode(parseInt(pair, 16))))};
+  },
+  vector: (text, type) => text.split(',').length === vectorType(type).length && text,
+  NULL: () => null,
+};
+const EXPECTED = {integer: 'a 64-bit integer', real: 'a number', blob: 'pairs of hex digits', vector: 'a vector of the column’s length'};
+
+function kindOf(value) {
+  if (value === null) return 'NULL';
+  if (typeof value === 'string') return 'text';
+  if (value.$blob !== undefined) return 'blob';
+  return /^-?\d+$/.test(valueText(value)) ? 'integer' : 'real';
+}
+
+// The server sends U+FFFD for bytes that are not UTF-8, so such a text is compared by its bytes.
+const isInexact = value => typeof value === 'string' && value.includes('\ufffd');
+
+class Field {
+  // value is undefined in a new row.
+  constructor(column, value, bytes) {
+    const {name, type, fallback, isKey, isGenerated, isPartitionKey} = column;
+    const vector = vectorText(value, type);
+    const isNew = value === undefined;
+    const usual = vectorType(type) ? 'vector' : AFFINITIES.find(([pattern]) => pattern.test(type))[1];
+    const kind = choice(`Type of ${name}`, [...Object.keys(PARSERS).filter(key => key !== 'vector' || key === usual), ...isNew ? ['default'] : []]);
+    const input = html('textarea', {rows: 1, spellcheck: 'false', autocapitalize: 'off', 'aria-label': name});
+    const hasNoText = () => ['NULL', 'default'].includes(kind.value);
+    kind.value = isNew ? 'default' : vector ? 'vector' : kindOf(value);
+    input.value = hasNoText() ? '' : vector ?? valueText(value);
+    input.disabled = kind.disabled = isGenerated || (isPartitionKey && !isNew);
+    kind.onchange = () => {
+      if (hasNoText()) input.value = '';
+      input.placeholder = {NULL: 'NULL', default: fallback ?? '', text: 'empty text'}[kind.value] ?? EXPECTED[kind.value];
+    };
+    input.oninput = () => {
+      if (hasNoText()) kind.value = usual;
+      kind.onchange();
+    };
+    kind.onchange();
+    Object.assign(this, {column, value, bytes, kind, input, name: quoted(name), initial: [kind.value, input.value]});
+    this.elements = [html('div', {}, name, note([type, isKey && 'primary key', isPartitionKey && 'partition key', isGenerated && 'generated']
+      .filter(Boolean).join(', '))), kind, input];
+  }
+
+  get isChanged() {
+    return this.kind.value !== this.initial[0] || this.input.value !== this.initial[1];
+  }
+
+  // These two return SQL. A textarea turns every line end into LF, so the value's own is put back.
+  newValue(bind) {
+    const {kind: {value: kind}, input: {value: text}, column: {name, type}} = this;
+    const param = PARSERS[kind](kind === 'text' ? text.replaceAll('\n', /\r\n?|\n/.exec(this.value)?.[0] ?? '\n') : text.trim(), type);
+    if (param === false) throw new Error(`${name} must be ${EXPECTED[kind]}, or have another type`);
+    return kind === 'vector' ? `vector${vectorType(type).bits}(${bind(param)})` : bind(param);
+  }
+
+  oldValue(bind) {
+    const {value} = this;
+    if (isInexact(value)) return `CAST(${bind(this.bytes)} AS TEXT)`;
+    return bind(value?.$number ? PARSERS[kindOf(value)](value.$number) : value);
+  }
+}
+
+// build(bind) returns the SQL; bind(value) returns a placeholder.
+function statement(build) {
+  const params = [];
+  return {sql: build(value => params.push(value) && '?'), params};
+}
+
+// table: {name, columns, hasConflictClause}. row has the values and then the bytes of the keys, or is [] for a new row.
+export async function editRow({name, columns, hasConflictClause}, row, onEnd) {
+  const keyBytes = row.slice(columns.length);
+  const fields = columns.map((column, i) => new Field(column, row[i], column.isKey ? keyBytes.shift() : null));
+  const keys = fields.filter(field => field.column.isKey);
+  const [target, policy] = [quoted(name), hasConflictClause ? ' OR ABORT' : ''];  // REPLACE would delete another row
+  const isNew = row.length === 0;
+  const problem = html('div', {role: 'alert'});
+  let isBusy = false;
+
+  // Matches the row only while the guarded fields have the values that the user saw.
+  const where = (guarded, bind) => [...keys.map(key => `${key.name} = ${key.oldValue(bind)}`),
+    ...[...new Set([...keys, ...guarded])].map(field => `${field.name} IS ${field.oldValue(bind)} COLLATE BINARY`)].join(' AND ');
+
+  async function write(done, build) {
+    const requestId = newRequestId();
+    if (isBusy) return;
+    isBusy = true;
+    update(problem, note('Writing…'));
+    try {
+      const {rows_affected: count} = await runSql({...statement(build), request_id: requestId}, {allowWrites: true});
+      if (!count) throw new Error(isNew ? 'A trigger has skipped the row' : 'Not written: the row was changed or deleted meanwhile, or a trigger has skipped it');
+      dialog.close();
+      onEnd(done);
+    } catch (error) {
+      update(problem, banner('bad', `${error.message}. `, isInDoubt(error) && await outcomeOf(requestId)));
+      onEnd(dialog.open ? '' : problem.textContent);
+    }
+    isBusy = false;
+  }
+
+  function save() {
+    const changed = fields.filter(field => field.isChanged);
+    if (isNew) {
+      write('The row was added.', bind => `INSERT${policy} INTO ${target} ${changed.length === 0 ? 'DEFAULT VALUES' :
+        `(${changed.map(field => field.name)}) VALUES (${changed.map(field => field.newValue(bind))})`}`);
+    } else if (changed.length > 0) {
+      write('The row was saved.', bind =>
+        `UPDATE${policy} ${target} SET ${changed.map(field => `${field.name} = ${field.newValue(bind)}`)} WHERE ${where(changed, bind)}`);
+    } else dialog.close();
+  }
+
+  const remove = () => confirm('Delete this row?') &&
+    write('The row was deleted.', bind => `DELETE FROM ${target} WHERE ${where(fields.filter(field => !field.column.isGenerated), bind)}`);
+
+  for (const field of fields.filter(({value, bytes}) => isInexact(value) && !bytes)) {
+    const {rows: [now]} = await runSql(statement(bind => `SELECT ${field.name}, CAST(${field.name} AS BLOB) FROM ${target} WHERE ${where([], bind)}`));
+    field.bytes = now?.[0] === field.value ? now[1] : field.value;
+  }
+  const dialog = showDialog(`${isNew ? 'New row' : 'Row'} of ${name}`, html('div', {class: 'fields'}, fields.map(field => field.elements)), problem,
+    html('div', {class: 'title'}, button('Save', save, {class: 'primary'}), !isNew && button('Delete', remove)));
+  dialog.querySelector('textarea:enabled')?.focus();
+}
