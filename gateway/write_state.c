@@ -229,7 +229,7 @@ void write_state_answer(struct front_request *req)
 
 /* ---- entry */
 
-void frontend_on_writes(struct http_request *http)
+void frontend_on_writes(void *arg, struct http_request *http)
 {
 	struct query_error error = {.statement = -1};
 	struct front_request *req = calloc(1, sizeof(*req));
@@ -237,6 +237,7 @@ void frontend_on_writes(struct http_request *http)
 	uint64_t lsn = 0;
 	bool lost;
 
+	(void)arg;
 	if (req == NULL || !decode_id(id, http)) {
 		query_error_set(&error, req == NULL ? QUERY_INTERNAL : QUERY_BAD_REQUEST, "%s",
 				req == NULL ? "out of memory"

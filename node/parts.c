@@ -31,7 +31,6 @@
 #include "node/monitoring/reports.h"
 #include "node/peer_copies.h"
 #include "node/roles.h"
-#include "node/routes/readiness.h"
 #include "node/routes/routes.h"
 #include "node/scrubber.h"
 #include "node/sinks/sinks.h"

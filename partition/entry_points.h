@@ -69,7 +69,7 @@ void cut_step(struct front_request *req);
 /* group_write.c: this master runs the request as a transaction over the partitions that it needs. */
 void group_write(struct front_request *req);
 /* receive_step.c: the handler of POST /partition, and the execution of its step on this master. */
-void frontend_on_step(struct http_request *http);
+void frontend_on_step(void *arg, struct http_request *http);
 void step_here(struct front_request *req);
 /* abandon.c: executes ABANDON PARTITION, and answers with its rows. */
 void abandon_partition(struct front_request *req);

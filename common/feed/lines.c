@@ -21,11 +21,16 @@ struct output {
 	char time[TIME_TEXT_MAX]; /* of time_us, which all commits of a record share */
 };
 
-static void output_fini(struct output *o)
+/* Frees o's buffers. Returns code, or if that is QUERY_OK, the error of the output. */
+static enum query_code output_end(struct output *o, enum query_code code, struct query_error *error)
 {
+	if (code == QUERY_OK)
+		code = o->out->failed ? query_error_set(error, QUERY_INTERNAL, "out of memory")
+				      : feed_decoder_error(&o->event, error);
 	feed_decoder_fini(&o->event);
 	buf_fini(&o->shared);
 	free(o->ends);
+	return code;
 }
 
 void feed_lines_start(struct feed_lines *l, const struct feed_position *position)
@@ -268,24 +273,15 @@ static bool next_event(struct output *o)
 	return false;
 }
 
-static enum query_code output_error(const struct output *o, struct query_error *error)
-{
-	return o->out->failed ? query_error_set(error, QUERY_INTERNAL, "out of memory")
-			      : feed_decoder_error(&o->event, error);
-}
-
 enum query_code feed_lines_put_data(const struct feed_lines *l, struct buf *out, const void *data, size_t len,
 				    uint64_t lsn, struct query_error *error)
 {
 	struct output o = {.lines = l, .out = out};
 	const struct feed_position p = in_snapshot(l, lsn);
-	enum query_code code;
 
 	for (feed_decoder_start(&o.event, data, len); next_event(&o);)
 		put_event(&o, &p, 0);
-	code = output_error(&o, error);
-	output_fini(&o);
-	return code;
+	return output_end(&o, QUERY_OK, error);
 }
 
 /* Writes the row's events that follow the position. Returns false if it stopped before the end of the row. */
@@ -328,8 +324,7 @@ enum query_code feed_lines_read(struct feed_lines *l, struct feed_reader *r, str
 	const struct feed_after after = {FEED_AFTER_ID, l->position.seq, l->position.tag};
 	struct output o = {.lines = l, .out = out};
 	struct feed_position verified;
-	bool is_ahead;
-	enum query_code code = feed_reader_find(r, &after, &verified, &is_ahead, error);
+	enum query_code code = feed_reader_find(r, &after, &verified, error);
 
 	l->is_at_end = false;
 	l->stopped_at_len = 0;
@@ -351,8 +346,7 @@ enum query_code feed_lines_read(struct feed_lines *l, struct feed_reader *r, str
 		scanned += row.len;
 	}
 	feed_reader_release(r);
-	if (code == QUERY_OK)
-		code = output_error(&o, error);
+	code = output_end(&o, code, error);
 	if (code == QUERY_OK && l->is_at_end && r->delay[0] != '\0') {
 		l->is_at_end = false; /* so that the caller comes back for the error */
 		if (l->position.seq == after.number)
@@ -363,6 +357,5 @@ enum query_code feed_lines_read(struct feed_lines *l, struct feed_reader *r, str
 				       "event %s renames a table whose rows the change feed could not repeat under the "
 				       "new name; snapshot=1 starts from the current rows",
 				       o.gap_id);
-	output_fini(&o);
 	return code;
 }

@@ -220,13 +220,13 @@ static enum query_code gone(const struct feed_row *oldest, const char *reason, s
 }
 
 enum query_code feed_reader_find(struct feed_reader *r, const struct feed_after *after, struct feed_position *position,
-				 bool *is_ahead, struct query_error *error)
+				 struct query_error *error)
 {
 	struct feed_row oldest = {0}, newest = {0}, row;
 	enum query_code code = feed_reader_bounds(r, &oldest, &newest, error);
 	bool is_id = after->kind == FEED_AFTER_ID, is_search = after->kind >= FEED_AFTER_LSN;
 
-	*is_ahead = false;
+	r->is_ahead = false;
 	if (code != QUERY_OK)
 		return code;
 	if (is_id ? after->number < feed_row_end(&oldest).seq : is_search && is_after(&oldest, after))
@@ -239,8 +239,8 @@ enum query_code feed_reader_find(struct feed_reader *r, const struct feed_after 
 	*position = feed_row_end(&row);
 	if (code != QUERY_OK || !is_id)
 		return code;
-	*is_ahead = after->number > position->seq;
-	if (*is_ahead || after->tag != row.tag)
+	r->is_ahead = after->number > position->seq;
+	if (r->is_ahead || after->tag != row.tag)
 		return gone(&oldest, "belongs to another history of the database", error);
 	position->seq = after->number;
 	return QUERY_OK;

@@ -72,6 +72,7 @@ struct feed_reader {
 	sqlite3 *db;
 	sqlite3_stmt *state, *row, *self, *merge, *merged_row;
 	bool accepts_private, is_local; /* may be set too; either selects the local feed in place of the group's */
+	bool is_ahead;                  /* see feed_reader_find() */
 
 	/* As feed_reader_first() has last read them. */
 	bool is_private, is_group;
@@ -99,10 +100,10 @@ enum query_code feed_reader_bounds(struct feed_reader *r, struct feed_row *oldes
  * Resolves `after`. An LSN or a time gives the last event up to it, so the caller must first wait for that LSN.
  * Returns CONFLICT as above, and GONE if the position is pruned or belongs to another history.
  *
- * *is_ahead is set with GONE if the id is beyond this node's newest event. Unless the node is up to date, the caller
+ * r->is_ahead is set with GONE if the id is beyond this node's newest event. Unless the node is up to date, the caller
  * should then wait and try again.
  */
 enum query_code feed_reader_find(struct feed_reader *r, const struct feed_after *after, struct feed_position *position,
-				 bool *is_ahead, struct query_error *error);
+				 struct query_error *error);
 
 #endif

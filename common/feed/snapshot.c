@@ -52,9 +52,8 @@ enum query_code feed_snapshot_create(struct feed_snapshot **out, sqlite3 *db, ui
 {
 	struct feed_reader reader = {.db = db};
 	struct feed_position position;
-	bool is_ahead;
 	enum query_code code =
-	    feed_reader_find(&reader, &(struct feed_after){.kind = FEED_AFTER_NOW}, &position, &is_ahead, error);
+	    feed_reader_find(&reader, &(struct feed_after){.kind = FEED_AFTER_NOW}, &position, error);
 
 	*out = NULL;
 	feed_reader_fini(&reader);

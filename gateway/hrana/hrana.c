@@ -61,7 +61,7 @@ static enum pipeline_form form_of(const char *path)
 	return strstr(path, "/cursor") != NULL ? FORM_CURSOR : FORM_V3_PIPELINE;
 }
 
-void frontend_on_hrana(struct http_request *http)
+void frontend_on_hrana(void *arg, struct http_request *http)
 {
 	const struct front_worker *w = http_worker_data(http_request_worker(http));
 	const struct cluster_config *config = frontend_get_options(w->frontend)->config;
@@ -72,6 +72,7 @@ void frontend_on_hrana(struct http_request *http)
 	size_t len;
 	const void *body = http_request_body(http, &len);
 
+	(void)arg;
 	if (h == NULL) {
 		http_reply_errorf(http, QUERY_INTERNAL, "out of memory");
 		return;

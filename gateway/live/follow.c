@@ -185,15 +185,16 @@ static void send_piece(struct follower *f, struct piece *piece)
 }
 
 /* Starts the lines at the option `after`, and ends them at the newest event. */
-static enum query_code find_position(struct follower *f, bool *is_ahead)
+static enum query_code find_position(struct follower *f)
 {
 	struct query_conn *c = f->live.worker->conn;
 	struct feed_position position;
 	struct feed_row newest;
 
 	f->reader.db = c->db;
+	f->reader.is_ahead = false;
 	if (begin_reading(c, &f->error) == QUERY_OK &&
-	    feed_reader_find(&f->reader, &f->options.after, &position, is_ahead, &f->error) == QUERY_OK &&
+	    feed_reader_find(&f->reader, &f->options.after, &position, &f->error) == QUERY_OK &&
 	    feed_reader_row(&f->reader, UINT64_MAX, 0, &newest, &f->error) == QUERY_OK) {
 		feed_lines_start(&f->lines, &position);
 		f->lines.last_lsn = newest.lsn;
@@ -211,7 +212,7 @@ static void stream(struct follower *f)
 	f->large_piece = NULL;
 	/* Commits from before the given time may still arrive, if this node lags or the time is in the future. */
 	if (piece == NULL && f->options.follows && f->options.after.kind == FEED_AFTER_TIME && f->lines.is_new &&
-	    find_position(f, &(bool){false}) != QUERY_OK)
+	    find_position(f) != QUERY_OK)
 		return;
 	if (f->options.follows) /* All followers of a round stop at the same event, and so share the next piece. */
 		f->lines.last_lsn = f->live.seen_lsn;
@@ -346,14 +347,14 @@ static void ask_master(struct follower *f, const char *address)
 }
 
 /* Whether a later commit may still give this node the position that it has failed to find. */
-static bool may_be_behind(struct follower *f, bool is_ahead)
+static bool may_be_behind(struct follower *f)
 {
 	const struct role_functions *role = &node_of(f)->role;
 	uint64_t waited_ms = f->waiting_ms != 0 ? clock_mono_ms() - f->waiting_ms : 0;
 	struct roles_view view;
 
 	role->get_view(role->roles, &view);
-	if (!is_ahead)
+	if (!f->reader.is_ahead)
 		return view.role != WIRE_ROLE_MASTER && f->error.code == QUERY_CONFLICT && waited_ms < OFF_GRACE_MS;
 	if (waited_ms < AHEAD_GRACE_MS && !f->is_forwarded)
 		return true;
@@ -401,20 +402,18 @@ static bool prepare_group(struct follower *f)
 
 static void find_start(struct follower *f)
 {
-	bool is_ahead = false;
-
 	f->lines.is_event_stream = f->live.is_sse;
-	find_position(f, &is_ahead);
+	find_position(f);
 	if (f->reader.is_group && !prepare_group(f))
 		return;
 	if (!f->reader.is_group && f->error.code == QUERY_OK &&
 	    http_request_header(f->live.http, PARTITION_HEADER) != NULL)
 		query_error_set(&f->error, QUERY_CONFLICT, "the group's change feed was stopped");
 	if (f->error.code != QUERY_OK) {
-		if (!may_be_behind(f, is_ahead))
+		if (!may_be_behind(f))
 			return;
-		retry(f, is_ahead ? QUERY_TIMEOUT : f->error.code,
-		      is_ahead ? "this node did not reach the position in time" : f->error.message);
+		retry(f, f->reader.is_ahead ? QUERY_TIMEOUT : f->error.code,
+		      f->reader.is_ahead ? "this node did not reach the position in time" : f->error.message);
 		f->error.code = QUERY_OK;
 	} else if (!f->options.wants_snapshot) {
 		stop_waiting(f);

@@ -96,7 +96,7 @@ static enum query_code sign(struct writer *w, struct query_error *error)
 
 enum query_code writer_sign_feed(struct writer *w, struct query_error *error)
 {
-	return capture_is_on(w->conn) ? sign(w, error) : QUERY_OK;
+	return w->conn->capture != NULL ? sign(w, error) : QUERY_OK;
 }
 
 struct wal_pos writer_last_write(struct wal *wal)
@@ -238,7 +238,7 @@ uint64_t writer_feed_due_us(const struct writer *w, uint64_t now_us)
 
 	if (!f->is_current || f->retry_us != 0)
 		return f->retry_us;
-	if (!capture_is_on(w->conn) && !f->has_backlog)
+	if (w->conn->capture == NULL && !f->has_backlog)
 		return UINT64_MAX;
 	retention = retention_of(w);
 	if (retention.keep_bytes != f->retention.keep_bytes || retention.keep_s != f->retention.keep_s)
@@ -380,7 +380,7 @@ enum query_code writer_append_feed(struct writer *w, struct write_job *job, bool
 
 void writer_prepare_load(struct writer *w, struct query_load *load)
 {
-	load->resets_feed = capture_is_on(w->conn) && query_load_is_file(load);
+	load->resets_feed = w->conn->capture != NULL && query_load_is_file(load);
 	if (load->resets_feed)
 		suspend(w);
 }

@@ -17,7 +17,7 @@
 #include "common/base/thread.h"
 
 #define LOOK_MS     200u
-#define STOP_MS     1000u /* how long the end of the thread is waited for */
+#define STOP_S      1     /* how long the end of the thread is waited for */
 #define PROBE_BYTES 512u  /* one sector: overwritten in place it needs no space and no metadata */
 #define FREED_BYTES ((uint64_t)1 << 20) /* with so much more room, a log that was full may be able to grow */
 
@@ -33,9 +33,7 @@ struct disk_watch {
 	_Atomic uint64_t free_bytes;
 	struct thread thread;
 	pthread_mutex_t mutex; /* guards what follows; never held over I/O */
-	pthread_cond_t has_ended;
-	bool ended;         /* the thread is past everything that may hang */
-	uint64_t looked_ms; /* when a report was last asked for */
+	uint64_t looked_ms;    /* when a report was last asked for */
 	char failure[ERRMSG_TEXT_MAX];
 };
 
@@ -53,7 +51,6 @@ enum db_err disk_watch_create(struct disk_watch **out, const struct disk_watch_o
 	disk_pulse_init(&w->pulse, clock_mono_ms());
 	atomic_init(&w->free_bytes, UINT64_MAX);
 	pthread_mutex_init(&w->mutex, NULL);
-	pthread_cond_init(&w->has_ended, NULL);
 	return DB_OK;
 }
 
@@ -92,30 +89,22 @@ static enum db_err look_at_space(struct disk_watch *w, struct errmsg *em)
 
 /* ---- probing */
 
-static enum db_err open_probe(struct disk_watch *w, struct errmsg *em)
-{
-	char path[sizeof(w->dir) + 8];
-
-	if (w->probe_fd >= 0)
-		return DB_OK;
-	snprintf(path, sizeof(path), "%s/probe", w->dir);
-	w->probe_fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-	return w->probe_fd >= 0 ? DB_OK : errmsg_errno(em, errno, "cannot open \"%s\"", path);
-}
-
 static enum db_err write_probe(struct disk_watch *w, struct errmsg *em)
 {
-	char sector[PROBE_BYTES];
+	char sector[PROBE_BYTES], path[sizeof(w->dir) + 8];
 	ssize_t n;
 
+	snprintf(path, sizeof(path), "%s/probe", w->dir);
+	if (w->probe_fd < 0 && (w->probe_fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600)) < 0)
+		return errmsg_errno(em, errno, "cannot open \"%s\"", path);
 	memset(sector, '\n', sizeof(sector));
 	snprintf(sector, sizeof(sector), "probe %" PRIu64,
 		 ++w->probes); /* other bytes each time, or nothing is written */
 	n = pwrite(w->probe_fd, sector, sizeof(sector), 0);
 	if (n != (ssize_t)sizeof(sector))
-		return errmsg_errno(em, n < 0 ? errno : ENOSPC, "cannot write \"%s/probe\"", w->dir);
+		return errmsg_errno(em, n < 0 ? errno : ENOSPC, "cannot write \"%s\"", path);
 	if (fdatasync(w->probe_fd) != 0)
-		return errmsg_errno(em, errno, "cannot sync \"%s/probe\"", w->dir);
+		return errmsg_errno(em, errno, "cannot sync \"%s\"", path);
 	return DB_OK;
 }
 
@@ -123,11 +112,9 @@ static void probe(struct disk_watch *w)
 {
 	struct errmsg em = {0};
 	int slot = disk_pulse_begin(&w->pulse);
-	enum db_err err = open_probe(w, &em);
+	enum db_err err = write_probe(w, &em);
 	bool was_full = atomic_load(&w->probe_full), said;
 
-	if (err == DB_OK)
-		err = write_probe(w, &em);
 	disk_pulse_end(&w->pulse, slot, err == DB_OK);
 	atomic_store(&w->probe_full, err == DB_FULL);
 	if (err != DB_OK && w->probe_fd >= 0) {
@@ -153,10 +140,6 @@ static void run(void *arg)
 		if (disk_pulse_age_ms(&w->pulse, clock_mono_ms()) >= w->probe_ms || atomic_load(&w->probe_full))
 			probe(w);
 	} while (thread_tick(&w->thread, LOOK_MS));
-	pthread_mutex_lock(&w->mutex);
-	w->ended = true;
-	pthread_cond_signal(&w->has_ended);
-	pthread_mutex_unlock(&w->mutex);
 }
 
 enum db_err disk_watch_start(struct disk_watch *w, struct errmsg *em)
@@ -166,34 +149,22 @@ enum db_err disk_watch_start(struct disk_watch *w, struct errmsg *em)
 	return err == DB_OK ? thread_start(&w->thread, "disk-watch", 0, run, w, em) : err;
 }
 
-/* Returns false if the thread hangs. */
-static bool await_end(struct disk_watch *w)
-{
-	uint64_t until_us = clock_mono_us() + STOP_MS * 1000u;
-	bool ended;
-
-	thread_request_stop(&w->thread);
-	pthread_mutex_lock(&w->mutex);
-	while (!w->ended && clock_wait(&w->has_ended, &w->mutex, until_us))
-		;
-	ended = w->ended;
-	pthread_mutex_unlock(&w->mutex);
-	return ended;
-}
-
 void disk_watch_free(struct disk_watch *w)
 {
+	struct timespec until;
+
 	if (w == NULL)
 		return;
-	if (w->thread.started && !await_end(w)) {
+	clock_gettime(CLOCK_REALTIME, &until);
+	until.tv_sec += STOP_S;
+	thread_request_stop(&w->thread);
+	if (w->thread.started && pthread_timedjoin_np(w->thread.id, NULL, &until) != 0) {
 		log_error("the disk hangs: the thread that watches it is left behind");
 		thread_detach(&w->thread);
 		return;
 	}
-	thread_join(&w->thread);
 	if (w->probe_fd >= 0)
 		close(w->probe_fd);
-	pthread_cond_destroy(&w->has_ended);
 	pthread_mutex_destroy(&w->mutex);
 	free(w);
 }

@@ -29,7 +29,7 @@ static struct sigaction before[FATAL_COUNT]; /* the handlers before ours: a sani
 /* ---- async-signal-safe helpers */
 
 struct line {
-	char text[LINE_MAX_BYTES];
+	char text[LINE_MAX_BYTES]; /* zero at first, so it is always terminated */
 	size_t len;
 };
 
@@ -146,17 +146,15 @@ static void on_crash(int number, siginfo_t *info, void *context)
 	bool by_itself = info->si_code > 0 || (info->si_code == SI_TKILL && info->si_pid == getpid());
 	const char *sql = by_itself ? crash_list_note() : NULL;
 	struct line why = {.len = 0};
-	size_t i;
 
 	(void)context;
 	if (sql != NULL) {
 		put(&why, "crashed on a statement that every node refuses from now on: ");
 		put(&why, sql);
-		why.text[why.len] = '\0';
 		put_log(&why); /* nobody is left to tell that it failed */
 		write_file(why_path, why.text, why.len, false);
 	}
-	for (i = 0; i < FATAL_COUNT; i++)
+	for (size_t i = 0; i < FATAL_COUNT; i++)
 		if (fatal[i] == number)
 			sigaction(number, &before[i], NULL);
 	if (info->si_code <= 0)
@@ -174,7 +172,6 @@ static void on_bus_error(int number, siginfo_t *info, void *context)
 		on_crash(number, info, context); /* sent by somebody, or a fault of our own */
 		return;
 	}
-	why.text[why.len] = '\0';
 	if (!put_log(&why))
 		put(&why, " (and its log cannot be written)");
 	if (!write_file(mark_path, why.text, why.len, true))
@@ -187,9 +184,8 @@ static void on_bus_error(int number, siginfo_t *info, void *context)
 
 void last_words_init(const char *id)
 {
-	struct sigaction action;
+	struct sigaction action = {.sa_flags = SA_SIGINFO | SA_ONSTACK};
 	struct errmsg em = {0};
-	size_t i;
 
 	snprintf(name, sizeof(name), "%s", id);
 	snprintf(why_path, sizeof(why_path), "run/%.32s.why", id);
@@ -198,9 +194,7 @@ void last_words_init(const char *id)
 		log_warn("\"%s\" cannot be removed: %s", why_path, strerror(errno));
 	if (crash_list_open(CRASH_LIST_PATH, id, &em) != DB_OK)
 		log_warn("a statement that crashes a node will not be refused afterwards: %s", em.text);
-	memset(&action, 0, sizeof(action));
-	action.sa_flags = SA_SIGINFO | SA_ONSTACK;
-	for (i = 0; i < FATAL_COUNT; i++) {
+	for (size_t i = 0; i < FATAL_COUNT; i++) {
 		action.sa_sigaction = fatal[i] == SIGBUS ? on_bus_error : on_crash;
 		sigaction(fatal[i], &action, &before[i]); /* fails for bad arguments only */
 	}

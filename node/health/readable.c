@@ -12,12 +12,8 @@
 #include "common/file/dirs.h"
 
 #define PATH_SIZE   512
+#define MARK_PATH   "%.480s.unreadable"
 #define CHUNK_BYTES ((size_t)256 << 10)
-
-static void mark_path(char out[PATH_SIZE], const char *dir)
-{
-	snprintf(out, PATH_SIZE, "%.480s.unreadable", dir);
-}
 
 bool readable_is_doubted(const char *dir, char *why)
 {
@@ -25,7 +21,7 @@ bool readable_is_doubted(const char *dir, char *why)
 	ssize_t n;
 	int fd;
 
-	mark_path(path, dir);
+	snprintf(path, sizeof(path), MARK_PATH, dir);
 	fd = open(path, O_RDONLY | O_CLOEXEC);
 	if (fd < 0)
 		return false;
@@ -45,20 +41,15 @@ static enum db_err read_whole(const char *path, uint8_t *chunk, struct errmsg *e
 {
 	enum db_err err = DB_OK;
 	off_t at = 0;
-	ssize_t n = 1;
+	ssize_t n;
 	int fd = open(path, O_RDONLY | O_CLOEXEC);
 
 	if (fd < 0)
 		return DB_OK; /* that says nothing about its content; whoever opens it for use will say why it cannot */
-	while (n > 0 && err == DB_OK) {
-		n = pread(fd, chunk, CHUNK_BYTES, at);
-		if (n < 0 && errno == EINTR)
-			n = 1;
-		else if (n < 0 && is_damage(errno))
-			err = errmsg_errno(em, errno, "cannot read \"%s\" from byte %lld on", path, (long long)at);
-		else
-			at += n;
-	}
+	while ((n = TEMP_FAILURE_RETRY(pread(fd, chunk, CHUNK_BYTES, at))) > 0)
+		at += n;
+	if (n < 0 && is_damage(errno))
+		err = errmsg_errno(em, errno, "cannot read \"%s\" from byte %lld on", path, (long long)at);
 	close(fd);
 	return err;
 }
@@ -92,7 +83,7 @@ enum db_err readable_settle(const char *dir, struct errmsg *em)
 {
 	char path[PATH_SIZE];
 
-	mark_path(path, dir);
+	snprintf(path, sizeof(path), MARK_PATH, dir);
 	if (unlink(path) != 0)
 		return errno == ENOENT ? DB_OK : errmsg_errno(em, errno, "cannot remove \"%s\"", path);
 	return dirs_sync_parent(path, em);

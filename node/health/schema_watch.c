@@ -82,27 +82,19 @@ enum db_err schema_watch_create(struct schema_watch **out, struct store *store, 
 	sqlite3 *db = NULL;
 	enum db_err err;
 
-	*out = NULL;
+	*out = w;
 	if (w == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
+	pthread_mutex_init(&w->mutex, NULL);
 	w->store = store;
 	w->seen_lsn = UINT64_MAX;
 	err = store_open_reader(store, &db, em);
 	if (err == DB_OK)
 		err = query_conn_create(&w->conn, db, &options, em);
-	if (err != DB_OK) {
-		sqlite3_close(db);
-		free(w);
-		return err;
-	}
-	pthread_mutex_init(&w->mutex, NULL);
-	if (thread_start(&w->thread, "schema-watch", 0, run, w, em) != DB_OK) {
-		query_conn_free(w->conn);
-		free(w);
-		return DB_NOMEM;
-	}
-	*out = w;
-	return DB_OK;
+	if (err == DB_OK)
+		return thread_start(&w->thread, "schema-watch", 0, run, w, em);
+	sqlite3_close(db);
+	return err;
 }
 
 void schema_watch_free(struct schema_watch *w)

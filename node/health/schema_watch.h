@@ -17,7 +17,7 @@
 
 struct schema_watch;
 
-/* DB_NOMEM, or what store_open_reader() returns. store outlives the watch. */
+/* DB_NOMEM, or what store_open_reader() returns. Free *out also then. store outlives the watch. */
 enum db_err schema_watch_create(struct schema_watch **out, struct store *store, struct errmsg *em);
 void schema_watch_free(struct schema_watch *w); /* NULL is fine */
 

@@ -8,19 +8,20 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/base/clock.h"
-#include "common/config/config.h"
-#include "common/base/log.h"
-#include "common/base/metrics_text.h"
+#include "common/archive/round_state.h"
 #include "common/auth/tls.h"
+#include "common/base/clock.h"
+#include "common/base/metrics_text.h"
 #include "common/client/remote_pool.h"
+#include "common/config/config.h"
+#include "common/file/textfile.h"
 #include "common/http/server.h"
 #include "common/json/json.h"
 #include "common/partition/catalog.h"
 #include "common/partition/shares.h"
 #include "common/query/crash_list.h"
+#include "config.h"
 #include "gateway/frontend.h"
-#include "common/archive/round_state.h"
 #include "node/backup/archiver.h"
 #include "node/env.h"
 #include "node/roles.h"
@@ -28,17 +29,12 @@
 #include "node/tokens.h"
 #include "partition/entry_points.h"
 
-#ifdef HAVE_CONFIG_H
-#include "config.h"
-#endif
-
 #define SUPERVISOR_FILE      "run/metrics"
 #define SUPERVISOR_BYTES_MAX ((size_t)64 << 10)
 
 static void put_http(struct metrics_text *m, struct http_server *server)
 {
 	struct http_counters http;
-	unsigned class;
 	char label[24];
 
 	http_server_get_counters(server, &http);
@@ -57,7 +53,7 @@ static void put_http(struct metrics_text *m, struct http_server *server)
 	metrics_one(m, "http_auth_refused_total", "counter",
 		    "Of these: answered with 429 because too many were waiting.", http.auth_refused_total);
 	metrics_family(m, "http_replies_total", "counter", "HTTP replies by status class.");
-	for (class = 2; class <= 5; class ++) {
+	for (unsigned class = 2; class <= 5; class ++) {
 		snprintf(label, sizeof(label), "class=\"%uxx\"", class);
 		metrics_sample(m, label, http.replies_by_class[class]);
 	}
@@ -77,7 +73,6 @@ static void put_transactions(struct metrics_text *m, const struct frontend_count
 			     const struct writer_counters *writer)
 {
 	char labels[32];
-	int end;
 
 	metrics_one(m, "streams_open", "gauge", "Streams that wait for their clients' next requests.", front->streams);
 	metrics_one(m, "feed_followers", "gauge", "Open requests to /changes.", front->followers);
@@ -103,7 +98,7 @@ static void put_transactions(struct metrics_text *m, const struct frontend_count
 		       "Time for which the write lock was held in this term.");
 	metrics_sample_ms(m, "", writer->lock_total_us / 1000);
 	metrics_family(m, "write_turns_total", "counter", "Write locks of this term, by how they ended.");
-	for (end = LOCK_FINISHED; end < LOCK_END_COUNT; end++) {
+	for (int end = LOCK_FINISHED; end < LOCK_END_COUNT; end++) {
 		snprintf(labels, sizeof(labels), "end=\"%s\"", lock_end_name(end));
 		metrics_sample(m, labels, writer->lock_ends_total[end]);
 	}
@@ -134,11 +129,6 @@ static void put_queries(struct metrics_text *m, const struct node_env *env)
 	put_transactions(m, &front, &writer);
 }
 
-struct address_metric {
-	const char *name, *type, *help;
-	size_t offset; /* of its uint64_t in struct remote_pool_address */
-};
-
 /* Addresses come from clients' SQL: nothing in them may end the label. */
 static void address_label(char *out, size_t size, const char *address)
 {
@@ -155,28 +145,25 @@ static void address_label(char *out, size_t size, const char *address)
 
 static void put_addresses(struct metrics_text *m, struct remote_pool *pool)
 {
-	static const struct address_metric metrics[] = {
-	    {"remote_address_connections", "gauge", "Open connections to that address.",
-	     offsetof(struct remote_pool_address, connections)},
-	    {"remote_address_in_flight", "gauge", "Requests under way to it.",
-	     offsetof(struct remote_pool_address, in_flight)},
-	    {"remote_address_queued", "gauge", "Requests that wait for a connection, or for it to answer again.",
-	     offsetof(struct remote_pool_address, queued)},
-	    {"remote_address_failures_total", "counter", "Requests to it that failed.",
-	     offsetof(struct remote_pool_address, failures_total)},
+	static const char *const families[][3] = {
+	    {"remote_address_connections", "gauge", "Open connections to that address."},
+	    {"remote_address_in_flight", "gauge", "Requests under way to it."},
+	    {"remote_address_queued", "gauge", "Requests that wait for a connection, or for it to answer again."},
+	    {"remote_address_failures_total", "counter", "Requests to it that failed."},
 	};
 	struct remote_pool_address *list = calloc(REMOTE_LISTED_MAX, sizeof(*list));
 	size_t i, j, count = list != NULL ? remote_pool_get_addresses(pool, list, REMOTE_LISTED_MAX) : 0;
 	char label[2 * CONFIG_REMOTE_ADDRESS_MAX + 16];
-	uint64_t value;
 
 	m->out->failed = m->out->failed || list == NULL;
-	for (j = 0; count > 0 && j < sizeof(metrics) / sizeof(metrics[0]); j++) {
-		metrics_family(m, metrics[j].name, metrics[j].type, metrics[j].help);
+	for (j = 0; count > 0 && j < sizeof(families) / sizeof(families[0]); j++) {
+		metrics_family(m, families[j][0], families[j][1], families[j][2]);
 		for (i = 0; i < count; i++) {
-			memcpy(&value, (const char *)&list[i] + metrics[j].offset, sizeof(value));
-			address_label(label, sizeof(label), list[i].address);
-			metrics_sample(m, label, value);
+			const struct remote_pool_address *a = &list[i];
+			const uint64_t values[] = {a->connections, a->in_flight, a->queued, a->failures_total};
+
+			address_label(label, sizeof(label), a->address);
+			metrics_sample(m, label, values[j]);
 		}
 	}
 	free(list);
@@ -210,9 +197,7 @@ static void put_remote(struct metrics_text *m, const struct node_env *env)
 /* Kinds of requests that this node has had: empty histograms would be most of the text. */
 static bool is_empty(const struct histogram *h)
 {
-	size_t i;
-
-	for (i = 0; i <= HISTOGRAM_BOUNDS_MAX; i++)
+	for (size_t i = 0; i <= HISTOGRAM_BOUNDS_MAX; i++)
 		if (atomic_load_explicit(&h->counts[i], memory_order_relaxed) > 0)
 			return false;
 	return true;
@@ -220,28 +205,21 @@ static bool is_empty(const struct histogram *h)
 
 static void put_timings(struct metrics_text *m, const struct node_env *env)
 {
-	struct timings *sum = calloc(1, sizeof(*sum));
+	struct timings sum = {0};
 	char labels[64];
-	unsigned i;
 
-	if (sum == NULL) {
-		m->out->failed = true;
-		return;
-	}
-	timings_collect(sum, &env->timings);
-	frontend_collect_timings(env->frontend, sum);
+	timings_collect(&sum, &env->timings);
+	frontend_collect_timings(env->frontend, &sum);
 	metrics_family(m, "request_stage_seconds", "histogram",
 		       "How long requests took, by kind and stage; stage whole is all of it.");
-	for (i = 0; i < TIMING_COUNT; i++) {
-		if (is_empty(&sum->stages[i]))
+	for (enum timing i = 0; i < TIMING_COUNT; i++) {
+		if (is_empty(&sum.stages[i]))
 			continue;
-		snprintf(labels, sizeof(labels), "kind=\"%s\",stage=\"%s\"", timing_kind((enum timing)i),
-			 timing_stage((enum timing)i));
-		metrics_histogram(m, labels, &sum->stages[i], &histogram_us, true);
+		snprintf(labels, sizeof(labels), "kind=\"%s\",stage=\"%s\"", timing_kind(i), timing_stage(i));
+		metrics_histogram(m, labels, &sum.stages[i], &histogram_us, true);
 	}
 	metrics_family(m, "write_batch_size_requests", "histogram", "Write requests of one group commit.");
-	metrics_histogram(m, "", &sum->batch_requests, &histogram_count, false);
-	free(sum);
+	metrics_histogram(m, "", &sum.batch_requests, &histogram_count, false);
 }
 
 static void put_archive(struct metrics_text *m, const struct node_env *env)
@@ -275,37 +253,31 @@ static void put_backups(struct metrics_text *m, const struct node_env *env)
 		    last.error[0] != '\0');
 }
 
+static uint64_t behind(uint64_t all, uint64_t have)
+{
+	return all > have ? all - have : 0;
+}
+
 /* The replicas as their master sees them. */
 static void put_replicas(struct metrics_text *m, const struct node_env *env, uint64_t tip_lsn)
 {
 	struct replication_peer peers[CONFIG_NODES_MAX];
 	size_t count = roles_get_peers(env->roles, peers, CONFIG_NODES_MAX);
-	char label[64];
-	size_t i;
+	char labels[CONFIG_NODES_MAX][64];
 
 	if (count == 0)
 		return;
 	metrics_family(m, "replica_lag_records", "gauge", "Log records that a replica does not have durably yet.");
-	for (i = 0; i < count; i++) {
-		snprintf(label, sizeof(label), "replica=\"%.32s\"", peers[i].id);
-		metrics_sample(m, label,
-			       tip_lsn > peers[i].walsender.acked_lsn ? tip_lsn - peers[i].walsender.acked_lsn : 0);
+	for (size_t i = 0; i < count; i++) {
+		snprintf(labels[i], sizeof(labels[i]), "replica=\"%.32s\"", peers[i].id);
+		metrics_sample(m, labels[i], behind(tip_lsn, peers[i].walsender.acked_lsn));
 	}
 	metrics_family(m, "replica_streaming", "gauge", "1 when the replica is being streamed to.");
-	for (i = 0; i < count; i++) {
-		snprintf(label, sizeof(label), "replica=\"%.32s\"", peers[i].id);
-		metrics_sample(m, label, peers[i].walsender.state == WALSENDER_STREAMING);
-	}
+	for (size_t i = 0; i < count; i++)
+		metrics_sample(m, labels[i], peers[i].walsender.state == WALSENDER_STREAMING);
 	metrics_family(m, "replica_cut_offs_total", "counter", "Times that the log was no longer kept for a replica.");
-	for (i = 0; i < count; i++) {
-		snprintf(label, sizeof(label), "replica=\"%.32s\"", peers[i].id);
-		metrics_sample(m, label, peers[i].cut_offs);
-	}
-}
-
-static uint64_t behind(uint64_t all, uint64_t have)
-{
-	return all > have ? all - have : 0;
+	for (size_t i = 0; i < count; i++)
+		metrics_sample(m, labels[i], peers[i].cut_offs);
 }
 
 static void put_log(struct metrics_text *m, const struct wire_node_status *node, const struct store_status *store)
@@ -359,16 +331,12 @@ uint64_t metrics_resident_bytes(void)
 /* Whole lines of the supervisor's file; it is replaced as a whole, and may be absent. */
 static void put_supervisor(struct buf *out)
 {
-	int fd = open(SUPERVISOR_FILE, O_RDONLY | O_CLOEXEC);
-	ssize_t n = 0;
+	struct buf text = {0};
 
-	if (fd < 0)
-		return;
-	if (buf_reserve(out, SUPERVISOR_BYTES_MAX))
-		n = read(fd, out->data + out->len, SUPERVISOR_BYTES_MAX);
-	close(fd);
-	if (n > 0 && out->data[out->len + (size_t)n - 1] == '\n')
-		out->len += (size_t)n;
+	if (textfile_read(&text, AT_FDCWD, SUPERVISOR_FILE, SUPERVISOR_BYTES_MAX, NULL) == DB_OK && text.len > 0 &&
+	    text.data[text.len - 1] == '\n')
+		buf_put(out, text.data, text.len);
+	buf_fini(&text);
 }
 
 static void put_damage(struct metrics_text *m, const struct node_env *env)

@@ -20,15 +20,16 @@
 #include "node/roles.h"
 #include "partition/entry_points.h"
 
-static const char *role_name(enum wire_role role)
-{
-	return role == WIRE_ROLE_MASTER ? "master" : "replica";
-}
-
 static void put_text(struct buf *out, const char *key, const char *value)
 {
 	buf_printf(out, ",\"%s\":", key);
 	json_put_string(out, value, strlen(value));
+}
+
+static void put_nonempty(struct buf *out, const char *key, const char *value)
+{
+	if (value != NULL && value[0] != '\0')
+		put_text(out, key, value);
 }
 
 static void put_number(struct buf *out, const char *key, uint64_t value)
@@ -40,15 +41,13 @@ static void put_peers(struct buf *out, struct roles *roles)
 {
 	struct replication_peer peers[CONFIG_NODES_MAX];
 	size_t count = roles_get_peers(roles, peers, CONFIG_NODES_MAX);
-	size_t i;
 
 	buf_puts(out, ",\"replicas\":[");
-	for (i = 0; i < count; i++) {
+	for (size_t i = 0; i < count; i++) {
 		buf_printf(out, "%s{\"id\":\"%s\"", i > 0 ? "," : "", peers[i].id);
 		put_text(out, "replication", peers[i].address);
 		put_text(out, "state", walsender_state_name(peers[i].walsender.state));
-		if (peers[i].reason[0] != '\0')
-			put_text(out, "reason", peers[i].reason);
+		put_nonempty(out, "reason", peers[i].reason);
 		put_number(out, "durable_lsn", peers[i].walsender.acked_lsn);
 		put_number(out, "applied_lsn", peers[i].walsender.applied_lsn);
 		put_number(out, "held_lsn", peers[i].held_lsn == UINT64_MAX ? 0 : peers[i].held_lsn);
@@ -64,14 +63,13 @@ static void put_hosts(struct buf *out, const struct node_env *env, uint64_t leas
 	const char *separator = "";
 	char address[CONFIG_ADDRESS_MAX];
 	struct members members;
-	unsigned n;
 
 	roles_get_members(env->roles, &members);
 	if (!members_name_hosts(&members))
 		return;
 	put_number(out, "lease_left_ms", lease_left_ms);
 	buf_puts(out, ",\"members\":[");
-	for (n = 0; n < MEMBERS_MAX; n++) {
+	for (unsigned n = 0; n < MEMBERS_MAX; n++) {
 		if (!members_present(members.entries[n].state))
 			continue;
 		members_address(&members.entries[n], &env->config, CONFIG_HTTP, address);
@@ -91,11 +89,9 @@ static void put_partitions(struct buf *out, const struct node_env *env, const st
 	struct mover_status mover;
 
 	mover_get_status(env->frontend->mover, &mover);
-	if (mover.progress[0] != '\0')
-		put_text(out, "move", mover.progress);
+	put_nonempty(out, "move", mover.progress);
 	put_number(out, "partition", catalog->self);
-	if (state != NULL)
-		put_text(out, "partition_state", state);
+	put_nonempty(out, "partition_state", state);
 	put_number(out, "catalog_version", catalog->version);
 	pthread_mutex_lock(&env->frontend->mutex);
 	if (partition_set_count(env->frontend->partitions_unmarked) > 0)
@@ -157,8 +153,7 @@ static void put_archive(struct buf *out, const struct node_env *env)
 		put_number(out, "term_start_lsn", term_start.lsn);
 	if (archive.hole_lsn > 0)
 		put_number(out, "hole_before_lsn", archive.hole_lsn);
-	if (archive.error[0] != '\0')
-		put_text(out, "error", archive.error);
+	put_nonempty(out, "error", archive.error);
 	buf_puts(out, "}");
 }
 
@@ -172,8 +167,7 @@ static void put_backups(struct buf *out, const struct node_env *env)
 		put_number(out, "backup_age_s", round_state_age_s(last.backup_us));
 	if (last.proved_us > 0)
 		put_number(out, "proved_age_s", round_state_age_s(last.proved_us));
-	if (last.error[0] != '\0')
-		put_text(out, "backup_error", last.error);
+	put_nonempty(out, "backup_error", last.error);
 }
 
 /* The nodes asked lately, by address. */
@@ -197,8 +191,7 @@ static void put_remote(struct buf *out, struct remote_pool *pool)
 			put_number(out, "failing_ms", list[i].failing_ms);
 		else
 			buf_puts(out, ",\"failing_ms\":null");
-		if (list[i].last_error[0] != '\0')
-			put_text(out, "last_error", list[i].last_error);
+		put_nonempty(out, "last_error", list[i].last_error);
 		buf_puts(out, "}");
 	}
 	buf_puts(out, "]");
@@ -232,11 +225,11 @@ void status_put_json(struct buf *out, const struct node_env *env, const struct c
 	roles_get_status(env->roles, &node);
 	store_get_status(env->own.store, &store);
 	snprintf(checksum, sizeof(checksum), "%016" PRIx64, node.db_checksum);
-	buf_printf(out, "{\"id\":\"%s\",\"role\":\"%s\"", env->options.id, role_name(node.role));
+	buf_printf(out, "{\"id\":\"%s\",\"role\":\"%s\"", env->options.id,
+		   node.role == WIRE_ROLE_MASTER ? "master" : "replica");
 	put_text(out, "state", wire_state_name(node.state));
 	buf_printf(out, ",\"ready\":%s", node.ready ? "true" : "false");
-	if (node.reason[0] != '\0')
-		put_text(out, "reason", node.reason);
+	put_nonempty(out, "reason", node.reason);
 	put_number(out, "term", node.promised_term);
 	put_number(out, "last_term", node.last.term);
 	put_number(out, "durable_lsn", node.durable_lsn);
@@ -252,8 +245,7 @@ void status_put_json(struct buf *out, const struct node_env *env, const struct c
 	if (node.disk_free_bytes != UINT64_MAX)
 		put_number(out, "disk_free_bytes", node.disk_free_bytes);
 	buf_printf(out, ",\"low_space\":%s", node.low_space ? "true" : "false");
-	if (node.unfit[0] != '\0')
-		put_text(out, "unfit", node.unfit);
+	put_nonempty(out, "unfit", node.unfit);
 	put_text(out, "db_checksum", checksum);
 	put_number(out, "db_size_bytes", (uint64_t)store.db_size_pages * WAL_PAGE_SIZE);
 	put_number(out, "wal_size_bytes", store.wal_bytes);

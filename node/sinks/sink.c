@@ -1,6 +1,7 @@
 /* sink.c - see sink.h. */
 #include "node/sinks/sink.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,9 +9,9 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/feed/sink_table.h"
+#include "common/query/extensions.h"
 #include "common/sql/cursor.h"
 #include "common/store/store.h"
-#include "node/sinks/sink_snapshot.h"
 
 #define BATCH_TIMEOUT_MS 30000u
 #define URL_GRACE_MS     1000u /* grizzly-sink times out by itself, and its error says more than ours */
@@ -20,6 +21,23 @@
 #define SNAPSHOT_TIMEOUT "the snapshot took longer than query.timeout_max_ms"
 #define OTHER_HISTORY                                                                                                  \
 	"the group or the archive has another history, as after a disk is rolled back or copied" SINK_STOPPED_ADVICE
+
+/* A snapshot keeps the unconfirmed lines, so that they can be sent again in any size. Its read transaction lasts over
+ * many batches, and holds back checkpoints. So it has a deadline, which a confirmed batch extends only while the log has
+ * room. All zero while there is no snapshot. */
+struct sink_snapshot {
+	struct feed_lines after; /* the feed continues here */
+	uint64_t deadline_ms;    /* the snapshot ends then */
+	bool has_progress;       /* a batch has been confirmed */
+	const struct sink_node *node;
+	sqlite3 *db;
+	struct feed_snapshot *source;
+	struct feed_group_rows *group;
+	bool is_read; /* text has the last line */
+	struct buf text;
+	size_t confirmed_len; /* of text */
+	uint64_t start_log_bytes;
+};
 
 struct sink {
 	char *config_text;
@@ -71,6 +89,92 @@ static bool has_scheme(const struct sink *s, const char *scheme)
 	return url != NULL && strncmp(url, scheme, strlen(scheme)) == 0;
 }
 
+/* ---- snapshots */
+
+/* Topics outlive a snapshot, and also their tables. */
+static int put_truncates(struct sink_snapshot *s)
+{
+	sqlite3_stmt *names = NULL;
+	struct query_value name;
+	int rc = sink_table_select_topics(s->db, &names);
+
+	while (rc == SQLITE_OK && sqlite3_step(names) == SQLITE_ROW) {
+		if (!query_value_from_sqlite(&name, sqlite3_column_value(names, 0)))
+			rc = SQLITE_NOMEM;
+		else if (name.type == QUERY_TEXT && feed_lines_selects(&s->after, &name))
+			feed_lines_put_truncate(&s->after, &s->text, &name, store_snapshot_lsn(s->db));
+	}
+	return sqlite3_finalize(names) != SQLITE_OK ? sqlite3_errcode(s->db) : s->text.failed ? SQLITE_NOMEM : rc;
+}
+
+/* Copies the filter and the format from options. Call end_snapshot() after any error. */
+static enum query_code begin_snapshot(struct sink_snapshot *s, const struct sink_node *node,
+				      const struct feed_lines *options, struct query_error *error)
+{
+	struct errmsg em = {0};
+	int rc;
+
+	*s = (struct sink_snapshot){.after = *options,
+				    .deadline_ms = clock_mono_ms() + node->snapshot_limit_ms,
+				    .node = node,
+				    .start_log_bytes = store_visible_log_bytes(node->store)};
+	if (store_open_reader(node->store, &s->db, &em) != DB_OK ||
+	    extensions_load(node->extensions, s->db, &em) != DB_OK)
+		return query_error_set(error, QUERY_INTERNAL, "%s", em.text);
+	if (node->reader.is_group && node->pin_group(node->arg, s->db, &s->group, error) != QUERY_OK)
+		return error->code;
+	rc = sqlite3_exec(s->db, "BEGIN; PRAGMA schema_version", NULL, NULL, NULL);
+	if (rc == SQLITE_OK && options->has_topics)
+		rc = put_truncates(s);
+	if (rc != SQLITE_OK)
+		return query_error_set(error, QUERY_INTERNAL, "cannot begin a snapshot: %s", sqlite3_errstr(rc));
+	return feed_snapshot_create(&s->source, s->db, store_snapshot_lsn(s->db), &s->after, s->group, error);
+}
+
+/* Puts the first unconfirmed lines into the batch: as many as fit, or one larger line. */
+static enum query_code read_snapshot(struct sink *sink, struct sink_node *node, struct query_error *error)
+{
+	struct sink_snapshot *s = &sink->snapshot;
+	size_t len, len_max = sink_sizing_bytes(&sink->sizing);
+	const uint8_t *start, *last;
+
+	if (feed_reader_first(&node->reader, &(uint64_t){0}, error) != QUERY_OK ||
+	    (s->deadline_ms == 0 && begin_snapshot(s, node, &sink->feed, error) != QUERY_OK))
+		return error->code;
+	if (s->confirmed_len == s->text.len) {
+		s->confirmed_len = s->text.len = 0;
+		if (feed_snapshot_read(s->source, &s->text, SINK_BATCH_BYTES_MAX, &s->is_read, error) != QUERY_OK)
+			return error->code;
+	}
+	start = s->text.data + s->confirmed_len;
+	len = s->text.len - s->confirmed_len;
+	if ((last = memrchr(start, '\n', len < len_max ? len : len_max)) == NULL)
+		last = memchr(start, '\n', len);
+	assert(last != NULL);
+	buf_put(&sink->batch, start, (size_t)(last + 1 - start));
+	sink->after_batch = s->is_read && last + 1 == start + len ? s->after : (struct feed_lines){0};
+	return QUERY_OK;
+}
+
+static void confirm_lines(struct sink_snapshot *s, size_t len)
+{
+	s->confirmed_len += len;
+	assert(s->confirmed_len <= s->text.len);
+	s->has_progress = true;
+	if (store_visible_log_bytes(s->node->store) - s->start_log_bytes < s->node->snapshot_log_bytes)
+		s->deadline_ms = clock_mono_ms() + s->node->snapshot_limit_ms;
+}
+
+static void end_snapshot(struct sink_snapshot *s)
+{
+	feed_snapshot_free(s->source);
+	if (s->group != NULL)
+		s->group->free(s->group);
+	sqlite3_close(s->db);
+	buf_fini(&s->text);
+	*s = (struct sink_snapshot){0};
+}
+
 /* ---- states */
 
 static void set_state(struct sink *s, enum sink_state state, const char *error)
@@ -94,7 +198,7 @@ static void end_batch(struct sink *s)
 
 static void abandon_batch(struct sink *s)
 {
-	sink_snapshot_end(&s->snapshot);
+	end_snapshot(&s->snapshot);
 	end_batch(s);
 	s->idle_lsn = NO_LSN;
 }
@@ -132,13 +236,13 @@ static void fail_batch(struct sink *s, enum sink_failure failure, const char *er
 static void confirm_batch(struct sink *s)
 {
 	if (s->after_batch.position.seq != 0) {
-		sink_snapshot_end(&s->snapshot);
+		end_snapshot(&s->snapshot);
 		s->feed = s->after_batch;
 		feed_id_format(&s->feed.position, s->id);
 		s->failures.in_doubt = 0;
 		s->has_lost_snapshot = false;
 	} else {
-		sink_snapshot_confirm(&s->snapshot, s->batch.len - 1);
+		confirm_lines(&s->snapshot, s->batch.len - 1);
 	}
 	end_batch(s);
 	if (!s->after_batch.is_at_end)
@@ -203,14 +307,12 @@ static enum query_code find_position(struct sink *s, struct feed_reader *reader,
 	const char *id = s->id[0] == '\0' && from != NULL && isdigit((unsigned char)from[0]) ? from : s->id;
 	struct feed_position position;
 	enum query_code code;
-	bool is_ahead;
 
 	if (id[0] != '\0' && !feed_after_parse(&after, id))
 		return query_error_set(error, QUERY_GONE, "the stored position is invalid");
-	code = feed_reader_find(reader, &after, &position, &is_ahead, error);
+	code = feed_reader_find(reader, &after, &position, error);
 	if (code == QUERY_GONE && id[0] == '\0') /* the feed was started after the sink */
-		code = feed_reader_find(reader, &(struct feed_after){.kind = FEED_AFTER_OLDEST}, &position, &is_ahead,
-					error);
+		code = feed_reader_find(reader, &(struct feed_after){.kind = FEED_AFTER_OLDEST}, &position, error);
 	if (code == QUERY_OK) {
 		feed_lines_start(&s->feed, &position);
 		feed_id_format(&position, s->id);
@@ -226,18 +328,6 @@ static enum query_code read_events(struct sink *s, struct feed_reader *reader, s
 	if (awaits_store(s))
 		return QUERY_OK;
 	return feed_lines_read(&s->after_batch, reader, &s->batch, sink_sizing_bytes(&s->sizing), error);
-}
-
-static enum query_code read_snapshot(struct sink *s, struct sink_node *node, struct query_error *error)
-{
-	bool is_last = false;
-
-	if (feed_reader_first(&node->reader, &(uint64_t){0}, error) != QUERY_OK ||
-	    (s->snapshot.deadline_ms == 0 && sink_snapshot_begin(&s->snapshot, node, &s->feed, error) != QUERY_OK) ||
-	    sink_snapshot_read(&s->snapshot, &s->batch, sink_sizing_bytes(&s->sizing), &is_last, error) != QUERY_OK)
-		return error->code;
-	s->after_batch = is_last ? s->snapshot.after : (struct feed_lines){0};
-	return QUERY_OK;
 }
 
 /* A name without events does not stop the sink. */

@@ -41,9 +41,7 @@ bool sink_status_set(struct sink_status *s, enum sink_state state, const char *e
 	changed = state != s->state || strcmp(text, s->error) != 0;
 	s->state = state;
 	strcpy(s->error, text);
-	s->backoff_ms = state != SINK_RETRYING ? 0 : s->backoff_ms == 0 ? PAUSE_FIRST_MS : 2 * s->backoff_ms;
-	if (s->backoff_ms > PAUSE_MAX_MS)
-		s->backoff_ms = PAUSE_MAX_MS;
+	s->backoff_ms = state != SINK_RETRYING ? 0 : MIN(MAX(2 * s->backoff_ms, PAUSE_FIRST_MS), PAUSE_MAX_MS);
 	s->retry_ms = now_ms + MAX(s->backoff_ms, 1000 * MIN(asked_s, RETRY_AFTER_S_MAX));
 	return changed;
 }
@@ -117,8 +115,7 @@ enum sink_reply sink_parse_reply(const char *output, size_t len, bool has_read_b
 
 void sink_copy_text(char out[SINK_LINE_MAX], const char *text, size_t len)
 {
-	if (len >= SINK_LINE_MAX)
-		len = SINK_LINE_MAX - 1;
+	len = MIN(len, SINK_LINE_MAX - 1);
 	memcpy(out, text, len);
 	out[len] = '\0';
 	for (size_t i = 0, size; i < len; i += size) {

@@ -2,7 +2,6 @@
 #include "node/sinks/sinks.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -278,21 +277,14 @@ enum db_err sinks_create(struct sinks **out, const struct sink_node *node, const
 {
 	struct sinks *s = calloc(1, sizeof(*s));
 
-	*out = NULL;
+	*out = s;
 	if (s == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	s->node = *node;
 	pthread_mutex_init(&s->mutex, NULL);
 	s->config = config_sinks(config);
 	s->wake_fd = wake_create();
-	if (s->config == NULL || s->wake_fd < 0) {
-		enum db_err err = errmsg_errno(em, errno, "cannot set up the sinks");
-
-		sinks_free(s);
-		return err;
-	}
-	*out = s;
-	return DB_OK;
+	return s->config != NULL && s->wake_fd >= 0 ? DB_OK : errmsg_errno(em, errno, "cannot set up the sinks");
 }
 
 void sinks_free(struct sinks *s)

@@ -16,6 +16,7 @@
 
 struct sinks;
 
+/* Free *out also after an error. */
 enum db_err sinks_create(struct sinks **out, const struct sink_node *node, const struct cluster_config *config,
 			 struct errmsg *em);
 void sinks_free(struct sinks *s); /* after the roles have stopped; NULL is fine */

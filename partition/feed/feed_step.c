@@ -91,7 +91,7 @@ static enum query_code put_events(struct feed_reader *r, struct rd in, uint64_t 
 	after.kind = after.number != 0 ? FEED_AFTER_ID : FEED_AFTER_OLDEST;
 	if (!r->is_group)
 		return query_error_set(error, QUERY_GONE, "a partition has stopped its feed");
-	if (feed_reader_find(r, &after, &cursor, &(bool){false}, error) != QUERY_OK)
+	if (feed_reader_find(r, &after, &cursor, error) != QUERY_OK)
 		return error->code;
 	for (; cursor.seq < last && out->len < EVENTS_BYTES && !out->failed; cursor = feed_row_end(&row)) {
 		if (feed_reader_row(r, cursor.seq + 1, SIZE_MAX, &row, error) != QUERY_OK)

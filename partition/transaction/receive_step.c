@@ -236,13 +236,14 @@ static enum query_code parse(struct front_request *req, struct http_request *htt
 	return QUERY_OK;
 }
 
-void frontend_on_step(struct http_request *http)
+void frontend_on_step(void *arg, struct http_request *http)
 {
 	const struct front_worker *w = http_worker_data(http_request_worker(http));
 	const char *left = http_request_header(http, FORWARDED_TIMEOUT_HEADER);
 	struct front_request *req = calloc(1, sizeof(*req));
 	struct query_error error;
 
+	(void)arg;
 	if (req == NULL) {
 		http_reply_errorf(http, QUERY_INTERNAL, "out of memory");
 	} else if (parse(req, http, frontend_get_options(w->frontend)->config, &error) != QUERY_OK) {

@@ -9,7 +9,6 @@
 
 #include "common/base/array.h"
 #include "common/base/clock.h"
-#include "common/feed/reader.h"
 #include "common/query/partition_rules/group.h"
 #include "common/query/step.h"
 
@@ -247,9 +246,10 @@ void capture_stop(struct query_conn *c)
 	free(cp);
 }
 
-bool capture_is_on(const struct query_conn *c)
+void capture_use_settings(struct query_conn *c, const struct feed_settings *settings, bool is_group)
 {
-	return c->capture != NULL;
+	c->capture->is_group = is_group;
+	c->capture->settings = settings;
 }
 
 /* ---- commits */

@@ -22,7 +22,6 @@ bool capture_is_possible(void); /* whether this SQLite has the preupdate hook */
  * if SQLite lacks the hook. */
 enum query_code capture_start(struct query_conn *c, capture_prune_fn *prune, void *arg, struct query_error *error);
 void capture_stop(struct query_conn *c);
-bool capture_is_on(const struct query_conn *c);
 /* After capture_start(). Borrows the settings, which affect the events of RENAME TO and DROP TABLE.
  * is_group: the events are for the group's feed. */
 void capture_use_settings(struct query_conn *c, const struct feed_settings *settings, bool is_group);

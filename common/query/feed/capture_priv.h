@@ -2,8 +2,7 @@
  * capture_priv.h - the state of a capture, shared by its files.
  *
  * capture.c follows transactions and stores their events. capture_rows.c makes the events of rows, and capture_schema.c
- * those of the schema. capture_rename.c adds the rows of a renamed or dropped table, and capture_shadow.c removes those
- * of a dump's shadow tables.
+ * those of the schema and of renamed or dropped rows. capture_shadow.c removes those of a dump's shadow tables.
  *
  * A hook cannot fail its statement. So the first error is kept, and fails the statement when its step returns. It
  * remains until a rollback to an earlier savepoint, and until then the batch cannot commit.
@@ -56,7 +55,7 @@ struct capture {
 	bool has_ddl, has_dumped_tables;
 	struct capture_buffer buffer;
 	uint64_t committed_bytes;   /* the end of the last commit event */
-	uint64_t repeated_bytes;    /* of the events that capture_rename.c has added */
+	uint64_t repeated_bytes;    /* of the events for renamed and dropped rows */
 	struct capture_mark *marks; /* by the savepoint's level */
 	size_t mark_capacity;
 	struct capture_ddl ddl;
@@ -92,13 +91,8 @@ void capture_finish_pending(struct capture *cp); /* selects the new row that the
 bool capture_all_rows(struct capture *cp, const char *table, enum feed_op op, uint64_t bytes_max);
 void capture_forget_tables(struct capture *cp);
 
-/* capture_rename.c */
+/* capture_schema.c */
 
-void capture_begin_leaving(struct capture *cp, const char *sql); /* before a client's CREATE, ALTER or DROP */
-/* Returns the description that must precede the statement's schema event, or NULL. */
-const struct buf *capture_omitted_table(const struct capture *cp);
-/* Follows that event. has_left is false if the statement has failed, or was about a temporary table. */
-void capture_end_leaving(struct capture *cp, bool has_left);
 /* Returns how many of the batch's bytes do not count towards feed.keep_bytes. */
 uint64_t capture_uncounted_bytes(struct capture *cp);
 

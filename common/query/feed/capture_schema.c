@@ -2,6 +2,7 @@
 #include "common/query/feed/capture_priv.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/query/step.h"
 #include "common/sql/outline.h"
@@ -14,6 +15,97 @@ static int64_t first_number(struct capture *cp, struct sql_cursor q)
 
 	capture_check(cp, sql_close(&q));
 	return number;
+}
+
+/* ---- the rows that leave a table's name by RENAME TO or DROP TABLE
+ *
+ * Filters and Kafka's topics know rows only by their table's name. So a RENAME deletes each row under the old name, and
+ * inserts it under the new one. These are ordinary events, which suit every consumer, position and release.
+ *
+ * They must not make a migration fail. If they would not fit, the schema event says that it omits rows (event.h).
+ */
+
+#define REBUILD_COPIES 3 /* a rebuild repeats a table up to three times */
+
+static void remove_deletes(struct capture *cp)
+{
+	if (capture_buffer_end(&cp->buffer).bytes > cp->leaving.start.bytes) { /* else a rollback has removed them */
+		capture_buffer_truncate(&cp->buffer, cp->leaving.start);
+		cp->pending = NULL;
+	}
+}
+
+/* The deletes and the inserts may fill half of a transaction. The other half is for the migration's own pages.
+ * The migration's copy of the table may still follow. */
+static uint64_t room_for_deletes(const struct capture *cp, bool is_rename)
+{
+	uint64_t used = capture_buffer_end(&cp->buffer).bytes - cp->committed_bytes;
+	uint64_t half = (cp->transaction_bytes_max != 0 ? cp->transaction_bytes_max : UINT64_MAX) / 2;
+
+	if (used >= half || (!is_rename && (cp->settings == NULL || !atomic_load(&cp->settings->has_kafka_sink))))
+		return 0;
+	return MIN((half - used) / (is_rename ? 2 : 1), half / REBUILD_COPIES);
+}
+
+static void begin_leaving(struct capture *cp, const char *sql)
+{
+	const struct sql_outline head = sql_outline_head(sql, sql + strlen(sql));
+	const bool is_rename = head.verb == VERB_RENAME_TABLE;
+	struct capture_leaving *l = &cp->leaving;
+	struct capture_saved saved;
+	char *name;
+
+	if (!is_rename && head.verb != VERB_DROP_TABLE)
+		return;
+	saved = capture_enter(cp);
+	name = sql_token_name(&head.name);
+	l->start = capture_buffer_end(&cp->buffer);
+	if (name == NULL || (is_rename && (l->new_name = sql_token_name(&head.new_name)) == NULL)) {
+		capture_check(cp, SQLITE_NOMEM);
+	} else if (capture_check(cp, sql_table_read(&l->table, cp->c->db, name)) && l->table.is_user_table) {
+		l->is_emptied = (!l->table.has_rowid || l->table.rowid_name != NULL) &&
+				capture_all_rows(cp, l->table.name, FEED_DELETE, room_for_deletes(cp, is_rename));
+		if (!l->is_emptied) {
+			remove_deletes(cp);
+			capture_check(cp, feed_table_describe(&l->table, &l->description));
+		}
+	}
+	sqlite3_free(name);
+	capture_leave(cp, saved);
+}
+
+/* Follows the schema event. has_left is false if the statement has failed, or was about a temporary table. */
+static void end_leaving(struct capture *cp, bool has_left)
+{
+	struct capture_leaving *l = &cp->leaving;
+
+	if (l->is_emptied && !has_left)
+		remove_deletes(cp);
+	else if (l->is_emptied && l->new_name != NULL)
+		capture_all_rows(cp, l->new_name, FEED_INSERT, UINT64_MAX);
+	if (l->is_emptied && has_left && cp->error.code == QUERY_OK)
+		cp->repeated_bytes += capture_buffer_end(&cp->buffer).bytes - l->start.bytes;
+	cp->buffer.description = NULL;
+	sql_table_fini(&l->table);
+	buf_fini(&l->description);
+	sqlite3_free(l->new_name);
+	*l = (struct capture_leaving){0};
+}
+
+/* Otherwise a rebuild would prune the events before it, which sinks and as_of may still need. A few repeated rows are
+ * not worth the scan that bounds the uncounted bytes. */
+uint64_t capture_uncounted_bytes(struct capture *cp)
+{
+	const uint64_t keep_bytes = cp->settings != NULL ? atomic_load(&cp->settings->keep_bytes) : UINT64_MAX;
+	const uint64_t bytes = MIN(cp->repeated_bytes, capture_buffer_end(&cp->buffer).bytes);
+	int64_t stored = 0;
+
+	if (bytes <= keep_bytes / 16)
+		return 0;
+	conn_ask(cp->c, "SELECT max(0, sum(length(data)) - (max(total) - min(total))) FROM main._grizzly_changes", NULL,
+		 &stored, &cp->error);
+	cp->c->authorizer.phase = AUTHORIZER_TRUSTED;
+	return (uint64_t)stored / REBUILD_COPIES < keep_bytes ? bytes : 0;
 }
 
 /* ---- DDL */
@@ -68,6 +160,7 @@ static char *copy_statement(const char *sql)
 /* sql is a CREATE as sqlite_schema has it, a client's ALTER or DROP, or NULL if memory ran out. */
 static void add_event(struct capture *cp, const char *sql)
 {
+	const struct buf *omitted = cp->leaving.description.len > 0 ? &cp->leaving.description : NULL;
 	char *name = NULL, *text = NULL;
 	struct ddl_text d = {0};
 
@@ -78,7 +171,7 @@ static void add_event(struct capture *cp, const char *sql)
 	}
 	if (name == NULL || text == NULL)
 		capture_check(cp, SQLITE_NOMEM);
-	else if (!sql_name_is_internal(name) && capture_begin_event(cp, capture_omitted_table(cp)))
+	else if (!sql_name_is_internal(name) && capture_begin_event(cp, omitted))
 		feed_put_schema(&cp->buffer.tail, d.change, d.type, name, text);
 	/* The hook does not report the rows of CREATE TABLE ... AS SELECT. */
 	if (capture_check(cp, SQLITE_OK) && d.change == FEED_CREATE && d.type == FEED_OF_TABLE && !d.is_virtual &&
@@ -132,7 +225,7 @@ static void end_ddl(struct capture *cp)
 	} else if (has_changed) {
 		add_event(cp, cp->ddl.sql);
 	}
-	capture_end_leaving(cp, has_changed);
+	end_leaving(cp, has_changed);
 	cp->ddl = (struct capture_ddl){0};
 	capture_leave(cp, saved);
 }
@@ -209,7 +302,7 @@ int capture_before_step(struct query_conn *c, const struct statement *s)
 		begin_ddl(cp, s->stmt, s->alters != NULL ? s->alters : sqlite3_sql(s->stmt));
 		cp->ddl.is_top_level = true;
 		if (cp->ddl.stmt != NULL)
-			capture_begin_leaving(cp, cp->ddl.sql);
+			begin_leaving(cp, cp->ddl.sql);
 	} else {
 		return SQLITE_OK;
 	}
@@ -230,7 +323,7 @@ int capture_after_step(struct query_conn *c, int rc)
 	else if (rc == SQLITE_DONE || rc == SQLITE_ROW || rc == STEP_REFUSED)
 		capture_finish_pending(cp);
 	if (cp->ddl.stmt != NULL)
-		capture_end_leaving(cp, false);
+		end_leaving(cp, false);
 	cp->ddl = (struct capture_ddl){0};
 	return step_result(cp, rc);
 }

@@ -67,17 +67,17 @@ static int drop_published(struct filter *f, const struct query_value *table)
 	return sql_close(&q);
 }
 
-/* Copies the decoder's current event, which begins at entry and ends at the decoder's position. */
-static int keep(struct filter *f, const uint8_t *entry, const struct buf *description)
+/* Copies the decoder's current event. */
+static int keep(struct filter *f, const struct buf *description)
 {
 	int rc = capture_buffer_begin_event(&f->kept, description);
 
-	buf_put(&f->kept.tail, entry, (size_t)(f->decoder.in.p - entry));
+	buf_put(&f->kept.tail, f->decoder.entry.p, f->decoder.entry.left);
 	f->needs_commit = f->decoder.op != FEED_COMMIT;
 	return rc;
 }
 
-static int filter_schema_event(struct filter *f, const uint8_t *entry)
+static int filter_schema_event(struct filter *f)
 {
 	static const char virtual[] = "CREATE VIRTUAL ";
 	const struct feed_decoder *d = &f->decoder;
@@ -90,7 +90,7 @@ static int filter_schema_event(struct filter *f, const uint8_t *entry)
 	}
 	if (d->sql.data.len > strlen(virtual) && memcmp(d->sql.data.bytes, virtual, strlen(virtual)) == 0)
 		rc = drop_published(f, &d->name);
-	return rc == SQLITE_OK ? keep(f, entry, d->omits_rows ? &f->description : NULL) : rc;
+	return rc == SQLITE_OK ? keep(f, d->omits_rows ? &f->description : NULL) : rc;
 }
 
 static int filter_row(void *arg, const void *data, size_t len, uint64_t events)
@@ -100,19 +100,18 @@ static int filter_row(void *arg, const void *data, size_t len, uint64_t events)
 	int rc = SQLITE_OK;
 
 	(void)events;
-	feed_decoder_start(d, data, len);
-	for (const uint8_t *entry = d->in.p; rc == SQLITE_OK && feed_decoder_next(d); entry = d->in.p) {
+	for (feed_decoder_start(d, data, len); rc == SQLITE_OK && feed_decoder_next(d);) {
 		if (d->op == FEED_TABLE) {
 			f->kept.description = NULL;
 			f->description.len = 0;
 			if (!is_listed(&f->shadows, &d->table.name))
-				buf_put(&f->description, entry, (size_t)(d->in.p - entry));
+				buf_put(&f->description, d->entry.p, d->entry.left);
 		} else if (d->op == FEED_SCHEMA) {
-			rc = feed_decoder_load(d) ? filter_schema_event(f, entry) : SQLITE_NOMEM;
+			rc = feed_decoder_load(d) ? filter_schema_event(f) : SQLITE_NOMEM;
 		} else if (d->op == FEED_BARRIER) {
-			rc = keep(f, entry, NULL);
+			rc = keep(f, NULL);
 		} else if (d->op == FEED_COMMIT ? f->needs_commit : f->description.len > 0) {
-			rc = keep(f, entry, d->op == FEED_COMMIT ? NULL : &f->description);
+			rc = keep(f, d->op == FEED_COMMIT ? NULL : &f->description);
 		}
 	}
 	return d->in.bad || f->description.failed ? SQLITE_NOMEM : rc;

@@ -58,17 +58,11 @@ enum query_code feed_state_reset(struct query_conn *c, bool is_on, struct query_
 	static const char stop_merge[] =
 	    "UPDATE _grizzly_feed SET floor = max(floor, ifnull((SELECT max(seq) + count FROM _grizzly_merged), 0));"
 	    "UPDATE _grizzly_merge SET state = NULL, floor = (SELECT floor FROM _grizzly_feed);";
+	static const uint8_t commit[] = {FEED_VERSION, FEED_COMMIT, 1, 0, 0, 0, TYPED_NULL};
 	char hex[64], sql[1280];
-	struct buf data = {0};
 	int rc;
 
-	buf_put_u8(&data, FEED_VERSION);
-	feed_put_commit(&data, NULL);
-	if (data.failed) {
-		buf_fini(&data);
-		return query_error_set(error, QUERY_INTERNAL, "out of memory");
-	}
-	hex_format(hex, data.data, data.len);
+	hex_format(hex, commit, sizeof(commit));
 	snprintf(sql, sizeof(sql),
 		 "CREATE TABLE IF NOT EXISTS _grizzly_feed(state, term, floor, cluster, lsn);"
 		 "CREATE TABLE IF NOT EXISTS _grizzly_changes("
@@ -79,8 +73,7 @@ enum query_code feed_state_reset(struct query_conn *c, bool is_on, struct query_
 		 "INSERT INTO _grizzly_changes SELECT floor, 1, %" PRIu64 ", %" PRIu64 ", random() & 0xffffffff,"
 		 "  ifnull((SELECT total " NEWEST "), 0) + %zu, x'%s' FROM _grizzly_feed",
 		 is_on, !is_on && has_merged(c) ? stop_merge : "", c->options.next_lsn(c->options.next_lsn_arg),
-		 clock_wall_us(), data.len, hex);
-	buf_fini(&data);
+		 clock_wall_us(), sizeof(commit), hex);
 	rc = conn_run(c, sql);
 	return rc == SQLITE_OK ? QUERY_OK : conn_error(c, rc, error);
 }

@@ -303,14 +303,13 @@ static enum query_code undo_unmerged(struct past *p, struct feed_row *newest, bo
 	enum query_code code = feed_state_read_merge(p->c, &state, NULL, p->error);
 	struct feed_position at;
 	struct feed_after merged;
-	bool is_ahead;
 
 	merge_load(&merge, (struct rd){.p = state.data, .left = state.len});
 	at = merge.sources[1].cursor;
 	merged = (struct feed_after){FEED_AFTER_ID, at.seq, at.tag};
 	merge_fini(&merge);
 	buf_fini(&state);
-	if (code != QUERY_OK || feed_reader_find(&p->reader, &merged, &at, &is_ahead, p->error) != QUERY_OK ||
+	if (code != QUERY_OK || feed_reader_find(&p->reader, &merged, &at, p->error) != QUERY_OK ||
 	    undo_events(p, at.seq, feed_row_end(newest).seq, only_checks) != QUERY_OK)
 		return p->error->code;
 	p->reader.is_local = false;
@@ -349,7 +348,6 @@ static enum query_code go_back(struct past *p, const struct query_request *reque
 	struct feed_row oldest, newest;
 	struct feed_after after;
 	enum query_code code = parse(&after, request->as_of, p->error);
-	bool is_ahead;
 
 	if (code != QUERY_OK || feed_reader_bounds(&p->reader, &oldest, &newest, p->error) != QUERY_OK)
 		return p->error->code;
@@ -363,7 +361,7 @@ static enum query_code go_back(struct past *p, const struct query_request *reque
 		code = examine_source(p, i);
 	if (code == QUERY_OK && p->reader.is_group && after.kind == FEED_AFTER_ID)
 		code = undo_unmerged(p, &newest, only_checks);
-	if (code != QUERY_OK || feed_reader_find(&p->reader, &after, &position, &is_ahead, p->error) != QUERY_OK)
+	if (code != QUERY_OK || feed_reader_find(&p->reader, &after, &position, p->error) != QUERY_OK)
 		return p->error->code;
 	if (after.kind == FEED_AFTER_LSN && !only_checks && sql_table_exists(p->c->db, "main", "_grizzly_group") &&
 	    check_lsn(p, after.number, position.seq) != QUERY_OK)

@@ -85,12 +85,11 @@ static int64_t start(struct rig *r, const char *text)
 {
 	struct feed_position position;
 	struct feed_after after;
-	bool is_ahead;
 
 	if (!feed_after_parse(&after, text))
 		return -QUERY_BAD_REQUEST;
-	if (feed_reader_find(&r->reader, &after, &position, &is_ahead, &r->error) != QUERY_OK)
-		return is_ahead ? -QUERY_TIMEOUT : -(int)r->error.code;
+	if (feed_reader_find(&r->reader, &after, &position, &r->error) != QUERY_OK)
+		return r->reader.is_ahead ? -QUERY_TIMEOUT : -(int)r->error.code;
 	feed_lines_start(&r->lines, &position);
 	return (int64_t)position.seq;
 }
