@@ -1424,6 +1424,7 @@ components:
         to_time_us: {type: integer, format: int64}
         size_bytes: {type: integer, format: int64}
         proved: {type: boolean}
+        error: {type: string, description: Why this backup cannot be restored.}
     SlowStatement:
       type: object
       required: [time, node, kind, elapsed_us, sql, plan]

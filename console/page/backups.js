@@ -12,7 +12,7 @@ const span = ([from, to]) => from < to ? ['from ', time(from), ' to ', time(to -
 
 // [[from, to]] in microseconds. In a bucket, a log that begins with the first record needs no backup.
 function rangesOf(part) {
-  const starts = [...isBucket(part) && part.log?.lsn === 0 ? [part.log] : [], ...part.backups].filter(start => start.time_us);
+  const starts = [...isBucket(part) && part.log?.lsn === 0 ? [part.log] : [], ...part.backups].filter(start => start.time_us && !start.error);
   return starts.filter((start, i) => start.to_lsn !== starts[i - 1]?.to_lsn).map(start => [start.time_us, start.to_time_us]);
 }
 
@@ -45,7 +45,7 @@ function summary(parts) {
 function warningsOf({cluster, backups, archivedLsn}) {
   const end = backups.at(-1)?.to_lsn;
   return [...(cluster.problems ?? []).filter(({code}) => /archive|backup/.test(code)).map(({message}) => message),
-    ...end < archivedLsn ? [`The archive lacks the log after LSN ${grouped(end)}. Take a new backup.`] : []];
+    ...backups.flatMap(({error}) => error ?? []), ...end < archivedLsn ? [`The archive lacks the log after LSN ${grouped(end)}. Take a new backup.`] : []];
 }
 
 function section(part) {

@@ -41,7 +41,7 @@ export function update(parent, ...children) {
 // A table that scrolls by keyboard, too. A cell is a <td> or the content of one.
 export function table(label, columns, rows) {
   const cell = content => content instanceof HTMLTableCellElement ? content : html('td', {}, content);
-  const isNumber = i => rows[0]?.[i]?.className === 'number';
+  const isNumber = i => rows.some(row => row[i]?.className === 'number');
   const head = (name, i) => html('th', {scope: 'col', class: isNumber(i) && 'number'}, name);
   return html('div', {class: 'scroll', tabindex: 0, role: 'group', 'aria-label': label},
     html('table', {},

@@ -2,20 +2,20 @@
 import {resultTable, runSql, valueText} from './answer.js';
 import {button, choice, grouped, html, note, setText} from './dom.js';
 import {editRow} from './edit.js';
-import {quoted} from './sql.js';
+import {literal, quoted} from './sql.js';
 
 const PAGE_ROWS = 50;
 const COUNT_TIMEOUT_MS = 10e3;
-const LITERAL = /^(-?(0|[1-9]\d*)(\.\d+)?(e[-+]?\d+)?|x'([\da-f]{2})*')$/i;
+const NUMBER_OR_BLOB = /^(-?(0|[1-9]\d*)(\.\d+)?(e[-+]?\d+)?|x'([\da-f]{2})*')$/i;
 const UNARY = {'is NULL': 'IS NULL', 'is not NULL': 'IS NOT NULL', 'is empty': "= ''"};
 const OPERATORS = ['contains', 'equals', 'differs from', '<', '<=', '>', '>=', ...Object.keys(UNARY)];
 
-// The text is the parameter. A column without a type does not convert it, so a number or blob is also compared as one.
-function condition({name, type}, operator, text, parameter) {
+// A column without a type does not convert the text, so a number or blob is also compared as one.
+function condition({name, type}, operator, text) {
   const column = `t.${quoted(name)}`;
-  const value = LITERAL.test(text) && !/CHAR|CLOB|TEXT/i.test(type) ? text : parameter;
-  const equals = `${column} IN (${parameter}, ${value})`;
-  return {contains: `instr(lower(${column}), lower(${parameter})) > 0`, equals, 'differs from': `(${equals}) IS NOT 1`}[operator] ??
+  const value = NUMBER_OR_BLOB.test(text) && !/CHAR|CLOB|TEXT/i.test(type) ? text : literal(text);
+  const equals = `${column} IN (${literal(text)}, ${value})`;
+  return {contains: `instr(lower(${column}), lower(${literal(text)})) > 0`, equals, 'differs from': `(${equals}) IS NOT 1`}[operator] ??
     `${column} ${UNARY[operator] ?? `${operator} ${value}`}`;
 }
 
@@ -25,7 +25,7 @@ export class RowBrowser {
   starts = [0];  // the offsets of the pages up to the one shown; a page of large values has fewer rows
   end = 0;
   order = null;  // {column: its index, descending}
-  where = {sql: ''};
+  where = '';
   loading = null;  // the AbortControllers of the requests for the page and for the count
   counting = null;
   content = html('div', {id: 'rows'});
@@ -88,15 +88,13 @@ export class RowBrowser {
 
   filter(event) {
     const {columns} = this.source;
-    const params = {};
-    const all = [...this.filters.children].flatMap(({children: [{selectedIndex: index}, {value: operator}, {value: text}]}, i) => {
+    const all = [...this.filters.children].flatMap(({children: [{selectedIndex: index}, {value: operator}, {value: text}]}) => {
       if (!text && !UNARY[operator]) return [];
-      const tests = (index > 0 ? [columns[index - 1]] : columns).map(column => condition(column, operator, text, `:text${i}`));
-      if (tests.some(test => test.includes(`:text${i}`))) params[`text${i}`] = text;
+      const tests = (index > 0 ? [columns[index - 1]] : columns).map(column => condition(column, operator, text));
       return tests.length > 1 ? `1 IN (${tests})` : tests;
     });
     event?.preventDefault();
-    this.where = all.length > 0 ? {sql: `WHERE ${all.join(' AND ')}`, params} : {sql: ''};
+    this.where = all.length > 0 ? `WHERE ${all.join(' AND ')}` : '';
     this.starts = [0];
     this.show();
     this.count();
@@ -112,7 +110,7 @@ export class RowBrowser {
   }
 
   select(what, rest, options) {
-    return runSql({sql: `SELECT ${what} FROM ${quoted(this.source.name)} t ${this.where.sql} ${rest}`, params: this.where.params}, options);
+    return runSql({sql: `SELECT ${what} FROM ${quoted(this.source.name)} t ${this.where} ${rest}`}, options);
   }
 
   async count() {

@@ -4,13 +4,14 @@
 #include <errno.h>
 #include <unistd.h>
 
-#include "common/archive/catalog.h"
 #include "common/archive/log_objects.h"
+#include "common/archive/pieces.h"
 #include "common/file/spill.h"
 #include "common/file/write_all.h"
 
 struct survey {
 	struct archive_target *target;
+	struct object_keys keys;
 	struct archive_list log;
 	struct json *backups;
 	uint64_t end_lsn, end_us; /* the end of the previous backup's range, which most backups share */
@@ -22,11 +23,11 @@ static enum db_err put_in_scratch(void *fd, const uint8_t *bytes, size_t len, st
 	return write_all(*(int *)fd, bytes, len) ? DB_OK : errmsg_errno(em, errno, "cannot write a scratch file");
 }
 
-static enum db_err open_file(struct archive_file *f, const struct archive_target *t, const struct archive_entry *entry,
+static enum db_err open_file(struct archive_file *f, const struct survey *s, const struct archive_entry *entry,
 			     struct errmsg *em)
 {
+	const struct archive_target *t = s->target;
 	char name[OBJECT_NAME_MAX];
-	struct object_keys keys;
 	struct buf object = {0};
 	enum db_err err;
 	int fd;
@@ -36,9 +37,8 @@ static enum db_err open_file(struct archive_file *f, const struct archive_target
 	if ((err = spill_open_unlinked(t->node_id, &fd, em)) != DB_OK)
 		return err;
 	log_object_name(t->config->cluster_id, entry, name);
-	if ((err = object_keys_load(&keys, t->config->archive.key_file, em)) == DB_OK &&
-	    (err = bucket_get(t->bucket, name, entry->size, &object, em)) == DB_OK &&
-	    (err = object_unpack(&keys, name, object.data, object.len, WAL_RECORD_BYTES_MAX,
+	if ((err = bucket_get(t->bucket, name, entry->size, &object, em)) == DB_OK &&
+	    (err = object_unpack(&s->keys, name, object.data, object.len, WAL_RECORD_BYTES_MAX,
 				 (struct byte_sink){put_in_scratch, &fd}, em)) == DB_OK)
 		err = archive_file_map(f, fd, name, entry, t->config->cluster_id, em);
 	buf_fini(&object);
@@ -58,7 +58,7 @@ static uint64_t record_time_us(struct survey *s, uint64_t lsn)
 	for (size_t i = 0; i < s->log.count && all[i].first_lsn <= lsn; i++)
 		if (all[i].last_lsn >= lsn && all[i].term > entry->term)
 			entry = &all[i];
-	s->em.err = open_file(&f, s->target, entry, &s->em);
+	s->em.err = open_file(&f, s, entry, &s->em);
 	while (s->em.err == DB_OK && r.lsn < lsn)
 		s->em.err = archive_file_next(&f, &r, &s->em);
 	archive_file_close(&f);
@@ -83,23 +83,30 @@ static struct json *range_from(struct survey *s, struct wal_pos pos, uint64_t ti
 	return range;
 }
 
+/* A restore falls back from a damaged backup to an earlier one, so only the first of each range must be checked. */
 static void add_bucket_backups(struct survey *s)
 {
 	struct catalog c = {.bucket = s->target->bucket};
+	uint64_t reached_lsn = 0;
 
 	memcpy(c.cluster_id, s->target->config->cluster_id, sizeof(c.cluster_id));
 	if ((s->em.err = catalog_list(&c, &s->em)) == DB_OK)
 		s->em.err = catalog_load_intact(&c, true, &s->em);
 	for (size_t i = 0; i < c.backups.count; i++) {
 		const struct catalog_backup *b = &c.backups.items[i];
+		struct json *backup;
+		struct errmsg why;
 
-		if (b->loaded && !log_objects_supersede(&s->log, b->info.pos)) {
-			struct json *backup = range_from(s, b->info.pos, b->info.time_us);
-
-			json_add_int(backup, "size_bytes", (int64_t)b->info.size_bytes);
-			json_add_bool(backup, "proved", b->proved);
-			json_add(s->backups, NULL, backup);
-		}
+		if (s->em.err != DB_OK || !b->loaded || log_objects_supersede(&s->log, b->info.pos))
+			continue;
+		backup = range_from(s, b->info.pos, b->info.time_us);
+		if (b->info.pos.lsn <= reached_lsn || pieces_check(c.bucket, &s->keys, &b->info, 0, &why) == DB_OK)
+			reached_lsn = s->end_lsn;
+		else
+			json_add_string(backup, "error", why.text);
+		json_add_int(backup, "size_bytes", (int64_t)b->info.size_bytes);
+		json_add_bool(backup, "proved", b->proved);
+		json_add(s->backups, NULL, backup);
 	}
 	catalog_fini(&c);
 }
@@ -113,6 +120,8 @@ enum db_err archive_report_put(struct buf *out, struct archive_target *t, const 
 	json_add_string(report, "status", "ok");
 	if (has_archive && (s.em.err = archive_target_open(t, false, &s.em)) == DB_OK)
 		s.em.err = archive_target_list(t, 0, &s.log, &s.em);
+	if (t->bucket != NULL && s.em.err == DB_OK)
+		s.em.err = object_keys_load(&s.keys, t->config->archive.key_file, &s.em);
 	if (s.log.count > 0)
 		json_add(report, "log", range_from(&s, (struct wal_pos){.lsn = s.log.entries[0].first_lsn - 1}, 0));
 	if (t->bucket != NULL && s.em.err == DB_OK)

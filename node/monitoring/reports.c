@@ -126,7 +126,8 @@ static enum db_err put_cluster(struct reports *r, struct job *job)
 }
 
 /* Ends the answer's object with the array of entries. */
-static enum db_err put_entries(struct reports *r, struct job *job, const char *path, size_t count_max, uint64_t since_us)
+static enum db_err put_entries(struct reports *r, struct job *job, const char *path, size_t count_max,
+			       uint64_t since_us)
 {
 	enum db_err err;
 

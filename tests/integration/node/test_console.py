@@ -80,9 +80,9 @@ def seconds(time_us):
 
 @scenario(start=False)
 def range_of_a_bucket_can_be_restored_after_retention(ctx):
-    key = pathlib.Path(ctx.directory, "key")
+    s3, key = S3Mock(ctx), pathlib.Path(ctx.directory, "key")
     key.write_text("5a" * 32)
-    a = Archive(ctx, S3Mock(ctx), key_file=str(key), keep_ms=1000)
+    a = Archive(ctx, s3, key_file=str(key), keep_ms=1000)
     c = a.started()
     first = insert(c, 1)
     c.wait(lambda: a.back_up(c) and len(a.clusters()[0]["backups"]) == 1, 30, "the first backup to expire", 0.5)
@@ -92,6 +92,8 @@ def range_of_a_bucket_can_be_restored_after_retention(ctx):
     assert a.rows("--to-time", seconds(backup["time_us"])) == [1]
     assert a.rows("--to-time", seconds(backup["to_time_us"] - 1)) == [1, 2]
     a.refusal("--to-time", seconds(backup["to_time_us"]))
+    s3.objects.pop(next(name for name in s3.objects if name.endswith("/000001.gz")))
+    assert "000001.gz" in get(c, "/archive").must()["backups"][0]["error"]
     key.write_text("5b" * 32)
     get(c, "/archive").must_fail(502, "REMOTE_ERROR")
 
