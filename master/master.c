@@ -3,8 +3,6 @@
 
 #include <inttypes.h>
 #include <pthread.h>
-#include <stdatomic.h>
-#include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -114,16 +112,10 @@ static enum db_err find_members(struct master *m, const struct members *told, st
 	return member_versions_found(&m->versions, in_log, em);
 }
 
-static enum db_err start_term(struct master *m, struct errmsg *em)
+/* Whether this cluster may be a partition: every member can run one, and no failover loses writes. Any thread. */
+static enum query_code check_partitions(void *arg, struct query_error *error)
 {
-	struct store *store = m->options.store;
-
-	store_set_term(store, m->options.term);
-	return store_append_term_start(store, &m->term_start_lsn, em);
-}
-
-enum query_code master_check_partitions(struct master *m, struct query_error *error)
-{
+	struct master *m = arg;
 	char id[WIRE_NAME_MAX];
 
 	if (m->options.config->durability == DURABILITY_ASYNC)
@@ -135,11 +127,6 @@ enum query_code master_check_partitions(struct master *m, struct query_error *er
 		return query_error_set(error, QUERY_CONFLICT,
 				       "%s runs an older version without support for partitions: upgrade it first", id);
 	return QUERY_OK;
-}
-
-static enum query_code check_partitions(void *arg, struct query_error *error)
-{
-	return master_check_partitions(arg, error);
 }
 
 static enum db_err start_parts(struct master *m, struct errmsg *em)
@@ -205,8 +192,10 @@ enum db_err master_create(struct master **out, const struct master_options *opti
 	pthread_mutex_init(&m->members_mutex, NULL);
 	m->options.log_members = NULL;
 	err = find_members(m, options->members, options->log_members, em);
-	if (err == DB_OK)
-		err = start_term(m, em);
+	if (err == DB_OK) {
+		store_set_term(options->store, options->term);
+		err = store_append_term_start(options->store, &m->term_start_lsn, em);
+	}
 	if (err == DB_OK)
 		err = start_parts(m, em);
 	if (err != DB_OK) {
@@ -322,11 +311,6 @@ void master_get_members_in_force(struct master *m, struct members *out)
 	pthread_mutex_unlock(&m->members_mutex);
 }
 
-void master_redial(struct master *m, uint32_t nodes)
-{
-	replication_redial(m->replication, nodes);
-}
-
 enum db_err master_submit(struct master *m, struct write_job *job)
 {
 	char id[WIRE_NAME_MAX];
@@ -343,62 +327,17 @@ enum db_err master_submit(struct master *m, struct write_job *job)
 	return err == DB_OK ? writer_submit(m->writer, job) : err;
 }
 
-void master_abandon_lock(struct master *m, uint64_t holder)
-{
-	writer_abandon_lock(m->writer, holder);
-}
-
-enum writer_knowledge master_find(struct master *m, const char *request_id)
-{
-	return writer_find(m->writer, request_id);
-}
-
-void master_on_message(struct master *m, const struct wire_msg *msg)
-{
-	replication_on_message(m->replication, msg);
-}
-
-void master_set_hurried(struct master *m, bool is_hurried)
-{
-	writer_set_hurried(m->writer, is_hurried);
-}
-
-void master_set_draining(struct master *m, bool draining)
-{
-	writer_set_draining(m->writer, draining);
-}
-
-bool master_is_drained(struct master *m)
-{
-	return writer_is_drained(m->writer);
-}
-
 bool master_is_ready(struct master *m)
 {
 	return atomic_load(&m->ready);
 }
 
-uint64_t master_stuck_ms(struct master *m)
+struct writer *master_writer(struct master *m)
 {
-	return writer_stuck_ms(m->writer);
+	return m->writer;
 }
 
-uint64_t master_committed_lsn(struct master *m)
+struct replication *master_replication(struct master *m)
 {
-	return replication_committed_lsn(m->replication);
-}
-
-size_t master_get_peers(struct master *m, struct replication_peer *out, size_t max)
-{
-	return replication_get_peers(m->replication, out, max);
-}
-
-void master_cut_slow(struct master *m, uint64_t keep_lsn)
-{
-	replication_cut_slow(m->replication, keep_lsn);
-}
-
-void master_get_counters(struct master *m, struct writer_counters *out)
-{
-	writer_get_counters(m->writer, out);
+	return m->replication;
 }

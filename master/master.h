@@ -62,24 +62,14 @@ enum db_err master_set_members(struct master *m, const struct members *members, 
 /* The newest members that our log has committed; version 0: none. */
 void master_get_members(struct master *m, struct members *out);
 void master_get_members_in_force(struct master *m, struct members *out);
-void master_redial(struct master *m, uint32_t nodes); /* as replication_redial() */
 
 /* As writer_submit(). For START FEED also DB_INVALID: a voter is too old, as job->error says; and DB_UNAVAILABLE: a
  * voter has not reported its version yet. */
 enum db_err master_submit(struct master *m, struct write_job *job);
-/* Whether this cluster may be a partition: every member can run one, and no failover loses writes. Any thread. */
-enum query_code master_check_partitions(struct master *m, struct query_error *error);
-enum writer_knowledge master_find(struct master *m, const char *request_id); /* as writer_find() */
-void master_abandon_lock(struct master *m, uint64_t holder);                 /* as writer_abandon_lock() */
-void master_on_message(struct master *m, const struct wire_msg *msg);
-void master_set_hurried(struct master *m, bool is_hurried);
-void master_set_draining(struct master *m, bool draining);
-bool master_is_drained(struct master *m);
-bool master_is_ready(struct master *m);     /* one atomic load */
-uint64_t master_stuck_ms(struct master *m); /* as writer_stuck_ms() */
-uint64_t master_committed_lsn(struct master *m);
-void master_cut_slow(struct master *m, uint64_t keep_lsn); /* as replication_cut_slow() */
-size_t master_get_peers(struct master *m, struct replication_peer *out, size_t max);
-void master_get_counters(struct master *m, struct writer_counters *out);
+bool master_is_ready(struct master *m); /* one atomic load */
+
+/* Its parts, until master_free(). Jobs and members must go through the functions above. */
+struct writer *master_writer(struct master *m);
+struct replication *master_replication(struct master *m);
 
 #endif

@@ -175,15 +175,15 @@ static void stop_in_time(struct node_env *env, bool served, bool failed, bool re
 {
 	unsigned grace_ms = failed ? FAILED_GRACE_MS : replaces ? REPLACE_GRACE_MS : STOP_GRACE_MS;
 	unsigned limit_ms = served ? grace_ms + STOP_LIMIT_MS : UNSTARTED_LIMIT_MS;
-	struct end_watch *watch;
+	struct end_watch watch = {.step = "the end", .limit_ms = limit_ms, .exit_code = exit_code};
 	struct errmsg em = {0};
 
 	if (exit_code == EXIT_CODE_DONE)
-		exit_code = EXIT_CODE_FAILED; /* of an end that hangs */
-	if (end_watch_create(&watch, "the end", limit_ms, exit_code, &em) != DB_OK)
+		watch.exit_code = EXIT_CODE_FAILED; /* of an end that hangs */
+	if (end_watch_start(&watch, &em) != DB_OK)
 		log_warn("%s", em.text);
 	parts_stop(env, failed, grace_ms);
-	end_watch_free(watch);
+	thread_stop(&watch.thread);
 }
 
 static void say_error(const char *text)

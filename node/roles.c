@@ -313,7 +313,7 @@ void roles_advance_drain(struct roles *r)
 {
 	if (r->master != NULL && r->draining &&
 	    (atomic_load(&r->env->gate.open) == 0 || clock_mono_us() >= r->grace_until_us))
-		master_set_draining(r->master, true);
+		writer_set_draining(master_writer(r->master), true);
 }
 
 void roles_set_draining(struct roles *r, bool draining)
@@ -326,9 +326,9 @@ void roles_set_draining(struct roles *r, bool draining)
 	r->draining = draining;
 	atomic_store(&r->env->gate.is_closed, draining);
 	atomic_store(&r->drain_until_ms, draining && roles_has_hosts(r) ? clock_mono_ms() + DRAIN_MS : 0);
-	master_set_hurried(r->master, draining);
+	writer_set_hurried(master_writer(r->master), draining);
 	if (!draining)
-		master_set_draining(r->master, false);
+		writer_set_draining(master_writer(r->master), false);
 }
 
 enum db_err roles_drain(struct roles *r, bool draining, struct errmsg *em)
@@ -396,7 +396,7 @@ void roles_abandon_lock(struct roles *r, uint64_t holder)
 {
 	pthread_rwlock_rdlock(&r->lock);
 	if (r->master != NULL)
-		master_abandon_lock(r->master, holder);
+		writer_abandon_lock(master_writer(r->master), holder);
 	pthread_rwlock_unlock(&r->lock);
 }
 
@@ -406,7 +406,7 @@ enum writer_knowledge roles_find_write(struct roles *r, const char *request_id)
 
 	pthread_rwlock_rdlock(&r->lock);
 	if (r->master != NULL)
-		found = master_find(r->master, request_id);
+		found = writer_find(master_writer(r->master), request_id);
 	pthread_rwlock_unlock(&r->lock);
 	return found;
 }
@@ -512,7 +512,7 @@ void roles_on_ack_message(struct roles *r, const struct wire_msg *msg)
 		return;
 	pthread_rwlock_rdlock(&r->lock);
 	if (r->master != NULL)
-		master_on_message(r->master, msg);
+		replication_on_message(master_replication(r->master), msg);
 	pthread_rwlock_unlock(&r->lock);
 }
 
@@ -520,7 +520,7 @@ void roles_cut_slow(struct roles *r, uint64_t keep_lsn)
 {
 	pthread_rwlock_rdlock(&r->lock);
 	if (r->master != NULL)
-		master_cut_slow(r->master, keep_lsn);
+		replication_cut_slow(master_replication(r->master), keep_lsn);
 	pthread_rwlock_unlock(&r->lock);
 }
 

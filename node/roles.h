@@ -95,7 +95,7 @@ bool roles_is_stuck(struct roles *r, char why[WIRE_REASON_MAX]);
 
 /* Everything but addresses and pid; any thread. */
 void roles_get_status(struct roles *r, struct wire_node_status *out);
-/* As master_get_peers() and master_get_counters(); 0 and zeroes on a replica. */
+/* As replication_get_peers() and writer_get_counters(); 0 and zeroes on a replica. */
 size_t roles_get_peers(struct roles *r, struct replication_peer *out, size_t max);
 void roles_get_write_counters(struct roles *r, struct writer_counters *out);
 

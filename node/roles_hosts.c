@@ -77,7 +77,7 @@ static void redial_returned(struct roles *r)
 		return;
 	pthread_rwlock_rdlock(&r->lock);
 	if (r->master != NULL)
-		master_redial(r->master, returned);
+		replication_redial(master_replication(r->master), returned);
 	pthread_rwlock_unlock(&r->lock);
 }
 

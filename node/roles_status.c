@@ -53,11 +53,11 @@ static void put_master_status(struct roles *r, struct wire_node_status *out)
 	out->ready = master_is_ready(r->master);
 	out->draining = r->draining;
 	master_get_members(r->master, &out->members);
-	out->committed_lsn = master_committed_lsn(r->master);
+	out->committed_lsn = replication_committed_lsn(master_replication(r->master));
 	out->state = out->ready ? WIRE_STATE_UP : WIRE_STATE_STARTING;
 	/* Not drained while a batch is open, even when everything sealed is committed. The LSN is only ever lowered
 	 * for that: supervisors take it as the node's floor. */
-	if (r->draining && out->committed_lsn >= out->last.lsn && !master_is_drained(r->master))
+	if (r->draining && out->committed_lsn >= out->last.lsn && !writer_is_drained(master_writer(r->master)))
 		out->committed_lsn = out->last.lsn > 0 ? out->last.lsn - 1 : 0;
 }
 
@@ -168,7 +168,7 @@ static void put_health(struct roles *r, struct wire_node_status *out)
 	out->disk_busy_ms = disk.busy_ms;
 	out->disk_free_bytes = disk.free_bytes;
 	out->low_space = disk.low_space;
-	out->stuck_ms = r->master != NULL    ? master_stuck_ms(r->master)
+	out->stuck_ms = r->master != NULL    ? writer_stuck_ms(master_writer(r->master))
 			: r->replica != NULL ? replica_stuck_ms(r->replica)
 					     : 0;
 	snprintf(out->unfit, sizeof(out->unfit), "%s", why_unfit(r, &disk, &files, out));
@@ -247,7 +247,7 @@ size_t roles_get_peers(struct roles *r, struct replication_peer *out, size_t max
 
 	pthread_rwlock_rdlock(&r->lock);
 	if (r->master != NULL)
-		count = master_get_peers(r->master, out, max);
+		count = replication_get_peers(master_replication(r->master), out, max);
 	pthread_rwlock_unlock(&r->lock);
 	return count;
 }
@@ -257,6 +257,6 @@ void roles_get_write_counters(struct roles *r, struct writer_counters *out)
 	memset(out, 0, sizeof(*out));
 	pthread_rwlock_rdlock(&r->lock);
 	if (r->master != NULL)
-		master_get_counters(r->master, out);
+		writer_get_counters(master_writer(r->master), out);
 	pthread_rwlock_unlock(&r->lock);
 }

@@ -1,8 +1,6 @@
 /* ack_watch.c - see ack_watch.h. */
 #include "replica/ack_watch.h"
 
-#include <string.h>
-
 static void begin_row(struct ack_watch *w, uint64_t now_ms)
 {
 	w->first_ms = now_ms;
@@ -11,8 +9,7 @@ static void begin_row(struct ack_watch *w, uint64_t now_ms)
 
 void ack_watch_init(struct ack_watch *w)
 {
-	memset(w, 0, sizeof(*w));
-	w->patience_ms = ACK_WATCH_PATIENCE_MS;
+	*w = (struct ack_watch){.patience_ms = ACK_WATCH_PATIENCE_MS};
 }
 
 enum ack_watch_verdict ack_watch_on_hello(struct ack_watch *w, uint64_t now_ms)
@@ -32,11 +29,4 @@ enum ack_watch_verdict ack_watch_on_hello(struct ack_watch *w, uint64_t now_ms)
 void ack_watch_on_answer(struct ack_watch *w)
 {
 	w->unheard++;
-}
-
-void ack_watch_on_heard(struct ack_watch *w)
-{
-	w->patience_ms = ACK_WATCH_PATIENCE_MS;
-	w->last_ms = 0;
-	w->unheard = 0;
 }

@@ -31,11 +31,10 @@ enum ack_watch_verdict {
 	ACK_WATCH_RECONNECT, /* drop the connection, make another */
 };
 
-void ack_watch_init(struct ack_watch *w); /* also when the link goes to another address */
+void ack_watch_init(struct ack_watch *w); /* also when the link goes to another address, or the master has heard us */
 
 /* A HELLO was accepted and is to be answered. */
 enum ack_watch_verdict ack_watch_on_hello(struct ack_watch *w, uint64_t now_ms);
 void ack_watch_on_answer(struct ack_watch *w); /* a POSITION was handed to the link */
-void ack_watch_on_heard(struct ack_watch *w);  /* the master acts upon one */
 
 #endif

@@ -9,6 +9,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/pulse.h"
+#include "common/file/dirs.h"
 #include "common/file/spill.h"
 #include "common/wire/pump.h"
 #include "replica/ack_watch.h"
@@ -39,10 +40,6 @@ struct outbox {
 
 struct replica {
 	struct replica_options options;
-	char node_id[WIRE_NAME_MAX];
-	uint8_t cluster_id[16];
-	char dir[512];
-	char scratch_dir[520]; /* for records that arrive in pieces */
 	pthread_mutex_t mutex; /* guards walreceiver, ack_watch, pieces, snapshot and the pump's exchange */
 	struct walreceiver *walreceiver;
 	struct ack_watch ack_watch;
@@ -102,17 +99,6 @@ static void outbox_reset(struct outbox *o, const char *address)
 	pthread_mutex_unlock(&o->mutex);
 }
 
-/* The master's HELLO has come down its own connection; does ours still carry an answer? */
-static void look_after_acks(struct replica *r)
-{
-	struct outbox *o = &r->outbox;
-
-	if (ack_watch_on_hello(&r->ack_watch, clock_mono_ms()) != ACK_WATCH_RECONNECT)
-		return;
-	log_warn("the master repeats HELLO as if it heard no answer: another connection to %s", o->address);
-	pump_reconnect(o->pump);
-}
-
 static void io_set_master(void *arg, const char *id, const struct wire_hello *hello)
 {
 	struct replica *r = arg;
@@ -123,13 +109,13 @@ static void io_set_master(void *arg, const char *id, const struct wire_hello *he
 
 	walreceiver_get_status(r->walreceiver, &status);
 	r->options.on_master(r->options.arg, id, hello->http_address, status.promised_term);
-	if (o->pump != NULL)
-		look_after_acks(r);
+	if (o->pump != NULL && ack_watch_on_hello(&r->ack_watch, clock_mono_ms()) == ACK_WATCH_RECONNECT) {
+		log_warn("the master repeats HELLO as if it heard no answer: another connection to %s", o->address);
+		pump_reconnect(o->pump);
+	}
 	if (o->pump == NULL || strcmp(o->address, hello->ack_address) != 0 || strcmp(o->master, id) != 0) {
 		ack_watch_init(&r->ack_watch);
 		mesh_way_close(o->way);
-		o->way = NULL;
-		o->pump = NULL;
 		snprintf(o->master, sizeof(o->master), "%s", id);
 		outbox_reset(o, hello->ack_address);
 		if (mesh_way_open(&o->way, &o->pump, r->options.mesh, id, CONFIG_ACKS, hello->ack_address, &owner,
@@ -167,10 +153,14 @@ static void io_send(void *arg, const struct wire_msg *msg)
 
 /* ---- the store as the walreceiver sees it */
 
+static struct store *store_of(const struct replica *r)
+{
+	return r->options.store;
+}
+
 static struct wal_pos io_tip(void *arg, uint64_t *checksum)
 {
-	struct replica *r = arg;
-	struct wal *wal = store_wal(r->options.store);
+	struct wal *wal = store_wal(store_of(arg));
 
 	if (checksum != NULL)
 		*checksum = wal_last_checksum(wal);
@@ -179,46 +169,29 @@ static struct wal_pos io_tip(void *arg, uint64_t *checksum)
 
 static size_t io_terms(void *arg, struct wal_pos *out, size_t max)
 {
-	struct replica *r = arg;
-
-	return wal_terms(store_wal(r->options.store), out, max);
+	return wal_terms(store_wal(store_of(arg)), out, max);
 }
 
 static enum db_err io_checksum_at(void *arg, uint64_t lsn, uint64_t *checksum, struct errmsg *em)
 {
-	struct replica *r = arg;
-	struct wal *wal = store_wal(r->options.store);
-	struct wal_record record;
-	enum db_err err;
+	struct wal *wal = store_wal(store_of(arg));
 
-	if (wal_last(wal).lsn == lsn) {
-		*checksum = wal_last_checksum(wal);
-		return DB_OK;
-	}
-	err = wal_read(wal, lsn, &record, em);
-	if (err == DB_OK) {
-		*checksum = record.checksum;
-		return DB_OK;
-	}
-	err = wal_read(wal, lsn + 1, &record, em);
-	if (err == DB_OK)
-		*checksum = record.prev_checksum;
-	return err;
+	if (wal_last(wal).lsn != lsn)
+		return wal_describe(wal, lsn, &(uint64_t){0}, checksum, em);
+	*checksum = wal_last_checksum(wal);
+	return DB_OK;
 }
 
 static uint64_t io_visible_lsn(void *arg)
 {
-	struct replica *r = arg;
-
-	return store_visible_lsn(r->options.store);
+	return store_visible_lsn(store_of(arg));
 }
 
 static uint64_t io_applied_lsn(void *arg, uint64_t *db_checksum)
 {
-	struct replica *r = arg;
 	struct store_status status;
 
-	store_get_status(r->options.store, &status);
+	store_get_status(store_of(arg), &status);
 	if (db_checksum != NULL)
 		*db_checksum = status.db_checksum;
 	return status.applied_lsn;
@@ -226,9 +199,7 @@ static uint64_t io_applied_lsn(void *arg, uint64_t *db_checksum)
 
 static enum db_err io_append(void *arg, const uint8_t *record, size_t len, struct errmsg *em)
 {
-	struct replica *r = arg;
-
-	return store_append_record(r->options.store, record, len, em);
+	return store_append_record(store_of(arg), record, len, em);
 }
 
 static enum db_err append_large_piece(struct replica *r, uint64_t offset, const uint8_t *piece, size_t len,
@@ -240,7 +211,7 @@ static enum db_err append_large_piece(struct replica *r, uint64_t offset, const 
 		spill_close(&r->large_piece);
 		if (record_len > WAL_RECORD_BYTES_MAX)
 			return errmsg_set(em, DB_TOO_LARGE, "a record of %zu bytes", (size_t)record_len);
-		err = spill_open(&r->large_piece, r->scratch_dir, (size_t)record_len, em);
+		err = spill_open(&r->large_piece, dirs_path("%s/tmp", r->options.dir).text, (size_t)record_len, em);
 	}
 	if (err != DB_OK)
 		return err;
@@ -279,16 +250,12 @@ static enum db_err io_append_piece(void *arg, uint64_t offset, const uint8_t *pi
 
 static enum db_err io_sync(void *arg, struct errmsg *em)
 {
-	struct replica *r = arg;
-
-	return store_sync(r->options.store, NULL, em);
+	return store_sync(store_of(arg), NULL, em);
 }
 
 static enum db_err io_apply(void *arg, uint64_t lsn, struct errmsg *em)
 {
-	struct replica *r = arg;
-
-	return store_apply(r->options.store, lsn, em);
+	return store_apply(store_of(arg), lsn, em);
 }
 
 /* Keeps the records after keep_lsn, which are about to go. While that fails the caller waits and tries again, but not
@@ -297,9 +264,9 @@ static enum db_err salvage_tail(struct replica *r, uint64_t keep_lsn, bool certa
 				struct errmsg *em)
 {
 	const struct salvage salvage = {.store = r->options.store,
-					.dir = r->dir,
-					.node_id = r->node_id,
-					.cluster_id = r->cluster_id,
+					.dir = r->options.dir,
+					.node_id = r->options.node_id,
+					.cluster_id = r->options.cluster_id,
 					.keep_lsn = keep_lsn,
 					.certain = certain,
 					.reason = reason};
@@ -346,9 +313,7 @@ static enum db_err io_cut(void *arg, uint64_t keep_lsn, struct errmsg *em)
 
 static void io_set_committed(void *arg, uint64_t lsn)
 {
-	struct replica *r = arg;
-
-	store_set_committed(r->options.store, lsn);
+	store_set_committed(store_of(arg), lsn);
 }
 
 static void io_snapshot_drop(void *arg)
@@ -364,35 +329,24 @@ static void io_snapshot_discard(void *arg)
 	struct replica *r = arg;
 	struct errmsg em = {0};
 
-	if (snapshot_target_discard(r->dir, &em) != DB_OK)
+	if (snapshot_target_discard(r->options.dir, &em) != DB_OK)
 		log_warn("replica: %s", em.text);
 }
 
-static struct snapshot_header header_of(const struct wire_snapshot_begin *begin)
-{
-	return (struct snapshot_header){.pos = begin->pos,
-					.record_checksum = begin->record_checksum,
-					.db_checksum = begin->db_checksum,
-					.db_size_pages = begin->db_size_pages};
-}
-
+/* Begins a snapshot, or moves the one that is being received. */
 static enum db_err io_snapshot_begin(void *arg, const struct wire_snapshot_begin *begin, struct errmsg *em)
 {
 	struct replica *r = arg;
-	const struct snapshot_header header = header_of(begin);
-
-	io_snapshot_drop(r);
-	r->begin = *begin;
-	return snapshot_target_create(&r->snapshot, r->dir, &header, r->cluster_id, r->options.store, em);
-}
-
-static enum db_err io_snapshot_move(void *arg, const struct wire_snapshot_begin *begin, struct errmsg *em)
-{
-	struct replica *r = arg;
-	const struct snapshot_header header = header_of(begin);
+	const struct snapshot_header header = {.pos = begin->pos,
+					       .record_checksum = begin->record_checksum,
+					       .db_checksum = begin->db_checksum,
+					       .db_size_pages = begin->db_size_pages};
 
 	r->begin = *begin;
-	return snapshot_target_move(r->snapshot, &header, em);
+	if (r->snapshot != NULL)
+		return snapshot_target_move(r->snapshot, &header, em);
+	return snapshot_target_create(&r->snapshot, r->options.dir, &header, r->options.cluster_id, r->options.store,
+				      em);
 }
 
 static enum db_err io_snapshot_compare(void *arg, const struct wire_snapshot_hashes *hashes,
@@ -452,7 +406,7 @@ enum db_err replica_create(struct replica **out, const struct replica_options *o
 					  .cut = io_cut,
 					  .set_committed = io_set_committed,
 					  .snapshot_begin = io_snapshot_begin,
-					  .snapshot_move = io_snapshot_move,
+					  .snapshot_move = io_snapshot_begin,
 					  .snapshot_compare = io_snapshot_compare,
 					  .snapshot_pages = io_snapshot_pages,
 					  .snapshot_end = io_snapshot_end,
@@ -467,10 +421,6 @@ enum db_err replica_create(struct replica **out, const struct replica_options *o
 	if (r == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	r->options = *options;
-	snprintf(r->node_id, sizeof(r->node_id), "%s", options->node_id);
-	memcpy(r->cluster_id, options->cluster_id, sizeof(r->cluster_id));
-	snprintf(r->dir, sizeof(r->dir), "%s", options->dir);
-	snprintf(r->scratch_dir, sizeof(r->scratch_dir), "%s/tmp", r->dir);
 	work_pulse_init(&r->pulse);
 	ack_watch_init(&r->ack_watch);
 	pthread_mutex_init(&r->mutex, NULL);
@@ -478,8 +428,8 @@ enum db_err replica_create(struct replica **out, const struct replica_options *o
 	pthread_mutex_init(&r->status_mutex, NULL);
 	err = store_apply(options->store, store_tip_lsn(options->store), em);
 	if (err == DB_OK)
-		err = walreceiver_create(&r->walreceiver, &io, options->cluster_id, r->node_id, options->promised_term,
-					 clock_mono_ms(), em);
+		err = walreceiver_create(&r->walreceiver, &io, options->cluster_id, r->options.node_id,
+					 options->promised_term, clock_mono_ms(), em);
 	if (err != DB_OK) {
 		replica_free(r);
 		return err;
@@ -545,7 +495,7 @@ bool replica_on_message(struct replica *r, const struct wire_msg *msg)
 	work_pulse_end(&r->pulse);
 	publish_status(r);
 	if (r->status.state == WALRECEIVER_STREAMING || r->status.state == WALRECEIVER_SNAPSHOT)
-		ack_watch_on_heard(&r->ack_watch); /* the master got our position */
+		ack_watch_init(&r->ack_watch); /* the master got our position */
 	pthread_mutex_unlock(&r->mutex);
 	return welcome;
 }

@@ -22,9 +22,9 @@ struct replica;
 struct replica_options {
 	struct store *store;
 	struct mesh *mesh;         /* borrowed, outlives it */
-	const uint8_t *cluster_id; /* 16 bytes; copied */
-	const char *node_id;       /* copied */
-	const char *dir;           /* the node's own; a snapshot is received beside it. Copied */
+	const uint8_t *cluster_id; /* 16 bytes; likewise */
+	const char *node_id;       /* likewise */
+	const char *dir;           /* the node's own; a snapshot is received beside it. Borrowed */
 	uint64_t promised_term;
 	enum db_err (*promise)(void *arg, uint64_t term, struct errmsg *em); /* makes a term durable */
 	/* A snapshot has been received whole and is the callee's now: to put it in the store's place, which must be

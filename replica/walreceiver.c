@@ -23,29 +23,19 @@
 
 struct walreceiver {
 	struct walreceiver_io io;
-	uint8_t cluster_id[16];
-	char node_id[WIRE_NAME_MAX];
-	enum walreceiver_state state;
-	uint64_t promised_term;
+	struct wire_head head; /* cluster and sender of our messages */
+	struct walreceiver_status status;
 	uint64_t stream_id;           /* of the last HELLO accepted */
 	uint64_t piece_offset;        /* bytes received of a record that comes in pieces; 0: none under way */
 	uint64_t piece_lsn;           /* its LSN */
 	uint64_t piece_len;           /* its whole length */
 	uint64_t unsynced_lsn;        /* the first record that is appended, but neither synced nor applied; 0: none */
 	size_t unsynced_bytes;        /* received since the last sync */
-	bool caught_up;               /* we have had all that the master had */
-	uint64_t caught_up_ms;        /* when we last had */
-	uint64_t heard_ms;            /* when the master last spoke */
 	uint64_t stream_ms;           /* when something of stream_id last came */
 	uint64_t now_ms;              /* of the message being handled */
 	uint64_t retry_ms;            /* the next time to say our position again, when nothing has come of it */
-	bool behind;                  /* the last message said that there is more */
-	bool diverged;                /* our database or log is wrong: only a snapshot helps */
 	bool refuses;                 /* the master's next record does not fit our pages */
-	uint64_t hello_lsn;           /* end of the master's log at its last HELLO */
-	uint64_t master_lsn;          /* the same when it last said it */
 	uint64_t quiet_ms;            /* no HELLO is answered before: the last snapshot came to nothing */
-	char reason[WIRE_REASON_MAX]; /* why diverged or FAILED */
 };
 
 static const char *const state_names[] = {"waiting",  "positioned", "streaming", "diverged",
@@ -60,11 +50,11 @@ enum db_err walreceiver_create(struct walreceiver **out, const struct walreceive
 	if (w == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	w->io = *io;
-	memcpy(w->cluster_id, cluster_id, sizeof(w->cluster_id));
-	snprintf(w->node_id, sizeof(w->node_id), "%s", node_id);
-	w->promised_term = promised_term;
-	w->caught_up_ms = now_ms;
-	w->behind = true;
+	memcpy(w->head.cluster_id, cluster_id, sizeof(w->head.cluster_id));
+	snprintf(w->head.sender, sizeof(w->head.sender), "%s", node_id);
+	w->status.promised_term = promised_term;
+	w->status.caught_up_ms = now_ms;
+	w->status.behind = true;
 	return DB_OK;
 }
 
@@ -77,36 +67,32 @@ static void set_state(struct walreceiver *w, enum walreceiver_state state, const
 {
 	uint64_t lsn = w->io.tip(w->io.arg, NULL).lsn;
 
-	if (w->state == state)
+	if (w->status.state == state)
 		return;
-	log_info("walreceiver %s->%s term=%" PRIu64 " lsn=%" PRIu64 " why=\"%s\"", state_names[w->state],
-		 state_names[state], w->promised_term, lsn, why);
-	if (w->state == WALRECEIVER_SNAPSHOT && state != WALRECEIVER_REPLACED)
+	log_info("walreceiver %s->%s term=%" PRIu64 " lsn=%" PRIu64 " why=\"%s\"", state_names[w->status.state],
+		 state_names[state], w->status.promised_term, lsn, why);
+	if (w->status.state == WALRECEIVER_SNAPSHOT && state != WALRECEIVER_REPLACED)
 		w->io.snapshot_drop(w->io.arg);
-	w->state = state;
+	w->status.state = state;
 	w->piece_offset = 0;
-	if (state == WALRECEIVER_DIVERGED && !w->diverged)
-		snprintf(w->reason, sizeof(w->reason), "%s", why);
-	w->diverged = w->diverged || state == WALRECEIVER_DIVERGED;
-	if (state == WALRECEIVER_STREAMING && !w->diverged && !w->refuses)
-		w->reason[0] = '\0';
-	if (state == WALRECEIVER_FAILED)
-		snprintf(w->reason, sizeof(w->reason), "%s", why);
+	if (state == WALRECEIVER_FAILED || (state == WALRECEIVER_DIVERGED && !w->status.diverged))
+		snprintf(w->status.reason, sizeof(w->status.reason), "%s", why);
+	w->status.diverged = w->status.diverged || state == WALRECEIVER_DIVERGED;
+	if (state == WALRECEIVER_STREAMING && !w->status.diverged && !w->refuses)
+		w->status.reason[0] = '\0';
 }
 
 /* The state of one who waits for a HELLO. */
 static void set_waiting(struct walreceiver *w, const char *why)
 {
-	set_state(w, w->diverged ? WALRECEIVER_DIVERGED : WALRECEIVER_WAITING, why);
+	set_state(w, w->status.diverged ? WALRECEIVER_DIVERGED : WALRECEIVER_WAITING, why);
 }
 
 static void init_reply(const struct walreceiver *w, struct wire_msg *msg, enum wire_type type)
 {
-	memset(&msg->head, 0, sizeof(msg->head));
+	msg->head = w->head;
 	msg->head.type = type;
-	msg->head.term = w->promised_term;
-	memcpy(msg->head.cluster_id, w->cluster_id, sizeof(msg->head.cluster_id));
-	memcpy(msg->head.sender, w->node_id, sizeof(msg->head.sender));
+	msg->head.term = w->status.promised_term;
 }
 
 static void send_position(struct walreceiver *w, const char *why)
@@ -118,9 +104,9 @@ static void send_position(struct walreceiver *w, const char *why)
 	position->stream_id = w->stream_id;
 	position->last = w->io.tip(w->io.arg, &position->last_checksum);
 	position->visible_lsn = w->io.visible_lsn(w->io.arg);
-	position->needs_snapshot = w->diverged;
+	position->needs_snapshot = w->status.diverged;
 	position->term_count = w->io.terms(w->io.arg, position->terms, WIRE_TERMS_MAX);
-	set_state(w, w->diverged ? WALRECEIVER_DIVERGED : WALRECEIVER_POSITIONED, why);
+	set_state(w, w->status.diverged ? WALRECEIVER_DIVERGED : WALRECEIVER_POSITIONED, why);
 	w->retry_ms = w->now_ms + WALRECEIVER_RETRY_MS;
 	w->io.send(w->io.arg, &msg);
 }
@@ -146,7 +132,7 @@ static void diverge(struct walreceiver *w, const char *why)
 
 void walreceiver_diverge(struct walreceiver *w, const char *why)
 {
-	if (!w->diverged && w->state != WALRECEIVER_REPLACED && w->state != WALRECEIVER_FAILED)
+	if (!w->status.diverged && w->status.state != WALRECEIVER_REPLACED && w->status.state != WALRECEIVER_FAILED)
 		set_state(w, WALRECEIVER_DIVERGED, why);
 }
 
@@ -155,8 +141,8 @@ void walreceiver_diverge(struct walreceiver *w, const char *why)
 static void wait_and_ask_again(struct walreceiver *w, const char *why)
 {
 	set_state(w, WALRECEIVER_WAITING, why);
-	if (!w->diverged)
-		snprintf(w->reason, sizeof(w->reason), "%.250s", why);
+	if (!w->status.diverged)
+		snprintf(w->status.reason, sizeof(w->status.reason), "%.250s", why);
 }
 
 /* What an error of our own disk or database means for the stream. */
@@ -194,7 +180,7 @@ static bool sync_records(struct walreceiver *w)
 	}
 	send_ack(w); /* (2) */
 	if (w->refuses)
-		w->reason[0] = '\0';
+		w->status.reason[0] = '\0';
 	w->refuses = false;
 	log_debug("walreceiver: applied first_lsn=%" PRIu64 " last_lsn=%" PRIu64, first, tip);
 	return true;
@@ -206,19 +192,19 @@ static bool accept_term(struct walreceiver *w, const struct wire_head *head)
 	struct errmsg em = {0};
 	enum db_err err;
 
-	if (head->term < w->promised_term && !PLANTED(BUG_NO_TERM_CHECK)) {
+	if (head->term < w->status.promised_term && !PLANTED(BUG_NO_TERM_CHECK)) {
 		log_debug("walreceiver dropped %s of term %" PRIu64 " from %s: promised %" PRIu64,
-			  wire_type_name(head->type), head->term, head->sender, w->promised_term);
+			  wire_type_name(head->type), head->term, head->sender, w->status.promised_term);
 		return false; /* (1) */
 	}
-	if (head->term == w->promised_term || PLANTED(BUG_NO_TERM_CHECK))
+	if (head->term == w->status.promised_term || PLANTED(BUG_NO_TERM_CHECK))
 		return true;
 	if (head->type != WIRE_HELLO)
 		return false; /* a stream of a newer term begins with its HELLO */
-	if (!wire_term_is_credible(head->term, w->promised_term)) {
+	if (!wire_term_is_credible(head->term, w->status.promised_term)) {
 		log_warn("walreceiver dropped hello of term %" PRIu64 " from %s: promised %" PRIu64
 			 ", there cannot have been so many elections since",
-			 head->term, head->sender, w->promised_term);
+			 head->term, head->sender, w->status.promised_term);
 		return false;
 	}
 	err = walreceiver_set_term(w, head->term, &em);
@@ -231,30 +217,30 @@ enum db_err walreceiver_set_term(struct walreceiver *w, uint64_t term, struct er
 {
 	enum db_err err;
 
-	if (term < w->promised_term)
-		return errmsg_set(em, DB_STALE_TERM, "promised term %" PRIu64 " already", w->promised_term);
+	if (term < w->status.promised_term)
+		return errmsg_set(em, DB_STALE_TERM, "promised term %" PRIu64 " already", w->status.promised_term);
 	if (term > WIRE_TERM_MAX)
 		return errmsg_set(em, DB_INVALID, "term %" PRIu64 " is impossible", term);
-	if (!sync_records(w) && w->state == WALRECEIVER_FAILED)
-		return errmsg_set(em, DB_IO, "%s", w->reason);
+	if (!sync_records(w) && w->status.state == WALRECEIVER_FAILED)
+		return errmsg_set(em, DB_IO, "%s", w->status.reason);
 	err = w->io.sync(w->io.arg, em);
 	if (err != DB_OK) {
-		if (w->state != WALRECEIVER_REPLACED) /* which is final */
+		if (w->status.state != WALRECEIVER_REPLACED) /* which is final */
 			fail(w, err, em);
 		return err;
 	}
-	if (term == w->promised_term)
+	if (term == w->status.promised_term)
 		return DB_OK;
 	err = w->io.promise(w->io.arg, term, em);
 	if (err != DB_OK)
 		return err;
-	w->promised_term = term;
+	w->status.promised_term = term;
 	if (PLANTED(BUG_NO_TERM_CHECK))
 		return DB_OK;
 	w->stream_id = 0;
 	w->quiet_ms = 0;
 	w->refuses = false;
-	if (w->state != WALRECEIVER_REPLACED && w->state != WALRECEIVER_FAILED)
+	if (w->status.state != WALRECEIVER_REPLACED && w->status.state != WALRECEIVER_FAILED)
 		set_waiting(w, "newer term");
 	return DB_OK;
 }
@@ -277,90 +263,74 @@ static void on_hello(struct walreceiver *w, const struct wire_msg *msg, uint64_t
 	}
 	w->stream_id = msg->body.hello.stream_id;
 	w->stream_ms = now_ms;
-	w->hello_lsn = w->master_lsn = msg->body.hello.last_lsn;
+	w->status.hello_lsn = w->status.master_lsn = msg->body.hello.last_lsn;
 	w->io.set_master(w->io.arg, msg->head.sender, &msg->body.hello);
-	if (w->state != WALRECEIVER_FAILED && now_ms >= w->quiet_ms)
+	if (w->status.state != WALRECEIVER_FAILED && now_ms >= w->quiet_ms)
 		send_position(w, "hello");
 }
 
 /* ---- a snapshot */
 
-static void give_up_snapshot(struct walreceiver *w, const struct errmsg *em, uint64_t now_ms)
+static enum db_err on_snapshot_begin(struct walreceiver *w, const struct wire_snapshot_begin *begin, struct errmsg *em)
 {
-	log_warn("walreceiver: the snapshot is given up: %s", em->text);
-	set_waiting(w, em->text);
-	if (em->err == DB_CORRUPT)
-		snprintf(w->reason, sizeof(w->reason), "it refuses the master's snapshot: %.200s", em->text);
-	w->io.snapshot_discard(w->io.arg); /* it may be wrong, or fill the disk */
-	w->quiet_ms = now_ms + WALRECEIVER_SNAPSHOT_RETRY_MS;
-}
-
-static void on_snapshot_begin(struct walreceiver *w, const struct wire_snapshot_begin *begin, uint64_t now_ms)
-{
-	struct errmsg em = {0};
 	uint64_t visible_lsn = w->io.visible_lsn(w->io.arg);
+	enum db_err err;
 
-	if (w->state != WALRECEIVER_POSITIONED && w->state != WALRECEIVER_DIVERGED)
-		return;
-	if (!w->diverged && begin->pos.lsn < visible_lsn) { /* (4) */
-		errmsg_set(&em, DB_INVALID, "it is of lsn=%" PRIu64 ", readers here see %" PRIu64, begin->pos.lsn,
-			   visible_lsn);
-		give_up_snapshot(w, &em, now_ms);
-		return;
-	}
-	if (w->io.snapshot_begin(w->io.arg, begin, &em) != DB_OK) {
-		give_up_snapshot(w, &em, now_ms);
-		return;
-	}
+	if (w->status.state != WALRECEIVER_POSITIONED && w->status.state != WALRECEIVER_DIVERGED)
+		return DB_OK;
+	if (!w->status.diverged && begin->pos.lsn < visible_lsn) /* (4) */
+		return errmsg_set(em, DB_INVALID, "it is of lsn=%" PRIu64 ", readers here see %" PRIu64, begin->pos.lsn,
+				  visible_lsn);
+	err = w->io.snapshot_begin(w->io.arg, begin, em);
+	if (err != DB_OK)
+		return err;
 	log_info("walreceiver receives a snapshot of %" PRIu32 " pages at lsn=%" PRIu64, begin->db_size_pages,
 		 begin->pos.lsn);
 	set_state(w, WALRECEIVER_SNAPSHOT, "the log cannot be joined to the master's");
+	return DB_OK;
 }
 
-static void on_snapshot_moved(struct walreceiver *w, const struct wire_snapshot_begin *begin, uint64_t now_ms)
-{
-	struct errmsg em = {0};
-
-	if (w->io.snapshot_move(w->io.arg, begin, &em) != DB_OK)
-		give_up_snapshot(w, &em, now_ms);
-	else
-		log_info("walreceiver: the snapshot moves on to lsn=%" PRIu64 ", %" PRIu32 " pages", begin->pos.lsn,
-			 begin->db_size_pages);
-}
-
-static void on_snapshot_hashes(struct walreceiver *w, const struct wire_snapshot_hashes *hashes, uint64_t now_ms)
+static enum db_err on_snapshot_hashes(struct walreceiver *w, const struct wire_snapshot_hashes *hashes,
+				      struct errmsg *em)
 {
 	struct wire_msg msg;
-	struct wire_snapshot_want *want = &msg.body.snapshot_want;
-	struct errmsg em = {0};
+	enum db_err err;
 
 	init_reply(w, &msg, WIRE_SNAPSHOT_WANT);
-	memset(want, 0, sizeof(*want));
-	want->stream_id = w->stream_id;
-	want->first_pgno = hashes->first_pgno;
-	want->count = hashes->count;
-	if (w->io.snapshot_compare(w->io.arg, hashes, want, &em) != DB_OK)
-		give_up_snapshot(w, &em, now_ms);
-	else
+	msg.body.snapshot_want = (struct wire_snapshot_want){w->stream_id, hashes->first_pgno, hashes->count, {0}};
+	err = w->io.snapshot_compare(w->io.arg, hashes, &msg.body.snapshot_want, em);
+	if (err == DB_OK)
 		w->io.send(w->io.arg, &msg);
+	return err;
 }
 
-static void on_snapshot_pages(struct walreceiver *w, const struct wire_snapshot_pages *pages, uint64_t now_ms)
+/* A SNAPSHOT_BEGIN, or any message during a snapshot. */
+static void on_snapshot_message(struct walreceiver *w, const struct wire_msg *msg)
 {
+	const struct wire_snapshot_begin *begin = &msg->body.snapshot_begin;
 	struct errmsg em = {0};
+	enum db_err err = DB_OK;
 
-	if (w->io.snapshot_pages(w->io.arg, pages, &em) != DB_OK)
-		give_up_snapshot(w, &em, now_ms);
-}
-
-static void on_snapshot_end(struct walreceiver *w, uint64_t now_ms)
-{
-	struct errmsg em = {0};
-
-	if (w->io.snapshot_end(w->io.arg, &em) != DB_OK)
-		give_up_snapshot(w, &em, now_ms);
-	else
+	if (w->status.state != WALRECEIVER_SNAPSHOT)
+		err = on_snapshot_begin(w, begin, &em);
+	else if (msg->head.type == WIRE_SNAPSHOT_HASHES)
+		err = on_snapshot_hashes(w, &msg->body.snapshot_hashes, &em);
+	else if (msg->head.type == WIRE_SNAPSHOT_PAGES)
+		err = w->io.snapshot_pages(w->io.arg, &msg->body.snapshot_pages, &em);
+	else if (msg->head.type == WIRE_SNAPSHOT_BEGIN && (err = w->io.snapshot_move(w->io.arg, begin, &em)) == DB_OK)
+		log_info("walreceiver: the snapshot moves on to lsn=%" PRIu64 ", %" PRIu32 " pages", begin->pos.lsn,
+			 begin->db_size_pages);
+	else if (msg->head.type == WIRE_SNAPSHOT_END && (err = w->io.snapshot_end(w->io.arg, &em)) == DB_OK)
 		set_state(w, WALRECEIVER_REPLACED, "the snapshot is complete");
+	if (err == DB_OK)
+		return;
+	log_warn("walreceiver: the snapshot is given up: %s", em.text);
+	set_waiting(w, em.text);
+	if (em.err == DB_CORRUPT)
+		snprintf(w->status.reason, sizeof(w->status.reason), "it refuses the master's snapshot: %.200s",
+			 em.text);
+	w->io.snapshot_discard(w->io.arg); /* it may be wrong, or fill the disk */
+	w->quiet_ms = w->now_ms + WALRECEIVER_SNAPSHOT_RETRY_MS;
 }
 
 /* ---- records */
@@ -371,7 +341,7 @@ static void on_start(struct walreceiver *w, const struct wire_start *start)
 	uint64_t checksum = 0;
 	enum db_err err;
 
-	if (w->state != WALRECEIVER_POSITIONED)
+	if (w->status.state != WALRECEIVER_POSITIONED)
 		return;
 	if (start->prev.lsn < w->io.visible_lsn(w->io.arg)) { /* (4) */
 		set_waiting(w, "the master's log lacks records that were committed here");
@@ -387,7 +357,7 @@ static void on_start(struct walreceiver *w, const struct wire_start *start)
 	if (w->io.tip(w->io.arg, NULL).lsn > start->prev.lsn) {
 		log_info("walreceiver cuts its log after lsn=%" PRIu64 ": the master of term %" PRIu64
 			 " has no more of it",
-			 start->prev.lsn, w->promised_term);
+			 start->prev.lsn, w->status.promised_term);
 		err = w->io.cut(w->io.arg, start->prev.lsn - (PLANTED(BUG_CUT_WRONG_LSN) ? 1 : 0), &em);
 		if (err != DB_OK) {
 			fail(w, err, &em);
@@ -470,13 +440,13 @@ static void note_progress(struct walreceiver *w, uint64_t committed_lsn, uint64_
 	uint64_t applied = w->io.applied_lsn(w->io.arg, NULL);
 
 	w->io.set_committed(w->io.arg, committed_lsn < applied ? committed_lsn : applied); /* (3) */
-	w->behind = applied < master_last_lsn;
-	w->master_lsn = master_last_lsn;
-	w->heard_ms = now_ms;
-	if (w->behind)
+	w->status.behind = applied < master_last_lsn;
+	w->status.master_lsn = master_last_lsn;
+	w->status.heard_ms = now_ms;
+	if (w->status.behind)
 		return;
-	w->caught_up = true;
-	w->caught_up_ms = now_ms;
+	w->status.caught_up = true;
+	w->status.caught_up_ms = now_ms;
 }
 
 static void on_records(struct walreceiver *w, const struct wire_records *records, uint64_t now_ms)
@@ -517,35 +487,15 @@ static void on_commit(struct walreceiver *w, const struct wire_commit *commit, u
 		send_ack(w);
 }
 
-/* The stream that a message of the master belongs to; 0: none, it is no such message. */
-static uint64_t stream_of(const struct wire_msg *msg)
-{
-	switch (msg->head.type) {
-	case WIRE_START:
-		return msg->body.start.stream_id;
-	case WIRE_RECORDS:
-		return msg->body.records.stream_id;
-	case WIRE_COMMIT:
-		return msg->body.commit.stream_id;
-	case WIRE_SNAPSHOT_BEGIN:
-		return msg->body.snapshot_begin.stream_id;
-	case WIRE_SNAPSHOT_PAGES:
-		return msg->body.snapshot_pages.stream_id;
-	case WIRE_SNAPSHOT_HASHES:
-		return msg->body.snapshot_hashes.stream_id;
-	case WIRE_SNAPSHOT_END:
-		return msg->body.snapshot_end.stream_id;
-	default:
-		return 0;
-	}
-}
-
 bool walreceiver_on_message(struct walreceiver *w, const struct wire_msg *msg, uint64_t now_ms)
 {
+	const uint64_t stream_id =
+	    msg->head.type >= WIRE_START && msg->head.type <= WIRE_SNAPSHOT_HASHES ? msg->body.stream_id : 0;
+
 	w->now_ms = now_ms;
-	if (msg->head.type != WIRE_RECORDS || w->state != WALRECEIVER_STREAMING)
+	if (msg->head.type != WIRE_RECORDS || w->status.state != WALRECEIVER_STREAMING)
 		sync_records(w);
-	if (w->state == WALRECEIVER_REPLACED || !accept_term(w, &msg->head))
+	if (w->status.state == WALRECEIVER_REPLACED || !accept_term(w, &msg->head))
 		return true;
 	if (msg->head.type == WIRE_HELLO) {
 		on_hello(w, msg, now_ms);
@@ -553,28 +503,19 @@ bool walreceiver_on_message(struct walreceiver *w, const struct wire_msg *msg, u
 	}
 	/* Where a master goes on with a stream that we know nothing of, somebody else has taken us off it, or its HELLO
 	 * got lost: it must begin anew. */
-	if (w->stream_id == 0 || stream_of(msg) != w->stream_id)
-		return stream_of(msg) == 0 || !stream_is_dead(w, now_ms);
+	if (w->stream_id == 0 || stream_id != w->stream_id)
+		return stream_id == 0 || !stream_is_dead(w, now_ms);
 	w->stream_ms = now_ms;
 	if (msg->head.type == WIRE_START) {
 		on_start(w, &msg->body.start);
-	} else if (msg->head.type == WIRE_SNAPSHOT_BEGIN && w->state != WALRECEIVER_SNAPSHOT) {
-		on_snapshot_begin(w, &msg->body.snapshot_begin, now_ms);
-	} else if (w->state == WALRECEIVER_SNAPSHOT) {
-		if (msg->head.type == WIRE_SNAPSHOT_BEGIN)
-			on_snapshot_moved(w, &msg->body.snapshot_begin, now_ms);
-		else if (msg->head.type == WIRE_SNAPSHOT_HASHES)
-			on_snapshot_hashes(w, &msg->body.snapshot_hashes, now_ms);
-		else if (msg->head.type == WIRE_SNAPSHOT_PAGES)
-			on_snapshot_pages(w, &msg->body.snapshot_pages, now_ms);
-		else if (msg->head.type == WIRE_SNAPSHOT_END)
-			on_snapshot_end(w, now_ms);
-	} else if (w->state == WALRECEIVER_STREAMING) {
+	} else if (msg->head.type == WIRE_SNAPSHOT_BEGIN || w->status.state == WALRECEIVER_SNAPSHOT) {
+		on_snapshot_message(w, msg);
+	} else if (w->status.state == WALRECEIVER_STREAMING) {
 		if (msg->head.type == WIRE_RECORDS)
 			on_records(w, &msg->body.records, now_ms);
 		else if (msg->head.type == WIRE_COMMIT)
 			on_commit(w, &msg->body.commit, now_ms);
-	} else if (w->state != WALRECEIVER_FAILED && now_ms >= w->retry_ms && now_ms >= w->quiet_ms) {
+	} else if (w->status.state != WALRECEIVER_FAILED && now_ms >= w->retry_ms && now_ms >= w->quiet_ms) {
 		send_position(w, "trying again"); /* the stream goes on as if nothing had been said */
 	}
 	return true;
@@ -582,16 +523,7 @@ bool walreceiver_on_message(struct walreceiver *w, const struct wire_msg *msg, u
 
 void walreceiver_get_status(const struct walreceiver *w, struct walreceiver_status *out)
 {
-	out->state = w->state;
-	out->promised_term = w->promised_term;
-	out->caught_up = w->caught_up;
-	out->caught_up_ms = w->caught_up_ms;
-	out->heard_ms = w->heard_ms;
-	out->behind = w->behind;
-	out->hello_lsn = w->hello_lsn;
-	out->master_lsn = w->master_lsn;
-	out->diverged = w->diverged;
-	memcpy(out->reason, w->reason, sizeof(out->reason));
+	*out = w->status;
 }
 
 uint64_t walreceiver_lag_ms(const struct walreceiver_status *status, uint64_t now_ms)

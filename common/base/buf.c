@@ -1,6 +1,7 @@
 /* buf.c - see buf.h. Only buf_grow() can fail, and it says so in b->failed. */
 #include "common/base/buf.h"
 
+#include <endian.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -70,26 +71,17 @@ void buf_printf(struct buf *b, const char *fmt, ...)
 
 void buf_put_u16le(struct buf *b, uint16_t v)
 {
-	uint8_t bytes[2];
-
-	store_u16le(bytes, v);
-	buf_put(b, bytes, sizeof(bytes));
+	buf_put(b, &(uint16_t){htole16(v)}, sizeof(v));
 }
 
 void buf_put_u32le(struct buf *b, uint32_t v)
 {
-	uint8_t bytes[4];
-
-	store_u32le(bytes, v);
-	buf_put(b, bytes, sizeof(bytes));
+	buf_put(b, &(uint32_t){htole32(v)}, sizeof(v));
 }
 
 void buf_put_u64le(struct buf *b, uint64_t v)
 {
-	uint8_t bytes[8];
-
-	store_u64le(bytes, v);
-	buf_put(b, bytes, sizeof(bytes));
+	buf_put(b, &(uint64_t){htole64(v)}, sizeof(v));
 }
 
 void buf_put_blob(struct buf *b, const void *bytes, size_t len)

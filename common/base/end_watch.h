@@ -9,14 +9,17 @@
 #ifndef GRIZZLY_COMMON_BASE_END_WATCH_H
 #define GRIZZLY_COMMON_BASE_END_WATCH_H
 
-#include "common/base/err.h"
+#include "common/base/thread.h"
 
-struct end_watch;
+struct end_watch {
+	const char *step; /* names in the log what hangs */
+	unsigned limit_ms;
+	int exit_code;
+	struct thread thread; /* all zero at first */
+};
 
-/* From now on the process has limit_ms to get to end_watch_free(); else it ends at once, with exit_code. DB_NOMEM:
- * there is no thread for it. step: borrowed, names in the log what hangs. */
-enum db_err end_watch_create(struct end_watch **out, const char *step, unsigned limit_ms, int exit_code,
-			     struct errmsg *em) MUST_CHECK;
-void end_watch_free(struct end_watch *e); /* NULL is fine */
+/* From now on the process has limit_ms to get to thread_stop(&e->thread); else it ends at once, with exit_code.
+ * DB_NOMEM: there is no thread for it. */
+enum db_err end_watch_start(struct end_watch *e, struct errmsg *em) MUST_CHECK;
 
 #endif

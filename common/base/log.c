@@ -7,7 +7,6 @@
 #include "common/base/log.h"
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
@@ -108,9 +107,7 @@ static void put_quoted(struct line *l, const char *text)
 			put(l, "?", 1);
 			len = 1;
 		} else if (*s == '"' || *s == '\\') {
-			escape[0] = '\\';
-			escape[1] = (char)*s;
-			put(l, escape, 2);
+			put_text(l, *s == '"' ? "\\\"" : "\\\\");
 		} else if (*s < ' ' || *s == 0x7f) {
 			snprintf(escape, sizeof(escape), "\\u%04x", *s);
 			put(l, escape, 6);
@@ -174,15 +171,18 @@ static void end(struct line *l, bool json)
 
 /* ---- lines */
 
-static void log_line(enum log_level level, const char *fmt, va_list ap)
+void log_at(enum log_level level, const char *fmt, ...)
 {
 	bool json = is_json();
 	char text[LOG_TEXT_MAX];
 	struct line l;
+	va_list ap;
 
 	if (!log_is_wanted(level))
 		return;
+	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
 	begin(&l, level, json);
 	if (json) {
 		put_text(&l, ",\"text\":");
@@ -211,40 +211,4 @@ void log_event(enum log_level level, const char *event, const struct log_field *
 		if (!put_field(&l, fields[i].key, fields[i].value, json))
 			break;
 	end(&l, json);
-}
-
-void log_debug(const char *fmt, ...)
-{
-	va_list ap;
-
-	va_start(ap, fmt);
-	log_line(LOG_LEVEL_DEBUG, fmt, ap);
-	va_end(ap);
-}
-
-void log_info(const char *fmt, ...)
-{
-	va_list ap;
-
-	va_start(ap, fmt);
-	log_line(LOG_LEVEL_INFO, fmt, ap);
-	va_end(ap);
-}
-
-void log_warn(const char *fmt, ...)
-{
-	va_list ap;
-
-	va_start(ap, fmt);
-	log_line(LOG_LEVEL_WARN, fmt, ap);
-	va_end(ap);
-}
-
-void log_error(const char *fmt, ...)
-{
-	va_list ap;
-
-	va_start(ap, fmt);
-	log_line(LOG_LEVEL_ERROR, fmt, ap);
-	va_end(ap);
 }

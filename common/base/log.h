@@ -38,11 +38,12 @@ const char *log_request_id(void);
 /* "debug", "info", "warn", "error". */
 const char *log_level_name(enum log_level level);
 
-/* Each writes one line; a failed write is ignored, for there is nobody left to tell. Any thread. */
-void log_debug(const char *fmt, ...) PRINTF_LIKE(1, 2);
-void log_info(const char *fmt, ...) PRINTF_LIKE(1, 2);
-void log_warn(const char *fmt, ...) PRINTF_LIKE(1, 2);
-void log_error(const char *fmt, ...) PRINTF_LIKE(1, 2);
+/* Writes one line; a failed write is ignored, for there is nobody left to tell. Any thread. */
+void log_at(enum log_level level, const char *fmt, ...) PRINTF_LIKE(2, 3);
+#define log_debug(...) log_at(LOG_LEVEL_DEBUG, __VA_ARGS__)
+#define log_info(...)  log_at(LOG_LEVEL_INFO, __VA_ARGS__)
+#define log_warn(...)  log_at(LOG_LEVEL_WARN, __VA_ARGS__)
+#define log_error(...) log_at(LOG_LEVEL_ERROR, __VA_ARGS__)
 
 struct log_field {
 	const char *key;   /* a word */

@@ -23,11 +23,6 @@ static void put_name(struct metrics_text *m, const char *suffix, const char *lab
 	buf_puts(m->out, count > 0 ? "} " : " ");
 }
 
-static void put_seconds(struct buf *out, uint64_t us)
-{
-	buf_printf(out, "%" PRIu64 ".%06u", us / 1000000, (unsigned)(us % 1000000));
-}
-
 void metrics_sample(struct metrics_text *m, const char *labels, uint64_t value)
 {
 	put_name(m, "", labels, "");
@@ -78,10 +73,9 @@ void metrics_histogram(struct metrics_text *m, const char *labels, const struct 
 	}
 	put_name(m, "_sum", labels, "");
 	if (us)
-		put_seconds(m->out, sum);
+		buf_printf(m->out, "%" PRIu64 ".%06u\n", sum / 1000000, (unsigned)(sum % 1000000));
 	else
-		buf_printf(m->out, "%" PRIu64, sum);
-	buf_puts(m->out, "\n");
+		buf_printf(m->out, "%" PRIu64 "\n", sum);
 	put_name(m, "_count", labels, "");
 	buf_printf(m->out, "%" PRIu64 "\n", total);
 }

@@ -8,11 +8,7 @@
 
 void disk_pulse_init(struct disk_pulse *p, uint64_t now_ms)
 {
-	size_t i;
-
-	for (i = 0; i < DISK_PULSE_SLOTS; i++)
-		atomic_init(&p->since_ms[i], 0);
-	atomic_init(&p->durable_ms, now_ms);
+	*p = (struct disk_pulse){.durable_ms = now_ms};
 }
 
 int disk_pulse_begin(struct disk_pulse *p)

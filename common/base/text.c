@@ -6,21 +6,12 @@
 
 char *text_put_utf8(char *out, uint32_t c)
 {
-	if (c < 0x80) {
-		*out++ = (char)c;
-	} else if (c < 0x800) {
-		*out++ = (char)(0xC0 | c >> 6);
-		*out++ = (char)(0x80 | (c & 63));
-	} else if (c < 0x10000) {
-		*out++ = (char)(0xE0 | c >> 12);
-		*out++ = (char)(0x80 | (c >> 6 & 63));
-		*out++ = (char)(0x80 | (c & 63));
-	} else {
-		*out++ = (char)(0xF0 | (c >> 18 & 7));
-		*out++ = (char)(0x80 | (c >> 12 & 63));
-		*out++ = (char)(0x80 | (c >> 6 & 63));
-		*out++ = (char)(0x80 | (c & 63));
-	}
+	static const uint8_t lead[] = {0, 0xC0, 0xE0, 0xF0};
+	int more = (c >= 0x80) + (c >= 0x800) + (c >= 0x10000); /* bytes after the first */
+
+	*out++ = (char)(lead[more] | (c & 0x1FFFFF) >> 6 * more);
+	while (more-- > 0)
+		*out++ = (char)(0x80 | (c >> 6 * more & 63));
 	return out;
 }
 
@@ -81,8 +72,6 @@ enum db_err text_to_utf8(const void **bytes, size_t *len, struct buf *converted,
 	const uint8_t *b = *bytes;
 	bool big;
 
-	if (!text_is_special(b, *len))
-		return DB_OK;
 	if (begins(b, *len, "\xef\xbb\xbf", 3)) {
 		*bytes = b + 3;
 		*len -= 3;
@@ -92,7 +81,7 @@ enum db_err text_to_utf8(const void **bytes, size_t *len, struct buf *converted,
 		return errmsg_set(em, DB_INVALID, "the text is in UTF-32; write it in UTF-8");
 	big = begins(b, *len, "\xfe\xff", 2);
 	if (!big && !begins(b, *len, "\xff\xfe", 2))
-		return DB_OK; /* it has no mark after all: the parser says what is wrong */
+		return DB_OK; /* it has no mark */
 	if (!convert(converted, b + 2, *len - 2, big))
 		return errmsg_set(
 		    em, DB_INVALID,

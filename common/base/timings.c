@@ -28,26 +28,22 @@ void histogram_collect(struct histogram *sum, const struct histogram *h)
 	atomic_fetch_add_explicit(&sum->sum, atomic_load_explicit(&h->sum, memory_order_relaxed), memory_order_relaxed);
 }
 
+static const struct {
+	const char *kind, *stage;
+} names[] = {
+#define X(name, kind, stage) {kind, stage},
+    TIMINGS(X)
+#undef X
+};
+
 const char *timing_kind(enum timing which)
 {
-	static const char *const kinds[] = {
-#define X(name, kind, stage) kind,
-	    TIMINGS(X)
-#undef X
-	};
-
-	return kinds[which];
+	return names[which].kind;
 }
 
 const char *timing_stage(enum timing which)
 {
-	static const char *const stages[] = {
-#define X(name, kind, stage) stage,
-	    TIMINGS(X)
-#undef X
-	};
-
-	return stages[which];
+	return names[which].stage;
 }
 
 void timings_collect(struct timings *sum, const struct timings *t)

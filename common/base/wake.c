@@ -1,4 +1,4 @@
-/* wake.c - see wake.h. */
+/* wake.c - see wake.h. The descriptor never blocks, so no signal interrupts these calls. */
 #include "common/base/wake.h"
 
 #include <errno.h>
@@ -15,24 +15,16 @@ int wake_create(void)
 
 void wake_up(int fd)
 {
-	const uint64_t one = 1;
-	ssize_t n;
-
-	do
-		n = write(fd, &one, sizeof(one));
-	while (n < 0 && errno == EINTR);
-	if (n < 0 && errno != EAGAIN) /* EAGAIN: the counter is full, so it has been woken */
+	if (write(fd, &(uint64_t){1}, sizeof(uint64_t)) < 0 &&
+	    errno != EAGAIN) /* EAGAIN: the counter is full, so it has been woken */
 		log_error("a thread cannot be woken: errno %d", errno);
 }
 
 bool wake_clear(int fd)
 {
 	uint64_t count;
-	ssize_t n;
+	ssize_t n = read(fd, &count, sizeof(count));
 
-	do
-		n = read(fd, &count, sizeof(count));
-	while (n < 0 && errno == EINTR);
 	if (n < 0 && errno != EAGAIN)
 		log_error("an eventfd cannot be read: errno %d", errno);
 	return n > 0;

@@ -6,14 +6,24 @@
 #include <ftw.h>
 #include <libgen.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/file/write_all.h"
 
 #define OPEN_DIRS_MAX 16
+#define OUTGOING      "%s.outgoing"
+
+struct dirs_path dirs_path(const char *fmt, ...)
+{
+	struct dirs_path path;
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(path.text, sizeof(path.text), fmt, ap);
+	va_end(ap);
+	return path;
+}
 
 static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *ftw)
 {
@@ -45,14 +55,9 @@ enum db_err dirs_sync(const char *path, struct errmsg *em)
 
 enum db_err dirs_sync_parent(const char *path, struct errmsg *em)
 {
-	char *copy = strdup(path);
-	enum db_err err;
+	struct dirs_path copy = dirs_path("%s", path);
 
-	if (copy == NULL)
-		return errmsg_set(em, DB_NOMEM, "cannot sync the directory of \"%s\"", path);
-	err = dirs_sync(dirname(copy), em);
-	free(copy);
-	return err;
+	return dirs_sync(dirname(copy.text), em);
 }
 
 static enum db_err copy_bytes(int in, int out, const char *name, struct errmsg *em)
@@ -72,30 +77,18 @@ static enum db_err copy_bytes(int in, int out, const char *name, struct errmsg *
 
 enum db_err dirs_copy_file(const char *from, const char *to, const char *name, struct errmsg *em)
 {
-	int in = -1, out = -1;
-	char *source = NULL, *target = NULL;
-	enum db_err err = DB_OK;
+	const struct dirs_path source = dirs_path("%s/%s", from, name), target = dirs_path("%s/%s", to, name);
+	int in = open(source.text, O_RDONLY | O_CLOEXEC), out;
+	enum db_err err;
 
-	if (asprintf(&source, "%s/%s", from, name) < 0 || asprintf(&target, "%s/%s", to, name) < 0) {
-		free(source);
-		return errmsg_set(em, DB_NOMEM, "cannot copy \"%s\"", name);
-	}
-	in = open(source, O_RDONLY | O_CLOEXEC);
-	if (in < 0 && errno == ENOENT)
-		goto out;
-	if (in < 0) {
-		err = errmsg_errno(em, errno, "cannot open \"%s\"", source);
-		goto out;
-	}
-	out = open(target, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	err = out < 0 ? errmsg_errno(em, errno, "cannot create \"%s\"", target) : copy_bytes(in, out, source, em);
-out:
-	if (in >= 0)
-		close(in);
+	if (in < 0)
+		return errno == ENOENT ? DB_OK : errmsg_errno(em, errno, "cannot open \"%s\"", source.text);
+	out = open(target.text, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	err = out < 0 ? errmsg_errno(em, errno, "cannot create \"%s\"", target.text)
+		      : copy_bytes(in, out, source.text, em);
+	close(in);
 	if (out >= 0)
 		close(out);
-	free(source);
-	free(target);
 	return err;
 }
 
@@ -106,34 +99,21 @@ static enum db_err move(const char *from, const char *to, struct errmsg *em)
 	return dirs_sync_parent(to, em);
 }
 
-static char *outgoing_name(const char *fresh)
-{
-	char *name;
-
-	return asprintf(&name, "%s.outgoing", fresh) < 0 ? NULL : name;
-}
-
 /* Each step is durable before the next, so that dirs_finish_exchange() can tell from the names how far it went. */
 static enum db_err exchange_by_steps(const char *fresh, const char *dir, struct errmsg *em)
 {
-	char *outgoing = outgoing_name(fresh);
-	enum db_err err;
+	const struct dirs_path outgoing = dirs_path(OUTGOING, fresh);
+	enum db_err err = dirs_remove(outgoing.text, em);
 
-	if (outgoing == NULL)
-		return errmsg_set(em, DB_NOMEM, "out of memory");
-	err = dirs_remove(outgoing, em);
 	if (err == DB_OK)
-		err = move(dir, outgoing, em);
-	if (err == DB_NOTFOUND) {
-		err = move(fresh, dir, em);
-	} else if (err == DB_OK) {
-		err = move(fresh, dir, em);
-		if (err == DB_OK)
-			err = move(outgoing, fresh, em);
-		else if (rename(outgoing, dir) != 0) /* at the next start */
-			errmsg_context(em, "\"%s\" is \"%s\" for now", dir, outgoing);
-	}
-	free(outgoing);
+		err = move(dir, outgoing.text, em);
+	if (err != DB_OK)
+		return err == DB_NOTFOUND ? move(fresh, dir, em) : err;
+	err = move(fresh, dir, em);
+	if (err == DB_OK)
+		return move(outgoing.text, fresh, em);
+	if (rename(outgoing.text, dir) != 0) /* at the next start */
+		errmsg_context(em, "\"%s\" is \"%s\" for now", dir, outgoing.text);
 	return err;
 }
 
@@ -150,21 +130,15 @@ enum db_err dirs_exchange(const char *fresh, const char *dir, struct errmsg *em)
 
 enum db_err dirs_finish_exchange(const char *fresh, const char *dir, struct errmsg *em)
 {
-	char *outgoing = outgoing_name(fresh);
-	enum db_err err = DB_OK;
+	const struct dirs_path outgoing = dirs_path(OUTGOING, fresh);
 
-	if (outgoing == NULL)
-		return errmsg_set(em, DB_NOMEM, "out of memory");
-	if (access(outgoing, F_OK) != 0)
-		err = DB_OK;
-	else if (access(dir, F_OK) != 0)
-		err = move(outgoing, dir, em);
-	else if (access(fresh, F_OK) != 0)
-		err = move(outgoing, fresh, em);
-	else
-		err = dirs_remove(outgoing, em); /* another attempt has begun since */
-	free(outgoing);
-	return err;
+	if (access(outgoing.text, F_OK) != 0)
+		return DB_OK;
+	if (access(dir, F_OK) != 0)
+		return move(outgoing.text, dir, em);
+	if (access(fresh, F_OK) != 0)
+		return move(outgoing.text, fresh, em);
+	return dirs_remove(outgoing.text, em); /* another attempt has begun since */
 }
 
 enum db_err dirs_create(const char *path, struct errmsg *em)

@@ -7,7 +7,15 @@
 #ifndef GRIZZLY_COMMON_FILE_DIRS_H
 #define GRIZZLY_COMMON_FILE_DIRS_H
 
+#include <limits.h>
+
 #include "common/base/err.h"
+
+/* Formats a path. If it has to be cut, it is still too long for the kernel, so it never names another file. */
+struct dirs_path {
+	char text[PATH_MAX + 1];
+};
+struct dirs_path dirs_path(const char *fmt, ...) PRINTF_LIKE(1, 2);
 
 /* Creates a directory durably, for its owner alone; DB_OK also when it exists. */
 enum db_err dirs_create(const char *path, struct errmsg *em);

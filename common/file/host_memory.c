@@ -1,37 +1,24 @@
-/* host_memory.c - see host_memory.h. */
+/* host_memory.c - see host_memory.h. It allocates nothing, so that a lack of memory cannot hide a limit. */
 #include "common/file/host_memory.h"
 
-#include <fcntl.h>
 #include <stdbool.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
 
-/* Allocates nothing, so that a lack of memory cannot hide a limit. The kernel returns these files in one read. */
-static bool read_text(char *out, size_t size, const char *path)
-{
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-	ssize_t len;
-
-	if (fd < 0)
-		return false;
-	len = read(fd, out, size - 1);
-	close(fd);
-	out[MAX(len, 0)] = '\0';
-	return len > 0;
-}
+#include "common/file/dirs.h"
+#include "common/file/textfile.h"
 
 /* A container may see its own cgroup at the mount point but under the host's name, so missing files are normal. */
 static uint64_t lower_to_limits(uint64_t lowest, const char *root, const char *controller, const char *cgroup,
 				const char *file)
 {
 	for (const char *end = strchr(cgroup, '\0'); end != NULL; end = memrchr(cgroup, '/', (size_t)(end - cgroup))) {
-		char path[PATH_MAX], text[32];
-		int len =
-		    snprintf(path, sizeof(path), "%s/%s%.*s/%s", root, controller, (int)(end - cgroup), cgroup, file);
-		uint64_t limit = len < PATH_MAX && read_text(text, sizeof(text), path) ? strtoull(text, NULL, 10) : 0;
+		const struct dirs_path path =
+		    dirs_path("%s/%s%.*s/%s", root, controller, (int)(end - cgroup), cgroup, file);
+		char text[32];
+		uint64_t limit = textfile_read_start(text, sizeof(text), path.text) > 0 ? strtoull(text, NULL, 10) : 0;
 
 		if (limit != 0) /* "max" is no limit */
 			lowest = MIN(lowest, limit);
@@ -62,7 +49,7 @@ uint64_t host_memory_bytes(void)
 	uint64_t machine = (uint64_t)sysconf(_SC_PHYS_PAGES) * (uint64_t)sysconf(_SC_PAGESIZE), limit = UINT64_MAX;
 	char text[16384];
 
-	if (read_text(text, sizeof(text), "/proc/self/cgroup"))
+	if (textfile_read_start(text, sizeof(text), "/proc/self/cgroup") > 0)
 		limit = host_memory_of_cgroups("/sys/fs/cgroup", text);
 	return MIN(machine, limit);
 }

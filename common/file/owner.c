@@ -20,22 +20,20 @@ bool owner_give(int fd, const char *dir)
 	return file.st_uid == place.st_uid || fchown(fd, place.st_uid, place.st_gid) == 0;
 }
 
-/* False: em says why it cannot be told. */
-static bool find(struct stat *out, const char *ran_file, struct errmsg *em)
+/* out->st_uid is 0 if there is nothing to do: the directory is root's, or the process is not. */
+static enum db_err find(struct stat *out, const char *ran_file, struct errmsg *em)
 {
-	if (lstat(ran_file, out) == 0 || stat(".", out) == 0)
-		return true;
-	errmsg_errno(em, errno, "cannot see whom the data directory belongs to");
-	return false;
+	*out = (struct stat){0};
+	if (geteuid() != 0 || lstat(ran_file, out) == 0 || stat(".", out) == 0)
+		return DB_OK;
+	return errmsg_errno(em, errno, "cannot see whom the data directory belongs to");
 }
 
 enum db_err owner_act(const char *ran_file, struct errmsg *em)
 {
 	struct stat owner;
 
-	if (geteuid() != 0)
-		return DB_OK;
-	if (!find(&owner, ran_file, em))
+	if (find(&owner, ran_file, em) != DB_OK)
 		return em->err;
 	if (owner.st_uid == 0 || (setegid(owner.st_gid) == 0 && seteuid(owner.st_uid) == 0))
 		return DB_OK;
@@ -57,9 +55,7 @@ enum db_err owner_become(const char *ran_file, struct errmsg *em)
 	int rc;
 
 	owner_return();
-	if (geteuid() != 0)
-		return DB_OK;
-	if (!find(&owner, ran_file, em))
+	if (find(&owner, ran_file, em) != DB_OK)
 		return em->err;
 	if (owner.st_uid == 0)
 		return DB_OK;

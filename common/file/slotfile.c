@@ -22,6 +22,8 @@
 #define SLOT_HEADER_SIZE 24u
 #define SLOT_BYTES_MAX   (SLOTFILE_SLOT_SIZE + SLOTFILE_OVERFLOW_SIZE) /* in memory, with its overflow */
 
+static const uint8_t zeros[2 * SLOTFILE_SLOT_SIZE];
+
 static uint64_t slot_checksum(const uint8_t *slot, size_t len)
 {
 	return XXH3_64bits_withSeed(slot + SLOT_HEADER_SIZE, len, XXH3_64bits(slot, 16));
@@ -47,16 +49,6 @@ static unsigned newer_version(const uint8_t *slot)
 	    load_u64le(slot + 16) != slot_checksum(slot, len))
 		return 0;
 	return slot[3] - '0';
-}
-
-static bool slot_is_blank(const uint8_t *slot)
-{
-	size_t i;
-
-	for (i = 0; i < SLOTFILE_SLOT_SIZE; i++)
-		if (slot[i] != 0)
-			return false;
-	return true;
 }
 
 static bool overflows(const uint8_t *slot)
@@ -92,11 +84,9 @@ static enum db_err write_slot(const struct slotfile *f, const uint8_t *slot, int
 		err = write_at(f, slot + SLOTFILE_SLOT_SIZE, SLOTFILE_OVERFLOW_SIZE, overflow_offset(index), em);
 	if (err == DB_OK)
 		err = write_at(f, slot, SLOTFILE_SLOT_SIZE, (off_t)index * SLOTFILE_SLOT_SIZE, em);
-	if (err != DB_OK)
-		return err;
-	if (fdatasync(f->fd) != 0)
-		return errmsg_errno(em, errno, "cannot sync \"%s\"", f->path);
-	return DB_OK;
+	if (err == DB_OK && fdatasync(f->fd) != 0)
+		err = errmsg_errno(em, errno, "cannot sync \"%s\"", f->path);
+	return err;
 }
 
 static enum db_err read_newest(struct slotfile *f, bool settle, void *data, size_t size, size_t *len, struct errmsg *em)
@@ -118,7 +108,7 @@ static enum db_err read_newest(struct slotfile *f, bool settle, void *data, size
 	if (best == NULL) {
 		/* The very first write goes to slot 0 and may have been torn; later ones always leave an intact twin.
 		 */
-		if (!slot_is_blank(slots[1]))
+		if (memcmp(slots[1], zeros, SLOTFILE_SLOT_SIZE) != 0)
 			return errmsg_set(em, DB_CORRUPT, "\"%s\": no intact slot", f->path);
 		return DB_OK;
 	}
@@ -138,7 +128,6 @@ static enum db_err read_newest(struct slotfile *f, bool settle, void *data, size
  * is full already the slots that are there have to do. */
 static enum db_err reserve_slots(struct slotfile *f, off_t size, struct errmsg *em)
 {
-	static const uint8_t zeros[2 * SLOTFILE_SLOT_SIZE];
 	size_t missing = size < (off_t)sizeof(zeros) ? sizeof(zeros) - (size_t)size : 0;
 	ssize_t n = missing == 0 ? 0 : pwrite(f->fd, zeros, missing, size);
 
@@ -198,10 +187,9 @@ enum db_err slotfile_write(struct slotfile *f, const void *data, size_t len, str
 	memcpy(slot + SLOT_HEADER_SIZE, data, len);
 	store_u64le(slot + 16, slot_checksum(slot, len));
 	err = write_slot(f, slot, sequence % 2 == 0, em);
-	if (err != DB_OK)
-		return err;
-	f->sequence = sequence;
-	return DB_OK;
+	if (err == DB_OK)
+		f->sequence = sequence;
+	return err;
 }
 
 void slotfile_close(struct slotfile *f)

@@ -38,24 +38,17 @@ enum db_err spill_open(struct spill *s, const char *dir, size_t size, struct err
 	void *at;
 	int fd, rc;
 
-	s->data = NULL;
-	s->size = 0;
+	*s = (struct spill){0};
 	err = spill_open_unlinked(dir, &fd, em);
 	if (err != DB_OK)
 		return err;
 	rc = posix_fallocate(fd, 0, (off_t)size); /* a full disk shows here and not as SIGBUS later */
-	if (rc != 0) {
+	if (rc != 0)
 		err = errmsg_errno(em, rc, "cannot allocate %zu bytes of scratch space in \"%s\"", size, dir);
-		goto close_file;
-	}
-	at = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-	if (at == MAP_FAILED) {
+	else if ((at = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0)) == MAP_FAILED)
 		err = errmsg_errno(em, errno, "cannot map a scratch file");
-		goto close_file;
-	}
-	s->data = at;
-	s->size = size;
-close_file:
+	else
+		*s = (struct spill){at, size};
 	close(fd);
 	return err;
 }
@@ -64,6 +57,5 @@ void spill_close(struct spill *s)
 {
 	if (s->data != NULL)
 		munmap(s->data, s->size);
-	s->data = NULL;
-	s->size = 0;
+	*s = (struct spill){0};
 }

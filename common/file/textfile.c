@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -35,6 +36,17 @@ enum db_err textfile_read(struct buf *out, int dir, const char *path, size_t byt
 		err = errmsg_set(em, DB_INVALID, "\"%s\" is larger than %zu bytes", path, bytes_max);
 	close(fd);
 	return err;
+}
+
+size_t textfile_read_start(char *out, size_t size, const char *path)
+{
+	int fd = open(path, O_RDONLY | O_CLOEXEC);
+	ssize_t len = fd < 0 ? 0 : read(fd, out, size - 1);
+
+	if (fd >= 0)
+		close(fd);
+	out[MAX(len, 0)] = '\0';
+	return (size_t)MAX(len, 0);
 }
 
 /* Returns false and sets errno if it fails. */

@@ -17,6 +17,9 @@ enum db_err textfile_read(struct buf *out, int dir, const char *path, size_t byt
 /* The same for a file that a user has written: it converts UTF-16 to UTF-8, and removes a byte-order mark. */
 enum db_err textfile_read_utf8(struct buf *out, const char *path, size_t bytes_max, struct errmsg *em);
 
+/* Reads once, allocates nothing, and ends out with a NUL. Returns the length, which is 0 after any error. */
+size_t textfile_read_start(char *out, size_t size, const char *path);
+
 /* The defaults, all zero, replace the file durably and give it mode 0600. */
 struct textfile_options {
 	bool exclusive;        /* an existing file stays as it is, and the result is DB_EXISTS */

@@ -22,7 +22,7 @@ struct counters {
 	int64_t total_before;         /* SQLite's total_changes when the request began */
 	int64_t set_changes;          /* of counters_set(); counts while SQLite's total_changes is set_at_total */
 	int64_t set_at_total;         /* -1: it does not count */
-	bool rowid_is_hidden;         /* the last one; set by streams (common/transaction/hidden_rowid.h) */
+	bool rowid_is_hidden;         /* the last one; set by streams (common/transaction/execution.c) */
 	sqlite3_stmt *change_nothing; /* NULL until it is needed */
 };
 

@@ -46,7 +46,7 @@ struct statement {
 	const struct pragma *pragma; /* of CONTROL_PRAGMA */
 	char *argument;              /* a PRAGMA's value, a savepoint's name */
 	char *inserts_into;          /* the table of an INSERT; else NULL */
-	int rowid_checked;           /* hidden_rowid.c: for which compilation of stmt, from 1, the next is known */
+	int rowid_checked;           /* execution.c: for which compilation of stmt, from 1, the next is known */
 	bool rowid_is_hidden;
 	char *alters;                /* the text of an ALTER COLUMN, which stmt does not execute; else NULL */
 	struct result_shape shape;

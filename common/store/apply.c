@@ -8,7 +8,6 @@
 
 #include <assert.h>
 #include <inttypes.h>
-#include <string.h>
 
 #include "common/base/log.h"
 
@@ -84,24 +83,24 @@ enum db_err store_append_record(struct store *s, const uint8_t *bytes, size_t le
 }
 
 /* The database checksum after c, by our own checksums of the pages that it replaces. */
-static uint64_t checksum_after(struct store *s, const struct change *c)
+static uint64_t checksum_after(struct store *s, const struct change *c, uint32_t size_pages)
 {
 	uint64_t checksum = s->applied.db_checksum;
 	uint32_t i, pgno;
 
 	for (i = 0; i < c->version_count; i++)
 		checksum ^= c->versions[i].hash ^ store_hash_before(s, c->versions[i].pgno);
-	for (pgno = c->db_size_pages + 1; pgno <= s->applied.db_size_pages; pgno++)
+	for (pgno = size_pages + 1; pgno <= s->applied.db_size_pages; pgno++)
 		checksum ^= store_hash_before(s, pgno);
 	return checksum;
 }
 
 /* False: the record was built on other pages than ours. An image that is wrong because of our own page is repaired. */
-static bool fits(struct store *s, const struct change *c)
+static bool fits(struct store *s, const struct change *c, const struct wal_record *r)
 {
 	const struct version *v;
 
-	if (checksum_after(s, c) != c->db_checksum)
+	if (checksum_after(s, c, r->db_size_pages) != r->db_checksum)
 		return false;
 	for (v = c->versions; v < c->versions + c->version_count; v++) {
 		if (v->delta == NULL || checksum_page(v->pgno, v->data) == v->hash)
@@ -125,7 +124,7 @@ static enum db_err refuse(struct store *s, uint64_t lsn, struct errmsg *em)
 static enum db_err apply_record(struct store *s, uint64_t lsn, struct errmsg *em)
 {
 	struct wal_record r;
-	struct change *c = NULL;
+	struct change *c;
 	enum db_err err;
 
 	err = wal_read(s->wal, lsn, &r, em);
@@ -133,22 +132,18 @@ static enum db_err apply_record(struct store *s, uint64_t lsn, struct errmsg *em
 		err = store_check_record(&r, s->applied.db_size_pages, em);
 	if (err != DB_OK)
 		return err;
-	c = change_create(&r);
-	if (c == NULL || change_reserve(s, c) != DB_OK) {
-		err = errmsg_set(em, DB_NOMEM, "no memory to apply record %" PRIu64, lsn);
-		goto out;
-	}
-	err = change_read(s, c, &r, em);
-	if (err == DB_OK && !fits(s, c))
+	c = change_create(s, &r);
+	err =
+	    c == NULL ? errmsg_set(em, DB_NOMEM, "no memory to apply record %" PRIu64, lsn) : change_read(s, c, &r, em);
+	if (err == DB_OK && !fits(s, c, &r))
 		err = refuse(s, lsn, em);
-	if (err != DB_OK)
-		goto out;
+	if (err != DB_OK) {
+		change_free(s, c);
+		return err;
+	}
 	change_index(s, c, &r);
 	s->writer_cache_stale = true;
-	c = NULL;
-out:
-	change_free(s, c);
-	return err;
+	return DB_OK;
 }
 
 enum db_err store_apply(struct store *s, uint64_t lsn, struct errmsg *em)
@@ -160,10 +155,10 @@ enum db_err store_apply(struct store *s, uint64_t lsn, struct errmsg *em)
 		return errmsg_set(em, DB_INVALID, "record %" PRIu64 " cannot be applied, the log ends at %" PRIu64, lsn,
 				  store_tip_lsn(s));
 	snapshots_pin_memory(&s->snapshots, s->owner_pin);
-	while (err == DB_OK && s->applied.lsn < lsn)
-		err = apply_record(s, s->applied.lsn + 1, em);
+	while (err == DB_OK && s->applied.pos.lsn < lsn)
+		err = apply_record(s, s->applied.pos.lsn + 1, em);
 	snapshots_unpin(s->owner_pin);
-	if (err != DB_OK && store_cut(s, s->applied.lsn, &cut) != DB_OK)
+	if (err != DB_OK && store_cut(s, s->applied.pos.lsn, &cut) != DB_OK)
 		log_error("store: %s", cut.text);
 	return err;
 }
@@ -175,7 +170,7 @@ static void unindex_after(struct store *s, uint64_t keep_lsn)
 	uint32_t i;
 
 	pthread_mutex_lock(&s->lock);
-	for (c = s->first; c != NULL && c->pos.lsn <= keep_lsn; c = c->next)
+	for (c = s->first; c != NULL && c->after.pos.lsn <= keep_lsn; c = c->next)
 		keep = c;
 	cut = c;
 	if (keep == NULL)
@@ -209,7 +204,7 @@ enum db_err store_cut(struct store *s, uint64_t keep_lsn, struct errmsg *em)
 	pthread_mutex_lock(&s->copy_lock);
 	/* Readers only step over versions that they must not see, and never look at the images: the log may be cut
 	 * while these versions wait in limbo. */
-	if (keep_lsn < s->applied.lsn)
+	if (keep_lsn < s->applied.pos.lsn)
 		unindex_after(s, keep_lsn);
 	err = wal_cut(s->wal, keep_lsn, em);
 	atomic_store(&s->tip_lsn, wal_last(s->wal).lsn);
@@ -225,48 +220,30 @@ enum db_err store_cut(struct store *s, uint64_t keep_lsn, struct errmsg *em)
 
 enum db_err store_append_term_start(struct store *s, uint64_t *lsn, struct errmsg *em)
 {
-	struct wal_record r = {0}, appended;
+	struct wal_record r, appended;
 	uint8_t header[WAL_RECORD_HEADER_SIZE];
-	struct iovec piece = {.iov_base = header, .iov_len = sizeof(header)};
-	struct wal_hash *h = wal_hash_create();
-	struct change *c = NULL;
-	enum db_err err = DB_NOMEM;
+	struct change *c;
+	enum db_err err;
 
 	assert(!s->overlay.active);
-	if (h == NULL)
-		goto no_memory;
-	if (store_tip_lsn(s) != s->applied.lsn) {
-		err = errmsg_set(em, DB_INVALID, "records after %" PRIu64 " wait to be applied", s->applied.lsn);
-		goto out;
-	}
-	r.type = WAL_TERM_START;
-	r.lsn = s->applied.lsn + 1;
-	r.term = s->term;
-	r.time_us = store_record_time_us(s);
-	r.db_size_pages = s->applied.db_size_pages;
-	r.db_checksum = s->applied.db_checksum;
-	r.prev_checksum = wal_last_checksum(s->wal);
-	wal_hash_begin(h, &r);
-	r.checksum = wal_hash_end(h);
+	if (store_tip_lsn(s) != s->applied.pos.lsn)
+		return errmsg_set(em, DB_INVALID, "records after %" PRIu64 " wait to be applied", s->applied.pos.lsn);
+	r = store_next_record(s, WAL_TERM_START);
+	r.checksum = wal_record_checksum(&r, NULL, 0);
 	wal_record_encode_header(&r, header);
-	c = change_create(&r);
-	if (c == NULL || change_reserve(s, c) != DB_OK)
-		goto no_memory;
+	c = change_create(s, &r);
+	if (c == NULL)
+		return errmsg_set(em, DB_NOMEM, "no memory for a term start");
 	pthread_mutex_lock(&s->lock);
 	s->overtaken_lsn = 0; /* what a replica was told; from now on it is this term's */
 	pthread_mutex_unlock(&s->lock);
-	err = wal_append(s->wal, &piece, 1, &appended, em);
-	if (err != DB_OK)
-		goto out;
+	err = wal_append(s->wal, &(struct iovec){header, sizeof(header)}, 1, &appended, em);
+	if (err != DB_OK) {
+		change_free(s, c);
+		return err;
+	}
 	change_index(s, c, &appended);
-	c = NULL;
 	atomic_store(&s->tip_lsn, r.lsn);
 	*lsn = r.lsn;
-	goto out;
-no_memory:
-	errmsg_set(em, DB_NOMEM, "no memory for a term start");
-out:
-	wal_hash_free(h);
-	change_free(s, c);
-	return err;
+	return DB_OK;
 }

@@ -67,22 +67,13 @@ enum db_err base_file_open(struct base_file *b, const char *path, struct errmsg 
 	if (b->path == NULL)
 		return errmsg_set(em, DB_NOMEM, "cannot open \"%s\"", path);
 	b->fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-	if (b->fd < 0) {
-		err = errmsg_errno(em, errno, "cannot open \"%s\"", path);
-		goto fail;
-	}
-	if (flock(b->fd, LOCK_EX | LOCK_NB) != 0) {
+	if (b->fd >= 0 && flock(b->fd, LOCK_EX | LOCK_NB) != 0)
 		err = errno == EWOULDBLOCK ? errmsg_set(em, DB_BUSY, "\"%s\" is in use by another process", path)
 					   : errmsg_errno(em, errno, "cannot lock \"%s\"", path);
-		goto fail;
-	}
-	b->read_fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (b->read_fd < 0) {
+	else if (b->fd < 0 || (b->read_fd = open(path, O_RDONLY | O_CLOEXEC)) < 0)
 		err = errmsg_errno(em, errno, "cannot open \"%s\"", path);
-		goto fail;
-	}
-	return DB_OK;
-fail:
+	else
+		return DB_OK;
 	base_file_close(b);
 	return err;
 }
@@ -168,11 +159,6 @@ const uint8_t *base_file_page(struct base_file *b, uint32_t pgno)
 		return checksum_zero_page();
 	map = atomic_load_explicit(&b->map, memory_order_acquire);
 	return map->addr + (uint64_t)(pgno - 1) * WAL_PAGE_SIZE;
-}
-
-void base_file_read_around(struct base_file *b, uint32_t pages)
-{
-	atomic_store(&b->around_pages, (int64_t)pages);
 }
 
 static void ask_for(struct base_file *b, uint32_t first_pgno, uint32_t count)

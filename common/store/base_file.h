@@ -9,7 +9,7 @@
  * the cache for readers, who look at many pages. Writes change pages scattered over the file, one each: where the
  * database is larger than the memory they would spend the disk's time on neighbours. So the thread that writes copies
  * its pages with base_file_read(), and asks for those that it will look at with base_file_prefetch(). These read
- * neighbours only now and then, and only as far as base_file_read_around() allows.
+ * neighbours only now and then, and only as far as around_pages allows.
  *
  * Threads: page, read, read_disk, prefetch, write: any; everything else: the checkpointer, or open and close.
  */
@@ -57,8 +57,6 @@ enum db_err base_file_resize(struct base_file *b, uint32_t size_pages, struct er
  * caller's pin lasts. */
 const uint8_t *base_file_page(struct base_file *b, uint32_t pgno);
 
-/* Allows reading so many pages beside those that are needed: it warms the cache for a file that fits into memory. */
-void base_file_read_around(struct base_file *b, uint32_t pages);
 /* Copies the page, as base_file_page() has it. DB_BUSY: wait is false and the page is not in memory; the disk begins to
  * read it. Waits where the file system cannot tell. DB_IO: the disk did not deliver it. */
 enum db_err base_file_read(struct base_file *b, uint32_t pgno, bool wait, uint8_t *out);

@@ -14,24 +14,27 @@
 #include "common/base/clock.h"
 #include "common/wal/page_delta.h"
 
-uint64_t store_record_time_us(struct store *s)
+struct wal_record store_next_record(struct store *s, enum wal_type type)
 {
-	return record_clock_next(&s->clock, s->applied.time_us, clock_wall_us(), clock_mono_us());
+	return (struct wal_record){
+	    .type = type,
+	    .lsn = s->applied.pos.lsn + 1,
+	    .term = s->term,
+	    .time_us = record_clock_next(&s->clock, s->applied.time_us, clock_wall_us(), clock_mono_us()),
+	    .db_size_pages = s->applied.db_size_pages,
+	    .db_checksum = s->applied.db_checksum,
+	    .prev_checksum = wal_last_checksum(s->wal)};
 }
 
-struct change *change_create(const struct wal_record *r)
+struct change *change_create(struct store *s, const struct wal_record *r)
 {
-	struct change *c = calloc(1, sizeof(*c) + r->page_count * sizeof(c->versions[0]));
+	struct change *c;
 
-	if (c == NULL)
+	if (!sums_reserve(s->sums, r->db_size_pages) || !page_index_reserve(s->index, r->db_size_pages))
 		return NULL;
-	c->pos.term = r->term;
-	c->pos.lsn = r->lsn;
-	c->checksum = r->checksum;
-	c->db_checksum = r->db_checksum;
-	c->time_us = r->time_us;
-	c->db_size_pages = r->db_size_pages;
-	c->version_count = r->page_count;
+	c = calloc(1, sizeof(*c) + r->page_count * sizeof(c->versions[0]));
+	if (c != NULL)
+		c->version_count = r->page_count;
 	return c;
 }
 
@@ -74,7 +77,7 @@ void store_recycle_images(struct store *s)
 	if (pthread_mutex_trylock(&s->checkpoint_lock) != 0)
 		return; /* a checkpoint may be writing just these images */
 	settled_lsn = store_settled_lsn(s);
-	for (c = s->recycled == NULL ? s->first : s->recycled->next; c != NULL && c->pos.lsn <= settled_lsn;
+	for (c = s->recycled == NULL ? s->first : s->recycled->next; c != NULL && c->after.pos.lsn <= settled_lsn;
 	     c = c->next) {
 		for (i = 0; i < c->version_count; i++) {
 			older = atomic_load(&c->versions[i].older);
@@ -84,19 +87,6 @@ void store_recycle_images(struct store *s)
 		s->recycled = c;
 	}
 	pthread_mutex_unlock(&s->checkpoint_lock);
-}
-
-enum db_err change_reserve(struct store *s, const struct change *c)
-{
-	uint32_t pgno;
-
-	if (!sums_reserve(s->sums, c->db_size_pages))
-		return DB_NOMEM;
-	/* Pages ascend to db_size_pages at most; a leaf covers thousands of them. */
-	for (pgno = 1; pgno <= c->db_size_pages; pgno += PAGE_INDEX_LEAF_PAGES)
-		if (page_index_reserve(s->index, pgno) != DB_OK)
-			return DB_NOMEM;
-	return page_index_reserve(s->index, c->db_size_pages == 0 ? 1 : c->db_size_pages);
 }
 
 void change_point_into_log(struct change *c, const struct wal_record *r)
@@ -133,59 +123,61 @@ const uint8_t *store_page_before(struct store *s, uint32_t pgno)
 	return page;
 }
 
-struct applied store_state_after(const struct store *s, const struct change *c)
+struct snapshot_header store_state_after(const struct store *s, const struct change *c)
 {
 	const struct meta *m = &s->meta;
 
-	if (c == NULL)
-		return (struct applied){m->checkpoint.lsn, m->db_checksum, m->time_us, m->db_size_pages};
-	return (struct applied){c->pos.lsn, c->db_checksum, c->time_us, c->db_size_pages};
+	if (c != NULL)
+		return c->after;
+	return (struct snapshot_header){m->checkpoint, m->record_checksum, m->db_checksum, m->db_size_pages,
+					m->time_us};
 }
 
-/* Makes the image of a page that r holds as a delta. */
-static enum db_err make_image(struct store *s, struct version *v, const struct wal_page *page, struct errmsg *em)
+struct change *store_find_change(const struct store *s, uint64_t lsn)
 {
-	uint8_t *image;
-	enum db_err err = images_take(s->images, &image, &v->image_chunk, em);
+	struct change *c = s->first;
 
-	if (err != DB_OK)
-		return err;
-	if (page->pgno > s->applied.db_size_pages || !checksum_copy(image, store_page(s, page->pgno, UINT64_MAX)))
-		memset(image, 0, WAL_PAGE_SIZE);
-	page_delta_apply(image, page->delta, page->delta_len);
-	v->data = image;
-	v->hash = page->hash;
-	return DB_OK;
+	while (c != NULL && c->after.pos.lsn != lsn)
+		c = c->next;
+	return c;
 }
 
 enum db_err change_read(struct store *s, struct change *c, const struct wal_record *r, struct errmsg *em)
 {
+	struct version *v = c->versions;
 	struct wal_pages pages;
 	struct wal_page page;
-	enum db_err err = DB_OK;
-	struct version *v = c->versions;
+	uint8_t *image;
+	enum db_err err;
 
 	store_recycle_images(s);
 	change_point_into_log(c, r);
-	for (wal_pages_begin(&pages, r); err == DB_OK && wal_pages_next(&pages, &page); v++)
-		if (page.image == NULL)
-			err = make_image(s, v, &page, em);
-		else
-			v->hash = checksum_page(page.pgno, page.image);
-	return err;
+	for (wal_pages_begin(&pages, r); wal_pages_next(&pages, &page); v++) {
+		v->hash = page.image != NULL ? checksum_page(page.pgno, page.image) : page.hash;
+		if (page.image != NULL)
+			continue;
+		err = images_take(s->images, &image, &v->image_chunk, em);
+		if (err != DB_OK)
+			return err;
+		if (page.pgno > s->applied.db_size_pages || !checksum_copy(image, store_page(s, page.pgno, UINT64_MAX)))
+			memset(image, 0, WAL_PAGE_SIZE);
+		page_delta_apply(image, page.delta, page.delta_len);
+		v->data = image;
+	}
+	return DB_OK;
 }
 
 void change_index(struct store *s, struct change *c, const struct wal_record *r)
 {
-	uint32_t i;
-
-	for (i = 0; i < c->version_count; i++) {
-		c->versions[i].lsn = c->pos.lsn;
+	c->after =
+	    (struct snapshot_header){{r->term, r->lsn}, r->checksum, r->db_checksum, r->db_size_pages, r->time_us};
+	for (uint32_t i = 0; i < c->version_count; i++) {
+		c->versions[i].lsn = c->after.pos.lsn;
 		page_index_push(s->index, &c->versions[i]);
 	}
 	pthread_mutex_lock(&s->lock);
-	assert(c->pos.lsn == s->applied.lsn + 1);
-	record_clock_note(&s->clock, s->applied.time_us, c->time_us, clock_mono_us());
+	assert(c->after.pos.lsn == s->applied.pos.lsn + 1);
+	record_clock_note(&s->clock, s->applied.time_us, c->after.time_us, clock_mono_us());
 	s->log_bytes += WAL_RECORD_HEADER_SIZE + r->payload_len;
 	s->page_bytes += wal_record_size(c->version_count);
 	c->log_bytes_end = s->log_bytes;
@@ -195,10 +187,7 @@ void change_index(struct store *s, struct change *c, const struct wal_record *r)
 	else
 		s->last->next = c;
 	s->last = c;
-	s->applied.lsn = c->pos.lsn;
-	s->applied.db_checksum = c->db_checksum;
-	s->applied.time_us = c->time_us;
-	s->applied.db_size_pages = c->db_size_pages;
+	s->applied = c->after;
 	pthread_mutex_unlock(&s->lock);
 }
 
@@ -234,7 +223,7 @@ uint64_t limbo_min_lsn(const struct store *s)
 	uint64_t lsn = UINT64_MAX;
 
 	for (batch = s->limbo_first; batch != NULL; batch = batch->limbo_next)
-		if (batch->pos.lsn < lsn)
-			lsn = batch->pos.lsn;
+		if (batch->after.pos.lsn < lsn)
+			lsn = batch->after.pos.lsn;
 	return lsn;
 }

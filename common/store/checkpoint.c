@@ -22,7 +22,7 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
+#include <sys/param.h>
 
 #include "common/base/log.h"
 #include "common/wal/file.h"
@@ -60,9 +60,9 @@ static void find_changes(struct checkpoint *cp)
 	pthread_mutex_lock(&s->lock);
 	cp->first = s->first;
 	pthread_mutex_unlock(&s->lock);
-	for (cp->target = cp->first; cp->target->pos.lsn < cp->target_lsn; cp->target = cp->target->next)
+	for (cp->target = cp->first; cp->target->after.pos.lsn < cp->target_lsn; cp->target = cp->target->next)
 		;
-	assert(cp->target->pos.lsn == cp->target_lsn);
+	assert(cp->target->after.pos.lsn == cp->target_lsn);
 }
 
 static void add_write(struct checkpoint *cp, const struct version *v)
@@ -82,29 +82,23 @@ static enum db_err collect_writes(struct checkpoint *cp, struct errmsg *em)
 	size_t count = 0, n = 0, i;
 	uint32_t k;
 
-	for (c = cp->first;; c = c->next) {
+	for (c = cp->first; c != NULL; c = c == cp->target ? NULL : c->next)
 		count += c->version_count;
-		if (c == cp->target)
-			break;
-	}
 	versions = malloc((count + 1) * sizeof(*versions));
 	cp->writes = malloc((count + 1) * sizeof(*cp->writes));
-	cp->sum_blocks = calloc(cp->target->db_size_pages / SUMS_BLOCK_PAGES + 1, sizeof(*cp->sum_blocks));
+	cp->sum_blocks = calloc(cp->target->after.db_size_pages / SUMS_BLOCK_PAGES + 1, sizeof(*cp->sum_blocks));
 	if (versions == NULL || cp->writes == NULL || cp->sum_blocks == NULL) {
 		free(versions);
 		return errmsg_set(em, DB_NOMEM, "no memory for a checkpoint of %zu pages", count);
 	}
-	for (c = cp->first;; c = c->next) {
+	for (c = cp->first; c != NULL; c = c == cp->target ? NULL : c->next)
 		for (k = 0; k < c->version_count; k++)
 			versions[n++] = (struct page_version){
-			    .pgno = c->versions[k].pgno, .lsn = c->pos.lsn, .v = &c->versions[k]};
-		if (c == cp->target)
-			break;
-	}
+			    .pgno = c->versions[k].pgno, .lsn = c->after.pos.lsn, .v = &c->versions[k]};
 	qsort(versions, n, sizeof(*versions), by_pgno_newest_first);
 	for (i = 0; i < n; i++)
 		if ((i == 0 || versions[i].pgno != versions[i - 1].pgno) &&
-		    versions[i].pgno <= cp->target->db_size_pages)
+		    versions[i].pgno <= cp->target->after.db_size_pages)
 			add_write(cp, versions[i].v);
 	free(versions);
 	return DB_OK;
@@ -119,7 +113,7 @@ static enum db_err write_intent(struct checkpoint *cp, struct errmsg *em)
 	if (cp->target_lsn == m.intent_lsn)
 		return DB_OK;
 	m.intent_lsn = cp->target_lsn;
-	m.intent_size_pages = cp->target->db_size_pages;
+	m.intent_size_pages = cp->target->after.db_size_pages;
 	return store_write_meta(s, &m, em);
 }
 
@@ -154,7 +148,7 @@ static void set_sums(struct checkpoint *cp, uint32_t old_size_pages)
 		atomic_store_explicit(SUMS_AT(s->sums, checked, pgno), 0, memory_order_relaxed);
 		cp->sum_blocks[(pgno - 1) / SUMS_BLOCK_PAGES] = true;
 	}
-	for (pgno = cp->target->db_size_pages + 1; pgno <= old_size_pages; pgno++)
+	for (pgno = cp->target->after.db_size_pages + 1; pgno <= old_size_pages; pgno++)
 		sums_set(s->sums, pgno, 0);
 }
 
@@ -166,7 +160,7 @@ static enum db_err write_base(struct checkpoint *cp, struct errmsg *em)
 	set_sums(cp, atomic_load(&s->base.size_pages));
 	err = write_pages(&s->base, cp->writes, cp->write_count, em);
 	if (err == DB_OK)
-		err = base_file_resize(&s->base, cp->target->db_size_pages, em);
+		err = base_file_resize(&s->base, cp->target->after.db_size_pages, em);
 	if (err == DB_OK)
 		err = base_file_sync(&s->base, em);
 	if (err == DB_OK)
@@ -180,14 +174,9 @@ static enum db_err write_meta(struct checkpoint *cp, struct errmsg *em)
 	const struct change *c = cp->target;
 	struct meta m = s->meta;
 
-	m.checkpoint = c->pos;
-	m.record_checksum = c->checksum;
-	m.db_checksum = c->db_checksum;
-	m.time_us = c->time_us;
-	m.db_size_pages = c->db_size_pages;
-	m.intent_lsn = c->pos.lsn;
-	m.intent_size_pages = c->db_size_pages;
-	m.page1_hash = c->db_size_pages == 0 ? 0 : store_page_hash(s, 1, page_index_find(s->index, 1, c->pos.lsn));
+	meta_set_checkpoint(&m, &c->after);
+	m.page1_hash =
+	    c->after.db_size_pages == 0 ? 0 : store_page_hash(s, 1, page_index_find(s->index, 1, c->after.pos.lsn));
 	return store_write_meta(s, &m, em);
 }
 
@@ -201,13 +190,10 @@ static void retire_versions(struct checkpoint *cp)
 	atomic_store(&s->checkpoint_lsn, cp->target_lsn);
 	atomic_store(&s->checkpoint_log_bytes, cp->target->log_bytes_end);
 	atomic_store(&s->checkpoint_page_bytes, cp->target->page_bytes_end);
-	for (c = cp->first;; c = c->next) {
+	for (c = cp->first; c != NULL; c = c == cp->target ? NULL : c->next)
 		for (i = 0; i < c->version_count; i++)
 			page_index_drop_upto(s->index, c->versions[i].pgno, cp->target_lsn);
-		if (c == cp->target)
-			break;
-	}
-	if (s->recycled != NULL && s->recycled->pos.lsn <= cp->target_lsn)
+	if (s->recycled != NULL && s->recycled->after.pos.lsn <= cp->target_lsn)
 		s->recycled = NULL;
 	pthread_mutex_lock(&s->lock);
 	s->first = cp->target->next;
@@ -227,11 +213,7 @@ static void trim_log(struct store *s, uint64_t keep_lsn)
 
 	limbo_reclaim(s);
 	limbo = limbo_min_lsn(s);
-	if (s->meta.checkpoint.lsn + 1 < keep_lsn)
-		keep_lsn = s->meta.checkpoint.lsn + 1;
-	if (limbo < keep_lsn)
-		keep_lsn = limbo;
-	wal_trim(s->wal, keep_lsn);
+	wal_trim(s->wal, MIN(MIN(keep_lsn, limbo), s->meta.checkpoint.lsn + 1));
 	/* Of the rest, the database no longer reads what the base file holds; it must not fill the memory for that. */
 	wal_release(s->wal, s->meta.checkpoint.lsn + 1);
 }

@@ -11,11 +11,6 @@
 #include "common/store/store_internal.h"
 #include "common/wal/page_delta.h"
 
-static bool is_it(uint32_t pgno, uint64_t hash, const uint8_t *page)
-{
-	return checksum_page(pgno, page) == hash;
-}
-
 /* Turns page into version v. If the log is damaged the result is wrong, which its checksum shows. */
 static void redo(uint8_t *page, const struct version *v)
 {
@@ -38,16 +33,16 @@ static bool find_version(struct store *s, uint32_t pgno, uint64_t hash, uint64_t
 	bool found = false, has_image = true;
 
 	for (; v != NULL && !found; v = atomic_load(&v->older)) {
-		found = has_image && v->hash == hash && checksum_copy(out, v->data) && is_it(pgno, hash, out);
+		found = has_image && v->hash == hash && checksum_copy(out, v->data) && checksum_page(pgno, out) == hash;
 		has_image = v->lsn > pinned_lsn; /* older images may have been recycled */
 		buf_put(&chain, &v, sizeof(v));
 	}
-	found = found || (base_file_read(&s->base, pgno, true, out) == DB_OK && is_it(pgno, hash, out));
+	found = found || (base_file_read(&s->base, pgno, true, out) == DB_OK && checksum_page(pgno, out) == hash);
 	while (!found && chain.len > 0 && !chain.failed) {
 		chain.len -= sizeof(v);
 		memcpy(&v, chain.data + chain.len, sizeof(v));
 		redo(out, v);
-		found = v->hash == hash && is_it(pgno, hash, out);
+		found = v->hash == hash && checksum_page(pgno, out) == hash;
 	}
 	buf_fini(&chain);
 	return found;

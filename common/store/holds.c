@@ -13,7 +13,6 @@
 
 struct store_holds {
 	struct store *store;
-	struct snapshots *snapshots;
 	pthread_mutex_t mutex; /* guards what follows */
 	struct pin_slot *slot;
 	TAILQ_HEAD(hold_list, store_hold) held; /* oldest first */
@@ -28,7 +27,6 @@ struct store_holds *store_holds_create(struct store *s)
 		return NULL;
 	}
 	h->store = s;
-	h->snapshots = &s->snapshots;
 	pthread_mutex_init(&h->mutex, NULL);
 	TAILQ_INIT(&h->held);
 	return h;
@@ -52,7 +50,8 @@ static void keep_oldest(struct store_holds *h)
 void store_hold(struct store_holds *h, struct store_hold *hold)
 {
 	pthread_mutex_lock(&h->mutex);
-	hold->snapshot = TAILQ_EMPTY(&h->held) ? snapshots_pin(h->snapshots, h->slot) : snapshots_visible(h->snapshots);
+	hold->snapshot = TAILQ_EMPTY(&h->held) ? snapshots_pin(&h->store->snapshots, h->slot)
+					       : snapshots_visible(&h->store->snapshots);
 	hold->is_held = true;
 	TAILQ_INSERT_TAIL(&h->held, hold, listed);
 	keep_oldest(h);
@@ -67,7 +66,7 @@ bool store_hold_at(struct store_holds *h, struct store_hold *hold, uint64_t lsn)
 
 	pthread_mutex_lock(&h->mutex);
 	assert(TAILQ_FIRST(&h->held)->snapshot.lsn <= lsn && lsn <= store_visible_lsn(h->store));
-	snapshots_pin_memory(h->snapshots, h->slot);
+	snapshots_pin_memory(&h->store->snapshots, h->slot);
 	first = store_checked_page(h->store, 1, lsn, CHECK_IF_DUE);
 	if (first != NULL) {
 		memcpy(&size_pages, first + SIZE_PAGES_OFFSET, sizeof(size_pages));

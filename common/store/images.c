@@ -40,7 +40,7 @@ struct chunk {
 };
 
 struct images {
-	char *dir; /* owned */
+	const char *dir;
 	pthread_mutex_t lock;
 	struct chunk *chunks; /* chunk number n is entry n - 1 */
 	size_t count;
@@ -56,11 +56,7 @@ struct images *images_create(const char *dir)
 
 	if (im == NULL)
 		return NULL;
-	im->dir = strdup(dir);
-	if (im->dir == NULL) {
-		free(im);
-		return NULL;
-	}
+	im->dir = dir;
 	pthread_mutex_init(&im->lock, NULL);
 	return im;
 }
@@ -91,7 +87,6 @@ void images_free(struct images *im)
 	}
 	pthread_mutex_destroy(&im->lock);
 	free(im->chunks);
-	free(im->dir);
 	free(im);
 }
 
@@ -162,58 +157,36 @@ static enum db_err add_chunk(struct images *im, struct chunk **out, struct errms
 	return DB_OK;
 }
 
-/* A chunk with a free place: the current one, any other, or a new one. */
-static enum db_err choose_chunk(struct images *im, struct chunk **out, struct errmsg *em)
+/* A chunk with a free place, preferably the current one. NULL: there is none. */
+static struct chunk *find_room(struct images *im)
 {
-	uint32_t i;
-
-	if (im->current != 0 && has_room(&im->chunks[im->current - 1])) {
-		*out = &im->chunks[im->current - 1];
-		return DB_OK;
-	}
-	for (i = 0; im->free_places > 0 && i < im->count; i++)
-		if (has_room(&im->chunks[i])) {
-			*out = &im->chunks[i];
-			return DB_OK;
-		}
-	return add_chunk(im, out, em);
-}
-
-static uint8_t *take_place(struct images *im, struct chunk *c)
-{
-	struct free_place *place = c->free;
-
-	if (c->held++ == 0)
-		im->empty_chunks -= !c->in_file;
-	im->free_places--;
-	if (place == NULL)
-		return c->bytes + (size_t)c->fresh++ * WAL_PAGE_SIZE;
-	c->free = place->next;
-	return (uint8_t *)place;
+	if (im->current != 0 && has_room(&im->chunks[im->current - 1]))
+		return &im->chunks[im->current - 1];
+	for (size_t i = 0; im->free_places > 0 && i < im->count; i++)
+		if (has_room(&im->chunks[i]))
+			return &im->chunks[i];
+	return NULL;
 }
 
 enum db_err images_take(struct images *im, uint8_t **place, uint32_t *chunk, struct errmsg *em)
 {
-	struct chunk *c = NULL;
+	struct chunk *c;
 	enum db_err err;
 
 	pthread_mutex_lock(&im->lock);
-	err = choose_chunk(im, &c, em);
+	c = find_room(im);
+	err = c != NULL ? DB_OK : add_chunk(im, &c, em);
 	if (err == DB_OK) {
-		*place = take_place(im, c);
+		if (c->held++ == 0)
+			im->empty_chunks -= !c->in_file;
+		im->free_places--;
+		*place = c->free != NULL ? (uint8_t *)c->free : c->bytes + (size_t)c->fresh++ * WAL_PAGE_SIZE;
+		if (c->free != NULL)
+			c->free = c->free->next;
 		*chunk = im->current = (uint32_t)(c - im->chunks) + 1;
 	}
 	pthread_mutex_unlock(&im->lock);
 	return err;
-}
-
-static void free_place(struct images *im, struct chunk *c, uint8_t *image)
-{
-	struct free_place *place = (struct free_place *)(void *)image;
-
-	place->next = c->free;
-	c->free = place;
-	im->free_places++;
 }
 
 void images_give_back(struct images *im, uint8_t *image, uint32_t chunk)
@@ -223,8 +196,13 @@ void images_give_back(struct images *im, uint8_t *image, uint32_t chunk)
 	pthread_mutex_lock(&im->lock);
 	c = &im->chunks[chunk - 1];
 	assert(c->held > 0 && image >= c->bytes && image < c->bytes + chunk_bytes(c));
-	if (!c->in_file)
-		free_place(im, c, image);
+	if (!c->in_file) {
+		struct free_place *place = (struct free_place *)(void *)image;
+
+		place->next = c->free;
+		c->free = place;
+		im->free_places++;
+	}
 	c->held--;
 	if (c->held == 0)
 		im->empty_chunks += !c->in_file;

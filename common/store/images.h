@@ -19,7 +19,7 @@
 
 struct images;
 
-struct images *images_create(const char *dir); /* where scratch files go; copied. NULL: out of memory */
+struct images *images_create(const char *dir); /* where scratch files go; borrowed. NULL: out of memory */
 void images_free(struct images *im);           /* NULL is fine; every place must have been given back */
 
 /* A place of WAL_PAGE_SIZE bytes, whatever is in them. *chunk, never 0, is what to give back. DB_FULL, DB_IO, DB_NOMEM.

@@ -43,6 +43,16 @@ static enum db_err meta_decode(struct meta *m, const uint8_t *bytes, size_t len,
 	return DB_OK;
 }
 
+void meta_set_checkpoint(struct meta *m, const struct snapshot_header *at)
+{
+	m->checkpoint = at->pos;
+	m->record_checksum = at->record_checksum;
+	m->db_checksum = at->db_checksum;
+	m->db_size_pages = m->intent_size_pages = at->db_size_pages;
+	m->intent_lsn = at->pos.lsn;
+	m->time_us = at->time_us;
+}
+
 enum db_err meta_open(struct slotfile *f, const char *path, struct meta *m, bool *found, struct errmsg *em)
 {
 	uint8_t bytes[SLOTFILE_DATA_MAX];

@@ -17,7 +17,7 @@
 
 #include "common/base/err.h"
 #include "common/file/slotfile.h"
-#include "common/wal/record.h"
+#include "common/store/snapshot_copy.h"
 
 #define META_VERSION_PLAIN 1u
 /* The same fields, for the database of a partition, which older programs must refuse. Bump it when a field changes its
@@ -37,6 +37,8 @@ struct meta {
 	bool is_partition;
 };
 
+/* Makes `at` the checkpoint, with no other one under way. */
+void meta_set_checkpoint(struct meta *m, const struct snapshot_header *at);
 /* Opens or creates path. *found is false for a new file; then *m is all zero. DB_INVALID: a newer format. */
 enum db_err meta_open(struct slotfile *f, const char *path, struct meta *m, bool *found, struct errmsg *em);
 /* Whether the file, which a running node may have open, is readable and belongs to a partition. */

@@ -29,9 +29,7 @@ struct overlay_slot {
 
 void overlay_init(struct overlay *o, const char *dir)
 {
-	memset(o, 0, sizeof(*o));
-	o->dir = dir;
-	o->fd = -1;
+	*o = (struct overlay){.dir = dir, .fd = -1};
 }
 
 static void drop_file_chunks(struct overlay *o)
@@ -63,14 +61,9 @@ void overlay_begin(struct overlay *o, uint32_t size_pages)
 	o->low_size_pages = size_pages;
 }
 
-static size_t slot_start(const struct overlay *o, uint32_t pgno)
-{
-	return (pgno * 2654435761u >> 7) & (o->table_cap - 1);
-}
-
 static struct overlay_slot *slot_of(const struct overlay *o, uint32_t pgno)
 {
-	size_t i = slot_start(o, pgno);
+	size_t i = (pgno * 2654435761u >> 7) & (o->table_cap - 1);
 
 	while (o->table[i].pgno != 0 && o->table[i].pgno != pgno)
 		i = (i + 1) & (o->table_cap - 1);
@@ -100,25 +93,19 @@ void overlay_reset(struct overlay *o)
 	drop_file_chunks(o);
 }
 
-static enum db_err grow_table(struct overlay *o)
+static bool grow_table(struct overlay *o)
 {
-	struct overlay_slot *old = o->table, *slot;
 	size_t cap = o->table_cap == 0 ? TABLE_MIN : o->table_cap * 2;
-	uint32_t i;
+	struct overlay_slot *table = calloc(cap, sizeof(*table));
 
-	o->table = calloc(cap, sizeof(*o->table));
-	if (o->table == NULL) {
-		o->table = old;
-		return DB_NOMEM;
-	}
+	if (table == NULL)
+		return false;
+	free(o->table);
+	o->table = table;
 	o->table_cap = cap;
-	for (i = 0; i < o->page_count; i++) {
-		slot = slot_of(o, o->pgnos[i]);
-		slot->pgno = o->pgnos[i];
-		slot->image = i;
-	}
-	free(old);
-	return DB_OK;
+	for (uint32_t i = 0; i < o->page_count; i++)
+		*slot_of(o, o->pgnos[i]) = (struct overlay_slot){o->pgnos[i], i};
+	return true;
 }
 
 static enum db_err map_chunk(struct overlay *o, uint8_t **chunk, struct errmsg *em)
@@ -148,41 +135,29 @@ static enum db_err map_chunk(struct overlay *o, uint8_t **chunk, struct errmsg *
 	return DB_OK;
 }
 
-static enum db_err add_chunk(struct overlay *o, struct errmsg *em)
+uint8_t *overlay_image(const struct overlay *o, uint32_t i)
 {
-	uint8_t *chunk = NULL;
-	enum db_err err;
-
-	if (!ARRAY_RESERVE(o->chunks, o->chunks_cap, o->chunk_count + 1))
-		return errmsg_set(em, DB_NOMEM, "no memory for a transaction's pages");
-	if (o->chunk_count < CHUNKS_MEMORY) {
-		chunk = aligned_alloc(WAL_PAGE_SIZE, CHUNK_BYTES);
-		if (chunk == NULL)
-			return errmsg_set(em, DB_NOMEM, "no memory for a transaction's pages");
-	} else {
-		err = map_chunk(o, &chunk, em);
-		if (err != DB_OK)
-			return err;
-	}
-	o->chunks[o->chunk_count++] = chunk;
-	return DB_OK;
-}
-
-static uint8_t *image_at(const struct overlay *o, uint32_t i)
-{
+	assert(i < o->page_count);
 	return o->chunks[i / CHUNK_PAGES] + (size_t)(i % CHUNK_PAGES) * WAL_PAGE_SIZE;
 }
 
 /* Room for one more image in table, list and chunks. */
 static enum db_err reserve_image(struct overlay *o, struct errmsg *em)
 {
-	if ((size_t)(o->page_count + 1) * 2 > o->table_cap && grow_table(o) != DB_OK)
+	enum db_err err = DB_OK;
+
+	if (((size_t)(o->page_count + 1) * 2 > o->table_cap && !grow_table(o)) ||
+	    !ARRAY_RESERVE(o->pgnos, o->pgnos_cap, (size_t)o->page_count + 1) ||
+	    !ARRAY_RESERVE(o->chunks, o->chunks_cap, o->chunk_count + 1))
 		return errmsg_set(em, DB_NOMEM, "no memory for a transaction's pages");
-	if (!ARRAY_RESERVE(o->pgnos, o->pgnos_cap, (size_t)o->page_count + 1))
-		return errmsg_set(em, DB_NOMEM, "no memory for a transaction's pages");
-	if (o->page_count == o->chunk_count * CHUNK_PAGES)
-		return add_chunk(o, em);
-	return DB_OK;
+	if (o->page_count < o->chunk_count * CHUNK_PAGES)
+		return DB_OK;
+	if (o->chunk_count >= CHUNKS_MEMORY)
+		err = map_chunk(o, &o->chunks[o->chunk_count], em);
+	else if ((o->chunks[o->chunk_count] = aligned_alloc(WAL_PAGE_SIZE, CHUNK_BYTES)) == NULL)
+		err = errmsg_set(em, DB_NOMEM, "no memory for a transaction's pages");
+	o->chunk_count += err == DB_OK;
+	return err;
 }
 
 enum db_err overlay_write(struct overlay *o, uint32_t pgno, const uint8_t *page, struct errmsg *em)
@@ -200,7 +175,7 @@ enum db_err overlay_write(struct overlay *o, uint32_t pgno, const uint8_t *page,
 		slot->image = o->page_count;
 		o->pgnos[o->page_count++] = pgno;
 	}
-	memcpy(image_at(o, slot->image), page, WAL_PAGE_SIZE);
+	memcpy(overlay_image(o, slot->image), page, WAL_PAGE_SIZE);
 	if (pgno > o->size_pages)
 		o->size_pages = pgno;
 	return DB_OK;
@@ -216,7 +191,7 @@ void overlay_truncate(struct overlay *o, uint32_t size_pages)
 	/* Cut pages stay in the table as zeros, which is what (1) says of them should the database grow again. */
 	for (i = 0; i < o->page_count; i++)
 		if (o->pgnos[i] > size_pages)
-			memset(image_at(o, i), 0, WAL_PAGE_SIZE);
+			memset(overlay_image(o, i), 0, WAL_PAGE_SIZE);
 	o->size_pages = size_pages;
 	if (size_pages < o->low_size_pages)
 		o->low_size_pages = size_pages;
@@ -229,11 +204,5 @@ const uint8_t *overlay_find(const struct overlay *o, uint32_t pgno)
 	if (o->page_count == 0)
 		return NULL;
 	slot = slot_of(o, pgno);
-	return slot->pgno == 0 ? NULL : image_at(o, slot->image);
-}
-
-const uint8_t *overlay_image(const struct overlay *o, uint32_t i)
-{
-	assert(i < o->page_count);
-	return image_at(o, i);
+	return slot->pgno == 0 ? NULL : overlay_image(o, slot->image);
 }

@@ -51,6 +51,6 @@ enum db_err overlay_write(struct overlay *o, uint32_t pgno, const uint8_t *page,
 void overlay_truncate(struct overlay *o, uint32_t size_pages); /* <= its size; a larger one is ignored */
 
 const uint8_t *overlay_find(const struct overlay *o, uint32_t pgno); /* NULL: not written */
-const uint8_t *overlay_image(const struct overlay *o, uint32_t i);   /* i < page_count */
+uint8_t *overlay_image(const struct overlay *o, uint32_t i);         /* i < page_count */
 
 #endif

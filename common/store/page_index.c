@@ -11,10 +11,8 @@
 #include <stdlib.h>
 
 #define LEAF_BITS 14
-#define LEAF_SIZE PAGE_INDEX_LEAF_PAGES
+#define LEAF_SIZE ((uint32_t)1 << LEAF_BITS)
 #define ROOT_SIZE ((PAGE_INDEX_PGNO_MAX >> LEAF_BITS) + 1)
-
-_Static_assert(LEAF_SIZE == (uint32_t)1 << LEAF_BITS, "a leaf has one head for each value of its bits");
 
 typedef struct version *_Atomic version_head;
 
@@ -58,18 +56,13 @@ struct version *page_index_find(struct page_index *ix, uint32_t pgno, uint64_t m
 	return v;
 }
 
-enum db_err page_index_reserve(struct page_index *ix, uint32_t pgno)
+bool page_index_reserve(struct page_index *ix, uint32_t size_pages)
 {
-	version_head *leaf;
-
-	assert(pgno >= 1 && pgno <= PAGE_INDEX_PGNO_MAX);
-	if (head_of(ix, pgno) != NULL)
-		return DB_OK;
-	leaf = calloc(LEAF_SIZE, sizeof(*leaf));
-	if (leaf == NULL)
-		return DB_NOMEM;
-	atomic_store_explicit(&ix->root[pgno >> LEAF_BITS], leaf, memory_order_release);
-	return DB_OK;
+	assert(size_pages <= PAGE_INDEX_PGNO_MAX);
+	for (uint32_t i = 0; i <= size_pages >> LEAF_BITS; i++)
+		if (ix->root[i] == NULL && (ix->root[i] = calloc(LEAF_SIZE, sizeof(version_head))) == NULL)
+			return false;
+	return true;
 }
 
 void page_index_push(struct page_index *ix, struct version *v)

@@ -13,13 +13,10 @@
 #define GRIZZLY_COMMON_STORE_PAGE_INDEX_H
 
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <stdint.h>
 
-#include "common/base/err.h"
-
 #define PAGE_INDEX_PGNO_MAX ((uint32_t)1 << 28) /* 1 TiB of 4 KiB pages */
-
-#define PAGE_INDEX_LEAF_PAGES ((uint32_t)1 << 14) /* pages that one leaf covers */
 
 /* One page as one record wrote it. */
 struct version {
@@ -42,8 +39,8 @@ void page_index_free(struct page_index *ix); /* NULL is fine; does not touch ver
 /* The newest version with lsn <= max_lsn; NULL: none. 1 <= pgno <= PAGE_INDEX_PGNO_MAX. Any thread that holds a pin. */
 struct version *page_index_find(struct page_index *ix, uint32_t pgno, uint64_t max_lsn);
 
-/* Makes room for pgno, so that the push cannot fail. Owner thread. DB_NOMEM. */
-enum db_err page_index_reserve(struct page_index *ix, uint32_t pgno);
+/* Makes room for the pages up to size_pages, so that a push cannot fail. Owner thread. False: out of memory. */
+bool page_index_reserve(struct page_index *ix, uint32_t size_pages);
 /* Makes v the newest version of v->pgno (reserved before; v->lsn above every other). Owner thread. */
 void page_index_push(struct page_index *ix, struct version *v);
 

@@ -20,17 +20,17 @@
 #define SUBSET_MAX    40u    /* differing pages among which a subset is looked for; with more, one may fit by chance */
 
 /* The XOR of the checksums at a state, and of its database checksum: 0 proves them. */
-static uint64_t residue(struct store *s, const struct applied *at)
+static uint64_t residue(struct store *s, const struct snapshot_header *at)
 {
 	uint64_t sum = at->db_checksum;
 	uint32_t pgno;
 
 	for (pgno = 1; pgno <= at->db_size_pages; pgno++)
-		sum ^= store_sum_at(s, pgno, at->lsn);
+		sum ^= store_sum_at(s, pgno, at->pos.lsn);
 	return sum;
 }
 
-static void get_states(struct store *s, struct applied *visible, struct applied *tip)
+static void get_states(struct store *s, struct snapshot_header *visible, struct snapshot_header *tip)
 {
 	pthread_mutex_lock(&s->lock);
 	*visible = store_state_after(s, s->committed);
@@ -41,10 +41,10 @@ static void get_states(struct store *s, struct applied *visible, struct applied 
 /* A proof at the tip says nothing about pages of main.db that the log has replaced: older snapshots stay in doubt. */
 void store_prove_sums(struct store *s)
 {
-	struct applied visible, tip;
+	struct snapshot_header visible, tip;
 
 	get_states(s, &visible, &tip);
-	atomic_store(&s->proved_lsn, residue(s, &visible) == 0 ? 0 : tip.lsn);
+	atomic_store(&s->proved_lsn, residue(s, &visible) == 0 ? 0 : tip.pos.lsn);
 	if (residue(s, &tip) == 0) {
 		atomic_store(&s->sums_state, STORE_SUMS_PROVED);
 	} else if (atomic_exchange(&s->sums_state, STORE_SUMS_WRONG) != STORE_SUMS_WRONG) {
@@ -71,7 +71,7 @@ static void compute_next(struct store *s)
 enum db_err store_load_sums(struct store *s, struct errmsg *em)
 {
 	uint32_t size = atomic_load(&s->base.size_pages), pgno, before;
-	struct applied visible, tip;
+	struct snapshot_header visible, tip;
 
 	get_states(s, &visible, &tip);
 	s->sums_unsaved = !sums_load(s->sums, s->dir, size);
@@ -101,7 +101,7 @@ struct difference {
 
 struct comparison {
 	struct store *s;
-	struct applied tip;
+	struct snapshot_header tip;
 	struct copy_request request;
 	struct buf differences;
 };
@@ -116,7 +116,7 @@ static enum copy_verdict take_sums(void *arg, unsigned node, const uint8_t *byte
 		struct difference d = {.pgno = (uint32_t)c->request.number++};
 
 		d.change = sums_get(c->s->sums, d.pgno) ^ load_u64le(bytes + at);
-		if (d.change != 0 && page_index_find(c->s->index, d.pgno, c->tip.lsn) == NULL)
+		if (d.change != 0 && page_index_find(c->s->index, d.pgno, c->tip.pos.lsn) == NULL)
 			buf_put(&c->differences, &d, sizeof(d));
 	}
 	return at > 0 ? COPY_ENOUGH : COPY_NEXT;
@@ -139,7 +139,7 @@ static struct combination reduce(const struct combination basis[64], struct comb
 }
 
 /* Takes the other node's checksums for all of these pages, or for the subset that passes the proof, if there is one. */
-static void adopt(struct store *s, const struct applied *tip, const struct buf *differences)
+static void adopt(struct store *s, const struct snapshot_header *tip, const struct buf *differences)
 {
 	const struct difference *d = (const struct difference *)(void *)differences->data;
 	struct combination basis[64] = {{0}}, c, wanted = {residue(s, tip), 0};
@@ -182,13 +182,13 @@ static void intersect(struct buf *a, const struct buf *b)
 static void compare_with_others(struct store *s)
 {
 	struct comparison c = {.s = s};
-	struct applied visible;
+	struct snapshot_header visible;
 	struct buf agreed = {0};
 	unsigned node;
 
 	get_states(s, &visible, &c.tip);
 	for (node = 0; node < COPY_NODES && s->sums_state == STORE_SUMS_WRONG; node++) {
-		c.request = (struct copy_request){COPY_SUMS, 1, c.tip.lsn};
+		c.request = (struct copy_request){COPY_SUMS, 1, c.tip.pos.lsn};
 		buf_clear(&c.differences);
 		while (c.request.number <= c.tip.db_size_pages &&
 		       s->repair.ask(s->repair.arg, &c.request, 1u << node, take_sums, &c))

@@ -1,20 +1,14 @@
 /* record_clock.c - see record_clock.h. */
 #include "common/store/record_clock.h"
 
-static void forget_leap(struct record_clock *c)
-{
-	c->before_us = c->leap_us = 0;
-}
-
 void record_clock_note(struct record_clock *c, uint64_t last_us, uint64_t time_us, uint64_t mono_us)
 {
 	uint64_t passed_us = c->seen_us == 0 ? 0 : mono_us - c->seen_us;
 	uint64_t leap_us = time_us > last_us ? time_us - last_us : 0;
 
-	if (c->before_us != 0 && mono_us - c->leapt_us >= RECORD_CLOCK_KEEP_US)
-		forget_leap(c);
+	if (time_us < last_us || (c->before_us != 0 && mono_us - c->leapt_us >= RECORD_CLOCK_KEEP_US))
+		c->before_us = c->leap_us = 0;
 	if (time_us < last_us) {
-		forget_leap(c);
 		c->behind_us = 0;
 	} else if (last_us != 0 && leap_us > passed_us + RECORD_CLOCK_LEAP_US && leap_us >= c->leap_us) {
 		c->before_us = last_us;

@@ -15,9 +15,7 @@
 
 void scratch_init(struct scratch *s, const char *dir)
 {
-	memset(s, 0, sizeof(*s));
-	s->dir = dir;
-	s->fd = -1;
+	*s = (struct scratch){.dir = dir, .fd = -1};
 }
 
 void scratch_fini(struct scratch *s)
@@ -25,8 +23,7 @@ void scratch_fini(struct scratch *s)
 	if (s->fd >= 0)
 		close(s->fd);
 	free(s->memory);
-	memset(s, 0, sizeof(*s));
-	s->fd = -1;
+	scratch_init(s, NULL);
 }
 
 static enum db_err write_at(struct scratch *s, const uint8_t *bytes, size_t len, uint64_t at, struct errmsg *em)
@@ -87,13 +84,10 @@ enum db_err scratch_read(struct scratch *s, void *out, size_t len, uint64_t at, 
 /* Memory is no longer enough: everything held so far goes to a new file. */
 static enum db_err move_to_file(struct scratch *s, struct errmsg *em)
 {
-	enum db_err err;
-	int fd;
+	enum db_err err = spill_open_unlinked(s->dir, &s->fd, em);
 
-	err = spill_open_unlinked(s->dir, &fd, em);
 	if (err != DB_OK)
 		return err;
-	s->fd = fd;
 	err = flush_window(s, em);
 	if (err == DB_OK)
 		err = grow_memory(s, SCRATCH_MEMORY_MAX, em);
@@ -110,46 +104,25 @@ static bool fits_window(const struct scratch *s, size_t len, uint64_t at)
 }
 
 /* Into the window when the bytes lie in it or continue it, else past it into the file. */
-static enum db_err write_file(struct scratch *s, const void *bytes, size_t len, uint64_t at, struct errmsg *em)
-{
-	enum db_err err;
-
-	if (!fits_window(s, len, at)) {
-		err = flush_window(s, em); /* the window is now empty and at the end of the file */
-		if (err != DB_OK)
-			return err;
-	}
-	if (!fits_window(s, len, at)) {
-		err = write_at(s, bytes, len, at, em);
-		if (err != DB_OK)
-			return err;
-		if (at + len > s->size)
-			s->window_start = s->size = at + len;
-		return DB_OK;
-	}
-	memcpy(s->memory + (at - s->window_start), bytes, len);
-	if (at + len > s->size)
-		s->size = at + len;
-	return DB_OK;
-}
-
 enum db_err scratch_write(struct scratch *s, const void *bytes, size_t len, uint64_t at, struct errmsg *em)
 {
-	enum db_err err;
+	enum db_err err = DB_OK;
 
-	if (s->fd < 0 && at + len > SCRATCH_MEMORY_MAX) {
-		err = move_to_file(s, em);
-		if (err != DB_OK)
-			return err;
-	}
-	if (s->fd >= 0)
-		return write_file(s, bytes, len, at, em);
-	err = grow_memory(s, (size_t)(at + len), em);
+	if (s->fd < 0)
+		err = at + len > SCRATCH_MEMORY_MAX ? move_to_file(s, em) : grow_memory(s, (size_t)(at + len), em);
+	if (err == DB_OK && s->fd >= 0 && !fits_window(s, len, at))
+		err = flush_window(s, em); /* the window is now empty and at the end of the file */
 	if (err != DB_OK)
 		return err;
-	if (at > s->size)
+	if (s->fd >= 0 && !fits_window(s, len, at)) {
+		err = write_at(s, bytes, len, at, em);
+		if (err == DB_OK && at + len > s->size)
+			s->window_start = s->size = at + len;
+		return err;
+	}
+	if (at > s->size) /* only without a file */
 		memset(s->memory + s->size, 0, (size_t)(at - s->size));
-	memcpy(s->memory + at, bytes, len);
+	memcpy(s->memory + (at - s->window_start), bytes, len);
 	if (at + len > s->size)
 		s->size = at + len;
 	return DB_OK;

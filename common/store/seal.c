@@ -76,14 +76,6 @@ static enum db_err collect_pages(struct seal *seal, struct errmsg *em)
 	return DB_OK;
 }
 
-static void prefetch_old_pages(const struct seal *seal)
-{
-	uint32_t i;
-
-	for (i = 0; i < seal->page_count && i < STORE_PREFETCH_PAGES; i++)
-		store_prefetch(seal->s, seal->pages[i].pgno);
-}
-
 static bool is_unchanged(struct store *s, const struct sealed_page *p)
 {
 	const uint8_t *old = p->pgno <= s->applied.db_size_pages ? store_page_before(s, p->pgno) : NULL;
@@ -205,53 +197,15 @@ static struct iovec *make_pieces(struct seal *seal, const uint8_t *header, int *
 	return pieces;
 }
 
-static void fill_record(struct seal *seal)
-{
-	struct store *s = seal->s;
-	struct wal_record *r = &seal->record;
-
-	r->type = WAL_PAGES;
-	r->lsn = s->applied.lsn + 1;
-	r->term = s->term;
-	r->time_us = store_record_time_us(s);
-	r->db_size_pages = s->overlay.size_pages;
-	r->page_count = seal->page_count;
-	r->db_checksum = seal->db_checksum;
-	r->prev_checksum = wal_last_checksum(s->wal);
-}
-
-/* Sets length and checksum of the payload, which is in the pieces after the first. */
-static enum db_err finish_record(struct wal_record *r, const struct iovec *pieces, int count, struct errmsg *em)
-{
-	struct wal_hash *h = wal_hash_create();
-	int i;
-
-	if (h == NULL)
-		return errmsg_set(em, DB_NOMEM, "no memory to checksum a record");
-	r->payload_len = 0;
-	for (i = 1; i < count; i++)
-		r->payload_len += pieces[i].iov_len;
-	wal_hash_begin(h, r);
-	for (i = 1; i < count; i++)
-		wal_hash_add(h, pieces[i].iov_base, pieces[i].iov_len);
-	r->checksum = wal_hash_end(h);
-	wal_hash_free(h);
-	return DB_OK;
-}
-
 static enum db_err append_and_index(struct seal *seal, const struct iovec *pieces, int count, struct errmsg *em)
 {
 	struct store *s = seal->s;
 	struct wal_record appended;
-	enum db_err err;
+	enum db_err err = wal_append(s->wal, pieces, count, &appended, em);
 
-	if (change_reserve(s, seal->change) != DB_OK)
-		return errmsg_set(em, DB_NOMEM, "no memory to index a transaction of %u pages", seal->page_count);
-	err = wal_append(s->wal, pieces, count, &appended, em);
 	if (err != DB_OK)
 		return err;
 	change_point_into_log(seal->change, &appended);
-	seal->change->checksum = appended.checksum;
 	change_index(s, seal->change, &appended);
 	seal->change = NULL;
 	atomic_store(&s->tip_lsn, appended.lsn);
@@ -266,22 +220,24 @@ static enum db_err seal_pages(struct seal *seal, struct errmsg *em)
 	int count = 0;
 	enum db_err err;
 
-	fill_record(seal);
-	seal->change = change_create(&seal->record);
+	seal->record = store_next_record(seal->s, WAL_PAGES);
+	seal->record.db_size_pages = seal->s->overlay.size_pages;
+	seal->record.page_count = seal->page_count;
+	seal->record.db_checksum = seal->db_checksum;
+	seal->change = change_create(seal->s, &seal->record);
 	if (seal->change != NULL) {
 		choose_deltas(seal);
 		pieces = make_pieces(seal, header, &count);
 	}
 	if (pieces == NULL) {
 		err = errmsg_set(em, DB_NOMEM, "no memory to seal a transaction of %u pages", seal->page_count);
-		goto out;
+	} else {
+		for (int i = 1; i < count; i++)
+			seal->record.payload_len += pieces[i].iov_len;
+		seal->record.checksum = wal_record_checksum(&seal->record, pieces + 1, count - 1);
+		wal_record_encode_header(&seal->record, header);
+		err = append_and_index(seal, pieces, count, em);
 	}
-	err = finish_record(&seal->record, pieces, count, em);
-	if (err != DB_OK)
-		goto out;
-	wal_record_encode_header(&seal->record, header);
-	err = append_and_index(seal, pieces, count, em);
-out:
 	free(pieces);
 	buf_fini(&seal->tables);
 	buf_fini(&seal->deltas);
@@ -296,16 +252,17 @@ enum db_err store_seal(struct store *s)
 
 	if (!s->overlay.active)
 		return DB_OK; /* the transaction changed nothing */
-	if (atomic_load(&s->tip_lsn) != s->applied.lsn)
+	if (atomic_load(&s->tip_lsn) != s->applied.pos.lsn)
 		return errmsg_set(&s->seal_error, DB_INVALID,
 				  "records up to %" PRIu64 " wait to be applied, %" PRIu64 " is",
-				  atomic_load(&s->tip_lsn), s->applied.lsn);
+				  atomic_load(&s->tip_lsn), s->applied.pos.lsn);
 	if (s->overlay.size_pages > PAGE_INDEX_PGNO_MAX)
 		return errmsg_set(&s->seal_error, DB_TOO_LARGE, "the database would have %u pages, the limit is %u",
 				  s->overlay.size_pages, PAGE_INDEX_PGNO_MAX);
 	err = collect_pages(&seal, &s->seal_error);
 	if (err == DB_OK) {
-		prefetch_old_pages(&seal);
+		for (uint32_t i = 0; i < seal.page_count && i < STORE_PREFETCH_PAGES; i++)
+			store_prefetch(s, seal.pages[i].pgno);
 		update_checksum(&seal);
 		if (seal.page_count > 0 || s->overlay.size_pages != s->applied.db_size_pages)
 			err = seal_pages(&seal, &s->seal_error);

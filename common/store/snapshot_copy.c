@@ -12,7 +12,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdbool.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -30,8 +29,8 @@
 #define WRITE_PAGES   256u /* handed to the base file at a time */
 
 struct snapshot_target {
-	char *dir;      /* owned: the place of the store */
-	char *incoming; /* owned: where the copy is made */
+	struct dirs_path dir;      /* the place of the store */
+	struct dirs_path incoming; /* where the copy is made */
 	struct base_file base;
 	struct snapshot_source *old; /* of the store to be replaced; NULL: none, or no longer needed */
 	struct meta meta;
@@ -54,45 +53,31 @@ struct snapshot_target {
 static enum db_err check_old(const struct snapshot_target *t, struct errmsg *em)
 {
 	static const uint8_t zero[16];
+	const struct dirs_path path = dirs_path("%s/store.meta", t->dir.text);
 	struct slotfile f;
 	struct meta old;
-	char *path;
 	bool found = false;
-	enum db_err err = DB_OK;
 
-	if (asprintf(&path, "%s/store.meta", t->dir) < 0)
-		return errmsg_set(em, DB_NOMEM, "cannot look at \"%s\"", t->dir);
-	if (access(path, F_OK) == 0 && meta_open(&f, path, &old, &found, NULL) == DB_OK)
+	if (access(path.text, F_OK) == 0 && meta_open(&f, path.text, &old, &found, NULL) == DB_OK)
 		slotfile_close(&f);
-	free(path);
-	if (!found)
-		return DB_OK;
-	if (memcmp(old.cluster_id, zero, 16) != 0 && memcmp(old.cluster_id, t->meta.cluster_id, 16) != 0)
-		err = errmsg_set(em, DB_INVALID, "\"%s\" belongs to another cluster", t->dir);
-	return err;
+	if (found && memcmp(old.cluster_id, zero, 16) != 0 && memcmp(old.cluster_id, t->meta.cluster_id, 16) != 0)
+		return errmsg_set(em, DB_INVALID, "\"%s\" belongs to another cluster", t->dir.text);
+	return DB_OK;
 }
 
 /* Empties what an earlier attempt left, but for its pages. */
 static enum db_err clear_incoming(const struct snapshot_target *t, struct errmsg *em)
 {
-	DIR *dir = opendir(t->incoming);
+	DIR *dir = opendir(t->incoming.text);
 	enum db_err err = DB_OK;
 	struct dirent *entry;
-	char *path;
 
 	if (dir == NULL)
-		return errno == ENOENT ? DB_OK : errmsg_errno(em, errno, "cannot read \"%s\"", t->incoming);
-	while (err == DB_OK && (entry = readdir(dir)) != NULL) {
-		if (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
-		    strcmp(entry->d_name, "main.db") == 0)
-			continue;
-		if (asprintf(&path, "%s/%s", t->incoming, entry->d_name) < 0) {
-			err = errmsg_set(em, DB_NOMEM, "cannot clear \"%s\"", t->incoming);
-			break;
-		}
-		err = dirs_remove(path, em);
-		free(path);
-	}
+		return errno == ENOENT ? DB_OK : errmsg_errno(em, errno, "cannot read \"%s\"", t->incoming.text);
+	while (err == DB_OK && (entry = readdir(dir)) != NULL)
+		if (strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
+		    strcmp(entry->d_name, "main.db") != 0)
+			err = dirs_remove(dirs_path("%s/%s", t->incoming.text, entry->d_name).text, em);
 	closedir(dir);
 	return err;
 }
@@ -100,47 +85,17 @@ static enum db_err clear_incoming(const struct snapshot_target *t, struct errmsg
 static enum db_err make_incoming(struct snapshot_target *t, struct errmsg *em)
 {
 	static const char *const names[] = {"", "/wal", "/tmp"};
-	char *path;
-	size_t i;
-	enum db_err err;
+	const struct dirs_path base = dirs_path("%s/main.db", t->incoming.text);
+	enum db_err err = clear_incoming(t, em);
 
-	err = clear_incoming(t, em);
-	for (i = 0; err == DB_OK && i < sizeof(names) / sizeof(names[0]); i++) {
-		if (asprintf(&path, "%s%s", t->incoming, names[i]) < 0)
-			return errmsg_set(em, DB_NOMEM, "cannot create \"%s\"", t->incoming);
-		if (mkdir(path, 0700) != 0 && errno != EEXIST)
-			err = errmsg_errno(em, errno, "cannot create \"%s\"", path);
-		free(path);
-	}
 	if (err != DB_OK)
 		return err;
-	if (asprintf(&path, "%s/main.db", t->incoming) < 0)
-		return errmsg_set(em, DB_NOMEM, "cannot create \"%s\"", t->incoming);
-	t->fresh = access(path, F_OK) != 0;
-	err = base_file_open(&t->base, path, em);
-	free(path);
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (mkdir(dirs_path("%s%s", t->incoming.text, names[i]).text, 0700) != 0 && errno != EEXIST)
+			return errmsg_errno(em, errno, "cannot create \"%s%s\"", t->incoming.text, names[i]);
+	t->fresh = access(base.text, F_OK) != 0;
+	err = base_file_open(&t->base, base.text, em);
 	return err == DB_OK ? base_file_resize(&t->base, t->meta.db_size_pages, em) : err;
-}
-
-static enum db_err prepare(struct snapshot_target *t, const char *dir, struct store *old, struct errmsg *em)
-{
-	enum db_err err;
-
-	t->dir = strdup(dir);
-	t->have_capacity = t->meta.db_size_pages / 8 + 1;
-	t->have = calloc(1, t->have_capacity);
-	t->sums = sums_create();
-	if (t->dir == NULL || t->have == NULL || t->sums == NULL || !sums_reserve(t->sums, t->meta.db_size_pages) ||
-	    asprintf(&t->incoming, "%s.incoming", dir) < 0) {
-		t->incoming = NULL;
-		return errmsg_set(em, DB_NOMEM, "no memory for a snapshot");
-	}
-	err = check_old(t, em);
-	if (err == DB_OK)
-		err = make_incoming(t, em);
-	if (err == DB_OK && old != NULL)
-		err = snapshot_source_open(&t->old, old, em);
-	return err;
 }
 
 /* A header is input from outside. */
@@ -152,16 +107,6 @@ static enum db_err check_header(const struct snapshot_header *header, struct err
 		return errmsg_set(em, DB_CORRUPT, "a snapshot at (%" PRIu64 ", %" PRIu64 ") cannot be",
 				  header->pos.term, header->pos.lsn);
 	return DB_OK;
-}
-
-static void take_header(struct snapshot_target *t, const struct snapshot_header *header)
-{
-	t->meta.checkpoint = header->pos;
-	t->meta.record_checksum = header->record_checksum;
-	t->meta.db_checksum = header->db_checksum;
-	t->meta.db_size_pages = t->meta.intent_size_pages = header->db_size_pages;
-	t->meta.intent_lsn = header->pos.lsn;
-	t->meta.time_us = header->time_us;
 }
 
 enum db_err snapshot_target_create(struct snapshot_target **out, const char *dir, const struct snapshot_header *header,
@@ -179,9 +124,21 @@ enum db_err snapshot_target_create(struct snapshot_target **out, const char *dir
 		return errmsg_set(em, DB_NOMEM, "no memory for a snapshot");
 	t->base.fd = -1;
 	memcpy(t->meta.cluster_id, cluster_id, 16);
-	take_header(t, header);
+	meta_set_checkpoint(&t->meta, header);
 	t->missing = header->db_size_pages;
-	err = prepare(t, dir, old, em);
+	t->dir = dirs_path("%s", dir);
+	t->incoming = dirs_path("%s.incoming", dir);
+	t->have_capacity = header->db_size_pages / 8 + 1;
+	t->have = calloc(1, t->have_capacity);
+	t->sums = sums_create();
+	if (t->have == NULL || t->sums == NULL || !sums_reserve(t->sums, header->db_size_pages))
+		err = errmsg_set(em, DB_NOMEM, "no memory for a snapshot");
+	if (err == DB_OK)
+		err = check_old(t, em);
+	if (err == DB_OK)
+		err = make_incoming(t, em);
+	if (err == DB_OK && old != NULL)
+		err = snapshot_source_open(&t->old, old, em);
 	if (err != DB_OK) {
 		snapshot_target_free(t);
 		return err;
@@ -213,36 +170,25 @@ static void forget_page(struct snapshot_target *t, uint32_t pgno)
 	t->checksum ^= sums_get(t->sums, pgno);
 }
 
-/* Makes room to note size_pages pages; those that are new are missing. */
-static enum db_err extend_have(struct snapshot_target *t, uint32_t size_pages, struct errmsg *em)
-{
-	size_t old_bytes = t->meta.db_size_pages / 8 + 1, new_bytes = size_pages / 8 + 1;
-
-	if (!ARRAY_RESERVE(t->have, t->have_capacity, new_bytes) || !sums_reserve(t->sums, size_pages))
-		return errmsg_set(em, DB_NOMEM, "no memory for a snapshot");
-	if (new_bytes > old_bytes)
-		memset(t->have + old_bytes, 0, new_bytes - old_bytes);
-	t->missing += size_pages - t->meta.db_size_pages;
-	return DB_OK;
-}
-
 enum db_err snapshot_target_move(struct snapshot_target *t, const struct snapshot_header *header, struct errmsg *em)
 {
+	const size_t old_bytes = t->meta.db_size_pages / 8 + 1, new_bytes = header->db_size_pages / 8 + 1;
 	enum db_err err = check_header(header, em);
 	uint32_t pgno;
 
 	if (err == DB_OK && header->pos.lsn < t->meta.checkpoint.lsn)
 		err = errmsg_set(em, DB_INVALID, "a snapshot cannot go back to lsn=%" PRIu64, header->pos.lsn);
-	if (err == DB_OK && header->db_size_pages > t->meta.db_size_pages)
-		err = extend_have(t, header->db_size_pages, em);
 	if (err != DB_OK)
 		return err;
-	for (pgno = t->meta.db_size_pages; pgno > header->db_size_pages; pgno--) {
+	if (!ARRAY_RESERVE(t->have, t->have_capacity, new_bytes) || !sums_reserve(t->sums, header->db_size_pages))
+		return errmsg_set(em, DB_NOMEM, "no memory for a snapshot");
+	if (new_bytes > old_bytes)
+		memset(t->have + old_bytes, 0, new_bytes - old_bytes);
+	for (pgno = t->meta.db_size_pages; pgno > header->db_size_pages; pgno--)
 		if (has_page(t, pgno))
 			forget_page(t, pgno);
-		t->missing--;
-	}
-	take_header(t, header);
+	t->missing = t->missing + header->db_size_pages - t->meta.db_size_pages;
+	meta_set_checkpoint(&t->meta, header);
 	t->moved = true;
 	t->replaced = 0;
 	return base_file_resize(&t->base, header->db_size_pages, em);
@@ -277,22 +223,20 @@ static enum db_err note_written(struct snapshot_target *t, uint32_t first_pgno, 
 	return base_file_write_begin(&t->base, t->disk_first, t->disk_count, em);
 }
 
-/* Finds a page with this hash here. False in *found: we have none. */
-static enum db_err take_over(struct snapshot_target *t, uint32_t pgno, uint64_t hash, bool *found, struct errmsg *em)
+/* Takes a page with this hash from an earlier attempt or from the old store, if one of them has it. */
+static enum db_err take_over(struct snapshot_target *t, uint32_t pgno, uint64_t hash, struct errmsg *em)
 {
 	uint8_t copy[WAL_PAGE_SIZE];
-	const struct base_write page = {.pgno = pgno, .data = copy};
 	enum db_err err = DB_OK;
 
-	*found = !t->fresh && checksum_page(pgno, base_file_page(&t->base, pgno)) == hash;
-	if (!*found && t->old != NULL) {
-		*found = snapshot_source_copy(t->old, pgno, hash, copy);
-		if (*found)
-			err = base_file_write(&t->base, &page, 1, em);
-		if (err == DB_OK && *found)
+	if (t->fresh || checksum_page(pgno, base_file_page(&t->base, pgno)) != hash) {
+		if (t->old == NULL || !snapshot_source_copy(t->old, pgno, hash, copy))
+			return DB_OK;
+		err = base_file_write(&t->base, &(struct base_write){.pgno = pgno, .data = copy}, 1, em);
+		if (err == DB_OK)
 			err = note_written(t, pgno, 1, em);
 	}
-	if (err == DB_OK && *found)
+	if (err == DB_OK)
 		note_page(t, pgno, hash);
 	return err;
 }
@@ -301,14 +245,11 @@ enum db_err snapshot_target_compare(struct snapshot_target *t, uint32_t first_pg
 				    const uint8_t *hashes, uint8_t *want, struct errmsg *em)
 {
 	enum db_err err = check_range(t, first_pgno, count, em);
-	bool found;
-	uint32_t i;
 
-	for (i = 0; i < count && err == DB_OK; i++) {
-		if (has_page(t, first_pgno + i))
-			continue;
-		err = take_over(t, first_pgno + i, load_u64le(hashes + (size_t)i * 8), &found, em);
-		if (err == DB_OK && !found)
+	for (uint32_t i = 0; i < count && err == DB_OK; i++) {
+		if (!has_page(t, first_pgno + i))
+			err = take_over(t, first_pgno + i, load_u64le(hashes + (size_t)i * 8), em);
+		if (err == DB_OK && !has_page(t, first_pgno + i))
 			want[i / 8] |= (uint8_t)(1u << (i % 8));
 	}
 	return err;
@@ -378,7 +319,6 @@ enum db_err snapshot_target_complete(struct snapshot_target *t, struct errmsg *e
 {
 	struct slotfile f;
 	struct meta blank;
-	char *path;
 	bool found;
 	enum db_err err;
 
@@ -393,61 +333,43 @@ enum db_err snapshot_target_complete(struct snapshot_target *t, struct errmsg *e
 	t->old = NULL;
 	err = base_file_sync(&t->base, em);
 	if (err == DB_OK)
-		err = sums_save(t->sums, t->incoming, t->meta.db_size_pages, NULL, em);
-	if (err != DB_OK)
-		return err;
-	if (asprintf(&path, "%s/store.meta", t->incoming) < 0)
-		return errmsg_set(em, DB_NOMEM, "cannot complete \"%s\"", t->incoming);
-	err = meta_open(&f, path, &blank, &found, em);
-	free(path);
+		err = sums_save(t->sums, t->incoming.text, t->meta.db_size_pages, NULL, em);
+	if (err == DB_OK)
+		err = meta_open(&f, dirs_path("%s/store.meta", t->incoming.text).text, &blank, &found, em);
 	if (err != DB_OK)
 		return err;
 	err = meta_write(&f, &t->meta, em);
 	slotfile_close(&f);
 	if (err == DB_OK)
-		err = dirs_sync(t->incoming, em);
+		err = dirs_sync(t->incoming.text, em);
 	t->complete = err == DB_OK;
 	return err;
 }
 
 enum db_err snapshot_target_keep(struct snapshot_target *t, const char *name, struct errmsg *em)
 {
-	enum db_err err = dirs_copy_file(t->dir, t->incoming, name, em);
+	enum db_err err = dirs_copy_file(t->dir.text, t->incoming.text, name, em);
 
-	return err == DB_OK ? dirs_sync(t->incoming, em) : err;
-}
-
-/* Holds the lock that an open store would hold, if there is one to replace. */
-static enum db_err lock_old(struct snapshot_target *t, struct base_file *old, struct errmsg *em)
-{
-	char *path;
-	enum db_err err = DB_OK;
-
-	old->fd = -1;
-	if (asprintf(&path, "%s/main.db", t->dir) < 0)
-		return errmsg_set(em, DB_NOMEM, "cannot lock \"%s\"", t->dir);
-	if (access(path, F_OK) == 0)
-		err = base_file_open(old, path, em);
-	free(path);
-	return err;
+	return err == DB_OK ? dirs_sync(t->incoming.text, em) : err;
 }
 
 enum db_err snapshot_target_finish(struct snapshot_target *t, struct errmsg *em)
 {
+	const struct dirs_path old_path = dirs_path("%s/main.db", t->dir.text);
 	struct base_file old = {.fd = -1};
 	struct errmsg why = {0};
 	enum db_err err;
 
 	err = snapshot_target_complete(t, em);
+	if (err == DB_OK && access(old_path.text, F_OK) == 0) /* takes the lock that an open store would hold */
+		err = base_file_open(&old, old_path.text, em);
 	if (err == DB_OK)
-		err = lock_old(t, &old, em);
-	if (err == DB_OK)
-		err = dirs_exchange(t->incoming, t->dir, em);
+		err = dirs_exchange(t->incoming.text, t->dir.text, em);
 	base_file_close(&old);
 	if (err != DB_OK)
 		return err;
-	log_info("store \"%s\" replaced by a snapshot of %u pages", t->dir, t->meta.db_size_pages);
-	if (dirs_remove(t->incoming, &why) != DB_OK) /* what was replaced */
+	log_info("store \"%s\" replaced by a snapshot of %u pages", t->dir.text, t->meta.db_size_pages);
+	if (dirs_remove(t->incoming.text, &why) != DB_OK) /* what was replaced */
 		log_warn("store: %s", why.text);
 	return DB_OK;
 }
@@ -460,19 +382,10 @@ void snapshot_target_free(struct snapshot_target *t)
 	base_file_close(&t->base);
 	sums_free(t->sums);
 	free(t->have);
-	free(t->incoming);
-	free(t->dir);
 	free(t);
 }
 
 enum db_err snapshot_target_discard(const char *dir, struct errmsg *em)
 {
-	enum db_err err;
-	char *path;
-
-	if (asprintf(&path, "%s.incoming", dir) < 0)
-		return errmsg_set(em, DB_NOMEM, "cannot remove what is left of a snapshot beside \"%s\"", dir);
-	err = dirs_remove(path, em);
-	free(path);
-	return err;
+	return dirs_remove(dirs_path("%s.incoming", dir).text, em);
 }

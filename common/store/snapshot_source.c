@@ -7,6 +7,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/store/store_internal.h"
 
@@ -16,34 +17,15 @@ struct snapshot_source {
 	struct snapshot_header header;
 };
 
-static struct snapshot_header header_of(const struct change *c)
-{
-	return (struct snapshot_header){.pos = c->pos,
-					.record_checksum = c->checksum,
-					.db_checksum = c->db_checksum,
-					.db_size_pages = c->db_size_pages,
-					.time_us = c->time_us};
-}
-
 /* The record at the pinned LSN: its change is in the list, unless a checkpoint has reached just it. */
 void snapshot_source_go_back(struct snapshot_source *src, uint64_t lsn)
 {
 	struct store *s = src->s;
-	const struct change *c;
 
 	pthread_mutex_lock(&s->lock);
 	assert(s->meta.checkpoint.lsn <= lsn); /* our pin */
-	if (s->meta.checkpoint.lsn == lsn) {
-		src->header = (struct snapshot_header){.pos = s->meta.checkpoint,
-						       .record_checksum = s->meta.record_checksum,
-						       .db_checksum = s->meta.db_checksum,
-						       .db_size_pages = s->meta.db_size_pages,
-						       .time_us = s->meta.time_us};
-	} else {
-		for (c = s->first; c->pos.lsn != lsn; c = c->next)
-			;
-		src->header = header_of(c);
-	}
+	src->header = store_state_after(s, s->meta.checkpoint.lsn == lsn ? NULL : store_find_change(s, lsn));
+	assert(src->header.pos.lsn == lsn);
 	pthread_mutex_unlock(&s->lock);
 }
 
@@ -108,30 +90,6 @@ uint64_t snapshot_source_hash(const struct snapshot_source *src, uint32_t pgno)
 	return store_page_hash(src->s, pgno, page_index_find(src->s->index, pgno, src->header.pos.lsn));
 }
 
-/* The first change after the pinned LSN, of which there is one. From it on the list can be followed without the lock.
- */
-static const struct change *first_after_pin(const struct snapshot_source *src)
-{
-	const struct change *c;
-
-	pthread_mutex_lock(&src->s->lock);
-	for (c = src->s->first; c->pos.lsn <= src->header.pos.lsn; c = c->next)
-		;
-	pthread_mutex_unlock(&src->s->lock);
-	return c;
-}
-
-static void mark_pages(const struct change *c, uint32_t pages, uint8_t *changed)
-{
-	uint32_t i, at;
-
-	for (i = 0; i < c->version_count; i++) {
-		at = c->versions[i].pgno - 1;
-		if (at < pages)
-			changed[at / 8] |= (uint8_t)(1u << (at % 8));
-	}
-}
-
 enum db_err snapshot_source_move(struct snapshot_source *src, uint32_t pages, uint8_t *changed, struct errmsg *em)
 {
 	struct pin_slot *pin = snapshots_slot_acquire(&src->s->snapshots);
@@ -142,10 +100,15 @@ enum db_err snapshot_source_move(struct snapshot_source *src, uint32_t pages, ui
 		return errmsg_set(em, DB_NOMEM, "no memory for a snapshot");
 	pinned = snapshots_pin(&src->s->snapshots, pin);
 	if (pinned.lsn > src->header.pos.lsn) {
-		for (c = first_after_pin(src); c->pos.lsn < pinned.lsn; c = c->next)
-			mark_pages(c, pages, changed);
-		mark_pages(c, pages, changed);
-		src->header = header_of(c);
+		pthread_mutex_lock(&src->s->lock);
+		c = store_find_change(src->s, src->header.pos.lsn + 1);
+		pthread_mutex_unlock(&src->s->lock); /* after the pinned LSN, the list can be followed without it */
+		for (; c != NULL; c = c->after.pos.lsn < pinned.lsn ? c->next : NULL) {
+			for (const struct version *v = c->versions; v < c->versions + c->version_count; v++)
+				if (v->pgno <= pages)
+					setbit(changed, v->pgno - 1);
+			src->header = c->after;
+		}
 	}
 	snapshots_slot_release(src->pin);
 	src->pin = pin;

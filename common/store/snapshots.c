@@ -14,11 +14,7 @@ struct pin_slot {
 
 void snapshots_init(struct snapshots *sn)
 {
-	atomic_init(&sn->sequence, 0);
-	atomic_init(&sn->visible_lsn, 0);
-	atomic_init(&sn->visible_size_pages, 0);
-	atomic_init(&sn->epoch, 1);
-	atomic_init(&sn->slots, NULL);
+	*sn = (struct snapshots){.epoch = 1};
 }
 
 void snapshots_fini(struct snapshots *sn)

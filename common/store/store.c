@@ -11,9 +11,7 @@
 #include <dirent.h>
 #include <endian.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -46,13 +44,6 @@ enum db_err store_init_sqlite(struct errmsg *em)
 	if (sqlite3_initialize() != SQLITE_OK)
 		return errmsg_set(em, DB_NOMEM, "SQLite cannot be initialized");
 	return DB_OK;
-}
-
-static char *path_join(const char *dir, const char *name)
-{
-	char *path;
-
-	return asprintf(&path, "%s/%s", dir, name) < 0 ? NULL : path;
 }
 
 /* Removes what a crash left in the directory of scratch files. */
@@ -132,7 +123,7 @@ static enum db_err check_base(struct store *s, struct errmsg *em)
 	if (err == DB_OK && !sums_reserve(s->sums, size))
 		err = errmsg_set(em, DB_NOMEM, "no memory for the checksums of %u pages", size);
 	if (err == DB_OK && (uint64_t)size * WAL_PAGE_SIZE <= s->memory_bytes / MEMORY_SHARE)
-		base_file_read_around(&s->base, size);
+		atomic_store(&s->base.around_pages, size); /* warms the cache */
 	if (err != DB_OK || interrupted || size == 0)
 		return err;
 	s->needs_scrub = s->needs_scrub || !checksum_verify(1, base_file_page(&s->base, 1), m->page1_hash);
@@ -141,47 +132,34 @@ static enum db_err check_base(struct store *s, struct errmsg *em)
 	return DB_OK;
 }
 
-static enum db_err take_cluster_id(struct store *s, const uint8_t id[16], struct errmsg *em)
-{
-	if (id_is_zero(id) || memcmp(id, s->meta.cluster_id, 16) == 0)
-		return DB_OK;
-	if (!id_is_zero(s->meta.cluster_id))
-		return errmsg_set(em, DB_INVALID, "\"%s\" belongs to another cluster", s->dir);
-	return store_set_cluster_id(s, id, em);
-}
-
 static enum db_err open_files(struct store *s, const struct store_options *options, struct errmsg *em)
 {
-	char *base = path_join(s->dir, "main.db"), *meta = path_join(s->dir, "store.meta"),
-	     *wal = path_join(s->dir, "wal");
+	const struct dirs_path wal = dirs_path("%s/wal", s->dir);
 	struct wal_options wal_options = {0};
+	enum db_err err = dirs_create(s->dir, em);
 	bool found;
-	enum db_err err = DB_NOMEM;
 
-	if (base == NULL || meta == NULL || wal == NULL)
-		goto out;
-	err = dirs_create(s->dir, em);
 	if (err == DB_OK)
-		err = dirs_create(wal, em);
+		err = dirs_create(wal.text, em);
 	if (err == DB_OK)
 		err = dirs_create(s->tmp_dir, em);
 	if (err == DB_OK)
-		err = base_file_open(&s->base, base, em); /* and its lock: from here on the directory is ours */
+		err = base_file_open(&s->base, dirs_path("%s/main.db", s->dir).text, em); /* locks the directory */
 	if (err == DB_OK)
 		err = dirs_sync(s->dir, em);
 	if (err == DB_OK)
 		err = empty_dir(s->tmp_dir, em);
 	if (err == DB_OK)
-		err = meta_open(&s->meta_file, meta, &s->meta, &found, em);
+		err = meta_open(&s->meta_file, dirs_path("%s/store.meta", s->dir).text, &s->meta, &found, em);
 	if (err == DB_OK && !found)
-		err = start_new(s, wal, em);
+		err = start_new(s, wal.text, em);
 	if (err == DB_OK)
 		err = check_base(s, em);
-	if (err == DB_OK)
-		err = take_cluster_id(s, options->cluster_id, em);
+	if (err == DB_OK && !id_is_zero(options->cluster_id))
+		err = store_set_cluster_id(s, options->cluster_id, em);
 	if (err != DB_OK)
-		goto out;
-	wal_options.dir = wal;
+		return err;
+	wal_options.dir = wal.text;
 	wal_options.segment_size_bytes =
 	    options->segment_size_bytes == 0 ? WAL_SEGMENT_SIZE_DEFAULT : options->segment_size_bytes;
 	wal_options.base = s->meta.checkpoint;
@@ -191,12 +169,7 @@ static enum db_err open_files(struct store *s, const struct store_options *optio
 	wal_options.repair = options->repair;
 	wal_options.known_lsn = options->known_lsn;
 	wal_options.low_space_bytes = options->low_space_bytes;
-	err = wal_open(&s->wal, &wal_options, em);
-out:
-	free(base);
-	free(meta);
-	free(wal);
-	return err;
+	return wal_open(&s->wal, &wal_options, em);
 }
 
 /* Indexes the record at lsn, which the log found intact. */
@@ -211,8 +184,8 @@ static enum db_err recover_record(struct store *s, uint64_t lsn, struct errmsg *
 		err = store_check_record(&r, s->applied.db_size_pages, em);
 	if (err != DB_OK)
 		return errmsg_context(em, "cannot recover \"%s\"", s->dir);
-	c = change_create(&r);
-	if (c == NULL || change_reserve(s, c) != DB_OK)
+	c = change_create(s, &r);
+	if (c == NULL)
 		err = errmsg_set(em, DB_NOMEM, "no memory to index the log of \"%s\"", s->dir);
 	else
 		err = change_read(s, c, &r, em);
@@ -260,21 +233,6 @@ static void prefetch_record(struct store *s, uint64_t lsn)
 			store_prefetch(s, page.pgno);
 }
 
-/* Indexes the records after the checkpoint, and asks for their pages some records ahead. */
-static enum db_err recover_records(struct store *s, uint64_t last_lsn, struct errmsg *em)
-{
-	const uint64_t first_lsn = s->meta.checkpoint.lsn + 1;
-	uint64_t lsn, asked_lsn = first_lsn;
-	enum db_err err = DB_OK;
-
-	for (lsn = first_lsn; lsn <= last_lsn && err == DB_OK; lsn++) {
-		for (; asked_lsn <= last_lsn && asked_lsn <= lsn + PREFETCH_RECORDS; asked_lsn++)
-			prefetch_record(s, asked_lsn);
-		err = recover_record(s, lsn, em);
-	}
-	return err;
-}
-
 static enum db_err recover(struct store *s, struct errmsg *em)
 {
 	const struct meta *m = &s->meta;
@@ -289,9 +247,13 @@ static enum db_err recover(struct store *s, struct errmsg *em)
 		return errmsg_set(em, DB_CORRUPT,
 				  "the log of \"%s\" ends at %" PRIu64 ", but the base file may hold pages of %" PRIu64,
 				  s->dir, last, m->intent_lsn);
-	err = recover_records(s, last, em);
-	if (err != DB_OK)
-		return err;
+	for (uint64_t lsn = m->checkpoint.lsn + 1, asked_lsn = lsn; lsn <= last; lsn++) {
+		for (; asked_lsn <= last && asked_lsn <= lsn + PREFETCH_RECORDS; asked_lsn++)
+			prefetch_record(s, asked_lsn);
+		err = recover_record(s, lsn, em);
+		if (err != DB_OK)
+			return err;
+	}
 	check_images(s);
 	wal_release(s->wal, UINT64_MAX); /* reading the page numbers has mapped the images too */
 	s->term = wal_last(s->wal).term;
@@ -314,9 +276,7 @@ static struct store *store_alloc(const struct store_options *options)
 	    options->checkpoint_bytes == 0 ? STORE_CHECKPOINT_BYTES_DEFAULT : options->checkpoint_bytes;
 	s->transaction_bytes_max =
 	    options->transaction_bytes_max == 0 ? STORE_TRANSACTION_BYTES_MAX_DEFAULT : options->transaction_bytes_max;
-	s->memory_bytes = options->memory_bytes;
-	if (s->memory_bytes == 0)
-		s->memory_bytes = host_memory_bytes();
+	s->memory_bytes = options->memory_bytes == 0 ? host_memory_bytes() : options->memory_bytes;
 	s->timings = options->timings;
 	s->repair = options->repair;
 	s->sums = sums_create();
@@ -328,11 +288,10 @@ static struct store *store_alloc(const struct store_options *options)
 	pthread_mutex_init(&s->checkpoint_lock, NULL);
 	snapshots_init(&s->snapshots);
 	s->dir = strdup(options->dir);
-	s->tmp_dir = path_join(options->dir, "tmp");
+	s->tmp_dir = strdup(dirs_path("%s/tmp", options->dir).text);
 	overlay_init(&s->overlay, s->tmp_dir);
 	s->index = page_index_create();
-	if (s->tmp_dir != NULL)
-		s->images = images_create(s->tmp_dir);
+	s->images = images_create(s->tmp_dir);
 	s->owner_pin = snapshots_slot_acquire(&s->snapshots);
 	if (s->dir == NULL || s->tmp_dir == NULL || s->index == NULL || s->images == NULL || s->owner_pin == NULL ||
 	    s->sums == NULL) {
@@ -413,16 +372,12 @@ enum db_err store_set_cluster_id(struct store *s, const uint8_t cluster_id[16], 
 	enum db_err err = DB_OK;
 
 	pthread_mutex_lock(&s->checkpoint_lock);
-	if (memcmp(s->meta.cluster_id, cluster_id, 16) == 0)
-		goto out;
-	if (!id_is_zero(s->meta.cluster_id)) {
-		err = errmsg_set(em, DB_INVALID, "\"%s\" belongs to another cluster", s->dir);
-		goto out;
-	}
 	m = s->meta;
 	memcpy(m.cluster_id, cluster_id, 16);
-	err = store_write_meta(s, &m, em);
-out:
+	if (memcmp(s->meta.cluster_id, cluster_id, 16) != 0)
+		err = id_is_zero(s->meta.cluster_id)
+			  ? store_write_meta(s, &m, em)
+			  : errmsg_set(em, DB_INVALID, "\"%s\" belongs to another cluster", s->dir);
 	pthread_mutex_unlock(&s->checkpoint_lock);
 	return err;
 }
@@ -454,11 +409,11 @@ enum db_err store_mark_partition(struct store *s, struct errmsg *em)
 
 void store_get_status(struct store *s, struct store_status *out)
 {
-	struct applied applied;
-
 	memset(out, 0, sizeof(*out));
 	pthread_mutex_lock(&s->lock);
-	applied = s->applied;
+	out->applied_lsn = s->applied.pos.lsn;
+	out->db_checksum = s->applied.db_checksum;
+	out->db_size_pages = s->applied.db_size_pages;
 	memcpy(out->cluster_id, s->meta.cluster_id, sizeof(out->cluster_id));
 	pthread_mutex_unlock(&s->lock);
 	out->tip = wal_last(s->wal);
@@ -466,9 +421,6 @@ void store_get_status(struct store *s, struct store_status *out)
 	out->durable_lsn = wal_durable_lsn(s->wal);
 	out->first_lsn = wal_first_lsn(s->wal);
 	out->wal_bytes = wal_size_bytes(s->wal);
-	out->applied_lsn = applied.lsn;
-	out->db_checksum = applied.db_checksum;
-	out->db_size_pages = applied.db_size_pages;
 	out->visible_lsn = store_visible_lsn(s);
 	out->checkpoint_lsn = atomic_load(&s->checkpoint_lsn);
 	out->visible_log_bytes = atomic_load(&s->visible_log_bytes);
@@ -521,31 +473,26 @@ enum db_err store_open_reader(struct store *s, sqlite3 **out, struct errmsg *em)
 
 enum db_err store_open_reader_at(struct store *s, uint64_t lsn, sqlite3 **out, struct errmsg *em)
 {
-	struct snapshot fixed = {.lsn = lsn};
-	const struct change *c;
-	bool found;
+	struct snapshot_header at;
 
 	*out = NULL;
-	if (lsn < store_visible_lsn(s) || lsn > s->applied.lsn)
+	if (lsn < store_visible_lsn(s) || lsn > s->applied.pos.lsn)
 		return errmsg_set(em, DB_INVALID, "lsn=%" PRIu64 " cannot be read, only %" PRIu64 " to %" PRIu64, lsn,
-				  store_visible_lsn(s), s->applied.lsn);
+				  store_visible_lsn(s), s->applied.pos.lsn);
 	pthread_mutex_lock(&s->lock);
-	for (c = s->first; c != NULL && c->pos.lsn != lsn; c = c->next)
-		;
-	found = c != NULL || lsn == s->meta.checkpoint.lsn;
-	fixed.db_size_pages = c != NULL ? c->db_size_pages : s->meta.db_size_pages;
+	at = store_state_after(s, store_find_change(s, lsn));
 	pthread_mutex_unlock(&s->lock);
-	if (!found)
+	if (at.pos.lsn != lsn)
 		return errmsg_set(em, DB_NOTFOUND, "record %" PRIu64 " is not in the index any more", lsn);
-	return vfs_connect(s->vfs, DB_READER, &fixed, out, em);
+	return vfs_connect(s->vfs, DB_READER, &(struct snapshot){lsn, at.db_size_pages}, out, em);
 }
 
 enum db_err store_open_writer(struct store *s, sqlite3 **out, struct errmsg *em)
 {
 	*out = NULL;
-	if (store_tip_lsn(s) != s->applied.lsn)
+	if (store_tip_lsn(s) != s->applied.pos.lsn)
 		return errmsg_set(em, DB_INVALID, "records up to %" PRIu64 " wait to be applied, %" PRIu64 " is",
-				  store_tip_lsn(s), s->applied.lsn);
+				  store_tip_lsn(s), s->applied.pos.lsn);
 	return vfs_connect(s->vfs, DB_WRITER, NULL, out, em);
 }
 
@@ -667,21 +614,21 @@ void store_set_committed(struct store *s, uint64_t lsn)
 	pthread_mutex_lock(&s->lock);
 	/* A replica may hear that more is committed than it has applied. A master, too: the quorum may hold a record
 	 * before the thread that appended it has come to index it. */
-	if (lsn > s->applied.lsn) {
+	if (lsn > s->applied.pos.lsn) {
 		s->overtaken_lsn = lsn;
-		lsn = s->applied.lsn;
+		lsn = s->applied.pos.lsn;
 	}
 	c = s->committed;
 	if (lsn <= store_visible_lsn(s)) {
 		pthread_mutex_unlock(&s->lock);
 		return;
 	}
-	for (c = c == NULL ? s->first : c->next; c->pos.lsn != lsn; c = c->next)
+	for (c = c == NULL ? s->first : c->next; c->after.pos.lsn != lsn; c = c->next)
 		;
 	s->committed = c;
 	atomic_store(&s->visible_log_bytes, c->log_bytes_end);
 	atomic_store(&s->visible_page_bytes, c->page_bytes_end);
-	snapshots_publish(&s->snapshots, (struct snapshot){.lsn = lsn, .db_size_pages = c->db_size_pages});
+	snapshots_publish(&s->snapshots, (struct snapshot){.lsn = lsn, .db_size_pages = c->after.db_size_pages});
 	pthread_mutex_unlock(&s->lock);
 	if (s->on_visible != NULL)
 		s->on_visible(s->on_visible_arg);

@@ -42,23 +42,11 @@ struct change {
 	struct change *next;       /* the record after; under lock while this is the last one */
 	struct change *limbo_next; /* of the first change of a retired batch: the batch retired after it */
 	uint64_t limbo_epoch;      /* of such a first change: may be freed once this epoch has drained */
-	struct wal_pos pos;
-	uint64_t checksum;       /* the record's */
-	uint64_t db_checksum;    /* after it */
-	uint64_t time_us;        /* wall clock of whoever wrote it */
+	struct snapshot_header after; /* set by change_index() */
 	uint64_t log_bytes_end;  /* bytes of this record and all before it since open */
 	uint64_t page_bytes_end; /* likewise, had they held whole pages only */
-	uint32_t db_size_pages;  /* after it */
 	uint32_t version_count;
 	struct version versions[];
-};
-
-/* The database after the last record whose pages are indexed. */
-struct applied {
-	uint64_t lsn;
-	uint64_t db_checksum;
-	uint64_t time_us;
-	uint32_t db_size_pages;
 };
 
 struct store {
@@ -78,10 +66,10 @@ struct store {
 
 	pthread_mutex_t lock;
 	struct change *first;     /* oldest record after the checkpoint; NULL: none */
-	struct change *last;      /* record applied.lsn; NULL: that is the checkpoint's */
+	struct change *last;      /* record applied.pos.lsn; NULL: that is the checkpoint's */
 	struct change *committed; /* record visible_lsn; NULL: that is the checkpoint's */
 	uint64_t overtaken_lsn;   /* committed before our seal had indexed it (store_publish_overtaken()); 0: none */
-	struct applied applied;
+	struct snapshot_header applied; /* after the last record whose pages are indexed */
 	struct record_clock clock; /* owner's */
 	uint64_t log_bytes;        /* of all records indexed since open */
 	uint64_t page_bytes;       /* what they would have with whole pages only */
@@ -161,7 +149,8 @@ static inline void store_prefetch(struct store *s, uint32_t pgno)
 uint64_t store_hash_before(struct store *s, uint32_t pgno);
 const uint8_t *store_page_before(struct store *s, uint32_t pgno); /* verified; NULL: it is damaged, and marked so */
 /* changes.c: the state after c; NULL: at the checkpoint. Under lock. */
-struct applied store_state_after(const struct store *s, const struct change *c);
+struct snapshot_header store_state_after(const struct store *s, const struct change *c);
+struct change *store_find_change(const struct store *s, uint64_t lsn); /* likewise; NULL: it is not in the list */
 
 /* repair.c. v is the version of page pgno that the caller reads; NULL: the page in the base file. The caller is pinned. */
 #define PAGE_NAME_MAX     400
@@ -199,15 +188,12 @@ void store_save_sums(struct store *s, const bool *blocks);
 /* store.c: makes *m the durable meta. Under checkpoint_lock. */
 enum db_err store_write_meta(struct store *s, const struct meta *m, struct errmsg *em);
 
-/* changes.c: the time for the next record (record_clock.h). Owner. */
-uint64_t store_record_time_us(struct store *s);
+/* changes.c: the header of the next record, as if it changed nothing. Owner. */
+struct wal_record store_next_record(struct store *s, enum wal_type type);
 
-/* changes.c */
-struct change *change_create(
-    const struct wal_record *r);                     /* NULL: out of memory; a version per page, data not set yet */
+/* changes.c: a version per page, without data, and room for them in the page index. NULL: out of memory. */
+struct change *change_create(struct store *s, const struct wal_record *r);
 void change_free(struct store *s, struct change *c); /* one that is not linked; NULL is fine */
-/* Room in the page index for every page of c. DB_NOMEM. */
-enum db_err change_reserve(struct store *s, const struct change *c);
 /* Sets the page numbers of c's versions, and their data or their delta to where r, a record in the log, holds it. */
 void change_point_into_log(struct change *c, const struct wal_record *r);
 /* Does so for a record that was just verified, sets the hashes, and makes the images of deltas from the pages at the tip.
@@ -219,7 +205,7 @@ uint64_t store_settled_lsn(struct store *s);
 /* Gives back the images of pages that a later record, which is settled, has changed again: neither a reader nor a
  * checkpoint can come to need them. Owner, before it makes new ones. */
 void store_recycle_images(struct store *s);
-/* Indexes c's versions, which have their data, and moves applied on. Cannot fail after change_reserve(). Owner. */
+/* Indexes c's versions, which have their data, and moves applied on. Cannot fail. Owner. */
 void change_index(struct store *s, struct change *c, const struct wal_record *r);
 /* store.c: makes visible what store_set_committed() was told while the record was not indexed yet. */
 void store_publish_overtaken(struct store *s);

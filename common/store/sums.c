@@ -3,12 +3,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "common/base/buf.h"
+#include "common/file/dirs.h"
 #include "common/file/write_all.h"
 
 #define ENTRY_SIZE 8u
@@ -59,16 +59,7 @@ bool sums_reserve(struct sums *s, uint32_t size_pages)
 
 static int open_file(const char *dir, int flags)
 {
-	char path[PATH_MAX];
-
-	snprintf(path, sizeof(path), "%s/main.sums", dir);
-	return open(path, flags | O_CLOEXEC, 0600);
-}
-
-/* How many entries the block after the first `done` has. */
-static uint32_t block_length(uint32_t done, uint32_t size_pages)
-{
-	return size_pages - done < SUMS_BLOCK_PAGES ? size_pages - done : SUMS_BLOCK_PAGES;
+	return open(dirs_path("%s/main.sums", dir).text, flags | O_CLOEXEC, 0600);
 }
 
 bool sums_load(struct sums *s, const char *dir, uint32_t size_pages)
@@ -81,7 +72,7 @@ bool sums_load(struct sums *s, const char *dir, uint32_t size_pages)
 	if (fd < 0)
 		return false;
 	for (done = 0; complete && done < size_pages; done += SUMS_BLOCK_PAGES) {
-		uint32_t count = block_length(done, size_pages);
+		uint32_t count = MIN(size_pages - done, SUMS_BLOCK_PAGES);
 
 		complete = read(fd, block, count * ENTRY_SIZE) == (ssize_t)(count * ENTRY_SIZE);
 		for (i = 0; complete && i < count; i++)
@@ -110,7 +101,7 @@ enum db_err sums_save(struct sums *s, const char *dir, uint32_t size_pages, cons
 
 	for (done = 0; ok && done < size_pages; done += SUMS_BLOCK_PAGES)
 		if (blocks == NULL || blocks[done / SUMS_BLOCK_PAGES])
-			ok = write_block(s, fd, done, block_length(done, size_pages));
+			ok = write_block(s, fd, done, MIN(size_pages - done, SUMS_BLOCK_PAGES));
 	if (!ok || ftruncate(fd, (off_t)size_pages * ENTRY_SIZE) != 0 || fdatasync(fd) != 0)
 		err = errmsg_errno(em, errno, "cannot write \"%s/main.sums\"", dir);
 	if (fd >= 0)

@@ -17,6 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/log.h"
 #include "common/store/scratch.h"
@@ -104,30 +105,9 @@ static int scratch_file_truncate(sqlite3_file *file, sqlite3_int64 size)
 	return SQLITE_OK;
 }
 
-static int scratch_file_sync(sqlite3_file *file, int flags)
-{
-	(void)file;
-	(void)flags;
-	return SQLITE_OK; /* nothing in it is needed after a crash */
-}
-
 static int scratch_file_size(sqlite3_file *file, sqlite3_int64 *size)
 {
 	*size = (sqlite3_int64)((struct scratch_file *)file)->scratch.size;
-	return SQLITE_OK;
-}
-
-static int scratch_file_lock(sqlite3_file *file, int level)
-{
-	(void)file;
-	(void)level;
-	return SQLITE_OK; /* each has one user */
-}
-
-static int scratch_file_check_lock(sqlite3_file *file, int *locked)
-{
-	(void)file;
-	*locked = 0;
 	return SQLITE_OK;
 }
 
@@ -137,12 +117,6 @@ static int scratch_file_control(sqlite3_file *file, int op, void *arg)
 	(void)op;
 	(void)arg;
 	return SQLITE_NOTFOUND;
-}
-
-static int scratch_file_sector_size(sqlite3_file *file)
-{
-	(void)file;
-	return WAL_PAGE_SIZE;
 }
 
 static int scratch_file_characteristics(sqlite3_file *file)
@@ -157,13 +131,13 @@ static const sqlite3_io_methods scratch_methods = {
     .xRead = scratch_file_read,
     .xWrite = scratch_file_write,
     .xTruncate = scratch_file_truncate,
-    .xSync = scratch_file_sync,
+    .xSync = vfs_file_no_op,
     .xFileSize = scratch_file_size,
-    .xLock = scratch_file_lock,
-    .xUnlock = scratch_file_lock,
-    .xCheckReservedLock = scratch_file_check_lock,
+    .xLock = vfs_file_no_op,
+    .xUnlock = vfs_file_no_op,
+    .xCheckReservedLock = vfs_file_check_lock,
     .xFileControl = scratch_file_control,
-    .xSectorSize = scratch_file_sector_size,
+    .xSectorSize = vfs_file_sector_size,
     .xDeviceCharacteristics = scratch_file_characteristics,
 };
 
@@ -224,27 +198,6 @@ static int vfs_full_pathname(sqlite3_vfs *methods, const char *name, int size, c
 	return snprintf(out, (size_t)size, "%s", name) < size ? SQLITE_OK : SQLITE_CANTOPEN;
 }
 
-static int vfs_randomness(sqlite3_vfs *methods, int size, char *out)
-{
-	struct vfs *v = methods->pAppData;
-
-	return v->os->xRandomness(v->os, size, out);
-}
-
-static int vfs_sleep(sqlite3_vfs *methods, int microseconds)
-{
-	struct vfs *v = methods->pAppData;
-
-	return v->os->xSleep(v->os, microseconds);
-}
-
-static int vfs_current_time(sqlite3_vfs *methods, double *julian_day)
-{
-	struct vfs *v = methods->pAppData;
-
-	return v->os->xCurrentTime(v->os, julian_day);
-}
-
 #define UNIX_EPOCH_JULIAN_MS 210866760000000
 
 /* Of the thread, for SQLite does not say which connection asks for the time. */
@@ -276,7 +229,6 @@ static int vfs_last_error(sqlite3_vfs *methods, int size, char *out)
 enum db_err vfs_create(struct vfs **out, struct store *s, struct errmsg *em)
 {
 	struct vfs *v = calloc(1, sizeof(*v));
-	size_t size = sizeof(struct db_file);
 
 	*out = NULL;
 	if (v == NULL)
@@ -288,11 +240,9 @@ enum db_err vfs_create(struct vfs **out, struct store *s, struct errmsg *em)
 	}
 	v->store = s;
 	snprintf(v->name, sizeof(v->name), "grizzly-%p", (void *)s);
-	if (size < sizeof(struct scratch_file))
-		size = sizeof(struct scratch_file);
 	v->methods = (sqlite3_vfs){
 	    .iVersion = 2,
-	    .szOsFile = (int)size,
+	    .szOsFile = (int)MAX(sizeof(struct db_file), sizeof(struct scratch_file)),
 	    .mxPathname = 512,
 	    .zName = v->name,
 	    .pAppData = v,
@@ -300,13 +250,13 @@ enum db_err vfs_create(struct vfs **out, struct store *s, struct errmsg *em)
 	    .xDelete = vfs_delete,
 	    .xAccess = vfs_access,
 	    .xFullPathname = vfs_full_pathname,
-	    .xDlOpen = v->os->xDlOpen, /* for sql.extensions; these ignore their first argument */
+	    .xDlOpen = v->os->xDlOpen, /* for sql.extensions; the system's methods ignore their first argument */
 	    .xDlError = v->os->xDlError,
 	    .xDlSym = v->os->xDlSym,
 	    .xDlClose = v->os->xDlClose,
-	    .xRandomness = vfs_randomness,
-	    .xSleep = vfs_sleep,
-	    .xCurrentTime = vfs_current_time,
+	    .xRandomness = v->os->xRandomness,
+	    .xSleep = v->os->xSleep,
+	    .xCurrentTime = v->os->xCurrentTime,
 	    .xGetLastError = vfs_last_error,
 	    .xCurrentTimeInt64 = vfs_current_time_ms,
 	};
@@ -387,8 +337,7 @@ enum db_err vfs_connect(struct vfs *v, enum db_kind kind, const struct snapshot 
 		f->fixed = *fixed;
 	}
 	err = rc == SQLITE_OK ? configure(*out, kind, em) : sqlite_failed(*out, rc, "open", em);
-	f = err == DB_OK ? db_file_of(*out) : NULL;
-	if (f == NULL) {
+	if (err != DB_OK || f == NULL) {
 		sqlite3_close(*out);
 		*out = NULL;
 		return err != DB_OK ? err : errmsg_set(em, DB_INVALID, "SQLite did not open the store's own file");

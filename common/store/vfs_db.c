@@ -258,11 +258,11 @@ static int db_truncate(sqlite3_file *file, sqlite3_int64 size)
 	return SQLITE_OK;
 }
 
-static int db_sync(sqlite3_file *file, int flags)
+int vfs_file_no_op(sqlite3_file *file, int flags)
 {
 	(void)file;
 	(void)flags;
-	return SQLITE_OK; /* the log's syncer makes commits durable */
+	return SQLITE_OK;
 }
 
 static int db_size(sqlite3_file *file, sqlite3_int64 *size)
@@ -319,7 +319,7 @@ static int db_unlock(sqlite3_file *file, int level)
 	return SQLITE_OK;
 }
 
-static int db_check_reserved_lock(sqlite3_file *file, int *locked)
+int vfs_file_check_lock(sqlite3_file *file, int *locked)
 {
 	(void)file;
 	*locked = 0; /* there is one writer, and it is not asking about itself */
@@ -367,7 +367,7 @@ static int db_file_control(sqlite3_file *file, int op, void *arg)
 	}
 }
 
-static int db_sector_size(sqlite3_file *file)
+int vfs_file_sector_size(sqlite3_file *file)
 {
 	(void)file;
 	return WAL_PAGE_SIZE;
@@ -433,13 +433,13 @@ static const sqlite3_io_methods db_methods = {
     .xRead = db_read,
     .xWrite = db_write,
     .xTruncate = db_truncate,
-    .xSync = db_sync,
+    .xSync = vfs_file_no_op, /* the log's syncer makes commits durable */
     .xFileSize = db_size,
     .xLock = db_lock,
     .xUnlock = db_unlock,
-    .xCheckReservedLock = db_check_reserved_lock,
+    .xCheckReservedLock = vfs_file_check_lock,
     .xFileControl = db_file_control,
-    .xSectorSize = db_sector_size,
+    .xSectorSize = vfs_file_sector_size,
     .xDeviceCharacteristics = db_characteristics,
     .xFetch = db_fetch,
     .xUnfetch = db_unfetch,

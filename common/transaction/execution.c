@@ -13,7 +13,6 @@
 #include "common/query/step.h"
 #include "common/query/typed_rows.h"
 #include "common/store/store.h"
-#include "common/transaction/hidden_rowid.h"
 
 #define OPS_OF_A_STATEMENT 50 /* what it costs beside its operations: a budget ends many small ones, too */
 #define SQL_BYTES_OF_AN_OP 64
@@ -298,6 +297,31 @@ static enum execution_end run_control(const struct executor *on, struct executio
 	if (x->answer != NULL)
 		step_answer_begin_result(x->answer, x->step, &(struct result_columns){0});
 	return EXECUTION_DONE;
+}
+
+/* Whether the table of an INSERT that has just run has a primary key other than its rowid, such as a UUID. Two
+ * concurrent transactions that insert there get the same rowid, and if they were shown it, the second COMMIT would be a
+ * conflict. So the answer has null in its place. False when that cannot be found out, which costs a conflict at most. */
+static bool rowid_is_hidden(struct query_conn *c, struct statement *s)
+{
+	enum { ORIGIN = 3 }; /* a column */
+	enum authorizer_phase phase = c->authorizer.phase;
+	struct sql_cursor q;
+	bool found = false;
+	int compilation = 1 + sqlite3_stmt_status(s->stmt, SQLITE_STMTSTATUS_REPREPARE, false);
+
+	if (s->rowid_checked == compilation)
+		return s->rowid_is_hidden;
+	c->authorizer.phase = AUTHORIZER_TRUSTED;
+	q = sql_open(c->db, "PRAGMA index_list(%Q)", s->inserts_into);
+	while (!found && sql_next(&q))
+		found = strcmp(sql_text(&q, ORIGIN), "pk") == 0;
+	c->authorizer.phase = phase;
+	if (sql_close(&q) != SQLITE_OK)
+		return false;
+	s->rowid_checked = compilation;
+	s->rowid_is_hidden = found;
+	return found;
 }
 
 static enum execution_end end_result(const struct executor *on, struct execution *x, struct statement *s)

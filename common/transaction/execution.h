@@ -41,7 +41,7 @@ struct execution {
 	bool qualifies_columns;     /* of `rows`, as in struct query_request */
 	struct random_tape *random; /* not NULL: it is logged or replayed; the clock stands at time_us */
 	uint64_t time_us;
-	bool hides_rowids; /* see hidden_rowid.h */
+	bool hides_rowids; /* see rowid_is_hidden() in execution.c */
 
 	/* Found. */
 	uint64_t shown;         /* with `random`: the hash of all that the client learns of it */

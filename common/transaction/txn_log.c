@@ -89,11 +89,6 @@ struct query_statement statement_copy(struct query_param *memory, const struct q
 	return (struct query_statement){sql, s->sql_len, memory, s->param_count};
 }
 
-static size_t entry_size(const struct execution *x)
-{
-	return sizeof(struct txn_entry) + statement_copy_size(x->statement) + x->random->bytes.len;
-}
-
 static void fill_entry(struct txn_entry *e, const struct execution *x, size_t size)
 {
 	char *room = (char *)e + size - x->random->bytes.len;
@@ -111,7 +106,8 @@ static void fill_entry(struct txn_entry *e, const struct execution *x, size_t si
 bool txn_log_add(struct txn_log *log, const struct execution *x, uint64_t ops)
 {
 	struct txn_log_mark *end = &log->end;
-	size_t size = entry_size(x), most = TXN_LOG_BYTES_MAX + (x->has_effect ? TXN_LOG_SHORT_BYTES : 0);
+	size_t size = sizeof(struct txn_entry) + statement_copy_size(x->statement) + x->random->bytes.len;
+	size_t most = TXN_LOG_BYTES_MAX + (x->has_effect ? TXN_LOG_SHORT_BYTES : 0);
 	bool fits = !x->random->ran_out && end->bytes + size <= most;
 	struct txn_entry *e = fits ? malloc(size) : NULL;
 

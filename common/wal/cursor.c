@@ -8,8 +8,6 @@
 #include <stdlib.h>
 
 #include "common/wal/log.h"
-#include "common/wal/segment.h"
-#include "common/wal/wal.h"
 
 struct wal_cursor {
 	struct wal *w;
@@ -21,28 +19,24 @@ struct wal_cursor {
  * read of the segment that it leaves does not stay in memory: catching up reads a whole log once. */
 static void take_pin(struct wal_cursor *c, struct segment *s)
 {
-	struct segment *old = c->segment, *gone;
+	struct segment *old = c->segment;
 
 	c->segment = s;
 	if (old == NULL)
 		return;
 	if (old != s)
 		segment_release(old);
-	pthread_mutex_lock(&c->w->lock);
-	gone = log_unpin(old);
-	pthread_mutex_unlock(&c->w->lock);
-	segment_free(gone);
+	log_unpin(c->w, old);
 }
 
 enum db_err wal_cursor_create(struct wal_cursor **out, struct wal *w, uint64_t next_lsn, struct errmsg *em)
 {
 	struct wal_cursor *c = (struct wal_cursor *)calloc(1, sizeof(*c));
 
-	*out = NULL;
+	*out = c;
 	if (c == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for a log cursor");
 	c->w = w;
-	*out = c;
 	return wal_cursor_seek(c, next_lsn, em);
 }
 

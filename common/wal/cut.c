@@ -13,22 +13,19 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 #include <xxhash.h>
 
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/wal/log.h"
-#include "common/wal/segment.h"
-#include "common/wal/wal.h"
 
 #define CUT_TMP_NAME "cut.tmp"
 #define CUT_MAGIC    0x31437a47u /* "GzC1" read little-endian */
 #define CUT_VERSION  1u          /* bump when a field changes meaning */
 #define CUT_SIZE     32u
 
-static enum db_err write_intent(const struct wal_dir *d, const struct cut_intent *intent, struct errmsg *em)
+static enum db_err write_intent(const struct wal_dir *d, uint64_t keep_lsn, uint64_t keep_checksum, struct errmsg *em)
 {
 	uint8_t bytes[CUT_SIZE];
 	enum db_err err;
@@ -36,8 +33,8 @@ static enum db_err write_intent(const struct wal_dir *d, const struct cut_intent
 
 	store_u32le(bytes, CUT_MAGIC);
 	store_u32le(bytes + 4, CUT_VERSION);
-	store_u64le(bytes + 8, intent->keep_lsn);
-	store_u64le(bytes + 16, intent->keep_checksum);
+	store_u64le(bytes + 8, keep_lsn);
+	store_u64le(bytes + 16, keep_checksum);
 	store_u64le(bytes + 24, XXH3_64bits(bytes, 24));
 	err = wal_file_unlink(d, CUT_TMP_NAME, em); /* of a cut that failed early */
 	if (err == DB_OK)
@@ -61,7 +58,7 @@ enum db_err cut_intent_read(const struct wal_dir *d, struct cut_intent *out, str
 	ssize_t n;
 	int fd, saved_errno;
 
-	memset(out, 0, sizeof(*out));
+	*out = (struct cut_intent){.keep_lsn = UINT64_MAX};
 	fd = openat(d->fd, LOG_CUT_NAME, O_RDONLY | O_CLOEXEC);
 	if (fd < 0 && errno == ENOENT)
 		return DB_OK;
@@ -72,12 +69,11 @@ enum db_err cut_intent_read(const struct wal_dir *d, struct cut_intent *out, str
 	close(fd);
 	if (n < 0)
 		return errmsg_errno(em, saved_errno, "cannot read \"" LOG_CUT_NAME "\"");
-	if (n == (ssize_t)CUT_SIZE && load_u32le(bytes) == CUT_MAGIC && load_u32le(bytes + 4) > CUT_VERSION &&
-	    load_u64le(bytes + 24) == XXH3_64bits(bytes, 24))
-		return errmsg_newer(em, "\"" LOG_CUT_NAME "\"", load_u32le(bytes + 4), CUT_VERSION);
-	if (n != (ssize_t)CUT_SIZE || load_u32le(bytes) != CUT_MAGIC || load_u32le(bytes + 4) != CUT_VERSION ||
+	if (n != (ssize_t)CUT_SIZE || load_u32le(bytes) != CUT_MAGIC || load_u32le(bytes + 4) < CUT_VERSION ||
 	    load_u64le(bytes + 24) != XXH3_64bits(bytes, 24))
 		return errmsg_set(em, DB_CORRUPT, "\"" LOG_CUT_NAME "\" is damaged");
+	if (load_u32le(bytes + 4) > CUT_VERSION)
+		return errmsg_newer(em, "\"" LOG_CUT_NAME "\"", load_u32le(bytes + 4), CUT_VERSION);
 	out->present = true;
 	out->keep_lsn = load_u64le(bytes + 8);
 	out->keep_checksum = load_u64le(bytes + 16);
@@ -106,7 +102,6 @@ struct cut {
 static enum db_err cut_plan(struct wal *w, struct cut *c, struct errmsg *em)
 {
 	struct wal_record r;
-	struct segment *s;
 	uint64_t offset;
 	enum db_err err = DB_OK;
 
@@ -122,11 +117,9 @@ static enum db_err cut_plan(struct wal *w, struct cut *c, struct errmsg *em)
 	} else if (c->kept != NULL && c->kept->first_lsn == c->keep_lsn + 1) {
 		c->keep_checksum = c->kept->prev_checksum;
 	} else if (c->kept != NULL) {
-		s = log_find(w, c->keep_lsn);
-		assert(s != NULL);                                 /* (1) LSNs are dense, and keep_lsn >= first */
-		err = segment_locate(s, c->keep_lsn, &offset, em); /* it was walked at open: keep_lsn >= base */
+		err = segment_locate(c->kept, c->keep_lsn, &offset, em); /* it was walked at open: keep_lsn >= base */
 		if (err == DB_OK)
-			err = segment_record(s, c->keep_lsn, offset, &r, em);
+			err = segment_record(c->kept, c->keep_lsn, offset, &r, em);
 		if (err == DB_OK)
 			c->keep_checksum = r.checksum;
 	}
@@ -153,7 +146,8 @@ static void cut_memory(struct wal *w, struct cut *c)
 	c->kept->indexed = c->kept->count;
 	while (w->term_count > 0 && w->terms[w->term_count - 1].lsn > c->keep_lsn)
 		w->term_count--;
-	w->last = (struct wal_pos){.term = log_term_at(w, c->keep_lsn), .lsn = c->keep_lsn};
+	w->last =
+	    (struct wal_pos){.term = w->term_count == 0 ? 0 : w->terms[w->term_count - 1].term, .lsn = c->keep_lsn};
 	w->last_checksum = c->keep_checksum;
 	w->durable_lsn = c->keep_lsn; /* everything was synced just before */
 	pthread_mutex_unlock(&w->lock);
@@ -196,7 +190,6 @@ static void cut_fini(struct wal *w, struct cut *c)
 static enum db_err cut_locked(struct wal *w, uint64_t keep_lsn, struct errmsg *em)
 {
 	struct cut c = {.keep_lsn = keep_lsn};
-	struct cut_intent intent;
 	struct errmsg own = {0};
 	enum db_err err;
 
@@ -205,8 +198,7 @@ static enum db_err cut_locked(struct wal *w, uint64_t keep_lsn, struct errmsg *e
 		err = cut_plan(w, &c, em);
 	if (err != DB_OK || c.kept == NULL) /* or nothing stands behind keep_lsn */
 		return err;
-	intent = (struct cut_intent){.present = true, .keep_lsn = keep_lsn, .keep_checksum = c.keep_checksum};
-	err = write_intent(&w->dir, &intent, em);
+	err = write_intent(&w->dir, keep_lsn, c.keep_checksum, em);
 	if (err != DB_OK) {
 		/* Nothing has changed yet, provided that no intent is left to do it later. */
 		if (cut_intent_remove(&w->dir, &own) != DB_OK)

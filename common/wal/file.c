@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #define BATCH_PIECES 256u /* iovecs of one pwritev(); well below IOV_MAX */
@@ -12,10 +13,11 @@
  * it: a record of some hundred bytes must not pass for one of 256 KiB. */
 #define ZERO_CHUNK ((size_t)8 << 10)
 
-/* Asks the tests' hook; 0 outside of tests. */
+/* Asks the tests' hook; 0 outside of tests. The result is in errno, too. */
 static int fault(const struct wal_dir *d, enum wal_op op, const char *name, size_t *len)
 {
-	return d->faults.before == NULL ? 0 : d->faults.before(d->faults.ctx, op, name, len);
+	errno = d->faults.before == NULL ? 0 : d->faults.before(d->faults.ctx, op, name, len);
+	return errno;
 }
 
 enum db_err wal_dir_open(struct wal_dir *d, const char *path, const struct wal_faults *faults, struct errmsg *em)
@@ -38,28 +40,10 @@ void wal_dir_close(struct wal_dir *d)
 
 enum db_err wal_file_create(const struct wal_dir *d, const char *name, int *fd, struct errmsg *em)
 {
-	int injected = fault(d, WAL_OP_CREATE, name, NULL);
-
-	*fd = -1;
-	if (injected != 0)
-		return errmsg_errno(em, injected, "cannot create \"%s\"", name);
-	*fd = openat(d->fd, name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-	if (*fd < 0)
-		return errmsg_errno(em, errno, "cannot create \"%s\"", name);
-	return DB_OK;
-}
-
-/* Cuts a batch down to its first len bytes. */
-static void shorten(struct iovec *batch, size_t *count, size_t len)
-{
-	size_t i, kept = 0;
-
-	for (i = 0; i < *count && len > 0; i++, kept++) {
-		if (batch[i].iov_len > len)
-			batch[i].iov_len = len;
-		len -= batch[i].iov_len;
-	}
-	*count = kept;
+	*fd = fault(d, WAL_OP_CREATE, name, NULL) != 0
+		  ? -1
+		  : openat(d->fd, name, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	return *fd < 0 ? errmsg_errno(em, errno, "cannot create \"%s\"", name) : DB_OK;
 }
 
 /* Writes one batch, in as many calls as the kernel wants. Consumes batch. */
@@ -75,8 +59,9 @@ static int write_batch(const struct wal_dir *d, int fd, const char *name, uint64
 	allowed = len;
 	injected = fault(d, WAL_OP_WRITE, name, &allowed);
 	if (injected != 0) { /* a torn write: so many bytes, then the error */
-		shorten(batch, &count, allowed < len ? allowed : len);
-		if (count > 0 && pwritev(fd, batch, (int)count, (off_t)*offset) < 0)
+		for (i = 0; i < count && allowed > 0; allowed -= batch[i++].iov_len)
+			batch[i].iov_len = MIN(batch[i].iov_len, allowed);
+		if (i > 0 && pwritev(fd, batch, (int)i, (off_t)*offset) < 0)
 			return errno;
 		return injected;
 	}
@@ -182,22 +167,14 @@ enum db_err wal_file_sync(const struct wal_dir *d, int fd, const char *name, str
 
 enum db_err wal_file_rename(const struct wal_dir *d, const char *from, const char *to, struct errmsg *em)
 {
-	int injected = fault(d, WAL_OP_RENAME, to, NULL);
-
-	if (injected != 0)
-		return errmsg_errno(em, injected, "cannot rename \"%s\" to \"%s\"", from, to);
-	if (renameat(d->fd, from, d->fd, to) != 0)
+	if (fault(d, WAL_OP_RENAME, to, NULL) != 0 || renameat(d->fd, from, d->fd, to) != 0)
 		return errmsg_errno(em, errno, "cannot rename \"%s\" to \"%s\"", from, to);
 	return DB_OK;
 }
 
 enum db_err wal_file_unlink(const struct wal_dir *d, const char *name, struct errmsg *em)
 {
-	int injected = fault(d, WAL_OP_UNLINK, name, NULL);
-
-	if (injected != 0)
-		return errmsg_errno(em, injected, "cannot remove \"%s\"", name);
-	if (unlinkat(d->fd, name, 0) != 0 && errno != ENOENT)
+	if (fault(d, WAL_OP_UNLINK, name, NULL) != 0 || (unlinkat(d->fd, name, 0) != 0 && errno != ENOENT))
 		return errmsg_errno(em, errno, "cannot remove \"%s\"", name);
 	return DB_OK;
 }

@@ -26,7 +26,6 @@
 
 #include "common/base/log.h"
 #include "common/wal/log.h"
-#include "common/wal/segment.h"
 
 /* A walk through a segment that others can see: what it found, published when it is done. */
 struct found {
@@ -201,10 +200,8 @@ enum db_err wal_scrub(struct wal *w, uint64_t *lsn, struct errmsg *em)
 	if (err == DB_OK && is_short)
 		err = index_segment(w, s, true, em);
 	segment_release(s);
-	pthread_mutex_lock(&w->lock);
-	s = log_unpin(s);
-	pthread_mutex_unlock(&w->lock);
-	assert(s == NULL); /* only a cut detaches a pinned segment that has records */
+	assert(!s->detached); /* only a cut detaches a pinned segment that has records */
+	log_unpin(w, s);
 	return err;
 }
 

@@ -43,8 +43,8 @@ struct wal {
 	size_t spare_count;
 	uint64_t file_number; /* the last one given to a spare or temporary file */
 	struct wal_pos last;
-	uint64_t last_checksum;
-	uint64_t durable_lsn;
+	_Atomic uint64_t last_checksum; /* may be read without the lock, like the next */
+	_Atomic uint64_t durable_lsn;
 	struct wal_pos *terms; /* the first LSN known of each term, ascending */
 	size_t term_count;
 	size_t term_cap;
@@ -59,10 +59,9 @@ uint64_t log_first_lsn(const struct wal *w);
 bool log_reserve_segment(struct wal *w); /* room for one more; false: out of memory */
 bool log_reserve_term(struct wal *w);
 void log_note_term(struct wal *w, struct wal_pos pos); /* room was reserved; nothing when the term is known */
-uint64_t log_term_at(const struct wal *w, uint64_t lsn);
 /* Returns the segment when the caller must segment_free() it, after releasing lock; else NULL. */
-struct segment *log_unpin(struct segment *s);
-struct segment *log_detach(struct segment *s); /* likewise; s has left w->segments */
+struct segment *log_detach(struct segment *s);    /* s has left w->segments */
+void log_unpin(struct wal *w, struct segment *s); /* without lock; frees a detached segment with its last pin */
 
 /* index.c. With lock, which is given up for as long as a segment is walked. Finds the record with this LSN; *out is its
  * segment, pinned whatever comes back, or NULL (DB_NOTFOUND, without a message: the log does not hold it). DB_CORRUPT,
@@ -106,7 +105,7 @@ enum db_err log_recover(struct wal *w, struct errmsg *em);
 /* cut.c: the intent to cut, a file that makes a cut happen wholly or not at all. */
 struct cut_intent {
 	bool present;
-	uint64_t keep_lsn;
+	uint64_t keep_lsn; /* UINT64_MAX if none is present */
 	uint64_t keep_checksum;
 };
 enum db_err cut_intent_read(const struct wal_dir *d, struct cut_intent *out, struct errmsg *em);

@@ -9,17 +9,6 @@
 #define PIECE_HEADER 4u
 #define WORD         8u
 
-/* The first and the last byte that differ between two words in memory, neither of them equal to the other. */
-static void differing_bytes(const uint8_t *a, const uint8_t *b, size_t *first, size_t *last)
-{
-	*first = 0;
-	*last = WORD - 1;
-	while (a[*first] == b[*first])
-		++*first;
-	while (a[*last] == b[*last])
-		--*last;
-}
-
 struct delta_writer {
 	const uint8_t *page;
 	uint8_t *out;
@@ -50,13 +39,16 @@ bool page_delta_make(const uint8_t *old, const uint8_t *page, uint8_t *out, size
 	for (at = 0; at < WAL_PAGE_SIZE; at += WORD) {
 		if (memcmp(old + at, page + at, WORD) == 0)
 			continue;
-		differing_bytes(old + at, page + at, &first, &last);
-		if (w.end == 0 || at + first > w.end + PIECE_HEADER) { /* a new piece costs more than a small gap */
+		for (first = at; old[first] == page[first];)
+			first++;
+		for (last = at + WORD - 1; old[last] == page[last];)
+			last--;
+		if (w.end == 0 || first > w.end + PIECE_HEADER) { /* a new piece costs more than a small gap */
 			if (!write_piece(&w))
 				return false;
-			w.start = at + first;
+			w.start = first;
 		}
-		w.end = at + last + 1;
+		w.end = last + 1;
 	}
 	if (!write_piece(&w))
 		return false;

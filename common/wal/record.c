@@ -9,7 +9,6 @@
 
 #include <assert.h>
 #include <inttypes.h>
-#include <stdbool.h>
 #include <string.h>
 
 #include "common/base/buf.h"
@@ -153,11 +152,7 @@ static enum db_err check_page_numbers(const struct wal_record *r, struct errmsg 
 
 static bool is_zero(const uint8_t *bytes, uint64_t len)
 {
-	while (len > 0 && *bytes == 0) {
-		bytes++;
-		len--;
-	}
-	return len == 0;
+	return len == 0 || (bytes[0] == 0 && memcmp(bytes, bytes + 1, len - 1) == 0);
 }
 
 /* The lengths of the deltas, the deltas themselves, and that nothing else is there. */
@@ -214,41 +209,19 @@ enum db_err wal_record_decode(struct wal_record *r, const uint8_t *bytes, size_t
 	return err;
 }
 
-/* struct wal_hash is never defined: it is XXH3_state_t under a name that keeps xxhash.h out of our header. */
-static XXH3_state_t *state_of(struct wal_hash *h)
-{
-	return (XXH3_state_t *)(void *)h;
-}
-
-struct wal_hash *wal_hash_create(void)
-{
-	return (struct wal_hash *)(void *)XXH3_createState();
-}
-
-void wal_hash_free(struct wal_hash *h)
-{
-	XXH3_freeState(state_of(h));
-}
-
 /* The updates below cannot fail: XXH3 reports an error only for a NULL state. */
-void wal_hash_begin(struct wal_hash *h, const struct wal_record *r)
+uint64_t wal_record_checksum(const struct wal_record *r, const struct iovec *payload, int count)
 {
 	uint8_t header[WAL_RECORD_HEADER_SIZE];
+	XXH3_state_t state;
 
 	wal_record_encode_header(r, header);
-	XXH3_64bits_reset(state_of(h));
-	XXH3_64bits_update(state_of(h), header, HASHED_HEADER_SIZE);
-}
-
-void wal_hash_add(struct wal_hash *h, const void *bytes, size_t len)
-{
-	if (len > 0)
-		XXH3_64bits_update(state_of(h), bytes, len);
-}
-
-uint64_t wal_hash_end(struct wal_hash *h)
-{
-	return XXH3_64bits_digest(state_of(h));
+	XXH3_64bits_reset(&state);
+	XXH3_64bits_update(&state, header, HASHED_HEADER_SIZE);
+	for (int i = 0; i < count; i++)
+		if (payload[i].iov_len > 0)
+			XXH3_64bits_update(&state, payload[i].iov_base, payload[i].iov_len);
+	return XXH3_64bits_digest(&state);
 }
 
 uint32_t wal_record_pgno(const struct wal_record *r, uint32_t i)

@@ -37,6 +37,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/uio.h>
 
 #include "common/base/err.h"
 
@@ -98,14 +99,8 @@ enum db_err wal_record_decode(struct wal_record *r, const uint8_t *bytes, size_t
 /* Encodes the header of r (r->checksum included, as is) into 80 bytes. */
 void wal_record_encode_header(const struct wal_record *r, uint8_t header[WAL_RECORD_HEADER_SIZE]);
 
-/* Incremental checksum, for payloads that lie in pieces: begin with the record's header fields (checksum is ignored),
- * add the payload's pieces in order, end. The state is XXH3_state_t, heap allocated by XXH3_createState(). */
-struct wal_hash;
-struct wal_hash *wal_hash_create(void); /* NULL: out of memory */
-void wal_hash_free(struct wal_hash *h); /* NULL is fine */
-void wal_hash_begin(struct wal_hash *h, const struct wal_record *r);
-void wal_hash_add(struct wal_hash *h, const void *bytes, size_t len);
-uint64_t wal_hash_end(struct wal_hash *h);
+/* The checksum of a record with the header fields of r (r->checksum is ignored), whose payload lies in count pieces. */
+uint64_t wal_record_checksum(const struct wal_record *r, const struct iovec *payload, int count);
 
 /* The i-th page number of a decoded record; i < r->page_count. */
 uint32_t wal_record_pgno(const struct wal_record *r, uint32_t i);

@@ -18,15 +18,12 @@
 #include <ctype.h>
 #include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "common/base/log.h"
 #include "common/wal/log.h"
-#include "common/wal/segment.h"
 
 #define LSN_DIGITS    20u
 #define REWRITE_BYTES 16384u
@@ -114,17 +111,10 @@ static enum db_err load_files(struct wal *w, struct errmsg *em)
 {
 	enum db_err err = DB_OK;
 	struct dirent *entry;
-	DIR *dir;
-	int fd = openat(w->dir.fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	DIR *dir = opendir(w->path);
 
-	if (fd < 0)
+	if (dir == NULL)
 		return errmsg_errno(em, errno, "cannot list the log's directory");
-	dir = fdopendir(fd);
-	if (dir == NULL) {
-		err = errmsg_errno(em, errno, "cannot list the log's directory");
-		close(fd);
-		return err;
-	}
 	for (errno = 0; err == DB_OK && (entry = readdir(dir)) != NULL; errno = 0)
 		err = load_file(w, entry->d_name, em);
 	if (err == DB_OK && errno != 0)
@@ -423,12 +413,6 @@ static enum db_err settle(struct wal *w, const struct end *end, struct errmsg *e
 	return err;
 }
 
-/* The last record that an interrupted cut lets stay. */
-static uint64_t limit_of(const struct cut_intent *intent)
-{
-	return intent->present ? intent->keep_lsn : UINT64_MAX;
-}
-
 enum db_err log_recover(struct wal *w, struct errmsg *em)
 {
 	struct cut_intent intent;
@@ -441,9 +425,9 @@ enum db_err log_recover(struct wal *w, struct errmsg *em)
 		err = cut_intent_read(&w->dir, &intent, em);
 	if (err == DB_OK && w->segment_count > 0) {
 		end.anew = false;
-		err = find_old(w, limit_of(&intent), &end, em);
+		err = find_old(w, intent.keep_lsn, &end, em);
 		if (err == DB_OK)
-			err = walk(w, limit_of(&intent), &end, em);
+			err = walk(w, intent.keep_lsn, &end, em);
 		if (err == DB_OK)
 			err = intent.present ? check_cut(w, &intent, &end, em) : judge_and_repair(w, &end, em);
 		if (err == DB_OK)

@@ -96,27 +96,22 @@ enum db_err segment_create(struct segment **out, const struct wal_dir *d, uint64
 	if (s == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for a log segment");
 	err = wal_file_create(d, name, &s->fd, em);
-	if (err != DB_OK)
-		goto free_segment;
 	/* Written, not fallocated: fdatasync into blocks that were written once need not touch the file's metadata. */
-	err = wal_file_zero(d, s->fd, name, 0, size, em);
+	if (err == DB_OK)
+		err = wal_file_zero(d, s->fd, name, 0, size, em);
 	if (err == DB_OK)
 		err = wal_file_sync(d, s->fd, name, em);
 	if (err == DB_OK)
 		err = map_file(s, em);
-	if (err != DB_OK)
-		goto remove_file;
 	snprintf(s->name, sizeof(s->name), "%" PRIu64 ".spare", number);
-	err = wal_file_rename(d, name, s->name, em);
-	if (err != DB_OK)
-		goto remove_file;
-	*out = s;
-	return DB_OK;
-
-remove_file:
-	if (wal_file_unlink(d, name, &ignored) != DB_OK)
+	if (err == DB_OK)
+		err = wal_file_rename(d, name, s->name, em);
+	if (err == DB_OK) {
+		*out = s;
+		return DB_OK;
+	}
+	if (s->fd >= 0 && wal_file_unlink(d, name, &ignored) != DB_OK)
 		log_warn("log: a half-made segment stays until the next start: %s", ignored.text);
-free_segment:
 	segment_free(s);
 	return err;
 }
@@ -197,8 +192,8 @@ void segment_put_header(const struct segment *s, uint8_t h[SEGMENT_HEADER_SIZE])
 	store_u64le(h + HEADER_CHECKSUM_AT, XXH3_64bits(h, HEADER_CHECKSUM_AT));
 }
 
-enum db_err segment_begin(struct segment *s, const struct wal_dir *d, const struct segment_start *start,
-			  struct errmsg *em)
+enum db_err segment_begin(struct segment *s, const struct wal_dir *d, const struct wal_record *first, bool has_deltas,
+			  uint64_t synced_lsn, struct errmsg *em)
 {
 	uint8_t h[SEGMENT_HEADER_SIZE];
 	char name[SEGMENT_NAME_MAX];
@@ -206,15 +201,15 @@ enum db_err segment_begin(struct segment *s, const struct wal_dir *d, const stru
 
 	if (getrandom(&s->salt, sizeof(s->salt), 0) != (ssize_t)sizeof(s->salt))
 		return errmsg_errno(em, errno, "no random bytes for the salt of a log segment");
-	s->version = start->has_deltas ? SEGMENT_VERSION : SEGMENT_VERSION_WHOLE;
-	s->first_lsn = start->first_lsn;
-	s->prev_checksum = start->prev_checksum;
-	s->synced_lsn = start->synced_lsn;
+	s->version = has_deltas ? SEGMENT_VERSION : SEGMENT_VERSION_WHOLE;
+	s->first_lsn = first->lsn;
+	s->prev_checksum = first->prev_checksum;
+	s->synced_lsn = synced_lsn;
 	segment_put_header(s, h);
 	err = wal_file_write(d, s->fd, s->name, 0, h, sizeof(h), em);
 	if (err == DB_OK)
 		err = wal_file_sync(d, s->fd, s->name, em);
-	snprintf(name, sizeof(name), "%020" PRIu64 ".wal", start->first_lsn);
+	snprintf(name, sizeof(name), "%020" PRIu64 ".wal", first->lsn);
 	if (err == DB_OK)
 		err = wal_file_rename(d, s->name, name, em);
 	if (err != DB_OK)

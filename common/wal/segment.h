@@ -83,17 +83,10 @@ void segment_release(const struct segment *s);
  */
 enum db_err segment_read_header(struct segment *s, struct errmsg *em);
 void segment_put_header(const struct segment *s, uint8_t h[SEGMENT_HEADER_SIZE]);
-/* The header of a new segment. */
-struct segment_start {
-	bool has_deltas; /* records with deltas may come */
-	uint64_t first_lsn;
-	uint64_t prev_checksum;
-	uint64_t synced_lsn;
-};
-/* Turns a spare into the segment that begins so: header, sync, rename. Its name is durable only after wal_dir_sync().
- * On error the spare is of no further use. */
-enum db_err segment_begin(struct segment *s, const struct wal_dir *d, const struct segment_start *start,
-			  struct errmsg *em);
+/* Turns a spare into the segment that `first` will begin: header, sync, rename. has_deltas: records with deltas may come.
+ * Its name is durable only after wal_dir_sync(). On error the spare is of no further use. */
+enum db_err segment_begin(struct segment *s, const struct wal_dir *d, const struct wal_record *first, bool has_deltas,
+			  uint64_t synced_lsn, struct errmsg *em);
 
 void segment_reset(struct segment *s); /* holds no record from here on; the file is not touched */
 

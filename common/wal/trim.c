@@ -11,8 +11,6 @@
 
 #include "common/base/log.h"
 #include "common/wal/log.h"
-#include "common/wal/segment.h"
-#include "common/wal/wal.h"
 
 /* Without lock. Keeps a segment file that is not needed as a spare; removes and frees it when there are enough. */
 static void discard_spare(struct wal *w, struct segment *s)
@@ -165,9 +163,8 @@ enum db_err wal_prepare(struct wal *w, struct errmsg *em)
 	if (err != DB_OK || number == 0)
 		return err;
 	err = log_check_space(w, w->segment_size_bytes, em);
-	if (err != DB_OK)
-		return err;
-	err = segment_create(&s, &w->dir, number, w->segment_size_bytes, em);
+	if (err == DB_OK)
+		err = segment_create(&s, &w->dir, number, w->segment_size_bytes, em);
 	if (err == DB_OK)
 		discard_spare(w, s);
 	return err;

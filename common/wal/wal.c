@@ -53,20 +53,16 @@ void log_note_term(struct wal *w, struct wal_pos pos)
 	w->terms[w->term_count++] = pos;
 }
 
-uint64_t log_term_at(const struct wal *w, uint64_t lsn)
+void log_unpin(struct wal *w, struct segment *s)
 {
-	size_t i = w->term_count;
+	bool is_gone;
 
-	while (i > 0 && w->terms[i - 1].lsn > lsn)
-		i--;
-	return i == 0 ? 0 : w->terms[i - 1].term;
-}
-
-struct segment *log_unpin(struct segment *s)
-{
+	pthread_mutex_lock(&w->lock);
 	assert(s->pins > 0);
-	s->pins--;
-	return s->detached && s->pins == 0 ? s : NULL;
+	is_gone = --s->pins == 0 && s->detached;
+	pthread_mutex_unlock(&w->lock);
+	if (is_gone)
+		segment_free(s);
 }
 
 struct segment *log_detach(struct segment *s)
@@ -158,22 +154,12 @@ struct wal_pos wal_last(struct wal *w)
 
 uint64_t wal_last_checksum(struct wal *w)
 {
-	uint64_t checksum;
-
-	pthread_mutex_lock(&w->lock);
-	checksum = w->last_checksum;
-	pthread_mutex_unlock(&w->lock);
-	return checksum;
+	return w->last_checksum;
 }
 
 uint64_t wal_durable_lsn(struct wal *w)
 {
-	uint64_t lsn;
-
-	pthread_mutex_lock(&w->lock);
-	lsn = w->durable_lsn;
-	pthread_mutex_unlock(&w->lock);
-	return lsn;
+	return w->durable_lsn;
 }
 
 uint64_t wal_first_lsn(struct wal *w)
@@ -218,7 +204,6 @@ static enum db_err decode_pieces(struct wal_record *r, const struct iovec *piece
 	uint8_t header[WAL_RECORD_HEADER_SIZE];
 	uint64_t total = 0;
 	size_t have = 0, n, i;
-	enum db_err err;
 
 	for (i = 0; i < count; i++) {
 		n = sizeof(header) - have < pieces[i].iov_len ? sizeof(header) - have : pieces[i].iov_len;
@@ -229,8 +214,7 @@ static enum db_err decode_pieces(struct wal_record *r, const struct iovec *piece
 	}
 	if (have < sizeof(header))
 		return errmsg_set(em, DB_INVALID, "a record of %zu bytes cannot be appended", have);
-	err = wal_record_decode_header(r, header, em);
-	if (err != DB_OK) {
+	if (wal_record_decode_header(r, header, em) != DB_OK) {
 		errmsg_context(em, "a bad record cannot be appended");
 		if (em != NULL)
 			em->err = DB_INVALID; /* DB_CORRUPT would say that the log is damaged */
@@ -262,7 +246,8 @@ static enum db_err check_continues(const struct wal *w, const struct wal_record 
 static enum db_err begin_segment(struct wal *w, const struct wal_record *r, struct errmsg *em)
 {
 	uint64_t number, size = segment_size_for(WAL_RECORD_HEADER_SIZE + r->payload_len);
-	struct segment_start start = {.has_deltas = r->has_deltas};
+	bool has_deltas = r->has_deltas;
+	uint64_t synced_lsn;
 	struct segment *s = NULL, *old = NULL;
 	enum db_err err = DB_OK;
 
@@ -272,25 +257,21 @@ static enum db_err begin_segment(struct wal *w, const struct wal_record *r, stru
 	else if (w->spare_count > 0 && size <= w->segment_size_bytes)
 		s = w->spares[--w->spare_count];
 	number = ++w->file_number;
-	start.first_lsn = w->last.lsn + 1;
-	start.prev_checksum = w->last_checksum;
-	start.synced_lsn = w->durable_lsn;
+	synced_lsn = w->durable_lsn;
 	/* Once there were records with deltas there will be more: another segment for each change of mind would be
 	 * waste. */
 	if (w->segment_count > 0 && w->segments[w->segment_count - 1]->version != SEGMENT_VERSION_WHOLE)
-		start.has_deltas = true;
+		has_deltas = true;
 	pthread_mutex_unlock(&w->lock);
-	if (err != DB_OK)
-		return err;
 	if (size < w->segment_size_bytes)
 		size = w->segment_size_bytes;
-	if (s == NULL && r->payload_len > 0)
+	if (s == NULL && err == DB_OK && r->payload_len > 0)
 		err = log_check_space(w, size, em);
 	if (s == NULL && err == DB_OK)
 		err = segment_create(&s, &w->dir, number, (size_t)size, em);
 	if (err != DB_OK)
 		return err;
-	err = segment_begin(s, &w->dir, &start, em);
+	err = segment_begin(s, &w->dir, r, has_deltas, synced_lsn, em);
 	if (err != DB_OK) {
 		if (wal_file_unlink(&w->dir, s->name, NULL) != DB_OK)
 			log_warn("log: unused file \"%s\" stays until the next start", s->name);
@@ -340,9 +321,7 @@ static enum db_err prepare_append(struct wal *w, const struct wal_record *r, str
 	err = w->failed ? log_failed_error(em) : check_continues(w, r, em);
 	s = w->segment_count == 0 ? NULL : w->segments[w->segment_count - 1];
 	pthread_mutex_unlock(&w->lock);
-	if (err != DB_OK)
-		return err;
-	if (s == NULL || !takes(s, r))
+	if (err == DB_OK && (s == NULL || !takes(s, r)))
 		err = begin_segment(w, r, em);
 	if (err != DB_OK)
 		return err;
@@ -391,7 +370,7 @@ enum db_err wal_append(struct wal *w, const struct iovec *pieces, int piece_coun
 static enum db_err sync_segments(struct wal *w, uint64_t target, struct errmsg *em)
 {
 	uint64_t done = w->durable_lsn;
-	struct segment *s, *gone;
+	struct segment *s;
 	enum db_err err = DB_OK;
 
 	while (done < target && err == DB_OK) {
@@ -405,9 +384,8 @@ static enum db_err sync_segments(struct wal *w, uint64_t target, struct errmsg *
 		pthread_mutex_unlock(&w->lock);
 		err = wal_file_sync(&w->dir, s->fd, s->name, em);
 		pthread_mutex_lock(&w->lock);
-		gone = log_unpin(s);
-		assert(gone == NULL); /* a pinned segment is not trimmed, and a cut waits for sync_lock */
-		(void)gone;
+		s->pins--;
+		assert(!s->detached); /* a pinned segment is not trimmed, and a cut waits for sync_lock */
 	}
 	return err;
 }
@@ -459,7 +437,7 @@ enum db_err wal_sync(struct wal *w, uint64_t *durable_lsn, struct errmsg *em)
 
 static enum db_err read_record(struct wal *w, uint64_t lsn, bool verify, struct wal_record *out, struct errmsg *em)
 {
-	struct segment *s, *gone = NULL;
+	struct segment *s;
 	uint64_t offset;
 	enum db_err err;
 
@@ -473,10 +451,7 @@ static enum db_err read_record(struct wal *w, uint64_t lsn, bool verify, struct 
 		return err;
 	if (err == DB_OK)
 		err = log_record(w, s, lsn, offset, verify, out, em);
-	pthread_mutex_lock(&w->lock);
-	gone = log_unpin(s);
-	pthread_mutex_unlock(&w->lock);
-	segment_free(gone);
+	log_unpin(w, s);
 	return err;
 }
 
@@ -488,6 +463,18 @@ enum db_err wal_read(struct wal *w, uint64_t lsn, struct wal_record *out, struct
 enum db_err wal_peek(struct wal *w, uint64_t lsn, struct wal_record *out, struct errmsg *em)
 {
 	return read_record(w, lsn, false, out, em);
+}
+
+enum db_err wal_describe(struct wal *w, uint64_t lsn, uint64_t *term, uint64_t *checksum, struct errmsg *em)
+{
+	struct wal_record r;
+	enum db_err err = wal_read(w, lsn, &r, em) == DB_OK ? DB_OK : wal_read(w, lsn + 1, &r, em);
+
+	if (err == DB_OK) {
+		*term = r.term;
+		*checksum = r.lsn == lsn ? r.checksum : r.prev_checksum;
+	}
+	return err;
 }
 
 bool wal_take_damage(struct wal *w)
@@ -507,37 +494,22 @@ enum db_err wal_patch_page(struct wal *w, uint64_t lsn, const uint8_t *place, co
 	return wal_file_write(&w->dir, s->fd, s->name, (uint64_t)(place - s->map), page, WAL_PAGE_SIZE, em);
 }
 
-/* Pins the first segment from *lsn on when it ends below below_lsn, and moves *lsn behind it; NULL: none is left. */
-static struct segment *pin_next_below(struct wal *w, uint64_t *lsn, uint64_t below_lsn)
-{
-	struct segment *s;
-
-	pthread_mutex_lock(&w->lock);
-	if (*lsn < log_first_lsn(w))
-		*lsn = log_first_lsn(w);
-	s = log_find(w, *lsn);
-	if (s != NULL && segment_last_lsn(s) < below_lsn) {
-		s->pins++;
-		*lsn = segment_last_lsn(s) + 1;
-	} else {
-		s = NULL;
-	}
-	pthread_mutex_unlock(&w->lock);
-	return s;
-}
-
 void wal_release(struct wal *w, uint64_t below_lsn)
 {
-	struct segment *s, *gone;
-	uint64_t lsn = 0;
+	for (uint64_t lsn = 0;;) {
+		struct segment *s;
 
-	while ((s = pin_next_below(w, &lsn, below_lsn)) != NULL) {
-		segment_release(s);
 		pthread_mutex_lock(&w->lock);
-		gone = log_unpin(s);
+		s = log_find(w, lsn > log_first_lsn(w) ? lsn : log_first_lsn(w));
+		if (s == NULL || segment_last_lsn(s) >= below_lsn)
+			break;
+		s->pins++;
+		lsn = segment_last_lsn(s) + 1;
 		pthread_mutex_unlock(&w->lock);
-		segment_free(gone);
+		segment_release(s);
+		log_unpin(w, s);
 	}
+	pthread_mutex_unlock(&w->lock);
 }
 
 const uint8_t *wal_record_bytes(const struct wal_record *r, size_t *len)

@@ -113,6 +113,10 @@ enum db_err wal_read(struct wal *w, uint64_t lsn, struct wal_record *out, struct
 /* The same without computing the record's checksum: for a record that was verified a moment ago. */
 enum db_err wal_peek(struct wal *w, uint64_t lsn, struct wal_record *out, struct errmsg *em);
 
+/* Term and checksum of a record. If it cannot be read, as the one before the oldest, its successor tells the checksum,
+ * and *term is the successor's. Errors as wal_read(). */
+enum db_err wal_describe(struct wal *w, uint64_t lsn, uint64_t *term, uint64_t *checksum, struct errmsg *em);
+
 /* Whether a reader has met a damaged record since the last call. */
 bool wal_take_damage(struct wal *w);
 /* Reads the durable records of the first segment from *lsn on from the disk, repairs them, and moves *lsn behind that

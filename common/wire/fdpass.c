@@ -15,14 +15,20 @@
 #define FDPASS_BYTE             'F'
 #define FDPASS_CONNECT_PAUSE_MS 5 /* a full backlog cannot be waited for with poll(2) */
 
-static enum db_err address_of(const char *path, struct sockaddr_un *addr, struct errmsg *em)
+union fd_control {
+	char bytes[CMSG_SPACE(sizeof(int))]; /* room for one: the kernel closes what does not fit */
+	struct cmsghdr align;
+};
+
+/* Opens a non-blocking socket, and fills in the address of path. */
+static enum db_err open_socket(int *sock, struct sockaddr_un *addr, const char *path, struct errmsg *em)
 {
-	memset(addr, 0, sizeof(*addr));
-	addr->sun_family = AF_UNIX;
+	*addr = (struct sockaddr_un){.sun_family = AF_UNIX};
 	if (path[0] == '\0' || strlen(path) >= sizeof(addr->sun_path))
 		return errmsg_set(em, DB_INVALID, "\"%s\" is no possible name of a Unix socket", path);
 	memcpy(addr->sun_path, path, strlen(path) + 1);
-	return DB_OK;
+	*sock = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+	return *sock < 0 ? errmsg_errno(em, errno, "cannot create a Unix socket") : DB_OK;
 }
 
 static enum db_err check_peer(int sock, struct ucred *peer, struct errmsg *em)
@@ -40,29 +46,17 @@ static enum db_err check_peer(int sock, struct ucred *peer, struct errmsg *em)
 enum db_err fdpass_listen(const char *path, int *listen_fd, struct errmsg *em)
 {
 	struct sockaddr_un addr;
-	enum db_err err;
-	int sock;
+	int sock = -1;
+	enum db_err err = open_socket(&sock, &addr, path, em);
 
-	*listen_fd = -1;
-	err = address_of(path, &addr, em);
-	if (err != DB_OK)
-		return err;
-	sock = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	if (sock < 0)
-		return errmsg_errno(em, errno, "cannot create a Unix socket");
-	if (unlink(path) != 0 && errno != ENOENT) {
+	if (err == DB_OK && unlink(path) != 0 && errno != ENOENT)
 		err = errmsg_errno(em, errno, "cannot replace \"%s\"", path);
-		goto close_socket;
-	}
-	if (bind(sock, (struct sockaddr *)&addr, sizeof(addr)) != 0 || chmod(path, 0600) != 0 ||
-	    listen(sock, FDPASS_BACKLOG) != 0) {
+	if (err == DB_OK && (bind(sock, (struct sockaddr *)&addr, sizeof(addr)) != 0 || chmod(path, 0600) != 0 ||
+			     listen(sock, FDPASS_BACKLOG) != 0))
 		err = errmsg_errno(em, errno, "cannot listen at \"%s\"", path);
-		goto close_socket;
-	}
-	*listen_fd = sock;
-	return DB_OK;
-close_socket:
-	close(sock);
+	if (err != DB_OK && sock >= 0)
+		close(sock);
+	*listen_fd = err == DB_OK ? sock : -1;
 	return err;
 }
 
@@ -70,16 +64,11 @@ static enum db_err send_fd(int sock, int fd, struct errmsg *em)
 {
 	char byte = FDPASS_BYTE;
 	struct iovec iov = {.iov_base = &byte, .iov_len = 1};
-	union {
-		char bytes[CMSG_SPACE(sizeof(int))];
-		struct cmsghdr align;
-	} control;
-	struct msghdr msg = {.msg_iov = &iov, .msg_iovlen = 1};
+	union fd_control control = {{0}};
+	struct msghdr msg = {
+	    .msg_iov = &iov, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = sizeof(control)};
 	struct cmsghdr *cmsg;
 
-	memset(&control, 0, sizeof(control));
-	msg.msg_control = control.bytes;
-	msg.msg_controllen = sizeof(control.bytes);
 	cmsg = CMSG_FIRSTHDR(&msg);
 	cmsg->cmsg_level = SOL_SOCKET;
 	cmsg->cmsg_type = SCM_RIGHTS;
@@ -109,20 +98,14 @@ enum db_err fdpass_accept_and_send(int listen_fd, int fd, struct errmsg *em)
 }
 
 /* Connects before deadline_ms; the socket is non-blocking. */
-static enum db_err connect_to(const char *path, uint64_t deadline_ms, int *out, struct errmsg *em)
+static enum db_err connect_to(const char *path, uint64_t deadline_ms, int *sock, struct ucred *peer, struct errmsg *em)
 {
 	struct sockaddr_un addr;
-	struct ucred peer;
-	enum db_err err;
-	int sock;
+	enum db_err err = open_socket(sock, &addr, path, em);
 
-	err = address_of(path, &addr, em);
 	if (err != DB_OK)
 		return err;
-	sock = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-	if (sock < 0)
-		return errmsg_errno(em, errno, "cannot create a Unix socket");
-	while (connect(sock, (struct sockaddr *)&addr, sizeof(addr)) != 0) {
+	while (err == DB_OK && connect(*sock, (struct sockaddr *)&addr, sizeof(addr)) != 0) {
 		if (errno == ECONNREFUSED)
 			err = errmsg_set(em, DB_UNAVAILABLE, "nobody listens at \"%s\"", path);
 		else if (errno != EAGAIN && errno != EINTR)
@@ -131,16 +114,11 @@ static enum db_err connect_to(const char *path, uint64_t deadline_ms, int *out, 
 			err = errmsg_set(em, DB_TIMEOUT, "\"%s\": too many wait there", path);
 		else
 			poll(NULL, 0, FDPASS_CONNECT_PAUSE_MS);
-		if (err != DB_OK)
-			goto close_socket;
 	}
-	err = check_peer(sock, &peer, em);
+	if (err == DB_OK)
+		err = check_peer(*sock, peer, em);
 	if (err != DB_OK)
-		goto close_socket;
-	*out = sock;
-	return DB_OK;
-close_socket:
-	close(sock);
+		close(*sock);
 	return err;
 }
 
@@ -166,17 +144,12 @@ static enum db_err receive_fd(int sock, int *fd, struct errmsg *em)
 {
 	char byte = 0;
 	struct iovec iov = {.iov_base = &byte, .iov_len = 1};
-	union {
-		char bytes[CMSG_SPACE(sizeof(int))]; /* room for one: the kernel closes what does not fit */
-		struct cmsghdr align;
-	} control;
-	struct msghdr msg = {.msg_iov = &iov, .msg_iovlen = 1};
+	union fd_control control = {{0}};
+	struct msghdr msg = {
+	    .msg_iov = &iov, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = sizeof(control)};
 	struct cmsghdr *cmsg;
 	ssize_t n;
 
-	memset(&control, 0, sizeof(control));
-	msg.msg_control = control.bytes;
-	msg.msg_controllen = sizeof(control.bytes);
 	n = recvmsg(sock, &msg, MSG_CMSG_CLOEXEC);
 	if (n < 0)
 		return errmsg_errno(em, errno, "cannot receive the descriptor");
@@ -200,7 +173,7 @@ enum db_err fdpass_fetch(const char *path, int *fd, uint64_t timeout_ms, struct 
 	int sock = -1;
 
 	*fd = -1;
-	err = connect_to(path, deadline_ms, &sock, em);
+	err = connect_to(path, deadline_ms, &sock, &(struct ucred){0}, em);
 	if (err != DB_OK)
 		return err;
 	err = await_answer(sock, deadline_ms, em);
@@ -212,16 +185,13 @@ enum db_err fdpass_fetch(const char *path, int *fd, uint64_t timeout_ms, struct 
 
 enum db_err fdpass_owner(const char *path, pid_t *pid, struct errmsg *em)
 {
-	struct ucred peer;
-	enum db_err err;
+	struct ucred peer = {0};
 	int sock = -1;
+	enum db_err err = connect_to(path, 0, &sock, &peer, em);
 
-	err = connect_to(path, 0, &sock, em);
-	if (err != DB_OK)
-		return err;
-	err = check_peer(sock, &peer, em);
-	if (err == DB_OK)
+	if (err == DB_OK) {
 		*pid = peer.pid;
-	close(sock);
+		close(sock);
+	}
 	return err;
 }

@@ -9,12 +9,12 @@
 #include <nng/protocol/pipeline0/push.h>
 #include <pthread.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 
 #include "common/base/end_watch.h"
-#include "common/wire/exit_code.h"
 #include "common/base/log.h"
 #include "common/base/wake.h"
+#include "common/file/stamp.h"
+#include "common/wire/exit_code.h"
 #include "common/wire/link_priv.h"
 
 #define QUEUE_MESSAGES 8
@@ -28,18 +28,10 @@ struct libnng_push {
 	int wake_fd; /* borrowed */
 	/* Guards the rest, and is held while sending: NNG frees the pipe as soon as it has reported its removal. */
 	pthread_mutex_t lock;
-	struct stat file; /* when the connection was made; constant afterwards */
+	struct file_stamp file; /* when the connection was made; constant afterwards */
 	int pipe_id;      /* of the one connection; 0: none yet */
-	enum libnng_push_state state;
+	_Atomic enum libnng_push_state state; /* may be read without the lock */
 };
-
-/* Zero: there is none. */
-static struct stat stat_file(const struct libnng_push *p)
-{
-	struct stat file;
-
-	return stat(link_url_path(p->url), &file) == 0 ? file : (struct stat){0};
-}
 
 static void on_pipe_event(nng_pipe pipe, nng_pipe_ev event, void *arg)
 {
@@ -49,7 +41,7 @@ static void on_pipe_event(nng_pipe pipe, nng_pipe_ev event, void *arg)
 	pthread_mutex_lock(&p->lock);
 	if (p->pipe_id == 0) {
 		p->pipe_id = nng_pipe_id(pipe);
-		p->file = stat_file(p);
+		file_stamp_update(&p->file, link_url_path(p->url));
 	}
 	ours = p->pipe_id == nng_pipe_id(pipe);
 	if (ours && event != NNG_PIPE_EV_ADD_PRE && p->state != LIBNNG_ENDED) {
@@ -73,9 +65,7 @@ static int set_up(struct libnng_push *p, bool synchronous)
 	if (rv == 0)
 		rv = nng_socket_get_int(p->sock, NNG_OPT_SENDFD, &p->room_fd);
 	if (rv == 0)
-		rv = nng_socket_set_ms(p->sock, NNG_OPT_RECONNMINT, LINK_RECONNECT_MIN_MS);
-	if (rv == 0)
-		rv = nng_socket_set_ms(p->sock, NNG_OPT_RECONNMAXT, REDIAL_MAX_MS);
+		rv = link_set_redial(p->sock, LINK_RECONNECT_MIN_MS, REDIAL_MAX_MS);
 	for (event = NNG_PIPE_EV_NUM - 1; event >= 0 && rv == 0; event--)
 		rv = nng_pipe_notify(p->sock, (nng_pipe_ev)event, on_pipe_event, p);
 	return rv;
@@ -111,20 +101,14 @@ enum db_err libnng_push_create(struct libnng_push **out, const char *url, bool s
 
 enum libnng_push_state libnng_push_state(struct libnng_push *p)
 {
-	enum libnng_push_state state;
-
-	pthread_mutex_lock(&p->lock);
-	state = p->state;
-	pthread_mutex_unlock(&p->lock);
-	return state;
+	return p->state;
 }
 
 bool libnng_push_is_outdated(const struct libnng_push *p)
 {
-	struct stat now = stat_file(p);
+	struct file_stamp stamp = p->file;
 
-	return now.st_ino != p->file.st_ino || now.st_mtim.tv_sec != p->file.st_mtim.tv_sec ||
-	       now.st_mtim.tv_nsec != p->file.st_mtim.tv_nsec;
+	return file_stamp_update(&stamp, link_url_path(p->url));
 }
 
 enum db_err libnng_push_send(struct libnng_push *p, nng_msg *msg)
@@ -145,15 +129,16 @@ int libnng_push_room_fd(const struct libnng_push *p)
 
 void libnng_push_free(struct libnng_push *p)
 {
-	struct end_watch *watch;
+	struct end_watch watch = {
+	    .step = "closing a socket of libnng", .limit_ms = CLOSE_LIMIT_MS, .exit_code = EXIT_CODE_FAILED};
 	struct errmsg em = {0};
 
 	if (p == NULL)
 		return;
-	if (end_watch_create(&watch, "closing a socket of libnng", CLOSE_LIMIT_MS, EXIT_CODE_FAILED, &em) != DB_OK)
+	if (end_watch_start(&watch, &em) != DB_OK)
 		log_warn("link: %s", em.text);
 	nng_close(p->sock); /* (6); no pipe event comes after it */
-	end_watch_free(watch);
+	thread_stop(&watch.thread);
 	pthread_mutex_destroy(&p->lock);
 	free(p);
 }

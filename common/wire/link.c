@@ -84,13 +84,11 @@ static bool host_is_valid(const char *host, size_t len)
 enum db_err link_tcp_url(char out[LINK_URL_MAX], const char *address, struct errmsg *em)
 {
 	const char *colon = strrchr(address, ':');
-	int n;
 
 	if (colon == NULL || !host_is_valid(address, (size_t)(colon - address)) || strlen(colon + 1) > 5 ||
 	    !integer_parse(colon + 1, 0, UINT16_MAX, NULL))
 		return errmsg_set(em, DB_INVALID, "\"%s\" is not an address: host:port expected", address);
-	n = snprintf(out, LINK_URL_MAX, "tcp://%s", address);
-	if (n < 0 || n >= LINK_URL_MAX)
+	if (snprintf(out, LINK_URL_MAX, "tcp://%s", address) >= LINK_URL_MAX)
 		return errmsg_set(em, DB_INVALID, "\"%s\" is too long for an address", address);
 	return DB_OK;
 }
@@ -180,15 +178,11 @@ int link_msg_send(nng_socket sock, nng_msg *msg, int flags)
 
 /* ---- sockets */
 
-enum db_err link_socket_options(nng_socket sock, const char *url, struct errmsg *em)
+int link_set_redial(nng_socket sock, nng_duration min_ms, nng_duration max_ms)
 {
-	int rv = nng_socket_set_size(sock, NNG_OPT_RECVMAXSZ, LINK_MESSAGE_MAX);
+	int rv = nng_socket_set_ms(sock, NNG_OPT_RECONNMINT, min_ms);
 
-	if (rv == 0)
-		rv = nng_socket_set_ms(sock, NNG_OPT_RECONNMINT, LINK_RECONNECT_MIN_MS);
-	if (rv == 0)
-		rv = nng_socket_set_ms(sock, NNG_OPT_RECONNMAXT, LINK_RECONNECT_MAX_MS);
-	return rv == 0 ? DB_OK : link_error(em, rv, "cannot set up a socket for", url);
+	return rv == 0 ? nng_socket_set_ms(sock, NNG_OPT_RECONNMAXT, max_ms) : rv;
 }
 
 enum db_err link_dial(nng_dialer *dialer, nng_socket sock, const char *url, bool wait, struct errmsg *em)

@@ -34,8 +34,8 @@ int link_msg_send(nng_socket sock, nng_msg *msg, int flags); /* nng_sendmsg() */
 /* NNG 1.5 leaks a message that it hands to a pipe which is just being closed. This hides msg from LeakSanitizer. */
 void link_msg_may_leak(const nng_msg *msg);
 
-/* Options that every socket of ours has: message limit, reconnect times. */
-enum db_err link_socket_options(nng_socket sock, const char *url, struct errmsg *em);
+/* Sets the shortest and the longest pause between attempts to connect. Returns an error of NNG. */
+int link_set_redial(nng_socket sock, nng_duration min_ms, nng_duration max_ms);
 
 /* Connects sock to url; wait: DB_UNAVAILABLE when the first attempt fails, else it goes on in the background. */
 enum db_err link_dial(nng_dialer *dialer, nng_socket sock, const char *url, bool wait, struct errmsg *em);

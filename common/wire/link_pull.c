@@ -15,8 +15,6 @@
 #include "common/wire/link.h"
 
 #include <errno.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <nng/protocol/pipeline0/pull.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -61,7 +59,6 @@ struct link_pull {
 	void *arg;
 	int epoll_fd, wake_fd;
 	struct thread thread;
-	atomic_bool closing;
 	_Atomic uint64_t active_ms; /* when bytes last came; UINT64_MAX: they are being handled */
 	uint64_t rest_ms;         /* the thread's: until then the doors are not looked at; 0: they are */
 	bool logged;              /* the thread's: that nobody can be let in */
@@ -79,9 +76,6 @@ struct link_pull {
 	pthread_mutex_t delivering;     /* held during on_message, for one message at a time from both kinds */
 	_Atomic enum link_kind kind;
 };
-
-static enum db_err pull_create(struct link_pull **out, const char *url, link_message_fn on_message, void *arg,
-			       struct errmsg *em);
 
 static bool watch(struct link_pull *p, int op, int fd, uint32_t seat, uint32_t events)
 {
@@ -141,7 +135,8 @@ static bool take_messages(struct link_pull *p, struct pull_peer *peer)
 	const uint8_t *body;
 	size_t len;
 
-	while (!atomic_load(&p->closing) && (next = pipeline_in_next(&peer->in, &body, &len)) == PIPELINE_MESSAGE) {
+	while (!atomic_load(&p->thread.stopping) &&
+	       (next = pipeline_in_next(&peer->in, &body, &len)) == PIPELINE_MESSAGE) {
 		if (!peer->urgent)
 			peer->urgent = is_urgent != NULL && is_urgent(body, len);
 		if ((peer->urgent && !is_urgent(body, len)) || !deliver(p, LINK_OWN, peer->urgent, body, len))
@@ -157,7 +152,7 @@ static void move_to_lane(struct link_pull *p, struct pull_peer *peer)
 {
 	struct errmsg em = {0};
 
-	if (p->lane == NULL && pull_create(&p->lane, NULL, p->on_message, p->arg, &em) != DB_OK) {
+	if (p->lane == NULL && link_pull_create(&p->lane, NULL, p->on_message, p->arg, &em) != DB_OK) {
 		log_warn("link: %s", em.text);
 		return;
 	}
@@ -174,14 +169,10 @@ static void move_to_lane(struct link_pull *p, struct pull_peer *peer)
 /* Reads once, so that everybody gets a turn. */
 static void hear(struct link_pull *p, struct pull_peer *peer)
 {
-	ssize_t got = -1;
 	size_t size;
 	uint8_t *to = pipeline_in_room(&peer->in, &size);
+	ssize_t got = to == NULL ? 0 : recv(peer->fd, to, size, 0);
 
-	if (to != NULL)
-		got = recv(peer->fd, to, size, 0);
-	else
-		errno = ENOMEM;
 	if (got > 0) {
 		pipeline_in_came(&peer->in, (size_t)got);
 		atomic_store_explicit(&p->active_ms, UINT64_MAX, memory_order_relaxed);
@@ -298,11 +289,11 @@ static void listen_to_all(void *arg)
 	struct link_pull *p = arg;
 	int i, n;
 
-	while (!atomic_load(&p->closing)) {
+	while (!atomic_load(&p->thread.stopping)) {
 		n = epoll_wait(p->epoll_fd, events, EVENTS_MAX, p->rest_ms == 0 ? -1 : REST_MS);
 		if (p->rest_ms != 0 && clock_mono_ms() >= p->rest_ms)
 			set_doors(p, true);
-		for (i = 0; i < n && !atomic_load(&p->closing); i++)
+		for (i = 0; i < n && !atomic_load(&p->thread.stopping); i++)
 			on_event(p, events[i].data.u32);
 	}
 }
@@ -332,8 +323,7 @@ static enum db_err door_open(struct pull_door *door, const char *url, struct err
 static void door_close(struct pull_door *door)
 {
 	if (door->ipc)
-		unlink(door->url +
-		       strlen("ipc://")); /* first, so that nobody finds a file that nobody listens behind */
+		unlink(link_url_path(door->url)); /* first, so that nobody finds a file that nobody listens behind */
 	close(door->fd);
 }
 
@@ -372,29 +362,17 @@ enum db_err link_pull_also(struct link_pull *p, const char *url, struct errmsg *
 	return err;
 }
 
-/* All but the thread and the doors. */
-static enum db_err pull_open(struct link_pull *p, struct errmsg *em)
+void link_pull_free(struct link_pull *p)
 {
 	size_t i;
 
-	for (i = 0; i < LINK_PIPES_MAX; i++)
-		p->peers[i].fd = -1;
-	pthread_mutex_init(&p->mutex, NULL);
-	pthread_mutex_init(&p->delivering, NULL);
-	p->wake_fd = -1;
-	p->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
-	if (p->epoll_fd >= 0)
-		p->wake_fd = wake_create();
-	if (p->wake_fd < 0 || !watch(p, EPOLL_CTL_ADD, p->wake_fd, WAKE_SEAT, EPOLLIN))
-		return errmsg_errno(em, errno, "cannot set up a link");
-	return DB_OK;
-}
-
-/* Once the thread has ended, or never was. */
-static void pull_close(struct link_pull *p)
-{
-	size_t i;
-
+	if (p == NULL)
+		return;
+	thread_request_stop(&p->thread);
+	if (p->thread.started)
+		wake_up(p->wake_fd);
+	thread_join(&p->thread);
+	link_pull_free(p->lane);
 	nng_aio_stop(p->nng_message);
 	nng_aio_free(p->nng_message);
 	libnng_listener_free(p->nng);
@@ -415,38 +393,35 @@ static void pull_close(struct link_pull *p)
 }
 
 /* url NULL: a lane. */
-static enum db_err pull_create(struct link_pull **out, const char *url, link_message_fn on_message, void *arg,
-			       struct errmsg *em)
+enum db_err link_pull_create(struct link_pull **out, const char *url, link_message_fn on_message, void *arg,
+			     struct errmsg *em)
 {
 	struct link_pull *p = calloc(1, sizeof(*p));
-	enum db_err err;
+	enum db_err err = DB_OK;
 
-	*out = NULL;
+	*out = p;
 	if (p == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	p->on_message = on_message;
 	p->arg = arg;
-	atomic_init(&p->closing, false);
 	atomic_init(&p->active_ms, clock_mono_ms());
-	err = pull_open(p, em);
-	if (err == DB_OK && url != NULL)
+	for (size_t i = 0; i < LINK_PIPES_MAX; i++)
+		p->peers[i].fd = -1;
+	pthread_mutex_init(&p->mutex, NULL);
+	pthread_mutex_init(&p->delivering, NULL);
+	p->epoll_fd = epoll_create1(EPOLL_CLOEXEC);
+	p->wake_fd = p->epoll_fd >= 0 ? wake_create() : -1;
+	if (p->wake_fd < 0 || !watch(p, EPOLL_CTL_ADD, p->wake_fd, WAKE_SEAT, EPOLLIN))
+		err = errmsg_errno(em, errno, "cannot set up a link");
+	else if (url != NULL)
 		err = link_pull_also(p, url, em);
-	if (err != DB_OK)
-		goto fail;
-	*out = p;
-	err = thread_start(&p->thread, "link-pull", 0, listen_to_all, p, em);
 	if (err == DB_OK)
-		return DB_OK;
-	*out = NULL;
-fail:
-	pull_close(p);
+		err = thread_start(&p->thread, "link-pull", 0, listen_to_all, p, em);
+	if (err != DB_OK) {
+		link_pull_free(p);
+		*out = NULL;
+	}
 	return err;
-}
-
-enum db_err link_pull_create(struct link_pull **out, const char *url, link_message_fn on_message, void *arg,
-			     struct errmsg *em)
-{
-	return pull_create(out, url, on_message, arg, em);
 }
 
 void link_pull_add_lane(struct link_pull *p, link_urgent_fn is_urgent)
@@ -476,15 +451,4 @@ uint16_t link_pull_port(const struct link_pull *p)
 		if (!p->doors[i].ipc)
 			return endpoint_port(p->doors[i].fd);
 	return 0;
-}
-
-void link_pull_free(struct link_pull *p)
-{
-	if (p == NULL)
-		return;
-	atomic_store(&p->closing, true);
-	wake_up(p->wake_fd);
-	thread_join(&p->thread);
-	link_pull_free(p->lane);
-	pull_close(p);
 }

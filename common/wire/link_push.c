@@ -21,6 +21,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
 #include <unistd.h>
@@ -56,12 +57,12 @@ struct link_push {
 	pthread_mutex_t lock;
 	pthread_cond_t told; /* telling has fallen to 0 */
 	/* everything below: under lock */
-	bool closing;
+	atomic_bool closing; /* may be read without it, like kind */
 	bool resolving;   /* the thread may be with a resolver for long */
 	bool orphaned;    /* link_push_free() has not waited for that: the thread frees the link */
 	bool reset;       /* link_push_reconnect(): end this connection, or this attempt at one */
 	bool connected;   /* link_push_send() may send */
-	enum link_kind kind;
+	_Atomic enum link_kind kind;
 	unsigned telling; /* callers of link_push_send() on their way into on_sent, or in it */
 	nng_msg *msg;     /* NULL: none */
 	uint8_t header[PIPELINE_HEADER_MAX];
@@ -197,44 +198,34 @@ static bool await_attempt(struct link_push *p, short events, uint64_t deadline_m
 	return false;
 }
 
-/* False: link_push_free() was called meanwhile, and the link is the thread's to free if it has not waited. */
-static bool resolve(struct link_push *p, struct endpoint *to, struct errmsg *em)
+/* Tells link_push_free() whether the thread is with a resolver. False: that was called already. */
+static bool set_resolving(struct link_push *p, bool resolving)
 {
-	const char *address = p->url + strlen("tcp://");
 	bool go_on;
 
-	if (endpoint_resolve(to, address, false, false, em) == DB_OK)
-		return true;
 	pthread_mutex_lock(&p->lock);
-	go_on = p->resolving = !p->closing; /* who frees the link already waits for this thread */
-	pthread_mutex_unlock(&p->lock);
-	if (!go_on)
-		return false;
-	if (endpoint_resolve(to, address, true, false, em) != DB_OK)
-		to->len = 0;
-	pthread_mutex_lock(&p->lock);
-	p->resolving = false;
 	go_on = !p->closing;
+	p->resolving = resolving && go_on;
 	pthread_mutex_unlock(&p->lock);
 	return go_on;
 }
 
-/* to->len 0: there is no such address now. False as above. */
-static bool find_peer(struct link_push *p, struct endpoint *to)
+/* to->len stays 0: there is no such address now. False: link_push_free() was called meanwhile, and the link is the thread's to
+ * free if it has not waited. */
+static bool find_peer(struct link_push *p, const char *url, struct endpoint *to)
 {
-	const char *url = p->near ? p->near_url : p->url;
 	struct errmsg em = {0};
+	enum db_err err = endpoint_of_url(to, url, false, &em);
 
-	to->len = 0;
-	if (link_url_is_ipc(url)) {
-		if (endpoint_file(to, url + strlen("ipc://"), &em) != DB_OK)
-			to->len = 0;
-	} else if (!resolve(p, to, &em)) {
-		return false;
+	if (err != DB_OK && link_url_is_tcp(url)) { /* a host name */
+		if (set_resolving(p, true))
+			err = endpoint_resolve(to, url + strlen("tcp://"), true, false, &em);
+		if (!set_resolving(p, false))
+			return false;
 	}
-	if (to->len == 0 && !p->logged)
+	if (err != DB_OK && !p->logged)
 		log_warn("link: %s; trying again", em.text);
-	p->logged = to->len == 0;
+	p->logged = err != DB_OK;
 	return true;
 }
 
@@ -401,10 +392,10 @@ static void end_connection(struct link_push *p)
 	p->on_connected(p->arg, false);
 }
 
-/* One attempt, and what comes of it. False: link_push_free() was called, as in resolve(). */
+/* One attempt, and what comes of it. False: link_push_free() was called, as in find_peer(). */
 static bool tend_once(struct link_push *p)
 {
-	struct endpoint to;
+	struct endpoint to = {0};
 	const char *url;
 
 	pthread_mutex_lock(&p->lock);
@@ -413,7 +404,7 @@ static bool tend_once(struct link_push *p)
 	p->soon = false;
 	p->near = is_near(p);
 	url = p->near ? p->near_url : p->url;
-	if (!link_url_is_nng(url) && !find_peer(p, &to))
+	if (!link_url_is_nng(url) && !find_peer(p, url, &to))
 		return false;
 	if (link_url_is_nng(url) ? attempt_libnng(p, url) : attempt(p, &to)) {
 		serve(p);
@@ -427,21 +418,11 @@ static bool tend_once(struct link_push *p)
 /* Sleeps before the next attempt, or until the peer's file comes or goes. False: the link is being freed. */
 static bool rest(struct link_push *p, unsigned ms)
 {
-	uint64_t now_ms, until_ms = clock_mono_ms() + ms;
-	bool closing;
+	uint64_t now_ms, until_ms = clock_mono_ms() + ms, slice_ms = p->near_url[0] != '\0' ? LINK_NEAR_MS : ms;
 
-	pthread_mutex_lock(&p->lock);
-	closing = p->closing;
-	pthread_mutex_unlock(&p->lock);
-	while (!closing && (now_ms = clock_mono_ms()) < until_ms && is_near(p) == p->near) {
-		await(p, 0,
-		      p->near_url[0] != '\0' && until_ms - now_ms > LINK_NEAR_MS ? LINK_NEAR_MS
-										 : (int)(until_ms - now_ms));
-		pthread_mutex_lock(&p->lock);
-		closing = p->closing;
-		pthread_mutex_unlock(&p->lock);
-	}
-	return !closing;
+	while (!p->closing && (now_ms = clock_mono_ms()) < until_ms && is_near(p) == p->near)
+		await(p, 0, (int)MIN(slice_ms, until_ms - now_ms));
+	return !p->closing;
 }
 
 static void destroy(struct link_push *p)
@@ -500,28 +481,19 @@ enum db_err link_push_create(struct link_push **out, const char *url, const char
 	pthread_mutex_init(&p->lock, NULL);
 	pthread_cond_init(&p->told, NULL);
 	p->wake_fd = wake_create();
-	if (p->wake_fd < 0) {
-		err = errmsg_errno(em, errno, "cannot set up a link to %s", url);
-		goto fail;
-	}
 	*out = p; /* callbacks come from the thread */
-	err = thread_start(&p->thread, "link-push", 0, tend, p, em);
-	if (err == DB_OK)
-		return DB_OK;
-	*out = NULL;
-fail:
-	destroy(p);
+	err = p->wake_fd < 0 ? errmsg_errno(em, errno, "cannot set up a link to %s", url)
+			     : thread_start(&p->thread, "link-push", 0, tend, p, em);
+	if (err != DB_OK) {
+		*out = NULL;
+		destroy(p);
+	}
 	return err;
 }
 
 enum link_kind link_push_kind(struct link_push *p)
 {
-	enum link_kind kind;
-
-	pthread_mutex_lock(&p->lock);
-	kind = p->kind;
-	pthread_mutex_unlock(&p->lock);
-	return kind;
+	return p->kind;
 }
 
 void link_push_reconnect(struct link_push *p)

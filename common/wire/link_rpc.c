@@ -110,17 +110,6 @@ static void leave_socket(struct link_req *r)
 	socket_retire(r->socket, r->gave_up);
 }
 
-/* For a caller that gives up when its connection ends: a dialer that reconnects just as it is freed would leave the
- * listener a connection that is over before it has shaken hands, the very thing that NNG takes badly (link.c). */
-static enum db_err dial_once_only(nng_socket sock, const char *url, struct errmsg *em)
-{
-	int rv = nng_socket_set_ms(sock, NNG_OPT_RECONNMAXT, LINK_NEVER_MS);
-
-	if (rv == 0)
-		rv = nng_socket_set_ms(sock, NNG_OPT_RECONNMINT, LINK_NEVER_MS); /* waits a random part of it */
-	return rv == 0 ? DB_OK : link_error(em, rv, "cannot set up a socket for", url);
-}
-
 /* Gives r a new socket, and retires the old one, if any. On an error r stays as it was. Lock held, or r is new. */
 static enum db_err socket_open(struct link_req *r, bool wait, struct errmsg *em)
 {
@@ -138,12 +127,15 @@ static enum db_err socket_open(struct link_req *r, bool wait, struct errmsg *em)
 		rv = nng_pipe_notify(s->sock, NNG_PIPE_EV_ADD_PRE, on_pipe_event, s);
 	if (rv == 0)
 		rv = nng_pipe_notify(s->sock, NNG_PIPE_EV_REM_POST, on_pipe_event, s);
-	err =
-	    rv == 0 ? link_socket_options(s->sock, r->url, em) : link_error(em, rv, "cannot open a socket for", r->url);
-	if (err == DB_OK && wait)
-		err = dial_once_only(s->sock, r->url, em);
-	if (err == DB_OK)
-		err = link_dial(&dialer, s->sock, r->url, wait, em);
+	if (rv == 0)
+		rv = nng_socket_set_size(s->sock, NNG_OPT_RECVMAXSZ, LINK_MESSAGE_MAX);
+	/* A caller that waits gives up when its connection ends. A dialer that reconnects just as it is freed would leave
+	 * the listener a connection that is over before it has shaken hands, which NNG takes badly (link.c). */
+	if (rv == 0)
+		rv = wait ? link_set_redial(s->sock, LINK_NEVER_MS, LINK_NEVER_MS)
+			  : link_set_redial(s->sock, LINK_RECONNECT_MIN_MS, LINK_RECONNECT_MAX_MS);
+	err = rv == 0 ? link_dial(&dialer, s->sock, r->url, wait, em)
+		      : link_error(em, rv, "cannot open a socket for", r->url);
 	if (err != DB_OK) {
 		socket_retire(s, false);
 		return err;
@@ -187,27 +179,23 @@ static void call_finish(struct link_call *call, enum db_err err, nng_msg *reply)
 	free(call);
 }
 
-/* False: the link is being freed, or the deadline has passed. */
-static bool call_receive(struct link_call *call, enum db_err *err)
+/* Fails if the link is being freed, or the deadline has passed. */
+static enum db_err call_receive(struct link_call *call)
 {
 	struct link_req *r = call->owner;
 	uint64_t now_ms = clock_mono_ms();
-	bool started = false;
+	enum db_err err;
 
 	pthread_mutex_lock(&r->lock);
 	call->sent = true;
 	link_msg_may_leak(call->request);
-	if (r->closing) {
-		*err = DB_CLOSED;
-	} else if (now_ms >= call->deadline_ms) {
-		*err = DB_TIMEOUT;
-	} else {
+	err = r->closing ? DB_CLOSED : now_ms >= call->deadline_ms ? DB_TIMEOUT : DB_OK;
+	if (err == DB_OK) {
 		nng_aio_set_timeout(call->aio, (nng_duration)(call->deadline_ms - now_ms));
 		nng_ctx_recv(call->ctx, call->aio); /* the call may end on another thread once lock is released */
-		started = true;
 	}
 	pthread_mutex_unlock(&r->lock);
-	return started;
+	return err;
 }
 
 static void call_step(void *arg)
@@ -223,7 +211,7 @@ static void call_step(void *arg)
 		call_finish(call, err, NULL);
 	} else if (call->sent) {
 		call_finish(call, DB_OK, msg);
-	} else if (!call_receive(call, &err)) {
+	} else if ((err = call_receive(call)) != DB_OK) {
 		call_finish(call, err, NULL);
 	}
 }
@@ -232,34 +220,23 @@ static enum db_err call_create(struct link_call **out, struct link_req *r, const
 {
 	struct link_call *call = calloc(1, sizeof(*call));
 	nng_msg *msg = link_msg_alloc(len);
-	int rv = NNG_ENOMEM;
+	int rv = call == NULL || msg == NULL ? NNG_ENOMEM : nng_ctx_open(&call->ctx, r->socket->sock);
 
-	if (call == NULL || msg == NULL)
-		goto free_both;
+	if (rv == 0 && ((rv = nng_ctx_set_ms(call->ctx, NNG_OPT_REQ_RESENDTIME, NNG_DURATION_INFINITE)) != 0 ||
+			(rv = nng_aio_alloc(&call->aio, call_step, call)) != 0))
+		nng_ctx_close(call->ctx);
+	if (rv != 0) {
+		nng_msg_free(msg);
+		free(call);
+		return link_err(rv);
+	}
 	memcpy(nng_msg_body(msg), bytes, len);
 	call->owner = r;
 	call->sock = r->socket->sock;
-	rv = nng_aio_alloc(&call->aio, call_step, call);
-	if (rv != 0)
-		goto free_both;
-	rv = nng_ctx_open(&call->ctx, call->sock);
-	if (rv != 0)
-		goto free_aio;
-	rv = nng_ctx_set_ms(call->ctx, NNG_OPT_REQ_RESENDTIME, NNG_DURATION_INFINITE);
-	if (rv != 0)
-		goto close_ctx;
 	nng_aio_set_msg(call->aio, msg);
 	call->request = msg;
 	*out = call;
 	return DB_OK;
-close_ctx:
-	nng_ctx_close(call->ctx);
-free_aio:
-	nng_aio_free(call->aio);
-free_both:
-	nng_msg_free(msg);
-	free(call);
-	return link_err(rv);
 }
 
 /* Replaces a dialer that has given up: see link.c. Lock held. */
@@ -360,9 +337,7 @@ void link_req_free(struct link_req *r)
 /* ---- one blocking request */
 
 struct waiter {
-	pthread_mutex_t lock;
-	pthread_cond_t answered;
-	bool done;
+	sem_t answered;
 	enum db_err err;
 	struct buf *reply;
 };
@@ -371,19 +346,16 @@ static void wake_waiter(void *arg, enum db_err err, const void *bytes, size_t le
 {
 	struct waiter *w = arg;
 
-	pthread_mutex_lock(&w->lock);
 	w->err = err;
 	if (err == DB_OK)
 		buf_put(w->reply, bytes, len);
-	w->done = true;
-	pthread_cond_signal(&w->answered);
-	pthread_mutex_unlock(&w->lock);
+	sem_post(&w->answered);
 }
 
 enum db_err link_req_call(const char *url, const void *bytes, size_t len, uint64_t timeout_ms, struct buf *reply,
 			  struct errmsg *em)
 {
-	struct waiter w = {.lock = PTHREAD_MUTEX_INITIALIZER, .answered = PTHREAD_COND_INITIALIZER, .reply = reply};
+	struct waiter w = {.reply = reply};
 	struct link_req *r;
 	enum db_err err;
 
@@ -393,12 +365,11 @@ enum db_err link_req_call(const char *url, const void *bytes, size_t len, uint64
 	err = req_open(&r, url, strncmp(url, "ipc://", 6) == 0, em);
 	if (err != DB_OK)
 		return err;
+	sem_init(&w.answered, 0, 0);
 	err = link_req_send(r, bytes, len, timeout_ms, wake_waiter, &w);
 	if (err == DB_OK) {
-		pthread_mutex_lock(&w.lock);
-		while (!w.done)
-			pthread_cond_wait(&w.answered, &w.lock);
-		pthread_mutex_unlock(&w.lock);
+		while (sem_wait(&w.answered) != 0)
+			; /* a signal */
 		err = w.err;
 	}
 	link_req_free(r);
@@ -410,27 +381,20 @@ enum db_err link_req_call(const char *url, const void *bytes, size_t len, uint64
 enum db_err link_cli_call(const char *url, const char *sender, const char *request, uint64_t timeout_ms,
 			  struct buf *reply, struct wire_text *answer, struct errmsg *em)
 {
-	struct wire_msg *msg = calloc(1, sizeof(*msg));
+	struct wire_msg msg = {.head.type = WIRE_CLI_REQUEST, .body.text = {request, strlen(request)}};
 	struct buf bytes = {0};
 	enum db_err err;
 
-	if (msg == NULL)
-		return errmsg_set(em, DB_NOMEM, "no memory for a request");
-	msg->head.type = WIRE_CLI_REQUEST;
-	snprintf(msg->head.sender, sizeof(msg->head.sender), "%s", sender);
-	msg->body.text.text = request;
-	msg->body.text.len = strlen(request);
-	wire_encode(&bytes, msg);
-	err = bytes.failed ? errmsg_set(em, DB_NOMEM, "no memory for a request") : DB_OK;
+	snprintf(msg.head.sender, sizeof(msg.head.sender), "%s", sender);
+	wire_encode(&bytes, &msg);
+	err = bytes.failed ? errmsg_set(em, DB_NOMEM, "no memory for a request")
+			   : link_req_call(url, bytes.data, bytes.len, timeout_ms, reply, em);
 	if (err == DB_OK)
-		err = link_req_call(url, bytes.data, bytes.len, timeout_ms, reply, em);
-	if (err == DB_OK)
-		err = wire_decode(msg, reply->data, reply->len, NULL, em);
-	if (err == DB_OK && msg->head.type != WIRE_CLI_REPLY)
+		err = wire_decode(&msg, reply->data, reply->len, NULL, em);
+	if (err == DB_OK && msg.head.type != WIRE_CLI_REPLY)
 		err = errmsg_set(em, DB_INVALID, "the answer is not a supervisor's");
 	if (err == DB_OK)
-		*answer = msg->body.text;
+		*answer = msg.body.text;
 	buf_fini(&bytes);
-	free(msg);
 	return err;
 }

@@ -88,31 +88,10 @@ struct tls_members *mesh_tls(const struct mesh *m)
 
 /* ---- listening */
 
-/* Behind the file, which is there first: whoever looks for it finds it once the port answers. */
-static enum db_err open_port(struct mesh *m, struct link_pull *link, enum config_port which, const char *address,
-			     const char *path, struct errmsg *em)
-{
-	char url[LINK_URL_MAX];
-	enum db_err err;
-
-	if (m->tunnels != NULL)
-		return tunnel_listen(&m->gates[which == CONFIG_ACKS], m->tunnels, address, path, em);
-	err = link_tcp_url(url, address, em);
-	return err == DB_OK ? link_pull_also(link, url, em) : err;
-}
-
-static enum db_err open_libnng(struct mesh *m, struct link_pull *link, enum config_port which, struct errmsg *em)
-{
-	char path[TUNNEL_PATH_MAX], url[LINK_URL_MAX];
-	enum db_err err = file_of(url, path, m, m->node, which, LINK_LIBNNG, em);
-
-	return err == DB_OK ? link_pull_also(link, url, em) : err;
-}
-
 enum db_err mesh_listen(struct link_pull **out, struct mesh *m, enum config_port which, const char *address,
 			link_message_fn on_message, void *arg, struct errmsg *em)
 {
-	char path[TUNNEL_PATH_MAX], url[LINK_URL_MAX];
+	char path[TUNNEL_PATH_MAX], nng_path[TUNNEL_PATH_MAX], url[LINK_URL_MAX];
 	enum db_err err;
 
 	*out = NULL;
@@ -122,10 +101,14 @@ enum db_err mesh_listen(struct link_pull **out, struct mesh *m, enum config_port
 	if (err != DB_OK)
 		return err;
 	link_pull_add_lane(*out, wire_is_for_lease);
-	if (kind_of(m, which) == LINK_LIBNNG)
-		err = open_libnng(m, *out, which, em);
-	if (err == DB_OK)
-		err = open_port(m, *out, which, address, path, em);
+	if (kind_of(m, which) == LINK_LIBNNG &&
+	    (err = file_of(url, nng_path, m, m->node, which, LINK_LIBNNG, em)) == DB_OK)
+		err = link_pull_also(*out, url, em);
+	/* The port comes last: whoever looks for the file finds it once the port answers. */
+	if (err == DB_OK && m->tunnels != NULL)
+		err = tunnel_listen(&m->gates[which == CONFIG_ACKS], m->tunnels, address, path, em);
+	else if (err == DB_OK && (err = link_tcp_url(url, address, em)) == DB_OK)
+		err = link_pull_also(*out, url, em);
 	if (err != DB_OK) { /* no gate leads there */
 		link_pull_free(*out);
 		*out = NULL;
@@ -220,7 +203,6 @@ static enum db_err open_way(struct mesh_way **out, struct pump **pump, struct me
 	w->pump = *pump;
 	if (err != DB_OK) {
 		mesh_way_close(w);
-		*pump = NULL;
 		return err;
 	}
 	*out = w;

@@ -62,9 +62,7 @@ static size_t bytes_wanted(const struct pipeline_in *p)
 	if (!p->greeted || p->in.len < header_len(p))
 		return ROOM_MIN;
 	missing = header_len(p) + (size_t)announced(p) - p->in.len;
-	if (missing < ROOM_MIN)
-		return ROOM_MIN;
-	return missing < ROOM_MAX ? missing : ROOM_MAX;
+	return missing < ROOM_MIN ? ROOM_MIN : missing < ROOM_MAX ? missing : ROOM_MAX;
 }
 
 uint8_t *pipeline_in_room(struct pipeline_in *p, size_t *size)
@@ -79,25 +77,18 @@ void pipeline_in_came(struct pipeline_in *p, size_t size)
 	p->in.len += size;
 }
 
-static enum pipeline_next take_hello(struct pipeline_in *p)
-{
-	if (p->in.len < PIPELINE_HELLO_LEN)
-		return PIPELINE_MORE;
-	p->greeted = memcmp(p->in.data, p->hello != NULL ? p->hello : pipeline_sender_hello, PIPELINE_HELLO_LEN) == 0;
-	p->taken = PIPELINE_HELLO_LEN;
-	return p->greeted ? PIPELINE_MESSAGE : PIPELINE_BROKEN;
-}
-
 enum pipeline_next pipeline_in_next(struct pipeline_in *p, const uint8_t **body, size_t *len)
 {
 	const size_t header = header_len(p);
-	enum pipeline_next hello;
 	uint64_t size;
 
 	if (!p->greeted) {
-		hello = take_hello(p);
-		if (hello != PIPELINE_MESSAGE)
-			return hello;
+		if (p->in.len < PIPELINE_HELLO_LEN)
+			return PIPELINE_MORE;
+		if (memcmp(p->in.data, p->hello != NULL ? p->hello : pipeline_sender_hello, PIPELINE_HELLO_LEN) != 0)
+			return PIPELINE_BROKEN;
+		p->greeted = true;
+		p->taken = PIPELINE_HELLO_LEN;
 	}
 	if (p->in.len - p->taken < header)
 		return PIPELINE_MORE;

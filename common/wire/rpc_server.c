@@ -116,20 +116,6 @@ static void run(void *arg)
 	}
 }
 
-static enum db_err start(struct rpc_server *s, const char *url, struct errmsg *em)
-{
-	enum db_err err = endpoint_of_url(&s->at, url, true, em);
-
-	if (err == DB_OK)
-		err = endpoint_listen(&s->listen_fd, &s->at, url, em);
-	if (err != DB_OK)
-		return err;
-	s->wake_fd = wake_create();
-	if (s->wake_fd < 0)
-		return errmsg_errno(em, errno, "cannot start a thread for %s", url);
-	return thread_start(&s->thread, "rpc-server", 0, run, s, em);
-}
-
 enum db_err rpc_server_create(struct rpc_server **out, const char *url, link_request_fn on_request, void *arg,
 			      struct errmsg *em)
 {
@@ -142,7 +128,13 @@ enum db_err rpc_server_create(struct rpc_server **out, const char *url, link_req
 	s->listen_fd = s->wake_fd = -1;
 	s->on_request = on_request;
 	s->arg = arg;
-	err = start(s, url, em);
+	err = endpoint_of_url(&s->at, url, true, em);
+	if (err == DB_OK)
+		err = endpoint_listen(&s->listen_fd, &s->at, url, em);
+	if (err == DB_OK && (s->wake_fd = wake_create()) < 0)
+		err = errmsg_errno(em, errno, "cannot start a thread for %s", url);
+	if (err == DB_OK)
+		err = thread_start(&s->thread, "rpc-server", 0, run, s, em);
 	if (err == DB_OK)
 		*out = s;
 	else

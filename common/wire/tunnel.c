@@ -1,5 +1,5 @@
 /*
- * tunnel.c - the connections of tunnels: see tunnel.h; tunnel_hub.c runs them, tunnel_gate.c opens gates, tunnel_flow.c
+ * tunnel.c - the connections of tunnels: see tunnel.h; tunnel_hub.c runs them and opens gates, tunnel_flow.c
  * moves bytes.
  *
  * On the tunnels' thread, under the hub's mutex. Invariants: (1) what died is freed by the thread alone, after the
@@ -40,11 +40,9 @@
 
 /* ---- the log */
 
-/* em->text "": a peer that only hung up, or never said a word. */
-static void note_failure(struct tunnel_gate *g, const struct tunnel *t, const struct errmsg *em)
+static void note_failure(struct tunnel_gate *g, const struct tunnel *t, const char *why)
 {
 	uint64_t now_ms = clock_mono_ms();
-	const char *why = em->text[0] == '\0' ? "the connection ended" : em->text;
 
 	g->failures++;
 	snprintf(g->failure, sizeof(g->failure), "TLS to %.60s failed: %.120s", g->name, why);
@@ -137,9 +135,9 @@ static void end_tunnel(struct tunnel *t)
 	tunnel_bury(t);
 }
 
-static void fail_tunnel(struct tunnel *t, const struct errmsg *em)
+static void fail_tunnel(struct tunnel *t, const char *why)
 {
-	note_failure(t->gate, t, em);
+	note_failure(t->gate, t, why);
 	end_tunnel(t);
 }
 
@@ -151,37 +149,17 @@ void tunnel_free(struct tunnel *t)
 	free(t);
 }
 
-/* In the hub's list. NULL: out of memory. */
-static struct tunnel *new_tunnel(struct tunnel_gate *g, enum tunnel_state state, uint64_t within_ms)
-{
-	struct tunnels *hub = g->hub;
-	struct tunnel *t = calloc(1, sizeof(*t));
-
-	if (t == NULL)
-		return NULL;
-	t->gate = g;
-	t->state = TUNNEL_WAITING;
-	t->net = (struct tunnel_end){TUNNEL_END_NET, -1, 0, t};
-	t->local = (struct tunnel_end){TUNNEL_END_LOCAL, -1, 0, t};
-	t->born_ms = clock_mono_ms();
-	LIST_INSERT_HEAD(&hub->tunnels, t, entry);
-	set_state(t, state, within_ms);
-	return t;
-}
-
 /* ---- getting on */
 
 static void run_open(struct tunnel *t)
 {
 	struct tunnels *hub = t->gate->hub;
-	struct errmsg em = {0};
 
 	tunnel_flow_run(t);
 	if (t->heard && t->born_ms != 0)
 		note_success(t->gate, t);
 	if (t->alert[0] != '\0') {
-		errmsg_set(&em, DB_UNAVAILABLE, "%s", t->alert);
-		fail_tunnel(t, &em);
+		fail_tunnel(t, t->alert);
 		return;
 	}
 	if (tunnel_flow_is_over(t)) {
@@ -195,34 +173,26 @@ static void run_open(struct tunnel *t)
 		end_tunnel(t); /* the states before this one have a deadline */
 }
 
-/* The member that came in is passed on. */
-static enum db_err connect_local(struct tunnel *t, struct errmsg *em)
-{
-	const struct tunnel_gate *g = t->gate;
-
-	t->local.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-	if (t->local.fd < 0 || connect(t->local.fd, (const struct sockaddr *)&g->peer.at, g->peer.len) != 0)
-		return errmsg_errno(em, errno, "\"%s\" does not answer", g->path);
-	return DB_OK;
-}
-
+/* A member that came in is passed on to the socket file. */
 static void open_tunnel(struct tunnel *t)
 {
+	const struct tunnel_gate *g = t->gate;
 	struct errmsg em = {0};
-	enum db_err err = DB_OK;
 
 	t->out.bytes = malloc(TUNNEL_FLOW_BYTES);
 	t->in.bytes = malloc(TUNNEL_FLOW_BYTES);
-	if (t->out.bytes == NULL || t->in.bytes == NULL)
-		err = errmsg_set(&em, DB_NOMEM, "out of memory");
-	if (err == DB_OK && t->gate->inward)
-		err = connect_local(t, &em);
-	if (err != DB_OK) {
-		fail_tunnel(t, &em);
-		return;
+	if (g->inward)
+		t->local.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	if (t->out.bytes == NULL || t->in.bytes == NULL) {
+		fail_tunnel(t, "out of memory");
+	} else if (g->inward &&
+		   (t->local.fd < 0 || connect(t->local.fd, (const struct sockaddr *)&g->peer.at, g->peer.len) != 0)) {
+		errmsg_errno(&em, errno, "\"%s\" does not answer", g->path);
+		fail_tunnel(t, em.text);
+	} else {
+		set_state(t, TUNNEL_OPEN, 0);
+		run_open(t);
 	}
-	set_state(t, TUNNEL_OPEN, 0);
-	run_open(t);
 }
 
 static void run_handshake(struct tunnel *t)
@@ -235,27 +205,24 @@ static void run_handshake(struct tunnel *t)
 	else if (err == DB_BUSY)
 		tunnel_await(t->gate->hub, &t->net, t->read_wants_write ? EPOLLOUT : EPOLLIN);
 	else
-		fail_tunnel(t, &em);
+		fail_tunnel(t, em.text);
 }
 
 static void begin_handshake(struct tunnel *t)
 {
 	struct tunnels *hub = t->gate->hub;
 	const int one = 1, idle_s = KEEP_IDLE_S, probe_s = KEEP_PROBE_S, probes = KEEP_PROBES;
-	struct errmsg em = {0};
 
+	set_state(t, TUNNEL_HANDSHAKE, HANDSHAKE_MS);
 	setsockopt(t->net.fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof(one));
 	setsockopt(t->net.fd, SOL_SOCKET, SO_KEEPALIVE, &one, sizeof(one));
 	setsockopt(t->net.fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, sizeof(idle_s));
 	setsockopt(t->net.fd, IPPROTO_TCP, TCP_KEEPINTVL, &probe_s, sizeof(probe_s));
 	setsockopt(t->net.fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof(probes));
 	t->ssl = tls_members_new_connection(hub->tls, t->gate->inward);
-	if (t->ssl == NULL || SSL_set_fd(t->ssl, t->net.fd) != 1) {
-		errmsg_set(&em, DB_NOMEM, "out of memory");
-		fail_tunnel(t, &em);
-		return;
-	}
-	if (t->gate->inward)
+	if (t->ssl == NULL || SSL_set_fd(t->ssl, t->net.fd) != 1)
+		fail_tunnel(t, "out of memory");
+	else if (t->gate->inward)
 		tunnel_await(hub, &t->net, EPOLLIN); /* no more now: a turn has room for few handshakes */
 	else
 		run_handshake(t);
@@ -270,7 +237,7 @@ static void connect_net(struct tunnel *t)
 	t->net.fd = socket(g->peer.at.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (t->net.fd < 0) {
 		errmsg_errno(&em, errno, "no socket");
-		fail_tunnel(t, &em);
+		fail_tunnel(t, em.text);
 		return;
 	}
 	set_state(t, TUNNEL_CONNECTING, HANDSHAKE_MS);
@@ -290,7 +257,6 @@ static void net_connected(struct tunnel *t)
 		end_tunnel(t);
 		return;
 	}
-	set_state(t, TUNNEL_HANDSHAKE, HANDSHAKE_MS);
 	begin_handshake(t);
 }
 
@@ -339,12 +305,9 @@ void tunnel_on_deadline(struct tunnel *t)
 
 	if (t->state == TUNNEL_CONNECTING || t->state == TUNNEL_HANDSHAKE) {
 		errmsg_set(&em, DB_TIMEOUT, "no handshake within %u ms", HANDSHAKE_MS);
-		fail_tunnel(t, &em);
-	} else if (t->state == TUNNEL_PARTING) {
-		t->net_ended = true;
-		end_tunnel(t);
+		fail_tunnel(t, em.text);
 	} else {
-		t->local_ended = true;
+		t->net_ended = true; /* nothing more is sent to the peer */
 		end_tunnel(t);
 	}
 }
@@ -360,7 +323,6 @@ static bool goes_before(const struct tunnel *a, const struct tunnel *b)
 /* (2) */
 static void make_room(struct tunnel_gate *g)
 {
-	struct errmsg em = {0};
 	struct tunnel *t, *first = NULL;
 
 	if (g->handshakes < TUNNEL_HANDSHAKES_MAX)
@@ -369,14 +331,7 @@ static void make_room(struct tunnel_gate *g)
 		if (t->gate == g && t->state == TUNNEL_HANDSHAKE && (first == NULL || goes_before(t, first)))
 			first = t;
 	assert(first != NULL);
-	errmsg_set(&em, DB_BUSY, "it sent nothing, and others are waiting");
-	fail_tunnel(first, &em);
-}
-
-static void name_peer(struct tunnel *t, const struct sockaddr_storage *from, socklen_t len)
-{
-	if (getnameinfo((const struct sockaddr *)from, len, t->peer, sizeof(t->peer), NULL, 0, NI_NUMERICHOST) != 0)
-		t->peer[0] = '\0';
+	fail_tunnel(first, "it sent nothing, and others are waiting");
 }
 
 static void take(struct tunnel_gate *g, int fd, const struct sockaddr_storage *from, socklen_t from_len)
@@ -385,17 +340,23 @@ static void take(struct tunnel_gate *g, int fd, const struct sockaddr_storage *f
 
 	if (g->inward)
 		make_room(g);
-	t = new_tunnel(g, g->inward ? TUNNEL_HANDSHAKE : TUNNEL_WAITING, g->inward ? HANDSHAKE_MS : HELLO_MS);
+	t = calloc(1, sizeof(*t));
 	if (t == NULL) {
 		close(fd);
 		return;
 	}
+	t->gate = g;
+	t->net = (struct tunnel_end){TUNNEL_END_NET, g->inward ? fd : -1, 0, t};
+	t->local = (struct tunnel_end){TUNNEL_END_LOCAL, g->inward ? -1 : fd, 0, t};
+	t->born_ms = clock_mono_ms();
+	LIST_INSERT_HEAD(&g->hub->tunnels, t, entry);
 	if (g->inward) {
-		t->net.fd = fd;
-		name_peer(t, from, from_len);
+		if (getnameinfo((const struct sockaddr *)from, from_len, t->peer, sizeof(t->peer), NULL, 0,
+				NI_NUMERICHOST) != 0)
+			t->peer[0] = '\0';
 		begin_handshake(t);
 	} else {
-		t->local.fd = fd;
+		set_state(t, TUNNEL_WAITING, HELLO_MS);
 		tunnel_await(g->hub, &t->local, EPOLLIN);
 	}
 }
@@ -415,21 +376,16 @@ static void pause_gate(struct tunnel_gate *g, int error)
 
 void tunnel_gate_on_event(struct tunnel_gate *g)
 {
-	struct sockaddr_storage from;
-	socklen_t from_len;
-	unsigned i;
-	int fd;
+	for (unsigned i = 0; i < ACCEPTS_TURN && !g->dead; i++) {
+		struct sockaddr_storage from;
+		socklen_t from_len = sizeof(from);
+		int fd = accept4(g->end.fd, (struct sockaddr *)&from, &from_len, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
-	for (i = 0; i < ACCEPTS_TURN && !g->dead; i++) {
-		from_len = sizeof(from);
-		fd = accept4(g->end.fd, (struct sockaddr *)&from, &from_len, SOCK_NONBLOCK | SOCK_CLOEXEC);
-		if (fd >= 0) {
-			take(g, fd, &from, from_len);
-			continue;
-		}
-		if (errno == EAGAIN || errno == EINTR || errno == ECONNABORTED)
+		if (fd < 0) {
+			if (errno != EAGAIN && errno != EINTR && errno != ECONNABORTED)
+				pause_gate(g, errno);
 			return;
-		pause_gate(g, errno);
-		return;
+		}
+		take(g, fd, &from, from_len);
 	}
 }

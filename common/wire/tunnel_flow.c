@@ -19,17 +19,15 @@
 
 /* ---- the handshake */
 
-static void explain(const struct tunnel *t, int error, struct errmsg *em)
+static void explain(const struct tunnel *t, struct errmsg *em)
 {
 	long verdict = SSL_get_verify_result(t->ssl);
 	unsigned long code = ERR_peek_last_error();
-	const char *reason = ERR_reason_error_string(code);
+	const char *reason = code != 0 ? ERR_reason_error_string(code) : NULL;
 
 	if (verdict != X509_V_OK)
 		reason = X509_verify_cert_error_string(verdict);
-	else if (error == SSL_ERROR_SYSCALL && code == 0)
-		reason = NULL;
-	errmsg_set(em, DB_UNAVAILABLE, "%s", reason == NULL ? "" : reason);
+	errmsg_set(em, DB_UNAVAILABLE, "%s", reason == NULL ? "the connection ended" : reason);
 }
 
 enum db_err tunnel_flow_handshake(struct tunnel *t, struct errmsg *em)
@@ -46,7 +44,7 @@ enum db_err tunnel_flow_handshake(struct tunnel *t, struct errmsg *em)
 	t->read_wants_write = error == SSL_ERROR_WANT_WRITE;
 	if (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE)
 		return DB_BUSY;
-	explain(t, error, em);
+	explain(t, em);
 	ERR_clear_error();
 	return DB_UNAVAILABLE;
 }

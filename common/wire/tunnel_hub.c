@@ -1,5 +1,5 @@
 /*
- * tunnel_hub.c - the thread of tunnels, and their beginning and end: see tunnel.h.
+ * tunnel_hub.c - the thread of tunnels, and the gates that it serves: see tunnel.h.
  *
  * Everything of a hub is under its mutex, which the thread holds but for its sleep in epoll_wait(). That is none while
  * bytes flow, so that whoever else wants the mutex might never find it free. Therefore all go through a turnstile, the
@@ -13,7 +13,9 @@
 
 #include <errno.h>
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/epoll.h>
 #include <unistd.h>
 
@@ -24,6 +26,19 @@
 #define TICK_MS        100 /* between two looks at deadlines, while there are any */
 #define EVENTS_MAX     256 /* a turn sees all: two full gates, and members */
 #define STRANGERS_TURN 4   /* gates' and handshakes' events of a turn */
+
+/* Takes the hub, waiting for one turn of its thread at the most. */
+static void tunnels_enter(struct tunnels *hub)
+{
+	pthread_mutex_lock(&hub->turn);
+	pthread_mutex_lock(&hub->mutex);
+}
+
+static void tunnels_leave(struct tunnels *hub)
+{
+	pthread_mutex_unlock(&hub->mutex);
+	pthread_mutex_unlock(&hub->turn);
+}
 
 /* ---- the thread */
 
@@ -79,19 +94,13 @@ static bool is_strangers(const struct tunnel_end *end)
 static void on_event(struct tunnels *hub, const struct epoll_event *event)
 {
 	struct tunnel_end *end = event->data.ptr;
-	struct tunnel_gate *g = end->owner;
 
-	switch (end->kind) {
-	case TUNNEL_END_GATE:
-		if (!g->dead)
-			tunnel_gate_on_event(g);
-		break;
-	case TUNNEL_END_WAKE:
+	if (end->kind == TUNNEL_END_GATE)
+		tunnel_gate_on_event(end->owner);
+	else if (end->kind == TUNNEL_END_WAKE)
 		wake_clear(hub->wake.fd);
-		break;
-	default:
+	else
 		tunnel_on_event(end->owner, end, event->events);
-	}
 }
 
 /* Who is a stranger is asked before anything is done: a handshake that begins meanwhile has had its turn. Nor do the
@@ -137,21 +146,113 @@ static void run(void *arg)
 	pthread_mutex_unlock(&hub->mutex);
 }
 
-void tunnels_enter(struct tunnels *hub)
+/* ---- gates, on the caller's thread */
+
+/* Ends a gate and its connections; the thread frees it, or who has ended that. Under the hub's mutex. */
+static void tunnel_gate_retire(struct tunnel_gate *g)
 {
-	pthread_mutex_lock(&hub->turn);
-	pthread_mutex_lock(&hub->mutex);
+	struct tunnels *hub = g->hub;
+	struct tunnel *t, *next;
+
+	for (t = LIST_FIRST(&hub->tunnels); t != NULL; t = next) {
+		next = LIST_NEXT(t, entry);
+		if (t->gate == g)
+			tunnel_bury(t);
+	}
+	if (!g->inward)
+		unlink(g->path);
+	tunnel_close_end(hub, &g->end);
+	LIST_REMOVE(g, entry);
+	LIST_INSERT_HEAD(&hub->dead_gates, g, entry);
+	g->dead = true;
 }
 
-void tunnels_leave(struct tunnels *hub)
+/* address: the TCP side, path: the local one; inward: the first is listened at. */
+static enum db_err make_gate(struct tunnel_gate **out, struct tunnels *hub, bool inward, const char *address,
+			     const char *path, struct errmsg *em)
 {
-	pthread_mutex_unlock(&hub->mutex);
-	pthread_mutex_unlock(&hub->turn);
+	struct tunnel_gate *g = calloc(1, sizeof(*g));
+	struct endpoint net, local;
+	enum db_err err;
+
+	*out = NULL;
+	if (g == NULL)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	err = endpoint_resolve(&net, address, true, inward, em);
+	if (err == DB_OK)
+		err = endpoint_file(&local, path, em);
+	if (err == DB_OK) {
+		g->hub = hub;
+		g->inward = inward;
+		g->end = (struct tunnel_end){TUNNEL_END_GATE, -1, 0, g};
+		snprintf(g->name, sizeof(g->name), "%s", address);
+		memcpy(g->path, path, strlen(path) + 1);
+		g->peer = inward ? local : net;
+		err = endpoint_listen(&g->end.fd, inward ? &net : &local, inward ? g->name : g->path, em);
+	}
+	if (err != DB_OK) {
+		free(g);
+		return err;
+	}
+	tunnels_enter(hub);
+	LIST_INSERT_HEAD(&hub->gates, g, entry);
+	if (tunnel_await(hub, &g->end, EPOLLIN)) {
+		*out = g;
+	} else {
+		err = errmsg_set(em, DB_NOMEM, "cannot wait for connections at %s", inward ? g->name : g->path);
+		tunnel_gate_retire(g);
+	}
+	tunnels_leave(hub);
+	return err;
 }
 
-void tunnel_wake(struct tunnels *hub)
+enum db_err tunnel_listen(struct tunnel_gate **out, struct tunnels *t, const char *address, const char *path,
+			  struct errmsg *em)
 {
-	wake_up(hub->wake.fd);
+	return make_gate(out, t, true, address, path, em);
+}
+
+enum db_err tunnel_dial(struct tunnel_gate **out, struct tunnels *t, const char *path, const char *address,
+			struct errmsg *em)
+{
+	return make_gate(out, t, false, address, path, em);
+}
+
+void tunnel_close(struct tunnel_gate *g)
+{
+	struct tunnels *hub;
+
+	if (g == NULL)
+		return;
+	hub = g->hub;
+	tunnels_enter(hub);
+	tunnel_gate_retire(g);
+	tunnels_leave(hub);
+	wake_up(hub->wake.fd); /* to free it */
+}
+
+void tunnel_get_failure(struct tunnel_gate *g, char *out, size_t size)
+{
+	tunnels_enter(g->hub);
+	snprintf(out, size, "%s", g->failure);
+	tunnels_leave(g->hub);
+}
+
+bool tunnel_is_connected(struct tunnel_gate *g)
+{
+	const struct tunnel *t;
+	bool connected = false;
+
+	tunnels_enter(g->hub);
+	LIST_FOREACH(t, &g->hub->tunnels, entry)
+		connected = connected || (t->gate == g && (t->state == TUNNEL_HANDSHAKE || t->state == TUNNEL_OPEN));
+	tunnels_leave(g->hub);
+	return connected;
+}
+
+uint16_t tunnel_port(const struct tunnel_gate *g)
+{
+	return endpoint_port(g->end.fd);
 }
 
 /* ---- life */
@@ -175,17 +276,10 @@ enum db_err tunnels_create(struct tunnels **out, struct tls_members *tls, struct
 		err = errmsg_set(em, DB_NOMEM, "cannot set up the links' tunnels: out of memory");
 	if (err == DB_OK)
 		err = thread_start(&hub->thread, "tunnels", 0, run, hub, em);
-	if (err == DB_OK) {
+	if (err == DB_OK)
 		*out = hub;
-		return DB_OK;
-	}
-	if (hub->epoll_fd >= 0)
-		close(hub->epoll_fd);
-	if (hub->wake.fd >= 0)
-		close(hub->wake.fd);
-	pthread_mutex_destroy(&hub->mutex);
-	pthread_mutex_destroy(&hub->turn);
-	free(hub);
+	else
+		tunnels_free(hub);
 	return err;
 }
 
@@ -196,13 +290,16 @@ void tunnels_free(struct tunnels *hub)
 	tunnels_enter(hub);
 	hub->stopping = true;
 	tunnels_leave(hub);
-	tunnel_wake(hub);
+	if (hub->thread.started)
+		wake_up(hub->wake.fd);
 	thread_join(&hub->thread);
 	while (!LIST_EMPTY(&hub->gates))
 		tunnel_gate_retire(LIST_FIRST(&hub->gates));
 	free_dead(hub);
-	close(hub->epoll_fd);
-	close(hub->wake.fd);
+	if (hub->epoll_fd >= 0)
+		close(hub->epoll_fd);
+	if (hub->wake.fd >= 0)
+		close(hub->wake.fd);
 	pthread_mutex_destroy(&hub->mutex);
 	pthread_mutex_destroy(&hub->turn);
 	free(hub);

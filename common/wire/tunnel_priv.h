@@ -1,5 +1,5 @@
 /*
- * tunnel_priv.h - what tunnel_hub.c (the thread), tunnel.c (connections), tunnel_gate.c (gates) and tunnel_flow.c
+ * tunnel_priv.h - what tunnel_hub.c (the thread and the gates), tunnel.c (connections) and tunnel_flow.c
  * (bytes) share; nobody else includes it.
  */
 #ifndef GRIZZLY_COMMON_WIRE_TUNNEL_PRIV_H
@@ -69,7 +69,6 @@ struct tunnel_gate {
 	char name[128];             /* of the TCP side, for the log */
 	char path[TUNNEL_PATH_MAX]; /* the socket file: ours to remove, unless inward */
 	struct endpoint peer;       /* whom to connect to */
-	uint16_t port;
 	unsigned handshakes;
 	uint64_t paused_ms; /* accepting goes on then; 0: it does */
 	uint64_t logged_pause_ms;
@@ -90,15 +89,7 @@ struct tunnels {
 	LIST_HEAD(, tunnel) tunnels, dead;
 };
 
-/* ---- tunnel_hub.c */
-
-/* Takes the hub, waiting for one turn of its thread at the most, and gives it back. What follows is under it. */
-void tunnels_enter(struct tunnels *hub);
-void tunnels_leave(struct tunnels *hub);
-/* Within or not. */
-void tunnel_wake(struct tunnels *hub);
-
-/* ---- tunnel.c */
+/* ---- tunnel.c; all that follows runs under the hub's mutex */
 
 /* What the loop waits for at an end; 0: nothing. False: the kernel has no memory for it; the log says so. */
 bool tunnel_await(struct tunnels *hub, struct tunnel_end *end, uint32_t interest);
@@ -111,15 +102,9 @@ void tunnel_on_deadline(struct tunnel *t);
 /* Takes connections, few at a time. */
 void tunnel_gate_on_event(struct tunnel_gate *g);
 
-/* ---- tunnel_gate.c */
-
-/* Ends a gate and its connections; the thread frees it, or who has ended that. Under the hub's mutex. */
-void tunnel_gate_retire(struct tunnel_gate *g);
-
 /* ---- tunnel_flow.c */
 
-/* Gets on with the handshake. DB_OK: over. DB_BUSY: it goes on. DB_UNAVAILABLE: failed, em says why; "" when the peer
- * just hung up. */
+/* Gets on with the handshake. DB_OK: over. DB_BUSY: it goes on. DB_UNAVAILABLE: failed, em says why. */
 enum db_err tunnel_flow_handshake(struct tunnel *t, struct errmsg *em);
 /* Moves what can be moved now; notes ends in local_ended and net_ended. */
 void tunnel_flow_run(struct tunnel *t);

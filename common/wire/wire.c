@@ -570,17 +570,7 @@ const char *wire_type_name(enum wire_type type)
 
 const char *wire_state_name(enum wire_node_state state)
 {
-	switch (state) {
-	case WIRE_STATE_STARTING:
-		return "starting";
-	case WIRE_STATE_UP:
-		return "up";
-	case WIRE_STATE_CATCHING_UP:
-		return "catching-up";
-	case WIRE_STATE_DIVERGED:
-		return "diverged";
-	case WIRE_STATE_FAILED:
-		return "failed";
-	}
-	return "unknown";
+	static const char *const names[] = {"unknown", "starting", "up", "catching-up", "diverged", "failed"};
+
+	return names[state <= WIRE_STATE_FAILED ? state : 0];
 }

@@ -292,6 +292,7 @@ struct wire_msg {
 	struct wire_head head;
 	union {
 		struct wire_hello hello;
+		uint64_t stream_id; /* the first field of all bodies from HELLO to SNAPSHOT_HASHES */
 		struct wire_start start;
 		struct wire_records records;
 		struct wire_commit commit;

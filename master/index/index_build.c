@@ -6,14 +6,17 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/base/thread.h"
 #include "common/sql/cursor.h"
+#include "common/store/integrity.h"
 #include "master/index/index_changes.h"
-#include "master/index/index_sort.h"
 #include "master/index/index_texts.h"
 
 #define OF_UNFINISHED "FROM sqlite_schema WHERE name = '" BUILT_INDEX_UNFINISHED "'"
 #define TABLE_TEXT    "SELECT sql FROM sqlite_schema WHERE type = 'table' AND name = %Q"
 
+#define SORT_CACHE       "PRAGMA cache_size = -65536" /* KiB: how much is sorted at a time in memory */
+#define SORT_NICE        10
 #define ROWS_PER_LOOK    64 /* at the clock */
 #define CATCH_UP_DOUBLES 16 /* so many slices of catching up, then they become twice as long */
 #define CATCH_UP_MAX     4  /* doublings */
@@ -41,7 +44,13 @@ struct index_build {
 	struct index_changes following;
 	bool violated;     /* two rows have the same key, and must not */
 	unsigned catch_up; /* slices of it */
-	struct index_sort sort;
+	struct {
+		struct thread thread;
+		atomic_bool done; /* the first row is there; then the writer's thread may use what follows */
+		sqlite3 *reader;
+		sqlite3_stmt *rows;
+		int rc; /* of the last sqlite3_step(rows), or what failed before */
+	} sort;
 };
 
 static enum db_err failed(sqlite3 *db, const char *what, struct errmsg *em)
@@ -143,6 +152,38 @@ static enum db_err open_entries(struct index_build *b, struct errmsg *em)
 	return DB_OK;
 }
 
+/* ---- sorting: SQLite sorts all rows of the snapshot before it returns the first, so a thread takes that step */
+
+static int must_stop(void *thread)
+{
+	return atomic_load(&((struct thread *)thread)->stopping);
+}
+
+static void sort(void *arg)
+{
+	struct index_build *b = arg;
+
+	store_check_always(b->sort.reader);
+	sqlite3_progress_handler(b->sort.reader, 1000, must_stop, &b->sort.thread);
+	b->sort.rc = sqlite3_exec(b->sort.reader, SORT_CACHE, NULL, NULL, NULL);
+	if (b->sort.rc == SQLITE_OK)
+		b->sort.rc = sql_open_cached(b->sort.reader, &b->sort.rows, b->texts.sorted).rc;
+	if (b->sort.rc == SQLITE_OK)
+		b->sort.rc = sqlite3_step(b->sort.rows);
+	atomic_store(&b->sort.done, true);
+	b->options.wake(b->options.arg);
+}
+
+/* Ends the thread, at once if it still sorts, and closes the snapshot. */
+static void end_sort(struct index_build *b)
+{
+	thread_stop(&b->sort.thread);
+	sqlite3_finalize(b->sort.rows); /* returns its last step's error */
+	sqlite3_close(b->sort.reader);
+	b->sort.rows = NULL;
+	b->sort.reader = NULL;
+}
+
 /* ---- slices */
 
 static int insert_row(struct index_build *b)
@@ -176,7 +217,7 @@ static enum db_err fill(struct index_build *b, uint64_t until_us, struct errmsg 
 	}
 	if (b->sort.rc != SQLITE_DONE)
 		return failed(b->sort.reader, "the rows cannot be sorted", em);
-	index_sort_end(&b->sort);
+	end_sort(b);
 	b->phase = PHASE_CATCHING_UP;
 	return DB_OK;
 }
@@ -316,20 +357,18 @@ static enum db_err remove_slice(struct index_build *b, uint64_t slice_us, struct
 enum db_err index_build_step(struct index_build *b, uint64_t slice_us, struct errmsg *em)
 {
 	unsigned doublings = b->catch_up / CATCH_UP_DOUBLES;
+	enum db_err err;
 
 	if (b->following.failed && b->phase != PHASE_CLEARING)
 		return errmsg_set(em, DB_IO, "a change made meanwhile could not be noted");
 	switch (b->phase) {
 	case PHASE_BEGUN:
 		b->phase = PHASE_SORTING;
-		b->sort.sql = b->texts.sorted;
-		b->sort.wake = b->options.wake;
-		b->sort.arg = b->options.arg;
-		return index_sort_start(&b->sort, b->options.store, em);
+		err = store_open_reader(b->options.store, &b->sort.reader, em);
+		return err == DB_OK ? thread_start(&b->sort.thread, "index-sort", SORT_NICE, sort, b, em) : err;
 	case PHASE_SORTING:
-		b->phase = PHASE_FILLING;
-		return run_slice(b, fill, slice_us, em);
 	case PHASE_FILLING:
+		b->phase = PHASE_FILLING;
 		return run_slice(b, fill, slice_us, em);
 	case PHASE_CATCHING_UP:
 	case PHASE_COMPLETE:
@@ -379,7 +418,7 @@ void index_build_end(struct index_build *b)
 {
 	index_changes_stop(&b->following);
 	b->violated = false;
-	index_sort_end(&b->sort);
+	end_sort(b);
 	forget_statements(b); /* removing the index needs other ones */
 	find_unfinished(b);
 }
@@ -409,7 +448,7 @@ void index_build_free(struct index_build *b)
 	if (b == NULL)
 		return;
 	index_changes_stop(&b->following);
-	index_sort_end(&b->sort);
+	end_sort(b);
 	forget_statements(b);
 	sqlite3_finalize(b->get_version);
 	sqlite3_finalize(b->changes);

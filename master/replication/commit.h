@@ -14,30 +14,28 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "common/base/err.h"
 #include "common/config/members.h"
 
-#define COMMIT_NODES_MAX 31
+/* A term begins with only term_start_lsn set. Nothing commits before commit_set_quorums(). */
+struct commit {
+	uint64_t term_start_lsn;
+	uint64_t committed_lsn; /* 0 until something of our term is committed */
+	size_t quorum_count;
+	struct members_quorum quorums[2];
+	uint64_t durable_lsn[MEMBERS_MAX];
+};
 
-struct commit;
-
-/* Starts tracking node_count nodes (1..COMMIT_NODES_MAX; node 0 is ourselves), ack_nodes (1..node_count) of which must
- * hold a record durably, in a term whose first record is term_start_lsn. DB_OK: *out is the caller's, for
- * commit_free(). DB_INVALID, DB_NOMEM: *out is NULL, em says why. */
-enum db_err commit_create(struct commit **out, size_t node_count, size_t ack_nodes, uint64_t term_start_lsn,
-			  struct errmsg *em);
-void commit_free(struct commit *c); /* NULL is fine */
-
-/* From now on these sets count (1 or 2; each of nodes < node_count, with 1 <= acks <= its size). Returns committed_lsn,
+/* From now on these sets count (1 or 2; each of nodes < MEMBERS_MAX, with 1 <= acks <= its size). Returns committed_lsn,
  * which may move, for fewer nodes may have to hold a record than before. */
 uint64_t commit_set_quorums(struct commit *c, const struct members_quorum *quorums, size_t count);
 
 /* What node had told is void: another process of that number begins with nothing. */
 void commit_forget(struct commit *c, size_t node);
 
-/* Notes that node (< node_count) has every record up to durable_lsn on disk; returns committed_lsn, moved or not. */
+/* Notes that node (< MEMBERS_MAX) has every record up to durable_lsn on disk; returns committed_lsn, moved or not. */
 uint64_t commit_on_durable(struct commit *c, size_t node, uint64_t durable_lsn);
 
-uint64_t commit_lsn(const struct commit *c);
+/* The highest value that enough nodes of the set have reached; 0: there is none. */
+uint64_t commit_quorum_value(const struct members_quorum *q, const uint64_t values[MEMBERS_MAX]);
 
 #endif

@@ -1,6 +1,8 @@
 /* join.c - see join.h. */
 #include "master/replication/join.h"
 
+#include <sys/param.h>
+
 /* The last LSN of entry i. */
 static uint64_t term_end(const struct join_log *log, size_t i)
 {
@@ -11,7 +13,6 @@ bool join_find(const struct join_log *master, const struct join_log *replica, ui
 {
 	size_t m = master->term_count;
 	size_t r = replica->term_count;
-	uint64_t master_end, replica_end;
 
 	if (replica->last_lsn == 0) {
 		*lsn = 0;
@@ -23,9 +24,7 @@ bool join_find(const struct join_log *master, const struct join_log *replica, ui
 		} else if (master->terms[m - 1].term < replica->terms[r - 1].term) {
 			r--;
 		} else {
-			master_end = term_end(master, m - 1);
-			replica_end = term_end(replica, r - 1);
-			*lsn = master_end < replica_end ? master_end : replica_end;
+			*lsn = MIN(term_end(master, m - 1), term_end(replica, r - 1));
 			return true;
 		}
 	}

@@ -2,6 +2,7 @@
 #include "master/replication/lease.h"
 
 #include "common/base/planted.h"
+#include "master/replication/commit.h"
 
 #define INTERVAL_MS_MIN 1u
 #define INTERVAL_MS_MAX 50u
@@ -41,20 +42,7 @@ uint64_t lease_interval_us(uint64_t patience_ms)
 /* The latest time that a majority of the set has reached. */
 static uint64_t majority_time(uint32_t set, const uint64_t times[MEMBERS_MAX])
 {
-	uint64_t best = 0;
-	unsigned i, j;
-
-	for (i = 0; i < MEMBERS_MAX; i++) {
-		int reached = 0;
-
-		if ((set >> i & 1) == 0 || times[i] <= best)
-			continue;
-		for (j = 0; j < MEMBERS_MAX; j++)
-			reached += (set >> j & 1) != 0 && times[j] >= times[i];
-		if (2 * reached > __builtin_popcount(set))
-			best = times[i];
-	}
-	return best;
+	return commit_quorum_value(&(struct members_quorum){set, (unsigned)__builtin_popcount(set) / 2 + 1}, times);
 }
 
 /* span_us after the time that a majority of both sets has reached; 0: there is no such majority. */

@@ -2,7 +2,6 @@
 #include "master/replication/replication.h"
 
 #include <pthread.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,23 +17,14 @@
 #define TICKS_QUIET 3
 
 struct replication {
-	struct store *store;
-	void (*on_committed)(void *arg, uint64_t committed_lsn);
-	void (*on_deposed)(void *arg, uint64_t term);
-	void *arg;
-	uint64_t term;
-	const struct cluster_config *config; /* borrowed */
-	struct mesh *mesh;                   /* borrowed */
-	unsigned node;                       /* our own number, from 1 */
-	struct members_entry self;
+	struct replication_options options; /* without the members */
 	atomic_uint_fast64_t hosts_version; /* of the members, if they name hosts; else 0 */
 	atomic_uint_fast64_t sendable_lsn;  /* the tip at the last replication_on_sealed() */
-	const atomic_uint_fast64_t *archived_lsn; /* for COMMIT; borrowed */
 	pthread_mutex_t change_mutex;             /* is held to add, replace or remove a sender; before senders_lock */
 	pthread_rwlock_t senders_lock;
 	struct sender *senders[MEMBERS_MAX]; /* NULL: no member, or ourselves */
 	pthread_mutex_t mutex;               /* guards commit and the fields below */
-	struct commit *commit;
+	struct commit commit;
 	struct members members;
 	struct write_load load;
 	uint64_t announced_lsn; /* what on_committed was told */
@@ -55,10 +45,10 @@ static void announce(struct replication *r)
 	pthread_mutex_lock(&r->mutex);
 	if (!r->announcing) {
 		r->announcing = true;
-		while ((lsn = commit_lsn(r->commit)) > r->announced_lsn) {
+		while ((lsn = r->commit.committed_lsn) > r->announced_lsn) {
 			r->announced_lsn = lsn;
 			pthread_mutex_unlock(&r->mutex);
-			r->on_committed(r->arg, lsn);
+			r->options.on_committed(r->options.arg, lsn);
 			pthread_mutex_lock(&r->mutex);
 		}
 		r->announcing = false;
@@ -73,7 +63,7 @@ static void announce(struct replication *r)
 /* After the log has grown, or more of it was committed. Mutex held. */
 static void note_load(struct replication *r)
 {
-	write_load_note(&r->load, store_tip_lsn(r->store) > commit_lsn(r->commit), clock_mono_us());
+	write_load_note(&r->load, store_tip_lsn(r->options.store) > r->commit.committed_lsn, clock_mono_us());
 }
 
 static void note_durable(struct replication *r, size_t index, uint64_t lsn)
@@ -82,9 +72,9 @@ static void note_durable(struct replication *r, size_t index, uint64_t lsn)
 
 	pthread_mutex_lock(&r->mutex);
 	r->spare &= ~(1u << index);
-	if (lsn <= commit_lsn(r->commit) && r->config->durability == DURABILITY_QUORUM)
+	if (lsn <= r->commit.committed_lsn && r->options.config->durability == DURABILITY_QUORUM)
 		r->spare |= 1u << index;
-	moved = commit_on_durable(r->commit, index, lsn) > r->announced_lsn;
+	moved = commit_on_durable(&r->commit, index, lsn) > r->announced_lsn;
 	note_load(r);
 	pthread_mutex_unlock(&r->mutex);
 	if (moved)
@@ -93,7 +83,7 @@ static void note_durable(struct replication *r, size_t index, uint64_t lsn)
 
 void replication_on_local_durable(struct replication *r, uint64_t lsn)
 {
-	note_durable(r, members_seat(r->node), lsn);
+	note_durable(r, members_seat(r->options.node), lsn);
 }
 
 /* A replica on this host that commits do not wait for gets its records from the ticker, several at a time, for it shares
@@ -104,7 +94,8 @@ void replication_on_sealed(struct replication *r)
 	size_t i;
 
 	pthread_mutex_lock(&r->mutex);
-	atomic_store(&r->sendable_lsn, store_tip_lsn(r->store)); /* under the mutex, so that it never goes back */
+	atomic_store(&r->sendable_lsn,
+		     store_tip_lsn(r->options.store)); /* under the mutex, so that it never goes back */
 	note_load(r);
 	spare = r->ticker_idle ? 0 : r->spare;
 	pthread_mutex_unlock(&r->mutex);
@@ -122,7 +113,7 @@ static uint64_t look(void *arg, struct write_load *load)
 	uint64_t lsn;
 
 	pthread_mutex_lock(&r->mutex);
-	lsn = commit_lsn(r->commit);
+	lsn = r->commit.committed_lsn;
 	*load = r->load;
 	pthread_mutex_unlock(&r->mutex);
 	return lsn;
@@ -155,7 +146,7 @@ static void choose_record_format(struct replication *r)
 	pthread_mutex_lock(&r->mutex); /* two threads must not store in another order than they looked */
 	for (i = 0; i < MEMBERS_MAX; i++)
 		deltas = deltas && (r->senders[i] == NULL || sender_reads_deltas(r->senders[i]));
-	store_set_deltas(r->store, deltas);
+	store_set_deltas(r->options.store, deltas);
 	pthread_mutex_unlock(&r->mutex);
 }
 
@@ -184,18 +175,19 @@ void replication_on_message(struct replication *r, const struct wire_msg *msg)
 
 	pthread_rwlock_rdlock(&r->senders_lock);
 	index = find_sender(r, msg->head.sender);
-	if (index == MEMBERS_MAX || msg->head.term < r->term || !wire_term_is_credible(msg->head.term, r->term)) {
+	if (index == MEMBERS_MAX || msg->head.term < r->options.term ||
+	    !wire_term_is_credible(msg->head.term, r->options.term)) {
 		pthread_rwlock_unlock(&r->senders_lock);
 		return;
 	}
-	if (msg->head.term > r->term) {
+	if (msg->head.term > r->options.term) {
 		pthread_rwlock_unlock(&r->senders_lock);
 		if (atomic_load(&r->hosts_version) == 0)
-			r->on_deposed(r->arg, msg->head.term);
+			r->options.on_deposed(r->options.arg, msg->head.term);
 		return;
 	}
 	/* Without the log an older node can neither serve a partition's rows nor be elected. */
-	is_too_old = msg->head.minor < WIRE_MINOR_PARTITIONS && store_is_partition(r->store);
+	is_too_old = msg->head.minor < WIRE_MINOR_PARTITIONS && store_is_partition(r->options.store);
 	if (sender_note_minor(r->senders[index], msg->head.minor)) {
 		choose_record_format(r);
 		if (is_too_old)
@@ -303,7 +295,7 @@ static void run_ticker(void *arg)
 			thread_wait(&r->ticker, quiet > TICKS_QUIET ? WALSENDER_KEEPALIVE_MS : WALSENDER_NOTICE_MS);
 		pthread_mutex_lock(&r->mutex);
 		r->ticker_idle = false;
-		write_load_look(&r->load, store_visible_log_bytes(r->store), clock_mono_us());
+		write_load_look(&r->load, store_visible_log_bytes(r->options.store), clock_mono_us());
 		pthread_mutex_unlock(&r->mutex);
 		soon = tick_senders(r);
 		if (atomic_load(&r->hosts_version) != 0 && clock_mono_ms() >= reread_ms) {
@@ -317,15 +309,15 @@ static void run_ticker(void *arg)
 
 static enum db_err add_sender(struct replication *r, unsigned index, const struct members *members, struct errmsg *em)
 {
-	const struct sender_options options = {.store = r->store,
-					       .config = r->config,
-					       .mesh = r->mesh,
-					       .node = r->node,
-					       .self = r->self,
-					       .term = r->term,
+	const struct sender_options options = {.store = r->options.store,
+					       .config = r->options.config,
+					       .mesh = r->options.mesh,
+					       .node = r->options.node,
+					       .self = members->entries[members_seat(r->options.node)],
+					       .term = r->options.term,
 					       .members_version = &r->hosts_version,
 					       .sendable_lsn = &r->sendable_lsn,
-					       .archived_lsn = r->archived_lsn,
+					       .archived_lsn = r->options.archived_lsn,
 					       .look = look,
 					       .arg = r};
 	struct sender *s;
@@ -334,7 +326,7 @@ static enum db_err add_sender(struct replication *r, unsigned index, const struc
 	if (err != DB_OK)
 		return err;
 	pthread_mutex_lock(&r->mutex);
-	commit_forget(r->commit, index); /* an earlier node in that seat may have acknowledged what this one lacks */
+	commit_forget(&r->commit, index); /* an earlier node in that seat may have acknowledged what this one lacks */
 	pthread_mutex_unlock(&r->mutex);
 	set_sender(r, index, s);
 	return DB_OK;
@@ -348,9 +340,9 @@ static void set_quorums(struct replication *r, uint64_t version, bool settled)
 
 	pthread_mutex_lock(&r->mutex);
 	if (version == r->members.version) {
-		unsigned count = member_versions_quorums(&r->members, r->config->durability, settled, quorums);
+		unsigned count = member_versions_quorums(&r->members, r->options.config->durability, settled, quorums);
 
-		moved = commit_set_quorums(r->commit, quorums, count) > r->announced_lsn;
+		moved = commit_set_quorums(&r->commit, quorums, count) > r->announced_lsn;
 		note_load(r);
 	}
 	pthread_mutex_unlock(&r->mutex);
@@ -363,12 +355,12 @@ void replication_on_members_committed(struct replication *r, uint64_t version)
 	set_quorums(r, version, true);
 }
 
-static enum db_err apply_members(struct replication *r, const struct members *members, struct errmsg *em)
+enum db_err replication_set_members(struct replication *r, const struct members *members, struct errmsg *em)
 {
 	enum db_err err = DB_OK;
-	unsigned self = members_seat(r->node), i;
+	unsigned self = members_seat(r->options.node), i;
 
-	r->self = members->entries[self];
+	pthread_mutex_lock(&r->change_mutex);
 	for (i = 0; i < MEMBERS_MAX && err == DB_OK; i++) {
 		if (r->senders[i] != NULL && seats_parse_id(sender_id(r->senders[i]), "") != members_number(members, i))
 			set_sender(r, i, NULL);
@@ -376,7 +368,7 @@ static enum db_err apply_members(struct replication *r, const struct members *me
 			err = add_sender(r, i, members, em);
 	}
 	if (err != DB_OK)
-		return err;
+		goto unlock;
 	atomic_store(&r->hosts_version, members_name_hosts(members) ? members->version : 0);
 	pthread_mutex_lock(&r->mutex);
 	r->members = *members;
@@ -385,15 +377,7 @@ static enum db_err apply_members(struct replication *r, const struct members *me
 	for (i = 0; i < MEMBERS_MAX; i++)
 		if (!members_present(members->entries[i].state) && r->senders[i] != NULL)
 			set_sender(r, i, NULL);
-	return DB_OK;
-}
-
-enum db_err replication_set_members(struct replication *r, const struct members *members, struct errmsg *em)
-{
-	enum db_err err;
-
-	pthread_mutex_lock(&r->change_mutex);
-	err = apply_members(r, members, em);
+unlock:
 	pthread_mutex_unlock(&r->change_mutex);
 	return err;
 }
@@ -420,22 +404,13 @@ enum db_err replication_create(struct replication **out, const struct replicatio
 	*out = NULL;
 	if (r == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
-	r->store = options->store;
-	r->on_committed = options->on_committed;
-	r->on_deposed = options->on_deposed;
-	r->arg = options->arg;
-	r->term = options->term;
-	r->config = options->config;
-	r->mesh = options->mesh;
-	r->archived_lsn = options->archived_lsn;
-	r->node = options->node;
-	atomic_init(&r->sendable_lsn, store_tip_lsn(r->store));
+	r->options = *options;
+	r->options.members = NULL;
+	atomic_init(&r->sendable_lsn, store_tip_lsn(r->options.store));
 	init_locks(r);
-	/* The quorums of the members replace what it begins with before anything is durable. */
-	err = commit_create(&r->commit, COMMIT_NODES_MAX, COMMIT_NODES_MAX, options->term_start_lsn, em);
+	r->commit.term_start_lsn = options->term_start_lsn;
 	*out = r; /* callbacks may come from here on */
-	if (err == DB_OK)
-		err = replication_set_members(r, options->members, em);
+	err = replication_set_members(r, options->members, em);
 	if (err == DB_OK)
 		err = thread_start(&r->ticker, "repl-ticker", 0, run_ticker, r, em);
 	if (err != DB_OK) {
@@ -454,7 +429,6 @@ void replication_free(struct replication *r)
 	thread_stop(&r->ticker);
 	for (i = 0; i < MEMBERS_MAX; i++)
 		set_sender(r, i, NULL);
-	commit_free(r->commit);
 	pthread_mutex_destroy(&r->mutex);
 	pthread_mutex_destroy(&r->change_mutex);
 	pthread_rwlock_destroy(&r->senders_lock);

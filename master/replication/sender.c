@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <pthread.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -75,10 +74,15 @@ const char *sender_id(const struct sender *s)
 
 /* ---- the log as the walsender sees it */
 
+static struct wal *wal_of(const struct sender *s)
+{
+	return store_wal(s->options.store);
+}
+
 static enum db_err log_seek(void *arg, uint64_t next_lsn, struct errmsg *em)
 {
 	struct sender *s = arg;
-	enum db_err err = s->cursor == NULL ? wal_cursor_create(&s->cursor, store_wal(s->options.store), next_lsn, em)
+	enum db_err err = s->cursor == NULL ? wal_cursor_create(&s->cursor, wal_of(s), next_lsn, em)
 					    : wal_cursor_seek(s->cursor, next_lsn, em);
 
 	if (err == DB_OK)
@@ -100,46 +104,25 @@ static enum db_err log_next(void *arg, struct wal_record *out, struct errmsg *em
 
 static size_t log_terms(void *arg, struct wal_pos *out, size_t max)
 {
-	struct sender *s = arg;
-
-	return wal_terms(store_wal(s->options.store), out, max);
+	return wal_terms(wal_of(arg), out, max);
 }
 
 static uint64_t log_first_lsn(void *arg)
 {
-	struct sender *s = arg;
-
-	return wal_first_lsn(store_wal(s->options.store));
+	return wal_first_lsn(wal_of(arg));
 }
 
 static uint64_t log_last_lsn(void *arg)
 {
-	struct sender *s = arg;
-
-	return wal_last(store_wal(s->options.store)).lsn;
+	return wal_last(wal_of(arg)).lsn;
 }
 
 static enum db_err log_describe(void *arg, uint64_t lsn, uint64_t *term, uint64_t *checksum, struct errmsg *em)
 {
-	struct sender *s = arg;
-	struct wal *wal = store_wal(s->options.store);
-	struct wal_record record;
-	enum db_err err;
+	struct wal *wal = wal_of(arg);
+	enum db_err err = wal_describe(wal, lsn, term, checksum, em);
 
-	err = wal_read(wal, lsn, &record, em);
-	if (err == DB_OK) {
-		*term = record.term;
-		*checksum = record.checksum;
-		return DB_OK;
-	}
-	/* The record before the oldest one kept: its successor knows its checksum. */
-	err = wal_read(wal, lsn + 1, &record, em);
-	if (err == DB_OK) {
-		*term = record.term;
-		*checksum = record.prev_checksum;
-		return DB_OK;
-	}
-	if (wal_last(wal).lsn != lsn)
+	if (err == DB_OK || wal_last(wal).lsn != lsn)
 		return err;
 	*term = wal_last(wal).term;
 	*checksum = wal_last_checksum(wal);
@@ -495,15 +478,6 @@ void sender_cut(struct sender *s, uint64_t keep_lsn)
 
 /* ---- life */
 
-static void fill_identity(const struct sender_options *o, struct walsender_identity *identity)
-{
-	memset(identity, 0, sizeof(*identity));
-	identity->term = o->term;
-	identity->lease_ms = o->config->lease_ms;
-	memcpy(identity->cluster_id, o->config->cluster_id, sizeof(identity->cluster_id));
-	snprintf(identity->node_id, sizeof(identity->node_id), "node%u", o->node);
-}
-
 static enum db_err start(struct sender *s, struct errmsg *em)
 {
 	const struct walsender_io io = {.arg = s,
@@ -519,11 +493,12 @@ static enum db_err start(struct sender *s, struct errmsg *em)
 					.snapshot_hash = snapshot_hash,
 					.snapshot_close = snapshot_close};
 	const struct pump_owner owner = {next_message, on_connected, s};
-	struct walsender_identity identity;
+	struct walsender_identity identity = {.term = s->options.term, .lease_ms = s->options.config->lease_ms};
 	uint64_t first_stream_id;
 	enum db_err err;
 
-	fill_identity(&s->options, &identity);
+	memcpy(identity.cluster_id, s->options.config->cluster_id, sizeof(identity.cluster_id));
+	snprintf(identity.node_id, sizeof(identity.node_id), "node%u", s->options.node);
 	/* Stream ids of one term never repeat between processes, whatever becomes of the clock: they begin anywhere. */
 	if (getrandom(&first_stream_id, sizeof(first_stream_id), 0) != (ssize_t)sizeof(first_stream_id))
 		return errmsg_errno(em, errno, "no random bytes for a stream");

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/log.h"
 #include "master/replication/join.h"
@@ -131,44 +132,6 @@ void walsender_set_chunk_max(struct walsender *w, size_t chunk_max)
 	w->chunk_max = chunk_max;
 }
 
-enum verdict { VERDICT_JOIN, VERDICT_SNAPSHOT, VERDICT_REFUSE };
-
-/* What can be done for a replica whose log shares no term with ours. A history of ours that is whole and disjoint from
- * its own is another database's, whatever we call it: nothing that was committed there may be replaced. */
-static enum verdict judge_stranger(const struct join_log *ours, const struct wire_position *position, const char **why)
-{
-	bool whole = ours->term_count == 0 || ours->terms[0].lsn <= 1;
-
-	if (position->visible_lsn > ours->last_lsn || (whole && position->visible_lsn > 0)) {
-		*why = "it has committed records that this master lacks";
-		return VERDICT_REFUSE;
-	}
-	*why = "its log shares no term with ours";
-	return VERDICT_SNAPSHOT;
-}
-
-/* Finds the last record that the replica shares with us, and whether we can go on from there. */
-static enum verdict judge(struct walsender *w, const struct join_log *ours, const struct wire_position *position,
-			  uint64_t *join_lsn, const char **why)
-{
-	const struct join_log theirs = {position->terms, position->term_count, position->last.lsn};
-
-	if (!join_find(ours, &theirs, join_lsn))
-		return judge_stranger(ours, position, why);
-	if (*join_lsn < position->visible_lsn) {
-		*why = "it has committed records that this master lacks";
-		return VERDICT_REFUSE;
-	}
-	*why = "it asks for a snapshot";
-	if (position->needs_snapshot)
-		return VERDICT_SNAPSHOT;
-	*why = "its log ends before ours begins";
-	if (*join_lsn + 1 < w->io.first_lsn(w->io.arg))
-		return VERDICT_SNAPSHOT;
-	*why = w->log_useless;
-	return w->log_useless != NULL ? VERDICT_SNAPSHOT : VERDICT_JOIN;
-}
-
 /* A damaged record gets a second try, after the next HELLO: the scrubber has usually repaired it by then. */
 static void note_log_error(struct walsender *w, enum db_err err)
 {
@@ -191,7 +154,6 @@ static void begin_streaming(struct walsender *w, const struct wire_position *pos
 		set_state(w, WALSENDER_HELLO, em.text); /* asked again soon */
 		return;
 	}
-	w->start.stream_id = w->stream_id;
 	w->start.prev.lsn = join_lsn;
 	w->start_due = true;
 	set_state(w, WALSENDER_STREAMING, position->last.lsn > join_lsn ? "its tail is cut" : "position known");
@@ -217,7 +179,6 @@ static void begin_snapshot(struct walsender *w, const char *why, uint64_t join_l
 	w->log_useless = NULL;
 	w->begin_due = true;
 	snapshot_windows_init(&w->windows, w->snapshot.db_size_pages);
-	w->snapshot.stream_id = w->stream_id;
 	set_state(w, WALSENDER_SNAPSHOT, why);
 	log_info("walsender %s is sent a snapshot of %" PRIu32 " pages at lsn=%" PRIu64, w->peer,
 		 w->snapshot.db_size_pages, w->snapshot.pos.lsn);
@@ -253,39 +214,42 @@ bool walsender_move_snapshot(struct walsender *w)
 	return true;
 }
 
+/* Finds the last record that the replica shares with us, and goes on from there if it can. */
+static void join_replica(struct walsender *w, const struct wire_position *position)
+{
+	struct wal_pos terms[WIRE_TERMS_MAX];
+	const size_t term_count = w->io.terms(w->io.arg, terms, WIRE_TERMS_MAX);
+	const struct join_log ours = {terms, term_count, w->io.last_lsn(w->io.arg)};
+	const struct join_log theirs = {position->terms, position->term_count, position->last.lsn};
+	uint64_t join_lsn = 0;
+	bool joins = join_find(&ours, &theirs, &join_lsn);
+	/* A history of ours that is whole and disjoint from the replica's is another database's, whatever we call it:
+	 * nothing that was committed there may be replaced. */
+	bool whole = term_count == 0 || terms[0].lsn <= 1;
+
+	if (position->visible_lsn > (joins || whole ? join_lsn : ours.last_lsn))
+		set_state(w, WALSENDER_REFUSED, "it has committed records that this master lacks");
+	else if (!joins)
+		begin_snapshot(w, "its log shares no term with ours", join_lsn);
+	else if (position->needs_snapshot)
+		begin_snapshot(w, "it asks for a snapshot", join_lsn);
+	else if (join_lsn + 1 < w->io.first_lsn(w->io.arg))
+		begin_snapshot(w, "its log ends before ours begins", join_lsn);
+	else if (w->log_useless != NULL)
+		begin_snapshot(w, w->log_useless, join_lsn);
+	else
+		begin_streaming(w, position, join_lsn);
+}
+
 void walsender_on_position(struct walsender *w, const struct wire_position *position, uint8_t minor)
 {
-	struct wal_pos *terms;
-	struct join_log ours;
-	const char *why = "out of memory";
-	uint64_t join_lsn = 0;
-
 	/* Nobody can answer a HELLO that was not said yet; who does so all the same would keep it from being said. */
 	if (w->state == WALSENDER_DISCONNECTED || w->hello_due || position->stream_id != w->stream_id)
 		return;
 	w->peer_minor = minor;
 	forget_record(w);
 	close_snapshot(w);
-	terms = calloc(WIRE_TERMS_MAX, sizeof(*terms));
-	if (terms == NULL) {
-		set_state(w, WALSENDER_HELLO, why);
-		return;
-	}
-	ours.terms = terms;
-	ours.term_count = w->io.terms(w->io.arg, terms, WIRE_TERMS_MAX);
-	ours.last_lsn = w->io.last_lsn(w->io.arg);
-	switch (judge(w, &ours, position, &join_lsn, &why)) {
-	case VERDICT_JOIN:
-		begin_streaming(w, position, join_lsn);
-		break;
-	case VERDICT_SNAPSHOT:
-		begin_snapshot(w, why, join_lsn);
-		break;
-	case VERDICT_REFUSE:
-		set_state(w, WALSENDER_REFUSED, why);
-		break;
-	}
-	free(terms);
+	join_replica(w, position);
 }
 
 void walsender_on_want(struct walsender *w, const struct wire_snapshot_want *want)
@@ -312,22 +276,12 @@ bool walsender_on_ack(struct walsender *w, const struct wire_ack *ack)
 	return true;
 }
 
-static void init_message(const struct walsender *w, struct wire_msg *msg, enum wire_type type)
-{
-	memset(msg, 0, offsetof(struct wire_msg, body) + sizeof(struct wire_hello));
-	msg->head.type = type;
-	msg->head.term = w->identity.term;
-	memcpy(msg->head.cluster_id, w->identity.cluster_id, sizeof(msg->head.cluster_id));
-	memcpy(msg->head.sender, w->identity.node_id, sizeof(msg->head.sender));
-}
-
 static void fill_hello(struct walsender *w, struct wire_msg *msg)
 {
 	struct wire_hello *hello = &msg->body.hello;
 
-	init_message(w, msg, WIRE_HELLO);
-	hello->stream_id = w->stream_id;
-	hello->last_lsn = w->io.last_lsn(w->io.arg);
+	msg->head.type = WIRE_HELLO;
+	*hello = (struct wire_hello){.last_lsn = w->io.last_lsn(w->io.arg)};
 	memcpy(hello->ack_address, w->identity.ack_address, sizeof(hello->ack_address));
 	memcpy(hello->http_address, w->identity.http_address, sizeof(hello->http_address));
 }
@@ -361,19 +315,15 @@ static void fill_piece(struct walsender *w, const uint8_t *bytes, size_t size, s
 {
 	records->offset = w->record_offset;
 	records->bytes = bytes + w->record_offset;
-	records->len = size - w->record_offset;
-	if (records->len > w->chunk_max)
-		records->len = w->chunk_max;
+	records->len = MIN(size - w->record_offset, w->chunk_max);
 	w->record_offset += records->len;
 	if (w->record_offset == size)
 		forget_record(w);
 }
 
-/* One record alone goes out from where it lies in the log; several are put together first. */
+/* Puts this record and those that wait behind it together. */
 static void fill_whole(struct walsender *w, const uint8_t *bytes, size_t size, struct wire_records *records)
 {
-	records->bytes = bytes;
-	records->len = size;
 	buf_clear(&w->coalesced);
 	buf_put(&w->coalesced, bytes, size);
 	forget_record(w);
@@ -412,9 +362,8 @@ static bool fill_records(struct walsender *w, uint64_t committed_lsn, struct wir
 
 	if (!take_record(w))
 		return false;
-	init_message(w, msg, WIRE_RECORDS);
+	msg->head.type = WIRE_RECORDS;
 	memset(records, 0, sizeof(*records));
-	records->stream_id = w->stream_id;
 	records->committed_lsn = committed_lsn;
 	records->last_lsn = w->io.last_lsn(w->io.arg);
 	records->first_lsn = w->record.lsn;
@@ -435,8 +384,7 @@ static bool fill_records(struct walsender *w, uint64_t committed_lsn, struct wir
 
 static void fill_commit(struct walsender *w, uint64_t committed_lsn, struct wire_msg *msg)
 {
-	init_message(w, msg, WIRE_COMMIT);
-	msg->body.commit.stream_id = w->stream_id;
+	msg->head.type = WIRE_COMMIT;
 	msg->body.commit.committed_lsn = committed_lsn;
 	msg->body.commit.last_lsn = w->io.last_lsn(w->io.arg);
 	msg->body.commit.archived_lsn = w->archived_sent = w->archived_lsn;
@@ -457,7 +405,7 @@ static bool next_while_streaming(struct walsender *w, uint64_t committed_lsn, bo
 				 struct wire_msg *msg)
 {
 	if (w->start_due) {
-		init_message(w, msg, WIRE_START);
+		msg->head.type = WIRE_START;
 		msg->body.start = w->start;
 		w->start_due = false;
 		w->committed_sent = w->archived_sent = 0;
@@ -485,11 +433,10 @@ static bool fill_hashes(struct walsender *w, uint32_t first_pgno, uint32_t count
 	struct wire_snapshot_hashes *hashes = &msg->body.snapshot_hashes;
 	uint32_t i;
 
-	init_message(w, msg, WIRE_SNAPSHOT_HASHES);
+	msg->head.type = WIRE_SNAPSHOT_HASHES;
 	buf_clear(&w->coalesced);
 	for (i = 0; i < count; i++)
 		buf_put_u64le(&w->coalesced, w->io.snapshot_hash(w->io.arg, first_pgno + i));
-	hashes->stream_id = w->stream_id;
 	hashes->first_pgno = first_pgno;
 	hashes->count = count;
 	hashes->bytes = w->coalesced.data;
@@ -512,8 +459,7 @@ static bool fill_pages(struct walsender *w, uint32_t first_pgno, uint32_t count,
 	const uint8_t *first = w->io.snapshot_page(w->io.arg, first_pgno);
 	uint32_t i;
 
-	init_message(w, msg, WIRE_SNAPSHOT_PAGES);
-	pages->stream_id = w->stream_id;
+	msg->head.type = WIRE_SNAPSHOT_PAGES;
 	pages->first_pgno = first_pgno;
 	pages->bytes = first;
 	pages->len = (size_t)count * WAL_PAGE_SIZE;
@@ -533,8 +479,7 @@ static bool fill_pages(struct walsender *w, uint32_t first_pgno, uint32_t count,
 
 static void fill_end(struct walsender *w, struct wire_msg *msg)
 {
-	init_message(w, msg, WIRE_SNAPSHOT_END);
-	msg->body.snapshot_end.stream_id = w->stream_id;
+	msg->head.type = WIRE_SNAPSHOT_END;
 	log_info("walsender %s was sent %" PRIu32 " of the snapshot's %" PRIu32 " pages, it had the others; %" PRIu32
 		 " of them again, for they had changed",
 		 w->peer, w->windows.taken, w->windows.size_pages, w->windows.resent);
@@ -549,7 +494,7 @@ static bool next_of_snapshot(struct walsender *w, struct wire_msg *msg)
 	bool filled;
 
 	if (w->begin_due) {
-		init_message(w, msg, WIRE_SNAPSHOT_BEGIN);
+		msg->head.type = WIRE_SNAPSHOT_BEGIN;
 		msg->body.snapshot_begin = w->snapshot;
 		msg->body.snapshot_begin.stale_pages = w->windows.stale_count;
 		w->begin_due = false;
@@ -609,8 +554,13 @@ bool walsender_next(struct walsender *w, uint64_t committed_lsn, bool flush_comm
 			send = true;
 		}
 	}
-	if (send)
+	if (send) {
+		msg->head = (struct wire_head){.type = msg->head.type, .term = w->identity.term};
+		memcpy(msg->head.cluster_id, w->identity.cluster_id, sizeof(msg->head.cluster_id));
+		memcpy(msg->head.sender, w->identity.node_id, sizeof(msg->head.sender));
+		msg->body.stream_id = w->stream_id;
 		w->spoken_ms = now_ms;
+	}
 	w->is_quiet = false;
 	return send;
 }

@@ -1,10 +1,7 @@
 /* snapshot_pace.c - see snapshot_pace.h. */
 #include "master/snapshot/snapshot_pace.h"
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-	return a < b ? a : b;
-}
+#include <sys/param.h>
 
 /* The rest that commits are worth. */
 static uint64_t wanted_rest_us(const struct write_load *load, uint64_t took_us)
@@ -14,8 +11,8 @@ static uint64_t wanted_rest_us(const struct write_load *load, uint64_t took_us)
 
 	if (load->waiting_ppm <= SNAPSHOT_PACE_FREE_PPM)
 		return 0;
-	share = least(load->waiting_ppm - SNAPSHOT_PACE_FREE_PPM, span);
-	return least(took_us * SNAPSHOT_PACE_RESTS * share / span, SNAPSHOT_PACE_REST_MAX_US);
+	share = MIN(load->waiting_ppm - SNAPSHOT_PACE_FREE_PPM, span);
+	return MIN(took_us * SNAPSHOT_PACE_RESTS * share / span, SNAPSHOT_PACE_REST_MAX_US);
 }
 
 /* How many bytes a second the snapshot must move by to arrive. A quarter more than it takes to end within the room
@@ -48,7 +45,7 @@ static uint64_t snapshot_pace_rest_us(const struct write_load *load, const struc
 void snapshot_pace_begin(struct snapshot_pace *p, uint64_t bytes, uint64_t asked_us)
 {
 	if (p->due_us != 0)
-		p->late_us = least(asked_us - p->due_us, SNAPSHOT_PACE_LATE_MAX_US);
+		p->late_us = MIN(asked_us - p->due_us, SNAPSHOT_PACE_LATE_MAX_US);
 	p->due_us = 0;
 	p->asked_us = asked_us;
 	p->bytes = bytes;
@@ -57,7 +54,7 @@ void snapshot_pace_begin(struct snapshot_pace *p, uint64_t bytes, uint64_t asked
 /* The message under way has gone. */
 static void end_message(struct snapshot_pace *p, uint64_t rest_us, uint64_t now_us)
 {
-	uint64_t spared_us = least(rest_us, p->late_us);
+	uint64_t spared_us = MIN(rest_us, p->late_us);
 
 	p->asked_us = 0;
 	p->late_us -= spared_us;

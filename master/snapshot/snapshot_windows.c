@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 void snapshot_windows_init(struct snapshot_windows *s, uint32_t size_pages)
 {
@@ -16,27 +17,17 @@ void snapshot_windows_fini(struct snapshot_windows *s)
 	memset(s, 0, sizeof(*s));
 }
 
-static bool is_set(const uint8_t *bits, uint32_t i)
-{
-	return (bits[i / 8] >> (i % 8) & 1) != 0;
-}
-
-static uint32_t least(uint32_t a, uint32_t b)
-{
-	return a < b ? a : b;
-}
-
 void snapshot_windows_move(struct snapshot_windows *s, uint32_t size_pages, uint8_t *changed)
 {
-	uint32_t i, before = least(s->stale_pages, size_pages);
+	uint32_t i, before = MIN(s->stale_pages, size_pages);
 
-	s->offered = least(s->offered, size_pages);
+	s->offered = MIN(s->offered, size_pages);
 	s->size_pages = size_pages;
 	s->stale_count = 0;
 	for (i = 0; i < s->offered; i++) {
-		if (i < before && is_set(s->stale, i))
-			changed[i / 8] |= (uint8_t)(1u << (i % 8));
-		s->stale_count += is_set(changed, i);
+		if (i < before && isset(s->stale, i))
+			setbit(changed, i);
+		s->stale_count += isset(changed, i) != 0;
 	}
 	free(s->stale);
 	s->stale = changed;
@@ -80,7 +71,7 @@ bool snapshot_windows_answer(struct snapshot_windows *s, const struct wire_snaps
 /* How many pages of w there still are: the database may have become smaller since they were offered. */
 static uint32_t count_present(const struct snapshot_windows *s, const struct snapshot_window *w)
 {
-	return w->first_pgno > s->size_pages ? 0 : least(w->count, s->size_pages - w->first_pgno + 1);
+	return w->first_pgno > s->size_pages ? 0 : MIN(w->count, s->size_pages - w->first_pgno + 1);
 }
 
 /* Pages that are sent now are as they are at the snapshot's LSN. */
@@ -89,7 +80,7 @@ static void clear_stale(struct snapshot_windows *s, uint32_t first_pgno, uint32_
 	uint32_t i;
 
 	for (i = first_pgno - 1; i < first_pgno - 1 + count && i < s->stale_pages; i++) {
-		s->stale_count -= is_set(s->stale, i);
+		s->stale_count -= isset(s->stale, i) != 0;
 		s->stale[i / 8] &= (uint8_t) ~(1u << (i % 8));
 	}
 }
@@ -102,10 +93,10 @@ bool snapshot_windows_take(struct snapshot_windows *s, uint32_t max, uint32_t *f
 	while (s->open > 0 && s->ring[s->first].answered) {
 		w = &s->ring[s->first];
 		end = count_present(s, w);
-		while (w->next < end && !is_set(w->want, w->next))
+		while (w->next < end && !isset(w->want, w->next))
 			w->next++;
 		from = w->next;
-		while (w->next < end && w->next - from < max && is_set(w->want, w->next))
+		while (w->next < end && w->next - from < max && isset(w->want, w->next))
 			w->next++;
 		if (w->next > from) {
 			*first_pgno = w->first_pgno + from;
@@ -126,16 +117,14 @@ bool snapshot_windows_take_stale(struct snapshot_windows *s, uint32_t max, uint3
 
 	if (s->stale_count == 0)
 		return false;
-	while (!is_set(s->stale, s->stale_next))
+	while (!isset(s->stale, s->stale_next))
 		s->stale_next++;
 	from = s->stale_next;
-	while (s->stale_next < s->stale_pages && s->stale_next - from < max && is_set(s->stale, s->stale_next)) {
-		s->stale[s->stale_next / 8] &= (uint8_t) ~(1u << (s->stale_next % 8));
+	while (s->stale_next < s->stale_pages && s->stale_next - from < max && isset(s->stale, s->stale_next))
 		s->stale_next++;
-	}
 	*first_pgno = from + 1;
 	*count = s->stale_next - from;
-	s->stale_count -= *count;
+	clear_stale(s, *first_pgno, *count);
 	s->resent += *count;
 	return true;
 }
@@ -143,7 +132,7 @@ bool snapshot_windows_take_stale(struct snapshot_windows *s, uint32_t max, uint3
 uint32_t snapshot_windows_settled(const struct snapshot_windows *s)
 {
 	const struct snapshot_window *w = &s->ring[s->first];
-	uint32_t settled = s->open == 0 ? s->offered : least(s->offered, w->first_pgno - 1 + w->next);
+	uint32_t settled = s->open == 0 ? s->offered : MIN(s->offered, w->first_pgno - 1 + w->next);
 
 	return settled > s->stale_count ? settled - s->stale_count : 0;
 }

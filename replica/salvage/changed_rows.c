@@ -82,12 +82,7 @@ static void page_set_remove(struct page_set *s, uint32_t pgno)
 
 bool page_set_is_empty(const struct page_set *s)
 {
-	size_t i;
-
-	for (i = 0; i <= s->max / 8; i++)
-		if (s->bits[i] != 0)
-			return false;
-	return true;
+	return s->bits[0] == 0 && memcmp(s->bits, s->bits + 1, s->max / 8) == 0;
 }
 
 /* ---- pages */

@@ -38,25 +38,28 @@ static struct entry *entry_at(const struct lost_writes *l, size_t i)
 	return &l->entries[(l->first + i) % LOST_WRITES_MAX];
 }
 
-/* ---- the list; mutex held */
+/* ---- the list */
 
-static enum db_err add(struct lost_writes *l, const char *id, size_t len, uint64_t lsn, struct errmsg *em)
+enum db_err lost_writes_add(struct lost_writes *l, const char *id, size_t len, uint64_t lsn, struct errmsg *em)
 {
-	struct entry *e;
+	struct entry *e = NULL;
 
+	if (!query_request_id_ok(id, len))
+		return errmsg_set(em, DB_INVALID, "not a request_id");
+	pthread_mutex_lock(&l->mutex);
 	if (l->entries == NULL)
 		l->entries = calloc(LOST_WRITES_MAX, sizeof(*l->entries));
-	if (l->entries == NULL)
-		return errmsg_set(em, DB_NOMEM, "out of memory");
 	if (l->count == LOST_WRITES_MAX) {
 		l->first = (l->first + 1) % LOST_WRITES_MAX;
 		l->count--;
 	}
-	e = entry_at(l, l->count++);
-	e->lsn = lsn;
-	memcpy(e->id, id, len);
-	e->id[len] = '\0';
-	return DB_OK;
+	if (l->entries != NULL) {
+		e = entry_at(l, l->count++);
+		*e = (struct entry){.lsn = lsn};
+		memcpy(e->id, id, len);
+	}
+	pthread_mutex_unlock(&l->mutex);
+	return e == NULL ? errmsg_set(em, DB_NOMEM, "out of memory") : DB_OK;
 }
 
 /* ---- the file */
@@ -84,7 +87,7 @@ static enum db_err decode(struct lost_writes *l, const uint8_t *bytes, size_t le
 		if (id != NULL && !query_request_id_ok((const char *)id, id_len))
 			r.bad = true;
 		if (!r.bad)
-			err = add(l, (const char *)id, id_len, lsn, em);
+			err = lost_writes_add(l, (const char *)id, id_len, lsn, em);
 	}
 	if (r.bad || r.left > 0)
 		err = errmsg_set(em, DB_CORRUPT, "\"%s\" is damaged", l->path);
@@ -130,17 +133,6 @@ static void encode(const struct lost_writes *l, struct buf *out)
 		buf_put_u64le(out, XXH3_64bits(out->data, out->len));
 }
 
-static enum db_err save(struct lost_writes *l, struct errmsg *em)
-{
-	struct buf bytes = {0};
-	enum db_err err;
-
-	encode(l, &bytes);
-	err = textfile_write(l->path, &bytes, NULL, em);
-	buf_fini(&bytes);
-	return err;
-}
-
 /* ---- the door */
 
 enum db_err lost_writes_create(struct lost_writes **out, const char *dir, struct errmsg *em)
@@ -175,25 +167,16 @@ void lost_writes_free(struct lost_writes *l)
 	free(l);
 }
 
-enum db_err lost_writes_add(struct lost_writes *l, const char *id, size_t len, uint64_t lsn, struct errmsg *em)
-{
-	enum db_err err;
-
-	if (!query_request_id_ok(id, len))
-		return errmsg_set(em, DB_INVALID, "not a request_id");
-	pthread_mutex_lock(&l->mutex);
-	err = add(l, id, len, lsn, em);
-	pthread_mutex_unlock(&l->mutex);
-	return err;
-}
-
 enum db_err lost_writes_save(struct lost_writes *l, struct errmsg *em)
 {
+	struct buf bytes = {0};
 	enum db_err err;
 
 	pthread_mutex_lock(&l->mutex);
-	err = save(l, em);
+	encode(l, &bytes);
+	err = textfile_write(l->path, &bytes, NULL, em);
 	pthread_mutex_unlock(&l->mutex);
+	buf_fini(&bytes);
 	return err;
 }
 

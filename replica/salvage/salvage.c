@@ -15,6 +15,7 @@
 #include "common/base/hex.h"
 #include "common/base/log.h"
 #include "common/file/dirs.h"
+#include "common/file/textfile.h"
 #include "common/file/write_all.h"
 #include "common/json/json.h"
 #include "common/query/functions/functions.h"
@@ -34,7 +35,6 @@
 struct tail {
 	struct wal_record first, last;
 	uint64_t bytes;
-	uint64_t records;
 	uint64_t changing; /* records that hold pages */
 	uint32_t pgno_max;
 	uint8_t *changed; /* a bit for each page; owned */
@@ -48,18 +48,15 @@ static enum db_err read_tail(const struct salvage *s, uint64_t last_lsn, struct 
 	struct wal_record r;
 	enum db_err err = DB_OK;
 	uint64_t lsn;
-	size_t len;
 
 	memset(t, 0, sizeof(*t));
 	for (lsn = s->keep_lsn + 1; lsn <= last_lsn; lsn++) {
 		err = wal_read(wal, lsn, &r, em);
 		if (err != DB_OK)
 			return err;
-		wal_record_bytes(&r, &len);
-		t->first = t->records == 0 ? r : t->first;
+		t->first = lsn == s->keep_lsn + 1 ? r : t->first;
 		t->last = r;
-		t->bytes += len;
-		t->records++;
+		t->bytes += WAL_RECORD_HEADER_SIZE + r.payload_len;
 		t->changing += r.page_count > 0;
 		if (r.page_count > 0 && wal_record_pgno(&r, r.page_count - 1) > t->pgno_max)
 			t->pgno_max = wal_record_pgno(&r, r.page_count - 1);
@@ -145,18 +142,14 @@ static enum db_err give_name(const char *stem, const char *ending, struct errmsg
 static enum db_err write_raw(const struct salvage *s, const struct tail *t, const char *stem, struct errmsg *em)
 {
 	struct wal_record r;
-	const uint8_t *bytes;
 	uint64_t lsn;
-	size_t len;
 	struct out_file f;
 	enum db_err err = create(stem, RECORDS, &f, em);
 
 	for (lsn = t->first.lsn; err == DB_OK && lsn <= t->last.lsn; lsn++) {
 		err = wal_read(store_wal(s->store), lsn, &r, em);
-		if (err != DB_OK)
-			break;
-		bytes = wal_record_bytes(&r, &len);
-		err = put(&f, bytes, len, em);
+		if (err == DB_OK)
+			err = put(&f, r.payload - WAL_RECORD_HEADER_SIZE, WAL_RECORD_HEADER_SIZE + r.payload_len, em);
 	}
 	return finish(&f, err, em);
 }
@@ -278,18 +271,10 @@ static bool ends_with(const char *text, const char *end)
 
 static bool holds_checksum(const char *dir, const char *name, uint64_t checksum)
 {
-	char path[PATH_SIZE], wanted[64], header[SALVAGE_HEADER_BYTES + 1];
-	int fd;
-	ssize_t n;
+	char wanted[64], header[SALVAGE_HEADER_BYTES + 1];
 
-	snprintf(path, sizeof(path), "%.300s/%.255s", dir, name);
 	snprintf(wanted, sizeof(wanted), "\"last_checksum\":\"%016" PRIx64 "\"", checksum);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return false;
-	n = read(fd, header, SALVAGE_HEADER_BYTES);
-	close(fd);
-	header[n > 0 ? n : 0] = '\0';
+	textfile_read_start(header, sizeof(header), dirs_path("%s/%s", dir, name).text);
 	return strstr(header, wanted) != NULL;
 }
 

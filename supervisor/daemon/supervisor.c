@@ -145,18 +145,6 @@ static bool persist(struct supervisor *s, const struct cluster_action *a)
 	return false;
 }
 
-static void log_line(const struct cluster_action *a)
-{
-	static void (*const write_line[])(const char *fmt, ...) = {
-	    [LOG_LEVEL_DEBUG] = log_debug,
-	    [LOG_LEVEL_INFO] = log_info,
-	    [LOG_LEVEL_WARN] = log_warn,
-	    [LOG_LEVEL_ERROR] = log_error,
-	};
-
-	write_line[a->u.level]("%s", a->text);
-}
-
 static void note(struct supervisor *s, const struct cluster_action *a)
 {
 	timeline_append(&s->env.timeline, &a->u.note, a->number, a->text);
@@ -202,7 +190,7 @@ static void carry_out(struct supervisor *s)
 			etcd_claim(s->etcd, a->u.claim_term);
 			break;
 		case CLUSTER_LOG:
-			log_line(a);
+			log_at(a->u.level, "%s", a->text);
 			break;
 		case CLUSTER_NOTE:
 			note(s, a);

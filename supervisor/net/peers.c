@@ -194,7 +194,7 @@ static void note(const struct peer *p, enum timeline_kind kind, const char *what
 	char text[2 * CLUSTER_TEXT_MAX];
 
 	snprintf(text, sizeof(text), "host %s: %s", p->at.host, what);
-	(kind == TIMELINE_HOST_UP ? log_info : log_warn)("%s", text);
+	log_at(kind == TIMELINE_HOST_UP ? LOG_LEVEL_INFO : LOG_LEVEL_WARN, "%s", text);
 	timeline_append(&p->owner->env->timeline, &event, TIMELINE_NOBODY, text);
 }
 

@@ -403,17 +403,14 @@ static void fuzz_store(struct fuzz_in *in)
 
 static void fix_record(uint8_t *bytes)
 {
-	struct wal_hash *h = wal_hash_create();
 	struct wal_record r;
 
-	FUZZ_CHECK(h != NULL);
 	if (wal_record_decode_header(&r, bytes, NULL) == DB_OK &&
 	    r.payload_len <= record_len - WAL_RECORD_HEADER_SIZE) {
-		wal_hash_begin(h, &r);
-		wal_hash_add(h, bytes + WAL_RECORD_HEADER_SIZE, (size_t)r.payload_len);
-		store_u64le(bytes + 64, wal_hash_end(h));
+		store_u64le(
+		    bytes + 64,
+		    wal_record_checksum(&r, &(struct iovec){bytes + WAL_RECORD_HEADER_SIZE, (size_t)r.payload_len}, 1));
 	}
-	wal_hash_free(h);
 }
 
 static void fuzz_record(struct fuzz_in *in)

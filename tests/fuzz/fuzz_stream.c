@@ -51,19 +51,15 @@ static uint8_t *seal(const struct memory_log *log, uint64_t lsn, uint64_t term, 
 			       .page_count = pages,
 			       .payload_len = wal_payload_size(pages),
 			       .prev_checksum = checksum_of(log, lsn - 1)};
-	struct wal_hash *hash = wal_hash_create();
 	uint8_t *bytes;
 	uint32_t i;
 
 	*len = (size_t)wal_record_size(pages);
 	bytes = calloc(1, *len);
-	FUZZ_CHECK(bytes != NULL && hash != NULL);
+	FUZZ_CHECK(bytes != NULL);
 	for (i = 0; i < pages; i++)
 		store_u32le(bytes + WAL_RECORD_HEADER_SIZE + 4 * i, i + 1);
-	wal_hash_begin(hash, &r);
-	wal_hash_add(hash, bytes + WAL_RECORD_HEADER_SIZE, (size_t)r.payload_len);
-	r.checksum = wal_hash_end(hash);
-	wal_hash_free(hash);
+	r.checksum = wal_record_checksum(&r, &(struct iovec){bytes + WAL_RECORD_HEADER_SIZE, (size_t)r.payload_len}, 1);
 	wal_record_encode_header(&r, bytes);
 	return bytes;
 }

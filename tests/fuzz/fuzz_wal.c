@@ -35,7 +35,6 @@
 
 static void put_checksum(uint8_t *record, uint64_t payload_len)
 {
-	struct wal_hash *h = wal_hash_create();
 	struct wal_record r = {.type = (enum wal_type)load_u16le(record + 6),
 			       .has_deltas = load_u16le(record + 4) == WAL_FORMAT_DELTAS,
 			       .lsn = load_u64le(record + 8),
@@ -47,11 +46,8 @@ static void put_checksum(uint8_t *record, uint64_t payload_len)
 			       .db_checksum = load_u64le(record + 48),
 			       .prev_checksum = load_u64le(record + 56)};
 
-	FUZZ_CHECK(h != NULL);
-	wal_hash_begin(h, &r);
-	wal_hash_add(h, record + WAL_RECORD_HEADER_SIZE, (size_t)payload_len);
-	store_u64le(record + 64, wal_hash_end(h));
-	wal_hash_free(h);
+	store_u64le(record + 64,
+		    wal_record_checksum(&r, &(struct iovec){record + WAL_RECORD_HEADER_SIZE, (size_t)payload_len}, 1));
 }
 
 static void check_record(const struct wal_record *r, const uint8_t *bytes)

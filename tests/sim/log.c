@@ -14,30 +14,19 @@ void sim_log_to(const struct world *w)
 	traced = w;
 }
 
-static void put(const char *fmt, va_list ap)
+void log_at(enum log_level level, const char *fmt, ...)
 {
 	char text[512];
+	va_list ap;
 
+	(void)level;
+	if (traced == NULL)
+		return;
+	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
+	va_end(ap);
 	trace(traced, "    %s", text);
 }
-
-#define LOG_FUNCTION(name)                                                                                             \
-	void name(const char *fmt, ...)                                                                                \
-	{                                                                                                              \
-		va_list ap;                                                                                            \
-                                                                                                                       \
-		if (traced == NULL)                                                                                    \
-			return;                                                                                        \
-		va_start(ap, fmt);                                                                                     \
-		put(fmt, ap);                                                                                          \
-		va_end(ap);                                                                                            \
-	}
-
-LOG_FUNCTION(log_debug)
-LOG_FUNCTION(log_info)
-LOG_FUNCTION(log_warn)
-LOG_FUNCTION(log_error)
 
 void log_init(const char *name, enum log_level level)
 {

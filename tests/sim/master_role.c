@@ -160,7 +160,7 @@ static bool next_message(struct sender *s)
 	struct world *w = n->world;
 
 	move_snapshot(s);
-	if (!walsender_next(s->walsender, commit_lsn(n->master.commit), s->flush_commit, host_now_ms(n->host),
+	if (!walsender_next(s->walsender, n->master.commit.committed_lsn, s->flush_commit, host_now_ms(n->host),
 			    w->outgoing))
 		return false;
 	if (w->outgoing->head.type == WIRE_HELLO && members_name_hosts(&n->master.versions.force))
@@ -229,14 +229,14 @@ static void set_quorums(struct node *n, const struct members *members, bool sett
 	unsigned count = member_versions_quorums(members, n->world->durability, settled, quorums);
 
 	n->master.settled = settled;
-	commit_set_quorums(n->master.commit, quorums, count);
+	commit_set_quorums(&n->master.commit, quorums, count);
 }
 
 /* on_committed() of master/master.c: readers first, then whoever waits. */
 static void announce(struct node *n)
 {
 	struct master_role *m = &n->master;
-	uint64_t lsn = commit_lsn(m->commit);
+	uint64_t lsn = m->commit.committed_lsn;
 
 	if (lsn <= m->announced_lsn)
 		return;
@@ -265,7 +265,7 @@ static void announce(struct node *n)
 
 static void note_durable(struct node *n, size_t index, uint64_t lsn)
 {
-	commit_on_durable(n->master.commit, index, lsn);
+	commit_on_durable(&n->master.commit, index, lsn);
 	announce(n);
 }
 
@@ -511,7 +511,7 @@ static enum db_err add_sender(struct node *n, const struct members *members, uin
 	err = walsender_create(&s->walsender, &identity, name, node_wall_us(n), &io, em);
 	if (err != DB_OK)
 		return err;
-	commit_forget(n->master.commit, peer);
+	commit_forget(&n->master.commit, peer);
 	pipe_open(n->world, PIPE_RECORDS, n->index, peer);
 	return DB_OK;
 }
@@ -605,9 +605,8 @@ enum db_err master_start(struct node *n, uint64_t term, const struct members *me
 	m->ready = bug_planted(BUG_READY_AT_ONCE) || (bug_planted(BUG_READ_AT_ONCE) && n->knows_hosts);
 	if (m->ready)
 		node_wake_main(n);
-	err = commit_create(&m->commit, SIM_NODES_MAX, SIM_NODES_MAX, m->term_start_lsn, em);
-	if (err == DB_OK)
-		err = count_by(n, members, em);
+	m->commit = (struct commit){.term_start_lsn = m->term_start_lsn};
+	err = count_by(n, members, em);
 	if (err != DB_OK) {
 		master_stop(n);
 		return err;
@@ -634,7 +633,5 @@ void master_stop(struct node *n)
 	m->batch_count = 0;
 	for (i = 0; i < SIM_NODES_MAX; i++)
 		remove_sender(n, i);
-	commit_free(m->commit);
-	m->commit = NULL;
 	m->ready = m->draining = false;
 }

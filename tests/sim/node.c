@@ -200,7 +200,7 @@ static void put_master_status(struct node *n, struct wire_node_status *out)
 	if (members_name_hosts(&n->master.versions.force))
 		out->log_members = n->master.versions.force;
 	out->lease_left_ms = lease_left_ms(&n->master.lease, host_now_us(n->host));
-	out->committed_lsn = commit_lsn(n->master.commit);
+	out->committed_lsn = n->master.commit.committed_lsn;
 	out->state = out->ready ? WIRE_STATE_UP : WIRE_STATE_STARTING;
 	if (out->draining && out->committed_lsn >= out->last.lsn && !master_is_drained(n))
 		out->committed_lsn = out->last.lsn > 0 ? out->last.lsn - 1 : 0;

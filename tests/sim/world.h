@@ -203,7 +203,7 @@ struct master_role {
 	struct bank bank;
 	bool sends_clocks;
 	bool settled; /* it counts as after the commit of the members in force */
-	struct commit *commit;
+	struct commit commit;
 	uint64_t announced_lsn;
 	struct member_versions versions;
 	bool members_queued;                  /* versions.written waits for the writer */

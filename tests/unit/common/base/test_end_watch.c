@@ -19,19 +19,16 @@
 
 static int child(const char *what)
 {
-	struct end_watch *e;
+	const bool hangs = strcmp(what, "hang") == 0;
+	struct end_watch e = {.step = "the end", .limit_ms = hangs ? 50 : 600000, .exit_code = HUNG_CODE};
 	struct errmsg em = {0};
 
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
-	if (strcmp(what, "hang") == 0) {
-		if (end_watch_create(&e, "the end", 50, HUNG_CODE, &em) != DB_OK)
-			return 1;
-		for (;;)
-			pause();
-	}
-	if (end_watch_create(&e, "the end", 600000, HUNG_CODE, &em) != DB_OK)
+	if (end_watch_start(&e, &em) != DB_OK)
 		return 1;
-	end_watch_free(e);
+	while (hangs)
+		pause();
+	thread_stop(&e.thread);
 	return DONE_CODE;
 }
 
@@ -58,7 +55,6 @@ static void an_end_that_hangs_is_ended(void)
 static void an_end_in_time_is_left_alone(void)
 {
 	CU_ASSERT_EQUAL(run_child("end"), DONE_CODE);
-	end_watch_free(NULL);
 }
 
 int main(int argc, char **argv)

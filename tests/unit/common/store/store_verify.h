@@ -12,7 +12,7 @@ static inline bool store_verifies(struct store *s)
 
 	pthread_mutex_lock(&s->checkpoint_lock);
 	for (pgno = 1; pgno <= s->applied.db_size_pages; pgno++)
-		checksum ^= checksum_page(pgno, store_page(s, pgno, s->applied.lsn));
+		checksum ^= checksum_page(pgno, store_page(s, pgno, s->applied.pos.lsn));
 	pthread_mutex_unlock(&s->checkpoint_lock);
 	return checksum == s->applied.db_checksum;
 }

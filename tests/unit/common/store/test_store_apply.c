@@ -194,7 +194,6 @@ static enum db_err send_forged(struct pair *p, uint32_t pgno, uint32_t db_size_p
 	uint8_t header[WAL_RECORD_HEADER_SIZE], *bytes, page[WAL_PAGE_SIZE] = {1};
 	struct wal_record r = {.type = type, .page_count = 1, .db_size_pages = db_size_pages};
 	struct store_status status;
-	struct wal_hash *h = wal_hash_create();
 	struct buf b = {0};
 	struct errmsg em = {0};
 	enum db_err err;
@@ -208,10 +207,7 @@ static enum db_err send_forged(struct pair *p, uint32_t pgno, uint32_t db_size_p
 	buf_put_u32le(&b, pgno);
 	buf_put_u32le(&b, 0);
 	buf_put(&b, page, sizeof(page));
-	wal_hash_begin(h, &r);
-	wal_hash_add(h, b.data, b.len);
-	r.checksum = wal_hash_end(h);
-	wal_hash_free(h);
+	r.checksum = wal_record_checksum(&r, &(struct iovec){b.data, b.len}, 1);
 	wal_record_encode_header(&r, header);
 	len = sizeof(header) + b.len;
 	bytes = malloc(len);

@@ -165,7 +165,7 @@ static void test_few_misses_in_a_large_file_read_their_neighbours(void)
 	snprintf(path, sizeof(path), "%s/main.db", dir);
 	UNIT_OK(base_file_open(&b, path, &em), &em);
 	UNIT_OK(base_file_resize(&b, misses * stride, &em), &em);
-	base_file_read_around(&b, misses * stride);
+	atomic_store(&b.around_pages, misses * stride);
 	for (i = 0; i < misses; i++) /* backwards, so that the kernel does not read ahead by itself */
 		CU_ASSERT_EQUAL(base_file_read(&b, (misses - i) * stride, true, page), DB_OK);
 	CU_ASSERT(pages_in_memory(dir) < misses * stride / 4);

@@ -19,23 +19,20 @@ static uint8_t *make_record(uint64_t lsn, uint32_t pages, uint8_t fill, size_t *
 			       .payload_len = wal_payload_size(pages),
 			       .db_checksum = 0x1112131415161718u,
 			       .prev_checksum = 0x2122232425262728u};
-	struct wal_hash *h = wal_hash_create();
 	uint8_t *bytes;
 	uint32_t i;
 
 	*len = (size_t)wal_record_size(pages);
 	bytes = (uint8_t *)calloc(1, *len);
-	CU_ASSERT_PTR_NOT_NULL_FATAL(h);
 	CU_ASSERT_PTR_NOT_NULL_FATAL(bytes);
 	for (i = 0; i < pages; i++)
 		store_u32le(bytes + WAL_RECORD_HEADER_SIZE + i * 4, 2 * (i + 1));
 	memset(bytes + *len - (size_t)pages * WAL_PAGE_SIZE, fill, (size_t)pages * WAL_PAGE_SIZE);
-	wal_hash_begin(h, &r);
-	wal_hash_add(h, bytes + WAL_RECORD_HEADER_SIZE, (size_t)r.payload_len / 3); /* pieces of any size */
-	wal_hash_add(h, bytes + WAL_RECORD_HEADER_SIZE + (size_t)r.payload_len / 3,
-		     (size_t)(r.payload_len - r.payload_len / 3));
-	r.checksum = wal_hash_end(h);
-	wal_hash_free(h);
+	r.checksum = wal_record_checksum(&r,
+					 (struct iovec[]){{bytes + WAL_RECORD_HEADER_SIZE, (size_t)r.payload_len / 3},
+							  {bytes + WAL_RECORD_HEADER_SIZE + (size_t)r.payload_len / 3,
+							   (size_t)(r.payload_len - r.payload_len / 3)}},
+					 2);
 	wal_record_encode_header(&r, bytes);
 	return bytes;
 }
@@ -43,7 +40,6 @@ static uint8_t *make_record(uint64_t lsn, uint32_t pages, uint8_t fill, size_t *
 /* Seals bytes again after a test bent them, so that only the bent field is wrong. */
 static void reseal(uint8_t *bytes, size_t len)
 {
-	struct wal_hash *h = wal_hash_create();
 	struct wal_record r = {.type = (enum wal_type)load_u16le(bytes + 6),
 			       .has_deltas = load_u16le(bytes + 4) == WAL_FORMAT_DELTAS,
 			       .lsn = load_u64le(bytes + 8),
@@ -55,10 +51,9 @@ static void reseal(uint8_t *bytes, size_t len)
 			       .db_checksum = load_u64le(bytes + 48),
 			       .prev_checksum = load_u64le(bytes + 56)};
 
-	wal_hash_begin(h, &r);
-	wal_hash_add(h, bytes + WAL_RECORD_HEADER_SIZE, len - WAL_RECORD_HEADER_SIZE);
-	store_u64le(bytes + 64, wal_hash_end(h));
-	wal_hash_free(h);
+	store_u64le(
+	    bytes + 64,
+	    wal_record_checksum(&r, &(struct iovec){bytes + WAL_RECORD_HEADER_SIZE, len - WAL_RECORD_HEADER_SIZE}, 1));
 }
 
 static void test_header_has_the_documented_bytes(void)

@@ -62,7 +62,6 @@ static inline void seal(struct wal *w, uint64_t term, uint32_t pages, uint8_t *o
 			       .page_count = pages,
 			       .payload_len = wal_payload_size(pages),
 			       .prev_checksum = wal_last_checksum(w)};
-	struct wal_hash *h = wal_hash_create();
 	uint8_t *payload = out + WAL_RECORD_HEADER_SIZE;
 	uint32_t i;
 
@@ -70,10 +69,7 @@ static inline void seal(struct wal *w, uint64_t term, uint32_t pages, uint8_t *o
 	memset(payload, 0, (size_t)(r.payload_len - (uint64_t)pages * WAL_PAGE_SIZE));
 	for (i = 0; i < pages; i++)
 		store_u32le(payload + (size_t)i * 4, i + 1);
-	wal_hash_begin(h, &r);
-	wal_hash_add(h, payload, (size_t)r.payload_len);
-	r.checksum = wal_hash_end(h);
-	wal_hash_free(h);
+	r.checksum = wal_record_checksum(&r, &(struct iovec){payload, (size_t)r.payload_len}, 1);
 	wal_record_encode_header(&r, out);
 }
 

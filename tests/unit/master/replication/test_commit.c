@@ -4,137 +4,115 @@
 #include "master/replication/member_versions.h"
 #include "tests/unit/unit.h"
 
-static struct commit *tracking(size_t nodes, size_t acks, uint64_t start)
+static struct commit tracking(unsigned nodes, unsigned acks, uint64_t start)
 {
-	struct errmsg em = {0};
-	struct commit *c = NULL;
+	struct commit c = {.term_start_lsn = start};
 
-	UNIT_OK(commit_create(&c, nodes, acks, start, &em), &em);
+	commit_set_quorums(&c, &(struct members_quorum){(1u << nodes) - 1, acks}, 1);
 	return c;
 }
 
 static void test_commits_when_a_quorum_holds_it(void)
 {
-	struct commit *c = tracking(3, 2, 1);
+	struct commit c = tracking(3, 2, 1);
 
-	CU_ASSERT_EQUAL(commit_on_durable(c, 0, 5), 0);
-	CU_ASSERT_EQUAL(commit_on_durable(c, 1, 3), 3);
-	CU_ASSERT_EQUAL(commit_on_durable(c, 2, 4), 4);
-	CU_ASSERT_EQUAL(commit_on_durable(c, 1, 9), 5);
-	commit_free(c);
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 0, 5), 0);
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 1, 3), 3);
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 2, 4), 4);
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 1, 9), 5);
 }
 
 static void test_replicas_alone_may_commit_before_our_own_sync(void)
 {
-	struct commit *c = tracking(3, 2, 1);
+	struct commit c = tracking(3, 2, 1);
 
-	CU_ASSERT_EQUAL(commit_on_durable(c, 1, 7), 0);
-	CU_ASSERT_EQUAL(commit_on_durable(c, 2, 7), 7);
-	commit_free(c);
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 1, 7), 0);
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 2, 7), 7);
 }
 
 static void test_all_waits_for_the_slowest(void)
 {
-	struct commit *c = tracking(3, 3, 1);
+	struct commit c = tracking(3, 3, 1);
 
-	commit_on_durable(c, 0, 9);
-	CU_ASSERT_EQUAL(commit_on_durable(c, 1, 9), 0);
-	CU_ASSERT_EQUAL(commit_on_durable(c, 2, 2), 2);
-	commit_free(c);
+	commit_on_durable(&c, 0, 9);
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 1, 9), 0);
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 2, 2), 2);
 }
 
 static void test_a_single_node_commits_by_itself(void)
 {
-	struct commit *c = tracking(1, 1, 1);
+	struct commit c = tracking(1, 1, 1);
 
-	CU_ASSERT_EQUAL(commit_on_durable(c, 0, 4), 4);
-	commit_free(c);
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 0, 4), 4);
 }
 
 static void test_two_sets_must_both_hold_it(void)
 {
 	static const struct members_quorum joint[2] = {{0x7, 2}, {0xf, 3}};
 	static const struct members_quorum new_set = {0xf, 3}, old_set = {0x7, 2};
-	struct commit *c = tracking(4, 4, 1);
+	struct commit c = tracking(4, 4, 1);
 
-	CU_ASSERT_EQUAL(commit_set_quorums(c, &old_set, 1), 0);
-	commit_on_durable(c, 0, 9);
-	CU_ASSERT_EQUAL(commit_on_durable(c, 1, 5), 5);
-	CU_ASSERT_EQUAL(commit_set_quorums(c, joint, 2), 5); /* never back */
-	CU_ASSERT_EQUAL(commit_on_durable(c, 1, 7), 5);      /* enough of the old, not of the new */
-	CU_ASSERT_EQUAL(commit_on_durable(c, 3, 8), 7);
-	CU_ASSERT_EQUAL(commit_on_durable(c, 3, 9), 7);
-	CU_ASSERT_EQUAL(commit_on_durable(c, 2, 8), 8);
-	CU_ASSERT_EQUAL(commit_set_quorums(c, &new_set, 1), 8);
-	CU_ASSERT_EQUAL(commit_on_durable(c, 1, 9), 9);
-	commit_free(c);
+	CU_ASSERT_EQUAL(commit_set_quorums(&c, &old_set, 1), 0);
+	commit_on_durable(&c, 0, 9);
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 1, 5), 5);
+	CU_ASSERT_EQUAL(commit_set_quorums(&c, joint, 2), 5); /* never back */
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 1, 7), 5);      /* enough of the old, not of the new */
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 3, 8), 7);
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 3, 9), 7);
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 2, 8), 8);
+	CU_ASSERT_EQUAL(commit_set_quorums(&c, &new_set, 1), 8);
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 1, 9), 9);
 }
 
 static void test_fewer_voters_may_commit_more(void)
 {
 	static const struct members_quorum after = {0x3, 2};
-	struct commit *c = tracking(3, 3, 1);
+	struct commit c = tracking(3, 3, 1);
 
-	commit_on_durable(c, 0, 9);
-	CU_ASSERT_EQUAL(commit_on_durable(c, 1, 8), 0);
-	CU_ASSERT_EQUAL(commit_set_quorums(c, &after, 1), 8);
-	commit_free(c);
+	commit_on_durable(&c, 0, 9);
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 1, 8), 0);
+	CU_ASSERT_EQUAL(commit_set_quorums(&c, &after, 1), 8);
 }
 
 static void test_those_who_do_not_vote_do_not_count(void)
 {
 	static const struct members_quorum voters = {0x5, 2};
-	struct commit *c = tracking(4, 2, 1);
+	struct commit c = tracking(4, 2, 1);
 
-	commit_set_quorums(c, &voters, 1);
-	commit_on_durable(c, 0, 9);
-	commit_on_durable(c, 1, 9);
-	CU_ASSERT_EQUAL(commit_on_durable(c, 3, 9), 0);
-	CU_ASSERT_EQUAL(commit_on_durable(c, 2, 4), 4);
-	commit_free(c);
+	commit_set_quorums(&c, &voters, 1);
+	commit_on_durable(&c, 0, 9);
+	commit_on_durable(&c, 1, 9);
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 3, 9), 0);
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 2, 4), 4);
 }
 
 static void test_a_node_that_was_replaced_begins_with_nothing(void)
 {
-	struct commit *c = tracking(3, 2, 1);
+	struct commit c = tracking(3, 2, 1);
 
-	commit_on_durable(c, 1, 9);
-	commit_forget(c, 1);
-	CU_ASSERT_EQUAL(commit_on_durable(c, 0, 9), 0);
-	CU_ASSERT_EQUAL(commit_on_durable(c, 1, 3), 3);
-	commit_free(c);
+	commit_on_durable(&c, 1, 9);
+	commit_forget(&c, 1);
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 0, 9), 0);
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 1, 3), 3);
 }
 
 static void test_commit_waits_for_a_record_of_its_own_term(void)
 {
-	struct commit *c = tracking(3, 2, 10);
+	struct commit c = tracking(3, 2, 10);
 
-	commit_on_durable(c, 0, 10);
-	CU_ASSERT_EQUAL(commit_on_durable(c, 1, 9), 0); /* a majority holds 9, but 10 begins our term */
-	CU_ASSERT_EQUAL(commit_on_durable(c, 1, 10), 10);
-	commit_free(c);
+	commit_on_durable(&c, 0, 10);
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 1, 9), 0); /* a majority holds 9, but 10 begins our term */
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 1, 10), 10);
 }
 
 static void test_late_and_repeated_acks_change_nothing(void)
 {
-	struct commit *c = tracking(3, 2, 1);
+	struct commit c = tracking(3, 2, 1);
 
-	commit_on_durable(c, 0, 5);
-	CU_ASSERT_EQUAL(commit_on_durable(c, 1, 5), 5);
-	CU_ASSERT_EQUAL(commit_on_durable(c, 1, 2), 5);
-	CU_ASSERT_EQUAL(commit_on_durable(c, 1, 5), 5);
-	commit_free(c);
-}
-
-static void test_impossible_quorums_are_refused(void)
-{
-	struct errmsg em = {0};
-	struct commit *c;
-
-	CU_ASSERT_EQUAL(commit_create(&c, 3, 4, 1, &em), DB_INVALID);
-	CU_ASSERT_EQUAL(commit_create(&c, 0, 0, 1, &em), DB_INVALID);
-	CU_ASSERT_EQUAL(commit_create(&c, COMMIT_NODES_MAX + 1, 2, 1, &em), DB_INVALID);
-	CU_ASSERT_PTR_NULL(c);
+	commit_on_durable(&c, 0, 5);
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 1, 5), 5);
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 1, 2), 5);
+	CU_ASSERT_EQUAL(commit_on_durable(&c, 1, 5), 5);
 }
 
 static void check_join(const struct join_log *master, const struct join_log *replica, bool joins, uint64_t expected)
@@ -245,7 +223,6 @@ int main(void)
 	    {"a node that was replaced begins with nothing", test_a_node_that_was_replaced_begins_with_nothing},
 	    {"commit waits for a record of its own term", test_commit_waits_for_a_record_of_its_own_term},
 	    {"late and repeated acks change nothing", test_late_and_repeated_acks_change_nothing},
-	    {"impossible quorums are refused", test_impossible_quorums_are_refused},
 	    {"logs join at the end of the shorter common term", test_logs_join_at_the_end_of_the_shorter_common_term},
 	    {"an empty log joins at the start", test_an_empty_log_joins_at_the_start},
 	    {"logs without a common term do not join", test_logs_without_a_common_term_do_not_join},

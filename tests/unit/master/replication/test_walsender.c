@@ -66,17 +66,13 @@ static void log_seal(struct memory_log *log, uint64_t term, uint32_t page_count,
 			       .prev_checksum = checksum_of(log, log->last_lsn)};
 	size_t len = WAL_RECORD_HEADER_SIZE + (size_t)r.payload_len;
 	uint8_t *bytes = calloc(1, len);
-	struct wal_hash *hash = wal_hash_create();
 	uint32_t i;
 
 	CU_ASSERT_PTR_NOT_NULL_FATAL(bytes);
 	for (i = 0; i < page_count; i++)
 		store_u32le(bytes + WAL_RECORD_HEADER_SIZE + 4 * i, i + 1);
 	memset(bytes + len - (size_t)page_count * WAL_PAGE_SIZE, fill, (size_t)page_count * WAL_PAGE_SIZE);
-	wal_hash_begin(hash, &r);
-	wal_hash_add(hash, bytes + WAL_RECORD_HEADER_SIZE, (size_t)r.payload_len);
-	r.checksum = wal_hash_end(hash);
-	wal_hash_free(hash);
+	r.checksum = wal_record_checksum(&r, &(struct iovec){bytes + WAL_RECORD_HEADER_SIZE, (size_t)r.payload_len}, 1);
 	wal_record_encode_header(&r, bytes);
 	log_push(log, bytes, len);
 	free(bytes);
@@ -906,12 +902,9 @@ static void log_seal_with_deltas(struct memory_log *log)
 			       .term = 1,
 			       .db_size_pages = 1,
 			       .prev_checksum = checksum_of(log, log->last_lsn)};
-	struct wal_hash *hash = wal_hash_create();
 	uint8_t bytes[WAL_RECORD_HEADER_SIZE];
 
-	wal_hash_begin(hash, &r);
-	r.checksum = wal_hash_end(hash);
-	wal_hash_free(hash);
+	r.checksum = wal_record_checksum(&r, NULL, 0);
 	wal_record_encode_header(&r, bytes);
 	log_push(log, bytes, sizeof(bytes));
 }
