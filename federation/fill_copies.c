@@ -5,10 +5,11 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/rows/grizzly_rows.h"
 #include "common/query/copies.h"
+#include "common/rows/grizzly_rows.h"
 #include "common/sql/lexer.h"
 #include "common/sql/literal.h"
+#include "federation/rewrite.h"
 
 static void put_name(struct buf *out, const char *name)
 {
@@ -62,7 +63,6 @@ static void put_columns(struct buf *out, const struct remote_schema *schema, siz
 enum query_code remote_copy_select(struct remote_query *q, const struct query_request *like, struct query_request *out,
 				   struct query_error *error)
 {
-	struct buf sql;
 	size_t i;
 
 	*out = *like;
@@ -75,23 +75,18 @@ enum query_code remote_copy_select(struct remote_query *q, const struct query_re
 	for (i = 0; out->statements != NULL && i < q->table_count; i++) {
 		const struct remote_schema *schema = q->tables[i]->schema;
 		size_t columns = copied_columns(q->tables[i], like);
+		struct buf sql = {0};
 
 		if (columns + (schema->rowid_name != NULL) > GRIZZLY_ROWS_COLUMNS_MAX)
 			return query_error_set(error, QUERY_TOO_LARGE,
 					       "%s: a write can use rows only of tables with at most %d columns",
 					       q->tables[i]->name, GRIZZLY_ROWS_COLUMNS_MAX - 1);
-		sql = (struct buf){0};
 		buf_puts(&sql, "SELECT ");
 		put_columns(&sql, schema, columns);
 		buf_puts(&sql, " FROM ");
 		put_name(&sql, q->tables[i]->module);
-		buf_put_u8(&sql, '\0');
-		if (sql.failed) {
-			buf_fini(&sql);
+		if (!remote_statement_take(&out->statements[i], &sql))
 			break;
-		}
-		out->statements[i].sql_len = sql.len - 1;
-		out->statements[i].sql = (const char *)buf_take(&sql, &(size_t){0});
 	}
 	return out->statements != NULL && i == q->table_count ? QUERY_OK
 							      : query_error_set(error, QUERY_INTERNAL, "out of memory");

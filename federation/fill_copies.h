@@ -5,7 +5,7 @@
  * Each table of another node that the request names, and each subquery that can be sent there whole, is fetched first;
  * the writer, which never waits for another node, finds them as temporary tables (common/query/copies.h) with the same
  * types, collations, rowids and indexes, and runs the request with their names in it. An INSERT … SELECT that reads
- * other nodes in its SELECT alone needs none of this: see fill_select.h.
+ * other nodes in its SELECT alone needs none of this: see fill_here.c.
  *
  * Used by run_here.c on behalf of fill_here.c. Pure. What may fail: too many columns, and memory.
  */

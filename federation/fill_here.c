@@ -2,8 +2,12 @@
 #include "federation/fill_here.h"
 
 #include <stdlib.h>
+#include <string.h>
 
-#include "federation/fill_select.h"
+#include "common/query/typed_rows.h"
+#include "common/rows/grizzly_rows.h"
+#include "common/rows/rows_reader.h"
+#include "common/sql/outline.h"
 #include "federation/run_here.h"
 
 #define FILL_BYTES_MAX ((size_t)48 << 20) /* of the rows; a value may have 64 MiB */
@@ -29,6 +33,78 @@ static enum query_code run_job(struct remote_job *job, struct query_conn *c, str
 }
 
 /* ---- INSERT INTO table SELECT …, which alone needs the other nodes */
+
+bool remote_fill_split(const struct federated_text *text, const char *sql, struct remote_fill_parts *parts)
+{
+	const struct federated_statement *s = &text->statements[0];
+	struct sql_outline o;
+	struct sql_token t;
+
+	if (!sql_outline_write(&o, sql + s->start, s->end - s->start) || o.verb != VERB_INSERT ||
+	    !clause_is_empty(o.with) || !sql_begins_select(o.source))
+		return false;
+	*parts = (struct remote_fill_parts){s->start, (size_t)(o.source.p - sql), (size_t)(o.upsert.p - sql), s->end};
+	for (struct sql_lexer tail = {o.upsert.p, sql + s->end}; sql_token_next(&tail, &t);)
+		if (t.kind == SQL_TOKEN_VARIABLE || t.kind == SQL_TOKEN_REF)
+			return false;
+	return text->refs[0].start >= parts->select;
+}
+
+/* How many columns rows have; 0: they are no answer. */
+static size_t count_columns(const struct buf *rows)
+{
+	struct rd in = {rows->data, rows->len, false};
+
+	rd_bytes(&in, TYPED_ROWS_MAGIC_LEN);
+	return typed_rows_skip_columns(&in);
+}
+
+/* The request for the writer: the statement with rows (an answer in typed rows) in place of its SELECT. *out is for
+ * query_request_free(); it borrows from, which it is a stand-in for. INTERNAL: no memory, or rows are no answer.
+ * TOO_LARGE: too many columns. */
+static enum query_code remote_fill_build(struct query_request **out, const struct query_request *from,
+					 const struct remote_fill_parts *parts, const struct buf *rows,
+					 struct query_error *error)
+{
+	struct block {
+		struct query_request request;
+		struct query_statement statement;
+		struct query_param param;
+	} * b;
+	const char *sql = from->statements[0].sql;
+	size_t columns = count_columns(rows), i;
+	struct buf text = {0};
+	char *bytes;
+
+	*out = NULL;
+	if (columns > GRIZZLY_ROWS_COLUMNS_MAX)
+		return query_error_set(error, QUERY_TOO_LARGE,
+				       "an INSERT from other nodes' tables may have %d columns, this one has %zu",
+				       GRIZZLY_ROWS_COLUMNS_MAX, columns);
+	buf_put(&text, sql + parts->start, parts->select - parts->start);
+	buf_puts(&text, "SELECT ");
+	for (i = 0; i < columns; i++)
+		buf_printf(&text, "%sc%zu", i > 0 ? "," : "", i);
+	buf_puts(&text, " FROM grizzly_rows(?) WHERE true "); /* an ON CONFLICT needs a WHERE before it */
+	buf_put(&text, sql + parts->select_end, parts->end - parts->select_end);
+	b = columns > 0 && !text.failed ? malloc(sizeof(*b) + text.len + 1 + rows->len) : NULL;
+	if (b != NULL) {
+		bytes = (char *)(b + 1);
+		memcpy(bytes, text.data, text.len);
+		bytes[text.len] = '\0';
+		memcpy(bytes + text.len + 1, rows->data, rows->len);
+		b->request = *from;
+		b->request.document = NULL;
+		b->request.asked = from;
+		b->request.statements = &b->statement;
+		b->param =
+		    (struct query_param){.value = {.type = QUERY_BLOB, .data = {bytes + text.len + 1, rows->len}}};
+		b->statement = (struct query_statement){bytes, text.len, &b->param, 1};
+		*out = &b->request;
+	}
+	buf_fini(&text);
+	return b != NULL ? QUERY_OK : query_error_set(error, QUERY_INTERNAL, "out of memory");
+}
 
 /* Appends the SELECT alone; in parentheses if its tables are all of one node, so that it may be sent there whole. */
 static enum query_code put_select(struct buf *text, const struct query_statement *whole,

@@ -270,9 +270,17 @@ static enum query_code rewrite_text(struct rewrite *w, size_t len)
 			at = query->end;
 	}
 	federated_text_rewrite(&w->out, text, plain, at, len, put_table, w);
-	buf_put_u8(&w->out, '\0');
 	free(plain);
 	return w->code;
+}
+
+bool remote_statement_take(struct query_statement *s, struct buf *sql)
+{
+	s->sql_len = sql->len;
+	buf_put_u8(sql, '\0');
+	s->sql = (const char *)buf_take(sql, &(size_t){0});
+	buf_fini(sql);
+	return s->sql != NULL;
 }
 
 enum query_code remote_rewrite(struct remote_query *q, const struct federated_request *fr, struct query_request *out,
@@ -291,18 +299,12 @@ enum query_code remote_rewrite(struct remote_query *q, const struct federated_re
 		struct rewrite w = {.q = q, .text = fr->texts[i], .sql = from->statements[i].sql, .error = error};
 
 		out->statements[i] = from->statements[i];
-		out->statements[i].sql = NULL;
 		if (w.text != NULL)
 			code = rewrite_text(&w, from->statements[i].sql_len);
 		else
-			buf_put(&w.out, w.sql, from->statements[i].sql_len + 1);
-		if (code == QUERY_OK && w.out.failed)
+			buf_put(&w.out, w.sql, from->statements[i].sql_len);
+		if (!remote_statement_take(&out->statements[i], &w.out) && code == QUERY_OK)
 			code = query_error_set(error, QUERY_INTERNAL, "out of memory");
-		if (code == QUERY_OK) {
-			out->statements[i].sql_len = w.out.len - 1;
-			out->statements[i].sql = (const char *)buf_take(&w.out, &(size_t){0});
-		}
-		buf_fini(&w.out);
 		if (code != QUERY_OK && from->statement_count > 1)
 			error->statement = (int)i;
 	}

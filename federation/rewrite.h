@@ -18,6 +18,8 @@
 enum query_code remote_rewrite(struct remote_query *q, const struct federated_request *fr, struct query_request *out,
 			       struct query_error *error);
 void remote_rewrite_fini(struct query_request *out);
+/* Moves the text into s, for free(), and ends it with a NUL. False: memory was short. */
+bool remote_statement_take(struct query_statement *s, struct buf *sql);
 
 /* Adds the traits that a statement or view may have. */
 void remote_note_traits(struct remote_traits *traits, const char *sql, size_t len);

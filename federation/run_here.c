@@ -11,6 +11,7 @@
 #include "federation/scan/virtual_table.h"
 #include "common/query/typed_rows.h"
 
+#define STATEMENTS_MAX 64
 #define BEGINNINGS_MAX 8                  /* when other nodes' schemas change */
 #define MEMORY_MAX     ((size_t)24 << 20) /* of rows that one query keeps; more go to disk */
 #define DISK_MAX       ((size_t)2 << 30)
@@ -23,7 +24,7 @@ static bool is_explained(const struct federated_request *fr)
 }
 
 /* The connection lends its sqlite3 handle, its guard and its authorizer; statements are prepared in a cache of their
- * own. */
+ * own, because they hold the request's virtual tables. */
 static enum query_outcome run_in_snapshot(struct remote_query *q, struct run *r, const struct remote_job *job,
 					  uint64_t *lsn)
 {
@@ -37,7 +38,7 @@ static enum query_outcome run_in_snapshot(struct remote_query *q, struct run *r,
 		return QUERY_FAILED;
 	}
 	conn_snapshot_lsn(c);
-	c->cache = remote_cache_create(c);
+	c->cache = statement_cache_create(c->db, &c->authorizer, STATEMENTS_MAX);
 	guard_arm(&c->guard, 0, job->limits->deadline_ms, job->limits->cancelled);
 	pace_begin(&c->pace, QUERY_PATIENT, r->request);
 	if (c->cache != NULL)

@@ -15,13 +15,7 @@
 #include "federation/scan/scan_whole.h"
 #include "federation/scan/virtual_table.h"
 
-#define STATEMENTS_MAX 64
-#define PASSES_MAX     1000
-
-struct statement_cache *remote_cache_create(struct query_conn *c)
-{
-	return statement_cache_create(c->db, &c->authorizer, STATEMENTS_MAX);
-}
+#define PASSES_MAX 1000
 
 /* ---- what goes to the client */
 
@@ -209,29 +203,15 @@ static enum query_code check_names(struct remote_query *q, struct query_conn *c,
 	return error->code;
 }
 
-/* Prepares all statements again, so that SQLite asks again how to scan each table. */
-static enum query_code prepare_anew(struct remote_query *q, struct run *r)
-{
-	struct remote_roots roots = {.count = 0};
-	struct query_conn *c = r->c;
-
-	statement_cache_free(c->cache);
-	c->cache = remote_cache_create(c);
-	if (c->cache == NULL)
-		return query_error_set(r->error, QUERY_INTERNAL, "out of memory");
-	return remote_study(q, c, r->request, &roots, r->error);
-}
-
 /* How SQLite scans the tables; asked twice when its first idea was made without knowing that a table is small. */
 static enum query_code study(struct remote_query *q, struct run *r)
 {
-	struct remote_roots roots = {.count = 0};
-	enum query_code code = remote_study(q, r->c, r->request, &roots, r->error);
+	enum query_code code = remote_study(q, r->c, r->request, r->error);
 
-	if (code != QUERY_OK || !remote_study_small_tables(q, r->c, &roots))
+	if (code != QUERY_OK || !remote_study_small_tables(q, r->c))
 		return code;
 	q->prefer_keys = true;
-	return prepare_anew(q, r);
+	return remote_study(q, r->c, r->request, r->error);
 }
 
 enum query_outcome remote_run(struct remote_query *q, struct run *r, bool explain, const struct query_sink *sink)
@@ -262,7 +242,7 @@ enum query_outcome remote_run(struct remote_query *q, struct run *r, bool explai
 	*r = fresh;
 	r->out->len = fresh.start;
 	r->error->code = QUERY_OK;
-	if (prepare_anew(q, r) != QUERY_OK)
+	if (remote_study(q, c, r->request, r->error) != QUERY_OK)
 		return QUERY_FAILED;
 	return run_passes(q, r, sink);
 }

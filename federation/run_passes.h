@@ -27,7 +27,4 @@
  * is EXPLAIN FEDERATED, and tells of its scans. sink: where the answer goes; NULL: it stays in r->out. */
 enum query_outcome remote_run(struct remote_query *q, struct run *r, bool explain, const struct query_sink *sink);
 
-/* For the statements of one request: they hold virtual tables, which go with it. NULL: no memory. */
-struct statement_cache *remote_cache_create(struct query_conn *c);
-
 #endif

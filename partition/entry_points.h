@@ -43,7 +43,7 @@ void ship_to_partition(struct front_request *req);
 /* send.c: fails the steps that a stopping worker still has, once their fetches have ended. */
 void step_calls_stop(struct front_worker *w);
 
-/* search.c: runs a SELECT of the node's own in the masters of all partitions, to find one with such a row. */
+/* round.c: runs a SELECT of the node's own in the masters of all partitions, to find one with such a row. */
 struct partition_search {
 	void (*done)(struct partition_search *s); /* on the worker's thread, possibly at once */
 	unsigned found;                           /* a partition that has returned a row; 0: none */

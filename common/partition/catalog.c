@@ -120,13 +120,15 @@ bool catalog_uses_counters(const struct catalog *c, const char *sql, const char 
 	return false;
 }
 
-static int read_rows(struct catalog *c, sqlite3 *db, const char *sql, int (*take)(struct catalog *, sqlite3_stmt *))
+/* Does nothing after an error. */
+static void read_rows(struct catalog *c, sqlite3 *db, int *rc, const char *sql,
+		      int (*take)(struct catalog *, sqlite3_stmt *))
 {
-	struct sql_cursor q = sql_open(db, "%s", sql);
+	struct sql_cursor q = *rc == SQLITE_OK ? sql_open(db, "%s", sql) : (struct sql_cursor){.rc = *rc};
 
 	while (sql_next(&q))
 		sql_check(&q, take(c, q.stmt));
-	return sql_close(&q);
+	*rc = sql_close(&q);
 }
 
 static bool is_consistent(const struct catalog *c)
@@ -152,16 +154,12 @@ int catalog_read(sqlite3 *db, struct catalog **out)
 	if ((c = calloc(1, sizeof(*c))) == NULL)
 		return SQLITE_NOMEM;
 	c->references = 1;
-	if (rc == SQLITE_OK)
-		rc = read_rows(c, db, GROUP_SQL, take_group);
-	if (rc == SQLITE_OK)
-		rc = read_rows(c, db, PARTITIONS_SQL, take_partition);
-	if (rc == SQLITE_OK)
-		rc = read_rows(c, db, TABLES_SQL, take_table);
-	if (rc == SQLITE_OK)
-		rc = read_rows(c, db, COUNTER_USERS_SQL, take_counter_user);
+	read_rows(c, db, &rc, GROUP_SQL, take_group);
+	read_rows(c, db, &rc, PARTITIONS_SQL, take_partition);
+	read_rows(c, db, &rc, TABLES_SQL, take_table);
+	read_rows(c, db, &rc, COUNTER_USERS_SQL, take_counter_user);
 	if (sql_query_int(db, &rc, "SELECT 1 FROM main.sqlite_schema WHERE name = '_grizzly_starts'"))
-		rc = read_rows(c, db, STARTS_SQL, take_starts);
+		read_rows(c, db, &rc, STARTS_SQL, take_starts);
 	if (rc == SQLITE_OK && !is_consistent(c))
 		rc = SQLITE_CORRUPT;
 	if (rc == SQLITE_OK)

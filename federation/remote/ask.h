@@ -17,12 +17,12 @@
 #include <pthread.h>
 #include <sys/queue.h>
 
+#include "common/api/request.h"
 #include "common/client/remote_access.h"
 #include "common/client/remote_pool.h"
 #include "common/partition/catalog.h"
-#include "federation/plan/federated_ref.h"
-#include "common/api/request.h"
 #include "common/rows/rows_reader.h"
+#include "federation/plan/federated_text.h"
 
 /* What one node was asked in the course of a query. */
 struct remote_tally {

@@ -46,6 +46,8 @@ struct remote_query {
 	bool sent;        /* the client has got a piece of the answer */
 	/* scan_study.c: */
 	bool has_keyed; /* a statement has a keyed scan: everything is kept, for there may be more passes */
+	int roots[64];  /* the root pages of this node's tables and indexes that the statements read */
+	size_t root_count;
 	/* scan_keys.c, in a pass: */
 	bool missed; /* it is a collecting one */
 	bool abort;  /* it need not go on: it would only collect what is fetched anyway */

@@ -134,7 +134,8 @@ static bool needs_order(const struct choice *c, int i, const struct remote_colum
 	return column->affinity != REMOTE_NUMERIC;
 }
 
-static void add_condition(struct choice *c, int i)
+/* Returns whether the condition is pushed, and the other node decides it as SQLite would. */
+static bool add_condition(struct choice *c, int i)
 {
 	const struct sqlite3_index_constraint *from = &c->info->aConstraint[i];
 	const struct remote_column *column = from->iColumn >= 0 ? &c->schema->columns[from->iColumn] : NULL;
@@ -143,22 +144,18 @@ static void add_condition(struct choice *c, int i)
 	if (c->numbered || is_misleading(c, i, column) || !from->usable || remote_operator(from->op) == NULL ||
 	    from->op == SQLITE_INDEX_CONSTRAINT_MATCH || from->iColumn >= (int)c->schema->column_count ||
 	    (column == NULL && c->schema->rowid_name == NULL) || (column != NULL && column->affinity == REMOTE_NONE) ||
-	    !find_collation(c, i, column, &condition->collation)) {
-		c->exact = false;
-		return;
-	}
+	    !find_collation(c, i, column, &condition->collation))
+		return false;
 	condition->column = from->iColumn;
 	condition->op = from->op;
-	if (needs_order(c, i, column, condition)) {
-		c->exact = false;
-		return;
-	}
+	if (needs_order(c, i, column, condition))
+		return false;
 	condition->is_in = from->op == SQLITE_INDEX_CONSTRAINT_EQ && sqlite3_vtab_in(c->info, i, -1) != 0;
 	if (condition->is_in)
 		sqlite3_vtab_in(c->info, i, 1);
-	c->exact = c->exact && !condition->is_in && is_exact(c, i, column);
 	c->info->aConstraintUsage[i].argvIndex = (int)++c->shape.condition_count;
 	weigh(c, condition, column);
+	return !condition->is_in && is_exact(c, i, column);
 }
 
 /* Whether the condition gives a value to a hidden column of a partition's virtual table, as f(x) or k = 10 do. */
@@ -218,10 +215,9 @@ static void add_conditions(struct choice *c)
 			c->limit_at = i;
 		else if (op == SQLITE_INDEX_CONSTRAINT_OFFSET && c->info->aConstraint[i].usable)
 			c->offset_at = i;
-		else if (op == SQLITE_INDEX_CONSTRAINT_LIMIT || op == SQLITE_INDEX_CONSTRAINT_OFFSET)
+		else if (op == SQLITE_INDEX_CONSTRAINT_LIMIT || op == SQLITE_INDEX_CONSTRAINT_OFFSET ||
+			 !add_condition(c, i))
 			c->exact = false;
-		else
-			add_condition(c, i);
 	}
 }
 
@@ -278,6 +274,15 @@ static void interleave(struct choice *c)
 
 /* ---- what is asked for */
 
+/* Whether the ORDER BY of a SELECT DISTINCT has the column. */
+static bool orders_distinct(const struct remote_shape *shape, int column)
+{
+	for (size_t i = 0; shape->distinct && i < shape->order_count; i++)
+		if (shape->orders[i].column == column)
+			return true;
+	return false;
+}
+
 static bool wants_column(const struct choice *c, size_t column)
 {
 	const struct remote_schema *schema = c->schema;
@@ -294,24 +299,7 @@ static bool wants_column(const struct choice *c, size_t column)
 	for (i = 0; schema->without_rowid && i < schema->key_count; i++)
 		if (schema->key_columns[i] == column)
 			return true; /* SQLite tells rows apart by it */
-	for (i = 0; c->shape.distinct && i < c->shape.order_count; i++)
-		if (c->shape.orders[i].column == (int)column)
-			return true; /* ORDER BY of a SELECT DISTINCT */
-	return false;
-}
-
-static bool wants_rowid(const struct choice *c)
-{
-	size_t i;
-
-	if (c->schema->rowid_name == NULL || c->schema->rowid_column >= 0)
-		return false;
-	if (!c->shape.distinct)
-		return true; /* SQLite does not say whether it needs it */
-	for (i = 0; i < c->shape.order_count; i++)
-		if (c->shape.orders[i].column < 0)
-			return true;
-	return false;
+	return orders_distinct(&c->shape, (int)column);
 }
 
 static void add_columns(struct choice *c)
@@ -322,7 +310,9 @@ static void add_columns(struct choice *c)
 	for (i = 0; i < c->schema->column_count; i++)
 		if (wants_column(c, i))
 			shape->columns[shape->column_count++] = (int)i;
-	if (wants_rowid(c))
+	/* SQLite does not say whether it needs the rowid. */
+	if (c->schema->rowid_name != NULL && c->schema->rowid_column < 0 &&
+	    (!shape->distinct || orders_distinct(shape, REMOTE_ROWID)))
 		shape->columns[shape->column_count++] = REMOTE_ROWID;
 	if (shape->column_count == 0)
 		shape->columns[shape->column_count++] = -2;

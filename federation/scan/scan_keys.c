@@ -183,17 +183,14 @@ struct key_request {
 
 static enum query_code take_row(const struct key_request *r, const struct query_value *values)
 {
-	struct query_error error = {.statement = -1};
 	struct remote_keys *keys = r->scan->keys;
 	struct stored_row *row;
 	struct remote_key *key;
 	enum query_code code;
 
-	if (values[0].type != QUERY_INTEGER || values[0].integer < 0 || (uint64_t)values[0].integer >= r->count) {
-		query_error_set(&error, QUERY_REMOTE_ERROR, "%s: its answer is damaged: a key that was not asked for",
-				r->scan->table->name);
-		return remote_query_fail(r->scan->query, &error);
-	}
+	if (values[0].type != QUERY_INTEGER || values[0].integer < 0 || (uint64_t)values[0].integer >= r->count)
+		return remote_table_fail(r->scan->table, QUERY_REMOTE_ERROR,
+					 "its answer is damaged: a key that was not asked for");
 	key = &keys->all[r->first + (size_t)values[0].integer];
 	code = remote_table_store(r->scan->table, keys->rows, values + 1, &row);
 	if (code != QUERY_OK)
@@ -386,15 +383,11 @@ bool remote_keys_may_be_missed(const struct remote_scan *scan)
  * from pass to pass (random(), say). */
 static enum query_code fetch_strange(struct remote_scan *scan)
 {
-	struct query_error error = {.statement = -1};
-
 	if (++scan->keys->strange <= STRANGE_MAX)
 		return fetch_keys(scan);
-	query_error_set(&error, QUERY_SQL_ERROR,
-			"%s: the values that it is joined with change while the query runs; do they depend on random() "
-			"or the time?",
-			scan->table->name);
-	return remote_query_fail(scan->query, &error);
+	return remote_table_fail(scan->table, QUERY_SQL_ERROR,
+				 "the values that it is joined with change while the query runs; do they depend on "
+				 "random() or the time?");
 }
 
 /* Nothing can be known of a key that has a value the other node must not compare: only all rows will do. */

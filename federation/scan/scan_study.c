@@ -32,8 +32,7 @@ static bool add_step(struct program *p, sqlite3_stmt *explain)
 	if (!ARRAY_RESERVE(p->steps, p->room, p->count + 1))
 		return false;
 	s = &p->steps[p->count++];
-	memset(s, 0, sizeof(*s));
-	s->target = sqlite3_column_int(explain, 3);
+	*s = (struct step){STEP_OTHER, .target = sqlite3_column_int(explain, 3)};
 	if (opcode == NULL)
 		return true;
 	if (strcmp(opcode, "VFilter") == 0 && p4 != NULL && p4[0] == '#') {
@@ -54,14 +53,11 @@ static bool add_step(struct program *p, sqlite3_stmt *explain)
 /* Whether a subroutine that begins at target goes as far as scan. */
 static bool is_called(const struct program *p, int target, size_t scan)
 {
-	size_t i;
+	size_t i = (size_t)target;
 
-	if (target < 0 || (size_t)target > scan)
-		return false;
-	for (i = (size_t)target; i < scan; i++)
-		if (p->steps[i].kind == STEP_RETURN)
-			return false;
-	return true;
+	while (i < scan && p->steps[i].kind != STEP_RETURN)
+		i++;
+	return i == scan;
 }
 
 static bool is_in_loop(const struct program *p, size_t scan)
@@ -79,18 +75,18 @@ static bool is_in_loop(const struct program *p, size_t scan)
 	return false;
 }
 
-static void note_root(struct remote_roots *roots, int root)
+static void note_root(struct remote_query *q, int root)
 {
 	size_t i;
 
-	for (i = 0; i < roots->count; i++)
-		if (roots->pages[i] == root)
+	for (i = 0; i < q->root_count; i++)
+		if (q->roots[i] == root)
 			return;
-	if (roots->count < REMOTE_ROOTS_MAX)
-		roots->pages[roots->count++] = root;
+	if (q->root_count < sizeof(q->roots) / sizeof(q->roots[0]))
+		q->roots[q->root_count++] = root;
 }
 
-static void judge(struct remote_query *q, const struct program *p, struct remote_roots *roots)
+static void judge(struct remote_query *q, const struct program *p)
 {
 	size_t i;
 
@@ -99,7 +95,7 @@ static void judge(struct remote_query *q, const struct program *p, struct remote
 		bool in_loop;
 
 		if (p->steps[i].kind == STEP_OPEN)
-			note_root(roots, p->steps[i].target);
+			note_root(q, p->steps[i].target);
 		if (p->steps[i].kind != STEP_SCAN || p->steps[i].scan >= q->scan_count)
 			continue;
 		scan = q->scans[p->steps[i].scan];
@@ -111,7 +107,7 @@ static void judge(struct remote_query *q, const struct program *p, struct remote
 }
 
 static enum query_code study_statement(struct remote_query *q, struct query_conn *c, const struct statement *s,
-				       struct remote_roots *roots, struct query_error *error)
+				       struct query_error *error)
 {
 	const char *sql = sqlite3_sql(s->stmt);
 	struct program program = {0};
@@ -130,7 +126,7 @@ static enum query_code study_statement(struct remote_query *q, struct query_conn
 		ok = add_step(&program, explain.stmt);
 	c->authorizer.phase = AUTHORIZER_STEP;
 	if (ok)
-		judge(q, &program, roots);
+		judge(q, &program);
 	sql_close(&explain); /* what is wrong with it the statement itself will say */
 	free(program.steps);
 	return ok ? QUERY_OK : query_error_set(error, QUERY_INTERNAL, "out of memory");
@@ -166,18 +162,18 @@ static uint64_t largest_whole(const struct remote_query *q)
 	return largest;
 }
 
-bool remote_study_small_tables(const struct remote_query *q, struct query_conn *c, const struct remote_roots *roots)
+bool remote_study_small_tables(const struct remote_query *q, struct query_conn *c)
 {
 	uint64_t largest = largest_whole(q);
 	bool small = false;
 	size_t i;
 
-	if (largest < SMALL_SHARE * 400 || roots->count == 0)
+	if (largest < SMALL_SHARE * 400 || q->root_count == 0)
 		return false;
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
-	for (i = 0; i < roots->count && !small; i++) {
+	for (i = 0; i < q->root_count && !small; i++) {
 		int64_t most = (int64_t)(largest / SMALL_SHARE < SMALL_MAX ? largest / SMALL_SHARE : SMALL_MAX);
-		int64_t rows = count_rows(c, roots->pages[i], most);
+		int64_t rows = count_rows(c, q->roots[i], most);
 
 		small = rows >= 0 && rows < most;
 	}
@@ -186,7 +182,7 @@ bool remote_study_small_tables(const struct remote_query *q, struct query_conn *
 }
 
 enum query_code remote_study(struct remote_query *q, struct query_conn *c, const struct query_request *request,
-			     struct remote_roots *roots, struct query_error *error)
+			     struct query_error *error)
 {
 	enum query_code code = QUERY_OK;
 	struct script_walk walk;
@@ -198,12 +194,13 @@ enum query_code remote_study(struct remote_query *q, struct query_conn *c, const
 		q->scans[i]->in_loop = true;
 	}
 	q->has_keyed = false;
+	statement_cache_clear(c->cache); /* so that SQLite asks again how to scan each table */
 	for (i = 0; i < request->statement_count && code == QUERY_OK; i++) {
 		if (script_walk_begin(&walk, c->cache, request->statements[i].sql, request->statements[i].sql_len) !=
 		    SQLITE_OK)
 			return query_error_set(error, QUERY_INTERNAL, "out of memory");
 		while (code == QUERY_OK && script_walk_next(&walk, &s) == SQLITE_OK && s != NULL) {
-			code = study_statement(q, c, s, roots, error);
+			code = study_statement(q, c, s, error);
 			if (code != QUERY_OK && (request->from_statements || !s->last || index > 0))
 				error->statement = (int)index;
 			index++;

@@ -11,21 +11,13 @@
 #include "federation/scan/query.h"
 #include "common/query/run.h"
 
-#define REMOTE_ROOTS_MAX 64
-
-/* Root pages of this node's tables and indexes that the statements read. */
-struct remote_roots {
-	int pages[REMOTE_ROOTS_MAX];
-	size_t count;
-};
-
-/* Prepares the statements of request on c, sets scan->chosen, in_loop and q->has_keyed, and adds to roots. What cannot
+/* Prepares the statements of request anew on c, and sets scan->chosen, in_loop, q->has_keyed and q->roots. What cannot
  * be prepared is left for the run to complain of. SQL_ERROR: a statement writes. */
 enum query_code remote_study(struct remote_query *q, struct query_conn *c, const struct query_request *request,
-			     struct remote_roots *roots, struct query_error *error);
+			     struct query_error *error);
 
 /* Whether q->prefer_keys is worth a try: a scan would bring a whole table over, though a table of this node that it is
  * joined with is a small part of it. SQLite takes tables without statistics for large ones. */
-bool remote_study_small_tables(const struct remote_query *q, struct query_conn *c, const struct remote_roots *roots);
+bool remote_study_small_tables(const struct remote_query *q, struct query_conn *c);
 
 #endif

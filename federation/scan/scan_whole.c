@@ -70,35 +70,14 @@ static bool is_hashed(const struct remote_condition *c)
 	return c->op == SQLITE_INDEX_CONSTRAINT_EQ && !c->is_in;
 }
 
-static const char *collation_of(const struct remote_scan *scan, const struct remote_condition *c)
+/* Adds the value that a condition compares to the hash. */
+static uint32_t mix(uint32_t hash, const struct remote_scan *scan, const struct remote_condition *c,
+		    const struct query_value *v)
 {
-	if (c->collation != NULL)
-		return c->collation;
-	return c->column >= 0 ? scan->shape.schema->columns[c->column].collation : "BINARY";
-}
+	const char *own = c->column >= 0 ? scan->shape.schema->columns[c->column].collation : "BINARY";
 
-static uint32_t mix(uint64_t hash, uint64_t with)
-{
-	hash = (hash ^ with) * 0x9E3779B97F4A7C15u;
-	return (uint32_t)(hash >> 32);
-}
-
-/* Of a key. False: its rows cannot be found by hash. */
-static bool hash_key(const struct remote_scan *scan, const struct remote_argument *arguments, uint32_t *hash)
-{
-	size_t i;
-
-	*hash = 0;
-	for (i = 0; i < scan->shape.condition_count; i++) {
-		const struct remote_condition *c = &scan->shape.conditions[i];
-
-		if (!is_hashed(c))
-			continue;
-		if (arguments[i].skip)
-			return false;
-		*hash = mix(*hash, hash_value(&arguments[i].value, collation_of(scan, c)));
-	}
-	return true;
+	return (uint32_t)((hash ^ hash_value(v, c->collation != NULL ? c->collation : own)) * 0x9E3779B97F4A7C15u >>
+			  32);
 }
 
 static bool looks_numeric(const struct query_value *v)
@@ -127,7 +106,7 @@ static bool hash_row(const struct remote_scan *scan, const struct query_value *v
 		if (v->type == QUERY_TEXT && c->column >= 0 &&
 		    scan->shape.schema->columns[c->column].affinity == REMOTE_NUMERIC && looks_numeric(v))
 			return false;
-		*hash = mix(*hash, hash_value(v, collation_of(scan, c)));
+		*hash = mix(*hash, scan, c, v);
 	}
 	return true;
 }
@@ -208,10 +187,17 @@ bool remote_whole_has(const struct remote_scan *scan, const struct remote_argume
 bool remote_whole_find(const struct remote_scan *scan, const struct remote_argument *arguments,
 		       const struct stored_row **row)
 {
-	uint32_t hash;
+	uint32_t hash = 0;
 
-	if (scan->whole.index == NULL || !hash_key(scan, arguments, &hash))
+	if (scan->whole.index == NULL)
 		return false;
+	for (size_t i = 0; i < scan->shape.condition_count; i++) {
+		if (!is_hashed(&scan->shape.conditions[i]))
+			continue;
+		if (arguments[i].skip)
+			return false;
+		hash = mix(hash, scan, &scan->shape.conditions[i], &arguments[i].value);
+	}
 	*row = row_index_find(scan->whole.index, hash);
 	return true;
 }

@@ -9,6 +9,7 @@
 
 #include "common/base/array.h"
 
+#define DAMAGED      "its answer is damaged: not what was asked for"
 #define REFUSALS_MAX 2 /* a table that was just looked at may have changed since; then the query itself is wrong */
 
 /* ---- the tables of a query */
@@ -17,8 +18,6 @@ static void free_table(struct remote_table *t)
 {
 	remote_schema_release(t->schema);
 	buf_fini(&t->statement);
-	free(t->module);
-	free(t->bare_name);
 	free(t);
 }
 
@@ -42,27 +41,17 @@ struct remote_table *remote_table_find(struct remote_query *q, const char *modul
 struct remote_table *remote_table_add(struct remote_query *q, const char *module, const char *address, const char *name,
 				      const char *bare_name)
 {
-	struct remote_table *t;
+	struct remote_table *t = remote_table_find(q, module);
 
-	t = remote_table_find(q, module);
-	if (t != NULL)
+	if (t != NULL || !ARRAY_RESERVE(q->tables, q->table_room, q->table_count + 1) ||
+	    (t = calloc(1, sizeof(*t) + strlen(module) + 1)) == NULL)
 		return t;
-	if (!ARRAY_RESERVE(q->tables, q->table_room, q->table_count + 1))
-		return NULL;
-	t = calloc(1, sizeof(*t));
-	if (t == NULL)
-		return NULL;
 	t->query = q;
-	t->module = strdup(module);
-	t->bare_name = bare_name != NULL ? strdup(bare_name) : NULL;
+	t->bare_name = bare_name;
+	strcpy(t->module, module);
 	snprintf(t->address, sizeof(t->address), "%s", address);
 	snprintf(t->name, sizeof(t->name), "%s", name);
-	if (t->module == NULL || (bare_name != NULL && t->bare_name == NULL)) {
-		free_table(t);
-		return NULL;
-	}
-	q->tables[q->table_count++] = t;
-	return t;
+	return q->tables[q->table_count++] = t;
 }
 
 void remote_table_drop(struct remote_query *q, struct remote_table *table)
@@ -166,11 +155,11 @@ enum query_code remote_table_ask(struct remote_table *table, struct partition_se
 	return code == QUERY_OK ? QUERY_OK : remote_query_fail(q, &error);
 }
 
-static enum query_code fail_damaged(struct remote_table *table)
+enum query_code remote_table_fail(const struct remote_table *table, enum query_code code, const char *text)
 {
-	struct query_error error = {.statement = -1};
+	struct query_error error;
 
-	query_error_set(&error, QUERY_REMOTE_ERROR, "%s: its answer is damaged: not what was asked for", table->name);
+	query_error_set(&error, code, "%s: %s", table->name, text);
 	return remote_query_fail(table->query, &error);
 }
 
@@ -181,7 +170,7 @@ static enum query_code take_head(struct remote_table *table, const struct rows_r
 	struct query_error error = {.statement = -1};
 
 	if (rows_reader_column_count(r) != 1)
-		return fail_damaged(table);
+		return remote_table_fail(table, QUERY_REMOTE_ERROR, DAMAGED);
 	if (rows_reader_result_count(r) == 2) {
 		if (v[0].type == QUERY_INTEGER && v[0].integer >= 0)
 			atomic_store(&table->schema->rows, (uint64_t)v[0].integer);
@@ -227,11 +216,11 @@ enum query_code remote_table_next_row(struct remote_table *table, struct remote_
 		case REMOTE_RESULT:
 			if (rows_reader_result_count(r) > results ||
 			    (rows_reader_result_count(r) == results && rows_reader_column_count(r) != columns))
-				return fail_damaged(table);
+				return remote_table_fail(table, QUERY_REMOTE_ERROR, DAMAGED);
 			break;
 		case REMOTE_DONE:
 			if (rows_reader_result_count(r) != results)
-				return fail_damaged(table);
+				return remote_table_fail(table, QUERY_REMOTE_ERROR, DAMAGED);
 			remote_ask_free(*ask);
 			*ask = NULL;
 			break;
@@ -248,12 +237,10 @@ enum query_code remote_table_next_row(struct remote_table *table, struct remote_
 enum query_code remote_table_store(struct remote_table *table, struct row_store *store,
 				   const struct query_value *values, struct stored_row **row)
 {
-	struct query_error error = {.statement = -1};
 	struct errmsg em = {0};
 	enum db_err err = row_store_add(store, values, row, &em);
 
 	if (err == DB_OK)
 		return QUERY_OK;
-	query_error_set(&error, err == DB_TOO_LARGE ? QUERY_TOO_LARGE : QUERY_INTERNAL, "%s: %s", table->name, em.text);
-	return remote_query_fail(table->query, &error);
+	return remote_table_fail(table, err == DB_TOO_LARGE ? QUERY_TOO_LARGE : QUERY_INTERNAL, em.text);
 }

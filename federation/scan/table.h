@@ -14,8 +14,7 @@
 
 struct remote_table {
 	struct remote_query *query;
-	char *module;    /* its name in the SQL: "host:port@table" */
-	char *bare_name; /* NULL: a subquery */
+	const char *bare_name; /* borrowed from the request; NULL: a subquery */
 	char address[FEDERATED_ADDRESS_MAX];
 	char name[FEDERATED_NAME_MAX]; /* for messages */
 	struct remote_schema *schema;
@@ -27,6 +26,8 @@ struct remote_table {
 	struct partition_set partitions; /* those that are asked for its rows; not empty */
 	int key_column;                  /* that spreads the rows; it counts only if there are several partitions */
 	struct buf statement;            /* JSON; not empty: its rows are those of this statement, whatever the scan */
+
+	char module[]; /* its name in the SQL: "host:port@table" */
 };
 
 /* Adds a table, or finds the one of that name. NULL: no memory. */
@@ -56,6 +57,8 @@ enum query_code remote_table_ask(struct remote_table *table, struct partition_se
  * blocks. QUERY_OK with *values NULL: nothing has come, or all has, and then *ask is freed and NULL. */
 enum query_code remote_table_next_row(struct remote_table *table, struct remote_ask **ask, size_t columns, bool wait,
 				      const struct query_value **values);
+/* As remote_query_fail(), with the table's name before the text. */
+enum query_code remote_table_fail(const struct remote_table *table, enum query_code code, const char *text);
 /* Keeps a row. */
 enum query_code remote_table_store(struct remote_table *table, struct row_store *store,
 				   const struct query_value *values, struct stored_row **row);

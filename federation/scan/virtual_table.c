@@ -96,7 +96,22 @@ static void remote_cursor_clear(struct remote_cursor *c)
 
 /* ---- beginning */
 
-static enum query_code remote_cursor_next(struct remote_cursor *c);
+/* The next row of the store or, behind its last, of the answer. */
+static enum query_code step_rows(struct remote_cursor *c)
+{
+	const struct query_value *values;
+	enum query_code code;
+
+	if (c->source == SOURCE_STREAM)
+		return remote_result_next(c->result, &c->values);
+	c->row = row_store_next(c->store, &c->walk);
+	if (c->row != NULL || remote_result_has_ended(c->result))
+		return QUERY_OK;
+	code = remote_result_next(c->result, &values);
+	if (code == QUERY_OK && values != NULL)
+		c->row = row_store_next(c->store, &c->walk);
+	return code;
+}
 
 static enum query_code begin_result(struct remote_cursor *c, struct remote_result *result)
 {
@@ -104,18 +119,7 @@ static enum query_code begin_result(struct remote_cursor *c, struct remote_resul
 	c->store = remote_result_store(result);
 	c->source = c->store != NULL ? SOURCE_STORE : SOURCE_STREAM;
 	memset(&c->walk, 0, sizeof(c->walk));
-	return remote_cursor_next(c);
-}
-
-static enum query_code begin_whole(struct remote_cursor *c, const struct remote_argument *arguments)
-{
-	struct remote_result *rows = c->scan->whole.rows;
-
-	if (!remote_whole_find(c->scan, arguments, &c->row))
-		return begin_result(c, rows);
-	c->source = SOURCE_INDEX;
-	c->store = remote_result_store(rows);
-	return QUERY_OK;
+	return step_rows(c);
 }
 
 static enum query_code begin_keyed(struct remote_cursor *c, struct remote_argument *arguments)
@@ -125,10 +129,10 @@ static enum query_code begin_keyed(struct remote_cursor *c, struct remote_argume
 
 	if (code != QUERY_OK || state == REMOTE_KEY_MISSED)
 		return code;
-	if (state == REMOTE_KEY_IN_WHOLE)
-		return begin_whole(c, arguments);
-	c->source = SOURCE_LIST;
-	c->store = remote_keys_store(c->scan);
+	if (state == REMOTE_KEY_IN_WHOLE && !remote_whole_find(c->scan, arguments, &c->row))
+		return begin_result(c, c->scan->whole.rows);
+	c->source = state == REMOTE_KEY_KNOWN ? SOURCE_LIST : SOURCE_INDEX;
+	c->store = state == REMOTE_KEY_KNOWN ? remote_keys_store(c->scan) : remote_result_store(c->scan->whole.rows);
 	return QUERY_OK;
 }
 
@@ -160,34 +164,6 @@ static void follow_store(struct remote_cursor *c)
 	if (c->values != NULL)
 		c->row = row_store_next(c->store, &c->walk);
 	c->values = NULL;
-}
-
-/* The next row of the store or, behind its last, of the answer. */
-static enum query_code step_store(struct remote_cursor *c)
-{
-	const struct query_value *values;
-	enum query_code code;
-
-	c->row = row_store_next(c->store, &c->walk);
-	if (c->row != NULL || remote_result_has_ended(c->result))
-		return QUERY_OK;
-	code = remote_result_next(c->result, &values);
-	if (code == QUERY_OK && values != NULL)
-		c->row = row_store_next(c->store, &c->walk);
-	return code;
-}
-
-static enum query_code remote_cursor_next(struct remote_cursor *c)
-{
-	follow_store(c);
-	c->values = NULL;
-	if (c->source == SOURCE_STREAM)
-		return remote_result_next(c->result, &c->values);
-	if (c->source == SOURCE_STORE)
-		return step_store(c);
-	if (c->source != SOURCE_NONE)
-		c->row = c->source == SOURCE_LIST ? c->row->next : row_index_next(c->row);
-	return QUERY_OK;
 }
 
 static const struct query_value *remote_cursor_values(struct remote_cursor *c)
@@ -367,7 +343,13 @@ static int cursor_filter(sqlite3_vtab_cursor *base, int id, const char *label, i
 
 static int cursor_next(sqlite3_vtab_cursor *base)
 {
-	return step_result(base, remote_cursor_next(cursor_of(base)));
+	struct remote_cursor *c = cursor_of(base);
+
+	follow_store(c);
+	c->values = NULL;
+	if (c->source == SOURCE_LIST || c->source == SOURCE_INDEX)
+		c->row = c->source == SOURCE_LIST ? c->row->next : row_index_next(c->row);
+	return step_result(base, c->result != NULL ? step_rows(c) : QUERY_OK);
 }
 
 static int cursor_eof(sqlite3_vtab_cursor *base)
@@ -396,7 +378,6 @@ static int cursor_rowid(sqlite3_vtab_cursor *base, sqlite3_int64 *rowid)
 	struct remote_query *q = table_of(base->pVtab)->query;
 	const struct query_value *values = remote_cursor_values(c);
 	int at = c->scan->position[c->scan->shape.schema->column_count];
-	struct query_error error = {.statement = -1};
 
 	if (c->scan->table->numbered && c->row != NULL) {
 		*rowid = c->row->hash;
@@ -408,8 +389,7 @@ static int cursor_rowid(sqlite3_vtab_cursor *base, sqlite3_int64 *rowid)
 	}
 	if (!q->number_rows) /* OR over several conditions, say: begin again, and number them */
 		q->stale = q->number_rows = true;
-	query_error_set(&error, QUERY_SQL_ERROR, "%s: its rows have no rowid", c->scan->table->name);
-	return step_result(base, remote_query_fail(q, &error));
+	return step_result(base, remote_table_fail(c->scan->table, QUERY_SQL_ERROR, "its rows have no rowid"));
 }
 
 /* ---- modules */

@@ -7,7 +7,7 @@
  * its expression, sqlite3_column_decltype() tells columns from expressions, and UNION compares by the collation of its
  * left side.
  *
- * Used by schema_answer.c and schema_settle.c while a schema is fetched. The definitions come from another node: each
+ * Used by schema_answer.c while a schema is fetched. The definitions come from another node: each
  * is prepared under the authorizer, one statement at a time, and all together have a limit of steps. What may fail:
  * memory; whatever cannot be made here is guessed.
  */

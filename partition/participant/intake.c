@@ -75,13 +75,11 @@ static enum query_code refuse_step(struct intake *in)
 /* A prepared change of the catalog may be committed already, so the rows must stay as they are until it ends. */
 static enum query_code check_locks(struct intake *in, bool minds_open)
 {
-	struct locks locks = {.db = in->c->db};
 	struct lock_holder holder;
 	bool found;
 	enum query_code code =
-	    check(in, locks_find_conflict(&locks, &(struct partition_claim){0}, NULL, &holder, &found));
+	    check(in, locks_find_conflict(group_locks(in->c), &(struct partition_claim){0}, NULL, &holder, &found));
 
-	locks_fini(&locks);
 	return code == QUERY_OK && found && (minds_open || holder.prepared != 0) ? locks_refuse(in->error) : code;
 }
 

@@ -4,11 +4,6 @@
 #include "common/sql/cursor.h"
 #include "common/sql/statement_kind.h"
 
-static enum query_code out_of_memory(struct query_error *error)
-{
-	return query_error_set(error, QUERY_INTERNAL, "out of memory");
-}
-
 static bool is_partitioned(const struct footprint *f)
 {
 	return f->table != NULL && f->table->kind == TABLE_PARTITIONED;
@@ -73,12 +68,11 @@ static const struct probe_result *probe_write(struct footprint *f, bool as_root)
 {
 	const struct sql_outline *w = &f->form;
 
+	begin_select(f);
 	if (w->verb == VERB_INSERT || w->verb == VERB_CREATE_TABLE) {
-		begin_select(f);
 		put_clause(f, ",* FROM (", w->source, ")");
 		return probe_select(f->probe, &f->select);
 	}
-	begin_select(f);
 	put_assignments(f, w->source);
 	buf_puts(&f->select, " FROM ");
 	put_clause(f, "", w->from, ","); /* first, so that no outer join extends to the target */
@@ -162,7 +156,7 @@ static enum query_code check_late_clause(struct footprint *f, const char *clause
 	const struct probe_result *r = probe_select(f->probe, &f->select);
 
 	if (r == NULL)
-		return out_of_memory(error);
+		return query_error_set_memory(error);
 	if (r->reads_rowid)
 		return refuse_rowid(error);
 	if (f->text.has_subquery && (r->reads_partitioned || (r->reads_ordinary && f->table != NULL)))
@@ -229,13 +223,13 @@ static enum query_code read_write(struct footprint *f, sqlite3 *db, struct query
 	bool inserts = f->form.verb == VERB_INSERT;
 
 	if ((f->target = sql_token_name(&f->form.name)) == NULL)
-		return out_of_memory(error);
+		return query_error_set_memory(error);
 	f->table = f->form.verb != VERB_CREATE_TABLE ? catalog_find_table(f->catalog, f->target) : NULL;
 	if (check_write(f, db, error) != QUERY_OK)
 		return error->code;
 	if (inserts && is_partitioned(f)) {
 		if ((f->scans = probe_insert(f->probe, &f->form, f->table)) == NULL)
-			return out_of_memory(error);
+			return query_error_set_memory(error);
 		f->key_position = f->scans->key_position;
 		f->id_position = f->scans->id_position;
 	}
@@ -261,13 +255,13 @@ enum query_code footprint_read(struct footprint *f, sqlite3 *db, enum probe_text
 	f->table = NULL;
 	f->is_trigger = mode == PROBE_TEXT_TRIGGER;
 	if (!make_text(f, mode, sql, len, stmt))
-		return out_of_memory(error);
+		return query_error_set_memory(error);
 	if (!f->is_write)
 		f->scans = probe_select(f->probe, &f->text.text);
 	else if (read_write(f, db, error) != QUERY_OK)
 		return error->code;
 	if (f->scans == NULL)
-		return out_of_memory(error);
+		return query_error_set_memory(error);
 	return f->scans->reads_rowid ? refuse_rowid(error) : QUERY_OK;
 }
 

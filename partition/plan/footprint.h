@@ -31,8 +31,8 @@ struct footprint {
 };
 
 /* sql is a SELECT, INSERT, UPDATE or DELETE; the other arguments are those of probe_text_make(). db has the schema. The
- * error is FORBIDDEN for a refused form, and INTERNAL if memory is short or the thread's guard has stopped the
- * probe. */
+ * error is FORBIDDEN for a refused form, and that of query_error_set_memory() if memory is short or the thread's guard
+ * has stopped the probe. */
 enum query_code footprint_read(struct footprint *f, sqlite3 *db, enum probe_text_mode mode, const char *sql, size_t len,
 			       sqlite3_stmt *stmt, struct query_error *error);
 

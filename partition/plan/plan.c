@@ -12,9 +12,8 @@
 struct owned_plan {
 	struct statement_plan plan;
 	struct query_param *params; /* the named values, by position */
-	char *target;
-	struct buf owned; /* the statement during a move */
-	char text[];      /* unless the statement ends with its request's text */
+	struct buf owned;           /* the statement during a move */
+	char text[];                /* unless the statement ends with its request's text */
 };
 
 void statement_plan_free(struct statement_plan *plan)
@@ -28,13 +27,8 @@ void statement_plan_free(struct statement_plan *plan)
 	sqlite3_free(plan->rebuilds);
 	free(o->params);
 	buf_fini(&o->owned);
-	sqlite3_free(o->target);
+	sqlite3_free((char *)plan->target);
 	free(o);
-}
-
-static bool has_temporary(const struct planner *p)
-{
-	return p->conn->scope.temporary;
 }
 
 static enum query_code refuse_temporary(struct query_error *error)
@@ -74,7 +68,7 @@ static enum query_code read_footprint(struct planner *p, const struct statement_
 	    footprint_read(f, p->conn->db, PROBE_TEXT_KEYS, plan->statement.sql, plan->statement.sql_len, stmt,
 			   error) != QUERY_OK)
 		return p->conn->guard.stop != GUARD_GO ? conn_error(p->conn, SQLITE_INTERRUPT, error) : error->code;
-	if (has_temporary(p) &&
+	if (p->conn->scope.temporary &&
 	    (f->scans->reads_partitioned || (f->table != NULL && f->table->kind == TABLE_PARTITIONED)))
 		return refuse_temporary(error);
 	return QUERY_OK;
@@ -89,7 +83,8 @@ static enum query_code plan_ddl(struct planner *p, struct statement_plan *plan, 
 	struct sql_outline form;
 
 	plan->changes_schema = plan->kind != SQL_PRAGMA;
-	if (!is_temporary && has_temporary(p) && names_temporary(p, &plan->statement, &is_temporary, error) != QUERY_OK)
+	if (!is_temporary && p->conn->scope.temporary &&
+	    names_temporary(p, &plan->statement, &is_temporary, error) != QUERY_OK)
 		return error->code;
 	plan->action = is_temporary ? PLAN_ONE : PLAN_EVERY;
 	plan->claim.ordinary = is_temporary;
@@ -139,8 +134,8 @@ static enum query_code recall(struct owned_plan *o, const struct known_plan *kno
 
 	o->plan.action = has_key || known->is_ordinary ? PLAN_ONE : PLAN_ANYWHERE;
 	o->plan.claim.ordinary = known->is_ordinary;
-	o->plan.target = o->target = has_target ? sqlite3_mprintf("%s", known->text.data + known->sql_len) : NULL;
-	if ((has_target && o->target == NULL) || (has_key && !claim_add_key(&o->plan.claim, key_hash)))
+	o->plan.target = has_target ? sqlite3_mprintf("%s", known->text.data + known->sql_len) : NULL;
+	if ((has_target && o->plan.target == NULL) || (has_key && !claim_add_key(&o->plan.claim, key_hash)))
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");
 	return error->code = QUERY_OK;
 }
@@ -157,12 +152,12 @@ static enum query_code plan_rows(struct planner *p, struct owned_plan *o, const 
 		return recall(o, known, key_hash, error);
 	if (read_footprint(p, &o->plan, s->stmt, error) != QUERY_OK)
 		return error->code;
-	o->plan.target = o->target = f->target;
+	o->plan.target = f->target;
 	f->target = NULL;
 	o->plan.uses_counters =
 	    f->text.uses_counters ||
 	    catalog_uses_counters(p->catalog, o->plan.statement.sql, o->plan.statement.sql + o->plan.statement.sql_len,
-				  o->target != NULL);
+				  o->plan.target != NULL);
 	/* A function of an extension may use that extension's own tables. */
 	o->plan.claim.ordinary = s->calls_extension && f->table == NULL && !f->scans->reads_partitioned;
 	table = f->table;
@@ -219,7 +214,7 @@ static enum query_code plan_statement(struct planner *p, struct owned_plan *o, c
 		code = plan_ddl(p, plan, s, error);
 	plan->partitions = catalog_partitions_of(p->catalog, &plan->claim);
 	if (code == QUERY_OK && s->has_head && plan->target != NULL && walk->request->role == AUTH_ADMIN &&
-	    !has_temporary(p) && !catalog_is_moving(p->catalog))
+	    !p->conn->scope.temporary && !catalog_is_moving(p->catalog))
 		return plan_rebuild(p, walk, plan, error);
 	return code;
 }

@@ -2,16 +2,12 @@
 #include "partition/plan/planner.h"
 
 #include <stdlib.h>
+#include <xxhash.h>
 
 #include "common/query/partition_rules/group.h"
 #include "common/query/step.h"
 #include "common/sql/outline.h"
 #include "common/sql/splitter.h"
-
-static enum query_code out_of_memory(struct query_error *error)
-{
-	return query_error_set(error, QUERY_INTERNAL, "out of memory");
-}
 
 /* A cached statement may name a table that is gone, and would fail only when it runs. */
 static void take_catalog(struct planner *p, const struct catalog *catalog)
@@ -48,7 +44,7 @@ enum query_code planner_get(struct query_conn *c, struct planner **out, struct q
 	if (catalog == NULL)
 		return QUERY_OK;
 	if (c->planner == NULL && (c->planner = calloc(1, sizeof(*c->planner))) == NULL)
-		return out_of_memory(error);
+		return query_error_set_memory(error);
 	c->free_planner = free_planner;
 	*out = c->planner;
 	(*out)->conn = c;
@@ -89,6 +85,50 @@ enum query_code planner_need_probe(struct planner *p, struct query_error *error)
 		   : query_error_set(error, QUERY_INTERNAL, "cannot plan for partitions: %s", sqlite3_errstr(rc));
 }
 
+/* ---- the cache of plans that depend on no value, or only on the parameter that is the key */
+
+#define TEXT_BYTES_MAX 4096
+
+/* NULL: the statement is not cached. The schema of a fork changes without a new catalog. */
+static struct known_plan *slot_of(struct planner *p, const struct query_statement *s)
+{
+	if (s->sql_len == 0 || s->sql_len > TEXT_BYTES_MAX || p->conn->planner != p || p->conn->scope.temporary)
+		return NULL;
+	return &p->known[XXH3_64bits(s->sql, s->sql_len) % KNOWN_PLANS];
+}
+
+void known_plans_add(struct planner *p, const struct statement_plan *plan, struct key_param key)
+{
+	const struct query_statement *s = &plan->statement;
+	struct known_plan *known = slot_of(p, s);
+
+	if (known == NULL || plan->action > PLAN_ONE || plan->uses_counters || plan->claim.all ||
+	    plan->claim.count != (key.number != 0) || (key.number != 0 && plan->claim.ordinary))
+		return;
+	buf_fini(&known->text);
+	*known = (struct known_plan){.param_count = s->param_count, .key = key, .is_ordinary = plan->claim.ordinary};
+	buf_put(&known->text, s->sql, s->sql_len);
+	if (plan->target != NULL)
+		buf_put(&known->text, plan->target, strlen(plan->target) + 1);
+	known->sql_len = known->text.failed ? 0 : s->sql_len;
+}
+
+const struct known_plan *known_plans_find(struct planner *p, const struct query_statement *s, uint64_t *key_hash)
+{
+	const struct known_plan *known = slot_of(p, s);
+	const struct query_value *key;
+
+	if (known == NULL || known->sql_len != s->sql_len || known->param_count != s->param_count ||
+	    memcmp(known->text.data, s->sql, s->sql_len) != 0)
+		return NULL;
+	if (known->key.number == 0)
+		return known;
+	key = &s->params[known->key.number - 1].value;
+	if (s->params[0].name != NULL || key->type == QUERY_NULL) /* NULL may ask for a generated id. */
+		return NULL;
+	return key_hash_as(p->conn->db, key, known->key.affinity, key_hash) == SQLITE_OK ? known : NULL;
+}
+
 /* ---- forks */
 
 /* Tables come first, and a virtual table creates its own shadow tables. SQLite lets nobody create its own tables. */
@@ -121,7 +161,7 @@ static enum query_code copy(struct query_conn *from, struct query_conn *to, cons
 			   *name = (const char *)sqlite3_column_text(q.stmt, 1);
 
 		if (sql == NULL)
-			code = out_of_memory(error);
+			code = query_error_set_memory(error);
 		else if (is_nested)
 			code = copy(from, to, sql, false, error);
 		else if ((name == NULL || !sql_table_exists(to->db, "main", name)) &&
@@ -241,7 +281,7 @@ enum query_code planner_apply(struct planner *fork, const struct query_statement
 
 	if (sql == NULL || script_walk_begin(&walk, c->cache, sql, strlen(sql)) != SQLITE_OK) {
 		sqlite3_free(sql);
-		return out_of_memory(error);
+		return query_error_set_memory(error);
 	}
 	if ((rc = script_walk_next(&walk, &s)) != SQLITE_OK)
 		code = conn_error(c, rc, error);

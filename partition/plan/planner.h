@@ -43,7 +43,7 @@ enum query_code plan_keys(struct planner *p, struct statement_plan *plan, sqlite
 enum query_code plan_rebuild(struct planner *p, const struct plan_walk *walk, struct statement_plan *plan,
 			     struct query_error *error);
 
-/* known_plans.c. Planning must have looked at no value but `key`. */
+/* planner.c. Planning must have looked at no value but `key`. */
 void known_plans_add(struct planner *p, const struct statement_plan *plan, struct key_param key);
 /* NULL: the statement must be planned. Sets *key_hash if the plan has a key. */
 const struct known_plan *known_plans_find(struct planner *p, const struct query_statement *s, uint64_t *key_hash);

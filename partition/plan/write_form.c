@@ -88,6 +88,13 @@ void write_form_put_with_id(const struct sql_outline *f, const struct catalog_ta
 	sqlite3_free(after);
 }
 
+void write_form_put_owns(struct buf *out, const struct catalog_table *table, const char *alias, size_t alias_len)
+{
+	buf_printf(out, "grizzly_owns(%.*s.", (int)alias_len, alias);
+	sql_put_identifier(out, table->key, strlen(table->key));
+	buf_put_u8(out, ')');
+}
+
 void write_form_put_owned(const struct sql_outline *f, const struct catalog_table *table, struct buf *out)
 {
 	struct sql_lexer where = f->where;
@@ -101,11 +108,7 @@ void write_form_put_owned(const struct sql_outline *f, const struct catalog_tabl
 		put_text(out, where.p, where.end);
 		buf_puts(out, ") AND ");
 	}
-	buf_puts(out, "grizzly_owns(");
-	put_text(out, f->alias.start, f->alias.end);
-	buf_puts(out, ".");
-	sql_put_identifier(out, table->key, strlen(table->key));
-	buf_puts(out, ")");
+	write_form_put_owns(out, table, f->alias.start, (size_t)(f->alias.end - f->alias.start));
 	put_text(out, f->where.end, f->limit.end);
 	buf_put_u8(out, '\0');
 }

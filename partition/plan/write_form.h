@@ -21,6 +21,8 @@ bool write_form_repeats_alias(const struct sql_outline *f);
 /* After an opening parenthesis, SQLite takes the name "with" for the keyword. If the span begins with that name, this
  * takes it and appends it in quotes. */
 void write_form_quote_with(struct buf *out, struct sql_lexer *span);
+/* Appends the condition that a partition owns a row of the table with that alias. During a move it has others too. */
+void write_form_put_owns(struct buf *out, const struct catalog_table *table, const char *alias, size_t alias_len);
 
 /* Each of these appends a statement that has the same parameters as the original, and a NUL. */
 

@@ -13,8 +13,9 @@
 #include "common/sql/literal.h"
 #include "common/sql/table_walk.h"
 #include "federation/rewrite.h"
-#include "partition/plan/parameters.h"
 #include "partition/plan/checks.h"
+#include "partition/plan/parameters.h"
+#include "partition/plan/write_form.h"
 #include "partition/read/subqueries.h"
 
 #define ROWS_COUNTED  5000   /* of a table in this partition; the size of a larger one is estimated */
@@ -26,11 +27,6 @@ struct general_view {
 	char *name, *sql;
 	enum { VIEW_UNUSED, VIEW_WANTED, VIEW_CREATED } state;
 };
-
-static enum query_code no_memory(const struct general *g)
-{
-	return query_error_set(g->error, QUERY_INTERNAL, "out of memory");
-}
 
 /* ---- tables */
 
@@ -98,7 +94,7 @@ static enum query_code estimate_rows(struct general *g, struct remote_table *tab
 	int64_t count = 0;
 
 	if (sql == NULL)
-		return no_memory(g);
+		return query_error_set_memory(g->error);
 	code = asks ? ask_for_count(g, sql, &count) : conn_ask(g->schema, sql, NULL, &count, g->error);
 	if (count > 0)
 		atomic_store(&table->schema->rows, (uint64_t)count * partition_set_count(table->partitions));
@@ -126,7 +122,7 @@ static enum query_code add_table(struct general *g, const char *name, const char
 	}
 	table = general_add_table(g->q, module, schema, general_choose(g, known != NULL ? catalog->self : 1));
 	if (table == NULL)
-		return no_memory(g);
+		return query_error_set_memory(g->error);
 	g->has_added = true;
 	if (strcasecmp(name, "pragma_table_list") == 0)
 		schema->rowid_name = NULL; /* listings.c has none */
@@ -141,10 +137,11 @@ static enum query_code add_table(struct general *g, const char *name, const char
 	if (known != NULL && known->kind == TABLE_PARTITIONED) {
 		table->partitions = g->partitions;
 		table->key_column = known->key_cid;
-		if (table_put_owned(&filter, catalog, known, "t", 1)) {
+		if (catalog_is_moving(catalog)) {
+			write_form_put_owns(&filter, known, "t", 1);
 			buf_put_u8(&filter, '\0');
 			if ((schema->filter = (char *)buf_take(&filter, &(size_t){0})) == NULL)
-				return no_memory(g);
+				return query_error_set_memory(g->error);
 		}
 	}
 	return schema->is_virtual ? QUERY_OK : estimate_rows(g, table);
@@ -259,7 +256,7 @@ static enum query_code take_name(struct general *g, struct text *x, const struct
 	const char *module = name;
 
 	if (name == NULL)
-		return no_memory(g);
+		return query_error_set_memory(g->error);
 	view = g->view_count > 0 ? bsearch(name, g->views, g->view_count, sizeof(*view), compare_view) : NULL;
 	/* Under its own name, a listing such as sqlite_schema would be that of g->here. */
 	if (view == NULL && listings_named(name, false) != 0 &&
@@ -330,7 +327,7 @@ static enum query_code take_search_call(struct general *g, struct text *x, const
 		return QUERY_OK;
 	snprintf(name, sizeof(name), "_grizzly_call_%zu", table->schema->column_count);
 	if (!table_schema_add(table->schema, name, NULL))
-		return no_memory(g);
+		return query_error_set_memory(g->error);
 	buf_printf(&call, "%.*s(t.", (int)(function->end - function->start), function->start);
 	put_with_values(&call, (struct sql_lexer){column.start, behind.p}, x->params);
 	added = &table->schema->columns[table->schema->column_count - 1];
@@ -339,7 +336,7 @@ static enum query_code take_search_call(struct general *g, struct text *x, const
 	x->lexer = behind;
 	omit(x, function->start);
 	buf_printf(x->out, "%.*s%s ", (int)(column.start - first.start), first.start, name);
-	return added->expression != NULL ? QUERY_OK : no_memory(g);
+	return added->expression != NULL ? QUERY_OK : query_error_set_memory(g->error);
 }
 
 static enum query_code put_text(struct general *g, const char *sql, size_t len, const struct query_param *params,
@@ -385,7 +382,8 @@ static enum query_code put_select(struct general *g, const struct query_statemen
 	pushed.failed = w.outer.failed;
 	buf_fini(&w.outer);
 	subqueries_push_down(&pushed, g, text, is_view);
-	code = pushed.failed ? no_memory(g) : put_text(g, (const char *)pushed.data, pushed.len, text->params, out);
+	code = pushed.failed ? query_error_set_memory(g->error)
+			     : put_text(g, (const char *)pushed.data, pushed.len, text->params, out);
 	buf_fini(&pushed);
 	return code;
 }
@@ -404,7 +402,8 @@ static enum query_code create_view(struct general *g, struct general_view *view)
 	code = put_select(g, &(struct query_statement){rest, strlen(rest), NULL, 0}, true, &sql);
 	buf_put_u8(&sql, '\0');
 	if (code == QUERY_OK)
-		code = sql.failed ? no_memory(g) : conn_ask(g->here, (const char *)sql.data, NULL, &nothing, g->error);
+		code = sql.failed ? query_error_set_memory(g->error)
+				  : conn_ask(g->here, (const char *)sql.data, NULL, &nothing, g->error);
 	buf_fini(&sql);
 	return code;
 }

@@ -53,11 +53,6 @@ struct reading {
 	bool here_is_changed; /* it has had tables or views of the group, so it cannot serve another read */
 };
 
-static enum query_code no_memory(struct query_error *error)
-{
-	return query_error_set(error, QUERY_INTERNAL, "out of memory");
-}
-
 /* ---- the way of each statement */
 
 static enum query_code try_split(struct reading *r, struct read_statement *s, struct query_error *error)
@@ -66,11 +61,9 @@ static enum query_code try_split(struct reading *r, struct read_statement *s, st
 
 	s->numbered = s->plan->statement;
 	parameters_number(&sql, s->stmt, s->numbered.sql, s->numbered.sql_len);
-	s->numbered.sql_len = sql.len - 1;
-	s->numbered.sql = (const char *)buf_take(&sql, &(size_t){0});
-	buf_fini(&sql);
-	if (s->numbered.sql == NULL)
-		return no_memory(error);
+	sql.len -= !sql.failed; /* its NUL */
+	if (!remote_statement_take(&s->numbered, &sql))
+		return query_error_set_memory(error);
 	if (s->plan->action == PLAN_READ && !s->plan->uses_counters &&
 	    subqueries_split_whole(&s->split, r->planner, &s->numbered, s->gathered))
 		s->way = WAY_SPLIT;
@@ -100,7 +93,7 @@ static enum query_code choose_way(struct reading *r, struct read_statement *s, s
 	if (s->plan->writes && s->plan->action != PLAN_CONTROL)
 		return query_error_set(error, QUERY_INTERNAL, "a read over partitions cannot run a write statement");
 	if (script_walk_begin(&walk, c->cache, s->plan->statement.sql, s->plan->statement.sql_len) != SQLITE_OK)
-		return no_memory(error);
+		return query_error_set_memory(error);
 	rc = script_walk_next(&walk, &prepared);
 	if (prepared != NULL && (s->way = way_of(s->plan, prepared)) != WAY_CONTROL) {
 		r->reads_listing = r->reads_listing || prepared->lists != 0;
@@ -151,7 +144,7 @@ static enum query_code begin_reading(struct reading *r, struct query_error *erro
 	while ((code = plan_next(r->planner, &walk, &plan, error)) == QUERY_OK && plan != NULL) {
 		if (!ARRAY_RESERVE(r->statements, r->capacity, r->count + 1)) {
 			statement_plan_free(plan);
-			return no_memory(error);
+			return query_error_set_memory(error);
 		}
 		s = &r->statements[r->count++];
 		*s = (struct read_statement){.plan = plan};
@@ -189,9 +182,9 @@ static enum query_code add_gathered(struct general *g, const struct read_stateme
 	struct remote_table *table = schema != NULL ? general_add_table(g->q, s->gathered, schema, asked) : NULL;
 
 	if (table == NULL)
-		return no_memory(g->error);
+		return query_error_set_memory(g->error);
 	remote_put_statement(&table->statement, sent);
-	return table->statement.failed ? no_memory(g->error) : QUERY_OK;
+	return table->statement.failed ? query_error_set_memory(g->error) : QUERY_OK;
 }
 
 /* NULL: memory is short. */
@@ -265,10 +258,7 @@ static enum query_code rewrite_statement(struct general *g, const struct read_st
 		code = general_add(g, &s->numbered, &sql);
 		out->param_count = parameters_finish(&sql);
 	}
-	out->sql_len = sql.len;
-	buf_put_u8(&sql, '\0');
-	out->sql = (const char *)buf_take(&sql, &(size_t){0});
-	return code == QUERY_OK && out->sql == NULL ? no_memory(g->error) : code;
+	return !remote_statement_take(out, &sql) && code == QUERY_OK ? query_error_set_memory(g->error) : code;
 }
 
 /* This replaces remote_rewrite(): it makes the statements that run here, and their virtual tables. */
@@ -292,20 +282,11 @@ static enum query_code rewrite(void *arg, struct remote_query *q, struct query_r
 	out->statement_count = r->count;
 	out->statements = calloc(r->count + 1, sizeof(*out->statements));
 	if (out->statements == NULL)
-		return no_memory(error);
+		return query_error_set_memory(error);
 	for (size_t i = 0; i < r->count && code == QUERY_OK; i++)
 		code = rewrite_statement(&g, &r->statements[i], &out->statements[i]);
 	r->here_is_changed = r->here_is_changed || g.has_added;
 	general_fini(&g);
-	return code;
-}
-
-/* The LSN in the response is this node's, because no LSN describes several partitions. */
-static enum query_code find_lsn(struct query_conn *c, uint64_t *lsn, struct query_error *error)
-{
-	enum query_code code = conn_ask(c, "SELECT 1 FROM sqlite_schema", NULL, &(int64_t){0}, error);
-
-	*lsn = conn_snapshot_lsn(c);
 	return code;
 }
 
@@ -320,10 +301,13 @@ static enum query_outcome run_reading(struct reading *r, struct remote_job *job,
 	fresh->described = described;
 	for (size_t i = 0; described != NULL && i < r->count; i++)
 		described[i] = r->statements[i].stmt;
-	if (described == NULL)
-		no_memory(fresh->error);
-	else if (find_lsn(planner_conn(r->planner), &job->lsn, fresh->error) == QUERY_OK)
+	if (described == NULL) {
+		query_error_set_memory(fresh->error);
+	} else if (conn_ask(r->planner->conn, "SELECT 1 FROM sqlite_schema", NULL, &(int64_t){0}, fresh->error) ==
+		   QUERY_OK) {
+		job->lsn = conn_snapshot_lsn(r->planner->conn); /* no LSN describes several partitions */
 		outcome = remote_job_run(job, fresh);
+	}
 	free(described);
 	return outcome;
 }
@@ -378,16 +362,16 @@ static enum query_code explain_scans(struct reading *r, group_step_fn *step, voi
 	struct buf sql = {0};
 
 	if (code == QUERY_OK && remote_vtab_register(&q, r->here->db) != SQLITE_OK)
-		code = no_memory(error);
+		code = query_error_set_memory(error);
 	if (code == QUERY_OK)
-		code = remote_study(&q, r->here, &rewritten, &(struct remote_roots){.count = 0}, error);
+		code = remote_study(&q, r->here, &rewritten, error);
 	for (size_t i = 0; i < q.scan_count && code == QUERY_OK; i++) {
 		const struct remote_scan *scan = q.scans[i];
 
 		buf_clear(&sql);
 		remote_sql_put_text(&sql, &scan->shape, scan->in_loop && scan->keyed);
 		if (sql.failed)
-			code = no_memory(error);
+			code = query_error_set_memory(error);
 		else if (scan->chosen)
 			step(arg, "general", scan->table->partitions, (const char *)sql.data, sql.len);
 	}

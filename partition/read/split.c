@@ -14,6 +14,7 @@
 #include "partition/plan/parameters.h"
 #include "partition/plan/probe.h"
 #include "partition/plan/probe_text.h"
+#include "partition/plan/write_form.h"
 
 #define GATHERED    "gathered" /* its alias in the final SELECT */
 #define OWN_PREFIX  "_grizzly_"
@@ -503,8 +504,8 @@ static void put_source(const struct select_scope *scope, struct buf *out, bool f
 	if (!for_probe && scope->root_count > 0 && catalog_is_moving(scope->context.catalog)) {
 		buf_printf(out, "%.*s %s", (int)(root->where.p - copied), copied,
 			   clause_is_empty(root->where) ? "WHERE " : "");
-		table_put_owned(out, scope->context.catalog, root->table, root->at.alias.start,
-				(size_t)(root->at.alias.end - root->at.alias.start));
+		write_form_put_owns(out, root->table, root->at.alias.start,
+				    (size_t)(root->at.alias.end - root->at.alias.start));
 		if (!clause_is_empty(root->where))
 			buf_printf(out, " AND (%.*s)", (int)(root->where.end - root->where.p), root->where.p);
 		copied = root->where.end;
@@ -643,7 +644,7 @@ static bool is_lossy(const struct splitting *s)
 static bool compose(struct splitting *s)
 {
 	struct split *out = s->out;
-	sqlite3_stmt *partial = NULL;
+	struct sql_cursor partial;
 
 	choose(s);
 	put_named_results(s);
@@ -659,12 +660,11 @@ static bool compose(struct splitting *s)
 	out->partial_params = parameters_finish(&out->partial);
 	out->has_root = s->scope.root_count > 0;
 	out->reduces = s->mode == MODE_GROUPS || s->sends_limit || (s->mode == MODE_PLAIN && s->scope.f.is_distinct);
+	if (out->partial.failed || out->probed.failed)
+		return false;
 	/* This fails if an aggregate names an alias, or if there are too many columns. */
-	s->ok =
-	    !out->partial.failed && !out->probed.failed &&
-	    sqlite3_prepare_v2(s->scope.context.db, (const char *)out->partial.data, -1, &partial, NULL) == SQLITE_OK;
-	sqlite3_finalize(partial);
-	return s->ok;
+	partial = sql_open(s->scope.context.db, "%s", out->partial.data);
+	return sql_close(&partial) == SQLITE_OK;
 }
 
 bool split_select(struct split *out, const struct select_context *context, struct sql_lexer select,

@@ -97,14 +97,3 @@ int table_schema_read(sqlite3 *db, const struct catalog *catalog, const char *na
 	sqlite3_free(source);
 	return rc;
 }
-
-bool table_put_owned(struct buf *out, const struct catalog *catalog, const struct catalog_table *table,
-		     const char *alias, size_t alias_len)
-{
-	if (!catalog_is_moving(catalog))
-		return false;
-	buf_printf(out, "grizzly_owns(%.*s.", (int)alias_len, alias);
-	sql_put_identifier(out, table->key, strlen(table->key));
-	buf_put_u8(out, ')');
-	return true;
-}

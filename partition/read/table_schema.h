@@ -17,9 +17,4 @@ int table_schema_read(sqlite3 *db, const struct catalog *catalog, const char *na
  * short. */
 bool table_schema_add(struct remote_schema *schema, const char *name, const struct remote_column *like);
 
-/* While buckets move, a partition may have rows that it does not own. Then this appends the condition that excludes
- * them from the table with that alias, and returns true. */
-bool table_put_owned(struct buf *out, const struct catalog *catalog, const struct catalog_table *table,
-		     const char *alias, size_t alias_len);
-
 #endif

@@ -100,17 +100,21 @@ static void start_round(struct http_task *task)
 	round_start(&m->round, m->worker);
 }
 
-/* The parts of m->round are set. */
-static enum query_code run_round(struct mover *m, const struct catalog *catalog, struct partition_set to,
-				 const struct step *step)
+enum query_code mover_send_step(struct mover *m, const struct catalog *catalog, struct partition_set to,
+				const struct step *step, const struct buf *payloads)
 {
 	struct round *r = &m->round;
 	unsigned failed;
 
+	round_clear(r);
+	for (unsigned p = 0; payloads != NULL && (p = partition_set_next(to, p)) != 0;)
+		if (payloads[p].failed)
+			return mover_check(m, SQLITE_NOMEM);
 	if (partition_set_count(to) == 0)
 		return QUERY_OK;
 	r->catalog = catalog;
 	r->to = to;
+	r->payloads = payloads;
 	r->step = *step;
 	r->step.is_rejoin = m->repairs;
 	r->deadline_ms =
@@ -127,26 +131,12 @@ static enum query_code run_round(struct mover *m, const struct catalog *catalog,
 enum query_code mover_ask(struct mover *m, const struct catalog *catalog, struct partition_set to,
 			  const struct step *step)
 {
-	round_clear(&m->round);
-	return run_round(m, catalog, to, step);
+	return mover_send_step(m, catalog, to, step, NULL);
 }
 
 enum query_code mover_greet(struct mover *m, const struct catalog *catalog, struct partition_set to)
 {
 	return mover_ask(m, catalog, to, &(struct step){.kind = STEP_KIND_DESCRIBE});
-}
-
-enum query_code mover_send_step(struct mover *m, const struct catalog *catalog, struct partition_set to,
-				const struct step *step, const struct buf *payloads)
-{
-	round_clear(&m->round);
-	for (unsigned p = 0; payloads != NULL && (p = partition_set_next(to, p)) != 0;) {
-		if (payloads[p].failed)
-			return mover_check(m, SQLITE_NOMEM);
-		m->round.parts[p].payload = payloads[p].data;
-		m->round.parts[p].payload_len = payloads[p].len;
-	}
-	return run_round(m, catalog, to, step);
 }
 
 enum query_code mover_send(struct mover *m, const struct catalog *catalog, struct partition_set to, enum intake_op op,

@@ -46,14 +46,6 @@ static bool has_feed(struct front_worker *w)
 	return sql_query_int(w->conn->db, NULL, "SELECT state IN ('on', 'group') FROM _grizzly_feed") != 0;
 }
 
-static bool is_full(const struct frontend *f)
-{
-	struct roles_view view;
-
-	f->options.role.get_view(f->options.role.roles, &view);
-	return view.is_full;
-}
-
 /* It is the same in two partitions if neither archives, or if a restore would find both archives. */
 static uint32_t archive_hash(const struct frontend *f, unsigned self)
 {
@@ -144,6 +136,7 @@ void heartbeat_answer(struct front_request *req)
 	struct buf answer = {0}, body = {0};
 	const struct catalog *c;
 	struct query_error error;
+	struct roles_view view;
 	uint64_t highest;
 
 	if (group_catalog(w->conn, &c, &error) != QUERY_OK) {
@@ -151,9 +144,10 @@ void heartbeat_answer(struct front_request *req)
 		return;
 	}
 	highest = verify(w, c, step->router, step->marks);
+	w->frontend->options.role.get_view(w->frontend->options.role.roles, &view);
 	buf_put_u8(&answer, (fence_check(w->frontend, &error) != QUERY_OK ? IS_FENCED : 0) |
 				(fence->witness != 0 ? IS_OUTDATED : 0) | (is_at_address ? 0 : IS_DISPLACED) |
-				(has_feed(w) ? HAS_FEED : 0) | (is_full(w->frontend) ? IS_FULL : 0));
+				(has_feed(w) ? HAS_FEED : 0) | (view.is_full ? IS_FULL : 0));
 	buf_put_u64le(&answer, fence->process);
 	buf_put_u64le(&answer, c != NULL ? c->revision : 0);
 	buf_put_u32le(&answer, c != NULL ? archive_hash(w->frontend, c->self) : 0);

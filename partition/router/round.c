@@ -1,7 +1,10 @@
 /* round.c - see round.h. */
 #include "partition/router/round.h"
 
+#include <stdlib.h>
+
 #include "common/json/json.h"
+#include "gateway/destinations.h"
 
 static void count_down(struct round *r)
 {
@@ -42,11 +45,11 @@ void round_start(struct round *r, struct front_worker *worker)
 	r->step.claim.version = r->step.kind == STEP_KIND_INTAKE ? r->catalog->version : 0;
 	r->pending = 1;
 	while ((sending.partition = partition_set_next(r->to, sending.partition)) != 0) {
-		struct round_part *part = &r->parts[sending.partition];
-
-		r->step.other_results = part->payload;
-		r->step.other_results_len = part->payload_len;
-		r->pending += step_send(&sending, &part->error) == QUERY_OK;
+		if (r->payloads != NULL) {
+			r->step.other_results = r->payloads[sending.partition].data;
+			r->step.other_results_len = r->payloads[sending.partition].len;
+		}
+		r->pending += step_send(&sending, &r->parts[sending.partition].error) == QUERY_OK;
 	}
 	count_down(r);
 }
@@ -87,4 +90,43 @@ void round_clear(struct round *r)
 	for (unsigned p = 0; (p = partition_set_next(r->to, p)) != 0;)
 		buf_fini(&r->parts[p].answer);
 	memset(r, 0, sizeof(*r));
+}
+
+/* ---- partition_search(). The SELECT is a write job, so it follows the writes that are already queued. */
+
+static void on_round(struct round *r)
+{
+	struct partition_search *s = r->arg;
+	struct query_value value;
+
+	for (unsigned p = 0; (p = partition_set_next(r->to, p)) != 0;) {
+		const struct query_error *error = &r->parts[p].error;
+		struct rd rows = round_rows(r, p);
+
+		if (error->code != QUERY_OK && error->code != QUERY_SQL_ERROR) {
+			query_error_set(&s->error, error->code, "%s", error->message);
+		} else if (step_read_row(&rows, &value, 1) && value.type == QUERY_INTEGER) {
+			s->value = value.integer;
+			s->found = p;
+		}
+	}
+	round_clear(r);
+	free(r);
+	s->done(s);
+}
+
+void partition_search(struct partition_search *s, const struct front_request *req, const struct catalog *catalog,
+		      const char *select, const char *text)
+{
+	struct round *r = malloc(sizeof(*r));
+
+	*s = (struct partition_search){.done = s->done};
+	if (r == NULL) {
+		query_error_set(&s->error, QUERY_INTERNAL, "out of memory");
+		s->done(s);
+		return;
+	}
+	*r = (struct round){catalog, catalog->members, .deadline_ms = req->deadline_ms, .done = on_round, .arg = s};
+	round_start_sql(r, req->worker, select,
+			&(struct query_param){.value = {QUERY_TEXT, .data = {text, strlen(text)}}}, 1);
 }

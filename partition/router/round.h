@@ -14,11 +14,9 @@ struct round {
 	uint64_t deadline_ms;          /* clock_mono_ms() */
 	void (*done)(struct round *r); /* may be called before round_start() returns */
 	void *arg;
+	const struct buf *payloads; /* by partition, for the step's other_results; may be NULL */
 
 	struct round_part {
-		const void *payload; /* replaces the step's own */
-		size_t payload_len;
-		/* The result. */
 		struct query_error error;
 		struct buf answer;
 	} parts[PARTITIONS_MAX + 1];

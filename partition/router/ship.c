@@ -16,11 +16,6 @@
 
 #define RETRY_MS 20 /* a try needs at least so much time, including its pause */
 
-static struct remote_access *access_of(const struct front_request *req)
-{
-	return frontend_get_options(req->worker->frontend)->access;
-}
-
 static bool ends_with(const struct buf *b, size_t len, const char *text)
 {
 	return len >= strlen(text) && memcmp(b->data + len - strlen(text), text, strlen(text)) == 0;
@@ -76,7 +71,7 @@ static void try_again(struct forward *f, const char *why, bool may_have_run)
 	struct failed_try try = {RETRY_PARTITION, may_have_run || req->in_doubt ? DB_IO : DB_UNAVAILABLE,
 				 .is_gone = front_fetch_was_silent(f->fetch), .addresses = f->to.addresses};
 
-	try.may_recover = remote_access_partition_failed(access_of(req), &f->to, now_ms);
+	try.may_recover = remote_access_partition_failed(req->worker->frontend->options.access, &f->to, now_ms);
 	req->ship_failures = f->to.failures;
 	req->in_doubt = req->in_doubt || (may_have_run && !forward_is_read(req));
 	try.is_repeatable = !req->in_doubt || req->query->request_id != NULL;
@@ -100,8 +95,8 @@ static void on_refusal(struct forward *f)
 		try_again(f, error.message, f->status >= 500);
 		return;
 	}
-	if (error.code == QUERY_UNAUTHORIZED && remote_access_partition_refused(access_of(req), &f->to) &&
-	    req->ship_tries == 1) {
+	if (error.code == QUERY_UNAUTHORIZED &&
+	    remote_access_partition_refused(req->worker->frontend->options.access, &f->to) && req->ship_tries == 1) {
 		park_request(req);
 		return;
 	}
@@ -113,7 +108,7 @@ static void on_refusal(struct forward *f)
 		try_again(f, error.message, error.outcome_unknown);
 		return;
 	}
-	remote_access_partition_answered(access_of(req), &f->to);
+	remote_access_partition_answered(req->worker->frontend->options.access, &f->to);
 	if (forward_resends_locked(f, &error))
 		return;
 	if (was_spread(req) && f->status >= 500 && error.code != QUERY_TIMEOUT && !error.outcome_unknown)
@@ -128,7 +123,7 @@ static void on_refusal(struct forward *f)
 static void on_end(struct forward *f, enum db_err err, const struct errmsg *em)
 {
 	if (err == DB_OK && f->status == 200) {
-		remote_access_partition_answered(access_of(f->req), &f->to);
+		remote_access_partition_answered(f->req->worker->frontend->options.access, &f->to);
 		put_remote(f);
 	}
 	if (f->stream != NULL || (err == DB_OK && f->status == 200))
@@ -155,7 +150,7 @@ void ship_to_partition(struct front_request *req)
 						 .failures = req->ship_failures};
 		f->on_end = on_end;
 		req->ship_tries++;
-		err = remote_access_partition(access_of(req), &f->to, token, &em);
+		err = remote_access_partition(req->worker->frontend->options.access, &f->to, token, &em);
 	}
 	if (err == DB_OK)
 		err = forward_send(f, token, &em);

@@ -10,14 +10,6 @@ static bool is_empty(struct partition_set s)
 	return (s.bits[0] | s.bits[1]) == 0;
 }
 
-static struct partition_set only(unsigned partition)
-{
-	struct partition_set s = {0};
-
-	partition_set_add(&s, partition);
-	return s;
-}
-
 void txn_commit_begin(struct txn_commit *c, uint64_t wall_us, uint64_t random)
 {
 	/* The margin keeps the id above a horizon that advances with a clock ahead of ours. */
@@ -77,7 +69,7 @@ void txn_commit_decide(struct txn_commit *c, struct partition_set partitions, un
 	if (!c->is_sequential || partition_set_next(partitions, decider) == 0)
 		partition_set_remove(&partitions, decider); /* `decide` takes its locks */
 	if (is_empty(partitions))
-		enter(c, ROUND_DECIDING, only(decider));
+		enter(c, ROUND_DECIDING, partition_set_of(decider));
 	else
 		enter(c, ROUND_PREPARING, partitions);
 }
@@ -195,7 +187,7 @@ static void on_locked(struct txn_commit *c, unsigned partition, const struct ste
 	if (c->phase == ROUND_OPENING && importance(c->cause, &c->error) <= 1)
 		c->phase = ROUND_IDLE;
 	else if (c->cause == STEP_STATUS_OK)
-		enter(c, ROUND_DECIDING, only(c->decider));
+		enter(c, ROUND_DECIDING, partition_set_of(c->decider));
 	else
 		give_up(c);
 }
@@ -220,7 +212,7 @@ static void on_decided(struct txn_commit *c, const struct step_reply *reply)
 	} else if (status != STEP_STATUS_FAILED || !c->in_doubt || PLANTED(BUG_TXN_TRUSTS_REFUSAL)) {
 		give_up(c);
 	} else if (is_decide) {
-		enter(c, ROUND_RESOLVING, only(c->decider));
+		enter(c, ROUND_RESOLVING, partition_set_of(c->decider));
 	} else {
 		c->outcome = ATTEMPT_UNKNOWN;
 		c->phase = ROUND_IDLE;

@@ -32,14 +32,9 @@ static bool is_slow(const struct group_txn *t)
 	return t->state == ROUTER_PLANNING_SLOWLY;
 }
 
-static enum query_code out_of_memory(struct group_txn *t)
-{
-	return query_error_set(&t->op.error, QUERY_INTERNAL, "out of memory");
-}
-
 static enum txn_need fail_for_memory(struct group_txn *t)
 {
-	out_of_memory(t);
+	query_error_set(&t->op.error, QUERY_INTERNAL, "out of memory");
 	return TXN_NEEDS_TO_FAIL;
 }
 
@@ -347,7 +342,7 @@ static enum query_code add_each(struct group_txn *t, const struct statement_plan
 		uint64_t seed;
 
 		if (e == NULL)
-			return out_of_memory(t);
+			return query_error_set(&t->op.error, QUERY_INTERNAL, "out of memory");
 		seed = e->s.seed;
 		e->s = e[-1].s;
 		e->s.seed = seed;
@@ -386,7 +381,7 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 	struct log_entry *e = txn_append(t, &plan->statement, false);
 
 	if (e == NULL)
-		return out_of_memory(t);
+		return query_error_set(&t->op.error, QUERY_INTERNAL, "out of memory");
 	e->is_dml = plan->target != NULL;
 	e->is_control = plan->action == PLAN_CONTROL;
 	e->is_source = is_source(plan);
@@ -440,12 +435,10 @@ static bool is_harmless_index(struct query_conn *c, const struct query_statement
 	for (; sql_token_next(&l, &token); previous = token) {
 		table = calls == 0 ? previous : table;
 		calls += sql_token_is_mark(&token, '(') && sql_token_is_name(&previous) &&
-			 !sql_token_is_word(&previous, "IN") && !sql_token_is_word(&previous, "WHERE") &&
-			 !sql_token_is_word(&previous, "AND") && !sql_token_is_word(&previous, "OR");
+			 !sql_token_is_any(&previous, "IN WHERE AND OR");
 		calls += sql_token_is_mark(&token, '>') && sql_token_is_mark(&previous, '-');
 		calls += sql_token_is_mark(&token, '|');
-		calls += sql_token_is_word(&token, "LIKE") || sql_token_is_word(&token, "GLOB") ||
-			 sql_token_is_word(&token, "REGEXP") || sql_token_is_word(&token, "MATCH");
+		calls += sql_token_is_any(&token, "LIKE GLOB REGEXP MATCH");
 	}
 	name = calls == 1 ? sql_token_name(&table) : NULL; /* The table's name and its columns look like a call. */
 	is_harmless = name != NULL && !schema_has(c, &error, GENERATED_COLUMN_SQL, name, s->sql);
@@ -470,7 +463,7 @@ static enum query_code note_index(struct group_txn *t, struct planner *planner, 
 		return t->op.error.code;
 	return group_txn_add_trusted(t, plan->partitions, &(struct query_statement){note, strlen(note), &text, 1})
 		   ? QUERY_OK
-		   : out_of_memory(t);
+		   : query_error_set(&t->op.error, QUERY_INTERNAL, "out of memory");
 }
 
 static bool is_at_end(const struct plan_walk *walk)

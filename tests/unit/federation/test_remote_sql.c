@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "common/json/json.h"
-#include "federation/fill_select.h"
+#include "federation/fill_here.h"
 #include "tests/unit/unit.h"
 
 static struct remote_column columns[] = {
