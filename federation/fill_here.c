@@ -6,7 +6,6 @@
 
 #include "common/query/typed_rows.h"
 #include "common/rows/grizzly_rows.h"
-#include "common/rows/rows_reader.h"
 #include "common/sql/outline.h"
 #include "federation/run_here.h"
 

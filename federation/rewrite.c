@@ -2,7 +2,6 @@
 #include "federation/rewrite.h"
 
 #include <ctype.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>

@@ -6,8 +6,6 @@
 
 #include "common/base/memory.h"
 #include "common/query/ddl/schema_edit.h"
-#include "common/query/run.h"
-#include "federation/scan/query.h"
 #include "federation/scan/scan_keys.h"
 #include "federation/scan/scan_result.h"
 #include "federation/scan/scan_sql.h"
@@ -146,7 +144,6 @@ static const char *strategy_of(const struct remote_scan *scan)
 static void put_row(struct buf *out, const struct remote_scan *scan, bool first)
 {
 	uint64_t rows = atomic_load(&scan->shape.schema->rows);
-	const char *strategy = strategy_of(scan);
 	struct buf sql = {0};
 
 	remote_sql_put_text(&sql, &scan->shape, scan->in_loop && scan->keyed);
@@ -156,8 +153,7 @@ static void put_row(struct buf *out, const struct remote_scan *scan, bool first)
 	json_put_string(out, scan->table->address, strlen(scan->table->address));
 	buf_put_u8(out, ',');
 	json_put_string(out, (const char *)sql.data, sql.len);
-	buf_put_u8(out, ',');
-	json_put_string(out, strategy, strlen(strategy));
+	buf_printf(out, ",\"%s\"", strategy_of(scan));
 	if (scan->shape.schema->is_query || rows == UINT64_MAX)
 		buf_puts(out, ",null]");
 	else

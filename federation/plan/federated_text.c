@@ -10,7 +10,6 @@
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/param.h>
 
 #include "common/base/array.h"
@@ -18,7 +17,6 @@
 #include "common/sql/literal.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
-#include "common/sql/table_walk.h"
 
 #define PORT_MAX            65535u
 #define ARGUMENTS_BYTES_MAX 10000 /* of a table-valued function; an alias behind longer ones is not seen */

@@ -137,12 +137,6 @@ static struct remote_key *find_key(struct remote_scan *scan, const struct remote
 	return &keys->all[keys->count - 1];
 }
 
-/* The values of a key, one for each condition. */
-static void get_values(const struct remote_keys *keys, size_t key, struct query_value *values)
-{
-	row_store_values(keys->values, keys->all[key].values, values);
-}
-
 /* Whether the scan looks for overlapping ranges in a group, and has already fetched more rows than its table has. */
 static bool repeats_rows(const struct remote_scan *scan)
 {
@@ -243,7 +237,8 @@ static enum query_code start_request(struct key_request *r)
 		code = remote_query_no_memory(scan->query);
 	} else {
 		for (i = 0; i < r->count; i++) {
-			get_values(scan->keys, r->first + i, values + i * conditions);
+			row_store_values(scan->keys->values, scan->keys->all[r->first + i].values,
+					 values + i * conditions);
 			for (size_t j = 0; j < conditions; j++)
 				arguments[j] = (struct remote_argument){.value = values[i * conditions + j],
 									.skip = scan->shape.conditions[j].is_in};
@@ -312,7 +307,7 @@ static enum query_code start_whole(struct remote_scan *scan)
 		return remote_query_no_memory(scan->query);
 	}
 	if (keys->count > 0)
-		get_values(keys, 0, values);
+		row_store_values(keys->values, keys->all[0].values, values);
 	for (i = 0; i < count; i++) {
 		fixed[i].value = values[i]; /* its bytes are in keys->values */
 		fixed[i].skip = !remote_condition_is_unary(&conditions[i]) &&
@@ -320,18 +315,12 @@ static enum query_code start_whole(struct remote_scan *scan)
 				 !remote_condition_may_push(&scan->shape, &conditions[i], &values[i]));
 	}
 	for (k = 1; k < keys->count; k++) {
-		get_values(keys, k, values);
+		row_store_values(keys->values, keys->all[k].values, values);
 		for (i = 0; i < count; i++)
 			fixed[i].skip = fixed[i].skip || !remote_values_are_same(&fixed[i].value, &values[i]);
 	}
 	free(values);
 	return remote_whole_start(scan, fixed);
-}
-
-static enum query_code finish_whole(struct remote_scan *scan)
-{
-	scan->keys->want_whole = false;
-	return remote_whole_finish(scan);
 }
 
 /* ---- between passes */
@@ -366,8 +355,10 @@ enum query_code remote_keys_fetch(struct remote_query *q)
 		if (has_pending(q->scans[i]))
 			code = fetch_keys(q->scans[i]);
 	for (i = 0; i < q->scan_count && code == QUERY_OK; i++)
-		if (q->scans[i]->keys != NULL && q->scans[i]->keys->want_whole)
-			code = finish_whole(q->scans[i]);
+		if (q->scans[i]->keys != NULL && q->scans[i]->keys->want_whole) {
+			q->scans[i]->keys->want_whole = false;
+			code = remote_whole_finish(q->scans[i]);
+		}
 	return code;
 }
 
@@ -429,8 +420,10 @@ enum query_code remote_keys_look_up(struct remote_scan *scan, const struct remot
 		}
 		keys->want_whole = are_too_many(scan);
 	}
-	if (q->sent) /* rows have gone to the client, so the table is fetched now */
-		return start_whole(scan) == QUERY_OK ? finish_whole(scan) : q->error.code;
+	if (q->sent) { /* rows have gone to the client, so the table is fetched now */
+		keys->want_whole = false;
+		return start_whole(scan) == QUERY_OK ? remote_whole_finish(scan) : q->error.code;
+	}
 	*state = REMOTE_KEY_MISSED;
 	q->missed = true;
 	q->abort = keys->want_whole;

@@ -6,8 +6,6 @@
 #include <string.h>
 
 #include "common/base/clock.h"
-#include "federation/remote/ask.h"
-#include "federation/schema/schema.h"
 #include "federation/schema/schema_answer.h"
 
 #define CACHED_MAX  256

@@ -39,24 +39,19 @@ static enum query_code refuse_temporary(struct query_error *error)
 }
 
 /* Whether DDL names a temporary object. */
-static enum query_code names_temporary(struct planner *p, const struct query_statement *s, int64_t *found,
-				       struct query_error *error)
+static bool names_temporary(struct planner *p, const struct query_statement *s, struct query_error *error)
 {
 	const struct sql_outline head = sql_outline_head(s->sql, s->sql + s->sql_len);
-	enum query_code code;
+	bool found;
 	char *text;
 
-	if (head.verb <= VERB_DELETE)
-		return QUERY_OK;
-	if (head.schema != NULL) {
-		*found = strcmp(head.schema, "temp") == 0;
-		return QUERY_OK;
-	}
+	if (head.verb <= VERB_DELETE || head.schema != NULL)
+		return head.verb > VERB_DELETE && strcmp(head.schema, "temp") == 0;
 	if ((text = sql_token_name(&head.name)) == NULL)
-		return query_error_set(error, QUERY_INTERNAL, "out of memory");
-	code = conn_ask(p->conn, "SELECT 1 FROM temp.sqlite_schema WHERE name = ?1 COLLATE NOCASE", text, found, error);
+		query_error_set(error, QUERY_INTERNAL, "out of memory");
+	found = schema_has(p->conn, error, "SELECT 1 FROM temp.sqlite_schema WHERE name = %Q COLLATE NOCASE", text);
 	sqlite3_free(text);
-	return code;
+	return found;
 }
 
 static enum query_code read_footprint(struct planner *p, const struct statement_plan *plan, sqlite3_stmt *stmt,
@@ -79,17 +74,17 @@ static enum query_code read_footprint(struct planner *p, const struct statement_
 static enum query_code plan_ddl(struct planner *p, struct statement_plan *plan, const struct statement *s,
 				struct query_error *error)
 {
-	int64_t is_temporary = s->makes_temporary;
+	bool is_temporary;
 	struct sql_outline form;
 
 	plan->changes_schema = plan->kind != SQL_PRAGMA;
-	if (!is_temporary && p->conn->scope.temporary &&
-	    names_temporary(p, &plan->statement, &is_temporary, error) != QUERY_OK)
+	error->code = QUERY_OK;
+	is_temporary = s->makes_temporary || (p->conn->scope.temporary && names_temporary(p, &plan->statement, error));
+	if (error->code != QUERY_OK)
 		return error->code;
 	plan->action = is_temporary ? PLAN_ONE : PLAN_EVERY;
 	plan->claim.ordinary = is_temporary;
 	plan->claim.all = !is_temporary;
-	error->code = QUERY_OK;
 	if (is_temporary && catalog_has_others(p->catalog) &&
 	    sql_has_token(plan->statement.sql, plan->statement.sql + plan->statement.sql_len, CHECKS_FUNCTIONS))
 		return refuse_temporary(error);

@@ -1,7 +1,6 @@
 /* general.c - see general.h. */
 #include "partition/read/general.h"
 
-#include <inttypes.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,7 +9,6 @@
 #include "common/api/sql_value.h"
 #include "common/base/array.h"
 #include "common/query/ddl/listings.h"
-#include "common/sql/literal.h"
 #include "common/sql/table_walk.h"
 #include "federation/rewrite.h"
 #include "partition/plan/checks.h"
@@ -55,17 +53,6 @@ struct remote_table *general_add_table(struct remote_query *q, const char *name,
 	return table;
 }
 
-/* The result is for sqlite3_free(). */
-static char *estimate_sql(const struct remote_schema *schema)
-{
-	return sqlite3_mprintf(
-	    "SELECT iif(n < %d, n, max(n, min((SELECT page_count * %d FROM pragma_page_count), "
-	    "iif(%d, (SELECT max(%s) FROM %s), %d)))) FROM (SELECT count(*) AS n FROM (SELECT 1 FROM %s LIMIT %d))",
-	    ROWS_COUNTED, ROWS_PER_PAGE, schema->rowid_name != NULL,
-	    schema->rowid_name != NULL ? schema->rowid_name : "0", schema->source, ROWS_GUESSED, schema->source,
-	    ROWS_COUNTED);
-}
-
 static enum query_code ask_for_count(struct general *g, const char *sql, int64_t *count)
 {
 	enum remote_event event = REMOTE_FAILED;
@@ -89,7 +76,12 @@ static enum query_code estimate_rows(struct general *g, struct remote_table *tab
 {
 	const bool asks = g->has_join && g->has_limit && g->q->asker != NULL &&
 			  !partition_set_has(general_choose(g, 1), g->q->group->catalog->self);
-	char *sql = estimate_sql(table->schema);
+	const char *rowid = table->schema->rowid_name, *source = table->schema->source;
+	char *sql = sqlite3_mprintf(
+	    "SELECT iif(n < %d, n, max(n, min((SELECT page_count * %d FROM pragma_page_count), "
+	    "iif(%d, (SELECT max(%s) FROM %s), %d)))) FROM (SELECT count(*) AS n FROM (SELECT 1 FROM %s LIMIT %d))",
+	    ROWS_COUNTED, ROWS_PER_PAGE, rowid != NULL, rowid != NULL ? rowid : "0", source, ROWS_GUESSED, source,
+	    ROWS_COUNTED);
 	enum query_code code;
 	int64_t count = 0;
 

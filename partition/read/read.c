@@ -15,7 +15,6 @@
 #include "common/sql/literal.h"
 #include "federation/rewrite.h"
 #include "federation/run_here.h"
-#include "federation/run_passes.h"
 #include "federation/scan/scan.h"
 #include "federation/scan/scan_sql.h"
 #include "federation/scan/scan_study.h"
@@ -173,34 +172,25 @@ static void end_reading(struct reading *r)
 
 /* ---- the statements that run here */
 
-/* Adds the table whose rows the partitions return for `sent`. Takes schema; NULL: memory was short. */
-static enum query_code add_gathered(struct general *g, const struct read_statement *s, struct remote_schema *schema,
+/* Adds the table whose rows the partitions return for `sent`. Unless s is split, it has its columns, without types. */
+static enum query_code add_gathered(struct general *g, const struct read_statement *s,
 				    const struct query_statement *sent)
 {
 	bool is_anywhere = s->plan->action == PLAN_ANYWHERE || partition_set_count(s->plan->partitions) == 0;
 	struct partition_set asked = is_anywhere ? general_choose(g, g->q->group->catalog->self) : s->plan->partitions;
+	struct remote_schema *schema =
+	    s->way == WAY_SPLIT ? remote_schema_hold(s->split.gathered) : remote_schema_create("", "");
 	struct remote_table *table = schema != NULL ? general_add_table(g->q, s->gathered, schema, asked) : NULL;
+	char name[16];
 
 	if (table == NULL)
 		return query_error_set_memory(g->error);
+	for (int i = 0; s->way != WAY_SPLIT && i < sqlite3_column_count(s->stmt); i++) {
+		snprintf(name, sizeof(name), "c%d", i);
+		table->statement.failed |= !table_schema_add(schema, name, NULL);
+	}
 	remote_put_statement(&table->statement, sent);
 	return table->statement.failed ? query_error_set_memory(g->error) : QUERY_OK;
-}
-
-/* NULL: memory is short. */
-static struct remote_schema *create_untyped(int columns)
-{
-	struct remote_schema *schema = remote_schema_create("", "");
-	char name[16];
-
-	for (int i = 0; schema != NULL && i < columns; i++) {
-		snprintf(name, sizeof(name), "c%d", i);
-		if (!table_schema_add(schema, name, NULL)) {
-			remote_schema_release(schema);
-			return NULL;
-		}
-	}
-	return schema;
 }
 
 static enum query_code add_check(struct general *g, const struct read_statement *s, struct buf *sql)
@@ -214,7 +204,7 @@ static enum query_code add_check(struct general *g, const struct read_statement 
 	if (checks_of_pragma(&sent, &argument) == CHECK_INTEGRITY) {
 		checks_put_verdict(sql, "c0", s->gathered, strlen(s->gathered),
 				   sql_token_is_literal(&argument) ? strtol(argument.start, NULL, 10) : 0);
-		return add_gathered(g, s, create_untyped(1), &sent);
+		return add_gathered(g, s, &sent);
 	}
 	buf_printf(sql, "SELECT * FROM %s", s->gathered);
 	buf_puts(&select, "SELECT * FROM pragma_foreign_key_check(");
@@ -226,7 +216,7 @@ static enum query_code add_check(struct general *g, const struct read_statement 
 	code = checks_put_filter(&select, g->schema, g->q->group->catalog, "pragma_foreign_key_check", g->error);
 	sent = (struct query_statement){.sql = (const char *)select.data, .sql_len = select.len - 1};
 	if (code == QUERY_OK)
-		code = add_gathered(g, s, create_untyped(sqlite3_column_count(s->stmt)), &sent);
+		code = add_gathered(g, s, &sent);
 	sqlite3_free(table);
 	buf_fini(&select);
 	return code;
@@ -247,13 +237,13 @@ static enum query_code rewrite_statement(struct general *g, const struct read_st
 	} else if (s->way == WAY_ONE) {
 		buf_printf(&sql, "SELECT * FROM %s", s->gathered);
 		out->param_count = 0;
-		code = add_gathered(g, s, create_untyped(sqlite3_column_count(s->stmt)), &sent);
+		code = add_gathered(g, s, &sent);
 	} else if (s->way == WAY_SPLIT) {
 		buf_put(&sql, s->split.final.data, s->split.final.len);
 		out->param_count = parameters_finish(&sql);
 		sent = (struct query_statement){(const char *)s->split.partial.data, s->split.partial.len, sent.params,
 						s->split.partial_params};
-		code = add_gathered(g, s, remote_schema_hold(s->split.gathered), &sent);
+		code = add_gathered(g, s, &sent);
 	} else {
 		code = general_add(g, &s->numbered, &sql);
 		out->param_count = parameters_finish(&sql);

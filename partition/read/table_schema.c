@@ -1,9 +1,7 @@
 /* table_schema.c - see table_schema.h. */
 #include "partition/read/table_schema.h"
 
-#include "common/sql/literal.h"
 #include "common/sql/table.h"
-#include "federation/scan/scan_shape.h"
 #include "federation/schema/schema_answer.h"
 #include "federation/schema/schema_types.h"
 

@@ -10,10 +10,8 @@
 
 #include "common/base/hex.h"
 #include "common/base/log.h"
-#include "common/feed/table.h"
 #include "common/json/json.h"
 #include "common/partition/shares.h"
-#include "common/sql/literal.h"
 #include "partition/router/describe.h"
 
 #define ATTEMPTS_MAX 4 /* when the schema or the partitions change meanwhile */

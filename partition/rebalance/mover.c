@@ -35,7 +35,7 @@ static enum query_code call_worker(struct mover *m, void (*start)(struct http_ta
 {
 	m->task.run = start;
 	pthread_mutex_lock(&m->f->mutex);
-	m->worker = LIST_FIRST(&m->f->workers);
+	m->call.worker = m->worker = LIST_FIRST(&m->f->workers);
 	pthread_mutex_unlock(&m->f->mutex);
 	if (m->worker == NULL)
 		return query_error_set(&m->error, QUERY_NO_MASTER, "the node is starting");
@@ -158,7 +158,6 @@ static void start_lock(struct http_task *task)
 {
 	struct mover *m = CONTAINER_OF(task, struct mover, task);
 
-	m->call.worker = m->worker;
 	group_txn_lock_all(m->txn, &m->call);
 }
 
@@ -167,7 +166,6 @@ static void start_commit(struct http_task *task)
 {
 	struct mover *m = CONTAINER_OF(task, struct mover, task);
 
-	m->call.worker = m->worker;
 	group_txn_commit(m->txn, &m->call, 1);
 }
 

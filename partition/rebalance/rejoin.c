@@ -6,7 +6,6 @@
  */
 #include "partition/rebalance/mover.h"
 
-#include <inttypes.h>
 #include <stdarg.h>
 #include <sys/param.h>
 

@@ -9,7 +9,6 @@
 #include "common/base/log.h"
 #include "common/query/partition_rules/group.h"
 #include "gateway/destinations.h"
-#include "partition/router/send.h"
 
 void fence_set_at_address(struct frontend *f)
 {

@@ -10,7 +10,6 @@
 
 #include "common/api/admin_sql.h"
 #include "common/base/array.h"
-#include "common/base/clock.h"
 #include "common/base/time_text.h"
 #include "common/file/audit.h"
 #include "common/query/partition_rules/group.h"

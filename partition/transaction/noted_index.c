@@ -9,7 +9,6 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
-#include "common/query/conn.h"
 #include "common/query/ddl/schema_edit.h"
 #include "gateway/destinations.h"
 

@@ -6,7 +6,6 @@
  */
 #include <stdlib.h>
 
-#include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/http/upload.h"
 #include "common/query/partition_rules/group.h"

@@ -2,6 +2,7 @@
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/base/array.h"
 #include "common/base/clock.h"
@@ -110,10 +111,8 @@ void txn_cut(struct group_txn *t, size_t mark)
 	}
 	for (unsigned p = 0; t->in != NULL && (p = partition_set_next(t->parts, p)) != 0;)
 		t->in[p].is_current &= t->in[p].sent <= mark;
-	if (t->settled > mark)
-		t->settled = mark;
-	if (t->verified > mark)
-		t->verified = mark;
+	t->settled = MIN(t->settled, mark);
+	t->verified = MIN(t->verified, mark);
 	if (t->applied > mark) {
 		planner_free(t->fork);
 		t->fork = NULL;

@@ -1,7 +1,6 @@
 /* rewrite_insert.c - see rewrite_priv.h: an INSERT, with the defaults of its keys and its generated ids. */
 #include "partition/write/rewrite_priv.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>

@@ -7,7 +7,6 @@
 
 #include "common/base/array.h"
 #include "common/base/memory.h"
-#include "common/query/bind.h"
 #include "common/query/typed_rows.h"
 #include "common/rows/grizzly_rows.h"
 #include "common/sql/table_walk.h"

@@ -1,7 +1,6 @@
 /* generated_ids.c - see generated_ids.h. */
 #include "common/query/partition_rules/generated_ids.h"
 
-#include "common/feed/reader.h"
 #include "common/query/partition_rules/group_priv.h"
 #include "common/query/step.h"
 

@@ -3,8 +3,6 @@
 
 #include <stdlib.h>
 
-#include "common/feed/reader.h"
-#include "common/query/ddl/schema_edit.h"
 #include "common/query/feed/capture.h"
 
 const struct partition_claim group_unchecked = {0};
