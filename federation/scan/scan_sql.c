@@ -227,7 +227,7 @@ static bool has_indexed(const struct remote_shape *shape)
 	return false;
 }
 
-/* What follows SELECT. The keys are the table k in `from`, with the columns key and value if single, else i, a0, a1, … */
+/* What follows SELECT. The keys are the table k in `from`: k(key, value) if single, else k(i, a0, …). */
 static void put_join(struct buf *sql, const struct remote_shape *shape, const char *from, bool cross, bool single)
 {
 	const char *before;
