@@ -85,7 +85,6 @@ enum db_err settings_load(struct node_env *env, struct errmsg *em)
 
 	if (chdir(env->options.data_dir) != 0)
 		return errmsg_errno(em, errno, "data directory \"%s\"", env->options.data_dir);
-	config_init(config);
 	err = config_load(config, env->options.config_path, em);
 	if (err != DB_OK)
 		return err;
@@ -164,7 +163,6 @@ void settings_reload(struct node_env *env)
 	struct cluster_config running = env->config, fresh;
 	struct errmsg em = {0};
 
-	config_init(&fresh);
 	if (config_load(&fresh, env->options.config_path, &em) == DB_OK) {
 		config_apply(&running, &fresh);
 		memcpy(env->config.tls.member_name, fresh.tls.member_name,

@@ -111,7 +111,6 @@ static enum db_err back_up_online(struct copy *o, const struct backup_options *o
 	struct online nodes = {0};
 	enum db_err err;
 
-	config_init(&config);
 	err = config_load(&config, DATADIR_CONFIG, em);
 	if (err == DB_OK)
 		err = online_find(&nodes, &config, options->node, em);

@@ -194,7 +194,7 @@ static const struct command {
      "      --from URL      s3://BUCKET/PREFIX[/CLUSTER]; to the end, unless --to-lsn or --to-time is given\n"
      "      --archive DIR   go on from FILE with the log archived in DIR, to\n"
      "      --to-lsn N      exactly this LSN, or\n"
-     "      --to-time T     the last record not later than T (RFC 3339, or seconds since 1970), or\n"
+     "      --to-time T     the last record not later than T (2026-01-31 12:00 in UTC, RFC 3339, Unix time, -10m), or\n"
      "      --to-end        the end of the archive\n"
      "      --partitions-at A,B,...  the new endpoints of all partitions; only the one of\n"
      "      --partition K   is restored. Without that list: one lost partition, which then rejoins its "

@@ -15,7 +15,6 @@
 
 #define PORT_MAX     65535
 #define REPLICAS_MAX 30 /* beside the master: CONFIG_NODES_MAX in all */
-#define DAYS_MAX     36500u
 #define SECONDS_MAX  604800 /* a week */
 
 _Static_assert(REPLICAS_MAX + 1 == CONFIG_NODES_MAX, "as many as the configuration allows");
@@ -88,7 +87,7 @@ static const struct option_row {
     {"to", TEXT, FIELD(to), 0, A_TEXT},
     {"to-end", TO_END, FIELD(goal), 0, NULL},
     {"to-lsn", TO_LSN, FIELD(goal.lsn), 0, "a number from 1"},
-    {"to-time", TO_TIME, FIELD(goal.time_us), 0, A_TIME ", or seconds since 1970"},
+    {"to-time", TO_TIME, FIELD(goal.time_us), 0, A_TIME ", seconds since 1970, or -10m from now"},
     {"token-file", PATH, FIELD(config.token_file), 0, "a path"},
     {"watch", FLAG, FIELD(watch), 0, NULL},
 };
@@ -119,25 +118,6 @@ static bool parse_text(const char *text, const char **out)
 {
 	*out = text;
 	return text[0] != '\0';
-}
-
-/* A time, or how long from now. */
-static bool parse_expiry(const char *text, uint64_t *out)
-{
-	static const struct {
-		const char *unit;
-		uint64_t seconds;
-	} units[] = {{"s", 1}, {"m", 60}, {"h", 3600}, {"d", 86400}};
-	uint64_t count;
-	const char *end = integer_take(text, 1, UINT64_MAX, &count);
-
-	for (size_t i = 0; end != NULL && i < sizeof(units) / sizeof(units[0]); i++) {
-		if (strcmp(end, units[i].unit) != 0)
-			continue;
-		*out = clock_wall_us() + count * units[i].seconds * 1000000;
-		return count <= DAYS_MAX * 86400 / units[i].seconds;
-	}
-	return time_text_parse(text, out) && *out > 0;
 }
 
 static bool take_goal(struct arguments *a, enum replay_until until)
@@ -171,7 +151,7 @@ static bool take_value(struct arguments *a, const struct option_row *o, const ch
 		return parse_text(value, field) &&
 		       (value[0] == '/' || (a->config.config_dir = open(".", O_PATH | O_CLOEXEC)) >= 0);
 	case EXPIRY:
-		return parse_expiry(value, &a->expires_us);
+		return time_text_parse_near(value, clock_wall_us(), TIME_FUTURE, field) && a->expires_us > 0;
 	case NAME:
 		a->config.name = a->name;
 		return bind_take_name(a->name, sizeof(a->name), value);
@@ -185,7 +165,7 @@ static bool take_value(struct arguments *a, const struct option_row *o, const ch
 	case TO_LSN:
 		return take_goal(a, REPLAY_TO_LSN) && integer_parse(value, 1, UINT64_MAX, field);
 	case TO_TIME:
-		return take_goal(a, REPLAY_TO_TIME) && time_text_parse(value, &a->goal.time_us);
+		return take_goal(a, REPLAY_TO_TIME) && time_text_parse_near(value, clock_wall_us(), TIME_PAST, field);
 	}
 	return false;
 }

@@ -316,6 +316,7 @@ def any_archived_point_is_restored_also_across_failovers(ctx):
     assert "ends at LSN" in must_fail(c, path, "--to-time", "%.6f" % (time.time() + 5))
     assert "later than" in must_fail(c, path, "--to-lsn", base - 1)
     assert "later time" in must_fail(c, path, "--to-time", "1000000000")
+    assert "later time" in must_fail(c, path, "--to-time", "-30d")
     # What was restored is a cluster that archives its own history beside the old one's.
     fresh = archiving(ctx, replicas=1)
     shutil.rmtree(fresh.archive + ".none", ignore_errors=True)
