@@ -95,18 +95,6 @@ static int by_lsn(const void *a, const void *b)
 	return x->last_lsn < y->last_lsn ? -1 : x->last_lsn > y->last_lsn;
 }
 
-static enum db_err add_entry(struct archive_list *list, size_t *cap, const char *name, struct errmsg *em)
-{
-	struct archive_entry entry = {0};
-
-	if (!archive_name_parse(name, &entry.first_lsn, &entry.last_lsn))
-		return DB_OK; /* not ours */
-	if (!ARRAY_RESERVE(list->entries, *cap, list->count + 1))
-		return errmsg_set(em, DB_NOMEM, "no memory to list the archive");
-	list->entries[list->count++] = entry;
-	return DB_OK;
-}
-
 enum db_err archive_list_read(struct archive_list *list, const char *path, struct errmsg *em)
 {
 	DIR *dir = opendir(path);
@@ -117,8 +105,16 @@ enum db_err archive_list_read(struct archive_list *list, const char *path, struc
 	memset(list, 0, sizeof(*list));
 	if (dir == NULL)
 		return errmsg_errno(em, errno, "cannot read the archive \"%s\"", path);
-	for (errno = 0; err == DB_OK && (entry = readdir(dir)) != NULL; errno = 0)
-		err = add_entry(list, &cap, entry->d_name, em);
+	for (errno = 0; err == DB_OK && (entry = readdir(dir)) != NULL; errno = 0) {
+		struct archive_entry file = {0};
+
+		if (!archive_name_parse(entry->d_name, &file.first_lsn, &file.last_lsn))
+			continue; /* not ours */
+		if (ARRAY_RESERVE(list->entries, cap, list->count + 1))
+			list->entries[list->count++] = file;
+		else
+			err = errmsg_set(em, DB_NOMEM, "no memory to list the archive");
+	}
 	if (err == DB_OK && errno != 0)
 		err = errmsg_errno(em, errno, "cannot read the archive \"%s\"", path);
 	closedir(dir);

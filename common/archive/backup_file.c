@@ -38,17 +38,12 @@ struct backup_writer {
 
 /* ---- FILE.json */
 
-static bool parse_hex(const char *text, size_t digits, uint64_t *out)
+static bool parse_hex(const char *text, uint64_t *out)
 {
-	if (text == NULL || strlen(text) != digits || strspn(text, "0123456789abcdef") != digits)
+	if (text == NULL || strlen(text) != 16 || !hex_is_digits(text, 16))
 		return false;
 	*out = strtoull(text, NULL, 16);
 	return true;
-}
-
-static bool parse_cluster(const char *text, uint8_t id[16])
-{
-	return text != NULL && hex_parse(id, 16, text);
 }
 
 static bool parse_number(const struct json *object, const char *key, uint64_t *out)
@@ -64,18 +59,18 @@ static bool parse_number(const struct json *object, const char *key, uint64_t *o
 enum db_err backup_info_decode(struct backup_info *info, const struct json *json, const char *path, struct errmsg *em)
 {
 	uint64_t format;
-	const char *node = json_get_string(json, "node");
+	const char *node = json_get_string(json, "node"), *cluster = json_get_string(json, "cluster");
 
 	if (!parse_number(json, "format", &format))
 		return errmsg_set(em, DB_INVALID, "\"%s\" does not describe a backup", path);
 	if (format != BACKUP_FORMAT)
 		return errmsg_set(em, DB_INVALID, "\"%s\" has format %" PRIu64 ", this program knows %d", path, format,
 				  BACKUP_FORMAT);
-	if (!parse_cluster(json_get_string(json, "cluster"), info->cluster_id) ||
+	if (cluster == NULL || !hex_parse(info->cluster_id, 16, cluster) ||
 	    !parse_number(json, "lsn", &info->pos.lsn) || !parse_number(json, "term", &info->pos.term) ||
 	    !parse_number(json, "time_us", &info->time_us) || !parse_number(json, "size_bytes", &info->size_bytes) ||
-	    !parse_hex(json_get_string(json, "record_checksum"), 16, &info->record_checksum) ||
-	    !parse_hex(json_get_string(json, "db_checksum"), 16, &info->db_checksum) || node == NULL)
+	    !parse_hex(json_get_string(json, "record_checksum"), &info->record_checksum) ||
+	    !parse_hex(json_get_string(json, "db_checksum"), &info->db_checksum) || node == NULL)
 		return errmsg_set(em, DB_CORRUPT, "\"%s\" is damaged", path);
 	snprintf(info->node, sizeof(info->node), "%s", node);
 	return DB_OK;

@@ -61,15 +61,6 @@ static void warn_of_overridden(struct walk *w, struct wal_pos pos)
 
 /* ---- one object */
 
-static size_t name_step(void *arg, size_t index, char name[OBJECT_NAME_MAX])
-{
-	const struct walk *w = arg;
-	const struct archive_entry *entry = w->plan.steps[index].entry;
-
-	log_object_name(w->log->cluster_id, entry, name);
-	return (size_t)entry->size;
-}
-
 static enum db_err put_in_scratch(void *arg, const uint8_t *bytes, size_t len, struct errmsg *em)
 {
 	const struct walk *w = arg;
@@ -191,7 +182,7 @@ static enum db_err follow_plan(struct walk *w, struct errmsg *em)
 	enum db_err err = DB_OK;
 
 	if (log_plan_make(&w->plan, w->list, w->pos, goal_lsn))
-		prefetch = prefetch_create(w->log->bucket, w->plan.count, name_step, w);
+		prefetch = prefetch_create(w->log->bucket, w->log->cluster_id, &w->plan);
 	if (prefetch == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	for (size_t i = 0; i < w->plan.count && err == DB_OK && !w->done; i++)

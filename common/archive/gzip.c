@@ -51,7 +51,7 @@ static enum db_err drain(struct pump *p, const uint8_t *next_in, size_t len, str
 	if (len > p->out_left)
 		return errmsg_set(em, DB_CORRUPT, "it is damaged: it expands beyond its size limit");
 	p->out_left -= len;
-	return len > skip ? p->sink.put(p->sink.arg, p->out + skip, len - skip, em) : DB_OK;
+	return len > skip && p->sink.put != NULL ? p->sink.put(p->sink.arg, p->out + skip, len - skip, em) : DB_OK;
 }
 
 static enum db_err zlib_deflate(struct pump *p, int level, struct errmsg *em)
@@ -144,18 +144,12 @@ static void pump_start(struct pump *p, const uint8_t *bytes, size_t len, struct 
 	p->out_left = bytes_max;
 }
 
-static enum db_err put_nowhere(void *arg, const uint8_t *bytes, size_t len, struct errmsg *em)
-{
-	(void)arg, (void)bytes, (void)len, (void)em;
-	return DB_OK;
-}
-
 /* Compressing random bytes is many times slower than storing them, so large inputs are sampled first. A sample counts
  * as compressible if it shrinks by a sixteenth. */
 static bool is_incompressible(struct pump *p, const uint8_t *bytes, size_t len)
 {
 	for (size_t at = SAMPLE_EVERY; at <= len; at += SAMPLE_EVERY) {
-		pump_start(p, bytes + at - SAMPLE_SIZE, SAMPLE_SIZE, (struct byte_sink){put_nowhere, NULL},
+		pump_start(p, bytes + at - SAMPLE_SIZE, SAMPLE_SIZE, (struct byte_sink){0},
 			   SAMPLE_SIZE - SAMPLE_SIZE / 16);
 		if (run_deflate(p, NULL) == DB_OK)
 			return false;

@@ -9,7 +9,7 @@
 
 #include "common/base/buf.h"
 
-/* put() receives the output in order. Its error ends the work and is returned. */
+/* put() receives the output in order. Its error ends the work and is returned. A decompression may have no put(). */
 struct byte_sink {
 	enum db_err (*put)(void *arg, const uint8_t *bytes, size_t len, struct errmsg *em);
 	void *arg;

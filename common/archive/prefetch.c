@@ -21,9 +21,9 @@ struct download {
 
 struct prefetch {
 	struct bucket *bucket;
-	prefetch_name_fn *name_of;
-	void *arg;
-	size_t count, started, taken;
+	const uint8_t *cluster_id;
+	const struct log_plan *plan;
+	size_t started, taken;
 	size_t bytes; /* of the downloads that are started and not yet released */
 	sem_t requests;
 	atomic_size_t needed;                 /* downloads from this index on are skipped */
@@ -47,12 +47,13 @@ static void run_download(void *arg)
 /* The consumer allocates the buffers, because malloc would keep freed memory in each thread's arena. */
 static void start_downloads(struct prefetch *p)
 {
-	for (; p->started < p->count && p->started - p->taken < AHEAD_MAX; p->started++) {
+	for (; p->started < p->plan->count && p->started - p->taken < AHEAD_MAX; p->started++) {
 		struct download *d = &p->downloads[p->started % AHEAD_MAX];
 
 		d->owner = p;
 		d->index = p->started;
-		d->bytes_max = p->name_of(p->arg, p->started, d->object.name);
+		d->bytes_max = (size_t)p->plan->steps[d->index].entry->size;
+		log_object_name(p->cluster_id, p->plan->steps[d->index].entry, d->object.name);
 		if (p->started > p->taken && (d->bytes_max > BYTES_MAX || p->bytes + d->bytes_max > BYTES_MAX))
 			return;
 		p->bytes += d->bytes_max;
@@ -69,7 +70,7 @@ enum db_err prefetch_next(struct prefetch *p, struct prefetched **out, struct er
 {
 	struct download *d;
 
-	assert(p->taken < p->count);
+	assert(p->taken < p->plan->count);
 	if (p->taken > 0) {
 		d = &p->downloads[(p->taken - 1) % AHEAD_MAX];
 		p->bytes -= d->bytes_max;
@@ -82,17 +83,13 @@ enum db_err prefetch_next(struct prefetch *p, struct prefetched **out, struct er
 	return d->err == DB_OK ? DB_OK : errmsg_set(em, d->err, "%s", d->em.text);
 }
 
-struct prefetch *prefetch_create(struct bucket *bucket, size_t count, prefetch_name_fn *name_of, void *arg)
+struct prefetch *prefetch_create(struct bucket *bucket, const uint8_t cluster_id[16], const struct log_plan *plan)
 {
 	struct prefetch *p = calloc(1, sizeof(*p));
 
 	if (p == NULL)
 		return NULL;
-	p->bucket = bucket;
-	p->count = count;
-	atomic_init(&p->needed, count);
-	p->name_of = name_of;
-	p->arg = arg;
+	*p = (struct prefetch){.bucket = bucket, .cluster_id = cluster_id, .plan = plan, .needed = plan->count};
 	sem_init(&p->requests, 0, REQUESTS_MAX);
 	return p;
 }

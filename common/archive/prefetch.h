@@ -1,5 +1,5 @@
 /*
- * prefetch.h - downloads a sequence of objects ahead of the one thread that consumes them in order.
+ * prefetch.h - downloads the objects of a plan ahead of the one thread that consumes them in order.
  *
  * At most 16 requests run at a time. The objects that are held in memory have at most 96 MiB together, unless a single
  * one is larger.
@@ -7,22 +7,17 @@
 #ifndef GRIZZLY_COMMON_ARCHIVE_PREFETCH_H
 #define GRIZZLY_COMMON_ARCHIVE_PREFETCH_H
 
-#include "common/archive/object.h"
-#include "common/bucket/bucket.h"
+#include "common/archive/log_objects.h"
 
 struct prefetch;
-
-/* Writes the name of the object with this index, and returns its greatest possible size. The consumer's thread calls
- * it. */
-typedef size_t prefetch_name_fn(void *arg, size_t index, char name[OBJECT_NAME_MAX]);
 
 struct prefetched {
 	char name[OBJECT_NAME_MAX];
 	struct buf bytes;
 };
 
-/* Returns NULL if memory is short. */
-struct prefetch *prefetch_create(struct bucket *bucket, size_t count, prefetch_name_fn *name_of, void *arg);
+/* Borrows its arguments. Returns NULL if memory is short. */
+struct prefetch *prefetch_create(struct bucket *bucket, const uint8_t cluster_id[16], const struct log_plan *plan);
 void prefetch_free(struct prefetch *p); /* waits for the requests that have begun; NULL is allowed */
 
 /* Waits for the next object. *out is valid, and may be modified, until the next call. The errors are bucket_get()'s,

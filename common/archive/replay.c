@@ -145,72 +145,16 @@ static enum db_err apply(struct replay_state *s, const struct wal_record *r, str
 
 /* ---- which records */
 
-struct replay {
-	struct replay_state *s;
-	const struct replay_goal *goal;
-	void (*on_record)(void *arg, const struct wal_record *r);
-	void *arg;
-	uint64_t last_lsn; /* of the last record not later than the goal's time */
-	bool done;
-};
-
-static bool reached(const struct replay *p, const struct wal_record *next)
-{
-	if (p->goal->until == REPLAY_TO_LSN)
-		return p->s->pos.lsn >= p->goal->lsn;
-	return p->goal->until == REPLAY_TO_TIME && next != NULL && next->lsn > p->last_lsn;
-}
-
-/* A search for the last record that is not later than a time, behind the database's position. */
-struct time_search {
-	const char *path;
-	const uint8_t *cluster_id;
-	uint64_t after_lsn;
-	uint64_t time_us;
-};
-
-/* The next two functions pass over a file that cannot be read: if it is needed, the replay itself fails on it. */
-
-/* The time in the first record of the file; 0: it cannot be told. */
-static uint64_t first_time(const struct time_search *t, const struct archive_entry *entry)
-{
-	struct archive_file f;
-	struct wal_record r;
-	uint64_t time_us = 0;
-
-	if (archive_file_open(&f, t->path, entry, t->cluster_id, NULL) != DB_OK)
-		return 0;
-	if (archive_file_next(&f, &r, NULL) == DB_OK)
-		time_us = r.time_us;
-	archive_file_close(&f);
-	return time_us;
-}
-
-/* The LSN of the file's last record that is not later than the time; 0: there is none. */
-static uint64_t last_not_later(const struct time_search *t, const struct archive_entry *entry)
-{
-	struct archive_file f;
-	struct wal_record r;
-	uint64_t last = 0;
-
-	if (archive_file_open(&f, t->path, entry, t->cluster_id, NULL) != DB_OK)
-		return 0;
-	while (archive_file_next(&f, &r, NULL) == DB_OK)
-		if (r.lsn > t->after_lsn && r.time_us <= t->time_us)
-			last = r.lsn;
-	archive_file_close(&f);
-	return last;
-}
-
 /* Finds the LSN of the last record that is not later; 0: there is none. Times go back where a clock that had run ahead
  * was put right, so the search begins with the last file. Only files that may hold the record are read: those that
- * begin no later than the time, those after which times go back, and the last one. */
-static enum db_err find_time(const struct time_search *t, const struct archive_list *list, uint64_t *lsn,
-			     struct errmsg *em)
+ * begin no later than the time, those after which times go back, and the last one. A file that cannot be read
+ * is passed over: if it is needed, the replay itself fails on it. */
+static enum db_err find_time(const struct archive_list *list, const char *path, const uint8_t cluster_id[16],
+			     uint64_t after_lsn, uint64_t time_us, uint64_t *lsn, struct errmsg *em)
 {
 	const struct archive_entry **files = calloc(list->count + 1, sizeof(*files));
-	const struct archive_entry *entry = archive_list_find(list, t->after_lsn + 1);
-	uint64_t first_us, next_us = 0;
+	const struct archive_entry *entry = archive_list_find(list, after_lsn + 1);
+	uint64_t next_us = 0;
 	size_t count = 0;
 
 	*lsn = 0;
@@ -219,10 +163,18 @@ static enum db_err find_time(const struct time_search *t, const struct archive_l
 	for (; entry != NULL && count < list->count; entry = archive_list_find(list, entry->last_lsn + 1))
 		files[count++] = entry;
 	while (count > 0 && *lsn == 0) {
-		count--;
-		first_us = first_time(t, files[count]);
-		if (first_us <= t->time_us || next_us < first_us)
-			*lsn = last_not_later(t, files[count]);
+		struct archive_file f;
+		struct wal_record r;
+		bool has_record = archive_file_open(&f, path, files[--count], cluster_id, NULL) == DB_OK &&
+				  archive_file_next(&f, &r, NULL) == DB_OK;
+		const uint64_t first_us = has_record ? r.time_us : 0;
+
+		while (has_record && (first_us <= time_us || next_us < first_us)) {
+			if (r.lsn > after_lsn && r.time_us <= time_us)
+				*lsn = r.lsn;
+			has_record = archive_file_next(&f, &r, NULL) == DB_OK;
+		}
+		archive_file_close(&f);
 		next_us = first_us;
 	}
 	free(files);
@@ -232,16 +184,12 @@ static enum db_err find_time(const struct time_search *t, const struct archive_l
 /* Skips what the database has already; what it has last must be the same record here. */
 static enum db_err skip_to(struct archive_file *f, const struct replay_state *s, struct errmsg *em)
 {
-	uint64_t checksum = f->header.prev_checksum;
 	struct wal_record r;
 	enum db_err err = DB_OK;
 
-	while (err == DB_OK && f->next_lsn <= s->pos.lsn) {
+	while (err == DB_OK && f->next_lsn <= s->pos.lsn)
 		err = archive_file_next(f, &r, em);
-		if (err == DB_OK)
-			checksum = r.checksum;
-	}
-	if (err == DB_OK && checksum != s->record_checksum)
+	if (err == DB_OK && f->next_prev != s->record_checksum)
 		err = errmsg_set(em, DB_INVALID,
 				 "archive file \"%s\" does not belong to this database: its record %" PRIu64
 				 " is a different one",
@@ -249,35 +197,19 @@ static enum db_err skip_to(struct archive_file *f, const struct replay_state *s,
 	return err;
 }
 
-static enum db_err replay_file(struct replay *p, struct archive_file *f, struct errmsg *em)
+enum db_err archive_replay_file(struct replay_state *s, struct archive_file *f, uint64_t last_lsn, struct errmsg *em)
 {
 	struct wal_record r;
-	enum db_err err = skip_to(f, p->s, em);
+	enum db_err err = skip_to(f, s, em);
 
-	while (err == DB_OK) {
+	while (err == DB_OK && s->pos.lsn < last_lsn) {
 		err = archive_file_next(f, &r, em);
 		if (err == DB_NOTFOUND)
 			return DB_OK;
-		if (err == DB_OK && reached(p, &r)) {
-			p->done = true;
-			return DB_OK;
-		}
 		if (err == DB_OK)
-			err = apply(p->s, &r, em);
-		if (err == DB_OK && p->on_record != NULL)
-			p->on_record(p->arg, &r);
-		p->done = err == DB_OK && reached(p, NULL);
-		if (p->done)
-			return DB_OK;
+			err = apply(s, &r, em);
 	}
 	return err;
-}
-
-enum db_err archive_replay_file(struct replay_state *s, struct archive_file *f, uint64_t last_lsn, struct errmsg *em)
-{
-	const struct replay_goal goal = {.until = REPLAY_TO_LSN, .lsn = last_lsn};
-
-	return replay_file(&(struct replay){.s = s, .goal = &goal}, f, em);
 }
 
 enum db_err archive_replay_end(const struct replay_state *s, const char *path, const struct replay_goal *goal,
@@ -296,18 +228,18 @@ enum db_err archive_replay_end(const struct replay_state *s, const char *path, c
 }
 
 /* No file holds the next record. */
-static enum db_err missing(struct replay *p, const struct archive_list *list, const char *path, struct errmsg *em)
+static enum db_err missing(const struct replay_state *s, const struct replay_goal *goal,
+			   const struct archive_list *list, const char *path, struct errmsg *em)
 {
-	const struct archive_entry *after = archive_list_after(list, p->s->pos.lsn + 1);
+	const struct archive_entry *after = archive_list_after(list, s->pos.lsn + 1);
 	char name[ARCHIVE_NAME_MAX];
 
-	p->done = true;
 	if (after == NULL)
-		return archive_replay_end(p->s, path, p->goal, em);
+		return archive_replay_end(s, path, goal, em);
 	archive_name(after->first_lsn, after->last_lsn, name);
 	return errmsg_set(em, DB_GAP,
 			  "the archive \"%s\" lacks the records %" PRIu64 " to %" PRIu64 ": \"%s\" is the next file",
-			  path, p->s->pos.lsn + 1, after->first_lsn - 1, name);
+			  path, s->pos.lsn + 1, after->first_lsn - 1, name);
 }
 
 enum db_err archive_replay_check_goal(const struct replay_state *s, const struct replay_goal *goal, struct errmsg *em)
@@ -321,35 +253,36 @@ enum db_err archive_replay_check_goal(const struct replay_state *s, const struct
 }
 
 enum db_err archive_replay(struct replay_state *s, const char *path, const uint8_t cluster_id[16],
-			   const struct replay_goal *goal, void (*on_record)(void *arg, const struct wal_record *r),
-			   void *arg, struct errmsg *em)
+			   const struct replay_goal *goal, struct errmsg *em)
 {
-	const struct time_search t = {path, cluster_id, s->pos.lsn, goal->time_us};
-	struct replay p = {.s = s, .goal = goal, .on_record = on_record, .arg = arg};
-	const struct archive_entry *entry;
-	struct archive_list list;
-	struct archive_file f;
-	enum db_err err;
+	uint64_t last_lsn = goal->until == REPLAY_TO_LSN ? goal->lsn : UINT64_MAX;
+	bool needs_later = goal->until == REPLAY_TO_TIME; /* only a later record shows that none is missing */
+	struct archive_list list = {0};
+	enum db_err err = archive_replay_check_goal(s, goal, em);
 
-	err = archive_replay_check_goal(s, goal, em);
 	if (err == DB_OK)
 		err = archive_list_read(&list, path, em);
-	if (err != DB_OK)
-		return err;
-	if (goal->until == REPLAY_TO_TIME)
-		err = find_time(&t, &list, &p.last_lsn, em);
-	if (err == DB_OK && goal->until == REPLAY_TO_TIME && p.last_lsn == 0 && goal->time_us < s->time_us)
+	if (err == DB_OK && goal->until == REPLAY_TO_TIME)
+		err = find_time(&list, path, cluster_id, s->pos.lsn, goal->time_us, &last_lsn, em);
+	if (err == DB_OK && goal->until == REPLAY_TO_TIME && last_lsn == 0 && goal->time_us < s->time_us)
 		err = errmsg_set(em, DB_INVALID, "the backup is from a later time");
-	p.done = reached(&p, NULL);
-	while (err == DB_OK && !p.done) {
-		entry = archive_list_find(&list, s->pos.lsn + 1);
+	while (err == DB_OK && (s->pos.lsn < last_lsn || needs_later)) {
+		const struct archive_entry *entry = archive_list_find(&list, s->pos.lsn + 1);
+		struct archive_file f;
+		struct wal_record r;
+
 		if (entry == NULL) {
-			err = missing(&p, &list, path, em);
-			continue;
+			err = missing(s, goal, &list, path, em);
+			break;
 		}
 		err = archive_file_open(&f, path, entry, cluster_id, em);
 		if (err == DB_OK)
-			err = replay_file(&p, &f, em);
+			err = archive_replay_file(s, &f, last_lsn, em);
+		if (err == DB_OK && needs_later) {
+			err = archive_file_next(&f, &r, em);
+			needs_later = err == DB_NOTFOUND;
+			err = needs_later ? DB_OK : err;
+		}
 		archive_file_close(&f);
 	}
 	archive_list_fini(&list);

@@ -50,8 +50,7 @@ struct replay_goal {
  * archive ends before the goal. DB_INVALID: the backup is later than the goal, or of another history. DB_CORRUPT: a
  * file is damaged, or the database is not the one that the records belong to. DB_FULL, DB_IO: of our own file. */
 enum db_err archive_replay(struct replay_state *s, const char *path, const uint8_t cluster_id[16],
-			   const struct replay_goal *goal, void (*on_record)(void *arg, const struct wal_record *r),
-			   void *arg, struct errmsg *em);
+			   const struct replay_goal *goal, struct errmsg *em);
 
 /* The steps of archive_replay(), for files that come from elsewhere (bucket_replay.h). */
 enum db_err archive_replay_check_goal(const struct replay_state *s, const struct replay_goal *goal, struct errmsg *em);

@@ -16,6 +16,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "common/archive/backup_file.h"
@@ -130,17 +131,16 @@ static enum db_err back_up_online(struct copy *o, const struct backup_options *o
 
 /* ---- offline */
 
-static enum db_err open_store(struct store **out, const char *dir, struct errmsg *em)
+static enum db_err open_store(struct store **out, struct store_status *status, const char *dir, struct errmsg *em)
 {
 	const struct store_options options = {.dir = dir};
-	struct store_status status;
 	enum db_err err = store_open(out, &options, em);
 
 	if (err != DB_OK)
 		return err;
-	store_get_status(*out, &status);
+	store_get_status(*out, status);
 	/* The store does not say which records were committed. All of them count, as in an election. */
-	store_set_committed(*out, status.tip.lsn);
+	store_set_committed(*out, status->tip.lsn);
 	return DB_OK;
 }
 
@@ -163,7 +163,7 @@ static enum db_err choose_store(char dir[BACKUP_NODE_MAX], struct errmsg *em)
 		err = standing_read(name, &standing, em);
 		if (err != DB_OK || standing == STANDING_REBUILD || standing == STANDING_WRONG)
 			continue;
-		err = open_store(&s, name, em);
+		err = open_store(&s, &status, name, em);
 		if (err == DB_CORRUPT) {
 			fprintf(stderr, "grizzly-supervisor: %s is left out: %s\n", name, em->text);
 			err = DB_OK;
@@ -171,7 +171,6 @@ static enum db_err choose_store(char dir[BACKUP_NODE_MAX], struct errmsg *em)
 		}
 		if (err != DB_OK)
 			break;
-		store_get_status(s, &status);
 		store_close(s);
 		if (dir[0] == '\0' || wal_pos_cmp(status.tip, best) > 0) {
 			best = status.tip;
@@ -216,11 +215,10 @@ static enum db_err copy_store(struct copy *o, const char *dir, struct errmsg *em
 	struct snapshot_source *source;
 	struct store_status status;
 	struct store *s;
-	enum db_err err = open_store(&s, dir, em);
+	enum db_err err = open_store(&s, &status, dir, em);
 
 	if (err != DB_OK)
 		return err;
-	store_get_status(s, &status);
 	memcpy(o->info.cluster_id, status.cluster_id, sizeof(o->info.cluster_id));
 	snprintf(o->info.node, sizeof(o->info.node), "%s", dir);
 	err = snapshot_source_open(&source, s, em);
@@ -232,21 +230,23 @@ static enum db_err copy_store(struct copy *o, const char *dir, struct errmsg *em
 	return err;
 }
 
-static enum db_err copy_offline(struct copy *o, const struct backup_options *options, struct errmsg *em)
+/* Opens the store as the user of the nodes, for that may write files. */
+static enum db_err back_up_offline(struct copy *o, const struct backup_options *options, struct errmsg *em)
 {
 	char dir[BACKUP_NODE_MAX] = "";
-	pid_t holder;
-	int lock_fd;
-	enum db_err err = datadir_prepare(em);
+	pid_t holder = 0;
+	int lock_fd = -1;
+	enum db_err err = owner_act(DATADIR_ROSTER, em);
 
+	if (err == DB_OK)
+		err = datadir_prepare(em);
 	if (err == DB_OK)
 		err = datadir_lock(&lock_fd, &holder, em);
 	if (err == DB_BUSY)
-		return errmsg_set(em, DB_BUSY, "a supervisor runs (pid %d): leave --offline out, or stop the cluster",
-				  (int)holder);
-	if (err != DB_OK)
-		return err;
-	err = store_init_sqlite(em);
+		errmsg_set(em, DB_BUSY, "a supervisor runs (pid %d): leave --offline out, or stop the cluster",
+			   (int)holder);
+	if (err == DB_OK)
+		err = store_init_sqlite(em);
 	if (err == DB_OK && options->node == NULL)
 		err = choose_store(dir, em);
 	else if (err == DB_OK && (snprintf(dir, sizeof(dir), "%s", options->node) >= (int)sizeof(dir) ||
@@ -254,17 +254,8 @@ static enum db_err copy_offline(struct copy *o, const struct backup_options *opt
 		err = errmsg_set(em, DB_INVALID, "there is no store of \"%s\"", options->node);
 	if (err == DB_OK)
 		err = copy_store(o, dir, em);
-	close(lock_fd);
-	return err;
-}
-
-/* Opens the store as the user of the nodes, for that may write files. */
-static enum db_err back_up_offline(struct copy *o, const struct backup_options *options, struct errmsg *em)
-{
-	enum db_err err = owner_act(DATADIR_ROSTER, em);
-
-	if (err == DB_OK)
-		err = copy_offline(o, options, em);
+	if (lock_fd >= 0)
+		close(lock_fd);
 	owner_return();
 	return err;
 }
@@ -291,16 +282,6 @@ static void warn_of_partition(const char *path)
 	close(fd);
 }
 
-/* The clock may have run ahead when the last record was written; a backup must not be of the future. */
-static enum db_err finish(struct copy *o, struct errmsg *em)
-{
-	uint64_t now_us = clock_wall_us();
-
-	if (o->info.time_us > now_us)
-		o->info.time_us = now_us;
-	return backup_writer_finish(o->writer, &o->info, em);
-}
-
 static enum db_err back_up_cluster(const char *path, const struct backup_options *options, struct progress *progress,
 				   struct errmsg *em)
 {
@@ -309,8 +290,10 @@ static enum db_err back_up_cluster(const char *path, const struct backup_options
 
 	if (err == DB_OK)
 		err = options->offline ? back_up_offline(&o, options, em) : back_up_online(&o, options, em);
+	/* The clock may have run ahead when the last record was written; a backup must not be of the future. */
+	o.info.time_us = MIN(o.info.time_us, clock_wall_us());
 	if (err == DB_OK)
-		err = finish(&o, em);
+		err = backup_writer_finish(o.writer, &o.info, em);
 	backup_writer_free(o.writer);
 	if (err == DB_OK) {
 		print_result(&o.info, o.host, path);

@@ -74,12 +74,6 @@ static enum db_err check_history(const struct bucket_check *k, const struct arch
 	return bucket_check_await(k, end.term < m->term ? MIN(end.lsn, m->term_start_lsn) : end.lsn, em);
 }
 
-static enum db_err drop_bytes(void *arg, const uint8_t *bytes, size_t len, struct errmsg *em)
-{
-	(void)arg, (void)bytes, (void)len, (void)em;
-	return DB_OK;
-}
-
 static enum db_err open_object(const struct bucket_check *k, const struct archive_entry *entry, struct errmsg *em)
 {
 	char name[OBJECT_NAME_MAX];
@@ -89,8 +83,8 @@ static enum db_err open_object(const struct bucket_check *k, const struct archiv
 	log_object_name(k->catalog->cluster_id, entry, name);
 	err = bucket_get(k->catalog->bucket, name, OBJECT_SIZE_MAX(entry->size), &object, em);
 	if (err == DB_OK)
-		err = object_unpack(k->keys, name, object.data, object.len, WAL_RECORD_BYTES_MAX,
-				    (struct byte_sink){drop_bytes, NULL}, em);
+		err = object_unpack(k->keys, name, object.data, object.len, WAL_RECORD_BYTES_MAX, (struct byte_sink){0},
+				    em);
 	buf_fini(&object);
 	return err;
 }

@@ -16,12 +16,19 @@
 #include "common/file/write_all.h"
 #include "common/store/checksum.h"
 #include "supervisor/backup/sqlite_check.h"
-#include "supervisor/backup/sqlite_copy.h"
 
 #define WORK_FILE      "restoring.db" /* a copy that is converted or moved forward */
 #define WORK_DIR       "source"       /* the file with its journal, for SQLite to roll back */
 #define PIECE_PAGES    256u
 #define DB_HEADER_SIZE 100
+
+/* The bytes that SQLite's connections lock, by its file format: pending, reserved, and 510 for readers. */
+#define LOCKS_FIRST   0x40000000
+#define LOCKS_COUNT   512
+#define READERS_FIRST (LOCKS_FIRST + 2)
+#define READERS_COUNT 510
+
+static const char *const companions[] = {"-journal", "-wal"};
 
 static enum db_err read_pages(int fd, uint8_t *pages, uint32_t first_pgno, uint32_t count, struct errmsg *em)
 {
@@ -65,6 +72,54 @@ static enum db_err add_checksum(void *arg, uint32_t first_pgno, const uint8_t *p
 	return DB_OK;
 }
 
+/* Whether a journal or a WAL lies beside the file. path is without links, as SQLite looks for it. */
+static bool has_companion(const char *path)
+{
+	char name[PATH_MAX + 16];
+	struct stat st;
+
+	for (size_t i = 0; i < sizeof(companions) / sizeof(companions[0]); i++) {
+		snprintf(name, sizeof(name), "%s%s", path, companions[i]);
+		/* If it cannot be looked at it may be there: copying it will say why it cannot be read. */
+		if (stat(name, &st) == 0 ? st.st_size > 0 : errno != ENOENT)
+			return true;
+	}
+	return false;
+}
+
+static bool is_open_elsewhere(int fd)
+{
+	struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = LOCKS_FIRST, .l_len = LOCKS_COUNT};
+
+	return fcntl(fd, F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK;
+}
+
+/* Copies the file with its journal or WAL to WORK_DIR, so that SQLite can finish an interrupted transaction. In place
+ * that would change the original, and is impossible in a read-only directory. */
+static enum db_err copy_with_companions(const char *path, int fd, struct errmsg *em)
+{
+	struct flock reader = {
+	    .l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = READERS_FIRST, .l_len = READERS_COUNT};
+	const char *slash = strrchr(path, '/');
+	char from[PATH_MAX], name[NAME_MAX + 16];
+	enum db_err err;
+
+	/* As a reader we keep others from writing to it meanwhile; the lock ends with the next close() of the file. */
+	if (fcntl(fd, F_SETLK, &reader) != 0)
+		return errmsg_set(em, DB_BUSY, "\"%s\" is being written by another program", path);
+	snprintf(from, sizeof(from), "%.*s", slash == path ? 1 : (int)(slash - path), path);
+	if (mkdir(WORK_DIR, 0700) != 0)
+		return errmsg_errno(em, errno, "cannot create \"%s\"", WORK_DIR);
+	err = dirs_copy_file(from, WORK_DIR, slash + 1, em);
+	for (size_t i = 0; i < sizeof(companions) / sizeof(companions[0]) && err == DB_OK; i++) {
+		snprintf(name, sizeof(name), "%.*s%s", NAME_MAX, slash + 1, companions[i]);
+		err = dirs_copy_file(from, WORK_DIR, name, em);
+	}
+	if (err == DB_OK && is_open_elsewhere(fd))
+		err = errmsg_set(em, DB_BUSY, "\"%s\" was opened by another program while it was copied", path);
+	return err;
+}
+
 /* *fits: the store can take the file as it is. */
 static enum db_err look_at_form(const struct restore_source *s, bool *fits, struct errmsg *em)
 {
@@ -82,15 +137,8 @@ static enum db_err look_at_form(const struct restore_source *s, bool *fits, stru
 		return errmsg_set(em, DB_INVALID, "\"%s\" is not a SQLite database", s->path);
 	*fits = (header[16] << 8 | header[17]) == WAL_PAGE_SIZE && header[18] == 1 && header[19] == 1 &&
 		header[20] == 0 && st.st_size % WAL_PAGE_SIZE == 0 && realpath(s->path, real) != NULL &&
-		!sqlite_copy_has_companion(real);
+		!has_companion(real);
 	return DB_OK;
-}
-
-static enum db_err run_sql(sqlite3 *db, const char *sql, struct errmsg *em)
-{
-	return sqlite3_exec(db, sql, NULL, NULL, NULL) == SQLITE_OK
-		   ? DB_OK
-		   : errmsg_set(em, DB_CORRUPT, "SQLite: %s", sqlite3_errmsg(db));
 }
 
 /* Finds the path at which SQLite can read the file: a copy if a transaction has to be finished first. *copied: it may
@@ -101,13 +149,12 @@ static enum db_err find_readable(const struct restore_source *s, char path[PATH_
 	char real[PATH_MAX];
 	enum db_err err;
 
-	*copied = false;
 	if (realpath(s->path, real) == NULL || pread(s->fd, header, sizeof(header), 0) < 0)
 		return errmsg_errno(em, errno, "cannot read \"%s\"", s->path);
 	memcpy(path, real, sizeof(real));
-	if (!sqlite_copy_has_companion(real) && header[18] == 1) /* 2: SQLite writes beside it even to read it */
-		return DB_OK;
-	err = sqlite_copy_make(real, s->fd, WORK_DIR, copied, em);
+	/* In WAL mode (2), SQLite writes beside the file even to read it. A file in use must be read where it is. */
+	*copied = (has_companion(real) || header[18] != 1) && !is_open_elsewhere(s->fd);
+	err = *copied ? copy_with_companions(real, s->fd, em) : DB_OK;
 	if (err == DB_OK && *copied && snprintf(path, PATH_MAX, WORK_DIR "%s", strrchr(real, '/')) >= PATH_MAX)
 		err = errmsg_set(em, DB_INVALID, "\"%s\" is too long", real);
 	return err;
@@ -129,8 +176,9 @@ static enum db_err take_foreign(struct restore_source *s, bool fits, struct errm
 		sqlite_file_close(&file);
 		err = sqlite_file_open(&file, path, copied, s->extensions, em);
 	}
-	if (err == DB_OK && !fits)
-		err = run_sql(file.db, "PRAGMA page_size=4096; VACUUM INTO '" WORK_FILE "'", em);
+	if (err == DB_OK && !fits &&
+	    sqlite3_exec(file.db, "PRAGMA page_size=4096; VACUUM INTO '" WORK_FILE "'", NULL, NULL, NULL) != SQLITE_OK)
+		err = errmsg_set(em, DB_CORRUPT, "SQLite: %s", sqlite3_errmsg(file.db));
 	sqlite_file_close(&file);
 	if (err == DB_OK && copied)
 		err = dirs_remove(WORK_DIR, em);
@@ -242,7 +290,7 @@ enum db_err restore_source_replay(struct restore_source *s, const char *archive,
 	path = archive_path(archive, s->info.cluster_id);
 	if (path == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
-	err = archive_replay(&state, path, s->info.cluster_id, goal, NULL, NULL, em);
+	err = archive_replay(&state, path, s->info.cluster_id, goal, em);
 	free(path);
 	take_state(s, &state);
 	return err;

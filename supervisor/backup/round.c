@@ -60,14 +60,6 @@ static enum db_err find_master(struct round *r, struct errmsg *em)
 						       : err;
 }
 
-/* ---- uploading */
-
-static enum db_err upload(struct round *r, struct errmsg *em)
-{
-	bucket_upload_read_origin(&r->made.origin);
-	return bucket_upload(&r->catalog, &r->keys, &r->online, r->check.master, &r->made, em);
-}
-
 /* Returns the new backup as the store lists it. NULL: the listing lacks it. */
 static struct catalog_backup *find_made(const struct round *r)
 {
@@ -190,8 +182,11 @@ static enum db_err work(struct round *r, bool if_needed, struct errmsg *em)
 		printf("the backup at lsn=%" PRIu64 " is sufficient\n", b->info.pos.lsn);
 		return DB_OK;
 	}
-	if (err == DB_OK && b == NULL && (err = upload(r, em)) == DB_OK)
+	if (err == DB_OK && b == NULL) {
+		bucket_upload_read_origin(&r->made.origin);
+		err = bucket_upload(&r->catalog, &r->keys, &r->online, r->check.master, &r->made, em);
 		b = find_made(r);
+	}
 	if (err != DB_OK || b == NULL)
 		return err != DB_OK ? err : errmsg_set(em, DB_UNAVAILABLE, "the store does not list the new backup");
 	err = catalog_load(&r->catalog, b, em);

@@ -483,8 +483,7 @@ static void pass_on(struct cluster *c, unsigned n, uint64_t now_ms)
 	case MEMBERS_LEARNING:
 	case MEMBERS_LEARNING_READONLY:
 		if (c->change.failed_for_good) {
-			snprintf(why, sizeof(why), "%s", c->members[n].reason);
-			undo(c, n, why, now_ms);
+			undo(c, n, c->members[n].reason, now_ms);
 		} else if (stays_away(c, n, now_ms)) {
 			snprintf(why, sizeof(why), "it does not answer at port %u of %.200s",
 				 cluster_entry(c, n)->http_port + MEMBERS_CONTROL_SPREAD, cluster_entry(c, n)->host);
@@ -656,17 +655,12 @@ void change_describe(const struct cluster *c, char *out, size_t size)
 		snprintf(out, size, NODE_NAME_FMT " is to be removed once it has handed over",
 			 NODE_NAME(c->change.node));
 	} else if (n != MEMBERS_NOBODY) {
-		switch (c->membership.entries[n].state) {
-		case MEMBERS_LEAVING:
-			snprintf(out, size, NODE_NAME_FMT " is being removed", NODE_NAME(n));
-			return;
-		case MEMBERS_JOINING:
-			snprintf(out, size, NODE_NAME_FMT " is being added, and gets its vote", NODE_NAME(n));
-			return;
-		default:
-			snprintf(out, size, NODE_NAME_FMT " is being added, and catches up", NODE_NAME(n));
-			return;
-		}
+		const enum members_state state = c->membership.entries[n].state;
+
+		snprintf(out, size, NODE_NAME_FMT " is being %s", NODE_NAME(n),
+			 state == MEMBERS_LEAVING   ? "removed"
+			 : state == MEMBERS_JOINING ? "added, and gets its vote"
+						    : "added, and catches up");
 	} else if (c->master != CLUSTER_NOBODY && c->phase == PHASE_SERVING && !committed(c)) {
 		snprintf(out, size, "version %" PRIu64 " of the members is being committed", c->membership.version);
 	} else if (c->change.asked) {

@@ -70,27 +70,9 @@ void cluster_recount(struct cluster *c)
 	}
 }
 
-static enum db_err take_members(struct cluster *c, const struct cluster_options *o, struct errmsg *em)
-{
-	unsigned n;
-
-	if (o->members != NULL) {
-		if (!members_valid(o->members) || members_count(o->members) == 0)
-			return errmsg_set(em, DB_INVALID, "the recorded members of the cluster are invalid");
-		c->membership = *o->members;
-	} else {
-		for (n = 0; n < o->node_count; n++)
-			c->membership.entries[n] = (struct members_entry){MEMBERS_VOTER, 0, 1, 1, 1, 0, ""};
-	}
-	c->durable_membership = c->membership;
-	c->last_version = c->membership.version;
-	return DB_OK;
-}
-
 enum db_err cluster_create(struct cluster **out, const struct cluster_options *o, struct errmsg *em)
 {
 	struct cluster *c;
-	enum db_err err;
 	unsigned n;
 
 	*out = NULL;
@@ -101,16 +83,19 @@ enum db_err cluster_create(struct cluster **out, const struct cluster_options *o
 		return errmsg_set(em, DB_INVALID, "the heartbeat's interval and misses must not be 0");
 	if (o->term > WIRE_TERM_MAX)
 		return errmsg_set(em, DB_INVALID, "term %" PRIu64 " is out of range", o->term);
+	if (o->members != NULL && (!members_valid(o->members) || members_count(o->members) == 0))
+		return errmsg_set(em, DB_INVALID, "the recorded members of the cluster are invalid");
 	c = calloc(1, sizeof(*c));
 	if (c == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for the cluster's state");
 	c->opt = *o;
 	c->opt.members = NULL; /* it was the caller's */
-	err = take_members(c, o, em);
-	if (err != DB_OK) {
-		free(c);
-		return err;
-	}
+	if (o->members != NULL)
+		c->membership = *o->members;
+	for (n = 0; o->members == NULL && n < o->node_count; n++)
+		c->membership.entries[n] = (struct members_entry){MEMBERS_VOTER, 0, 1, 1, 1, 0, ""};
+	c->durable_membership = c->membership;
+	c->last_version = c->membership.version;
 	if (c->opt.lease_ms == 0)
 		c->opt.lease_ms = CONFIG_LEASE_MS;
 	memcpy(c->floors, o->floors, sizeof(c->floors));

@@ -97,28 +97,17 @@ struct cluster_node_view cluster_node_view(const struct cluster *c, unsigned n, 
 
 struct text {
 	char *at;
-	size_t left; /* with the terminating NUL; what does not fit is cut */
+	size_t size; /* with the terminating NUL; what does not fit is cut */
 };
 
 static void PRINTF_LIKE(2, 3) put(struct text *t, const char *fmt, ...)
 {
+	const size_t len = strlen(t->at);
 	va_list ap;
-	int len;
 
 	va_start(ap, fmt);
-	len = vsnprintf(t->at, t->left, fmt, ap);
+	vsnprintf(t->at + len, t->size - len, fmt, ap);
 	va_end(ap);
-	if (len < 0)
-		return;
-	if ((size_t)len >= t->left)
-		len = (int)t->left - 1;
-	t->at += len;
-	t->left -= (size_t)len;
-}
-
-static const char *unusable_word(const struct member *m)
-{
-	return m->status.state == WIRE_STATE_DIVERGED ? "cannot be used" : "has failed";
 }
 
 /* What n does for an election, or what keeps it from helping. */
@@ -142,17 +131,16 @@ static void put_member(struct text *t, const struct cluster *c, unsigned n, uint
 	} else if (member_silent(c, m, now_ms)) {
 		put(t, "hangs (no answer for %.1f s)", (double)(now_ms - m->silent_since_ms) / 1000);
 	} else if (m->status.role != 0 && !member_usable(m)) {
-		put(t, "%s (%.160s)", unusable_word(m), m->status.reason);
+		put(t, "%s (%.160s)", m->status.state == WIRE_STATE_DIVERGED ? "cannot be used" : "has failed",
+		    m->status.reason);
 	} else if (electing && m->promised) {
 		put(t, "promised");
 	} else if (electing && m->refused) {
 		put(t, "refused (%.160s)", m->status.reason);
 	} else if (c->hosts && m->status.role == WIRE_ROLE_REPLICA && !electing) {
 		put(t, "%s", watch_is_free(c, m) ? "hears no master" : "keeps to its last master");
-	} else if (electing) {
-		put(t, "was asked");
 	} else {
-		put(t, "%s", m->status.role == 0 ? "was asked" : wire_state_name(m->status.state));
+		put(t, "%s", electing || m->status.role == 0 ? "was asked" : wire_state_name(m->status.state));
 	}
 }
 

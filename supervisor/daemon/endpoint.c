@@ -16,6 +16,7 @@
 #include "common/base/clock.h"
 #include "common/wire/fdpass.h"
 #include "common/base/log.h"
+#include "supervisor/net/addresses.h"
 #include "supervisor/process/procfs.h"
 
 #define FETCH_TIMEOUT_MS 500u
@@ -126,11 +127,8 @@ static enum db_err fetch(int *fd, const struct cluster_config *config, const str
 static enum db_err bind_first(int *fd, const struct cluster_config *config, unsigned *port, struct errmsg *em)
 {
 	*port = config->http_read_port;
-	if (*port != 0) {
-		if (bind_listen(fd, config->bind, *port, 1, em) != DB_OK)
-			return errmsg_context(em, "the endpoint for reads (setting \"http_read_port\")");
-		close(*fd);
-	}
+	if (*port != 0 && addresses_try_port(config->bind, *port, em) != DB_OK)
+		return errmsg_context(em, "the endpoint for reads (setting \"http_read_port\")");
 	*port = config->http_port;
 	return bind_endpoint(fd, config, em);
 }
@@ -138,30 +136,14 @@ static enum db_err bind_first(int *fd, const struct cluster_config *config, unsi
 /* After a crash of everything, old processes may exist for a moment, and their sockets with them. */
 static enum db_err bind_patiently(int *fd, const struct cluster_config *config, struct errmsg *em)
 {
-	const struct timespec rest = {.tv_nsec = REST_MS * 1000000L};
 	unsigned tries, port;
 	enum db_err err = bind_first(fd, config, &port, em);
 
 	for (tries = 0; err == DB_BUSY && tries < BIND_TRIES_MAX; tries++) {
-		nanosleep(&rest, NULL);
+		poll(NULL, 0, REST_MS);
 		err = bind_first(fd, config, &port, em);
 	}
 	return err == DB_BUSY ? resident_blame(em, port) : err;
-}
-
-/* Nodes that have just been started, or are slow, get some time. */
-static enum db_err fetch_patiently(int *fd, const struct cluster_config *config, const struct members *members,
-				   const struct process *nodes, struct errmsg *em)
-{
-	const struct timespec rest = {.tv_nsec = REST_MS * 1000000L};
-	uint64_t give_up_ms = clock_mono_ms() + HANG_MS;
-	enum db_err err = fetch(fd, config, members, nodes, em);
-
-	while (err != DB_OK && err != DB_INVALID && clock_mono_ms() < give_up_ms) {
-		nanosleep(&rest, NULL);
-		err = fetch(fd, config, members, nodes, em);
-	}
-	return err;
 }
 
 /* The socket stays bound for as long as one of them lives. */
@@ -199,13 +181,16 @@ enum db_err endpoint_open(int *fd, const struct cluster_config *config, const st
 	if (!any)
 		return bind_patiently(fd, config, em);
 	err = fetch(fd, config, members, nodes, &fetch_em);
-	if (err == DB_OK)
-		return DB_OK;
-	if (err != DB_INVALID) {
+	if (err != DB_OK && err != DB_INVALID) {
+		const uint64_t give_up_ms = clock_mono_ms() + HANG_MS;
+
 		err = bind_endpoint(fd, config, em);
 		if (err != DB_BUSY)
 			return err; /* DB_OK: no node held it; other errors do not come from the nodes */
-		err = fetch_patiently(fd, config, members, nodes, &fetch_em);
+		/* Nodes that have just been started, or are slow, get some time. */
+		while ((err = fetch(fd, config, members, nodes, &fetch_em)) != DB_OK && err != DB_INVALID &&
+		       clock_mono_ms() < give_up_ms)
+			poll(NULL, 0, REST_MS);
 	}
 	if (err == DB_OK)
 		return DB_OK;

@@ -185,7 +185,6 @@ static enum db_err listen_to_operators(struct standby *s, struct errmsg *em)
 static enum db_err check_place(struct standby *s, bool is_listed, struct errmsg *em)
 {
 	enum db_err err = addresses_own_host(s->host, s->config, em);
-	int fd;
 
 	if (err != DB_OK)
 		return err;
@@ -195,9 +194,8 @@ static enum db_err check_place(struct standby *s, bool is_listed, struct errmsg 
 				  "--bind, instead of %s, or give it a --name",
 				  s->config->bind);
 	config_host_address(s->host, s->config->http_port, s->address);
-	if (bind_listen(&fd, s->config->bind, s->config->http_port, 1, em) != DB_OK)
+	if (addresses_try_port(s->config->bind, s->config->http_port, em) != DB_OK)
 		return resident_blame(em, s->config->http_port);
-	close(fd);
 	return DB_OK;
 }
 

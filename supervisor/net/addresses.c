@@ -166,12 +166,8 @@ struct place {
 static bool has_supervisor(const struct place *at)
 {
 	unsigned port = at->port + MEMBERS_CONTROL_SPREAD;
-	int fd;
-	enum db_err err = port > 65535 ? DB_INVALID : bind_listen(&fd, at->host, port, 1, NULL);
 
-	if (err == DB_OK)
-		close(fd);
-	return err == DB_BUSY;
+	return port <= 65535 && addresses_try_port(at->host, port, NULL) == DB_BUSY;
 }
 
 static const char *bound_address(const struct addresses *a)
@@ -422,48 +418,48 @@ enum db_err addresses_new(unsigned *out, struct members_entry *entry, const char
 
 /* ---- free ports */
 
-/* DB_BUSY: *taken is the port; em is for other errors. */
-static enum db_err try_ports(const struct members_entry *entry, const struct cluster_config *config, unsigned *taken,
-			     struct errmsg *em)
+enum db_err addresses_try_port(const char *host, unsigned port, struct errmsg *em)
 {
-	unsigned ports[4];
-	size_t i, count = ports_of(entry, ports);
-	enum db_err err = DB_OK;
 	int fd;
+	const enum db_err err = bind_listen(&fd, host, port, 1, em);
 
-	for (i = 0; i < count && err == DB_OK; i++) {
-		err = bind_listen(&fd, config->bind, ports[i], 1, em);
-		if (err == DB_OK)
-			close(fd);
-		*taken = ports[i];
-	}
+	if (err == DB_OK)
+		close(fd);
 	return err;
 }
 
-/* DB_BUSY, with the process that has the port. */
-static enum db_err name_taken(unsigned port, struct errmsg *em)
+/* Ports of processes that were just killed are free soon, so it tries again as long as *patience lasts. */
+static enum db_err check_free_patiently(const struct members_entry *entry, const struct cluster_config *config,
+					unsigned *patience, struct errmsg *em)
 {
-	errmsg_set(
-	    em, DB_BUSY,
-	    "port %u is in use; a node needs its port, port + 100 and port + 200 (with several hosts also + 300)",
-	    port);
-	return resident_blame(em, port);
+	unsigned ports[4];
+	const size_t count = ports_of(entry, ports);
+	enum db_err err = DB_OK;
+
+	for (size_t i = 0; i < count && err == DB_OK; i++) {
+		for (; (err = addresses_try_port(config->bind, ports[i], em)) == DB_BUSY && *patience > 0; --*patience)
+			poll(NULL, 0, PORT_LOOK_MS);
+		if (err != DB_BUSY)
+			continue;
+		errmsg_set(em, DB_BUSY,
+			   "port %u is in use; a node needs its port, port + 100 and port + 200 (with several hosts "
+			   "also + 300)",
+			   ports[i]);
+		resident_blame(em, ports[i]);
+	}
+	return err;
 }
 
 enum db_err addresses_check_free(const struct members_entry *entry, const struct cluster_config *config,
 				 struct errmsg *em)
 {
-	unsigned taken;
-	enum db_err err = try_ports(entry, config, &taken, em);
-
-	return err == DB_BUSY ? name_taken(taken, em) : err;
+	return check_free_patiently(entry, config, &(unsigned){0}, em);
 }
 
 enum db_err addresses_check_control_ports(const struct members *m, const struct cluster_config *config,
 					  struct errmsg *em)
 {
 	unsigned n;
-	int fd;
 
 	for (n = 0; n < MEMBERS_MAX; n++) {
 		unsigned port = m->entries[n].http_port + MEMBERS_CONTROL_SPREAD;
@@ -473,25 +469,10 @@ enum db_err addresses_check_control_ports(const struct members *m, const struct 
 		if (port > 65535)
 			return errmsg_set(em, DB_INVALID, "node%u would need port %u for other hosts",
 					  members_number(m, n), port);
-		if (bind_listen(&fd, config->bind, port, 1, em) != DB_OK)
+		if (addresses_try_port(config->bind, port, em) != DB_OK)
 			return errmsg_context(em, "node%u needs port %u for other hosts", members_number(m, n), port);
-		close(fd);
 	}
 	return DB_OK;
-}
-
-/* Ports of processes that were just killed are free soon. */
-static enum db_err check_free_patiently(const struct members_entry *entry, const struct cluster_config *config,
-					unsigned *patience, struct errmsg *em)
-{
-	unsigned taken;
-	enum db_err err = try_ports(entry, config, &taken, em);
-
-	for (; err == DB_BUSY && *patience > 0; (*patience)--) {
-		poll(NULL, 0, PORT_LOOK_MS);
-		err = try_ports(entry, config, &taken, em);
-	}
-	return err == DB_BUSY ? name_taken(taken, em) : err;
 }
 
 enum db_err addresses_check_members(const struct members *m, uint32_t running, bool first,

@@ -49,6 +49,8 @@ enum db_err addresses_find(unsigned *out, const char *text, const struct address
 enum db_err addresses_new(unsigned *out, struct members_entry *entry, const char *text, const struct addresses *a,
 			  struct errmsg *em);
 
+/* Listens at the port for a moment. The errors are those of bind_listen(). */
+enum db_err addresses_try_port(const char *host, unsigned port, struct errmsg *em);
 /* Can a process listen at each of the entry's ports? DB_BUSY names one that is taken. */
 enum db_err addresses_check_free(const struct members_entry *entry, const struct cluster_config *config,
 				 struct errmsg *em);

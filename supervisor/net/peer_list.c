@@ -99,15 +99,11 @@ static bool is_this_machine(const char *host)
 {
 	char own[MEMBERS_HOST_MAX] = "";
 	size_t len = strcspn(host, ".");
-	int fd;
 
 	if (members_host_is_name(host))
 		return gethostname(own, sizeof(own) - 1) == 0 && strcspn(own, ".") == len &&
 		       strncasecmp(own, host, len) == 0;
-	if (bind_listen(&fd, host, 0, 1, NULL) != DB_OK)
-		return false;
-	close(fd);
-	return true;
+	return addresses_try_port(host, 0, NULL) == DB_OK;
 }
 
 /* Bit i: entry i may be this host. */

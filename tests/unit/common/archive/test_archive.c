@@ -291,8 +291,7 @@ static enum db_err replay_to(struct history *h, enum replay_until until, uint64_
 	if (h->target.bucket != NULL)
 		err = bucket_replay(out, &log, &goal, em);
 	else
-		err = archive_replay(out, h->target.path != NULL ? h->target.path : h->archive, cluster_id, &goal, NULL,
-				     NULL, em);
+		err = archive_replay(out, h->target.path != NULL ? h->target.path : h->archive, cluster_id, &goal, em);
 	close(out->fd);
 	return err;
 }
