@@ -77,7 +77,7 @@ static void note_file(struct housekeeping *h, unsigned n, const struct salvage_f
 	char text[CLUSTER_TEXT_MAX + 200];
 
 	salvage_describe(f, what, sizeof(what));
-	snprintf(text, sizeof(text), "%s: %s", f->path, what);
+	snprintf(text, sizeof(text), "%.159s: %s", f->path, what);
 	note.last.lsn = f->last_lsn;
 	timeline_append(&h->env->timeline, &note, h->numbers[n], text);
 	log_warn("node%u had records that the cluster lacks: %s", h->numbers[n], text);
@@ -97,7 +97,7 @@ static void look_at_salvage(struct housekeeping *h, unsigned n, bool tell)
 	for (i = 0; i < files.count; i++) {
 		if (strcmp(files.items[i].path, h->noted[n]) <= 0)
 			continue;
-		snprintf(h->noted[n], sizeof(h->noted[n]), "%s", files.items[i].path);
+		memcpy(h->noted[n], files.items[i].path, sizeof(h->noted[n]));
 		if (tell)
 			note_file(h, n, &files.items[i]);
 	}

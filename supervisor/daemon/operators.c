@@ -12,7 +12,6 @@
 #include "common/config/config_overrides.h"
 #include "common/config/config_show.h"
 #include "common/base/log.h"
-#include "common/base/wake.h"
 #include "common/wire/drain_mark.h"
 #include "supervisor/daemon/nodes.h"
 #include "supervisor/daemon/status_json.h"

@@ -1,9 +1,7 @@
 /* roll_call.c - see roll_call.h. */
 #include "supervisor/join/roll_call.h"
 
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/base/clock.h"
 #include "supervisor/net/state_message.h"

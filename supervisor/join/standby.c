@@ -9,7 +9,6 @@
 
 #include "common/base/thread.h"
 #include "common/base/wake.h"
-#include "common/config/bind.h"
 #include "common/config/config_overrides.h"
 #include "common/config/config_show.h"
 #include "supervisor/daemon/answers.h"

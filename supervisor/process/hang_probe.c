@@ -2,7 +2,6 @@
 #include "supervisor/process/hang_probe.h"
 
 #include <dirent.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

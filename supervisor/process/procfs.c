@@ -1,7 +1,6 @@
 /* procfs.c - see procfs.h. */
 #include "supervisor/process/procfs.h"
 
-#include <ctype.h>
 #include <dirent.h>
 #include <fcntl.h>
 #include <fnmatch.h>

@@ -7,11 +7,9 @@
 #include "supervisor/process/reexec.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <linux/close_range.h>
 #include <signal.h>
 #include <stdint.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/file/program.h"
