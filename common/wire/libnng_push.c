@@ -28,8 +28,8 @@ struct libnng_push {
 	int wake_fd; /* borrowed */
 	/* Guards the rest, and is held while sending: NNG frees the pipe as soon as it has reported its removal. */
 	pthread_mutex_t lock;
-	struct file_stamp file; /* when the connection was made; constant afterwards */
-	int pipe_id;      /* of the one connection; 0: none yet */
+	struct file_stamp file;               /* when the connection was made; constant afterwards */
+	int pipe_id;                          /* of the one connection; 0: none yet */
 	_Atomic enum libnng_push_state state; /* may be read without the lock */
 };
 

@@ -210,8 +210,8 @@ static bool set_resolving(struct link_push *p, bool resolving)
 	return go_on;
 }
 
-/* to->len stays 0: there is no such address now. False: link_push_free() was called meanwhile, and the link is the thread's to
- * free if it has not waited. */
+/* to->len stays 0: there is no such address now. False: link_push_free() was called meanwhile, and the link is the
+ * thread's to free if it has not waited. */
 static bool find_peer(struct link_push *p, const char *url, struct endpoint *to)
 {
 	struct errmsg em = {0};

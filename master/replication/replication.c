@@ -20,7 +20,7 @@ struct replication {
 	struct replication_options options; /* without the members */
 	atomic_uint_fast64_t hosts_version; /* of the members, if they name hosts; else 0 */
 	atomic_uint_fast64_t sendable_lsn;  /* the tip at the last replication_on_sealed() */
-	pthread_mutex_t change_mutex;             /* is held to add, replace or remove a sender; before senders_lock */
+	pthread_mutex_t change_mutex;       /* is held to add, replace or remove a sender; before senders_lock */
 	pthread_rwlock_t senders_lock;
 	struct sender *senders[MEMBERS_MAX]; /* NULL: no member, or ourselves */
 	pthread_mutex_t mutex;               /* guards commit and the fields below */
