@@ -889,7 +889,8 @@ components:
     ErrorCode:
       type: string
       enum: [BAD_REQUEST, SQL_ERROR, STREAM_EXPIRED, CONSTRAINT, CONFLICT, UNAUTHORIZED, FORBIDDEN, NOT_FOUND,
-             METHOD_NOT_ALLOWED, GONE, TOO_LARGE, OVERLOADED, REMOTE_ERROR, NO_MASTER, NO_QUORUM, TIMEOUT, INTERNAL]
+             METHOD_NOT_ALLOWED, GONE, TOO_LARGE, OVERLOADED, REMOTE_ERROR, NO_MASTER, NO_QUORUM, TIMEOUT, INTERNAL,
+             CANCELLED]
 
     QueryRequest:
       description: A request has either `sql`, with optional `params`, or `statements`.
@@ -1050,6 +1051,7 @@ components:
         last_insert_id: *last_insert_id
         results: &results {type: array, items: {$ref: "#/components/schemas/Result"}}
         message: {type: string, description: The effect of an administrative statement such as ADD REPLICA.}
+        warning: {type: string, description: The nodes that did not respond to SHOW QUERIES or SHOW STATEMENTS.}
         repeated: {type: boolean, description: "The write was executed earlier, and this is its stored response."}
         lsn: {$ref: "#/components/schemas/Lsn"}
         node: {type: string, description: The node that executed the request.}

@@ -5,9 +5,7 @@
  */
 #include <stddef.h>
 #include <stdlib.h>
-#include <string.h>
 
-#include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/api/admin_sql.h"
 #include "gateway/admin.h"
@@ -27,19 +25,6 @@ struct asked {
 	struct http_task task;
 };
 
-static void reply_done(struct front_request *req, const struct admin_job *job)
-{
-	const struct frontend_options *options = frontend_get_options(req->worker->frontend);
-	struct buf answer = {0};
-
-	buf_puts(&answer, "{\"status\":\"ok\",\"rows_affected\":0,\"last_insert_id\":0,\"message\":");
-	json_put_string(&answer, job->message, strlen(job->message));
-	answer_put_trailer(&answer, store_visible_lsn(options->store), options->node_id,
-			   clock_mono_us() - req->started_us);
-	http_reply(req->http, 200, "application/json", &answer);
-	front_request_free(req);
-}
-
 /* Back on the worker's thread with the supervisor's verdict. */
 static void on_answered(struct http_task *task)
 {
@@ -52,7 +37,7 @@ static void on_answered(struct http_task *task)
 	else if (req->kind == REQUEST_SHOW_REPLICAS)
 		show_rows(req, select_replicas, &a->job.text);
 	else
-		reply_done(req, &a->job);
+		show_message(req, a->job.message);
 	buf_fini(&a->job.text);
 	free(a);
 }

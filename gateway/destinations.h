@@ -25,6 +25,8 @@ void fill_and_write(struct front_request *req);
 void write_state_answer(struct front_request *req);
 /* show.c: answers SHOW FEED, SHOW SINKS or SHOW PARTITIONS. */
 void show_here(struct front_request *req);
+/* queries.c: answers SHOW QUERIES, SHOW STATEMENTS or CANCEL QUERY, also in a step. */
+void queries_answer(struct front_request *req);
 /* hrana.c: runs a pipeline or a cursor on its stream, on the master of that term. */
 void hrana_start(struct front_request *req, uint64_t term);
 /* ask_supervisor.c: asks the supervisor. */
@@ -55,6 +57,7 @@ void wait_for_lsn_dispatch_all(struct front_worker *w);
 void wait_for_lsn_dispatch_due(struct front_worker *w);
 /* The visible LSN has moved; any thread, while w exists. */
 void wait_for_lsn_on_visible(struct front_worker *w);
+void queries_look_after(struct front_worker *w); /* with each tick, and when the worker stops */
 /* Now and then, and when the master changes: gives up requests whose client has gone or whose master was replaced. */
 void forward_look_after(struct front_worker *w);
 
@@ -68,6 +71,8 @@ bool write_outlasted_lease(const struct front_request *req);
 /* show.c: answers with the rows that `select` makes of the JSON text in its parameter ?1. So they have the shape of any
  * read, in every format. */
 void show_rows(struct front_request *req, const char *select, const struct buf *json);
+void show_rows_with(struct front_request *req, const char *select, const struct buf *json, const char *warning);
+void show_message(struct front_request *req, const char *message); /* answers like a write */
 /* slow_step.c: submits the fill, whose deadline this worker then watches. False: fill->error says why the pool has
  * refused it, and done() is not called. */
 bool slow_step_submit(struct front_worker *w, struct slow_pool *pool, struct slow_fill *fill);

@@ -51,6 +51,7 @@ static void get_facts(struct route_facts *f, const struct front_request *req, co
 	f->is_ready = view->ready;
 	f->awaits_hosts = f->is_master && view->awaits_hosts;
 	f->knows_master = view->master_http[0] != '\0' && view->contact == MASTER_HEARD;
+	f->has_hosts = view->has_hosts;
 	f->lag_known = view->lag_known;
 	f->lag_ms = view->lag_ms;
 	f->visible_lsn = store_visible_lsn(frontend_get_options(req->worker->frontend)->store);
@@ -222,6 +223,8 @@ static void hand_over(struct front_request *req, enum route route, const struct 
 		return;
 	if ((route == ROUTE_WRITE || route == ROUTE_SHOW) && is_about_feed(req) && group_feed_takes(req))
 		return;
+	if (route != ROUTE_READ_HERE && route != ROUTE_PARK && route != ROUTE_WAIT_FOR_LEASE)
+		activity_enter(front_request_activity(req), route == ROUTE_WAIT_FOR_LSN ? ACTIVITY_WAITING : ACTIVITY_RUNNING);
 	switch (route) {
 	case ROUTE_READ_HERE:
 		if (!wait_for_locks(req, req->query->claim))
@@ -382,7 +385,11 @@ static void dispatch(struct front_request *req, struct prepared *p)
 	struct route_facts facts;
 	enum route route;
 
-	if (fence_takes(req) || (req->was_fenced && refuses_token(req)))
+	if (activity_is_cancelled(front_request_activity(req))) {
+		front_request_fail(req, QUERY_TIMEOUT, ACTIVITY_CANCELLED);
+		return;
+	}
+	if ((req->kind != REQUEST_QUERIES && fence_takes(req)) || (req->was_fenced && refuses_token(req)))
 		return;
 	role->get_view(role->roles, &view);
 	get_facts(&facts, req, &view);

@@ -36,6 +36,26 @@ void front_request_init(struct front_request *req, struct http_request *http, ui
 	req->deadline_ms = req->started_us / 1000 + timeout_ms;
 }
 
+void front_request_begin_activity(struct front_request *req)
+{
+	const bool is_from_node = req->is_forwarded || req->sender_version != 0 || req->step != NULL;
+	const char *header = is_from_node ? http_request_header(req->http, ACTIVITY_HEADER) : NULL;
+	struct query_request *query = req->query;
+
+	if (req->step == NULL || header != NULL) {
+		struct activity *a = http_request_begin_activity(req->http, req->worker->activities, header);
+
+		a->is_step = req->step != NULL;
+		a->is_stream = req->hrana != NULL;
+		a->statements = query->statements;
+		a->statement_count = a->is_step ? 0 : query->statement_count;
+		query->activity = a;
+		query->cancelled = &a->cancelled;
+	}
+	if (http_request_header(req->http, CANCEL_HEADER) != NULL)
+		query->cancelled = http_request_gone(req->http);
+}
+
 void front_request_free(struct front_request *req)
 {
 	hrana_free(req->hrana);
@@ -55,14 +75,15 @@ const char *front_content_type(const struct query_request *query)
 
 /* ---- errors */
 
-/* Codes that say nothing of an earlier try: no valid token, too busy, out of time, no quorum, a node's fault. */
+/* Codes that say nothing of an earlier try: no valid token, busy, cancelled, out of time, no quorum, a node's fault. */
 bool front_status_settles(int status)
 {
-	return status < 500 && status != 429 && status != 401;
+	return status < 500 && status != 429 && status != 401 && status != 499;
 }
 
 static void reply_error(struct front_request *req, const struct query_error *error)
 {
+	error = activity_error(front_request_activity(req), error);
 	if (hrana_report_loss(req->hrana, error))
 		return;
 	if (req->load != NULL)
@@ -98,6 +119,7 @@ void front_request_fail_unknown(struct front_request *req, enum query_code code,
 
 void front_request_fail_with(struct front_request *req, const struct query_error *error)
 {
+	error = activity_error(front_request_activity(req), error);
 	if (req->in_doubt && !front_status_settles(query_code_http_status(error->code)))
 		front_request_fail(req, error->code, error->message);
 	else

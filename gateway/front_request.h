@@ -23,7 +23,7 @@
 #include "gateway/route.h"
 #include "partition/plan/request_plan.h"
 
-/* Asks a node for what it knows of a write by itself, whatever its role. */
+/* Asks a node for what it knows by itself, whatever its role. */
 #define LOCAL_HEADER "Grizzly-Local"
 
 struct forward;
@@ -61,6 +61,7 @@ struct frontend {
 	struct mover *mover;
 	struct collector *collector;
 	struct streams *streams;
+	struct activities *activities;
 	struct conn_pool *conns; /* common/transaction/conn_pool.h */
 	struct kept_cuts *cuts; /* partition/router/kept_cuts.h */
 	pthread_mutex_t mutex;  /* guards the lists */
@@ -102,6 +103,7 @@ struct front_worker {
 	struct frontend *frontend;
 	struct http_worker *worker;
 	struct query_conn *conn;
+	struct activity_shard *activities;
 	uint64_t catalog_read_us;        /* dispatch.c: when conn last looked for a catalog */
 	struct buf answer;               /* reused by every read that is answered at once */
 	bool stopping;                   /* nothing is parked or sent any more */
@@ -122,6 +124,7 @@ struct front_worker {
 	struct recovery *recovery;        /* partition/transaction/recovery.c; NULL on all workers but one */
 	uint64_t index_due_ms, no_index_lsn; /* partition/transaction/noted_index.c */
 	LIST_HEAD(, ship) ships;          /* federate.c */
+	LIST_HEAD(, inquiry) cancels;     /* queries.c */
 	struct live_group *live;          /* live/live.c; NULL until the first live response */
 	/* Set together with `live`. Called after a commit or a change of role, and finally with `stopping` set. */
 	void (*look_after_live)(struct front_worker *w);
@@ -182,6 +185,14 @@ bool front_status_settles(int status);
 /* Sets the worker, and what the HTTP request says: when it came, how much time it has, whether a node has forwarded it.
  * timeout_ms 0: the client has not said. */
 void front_request_init(struct front_request *req, struct http_request *http, uint64_t timeout_ms);
+/* Sets query->activity and query->cancelled, once the request's kind is known. */
+void front_request_begin_activity(struct front_request *req);
+
+static inline struct activity *front_request_activity(const struct front_request *req)
+{
+	return req->query != NULL ? req->query->activity : NULL;
+}
+
 /* True: nobody waits for the answer any more, or this node is stopping; the request has been answered. */
 bool front_request_is_over(struct front_request *req);
 #define FRONT_STOPPING "the node is stopping; the request was not executed"

@@ -27,7 +27,7 @@ static bool has_work(const struct front_worker *w)
 
 	return !TAILQ_EMPTY(&w->parked) || !TAILQ_EMPTY(&w->waiting) || !TAILQ_EMPTY(&w->locked) ||
 	       !LIST_EMPTY(&w->forwards) || !LIST_EMPTY(&w->ships) || slow_pool_has_jobs(f->slow_pool) ||
-	       slow_pool_has_jobs(f->federated_pool);
+	       slow_pool_has_jobs(f->federated_pool) || !LIST_EMPTY(&w->cancels);
 }
 
 void front_worker_arm_tick(struct front_worker *w)
@@ -59,6 +59,7 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
 		slow_pool_expire(f->slow_pool);
 	if (slow_pool_has_jobs(f->federated_pool))
 		slow_pool_expire(f->federated_pool);
+	queries_look_after(w);
 	front_worker_arm_tick(w);
 	log_set_request_id(NULL);
 }
@@ -213,6 +214,7 @@ enum db_err front_worker_create(struct front_worker **out, struct frontend *f, s
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	w->frontend = f;
 	w->worker = worker;
+	w->activities = activities_next_shard(f->activities);
 	w->role_task.run = on_role_task;
 	w->visible_task.run = on_visible_task;
 	TAILQ_INIT(&w->parked);
@@ -252,6 +254,7 @@ void front_worker_free(struct front_worker *w)
 	LIST_REMOVE(w, listed);
 	pthread_mutex_unlock(&w->frontend->mutex);
 	w->stopping = true;
+	queries_look_after(w);
 	front_fetch_stop(w); /* their requests end with them */
 	step_calls_stop(w);
 	federate_stop(w);
@@ -327,7 +330,10 @@ enum db_err frontend_create(struct frontend **out, const struct frontend_options
 	f->conns = conn_pool_create(options->store, &conn_options, options->config->query.transaction_connections);
 	f->streams = f->conns != NULL ? streams_create(&f->options, f->conns) : NULL;
 	f->cuts = kept_cuts_create(options->store);
-	err = f->streams != NULL && f->cuts != NULL ? start_threads(f, em) : errmsg_set(em, DB_NOMEM, "out of memory");
+	f->activities = activities_create(options->config->http.workers);
+	err = f->streams != NULL && f->cuts != NULL && f->activities != NULL
+		  ? start_threads(f, em)
+		  : errmsg_set(em, DB_NOMEM, "out of memory");
 	if (err != DB_OK) {
 		frontend_free(f);
 		return err;
@@ -371,6 +377,7 @@ void frontend_free(struct frontend *f)
 	kept_cuts_free(f->cuts);
 	mover_free(f->mover);
 	collector_free(f->collector);
+	activities_free(f->activities);
 	pthread_mutex_destroy(&f->mutex);
 	free(f);
 }

@@ -67,6 +67,7 @@ static void reply(struct http_request *http, const struct query_load *load, cons
 
 void load_reply(struct front_request *req, const struct query_error *error)
 {
+	activity_end(req->query->activity, error->code != QUERY_OK ? error : NULL);
 	reply(req->http, req->load, error);
 }
 
@@ -78,6 +79,7 @@ struct load_request {
 
 static enum query_code start(struct http_request *http, const struct query_load *load, struct query_error *error)
 {
+	static const struct query_statement listed = {.sql = "POST /db/load", .sql_len = sizeof("POST /db/load") - 1};
 	struct load_request *l = calloc(1, sizeof(*l));
 	struct query_request *query = calloc(1, sizeof(*query));
 
@@ -91,6 +93,9 @@ static enum query_code start(struct http_request *http, const struct query_load 
 	l->load = *load;
 	l->req = (struct front_request){.kind = REQUEST_LOAD, .query = query, .load = &l->load};
 	front_request_init(&l->req, http, UINT64_MAX);
+	front_request_begin_activity(&l->req);
+	activity_set_sql(query->activity, &listed, 1);
+	l->load.cancelled = &query->activity->cancelled;
 	front_request_dispatch(&l->req);
 	return QUERY_OK;
 }

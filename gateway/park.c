@@ -16,6 +16,7 @@ static void enlist(struct front_request *req)
 		front_count(&w->counts.parked);
 		req->parked_ms = clock_mono_ms();
 	}
+	activity_enter(front_request_activity(req), ACTIVITY_WAITING);
 	TAILQ_INSERT_TAIL(&w->parked, req, listed);
 	front_worker_arm_tick(w);
 }

@@ -35,7 +35,8 @@ void read_here(struct front_request *req)
 	switch (query_read(w->conn, req->query, &limits, NULL, req->started_us, &w->answer, &error)) {
 	case QUERY_ANSWERED:
 		front_count(&w->counts.reads_here);
-		timings_add(&w->timings, TIMING_READ_EXECUTE, clock_mono_us() - began_us);
+		req->query->activity->ended_us = clock_mono_us();
+		timings_add(&w->timings, TIMING_READ_EXECUTE, req->query->activity->ended_us - began_us);
 		answer(req);
 		break;
 	case QUERY_OVER_BUDGET:

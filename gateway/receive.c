@@ -75,7 +75,9 @@ static enum query_code look_at_text(struct front_request *req, struct query_erro
 	    [ADMIN_ADD_PARTITION] = REQUEST_CHANGE_GROUP,  [ADMIN_ALTER_PARTITION] = REQUEST_CHANGE_GROUP,
 	    [ADMIN_REMOVE_PARTITION] = REQUEST_CHANGE_GROUP, [ADMIN_REBALANCE_PARTITIONS] = REQUEST_CHANGE_GROUP,
 	    [ADMIN_STOP_REBALANCE] = REQUEST_CHANGE_GROUP,
-	    [ADMIN_SHOW_PARTITIONS] = REQUEST_SHOW_PARTITIONS, [ADMIN_ABANDON_PARTITION] = REQUEST_ABANDON};
+	    [ADMIN_SHOW_PARTITIONS] = REQUEST_SHOW_PARTITIONS, [ADMIN_ABANDON_PARTITION] = REQUEST_ABANDON,
+	    [ADMIN_SHOW_QUERIES] = REQUEST_QUERIES, [ADMIN_SHOW_STATEMENTS] = REQUEST_QUERIES,
+	    [ADMIN_CANCEL_QUERY] = REQUEST_QUERIES};
 	struct admin_statement admin;
 	enum federated_plan plan;
 	enum query_code code = admin_sql_parse(req->query, &admin, error);
@@ -89,6 +91,7 @@ static enum query_code look_at_text(struct front_request *req, struct query_erro
 		req->kind = admin_kinds[admin.kind];
 		return QUERY_OK;
 	}
+	front_request_begin_activity(req);
 	if (code == QUERY_OK && federated_request_possible(req->query)) {
 		parsed_size_begin();
 		code = federated_request_scan(&req->federated, req->query, error);
@@ -134,7 +137,6 @@ static void start(struct http_request *http, struct query_request *query)
 		front_request_fail_with(req, &error);
 		return;
 	}
-	query->cancelled = http_request_header(http, CANCEL_HEADER) != NULL ? http_request_gone(http) : NULL;
 	query->typed = (req->kind == REQUEST_SQL || req->kind == REQUEST_LONG_READ) && query->format == QUERY_ROWS &&
 		       !query->qualifies_columns && typed_rows_accepted(http_request_header(http, "Accept"));
 	front_request_dispatch(req);

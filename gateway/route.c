@@ -12,7 +12,7 @@ static bool is_admin_write(enum request_kind kind)
 enum auth_role route_role_needed(enum request_kind kind)
 {
 	if (kind == REQUEST_CHANGE_REPLICAS || kind == REQUEST_CHANGE_GROUP || kind == REQUEST_ABANDON ||
-	    is_admin_write(kind))
+	    kind == REQUEST_QUERIES || is_admin_write(kind))
 		return AUTH_ADMIN;
 	return kind == REQUEST_SHIP_WRITE || kind == REQUEST_FILL ? AUTH_WRITE : AUTH_READ;
 }
@@ -105,6 +105,8 @@ enum route route_of(const struct route_facts *f)
 		return ROUTE_REFUSE_ROLE;
 	if (shipped)
 		return ROUTE_OTHER_CLUSTER;
+	if (f->kind == REQUEST_QUERIES)
+		return f->is_master || f->is_forwarded || f->has_hosts || !f->knows_master ? ROUTE_SHOW : ROUTE_MASTER;
 	if (f->kind == REQUEST_SHOW_REPLICAS || f->kind == REQUEST_CHANGE_REPLICAS)
 		return f->is_master ? ROUTE_SUPERVISOR : to_master(f);
 	/* Other partitions serve their keys whatever becomes of this one's master. A request is only passed on to a newer

@@ -34,6 +34,7 @@ enum request_kind {
 	REQUEST_SHOW_PARTITIONS, /* SHOW PARTITIONS */
 	REQUEST_CHANGE_GROUP,    /* ADD, ALTER or REMOVE PARTITION, REBALANCE PARTITIONS */
 	REQUEST_ABANDON,         /* ABANDON PARTITION */
+	REQUEST_QUERIES,         /* SHOW QUERIES, SHOW STATEMENTS, CANCEL QUERY */
 	REQUEST_WRITE_STATE,     /* GET /writes/ID: what became of a write */
 	REQUEST_STREAM,          /* a pipeline or cursor of libSQL's protocol */
 	REQUEST_LOAD,            /* an uploaded script or SQLite file */
@@ -66,6 +67,7 @@ struct route_facts {
 	bool is_master;
 	bool is_ready;     /* a master that serves */
 	bool knows_master; /* a replica that knows the master's address */
+	bool has_hosts;    /* its cluster has several, so a replica knows the members too */
 	bool lacks_lease;  /* a master that may have had a successor when the request came */
 	bool awaits_hosts; /* the master of a new cluster in which not all hosts vote yet */
 	bool lacks_catalog; /* the partition that sent the request has a newer one */
@@ -82,7 +84,7 @@ enum route {
 	ROUTE_WRITE,          /* to the writer */
 	ROUTE_FILL,           /* to a slow-query thread for the other clusters' rows, then to the writer */
 	ROUTE_WRITE_STATE,    /* the master's answer to GET /writes/ID */
-	ROUTE_SHOW,           /* SHOW FEED, SINKS or PARTITIONS, answered by this node */
+	ROUTE_SHOW,           /* a SHOW statement or CANCEL QUERY, answered by this node */
 	ROUTE_STREAM,         /* runs on a stream of this master */
 	ROUTE_STEP,           /* this master executes the step */
 	ROUTE_SUPERVISOR,     /* which keeps the members; for a change of the group, the mover */

@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/base/clock.h"
 #include "common/base/time_text.h"
 #include "common/json/json.h"
 #include "common/query/conn.h"
@@ -9,35 +10,52 @@
 #include "common/query/partition_rules/group.h"
 #include "gateway/destinations.h"
 
-void show_rows(struct front_request *req, const char *select, const struct buf *json)
+void show_message(struct front_request *req, const char *message)
 {
-	const struct query_request_limits limits = {0, 0};
-	struct query_error error = {.statement = -1};
-	struct query_request *query = NULL;
-	struct buf text = {0};
-	bool ok;
+	const struct frontend_options *options = frontend_get_options(req->worker->frontend);
+	struct buf answer = {0};
 
-	buf_puts(&text, "{\"sql\":");
-	json_put_string(&text, select, strlen(select));
-	buf_puts(&text, ",\"params\":[");
-	json_put_string(&text, (const char *)json->data, json->len);
-	buf_puts(&text, "]}");
-	ok = !json->failed && !text.failed &&
-	     query_request_parse(&query, text.data, text.len, &limits, &error) == QUERY_OK;
-	buf_fini(&text);
-	if (!ok) {
-		front_request_fail(req, QUERY_INTERNAL, "the rows of SHOW cannot be formatted");
+	buf_puts(&answer, "{\"status\":\"ok\",\"rows_affected\":0,\"last_insert_id\":0,\"message\":");
+	json_put_string(&answer, message, strlen(message));
+	answer_put_trailer(&answer, store_visible_lsn(options->store), options->node_id,
+			   clock_mono_us() - req->started_us);
+	http_reply(req->http, 200, "application/json", &answer);
+	front_request_free(req);
+}
+
+/* It has no budget, because the slow-query threads may all be busy. */
+void show_rows_with(struct front_request *req, const char *select, const struct buf *json, const char *warning)
+{
+	const struct query_param param = {.value = {QUERY_TEXT, .data = {(const char *)json->data, json->len}}};
+	const struct query_request query = {.role = req->query->role,
+					    .statements = &(struct query_statement){select, strlen(select), &param, 1},
+					    .statement_count = 1,
+					    .from_statements = req->query->from_statements,
+					    .format = req->query->format,
+					    .integer_texts = req->query->integer_texts,
+					    .claim = &group_unchecked};
+	struct query_error error = {QUERY_INTERNAL, -1, .message = "the rows of SHOW cannot be formatted"};
+	struct buf out = {0};
+
+	if (json->failed || query_read(req->worker->conn, &query, &(struct query_read_limits){0}, NULL, req->started_us,
+				       &out, &error) != QUERY_ANSWERED) {
+		buf_fini(&out);
+		front_request_fail_with(req, &error);
 		return;
 	}
-	query->format = req->query->format;
-	query->integer_texts = req->query->integer_texts;
-	query->from_statements = req->query->from_statements;
-	query->role = req->query->role;
-	query->claim = &group_unchecked;
-	memcpy(query->trace_id, req->query->trace_id, sizeof(query->trace_id));
-	query_request_free(req->query);
-	req->query = query;
-	read_here(req);
+	if (warning[0] != '\0' && query.format != QUERY_NDJSON) {
+		out.len -= strlen("}\n");
+		buf_puts(&out, ",\"warning\":");
+		json_put_string(&out, warning, strlen(warning));
+		buf_puts(&out, "}\n");
+	}
+	http_reply(req->http, 200, front_content_type(&query), &out);
+	front_request_free(req);
+}
+
+void show_rows(struct front_request *req, const char *select, const struct buf *json)
+{
+	show_rows_with(req, select, json, "");
 }
 
 static void put_feed(struct buf *json, const struct feed_state *state)
@@ -104,6 +122,8 @@ void show_here(struct front_request *req)
 		show_feed(req);
 	else if (req->kind == REQUEST_SHOW_PARTITIONS)
 		show_partitions(req);
+	else if (req->kind == REQUEST_QUERIES)
+		queries_answer(req);
 	else if (req->kind == REQUEST_ABANDON)
 		abandon_partition(req);
 	else

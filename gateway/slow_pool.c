@@ -51,6 +51,8 @@ struct slow_thread {
 	struct thread thread;
 	struct query_conn *conn;
 	struct http_stream *lent; /* by the fill that runs; under the pool's mutex */
+	struct activity *filling; /* of run_fill(); likewise */
+	atomic_bool stops_fill;   /* that is cancelled, or the pool stops */
 	/* Of the job that it works at; the thread's own: */
 	struct slow_job *job;
 	uint64_t began_us, began_cpu_us;
@@ -71,10 +73,17 @@ struct slow_pool {
 	atomic_uint broken_off_now; /* in the second one */
 	atomic_uint long_running;   /* <= options.thread_count */
 	bool stopping;
-	unsigned fills; /* submitted, not done */
+	atomic_uint fills; /* submitted, not done */
 	pthread_cond_t no_fills;
 	atomic_bool fills_stopped; /* read without the mutex, too */
 };
+
+static struct activity *activity_of(const struct slow_job *job)
+{
+	const struct query_request *request = job->fill != NULL ? job->fill->request : job->request;
+
+	return request != NULL ? request->activity : NULL;
+}
 
 /* ---- short and long ones */
 
@@ -236,7 +245,8 @@ static bool run_read(struct slow_thread *t, struct slow_job *job)
 		end_stream(job, &out, false);
 		break;
 	case QUERY_ABANDONED:
-		http_stream_end(job->stream, false);
+		query_error_set(&error, QUERY_TIMEOUT, "the client has gone");
+		http_stream_error(job->stream, &error);
 		break;
 	case QUERY_OVER_BUDGET:
 		buf_fini(&out);
@@ -271,23 +281,34 @@ static void end_fill(struct slow_pool *p, struct slow_job *job)
 	pthread_mutex_unlock(&p->mutex);
 }
 
+static void watch_fill(struct slow_thread *t, struct activity *activity)
+{
+	pthread_mutex_lock(&t->pool->mutex);
+	t->filling = activity;
+	t->stops_fill = atomic_load(&t->pool->fills_stopped);
+	pthread_mutex_unlock(&t->pool->mutex);
+}
+
 static void run_fill(struct slow_thread *t, struct slow_job *job)
 {
 	struct slow_fill *f = job->fill;
-	const struct query_read_limits limits = {.deadline_ms = f->deadline_ms, .cancelled = &t->pool->fills_stopped};
+	const struct query_read_limits limits = {.deadline_ms = f->deadline_ms, .cancelled = &t->stops_fill};
 
+	watch_fill(t, activity_of(job));
 	f->error.statement = -1;
 	if (f->federated != NULL)
 		fill_here(t->pool->options.federation, t->conn, f->federated, &limits, &f->filled, &f->remote,
 			  &f->error);
 	else if (query_classify_within(t->conn, f->request, &limits, &f->kind, &f->error) == QUERY_OK)
 		request_plan_within(t->conn, f->request, &limits, &f->plan, &f->error);
+	watch_fill(t, NULL);
 	end_fill(t->pool, job);
 }
 
 static bool is_expired(const struct slow_job *job, uint64_t now_ms)
 {
-	return now_ms >= job->deadline_ms || (job->stream != NULL && atomic_load(http_stream_gone(job->stream)));
+	return now_ms >= job->deadline_ms || (job->stream != NULL && atomic_load(http_stream_gone(job->stream))) ||
+	       activity_is_cancelled(activity_of(job));
 }
 
 static void answer_expired(struct slow_pool *p, struct slow_job *job)
@@ -308,6 +329,7 @@ static void answer_expired(struct slow_pool *p, struct slow_job *job)
 static void wait_for_next_turn(struct slow_pool *p, struct slow_job *job)
 {
 	job->turns++;
+	activity_enter(activity_of(job), ACTIVITY_WAITING);
 	pthread_mutex_lock(&p->mutex);
 	STAILQ_INSERT_TAIL(&p->broken_off, job, queued);
 	p->queued++;
@@ -407,6 +429,7 @@ static void work(struct slow_thread *t, struct slow_job *job)
 	t->began_cpu_us = thread_cpu_us();
 	t->must_stay = job->federated != NULL || job->fill != NULL || (job->reader != NULL && job->reader->asks_others);
 	t->is_broken_off = false;
+	activity_enter(activity_of(job), ACTIVITY_RUNNING);
 	run_job(t, job);
 	log_set_request_id(NULL);
 	if (query_conn_is_spent(t->conn) && open_conn(t, &em) != DB_OK)
@@ -469,9 +492,12 @@ void slow_pool_expire(struct slow_pool *p)
 	uint64_t now_ms = clock_mono_ms();
 	unsigned broken_off;
 
-	if (atomic_load(&p->queued) == 0)
+	if (atomic_load(&p->queued) == 0 && atomic_load(&p->fills) == 0)
 		return;
 	pthread_mutex_lock(&p->mutex);
+	for (unsigned i = 0; i < p->thread_count; i++)
+		if (activity_is_cancelled(p->threads[i].filling))
+			p->threads[i].stops_fill = true;
 	broken_off = take_expired(&p->broken_off, now_ms, &expired);
 	p->broken_off_now -= broken_off;
 	p->queued -= broken_off + take_expired(&p->fresh, now_ms, &expired);
@@ -485,6 +511,7 @@ static enum db_err submit(struct slow_pool *p, struct slow_job *job)
 {
 	enum db_err err = DB_OK;
 
+	activity_enter(activity_of(job), ACTIVITY_WAITING);
 	pthread_mutex_lock(&p->mutex);
 	if (p->queued >= p->options.queue_max || p->stopping || (job->fill != NULL && atomic_load(&p->fills_stopped))) {
 		err = DB_BUSY;
@@ -542,9 +569,11 @@ void slow_pool_stop_fills(struct slow_pool *p)
 		return;
 	atomic_store(&p->fills_stopped, true);
 	pthread_mutex_lock(&p->mutex);
-	for (i = 0; i < p->thread_count; i++)
+	for (i = 0; i < p->thread_count; i++) {
+		p->threads[i].stops_fill = true;
 		if (p->threads[i].lent != NULL)
 			http_stream_give_up(p->threads[i].lent);
+	}
 	while (p->fills > 0)
 		pthread_cond_wait(&p->no_fills, &p->mutex);
 	pthread_mutex_unlock(&p->mutex);

@@ -13,7 +13,7 @@
 
 struct search {
 	uint64_t clock; /* later transactions do not count; 0: all do */
-	uint64_t newest;
+	uint64_t newest, holder;
 	unsigned decider;
 };
 
@@ -23,6 +23,7 @@ static bool note_holder(void *arg, const struct lock_holder *holder)
 
 	if (holder->prepared > s->newest && (s->clock == 0 || holder->prepared <= s->clock)) {
 		s->newest = holder->prepared;
+		s->holder = holder->id.random;
 		s->decider = holder->decider;
 	}
 	return true;
@@ -91,6 +92,9 @@ static bool keep_waiting(struct front_request *req)
 		   lock_wait_is_over(req->started_us / 1000, req->deadline_ms, now_ms)) {
 		lock_wait_refuse(&req->lock_wait, &error);
 	} else {
+		if (req->query->activity != NULL)
+			req->query->activity->awaited = s.holder;
+		activity_enter(req->query->activity, ACTIVITY_AWAITS_KEYS);
 		TAILQ_INSERT_TAIL(&w->locked, req, listed);
 		atomic_store(&w->waits_for_lsn, true); /* as in wait_for_lsn() */
 		if (visible_lsn(w) != lsn)

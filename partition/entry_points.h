@@ -21,6 +21,12 @@ struct stream_txn;
 /* describe.c: answer SHOW PARTITIONS, and the step `describe`. */
 void show_partitions(struct front_request *req);
 void describe_step(struct front_request *req);
+/* Answers a step with the error, or with the bytes. Takes req. */
+void describe_reply(struct front_request *req, const struct query_error *error, const struct buf *answer);
+/* Sends a statement to queries_answer() in another partition, with step_send(). False: it was not sent. */
+bool describe_ask_queries(struct front_worker *w, const struct catalog *catalog, unsigned partition,
+			  const struct query_statement *s, uint64_t deadline_ms,
+			  void (*done)(void *arg, unsigned partition, struct step_reply *reply), void *arg);
 /* explain.c: answers EXPLAIN PARTITIONS. */
 void explain_partitions(struct front_request *req);
 bool explain_partitions_is_asked(const struct query_request *request);

@@ -29,6 +29,9 @@ static const struct {
     [ADMIN_STOP_REBALANCE] = {"STOP REBALANCE", ""},
     [ADMIN_SHOW_PARTITIONS] = {"SHOW PARTITIONS", ""},
     [ADMIN_ABANDON_PARTITION] = {"ABANDON PARTITION", " number [CONFIRM]"},
+    [ADMIN_SHOW_QUERIES] = {"SHOW QUERIES", ""},
+    [ADMIN_SHOW_STATEMENTS] = {"SHOW STATEMENTS", ""},
+    [ADMIN_CANCEL_QUERY] = {"CANCEL QUERY", " 'id'"},
 };
 
 /* Sets *l after the first two words, if they are those of such a statement. */

@@ -5,6 +5,7 @@
  *   START FEED      STOP FEED      SHOW FEED      SHOW SINKS      REMOVE SINK name
  *   ADD PARTITION host:port[, host:port]...      ALTER PARTITION n ADDRESS host:port[, host:port]...
  *   REMOVE PARTITION n      REBALANCE PARTITIONS      STOP REBALANCE      SHOW PARTITIONS      ABANDON PARTITION n [CONFIRM]
+ *   SHOW QUERIES      SHOW STATEMENTS      CANCEL QUERY 'id'
  *
  * In any case, with comments and semicolons around, the address bare or in quotes. Each is a request of its own,
  * without parameters. Pure.
@@ -35,13 +36,16 @@ enum admin_kind {
 	ADMIN_STOP_REBALANCE,
 	ADMIN_SHOW_PARTITIONS,
 	ADMIN_ABANDON_PARTITION,
+	ADMIN_SHOW_QUERIES,
+	ADMIN_SHOW_STATEMENTS,
+	ADMIN_CANCEL_QUERY,
 	ADMIN_KIND_COUNT
 };
 
 struct admin_statement {
 	enum admin_kind kind;            /* ADMIN_NONE: the request is SQLite's */
 	bool readonly;                   /* of ADD */
-	char address[ADMIN_ADDRESS_MAX]; /* of ADD and REMOVE; or the sink's name */
+	char address[ADMIN_ADDRESS_MAX]; /* of ADD and REMOVE; or the sink's name, or the query's id */
 	unsigned partition;              /* of ALTER, REMOVE and ABANDON PARTITION */
 	bool is_confirmed;               /* of ABANDON PARTITION */
 	bool is_everywhere;              /* START FEED ON ALL PARTITIONS */

@@ -31,7 +31,8 @@
 	X(NO_MASTER, 503)                                                                                              \
 	X(NO_QUORUM, 503)                                                                                              \
 	X(TIMEOUT, 504)                                                                                                \
-	X(INTERNAL, 500)
+	X(INTERNAL, 500)                                                                                               \
+	X(CANCELLED, 499)
 
 enum query_code {
 	QUERY_OK = 0,

@@ -82,6 +82,7 @@ struct query_request {
 	const struct partition_claim *claim; /* what it was planned to touch in a group of partitions; NULL: no plan */
 	unsigned id_partition;             /* the partition that should generate its keys; 0: this one */
 	const atomic_bool *cancelled;      /* stops and undoes a write that is executing; NULL: nothing does */
+	struct activity *activity;         /* valid until the response; NULL: it is neither listed nor counted */
 	void *document;                    /* private: the memory that query_request_free() frees; NULL in a copy */
 };
 

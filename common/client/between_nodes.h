@@ -30,6 +30,9 @@
 /* Another partition has sent the request whole to this one. The value is the version of the sender's catalog. */
 #define PARTITION_HEADER "Grizzly-Partition"
 
+/* Names the client's request for SHOW QUERIES and CANCEL QUERY (common/api/activity.h). */
+#define ACTIVITY_HEADER "Grizzly-Query"
+
 /* The request's name in logs (common/http/trace.c), so that the other node uses it, too. */
 #define REQUEST_ID_HEADER "X-Request-Id"
 

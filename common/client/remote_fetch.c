@@ -172,6 +172,11 @@ static enum db_err end_or_wait(struct remote_fetch *f, struct errmsg *em)
 	return f->err == DB_OK ? DB_OK : errmsg_set(em, f->err, "%s", f->why.text);
 }
 
+bool remote_fetch_is_queued(const struct remote_fetch *f)
+{
+	return !f->has_begun;
+}
+
 bool remote_fetch_was_resent(const struct remote_fetch *f)
 {
 	return f->was_resent;

@@ -82,6 +82,7 @@ enum db_err remote_fetch_start(struct remote_fetch **out, struct remote_pool *p,
 enum db_err remote_fetch_try_head(struct remote_fetch *f, int *status, const char **content_type, struct errmsg *em);
 /* After the head: whether it answers a second copy of the request, because a kept connection broke. */
 bool remote_fetch_was_resent(const struct remote_fetch *f);
+bool remote_fetch_is_queued(const struct remote_fetch *f); /* it has not had a connection yet */
 /* Whether its buffer is full, so that the server must wait. */
 bool remote_fetch_is_paused(struct remote_fetch *f);
 /* *got is 0 when the response is complete. The errors are the same, and follow all the bytes that came before them. */

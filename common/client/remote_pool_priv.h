@@ -54,6 +54,7 @@ struct remote_fetch {
 	uint64_t patient_till_ms; /* an address that fails is waited for so long; 0: it has not waited yet */
 	bool is_probe;            /* it went to look whether its address still fails */
 	bool was_resent; /* set before head_known, after which the reader may read it */
+	atomic_bool has_begun; /* a call was started for it; any thread */
 	bool withdrawn_unsent;
 
 	/* Under mutex: from the pool's thread to the reader. */

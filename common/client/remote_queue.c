@@ -194,6 +194,7 @@ static void fetch_go(struct remote_fetch *f)
 	struct errmsg em = {0};
 	enum db_err err = http_call_start(&f->call, f->pool->client, &f->request, &handler, &em);
 
+	f->has_begun = true;
 	if (err != DB_OK) {
 		if (f->is_probe)
 			backoff_undecided(&f->at->backoff);

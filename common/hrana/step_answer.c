@@ -182,6 +182,7 @@ static void put_statistics(struct step_answer *a, int64_t changes)
 
 void step_answer_end_result(struct step_answer *a, size_t step, int64_t changes, const int64_t *last_rowid)
 {
+	a->last_rows = changes > 0 ? (uint64_t)changes : a->rows - a->rows_before;
 	buf_puts(&a->out, pipeline_is_cursor(a->pipeline) ? "{\"type\":\"step_end\"" : "]");
 	buf_puts(&a->out, ",\"affected_row_count\":");
 	json_put_int(&a->out, changes);

@@ -15,6 +15,7 @@ struct step_answer {
 	uint64_t sent_bytes;  /* before out */
 	uint64_t rows;        /* of all steps */
 	uint64_t rows_before; /* the open result */
+	uint64_t last_rows;   /* that the last result has changed, or else returned */
 	uint64_t started_us;  /* of the running statement; the run sets it for FORM_V3_PIPELINE */
 };
 

@@ -176,7 +176,7 @@ struct http_server {
 	char trace_prefix[40];
 	size_t trace_prefix_len;
 	pthread_mutex_t failures_lock;
-	struct http_failures failures[QUERY_INTERNAL + 1]; /* by code; under failures_lock */
+	struct http_failures failures[QUERY_CANCELLED + 1]; /* by code; under failures_lock */
 };
 
 struct http_request {
@@ -202,13 +202,15 @@ struct http_request {
 	uint64_t started_us;
 	struct http_stream *stream;
 	bool has_begun, is_chunked; /* the stream's head was sent; its end shows by a last chunk */
-	atomic_bool gone;
 	struct http_request *child; /* its subrequest; NULL: none */
 	/* Of a subrequest. */
 	struct http_request *parent; /* NULL: this is a client's own request */
 	const void *body;
 	size_t body_len;
 	struct http_subrequest_handler handler;
+	/* Other threads write these, so a subrequest does not copy them. */
+	atomic_bool gone;
+	struct activity activity;
 };
 
 /* Headers that are in every reply, put among evhttp's own for as long as it writes them: evhttp would copy each. */

@@ -139,6 +139,7 @@ void http_reply(struct http_request *req, int status, const char *content_type, 
 	bool has_body = req->method != HTTP_HEAD;
 	struct http_lent lent;
 
+	activity_end(&req->activity, NULL);
 	if (req->parent != NULL) {
 		http_subrequest_deliver(req, body->data, body->len);
 		http_subrequest_end(req, !body->failed);
@@ -183,6 +184,8 @@ void http_reply_error(struct http_request *req, const struct query_error *error)
 {
 	struct buf body = {0};
 
+	activity_end(&req->activity, activity_error(&req->activity, error));
+	error = activity_error(&req->activity, error); /* A cancel may have come just before the end. */
 	http_trace_failed(req, error);
 	answer_put_error(&body, error);
 	http_reply(req, query_code_http_status(error->code), json_type, &body);
@@ -260,6 +263,22 @@ const char *http_request_options(const struct http_request *req)
 uint64_t http_request_started_us(const struct http_request *req)
 {
 	return req->started_us;
+}
+
+struct activity *http_request_begin_activity(struct http_request *req, struct activity_shard *shard, const char *header)
+{
+	struct activity *a = &req->activity;
+	char inherited[ACTIVITY_HEADER_SIZE];
+
+	a->gone = &req->gone;
+	a->request_id = req->id;
+	a->started_us = req->parent != NULL ? clock_mono_us() : req->started_us;
+	if (req->conn != NULL)
+		memcpy(a->token, req->conn->memo.name, sizeof(a->token));
+	if (req->parent != NULL)
+		header = activity_put_header(&req->parent->activity, false, inherited);
+	activity_begin(a, shard, header, req->parent != NULL || req->role == AUTH_ADMIN);
+	return a;
 }
 
 const atomic_bool *http_request_gone(const struct http_request *req)

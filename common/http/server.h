@@ -21,6 +21,7 @@
 #include "common/base/buf.h"
 #include "common/base/err.h"
 #include "common/http/frame.h"
+#include "common/api/activity.h"
 #include "common/api/answer.h"
 
 struct http_server;
@@ -136,7 +137,9 @@ uint16_t http_request_local_port(const struct http_request *req); /* at which it
 void http_request_put_client(const struct http_request *req, char *out, size_t size);
 /* False: it comes from a web page whose origin is not in http_options.cors. */
 bool http_request_origin_allowed(const struct http_request *req);
-/* Becomes true when the client has gone; may be read by any thread while the request lives. */
+/* Begins the request's activity, which its response ends. A subrequest continues that of its parent. */
+struct activity *http_request_begin_activity(struct http_request *req, struct activity_shard *shard, const char *header);
+/* Becomes true when the client has gone, or the request is cancelled; may be read by any thread while the request lives. */
 const atomic_bool *http_request_gone(const struct http_request *req);
 /* Counts the request with so many bytes until it ends, instead of its body. False: together with others, it would take
  * more than `percent` of requests_bytes_max. */

@@ -24,6 +24,8 @@
 #include "common/base/container.h"
 #include "common/base/memory.h"
 
+#define CANCEL_CHECK_US 25000 /* a cancel does not wake a producer that waits for its client */
+
 struct piece {
 	STAILQ_ENTRY(piece) entry;
 	uint8_t *bytes;
@@ -411,13 +413,13 @@ enum db_err http_stream_write(struct http_stream *st, struct buf *b, uint64_t st
 	if (err != DB_OK || is_empty)
 		return err;
 	pthread_mutex_lock(&st->lock);
-	while ((err = refusal(st)) == DB_OK && st->queued + st->in_output > HTTP_STREAM_PENDING_MAX) {
+	while ((err = refusal(st)) == DB_OK && st->queued + st->in_output > HTTP_STREAM_PENDING_MAX && !st->req->gone) {
 		if (clock_mono_ms() >= st->progress_ms + stall_ms) {
 			st->stalled = true;
 			post_and_unlock(st);
 			return DB_TIMEOUT;
 		}
-		clock_wait(&st->room, &st->lock, (st->progress_ms + stall_ms) * 1000);
+		clock_wait(&st->room, &st->lock, clock_mono_us() + CANCEL_CHECK_US);
 	}
 	pthread_mutex_unlock(&st->lock);
 	return err;
@@ -514,6 +516,10 @@ static void end_with(struct http_stream *st, enum stream_end end)
 
 void http_stream_end(struct http_stream *st, bool whole)
 {
+	static const struct query_error broken = {QUERY_INTERNAL, .statement = -1};
+	struct activity *a = &st->req->activity;
+
+	activity_end(a, whole || a->state == ACTIVITY_FORWARDED ? NULL : &broken);
 	end_with(st, whole ? STREAM_WHOLE : STREAM_BROKEN);
 }
 
@@ -530,7 +536,8 @@ void http_stream_set_retry(struct http_stream *st,
 
 void http_stream_error(struct http_stream *st, const struct query_error *error)
 {
-	st->error = *error;
+	st->error = *activity_error(&st->req->activity, error);
+	activity_end(&st->req->activity, &st->error);
 	end_with(st, STREAM_ERROR);
 }
 

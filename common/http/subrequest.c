@@ -17,7 +17,8 @@ struct http_request *http_subrequest_create(struct http_request *parent, const v
 	assert(parent->child == NULL);
 	if (sub == NULL)
 		return NULL;
-	*sub = *parent;
+	*sub = (struct http_request){.gone = atomic_load(&parent->gone)};
+	memcpy(sub, parent, offsetof(struct http_request, gone));
 	sub->parent = parent;
 	sub->body = body;
 	sub->body_len = len;

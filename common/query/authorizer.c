@@ -279,6 +279,7 @@ void authorizer_enter(struct authorizer *a, enum authorizer_phase phase)
 	a->lists = 0;
 	a->nested_role = AUTH_NONE;
 	a->needed_version = 0;
+	a->advice = NULL;
 	a->pragma_writes_allowed = false;
 	a->inserts_into[0] = '\0';
 	a->needs_sqlite_rowids = false;

@@ -52,6 +52,7 @@ struct authorizer {
 	const struct extensions *extensions; /* whose functions and modules are allowed */
 	enum auth_role nested_role;          /* what the SQL needs that ran while the statement did: step.h */
 	int needed_version;                  /* after preparing has failed: newer_sql_needed() */
+	const char *advice;                  /* likewise: sql_advice() */
 	enum authorizer_phase phase;
 	enum script_control control; /* seen while preparing, with its argument; "": none */
 	const struct pragma *pragma; /* of CONTROL_PRAGMA */

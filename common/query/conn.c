@@ -357,6 +357,8 @@ enum query_code conn_error(struct query_conn *c, int rc, struct query_error *err
 		return query_error_set(error, QUERY_FORBIDDEN, "%s", c->authorizer.reason);
 	switch (rc & 0xFF) {
 	case SQLITE_ERROR:
+		if (c->authorizer.advice != NULL)
+			return query_error_set(error, QUERY_SQL_ERROR, "%s; %s", text, c->authorizer.advice);
 		return newer_sql_explain(error, text,
 					 c->authorizer.needed_version != 0 ? c->authorizer.needed_version
 									   : newer_sql_needed(text, NULL, NULL));

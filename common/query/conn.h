@@ -66,6 +66,7 @@ struct query_conn {
 	struct stale_indexes indexes;
 	struct index_libraries libraries;
 	struct query_error refusal;      /* of STEP_REFUSED: step.h */
+	uint64_t scanned;                /* rows that the full scans of all statements have visited */
 	uint64_t repeated_lsn;           /* see query_repeated_lsn() */
 	const struct built_index *built; /* see query_use_built_index() */
 	struct capture *capture;         /* NULL: the change feed is off (capture.h) */

@@ -122,7 +122,7 @@ static enum query_code begin_request(struct run *r, uint64_t deadline_ms)
 	enum query_code code;
 	int rc;
 
-	guard_arm(&r->c->guard, 0, deadline_ms, NULL); /* there may be many rows to copy */
+	guard_arm(&r->c->guard, 0, deadline_ms, r->request->cancelled); /* there may be many rows to copy */
 	code = copies_make(r->c, r->request, r->error);
 	guard_disarm(&r->c->guard);
 	if (code != QUERY_OK)

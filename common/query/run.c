@@ -9,12 +9,13 @@
 #include <assert.h>
 #include <inttypes.h>
 
+#include "common/api/activity.h"
 #include "common/base/memory.h"
 #include "common/query/bind.h"
 #include "common/query/crash_list.h"
-#include "common/sql/splitter.h"
 #include "common/query/step.h"
 #include "common/query/typed_rows.h"
+#include "common/sql/splitter.h"
 
 enum query_code run_check_format(const struct query_request *request, const struct statement *first,
 				 struct query_error *error)
@@ -302,7 +303,7 @@ static enum query_outcome run_statement(struct run *r, struct statement *s)
 		r->made_tables = r->made_tables || (c->scope.depth > 0 && makes_table(s));
 	}
 	r->wrote = r->wrote || c->authorizer.nested_role > AUTH_READ;
-	sqlite3_reset(s->stmt); /* returns the step's error again */
+	step_reset(c, s);
 	c->authorizer.phase = AUTHORIZER_STEP;
 	if (outcome != QUERY_ANSWERED)
 		return outcome;
@@ -320,6 +321,8 @@ static enum query_outcome begin_answer(struct run *r, const struct statement *fi
 
 	r->results = r->request->from_statements || !first->last;
 	r->several = run_holds_several(r->request, first);
+	if (r->several)
+		activity_start_timer(r->request->activity);
 	code = run_check_format(r->request, first, r->error);
 	if (code != QUERY_OK)
 		return fail(r, code);
@@ -369,6 +372,7 @@ static enum query_outcome run_next(struct run *r, const struct query_statement *
 				   struct statement *s)
 {
 	enum query_outcome outcome = r->index == 0 ? begin_answer(r, s) : QUERY_ANSWERED;
+	uint64_t rows = r->rows, scanned = r->c->scanned;
 	struct crash_mark mark;
 	enum query_code code;
 	int rc;
@@ -386,6 +390,9 @@ static enum query_outcome run_next(struct run *r, const struct query_statement *
 		outcome = fail(r, code);
 	else
 		outcome = s->control == CONTROL_NONE ? run_statement(r, s) : run_control(r, s);
+	rows = s->dml && outcome == QUERY_ANSWERED ? (uint64_t)sqlite3_changes64(r->c->db) : r->rows - rows;
+	activity_note(r->request->activity,
+		      (struct statement_cost){r->index, .rows = rows, .scanned = r->c->scanned - scanned});
 	reserved_rowids_end(r->c);
 	crash_list_leave(&mark);
 	sqlite3_clear_bindings(s->stmt); /* always SQLITE_OK */
@@ -458,6 +465,11 @@ enum query_outcome run_break_off(struct run *r, enum query_outcome outcome)
 	struct buf *out = r->out;
 
 	out->failed = false;
+	/* A failed flush has taken the bytes, and nobody reads the error then. */
+	if (r->flushed && r->whole <= out->len && activity_is_cancelled(r->request->activity)) {
+		query_error_set(r->error, QUERY_CANCELLED, ACTIVITY_CANCELLED);
+		outcome = QUERY_FAILED;
+	}
 	if (!r->flushed || outcome == QUERY_ABANDONED) {
 		out->len = r->start;
 		if (out->len == 0 && out->cap > MEMORY_SMALL_BYTES)

@@ -25,6 +25,7 @@
 #include "common/query/functions/guard.h"
 #include "common/query/idempotency/receipts.h"
 #include "common/query/newer_sql.h"
+#include "common/sql/advice.h"
 #include "common/sql/cursor.h"
 #include "common/sql/outline.h"
 #include "common/sql/partition_alter.h"
@@ -512,6 +513,7 @@ static int compile(struct script_walk *w, struct statement *s, const char **next
 	c->authorizer->phase = AUTHORIZER_STEP;
 	if (rc != SQLITE_OK) {
 		w->error_position = rc == SQLITE_ERROR ? locate_error(w, *next, end) : 0;
+		c->authorizer->advice = sql_advice(sqlite3_errmsg(c->db), *next);
 		if (w->error_position != 0)
 			c->authorizer->needed_version =
 			    newer_sql_needed(sqlite3_errmsg(c->db), *next, w->script->sql + w->error_position - 1);

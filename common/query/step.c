@@ -164,3 +164,13 @@ int step_statement(struct query_conn *c, const struct statement *s, enum auth_ro
 		return rebuild_step(c, s, step_checked);
 	return step_checked(c, s, role, may_write);
 }
+
+/* SQLite counts the steps from one row to the next. It builds an automatic index by a full scan too. */
+void step_reset(struct query_conn *c, const struct statement *s)
+{
+	uint64_t steps = (uint32_t)sqlite3_stmt_status(s->stmt, SQLITE_STMTSTATUS_FULLSCAN_STEP, true);
+
+	steps += (uint32_t)sqlite3_stmt_status(s->stmt, SQLITE_STMTSTATUS_AUTOINDEX, true);
+	c->scanned += steps + (steps > 0);
+	sqlite3_reset(s->stmt); /* returns the step's error again */
+}

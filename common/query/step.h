@@ -32,4 +32,7 @@ void step_watch_extensions(struct query_conn *c);
  * c->authorizer.nested_role tells afterwards whether an extension has written. */
 int step_statement(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write);
 
+/* Resets the statement, and adds its full scans to c->scanned. */
+void step_reset(struct query_conn *c, const struct statement *s);
+
 #endif

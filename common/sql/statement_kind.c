@@ -16,7 +16,7 @@ static const struct {
     {"CREATE", SQL_DDL},           {"DROP", SQL_DDL},           {"ALTER", SQL_ALTER},
     {"VACUUM", SQL_VACUUM},        {"SHOW", SQL_SHOW},          {"ADD", SQL_MEMBERSHIP},
     {"REMOVE", SQL_MEMBERSHIP},    {"START", SQL_FEED},         {"STOP", SQL_FEED},
-    {"REBALANCE", SQL_MEMBERSHIP}, {"ABANDON", SQL_MEMBERSHIP},
+    {"REBALANCE", SQL_MEMBERSHIP}, {"ABANDON", SQL_MEMBERSHIP}, {"CANCEL", SQL_MEMBERSHIP},
 };
 
 static enum sql_kind take_verb(struct sql_lexer *l)

@@ -228,7 +228,7 @@ static enum execution_end run_plain(const struct executor *on, struct execution 
 	if (!pace_enter(&c->pace, s))
 		return refuse(x, "SQLITE_ERROR", CONN_NOT_HERE);
 	end = step_through(on, x, s);
-	sqlite3_reset(s->stmt); /* returns the step's error again */
+	step_reset(c, s);
 	if (s->dml)
 		counters_end_statement(&c->counters);
 	if (end == EXECUTION_DONE)

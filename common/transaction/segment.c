@@ -54,6 +54,7 @@ static void fail_step_with(struct stream_run *run, const char *code, const struc
 	step->error_position = error->position > 0 ? error->position + (unsigned)run->at.offset : 0;
 	step->outcome_unknown = error->outcome_unknown;
 	step->constraint = error->constraint;
+	stream_run_note(run, strcmp(code, "SQLITE_BUSY") == 0 ? QUERY_CONFLICT : QUERY_SQL_ERROR);
 	pass_step(run, STEP_FAILED);
 }
 
@@ -82,6 +83,7 @@ struct query_statement run_statement(struct stream_run *run)
 
 void run_pass_statement(struct stream_run *run)
 {
+	stream_run_note(run, QUERY_OK);
 	if (run_current(run)->kind == STEP_SEQUENCE) {
 		run->at.offset += run->sql.len - 1;
 		return;
@@ -356,13 +358,16 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 			      .random = is_logged(g, text) ? &random : NULL,
 			      .error = &run->error};
 	struct executor on = g->on;
-	uint64_t ops_before = c->guard.ops;
+	uint64_t ops_before = c->guard.ops, scanned_before = c->scanned;
 	enum execution_end end;
 
 	x.time_us = x.random != NULL ? clock_wall_us() : 0;
 	x.hides_rowids = x.random != NULL && run->at.state.begin == BEGIN_CONCURRENT;
 	on.may_write = on.may_write && !is_readonly(&run->at.state);
 	end = execution_run(&on, &x);
+	run->scanned = c->scanned - scanned_before;
+	if (!has_result && x.is_dml && end == EXECUTION_DONE)
+		run->answer.last_rows = (uint64_t)counters_get(&c->counters).changes;
 	if (c->capture != NULL && c->scope.depth == 0 && (end == EXECUTION_DONE || end == EXECUTION_FAILED) &&
 	    capture_end_transaction(on.conn, NULL, &run->error) != QUERY_OK)
 		end = EXECUTION_FATAL;

@@ -5,6 +5,7 @@
 
 #include "common/base/memory.h"
 #include "common/query/ddl/dumped_tables.h"
+#include "common/sql/splitter.h"
 #include "common/transaction/segment.h"
 #include "common/transaction/temporaries.h"
 
@@ -83,6 +84,24 @@ void stream_run_go_on(struct stream_run *run)
 	run->start = run->at;
 }
 
+void stream_run_note(struct stream_run *run, enum query_code code)
+{
+	const struct pipeline_step *step = run->at.step < run->pipeline->step_count ? run_current(run) : NULL;
+	struct statement_cost cost = {(uint64_t)run->at.step << 32 | run->at.offset, .rows = run->answer.last_rows,
+				      .scanned = run->scanned, .code = code};
+
+	run->answer.last_rows = run->scanned = 0;
+	if (step == NULL || step->statement.sql == NULL || !step_executes(step))
+		return;
+	if (!run->is_in_subrequest || sql_is_control(step->text.kind)) {
+		const char *end = step->statement.sql + step->statement.sql_len;
+
+		cost.sql = step->statement.sql + run->at.offset;
+		cost.sql_len = (size_t)((step->kind == STEP_SEQUENCE ? sql_statement_end(cost.sql, end) : end) - cost.sql);
+	}
+	activity_note(run->options.activity, cost);
+}
+
 bool stream_run_needs_stream(const struct stream_run *run)
 {
 	size_t i;
@@ -100,7 +119,8 @@ bool stream_run_needs_stream(const struct stream_run *run)
 
 void stream_run_cut_short(struct stream_run *run)
 {
-	if (run->next != PLACE_FAILED || run->at.step + 2 != run->pipeline->step_count)
+	if (run->next != PLACE_FAILED || run->at.step + 2 != run->pipeline->step_count ||
+	    activity_is_cancelled(run->options.activity))
 		return;
 	run->stream->log.end.has_gap = true;
 	run->next = PLACE_DONE;
@@ -114,6 +134,7 @@ static void run_guarded(struct segment *g, const struct query_read_limits *limit
 	g->on.limits = limits;
 	guard_arm(guard, limits->ops_max, limits->deadline_ms, limits->cancelled);
 	guard->allocations_max = limits->ops_max != 0 ? GUARD_BRIEF_ALLOCATIONS : GUARD_MOST_ALLOCATIONS;
+	activity_start_timer(g->run->options.activity);
 	segment_run(g);
 	guard_disarm(guard);
 }

@@ -16,6 +16,7 @@
 #ifndef GRIZZLY_COMMON_TRANSACTION_STREAM_H
 #define GRIZZLY_COMMON_TRANSACTION_STREAM_H
 
+#include "common/api/activity.h"
 #include "common/hrana/stored_sql.h"
 #include "common/transaction/conn_pool.h"
 #include "common/transaction/place.h"
@@ -70,6 +71,7 @@ struct run_point {
 };
 
 struct run_options {
+	struct activity *activity; /* may be NULL */
 	enum auth_role role;
 	bool all_concurrent;             /* every BEGIN that may write is BEGIN CONCURRENT */
 	struct query_read_limits limits; /* ops_max: of an HTTP worker; bytes_max is not used */
@@ -85,9 +87,11 @@ struct stream_run {
 	enum place next;
 	struct query_error error; /* of PLACE_FAILED */
 	bool met_conflict;        /* in the last segment */
+	bool is_in_subrequest;    /* which counts the current statement itself */
 
 	/* Private. */
 	struct run_point at;
+	uint64_t scanned; /* by the current statement */
 	struct run_point start; /* of the segment */
 	struct run_point begun; /* before the open transaction or the running statement, if has_begun */
 	bool has_begun;         /* the open transaction, if there is one, began in this request */
@@ -107,6 +111,9 @@ void stream_run_fini(struct stream_run *run);
 
 /* The last segment stands: the stream takes over what it has done, and the next one begins behind it. */
 void stream_run_go_on(struct stream_run *run);
+
+/* Notes the cost of the current statement, which has ended with this code. */
+void stream_run_note(struct stream_run *run, enum query_code code);
 
 /* Whether the stream will, or before the run's end may, hold something that a baton cannot. */
 bool stream_run_needs_stream(const struct stream_run *run);

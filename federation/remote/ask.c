@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/api/activity.h"
 #include "common/base/clock.h"
 #include "common/client/retry.h"
 #include "federation/plan/ship_request.h"
@@ -268,9 +269,12 @@ static enum db_err start_fetch(struct source *s, const char *token, struct errms
 					 .level = a->hops,
 					 .notify = on_change,
 					 .notify_arg = a};
+	char activity[ACTIVITY_HEADER_SIZE];
 	struct buf body = {0};
 	enum db_err err;
 
+	if (s->at.partition != 0 && a->request != NULL)
+		request.activity = activity_put_header(a->request->activity, true, activity);
 	put_body(&body, s, remote_request_timeout_ms(a->deadline_ms, clock_mono_ms()));
 	request.body = body.data;
 	request.body_len = body.len;

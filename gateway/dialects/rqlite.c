@@ -145,7 +145,8 @@ static bool is_turned_away(const struct query_error *error)
 /* The statements are at fault, and have changed nothing. */
 static bool is_rejected(const struct query_error *error)
 {
-	return query_code_http_status(error->code) < 500 && !is_turned_away(error) && !error->outcome_unknown;
+	return query_code_http_status(error->code) < 500 && error->code != QUERY_CANCELLED && !is_turned_away(error) &&
+	       !error->outcome_unknown;
 }
 
 /* The entry with the statement that the error names; `otherwise` if it names none. */

@@ -81,6 +81,8 @@ void federate_start(struct front_request *req)
 	}
 	s->req = req;
 	s->writes = req->kind == REQUEST_SHIP_WRITE;
+	if (s->writes)
+		activity_enter(req->query->activity, ACTIVITY_OTHER_CLUSTER);
 	s->statements = count_statements(req->federated);
 	s->ref = federated_request_first_ref(req->federated);
 	LIST_INSERT_HEAD(&w->ships, s, listed);
@@ -273,6 +275,7 @@ static void succeed(struct ship *s)
 {
 	struct buf *out = &s->answer.out;
 
+	activity_note(s->req->query->activity, (struct statement_cost){.rows = rows_reader_rows(s->answer.reader)});
 	if (s->req->query->format != QUERY_NDJSON) {
 		answer_put_trailer_fields(out, rows_reader_lsn(s->answer.reader),
 					  frontend_get_options(s->req->worker->frontend)->node_id,
@@ -296,7 +299,7 @@ static void succeed(struct ship *s)
 static void fail_with(struct ship *s, const struct query_error *error)
 {
 	if (s->stream != NULL) {
-		shipped_answer_break_off(&s->answer, error);
+		shipped_answer_break_off(&s->answer, activity_error(s->req->query->activity, error));
 		close_stream(s);
 	} else {
 		http_reply_error(s->req->http, error);
@@ -461,7 +464,7 @@ void federate_look_after(struct front_worker *w)
 	for (s = LIST_FIRST(&w->ships); s != NULL; s = next) {
 		next = LIST_NEXT(s, listed);
 		if (s->stream != NULL)
-			useless = http_stream_stalled_ms(s->stream) >= STALL_MS;
+			useless = http_stream_stalled_ms(s->stream) >= STALL_MS || s->req->query->activity->cancelled;
 		else
 			useless = atomic_load(http_request_gone(s->req->http));
 		if (!useless)

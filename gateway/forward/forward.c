@@ -130,7 +130,8 @@ bool forward_is_read(struct front_request *req)
 		return query_classify_briefly(req->worker->conn, req->query, &kind, &error) == QUERY_ANSWERED &&
 		       kind == QUERY_KIND_READ;
 	return req->kind == REQUEST_LONG_READ || req->kind == REQUEST_JOIN || req->kind == REQUEST_SHOW_REPLICAS ||
-	       req->kind == REQUEST_SHOW_FEED || req->kind == REQUEST_SHOW_SINKS || req->kind == REQUEST_WRITE_STATE;
+	       req->kind == REQUEST_SHOW_FEED || req->kind == REQUEST_SHOW_SINKS || req->kind == REQUEST_WRITE_STATE ||
+	       req->kind == REQUEST_QUERIES;
 }
 
 /* Whether it may be sent anywhere again though it may have been executed. */
@@ -246,13 +247,20 @@ static void end_unanswered(struct forward *f, enum db_err err, const struct errm
 				   "the connection to the master broke again and again before it answered the read");
 }
 
+static bool is_cancelled(const struct forward *f)
+{
+	return f->stream == NULL && activity_is_cancelled(front_request_activity(f->req));
+}
+
 static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 {
 	struct forward *f = arg;
 
 	front_request_speaks(f->req);
 	LIST_REMOVE(f, listed);
-	if (f->on_end != NULL)
+	if (err != DB_OK && is_cancelled(f) && (!retry_may_have_run(err) || forward_is_read(f->req)))
+		front_request_fail(f->req, QUERY_TIMEOUT, ACTIVITY_CANCELLED);
+	else if (f->on_end != NULL)
 		f->on_end(f, err, em);
 	else if (f->stream != NULL)
 		forward_relay(f, err, em);
@@ -276,7 +284,8 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	const bool to_master = f->on_end == NULL;
 	struct front_request *req = f->req;
 	uint64_t now_ms = clock_mono_ms(), left_ms = req->deadline_ms > now_ms ? req->deadline_ms - now_ms : 0;
-	char wait[LOCK_WAIT_HEADER_SIZE], path[SCRIPT_PATH_SIZE];
+	char wait[LOCK_WAIT_HEADER_SIZE], path[SCRIPT_PATH_SIZE], activity_header[ACTIVITY_HEADER_SIZE];
+	struct activity *activity = front_request_activity(req);
 	const char *const headers[] = {wait, NULL};
 	struct remote_request request = {
 	    .address = f->to.address,
@@ -303,6 +312,12 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = f};
 	enum db_err err;
 
+	if (req->kind == REQUEST_QUERIES) /* It must not queue behind the requests that it is about. */
+		request.level = REMOTE_LEVEL_MAX;
+	if (activity != NULL)
+		activity->may_have_committed |= req->in_doubt;
+	request.activity = activity_put_header(activity, req->step != NULL, activity_header);
+	activity_enter(activity, ACTIVITY_FORWARDED);
 	front_request_is_passed_on(req);
 	lock_wait_put_header(&req->lock_wait, now_ms + 1, wait);
 	query_body_path(req->http, path);
@@ -371,8 +386,10 @@ void forward_look_after(struct front_worker *w)
 	role->get_view(role->roles, &view);
 	for (f = LIST_FIRST(&w->forwards); f != NULL; f = next) {
 		next = LIST_NEXT(f, listed);
-		if (client_has_gone(f))
+		if (client_has_gone(f) || (is_cancelled(f) && f->req->hrana == NULL && forward_is_read(f->req)))
 			front_fetch_cancel(f->fetch);
+		else if (is_cancelled(f) && front_fetch_is_queued(f->fetch))
+			front_fetch_withdraw(f->fetch);
 		else if (f->on_end != NULL)
 			front_fetch_check_alive(f->fetch, &f->to);
 		else if (strcmp(f->to.address, view.master_http) != 0)

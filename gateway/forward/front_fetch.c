@@ -205,6 +205,11 @@ bool front_fetch_was_resent(const struct front_fetch *f)
 	return f->fetch != NULL && remote_fetch_was_resent(f->fetch);
 }
 
+bool front_fetch_is_queued(const struct front_fetch *f)
+{
+	return f->fetch != NULL && remote_fetch_is_queued(f->fetch);
+}
+
 void front_fetch_resume(struct front_fetch *f)
 {
 	f->paused = false;

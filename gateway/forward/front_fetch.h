@@ -20,6 +20,7 @@ struct front_fetch;
 enum db_err front_fetch_start(struct front_fetch **out, struct front_worker *w, const struct remote_request *request,
 			      const struct http_call_handler *handler, struct errmsg *em);
 bool front_fetch_was_resent(const struct front_fetch *f); /* as remote_fetch_was_resent() */
+bool front_fetch_is_queued(const struct front_fetch *f);  /* it waits for a connection of the pool */
 /* After on_body has returned false: it is called with the same piece, soon. */
 void front_fetch_resume(struct front_fetch *f);
 /* on_end is called with DB_CLOSED before this returns; also from on_head and on_body. */

@@ -45,7 +45,7 @@ static struct hrana *hrana_create(struct http_request *http)
 	req->query = query;
 	req->hrana = h;
 	query->role = front_role_of(http);
-	query->cancelled = http_request_header(http, CANCEL_HEADER) != NULL ? http_request_gone(http) : NULL;
+	front_request_begin_activity(req);
 	query->statements = h->samples;
 	snprintf(query->trace_id, sizeof(query->trace_id), "%s", http_request_id(http));
 	h->req = req;
@@ -138,6 +138,7 @@ static void begin_run(struct hrana *h, bool refuses_all)
 	const struct cluster_config *config = frontend_get_options(h->req->worker->frontend)->config;
 	struct query_request *query = h->req->query;
 	const struct run_options options = {.role = query->role,
+					    .activity = query->activity,
 					    .all_concurrent = h->all_concurrent,
 					    .loss = &h->loss,
 					    .refuses_all = refuses_all,
@@ -157,6 +158,7 @@ static void begin_run(struct hrana *h, bool refuses_all)
 	for (i = 0; i < h->pipeline.step_count && query->statement_count < HRANA_SAMPLES_MAX; i++)
 		if (step_executes(&h->pipeline.steps[i]))
 			h->samples[query->statement_count++] = h->pipeline.steps[i].statement;
+	activity_set_sql(query->activity, h->samples, query->statement_count);
 	h->timing = TIMING_READ_WHOLE;
 	hrana_go_on(h);
 }
@@ -176,6 +178,7 @@ static bool enter_gate(struct hrana *h)
 
 static void park(struct hrana *h)
 {
+	activity_set_sql(h->req->query->activity, NULL, 0);
 	end_run(h);
 	park_request(h->req);
 }
@@ -193,7 +196,13 @@ void hrana_start(struct front_request *req, uint64_t term)
 	h->has_started = true;
 	if (h->baton.id != NULL)
 		err = streams_take(streams_of(h), h->baton.id, token, term, &h->stream);
-	if (err == DB_NOTFOUND) {
+	if (err == DB_OK && h->stream->stream.state.txn != TXN_NONE)
+		req->query->activity->transaction = h->stream->listing.id;
+	if (err == DB_OK)
+		req->query->activity->attempt = h->stream->listing.attempt;
+	if (err == DB_CLOSED)
+		query_error_set(&h->loss, QUERY_CANCELLED, ACTIVITY_CANCELLED "; send ROLLBACK to go on");
+	if (err == DB_NOTFOUND || err == DB_CLOSED) {
 		h->baton.id = NULL;
 		h->stream = streams_open(streams_of(h), token, term, &h->baton.state);
 	}
@@ -256,8 +265,12 @@ void hrana_finish(struct hrana *h)
 	else
 		front_count(h->timing == TIMING_SLOW_WHOLE ? &counts->reads_slow : &counts->reads_here);
 	front_request_note(req, h->timing);
+	if (h->stream->stream.state.txn != TXN_NONE)
+		streams_describe(h->stream, req->query->activity, h->run.has_begun);
+	activity_end(req->query->activity, NULL);
 	/* A client that has left without its baton cannot come back for its transaction. */
-	if (h->stream->id[0] != '\0' && (h->reply != NULL || !atomic_load(http_request_gone(req->http)))) {
+	if (h->stream->id[0] != '\0' &&
+	    (h->reply != NULL || !atomic_load(http_request_gone(req->http)) || req->query->activity->cancelled)) {
 		streams_keep(streams_of(h), h->stream);
 		h->stream = NULL;
 	}
@@ -294,7 +307,7 @@ static bool is_master(const struct hrana *h)
 /* After NO_MASTER a forwarding node tries again. A request without a baton has no connection to lose. */
 static bool is_loss(const struct hrana *h, enum query_code code)
 {
-	if (code == QUERY_STREAM_EXPIRED)
+	if (code == QUERY_STREAM_EXPIRED || code == QUERY_CANCELLED)
 		return !pipeline_is_v1(&h->pipeline);
 	return h->pipeline.baton != NULL && (code == QUERY_REMOTE_ERROR || (code == QUERY_NO_QUORUM && !is_master(h)) ||
 					     (code == QUERY_NO_MASTER && !h->req->is_forwarded));
@@ -305,7 +318,8 @@ bool hrana_report_loss(struct hrana *h, const struct query_error *error)
 	if (h == NULL || h->has_sent || !is_loss(h, error->code))
 		return false;
 	h->loss = *error;
-	if (!error->outcome_unknown && (h->baton.state.lost & LOST_TRANSACTION))
+	activity_end(h->req->query->activity, error);
+	if (!error->outcome_unknown && error->code != QUERY_CANCELLED && (h->baton.state.lost & LOST_TRANSACTION))
 		h->loss.code = QUERY_STREAM_EXPIRED;
 	end_run(h);
 	h->has_written = error->outcome_unknown; /* in case this run fails too */
@@ -321,8 +335,9 @@ static bool runs_again(const struct hrana *h)
 	       (h->baton.id != NULL || !is_master(h) || h->req->worker->frontend->options.gate->is_closed);
 }
 
-void hrana_fail_with(struct hrana *h, const struct query_error *cause)
+void hrana_fail_with(struct hrana *h, const struct query_error *failure)
 {
+	const struct query_error *cause = activity_error(h->req->query->activity, failure);
 	enum query_code code = cause->code;
 	struct query_error error;
 
@@ -344,6 +359,9 @@ void hrana_fail_with(struct hrana *h, const struct query_error *cause)
 			h->has_written ? "; earlier statements of this request may have been committed" : "");
 	error.outcome_unknown = cause->outcome_unknown || h->has_written;
 	error.reason = cause->reason;
+	if (h->stream != NULL)
+		stream_run_note(&h->run, code);
+	activity_end(h->req->query->activity, &error);
 	if (hrana_report_loss(h, &error))
 		return;
 	end_run(h);

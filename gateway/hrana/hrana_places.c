@@ -169,7 +169,10 @@ void hrana_go_on(struct hrana *h)
 		else if (!hrana_run_in_group(h))
 			return;
 	}
-	if (run->next == PLACE_DONE)
+	if (activity_is_cancelled(run->options.activity) && run->next != PLACE_FAILED &&
+	    (run->next != PLACE_DONE || run->at.state.txn != TXN_NONE))
+		hrana_fail(h, QUERY_CANCELLED, ACTIVITY_CANCELLED);
+	else if (run->next == PLACE_DONE)
 		hrana_finish(h);
 	else if (run->next == PLACE_FAILED)
 		hrana_fail_with(h, &run->error);

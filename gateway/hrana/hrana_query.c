@@ -63,6 +63,7 @@ static void on_end(void *arg, bool whole)
 
 	h->subrequest = NULL;
 	as_query_end(&q->steps, whole);
+	h->run.is_in_subrequest = h->run.next == PLACE_FAILED;
 	h->has_written = h->has_written || (q->steps.may_write && h->run.next != PLACE_FAILED);
 	if (h->run.next == PLACE_FAILED)
 		on_task(&q->task); /* perhaps because the worker stops */
@@ -82,6 +83,8 @@ void hrana_ask_query(struct hrana *h)
 	}
 	q->hrana = h;
 	q->task.run = on_task;
+	h->run.is_in_subrequest = true;
+	req->query->activity->may_have_committed = h->has_written;
 	as_query_begin(&q->steps, &h->run, req->worker->conn, req->deadline_ms - req->started_us / 1000);
 	if (!q->steps.body.failed)
 		h->subrequest =

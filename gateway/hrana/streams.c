@@ -16,6 +16,9 @@
 #define BUCKETS    4096
 #define TRIM_AFTER 256 /* streams swept */
 
+#define CANCELLED_KEPT 64  /* the client of an earlier one is told that its stream has expired */
+#define LISTED_SQL_MAX 256
+
 LIST_HEAD(stream_chain, client_stream);
 TAILQ_HEAD(stream_list, client_stream);
 
@@ -32,6 +35,8 @@ struct streams {
 	size_t count, idle_bytes;
 	unsigned char random[32 * STREAM_ID_LEN]; /* for the next ids: a call of RAND_bytes() costs microseconds */
 	size_t random_left;
+	char cancelled[CANCELLED_KEPT][STREAM_ID_LEN + 1];
+	size_t cancelled_count;
 };
 
 /* ---- the table; mutex held */
@@ -90,6 +95,8 @@ enum db_err streams_take(struct streams *t, const char *id, const char *token, u
 	s = find(t, id);
 	if (s != NULL && s->term == term && auth_same_token(s->token, token))
 		err = s->is_idle ? DB_OK : DB_BUSY;
+	for (size_t i = 0; s == NULL && i < CANCELLED_KEPT && i < t->cancelled_count; i++)
+		err = strcmp(t->cancelled[i], id) == 0 ? DB_CLOSED : err;
 	if (err == DB_OK)
 		take_out(t, s);
 	pthread_mutex_unlock(&t->mutex);
@@ -153,6 +160,8 @@ void streams_close(struct streams *t, struct client_stream *s)
 		role->abandon_lock(role->roles, s->stream.number);
 	stream_txn_free(s->in_group, NULL);
 	stream_fini(&s->stream);
+	free(s->listing.token);
+	free(s->listing.sql);
 	explicit_bzero(s->token, strlen(s->token));
 	free(s);
 }
@@ -169,6 +178,65 @@ void streams_close_id(struct streams *t, const char *id)
 		s = NULL;
 	pthread_mutex_unlock(&t->mutex);
 	streams_close(t, s);
+}
+
+/* ---- SHOW QUERIES and CANCEL QUERY */
+
+void streams_describe(struct client_stream *s, const struct activity *a, bool has_begun)
+{
+	if (has_begun) {
+		s->listing.id = a->id;
+		s->listing.began_us = a->started_us;
+	}
+	s->listing.attempt = a->attempt;
+	if (s->listing.token == NULL)
+		s->listing.token = strdup(a->token);
+	if (a->statement_count > 0 && a->statements[a->statement_count - 1].sql != NULL) {
+		free(s->listing.sql);
+		s->listing.sql = strndup(a->statements[a->statement_count - 1].sql, LISTED_SQL_MAX);
+	}
+}
+
+void streams_put_queries(struct streams *t, const char *place, struct buf *out)
+{
+	const struct client_stream *s;
+
+	pthread_mutex_lock(&t->mutex);
+	TAILQ_FOREACH(s, &t->idle, idle) {
+		const char *sql = s->listing.sql != NULL ? s->listing.sql : "";
+		struct activity a = {.id = s->listing.id,
+				     .started_us = s->listing.began_us,
+				     .statements = &(struct query_statement){.sql = sql, .sql_len = strlen(sql)},
+				     .statement_count = 1,
+				     .state = ACTIVITY_IDLE,
+				     .attempt = s->listing.attempt};
+
+		strcpy(a.token, s->listing.token != NULL ? s->listing.token : "?");
+		if (s->stream.state.txn != TXN_NONE)
+			activity_put_query(&a, place, out);
+	}
+	pthread_mutex_unlock(&t->mutex);
+}
+
+bool streams_cancel(struct streams *t, uint64_t query_id, struct front_worker *w)
+{
+	struct client_stream *s;
+
+	pthread_mutex_lock(&t->mutex);
+	TAILQ_FOREACH(s, &t->idle, idle) {
+		if (s->stream.state.txn != TXN_NONE && s->listing.id == query_id) {
+			strcpy(t->cancelled[t->cancelled_count++ % CANCELLED_KEPT], s->id);
+			take_out(t, s);
+			break;
+		}
+	}
+	pthread_mutex_unlock(&t->mutex);
+	if (s == NULL)
+		return false;
+	stream_txn_free(s->in_group, w);
+	s->in_group = NULL;
+	streams_close(t, s);
+	return true;
 }
 
 /* ---- all streams */

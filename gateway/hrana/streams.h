@@ -19,6 +19,10 @@ struct client_stream {
 	struct stream stream;
 	struct stream_txn *in_group; /* its open transaction in a group of partitions; else NULL */
 	char id[STREAM_ID_LEN + 1];  /* "": it has none */
+	struct {
+		uint64_t id, attempt, began_us;
+		char *token, *sql; /* its name, and the last statement; NULL: unknown */
+	} listing; /* of its open transaction, for SHOW QUERIES */
 
 	/* Private. */
 	LIST_ENTRY(client_stream) chained; /* while it has an id */
@@ -36,7 +40,8 @@ void streams_free(struct streams *t); /* no request has a stream; NULL is fine *
 struct client_stream *streams_open(struct streams *t, const char *token, uint64_t term,
 				   const struct stream_state *state);
 
-/* DB_NOTFOUND: the id is not good. DB_BUSY: the cursor that gave it out has not ended yet. */
+/* DB_NOTFOUND: the id is not good. DB_BUSY: the cursor that gave it out has not ended yet. DB_CLOSED: its
+ * transaction was cancelled. */
 enum db_err streams_take(struct streams *t, const char *id, const char *token, uint64_t term,
 			 struct client_stream **out);
 
@@ -50,6 +55,13 @@ void streams_close_id(struct streams *t, const char *id);       /* if the table 
 /* Closes the streams that were idle for too long, are of an earlier term, have the write lock by a token that was
  * revoked, or hold a snapshot before keep_lsn. */
 void streams_sweep(struct streams *t, uint64_t keep_lsn);
+
+/* Updates s->listing from a request that ends in a transaction, which it may have begun. */
+void streams_describe(struct client_stream *s, const struct activity *a, bool has_begun);
+/* As activities_put_queries(), for the idle transactions. */
+void streams_put_queries(struct streams *t, const char *place, struct buf *out);
+/* Undoes the idle transaction that is listed with this id, on w's thread. False: there is none. */
+bool streams_cancel(struct streams *t, uint64_t query_id, struct front_worker *w);
 
 size_t streams_count(struct streams *t); /* that have an id */
 

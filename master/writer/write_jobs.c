@@ -79,6 +79,32 @@ static void count_response(struct write_job *job)
 	memory_hold_response(job->response_bytes);
 }
 
+/* Of the steps of a transaction over several partitions, only `decide` commits it. */
+static enum activity_state activity_state_of(const struct write_job *job)
+{
+	switch (job->state) {
+	case JOB_QUEUED:
+	case JOB_MEASURED:
+	case JOB_HOLDS_LOCK:
+		return ACTIVITY_AWAITS_WRITER;
+	case JOB_AWAITS_LOCK:
+	case JOB_BLOCKED:
+	case JOB_AWAITS_INDEX:
+		return ACTIVITY_AWAITS_LOCK;
+	case JOB_AWAITS_KEYS:
+		return ACTIVITY_AWAITS_KEYS;
+	case JOB_AWAITS_DRY_RUN:
+		return ACTIVITY_WAITING;
+	case JOB_EXECUTING:
+		return job->lock_holder != 0 ? ACTIVITY_LOCKING : ACTIVITY_WRITING;
+	case JOB_EXECUTED:
+	case JOB_SEALED:
+		return job->step == NULL || job->step->kind == STEP_KIND_DECIDE ? ACTIVITY_COMMITTING : ACTIVITY_WAITING;
+	default:
+		return ACTIVITY_RUNNING;
+	}
+}
+
 void job_move(struct jobs *jobs, struct write_job *job, enum job_state to)
 {
 	enum job_state from = job->state;
@@ -100,6 +126,9 @@ void job_move(struct jobs *jobs, struct write_job *job, enum job_state to)
 		job->clock = (struct step_clock){0};
 	}
 	count_response(job);
+	if (to == JOB_AWAITS_KEYS && job->request->activity != NULL)
+		job->request->activity->awaited = job->blocker;
+	activity_enter(job->request->activity, activity_state_of(job));
 }
 
 struct write_job *jobs_take(struct jobs *jobs, enum job_state from, enum job_state to)
@@ -231,6 +260,7 @@ void jobs_expire(struct jobs *jobs, uint64_t now_ms, uint64_t commit_timeout_ms,
 
 			next = job->next;
 			if (now_ms >= job->deadline_ms ||
+			    (state != JOB_SEALED && activity_is_cancelled(job->request->activity)) ||
 			    (stalled && now_ms >= job->submitted_us / 1000 + commit_timeout_ms)) {
 				expire(jobs, job, stalled);
 			} else if (state == JOB_AWAITS_KEYS && must_be_sent_again(job, now_ms)) {

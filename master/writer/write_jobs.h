@@ -146,7 +146,7 @@ bool jobs_have_id(const struct jobs *jobs, const char *request_id);
 void job_end(struct jobs *jobs, struct write_job *job, enum write_outcome outcome);
 /* Ends the jobs of all records up to lsn. */
 void jobs_commit(struct jobs *jobs, uint64_t lsn);
-/* Ends the waiting jobs whose deadline has passed. Without a quorum it also ends those older than commit_timeout_ms. */
+/* Ends the waiting jobs that are late or cancelled. Without a quorum it also ends those older than commit_timeout_ms. */
 void jobs_expire(struct jobs *jobs, uint64_t now_ms, uint64_t commit_timeout_ms, bool lacks_quorum);
 /* Ends all jobs, because the master stops. None may be running. */
 void jobs_abort(struct jobs *jobs);

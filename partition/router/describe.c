@@ -156,12 +156,27 @@ static void on_others_asked(struct round *r)
 	survey_free(s);
 }
 
+bool describe_ask_queries(struct front_worker *w, const struct catalog *catalog, unsigned partition,
+			  const struct query_statement *s, uint64_t deadline_ms,
+			  void (*done)(void *arg, unsigned partition, struct step_reply *reply), void *arg)
+{
+	const struct step step = {STEP_KIND_DESCRIBE, .router = catalog->self, .role = AUTH_ADMIN, .op = DESCRIBE_QUERIES,
+				  .other_results = s->sql, .other_results_len = s->sql_len};
+
+	return step_send(&(struct step_sending){w, catalog, partition, &step, deadline_ms, .done = done, .arg = arg},
+			 &(struct query_error){0}) == QUERY_OK;
+}
+
 void describe_step(struct front_request *req)
 {
 	struct query_error error = {.statement = -1};
 	struct json *description = NULL;
 	struct buf answer = {0};
 
+	if (req->step->op == DESCRIBE_QUERIES && req->step->other_results_len > 0) {
+		queries_answer(req);
+		return;
+	}
 	if (req->step->op == DESCRIBE_ASKS_OTHERS) {
 		start_survey(req, false, on_others_asked);
 		return;

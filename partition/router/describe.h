@@ -12,6 +12,7 @@
 #include "gateway/front_request.h"
 
 #define DESCRIBE_ASKS_OTHERS 1 /* as the step's op: it fails unless the receiver reaches all members of its catalog */
+#define DESCRIBE_QUERIES     4 /* likewise: other_results has a statement for gateway/queries.c */
 
 /* The catalog that a plain cluster would have as a group of one, for catalog_unref(). NULL: memory is short. */
 struct catalog *describe_plain_catalog(void);
@@ -19,8 +20,5 @@ struct catalog *describe_plain_catalog(void);
 /* Appends this cluster's endpoints as "host:port,host:port", and a NUL. If it listens on all addresses and has no name,
  * it is the address at which the first of `peers` reaches it; that may ask DNS. peers is such a list, or NULL. */
 void describe_put_own_addresses(struct buf *out, struct frontend *f, const char *peers);
-
-/* Answers a step with the error, or with the bytes. Takes req. */
-void describe_reply(struct front_request *req, const struct query_error *error, const struct buf *answer);
 
 #endif

@@ -17,6 +17,7 @@
 #include "gateway/destinations.h"
 #include "gateway/forward/front_fetch.h"
 #include "partition/participant/intake.h"
+#include "partition/router/describe.h"
 
 #define PAUSE_MS 5
 #define CHECK_MS 100
@@ -214,6 +215,7 @@ static void write_locally(struct step_call *call, const struct roles_view *view)
 	buf_fini(&call->job.answer);
 	call->request.request_id = call->step->request_id;
 	call->request.cancelled = call->sending.cancelled;
+	call->request.activity = call->sending.activity;
 	call->task.run = on_written;
 	call->job = (struct write_job){.request = &call->request,
 				       .trace_id = call->request.trace_id[0] != '\0' ? call->request.trace_id : NULL,
@@ -305,7 +307,7 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 static void post(struct step_call *call, uint64_t now_ms)
 {
 	uint64_t deadline_ms = MAX(call->sending.deadline_ms, now_ms + 1);
-	char token[REMOTE_TOKEN_MAX], wait[LOCK_WAIT_HEADER_SIZE];
+	char token[REMOTE_TOKEN_MAX], wait[LOCK_WAIT_HEADER_SIZE], activity[ACTIVITY_HEADER_SIZE];
 	const char *const headers[] = {wait, NULL};
 	struct errmsg em = {0};
 	enum db_err err = remote_access_partition(options_of(call)->access, &call->tries, token, &em);
@@ -314,6 +316,7 @@ static void post(struct step_call *call, uint64_t now_ms)
 					       .token = token,
 					       .content_type = STEP_TYPE,
 					       .trace_id = call->request.trace_id,
+					       .activity = activity_put_header(call->sending.activity, true, activity),
 					       .timeout_ms = deadline_ms - now_ms,
 					       .cancels_on_close = call->sending.cancelled != NULL,
 					       .headers = headers,
@@ -411,6 +414,8 @@ static struct step_call *call_create(const struct step_sending *sending, const c
 	/* A transaction that may hold locks in a lower partition must not queue behind those that hold none. */
 	call->level = MAX(step_level(step.kind), lowest != 0 && lowest < sending->partition ? 2u : 1u);
 	call->may_wait = step.may_wait;
+	if (step.kind == STEP_KIND_DESCRIBE && step.op == DESCRIBE_QUERIES)
+		call->level = REMOTE_LEVEL_MAX;
 	call->tries = (struct partition_tries){.partition = sending->partition, .addresses = strdup(addresses)};
 	if (sending->trace_id != NULL)
 		snprintf(call->request.trace_id, sizeof(call->request.trace_id), "%s", sending->trace_id);
@@ -526,7 +531,7 @@ static bool should_bundle(const struct step_call *call, const struct step *step)
 
 	if (call->is_own || step->kind == STEP_KIND_OPEN || step->kind > STEP_KIND_FINISH || step->claim.all ||
 	    (step->kind == STEP_KIND_DECIDE && step->may_wait) || call->message.len > BUNDLED_BYTES_MAX ||
-	    call->sending.cancelled != NULL || call->sending.deadline_ms < clock_coarse_ms() + 4 * BUNDLE_MS)
+	    call->sending.deadline_ms < clock_coarse_ms() + 4 * BUNDLE_MS)
 		return false;
 	LIST_FOREACH(other, &call->sending.worker->steps, listed)
 		if (other != call && other->sending.partition == call->sending.partition)

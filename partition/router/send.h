@@ -27,6 +27,7 @@ struct step_sending {
 	const char *addresses;        /* NULL: the catalog's. Others are tried once. "": this node's writer */
 	const char *trace_id;         /* for logs; may be NULL */
 	const atomic_bool *cancelled; /* stops the step's statements; it must last until done(), or be NULL */
+	struct activity *activity;    /* of the client's request; likewise */
 	/*
 	 * Is called once, from the worker's loop; it may be NULL. The callee owns the reply: it copies the struct if it
 	 * needs it later, and calls step_reply_fini(). A partition that does not answer gives STEP_STATUS_FAILED with

@@ -91,6 +91,7 @@ static void on_done(struct group_call *call)
 
 	front_request_speaks(req);
 	if (call->end == GROUP_DONE && call->notes_index) {
+		activity_enter(call->activity, ACTIVITY_COMMITTING);
 		search_notes(-1, 0, w);
 	} else if (call->end == GROUP_DONE) {
 		respond(w);
@@ -120,6 +121,7 @@ void group_write(struct front_request *req)
 	w->call.worker = req->worker;
 	w->call.deadline_ms = req->deadline_ms;
 	w->call.cancelled = req->query->cancelled;
+	w->call.activity = req->query->activity;
 	w->call.done = on_done;
 	group_txn_write(txn, &w->call, req->query, &w->response);
 }

@@ -230,7 +230,6 @@ static enum query_code parse(struct front_request *req, struct http_request *htt
 	req->query->role = AUTH_READ;
 	req->query->typed = req->step->query != NULL;
 	req->query->request_id = req->step->request_id;
-	req->query->cancelled = http_request_header(http, CANCEL_HEADER) != NULL ? http_request_gone(http) : NULL;
 	strcpy(req->query->trace_id, http_request_id(http));
 	return QUERY_OK;
 }
@@ -255,6 +254,7 @@ void frontend_on_step(void *arg, struct http_request *http)
 				   : req->query->timeout_ms != 0 ? req->query->timeout_ms
 								 : req->step->timeout_ms);
 		req->parsed_us = req->started_us;
+		front_request_begin_activity(req);
 		front_request_dispatch(req);
 	}
 }

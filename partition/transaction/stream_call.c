@@ -479,6 +479,7 @@ static void start_operation(struct stream_call *c)
 	c->call = (struct group_call){.worker = h->req->worker,
 				      .deadline_ms = h->req->deadline_ms,
 				      .cancelled = h->req->query->cancelled,
+				      .activity = h->req->query->activity,
 				      .done = on_operation_done};
 	c->then = on_control;
 	h->timing = TIMING_WRITE_WHOLE;

@@ -39,7 +39,8 @@ enum group_end {
 struct group_call {
 	struct front_worker *worker;
 	uint64_t deadline_ms;
-	const atomic_bool *cancelled; /* the client has left; NULL: never */
+	const atomic_bool *cancelled; /* by the client or an admin; NULL: never */
+	struct activity *activity;    /* may be NULL */
 	void (*done)(struct group_call *call);
 	bool may_read_cut;  /* before the first write, a read that needs a group snapshot is left to the caller */
 	bool may_defer_cut; /* such reads may run all the same, if the request has only plain reads */

@@ -300,12 +300,14 @@ void txn_count(struct group_txn *t, size_t count)
 	struct counter_values *c = &t->op.running;
 	const struct log_entry *previous = NULL;
 	unsigned last_piece = 0;
+	bool is_dml = false;
 
 	for (; t->op.counted < count; t->op.counted++) {
 		const struct log_entry *e = &t->entries[t->op.counted];
 
 		if (previous == NULL || previous->s.index != e->s.index) {
 			c->changes = e->is_dml ? 0 : c->changes;
+			is_dml = e->is_dml;
 			last_piece = 0;
 		}
 		c->changes += e->result.changes;
@@ -314,6 +316,9 @@ void txn_count(struct group_txn *t, size_t count)
 			c->last_rowid = e->result.last_rowid;
 			last_piece = e->s.piece;
 		}
+		if (t->op.kind == TXN_OP_WRITE && !e->s.is_trusted)
+			activity_note(t->op.request->activity,
+				      (struct statement_cost){e->s.index, .rows = is_dml ? (uint64_t)c->changes : 0});
 		previous = e;
 	}
 }

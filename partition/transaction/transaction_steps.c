@@ -28,6 +28,9 @@ static enum query_code send_step(struct group_txn *t, struct step_sending *sendi
 	sending->arg = t;
 	sending->trace_id = t->op.request != NULL ? t->op.request->trace_id : NULL;
 	sending->cancelled = is_ending ? NULL : t->op.call->cancelled;
+	sending->activity = is_ending ? NULL : t->op.call->activity;
+	if (sending->activity != NULL)
+		sending->activity->attempt = t->commit.id.random;
 	if (sending->cancelled != NULL && atomic_load(sending->cancelled))
 		return query_error_set(error, QUERY_TIMEOUT, TXN_CLIENT_LEFT);
 	if (step->kind == STEP_KIND_FINISH && (!step->commits || sending->done == NULL))

@@ -27,6 +27,7 @@ import flood  # noqa: E402
 import greedy  # noqa: E402
 import guarded  # noqa: E402
 import imports  # noqa: E402
+import queries  # noqa: E402
 import vectors  # noqa: E402
 import large  # noqa: E402
 import tools  # noqa: E402
@@ -350,6 +351,9 @@ class Bench:
     def import_(self):
         imports.measure(self)
 
+    def queries(self):
+        queries.measure(self)
+
     def vectors(self):
         vectors.measure(self)
 
@@ -603,7 +607,7 @@ class Bench:
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood", "hops",
                   "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions",
                   "workloads")
-    CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "vectors")
+    CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "queries", "vectors")
 
     def run(self):
         wanted = self.args.only or list(self.STANDALONE + self.CLUSTERED)

@@ -18,6 +18,7 @@
 #include "common/base/clock.h"
 #include "common/json/json.h"
 #include "common/query/feed/capture.h"
+#include "common/sql/form.h"
 #include "common/store/store.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -284,7 +285,10 @@ static struct query_request *wrap(const uint8_t *data, size_t size)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct query_request *r = parse(data, size);
+	struct sql_form form;
 
+	sql_form_of(&form, (const char *)data, size);
+	FUZZ_CHECK(form.len < SQL_FORM_SIZE && form.hash != 0);
 	if (store == NULL)
 		open_all();
 	if (r == NULL)

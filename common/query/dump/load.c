@@ -66,7 +66,8 @@ static enum query_code load_script(struct query_conn *c, struct query_load *load
 {
 	const struct query_sink sink = {.flush = discard, .chunk_bytes = DISCARDED_BYTES};
 	struct query_statement script = {.sql = (const char *)load->bytes, .sql_len = load->len};
-	const struct query_request request = {.role = AUTH_ADMIN, .statements = &script, .statement_count = 1};
+	const struct query_request request = {
+	    .role = AUTH_ADMIN, .statements = &script, .statement_count = 1, .cancelled = load->cancelled};
 	struct buf out = {0};
 	/* wrote: the dump of an empty database has only a PRAGMA, which is no mistake. */
 	const struct run run = {.c = c, .request = &request, .error = error, .out = &out, .sink = &sink, .wrote = true};
@@ -285,7 +286,7 @@ enum query_code query_load(struct query_conn *c, struct query_load *load, uint64
 		return load_script(c, load, deadline_ms, error);
 	if (open_file(&copy.walk.source, c, load, error) != QUERY_OK)
 		return error->code;
-	guard_arm(&copy.walk.source->guard, 0, deadline_ms, NULL);
+	guard_arm(&copy.walk.source->guard, 0, deadline_ms, load->cancelled);
 	code = check_file(&copy.walk);
 	if (code == QUERY_OK)
 		code = replace(&copy);

@@ -13,6 +13,7 @@
 struct query_load {
 	uint8_t *bytes; /* borrowed, with a NUL behind them; the header of a file is changed */
 	size_t len;
+	const atomic_bool *cancelled;          /* stops and undoes it; may be NULL */
 	bool resets_feed;                      /* the change feed is on, and a file makes its positions GONE */
 	int64_t last_insert_id, rows_affected; /* set by a script, as its last statements left them */
 };

@@ -1,0 +1,443 @@
+/* activity.c - see activity.h. A shard's mutex is taken before the node's. */
+#include "common/api/activity.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <sqlite3.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "common/api/statement_stats.h"
+#include "common/base/array.h"
+#include "common/base/clock.h"
+#include "common/json/number.h"
+#include "common/sql/form.h"
+#include "common/sql/lexer.h"
+#include "common/sql/splitter.h"
+
+#define RESULTS_KEPT   256
+#define LISTED_SQL_MAX 16384 /* bytes that are read for a row of SHOW QUERIES */
+
+struct activity_shard {
+	struct activities *all;
+	uint64_t last_id;      /* begins at a random number */
+	pthread_mutex_t mutex; /* guards what follows, and the statements of the listed activities */
+	LIST_HEAD(, activity) listed;
+	struct stats_cache stats;
+};
+
+struct activities {
+	_Atomic uint64_t writer, lock_holder; /* the last ids that had the writer thread, and the write lock */
+	struct statement_stats stats;         /* its mutex also guards the results */
+	struct {
+		uint64_t id, transaction;
+		enum cancel_result result;
+	} results[RESULTS_KEPT]; /* of the last requests that ended after a cancel */
+	size_t result_count;
+	unsigned shard_count;
+	atomic_uint shards_taken;
+	struct activity_shard shards[];
+};
+
+struct activities *activities_create(unsigned shard_count)
+{
+	struct activities *all = calloc(1, sizeof(*all) + shard_count * sizeof(all->shards[0]));
+
+	if (all == NULL)
+		return NULL;
+	pthread_mutex_init(&all->stats.mutex, NULL);
+	all->shard_count = shard_count;
+	for (struct activity_shard *s = all->shards; s < all->shards + shard_count; s++) {
+		s->all = all;
+		s->stats.table = &all->stats;
+		sqlite3_randomness(sizeof(s->last_id), &s->last_id);
+		pthread_mutex_init(&s->mutex, NULL);
+	}
+	return all;
+}
+
+void activities_free(struct activities *all)
+{
+	if (all == NULL)
+		return;
+	for (struct activity_shard *s = all->shards; s < all->shards + all->shard_count; s++) {
+		stats_flush(&s->stats);
+		pthread_mutex_destroy(&s->mutex);
+	}
+	stats_fini(&all->stats);
+	free(all);
+}
+
+struct activity_shard *activities_next_shard(struct activities *all)
+{
+	assert(all->shards_taken < all->shard_count);
+	return &all->shards[all->shards_taken++];
+}
+
+/* ---- a request under way */
+
+static bool is_active(const struct activity *a)
+{
+	return a != NULL && a->shard != NULL;
+}
+
+void activity_begin(struct activity *a, struct activity_shard *shard, const char *header, bool is_admin)
+{
+	char *rest;
+
+	a->shard = shard;
+	if (header != NULL) {
+		a->id = strtoull(header, &rest, 10);
+		a->transaction = strtoull(rest, &rest, 10);
+		a->depth = (uint8_t)strtoul(rest, &rest, 10);
+		a->may_have_committed = strtoul(rest, &rest, 10) != 0;
+		a->form = strtoull(rest, &rest, 10);
+		if (is_admin)
+			*stpncpy(a->token, rest + (*rest == ' '), TOKEN_NAME_MAX) = '\0';
+	}
+	if (a->id == 0)
+		a->id = ++shard->last_id;
+}
+
+/* Steps do not say which of several statements they belong to. */
+static uint64_t form_of_steps(struct activity *a)
+{
+	struct sql_form form;
+
+	if (a->form == 0 && a->statement_count == 1) {
+		sql_form_of(&form, a->statements->sql, a->statements->sql_len);
+		a->form = form.hash;
+	}
+	return a->form;
+}
+
+static char *put_field(char *out, uint64_t value)
+{
+	out += number_put_uint(out, value);
+	*out = ' ';
+	return out + 1;
+}
+
+const char *activity_put_header(struct activity *a, bool for_step, char out[ACTIVITY_HEADER_SIZE])
+{
+	char *end;
+
+	if (!is_active(a))
+		return NULL;
+	end = put_field(out, a->id);
+	end = put_field(end, a->transaction);
+	end = put_field(end, a->depth + 1);
+	end = put_field(end, a->may_have_committed);
+	strcpy(put_field(end, for_step ? form_of_steps(a) : 0), a->token);
+	return out;
+}
+
+static uint64_t shown_id(const struct activity *a)
+{
+	return a->transaction != 0 ? a->transaction : a->id;
+}
+
+void activity_enter(struct activity *a, enum activity_state state)
+{
+	if (!is_active(a))
+		return;
+	if (state == ACTIVITY_WRITING || state == ACTIVITY_LOCKING)
+		atomic_store_explicit(&a->shard->all->writer, shown_id(a), memory_order_relaxed);
+	if (state == ACTIVITY_LOCKING)
+		a->shard->all->lock_holder = shown_id(a);
+	atomic_store_explicit(&a->state, state, memory_order_release);
+	if (a->is_listed)
+		return;
+	a->is_listed = true;
+	pthread_mutex_lock(&a->shard->mutex);
+	LIST_INSERT_HEAD(&a->shard->listed, a, listed);
+	pthread_mutex_unlock(&a->shard->mutex);
+}
+
+void activity_set_sql(struct activity *a, const struct query_statement *statements, size_t count)
+{
+	if (!is_active(a))
+		return;
+	pthread_mutex_lock(&a->shard->mutex);
+	a->statements = statements;
+	a->statement_count = count;
+	a->cost_count = 0;
+	pthread_mutex_unlock(&a->shard->mutex);
+}
+
+/* ---- costs */
+
+static struct statement_cost *cost_at(struct activity *a, size_t i)
+{
+	return i == 0 ? &a->first : &a->more[i - 1];
+}
+
+void activity_start_timer(struct activity *a)
+{
+	if (is_active(a))
+		a->timer_us = clock_mono_us();
+}
+
+void activity_note(struct activity *a, struct statement_cost cost)
+{
+	if (!is_active(a))
+		return;
+	if (a->timer_us != 0) {
+		cost.us = clock_mono_us() - a->timer_us;
+		a->timer_us += cost.us;
+	}
+	while (a->cost_count > 0 && cost_at(a, a->cost_count - 1)->position >= cost.position)
+		a->cost_count--;
+	/* A request does not fail for lack of memory for its statistics. */
+	if (a->cost_count == 0 || ARRAY_RESERVE(a->more, a->more_capacity, a->cost_count))
+		*cost_at(a, a->cost_count++) = cost;
+}
+
+/* Gives each cost the text of the statement at its position. */
+static void find_texts(struct activity *a)
+{
+	size_t found = 0, position = 0;
+
+	for (size_t i = 0; i < a->statement_count; i++) {
+		const char *sql = a->statements[i].sql, *end = sql + a->statements[i].sql_len, *next;
+
+		for (; sql < end && found < a->cost_count; sql = next) {
+			bool is_last = memchr(sql, ';', (size_t)(end - sql) - 1) == NULL;
+
+			next = is_last ? end : sql_skip_blank(sql_statement_end(sql_skip_blank(sql, end), end), end);
+			if (cost_at(a, found)->position == position++) {
+				cost_at(a, found)->sql = sql;
+				cost_at(a, found++)->sql_len = (size_t)(next - sql);
+			}
+		}
+	}
+}
+
+/* An error of the whole request goes to the last statement that ran. */
+static void note_error(struct activity *a, const struct query_error *error)
+{
+	if (a->cost_count == 0 ||
+	    (error->statement >= 0 && cost_at(a, a->cost_count - 1)->position != (uint64_t)error->statement))
+		activity_note(a, (struct statement_cost){.position = (uint64_t)MAX(error->statement, 0)});
+	cost_at(a, a->cost_count - 1)->code = error->code;
+}
+
+/* The slowest statement also gets the time for which the request has waited, and the scans of its steps here. */
+static void count_statements(struct activity *a)
+{
+	uint64_t rest_us = (a->ended_us != 0 ? a->ended_us : clock_mono_us()) - a->started_us;
+	struct statement_cost *slowest = &a->first;
+
+	for (size_t i = 0; i < a->cost_count; i++) {
+		rest_us -= MIN(rest_us, cost_at(a, i)->us);
+		slowest = cost_at(a, i)->us > slowest->us ? cost_at(a, i) : slowest;
+	}
+	slowest->us += rest_us;
+	slowest->scanned += a->step_scanned;
+	for (size_t i = 0; i < a->cost_count; i++) {
+		const struct statement_cost *c = cost_at(a, i);
+
+		if (c->sql != NULL)
+			stats_add(&a->shard->stats, c->sql, c->sql_len,
+				  &(struct form_totals){.calls = 1,
+							.total_us = c->us,
+							.max_us = c->us,
+							.rows = c->rows,
+							.errors = c->code != QUERY_OK,
+							.conflicts = c->code == QUERY_CONFLICT,
+							.scanned = c->scanned});
+	}
+}
+
+static void count_step(struct activity *a)
+{
+	struct form_totals scans = {.hash = a->form, .scanned = a->step_scanned};
+
+	for (size_t i = 0; i < a->cost_count; i++)
+		scans.scanned += cost_at(a, i)->scanned;
+	if (scans.hash != 0 && scans.scanned != 0)
+		stats_add(&a->shard->stats, NULL, 0, &scans);
+}
+
+/* ---- the end */
+
+const struct query_error *activity_error(const struct activity *a, const struct query_error *error)
+{
+	static const struct query_error cancelled = {QUERY_CANCELLED, -1, .message = ACTIVITY_CANCELLED};
+
+	return activity_is_cancelled(a) && !a->is_step && !error->outcome_unknown ? &cancelled : error;
+}
+
+static void keep_result(const struct activity *a, const struct query_error *error)
+{
+	struct activities *all = a->shard->all;
+	enum cancel_result result = a->state == ACTIVITY_FORWARDED ? CANCEL_ENDED : CANCEL_FINISHED;
+	size_t i;
+
+	if (error != NULL)
+		result = error->outcome_unknown || a->may_have_committed ? CANCEL_IN_DOUBT : CANCEL_UNDONE;
+	pthread_mutex_lock(&all->stats.mutex);
+	i = all->result_count++ % RESULTS_KEPT;
+	all->results[i].id = a->id;
+	all->results[i].transaction = a->transaction;
+	all->results[i].result = result;
+	pthread_mutex_unlock(&all->stats.mutex);
+}
+
+void activity_end(struct activity *a, const struct query_error *error)
+{
+	bool is_retried, is_counted;
+
+	if (!is_active(a))
+		return;
+	is_retried =
+	    error != NULL && (error->reason == QUERY_REASON_STALE_CATALOG || error->reason == QUERY_REASON_LOCKED ||
+			      error->reason == QUERY_REASON_STALE_INDEX || error->code == QUERY_NO_MASTER);
+	is_counted = !is_retried && !a->is_repeat && a->state != ACTIVITY_FORWARDED;
+	if (is_counted && !a->is_stream) {
+		if (error != NULL)
+			note_error(a, error);
+		else if (a->cost_count == 0)
+			activity_note(a, (struct statement_cost){0});
+		find_texts(a);
+	}
+	pthread_mutex_lock(&a->shard->mutex);
+	if (a->is_listed)
+		LIST_REMOVE(a, listed);
+	if (a->is_step)
+		count_step(a);
+	else if (is_counted)
+		count_statements(a);
+	if (a->cancelled && !a->is_step && !is_retried)
+		keep_result(a, error);
+	pthread_mutex_unlock(&a->shard->mutex);
+	free(a->more);
+	a->more = NULL;
+	a->cost_count = a->more_capacity = 0;
+	a->is_listed = false;
+	a->shard = NULL;
+}
+
+/* ---- cancelling */
+
+/* A forwarded request goes on waiting for its response, which alone tells its outcome. */
+static enum cancel_result visit(struct activities *all, uint64_t id, bool stops, bool stops_steps)
+{
+	enum cancel_result result = CANCEL_NOT_FOUND;
+	struct activity *a;
+
+	for (struct activity_shard *s = all->shards; s < all->shards + all->shard_count; s++) {
+		pthread_mutex_lock(&s->mutex);
+		LIST_FOREACH(a, &s->listed, listed) {
+			const enum activity_state state = a->state;
+
+			if (a->id != id && a->transaction != id)
+				continue;
+			result = MAX(result, CANCEL_PENDING);
+			if (a->is_step ? stops_steps : stops) {
+				a->cancelled = true;
+				if (state != ACTIVITY_FORWARDED)
+					*a->gone = true;
+			} else if (!a->is_step && (state == ACTIVITY_COMMITTING || state == ACTIVITY_OTHER_CLUSTER)) {
+				result = state == ACTIVITY_COMMITTING ? CANCEL_COMMITTING : CANCEL_OTHER_CLUSTER;
+			}
+		}
+		pthread_mutex_unlock(&s->mutex);
+	}
+	return result;
+}
+
+enum cancel_result activities_cancel(struct activities *all, uint64_t id, bool is_first_call, bool stops_steps)
+{
+	enum cancel_result result = is_first_call ? visit(all, id, false, false) : CANCEL_PENDING;
+
+	if (result != CANCEL_PENDING || visit(all, id, true, stops_steps) == CANCEL_PENDING)
+		return result;
+	result = CANCEL_ENDED;
+	pthread_mutex_lock(&all->stats.mutex);
+	for (size_t n = 0; n < RESULTS_KEPT; n++) { /* from the oldest, because a subrequest ends before its parent */
+		const size_t i = (all->result_count + n) % RESULTS_KEPT;
+
+		if (all->results[i].id == id || all->results[i].transaction == id)
+			result = all->results[i].result;
+	}
+	pthread_mutex_unlock(&all->stats.mutex);
+	return result;
+}
+
+/* ---- rows */
+
+static void put_id(struct buf *out, const char *key, uint64_t id)
+{
+	if (id != 0)
+		buf_printf(out, ",\"%s\":\"%016" PRIx64 "\"", key, id);
+}
+
+static void put_text(struct buf *out, const char *key, const char *text)
+{
+	buf_printf(out, ",\"%s\":", key);
+	json_put_string(out, text, strlen(text));
+}
+
+static void put_sql(struct buf *out, const struct activity *a)
+{
+	struct buf sql = {0};
+	struct sql_form form;
+
+	for (size_t i = 0; i < a->statement_count && a->statements[i].sql != NULL && sql.len < SQL_FORM_SIZE; i++) {
+		sql_form_of(&form, a->statements[i].sql, MIN(a->statements[i].sql_len, LISTED_SQL_MAX));
+		buf_printf(&sql, "%s%s", i > 0 ? "; " : "", form.text);
+	}
+	buf_put_u8(&sql, '\0');
+	out->failed |= sql.failed;
+	put_text(out, "sql", sql.failed ? "" : (const char *)sql.data);
+	buf_fini(&sql);
+}
+
+void activity_put_query(const struct activity *a, const char *place, struct buf *out)
+{
+	const enum activity_state state = a->state;
+	const char *name = state == ACTIVITY_COMMITTING ? "committing"
+			   : a->cancelled               ? "cancelling"
+			   : state == ACTIVITY_IDLE     ? "idle in transaction"
+			   : state >= ACTIVITY_WAITING  ? "waiting"
+							: "running";
+
+	buf_printf(out, "{%s,\"state\":\"%s\",\"depth\":%u,\"ms\":%" PRIu64, place, name, a->depth,
+		   (clock_mono_us() - a->started_us) / 1000);
+	put_id(out, "id", a->id);
+	put_id(out, "txn", a->transaction);
+	put_id(out, "attempt", a->attempt);
+	if (state == ACTIVITY_AWAITS_KEYS || state == ACTIVITY_AWAITS_LOCK)
+		put_id(out, "holder", state == ACTIVITY_AWAITS_KEYS ? a->awaited : a->shard->all->lock_holder);
+	if (state == ACTIVITY_AWAITS_WRITER || state == ACTIVITY_AWAITS_LOCK)
+		put_id(out, "writer", a->shard->all->writer);
+	put_text(out, "token", a->token[0] != '\0' ? a->token : "(first)");
+	if (a->request_id != NULL)
+		put_text(out, "request_id", a->request_id);
+	if (!a->is_step)
+		put_sql(out, a);
+	buf_puts(out, "},");
+}
+
+void activities_put_queries(struct activities *all, const char *place, struct buf *out)
+{
+	const struct activity *a;
+
+	for (struct activity_shard *s = all->shards; s < all->shards + all->shard_count; s++) {
+		pthread_mutex_lock(&s->mutex);
+		LIST_FOREACH(a, &s->listed, listed)
+			activity_put_query(a, place, out);
+		pthread_mutex_unlock(&s->mutex);
+	}
+}
+
+void activities_put_statements(struct activities *all, struct buf *out)
+{
+	for (struct activity_shard *s = all->shards; s < all->shards + all->shard_count; s++) {
+		pthread_mutex_lock(&s->mutex);
+		stats_flush(&s->stats);
+		pthread_mutex_unlock(&s->mutex);
+	}
+	stats_put_rows(&all->stats, out);
+}

@@ -1,0 +1,124 @@
+/*
+ * activity.h - what a request is doing and has cost, for SHOW QUERIES, CANCEL QUERY and SHOW STATEMENTS.
+ *
+ * An activity is part of an HTTP request, and ends just before the response. It is listed only from its first
+ * activity_enter(), so a read that is answered at once never is. A request that another node sends on a client's behalf
+ * has the id of the client's request. Ids are never reused.
+ *
+ * A cancel only sets the flags that also stop the request of a client that has left. What it has achieved is derived
+ * from the request's response, so it cannot claim to have undone a write that commits.
+ *
+ * The thread that has the request calls the activity_ functions. They do nothing for NULL, or outside an activity.
+ */
+#ifndef GRIZZLY_COMMON_API_ACTIVITY_H
+#define GRIZZLY_COMMON_API_ACTIVITY_H
+
+#include <sys/queue.h>
+
+#include "common/api/request.h"
+#include "common/auth/token_file.h"
+
+#define ACTIVITY_HEADER_SIZE (96 + TOKEN_NAME_MAX)
+#define ACTIVITY_CANCELLED   "the query was cancelled by an administrator"
+
+enum activity_state {
+	ACTIVITY_RUNNING,
+	ACTIVITY_WRITING,       /* on the writer thread */
+	ACTIVITY_LOCKING,       /* likewise, with the write lock */
+	ACTIVITY_OTHER_CLUSTER, /* another cluster executes its write */
+	ACTIVITY_COMMITTING,
+	ACTIVITY_IDLE, /* an open transaction between two requests */
+	ACTIVITY_WAITING,
+	ACTIVITY_AWAITS_WRITER,
+	ACTIVITY_AWAITS_LOCK,
+	ACTIVITY_AWAITS_KEYS,
+	ACTIVITY_FORWARDED, /* to the master or to another partition, which counts its statements */
+};
+
+/* Nodes exchange these numbers, and the highest one holds. */
+enum cancel_result {
+	CANCEL_NOT_FOUND,
+	CANCEL_ENDED, /* only another node knows how */
+	CANCEL_PENDING,
+	CANCEL_UNDONE,
+	CANCEL_IN_DOUBT,
+	CANCEL_OTHER_CLUSTER,
+	CANCEL_COMMITTING,
+	CANCEL_FINISHED,
+};
+
+struct statement_cost {
+	uint64_t position; /* in the request; without `sql`, the statement's index */
+	const char *sql;   /* of a stream's statement; borrowed until the activity ends */
+	size_t sql_len;
+	uint64_t rows, scanned, us;
+	enum query_code code;
+};
+
+struct activity {
+	struct activity_shard *shard; /* NULL: it has not begun, or has ended */
+	uint64_t id, started_us;
+	unsigned depth; /* how often it was passed on */
+	bool is_step;   /* of a statement over several partitions */
+	uint64_t form;  /* the hash of that statement's form, which gets the scans of the steps; 0: unknown */
+	char token[TOKEN_NAME_MAX + 1];
+	const char *request_id;
+	const struct query_statement *statements; /* see activity_set_sql() */
+	size_t statement_count;
+	bool is_stream;          /* only the statements with a cost are counted */
+	bool is_repeat;          /* it was counted when it was first executed */
+	bool may_have_committed; /* an earlier try or statement */
+	uint64_t step_scanned;
+	uint64_t ended_us; /* saves reading the clock at the end; may be 0 */
+
+	/* Any thread. */
+	atomic_bool cancelled, *gone;
+	_Atomic enum activity_state state;
+	_Atomic uint64_t transaction; /* the id of the request that has opened it; 0: none has */
+	_Atomic uint64_t attempt;     /* the txn_id.random under which it locks keys in a group */
+	_Atomic uint64_t awaited;     /* of ACTIVITY_AWAITS_KEYS: the holder's attempt */
+
+	/* Private. */
+	LIST_ENTRY(activity) listed;
+	bool is_listed;
+	uint64_t timer_us;
+	struct statement_cost first, *more;
+	size_t cost_count, more_capacity;
+};
+
+/* ---- a node's activities, in a shard for each HTTP worker. Any thread. */
+
+struct activities *activities_create(unsigned shard_count); /* NULL: memory is short */
+void activities_free(struct activities *all);               /* NULL is fine */
+struct activity_shard *activities_next_shard(struct activities *all);
+/* These append JSON values, each with a comma. place: members for each object, which name this node. */
+void activities_put_queries(struct activities *all, const char *place, struct buf *out);
+void activity_put_query(const struct activity *a, const char *place, struct buf *out);
+void activities_put_statements(struct activities *all, struct buf *out);
+/* Stops the request or transaction with this id. Call it again while it returns CANCEL_PENDING. Steps should be
+ * stopped a little later than their router, which would otherwise report their failure instead of the cancel. */
+enum cancel_result activities_cancel(struct activities *all, uint64_t id, bool is_first_call, bool stops_steps);
+
+/* ---- one activity */
+
+/* On the shard's worker. header: from activity_put_header(), or NULL; only an admin's may name the token. */
+void activity_begin(struct activity *a, struct activity_shard *shard, const char *header, bool is_admin);
+/* Returns out, or NULL if there is no activity. */
+const char *activity_put_header(struct activity *a, bool for_step, char out[ACTIVITY_HEADER_SIZE]);
+void activity_enter(struct activity *a, enum activity_state state);
+/* Replaces the borrowed statements, and forgets their costs. */
+void activity_set_sql(struct activity *a, const struct query_statement *statements, size_t count);
+/* Several statements begin to run. Without this call they are not timed separately. */
+void activity_start_timer(struct activity *a);
+/* A statement has ended. This replaces the costs from its position on, so a retry is counted once. */
+void activity_note(struct activity *a, struct statement_cost cost);
+/* Returns the error for the client: CANCELLED, if the request was cancelled and has certainly not been committed. */
+const struct query_error *activity_error(const struct activity *a, const struct query_error *error);
+void activity_end(struct activity *a, const struct query_error *error); /* NULL: it has succeeded */
+
+static inline bool activity_is_cancelled(const struct activity *a)
+{
+	return a != NULL && a->cancelled;
+}
+
+#endif

@@ -1,0 +1,45 @@
+/* advice.c - see advice.h. */
+#include "common/sql/advice.h"
+
+#include <sqlite3.h>
+#include <stddef.h>
+
+#define USE_QUERIES    "use SHOW QUERIES"
+#define USE_STATEMENTS "use SHOW STATEMENTS"
+#define USE_CANCEL     "use CANCEL QUERY 'id', with an id from SHOW QUERIES"
+#define USE_ALTER      "create the table first, and then use ALTER TABLE t PARTITION BY (column)"
+
+static const struct {
+	const char *message, *sql; /* LIKE patterns */
+	const char *advice;
+} rules[] = {
+    {"near \"SHOW\"%", "%PROCESSLIST%", USE_QUERIES},
+    {"near \"SHOW\"%", "%PARTITION%", "use SHOW PARTITIONS, alone in its request"},
+    {"near \"SHOW\"%", "%",
+     "there are SHOW QUERIES, STATEMENTS, REPLICAS, PARTITIONS, FEED and SINKS, each alone in its request"},
+    {"near \"KILL\"%", "%", USE_CANCEL},
+    {"near \"CANCEL\"%", "%", USE_CANCEL},
+    {"near \"START\"%", "%FEED%", "use START FEED, alone in its request"},
+    {"near \"STOP\"%", "%", "use STOP FEED, STOP REBALANCE or CANCEL QUERY 'id', alone in its request"},
+    {"near \"REBALANCE\"%", "%", "use REBALANCE PARTITIONS, alone in its request"},
+    {"near \"REMOVE\"%", "%", "use REMOVE REPLICA, REMOVE PARTITION or REMOVE SINK, alone in its request"},
+    {"no such table: %pg_stat_activity", "%", USE_QUERIES},
+    {"no such table: %pg_locks", "%", USE_QUERIES},
+    {"no such table: %.processlist", "%", USE_QUERIES},
+    {"no such table: crdb_internal.%queries", "%", USE_QUERIES},
+    {"no such table: %pg_stat_statements", "%", USE_STATEMENTS},
+    {"no such table: performance_schema.%statement%", "%", USE_STATEMENTS},
+    {"no such table: crdb_internal.%statement%", "%", USE_STATEMENTS},
+    {"no such function: pg_%_backend", "%", USE_CANCEL},
+    {"near \"BY\"%", "CREATE%TABLE%PARTITION%", USE_ALTER},
+    {"near \"PARTITION\"%", "CREATE%TABLE%PARTITION%", USE_ALTER},
+    {"unknown table option: PARTITION", "%", USE_ALTER},
+};
+
+const char *sql_advice(const char *message, const char *sql)
+{
+	for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++)
+		if (sqlite3_strlike(rules[i].message, message, 0) == 0 && sqlite3_strlike(rules[i].sql, sql, 0) == 0)
+			return rules[i].advice;
+	return NULL;
+}

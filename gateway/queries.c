@@ -1,0 +1,344 @@
+/*
+ * queries.c - SHOW QUERIES, SHOW STATEMENTS and CANCEL QUERY (common/api/activity.h). They need only HTTP workers.
+ *
+ * The node sends the statement to the other members with LOCAL_HEADER, and in a step to each other partition's master,
+ * which asks its own members. A reply has REPLY_MAGIC, a cancel_result, and two blobs: rows, and the silent nodes.
+ * Any other reply, such as an older release's, counts as none.
+ */
+#include <endian.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "common/base/clock.h"
+#include "common/base/hex.h"
+#include "common/config/address_book.h"
+#include "gateway/destinations.h"
+#include "gateway/forward/front_fetch.h"
+#include "gateway/hrana/streams.h"
+#include "gateway/script_body.h"
+
+#define REPLY_MAGIC   0x31515a47u
+#define SHOW_MS       1000
+#define CANCEL_MS     3000 /* for the cancelled request to end */
+#define HOP_MS        500  /* is added to these for each node on the way */
+#define STEP_DELAY_MS 20   /* see activities_cancel() */
+
+/* A request has a part on each node that it has passed. The last one that is no step executes it. */
+static const char select_queries[] =
+    "WITH parts AS MATERIALIZED (SELECT value AS v, value->>'id' AS id FROM json_each(?1)), "
+    "last AS (SELECT id, v, max(v->>'depth') FROM parts WHERE v->>'sql' NOT NULL GROUP BY id), "
+    "whole AS MATERIALIZED (SELECT id, coalesce(max(v->>'txn'), id) AS shown, max(v->>'ms') AS ms, "
+    "  max(v->>'attempt') AS attempt, max(v->>'holder') AS holder, max(v->>'writer') AS writer FROM parts GROUP BY "
+    "id), "
+    "names(name, shown) AS MATERIALIZED (SELECT id, shown FROM whole UNION SELECT shown, shown FROM whole "
+    "  UNION SELECT attempt, shown FROM whole) "
+    "SELECT q.shown AS id, v->>'node' AS node, v->>'token' AS token, "
+    "  iif(v->>'state' = 'running' AND coalesce(holder, writer) NOT NULL, 'waiting', v->>'state') AS state, "
+    "  ms AS elapsed_ms, nullif(coalesce(h.shown, w.shown), q.shown) AS blocked_by, v->>'sql' AS sql, "
+    "  nullif(v->>'partition', 0) AS partition, v->>'request_id' AS request_id "
+    "FROM last JOIN whole q USING (id) LEFT JOIN names h ON h.name = holder LEFT JOIN names w ON w.name = writer "
+    "UNION ALL SELECT NULL, nullif(v->>'node', ''), NULL, 'not responding', NULL, NULL, NULL, "
+    "  nullif(v->>'partition', 0), NULL FROM parts WHERE id IS NULL ORDER BY elapsed_ms DESC";
+
+static const char select_statements[] =
+    "SELECT max(value->>1) AS sql, sum(value->>2) AS calls, sum(value->>3) / 1e3 AS total_ms, "
+    "max(value->>4) / 1e3 AS max_ms, sum(value->>5) AS rows, sum(value->>6) AS errors, sum(value->>7) AS conflicts, "
+    "sum(value->>8) AS full_scan_rows FROM json_each(?1) GROUP BY value->>0 HAVING sql <> '' ORDER BY 3 DESC";
+
+static const struct {
+	enum query_code code;
+	const char *message;
+} outcomes[] = {
+    [CANCEL_NOT_FOUND] = {QUERY_NOT_FOUND, "no running query has this id; SHOW QUERIES lists them"},
+    [CANCEL_ENDED] = {QUERY_NOT_FOUND, "the query has ended meanwhile"},
+    [CANCEL_PENDING] = {QUERY_TIMEOUT, "the query was told to stop, but has not ended yet; see SHOW QUERIES"},
+    [CANCEL_UNDONE] = {QUERY_OK, "the query was cancelled, and its changes were undone"},
+    [CANCEL_IN_DOUBT] = {QUERY_CONFLICT, "the query was stopped, but some of its writes may have been committed"},
+    [CANCEL_OTHER_CLUSTER] = {QUERY_CONFLICT,
+			      "the query was not cancelled: it writes in another cluster; cancel it there"},
+    [CANCEL_COMMITTING] = {QUERY_CONFLICT, "the query was not cancelled: its write is already in the log, or in the "
+					   "group commit that enters it next"},
+    [CANCEL_FINISHED] = {QUERY_CONFLICT, "the query was not cancelled: it has finished, and any write is committed"},
+};
+
+struct inquiry {
+	LIST_ENTRY(inquiry) listed; /* in the worker's list, while it waits for a cancelled request here */
+	struct front_request *req;  /* NULL: it has its response, and the remaining replies are ignored */
+	struct admin_statement statement;
+	uint64_t id, began_ms;
+	unsigned partition; /* this one; 0: there is no group */
+	unsigned pending;
+	enum cancel_result result, local_result;
+	struct buf rows, silent; /* the latter has ", " before each name */
+	struct member_call {
+		struct inquiry *inquiry;
+		char node[16];
+		int status;
+		struct buf body;
+	} calls[MEMBERS_MAX];
+};
+
+/* ---- the response */
+
+static void reply_to_node(struct inquiry *q)
+{
+	struct buf body = {0};
+
+	buf_put_u32le(&body, REPLY_MAGIC);
+	buf_put_u8(&body, (uint8_t)q->result);
+	buf_put_blob(&body, q->rows.data, q->rows.len);
+	buf_put_blob(&body, q->silent.data, q->silent.len);
+	if (q->req->step != NULL) {
+		describe_reply(q->req, &(struct query_error){.statement = -1}, &body);
+		buf_fini(&body);
+		return;
+	}
+	http_reply(q->req->http, 200, "application/octet-stream", &body);
+	front_request_free(q->req);
+}
+
+static void reply_to_cancel(struct inquiry *q, const char *warning)
+{
+	struct query_error outcome;
+	char by[AUDIT_BY_MAX];
+
+	if (q->result <= CANCEL_PENDING && warning[0] != '\0')
+		query_error_set(&outcome, QUERY_REMOTE_ERROR, "the query may still be running: %s", warning);
+	else
+		query_error_set(&outcome, outcomes[q->result].code, "%s", outcomes[q->result].message);
+	http_request_put_client(q->req->http, by, sizeof(by));
+	audit_write(q->req->worker->frontend->options.node_id, "cancel query", q->statement.address, by,
+		    outcome.code == QUERY_OK ? "ok" : outcome.message);
+	if (outcome.code == QUERY_OK)
+		show_message(q->req, outcome.message);
+	else
+		front_request_fail_with(q->req, &outcome);
+}
+
+static void respond(struct inquiry *q)
+{
+	char warning[ERRMSG_TEXT_MAX] = "";
+	struct buf json = {0};
+
+	if (q->silent.len > 0)
+		snprintf(warning, sizeof(warning), "no response from%.*s", (int)q->silent.len - 1, q->silent.data + 1);
+	if (q->rows.failed || q->silent.failed) {
+		front_request_fail(q->req, QUERY_INTERNAL, "out of memory");
+	} else if (q->req->step != NULL || http_request_header(q->req->http, LOCAL_HEADER) != NULL) {
+		reply_to_node(q);
+	} else if (q->statement.kind == ADMIN_CANCEL_QUERY) {
+		reply_to_cancel(q, warning);
+	} else {
+		buf_puts(&json, "[");
+		buf_put(&json, q->rows.data, q->rows.len - (q->rows.len > 0));
+		buf_puts(&json, "]");
+		buf_fini(&q->rows);
+		show_rows_with(q->req, q->statement.kind == ADMIN_SHOW_QUERIES ? select_queries : select_statements,
+			       &json, warning);
+		buf_fini(&json);
+	}
+	q->req = NULL;
+}
+
+/* A cancel whose result is known does not wait for the other nodes. */
+static void count_down(struct inquiry *q, enum cancel_result result)
+{
+	q->result = MAX(q->result, result);
+	if ((--q->pending == 0 || q->result > CANCEL_PENDING) && q->req != NULL)
+		respond(q);
+	if (q->pending > 0)
+		return;
+	buf_fini(&q->rows);
+	buf_fini(&q->silent);
+	free(q);
+}
+
+/* ---- other nodes */
+
+/* It also gets a row, because other protocols have no place for the warning. node: "" for a whole partition. */
+static void add_silent(struct inquiry *q, unsigned partition, const char *node)
+{
+	char name[48];
+
+	if (partition != 0)
+		snprintf(name, sizeof(name), "partition %u%s%s", partition, node[0] != '\0' ? " " : "", node);
+	else
+		snprintf(name, sizeof(name), "%s", node);
+	buf_printf(&q->silent, ", %s", name);
+	if (q->statement.kind == ADMIN_SHOW_QUERIES)
+		buf_printf(&q->rows, "{\"node\":\"%s\",\"partition\":%u},", node, partition);
+	else
+		buf_printf(&q->rows, "[\"%s\",\"-- no response from %s\",0,0,0,0,0,0,0],", name, name);
+}
+
+static void take_reply(struct inquiry *q, unsigned partition, const char *node, struct rd in)
+{
+	const uint32_t magic = rd_u32le(&in);
+	const uint8_t result = rd_u8(&in);
+	size_t rows_len = 0, silent_len = 0;
+	const uint8_t *rows = rd_blob(&in, SIZE_MAX, &rows_len), *silent = rd_blob(&in, SIZE_MAX, &silent_len);
+
+	if (in.bad || magic != REPLY_MAGIC || result > CANCEL_FINISHED) {
+		add_silent(q, partition, node);
+		count_down(q, CANCEL_NOT_FOUND);
+		return;
+	}
+	buf_put(&q->rows, rows, rows_len);
+	buf_put(&q->silent, silent, silent_len);
+	count_down(q, result);
+}
+
+static void on_member(void *arg, enum db_err err, const struct errmsg *em)
+{
+	const struct member_call *call = arg;
+	struct buf body = call->body;
+
+	(void)em;
+	take_reply(call->inquiry, call->inquiry->partition, call->node,
+		   (struct rd){body.data, body.len, .bad = err != DB_OK || call->status != 200});
+	buf_fini(&body);
+}
+
+static void on_partition(void *arg, unsigned partition, struct step_reply *reply)
+{
+	take_reply(arg, partition, "", (struct rd){.p = reply->answer, .left = reply->answer_len});
+	step_reply_fini(reply);
+}
+
+static void ask_members(struct inquiry *q, const struct query_statement *s, uint64_t deadline_ms)
+{
+	const struct frontend_options *options = &q->req->worker->frontend->options;
+	const char *const headers[] = {LOCAL_HEADER ": 1", NULL}, *bearer = http_request_bearer(q->req->http);
+	char address[CONFIG_ADDRESS_MAX];
+	const struct remote_request request = {.address = address,
+					       .path = "/query",
+					       .body = s->sql,
+					       .body_len = s->sql_len,
+					       .content_type = SCRIPT_TYPE,
+					       .token = bearer != NULL ? bearer : q->req->query->token,
+					       .headers = headers,
+					       .deadline_ms = deadline_ms,
+					       .member = true,
+					       .is_read = true,
+					       .is_forwarded = true,
+					       .at_once = true,
+					       .level = REMOTE_LEVEL_MAX};
+	struct members members;
+
+	options->role.get_members(options->role.roles, &members);
+	for (unsigned seat = 0; seat < MEMBERS_MAX; seat++) {
+		const struct members_entry *e = &members.entries[seat];
+		struct member_call *call = &q->calls[seat];
+		const struct http_call_handler handler = {.on_end = on_member,
+							  .arg = call,
+							  .status = &call->status,
+							  .body = &call->body,
+							  .body_max = SIZE_MAX};
+		struct front_fetch *fetch;
+
+		if (!members_present(e->state) || members_number(&members, seat) == options->node)
+			continue;
+		call->inquiry = q;
+		snprintf(call->node, sizeof(call->node), "node%u", members_number(&members, seat));
+		address_book_dial(e, options->config, e->http_port, address);
+		if (front_fetch_start(&fetch, q->req->worker, &request, &handler, NULL) == DB_OK)
+			q->pending++;
+		else
+			add_silent(q, q->partition, call->node);
+	}
+}
+
+static void ask_others(struct inquiry *q, const struct query_statement *s, const struct catalog *catalog)
+{
+	const uint64_t deadline_ms =
+	    q->began_ms + (q->statement.kind == ADMIN_CANCEL_QUERY ? CANCEL_MS : SHOW_MS) + HOP_MS;
+
+	ask_members(q, s, deadline_ms);
+	if (q->partition == 0 || q->req->step != NULL)
+		return;
+	for (unsigned p = 0; (p = partition_set_next(catalog->members, p)) != 0;) {
+		if (p == catalog->self)
+			continue;
+		if (describe_ask_queries(q->req->worker, catalog, p, s, deadline_ms + HOP_MS, on_partition, q))
+			q->pending++;
+		else
+			add_silent(q, p, "");
+	}
+}
+
+/* ---- this node */
+
+/* False: look again with the next tick. A transaction is in neither list for a moment when one of its requests begins
+ * or ends, so a miss counts only if it repeats. */
+static bool cancel_here(struct inquiry *q, struct front_worker *w, bool is_first)
+{
+	const enum cancel_result before = q->local_result;
+	const uint64_t waited_ms = clock_mono_ms() - q->began_ms;
+
+	q->local_result =
+	    activities_cancel(w->frontend->activities, q->id, before == CANCEL_NOT_FOUND, waited_ms >= STEP_DELAY_MS);
+	if (streams_cancel(w->frontend->streams, q->id, w))
+		q->local_result = CANCEL_UNDONE;
+	if (w->stopping || waited_ms >= CANCEL_MS ||
+	    (q->local_result > CANCEL_PENDING && q->local_result != CANCEL_FINISHED))
+		return true;
+	return q->local_result != CANCEL_PENDING && q->local_result == before && !is_first;
+}
+
+void queries_look_after(struct front_worker *w)
+{
+	for (struct inquiry *q = LIST_FIRST(&w->cancels), *next; q != NULL; q = next) {
+		next = LIST_NEXT(q, listed);
+		if (cancel_here(q, w, false)) {
+			LIST_REMOVE(q, listed);
+			count_down(q, q->local_result);
+		}
+	}
+}
+
+static void answer_here(struct inquiry *q, struct front_worker *w)
+{
+	char place[96];
+
+	snprintf(place, sizeof(place), "\"node\":\"%s\",\"partition\":%u", w->frontend->options.node_id, q->partition);
+	if (q->statement.kind == ADMIN_SHOW_QUERIES) {
+		activities_put_queries(w->frontend->activities, place, &q->rows);
+		streams_put_queries(w->frontend->streams, place, &q->rows);
+	} else if (q->statement.kind == ADMIN_SHOW_STATEMENTS) {
+		activities_put_statements(w->frontend->activities, &q->rows);
+	} else if (q->id != 0 && !cancel_here(q, w, true)) {
+		LIST_INSERT_HEAD(&w->cancels, q, listed);
+		front_worker_arm_tick(w);
+		return;
+	}
+	count_down(q, q->local_result);
+}
+
+void queries_answer(struct front_request *req)
+{
+	struct query_statement s =
+	    req->step == NULL
+		? req->query->statements[0]
+		: (struct query_statement){.sql = req->step->other_results, .sql_len = req->step->other_results_len};
+	const struct catalog *catalog = frontend_get_catalog(req->http);
+	struct query_error error = {QUERY_INTERNAL, -1, .message = "out of memory"};
+	struct inquiry *q = calloc(1, sizeof(*q));
+
+	if (q == NULL || admin_sql_parse(&(struct query_request){.statements = &s, .statement_count = 1}, &q->statement,
+					 &error) != QUERY_OK) {
+		free(q);
+		front_request_fail_with(req, &error);
+		return;
+	}
+	q->req = req;
+	q->pending = 1;
+	q->began_ms = clock_mono_ms();
+	q->partition = catalog != NULL && partition_set_has(catalog->members, catalog->self) ? catalog->self : 0;
+	if (hex_parse((uint8_t *)&q->id, sizeof(q->id), q->statement.address))
+		q->id = be64toh(q->id);
+	else
+		q->id = 0;
+	if (http_request_header(req->http, LOCAL_HEADER) == NULL)
+		ask_others(q, &s, catalog);
+	answer_here(q, req->worker);
+}

@@ -1,0 +1,201 @@
+"""SHOW QUERIES, CANCEL QUERY and SHOW STATEMENTS."""
+import concurrent.futures
+import json
+
+from support import hrana, tokens
+from support.group import Group, address
+from support.harness import scenario
+from support.statements import ENDLESS, refused
+
+SETTINGS = {"query": {"turn_ms": 60000, "timeout_ms": 300000, "stream_idle_ms": 300000, "slow_threads": 1}}
+SHARED = {"settings": dict(SETTINGS, mcp=True)}
+FOREVER = "(%s SELECT max(n) FROM c)" % ENDLESS
+
+
+def start(function, *args, **more):
+    pool = concurrent.futures.ThreadPoolExecutor(1)
+    future = pool.submit(function, *args, **more)
+    pool.shutdown(wait=False)
+    return future
+
+
+def show(c, what):
+    """The rows of a response to which all nodes have contributed."""
+    def ask():
+        answer = c.ok("SHOW " + what, format="objects")
+        return "warning" not in answer and answer
+    return c.wait(ask, 30, "all nodes to respond")["rows"]
+
+
+def listed(c, text, state="running", **columns):
+    wanted = dict(columns, state=state).items()
+    row, = c.wait(lambda: [r for r in show(c, "QUERIES") if text in r["sql"] and wanted <= r.items()], 30,
+                  "%s to be %s" % (text, wanted))
+    return row
+
+
+def cancel(c, row, node=None):
+    answer = c.query("CANCEL QUERY '%s'" % row["id"], node=node)
+    assert "undone" in answer.message if answer.ok else answer.code in ("TIMEOUT", "REMOTE_ERROR"), answer
+    c.wait(lambda: row["id"] not in [r["id"] for r in show(c, "QUERIES")], 30, "the query to end")
+
+
+def totals(c, table, *columns):
+    return {r["sql"]: tuple(r[name] for name in columns) for r in show(c, "STATEMENTS") if table in r["sql"]}
+
+
+@scenario(shared=True, quick=True)
+def a_request_is_listed_once_and_undone_in_every_protocol(c):
+    c.ok("CREATE TABLE a(n)")
+    write, replica = "INSERT INTO a VALUES ('secret'), (%s)" % FOREVER, c.replicas()[0]
+    token = tokens.add(c, "shop", "write")
+    c.wait(lambda: tokens.ask(c, token, "SELECT 1", replica).ok, 20, "the token")
+    victim = start(tokens.ask, c, token, "INSERT INTO a VALUES (1); " + write, replica, request_id="mine",
+                   headers={"Grizzly-Cancel-On-Close": "1"})
+    row = listed(c, "INTO a", token="shop", node=c.master(), request_id="mine")
+    assert "secret" not in row["sql"]
+    for sql in "SHOW QUERIES", "SHOW STATEMENTS", "CANCEL QUERY '%s'" % row["id"]:
+        tokens.ask(c, token, sql).must_fail(403, "FORBIDDEN")
+    cancel(c, row, replica)
+    assert "outcome" not in victim.result().must_fail(499, "CANCELLED")
+    c.wait(lambda: c.query("CANCEL QUERY '%s'" % row["id"]).code == "NOT_FOUND", 30, "the id to be unknown")
+
+    read = "SELECT " + FOREVER
+    for path, body in (("/db/execute", [write, "INSERT INTO a VALUES (2)"]), ("/db/load", write),
+                       ("/v2/pipeline", {"requests": [hrana.transaction("INSERT INTO a VALUES (3)", write)]}),
+                       ("/v2/pipeline", {"requests": [hrana.execute(read)]}),
+                       ("/query", {"sql": read}), ("/query", {"sql": read, "consistency": "stale"}),
+                       ("/mcp", {"jsonrpc": "2.0", "id": 1, "method": "tools/call",
+                                 "params": {"name": "query", "arguments": {"sql": read}}})):
+        victim = start(c.client(replica).request, "POST", path, body if body is write else json.dumps(body))
+        cancel(c, listed(c, ""))
+        assert "cancelled by an administrator" in victim.result().text, path
+    assert c.query("SELECT count(*) FROM a").value == 0
+
+
+@scenario(settings=SETTINGS, replicas=0, tsan=True)
+def a_cancel_works_while_the_writer_and_all_slow_threads_are_busy(c):
+    c.ok("CREATE TABLE b(n)")
+    unread = [c.open_query(ENDLESS + "SELECT zeroblob(9999) AS unread%d FROM c" % i) for i in range(3)]
+    reads = [listed(c, "unread%d" % i) for i in range(3)]
+    stream = hrana.open_stream(c).run("BEGIN IMMEDIATE", "INSERT INTO b VALUES (1)")
+    holder = listed(c, "INSERT INTO b VALUES (?)", "idle in transaction")
+    victim = start(stream.rows, "UPDATE b SET n = " + FOREVER)
+    listed(c, "UPDATE b", id=holder["id"])
+    dropped, kept = (start(c.query, "INSERT INTO b SELECT %d AS write%d" % (i, i)) for i in (2, 3))
+    listed(c, "write3", "waiting", blocked_by=holder["id"])
+    cancel(c, listed(c, "write2", "waiting", blocked_by=holder["id"]))
+    dropped.result().must_fail(499, "CANCELLED")
+    cancel(c, holder)
+    with hrana.fails("CANCELLED"):
+        victim.result()
+    kept.result().must()
+    assert stream.run("ROLLBACK").rows("SELECT n FROM b") == [(3,)]
+    for row, sock in zip(reads, unread):
+        cancel(c, row)
+        with sock, sock.makefile("rb") as response:
+            assert b'"code":"CANCELLED"' in response.read()[-300:]
+
+
+@scenario(shared=True)
+def an_idle_transaction_is_undone_and_frees_its_lock(c):
+    c.ok("CREATE TABLE d(n)")
+    stream = hrana.open_stream(c, c.replicas()[0]).run("BEGIN", "INSERT INTO d VALUES (1)")
+    holder = listed(c, "INTO d", "idle in transaction")
+    other = start(hrana.open_stream(c).run, "BEGIN", "REPLACE INTO d VALUES (2)", "COMMIT")
+    listed(c, "REPLACE", "waiting", blocked_by=holder["id"])
+    cancel(c, holder)
+    other.result()
+    with hrana.fails("CANCELLED"):
+        stream.run("COMMIT")
+    assert c.query("SELECT n FROM d").rows == [[2]]
+
+
+@scenario(settings=dict(SETTINGS, commit_timeout_ms=60000))
+def a_write_in_the_log_is_not_cancelled_and_silent_nodes_are_named(c):
+    c.ok("CREATE TABLE t(n)")
+    replicas = c.replicas()
+    frozen = [c.freeze_pid(pid) for pid in [c.supervisor.pid] + [c.pid(node) for node in replicas]]
+    write = start(c.query, "INSERT INTO t VALUES (1)")
+    statements = start(c.ok, "SHOW STATEMENTS")
+    rows = c.wait(lambda: (r := c.query("SHOW QUERIES", format="objects").rows)[0]["state"] == "committing" and r,
+                  30, "the write to be in the log")
+    assert sorted((r["node"], r["state"]) for r in rows[1:]) == [(node, "not responding") for node in sorted(replicas)]
+    assert all(node in statements.result()["warning"] for node in replicas)
+    refused(c, "CANCEL QUERY '%s'" % rows[0]["id"], "already in the log")
+    for pid in reversed(frozen):
+        c.thaw(pid)
+    write.result().must()
+
+
+@scenario(shared=True)
+def each_statement_is_counted_once_under_its_form(c):
+    c.ok("CREATE TABLE counted(k INTEGER PRIMARY KEY, v)")
+    fill = ENDLESS + "INSERT INTO counted SELECT n, n FROM c LIMIT "
+    c.ok(fill + "50000", request_id="once")
+    lsn = c.ok(fill + "50000", request_id="once")["lsn"]
+    scan, update = "SELECT k FROM counted WHERE v IN (%s)", "UPDATE counted SET v = -v WHERE k = %s"
+    c.ok(scan % "1, 2", node=c.replicas()[0])
+    c.ok(scan % "3", node=c.replicas()[0], consistency="session", min_lsn=lsn)
+    hrana.open_stream(c).run(scan % "4, -5, 'x'")
+    c.ok("%s; %s;" % (update % 1, update % 2))
+    loser = hrana.open_stream(c).run("BEGIN", "SELECT v FROM counted WHERE k = 3")
+    c.ok(update % "?", [3])
+    with hrana.fails("SQLITE_BUSY"):
+        loser.run(update % 3)
+    loser.run("ROLLBACK")
+    refused(c, "INSERT INTO counted VALUES (0, NULL), (1, 'x')", "UNIQUE")
+    found = totals(c, "counted", "calls", "rows", "errors", "conflicts", "full_scan_rows")
+    assert found[fill.replace("1", "?") + "?"][:2] == (1, 50000)
+    assert found[scan % "?"] == (3, 4, 0, 0, 150000)
+    assert found[update % "?"] == (4, 3, 1, 1, 0)
+    assert found["INSERT INTO counted VALUES (?, ?)"] == (1, 0, 1, 0, 0)
+
+
+@scenario(shared=True)
+def statements_of_other_databases_get_advice(c):
+    for sql, advice in (("SHOW FULL PROCESSLIST", "use SHOW QUERIES"), ("KILL 7", "CANCEL QUERY"),
+                        ("SELECT * FROM pg_stat_activity", "SHOW QUERIES"), ("SHOW PARTITION", "SHOW PARTITIONS"),
+                        ("SELECT pg_cancel_backend(7)", "CANCEL QUERY"), ("START FEEDS", "START FEED"),
+                        ("CREATE TABLE p(k) PARTITION BY HASH (k)", "ALTER TABLE t PARTITION BY")):
+        refused(c, sql, advice)
+
+
+@scenario(start=False)
+def a_group_is_shown_and_cancelled_as_a_whole(ctx):
+    g = Group(ctx, settings=SETTINGS)
+    g.ok("CREATE TABLE t(k INTEGER PRIMARY KEY, v); ALTER TABLE t PARTITION BY (k)")
+    g.ok(ENDLESS + "INSERT INTO t SELECT n, 0 FROM c LIMIT 100")
+    key, = g.keys_of(2, "t", "k")
+    assert g.query("SELECT k FROM t WHERE v = 1").rows == []
+    g.ok("UPDATE t SET v = 0 WHERE v < 1")
+    found = totals(g[2], " t ", "calls", "rows", "full_scan_rows")
+    assert found["SELECT k FROM t WHERE v = ?"] == (1, 0, 100)
+    assert found["UPDATE t SET v = ? WHERE v < ?"][:2] == (1, 100)
+
+    there = "iif(k = %d, %s, 1)" % (key, FOREVER)
+    for sql, partition in (("UPDATE t SET v = %s WHERE k = %d" % (FOREVER, key), 2), ("UPDATE t SET v = " + there, 1),
+                           ("SELECT sum(%s) FROM t" % there, 1)):
+        victim = start(g.query, sql)
+        cancel(g[1], listed(g[2], "RECURSIVE", partition=partition))
+        victim.result().must_fail(499, "CANCELLED")
+
+    stream = hrana.open_stream(g[1]).run("BEGIN", "UPDATE t SET v = 1")
+    holder = listed(g[2], "UPDATE", "idle in transaction")
+    blocked = start(g.ok, "DELETE FROM t WHERE k = %d" % key)
+    listed(g[1], "DELETE", "waiting", blocked_by=holder["id"])
+    cancel(g[2], holder)
+    blocked.result()
+    with hrana.fails("CANCELLED"):
+        stream.run("COMMIT")
+    assert g.query("SELECT count(*), sum(v) FROM t").rows == [[99, 0]]
+
+
+@scenario(shared=True)
+def a_query_of_a_remote_table_is_cancelled(c):
+    c.ok("CREATE TABLE copy(n); CREATE VIEW far AS SELECT %s AS n" % FOREVER)
+    for sql in "SELECT n FROM %s@far", "INSERT INTO copy SELECT n FROM %s@far":
+        victim = start(c.query, sql % address(c))
+        cancel(c, listed(c, "@far"))
+        victim.result().must_fail(499, "CANCELLED")
+    c.wait(lambda: not show(c, "QUERIES"), 10, "the remote reads to end")
