@@ -289,19 +289,15 @@ static const struct command *find_command(char **words)
 static enum exit_code print_help(char **words)
 {
 	const struct command *named = find_command(words);
-	bool all = words[0] == NULL || words[0][0] == '-' || strcmp(words[0], "help") == 0;
-	unsigned count = 0;
+	bool all = true;
 
-	for (const struct command *c = commands; c->name != NULL; c++) {
-		if (named != NULL ? c != named : !all && !has_first_word(c, words[0]))
-			continue;
-		if (count++ == 0)
-			printf("usage: grizzly-supervisor %s %s [OPTION]...\n\n", named != NULL ? c->name : "COMMAND",
-			       c->run == restore_command ? "--data-dir D" : "[--data-dir D]");
-		fputs(c->help, stdout);
-	}
-	if (count == 0)
-		return options_error("unknown command", words[0]);
+	for (const struct command *c = commands; c->name != NULL && words[0] != NULL; c++)
+		all = all && !has_first_word(c, words[0]);
+	printf("usage: grizzly-supervisor %s %s [OPTION]...\n\n", named != NULL ? named->name : "COMMAND",
+	       named != NULL && named->run == restore_command ? "--data-dir D" : "[--data-dir D]");
+	for (const struct command *c = commands; c->name != NULL; c++)
+		if (named != NULL ? c == named : all || has_first_word(c, words[0]))
+			fputs(c->help, stdout);
 	if (all)
 		puts("\n  --help, --version; COMMAND --help and help COMMAND show one command");
 	puts("\nD defaults to the cluster in " LOCAL_CLUSTER_PLACES "; a new one must be named.\n"
@@ -320,6 +316,7 @@ static bool has_own_subject(const struct command *c, const struct arguments *a)
 static enum exit_code run_one(const struct command *c, int argc, char **argv)
 {
 	const int words = strchr(c->name, ' ') != NULL ? 2 : 1;
+	const bool only_shows = c->run == command_status || c->run == command_replicas || c->run == command_events;
 	struct arguments a = {0};
 	enum exit_code code = options_parse(&a, argc - words, argv + words, c->help, c->missing != NULL);
 
@@ -331,6 +328,9 @@ static enum exit_code run_one(const struct command *c, int argc, char **argv)
 		a.data_dir = local_cluster_find();
 		if (a.data_dir == NULL)
 			return options_error("--data-dir is missing, and no cluster is in " LOCAL_CLUSTER_PLACES, NULL);
+		/* A cluster.json alone may be a file for --config. */
+		if (!only_shows && strcmp(a.data_dir, ".") == 0 && !datadir_has_nodes())
+			return options_error("--data-dir is missing, and the current directory has no nodes", NULL);
 		if (isatty(STDERR_FILENO))
 			fprintf(stderr, "using the data directory \"%s\"\n", a.data_dir);
 	}

@@ -11,12 +11,13 @@
 #include "common/config/config_show.h"
 #include "common/file/textfile.h"
 #include "supervisor/datadir/datadir.h"
+#include "supervisor/process/loop_event.h"
 
 struct config_watch {
 	const struct cluster_config *config;
 	config_watch_fn changed;
 	void *arg;
-	struct event *timer;
+	struct loop_event timer;
 	struct buf settings, tls; /* the contents at the last comparison */
 	bool tls_pending;         /* the files of "tls" have changed, but were not usable yet */
 };
@@ -54,14 +55,12 @@ static bool reread_tls(struct config_watch *w)
 		      (const char *[]){c->tls.cert_file, c->tls.key_file, c->tls.ca_file, c->tls.client_ca_file}, 4);
 }
 
-static void on_second(evutil_socket_t fd, short what, void *arg)
+static void on_second(void *arg)
 {
 	struct config_watch *w = arg;
 	bool new_settings = reread_settings(w), changed_tls = reread_tls(w), new_tls = false;
 	struct errmsg em = {0};
 
-	(void)fd;
-	(void)what;
 	if (changed_tls || w->tls_pending) {
 		new_tls = tls_check(w->config, &em) == DB_OK;
 		w->tls_pending = !new_tls;
@@ -85,9 +84,8 @@ static bool is_current(const struct cluster_config *config)
 enum db_err config_watch_create(struct config_watch **out, struct event_base *base, const struct cluster_config *config,
 				config_watch_fn changed, void *arg, struct errmsg *em)
 {
-	struct config_watch *w = calloc(1, sizeof(*w));
+	struct config_watch *w = *out = calloc(1, sizeof(*w));
 
-	*out = NULL;
 	if (w == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	*w = (struct config_watch){.config = config, .changed = changed, .arg = arg};
@@ -95,21 +93,15 @@ enum db_err config_watch_create(struct config_watch **out, struct event_base *ba
 	reread_settings(w);
 	if (config->settings_path[0] != '\0' && !is_current(config))
 		buf_clear(&w->settings);
-	w->timer = event_new(base, -1, EV_PERSIST, on_second, w);
-	if (w->timer == NULL || event_add(w->timer, &(struct timeval){1, 0}) != 0) {
-		config_watch_free(w);
-		return errmsg_set(em, DB_NOMEM, "cannot set up the event loop");
-	}
-	*out = w;
-	return DB_OK;
+	loop_event_init(&w->timer, base, -1, EV_PERSIST, on_second, w);
+	return loop_event_add(&w->timer, 1000, em);
 }
 
 void config_watch_free(struct config_watch *w)
 {
 	if (w == NULL)
 		return;
-	if (w->timer != NULL)
-		event_free(w->timer);
+	loop_event_cancel(&w->timer);
 	buf_fini(&w->settings);
 	buf_fini(&w->tls);
 	free(w);

@@ -20,6 +20,6 @@ typedef void (*config_watch_fn)(void *arg, bool new_tls);
 /* Call it before the files of "tls" are loaded. config is borrowed. DB_NOMEM. */
 enum db_err config_watch_create(struct config_watch **out, struct event_base *base, const struct cluster_config *config,
 				config_watch_fn changed, void *arg, struct errmsg *em);
-void config_watch_free(struct config_watch *w); /* NULL is fine */
+void config_watch_free(struct config_watch *w); /* also after an error; NULL is fine */
 
 #endif

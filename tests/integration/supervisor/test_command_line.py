@@ -26,7 +26,16 @@ def each_command_has_its_own_help(ctx):
     for words, commands in [("restore --help", ["restore"]), ("help stop", ["stop"]), ("token add -h", ["token"]),
                             ("token --help", ["token"] * 3)]:
         assert re.findall(r"^  (\w+)", shell(c, "grizzly-supervisor " + words).stdout, re.M) == commands
-    assert "unknown command" in shell(c, "grizzly-supervisor help dance", 2).stderr
+    assert shell(c, "grizzly-supervisor start --help").stdout == shell(c, "grizzly-supervisor --help").stdout
+
+
+@scenario(start=False)
+def a_configuration_file_alone_is_no_data_directory(ctx):
+    c = single_node(ctx)
+    shell(c, "mkdir home && echo {} >home/cluster.json")
+    for command in ("stop", "run --config cluster.json", "token add bo --role read"):
+        assert "--data-dir is missing" in shell(c, "cd home && grizzly-supervisor " + command, 2).stderr
+    assert os.listdir(os.path.join(ctx.directory, "home")) == ["cluster.json"]
 
 
 @scenario(start=False, timeout_s=120)
@@ -34,6 +43,7 @@ def commands_find_the_cluster_and_need_no_current_directory(ctx):
     c = single_node(ctx).start()
     c.ok("CREATE TABLE t(n)")
     shell(c, "grizzly-supervisor token list && grizzly-supervisor backup --to copy.db")
+    shell(c, "cd data && grizzly-supervisor reload")
     assert "--data-dir is missing" in shell(c, "grizzly-supervisor restore --from copy.db", 2).stderr
     shell(c, 'top=$PWD; mkdir home; cd home; chmod 0 .; grizzly-supervisor run --data-dir "$top/data" && '
              'grizzly-supervisor restore --from "$top/copy.db" --data-dir "$top/new" && rmdir "$top/home"')
