@@ -17,6 +17,7 @@
 #include "common/base/buf.h"
 #include "common/base/hex.h"
 #include "common/base/integer.h"
+#include "common/file/dirs.h"
 
 #define MAGIC      0x31417a47u /* "GzA1" read little-endian */
 #define LSN_DIGITS 20
@@ -163,13 +164,8 @@ const struct archive_entry *archive_list_after(const struct archive_list *list, 
 static enum db_err open_entry(int *fd, char name[ARCHIVE_NAME_MAX], const char *path, const struct archive_entry *entry,
 			      struct errmsg *em)
 {
-	char *file;
-
 	archive_name(entry->first_lsn, entry->last_lsn, name);
-	if (asprintf(&file, "%s/%s", path, name) < 0)
-		return errmsg_set(em, DB_NOMEM, "no memory to open \"%s\"", name);
-	*fd = open(file, O_RDONLY | O_CLOEXEC);
-	free(file);
+	*fd = open(dirs_path("%s/%s", path, name).text, O_RDONLY | O_CLOEXEC);
 	return *fd >= 0 ? DB_OK : errmsg_errno(em, errno, "cannot open the archive file \"%s\"", name);
 }
 

@@ -26,7 +26,7 @@
 
 struct backup_writer {
 	char path[PATH_MAX];
-	char partial[PATH_MAX + 16];
+	struct dirs_path partial;
 	bool force;
 	int fd;
 	bool finished;
@@ -78,19 +78,18 @@ enum db_err backup_info_decode(struct backup_info *info, const struct json *json
 
 enum db_err backup_info_load(struct backup_info *info, const char *path, struct errmsg *em)
 {
-	char name[PATH_MAX + 16];
+	const struct dirs_path name = dirs_path("%s.json", path);
 	struct json *json;
 	enum db_err err;
 
 	memset(info, 0, sizeof(*info));
-	snprintf(name, sizeof(name), "%s.json", path);
-	err = json_load(&json, name, em);
+	err = json_load(&json, name.text, em);
 	if (err == DB_INVALID) {
 		errmsg_context(em, "a backup's description is damaged");
 		return em->err = DB_CORRUPT;
 	}
 	if (err == DB_OK)
-		err = backup_info_decode(info, json, name, em);
+		err = backup_info_decode(info, json, name.text, em);
 	json_free(json);
 	return err;
 }
@@ -133,67 +132,53 @@ static enum db_err put_in_place(const char *from, const char *to, bool force, st
 static enum db_err write_info(const char *path, const char *dir, const struct backup_info *info, struct errmsg *em)
 {
 	struct json *json = backup_info_to_json(info);
-	char name[PATH_MAX + 32];
 	struct buf text = {0};
 	enum db_err err;
 
 	json_write_indented(&text, json);
 	json_free(json);
 	buf_puts(&text, "\n");
-	snprintf(name, sizeof(name), "%s.json", path);
-	err = textfile_write(name, &text, &(struct textfile_options){.not_secret = true, .owner_dir = dir}, em);
+	err = textfile_write(dirs_path("%s.json", path).text, &text,
+			     &(struct textfile_options){.not_secret = true, .owner_dir = dir}, em);
 	buf_fini(&text);
 	return err;
 }
 
 /* ---- FILE */
 
-static enum db_err open_partial(struct backup_writer *w, struct errmsg *em)
-{
-	w->fd = open(w->partial, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-	if (w->fd < 0)
-		return errmsg_errno(em, errno, "cannot create \"%s\"", w->partial);
-	if (flock(w->fd, LOCK_EX | LOCK_NB) != 0) {
-		close(w->fd);
-		w->fd = -1; /* it is not ours to remove */
-		return errmsg_set(em, DB_BUSY, "\"%s\" is being written by another process", w->partial);
-	}
-	return backup_writer_restart(w, em);
-}
-
 enum db_err backup_writer_create(struct backup_writer **out, const char *path, bool force, struct errmsg *em)
 {
-	struct backup_writer *w;
-	enum db_err err;
+	const struct dirs_path partial = dirs_path("%s.partial", path);
 	struct stat st;
-	int n;
+	int fd;
 
 	*out = NULL;
 	if (!force && lstat(path, &st) == 0)
 		return errmsg_set(em, DB_EXISTS, "\"%s\" is there already; --force replaces it", path);
-	w = calloc(1, sizeof(*w));
-	if (w == NULL)
-		return errmsg_set(em, DB_NOMEM, "no memory to write a backup");
-	w->fd = -1;
-	w->force = force;
-	n = snprintf(w->path, sizeof(w->path), "%s", path);
-	snprintf(w->partial, sizeof(w->partial), "%s.partial", path);
-	err = n <= 0 || (size_t)n >= sizeof(w->path)
-		  ? errmsg_set(em, DB_INVALID, "\"%s\" is not a valid file name", path)
-		  : open_partial(w, em);
-	if (err != DB_OK) {
-		backup_writer_free(w);
-		return err;
+	if (path[0] == '\0' || strlen(path) >= PATH_MAX)
+		return errmsg_set(em, DB_INVALID, "\"%s\" is not a valid file name", path);
+	fd = open(partial.text, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+	if (fd < 0)
+		return errmsg_errno(em, errno, "cannot create \"%s\"", partial.text);
+	if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
+		close(fd); /* the file is not ours to remove */
+		return errmsg_set(em, DB_BUSY, "\"%s\" is being written by another process", partial.text);
 	}
-	*out = w;
-	return DB_OK;
+	if ((*out = malloc(sizeof(**out))) == NULL) {
+		unlink(partial.text);
+		close(fd);
+		return errmsg_set(em, DB_NOMEM, "no memory to write a backup");
+	}
+	**out = (struct backup_writer){.partial = partial, .force = force, .fd = fd};
+	strcpy((*out)->path, path);
+	return backup_writer_restart(*out, em);
 }
 
 enum db_err backup_writer_restart(struct backup_writer *w, struct errmsg *em)
 {
 	w->size = w->synced = w->checksum = 0;
 	if (ftruncate(w->fd, 0) != 0 || lseek(w->fd, 0, SEEK_SET) != 0)
-		return errmsg_errno(em, errno, "cannot empty \"%s\"", w->partial);
+		return errmsg_errno(em, errno, "cannot empty \"%s\"", w->partial.text);
 	return DB_OK;
 }
 
@@ -217,14 +202,14 @@ static void add_pages(struct backup_writer *w, const uint8_t *bytes, size_t len)
 enum db_err backup_writer_put(struct backup_writer *w, const void *bytes, size_t len, struct errmsg *em)
 {
 	if (!write_all(w->fd, bytes, len))
-		return errmsg_errno(em, errno, "cannot write \"%s\"", w->partial);
+		return errmsg_errno(em, errno, "cannot write \"%s\"", w->partial.text);
 	add_pages(w, bytes, len);
 	w->size += len;
 	if (w->size - w->synced < SYNC_EVERY_BYTES)
 		return DB_OK;
 	w->synced = w->size;
 	if (fdatasync(w->fd) != 0)
-		return errmsg_errno(em, errno, "cannot sync \"%s\"", w->partial);
+		return errmsg_errno(em, errno, "cannot sync \"%s\"", w->partial.text);
 	return DB_OK;
 }
 
@@ -247,12 +232,12 @@ enum db_err backup_writer_finish(struct backup_writer *w, const struct backup_in
 				  "the copy's database checksum is %016" PRIx64 ", %016" PRIx64 " was announced",
 				  w->checksum, info->db_checksum);
 	if (fsync(w->fd) != 0)
-		return errmsg_errno(em, errno, "cannot sync \"%s\"", w->partial);
+		return errmsg_errno(em, errno, "cannot sync \"%s\"", w->partial.text);
 	if (!owner_give(w->fd, dir)) /* a backup that root makes in another user's directory belongs to that user */
 		return errmsg_errno(em, errno, "cannot give away \"%s\"", w->path);
 	err = write_info(w->path, dir, info, em);
 	if (err == DB_OK)
-		err = put_in_place(w->partial, w->path, w->force, em);
+		err = put_in_place(w->partial.text, w->path, w->force, em);
 	if (err != DB_OK)
 		return err;
 	w->finished = true;
@@ -263,9 +248,8 @@ void backup_writer_free(struct backup_writer *w)
 {
 	if (w == NULL)
 		return;
-	if (w->fd >= 0 && !w->finished)
-		unlink(w->partial);
-	if (w->fd >= 0)
-		close(w->fd);
+	if (!w->finished)
+		unlink(w->partial.text);
+	close(w->fd);
 	free(w);
 }

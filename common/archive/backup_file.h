@@ -50,6 +50,6 @@ uint64_t backup_writer_size(const struct backup_writer *w); /* bytes so far */
 enum db_err backup_writer_restart(struct backup_writer *w, struct errmsg *em);
 /* Compares the file with info and puts it in place, durably. DB_CORRUPT: it is not what info describes. */
 enum db_err backup_writer_finish(struct backup_writer *w, const struct backup_info *info, struct errmsg *em);
-void backup_writer_free(struct backup_writer *w); /* NULL is fine; removes an unfinished file */
+void backup_writer_free(struct backup_writer *w); /* also after an error; NULL is fine; removes an unfinished file */
 
 #endif

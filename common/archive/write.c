@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -89,56 +88,35 @@ static enum db_err write_records(int fd, struct archive_header *h, struct wal_cu
 enum db_err archive_write(const char *path, const char *writer, const uint8_t cluster_id[16], struct wal_cursor *cursor,
 			  uint64_t last_lsn, uint64_t bytes_max, struct archive_entry *entry, struct errmsg *em)
 {
+	const struct dirs_path partial = dirs_path("%s/%s.partial", path, writer);
+	const int fd = open(partial.text, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
 	struct archive_header h = {.first_lsn = 0};
-	char name[ARCHIVE_NAME_MAX], *partial = NULL, *whole = NULL;
+	char name[ARCHIVE_NAME_MAX];
 	enum db_err err;
-	int fd;
 
+	if (fd < 0)
+		return errmsg_errno(em, errno, "cannot create \"%s\"", partial.text);
 	memcpy(h.cluster_id, cluster_id, sizeof(h.cluster_id));
-	if (asprintf(&partial, "%s/%s.partial", path, writer) < 0)
-		return errmsg_set(em, DB_NOMEM, "no memory to archive");
-	fd = open(partial, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-	if (fd < 0) {
-		err = errmsg_errno(em, errno, "cannot create \"%s\"", partial);
-		goto free_partial;
-	}
-	err = write_records(fd, &h, cursor, last_lsn, bytes_max, partial, em);
+	err = write_records(fd, &h, cursor, last_lsn, bytes_max, partial.text, em);
 	close(fd);
 	archive_name(h.first_lsn, h.last_lsn, name);
-	if (err == DB_OK && asprintf(&whole, "%s/%s", path, name) < 0) {
-		whole = NULL;
-		err = errmsg_set(em, DB_NOMEM, "no memory to archive");
-	}
-	if (err == DB_OK && rename(partial, whole) != 0)
-		err = errmsg_errno(em, errno, "cannot rename \"%s\"", partial);
+	if (err == DB_OK && rename(partial.text, dirs_path("%s/%s", path, name).text) != 0)
+		err = errmsg_errno(em, errno, "cannot rename \"%s\"", partial.text);
 	if (err == DB_OK)
 		err = dirs_sync(path, em);
 	else
-		unlink(partial);
+		unlink(partial.text);
 	*entry = (struct archive_entry){.first_lsn = h.first_lsn, .last_lsn = h.last_lsn, .size = h.bytes};
-	free(whole);
-free_partial:
-	free(partial);
 	return err;
 }
 
 enum db_err archive_supersede(const char *path, const struct archive_entry *entry, struct errmsg *em)
 {
-	char name[ARCHIVE_NAME_MAX], *from = NULL, *to = NULL;
-	enum db_err err = DB_OK;
+	char name[ARCHIVE_NAME_MAX];
 
 	archive_name(entry->first_lsn, entry->last_lsn, name);
-	if (asprintf(&from, "%s/%s", path, name) < 0)
-		return errmsg_set(em, DB_NOMEM, "no memory to rename \"%s\"", name);
-	if (asprintf(&to, "%s.superseded", from) < 0) {
-		free(from);
-		return errmsg_set(em, DB_NOMEM, "no memory to rename \"%s\"", name);
-	}
-	if (rename(from, to) != 0 && errno != ENOENT)
-		err = errmsg_errno(em, errno, "cannot rename \"%s\"", from);
-	if (err == DB_OK)
-		err = dirs_sync(path, em);
-	free(from);
-	free(to);
-	return err;
+	if (rename(dirs_path("%s/%s", path, name).text, dirs_path("%s/%s.superseded", path, name).text) != 0 &&
+	    errno != ENOENT)
+		return errmsg_errno(em, errno, "cannot rename \"%s/%s\"", path, name);
+	return dirs_sync(path, em);
 }

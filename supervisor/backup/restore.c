@@ -133,13 +133,10 @@ static enum db_err remove_left_over(const struct restore *r, struct errmsg *em)
 	DIR *dir = r->inside ? opendir(r->dir) : NULL;
 	struct dirent *entry;
 	enum db_err err = DB_OK;
-	char path[PATH_MAX];
 
 	while (dir != NULL && err == DB_OK && (entry = readdir(dir)) != NULL)
-		if (is_left_over(entry->d_name, true)) {
-			snprintf(path, sizeof(path), "%.*s/%s", PATH_MAX - 260, r->dir, entry->d_name);
-			err = dirs_remove(path, em);
-		}
+		if (is_left_over(entry->d_name, true))
+			err = dirs_remove(dirs_path("%s/%s", r->dir, entry->d_name).text, em);
 	if (dir != NULL)
 		closedir(dir);
 	return err == DB_OK ? dirs_remove(r->working, em) : err;
@@ -187,11 +184,10 @@ static enum db_err move_up(const struct restore *r, struct errmsg *em)
 	DIR *dir = opendir(".");
 	struct dirent *entry;
 	enum db_err err = dir == NULL ? errmsg_errno(em, errno, "cannot look into \"%s\"", r->working) : DB_OK;
-	char to[NAME_MAX + 4];
 
 	while (err == DB_OK && (entry = readdir(dir)) != NULL) {
-		snprintf(to, sizeof(to), "../%s", entry->d_name);
-		if (is_left_over(entry->d_name, true) && rename(entry->d_name, to) != 0)
+		if (is_left_over(entry->d_name, true) &&
+		    rename(entry->d_name, dirs_path("../%s", entry->d_name).text) != 0)
 			err = errmsg_errno(em, errno, "cannot move \"%s\" to \"%s\"", entry->d_name, r->dir);
 	}
 	if (dir != NULL)

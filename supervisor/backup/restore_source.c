@@ -75,13 +75,11 @@ static enum db_err add_checksum(void *arg, uint32_t first_pgno, const uint8_t *p
 /* Whether a journal or a WAL lies beside the file. path is without links, as SQLite looks for it. */
 static bool has_companion(const char *path)
 {
-	char name[PATH_MAX + 16];
 	struct stat st;
 
 	for (size_t i = 0; i < sizeof(companions) / sizeof(companions[0]); i++) {
-		snprintf(name, sizeof(name), "%s%s", path, companions[i]);
 		/* If it cannot be looked at it may be there: copying it will say why it cannot be read. */
-		if (stat(name, &st) == 0 ? st.st_size > 0 : errno != ENOENT)
+		if (stat(dirs_path("%s%s", path, companions[i]).text, &st) == 0 ? st.st_size > 0 : errno != ENOENT)
 			return true;
 	}
 	return false;
@@ -101,7 +99,7 @@ static enum db_err copy_with_companions(const char *path, int fd, struct errmsg 
 	struct flock reader = {
 	    .l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = READERS_FIRST, .l_len = READERS_COUNT};
 	const char *slash = strrchr(path, '/');
-	char from[PATH_MAX], name[NAME_MAX + 16];
+	char from[PATH_MAX];
 	enum db_err err;
 
 	/* As a reader we keep others from writing to it meanwhile; the lock ends with the next close() of the file. */
@@ -111,10 +109,8 @@ static enum db_err copy_with_companions(const char *path, int fd, struct errmsg 
 	if (mkdir(WORK_DIR, 0700) != 0)
 		return errmsg_errno(em, errno, "cannot create \"%s\"", WORK_DIR);
 	err = dirs_copy_file(from, WORK_DIR, slash + 1, em);
-	for (size_t i = 0; i < sizeof(companions) / sizeof(companions[0]) && err == DB_OK; i++) {
-		snprintf(name, sizeof(name), "%.*s%s", NAME_MAX, slash + 1, companions[i]);
-		err = dirs_copy_file(from, WORK_DIR, name, em);
-	}
+	for (size_t i = 0; i < sizeof(companions) / sizeof(companions[0]) && err == DB_OK; i++)
+		err = dirs_copy_file(from, WORK_DIR, dirs_path("%s%s", slash + 1, companions[i]).text, em);
 	if (err == DB_OK && is_open_elsewhere(fd))
 		err = errmsg_set(em, DB_BUSY, "\"%s\" was opened by another program while it was copied", path);
 	return err;

@@ -15,13 +15,13 @@
 #include "common/base/log.h"
 #include "common/config/address_book.h"
 #include "common/config/seats.h"
+#include "common/file/textfile.h"
 #include "supervisor/datadir/adopt.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/net/far_link.h"
 #include "supervisor/net/mailbox.h"
 #include "supervisor/process/hang_probe.h"
 #include "supervisor/process/loop_event.h"
-#include "supervisor/process/procfs.h"
 
 #define RECORD_DELAY_MS 20
 
@@ -115,13 +115,13 @@ static void release(struct managed *m)
 static const char *take_exit_reason(struct managed *m)
 {
 	char path[64];
-	ssize_t n;
+	size_t n;
 
 	snprintf(path, sizeof(path), "run/node%u.why", m->number);
-	n = procfs_read(path, m->said, sizeof(m->said));
-	if (n >= 0 && unlink(path) != 0)
+	n = textfile_read_start(m->said, sizeof(m->said), path);
+	if (unlink(path) != 0 && errno != ENOENT)
 		log_warn("\"%s\" cannot be removed: %s", path, strerror(errno));
-	for (ssize_t i = 0; i < n; i++) /* the text is logged */
+	for (size_t i = 0; i < n; i++) /* the text is logged */
 		if ((unsigned char)m->said[i] < 0x20 || m->said[i] == 0x7f)
 			m->said[i] = '?';
 	return n > 0 ? m->said : NULL;

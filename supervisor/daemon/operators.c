@@ -179,10 +179,7 @@ static bool reload(void *arg, struct buf *said)
 	tls_ok = !ok || try_tls(&o->env->config, said);
 	if (ok)
 		reload_links_and_nodes(o, tls_ok);
-	if (ok)
-		log_info("%.*s", (int)said->len, (const char *)said->data);
-	else
-		log_error("%.*s", (int)said->len, (const char *)said->data);
+	log_at(ok ? LOG_LEVEL_INFO : LOG_LEVEL_ERROR, "%.*s", (int)said->len, (const char *)said->data);
 	service_manager_ready(o->service_manager);
 	return ok && tls_ok;
 }

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
-#include "supervisor/process/procfs.h"
+#include "common/file/textfile.h"
 
 #define NS_PER_S          1000000000u
 #define OPENS_FRACTION    1000u /* a thread that waits for a slow disk uses more than this part of the time */
@@ -45,12 +45,12 @@ static bool take_thread(pid_t pid, pid_t tid, struct thread_sample *out)
 
 	memset(out, 0, sizeof(*out));
 	snprintf(name, sizeof(name), "/proc/%d/task/%d/stat", (int)pid, (int)tid);
-	if (procfs_read(name, text, sizeof(text)) <= 0 || !parse_stat(text, out))
+	if (textfile_read_start(text, sizeof(text), name) == 0 || !parse_stat(text, out))
 		return false;
 	snprintf(name, sizeof(name), "/proc/%d/task/%d/schedstat", (int)pid, (int)tid);
 	/* Without scheduler statistics all its numbers are 0. */
-	if (procfs_read(name, text, sizeof(text)) > 0 && sscanf(text, "%" SCNu64 " %" SCNu64, &run_ns, &wait_ns) == 2 &&
-	    run_ns > 0) {
+	if (textfile_read_start(text, sizeof(text), name) > 0 &&
+	    sscanf(text, "%" SCNu64 " %" SCNu64, &run_ns, &wait_ns) == 2 && run_ns > 0) {
 		out->run_ns = run_ns;
 		out->wait_ns = wait_ns;
 	}

@@ -20,8 +20,8 @@
 
 #include "common/base/buf.h"
 #include "common/base/integer.h"
+#include "common/file/textfile.h"
 #include "common/json/number.h"
-#include "supervisor/process/procfs.h"
 
 #define LISTEN_FD         3  /* first descriptor of the LISTEN_FDS convention */
 #define FIRST_SAFE_FD     10 /* descriptors below are rearranged in the child */
@@ -168,14 +168,12 @@ static enum db_err read_start_ticks(pid_t pid, uint64_t *ticks, struct errmsg *e
 	char path[64];
 	char text[1024];
 	const char *p;
-	ssize_t n;
 
 	snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
-	n = procfs_read(path, text, sizeof(text));
-	if (n < 0)
-		return errmsg_errno(em, errno, "cannot open \"%s\"", path);
-	if (n == 0)
-		return errmsg_set(em, DB_NOTFOUND, "process %d is gone", (int)pid);
+	errno = ESRCH; /* stays if the file is empty */
+	if (textfile_read_start(text, sizeof(text), path) == 0)
+		return errno == ESRCH ? errmsg_set(em, DB_NOTFOUND, "process %d is gone", (int)pid)
+				      : errmsg_errno(em, errno, "cannot open \"%s\"", path);
 	p = strrchr(text, ')');
 	for (int field = 2; field < 22 && p != NULL; field++)
 		p = strchr(p + 1, ' ');
@@ -311,10 +309,11 @@ void process_close(struct process *p)
 enum db_err launcher_boot_id(char out[64], struct errmsg *em)
 {
 	static const char path[] = "/proc/sys/kernel/random/boot_id";
-	const ssize_t n = procfs_read(path, out, 64);
 
-	if (n < 0)
-		return errmsg_errno(em, errno, "cannot open \"%s\"", path);
+	errno = 0;
+	if (textfile_read_start(out, 64, path) == 0)
+		return errno != 0 ? errmsg_errno(em, errno, "cannot open \"%s\"", path)
+				  : errmsg_set(em, DB_IO, "cannot read \"%s\"", path);
 	out[strcspn(out, "\n")] = '\0';
-	return n > 0 ? DB_OK : errmsg_set(em, DB_IO, "cannot read \"%s\"", path);
+	return DB_OK;
 }

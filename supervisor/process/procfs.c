@@ -2,7 +2,6 @@
 #include "supervisor/process/procfs.h"
 
 #include <dirent.h>
-#include <fcntl.h>
 #include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/config/seats.h"
+#include "common/file/textfile.h"
 
 #define COMMAND_LINE_MAX 4096
 #define LISTENING        0x0a
@@ -19,19 +19,6 @@
 
 /* ---- one process */
 
-ssize_t procfs_read(const char *path, char *text, size_t size)
-{
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-	ssize_t n;
-
-	if (fd < 0)
-		return -1;
-	n = read(fd, text, size - 1);
-	close(fd);
-	text[n > 0 ? n : 0] = '\0';
-	return n > 0 ? n : 0;
-}
-
 /* Reads the words of its command line, each ended by a zero byte, with one more at the end. */
 static bool read_command_line(pid_t pid, char out[COMMAND_LINE_MAX])
 {
@@ -39,7 +26,7 @@ static bool read_command_line(pid_t pid, char out[COMMAND_LINE_MAX])
 
 	snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)pid);
 	memset(out, 0, COMMAND_LINE_MAX);
-	return procfs_read(path, out, COMMAND_LINE_MAX - 1) > 0;
+	return textfile_read_start(out, COMMAND_LINE_MAX - 1, path) > 0;
 }
 
 static void look_at_directory(struct resident *r)

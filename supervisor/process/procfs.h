@@ -28,10 +28,6 @@ struct resident {
 	bool removed; /* dir was removed */
 };
 
-/* Reads the start of a file with one read(), and appends a NUL. Returns the length, which is 0 if the read fails, or -1
- * with errno if the file cannot be opened. */
-ssize_t procfs_read(const char *path, char *text, size_t size);
-
 /* False: there is no such process. */
 bool resident_look(pid_t pid, struct resident *out);
 /* Adds r to *sum, a summary of one cluster's processes (pid 0: still empty). It names the supervisor alone, which ends
