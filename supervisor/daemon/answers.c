@@ -167,7 +167,7 @@ static struct json *answer_add(struct answers *a, const char *address, const str
 static struct json *answer_change(struct answers *a, const struct json *request)
 {
 	const struct addresses addresses = addresses_of(a, json_get_string(request, "address"));
-	const char *given = json_get_string(request, "given"), *address = given != NULL ? given : addresses.resolved;
+	const char *address = json_get_string_or(request, "given", addresses.resolved);
 	struct cluster_event removal = {.type = CLUSTER_REMOVE};
 	struct errmsg em = {0};
 
@@ -245,25 +245,19 @@ static void audit(const struct json *json, const struct json *answer)
 {
 	static const char *const audited[] = {"switchover", "add-replica", "remove-replica", "reload", "restart",
 					      "replace",    "stop"};
-	const char *by = json_get_string(json, "by");
-	const char *detail = json_get_string(json, "address");
-	const char *status = json_get_string(answer, "status");
-	const char *message = json_get_string(answer, "message");
+	const char *detail = json_get_string_or(
+	    json, "address", json_get_string_or(json, "to", json_get_string_or(json, "program", "")));
+	const char *message = json_get_string_or(answer, "message", "");
 	char outcome[CLUSTER_TEXT_MAX + 32];
-	size_t i;
 
-	if (detail == NULL)
-		detail = json_get_string(json, "to");
-	if (detail == NULL)
-		detail = json_get_string(json, "program");
-	if (json_get_string(answer, "code") != NULL && strcmp(json_get_string(answer, "code"), "NOT_NOW") == 0)
+	if (strcmp(json_get_string_or(answer, "code", ""), "NOT_NOW") == 0)
 		return; /* the command line repeats it many times */
-	snprintf(outcome, sizeof(outcome), "%s%s%s", status == NULL ? "no answer" : status,
-		 message != NULL && message[0] != '\0' ? ": " : "", message == NULL ? "" : message);
+	snprintf(outcome, sizeof(outcome), "%s%s%s", json_get_string_or(answer, "status", "no answer"),
+		 message[0] != '\0' ? ": " : "", message);
 	log_set_request_id(json_get_string(json, "request_id"));
-	for (i = 0; i < sizeof(audited) / sizeof(audited[0]); i++)
+	for (size_t i = 0; i < sizeof(audited) / sizeof(audited[0]); i++)
 		if (host_message_is(json, audited[i]))
-			audit_write("supervisor", audited[i], detail == NULL ? "" : detail, by == NULL ? "unknown" : by,
+			audit_write("supervisor", audited[i], detail, json_get_string_or(json, "by", "unknown"),
 				    outcome);
 	log_set_request_id(NULL);
 }

@@ -141,7 +141,7 @@ static const struct json *look_at(struct cluster_node_view *v, const struct supe
 				  unsigned n)
 {
 	const struct json *told;
-	const char *state, *reason, *ended;
+	const char *state;
 	char id[16];
 
 	*v = cluster_node_view(env->cluster, n, now_ms);
@@ -150,15 +150,13 @@ static const struct json *look_at(struct cluster_node_view *v, const struct supe
 	snprintf(id, sizeof(id), "node%u", cluster_number(env->cluster, n));
 	told = json_get(peers_view(env->peers, v->entry.host).nodes, id);
 	state = json_get_string(told, "state");
-	reason = json_get_string(told, "reason");
-	ended = json_get_string(told, "last_end");
 	v->restarts = (uint64_t)json_get_int(told, "restarts");
-	snprintf(v->ended, sizeof(v->ended), "%s", ended == NULL ? "" : ended);
+	snprintf(v->ended, sizeof(v->ended), "%s", json_get_string_or(told, "last_end", ""));
 	/* Its supervisor knows why it does not answer. */
 	if (strcmp(v->state, "away") == 0 && state != NULL && strcmp(state, "up") != 0 &&
 	    strcmp(state, "catching-up") != 0) {
 		v->state = state;
-		snprintf(v->reason, sizeof(v->reason), "%s", reason == NULL ? "" : reason);
+		snprintf(v->reason, sizeof(v->reason), "%s", json_get_string_or(told, "reason", ""));
 	}
 	return told;
 }
@@ -180,7 +178,6 @@ static void copy_facts(struct json *to, const struct json *from)
 /* Adds the state of the backups and the node's facts (node/monitoring/facts.h). Only its own host has them. */
 static void add_own_facts(struct json *to, const struct cluster_node_view *v, const struct cluster_config *config)
 {
-	const char *id = json_get_string(to, "id");
 	struct json *facts = NULL;
 	struct round_state last;
 	struct stat st;
@@ -191,7 +188,7 @@ static void add_own_facts(struct json *to, const struct cluster_node_view *v, co
 		add_known(to, "backup_age_s", last.backup_us > 0, round_state_age_s(last.backup_us));
 		add_text(to, "backup_error", last.error);
 	}
-	snprintf(path, sizeof(path), PROBLEMS_FACTS_PATH, id != NULL ? id : "");
+	snprintf(path, sizeof(path), PROBLEMS_FACTS_PATH, json_get_string_or(to, "id", ""));
 	if (json_load(&facts, path, NULL) == DB_OK && json_get_int(facts, "pid") == (int64_t)v->status.pid)
 		copy_facts(to, facts);
 	else if (v->answered && stat(path, &st) == 0 && st.st_size == 0)

@@ -20,13 +20,6 @@
 
 #define CONFIG_BEFORE DATADIR_CONFIG ".before-join"
 
-static const char *text_of(const struct json *message, const char *key)
-{
-	const char *text = json_get_string(message, key);
-
-	return text == NULL ? "" : text;
-}
-
 void admission_add_members(struct json *message, const struct members *m)
 {
 	struct buf bytes = {0}, hex = {0};
@@ -47,7 +40,7 @@ bool admission_get_members(struct members *m, const struct json *message)
 	struct rd r;
 	size_t len;
 
-	if (OPENSSL_hexstr2buf_ex(bytes, sizeof(bytes), &len, text_of(message, "members"), '\0') != 1)
+	if (OPENSSL_hexstr2buf_ex(bytes, sizeof(bytes), &len, json_get_string_or(message, "members", ""), '\0') != 1)
 		len = 0;
 	rd_init(&r, bytes, len);
 	members_get(&r, m);
@@ -77,7 +70,7 @@ struct json *admission_answer_invite(const struct json *invite, const struct clu
 	enum db_err err;
 
 	snprintf(entry.host, sizeof(entry.host), "%s", host);
-	if (strcmp(text_of(invite, "host"), host) != 0)
+	if (strcmp(json_get_string_or(invite, "host", ""), host) != 0)
 		err = errmsg_set(&em, DB_INVALID,
 				 config->name[0] != '\0' ? "it has the name %s, and must be added by that name"
 							 : "it binds %s, and must be added by that address",
@@ -101,7 +94,7 @@ enum db_err admission_judge_answer(const struct members_entry *entry, enum db_er
 				  "that port, and give both hosts certificates of one CA, or both none",
 				  entry->host, entry->endpoint_port + MEMBERS_CONTROL_SPREAD);
 	if (json_get(answer, "error") != NULL)
-		return errmsg_set(em, DB_BUSY, "host %s: %.400s", entry->host, text_of(answer, "error"));
+		return errmsg_set(em, DB_BUSY, "host %s: %.400s", entry->host, json_get_string_or(answer, "error", ""));
 	return DB_OK;
 }
 
@@ -201,10 +194,10 @@ enum db_err admission_take_welcome(const struct json *welcome, const struct clus
 	if (err == DB_OK && memcmp(config.cluster_id, own->cluster_id, 16) != 0)
 		err = leave_other_cluster(em);
 	if (err == DB_OK)
-		err = datadir_renew_hosts_key(text_of(welcome, "key"), em);
+		err = datadir_renew_hosts_key(json_get_string_or(welcome, "key", ""), em);
 	if (err == DB_OK)
 		err = write_config(&config, em);
 	if (err == DB_OK)
-		err = token_share_import(text_of(welcome, "tokens"), config.cluster_id, em);
+		err = token_share_import(json_get_string_or(welcome, "tokens", ""), config.cluster_id, em);
 	return err == DB_OK ? write_members(&members, &config, em) : err;
 }

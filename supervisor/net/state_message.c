@@ -50,7 +50,6 @@ static enum gather_kind kind_of(const struct json *answer, const char *own_peers
 
 struct gather_state state_read(const struct json *answer, const char *own_peers)
 {
-	const char *cluster = json_get_string(answer, "cluster");
 	struct gather_state s = {.kind = kind_of(answer, own_peers),
 				 .serves = json_get_bool(answer, "serves"),
 				 .awaited = json_get_bool(answer, "awaited"),
@@ -60,6 +59,6 @@ struct gather_state state_read(const struct json *answer, const char *own_peers)
 				 .is_learner = json_get_bool(answer, "learner"),
 				 .name_answers = json_get_bool(answer, "answers")};
 
-	snprintf(s.cluster, sizeof(s.cluster), "%s", cluster != NULL ? cluster : "");
+	snprintf(s.cluster, sizeof(s.cluster), "%s", json_get_string_or(answer, "cluster", ""));
 	return s;
 }
