@@ -15,9 +15,9 @@
 #include "supervisor/commands/fetch.h"
 #include "supervisor/datadir/datadir.h"
 
-#define ASK_MS     1000 /* for one answer */
-#define PAUSE_MS   50
-#define OTHERS_MS  2000 /* for the remaining nodes, once a majority has the change */
+#define ASK_MS    1000 /* for one answer */
+#define PAUSE_MS  50
+#define OTHERS_MS 2000 /* for the remaining nodes, once a majority has the change */
 
 struct waiting {
 	const struct members *members;
