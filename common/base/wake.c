@@ -15,8 +15,8 @@ int wake_create(void)
 
 void wake_up(int fd)
 {
-	if (write(fd, &(uint64_t){1}, sizeof(uint64_t)) < 0 &&
-	    errno != EAGAIN) /* EAGAIN: the counter is full, so it has been woken */
+	/* EAGAIN: the counter is full, so it has been woken. */
+	if (write(fd, &(uint64_t){1}, sizeof(uint64_t)) < 0 && errno != EAGAIN)
 		log_error("a thread cannot be woken: errno %d", errno);
 }
 

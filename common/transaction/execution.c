@@ -301,7 +301,7 @@ static enum execution_end run_control(const struct executor *on, struct executio
 
 /* Whether the table of an INSERT that has just run has a primary key other than its rowid, such as a UUID. Two
  * concurrent transactions that insert there get the same rowid, and if they were shown it, the second COMMIT would be a
- * conflict. So the answer has null in its place. False when that cannot be found out, which costs a conflict at most. */
+ * conflict. So the answer has null in its place. False if the lookup fails, which costs a conflict at most. */
 static bool rowid_is_hidden(struct query_conn *c, struct statement *s)
 {
 	enum { ORIGIN = 3 }; /* a column */

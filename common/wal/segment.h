@@ -83,8 +83,8 @@ void segment_release(const struct segment *s);
  */
 enum db_err segment_read_header(struct segment *s, struct errmsg *em);
 void segment_put_header(const struct segment *s, uint8_t h[SEGMENT_HEADER_SIZE]);
-/* Turns a spare into the segment that `first` will begin: header, sync, rename. has_deltas: records with deltas may come.
- * Its name is durable only after wal_dir_sync(). On error the spare is of no further use. */
+/* Turns a spare into the segment that `first` will begin: header, sync, rename. has_deltas: records with deltas may
+ * come. Its name is durable only after wal_dir_sync(). On error the spare is of no further use. */
 enum db_err segment_begin(struct segment *s, const struct wal_dir *d, const struct wal_record *first, bool has_deltas,
 			  uint64_t synced_lsn, struct errmsg *em);
 

@@ -129,8 +129,8 @@ static enum db_err socket_open(struct link_req *r, bool wait, struct errmsg *em)
 		rv = nng_pipe_notify(s->sock, NNG_PIPE_EV_REM_POST, on_pipe_event, s);
 	if (rv == 0)
 		rv = nng_socket_set_size(s->sock, NNG_OPT_RECVMAXSZ, LINK_MESSAGE_MAX);
-	/* A caller that waits gives up when its connection ends. A dialer that reconnects just as it is freed would leave
-	 * the listener a connection that is over before it has shaken hands, which NNG takes badly (link.c). */
+	/* A caller that waits gives up when its connection ends. A dialer that reconnects just as it is freed would
+	 * leave the listener a connection that is over before it has shaken hands, which NNG takes badly (link.c). */
 	if (rv == 0)
 		rv = wait ? link_set_redial(s->sock, LINK_NEVER_MS, LINK_NEVER_MS)
 			  : link_set_redial(s->sock, LINK_RECONNECT_MIN_MS, LINK_RECONNECT_MAX_MS);

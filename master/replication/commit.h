@@ -25,8 +25,8 @@ struct commit {
 	uint64_t durable_lsn[MEMBERS_MAX];
 };
 
-/* From now on these sets count (1 or 2; each of nodes < MEMBERS_MAX, with 1 <= acks <= its size). Returns committed_lsn,
- * which may move, for fewer nodes may have to hold a record than before. */
+/* From now on these sets count (1 or 2; each of nodes < MEMBERS_MAX, with 1 <= acks <= its size). Returns
+ * committed_lsn, which may move, for fewer nodes may have to hold a record than before. */
 uint64_t commit_set_quorums(struct commit *c, const struct members_quorum *quorums, size_t count);
 
 /* What node had told is void: another process of that number begins with nothing. */

@@ -285,6 +285,7 @@ static enum query_outcome run_reading(struct reading *r, struct remote_job *job,
 	const struct counter_values counters = counters_get(&planner_conn(r->planner)->counters);
 	sqlite3_stmt **described = calloc(r->count + 1, sizeof(*described));
 	enum query_outcome outcome = QUERY_FAILED;
+	int64_t found;
 
 	counters_set(&r->here->counters, &counters);
 	fresh->c = r->here;
@@ -293,8 +294,7 @@ static enum query_outcome run_reading(struct reading *r, struct remote_job *job,
 		described[i] = r->statements[i].stmt;
 	if (described == NULL) {
 		query_error_set_memory(fresh->error);
-	} else if (conn_ask(r->planner->conn, "SELECT 1 FROM sqlite_schema", NULL, &(int64_t){0}, fresh->error) ==
-		   QUERY_OK) {
+	} else if (conn_ask(r->planner->conn, "SELECT 1 FROM sqlite_schema", NULL, &found, fresh->error) == QUERY_OK) {
 		job->lsn = conn_snapshot_lsn(r->planner->conn); /* no LSN describes several partitions */
 		outcome = remote_job_run(job, fresh);
 	}
