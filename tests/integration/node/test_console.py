@@ -1,4 +1,5 @@
 """The web console in Chromium against a real cluster, and the reports behind it."""
+import concurrent.futures
 import json
 import pathlib
 import re
@@ -297,6 +298,27 @@ def query_and_save(c, b):
     b.wait_for("INSERT INTO a VALUES (1)", ".history")
 
 
+def cancel_a_write(c, b):
+    c.ok("CREATE TABLE busy(n); INSERT INTO busy VALUES (1), (2)")
+    c.ok(ENDLESS + "SELECT max(i) [%s] FROM (SELECT i FROM n LIMIT 20000), busy WHERE n <> 'private'" % MARKUP)
+    b.press("Activity")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        endless = pool.submit(c.client(timeout_s=300).query, timeout_ms=200000,
+                              sql="DELETE FROM busy; " + ENDLESS + "INSERT INTO busy SELECT max(i) FROM n")
+        b.wait_for("DELETE FROM busy", "#queries")
+        b.run("const ask = confirm; window.confirm = () => true;"
+              "document.querySelector('[data-cancel][data-sql^=DELETE]').click(); window.confirm = ask")
+        assert endless.result().code == "CANCELLED"
+    b.wait_for("cancelled", ".banner.good")
+    assert c.query("SELECT count(*) FROM busy").value == 2
+    assert "private" not in b.wait_for(MARKUP, "#statements")
+    b.run("document.querySelector('[data-plan*=onerror][data-plan*=busy]').click()")
+    b.wait_for("SCAN busy", "dialog")
+    b.press("Close")
+    check_page(c, b)
+    c.ok("DROP TABLE busy")
+
+
 def watch_a_failover(c, b):
     c.ok(SLOW)
     b.press("Cluster")
@@ -343,6 +365,8 @@ def lose_the_login(c, b):
     open_table(c, b, "parent")
     save_row(b, "Edit", {"note": "x"}, "role")
     b.press("Close")
+    b.press("Activity")
+    b.wait_for("needs a token with the role admin")
     b.press("Query")
     b.element("#sql")
     token_command(c, "revoke", "viewer")
@@ -442,7 +466,7 @@ def every_page_works_in_chromium(c):
     except Skip as reason:
         c.ctx.note("without axe-core: %s" % reason)
     with Browser(c.environment(), 30 * c.ctx.patience) as b:
-        for step in (sign_in, browse_tables, edit_rows, query_and_save, confirm_what_destroys, watch_a_failover,
-                     keep_a_result_live, lose_the_login, diagnose_faults, try_another_origin, open_without_a_master,
-                     show_a_group):
+        for step in (sign_in, cancel_a_write, browse_tables, edit_rows, query_and_save, confirm_what_destroys,
+                     watch_a_failover, keep_a_result_live, lose_the_login, diagnose_faults, try_another_origin,
+                     open_without_a_master, show_a_group):
             step(c, b)
