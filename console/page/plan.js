@@ -3,17 +3,19 @@ import {runSql, valueText} from './answer.js';
 import {get} from './api.js';
 import {html, note, table} from './dom.js';
 import {membersOf} from './group.js';
+import {TOKEN} from './sql.js';
 
 export const PLAN_PREFIX = 'EXPLAIN QUERY PLAN ';
 
 // As an entry of statements the text must be one statement, so nothing behind it runs.
 export async function explain(sql, options) {
-  let params = [];
+  const samples = length => Array.from({length}, (_, i) => i + 1);
+  let params = samples(sql.match(TOKEN).filter(token => token === '?').length);
   const ask = prefix => runSql({statements: [{sql: prefix + sql, params}]}, options);
   const answer = await ask(PLAN_PREFIX).catch(error => {
     const count = error.code === 'BAD_REQUEST' && /(\d+) parameters? expected/.exec(error.message)?.[1];
     if (!count) throw error;
-    params = Array.from({length: count}, (_, i) => i + 1);
+    params = samples(count);
     return ask(PLAN_PREFIX);
   });
   const routing = membersOf(await get('/status')).length > 0 &&

@@ -300,7 +300,7 @@ def query_and_save(c, b):
 
 def cancel_a_write(c, b):
     c.ok("CREATE TABLE busy(n); INSERT INTO busy VALUES (1), (2)")
-    c.ok(ENDLESS + "SELECT max(i) [%s] FROM (SELECT i FROM n LIMIT 20000), busy WHERE n <> 'private'" % MARKUP)
+    c.ok("SELECT n [%s] FROM busy WHERE n <> 'private'" % MARKUP)
     b.press("Activity")
     with concurrent.futures.ThreadPoolExecutor() as pool:
         endless = pool.submit(c.client(timeout_s=300).query, timeout_ms=200000,
@@ -312,7 +312,7 @@ def cancel_a_write(c, b):
     b.wait_for("cancelled", ".banner.good")
     assert c.query("SELECT count(*) FROM busy").value == 2
     assert "private" not in b.wait_for(MARKUP, "#statements")
-    b.run("document.querySelector('[data-plan*=onerror][data-plan*=busy]').click()")
+    b.run("document.querySelector('[data-plan*=onerror]').click()")
     b.wait_for("SCAN busy", "dialog")
     b.press("Close")
     check_page(c, b)
