@@ -34,6 +34,19 @@ size_t text_utf8_size(const char *s, size_t left)
 	return size;
 }
 
+size_t text_utf8_valid_len(const char *text, size_t len)
+{
+	size_t at = 0, size = 1;
+
+	while (at < len && size > 0) {
+		bool ascii = len - at >= 8 && (load_u64le((const uint8_t *)text + at) & 0x8080808080808080u) == 0;
+
+		size = ascii ? 8 : text_utf8_size(text + at, len - at);
+		at += size;
+	}
+	return at;
+}
+
 static bool is_surrogate(uint32_t unit, bool second)
 {
 	return (unit & 0xfc00) == (second ? 0xdc00 : 0xd800);

@@ -32,6 +32,8 @@ char *text_put_utf8(char *out, uint32_t c);
 /* The bytes of the character at s, of which left can be read; 0: that is no UTF-8 (RFC 3629: nothing overlong, no
  * surrogates). */
 size_t text_utf8_size(const char *s, size_t left);
+/* How many of the first bytes are whole UTF-8 characters. */
+size_t text_utf8_valid_len(const char *text, size_t len);
 
 /* Copies a message, cut at size, with invisible characters written out: "U+FEFF". */
 void text_show(char *out, size_t size, const char *text);

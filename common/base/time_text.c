@@ -10,7 +10,7 @@
 #include "common/base/clock.h"
 #include "common/base/integer.h"
 
-#define SECONDS_MAX 253402300799u /* the end of the year 9999 */
+#define SECONDS_MAX     253402300799u /* the end of the year 9999 */
 #define DURATION_MAX_US (36500 * UINT64_C(86400000000))
 
 /* Exactly so many digits. */

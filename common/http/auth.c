@@ -210,19 +210,6 @@ static void log_failure(const struct http_request *req, const union peer *peer, 
 		 v->failures, left_out);
 }
 
-static struct throttle_verdict ask_throttle(struct http_request *req, const union peer *peer)
-{
-	struct http_server *s = req->worker->server;
-	struct throttle_verdict v = {0};
-
-	if (!throttle_address_of(&req->delayed_address, &peer->any))
-		return v; /* the client has gone */
-	pthread_mutex_lock(&s->throttle_lock);
-	v = throttle_failed(s->throttle, &req->delayed_address, clock_mono_ms());
-	pthread_mutex_unlock(&s->throttle_lock);
-	return v;
-}
-
 static void arm(struct http_worker *w, uint64_t ms)
 {
 	if (event_add(&w->delayed_event, &(struct timeval){(time_t)(ms / 1000), (suseconds_t)(ms % 1000 * 1000)}) != 0)
@@ -258,8 +245,14 @@ static void http_delayed_answer(struct http_request *req)
 void http_reply_unauthorized(struct http_request *req)
 {
 	union peer peer = peer_of(req);
-	struct throttle_verdict v = ask_throttle(req, &peer);
+	struct http_server *s = req->worker->server;
+	struct throttle_verdict v = {0};
 
+	if (throttle_address_of(&req->delayed_address, &peer.any)) { /* else the client has gone */
+		pthread_mutex_lock(&s->throttle_lock);
+		v = throttle_failed(s->throttle, &req->delayed_address, clock_mono_ms());
+		pthread_mutex_unlock(&s->throttle_lock);
+	}
 	http_count(&req->worker->counts.auth_failures_total);
 	if (v.log)
 		log_failure(req, &peer, &v);

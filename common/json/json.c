@@ -220,17 +220,11 @@ void json_add(struct json *container, const char *key, struct json *v)
 /* The text with a question mark for each byte that is not UTF-8. */
 static cJSON *clean_string(const char *text)
 {
-	size_t left = strlen(text), size;
+	const size_t len = strlen(text);
 	cJSON *v = cJSON_CreateString(text);
-	char *s = v == NULL ? NULL : v->valuestring;
 
-	for (; s != NULL && left > 0; s += size, left -= size) {
-		size = text_utf8_size(s, left);
-		if (size == 0) {
-			*s = '?';
-			size = 1;
-		}
-	}
+	for (size_t at = 0; v != NULL && (at += text_utf8_valid_len(text + at, len - at)) < len; at++)
+		v->valuestring[at] = '?';
 	return v;
 }
 

@@ -2,6 +2,7 @@
 #include "common/sql/splitter.h"
 
 #include <assert.h>
+#include <string.h>
 
 #define KEYWORD_BYTES_MAX 9 /* TEMPORARY */
 
@@ -100,4 +101,29 @@ const char *sql_statement_end(const char *p, const char *end)
 bool sql_looks_several(const char *sql, const char *end)
 {
 	return sql_skip_blank(find_end(SPLIT_PLAIN, sql_skip_blank(sql, end), end), end) < end;
+}
+
+enum sql_hidden sql_find_hidden(const char **at, const char *end)
+{
+	enum sql_hidden found = SQL_HIDDEN_NOTHING;
+
+	for (const char *p = *at, *next; end - (p = skip_irrelevant(SPLIT_PLAIN, p, end)) > 1; p = next) {
+		const char *closer = sql_closer(p, end), *line = p;
+		const char *closed = closer != NULL ? sql_find_closer(p + 2 - sql_is_quote(*p), end, closer) : p + 1;
+
+		next = closed != NULL ? closed : end;
+		if (*p == '/' && closed == NULL && memchr(p, ';', end - p) != NULL) {
+			*at = p;
+			return SQL_HIDDEN_UNCLOSED;
+		}
+		while (next - line >= 2 && memcmp(line, "--", 2) == 0)
+			line = (line = memchr(line, '\r', next - line)) != NULL ? sql_skip_white(line, next) : next;
+		if (line == p || line == next)
+			continue;
+		*at = p;
+		if (closed == NULL || memchr(line, ';', next - line) != NULL)
+			return SQL_HIDDEN_STATEMENTS;
+		found = SQL_HIDDEN_TEXT;
+	}
+	return found;
 }

@@ -42,4 +42,16 @@ const char *sql_statement_end(const char *p, const char *end);
 /* Whether something follows the first semicolon: another statement, or the rest of a trigger. */
 bool sql_looks_several(const char *sql, const char *end);
 
+enum sql_hidden {
+	SQL_HIDDEN_NOTHING,
+	SQL_HIDDEN_TEXT,       /* a -- comment continues after a CR, which editors show as a line end */
+	SQL_HIDDEN_STATEMENTS, /* the same, over a semicolon or to the end */
+	SQL_HIDDEN_UNCLOSED,   /* a block comment has a semicolon, and is never closed */
+};
+
+#define SQL_HIDDEN_MESSAGE "a -- comment ends with CR alone, and hides the SQL after it; use LF or CRLF as line ends"
+
+/* Looks for a comment that covers more than it appears to, and moves *at to it. */
+enum sql_hidden sql_find_hidden(const char **at, const char *end);
+
 #endif

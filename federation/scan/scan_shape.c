@@ -9,10 +9,7 @@
 
 bool remote_text_is_odd(const struct query_value *v)
 {
-	for (size_t at = 0, size; v->type == QUERY_TEXT && at < v->data.len; at += size)
-		if ((size = text_utf8_size(v->data.bytes + at, v->data.len - at)) == 0)
-			return true;
-	return false;
+	return v->type == QUERY_TEXT && text_utf8_valid_len(v->data.bytes, v->data.len) < v->data.len;
 }
 
 /* ---- what may be asked */

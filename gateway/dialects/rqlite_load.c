@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #include "common/base/text.h"
-#include "common/sql/lexer.h"
+#include "common/sql/splitter.h"
 #include "gateway/dialects/exchange.h"
 #include "gateway/front_request.h"
 
@@ -57,12 +57,9 @@ static void destroy(void *arg)
 	free(arg);
 }
 
-static bool is_utf8(const char *text, size_t len)
+static bool is_valid_script(const char *text, size_t len)
 {
-	for (size_t size; len > 0; text += size, len -= size)
-		if ((size = text_utf8_size(text, len)) == 0)
-			return false;
-	return true;
+	return text_utf8_valid_len(text, len) == len && sql_find_hidden(&text, text + len) != SQL_HIDDEN_STATEMENTS;
 }
 
 void rqlite_on_load(struct http_request *http, bool must_be_file)
@@ -76,7 +73,7 @@ void rqlite_on_load(struct http_request *http, bool must_be_file)
 	/* In a group, the writer refuses all other uploads. */
 	load.bytes = http_request_upload(http, &load.len);
 	if (must_be_file || load.bytes == NULL || query_load_is_file(&load) || load.len > config->http.body_bytes_max ||
-	    frontend_get_catalog(http) == NULL || !is_utf8((const char *)load.bytes, load.len)) {
+	    frontend_get_catalog(http) == NULL || !is_valid_script((const char *)load.bytes, load.len)) {
 		frontend_on_load(http, must_be_file);
 		return;
 	}

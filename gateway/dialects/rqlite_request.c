@@ -180,13 +180,10 @@ static enum query_code read_json(struct entries *entries, const char *body, size
 
 static enum query_code read_sql(struct entries *entries, const char *sql, size_t len, struct query_error *error)
 {
-	size_t i, size;
+	const size_t valid = text_utf8_valid_len(sql, len);
 
-	for (i = 0; i < len; i += size) {
-		size = text_utf8_size(sql + i, len - i);
-		if (size == 0)
-			return query_error_set(error, QUERY_BAD_REQUEST, "the SQL is not UTF-8 at byte %zu", i + 1);
-	}
+	if (valid < len)
+		return query_error_set(error, QUERY_BAD_REQUEST, "the SQL is not UTF-8 at byte %zu", valid + 1);
 	entries_add(entries, sql, len, NULL, NULL);
 	return entries_check(entries, NULL, error);
 }

@@ -26,10 +26,7 @@ uint32_t screen_decode(const char *text, size_t left, size_t *size)
 
 bool screen_is_text(const char *text, size_t len)
 {
-	for (size_t at = 0, size; at < len; at += size)
-		if (screen_decode(text + at, len - at, &size) == NOT_UTF8 || text[at] == '\0')
-			return false;
-	return true;
+	return len == 0 || (text_utf8_valid_len(text, len) == len && memchr(text, '\0', len) == NULL);
 }
 
 /* Unicode's property Bidi_Control. */

@@ -28,35 +28,29 @@ struct export_job {
 	struct rows_written rows;
 };
 
-static void print_dump_help(void)
-{
-	puts("Usage: grizzly dump [OPTION]... [TABLE]...\n"
-	     "Writes one snapshot of the database, or of these tables with their indexes and\n"
-	     "triggers. TABLE may be a pattern with %.\n"
-	     "\n"
-	     "  -o, --output FILE  appears only when it is whole; FILE.gz is compressed\n"
-	     "  --format FORMAT    sql or sqlite (default: by FILE's extension, else sql)\n"
-	     "\n"
-	     "grizzly --help lists the options of the connection.");
-}
+static const char dump_help[] = "Usage: grizzly dump [OPTION]... [TABLE]...\n"
+				"Writes one snapshot of the database, or of these tables with their indexes and\n"
+				"triggers. TABLE may be a pattern with %.\n"
+				"\n"
+				"  -o, --output FILE  appears only when it is whole; FILE.gz is compressed\n"
+				"  --format FORMAT    sql or sqlite (default: by FILE's extension, else sql)\n"
+				"\n"
+				"grizzly --help lists the options of the connection.";
 
-static void print_export_help(void)
-{
-	puts("Usage: grizzly export [OPTION]... TABLE|SQL\n"
-	     "Writes the rows of a table or a query, from one snapshot.\n"
-	     "\n"
-	     "  -o, --output FILE  appears only when it is whole; FILE.gz is compressed\n"
-	     "  --format FORMAT    default: by FILE's extension, else csv\n"
-	     "  --csv --tsv --json --jsonl --sql --sqlite   the formats, in short\n"
-	     "  --bom              CSV for a spreadsheet: with a byte-order mark, and with '\n"
-	     "                     before each text that begins with = + - @, tab or CR\n"
-	     "  --separator CHAR   of CSV: one character, or tab\n"
-	     "  --decimal .|,      the decimal mark in CSV; the comma makes the separator ;\n"
-	     "  --no-header        leave out the names in CSV\n"
-	     "  --table NAME       the table for a query's rows in sql and sqlite (result)\n"
-	     "\n"
-	     "grizzly --help lists the options of the connection.");
-}
+static const char export_help[] = "Usage: grizzly export [OPTION]... TABLE|SQL\n"
+				  "Writes the rows of a table or a query, from one snapshot.\n"
+				  "\n"
+				  "  -o, --output FILE  appears only when it is whole; FILE.gz is compressed\n"
+				  "  --format FORMAT    default: by FILE's extension, else csv\n"
+				  "  --csv --tsv --json --jsonl --sql --sqlite   the formats, in short\n"
+				  "  --bom              CSV for a spreadsheet: with a byte-order mark, and with '\n"
+				  "                     before each text that begins with = + - @, tab or CR\n"
+				  "  --separator CHAR   of CSV: one character, or tab\n"
+				  "  --decimal .|,      the decimal mark in CSV; the comma makes the separator ;\n"
+				  "  --no-header        leave out the names in CSV\n"
+				  "  --table NAME       the table for a query's rows in sql and sqlite (result)\n"
+				  "\n"
+				  "grizzly --help lists the options of the connection.";
 
 /* Numbers and blobs are written without quotes, so none of their characters can separate. */
 static bool take_separator(struct rows_style *style, const char *value)
@@ -233,7 +227,7 @@ enum shell_status export_command(struct client *client, int argc, char **argv)
 	if (parse_options(e, argc, argv) != SHELL_OK)
 		return SHELL_USAGE;
 	if (e->help || e->client == NULL) {
-		(e->is_dump ? print_dump_help : print_export_help)();
+		puts(e->is_dump ? dump_help : export_help);
 		return SHELL_OK;
 	}
 	misuse = usage_error(e);

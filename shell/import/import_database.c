@@ -7,6 +7,7 @@
 #include <inttypes.h>
 
 #include "common/api/typed_value.h"
+#include "common/base/text.h"
 #include "common/sql/cursor.h"
 #include "shell/import/job.h"
 #include "shell/transfer/local_schema.h"
@@ -35,7 +36,7 @@ static const char *put_value(struct buf *out, sqlite3_stmt *row, int column)
 	if (!query_value_from_sqlite(&v, sqlite3_column_value(row, column)) ||
 	    (v.type >= QUERY_TEXT && v.data.len > 2 * ROW_BYTES_MAX))
 		return TOO_LARGE;
-	if (v.type == QUERY_TEXT && text_stream_valid_len(v.data.bytes, v.data.len) != v.data.len)
+	if (v.type == QUERY_TEXT && text_utf8_valid_len(v.data.bytes, v.data.len) != v.data.len)
 		return "has text that is not UTF-8";
 	json_put_value(out, &v);
 	return NULL;

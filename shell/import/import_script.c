@@ -148,7 +148,7 @@ static enum db_err check_script(struct script *s, struct errmsg *em)
 	if (st.kind == SQL_ROLLBACK)
 		return stop_at_line(em, st.line,
 				    "the file ends with ROLLBACK, as a dump that failed does; make it again");
-	notes_add(&job->notes, NULL, &st.comments_with_cr, "CR alone ends no comment, so this text is part of one");
+	notes_add(&job->notes, NULL, &st.comments_with_cr, "a -- comment continues after CR, up to the next LF");
 	notes_add(&job->notes, NULL, &s->vacuums, "VACUUM is left out; run it by itself");
 	notes_add(&job->notes, NULL, &s->unended, "the last statement has no semicolon");
 	if (!s->is_for_sqlite)

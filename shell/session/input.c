@@ -23,11 +23,22 @@ static void note(struct input *in, enum shell_status status)
 		in->status = SHELL_INTERRUPTED;
 }
 
+/* The rest of the input cannot be understood, so it ends even if the session keeps going. */
+static bool refuse_hidden_sql(struct input *in, const char *text, size_t len)
+{
+	if (memchr(text, '\r', len) == NULL || sql_find_hidden(&text, text + len) != SQL_HIDDEN_STATEMENTS)
+		return false;
+	in->session->place = (struct place){in->file, in->statement_line};
+	in->status = session_report(in->session, SHELL_FAILED, SQL_HIDDEN_MESSAGE);
+	in->session->quit = in->session->keep_going;
+	return true;
+}
+
 static void run_statement(struct input *in, size_t from, size_t len)
 {
 	struct session *s = in->session;
 	const char *text = (const char *)in->statement.data + from, *end = text + len;
-	const char *sql = in->skips ? end : sql_skip_blank(text, end);
+	const char *sql = in->skips || refuse_hidden_sql(in, text, len) ? end : sql_skip_blank(text, end);
 
 	s->place = (struct place){in->file, in->statement_line};
 	for (; text < sql; text++)
@@ -69,6 +80,8 @@ static void take_sql(struct input *in, const char *text, size_t len)
 		run_statement(in, from, len);
 	b->len -= from;
 	if (!input_goes_on(in->session, in->status) || splitter_is_blank(&in->splitter, b->len)) {
+		if (input_goes_on(in->session, in->status))
+			refuse_hidden_sql(in, (const char *)b->data + from, b->len);
 		buf_clear(b);
 		in->splitter = (struct splitter){0};
 	} else if (from > 0) {

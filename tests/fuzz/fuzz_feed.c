@@ -6,11 +6,24 @@
 #include <cjson/cJSON.h>
 #include <stdlib.h>
 
+#include "common/base/time_text.h"
 #include "common/feed/lines.h"
 #include "common/partition/merge.h"
 #include "common/query/conn.h"
 #include "partition/participant/intake.h"
 #include "tests/fuzz/fuzz.h"
+
+/* A time that depends on the clock lies in the given direction. */
+static void fuzz_time(const char *text, enum time_direction direction)
+{
+	const uint64_t now_us = UINT64_C(1795420800000000);
+	uint64_t us, later_us;
+
+	if (!time_text_parse_near(text, now_us, direction, &us))
+		return;
+	FUZZ_CHECK(time_text_parse_near(text, now_us + 1, direction, &later_us));
+	FUZZ_CHECK(later_us == us || (later_us == us + 1 && (direction == TIME_PAST ? us < now_us : us > now_us)));
+}
 
 static void fuzz_position(const uint8_t *data, size_t size)
 {
@@ -21,6 +34,8 @@ static void fuzz_position(const uint8_t *data, size_t size)
 		feed_id_format(&(struct feed_position){.seq = after.number, .tag = after.tag}, id);
 		FUZZ_CHECK(sqlite3_stricmp(id, text) == 0);
 	}
+	fuzz_time(text, TIME_PAST);
+	fuzz_time(text, TIME_FUTURE);
 	free(text);
 }
 

@@ -10,6 +10,7 @@
 #include "common/query/partition_rules/group.h"
 #include "common/query/run.h"
 #include "common/sql/copy_steps.h"
+#include "common/sql/splitter.h"
 
 /* Of SQLite's file format. */
 #define FILE_MAGIC       "SQLite format 3"
@@ -274,8 +275,11 @@ enum query_code query_load(struct query_conn *c, struct query_load *load, uint64
 {
 	struct copy copy = {.walk = {.is_upload = true, .error = error}, .c = c, .resets_feed = load->resets_feed};
 	const struct catalog *catalog;
+	const char *sql = (const char *)load->bytes;
 	enum query_code code;
 
+	if (!query_load_is_file(load) && sql_find_hidden(&sql, strchr(sql, '\0')) == SQL_HIDDEN_STATEMENTS)
+		return query_error_set(error, QUERY_BAD_REQUEST, SQL_HIDDEN_MESSAGE);
 	if (group_catalog(c, &catalog, error) != QUERY_OK)
 		return error->code;
 	if (catalog != NULL)

@@ -45,14 +45,13 @@ static bool is_like(const char *pattern, const char *p, const char *end)
 
 static const char *skip_comments(const char *p, const char *end)
 {
-	for (;; p = csv_line_end(p, end)) {
-		p = sql_skip_white(p, end);
-		if (end - p >= 2 && memcmp(p, "--", 2) == 0 && memchr(p, '\n', end - p) == NULL)
-			continue; /* the lines end with CR */
-		p = sql_skip_space(p, end);
-		if (end - p < 2 || (p[0] != '#' && memcmp(p, "//", 2) != 0))
-			return p;
+	while (end - (p = sql_skip_white(p, end)) >= 2) {
+		if (p[0] == '#' || memcmp(p, "//", 2) == 0 || memcmp(p, "--", 2) == 0)
+			p = csv_line_end(p, end);
+		else if (memcmp(p, "/*", 2) != 0 || (p = sql_find_closer(p + 2, end, "*/")) == NULL)
+			break;
 	}
+	return p != NULL ? p : end;
 }
 
 /* A file that is named .sql is CSV only if its first line looks like names between separators. */

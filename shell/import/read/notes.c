@@ -4,12 +4,11 @@
 #include <inttypes.h>
 
 #include "common/base/text.h"
-#include "shell/import/read/text_stream.h"
 
 const char *notes_example(char out[EXAMPLE_SIZE], const char *text, size_t len)
 {
 	const size_t len_max = EXAMPLE_SIZE - sizeof("...");
-	size_t shown = text_stream_valid_len(text, len < len_max ? len : len_max);
+	size_t shown = text_utf8_valid_len(text, len < len_max ? len : len_max);
 
 	for (size_t i = 0; i < shown; i++)
 		out[i] = (uint8_t)text[i] < ' ' ? ' ' : text[i];

@@ -7,7 +7,6 @@
 #include "common/sql/copy_steps.h"
 #include "common/sql/partition_alter.h"
 #include "common/sql/splitter.h"
-#include "shell/import/read/csv_split.h"
 
 #define PARSED_BYTES_MAX ((size_t)128 << 10) /* the parse tree of a longer statement would need too much memory */
 
@@ -107,36 +106,18 @@ static const char *frame(struct text_stream *s, bool *has_semicolon, struct errm
 	return len > 0 ? s->p + len : s->end;
 }
 
-/* The first line within a -- comment that an editor shows as SQL, because it follows a CR; else end. */
-static const char *find_hidden_line(const char *p, const char *end)
-{
-	while (end - p >= 2 && memcmp(p, "--", 2) == 0)
-		p = sql_skip_white(csv_line_end(p, end), end);
-	return p;
-}
-
-/* For SQLite, CR ends no comment, and one that is never closed is no error. Either can swallow the rest of a file. */
 static enum db_err check_comments(const struct text_stream *s, const char *end, struct tally *with_cr,
 				  struct errmsg *em)
 {
-	for (const char *p = s->p, *next; p < end; p = next) {
-		const char *closer = sql_closer(p, end), *hidden;
-		const char *closed =
-		    closer != NULL ? sql_find_closer(p + (sql_is_quote(*p) ? 1 : 2), end, closer) : p + 1;
+	const char *at = s->p;
+	const enum sql_hidden hidden = sql_find_hidden(&at, end);
+	const uint64_t line = s->line + text_stream_count_lines(s->p, at);
 
-		next = closed != NULL ? closed : end;
-		if (*p == '/' && closed == NULL && memchr(p, ';', end - p) != NULL)
-			return stop_at_line(em, s->line + text_stream_count_lines(s->p, p),
-					    "this comment is never closed, and hides the statements after it");
-		if (*p != '-' || closer == NULL || (hidden = find_hidden_line(p, next)) == next)
-			continue;
-		if (closed == NULL || memchr(hidden, ';', next - hidden) != NULL)
-			return stop_at_line(em, s->line + text_stream_count_lines(s->p, p),
-					    "CR alone ends no comment, so this one hides the SQL after it; "
-					    "convert the line ends with tr '\\r' '\\n'");
-		tally_add(with_cr, s->line, hidden, next - hidden);
-	}
-	return DB_OK;
+	if (hidden == SQL_HIDDEN_TEXT)
+		tally_add(with_cr, line, at, end - at);
+	if (hidden == SQL_HIDDEN_UNCLOSED)
+		return stop_at_line(em, line, "this comment is never closed, and hides the statements after it");
+	return hidden == SQL_HIDDEN_STATEMENTS ? stop_at_line(em, line, SQL_HIDDEN_MESSAGE) : DB_OK;
 }
 
 bool statements_next(struct text_stream *s, struct file_statement *out, struct errmsg *em)

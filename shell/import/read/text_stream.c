@@ -32,19 +32,6 @@ uint64_t text_stream_count_lines(const char *p, const char *end)
 	return count;
 }
 
-size_t text_stream_valid_len(const char *text, size_t len)
-{
-	size_t at = 0, size = 1;
-
-	while (at < len && size > 0) {
-		bool ascii = len - at >= 8 && (load_u64le((const uint8_t *)text + at) & 0x8080808080808080u) == 0;
-
-		size = ascii ? 8 : text_utf8_size(text + at, len - at);
-		at += size;
-	}
-	return at;
-}
-
 static void drop_front(struct buf *b, size_t len)
 {
 	if (len > 0)
@@ -59,7 +46,7 @@ static void convert(struct text_stream *s)
 	size_t left = s->raw.len, room = s->window.cap - s->window.len;
 
 	if (s->converter == NULL) {
-		left -= text_stream_valid_len(in, left);
+		left -= text_utf8_valid_len(in, left);
 		buf_put(&s->window, in, s->raw.len - left);
 	} else {
 		iconv(s->converter, &in, &left, &out, &room); /* a failure shows as bytes that are left */

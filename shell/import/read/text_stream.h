@@ -47,8 +47,6 @@ double text_stream_fraction(const struct text_stream *s);
 
 /* Counts line ends: LF, CR LF and CR. */
 uint64_t text_stream_count_lines(const char *p, const char *end);
-/* How many of the first bytes are whole UTF-8 characters. */
-size_t text_stream_valid_len(const char *text, size_t len);
 /* DB_INVALID with the message "line N: …". */
 enum db_err stop_at_line(struct errmsg *em, uint64_t line, const char *fmt, ...) PRINTF_LIKE(3, 4);
 

@@ -228,19 +228,10 @@ static const char *put_as_it_is(struct buf *out, const struct cell *cell, const 
 	return !is_text && is_hex(cell->text, cell->len, "x'") ? put_blob(out, cell) : put_text(out, cell);
 }
 
-static const char *put_date(struct buf *out, const struct cell *cell, const struct conversion *how)
-{
-	char iso[DATE_SIZE];
-
-	if (!date_to_iso(iso, cell->text, cell->len, how->date))
-		return "is not a date of the form that --date names (a year needs four digits); mend it";
-	json_put_string(out, iso, strlen(iso));
-	return NULL;
-}
-
 const char *convert_cell(struct buf *out, const struct cell *cell, const struct conversion *how)
 {
 	bool is_number = column_kind_is_number(how->kind);
+	char iso[DATE_SIZE];
 	struct quantity q;
 
 	if (cell->kind == CELL_NULL || (cell->kind == CELL_QUOTED && cell->len == 0 && (is_number || how->all_quoted)))
@@ -254,8 +245,10 @@ const char *convert_cell(struct buf *out, const struct cell *cell, const struct 
 		buf_put(out, cell->text, cell->len);
 		return NULL;
 	}
+	if (how->date != DATE_NONE && !date_to_iso(iso, cell->text, cell->len, how->date))
+		return "is not a date of the form that --date names (a year needs four digits); mend it";
 	if (how->date != DATE_NONE)
-		return put_date(out, cell, how);
+		return put_text(out, &(struct cell){.text = iso, .len = strlen(iso)});
 	if (how->is_binary && cell_is_blob(cell, how->all_quoted))
 		return put_blob(out, cell);
 	if (is_number && how->cuts_unit && numeral_split_unit(&q, cell->text, cell->len))

@@ -165,8 +165,8 @@ unsigned date_forms_of(const char *text, size_t len)
 		return 0;
 	memcpy(copy, text, len);
 	if (copy[4] == '-' && copy[7] == '-' && strspn(copy, DIGITS "-") == 10) {
-		bool has_odd_end =
-		    len > 16 && (strchr("+- U", copy[len - 3]) != NULL || strchr("+-", copy[len - 5]) != NULL);
+		bool has_odd_end = len > 16 && copy[13] == ':' &&
+				   (strchr("+- U", copy[len - 3]) != NULL || strchr("+-", copy[len - 5]) != NULL);
 
 		return has_odd_end ? DATE_ANY_ORDER : 1u << DATE_NONE;
 	}

@@ -83,7 +83,7 @@ static bool is_date(const char *text)
 /* Whether the name is an address, or recurs in its column. One letter that fills a column is only a placeholder. */
 static bool is_like_value(const char *name, const struct column_survey *c, const struct survey *s)
 {
-	return fnmatch("?*@?*.?*", name, 0) == 0 || fnmatch("http*://*", name, 0) == 0 ||
+	return fnmatch("?*@?*.[A-Za-z]*", name, 0) == 0 || fnmatch("http*://*", name, 0) == 0 ||
 	       (c->own_names > s->repeated_headers.count && (name[1] != '\0' || c->own_names < c->values));
 }
 
@@ -92,11 +92,15 @@ static enum db_err check_header(const struct plan *p, struct errmsg *em)
 	uint64_t line = p->records->header_line, names_line = MAX(line + 1, p->records->later_header_line);
 	struct tally dates = {0}, values = {0};
 	size_t unnamed = 0;
+	bool has_word_above_numbers = false;
 
 	for (size_t i = 0; i < p->column_count; i++) {
 		const char *name = p->records->names[i];
+		const struct reading *below = &p->survey->columns[i].point;
 
 		unnamed += name[0] == '\0';
+		has_word_above_numbers |= below->numbers.count > 0 && below->words.count == 0 && name[0] != '\0' &&
+					  numeral_word(name, strlen(name)) == WORD_OTHER;
 		if (is_date(name) && !table_has(p->table, name))
 			tally_add(&dates, line, name, strlen(name));
 		if (!table_has(p->table, name) && is_like_value(name, &p->survey->columns[i], p->survey))
@@ -121,8 +125,10 @@ static enum db_err check_header(const struct plan *p, struct errmsg *em)
 				    " if it is a rule or a row of units, else --header",
 				    p->survey->first_line);
 	notes_add(p->notes, NULL, &dates, "a date is taken as a column's name; use --no-header if the row is data");
-	notes_add(p->notes, NULL, &values,
-		  "a column's name looks like one of its values; use --no-header if the row is data, else --header");
+	if (!has_word_above_numbers)
+		notes_add(
+		    p->notes, NULL, &values,
+		    "a column's name looks like one of its values; use --no-header if the row is data, else --header");
 	return DB_OK;
 }
 

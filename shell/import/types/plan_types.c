@@ -5,8 +5,8 @@
 #include "common/query/functions/vector.h"
 #include "shell/import/types/plan.h"
 
-#define WORDS_PER_NUMBER_MAX     9 /* with more words it is a column of texts, and a number among them needs no note */
-#define EMBEDDING_DIMENSIONS_MIN 8 /* shorter arrays are more often coordinates or colours */
+#define WORDS_PER_NUMBER_MAX     9  /* with more words it is a column of texts, and a number among them needs no note */
+#define EMBEDDING_DIMENSIONS_MIN 32 /* shorter arrays are more often coordinates or series */
 
 /* One column and what is known of it. */
 struct evidence {
@@ -264,7 +264,7 @@ static void note_changes(const struct evidence *e, struct marks file)
 		  how->mark == ',' ? "read as a number with a decimal comma; to keep it as it is, use"
 				   : "read as a number with a decimal point; to keep it as it is, use",
 		  "TEXT");
-	if (separator == ';' && !file.point && e->reading->proofs.count == 0)
+	if (separator == ';' && how->mark == '.' && !file.point && e->reading->proofs.count == 0)
 		note(e, &seen->two_readings, "read with a decimal point; use --decimal , if points separate thousands");
 }
 

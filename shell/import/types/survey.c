@@ -171,18 +171,11 @@ static bool is_name(const struct cell *cell, const char *name)
 	return cell->len - mark == strlen(name) && memcmp(cell->text + mark, name, cell->len - mark) == 0;
 }
 
-static bool repeats_header(const struct records *r)
-{
-	for (size_t i = 0; i < r->column_count; i++)
-		if (!is_name(&r->cells[i], r->names[i]))
-			return false;
-	return r->header_line != 0 && r->column_count > 1;
-}
-
 void survey_add_row(struct survey *s, const struct records *r)
 {
 	const struct cell *first = NULL;
 	size_t bytes = 0;
+	bool repeats_header = r->header_line != 0 && r->column_count > 1;
 
 	if (s->rows++ == 0)
 		s->first_line = r->line;
@@ -192,6 +185,7 @@ void survey_add_row(struct survey *s, const struct records *r)
 		const struct cell *cell = &r->cells[i];
 
 		count_cell(c, cell, r->line);
+		repeats_header = repeats_header && is_name(cell, r->names[i]);
 		if (cell->len == 0)
 			continue;
 		count_if(!cell_is_blob(cell, r->all_quoted), &c->non_blobs, cell, r->line);
@@ -202,7 +196,7 @@ void survey_add_row(struct survey *s, const struct records *r)
 	s->row_bytes_max = MAX(s->row_bytes_max, bytes);
 	if (s->rows == 1)
 		s->begins_with_dashes = r->column_count > 1 && first != NULL && has_only_dashes(r);
-	count_if(repeats_header(r), &s->repeated_headers, &r->cells[0], r->line);
+	count_if(repeats_header, &s->repeated_headers, &r->cells[0], r->line);
 	s->total_row.count = 0;
 	count_if(r->separator != 0 && first != NULL && is_total(first), &s->total_row, first, r->line);
 }

@@ -201,6 +201,7 @@ FILES = {
         reads("a;b\n1,5;1.234\n", [[1.5, "1.234"]], note="--decimal"),
         stops("a;b\n1;1,234\n", "line 2", "--decimal", into="a, b REAL")],
     "the_decimal_mark_of_another_column": [
+        lambda c: assert_same(grizzly(c, "import", save(c, "a;b\n1,5;1,250\n")).stderr.count("decimal point"), 0),
         reads('a,b\n1.5,"2,300"\n', [[1.5, 2300]], note="decimal point"),
         reads("a;b;c\n1.000,5;2.300;2,300\n", [[1000.5, 2300, 2.3]], note="decimal comma")],
     "vectors": [
@@ -209,7 +210,8 @@ FILES = {
         key(["[1,0.1]"], [DOUBLES], into="v FLOAT64(2)"), key(["[1,0.1]"], [DOUBLES], options="--type v=F64_BLOB(2)"),
         *(stops("k;v\nk;%s\n" % text, "line 2", why, into="k, v F32_BLOB(2)") for text, why in (
             ("[1,2,3]", "more dimensions"), ("x'0000803f'", "fewer"), ("[1,1e39]", "vector"), ("[1,null]", "vector"))),
-        column([str([0.5] * 8)], note="F32_BLOB(8)"), column(["[1]"], into="k, v F16_BLOB(1)", note="not as a blob")],
+        column([str([0.5] * 32)], note="F32_BLOB(32)"), column([str([0.5] * 24)]),
+        column(["[1]"], into="k, v F16_BLOB(1)", note="not as a blob")],
     "blobs": [
         column([r"\x0aff", r"\x"], [blob("2B", 10, 255), blob("")], into="k, v BLOB"),
         key([r'"\\x0a"'], [blob("B", 10)], into="v bytea", note="as a blob"), column([r"\x0a"], note="v=BLOB"),
@@ -220,6 +222,7 @@ FILES = {
         column([""], [1], into="k, v INTEGER PRIMARY KEY", note="new numbers"),
         lambda c: run(c, "a\n1\n1\n", "", "a UNIQUE ON CONFLICT IGNORE", says=["1 row ", "1 skipped"])],
     "comments_that_hide_sql": [
+        script("/* a */ -- b\rCREATE TABLE t(x);\r\n", "CR alone"),
         script("-- a\rSELECT 1;\r", "line 1", "CR alone"), script("SELECT 1;\n/* a\nSELECT 2;", "never closed"),
         script("SELECT 1 -- a\r, 2\n;", "note:", code=0), script("SELECT '--\r;';\r-- a\r-- b;\r", code=0)],
     "faults_in_a_dry_run": [
@@ -229,6 +232,7 @@ FILES = {
         column(["t", "F", "yes", "off"], [1, 0, 1, 0], into="k, v BOOLEAN"), column(["t", "f"]),
         column(["true", "FALSE", ""], [1, 0, None]), column(["true", "maybe"]), key(["true", "false"], [1, 0])],
     "dates": [
+        column(["2024-01-31/2024-02-01", "2024-01-31 report v2"]),
         column(["01/02/2024", "31.01.2024", "2024-01-31T10:00+01:00"], note="--date v=dmy\n"),
         key(['"1/31/24"'], ["1/31/24"], note="v=mdy"), column(["2024-01-31 10:00:00+01"], note="--date"),
         column(["2024-01-31 10:00:00+01"], ["2024-01-31 10:00:00+01:00"], options="--date v=ymd"),
@@ -249,6 +253,8 @@ FILES = {
         reads("Bears, 2024\na,b,c\n1,2,3\n", [[1, 2, 3]], note="skipped"),
         reads("a, b\nx,y\n", [["x", "y"]], note="blanks")],
     "doubtful_headers": [
+        reads("word,count\nword,2\nbear,1\n", [["word", 2], ["bear", 1]]),
+        reads("model,mAP@0.5\nx,0.25\n", [["x", 0.25]]),
         reads("oak,tall\nfir,tall\n", [["fir", "tall"]], note="--no-header"),
         reads("Bo,bo@example.org\nCy,cy@example.org\n", [["Cy", "cy@example.org"]], note="--no-header"),
         reads("2024-01-01,x\n2024-01-02,y\n", [["2024-01-02", "y"]], note="--no-header"),
@@ -301,3 +307,11 @@ FILES = {
 def a_file_with(c, *checks):
     for check in checks:
         check(c)
+
+
+@scenario(shared=True)
+def scripts_and_uploads_stop_at_a_comment_that_hides_sql(c):
+    for sql in (b"-- a\rSELECT 1;\r", b"SELECT 1; -- a\rSELECT 2;\n", b"SELECT 1 -- a\r;\n;"):
+        grizzly(c, "-f", save(c, sql), code=1, says=["CR alone"])
+        assert b"CR alone" in c.client().request("POST", "/db/load", sql).body
+    assert grizzly(c, stdin=b"-- a;\r\nSELECT length('--\r;'); -- b\r-- c;\r").stdout == b"4\n"
