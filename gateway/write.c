@@ -66,7 +66,7 @@ static void answer(struct front_request *req, struct write *w)
 	buf_put(body, w->remote.data, w->remote.len);
 	buf_puts(body, "}\n");
 	if (w->job.repeated_lsn != 0)
-		req->query->activity->is_repeat = true;
+		req->query->activity->is_uncounted = true;
 	http_reply(req->http, 200, "application/json", body);
 	timings_add(&req->worker->timings, TIMING_WRITE_PARSE, req->parsed_us - req->started_us);
 	front_request_note(req, TIMING_WRITE_WHOLE);

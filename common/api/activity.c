@@ -50,6 +50,7 @@ struct activities *activities_create(unsigned shard_count)
 	for (struct activity_shard *s = all->shards; s < all->shards + shard_count; s++) {
 		s->all = all;
 		s->stats.table = &all->stats;
+		s->stats.form_count = MIN(STATS_CACHE_FORMS, STATS_FORMS / 2 / shard_count);
 		sqlite3_randomness(sizeof(s->last_id), &s->last_id);
 		pthread_mutex_init(&s->mutex, NULL);
 	}
@@ -91,6 +92,7 @@ void activity_begin(struct activity *a, struct activity_shard *shard, const char
 		a->transaction = strtoull(rest, &rest, 10);
 		a->depth = (uint8_t)strtoul(rest, &rest, 10);
 		a->may_have_committed = strtoul(rest, &rest, 10) != 0;
+		a->is_tentative |= strtoul(rest, &rest, 10) != 0;
 		a->form = strtoull(rest, &rest, 10);
 		if (is_admin)
 			*stpncpy(a->token, rest + (*rest == ' '), TOKEN_NAME_MAX) = '\0';
@@ -128,6 +130,7 @@ const char *activity_put_header(struct activity *a, bool for_step, char out[ACTI
 	end = put_field(end, a->transaction);
 	end = put_field(end, a->depth + 1);
 	end = put_field(end, a->may_have_committed);
+	end = put_field(end, a->is_tentative);
 	strcpy(put_field(end, for_step ? form_of_steps(a) : 0), a->token);
 	return out;
 }
@@ -284,16 +287,21 @@ static void keep_result(const struct activity *a, const struct query_error *erro
 	pthread_mutex_unlock(&all->stats.mutex);
 }
 
+static bool is_sent_again(const struct activity *a, const struct query_error *error)
+{
+	return error->reason == QUERY_REASON_STALE_CATALOG || error->reason == QUERY_REASON_LOCKED ||
+	       error->reason == QUERY_REASON_STALE_INDEX || error->code == QUERY_NO_MASTER ||
+	       (a->is_tentative && query_code_http_status(error->code) <= query_code_http_status(QUERY_TOO_LARGE));
+}
+
 void activity_end(struct activity *a, const struct query_error *error)
 {
 	bool is_retried, is_counted;
 
 	if (!is_active(a))
 		return;
-	is_retried =
-	    error != NULL && (error->reason == QUERY_REASON_STALE_CATALOG || error->reason == QUERY_REASON_LOCKED ||
-			      error->reason == QUERY_REASON_STALE_INDEX || error->code == QUERY_NO_MASTER);
-	is_counted = !is_retried && !a->is_repeat && a->state != ACTIVITY_FORWARDED;
+	is_retried = error != NULL && is_sent_again(a, error);
+	is_counted = !is_retried && !a->is_uncounted && a->state != ACTIVITY_FORWARDED;
 	if (is_counted && !a->is_stream) {
 		if (error != NULL)
 			note_error(a, error);

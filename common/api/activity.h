@@ -66,7 +66,8 @@ struct activity {
 	const struct query_statement *statements; /* see activity_set_sql() */
 	size_t statement_count;
 	bool is_stream;          /* only the statements with a cost are counted */
-	bool is_repeat;          /* it was counted when it was first executed */
+	bool is_uncounted;       /* it repeats the request_id of a committed write */
+	bool is_tentative;       /* if a statement fails, the sender runs the statements again in smaller requests */
 	bool may_have_committed; /* an earlier try or statement */
 	uint64_t step_scanned;
 	uint64_t ended_us; /* saves reading the clock at the end; may be 0 */

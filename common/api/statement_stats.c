@@ -53,7 +53,7 @@ static void move_to_table(struct statement_stats *table, struct form_totals *for
 
 static struct form_totals *take_slot(struct stats_cache *c, uint64_t hash)
 {
-	struct form_totals *slot = &c->forms[hash % STATS_CACHE_FORMS];
+	struct form_totals *slot = &c->forms[(uint32_t)hash % c->form_count];
 
 	if (slot->hash != hash)
 		move_to_table(c->table, slot);
@@ -64,7 +64,7 @@ static struct form_totals *take_slot(struct stats_cache *c, uint64_t hash)
 static struct form_totals *slot_of_text(struct stats_cache *c, const char *sql, size_t len)
 {
 	const uint64_t text = XXH3_64bits(sql, len), i = text % STATS_CACHE_TEXTS;
-	struct form_totals *slot = &c->forms[c->texts[i].form % STATS_CACHE_FORMS];
+	struct form_totals *slot = &c->forms[(uint32_t)c->texts[i].form % c->form_count];
 	struct sql_form form;
 
 	if (c->texts[i].text == text && slot->hash == c->texts[i].form && slot->sql != NULL)
@@ -85,7 +85,7 @@ void stats_add(struct stats_cache *c, const char *sql, size_t len, const struct 
 
 void stats_flush(struct stats_cache *c)
 {
-	for (size_t i = 0; i < STATS_CACHE_FORMS; i++)
+	for (size_t i = 0; i < c->form_count; i++)
 		move_to_table(c->table, &c->forms[i]);
 }
 

@@ -12,8 +12,8 @@
 #include "common/base/buf.h"
 
 #define STATS_FORMS       4096
-#define STATS_CACHE_FORMS 64
-#define STATS_CACHE_TEXTS 512
+#define STATS_CACHE_FORMS 1024
+#define STATS_CACHE_TEXTS 1024
 
 struct form_totals {
 	uint64_t hash; /* 0: the slot is free */
@@ -26,9 +26,10 @@ struct statement_stats {
 	struct form_totals forms[STATS_FORMS];
 };
 
-/* Its user serializes the calls. All zero at first, except for `table`. */
+/* Its user serializes the calls. All zero at first, except for the first two fields. */
 struct stats_cache {
 	struct statement_stats *table;
+	uint32_t form_count; /* how many of the slots it uses */
 	struct {
 		uint64_t text, form; /* hashes */
 	} texts[STATS_CACHE_TEXTS];

@@ -265,6 +265,11 @@ uint64_t http_request_started_us(const struct http_request *req)
 	return req->started_us;
 }
 
+struct activity *http_request_activity(struct http_request *req)
+{
+	return &req->activity;
+}
+
 struct activity *http_request_begin_activity(struct http_request *req, struct activity_shard *shard, const char *header)
 {
 	struct activity *a = &req->activity;

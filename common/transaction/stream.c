@@ -97,7 +97,8 @@ void stream_run_note(struct stream_run *run, enum query_code code)
 		const char *end = step->statement.sql + step->statement.sql_len;
 
 		cost.sql = step->statement.sql + run->at.offset;
-		cost.sql_len = (size_t)((step->kind == STEP_SEQUENCE ? sql_statement_end(cost.sql, end) : end) - cost.sql);
+		cost.sql_len =
+		    (size_t)((step->kind == STEP_SEQUENCE ? sql_statement_end(cost.sql, end) : end) - cost.sql);
 	}
 	activity_note(run->options.activity, cost);
 }

@@ -91,7 +91,7 @@ struct stream_run {
 
 	/* Private. */
 	struct run_point at;
-	uint64_t scanned; /* by the current statement */
+	uint64_t scanned;       /* by the current statement */
 	struct run_point start; /* of the segment */
 	struct run_point begun; /* before the open transaction or the running statement, if has_begun */
 	bool has_begun;         /* the open transaction, if there is one, began in this request */

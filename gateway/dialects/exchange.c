@@ -178,6 +178,7 @@ static void ask(struct exchange *x)
 	}
 	answer_reader_init(&x->reader, &t->dialect->answer, t);
 	x->reader.only_reads = t->role_max == AUTH_READ || t->only_reads;
+	http_request_activity(x->sub)->is_tentative = t->is_tentative;
 	frontend_on_query(x->sub);
 }
 

@@ -87,7 +87,7 @@ static void go_on(struct rqlite *r, size_t size)
 
 static void put_query(void *arg, struct buf *body)
 {
-	const struct rqlite *r = arg;
+	struct rqlite *r = arg;
 
 	if (r->asks_lsn) {
 		buf_puts(body, "{\"sql\":\"SELECT 1\"");
@@ -95,6 +95,7 @@ static void put_query(void *arg, struct buf *body)
 		entries_put_query(&r->request.entries, body, r->first, r->end);
 		span_put(body, span_of(&r->request.query_options));
 	}
+	r->t.is_tentative = r->end - r->first > 1 && !is_all_or_nothing(r);
 	if (r->request.timeout_ms > 0)
 		buf_printf(body, ",\"timeout_ms\":%" PRIu64, r->request.timeout_ms + r->overtime_ms);
 	if (r->first == 0 || r->request.endpoint == RQLITE_QUERY)

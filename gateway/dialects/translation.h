@@ -31,6 +31,7 @@ struct translation {
 	struct buf out;      /* the part of the client's answer that has not been sent */
 	int status;          /* of that answer; ignored once has_sent is true */
 	bool only_reads;     /* no statement of the request can write */
+	bool is_tentative;   /* of the last put_query(), as in struct activity */
 	bool wants_redirect; /* a replica is to send the client to the master instead */
 	bool has_enough;     /* the rest of the present answer of /query is not needed */
 	bool is_done;        /* `out` is complete: nothing more is to be asked */

@@ -46,7 +46,9 @@ static void on_written(struct http_task *task)
 		hrana_fail_with(h, &(struct query_error){
 				       .code = QUERY_NO_QUORUM, .outcome_unknown = true, .message = WRITE_LEASE_LOST});
 	} else if (job->outcome == WRITE_DONE || job->error.code == QUERY_CONSTRAINT) { /* see stream_run_write() */
-		h->has_written = h->has_written || is_committed;
+		/* A segment that only finds out that its first statement belongs elsewhere has written nothing. */
+		h->has_written |=
+		    is_committed && (h->run.at.step != h->run.start.step || h->run.at.offset != h->run.start.offset);
 		if (h->run.met_conflict)
 			front_count(&h->req->worker->counts.conflicts);
 		hrana_go_on(h);

@@ -89,8 +89,10 @@ void hrana_ask_query(struct hrana *h)
 	if (!q->steps.body.failed)
 		h->subrequest =
 		    http_subrequest_create(req->http, q->steps.body.data, q->steps.body.len, q->steps.role, &handler);
-	if (h->subrequest != NULL)
-		frontend_on_query(h->subrequest);
-	else
+	if (h->subrequest == NULL) {
 		on_end(q, false);
+		return;
+	}
+	http_request_activity(h->subrequest)->is_tentative = q->steps.is_transaction && !q->steps.is_federated;
+	frontend_on_query(h->subrequest);
 }

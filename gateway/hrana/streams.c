@@ -16,7 +16,7 @@
 #define BUCKETS    4096
 #define TRIM_AFTER 256 /* streams swept */
 
-#define CANCELLED_KEPT 64  /* the client of an earlier one is told that its stream has expired */
+#define CANCELLED_KEPT 64 /* the client of an earlier one is told that its stream has expired */
 #define LISTED_SQL_MAX 256
 
 LIST_HEAD(stream_chain, client_stream);

@@ -22,7 +22,7 @@ struct client_stream {
 	struct {
 		uint64_t id, attempt, began_us;
 		char *token, *sql; /* its name, and the last statement; NULL: unknown */
-	} listing; /* of its open transaction, for SHOW QUERIES */
+	} listing;                 /* of its open transaction, for SHOW QUERIES */
 
 	/* Private. */
 	LIST_ENTRY(client_stream) chained; /* while it has an id */

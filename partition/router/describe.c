@@ -160,8 +160,8 @@ bool describe_ask_queries(struct front_worker *w, const struct catalog *catalog,
 			  const struct query_statement *s, uint64_t deadline_ms,
 			  void (*done)(void *arg, unsigned partition, struct step_reply *reply), void *arg)
 {
-	const struct step step = {STEP_KIND_DESCRIBE, .router = catalog->self, .role = AUTH_ADMIN, .op = DESCRIBE_QUERIES,
-				  .other_results = s->sql, .other_results_len = s->sql_len};
+	const struct step step = {STEP_KIND_DESCRIBE,     .router = catalog->self, .role = AUTH_ADMIN,
+				  .op = DESCRIBE_QUERIES, .other_results = s->sql, .other_results_len = s->sql_len};
 
 	return step_send(&(struct step_sending){w, catalog, partition, &step, deadline_ms, .done = done, .arg = arg},
 			 &(struct query_error){0}) == QUERY_OK;

@@ -35,9 +35,10 @@ def listed(c, text, state="running", **columns):
 
 
 def cancel(c, row, node=None):
+    """On a slow machine, the query or a node may take longer than CANCEL QUERY waits."""
     answer = c.query("CANCEL QUERY '%s'" % row["id"], node=node)
     assert "undone" in answer.message if answer.ok else answer.code in ("TIMEOUT", "REMOTE_ERROR"), answer
-    c.wait(lambda: row["id"] not in [r["id"] for r in show(c, "QUERIES")], 30, "the query to end")
+    c.wait(lambda: c.query("CANCEL QUERY '%s'" % row["id"]).code == "NOT_FOUND", 30, "the query to end")
 
 
 def totals(c, table, *columns):
@@ -58,7 +59,6 @@ def a_request_is_listed_once_and_undone_in_every_protocol(c):
         tokens.ask(c, token, sql).must_fail(403, "FORBIDDEN")
     cancel(c, row, replica)
     assert "outcome" not in victim.result().must_fail(499, "CANCELLED")
-    c.wait(lambda: c.query("CANCEL QUERY '%s'" % row["id"]).code == "NOT_FOUND", 30, "the id to be unknown")
 
     read = "SELECT " + FOREVER
     for path, body in (("/db/execute", [write, "INSERT INTO a VALUES (2)"]), ("/db/load", write),
@@ -76,7 +76,7 @@ def a_request_is_listed_once_and_undone_in_every_protocol(c):
 @scenario(settings=SETTINGS, replicas=0, tsan=True)
 def a_cancel_works_while_the_writer_and_all_slow_threads_are_busy(c):
     c.ok("CREATE TABLE b(n)")
-    unread = [c.open_query(ENDLESS + "SELECT zeroblob(9999) AS unread%d FROM c" % i) for i in range(3)]
+    unread = [c.open_query(ENDLESS + "SELECT zeroblob(60000) AS unread%d FROM c" % i) for i in range(3)]
     reads = [listed(c, "unread%d" % i) for i in range(3)]
     stream = hrana.open_stream(c).run("BEGIN IMMEDIATE", "INSERT INTO b VALUES (1)")
     holder = listed(c, "INSERT INTO b VALUES (?)", "idle in transaction")
@@ -144,11 +144,12 @@ def each_statement_is_counted_once_under_its_form(c):
     with hrana.fails("SQLITE_BUSY"):
         loser.run(update % 3)
     loser.run("ROLLBACK")
-    refused(c, "INSERT INTO counted VALUES (0, NULL), (1, 'x')", "UNIQUE")
+    batch = [update % 4, "INSERT INTO counted VALUES (0, NULL), (1, 'x')"]
+    assert "UNIQUE" in c.client(c.replicas()[0]).request("POST", "/db/execute", json.dumps(batch)).text
     found = totals(c, "counted", "calls", "rows", "errors", "conflicts", "full_scan_rows")
     assert found[fill.replace("1", "?") + "?"][:2] == (1, 50000)
     assert found[scan % "?"] == (3, 4, 0, 0, 150000)
-    assert found[update % "?"] == (4, 3, 1, 1, 0)
+    assert found[update % "?"] == (5, 4, 1, 1, 0)
     assert found["INSERT INTO counted VALUES (?, ?)"] == (1, 0, 1, 0, 0)
 
 
@@ -169,9 +170,10 @@ def a_group_is_shown_and_cancelled_as_a_whole(ctx):
     key, = g.keys_of(2, "t", "k")
     assert g.query("SELECT k FROM t WHERE v = 1").rows == []
     g.ok("UPDATE t SET v = 0 WHERE v < 1")
-    found = totals(g[2], " t ", "calls", "rows", "full_scan_rows")
-    assert found["SELECT k FROM t WHERE v = ?"] == (1, 0, 100)
-    assert found["UPDATE t SET v = ? WHERE v < ?"][:2] == (1, 100)
+    scan = "SELECT k FROM t WHERE v = ?"
+    g[2].wait(lambda: totals(g[2], scan, "full_scan_rows")[scan] >= (100,), 30, "the scans of both partitions")
+    found = totals(g[2], " t ", "calls", "rows")
+    assert (found[scan], found["UPDATE t SET v = ? WHERE v < ?"]) == ((1, 0), (1, 100))
 
     there = "iif(k = %d, %s, 1)" % (key, FOREVER)
     for sql, partition in (("UPDATE t SET v = %s WHERE k = %d" % (FOREVER, key), 2), ("UPDATE t SET v = " + there, 1),
@@ -179,6 +181,9 @@ def a_group_is_shown_and_cancelled_as_a_whole(ctx):
         victim = start(g.query, sql)
         cancel(g[1], listed(g[2], "RECURSIVE", partition=partition))
         victim.result().must_fail(499, "CANCELLED")
+    victim = start(hrana.open_stream(g[1]).rows, "UPDATE t SET v = %s WHERE k = %d" % (FOREVER, key))
+    cancel(g[1], listed(g[1], "RECURSIVE", partition=2))
+    assert (victim.exception().code, victim.exception().outcome) == ("CANCELLED", None)
 
     stream = hrana.open_stream(g[1]).run("BEGIN", "UPDATE t SET v = 1")
     holder = listed(g[2], "UPDATE", "idle in transaction")

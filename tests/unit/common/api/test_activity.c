@@ -47,7 +47,7 @@ UNIT_TEST(long_forms_are_cut_but_stay_distinct)
 UNIT_TEST(expensive_forms_survive_a_flood_of_others)
 {
 	static struct statement_stats table = {.mutex = PTHREAD_MUTEX_INITIALIZER};
-	struct stats_cache cache = {.table = &table};
+	struct stats_cache cache = {.table = &table, .form_count = 64};
 	struct buf rows = {0};
 	char sql[32];
 
