@@ -26,28 +26,6 @@ struct admin {
 	LIST_HEAD(, admin_job) jobs; /* waiting or being asked after */
 };
 
-/* ---- one exchange */
-
-static enum db_err exchange(struct admin *a, const char *request, struct json **out, struct buf *text,
-			    struct errmsg *em)
-{
-	struct buf reply = {0};
-	struct wire_text answer = {0};
-	enum db_err err;
-
-	*out = NULL;
-	err = link_cli_call(a->url, "node", request, CALL_TIMEOUT_MS, &reply, &answer, em);
-	if (err == DB_OK) {
-		*out = json_parse(answer.text, answer.len, NULL);
-		if (*out == NULL)
-			err = errmsg_set(em, DB_INVALID, "its answer is not understood");
-	}
-	if (err == DB_OK && text != NULL)
-		buf_put(text, answer.text, answer.len);
-	buf_fini(&reply);
-	return err;
-}
-
 static char *first_request(const struct admin *a, const struct admin_job *job)
 {
 	const struct admin_statement *s = job->statement;
@@ -130,6 +108,8 @@ static bool ask(struct admin *a, struct admin_job *job)
 	char result[96];
 	char *first = job->asked ? NULL : first_request(a, job);
 	struct errmsg em = {0};
+	struct buf reply = {0};
+	struct wire_text answer = {0};
 	struct json *json = NULL;
 	enum db_err err;
 	bool decided = true;
@@ -137,10 +117,14 @@ static bool ask(struct admin *a, struct admin_job *job)
 	if (!job->asked && first == NULL)
 		return fail(job, QUERY_INTERNAL, "out of memory");
 	snprintf(result, sizeof(result), "{\"command\":\"change-result\",\"id\":%llu}", (unsigned long long)job->id);
-	err = exchange(a, job->asked ? result : first, &json, show ? &job->text : NULL, &em);
+	err = link_cli_call(a->url, "node", job->asked ? result : first, CALL_TIMEOUT_MS, &reply, &answer, &em);
 	free(first);
-	if (err == DB_OK) {
-		decided = show || take_answer(a, job, json);
+	if (err == DB_OK && (json = json_parse(answer.text, answer.len, NULL)) == NULL)
+		err = errmsg_set(&em, DB_INVALID, "its answer is not understood");
+	if (err == DB_OK && show) {
+		buf_put(&job->text, answer.text, answer.len);
+	} else if (err == DB_OK) {
+		decided = take_answer(a, job, json);
 	} else if (job->asked) {
 		decided = false; /* it may be restarted: its successor tells */
 	} else if (err == DB_TIMEOUT) {
@@ -153,6 +137,7 @@ static bool ask(struct admin *a, struct admin_job *job)
 		job->error.outcome_unknown = !show && err != DB_UNAVAILABLE;
 	}
 	json_free(json);
+	buf_fini(&reply);
 	return decided;
 }
 
@@ -230,21 +215,14 @@ enum db_err admin_create(struct admin **out, const char *path, const char *node_
 	struct admin *a = calloc(1, sizeof(*a));
 	enum db_err err;
 
-	*out = NULL;
+	*out = a;
 	if (a == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	snprintf(a->ending, sizeof(a->ending), "ENDING %.32s", node_id);
 	a->config = config;
 	pthread_mutex_init(&a->mutex, NULL);
 	err = link_ipc_url(a->url, path, em);
-	if (err == DB_OK)
-		err = thread_start(&a->thread, "admin", 0, run, a, em);
-	if (err != DB_OK) {
-		admin_free(a);
-		return err;
-	}
-	*out = a;
-	return DB_OK;
+	return err == DB_OK ? thread_start(&a->thread, "admin", 0, run, a, em) : err;
 }
 
 void admin_free(struct admin *a)

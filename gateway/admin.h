@@ -37,7 +37,7 @@ struct admin_job {
 };
 
 /* path: the supervisor's control socket. node_id: ours; for our own end nobody here waits. Both are copied,
- * and config is borrowed. */
+ * and config is borrowed. Call admin_free() after an error too. */
 enum db_err admin_create(struct admin **out, const char *path, const char *node_id, const struct cluster_config *config,
 			 struct errmsg *em);
 /* What is under way is answered: it goes on, but nobody asks after it. NULL is fine. */

@@ -13,14 +13,6 @@ struct slow_step {
 	void (*then)(struct front_request *req, struct slow_fill *result);
 };
 
-static void step_free(struct slow_step *s)
-{
-	query_request_free(s->fill.filled);
-	request_plan_free(s->fill.plan);
-	buf_fini(&s->fill.remote);
-	free(s);
-}
-
 /* Back on the worker's thread. */
 static void on_done(struct slow_fill *fill)
 {
@@ -28,7 +20,10 @@ static void on_done(struct slow_fill *fill)
 
 	front_request_speaks(s->req);
 	s->then(s->req, &s->fill);
-	step_free(s);
+	query_request_free(s->fill.filled);
+	request_plan_free(s->fill.plan);
+	buf_fini(&s->fill.remote);
+	free(s);
 }
 
 bool slow_step_submit(struct front_worker *w, struct slow_pool *pool, struct slow_fill *fill)

@@ -12,6 +12,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/base/hex.h"
@@ -90,33 +91,18 @@ static void ask_end(struct ask *a, const char *state, uint64_t lsn)
 	free(a);
 }
 
-/* Whether the node says `lost`, and of which LSN. Whatever else it says counts for nothing. */
-static bool says_lost(const struct ask *a, uint64_t *lsn)
-{
-	struct json *answer;
-	const char *state;
-	bool lost;
-
-	if (a->status != 200 || a->body.failed || a->body.len == 0)
-		return false;
-	answer = json_parse(a->body.data, a->body.len, NULL);
-	state = json_get_string(answer, "state");
-	lost = state != NULL && strcmp(state, "lost") == 0;
-	*lsn = (uint64_t)json_get_int(answer, "lsn");
-	json_free(answer);
-	return lost;
-}
-
 static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 {
 	struct ask *a = arg;
-	uint64_t lsn = 0;
+	bool has_answer = err == DB_OK && a->status == 200 && !a->body.failed && a->body.len > 0;
+	struct json *answer = has_answer ? json_parse(a->body.data, a->body.len, NULL) : NULL;
 
 	(void)em; /* a node that is gone cannot say; that is no error of the question */
-	if (err == DB_OK && says_lost(a, &lsn))
-		ask_end(a, "lost", lsn);
+	if (strcmp(json_get_string_or(answer, "state", ""), "lost") == 0)
+		ask_end(a, "lost", (uint64_t)json_get_int(answer, "lsn"));
 	else
 		ask_next(a);
+	json_free(answer);
 }
 
 static enum db_err start_fetch(struct ask *a, struct errmsg *em)
@@ -132,14 +118,12 @@ static enum db_err start_fetch(struct ask *a, struct errmsg *em)
 					 .token = http_request_bearer(a->req->http),
 					 .trace_id = http_request_id(a->req->http),
 					 .headers = headers,
-					 .deadline_ms = clock_mono_ms() + ASK_MS,
+					 .deadline_ms = MIN(clock_mono_ms() + ASK_MS, a->req->deadline_ms),
 					 .is_read = true,
 					 .member = true,
 					 .at_once = true};
 	struct front_fetch *started;
 
-	if (request.deadline_ms > a->req->deadline_ms)
-		request.deadline_ms = a->req->deadline_ms;
 	address_book_dial(e, options->config, e->http_port, address);
 	buf_clear(&a->body);
 	a->status = 0;
@@ -231,7 +215,6 @@ void write_state_answer(struct front_request *req)
 
 void frontend_on_writes(void *arg, struct http_request *http)
 {
-	struct query_error error = {.statement = -1};
 	struct front_request *req = calloc(1, sizeof(*req));
 	char id[QUERY_REQUEST_ID_MAX + 1];
 	uint64_t lsn = 0;
@@ -239,12 +222,11 @@ void frontend_on_writes(void *arg, struct http_request *http)
 
 	(void)arg;
 	if (req == NULL || !decode_id(id, http)) {
-		query_error_set(&error, req == NULL ? QUERY_INTERNAL : QUERY_BAD_REQUEST, "%s",
-				req == NULL ? "out of memory"
-					    : "/writes/ must be followed by a request_id, percent-encoded: 1 to 64 "
-					      "bytes of UTF-8 without control characters");
+		http_reply_errorf(http, req == NULL ? QUERY_INTERNAL : QUERY_BAD_REQUEST, "%s",
+				  req == NULL ? "out of memory"
+					      : "/writes/ must be followed by a request_id, percent-encoded: 1 to 64 "
+						"bytes of UTF-8 without control characters");
 		free(req);
-		http_reply_error(http, &error);
 		return;
 	}
 	front_request_init(req, http, 0);

@@ -103,16 +103,11 @@ static void put_archive(struct control *c, struct wire_archive *out)
 static void fill_reply(struct control *c, enum db_err err, const struct errmsg *em)
 {
 	struct wire_node_status *status = &c->reply.body.status;
-	struct wire_head *head = &c->reply.head;
 
-	memset(head, 0, sizeof(*head));
 	roles_get_status(c->env->roles, status);
 	put_starved(c, status);
 	put_archive(c, &status->archive);
-	head->type = WIRE_NODE_STATUS;
-	head->term = status->promised_term;
-	memcpy(head->cluster_id, c->env->config.cluster_id, sizeof(head->cluster_id));
-	snprintf(head->sender, sizeof(head->sender), "%s", c->env->options.id);
+	c->reply.head = node_message_head(c->env, WIRE_NODE_STATUS, status->promised_term);
 	status->accepted = err == DB_OK;
 	status->records_by_libnng = link_pull_kind(c->env->replication) == LINK_LIBNNG;
 	status->control_by_libnng = mesh_local_kind(c->env->mesh) == LINK_LIBNNG;
@@ -141,13 +136,13 @@ static void put_scrub_answer(struct control *c, bool begins, struct buf *out)
 static void put_command_answer(struct control *c, const char *text, size_t len, struct buf *out)
 {
 	struct json *json = json_parse(text, len, NULL);
-	const char *command = json_get_string(json, "command");
+	const char *command = json_get_string_or(json, "command", "");
 	struct errmsg em = {0};
 	uint64_t checksum = 0;
 
-	if (command != NULL && (strcmp(command, "scrub") == 0 || strcmp(command, "scrub-status") == 0))
+	if (strcmp(command, "scrub") == 0 || strcmp(command, "scrub-status") == 0)
 		put_scrub_answer(c, strcmp(command, "scrub") == 0, out);
-	else if (command == NULL || strcmp(command, "reload-tokens") != 0)
+	else if (strcmp(command, "reload-tokens") != 0)
 		errmsg_set(&em, DB_INVALID, "a node has no such command");
 	else if (tokens_reload(c->env->tokens, &checksum, &em) == DB_OK)
 		buf_printf(out, "{\"status\":\"ok\",\"" TOKEN_SHORT_KEY "\":true,\"checksum\":\"%016" PRIx64 "\"}",
@@ -162,14 +157,10 @@ static void put_command_answer(struct control *c, const char *text, size_t len, 
 
 static void answer_command_line(struct control *c, struct buf *reply)
 {
-	struct wire_head *head = &c->reply.head;
 	struct buf text = {0};
 
 	put_command_answer(c, c->request.body.text.text, c->request.body.text.len, &text);
-	memset(head, 0, sizeof(*head));
-	head->type = WIRE_CLI_REPLY;
-	memcpy(head->cluster_id, c->env->config.cluster_id, sizeof(head->cluster_id));
-	snprintf(head->sender, sizeof(head->sender), "%s", c->env->options.id);
+	c->reply.head = node_message_head(c->env, WIRE_CLI_REPLY, 0);
 	c->reply.body.text.text = (const char *)text.data;
 	c->reply.body.text.len = text.len;
 	if (!text.failed)

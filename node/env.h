@@ -8,6 +8,7 @@
 #define GRIZZLY_NODE_ENV_H
 
 #include <stdatomic.h>
+#include <stdio.h>
 
 #include "common/config/config.h"
 #include "common/config/members.h"
@@ -43,7 +44,7 @@ struct node_env {
 	struct slow_log slow_log;
 	atomic_uint_fast64_t archived_lsn; /* the end of the archive, from the archiver or from COMMIT; 0: unknown */
 
-	/* Parts, in the order in which they are started; NULL: not yet. */
+	/* Parts, in the order in which they are started; NULL: not yet. One that fails to start may be set too. */
 	struct tokens *tokens;
 	struct tls_server *tls; /* stays NULL without TLS */
 	struct mesh *mesh;
@@ -71,5 +72,14 @@ struct node_env {
 	struct checkpointer *checkpointer;
 	struct link_pull *acks, *replication;
 };
+
+static inline struct wire_head node_message_head(const struct node_env *env, enum wire_type type, uint64_t term)
+{
+	struct wire_head head = {.type = type, .term = term};
+
+	memcpy(head.cluster_id, env->config.cluster_id, sizeof(head.cluster_id));
+	snprintf(head.sender, sizeof(head.sender), "%s", env->options.id);
+	return head;
+}
 
 #endif

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -79,12 +80,18 @@ static bool leads(const struct lease_links *l)
 	return l->master == l->self;
 }
 
+/* Needs no mutex. */
+static enum master_contact contact(struct lease_links *l)
+{
+	uint64_t heard_us = atomic_load(&l->heard_us);
+	uint64_t tenths = heard_us == 0 ? 0 : (clock_boot_us() - heard_us) * 10 / l->promise.patience_us;
+
+	return tenths >= LOST_TENTHS ? MASTER_LOST : tenths >= LATE_TENTHS ? MASTER_LATE : MASTER_HEARD;
+}
+
 static uint64_t redial_span_us(const struct lease_links *l)
 {
-	uint64_t us = l->promise.patience_us;
-
-	us = us < REDIAL_US_MIN ? REDIAL_US_MIN : us > REDIAL_US_MAX ? REDIAL_US_MAX : us;
-	return us + REDIAL_TRIPS * l->round_trip_us;
+	return MIN(MAX(l->promise.patience_us, REDIAL_US_MIN), REDIAL_US_MAX) + REDIAL_TRIPS * l->round_trip_us;
 }
 
 void lease_links_set_round_trip(struct lease_links *l, uint64_t ms)
@@ -98,9 +105,7 @@ void lease_links_set_round_trip(struct lease_links *l, uint64_t ms)
 
 static void fill_message(struct wire_msg *msg, const struct lease_links *l, const struct peer *p)
 {
-	msg->head = (struct wire_head){.type = leads(l) ? WIRE_CLOCK : WIRE_ECHO, .term = l->promise.term};
-	memcpy(msg->head.cluster_id, l->env->config.cluster_id, sizeof(msg->head.cluster_id));
-	snprintf(msg->head.sender, sizeof(msg->head.sender), "%s", l->env->options.id);
+	msg->head = node_message_head(l->env, leads(l) ? WIRE_CLOCK : WIRE_ECHO, l->promise.term);
 	msg->body.clock.node = (uint8_t)l->self;
 	msg->body.clock.clock_us = leads(l) ? lease_clock(&l->lease, clock_boot_us()) : l->echo_us;
 	msg->body.clock.redials = p->redials;
@@ -207,7 +212,7 @@ static void begin_round(struct lease_links *l, uint64_t now_us)
 
 static void publish_nearness(struct lease_links *l)
 {
-	bool near = l->master != MEMBERS_NOBODY && lease_links_contact(l) != MASTER_LOST &&
+	bool near = l->master != MEMBERS_NOBODY && contact(l) != MASTER_LOST &&
 		    members_is_on(&l->members.entries[l->master], l->members.entries[l->self].host);
 
 	if (atomic_exchange(&l->master_is_near, near) != near)
@@ -310,7 +315,7 @@ bool lease_links_on_message(struct lease_links *l, const struct wire_msg *msg)
 static void forget_master(struct lease_links *l)
 {
 	if (leads(l) || atomic_load(&l->heard_us) != 0)
-		atomic_store(&l->former_master_lost, lease_links_contact(l) == MASTER_LOST);
+		atomic_store(&l->former_master_lost, contact(l) == MASTER_LOST);
 	l->master = MEMBERS_NOBODY;
 	l->echo_us = 0;
 	atomic_store(&l->until_us, 0);
@@ -410,9 +415,14 @@ void lease_links_renew(struct lease_links *l)
 
 /* ---- questions */
 
-uint64_t lease_links_until_us(struct lease_links *l)
+void lease_links_fill_view(struct lease_links *l, struct roles_view *view)
 {
-	return atomic_load(&l->until_us);
+	if (view->role == WIRE_ROLE_MASTER)
+		view->lease_until_us = atomic_load(&l->until_us);
+	else if (view->role == WIRE_ROLE_REPLICA)
+		view->contact = contact(l);
+	view->former_master_lost = atomic_load(&l->former_master_lost);
+	view->awaits_hosts = atomic_load(&l->awaits_hosts);
 }
 
 uint64_t lease_links_left_ms(struct lease_links *l)
@@ -423,24 +433,6 @@ uint64_t lease_links_left_ms(struct lease_links *l)
 	ms = leads(l) ? lease_left_ms(&l->lease, clock_boot_us()) : promise_bound_ms(&l->promise, clock_boot_us());
 	pthread_mutex_unlock(&l->mutex);
 	return ms;
-}
-
-enum master_contact lease_links_contact(struct lease_links *l)
-{
-	uint64_t heard_us = atomic_load(&l->heard_us);
-	uint64_t tenths = heard_us == 0 ? 0 : (clock_boot_us() - heard_us) * 10 / l->promise.patience_us;
-
-	return tenths >= LOST_TENTHS ? MASTER_LOST : tenths >= LATE_TENTHS ? MASTER_LATE : MASTER_HEARD;
-}
-
-bool lease_links_former_master_lost(struct lease_links *l)
-{
-	return atomic_load(&l->former_master_lost);
-}
-
-bool lease_links_awaits_hosts(struct lease_links *l)
-{
-	return atomic_load(&l->awaits_hosts);
 }
 
 bool lease_links_master_is_near(struct lease_links *l)
@@ -467,23 +459,13 @@ bool lease_links_take_missed(struct lease_links *l)
 
 /* ---- life */
 
-static void destroy(struct lease_links *l)
-{
-	unsigned n;
-
-	for (n = 0; n < MEMBERS_MAX; n++)
-		mesh_way_close(l->peers[n].way);
-	pthread_mutex_destroy(&l->mutex);
-	free(l);
-}
-
 enum db_err lease_links_create(struct lease_links **out, struct node_env *env, uint64_t promised_term,
 			       struct errmsg *em)
 {
 	struct lease_links *l = calloc(1, sizeof(*l));
 	unsigned n;
 
-	*out = NULL;
+	*out = l;
 	if (l == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	l->env = env;
@@ -493,12 +475,7 @@ enum db_err lease_links_create(struct lease_links **out, struct node_env *env, u
 		l->peers[n].links = l;
 	promise_init(&l->promise, promised_term, config_patience_ms(&env->config), clock_boot_us());
 	pthread_mutex_init(&l->mutex, NULL);
-	if (thread_start(&l->thread, "lease", 0, run, l, em) != DB_OK) {
-		destroy(l);
-		return DB_NOMEM;
-	}
-	*out = l;
-	return DB_OK;
+	return thread_start(&l->thread, "lease", 0, run, l, em);
 }
 
 void lease_links_free(struct lease_links *l)
@@ -506,5 +483,8 @@ void lease_links_free(struct lease_links *l)
 	if (l == NULL)
 		return;
 	thread_stop(&l->thread);
-	destroy(l);
+	for (unsigned n = 0; n < MEMBERS_MAX; n++)
+		mesh_way_close(l->peers[n].way);
+	pthread_mutex_destroy(&l->mutex);
+	free(l);
 }

@@ -22,7 +22,7 @@ struct node_env;
 
 enum db_err lease_links_create(struct lease_links **out, struct node_env *env, uint64_t promised_term,
 			       struct errmsg *em);
-void lease_links_free(struct lease_links *l); /* NULL is fine */
+void lease_links_free(struct lease_links *l); /* also if creating it has failed; NULL is fine */
 
 /* A CLOCK or an ECHO. True: this node is master, and the sender is the master of a newer term. */
 bool lease_links_on_message(struct lease_links *l, const struct wire_msg *msg);
@@ -40,19 +40,16 @@ void lease_links_set_term(struct lease_links *l, uint64_t term); /* the term tha
 void lease_links_lead(struct lease_links *l, const struct members *members);
 void lease_links_step_down(struct lease_links *l);
 
-/* As lease_until_us(); 0 on a replica. One atomic load. */
-uint64_t lease_links_until_us(struct lease_links *l);
+/* Sets what the lease tells about a node with view->role. Takes no lock. */
+void lease_links_fill_view(struct lease_links *l, struct roles_view *view);
 /* A request waits for the lease: sends clocks at once, and wakes the gateway when the lease has grown. */
 void lease_links_renew(struct lease_links *l);
 uint64_t lease_links_left_ms(struct lease_links *l); /* wire_node_status.lease_left_ms */
 
-enum master_contact lease_links_contact(struct lease_links *l);
-bool lease_links_former_master_lost(struct lease_links *l); /* as in roles_view */
 /* Whether this replica hears a master on its own host. The main thread is woken when that changes. */
 bool lease_links_master_is_near(struct lease_links *l);
 /* The members that the last master counted by; version 0: no clock has come. */
 void lease_links_get_members(struct lease_links *l, struct members *out);
-bool lease_links_awaits_hosts(struct lease_links *l); /* those members have `awaited`; takes no lock */
 
 /* The peers (bit n: entry n) that are back after a silence, each told once. The main thread is woken for them. */
 uint32_t lease_links_take_returned(struct lease_links *l);

@@ -68,6 +68,7 @@ static enum db_err start(struct node_env *env, struct errmsg *em)
 {
 	enum db_err err;
 
+	last_words_init(env->options.id);
 	sockets_inherit(env);
 	settings_fit_descriptors(env);
 	settings_fit_memory(env);
@@ -209,13 +210,6 @@ static int finish(struct node_env *env, struct snapshot_target *snapshot, bool s
 	return exit_code;
 }
 
-static int exit_code_of(enum db_err err)
-{
-	if (err == DB_STALE_TERM)
-		return EXIT_CODE_FORGOT;
-	return err == DB_INVALID ? EXIT_CODE_CONFIG : EXIT_CODE_FAILED;
-}
-
 int node_run(const struct node_options *options)
 {
 	struct node_env env = {.options = *options,
@@ -230,25 +224,23 @@ int node_run(const struct node_options *options)
 	struct errmsg em = {0};
 	enum db_err err;
 	int exit_code = EXIT_CODE_DONE;
-	bool served = false, failed = false;
+	bool is_configured, served, failed;
 
 	/* libevent then avoids calloc(), which bypasses the thread's cache of free blocks in glibc before 2.41. */
 	event_set_mem_functions(malloc, realloc, free);
 	log_init(options->id, LOG_LEVEL_INFO);
 	err = settings_load(&env, &em);
-	if (err != DB_OK) {
-		exit_code = EXIT_CODE_CONFIG;
-	} else {
-		last_words_init(options->id);
+	is_configured = err == DB_OK;
+	if (is_configured)
 		err = start(&env, &em);
-		served = err == DB_OK;
-		if (served) {
-			err = run_loop(&env, &snapshot, &em);
-			failed = err == DB_IO;
-		}
-		if (err != DB_OK)
-			exit_code = failed ? EXIT_CODE_LOG : exit_code_of(err);
-	}
+	served = err == DB_OK;
+	if (served)
+		err = run_loop(&env, &snapshot, &em);
+	failed = served && err == DB_IO;
+	if (!is_configured || err == DB_INVALID)
+		exit_code = EXIT_CODE_CONFIG;
+	else if (err != DB_OK)
+		exit_code = failed ? EXIT_CODE_LOG : err == DB_STALE_TERM ? EXIT_CODE_FORGOT : EXIT_CODE_FAILED;
 	if (err != DB_OK)
 		say_error(em.text);
 	exit_code = finish(&env, snapshot, served, failed, exit_code);

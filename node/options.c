@@ -73,15 +73,6 @@ static int usage_error(enum node_program program, const char *what, const char *
 	return EXIT_USAGE;
 }
 
-static int check(const struct node_options *o, enum node_program program)
-{
-	if (o->data_dir == NULL)
-		return usage_error(program, "--data-dir is required", NULL);
-	if (o->id == NULL)
-		return usage_error(program, "--id is required", NULL);
-	return -1;
-}
-
 int node_options_parse(struct node_options *out, enum node_program program, int argc, char **argv)
 {
 	static const struct option known[] = {
@@ -136,15 +127,17 @@ int node_options_parse(struct node_options *out, enum node_program program, int 
 		} else if (c == 'V') {
 			printf("%s %s\n", program_name(program), PACKAGE_VERSION);
 			return 0;
-		} else if (c == 'T') {
-			return usage_error(program, "unknown option", "--term");
 		} else if (c == ':') {
 			return usage_error(program, "a value is missing after", argv[optind - 1]);
 		} else {
-			return usage_error(program, "unknown option", argv[optind - 1]);
+			return usage_error(program, "unknown option", c == 'T' ? "--term" : argv[optind - 1]);
 		}
 	}
 	if (optind < argc)
 		return usage_error(program, "unexpected argument", argv[optind]);
-	return check(out, program);
+	if (out->data_dir == NULL)
+		return usage_error(program, "--data-dir is required", NULL);
+	if (out->id == NULL)
+		return usage_error(program, "--id is required", NULL);
+	return -1;
 }

@@ -104,9 +104,6 @@ enum db_err own_store_set_standing(struct own_store *o, enum standing standing, 
 	return err;
 }
 
-/* What the end of the process before, by a page that the disk did not deliver, means for the store. */
-enum doubt { DOUBT_NONE, DOUBT_READABLE, DOUBT_UNREADABLE };
-
 /* A process before this one ended because a page of its files could not be read, or opening them just failed: are they
  * really unreadable? True: the store is to be rebuilt. Without others to rebuild it from it is used as it is. */
 static bool is_unreadable(struct own_store *o)
@@ -122,25 +119,14 @@ static bool is_unreadable(struct own_store *o)
 	return false;
 }
 
-/* The mark that it left. */
-static enum doubt look_at_mark(struct own_store *o)
-{
-	char why[ERRMSG_TEXT_MAX];
-
-	if (!readable_is_doubted(o->env->options.id, why))
-		return DOUBT_NONE;
-	log_warn("reads all of %s, because the previous process ended so: %s", o->env->options.id, why);
-	return is_unreadable(o) ? DOUBT_UNREADABLE : DOUBT_READABLE;
-}
-
 /* DB_CORRUPT: the files cannot be used. */
-static enum db_err open_usable(struct own_store *o, enum doubt doubt, struct errmsg *em)
+static enum db_err open_usable(struct own_store *o, bool unreadable, struct errmsg *em)
 {
 	const char *id = o->env->options.id;
 	enum standing_store there = standing_look(id);
 	enum db_err err = DB_OK;
 
-	if (doubt == DOUBT_UNREADABLE)
+	if (unreadable)
 		return errmsg_set(em, DB_CORRUPT, "%s cannot be read", id);
 	if (there == STANDING_STORE_NO_META)
 		return errmsg_set(em, DB_CORRUPT, "%s/store.meta is gone", id);
@@ -156,14 +142,14 @@ static enum db_err open_usable(struct own_store *o, enum doubt doubt, struct err
 	return err == DB_IO && is_unreadable(o) ? DB_CORRUPT : err;
 }
 
-static enum db_err open_replicated_store(struct own_store *o, enum doubt doubt, struct errmsg *em)
+static enum db_err open_replicated_store(struct own_store *o, bool unreadable, struct errmsg *em)
 {
 	enum db_err err = standing_read(o->env->options.id, &o->standing, em);
 	char blank[64];
 
 	snprintf(blank, sizeof(blank), "%.32s.blank", o->env->options.id);
 	if (err == DB_OK)
-		err = open_usable(o, doubt, em);
+		err = open_usable(o, unreadable, em);
 	if (err == DB_OK && o->standing == STANDING_NEW)
 		err = own_store_set_standing(o, STANDING_WHOLE, em);
 	if (err != DB_OK && err != DB_CORRUPT)
@@ -180,18 +166,21 @@ static enum db_err open_replicated_store(struct own_store *o, enum doubt doubt, 
 enum db_err own_store_open(struct own_store *o, struct node_env *env, struct errmsg *em)
 {
 	enum db_err err = standing_finish_exchange(env->options.id, em);
-	enum doubt doubt;
+	char why[ERRMSG_TEXT_MAX];
+	bool unreadable;
 
 	o->env = env;
 	if (err != DB_OK)
 		return err;
-	doubt = look_at_mark(o);
-	o->doubted = doubt != DOUBT_NONE;
-	err = env->members <= 1 ? open_own(o, em) : open_replicated_store(o, doubt, em);
+	o->doubted = readable_is_doubted(env->options.id, why);
+	if (o->doubted)
+		log_warn("reads all of %s, because the previous process ended so: %s", env->options.id, why);
+	unreadable = o->doubted && is_unreadable(o);
+	err = env->members <= 1 ? open_own(o, em) : open_replicated_store(o, unreadable, em);
 	if (err == DB_CORRUPT && env->members <= 1)
 		return errmsg_context(em, "no other node can repair it, so restore a backup, or for a damaged log run "
 					  "recover --accept-loss");
-	return err == DB_OK && doubt == DOUBT_READABLE ? readable_settle(env->options.id, em) : err;
+	return err == DB_OK && o->doubted && !unreadable ? readable_settle(env->options.id, em) : err;
 }
 
 enum db_err own_store_replace(struct own_store *o, struct snapshot_target *snapshot, uint64_t last_lsn,

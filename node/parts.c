@@ -242,12 +242,6 @@ enum db_err parts_start(struct node_env *env, struct errmsg *em)
 
 /* ---- ending */
 
-static void close_fd(int fd)
-{
-	if (fd >= 0)
-		close(fd);
-}
-
 /* Closing a keep-alive connection can break a request that is on its way. So a replica first serves on for up to
  * wait_ms, with "Connection: close".
  *
@@ -276,6 +270,8 @@ static void leave_clients(struct node_env *env, uint64_t wait_ms)
 
 void parts_stop(struct node_env *env, bool failed, uint64_t grace_ms)
 {
+	const int fds[] = {env->fdpass_fd, env->http_fd, env->read_fd, env->wake_fd, env->signal_fd};
+
 	sockets_leave_read_port(env);
 	control_free(env->control);
 	if (!failed) {
@@ -319,11 +315,9 @@ void parts_stop(struct node_env *env, bool failed, uint64_t grace_ms)
 	extensions_free(env->extensions);
 	rowid_counters_free(env->rowids);
 	disk_watch_free(env->disk);
-	close_fd(env->fdpass_fd);
-	close_fd(env->http_fd);
-	close_fd(env->read_fd);
-	close_fd(env->wake_fd);
-	close_fd(env->signal_fd);
+	for (size_t i = 0; i < sizeof(fds) / sizeof(fds[0]); i++)
+		if (fds[i] >= 0)
+			close(fds[i]);
 	mesh_free(env->mesh);
 	tls_server_free(env->tls);
 	tokens_free(env->tokens);

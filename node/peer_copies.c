@@ -44,14 +44,6 @@ struct peer_copies {
 	char repaired[ERRMSG_TEXT_MAX];
 };
 
-static void encode(struct peer_copies *p, struct wire_msg *msg, enum wire_type type, struct buf *out)
-{
-	msg->head = (struct wire_head){.type = type};
-	memcpy(msg->head.cluster_id, p->env->config.cluster_id, sizeof(msg->head.cluster_id));
-	snprintf(msg->head.sender, sizeof(msg->head.sender), "%s", p->env->options.id);
-	wire_encode(out, msg);
-}
-
 static enum db_err local_url(char url[LINK_URL_MAX], unsigned node, struct errmsg *em)
 {
 	char path[32];
@@ -172,7 +164,8 @@ static bool ask(void *arg, const struct copy_request *request, uint32_t nodes, c
 	unsigned n;
 
 	msg.body.copy_request = *request;
-	encode(p, &msg, WIRE_COPY_REQUEST, &a.request);
+	msg.head = node_message_head(p->env, WIRE_COPY_REQUEST, 0);
+	wire_encode(&a.request, &msg);
 	pthread_mutex_lock(&p->ask_mutex);
 	until_ms = clock_mono_ms() + ASK_MS;
 	p->id = (p->id + 1) | RPC_ID_MARK;
@@ -217,7 +210,8 @@ bool peer_copies_answer(struct peer_copies *p, const void *bytes, size_t len, st
 		pthread_mutex_unlock(&p->serve_mutex);
 	}
 	msg.body.copy = (struct wire_copy){later || copy.failed, copy.data, copy.len};
-	encode(p, &msg, WIRE_COPY_REPLY, reply);
+	msg.head = node_message_head(p->env, WIRE_COPY_REPLY, 0);
+	wire_encode(reply, &msg);
 	buf_fini(&copy);
 	return true;
 }

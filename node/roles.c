@@ -24,9 +24,9 @@
 /* ---- callbacks of the roles: they leave news and wake the main thread */
 
 /* The view has changed, or there is work for roles_settle() or roles_take_news(). */
-static void tell_main(struct roles *r)
+static void tell_main(void *roles)
 {
-	wake_up(r->env->wake_fd);
+	wake_up(((struct roles *)roles)->env->wake_fd);
 }
 
 static void set_master(struct roles *r, const char *id, const char *address)
@@ -79,13 +79,6 @@ static void on_cut(void *arg, uint64_t keep_lsn)
 	struct roles *r = arg;
 
 	lost_writes_note_tail(r->env->lost_writes, r->env->own.store, keep_lsn);
-}
-
-static void on_ready(void *arg)
-{
-	struct roles *r = arg;
-
-	tell_main(r);
 }
 
 static void on_deposed(void *arg, uint64_t term)
@@ -148,7 +141,7 @@ static enum db_err start_master(struct roles *r, uint64_t term, const struct mem
 					       .members = members,
 					       .log_members = &r->log_members,
 					       .term = term,
-					       .on_ready = on_ready,
+					       .on_ready = tell_main,
 					       .on_deposed = on_deposed,
 					       .on_failed = on_failed,
 					       .on_members = roles_lead,
@@ -572,7 +565,7 @@ enum db_err roles_create(struct roles **out, struct node_env *env, struct errmsg
 	struct roles *r = calloc(1, sizeof(*r));
 	enum db_err err;
 
-	*out = NULL;
+	*out = r;
 	if (r == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	r->env = env;
@@ -587,13 +580,9 @@ enum db_err roles_create(struct roles **out, struct node_env *env, struct errmsg
 		err = lease_links_create(&r->lease, env, atomic_load(&r->promised_term), em);
 	if (err == DB_OK)
 		err = start_replica(r, em);
-	if (err != DB_OK) {
-		roles_free(r);
-		return err;
-	}
-	roles_read_tip_members(r);
-	*out = r;
-	return DB_OK;
+	if (err == DB_OK)
+		roles_read_tip_members(r);
+	return err;
 }
 
 void roles_stop(struct roles *r)

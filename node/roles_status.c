@@ -27,12 +27,10 @@ void roles_get_view(struct roles *r, struct roles_view *out)
 		out->ready = master_is_ready(r->master);
 		out->draining = r->draining;
 		out->is_full = disk_watch_is_low(r->env->disk);
-		out->lease_until_us = lease_links_until_us(r->lease);
 	} else if (r->replica != NULL) {
 		out->role = WIRE_ROLE_REPLICA;
 		replica_get_status(r->replica, &status);
 		out->ready = status.state == WALRECEIVER_STREAMING;
-		out->contact = lease_links_contact(r->lease);
 		out->lag_known = status.caught_up;
 		out->lag_ms = walreceiver_lag_ms(&status, clock_mono_ms());
 		if (atomic_load(&r->rebuilding) || !store_is_verifiable(r->env->own.store))
@@ -41,8 +39,7 @@ void roles_get_view(struct roles *r, struct roles_view *out)
 		memcpy(out->master_http, r->master_http, sizeof(out->master_http));
 		pthread_mutex_unlock(&r->news_mutex);
 	}
-	out->former_master_lost = lease_links_former_master_lost(r->lease);
-	out->awaits_hosts = lease_links_awaits_hosts(r->lease);
+	lease_links_fill_view(r->lease, out);
 	out->has_hosts = roles_has_hosts(r);
 	pthread_rwlock_unlock(&r->lock);
 }

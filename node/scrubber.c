@@ -315,7 +315,7 @@ enum db_err scrubber_create(struct scrubber **out, struct node_env *env, struct 
 {
 	struct scrubber *s = calloc(1, sizeof(*s));
 
-	*out = NULL;
+	*out = s;
 	if (s == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	s->env = env;
@@ -324,12 +324,7 @@ enum db_err scrubber_create(struct scrubber **out, struct node_env *env, struct 
 	snprintf(s->path, sizeof(s->path), "%.32s/scrubbed", env->options.id);
 	load_progress(s);
 	pthread_mutex_init(&s->mutex, NULL);
-	if (thread_start(&s->thread, "scrubber", 0, run, s, em) != DB_OK) {
-		free(s);
-		return DB_NOMEM;
-	}
-	*out = s;
-	return DB_OK;
+	return thread_start(&s->thread, "scrubber", 0, run, s, em);
 }
 
 void scrubber_free(struct scrubber *s)

@@ -13,11 +13,12 @@
 #include "common/base/thread.h"
 #include "common/client/http_blocking.h"
 #include "common/client/remote_access.h"
+#include "common/sql/cursor.h"
 #include "node/env.h"
 #include "node/roles.h"
-#include "node/token_table.h"
 #include "node/tokens.h"
 
+#define TABLE              "_grizzly_tokens"
 #define LOOK_MS            100
 #define RETRY_MS           1000
 #define RESPONSE_BYTES_MAX ((size_t)64 << 10)
@@ -27,7 +28,9 @@ struct token_sync {
 	struct thread thread;
 
 	/* The thread's own. */
-	struct token_table table;
+	sqlite3 *db;           /* opened at the first look */
+	uint64_t lsn;          /* visible at the last look */
+	char *row;             /* the committed, sealed set; NULL: none */
 	uint64_t file_changes; /* tokens_counters.changes_total at the last look */
 	bool merge_due;        /* the row, a file or the offers have changed since the last merge */
 	uint64_t publish_ms;   /* not before this time */
@@ -59,6 +62,28 @@ static bool needs_row(const struct token_sync *t)
 
 /* ---- from the log into the files */
 
+static enum db_err read_row(struct token_sync *t, struct errmsg *em)
+{
+	uint64_t lsn = store_visible_lsn(t->env->own.store);
+	enum db_err err = t->db == NULL ? store_open_reader(t->env->own.store, &t->db, em) : DB_OK;
+	int rc = SQLITE_OK;
+	char *row;
+
+	if (err != DB_OK || lsn == t->lsn)
+		return err;
+	if ((row = sql_query_text(t->db, &rc, "SELECT sealed FROM " TABLE)) != NULL) {
+		t->merge_due |= t->row == NULL || strcmp(row, t->row) != 0;
+		sqlite3_free(t->row);
+		t->row = row;
+	}
+	if (rc == SQLITE_NOMEM)
+		return errmsg_set(em, DB_NOMEM, "out of memory for the tokens");
+	if (rc != SQLITE_OK && rc != SQLITE_ERROR) /* SQLITE_ERROR: no such table yet */
+		return errmsg_set(em, DB_IO, "cannot read " TABLE ": %s", sqlite3_errmsg(t->db));
+	t->lsn = lsn;
+	return DB_OK;
+}
+
 /* With the directory locked. Fills host and logged. Offers are dropped on an error: their senders repeat them. */
 static enum db_err merge_files(struct token_sync *t, struct token_share *host, struct token_set *logged,
 			       struct errmsg *em)
@@ -66,8 +91,8 @@ static enum db_err merge_files(struct token_sync *t, struct token_share *host, s
 	enum db_err err = token_share_load(host, t->env->config.cluster_id, em);
 	struct token_set others;
 
-	if (err == DB_OK && t->table.sealed != NULL) {
-		err = token_unseal(logged, t->table.sealed, &host->key, em);
+	if (err == DB_OK && t->row != NULL) {
+		err = token_unseal(logged, t->row, &host->key, em);
 		if (err == DB_CORRUPT)
 			err = DB_OK; /* a restored database has the row of another cluster: the master replaces it */
 	}
@@ -140,7 +165,11 @@ static enum db_err write_row(struct token_sync *t, const struct buf *sealed, str
 	enum db_err err;
 
 	buf_clear(&t->job_sql);
-	token_table_put_sql(&t->job_sql, (const char *)sealed->data);
+	buf_printf(&t->job_sql,
+		   "CREATE TABLE IF NOT EXISTS " TABLE "(sealed TEXT NOT NULL); DELETE FROM " TABLE
+		   "; INSERT INTO " TABLE " VALUES ('%s')",
+		   (const char *)sealed->data);
+	buf_put_u8(&t->job_sql, 0);
 	if (t->job_sql.failed)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	t->job = (struct write_job){.request = &no_request,
@@ -215,7 +244,7 @@ static enum db_err publish(struct token_sync *t, struct errmsg *em)
 static enum db_err synchronize(struct token_sync *t, struct errmsg *em)
 {
 	struct tokens_counters counters;
-	enum db_err err = token_table_look(&t->table, &t->merge_due, em);
+	enum db_err err = read_row(t, em);
 
 	tokens_look(t->env->tokens);
 	tokens_get_counters(t->env->tokens, &counters);
@@ -261,19 +290,13 @@ enum db_err token_sync_create(struct token_sync **out, struct node_env *env, str
 {
 	struct token_sync *t = calloc(1, sizeof(*t));
 
-	*out = NULL;
+	*out = t;
 	if (t == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	t->env = env;
-	t->table.store = env->own.store;
 	t->merge_due = true;
 	pthread_mutex_init(&t->mutex, NULL);
-	if (thread_start(&t->thread, "token-sync", 0, run, t, em) != DB_OK) {
-		token_sync_free(t);
-		return DB_NOMEM;
-	}
-	*out = t;
-	return DB_OK;
+	return thread_start(&t->thread, "token-sync", 0, run, t, em);
 }
 
 void token_sync_stop(struct token_sync *t)
@@ -286,7 +309,8 @@ void token_sync_free(struct token_sync *t)
 {
 	if (t == NULL)
 		return;
-	token_table_fini(&t->table);
+	sqlite3_close(t->db);
+	sqlite3_free(t->row);
 	buf_fini(&t->job_sql);
 	token_share_fini(&t->host);
 	token_set_fini(&t->logged);

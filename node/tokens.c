@@ -96,7 +96,7 @@ enum db_err tokens_create(struct tokens **out, const uint8_t cluster_id[16], con
 	struct tokens *t = calloc(1, sizeof(*t));
 	enum db_err err;
 
-	*out = NULL;
+	*out = t;
 	if (t == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	pthread_mutex_init(&t->mutex, NULL);
@@ -107,13 +107,9 @@ enum db_err tokens_create(struct tokens **out, const uint8_t cluster_id[16], con
 		file_stamp_update(&t->token, token_path);
 		err = load_first(t, em);
 	}
-	if (err != DB_OK) {
-		tokens_free(t);
-		return err;
-	}
-	tokens_look(t);
-	*out = t;
-	return DB_OK;
+	if (err == DB_OK)
+		tokens_look(t);
+	return err;
 }
 
 void tokens_free(struct tokens *t)

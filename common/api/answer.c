@@ -35,32 +35,24 @@ static const char *const constraint_names[] = {NULL,
 					       "SQLITE_CONSTRAINT_DATATYPE"};
 #define CONSTRAINT_COUNT (sizeof(constraint_names) / sizeof(constraint_names[0]))
 
+static const struct {
+	const char *name;
+	int status;
+} codes[] = {{"OK", 200},
+#define X(name, status) {#name, status},
+	     QUERY_CODE_LIST(X)
+#undef X
+};
+#define CODE_COUNT (sizeof(codes) / sizeof(codes[0]))
+
 const char *query_code_name(enum query_code code)
 {
-	switch (code) {
-	case QUERY_OK:
-		return "OK";
-#define X(name, status)                                                                                                \
-	case QUERY_##name:                                                                                             \
-		return #name;
-		QUERY_CODE_LIST(X)
-#undef X
-	}
-	return "INTERNAL";
+	return codes[code < CODE_COUNT ? code : QUERY_INTERNAL].name;
 }
 
 int query_code_http_status(enum query_code code)
 {
-	switch (code) {
-	case QUERY_OK:
-		return 200;
-#define X(name, status)                                                                                                \
-	case QUERY_##name:                                                                                             \
-		return status;
-		QUERY_CODE_LIST(X)
-#undef X
-	}
-	return 500;
+	return codes[code < CODE_COUNT ? code : QUERY_INTERNAL].status;
 }
 
 enum query_code query_error_set(struct query_error *error, enum query_code code, const char *fmt, ...)
@@ -138,22 +130,15 @@ static bool equals(const char *text, size_t len, const char *word)
 	return len == strlen(word) && memcmp(text, word, len) == 0;
 }
 
-static enum query_code code_named(const char *text, size_t len, enum query_code otherwise)
-{
-#define X(name, status)                                                                                                \
-	if (equals(text, len, #name))                                                                                  \
-		return QUERY_##name;
-	QUERY_CODE_LIST(X)
-#undef X
-	return otherwise;
-}
-
 void query_error_read_member(struct query_error *error, const char *key, const char *text, size_t len)
 {
 	size_t room = sizeof(error->message) - 1;
 
 	if (strcmp(key, "code") == 0) {
-		error->code = code_named(text, len, error->code != QUERY_OK ? error->code : QUERY_INTERNAL);
+		error->code = error->code != QUERY_OK ? error->code : QUERY_INTERNAL;
+		for (enum query_code code = QUERY_OK + 1; code < CODE_COUNT; code++)
+			if (equals(text, len, codes[code].name))
+				error->code = code;
 		derive_keys(error);
 	} else if (strcmp(key, "message") == 0) {
 		snprintf(error->message, sizeof(error->message), "%.*s", (int)(len < room ? len : room), text);
@@ -232,14 +217,10 @@ void answer_put_error(struct buf *out, const struct query_error *error)
 
 void answer_put_error_fields(struct buf *out, const struct query_error *error)
 {
-	buf_puts(out, "\"status\":\"error\",\"code\":\"");
-	buf_puts(out, query_code_name(error->code));
-	buf_puts(out, "\",\"message\":");
+	buf_printf(out, "\"status\":\"error\",\"code\":\"%s\",\"message\":", query_code_name(error->code));
 	json_put_string(out, error->message, strnlen(error->message, sizeof(error->message)));
-	if (error->statement >= 0) {
-		buf_puts(out, ",\"statement\":");
-		json_put_int(out, error->statement);
-	}
+	if (error->statement >= 0)
+		buf_printf(out, ",\"statement\":%d", error->statement);
 	answer_put_error_offset(out, error->position);
 	answer_put_error_constraint(out, error->constraint);
 	put_keys(out, error);

@@ -30,53 +30,33 @@ bool query_request_id_ok(const char *id, size_t len)
 	return true;
 }
 
-/* A hash so far. Each item is hashed by itself and chained with what was before it; so it needs no memory. */
-struct chain {
-	XXH128_hash_t hash;
-};
-
-static void add_bytes(struct chain *c, const void *bytes, size_t len)
+/* Each item is hashed by itself and chained with the hash so far, which needs no memory. */
+static void add_bytes(XXH128_hash_t *c, const void *bytes, size_t len)
 {
 	XXH128_hash_t item = len > 0 ? XXH3_128bits(bytes, len) : (XXH128_hash_t){0, 0};
-	uint64_t block[] = {htole64(c->hash.low64), htole64(c->hash.high64), htole64(item.low64), htole64(item.high64),
+	uint64_t block[] = {htole64(c->low64), htole64(c->high64), htole64(item.low64), htole64(item.high64),
 			    htole64(len)};
 
-	c->hash = XXH3_128bits(block, sizeof(block));
+	*c = XXH3_128bits(block, sizeof(block));
 }
 
-static void add_u64(struct chain *c, uint64_t v)
+static void add_u64(XXH128_hash_t *c, uint64_t v)
 {
-	uint8_t bytes[8];
-
-	store_u64le(bytes, v);
-	add_bytes(c, bytes, sizeof(bytes));
+	add_bytes(c, &(uint64_t){htole64(v)}, sizeof(v));
 }
 
-static void add_value(struct chain *c, const struct query_value *v)
+static void add_value(XXH128_hash_t *c, const struct query_value *v)
 {
-	uint64_t bits;
-
 	add_u64(c, (uint64_t)v->type);
-	switch (v->type) {
-	case QUERY_NULL:
-		break;
-	case QUERY_INTEGER:
-		add_u64(c, (uint64_t)v->integer);
-		break;
-	case QUERY_REAL:
-		memcpy(&bits, &v->real, sizeof(bits));
-		add_u64(c, bits);
-		break;
-	case QUERY_TEXT:
-	case QUERY_BLOB:
+	if (v->type == QUERY_TEXT || v->type == QUERY_BLOB)
 		add_bytes(c, v->data.bytes, v->data.len);
-		break;
-	}
+	else if (v->type != QUERY_NULL)
+		add_u64(c, (uint64_t)v->integer); /* or the bits of a real */
 }
 
-static void add_params(struct chain *c, const struct query_statement *s)
+static void add_params(XXH128_hash_t *c, const struct query_statement *s)
 {
-	struct chain all = {0}, one;
+	XXH128_hash_t all = {0}, one;
 	size_t i;
 
 	add_u64(c, s->param_count);
@@ -91,16 +71,16 @@ static void add_params(struct chain *c, const struct query_statement *s)
 		memset(&one, 0, sizeof(one));
 		add_bytes(&one, s->params[i].name, strlen(s->params[i].name));
 		add_value(&one, &s->params[i].value);
-		all.hash.low64 ^= one.hash.low64;
-		all.hash.high64 ^= one.hash.high64;
+		all.low64 ^= one.low64;
+		all.high64 ^= one.high64;
 	}
-	add_u64(c, all.hash.low64);
-	add_u64(c, all.hash.high64);
+	add_u64(c, all.low64);
+	add_u64(c, all.high64);
 }
 
 void query_request_fingerprint(const struct query_request *r, uint8_t out[QUERY_FINGERPRINT_SIZE])
 {
-	struct chain c = {0};
+	XXH128_hash_t c = {0};
 	size_t i;
 
 	if (r->fingerprint != NULL) {
@@ -117,16 +97,16 @@ void query_request_fingerprint(const struct query_request *r, uint8_t out[QUERY_
 		add_bytes(&c, r->statements[i].sql, r->statements[i].sql_len);
 		add_params(&c, &r->statements[i]);
 	}
-	store_u64le(out, c.hash.low64);
-	store_u64le(out + 8, c.hash.high64);
+	store_u64le(out, c.low64);
+	store_u64le(out + 8, c.high64);
 }
 
 uint64_t query_values_hash(const struct query_statement *s)
 {
-	struct chain c = {0};
+	XXH128_hash_t c = {0};
 
 	if (s->param_count == 0)
 		return 0;
 	add_params(&c, s);
-	return c.hash.low64;
+	return c.low64;
 }

@@ -46,28 +46,12 @@ static size_t plain_run(const uint8_t *p, size_t len)
 static void put_escape(struct buf *out, uint8_t c)
 {
 	static const char hex[] = "0123456789abcdef";
-	char escape[6] = {'\\', 0, '0', '0', hex[c >> 4], hex[c & 15]};
+	static const char letters[256] = {['"'] = '"', ['\\'] = '\\', ['\n'] = 'n', ['\r'] = 'r', ['\t'] = 't'};
 
-	switch (c) {
-	case '"':
-	case '\\':
-		escape[1] = (char)c;
-		break;
-	case '\n':
-		escape[1] = 'n';
-		break;
-	case '\r':
-		escape[1] = 'r';
-		break;
-	case '\t':
-		escape[1] = 't';
-		break;
-	default:
-		escape[1] = 'u';
-		buf_put(out, escape, 6);
-		return;
-	}
-	buf_put(out, escape, 2);
+	if (letters[c] != '\0')
+		buf_put(out, (char[]){'\\', letters[c]}, 2);
+	else
+		buf_put(out, (char[]){'\\', 'u', '0', '0', hex[c >> 4], hex[c & 15]}, 6);
 }
 
 /* Writes what is special at p and returns its length. */

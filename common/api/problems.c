@@ -84,7 +84,7 @@ struct pass {
 
 static const char *text_of(const struct json *object, const char *key)
 {
-	return json_get_string(object, key) != NULL ? json_get_string(object, key) : "";
+	return json_get_string_or(object, key, "");
 }
 
 static bool is(const struct json *object, const char *key, const char *text)

@@ -34,10 +34,10 @@ struct parser {
 	struct query_error *error;
 	struct query_request *request;
 	struct parsed *parsed; /* which has the request */
-	struct options_given given;
+	unsigned given;        /* for options_take() */
 	size_t statements_room, params_room;
 	size_t param_count;
-	bool has_sql, has_params;
+	bool has_params;
 };
 
 static enum query_code bad_type(struct parser *p, const char *key, const char *expected)
@@ -53,55 +53,40 @@ static enum query_code out_of_memory(struct parser *p)
 
 /* ---- parameters */
 
-static enum query_code read_blob(struct parser *p, struct query_value *out, const struct json_value *text)
+static enum query_code require(struct parser *p, bool holds, const char *message)
 {
-	char *bytes = (char *)text->text; /* in our copy of the body, where it is decoded in its own place */
-
-	if (!base64_decode((uint8_t *)bytes, &out->data.len, text->text, text->len))
-		return query_error_set(p->error, QUERY_BAD_REQUEST, "\"$blob\" is not valid base64");
-	out->type = QUERY_BLOB;
-	out->data.bytes = bytes;
-	return QUERY_OK;
-}
-
-static enum query_code read_infinity(struct parser *p, struct query_value *out, const struct json_value *text)
-{
-	bool minus = strcmp(text->text, "-inf") == 0;
-
-	if (!minus && strcmp(text->text, "inf") != 0)
-		return query_error_set(p->error, QUERY_BAD_REQUEST, "\"$real\" must be \"inf\" or \"-inf\"");
-	out->type = QUERY_REAL;
-	out->real = minus ? -INFINITY : INFINITY;
-	return QUERY_OK;
-}
-
-static enum query_code read_integer(struct parser *p, struct query_value *out, const struct json_value *text)
-{
-	out->type = QUERY_INTEGER;
-	if (json_parse_int(text->text, text->len, &out->integer))
-		return QUERY_OK;
-	return query_error_set(p->error, QUERY_BAD_REQUEST,
-			       "\"$int\" must be an integer of 64 bits as JSON writes it, in quotes: not \"%.40s\"",
-			       text->text);
+	return holds ? QUERY_OK : query_error_set(p->error, QUERY_BAD_REQUEST, "%s", message);
 }
 
 /* An object that stands for one value: {"$blob":"…"}, {"$real":"…"} or {"$int":"…"}. */
 static enum query_code read_wrapped(struct parser *p, struct query_value *out)
 {
 	struct json_value text = {0};
-	char key[8] = "";
+	const char *key = "";
 
-	if (json_reader_next(&p->json) && p->json.key_len < sizeof(key)) {
-		memcpy(key, p->json.key, p->json.key_len + 1);
+	if (json_reader_next(&p->json)) {
+		key = p->json.key;
 		text = p->json.value;
 	}
-	if (text.type == JSON_STRING && !json_reader_next(&p->json)) {
-		if (strcmp(key, "$blob") == 0)
-			return read_blob(p, out, &text);
-		if (strcmp(key, "$real") == 0)
-			return read_infinity(p, out, &text);
-		if (strcmp(key, "$int") == 0)
-			return read_integer(p, out, &text);
+	if (text.type != JSON_STRING || json_reader_next(&p->json))
+		key = "";
+	if (strcmp(key, "$blob") == 0) { /* is decoded in place, in our copy of the body */
+		*out = (struct query_value){QUERY_BLOB, .data.bytes = text.text};
+		return require(p, base64_decode((uint8_t *)text.text, &out->data.len, text.text, text.len),
+			       "\"$blob\" is not valid base64");
+	}
+	if (strcmp(key, "$real") == 0) {
+		*out = (struct query_value){QUERY_REAL, .real = strcmp(text.text, "-inf") == 0 ? -INFINITY : INFINITY};
+		return require(p, out->real < 0 || strcmp(text.text, "inf") == 0,
+			       "\"$real\" must be \"inf\" or \"-inf\"");
+	}
+	if (strcmp(key, "$int") == 0) {
+		out->type = QUERY_INTEGER;
+		if (json_parse_int(text.text, text.len, &out->integer))
+			return QUERY_OK;
+		return query_error_set(
+		    p->error, QUERY_BAD_REQUEST,
+		    "\"$int\" must be an integer of 64 bits as JSON writes it, in quotes: not \"%.40s\"", text.text);
 	}
 	return query_error_set(
 	    p->error, QUERY_BAD_REQUEST,
@@ -228,9 +213,7 @@ static enum query_code read_statement(struct parser *p)
 			code = query_error_set(p->error, QUERY_BAD_REQUEST, "unknown key \"%.100s\" in \"statements\"",
 					       p->json.key);
 	}
-	if (code == QUERY_OK && s->sql == NULL)
-		code = query_error_set(p->error, QUERY_BAD_REQUEST, "\"sql\" is missing");
-	return code;
+	return code == QUERY_OK ? require(p, s->sql != NULL, "\"sql\" is missing") : code;
 }
 
 /* The failing statement's place in the error, unless it is the only one. */
@@ -284,10 +267,8 @@ static enum query_code read_token(struct parser *p)
 
 	if (v->type != JSON_STRING)
 		return bad_type(p, "token", "a string");
-	if (strlen(v->text) != v->len)
-		return query_error_set(p->error, QUERY_BAD_REQUEST, "\"token\" contains a NUL character");
 	p->request->token = v->text;
-	return QUERY_OK;
+	return require(p, strlen(v->text) == v->len, "\"token\" contains a NUL character");
 }
 
 static enum query_code read_interval(struct parser *p)
@@ -303,10 +284,8 @@ static enum query_code read_member(struct parser *p, struct query_statement *own
 {
 	const char *key = p->json.key;
 
-	if (strcmp(key, "sql") == 0) {
-		p->has_sql = true;
+	if (strcmp(key, "sql") == 0)
 		return read_sql(p, own);
-	}
 	if (strcmp(key, "params") == 0) {
 		p->has_params = true;
 		return read_params(p, own);
@@ -323,35 +302,25 @@ static enum query_code read_member(struct parser *p, struct query_statement *own
 }
 
 /* Checks which keys may stand together. */
-static enum query_code check_members(struct parser *p)
+static enum query_code check_members(struct parser *p, bool has_sql)
 {
 	bool has_statements = p->request->from_statements;
 
-	if (!p->has_sql && !has_statements)
+	if (!has_sql && !has_statements)
 		return query_error_set(p->error, QUERY_BAD_REQUEST, "\"sql\" or \"statements\" is required");
-	if (p->has_sql && has_statements)
+	if (has_sql && has_statements)
 		return query_error_set(p->error, QUERY_BAD_REQUEST, "give either \"sql\" or \"statements\", not both");
 	if (p->has_params && has_statements)
 		return query_error_set(p->error, QUERY_BAD_REQUEST,
 				       "\"params\" goes with \"sql\"; give each of \"statements\" its own");
 	if (has_statements && p->request->statement_count == 0)
 		return query_error_set(p->error, QUERY_BAD_REQUEST, "\"statements\" is empty");
-	return options_check(p->request, &p->given, p->error);
-}
-
-static enum query_code add_own(struct parser *p, const struct query_statement *own)
-{
-	struct query_statement *s = next_statement(p);
-
-	if (s == NULL)
-		return out_of_memory(p);
-	*s = *own;
-	return QUERY_OK;
+	return options_check(p->request, p->given, p->error);
 }
 
 static enum query_code read_body(struct parser *p)
 {
-	struct query_statement own = {0};
+	struct query_statement own = {0}, *s;
 	enum query_code code = QUERY_OK;
 
 	json_reader_next(&p->json);
@@ -361,8 +330,13 @@ static enum query_code read_body(struct parser *p)
 	while (code == QUERY_OK && json_reader_next(&p->json))
 		code = read_member(p, &own);
 	if (code == QUERY_OK)
-		code = check_members(p);
-	return code == QUERY_OK && p->has_sql ? add_own(p, &own) : code;
+		code = check_members(p, own.sql != NULL);
+	if (code != QUERY_OK || own.sql == NULL)
+		return code;
+	if ((s = next_statement(p)) == NULL)
+		return out_of_memory(p);
+	*s = own;
+	return QUERY_OK;
 }
 
 /* (1): what is left of the body is read for it. Returns code when all of it is JSON. */
@@ -450,7 +424,7 @@ static struct json_value option_value(const struct query_option *option)
 static enum query_code take_options(struct query_request *r, const struct query_option *options,
 				    struct query_error *error)
 {
-	struct options_given given = {0};
+	unsigned given = 0;
 	struct json_value v;
 	enum query_code code = QUERY_OK;
 
@@ -462,7 +436,7 @@ static enum query_code take_options(struct query_request *r, const struct query_
 		v = option_value(options);
 		code = options_take(r, &given, options->name, &v, error);
 	}
-	return code == QUERY_OK ? options_check(r, &given, error) : code;
+	return code == QUERY_OK ? options_check(r, given, error) : code;
 }
 
 /* The script and the request_id, which is the caller's, in memory of ours. */

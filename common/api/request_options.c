@@ -94,8 +94,8 @@ static enum query_code read_as_of(struct query_request *r, const struct json_val
 	return QUERY_OK;
 }
 
-enum query_code options_take(struct query_request *r, struct options_given *given, const char *name,
-			     const struct json_value *v, struct query_error *error)
+enum query_code options_take(struct query_request *r, unsigned *given, const char *name, const struct json_value *v,
+			     struct query_error *error)
 {
 	static const char *const consistencies[] = {"linearizable", "session", "stale", NULL};
 	static const char *const formats[] = {"rows", "objects", "ndjson", NULL};
@@ -106,9 +106,9 @@ enum query_code options_take(struct query_request *r, struct options_given *give
 	uint64_t lsn = 0;
 	enum query_code code;
 
-	if ((given->bits & 1u << i) != 0)
+	if ((*given & 1u << i) != 0)
 		return query_error_set(error, QUERY_BAD_REQUEST, "the option \"%s\" is given twice", name);
-	given->bits |= 1u << i;
+	*given |= 1u << i;
 	switch (i) {
 	case CONSISTENCY:
 		code = read_word(&word, name, consistencies, "\"linearizable\", \"session\" or \"stale\"", v, error);
@@ -143,13 +143,12 @@ enum query_code options_take(struct query_request *r, struct options_given *give
 }
 
 /* "linearizable" said aloud or by default keeps either promise; the other two would drop one silently. */
-enum query_code options_check(const struct query_request *r, const struct options_given *given,
-			      struct query_error *error)
+enum query_code options_check(const struct query_request *r, unsigned given, struct query_error *error)
 {
-	if ((given->bits & 1u << MIN_LSN) != 0 && r->consistency == QUERY_STALE)
+	if ((given & 1u << MIN_LSN) != 0 && r->consistency == QUERY_STALE)
 		return query_error_set(error, QUERY_BAD_REQUEST,
 				       "\"min_lsn\" goes with \"consistency\": \"session\", not \"stale\"");
-	if ((given->bits & 1u << MAX_LAG_MS) != 0 && r->consistency == QUERY_SESSION)
+	if ((given & 1u << MAX_LAG_MS) != 0 && r->consistency == QUERY_SESSION)
 		return query_error_set(error, QUERY_BAD_REQUEST,
 				       "\"max_lag_ms\" goes with \"consistency\": \"stale\", not \"session\"");
 	return QUERY_OK;

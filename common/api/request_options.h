@@ -14,17 +14,11 @@
 /* The other protocols ignore unknown options, and would silently return current rows. */
 #define OPTIONS_NO_AS_OF "\"as_of\" works only in the JSON body of POST /query, or in its URL if the body is SQL text"
 
-/* Which options a request has: a bit for each. All zero before the first. */
-struct options_given {
-	unsigned bits;
-};
-
 bool options_know(const char *name);
-/* Sets what the option says in r; texts stay v's. QUERY_BAD_REQUEST: it is given twice, or no such value. */
-enum query_code options_take(struct query_request *r, struct options_given *given, const char *name,
-			     const struct json_value *v, struct query_error *error);
+/* Sets the option in r, and its bit in *given. Texts stay v's. QUERY_BAD_REQUEST: a repeat, or no such value. */
+enum query_code options_take(struct query_request *r, unsigned *given, const char *name, const struct json_value *v,
+			     struct query_error *error);
 /* QUERY_BAD_REQUEST: they contradict each other. */
-enum query_code options_check(const struct query_request *r, const struct options_given *given,
-			      struct query_error *error);
+enum query_code options_check(const struct query_request *r, unsigned given, struct query_error *error);
 
 #endif

@@ -65,18 +65,6 @@ static enum query_code bind_variable(struct binder *b, struct query_conn *c, sql
 	return bind_at(c, stmt, index, &param->value, error);
 }
 
-static enum query_code check_all_used(const struct binder *b, struct query_error *error)
-{
-	size_t i;
-
-	for (i = 0; i < b->count; i++)
-		if ((b->used[i / 64] >> i % 64 & 1) == 0)
-			return query_error_set(error, QUERY_BAD_REQUEST,
-					       "parameter \"%.100s\" is given but not used by the statement",
-					       b->params[i].name);
-	return QUERY_OK;
-}
-
 static enum query_code bind_named(struct binder *b, struct query_conn *c, const struct statement *to, size_t variables,
 				  struct query_error *error)
 {
@@ -90,8 +78,11 @@ static enum query_code bind_named(struct binder *b, struct query_conn *c, const 
 				       variables, b->count);
 	for (i = 1; i <= variables && code == QUERY_OK; i++)
 		code = bind_variable(b, c, to->stmt, (int)i, error);
-	if (code == QUERY_OK && to->last && !b->allows_unused)
-		code = check_all_used(b, error);
+	for (i = 0; i < b->count && code == QUERY_OK && to->last && !b->allows_unused; i++)
+		if ((b->used[i / 64] >> i % 64 & 1) == 0)
+			code = query_error_set(error, QUERY_BAD_REQUEST,
+					       "parameter \"%.100s\" is given but not used by the statement",
+					       b->params[i].name);
 	return code;
 }
 

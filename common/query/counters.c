@@ -155,11 +155,9 @@ static void last_insert_rowid(sqlite3_context *context, int argc, sqlite3_value 
 
 static void total_changes(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
-	const struct counters *c = sqlite3_user_data(context);
-
 	(void)argc;
 	(void)argv;
-	sqlite3_result_int64(context, sqlite3_total_changes64(c->db) - c->total_before);
+	sqlite3_result_int64(context, counters_get(sqlite3_user_data(context)).total_changes);
 }
 
 int counters_init(struct counters *c, sqlite3 *db)

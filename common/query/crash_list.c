@@ -58,22 +58,20 @@ static bool has_signal_stack_key;
 enum db_err crash_list_open(const char *path, const char *name, struct errmsg *em)
 {
 	enum db_err err = DB_OK;
-	struct list *mapped;
+	struct list *mapped = NULL;
 	struct stat st;
 	int fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
 
 	if (fd < 0)
 		return errmsg_errno(em, errno, "cannot open \"%s\"", path);
 	/* Never made shorter: a process of another version may have mapped it. */
-	if (fstat(fd, &st) != 0 || (st.st_size < (off_t)sizeof(*mapped) && ftruncate(fd, sizeof(*mapped)) != 0)) {
+	if (fstat(fd, &st) != 0 || (st.st_size < (off_t)sizeof(*mapped) && ftruncate(fd, sizeof(*mapped)) != 0))
 		err = errmsg_errno(em, errno, "cannot size \"%s\"", path);
-		goto close_file;
-	}
-	mapped = mmap(NULL, sizeof(*mapped), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
-	if (mapped == MAP_FAILED) {
+	else if ((mapped = mmap(NULL, sizeof(*mapped), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0)) == MAP_FAILED)
 		err = errmsg_errno(em, errno, "cannot map \"%s\"", path);
-		goto close_file;
-	}
+	close(fd);
+	if (err != DB_OK)
+		return err;
 	if (mapped->magic != MAGIC) {
 		memset(mapped, 0, sizeof(*mapped));
 		mapped->magic = MAGIC;
@@ -82,9 +80,7 @@ enum db_err crash_list_open(const char *path, const char *name, struct errmsg *e
 		munmap(list, sizeof(*list));
 	list = mapped;
 	snprintf(own_name, sizeof(own_name), "%s", name);
-close_file:
-	close(fd);
-	return err;
+	return DB_OK;
 }
 
 /* ---- what identifies a statement; called by the signal handler, too */

@@ -21,20 +21,16 @@ static uint64_t elapsed_since(uint64_t started_us)
 
 static void put_end(struct run *r, uint64_t lsn, uint64_t started_us)
 {
-	const char *node = r->c->options.node_id;
-
 	if (r->request->format == QUERY_NDJSON)
 		return;
 	if (r->typed) {
 		typed_rows_put_end(r->out, r->index, lsn);
 		return;
 	}
-	if (r->sink == NULL) {
-		answer_put_trailer(r->out, lsn, node, elapsed_since(started_us));
-		return;
-	}
-	answer_put_trailer_fields(r->out, lsn, node, elapsed_since(started_us));
-	buf_puts(r->out, ",\"status\":\"ok\"}\n");
+	answer_put_trailer_fields(r->out, lsn, r->c->options.node_id, elapsed_since(started_us));
+	if (r->sink != NULL)
+		buf_puts(r->out, ",\"status\":\"ok\"");
+	buf_puts(r->out, "}\n");
 }
 
 static enum query_outcome run_in_past(struct run *r, uint64_t *lsn)
@@ -97,8 +93,7 @@ static enum query_outcome run_in_snapshot(struct run *r, const struct query_read
 			statement_cache_forget_old_schema(c->cache);
 		return outcome;
 	}
-	rc = conn_in_transaction(c) ? conn_control(c, CONN_COMMIT) : SQLITE_OK;
-	if (rc == SQLITE_OK)
+	if (!conn_in_transaction(c) || (rc = conn_control(c, CONN_COMMIT)) == SQLITE_OK)
 		return QUERY_ANSWERED;
 	conn_error(c, rc, r->error);
 	conn_rollback(c);

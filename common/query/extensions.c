@@ -6,6 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/sql/cursor.h"
+
 /* SpatiaLite 5.0 brings these whatever SPATIALITE_SECURITY says. They read any file of the host, such as its keys, or
  * run SQL on a connection of their own. */
 #define HARMFUL_MODULES   "('virtualtext', 'virtualshape', 'virtualdbf', 'virtualxl', 'virtualgeojson')"
@@ -49,18 +51,8 @@ enum db_err extensions_load(const struct extensions *x, sqlite3 *db, struct errm
 	return err;
 }
 
-static int take_list(void *arg, int count, char **values, char **columns)
-{
-	(void)count;
-	(void)columns;
-	*(char **)arg = sqlite3_mprintf("%s", values[0]);
-	return *(char **)arg == NULL;
-}
-
 enum db_err extensions_open(struct extensions **out, const struct config_extensions *files, struct errmsg *em)
 {
-	static const char before[] =
-	    "CREATE TABLE before AS SELECT name FROM pragma_module_list;" LIST("pragma_function_list");
 	static const char after[] = LIST(
 	    "SELECT name FROM pragma_module_list WHERE name NOT IN before AND lower(name) NOT IN " HARMFUL_MODULES);
 	struct extensions *x = files->count > 0 ? calloc(1, sizeof(*x)) : NULL;
@@ -70,11 +62,12 @@ enum db_err extensions_open(struct extensions **out, const struct config_extensi
 	if (files->count == 0)
 		return DB_OK;
 	if (x != NULL && sqlite3_open(":memory:", &x->db) == SQLITE_OK &&
-	    sqlite3_exec(x->db, before, take_list, &x->builtins, NULL) == SQLITE_OK) {
+	    sql_exec(x->db, "CREATE TABLE before AS SELECT name FROM pragma_module_list") == SQLITE_OK &&
+	    (x->builtins = sql_query_text(x->db, NULL, LIST("pragma_function_list"))) != NULL) {
 		x->files = *files;
 		err = extensions_load(x, x->db, em);
 	}
-	if (err == DB_OK && sqlite3_exec(x->db, after, take_list, &x->modules, NULL) != SQLITE_OK)
+	if (err == DB_OK && (x->modules = sql_query_text(x->db, NULL, "%s", after)) == NULL)
 		err = DB_NOMEM;
 	if (err == DB_OK)
 		*out = x;

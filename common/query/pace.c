@@ -57,7 +57,7 @@ void pace_end(struct pace *p)
 
 bool pace_enter(struct pace *p, const struct statement *s)
 {
-	bool brisk = p->kind == QUERY_BRISK, patterns = s->patterns;
+	bool brisk = p->kind == QUERY_BRISK;
 
 	if (brisk && s->snippets) {
 		p->outgrown = p->tried_both = true;
@@ -65,7 +65,7 @@ bool pace_enter(struct pace *p, const struct statement *s)
 	}
 	p->literal_bytes = s->bytes;
 	if (p->kind != QUERY_PROVEN && !p->own_patterns)
-		set_limits(p, patterns || (!p->has_extensions && (brisk || p->long_patterns)), true);
+		set_limits(p, s->patterns || (!p->has_extensions && (brisk || p->long_patterns)), true);
 	return true;
 }
 

@@ -55,125 +55,85 @@ void result_shape_fini(struct result_shape *shape)
 	memset(shape, 0, sizeof(*shape));
 }
 
-/* The set of key names in use, open addressing; names live in the statement or in `made`. */
+/* The names of columns and keys, in a hash table with open addressing. */
 struct name_set {
 	size_t mask;
 	struct name_entry {
 		char *name; /* owned; NULL: free slot */
-		size_t len;
-		uint64_t next_suffix;
-		bool taken; /* some column has it as its key */
+		int uses;   /* as a key, with or without a suffix */
 	} * entries;
 };
 
-static struct name_entry *name_find(struct name_set *set, const char *name, size_t len)
+static struct name_entry *name_find(struct name_set *set, const char *name)
 {
-	size_t i = XXH3_64bits(name, len) & set->mask;
+	size_t i = XXH3_64bits(name, strlen(name)) & set->mask;
 
-	while (set->entries[i].name != NULL &&
-	       (set->entries[i].len != len || memcmp(set->entries[i].name, name, len) != 0))
+	while (set->entries[i].name != NULL && strcmp(set->entries[i].name, name) != 0)
 		i = (i + 1) & set->mask;
 	return &set->entries[i];
 }
 
-/* The entry of name, added when it is new; NULL: no memory. */
-static struct name_entry *name_add(struct name_set *set, const char *name, size_t len)
+/* The entry of name, added when it is new. NULL, also as name: no memory. */
+static struct name_entry *name_add(struct name_set *set, const char *name)
 {
-	struct name_entry *e = name_find(set, name, len);
+	struct name_entry *e = name != NULL ? name_find(set, name) : NULL;
 
-	if (e->name != NULL)
-		return e;
-	e->name = malloc(len + 1);
-	if (e->name == NULL)
-		return NULL;
-	memcpy(e->name, name, len);
-	e->name[len] = '\0';
-	e->len = len;
-	e->next_suffix = 1;
-	return e;
-}
-
-static bool names_init(struct name_set *set, const struct result_columns *columns)
-{
-	size_t size = 16, i;
-
-	while (size < columns->count * 4) /* each column adds its name and perhaps one with a suffix */
-		size *= 2;
-	set->mask = size - 1;
-	set->entries = calloc(size, sizeof(*set->entries));
-	if (set->entries == NULL)
-		return false;
-	for (i = 0; i < columns->count; i++) {
-		const char *name = columns->name(columns->from, i);
-
-		if (name == NULL || name_add(set, name, strlen(name)) == NULL)
-			return false;
-	}
-	return true;
-}
-
-static void names_fini(struct name_set *set)
-{
-	size_t i;
-
-	for (i = 0; set->entries != NULL && i <= set->mask; i++)
-		free(set->entries[i].name);
-	free(set->entries);
+	return e != NULL && (e->name != NULL || (e->name = strdup(name)) != NULL) ? e : NULL;
 }
 
 /* Takes name itself for the first column called so, else the first free name:1, name:2, …; NULL: no memory. */
 static const struct name_entry *name_take(struct name_set *set, const char *name)
 {
-	struct name_entry *e = name_find(set, name, strlen(name));
-	const struct name_entry *taken = NULL;
-	struct buf candidate = {0};
+	struct name_entry *e = name_add(set, name);
+	char *candidate;
 
-	if (!e->taken) {
-		e->taken = true;
+	if (e == NULL || e->uses++ == 0)
 		return e;
+	while ((candidate = sqlite3_mprintf("%s:%d", e->name, e->uses - 1)) != NULL &&
+	       name_find(set, candidate)->name != NULL) {
+		sqlite3_free(candidate);
+		e->uses++;
 	}
-	do {
-		buf_clear(&candidate);
-		buf_put(&candidate, e->name, e->len);
-		buf_put_u8(&candidate, ':');
-		if (!buf_reserve(&candidate, NUMBER_TEXT_MAX))
-			goto done;
-		candidate.len += number_put_uint((char *)candidate.data + candidate.len, e->next_suffix++);
-	} while (name_find(set, (char *)candidate.data, candidate.len)->name != NULL);
-	taken = name_add(set, (char *)candidate.data, candidate.len);
-done:
-	buf_fini(&candidate);
-	return taken;
+	e = name_add(set, candidate);
+	sqlite3_free(candidate);
+	return e;
+}
+
+static bool put_keys(struct result_shape *shape, struct name_set *set, const struct result_columns *columns)
+{
+	for (size_t i = 0; i < columns->count; i++)
+		if (name_add(set, columns->name(columns->from, i)) == NULL)
+			return false;
+	buf_clear(&shape->keys);
+	for (size_t i = 0; i < columns->count; i++) {
+		const struct name_entry *e = name_take(set, columns->name(columns->from, i));
+
+		if (e == NULL)
+			return false;
+		json_put_string(&shape->keys, e->name, strlen(e->name));
+		buf_put_u8(&shape->keys, ':');
+		shape->key_ends[i] = shape->keys.len;
+	}
+	return !shape->keys.failed;
 }
 
 static bool make_keys(struct result_shape *shape, const struct result_columns *columns)
 {
-	struct name_set set = {0};
-	bool ok = false;
-	size_t i;
+	struct name_set set = {.mask = 15};
 
-	buf_clear(&shape->keys);
+	while (set.mask < columns->count * 4) /* each column adds its name and perhaps one with a suffix */
+		set.mask = set.mask * 2 + 1;
+	if ((set.entries = calloc(set.mask + 1, sizeof(*set.entries))) == NULL)
+		return false;
 	shape->key_ends = calloc(columns->count + 1, sizeof(size_t));
-	if (shape->key_ends == NULL || !names_init(&set, columns))
-		goto done;
-	for (i = 0; i < columns->count; i++) {
-		const char *name = columns->name(columns->from, i);
-		const struct name_entry *e = name == NULL ? NULL : name_take(&set, name);
-
-		if (e == NULL)
-			goto done;
-		json_put_string(&shape->keys, e->name, e->len);
-		buf_put_u8(&shape->keys, ':');
-		shape->key_ends[i] = shape->keys.len;
-	}
-	ok = !shape->keys.failed;
-done:
-	names_fini(&set);
-	if (!ok) {
+	if (shape->key_ends != NULL && !put_keys(shape, &set, columns)) {
 		free(shape->key_ends);
 		shape->key_ends = NULL;
 	}
-	return ok;
+	for (size_t i = 0; i <= set.mask; i++)
+		free(set.entries[i].name);
+	free(set.entries);
+	return shape->key_ends != NULL;
 }
 
 bool result_shape_make(struct result_shape *shape, enum query_format format, const struct result_columns *columns)

@@ -67,6 +67,13 @@ static int turn(struct query_conn *c, enum pragma_switch which, bool on)
 	return rc;
 }
 
+static enum query_code set_switch(struct query_conn *c, enum pragma_switch which, bool on, struct query_error *error)
+{
+	int rc = on != (switches[which].usual != c->scope.switched[which]) ? turn(c, which, on) : SQLITE_OK;
+
+	return rc == SQLITE_OK ? QUERY_OK : conn_error(c, rc, error);
+}
+
 enum query_code scope_check_deferred(struct query_conn *c, struct query_error *error)
 {
 	int violated = 0;
@@ -118,7 +125,6 @@ static enum query_code run_switch(struct query_conn *c, const struct query_reque
 {
 	enum pragma_switch which = s->pragma->which;
 	bool on = pragma_is_on(s->argument);
-	int rc = SQLITE_OK;
 
 	if (on != switches[which].usual)
 		c->scope.last_switched = s->pragma->name;
@@ -130,9 +136,7 @@ static enum query_code run_switch(struct query_conn *c, const struct query_reque
 		return turn_deferring(c, request, on, error);
 	if (which == SWITCH_WRITABLE_SCHEMA && !on && dumped_tables_open(c, error) != QUERY_OK)
 		return error->code;
-	if (on != (switches[which].usual != c->scope.switched[which]))
-		rc = turn(c, which, on);
-	return rc == SQLITE_OK ? QUERY_OK : conn_error(c, rc, error);
+	return set_switch(c, which, on, error);
 }
 
 /* ---- transactions */
@@ -172,15 +176,11 @@ static void pop_to(struct script_scope *scope, size_t depth)
 /* The client's transaction is over: ends the switches that SQLite ends with it. */
 static enum query_code end_transaction(struct query_conn *c, struct query_error *error)
 {
-	int rc = SQLITE_OK;
-
 	pop_to(&c->scope, 0);
 	if (c->scope.unenforced_inside)
 		turn(c, SWITCH_FOREIGN_KEYS, true); /* cannot fail */
 	c->scope.unenforced_inside = false;
-	if (c->scope.switched[SWITCH_DEFER_FOREIGN_KEYS])
-		rc = turn(c, SWITCH_DEFER_FOREIGN_KEYS, false);
-	return rc == SQLITE_OK ? QUERY_OK : conn_error(c, rc, error);
+	return set_switch(c, SWITCH_DEFER_FOREIGN_KEYS, false, error);
 }
 
 static enum query_code commit(struct query_conn *c, struct query_error *error)
@@ -210,26 +210,14 @@ enum query_code scope_roll_back(struct query_conn *c, struct query_error *error)
 	return end_transaction(c, error);
 }
 
-/* *depth: how many levels are below the innermost one of that name. False: there is none. */
-static bool find_level(const struct script_scope *scope, const char *name, size_t *depth)
-{
-	const struct scope_level *level = scope->top;
-
-	*depth = scope->depth;
-	while (level != NULL) {
-		(*depth)--;
-		if (level->name[0] != '\0' && sqlite3_stricmp(level->name, name) == 0)
-			return true;
-		level = level->below;
-	}
-	return false;
-}
-
 static enum query_code run_named(struct query_conn *c, const struct statement *s, struct query_error *error)
 {
-	size_t depth;
+	const struct scope_level *level = c->scope.top;
+	size_t depth = c->scope.depth - 1; /* of the levels below it */
 
-	if (!find_level(&c->scope, s->argument, &depth))
+	for (; level != NULL && (level->name[0] == '\0' || sqlite3_stricmp(level->name, s->argument) != 0); depth--)
+		level = level->below;
+	if (level == NULL)
 		return query_error_set(error, QUERY_SQL_ERROR, "no such savepoint: %s", s->argument);
 	if (s->control == CONTROL_ROLLBACK_TO) {
 		if (run_savepoint(c, "ROLLBACK TO", depth, error) != QUERY_OK)
@@ -356,12 +344,10 @@ void scope_enforce(struct query_conn *c, bool on)
 
 enum query_code scope_set_switches(struct query_conn *c, const bool switched[SWITCH_COUNT], struct query_error *error)
 {
-	int which, rc = SQLITE_OK;
-
-	for (which = 0; which < SWITCH_COUNT && rc == SQLITE_OK; which++)
-		if (c->scope.switched[which] != switched[which])
-			rc = turn(c, which, switches[which].usual != switched[which]);
-	return rc == SQLITE_OK ? QUERY_OK : conn_error(c, rc, error);
+	for (int which = 0; which < SWITCH_COUNT; which++)
+		if (set_switch(c, which, switches[which].usual != switched[which], error) != QUERY_OK)
+			return error->code;
+	return QUERY_OK;
 }
 
 void scope_put_switch(struct buf *out, enum pragma_switch which, bool is_switched)

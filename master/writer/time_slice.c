@@ -9,11 +9,6 @@
 #define DOUBLINGS_MAX 12
 #define INDEX_PAUSES  2
 
-static struct slice_text *place_of(struct slice_history *h, uint64_t text)
-{
-	return &h->texts[text % SLICE_TEXTS];
-}
-
 static void forget_lost(struct slice_history *h, uint64_t now_us)
 {
 	uint64_t forgotten_us = (now_us - h->lost_at_us) / LOST_SHARE;
@@ -24,7 +19,7 @@ static void forget_lost(struct slice_history *h, uint64_t now_us)
 
 uint64_t time_slice_first_us(struct slice_history *h, uint64_t text, uint64_t now_us)
 {
-	const struct slice_text *known = place_of(h, text);
+	const struct slice_text *known = &h->texts[text % SLICE_TEXTS];
 	uint64_t less_us;
 
 	if (known->text == text && now_us - known->noted_us < NOTED_US)
@@ -46,7 +41,7 @@ bool time_slice_is_over(uint64_t allowed_us, uint64_t cpu_us, uint64_t elapsed_u
 
 void time_slice_note(struct slice_history *h, uint64_t text, uint64_t took_us, uint64_t now_us)
 {
-	struct slice_text *known = place_of(h, text);
+	struct slice_text *known = &h->texts[text % SLICE_TEXTS];
 
 	if (known->text != text && took_us < NOTED_MIN_US)
 		return;

@@ -2,7 +2,7 @@
  * time_slice.h - how long one write may occupy the writer thread while others wait.
  *
  * Writes are executed one at a time, and their duration is not known in advance. Each gets a short time slice. A write
- * that exceeds it while others wait is preempted: it is undone and gets a dry run on another thread (dry_run.h). An
+ * that exceeds it while others wait is preempted: it is undone and gets a dry run on another thread (dry_run.c). An
  * endless write times out there. A write that finishes returns to the writer, with a slice that fits its measured time.
  * The time of an SQL text is remembered for a while, so that the same write is not preempted every time.
  *

@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <xxhash.h>
 
 #include "common/base/clock.h"
@@ -27,20 +28,12 @@
 /* When queued jobs run, even if more are expected. */
 static uint64_t due_us(const struct writer *w)
 {
-	uint64_t gap_us = w->last_queued_us + GAP_US, patience_us = w->first_queued_us + PATIENCE_US;
-
-	return gap_us < patience_us ? gap_us : patience_us;
+	return MIN(w->last_queued_us + GAP_US, w->first_queued_us + PATIENCE_US);
 }
 
 static bool expects_more(const struct writer *w, uint64_t now_us)
 {
 	return writer_count(w, JOB_QUEUED) + writer_count(w, JOB_EXECUTED) < w->expected_jobs && now_us < due_us(w);
-}
-
-/* Without a pipeline nothing is executed while a batch is under way. */
-static bool must_wait(const struct writer *w)
-{
-	return w->options.pipeline_depth == 0 && w->in_flight > 0;
 }
 
 /* True if a long job is next: it is due, or no other job waits. Mutex held, as below. */
@@ -50,11 +43,11 @@ static bool is_long_next(const struct writer *w, uint64_t now_us)
 	       (!writer_has(w, JOB_QUEUED) || time_slice_long_is_due(&w->history, now_us));
 }
 
-/* Whether jobs may be executed, should there be any. */
+/* Whether jobs may be executed. Without a pipeline they may not while a batch is under way. */
 static bool may_execute(const struct writer *w)
 {
 	return !w->draining && !w->txn.lock.is_exclusive && writer_count(w, JOB_EXECUTED) < BATCH_JOBS_MAX &&
-	       !must_wait(w);
+	       (w->options.pipeline_depth > 0 || w->in_flight == 0);
 }
 
 /* An `open` step that does more than lock seldom needs a commit that it could share. */
@@ -106,17 +99,13 @@ static void run_background(struct writer *w)
 {
 	struct write_job *job;
 
-	if (w->open)
-		writer_seal(w);
-	pthread_mutex_lock(&w->mutex);
-	job = jobs_take(&w->jobs, JOB_PATIENT, JOB_EXECUTING);
-	pthread_mutex_unlock(&w->mutex);
+	writer_seal(w);
+	job = writer_take(w, JOB_PATIENT, JOB_EXECUTING);
 	if (job != NULL)
 		writer_run_job(w, job);
 	else
 		writer_maintain_feed(w);
-	if (w->open)
-		writer_seal(w);
+	writer_seal(w);
 }
 
 /* Sleeps until something may be due; the mutex is released meanwhile. */
@@ -380,29 +369,39 @@ static uint64_t open_lsn(void *arg)
 	return w->open_lsn;
 }
 
+enum db_err writer_connect(const struct writer *w, struct query_conn **out, sqlite3 *db,
+			   struct query_conn_options options, struct errmsg *em)
+{
+	enum db_err err;
+
+	options.node_id = w->options.node_id;
+	options.extensions = w->options.extensions;
+	options.receipts = w->options.receipts;
+	options.event_bytes_max = store_transaction_bytes_max(w->options.store);
+	if ((err = query_conn_create(out, db, &options, em)) != DB_OK)
+		sqlite3_close(db);
+	else if (grizzly_rows_register(db) != SQLITE_OK) /* a query_conn keeps none of the modules before */
+		err = errmsg_set(em, DB_NOMEM, "out of memory");
+	return err;
+}
+
 enum db_err writer_create(struct writer **out, const struct writer_options *options, struct errmsg *em)
 {
 	struct writer *w = calloc(1, sizeof(*w));
-	const struct query_conn_options conn_options = {.node_id = options->node_id,
-							.extensions = options->extensions,
-							.rowids = options->rowids,
+	const struct query_conn_options conn_options = {.rowids = options->rowids,
 							.yields = writer_must_preempt,
 							.yields_arg = w,
-							.receipts = options->receipts,
-							.event_bytes_max = store_transaction_bytes_max(options->store),
 							.next_lsn = open_lsn,
 							.next_lsn_arg = w};
-	struct dry_run_options dry_run = {.finished = writer_on_dry_run, .arg = w};
 	enum db_err err;
 
 	*out = NULL;
 	if (w == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	w->options = *options;
-	dry_run.writer = &w->options;
-	dry_run.writer_conn = &w->conn;
-	dry_run.jobs = &w->jobs;
-	dry_run.mutex = &w->mutex;
+	for (unsigned i = 0; i < DRY_RUN_THREADS; i++)
+		w->dry_runs.threads[i].writer = w;
+	pthread_cond_init(&w->dry_runs.work, NULL);
 	w->sealed_lsn = options->first_lsn;
 	claim_note_change(&w->changes, NULL, store_tip_lsn(options->store));
 	w->feed.is_current = options->feed == NULL;
@@ -413,17 +412,10 @@ enum db_err writer_create(struct writer **out, const struct writer_options *opti
 	pthread_cond_init(&w->work, NULL);
 	pthread_cond_init(&w->sealed, NULL);
 	err = store_open_writer(options->store, &w->db, em);
-	if (err == DB_OK) {
-		err = query_conn_create(&w->conn, w->db, &conn_options, em);
-		if (err != DB_OK)
-			sqlite3_close(w->db);
-		else if (grizzly_rows_register(w->db) != SQLITE_OK) /* a query_conn keeps none of the modules before */
-			err = errmsg_set(em, DB_NOMEM, "out of memory");
-	}
+	if (err == DB_OK)
+		err = writer_connect(w, &w->conn, w->db, conn_options, em);
 	if (err == DB_OK && options->group != NULL)
 		group_set_hooks(w->conn, options->group);
-	if (err == DB_OK)
-		err = dry_runs_create(&w->dry_runs, &dry_run, em);
 	if (err != DB_OK) {
 		writer_stop(w);
 		writer_free(w);
@@ -455,8 +447,7 @@ void writer_stop(struct writer *w)
 		sqlite3_interrupt(w->db);
 	thread_join(&w->writer_thread);
 	thread_join(&w->sync_thread);
-	if (w->dry_runs != NULL)
-		dry_runs_stop(w->dry_runs);
+	dry_runs_stop(w);
 	if (w->open)
 		query_batch_rollback(w->conn);
 	writer_suspend_txn(w);
@@ -478,7 +469,7 @@ void writer_free(struct writer *w)
 	if (w == NULL)
 		return;
 	assert(w->stopping && !writer_has(w, JOB_QUEUED) && w->in_flight == 0);
-	dry_runs_free(w->dry_runs);
+	pthread_cond_destroy(&w->dry_runs.work);
 	query_conn_free(w->conn);
 	pthread_cond_destroy(&w->work);
 	pthread_cond_destroy(&w->sealed);

@@ -6,7 +6,7 @@
  * replicas; then it is sealed into one log record. A second thread syncs what was sealed. A job gets its response when
  * its batch is committed, even if it failed or changed nothing, because it may have seen uncommitted data.
  *
- * A write that takes long while others wait is undone, and gets a dry run (time_slice.h, dry_run.h).
+ * A write that takes long while others wait is undone, and gets a dry run (time_slice.h, dry_run.c).
  *
  * Errors: if a whole batch is rolled back (disk full, too large, a trigger), its jobs are executed again one by one, so
  * that only the job at fault fails. Without a quorum, jobs end with NO_QUORUM, which says whether the outcome is

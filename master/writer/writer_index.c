@@ -56,17 +56,6 @@ bool writer_is_index(const struct write_job *job)
 	       (looks_like(job->request, "CREATE") || looks_like(job->request, "DROP"));
 }
 
-/* Takes the first job of a state for execution. NULL: there is none, or it has timed out. */
-static struct write_job *take_job(struct writer *w, enum job_state from)
-{
-	struct write_job *job;
-
-	pthread_mutex_lock(&w->mutex);
-	job = jobs_take(&w->jobs, from, JOB_EXECUTING);
-	pthread_mutex_unlock(&w->mutex);
-	return job;
-}
-
 /* ---- the build */
 
 static void set_build(struct writer *w, struct index_build *build)
@@ -145,8 +134,7 @@ static void run_request(struct writer *w, struct write_job *job, const struct bu
 	writer_run_in_batch(w, job);
 	query_use_built_index(w->conn, NULL);
 	w->stand_in = NULL;
-	if (w->open)
-		writer_seal(w);
+	writer_seal(w);
 }
 
 /* Drops the index that job names, and begins to remove its entries. False: nothing was done. */
@@ -178,7 +166,7 @@ static void begin_build(struct writer *w)
 {
 	struct index_build *build = NULL;
 	struct errmsg em = {0};
-	struct write_job *job = take_job(w, JOB_AWAITS_INDEX);
+	struct write_job *job = writer_take(w, JOB_AWAITS_INDEX, JOB_EXECUTING);
 
 	assert(w->build == NULL);
 	if (job == NULL || drop_index(w, job))
@@ -196,7 +184,7 @@ static void begin_build(struct writer *w)
 /* All entries are there. Runs the client's request, before anything else is written. */
 static void finish_job(struct writer *w, const struct built_index *index)
 {
-	struct write_job *job = take_job(w, JOB_INDEXING);
+	struct write_job *job = writer_take(w, JOB_INDEXING, JOB_EXECUTING);
 
 	if (job != NULL)
 		run_request(w, job, index);
@@ -206,27 +194,26 @@ static void finish_job(struct writer *w, const struct built_index *index)
 /* Two rows have the same key. The job gets its error when these rows are committed, like any error caused by data. */
 static void refuse_job(struct writer *w, const char *violation)
 {
-	struct write_job *job = take_job(w, JOB_INDEXING);
+	struct write_job *job = writer_take(w, JOB_INDEXING, JOB_EXECUTING);
 	struct batch *batch = calloc(1, sizeof(*batch));
 
-	if (job != NULL && batch == NULL)
-		query_error_set(&job->error, QUERY_INTERNAL, "out of memory");
-	else if (job != NULL)
+	if (job != NULL)
 		query_error_set_constraint(&job->error, SQLITE_CONSTRAINT_UNIQUE, violation);
 	end_build(w);
-	if (job == NULL || batch == NULL) {
+	if (job == NULL) {
 		free(batch);
-		if (job != NULL)
-			writer_fail(w, job);
-		return;
+	} else if (batch == NULL) {
+		query_error_set(&job->error, QUERY_INTERNAL, "out of memory");
+		writer_fail(w, job);
+	} else {
+		writer_move(w, job, JOB_EXECUTED);
+		writer_enqueue_batch(w, batch);
 	}
-	writer_move(w, job, JOB_EXECUTED);
-	writer_enqueue_batch(w, batch);
 }
 
 static void fail_build(struct writer *w, const struct errmsg *why)
 {
-	struct write_job *job = take_job(w, JOB_INDEXING);
+	struct write_job *job = writer_take(w, JOB_INDEXING, JOB_EXECUTING);
 
 	log_warn("writer: an index cannot be built beside other writes: %s", why->text);
 	if (index_build_is_ending(w->build)) { /* the next master tries again to remove it */
@@ -269,7 +256,7 @@ static void run_step(struct writer *w)
 {
 	struct batch *batch = calloc(1, sizeof(*batch));
 	uint64_t began_us = clock_mono_us(), lsn = store_tip_lsn(w->options.store);
-	struct errmsg em = {0};
+	struct errmsg em = {DB_NOMEM, "out of memory"};
 	enum db_err err = DB_NOMEM;
 	bool alone;
 
@@ -277,9 +264,7 @@ static void run_step(struct writer *w)
 	pthread_mutex_lock(&w->mutex);
 	alone = began_us - w->last_queued_us >= QUIET_US;
 	pthread_mutex_unlock(&w->mutex);
-	if (batch == NULL)
-		errmsg_set(&em, DB_NOMEM, "out of memory");
-	else
+	if (batch != NULL)
 		err = index_build_step(w->build, alone ? STEP_ALONE_US : STEP_US, &em);
 	enqueue_records(w, batch, lsn);
 	pthread_mutex_lock(&w->mutex);
@@ -328,8 +313,7 @@ void writer_run_index(struct writer *w)
 {
 	bool is_wanted;
 
-	if (w->open)
-		writer_seal(w);
+	writer_seal(w);
 	if (w->build == NULL) {
 		begin_build(w);
 		return;
@@ -347,9 +331,7 @@ void writer_restart_index(struct writer *w)
 {
 	if (w->build == NULL)
 		return;
-	pthread_mutex_lock(&w->mutex);
-	jobs_take(&w->jobs, JOB_INDEXING, JOB_AWAITS_INDEX);
-	pthread_mutex_unlock(&w->mutex);
+	writer_take(w, JOB_INDEXING, JOB_AWAITS_INDEX);
 	end_build(w);
 }
 

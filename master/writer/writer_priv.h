@@ -1,5 +1,5 @@
 /*
- * writer_priv.h - the writer's struct, shared by its seven files.
+ * writer_priv.h - the writer's struct, shared by its files.
  *
  * writer.c has the threads and chooses what to do next. writer_run.c executes jobs, writer_batches.c commits them,
  * writer_index.c builds indexes, writer_txn.c runs interactive transactions, writer_feed.c keeps the change feed, and
@@ -19,7 +19,6 @@
 #include "common/query/exec.h"
 #include "common/transaction/stream.h"
 #include "master/index/index_build.h"
-#include "master/writer/dry_run.h"
 #include "master/writer/time_slice.h"
 #include "master/writer/writer.h"
 
@@ -79,11 +78,28 @@ struct writer_reindex {
 	bool is_done;
 };
 
+#define DRY_RUN_THREADS 2 /* each may need as much memory and scratch space as the writer */
+
+struct dry_run_thread {
+	struct writer *writer;
+	struct thread thread;
+	/* Of the running job; only this thread uses them. */
+	uint64_t began_cpu_us, allowed_us;
+	bool preempted;
+};
+
+struct dry_runs {
+	struct dry_run_thread threads[DRY_RUN_THREADS];
+	pthread_cond_t work;
+	atomic_bool others_wait; /* a job is JOB_AWAITS_DRY_RUN, or was until it timed out; read without the mutex */
+	atomic_bool stopping;    /* likewise */
+};
+
 struct writer {
 	struct writer_options options;
 	sqlite3 *db; /* belongs to conn; for sqlite3_interrupt() */
 	struct query_conn *conn;
-	struct dry_runs *dry_runs;
+	struct dry_runs dry_runs;
 	struct thread writer_thread, sync_thread, timeout_thread;
 	struct work_pulse pulse; /* detects a stall of the writer thread */
 
@@ -137,6 +153,17 @@ static inline bool writer_has_ready(const struct writer *w)
 	return writer_has(w, JOB_QUEUED) || writer_has(w, JOB_MEASURED);
 }
 
+/* writer.c. Takes db, and adds the options that the writer and its dry runs share. Free *out after an error too. */
+enum db_err writer_connect(const struct writer *w, struct query_conn **out, sqlite3 *db,
+			   struct query_conn_options options, struct errmsg *em);
+
+/* dry_run.c */
+
+/* Moves job to JOB_AWAITS_DRY_RUN. False: too many jobs wait, or no thread can start. Mutex held. */
+bool dry_runs_add(struct writer *w, struct write_job *job);
+/* Ends the threads. Their jobs return to JOB_AWAITS_DRY_RUN. Mutex not held. */
+void dry_runs_stop(struct writer *w);
+
 /* writer_batches.c */
 
 /* Releases the mutex, then calls done() of the jobs that have ended under it. */
@@ -150,9 +177,11 @@ void writer_enqueue_batch(struct writer *w, struct batch *batch);
 /* Has all sealed records synced and sent to the replicas. Writer thread or time-out thread. */
 void writer_start_sync(struct writer *w);
 
-/* writer_run.c; on the writer thread, except for writer_on_dry_run() */
+/* writer_run.c; on the writer thread */
 
-/* job_move() under the mutex. */
+/* These three take the mutex. */
+void writer_set_open(struct writer *w, bool is_open);
+struct write_job *writer_take(struct writer *w, enum job_state from, enum job_state to);
 void writer_move(struct writer *w, struct write_job *job, enum job_state to);
 /* Ends the executing job, which has its error and has changed nothing. */
 void writer_fail(struct writer *w, struct write_job *job);
@@ -160,15 +189,15 @@ void writer_fail(struct writer *w, struct write_job *job);
 void writer_fail_batch(struct writer *w, enum query_code code, const char *message);
 bool writer_begin_batch(struct writer *w);
 bool writer_use_stores_reason(struct writer *w, struct query_error *error); /* as job_use_stores_reason() */
-void writer_seal(struct writer *w);
+void writer_commit_batch(struct writer *w);
+void writer_seal(struct writer *w); /* commits the open batch, if there is one and it does not conflict */
 /* Sends a long job, which was undone, to its dry run or to a concurrent index build. */
 void writer_defer(struct writer *w, struct write_job *job);
 /* Executes a job in the open batch, or in a new one. */
 void writer_run_in_batch(struct writer *w, struct write_job *job);
 /* Executes a job from the queue, and seals before and after it if it needs a batch of its own. */
 void writer_run_job(struct writer *w, struct write_job *job);
-bool writer_must_preempt(void *arg);                      /* for query_conn_options.yields */
-void writer_on_dry_run(void *arg, struct write_job *job); /* for dry_run_options.finished */
+bool writer_must_preempt(void *arg); /* for query_conn_options.yields */
 
 /* writer_index.c; on the writer thread */
 

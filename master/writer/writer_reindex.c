@@ -55,14 +55,6 @@ static enum query_code rebuild(struct writer *w, struct query_error *error)
 	return w->reindex.is_done ? QUERY_OK : writer_sign_feed(w, error);
 }
 
-/* A switchover waits while a batch is open. */
-static void set_open(struct writer *w, bool is_open)
-{
-	pthread_mutex_lock(&w->mutex);
-	w->open = is_open;
-	pthread_mutex_unlock(&w->mutex);
-}
-
 void writer_reindex(struct writer *w)
 {
 	struct writer_reindex *r = &w->reindex;
@@ -70,15 +62,14 @@ void writer_reindex(struct writer *w)
 	struct query_error error;
 	enum query_code code;
 
-	if (w->open)
-		writer_seal(w);
+	writer_seal(w);
 	if (!writer_resume_feed(w)) {
 		r->due_us = w->feed.retry_us;
 		return;
 	}
-	set_open(w, true);
+	writer_set_open(w, true); /* A switchover waits while a batch is open. */
 	code = writer_run_batch(w, rebuild, &error);
-	set_open(w, false);
+	writer_set_open(w, false);
 	r->failure.code = QUERY_OK;
 	if (code == QUERY_OK) {
 		r->due_us = r->is_done ? UINT64_MAX : 0;

@@ -25,6 +25,23 @@ void writer_move(struct writer *w, struct write_job *job, enum job_state to)
 	pthread_mutex_unlock(&w->mutex);
 }
 
+struct write_job *writer_take(struct writer *w, enum job_state from, enum job_state to)
+{
+	struct write_job *job;
+
+	pthread_mutex_lock(&w->mutex);
+	job = jobs_take(&w->jobs, from, to);
+	pthread_mutex_unlock(&w->mutex);
+	return job;
+}
+
+void writer_set_open(struct writer *w, bool is_open)
+{
+	pthread_mutex_lock(&w->mutex);
+	w->open = is_open;
+	pthread_mutex_unlock(&w->mutex);
+}
+
 void writer_fail(struct writer *w, struct write_job *job)
 {
 	assert(job->state == JOB_EXECUTING);
@@ -79,13 +96,11 @@ bool writer_begin_batch(struct writer *w)
 		return false;
 	}
 	w->open_lsn = store_tip_lsn(w->options.store) + 1; /* until it is sealed nobody else writes the log */
-	pthread_mutex_lock(&w->mutex);
-	w->open = true;
-	pthread_mutex_unlock(&w->mutex);
+	writer_set_open(w, true);
 	return true;
 }
 
-static void commit_batch(struct writer *w)
+void writer_commit_batch(struct writer *w)
 {
 	struct errmsg em = {0}, why = {0};
 	struct batch *batch = calloc(1, sizeof(*batch));
@@ -124,8 +139,10 @@ void writer_seal(struct writer *w)
 {
 	bool batch_lost;
 
+	if (!w->open)
+		return;
 	if (w->txn.checks_each || !writer_batch_conflicts(w, &batch_lost)) {
-		commit_batch(w);
+		writer_commit_batch(w);
 		return;
 	}
 	w->txn.checks_each = true;
@@ -170,7 +187,7 @@ void writer_defer(struct writer *w, struct write_job *job)
 		job_move(&w->jobs, job, JOB_AWAITS_INDEX);
 	} else if (w->stopping) {
 		job_move(&w->jobs, job, JOB_QUEUED); /* for the next master */
-	} else if (!dry_runs_add(w->dry_runs, job)) {
+	} else if (!dry_runs_add(w, job)) {
 		query_error_set(&job->error, QUERY_OVERLOADED, "too many long writes are waiting; try again later");
 		job_end(&w->jobs, job, WRITE_ERROR);
 	}
@@ -182,8 +199,7 @@ static bool check_vacuum(struct writer *w, struct write_job *job)
 {
 	struct errmsg em = {0};
 
-	if (w->open)
-		writer_seal(w); /* VACUUM needs that anyway */
+	writer_seal(w); /* VACUUM needs that anyway */
 	if (store_check_vacuum(w->options.store, &em) == DB_OK)
 		return true;
 	query_error_set(&job->error, QUERY_TOO_LARGE, "%s", em.text);
@@ -258,27 +274,6 @@ static void end_slice(struct writer *w, const struct write_job *job)
 	if (took_us > SLICE_FIRST_US)
 		time_slice_note_long(&w->history, took_us, now_us);
 	pthread_mutex_unlock(&w->mutex);
-}
-
-/* An error in a dry run is final, because it depends on committed data only. The exception is a job with a request_id:
- * it may repeat a job that is not committed yet, which only the writer thread can see. A job that has met a lock waits
- * in the writer. */
-void writer_on_dry_run(void *arg, struct write_job *job)
-{
-	struct writer *w = arg;
-	enum query_code code = job->error.code;
-
-	if (code == QUERY_OK || code == QUERY_TIMEOUT)
-		time_slice_note(&w->history, job->sql_hash, code == QUERY_OK ? job->measured_us : SLICE_UNLIMITED,
-				clock_mono_us());
-	if (code != QUERY_OK && job->error.reason != QUERY_REASON_LOCKED &&
-	    !(job->request->request_id != NULL && job_error_depends_on_data(code))) {
-		job_end(&w->jobs, job, WRITE_ERROR);
-		return;
-	}
-	job->retry = RETRY_APART; /* no other job should wait for it in the same batch */
-	job_move(&w->jobs, job, JOB_MEASURED);
-	pthread_cond_signal(&w->work);
 }
 
 /* ---- running jobs */
@@ -364,17 +359,15 @@ static void run_alone(struct writer *w, struct write_job *job)
 	if (was_preempted(w, job)) {
 		free(batch);
 		writer_defer(w, job);
-		return;
-	}
-	if (job->error.code != QUERY_OK && !job_error_depends_on_data(job->error.code)) {
+	} else if (job->error.code != QUERY_OK && !job_error_depends_on_data(job->error.code)) {
 		free(batch);
 		writer_fail(w, job);
-		return;
+	} else {
+		writer_move(w, job, JOB_EXECUTED);
+		writer_enqueue_batch(w, batch);
+		if (moves_rows)
+			writer_restart_index(w);
 	}
-	writer_move(w, job, JOB_EXECUTED);
-	writer_enqueue_batch(w, batch);
-	if (moves_rows)
-		writer_restart_index(w);
 }
 
 /* The job was undone because a page for it was not in memory: it runs again after those that wait. */
@@ -470,8 +463,8 @@ void writer_run_in_batch(struct writer *w, struct write_job *job)
  * batch before. */
 static bool must_seal_before(const struct writer *w, const struct write_job *job)
 {
-	if (!w->open || !writer_has(w, JOB_EXECUTED))
-		return w->open && job->alone;
+	if (!writer_has(w, JOB_EXECUTED))
+		return job->alone;
 	return job->alone || job->retry == RETRY_APART ||
 	       (job->retry == RETRY_NONE && w->jobs.in[JOB_EXECUTED].tail->retry == RETRY_TOGETHER);
 }
@@ -484,7 +477,7 @@ static void seal_empty(struct writer *w)
 
 	query_batch_rollback(w->conn);
 	if (query_batch_begin(w->conn, &em) == DB_OK)
-		commit_batch(w);
+		writer_commit_batch(w);
 	else
 		writer_fail_batch(w, QUERY_INTERNAL, em.text);
 }

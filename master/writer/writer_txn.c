@@ -79,9 +79,7 @@ static void roll_back(struct writer *w)
 	query_batch_rollback(w->conn);
 	conn_state_reset(w->conn);
 	w->txn.is_resumable = false;
-	pthread_mutex_lock(&w->mutex);
-	w->open = false;
-	pthread_mutex_unlock(&w->mutex);
+	writer_set_open(w, false);
 }
 
 void writer_suspend_txn(struct writer *w)
@@ -159,7 +157,7 @@ static void finish(struct writer *w, struct write_job *job, bool keeps)
 	pthread_mutex_lock(&w->mutex);
 	w->txn.delays_sync = write_lock_delays_sync(&w->txn.lock, writer_count(w, JOB_AWAITS_LOCK), clock_mono_us());
 	pthread_mutex_unlock(&w->mutex);
-	writer_seal(w);
+	writer_commit_batch(w);
 	w->txn.delays_sync = false;
 }
 
@@ -182,8 +180,7 @@ static void run_job(struct writer *w, struct write_job *job)
 
 	assert(job->lock_holder == t->lock.holder);
 	t->stopped_by = LOCK_KEPT;
-	if (w->open)
-		writer_seal(w);
+	writer_seal(w);
 	if (!t->is_resumable && !begin_batch(w, job))
 		return;
 	t->is_running = true;
