@@ -5,7 +5,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/query/copies.h"
+#include "common/query/exec.h"
 #include "common/rows/grizzly_rows.h"
 #include "common/sql/lexer.h"
 #include "common/sql/literal.h"

@@ -45,7 +45,7 @@ static enum query_outcome run_in_snapshot(struct remote_query *q, struct run *r,
 		outcome = remote_run(q, r, is_explained(job->request), job->sink);
 	else
 		query_error_set(r->error, QUERY_INTERNAL, "out of memory");
-	pace_end(&c->pace);
+	pace_relax(&c->pace);
 	*lsn = conn_snapshot_lsn(c);
 	guard_disarm(&c->guard);
 	statement_cache_free(c->cache);

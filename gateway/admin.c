@@ -164,13 +164,10 @@ static struct admin_job *take_due(struct admin *a, uint64_t *wait_ms)
 	LIST_FOREACH(job, &a->jobs, listed)
 		if (first == NULL || job->next_ms < first->next_ms)
 			first = job;
-	*wait_ms = THREAD_FOREVER;
-	if (first != NULL && first->next_ms > now_ms) {
-		*wait_ms = first->next_ms - now_ms;
+	*wait_ms = first != NULL ? first->next_ms - now_ms : THREAD_FOREVER;
+	if (first == NULL || first->next_ms > now_ms)
 		return NULL;
-	}
-	if (first != NULL)
-		LIST_REMOVE(first, listed);
+	LIST_REMOVE(first, listed);
 	return first;
 }
 

@@ -64,7 +64,7 @@ static void on_answer(struct http_task *task)
 	answer_reader_fini(&b->reader);
 	if (error.code != QUERY_OK) {
 		http_reply_errorf(b->http, error.code, "%s", error.message);
-	} else if (store_visible_lsn(frontend_get_options(w->frontend)->store) >= b->lsn) {
+	} else if (front_visible_lsn(w) >= b->lsn) {
 		b->then(b->arg, b->http);
 	} else if (has_waited) { /* the master has answered that read, too */
 		http_reply_errorf(b->http, QUERY_NO_MASTER,

@@ -51,9 +51,7 @@ bool wait_for_indexes(struct front_request *req);
 /* After a commit, or with each tick: dispatches the reads whose transactions have ended. */
 void wait_for_locks_look_after(struct front_worker *w, bool is_tick);
 
-/* Dispatches all that are parked, all that wait for an LSN, and of these those whose time or LSN has come. */
-void park_dispatch_all(struct front_worker *w);
-void wait_for_lsn_dispatch_all(struct front_worker *w);
+/* Dispatches the reads that wait for an LSN, and whose time or LSN has come. */
 void wait_for_lsn_dispatch_due(struct front_worker *w);
 /* The visible LSN has moved; any thread, while w exists. */
 void wait_for_lsn_on_visible(struct front_worker *w);

@@ -54,7 +54,7 @@ static void get_facts(struct route_facts *f, const struct front_request *req, co
 	f->has_hosts = view->has_hosts;
 	f->lag_known = view->lag_known;
 	f->lag_ms = view->lag_ms;
-	f->visible_lsn = store_visible_lsn(frontend_get_options(req->worker->frontend)->store);
+	f->visible_lsn = front_visible_lsn(req->worker);
 	f->hops = front_request_hops(req);
 	if (query == NULL) {
 		f->role = http_request_role(req->http);
@@ -191,14 +191,6 @@ static void refuse_faulty(struct front_request *req, const struct query_error *e
 		front_request_fail_with(req, error);
 }
 
-static void refuse_role(struct front_request *req)
-{
-	struct query_error error;
-
-	query_error_set_role(&error, "this statement", route_role_needed(req->kind), req->query->role);
-	front_request_fail_with(req, &error);
-}
-
 static void refuse_hops(struct front_request *req)
 {
 	char name[FEDERATED_NAME_MAX] = "partitions", why[FEDERATED_NAME_MAX + 160];
@@ -213,8 +205,7 @@ static void refuse_hops(struct front_request *req)
 	front_request_fail(req, QUERY_REMOTE_ERROR, why);
 }
 
-static void hand_over(struct front_request *req, enum route route, const struct prepared *p,
-		      const struct roles_view *view)
+static void hand_over(struct front_request *req, enum route route, struct prepared *p, const struct roles_view *view)
 {
 	/* Unlike a short read, these cannot start again when they meet a stale index. */
 	if ((route == ROUTE_FILL || route == ROUTE_STREAM || route == ROUTE_STEP || route == ROUTE_READ_AT_CUT ||
@@ -281,7 +272,8 @@ static void hand_over(struct front_request *req, enum route route, const struct 
 		wait_for_lsn(req);
 		break;
 	case ROUTE_REFUSE_ROLE:
-		refuse_role(req);
+		query_error_set_role(&p->error, "this statement", route_role_needed(req->kind), req->query->role);
+		front_request_fail_with(req, &p->error);
 		break;
 	case ROUTE_REFUSE_HOPS:
 		refuse_hops(req);
@@ -380,7 +372,6 @@ static bool refuses_token(struct front_request *req)
 
 static void dispatch(struct front_request *req, struct prepared *p)
 {
-	const struct role_functions *role = &frontend_get_options(req->worker->frontend)->role;
 	struct roles_view view;
 	struct route_facts facts;
 	enum route route;
@@ -391,7 +382,7 @@ static void dispatch(struct front_request *req, struct prepared *p)
 	}
 	if ((req->kind != REQUEST_QUERIES && fence_takes(req)) || (req->was_fenced && refuses_token(req)))
 		return;
-	role->get_view(role->roles, &view);
+	view = role_view(&frontend_get_options(req->worker->frontend)->role);
 	get_facts(&facts, req, &view);
 	if (is_about_rows(req))
 		add_group(&facts, req);

@@ -138,6 +138,11 @@ struct front_worker {
 	atomic_bool live_waits;    /* live responses wait for the next commit */
 };
 
+static inline uint64_t front_visible_lsn(const struct front_worker *w)
+{
+	return store_visible_lsn(w->frontend->options.store);
+}
+
 struct front_request {
 	struct http_request *http;
 	struct front_worker *worker;

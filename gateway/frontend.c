@@ -9,7 +9,6 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
-#include "common/query/conn.h"
 #include "common/store/integrity.h"
 #include "federation/federation.h"
 #include "gateway/admin.h"
@@ -52,13 +51,11 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
 	w->ticking = false;
 	wait_for_lsn_dispatch_due(w); /* for deadlines and clients that have gone */
 	wait_for_locks_look_after(w, true);
-	park_dispatch_all(w);
+	front_dispatch_list(&w->parked);
 	forward_look_after(w);
 	federate_look_after(w);
-	if (slow_pool_has_jobs(f->slow_pool))
-		slow_pool_expire(f->slow_pool);
-	if (slow_pool_has_jobs(f->federated_pool))
-		slow_pool_expire(f->federated_pool);
+	slow_pool_expire(f->slow_pool);
+	slow_pool_expire(f->federated_pool);
 	queries_look_after(w);
 	front_worker_arm_tick(w);
 	log_set_request_id(NULL);
@@ -97,8 +94,8 @@ static void on_role_task(struct http_task *task)
 
 	atomic_store(&w->role_task_posted, false);
 	forward_look_after(w);
-	wait_for_lsn_dispatch_all(w);
-	park_dispatch_all(w);
+	front_dispatch_list(&w->waiting);
+	front_dispatch_list(&w->parked);
 	look_after_live(w);
 	recovery_on_role_change(w);
 }
@@ -265,24 +262,6 @@ void front_worker_free(struct front_worker *w)
 	worker_free(w);
 }
 
-static enum db_err create_pool(struct slow_pool **out, const struct frontend *f, unsigned thread_count,
-			       unsigned queue_max, struct errmsg *em)
-{
-	const struct frontend_options *o = &f->options;
-	const struct slow_pool_options slow = {.store = o->store,
-					       .node_id = o->node_id,
-					       .extensions = o->extensions,
-					       .thread_count = thread_count,
-					       .queue_max = queue_max,
-					       .result_rows_max = o->config->query.result_rows_max,
-					       .result_bytes_max = o->config->query.result_bytes_max,
-					       .federation = f->federation,
-					       .timings = o->timings,
-					       .slow_log = o->slow_log};
-
-	return slow_pool_create(out, &slow, em);
-}
-
 enum db_err frontend_watch_pool(struct frontend *f, struct slow_pool **out, struct errmsg *em)
 {
 	const struct cluster_config *config = f->options.config;
@@ -290,7 +269,8 @@ enum db_err frontend_watch_pool(struct frontend *f, struct slow_pool **out, stru
 	enum db_err err = DB_OK;
 
 	if (atomic_load(&f->watch_pool) == NULL)
-		err = create_pool(&created, f, (config->query.slow_threads + 1) / 2, config->http.connections_max, em);
+		err = slow_pool_create(&created, f, (config->query.slow_threads + 1) / 2, config->http.connections_max,
+				       em);
 	if (created != NULL && !atomic_compare_exchange_strong(&f->watch_pool, &none, created))
 		slow_pool_free(created); /* Another worker was faster. */
 	*out = atomic_load(&f->watch_pool);
@@ -304,9 +284,10 @@ static enum db_err start_threads(struct frontend *f, struct errmsg *em)
 	enum db_err err = federation_create(&f->federation, o->pool, o->access, o->node_id, em);
 
 	if (err == DB_OK)
-		err = create_pool(&f->slow_pool, f, config->query.slow_threads, config->query.slow_queue_max, em);
+		err = slow_pool_create(&f->slow_pool, f, config->query.slow_threads, config->query.slow_queue_max, em);
 	if (err == DB_OK)
-		err = create_pool(&f->federated_pool, f, config->query.slow_threads, config->query.slow_queue_max, em);
+		err = slow_pool_create(&f->federated_pool, f, config->query.slow_threads, config->query.slow_queue_max,
+				       em);
 	if (err == DB_OK)
 		err = mover_create(&f->mover, f, em);
 	if (err == DB_OK)

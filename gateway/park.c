@@ -32,7 +32,7 @@ static bool should_ask_another_host(const struct front_request *req)
 	if (req->parked_ms == 0 || clock_mono_ms() - req->parked_ms < limit_ms ||
 	    (req->query != NULL && req->query->timeout_ms != 0))
 		return false;
-	options->role.get_view(options->role.roles, &view);
+	view = role_view(&options->role);
 	return view.has_hosts && view.role == WIRE_ROLE_REPLICA;
 }
 
@@ -65,9 +65,4 @@ void park_for_lease(struct front_request *req)
 	}
 	enlist(req);
 	options->role.renew_lease(options->role.roles);
-}
-
-void park_dispatch_all(struct front_worker *w)
-{
-	front_dispatch_list(&w->parked);
 }

@@ -9,16 +9,6 @@
 
 #define ANSWER_BYTES_MAX ((size_t)256 << 10)
 
-static void answer(struct front_request *req)
-{
-	struct front_worker *w = req->worker;
-
-	http_reply(req->http, 200, front_content_type(req->query), &w->answer);
-	timings_add(&w->timings, TIMING_READ_PARSE, req->parsed_us - req->started_us);
-	front_request_note(req, TIMING_READ_WHOLE);
-	front_request_free(req);
-}
-
 void read_here(struct front_request *req)
 {
 	struct front_worker *w = req->worker;
@@ -37,7 +27,10 @@ void read_here(struct front_request *req)
 		front_count(&w->counts.reads_here);
 		req->query->activity->ended_us = clock_mono_us();
 		timings_add(&w->timings, TIMING_READ_EXECUTE, req->query->activity->ended_us - began_us);
-		answer(req);
+		http_reply(req->http, 200, front_content_type(req->query), &w->answer);
+		timings_add(&w->timings, TIMING_READ_PARSE, req->parsed_us - req->started_us);
+		front_request_note(req, TIMING_READ_WHOLE);
+		front_request_free(req);
 		break;
 	case QUERY_OVER_BUDGET:
 		read_slowly(req);

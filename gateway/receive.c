@@ -49,21 +49,6 @@ unsigned front_request_hops(const struct front_request *req)
 	return req->federated != NULL || req->sender_version != 0 ? hops_of(req->http) : 0;
 }
 
-static enum request_kind kind_of_plan(enum federated_plan plan)
-{
-	switch (plan) {
-	case FEDERATED_SHIP_READ:
-		return REQUEST_SHIP_READ;
-	case FEDERATED_SHIP_WRITE:
-		return REQUEST_SHIP_WRITE;
-	case FEDERATED_RUN_HERE:
-		return REQUEST_JOIN;
-	case FEDERATED_FILL_HERE:
-		break;
-	}
-	return REQUEST_FILL;
-}
-
 /* Sets what the text alone tells: kind, and the references to other clusters. */
 static enum query_code look_at_text(struct front_request *req, struct query_error *error)
 {
@@ -78,6 +63,10 @@ static enum query_code look_at_text(struct front_request *req, struct query_erro
 	    [ADMIN_SHOW_PARTITIONS] = REQUEST_SHOW_PARTITIONS, [ADMIN_ABANDON_PARTITION] = REQUEST_ABANDON,
 	    [ADMIN_SHOW_QUERIES] = REQUEST_QUERIES, [ADMIN_SHOW_STATEMENTS] = REQUEST_QUERIES,
 	    [ADMIN_CANCEL_QUERY] = REQUEST_QUERIES};
+	static const enum request_kind federated_kinds[] = {[FEDERATED_SHIP_READ] = REQUEST_SHIP_READ,
+							    [FEDERATED_SHIP_WRITE] = REQUEST_SHIP_WRITE,
+							    [FEDERATED_RUN_HERE] = REQUEST_JOIN,
+							    [FEDERATED_FILL_HERE] = REQUEST_FILL};
 	struct admin_statement admin;
 	enum federated_plan plan;
 	enum query_code code = admin_sql_parse(req->query, &admin, error);
@@ -105,7 +94,7 @@ static enum query_code look_at_text(struct front_request *req, struct query_erro
 	req->federated->hops = hops_of(req->http);
 	code = federated_request_plan(req->federated, &plan, error);
 	if (code == QUERY_OK)
-		req->kind = kind_of_plan(plan);
+		req->kind = federated_kinds[plan];
 	return code;
 }
 

@@ -63,4 +63,12 @@ struct role_functions {
 	bool (*is_cut_off)(struct roles *r); /* a master that no majority keeps to any more */
 };
 
+static inline struct roles_view role_view(const struct role_functions *role)
+{
+	struct roles_view view;
+
+	role->get_view(role->roles, &view);
+	return view;
+}
+
 #endif

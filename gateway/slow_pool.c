@@ -2,7 +2,7 @@
  * slow_pool.c - see slow_pool.h.
  *
  * Reads without end must not keep out short ones, so THREADS_MORE threads are for short ones alone. Each read counts as
- * short until it has used FIRST_US of processor time, and then as long. When options.thread_count long reads are
+ * short until it has used FIRST_US of processor time, and then as long. When long_max long reads are
  * running already, it is broken off and waits for its next turn, which is longer (time_slice.h) and begins the read anew. A
  * read whose first rows were sent cannot begin anew, and goes on.
  */
@@ -10,8 +10,8 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sys/queue.h>
 
 #include "common/base/clock.h"
@@ -21,7 +21,7 @@
 #include "common/base/timings.h"
 #include "federation/fill_here.h"
 #include "federation/run_here.h"
-#include "common/query/exec.h"
+#include "gateway/front_request.h"
 #include "master/writer/time_slice.h"
 
 #define CHUNK_BYTES  ((size_t)64 << 10)
@@ -62,7 +62,9 @@ struct slow_thread {
 };
 
 struct slow_pool {
-	struct slow_pool_options options;
+	const struct frontend_options *options;
+	struct federation *federation;
+	unsigned long_max, queue_max;
 	struct slow_thread *threads;
 	unsigned thread_count;
 	pthread_mutex_t mutex; /* guards everything below */
@@ -71,7 +73,7 @@ struct slow_pool {
 	atomic_uint under_way;      /* submitted, not answered; these are read without the mutex, too */
 	atomic_uint queued;         /* in both of them */
 	atomic_uint broken_off_now; /* in the second one */
-	atomic_uint long_running;   /* <= options.thread_count */
+	atomic_uint long_running;   /* <= long_max */
 	bool stopping;
 	atomic_uint fills; /* submitted, not done */
 	pthread_cond_t no_fills;
@@ -102,7 +104,7 @@ static bool become_long(struct slow_thread *t)
 	atomic_uint *running = &t->pool->long_running;
 	unsigned count = atomic_load(running);
 
-	while (!t->is_long && count < t->pool->options.thread_count)
+	while (!t->is_long && count < t->pool->long_max)
 		t->is_long = atomic_compare_exchange_weak(running, &count, count + 1);
 	return t->is_long;
 }
@@ -128,9 +130,7 @@ static enum db_err send_piece(struct slow_job *job, struct buf *out)
 {
 	uint64_t now_ms = clock_mono_ms(), left_ms = job->deadline_ms > now_ms ? job->deadline_ms - now_ms : 0;
 
-	if (left_ms < STALL_MS_MIN)
-		left_ms = STALL_MS_MIN;
-	return http_stream_write(job->stream, out, left_ms < STALL_MS_MAX ? left_ms : STALL_MS_MAX);
+	return http_stream_write(job->stream, out, MIN(MAX(left_ms, STALL_MS_MIN), STALL_MS_MAX));
 }
 
 static bool flush_to_stream(void *arg, struct buf *out)
@@ -152,21 +152,11 @@ static void free_job(struct slow_pool *p, struct slow_job *job)
 	free(job);
 }
 
-/* Sends the end of an answer. */
-static void end_stream(struct slow_job *job, struct buf *out, bool whole)
-{
-	if (out->failed)
-		whole = false;
-	else if (out->len > 0 && send_piece(job, out) != DB_OK)
-		whole = false;
-	http_stream_end(job->stream, whole);
-}
-
 /* Takes ownership of db. */
 static enum db_err create_conn(struct query_conn **conn, struct slow_thread *t, sqlite3 *db, struct errmsg *em)
 {
-	const struct query_conn_options options = {.node_id = t->pool->options.node_id,
-						   .extensions = t->pool->options.extensions,
+	const struct query_conn_options options = {.node_id = t->pool->options->node_id,
+						   .extensions = t->pool->options->extensions,
 						   .statement_cache_max = 32,
 						   .snapshot_lsn = store_snapshot_lsn,
 						   .checks_indexes = true,
@@ -181,38 +171,35 @@ static enum db_err create_conn(struct query_conn **conn, struct slow_thread *t, 
 }
 
 /* A request with "as_of" needs a connection whose writes nobody else sees (common/query/feed/past.h). */
-static enum query_outcome read_past(struct slow_thread *t, struct slow_job *job, const struct query_read_limits *limits,
-				    const struct query_sink *sink, struct buf *out, struct query_error *error)
+static enum query_outcome read_past(struct slow_thread *t, const struct slow_read *r)
 {
 	enum query_outcome outcome;
 	struct query_conn *conn;
 	struct errmsg em = {0};
 	sqlite3 *db;
 
-	if (store_open_trial(t->pool->options.store, &db, &em) != DB_OK || create_conn(&conn, t, db, &em) != DB_OK) {
-		query_error_set(error, QUERY_INTERNAL, "%s", em.text);
+	if (store_open_trial(t->pool->options->store, &db, &em) != DB_OK || create_conn(&conn, t, db, &em) != DB_OK) {
+		query_error_set(r->error, QUERY_INTERNAL, "%s", em.text);
 		return QUERY_FAILED;
 	}
-	outcome = query_read(conn, job->request, limits, sink, job->started_us, out, error);
+	outcome = query_read(conn, r->request, r->limits, r->sink, r->started_us, r->out, r->error);
 	if (outcome == QUERY_FAILED && store_trial_error(db, &em) == DB_TOO_LARGE)
-		query_error_set(error, QUERY_TOO_LARGE,
+		query_error_set(r->error, QUERY_TOO_LARGE,
 				"going back to \"as_of\" changes more pages than store.transaction_bytes_max allows");
 	query_conn_free(conn);
 	return outcome;
 }
 
-static enum query_outcome read_job(struct slow_thread *t, struct slow_job *job, const struct query_read_limits *limits,
-				   const struct query_sink *sink, struct buf *out, struct query_error *error)
+static enum query_outcome read_job(struct slow_thread *t, const struct slow_read *r)
 {
-	if (job->reader != NULL)
-		return job->reader->read(
-		    job->reader, &(struct slow_read){t->conn, job->request, limits, sink, job->started_us, out, error});
-	if (job->request->as_of[0] != '\0')
-		return read_past(t, job, limits, sink, out, error);
-	if (job->federated == NULL)
-		return query_read(t->conn, job->request, limits, sink, job->started_us, out, error);
-	return run_here(t->pool->options.federation, t->conn, job->federated, limits, sink, job->started_us, out,
-			error);
+	if (t->job->reader != NULL)
+		return t->job->reader->read(t->job->reader, r);
+	if (r->request->as_of[0] != '\0')
+		return read_past(t, r);
+	if (t->job->federated == NULL)
+		return query_read(t->conn, r->request, r->limits, r->sink, r->started_us, r->out, r->error);
+	return run_here(t->pool->federation, t->conn, t->job->federated, r->limits, r->sink, r->started_us, r->out,
+			r->error);
 }
 
 /* Logs an error that only the end of the answer tells, for the beginning was sent. */
@@ -229,35 +216,28 @@ static void note_broken(const struct query_error *error)
 static bool run_read(struct slow_thread *t, struct slow_job *job)
 {
 	const struct query_read_limits limits = {.deadline_ms = job->deadline_ms,
-						 .result_rows_max = t->pool->options.result_rows_max,
-						 .result_bytes_max = t->pool->options.result_bytes_max,
+						 .result_rows_max = t->pool->options->config->query.result_rows_max,
+						 .result_bytes_max = t->pool->options->config->query.result_bytes_max,
 						 .cancelled = http_stream_gone(job->stream)};
 	const struct query_sink sink = {flush_to_stream, t, CHUNK_BYTES};
 	struct query_error error = {.statement = -1};
 	struct buf out = {0};
+	enum query_outcome outcome =
+	    read_job(t, &(struct slow_read){t->conn, job->request, &limits, &sink, job->started_us, &out, &error});
 
-	switch (read_job(t, job, &limits, &sink, &out, &error)) {
-	case QUERY_ANSWERED:
-		end_stream(job, &out, true);
-		break;
-	case QUERY_BROKEN:
+	if (outcome == QUERY_BROKEN)
 		note_broken(&error);
-		end_stream(job, &out, false);
-		break;
-	case QUERY_ABANDONED:
+	if (outcome == QUERY_ABANDONED)
 		query_error_set(&error, QUERY_TIMEOUT, "the client has gone");
+	if (outcome == QUERY_ANSWERED || outcome == QUERY_BROKEN) {
+		bool is_sent = !out.failed && (out.len == 0 || send_piece(job, &out) == DB_OK);
+
+		http_stream_end(job->stream, is_sent && outcome == QUERY_ANSWERED);
+	} else if (outcome != QUERY_OVER_BUDGET) {
 		http_stream_error(job->stream, &error);
-		break;
-	case QUERY_OVER_BUDGET:
-		buf_fini(&out);
-		return false;
-	case QUERY_WRITES: /* not without ops_max */
-	case QUERY_FAILED:
-		http_stream_error(job->stream, &error);
-		break;
 	}
 	buf_fini(&out);
-	return true;
+	return outcome != QUERY_OVER_BUDGET;
 }
 
 static void call_done(struct http_task *task)
@@ -281,10 +261,11 @@ static void end_fill(struct slow_pool *p, struct slow_job *job)
 	pthread_mutex_unlock(&p->mutex);
 }
 
-static void watch_fill(struct slow_thread *t, struct activity *activity)
+static void watch_fill(struct slow_thread *t, struct activity *activity, struct http_stream *lent)
 {
 	pthread_mutex_lock(&t->pool->mutex);
 	t->filling = activity;
+	t->lent = lent;
 	t->stops_fill = atomic_load(&t->pool->fills_stopped);
 	pthread_mutex_unlock(&t->pool->mutex);
 }
@@ -294,14 +275,13 @@ static void run_fill(struct slow_thread *t, struct slow_job *job)
 	struct slow_fill *f = job->fill;
 	const struct query_read_limits limits = {.deadline_ms = f->deadline_ms, .cancelled = &t->stops_fill};
 
-	watch_fill(t, activity_of(job));
+	watch_fill(t, activity_of(job), NULL);
 	f->error.statement = -1;
 	if (f->federated != NULL)
-		fill_here(t->pool->options.federation, t->conn, f->federated, &limits, &f->filled, &f->remote,
-			  &f->error);
+		fill_here(t->pool->federation, t->conn, f->federated, &limits, &f->filled, &f->remote, &f->error);
 	else if (query_classify_within(t->conn, f->request, &limits, &f->kind, &f->error) == QUERY_OK)
 		request_plan_within(t->conn, f->request, &limits, &f->plan, &f->error);
-	watch_fill(t, NULL);
+	watch_fill(t, NULL, NULL);
 	end_fill(t->pool, job);
 }
 
@@ -338,22 +318,15 @@ static void wait_for_next_turn(struct slow_pool *p, struct slow_job *job)
 	pthread_mutex_unlock(&p->mutex);
 }
 
-static void set_lent(struct slow_thread *t, struct http_stream *stream)
-{
-	pthread_mutex_lock(&t->pool->mutex);
-	t->lent = stream;
-	pthread_mutex_unlock(&t->pool->mutex);
-}
-
 static void run_owners_read(struct slow_thread *t, struct slow_job *job)
 {
 	const struct query_sink sink = {flush_to_stream, t, CHUNK_BYTES};
 	bool is_done;
 
 	t->must_stay = job->fill->must_stay;
-	set_lent(t, job->stream);
+	watch_fill(t, NULL, job->stream);
 	is_done = job->fill->read(job->fill, t->conn, &sink);
-	set_lent(t, NULL);
+	watch_fill(t, NULL, NULL);
 	if (is_done || atomic_load(&t->pool->fills_stopped))
 		end_fill(t->pool, job);
 	else
@@ -363,7 +336,7 @@ static void run_owners_read(struct slow_thread *t, struct slow_job *job)
 static void run_job(struct slow_thread *t, struct slow_job *job)
 {
 	const struct query_request *request = job->fill != NULL ? job->fill->request : job->request;
-	uint64_t began_us, ended_us;
+	uint64_t ended_us;
 
 	log_set_request_id(request != NULL ? request->trace_id : NULL);
 	if (is_expired(job, clock_mono_ms())) {
@@ -377,17 +350,16 @@ static void run_job(struct slow_thread *t, struct slow_job *job)
 			run_fill(t, job);
 		return;
 	}
-	began_us = clock_mono_us();
 	if (job->turns == 0)
-		timings_add(t->pool->options.timings, TIMING_SLOW_WAIT, began_us - job->started_us);
+		timings_add(t->pool->options->timings, TIMING_SLOW_WAIT, t->began_us - job->started_us);
 	if (!run_read(t, job)) {
 		wait_for_next_turn(t->pool, job);
 		return;
 	}
 	ended_us = clock_mono_us();
-	timings_add(t->pool->options.timings, TIMING_SLOW_EXECUTE, ended_us - began_us);
-	timings_add(t->pool->options.timings, TIMING_SLOW_WHOLE, ended_us - job->started_us);
-	slow_log_note(t->pool->options.slow_log, t->conn, job->request, "slow_read", ended_us - job->started_us);
+	timings_add(t->pool->options->timings, TIMING_SLOW_EXECUTE, ended_us - t->began_us);
+	timings_add(t->pool->options->timings, TIMING_SLOW_WHOLE, ended_us - job->started_us);
+	slow_log_note(t->pool->options->slow_log, t->conn, job->request, "slow_read", ended_us - job->started_us);
 	free_job(t->pool, job);
 }
 
@@ -411,7 +383,7 @@ static enum db_err open_conn(struct slow_thread *t, struct errmsg *em)
 {
 	struct query_conn *conn;
 	sqlite3 *db;
-	enum db_err err = store_open_reader(t->pool->options.store, &db, em);
+	enum db_err err = store_open_reader(t->pool->options->store, &db, em);
 
 	if (err == DB_OK && (err = create_conn(&conn, t, db, em)) == DB_OK) {
 		query_conn_free(t->conn);
@@ -506,14 +478,21 @@ void slow_pool_expire(struct slow_pool *p)
 		answer_expired(p, job);
 }
 
-/* Takes job on DB_OK. */
-static enum db_err submit(struct slow_pool *p, struct slow_job *job)
+static enum db_err submit(struct slow_pool *p, struct slow_job given)
 {
+	struct slow_job *job = malloc(sizeof(*job));
 	enum db_err err = DB_OK;
 
+	if (job == NULL)
+		return DB_NOMEM;
+	*job = given;
+	if (job->request != NULL && job->request->claim != NULL) {
+		job->claim.version = job->request->claim->version;
+		job->request->claim = &job->claim;
+	}
 	activity_enter(activity_of(job), ACTIVITY_WAITING);
 	pthread_mutex_lock(&p->mutex);
-	if (p->queued >= p->options.queue_max || p->stopping || (job->fill != NULL && atomic_load(&p->fills_stopped))) {
+	if (p->queued >= p->queue_max || p->stopping || (job->fill != NULL && atomic_load(&p->fills_stopped))) {
 		err = DB_BUSY;
 	} else {
 		STAILQ_INSERT_TAIL(&p->fresh, job, queued);
@@ -532,33 +511,17 @@ enum db_err slow_pool_submit(struct slow_pool *p, struct query_request *request,
 			     struct slow_reader *reader, struct http_stream *stream, uint64_t started_us,
 			     uint64_t deadline_ms)
 {
-	struct slow_job *job = calloc(1, sizeof(*job));
-
-	if (job == NULL)
-		return DB_NOMEM;
-	job->request = request;
-	if (request->claim != NULL) {
-		job->claim.version = request->claim->version;
-		request->claim = &job->claim;
-	}
-	job->federated = federated;
-	job->reader = reader;
-	job->stream = stream;
-	job->started_us = started_us;
-	job->deadline_ms = deadline_ms;
-	return submit(p, job);
+	return submit(p, (struct slow_job){.request = request,
+					   .federated = federated,
+					   .reader = reader,
+					   .stream = stream,
+					   .started_us = started_us,
+					   .deadline_ms = deadline_ms});
 }
 
 enum db_err slow_pool_submit_fill(struct slow_pool *p, struct slow_fill *fill)
 {
-	struct slow_job *job = calloc(1, sizeof(*job));
-
-	if (job == NULL)
-		return DB_NOMEM;
-	job->fill = fill;
-	job->stream = fill->stream;
-	job->deadline_ms = fill->deadline_ms;
-	return submit(p, job);
+	return submit(p, (struct slow_job){.fill = fill, .stream = fill->stream, .deadline_ms = fill->deadline_ms});
 }
 
 void slow_pool_stop_fills(struct slow_pool *p)
@@ -579,14 +542,8 @@ void slow_pool_stop_fills(struct slow_pool *p)
 	pthread_mutex_unlock(&p->mutex);
 }
 
-static enum db_err start_thread(struct slow_thread *t, struct errmsg *em)
-{
-	enum db_err err = open_conn(t, em);
-
-	return err == DB_OK ? thread_start(&t->thread, "slow-query", NICE, run_thread, t, em) : err;
-}
-
-enum db_err slow_pool_create(struct slow_pool **out, const struct slow_pool_options *options, struct errmsg *em)
+enum db_err slow_pool_create(struct slow_pool **out, const struct frontend *f, unsigned long_max, unsigned queue_max,
+			     struct errmsg *em)
 {
 	struct slow_pool *p = calloc(1, sizeof(*p));
 	enum db_err err = DB_OK;
@@ -595,19 +552,20 @@ enum db_err slow_pool_create(struct slow_pool **out, const struct slow_pool_opti
 	*out = NULL;
 	if (p == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
-	p->options = *options;
+	*p = (struct slow_pool){&f->options, f->federation, .long_max = long_max, .queue_max = queue_max};
 	STAILQ_INIT(&p->fresh);
 	STAILQ_INIT(&p->broken_off);
 	pthread_mutex_init(&p->mutex, NULL);
 	pthread_cond_init(&p->work, NULL);
 	pthread_cond_init(&p->no_fills, NULL);
-	p->threads = calloc(options->thread_count + THREADS_MORE, sizeof(*p->threads));
+	p->threads = calloc(long_max + THREADS_MORE, sizeof(*p->threads));
 	if (p->threads == NULL)
 		err = errmsg_set(em, DB_NOMEM, "out of memory");
-	for (i = 0; i < options->thread_count + THREADS_MORE && err == DB_OK; i++) {
+	for (i = 0; i < long_max + THREADS_MORE && err == DB_OK; i++) {
 		p->threads[i].pool = p;
 		p->thread_count = i + 1;
-		err = start_thread(&p->threads[i], em);
+		if ((err = open_conn(&p->threads[i], em)) == DB_OK)
+			err = thread_start(&p->threads[i].thread, "slow-query", NICE, run_thread, &p->threads[i], em);
 	}
 	if (err != DB_OK) {
 		slow_pool_free(p);

@@ -22,22 +22,12 @@
 
 #define SLOW_POOL_FULL "too many long queries are running; try again later"
 
+struct frontend;
 struct slow_pool;
 
-struct slow_pool_options {
-	struct store *store;
-	const char *node_id;
-	const struct extensions *extensions; /* borrowed */
-	unsigned thread_count; /* for long reads; there are a few more for short ones */
-	unsigned queue_max;
-	uint64_t result_rows_max;      /* of an answer; 0: no limit */
-	uint64_t result_bytes_max;     /* likewise */
-	struct federation *federation; /* for requests with tables of other nodes; borrowed */
-	struct timings *timings;       /* these are borrowed; NULL: nobody counts */
-	struct slow_log *slow_log;     /* not NULL */
-};
-
-enum db_err slow_pool_create(struct slow_pool **out, const struct slow_pool_options *options, struct errmsg *em);
+/* Borrows f. At most long_max long reads run at a time; there are a few more threads for short ones. */
+enum db_err slow_pool_create(struct slow_pool **out, const struct frontend *f, unsigned long_max, unsigned queue_max,
+			     struct errmsg *em);
 /* Jobs under way are cancelled and answered, waiting ones too. NULL is fine. */
 void slow_pool_free(struct slow_pool *p);
 

@@ -10,11 +10,9 @@
 bool wait_for_indexes(struct front_request *req)
 {
 	struct front_worker *w = req->worker;
-	const struct role_functions *role = &frontend_get_options(w->frontend)->role;
 	struct query_error error;
-	struct roles_view view;
+	const struct roles_view view = role_view(&frontend_get_options(w->frontend)->role);
 
-	role->get_view(role->roles, &view);
 	if (view.role == WIRE_ROLE_MASTER && view.term == w->reindexed_term)
 		return false;
 	if (!stale_indexes_find(w->conn, &error) || error.reason != QUERY_REASON_STALE_INDEX) {

@@ -29,16 +29,11 @@ static bool note_holder(void *arg, const struct lock_holder *holder)
 	return true;
 }
 
-static uint64_t visible_lsn(const struct front_worker *w)
-{
-	return store_visible_lsn(frontend_get_options(w->frontend)->store);
-}
-
 /* Sets s->newest if the request must wait. An SQLite result code. */
 static int search(struct front_request *req, struct search *s)
 {
 	struct front_worker *w = req->worker;
-	uint64_t lsn = visible_lsn(w);
+	uint64_t lsn = front_visible_lsn(w);
 	bool has_any;
 	int rc;
 
@@ -47,7 +42,7 @@ static int search(struct front_request *req, struct search *s)
 		return SQLITE_OK;
 	rc = locks_find_conflict(group_locks(w->conn), &(struct partition_claim){.all = true}, NULL,
 				 &(struct lock_holder){0}, &has_any);
-	if (rc == SQLITE_OK && !has_any && lsn == visible_lsn(w))
+	if (rc == SQLITE_OK && !has_any && lsn == front_visible_lsn(w))
 		w->unlocked_lsn = lsn;
 	return rc == SQLITE_OK && has_any ? locks_each_conflict(group_locks(w->conn), req->awaited, note_holder, s)
 					  : rc;
@@ -73,7 +68,7 @@ static bool keep_waiting(struct front_request *req)
 	struct front_worker *w = req->worker;
 	struct query_error error;
 	struct search s;
-	uint64_t now_ms, lsn = visible_lsn(w);
+	uint64_t now_ms, lsn = front_visible_lsn(w);
 	int rc = search(req, &s);
 
 	if (rc == SQLITE_OK && s.newest == 0)
@@ -97,7 +92,7 @@ static bool keep_waiting(struct front_request *req)
 		activity_enter(req->query->activity, ACTIVITY_AWAITS_KEYS);
 		TAILQ_INSERT_TAIL(&w->locked, req, listed);
 		atomic_store(&w->waits_for_lsn, true); /* as in wait_for_lsn() */
-		if (visible_lsn(w) != lsn)
+		if (front_visible_lsn(w) != lsn)
 			wait_for_lsn_on_visible(w);
 		front_worker_arm_tick(w);
 		return true;

@@ -8,11 +8,6 @@
 
 #define AS_OF_WAIT_MS 5000 /* a mistyped LSN must not block the shell for its whole timeout */
 
-static uint64_t visible_lsn(const struct front_worker *w)
-{
-	return store_visible_lsn(frontend_get_options(w->frontend)->store);
-}
-
 static bool is_overdue(const struct front_request *req, uint64_t now_ms)
 {
 	return now_ms >= req->deadline_ms ||
@@ -42,14 +37,14 @@ void wait_for_lsn(struct front_request *req)
 	TAILQ_INSERT_TAIL(&w->waiting, req, listed);
 	/* Either the thread that moves the visible LSN sees the flag, or we see where it moved to. */
 	atomic_store(&w->waits_for_lsn, true);
-	if (visible_lsn(w) >= req->query->min_lsn)
+	if (front_visible_lsn(w) >= req->query->min_lsn)
 		wait_for_lsn_on_visible(w);
 	front_worker_arm_tick(w);
 }
 
 void wait_for_lsn_dispatch_due(struct front_worker *w)
 {
-	uint64_t lsn = visible_lsn(w), now_ms = clock_mono_ms();
+	uint64_t lsn = front_visible_lsn(w), now_ms = clock_mono_ms();
 	struct request_list due = TAILQ_HEAD_INITIALIZER(due);
 	struct front_request *req, *next;
 
@@ -63,9 +58,4 @@ void wait_for_lsn_dispatch_due(struct front_worker *w)
 	}
 	front_dispatch_list(&due);
 	atomic_store(&w->waits_for_lsn, !TAILQ_EMPTY(&w->waiting) || !TAILQ_EMPTY(&w->locked));
-}
-
-void wait_for_lsn_dispatch_all(struct front_worker *w)
-{
-	front_dispatch_list(&w->waiting);
 }

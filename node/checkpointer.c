@@ -132,16 +132,11 @@ enum db_err checkpointer_create(struct checkpointer **out, struct node_env *env,
 {
 	struct checkpointer *c = calloc(1, sizeof(*c));
 
-	*out = NULL;
+	*out = c;
 	if (c == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	c->env = env;
-	if (thread_start(&c->thread, "checkpointer", 0, run, c, em) != DB_OK) {
-		free(c);
-		return DB_NOMEM;
-	}
-	*out = c;
-	return DB_OK;
+	return thread_start(&c->thread, "checkpointer", 0, run, c, em);
 }
 
 void checkpointer_free(struct checkpointer *c)

@@ -2,9 +2,7 @@
 #include "node/options.h"
 
 #include <getopt.h>
-#include <stdbool.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "config.h"

@@ -199,16 +199,6 @@ static enum db_err start_http(struct node_env *env, struct errmsg *em)
 	return err == DB_OK ? http_server_listen(env->server, env->http_fd, true, &own_listener, em) : err;
 }
 
-/* The first master of a new cluster, whose members nobody has changed yet; or of one that is recovered, whose log knows
- * them if they were changed. */
-static enum db_err begin_as_master(struct node_env *env, struct errmsg *em)
-{
-	const struct wire_ask ask = {0};
-	enum db_err err = roles_set_term(env->roles, env->options.term, &ask, em);
-
-	return err == DB_OK ? roles_promote(env->roles, env->options.term, NULL, em) : err;
-}
-
 /* Others hear of this node, the supervisor last: what it gets an answer from is there. */
 static enum db_err start_links(struct node_env *env, struct errmsg *em)
 {
@@ -216,8 +206,10 @@ static enum db_err start_links(struct node_env *env, struct errmsg *em)
 
 	if (err == DB_OK)
 		err = sockets_start_receivers(env, em);
-	if (err == DB_OK && env->options.term > 0)
-		err = begin_as_master(env, em);
+	/* The first master of a new cluster, or of a recovered one: the log knows the members if they were changed. */
+	if (err == DB_OK && env->options.term > 0 &&
+	    (err = roles_set_term(env->roles, env->options.term, &(struct wire_ask){0}, em)) == DB_OK)
+		err = roles_promote(env->roles, env->options.term, NULL, em);
 	if (err == DB_OK)
 		err = sockets_offer_endpoint(env, em);
 	if (err == DB_OK)

@@ -232,8 +232,9 @@ void peer_copies_serve(struct peer_copies *p, struct store *store)
 
 /* ---- repairs */
 
-void peer_copies_note_repair(struct peer_copies *p, const char *what)
+void peer_copies_note_repair(void *copies, const char *what)
 {
+	struct peer_copies *p = copies;
 	uint64_t now_ms = clock_mono_ms();
 
 	pthread_mutex_lock(&p->repairs_mutex);
@@ -245,11 +246,6 @@ void peer_copies_note_repair(struct peer_copies *p, const char *what)
 		log_warn("%s", p->repaired);
 	}
 	pthread_mutex_unlock(&p->repairs_mutex);
-}
-
-static void on_repaired(void *arg, const char *what)
-{
-	peer_copies_note_repair(arg, what);
 }
 
 uint64_t peer_copies_get_repairs(struct peer_copies *p, char last[ERRMSG_TEXT_MAX])
@@ -268,7 +264,7 @@ uint64_t peer_copies_get_repairs(struct peer_copies *p, char last[ERRMSG_TEXT_MA
 
 struct repair_io peer_copies_io(struct peer_copies *p)
 {
-	return (struct repair_io){ask, on_repaired, p};
+	return (struct repair_io){ask, peer_copies_note_repair, p};
 }
 
 enum db_err peer_copies_create(struct peer_copies **out, struct node_env *env, struct errmsg *em)

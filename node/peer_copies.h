@@ -23,7 +23,7 @@ void peer_copies_serve(struct peer_copies *p, struct store *store);
 /* Answers a COPY_REQUEST. False: the bytes are none. */
 bool peer_copies_answer(struct peer_copies *p, const void *bytes, size_t len, struct buf *reply);
 
-void peer_copies_note_repair(struct peer_copies *p, const char *what);
+void peer_copies_note_repair(void *copies, const char *what);
 /* Returns the number of repairs. last, unless it is NULL, names the latest if that was recent, else it is "". */
 uint64_t peer_copies_get_repairs(struct peer_copies *p, char last[ERRMSG_TEXT_MAX]);
 

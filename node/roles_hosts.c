@@ -69,18 +69,6 @@ bool roles_serves_endpoint(struct roles *r, const struct roles_view *view)
 
 /* ---- the main thread's chores */
 
-static void redial_returned(struct roles *r)
-{
-	uint32_t returned = lease_links_take_returned(r->lease);
-
-	if (returned == 0)
-		return;
-	pthread_rwlock_rdlock(&r->lock);
-	if (r->master != NULL)
-		replication_redial(master_replication(r->master), returned);
-	pthread_rwlock_unlock(&r->lock);
-}
-
 static bool drain_is_over(struct roles *r)
 {
 	uint64_t until_ms = atomic_load(&r->drain_until_ms);
@@ -91,12 +79,18 @@ static bool drain_is_over(struct roles *r)
 void roles_look_after_hosts(struct roles *r)
 {
 	struct members members;
+	uint32_t returned;
 
 	if (!roles_has_hosts(r))
 		return;
 	roles_get_host_members(r, &members);
 	remote_access_set_members(r->env->access, &members);
-	redial_returned(r);
+	if ((returned = lease_links_take_returned(r->lease)) != 0) {
+		pthread_rwlock_rdlock(&r->lock);
+		if (r->master != NULL)
+			replication_redial(master_replication(r->master), returned);
+		pthread_rwlock_unlock(&r->lock);
+	}
 	if (!drain_is_over(r))
 		return;
 	pthread_rwlock_wrlock(&r->lock);

@@ -321,23 +321,6 @@ void token_sync_free(struct token_sync *t)
 
 /* ---- HTTP workers */
 
-static enum db_err take_offer(struct token_sync *t, const char *sealed, struct errmsg *em)
-{
-	struct token_set offer = {0};
-	enum db_err err;
-
-	pthread_mutex_lock(&t->mutex);
-	err = t->merged ? token_unseal(&offer, sealed, &t->host.key, em)
-			: errmsg_set(em, DB_INVALID, "this node shares no tokens with other hosts");
-	if (err == DB_OK)
-		err = token_set_merge(&t->offers, &offer, em);
-	if (err == DB_OK)
-		thread_wake(&t->thread);
-	pthread_mutex_unlock(&t->mutex);
-	token_set_fini(&offer);
-	return err;
-}
-
 static void reply_state(struct http_request *req, const char *state)
 {
 	struct buf body = {0};
@@ -349,17 +332,28 @@ static void reply_state(struct http_request *req, const char *state)
 
 void token_sync_on_offer(void *arg, struct http_request *req)
 {
-	const struct node_env *env = arg;
+	struct token_sync *t = ((const struct node_env *)arg)->token_sync;
+	struct token_set offer = {0};
+	enum db_err err = DB_NOMEM;
 	struct errmsg em = {DB_NOMEM, "out of memory"};
 	size_t len = 0;
 	const char *body = http_request_body(req, &len);
 	char *sealed = strndup(body != NULL ? body : "", len < TOKEN_SEALED_MAX ? len : TOKEN_SEALED_MAX);
 
-	if (sealed != NULL && take_offer(env->token_sync, sealed, &em) == DB_OK) {
+	pthread_mutex_lock(&t->mutex);
+	if (sealed != NULL)
+		err = t->merged ? token_unseal(&offer, sealed, &t->host.key, &em)
+				: errmsg_set(&em, DB_INVALID, "this node shares no tokens with other hosts");
+	if (err == DB_OK)
+		err = token_set_merge(&t->offers, &offer, &em);
+	if (err == DB_OK)
+		thread_wake(&t->thread);
+	pthread_mutex_unlock(&t->mutex);
+	if (err == DB_OK)
 		reply_state(req, "pending");
-	} else {
+	else
 		http_reply_errorf(req, em.err == DB_NOMEM ? QUERY_INTERNAL : QUERY_BAD_REQUEST, "%s", em.text);
-	}
+	token_set_fini(&offer);
 	free(sealed);
 }
 

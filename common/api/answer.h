@@ -110,7 +110,6 @@ void answer_put_trailer_fields(struct buf *out, uint64_t lsn, const char *node, 
  */
 void json_put_string(struct buf *out, const char *s, size_t len);
 void json_put_int(struct buf *out, int64_t v);
-void json_put_int_text(struct buf *out, int64_t v); /* beyond +-2^53, where doubles have gaps: {"$int":"…"} */
 /* Shortest decimal that reads back as the same double, always with a point or exponent; {"$real":"inf"},
  * {"$real":"-inf"}; NaN is null. */
 void json_put_real(struct buf *out, double v);
@@ -120,7 +119,7 @@ void json_put_base64(struct buf *out, const void *bytes, size_t len); /* "base64
 struct query_value; /* request.h */
 /* Appends a value of a row or of a parameter, by the functions above; NULL as null. */
 void json_put_value(struct buf *out, const struct query_value *v);
-/* The same, but with integer_texts an integer is written by json_put_int_text(). */
+/* The same, but with integer_texts an integer beyond +-2^53, where doubles have gaps, is {"$int":"…"}. */
 void json_put_result_value(struct buf *out, const struct query_value *v, bool integer_texts);
 
 #endif

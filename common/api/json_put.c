@@ -105,16 +105,6 @@ void json_put_int(struct buf *out, int64_t v)
 		out->len += number_put_int((char *)out->data + out->len, v);
 }
 
-void json_put_int_text(struct buf *out, int64_t v)
-{
-	const int64_t limit = (int64_t)1 << 53;
-	bool fits = v >= -limit && v <= limit;
-
-	buf_puts(out, fits ? "" : "{\"$int\":\"");
-	json_put_int(out, v);
-	buf_puts(out, fits ? "" : "\"}");
-}
-
 void json_put_real(struct buf *out, double v)
 {
 	if (isfinite(v)) {
@@ -191,8 +181,13 @@ void json_put_value(struct buf *out, const struct query_value *v)
 
 void json_put_result_value(struct buf *out, const struct query_value *v, bool integer_texts)
 {
-	if (integer_texts && v->type == QUERY_INTEGER)
-		json_put_int_text(out, v->integer);
-	else
+	const int64_t limit = (int64_t)1 << 53;
+
+	if (integer_texts && v->type == QUERY_INTEGER && (v->integer < -limit || v->integer > limit)) {
+		buf_puts(out, "{\"$int\":\"");
+		json_put_int(out, v->integer);
+		buf_puts(out, "\"}");
+	} else {
 		json_put_value(out, v);
+	}
 }

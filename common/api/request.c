@@ -480,12 +480,11 @@ enum query_code query_request_parse_script(struct query_request **out, const voi
 	/* Bytes that are not UTF-8 are taken as SQLite takes them: a dump has the texts as they were. */
 	if (code == QUERY_OK)
 		code = set_sql(&r->statements[0], parsed->body, len, limits, error);
-	if (code != QUERY_OK) {
+	if (code == QUERY_OK)
+		*out = r;
+	else
 		query_request_free(r);
-		return code;
-	}
-	*out = r;
-	return QUERY_OK;
+	return code;
 }
 
 enum query_code query_request_parse_params(struct query_request *r, const char *json, size_t len,

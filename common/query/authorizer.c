@@ -16,16 +16,19 @@
 #include "common/query/functions/sql_functions.h"
 #include "common/query/idempotency/receipts.h"
 
-static int deny(struct authorizer *a, const char *reason)
+int authorizer_deny(struct authorizer *a, const char *format, ...)
 {
-	snprintf(a->reason, sizeof(a->reason), "%s", reason);
+	va_list ap;
+
+	va_start(ap, format);
+	vsnprintf(a->reason, sizeof(a->reason), format, ap);
+	va_end(ap);
 	return SQLITE_DENY;
 }
 
 static int deny_pragma(struct authorizer *a, const char *name, const char *why)
 {
-	snprintf(a->reason, sizeof(a->reason), "PRAGMA %.40s %s", name, why);
-	return SQLITE_DENY;
+	return authorizer_deny(a, "PRAGMA %.40s %s", name, why);
 }
 
 /* A PRAGMA that writes may come as a statement, and in a step only as that statement prepared anew: never from a
@@ -46,12 +49,10 @@ static int take_control(struct authorizer *a, enum script_control control, const
 	a->has_argument = argument != NULL;
 	if (argument == NULL)
 		argument = "";
-	if (strlen(argument) >= sizeof(a->argument)) {
-		snprintf(a->reason, sizeof(a->reason),
-			 "the name or value \"%.40s...\" is too long: at most %zu bytes are allowed here", argument,
-			 sizeof(a->argument) - 1);
-		return SQLITE_DENY;
-	}
+	if (strlen(argument) >= sizeof(a->argument))
+		return authorizer_deny(a,
+				       "the name or value \"%.40s...\" is too long: at most %zu bytes are allowed here",
+				       argument, sizeof(a->argument) - 1);
 	memcpy(a->argument, argument, strlen(argument) + 1);
 	return SQLITE_IGNORE;
 }
@@ -66,10 +67,8 @@ static int take_pragma(struct authorizer *a, const struct pragma *pragma, const 
 		return argument == NULL ? SQLITE_OK : SQLITE_IGNORE;
 	if (a->phase != AUTHORIZER_PREPARE)
 		return deny_pragma(a, pragma->name, "is allowed only as a statement of its own");
-	if (pragma->rule == PRAGMA_OFF && argument != NULL && pragma_is_on(argument)) {
-		snprintf(a->reason, sizeof(a->reason), "PRAGMA %s cannot be turned on: %s", pragma->name, pragma->why);
-		return SQLITE_DENY;
-	}
+	if (pragma->rule == PRAGMA_OFF && argument != NULL && pragma_is_on(argument))
+		return authorizer_deny(a, "PRAGMA %s cannot be turned on: %s", pragma->name, pragma->why);
 	a->pragma = pragma;
 	return take_control(a, CONTROL_PRAGMA, argument);
 }
@@ -113,8 +112,7 @@ static int check_function(struct authorizer *a, const char *name)
 		a->calls_extension = true;
 		return SQLITE_OK;
 	}
-	snprintf(a->reason, sizeof(a->reason), "%.60s() is not allowed", name);
-	return SQLITE_DENY;
+	return authorizer_deny(a, "%.60s() is not allowed", name);
 }
 
 /* Modules that keep their rows in this database. Others read files, or open other databases. */
@@ -129,10 +127,9 @@ static int check_module(struct authorizer *a, const char *module)
 			return SQLITE_OK;
 	if (module != NULL && extensions_have_module(a->extensions, module))
 		return SQLITE_OK;
-	snprintf(a->reason, sizeof(a->reason),
-		 "virtual tables of \"%.60s\" are not allowed, unless a file of sql.extensions brings them",
-		 module != NULL ? module : "");
-	return SQLITE_DENY;
+	return authorizer_deny(
+	    a, "virtual tables of \"%.60s\" are not allowed, unless a file of sql.extensions brings them",
+	    module != NULL ? module : "");
 }
 
 static int take_transaction(struct authorizer *a, const char *verb)
@@ -140,11 +137,11 @@ static int take_transaction(struct authorizer *a, const char *verb)
 	if (a->phase != AUTHORIZER_PREPARE && a->extensions != NULL) { /* the client's statement is atomic already */
 		bool undoes = strcmp(verb, "ROLLBACK") == 0 && a->nested_role > AUTH_READ;
 
-		return undoes ? deny(a, "a function of an extension has failed; the statement is undone")
+		return undoes ? authorizer_deny(a, "a function of an extension has failed; the statement is undone")
 			      : SQLITE_IGNORE;
 	}
 	if (a->phase != AUTHORIZER_PREPARE)
-		return deny(a, "BEGIN, COMMIT and ROLLBACK are allowed only as statements");
+		return authorizer_deny(a, "BEGIN, COMMIT and ROLLBACK are allowed only as statements");
 	if (strcmp(verb, "BEGIN") == 0)
 		return take_control(a, CONTROL_BEGIN, NULL);
 	return take_control(a, strcmp(verb, "COMMIT") == 0 ? CONTROL_COMMIT : CONTROL_ROLLBACK, NULL);
@@ -159,27 +156,11 @@ static int take_savepoint(struct authorizer *a, const char *verb, const char *na
 	return take_control(a, strcmp(verb, "RELEASE") == 0 ? CONTROL_RELEASE : CONTROL_ROLLBACK_TO, name);
 }
 
-/* Notes whether a temporary thing is created: script_scope.c drops it at the end of the request, for connections are
- * shared. */
-static int check_schema(struct authorizer *a, const char *schema)
-{
-	if (schema != NULL && strcasecmp(schema, "temp") == 0)
-		a->makes_temporary = true;
-	return SQLITE_OK;
-}
-
-static int check_virtual(struct authorizer *a, const char *module, const char *schema)
-{
-	if (schema != NULL && strcasecmp(schema, "temp") == 0)
-		return deny(a, "temporary virtual tables are not allowed: connections are shared");
-	return check_module(a, module);
-}
-
 /* Refuses to change the cluster's own tables. */
 static int check_table(struct authorizer *a, const char *table)
 {
 	if (table != NULL && strncasecmp(table, RECEIPTS_PREFIX, sizeof(RECEIPTS_PREFIX) - 1) == 0)
-		return deny(a, AUTHORIZER_OURS);
+		return authorizer_deny(a, AUTHORIZER_OURS);
 	return SQLITE_OK;
 }
 
@@ -192,9 +173,9 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 		return SQLITE_OK;
 	switch (action) {
 	case SQLITE_ATTACH:
-		return deny(a, "ATTACH is not allowed; name tables of other nodes as host:port@table");
+		return authorizer_deny(a, "ATTACH is not allowed; name tables of other nodes as host:port@table");
 	case SQLITE_DETACH:
-		return deny(a, "DETACH is not allowed");
+		return authorizer_deny(a, "DETACH is not allowed");
 	case SQLITE_TRANSACTION:
 		return take_transaction(a, name);
 	case SQLITE_SAVEPOINT:
@@ -207,16 +188,22 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 	case SQLITE_CREATE_TEMP_TABLE:
 	case SQLITE_CREATE_TEMP_TRIGGER:
 	case SQLITE_CREATE_TEMP_VIEW:
-		return check_schema(a, "temp");
+		a->makes_temporary = true; /* script_scope.c drops it with the request, for connections are shared */
+		return SQLITE_OK;
 	case SQLITE_CREATE_INDEX:
 	case SQLITE_CREATE_TABLE:
 	case SQLITE_CREATE_TRIGGER:
 	case SQLITE_CREATE_VIEW: /* the text of an extension's own DDL is not looked at */
-		return check_table(a, name) || check_table(a, detail) ? SQLITE_DENY : check_schema(a, schema);
+		if (check_table(a, name) || check_table(a, detail))
+			return SQLITE_DENY;
+		a->makes_temporary |= sqlite3_stricmp(schema, "temp") == 0;
+		return SQLITE_OK;
 	case SQLITE_ALTER_TABLE:
 		return check_table(a, detail);
 	case SQLITE_CREATE_VTABLE:
-		return check_virtual(a, detail, schema);
+		if (sqlite3_stricmp(schema, "temp") == 0)
+			return authorizer_deny(a, "temporary virtual tables are not allowed: connections are shared");
+		return check_module(a, detail);
 	case SQLITE_INSERT:
 		if (name != NULL && trigger == NULL && a->inserts_into[0] == '\0')
 			sqlite3_snprintf(sizeof(a->inserts_into), a->inserts_into, "%s", name);
@@ -234,7 +221,7 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 		return check_table(a, name);
 	case SQLITE_READ:
 		if (name != NULL && strcasecmp(name, "sqlite_stmt") == 0)
-			return deny(a, "sqlite_stmt cannot be read: it shows other clients' statements");
+			return authorizer_deny(a, "sqlite_stmt cannot be read: it shows other clients' statements");
 		a->reads = true;
 		a->lists |= name != NULL ? listings_named(name, false) : 0;
 		return SQLITE_OK;
@@ -254,8 +241,7 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 	case SQLITE_DROP_VTABLE:
 		return SQLITE_OK;
 	default: /* what a newer SQLite may ask about */
-		snprintf(a->reason, sizeof(a->reason), "this statement is not allowed (SQLite's action %d)", action);
-		return SQLITE_DENY;
+		return authorizer_deny(a, "this statement is not allowed (SQLite's action %d)", action);
 	}
 }
 

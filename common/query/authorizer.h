@@ -70,6 +70,9 @@ struct authorizer {
 
 void authorizer_install(struct authorizer *a, sqlite3 *db); /* a outlives db's use of it */
 
+/* Sets the reason, and returns SQLITE_DENY. */
+int authorizer_deny(struct authorizer *a, const char *format, ...) PRINTF_LIKE(2, 3);
+
 /* Forgets the last statement and enters a phase. */
 void authorizer_enter(struct authorizer *a, enum authorizer_phase phase);
 

@@ -20,15 +20,6 @@ static enum query_code blame(struct classifier *k, enum query_code code)
 	return code;
 }
 
-static enum query_code prepare_failed(struct classifier *k, const struct script_walk *walk, int rc)
-{
-	if (k->index == 0)
-		k->several = run_holds_several(k->request, NULL);
-	conn_error(k->c, rc, k->error);
-	k->error->position = walk->error_position;
-	return blame(k, k->error->code);
-}
-
 static enum query_code judge(struct classifier *k, const struct statement *s)
 {
 	if (k->index == 0) {
@@ -60,19 +51,19 @@ static enum query_code classify_script(struct classifier *k, const struct query_
 
 	authorizer_enter(&k->c->authorizer, AUTHORIZER_STEP);
 	rc = script_walk_begin(&walk, k->c->cache, script->sql, script->sql_len);
-	if (rc != SQLITE_OK)
-		return prepare_failed(k, &walk, rc);
-	while (code == QUERY_OK && k->kind == QUERY_KIND_READ) {
-		rc = script_walk_next(&walk, &s);
-		if (rc != SQLITE_OK)
-			code = prepare_failed(k, &walk, rc);
-		else if (s == NULL)
-			break;
-		else
-			code = judge(k, s);
+	while (rc == SQLITE_OK && code == QUERY_OK && k->kind == QUERY_KIND_READ &&
+	       (rc = script_walk_next(&walk, &s)) == SQLITE_OK && s != NULL) {
+		code = judge(k, s);
 		k->index++;
 	}
-	script_walk_end(&walk);
+	if (rc != SQLITE_OK) {
+		if (k->index == 0)
+			k->several = run_holds_several(k->request, NULL);
+		code = blame(k, conn_error(k->c, rc, k->error));
+		k->error->position = walk.error_position;
+	}
+	if (walk.script != NULL)
+		script_walk_end(&walk);
 	return code;
 }
 

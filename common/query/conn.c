@@ -55,15 +55,12 @@ static int configure(sqlite3 *db)
 	    {SQLITE_DBCONFIG_TRUSTED_SCHEMA, 1}, {SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 0},
 	    {SQLITE_DBCONFIG_ENABLE_FKEY, 1},    {SQLITE_DBCONFIG_ENABLE_FTS3_TOKENIZER, 0},
 	};
-	size_t i;
-	int rc;
+	int rc = SQLITE_OK;
 
-	for (i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
+	for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]) && rc == SQLITE_OK; i++)
 		rc = sqlite3_db_config(db, settings[i].option, settings[i].value, (int *)NULL);
-		if (rc != SQLITE_OK)
-			return rc;
-	}
-	rc = sqlite3_drop_modules(db, modules);
+	if (rc == SQLITE_OK)
+		rc = sqlite3_drop_modules(db, modules);
 	if (rc == SQLITE_OK)
 		rc = sql_functions_restrict(db);
 	if (rc != SQLITE_OK)
@@ -184,19 +181,16 @@ bool query_conn_is_spent(const struct query_conn *c)
 void query_conn_free(struct query_conn *c)
 {
 	sqlite3 *db;
-	int rc;
 
 	if (c == NULL)
 		return;
 	db = c->db;
-	if (conn_in_transaction(c))
-		conn_rollback(c);
+	conn_rollback(c);
 	if (c->planner != NULL)
 		c->free_planner(c->planner);
 	capture_stop(c);
 	release(c);
-	rc = sqlite3_close(db);
-	if (rc != SQLITE_OK)
+	if (sqlite3_close(db) != SQLITE_OK)
 		log_error("query connection cannot be closed why=\"%s\"", sqlite3_errmsg(db));
 }
 
@@ -410,35 +404,13 @@ enum query_code conn_error(struct query_conn *c, int rc, struct query_error *err
 
 enum db_err conn_db_error(struct query_conn *c, int rc, struct errmsg *em, const char *what)
 {
-	enum db_err err;
+	static const enum db_err errors[256] = {
+	    [SQLITE_NOMEM] = DB_NOMEM,     [SQLITE_FULL] = DB_FULL,          [SQLITE_TOOBIG] = DB_TOO_LARGE,
+	    [SQLITE_CORRUPT] = DB_CORRUPT, [SQLITE_NOTADB] = DB_CORRUPT,     [SQLITE_BUSY] = DB_BUSY,
+	    [SQLITE_LOCKED] = DB_BUSY,     [SQLITE_CONSTRAINT] = DB_INVALID, [SQLITE_ERROR] = DB_INVALID,
+	    [SQLITE_MISUSE] = DB_INVALID};
 
-	switch (rc & 0xFF) {
-	case SQLITE_NOMEM:
-		err = DB_NOMEM;
-		break;
-	case SQLITE_FULL:
-		err = DB_FULL;
-		break;
-	case SQLITE_TOOBIG:
-		err = DB_TOO_LARGE;
-		break;
-	case SQLITE_CORRUPT:
-	case SQLITE_NOTADB:
-		err = DB_CORRUPT;
-		break;
-	case SQLITE_BUSY:
-	case SQLITE_LOCKED:
-		err = DB_BUSY;
-		break;
-	case SQLITE_CONSTRAINT:
-	case SQLITE_ERROR:
-	case SQLITE_MISUSE:
-		err = DB_INVALID;
-		break;
-	default:
-		err = DB_IO;
-	}
-	return errmsg_set(em, err, "%s: %s (SQLite %d)", what,
+	return errmsg_set(em, errors[rc & 0xFF] != DB_OK ? errors[rc & 0xFF] : DB_IO, "%s: %s (SQLite %d)", what,
 			  rc == SQLITE_NOMEM ? "out of memory" : sqlite3_errmsg(c->db), rc);
 }
 

@@ -52,7 +52,7 @@ struct query_conn {
 	struct authorizer authorizer;
 	struct guard guard;
 	struct pace pace;
-	enum query_pace write_pace; /* see query_set_write_pace() */
+	enum query_pace write_pace; /* for query_write(); QUERY_PATIENT at first */
 	struct counters counters;
 	struct generated_ids ids;
 	struct reserved_rowids rowids;
@@ -67,7 +67,7 @@ struct query_conn {
 	struct index_libraries libraries;
 	struct query_error refusal;      /* of STEP_REFUSED: step.h */
 	uint64_t scanned;                /* rows that the full scans of all statements have visited */
-	uint64_t repeated_lsn;           /* see query_repeated_lsn() */
+	uint64_t repeated_lsn;           /* at which the last query_write() was done before; 0: it was new */
 	const struct built_index *built; /* see query_use_built_index() */
 	struct capture *capture;         /* NULL: the change feed is off (capture.h) */
 	bool has_capture_table;          /* the virtual table of capture.c is registered */

@@ -125,6 +125,14 @@ enum query_outcome query_read(struct query_conn *c, const struct query_request *
 			      const struct query_read_limits *limits, const struct query_sink *sink,
 			      uint64_t started_us, struct buf *out, struct query_error *error);
 
+/* Temporary tables with rows of other nodes (federation/fill_copies.h). A write makes them inside its savepoint, so
+ * that a failure takes them back, and drops them when it has run. */
+struct query_copies {
+	const char *make, *drop; /* the node's own SQL; ?1 in it is rows */
+	const void *rows;        /* an answer in typed rows, for grizzly_rows() */
+	size_t rows_len;
+};
+
 /* The writer's shared transaction. Begin, any number of query_write(), then commit or roll back. */
 enum db_err query_batch_begin(struct query_conn *c, struct errmsg *em);
 enum db_err query_batch_commit(struct query_conn *c, struct errmsg *em); /* on error it has been rolled back */
@@ -139,6 +147,9 @@ enum query_code query_savepoint_close(struct query_conn *c, bool keeps, struct q
  * ends it, once the batch is committed). Foreign keys that are deferred are checked at the end of the request. Outside
  * a batch a request is a transaction of its own, and only there requests of kind WRITE_ALONE run.
  *
+ * A request whose request_id was done before, in this transaction or an earlier one, is not done again: out has the
+ * first answer and "repeated". It too is to be answered only when everything the connection saw is committed.
+ *
  * *batch_lost is set when SQLite rolled the whole transaction back, so that nothing of the batch has happened. *error
  * is then this request's own and final. Call query_batch_rollback(); whose fault it was tells error->code:
  *  - INTERNAL: the node's (disk full, out of memory, input/output): the other requests of the batch would meet it too,
@@ -147,18 +158,11 @@ enum query_code query_savepoint_close(struct query_conn *c, bool keeps, struct q
  *    a statement that writes): this request's alone. Run the others again, without it, in a new batch. */
 enum query_code query_write(struct query_conn *c, const struct query_request *request, uint64_t deadline_ms,
 			    struct buf *out, struct query_error *error, bool *batch_lost);
-/* For every query_write() from now on; QUERY_PATIENT at first. */
-void query_set_write_pace(struct query_conn *c, enum query_pace pace);
 /* Whether the last query_write() failed only because it was QUERY_BRISK. */
 bool query_write_outgrew_pace(const struct query_conn *c);
 
 /* The same for statements of the node's own, in a batch: no rule for clients holds, nothing is answered. */
 enum query_code query_write_trusted(struct query_conn *c, const char *sql, struct query_error *error, bool *batch_lost);
-
-/* A request with a request_id that was done before, by the transaction's own or any earlier record, is not done again:
- * out has the first answer and "repeated". The LSN of that first time, after query_write() returned QUERY_OK; 0: it was
- * done now. Whatever was done is to be answered when everything the connection saw is committed. */
-uint64_t query_repeated_lsn(const struct query_conn *c);
 
 /* Whether the snapshot that c sees has the write of request_id (NUL-terminated), and at which LSN. */
 enum query_code query_find_write(struct query_conn *c, const char *request_id, bool *found, uint64_t *lsn,

@@ -77,7 +77,7 @@ static enum query_outcome run_in_snapshot(struct run *r, const struct query_read
 	guard_arm(&c->guard, limits->ops_max, limits->deadline_ms, limits->cancelled);
 	pace_begin(&c->pace, limits->ops_max != 0 ? QUERY_BRISK : QUERY_PATIENT, r->request);
 	outcome = is_past ? run_in_past(r, lsn) : run_request(r);
-	pace_end(&c->pace);
+	pace_relax(&c->pace);
 	if (!is_past)
 		*lsn = conn_snapshot_lsn(c);
 	guard_disarm(&c->guard);

@@ -4,7 +4,6 @@
  * A batch is one SQLite transaction, each request a savepoint in it. SQLite itself may end the whole transaction when a
  * statement fails; conn_in_transaction() tells afterwards, and the caller is told by *batch_lost.
  */
-#include "common/query/copies.h"
 #include "common/query/ddl/built_index.h"
 #include "common/query/feed/capture.h"
 #include "common/query/partition_rules/group_priv.h"
@@ -105,16 +104,28 @@ static enum query_code run_guarded(struct run *r, uint64_t deadline_ms)
 	guard_arm(&r->c->guard, 0, deadline_ms, r->request->cancelled);
 	pace_begin(&r->c->pace, r->c->write_pace, r->request);
 	outcome = run_request(r);
-	pace_end(&r->c->pace);
+	pace_relax(&r->c->pace);
 	guard_disarm(&r->c->guard);
 	if (outcome == QUERY_ABANDONED)
 		return query_error_set(r->error, QUERY_TIMEOUT, "the client has left; its write was undone");
 	return outcome == QUERY_ANSWERED ? QUERY_OK : r->error->code;
 }
 
-uint64_t query_repeated_lsn(const struct query_conn *c)
+/* Makes or drops the request's copies. */
+static enum query_code run_copies_sql(struct run *r, const char *sql)
 {
-	return c->repeated_lsn;
+	enum query_code code = QUERY_OK;
+
+	while (code == QUERY_OK && *sql != '\0') {
+		struct sql_cursor q = conn_open_cursor(r->c, "%s", sql);
+
+		sql += strlen(q.stmt != NULL ? sqlite3_sql(q.stmt) : sql);
+		if (sqlite3_bind_parameter_count(q.stmt) > 0)
+			sql_bind_blob(&q, r->request->copies->rows, r->request->copies->rows_len);
+		sql_next(&q);
+		code = conn_close_cursor(r->c, &q, r->error);
+	}
+	return code;
 }
 
 static enum query_code begin_request(struct run *r, uint64_t deadline_ms)
@@ -123,7 +134,7 @@ static enum query_code begin_request(struct run *r, uint64_t deadline_ms)
 	int rc;
 
 	guard_arm(&r->c->guard, 0, deadline_ms, r->request->cancelled); /* there may be many rows to copy */
-	code = copies_make(r->c, r->request, r->error);
+	code = r->request->copies != NULL ? run_copies_sql(r, r->request->copies->make) : QUERY_OK;
 	guard_disarm(&r->c->guard);
 	if (code != QUERY_OK)
 		return code;
@@ -182,8 +193,8 @@ static enum query_code run_and_check(struct run *r, uint64_t deadline_ms)
 		code = r->unenforced ? run_unenforced(r, deadline_ms) : run_guarded(r, deadline_ms);
 	if (code == QUERY_OK)
 		code = scope_check_deferred(r->c, r->error);
-	if (code == QUERY_OK)
-		code = copies_drop(r->c, r->request, r->error);
+	if (code == QUERY_OK && r->request->copies != NULL)
+		code = run_copies_sql(r, r->request->copies->drop);
 	if (code == QUERY_OK)
 		code = scope_drop_temporary(r->c, r->error);
 	if (code == QUERY_OK)
@@ -236,32 +247,22 @@ static bool is_alone(struct query_conn *c, const struct query_request *request)
 	       kind == QUERY_KIND_WRITE_ALONE;
 }
 
-static enum query_code run_trusted(struct query_conn *c, const char *sql, struct query_error *error)
+enum query_code query_write_trusted(struct query_conn *c, const char *sql, struct query_error *error, bool *batch_lost)
 {
-	int rc = conn_control(c, CONN_SAVEPOINT);
+	int rc;
 
-	if (rc == SQLITE_OK)
+	*batch_lost = !c->in_batch || !conn_in_transaction(c);
+	if (*batch_lost)
+		return query_error_set(error, QUERY_INTERNAL, "there is no transaction for it");
+	if ((rc = conn_control(c, CONN_SAVEPOINT)) == SQLITE_OK)
 		rc = conn_run(c, sql);
 	if (strstr(sql, "_grizzly_group") != NULL)
 		group_forget_catalog(c);
-	if (rc == SQLITE_OK)
-		rc = conn_control(c, CONN_RELEASE);
-	return rc == SQLITE_OK ? QUERY_OK : conn_error(c, rc, error);
-}
-
-enum query_code query_write_trusted(struct query_conn *c, const char *sql, struct query_error *error, bool *batch_lost)
-{
-	enum query_code code;
-
-	*batch_lost = false;
-	if (!c->in_batch || !conn_in_transaction(c)) {
-		*batch_lost = true;
-		return query_error_set(error, QUERY_INTERNAL, "there is no transaction for it");
-	}
-	code = run_trusted(c, sql, error);
-	if (code != QUERY_OK && !undo(c))
-		*batch_lost = true;
-	return code;
+	if (rc == SQLITE_OK && (rc = conn_control(c, CONN_RELEASE)) == SQLITE_OK)
+		return QUERY_OK;
+	conn_error(c, rc, error);
+	*batch_lost = !undo(c);
+	return error->code;
 }
 
 /* VACUUM may renumber the rows of an ordinary table, which a prepared transaction must find again. */
@@ -279,15 +280,13 @@ static enum query_code write_once(struct run *r, uint64_t deadline_ms, bool *bat
 	struct query_conn *c = r->c;
 	enum query_code code;
 
-	*batch_lost = false;
+	*batch_lost = c->in_batch && !conn_in_transaction(c);
 	c->repeated_lsn = 0;
 	c->foreign_keys_failed = false;
 	c->pace.outgrown = false; /* the request may fail before it has a pace */
-	if (c->in_batch && !conn_in_transaction(c)) {
-		*batch_lost = true;
+	if (*batch_lost)
 		return query_error_set(r->error, QUERY_INTERNAL,
 				       "the transaction of this batch was rolled back before");
-	}
 	r->alone_allowed = is_alone(c, r->request);
 	code = r->alone_allowed ? run_alone(r, deadline_ms) : run_in_savepoint(r, deadline_ms);
 	if (code != QUERY_OK) {
@@ -339,11 +338,6 @@ enum query_code query_write(struct query_conn *c, const struct query_request *re
 	};
 
 	return run_as_write(&r, deadline_ms, batch_lost);
-}
-
-void query_set_write_pace(struct query_conn *c, enum query_pace pace)
-{
-	c->write_pace = pace;
 }
 
 bool query_write_outgrew_pace(const struct query_conn *c)

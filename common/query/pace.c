@@ -50,11 +50,6 @@ void pace_relax(struct pace *p)
 	set_limits(p, false, false);
 }
 
-void pace_end(struct pace *p)
-{
-	pace_relax(p);
-}
-
 bool pace_enter(struct pace *p, const struct statement *s)
 {
 	bool brisk = p->kind == QUERY_BRISK;

@@ -29,13 +29,12 @@ struct pace {
 	bool runs_again;    /* the request that begins next has just failed with the other pair */
 };
 
-/* Around the statements of a request. */
+/* Before the statements of a request. */
 void pace_begin(struct pace *p, enum query_pace kind, const struct query_request *request);
-void pace_end(struct pace *p);
 /* Sets the limits for a statement. False: it must not run on this thread at all, for it has snippet(), for which FTS5
  * needs the square of a document's matches in one operation. */
 bool pace_enter(struct pace *p, const struct statement *s);
-/* Ends all limits: a part of the answer was sent, so the request cannot run again. */
+/* Ends all limits: the request is over, or cannot run again because a part of the answer was sent. */
 void pace_relax(struct pace *p);
 /* Whether the error rc, which db has just had, is due to one of these limits; noted in p->outgrown. */
 bool pace_is_outgrown(struct pace *p, int rc);

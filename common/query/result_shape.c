@@ -4,8 +4,6 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-#include "common/json/number.h"
-
 #pragma weak sqlite3_column_table_name /* an option of SQLite's build */
 
 /* Declared types are folded to lower case, ASCII only, as SQLite compares them. */

@@ -44,15 +44,6 @@ static enum query_outcome fail(struct run *r, enum query_code code)
 	return QUERY_FAILED;
 }
 
-static enum query_outcome too_many_bytes(struct run *r)
-{
-	if (r->reading)
-		return QUERY_OVER_BUDGET;
-	return fail(r, query_error_set(r->error, QUERY_TOO_LARGE,
-				       "the answer is larger than %zu bytes, the most a request that writes may return",
-				       r->bytes_max));
-}
-
 /* A budget is for what can still be run again elsewhere. */
 static enum query_outcome step_failed(struct run *r, int rc)
 {
@@ -140,7 +131,13 @@ static enum query_outcome piece_done(struct run *r, enum run_open open)
 	mark_whole(r, open);
 	if (r->sink != NULL)
 		return waiting >= r->sink->chunk_bytes ? flush(r) : QUERY_ANSWERED;
-	return r->bytes_max != 0 && waiting > r->bytes_max ? too_many_bytes(r) : QUERY_ANSWERED;
+	if (r->bytes_max == 0 || waiting <= r->bytes_max)
+		return QUERY_ANSWERED;
+	if (r->reading)
+		return QUERY_OVER_BUDGET;
+	return fail(r, query_error_set(r->error, QUERY_TOO_LARGE,
+				       "the answer is larger than %zu bytes, the most a request that writes may return",
+				       r->bytes_max));
 }
 
 static enum query_outcome put_row(struct run *r, struct statement *s, uint64_t row)
@@ -225,12 +222,8 @@ static enum query_outcome run_rows(struct run *r, struct statement *s)
 	if (!has_rows(s))
 		return QUERY_ANSWERED;
 	outcome = begin_rows(r, s);
-	while (outcome == QUERY_ANSWERED && rc == SQLITE_ROW) {
-		outcome = put_row(r, s, rows++);
-		if (outcome != QUERY_ANSWERED)
-			return outcome;
+	while (outcome == QUERY_ANSWERED && rc == SQLITE_ROW && (outcome = put_row(r, s, rows++)) == QUERY_ANSWERED)
 		rc = step(r, s);
-	}
 	if (outcome != QUERY_ANSWERED)
 		return outcome;
 	if (rc != SQLITE_DONE)
@@ -252,10 +245,8 @@ static void put_changes(struct run *r, const struct statement *s)
 	json_put_int(r->out, s->dml ? sqlite3_changes64(r->c->db) : 0);
 	buf_puts(r->out, ",\"last_insert_id\":");
 	rowid = s->dml ? counters_end_statement(&r->c->counters) : 0;
-	if (r->request->integer_texts)
-		json_put_int_text(r->out, rowid);
-	else
-		json_put_int(r->out, rowid);
+	json_put_result_value(r->out, &(struct query_value){QUERY_INTEGER, .integer = rowid},
+			      r->request->integer_texts);
 }
 
 /* Runs a statement that SQLite does not execute itself (script_scope.h). Its answer has no rows. */
@@ -276,14 +267,6 @@ static enum query_outcome run_control(struct run *r, struct statement *s)
 	return piece_done(r, RUN_OPEN_RESULTS);
 }
 
-/* As dumps write it. */
-static bool makes_table(const struct statement *s)
-{
-	static const char begin[] = "CREATE TABLE ";
-
-	return sqlite3_strnicmp(sqlite3_sql(s->stmt), begin, sizeof(begin) - 1) == 0;
-}
-
 static enum query_outcome run_statement(struct run *r, struct statement *s)
 {
 	struct query_conn *c = r->c;
@@ -300,7 +283,8 @@ static enum query_outcome run_statement(struct run *r, struct statement *s)
 	if (outcome == QUERY_ANSWERED && s->writes) {
 		put_changes(r, s);
 		r->wrote = true;
-		r->made_tables = r->made_tables || (c->scope.depth > 0 && makes_table(s));
+		/* as dumps write it */
+		r->made_tables |= c->scope.depth > 0 && sqlite3_strlike("CREATE TABLE %", sqlite3_sql(s->stmt), 0) == 0;
 	}
 	r->wrote = r->wrote || c->authorizer.nested_role > AUTH_READ;
 	step_reset(c, s);
@@ -425,15 +409,10 @@ static enum query_outcome run_script(struct run *r, const struct query_statement
 	if (rc != SQLITE_OK)
 		return prepare_failed(r, &walk, rc);
 	binder_init(&binder, script);
-	while (outcome == QUERY_ANSWERED) {
-		rc = script_walk_next(&walk, &s);
-		if (rc != SQLITE_OK)
-			outcome = prepare_failed(r, &walk, rc);
-		else if (s == NULL)
-			break;
-		else
-			outcome = run_next(r, script, &binder, s);
-	}
+	while (outcome == QUERY_ANSWERED && (rc = script_walk_next(&walk, &s)) == SQLITE_OK && s != NULL)
+		outcome = run_next(r, script, &binder, s);
+	if (rc != SQLITE_OK)
+		outcome = prepare_failed(r, &walk, rc);
 	script_walk_end(&walk);
 	return outcome;
 }

@@ -11,9 +11,9 @@
 #include <assert.h>
 #include <ctype.h>
 #include <limits.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/queue.h>
 #include <xxhash.h>
 
 #include "common/base/memory.h"
@@ -38,8 +38,8 @@
 #define BULK_TEXT_BYTES ((size_t)1 << 20) /* SQLite needs about 1 KB to prepare each row of an INSERT */
 
 struct script {
-	struct script *newer, *older; /* by last use */
-	struct script *chain;         /* next in the same bucket */
+	TAILQ_ENTRY(script) by_use;
+	LIST_ENTRY(script) in_bucket;
 	uint64_t hash;
 	bool cached;       /* in the table */
 	bool shows_schema; /* one of statements[] does, see (4) */
@@ -58,9 +58,9 @@ struct statement_cache {
 	size_t statements_max;
 	size_t statements;
 	size_t bytes; /* of all scripts in the table */
-	struct script *newest, *oldest;
+	TAILQ_HEAD(, script) scripts; /* the least recently used is first */
 	size_t bucket_mask;
-	struct script *buckets[];
+	LIST_HEAD(, script) buckets[];
 };
 
 struct statement_cache *statement_cache_create(sqlite3 *db, struct authorizer *authorizer, size_t statements_max)
@@ -73,6 +73,7 @@ struct statement_cache *statement_cache_create(sqlite3 *db, struct authorizer *a
 	c = calloc(1, sizeof(*c) + buckets * sizeof(c->buckets[0]));
 	if (c == NULL)
 		return NULL;
+	TAILQ_INIT(&c->scripts);
 	c->db = db;
 	c->authorizer = authorizer;
 	c->statements_max = statements_max;
@@ -134,57 +135,20 @@ static void script_free(struct script *script)
 	free(script);
 }
 
-static void unlink_by_use(struct statement_cache *c, struct script *s)
-{
-	*(s->newer != NULL ? &s->newer->older : &c->newest) = s->older;
-	*(s->older != NULL ? &s->older->newer : &c->oldest) = s->newer;
-}
-
-static void link_newest(struct statement_cache *c, struct script *s)
-{
-	s->newer = NULL;
-	s->older = c->newest;
-	*(c->newest != NULL ? &c->newest->newer : &c->oldest) = s;
-	c->newest = s;
-}
-
-static void insert(struct statement_cache *c, struct script *s)
-{
-	struct script **bucket = &c->buckets[s->hash & c->bucket_mask];
-
-	s->chain = *bucket;
-	*bucket = s;
-	s->cached = true;
-	link_newest(c, s);
-}
-
 static void drop(struct statement_cache *c, struct script *s)
 {
-	struct script **at = &c->buckets[s->hash & c->bucket_mask];
-
-	while (*at != s)
-		at = &(*at)->chain;
-	*at = s->chain;
-	unlink_by_use(c, s);
+	LIST_REMOVE(s, in_bucket);
+	TAILQ_REMOVE(&c->scripts, s, by_use);
 	assert(c->statements >= s->kept); /* (2) */
 	c->statements -= s->kept;
 	c->bytes -= s->bytes;
 	script_free(s);
 }
 
-static struct script *find(struct statement_cache *c, uint64_t hash, const char *sql, size_t len)
-{
-	struct script *s = c->buckets[hash & c->bucket_mask];
-
-	while (s != NULL && (s->hash != hash || s->len != len || memcmp(s->sql, sql, len) != 0))
-		s = s->chain;
-	return s;
-}
-
 void statement_cache_clear(struct statement_cache *c)
 {
-	while (c->newest != NULL)
-		drop(c, c->newest);
+	while (!TAILQ_EMPTY(&c->scripts))
+		drop(c, TAILQ_FIRST(&c->scripts));
 }
 
 void statement_cache_free(struct statement_cache *c)
@@ -204,6 +168,7 @@ static struct script *script_create(const char *sql, size_t len, uint64_t hash)
 	if (kept)
 		memcpy(s->text, sql, len);
 	s->sql = kept ? s->text : sql;
+	s->cached = kept;
 	s->len = len;
 	s->hash = hash;
 	s->rest = sql_skip_blank(s->sql, s->sql + len);
@@ -213,20 +178,20 @@ static struct script *script_create(const char *sql, size_t len, uint64_t hash)
 int script_walk_begin(struct script_walk *w, struct statement_cache *c, const char *sql, size_t len)
 {
 	uint64_t hash = XXH3_64bits(sql, len);
-	struct script *s = find(c, hash, sql, len);
+	struct script *s = LIST_FIRST(&c->buckets[hash & c->bucket_mask]);
 
 	memset(w, 0, sizeof(*w));
 	w->cache = c;
-	if (s == NULL) {
-		s = script_create(sql, len, hash);
-		if (s == NULL)
-			return SQLITE_NOMEM;
-		if (len <= SCRIPT_BYTES_KEPT)
-			insert(c, s);
-	} else if (s != c->newest) {
-		unlink_by_use(c, s);
-		link_newest(c, s);
-	}
+	while (s != NULL && (s->hash != hash || s->len != len || memcmp(s->sql, sql, len) != 0))
+		s = LIST_NEXT(s, in_bucket);
+	if (s != NULL)
+		TAILQ_REMOVE(&c->scripts, s, by_use);
+	else if ((s = script_create(sql, len, hash)) == NULL)
+		return SQLITE_NOMEM;
+	else if (s->cached)
+		LIST_INSERT_HEAD(&c->buckets[hash & c->bucket_mask], s, in_bucket);
+	if (s->cached)
+		TAILQ_INSERT_TAIL(&c->scripts, s, by_use);
 	w->script = s;
 	w->next = s->rest;
 	return SQLITE_OK;
@@ -278,9 +243,9 @@ static int check_fixed(struct statement_cache *c, struct statement *s)
 	if (sqlite3_step(s->stmt) == SQLITE_ROW)
 		value = (const char *)sqlite3_column_text(s->stmt, 0);
 	if (value == NULL || !pragma_accepts(p, value, s->argument)) {
-		sqlite3_snprintf(sizeof(c->authorizer->reason), c->authorizer->reason,
-				 "PRAGMA %s is %s here and cannot be changed: storage belongs to the cluster", p->name,
-				 value != NULL ? value : "unknown");
+		authorizer_deny(c->authorizer,
+				"PRAGMA %s is %s here and cannot be changed: storage belongs to the cluster", p->name,
+				value != NULL ? value : "unknown");
 		rc = SQLITE_AUTH;
 	}
 	sqlite3_reset(s->stmt); /* of a SELECT without a table, or a PRAGMA that reads the header */
@@ -335,13 +300,12 @@ static int examine(struct statement_cache *c, struct statement *s, const char *s
 	if ((kind == SQL_PRAGMA || sql_is_control(kind)) && c->authorizer->control != CONTROL_NONE)
 		return examine_control(c, s);
 	if (kind == SQL_VACUUM_INTO) {
-		sqlite3_snprintf(sizeof(c->authorizer->reason), c->authorizer->reason,
-				 "VACUUM INTO is not allowed: it writes a file on the server");
+		authorizer_deny(c->authorizer, "VACUUM INTO is not allowed: it writes a file on the server");
 		return SQLITE_AUTH;
 	}
 	/* What a foreign key refers to, and what a table is renamed to, no authorizer is told. */
 	if (sql_may_change_schema(kind) && sql_has_word(sql, end, RECEIPTS_PREFIX)) {
-		sqlite3_snprintf(sizeof(c->authorizer->reason), c->authorizer->reason, "%s", AUTHORIZER_OURS);
+		authorizer_deny(c->authorizer, "%s", AUTHORIZER_OURS);
 		return SQLITE_AUTH;
 	}
 	s->patterns = c->authorizer->patterns;
@@ -528,13 +492,12 @@ static int compile(struct script_walk *w, struct statement *s, const char **next
 /* Refuses a statement that crashed a node while it was prepared; else compiles it. */
 static int prepare(struct script_walk *w, struct statement *s, const char **next, bool keep)
 {
-	struct authorizer *a = w->cache->authorizer;
 	struct query_error refused;
 	struct crash_mark mark;
 	int rc;
 
 	if (crash_list_enter(&mark, CRASH_PREPARING, *next, NULL, &refused) != QUERY_OK) {
-		snprintf(a->reason, sizeof(a->reason), "%.*s", (int)sizeof(a->reason) - 1, refused.message);
+		authorizer_deny(w->cache->authorizer, "%s", refused.message);
 		return SQLITE_AUTH;
 	}
 	if (w->script->len > BULK_TEXT_BYTES && sql_kind_of(*next, w->script->sql + w->script->len) == SQL_DML)
@@ -562,14 +525,6 @@ static int prepare_kept(struct script_walk *w)
 	return SQLITE_OK;
 }
 
-static int prepare_passing(struct script_walk *w, struct statement **out)
-{
-	int rc = prepare(w, &w->passing, &w->next, false);
-
-	*out = rc == SQLITE_OK ? &w->passing : NULL;
-	return rc;
-}
-
 int script_walk_next(struct script_walk *w, struct statement **out)
 {
 	struct script *script = w->script;
@@ -581,8 +536,11 @@ int script_walk_next(struct script_walk *w, struct statement **out)
 	if (w->index == script->kept) {
 		if (w->next == script->sql + script->len)
 			return SQLITE_OK;
-		if (!script->cached || script->kept == SCRIPT_STATEMENTS_KEPT)
-			return prepare_passing(w, out);
+		if (!script->cached || script->kept == SCRIPT_STATEMENTS_KEPT) {
+			rc = prepare(w, &w->passing, &w->next, false);
+			*out = rc == SQLITE_OK ? &w->passing : NULL;
+			return rc;
+		}
 		rc = prepare_kept(w);
 		if (rc != SQLITE_OK)
 			return rc;
@@ -618,5 +576,5 @@ void script_walk_end(struct script_walk *w)
 		drop(c, w->script); /* nothing of it could be prepared, (4), or it would displace all others */
 	w->script = NULL;
 	while (c->statements > c->statements_max || c->bytes > bytes_max)
-		drop(c, c->oldest);
+		drop(c, TAILQ_FIRST(&c->scripts));
 }

@@ -379,7 +379,7 @@ static enum execution_end run_prepared(const struct executor *on, struct executi
 	else
 		end = s->writes || s->calls_extension ? run_write(on, x, s) : run_plain(on, x, s);
 	reserved_rowids_end(c);
-	pace_end(&c->pace);
+	pace_relax(&c->pace);
 	crash_list_leave(&mark);
 	sqlite3_clear_bindings(s->stmt);
 	return end == EXECUTION_DONE ? end_result(on, x, s) : end;

@@ -248,10 +248,9 @@ bool rqlite_redirect(struct http_request *http)
 	const struct frontend_options *options = frontend_get_options(w->frontend);
 	char address[CONFIG_ADDRESS_MAX];
 	struct buf location = {0}, no_body = {0};
-	struct roles_view view;
+	const struct roles_view view = role_view(&options->role);
 	const char *port;
 
-	options->role.get_view(options->role.roles, &view);
 	port = strrchr(view.master_http, ':');
 	if (view.role == WIRE_ROLE_MASTER || port == NULL || view.contact != MASTER_HEARD)
 		return false;

@@ -377,13 +377,12 @@ static void leave_former_master(struct forward *f, bool was_lost)
 
 void forward_look_after(struct front_worker *w)
 {
-	const struct role_functions *role = &frontend_get_options(w->frontend)->role;
 	struct forward *f, *next;
 	struct roles_view view;
 
 	if (LIST_EMPTY(&w->forwards))
 		return;
-	role->get_view(role->roles, &view);
+	view = role_view(&frontend_get_options(w->frontend)->role);
 	for (f = LIST_FIRST(&w->forwards); f != NULL; f = next) {
 		next = LIST_NEXT(f, listed);
 		if (client_has_gone(f) || (is_cancelled(f) && f->req->hrana == NULL && forward_is_read(f->req)))

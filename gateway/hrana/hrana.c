@@ -297,10 +297,8 @@ static void break_off(struct hrana *h, const struct query_error *error)
 
 static bool is_master(const struct hrana *h)
 {
-	const struct role_functions *role = &frontend_get_options(h->req->worker->frontend)->role;
-	struct roles_view view;
+	const struct roles_view view = role_view(&frontend_get_options(h->req->worker->frontend)->role);
 
-	role->get_view(role->roles, &view);
 	return view.role == WIRE_ROLE_MASTER && view.lease_until_us > clock_boot_us();
 }
 

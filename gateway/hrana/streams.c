@@ -284,13 +284,12 @@ static void sweep_list(struct streams *t, const struct sweep *sweep)
 
 void streams_sweep(struct streams *t, uint64_t keep_lsn)
 {
-	const struct role_functions *role = &t->options->role;
 	struct sweep sweep = {.keep_lsn = keep_lsn, .idle_max_ms = t->options->config->query.stream_idle_ms};
 	struct roles_view view;
 
 	if (streams_count(t) == 0)
 		return;
-	role->get_view(role->roles, &view);
+	view = role_view(&t->options->role);
 	sweep.term = view.term;
 	sweep_list(t, &sweep);
 	if (t->swept >= TRIM_AFTER && t->swept >= streams_count(t)) {

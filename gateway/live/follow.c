@@ -349,11 +349,9 @@ static void ask_master(struct follower *f, const char *address)
 /* Whether a later commit may still give this node the position that it has failed to find. */
 static bool may_be_behind(struct follower *f)
 {
-	const struct role_functions *role = &node_of(f)->role;
 	uint64_t waited_ms = f->waiting_ms != 0 ? clock_mono_ms() - f->waiting_ms : 0;
-	struct roles_view view;
+	const struct roles_view view = role_view(&node_of(f)->role);
 
-	role->get_view(role->roles, &view);
 	if (!f->reader.is_ahead)
 		return view.role != WIRE_ROLE_MASTER && f->error.code == QUERY_CONFLICT && waited_ms < OFF_GRACE_MS;
 	if (waited_ms < AHEAD_GRACE_MS && !f->is_forwarded)
@@ -376,9 +374,8 @@ static void relay(struct follower *f)
 static bool prepare_group(struct follower *f)
 {
 	const struct catalog *catalog = frontend_get_catalog(f->live.http);
-	struct roles_view view;
+	const struct roles_view view = role_view(&node_of(f)->role);
 
-	node_of(f)->role.get_view(node_of(f)->role.roles, &view);
 	if (catalog == NULL || catalog_check_member(catalog, &f->error) != QUERY_OK)
 		return catalog == NULL;
 	set_deadline(f, f->live.deadline_ms, QUERY_TIMEOUT, GROUP_FEED_IS_LATE);

@@ -67,7 +67,7 @@ static enum db_err start_call(struct relay *r, struct errmsg *em)
 	const bool is_own = r->catalog->self == 1;
 	char token[REMOTE_TOKEN_MAX], resume[128];
 	struct buf path = {0};
-	struct roles_view view;
+	const struct roles_view view = role_view(&node->role);
 	struct remote_request request = {.address = is_own ? view.master_http : r->tries.address,
 					 .token = is_own ? l->token : token,
 					 .accept = l->is_sse ? "text/event-stream" : NULL,
@@ -79,7 +79,6 @@ static enum db_err start_call(struct relay *r, struct errmsg *em)
 					 .is_forwarded = is_own};
 	enum db_err err = is_own ? DB_OK : remote_access_partition(node->access, &r->tries, token, em);
 
-	node->role.get_view(node->role.roles, &view);
 	snprintf(resume, sizeof(resume), "Last-Event-ID: %s", id != NULL ? id : "");
 	put_path(&path, http_request_options(l->http));
 	request.path = (const char *)path.data;

@@ -180,11 +180,9 @@ static void start_run(struct watch *w)
  * was lost, as in a restore. */
 static bool may_be_behind(const struct live *l, uint64_t now_ms)
 {
-	const struct role_functions *role = &l->worker->frontend->options.role;
 	uint64_t waited_ms = now_ms + l->timeout_ms - l->deadline_ms;
-	struct roles_view view;
+	const struct roles_view view = role_view(&l->worker->frontend->options.role);
 
-	role->get_view(role->roles, &view);
 	if (!view.ready || now_ms >= l->deadline_ms || waited_ms < RESUME_MS)
 		return true;
 	if (view.role == WIRE_ROLE_MASTER)

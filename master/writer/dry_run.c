@@ -9,16 +9,12 @@
 
 #include <assert.h>
 #include <stdatomic.h>
-#include <stdlib.h>
 
+#include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "common/base/thread.h"
 #include "common/query/feed/capture.h"
 #include "common/query/feed/feed_state.h"
-#include "common/rows/grizzly_rows.h"
-#include "common/transaction/stream.h"
-#include "master/writer/time_slice.h"
 #include "partition/participant/steps.h"
 
 #define NICE 10 /* this work may be for nothing */

@@ -22,7 +22,7 @@
 enum job_state {
 	JOB_IDLE,           /* belongs to its submitter */
 	JOB_QUEUED,         /* waits for the writer thread */
-	JOB_AWAITS_DRY_RUN, /* exceeded its time slice, and waits for a thread of dry_run.h */
+	JOB_AWAITS_DRY_RUN, /* exceeded its time slice, and waits for a thread of dry_run.c */
 	JOB_DRY_RUN,        /* runs on that thread */
 	JOB_MEASURED,       /* finished its dry run, and waits for the writer thread */
 	JOB_AWAITS_LOCK,    /* is the first write of an interactive transaction, and waits for the write lock */

@@ -101,21 +101,6 @@ static void enqueue_records(struct writer *w, struct batch *batch, uint64_t lsn)
 		writer_enqueue_batch(w, batch);
 }
 
-static enum db_err begin(struct writer *w, struct index_build **build, const struct write_job *job, struct errmsg *em)
-{
-	const struct index_build_options options = options_of(w);
-	const struct query_statement *s = &job->request->statements[0];
-	struct batch *batch = calloc(1, sizeof(*batch));
-	uint64_t lsn = store_tip_lsn(w->options.store);
-	enum db_err err;
-
-	if (batch == NULL)
-		return errmsg_set(em, DB_NOMEM, "out of memory");
-	err = index_build_begin(build, &options, s->sql, s->sql_len, em);
-	enqueue_records(w, batch, lsn);
-	return err;
-}
-
 /* Runs the client's request, which renames the index. */
 static void run_request(struct writer *w, struct write_job *job, const struct built_index *index)
 {
@@ -164,14 +149,22 @@ static bool drop_index(struct writer *w, struct write_job *job)
 
 static void begin_build(struct writer *w)
 {
+	const struct index_build_options options = options_of(w);
+	uint64_t lsn = store_tip_lsn(w->options.store);
 	struct index_build *build = NULL;
-	struct errmsg em = {0};
+	struct errmsg em = {DB_NOMEM, "out of memory"};
+	enum db_err err = DB_NOMEM;
+	struct batch *batch;
 	struct write_job *job = writer_take(w, JOB_AWAITS_INDEX, JOB_EXECUTING);
 
 	assert(w->build == NULL);
 	if (job == NULL || drop_index(w, job))
 		return;
-	if (begin(w, &build, job, &em) != DB_OK) {
+	if ((batch = calloc(1, sizeof(*batch))) != NULL)
+		err = index_build_begin(&build, &options, job->request->statements->sql,
+					job->request->statements->sql_len, &em);
+	enqueue_records(w, batch, lsn);
+	if (err != DB_OK) {
 		log_debug("writer: an index is built in one piece: %s", em.text);
 		job->in_one_piece = true;
 		writer_move(w, job, JOB_QUEUED);

@@ -7,7 +7,6 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
-#include "common/base/thread.h"
 #include "common/base/timings.h"
 #include "common/query/dump/load.h"
 
@@ -316,7 +315,7 @@ static void execute(struct writer *w, struct write_job *job, bool *batch_lost)
 		code = query_load(w->conn, job->load, job->deadline_ms, &job->error);
 		w->slice.is_load = false;
 	} else {
-		query_set_write_pace(w->conn, job->dry_runs > 0 ? QUERY_PROVEN : QUERY_BRISK);
+		w->conn->write_pace = job->dry_runs > 0 ? QUERY_PROVEN : QUERY_BRISK;
 		if (w->slice.may_yield)
 			store_yield_to_disk(w->options.store, w->slice.began_us + YIELD_US, job->awaited_pgno);
 		if (job->step != NULL)
@@ -333,7 +332,7 @@ static void execute(struct writer *w, struct write_job *job, bool *batch_lost)
 	if (code == QUERY_OK) {
 		job->error.code = QUERY_OK;
 		job->repeated_lsn = job->trusted_sql == NULL && job->stream == NULL && job->step == NULL && !job->alone
-					? query_repeated_lsn(w->conn)
+					? w->conn->repeated_lsn
 					: 0;
 	}
 	if (job->step == NULL)

@@ -255,7 +255,7 @@ enum query_code mover_read_catalog(struct mover *m, struct catalog **out)
 
 bool mover_is_master(struct mover *m, struct roles_view *view)
 {
-	m->f->options.role.get_view(m->f->options.role.roles, view);
+	*view = role_view(&m->f->options.role);
 	return view->role == WIRE_ROLE_MASTER && view->ready && !m->f->stopping && !m->thread.stopping;
 }
 

@@ -62,7 +62,7 @@ static enum step_status run_statements(struct execute *x, struct query_conn *c)
 	enum statements_end end;
 	bool is_too_long;
 
-	query_set_write_pace(c, x->ops_max != 0 ? QUERY_BRISK : QUERY_PATIENT);
+	c->write_pace = x->ops_max != 0 ? QUERY_BRISK : QUERY_PATIENT;
 	guard_arm(&c->guard, x->ops_max, job->deadline_ms, job->request->cancelled);
 	c->guard.allocations_max = x->ops_max != 0 ? GUARD_BRIEF_ALLOCATIONS : GUARD_MOST_ALLOCATIONS;
 	c->guard.yields = is_stopping;

@@ -23,7 +23,7 @@ const struct catalog *fence_refresh(struct front_worker *w, struct roles_view *v
 	const struct catalog *c;
 	struct query_error error;
 
-	f->options.role.get_view(f->options.role.roles, view);
+	*view = role_view(&f->options.role);
 	if (group_catalog(w->conn, &c, &error) != QUERY_OK)
 		return NULL; /* the requests that read this database report its errors */
 	pthread_mutex_lock(&f->mutex);
@@ -59,7 +59,7 @@ enum query_code fence_check(struct frontend *f, struct query_error *error)
 	     (fence->is_at_address || fence->displaced_below > fence->revision)) ||
 	    (self == 0 && !store_is_partition(f->options.store)))
 		return QUERY_OK;
-	f->options.role.get_view(f->options.role.roles, &view);
+	view = role_view(&f->options.role);
 	if (view.role != WIRE_ROLE_MASTER && !view.ready && clock_mono_ms() > fence->began_ms + REMOTE_PATIENCE_MS)
 		return QUERY_OK; /* stale reads need no master */
 	return query_error_set(error, QUERY_NO_MASTER, "this partition is still verifying that its data is current");

@@ -144,7 +144,7 @@ void heartbeat_answer(struct front_request *req)
 		return;
 	}
 	highest = verify(w, c, step->router, step->marks);
-	w->frontend->options.role.get_view(w->frontend->options.role.roles, &view);
+	view = role_view(&w->frontend->options.role);
 	buf_put_u8(&answer, (fence_check(w->frontend, &error) != QUERY_OK ? IS_FENCED : 0) |
 				(fence->witness != 0 ? IS_OUTDATED : 0) | (is_at_address ? 0 : IS_DISPLACED) |
 				(has_feed(w) ? HAS_FEED : 0) | (view.is_full ? IS_FULL : 0));

@@ -346,11 +346,10 @@ static void post(struct step_call *call, uint64_t now_ms)
 
 static void try_step(struct step_call *call)
 {
-	const struct role_functions *role = &options_of(call)->role;
 	struct roles_view view = {.role = WIRE_ROLE_REPLICA};
 
 	if (call->is_own && step_is_job(call->kind))
-		role->get_view(role->roles, &view);
+		view = role_view(&options_of(call)->role);
 	if (view.role == WIRE_ROLE_MASTER) {
 		write_locally(call, &view);
 	} else if (call->tries.addresses[0] != '\0') {

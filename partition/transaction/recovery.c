@@ -319,12 +319,10 @@ bool frontend_get_lock_counters(struct http_request *http, struct lock_counters 
 /* Notes the catalog. False: this node is not the master of a partition. */
 static bool is_in_charge(struct recovery *r)
 {
-	const struct role_functions *role = &frontend_get_options(r->worker->frontend)->role;
 	const struct catalog *catalog;
 	struct query_error error;
-	struct roles_view view;
+	const struct roles_view view = role_view(&frontend_get_options(r->worker->frontend)->role);
 
-	role->get_view(role->roles, &view);
 	if (view.role != WIRE_ROLE_MASTER || !view.ready || fence_check(r->worker->frontend, &error) != QUERY_OK ||
 	    group_catalog(r->worker->conn, &catalog, &error) != QUERY_OK || catalog == NULL)
 		return false;

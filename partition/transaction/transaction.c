@@ -68,10 +68,8 @@ static void end_operation(struct group_txn *t, enum router_state state, enum gro
 
 static bool is_master(const struct group_txn *t)
 {
-	const struct role_functions *role = &t->frontend->options.role;
-	struct roles_view view;
+	const struct roles_view view = role_view(&t->frontend->options.role);
 
-	role->get_view(role->roles, &view);
 	return view.role == WIRE_ROLE_MASTER;
 }
 

@@ -36,7 +36,7 @@ static enum query_code begin(struct query_conn *c, struct query_error *error)
 {
 	struct errmsg em = {0};
 
-	query_set_write_pace(c, QUERY_PROVEN);
+	c->write_pace = QUERY_PROVEN;
 	return query_batch_begin(c, &em) == DB_OK ? QUERY_OK : query_error_set(error, QUERY_INTERNAL, "%s", em.text);
 }
 

@@ -105,12 +105,12 @@ static void test_what_is_large_leaves_the_brisk(void)
 	CU_ASSERT_EQUAL(read_briskly(&b, "SELECT length(a) FROM t"), QUERY_OVER_BUDGET);
 	CU_ASSERT_EQUAL(read_briskly(&b, "SELECT 'a' LIKE " LONG_PATTERN), QUERY_OVER_BUDGET);
 	CU_ASSERT(!query_conn_is_spent(b.reader));
-	query_set_write_pace(b.writer, QUERY_BRISK);
+	b.writer->write_pace = QUERY_BRISK;
 	CU_ASSERT_NOT_EQUAL(fixture_write(&b, "{\"sql\":\"UPDATE t SET a = a || 'z' WHERE id = 2\"}"), QUERY_OK);
 	CU_ASSERT(query_write_outgrew_pace(b.writer));
 	CU_ASSERT_EQUAL(fixture_write(&b, "{\"sql\":\"UPDATE t SET nothing = 1\"}"), QUERY_SQL_ERROR);
 	CU_ASSERT(!query_write_outgrew_pace(b.writer));
-	query_set_write_pace(b.writer, QUERY_PROVEN);
+	b.writer->write_pace = QUERY_PROVEN;
 	fixture_write_ok(&b, "UPDATE t SET a = a || 'z' WHERE id = 2 AND a LIKE " LONG_PATTERN);
 	CU_ASSERT(!query_conn_is_spent(b.writer));
 	read_is(&b, "SELECT length(a) FROM t", "\"rows\":[[3],[1060004]]");
@@ -126,7 +126,7 @@ static void test_long_patterns_and_longer_values_stay_with_the_brisk(void)
 	fixture_fill(&b);
 	fixture_write_ok(&b, "CREATE TABLE u(id CHECK(id GLOB '[0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f][0-9a-f]"
 			     "[0-9a-f]-[0-9a-f][0-9a-f][0-9a-f][0-9a-f]')); CREATE TABLE doc(text)");
-	query_set_write_pace(b.writer, QUERY_BRISK);
+	b.writer->write_pace = QUERY_BRISK;
 	for (i = 0; i < 3; i++) {
 		fixture_write_ok(&b, "INSERT INTO u VALUES('0123abcd-9876')");
 		CU_ASSERT_EQUAL(fixture_write(&b, "{\"sql\":\"INSERT INTO u VALUES('0123abcd-987x')\"}"),
@@ -159,7 +159,7 @@ static void test_large_documents_leave_the_brisk(void)
 		CU_ASSERT_EQUAL(read_briskly(&b, "SELECT length(x) FROM f WHERE f MATCH 'b'"), QUERY_ANSWERED);
 		CU_ASSERT_EQUAL(read_briskly(&b, "SELECT length(x) FROM f WHERE f MATCH 'a'"), QUERY_OVER_BUDGET);
 		CU_ASSERT_EQUAL(read_briskly(&b, snippets[i]), QUERY_OVER_BUDGET);
-		query_set_write_pace(b.writer, QUERY_BRISK);
+		b.writer->write_pace = QUERY_BRISK;
 		CU_ASSERT_NOT_EQUAL(fixture_write(&b, "{\"sql\":\"DELETE FROM f\"}"), QUERY_OK);
 		CU_ASSERT(query_write_outgrew_pace(b.writer));
 		fixture_fini(&b);
@@ -179,7 +179,7 @@ static void test_large_parameters_are_written_at_once(void)
 	memset(body + sizeof(begin) - 1, 'p', len);
 	strcpy(body + sizeof(begin) - 1 + len, "\"]}");
 	fixture_fill(&b);
-	query_set_write_pace(b.writer, QUERY_BRISK);
+	b.writer->write_pace = QUERY_BRISK;
 	CU_ASSERT_EQUAL(fixture_write(&b, body), QUERY_OK);
 	fixture_fini(&b);
 	free(body);

@@ -6,6 +6,8 @@
  */
 #include "tests/unit/common/query/query_fixture.h"
 
+#include "common/query/conn.h"
+
 #define ATTEMPTS_MAX 3000
 
 /* Allocations until one fails; negative: never. Statics, for neither SQLite nor malloc() hands a context on. */
@@ -218,7 +220,7 @@ static void fail_until_done(struct query_fixture *b, const struct query_request 
 		fixture_write_ok(b, "DELETE FROM t WHERE a=1");
 	}
 	CU_ASSERT(wrote);
-	CU_ASSERT_EQUAL(query_repeated_lsn(b->writer), 0);
+	CU_ASSERT_EQUAL(b->writer->repeated_lsn, 0);
 }
 
 static void test_a_receipt_that_runs_out_of_memory_undoes_its_write(void)

@@ -3,6 +3,7 @@
  */
 #include <string.h>
 
+#include "common/query/conn.h"
 #include "tests/unit/common/query/query_fixture.h"
 
 /* A writer whose receipts have bounds, in place of the fixture's. */
@@ -169,7 +170,7 @@ static void test_a_receipt_is_there_exactly_when_the_write_is(void)
 	UNIT_OK(query_batch_begin(b.writer, &em), &em);
 	CU_ASSERT_EQUAL(fixture_write_in(&b, "{\"sql\":\"INSERT INTO t VALUES(1)\",\"request_id\":\"x\"}", 0),
 			QUERY_OK);
-	CU_ASSERT_EQUAL(query_repeated_lsn(b.writer), 0);
+	CU_ASSERT_EQUAL(b.writer->repeated_lsn, 0);
 	query_batch_rollback(b.writer);
 	CU_ASSERT_EQUAL(number(&b, "SELECT count(*) FROM sqlite_schema WHERE name LIKE '\\_grizzly%' ESCAPE '\\'"), 0);
 	write_id_ok(&b, "INSERT INTO t VALUES(1)", "x", false);
