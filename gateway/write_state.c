@@ -75,11 +75,6 @@ static void reply_state(struct front_request *req, const char *id, const char *s
 	front_request_free(req);
 }
 
-static bool lost_here(struct front_request *req, const char *id, uint64_t *lsn)
-{
-	return lost_writes_find(frontend_get_options(req->worker->frontend)->lost_writes, id, lsn);
-}
-
 /* ---- asking the other nodes */
 
 static void ask_next(struct ask *a);
@@ -105,7 +100,7 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 	json_free(answer);
 }
 
-static enum db_err start_fetch(struct ask *a, struct errmsg *em)
+static enum db_err start_fetch(struct ask *a)
 {
 	const struct frontend_options *options = frontend_get_options(a->req->worker->frontend);
 	const struct members_entry *e = &a->members.entries[a->node - 1];
@@ -127,19 +122,18 @@ static enum db_err start_fetch(struct ask *a, struct errmsg *em)
 	address_book_dial(e, options->config, e->http_port, address);
 	buf_clear(&a->body);
 	a->status = 0;
-	return front_fetch_start(&started, a->req->worker, &request, &handler, em);
+	return front_fetch_start(&started, a->req->worker, &request, &handler, &(struct errmsg){0});
 }
 
 static void ask_next(struct ask *a)
 {
 	const struct frontend_options *options = frontend_get_options(a->req->worker->frontend);
-	struct errmsg em = {0};
 
 	while (++a->node <= MEMBERS_MAX) {
 		if (members_number(&a->members, a->node - 1) == options->node || a->req->worker->stopping ||
 		    !members_present(a->members.entries[a->node - 1].state))
 			continue;
-		if (start_fetch(a, &em) == DB_OK)
+		if (start_fetch(a) == DB_OK)
 			return;
 	}
 	ask_end(a, "unknown", 0);
@@ -205,7 +199,7 @@ void write_state_answer(struct front_request *req)
 		front_request_fail_unknown(req, QUERY_NO_QUORUM,
 					   "writes are not confirmed by enough replicas; this one may be among them "
 					   "and may still be committed: ask again");
-	else if (lost_here(req, id, &lsn))
+	else if (lost_writes_find(req->worker->frontend->options.lost_writes, id, &lsn))
 		reply_state(req, id, "lost", lsn);
 	else
 		ask_others(req, id, catalog);
@@ -235,6 +229,6 @@ void frontend_on_writes(void *arg, struct http_request *http)
 		front_request_dispatch(req);
 		return;
 	}
-	lost = lost_here(req, id, &lsn);
+	lost = lost_writes_find(req->worker->frontend->options.lost_writes, id, &lsn);
 	reply_state(req, id, lost ? "lost" : "unknown", lsn);
 }

@@ -103,26 +103,23 @@ void lease_links_set_round_trip(struct lease_links *l, uint64_t ms)
 
 /* ---- sending */
 
-static void fill_message(struct wire_msg *msg, const struct lease_links *l, const struct peer *p)
-{
-	msg->head = node_message_head(l->env, leads(l) ? WIRE_CLOCK : WIRE_ECHO, l->promise.term);
-	msg->body.clock.node = (uint8_t)l->self;
-	msg->body.clock.clock_us = leads(l) ? lease_clock(&l->lease, clock_boot_us()) : l->echo_us;
-	msg->body.clock.redials = p->redials;
-	msg->body.clock.members = l->members;
-}
-
 static nng_msg *next_message(void *arg)
 {
 	struct peer *p = arg;
+	const struct lease_links *l = p->links;
 	struct wire_msg msg;
 	bool due;
 
 	pthread_mutex_lock(&p->links->mutex);
 	due = p->due;
 	p->due = false;
-	if (due)
-		fill_message(&msg, p->links, p);
+	if (due) {
+		msg.head = node_message_head(l->env, leads(l) ? WIRE_CLOCK : WIRE_ECHO, l->promise.term);
+		msg.body.clock.node = (uint8_t)l->self;
+		msg.body.clock.clock_us = leads(l) ? lease_clock(&l->lease, clock_boot_us()) : l->echo_us;
+		msg.body.clock.redials = p->redials;
+		msg.body.clock.members = l->members;
+	}
 	pthread_mutex_unlock(&p->links->mutex);
 	return due ? link_msg_encode(&msg) : NULL;
 }

@@ -171,10 +171,18 @@ static enum db_err run_loop(struct node_env *env, struct snapshot_target **snaps
 
 /* ---- ending */
 
-/* Within a limit. A node that did not come to serve has nobody to wait for. */
-static void stop_in_time(struct node_env *env, bool served, bool failed, bool replaces, int exit_code)
+static void say_error(const char *text)
 {
-	unsigned grace_ms = failed ? FAILED_GRACE_MS : replaces ? REPLACE_GRACE_MS : STOP_GRACE_MS;
+	log_error("%s", text);
+	last_words_say(text);
+}
+
+/* Stops within a limit, and exchanges the store for the snapshot, if there is one. Returns the exit code. A node that
+ * did not come to serve has nobody to wait for. */
+static int finish(struct node_env *env, struct snapshot_target *snapshot, bool served, bool failed, int exit_code)
+{
+	uint64_t last_lsn = snapshot != NULL ? store_tip_lsn(env->own.store) : 0;
+	unsigned grace_ms = failed ? FAILED_GRACE_MS : snapshot != NULL ? REPLACE_GRACE_MS : STOP_GRACE_MS;
 	unsigned limit_ms = served ? grace_ms + STOP_LIMIT_MS : UNSTARTED_LIMIT_MS;
 	struct end_watch watch = {.step = "the end", .limit_ms = limit_ms, .exit_code = exit_code};
 	struct errmsg em = {0};
@@ -185,21 +193,6 @@ static void stop_in_time(struct node_env *env, bool served, bool failed, bool re
 		log_warn("%s", em.text);
 	parts_stop(env, failed, grace_ms);
 	thread_stop(&watch.thread);
-}
-
-static void say_error(const char *text)
-{
-	log_error("%s", text);
-	last_words_say(text);
-}
-
-/* Stops, and exchanges the store for the snapshot, if there is one. Returns the exit code. */
-static int finish(struct node_env *env, struct snapshot_target *snapshot, bool served, bool failed, int exit_code)
-{
-	uint64_t last_lsn = snapshot != NULL ? store_tip_lsn(env->own.store) : 0;
-	struct errmsg em = {0};
-
-	stop_in_time(env, served, failed, snapshot != NULL, exit_code);
 	if (exit_code == EXIT_CODE_DONE && snapshot != NULL &&
 	    own_store_replace(&env->own, snapshot, last_lsn, &em) != DB_OK) {
 		errmsg_context(&em, "the snapshot cannot be put in place");
@@ -210,10 +203,9 @@ static int finish(struct node_env *env, struct snapshot_target *snapshot, bool s
 	return exit_code;
 }
 
-int node_run(const struct node_options *options)
+int node_run(enum node_program program, int argc, char **argv)
 {
-	struct node_env env = {.options = *options,
-			       .started_ms = clock_mono_ms(),
+	struct node_env env = {.started_ms = clock_mono_ms(),
 			       .wake_fd = -1,
 			       .signal_fd = -1,
 			       .endpoint_fd = -1,
@@ -223,12 +215,15 @@ int node_run(const struct node_options *options)
 	struct snapshot_target *snapshot = NULL;
 	struct errmsg em = {0};
 	enum db_err err;
-	int exit_code = EXIT_CODE_DONE;
+	int exit_code = node_options_parse(&env.options, program, argc, argv);
 	bool is_configured, served, failed;
 
+	if (exit_code >= 0)
+		return exit_code;
+	exit_code = EXIT_CODE_DONE;
 	/* libevent then avoids calloc(), which bypasses the thread's cache of free blocks in glibc before 2.41. */
 	event_set_mem_functions(malloc, realloc, free);
-	log_init(options->id, LOG_LEVEL_INFO);
+	log_init(env.options.id, LOG_LEVEL_INFO);
 	err = settings_load(&env, &em);
 	is_configured = err == DB_OK;
 	if (is_configured)

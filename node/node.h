@@ -12,6 +12,6 @@
 #include "node/options.h"
 
 /* Returns the process's exit code: 0 stopped in order, 1 failed, 2 configuration error. */
-int node_run(const struct node_options *options);
+int node_run(enum node_program program, int argc, char **argv);
 
 #endif

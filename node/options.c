@@ -12,10 +12,7 @@
 
 #define EXIT_USAGE 2
 
-static const char *program_name(enum node_program program)
-{
-	return program == NODE_PROGRAM_MASTER ? "grizzly-master" : "grizzly-replica";
-}
+static const char *const names[] = {"grizzly-master", "grizzly-replica"}; /* by enum node_program */
 
 static void print_usage(FILE *out, enum node_program program)
 {
@@ -32,7 +29,7 @@ static void print_usage(FILE *out, enum node_program program)
 	    "  --ports H,R,A    HTTP, replication and ack port (http_port + N, + 100 + N, + 200 + N)\n"
 	    "  --members N      how many nodes the cluster has (replicas + 1)\n"
 	    "  --floor T,LSN    the cluster has several hosts; end unless the files hold this promised term and LSN\n",
-	    program_name(program));
+	    names[program]);
 	if (program == NODE_PROGRAM_MASTER)
 		fprintf(out, "  --term T         become master of term T, which must be newer than any promised (1)\n");
 	fprintf(out,
@@ -66,7 +63,7 @@ static bool parse_floor(const char *text, struct floor *floor)
 
 static int usage_error(enum node_program program, const char *what, const char *value)
 {
-	fprintf(stderr, "%s: %s%s%s\nTry --help.\n", program_name(program), what, value != NULL ? ": " : "",
+	fprintf(stderr, "%s: %s%s%s\nTry --help.\n", names[program], what, value != NULL ? ": " : "",
 		value != NULL ? value : "");
 	return EXIT_USAGE;
 }
@@ -123,7 +120,7 @@ int node_options_parse(struct node_options *out, enum node_program program, int 
 			print_usage(stdout, program);
 			return 0;
 		} else if (c == 'V') {
-			printf("%s %s\n", program_name(program), PACKAGE_VERSION);
+			printf("%s %s\n", names[program], PACKAGE_VERSION);
 			return 0;
 		} else if (c == ':') {
 			return usage_error(program, "a value is missing after", argv[optind - 1]);

@@ -70,11 +70,9 @@ static enum db_err load_secrets(struct node_env *env, struct errmsg *em)
 {
 	enum db_err err = tokens_create(&env->tokens, env->config.cluster_id, env->options.token_path, em);
 
-	if (err == DB_OK && config_has_tls(&env->config)) {
-		err = tls_server_create(&env->tls, &env->config, em);
-		if (err == DB_OK)
-			log_certificate(env);
-	}
+	if (err == DB_OK && config_has_tls(&env->config) &&
+	    (err = tls_server_create(&env->tls, &env->config, em)) == DB_OK)
+		log_certificate(env);
 	return err == DB_OK ? mesh_create(&env->mesh, &env->config, env->options.node, em) : err;
 }
 

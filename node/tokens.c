@@ -53,8 +53,10 @@ static enum db_err load_file(struct tokens *t, struct errmsg *em)
 }
 
 /* What is damaged is looked at again when it changes, what could not be read the next time. */
-static void note_failure(struct tokens *t, struct file_stamp *seen, enum db_err err, const struct errmsg *em)
+static void note_result(struct tokens *t, struct file_stamp *seen, enum db_err err, const struct errmsg *em)
 {
+	if (err == DB_OK)
+		return;
 	t->failures_total++;
 	if (err != DB_CORRUPT && err != DB_INVALID && err != DB_NOTFOUND)
 		seen->size = -1;
@@ -64,15 +66,12 @@ static void note_failure(struct tokens *t, struct file_stamp *seen, enum db_err 
 void tokens_look(struct tokens *t)
 {
 	struct errmsg em = {0};
-	enum db_err err;
 
 	pthread_mutex_lock(&t->mutex);
-	err = file_stamp_update(&t->token, t->token_path) ? load_first(t, &em) : DB_OK;
-	if (err != DB_OK)
-		note_failure(t, &t->token, err, &em);
-	err = file_stamp_update(&t->file, TOKENS_PATH) ? load_file(t, &em) : DB_OK;
-	if (err != DB_OK)
-		note_failure(t, &t->file, err, &em);
+	if (file_stamp_update(&t->token, t->token_path))
+		note_result(t, &t->token, load_first(t, &em), &em);
+	if (file_stamp_update(&t->file, TOKENS_PATH))
+		note_result(t, &t->file, load_file(t, &em), &em);
 	pthread_mutex_unlock(&t->mutex);
 }
 
@@ -83,8 +82,7 @@ enum db_err tokens_reload(struct tokens *t, uint64_t *checksum, struct errmsg *e
 	pthread_mutex_lock(&t->mutex);
 	file_stamp_update(&t->file, TOKENS_PATH); /* notes what is about to be loaded */
 	err = load_file(t, em);
-	if (err != DB_OK)
-		note_failure(t, &t->file, err, em);
+	note_result(t, &t->file, err, em);
 	*checksum = auth_file_checksum(t->auth);
 	pthread_mutex_unlock(&t->mutex);
 	tokens_look(t); /* the command goes on with the first token, which may be new */

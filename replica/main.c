@@ -3,8 +3,5 @@
 
 int main(int argc, char **argv)
 {
-	struct node_options options;
-	int code = node_options_parse(&options, NODE_PROGRAM_REPLICA, argc, argv);
-
-	return code >= 0 ? code : node_run(&options);
+	return node_run(NODE_PROGRAM_REPLICA, argc, argv);
 }

@@ -26,11 +26,6 @@ int authorizer_deny(struct authorizer *a, const char *format, ...)
 	return SQLITE_DENY;
 }
 
-static int deny_pragma(struct authorizer *a, const char *name, const char *why)
-{
-	return authorizer_deny(a, "PRAGMA %.40s %s", name, why);
-}
-
 /* A PRAGMA that writes may come as a statement, and in a step only as that statement prepared anew: never from a
  * table-valued function, for a SELECT must not write. */
 static int writing_pragma(struct authorizer *a, const char *name)
@@ -38,7 +33,7 @@ static int writing_pragma(struct authorizer *a, const char *name)
 	if (a->phase == AUTHORIZER_PREPARE)
 		a->pragma_writes = true;
 	else if (!a->pragma_writes_allowed)
-		return deny_pragma(a, name, "is allowed only as a statement of its own");
+		return authorizer_deny(a, "PRAGMA %.40s is allowed only as a statement of its own", name);
 	return SQLITE_OK;
 }
 
@@ -66,7 +61,7 @@ static int take_pragma(struct authorizer *a, const struct pragma *pragma, const 
 	    (argument == NULL || pragma->rule != PRAGMA_SWITCH || pragma->which == SWITCH_FOREIGN_KEYS))
 		return argument == NULL ? SQLITE_OK : SQLITE_IGNORE;
 	if (a->phase != AUTHORIZER_PREPARE)
-		return deny_pragma(a, pragma->name, "is allowed only as a statement of its own");
+		return authorizer_deny(a, "PRAGMA %.40s is allowed only as a statement of its own", pragma->name);
 	if (pragma->rule == PRAGMA_OFF && argument != NULL && pragma_is_on(argument))
 		return authorizer_deny(a, "PRAGMA %s cannot be turned on: %s", pragma->name, pragma->why);
 	a->pragma = pragma;
@@ -82,7 +77,7 @@ static int check_pragma(struct authorizer *a, const char *name, const char *argu
 		a->lists |= listings_named(name, true);
 		return SQLITE_OK;
 	case PRAGMA_GET_ONLY:
-		return argument == NULL ? SQLITE_OK : deny_pragma(a, name, "may be read, not set");
+		return argument == NULL ? SQLITE_OK : authorizer_deny(a, "PRAGMA %.40s may be read, not set", name);
 	case PRAGMA_GET_SET:
 		return argument == NULL ? SQLITE_OK : writing_pragma(a, name);
 	case PRAGMA_WRITES:
@@ -95,7 +90,7 @@ static int check_pragma(struct authorizer *a, const char *name, const char *argu
 	case PRAGMA_DENIED:
 		break;
 	}
-	return deny_pragma(a, name, "is not allowed: storage and connections belong to the cluster");
+	return authorizer_deny(a, "PRAGMA %.40s is not allowed: storage and connections belong to the cluster", name);
 }
 
 static int check_function(struct authorizer *a, const char *name)

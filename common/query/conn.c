@@ -413,10 +413,3 @@ enum db_err conn_db_error(struct query_conn *c, int rc, struct errmsg *em, const
 	return errmsg_set(em, errors[rc & 0xFF] != DB_OK ? errors[rc & 0xFF] : DB_IO, "%s: %s (SQLite %d)", what,
 			  rc == SQLITE_NOMEM ? "out of memory" : sqlite3_errmsg(c->db), rc);
 }
-
-enum query_code query_check_schema(struct query_conn *c, struct query_error *error)
-{
-	if (statement_cache_forget_old_schema(c->cache) == SQLITE_OK)
-		return QUERY_OK;
-	return query_error_set(error, QUERY_INTERNAL, "%s", sqlite3_errmsg(c->db));
-}

@@ -60,9 +60,6 @@ enum query_pace {
 	QUERY_PROVEN,  /* as long as it takes: it has run elsewhere, and is known to end */
 };
 
-/* QUERY_OK: SQLite can read the schema of what c sees now. */
-enum query_code query_check_schema(struct query_conn *c, struct query_error *error);
-
 enum query_kind {
 	QUERY_KIND_READ,        /* every statement only reads */
 	QUERY_KIND_WRITE,       /* goes to the writer, in a savepoint of a shared transaction */

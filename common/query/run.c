@@ -300,16 +300,14 @@ static enum query_outcome run_statement(struct run *r, struct statement *s)
 /* What the first statement decides about the whole answer. */
 static enum query_outcome begin_answer(struct run *r, const struct statement *first)
 {
-	enum query_code code;
 	int rc;
 
 	r->results = r->request->from_statements || !first->last;
 	r->several = run_holds_several(r->request, first);
 	if (r->several)
 		activity_start_timer(r->request->activity);
-	code = run_check_format(r->request, first, r->error);
-	if (code != QUERY_OK)
-		return fail(r, code);
+	if (run_check_format(r->request, first, r->error) != QUERY_OK)
+		return fail(r, r->error->code);
 	if (r->reading && (r->results || first->control != CONTROL_NONE || first->calls_extension) &&
 	    !conn_in_transaction(r->c) && (rc = conn_control(r->c, CONN_BEGIN)) != SQLITE_OK)
 		return step_failed(r, rc);

@@ -59,11 +59,6 @@ void time_slice_note_long(struct slice_history *h, uint64_t took_us, uint64_t no
 	h->next_long_us = now_us + took_us;
 }
 
-bool time_slice_long_is_due(const struct slice_history *h, uint64_t now_us)
-{
-	return now_us >= h->next_long_us;
-}
-
 void time_slice_note_index_step(struct slice_history *h, uint64_t took_us, uint64_t now_us)
 {
 	time_slice_note_long(h, took_us, now_us);

@@ -52,7 +52,6 @@ void time_slice_note_preempted(struct slice_history *h, uint64_t lost_us, uint64
 
 /* After a long write, short ones get the same amount of time before the next long one. */
 void time_slice_note_long(struct slice_history *h, uint64_t took_us, uint64_t now_us);
-bool time_slice_long_is_due(const struct slice_history *h, uint64_t now_us);
 
 /* After a step of an index build, clients that keep writing get twice its time. */
 void time_slice_note_index_step(struct slice_history *h, uint64_t took_us, uint64_t now_us);

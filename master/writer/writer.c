@@ -39,8 +39,7 @@ static bool expects_more(const struct writer *w, uint64_t now_us)
 /* True if a long job is next: it is due, or no other job waits. Mutex held, as below. */
 static bool is_long_next(const struct writer *w, uint64_t now_us)
 {
-	return writer_has(w, JOB_MEASURED) &&
-	       (!writer_has(w, JOB_QUEUED) || time_slice_long_is_due(&w->history, now_us));
+	return writer_has(w, JOB_MEASURED) && (!writer_has(w, JOB_QUEUED) || now_us >= w->history.next_long_us);
 }
 
 /* Whether jobs may be executed. Without a pipeline they may not while a batch is under way. */

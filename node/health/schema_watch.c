@@ -8,6 +8,7 @@
 
 #include "common/base/log.h"
 #include "common/base/thread.h"
+#include "common/query/conn.h"
 #include "common/query/partition_rules/group.h"
 #include "common/query/stale_indexes/stale_indexes.h"
 
@@ -39,17 +40,17 @@ static void mark_if_partition(struct schema_watch *w)
 static void look(struct schema_watch *w)
 {
 	uint64_t lsn = store_visible_lsn(w->store);
-	struct query_error error = {.statement = -1}, stale = {0};
+	struct query_error stale = {0};
 	char failure[ERRMSG_TEXT_MAX] = "";
 	bool changed;
 
 	if (lsn == w->seen_lsn)
 		return;
 	w->seen_lsn = lsn;
-	if (query_check_schema(w->conn, &error) != QUERY_OK) {
+	if (statement_cache_forget_old_schema(w->conn->cache) != SQLITE_OK) {
 		w->seen_lsn = UINT64_MAX; /* it may have been for want of memory: look again */
 		snprintf(failure, sizeof(failure), "SQLite %s of this node cannot read the schema: %.400s",
-			 sqlite3_libversion(), error.message);
+			 sqlite3_libversion(), sqlite3_errmsg(w->conn->db));
 	} else {
 		mark_if_partition(w);
 		stale_indexes_find(w->conn, &stale);
