@@ -481,7 +481,7 @@ paths:
       operationId: getArchive
       tags: [Monitoring]
       summary: List the backups, and how far the archive continues each
-      x-role: read
+      x-role: admin
       responses:
         "200":
           description: The backups in the bucket, or else the last one that each node has sent.
@@ -505,7 +505,7 @@ paths:
       operationId: getPartitionReport
       tags: [Monitoring]
       summary: Get a report from a partition of the group
-      description: Relays `/cluster`, `/status`, `/events`, `/history`, `/slow`, `/archive` or `/db/query`.
+      description: Relays `/cluster`, `/status`, `/events`, `/history`, `/slow`, `/archive` or `/size?HEX`.
       x-role: read
       responses:
         "200":

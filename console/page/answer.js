@@ -1,6 +1,6 @@
 // answer.js - sends SQL, reads the answer with exact numbers and up to a bound, and shows its rows as a table or CSV.
 import {ApiError, get, request} from './api.js';
-import {counted, html, numberCell, showDialog, table} from './dom.js';
+import {button, counted, html, numberCell, showDialog, table} from './dom.js';
 
 const ANSWER_LENGTH_MAX = 4 << 20;
 const CELL_TEXT = /^.{0,48}/u;  // what a cell shows of its value
@@ -110,11 +110,14 @@ export async function watchSql(sql, {signal, onAnswer, onRetry}) {
   }
 }
 
+const bytesOf = value => Uint8Array.from(atob(value.$blob), byte => byte.charCodeAt(0));
+export const hex = bytes => Array.from(bytes, byte => byte.toString(16).padStart(2, '0')).join('');
+
 // As the program grizzly writes a value that is not NULL.
 export function valueText(value) {
   if (typeof value === 'string') return value;
   if (value.$blob === undefined) return value.$number ?? value.$int ?? value.$real.replace('inf', 'Inf');
-  return `x'${Array.from(atob(value.$blob), byte => byte.charCodeAt(0).toString(16).padStart(2, '0')).join('')}'`;
+  return `x'${hex(bytesOf(value))}'`;
 }
 
 // {bits, length} for the declared type of a vector column; otherwise null.
@@ -126,9 +129,9 @@ export function vectorType(type) {
 // The first count elements, each with the fewest digits that keep it exact; undefined if the value is no such vector.
 export function vectorText(value, type, count = Infinity) {
   const {bits, length} = vectorType(type) ?? {};
-  const bytes = bits && value?.$blob && atob(value.$blob);
+  const bytes = bits && value?.$blob && bytesOf(value);
   if (!bytes || bytes.length !== length * bits / 8 + (bits === 64)) return undefined;
-  const view = new DataView(Uint8Array.from(bytes.slice(0, count * 8), byte => byte.charCodeAt(0)).buffer);
+  const view = new DataView(bytes.buffer);
   const shortest = x => [6, 7, 8, 9].map(digits => Number(x.toPrecision(digits))).find(y => Math.fround(y) === x) ?? x;
   return `[${Array.from({length: Math.min(length, count)}, (_, i) =>
     bits === 64 ? view.getFloat64(i * 8, true) : shortest(view.getFloat32(i * 4, true))).join(', ')}]`;
@@ -145,11 +148,10 @@ function valueCell(value, type, href) {
   if (value instanceof Node) return value;
   if (value === null) return html('td', {class: 'null'}, 'NULL');
   const text = vectorText(value, type, CELL_ELEMENTS) ?? valueText(value);
-  const isBlob = value.$blob !== undefined;
   const [shown] = text.match(CELL_TEXT);
-  if (shown !== text) return html('button', {class: 'value', title: 'Show the whole value', onclick: () => showWhole(value, type)}, shown, '…');
+  if (shown !== text) return button(`${shown}…`, () => showWhole(value, type), {class: 'value', title: 'Show the whole value'});
   const content = html(href ? 'a' : 'span', {class: 'value', href}, text);
-  return typeof value === 'string' || isBlob ? content : numberCell(content);
+  return typeof value === 'string' || '$blob' in value ? content : numberCell(content);
 }
 
 // link(value, column) may give an address for a cell.

@@ -137,14 +137,8 @@ export function create() {
     const waiting = setTimeout(showFailure, PATIENCE_MS, {message: 'a failover may be under way'});
     const [cluster, node, events] = await Promise.allSettled([get('/cluster'), get('/status'), get('/events')]);
     clearTimeout(waiting);
-    if (!cluster.value) {
-      showFailure(cluster.reason, node.value);
-      return;
-    }
-    if (membersOf(node.value).length > 0) {
-      await showGroup(node.value);
-      return;
-    }
+    if (!cluster.value) return showFailure(cluster.reason, node.value);
+    if (membersOf(node.value).length > 0) return showGroup(node.value);
     update(verdict, banner(diagnose(cluster.value)));
     update(details, picture(cluster.value), figures(cluster.value, node.value, events.value?.events));
   }

@@ -69,7 +69,10 @@ class Field {
   // These two return SQL. A textarea turns every line end into LF, so the value's own is put back.
   newValue(bind) {
     const {kind: {value: kind}, input: {value: text}, column: {name, type}} = this;
-    const param = PARSERS[kind](kind === 'text' ? text.replaceAll('\n', /\r\n?|\n/.exec(this.value)?.[0] ?? '\n') : text.trim(), type);
+    const [end = '\n', otherEnd] = new Set(String(this.value).match(/\r\n?|\n/g));
+    if (kind === 'text' && text && (otherEnd || isInexact(this.value)) &&
+      !confirm('Mixed line ends and invalid UTF-8 will be replaced. Save?')) throw new Error('Not saved');
+    const param = PARSERS[kind](kind === 'text' ? text.replaceAll('\n', end) : text.trim(), type);
     if (param === false) throw new Error(`${name} must be ${EXPECTED[kind]}, or have another type`);
     return kind === 'vector' ? `vector${vectorType(type).bits}(${bind(param)})` : bind(param);
   }
@@ -125,7 +128,7 @@ export async function editRow({name, columns, hasConflictClause}, row, onEnd) {
         `(${changed.map(field => field.name)}) VALUES (${changed.map(field => field.newValue(bind))})`}`);
     } else if (changed.length > 0) {
       write('The row was saved.', bind =>
-        `UPDATE${policy} ${target} SET ${changed.map(field => `${field.name} = ${field.newValue(bind)}`)} WHERE ${where(changed, bind)}`);
+        `UPDATE${policy} ${target} SET ${changed.map(field => `${field.name} = ${field.newValue(bind)}`)} WHERE ${where(fields.filter(field => field.isChanged || field.column.isPartitionKey), bind)}`);
     } else dialog.close();
   }
 

@@ -45,12 +45,9 @@ function show() {
   document.title = `${current.textContent} · Grizzly`;
   byId('sign-in').hidden = hasToken();
   byId('sign-out').hidden = !hasToken();
-  byId('problem').textContent = '';
+  setText(byId('problem'), '');
   byId('page').replaceChildren();
-  if (!hasToken()) {
-    byId('token').focus();
-    return;
-  }
+  if (!hasToken()) return byId('token').focus();
   openPage(current, parts, visit).catch(error => {
     byId('problem').textContent = `This page could not be opened; reload to try again. ${error.message}`;
   });

@@ -125,14 +125,8 @@ class QueryPage {
     const statements = statementsOf(sql);
     const allowWrites = this.allowWrites.checked;
     if (this.running) return;
-    if (this.live.checked) {
-      await this.watch();
-      return;
-    }
-    if (allowWrites && !userConfirms(sql, statements)) {
-      this.say('Not executed.');
-      return;
-    }
+    if (this.live.checked) return this.watch();
+    if (allowWrites && !userConfirms(sql, statements)) return this.say('Not executed.');
     const requestId = allowWrites && !VERBS_WITHOUT_ID.includes(statements[0]?.tokens[0]) ? newRequestId() : undefined;
     const isShow = statements.length === 1 && statements[0].tokens[0] === 'SHOW';  // it may need an admin, but never writes
     await this.send(options => runSql({sql, request_id: requestId}, options), allowWrites || isShow, resultSection, requestId);

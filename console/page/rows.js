@@ -31,8 +31,8 @@ export class RowBrowser {
   content = html('div', {id: 'rows'});
   range = html('span');
   total = html('span');
-  previous = html('button', {onclick: () => this.turn(this.previous, () => this.starts.pop())}, 'Previous');
-  next = html('button', {onclick: () => this.turn(this.next, () => this.starts.push(this.end))}, 'Next');
+  previous = button('Previous', () => this.turn(this.previous, () => this.starts.pop()));
+  next = button('Next', () => this.turn(this.next, () => this.starts.push(this.end)));
   filters = html('div');
   outcome = html('span', {role: 'status'});
 

@@ -1,5 +1,5 @@
 // tables.js - the page that lists tables and views, and shows the rows, columns and indexes of one.
-import {resultTable, runSql, valueText} from './answer.js';
+import {hex, resultTable, runSql, valueText} from './answer.js';
 import {get} from './api.js';
 import {grouped, html, note, setText, size, update, withCode} from './dom.js';
 import {askAll, membersOf} from './group.js';
@@ -26,10 +26,11 @@ const STRUCTURE_SQL = `
 
 // dbstat covers only the partition that runs it.
 async function sizeText(name, status) {
-  const sql = `SELECT total((SELECT pgsize FROM dbstat WHERE name = s.name AND aggregate = 1))
+  const sql = `SELECT total((SELECT pgsize FROM dbstat('main', 1) WHERE name = s.name))
     FROM sqlite_schema s WHERE tbl_name = ${literal(name)} AND rootpage > 0`;
   const parts = await askAll(status, async prefix => {
-    const {results: [{values, error}]} = await get(`${prefix}/db/query?db_timeout=${FIGURE_TIMEOUT_MS}ms&q=${encodeURIComponent(sql)}`);
+    const {results: [{values, error}]} = await get(prefix ? `${prefix}/size?${hex(new TextEncoder().encode(name))}` :
+      `/db/query?db_timeout=${FIGURE_TIMEOUT_MS}ms&q=${encodeURIComponent(sql)}`);
     if (error) throw new Error(error);
     return {bytes: values[0][0]};
   });
@@ -45,7 +46,7 @@ async function describe(name, wanted, onWrite) {
     await Promise.all([runSql({sql: STRUCTURE_SQL, params: {name}}), get('/status')]);
   const [kind, key] = status.partition && (await runSql({sql: 'SELECT kind, key FROM _grizzly_tables WHERE name = ?', params: [name]})).rows[0] || [];
   const parents = new Map(keys.rows.map(([column, ...parent]) => [column, parent]));
-  const source = {name, isTable: !/^CREATE VIEW/.test(definition.rows), hasConflictClause: /\bON\s+CONFLICT\b/i.test(definition.rows),
+  const source = {name, isTable: !/^CREATE VIEW/.test(definition.rows), hasConflictClause: /\bCONFLICT\b/i.test(definition.rows),
     columns: details.rows.map(([column, type, fallback, isKey, isGenerated]) =>
       ({name: column, type, fallback, isKey, isGenerated, isPartitionKey: column === key}))};
   const placement = {partitioned: `Partitioned by ${key}`, copied: 'Copied to all partitions'}[kind] ??

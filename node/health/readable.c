@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/file/dirs.h"
+#include "common/file/textfile.h"
 
 #define PATH_SIZE   512
 #define MARK_PATH   "%.480s.unreadable"
@@ -18,17 +19,9 @@
 bool readable_is_doubted(const char *dir, char *why)
 {
 	char path[PATH_SIZE];
-	ssize_t n;
-	int fd;
 
 	snprintf(path, sizeof(path), MARK_PATH, dir);
-	fd = open(path, O_RDONLY | O_CLOEXEC);
-	if (fd < 0)
-		return false;
-	n = read(fd, why, ERRMSG_TEXT_MAX - 1);
-	why[n > 0 ? n : 0] = '\0';
-	close(fd);
-	return true;
+	return textfile_read_start(why, ERRMSG_TEXT_MAX, path) > 0 || access(path, R_OK) == 0;
 }
 
 /* What a disk or a file system says of bytes that it has lost. */

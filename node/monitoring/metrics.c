@@ -317,15 +317,11 @@ static void put_catch_up(struct metrics_text *m, const struct wire_catch_up *c)
 
 uint64_t metrics_resident_bytes(void)
 {
-	FILE *f = fopen("/proc/self/statm", "re");
+	char text[64];
 	uint64_t pages;
 
-	if (f == NULL)
-		return 0;
-	if (fscanf(f, "%*u %" SCNu64, &pages) != 1)
-		pages = 0;
-	fclose(f);
-	return pages * (uint64_t)sysconf(_SC_PAGESIZE);
+	textfile_read_start(text, sizeof(text), "/proc/self/statm");
+	return sscanf(text, "%*u %" SCNu64, &pages) == 1 ? pages * (uint64_t)sysconf(_SC_PAGESIZE) : 0;
 }
 
 /* Whole lines of the supervisor's file; it is replaced as a whole, and may be absent. */

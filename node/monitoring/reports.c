@@ -9,6 +9,7 @@
 #include "common/api/problems.h"
 #include "common/base/clock.h"
 #include "common/base/container.h"
+#include "common/base/hex.h"
 #include "common/base/log.h"
 #include "common/base/thread.h"
 #include "common/client/http_blocking.h"
@@ -221,9 +222,9 @@ static enum db_err relay(struct remote_access *access, struct job *job)
 	http_blocking_fini(&client);
 	if (err == DB_OK && t.status != 200) {
 		struct json *error = json_parse(job->body.data, job->body.len, NULL);
-		const char *message = json_get_string(error, "message");
 
-		err = errmsg_set(&em, DB_IO, "%s (status %ld)", message != NULL ? message : "error", t.status);
+		err =
+		    errmsg_set(&em, DB_IO, "%s (status %ld)", json_get_string_or(error, "message", "error"), t.status);
 		json_free(error);
 	}
 	return err == DB_OK ? DB_OK
@@ -233,7 +234,7 @@ static enum db_err relay(struct remote_access *access, struct job *job)
 
 static const struct report reports[] = {
     {"/cluster", put_cluster}, {"/events", put_events}, {"/history", put_history}, {"/slow", put_slow},
-    {"/archive", put_archive}, {"/status", NULL},       {"/db/query", NULL},
+    {"/archive", put_archive}, {"/status", NULL},       {"/size", NULL},
 };
 
 /* ---- the threads */
@@ -334,7 +335,7 @@ static void on_done(struct http_task *task)
 }
 
 /* Returns false if the path names no report, or no member of the group. */
-static bool find_report(struct job *job, const char *path, const char *options)
+static bool find_report(struct job *job, const char *path)
 {
 	if (strncmp(path, RELAY_PREFIX, strlen(RELAY_PREFIX)) == 0) {
 		const struct catalog *catalog = frontend_get_catalog(job->req);
@@ -346,7 +347,6 @@ static bool find_report(struct job *job, const char *path, const char *options)
 		job->catalog = catalog_ref(catalog);
 		job->partition = (unsigned)p;
 		path = rest;
-		buf_printf(&job->path, "%s%s%s%c", path, options != NULL ? "?" : "", options != NULL ? options : "", 0);
 		snprintf(job->token, sizeof(job->token), "%s", http_request_bearer(job->req));
 	}
 	for (size_t i = 0; i < sizeof(reports) / sizeof(reports[0]); i++)
@@ -355,15 +355,24 @@ static bool find_report(struct job *job, const char *path, const char *options)
 	return job->report != NULL;
 }
 
-static bool parse_last(struct job *job, const char *options)
+/* Also makes the path for a relay. /size becomes a query, which partitions of older releases understand too. */
+static bool parse_options(struct job *job, const char *options)
 {
 	const size_t key_len = strlen("last=");
 	int64_t last = ENTRIES_DEFAULT;
 
+	if (strcmp(job->report->path, "/size") == 0 && options != NULL) {
+		buf_printf(&job->path,
+			   "/db/query?db_timeout=5s&q=SELECT+total((SELECT+pgsize+FROM+dbstat('main',1)+WHERE+name%%3D"
+			   "s.name))+FROM+sqlite_schema+s+WHERE+rootpage+AND+tbl_name+IS+CAST(x'%s'+AS+TEXT)%c",
+			   options, 0);
+		return hex_is_digits(options, strlen(options));
+	}
 	if (options != NULL && (strncmp(options, "last=", key_len) != 0 ||
 				!json_parse_int(options + key_len, strlen(options) - key_len, &last)))
 		return false;
 	job->last = (size_t)last;
+	buf_printf(&job->path, "%s?last=%zu%c", job->report->path, job->last, 0);
 	return last >= 1 && last <= ENTRIES_MAX;
 }
 
@@ -390,9 +399,9 @@ void reports_on_request(void *env, struct http_request *req)
 		return;
 	}
 	*job = (struct job){r, .task.run = on_done, .worker = http_request_worker(req), .req = req};
-	if (!find_report(job, http_request_path(req), http_request_options(req)))
+	if (!find_report(job, http_request_path(req)))
 		http_reply_errorf(req, QUERY_NOT_FOUND, "no such partition or report");
-	else if (job->catalog == NULL && !parse_last(job, http_request_options(req)))
+	else if (!parse_options(job, http_request_options(req)))
 		http_reply_errorf(req, QUERY_BAD_REQUEST, "the only option is last=N, with N from 1 to 10000");
 	else if (!start_job(r, job))
 		http_reply_errorf(req, QUERY_OVERLOADED, "too many requests for reports wait, or the node is stopping");

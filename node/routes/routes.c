@@ -347,7 +347,7 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/events", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, reports_on_request},
 	    {"/history", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, reports_on_request},
 	    {"/slow", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, reports_on_request},
-	    {"/archive", HTTP_GET, HTTP_TOKEN, AUTH_READ, reports_on_request},
+	    {"/archive", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, reports_on_request},
 	    {"/partitions/*", HTTP_GET, HTTP_TOKEN, AUTH_READ, reports_on_request},
 	    {"/backup", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_backup},
 	    {"/backup/cut", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_backup_cut},

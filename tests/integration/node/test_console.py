@@ -38,9 +38,10 @@ def token_command(c, *words):
 @scenario(settings=SETTINGS)
 def reports_need_a_token_and_outlive_a_failover(c):
     token = token_command(c, "add", "viewer", "--role", "read")
-    for path in ("/cluster", "/events", "/history", "/slow", "/archive"):
+    for path in ("/cluster", "/events", "/history", "/slow"):
         assert c.client().request("GET", path, token=None).http == 401
         c.client("node2").request("GET", path, token=token).must()
+    c.client().request("GET", "/archive", token=token).must_fail(403, "FORBIDDEN")
     for options in ("last=0", "last=10001", "last=", "x"):
         get(c, "/events?" + options).must_fail(400, "BAD_REQUEST")
     c.ok("CREATE TABLE t(a)")
@@ -241,6 +242,14 @@ def edit_rows(c, b):
     open_table(c, b, "bytes")
     delete_row(b)
     assert c.ok("SELECT hex(k) FROM bytes")["rows"] == [["EFBFBD"]]
+    c.ok("CREATE TABLE lines(k PRIMARY KEY); INSERT INTO lines VALUES (char(13, 10, 10))")
+    open_table(c, b, "lines")
+    b.press("Edit")
+    b.type("dialog textarea", "x")
+    b.press("Save")
+    b.call("/alert/dismiss")
+    b.wait_for("Not saved")
+    b.press("Close")
 
 
 def answer_question(b, sql, reply):
@@ -367,6 +376,8 @@ def lose_the_login(c, b):
     b.press("Close")
     b.press("Activity")
     b.wait_for("needs a token with the role admin")
+    b.press("Backups")
+    assert "admin" in b.wait_for("is not known")
     b.press("Query")
     b.element("#sql")
     token_command(c, "revoke", "viewer")
@@ -422,8 +433,9 @@ def show_a_group(c, b):
     g = Group(c.ctx, settings={**SETTINGS, "archive": dict(a.settings)})
     c = g[1]
     g.ok("CREATE TABLE t(n INTEGER PRIMARY KEY, v); ALTER TABLE t PARTITION BY (n)")
-    for path in ("0/cluster", "3/cluster", "4294967298/cluster", "2/backup", "2", ""):
+    for path in ("0/cluster", "3/cluster", "4294967298/cluster", "2/backup", "2/db/query?q=SELECT+1", "2", ""):
         get(c, "/partitions/" + path).must_fail(404, "NOT_FOUND")
+    get(c, "/partitions/2/size?74'").must_fail(400, "BAD_REQUEST")
     b.sign_in("127.0.0.1:%d" % c.port, c.token)
     b.wait_for("127.0.0.1:%d" % g[2].node_port("node1"))
     b.wait_for("All 2 nodes of 2 partitions are up.")
@@ -435,6 +447,12 @@ def show_a_group(c, b):
     delete_row(b)
     save_row(b, "Add row", {"n": str(key)}, "The row was added.")
     save_row(b, "Edit", {"v": "x"}, "The row was saved.")
+    g.ok("CREATE TABLE twins(id INTEGER PRIMARY KEY, n INT NOT NULL, v); ALTER TABLE twins PARTITION BY (n)")
+    g.ok("PRAGMA ignore_check_constraints=ON; INSERT INTO twins(id, n) VALUES (1, %d), (1, %d)"
+         % (key, *g.keys_of(1, "t", "n", 1)))
+    open_table(c, b, "twins")
+    save_row(b, "Edit", {"v": "x"}, "The row was saved.")
+    assert g.ok("SELECT count(v) FROM twins")["rows"] == [[1]]
     b.press("Query")
     b.type("#sql", "SELECT count(*) FROM t WHERE v = ?")
     b.press("Plan")
