@@ -123,10 +123,10 @@ def the_console_and_status_name_a_partition_that_is_away(ctx):
     assert re.search(r"2  away +2048", g[1].command("status").stdout)
     with browser.Browser(g[1].environment(), 30 * ctx.patience) as b:
         b.sign_in("%s:%d" % (g[1].address, g[1].port), g[1].token)
-        b.wait_for("This cluster is partition 1")
+        b.wait_for("Partition 1 serves this page")
         b.wait_for("partition 2 does not answer", ".banner.bad h1")
         g[2].start()
-        b.wait_for("is the master", ".banner.good h1")
+        b.wait_for("of 2 partitions are up", ".banner.good h1")
 
 
 @scenario(start=False, timeout_s=120)
