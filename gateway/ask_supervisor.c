@@ -35,7 +35,7 @@ static void on_answered(struct http_task *task)
 	if (a->job.error.code != QUERY_OK)
 		front_request_fail_with(req, &a->job.error);
 	else if (req->kind == REQUEST_SHOW_REPLICAS)
-		show_rows(req, select_replicas, &a->job.text);
+		show_rows(req, select_replicas, &a->job.text, "");
 	else
 		show_message(req, a->job.message);
 	buf_fini(&a->job.text);

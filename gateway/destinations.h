@@ -67,9 +67,8 @@ bool write_outlasted_lease(const struct front_request *req);
 #define WRITE_LEASE_LOST "this master has lost its lease meanwhile; the write may still be committed"
 
 /* show.c: answers with the rows that `select` makes of the JSON text in its parameter ?1. So they have the shape of any
- * read, in every format. */
-void show_rows(struct front_request *req, const char *select, const struct buf *json);
-void show_rows_with(struct front_request *req, const char *select, const struct buf *json, const char *warning);
+ * read, in every format. warning may be "". */
+void show_rows(struct front_request *req, const char *select, const struct buf *json, const char *warning);
 void show_message(struct front_request *req, const char *message); /* answers like a write */
 /* slow_step.c: submits the fill, whose deadline this worker then watches. False: fill->error says why the pool has
  * refused it, and done() is not called. */

@@ -51,7 +51,6 @@ static void get_facts(struct route_facts *f, const struct front_request *req, co
 	f->is_ready = view->ready;
 	f->awaits_hosts = f->is_master && view->awaits_hosts;
 	f->knows_master = view->master_http[0] != '\0' && view->contact == MASTER_HEARD;
-	f->has_hosts = view->has_hosts;
 	f->lag_known = view->lag_known;
 	f->lag_ms = view->lag_ms;
 	f->visible_lsn = front_visible_lsn(req->worker);

@@ -28,8 +28,8 @@ static const char select_queries[] =
     "WITH parts AS MATERIALIZED (SELECT value AS v, value->>'id' AS id FROM json_each(?1)), "
     "last AS (SELECT id, v, max(v->>'depth') FROM parts WHERE v->>'sql' NOT NULL GROUP BY id), "
     "whole AS MATERIALIZED (SELECT id, coalesce(max(v->>'txn'), id) AS shown, max(v->>'ms') AS ms, "
-    "  max(v->>'attempt') AS attempt, max(v->>'holder') AS holder, max(v->>'writer') AS writer FROM parts GROUP BY "
-    "id), "
+    "  max(v->>'attempt') AS attempt, max(v->>'holder') AS holder, max(v->>'writer') AS writer "
+    "  FROM parts GROUP BY id), "
     "names(name, shown) AS MATERIALIZED (SELECT id, shown FROM whole UNION SELECT shown, shown FROM whole "
     "  UNION SELECT attempt, shown FROM whole) "
     "SELECT q.shown AS id, v->>'node' AS node, v->>'token' AS token, "
@@ -69,7 +69,7 @@ struct inquiry {
 	unsigned partition; /* this one; 0: there is no group */
 	unsigned pending;
 	enum cancel_result result, local_result;
-	struct buf rows, silent; /* the latter has ", " before each name */
+	struct buf rows, silent; /* an unclosed JSON array; names, each after ", " */
 	struct member_call {
 		struct inquiry *inquiry;
 		char node[16];
@@ -86,7 +86,7 @@ static void reply_to_node(struct inquiry *q)
 
 	buf_put_u32le(&body, REPLY_MAGIC);
 	buf_put_u8(&body, (uint8_t)q->result);
-	buf_put_blob(&body, q->rows.data, q->rows.len);
+	buf_put_blob(&body, q->rows.data + 1, q->rows.len - 1);
 	buf_put_blob(&body, q->silent.data, q->silent.len);
 	if (q->req->step != NULL) {
 		describe_reply(q->req, &(struct query_error){.statement = -1}, &body);
@@ -118,7 +118,6 @@ static void reply_to_cancel(struct inquiry *q, const char *warning)
 static void respond(struct inquiry *q)
 {
 	char warning[ERRMSG_TEXT_MAX] = "";
-	struct buf json = {0};
 
 	if (q->silent.len > 0)
 		snprintf(warning, sizeof(warning), "no response from%.*s", (int)q->silent.len - 1, q->silent.data + 1);
@@ -129,13 +128,10 @@ static void respond(struct inquiry *q)
 	} else if (q->statement.kind == ADMIN_CANCEL_QUERY) {
 		reply_to_cancel(q, warning);
 	} else {
-		buf_puts(&json, "[");
-		buf_put(&json, q->rows.data, q->rows.len - (q->rows.len > 0));
-		buf_puts(&json, "]");
-		buf_fini(&q->rows);
-		show_rows_with(q->req, q->statement.kind == ADMIN_SHOW_QUERIES ? select_queries : select_statements,
-			       &json, warning);
-		buf_fini(&json);
+		q->rows.len -= q->rows.len > 1; /* the last comma */
+		buf_puts(&q->rows, "]");
+		show_rows(q->req, q->statement.kind == ADMIN_SHOW_QUERIES ? select_queries : select_statements,
+			  &q->rows, warning);
 	}
 	q->req = NULL;
 }
@@ -225,7 +221,8 @@ static void ask_members(struct inquiry *q, const struct query_statement *s, uint
 					       .level = REMOTE_LEVEL_MAX};
 	struct members members;
 
-	options->role.get_members(options->role.roles, &members);
+	if (options->role.read_members(options->role.roles, &members) != DB_OK)
+		add_silent(q, q->partition, "any added replicas");
 	for (unsigned seat = 0; seat < MEMBERS_MAX; seat++) {
 		const struct members_entry *e = &members.entries[seat];
 		struct member_call *call = &q->calls[seat];
@@ -332,12 +329,10 @@ void queries_answer(struct front_request *req)
 	}
 	q->req = req;
 	q->pending = 1;
+	buf_puts(&q->rows, "[");
 	q->began_ms = clock_mono_ms();
 	q->partition = catalog != NULL && partition_set_has(catalog->members, catalog->self) ? catalog->self : 0;
-	if (hex_parse((uint8_t *)&q->id, sizeof(q->id), q->statement.address))
-		q->id = be64toh(q->id);
-	else
-		q->id = 0;
+	q->id = hex_parse((uint8_t *)&q->id, sizeof(q->id), q->statement.address) ? be64toh(q->id) : 0;
 	if (http_request_header(req->http, LOCAL_HEADER) == NULL)
 		ask_others(q, &s, catalog);
 	answer_here(q, req->worker);

@@ -61,6 +61,8 @@ struct role_functions {
 	/* Asks the replicas at once; frontend_on_role_change() follows when the lease has grown. */
 	void (*renew_lease)(struct roles *r);
 	bool (*is_cut_off)(struct roles *r); /* a master that no majority keeps to any more */
+	/* As get_members(), but a replica on one host, which is not told of changes, reads them from its database. */
+	enum db_err (*read_members)(struct roles *r, struct members *out);
 };
 
 static inline struct roles_view role_view(const struct role_functions *role)

@@ -106,7 +106,7 @@ enum route route_of(const struct route_facts *f)
 	if (shipped)
 		return ROUTE_OTHER_CLUSTER;
 	if (f->kind == REQUEST_QUERIES)
-		return f->is_master || f->is_forwarded || f->has_hosts || !f->knows_master ? ROUTE_SHOW : ROUTE_MASTER;
+		return ROUTE_SHOW;
 	if (f->kind == REQUEST_SHOW_REPLICAS || f->kind == REQUEST_CHANGE_REPLICAS)
 		return f->is_master ? ROUTE_SUPERVISOR : to_master(f);
 	/* Other partitions serve their keys whatever becomes of this one's master. A request is only passed on to a newer

@@ -67,7 +67,6 @@ struct route_facts {
 	bool is_master;
 	bool is_ready;     /* a master that serves */
 	bool knows_master; /* a replica that knows the master's address */
-	bool has_hosts;    /* its cluster has several, so a replica knows the members too */
 	bool lacks_lease;  /* a master that may have had a successor when the request came */
 	bool awaits_hosts; /* the master of a new cluster in which not all hosts vote yet */
 	bool lacks_catalog; /* the partition that sent the request has a newer one */

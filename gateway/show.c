@@ -24,7 +24,7 @@ void show_message(struct front_request *req, const char *message)
 }
 
 /* It has no budget, because the slow-query threads may all be busy. */
-void show_rows_with(struct front_request *req, const char *select, const struct buf *json, const char *warning)
+void show_rows(struct front_request *req, const char *select, const struct buf *json, const char *warning)
 {
 	const struct query_param param = {.value = {QUERY_TEXT, .data = {(const char *)json->data, json->len}}};
 	const struct query_request query = {.role = req->query->role,
@@ -51,11 +51,6 @@ void show_rows_with(struct front_request *req, const char *select, const struct 
 	}
 	http_reply(req->http, 200, front_content_type(&query), &out);
 	front_request_free(req);
-}
-
-void show_rows(struct front_request *req, const char *select, const struct buf *json)
-{
-	show_rows_with(req, select, json, "");
 }
 
 static void put_feed(struct buf *json, const struct feed_state *state)
@@ -85,7 +80,7 @@ static void show_feed(struct front_request *req)
 		buf_puts(&json, "[\"off\",null,null,null,0]");
 	show_rows(req,
 		  "SELECT ?1->>0 AS state, ?1->>1 AS oldest, ?1->>2 AS newest, ?1->>3 AS oldest_time, ?1->>4 AS bytes",
-		  &json);
+		  &json, "");
 	buf_fini(&json);
 }
 
@@ -112,7 +107,7 @@ static void show_sinks(struct front_request *req)
 	show_rows(req,
 		  "SELECT value->>'name' AS name, value->>'state' AS state, value->>'position' AS position, "
 		  "value->>'lag_events' AS lag_events, value->>'error' AS error FROM json_each(?1) ORDER BY 1",
-		  &json);
+		  &json, "");
 	buf_fini(&json);
 }
 

@@ -37,7 +37,6 @@ enum db_err roles_submit(struct roles *r, struct write_job *job, struct errmsg *
 void roles_abandon_lock(struct roles *r, uint64_t holder);
 enum writer_knowledge roles_find_write(struct roles *r, const char *request_id);
 void roles_get_members(struct roles *r, struct members *out);
-/* Reads them from the database: on one host, the master does not tell its replicas about a change of the members. */
 enum db_err roles_read_committed_members(struct roles *r, struct members *out);
 /* Of a replica: the master that it heard of last; "": none. */
 void roles_get_master_id(struct roles *r, char out[WIRE_NAME_MAX]);

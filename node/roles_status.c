@@ -80,10 +80,15 @@ void roles_get_members(struct roles *r, struct members *out)
 
 enum db_err roles_read_committed_members(struct roles *r, struct members *out)
 {
-	enum db_err err = members_table_read_committed(out, r->env->own.store, r->env->config.cluster_id, NULL);
+	struct roles_view view;
+	enum db_err err = DB_OK;
 
+	roles_get_view(r, &view);
+	out->version = 0;
+	if (view.role != WIRE_ROLE_MASTER && !view.has_hosts)
+		err = members_table_read_committed(out, r->env->own.store, r->env->config.cluster_id, NULL);
 	if (out->version == 0)
-		members_init(out, &r->env->config);
+		roles_get_members(r, out);
 	return err;
 }
 

@@ -4,19 +4,20 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <sqlite3.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
 #include "common/api/statement_stats.h"
 #include "common/base/array.h"
 #include "common/base/clock.h"
+#include "common/base/text.h"
 #include "common/json/number.h"
 #include "common/sql/form.h"
 #include "common/sql/lexer.h"
 #include "common/sql/splitter.h"
 
-#define RESULTS_KEPT   256
-#define LISTED_SQL_MAX 16384 /* bytes that are read for a row of SHOW QUERIES */
+#define RESULTS_KEPT 256
 
 struct activity_shard {
 	struct activities *all;
@@ -101,53 +102,39 @@ void activity_begin(struct activity *a, struct activity_shard *shard, const char
 		a->id = ++shard->last_id;
 }
 
-/* Steps do not say which of several statements they belong to. */
-static uint64_t form_of_steps(struct activity *a)
-{
-	struct sql_form form;
-
-	if (a->form == 0 && a->statement_count == 1) {
-		sql_form_of(&form, a->statements->sql, a->statements->sql_len);
-		a->form = form.hash;
-	}
-	return a->form;
-}
-
-static char *put_field(char *out, uint64_t value)
-{
-	out += number_put_uint(out, value);
-	*out = ' ';
-	return out + 1;
-}
-
 const char *activity_put_header(struct activity *a, bool for_step, char out[ACTIVITY_HEADER_SIZE])
 {
-	char *end;
+	struct sql_form form;
+	char *end = out;
 
 	if (!is_active(a))
 		return NULL;
-	end = put_field(out, a->id);
-	end = put_field(end, a->transaction);
-	end = put_field(end, a->depth + 1);
-	end = put_field(end, a->may_have_committed);
-	end = put_field(end, a->is_tentative);
-	strcpy(put_field(end, for_step ? form_of_steps(a) : 0), a->token);
-	return out;
-}
+	if (for_step && a->form == 0 && a->statement_count == 1) { /* Steps do not name one of several statements. */
+		sql_form_of(&form, a->statements->sql, a->statements->sql_len);
+		a->form = form.hash;
+	}
+	const uint64_t fields[] = {a->id,           a->transaction,        a->depth + 1, a->may_have_committed,
+				   a->is_tentative, for_step ? a->form : 0};
 
-static uint64_t shown_id(const struct activity *a)
-{
-	return a->transaction != 0 ? a->transaction : a->id;
+	for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
+		end += number_put_uint(end, fields[i]);
+		*end++ = ' ';
+	}
+	strcpy(end, a->token);
+	return out;
 }
 
 void activity_enter(struct activity *a, enum activity_state state)
 {
 	if (!is_active(a))
 		return;
-	if (state == ACTIVITY_WRITING || state == ACTIVITY_LOCKING)
-		atomic_store_explicit(&a->shard->all->writer, shown_id(a), memory_order_relaxed);
-	if (state == ACTIVITY_LOCKING)
-		a->shard->all->lock_holder = shown_id(a);
+	if (state == ACTIVITY_WRITING || state == ACTIVITY_LOCKING) {
+		const uint64_t id = a->transaction != 0 ? a->transaction : a->id;
+
+		atomic_store_explicit(&a->shard->all->writer, id, memory_order_relaxed);
+		if (state == ACTIVITY_LOCKING)
+			a->shard->all->lock_holder = id;
+	}
 	atomic_store_explicit(&a->state, state, memory_order_release);
 	if (a->is_listed)
 		return;
@@ -214,15 +201,6 @@ static void find_texts(struct activity *a)
 			}
 		}
 	}
-}
-
-/* An error of the whole request goes to the last statement that ran. */
-static void note_error(struct activity *a, const struct query_error *error)
-{
-	if (a->cost_count == 0 ||
-	    (error->statement >= 0 && cost_at(a, a->cost_count - 1)->position != (uint64_t)error->statement))
-		activity_note(a, (struct statement_cost){.position = (uint64_t)MAX(error->statement, 0)});
-	cost_at(a, a->cost_count - 1)->code = error->code;
 }
 
 /* The slowest statement also gets the time for which the request has waited, and the scans of its steps here. */
@@ -303,10 +281,12 @@ void activity_end(struct activity *a, const struct query_error *error)
 	is_retried = error != NULL && is_sent_again(a, error);
 	is_counted = !is_retried && !a->is_uncounted && a->state != ACTIVITY_FORWARDED;
 	if (is_counted && !a->is_stream) {
-		if (error != NULL)
-			note_error(a, error);
-		else if (a->cost_count == 0)
-			activity_note(a, (struct statement_cost){0});
+		const int failed = error != NULL ? error->statement : -1;
+
+		if (a->cost_count == 0 || (failed >= 0 && cost_at(a, a->cost_count - 1)->position != (uint64_t)failed))
+			activity_note(a, (struct statement_cost){.position = (uint64_t)MAX(failed, 0)});
+		if (error != NULL) /* An error of the whole request goes to the last statement that ran. */
+			cost_at(a, a->cost_count - 1)->code = error->code;
 		find_texts(a);
 	}
 	pthread_mutex_lock(&a->shard->mutex);
@@ -389,17 +369,15 @@ static void put_text(struct buf *out, const char *key, const char *text)
 
 static void put_sql(struct buf *out, const struct activity *a)
 {
-	struct buf sql = {0};
-	struct sql_form form;
+	char sql[ACTIVITY_SQL_MAX + sizeof("…")] = "";
+	size_t len = 0;
 
-	for (size_t i = 0; i < a->statement_count && a->statements[i].sql != NULL && sql.len < SQL_FORM_SIZE; i++) {
-		sql_form_of(&form, a->statements[i].sql, MIN(a->statements[i].sql_len, LISTED_SQL_MAX));
-		buf_printf(&sql, "%s%s", i > 0 ? "; " : "", form.text);
-	}
-	buf_put_u8(&sql, '\0');
-	out->failed |= sql.failed;
-	put_text(out, "sql", sql.failed ? "" : (const char *)sql.data);
-	buf_fini(&sql);
+	for (size_t i = 0; i < a->statement_count && a->statements[i].sql != NULL && len < ACTIVITY_SQL_MAX; i++)
+		len += (size_t)snprintf(sql + len, sizeof(sql) - len, "%s%.*s", i > 0 ? "; " : "",
+					(int)MIN(a->statements[i].sql_len, sizeof(sql)), a->statements[i].sql);
+	if (len >= ACTIVITY_SQL_MAX)
+		strcpy(sql + text_utf8_valid_len(sql, ACTIVITY_SQL_MAX), "…");
+	put_text(out, "sql", sql);
 }
 
 void activity_put_query(const struct activity *a, const char *place, struct buf *out)

@@ -19,6 +19,7 @@
 #include "common/auth/token_file.h"
 
 #define ACTIVITY_HEADER_SIZE (96 + TOKEN_NAME_MAX)
+#define ACTIVITY_SQL_MAX     2048 /* bytes that SHOW QUERIES shows */
 #define ACTIVITY_CANCELLED   "the query was cancelled by an administrator"
 
 enum activity_state {

@@ -8,8 +8,10 @@
 
 #include "common/api/answer.h"
 #include "common/sql/form.h"
+#include "common/sql/lexer.h"
 
-#define WAYS 16 /* the slots of the table that a form may take */
+#define WAYS      64    /* the slots of a set, of which a form may take any */
+#define SET_BYTES 16384 /* for the texts of a set. SHOW STATEMENTS needs several copies of every node's texts. */
 
 static void add(struct form_totals *to, const struct form_totals *from)
 {
@@ -28,23 +30,41 @@ static uint64_t weight(const struct form_totals *f)
 	return f->calls + f->total_us + f->scanned / 16;
 }
 
+/* Returns the form's own slot or a free one, after evicting as many others as its text needs. */
+static struct form_totals *make_room(struct form_totals *set, const struct form_totals *form)
+{
+	for (;;) {
+		struct form_totals *slot = NULL, *lightest = NULL;
+		size_t bytes = form->sql_len;
+
+		for (struct form_totals *f = set; f < set + WAYS; f++) {
+			if (f->hash == form->hash || (f->hash == 0 && slot == NULL)) {
+				slot = f;
+			} else if (f->hash != 0) {
+				bytes += f->sql_len;
+				lightest = lightest == NULL || weight(f) < weight(lightest) ? f : lightest;
+			}
+		}
+		if (lightest == NULL || (slot != NULL && bytes <= SET_BYTES))
+			return slot;
+		free(lightest->sql);
+		*lightest = (struct form_totals){0};
+	}
+}
+
 static void move_to_table(struct statement_stats *table, struct form_totals *form)
 {
-	struct form_totals *set = &table->forms[form->hash % (STATS_FORMS / WAYS) * WAYS], *slot = set;
+	struct form_totals *slot;
 
 	if (form->hash == 0)
 		return;
 	pthread_mutex_lock(&table->mutex);
-	for (struct form_totals *f = set; f < set + WAYS && slot->hash != form->hash; f++)
-		if (f->hash == form->hash || f->hash == 0 || weight(f) < weight(slot))
-			slot = f;
-	if (slot->hash == form->hash && slot->sql != NULL) {
+	slot = make_room(&table->forms[form->hash % (STATS_FORMS / WAYS) * WAYS], form);
+	if (slot->sql != NULL) {
 		add(slot, form);
 		free(form->sql);
 	} else {
-		if (slot->hash == form->hash)
-			add(form, slot);
-		free(slot->sql);
+		add(form, slot);
 		*slot = *form;
 	}
 	pthread_mutex_unlock(&table->mutex);
@@ -61,9 +81,25 @@ static struct form_totals *take_slot(struct stats_cache *c, uint64_t hash)
 	return slot;
 }
 
+/* Leaves out a literal after the last "=", so that a lookup by key is not normalized again for each key. If a quote
+ * follows, the "=" may itself be quoted. */
+static uint64_t hash_text(const char *sql, size_t len)
+{
+	const char *end = sql + len, *equals = memrchr(sql, '=', len);
+	const struct sql_token value = sql_token_take(&(struct sql_lexer){equals != NULL ? equals + 1 : end, end});
+	bool is_literal = sql_token_is_literal(&value);
+
+	for (const char *p = value.end; is_literal && p < end; p++)
+		is_literal = !sql_is_quote(*p) && *p != ']';
+	if (!is_literal)
+		return XXH3_64bits(sql, len);
+	return XXH3_64bits_withSeed(value.end, (size_t)(end - value.end),
+				    XXH3_64bits(sql, (size_t)(value.start - sql)));
+}
+
 static struct form_totals *slot_of_text(struct stats_cache *c, const char *sql, size_t len)
 {
-	const uint64_t text = XXH3_64bits(sql, len), i = text % STATS_CACHE_TEXTS;
+	const uint64_t text = hash_text(sql, len), i = text % STATS_CACHE_TEXTS;
 	struct form_totals *slot = &c->forms[(uint32_t)c->texts[i].form % c->form_count];
 	struct sql_form form;
 
@@ -73,8 +109,8 @@ static struct form_totals *slot_of_text(struct stats_cache *c, const char *sql, 
 	c->texts[i].text = text;
 	c->texts[i].form = form.hash;
 	slot = take_slot(c, form.hash);
-	if (slot->sql == NULL)
-		slot->sql = strdup(form.text); /* If memory is short, the next call tries again. */
+	if (slot->sql == NULL && (slot->sql = strdup(form.text)) != NULL) /* else the next call tries again */
+		slot->sql_len = form.len;
 	return slot;
 }
 
@@ -96,7 +132,7 @@ void stats_put_rows(struct statement_stats *table, struct buf *out)
 		if (f->hash == 0)
 			continue;
 		buf_printf(out, "[%" PRId64 ",", (int64_t)f->hash);
-		json_put_string(out, f->sql != NULL ? f->sql : "", f->sql != NULL ? strlen(f->sql) : 0);
+		json_put_string(out, f->sql, f->sql_len);
 		buf_printf(out,
 			   ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 "],",
 			   f->calls, f->total_us, f->max_us, f->rows, f->errors, f->conflicts, f->scanned);

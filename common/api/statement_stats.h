@@ -11,13 +11,14 @@
 
 #include "common/base/buf.h"
 
-#define STATS_FORMS       4096
-#define STATS_CACHE_FORMS 1024
+#define STATS_FORMS       2048
+#define STATS_CACHE_FORMS 256
 #define STATS_CACHE_TEXTS 1024
 
 struct form_totals {
 	uint64_t hash; /* 0: the slot is free */
 	char *sql;     /* NULL: the node that routed the statement has the text */
+	size_t sql_len;
 	uint64_t calls, total_us, max_us, rows, errors, conflicts, scanned;
 };
 
@@ -39,7 +40,7 @@ struct stats_cache {
 /* Adds the numbers to the form of sql; if that is NULL, to the form call->hash. */
 void stats_add(struct stats_cache *c, const char *sql, size_t len, const struct form_totals *call);
 void stats_flush(struct stats_cache *c); /* moves all its forms to the table */
-/* Appends a JSON array and a comma for each form that has been flushed, with the fields of struct form_totals. */
+/* Appends a JSON array and a comma for each form that has been flushed, with its hash, text and totals. */
 void stats_put_rows(struct statement_stats *table, struct buf *out);
 void stats_fini(struct statement_stats *table);
 

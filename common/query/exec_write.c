@@ -147,14 +147,13 @@ static enum query_code begin_request(struct run *r, uint64_t deadline_ms)
 /* ---- tables that are filled before those they refer to */
 
 /* How many rows of the database refer to one that is not there. */
-static enum query_code count_orphans(struct query_conn *c, uint64_t deadline_ms, int64_t *count,
-				     struct query_error *error)
+static enum query_code count_orphans(struct run *r, uint64_t deadline_ms, int64_t *count)
 {
 	enum query_code code;
 
-	guard_arm(&c->guard, 0, deadline_ms, NULL);
-	code = conn_ask(c, "SELECT count(*) FROM pragma_foreign_key_check", NULL, count, error);
-	guard_disarm(&c->guard);
+	guard_arm(&r->c->guard, 0, deadline_ms, r->request->cancelled);
+	code = conn_ask(r->c, "SELECT count(*) FROM pragma_foreign_key_check", NULL, count, r->error);
+	guard_disarm(&r->c->guard);
 	return code;
 }
 
@@ -163,10 +162,10 @@ static enum query_code run_unenforced(struct run *r, uint64_t deadline_ms)
 {
 	int64_t before, after;
 
-	if (count_orphans(r->c, deadline_ms, &before, r->error) != QUERY_OK)
+	if (count_orphans(r, deadline_ms, &before) != QUERY_OK)
 		return r->error->code;
 	scope_enforce(r->c, false);
-	if (run_guarded(r, deadline_ms) != QUERY_OK || count_orphans(r->c, deadline_ms, &after, r->error) != QUERY_OK)
+	if (run_guarded(r, deadline_ms) != QUERY_OK || count_orphans(r, deadline_ms, &after) != QUERY_OK)
 		return r->error->code;
 	if (after > before)
 		return query_error_set_constraint(r->error, SQLITE_CONSTRAINT_FOREIGNKEY,

@@ -39,7 +39,7 @@ static bool take_value(struct sql_lexer *l, const struct sql_token *t, const str
 		return (begins_item(before) || sql_token_is_mark(before, '=')) &&
 		       sql_token_is_any(t, "NULL TRUE FALSE");
 	if (!sql_token_is_mark(t, '-'))
-		return t->kind == SQL_TOKEN_VARIABLE || sql_token_is_literal(t);
+		return t->kind == SQL_TOKEN_VARIABLE || (sql_token_is_literal(t) && !sql_token_is_word(before, "AS"));
 	if (before->kind == SQL_TOKEN_MARK ? *before->start == ')'
 					   : !sql_token_is_any(before, "SELECT BETWEEN AND OR IS WHEN THEN ELSE LIMIT"))
 		return false;

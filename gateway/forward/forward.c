@@ -130,8 +130,7 @@ bool forward_is_read(struct front_request *req)
 		return query_classify_briefly(req->worker->conn, req->query, &kind, &error) == QUERY_ANSWERED &&
 		       kind == QUERY_KIND_READ;
 	return req->kind == REQUEST_LONG_READ || req->kind == REQUEST_JOIN || req->kind == REQUEST_SHOW_REPLICAS ||
-	       req->kind == REQUEST_SHOW_FEED || req->kind == REQUEST_SHOW_SINKS || req->kind == REQUEST_WRITE_STATE ||
-	       req->kind == REQUEST_QUERIES;
+	       req->kind == REQUEST_SHOW_FEED || req->kind == REQUEST_SHOW_SINKS || req->kind == REQUEST_WRITE_STATE;
 }
 
 /* Whether it may be sent anywhere again though it may have been executed. */
@@ -312,8 +311,6 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = f};
 	enum db_err err;
 
-	if (req->kind == REQUEST_QUERIES) /* It must not queue behind the requests that it is about. */
-		request.level = REMOTE_LEVEL_MAX;
 	if (activity != NULL)
 		activity->may_have_committed |= req->in_doubt;
 	request.activity = activity_put_header(activity, req->step != NULL, activity_header);

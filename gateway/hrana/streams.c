@@ -17,7 +17,6 @@
 #define TRIM_AFTER 256 /* streams swept */
 
 #define CANCELLED_KEPT 64 /* the client of an earlier one is told that its stream has expired */
-#define LISTED_SQL_MAX 256
 
 LIST_HEAD(stream_chain, client_stream);
 TAILQ_HEAD(stream_list, client_stream);
@@ -160,7 +159,6 @@ void streams_close(struct streams *t, struct client_stream *s)
 		role->abandon_lock(role->roles, s->stream.number);
 	stream_txn_free(s->in_group, NULL);
 	stream_fini(&s->stream);
-	free(s->listing.token);
 	free(s->listing.sql);
 	explicit_bzero(s->token, strlen(s->token));
 	free(s);
@@ -189,11 +187,10 @@ void streams_describe(struct client_stream *s, const struct activity *a, bool ha
 		s->listing.began_us = a->started_us;
 	}
 	s->listing.attempt = a->attempt;
-	if (s->listing.token == NULL)
-		s->listing.token = strdup(a->token);
+	strcpy(s->listing.token, a->token);
 	if (a->statement_count > 0 && a->statements[a->statement_count - 1].sql != NULL) {
 		free(s->listing.sql);
-		s->listing.sql = strndup(a->statements[a->statement_count - 1].sql, LISTED_SQL_MAX);
+		s->listing.sql = strndup(a->statements[a->statement_count - 1].sql, ACTIVITY_SQL_MAX);
 	}
 }
 
@@ -211,7 +208,7 @@ void streams_put_queries(struct streams *t, const char *place, struct buf *out)
 				     .state = ACTIVITY_IDLE,
 				     .attempt = s->listing.attempt};
 
-		strcpy(a.token, s->listing.token != NULL ? s->listing.token : "?");
+		strcpy(a.token, s->listing.token);
 		if (s->stream.state.txn != TXN_NONE)
 			activity_put_query(&a, place, out);
 	}

@@ -21,8 +21,8 @@ struct client_stream {
 	char id[STREAM_ID_LEN + 1];  /* "": it has none */
 	struct {
 		uint64_t id, attempt, began_us;
-		char *token, *sql; /* its name, and the last statement; NULL: unknown */
-	} listing;                 /* of its open transaction, for SHOW QUERIES */
+		char token[TOKEN_NAME_MAX + 1], *sql; /* its name, and the last statement; NULL: unknown */
+	} listing;                                    /* of its open transaction, for SHOW QUERIES */
 
 	/* Private. */
 	LIST_ENTRY(client_stream) chained; /* while it has an id */

@@ -66,15 +66,12 @@ static const char *why_not_caught_up(const struct roles_view *view)
 static const char *why_not_settled(struct node_env *env, const struct roles_view *view)
 {
 	const char *why = why_not_caught_up(view);
-	bool is_replica = view->role != WIRE_ROLE_MASTER;
 	unsigned seat = members_seat(env->options.node);
 	struct members members;
 
 	if (why != NULL)
 		return why;
-	if (!is_replica || view->has_hosts)
-		roles_get_members(env->roles, &members);
-	else if (roles_read_committed_members(env->roles, &members) != DB_OK)
+	if (roles_read_committed_members(env->roles, &members) != DB_OK)
 		return "this replica cannot read the members";
 	if (members_number(&members, seat) != env->options.node || !members_present(members.entries[seat].state) ||
 	    members_passing(members.entries[seat].state))

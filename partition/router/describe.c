@@ -230,7 +230,7 @@ static void on_shown(struct round *r)
 			  "SELECT value->>'partition' AS partition, value->>'address' AS address, "
 			  "value->>'state' AS state, value->>'buckets' AS buckets, value->>'prepared' AS prepared "
 			  "FROM json_each(?1)",
-			  &text);
+			  &text, "");
 	json_free(own);
 	json_free(rows);
 	buf_fini(&text);

@@ -102,7 +102,7 @@ void explain_partitions(struct front_request *req)
 	error.position = 0; /* it would not count the prefix */
 	if (code == QUERY_OK)
 		show_rows(req, "SELECT value->>0 AS way, value->>1 AS partitions, value->>2 AS sql FROM json_each(?1)",
-			  &json);
+			  &json, "");
 	else
 		front_request_fail_with(req, &error);
 	buf_fini(&json);

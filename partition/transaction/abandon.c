@@ -93,7 +93,7 @@ static void respond(struct abandon *a)
 	if (a->error.code != QUERY_OK)
 		front_request_fail_with(req, &a->error);
 	else
-		show_rows(req, ROWS_SQL, &json);
+		show_rows(req, ROWS_SQL, &json, "");
 	buf_fini(&json);
 	round_clear(&a->round);
 	catalog_unref(a->catalog);

@@ -2,7 +2,7 @@
 import concurrent.futures
 import json
 
-from support import hrana, tokens
+from support import hrana, members, tokens
 from support.group import Group, address
 from support.harness import scenario
 from support.statements import ENDLESS, refused
@@ -48,13 +48,13 @@ def totals(c, table, *columns):
 @scenario(shared=True, quick=True)
 def a_request_is_listed_once_and_undone_in_every_protocol(c):
     c.ok("CREATE TABLE a(n)")
-    write, replica = "INSERT INTO a VALUES ('secret'), (%s)" % FOREVER, c.replicas()[0]
+    write, replica = "INSERT INTO a VALUES ('text'), (%s)" % FOREVER, c.replicas()[0]
     token = tokens.add(c, "shop", "write")
     c.wait(lambda: tokens.ask(c, token, "SELECT 1", replica).ok, 20, "the token")
     victim = start(tokens.ask, c, token, "INSERT INTO a VALUES (1); " + write, replica, request_id="mine",
                    headers={"Grizzly-Cancel-On-Close": "1"})
     row = listed(c, "INTO a", token="shop", node=c.master(), request_id="mine")
-    assert "secret" not in row["sql"]
+    assert row["sql"] == "INSERT INTO a VALUES (1); " + write
     for sql in "SHOW QUERIES", "SHOW STATEMENTS", "CANCEL QUERY '%s'" % row["id"]:
         tokens.ask(c, token, sql).must_fail(403, "FORBIDDEN")
     cancel(c, row, replica)
@@ -79,7 +79,7 @@ def a_cancel_works_while_the_writer_and_all_slow_threads_are_busy(c):
     unread = [c.open_query(ENDLESS + "SELECT zeroblob(60000) AS unread%d FROM c" % i) for i in range(3)]
     reads = [listed(c, "unread%d" % i) for i in range(3)]
     stream = hrana.open_stream(c).run("BEGIN IMMEDIATE", "INSERT INTO b VALUES (1)")
-    holder = listed(c, "INSERT INTO b VALUES (?)", "idle in transaction")
+    holder = listed(c, "INSERT INTO b VALUES (1)", "idle in transaction")
     victim = start(stream.rows, "UPDATE b SET n = " + FOREVER)
     listed(c, "UPDATE b", id=holder["id"])
     dropped, kept = (start(c.query, "INSERT INTO b SELECT %d AS write%d" % (i, i)) for i in (2, 3))
@@ -100,8 +100,9 @@ def a_cancel_works_while_the_writer_and_all_slow_threads_are_busy(c):
 @scenario(shared=True)
 def an_idle_transaction_is_undone_and_frees_its_lock(c):
     c.ok("CREATE TABLE d(n)")
-    stream = hrana.open_stream(c, c.replicas()[0]).run("BEGIN", "INSERT INTO d VALUES (1)")
+    stream = hrana.open_stream(c, c.replicas()[0]).run("BEGIN", "INSERT INTO d VALUES ('%s')" % ("é" * 2000))
     holder = listed(c, "INTO d", "idle in transaction")
+    assert holder["sql"].endswith("é…")
     other = start(hrana.open_stream(c).run, "BEGIN", "REPLACE INTO d VALUES (2)", "COMMIT")
     listed(c, "REPLACE", "waiting", blocked_by=holder["id"])
     cancel(c, holder)
@@ -126,6 +127,19 @@ def a_write_in_the_log_is_not_cancelled_and_silent_nodes_are_named(c):
     for pid in reversed(frozen):
         c.thaw(pid)
     write.result().must()
+
+
+@scenario(replicas=1)
+def a_replica_without_its_master_asks_an_added_replica(c):
+    master, replica = c.master(), c.replicas()[0]
+    c.ok("ADD REPLICA " + members.address(c, 3))
+    c.ok("SELECT 1", node=replica, consistency="session", min_lsn=c.ok("CREATE TABLE t(n)")["lsn"])
+    client, added = c.client(replica), c.wait(lambda: c.pid("node3"), 30, "node3 to run")
+    frozen = [c.freeze_pid(pid) for pid in (c.supervisor.pid, c.pid(master), added)]
+    warning = client.query("SHOW QUERIES").must()["warning"]
+    assert master in warning and "node3" in warning, warning
+    for pid in reversed(frozen):
+        c.thaw(pid)
 
 
 @scenario(shared=True)

@@ -17,6 +17,7 @@ UNIT_TEST(a_form_has_no_values)
 	    {"VALUES (1), (2), ((SELECT 3))", "VALUES (?), ((SELECT ?))"},
 	    {"GROUP BY 1, f(a, 9) ORDER BY 2 DESC, 1 LIMIT 5, 6", "GROUP BY 1, f(a, ?) ORDER BY 2 DESC, 1 LIMIT ?, ?"},
 	    {"ORDER BY 1234.5 * a, 4711 - b", "ORDER BY ? * a, ? - b"},
+	    {"SELECT 'a' AS 'b'", "SELECT ? AS 'b'"},
 	    {"SELECT 'unfinished", "SELECT ?"},
 	};
 	struct sql_form form, other;
@@ -49,21 +50,26 @@ UNIT_TEST(expensive_forms_survive_a_flood_of_others)
 	static struct statement_stats table = {.mutex = PTHREAD_MUTEX_INITIALIZER};
 	struct stats_cache cache = {.table = &table, .form_count = 64};
 	struct buf rows = {0};
-	char sql[32];
+	char sql[1024];
 
 	stats_add(&cache, "slow", 4, &(struct form_totals){.calls = 1, .total_us = 1000});
 	for (int i = 0; i < 50000; i++) {
 		const struct form_totals call = {.calls = 1, .total_us = 10};
 
-		stats_add(&cache, sql, (size_t)snprintf(sql, sizeof(sql), "SELECT c%d", i), &call);
+		stats_add(&cache, sql, (size_t)snprintf(sql, sizeof(sql), "SELECT c%0*d", i % 1000, i), &call);
 		if (i % 100 == 0)
 			stats_add(&cache, "often", 5, &call);
 	}
+	for (const char *const *s = (const char *[]){"k=1 a", "k='x' a", "k=2 b", "`k=1`", "`k=2`", NULL}; *s; s++)
+		stats_add(&cache, *s, strlen(*s), &(struct form_totals){.calls = 1, .total_us = 1000});
 	stats_flush(&cache);
 	stats_put_rows(&table, &rows);
 	buf_put_u8(&rows, '\0');
 	UNIT_CONTAINS((const char *)rows.data, "\"slow\",1,1000,");
 	UNIT_CONTAINS((const char *)rows.data, "\"often\",500,5000,");
+	UNIT_CONTAINS((const char *)rows.data, "\"k=? a\",2,");
+	UNIT_CONTAINS((const char *)rows.data, "\"`k=2`\",1,");
+	CU_ASSERT(rows.len < 1 << 20);
 	buf_fini(&rows);
 	stats_fini(&table);
 }
