@@ -11,11 +11,6 @@
 #include "common/sql/literal.h"
 #include "federation/rewrite.h"
 
-static void put_name(struct buf *out, const char *name)
-{
-	sql_put_identifier(out, name, strlen(name));
-}
-
 static bool is_named(const struct query_request *asked, const char *name)
 {
 	size_t i;
@@ -54,10 +49,8 @@ static void put_columns(struct buf *out, const struct remote_schema *schema, siz
 
 	if (rowid != NULL)
 		buf_puts(out, rowid);
-	for (i = 0; i < columns; i++) {
-		buf_puts(out, i > 0 || rowid != NULL ? "," : "");
-		put_name(out, schema->columns[i].name);
-	}
+	for (i = 0; i < columns; i++)
+		sql_put_name(out, i > 0 || rowid != NULL ? "," : "", schema->columns[i].name);
 }
 
 enum query_code remote_copy_select(struct remote_query *q, const struct query_request *like, struct query_request *out,
@@ -83,8 +76,7 @@ enum query_code remote_copy_select(struct remote_query *q, const struct query_re
 					       q->tables[i]->name, GRIZZLY_ROWS_COLUMNS_MAX - 1);
 		buf_puts(&sql, "SELECT ");
 		put_columns(&sql, schema, columns);
-		buf_puts(&sql, " FROM ");
-		put_name(&sql, q->tables[i]->module);
+		sql_put_name(&sql, " FROM ", q->tables[i]->module);
 		if (!remote_statement_take(&out->statements[i], &sql))
 			break;
 	}
@@ -102,14 +94,12 @@ static void put_make(struct buf *out, const struct remote_table *table, size_t c
 	size_t i;
 
 	remote_schema_put_create(&create, schema, columns);
-	buf_puts(out, "CREATE TEMP TABLE ");
-	put_name(out, table->module);
+	sql_put_name(out, "CREATE TEMP TABLE ", table->module);
 	if (!create.failed)
 		buf_puts(out, (const char *)create.data + sizeof(vtab_create) - 1);
 	out->failed = out->failed || create.failed;
 	buf_fini(&create);
-	buf_puts(out, ";INSERT INTO temp.");
-	put_name(out, table->module);
+	sql_put_name(out, ";INSERT INTO temp.", table->module);
 	buf_puts(out, "(");
 	put_columns(out, schema, columns);
 	buf_puts(out, ") SELECT ");
@@ -120,9 +110,8 @@ static void put_make(struct buf *out, const struct remote_table *table, size_t c
 		if (!schema->columns[i].indexed)
 			continue;
 		buf_printf(out, "CREATE INDEX temp.\"%zu of %zu\" ON ", i, result);
-		put_name(out, table->module);
-		buf_puts(out, "(");
-		put_name(out, schema->columns[i].name);
+		sql_put_name(out, "", table->module);
+		sql_put_name(out, "(", schema->columns[i].name);
 		buf_puts(out, ");");
 	}
 }
@@ -157,8 +146,7 @@ enum query_code remote_copy_build(struct query_request **out, const struct remot
 	*out = NULL;
 	for (i = 0; i < q->table_count; i++) {
 		put_make(&make, q->tables[i], copied_columns(q->tables[i], from), i);
-		buf_puts(&drop, "DROP TABLE temp.");
-		put_name(&drop, q->tables[i]->module);
+		sql_put_name(&drop, "DROP TABLE temp.", q->tables[i]->module);
 		buf_puts(&drop, ";");
 	}
 	for (i = 0; i < count; i++)

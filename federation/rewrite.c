@@ -99,14 +99,11 @@ static void put_select(struct buf *out, const struct remote_table *table)
 		buf_puts(out, i > 0 ? ", " : "");
 		if (c->affinity == REMOTE_NONE)
 			buf_puts(out, "+");
-		sql_put_identifier(out, c->name, strlen(c->name));
-		if (c->affinity == REMOTE_NONE) {
-			buf_puts(out, " AS ");
-			sql_put_identifier(out, c->name, strlen(c->name));
-		}
+		sql_put_name(out, "", c->name);
+		if (c->affinity == REMOTE_NONE)
+			sql_put_name(out, " AS ", c->name);
 	}
-	buf_puts(out, " FROM ");
-	sql_put_identifier(out, table->module, strlen(table->module));
+	sql_put_name(out, " FROM ", table->module);
 }
 
 static bool has_expression(const struct remote_table *table)

@@ -21,7 +21,6 @@
 #include "gateway/role.h"
 #include "replica/salvage/lost_writes.h"
 
-struct catalog;
 struct frontend;
 struct query_load;
 struct front_worker;

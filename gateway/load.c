@@ -22,8 +22,7 @@ static int put_error(struct buf *body, const struct query_error *error, bool is_
 	buf_puts(body, "}]");
 	if (is_statements)
 		return 200;
-	buf_puts(body, ",\"error\":");
-	json_put_string(body, error->message, strlen(error->message));
+	json_put_member(body, "error", error->message);
 	buf_put_u8(body, ',');
 	answer_put_error_fields(body, error);
 	return query_code_http_status(error->code);

@@ -8,7 +8,6 @@
 #define GRIZZLY_GATEWAY_SCRIPT_BODY_H
 
 #include <stdbool.h>
-#include <stddef.h>
 
 #include "common/http/server.h"
 #include "common/api/request.h"

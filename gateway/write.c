@@ -11,7 +11,6 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/feed/sink_table.h"
-#include "common/query/conn.h"
 #include "common/file/audit.h"
 #include "gateway/destinations.h"
 

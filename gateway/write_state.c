@@ -93,7 +93,7 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 	struct json *answer = has_answer ? json_parse(a->body.data, a->body.len, NULL) : NULL;
 
 	(void)em; /* a node that is gone cannot say; that is no error of the question */
-	if (strcmp(json_get_string_or(answer, "state", ""), "lost") == 0)
+	if (json_string_is(answer, "state", "lost"))
 		ask_end(a, "lost", (uint64_t)json_get_int(answer, "lsn"));
 	else
 		ask_next(a);

@@ -10,7 +10,6 @@
 
 #include <stdatomic.h>
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdint.h>
 
 #include "common/config/config.h"
@@ -20,8 +19,6 @@
 #include "master/writer/writer.h"
 
 struct master;
-
-struct catalog;
 
 struct master_options {
 	struct store *store;

@@ -6,12 +6,12 @@
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/config/address_book.h"
 #include "common/config/term_file.h"
+#include "common/file/dirs.h"
 #include "common/wire/endpoint.h"
 #include "common/wire/mesh.h"
 #include "common/wire/rpc_conn.h"
@@ -46,10 +46,7 @@ struct peer_copies {
 
 static enum db_err local_url(char url[LINK_URL_MAX], unsigned node, struct errmsg *em)
 {
-	char path[32];
-
-	snprintf(path, sizeof(path), "run/node%u.copies", node);
-	return link_ipc_url(url, path, em);
+	return link_ipc_url(url, dirs_path("run/node%u.copies", node).text, em);
 }
 
 /* ---- asking */
@@ -193,15 +190,13 @@ bool peer_copies_answer(struct peer_copies *p, const void *bytes, size_t len, st
 	struct buf copy = {0};
 	struct wire_msg msg;
 	bool later = false;
-	char path[64];
 
 	if (wire_decode(&msg, bytes, len, p->env->config.cluster_id, NULL) != DB_OK ||
 	    msg.head.type != WIRE_COPY_REQUEST)
 		return false;
 	request = msg.body.copy_request;
 	if (request.kind == COPY_RECORD) {
-		snprintf(path, sizeof(path), "%.32s/wal", p->env->options.id);
-		wal_copy_record(path, request.number, request.detail, &copy);
+		wal_copy_record(dirs_path("%s/wal", p->env->options.id).text, request.number, request.detail, &copy);
 	} else {
 		pthread_mutex_lock(&p->serve_mutex);
 		later = !p->opened;

@@ -2,13 +2,13 @@
 #include "node/sockets.h"
 
 #include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "common/base/integer.h"
 #include "common/base/log.h"
 #include "common/config/bind.h"
+#include "common/file/dirs.h"
 #include "common/http/server.h"
 #include "common/wire/fdpass.h"
 #include "common/wire/link.h"
@@ -64,12 +64,9 @@ void sockets_leave_read_port(struct node_env *env)
 
 enum db_err sockets_offer_endpoint(struct node_env *env, struct errmsg *em)
 {
-	char path[64];
-
 	if (env->endpoint_fd < 0)
 		return DB_OK;
-	snprintf(path, sizeof(path), "run/%.32s.fd", env->options.id);
-	return fdpass_listen(path, &env->fdpass_fd, em);
+	return fdpass_listen(dirs_path("run/%s.fd", env->options.id).text, &env->fdpass_fd, em);
 }
 
 /* ---- replication */

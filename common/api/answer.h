@@ -109,6 +109,7 @@ void answer_put_trailer_fields(struct buf *out, uint64_t lsn, const char *node, 
 /* Appends s as a JSON string, quotes included; len bytes, which need not be valid UTF-8: each bad byte becomes U+FFFD.
  */
 void json_put_string(struct buf *out, const char *s, size_t len);
+void json_put_member(struct buf *out, const char *key, const char *text); /* ,"key":"text"; nothing for NULL */
 void json_put_int(struct buf *out, int64_t v);
 /* Shortest decimal that reads back as the same double, always with a point or exponent; {"$real":"inf"},
  * {"$real":"-inf"}; NaN is null. */

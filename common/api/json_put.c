@@ -99,6 +99,14 @@ void json_put_string(struct buf *out, const char *s, size_t len)
 	buf_put(out, "\"", 1);
 }
 
+void json_put_member(struct buf *out, const char *key, const char *text)
+{
+	if (text == NULL)
+		return;
+	buf_printf(out, ",\"%s\":", key);
+	json_put_string(out, text, strlen(text));
+}
+
 void json_put_int(struct buf *out, int64_t v)
 {
 	if (buf_reserve(out, NUMBER_TEXT_MAX))

@@ -2,13 +2,13 @@
 #include "common/client/resolver.h"
 
 #include <arpa/inet.h>
-#include <fcntl.h>
 #include <glob.h>
 #include <pthread.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/base/thread.h"
+#include "common/file/textfile.h"
 
 static bool needs_lookup(CURL *easy)
 {
@@ -29,15 +29,10 @@ static bool needs_lookup(CURL *easy)
 /* False also if the thread has ended meanwhile. */
 static bool has_name(const char *path, const char *name)
 {
-	char line[THREAD_NAME_SIZE];
-	int fd = open(path, O_RDONLY | O_CLOEXEC);
-	ssize_t len;
+	char line[THREAD_NAME_SIZE + 1];
+	size_t len = textfile_read_start(line, sizeof(line), path);
 
-	if (fd == -1)
-		return false;
-	len = read(fd, line, sizeof(line));
-	close(fd);
-	return len == (ssize_t)strlen(name) + 1 && memcmp(line, name, strlen(name)) == 0;
+	return len == strlen(name) + 1 && memcmp(line, name, strlen(name)) == 0;
 }
 
 /* libcurl does not report the end of an abandoned lookup. But its threads inherit the name of the calling thread, so

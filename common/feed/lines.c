@@ -119,10 +119,7 @@ static void end_line(const struct feed_lines *l, struct buf *out)
 void feed_lines_put_position(const struct feed_lines *l, struct buf *out)
 {
 	begin_line(l, out, "position", &l->position);
-	if (l->note != NULL) {
-		buf_puts(out, ",\"note\":");
-		json_put_string(out, l->note, strlen(l->note));
-	}
+	json_put_member(out, "note", l->note);
 	end_line(l, out);
 }
 

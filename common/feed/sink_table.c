@@ -111,9 +111,7 @@ struct json *sink_table_read(sqlite3 *db, const struct json *listed, struct errm
 
 static bool has_text(const struct json *row, const char *column, const char *text)
 {
-	const char *stored = json_get_string(row, column);
-
-	return strcmp(stored != NULL ? stored : "", text) == 0;
+	return strcmp(json_get_string_or(row, column, ""), text) == 0;
 }
 
 const struct json *sink_table_find(const struct json *rows, const char *name)

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "common/base/time_text.h"
+#include "common/file/dirs.h"
 #include "common/file/owner.h"
 #include "common/file/textfile.h"
 #include "common/file/write_all.h"
@@ -71,10 +72,7 @@ static bool write_line(int fd, const struct buf *line)
 /* If the rename fails, the file keeps growing. Returns the descriptor to write to, or -1 with errno set. */
 static int rotate(int fd, const char *path, enum db_err *err, struct errmsg *em)
 {
-	char older[PATH_MAX];
-
-	snprintf(older, sizeof(older), "%s.1", path);
-	if (rename(path, older) != 0)
+	if (rename(path, dirs_path("%s.1", path).text) != 0)
 		*err = errmsg_errno(em, errno, "cannot rename \"%s\"", path);
 	close(fd);
 	return open_log(path);

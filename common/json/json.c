@@ -158,6 +158,13 @@ const char *json_get_string_or(const struct json *object, const char *key, const
 	return text != NULL ? text : otherwise;
 }
 
+bool json_string_is(const struct json *object, const char *key, const char *value)
+{
+	const char *text = json_get_string(object, key);
+
+	return text != NULL && value != NULL && strcmp(text, value) == 0;
+}
+
 int64_t json_get_int(const struct json *object, const char *key)
 {
 	return json_as_int(json_get(object, key));

@@ -38,6 +38,7 @@ int64_t json_get_int(const struct json *object, const char *key);        /* as j
 bool json_get_bool(const struct json *object, const char *key);          /* whether it is true */
 size_t json_count(const struct json *container);                         /* takes time with the number of values */
 const char *json_get_string_or(const struct json *object, const char *key, const char *otherwise);
+bool json_string_is(const struct json *object, const char *key, const char *value); /* false if either is missing */
 /* for (v = json_first(container); v != NULL; v = json_next(v)): in the order of the text. */
 struct json *json_first(const struct json *container);
 struct json *json_next(const struct json *v);

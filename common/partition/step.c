@@ -324,7 +324,8 @@ void step_result_encode(struct buf *out, const struct step_result *result)
 	put_bytes(out, result->rows, result->rows_len);
 }
 
-void step_result_decode(struct rd *in, struct step_result *result)
+/* Borrows the rows. Bad input sets in->bad. */
+static void step_result_decode(struct rd *in, struct step_result *result)
 {
 	uint8_t flags;
 

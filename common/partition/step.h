@@ -162,7 +162,6 @@ struct step_result {
 };
 
 void step_result_encode(struct buf *out, const struct step_result *result);
-void step_result_decode(struct rd *in, struct step_result *result); /* borrows the rows; bad input sets in->bad */
 
 enum step_status {
 	STEP_STATUS_OK,

@@ -9,7 +9,6 @@
 #define GRIZZLY_COMMON_QUERY_PRAGMAS_H
 
 #include <stdbool.h>
-#include <stddef.h>
 
 enum pragma_rule {
 	PRAGMA_DENIED,   /* unknown ones, too: a new SQLite may bring one that does harm */

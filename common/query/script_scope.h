@@ -14,7 +14,6 @@
 #ifndef GRIZZLY_COMMON_QUERY_SCRIPT_SCOPE_H
 #define GRIZZLY_COMMON_QUERY_SCRIPT_SCOPE_H
 
-#include <sqlite3.h>
 #include <stdbool.h>
 #include <stddef.h>
 

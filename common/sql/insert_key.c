@@ -42,14 +42,10 @@ static int put_columns(struct buf *out, const struct sql_outline *f, const struc
 	buf_puts(out, "(");
 	while (sql_take_item(&columns, &item))
 		buf_printf(out, "%s%.*s", count++ > 0 ? "," : "", (int)(item.end - item.p), item.p);
-	for (; clause_is_empty(f->columns) && key->table != NULL && (size_t)count < key->table->count; count++) {
-		buf_puts(out, count > 0 ? "," : "");
-		sql_put_identifier(out, key->table->columns[count].name, strlen(key->table->columns[count].name));
-	}
-	if (key->position < 0) {
-		buf_puts(out, ",");
-		sql_put_identifier(out, key->name, strlen(key->name));
-	}
+	for (; clause_is_empty(f->columns) && key->table != NULL && (size_t)count < key->table->count; count++)
+		sql_put_name(out, count > 0 ? "," : "", key->table->columns[count].name);
+	if (key->position < 0)
+		sql_put_name(out, ",", key->name);
 	buf_puts(out, ") ");
 	return count;
 }
@@ -110,8 +106,7 @@ size_t insert_key_put(struct buf *out, const struct sql_outline *f, const struct
 		rows++;
 	copy_until(out, &at, f->head.end);
 	if (clause_is_empty(f->source)) {
-		buf_puts(out, "(");
-		sql_put_identifier(out, key->name, strlen(key->name));
+		sql_put_name(out, "(", key->name);
 		buf_printf(out, ") VALUES (%sNULL%s) ", key->before, key->after);
 	} else if (!clause_is_empty(rest)) {
 		put_select(out, f->source, put_columns(out, f, key), key);

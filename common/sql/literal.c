@@ -28,6 +28,12 @@ void sql_put_identifier(struct buf *out, const char *name, size_t len)
 	sql_put_quoted(out, name, len, '"');
 }
 
+void sql_put_name(struct buf *out, const char *before, const char *name)
+{
+	buf_puts(out, before);
+	sql_put_identifier(out, name, strlen(name));
+}
+
 void sql_put_blob(struct buf *out, const void *bytes, size_t len, char prefix)
 {
 	buf_put(out, (char[]){prefix, '\''}, 2);

@@ -15,6 +15,7 @@
 /* The text between quotes, with those inside it doubled. */
 void sql_put_quoted(struct buf *out, const char *text, size_t len, char quote);
 void sql_put_identifier(struct buf *out, const char *name, size_t len);
+void sql_put_name(struct buf *out, const char *before, const char *name); /* plain SQL, then an identifier */
 
 /* prefix is the letter before the hexadecimal digits: 'X' in the server's dumps, 'x' in the shell's output. */
 void sql_put_blob(struct buf *out, const void *bytes, size_t len, char prefix);

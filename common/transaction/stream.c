@@ -1,8 +1,6 @@
 /* stream.c - see stream.h: how a segment begins and ends at each place. */
 #include "common/transaction/stream.h"
 
-#include <string.h>
-
 #include "common/base/memory.h"
 #include "common/query/ddl/dumped_tables.h"
 #include "common/sql/splitter.h"

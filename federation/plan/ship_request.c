@@ -68,9 +68,6 @@ void ship_request_put(struct buf *out, const struct federated_request *fr, enum 
 		buf_printf(out, ",\"min_lsn\":%" PRIu64, r->min_lsn);
 	if (r->max_lag_ms != UINT64_MAX)
 		buf_printf(out, ",\"max_lag_ms\":%" PRIu64, r->max_lag_ms);
-	if (r->request_id != NULL) {
-		buf_puts(out, ",\"request_id\":");
-		json_put_string(out, r->request_id, strlen(r->request_id));
-	}
+	json_put_member(out, "request_id", r->request_id);
 	buf_puts(out, "}");
 }

@@ -41,8 +41,7 @@ static void put_column(struct buf *sql, const struct remote_shape *shape, int co
 	} else if (schema->columns[column].expression != NULL) {
 		buf_puts(sql, schema->columns[column].expression);
 	} else {
-		buf_puts(sql, "t.");
-		sql_put_identifier(sql, schema->columns[column].name, strlen(schema->columns[column].name));
+		sql_put_name(sql, "t.", schema->columns[column].name);
 	}
 }
 

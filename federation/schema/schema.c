@@ -107,9 +107,7 @@ void remote_schema_put_create(struct buf *out, const struct remote_schema *schem
 	for (i = 0; i < columns; i++) {
 		const struct remote_column *c = &schema->columns[i];
 
-		if (i > 0)
-			buf_put_u8(out, ',');
-		sql_put_identifier(out, c->name, strlen(c->name));
+		sql_put_name(out, i > 0 ? "," : "", c->name);
 		buf_printf(out, " %s%s", declared_type(c, strict), c->hidden ? " HIDDEN" : "");
 		if (strcmp(c->collation, "BINARY") != 0)
 			buf_printf(out, " COLLATE %s", c->collation);
@@ -119,9 +117,7 @@ void remote_schema_put_create(struct buf *out, const struct remote_schema *schem
 		for (i = 0; i < schema->key_count; i++) {
 			const struct remote_column *c = &schema->columns[schema->key_columns[i]];
 
-			if (i > 0)
-				buf_put_u8(out, ',');
-			sql_put_identifier(out, c->name, strlen(c->name));
+			sql_put_name(out, i > 0 ? "," : "", c->name);
 			if (c->key_collation != NULL)
 				buf_printf(out, " COLLATE %s", c->key_collation);
 		}

@@ -265,10 +265,8 @@ static bool settle_from(struct remote_schema *schema)
 			break;
 	if (lasts || i == schema->column_count)
 		return (schema->from = strdup(schema->source)) != NULL;
-	for (i = 0; i < schema->column_count; i++) {
-		buf_puts(&from, i > 0 ? "," : "(WITH named(");
-		sql_put_identifier(&from, schema->columns[i].name, strlen(schema->columns[i].name));
-	}
+	for (i = 0; i < schema->column_count; i++)
+		sql_put_name(&from, i > 0 ? "," : "(WITH named(", schema->columns[i].name);
 	buf_printf(&from, ") AS (SELECT * FROM %s) SELECT * FROM named)", schema->source);
 	buf_put_u8(&from, '\0');
 	schema->from = (char *)buf_take(&from, &(size_t){0});

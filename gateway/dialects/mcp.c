@@ -102,8 +102,7 @@ static void refuse_version(struct mcp *m, const char *version)
 	begin_error(m, RPC_UNSUPPORTED_VERSION, "unsupported protocol version");
 	buf_puts(&m->call.t.out, ",\"data\":{\"supported\":");
 	put_versions(&m->call.t.out);
-	buf_puts(&m->call.t.out, ",\"requested\":");
-	json_put_string(&m->call.t.out, version, strlen(version));
+	json_put_member(&m->call.t.out, "requested", version);
 	buf_put_u8(&m->call.t.out, '}');
 	end_answer(m, 400);
 }

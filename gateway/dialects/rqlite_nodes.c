@@ -145,13 +145,12 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 {
 	struct probe *p = arg;
 	struct json *ready = p->body.len > 0 ? json_parse(p->body.data, p->body.len, NULL) : NULL;
-	const char *role = json_get_string(ready, "role"), *version = json_get_string(ready, "version");
 
 	p->elapsed_us = clock_mono_us() - p->survey->started_us;
-	snprintf(p->version, sizeof(p->version), "%s", version != NULL ? version : "unknown");
+	snprintf(p->version, sizeof(p->version), "%s", json_get_string_or(ready, "version", "unknown"));
 	if (err != DB_OK)
 		p->error = *em;
-	if (p->status == 200 && role != NULL && strcmp(role, "master") == 0)
+	if (p->status == 200 && json_string_is(ready, "role", "master"))
 		p->master_term = json_get_int(ready, "term");
 	if (p->master_term > p->survey->master_term)
 		p->survey->master_term = p->master_term;

@@ -17,7 +17,6 @@
 #ifndef GRIZZLY_MASTER_INDEX_INDEX_BUILD_H
 #define GRIZZLY_MASTER_INDEX_INDEX_BUILD_H
 
-#include <sqlite3.h>
 #include <stdbool.h>
 #include <stdint.h>
 

@@ -8,7 +8,6 @@
 #define GRIZZLY_MASTER_REPLICATION_SENDER_H
 
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdint.h>
 
 #include "common/config/config.h"

@@ -12,7 +12,6 @@
 #include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/base/log.h"
-#include "common/query/conn.h"
 
 #define RETRY_US 5000000
 

@@ -5,23 +5,20 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdint.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "common/file/dirs.h"
 #include "common/file/textfile.h"
 
-#define PATH_SIZE   512
-#define MARK_PATH   "%.480s.unreadable"
+#define MARK_PATH   "%s.unreadable"
 #define CHUNK_BYTES ((size_t)256 << 10)
 
 bool readable_is_doubted(const char *dir, char *why)
 {
-	char path[PATH_SIZE];
+	const struct dirs_path path = dirs_path(MARK_PATH, dir);
 
-	snprintf(path, sizeof(path), MARK_PATH, dir);
-	return textfile_read_start(why, ERRMSG_TEXT_MAX, path) > 0 || access(path, R_OK) == 0;
+	return textfile_read_start(why, ERRMSG_TEXT_MAX, path.text) > 0 || access(path.text, R_OK) == 0;
 }
 
 /* What a disk or a file system says of bytes that it has lost. */
@@ -49,7 +46,6 @@ static enum db_err read_whole(const char *path, uint8_t *chunk, struct errmsg *e
 
 enum db_err readable_check(const char *dir, struct errmsg *em)
 {
-	char path[PATH_SIZE];
 	uint8_t *chunk = malloc(CHUNK_BYTES);
 	struct dirent *entry;
 	enum db_err err;
@@ -57,15 +53,11 @@ enum db_err readable_check(const char *dir, struct errmsg *em)
 
 	if (chunk == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
-	snprintf(path, sizeof(path), "%.480s/main.db", dir);
-	err = read_whole(path, chunk, em);
-	snprintf(path, sizeof(path), "%.480s/wal", dir);
-	log = opendir(path);
-	while (log != NULL && err == DB_OK && (entry = readdir(log)) != NULL) {
-		snprintf(path, sizeof(path), "%.240s/wal/%.240s", dir, entry->d_name);
+	err = read_whole(dirs_path("%s/main.db", dir).text, chunk, em);
+	log = opendir(dirs_path("%s/wal", dir).text);
+	while (log != NULL && err == DB_OK && (entry = readdir(log)) != NULL)
 		if (entry->d_name[0] != '.')
-			err = read_whole(path, chunk, em);
-	}
+			err = read_whole(dirs_path("%s/wal/%s", dir, entry->d_name).text, chunk, em);
 	if (log != NULL)
 		closedir(log);
 	free(chunk);
@@ -74,10 +66,9 @@ enum db_err readable_check(const char *dir, struct errmsg *em)
 
 enum db_err readable_settle(const char *dir, struct errmsg *em)
 {
-	char path[PATH_SIZE];
+	const struct dirs_path path = dirs_path(MARK_PATH, dir);
 
-	snprintf(path, sizeof(path), MARK_PATH, dir);
-	if (unlink(path) != 0)
-		return errno == ENOENT ? DB_OK : errmsg_errno(em, errno, "cannot remove \"%s\"", path);
-	return dirs_sync_parent(path, em);
+	if (unlink(path.text) != 0)
+		return errno == ENOENT ? DB_OK : errmsg_errno(em, errno, "cannot remove \"%s\"", path.text);
+	return dirs_sync_parent(path.text, em);
 }

@@ -20,16 +20,10 @@
 #include "node/roles.h"
 #include "partition/entry_points.h"
 
-static void put_text(struct buf *out, const char *key, const char *value)
-{
-	buf_printf(out, ",\"%s\":", key);
-	json_put_string(out, value, strlen(value));
-}
-
 static void put_nonempty(struct buf *out, const char *key, const char *value)
 {
 	if (value != NULL && value[0] != '\0')
-		put_text(out, key, value);
+		json_put_member(out, key, value);
 }
 
 static void put_number(struct buf *out, const char *key, uint64_t value)
@@ -45,8 +39,8 @@ static void put_peers(struct buf *out, struct roles *roles)
 	buf_puts(out, ",\"replicas\":[");
 	for (size_t i = 0; i < count; i++) {
 		buf_printf(out, "%s{\"id\":\"%s\"", i > 0 ? "," : "", peers[i].id);
-		put_text(out, "replication", peers[i].address);
-		put_text(out, "state", walsender_state_name(peers[i].walsender.state));
+		json_put_member(out, "replication", peers[i].address);
+		json_put_member(out, "state", walsender_state_name(peers[i].walsender.state));
 		put_nonempty(out, "reason", peers[i].reason);
 		put_number(out, "durable_lsn", peers[i].walsender.acked_lsn);
 		put_number(out, "applied_lsn", peers[i].walsender.applied_lsn);
@@ -74,9 +68,9 @@ static void put_hosts(struct buf *out, const struct node_env *env, uint64_t leas
 			continue;
 		members_address(&members.entries[n], &env->config, CONFIG_HTTP, address);
 		buf_printf(out, "%s{\"id\":\"node%u\"", separator, members_number(&members, n));
-		put_text(out, "state", members_state_name(members.entries[n].state));
-		put_text(out, "host", members.entries[n].host);
-		put_text(out, "http", address);
+		json_put_member(out, "state", members_state_name(members.entries[n].state));
+		json_put_member(out, "host", members.entries[n].host);
+		json_put_member(out, "http", address);
 		buf_puts(out, "}");
 		separator = ",";
 	}
@@ -100,7 +94,7 @@ static void put_partitions(struct buf *out, const struct node_env *env, const st
 	buf_puts(out, ",\"partitions\":[");
 	for (unsigned p = 0; (p = partition_set_next(catalog->members, p)) != 0; separator = ",") {
 		buf_printf(out, "%s{\"partition\":%u", separator, p);
-		put_text(out, "address", catalog->partitions[p].addresses);
+		json_put_member(out, "address", catalog->partitions[p].addresses);
 		put_number(out, "buckets", shares_count(catalog->owners, p));
 		buf_printf(out, ",\"moving\":%s}", catalog->partitions[p].is_moving ? "true" : "false");
 	}
@@ -227,7 +221,7 @@ void status_put_json(struct buf *out, const struct node_env *env, const struct c
 	snprintf(checksum, sizeof(checksum), "%016" PRIx64, node.db_checksum);
 	buf_printf(out, "{\"id\":\"%s\",\"role\":\"%s\"", env->options.id,
 		   node.role == WIRE_ROLE_MASTER ? "master" : "replica");
-	put_text(out, "state", wire_state_name(node.state));
+	json_put_member(out, "state", wire_state_name(node.state));
 	buf_printf(out, ",\"ready\":%s", node.ready ? "true" : "false");
 	put_nonempty(out, "reason", node.reason);
 	put_number(out, "term", node.promised_term);
@@ -246,7 +240,7 @@ void status_put_json(struct buf *out, const struct node_env *env, const struct c
 		put_number(out, "disk_free_bytes", node.disk_free_bytes);
 	buf_printf(out, ",\"low_space\":%s", node.low_space ? "true" : "false");
 	put_nonempty(out, "unfit", node.unfit);
-	put_text(out, "db_checksum", checksum);
+	json_put_member(out, "db_checksum", checksum);
 	put_number(out, "db_size_bytes", (uint64_t)store.db_size_pages * WAL_PAGE_SIZE);
 	put_number(out, "wal_size_bytes", store.wal_bytes);
 	if (env->tls != NULL)

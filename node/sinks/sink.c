@@ -77,16 +77,12 @@ const char *sink_name(const struct sink *s)
 
 static bool starts_from(const struct sink *s, const char *word)
 {
-	const char *from = json_get_string(s->config, "from");
-
-	return from != NULL && strcmp(from, word) == 0;
+	return json_string_is(s->config, "from", word);
 }
 
 static bool has_scheme(const struct sink *s, const char *scheme)
 {
-	const char *url = json_get_string(s->config, "url");
-
-	return url != NULL && strncmp(url, scheme, strlen(scheme)) == 0;
+	return strncmp(json_get_string_or(s->config, "url", ""), scheme, strlen(scheme)) == 0;
 }
 
 /* ---- snapshots */

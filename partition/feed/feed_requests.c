@@ -8,7 +8,6 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/sql/cursor.h"
-#include "partition/router/describe.h"
 
 #define PAUSE_MAX_MS 20
 

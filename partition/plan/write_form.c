@@ -91,7 +91,7 @@ void write_form_put_with_id(const struct sql_outline *f, const struct catalog_ta
 void write_form_put_owns(struct buf *out, const struct catalog_table *table, const char *alias, size_t alias_len)
 {
 	buf_printf(out, "grizzly_owns(%.*s.", (int)alias_len, alias);
-	sql_put_identifier(out, table->key, strlen(table->key));
+	sql_put_name(out, "", table->key);
 	buf_put_u8(out, ')');
 }
 

@@ -52,7 +52,7 @@ void scope_put_column(struct buf *out, const struct select_scope *s, const struc
 
 	if (alias->kind != SQL_TOKEN_END)
 		buf_printf(out, "%.*s.", (int)(alias->end - alias->start), alias->start);
-	sql_put_identifier(out, ref->column->name, strlen(ref->column->name));
+	sql_put_name(out, "", ref->column->name);
 }
 
 static bool is_in_earlier_table(const struct select_scope *s, const struct column_ref *ref)
@@ -350,12 +350,6 @@ static bool read_table(struct select_scope *s, size_t i, struct sql_lexer where)
 	return roots > 0 || s->root_count == 0 || !at->is_outer;
 }
 
-static void put_alias(struct buf *out, const char *name)
-{
-	buf_puts(out, " AS ");
-	sql_put_identifier(out, name, strlen(name));
-}
-
 /* Appends the columns of * or t.*, and counts them. SQLite treats their names as aliases. */
 static bool put_star(struct select_scope *s, struct token_range term, int *count)
 {
@@ -373,7 +367,7 @@ static bool put_star(struct select_scope *s, struct token_range term, int *count
 				return false;
 			buf_puts(&s->text, (*count)++ > 0 ? ", " : " ");
 			scope_put_column(&s->text, s, &ref);
-			put_alias(&s->text, ref.column->name);
+			sql_put_name(&s->text, " AS ", ref.column->name);
 		}
 	}
 	return true;
@@ -387,7 +381,7 @@ static bool put_name(struct select_scope *s, struct token_range term, const char
 
 	if (sql_token_is_named(select_token(&s->f, term.to - 1), name) && !select_is_mark(&s->f, term.to - 2, '.'))
 		return true;
-	put_alias(&s->text, name);
+	sql_put_name(&s->text, " AS ", name);
 	return scope_is_column(s, term, &ref) ? !is_joined(s, &ref) : select_is_computed(&s->f, term);
 }
 

@@ -299,8 +299,7 @@ static size_t put_token(struct splitting *s, struct buf *out, size_t i, bool in_
 	/* Outside a comparison it might be a result column of the subquery, whose name must not change. */
 	if (in_subquery && strcmp(name, ref.column->name) != 0)
 		s->ok = s->ok && (select_is_mark(f, i - 1, '=') || select_is_mark(f, ref.to, '='));
-	buf_puts(out, " " GATHERED ".");
-	sql_put_identifier(out, name, strlen(name));
+	sql_put_name(out, " " GATHERED ".", name);
 	buf_put_u8(out, ' ');
 	return ref.to;
 }
@@ -350,9 +349,8 @@ static void put_gathered_table(struct buf *out, const struct remote_schema *gath
 		needs_plus = needs_plus || c[i].lacks_affinity;
 	for (size_t i = 0; needs_plus && i < gathered->column_count; i++) {
 		buf_printf(out, "%s%s", i == 0 ? " FROM (SELECT " : ", ", c[i].lacks_affinity ? "+" : "");
-		sql_put_identifier(out, c[i].name, strlen(c[i].name));
-		buf_put_u8(out, ' ');
-		sql_put_identifier(out, c[i].name, strlen(c[i].name));
+		sql_put_name(out, "", c[i].name);
+		sql_put_name(out, " ", c[i].name);
 	}
 	buf_printf(out, " FROM %s%s AS " GATHERED, gathered->source, needs_plus ? ")" : "");
 }

@@ -175,10 +175,8 @@ static bool add_gathered(struct pushdown *p, const struct split *split, const ch
 	struct general *g = p->g;
 	struct buf from = {0};
 
-	for (size_t i = 0; i < schema->column_count; i++) {
-		buf_puts(&from, i == 0 ? "(WITH _grizzly_partial(" : ", ");
-		sql_put_identifier(&from, schema->columns[i].name, strlen(schema->columns[i].name));
-	}
+	for (size_t i = 0; i < schema->column_count; i++)
+		sql_put_name(&from, i == 0 ? "(WITH _grizzly_partial(" : ", ", schema->columns[i].name);
 	buf_printf(&from, ") AS (%s) SELECT * FROM _grizzly_partial)%c", split->partial.data, '\0');
 	for (size_t i = 0; i < split->partial_params; i++) {
 		buf_puts(&schema->params, i > 0 ? "," : "");

@@ -24,8 +24,7 @@ static void put_column(struct buf *out, const struct rewrite *r, const char *nam
 
 	write_form_quote_with(out, &alias);
 	buf_put(out, alias.p, (size_t)(alias.end - alias.p));
-	buf_puts(out, ".");
-	sql_put_identifier(out, name, strlen(name));
+	sql_put_name(out, ".", name);
 }
 
 static void select_column(struct rewrite *r, struct change *c, const char *name)
@@ -47,7 +46,7 @@ static void add_identity(struct rewrite *r, struct change *c, const char *name, 
 	buf_puts(&c->identity, comma);
 	put_column(&c->identity, r, name);
 	buf_printf(&c->given, "%sgrizzly_rows.c%zu COLLATE ", comma, r->width);
-	sql_put_identifier(&c->given, collation, strlen(collation));
+	sql_put_name(&c->given, "", collation);
 	select_column(r, c, name);
 }
 

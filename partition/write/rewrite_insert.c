@@ -394,8 +394,7 @@ static bool complete_rows(struct rewrite *r)
 
 static int append_column(struct rewrite *r, const char *name)
 {
-	buf_puts(&r->write.sql, r->width > 0 ? "," : "");
-	sql_put_identifier(&r->write.sql, name, strlen(name));
+	sql_put_name(&r->write.sql, r->width > 0 ? "," : "", name);
 	return (int)r->width++;
 }
 

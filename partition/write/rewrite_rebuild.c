@@ -135,8 +135,7 @@ bool rewrite_rebuild(struct rewrite *r, bool *is_local)
 	const struct catalog_table *old = catalog_find_table(r->catalog, r->plan->rebuilds);
 	struct draft select = {0};
 
-	buf_puts(&select.sql, "SELECT 1 FROM main.");
-	sql_put_identifier(&select.sql, r->name, strlen(r->name));
+	sql_put_name(&select.sql, "SELECT 1 FROM main.", r->name);
 	buf_puts(&select.sql, " LIMIT 1");
 	if (!selection_read(&r->present, r, &select))
 		return false;

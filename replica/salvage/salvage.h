@@ -21,7 +21,6 @@
 #define GRIZZLY_REPLICA_SALVAGE_SALVAGE_H
 
 #include <stdbool.h>
-#include <stddef.h>
 #include <stdint.h>
 
 #include "common/base/err.h"

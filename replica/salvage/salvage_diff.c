@@ -72,14 +72,6 @@ static enum db_err flush(struct run *r, size_t above)
 	return err;
 }
 
-static void put_text(struct buf *b, const char *key, const char *text)
-{
-	if (text == NULL)
-		return;
-	buf_printf(b, ",\"%s\":", key);
-	json_put_string(b, text, strlen(text));
-}
-
 static void put_row(struct buf *b, const char *key, const struct rows *rows)
 {
 	int count = sqlite3_column_count(rows->q.stmt);
@@ -108,7 +100,7 @@ static enum db_err put_change(struct run *r, const char *table, const struct row
 	const char *op = old == NULL ? "insert" : new == NULL ? "delete" : "update";
 
 	buf_printf(&r->out, "{\"op\":\"%s\"", op);
-	put_text(&r->out, "table", table);
+	json_put_member(&r->out, "table", table);
 	if (any->first > 0)
 		buf_printf(&r->out, ",\"rowid\":%lld", (long long)sqlite3_column_int64(any->q.stmt, 0));
 	if (old != NULL)
@@ -270,10 +262,10 @@ static enum db_err put_schema_change(struct run *r, const char *op, sqlite3_stmt
 				     const char *old_sql)
 {
 	buf_printf(&r->out, "{\"op\":\"%s\"", op);
-	put_text(&r->out, "type", (const char *)sqlite3_column_text(object, 0));
-	put_text(&r->out, "name", (const char *)sqlite3_column_text(object, 1));
-	put_text(&r->out, "sql", sql);
-	put_text(&r->out, "old_sql", old_sql);
+	json_put_member(&r->out, "type", (const char *)sqlite3_column_text(object, 0));
+	json_put_member(&r->out, "name", (const char *)sqlite3_column_text(object, 1));
+	json_put_member(&r->out, "sql", sql);
+	json_put_member(&r->out, "old_sql", old_sql);
 	buf_puts(&r->out, "}\n");
 	r->d->schema_changes++;
 	return flush(r, FLUSH_BYTES);

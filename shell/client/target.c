@@ -69,7 +69,6 @@ static enum shell_status use_data_dir(struct target *t, const char *dir)
 	struct errmsg em = {0};
 
 	snprintf(path, sizeof(path), "%s/cluster.json", dir);
-	config_init(&config);
 	if (access(path, R_OK) != 0 && errno == EACCES)
 		return shell_report(SHELL_USAGE, "no permission to read %s: use sudo, or give --url and --token-file",
 				    path);

@@ -274,15 +274,13 @@ static bool on_query_columns(void *arg, const char *const *names, size_t count)
 	struct copy *c = arg;
 
 	buf_clear(&c->sql);
-	buf_puts(&c->sql, "CREATE TABLE IF NOT EXISTS ");
-	sql_put_identifier(&c->sql, c->table, strlen(c->table));
+	sql_put_name(&c->sql, "CREATE TABLE IF NOT EXISTS ", c->table);
 	for (size_t i = 0; i < count; i++) {
 		for (size_t earlier = 0; earlier < i; earlier++)
 			if (strcasecmp(names[earlier], names[i]) == 0)
 				errmsg_set(c->em, DB_INVALID, "two columns are named \"%s\"; rename one with AS",
 					   names[i]);
-		buf_puts(&c->sql, i == 0 ? "(" : ", ");
-		sql_put_identifier(&c->sql, names[i], strlen(names[i]));
+		sql_put_name(&c->sql, i == 0 ? "(" : ", ", names[i]);
 	}
 	buf_put(&c->sql, ")", sizeof(")"));
 	if (c->sql.failed)

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <unistd.h>
 
+#include "common/file/dirs.h"
 #include "common/query/functions/functions.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
@@ -168,10 +169,7 @@ static enum db_err find_query(struct export_job *e, struct errmsg *em)
 /* SQLite would apply the journal of the file that is replaced to the new file. */
 static bool has_journal(const char *path, const char *suffix)
 {
-	char journal[PATH_MAX + 16];
-
-	snprintf(journal, sizeof(journal), "%s%s", path, suffix);
-	return access(journal, F_OK) == 0;
+	return access(dirs_path("%s%s", path, suffix).text, F_OK) == 0;
 }
 
 static enum db_err open_database(sqlite3 **db, const char *path, const struct whole_file *file, struct errmsg *em)

@@ -76,14 +76,12 @@ static enum db_err survey_file(struct rows_job *r, struct errmsg *em)
 static void begin_statement(struct rows_job *r, const char *verb)
 {
 	r->sql.len = 0;
-	buf_puts(&r->sql, verb);
-	sql_put_identifier(&r->sql, r->job->options.table, strlen(r->job->options.table));
+	sql_put_name(&r->sql, verb, r->job->options.table);
 }
 
 static void put_definition(struct buf *sql, const char *before, const struct planned_column *c)
 {
-	buf_puts(sql, before);
-	sql_put_identifier(sql, c->name, strlen(c->name));
+	sql_put_name(sql, before, c->name);
 	if (c->type[0] != '\0')
 		buf_printf(sql, " %s", c->type);
 }
@@ -131,8 +129,7 @@ static enum db_err begin_rows(struct rows_job *r, struct errmsg *em)
 
 		if (c->is_left_out)
 			continue;
-		buf_puts(&r->sql, target.column_count++ > 0 ? ", " : "");
-		sql_put_identifier(&r->sql, name, strlen(name));
+		sql_put_name(&r->sql, target.column_count++ > 0 ? ", " : "", name);
 	}
 	if (r->table.column_count > 0)
 		job_preview(job, "-- into the columns ", r->sql.data, r->sql.len, "");

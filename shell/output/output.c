@@ -147,7 +147,7 @@ static void put_list(struct output *o, const struct query_value *values)
 		if (values != NULL)
 			sql_put_value(&o->text, &values[i], 'x', o->read_real);
 		else
-			sql_put_identifier(&o->text, o->names[i], strlen(o->names[i]));
+			sql_put_name(&o->text, "", o->names[i]);
 	}
 	buf_put_u8(&o->text, ')');
 }
@@ -156,8 +156,7 @@ static void put_insert(struct output *o, const struct query_value *values)
 {
 	const char *table = o->style.table != NULL ? o->style.table : "table";
 
-	buf_puts(&o->text, "INSERT INTO ");
-	sql_put_identifier(&o->text, table, strlen(table));
+	sql_put_name(&o->text, "INSERT INTO ", table);
 	if (o->style.header != HEADER_OFF)
 		put_list(o, NULL);
 	buf_puts(&o->text, " VALUES");

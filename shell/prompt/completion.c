@@ -6,6 +6,7 @@
 #include <sqlite3.h>
 
 #include "common/base/clock.h"
+#include "common/file/dirs.h"
 #include "common/sql/lexer.h"
 #include "common/sql/literal.h"
 #include "shell/base/screen_text.h"
@@ -176,11 +177,9 @@ static void complete_sql(struct completion *c, struct client *client, const char
 
 static void offer_files(struct completion *c)
 {
-	char pattern[PATH_MAX];
 	glob_t found = {0};
 
-	snprintf(pattern, sizeof(pattern), "%.*s*", (int)c->word_len, c->word);
-	if (glob(pattern, GLOB_MARK | GLOB_TILDE, NULL, &found) == 0)
+	if (glob(dirs_path("%.*s*", (int)c->word_len, c->word).text, GLOB_MARK | GLOB_TILDE, NULL, &found) == 0)
 		for (size_t i = 0; i < found.gl_pathc; i++)
 			add(c, found.gl_pathv[i], strlen(found.gl_pathv[i]));
 	globfree(&found);

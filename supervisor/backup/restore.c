@@ -455,10 +455,8 @@ enum exit_code command_restore(const struct restore_options *options)
 
 	signal(SIGPIPE, SIG_IGN);
 	log_init("restore", LOG_LEVEL_WARN);
-	if (r == NULL) {
-		fprintf(stderr, "grizzly-supervisor: out of memory\n");
-		return EXIT_FAILED;
-	}
+	if (r == NULL)
+		return command_error(EXIT_FAILED, "out of memory");
 	r->options = options;
 	r->source.fd = r->dir_fd = -1;
 	err = resolve(r, &em);

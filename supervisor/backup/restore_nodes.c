@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
+#include "common/file/dirs.h"
 #include "common/file/textfile.h"
 #include "common/store/snapshot_copy.h"
 #include "common/store/standing.h"
@@ -32,11 +33,9 @@ static enum db_err accept_piece(void *arg, uint32_t first_pgno, const uint8_t *p
  * file system cannot give it a name; then it is copied like any other. */
 static bool adopt_download(const struct restore_source *source)
 {
-	char path[32];
-
-	snprintf(path, sizeof(path), "/proc/self/fd/%d", source->fd);
 	return source->origin.lsn > 0 && !source->is_backup && mkdir("node1.incoming", 0700) == 0 &&
-	       linkat(AT_FDCWD, path, AT_FDCWD, "node1.incoming/main.db", AT_SYMLINK_FOLLOW) == 0;
+	       linkat(AT_FDCWD, dirs_path("/proc/self/fd/%d", source->fd).text, AT_FDCWD, "node1.incoming/main.db",
+		      AT_SYMLINK_FOLLOW) == 0;
 }
 
 static enum db_err make_node(const struct restore_source *source, const uint8_t cluster_id[16], unsigned node,

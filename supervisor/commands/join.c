@@ -180,13 +180,6 @@ enum db_err join_find_endpoints(struct buf *out, const char *join, const struct 
 
 /* ---- after */
 
-static bool says(const struct json *object, const char *key, const char *value)
-{
-	const char *text = json_get_string(object, key);
-
-	return text != NULL && value != NULL && strcmp(text, value) == 0;
-}
-
 /* DB_OK: it is a member. DB_BUSY: it is on its way. DB_UNAVAILABLE: it makes no progress. DB_NOTFOUND: it was given up.
  * em has a sentence in each case. */
 static enum db_err judge_status(const struct json *status, struct errmsg *em)
@@ -194,8 +187,8 @@ static enum db_err judge_status(const struct json *status, struct errmsg *em)
 	const struct json *node = json_first(json_get(status, "nodes"));
 	const char *reason = json_get_string(status, "reason"), *id;
 
-	while (node != NULL &&
-	       (!says(node, "host", json_get_string(status, "host")) || says(node, "member", "removed")))
+	while (node != NULL && (!json_string_is(node, "host", json_get_string(status, "host")) ||
+				json_string_is(node, "member", "removed")))
 		node = json_next(node);
 	id = json_get_string(node, "id");
 	if (id == NULL && !json_get_bool(status, "standby"))
@@ -203,16 +196,16 @@ static enum db_err judge_status(const struct json *status, struct errmsg *em)
 				  "this host's node was removed, or could not be added (see %s): stop this host, then "
 				  "join again",
 				  DATADIR_LOG);
-	if (says(node, "member", "voter") || says(node, "member", "readonly")) {
+	if (json_string_is(node, "member", "voter") || json_string_is(node, "member", "readonly")) {
 		snprintf(em->text, sizeof(em->text), "this host is in the cluster with %s", id);
 		return DB_OK;
 	}
 	if (reason != NULL)
 		return errmsg_set(em, DB_UNAVAILABLE, "no master: %s", reason);
-	if (says(node, "state", "up") || says(node, "state", "starting") ||
+	if (json_string_is(node, "state", "up") || json_string_is(node, "state", "starting") ||
 	    json_type_of(json_get(node, "catch_up")) == JSON_OBJECT)
 		return errmsg_set(em, DB_BUSY, "%s catches up", id);
-	if (says(node, "state", "catching-up"))
+	if (json_string_is(node, "state", "catching-up"))
 		return errmsg_set(em, DB_UNAVAILABLE,
 				  "%s gets nothing from the master: are its ports open to the other hosts?", id);
 	return errmsg_set(em, DB_UNAVAILABLE, "%s is not up, see log/%s.log", id, id);

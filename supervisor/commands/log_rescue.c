@@ -31,13 +31,11 @@ struct chain {
 static enum db_err chain_init(struct chain *c, const char *dir, const struct cluster_config *config, struct errmsg *em)
 {
 	struct slotfile file = {.fd = -1};
-	char path[32];
 	enum db_err err;
 
 	*c = (struct chain){.config = config};
 	snprintf(c->wal_dir, sizeof(c->wal_dir), "%s/wal", dir);
-	snprintf(path, sizeof(path), "%s/store.meta", dir);
-	err = meta_open(&file, path, &c->meta, &(bool){false}, em);
+	err = meta_open(&file, dirs_path("%s/store.meta", dir).text, &c->meta, &(bool){false}, em);
 	slotfile_close(&file);
 	c->found = (struct log_rescue){.last = c->meta.checkpoint, .time_us = c->meta.time_us};
 	c->checksum = c->meta.record_checksum;
@@ -112,11 +110,9 @@ static enum db_err take_segments(struct chain *c, struct errmsg *em)
 {
 	enum db_err err = DB_OK;
 	glob_t files = {0};
-	char pattern[64];
 	int rc;
 
-	snprintf(pattern, sizeof(pattern), "%s/[0-9]*.wal", c->wal_dir);
-	rc = glob(pattern, GLOB_ERR, NULL, &files);
+	rc = glob(dirs_path("%s/[0-9]*.wal", c->wal_dir).text, GLOB_ERR, NULL, &files);
 	if (rc != 0 && rc != GLOB_NOMATCH && errno != ENOENT)
 		err = errmsg_errno(em, errno, "cannot list \"%s\"", c->wal_dir);
 	for (size_t i = 0; i < files.gl_pathc && err == DB_OK; i++) {

@@ -7,6 +7,7 @@
 #include "common/auth/token_file.h"
 #include "common/base/clock.h"
 #include "common/config/config_overrides.h"
+#include "common/file/dirs.h"
 #include "common/store/meta.h"
 #include "supervisor/backup/online.h"
 #include "supervisor/commands/fetch.h"
@@ -40,10 +41,7 @@ static struct json *ask(struct group *g, const char *addresses, const char *path
 
 static bool is_partition(void)
 {
-	char path[64];
-
-	snprintf(path, sizeof(path), "node%u/store.meta", datadir_next_node(0, ""));
-	return meta_is_partition(path);
+	return meta_is_partition(dirs_path("node%u/store.meta", datadir_next_node(0, "")).text);
 }
 
 static void open_group(struct group *g)

@@ -89,7 +89,6 @@ static enum db_err rename_aside(unsigned number, const char *stamp, struct errms
 static enum db_err set_others_aside(const struct survey *s, struct errmsg *em)
 {
 	enum db_err err = DB_OK;
-	char dir[16];
 	char stamp[32];
 	unsigned n;
 
@@ -97,8 +96,7 @@ static enum db_err set_others_aside(const struct survey *s, struct errmsg *em)
 	for (n = 0; n < s->node_count && err == DB_OK; n++) {
 		if (n == s->best || s->nodes[n].state >= SURVEY_ELSEWHERE)
 			continue;
-		snprintf(dir, sizeof(dir), "node%u", members_number(&s->members, n));
-		err = standing_write(dir, STANDING_REBUILD, em);
+		err = standing_write(dirs_path("node%u", members_number(&s->members, n)).text, STANDING_REBUILD, em);
 		if (err == DB_OK)
 			err = rename_aside(members_number(&s->members, n), stamp, em);
 	}

@@ -186,7 +186,7 @@ static bool look(struct seen *seen)
 		struct node_seen *n = &seen->nodes[seen->count];
 
 		n->pid = (pid_t)json_get_int(node, "pid");
-		seen->up += strcmp(json_get_string_or(node, "state", ""), "up") == 0;
+		seen->up += json_string_is(node, "state", "up");
 		snprintf(n->place, sizeof(n->place), "%" PRId64 " %s", json_get_int(node, "applied_lsn"),
 			 json_get_string_or(node, "db_checksum", ""));
 		seen->differ |= strcmp(n->place, seen->nodes[0].place) != 0;

@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/auth/token.h"
 #include "common/config/config_overrides.h"
@@ -50,8 +49,8 @@ static const char *find_node(const struct json *status)
 
 	for (const struct json *node = json_first(json_get(status, "nodes")); node != NULL; node = json_next(node)) {
 		snprintf(path, sizeof(path), "%s/store.meta", json_get_string_or(node, "id", "-"));
-		if (strcmp(json_get_string_or(node, "state", "-"), "up") == 0 && meta_is_partition(path) &&
-		    (address == NULL || strcmp(json_get_string_or(node, "role", "-"), "master") == 0))
+		if (json_string_is(node, "state", "up") && meta_is_partition(path) &&
+		    (address == NULL || json_string_is(node, "role", "master")))
 			address = json_get_string(node, "http");
 	}
 	return address;

@@ -76,7 +76,7 @@ static void put_catch_up(struct buf *b, const struct json *node)
 	if (json_type_of(c) != JSON_OBJECT)
 		return;
 	buf_printf(b, "%s: ", json_get_string_or(node, "id", "-"));
-	if (strcmp(json_get_string_or(c, "by", ""), "snapshot") == 0)
+	if (json_string_is(c, "by", "snapshot"))
 		buf_printf(b, "has %.1f of %.1f MB of a snapshot of the database",
 			   (double)json_get_int(c, "done_bytes") / 1e6, (double)json_get_int(c, "total_bytes") / 1e6);
 	else

@@ -7,8 +7,6 @@
 #ifndef GRIZZLY_SUPERVISOR_DAEMON_SURVEY_H
 #define GRIZZLY_SUPERVISOR_DAEMON_SURVEY_H
 
-#include <stdbool.h>
-
 #include "common/config/config.h"
 #include "common/base/err.h"
 #include "common/config/members.h"

@@ -250,7 +250,7 @@ static void audit(const struct json *json, const struct json *answer)
 	const char *message = json_get_string_or(answer, "message", "");
 	char outcome[CLUSTER_TEXT_MAX + 32];
 
-	if (strcmp(json_get_string_or(answer, "code", ""), "NOT_NOW") == 0)
+	if (json_string_is(answer, "code", "NOT_NOW"))
 		return; /* the command line repeats it many times */
 	snprintf(outcome, sizeof(outcome), "%s%s%s", json_get_string_or(answer, "status", "no answer"),
 		 message[0] != '\0' ? ": " : "", message);

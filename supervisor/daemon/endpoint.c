@@ -5,16 +5,16 @@
 #include <netinet/in.h>
 #include <poll.h>
 #include <signal.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/pidfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "common/config/bind.h"
 #include "common/base/clock.h"
-#include "common/wire/fdpass.h"
 #include "common/base/log.h"
+#include "common/config/bind.h"
+#include "common/file/dirs.h"
+#include "common/wire/fdpass.h"
 #include "supervisor/net/addresses.h"
 #include "supervisor/process/procfs.h"
 
@@ -86,11 +86,8 @@ static enum db_err check_socket(int fd, const struct cluster_config *config, str
 
 static enum db_err fetch_from(int *fd, const struct process *node, unsigned number, struct errmsg *em)
 {
-	char path[64];
-	enum db_err err;
+	enum db_err err = fdpass_fetch(dirs_path("run/node%u.fd", number).text, fd, FETCH_TIMEOUT_MS, em);
 
-	snprintf(path, sizeof(path), "run/node%u.fd", number);
-	err = fdpass_fetch(path, fd, FETCH_TIMEOUT_MS, em);
 	if (err == DB_OK)
 		return DB_OK;
 	/* The node hangs, or has just been started. The kernel can copy its descriptor to us, where tracing is

@@ -6,8 +6,6 @@
 #ifndef GRIZZLY_SUPERVISOR_DAEMON_ENDPOINT_H
 #define GRIZZLY_SUPERVISOR_DAEMON_ENDPOINT_H
 
-#include <stdbool.h>
-
 #include "common/config/members.h"
 #include "common/base/err.h"
 #include "supervisor/process/launcher.h"

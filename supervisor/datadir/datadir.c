@@ -12,6 +12,7 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/config/seats.h"
+#include "common/file/dirs.h"
 #include "common/wire/link.h"
 
 #define RETIRED_MAX 1000u
@@ -158,10 +159,7 @@ enum db_err datadir_retire_former(const struct members *members, struct errmsg *
 
 bool datadir_has_node(unsigned node)
 {
-	char dir[16];
-
-	snprintf(dir, sizeof(dir), "node%u", node);
-	return access(dir, F_OK) == 0;
+	return access(dirs_path("node%u", node).text, F_OK) == 0;
 }
 
 bool datadir_has_nodes(void)

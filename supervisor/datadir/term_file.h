@@ -8,8 +8,6 @@
 #ifndef GRIZZLY_SUPERVISOR_DATADIR_TERM_FILE_H
 #define GRIZZLY_SUPERVISOR_DATADIR_TERM_FILE_H
 
-#include <stdint.h>
-
 #include "common/base/err.h"
 #include "common/file/slotfile.h"
 #include "common/config/term_file.h"

@@ -40,11 +40,10 @@ static enum db_err read_term(struct stored_term *out, struct etcd_client *c, con
 {
 	struct json *value;
 	enum db_err err = etcd_get(c, key_of(out->key, config, name), &value, &out->revision, em);
-	const char *elector = json_get_string(value, "elector");
 	int64_t term = json_get_int(value, "term");
 
 	out->term = term > 0 ? (uint64_t)term : 0;
-	out->ours = elector != NULL && strcmp(elector, config_shown_host(config)) == 0;
+	out->ours = json_string_is(value, "elector", config_shown_host(config));
 	json_free(value);
 	return err;
 }

@@ -90,7 +90,5 @@ struct json *host_message_new(const char *command)
 
 bool host_message_is(const struct json *body, const char *command)
 {
-	const char *given = json_get_string(body, "command");
-
-	return given != NULL && strcmp(given, command) == 0;
+	return json_string_is(body, "command", command);
 }

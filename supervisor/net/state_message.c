@@ -2,7 +2,6 @@
 #include "supervisor/net/state_message.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "supervisor/net/host_message.h"
 
@@ -39,13 +38,11 @@ struct json *state_answer(const struct gather_state *s, const char *peers)
 
 static enum gather_kind kind_of(const struct json *answer, const char *own_peers)
 {
-	const char *peers = json_get_string(answer, "peers");
-
 	if (json_get_bool(answer, "member"))
 		return GATHER_MEMBER;
 	if (json_get_bool(answer, "former"))
 		return GATHER_FORMER;
-	return peers != NULL && strcmp(peers, own_peers) == 0 ? GATHER_EMPTY : GATHER_OTHER_LIST;
+	return json_string_is(answer, "peers", own_peers) ? GATHER_EMPTY : GATHER_OTHER_LIST;
 }
 
 struct gather_state state_read(const struct json *answer, const char *own_peers)

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
+#include "common/file/dirs.h"
 #include "common/file/textfile.h"
 
 #define NS_PER_S          1000000000u
@@ -39,17 +40,15 @@ static bool parse_stat(const char *text, struct thread_sample *out)
 /* False: the thread has ended. */
 static bool take_thread(pid_t pid, pid_t tid, struct thread_sample *out)
 {
-	char name[64];
 	char text[1024];
 	uint64_t run_ns, wait_ns;
 
 	memset(out, 0, sizeof(*out));
-	snprintf(name, sizeof(name), "/proc/%d/task/%d/stat", (int)pid, (int)tid);
-	if (textfile_read_start(text, sizeof(text), name) == 0 || !parse_stat(text, out))
+	if (textfile_read_start(text, sizeof(text), dirs_path("/proc/%d/task/%d/stat", pid, tid).text) == 0 ||
+	    !parse_stat(text, out))
 		return false;
-	snprintf(name, sizeof(name), "/proc/%d/task/%d/schedstat", (int)pid, (int)tid);
 	/* Without scheduler statistics all its numbers are 0. */
-	if (textfile_read_start(text, sizeof(text), name) > 0 &&
+	if (textfile_read_start(text, sizeof(text), dirs_path("/proc/%d/task/%d/schedstat", pid, tid).text) > 0 &&
 	    sscanf(text, "%" SCNu64 " %" SCNu64, &run_ns, &wait_ns) == 2 && run_ns > 0) {
 		out->run_ns = run_ns;
 		out->wait_ns = wait_ns;
@@ -62,11 +61,9 @@ static void take_process(struct progress_sample *out, pid_t pid, bool is_own)
 {
 	struct thread_sample t;
 	struct dirent *entry;
-	char path[64];
 	DIR *tasks;
 
-	snprintf(path, sizeof(path), "/proc/%d/task", (int)pid);
-	if ((tasks = opendir(path)) == NULL)
+	if ((tasks = opendir(dirs_path("/proc/%d/task", (int)pid).text)) == NULL)
 		return;
 	while ((entry = readdir(tasks)) != NULL) {
 		const pid_t tid = atoi(entry->d_name);

@@ -18,7 +18,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "common/base/buf.h"
 #include "common/base/integer.h"
 #include "common/file/textfile.h"
 #include "common/json/number.h"

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/config/seats.h"
+#include "common/file/dirs.h"
 #include "common/file/textfile.h"
 
 #define COMMAND_LINE_MAX 4096
@@ -22,11 +23,8 @@
 /* Reads the words of its command line, each ended by a zero byte, with one more at the end. */
 static bool read_command_line(pid_t pid, char out[COMMAND_LINE_MAX])
 {
-	char path[64];
-
-	snprintf(path, sizeof(path), "/proc/%d/cmdline", (int)pid);
 	memset(out, 0, COMMAND_LINE_MAX);
-	return textfile_read_start(out, COMMAND_LINE_MAX - 1, path) > 0;
+	return textfile_read_start(out, COMMAND_LINE_MAX - 1, dirs_path("/proc/%d/cmdline", (int)pid).text) > 0;
 }
 
 static void look_at_directory(struct resident *r)
@@ -103,14 +101,13 @@ static bool next_process(DIR *proc, pid_t *pid)
 /* Whether the process has something open whose name, as /proc shows it, matches the pattern. */
 static bool has_open(pid_t pid, const char *pattern)
 {
-	char path[64], target[PATH_MAX];
+	char target[PATH_MAX];
 	struct dirent *entry;
 	bool found = false;
 	DIR *fds;
 	ssize_t n;
 
-	snprintf(path, sizeof(path), "/proc/%d/fd", (int)pid);
-	fds = opendir(path);
+	fds = opendir(dirs_path("/proc/%d/fd", (int)pid).text);
 	while (fds != NULL && !found && (entry = readdir(fds)) != NULL) {
 		n = readlinkat(dirfd(fds), entry->d_name, target, sizeof(target) - 1);
 		target[n > 0 ? n : 0] = '\0';

@@ -131,7 +131,7 @@ void batch_add_row(struct batch *b, const struct row_target *target, const struc
 	assert(!is_shrunk || b->row_count == 0);
 	if (b->row_count == 0) {
 		buf_puts(&b->insert, target->on_conflict == CONFLICT_REPLACE ? "REPLACE INTO " : "INSERT INTO ");
-		sql_put_identifier(&b->insert, target->table, strlen(target->table));
+		sql_put_name(&b->insert, "", target->table);
 		buf_printf(&b->insert, " AS " IMPORT_ALIAS "(%s) VALUES ", target->columns);
 		for (size_t column = 0; column < target->column_count && !is_shrunk; column++)
 			buf_puts(&b->marks, column == 0 ? "?" : ",?");

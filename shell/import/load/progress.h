@@ -2,7 +2,6 @@
 #ifndef GRIZZLY_SHELL_IMPORT_LOAD_PROGRESS_H
 #define GRIZZLY_SHELL_IMPORT_LOAD_PROGRESS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* All zero at first. */
