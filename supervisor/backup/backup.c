@@ -187,6 +187,7 @@ static enum db_err copy_pages(struct copy *o, struct store *s, const struct snap
 {
 	const struct snapshot_header *header = snapshot_source_header(source);
 	uint64_t total = (uint64_t)header->db_size_pages * WAL_PAGE_SIZE;
+	const atomic_bool cancelled = false;
 	enum db_err err = DB_OK;
 	uint32_t pgno;
 
@@ -199,7 +200,7 @@ static enum db_err copy_pages(struct copy *o, struct store *s, const struct snap
 		const uint8_t *page = snapshot_source_page(source, pgno);
 
 		err = page != NULL ? backup_writer_put(o->writer, page, WAL_PAGE_SIZE, em)
-				   : damaged_tables_explain(s, &(atomic_bool){false}, em);
+				   : damaged_tables_explain(s, &cancelled, em);
 		if (page == NULL)
 			errmsg_context(em,
 				       "start the cluster, which repairs pages, or choose another node with --node");
