@@ -361,12 +361,6 @@ static void put_id(struct buf *out, const char *key, uint64_t id)
 		buf_printf(out, ",\"%s\":\"%016" PRIx64 "\"", key, id);
 }
 
-static void put_text(struct buf *out, const char *key, const char *text)
-{
-	buf_printf(out, ",\"%s\":", key);
-	json_put_string(out, text, strlen(text));
-}
-
 static void put_sql(struct buf *out, const struct activity *a)
 {
 	char sql[ACTIVITY_SQL_MAX + sizeof("…")] = "";
@@ -377,7 +371,7 @@ static void put_sql(struct buf *out, const struct activity *a)
 					(int)MIN(a->statements[i].sql_len, sizeof(sql)), a->statements[i].sql);
 	if (len >= ACTIVITY_SQL_MAX)
 		strcpy(sql + text_utf8_valid_len(sql, ACTIVITY_SQL_MAX), "…");
-	put_text(out, "sql", sql);
+	json_put_member(out, "sql", sql);
 }
 
 void activity_put_query(const struct activity *a, const char *place, struct buf *out)
@@ -398,9 +392,8 @@ void activity_put_query(const struct activity *a, const char *place, struct buf 
 		put_id(out, "holder", state == ACTIVITY_AWAITS_KEYS ? a->awaited : a->shard->all->lock_holder);
 	if (state == ACTIVITY_AWAITS_WRITER || state == ACTIVITY_AWAITS_LOCK)
 		put_id(out, "writer", a->shard->all->writer);
-	put_text(out, "token", a->token[0] != '\0' ? a->token : "(first)");
-	if (a->request_id != NULL)
-		put_text(out, "request_id", a->request_id);
+	json_put_member(out, "token", a->token[0] != '\0' ? a->token : "(first)");
+	json_put_member(out, "request_id", a->request_id);
 	if (!a->is_step)
 		put_sql(out, a);
 	buf_puts(out, "},");
