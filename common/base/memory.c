@@ -107,7 +107,7 @@ static enum memory_excess reserve(int64_t bytes)
 
 	if (bytes > memory_meter_limit())
 		return MEMORY_OVER_REQUEST;
-	if ((reserved_bytes += more) > limits.total_bytes && bytes > assured) {
+	if (atomic_fetch_add(&reserved_bytes, more) + more > limits.total_bytes && bytes > assured) {
 		reserved_bytes -= more;
 		return MEMORY_OVER_TOTAL;
 	}

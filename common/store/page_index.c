@@ -59,9 +59,12 @@ struct version *page_index_find(struct page_index *ix, uint32_t pgno, uint64_t m
 bool page_index_reserve(struct page_index *ix, uint32_t size_pages)
 {
 	assert(size_pages <= PAGE_INDEX_PGNO_MAX);
-	for (uint32_t i = 0; i <= size_pages >> LEAF_BITS; i++)
-		if (ix->root[i] == NULL && (ix->root[i] = calloc(LEAF_SIZE, sizeof(version_head))) == NULL)
+	for (uint32_t i = 0; i <= size_pages >> LEAF_BITS; i++) {
+		if (ix->root[i] == NULL)
+			ix->root[i] = calloc(LEAF_SIZE, sizeof(version_head));
+		if (ix->root[i] == NULL)
 			return false;
+	}
 	return true;
 }
 
