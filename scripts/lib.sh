@@ -292,7 +292,7 @@ build() {
 		die "somebody ran ./configure in $top_dir, so nothing can be built in $dir: run make distclean there first"
 	fi
 	mkdir -p "$dir"
-	if [ ! -x "$top_dir/configure" ] || [ ! -f "$top_dir/Makefile.in" ]; then
+	if [[ ! -x $top_dir/configure || ! -f $top_dir/Makefile.in || ! -d $top_dir/build-aux ]]; then
 		require_programs autoconf autoreconf automake make
 		say "autoreconf"
 		(cd "$top_dir" && run_logged "$dir/autoreconf.log" autoreconf autoreconf -fi)
