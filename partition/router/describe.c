@@ -92,6 +92,7 @@ static enum query_code describe(struct front_worker *w, unsigned sender, struct 
 	if (state != NULL)
 		json_add_string(*out, "state", state);
 	json_add_bool(*out, "moving", c != NULL && c->partitions[c->self].is_moving);
+	json_add_bool(*out, "group_moving", c != NULL && catalog_is_moving(c));
 	json_add_bool(*out, "sender_is_removed",
 		      c != NULL && sender <= c->last_number && !partition_set_has(c->members, sender));
 	return QUERY_OK;
@@ -197,7 +198,9 @@ void describe_step(struct front_request *req)
 static struct json *make_row(const struct survey *s, unsigned p, struct json *description)
 {
 	const struct catalog_partition *partition = &s->catalog->partitions[p];
-	const char *state = partition->is_moving || json_get_bool(description, "moving") ? "moving" : "up";
+	/* A partition refuses DDL until it has committed the end of a move, which may be later than here. */
+	const bool lags = json_get_bool(description, "group_moving") && !catalog_is_moving(s->catalog);
+	const char *state = partition->is_moving || lags || json_get_bool(description, "moving") ? "moving" : "up";
 	struct json *row = description != NULL ? description : json_new_object();
 	struct buf own = {0};
 
