@@ -67,7 +67,7 @@ static void get_facts(struct route_facts *f, const struct front_request *req, co
 }
 
 /* The catalog that the worker saw last usually does: a request that runs here with another one fails, and comes back.
- * That does not hold for a request that asks other clusters, waits for an LSN, or is only forwarded. */
+ * That does not hold for a request that asks other clusters, waits for an LSN, has "as_of", or is only forwarded. */
 static const struct catalog *get_catalog(const struct route_facts *f, const struct front_request *req)
 {
 	struct front_worker *w = req->worker;
@@ -75,6 +75,7 @@ static const struct catalog *get_catalog(const struct route_facts *f, const stru
 
 	if (catalog != NULL ? catalog->version >= req->sender_version
 			    : req->sender_version == 0 && req->federated == NULL && f->min_lsn <= f->visible_lsn &&
+				  (req->query == NULL || req->query->as_of[0] == '\0') &&
 				  (f->is_master || f->consistency != QUERY_LINEARIZABLE ||
 				   req->started_us < w->catalog_read_us + CATALOG_READ_US))
 		return catalog;
