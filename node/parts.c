@@ -31,14 +31,15 @@
 #include "node/monitoring/reports.h"
 #include "node/peer_copies.h"
 #include "node/roles.h"
+#include "node/routes/readiness.h"
 #include "node/routes/routes.h"
 #include "node/scrubber.h"
 #include "node/sinks/sinks.h"
 #include "node/sockets.h"
 #include "node/token_group.h"
 #include "node/token_sync.h"
-#include "partition/entry_points.h"
 #include "node/tokens.h"
+#include "partition/entry_points.h"
 #include "replica/salvage/lost_writes.h"
 
 #define LAST_CLIENTS_MS 100

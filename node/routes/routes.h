@@ -13,7 +13,5 @@ struct node_env;
 
 /* The server does not listen yet. Errors of http_server_create(). */
 enum db_err endpoints_create_server(struct http_server **out, struct node_env *env, struct errmsg *em);
-/* Whether /ready succeeds, and a replica has caught up since it started. Otherwise reason says why not. */
-bool readiness_is_current(void *arg, char *reason, size_t size);
 
 #endif
