@@ -215,7 +215,8 @@ static void hand_over(struct front_request *req, enum route route, struct prepar
 	if ((route == ROUTE_WRITE || route == ROUTE_SHOW) && is_about_feed(req) && group_feed_takes(req))
 		return;
 	if (route != ROUTE_READ_HERE && route != ROUTE_PARK && route != ROUTE_WAIT_FOR_LEASE)
-		activity_enter(front_request_activity(req), route == ROUTE_WAIT_FOR_LSN ? ACTIVITY_WAITING : ACTIVITY_RUNNING);
+		activity_enter(front_request_activity(req),
+			       route == ROUTE_WAIT_FOR_LSN ? ACTIVITY_WAITING : ACTIVITY_RUNNING);
 	switch (route) {
 	case ROUTE_READ_HERE:
 		if (!wait_for_locks(req, req->query->claim))

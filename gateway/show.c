@@ -17,7 +17,7 @@ void show_message(struct front_request *req, const char *message)
 
 	buf_puts(&answer, "{\"status\":\"ok\",\"rows_affected\":0,\"last_insert_id\":0,\"message\":");
 	json_put_string(&answer, message, strlen(message));
-	answer_put_trailer(&answer, store_visible_lsn(options->store), options->node_id,
+	answer_put_trailer(&answer, front_visible_lsn(req->worker), options->node_id,
 			   clock_mono_us() - req->started_us);
 	http_reply(req->http, 200, "application/json", &answer);
 	front_request_free(req);

@@ -128,7 +128,7 @@ static void start_round(struct live_group *g)
 		arm(&g->throttle, g->delay_end_us - now_us - BURST_US);
 		return;
 	}
-	lsn = store_visible_lsn(frontend_get_options(g->worker->frontend)->store);
+	lsn = front_visible_lsn(g->worker);
 	if (lsn == g->lsn)
 		return;
 	limit_us = MIN((lsn - g->lsn) * DELAY_COMMIT_US, DELAY_MAX_US);

@@ -10,6 +10,7 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/hex.h"
+#include "common/base/integer.h"
 #include "common/base/log.h"
 #include "common/base/thread.h"
 #include "common/client/http_blocking.h"
@@ -339,10 +340,10 @@ static bool find_report(struct job *job, const char *path)
 {
 	if (strncmp(path, RELAY_PREFIX, strlen(RELAY_PREFIX)) == 0) {
 		const struct catalog *catalog = frontend_get_catalog(job->req);
-		char *rest;
-		const unsigned long p = strtoul(path + strlen(RELAY_PREFIX), &rest, 10);
+		uint64_t p;
+		const char *rest = integer_take(path + strlen(RELAY_PREFIX), 1, PARTITIONS_MAX, &p);
 
-		if (catalog == NULL || p < 1 || p > PARTITIONS_MAX || !partition_set_has(catalog->members, (unsigned)p))
+		if (catalog == NULL || rest == NULL || !partition_set_has(catalog->members, (unsigned)p))
 			return false;
 		job->catalog = catalog_ref(catalog);
 		job->partition = (unsigned)p;

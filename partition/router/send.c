@@ -385,7 +385,7 @@ static void put_marks(struct buf *out, const struct step_sending *sending)
 	struct front_worker *w = sending->worker;
 
 	if (sending->step->kind == STEP_KIND_INTAKE) {
-		uint64_t lsn = store_visible_lsn(w->frontend->options.store);
+		uint64_t lsn = front_visible_lsn(w);
 		struct roles_view view;
 		const struct catalog *c = fence_refresh(w, &view);
 

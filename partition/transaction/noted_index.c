@@ -75,7 +75,7 @@ static void on_written(struct http_task *task)
 void noted_index_look_after(struct front_worker *w)
 {
 	static const struct partition_claim waits_for_locks = {.all = true};
-	const uint64_t lsn = store_visible_lsn(frontend_get_options(w->frontend)->store);
+	const uint64_t lsn = front_visible_lsn(w);
 	struct query_error error = {0};
 	struct noted_index *n;
 	char *sql;

@@ -202,7 +202,7 @@ static bool note_holder(void *arg, const struct lock_holder *holder)
 
 static void look_at_holders(struct recovery *r, bool is_master, uint64_t now_ms)
 {
-	const uint64_t lsn = store_visible_lsn(frontend_get_options(r->worker->frontend)->store);
+	const uint64_t lsn = front_visible_lsn(r->worker);
 	unsigned in_doubt = 0;
 
 	if ((r->is_idle && lsn == r->seen_lsn) || now_ms < r->scanned_ms + r->holder_count / SCANNED_PER_MS)
