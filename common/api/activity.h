@@ -5,7 +5,7 @@
  * activity_enter(), so a read that is answered at once never is. A request that another node sends on a client's behalf
  * has the id of the client's request. Ids are never reused.
  *
- * A cancel only sets the flags that also stop the request of a client that has left. What it has achieved is derived
+ * A cancel only sets the flags that also stop the request of a client that has left. The cancel's result is derived
  * from the request's response, so it cannot claim to have undone a write that commits.
  *
  * The thread that has the request calls the activity_ functions. They do nothing for NULL, or outside an activity.

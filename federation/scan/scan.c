@@ -27,7 +27,7 @@
 #define PREFER_ROWS   2000   /* query.prefer_keys: a scan of more rows than this … */
 #define PREFER_FACTOR 1000.0 /* … is made so much dearer */
 
-/* What is being put together. */
+/* A candidate plan for scanning the remote table. */
 struct choice {
 	const struct remote_schema *schema;
 	sqlite3_index_info *info;
@@ -100,10 +100,12 @@ static void weigh(struct choice *c, const struct remote_condition *condition, co
 }
 
 /*
- * What must not be pushed, for it would find too little. LIKE and GLOB of an outer join's ON clause: SQLite 3.40 offers
- * them for the left table, too. An upper bound for texts, unless it is a constant: one of a numeric column makes
- * numbers of the texts, which are then below any text. A = that may be a part of (a, b) IN (SELECT …): SQLite leaves
- * that to a virtual table, and then compares without the affinity of what was selected.
+ * Whether pushing constraint i to the remote node could lose rows. That holds for:
+ * - LIKE and GLOB in an outer join's ON clause, which SQLite 3.40 also offers for the left table.
+ * - An upper bound for texts that is not a constant. A bound from a numeric column converts the texts to numbers,
+ *   which sort below any text.
+ * - An = that may be part of (a, b) IN (SELECT …). SQLite leaves it to the virtual table, and then compares without
+ *   the affinity of the selected column.
  */
 static bool is_misleading(const struct choice *c, int i, const struct remote_column *column)
 {

@@ -226,7 +226,7 @@ static bool has_indexed(const struct remote_shape *shape)
 	return false;
 }
 
-/* What follows SELECT. The keys are the table k in `from`: k(key, value) if single, else k(i, a0, …). */
+/* Appends the SQL after SELECT. The keys are the table k in `from`: k(key, value) if single, else k(i, a0, …). */
 static void put_join(struct buf *sql, const struct remote_shape *shape, const char *from, bool cross, bool single)
 {
 	const char *before;

@@ -11,8 +11,8 @@
 #include "federation/scan/query.h"
 #include "common/query/run.h"
 
-/* Prepares the statements of request anew on c, and sets scan->chosen, in_loop, q->has_keyed and q->roots. What cannot
- * be prepared is left for the run to complain of. SQL_ERROR: a statement writes. */
+/* Prepares the statements of request anew on c, and sets scan->chosen, in_loop, q->has_keyed and q->roots.
+ * It skips a statement that cannot be prepared; the run reports that error. SQL_ERROR: a statement writes. */
 enum query_code remote_study(struct remote_query *q, struct query_conn *c, const struct query_request *request,
 			     struct query_error *error);
 

@@ -80,7 +80,8 @@ static bool is_date(const char *text)
 	       date_to_iso(iso, text, len, DATE_MDY);
 }
 
-/* Whether the name is an address, or recurs in its column. One letter that fills a column is only a placeholder. */
+/* Whether the name is an email address or a URL, or recurs among its column's values. A one-letter name does not
+ * count if every value equals it. */
 static bool is_like_value(const char *name, const struct column_survey *c, const struct survey *s)
 {
 	return fnmatch("?*@?*.[A-Za-z]*", name, 0) == 0 || fnmatch("http*://*", name, 0) == 0 ||
