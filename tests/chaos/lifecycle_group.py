@@ -90,7 +90,7 @@ class GroupLife(Life):
         clusters = [self.ctx.cluster(replicas=0, data_dir=str(d), port=self.restored_ports.base + 10 * (number - 1),
                                      settings={"cluster": cluster_id(d)}) for number, d in directories.items()]
         start(clusters)
-        rows = self.query(clusters[-1].client())
+        rows = self.query(clusters[0].client())  # any other one may leave, if the moment is during its removal
         for c in reversed(clusters):
             self.discard(c)
         return rows

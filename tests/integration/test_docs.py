@@ -16,6 +16,7 @@ import time
 
 from support.documents import FENCE, blocks, chapter, read_document
 from support.harness import scenario
+from support.metrics import await_supervisor_metrics
 
 EXAMPLE_PAGES = ("protocol", "errors", "sql", "running", "monitoring")
 SOURCE_FOLDERS = ("common", "federation", "gateway", "master", "node", "replica", "supervisor", "shell", "sink",
@@ -105,6 +106,7 @@ def run_examples(c, text):
 
 @scenario(timeout_s=60)
 def protocol_examples_are_answered_as_printed(c):
+    await_supervisor_metrics(c)
     pairs, gets = run_examples(c, "\n".join(read_document(c, "docs/%s.md" % page) for page in EXAMPLE_PAGES))
     assert pairs >= 10 and gets >= 7, (pairs, gets)
     c.ctx.note("%d examples" % (pairs + gets))
@@ -130,6 +132,7 @@ def error_codes_are_all_documented_with_their_status(c):
 
 @scenario(timeout_s=30)
 def metrics_are_all_documented(c):
+    await_supervisor_metrics(c)
     text = read_document(c, "docs/monitoring.md")
     for line in c.client().request("GET", "/metrics").text.splitlines():
         if line.startswith("# TYPE "):

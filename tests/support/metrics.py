@@ -10,3 +10,8 @@ def metrics(c, node=None):
             name, labels, value = re.fullmatch(r"(\w+)(?:\{(.*)\})? (\S+)", line).groups()
             found.setdefault(name, {})[labels or ""] = float(value)
     return found
+
+
+def await_supervisor_metrics(c):
+    """The supervisor first writes them a moment after its start."""
+    c.wait(lambda: "grizzly_supervisor_has_master" in metrics(c), 10, "the supervisor's metrics")

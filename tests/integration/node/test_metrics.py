@@ -6,7 +6,7 @@ import shutil
 import subprocess
 
 from support.harness import scenario
-from support.metrics import metrics
+from support.metrics import await_supervisor_metrics, metrics
 
 SHARED = {"replicas": 2}
 
@@ -50,7 +50,7 @@ def rules_are_right_and_alert_when_they_should(ctx):
 def rules_and_dashboard_ask_for_what_there_is(c):
     c.ok("CREATE TABLE IF NOT EXISTS p(a)")
     c.ok("SELECT 1")
-    c.wait(lambda: "grizzly_supervisor_has_master" in metrics(c), 10, "the supervisor's figures")
+    await_supervisor_metrics(c)
     known = {"grizzly_backup_failing", "grizzly_backup_age_seconds", "grizzly_proved_age_seconds"}  # need a bucket
     known |= {"grizzly_sink_lag_events", "grizzly_sink_failing"}  # need a sink
     for node in ("node1", "node2", "node3"):
