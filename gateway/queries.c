@@ -11,6 +11,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/hex.h"
+#include "common/base/memory.h"
 #include "common/config/address_book.h"
 #include "gateway/destinations.h"
 #include "gateway/forward/front_fetch.h"
@@ -22,6 +23,8 @@
 #define CANCEL_MS     3000 /* for the cancelled request to end */
 #define HOP_MS        500  /* is added to these for each node on the way */
 #define STEP_DELAY_MS 20   /* see activities_cancel() */
+
+#define TRIM_BYTES (128 << 10) /* Merging takes 7 times the size of the rows, which each worker would keep. */
 
 /* A request has a part on each node that it has passed. The last one that is no step executes it. */
 static const char select_queries[] =
@@ -139,6 +142,8 @@ static void respond(struct inquiry *q)
 /* A cancel whose result is known does not wait for the other nodes. */
 static void count_down(struct inquiry *q, enum cancel_result result)
 {
+	const bool is_large = q->rows.len > TRIM_BYTES;
+
 	q->result = MAX(q->result, result);
 	if ((--q->pending == 0 || q->result > CANCEL_PENDING) && q->req != NULL)
 		respond(q);
@@ -147,6 +152,8 @@ static void count_down(struct inquiry *q, enum cancel_result result)
 	buf_fini(&q->rows);
 	buf_fini(&q->silent);
 	free(q);
+	if (is_large)
+		memory_trim();
 }
 
 /* ---- other nodes */

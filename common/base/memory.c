@@ -40,14 +40,27 @@ struct memory_limits memory_limits_for(uint64_t host_bytes, unsigned node_count,
 				      (size_t)total / HELD_SHARE};
 }
 
+static int kept_bytes(void)
+{
+	return (int)(MIN(limits.total_bytes, TOTAL_BYTES) / ASSURED_SHARE);
+}
+
 void memory_set_limits(struct memory_limits new_limits)
 {
-	int kept_bytes = (int)(MIN(new_limits.total_bytes, TOTAL_BYTES) / ASSURED_SHARE);
-
 	limits = new_limits;
 	/* By default, glibc raises these until each thread keeps 64 MiB that malloc_trim() does not return. */
-	mallopt(M_MMAP_THRESHOLD, kept_bytes / 2);
-	mallopt(M_TRIM_THRESHOLD, kept_bytes);
+	mallopt(M_MMAP_THRESHOLD, kept_bytes() / 2);
+	mallopt(M_TRIM_THRESHOLD, kept_bytes());
+}
+
+void memory_trim(void)
+{
+	void *volatile block = malloc(64 << 10); /* glibc shrinks a thread's heap only when it frees this much */
+
+	mallopt(M_TRIM_THRESHOLD, 0);
+	free(block);
+	mallopt(M_TRIM_THRESHOLD, kept_bytes());
+	malloc_trim(0);
 }
 
 const struct memory_limits *memory_get_limits(void)

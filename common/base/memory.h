@@ -28,6 +28,8 @@ struct memory_limits memory_limits_for(uint64_t host_bytes, unsigned node_count,
 /* Call it before other threads start. Until then the limits are those of a large host. */
 void memory_set_limits(struct memory_limits limits);
 const struct memory_limits *memory_get_limits(void);
+/* Returns free memory to the system, including what the calling thread keeps for its next requests. */
+void memory_trim(void);
 
 enum memory_excess { MEMORY_WITHIN_LIMITS, MEMORY_OVER_REQUEST, MEMORY_OVER_TOTAL };
 

@@ -2,7 +2,7 @@
 import concurrent.futures
 import json
 
-from support import hrana, members, tokens
+from support import hrana, members, memory, tokens
 from support.group import Group, address
 from support.harness import scenario
 from support.statements import ENDLESS, refused
@@ -218,3 +218,16 @@ def a_query_of_a_remote_table_is_cancelled(c):
         cancel(c, listed(c, "@far"))
         victim.result().must_fail(499, "CANCELLED")
     c.wait(lambda: not show(c, "QUERIES"), 10, "the remote reads to end")
+
+
+@scenario(settings={"http": {"workers": 2}})
+def workers_return_the_memory_for_merging_statistics(c):
+    master = c.pid(c.master())
+    for node in [c.master()] + c.replicas():
+        for first in range(0, 2500, 50):
+            c.ok(";".join("SELECT 1 AS %s_%0230d" % (node, first + i) for i in range(50)), node=node,
+                 consistency="stale")
+    before = memory.anonymous_bytes(master)
+    for _ in range(4):
+        assert len(show(c, "STATEMENTS")) > 5000
+    c.wait(lambda: c.ctx.sanitizer or memory.anonymous_bytes(master) - before < 10 * memory.MIB, 5, "free memory")
