@@ -133,11 +133,11 @@ class Breaker(threading.Thread):
         """Does what is due until then; None: until nothing is left to undo."""
         while True:
             now = time.monotonic()
-            if when is None and not self.undo or when is not None and now >= when:
-                return
             if self.undo and self.undo[0][0] <= now:
                 heapq.heappop(self.undo)[2]()
                 continue
+            if when is None and not self.undo or when is not None and now >= when:
+                return
             self.watch_supervisor()
             next_time = min([t for t in (when, self.undo[0][0] if self.undo else None) if t is not None])
             time.sleep(max(0.0, min(0.05, next_time - now)))
