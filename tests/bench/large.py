@@ -9,13 +9,11 @@ Each file large_NAME.py beside this one is a part and measures one thing. It has
 
 which prints its lines with large.bench.heading() and large.bench.line(), and returns its figures for --json. It may
 change what it likes in tables of its own; big keeps its rows and their sizes, and the cluster is whole again at the
-end. A part that needs other settings, or breaks things, has a cluster of its own with the same data:
-`with large.own_cluster(…)`.
+end.
 """
 
 from __future__ import annotations
 
-import contextlib
 import glob
 import importlib
 import json
@@ -23,7 +21,7 @@ import os
 import sqlite3
 import subprocess
 import time
-from typing import TYPE_CHECKING, Any, Iterator
+from typing import TYPE_CHECKING, Any
 
 from bench_cluster import BenchError, Cluster, memory_kib
 
@@ -40,11 +38,8 @@ class Large:
         self.bench = bench
         self.rows = max(int(size_gb * 1e9) // ROW_BYTES, 1000)
         self.sqlite_path = os.path.join(bench.work_dir, "large.db")  # closed; a part may write to it through SQLite
-        self.cluster = self.new_cluster("large", 7000)
-
-    def new_cluster(self, name: str, port_offset: int) -> Cluster:
-        return Cluster(self.bench.args.build_dir, os.path.join(self.bench.work_dir, name),
-                       self.bench.args.http_port + port_offset, 2)
+        self.cluster = Cluster(bench.args.build_dir, os.path.join(bench.work_dir, "large"),
+                               bench.args.http_port + 7000, 2)
 
     # -- the data
 
@@ -75,18 +70,6 @@ class Large:
             raise BenchError("restore: exit %d: %s" % (done.returncode, done.stderr.decode()))
         cluster.start(whole_s=3600)
         return time.monotonic() - began
-
-    @contextlib.contextmanager
-    def own_cluster(self, name: str, settings: dict[str, Any]) -> Iterator[Cluster]:
-        """Another cluster of three with the same data and these keys of cluster.json. Its files go at the end."""
-        cluster = self.new_cluster(name, 8000)
-        try:
-            self.restore(cluster, settings)
-            yield cluster
-        finally:
-            cluster.stop()
-            if not self.bench.args.keep:
-                subprocess.run(["rm", "-rf", cluster.data_dir], check=True)
 
     # -- beyond the cache
 
