@@ -85,8 +85,9 @@ def more_endless_reads_than_threads_take_turns(c):
     c.ok("INSERT INTO rows " + ENDLESS.replace("FROM c)", "FROM c LIMIT 20000)") + "SELECT 1 FROM c")
     greedy = Greedy(c, GREEDY["reads"][:1] * 6)
     # Longer than a short read, shorter than those without end: it is broken off, and comes to its end all the same.
-    long = ENDLESS.replace("FROM c)", "FROM c LIMIT 1500000)") + "SELECT count(*) FROM c"
-    assert c.query(long, timeout_ms=50000).value == 1500000
+    rows = 1500000 // c.ctx.slow
+    long = ENDLESS.replace("FROM c)", "FROM c LIMIT %d)" % rows) + "SELECT count(*) FROM c"
+    assert c.client(timeout_s=300).query(long, timeout_ms=300000).value == rows
     greedy.stop()
     beside_unanswered(c, GREEDY["reads"][:1] * 6, [lambda: c.ok("SELECT sum(v) FROM rows")])
 

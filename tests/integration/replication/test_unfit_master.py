@@ -108,5 +108,5 @@ def large_record_on_a_slow_link_is_no_reason_to_hand_over(ctx):
         hosts.net.throttle(1, 2000)
     except network.Unavailable as e:
         raise Skip(str(e))
-    hosts[1].ok(LARGE % 800000, timeout_ms=30000)
+    hosts[1].ok(LARGE % 800000)
     assert hosts[1].status()["term"] == term and hosts[1].node("node1")["unfit"] is None

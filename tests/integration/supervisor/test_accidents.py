@@ -73,7 +73,7 @@ def long_reader_holds_up_neither_writes_nor_the_checkpoints_after_it(c):
         begun = s.recv(1000)  # the snapshot is pinned now; the rest does not fit into the sockets' buffers
         assert b" 200 " in begun, begun
         for _ in range(12):
-            c.ok("UPDATE r SET t = hex(randomblob(200)) WHERE i % 4 = 0", timeout_ms=20000)
+            c.ok("UPDATE r SET t = hex(randomblob(200)) WHERE i % 4 = 0")
         held = c.node_status(master)["checkpoint_lsn"]
         while True:
             piece = s.recv(1 << 20)
@@ -107,15 +107,15 @@ def requests_that_are_undone_leave_all_nodes_equal(c):
             c.query("INSERT OR %s INTO u(v) VALUES ('x %s'), ('one')" % (verb, verb)).must_fail(409, "CONSTRAINT")
         c.query("INSERT INTO words VALUES ('two'); INSERT INTO u(v) VALUES ('two'), ('bad')").must_fail(409, "CONSTRAINT")
         # Larger than SQLite's cache when the last statement fails.
-        c.query(statements=[{"sql": many % "hex(randomblob(800))"}, {"sql": "INSERT INTO u(v) VALUES ('one')"}],
-                timeout_ms=30000).must_fail(409, "CONSTRAINT")
-        c.query(many % "nullif(hex(randomblob(800)), CASE i WHEN 3000 THEN abs(-9223372036854775807 - 1) END)",
-                timeout_ms=30000).must_fail(400, "SQL_ERROR")
+        c.query(statements=[{"sql": many % "hex(randomblob(800))"}, {"sql": "INSERT INTO u(v) VALUES ('one')"}]
+                ).must_fail(409, "CONSTRAINT")
+        c.query(many % "nullif(hex(randomblob(800)), CASE i WHEN 3000 THEN abs(-9223372036854775807 - 1) END)"
+                ).must_fail(400, "SQL_ERROR")
     finally:
         stop.set()
         beside.join()
     c.ok("INSERT INTO words VALUES ('two'); INSERT INTO u(v) VALUES ('two')")
-    c.ok("VACUUM", timeout_ms=30000)
+    c.ok("VACUUM")
     assert fine and all(fine), "%d of %d requests beside them failed" % (fine.count(False), len(fine))
     c.wait_converged()
     c.check_integrity()
