@@ -77,6 +77,7 @@ static void trim_damage(struct checkpointer *c)
 static bool do_what_is_due(struct checkpointer *c)
 {
 	struct retention_plan plan;
+	struct store_status before, after;
 	struct errmsg em = {0};
 	uint64_t started_ms = clock_mono_ms();
 	enum db_err err = wal_prepare(store_wal(c->env->own.store), &em);
@@ -97,6 +98,7 @@ static bool do_what_is_due(struct checkpointer *c)
 		roles_cut_slow(c->env->roles, plan.keep_lsn);
 		backups_cut(c->env->backups, plan.keep_lsn, "it needs old log, and the log has reached log.max_bytes");
 	}
+	store_get_status(c->env->own.store, &before);
 	if (store_checkpoint(c->env->own.store, plan.keep_lsn, &em) != DB_OK) {
 		log_warn("checkpoint failed, the old one stands: %s", em.text);
 		return false;
@@ -106,7 +108,10 @@ static bool do_what_is_due(struct checkpointer *c)
 			 wal_size_bytes(store_wal(c->env->own.store)));
 		c->over_ms = clock_mono_ms() + RETRY_AFTER_MS;
 	}
-	log_info("checkpoint took %" PRIu64 " ms", clock_mono_ms() - started_ms);
+	store_get_status(c->env->own.store, &after);
+	if (after.checkpoint_lsn > before.checkpoint_lsn) /* else a reader or a snapshot holds it back */
+		log_info("checkpoint took %" PRIu64 " ms lsn=%" PRIu64, clock_mono_ms() - started_ms,
+			 after.checkpoint_lsn);
 	return ok;
 }
 

@@ -1,6 +1,7 @@
 """Failures of other replicated databases, reproduced here. tests/known-failures.md lists them with the rest."""
 import ctypes
 import os
+import re
 import shutil
 import signal
 import socket
@@ -14,6 +15,7 @@ import time
 from support.cluster import ByHand, alive
 from support.harness import scenario
 from support.load import Load
+from support.snapshots import log_of
 
 SMALL_LOG = {"store": {"segment_size_bytes": 1 << 20, "checkpoint_bytes": 1 << 20, "keep_bytes": 2 << 20}}
 
@@ -83,6 +85,8 @@ def long_reader_holds_up_neither_writes_nor_the_checkpoints_after_it(c):
     assert b'"row_count":20000' in begun and b'"status":"ok"' in begun, begun[-200:]
     c.wait(lambda: c.ok("UPDATE r SET t = hex(randomblob(200)) WHERE i % 4 = 1") and
            c.node_status(master)["checkpoint_lsn"] > held, 30, "a checkpoint after the reader")
+    logged = c.wait(lambda: re.findall(r"checkpoint took .* lsn=(\d+)", log_of(c, master)), 30, "its log line")
+    assert len(logged) == len(set(logged)), "a checkpoint that was held back is logged"
     c.wait_converged()
 
 
