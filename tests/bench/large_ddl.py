@@ -8,12 +8,15 @@ import threading
 import time
 from typing import TYPE_CHECKING, Any
 
+from bench_cluster import BenchError
+
 if TYPE_CHECKING:
     from large import Large
 
 WRITERS = 4
 ALONE_S = 3.0
 TIMEOUT_MS = 300000
+REMOVAL_S = 3600
 CREATE = "CREATE INDEX big_name ON big(name)"
 DROP = "DROP INDEX big_name"
 UNFINISHED = "SELECT 1 FROM sqlite_schema WHERE name = '_grizzly_building'"
@@ -63,7 +66,9 @@ def beside_writers(large: Large, sql: str) -> dict[str, Any]:
     try:
         client.query(sql, timeout_ms=TIMEOUT_MS)
         took_s = time.monotonic() - began
-        while client.query(UNFINISHED)["rows"] and time.monotonic() - began < TIMEOUT_MS / 1000:
+        while client.query(UNFINISHED)["rows"]:
+            if time.monotonic() - began > REMOVAL_S:
+                raise BenchError("the index entries are not removed after %d s" % REMOVAL_S)
             time.sleep(0.05)
     finally:
         inserts = writers.stop()
