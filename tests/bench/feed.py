@@ -232,7 +232,10 @@ class Feed:
     def read_postgres_backlog(self) -> float:
         port = self.bench.args.http_port + 1620
         with Postgres() as pg:
-            pg.start(port, ["wal_level = logical"])
+            settings = ["wal_level = logical"]
+            if "output_plugin_libraries" in pg.run(BIN + "/postgres", "--describe-config"):  # newer minor releases
+                settings.append("output_plugin_libraries = wal2json")
+            pg.start(port, settings)
             pg.psql(port, "CREATE TABLE w(id serial PRIMARY KEY, name text, amount double precision);\n" + "".join(
                 "SELECT pg_create_logical_replication_slot('s%d', 'wal2json');\n" % i for i in range(3)) +
                 (FILL % 1000 + ";\n") * (self.rows // 1000))
