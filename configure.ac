@@ -125,6 +125,7 @@ AS_IF([test "$enable_tsan" = yes], [GRIZZLY_SAN="-fsanitize=thread -fno-omit-fra
 FUZZER_LDFLAGS=
 AS_IF([test "$enable_fuzzer" = yes], [
 	GRIZZLY_SAN="-fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=undefined -fno-omit-frame-pointer"
+	GRIZZLY_SAN="$GRIZZLY_SAN -fsanitize-recover=pointer-overflow" # scripts/fuzz.sh checks these reports
 	FUZZER_LDFLAGS="-fsanitize=fuzzer"
 ])
 AM_CONDITIONAL([FUZZER], [test "$enable_fuzzer" = yes])

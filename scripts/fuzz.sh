@@ -70,8 +70,11 @@ fuzz() {
 	say "fuzzing $target for $seconds s"
 	"$program" "$gathered" "$kept" "$regressions" "$scratch/seeds" -max_total_time="$seconds" -max_len=4096 -timeout=20 \
 		-rss_limit_mb=2048 -print_final_stats=1 -artifact_prefix="$regressions/" 2>"$build_dir/fuzz_$target.log" || result=1
-	grep -E '^#.* (DONE|INITED)|^stat::number_of_executed|check failed|ERROR|runtime error' "$build_dir/fuzz_$target.log" ||
-		true
+	grep -E '^#.* (DONE|INITED)|^stat::number_of_executed|check failed|ERROR' "$build_dir/fuzz_$target.log" || true
+	# Loops over an empty array compute NULL + 0, which C2y defines. Every other report is a failure.
+	if grep --text 'runtime error' "$build_dir/fuzz_$target.log" | grep -v 'applying zero offset to null pointer'; then
+		result=1
+	fi
 	[ "$result" -eq 0 ] || say "an input breaks $target: see $build_dir/fuzz_$target.log and $regressions"
 	rmdir --ignore-fail-on-non-empty "$regressions"
 	if [ "$minimise" = yes ] && [ "$result" -eq 0 ]; then
