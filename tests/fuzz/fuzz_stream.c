@@ -748,7 +748,7 @@ static void hear_want(struct sending *s, struct fuzz_in *in)
 	want->count = (uint32_t)in_number(in, 3) % (WIRE_WINDOW_PAGES + 2);
 	want->bits[0] = in_u8(in);
 	want->bits[1] = in_u8(in) % 4 == 3;
-	if (want->count <= WIRE_WINDOW_PAGES && travel())
+	if (want->count >= 1 && want->count <= WIRE_WINDOW_PAGES && travel())
 		walsender_on_want(s->walsender, &received.body.snapshot_want);
 	walsender_on_tick(s->walsender, s->now_ms);
 }
