@@ -133,6 +133,9 @@ def the_chart_refuses_a_rollout_without_a_spare_voter(ctx):
     hosts[3].power_off()  # as after a bad image, which a rollback must be able to replace
     hosts.wait(lambda: hosts[2].node("node3")["state"] == "away", 20, "the last host to be away")
     await_result(0, "no host has to be removed")
+    hosts[1].power_off()  # no quorum is left to protect
+    hosts.wait(lambda: hosts[2].node("node1")["state"] == "away", 20, "the first host to be away")
+    hosts.wait(lambda: shrink(hosts, 3).returncode == 0, 30, "the upgrade to be allowed")
 
 
 @scenario(start=False, timeout_s=120)

@@ -31,6 +31,7 @@ query() {
 
 # Kubernetes replaces the highest pod first, even if lower ones are down, and waits until it is ready. So the others must
 # be a quorum. That pod itself may be down, as before a rollback. Fewer than three voters never have one to spare.
+# A cluster that has already lost its quorum may need the upgrade to get it back.
 check_quorum() {
 	if ! members=$(ask --retry-for 5 "SHOW REPLICAS"); then
 		echo "the cluster does not answer, so its quorum is not checked"
@@ -40,11 +41,11 @@ check_quorum() {
 		NR == 1 { for (i = 1; i <= NF; i++) column[$i] = i; next }
 		{ host = $column["host"]; state = $column["state"] }
 		!$column["voting"] || !index(staying, " " host " ") { next }
-		{ voters++ }
+		{ voters++; running += (state != "away" && state != "down") }
 		host == highest { next }
 		state == "up" || (state == "catching-up" && $column["lag_ms"] < 1000) { others++; next }
 		{ print host " is " state }
-		END { exit (voters >= 3 && others <= voters / 2) }' && return
+		END { exit (voters >= 3 && running > voters / 2 && others <= voters / 2) }' && return
 	echo "The cluster has no voter to spare, so restarting a pod would stop writes." \
 		"Repair the hosts above first, or set allowQuorumLoss=true." >&2
 	exit 1
