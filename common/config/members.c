@@ -330,7 +330,8 @@ void members_get(struct rd *r, struct members *m)
 			rd_str(r, m->entries[n].host, sizeof(m->entries[n].host));
 		}
 	}
-	if (r->bad || !members_valid(m) || hosts != members_name_hosts(m) || form2 != members_need_form2(m)) {
+	if (r->bad || !members_valid(m) || hosts != members_name_hosts(m) || form2 != members_need_form2(m) ||
+	    (count > 0 && m->entries[count - 1].state == MEMBERS_NONE)) {
 		r->bad = true;
 		memset(m, 0, sizeof(*m));
 	}
