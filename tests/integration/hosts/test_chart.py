@@ -158,3 +158,14 @@ def each_partition_has_its_own_pods_and_services(ctx):
     assert [v["value"] for n in names for v in pod_of(objects, name=n)["spec"]["containers"][0]["env"][1:]] == [
         "s3://b/db/partition2", "s3://b/db/partition3"]
     assert ("Job", "db-add") not in render(ctx)
+
+
+@scenario(start=False, no_asan="runs none of our programs")
+def a_quorum_that_depends_on_leaving_hosts_is_protected(ctx):
+    hosts = {"db-0": "away", "db-1": "away", "db-2": "up", "db-3": "up", "db-4": "up"}
+    members = "host\tstate\tvoting\tid\n" + "".join("%s\t%s\t1\tnode\n" % row for row in hosts.items())
+    script = pathlib.Path(ctx.source_dir, "packaging/helm/grizzly/files/shrink.sh").read_text()
+    done = subprocess.run(["env", "PEERS=" + ",".join(hosts), "HOSTS=3", "URLS=", "SETTINGS=", "TOKEN_FILE=",
+                           "sh", "-c", "grizzly() { printf '%s'; }\n%s" % (members, script)],
+                          cwd=ctx.directory, capture_output=True, text=True, check=False)
+    assert done.returncode == 1 and "no voter to spare" in done.stderr, done

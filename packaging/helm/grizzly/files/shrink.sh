@@ -40,12 +40,13 @@ check_quorum() {
 	echo "$members" | awk -F '\t' -v staying=" $staying " -v highest="${staying##* }" '
 		NR == 1 { for (i = 1; i <= NF; i++) column[$i] = i; next }
 		{ host = $column["host"]; state = $column["state"] }
+		$column["voting"] { all_voters++; running += (state != "away" && state != "down") }
 		!$column["voting"] || !index(staying, " " host " ") { next }
-		{ voters++; running += (state != "away" && state != "down") }
+		{ voters++ }
 		host == highest { next }
 		state == "up" || (state == "catching-up" && $column["lag_ms"] < 1000) { others++; next }
 		{ print host " is " state }
-		END { exit (voters >= 3 && running > voters / 2 && others <= voters / 2) }' && return
+		END { exit (voters >= 3 && running > all_voters / 2 && others <= voters / 2) }' && return
 	echo "The cluster has no voter to spare, so restarting a pod would stop writes." \
 		"Repair the hosts above first, or set allowQuorumLoss=true." >&2
 	exit 1
