@@ -87,7 +87,7 @@ def clients_that_leave_a_forwarded_answer_free_everything(c):
         c.open_query(ENDLESS, node).close()
     c.wait(lambda: metric(c, node, "http_requests_in_flight") <= 1, 10, "the node to forget them")
     c.wait(lambda: metric(c, c.master(), "http_requests_in_flight") <= 1, 10, "the master to forget them")
-    assert c.query("SELECT count(*) FROM (%s)" % (ROWS % (100000, "x")), node=node).value == 100000
+    assert c.query("SELECT count(*) FROM (%s)" % (ROWS % (100000, "x")), node=node, timeout_ms=20000).value == 100000
 
 
 @scenario(shared=True, timeout_s=60)
