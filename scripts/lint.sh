@@ -19,6 +19,7 @@ esac
 last_unchecked=b312b91 # the files of this commit are not checked
 passed=0
 failed=0
+checks=() # names by process id
 
 # checked_files PATHSPEC…: the files that were added after $last_unchecked. A file that moves keeps its status.
 checked_files() {
@@ -29,14 +30,10 @@ checked_files() {
 		grep -Fxf - <(git ls-files -- "$@")
 }
 
-# count NAME COMMAND…: runs one check.
-count() {
-	if PATH=/usr/bin:$PATH "${@:2}"; then
-		passed=$((passed + 1))
-	else
-		say "FAIL $1"
-		failed=$((failed + 1))
-	fi
+# start NAME COMMAND…: runs one check in the background, because most tools use only one core.
+start() {
+	PATH=/usr/bin:$PATH "${@:2}" &
+	checks[$!]=$1
 }
 
 # compile_flags.txt must have the build's dialect, macros and warnings, and must find every header without a build.
@@ -57,7 +54,7 @@ check() {
 	mapfile -t files < <(checked_files "${patterns[@]}")
 	[ "${#files[@]}" -gt 0 ] || return 0
 	install_packages "$1"
-	count "$1" "$@" "${files[@]}"
+	start "$1" "$@" "${files[@]}"
 }
 
 cd "$top_dir"
@@ -73,9 +70,17 @@ if git cat-file -e "$last_unchecked" 2>/dev/null; then
 	check '*.sh *.bash' shellcheck --external-sources
 	check '*.py' flake8
 	check '*.py :!tests' mypy --strict
-	count compile_flags.txt check_compile_flags
+	start compile_flags.txt check_compile_flags
 else
 	say "SKIP lint: it needs the git history"
 fi
+for pid in "${!checks[@]}"; do
+	if wait "$pid"; then
+		passed=$((passed + 1))
+	else
+		say "FAIL ${checks[pid]}"
+		failed=$((failed + 1))
+	fi
+done
 say "$passed passed, $failed failed"
 [ "$failed" -eq 0 ]
