@@ -246,6 +246,9 @@ export GRIZZLY_TESTS_NPM=$top_dir/build-npm # the three builds share the clients
 if [ "${GRIZZLY_TESTS_PART:-packages}" = packages ]; then
 	install_packages "${build_packages[@]}" python3
 	require_programs python3
+	# Debian's Python is built with profile-guided optimization; one that comes first in PATH, such as pyenv's, may not be.
+	mkdir -p "$top_dir/build-tools"
+	[ ! -x /usr/bin/python3 ] || ln -sf /usr/bin/python3 "$top_dir/build-tools/"
 	if [ "$suite" != quick ]; then
 		install_packages chromium-driver iproute2 libsqlite3-mod-spatialite nftables vde-switch vde-wirefilter
 		install_packages kcat nng-utils
