@@ -95,9 +95,11 @@ def more_endless_reads_than_threads_take_turns(c):
 @scenario(timeout_s=90)
 def long_writes_are_done_once_and_failed_ones_are_never_in_doubt(c):
     def error_of_master(node):
-        """None if the replica gave up first: it waits only 150 ms beyond this timeout."""
-        error = c.query(GREEDY["writes"][1], timeout_ms=300, node=node).must_fail(504, "TIMEOUT")
-        return None if node and error["message"].startswith("the master did not answer in time") else error
+        for _ in range(20):  # A replica may give up first: it waits only 150 ms beyond this timeout.
+            error = c.query(GREEDY["writes"][1], timeout_ms=300, node=node).must_fail(504, "TIMEOUT")
+            if not node or not error["message"].startswith("the master did not answer in time"):
+                break
+        return error
 
     c.ok("CREATE TABLE g(n); CREATE TABLE long(n)")
     load = Load(c, writers=4)
@@ -105,7 +107,7 @@ def long_writes_are_done_once_and_failed_ones_are_never_in_doubt(c):
     insert = "INSERT INTO long WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT %d) SELECT n FROM c"
     for i in range(10):
         # Its own error comes at once, whatever becomes of the others in its batch, through a replica as well.
-        failed = c.wait(lambda: error_of_master(c.replicas()[0] if i % 2 else None), 5, "the master's error")
+        failed = error_of_master(c.replicas()[0] if i % 2 else None)
         assert "may" not in failed["message"] and "outcome" not in failed, failed
         if i % 3 == 0:
             answer = c.ok(insert % (200000 + i), request_id="long %d" % i)
