@@ -55,6 +55,7 @@ struct script {
 struct statement_cache {
 	sqlite3 *db;                   /* borrowed */
 	struct authorizer *authorizer; /* borrowed */
+	struct sql_cursor pin;         /* see statement_cache_pin_schema() */
 	size_t statements_max;
 	size_t statements;
 	size_t bytes; /* of all scripts in the table */
@@ -348,6 +349,19 @@ int statement_cache_forget_old_schema(struct statement_cache *c)
 	return rc;
 }
 
+int statement_cache_pin_schema(struct statement_cache *c)
+{
+	enum authorizer_phase phase = c->authorizer->phase;
+
+	if (c->pin.stmt == NULL && sqlite3_get_autocommit(c->db)) { /* a transaction holds its snapshot itself */
+		c->authorizer->phase = AUTHORIZER_TRUSTED;
+		c->pin = sql_open(c->db, "PRAGMA main.schema_version");
+		sql_next(&c->pin);
+		c->authorizer->phase = phase;
+	}
+	return c->pin.rc == SQLITE_OK ? statement_cache_forget_old_schema(c) : c->pin.rc;
+}
+
 /* Whether the prepared statement at sql answers from the schema as it was known when it was prepared. */
 static bool shows_schema(const struct statement *s, const char *sql, const char *end)
 {
@@ -399,13 +413,17 @@ static int prepare_without_actions(sqlite3 *db, const char *sql, sqlite3_stmt **
 	return rc;
 }
 
-/* *tail is behind the statement at sql. */
+/* Replaces *s. *tail is behind the statement at sql. */
 static int compile_text(struct statement_cache *c, struct statement *s, const char *sql, const char *end,
 			unsigned flags, const char **tail)
 {
 	const char *values = dumped_table_values(sql, end);
 	int rc;
 
+	statement_fini(s);
+	authorizer_enter(c->authorizer, AUTHORIZER_PREPARE);
+	if ((*tail = dumped_own_table(sql, end)) != NULL)
+		return compile_nothing(c, s);
 	if ((*sql | 0x20) == 'a' &&
 	    ((*tail = alter_column_end(sql, end)) != NULL || (*tail = partition_alter_parse(NULL, sql, end)) != NULL))
 		return compile_alter(c, s, sql, *tail);
@@ -465,15 +483,16 @@ static int compile(struct script_walk *w, struct statement *s, const char **next
 {
 	struct statement_cache *c = w->cache;
 	const char *end = w->script->sql + w->script->len;
-	const char *tail = dumped_own_table(*next, end);
+	const char *tail;
+	const unsigned flags = keep ? SQLITE_PREPARE_PERSISTENT : 0;
 	int rc;
 
 	memset(s, 0, sizeof(*s));
 	if (end - *next >= INT_MAX)
 		return SQLITE_TOOBIG;
-	authorizer_enter(c->authorizer, AUTHORIZER_PREPARE);
-	rc = tail != NULL ? compile_nothing(c, s)
-			  : compile_text(c, s, *next, end, keep ? SQLITE_PREPARE_PERSISTENT : 0, &tail);
+	rc = compile_text(c, s, *next, end, flags, &tail);
+	if (rc == SQLITE_SCHEMA && (rc = statement_cache_pin_schema(c)) == SQLITE_OK)
+		rc = compile_text(c, s, *next, end, flags, &tail);
 	c->authorizer->phase = AUTHORIZER_STEP;
 	if (rc != SQLITE_OK) {
 		w->error_position = rc == SQLITE_ERROR ? locate_error(w, *next, end) : 0;
@@ -570,6 +589,8 @@ void script_walk_end(struct script_walk *w)
 	size_t bytes_max = BYTES_MIN + c->statements_max * BYTES_OF_A_STATEMENT;
 
 	statement_fini(&w->passing);
+	sql_close(&c->pin); /* its error has been reported */
+	c->pin.rc = SQLITE_OK;
 	if (!w->script->cached)
 		script_free(w->script); /* (3) */
 	else if (w->script->kept == 0 || w->script->shows_schema || count_bytes(c, w->script) > bytes_max)

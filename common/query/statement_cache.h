@@ -78,6 +78,9 @@ size_t statement_cache_bytes(const struct statement_cache *c);
  * does so itself whenever a statement runs, but not while one is prepared. An SQLite result code: whether the schema
  * can be read. */
 int statement_cache_forget_old_schema(struct statement_cache *c);
+/* The same, and holds that snapshot until the walk ends. For a retry after SQLITE_SCHEMA: without a snapshot, a virtual
+ * table fails to connect if the schema changes again. */
+int statement_cache_pin_schema(struct statement_cache *c);
 
 /* Replaces s->rewritten by an INSERT that does the same as s, or by none if sql is NULL. An SQLite result code. */
 int statement_rewrite(struct statement_cache *c, struct statement *s, const char *sql);

@@ -95,12 +95,15 @@ static bool may_analyze(const char *sql)
 
 static int step(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write)
 {
+	const bool can_retry = !sqlite3_stmt_busy(s->stmt) && sqlite3_txn_state(c->db, "main") == SQLITE_TXN_NONE;
 	int rc;
 
 	c->indexes.has_run_ddl |= may_write && s->needs == AUTH_ADMIN;
 	if (s->alters != NULL)
 		return alter(c, s->alters);
 	rc = stale_indexes_step(c, s, may_write);
+	if (rc == SQLITE_SCHEMA && can_retry && (rc = statement_cache_pin_schema(c->cache)) == SQLITE_OK)
+		rc = stale_indexes_step(c, s, may_write); /* resets the failed statement first */
 	if (c->options.extensions != NULL)
 		rc = check_extensions(c, rc, role, may_write);
 	if (step_is_conflict(rc) && c->vectors.is_due) { /* OR FAIL keeps the rows before */

@@ -3,13 +3,22 @@
 
 #include <string.h>
 
+/* Callers take SQLITE_ERROR for a missing table. SQLite reloads the schema once to look for a name, and returns
+ * SQLITE_SCHEMA instead if the schema has changed again by then. */
+static int prepare(sqlite3 *db, const char *sql, unsigned flags, sqlite3_stmt **stmt)
+{
+	int rc = sqlite3_prepare_v3(db, sql, -1, flags, stmt, NULL);
+
+	return rc == SQLITE_SCHEMA && strncmp(sqlite3_errmsg(db), "no such ", 8) == 0 ? SQLITE_ERROR : rc;
+}
+
 int sql_prepare(sqlite3 *db, sqlite3_stmt **stmt, char *sql)
 {
 	int rc = sql != NULL ? SQLITE_OK : SQLITE_NOMEM;
 
 	if (sql != NULL && (*stmt == NULL || strcmp(sqlite3_sql(*stmt), sql) != 0)) {
 		sqlite3_finalize(*stmt); /* repeats an old step's error */
-		rc = sqlite3_prepare_v2(db, sql, -1, stmt, NULL);
+		rc = prepare(db, sql, 0, stmt);
 	}
 	sqlite3_free(sql);
 	return rc;
@@ -36,7 +45,7 @@ struct sql_cursor sql_open(sqlite3 *db, const char *format, ...)
 
 struct sql_cursor sql_open_cached(sqlite3 *db, sqlite3_stmt **stmt, const char *sql)
 {
-	int rc = *stmt != NULL ? SQLITE_OK : sqlite3_prepare_v3(db, sql, -1, SQLITE_PREPARE_PERSISTENT, stmt, NULL);
+	int rc = *stmt != NULL ? SQLITE_OK : prepare(db, sql, SQLITE_PREPARE_PERSISTENT, stmt);
 
 	return (struct sql_cursor){.stmt = *stmt, .rc = rc};
 }

@@ -2,6 +2,8 @@
  * that SQLite takes. */
 #include "tests/unit/common/query/query_fixture.h"
 
+#include "common/feed/reader.h"
+
 static void assert_rows(const char *sql, const struct json *rows, const char *wanted)
 {
 	struct buf got = {0};
@@ -137,6 +139,42 @@ static void test_pragmas_show_the_schema_as_it_is(void)
 	fixture_fini(&b);
 }
 
+static int change_schema(void *db)
+{
+	UNIT_EQ(sqlite3_exec(db, "CREATE VIEW other AS SELECT 1; DROP VIEW other", NULL, NULL, NULL), SQLITE_OK);
+	return 0;
+}
+
+static void read_fails(struct query_fixture *b, const char *sql, const char *message)
+{
+	char *body = fixture_body(sql, "rows");
+
+	UNIT_EQ(fixture_read(b, body), QUERY_FAILED);
+	UNIT_STR_EQ(b->error.message, message);
+	free(body);
+}
+
+/* The progress handler commits DDL while the reader loads the schema, so what it has loaded is always outdated. */
+static void test_reads_work_while_the_schema_keeps_changing(void)
+{
+	struct query_fixture b;
+
+	fixture_init(&b);
+	fixture_write_ok(&b, "CREATE VIRTUAL TABLE f USING fts5(w); INSERT INTO f VALUES ('a'), ('a');"
+			     "CREATE VIRTUAL TABLE r USING rtree(id, x0, x1); CREATE TABLE t AS SELECT 'x' AS v");
+	sqlite3_progress_handler(b.reader_db, 50, change_schema, b.writer_db);
+	UNIT_EQ(feed_reader_first(&(struct feed_reader){.db = b.reader_db}, &(uint64_t){0}, &b.error), QUERY_CONFLICT);
+	for (int is_cached = 0; is_cached < 2; is_cached++) {
+		read_gives(&b, "SELECT rowid FROM f('a')", "[[1],[2]]");
+		read_gives(&b, "SELECT id FROM r", "[]");
+		read_gives(&b, "SELECT count(*) FROM t", "[[1]]");
+		read_fails(&b, "SELECT missing FROM t", "no such column: missing");
+		read_fails(&b, "SELECT missing FROM f", "no such column: missing");
+		read_fails(&b, "SELECT json(w) FROM f", "malformed JSON");
+	}
+	fixture_fini(&b);
+}
+
 static void test_schemas_use_json_full_text_and_rtree(void)
 {
 	struct query_fixture b;
@@ -269,6 +307,7 @@ int main(void)
 	    {"triggers and receipts see the request's own counters",
 	     test_triggers_and_receipts_see_the_requests_own_counters},
 	    {"PRAGMAs show the schema as it is", test_pragmas_show_the_schema_as_it_is},
+	    {"reads work while the schema keeps changing", test_reads_work_while_the_schema_keeps_changing},
 	    {"schemas use JSON, full text and R-tree", test_schemas_use_json_full_text_and_rtree},
 	    {"schemas from elsewhere reach no function that is not allowed",
 	     test_schemas_from_elsewhere_reach_no_function_that_is_not_allowed},
