@@ -588,8 +588,10 @@ void script_walk_end(struct script_walk *w)
 	struct statement_cache *c = w->cache;
 	size_t bytes_max = BYTES_MIN + c->statements_max * BYTES_OF_A_STATEMENT;
 
-	statement_fini(&w->passing);
-	sql_close(&c->pin); /* its error has been reported */
+	if (w->passing.stmt != NULL)
+		statement_fini(&w->passing);
+	if (c->pin.stmt != NULL)
+		sql_close(&c->pin); /* its error has been reported */
 	c->pin.rc = SQLITE_OK;
 	if (!w->script->cached)
 		script_free(w->script); /* (3) */
