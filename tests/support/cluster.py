@@ -30,8 +30,19 @@ class ClusterError(AssertionError):
     pass
 
 
+class MissedDeadline(ClusterError):
+    """An awaited event did not happen in time."""
+
+
 class Skip(Exception):
     """A scenario that cannot run here says why."""
+
+
+def missed_deadline(error):
+    """Whether a slow machine can explain the exception. A timeout in the cleanup after another failure does not count."""
+    if not isinstance(error, (MissedDeadline, TimeoutError, subprocess.TimeoutExpired)):
+        return False
+    return error.__context__ is None or missed_deadline(error.__context__)
 
 
 def poll_interval_s(started):
@@ -53,7 +64,7 @@ def wait_until(condition, deadline_s, what, interval_s=None):
         except NOT_YET as e:
             last = e
         if time.monotonic() > give_up:
-            raise ClusterError("waited %.1f s for %s (last: %r)" % (deadline_s, what, last))
+            raise MissedDeadline("waited %.1f s for %s (last: %r)" % (deadline_s, what, last))
         time.sleep(poll_interval_s(started) if interval_s is None else interval_s)
 
 
@@ -250,7 +261,7 @@ class Cluster:
             except (OSError, http.client.HTTPException) as e:
                 last = e
             time.sleep(poll_interval_s(started))
-        raise ClusterError("the endpoint is not ready after %.0f s (last: %r)" % (deadline_s * self.ctx.patience, last))
+        raise MissedDeadline("the endpoint is not ready after %.0f s (last: %r)" % (deadline_s * self.ctx.patience, last))
 
     def are_all_up(self):
         """Every node up, one of them master: then what status says."""
