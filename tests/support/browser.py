@@ -8,6 +8,8 @@ import subprocess
 import tempfile
 import time
 
+from support.cluster import MissedDeadline
+
 ENTER, ESCAPE, CONTROL = "\ue007", "\ue00c", "\ue009"
 FLAGS = ["--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--remote-debugging-pipe",
          "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--disable-component-update"]
@@ -77,7 +79,8 @@ class Browser:
         """Until the element shows text; all that it shows then."""
         give_up = time.monotonic() + self.timeout_s
         while text not in (shown := self.run("return document.querySelector(arguments[0])?.innerText ?? ''", selector)):
-            assert time.monotonic() < give_up, "%r is not in %r; %s" % (text, shown[:2000], self.errors())
+            if time.monotonic() >= give_up:
+                raise MissedDeadline("%r is not in %r; %s" % (text, shown[:2000], self.errors()))
             time.sleep(0.1)
         return shown
 

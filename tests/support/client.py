@@ -6,9 +6,11 @@ fails: what that means for a write (done, not done, unknown) is for the scenario
 import base64
 import http.client
 import json
+import re
 import socket
 
 ETHERNET_MSS = 1448
+RESPONSE_MARGIN_S = 10  # for the response to a request that has used its whole time limit
 
 
 class QueryFailed(AssertionError):
@@ -97,6 +99,15 @@ def connect(address, timeout):
     return s
 
 
+def socket_timeout_s(timeout_s, path, headers, body):
+    """Extends timeout_s if the request allows the server at least that much time."""
+    parts = [path.encode(), b"timeout_ms=" + str(headers.get("Grizzly-Timeout-Ms")).encode(), body]
+    limits_ms = [int(number) for part in parts if isinstance(part, bytes)
+                 for number in re.findall(rb'timeout_ms(?:=|": ?)(\d{1,8})\b', part)]
+    limit_s = max(limits_ms, default=0) / 1000
+    return limit_s + RESPONSE_MARGIN_S if limit_s >= timeout_s else timeout_s
+
+
 class Client:
     """One connection, kept alive when keep_alive, opened when needed."""
 
@@ -134,6 +145,7 @@ class Client:
         if self.connection is None:
             self.connection = self.open_connection()
         try:
+            self.connection.sock.settimeout(socket_timeout_s(self.timeout_s, path, sent, body))
             self.connection.request(method, path, body=body, headers=sent)
             response = self.connection.getresponse()
             answer = Answer(response.status, response.headers, response.read())

@@ -16,7 +16,7 @@ import uuid
 import http.client
 
 from support import sp
-from support.client import Client, QueryFailed, connect
+from support.client import RESPONSE_MARGIN_S, Client, QueryFailed, connect, socket_timeout_s
 
 PORT_FIRST, PORT_LAST, PORT_STEP = 10000, 32000, 310  # below the range the kernel hands out to clients
 TAG = "GRIZZLY_TEST_DIR"
@@ -404,8 +404,11 @@ class Cluster:
         with open(os.path.join(self.data_dir, "token")) as f:
             return f.read().strip()
 
-    def client(self, node_id=None, timeout_s=30.0, keep_alive=False):
-        """A client of the endpoint, or of one node's own port."""
+    def client(self, node_id=None, timeout_s=None, keep_alive=False):
+        """A client of the endpoint, or of one node's own port. By default it outwaits the cluster's query timeout."""
+        if timeout_s is None:
+            configured_s = self.config.get("query", {}).get("timeout_ms", 0) / 1000
+            timeout_s = max(30, configured_s / self.ctx.slow) + RESPONSE_MARGIN_S
         port = self.port if node_id is None else self.node_port(node_id)
         try:
             token = self.token
@@ -425,7 +428,7 @@ class Cluster:
         """A socket on which the query was sent, and nothing was read. The server closes it behind the answer."""
         body = json.dumps(dict({"sql": sql}, **more)).encode()
         port = self.port if node is None else self.node_port(node)
-        s = connect((self.address, port), timeout=60 * self.ctx.slow)
+        s = connect((self.address, port), timeout=socket_timeout_s(60 * self.ctx.slow, "/query", {}, body))
         s.sendall(b"POST /query HTTP/1.1\r\nHost: x\r\nConnection: close\r\nAuthorization: Bearer %s\r\n"
                   b"%sContent-Length: %d\r\n\r\n%s" % (self.token.encode(), headers.encode(), len(body), body))
         return s

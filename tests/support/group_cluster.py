@@ -104,7 +104,7 @@ class GroupCluster(Cluster):
             self.first.command(*words)
         return super().command(*words, timeout_s=timeout_s)
 
-    def client(self, node_id=None, timeout_s=30.0, keep_alive=False):
+    def client(self, node_id=None, timeout_s=None, keep_alive=False):
         return PlacingClient(self, super().client(node_id, timeout_s, keep_alive))
 
     # -- placing tables

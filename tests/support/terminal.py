@@ -6,6 +6,8 @@ import subprocess
 import termios
 import time
 
+from support.cluster import MissedDeadline
+
 PROMPT = r"\n(\x1b\[\?2004.)*(grizzly\*?| +\.\.\.)> $"
 
 
@@ -27,7 +29,8 @@ class Terminal:
         give_up = time.monotonic() + self.timeout_s
         while not (found := re.search(pattern.encode(), self.unread)):
             ready, _, _ = select.select([self.fd], [], [], max(0, give_up - time.monotonic()))
-            assert ready, "%r did not come after %r" % (pattern, self.unread[-2000:])
+            if not ready:
+                raise MissedDeadline("%r did not come after %r" % (pattern, self.unread[-2000:]))
             try:
                 self.unread += os.read(self.fd, 65536).replace(b"\r", b"")
             except OSError:
