@@ -62,6 +62,7 @@ include tests/layout/sources.am
 include tests/unit/sources.am
 include tests/fuzz/sources.am
 include tests/support/sources.am
+include tests/runner/sources.am
 include tests/integration/sources.am
 include tests/clients/sources.am
 include tests/bench/sources.am

@@ -15,6 +15,12 @@ say() {
 	printf '%s\n' "$*"
 }
 
+# say_minutes START WHAT: the time since SECONDS was START.
+say_minutes() {
+	local tenths=$(((SECONDS - $1 + 3) / 6))
+	printf '%3d.%d min  %s\n' "$((tenths / 10))" "$((tenths % 10))" "$2"
+}
+
 die() {
 	printf '%s: %s\n' "$(basename "$0")" "$*" >&2
 	exit 1

@@ -78,7 +78,7 @@ for pid in "${!checks[@]}"; do
 	if wait "$pid"; then
 		passed=$((passed + 1))
 	else
-		say "FAIL ${checks[pid]}"
+		say "FAIL ${checks[pid]}; repeat with: scripts/lint.sh"
 		failed=$((failed + 1))
 	fi
 done

@@ -10,7 +10,8 @@ set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 arguments=("$@")
-suite=all # or quick, rest, plain
+suite=all # or quick, gate, rest, plain, asan, tsan
+only_step=
 filter=
 release=
 passed=0
@@ -21,16 +22,23 @@ export PATH=/usr/lib/ccache:$PATH CCACHE_BASEDIR=$top_dir CCACHE_NOHASHDIR=1 CCA
 
 print_help() {
 	cat <<-END
-	Usage: scripts/run-tests.sh [--quick | --rest | --plain] [--filter PATTERN] [--release NAME] [--with-sqlite PREFIX]
+	Usage: scripts/run-tests.sh [--quick | --gate | --rest | --plain | --asan | --tsan] [--step NAME] [--seed N]
+	                            [--filter PATTERN] [--release NAME] [--with-sqlite PREFIX]
 
 	Installs missing packages, then builds and tests three times; the next build runs while one is tested:
-	  build-plain  warnings are errors; unit tests, every integration scenario, 20 s of chaos
-	  build-asan   AddressSanitizer and UBSan; unit tests, integration scenarios, 12 s of chaos
-	  build-tsan   ThreadSanitizer; unit tests, a few integration scenarios, 12 s of chaos
+	  build-plain  warnings are errors; unit tests, every scenario, chaos, the last release's scenarios
+	  build-asan   AddressSanitizer and UBSan; unit tests, scenarios, chaos
+	  build-tsan   ThreadSanitizer; unit tests, a few scenarios, chaos
 
 	  --quick           a few minutes: the first build, its unit tests and a selection of scenarios
+	  --gate            what .ci/run adds to --quick: each ordinary scenario in one of the first two builds,
+	                    and unit tests and chaos under AddressSanitizer
 	  --rest            everything that --quick leaves out
-	  --plain           the first build only, with all its tests
+	  --plain, --asan, --tsan  all tests of that build
+	  --step NAME       one step only, after the builds that it needs: BUILD:units, BUILD:scenarios, BUILD:chaos
+	                    or plain:compatibility, where BUILD is plain, asan or tsan
+	  --seed N          the seed of chaos, the simulator and the gate's selection; by default --gate derives it
+	                    from the commit, and other runs draw one
 	  --filter PATTERN  only test programs and scenarios whose name contains PATTERN; with --quick, any scenario
 	  --release NAME    the first build only, in a chroot of that Debian release: bookworm, trixie. The chroot stays
 	                    in build-release/NAME. Needs root, the network and 2 GB
@@ -43,7 +51,19 @@ print_help() {
 
 while [ $# -gt 0 ]; do
 	case $1 in
-	--quick | --rest | --plain) suite=${1#--} ;;
+	--quick | --gate | --rest | --plain | --asan | --tsan) suite=${1#--} ;;
+	--step)
+		take_value "$1" $#
+		only_step=$2
+		shift
+		;;
+	--step=*) only_step=${1#*=} ;;
+	--seed)
+		take_value "$1" $#
+		GRIZZLY_TESTS_SEED=$2
+		shift
+		;;
+	--seed=*) GRIZZLY_TESTS_SEED=${1#*=} ;;
 	--filter)
 		take_value "$1" $#
 		filter=$2
@@ -71,6 +91,43 @@ while [ $# -gt 0 ]; do
 	shift
 done
 
+# The steps of each suite, in their order. The plain build's unit tests show which programs ThreadSanitizer needs.
+case $suite in
+quick) steps=(plain:{units,scenarios}) ;;
+gate) steps=(plain:{units,scenarios} asan:{units,scenarios,chaos}) ;;
+plain) steps=(plain:{units,scenarios,chaos,compatibility}) ;;
+asan) steps=(asan:{units,scenarios,chaos}) ;;
+tsan) steps=(plain:units tsan:{units,scenarios,chaos}) ;;
+*) steps=(plain:{units,scenarios,chaos,compatibility} {asan,tsan}:{units,scenarios,chaos}) ;;
+esac
+
+has_step() {
+	[[ " ${steps[*]} " == *" $1 "* ]]
+}
+
+if [ -n "$only_step" ]; then
+	has_step "$only_step" || usage_error "--step: \"$only_step\" is none of ${steps[*]}"
+	steps=("$only_step")
+fi
+mapfile -t stages < <(printf '%s\n' "${steps[@]%:*}" | uniq)
+if [[ $suite == gate && $only_step == asan:scenarios ]]; then
+	stages=(plain asan) # Scenarios that check less under a sanitizer run in both.
+fi
+
+# The gate of one commit always has the same seed, and so has that of a tarball.
+default_seed() {
+	local commit
+	if [ "$suite" = gate ]; then
+		commit=$(git -C "$top_dir" -c 'safe.directory=*' rev-parse HEAD 2>/dev/null) || commit=0
+		say "$((16#${commit:0:7} + 1))"
+	else
+		say "$((SRANDOM % 999999999 + 1))"
+	fi
+}
+
+export GRIZZLY_TESTS_SEED=${GRIZZLY_TESTS_SEED:-$(default_seed)}
+[[ $GRIZZLY_TESTS_SEED =~ ^[1-9][0-9]{0,8}$ ]] || usage_error "--seed: \"$GRIZZLY_TESTS_SEED\" is not within 1..999999999"
+
 case $release in
 '') ;;
 bookworm | trixie)
@@ -78,7 +135,8 @@ bookworm | trixie)
 	# shellcheck source=scripts/release.sh
 	. "$top_dir/scripts/release.sh"
 	[ "$suite" = quick ] || suite=plain
-	test_release "$release" "--$suite" ${filter:+--filter "$filter"}
+	test_release "$release" "--$suite" --seed "$GRIZZLY_TESTS_SEED" ${only_step:+--step "$only_step"} \
+		${filter:+--filter "$filter"}
 	exit
 	;;
 *) usage_error "--release: \"$release\" is neither bookworm nor trixie" ;;
@@ -92,7 +150,15 @@ finish() {
 	exit 0
 }
 
-# count_program LOG RESULT: adds what one test program's log says; a crash or time-out counts as one failure.
+# say_failure STEP TEXT [FILTER]: a FAIL line, with the command that repeats the step.
+say_failure() {
+	local words=(scripts/run-tests.sh)
+	[ "$suite" = all ] || words+=("--$suite")
+	words+=(--step "${1/:build/:units}" --seed "$GRIZZLY_TESTS_SEED" ${3:+--filter "$3"})
+	say "FAIL $1: $2; repeat with: ${words[*]}"
+}
+
+# count_program LOG RESULT NAME: adds what one test program's log says; a crash or time-out counts as one failure.
 count_program() {
 	local log=$1 result=$2 ok bad
 	# CUnit's summary: "tests <total> <ran> <passed> <failed> <inactive>".
@@ -105,7 +171,7 @@ count_program() {
 	passed=$((passed + ok))
 	failed=$((failed + bad))
 	if [ "$bad" -gt 0 ] || [ "$result" != PASS ]; then
-		say "FAIL $log"
+		say_failure "$GRIZZLY_TESTS_PART" "see $log" "$3"
 		{ grep -n -E 'FAILED|^[[:space:]]+([0-9]+\.|left is|right is) |ERROR|WARNING: Thread|runtime error|Assertion' "$log" | head -n 20; } || true
 		tail -n 30 "$log"
 	fi
@@ -115,7 +181,7 @@ count_program() {
 is_skipped() {
 	case $1:$suite in
 	plain:quick) [[ $2 != tests/unit/* ]] ;;
-	plain:rest) [[ $2 == tests/unit/* ]] ;;
+	plain:rest | plain:gate) [[ $2 == tests/unit/* ]] ;;
 	tsan:*) [[ $2 == tests/fuzz/* || $2 == tests/sim/* ]] || grep -qsx "single-threaded" "$top_dir/build-plain/$2.log" ;;
 	*) return 1 ;;
 	esac
@@ -167,10 +233,10 @@ unit_tests() {
 		true # each program's own result says what failed
 	for name in "${programs[@]}"; do
 		if [ -f "$dir/$name.trs" ]; then
-			count_program "$dir/$name.log" "$(sed -n 's/^:test-result: *//p' "$dir/$name.trs" | head -n 1)"
+			count_program "$dir/$name.log" "$(sed -n 's/^:test-result: *//p' "$dir/$name.trs" | head -n 1)" "$name"
 		else
 			failed=$((failed + 1))
-			say "FAIL $name did not run:"
+			say_failure "$GRIZZLY_TESTS_PART" "$name did not run" "$name"
 			tail -n 30 "$dir/check.log"
 		fi
 	done
@@ -181,41 +247,45 @@ unit_tests() {
 	fi
 }
 
-# scenarios DIRECTORY LABEL OPTIONS…: the runner's lines are shown where they are not "ok".
-scenarios() {
-	local dir=$1 label=$2 log=$1/integration.log counts ok bad started=$SECONDS
-	shift 2
-	say "integration scenarios, $label: running; $log shows the progress"
-	python3 "$top_dir/tests/integration/run.py" --build-dir "$dir" "$@" >"$log" 2>&1 || true # its last line is counted
-	grep -v '^ok  ' "$log" | sed '$d' || true
+# run_counted LOG COMMAND…: runs a program whose last line has its counts, and shows its lines that are not "ok".
+run_counted() {
+	local log=$1 counts ok=0 bad=1
+	shift
+	say "$GRIZZLY_TESTS_PART: running; $log shows the progress"
+	"$@" >"$log" 2>&1 || true # its last line is counted
+	grep --text -v '^ok  ' "$log" | sed '$d' || true
 	counts=$(tail -n 1 "$log")
 	if [[ $counts =~ ^([0-9]+)\ passed,\ ([0-9]+)\ failed$ ]]; then
 		ok=${BASH_REMATCH[1]} bad=${BASH_REMATCH[2]}
 	elif [ -n "$filter" ] && [[ $counts == "no scenario matches"* ]]; then
 		return 0
 	else
-		say "FAIL the scenarios' runner ended with: $counts"
-		ok=0 bad=1
+		say_failure "$GRIZZLY_TESTS_PART" "it ended with \"$counts\""
 	fi
 	passed=$((passed + ok))
 	failed=$((failed + bad))
-	say "integration scenarios, $label: $ok passed, $bad failed ($((SECONDS - started)) s; $log)"
 }
 
-# chaos DIRECTORY LABEL SECONDS: a short attack on real processes with a fresh seed; shown in full when it fails.
+# scenarios DIRECTORY STAGE
+scenarios() {
+	local dir=$1 stage=$2 jobs=6 words=("$top_dir/tests/integration/run.py" --build-dir "$1")
+	case $stage:$suite in
+	*:gate) words=("$top_dir/tests/runner/gate.py" "$stage" --seed "$GRIZZLY_TESTS_SEED") ;;
+	plain:quick) [ -n "$filter" ] || words+=(--marked quick) ;;
+	plain:rest) words+=(--unmarked quick) ;;
+	asan:*) words+=(--unmarked no_asan) ;;
+	tsan:*)
+		[ -n "$filter" ] || words+=(--marked tsan)
+		jobs=2
+		;;
+	esac
+	run_counted "$dir/integration.log" python3 "${words[@]}" --jobs "$jobs" ${filter:+--filter "$filter"}
+}
+
+# chaos DIRECTORY SECONDS
 chaos() {
-	local dir=$1 label=$2 log=$1/chaos.log counts ok=0 bad=1 started=$SECONDS
-	[[ chaos == *"$filter"* && $suite != quick ]] || return 0
-	say "chaos, $label: running for $3 s"
-	CHAOS_SECONDS=$3 top_builddir=$dir "$top_dir/tests/chaos/check.sh" >"$log" 2>&1 || true # its last line is counted
-	counts=$(tail -n 1 "$log")
-	if [[ $counts =~ ^([0-9]+)\ passed,\ ([0-9]+)\ failed$ ]]; then
-		ok=${BASH_REMATCH[1]} bad=${BASH_REMATCH[2]}
-	fi
-	[ "$bad" -eq 0 ] || cut -c 1-2000 "$log"
-	passed=$((passed + ok))
-	failed=$((failed + bad))
-	say "chaos, $label: $ok passed, $bad failed ($((SECONDS - started)) s; $(grep -m 1 -o 'seed [0-9]*' "$log"); $log)"
+	[[ chaos == *"$filter"* ]] || return 0
+	CHAOS_SECONDS=$2 CHAOS_SEED=$GRIZZLY_TESTS_SEED top_builddir=$1 run_counted "$1/chaos.log" "$top_dir/tests/chaos/check.sh"
 }
 
 # build_for_tests STAGE CONFIGURE-OPTIONS…: 1 when it failed, which is counted and shown.
@@ -223,6 +293,7 @@ build_for_tests() {
 	local stage=$1 dir=$top_dir/build-$1
 	shift
 	if ! (build "$dir" "" "$@" && build_test_programs "$dir" "$stage"); then
+		say_failure "$stage:build" "the build failed"
 		failed=$((failed + 1))
 		return 1
 	fi
@@ -232,6 +303,7 @@ build_for_tests() {
 # own sources are then not optimized; the product, the rigs and the simulator, which do the work, are.
 build_test_programs() {
 	local dir=$1 stage=$2 options=() optimized=(libunit.a)
+	has_step "$stage:units" || return 0
 	say "make test programs ($dir)"
 	if [[ $suite == quick || $stage != plain ]]; then
 		options=(CFLAGS='-O0 -g1' check_PROGRAMS="$(test_programs "$dir" "$stage")")
@@ -262,6 +334,7 @@ if [ "${GRIZZLY_TESTS_PART:-packages}" = packages ]; then
 		fetch_conda minio "$top_dir/build-tools" minio-server
 		fetch_conda libsqlite3.so.0 "$top_dir/build-tools" libsqlite lib
 	fi
+	say_minutes 0 "  packages"
 	[ -z "${GRIZZLY_TESTS_PART:-}" ] || exit 0
 fi
 
@@ -277,8 +350,6 @@ if [ -n "${GRIZZLY_TESTS_PART:-}" ]; then
 	stage=${GRIZZLY_TESTS_PART%:*}
 	dir=$top_dir/build-$stage
 	linker=$(! command -v ld.gold >/dev/null || echo -fuse-ld=gold) # it is faster
-	scenario_options=()
-	[ -z "$filter" ] || scenario_options=(--filter "$filter")
 	case $GRIZZLY_TESTS_PART in
 	plain:build)
 		[ "$suite" != quick ] || copy_objects "$top_dir/build" "$dir"
@@ -289,23 +360,12 @@ if [ -n "${GRIZZLY_TESTS_PART:-}" ]; then
 		build_for_tests "$stage" "--enable-$stage" CFLAGS='-Og -g1' LDFLAGS="-no-pie $linker" || true
 		;;
 	*:units) unit_tests "$dir" "$stage" ;;
-	plain:processes)
-		if [ "$suite" = rest ]; then
-			scenario_options+=(--unmarked quick)
-		elif [ "$suite" = quick ] && [ -z "$filter" ]; then
-			scenario_options=(--marked quick)
-		fi
-		scenarios "$dir" plain --jobs 6 "${scenario_options[@]}"
-		chaos "$dir" plain 20
-		;;
-	asan:processes)
-		scenarios "$dir" asan --unmarked no_asan --jobs 6 "${scenario_options[@]}"
-		chaos "$dir" asan 12
-		;;
-	tsan:processes)
-		[ -n "$filter" ] || scenario_options=(--marked tsan)
-		scenarios "$dir" tsan --jobs 2 "${scenario_options[@]}"
-		chaos "$dir" tsan 12
+	*:scenarios) scenarios "$dir" "$stage" ;;
+	plain:chaos) chaos "$dir" 20 ;;
+	[at]san:chaos) chaos "$dir" 12 ;;
+	plain:compatibility)
+		run_counted "$dir/compatibility.log" python3 "$top_dir/tests/runner/compatibility.py" --build-dir "$dir" \
+			--jobs 6 ${filter:+--filter "$filter"}
 		;;
 	*) die "GRIZZLY_TESTS_PART: no such part: $GRIZZLY_TESTS_PART" ;;
 	esac
@@ -320,22 +380,24 @@ if setarch "$(uname -m)" -R true 2>/dev/null; then
 	fixed_addresses=(setarch "$(uname -m)" -R)
 fi
 
-stages=(plain asan tsan)
-[[ $suite == all || $suite == rest ]] || stages=(plain)
+[ "$suite" = quick ] || say "seed $GRIZZLY_TESTS_SEED"
 results=$(mktemp -d -t grizzly-tests-XXXXXX)
 
-# run_part STAGE PART NICENESS: runs build, units or processes of a stage and shows what it says. Its
+# run_part STAGE PART NICENESS: runs the build or a step of a stage, and shows its output and its minutes. Its
 # counts stay in $results/STAGE:PART. 1 when something failed.
 run_part() {
-	local part=$1:$2 prefix=(nice -n "$3") counts pattern='^[0-9]+ passed, [0-9]+ failed$'
+	local part=$1:$2 prefix=(nice -n "$3") counts pattern='^[0-9]+ passed, [0-9]+ failed$' started=$SECONDS remark=
 	[ "$1" = plain ] || prefix=("${fixed_addresses[@]}" "${prefix[@]}")
 	GRIZZLY_TESTS_PART=$part "${prefix[@]}" "${BASH_SOURCE[0]}" "${arguments[@]}" 2>&1 3>&- 4<&- |
 		tee "$results/$part.text" | grep --text --line-buffered -v -E "$pattern" || true # counted
 	counts=$(tail -n 1 "$results/$part.text")
 	if ! [[ $counts =~ $pattern ]]; then
 		counts="0 passed, 1 failed"
-		say "FAIL $part ended without a count"
+		say_failure "$part" "it ended without a count"
 	fi
+	[ "$2" = build ] || remark=" ($counts)"
+	[ "$3" -eq 0 ] || remark=" (in the background)"
+	say_minutes "$started" "  $part$remark"
 	say "$counts" >"$results/$part.counts"
 	[[ $counts == *" 0 failed" ]]
 }
@@ -355,10 +417,11 @@ build_all() {
 }
 
 test_all() {
-	local stage
+	local stage step
 	while read -r stage <&4; do
-		run_part "$stage" units 0 || true
-		run_part "$stage" processes 0 || true
+		for step in "${steps[@]}"; do
+			[[ $step != "$stage":* ]] || run_part "$stage" "${step#*:}" 0 || true
+		done
 	done
 }
 
@@ -391,7 +454,7 @@ count_part() {
 	if [ -f "$results/$1:$2.counts" ]; then
 		read -r ok _ bad _ <"$results/$1:$2.counts"
 	else
-		say "FAIL $1:$2 did not run"
+		say_failure "$1:$2" "it did not run"
 	fi
 	passed=$((passed + ok))
 	failed=$((failed + bad))
@@ -400,8 +463,9 @@ count_part() {
 
 for stage in "${stages[@]}"; do
 	if count_part "$stage" build; then
-		count_part "$stage" units || true
-		count_part "$stage" processes || true
+		for step in "${steps[@]}"; do
+			[[ $step != "$stage":* ]] || count_part "$stage" "${step#*:}" || true
+		done
 	elif [ "$stage" = plain ]; then
 		break
 	fi

@@ -3,6 +3,7 @@ import glob
 import os
 import resource
 import shutil
+import signal
 import subprocess
 
 from support.cluster import TAG, Cluster, Skip
@@ -11,24 +12,30 @@ from support.group_cluster import GroupCluster
 SANITIZER_MARKS = ("ERROR: AddressSanitizer", "ERROR: LeakSanitizer", "runtime error:", "WARNING: ThreadSanitizer",
                    "AddressSanitizer:DEADLYSIGNAL", "Assertion `", "*** stack smashing", "double free or corruption",
                    "closed what is not open: descriptor")
+# Some scenarios send these signals on purpose, so they only explain a failure, and do not cause one.
+FATAL_SIGNAL_MARKS = tuple("by signal %d" % number for number in (
+    signal.SIGILL, signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGSEGV))
+SLOWDOWN = {"": 1, "asan": 3, "tsan": 6}
+MARKS = ("quick", "tsan", "long", "no_asan")
 
 
 def scenario(timeout_s=60, shared=False, start=True, replicas=2, settings=None, cases=None, quick=False, tsan=False,
-             no_asan=""):
+             long=False, no_asan=""):
     """Registers a function(c) in its module's SCENARIOS; c is a started Cluster, with start=False a Context.
 
     shared: c is the one cluster of the file (the module's SHARED: keyword arguments of Cluster). cases: {suffix:
     arguments}, one scenario per entry, called as function(c, *arguments).
 
     The marks choose the runs that have the scenario. quick: scripts/run-tests.sh --quick, which has no root and no
-    package beyond Python. tsan: the run under ThreadSanitizer. Both take True, or a list of the suffixes of cases.
+    package beyond Python. tsan: the run under ThreadSanitizer. long: it needs so much CPU time that the gate runs it
+    only if it has changed, or for every third commit. These three take True, or a list of the suffixes of cases.
     no_asan: the reason why the run under AddressSanitizer omits it. Time is not a reason.
     """
     def register(function):
         listing = function.__globals__.setdefault("SCENARIOS", [])
         variants = [("_" + suffix, arguments) for suffix, arguments in cases.items()] if cases else [("", ())]
         for suffix, arguments in variants:
-            marks = {mark for mark, value in (("quick", quick), ("tsan", tsan), ("no_asan", bool(no_asan)))
+            marks = {mark for mark, value in zip(MARKS, (quick, tsan, long, bool(no_asan)))
                      if value is True or suffix[1:] in (value or ())}
             listing.append({"name": function.__name__ + suffix, "function": function, "arguments": arguments,
                             "timeout_s": timeout_s, "shared": shared, "start": start, "replicas": replicas,
@@ -53,14 +60,23 @@ class Context:
         self.build_dir = build_dir
         self.source_dir = source_dir    # top of the source tree
         self.directory = directory      # scratch, removed afterwards; the tag of every process
-        self.sanitizer = sanitizer      # "", "asan" or "tsan"
+        self._sanitizer = sanitizer
+        self.has_read_sanitizer = False
         self.tables = tables            # None, or the first cluster is in a group and prefers this kind of table
-        self.slow = {"": 1, "asan": 3, "tsan": 6}[sanitizer]
+        self.slow = SLOWDOWN[sanitizer]
         self.patience = 3 * self.slow   # for what is awaited: it costs time only when something fails
         # With the default size, three nodes write 144 MB of zeros when they start, and more at each failover.
         self.store_settings = {"segment_size_bytes": 2 << 20}
         self.clusters = []
+        self.other_data_dirs = []       # of clusters that a child process has made
         self.notes = []
+
+    @property
+    def sanitizer(self):
+        """One of "", "asan" and "tsan". A scenario that reads it may check less under a sanitizer, so the gate runs
+        such a scenario in the plain build too."""
+        self.has_read_sanitizer = True
+        return self._sanitizer
 
     def cluster(self, **options):
         c = (GroupCluster if self.tables and not self.clusters else Cluster)(self, **options)
@@ -95,8 +111,8 @@ class Context:
 
     def logs(self):
         found = glob.glob(os.path.join(self.directory, "*.out"))
-        for c in self.clusters:
-            found += glob.glob(os.path.join(c.data_dir, "log", "*"))
+        for data_dir in [c.data_dir for c in self.clusters] + self.other_data_dirs:
+            found += glob.glob(os.path.join(data_dir, "log", "*"))
         return sorted(f for f in set(found) if os.path.isfile(f))
 
     def log_name(self, path):
@@ -113,12 +129,19 @@ class Context:
 
     def check_logs(self):
         """A sanitizer's report or a failed assertion in any process fails the scenario, whatever it saw itself."""
+        report = self.find_in_logs(SANITIZER_MARKS)
+        if report:
+            raise AssertionError(report)
+
+    def find_in_logs(self, marks):
+        """The first line that contains a mark, with its place and the lines after it; or None."""
         for path in self.logs():
             with open(path, errors="replace") as f:
                 lines = f.read().splitlines()
             for i, line in enumerate(lines):
-                if any(mark in line for mark in SANITIZER_MARKS):
-                    raise AssertionError("%s:%d:\n%s" % (path, i + 1, "\n".join(lines[i:i + 40])))
+                if any(mark in line for mark in marks):
+                    return "%s:%d: %s" % (self.log_name(path), i + 1, "\n".join(lines[i:i + 40]))
+        return None
 
     def log_tails(self, lines=12):
         parts = []

@@ -6,6 +6,8 @@ import re
 import shutil
 import subprocess
 
+from support.cluster import Skip
+
 PROGRAMS = ("grizzly-master", "grizzly-replica", "grizzly-supervisor")
 
 
@@ -20,33 +22,46 @@ def make(build, *assignments):
     run(["make", "-s", "-j%d" % len(os.sched_getaffinity(0)), *assignments, *PROGRAMS], build)
 
 
-def take(build, place):
+def take(build, place, programs=PROGRAMS):
     """Copies the programs. Each is replaced by a rename, so a running process keeps its old file."""
     os.makedirs(place, exist_ok=True)
-    for name in PROGRAMS:
+    for name in programs:
         shutil.copy2(os.path.join(build, name), os.path.join(place, name + ".new"))
         os.rename(os.path.join(place, name + ".new"), os.path.join(place, name))
 
 
-def last_release(ctx):
-    """Returns the directory with the programs of GRIZZLY_OLD_COMMIT, or of the newest commit that the changelog names.
-    All builds share it."""
-    top = pathlib.Path(ctx.source_dir)
+def git(top, *words):
+    return run(["git", "-c", "safe.directory=*", *words], top)
+
+
+def release_commit(top):
+    """The hash of GRIZZLY_OLD_COMMIT, or of the newest commit that the changelog names."""
     revision = os.environ.get("GRIZZLY_OLD_COMMIT") or re.search(
-        r"^## .*commit (\w+)\)", (top / "CHANGELOG.md").read_text(), re.M)[1]
-    git = ["git", "-c", "safe.directory=*"]
-    commit = shutil.which("git") and (top / ".git").exists() and subprocess.run(
-        [*git, "rev-parse", "-q", "--verify", revision + "^{commit}"], cwd=top, capture_output=True, text=True).stdout
+        r"^## .*commit (\w+)\)", pathlib.Path(top, "CHANGELOG.md").read_text(), re.M)[1]
+    commit = shutil.which("git") and pathlib.Path(top, ".git").exists() and git(
+        top, "rev-list", "-1", "--ignore-missing", revision, "--").strip()
     if not commit:
-        ctx.skip("needs git, and commit %s in the history" % revision)
-    place = top / "build-tools" / ("release-" + commit[:8])
+        raise Skip("needs git, and commit %s in the history" % revision)
+    return commit
+
+
+def export_tree(top, commit, directory):
+    os.makedirs(directory)
+    git(top, "archive", "-o", os.path.join(directory, "tree.tar"), commit)
+    run(["tar", "-xmf", "tree.tar"], directory)
+    os.unlink(os.path.join(directory, "tree.tar"))
+
+
+def last_release(ctx):
+    """Returns the directory with the programs of release_commit(). All builds share it."""
+    commit = release_commit(ctx.source_dir)
+    place = pathlib.Path(ctx.source_dir, "build-tools", "release-" + commit[:8])
     place.mkdir(parents=True, exist_ok=True)
     with open(place / "lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not (place / PROGRAMS[-1]).exists():
             source = os.path.join(ctx.directory, "release")
-            run([*git, "archive", "--prefix=release/", "-o", source + ".tar", commit.strip()], top)
-            run(["tar", "-xmf", source + ".tar"], ctx.directory)
+            export_tree(ctx.source_dir, commit, source)
             run(["autoreconf", "-fi"], source)
             run(["./configure", "--disable-dependency-tracking", "CFLAGS=-O0"], source)
             make(source)

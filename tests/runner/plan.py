@@ -1,0 +1,40 @@
+"""Decides in which build the gate runs each scenario. The result depends only on the arguments."""
+import hashlib
+
+from runner.discovery import split_batches
+
+ASAN_BUDGET = 200  # scenarios; the changed ones count, but may exceed it
+LONG_ROTATION = 3  # The gate runs one of this many long scenarios.
+UPGRADE_FILES = ("upgrade", "partition_upgrade")  # Their long scenarios always run.
+QUICK, PLAIN, ASAN, OMITTED = "quick", "plain", "asan", "omitted"
+
+
+def rank(seed: int, spec: dict) -> bytes:
+    return hashlib.sha256(b"%d %s" % (seed, spec["name"].encode())).digest()
+
+
+def plan_gate(specs: list[dict], changed: set[str], seed: int) -> dict[str, str]:
+    """The place of each scenario, by its name. QUICK means that run-tests.sh --quick has run it already."""
+    plan, rotating, ordinary = {}, [], []
+    for spec in specs:
+        name, marks = spec["name"], spec["marks"]
+        plan[name] = QUICK if "quick" in marks else PLAIN
+        if name in changed:
+            if "no_asan" not in marks:
+                plan[name] = ASAN
+        elif "long" in marks:
+            if "quick" not in marks and spec["file"] not in UPGRADE_FILES:
+                rotating.append(spec)
+        elif not marks & {"quick", "no_asan"}:
+            ordinary.append(spec)
+
+    for position, spec in enumerate(sorted(rotating, key=lambda spec: rank(seed, spec))):
+        if position % LONG_ROTATION != 0:
+            plan[spec["name"]] = OMITTED
+
+    room = ASAN_BUDGET - list(plan.values()).count(ASAN)
+    for batch in sorted(split_batches(ordinary), key=lambda batch: rank(seed, batch[0])):
+        if len(batch) <= room:
+            plan.update((spec["name"], ASAN) for spec in batch)
+            room -= len(batch)
+    return plan
