@@ -6,6 +6,7 @@
  */
 #include "partition/router/heartbeat.h"
 
+#include <assert.h>
 #include <sys/param.h>
 #include <xxhash.h>
 
@@ -178,6 +179,7 @@ static void on_stored(void *arg, unsigned partition, struct step_reply *reply)
 	struct fence *fence = &h->worker->frontend->fence;
 
 	(void)partition;
+	assert(h->is_storing);
 	h->is_storing = false;
 	if (reply->status != STEP_STATUS_OK) {
 		log_debug("partition: cannot store the marks yet: %s", reply->error.message);
@@ -195,6 +197,7 @@ static void store(struct heartbeat *h, const struct catalog *c, const struct ste
 	const struct step_sending sending = {
 	    h->worker, c, c->self, step, clock_mono_ms() + OWN_STEP_MS, .addresses = "", .arg = h, .done = on_stored};
 
+	assert(!h->is_storing);
 	h->is_storing = step_send(&sending, &(struct query_error){0}) == QUERY_OK;
 }
 
@@ -294,6 +297,8 @@ static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 	struct roles_view view;
 	const struct catalog *c = h->worker->stopping ? NULL : fence_refresh(h->worker, &view);
 
+	/* Only the heartbeat before a stop may overlap another. */
+	assert(partition_set_has(h->awaited, partition) || h->has_sent_last);
 	partition_set_remove(&h->awaited, partition);
 	if (c != NULL && view.ready && (partition != c->self || view.term == h->asked_term)) {
 		if (partition == c->self)
@@ -306,8 +311,11 @@ static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 
 static void on_last_stored(void *arg, unsigned partition, struct step_reply *reply)
 {
+	struct heartbeat *h = arg;
+
 	(void)partition;
-	((struct heartbeat *)arg)->last_awaited--;
+	assert(h->has_sent_last && h->last_awaited > 0);
+	h->last_awaited--;
 	step_reply_fini(reply);
 }
 
@@ -319,6 +327,7 @@ static void on_last_reply(void *arg, unsigned p, struct step_reply *reply)
 	const struct catalog *c;
 	struct buf own = {0};
 
+	assert(h->has_sent_last && h->last_awaited > 0);
 	on_reply(h, p, reply);
 	h->last_awaited--;
 	if (lsn == 0 || h->worker->stopping || (c = group_last_catalog(h->worker->conn)) == NULL)
@@ -356,6 +365,7 @@ static void send_heartbeat(struct heartbeat *h, const struct catalog *c, unsigne
 					     .arg = h};
 	struct buf marks = {0};
 
+	assert(p == c->self || h->worker->frontend->fence.is_at_address); /* A copy must not fence the originals. */
 	if (partition_set_has(h->awaited, p) && !h->has_sent_last)
 		return;
 	if (p == c->self) {

@@ -1,6 +1,7 @@
 /* kept_cuts.c - see kept_cuts.h. The static functions are called with the mutex held. */
 #include "partition/router/kept_cuts.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "common/base/array.h"
@@ -66,6 +67,7 @@ static struct kept_cut *find(const struct kept_cuts *k, struct txn_id id)
 
 static void drop(struct kept_cuts *k, struct kept_cut *cut)
 {
+	assert(k->count > 0);
 	LIST_REMOVE(cut, listed);
 	k->count--;
 	store_release(k->holds, &cut->hold);
@@ -92,6 +94,7 @@ static bool read_facts(struct advance *a, const struct store_hold *at, struct tx
 static bool visit_holders(struct advance *a, const struct partition_claim *claim,
 			  bool (*visit)(void *arg, const struct lock_holder *holder))
 {
+	assert(a->cut->hold.is_held);
 	store_read_at(a->c->db, &a->cut->hold);
 	return check(a, locks_each_conflict(group_locks(a->c), claim, visit, a));
 }
@@ -117,6 +120,7 @@ static bool add_cut(struct advance *a)
 {
 	struct txn_facts now;
 
+	assert(a->kept->count <= CUTS_MAX);
 	if (a->kept->count == CUTS_MAX)
 		query_error_set(a->error, QUERY_OVERLOADED, "too many reads over several partitions are open");
 	else if (read_facts(a, NULL, a->step->id, &now) && (a->cut = calloc(1, sizeof(*a->cut))) == NULL)
@@ -136,6 +140,7 @@ static enum cut_progress hold_visible(struct advance *a)
 	struct kept_cut *cut = a->cut;
 	struct txn_facts held;
 
+	assert(a->step->kind == STEP_KIND_CLOCK);
 	store_hold(a->kept->holds, &cut->hold);
 	if (read_facts(a, &cut->hold, cut->id, &held) && find_prepared(a, &a->step->claim, cut->first_clock) &&
 	    !a->has_prepared) {
@@ -150,6 +155,7 @@ static enum cut_progress hold_visible(struct advance *a)
 
 static bool hold_at(struct advance *a, struct store_hold *hold, uint64_t lsn)
 {
+	assert(!hold->is_held);
 	return store_hold_at(a->kept->holds, hold, lsn) || gone(a->error) == QUERY_OK;
 }
 
@@ -163,6 +169,7 @@ static enum cut_progress move_hold(struct advance *a)
 	struct store_hold probe = {0};
 	bool ok;
 
+	assert(a->cut->hold.is_held); /* It keeps the later snapshots readable. */
 	store_hold(a->kept->holds, &probe);
 	above = probe.snapshot.lsn;
 	ok = read_facts(a, &probe, a->cut->id, &at_above);
@@ -218,6 +225,7 @@ static enum cut_progress learn_outcomes(struct advance *a)
 	enum cut_progress progress = visit_holders(a, &a->step->claim, await_prepared) ? CUT_READY : CUT_FAILED;
 	struct txn_facts facts;
 
+	assert(cut->stamp == a->step->stamp);
 	for (size_t i = 0; i < cut->prepared_count; i++) {
 		struct prepared *p = &cut->prepared[i];
 		const bool looks = p->is_awaited && progress != CUT_FAILED;
@@ -225,6 +233,7 @@ static enum cut_progress learn_outcomes(struct advance *a)
 		p->is_awaited = false;
 		if (!looks)
 			continue;
+		assert(!p->has_outcome && !p->is_in_cut);
 		if (!read_facts(a, NULL, p->holder.id, &facts)) {
 			progress = CUT_FAILED;
 		} else if (facts.stored == STORED_PREPARED) {
@@ -296,6 +305,7 @@ enum cut_progress kept_cuts_advance(struct kept_cuts *k, struct query_conn *c, c
 	struct advance a = {.kept = k, .step = step, .c = c, .error = error};
 	enum cut_progress progress;
 
+	assert(step->kind == STEP_KIND_CLOCK || step->kind == STEP_KIND_CUT);
 	error->code = QUERY_OK;
 	if (step->keep_ms == 0) {
 		kept_cuts_release(k, step->id);
@@ -316,6 +326,7 @@ enum query_code kept_cuts_borrow(struct kept_cuts *k, struct txn_id id, uint64_t
 	enum query_code code = QUERY_OK;
 	struct kept_cut *cut;
 
+	assert(!view->hold.is_held && view->replay_count == 0);
 	pthread_mutex_lock(&k->mutex);
 	cut = find(k, id);
 	if (cut == NULL || !cut->hold.is_held || !store_hold_at(k->holds, &view->hold, cut->hold.snapshot.lsn))
@@ -344,6 +355,7 @@ struct store_holds *kept_cuts_pin(struct kept_cuts *k, struct txn_id id, uint64_
 	struct kept_cut *cut;
 	bool is_held;
 
+	assert(hold == NULL || !hold->is_held);
 	pthread_mutex_lock(&k->mutex);
 	cut = find(k, id);
 	if (cut == NULL && hold != NULL && k->count < CUTS_MAX / 2 && (cut = calloc(1, sizeof(*cut))) != NULL) {
@@ -394,6 +406,7 @@ void kept_cuts_free(struct kept_cuts *k)
 		return;
 	while (!LIST_EMPTY(&k->cuts))
 		drop(k, LIST_FIRST(&k->cuts));
+	assert(k->count == 0);
 	store_holds_free(k->holds);
 	pthread_mutex_destroy(&k->mutex);
 	free(k);

@@ -1,6 +1,7 @@
 /* round.c - see round.h. */
 #include "partition/router/round.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "common/json/json.h"
@@ -8,6 +9,7 @@
 
 static void count_down(struct round *r)
 {
+	assert(r->pending > 0);
 	if (--r->pending == 0)
 		r->done(r);
 }
@@ -18,6 +20,8 @@ static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 	struct round_part *part = &r->parts[partition];
 	struct rd rows;
 
+	assert(partition_set_has(r->to, partition));
+	assert(part->answer.len == 0 && part->error.code == QUERY_OK); /* Each partition replies once. */
 	step_reply_open_rows(reply, &rows);
 	buf_put(&part->answer, rows.p, rows.left);
 	buf_put(&part->answer, reply->answer, reply->answer_len);
@@ -40,6 +44,7 @@ void round_start(struct round *r, struct front_worker *worker)
 				       .done = on_reply,
 				       .arg = r};
 
+	assert(r->pending == 0);
 	r->step.role = AUTH_ADMIN;
 	r->step.router = r->catalog->self;
 	r->step.claim.version = r->step.kind == STEP_KIND_INTAKE ? r->catalog->version : 0;
@@ -66,6 +71,7 @@ void round_start_sql(struct round *r, struct front_worker *worker, const char *s
 
 struct rd round_rows(const struct round *r, unsigned partition)
 {
+	assert(r->pending == 0);
 	return (struct rd){.p = r->parts[partition].answer.data, .left = r->parts[partition].answer.len};
 }
 
@@ -73,6 +79,7 @@ unsigned round_failed(const struct round *r)
 {
 	unsigned p = 0;
 
+	assert(r->pending == 0);
 	while ((p = partition_set_next(r->to, p)) != 0 && r->parts[p].error.code == QUERY_OK)
 		continue;
 	return p;
@@ -87,6 +94,7 @@ struct json *round_description(const struct round *r, unsigned partition)
 
 void round_clear(struct round *r)
 {
+	assert(r->pending == 0);
 	for (unsigned p = 0; (p = partition_set_next(r->to, p)) != 0;)
 		buf_fini(&r->parts[p].answer);
 	memset(r, 0, sizeof(*r));

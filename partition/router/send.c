@@ -6,6 +6,7 @@
  */
 #include "partition/router/send.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -68,6 +69,7 @@ static const struct frontend_options *options_of(const struct step_call *call)
 
 static void call_free(struct step_call *call)
 {
+	assert(call->fetch == NULL);
 	if (call->timer != NULL)
 		event_free(call->timer);
 	buf_fini(&call->message);
@@ -82,6 +84,7 @@ static void deliver(struct step_call *call, struct step_reply *reply)
 {
 	const struct step_sending sending = call->sending;
 
+	assert(call->company == ALONE || sending.worker->stopping); /* A bundle points to its calls. */
 	reply->error.outcome_unknown = call->may_have_run;
 	if (step_is_write(call->kind))
 		mark_raise(&sending.worker->heard[sending.partition], (struct mark){reply->generation, reply->lsn});
@@ -135,6 +138,7 @@ static void start_timer(struct step_call *call, unsigned ms)
 /* call->error says why the last try has failed. */
 static void try_later(struct step_call *call, bool is_worthwhile)
 {
+	assert(call->fetch == NULL && !call->has_failed);
 	is_worthwhile &= call->kind != STEP_KIND_FEED || !call->sending.worker->frontend->stopping;
 	call->has_failed = !is_worthwhile || clock_mono_ms() + PAUSE_MS >= call->sending.deadline_ms;
 	start_timer(call, call->has_failed ? 0 : PAUSE_MS);
@@ -159,6 +163,7 @@ enum query_code step_submit(struct front_worker *w, struct write_job *job, struc
 	struct errmsg em = {0};
 	enum db_err err;
 
+	assert(step_is_job(job->step->kind));
 	if (job->step->kind == STEP_KIND_EXECUTE)
 		return execute_step(w, job, error);
 	if (job->step->kind == STEP_KIND_FINISH)
@@ -348,6 +353,9 @@ static void try_step(struct step_call *call)
 {
 	struct roles_view view = {.role = WIRE_ROLE_REPLICA};
 
+	assert(call->company == ALONE);
+	assert(call->fetch == NULL && !call->has_failed);
+	assert(call->timer == NULL || !evtimer_pending(call->timer, NULL)); /* It would start a second try. */
 	if (call->is_own && step_is_job(call->kind))
 		view = role_view(&options_of(call)->role);
 	if (view.role == WIRE_ROLE_MASTER) {
@@ -474,6 +482,7 @@ static void on_bundle(void *arg, unsigned partition, struct step_reply *reply)
 
 	rd_init(&answer, reply->answer, reply->answer_len);
 	for (unsigned i = 0; i < b->count && !b->worker->stopping; i++) {
+		assert(b->calls[i]->company == BUNDLED && b->calls[i]->sending.partition == partition);
 		b->calls[i]->may_have_run |= reply->error.outcome_unknown;
 		unbundle(b->calls[i], &answer);
 	}
@@ -502,6 +511,7 @@ static void send_bundle(struct front_worker *w, unsigned partition)
 		return;
 	for (unsigned i = 0; i < found.count; i++) { /* a `finish` must precede the next step for its keys */
 		found.calls[i] = oldest[(queued - 1 - i) % STEP_BUNDLE_MAX];
+		assert(!found.calls[i]->is_own && !found.calls[i]->may_have_run);
 		found.calls[i]->company = BUNDLED;
 		buf_put_blob(&steps, found.calls[i]->message.data, found.calls[i]->message.len);
 	}
@@ -581,6 +591,7 @@ bool step_pause(const struct step_sending *sending, unsigned ms)
 
 void step_calls_stop(struct front_worker *w)
 {
+	assert(w->stopping); /* Otherwise the callbacks could send further steps. */
 	while (!LIST_EMPTY(&w->steps)) {
 		struct step_call *call = LIST_FIRST(&w->steps);
 

@@ -5,6 +5,7 @@
  * a stale catalog here costs only a hop. The response comes back unchanged but for "remote". A request that was
  * certainly not executed, or may be repeated, is dispatched again while the partition fails over.
  */
+#include <assert.h>
 #include <stdlib.h>
 
 #include "common/base/clock.h"
@@ -71,6 +72,7 @@ static void try_again(struct forward *f, const char *why, bool may_have_run)
 	struct failed_try try = {RETRY_PARTITION, may_have_run || req->in_doubt ? DB_IO : DB_UNAVAILABLE,
 				 .is_gone = front_fetch_was_silent(f->fetch), .addresses = f->to.addresses};
 
+	assert(f->stream == NULL); /* The client has received no part of a response. */
 	try.may_recover = remote_access_partition_failed(req->worker->frontend->options.access, &f->to, now_ms);
 	req->ship_failures = f->to.failures;
 	req->in_doubt = req->in_doubt || (may_have_run && !forward_is_read(req));
