@@ -6,6 +6,7 @@
  */
 #include "partition/snapshot/cut.h"
 
+#include <assert.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -118,6 +119,7 @@ static bool advance_here(struct reading *r, unsigned self)
 	bool is_ready = fill_step(r, self, &step) &&
 			kept_cuts_advance(r->cut->frontend->cuts, r->here, &step, r->rows[self], &error) == CUT_READY;
 
+	assert(r->cut->is_on_master && !r->cut->was_read);
 	claim_fini(&step.claim);
 	if (is_ready && !r->rows[self][CUT_HAS_PREPARED])
 		partition_set_remove(&r->cut->with_prepared, self);
@@ -210,6 +212,7 @@ static enum query_code run_round(struct reading *r, enum step_kind kind, struct 
 	enum query_code code = QUERY_OK;
 	struct query_error error;
 
+	assert(kind == STEP_KIND_CUT || (kind == STEP_KIND_CLOCK && r->cut->stamp == 0));
 	r->kind = kind;
 	if (r->here != NULL && partition_set_has(to, self) && advance_here(r, self))
 		partition_set_remove(&to, self);
@@ -233,6 +236,7 @@ static enum query_code take(struct reading *r, const struct catalog *catalog, ui
 {
 	struct cut *cut = r->cut;
 
+	assert(cut->catalog == NULL && partition_set_count(cut->with_prepared) == 0);
 	cut->catalog = catalog_ref(catalog);
 	cut->id.time_us = clock_wall_us();
 	cut->keep_ms = keep_ms;
@@ -261,6 +265,7 @@ static bool has_new_keys(const struct reading *r)
 {
 	bool has_any = r->claim.all || (r->claim.ordinary && !r->cut->resolved.ordinary);
 
+	assert(!r->cut->resolved.all);
 	for (size_t i = 0; !has_any && i < r->claim.count; i++)
 		has_any = !claim_has_key(&r->cut->resolved, r->claim.keys[i]);
 	return has_any;
@@ -318,6 +323,7 @@ static void give_up(struct cut *cut)
 	struct frontend *f = cut->frontend;
 	struct cut *copy;
 
+	assert(cut->catalog != NULL || partition_set_count(cut->holders) == 0);
 	claim_fini(&cut->resolved);
 	if (cut->catalog != NULL && kept_cuts_release(f->cuts, cut->id))
 		partition_set_remove(&cut->holders, cut->catalog->self);
@@ -343,6 +349,7 @@ static bool pause_for_retry(struct reading *r, uint64_t until_ms)
 	const bool has_broken =
 	    r->error->code == QUERY_REMOTE_ERROR && r->kind == STEP_KIND_READ && r->retries < BREAKS_MAX;
 
+	assert(!r->cut->was_read); /* Later reads must see the snapshots of the first. */
 	give_up(r->cut);
 	if ((is_outdated || has_broken) && clock_mono_ms() + 2 * PAUSE_MAX_MS < until_ms) {
 		poll(NULL, 0, (int)MIN(r->retries, PAUSE_MAX_MS));
@@ -473,6 +480,7 @@ static enum query_code take_whole(struct reading *r, const struct catalog *catal
 	r->needed = catalog->members;
 	if (take(r, catalog, BACKUP_KEEP_MS) != QUERY_OK)
 		return r->error->code;
+	assert(r->cut->is_whole);
 	*record = (struct cut_record){.id = r->cut->id, .time_us = clock_wall_us(), .version = catalog->version};
 	for (unsigned p = 0; (p = partition_set_next(r->needed, p)) != 0;) {
 		struct cut_part *part = &record->parts[record->count++];

@@ -4,6 +4,7 @@
  * The first two wait on no thread, and briefly. `read` needs a slow-query thread but waits for nothing except its
  * router, whose own threads are in the federated pool. So nodes that ask each other cannot block each other's pools.
  */
+#include <assert.h>
 #include <stdlib.h>
 
 #include "common/base/container.h"
@@ -68,6 +69,7 @@ static enum query_outcome read_cut(struct slow_reader *reader, const struct slow
 	struct query_conn *trial = NULL, *c = job->conn;
 	enum query_outcome outcome = QUERY_FAILED;
 
+	assert(r->view.hold.is_held);
 	store_read_at(c->db, &r->view.hold);
 	if (r->view.replay_count > 0)
 		c = replay(&trial, r, c, job->error) == QUERY_OK ? trial : NULL;
@@ -152,6 +154,7 @@ static void raise_clock(struct front_request *req)
 				       .arg = req};
 	struct query_error error;
 
+	assert(req->step->kind == STEP_KIND_CUT);
 	if (group_catalog(req->worker->conn, &sending.catalog, &error) == QUERY_OK) {
 		sending.partition = sending.catalog->self;
 		if (!partition_set_has(sending.catalog->members, sending.partition)) /* It has just been removed. */
