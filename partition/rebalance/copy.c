@@ -7,6 +7,7 @@
  */
 #include "partition/rebalance/mover.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <sys/param.h>
 
@@ -61,6 +62,7 @@ static void add_row(struct slice *s, enum feed_op op, const struct moved_table *
 
 	if (target == catalog->self || (table->key != 0 && catalog->owners[bucket] != catalog->self))
 		return;
+	assert(s->copy->kind == TABLE_COPIED || partition_set_has(s->copy->targets, target));
 	if (s->described[target] != table)
 		feed_table_describe(&table->t, out);
 	s->described[target] = table;
@@ -204,6 +206,7 @@ static enum query_code send_slice(struct mover *m, struct copy *copy, size_t row
 {
 	enum query_code code = mover_check(m, conn_control(m->conn, CONN_BEGIN));
 
+	assert(rows_max >= ROWS_MIN && rows_max <= ROWS_MAX);
 	*s = (struct slice){
 	    m, copy, {m->conn->db, copy->catalog, copy->kind, NULL}, .rows_max = rows_max, .began_us = clock_mono_us()};
 	if (code == QUERY_OK)
@@ -247,6 +250,7 @@ static enum query_code count_backlog(struct mover *m, const struct copy *copy, u
 
 enum query_code copy_begin(struct mover *m, struct copy *copy)
 {
+	assert(copy->kind == TABLE_PARTITIONED || partition_set_count(copy->targets) == 1);
 	copy->rows_max = ROWS_FIRST;
 	copy->stored_ms = clock_mono_ms();
 	if (mover_write(m, NULL, FEED_SWITCH_PRIVATE_ON) != QUERY_OK ||
@@ -332,6 +336,7 @@ static enum query_code send_counters(struct mover *m, struct copy *copy)
 	    "name, name, quote(seq)) FROM sqlite_sequence JOIN _grizzly_tables t USING (name) WHERE kind = 'copied'";
 	struct buf *script = &copy->slices[partition_set_next(copy->targets, 0)];
 
+	assert(m->txn != NULL || m->repairs); /* No client may change the values meanwhile. */
 	buf_clear(script);
 	if (copy_put_script(m, script, header) != QUERY_OK ||
 	    (sql_table_exists(m->conn->db, "main", "sqlite_sequence") &&
@@ -366,6 +371,7 @@ static enum query_code send_under_locks(struct mover *m, struct copy *copy, bool
 	const uint64_t end_ms = clock_mono_ms() + HOLD_MS;
 	struct slice s;
 
+	assert(m->txn != NULL);
 	do {
 		if (send_slice(m, copy, ROWS_MAX, &s) != QUERY_OK)
 			return m->error.code;
@@ -436,6 +442,11 @@ enum query_code change_commit(struct mover *m, const struct catalog *catalog, st
 	bool is_complete = copy == NULL;
 	struct buf sql = {0};
 
+	assert(next != catalog && (copy == NULL || copy->catalog == catalog));
+	/* A bucket moves only with its rows, and a partition joins only with the reference tables. */
+	assert((copy != NULL && copy->kind == TABLE_PARTITIONED) ||
+	       memcmp(next->owners, catalog->owners, sizeof(next->owners)) == 0);
+	assert((copy != NULL && copy->kind == TABLE_COPIED) || next->last_number == catalog->last_number);
 	if (partition_set_count(next->members) < partition_set_count(catalog->members))
 		code = group_feed_drain(m);
 	next->version = catalog->version + 1;

@@ -5,6 +5,7 @@
  */
 #include "partition/rebalance/mover.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -362,6 +363,7 @@ enum query_code membership_execute(struct mover *m, enum admin_kind kind, unsign
 	struct change c = {m, kind, number, addresses, .is_confirmed = is_confirmed, .message = message};
 	enum query_code code = check_allowed(&c) == QUERY_OK ? QUERY_CONFLICT : m->error.code;
 
+	assert(m->has_statement && !m->repairs);
 	for (unsigned attempt = 0; attempt < ATTEMPTS_MAX && (code == QUERY_CONFLICT || code == QUERY_GONE);
 	     attempt++) {
 		code = read_catalog(&c);

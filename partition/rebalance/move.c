@@ -7,6 +7,7 @@
  */
 #include "partition/rebalance/mover.h"
 
+#include <assert.h>
 #include <inttypes.h>
 
 #include "common/base/clock.h"
@@ -101,6 +102,7 @@ enum query_code move_advance(struct mover *m, const struct catalog *catalog, boo
 	struct catalog next = *catalog;
 	enum query_code code;
 
+	assert(!m->has_statement && !m->repairs);
 	*has_advanced = has_turn(catalog);
 	if (!*has_advanced)
 		return QUERY_OK;

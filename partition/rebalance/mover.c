@@ -1,6 +1,7 @@
 /* mover.c - see mover.h: the thread, its jobs, and its calls to the workers and the writer. */
 #include "partition/rebalance/mover.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdarg.h>
@@ -33,6 +34,7 @@ static void wait_until_done(struct mover *m)
 /* Runs start() on an HTTP worker, and waits until m->done is posted. */
 static enum query_code call_worker(struct mover *m, void (*start)(struct http_task *task))
 {
+	assert(m->round.pending == 0);
 	m->task.run = start;
 	pthread_mutex_lock(&m->f->mutex);
 	m->call.worker = m->worker = LIST_FIRST(&m->f->workers);
@@ -144,6 +146,7 @@ enum query_code mover_send(struct mover *m, const struct catalog *catalog, struc
 {
 	const struct step step = {.kind = STEP_KIND_INTAKE, .op = op, .id = {m->term, ++m->seq}};
 
+	assert(op == INTAKE_ROWS || op == INTAKE_SWEEP || m->has_statement);
 	return mover_send_step(m, catalog, to, &step, payloads);
 }
 
@@ -191,24 +194,31 @@ static enum query_code call_txn(struct mover *m, void (*start)(struct http_task 
 
 enum query_code mover_lock(struct mover *m, const struct catalog *catalog, uint64_t wait_ms)
 {
+	assert(m->txn == NULL);
 	m->txn = group_txn_create(m->f, AUTH_ADMIN, catalog);
 	if (m->txn == NULL)
 		return mover_check(m, SQLITE_NOMEM);
 	if (call_txn(m, start_lock, wait_ms) == QUERY_OK)
 		return QUERY_OK;
 	group_txn_free(m->txn);
+	m->txn = NULL;
 	return m->error.code;
 }
 
 enum query_code mover_unlock(struct mover *m, const struct catalog *catalog, const struct buf *sql)
 {
-	bool commits =
+	enum query_code code;
+	bool commits;
+
+	assert(m->txn != NULL);
+	assert(sql == NULL || sql->failed || (sql->len > 0 && sql->data[sql->len - 1] == '\0'));
+	commits =
 	    sql != NULL && !sql->failed &&
 	    group_txn_add_trusted(m->txn, catalog->members,
 				  &(struct query_statement){.sql = (const char *)sql->data, .sql_len = sql->len - 1});
-	enum query_code code = commits ? call_txn(m, start_commit, WRITE_MS) : call_worker(m, start_abort);
-
+	code = commits ? call_txn(m, start_commit, WRITE_MS) : call_worker(m, start_abort);
 	group_txn_free(m->txn);
+	m->txn = NULL;
 	return sql != NULL && !commits ? mover_check(m, SQLITE_NOMEM) : code;
 }
 
@@ -315,6 +325,7 @@ static void run_job(struct mover *m)
 
 static void run_jobs(struct mover *m)
 {
+	assert(!m->has_statement && m->job == NULL);
 	m->has_statement = true;
 	while ((m->job = take_job(m, UINT64_MAX)) != NULL)
 		run_job(m);
@@ -344,6 +355,7 @@ enum query_code mover_pause(struct mover *m, uint64_t ms)
 {
 	struct roles_view view;
 
+	assert(m->txn == NULL); /* Clients would wait for the locks, and a job may need them. */
 	for (uint64_t now_ms = clock_mono_ms(), end_ms = now_ms + ms;; thread_wait(&m->thread, end_ms - now_ms)) {
 		if (m->has_statement)
 			expire_jobs(m);
@@ -517,6 +529,7 @@ void mover_free(struct mover *m)
 {
 	if (m == NULL)
 		return;
+	assert(m->txn == NULL && m->job == NULL);
 	query_conn_free(m->conn);
 	round_clear(&m->round);
 	sem_destroy(&m->done);

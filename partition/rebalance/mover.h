@@ -37,7 +37,7 @@ struct mover {
 	struct front_worker *worker;
 	struct round round;
 	struct group_call call;
-	struct group_txn *txn;
+	struct group_txn *txn; /* NULL except from mover_lock() to mover_unlock() */
 	struct write_job write;
 };
 

@@ -6,6 +6,7 @@
  */
 #include "partition/rebalance/mover.h"
 
+#include <assert.h>
 #include <stdarg.h>
 #include <sys/param.h>
 
@@ -43,6 +44,7 @@ static enum query_code run(struct rejoin *r, struct partition_set to, const char
 	va_list arguments;
 	char *sql;
 
+	assert(r->m->repairs);
 	va_start(arguments, format);
 	sql = sqlite3_vmprintf(format, arguments);
 	va_end(arguments);
@@ -202,6 +204,8 @@ static enum query_code repair(struct rejoin *r)
 	enum query_code code = QUERY_OK;
 	struct query_value txn[3];
 
+	assert(r->is_restored || r->lacks_writes);
+	assert(partition_set_has(r->present, r->number));
 	for (unsigned p = 0, in_doubt = 0; (p = partition_set_next(r->present, p)) != 0; in_doubt = 0)
 		while (code == QUERY_OK &&
 		       (code = run(r, partition_set_of(p), prepared, r->number, p, in_doubt)) == QUERY_OK &&
