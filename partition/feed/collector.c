@@ -6,6 +6,7 @@
  */
 #include "partition/feed/group_feed.h"
 
+#include <assert.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -77,6 +78,7 @@ static enum query_code store(struct collector *c, uint64_t floor)
 	struct feed_append append = {.old_state = &c->state, .floor = floor};
 	enum query_code code = QUERY_OK;
 
+	assert(c->m->txn == NULL); /* A restart counts only after the commit of its locks. */
 	for (unsigned p = 0; (p = partition_set_next(c->catalog->members, p)) != 0;)
 		if (partition_set_has(c->away, p))
 			append.error = c->away_error.message;
@@ -184,6 +186,7 @@ static enum query_code collect(struct collector *c, struct step step, bool check
 		const struct query_error *error = &m->round.parts[p].error;
 		const struct feed_head head = feed_step_head(m, p);
 
+		assert(!c->merge.sources[p].has_next); /* The merge would skip that event. */
 		c->events += head.newest.seq - MIN(head.newest.seq, c->newest[p]);
 		c->newest[p] = head.newest.seq;
 		has_gap |= error->code == QUERY_GONE;
@@ -284,6 +287,7 @@ static void run(void *arg)
 		pthread_mutex_lock(&c->mutex);
 		atomic_store(&c->awaits_commit, true);
 		has_failed = is_master && look_after_feed(c, &wait_ms) != QUERY_OK;
+		assert(m->txn == NULL);
 		if (has_failed && !had_failed)
 			log_warn("the group's change feed is delayed: %s", m->error.message);
 		if (has_failed)

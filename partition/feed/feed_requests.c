@@ -1,6 +1,7 @@
 /* feed_requests.c - see group_feed.h: starts and stops the group's feed, and waits until it is up to date. */
 #include "partition/feed/group_feed.h"
 
+#include <assert.h>
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -78,6 +79,7 @@ enum query_code group_feed_await(struct mover *m, uint64_t deadline_ms)
 	enum query_code code;
 	bool is_done = false;
 
+	assert(m->txn == NULL); /* The collector may need the locks for a restart. */
 	if (w == NULL)
 		return query_error_set_memory(&m->error);
 	for (int pause_ms = 0; (code = check_progress(m, w, &is_done)) == QUERY_OK && !is_done; pause_ms++) {
@@ -165,6 +167,7 @@ static enum query_code execute(struct mover *m, const struct front_request *req)
 	struct partition_set others;
 	const struct catalog *catalog;
 
+	assert(req->kind != REQUEST_STEP || (req->step->op >= FEED_STEP_CHECK && req->step->op <= FEED_STEP_STOP));
 	if (req->kind == REQUEST_STEP)
 		return switch_here(m, switches[req->step->op]);
 	if (req->kind == REQUEST_SHOW_SINKS) { /* The lag counts only merged events. The rows report a failure. */
@@ -173,6 +176,7 @@ static enum query_code execute(struct mover *m, const struct front_request *req)
 		return QUERY_OK;
 	}
 	catalog = req->plan->catalog;
+	assert(catalog->self == 1);
 	others = catalog->members;
 	partition_set_remove(&others, 1);
 	if (req->kind == REQUEST_STOP_FEED) {

@@ -1,6 +1,7 @@
 /* feed_snapshot.c - see group_feed.h: supplies a snapshot of the feed with the rows of all partitions. */
 #include "partition/feed/group_feed.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "common/base/clock.h"
@@ -46,6 +47,7 @@ static enum query_code fetch(struct group_snapshot *s, struct query_error *error
 	s->pin.op = FEED_STEP_ROWS;
 	if (feed_step_send(s->m, s->catalog, s->unfinished, s->pin, s->payloads) != QUERY_OK)
 		return (*error = s->m->error).code;
+	assert(s->unread.left == 0); /* It points into the chunks. */
 	buf_clear(&s->chunks);
 	for (unsigned p = 0; (p = partition_set_next(s->unfinished, p)) != 0;) {
 		struct rd in = feed_step_head(s->m, p).rest;

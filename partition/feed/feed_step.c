@@ -1,6 +1,8 @@
 /* feed_step.c - see group_feed.h: sends and answers the step `feed`. */
 #include "partition/feed/group_feed.h"
 
+#include <assert.h>
+
 #include "common/json/json.h"
 #include "common/partition/moved_rows.h"
 #include "partition/router/kept_cuts.h"
@@ -192,6 +194,7 @@ struct feed_head feed_step_head(const struct mover *m, unsigned partition)
 {
 	struct feed_head head = {.rest = round_rows(&m->round, partition)};
 
+	assert(partition_set_has(m->round.to, partition));
 	head.is_group = rd_u8(&head.rest);
 	head.newest.seq = rd_u64le(&head.rest);
 	head.newest.tag = rd_u32le(&head.rest);
@@ -209,12 +212,14 @@ enum query_code feed_step_send(struct mover *m, const struct catalog *catalog, s
 	struct roles_view view;
 	enum query_code code;
 
+	assert(step.id.time_us != 0 || (step.op != FEED_STEP_PIN && step.op != FEED_STEP_ROWS));
 	step.kind = STEP_KIND_FEED;
 	if (step.op == FEED_STEP_PROGRESS || mover_is_master(m, &view))
 		partition_set_remove(&others, catalog->self);
 	code = mover_send_step(m, catalog, others, &step, payloads);
 	if (partition_set_count(others) == partition_set_count(to))
 		return code;
+	assert(own->answer.len == 0 && own->error.code == QUERY_OK);
 	m->round.to = to;
 	step.other_results = payloads != NULL ? payloads[catalog->self].data : NULL;
 	step.other_results_len = payloads != NULL ? payloads[catalog->self].len : 0;
