@@ -15,6 +15,7 @@ import socket
 import threading
 import time
 
+from findings import CRASH
 from support.cluster import NOT_YET, alive, process_state, tagged_pids
 from support.damage import PAGE, flip_bit, records, zero_page
 
@@ -99,13 +100,14 @@ def shut_down(pid, fd):
 
 
 class Breaker(threading.Thread):
-    def __init__(self, cluster, faults, seed, disk_is_ours):
+    def __init__(self, cluster, faults, seed, disk_is_ours, findings):
         super().__init__(name="breaker", daemon=True)
         self.c, self.faults, self.seed = cluster, faults, seed
         self.disk_is_ours = disk_is_ours      # the data directory is a small file system of its own
         self.undo = []                        # heap of (when, number, function)
         self.done, self.skipped = collections.Counter(), collections.Counter()
-        self.troubles = []                    # what must not happen: a supervisor that ends by itself, an exception
+        self.findings = findings
+        self.stopping = threading.Event()     # gives up the remaining faults
         self.log = []
         self.disk_full = 0
         self.wiped_pid = None
@@ -118,15 +120,14 @@ class Breaker(threading.Thread):
 
     def run(self):
         started = time.monotonic()
-        try:
+        with self.findings.during("the faults"):
             for fault in self.faults:
                 self.wait_until(started + fault.at)
+                if self.stopping.is_set():
+                    break
                 self.carry_out(fault, time.monotonic() - started)
             self.wait_until(None)
-        except Exception as e:  # reported as a failure of the run
-            self.troubles.append("the faults' thread: %r" % e)
-            raise
-        finally:
+        with self.findings.during("undoing the faults"):
             self.heal()
 
     def wait_until(self, when):
@@ -173,7 +174,7 @@ class Breaker(threading.Thread):
             self.supervisor_held += 1
             self.later(0.5, self.start_supervisor)
             return
-        self.troubles.append("the supervisor ended by itself with %s" % code)
+        self.findings.add(CRASH, "the supervisor ended by itself with %s" % code)
         self.supervisor_held += 1
         self.later(0.5, self.start_supervisor)
 

@@ -17,14 +17,14 @@ so what fdatasync is worth is tests/sim's and the log's own tests' to show.
 
 With --hosts each node is on a test host of its own, and hosts are cut off, paused and switched off (host_breaker.py).
 
-Ends with "N passed, N failed" (runs). Exit codes: 0 no violation, 1 violations, 2 usage, 77 no test hosts here.
+Ends with "N passed, N failed" (runs). findings.py has the kinds of failures.
+Exit codes: 0 passed, 1 failed, 2 usage, 3 only deadlines were missed, 77 no test hosts here.
 """
 import argparse
 import collections
 import os
 import random
 import re
-import shutil
 import signal
 import subprocess
 import sys
@@ -39,12 +39,16 @@ sys.path.insert(0, HERE)
 
 from support import certs  # noqa: E402
 import checks  # noqa: E402
+import end_state  # noqa: E402
+import evidence  # noqa: E402
 import history  # noqa: E402
 import schedule  # noqa: E402
 import transactions  # noqa: E402
 import workloads  # noqa: E402
-from support.cluster import ClusterError, Skip, remove_directory  # noqa: E402
+from support.cluster import Skip, remove_directory  # noqa: E402
 from breaker import Breaker  # noqa: E402
+from findings import (EXIT_PASSED, EXIT_SKIPPED, HARNESS_ERROR, VIOLATION, Findings,  # noqa: E402
+                      command_line, worst_exit_code)
 from support.feed_copy import Follower  # noqa: E402
 from support.harness import Context, build_sanitizer  # noqa: E402
 from host_breaker import HostBreaker  # noqa: E402
@@ -69,8 +73,10 @@ class Run:
         self.processes = 0
         self.tallies = collections.Counter()
         self.errors = collections.Counter()
-        self.broken = []
-        self.history_path = os.path.join(directory, "history.jsonl")
+        self.findings = Findings()
+        self.failovers = None
+        self.summary = {}
+        self.history_path = os.path.join(directory, evidence.HISTORY)
 
     def new_process(self):
         with self.lock:
@@ -93,7 +99,6 @@ class Run:
     # -- one after the other
 
     def execute(self):
-        """Runs everything; the list of violations."""
         faults = schedule.make(self.seed, self.options.seconds, self.slow, self.options.hosts)
         links = self.options.links or LINKS[self.seed % len(LINKS)]
         print("seed %s: %d faults in %g s, links over %s" % (self.seed, len(faults), self.options.seconds, links))
@@ -104,10 +109,12 @@ class Run:
                         query=SETTINGS["query"] | transactions.query_settings(self.options, self.seed),
                         replication={"local": "ipc" if links == "ipc" else "tcp"})
         try:
-            return self.attack(self.set_up(settings, links, faults))
+            with self.findings.during("the run"):
+                self.attack(self.set_up(settings, links, faults))
         finally:
             self.stopping.set()
-            self.close()
+            with self.findings.during("stopping the cluster"):
+                self.close()
 
     def set_up(self, settings, links, faults):
         """Starts the cluster; returns the thread that will break it."""
@@ -118,7 +125,7 @@ class Run:
             certs.make_certs(self.ctx, certs.certs_of(self.cluster))
             self.cluster.tls = certs.trusting(certs.certs_of(self.cluster))
         self.cluster.start()
-        return Breaker(self.cluster, faults, self.seed, self.disk_is_ours)
+        return Breaker(self.cluster, faults, self.seed, self.disk_is_ours, self.findings)
 
     def close(self):
         for cluster in self.ctx.clusters:
@@ -146,28 +153,34 @@ class Run:
         self.followers = self.start_followers()
         self.history = history.History(self.history_path)
         workers = [workloads.Worker(self, i, w) for i, w in enumerate(self.workloads_of_workers(chosen))]
-        number = len(workers)
-        for thread in [*workers, breaker]:
-            thread.start()
-        breaker.join(self.options.seconds * 4 + 120 * self.slow)
-        bad = list(breaker.troubles)
-        if breaker.is_alive():
-            bad.append("the faults' thread does not end")
-        bad += self.recover(workers)
+        is_settled = False
+        with self.findings.during("the recovery from the faults"):
+            for thread in [*workers, breaker]:
+                thread.start()
+            self.await_faults(breaker)
+            self.recover(workers)
+            is_settled = True
         self.stopping.set()
-        for w in workers:
-            w.join(40 * self.slow)
-            if w.is_alive():
-                bad.append("%s hangs in a request" % w.name)
-        bad += self.broken
-        for w in chosen:
-            w.final(workloads.Worker(self, number, w))
-            number += 1
+        if not end_state.join([*workers, breaker], 40 * self.slow, self.findings):
+            is_settled = False
+        if is_settled:
+            with self.findings.during("the last reads"):
+                for number, w in enumerate(chosen, len(workers)):
+                    w.final(workloads.Worker(self, number, w))
         self.history.close()
-        if not bad:
-            bad += self.finish(chosen)
-        self.report(breaker, bad)
-        return bad
+        if is_settled:
+            self.check_nodes()
+        else:
+            self.findings.not_run.append("the checksums, the integrity check, the feed's copy and the scrub")
+        for follower in self.followers:
+            end_state.check_follower(follower, c if is_settled else None, 60 * self.slow, self.findings)
+        self.judge(chosen)
+        self.report(breaker)
+
+    def await_faults(self, breaker):
+        if not end_state.join([breaker], self.options.seconds * 4 + 120 * self.slow, self.findings):
+            breaker.stopping.set()
+            breaker.join(60 * self.slow)
 
     def start_followers(self):
         """Every fifth run has no change feed. With async, a failover may make a position GONE."""
@@ -180,43 +193,36 @@ class Run:
     def recover(self, workers):
         """With all faults undone the cluster serves again, and every client with it."""
         c = self.cluster
-        try:
-            c.wait_writable(60)
-            before = [w.oks for w in workers]
-            c.wait(lambda: all(w.oks > n or not w.is_alive() for w, n in zip(workers, before)), 40,
-                   "every client to be served again")
-            c.wait_all_up(60)
-            if "serial" in self.options.workloads:
+        c.wait_writable(60)
+        before = [w.oks for w in workers]
+        c.wait(lambda: all(w.oks > n or not w.is_alive() for w, n in zip(workers, before)), 40,
+               "every client to be served again")
+        c.wait_all_up(60)
+        if "serial" in self.options.workloads:
+            with self.findings.during("the evictions"):
                 transactions.await_evictions(self.ctx.clusters)
-        except ClusterError as e:
-            return ["does not recover: %s" % e]
-        return []
 
-    def finish(self, chosen):
-        c = self.cluster
-        bad = []
-        try:
-            c.wait_converged(60)
-            c.check_integrity()
-            for follower in self.followers:
-                follower.finish(c.client(), 60 * self.slow)
-            for host in self.ctx.clusters:
+    def check_nodes(self):
+        with self.findings.checking("the checksums"):
+            end_state.check_checksums(self.cluster)
+        with self.findings.checking("the integrity check"):
+            self.cluster.check_integrity()
+        for host in self.ctx.clusters:
+            with self.findings.checking("the scrub"):
                 self.scrub(host)
-            self.ctx.check_logs()
-        except (AssertionError, OSError) as e:
-            bad.append("at the end: %s" % e)
-        self.failovers = c.status()["failovers"]
+        with self.findings.during("counting the failovers"):
+            self.failovers = self.cluster.status()["failovers"]
 
-        def query(sql):
-            return c.ok(sql, timeout_ms=30000)["rows"]
+    def judge(self, chosen):
         ops = history.load(self.history_path)
-        self.operations = len(ops)
-        bad += checks.check_errors(ops) + checks.check_conflicts(ops) + checks.check_lsns(ops)
+        for check in checks.check_errors, checks.check_conflicts, checks.check_lsns:
+            with self.findings.during(check.__name__):
+                self.findings.add(VIOLATION, *check(ops))
         for w in chosen:
-            started = time.monotonic()
-            bad += w.check(ops, query)
-            self.tallies["check", w.name] = round(time.monotonic() - started, 2)
-        return bad
+            tables = end_state.final_rows(self.cluster, w.name, w.final_queries, self.findings)
+            with self.findings.during("judging " + w.name):
+                for text in w.check(ops, *tables) if tables else w.check_without_rows(ops):
+                    self.findings.add(HARNESS_ERROR if isinstance(text, checks.Undecided) else VIOLATION, text)
 
     def scrub(self, host):
         """No damage may remain, except in an old record that the other nodes lack because they got snapshots."""
@@ -231,24 +237,21 @@ class Run:
         ), "scrub: exit %d: %s" % (done.returncode, output)
         print("\tno other node has kept: %s" % ", ".join("record %s of %s" % pair for pair in lost))
 
-    def report(self, breaker, bad):
-        if self.options.verbose or bad:
+    def report(self, breaker):
+        evidence.append(self.ctx, evidence.FAULTS, "\n".join(breaker.log))
+        if self.options.verbose:
             print("\n".join(breaker.log))
-            with open(os.path.join(self.directory, "faults.out"), "w") as f:
-                f.write("\n".join(breaker.log) + "\n")
         by_outcome = collections.Counter()
-        for (f, outcome), n in self.tallies.items():
-            if f != "check":
-                by_outcome[outcome] += n
+        for (_, outcome), n in self.tallies.items():
+            by_outcome[outcome] += n
         print("\toperations: %s (%s)" % (sum(by_outcome.values()), ", ".join("%s %d" % i for i in sorted(
             by_outcome.items()))))
         print("\tfaults: %s" % ", ".join("%s %d" % i for i in sorted(breaker.done.items())))
         if breaker.skipped:
             print("\tskipped: %s" % ", ".join("%s %d" % i for i in sorted(breaker.skipped.items())))
         print("\terrors clients saw: %s" % ", ".join("%s %d" % i for i in sorted(self.errors.items())))
-        print("\tfailovers: %s" % getattr(self, "failovers", "?"))
-        self.summary = {"operations": by_outcome, "faults": breaker.done, "skipped": breaker.skipped,
-                        "failovers": getattr(self, "failovers", 0) or 0}
+        print("\tfailovers: %s" % ("?" if self.failovers is None else self.failovers))
+        self.summary = {"operations": by_outcome, "faults": breaker.done, "skipped": breaker.skipped}
 
 
 class HostsRun(Run):
@@ -262,7 +265,7 @@ class HostsRun(Run):
         print("\tthree hosts, lease_ms %d" % lease_ms)
         self.hosts = Hosts(self.ctx, settings=dict(settings, lease_ms=lease_ms), tls=links == "tls")
         self.cluster = self.hosts.start()[1]
-        return HostBreaker(self.hosts, faults, self.seed)
+        return HostBreaker(self.hosts, faults, self.seed, self.findings)
 
     def close(self):
         if self.hosts is not None:
@@ -279,47 +282,28 @@ class HostsRun(Run):
         return readers + super().workloads_of_workers(chosen)
 
 
-def keep(run, options, bad):
-    """Leaves what is needed to find out: history, logs, the violations."""
-    place = os.path.join(options.keep, "seed-%s" % run.seed)
-    shutil.rmtree(place, ignore_errors=True)
-    os.makedirs(place)
-    for path in [run.history_path, *run.ctx.logs()]:
-        if os.path.exists(path):
-            shutil.copy(path, os.path.join(place, run.ctx.log_name(path)))
-    with open(os.path.join(place, "violations.txt"), "w") as f:
-        f.write("\n\n".join(bad) + "\n")
-    return place
-
-
 def run_seed(options, seed, totals):
+    """Returns the run's exit code."""
+    name = "chaos, %s, seed %d" % ("three hosts" if options.hosts else "one host", seed)
+    command = command_line(os.path.abspath(__file__), dict(vars(options), seed=seed, runs=None, workloads=None))
     directory = tempfile.mkdtemp(prefix="gz-chaos-")
     run = (HostsRun if options.hosts else Run)(options, seed, directory)
     started = time.monotonic()
     try:
-        bad = run.execute()
-        for name in ("operations", "faults", "skipped"):
-            totals[name].update(run.summary[name])
-        totals["failovers"] += run.summary["failovers"]
+        run.execute()
+        evidence.conclude(run.ctx, run.findings, name, command, options.keep)
     except Skip as e:
-        remove_directory(directory)
         print("SKIP: %s" % e)
-        sys.exit(77)
-    except (AssertionError, OSError) as e:
-        bad = ["the run broke off: %r" % e]
-    totals["seconds"] += time.monotonic() - started
-    try:
-        if bad:
-            place = keep(run, options, bad)
-            print("FAIL seed %s: %d violations, kept in %s" % (seed, len(bad), place))
-            for text in bad[:5]:
-                print("\t" + text[:1500])
-        else:
-            print("ok   seed %s (%.1f s)" % (seed, time.monotonic() - started))
+        sys.exit(EXIT_SKIPPED)
     finally:
         remove_directory(directory)
-    sys.stdout.flush()
-    return not bad
+    for what, counts in run.summary.items():
+        totals[what].update(counts)
+    totals["failovers"] += run.failovers or 0
+    totals["seconds"] += time.monotonic() - started
+    if not run.findings.found:
+        print("ok   %s (%.1f s)" % (name, time.monotonic() - started), flush=True)
+    return run.findings.exit_code()
 
 
 def check_again(path):
@@ -343,7 +327,8 @@ def main():
     parser.add_argument("--lease-ms", type=int, help="with --hosts (by the seed: 500, or 0 in every fourth run)")
     parser.add_argument("--pause-ms", type=float, default=0, help="of each client between two requests (0)")
     parser.add_argument("--runs", type=int, default=1, help="runs, each with the next seed (1)")
-    parser.add_argument("--keep", metavar="DIR", help="where failed runs leave their files (BUILD-DIR/chaos-failures)")
+    parser.add_argument("--keep", metavar="DIR", type=os.path.abspath,
+                        help="where failed runs leave their files (BUILD-DIR/chaos-failures)")
     parser.add_argument("--verbose", action="store_true", help="print the schedule and what was done")
     parser.add_argument("--check", metavar="HISTORY", help="judge a recorded history of registers, run nothing")
     transactions.add_options(parser)
@@ -351,7 +336,6 @@ def main():
     if options.check:
         return check_again(options.check)
     options.build_dir = os.path.abspath(options.build_dir)
-    options.keep = os.path.abspath(options.keep or os.path.join(options.build_dir, "chaos-failures"))
     options.workloads = list(workloads.BY_NAME) if options.workload == "all" else [options.workload]
     if not os.access(os.path.join(options.build_dir, "grizzly-supervisor"), os.X_OK):
         print("no grizzly-supervisor in %s: build first, or say --build-dir" % options.build_dir, file=sys.stderr)
@@ -359,15 +343,14 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that everything is cleaned up
     first = options.seed if options.seed is not None else random.SystemRandom().randrange(1 << 31)
     totals = collections.defaultdict(collections.Counter, failovers=0, seconds=0.0)
-    good = 0
-    for i in range(options.runs):
-        good += run_seed(options, first + i, totals)
+    codes = [run_seed(options, first + i, totals) for i in range(options.runs)]
+    good = codes.count(EXIT_PASSED)
     if options.runs > 1:
         print("in all: %.0f s, operations %s, faults %s, skipped %s, failovers %d" % (
             totals["seconds"], dict(totals["operations"]), dict(sorted(totals["faults"].items())),
             dict(totals["skipped"]), totals["failovers"]))
     print("%d passed, %d failed" % (good, options.runs - good))
-    return 0 if good == options.runs else 1
+    return worst_exit_code(codes)
 
 
 if __name__ == "__main__":

@@ -10,6 +10,10 @@ from linear import FOREVER, Operation, check_keys
 READS = ("read", "snapshot", "list", "count")
 
 
+class Undecided(str):
+    """Stands in a list of violations where the search gave up, which proves nothing about the cluster."""
+
+
 def is_linearizable(op):
     return op.f not in READS or op.mode == "linearizable"
 
@@ -66,9 +70,11 @@ def check_register(ops, initial=0):
         value = tuple(op.value) if op.f == "cas" else op.value
         by_key[op.key].append(Operation(op.process, op.f, value, op.seen, op.start, end))
     for key, verdict in check_keys(by_key, initial).items():
-        bad.append("register %s %s after %d steps; %d operations can be put in order, the last of them %s; then stuck at %s"
-                   % (key, "is not linearizable" if verdict.decided else "could not be decided", verdict.steps,
-                      len(verdict.order), verdict.order[-3:], verdict.stuck))
+        text = ("register %s %s after %d steps; %d operations can be put in order, the last of them %s; "
+                "then stuck at %s") % (
+            key, "is not linearizable" if verdict.decided else "could not be decided", verdict.steps,
+            len(verdict.order), verdict.order[-3:], verdict.stuck)
+        bad.append(text if verdict.decided else Undecided(text))
     return bad
 
 
@@ -125,7 +131,11 @@ def check_append(ops, final):
 def check_insert(ops, final):
     """final: {key: how many rows}. A key is asked again only after a certain refusal."""
     acked, unknown = sort_out(ops, "insert")
-    bad = once("row", acked, unknown, collections.Counter(final))
+    return once("row", acked, unknown, collections.Counter(final)) + check_counts(ops)
+
+
+def check_counts(ops):
+    bad = []
     ends = {op.value: op.end for op in ops if op.f == "insert" and op.outcome == "ok"}
     for op in ops:
         if op.f == "count" and op.outcome == "ok" and is_linearizable(op):
@@ -134,17 +144,22 @@ def check_insert(ops, final):
     return bad
 
 
-def check_bank(ops, final_balances, final_transfers, opening):
-    """final_balances: {account: balance}; final_transfers: [(id, from, to, amount)]; opening: each one's at first."""
+def check_snapshots(ops, accounts, opening):
     bad = []
-    total = opening * len(final_balances)
+    total = opening * accounts
     for op in ops:
         if op.f == "snapshot" and op.outcome == "ok":
             balances = dict(map(tuple, op.seen))
-            if sum(balances.values()) != total or len(balances) != len(final_balances):
+            if sum(balances.values()) != total or len(balances) != accounts:
                 bad.append("the sum is %d, not %d: %r" % (sum(balances.values()), total, op))
             elif min(balances.values()) < 0:
                 bad.append("an account is overdrawn: %r" % op)
+    return bad
+
+
+def check_bank(ops, final_balances, final_transfers, opening):
+    """final_balances: {account: balance}; final_transfers: [(id, from, to, amount)]; opening: each one's at first."""
+    bad = check_snapshots(ops, len(final_balances), opening)
     transfers = [op for op in ops if op.f == "transfer"]
     acked = {op.value[0] for op in transfers if op.outcome == "ok" and op.seen == 1}
     unknown = {op.value[0] for op in transfers if op.outcome == "info"}

@@ -12,6 +12,10 @@ import time
 UNKNOWN_END = float("inf")
 
 
+class Closed(Exception):
+    """The history is being judged. A late client must start no operation, and its last outcome stays unknown."""
+
+
 class History:
     def __init__(self, path):
         self.lock = threading.Lock()
@@ -31,6 +35,8 @@ class History:
     def write(self, event):
         line = json.dumps(event, separators=(",", ":")) + "\n"
         with self.lock:
+            if self.file.closed:
+                raise Closed()
             self.file.write(line)
 
     def close(self):

@@ -2,6 +2,7 @@
 import threading
 
 from breaker import Breaker, Skipped, processes
+from findings import CRASH
 
 ACK_PORT_SPREAD = 200
 
@@ -9,15 +10,15 @@ ACK_PORT_SPREAD = 200
 class HostBreaker(Breaker):
     """Kills, stops and switchovers of nodes are the Breaker's. A target means the host of that node otherwise."""
 
-    def __init__(self, hosts, faults, seed):
-        super().__init__(hosts[1], faults, seed, False)
+    def __init__(self, hosts, faults, seed, findings):
+        super().__init__(hosts[1], faults, seed, False, findings)
         self.hosts = hosts
         self.cuts = []  # in force: arguments of Network.cut()
 
     def watch_supervisor(self):
         for host in self.hosts.running():
             if host.supervisor.poll() is not None:
-                self.troubles.append("the supervisor of host %d ended by itself with %s" % (
+                self.findings.add(CRASH, "the supervisor of host %d ended by itself with %s" % (
                     host.number, host.supervisor.returncode))
                 host.start_supervisor()
 

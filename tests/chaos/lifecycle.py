@@ -5,7 +5,8 @@ Between clients' writes, an operator acts. A plain SQLite database is the model.
 endangers equals the model or is reported as a problem, and applies the manual's remedy. Then Life.check() compares
 everything, and accepts no problem. With --partitions, the cluster grows into a group (lifecycle_group.py).
 
-The seed determines the actions and the writes, but not the timing. Exit codes: 0 no finding, 1 a finding.
+The seed determines the actions and the writes, but not the timing.
+Exit codes: 0 passed, 1 failed, 3 only deadlines were missed.
 """
 import argparse
 import contextlib
@@ -17,15 +18,16 @@ import signal
 import sys
 import tempfile
 import time
-import traceback
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(HERE))
 
+import evidence  # noqa: E402
 import lifecycle_group  # noqa: E402
 import transactions  # noqa: E402
 from breaker import Breaker  # noqa: E402
+from findings import Findings, command_line  # noqa: E402
 from lifecycle_model import ARCHIVE_PROBLEMS, COLUMNS, TABLES, Life  # noqa: E402
 from schedule import Fault  # noqa: E402
 from support import tokens  # noqa: E402
@@ -80,6 +82,7 @@ def migration(life):
 
 
 def load(life):
+    life.doubt = "the outcome of a load is unknown"
     life.model.executescript("DELETE FROM note; DELETE FROM item WHERE id % 2; INSERT INTO item(v) VALUES ('loaded')")
     with tempfile.NamedTemporaryFile(dir=life.path()) as f:
         life.model.execute("VACUUM INTO ?", [f.name])
@@ -91,7 +94,8 @@ def load(life):
 def failover(life):
     kind, target = life.dice.choice([("kill", "master"), ("kill", "nodes"), ("stop", "master"), ("power", "all")])
     c = life.any_cluster()
-    breaker = Breaker(c, [Fault(life.dice.random() / 50, kind, target, 0.5)], 0, False)
+    breaker = Breaker(c, [Fault(life.dice.random() / 50, kind, target, 0.5)], 0, False, life.findings)
+    evidence.append(life.ctx, evidence.FAULTS, "         %s %s at port %d" % (kind, target, c.port))
     breaker.start()
     if kind == "power":  # of all partitions
         others = [other for other in life.clusters.values() if other is not c]
@@ -101,7 +105,7 @@ def failover(life):
         lifecycle_group.start(others)
     life.work()
     breaker.join()
-    assert not breaker.troubles, breaker.troubles
+    evidence.append(life.ctx, evidence.FAULTS, "\n".join("\t" + line for line in breaker.log))
     c.wait_all_up()
 
 
@@ -182,6 +186,7 @@ def rolled_back_disk(life):
     go_on(life)
     life.c.stop()
     life.erase(life.c)
+    life.doubt = "the disk is rolled back"
     start_old_disk(life, life.c)
     disaster(life)
 
@@ -292,16 +297,17 @@ GROUP_ACTIONS = {action.__name__: action for action in (
     *lifecycle_group.ACTIONS)}
 
 
-def live(ctx, options, dice, started):
+def act(life, options, started):
     """Each round has every action once, in a random order. A group's life ends when its numbers are used up."""
-    settings, names = transactions.query_settings(options, options.seed), []
-    life = (lifecycle_group.GroupLife(ctx, dice, settings, options.partitions) if options.partitions > 1 else
-            Life(ctx, dice, settings))
+    names = []
     actions = GROUP_ACTIONS if life.is_group else ACTIONS
     life.check()
-    while True:
+    while not life.findings.found:
         names = names or life.dice.sample(options.actions or list(actions), len(options.actions or actions))
-        print("%8.1f %s" % (time.monotonic() - started, names[-1]), flush=True)
+        line = "%8.1f %s" % (time.monotonic() - started, names[-1])
+        print(line, flush=True)
+        evidence.append(life.ctx, evidence.FAULTS, line)
+        life.log(action=names[-1])
         life.overlap_transactions()
         life.work()
         actions[names.pop()](life)
@@ -309,8 +315,20 @@ def live(ctx, options, dice, started):
         life.counts["actions"] += 1
         if time.monotonic() - started >= options.seconds or life.is_group and life.is_used_up():
             break
-    life.close()
-    ctx.check_logs()
+
+
+def live(ctx, options, dice, findings, started):
+    settings = transactions.query_settings(options, options.seed)
+    life = (lifecycle_group.GroupLife(ctx, dice, findings, settings, options.partitions) if options.partitions > 1 else
+            Life(ctx, dice, findings, settings))
+    with findings.checking("the actions"):
+        act(life, options, started)
+    with findings.checking("the final rows"):
+        life.check_final_rows()
+    if findings.found:
+        findings.not_run.append("the last comparison of dumps, consumers and restores, and the orderly stop")
+    else:
+        life.close()
     print("\t" + ", ".join("%s %d" % count for count in sorted(life.counts.items())))
 
 
@@ -324,21 +342,21 @@ def main():
     transactions.add_options(parser)
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    print("lifecycle, seed %d: %g s" % (options.seed, options.seconds), flush=True)
-    dice, started = random.Random(options.seed), time.monotonic()
-    while time.monotonic() - started < options.seconds:
+    variant = "group of %d" % options.partitions if options.partitions > 1 else "one cluster"
+    name = "lifecycle, %s, seed %d" % (variant, options.seed)
+    print("%s: %g s" % (name, options.seconds), flush=True)
+    dice, findings, started = random.Random(options.seed), Findings(), time.monotonic()
+    while time.monotonic() - started < options.seconds and not findings.found:
         ctx = Context(options.build_dir, os.path.dirname(os.path.dirname(HERE)), tempfile.mkdtemp(prefix="gz-chaos-"),
                       build_sanitizer(options.build_dir))
         try:
-            live(ctx, options, dice, started)
-        except Exception:
-            place = ctx.keep_logs("chaos-failures", "lifecycle-%d" % options.seed)
-            print("FAIL lifecycle, the logs are in %s\n%s0 passed, 1 failed" % (place, traceback.format_exc()))
-            return 1
+            with findings.checking("the run"):
+                live(ctx, options, dice, findings, started)
+            evidence.conclude(ctx, findings, name, command_line(os.path.abspath(__file__), vars(options)))
         finally:
             remove_directory(ctx.directory)
-    print("1 passed, 0 failed")
-    return 0
+    print("0 passed, 1 failed" if findings.found else "1 passed, 0 failed")
+    return findings.exit_code()
 
 
 if __name__ == "__main__":

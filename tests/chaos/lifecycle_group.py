@@ -38,8 +38,8 @@ class GroupLife(Life):
     """The consumers and the tokens are from before the growth."""
     is_group = True
 
-    def __init__(self, ctx, dice, query_settings, partitions):
-        super().__init__(ctx, dice, query_settings)
+    def __init__(self, ctx, dice, findings, query_settings, partitions):
+        super().__init__(ctx, dice, findings, query_settings)
         self.last_number, self.restored_ports = 1, Ports(0)
         shutil.copy(pathlib.Path(self.c.data_dir, "token"), self.path("token"))
         self.work(rows=30)

@@ -8,9 +8,12 @@ import sqlite3
 import time
 import uuid
 
+import end_state
+import evidence
 from lifecycle_consumers import Consumer, LiveQuery, Receiver, contents
 from support import certs, tokens
 from support.buckets import Archive
+from support.cluster import MissedDeadline
 from support.hrana import HranaError, Stream
 from support.s3_mock import S3Mock
 from transactions import BROKEN
@@ -41,7 +44,9 @@ def difference(got, wanted):
 class Life:
     is_group = False
 
-    def __init__(self, ctx, dice, query_settings):
+    def __init__(self, ctx, dice, findings, query_settings):
+        self.findings = findings
+        self.doubt = None  # why the cluster may differ from the model at the moment
         self.query_settings = query_settings
         self.ctx, self.dice, self.counts = ctx, dice, collections.Counter()
         self.model = sqlite3.connect(":memory:", isolation_level=None)
@@ -113,7 +118,11 @@ class Life:
 
     # -- writes
 
+    def log(self, **event):
+        evidence.append_json(self.ctx, evidence.HISTORY, time=time.time(), **event)
+
     def record(self, lsn):
+        self.doubt = None
         self.moments.append(Moment(lsn, time.time(), contents(self.model, TABLES)))
         self.moments = [m for m in self.moments if m.time > time.time() - KEEP_S * self.ctx.slow / 2]
 
@@ -121,7 +130,10 @@ class Life:
         """One transaction, repeated until it is acknowledged. The model runs a migration without foreign keys."""
         request = {"statements": [{"sql": sql} for sql in statements], "request_id": uuid.uuid4().hex}
         self.entry = self.any_cluster()
+        self.doubt = "the outcome of a write is unknown"
+        self.log(request=request)
         response = self.wait(lambda: self.client(role).query(**request).must(), "; ".join(statements))
+        self.log(response=response)
         self.model.execute("PRAGMA foreign_keys = %d" % (role == "write"))
         for sql, result in zip(statements, response["results"]):
             ids = self.model.execute(sql).fetchall()
@@ -149,6 +161,7 @@ class Life:
         """Three transactions take turns. They leave connections and reserved rowids for the next action to outdate."""
         insert = "INSERT OR REPLACE INTO item(v) VALUES (hex(randomblob(8))) RETURNING id, v"
         inserted = {Stream(self.client("write")): [] for _ in range(3)}
+        self.doubt = "the outcome of a transaction is unknown"
         for sql in "BEGIN CONCURRENT", insert, insert, "COMMIT":
             for stream in self.dice.sample(list(inserted), len(inserted)):
                 try:
@@ -159,6 +172,8 @@ class Life:
                     if not is_unknown or list(inserted[stream][0]) not in self.query(self.client())["item"]:
                         del inserted[stream]
         self.model.executemany("INSERT INTO item VALUES (?, ?)", sum(inserted.values(), []))
+        self.doubt = None
+        self.log(committed_items=list(inserted.values()))
         self.counts["interactive transactions"] += len(inserted)
 
     # -- checks
@@ -169,14 +184,25 @@ class Life:
                 for p in c.status()["problems"] if p["code"] != "changes_salvaged"}
 
     def expect(self, what, read, tables=TABLES, unless=()):
-        """Waits until read() equals the model, or until the cluster reports one of the problems in unless."""
+        """Waits until read() equals the model, or until the cluster reports one of the problems in unless. A
+        difference that is never reported is a violation, because a lost write looks just like that."""
+        wrong = None
+
         def holds():
+            nonlocal wrong
+            wrong = None  # in case the read fails
             wrong = difference(read(), contents(self.model, tables))
             if wrong and not self.problems().keys() & unless:
                 raise ValueError("%s; problems: %s" % (wrong, self.problems()))
             self.counts["reported" if wrong else "equal"] += 1
             return True
-        self.wait(holds, what + " to equal the model")
+
+        try:
+            self.wait(holds, what + " to equal the model")
+        except MissedDeadline as e:
+            if wrong:
+                raise AssertionError("%s differs from the model: %s; %s" % (what, wrong, e)) from None
+            raise
 
     def expect_now(self, what, got, wanted=None):
         wrong = difference(got, wanted or contents(self.model, TABLES))
@@ -246,3 +272,13 @@ class Life:
         self.wait(is_healthy, "the problems to end")
         self.expect("a restore", self.restore)
         self.check_past()
+
+    def check_final_rows(self):
+        """Keeps the rows of the model and of the cluster, and compares them if they must be equal."""
+        evidence.append_json(self.ctx, evidence.FINAL_ROWS, model=contents(self.model, TABLES))
+        queries = ["SELECT * FROM %s ORDER BY id" % table for table in TABLES]
+        tables = end_state.final_rows(self.c, "the cluster", queries, self.findings)
+        if self.doubt:
+            self.findings.not_run.append("the comparison of the final rows with the model, because " + self.doubt)
+        elif tables:
+            self.expect_now("the cluster", dict(zip(TABLES, tables)))

@@ -8,10 +8,12 @@ each row must be in exactly one partition, the copies must be equal, and no tran
 clients run the random transactions of transactions.py, which must be serializable. A follower of the feed must end with
 the same rows, and a restore to a moment of each move must have exactly the transfers until then, each of them whole.
 
-The seed determines the faults and the requests, but not the timing. Exit codes: 0 no violation, 1 violations.
+The seed determines the faults and the requests, but not the timing.
+Exit codes: 0 passed, 1 failed, 3 only deadlines were missed.
 """
 import argparse
 import collections
+import contextlib
 import http.client
 import itertools
 import os
@@ -28,11 +30,14 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(HERE))
 
+import end_state  # noqa: E402
+import evidence  # noqa: E402
 import history  # noqa: E402
 import transactions  # noqa: E402
+from findings import VIOLATION, Findings, command_line  # noqa: E402
 from lifecycle_group import restore_partition, start  # noqa: E402
 from support.buckets import Archive, await_backup  # noqa: E402
-from support.cluster import NOT_YET, alive, remove_directory  # noqa: E402
+from support.cluster import alive, remove_directory  # noqa: E402
 from support.feed_copy import Follower  # noqa: E402
 from support.group import Group, address  # noqa: E402
 from support.harness import Context, build_sanitizer  # noqa: E402
@@ -55,18 +60,23 @@ SUMS = ["SELECT count(*), sum(balance) FROM accounts",
         "SELECT (SELECT count(*) FROM accounts), (SELECT sum(balance) FROM accounts WHERE id % 2) + "
         "(SELECT sum(balance) FROM accounts WHERE NOT id % 2)"]
 RECORD = "INSERT INTO ledger VALUES (?, ?, ?, ?, random())"  # a second execution would add a second row
+LEDGER_QUERIES = ["SELECT name, source, target, amount FROM ledger", "SELECT id, balance FROM accounts"]
 # What a client may be told while something is broken.
 TEMPORARY = {"NO_MASTER", "NO_QUORUM", "TIMEOUT", "OVERLOADED", "REMOTE_ERROR", "STREAM_EXPIRED", "SQLITE_BUSY"}
 BROKEN = (OSError, http.client.HTTPException)
 
 
-def read_ledger(c):
-    ledger = c.ok("SELECT name, source, target, amount FROM ledger", timeout_ms=120000)["rows"]
+def check_balances(ledger, accounts):
     balances = dict.fromkeys(range(1, ACCOUNTS + 1), BALANCE)
     for _, source, target, amount in ledger:
         balances[source] -= amount
         balances[target] += amount
-    assert dict(c.ok("SELECT id, balance FROM accounts")["rows"]) == balances, "a balance contradicts the ledger"
+    assert dict(accounts) == balances, "a balance contradicts the ledger"
+
+
+def read_ledger(c):
+    ledger, accounts = (c.ok(sql, timeout_ms=120000)["rows"] for sql in LEDGER_QUERIES)
+    check_balances(ledger, accounts)
     return ledger
 
 
@@ -76,11 +86,13 @@ class Run:
         self.ctx = Context(options.build_dir, os.path.dirname(os.path.dirname(HERE)), directory,
                            build_sanitizer(options.build_dir))
         self.stopping, self.names = threading.Event(), itertools.count()
-        self.counts, self.violations = collections.Counter(), []
+        self.counts, self.findings = collections.Counter(), Findings()
+        self.started = time.monotonic()
+        self.finished = set()  # the names of the actions that are no longer in flight
         self.outcomes, self.ids = {}, {}  # of each write's name: True, False or None for unknown; its generated ids
         self.transfers = []  # the name of each acknowledged one, and when it began and ended
         self.local = threading.local()
-        self.source, self.history_path = transactions.Source(), os.path.join(directory, "history.out")
+        self.source, self.history_path = transactions.Source(), os.path.join(directory, evidence.HISTORY)
         self.history = history.History(self.history_path)
 
     # -- clients
@@ -94,7 +106,7 @@ class Run:
     def check_error(self, code, message):
         self.counts["error " + str(code)] += 1
         if code not in TEMPORARY and not (code in ("FORBIDDEN", "SQLITE_AUTH") and "mov" in message):
-            self.violations.append("unexpected error %s: %s" % (code, message))
+            self.findings.add(VIOLATION, "unexpected error %s: %s" % (code, message))
 
     def ask(self, dice, *words, **more):
         """The Answer; None if the connection broke."""
@@ -120,7 +132,7 @@ class Run:
         self.outcomes[name] = True
         again = self.ask(dice, statements=statements, request_id=name) if dice.randrange(5) == 0 else None
         if again and again.ok and (not again.json.get("repeated") or again.json["results"] != answer.json["results"]):
-            self.violations.append("%s gave %s, and its repeat %s" % (name, answer, again))
+            self.findings.add(VIOLATION, "%s gave %s, and its repeat %s" % (name, answer, again))
         return answer
 
     def transfer(self, dice, name):
@@ -135,7 +147,7 @@ class Run:
             seen = self.ask(dice, "SELECT count(*) FROM ledger WHERE source IN (?, ?) AND name = ?",
                             [source, dice.choice([source, target]), name])
             if seen and seen.ok and seen.value != 1:
-                self.violations.append("the acknowledged transfer %s is seen %d times" % (name, seen.value))
+                self.findings.add(VIOLATION, "the acknowledged transfer %s is seen %d times" % (name, seen.value))
 
     def interactive_transfer(self, dice, name):
         """It writes balances that it has read, so a lost update would show."""
@@ -176,7 +188,7 @@ class Run:
         if answer and answer.ok:
             self.counts["sums"] += 1
             if answer.rows != [[ACCOUNTS, ACCOUNTS * BALANCE]]:
-                self.violations.append("%s gave %s" % (sql, answer.rows))
+                self.findings.add(VIOLATION, "%s gave %s" % (sql, answer.rows))
 
     def other_write(self, dice, name):
         kind = dice.randrange(20)
@@ -194,13 +206,16 @@ class Run:
 
     def repeat(self, number, action, pause_s):
         dice, self.local.clients = random.Random(self.options.seed * 100 + number), {}
-        try:
-            while not self.stopping.wait(dice.random() * 2 * pause_s) and not self.violations:
-                action(dice, "w%d" % next(self.names))
-        except Exception as e:  # the thread would otherwise end unnoticed
-            self.violations.append("%s: %r" % (action.__name__, e))
+        with self.findings.checking(action.__name__), contextlib.suppress(history.Closed):
+            while not self.stopping.wait(dice.random() * 2 * pause_s) and not self.findings.found:
+                name = "w%d" % next(self.names)
+                action(dice, name)
+                self.finished.add(name)
 
     # -- faults
+
+    def log_fault(self, text):
+        evidence.append(self.ctx, evidence.FAULTS, "%8.3f %s" % (time.monotonic() - self.started, text))
 
     def fault(self, dice, _):
         kind = dice.choice(["kill master"] * 5 + ["kill two masters", "kill replica", "pause master", "switchover",
@@ -208,6 +223,8 @@ class Run:
         with self.members:
             clusters = dice.sample(list(self.group.clusters.values()), 2)
             c = clusters[0]
+            victims = clusters if kind == "kill two masters" else [c]
+            self.log_fault("%s at %s" % (kind, ", ".join(map(address, victims))))
             if kind == "kill cluster":
                 pids = [c.kill("supervisor")] if c.pids() else []
                 for pid in c.last_pids.values():
@@ -225,7 +242,7 @@ class Run:
             elif kind == "kill replica":
                 c.kill(dice.choice(c.replicas()))
             else:
-                for c in clusters[:1 + (kind == "kill two masters")]:
+                for c in victims:
                     c.kill(c.master())
             self.counts["fault: " + kind] += 1
             for c in clusters:
@@ -237,6 +254,7 @@ class Run:
             if not is_done(self.group.show()):
                 self.group.query(sql)
             return is_done(self.group.show())
+        self.log_fault(sql)
         self.group[1].wait(attempt, 200, sql, interval_s=0.3)
 
     def move(self, dice, _):
@@ -287,7 +305,33 @@ class Run:
 
     # -- the run
 
-    def attack(self):
+    def execute(self):
+        self.set_up()
+        threads = self.start_threads()
+        with self.findings.during("the attack"):
+            self.attack()
+        self.stopping.set()
+        is_settled = False
+        if end_state.join(threads, 30 if self.findings.found else 700 * self.ctx.slow, self.findings):
+            with self.findings.during("the recovery from the faults"):
+                self.group.wait_balanced(5 if self.findings.found else 120)
+                self.group.wait_unlocked(60)
+                is_settled = True
+        self.history.close()
+        self.judge_transactions()
+        ledger = self.judge_writes()
+        end_state.check_follower(self.follower, self.group[1] if is_settled else None, 120 * self.ctx.patience,
+                                 self.findings)
+        self.counts["events"] = self.follower.copy.events
+        if not is_settled:
+            self.findings.not_run.append("the feed's copy")
+        if is_settled and ledger is not None:
+            with self.findings.checking("the partitions' files"):
+                self.check_files(ledger)
+        else:
+            self.findings.not_run.append("the checksums and the partitions' files")
+
+    def set_up(self):
         o, self.members = self.options, threading.Lock()
         self.archive = Archive(self.ctx, S3Mock(self.ctx), backup_interval_ms=60000, keep_ms=300000 * self.ctx.slow)
         settings = {"commit_timeout_ms": 2000 * self.ctx.slow, "query": transactions.query_settings(o, o.seed),
@@ -299,48 +343,69 @@ class Run:
         self.group.ok("START FEED ON ALL PARTITIONS")
         self.follower = Follower(o.seed, lambda dice: dice.choice(list(self.group.clusters.values())).client(),
                                  snapshot=1)
+
+    def start_threads(self):
+        o = self.options
         pause_s = o.pause_ms / 1000
         actions = [(self.transfer, pause_s)] * 4 + [(self.read_sum, pause_s)] * 2 + [
             (self.interactive_transfer, pause_s), (self.other_write, pause_s), (self.fault, self.ctx.slow),
             (self.move, max(1, o.seconds / 60))] + [(self.random_transaction, pause_s)] * 4
-        threads = [threading.Thread(target=self.repeat, args=(i, *a), daemon=True) for i, a in enumerate(actions)]
+        threads = [threading.Thread(target=self.repeat, name=action.__name__, args=(i, action, pause), daemon=True)
+                   for i, (action, pause) in enumerate(actions)]
         for thread in threads:
             thread.start()
-        end = time.monotonic() + o.seconds
-        while time.monotonic() < end and not self.violations and not self.follower.failure:
+        return threads
+
+    def attack(self):
+        end = time.monotonic() + self.options.seconds
+        while time.monotonic() < end and not self.findings.found and not self.follower.failure:
             time.sleep(0.1)
         with self.members:  # holds up further faults
-            self.group[1].wait(lambda: self.violations or all(
+            self.group[1].wait(lambda: self.findings.found or all(
                 self.counts[work] for work in ("transfers", "sums", "random transactions")), 60, "clients to be served")
-            if not self.violations:
+            if not self.findings.found:
                 transactions.await_evictions(list(self.group.clusters.values()))
-        self.stopping.set()
-        for thread in threads:
-            thread.join(30 if self.violations else 700 * self.ctx.slow)
-            assert not thread.is_alive(), "a thread does not end"
 
-    def check(self):
-        g = self.group
-        g.wait_balanced(120)
-        g.wait_unlocked(60)
-        self.history.close()
-        self.violations += self.source.check(history.load(self.history_path),
-                                             lambda sql: g.ok(sql, timeout_ms=120000)["rows"], is_group=True)
-        ledger, notes = read_ledger(g[1]), collections.defaultdict(list)
-        self.follower.finish(g[1].client(timeout_s=120), 120 * self.ctx.patience)
-        self.counts["events"] = self.follower.copy.events
-        rows = g.ok("SELECT id, name FROM notes ORDER BY id")["rows"]
+    def judge_transactions(self):
+        tables = end_state.final_rows(self.group[1], "the transactions", transactions.FINAL_QUERIES, self.findings)
+        if tables:
+            with self.findings.during("judging the transactions"):
+                ops = history.load(self.history_path)
+                self.findings.add(VIOLATION, *self.source.check(ops, *tables, is_group=True))
+
+    def judge_writes(self):
+        """Returns the ledger, or None. The outcomes are copied before the rows are read, because of late clients."""
+        finished, ids = self.finished.copy(), self.ids.copy()
+        outcomes = {name: outcome if outcome or name in finished else None
+                    for name, outcome in self.outcomes.copy().items()}
+        evidence.append_json(self.ctx, evidence.WRITES, outcomes=outcomes, ids=ids, transfers=self.transfers)
+        queries = [*LEDGER_QUERIES, "SELECT id, name FROM notes ORDER BY id"]
+        tables = end_state.final_rows(self.group[1], "the transfers and notes", queries, self.findings)
+        if not tables:
+            return None
+        ledger, accounts, notes = tables
+        with self.findings.checking("the balances"):
+            check_balances(ledger, accounts)
+        with self.findings.checking("the outcomes of the writes"):
+            self.check_outcomes(outcomes, ids, ledger, notes)
+        return ledger
+
+    @staticmethod
+    def check_outcomes(outcomes, generated_ids, ledger, rows):
+        notes = collections.defaultdict(list)
         assert len(dict(rows)) == len(rows), "a generated id was used twice"
         for generated, name in rows:
             notes[name].append(generated)
         times = collections.Counter([row[0] for row in ledger] + list(notes))
-        for name, outcome in self.outcomes.items():
+        for name, outcome in outcomes.items():
             assert times[name] in ((0, 1) if outcome is None else (int(outcome),)), (name, outcome, times[name])
-        for name, ids in self.ids.items():
+        for name, ids in generated_ids.items():
             assert name not in notes or ids in (notes[name], len(notes[name])), (name, ids, notes[name])
+
+    def check_files(self, ledger):
         stored, copies = 0, set()
-        for c in g.clusters.values():
-            c.wait(c.converged, 60, "equal checksums")
+        for c in self.group.clusters.values():
+            end_state.check_checksums(c)
             path = os.path.join(self.ctx.directory, "partition-%d.db" % c.port)
             with open(path, "wb") as f:
                 f.write(c.client().request("GET", "/backup").body)
@@ -350,7 +415,6 @@ class Run:
             copies.add(tuple(db.execute("SELECT * FROM branches")))
             db.close()
         assert stored == len(ledger) and len(copies) == 1, (stored, len(ledger), copies)
-        self.ctx.check_logs()
 
 
 def main():
@@ -364,22 +428,18 @@ def main():
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     run = Run(options, tempfile.mkdtemp(prefix="gz-chaos-"))
-    print("partitions, seed %d: %g s" % (options.seed, options.seconds), flush=True)
+    name = "partitions, group of %d, seed %d" % (options.partitions, options.seed)
+    print("%s: %g s" % (name, options.seconds), flush=True)
     try:
-        try:
-            run.attack()
-            if not run.violations:
-                run.check()
-        except (AssertionError, *NOT_YET) as e:
-            run.violations.append(repr(e))
+        with run.findings.during("the run"):
+            run.execute()
         print("\t" + ", ".join("%s %d" % count for count in sorted(run.counts.items())))
-        if run.violations:
-            place = run.ctx.keep_logs("chaos-failures", "partitions-%d" % options.seed)
-            print("FAIL, the logs are in %s\n\t%s" % (place, "\n\t".join(v[:1500] for v in run.violations[:8])))
+        evidence.conclude(run.ctx, run.findings, name, command_line(os.path.abspath(__file__), vars(options)))
+        code = run.findings.exit_code()  # before the cleanup, which makes a late thread fail
     finally:
         remove_directory(run.ctx.directory)
-    print("%d passed, %d failed" % (not run.violations, bool(run.violations)))
-    return 1 if run.violations else 0
+    print("0 passed, 1 failed" if code else "1 passed, 0 failed")
+    return code
 
 
 if __name__ == "__main__":

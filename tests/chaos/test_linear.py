@@ -15,6 +15,8 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 
 from linear import FOREVER, Operation, check, check_keys, settle_unknown, step  # noqa: E402
 
+SEED = int(os.environ.get("CHAOS_SEED") or 0)
+
 
 def read(client, start, end, seen):
     return Operation(client, "read", None, seen, start, end)
@@ -163,7 +165,7 @@ class AgainstTheDefinition(unittest.TestCase):
         return ops
 
     def agree(self, seed, count, unique):
-        dice = random.Random(seed)
+        dice = random.Random(SEED + seed)
         verdicts = {True: 0, False: 0}
         for _ in range(count):
             ops = self.random_history(dice, unique)
@@ -180,7 +182,7 @@ class AgainstTheDefinition(unittest.TestCase):
         self.agree(2, 1200, False)
 
     def test_long_random_run_of_a_true_register_passes_and_a_touched_one_does_not(self):
-        dice = random.Random(3)
+        dice = random.Random(SEED + 3)
         state, now, ops, value = 0, 0.0, [], 0
         for i in range(5000):
             point = now = now + dice.random()
@@ -204,7 +206,7 @@ class AgainstTheDefinition(unittest.TestCase):
         self.assertTrue(check(settle_unknown(ops, 0), 0).linearizable)
         reads = [i for i, op in enumerate(ops) if op.kind == "read"]
         victim = reads[len(reads) // 2]
-        early = next(op for op in ops if op.kind == "write")
+        early = next(op for op in ops if op.kind == "write" and op.end != FOREVER)
         ops[victim] = ops[victim]._replace(seen=early.value)
         verdict = check(settle_unknown(ops, 0), 0)
         self.assertTrue(verdict.decided and not verdict.linearizable)

@@ -16,6 +16,7 @@ TABLES = ["CREATE TABLE journal(k INTEGER PRIMARY KEY, elements TEXT NOT NULL)",
           "CREATE TABLE ticket(id INTEGER PRIMARY KEY, element TEXT NOT NULL)",
           "CREATE TABLE receipt(id INTEGER PRIMARY KEY AUTOINCREMENT, element TEXT NOT NULL)"]
 PARTITIONING = ["ALTER TABLE journal PARTITION BY (k)", "ALTER TABLE receipt PARTITION BY (id)"]
+FINAL_QUERIES = ["SELECT k, elements FROM journal", "SELECT id, element FROM ticket", "SELECT id, element FROM receipt"]
 ONE_REQUEST, READONLY = "/query", "BEGIN READONLY"
 MODES = {ONE_REQUEST: 4, READONLY: 2, "BEGIN CONCURRENT": 8, "BEGIN IMMEDIATE": 3, "BEGIN": 2, "BEGIN EXCLUSIVE": 1}
 KINDS = {"read": 6, "append": 5, "insert": 3, "insert or ignore": 1, "savepoint": 2}
@@ -67,10 +68,11 @@ class Source:
     def make(self, dice):
         return RandomTransaction(dice, next(self.numbers), self.last_ids)
 
-    def check(self, ops, query, is_group=False):
-        lists = {key: elements.split() for key, elements in query("SELECT k, elements FROM journal")}
-        rows = {(table, rowid): element
-                for table in self.last_ids for rowid, element in query("SELECT id, element FROM " + table)}
+    def check(self, ops, journal, tickets, receipts, is_group=False):
+        """Takes the rows of FINAL_QUERIES."""
+        lists = {key: elements.split() for key, elements in journal}
+        rows = {("ticket", rowid): element for rowid, element in tickets}
+        rows |= {("receipt", rowid): element for rowid, element in receipts}
         return serial.check([op for op in ops if op.f == RandomTransaction.f], lists, rows, is_group)
 
 

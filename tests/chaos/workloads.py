@@ -11,6 +11,7 @@ import threading
 import time
 
 import checks
+import history
 import transactions
 from support.hrana import CLOSE, HranaError, Stream
 
@@ -74,11 +75,8 @@ class Worker(threading.Thread):
             self.clients.pop(node).close()
 
     def run(self):
-        try:
+        with self.run_state.findings.during(self.name), contextlib.suppress(history.Closed):
             self.work()
-        except Exception as e:  # a worker that ends in silence would be a check that is not made
-            self.run_state.broken.append("%s: %r" % (self.name, e))
-            raise
 
     def work(self):
         while not self.run_state.stopping.is_set():
@@ -170,7 +168,8 @@ class Worker(threading.Thread):
 
 
 class Workload:
-    """retries: whether a write that was certainly refused is sent again."""
+    """retries: whether a write that was certainly refused is sent again. check() takes the history, and the
+    rows of each of final_queries."""
     retries = False
 
     def __init__(self, seed):
@@ -179,10 +178,15 @@ class Workload:
     def read_mode(self, dice):
         return dice.choices(("linearizable", "session", "stale"), (4, 1, 1))[0]
 
+    def check_without_rows(self, ops):
+        """The part of check() that needs only the history."""
+        return []
+
 
 class Register(Workload):
     """Reads, writes and compare-and-set of few single rows."""
     name, workers, keys = "register", 6, 10
+    final_queries = ["SELECT k, v FROM register"]
 
     def tables(self):
         rows = ", ".join("(%d, 0)" % k for k in range(self.keys))
@@ -219,7 +223,11 @@ class Register(Workload):
         for key in range(self.keys):
             worker.attempt(self.read(key, "linearizable"))
 
-    def check(self, ops, query):
+    def check(self, ops, rows):
+        """The rows are only evidence, because final() has put their values into the history."""
+        return self.check_without_rows(ops)
+
+    def check_without_rows(self, ops):
         return checks.check_register([op for op in ops if op.f in ("read", "write", "cas")])
 
 
@@ -233,6 +241,7 @@ class RegisterReader(Register):
 class Append(Workload):
     """Lists that only grow; each element's place is told by the answer."""
     name, workers, lists, length = "append", 3, 3, 120
+    final_queries = ["SELECT k, n, v FROM list ORDER BY k, n"]
 
     def __init__(self, seed):
         super().__init__(seed)
@@ -265,9 +274,9 @@ class Append(Workload):
     def final(self, worker):
         pass
 
-    def check(self, ops, query):
+    def check(self, ops, rows):
         final = {}
-        for key, _, value in query("SELECT k, n, v FROM list ORDER BY k, n"):
+        for key, _, value in rows:
             final.setdefault(key, []).append(value)
         return checks.check_append([op for op in ops if op.f in ("append", "list")], final)
 
@@ -275,6 +284,7 @@ class Append(Workload):
 class Bank(Workload):
     """Transfers between accounts, in one request or in several, and reads of all of them at once."""
     name, workers, accounts, opening = "bank", 4, 8, 100
+    final_queries = ["SELECT id, balance FROM bank", "SELECT id, source, target, amount FROM transfer"]
 
     def tables(self):
         rows = ", ".join("(%d, %d)" % (a, self.opening) for a in range(self.accounts))
@@ -314,16 +324,18 @@ class Bank(Workload):
     def final(self, worker):
         pass
 
-    def check(self, ops, query):
-        balances = dict(map(tuple, query("SELECT id, balance FROM bank")))
-        transfers = query("SELECT id, source, target, amount FROM transfer")
-        return checks.check_bank([op for op in ops if op.f in ("snapshot", "transfer")], balances, transfers,
+    def check(self, ops, balances, transfers):
+        return checks.check_bank([op for op in ops if op.f in ("snapshot", "transfer")], dict(balances), transfers,
                                  self.opening)
+
+    def check_without_rows(self, ops):
+        return checks.check_snapshots(ops, self.accounts, self.opening)
 
 
 class Insert(Workload):
     """Single rows with keys of their own. Nothing in the table forbids a second row: one written twice shows."""
     name, workers, retries = "insert", 3, True
+    final_queries = ["SELECT k, count(*) FROM single GROUP BY k"]
 
     def tables(self):
         return ["CREATE TABLE single(k INTEGER NOT NULL)", "CREATE INDEX single_k ON single(k)"]
@@ -340,14 +352,17 @@ class Insert(Workload):
     def final(self, worker):
         pass
 
-    def check(self, ops, query):
-        rows = dict(map(tuple, query("SELECT k, count(*) FROM single GROUP BY k")))
-        return checks.check_insert([op for op in ops if op.f in ("insert", "count")], rows)
+    def check(self, ops, rows):
+        return checks.check_insert([op for op in ops if op.f in ("insert", "count")], dict(rows))
+
+    def check_without_rows(self, ops):
+        return checks.check_counts(ops)
 
 
 class Serial(Workload):
     """The random transactions of transactions.py."""
     name, workers = "serial", 8
+    final_queries = transactions.FINAL_QUERIES
 
     def __init__(self, seed):
         super().__init__(seed)
@@ -362,8 +377,8 @@ class Serial(Workload):
     def final(self, worker):
         pass
 
-    def check(self, ops, query):
-        return self.source.check(ops, query)
+    def check(self, ops, *tables):
+        return self.source.check(ops, *tables)
 
 
 BY_NAME = {w.name: w for w in (Register, Append, Bank, Insert, Serial)}

@@ -1,0 +1,36 @@
+"""Collects a run's evidence in its scratch directory, and keeps it if the run has failed."""
+import json
+import os
+import pathlib
+import shutil
+import tempfile
+
+HISTORY, FAULTS, FINAL_ROWS, REASON = "history.jsonl", "faults.txt", "final-rows.jsonl", "reason.txt"
+WRITES = "writes.jsonl"  # the outcomes of a group's transfers and inserts
+
+
+def append(ctx, name, line):
+    with open(os.path.join(ctx.directory, name), "a") as f:
+        f.write(line + "\n")
+
+
+def append_json(ctx, name, **fields):
+    append(ctx, name, json.dumps(fields))
+
+
+def conclude(ctx, findings, name, command, parent=None):
+    """Checks the logs, and reports a failed run. Its evidence goes to a new directory in parent."""
+    with findings.during("the logs"):
+        ctx.check_logs()
+    if not findings.found:
+        return
+    parent = parent or os.path.join(ctx.build_dir, "chaos-failures")
+    os.makedirs(parent, exist_ok=True)
+    place = tempfile.mkdtemp(prefix=name.replace(",", "").replace(" ", "-") + "-", dir=parent)
+    os.chmod(place, 0o755)  # a run over test hosts belongs to root
+    records = [os.path.join(ctx.directory, record) for record in (HISTORY, WRITES, FAULTS, FINAL_ROWS)]
+    for path in filter(os.path.exists, records + ctx.logs()):
+        with findings.during("keeping the evidence"):
+            shutil.copy(path, os.path.join(place, ctx.log_name(path)))
+    print(findings.summary(name, command, place), flush=True)
+    pathlib.Path(place, REASON).write_text(findings.reason(name, command, place) + "\n")
