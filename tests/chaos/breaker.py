@@ -1,9 +1,11 @@
 """Carries out a schedule on a real cluster and undoes it: one thread, which alone signals, cuts and starts processes.
 
 Invariants: (1) what is frozen is thawed, what is killed is started again, whatever happens between. (2) A fault that
-cannot be done at its moment (no master just then, no permission) is counted as skipped, with the reason.
+finds no target (no master just then) is postponed to the end. One that cannot be done for another reason (no
+permission) is counted as skipped, with the reason.
 """
 import collections
+import contextlib
 import ctypes
 import glob
 import heapq
@@ -16,13 +18,17 @@ import threading
 import time
 
 from findings import CRASH
-from support.cluster import NOT_YET, alive, process_state, tagged_pids
+from support.cluster import NOT_YET, MissedDeadline, alive, process_state, tagged_pids
 from support.damage import PAGE, flip_bit, records, zero_page
 
 SYS_PIDFD_GETFD = 438  # no wrapper in python's library
 
 
 class Skipped(Exception):
+    pass
+
+
+class NoTarget(Skipped):
     pass
 
 
@@ -100,13 +106,14 @@ def shut_down(pid, fd):
 
 
 class Breaker(threading.Thread):
-    def __init__(self, cluster, faults, seed, disk_is_ours, findings):
+    def __init__(self, cluster, faults, seed, disk_is_ours, findings, postpones=True):
         super().__init__(name="breaker", daemon=True)
         self.c, self.faults, self.seed = cluster, faults, seed
         self.disk_is_ours = disk_is_ours      # the data directory is a small file system of its own
         self.undo = []                        # heap of (when, number, function)
         self.done, self.skipped = collections.Counter(), collections.Counter()
         self.findings = findings
+        self.postpones = postpones            # otherwise a fault without a target is skipped
         self.stopping = threading.Event()     # gives up the remaining faults
         self.log = []
         self.disk_full = 0
@@ -121,14 +128,33 @@ class Breaker(threading.Thread):
     def run(self):
         started = time.monotonic()
         with self.findings.during("the faults"):
-            for fault in self.faults:
-                self.wait_until(started + fault.at)
-                if self.stopping.is_set():
-                    break
-                self.carry_out(fault, time.monotonic() - started)
+            for fault in self.follow_schedule(started):
+                self.catch_up(fault, started)
             self.wait_until(None)
         with self.findings.during("undoing the faults"):
             self.heal()
+
+    def follow_schedule(self, started):
+        """Returns the postponed faults. Each pause counts from the end of the last fault, because a fault can take
+        seconds on a loaded machine, and all overdue ones would then hit a cluster that is still down."""
+        postponed, previous = [], 0
+        for fault in self.faults:
+            self.wait_until(time.monotonic() + fault.at - previous)
+            previous = fault.at
+            if self.stopping.is_set():
+                return []
+            if not self.carry_out(fault, time.monotonic() - started):
+                postponed.append(fault)
+        return postponed
+
+    def catch_up(self, fault, started):
+        seconds = 20 * self.c.ctx.patience
+        give_up = time.monotonic() + seconds
+        while time.monotonic() < give_up:
+            self.wait_until(time.monotonic() + 0.2)
+            if self.stopping.is_set() or self.carry_out(fault, time.monotonic() - started):
+                return
+        raise MissedDeadline("waited %d s for the target of the fault '%s %s'" % (seconds, fault.kind, fault.target))
 
     def wait_until(self, when):
         """Does what is due until then; None: until nothing is left to undo."""
@@ -154,14 +180,18 @@ class Breaker(threading.Thread):
             self.c.start_supervisor()
 
     def carry_out(self, fault, now):
+        """Returns False if the fault is to be tried again."""
         name = "%s %s" % (fault.kind, fault.target)
         try:
             detail = getattr(self, fault.kind)(fault)
             self.done[name] += 1
         except Skipped as e:
+            if isinstance(e, NoTarget) and self.postpones:
+                return False
             detail = "skipped: %s" % e
             self.skipped[name] += 1
         self.log.append("%8.3f %s %s: %s" % (now, name, "%.3f s" % fault.seconds if fault.seconds else "", detail))
+        return True
 
     def watch_supervisor(self):
         s = self.c.supervisor
@@ -184,7 +214,7 @@ class Breaker(threading.Thread):
         """[(name, pid)] for "master", "replica" (one, drawn), "replicas", "nodes", "supervisor"."""
         if target == "supervisor":  # not by its name: a node that it is just starting still has that
             if self.c.supervisor is None:
-                raise Skipped("no supervisor at the moment")
+                raise NoTarget("no supervisor at the moment")
             return [("supervisor", self.c.supervisor.pid)]
         here = processes(self.c.ctx.directory)
         nodes = sorted(n for n in here if n != "supervisor")
@@ -198,7 +228,7 @@ class Breaker(threading.Thread):
             if target == "replica" and names:
                 names = [names[int(draw * len(names))]]
         if not names:
-            raise Skipped("no %s at the moment" % target)
+            raise NoTarget("no %s at the moment" % target)
         return [(n, here[n][0]) for n in names]
 
     # -- faults
@@ -381,6 +411,9 @@ class Breaker(threading.Thread):
 
     def fill(self):
         fd = os.open(os.path.join(self.c.data_dir, "ballast"), os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
+        # Hundreds of writes would take seconds beside the clients' threads. They only fill what this call leaves.
+        with contextlib.suppress(OSError):  # the disk is nearly full already
+            os.posix_fallocate(fd, os.fstat(fd).st_size, shutil.disk_usage(self.c.data_dir).free - (4 << 20))
         for size in (1 << 20, 1 << 16, 1 << 12):
             try:
                 while os.write(fd, bytes(size)):

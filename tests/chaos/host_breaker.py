@@ -1,7 +1,7 @@
 """Carries out a schedule on a cluster over test hosts: cuts, power, and the faults of processes. See breaker.py."""
 import threading
 
-from breaker import Breaker, Skipped, processes
+from breaker import Breaker, NoTarget, processes
 from findings import CRASH
 
 ACK_PORT_SPREAD = 200
@@ -28,7 +28,7 @@ class HostBreaker(Breaker):
         for host in self.hosts.running():
             if name in processes(host.data_dir):
                 return host, name
-        raise Skipped("%s has no supervisor at the moment" % name)
+        raise NoTarget("%s has no supervisor at the moment" % name)
 
     def cut_for(self, seconds, *arguments):
         def heal():

@@ -94,7 +94,7 @@ def load(life):
 def failover(life):
     kind, target = life.dice.choice([("kill", "master"), ("kill", "nodes"), ("stop", "master"), ("power", "all")])
     c = life.any_cluster()
-    breaker = Breaker(c, [Fault(life.dice.random() / 50, kind, target, 0.5)], 0, False, life.findings)
+    breaker = Breaker(c, [Fault(life.dice.random() / 50, kind, target, 0.5)], 0, False, life.findings, postpones=False)
     evidence.append(life.ctx, evidence.FAULTS, "         %s %s at port %d" % (kind, target, c.port))
     breaker.start()
     if kind == "power":  # of all partitions
