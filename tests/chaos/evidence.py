@@ -5,6 +5,8 @@ import pathlib
 import shutil
 import tempfile
 
+from findings import CRASH
+
 HISTORY, FAULTS, FINAL_ROWS, REASON = "history.jsonl", "faults.txt", "final-rows.jsonl", "reason.txt"
 WRITES = "writes.jsonl"  # the outcomes of a group's transfers and inserts
 
@@ -21,7 +23,9 @@ def append_json(ctx, name, **fields):
 def conclude(ctx, findings, name, command, parent=None):
     """Checks the logs, and reports a failed run. Its evidence goes to a new directory in parent."""
     with findings.during("the logs"):
-        ctx.check_logs()
+        crash = ctx.find_crash()
+        if crash:
+            findings.add(CRASH, crash)
     if not findings.found:
         return
     parent = parent or os.path.join(ctx.build_dir, "chaos-failures")

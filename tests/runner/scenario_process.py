@@ -17,7 +17,7 @@ import traceback
 from runner.reports import CRASH, FAIL, HARNESS_ERROR, MISSED_DEADLINE, PASS, SKIP, WRONG_RESULT, Report
 from support.asserts import describe_failure
 from support.cluster import Cluster, Skip, kill_tagged, missed_deadline
-from support.harness import FATAL_SIGNAL_MARKS, SANITIZER_MARKS, Context
+from support.harness import SANITIZER_MARKS, Context
 
 PR_SET_PDEATHSIG = 1
 REPORT_S = 10  # within which a child reports that it has reached its time limit
@@ -43,7 +43,7 @@ def keep_evidence(report: Report, *contexts: Context) -> None:
     os.makedirs(failures_dir, exist_ok=True)
     report.evidence = tempfile.mkdtemp(prefix=report.name.replace("/", ".") + "-", dir=failures_dir)
     for ctx in contexts:
-        crash = ctx.find_in_logs(SANITIZER_MARKS) or ctx.find_in_logs(FATAL_SIGNAL_MARKS)
+        crash = ctx.find_crash()
         if crash:
             report.kind = CRASH
             report.text = crash + "\n" + report.text

@@ -12,9 +12,10 @@ from support.group_cluster import GroupCluster
 SANITIZER_MARKS = ("ERROR: AddressSanitizer", "ERROR: LeakSanitizer", "runtime error:", "WARNING: ThreadSanitizer",
                    "AddressSanitizer:DEADLYSIGNAL", "Assertion `", "*** stack smashing", "double free or corruption",
                    "closed what is not open: descriptor")
-# Some scenarios send these signals on purpose, so they only explain a failure, and do not cause one.
+# Some scenarios send these signals on purpose, so they explain a scenario's failure, but do not cause one.
+# SIGBUS is not among them, because an injected disk fault raises it in a mapped file.
 FATAL_SIGNAL_MARKS = tuple("by signal %d" % number for number in (
-    signal.SIGILL, signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGSEGV))
+    signal.SIGILL, signal.SIGABRT, signal.SIGFPE, signal.SIGSEGV))
 SLOWDOWN = {"": 1, "asan": 3, "tsan": 6}
 MARKS = ("quick", "tsan", "long", "no_asan")
 
@@ -132,6 +133,9 @@ class Context:
         report = self.find_in_logs(SANITIZER_MARKS)
         if report:
             raise AssertionError(report)
+
+    def find_crash(self):
+        return self.find_in_logs(SANITIZER_MARKS) or self.find_in_logs(FATAL_SIGNAL_MARKS)
 
     def find_in_logs(self, marks):
         """The first line that contains a mark, with its place and the lines after it; or None."""
