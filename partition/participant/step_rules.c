@@ -42,6 +42,9 @@ struct step_verdict step_refuse(const struct step *step, const struct step_facts
 
 	if (step->kind == STEP_KIND_DECIDE && is_undecided)
 		return abort_with(status);
+	/* A lockless `open` runs even if another transaction holds its keys, so it must not take them. */
+	if (step->kind == STEP_KIND_OPEN && step->op & STEP_OP_LOCKLESS)
+		return v;
 	/* The client of a stream learns the error and goes on, so the keys that caused it must stay locked. */
 	if (step->kind == STEP_KIND_OPEN && is_undecided && status == STEP_STATUS_FAILED)
 		v.stores = STORED_OPEN;

@@ -181,3 +181,16 @@ UNIT_TEST(a_refused_decide_is_final_but_one_that_waits_is_not)
 	facts.txn.horizon_us = 50;
 	UNIT_EQ(step_judge(&step, &facts).status, STEP_STATUS_FORGOTTEN);
 }
+
+UNIT_TEST(a_failed_open_keeps_its_keys_locked_unless_it_is_lockless)
+{
+	struct step step = {.kind = STEP_KIND_OPEN, .id = {50, 1}};
+	struct step_facts facts = {0};
+
+	UNIT_EQ(step_refuse(&step, &facts, STEP_STATUS_FAILED).stores, STORED_OPEN);
+
+	step.op = STEP_OP_LOCKLESS;
+	facts.is_locked = true;
+	CU_ASSERT(step_judge(&step, &facts).runs);
+	UNIT_EQ(step_refuse(&step, &facts, STEP_STATUS_FAILED).stores, STORED_NOTHING);
+}
