@@ -16,7 +16,7 @@
 #include "common/sql/statement_kind.h"
 #include "common/transaction/segment.h"
 
-static bool is_one_statement(const struct query_statement *s)
+bool is_one_statement(const struct query_statement *s)
 {
 	const char *end = s->sql + s->sql_len;
 
@@ -490,7 +490,7 @@ static bool put_typed(void *arg, const struct step_result *result)
 		counters->last_rowid = result->last_rowid;
 		counters->rowid_is_hidden = result->hides_rowid && run->at.state.begin == BEGIN_CONCURRENT;
 	}
-	if (run_statement(run).sql == NULL)
+	if (run->at.step == run->pipeline->step_count || run_statement(run).sql == NULL)
 		return false;
 	if (run_current(run)->kind != STEP_SEQUENCE) {
 		if (result->rows == NULL)

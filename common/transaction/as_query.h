@@ -45,6 +45,8 @@ bool as_query_needs_counters(const struct stream_run *run, const char *sql, cons
 /* Appends the statement that gives a switch this state, as a JSON object. */
 void as_query_put_switch(struct buf *out, enum pragma_switch which, bool is_switched);
 
+bool is_one_statement(const struct query_statement *s); /* or none */
+
 /* What a statement needs, by its text. NEEDS_NO_ROWS includes texts that are not exactly one statement. */
 enum statement_need { NEEDS_NO_ROWS, NEEDS_TO_READ, NEEDS_TO_WRITE };
 enum statement_need statement_need_of(const struct query_statement *s);

@@ -407,9 +407,9 @@ static enum execution_end with_statement(const struct executor *on, struct execu
 	if (rc != SQLITE_OK)
 		end = sqlite_failed(c, x, rc);
 	else if (s == NULL)
-		end = refuse(x, "SQL_NO_STATEMENT", "the SQL text holds no statement");
+		end = refuse(x, "SQL_NO_STATEMENT", EXECUTION_NO_STATEMENT);
 	else if (!s->last)
-		end = refuse(x, "SQL_MANY_STATEMENTS", "the SQL text holds more than one statement");
+		end = refuse(x, "SQL_MANY_STATEMENTS", EXECUTION_MANY_STATEMENTS);
 	else
 		end = use(on, x, s);
 	if (end == EXECUTION_FAILED)

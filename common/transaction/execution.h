@@ -11,6 +11,9 @@
 #include "common/hrana/step_answer.h"
 #include "common/query/conn.h"
 
+#define EXECUTION_NO_STATEMENT    "the SQL text holds no statement"
+#define EXECUTION_MANY_STATEMENTS "the SQL text holds more than one statement"
+
 /* A connection, and what statements may do on it. */
 struct executor {
 	struct query_conn *conn;

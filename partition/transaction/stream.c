@@ -287,6 +287,12 @@ bool hrana_run_in_group(struct hrana *h)
 		return run_control(h, &statement, &text);
 	if (need == NEEDS_NO_ROWS && !reveals_rowid && try_on_worker(h, &statement))
 		return true;
-	return run->at.state.txn == TXN_NONE ? run_alone(h, l, need == NEEDS_TO_WRITE)
-					     : run_in_transaction(h, need == NEEDS_TO_WRITE);
+	if (run->at.state.txn == TXN_NONE)
+		return run_alone(h, l, need == NEEDS_TO_WRITE);
+	/* The results of a group_txn are matched to the steps by their order, so each text must give exactly one. */
+	if (l.p == l.end)
+		return fail_statement(run, "SQL_NO_STATEMENT", EXECUTION_NO_STATEMENT, "");
+	if (need == NEEDS_NO_ROWS && !is_one_statement(&statement))
+		return fail_statement(run, "SQL_MANY_STATEMENTS", EXECUTION_MANY_STATEMENTS, "");
+	return run_in_transaction(h, need == NEEDS_TO_WRITE);
 }

@@ -203,3 +203,18 @@ def kept_connections_give_serializable_results(ctx):
 @scenario(start=False, timeout_s=120)
 def evictions_change_no_result(ctx):
     check_results(*start(ctx, transaction_connections=0))
+
+
+@scenario(start=False)
+def a_text_must_have_exactly_one_statement(ctx):
+    """The worker leaves these texts to the transaction, because they reveal a hidden rowid or exceed its budget."""
+    g, key, _, _ = start(ctx, inline_ops=1000)
+    comment = "/*%s*/" % (" " * 70000)
+    for sql, code in (("SELECT last_insert_rowid(); " + ADD % key, "SQL_MANY_STATEMENTS"),
+                      (comment + "SELECT 1; " + ADD % key, "SQL_MANY_STATEMENTS"),
+                      (comment, "SQL_NO_STATEMENT")):
+        s = open_stream(g[1]).run("BEGIN CONCURRENT", "INSERT INTO a VALUES (%d, 1, 0)" % key)
+        refused, _ = s.pipeline(execute(sql), execute(ADD % key))
+        assert refused["type"] == "error" and refused["error"]["code"] == code, refused
+        assert s.value(READ % key) == 1
+        s.run("ROLLBACK")
