@@ -1,6 +1,7 @@
 /* as_query.c - see as_query.h. */
 #include "common/transaction/as_query.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -104,6 +105,7 @@ bool as_query_is_needed(struct stream_run *run, const struct statement_text *tex
 {
 	const struct pipeline_step *step = run_current(run);
 
+	assert(run->at.state.txn == TXN_NONE);
 	if (text->kind == SQL_BEGIN)
 		return as_query_takes_transaction(run);
 	return (text->is_federated || sql_runs_alone(text->kind) || (text->kind == SQL_INDEX && !has_temporaries)) &&
@@ -182,6 +184,7 @@ static void put_transaction(struct as_query *q)
 	const struct pipeline_step *begin = run_current(q->run);
 	size_t i;
 
+	assert(q->run->has_begun && q->run->begun.step == q->run->at.step); /* fail() returns there. */
 	q->is_transaction = true;
 	q->results_left = transaction_size(q->run, &q->is_federated);
 	if (begin->text.begin == BEGIN_READONLY)
@@ -239,6 +242,8 @@ bool as_query_copy_batch(struct stream_run *run, size_t most, struct query_reque
 	size_t capacity = 0, *count = &request->statement_count;
 	bool ok = true;
 
+	assert(run->at.state.txn == TXN_GROUP);
+	assert(*count == 0 && most > 0);
 	while (ok && *count < most && run->at.step < run->pipeline->step_count &&
 	       run_current(run)->statement.sql != NULL) {
 		const struct query_statement s = run_statement(run);

@@ -1,6 +1,7 @@
 /* conn_pool.c - see conn_pool.h. SQLite is never called under the mutex. */
 #include "common/transaction/conn_pool.h"
 
+#include <assert.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -89,9 +90,11 @@ static size_t measure(struct pooled_conn *p)
 
 static struct pooled_conn *remove_kept(struct conn_pool *pool, struct pooled_conn *p)
 {
+	assert(pool->counters.kept > 0 && pool->kept_bytes >= p->bytes);
 	TAILQ_REMOVE(&pool->kept, p, listed);
 	pool->kept_bytes -= p->bytes;
 	pool->counters.kept--;
+	assert(TAILQ_EMPTY(&pool->kept) == (pool->counters.kept == 0));
 	return p;
 }
 
@@ -141,6 +144,7 @@ struct pooled_conn *conn_pool_take(struct conn_pool *pool, uint64_t owner, uint6
 	struct pooled_conn *p = take_kept(pool, owner);
 	int rc;
 
+	assert(p == NULL || p->is_resumed);
 	if (p != NULL && p->position == position)
 		return p;
 	if (p != NULL)
@@ -152,6 +156,7 @@ struct pooled_conn *conn_pool_take(struct conn_pool *pool, uint64_t owner, uint6
 	pthread_mutex_unlock(&pool->mutex);
 	if (p == NULL && (p = open_conn(pool, error)) == NULL)
 		return NULL;
+	assert(!p->hold.is_held); /* The new owner must not read the previous one's snapshot. */
 	p->is_resumed = false;
 	p->owner = owner;
 	p->begun_lsn = store_visible_lsn(pool->store);
@@ -168,6 +173,7 @@ void conn_pool_keep(struct conn_pool *pool, struct pooled_conn *p, uint64_t posi
 	struct conn_list evicted = TAILQ_HEAD_INITIALIZER(evicted);
 	struct pooled_conn *victim;
 
+	assert(!p->conn->guard.armed);
 	p->is_resumed = true;
 	p->position = position;
 	p->begun_lsn = p->hold.is_held ? p->hold.snapshot.lsn : p->begun_lsn;
@@ -177,6 +183,8 @@ void conn_pool_keep(struct conn_pool *pool, struct pooled_conn *p, uint64_t posi
 	if (p->owner & CONN_OWNER_GROUP && p->bytes / 2 <= memory_get_limits()->held_bytes)
 		p->bytes = MIN(p->bytes, pool->bytes_max * 2 / 3);
 	pthread_mutex_lock(&pool->mutex);
+	/* The loop below evicts p at most once, because the pool is within its limits without it. */
+	assert(pool->counters.kept <= pool->kept_max && pool->kept_bytes <= pool->bytes_max);
 	TAILQ_INSERT_TAIL(&pool->kept, p, listed);
 	pool->kept_bytes += p->bytes;
 	pool->counters.kept++;
@@ -195,6 +203,7 @@ void conn_pool_keep(struct conn_pool *pool, struct pooled_conn *p, uint64_t posi
 
 void conn_pool_release(struct conn_pool *pool, struct pooled_conn *p)
 {
+	assert(!p->conn->guard.armed);
 	if (query_conn_is_spent(p->conn) || db_status(p, SQLITE_DBSTATUS_CACHE_SPILL) > 0) { /* frees the overlay */
 		close_conn(p);
 		return;
@@ -274,6 +283,7 @@ void conn_pool_free(struct conn_pool *pool)
 	if (pool == NULL)
 		return;
 	conn_pool_sweep(pool, 0, UINT64_MAX);
+	assert(TAILQ_EMPTY(&pool->kept) && TAILQ_EMPTY(&pool->spare) && pool->kept_bytes == 0);
 	pthread_mutex_destroy(&pool->mutex);
 	free(pool);
 }

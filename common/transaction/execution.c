@@ -1,6 +1,7 @@
 /* execution.c - see execution.h. Every path leaves the statement reset and its bindings cleared. */
 #include "common/transaction/execution.h"
 
+#include <assert.h>
 #include <string.h>
 #include <xxhash.h>
 
@@ -223,6 +224,7 @@ static enum execution_end run_plain(const struct executor *on, struct execution 
 	struct query_conn *c = on->conn;
 	enum execution_end end;
 
+	assert(s->control == CONTROL_NONE); /* A client's COMMIT would commit the writer's batch. */
 	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
 	c->authorizer.pragma_writes_allowed = s->pragma_writes;
 	if (!pace_enter(&c->pace, s))
@@ -244,6 +246,7 @@ static enum execution_end run_write(const struct executor *on, struct execution 
 	enum execution_end end;
 	bool keeps;
 
+	assert(on->may_write || !s->writes);
 	if (query_savepoint_open(c, x->error) != QUERY_OK)
 		return EXECUTION_FATAL;
 	end = run_plain(on, x, s);
@@ -435,6 +438,7 @@ enum execution_end execution_run(const struct executor *on, struct execution *x)
 	struct query_conn *c = on->conn;
 	enum execution_end end;
 
+	assert(c->random == NULL); /* Executions do not nest. */
 	c->random = x->random;
 	store_stop_clock(x->random != NULL ? x->time_us : 0);
 	do {
@@ -453,6 +457,7 @@ enum execution_end execution_run(const struct executor *on, struct execution *x)
 		return fatal(x, QUERY_SQL_ERROR, "a function of an extension writes after rows were sent");
 	if (end != EXECUTION_FAILED)
 		return end;
+	assert(x->code != NULL);
 	show(x, x->error->message, strlen(x->error->message));
 	if (!c->pace.outgrown || on->pace != QUERY_BRISK)
 		return end;

@@ -1,6 +1,8 @@
 /* place.c - see place.h. */
 #include "common/transaction/place.h"
 
+#include <assert.h>
+
 static enum place outside_transaction(const struct place_facts *f)
 {
 	bool begins = f->kind == SQL_BEGIN;
@@ -24,6 +26,7 @@ static enum place for_lasting_write(const struct place_facts *f)
 
 enum place place_of(const struct place_facts *f)
 {
+	assert(f->txn != TXN_GROUP && f->txn != TXN_FAILED); /* These need no connection. */
 	if (f->txn == TXN_LOCK || f->here == PLACE_LOCK)
 		return PLACE_LOCK;
 	if (f->txn == TXN_NONE)

@@ -1,6 +1,7 @@
 /* segment.c - see segment.h: the steps of a pipeline, one after the other. The invariants are those of stream.h. */
 #include "common/transaction/segment.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -26,6 +27,7 @@ bool run_go_back(struct stream_run *run, const struct run_point *point)
 
 static void go_to_next_step(struct stream_run *run)
 {
+	assert(run->at.step < run->pipeline->step_count);
 	run->at.step++;
 	run->at.offset = 0;
 	run->at.answer = step_answer_mark(&run->answer);
@@ -139,6 +141,7 @@ static void fail_request(struct segment *g, enum query_code code, const char *me
 /* After EXECUTION_OVER_BUDGET or EXECUTION_FATAL. */
 static void break_off(struct segment *g, enum execution_end end)
 {
+	assert(end != EXECUTION_DONE && end != EXECUTION_FAILED);
 	g->is_over_budget = end == EXECUTION_OVER_BUDGET;
 	end_segment(g, PLACE_FAILED);
 }
@@ -164,6 +167,7 @@ void segment_undo(struct segment *g)
 /* The transaction has left the connection. after: TXN_NONE or TXN_FAILED. */
 static void end_transaction(struct segment *g, enum txn_state after)
 {
+	assert(g->run->at.state.txn != TXN_LOCK || g->place == PLACE_LOCK); /* Only the writer releases the lock. */
 	g->run->at.state.txn = after;
 	if (g->place == PLACE_LOCK || g->place == PLACE_PRIVATE || g->is_lost) {
 		end_segment(g, PLACE_READER);
@@ -304,6 +308,7 @@ static void log_statement(struct segment *g, const struct execution *x, enum sql
 {
 	struct txn_log *log = g->log;
 
+	assert(g->place != PLACE_BATCH); /* (1) */
 	if (log->first == NULL) {
 		log->before = g->run->at.state.conn;
 		log->role = g->on.role;
@@ -361,6 +366,9 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	uint64_t ops_before = c->guard.ops, scanned_before = c->scanned;
 	enum execution_end end;
 
+	assert(g->has_entered && !g->is_over && !g->is_lost);
+	assert(run->at.state.txn != TXN_FAILED && run->at.state.lost == 0); /* (3), (4) */
+	assert(run->at.state.txn != TXN_PRIVATE || g->place == PLACE_PRIVATE || g->place == PLACE_BATCH);
 	x.time_us = x.random != NULL ? clock_wall_us() : 0;
 	x.hides_rowids = x.random != NULL && run->at.state.begin == BEGIN_CONCURRENT;
 	on.may_write = on.may_write && !is_readonly(&run->at.state);
@@ -422,6 +430,7 @@ static void report_loss(struct stream_run *run)
 	    .message = "an earlier request lost its master; the transaction may have been committed"};
 	const struct query_error *loss = run->options.loss;
 
+	assert(has_loss(run));
 	if (run->at.state.lost & LOST_IN_DOUBT)
 		loss = &in_doubt;
 	query_error_set(&run->error, loss->code, "%.480s (%s)", loss->message, query_code_name(loss->code));
@@ -619,6 +628,9 @@ void segment_run(struct segment *g)
 {
 	struct stream_run *run = g->run;
 
+	assert(g->on.conn->guard.armed);
+	assert(g->on.may_write == (is_on_writer(g) || g->place == PLACE_PRIVATE));
+	assert(g->on.sink == NULL || !g->on.may_write); /* A segment that writes may have to take back its rows. */
 	run->met_conflict = false;
 	while (!g->is_over && run->at.step < run->pipeline->step_count)
 		run_step(g);

@@ -1,6 +1,8 @@
 /* stream.c - see stream.h: how a segment begins and ends at each place. */
 #include "common/transaction/stream.h"
 
+#include <assert.h>
+
 #include "common/base/memory.h"
 #include "common/query/ddl/dumped_tables.h"
 #include "common/sql/splitter.h"
@@ -66,6 +68,9 @@ void stream_run_go_on(struct stream_run *run)
 {
 	struct stream *stream = run->stream;
 
+	assert(run->at.state.lost == 0 || run->at.state.txn == TXN_NONE);
+	assert(run->at.state.txn != TXN_GROUP || run->at.state.is_in_group);
+	assert(run->at.state.txn != TXN_LOCK || stream->log.first == NULL); /* The writer has the log. */
 	if (stream->state.txn == TXN_PRIVATE && run->at.state.txn != TXN_PRIVATE)
 		conn_pool_drop(stream->conns, stream->number);
 	stream->state = run->at.state;
@@ -147,6 +152,7 @@ static void redirect(struct segment *g, const struct txn_log_mark *before)
 	bool is_long =
 	    run->next != PLACE_FAILED && run->at.state.txn == TXN_PRIVATE && !txn_log_may_stay_private(g->log);
 
+	assert(!run->has_begun || run->begun.state.txn == TXN_NONE);
 	if (g->is_over_budget) /* the budget may have ended while the schema was read */
 		statement_cache_forget_old_schema(g->on.conn->cache);
 	if (g->place == PLACE_PRIVATE && (g->is_over_budget || is_long)) {
@@ -173,6 +179,7 @@ void stream_run_read(struct stream_run *run, struct query_conn *c, const struct 
 	const struct txn_log_mark before = g.log->end;
 	struct query_read_limits limits = run->options.limits;
 
+	assert(run->next == (sink != NULL ? PLACE_SLOW_READER : PLACE_READER));
 	limits.ops_max = sink != NULL ? 0 : limits.ops_max;
 	limits.bytes_max = WORKER_ANSWER_BYTES_MAX;
 	limits.cancelled = cancelled;
@@ -194,6 +201,8 @@ void stream_run_private(struct stream_run *run)
 	struct segment g = {.run = run, .place = PLACE_PRIVATE, .log = &s->log};
 	struct query_read_limits limits = run->options.limits;
 
+	assert(s->state.txn == TXN_OPEN || s->state.txn == TXN_PRIVATE);
+	assert(s->state.begin == BEGIN_CONCURRENT);
 	if (p == NULL) {
 		run->next = PLACE_FAILED;
 		return;
@@ -244,6 +253,7 @@ static enum query_code clean_up(struct stream_run *run, struct query_conn *c)
 {
 	enum query_code code = dumped_tables_open(c, &run->error);
 
+	assert(!run->has_saved);
 	buf_fini(&run->temporaries);
 	if (code == QUERY_OK && c->scope.temporary && !is_closing(run)) {
 		memory_meter_start(NULL);
@@ -273,6 +283,7 @@ enum query_code stream_run_write(struct stream_run *run, struct query_conn *c, s
 			    .on = {.conn = c, .pace = c->write_pace, .may_spend = true},
 			    .log = &run->stream->log};
 
+	assert(run->start.state.txn != TXN_LOCK);
 	run_go_back(run, &run->start); /* (1) */
 	run->has_begun = false;
 	run->next = PLACE_FAILED;
@@ -309,6 +320,7 @@ enum lock_need stream_run_locked(struct stream_run *run, struct query_conn *c, s
 			    .has_entered = is_resumed};
 
 	if (run->at.state.txn != TXN_LOCK) {
+		assert(log->first == NULL && !is_resumed); /* The previous holder has left nothing behind. */
 		*log = run->stream->log;
 		run->stream->log = (struct txn_log){0};
 	}
@@ -319,6 +331,7 @@ enum lock_need stream_run_locked(struct stream_run *run, struct query_conn *c, s
 		return LOCK_NEEDS_ROLLBACK;
 	if (run->at.state.txn == TXN_LOCK)
 		return txn_log_is_short(log) && !c->scope.temporary ? LOCK_NEEDS_LOG : LOCK_NEEDS_CONNECTION;
+	assert(run->at.state.txn == TXN_NONE || run->at.state.txn == TXN_FAILED);
 	if (clean_up(run, c) == QUERY_OK)
 		return LOCK_NEEDS_COMMIT;
 	run->next = PLACE_FAILED;

@@ -6,6 +6,8 @@
  */
 #include "common/transaction/temporaries.h"
 
+#include <assert.h>
+
 #include "common/api/typed_value.h"
 #include "common/query/bind.h"
 
@@ -114,6 +116,7 @@ enum query_code temporaries_restore(struct query_conn *c, const struct buf *save
 	enum query_code code = scope_set_switches(c, unchecked, error);
 	struct rd r;
 
+	assert(!saved->failed && saved->len <= TEMPORARIES_BYTES_MAX);
 	c->scope.temporary = true;
 	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
 	for (rd_init(&r, saved->data, saved->len); code == QUERY_OK && r.left > 0;)

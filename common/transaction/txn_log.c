@@ -1,6 +1,7 @@
 /* txn_log.c - see txn_log.h. */
 #include "common/transaction/txn_log.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -111,6 +112,9 @@ bool txn_log_add(struct txn_log *log, const struct execution *x, uint64_t ops)
 	bool fits = !x->random->ran_out && end->bytes + size <= most;
 	struct txn_entry *e = fits ? malloc(size) : NULL;
 
+	assert((log->first == NULL) == (end->count == 0));
+	assert(end->last == NULL || end->last->next == NULL);
+	assert(end->last_effect == NULL || end->last_effect->next_effect == NULL);
 	if (e == NULL) {
 		end->has_gap = true;
 		return !x->has_effect;
@@ -133,6 +137,7 @@ void txn_log_cut(struct txn_log *log, const struct txn_log_mark *mark)
 {
 	struct txn_entry **link = mark->last != NULL ? &mark->last->next : &log->first, *e;
 
+	assert(mark->count <= log->end.count && mark->bytes <= log->end.bytes);
 	while ((e = *link) != NULL) {
 		*link = e->next;
 		free(e);
@@ -190,6 +195,8 @@ enum execution_end txn_log_replay(const struct txn_log *log, const struct execut
 	enum execution_end end = EXECUTION_DONE;
 	struct executor as_before = *on;
 
+	assert((log->first_effect == NULL) == (log->end.effect_count == 0));
+	assert(scope == REPLAY_EFFECTS || on->may_write);
 	as_before.role = log->role;
 	error->code = QUERY_OK;
 	if (conn_state_set(on->conn, &log->before, error) != QUERY_OK)
