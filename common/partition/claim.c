@@ -1,6 +1,7 @@
 /* claim.c - see claim.h. */
 #include "common/partition/claim.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -55,6 +56,7 @@ bool claim_add_key(struct partition_claim *c, uint64_t hash)
 		claim_set_all(c);
 		return true;
 	}
+	assert(c->count <= c->capacity); /* A claim that borrows its keys, as a decoded one does, cannot grow. */
 	if (!ARRAY_RESERVE(c->keys, c->capacity, c->count + 1))
 		return false;
 	memmove(c->keys + at + 1, c->keys + at, (c->count++ - at) * sizeof(*c->keys));

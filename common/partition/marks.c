@@ -1,6 +1,8 @@
 /* marks.c - see marks.h. */
 #include "common/partition/marks.h"
 
+#include <assert.h>
+
 #include "common/base/planted.h"
 #include "common/partition/step.h"
 
@@ -35,6 +37,7 @@ void mark_put(struct buf *out, unsigned partition, struct mark mark)
 {
 	if (mark.generation == 0)
 		return;
+	assert(partition <= PARTITIONS_MAX); /* mark_read() would end the list here. */
 	buf_put_u8(out, (uint8_t)partition);
 	buf_put_u64le(out, mark.generation);
 	buf_put_u64le(out, mark.lsn);

@@ -119,6 +119,7 @@ static enum feed_op peek(struct run *r, unsigned partition)
 
 static void consume(struct run *r, struct merge_source *s)
 {
+	assert(s->has_next);
 	r->row.total += s->total != 0 ? s->row.total - s->total : s->row.len;
 	s->total = s->row.total;
 	s->cursor = (struct feed_position){.seq = s->row.seq - 1, .tag = s->row.tag};
@@ -145,6 +146,8 @@ static void emit(struct run *r, unsigned partition, const struct rd *description
 {
 	struct merge_source *s = &r->m->sources[partition];
 
+	assert(s->has_next && r->m->open != 0);
+	assert(partition == r->m->open || s->is_in_barrier); /* (1) */
 	if (r->origin != s->row.data) {
 		end_row(r);
 		r->origin = s->row.data;

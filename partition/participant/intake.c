@@ -6,6 +6,7 @@
  */
 #include "partition/participant/intake.h"
 
+#include <assert.h>
 #include <stdarg.h>
 #include <sys/param.h>
 
@@ -215,6 +216,7 @@ static enum query_code sweep(struct intake *in)
 	struct buf position = {0};
 	int rc = SQLITE_DONE;
 
+	assert(in->tables.kind == TABLE_PARTITIONED); /* owns() is false for every row of a reference table. */
 	if (!may_have_rows && run(in, &may_have_rows, "SELECT 1 FROM _grizzly_intake WHERE abs(filled) = %lld",
 				  (long long)in->catalog->version) != QUERY_OK)
 		return in->error->code;

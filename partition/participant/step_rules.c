@@ -1,6 +1,7 @@
 /* step_rules.c - see step_rules.h. */
 #include "partition/participant/step_rules.h"
 
+#include <assert.h>
 #include <sys/param.h>
 
 #include "common/base/planted.h"
@@ -40,6 +41,8 @@ struct step_verdict step_refuse(const struct step *step, const struct step_facts
 	bool is_undecided = txn->stored == STORED_OPEN || (txn->stored == STORED_NOTHING && !is_forgotten(step, txn));
 	struct step_verdict v = reply_only(status, txn);
 
+	assert(step->kind != STEP_KIND_FINISH && step->kind != STEP_KIND_RESOLVE);
+	assert(status != STEP_STATUS_OK && status != STEP_STATUS_COMMITTED);
 	if (step->kind == STEP_KIND_DECIDE && is_undecided)
 		return abort_with(status);
 	/* A lockless `open` runs even if another transaction holds its keys, so it must not take them. */
@@ -86,6 +89,7 @@ static struct step_verdict judge_attempt(const struct step *step, const struct s
 {
 	const struct txn_facts *txn = &facts->txn;
 
+	assert(step->kind == STEP_KIND_OPEN || step->kind == STEP_KIND_PREPARE || step->kind == STEP_KIND_DECIDE);
 	if (txn->stored == STORED_COMMITTED)
 		return committed(txn);
 	if (facts->has_receipt)
@@ -135,7 +139,7 @@ static struct step_verdict judge_resolve(const struct step *step, const struct s
 	return abort_with(STEP_STATUS_ABORTED);
 }
 
-struct step_verdict step_judge(const struct step *step, const struct step_facts *facts)
+static struct step_verdict judge_by_kind(const struct step *step, const struct step_facts *facts)
 {
 	switch (step->kind) {
 	case STEP_KIND_RUN:
@@ -147,4 +151,30 @@ struct step_verdict step_judge(const struct step *step, const struct step_facts 
 	default:
 		return judge_attempt(step, facts);
 	}
+}
+
+/* The invariants of step_rules.h hold for any step and any facts. */
+static void check_transition(const struct step *step, const struct txn_facts *txn, const struct step_verdict *v)
+{
+	/* (1) */
+	assert(txn->stored != STORED_COMMITTED && !is_forgotten(step, txn));
+	assert(txn->stored != STORED_ABORTED || PLANTED(BUG_STEP_OUTCOME_NO_FENCE));
+	/* (2) */
+	assert(txn->stored != STORED_PREPARED || step->kind == STEP_KIND_FINISH);
+	assert(v->stores != STORED_COMMITTED || step->kind == STEP_KIND_DECIDE ||
+	       (txn->stored == STORED_PREPARED && step->commits));
+	/* (3). The sum wraps, as in next_clock(), if the stored clock has the largest value. */
+	assert(v->stores == STORED_OPEN || v->stores == STORED_ABORTED || v->clock.at_least >= txn->clock + 1);
+}
+
+struct step_verdict step_judge(const struct step *step, const struct step_facts *facts)
+{
+	const struct step_verdict v = judge_by_kind(step, facts);
+
+	assert(!v.waits || (step->may_wait && !v.runs && v.stores == STORED_NOTHING));
+	assert(step->kind == STEP_KIND_RUN || (v.runs && v.keeps) == (v.stores == STORED_COMMITTED));
+	assert(!v.clock.is_outcome || (step->kind == STEP_KIND_DECIDE && v.stores == STORED_COMMITTED));
+	if (v.stores != STORED_NOTHING)
+		check_transition(step, &facts->txn, &v);
+	return v;
 }

@@ -1,6 +1,8 @@
 /* step_statements.c - see step_statements.h. */
 #include "partition/participant/step_statements.h"
 
+#include <assert.h>
+
 #include "common/query/bind.h"
 #include "common/query/feed/capture.h"
 #include "common/query/partition_rules/group.h"
@@ -150,6 +152,7 @@ enum statements_end step_statements_run(struct query_conn *c, const struct step 
 	enum statements_end end = STATEMENTS_DONE;
 	struct buf rows = {0};
 
+	assert(c->guard.armed);
 	if (c->capture != NULL)
 		capture_begin_part(c, step);
 	for (size_t i = 0; i < step->statement_count && end == STATEMENTS_DONE; i++) {

@@ -1,6 +1,7 @@
 /* steps.c - see steps.h. */
 #include "partition/participant/steps.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -125,6 +126,7 @@ static enum query_code keep_receipt(struct work *w, struct query_error *error)
 	struct step_reply own = {0};
 	enum query_code code;
 
+	assert(w->verdict.stores == STORED_COMMITTED);
 	step_reply_encode_head(&encoded, &own);
 	buf_put(&encoded, w->results.data, w->results.len);
 	if (encoded.failed || !step_reply_decode(&own, encoded.data, encoded.len))
@@ -243,6 +245,8 @@ static int store_verdict(struct work *w)
 		const struct lock_holder holder = {step->id, step->router, step->decider, w->run->wall_us,
 						   v->stores == STORED_PREPARED ? v->stamp : 0};
 
+		assert(!w->facts.is_locked && !w->facts.is_stale);
+		assert(w->facts.txn.stored == STORED_NOTHING || w->facts.txn.stored == STORED_OPEN);
 		return locks_take(locks, &holder, &step->claim, step->message, step->message_len);
 	}
 	w->run->has_released = w->facts.txn.stored != STORED_NOTHING;

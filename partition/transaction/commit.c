@@ -16,6 +16,7 @@ void txn_commit_begin(struct txn_commit *c, uint64_t wall_us, uint64_t random)
 	uint64_t least_us = c->horizon_us > 0 ? c->horizon_us + 30000000 : 0;
 
 	assert(c->phase == ROUND_IDLE);
+	assert(c->outcome != ATTEMPT_OPEN || is_empty(c->held)); /* Nothing would release those locks. */
 	*c = (struct txn_commit){.id = {wall_us > least_us ? wall_us : least_us, random},
 				 .is_ordered = c->is_ordered,
 				 .horizon_us = c->horizon_us};
@@ -25,12 +26,15 @@ void txn_commit_begin(struct txn_commit *c, uint64_t wall_us, uint64_t random)
 
 static void enter(struct txn_commit *c, enum txn_round phase, struct partition_set partitions)
 {
+	assert(is_empty(c->unsent) && is_empty(c->awaited));
 	c->phase = is_empty(partitions) ? ROUND_IDLE : phase;
 	c->unsent = partitions;
 }
 
 static void finish(struct txn_commit *c, enum txn_outcome outcome)
 {
+	assert(c->outcome == ATTEMPT_OPEN);
+	assert(outcome != ATTEMPT_COMMITTED || c->phase == ROUND_DECIDING || c->phase == ROUND_RESOLVING);
 	c->outcome = outcome;
 	c->is_sequential = false;
 	enter(c, ROUND_FINISHING, c->held);
@@ -83,7 +87,17 @@ void txn_commit_abort(struct txn_commit *c)
 
 void txn_commit_add_holder(struct txn_commit *c, unsigned partition)
 {
+	assert(c->outcome == ATTEMPT_OPEN && (c->phase == ROUND_IDLE || c->phase == ROUND_OPENING));
 	partition_set_add(&c->held, partition);
+}
+
+/* Whether every participant but the decider has accepted its `prepare`. */
+static bool all_are_prepared(const struct txn_commit *c)
+{
+	const struct partition_set ready = partition_set_union(c->held, partition_set_of(c->decider));
+
+	return c->cause == STEP_STATUS_OK &&
+	       partition_set_count(partition_set_union(ready, c->participants)) == partition_set_count(ready);
 }
 
 unsigned txn_commit_next(struct txn_commit *c, struct step *step)
@@ -98,6 +112,9 @@ unsigned txn_commit_next(struct txn_commit *c, struct step *step)
 
 	if (p == 0 || (c->is_sequential && !is_empty(c->awaited)))
 		return 0;
+	assert(c->phase != ROUND_IDLE && !partition_set_has(c->awaited, p));
+	assert((c->phase == ROUND_FINISHING) == (c->outcome != ATTEMPT_OPEN));
+	assert(c->phase != ROUND_DECIDING || (p == c->decider && all_are_prepared(c)));
 	partition_set_remove(&c->unsent, p);
 	is_alone = is_empty(c->awaited) && (c->is_sequential || is_empty(c->unsent));
 	/* If this step meets a lock, the lower decider probably will too, and cannot wait: waiting here is in vain. */
@@ -198,6 +215,7 @@ static void on_decided(struct txn_commit *c, const struct step_reply *reply)
 	enum step_status status = reply->status;
 	bool is_decide = c->phase == ROUND_DECIDING;
 
+	assert(is_decide || (c->phase == ROUND_RESOLVING && c->in_doubt));
 	if (is_decide && status != STEP_STATUS_COMMITTED) {
 		c->in_doubt = reply->error.outcome_unknown;
 		note_refusal(c, c->decider, status, &reply->error);

@@ -5,6 +5,7 @@
  */
 #include "partition/transaction/stream.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <xxhash.h>
 
@@ -418,6 +419,7 @@ static void send_switch(struct stream_call *c, const struct conn_state *state)
 /* A partition turns foreign keys on inside a savepoint only if it has turned them off there. */
 static bool log_savepoints(struct stream_txn *t, const struct conn_state *state)
 {
+	assert(t->logged_depth <= t->depth);
 	if (t->depth == 1 && t->levels->is_begin &&
 	    state->switched[SWITCH_FOREIGN_KEYS] == t->before.switched[SWITCH_FOREIGN_KEYS])
 		return true;
@@ -430,6 +432,7 @@ static void execute_batch(struct stream_call *c)
 {
 	struct stream_run *run = &c->h->run;
 
+	assert(c->t->verified_count == c->t->read_count); /* No write may depend on an unverified read. */
 	c->call.may_read_cut = c->t->is_lockless;
 	c->batch.role = run->options.role;
 	c->batch.document = c; /* so that an error has its position in the text */

@@ -107,6 +107,7 @@ static void succeed(struct group_txn *t)
 {
 	enum query_code code = QUERY_OK;
 
+	assert(t->op.is_planned);
 	if (t->op.request != NULL && t->op.results_at == RESULTS_LOST)
 		code = query_error_set(&t->op.error, QUERY_REMOTE_ERROR,
 				       "the write was committed, but the rows that partition %u returned were lost",

@@ -47,6 +47,7 @@ struct log_entry *txn_append(struct group_txn *t, const struct query_statement *
 	e = &t->entries[t->count];
 	*e = (struct log_entry){.s = {.index = t->op.index, .time_us = clock_wall_us(), .seed = txn_random(t)}};
 	if (shares) {
+		assert(t->count > t->op.start);
 		e->s.statement = e[-1].s.statement;
 	} else {
 		e->memory = malloc(size);
@@ -105,6 +106,7 @@ void txn_cut(struct group_txn *t, size_t mark)
 	while (t->count > mark) {
 		struct log_entry *e = &t->entries[--t->count];
 
+		assert(t->log_bytes >= e->bytes);
 		t->log_bytes -= e->bytes;
 		t->frontend->transaction_bytes -= e->bytes;
 		free(e->memory);
@@ -153,6 +155,7 @@ struct partition_set txn_pending(struct group_txn *t, unsigned any)
 {
 	struct partition_set pending = {0};
 
+	assert(t->settled <= t->count);
 	for (struct log_entry *e = t->entries + t->settled; e < t->entries + t->count; e++) {
 		if (e->reporter == 0 && e->s.wants_result)
 			txn_assign(e, any);

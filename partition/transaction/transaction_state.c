@@ -50,6 +50,7 @@ struct group_txn *group_txn_create(struct frontend *f, enum auth_role role, cons
 
 void group_txn_set_mode(struct group_txn *t, enum group_mode mode)
 {
+	assert(t->state == ROUTER_IDLE && t->count == 0);
 	t->mode = mode;
 	t->commit.is_lockless = mode == GROUP_LOCKLESS;
 }
@@ -91,6 +92,7 @@ void group_txn_free(struct group_txn *t)
 	LIST_REMOVE(t, listed);
 	pthread_mutex_unlock(&t->frontend->mutex);
 	txn_cut(t, 0);
+	assert(t->log_bytes == 0);
 	planner_free(t->fork);
 	txn_forget_catalog(t);
 	remote_asker_fini(&t->asker);

@@ -1,4 +1,5 @@
 /* transaction_steps.c - sends the steps of a group_txn, as commit.h orders them, and takes their replies. */
+#include <assert.h>
 #include <sys/param.h>
 
 #include "common/base/clock.h"
@@ -49,6 +50,7 @@ static void finish_in_background(struct group_txn *t, struct front_worker *worke
 	unsigned p;
 
 	while ((p = txn_commit_next(&t->commit, &step)) != 0) {
+		assert(step.kind == STEP_KIND_FINISH); /* No other reply may be made up. */
 		if (send_step(t, &(struct step_sending){.worker = worker, .partition = p}, &step, &error) != QUERY_OK)
 			log_debug("a transaction was not finished in partition %u: %s", p, error.message);
 		txn_commit_on_reply(&t->commit, p, &(struct step_reply){0});
@@ -89,6 +91,8 @@ static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 	enum txn_round round = t->commit.phase;
 	bool ran = round == ROUND_OPENING || (round == ROUND_PREPARING && partition != t->commit.decider);
 
+	assert(partition_set_has(t->commit.awaited, partition)); /* Each step has one reply. */
+	assert(t->in[partition].state == PART_IDLE || round == ROUND_OPENING);
 	t->op.call->has_waited = t->in[partition].state == PART_EXECUTING;
 	note_reply(t, partition, reply);
 	if (txn_take_execute(t, partition, reply)) {
@@ -206,6 +210,7 @@ static void on_lookup(void *arg, unsigned partition, struct step_reply *reply)
 {
 	struct group_txn *t = arg;
 
+	assert(t->state == ROUTER_FINDING_RECEIPT && t->op.lookups > 0);
 	note_reply(t, partition, reply);
 	if (reply->status == STEP_STATUS_FAILED && is_sql_error(&reply->error)) {
 		t->op.error = reply->error;
