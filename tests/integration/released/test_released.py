@@ -2,13 +2,14 @@
 
 Each archive in this folder holds what a release left when all its processes were killed at once. The tokens and keys
 in it are made up. The ports are part of the data, so each scenario runs in a private network.
+The feeds keep their events for ten years from their release's date, which is the maximum of feed.keep_s.
 """
 import json
 import pathlib
 import subprocess
 
-from support import feed, network
-from support.backups import look_into
+from support import feed, network, tokens
+from support.backups import back_up, look_into
 from support.harness import scenario
 from support.hosts import Hosts
 from support.s3_mock import S3Mock
@@ -17,6 +18,8 @@ BEARS = ("SELECT count(*), sum(length(photo)), sum(kg), (SELECT count(*) FROM si
          "(SELECT count(*) FROM bear_text WHERE bear_text MATCH 'polar'), "
          "(SELECT count(*) FROM bear WHERE json_extract(tags,'$.den') = 4) FROM bear")
 ORDERS = "SELECT count(*), sum(id), sum(amount) FROM orders"
+INSERT_ORDERS = "INSERT INTO orders(customer,amount) VALUES (2,7),(1,7) RETURNING id"
+NOTES = "SELECT t FROM note ORDER BY rowid"
 
 
 def unpack(ctx, name, *options):
@@ -59,16 +62,33 @@ def restore(ctx, name, source, *options):
     return pathlib.Path(ctx.directory, name)
 
 
+def rows_in(restored, sql):
+    return look_into(str(restored / "node1" / "main.db"), sql)
+
+
 def count(restored, table):
-    return look_into(str(restored / "node1" / "main.db"), "SELECT count(*) FROM " + table)[0][0]
+    return rows_in(restored, "SELECT count(*) FROM " + table)[0][0]
 
 
-def check_receipt_and_tokens(c, lsn, *tokens):
-    answer = c.ok("INSERT INTO bear(name,kg,photo) VALUES (?,?,?)", ["Ursa", 310.5, b"\0\xff"], request_id="released-1")
-    assert answer["repeated"] and answer["lsn"] == lsn
+def events_in(path):
+    """Omits the positions, and a last line that a sink is still writing."""
+    return [e for e in map(json.loads, path.read_text().split("\n")[:-1]) if e["op"] != "position"]
+
+
+def wait_archived(c, lsn):
+    c.wait(lambda: c.node_status(c.master())["archive"]["archived_lsn"] >= lsn, 20, "LSN %d to be archived" % lsn)
+
+
+def released_tokens(c):
     lines = supervisor(c.ctx, "token", "list", "--data-dir", c.data_dir).splitlines()
     listed = {tuple(line.split()[:2]) for line in lines}
-    assert {t for t in listed if t[0] in ("reader", "writer", "gone")} == set(tokens)
+    return {t for t in listed if t[0] in ("reader", "writer", "gone")}
+
+
+def check_receipt_and_tokens(c, lsn, *expected):
+    answer = c.ok("INSERT INTO bear(name,kg,photo) VALUES (?,?,?)", ["Ursa", 310.5, b"\0\xff"], request_id="released-1")
+    assert answer["repeated"] and answer["lsn"] == lsn
+    assert released_tokens(c) == set(expected)
     c.wait_converged()
     c.check_integrity()
 
@@ -87,7 +107,7 @@ def cluster_and_archive_of_0_2_0(ctx):
     assert c.query(BEARS).rows == [[3001, 58502, 749790.5, 80, 1874, 428, 333]]
     check_receipt_and_tokens(c, 12, ("reader", "read"), ("writer", "write"))
     lsn = c.ok("INSERT INTO bear(name) VALUES ('new')")["lsn"]
-    c.wait(lambda: c.node_status(c.master())["archive"]["archived_lsn"] >= lsn, 20, "the write to be archived")
+    wait_archived(c, lsn)
     for name, goal, counts in (("early", ["--to-lsn", "92"], (3001, 40)), ("late", ["--to-end"], (3002, 80))):
         restored = restore(ctx, name, "backup.db", "--archive", "data/archive", *goal)
         assert (count(restored, "bear"), count(restored, "sight")) == counts
@@ -120,19 +140,16 @@ def cluster_feed_and_bucket_of_0_3_0(ctx):
     assert c.query("SELECT id FROM vector_top_k('near', '[1,1,0]', 3)").rows == [[24], [23], [25]]
     assert c.query("SELECT id FROM vector_top_k('near_l2', vector64('[5.1,2]'), 3)").rows == [[22], [17], [21]]
 
-    def events_in(name):
-        return [e for e in map(json.loads, (top / name).read_text().splitlines()) if e["op"] != "position"]
-
-    events = events_in("events.jsonl")
+    events = events_in(top / "events.jsonl")
     assert len(events) == 254 and feed.events(c.client(), after="oldest") == events
     for moment in (48, "138-284c9932", "2026-12-27T08:38:42.882085Z"):
         assert c.query("SELECT (SELECT count(*) FROM sight), (SELECT count(*) FROM film), sum(kg) FROM bear",
                        as_of=moment).rows == [[40, 50, 729010.5]]
-    c.wait(lambda: events_in("sink.out") == [e for e in events if e["seq"] >= 139], 20, "the sink to continue")
+    c.wait(lambda: events_in(top / "sink.out") == [e for e in events if e["seq"] >= 139], 20, "the sink to continue")
     c.ok("DELETE FROM sight")
     assert feed.events(c.client(), after=events[-1]["id"])[0]["seq"] == 256
     supervisor(ctx, "archive", "backup", "--data-dir", "data")
-    c.wait(lambda: c.node_status(c.master())["archive"]["archived_lsn"] >= 94, 20, "the last write to be archived")
+    wait_archived(c, 94)
     assert count(restore(ctx, "late", "s3://bucket/shop", "--to-lsn", "94"), "sight") == 80
 
 
@@ -141,32 +158,166 @@ def start_group(ctx, directory, second_port):
     second.start_supervisor()
     first = cluster_in(ctx, directory, 19500, 0).start()
     second.wait_ready()
-    return first
+    return first, second
+
+
+def restore_group(ctx, source, *options):
+    """Starts the restored group, and returns its first partition."""
+    restored = restore(ctx, "restored", source, "--http-port", "19500", *options)
+    (address,), = rows_in(restored, "SELECT addresses FROM _grizzly_partitions WHERE number = 2")
+    return start_group(ctx, restored, int(address.split(":")[1]))[0]
+
+
+def wait_nothing_prepared(c):
+    c.wait(lambda: [(p["state"], p["buckets"], p["prepared"])
+                    for p in c.query("SHOW PARTITIONS", format="objects").rows] == [("up", 2048, 0)] * 2,
+           20, "the prepared transactions to end")
 
 
 @scenario(start=False)
 def group_of_0_3_0_with_prepared_transactions(ctx):
-    c = start_group(ctx, enter(ctx, "0.3.0") / "group", 19510)
+    c, _ = start_group(ctx, enter(ctx, "0.3.0") / "group", 19510)
     assert c.query("SELECT sum(balance), sum(abs(balance - 100)) FROM customer").rows == [[10000, 234]]
-    c.wait(lambda: [(p["state"], p["buckets"], p["prepared"])
-                    for p in c.query("SHOW PARTITIONS", format="objects").rows] == [("up", 2048, 0)] * 2,
-           20, "the prepared transactions to end")
+    wait_nothing_prepared(c)
     assert c.query(ORDERS).rows == [[212, 8649992, 15174]]
     for n in range(1, 21):
         assert c.query("SELECT n FROM tag WHERE name = ?", ["bär %d" % n]).value == n
         assert c.query("SELECT n FROM chip WHERE code = ?", [b"c%d" % n]).value == n
-    insert = "INSERT INTO orders(customer,amount) VALUES (2,7),(1,7) RETURNING id"
-    answer = c.ok(insert, request_id="released-3")
+    answer = c.ok(INSERT_ORDERS, request_id="released-3")
     assert answer["repeated"] and answer["rows"] == [[19969], [138242]]
     used = c.query("SELECT id FROM orders").rows + [[20865], [139138]]
-    assert [row in used for row in c.query(insert).rows] == [False, False]
+    assert [row in used for row in c.query(INSERT_ORDERS).rows] == [False, False]
 
 
 @scenario(start=False, cases={"a_backup": ("group-backup", [200, 7578485, 15150]),
                               "a_bucket": ("s3://bucket/group", [202, 7736696, 15164])})
 def group_of_0_3_0_is_restored_from(ctx, source, orders):
     enter(ctx, "0.3.0")
-    restored = restore(ctx, "restored", source, "--http-port", "19500")
-    (address,), = look_into(str(restored / "node1" / "main.db"),
-                            "SELECT addresses FROM _grizzly_partitions WHERE number = 2")
-    assert start_group(ctx, restored, int(address.split(":")[1])).query(ORDERS).rows == [orders]
+    assert restore_group(ctx, source).query(ORDERS).rows == [orders]
+
+
+@scenario(start=False)
+def cluster_and_computed_indexes_of_0_4_0(ctx):
+    c = cluster_in(ctx, enter(ctx, "0.4.0") / "data").start()
+    assert c.query(BEARS).rows == [[301, 5672, 73520.5, 80, 181, 42, 33]]
+    assert c.query("SELECT id FROM vector_top_k('near', '[1,1,0]', 3)").rows == [[24], [25], [23]]
+
+    # The indexes were written on Debian 12, whose SQLite rounds this price up. That of Debian 13 rounds it down.
+    expected = {2.68: 2, 2.67: 1}[c.query("SELECT round(2.675, 2)").value]
+    for access in ("NOT INDEXED", "INDEXED BY price_round", "INDEXED BY price_cents", "INDEXED BY price_some"):
+        assert c.query("SELECT count(*) FROM price %s WHERE round(euro, 2) = 2.68" % access).value == expected
+    assert c.query("SELECT count(*) FROM price INDEXED BY price_cents WHERE cents = 2.68").value == expected
+    check_receipt_and_tokens(c, 15, ("reader", "read"), ("writer", "write"))
+
+
+@scenario(start=False)
+def feed_and_sinks_of_0_4_0(ctx):
+    top = enter(ctx, "0.4.0")
+    c = cluster_in(ctx, top / "data").start()
+    events = events_in(top / "events.jsonl")
+    assert len(events) == 146 and feed.events(c.client(), after="oldest") == events
+    past = "SELECT (SELECT count(*) FROM sight), sum(kg) FROM bear"
+    assert c.query(past, as_of="50-6369dee3").rows == [[40, 73510.5]]
+    # This cluster was restored from another one, and only that one had this event.
+    c.query(past, as_of="44-4bd4f233").must_fail(410, "GONE")
+
+    # The sink has the tables sight and den. LSN 22 changed only bear, and den was renamed from cave.
+    later = [e for e in events if e["seq"] > 50 and e["lsn"] != 22 and e.get("table") != "cave"]
+    c.wait(lambda: events[-1] in events_in(top / "copy.out"), 20, "the sink to continue")
+    assert events_in(top / "copy.out") == later
+    assert ["kafka", "unconfigured", "50-6369dee3"] in [row[:3] for row in c.query("SHOW SINKS").rows]
+
+
+@scenario(start=False)
+def bucket_of_0_4_0_with_a_restored_cluster_and_its_origin(ctx):
+    top = enter(ctx, "0.4.0")
+    assert count(restore(ctx, "end", "s3://bucket/shop"), "sight") == 79
+    assert count(restore(ctx, "early", "s3://bucket/shop", "--to-lsn", "5"), "sight") == 10
+    assert count(restore(ctx, "origin", "s3://bucket/shop/c05bd59fbe3adcd59f545b1e96eaf956"), "sight") == 0
+    cluster_in(ctx, top / "data").start()
+    supervisor(ctx, "archive", "backup", "--data-dir", "data")
+    assert count(restore(ctx, "late", "s3://bucket/shop"), "sight") == 80
+
+
+@scenario(start=False)
+def copied_cluster_of_0_4_0_does_not_write_to_the_archive_of_its_original(ctx):
+    c = cluster_in(ctx, enter(ctx, "0.4.0") / "fork", 19560, 0).start()
+    assert c.query(NOTES).rows == [["common"], ["copy"]]
+    c.wait(lambda: "the archive holds another history" in c.command("status").stdout, 20, "the conflict in status")
+    c.ok("INSERT INTO note(t) VALUES ('new')")
+    c.stop()
+    restored = restore(ctx, "restored", "fork.db", "--archive", "fork-archive", "--to-end")
+    assert rows_in(restored, NOTES) == [("common",), ("original",)]
+
+
+@scenario(start=False)
+def async_cluster_of_0_4_0_continues_its_archive(ctx):
+    top = enter(ctx, "0.4.0")
+    c = cluster_in(ctx, top / "loose", 19570, 0).start()
+    back_up(c, str(top / "loose.db"))
+    c.ok("INSERT INTO note(t) VALUES ('new')")
+    c.stop()
+    restored = restore(ctx, "restored", "loose.db", "--archive", "loose-archive", "--to-end")
+    assert rows_in(restored, NOTES) == [("loose",), ("new",)]
+
+
+@scenario(start=False)
+def group_of_0_4_0_with_prepared_transactions(ctx):
+    c, _ = start_group(ctx, enter(ctx, "0.4.0") / "group", 19510)
+    changed = c.query("SELECT id, balance FROM customer WHERE balance <> 100 ORDER BY id").rows
+    assert changed == [[1, 101], [2, 99], [3, 110], [4, 90]]
+    wait_nothing_prepared(c)
+    c.wait(lambda: "table_unpartitioned" in [p["code"] for p in c.status()["problems"]], 20, "the problem in status")
+    answer = c.ok(INSERT_ORDERS, request_id="released-3")
+    assert answer["repeated"] and answer["rows"] == [[395393], [395394]]
+    assert c.query(ORDERS).rows == [[40, 11851836, 1279]]
+
+
+@scenario(start=False)
+def group_of_0_4_0_continues_its_feed_and_sink(ctx):
+    top = enter(ctx, "0.4.0")
+    first, second = start_group(ctx, top / "group", 19510)
+    wait_nothing_prepared(first)
+    events = feed.events(first.client(), after="oldest")
+    assert events[:112] == events_in(top / "group-events.jsonl")
+    unmerged = [(e["op"], e["table"], e["new"]["id"]) for e in events[112:] if e["op"] != "commit"]
+    assert sorted(unmerged) == [("update", "customer", key) for key in (3, 4, 6)]
+    assert feed.events(second.client(), after="oldest") == events
+    first.wait(lambda: events[-1] in events_in(top / "all.out"), 20, "the sink to continue")
+    assert events_in(top / "all.out") == [e for e in events if e["seq"] >= 108]
+
+
+@scenario(start=False)
+def group_of_0_4_0_still_shares_its_tokens(ctx):
+    first, second = start_group(ctx, enter(ctx, "0.4.0") / "group", 19510)
+    wait_nothing_prepared(first)
+    # The data has only the hashes of the release's tokens, so the requests need new ones.
+    added = [tokens.add(first, "new-reader", "read"), tokens.add(second, "new-writer", "write"),
+             tokens.add(first, "new-gone", "write")]
+    tokens.revoke(second, "new-gone")
+    for c in first, second:
+        assert released_tokens(c) == {("reader", "read"), ("writer", "write")}
+        assert [tokens.ask(c, token, INSERT_ORDERS).http for token in added] == [403, 200, 401]
+    tokens.revoke(second, "reader")
+    assert released_tokens(first) == {("writer", "write")}
+
+
+@scenario(start=False)
+def group_of_0_4_0_recognises_an_old_disk(ctx):
+    top = enter(ctx, "0.4.0")
+    second = top / "group" / "partition2"
+    second.rename(top / "current-partition2")
+    (top / "old-partition2").rename(second)
+    cluster_in(ctx, second, 19510, 0).start_supervisor()
+    c = cluster_in(ctx, top / "group", 19500, 0).start()
+    c.wait(lambda: [p["state"] for p in c.query("SHOW PARTITIONS", format="objects").rows] == ["up", "outdated"],
+           20, "the old disk to be recognised")
+
+
+@scenario(start=False, cases={
+    "a_backup": (["group-backup"], [30, 7895212, 465]),
+    "a_bucket": (["s3://bucket/group"], [40, 11851836, 1279]),
+    "a_bucket_to_a_time": (["s3://bucket/group", "--to-time", "2026-12-29T17:07:48Z"], [32, 8685999, 479])})
+def group_of_0_4_0_is_restored_from(ctx, arguments, orders):
+    enter(ctx, "0.4.0")
+    assert restore_group(ctx, *arguments).query(ORDERS).rows == [orders]
