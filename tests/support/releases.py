@@ -1,4 +1,4 @@
-"""Builds the programs of the last release from the git history, and installs programs as a package manager does."""
+"""Builds the programs of a release from the git history, and installs programs as a package manager does."""
 import fcntl
 import os
 import pathlib
@@ -34,9 +34,9 @@ def git(top, *words):
     return run(["git", "-c", "safe.directory=*", *words], top)
 
 
-def release_commit(top):
-    """The hash of GRIZZLY_OLD_COMMIT, or of the newest commit that the changelog names."""
-    revision = os.environ.get("GRIZZLY_OLD_COMMIT") or re.search(
+def release_commit(top, revision=None):
+    """The hash of revision; by default of GRIZZLY_OLD_COMMIT, or of the newest commit that the changelog names."""
+    revision = revision or os.environ.get("GRIZZLY_OLD_COMMIT") or re.search(
         r"^## .*commit (\w+)\)", pathlib.Path(top, "CHANGELOG.md").read_text(), re.M)[1]
     commit = shutil.which("git") and pathlib.Path(top, ".git").exists() and git(
         top, "rev-list", "-1", "--ignore-missing", revision, "--").strip()
@@ -53,8 +53,12 @@ def export_tree(top, commit, directory):
 
 
 def last_release(ctx):
+    return release(ctx, None)
+
+
+def release(ctx, revision):
     """Returns the directory with the programs of release_commit(). All builds share it."""
-    commit = release_commit(ctx.source_dir)
+    commit = release_commit(ctx.source_dir, revision)
     place = pathlib.Path(ctx.source_dir, "build-tools", "release-" + commit[:8])
     place.mkdir(parents=True, exist_ok=True)
     with open(place / "lock", "w") as lock:

@@ -1,4 +1,4 @@
-"""A group of the last release is upgraded partition by partition, while clients transfer money and read sums."""
+"""A group of an earlier release is upgraded partition by partition, while clients transfer money and read sums."""
 import itertools
 import os
 import shutil
@@ -9,9 +9,10 @@ from support import tokens
 from support.feed import events, newest
 from support.group import Group
 from support.harness import scenario
-from support.releases import last_release, take
+from support.releases import last_release, release, take
 
 KEYS = 20
+ORDERS = {"from_the_first": ((1, 2),), "from_the_last": ((2, 1),)}
 
 
 def start(ctx, build, first=None):
@@ -34,9 +35,8 @@ def transfer(g, done, stopping):
             return
 
 
-@scenario(start=False, timeout_s=900, cases={"from_the_first": ((1, 2),), "from_the_last": ((2, 1),)})
-def a_group_is_upgraded_under_load(ctx, order):
-    old, done, stopping = last_release(ctx), [], threading.Event()
+def check_upgrade(ctx, old, order):
+    done, stopping = [], threading.Event()
     g = Group(ctx, 1, first=start(ctx, old))
     g.add(start(ctx, old, g[1]))
     g.rebalance()
@@ -73,3 +73,14 @@ def a_group_is_upgraded_under_load(ctx, order):
     os.rename(c.data_dir + ".old", c.data_dir)
     c.start_supervisor()
     c.wait(lambda: g.show(at=order[1])[order[0] - 1]["state"] == "outdated", 20, "the old disk to be recognised")
+
+
+@scenario(start=False, timeout_s=900, cases=ORDERS)
+def a_group_is_upgraded_under_load(ctx, order):
+    check_upgrade(ctx, last_release(ctx), order)
+
+
+@scenario(start=False, timeout_s=900, cases=ORDERS)
+def a_group_of_0_3_0_is_upgraded_under_load(ctx, order):
+    """A partition of that release has its own tokens and an older catalog, and knows fewer messages."""
+    check_upgrade(ctx, release(ctx, "1f67c486"), order)

@@ -14,7 +14,7 @@ from support.group import Group
 from support.harness import scenario
 from support.hosts import Hosts
 from support.hrana import open_stream
-from support.releases import last_release
+from support.releases import last_release, release
 from support.s3_mock import S3Mock
 
 KEY = "round(x, 2) || ' ' || (x / 7)"
@@ -97,14 +97,23 @@ def equal_libraries_cost_no_rebuild_and_no_record(c):
     assert rebuilds(c) == 0
 
 
-@scenario(start=False, timeout_s=900)
-def the_last_release_may_write_before_and_in_between(ctx):
-    other, old = other_sqlite(ctx), last_release(ctx)
+def check_writes_of_release(ctx, other, old):
     c = filled(restart(ctx.cluster(replicas=0), {}, old))
     check_reads(restart(c, other))
     restart(c, {}, old).ok("REINDEX")
     check_reads(restart(c, other))
     c.check_integrity()
+
+
+@scenario(start=False, timeout_s=900)
+def the_last_release_may_write_before_and_in_between(ctx):
+    check_writes_of_release(ctx, other_sqlite(ctx), last_release(ctx))
+
+
+@scenario(start=False, timeout_s=900)
+def release_0_3_0_may_write_before_and_in_between(ctx):
+    """That release changes the indexes without updating _grizzly_libraries."""
+    check_writes_of_release(ctx, other_sqlite(ctx), release(ctx, "1f67c486"))
 
 
 @scenario(start=False)
