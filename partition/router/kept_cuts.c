@@ -118,9 +118,9 @@ static bool find_prepared(struct advance *a, const struct partition_claim *claim
 
 static bool add_cut(struct advance *a)
 {
-	struct txn_facts now;
+	struct txn_facts now = {0};
 
-	assert(a->kept->count <= CUTS_MAX);
+	assert(a->cut == NULL && a->kept->count <= CUTS_MAX);
 	if (a->kept->count == CUTS_MAX)
 		query_error_set(a->error, QUERY_OVERLOADED, "too many reads over several partitions are open");
 	else if (read_facts(a, NULL, a->step->id, &now) && (a->cut = calloc(1, sizeof(*a->cut))) == NULL)
