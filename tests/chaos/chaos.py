@@ -163,10 +163,9 @@ class Run:
         self.stopping.set()
         if not end_state.join([*workers, breaker], 40 * self.slow, self.findings):
             is_settled = False
-        if is_settled:
-            with self.findings.during("the last reads"):
-                for number, w in enumerate(chosen, len(workers)):
-                    w.final(workloads.Worker(self, number, w))
+        with self.findings.during("the last reads"):
+            for number, w in enumerate(chosen, len(workers)):
+                w.final(workloads.Worker(self, number, w))
         self.history.close()
         if is_settled:
             self.check_nodes()
@@ -204,7 +203,7 @@ class Run:
 
     def check_nodes(self):
         with self.findings.checking("the checksums"):
-            end_state.check_checksums(self.cluster)
+            self.cluster.wait_converged(60)
         with self.findings.checking("the integrity check"):
             self.cluster.check_integrity()
         for host in self.ctx.clusters:

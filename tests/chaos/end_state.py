@@ -4,7 +4,6 @@ import time
 import evidence
 from findings import DEADLINE_CODES, MISSED_DEADLINE
 from support.client import QueryFailed
-from support.cluster import MissedDeadline
 
 UNAVAILABLE = DEADLINE_CODES | {"OVERLOADED", "REMOTE_ERROR"}
 
@@ -34,18 +33,8 @@ def final_rows(c, what, queries, findings):
             evidence.append_json(c.ctx, evidence.FINAL_ROWS, sql=sql, rows=rows)
         return tables
     findings.not_run.append("the checks that need the final rows of " + what)
+    findings.lacks_final_rows = True
     return None
-
-
-def check_checksums(c):
-    """A node that is behind has missed a deadline, but one with other contents at the same LSN is wrong."""
-    try:
-        c.wait_converged(60)
-    except MissedDeadline:
-        statuses = c.wait(lambda: [c.node_status(n["id"]) for n in c.status()["nodes"]], 2, "each node's status")
-        states = {(s["applied_lsn"], s["db_checksum"]) for s in statuses if s["applied_lsn"] == s["committed_lsn"]}
-        assert len(dict(states)) == len(states), "nodes have different checksums at one LSN: %s" % sorted(states)
-        raise
 
 
 def check_follower(follower, c, deadline_s, findings):

@@ -3,9 +3,9 @@ import json
 import os
 import pathlib
 import shutil
-import tempfile
 
 from findings import CRASH
+from support.harness import new_evidence_directory
 
 HISTORY, FAULTS, FINAL_ROWS, REASON = "history.jsonl", "faults.txt", "final-rows.jsonl", "reason.txt"
 WRITES = "writes.jsonl"  # the outcomes of a group's transfers and inserts
@@ -28,10 +28,7 @@ def conclude(ctx, findings, name, command, parent=None):
             findings.add(CRASH, crash)
     if not findings.found:
         return
-    parent = parent or os.path.join(ctx.build_dir, "chaos-failures")
-    os.makedirs(parent, exist_ok=True)
-    place = tempfile.mkdtemp(prefix=name.replace(",", "").replace(" ", "-") + "-", dir=parent)
-    os.chmod(place, 0o755)  # a run over test hosts belongs to root
+    place = new_evidence_directory(parent or os.path.join(ctx.build_dir, "chaos-failures"), name)
     records = [os.path.join(ctx.directory, record) for record in (HISTORY, WRITES, FAULTS, FINAL_ROWS)]
     for path in filter(os.path.exists, records + ctx.logs()):
         with findings.during("keeping the evidence"):

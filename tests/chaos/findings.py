@@ -44,6 +44,7 @@ class Findings:
     def __init__(self):
         self.found = []
         self.not_run = []  # the checks that a finding has prevented
+        self.lacks_final_rows = False  # Data may be lost, so a second run proves nothing.
 
     def add(self, kind, *texts):
         self.found.extend([Finding(kind, text, "") for text in texts])
@@ -77,7 +78,7 @@ class Findings:
     def exit_code(self):
         if not self.found:
             return EXIT_PASSED
-        return EXIT_MISSED_DEADLINE if self.kinds() == [MISSED_DEADLINE] else EXIT_FAILED
+        return EXIT_MISSED_DEADLINE if self.kinds() == [MISSED_DEADLINE] and not self.lacks_final_rows else EXIT_FAILED
 
     def summary(self, name, command, place):
         """The FAIL line and the first findings."""

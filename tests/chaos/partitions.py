@@ -206,7 +206,8 @@ class Run:
 
     def repeat(self, number, action, pause_s):
         dice, self.local.clients = random.Random(self.options.seed * 100 + number), {}
-        with self.findings.checking(action.__name__), contextlib.suppress(history.Closed):
+        is_client = action not in (self.fault, self.move)
+        with self.findings.during(action.__name__, is_check=is_client), contextlib.suppress(history.Closed):
             while not self.stopping.wait(dice.random() * 2 * pause_s) and not self.findings.found:
                 name = "w%d" % next(self.names)
                 action(dice, name)
@@ -279,7 +280,8 @@ class Run:
         began = time.time()
         self.until_done("REBALANCE PARTITIONS", lambda shown: all(p["buckets"] and p["state"] == "up" for p in shown))
         self.counts["moves"] += 2
-        self.check_restore(dice.uniform(began, time.time()))
+        with self.findings.checking("the restore"):
+            self.check_restore(dice.uniform(began, time.time()))
 
     def check_restore(self, moment):
         g = self.group
@@ -405,7 +407,7 @@ class Run:
     def check_files(self, ledger):
         stored, copies = 0, set()
         for c in self.group.clusters.values():
-            end_state.check_checksums(c)
+            c.wait_converged(60)
             path = os.path.join(self.ctx.directory, "partition-%d.db" % c.port)
             with open(path, "wb") as f:
                 f.write(c.client().request("GET", "/backup").body)

@@ -81,6 +81,11 @@ class Reports(unittest.TestCase):
 
 
 class Repeats(unittest.TestCase):
+    def test_a_run_without_final_rows_is_not_repeated(self):
+        findings = findings_of(MISSED_DEADLINE)
+        findings.lacks_final_rows = True
+        self.assertEqual(EXIT_FAILED, findings.exit_code())
+
     def test_nothing_but_a_missed_deadline_is_repeated(self):
         for code in EXIT_PASSED, EXIT_FAILED, EXIT_SKIPPED, -9:
             self.assertEqual((code, "output"), settle(code, "output", self.fail))

@@ -19,6 +19,7 @@ from support.releases import PROGRAMS, git, run
 NO_PROGRAM = "runs none of our programs"
 HEADER = '''
 import os, pathlib, subprocess, threading
+from support.client import Answer
 from support.cluster import wait_until
 from support.harness import scenario
 
@@ -103,7 +104,8 @@ class Repository:
     "wrong_value_in_the_repeat": ("assert n == 1\nmiss_deadline()", "FAIL", "wrong result", 2),
     "hang": ("threading.Event().wait()", "FAIL", "missed deadline", 2),
     "deadline_after_an_assertion": ("log(ctx, \"Assertion `x' failed\")\nmiss_deadline()", "FAIL", "crash", 1),
-    "deadline_after_a_segfault": ("log(ctx, 'node1 ended by signal 11')\nmiss_deadline()", "FAIL", "crash", 1),
+    "unnoticed_segfault": ("log(ctx, 'node1 ended by signal 11')", "FAIL", "crash", 1),
+    "lasting_error": ("wait_until(Answer(500, {}, b'{}').must, 0, 'rows')", "FAIL", "wrong result", 1),
     "unnoticed_sanitizer_report": ("log(ctx, 'ERROR: AddressSanitizer')", "FAIL", "crash", 1),
     "deadline_in_the_cleanup": ("try:\n assert False\nfinally:\n miss_deadline()", "FAIL", "wrong result", 1),
     "hang_in_the_cleanup": ("try:\n assert False\nfinally:\n threading.Event().wait()", "FAIL", "wrong result", 1),

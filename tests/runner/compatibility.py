@@ -24,11 +24,13 @@ from support.cluster import Skip  # noqa: E402
 from support.releases import PROGRAMS, export_tree, git, release_commit, take  # noqa: E402
 
 # These test what no user's program depends on: the protocols between nodes, files, the build, and the tests themselves.
+# The last line requires the old manual to be complete, which any new option or metric would break.
 # A pattern is the beginning of FOLDER/FILE/SCENARIO.
 INTERNAL = """
     ./bench/ ./build/ ./runner/ ./gate/ released/ replication/ store/ */*upgrade/ */*/*last_release
     hosts/chart/ hosts/clocks/ hosts/hosts_failover/ hosts/hosts_lease/ hosts/resolver/ node/console/
     partition/partition_steps/ query/crashes/ query/json/texts_are_taken_and_read_as_by_python
+    ./docs/*_are_all_ supervisor/service/completion_offers
 """
 
 
@@ -77,6 +79,8 @@ def prepare(commit: str, build_dir: str, place: pathlib.Path) -> None:
         shutil.rmtree(tree)
     export_tree(SOURCE_DIR, commit, str(tree))
     take(build_dir, place, (*PROGRAMS, "grizzly", "grizzly-sink"))
+    if os.path.isdir(os.path.join(build_dir, "packaging")):
+        shutil.copytree(os.path.join(build_dir, "packaging"), place / "packaging", dirs_exist_ok=True)
     # The scripts are commands too, so ours are the ones to test.
     shutil.copytree(os.path.join(SOURCE_DIR, "scripts"), tree / "scripts", dirs_exist_ok=True)
     (tree / "build-tools").symlink_to(os.path.join(SOURCE_DIR, "build-tools"))

@@ -9,7 +9,6 @@ import pathlib
 import select
 import signal
 import sys
-import tempfile
 import threading
 import time
 import traceback
@@ -17,7 +16,7 @@ import traceback
 from runner.reports import CRASH, FAIL, HARNESS_ERROR, MISSED_DEADLINE, PASS, SKIP, WRONG_RESULT, Report
 from support.asserts import describe_failure
 from support.cluster import Cluster, Skip, kill_tagged, missed_deadline
-from support.harness import SANITIZER_MARKS, Context
+from support.harness import Context, new_evidence_directory
 
 PR_SET_PDEATHSIG = 1
 REPORT_S = 10  # within which a child reports that it has reached its time limit
@@ -39,9 +38,7 @@ def failure_of(error: BaseException) -> Report:
 
 def keep_evidence(report: Report, *contexts: Context) -> None:
     """Adds the logs to a failure. A crash that they show outranks what the scenario saw, which is often a timeout."""
-    failures_dir = os.path.join(contexts[0].build_dir, "integration-failures")
-    os.makedirs(failures_dir, exist_ok=True)
-    report.evidence = tempfile.mkdtemp(prefix=report.name.replace("/", ".") + "-", dir=failures_dir)
+    report.evidence = new_evidence_directory(os.path.join(contexts[0].build_dir, "integration-failures"), report.name)
     for ctx in contexts:
         crash = ctx.find_crash()
         if crash:
@@ -92,9 +89,9 @@ class Child:
         threading.__excepthook__(event)
 
     def on_time_limit(self, _, frame) -> None:
-        """A scenario can hang in its cleanup after a failed assert. Then that assert is the failure."""
+        """A scenario can hang in its cleanup after an exception. Then that exception is the failure."""
         pending = sys.exception()
-        report = failure_of(pending) if isinstance(pending, AssertionError) else Report(FAIL, "", MISSED_DEADLINE)
+        report = failure_of(pending) if pending is not None else Report(FAIL, "", MISSED_DEADLINE)
         report.text += "timed out after %d s\n%s" % (self.timeout_s, "".join(traceback.format_stack(frame, 8)))
         self.finish(report)
 
@@ -106,8 +103,9 @@ class Child:
         report.text = report.text[:TEXT_CHARS_MAX]
         report.notes = self.ctx.notes
         report.has_read_sanitizer = self.ctx.has_read_sanitizer
+        data_dirs = [str(c.data_dir) for c in self.ctx.clusters]
         with os.fdopen(self.fd, "w") as pipe:
-            json.dump([dataclasses.asdict(report), [str(c.data_dir) for c in self.ctx.clusters]], pipe)
+            json.dump([dataclasses.asdict(report), data_dirs, self.ctx.allows_fatal_signals], pipe)
         os._exit(0)
 
 
@@ -138,12 +136,12 @@ def run_scenario(spec: dict, ctx: Context, shared: Cluster | None, command: str)
     os.close(read_fd)
     watched = shared.ctx if shared else ctx
     if data:
-        fields, watched.other_data_dirs = json.loads(data)
+        fields, watched.other_data_dirs, watched.allows_fatal_signals = json.loads(data)
         report = Report(**fields)
     else:
         watched.other_data_dirs = [entry.path for entry in os.scandir(watched.directory)]
         report = Report(FAIL, "the scenario's process died or hung without a report", HARNESS_ERROR)
-    if report.result != FAIL and watched.find_in_logs(SANITIZER_MARKS):
+    if report.result != FAIL and watched.find_crash():
         report.result = FAIL
     report.name, report.command = spec["name"], command
     report.seconds = time.monotonic() - started

@@ -23,6 +23,7 @@ TAG = "GRIZZLY_TEST_DIR"
 POLL_FIRST_S, POLL_LAST_S = 0.003, 0.025
 CALL_TIMEOUT_S = 5  # the command line's
 NOTICE_S = 0.5      # within which a supervisor hears of a node's end, if it runs at all
+UNAVAILABLE_STATUSES = (429, 502, 503, 504)
 NOT_YET = (OSError, http.client.HTTPException, QueryFailed, KeyError, ValueError, TypeError, LookupError)
 
 
@@ -64,7 +65,11 @@ def wait_until(condition, deadline_s, what, interval_s=None):
         except NOT_YET as e:
             last = e
         if time.monotonic() > give_up:
-            raise MissedDeadline("waited %.1f s for %s (last: %r)" % (deadline_s, what, last))
+            text = "waited %.1f s for %s (last: %r)" % (deadline_s, what, last)
+            if isinstance(last, QueryFailed) and last.answer.http not in UNAVAILABLE_STATUSES:
+                last.add_note(text)  # A slow machine does not explain this error.
+                raise last
+            raise MissedDeadline(text)
         time.sleep(poll_interval_s(started) if interval_s is None else interval_s)
 
 
@@ -451,7 +456,14 @@ class Cluster:
         return places.pop() if len(places) == 1 and len(seen) == self.node_count() else None
 
     def wait_converged(self, deadline_s=20):
-        return self.wait(self.converged, deadline_s, "equal LSNs and checksums on all nodes", interval_s=0.02)
+        """A node that is behind has missed a deadline, but one with other contents at the same LSN is wrong."""
+        try:
+            return self.wait(self.converged, deadline_s, "equal LSNs and checksums on all nodes", interval_s=0.02)
+        except MissedDeadline:
+            seen = self.wait(lambda: [self.node_status(n["id"]) for n in self.status()["nodes"]], 2, "each node's status")
+            states = {(s["applied_lsn"], s["db_checksum"]) for s in seen if s["applied_lsn"] == s["committed_lsn"]}
+            assert len(dict(states)) == len(states), "nodes have different checksums at one LSN: %s" % sorted(states)
+            raise
 
     def check_integrity(self):
         """SQLite's own opinion of the database, asked on every node."""

@@ -1,10 +1,12 @@
 """What a file of scenarios imports: the scenario decorator and the Context a scenario runs in."""
 import glob
 import os
+import re
 import resource
 import shutil
 import signal
 import subprocess
+import tempfile
 
 from support.cluster import TAG, Cluster, Skip
 from support.group_cluster import GroupCluster
@@ -12,7 +14,6 @@ from support.group_cluster import GroupCluster
 SANITIZER_MARKS = ("ERROR: AddressSanitizer", "ERROR: LeakSanitizer", "runtime error:", "WARNING: ThreadSanitizer",
                    "AddressSanitizer:DEADLYSIGNAL", "Assertion `", "*** stack smashing", "double free or corruption",
                    "closed what is not open: descriptor")
-# Some scenarios send these signals on purpose, so they explain a scenario's failure, but do not cause one.
 # SIGBUS is not among them, because an injected disk fault raises it in a mapped file.
 FATAL_SIGNAL_MARKS = tuple("by signal %d" % number for number in (
     signal.SIGILL, signal.SIGABRT, signal.SIGFPE, signal.SIGSEGV))
@@ -29,7 +30,7 @@ def scenario(timeout_s=60, shared=False, start=True, replicas=2, settings=None, 
 
     The marks choose the runs that have the scenario. quick: scripts/run-tests.sh --quick, which has no root and no
     package beyond Python. tsan: the run under ThreadSanitizer. long: it needs so much CPU time that the gate runs it
-    only if it has changed, or for every third commit. These three take True, or a list of the suffixes of cases.
+    only if it has changed, or is in the commit's third. These three take True, or a list of the suffixes of cases.
     no_asan: the reason why the run under AddressSanitizer omits it. Time is not a reason.
     """
     def register(function):
@@ -63,6 +64,7 @@ class Context:
         self.directory = directory      # scratch, removed afterwards; the tag of every process
         self._sanitizer = sanitizer
         self.has_read_sanitizer = False
+        self.allows_fatal_signals = False
         self.tables = tables            # None, or the first cluster is in a group and prefers this kind of table
         self.slow = SLOWDOWN[sanitizer]
         self.patience = 3 * self.slow   # for what is awaited: it costs time only when something fails
@@ -120,22 +122,21 @@ class Context:
         """A name for a copy of a log: several clusters or hosts have logs of the same names."""
         return os.path.relpath(path, self.directory).replace("/log/", ".").replace("/", ".").lstrip(".")
 
-    def keep_logs(self, *names):
-        """Copies the logs to that path below the build directory, and returns it."""
-        place = os.path.join(self.build_dir, *names)
-        os.makedirs(place, exist_ok=True)
+    def keep_logs(self, place):
         for path in self.logs():
             shutil.copy(path, os.path.join(place, self.log_name(path)))
-        return place
 
     def check_logs(self):
         """A sanitizer's report or a failed assertion in any process fails the scenario, whatever it saw itself."""
-        report = self.find_in_logs(SANITIZER_MARKS)
+        report = self.find_crash()
         if report:
             raise AssertionError(report)
 
     def find_crash(self):
-        return self.find_in_logs(SANITIZER_MARKS) or self.find_in_logs(FATAL_SIGNAL_MARKS)
+        report = self.find_in_logs(SANITIZER_MARKS)
+        if report or self.allows_fatal_signals:
+            return report
+        return self.find_in_logs(FATAL_SIGNAL_MARKS)
 
     def find_in_logs(self, marks):
         """The first line that contains a mark, with its place and the lines after it; or None."""
@@ -155,6 +156,14 @@ class Context:
             if tail:
                 parts.append("--- %s\n%s" % (self.log_name(path), "\n".join(line[:300] for line in tail)))
         return "\n".join(parts)
+
+
+def new_evidence_directory(parent, name):
+    """No other run overwrites it. Everybody may read it, because tests with several hosts run as root."""
+    os.makedirs(parent, exist_ok=True)
+    place = tempfile.mkdtemp(prefix=re.sub(r"\W+", "-", name) + "-", dir=parent)
+    os.chmod(place, 0o755)
+    return place
 
 
 def build_sanitizer(build_dir):

@@ -40,6 +40,7 @@ def release_commit(top, revision=None):
         r"^## .*commit (\w+)\)", pathlib.Path(top, "CHANGELOG.md").read_text(), re.M)[1]
     commit = shutil.which("git") and pathlib.Path(top, ".git").exists() and git(
         top, "rev-list", "-1", "--ignore-missing", revision, "--").strip()
+    assert commit or revision != os.environ.get("GRIZZLY_OLD_COMMIT"), "GRIZZLY_OLD_COMMIT is not in the history"
     if not commit:
         raise Skip("needs git, and commit %s in the history" % revision)
     return commit

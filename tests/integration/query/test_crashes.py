@@ -15,6 +15,7 @@ def restarts(c):
 def crashing_library(ctx):
     if ctx.sanitizer:
         ctx.skip("a preloaded library and a sanitizer's runtime both want to be first in a process")
+    ctx.allows_fatal_signals = True
     library = os.path.join(ctx.directory, "crashes.so")
     build_preloaded(os.path.join(ctx.source_dir, "tests", "integration", "query", "crashes.c"), library)
     return library
