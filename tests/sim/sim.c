@@ -198,11 +198,11 @@ static int run_many(struct world *w, const struct options *o)
 
 /* Under a sanitizer everything takes ten times as long and finds other things. */
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-#define CHECK_SECONDS 1u
+#define CHECK_FRESH   150u
 #define CHECK_HOSTS   50u
 #define CHECK_PLANTS  false
 #else
-#define CHECK_SECONDS 5u
+#define CHECK_FRESH   2500u
 #define CHECK_HOSTS   2000u
 #define CHECK_PLANTS  true
 #endif
@@ -214,7 +214,7 @@ static int run_many(struct world *w, const struct options *o)
  * schedules over hosts, with --peers, with transfers, with damaged pages and with partitions, and the planted bugs. */
 static int check(struct world *w, const struct options *o)
 {
-	const struct options fresh = {.seed_base = o->seed_base, .seconds = CHECK_SECONDS};
+	const struct options fresh = {.seed_base = o->seed_base, .schedules = CHECK_FRESH};
 	const struct options hosts = {.seed_base = 1, .schedules = CHECK_HOSTS, .hosts = true};
 	const struct options transfers = {.seed_base = SIM_TRANSFER_SEEDS, .schedules = CHECK_TRANSFERS};
 	const struct options damage = {.seed_base = SIM_DAMAGE_SEEDS, .schedules = CHECK_DAMAGE};
