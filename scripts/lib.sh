@@ -71,6 +71,11 @@ run_as_root() {
 	fi
 }
 
+# apt_get ARGUMENT…: as root. Scripts that run at the same time take turns, because apt-get fails on its own lock.
+apt_get() {
+	run_as_root flock --close /var/lib/apt env DEBIAN_FRONTEND=noninteractive apt-get "$@"
+}
+
 # install_packages PACKAGE…: installs those that are missing, all in one go. On other systems than Debian and its
 # derivatives, build() and configure name what is missing.
 install_packages() {
@@ -85,9 +90,8 @@ install_packages() {
 	fi
 	say "installing ${missing[*]}"
 	log=$(mktemp)
-	if ! run_as_root env DEBIAN_FRONTEND=noninteractive apt-get update -qq >"$log" 2>&1 ||
-		! run_as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends \
-			"${missing[@]}" >>"$log" 2>&1; then
+	if ! apt_get update -qq >"$log" 2>&1 ||
+		! apt_get install -y -qq --no-install-recommends "${missing[@]}" >>"$log" 2>&1; then
 		tail -n 20 "$log" >&2
 		rm -f "$log"
 		die_unsupported "apt-get could not install ${missing[*]}"
@@ -112,7 +116,7 @@ fetch_program() {
 	mkdir -p "$dir/fetched"
 	log=$dir/fetch.log
 	# A machine without package lists gets them first.
-	if ! (cd "$dir/fetched" && { download_any "$@" || { run_as_root apt-get update -q && download_any "$@"; }; }) >"$log" 2>&1 ||
+	if ! (cd "$dir/fetched" && { download_any "$@" || { apt_get update -q && download_any "$@"; }; }) >"$log" 2>&1 ||
 		! dpkg-deb --fsys-tarfile "$dir"/fetched/*.deb 2>>"$log" | tar -xf - -C "$dir/fetched" "./$path" 2>>"$log" ||
 		! mv "$dir/fetched/$path" "$dir/$program" 2>>"$log"; then
 		tail -n 3 "$log" >&2

@@ -10,7 +10,7 @@ set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 arguments=("$@")
-suite=all # or quick, gate, rest, plain, asan, tsan
+suite=all # or quick, gate, rest, plain, compatibility, asan, asan-long, tsan
 only_step=
 filter=
 release=
@@ -22,8 +22,8 @@ export PATH=/usr/lib/ccache:$PATH CCACHE_BASEDIR=$top_dir CCACHE_NOHASHDIR=1 CCA
 
 print_help() {
 	cat <<-END
-	Usage: scripts/run-tests.sh [--quick | --gate | --rest | --plain | --asan | --tsan] [--step NAME] [--seed N]
-	                            [--filter PATTERN] [--release NAME] [--with-sqlite PREFIX]
+	Usage: scripts/run-tests.sh [--quick | --gate | --rest | --PART] [--step NAME] [--seed N] [--filter PATTERN]
+	                            [--release NAME] [--with-sqlite PREFIX]
 
 	Installs missing packages, then builds and tests three times; the next build runs while one is tested:
 	  build-plain  warnings are errors; unit tests, every scenario, chaos, the last release's scenarios
@@ -34,7 +34,8 @@ print_help() {
 	  --gate            what .ci/run adds to --quick: each ordinary scenario in one of the first two builds,
 	                    and unit tests and chaos under AddressSanitizer
 	  --rest            everything that --quick leaves out
-	  --plain, --asan, --tsan  all tests of that build
+	  --PART            a part of the whole: --plain, --compatibility (the last release's scenarios), --asan,
+	                    --asan-long (chaos and the scenarios marked long) or --tsan
 	  --step NAME       one step only, after the builds that it needs: BUILD:units, BUILD:scenarios, BUILD:chaos
 	                    or plain:compatibility, where BUILD is plain, asan or tsan
 	  --seed N          the seed of chaos, the simulator and the gate's selection; by default --gate derives it
@@ -51,7 +52,7 @@ print_help() {
 
 while [ $# -gt 0 ]; do
 	case $1 in
-	--quick | --gate | --rest | --plain | --asan | --tsan) suite=${1#--} ;;
+	--quick | --gate | --rest | --plain | --compatibility | --asan | --asan-long | --tsan) suite=${1#--} ;;
 	--step)
 		take_value "$1" $#
 		only_step=$2
@@ -94,9 +95,11 @@ done
 # The steps of each suite, in their order. The plain build's unit tests show which programs ThreadSanitizer needs.
 case $suite in
 quick) steps=(plain:{units,scenarios}) ;;
-gate) steps=(plain:{units,scenarios} asan:{units,scenarios,chaos}) ;;
-plain) steps=(plain:{units,scenarios,chaos,compatibility}) ;;
-asan) steps=(asan:{units,scenarios,chaos}) ;;
+gate) steps=(plain:scenarios asan:{units,scenarios,chaos}) ;;
+plain) steps=(plain:{units,scenarios,chaos}) ;;
+compatibility) steps=(plain:compatibility) ;;
+asan) steps=(asan:{units,scenarios}) ;;
+asan-long) steps=(asan:{scenarios,chaos}) ;;
 tsan) steps=(plain:units tsan:{units,scenarios,chaos}) ;;
 *) steps=(plain:{units,scenarios,chaos,compatibility} {asan,tsan}:{units,scenarios,chaos}) ;;
 esac
@@ -154,7 +157,8 @@ finish() {
 say_failure() {
 	local words=(scripts/run-tests.sh)
 	[ "$suite" = all ] || words+=("--$suite")
-	words+=(--step "${1/:build/:units}" --seed "$GRIZZLY_TESTS_SEED" ${3:+--filter "$3"})
+	[[ $1 == *:build ]] || words+=(--step "$1")
+	words+=(${sqlite_option:+"$sqlite_option"} --seed "$GRIZZLY_TESTS_SEED" ${3:+--filter "$3"})
 	say "FAIL $1: $2; repeat with: ${words[*]}"
 }
 
@@ -180,8 +184,8 @@ count_program() {
 # is_skipped LABEL PROGRAM: ThreadSanitizer skips the programs that started no thread in the plain build.
 is_skipped() {
 	case $1:$suite in
-	plain:quick) [[ $2 != tests/unit/* ]] ;;
-	plain:rest | plain:gate) [[ $2 == tests/unit/* ]] ;;
+	plain:quick | plain:tsan) [[ $2 != tests/unit/* ]] ;;
+	plain:rest) [[ $2 == tests/unit/* ]] ;;
 	tsan:*) [[ $2 == tests/fuzz/* || $2 == tests/sim/* ]] || grep -qsx "single-threaded" "$top_dir/build-plain/$2.log" ;;
 	*) return 1 ;;
 	esac
@@ -273,6 +277,8 @@ scenarios() {
 	*:gate) words=("$top_dir/tests/runner/gate.py" "$stage" --seed "$GRIZZLY_TESTS_SEED") ;;
 	plain:quick) [ -n "$filter" ] || words+=(--marked quick) ;;
 	plain:rest) words+=(--unmarked quick) ;;
+	asan:asan) words+=(--unmarked no_asan --unmarked long) ;;
+	asan:asan-long) words+=(--unmarked no_asan --marked long) ;;
 	asan:*) words+=(--unmarked no_asan) ;;
 	tsan:*)
 		[ -n "$filter" ] || words+=(--marked tsan)

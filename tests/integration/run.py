@@ -26,7 +26,7 @@ def is_wanted(spec, options):
         return False
     if options.marked and options.marked not in spec["marks"]:
         return False
-    return options.unmarked not in spec["marks"] and not matches(spec["name"], options.exclude)
+    return spec["marks"].isdisjoint(options.unmarked) and not matches(spec["name"], options.exclude)
 
 
 def main():
@@ -39,7 +39,8 @@ def main():
                         help="leave out the names that contain it; may be repeated")
     parser.add_argument("--jobs", type=int, default=1, help="the most scenarios that run at the same time (1)")
     parser.add_argument("--marked", choices=MARKS, help="only the scenarios with this mark")
-    parser.add_argument("--unmarked", choices=MARKS, help="only the scenarios without this mark")
+    parser.add_argument("--unmarked", choices=MARKS, action="append", default=[],
+                        help="only the scenarios without this mark; may be repeated")
     parser.add_argument("--list", action="store_true", help="print the names only")
     options = parser.parse_args()
     patterns = options.filter + options.names

@@ -3,7 +3,7 @@ import hashlib
 
 from runner.discovery import split_batches
 
-ASAN_BUDGET = 200  # scenarios; the changed ones count, but may exceed it
+ASAN_BUDGET = 150  # scenarios; the changed ones count, but may exceed it
 LONG_ROTATION = 3  # The gate runs one of this many long scenarios.
 UPGRADE_FILES = ("upgrade", "partition_upgrade")  # Their long scenarios always run.
 QUICK, PLAIN, ASAN, OMITTED = "quick", "plain", "asan", "omitted"
@@ -19,7 +19,9 @@ def plan_gate(specs: list[dict], changed: set[str], seed: int) -> dict[str, str]
     for spec in specs:
         name, marks = spec["name"], spec["marks"]
         plan[name] = QUICK if "quick" in marks else PLAIN
-        if name in changed:
+        if "full_only" in marks:
+            plan[name] = OMITTED
+        elif name in changed:
             if "no_asan" not in marks:
                 plan[name] = ASAN
         elif "long" in marks:

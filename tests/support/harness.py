@@ -18,11 +18,11 @@ SANITIZER_MARKS = ("ERROR: AddressSanitizer", "ERROR: LeakSanitizer", "runtime e
 FATAL_SIGNAL_MARKS = tuple("by signal %d" % number for number in (
     signal.SIGILL, signal.SIGABRT, signal.SIGFPE, signal.SIGSEGV))
 SLOWDOWN = {"": 1, "asan": 3, "tsan": 6}
-MARKS = ("quick", "tsan", "long", "no_asan")
+MARKS = ("quick", "tsan", "long", "no_asan", "full_only")
 
 
 def scenario(timeout_s=60, shared=False, start=True, replicas=2, settings=None, cases=None, quick=False, tsan=False,
-             long=False, no_asan=""):
+             long=False, no_asan="", full_only=""):
     """Registers a function(c) in its module's SCENARIOS; c is a started Cluster, with start=False a Context.
 
     shared: c is the one cluster of the file (the module's SHARED: keyword arguments of Cluster). cases: {suffix:
@@ -32,12 +32,13 @@ def scenario(timeout_s=60, shared=False, start=True, replicas=2, settings=None, 
     package beyond Python. tsan: the run under ThreadSanitizer. long: it needs so much CPU time that the gate runs it
     only if it has changed, or is in the commit's third. These three take True, or a list of the suffixes of cases.
     no_asan: the reason why the run under AddressSanitizer omits it. Time is not a reason.
+    full_only: the reason why the gate omits it even if it has changed.
     """
     def register(function):
         listing = function.__globals__.setdefault("SCENARIOS", [])
         variants = [("_" + suffix, arguments) for suffix, arguments in cases.items()] if cases else [("", ())]
         for suffix, arguments in variants:
-            marks = {mark for mark, value in zip(MARKS, (quick, tsan, long, bool(no_asan)))
+            marks = {mark for mark, value in zip(MARKS, (quick, tsan, long, bool(no_asan), bool(full_only)))
                      if value is True or suffix[1:] in (value or ())}
             listing.append({"name": function.__name__ + suffix, "function": function, "arguments": arguments,
                             "timeout_s": timeout_s, "shared": shared, "start": start, "replicas": replicas,

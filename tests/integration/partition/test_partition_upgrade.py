@@ -80,7 +80,7 @@ def a_group_is_upgraded_under_load(ctx, order):
     check_upgrade(ctx, last_release(ctx), order)
 
 
-@scenario(start=False, timeout_s=900, cases=ORDERS)
+@scenario(start=False, timeout_s=900, cases=ORDERS, long=True, full_only="builds a second old release")
 def a_group_of_0_3_0_is_upgraded_under_load(ctx, order):
     """A partition of that release has its own tokens and an older catalog, and knows fewer messages."""
     check_upgrade(ctx, release(ctx, "1f67c486"), order)

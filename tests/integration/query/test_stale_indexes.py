@@ -105,12 +105,12 @@ def check_writes_of_release(ctx, other, old):
     c.check_integrity()
 
 
-@scenario(start=False, timeout_s=900)
+@scenario(start=False, timeout_s=900, long=True)
 def the_last_release_may_write_before_and_in_between(ctx):
     check_writes_of_release(ctx, other_sqlite(ctx), last_release(ctx))
 
 
-@scenario(start=False, timeout_s=900)
+@scenario(start=False, timeout_s=900, long=True, full_only="builds a second old release")
 def release_0_3_0_may_write_before_and_in_between(ctx):
     """That release changes the indexes without updating _grizzly_libraries."""
     check_writes_of_release(ctx, other_sqlite(ctx), release(ctx, "1f67c486"))
