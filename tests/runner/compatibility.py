@@ -23,15 +23,19 @@ from runner.reports import FAIL, PASS, Report, print_counts, print_report, repea
 from support.cluster import Skip  # noqa: E402
 from support.releases import PROGRAMS, export_tree, git, release_commit, take  # noqa: E402
 
-# These test what no user's program depends on: the protocols between nodes, files, the build, and the tests themselves.
-# The last line requires the old manual to be complete, which any new option or metric would break.
-# A pattern is the beginning of FOLDER/FILE/SCENARIO.
-INTERNAL = """
-    ./bench/ ./build/ ./runner/ ./gate/ released/ replication/ store/ */*upgrade/ */*/*last_release
-    hosts/chart/ hosts/clocks/ hosts/hosts_failover/ hosts/hosts_lease/ hosts/resolver/ node/console/
-    partition/partition_steps/ query/crashes/ query/json/texts_are_taken_and_read_as_by_python
-    ./docs/*_are_all_ supervisor/service/completion_offers
-"""
+# The scenarios that do not run. A pattern is the beginning of FOLDER/FILE/SCENARIO.
+OMITTED = {
+    "the build and the tests themselves": """
+        ./bench/ ./build/ ./runner/ ./gate/ hosts/chart/ query/json/texts_are_taken_and_read_as_by_python""",
+    "files, protocols between nodes and the console's markup, on which no user's program depends": """
+        released/ replication/ store/ */*upgrade/ query/stale_indexes/ partition/partition_steps/ node/console/""",
+    "faults and load, with requests that other scenarios send too": """
+        hosts/clocks/ hosts/resolver/ hosts/hosts_failover/ hosts/hosts_first_host/ hosts/hosts_lease/
+        hosts/hosts_names/ hosts/hosts_regions/ hosts/hosts_renewal/ supervisor/accidents/ supervisor/failover/
+        supervisor/numbers/ gateway/full_sockets/ gateway/applications/work_ query/crashes/ query/greedy/""",
+    "random tests, whose expected results come from SQLite": "*/*_diff/ feed/feed_random/",
+    "any new option or metric would fail them": "./docs/*_are_all_ supervisor/service/completion_offers",
+}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -95,7 +99,7 @@ def public_scenarios(runner: pathlib.Path) -> list[str]:
     names = subprocess.check_output([sys.executable, runner, "--list"], text=True).split()
     return [name for name in names if not any(
         fnmatch.fnmatchcase("%s/%s" % (folders[name.split("/")[0]], name), pattern + "*")
-        for pattern in INTERNAL.split())]
+        for pattern in " ".join(OMITTED.values()).split())]
 
 
 def run_release(runner: pathlib.Path, place: pathlib.Path, names: list[str], jobs: int) -> list[Report]:
