@@ -49,7 +49,7 @@ def an_unsupported_system_is_told_what_it_lacks(ctx):
         assert all(text in said for text in expected + ["docker run"]) and "-dev" not in said, said
 
 
-@scenario(start=False, timeout_s=180, no_asan="it runs no program of the build")
+@scenario(start=False, timeout_s=180, no_asan="it runs no program of the build", long=True)
 def configure_tells_old_libraries_from_missing_ones(ctx):
     top = checkout(ctx, "configure", "build-aux", "common/wal/record.h")
     mocks = {"pkg-config": 'case $* in "--modversion sqlite3") echo 3.37.2 ;; *sqlite3* | *libevent*) exit 1 ;; esac'}
@@ -61,7 +61,7 @@ def configure_tells_old_libraries_from_missing_ones(ctx):
     assert "apt-get install libevent-dev\n" in said
 
 
-@scenario(start=False, timeout_s=240, no_asan="it runs no program of the build")
+@scenario(start=False, timeout_s=240, no_asan="it runs no program of the build", long=True)
 def a_build_shows_progress_and_keeps_its_objects(ctx):
     def call(commands, code=0):
         return run(top, "bash", "-euo", "pipefail", "-c", ". scripts/lib.sh; " + commands, code=code)

@@ -15,7 +15,7 @@ from support.s3_mock import S3Mock, write_credentials
 DAY_S = 86400
 
 
-@scenario(start=False, cases={"mock": (S3Mock,), "minio": (Minio,)}, timeout_s=120)
+@scenario(start=False, cases={"mock": (S3Mock,), "minio": (Minio,)}, timeout_s=120, long=True)
 def any_moment_is_restored_from(ctx, store):
     store = store(ctx)
     store.page_size = 2
@@ -125,7 +125,7 @@ def rounds_follow_the_writes_and_old_objects_expire(ctx):
     assert a.rows() == [0, 1, 2, 3]
 
 
-@scenario(start=False, timeout_s=240)
+@scenario(start=False, timeout_s=240, long=True)
 def a_round_may_be_killed_at_each_request(ctx):
     s3 = S3Mock(ctx)
     a = Archive(ctx, s3)

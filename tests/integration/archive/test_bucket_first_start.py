@@ -83,7 +83,7 @@ def a_first_start_waits_for_the_store_and_survives_interruptions(ctx):
     assert rows(c) == [1] and not os.path.exists(os.path.join(c.data_dir, "restore.unfinished"))
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def hosts_that_all_lost_their_disks_return_from_the_bucket(ctx):
     hosts = Peers(ctx)
     s3 = S3Mock(ctx, address=network.address(network.CLIENTS))

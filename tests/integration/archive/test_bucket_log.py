@@ -233,7 +233,7 @@ def keys_and_credentials_are_replaced_while_the_cluster_runs(ctx):
     assert not re.search("|".join(map(re.escape, [old_key[1:], new_key[1:], SECRET, new_secret])), "".join(shown))
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def heavy_writes_make_few_objects_and_a_huge_record_gets_its_own(ctx):
     s3 = S3Mock(ctx)
     c = archiving(ctx, s3, replicas=0, interval_ms=3600000)

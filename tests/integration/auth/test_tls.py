@@ -212,7 +212,7 @@ def sessions_are_resumed(ctx):
             assert s.session_reused
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def reload_under_load_drops_no_connection(ctx):
     c = serve(ctx, replicas=1)
     c.ok("CREATE TABLE t(a)")
@@ -260,7 +260,7 @@ def reload_under_load_drops_no_connection(ctx):
     assert sum(counts) >= 80, counts
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def large_bodies_large_answers_and_slow_readers(ctx):
     c = serve(ctx, http={"request_timeout_ms": 2000 * ctx.slow})
     text = "x" * (12 << 20)
@@ -517,7 +517,8 @@ STALLS = {"stream": ("WITH RECURSIVE i(x) AS (VALUES(1) UNION ALL SELECT x+1 FRO
 
 
 @scenario(start=False, timeout_s=120,
-          cases={"%s_%s" % (kind, how): (kind, how == "tls") for kind in STALLS for how in ("plain", "tls")})
+          cases={"%s_%s" % (kind, how): (kind, how == "tls") for kind in STALLS for how in ("plain", "tls")},
+          long=["stream_plain", "stream_tls"])
 def client_that_stalls_is_cut_and_costs_nothing_more(ctx, kind, encrypted):
     settings = {"http": {"idle_timeout_ms": 1000}}
     c = serve(ctx, **settings) if encrypted else ctx.cluster(replicas=0, settings=settings).start()

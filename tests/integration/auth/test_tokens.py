@@ -39,7 +39,7 @@ STATEMENTS = [
 ]
 
 
-@scenario(timeout_s=120)
+@scenario(timeout_s=120, long=True)
 def every_role_and_every_kind_of_statement(c):
     c.ok("CREATE TABLE t(a INTEGER PRIMARY KEY, b); CREATE TABLE u(a); CREATE VIRTUAL TABLE ft USING fts5(x); "
          "CREATE VIRTUAL TABLE rt USING rtree(id, x0, x1)")

@@ -128,7 +128,7 @@ def must_agree(ctx, count, found, seed):
     assert not found, "%d of %d differ (GRIZZLY_DIFF_SEED=%d):\n%s" % (len(found), count, seed, "\n".join(found[:20]))
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def tables_of_one_node_are_asked_whole(ctx):
     clusters = Clusters(ctx)
     seed, total, found = second_seed(), 0, []
@@ -145,7 +145,7 @@ def tables_of_one_node_are_asked_whole(ctx):
     must_agree(ctx, total, found, seed)
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def tables_of_three_nodes_are_joined(ctx):
     clusters = Clusters(ctx)
     seed = second_seed()
@@ -160,7 +160,7 @@ def tables_of_three_nodes_are_joined(ctx):
     must_agree(ctx, *compare(clusters, lambda q: askers[picks.randrange(3)], queries), seed)
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def tables_of_a_utf16_database_are_joined(ctx):
     clusters = Clusters(ctx, "UTF-16le")
     seed, queries = second_seed(), hand_written()[::3]

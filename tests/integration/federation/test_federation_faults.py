@@ -186,7 +186,7 @@ def joins_of_two_nodes_that_need_each_other(ctx):
         assert answer.rows == expected, answer.text[:300]
 
 
-@scenario(start=False, timeout_s=120, tsan=True)
+@scenario(start=False, timeout_s=120, tsan=True, long=True)
 def crowds_join_at_once(ctx):
     """Fifty at once, two tables of the same node in each: over ten connections, and none waits for another for ever."""
     a, b, relay = through_relay(ctx, 20000)
@@ -212,7 +212,7 @@ def crowds_join_at_once(ctx):
     relay.close()
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def million_rows_are_joined_at_flat_memory(ctx):
     a, b = joined(ctx, 1000000)
     pid = a.pid("node1")

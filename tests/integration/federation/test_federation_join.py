@@ -140,7 +140,7 @@ def three_nodes_and_any_of_them_itself(ctx):
         names[1], names[2]))["rows"] == [[5 + 3]]
 
 
-@scenario(start=False)
+@scenario(start=False, long=True)
 def a_changed_schema_is_noticed(ctx):
     a, b = two(ctx)
     join = "SELECT f.id, r.* FROM few f JOIN %s r ON r.id = f.id WHERE f.id = 3" % at(b)
@@ -212,7 +212,7 @@ def errors_name_node_and_table(ctx):
     assert "refused the token" in refused.message, refused.text
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def a_lost_node_never_shortens_an_answer(ctx):
     a, b = two(ctx, rows=300000)
     client = Client("127.0.0.1", a.port, a.token, timeout_s=60, keep_alive=False)

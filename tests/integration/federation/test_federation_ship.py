@@ -298,7 +298,7 @@ def replicas_ship_by_themselves(ctx):
     a.thaw(frozen)
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def million_rows_at_flat_memory(ctx):
     a, b = two(ctx)
     rows = 1000000 if not ctx.sanitizer else 100000
@@ -395,7 +395,7 @@ def clients_that_leave_end_the_work_there(ctx):
     fake.close()
 
 
-@scenario(start=False, timeout_s=60)
+@scenario(start=False, timeout_s=60, long=True)
 def node_stops_in_order_while_clients_stall(ctx):
     a, b = two(ctx)
     b.ok("CREATE TABLE big(id INTEGER PRIMARY KEY, name TEXT, amount REAL, grp INTEGER)")

@@ -131,7 +131,7 @@ def rows_from_another_cluster_make_events(ctx):
     assert feed.brief() == ["CREATE TABLE mine(id INT)", "insert 1", "commit", "insert 2", "commit"]
 
 
-@scenario(replicas=0, timeout_s=120)
+@scenario(replicas=0, timeout_s=120, long=True)
 def a_million_rows_and_an_index_in_slices(c):
     c.ok("CREATE TABLE big(n, name)")
     feed = Feed(c)
@@ -154,7 +154,7 @@ def a_million_rows_and_an_index_in_slices(c):
                                     "update 5"]
 
 
-@scenario(replicas=0, timeout_s=120)
+@scenario(replicas=0, timeout_s=120, long=True)
 def an_update_of_60_mib_has_both_values(c):
     size = 60 << 20
     c.ok("CREATE TABLE large(v); INSERT INTO large VALUES (hex(zeroblob(?)))", [size // 2], timeout_ms=100000)

@@ -45,7 +45,7 @@ def await_lines(c, b, name, condition):
     return b.run("return " + name)
 
 
-@scenario(timeout_s=120, settings={"http": {"cors_origins": "*"}, "heartbeat": {"misses": 100}})
+@scenario(timeout_s=120, settings={"http": {"cors_origins": "*"}, "heartbeat": {"misses": 100}}, long=True)
 def browser_goes_on_after_a_failover_and_a_broken_snapshot(c):
     if not browser.is_installed():
         c.ctx.skip("chromium-driver is not installed")

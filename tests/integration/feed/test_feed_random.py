@@ -104,7 +104,7 @@ def write(c, seed):
             pass  # the master was killed, and the comparison shows whether the feed agrees with the outcome
 
 
-@scenario(timeout_s=60 + 20 * ROUNDS, quick=True)
+@scenario(timeout_s=60 + 20 * ROUNDS, quick=True, long=True)
 def a_copy_that_applies_the_feed_stays_equal(c):
     dice = random.Random(SEED)
     nodes = [c.master(), *c.replicas()]

@@ -81,7 +81,7 @@ class Writer(threading.Thread):
         self.join()
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def consumers_lose_nothing_while_a_cluster_grows_fails_over_and_shrinks(ctx):
     hook = Webhook()
     g = start(ctx, 1, "START FEED", replicas=2, settings={"feed": {"sinks": [

@@ -92,7 +92,7 @@ def refusal(status):
     return b"HTTP/1.1 %d No\r\nContent-Length: 0\r\n\r\n" % status
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def every_consumer_has_the_rows_after_a_migration(ctx):
     hook, kafka = Webhook(), MockKafka(ctx)
     c = start(ctx, [sink(hook, tables=["t"]), {"name": "kafka", "url": "kafka://%s/db" % kafka.address}], replicas=1)

@@ -33,7 +33,8 @@ def fails_nothing(applications, c, *words):
         assert not [e for e in list(a.errors.values())[count:] if not (was_slow and "STREAM_EXPIRED" in e)], a.name
 
 
-@scenario(timeout_s=180, settings={"query": {"stream_idle_ms": 3000}}, cases={name: (name,) for name in NAMES})
+@scenario(timeout_s=180, settings={"query": {"stream_idle_ms": 3000}}, cases={name: (name,) for name in NAMES},
+          long=True)
 def keeps_its_connections_with(c, name):
     """The application's own node is never killed, so its pool needs no health check."""
     own, other = c.replicas()
@@ -52,7 +53,7 @@ def keeps_its_connections_with(c, name):
     a.finish()
 
 
-@scenario(timeout_s=180)
+@scenario(timeout_s=180, long=True)
 def work_through_a_rolling_restart_and_a_kill_at_the_endpoint(c):
     applications = [Application(c, name) for name in NAMES]
     fails_nothing(applications, c, "restart", "all")
@@ -80,7 +81,7 @@ def read_large(hosts, stop):
     return complete, failed
 
 
-@scenario(start=False, timeout_s=180 + SECONDS)
+@scenario(start=False, timeout_s=180 + SECONDS, long=True)
 def work_on_three_hosts_with_tls_and_delay(ctx):
     hosts = Hosts(ctx, tls=True).start()
     hosts.set_round_trip(4)  # 1 ms each way on each host's link

@@ -33,12 +33,12 @@ def run_program(c, name):
     run(c, os.path.join(c.ctx.directory, "clients"), "node", name + ".mjs")
 
 
-@scenario(shared=True, timeout_s=120, cases={name: (name,) for name in PROGRAMS})
+@scenario(shared=True, timeout_s=120, cases={name: (name,) for name in PROGRAMS}, long=["libsql_client", "kysely"])
 def program_with(c, name):
     run_program(c, name)
 
 
-@scenario(timeout_s=120, settings=SHARED["settings"])
+@scenario(timeout_s=120, settings=SHARED["settings"], long=True)
 def master_is_killed_under_the_clients(c):
     run_program(c, "failover")
     c.wait_converged()
@@ -49,7 +49,7 @@ def generated_keys_of_orms_do_not_conflict(c):
     run_program(c, "concurrent")
 
 
-@scenario(timeout_s=180, replicas=0, settings=SHARED["settings"])
+@scenario(timeout_s=180, replicas=0, settings=SHARED["settings"], long=True)
 def drizzle_kit_pushes_and_migrates(c):
     c.ok("CREATE TABLE gone(a); DROP TABLE gone", request_id="only")  # an id that partition 2 of a group stores
     c.ok("ADD REPLICA 127.0.0.1:%d" % c.node_port("node2"))
@@ -58,13 +58,13 @@ def drizzle_kit_pushes_and_migrates(c):
     c.check_integrity()
 
 
-@scenario(start=False, timeout_s=300, cases={"drizzle": ("drizzle_partitions",), "prisma": ("prisma",)})
+@scenario(start=False, timeout_s=300, cases={"drizzle": ("drizzle_partitions",), "prisma": ("prisma",)}, long=True)
 def partitioned_tables_with(ctx, name):
     provide_clients(ctx)
     run_program(Group(ctx, settings=SHARED["settings"])[2], name)
 
 
-@scenario(shared=True, timeout_s=120, cases={language.lower(): (language,) for language in EXAMPLES})
+@scenario(shared=True, timeout_s=120, cases={language.lower(): (language,) for language in EXAMPLES}, long=["java"])
 def documented_example_in(c, language):
     name, program = EXAMPLES[language]
     need(c.ctx, "javac" if program == "java" else program)

@@ -194,7 +194,7 @@ def check_every_route(c, clients, pauses_s, sizes_kb):
             check_load(client, kb, headers)
 
 
-@scenario(start=False, cases=TRANSPORTS, timeout_s=300)
+@scenario(start=False, cases=TRANSPORTS, timeout_s=300, long=True)
 def every_route_completes_at_every_size(ctx, tls):
     c = start(ctx, tls, replicas=1)
     clients = [c.client(), c.client(c.replicas()[0])]
@@ -204,7 +204,7 @@ def every_route_completes_at_every_size(ctx, tls):
     check_load(clients[1], 50000, EXPECT)
 
 
-@scenario(start=False, cases=TRANSPORTS, timeout_s=300)
+@scenario(start=False, cases=TRANSPORTS, timeout_s=300, long=True)
 def every_route_completes_with_delay_and_loss(ctx, tls):
     hosts = Hosts(ctx, 2, PATIENT | {"lease_ms": 5000}, tls).start()
     master = hosts.master()
@@ -213,7 +213,7 @@ def every_route_completes_with_delay_and_loss(ctx, tls):
     check_every_route(master, [host.client() for host in hosts], [0], (1, 300))
 
 
-@scenario(start=False, cases=TRANSPORTS, timeout_s=120)
+@scenario(start=False, cases=TRANSPORTS, timeout_s=120, long=["https"])
 def responses_from_other_partitions_complete(ctx, tls):
     g = Group(ctx, tls=tls)
     g.ok("CREATE TABLE t(k INTEGER, v TEXT, PRIMARY KEY (k, v)); ALTER TABLE t PARTITION BY (k)")
@@ -224,7 +224,7 @@ def responses_from_other_partitions_complete(ctx, tls):
         in_parallel(check_read, [g[1].client()], (0, 0.002), requests, [kb])
 
 
-@scenario(start=False, timeout_s=120, tsan=True)
+@scenario(start=False, timeout_s=120, tsan=True, long=True)
 def a_late_write_callback_neither_cuts_a_stream_nor_closes_its_connection(ctx):
     """The last piece must reach the worker just when the earlier ones have left, so this takes many tries."""
     client = start(ctx, tls=True).client()

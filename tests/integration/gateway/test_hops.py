@@ -17,7 +17,7 @@ def pool_requests(c):
     return sum(metrics(c)["grizzly_remote_requests_total"].values())
 
 
-@scenario(start=False, tsan=True)
+@scenario(start=False, tsan=True, long=True)
 def a_worker_reaches_a_partition_by_name_with_reloaded_certificates(ctx):
     g = Group(ctx, 2, tls=True)
     g.ok("CREATE TABLE t(k INTEGER PRIMARY KEY, v); ALTER TABLE t PARTITION BY (k)")

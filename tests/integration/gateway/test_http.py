@@ -317,7 +317,7 @@ ORIGIN = "Origin: https://app.example.org"
 ALLOWED = b"\r\nAccess-Control-Allow-Origin: https://app.example.org\r\n"
 
 
-@scenario(replicas=1, timeout_s=60, settings={"http": {"cors_origins": ["https://app.example.org"]}})
+@scenario(replicas=1, timeout_s=60, settings={"http": {"cors_origins": ["https://app.example.org"]}}, long=True)
 def pages_packed_bodies_and_ended_clients_are_served_by_every_node(c):
     """Also where the request goes on to the master."""
     c.ok("CREATE TABLE t(v)")

@@ -67,7 +67,7 @@ def check_against_the_source(c, document):
     assert "[%s]" % document["info"]["version"] in read_document(c, "configure.ac")
 
 
-@scenario(timeout_s=180, replicas=1, settings={"logging": {"slow_query_ms": 1}})
+@scenario(timeout_s=180, replicas=1, settings={"logging": {"slow_query_ms": 1}}, long=True)
 def document_is_valid_and_matches_the_routes_and_responses(c):
     document, samples, succeeded = validate(c), [], set()
     check_against_the_source(c, document)

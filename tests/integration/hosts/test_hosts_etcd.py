@@ -61,7 +61,7 @@ def etcd_lists_hosts_by_their_names(ctx):
     assert wait_published(hosts, etcd)["term"]["elector"] in [host.identity for host in hosts]
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def master_and_etcds_leader_die_together(ctx):
     hosts, etcd = start_three(ctx)
     dead = hosts.wait(etcd.leader, 20, "a leader of etcd")
@@ -79,7 +79,7 @@ def master_and_etcds_leader_die_together(ctx):
         host.stop()
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def without_etcd_the_master_serves_and_nobody_elects(ctx):
     hosts, etcd = start_three(ctx)
     master = hosts.master()

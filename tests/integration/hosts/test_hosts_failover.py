@@ -7,7 +7,7 @@ from support.host_checks import Rows
 from support.hosts import Hosts
 
 
-@scenario(start=False, cases={"plain": (False,), "tls": (True,)})
+@scenario(start=False, cases={"plain": (False,), "tls": (True,)}, long=["tls"])
 def master_host_loses_power(ctx, tls):
     hosts = Hosts(ctx, tls=tls).start()
     rows = Rows(hosts)
@@ -49,7 +49,7 @@ def master_whose_ack_port_is_closed_is_replaced(ctx):
     rows.check()
 
 
-@scenario(start=False)
+@scenario(start=False, long=True)
 def killed_master_is_replaced_without_waiting_for_its_lease(ctx):
     hosts = Hosts(ctx, settings={"lease_ms": 20000}).start()  # The start takes one lease.
     rows = Rows(hosts)

@@ -57,7 +57,7 @@ def await_stop(hosts):
         assert host.query("SELECT v FROM t").value == "new"
 
 
-@scenario(start=False, timeout_s=120, cases={"plain": (False,), "tls": (True,)})
+@scenario(start=False, timeout_s=120, cases={"plain": (False,), "tls": (True,)}, long=True)
 def a_disk_from_before_the_joins_stops_when_it_is_called(ctx, tls):
     hosts = Hosts(ctx, tls=tls).start(1)
     first, *others = hosts
@@ -114,7 +114,7 @@ def an_emptied_host_stops_when_it_is_called(ctx):
     await_stop(hosts)
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def a_disk_from_when_the_host_had_a_majority_deposes_no_master(ctx):
     hosts = Hosts(ctx)
     first, second, third = hosts

@@ -29,7 +29,7 @@ def certificate_settings(host, ca):
     return path
 
 
-@scenario(start=False, timeout_s=120, cases={"insecure": (False,), "tls": (True,)})
+@scenario(start=False, timeout_s=120, cases={"insecure": (False,), "tls": (True,)}, long=True)
 def the_same_commands_make_the_cluster_and_start_it_again(ctx, tls):
     hosts = Hosts(ctx)
     first = hosts[1]
@@ -124,7 +124,7 @@ def two_hosts_join_at_once_and_an_interrupted_join_goes_on(ctx):
     succeeds(late.command("run", "--daemon", *late.join_options(hosts[2])), "node4")
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def a_changed_or_emptied_host_says_what_to_do(ctx):
     hosts = Hosts(ctx).start()
     first, second, _ = hosts

@@ -34,7 +34,7 @@ def check_untouched(staging):
     assert len(nodes_of(staging)) == 1 and not os.path.exists(os.path.join(staging.data_dir, "outdated"))
 
 
-@scenario(start=False)
+@scenario(start=False, long=True)
 def hosts_keep_their_nodes_at_other_addresses(ctx):
     hosts = Hosts(ctx, 4, tls=True, names=["db-1.example.org", "db-2.example.org", LONGEST_NAME, "staging"]).start(3)
     first, second, third, staging = hosts

@@ -10,7 +10,7 @@ from support.hosts import Hosts
 from support.load import Load
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def commands_work_from_any_host(ctx):
     hosts = Hosts(ctx, settings={"lease_ms": 3000}, tls=True).start()
     first, second, third = hosts
@@ -45,7 +45,7 @@ def commands_work_from_any_host(ctx):
     assert [host.supervisor.wait(30) for host in hosts.running()] == [0, 0]
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def commands_follow_each_other_at_once_on_changing_hosts(ctx):
     hosts = Hosts(ctx, settings={"lease_ms": 3000}).start()
     rng = random.Random(1)

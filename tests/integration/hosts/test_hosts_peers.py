@@ -27,7 +27,7 @@ def remove(hosts, host):
     through.wait(lambda: through.ok("REMOVE REPLICA '%s:%d'" % (host.identity, PORT)), 20, "the removal")
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def a_cluster_needs_every_host_and_refills_empty_disks(ctx):
     hosts = Peers(ctx, tls=True)
     first, second, third = hosts
@@ -108,7 +108,7 @@ def a_second_host_of_one_name_waits_until_the_first_is_gone(ctx):
     rows.check()
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def the_list_shrinks_and_grows_with_kept_disks(ctx):
     hosts = Peers(ctx, 4).start(3)
     first, second, third, fourth = hosts

@@ -30,7 +30,7 @@ def lose_master(hosts, rows):
     return old
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def default_settings_suit_200_ms_with_tls(ctx):
     hosts = Hosts(ctx, tls=True)
     hosts.set_round_trip(200)
@@ -44,7 +44,7 @@ def default_settings_suit_200_ms_with_tls(ctx):
     rows.check()
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def status_names_the_lease_that_300_ms_need(ctx):
     hosts = Hosts(ctx, settings={"lease_ms": 500}).start()
     rows = Rows(hosts)

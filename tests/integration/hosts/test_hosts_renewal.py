@@ -22,7 +22,7 @@ def finish(load):
     load.verify()
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def rolling_restart_fails_no_request(ctx):
     hosts = Hosts(ctx, settings={"drain_ms": 2000 + 500 * ctx.slow}).start()
     with Balancer(hosts) as balancer:
@@ -37,7 +37,7 @@ def rolling_restart_fails_no_request(ctx):
     assert [host.status()["failovers"] for host in hosts] == [0, 0, 0]
 
 
-@scenario(start=False)
+@scenario(start=False, long=True)
 def write_is_not_forwarded_on_a_tls_connection_to_a_former_process(ctx):
     hosts = Hosts(ctx, tls=True).start()
     hosts.move_master(hosts[1])
@@ -87,7 +87,7 @@ def make_certs(hosts, directory, *options):
     return read_files(certs.make_certs(hosts.ctx, os.path.join(hosts.ctx.directory, directory), *addresses, *options))
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def certificate_and_ca_are_replaced_under_load(ctx):
     tls = dict(certs.FILES, **certs.CLIENTS, client_certificates="optional", member_name=MEMBER_NAME)
     hosts = Hosts(ctx, settings={"tls": tls}, tls=True)

@@ -51,7 +51,7 @@ def check_no_secret_shows(host, tokens):
         assert secret.encode() not in shown and secret.encode().hex().encode() not in shown
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def changes_on_any_host_reach_all(ctx):
     hosts = Hosts(ctx, tls=True)
     first = hosts[1].start().token

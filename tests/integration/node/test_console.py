@@ -474,7 +474,7 @@ def show_a_group(c, b):
     b.wait_for("Partition 2 gives no status")
 
 
-@scenario(timeout_s=500, settings=SETTINGS)
+@scenario(timeout_s=500, settings=SETTINGS, long=True)
 def every_page_works_in_chromium(c):
     if not browser.is_installed():
         c.ctx.skip("chromium-driver is not installed")

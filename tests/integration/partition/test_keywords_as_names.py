@@ -60,7 +60,7 @@ def in_federation(ctx):
     assert not found, "\n".join(found)
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def in_partitions(ctx):
     g, found = Group(ctx, 2), []
     for word in WORDS:

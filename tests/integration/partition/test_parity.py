@@ -28,7 +28,7 @@ def the_manual_lists_the_same_differences(ctx):
     assert re.findall(r"^- (?:\*\*(.*?)\.\*\*)?", section, re.M) == list(parity.DIFFERENCES)
 
 
-@scenario(start=False, no_asan="it runs no program of the build")
+@scenario(start=False, no_asan="it runs no program of the build", long=True)
 def every_pattern_names_a_scenario(ctx):
     runner = os.path.join(ctx.source_dir, "tests", "integration", "run.py")
     names = subprocess.check_output([sys.executable, runner, "--list"], text=True).split()

@@ -37,7 +37,7 @@ def assert_refused(c, partition):
     assert answer.code == "REMOTE_ERROR" and "partition %d" % partition in answer.message, answer
 
 
-@scenario(start=False)
+@scenario(start=False, long=True)
 def a_backup_under_transfers_runs_beside_the_group(ctx):
     g = Group(ctx)
     open_bank(g, is_partitioned=True)

@@ -25,7 +25,7 @@ def check_sums(g, transfers, count, **more):
         assert transfers.failed < 10
 
 
-@scenario(start=False, tsan=True)
+@scenario(start=False, tsan=True, long=True)
 def reads_show_whole_transactions(ctx):
     g = Group(ctx, partitions=3)
     open_bank(g, is_partitioned=True)
@@ -67,7 +67,7 @@ def open_read(c, sql):
     return connection.getresponse()
 
 
-@scenario(start=False)
+@scenario(start=False, long=True)
 def sums_stay_right_during_failovers(ctx):
     g = Group(ctx, replicas=2)
     open_bank(g, is_partitioned=True)

@@ -145,7 +145,7 @@ def stored(c, sql):
         db.close()
 
 
-@scenario(start=False, tsan=True)
+@scenario(start=False, tsan=True, long=True)
 def a_database_grows_and_shrinks_while_clients_write(ctx):
     g = Group(ctx, 1, settings={"http": {"body_bytes_max": 200000}})
     second, third = g.start_empty(2)
@@ -175,7 +175,7 @@ def a_database_grows_and_shrinks_while_clients_write(ctx):
     assert g.add(g.start_empty()[0]) == 4
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def a_move_survives_its_masters_and_a_stopped_feed(ctx):
     g = Group(ctx, 1, replicas=2)
     with Writer(g, 3000) as writer:

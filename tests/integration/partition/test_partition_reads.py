@@ -148,7 +148,7 @@ def rows_sent(answer):
     return [node["rows"] for node in answer["remote"]]
 
 
-@scenario(start=False)
+@scenario(start=False, long=True)
 def selects_answer_as_one_cluster_does(ctx):
     g, plain = Group(ctx, 3), ctx.cluster(replicas=0).start()
     plain.ok(SCHEMA + ROWS)

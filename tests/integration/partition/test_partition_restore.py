@@ -62,7 +62,7 @@ def restored_total(a, *options):
     return rows, len(clusters)
 
 
-@scenario(start=False, timeout_s=180)
+@scenario(start=False, timeout_s=180, long=True)
 def a_group_is_restored_to_any_moment(ctx):
     s3, key = S3Mock(ctx), pathlib.Path(ctx.directory, "key")
     key.write_text("5a" * 32)
@@ -121,7 +121,7 @@ def a_group_is_restored_to_any_moment(ctx):
     assert look_into(a.directory + "/node1/main.db", TOTAL) == [tuple(total(2)[0])]
 
 
-@scenario(start=False, timeout_s=180)
+@scenario(start=False, timeout_s=180, long=True)
 def a_lost_partition_is_restored_alone_and_rejoins(ctx):
     a = Archive(ctx, S3Mock(ctx))
     g = start_bank(ctx, a)
@@ -175,7 +175,7 @@ def a_lost_partition_is_restored_alone_and_rejoins(ctx):
     g[1].wait(lambda: "partition_unarchived" in str(g[1].status()["problems"]), 30, "the problem")
 
 
-@scenario(start=False, timeout_s=180)
+@scenario(start=False, timeout_s=180, long=True)
 def two_lost_partitions_rejoin(ctx):
     s3 = S3Mock(ctx)
     a = Archive(ctx, s3)

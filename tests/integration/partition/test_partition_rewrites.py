@@ -65,7 +65,7 @@ def shown(answer, sql):
     return {key: value for key, value in answer.json.items() if key not in hidden}
 
 
-@scenario(start=False)
+@scenario(start=False, long=True)
 def rewritten_writes_give_what_one_cluster_gives(ctx):
     g, one = Group(ctx, 3, settings={"http": {"body_bytes_max": 500000}}), ctx.cluster(replicas=0).start()
     g.ok(SCHEMA + PARTITIONING)

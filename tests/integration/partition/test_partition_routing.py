@@ -191,7 +191,7 @@ class Proxy(Listener):
                           (answer.status, answer.getheader("Content-Type").encode(), len(body), body))
 
 
-@scenario(start=False)
+@scenario(start=False, long=True)
 def a_partition_works_behind_a_proxy(ctx):
     g = Group(ctx)
     g.ok(SCHEMA)

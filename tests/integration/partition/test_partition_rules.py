@@ -114,7 +114,7 @@ def dumps_keep_the_rows_and_the_partitioning(ctx):
     assert grizzly(g[1], "export", "cust").stdout.count(b"\n") == 6041
 
 
-@scenario(start=False)
+@scenario(start=False, long=True)
 def the_console_and_status_name_a_partition_that_is_away(ctx):
     if not browser.is_installed():
         ctx.skip("chromium-driver is not installed")

@@ -142,7 +142,7 @@ def transfer_once(g, keys, request_id):
     g[1].wait(is_acknowledged, 60, "the transfer")
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def a_transfer_survives_a_kill_around_each_step(ctx):
     """A frozen master holds the transfer at one step, while the router, the decider or the prepared master dies."""
     g, keys = open_bank(ctx, 3, replicas=2)

@@ -75,7 +75,7 @@ def check_upgrade(ctx, old, order):
     c.wait(lambda: g.show(at=order[1])[order[0] - 1]["state"] == "outdated", 20, "the old disk to be recognised")
 
 
-@scenario(start=False, timeout_s=900, cases=ORDERS)
+@scenario(start=False, timeout_s=900, cases=ORDERS, long=True)
 def a_group_is_upgraded_under_load(ctx, order):
     check_upgrade(ctx, last_release(ctx), order)
 

@@ -109,7 +109,7 @@ def essence(answer):
     return answer.http, answer.text.split(',"lsn":')[0].split(',"message":"only partition')[0]  # of VACUUM
 
 
-@scenario(start=False)
+@scenario(start=False, long=True)
 def responses_and_errors_are_those_of_one_cluster(ctx):
     g, keys = bank(ctx)
     one = ctx.cluster(replicas=0).start()
@@ -210,7 +210,7 @@ def opposite_transfers_end_beside_writes_to_a_copied_table(ctx):
         assert [r["rows_affected"] for r in g.ok(TRANSFER, [1, a, 1, b])["results"]] == [1, 1]
 
 
-@scenario(start=False)
+@scenario(start=False, long=True)
 def an_index_is_built_beside_writes_and_across_a_failover(ctx):
     g, (a, b) = bank(ctx, 2, replicas=2)
     g.ok("CREATE TABLE big(k INTEGER, n, v, PRIMARY KEY (k, n)); ALTER TABLE big PARTITION BY (k)")

@@ -70,7 +70,7 @@ def sqlite_vec_works_everywhere(ctx):
     survives(c, settings, NEAREST, [[8], [6]])
 
 
-@scenario(start=False, timeout_s=180)
+@scenario(start=False, timeout_s=180, long=True)
 def spatialite_writes_from_a_select(ctx):
     settings = with_spatialite(ctx)
     c = ctx.cluster(settings=settings).start()

@@ -79,7 +79,7 @@ def endless_statements_hold_nobody(c, kind):
     c.wait_converged()
 
 
-@scenario(timeout_s=60, replicas=1, settings={"query": {"slow_threads": 1}})
+@scenario(timeout_s=60, replicas=1, settings={"query": {"slow_threads": 1}}, long=True)
 def more_endless_reads_than_threads_take_turns(c):
     c.ok("CREATE TABLE rows(v)")
     c.ok("INSERT INTO rows " + ENDLESS.replace("FROM c)", "FROM c LIMIT 20000)") + "SELECT 1 FROM c")
@@ -92,7 +92,7 @@ def more_endless_reads_than_threads_take_turns(c):
     beside_unanswered(c, GREEDY["reads"][:1] * 6, [lambda: c.ok("SELECT sum(v) FROM rows")])
 
 
-@scenario(timeout_s=90)
+@scenario(timeout_s=90, long=True)
 def long_writes_are_done_once_and_failed_ones_are_never_in_doubt(c):
     def error_of_master(node):
         for _ in range(20):  # A replica may give up first: it waits only 150 ms beyond this timeout.
@@ -120,7 +120,7 @@ def long_writes_are_done_once_and_failed_ones_are_never_in_doubt(c):
     c.wait_converged()
 
 
-@scenario(timeout_s=90)
+@scenario(timeout_s=90, long=True)
 def a_switchover_takes_writes_on_trial_along(c):
     c.ok("CREATE TABLE long(n); CREATE TABLE g(n); CREATE TABLE w(n)")
     greedy = Greedy(c, GREEDY["writes"][:1])

@@ -108,7 +108,7 @@ def draw_text(rng):
     return bytes(text)
 
 
-@scenario(start=False, no_asan="links its own program")
+@scenario(start=False, no_asan="links its own program", long=True)
 def texts_are_taken_and_read_as_by_python(ctx):
     if ctx.sanitizer:
         ctx.skip("the library of such a build cannot be linked without it")

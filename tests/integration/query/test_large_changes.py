@@ -19,7 +19,7 @@ def unfinished(c):
     return c.query(UNFINISHED).value
 
 
-@scenario(timeout_s=90)
+@scenario(timeout_s=90, long=True)
 def an_index_is_built_beside_writes_and_survives_its_master(c):
     """The master dies amid the work: the next one takes out what there is, and does what the client asks again."""
     fill(c)

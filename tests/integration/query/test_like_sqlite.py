@@ -84,7 +84,7 @@ def compare(c, requests):
     assert not found, "%d of %d requests differ:\n%s" % (len(found), len(requests), "\n".join(found[:20]))
 
 
-@scenario(shared=True)
+@scenario(shared=True, long=True)
 def requests_of_all_kinds(c):
     compare(c, written_requests())
 
@@ -102,7 +102,7 @@ def same_texts_after_ever_other_changes_of_the_schema(c):
     compare(c, [schema_changes.request(r) for _ in range(400)])
 
 
-@scenario(shared=True)
+@scenario(shared=True, long=True)
 def counters_belong_to_one_request_among_many(c):
     """Writes of several clients share transactions and a connection."""
     c.ok("CREATE TABLE bill(id INTEGER PRIMARY KEY, who); CREATE TABLE item(bill, changed, total, who)")

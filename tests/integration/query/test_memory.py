@@ -77,7 +77,7 @@ def beside_writes(c, sqls):
     return [f.result() for f in futures]
 
 
-@scenario(replicas=0, settings={**SMALL, "mcp": True})
+@scenario(replicas=0, settings={**SMALL, "mcp": True}, long=True)
 def greedy_reads_are_refused_on_every_route(c):
     create(c)
     c.ok("START FEED")
@@ -122,7 +122,7 @@ def greedy_writes_fail_alone(c):
     assert c.query("SELECT n FROM t").rows == [[1], [4]]
 
 
-@scenario(start=False)
+@scenario(start=False, long=True)
 def a_group_refuses_greedy_requests(ctx):
     g = Group(ctx, settings=SMALL)
     g.ok("CREATE TABLE t(n INTEGER PRIMARY KEY); ALTER TABLE t PARTITION BY (n)")

@@ -91,7 +91,7 @@ def routes(c):
             batch]
 
 
-@scenario()
+@scenario(long=True)
 def a_rebuild_in_a_transaction_keeps_all_children(c):
     for sqls in REBUILDS:
         for run in routes(c):

@@ -66,7 +66,7 @@ def newer_sql_works_or_names_its_version(c):
     assert c.query("SELECT 1 WHERE ORDER BY 1").message == 'near "ORDER": syntax error'
 
 
-@scenario(shared=True, quick=True)
+@scenario(shared=True, quick=True, long=True)
 def a_long_literal_or_format_is_never_null(c):
     blob = "x'%s'" % ("ab" * 1200000)
     c.ok("CREATE TABLE long(v DEFAULT %s)" % blob)

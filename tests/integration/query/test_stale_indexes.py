@@ -68,7 +68,7 @@ def rebuilds(c):
     return sum(log.read_text().count("rebuilding index") for log in pathlib.Path(c.data_dir, "log").glob("node*.log"))
 
 
-@scenario(start=False)
+@scenario(start=False, long=True)
 def requests_wait_for_the_rebuild_and_the_feed_continues(ctx):
     other = other_sqlite(ctx)
     c = filled(ctx.cluster(replicas=0).start(), 60000 // ctx.slow)
@@ -134,7 +134,7 @@ def backups_are_verified_restored_and_loaded(ctx):
     fresh.check_integrity()
 
 
-@scenario(start=False)
+@scenario(start=False, long=True)
 def mixed_hosts_are_named_and_read_right_after_a_failover(ctx):
     other, hosts = other_sqlite(ctx), Hosts(ctx, tls=True)
     hosts[2].variables = hosts[3].variables = other

@@ -56,7 +56,7 @@ def million_rows_as_ndjson_at_flat_memory(c):
     memory.must_be_flat(c)
 
 
-@scenario(shared=True, timeout_s=120)
+@scenario(shared=True, timeout_s=120, long=True)
 def million_rows_as_json_is_whole_and_says_ok_last(c):
     answer = c.query(MILLION % rows_of(c))
     assert answer.ok and answer.json["row_count"] == len(answer.json["rows"]) == rows_of(c)

@@ -229,7 +229,7 @@ def a_newer_term_that_somebody_made_up_costs_an_election_at_most(c):
     c.wait_converged(30)
 
 
-@scenario(shared=True)
+@scenario(shared=True, long=True)
 def floods_of_connections_keep_nobody_out(c):
     c.ctx.need_open_files(4096)
     before = Unharmed(c)

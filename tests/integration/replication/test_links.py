@@ -339,7 +339,7 @@ class Attack(threading.Thread):
             s.close()
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def strangers_neither_cut_a_link_nor_keep_a_member_out(ctx):
     ctx.need_open_files(4096)
     c = serve(ctx, replicas=2, **OVER_TCP)
@@ -367,7 +367,7 @@ def strangers_neither_cut_a_link_nor_keep_a_member_out(ctx):
     c.wait_converged(30)
 
 
-@scenario(start=False, timeout_s=90)
+@scenario(start=False, timeout_s=90, long=True)
 def new_certificate_is_taken_without_cutting_a_link(ctx):
     c = serve(ctx, replicas=2, **OVER_TCP)
     load = Load(c, writers=2)

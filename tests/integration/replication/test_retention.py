@@ -100,7 +100,7 @@ def process_of(c, node):
     raise AssertionError("no process of " + node)
 
 
-@scenario(timeout_s=120, settings=SMALL)
+@scenario(timeout_s=120, settings=SMALL, long=True)
 def replica_stopped_during_its_snapshot_is_cut_off_too(c):
     c.ok("CREATE TABLE churn(v); INSERT INTO churn VALUES (x'')")
     c.ok("CREATE TABLE big(v)")
@@ -129,7 +129,7 @@ def replica_stopped_during_its_snapshot_is_cut_off_too(c):
     c.check_integrity()
 
 
-@scenario(timeout_s=120, settings=SMALL)
+@scenario(timeout_s=120, settings=SMALL, long=True)
 def replica_lost_under_load_comes_back_though_more_is_written_than_the_log_may_hold(c):
     c.ok("CREATE TABLE churn(v); INSERT INTO churn VALUES (x'')")
     c.ok("CREATE TABLE big(v)")

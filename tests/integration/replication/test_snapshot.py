@@ -113,7 +113,7 @@ def replica_that_was_away_for_longer_than_the_log_gets_a_snapshot(ctx):
     c.check_integrity()
 
 
-@scenario(timeout_s=120, settings=SMALL_LOG)
+@scenario(timeout_s=120, settings=SMALL_LOG, long=True)
 def snapshot_goes_on_where_it_was_cut_short(c):
     fill(c, 100)
     trim(c)
@@ -140,7 +140,7 @@ def snapshot_goes_on_where_it_was_cut_short(c):
     assert c.query("SELECT count(*) FROM big", node=node, consistency="stale").value == 1000
 
 
-@scenario(timeout_s=120, settings=SMALL_LOG)
+@scenario(timeout_s=120, settings=SMALL_LOG, long=True)
 def writes_and_reads_go_on_during_a_snapshot(c):
     fill(c, 60)
     trim(c)
@@ -184,7 +184,7 @@ def wait_whole_while_writing(c, node):
     c.wait(lambda: standing(c, node) == "whole" and c.node(node)["pid"], 40, "%s to count again" % node)
 
 
-@scenario(timeout_s=120, settings=SMALL_LOG)
+@scenario(timeout_s=120, settings=SMALL_LOG, long=True)
 def master_killed_during_a_snapshot(c):
     megabytes = 150 // c.ctx.slow  # A sanitizer makes the transfer slow enough.
     fill(c, megabytes)
@@ -206,7 +206,7 @@ def master_killed_during_a_snapshot(c):
     c.check_integrity()
 
 
-@scenario(timeout_s=120, settings=SMALL_LOG)
+@scenario(timeout_s=120, settings=SMALL_LOG, long=True)
 def replica_killed_during_a_snapshot(c):
     fill(c, 100)
     trim(c)

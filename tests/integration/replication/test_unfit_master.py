@@ -74,7 +74,7 @@ def other_hosts_replace_a_master_whose_disk_hangs_below_its_supervisor_too(ctx):
 
 # -- records that do not get through
 
-@scenario(start=False, cases={"plain": (False,), "tls": (True,)})
+@scenario(start=False, cases={"plain": (False,), "tls": (True,)}, long=["tls"])
 def master_whose_large_packets_are_lost_hands_over(ctx, tls):
     hosts, rows = start_hosts(ctx, tls=tls)
     hosts.net.lose_large_packets([1], [2, 3])

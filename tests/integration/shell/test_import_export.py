@@ -140,7 +140,7 @@ def two_imports_at_once_double_nothing(c):
     assert counts(c, table) == [3000, 3000]
 
 
-@scenario(timeout_s=180)
+@scenario(timeout_s=180, long=True)
 def every_row_once_although_import_and_master_are_killed(c):
     rng, table = random.Random(1), table_with_small_batches(c)
     victims = ["master"] * 3 + [signal.SIGINT] * 2 + [signal.SIGKILL] * 15
@@ -263,7 +263,7 @@ def virtual_tables_first(dump):
     return ";\n".join(lines[:2] + early + [line for line in lines[2:] if line not in early])
 
 
-@scenario(replicas=0, quick=True)
+@scenario(replicas=0, quick=True, long=True)
 def a_whole_database_goes_in_and_out(c):
     def import_library(path, **more):
         for name in ("words", "boxes", "book", "author", '"odd ""name"'):
@@ -329,7 +329,7 @@ def an_exact_import_keeps_any_value_in_any_column_from(c, extension):
             assert_same(rows_of(c, target), expected)
 
 
-@scenario(shared=True, timeout_s=120, cases={
+@scenario(shared=True, timeout_s=120, long=["db", "sql"], cases={
     "csv": ("csv", "randomblob(8388000)"), "json": ("json", "replace(hex(zeroblob(1500000)), '0', char(1))"),
     "db": ("db", "replace(hex(zeroblob(4194000)), '0', '\"')"), "sql": ("sql", "randomblob(13000000)")})
 def a_large_row_comes_back_from(c, extension, value):

@@ -378,7 +378,7 @@ def kill_now(c, victim, number):
             pass  # it has just ended
 
 
-@scenario(timeout_s=120, cases=VICTIMS)
+@scenario(timeout_s=120, cases=VICTIMS, long=True)
 def a_change_survives_the_death_of(c, victim):
     load = Load(c, writers=3)
     load.wait_more(50)

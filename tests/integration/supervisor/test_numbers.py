@@ -68,7 +68,7 @@ def one_host_goes_past_node31(c):
     c.stop()
 
 
-@scenario(start=False, timeout_s=120)
+@scenario(start=False, timeout_s=120, long=True)
 def node32_is_master_of_hosts_while_node1_returns(ctx):
     hosts = Hosts(ctx, count=4, tls=True).start(3)
     former, heir = hosts[1], hosts[4]

@@ -84,7 +84,7 @@ def a_failed_backup_is_listed_without_secrets(ctx):
     assert c.node("node1")["backup_age_s"] >= 0
 
 
-@scenario(start=False)
+@scenario(start=False, long=True)
 def a_certificate_is_listed_until_it_is_renewed(ctx):
     c = certs.serve(ctx, replicas=1)
     for days, expected in ("3", {"certificate_expiring": "expires at"}), ("30", {}):

@@ -30,7 +30,7 @@ def scratch_client(ctx, directory):
     return wait_until(find, 30 * ctx.slow, "the selftest's cluster to be written to")
 
 
-@scenario(start=False, timeout_s=90)
+@scenario(start=False, timeout_s=90, long=True)
 def selftest_of_a_good_disk_is_good(ctx):
     directory, process = start(ctx, "--seconds", "6", "--json")
     out, err = process.communicate(timeout=80 * ctx.slow)

@@ -181,13 +181,13 @@ def up_and_down(c, ours, other):
     c.stop()
 
 
-@scenario(start=False, timeout_s=240, no_asan="makes its own builds")
+@scenario(start=False, timeout_s=240, no_asan="makes its own builds", long=True)
 def cluster_goes_up_and_down_under_load_and_nobody_notices(ctx):
     other = os.path.join(successors(ctx), "successor")
     up_and_down(cluster(ctx, ctx.build_dir), ctx.build_dir, other)
 
 
-@scenario(start=False, timeout_s=240, no_asan="makes its own builds")
+@scenario(start=False, timeout_s=240, no_asan="makes its own builds", long=True)
 def newer_formats_are_refused_in_words_and_stay_whole(ctx):
     newer = os.path.join(successors(ctx), "newer-formats")
     c = cluster(ctx, ctx.build_dir, store={"segment_size_bytes": 65536, "checkpoint_bytes": 65536},
@@ -276,7 +276,7 @@ def lose_files(c, load, node):
     load.wait_more(50)
 
 
-@scenario(start=False, timeout_s=900)
+@scenario(start=False, timeout_s=900, long=True)
 def upgrade_from_an_older_commit(ctx):
     build = last_release(ctx)
     with open(os.path.join(build, "grizzly-supervisor"), "rb") as f:
