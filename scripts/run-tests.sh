@@ -291,6 +291,7 @@ scenarios() {
 # chaos DIRECTORY SECONDS
 chaos() {
 	[[ chaos == *"$filter"* ]] || return 0
+	[ "$suite" != gate ] || export CHAOS_SAMPLE=1
 	CHAOS_SECONDS=$2 CHAOS_SEED=$GRIZZLY_TESTS_SEED top_builddir=$1 run_counted "$1/chaos.log" "$top_dir/tests/chaos/check.sh"
 }
 

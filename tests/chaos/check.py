@@ -28,16 +28,21 @@ def number_from_environment(name, default):
     return int(text)
 
 
-def batches(build_dir, seed, seconds):
+def batches(build_dir, seed, seconds, is_sample):
     """The commands of a batch run at once, because they spend much of their time waiting."""
     def command(program, length, *options):
         return [os.path.join(HERE, program), "--build-dir", build_dir, "--seed", str(seed), "--seconds", str(length),
                 *options]
 
-    return [[command("chaos.py", seconds, "--hosts", "--pause-ms", "10", "--pool", "default"),
-             command("chaos.py", seconds, "--pool", "tiny")],
-            [command("partitions.py", seconds // 2, "--partitions", "3", "--pause-ms", "20")],
-            [command("lifecycle.py", seconds * 5, "--partitions", "2"), command("lifecycle.py", seconds * 5)]]
+    one_host = command("chaos.py", seconds, "--pool", "tiny")
+    three_hosts = command("chaos.py", seconds, "--hosts", "--pause-ms", "10", "--pool", "default")
+    group = command("partitions.py", seconds // 2, "--partitions", "3", "--pause-ms", "20")
+    lifecycle = command("lifecycle.py", seconds * 5)
+    group_lifecycle = command("lifecycle.py", seconds * 5, "--partitions", "2")
+    if is_sample:  # Not by a remainder of the seed, from which the programs derive their settings.
+        pairs = [[one_host, group_lifecycle], [three_hosts, group_lifecycle], [group, lifecycle]]
+        return [random.Random(seed).choice(pairs)]
+    return [[three_hosts, one_host], [group], [group_lifecycle, lifecycle]]
 
 
 def run_unit_tests(name, seed):
@@ -81,11 +86,12 @@ def run_batch(commands):
 def main():
     seed = number_from_environment("CHAOS_SEED", random.SystemRandom().randrange(LIMIT))
     seconds = number_from_environment("CHAOS_SECONDS", 20)
+    is_sample = bool(os.environ.get("CHAOS_SAMPLE"))
     build_dir = os.path.abspath(os.environ.get("top_builddir", "."))
     print("seed %d" % seed, flush=True)
     os.environ["CHAOS_SEED"] = str(seed)  # for the unit tests
     counts = [run_unit_tests(name, seed) for name in UNIT_TESTS]
-    counts += [run_batch(commands) for commands in batches(build_dir, seed, seconds)]
+    counts += [run_batch(commands) for commands in batches(build_dir, seed, seconds, is_sample)]
     passed, failed = map(sum, zip(*counts))
     print("%d passed, %d failed" % (passed, failed))
     return 1 if failed else 0
