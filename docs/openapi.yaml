@@ -1277,6 +1277,17 @@ components:
               severity: {type: string, enum: [critical, warning]}
               message: {type: string}
               remedy: {type: string}
+        notices:
+          type: array
+          description: Advice about a cluster that works. monitoring.md lists the codes.
+          items:
+            type: object
+            required: [code, severity, message, remedy]
+            properties:
+              code: {type: string}
+              severity: {type: string, enum: [notice]}
+              message: {type: string}
+              remedy: {type: string}
         host: {type: string, description: The host that responds.}
         hosts:
           type: array
@@ -1354,6 +1365,7 @@ components:
         backup_error: {type: [string, "null"]}
         certificate_expires_s: {type: integer, format: int64}
         ca_expires_s: {type: integer, format: int64, description: "When the first of the node's CAs expires, or 0."}
+        wildcard_member: {type: string, description: A wildcard name that was accepted for `tls.member_name`.}
         facts_missing:
           type: boolean
           description: The node cannot write to `run/`, where it reports its sinks, partitions and certificates.

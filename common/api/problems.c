@@ -12,7 +12,9 @@
 
 #define CERTIFICATE_NOTICE_S (14 * 86400)
 
-enum severity { CRITICAL, WARNING };
+enum severity { CRITICAL, WARNING, NOTICE };
+
+static const char *const severity_names[] = {"critical", "warning", "notice"};
 
 struct kind {
 	const char *code;
@@ -71,6 +73,8 @@ static const struct kind kinds[] = {
      "NONE`."},
     {"feed_partial", WARNING, "Run `START FEED ON ALL PARTITIONS`, or start or stop the feed in each partition."},
     {"move_paused", WARNING, "Fix the cause of the error. The move continues by itself."},
+    {"member_wildcard", NOTICE,
+     "Put `tls.member_name` itself into every member's certificate, then set `tls.member_name_exact`."},
 };
 
 /* The rules run once for each severity, which sorts the list. */
@@ -121,7 +125,7 @@ static void PRINTF_LIKE(3, 4) report(struct pass *p, const char *code, const cha
 		replace_controls(message);
 		problem = json_new_object();
 		json_add_string(problem, "code", code);
-		json_add_string(problem, "severity", kind->severity == CRITICAL ? "critical" : "warning");
+		json_add_string(problem, "severity", severity_names[kind->severity]);
 		json_add_string(problem, "message", message);
 		json_add_string(problem, "remedy", kind->remedy);
 		free(message);
@@ -249,6 +253,19 @@ static void check_certificate(struct pass *p, const struct json *node, const cha
 	       text_of(node, "host"), has_expired ? "expired" : "expires", time);
 }
 
+static void check_wildcard(struct pass *p, const struct json *node)
+{
+	const char *name = text_of(node, "wildcard_member");
+
+	if (name[0] == '\0')
+		return;
+	for (const struct json *other = json_first(p->nodes); other != node; other = json_next(other))
+		if (is(other, "wildcard_member", name))
+			return;
+	report(p, "member_wildcard", "host %s has accepted a certificate for %s as a member's", text_of(node, "host"),
+	       name);
+}
+
 static int64_t largest_of_nodes(const struct pass *p, const char *key)
 {
 	int64_t largest = 0;
@@ -327,6 +344,27 @@ static void check_group(struct pass *p, const struct json *master)
 		report(p, "move_paused", "the move of rows between partitions is %s", text_of(master, "move"));
 }
 
+static void check_all(struct pass *p, enum severity severity, const struct json *warning_codes)
+{
+	p->severity = severity;
+	check_master(p);
+	check_cluster(p, warning_codes);
+	for (const struct json *node = json_first(p->nodes); node != NULL; node = json_next(node)) {
+		check_node(p, node);
+		check_certificate(p, node, "certificate_expires_s", "certificate");
+		check_certificate(p, node, "ca_expires_s", "CA certificate");
+		check_wildcard(p, node);
+		check_archive(p, node);
+		if (is(p->status, "master", text_of(node, "id"))) {
+			check_sinks(p, node);
+			check_group(p, node);
+		}
+	}
+	check_versions(p);
+	if (largest_of_nodes(p, "partial_backup_us") > largest_of_nodes(p, "group_backup_us"))
+		report(p, "backup_partial", "the newest backup has only this partition's rows");
+}
+
 void problems_add(struct json *status, const struct json *warning_codes, uint64_t now_us)
 {
 	struct pass p = {.status = status,
@@ -334,25 +372,17 @@ void problems_add(struct json *status, const struct json *warning_codes, uint64_
 			 .has_master = !is(status, "master", ""),
 			 .now_s = (int64_t)(now_us / 1000000)};
 
-	if (p.nodes == NULL || json_get(status, "problems") != NULL)
+	if (p.nodes == NULL)
 		return;
-	p.list = json_new_array();
-	for (p.severity = CRITICAL; p.severity <= WARNING; p.severity++) {
-		check_master(&p);
-		check_cluster(&p, warning_codes);
-		for (const struct json *node = json_first(p.nodes); node != NULL; node = json_next(node)) {
-			check_node(&p, node);
-			check_certificate(&p, node, "certificate_expires_s", "certificate");
-			check_certificate(&p, node, "ca_expires_s", "CA certificate");
-			check_archive(&p, node);
-			if (is(status, "master", text_of(node, "id"))) {
-				check_sinks(&p, node);
-				check_group(&p, node);
-			}
-		}
-		check_versions(&p);
-		if (largest_of_nodes(&p, "partial_backup_us") > largest_of_nodes(&p, "group_backup_us"))
-			report(&p, "backup_partial", "the newest backup has only this partition's rows");
+	if (json_get(status, "problems") == NULL) {
+		p.list = json_new_array();
+		check_all(&p, CRITICAL, warning_codes);
+		check_all(&p, WARNING, warning_codes);
+		json_add(status, "problems", p.list);
 	}
-	json_add(status, "problems", p.list);
+	if (json_get(status, "notices") == NULL) {
+		p.list = json_new_array();
+		check_all(&p, NOTICE, warning_codes);
+		json_add(status, "notices", p.list);
+	}
 }

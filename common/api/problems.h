@@ -3,6 +3,8 @@
  *
  * `status`, the console and the metric grizzly_problems all show this list, and docs/monitoring.md has its codes. A
  * `read` token may see it, so no message quotes a client's SQL. Messages have no control characters.
+ *
+ * A notice is advice about a cluster that works. It has the fields of a problem, but is listed apart and not counted.
  */
 #ifndef GRIZZLY_COMMON_API_PROBLEMS_H
 #define GRIZZLY_COMMON_API_PROBLEMS_H
@@ -12,8 +14,8 @@
 /* The file in which a node tells its supervisor what heartbeats do not carry (node/monitoring/facts.h). */
 #define PROBLEMS_FACTS_PATH "run/%s.facts"
 
-/* Adds the array "problems", critical ones first, unless status has it. Whoever receives a status calls this too,
- * because the supervisor may be of a release without the list. Any key may be missing. now_us is the wall clock.
+/* Adds the arrays "problems", critical ones first, and "notices", unless status has them. Whoever receives a status
+ * calls this too, because the supervisor may be of an older release. Any key may be missing. now_us is the wall clock.
  * warning_codes has the code of each of the "warnings"; only the supervisor knows them, and others pass NULL. */
 void problems_add(struct json *status, const struct json *warning_codes, uint64_t now_us);
 

@@ -31,6 +31,14 @@ SSL *tls_members_new_connection(struct tls_members *t, bool accepted);
 /* Gives an HTTPS client's context the rules for a member's certificate, and optionally the trusted CAs and our own
  * certificate, as they were last loaded. False: out of memory. */
 bool tls_members_lend(struct tls_members *t, SSL_CTX *to, bool trust, bool certificate);
+/* Makes ctx require this name of its peers, unless it is NULL or "". False: out of memory. */
+bool tls_members_expect_name(SSL_CTX *ctx, const char *name, bool is_exact);
+
+/* Call it after a handshake has succeeded, for tls_members_get_wildcard(). */
+void tls_members_note_peer(struct tls_members *t, const SSL *ssl);
+/* Whether a peer's certificate or our own has matched tls.member_name only through a wildcard since the files were
+ * last read. If so, out is that wildcard name. t may be NULL. */
+bool tls_members_get_wildcard(struct tls_members *t, char out[CONFIG_NAME_MAX]);
 
 /* Whether a node could work with the "tls" of config: as tls_server_create() and tls_members_create() together. */
 enum db_err tls_check(const struct cluster_config *config, struct errmsg *em);

@@ -10,7 +10,7 @@
 #include "common/auth/tls_members.h"
 #include "common/config/bind.h"
 
-void client_tls_own(struct client_tls *out, const struct cluster_config *config)
+void client_tls_own_loaded(struct client_tls *out, const struct cluster_config *config, struct tls_members *loaded)
 {
 	memset(out, 0, sizeof(*out));
 	out->cluster_id = config->cluster_id;
@@ -18,7 +18,9 @@ void client_tls_own(struct client_tls *out, const struct cluster_config *config)
 		return;
 	out->on = true;
 	out->any_name = true;
+	out->loaded = loaded;
 	out->member_name = config->tls.member_name;
+	out->member_name_exact = loaded == NULL && config->tls.member_name_exact;
 	out->ca_file = config->tls.ca_file[0] != '\0' ? config->tls.ca_file : config->tls.cert_file;
 	out->holder_file = config->tls.ca_file[0] != '\0' ? NULL : config->tls.cert_file;
 	if (config->tls.client_certificates == CLIENT_CERTIFICATES_NONE)
@@ -27,13 +29,18 @@ void client_tls_own(struct client_tls *out, const struct cluster_config *config)
 	out->key_file = config->tls.key_file;
 }
 
+void client_tls_own(struct client_tls *out, const struct cluster_config *config)
+{
+	client_tls_own_loaded(out, config, NULL);
+}
+
 bool client_tls_expect_member(const struct client_tls *tls, SSL_CTX *ctx)
 {
 	if (tls->holder_file != NULL)
 		tls_expect_holder(ctx, tls->holder_file);
 	if (tls->loaded != NULL)
 		return tls_members_lend(tls->loaded, ctx, tls->holder_file == NULL, tls->cert_file != NULL);
-	return X509_VERIFY_PARAM_set1_host(SSL_CTX_get0_param(ctx), tls->member_name, 0) == 1;
+	return tls_members_expect_name(ctx, tls->member_name, tls->member_name_exact);
 }
 
 /* The system's CAs are those that libcurl was built with, so that both clients trust the same. */

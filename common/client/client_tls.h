@@ -25,12 +25,15 @@ struct client_tls {
 	const char *cert_file, *key_file; /* to show; NULL: none */
 	const char *holder_file;          /* the peer must be the holder of its first certificate; NULL: not checked */
 	const char *member_name;          /* the peer's certificate must be valid for it; NULL or "": not checked */
+	bool member_name_exact;           /* a wildcard does not match it */
 	/* Replaces member_name and the files, except holder_file, which may be unusable during a renewal. May be NULL. */
 	struct tls_members *loaded;
 };
 
 /* Towards members of the cluster. */
 void client_tls_own(struct client_tls *out, const struct cluster_config *config);
+/* The same for a node, whose threads must not read the settings that a reload changes. */
+void client_tls_own_loaded(struct client_tls *out, const struct cluster_config *config, struct tls_members *loaded);
 /* Adds the checks that replace that of the name with any_name. False: out of memory. */
 bool client_tls_expect_member(const struct client_tls *tls, SSL_CTX *ctx);
 /* Prepares the handshake on a connected socket. The caller frees *out, also after an error. */

@@ -418,8 +418,7 @@ void remote_access_tls(const void *access, const char *address, bool member, str
 		tls->on = node->tls;
 		tls->ca_file = node->ca_file[0] != '\0' ? node->ca_file : NULL;
 	} else if (own || (config_has_tls(a->config) && is_partition(a->known, address))) {
-		client_tls_own(tls, a->config);
-		tls->loaded = a->tls;
+		client_tls_own_loaded(tls, a->config, a->tls);
 		tls->cluster_id = own ? tls->cluster_id : NULL;
 	}
 }

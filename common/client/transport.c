@@ -8,6 +8,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "common/auth/tls_members.h"
 #include "common/base/clock.h"
 
 /* Explains the result of an OpenSSL call, and leaves this thread's error queue empty for its other connections. */
@@ -69,7 +70,10 @@ static enum db_err connect_tls(struct transport *t, struct transport_wait *wait,
 
 	if (err != DB_OK)
 		return err;
-	if ((err = tls_result(t, SSL_connect(t->ssl), em)) == DB_OK)
+	err = tls_result(t, SSL_connect(t->ssl), em);
+	if (err == DB_OK && t->tls.loaded != NULL)
+		tls_members_note_peer(t->tls.loaded, t->ssl);
+	if (err == DB_OK)
 		return t->tls.any_name ? DB_OK : client_tls_check_name(t->ssl, t->lookup->host, em);
 	*wait = (struct transport_wait){t->fd, SSL_want_write(t->ssl) ? EV_WRITE : EV_READ, wait->ms};
 	return err == DB_BUSY && wait->ms == 0 ? errmsg_set(em, DB_IO, "SSL connection timeout") : err;

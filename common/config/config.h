@@ -204,6 +204,7 @@ struct cluster_config {
 		char client_ca_file[CONFIG_PATH_MAX];
 		enum client_certificates client_certificates;
 		char member_name[CONFIG_NAME_MAX];
+		bool member_name_exact;
 	} tls;
 	struct {
 		enum replication_local local;

@@ -108,6 +108,9 @@ const struct config_key config_keys[] = {
     {"tls", "member_name", CONFIG_RELOAD, OTHER(config_dns_name, tls.member_name),
      "A name for which the certificate of every cluster member must be valid. Set it if the CA in `tls.ca_file` also "
      "signs certificates for other programs."},
+    {"tls", "member_name_exact", CONFIG_RELOAD, FLAG(tls.member_name_exact, false),
+     "Whether a member's certificate must have `tls.member_name` itself. Otherwise a wildcard that covers the name is "
+     "enough."},
     {"http", "workers", 0, NUMBER(http.workers, 1, 64, 2),
      "The number of threads per node that serve HTTP connections."},
     {"http", "body_bytes_max", 0, NUMBER(http.body_bytes_max, KIB, GIB, 16 * MIB),

@@ -1,6 +1,6 @@
 // diagnosis.js - the headline of the first page: the server's list of problems, or why there is no list. Pure.
 //
-// A finding is {level: 'good' | 'warn' | 'bad', text, advice, detail}; `this` in advice is code.
+// A finding is {level: 'good' | 'warn' | 'bad' | 'notice', text, advice, detail}; `this` in advice is code.
 
 // During an upgrade, the endpoint can pass to a node whose status has no list.
 const OLD_NODE = {code: 'versions_differ', message: 'this node runs an older version', remedy: 'Reload this page.'};
@@ -9,12 +9,14 @@ const OLD_PARTITION = {code: 'versions_differ', message: 'it runs an older versi
 const finding = (level, text, advice, detail) => ({level, text, advice, detail});
 const sentence = text => text ? `${text.replace(/^(?!node\d)./, first => first.toUpperCase())}. ` : '';
 
-// The findings, worst first. The first also names the master.
-export function diagnose({master, nodes, problems = [OLD_NODE]}) {
+// The findings, worst first. The first also names the master, and is never a notice.
+export function diagnose({master, nodes, problems = [OLD_NODE], notices = []}) {
   const allIsWell = finding('good', nodes.length === 1 ? 'It is the only node.' : `All ${nodes.length} nodes are up.`);
   const [first = allIsWell, ...others] = problems.map(({code, severity, message, remedy}) =>
     finding(severity === 'critical' ? 'bad' : 'warn', `Problem (${code.replaceAll('_', ' ')}): ${message}`, remedy));
-  return [master ? {...first, text: `${master} is the master. ${first.text}`} : first, ...others];
+  const advice = notices.map(({code, message, remedy}) =>
+    finding('notice', `Notice (${code.replaceAll('_', ' ')}): ${message}`, remedy));
+  return [master ? {...first, text: `${master} is the master. ${first.text}`} : first, ...others, ...advice];
 }
 
 // The same for a group. parts: [{partition, cluster or error}].
@@ -23,8 +25,9 @@ export function diagnoseGroup(parts) {
     finding('bad', `Partition ${partition} gives no status.`, 'Run `grizzly-supervisor status` on its hosts.') :
     diagnose({problems: [OLD_PARTITION], ...cluster, master: null}).map(found => ({...found, text: `Partition ${partition}: ${found.text}`})));
   const problems = ['bad', 'warn'].flatMap(level => findings.filter(found => found.level === level));
-  return problems.length > 0 ? problems :
+  const verdict = problems.length > 0 ? problems :
     [finding('good', `All ${parts.flatMap(({cluster}) => cluster.nodes).length} nodes of ${parts.length} partitions are up.`)];
+  return [...verdict, ...findings.filter(found => found.level === 'notice')];
 }
 
 // The finding when GET /cluster failed. node is the answer to GET /status, if there was one.

@@ -8,9 +8,11 @@
 
 #include "common/api/problems.h"
 #include "common/auth/tls.h"
+#include "common/auth/tls_members.h"
 #include "common/base/log.h"
 #include "common/file/textfile.h"
 #include "common/sql/cursor.h"
+#include "common/wire/mesh.h"
 #include "node/backup/backup.h"
 #include "node/env.h"
 #include "node/roles.h"
@@ -96,11 +98,14 @@ static char *gather(struct facts *f, struct errmsg *em)
 	const struct node_env *env = f->env;
 	struct json *facts = json_new_object();
 	struct roles_view view;
+	char wildcard[CONFIG_NAME_MAX];
 
 	json_add_int(facts, "pid", getpid());
 	if (env->tls != NULL) {
 		json_add_int(facts, "certificate_expires_s", tls_server_expires_s(env->tls));
 		json_add_int(facts, "ca_expires_s", tls_server_ca_expires_s(env->tls));
+		if (tls_members_get_wildcard(mesh_tls(env->mesh), wildcard))
+			json_add_string(facts, "wildcard_member", wildcard);
 	}
 	add_backup(facts, f, "backup_lsn", backups_sent_lsn(env->backups));
 	add_backup(facts, f, "group_backup_us", backups_sent_us(env->backups, false));

@@ -100,14 +100,19 @@ static void put_round_trips(struct buf *b, const struct json *json)
 		buf_puts(b, "\n");
 }
 
+static void put_findings(struct buf *b, const struct json *list)
+{
+	for (const struct json *v = json_first(list); v != NULL; v = json_next(v))
+		buf_printf(b, "%s\n  [%s %s] %s\n", json_get_string_or(v, "message", "-"),
+			   json_get_string_or(v, "severity", "-"), json_get_string_or(v, "code", "-"),
+			   json_get_string_or(v, "remedy", "-"));
+}
+
 static void put_problems(struct buf *b, const struct json *json)
 {
 	const struct json *v;
 
-	for (v = json_first(json_get(json, "problems")); v != NULL; v = json_next(v))
-		buf_printf(b, "%s\n  [%s %s] %s\n", json_get_string_or(v, "message", "-"),
-			   json_get_string_or(v, "severity", "-"), json_get_string_or(v, "code", "-"),
-			   json_get_string_or(v, "remedy", "-"));
+	put_findings(b, json_get(json, "problems"));
 	for (v = json_first(json_get(json, "refused_statements")); v != NULL; v = json_next(v))
 		buf_printf(b, "refused statement: %s\n", json_get_string_or(v, "sql", "-"));
 }
@@ -164,5 +169,6 @@ enum db_err status_text_put(struct buf *b, const struct json *json, struct errms
 	for (node = json_first(nodes); node != NULL; node = json_next(node))
 		put_catch_up(b, node);
 	put_problems(b, json);
+	put_findings(b, json_get(json, "notices"));
 	return DB_OK;
 }

@@ -109,9 +109,10 @@ static enum db_err load_anew(struct cluster_config *fresh, const struct cluster_
 static enum db_err check_member_name(const struct cluster_config *fresh, const struct cluster_config *running,
 				     struct errmsg *em)
 {
-	return config_has_tls(fresh) && strcmp(fresh->tls.member_name, running->tls.member_name) != 0
-		   ? tls_check(fresh, em)
-		   : DB_OK;
+	const bool has_changed = strcmp(fresh->tls.member_name, running->tls.member_name) != 0 ||
+				 fresh->tls.member_name_exact != running->tls.member_name_exact;
+
+	return config_has_tls(fresh) && has_changed ? tls_check(fresh, em) : DB_OK;
 }
 
 /* Says what was reloaded. False: nothing was, and why. */

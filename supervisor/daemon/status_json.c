@@ -12,6 +12,7 @@
 
 #include "common/api/problems.h"
 #include "common/archive/round_state.h"
+#include "common/auth/tls_members.h"
 #include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/json/json.h"
@@ -164,7 +165,7 @@ static const struct json *look_at(struct cluster_node_view *v, const struct supe
 static void copy_facts(struct json *to, const struct json *from)
 {
 	static const char *const keys[] = {
-	    "group_backup_us",       "partial_backup_us",
+	    "group_backup_us",       "partial_backup_us", "wildcard_member",
 	    "certificate_expires_s", "backup_lsn", "backup_age_s", "backup_error", "sinks",
 	    "partitions_outdated",   "partition_displaced", "unpartitioned", "feed_differs",
 	    "partitions_unarchived",
@@ -194,6 +195,15 @@ static void add_own_facts(struct json *to, const struct cluster_node_view *v, co
 	else if (v->answered && stat(path, &st) == 0 && st.st_size == 0)
 		json_add_bool(to, "facts_missing", true);
 	json_free(facts);
+}
+
+/* The supervisor's own port admits members too. Other hosts learn of that with the node's facts. */
+static void add_wildcard(struct json *to, const struct supervisor_env *env)
+{
+	char name[CONFIG_NAME_MAX];
+
+	if (json_get(to, "wildcard_member") == NULL && tls_members_get_wildcard(peers_tls(env->peers), name))
+		json_add_string(to, "wildcard_member", name);
 }
 
 static struct json *node_to_json(const struct supervisor_env *env, uint64_t now_ms, unsigned n)
@@ -237,6 +247,8 @@ static struct json *node_to_json(const struct supervisor_env *env, uint64_t now_
 		add_own_facts(to, &v, &env->config);
 	else if (v.running)
 		copy_facts(to, told);
+	if (v.local)
+		add_wildcard(to, env);
 	json_add_string(to, "host", v.local ? env->host : v.entry.host);
 	return to;
 }

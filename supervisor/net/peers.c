@@ -444,6 +444,11 @@ enum db_err peers_reload(struct peers *ps, struct errmsg *em)
 	return far_net_reload(&ps->links.net, em);
 }
 
+struct tls_members *peers_tls(const struct peers *ps)
+{
+	return ps->links.net.tls;
+}
+
 enum db_err peers_create(struct peers **out, struct supervisor_env *env, const struct peers_options *options,
 			 struct errmsg *em)
 {

@@ -32,6 +32,7 @@ enum db_err peers_create(struct peers **out, struct supervisor_env *env, const s
 void peers_free(struct peers *ps); /* NULL is fine */
 void peers_members_changed(struct peers *ps);
 enum db_err peers_reload(struct peers *ps, struct errmsg *em); /* the files of "tls" */
+struct tls_members *peers_tls(const struct peers *ps);         /* NULL until a link has needed TLS */
 
 /* refusal: NULL if the host can run the node. */
 typedef void (*peers_invited_fn)(void *arg, const char *refusal);

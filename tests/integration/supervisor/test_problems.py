@@ -123,8 +123,8 @@ def the_list_survives_a_hung_or_full_disk(ctx):
 def every_code_is_documented(ctx):
     source, page = (pathlib.Path(ctx.source_dir, name).read_text(encoding="utf-8").lower()
                     for name in ("common/api/problems.c", "docs/monitoring.md"))
-    kinds = re.findall(r'{"(\w+)", (critical|warning),', source)
-    assert kinds and kinds == re.findall(r"^\| `(\w+)` \| (critical|warning) ", page, re.M)
+    kinds = re.findall(r'{"(\w+)", (critical|warning|notice),', source)
+    assert kinds and kinds == re.findall(r"^\| `(\w+)` \| (critical|warning|notice) ", page, re.M)
 
 
 @scenario(start=False)

@@ -4,8 +4,9 @@
 
 #define UP "'state':'up'"
 
-/* Checks one key of all problems of a master and a replica, at second 1000. The arguments have ' for ". */
-static void check(const char *master, const char *replica, const char *cluster, const char *key, const char *expected)
+/* Checks one key of all entries of a list, for a master and a replica, at second 1000. The arguments have ' for ". */
+static void check_list(const char *list, const char *master, const char *replica, const char *cluster, const char *key,
+		       const char *expected)
 {
 	struct buf text = {0}, values = {0};
 	struct json *status;
@@ -17,14 +18,29 @@ static void check(const char *master, const char *replica, const char *cluster, 
 			text.data[i] = '"';
 	status = json_parse(text.data, text.len, NULL);
 	problems_add(status, NULL, 1000000000);
-	UNIT_EQ(json_type_of(json_get(status, "problems")), JSON_ARRAY);
-	for (const struct json *v = json_first(json_get(status, "problems")); v != NULL; v = json_next(v))
+	UNIT_EQ(json_type_of(json_get(status, list)), JSON_ARRAY);
+	for (const struct json *v = json_first(json_get(status, list)); v != NULL; v = json_next(v))
 		buf_printf(&values, "%s%s", values.len > 0 ? " " : "", json_get_string(v, key));
 	buf_put_u8(&values, '\0');
 	UNIT_STR_EQ((const char *)values.data, expected);
 	json_free(status);
 	buf_fini(&values);
 	buf_fini(&text);
+}
+
+static void check(const char *master, const char *replica, const char *cluster, const char *key, const char *expected)
+{
+	check_list("problems", master, replica, cluster, key, expected);
+}
+
+UNIT_TEST(a_notice_is_listed_apart_from_the_problems)
+{
+	const char *node = UP ",'wildcard_member':'*.example.org'";
+
+	check(node, node, NULL, "code", "");
+	check_list("notices", node, node, NULL, "code", "member_wildcard");
+	check_list("notices", UP, node, "'master':'node1','problems':[]", "severity", "notice");
+	check_list("notices", UP, "'state':'hung'", NULL, "code", "");
 }
 
 UNIT_TEST(ordinary_work_is_no_problem)
