@@ -68,6 +68,11 @@ static int take_pragma(struct authorizer *a, const struct pragma *pragma, const 
 	return take_control(a, CONTROL_PRAGMA, argument);
 }
 
+static bool is_integrity_check(const char *pragma)
+{
+	return strcasecmp(pragma, "integrity_check") == 0 || strcasecmp(pragma, "quick_check") == 0;
+}
+
 static int check_pragma(struct authorizer *a, const char *name, const char *argument)
 {
 	const struct pragma *pragma = pragma_find(name);
@@ -75,6 +80,7 @@ static int check_pragma(struct authorizer *a, const char *name, const char *argu
 	switch (pragma == NULL ? PRAGMA_DENIED : pragma->rule) {
 	case PRAGMA_READS:
 		a->lists |= listings_named(name, true);
+		a->checks_integrity |= is_integrity_check(name);
 		return SQLITE_OK;
 	case PRAGMA_GET_ONLY:
 		return argument == NULL ? SQLITE_OK : authorizer_deny(a, "PRAGMA %.40s may be read, not set", name);
@@ -219,6 +225,8 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 			return authorizer_deny(a, "sqlite_stmt cannot be read: it shows other clients' statements");
 		a->reads = true;
 		a->lists |= name != NULL ? listings_named(name, false) : 0;
+		if (name != NULL && strncasecmp(name, "pragma_", strlen("pragma_")) == 0)
+			a->checks_integrity |= is_integrity_check(name + strlen("pragma_"));
 		return SQLITE_OK;
 	case SQLITE_ANALYZE: /* sqlite_stat1 would list the table */
 		return listings_hide(name) ? SQLITE_IGNORE : SQLITE_OK;
@@ -258,6 +266,7 @@ void authorizer_enter(struct authorizer *a, enum authorizer_phase phase)
 	a->snippets = false;
 	a->reads = a->calls_extension = false;
 	a->lists = 0;
+	a->checks_integrity = false;
 	a->nested_role = AUTH_NONE;
 	a->needed_version = 0;
 	a->advice = NULL;

@@ -49,6 +49,7 @@ struct authorizer {
 	bool patterns, snippets;
 	bool reads, calls_extension;         /* likewise: it reads a table; it calls a function of an extension */
 	unsigned lists;                      /* likewise: the listings that it reads, see listings_named() */
+	bool checks_integrity;               /* likewise: it has integrity_check or quick_check, in either form */
 	const struct extensions *extensions; /* whose functions and modules are allowed */
 	enum auth_role nested_role;          /* what the SQL needs that ran while the statement did: step.h */
 	int needed_version;                  /* after preparing has failed: newer_sql_needed() */

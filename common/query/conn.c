@@ -12,6 +12,7 @@
 #include "common/base/log.h"
 #include "common/query/ddl/listings.h"
 #include "common/query/feed/capture.h"
+#include "common/query/full_text.h"
 #include "common/query/functions/functions.h"
 #include "common/query/functions/sql_functions.h"
 #include "common/query/newer_sql.h"
@@ -383,6 +384,10 @@ enum query_code conn_error(struct query_conn *c, int rc, struct query_error *err
 		return query_error_set(error, QUERY_INTERNAL,
 				       "input/output error (SQLite %d): the request changed nothing", rc);
 	case SQLITE_CORRUPT:
+		if (rc == SQLITE_CORRUPT_VTAB) /* a damaged page would have failed its checksum instead */
+			return query_error_set(error, QUERY_SQL_ERROR,
+					       "%.200s: a virtual table's index does not match its content; %s", text,
+					       FULL_TEXT_REMEDY);
 		if (strncmp(text, UNREADABLE_SCHEMA, sizeof(UNREADABLE_SCHEMA) - 1) == 0)
 			return query_error_set(error, QUERY_INTERNAL,
 					       "SQLite %s of this node cannot read the schema: %s",

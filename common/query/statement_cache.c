@@ -315,6 +315,7 @@ static int examine(struct statement_cache *c, struct statement *s, const char *s
 	s->calls_extension = c->authorizer->calls_extension;
 	s->reads = c->authorizer->reads;
 	s->lists = c->authorizer->lists;
+	s->checks_integrity = c->authorizer->checks_integrity;
 	/* DDL counts as writing even when SQLite finds nothing to do (DROP TABLE IF EXISTS): its answer has one shape.
 	 */
 	s->writes = !readonly || s->pragma_writes || c->authorizer->function_writes || sql_surely_writes(kind) ||

@@ -4,8 +4,10 @@
 #include <string.h>
 
 #include "common/query/ddl/alter_column.h"
+#include "common/query/ddl/listings.h"
 #include "common/query/ddl/rebuild_drop.h"
 #include "common/query/feed/capture.h"
+#include "common/query/full_text.h"
 #include "common/query/partition_rules/group_priv.h"
 #include "common/sql/statement_kind.h"
 
@@ -93,6 +95,13 @@ static bool may_analyze(const char *sql)
 	return sql_take(&l, "ANALYZE") || (sql_take(&l, "PRAGMA") && strcasestr(l.p, "optimize") != NULL);
 }
 
+static int prepare_integrity_check(struct query_conn *c)
+{
+	const int rc = statement_cache_pin_schema(c->cache);
+
+	return rc == SQLITE_OK ? full_text_refresh(c->db) : rc;
+}
+
 static int step(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write)
 {
 	const bool can_retry = !sqlite3_stmt_busy(s->stmt) && sqlite3_txn_state(c->db, "main") == SQLITE_TXN_NONE;
@@ -101,9 +110,13 @@ static int step(struct query_conn *c, const struct statement *s, enum auth_role 
 	c->indexes.has_run_ddl |= may_write && s->needs == AUTH_ADMIN;
 	if (s->alters != NULL)
 		return alter(c, s->alters);
+	if (s->checks_integrity && !sqlite3_stmt_busy(s->stmt) && (rc = prepare_integrity_check(c)) != SQLITE_OK)
+		return rc;
 	rc = stale_indexes_step(c, s, may_write);
 	if (rc == SQLITE_SCHEMA && can_retry && (rc = statement_cache_pin_schema(c->cache)) == SQLITE_OK)
 		rc = stale_indexes_step(c, s, may_write); /* resets the failed statement first */
+	while (s->pragma_writes && rc == SQLITE_ROW && listings_hide_analyze(s->stmt))
+		rc = sqlite3_step(s->stmt);
 	if (c->options.extensions != NULL)
 		rc = check_extensions(c, rc, role, may_write);
 	if (step_is_conflict(rc) && c->vectors.is_due) { /* OR FAIL keeps the rows before */

@@ -1,9 +1,13 @@
 /* sqlite_check.c - see sqlite_check.h. */
 #include "supervisor/backup/sqlite_check.h"
 
+#include <limits.h>
 #include <stdbool.h>
+#include <stdio.h>
 #include <string.h>
 
+#include "common/query/ddl/built_index.h"
+#include "common/query/full_text.h"
 #include "common/query/functions/functions.h"
 #include "common/query/stale_indexes/computed_indexes.h"
 #include "common/sql/cursor.h"
@@ -45,39 +49,62 @@ static void stand_in(void *arg, sqlite3 *db, int encoding, const char *collation
 }
 
 /* SQLite 3.40 reports NULLs that a table WITHOUT ROWID does not have. It checks all pages before any row. */
-static bool is_false_alarm(sqlite3 *db, const char *verdict)
+static bool is_false_alarm(sqlite3 *db, sqlite3_stmt **cached, const char *verdict)
 {
-	return sql_query_int(
-	    db, NULL, "SELECT 1 FROM pragma_table_list WHERE wr AND instr(%Q, 'NULL value in ' || name || '.') = 1",
-	    verdict);
+	struct sql_cursor q = sql_open_cached(
+	    db, cached, "SELECT 1 FROM pragma_table_list WHERE wr AND instr(?, 'NULL value in ' || name || '.') = 1");
+	bool found;
+
+	sql_bind_text(&q, verdict);
+	found = sql_next(&q);
+	return sql_close(&q) == SQLITE_OK && found;
+}
+
+static bool names_index(const char *verdict, const char *index)
+{
+	const char *name = strstr(verdict, "index ");
+
+	if (name == NULL || strncmp(name + strlen("index "), index, strlen(index)) != 0)
+		return false;
+	name += strlen("index ") + strlen(index);
+	return *name == '\0' || sqlite3_strglob(" stores an imprecise *", name) == 0;
 }
 
 /* An index that other libraries have computed is not damaged. The master of a restored cluster rebuilds it. */
-static bool names_stale_index(sqlite3 *db, const char *verdict)
+static bool names_stale_index(const struct computed_indexes *list, const char *verdict)
 {
-	const char *name = strstr(verdict, " index ");
-	struct computed_indexes list = {0};
-	bool found = false;
-
-	if (name == NULL || computed_indexes_read(&list, db) != SQLITE_OK)
-		return false;
-	for (size_t i = 0; i < list.count && !found; i++)
-		found = list.items[i].state != COMPUTED_USABLE &&
-			strcmp(name + strlen(" index "), list.items[i].name) == 0;
-	computed_indexes_fini(&list);
-	return found;
+	for (size_t i = 0; i < list->count; i++)
+		if (list->items[i].state != COMPUTED_USABLE && names_index(verdict, list->items[i].name))
+			return true;
+	return false;
 }
 
+/* A stale index has a finding for each row, so with any limit it could hide damage that comes later. */
 enum db_err sqlite_check(sqlite3 *db, bool full, struct errmsg *em)
 {
-	int rc = sqlite3_collation_needed(db, NULL, stand_in);
-	char *verdict = sql_query_text(db, &rc, "PRAGMA %s_check(1)", full ? "integrity" : "quick");
+	struct sql_cursor q = {.rc = sqlite3_collation_needed(db, NULL, stand_in)};
+	struct computed_indexes list = {0};
+	sqlite3_stmt *cached = NULL;
 	enum db_err err = DB_OK;
+	/* If the list cannot be read, no index is excused, and the check names the damage. */
+	const bool has_list = computed_indexes_read(&list, db) == SQLITE_OK;
 
-	if (verdict == NULL)
+	if (q.rc == SQLITE_OK)
+		q = sql_open(db, "PRAGMA %s_check(%d)", full ? "integrity" : "quick", INT_MAX);
+	while (err == DB_OK && sql_next(&q)) {
+		const char *verdict = sql_text(&q, 0);
+
+		if (strcmp(verdict, "ok") == 0 || names_index(verdict, BUILT_INDEX_UNFINISHED) ||
+		    (has_list && names_stale_index(&list, verdict)))
+			continue;
+		if (full_text_is_stale(verdict))
+			fprintf(stderr, "grizzly-supervisor: warning: %.300s; %s\n", verdict, FULL_TEXT_REMEDY);
+		else if (!is_false_alarm(db, &cached, verdict))
+			err = errmsg_set(em, DB_CORRUPT, "it is damaged: %.300s", verdict);
+	}
+	if (sql_close(&q) != SQLITE_OK && err == DB_OK)
 		err = errmsg_set(em, DB_CORRUPT, "SQLite: %s", sqlite3_errmsg(db));
-	else if (strcmp(verdict, "ok") != 0 && !is_false_alarm(db, verdict) && !names_stale_index(db, verdict))
-		err = errmsg_set(em, DB_CORRUPT, "it is damaged: %.300s", verdict);
-	sqlite3_free(verdict);
+	sqlite3_finalize(cached);
+	computed_indexes_fini(&list);
 	return err;
 }

@@ -57,6 +57,14 @@ bool listings_hide(const char *table)
 	       strcasecmp(table, BOOKMARK_TABLE) == 0;
 }
 
+bool listings_hide_analyze(sqlite3_stmt *row)
+{
+	const char *sql = sqlite3_column_count(row) > 0 ? (const char *)sqlite3_column_text(row, 0) : NULL;
+
+	return sql != NULL && (sqlite3_strglob("ANALYZE \"main\".\"" RECEIPTS_PREFIX "*", sql) == 0 ||
+			       strcasecmp(sql, "ANALYZE \"main\".\"" BOOKMARK_TABLE "\"") == 0);
+}
+
 unsigned listings_named(const char *name, bool is_pragma)
 {
 	for (const struct table_function *f = listings; f < LISTINGS_END; f++) {

@@ -13,6 +13,8 @@
 #include <stdbool.h>
 
 bool listings_hide(const char *table); /* pure: whether the table is one of ours */
+/* Whether the row is the ANALYZE of such a table, as PRAGMA optimize lists it in its debugging mode. */
+bool listings_hide_analyze(sqlite3_stmt *row);
 /* Pure: the listing that a table or PRAGMA of this name is, as a set of bits; 0: it is none. */
 unsigned listings_named(const char *name, bool is_pragma);
 

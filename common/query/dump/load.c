@@ -7,6 +7,7 @@
 #include "common/query/ddl/schema_edit.h"
 #include "common/query/dump/copy_walk.h"
 #include "common/query/feed/feed_state.h"
+#include "common/query/full_text.h"
 #include "common/query/partition_rules/group.h"
 #include "common/query/run.h"
 #include "common/sql/copy_steps.h"
@@ -265,7 +266,9 @@ static enum query_code check_file(struct copy_walk *w)
 	const char *verdict = sql_next(&q) ? sql_text(&q, 0) : "";
 	enum query_code code = QUERY_OK;
 
-	if (strcmp(verdict, "ok") != 0 && sqlite3_strglob("NULL value in *", verdict) != 0)
+	if (full_text_is_stale(verdict))
+		log_warn("in the uploaded file: %.200s; %s", verdict, FULL_TEXT_REMEDY);
+	else if (strcmp(verdict, "ok") != 0 && sqlite3_strglob("NULL value in *", verdict) != 0)
 		code = query_error_set(w->error, QUERY_BAD_REQUEST, "the file is damaged: %s", verdict);
 	return sql_close(&q) == SQLITE_OK ? code : copy_walk_fail(w, q.rc);
 }

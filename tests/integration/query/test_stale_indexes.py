@@ -3,7 +3,6 @@
 The second SQLite is the one that scripts/run-tests.sh fetches. It rounds 2.675 differently from SQLite 3.40, and
 prints more digits of a REAL than 3.46.
 """
-import os
 import pathlib
 import subprocess
 
@@ -14,6 +13,7 @@ from support.group import Group
 from support.harness import scenario
 from support.hosts import Hosts
 from support.hrana import open_stream
+from support.other_sqlite import other_sqlite, restart
 from support.releases import last_release, release
 from support.s3_mock import S3Mock
 
@@ -25,25 +25,6 @@ INDEXES = {"by_expression": "(%s)" % KEY, "by_column": "(g)", "partial": "(x) WH
 READS = {"by_expression": "SELECT id FROM t %%s WHERE %s = round(2.675, 2) || ' ' || (2.675 / 7)" % KEY,
          "by_column": "SELECT count(*) FROM t a NOT INDEXED CROSS JOIN t %s ON t.g = a.g AND t.id = a.id",
          "partial": "SELECT count(*) FROM t %s WHERE " + LONG}
-
-
-def other_sqlite(ctx):
-    """The variables of a process that uses it. The directory has no other library of that package."""
-    library = pathlib.Path(ctx.source_dir, "build-tools/conda/libsqlite/lib/libsqlite3.so.0")
-    if not library.exists():
-        ctx.skip("needs a second SQLite, which scripts/run-tests.sh fetches with micromamba")
-    link = pathlib.Path(ctx.directory, "lib", library.name)
-    link.parent.mkdir()
-    link.symlink_to(library)
-    return {"LD_LIBRARY_PATH": str(link.parent)}
-
-
-def restart(c, variables, programs=None):
-    if c.supervisor:
-        c.stop()
-    c.environment = lambda: {**c.ctx.environment(), **variables}
-    c.supervisor_bin = os.path.join(programs or c.ctx.build_dir, "grizzly-supervisor")
-    return c.start(all_up=False)
 
 
 def fill(c, rows=3000):
@@ -132,6 +113,12 @@ def backups_are_verified_restored_and_loaded(ctx):
     assert fresh.client().request("POST", "/db/load", path.read_bytes()).json == {"results": []}
     check_reads(fresh)
     fresh.check_integrity()
+
+
+@scenario(start=False)
+def optimize_lists_no_system_table(ctx):
+    c = filled(restart(ctx.cluster(replicas=0), other_sqlite(ctx)), 10)
+    assert c.query("PRAGMA optimize(-1)").rows == [['ANALYZE "main"."t"']]
 
 
 @scenario(start=False, long=True)

@@ -1,0 +1,63 @@
+"""A full-text table does not make a healthy database look corrupt."""
+import pathlib
+import subprocess
+
+from support.buckets import Archive
+from support.group import Group
+from support.harness import scenario
+from support.hrana import open_stream
+from support.other_sqlite import other_sqlite, restart
+from support.s3_mock import S3Mock
+
+CHECKS = ("PRAGMA integrity_check", "PRAGMA main.QUICK_CHECK(f)", "SELECT * FROM pragma_integrity_check",
+          "SELECT * FROM pragma_quick_check()")
+TABLES = """CREATE VIRTUAL TABLE f USING fts5(x); CREATE VIRTUAL TABLE terms USING fts5vocab(f, row);
+            CREATE VIRTUAL TABLE "no ""rows" USING FTS5(x, content='', columnsize=0)"""
+INSERTS = """INSERT INTO f VALUES ('bear {0}'); INSERT INTO "no ""rows"(rowid, x) VALUES ({0}, 'cub {0}')"""
+
+
+@scenario(start=False, cases={"cluster": (1,), "group": (2,)})
+def checks_between_writes_pass_in_a(ctx, partitions):
+    c = restart(ctx.cluster(replicas=0), other_sqlite(ctx))
+    Group(ctx, partitions, first=c)
+    c.ok(TABLES)
+    stream = open_stream(c)
+    for n, sql in enumerate(CHECKS * 4):
+        c.ok(INSERTS.format(n))
+        assert c.query(sql).rows == [["ok"]]
+        c.ok(INSERTS.format(100 + n))
+        assert stream.value(sql) == "ok"
+
+
+@scenario(replicas=0)
+def stale_external_content_is_the_clients_error(c):
+    c.ok("CREATE TABLE t(x); CREATE VIRTUAL TABLE f USING fts5(x, content=t); INSERT INTO t VALUES ('a'); "
+         "INSERT INTO f(f) VALUES ('rebuild'); DELETE FROM t; INSERT INTO t(rowid, x) VALUES (2, 'b c d')")
+    statements = ("SELECT x FROM f('a')", "INSERT INTO f(f, rank) VALUES ('integrity-check', 1)", "DELETE FROM f")
+    for sql in statements:
+        assert "'rebuild'" in c.query(sql).must_fail(400, "SQL_ERROR")["message"]
+    c.ok("INSERT INTO f(f) VALUES ('rebuild')")
+    for sql in statements:
+        c.ok(sql)
+
+
+@scenario(start=False)
+def a_backup_with_stale_tables_is_verified_restored_and_loaded(ctx):
+    """The second SQLite prints the REAL with more digits."""
+    other, archive = other_sqlite(ctx), Archive(ctx, S3Mock(ctx))
+    c = archive.cluster().start()
+    c.ok("CREATE VIRTUAL TABLE f USING fts5(x); INSERT INTO f VALUES (1 / 7.0), ('bear'); "
+         "CREATE TABLE t AS SELECT 'a' AS x; CREATE VIRTUAL TABLE g USING fts4(x, content=t)")
+    archive.back_up(c)
+    path = pathlib.Path(ctx.directory, "backup.db")
+    path.write_bytes(c.client().request("GET", "/db/backup").body)
+    for words in (["archive", "verify", "--data-dir", c.data_dir],
+                  ["restore", "--from", path, "--data-dir", archive.directory]):
+        done = subprocess.run([c.supervisor_bin, *words], capture_output=True, text=True,
+                              env={**c.environment(), **other})
+        assert done.returncode == 0 and "'rebuild'" in done.stderr, done
+    assert restart(c, other).client().request("POST", "/db/load", path.read_bytes()).json == {"results": []}
+    assert c.query("SELECT x FROM f('bear')").rows == [["bear"]]
+    assert c.query("PRAGMA integrity_check").rows != [["ok"]]
+    c.ok("INSERT INTO f(f) VALUES ('rebuild'); INSERT INTO g(g) VALUES ('rebuild')")
+    c.check_integrity()
