@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdbool.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -20,6 +21,8 @@
 #define LOOK_MS        50   /* how often to look whether something is due */
 #define IDLE_LOOK_MS   500  /* the same without commits, when only streams and snapshots can expire */
 #define RETRY_AFTER_MS 2000 /* after a failure */
+
+#define AT_STOP_BYTES_MAX ((uint64_t)16 << 20) /* a larger checkpoint would delay the stop */
 
 struct checkpointer {
 	struct node_env *env;
@@ -125,6 +128,21 @@ static void run(void *arg)
 	do
 		ok = do_what_is_due(c);
 	while (ok ? thread_poll(&c->thread, LOOK_MS, idle_ms) : thread_wait(&c->thread, RETRY_AFTER_MS));
+}
+
+void checkpointer_run_at_stop(struct node_env *env)
+{
+	struct disk_report disk;
+	struct errmsg em = {0};
+
+	/* With "async", the next master may lack committed records, which can be cut and salvaged only from the log. */
+	if ((env->config.durability == DURABILITY_ASYNC && env->members > 1) || !standing_counts(env->own.standing))
+		return;
+	disk_watch_get_report(env->disk, &disk);
+	if (store_checkpoint_backlog(env->own.store) > MIN(AT_STOP_BYTES_MAX, disk.free_bytes / env->members))
+		return;
+	if (store_checkpoint(env->own.store, 0, &em) != DB_OK)
+		log_warn("checkpoint failed, the old one stands: %s", em.text);
 }
 
 void checkpointer_on_visible(struct checkpointer *c)

@@ -14,5 +14,7 @@ struct node_env;
 enum db_err checkpointer_create(struct checkpointer **out, struct node_env *env, struct errmsg *em);
 void checkpointer_on_visible(struct checkpointer *c); /* any thread; NULL is fine */
 void checkpointer_free(struct checkpointer *c); /* waits for a checkpoint under way; NULL is fine */
+/* Runs a last checkpoint if that is quick, so that main.db alone has the data. The thread and the role have ended. */
+void checkpointer_run_at_stop(struct node_env *env);
 
 #endif

@@ -191,7 +191,7 @@ static int finish(struct node_env *env, struct snapshot_target *snapshot, bool s
 		watch.exit_code = EXIT_CODE_FAILED; /* of an end that hangs */
 	if (end_watch_start(&watch, &em) != DB_OK)
 		log_warn("%s", em.text);
-	parts_stop(env, failed, grace_ms);
+	parts_stop(env, failed, exit_code == EXIT_CODE_DONE && snapshot == NULL, grace_ms);
 	thread_stop(&watch.thread);
 	if (exit_code == EXIT_CODE_DONE && snapshot != NULL &&
 	    own_store_replace(&env->own, snapshot, last_lsn, &em) != DB_OK) {

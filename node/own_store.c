@@ -63,6 +63,18 @@ static enum db_err try_open(struct own_store *o, struct errmsg *em)
 	return check_schema_pages(o->kept, em);
 }
 
+/* The node starts even without the mark, because elections must work on a full disk. */
+static void mark_commits(struct own_store *o)
+{
+	struct errmsg em = {0};
+
+	if (store_mark_commits(o->store, &em) != DB_OK)
+		log_warn("only the supervisor records the committed position: %s", em.text);
+	if (store_lacks_commits(o->store))
+		log_warn("%s/wal lacks committed records, so this node serves no reads until it has caught up",
+			 o->env->options.id);
+}
+
 static enum db_err open_own(struct own_store *o, struct errmsg *em)
 {
 	enum db_err err = try_open(o, em);
@@ -70,6 +82,7 @@ static enum db_err open_own(struct own_store *o, struct errmsg *em)
 	if (err == DB_OK) {
 		o->store = o->kept;
 		o->kept = NULL;
+		mark_commits(o);
 	}
 	return err;
 }

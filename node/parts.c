@@ -261,7 +261,7 @@ static void leave_clients(struct node_env *env, uint64_t wait_ms)
 	poll(NULL, 0, LAST_CLIENTS_MS);
 }
 
-void parts_stop(struct node_env *env, bool failed, uint64_t grace_ms)
+void parts_stop(struct node_env *env, bool failed, bool checkpoints, uint64_t grace_ms)
 {
 	const int fds[] = {env->fdpass_fd, env->http_fd, env->read_fd, env->wake_fd, env->signal_fd};
 
@@ -303,6 +303,8 @@ void parts_stop(struct node_env *env, bool failed, uint64_t grace_ms)
 	schema_watch_free(env->schema);
 	archiver_free(env->archiver);
 	scrubber_free(env->scrubber);
+	if (checkpoints)
+		checkpointer_run_at_stop(env);
 	peer_copies_free(env->copies);
 	own_store_close(&env->own);
 	extensions_free(env->extensions);

@@ -15,7 +15,8 @@ struct node_env;
  * blame. */
 enum db_err parts_start(struct node_env *env, struct errmsg *em);
 /* Ends what was started. Requests under way are answered first, for at most grace_ms. failed: the log cannot be
- * written, so that requests which wait for it are answered at once, for they would wait in vain. */
-void parts_stop(struct node_env *env, bool failed, uint64_t grace_ms);
+ * written, so that requests which wait for it are answered at once, for they would wait in vain. checkpoints: the node
+ * has served, and will start again with this store. */
+void parts_stop(struct node_env *env, bool failed, bool checkpoints, uint64_t grace_ms);
 
 #endif

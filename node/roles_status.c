@@ -33,7 +33,8 @@ void roles_get_view(struct roles *r, struct roles_view *out)
 		out->ready = status.state == WALRECEIVER_STREAMING;
 		out->lag_known = status.caught_up;
 		out->lag_ms = walreceiver_lag_ms(&status, clock_mono_ms());
-		if (atomic_load(&r->rebuilding) || !store_is_verifiable(r->env->own.store))
+		if (atomic_load(&r->rebuilding) || !store_is_verifiable(r->env->own.store) ||
+		    store_lacks_commits(r->env->own.store))
 			out->lag_ms = UINT64_MAX;
 		pthread_mutex_lock(&r->news_mutex);
 		memcpy(out->master_http, r->master_http, sizeof(out->master_http));

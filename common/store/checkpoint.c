@@ -239,9 +239,14 @@ static enum db_err advance(struct checkpoint *cp, struct errmsg *em)
 	return err;
 }
 
+uint64_t store_checkpoint_backlog(struct store *s)
+{
+	return atomic_load(&s->visible_page_bytes) - atomic_load(&s->checkpoint_page_bytes);
+}
+
 bool store_checkpoint_due(struct store *s)
 {
-	return atomic_load(&s->visible_page_bytes) - atomic_load(&s->checkpoint_page_bytes) >= s->checkpoint_bytes;
+	return store_checkpoint_backlog(s) >= s->checkpoint_bytes;
 }
 
 enum db_err store_checkpoint(struct store *s, uint64_t keep_lsn, struct errmsg *em)

@@ -24,6 +24,7 @@
 #include "common/file/host_memory.h"
 #include "common/store/store_internal.h"
 #include "common/store/vfs.h"
+#include "common/wal/commit_mark.h"
 
 /* A database up to this part of the machine's memory fits into it beside other nodes and programs. */
 #define MEMORY_SHARE 8
@@ -340,6 +341,7 @@ void store_close(struct store *s)
 	images_free(s->images);
 	page_index_free(s->index);
 	wal_close(s->wal);
+	commit_mark_close(s->mark);
 	slotfile_close(&s->meta_file);
 	base_file_close(&s->base);
 	overlay_fini(&s->overlay);
@@ -609,6 +611,7 @@ enum db_err store_sync(struct store *s, uint64_t *durable_lsn, struct errmsg *em
 
 void store_set_committed(struct store *s, uint64_t lsn)
 {
+	struct wal_pos pos;
 	struct change *c;
 
 	pthread_mutex_lock(&s->lock);
@@ -626,12 +629,25 @@ void store_set_committed(struct store *s, uint64_t lsn)
 	for (c = c == NULL ? s->first : c->next; c->after.pos.lsn != lsn; c = c->next)
 		;
 	s->committed = c;
+	pos = c->after.pos;
 	atomic_store(&s->visible_log_bytes, c->log_bytes_end);
 	atomic_store(&s->visible_page_bytes, c->page_bytes_end);
 	snapshots_publish(&s->snapshots, (struct snapshot){.lsn = lsn, .db_size_pages = c->after.db_size_pages});
 	pthread_mutex_unlock(&s->lock);
+	commit_mark_raise(s->mark, pos); /* without the lock, because a page fault may wait for the disk */
 	if (s->on_visible != NULL)
 		s->on_visible(s->on_visible_arg);
+}
+
+enum db_err store_mark_commits(struct store *s, struct errmsg *em)
+{
+	assert(s->mark == NULL);
+	return commit_mark_open(&s->mark, s->dir, wal_last(s->wal), em);
+}
+
+bool store_lacks_commits(const struct store *s)
+{
+	return commit_mark_is_ahead(s->mark);
 }
 
 void store_publish_overtaken(struct store *s)

@@ -149,6 +149,10 @@ void store_set_committed(struct store *s, uint64_t lsn);
 /* Has on_visible called whenever visible_lsn has moved: on the thread of store_set_committed() or of a COMMIT, holding
  * no lock a reader takes; calls may overlap. Set once, before there is more than one thread. */
 void store_on_visible(struct store *s, void (*on_visible)(void *arg), void *arg);
+/* Records every later commit in the directory (commit_mark.h). Call it before other threads commit. */
+enum db_err store_mark_commits(struct store *s, struct errmsg *em);
+/* Whether the log has lost records that this store had marked, and has not got them back yet. */
+bool store_lacks_commits(const struct store *s);
 
 /* Replica side, owner thread only. Appends one canonical record received from the master: checks the chain, writes it
  * to the log; no sync, no apply. DB_GAP: lsn is not tip + 1 or the chain does not join. DB_CORRUPT: the bytes are bad.
@@ -166,6 +170,8 @@ struct wal *store_wal(struct store *s);
 
 /* True when the log has grown by checkpoint_bytes since the last checkpoint. */
 bool store_checkpoint_due(struct store *s);
+/* The most bytes that a checkpoint would write now. */
+uint64_t store_checkpoint_backlog(struct store *s);
 /* Copies pages newer than the base file's into it up to min(visible_lsn, oldest pinned snapshot), syncs, advances
  * checkpoint_lsn, then trims log segments that end before keep_lsn and that nobody needs. One thread at a time; never
  * blocks readers or the writer for longer than a few instructions. DB_FULL, DB_IO: the old checkpoint stands and a

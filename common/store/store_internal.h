@@ -105,6 +105,7 @@ struct store {
 
 	void (*on_visible)(void *arg); /* NULL: nobody wants to know */
 	void *on_visible_arg;
+	struct commit_mark *mark; /* NULL: commits are not marked */
 
 	_Atomic uint64_t tip_lsn;
 	uint64_t term;              /* owner */

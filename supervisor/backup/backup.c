@@ -32,6 +32,7 @@
 #include "supervisor/backup/partition_file.h"
 #include "supervisor/commands/commands.h"
 #include "supervisor/datadir/datadir.h"
+#include "supervisor/datadir/positions_file.h"
 
 #define TERMINAL_EVERY_MS 100u
 #define LINES_EVERY_MS    1000u
@@ -180,6 +181,10 @@ static enum db_err choose_store(char dir[BACKUP_NODE_MAX], struct errmsg *em)
 		err = errmsg_set(em, DB_NOTFOUND,
 				 "no node has a store that can be relied on; if a single node's log is damaged, "
 				 "grizzly-supervisor recover --accept-loss keeps what precedes the damage");
+	if (err == DB_OK && ledger_lacked_lsn(best) > 0)
+		err = errmsg_set(em, DB_NOTFOUND,
+				 "log files are missing or damaged, so the backup would lack acknowledged writes: put "
+				 "the files back, or run grizzly-supervisor recover");
 	return err;
 }
 

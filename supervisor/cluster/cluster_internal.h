@@ -45,6 +45,7 @@ struct member {
 	uint64_t probed_ms;
 	struct floor start_floor; /* hosts_floor_of() when its process was started */
 	struct floor asked_floor; /* the same when the last request was sent */
+	struct wal_pos committed; /* see cluster_set_committed() */
 	uint64_t asked_version;   /* of c->agreed then */
 	/* what was last noted in the timeline about it */
 	bool told;
@@ -360,6 +361,12 @@ void hosts_on_witness(struct cluster *c, const struct cluster_event *ev, uint64_
 struct floor hosts_floor_of(const struct cluster *c, unsigned n); /* for its start */
 void hosts_progress(struct cluster *c, uint64_t now_ms);
 uint64_t hosts_wake_ms(const struct cluster *c);
+
+/* lost_log.c */
+/* The committed LSN that a log which ends at `last` must reach to win an election; 0: it lacks nothing. */
+uint64_t lost_log_needed_lsn(const struct cluster *c, struct wal_pos last);
+uint64_t lost_log_awaited_lsn(const struct cluster *c); /* the same for the best voter, once enough have answered */
+void lost_log_note_promotion(struct cluster *c, unsigned winner);
 
 /* removed.c */
 void removed_note_presence(struct cluster *c);

@@ -211,11 +211,24 @@ static bool put_minority(struct text *t, const struct cluster *c, uint64_t now_m
 	return true;
 }
 
+static void put_lost_log(struct text *t, const struct cluster *c)
+{
+	const uint64_t lsn = lost_log_awaited_lsn(c);
+
+	if (lsn > 0)
+		put(t,
+		    "log files are missing or damaged: no running voter has the acknowledged writes up to LSN %" PRIu64
+		    ". Stop the cluster, then put the files back or run grizzly-supervisor recover; ",
+		    lsn);
+}
+
 void cluster_reason(const struct cluster *c, uint64_t now_ms, char *out, size_t size)
 {
 	struct text t = {out, size};
 
 	out[0] = '\0';
+	if (c->phase == PHASE_ELECTING || c->phase == PHASE_GATHERING)
+		put_lost_log(&t, c);
 	switch (c->phase) {
 	case PHASE_SERVING:
 		if (cluster_serves(c))

@@ -436,6 +436,8 @@ static bool can_win(const struct cluster *c, unsigned n)
 		return false;
 	if (c->members[n].promised_pos.term >= c->term && c->hosts && !PLANTED(BUG_SEAT_SAME_TERM))
 		return false; /* the term has had a master, see hosts_may_elect() */
+	if (lost_log_needed_lsn(c, c->members[n].promised_pos) > 0)
+		return false;
 	promises = promises_for(c, n);
 	return (promises >> n & 1) && quorum_elects_by(c, hosts_members_of(c, n), promises);
 }
@@ -601,6 +603,7 @@ static void promote(struct cluster *c, unsigned n, unsigned count, uint64_t now_
 	if (PLANTED(BUG_ELECTION_UNDOES) && members_old_set(&c->membership) > members_new_set(&c->membership))
 		c->membership.entries[members_pending(&c->membership)].state = MEMBERS_VOTER;
 	note_candidates(c, n, now_ms);
+	lost_log_note_promotion(c, n);
 	cluster_note(c, TIMELINE_PROMOTION, n, "chosen for %s; %u promises, %u needed", why_it_wins(c, n), count,
 		     c->need)
 	    ->last = m->promised_pos;

@@ -40,6 +40,7 @@
 	X(SWITCHOVER_FAILED, "switchover-failed")                                                                      \
 	X(SALVAGE, "salvage") /* a node has set rows aside that the cluster does not have */                           \
 	X(RECOVER, "recover") /* an operator accepted a loss */                                                        \
+	X(LOG_LOST, "log-lost") /* with "async", a master was promoted without the commits of a lost log */            \
 	X(HOST_UP, "host-up") /* the supervisor of another host answers */                                             \
 	X(HOST_AWAY, "host-away")                                                                                      \
 	X(SETTINGS_DIFFER, "settings-differ")                                                                          \

@@ -7,7 +7,7 @@
  * counted until they are rebuilt, and orders the next start to make the best surviving node the master of a new term
  * without an election (supervisor/datadir/recovery_mark.h). The nodes of all other hosts are removed.
  *
- * A cluster's only node survives even with a damaged log, which is then replaced (log_rescue.h).
+ * If no log has every commit, a node survives even with a damaged log, which is then replaced (log_rescue.h).
  *
  * No process may run meanwhile. An interruption is harmless: until the order is written a start finds a cluster without
  * a quorum, as before, and the command can be given again.
@@ -240,7 +240,7 @@ static enum db_err decide(const struct survey *s, const struct cluster_config *c
 
 	if (s->best == s->node_count)
 		return errmsg_set(em, DB_NOTFOUND, "no node can be the master");
-	if (has_quorum(s, config))
+	if (s->lacked_lsn == 0 && has_quorum(s, config))
 		return errmsg_set(
 		    em, DB_INVALID,
 		    "enough nodes survive for an election: start the cluster with grizzly-supervisor run");

@@ -10,9 +10,11 @@
 #include "common/base/buf.h"
 #include "common/base/clock.h"
 #include "common/config/seats.h"
+#include "common/file/dirs.h"
 #include "common/file/slotfile.h"
 #include "common/store/store.h"
 #include "common/store/standing.h"
+#include "common/wal/commit_mark.h"
 #include "supervisor/net/addresses.h"
 #include "supervisor/datadir/datadir.h"
 
@@ -153,6 +155,45 @@ static enum db_err plan_rescue(struct survey *s, unsigned n, const char *dir, co
 	return read_promise(&s->nodes[n], dir, em);
 }
 
+/* A complete older copy of the node's directory agrees with its own mark, so it is recovered as it is. */
+static bool has_lost_records(const struct survey *s, unsigned n, const char *dir)
+{
+	struct wal_pos committed;
+
+	if (s->nodes[n].state != SURVEY_WHOLE)
+		return s->nodes[n].state == SURVEY_DAMAGED;
+	if (commit_mark_read(dir, &committed, NULL) != DB_OK || committed.lsn == 0)
+		committed = ledger_committed(members_number(&s->members, n));
+	return commit_mark_is_beyond(committed, s->nodes[n].last);
+}
+
+/* No node can repair the others, so the cluster continues from the one whose log and archive reach furthest. */
+static enum db_err plan_best_rescue(struct survey *s, const struct cluster_config *config, struct errmsg *em)
+{
+	for (unsigned n = 0; n < s->node_count; n++) {
+		const struct dirs_path dir = dirs_path("node%u", members_number(&s->members, n));
+		struct log_rescue rescue = {0};
+		enum db_err err;
+
+		if (!has_lost_records(s, n, dir.text) || standing_look(dir.text) != STANDING_STORE_THERE)
+			continue;
+		err = log_rescue_plan(&rescue, dir.text, config, s->lacked_lsn, em);
+		if (err == DB_CORRUPT)
+			fprintf(stderr, "grizzly-supervisor: %s\n", em->text);
+		else if (err != DB_OK)
+			return err;
+		else if (rescue.is_needed &&
+			 (s->best == s->node_count || wal_pos_cmp(rescue.last, s->nodes[s->best].last) >= 0)) {
+			s->best = n;
+			s->rescue = rescue;
+			s->nodes[n].state = SURVEY_DAMAGED;
+			s->nodes[n].last = rescue.last;
+			s->term = MAX(s->term, rescue.last.term);
+		}
+	}
+	return DB_OK;
+}
+
 enum db_err survey_take(struct survey *s, const struct cluster_config *config, struct errmsg *em)
 {
 	enum db_err err;
@@ -188,6 +229,12 @@ enum db_err survey_take(struct survey *s, const struct cluster_config *config, s
 		     wal_pos_cmp(s->seen.nodes[n].last, s->seen.nodes[s->seen_best].last) > 0))
 			s->seen_best = n;
 	}
+	if (err != DB_OK)
+		return err;
+	s->lacked_lsn = ledger_lacked_lsn(s->best < s->node_count ? s->nodes[s->best].last : (struct wal_pos){0});
+	if (s->lacked_lsn > 0 && !s->rescue.is_needed)
+		err = plan_best_rescue(s, config, em);
+	s->rescue.highest_lsn = MAX(s->rescue.highest_lsn, s->lacked_lsn);
 	return err;
 }
 

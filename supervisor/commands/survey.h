@@ -39,7 +39,8 @@ struct survey {
 	struct survey_node nodes[CONFIG_NODES_MAX];
 	struct ledger_book seen; /* the last known positions */
 	unsigned seen_best;      /* the node with the highest of them; node_count: none */
-	struct log_rescue rescue; /* of a cluster's only node, which is then `best` although it is damaged */
+	struct log_rescue rescue; /* of a node that is then `best` although it is damaged */
+	uint64_t lacked_lsn;      /* the highest committed LSN that the best log lacks, or 0 */
 };
 
 /* DB_BUSY: a node still has its store open. DB_IO, DB_NOMEM, DB_CORRUPT (of the supervisor's own files). */

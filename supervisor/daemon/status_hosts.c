@@ -8,7 +8,9 @@
 
 #include "config.h"
 
+#include "common/file/textfile.h"
 #include "common/query/functions/functions.h"
+#include "supervisor/datadir/datadir.h"
 #include "supervisor/net/peers.h"
 
 /* A master uses 0.9 of its lease, and gets its renewal a round trip late. Longer ones than this leave no margin. */
@@ -78,6 +80,13 @@ static void put_minority(struct buf *out, const struct supervisor_env *env, uint
 			buf_printf(out, " node%u on %s%s", members_number(m, n), m->entries[n].host,
 				   away >> n > 1 ? "," : ".");
 	buf_puts(out, " Only if their hosts are gone for good: stop, then grizzly-supervisor recover");
+}
+
+static void put_lost_log(struct buf *out)
+{
+	char text[CLUSTER_TEXT_MAX];
+
+	buf_put(out, text, textfile_read_start(text, sizeof(text), DATADIR_LOG_LOST));
 }
 
 /* Returns the code of the problem. */
@@ -296,6 +305,8 @@ void status_hosts_add(struct json *status, struct json *codes, const struct supe
 	add_warning(warnings, codes, "host_misconfigured", &text);
 	status_hosts_put_risk(&text, m);
 	add_warning(warnings, codes, "host_not_redundant", &text);
+	put_lost_log(&text);
+	add_warning(warnings, codes, "log_lost", &text);
 	buf_fini(&text);
 	json_add_string(status, "host", env->host);
 	json_add(status, "hosts", hosts);

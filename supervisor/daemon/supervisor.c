@@ -19,6 +19,7 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
+#include "common/file/textfile.h"
 #include "common/query/crash_list.h"
 #include "common/wire/drain_mark.h"
 #include "supervisor/cluster/cluster.h"
@@ -70,6 +71,7 @@ static void start_node(struct supervisor *s, const struct cluster_action *a, boo
 {
 	struct cluster_event failed = {.type = CLUSTER_NODE_EXITED, .node = a->node};
 
+	cluster_set_committed(s->cluster, a->node, ledger_committed(a->number));
 	failed.u.exited.code = -1;
 	failed.u.exited.why =
 	    stored || !a->u.spawn.as_master ? nodes_start(s->env.nodes, a) : "its term could not be stored";
@@ -145,10 +147,24 @@ static bool persist(struct supervisor *s, const struct cluster_action *a)
 	return false;
 }
 
+static void report_lost_log(const char *text)
+{
+	struct errmsg em = {0};
+	struct buf content = {0};
+
+	log_error("%s", text);
+	buf_puts(&content, text);
+	if (textfile_write(DATADIR_LOG_LOST, &content, NULL, &em) != DB_OK)
+		log_error("%s", em.text);
+	buf_fini(&content);
+}
+
 static void note(struct supervisor *s, const struct cluster_action *a)
 {
 	timeline_append(&s->env.timeline, &a->u.note, a->number, a->text);
 	metrics_note(s->metrics, &a->u.note);
+	if (a->u.note.kind == TIMELINE_LOG_LOST)
+		report_lost_log(a->text);
 	if (a->u.note.kind == TIMELINE_MASTER_READY)
 		recovery_mark_end(&s->recovery);
 }

@@ -32,6 +32,7 @@
 #define DATADIR_HOSTS_KEY "hosts.key"
 #define DATADIR_FOUNDED   "founded"
 #define DATADIR_OUTDATED  "outdated"
+#define DATADIR_LOG_LOST  "log-lost" /* the text of that event, which is a problem until the file is deleted */
 #define DATADIR_ORIGIN     "origin"             /* the cluster in a bucket from which this one was restored */
 #define DATADIR_UNFINISHED "restore.unfinished" /* `run --restore-from` is writing the nodes, or was interrupted */
 #define DATADIR_RUN       "run"

@@ -10,7 +10,11 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/base/thread.h"
+#include "common/config/seats.h"
+#include "common/file/dirs.h"
 #include "common/file/slotfile.h"
+#include "common/wal/commit_mark.h"
+#include "supervisor/datadir/datadir.h"
 
 #define LEDGER_VERSION 1u
 #define ENTRY_SIZE     32u
@@ -127,6 +131,43 @@ enum db_err ledger_read(struct ledger_book *out, struct errmsg *em)
 	if (err == DB_OK)
 		slotfile_close(&f);
 	return err;
+}
+
+struct wal_pos ledger_committed(unsigned number)
+{
+	uint8_t bytes[BOOK_SIZE_MAX];
+	struct ledger_book book;
+	struct errmsg em = {0};
+	struct wal_pos marked;
+	size_t len;
+
+	if (commit_mark_read(dirs_path("node%u", number).text, &marked, &em) != DB_OK)
+		log_warn("%s", em.text);
+	if (slotfile_peek(LEDGER_PATH, bytes, sizeof(bytes), &len, &em) != DB_OK ||
+	    decode(&book, bytes, len, &em) != DB_OK) {
+		log_warn("%s", em.text);
+		return marked;
+	}
+	for (unsigned n = 0; n < book.node_count; n++) {
+		const struct wal_pos seen = {.term = book.nodes[n].last.term, .lsn = book.nodes[n].committed_lsn};
+
+		if (seats_number(n, book.nodes[n].generation) == number && commit_mark_is_beyond(seen, marked))
+			return seen;
+	}
+	return marked;
+}
+
+uint64_t ledger_lacked_lsn(struct wal_pos last)
+{
+	uint64_t lsn = 0;
+
+	for (unsigned n = datadir_next_node(0, ""); n != 0; n = datadir_next_node(n, "")) {
+		const struct wal_pos committed = ledger_committed(n);
+
+		if (commit_mark_is_beyond(committed, last) && committed.lsn > lsn)
+			lsn = committed.lsn;
+	}
+	return lsn;
 }
 
 enum db_err ledger_write(const struct ledger_book *book, struct errmsg *em)

@@ -42,6 +42,11 @@ struct ledger_book {
 
 /* What is recorded; all zero when nothing ever was. DB_CORRUPT, DB_IO. */
 enum db_err ledger_read(struct ledger_book *out, struct errmsg *em);
+/* The newest commit that the node has seen, according to this file or to its own mark (common/wal/commit_mark.h).
+ * A file that cannot be read is logged and left out. It writes nothing, so a ledger may be open. */
+struct wal_pos ledger_committed(unsigned number);
+/* The highest such LSN, among the nodes with a directory, that a log which ends at `last` lacks; 0: it lacks none. */
+uint64_t ledger_lacked_lsn(struct wal_pos last);
 /* Replaces what is recorded, durably. Only while no ledger is open. */
 enum db_err ledger_write(const struct ledger_book *book, struct errmsg *em);
 

@@ -30,6 +30,7 @@
 #include "common/store/checksum.h"
 #include "common/store/snapshot_copy.h"
 #include "common/store/store.h"
+#include "common/wal/commit_mark.h"
 #include "node/sinks/sink_rules.h"
 #include "replica/salvage/salvage_diff.h"
 #include "tests/fuzz/fuzz.h"
@@ -195,6 +196,23 @@ static void fuzz_slotfile(struct fuzz_in *in)
 	FUZZ_CHECK(slotfile_open(&f, path, data, sizeof(data), &len, &em) == DB_OK);
 	FUZZ_CHECK(len == 7 && memcmp(data, "written", 7) == 0);
 	slotfile_close(&f);
+}
+
+static void fuzz_commit_mark(struct fuzz_in *in)
+{
+	char path[FUZZ_PATH_MAX];
+	struct commit_mark *m;
+	struct wal_pos pos;
+	size_t got;
+	const uint8_t *p = in_bytes(in, in_u8(in), &got);
+
+	fuzz_path(path, "committed");
+	fuzz_write_file(path, p, got);
+	fuzz_path(path, ".");
+	FUZZ_CHECK(commit_mark_open(&m, path, (struct wal_pos){0}, NULL) == DB_OK);
+	commit_mark_raise(m, (struct wal_pos){1, 1});
+	commit_mark_close(m);
+	FUZZ_CHECK(commit_mark_read(path, &pos, NULL) == DB_OK && pos.term >= 1);
 }
 
 /* ---- a store */
@@ -519,6 +537,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		break;
 	case 3:
 		fuzz_slotfile(&in);
+		fuzz_commit_mark(&in);
 		break;
 	case 4:
 		fuzz_store(&in);

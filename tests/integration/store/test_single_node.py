@@ -100,6 +100,7 @@ def only_the_archive_reveals_a_deleted_last_segment(ctx):
     c.kill_all()
     os.remove(locate(c, lsn)[0])
     pathlib.Path(c.data_dir, "supervisor.positions").unlink(missing_ok=True)
+    pathlib.Path(c.data_dir, "node1", "committed").unlink()  # after a power cut, both may be behind
     s3.fail(403)
     shown = c.command("recover")
     assert "If there were later records" in shown.stdout and "the archive may have" in shown.stderr, shown
