@@ -27,5 +27,6 @@ int full_text_refresh(sqlite3 *db)
 bool full_text_is_stale(const char *verdict)
 {
 	return sqlite3_strglob("malformed inverted index for FTS[345] table *", verdict) == 0 ||
+	       sqlite3_strglob("unable to validate the inverted index for FTS*: SQL logic error", verdict) == 0 ||
 	       sqlite3_strglob("fts5: checksum mismatch for table *", verdict) == 0;
 }

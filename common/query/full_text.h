@@ -12,7 +12,7 @@
 int full_text_refresh(sqlite3 *db);
 
 /* Whether a row of those checks only says that a full-text index does not match its content. The application has then
- * changed external content, or another SQLite version turns the values into other tokens. Pure. */
+ * changed or dropped external content, or another SQLite version turns the values into other tokens. Pure. */
 bool full_text_is_stale(const char *verdict);
 
 #endif

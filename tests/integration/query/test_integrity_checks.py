@@ -48,6 +48,7 @@ def a_backup_with_stale_tables_is_verified_restored_and_loaded(ctx):
     c = archive.cluster().start()
     c.ok("CREATE VIRTUAL TABLE f USING fts5(x); INSERT INTO f VALUES (1 / 7.0), ('bear'); "
          "CREATE TABLE t AS SELECT 'a' AS x; CREATE VIRTUAL TABLE g USING fts4(x, content=t)")
+    c.ok("CREATE VIRTUAL TABLE orphan USING fts4(x, content=dropped)")
     archive.back_up(c)
     path = pathlib.Path(ctx.directory, "backup.db")
     path.write_bytes(c.client().request("GET", "/db/backup").body)
@@ -59,5 +60,5 @@ def a_backup_with_stale_tables_is_verified_restored_and_loaded(ctx):
     assert restart(c, other).client().request("POST", "/db/load", path.read_bytes()).json == {"results": []}
     assert c.query("SELECT x FROM f('bear')").rows == [["bear"]]
     assert c.query("PRAGMA integrity_check").rows != [["ok"]]
-    c.ok("INSERT INTO f(f) VALUES ('rebuild'); INSERT INTO g(g) VALUES ('rebuild')")
+    c.ok("INSERT INTO f(f) VALUES ('rebuild'); INSERT INTO g(g) VALUES ('rebuild'); DROP TABLE orphan")
     c.check_integrity()
