@@ -74,6 +74,8 @@ def difference(want, got):
     for i, (a, b) in enumerate(zip(want[1], got[1])):
         if a[0][:4] == ["schema", "name", "type", "ncol"]:  # PRAGMA table_list has the order of a hash table
             a, b = ([result[0], sorted(result[1])] for result in (a, b))
+        if a[0] in (["optimize"], ["integrity_check"], ["quick_check"]):  # likewise, and each partition reports a fault
+            a, b = ([result[0], [[text] for text in sorted({row[0] for row in result[1]})]] for result in (a, b))
         if a[0] != b[0] or exact(a[1]) != exact(b[1]):
             return "statement %d: SQLite %r, the cluster %r" % (i, a[:2], b[:2])
     return None

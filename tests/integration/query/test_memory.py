@@ -27,7 +27,8 @@ WIDE = columns("zeroblob(5000000 + #) || n", 100)
 GREEDY = {
     "wide": "SELECT %s FROM t" % WIDE,
     "escapes": "SELECT CAST(zeroblob(4000000) AS TEXT) FROM t",
-    "values": "SELECT count(*) FROM t, (VALUES %s)" % ",".join(["(1)"] * 200000),
+    # Without the WITH, SQLite 3.46 needs little memory for constant rows.
+    "values": "WITH w AS (SELECT 1) SELECT count(*) FROM t, (VALUES %s)" % ",".join(["(1)"] * 200000),
     "in": "SELECT n IN (%s) FROM t" % ",".join(["1"] * 300000),
     "expansion": doubling(22),
     "sort": NUMBERS % 100 + "SELECT zeroblob(1500000 + i) FROM n ORDER BY -i",
