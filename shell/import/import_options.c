@@ -53,7 +53,7 @@ void import_options_print_help(void)
 	     "\n"
 	     "  --table TABLE       instead of the argument, if a file has the same name\n"
 	     "  --dry-run           show the table, the notes and five rows; write nothing\n"
-	     "  --strict            stop if there is any note\n"
+	     "  --strict            stop if there is a note, unless it is only advice\n"
 	     "  --restart           begin at the first row again; deletes nothing\n"
 	     "  --format FORMAT     csv, tsv, json, jsonl or sql (default: by content)\n"
 	     "  --encoding NAME     such as cp1252 (default: UTF-8, or by byte-order mark)\n"
@@ -61,7 +61,8 @@ void import_options_print_help(void)
 	     "  --exact             take every row and value as grizzly export wrote it\n"
 	     "  --type COLUMN=TYPE  TEXT, INTEGER, REAL, NUMERIC, BOOLEAN, BLOB, ANY, or a vector\n"
 	     "                      type such as F32_BLOB(384)\n"
-	     "  --date COLUMN=FORM  make ISO dates of dmy, mdy, ymd, serial, epoch, epoch-ms\n"
+	     "  --date COLUMN=FORM  make ISO dates of dmy, mdy, ymd, serial, epoch, epoch-ms;\n"
+	     "                      dmy:1969 reads years of two digits as 1969 to 2068\n"
 	     "  --decimal .|,       the decimal mark\n"
 	     "  --alter             add the columns that the table lacks\n"
 	     "  --on-conflict skip|replace   for rows whose key is in the table\n"
@@ -101,8 +102,8 @@ static bool take_choice(struct plan_options *o, const char *value, bool is_type)
 	if (equals == NULL || o->choice_count == COLUMN_CHOICES_MAX)
 		return false;
 	choice = &o->choices[o->choice_count++];
-	*choice = (struct column_choice){value, equals - value, type_named(equals + 1), date_form_named(equals + 1)};
-	return is_type ? choice->type != NULL : choice->date != DATE_NONE;
+	*choice = (struct column_choice){value, equals - value, type_named(equals + 1), date_format_named(equals + 1)};
+	return is_type ? choice->type != NULL : choice->date.form != DATE_NONE;
 }
 
 static bool take_value(struct import_options *o, int letter, char *value)

@@ -62,7 +62,7 @@ static void check_rows(struct records *r, const struct plan *plan)
 			    r->cells,
 			    (struct conversion){.kind = kind, .mark = ',', .is_forced = true, .cuts_unit = true});
 		for (enum date_form form = DATE_DMY; form <= DATE_EPOCH_MS; form++)
-			check_conversion(r->cells, (struct conversion){.date = form});
+			check_conversion(r->cells, (struct conversion){.date = {form, 1969}});
 		for (int shape = -2; shape <= 2; shape += 2)
 			check_conversion(r->cells, (struct conversion){KIND_NUMERIC, .mark = '.', .is_boolean = true,
 								       .is_binary = true, .vector_shape = shape});

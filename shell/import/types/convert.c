@@ -15,6 +15,8 @@
 
 #define NOT_A_NUMBER                                                                                                   \
 	"is not a number; mend it, leave the row out (--skip-row), or store it as it is (--type COLUMN=ANY)"
+#define NOT_A_DATE  "is not a date of the form that --date names"
+#define SHORT_YEARS " (a year needs four digits); mend it, or for two digits add the earliest year, as in dmy:1969"
 #define OR_AS_IT_IS "; correct it, or store it as it is with --type COLUMN=ANY"
 #define ALTERED     "would be altered by the column's type; use a TEXT column, or accept that with --type COLUMN=NUMERIC"
 
@@ -236,7 +238,7 @@ const char *convert_cell(struct buf *out, const struct cell *cell, const struct 
 
 	if (cell->kind == CELL_NULL || (cell->kind == CELL_QUOTED && cell->len == 0 && (is_number || how->all_quoted)))
 		return put_null(out, how);
-	if ((how->date != DATE_NONE || how->vector_shape != 0) &&
+	if ((how->date.form != DATE_NONE || how->vector_shape != 0) &&
 	    (cell->len == 0 || numeral_word(cell->text, cell->len) == WORD_MISSING))
 		return put_null(out, how);
 	if (how->vector_shape != 0)
@@ -245,9 +247,9 @@ const char *convert_cell(struct buf *out, const struct cell *cell, const struct 
 		buf_put(out, cell->text, cell->len);
 		return NULL;
 	}
-	if (how->date != DATE_NONE && !date_to_iso(iso, cell->text, cell->len, how->date))
-		return "is not a date of the form that --date names (a year needs four digits); mend it";
-	if (how->date != DATE_NONE)
+	if (how->date.form != DATE_NONE && !date_convert(iso, cell->text, cell->len, how->date))
+		return how->date.first_year != 0 ? NOT_A_DATE "; mend it" : NOT_A_DATE SHORT_YEARS;
+	if (how->date.form != DATE_NONE)
 		return put_text(out, &(struct cell){.text = iso, .len = strlen(iso)});
 	if (how->is_binary && cell_is_blob(cell, how->all_quoted))
 		return put_blob(out, cell);

@@ -20,7 +20,7 @@ enum column_kind {
 
 struct conversion {
 	enum column_kind kind;
-	enum date_form date;
+	struct date_format date;
 	char mark;          /* the decimal one */
 	bool mark_in_doubt; /* so 1,234 is not a number */
 	bool is_forced;     /* by --type: 007 may become 7 */

@@ -7,6 +7,9 @@
 #include <strings.h>
 #include <time.h>
 
+#include "common/base/integer.h"
+#include "shell/import/types/date_simplify.h"
+
 #define DIGITS         "0123456789"
 #define DAY_S          86400
 #define SERIAL_OF_1970 25569
@@ -15,12 +18,23 @@
 
 static const char *const form_names[] = {"", "dmy", "mdy", "ymd", "serial", "epoch", "epoch-ms"};
 
-enum date_form date_form_named(const char *name)
+struct date_format date_format_named(const char *name)
 {
-	for (enum date_form form = DATE_DMY; form <= DATE_EPOCH_MS; form++)
-		if (strcasecmp(name, form_names[form]) == 0)
-			return form;
-	return DATE_NONE;
+	size_t len = strcspn(name, ":");
+	uint64_t year = 0;
+
+	for (enum date_form form = DATE_DMY; form <= DATE_EPOCH_MS; form++) {
+		if (len != strlen(form_names[form]) || strncasecmp(name, form_names[form], len) != 0)
+			continue;
+		if (name[len] == '\0' || (form <= DATE_YMD && integer_parse(name + len + 1, 1000, 9900, &year)))
+			return (struct date_format){form, (int)year};
+	}
+	return (struct date_format){DATE_NONE, 0};
+}
+
+const char *date_form_name(enum date_form form)
+{
+	return form_names[form];
 }
 
 /* -1: too few digits. */
@@ -51,13 +65,24 @@ static int take_month(const char **p)
 	return (int)take_number(p, 1, 2);
 }
 
-static bool take_day(const char **p, const char *order, size_t year_digits_min, struct tm *day)
+static int take_year(const char **p, int first_year)
 {
+	if (first_year == 0 || strspn(*p, DIGITS) != 2)
+		return (int)take_number(p, 4, 4);
+	return first_year + ((int)take_number(p, 2, 2) + 100 - first_year % 100) % 100;
+}
+
+static bool take_day(const char **p, const char *order, int first_year, struct tm *day)
+{
+	const char *start = *p;
+
 	for (const char *part = order; *part != '\0'; part++) {
 		if (part > order)
 			*p += strspn(*p, " ,./-");
+		if (*p > start && strspn(*p - 1, DIGITS) > 1) /* "May 2024" is not May 20, 24 */
+			first_year = 0;
 		if (*part == 'y')
-			day->tm_year = (int)take_number(p, year_digits_min, 4) - 1900;
+			day->tm_year = take_year(p, first_year) - 1900;
 		else if (*part == 'm')
 			day->tm_mon = take_month(p) - 1;
 		else
@@ -100,6 +125,9 @@ static bool append_time(char out[DATE_SIZE], const char *p)
 	if (strchr(p, ':') == NULL && (strlen(p) == 3 || strlen(p) == 5)) { /* SQLite reads neither +01 nor +0100 */
 		snprintf(offset, sizeof(offset), "%.3s:%.2s", p, p[3] != '\0' ? p + 3 : "00");
 		p = offset;
+	} else if (strlen(p) == 2 || (strlen(p) == 5 && p[2] == ':')) { /* nor +1 and +5:30 */
+		snprintf(offset, sizeof(offset), "%c0%c:%.2s", p[0], p[1], p[2] != '\0' ? p + 3 : "00");
+		p = offset;
 	}
 	return snprintf(out + len, DATE_SIZE - len, " %02d:%02d:%02d%.*s%s", hour, minute, second, fraction_len,
 			fraction, p) < (int)(DATE_SIZE - len);
@@ -133,7 +161,7 @@ static bool count_to_iso(char out[DATE_SIZE], const char *p, enum date_form form
 	return true;
 }
 
-bool date_to_iso(char out[DATE_SIZE], const char *text, size_t len, enum date_form form)
+static bool plain_to_iso(char out[DATE_SIZE], const char *text, size_t len, enum date_form form, int first_year)
 {
 	char copy[DATE_TEXT_MAX + 1] = {0};
 	const char *p = copy;
@@ -148,12 +176,27 @@ bool date_to_iso(char out[DATE_SIZE], const char *text, size_t len, enum date_fo
 		return count_to_iso(out, p, form);
 	if (strspn(p, DIGITS) > 4 && strspn(p, DIGITS) != 8) /* 2024111 may be January or November */
 		return false;
-	if (!take_day(&p, form_names[form], 4, &day))
+	if (!take_day(&p, form_names[form], first_year, &day))
 		return false;
 	normal = day;
 	timegm(&normal); /* turns 30 February into a day of March */
 	strftime(out, DATE_SIZE, "%04Y-%m-%d", &day);
 	return normal.tm_mday == day.tm_mday && (*p == '\0' || append_time(out, p));
+}
+
+bool date_to_iso(char out[DATE_SIZE], const char *text, size_t len, enum date_form form)
+{
+	return plain_to_iso(out, text, len, form, 0);
+}
+
+bool date_convert(char out[DATE_SIZE], const char *text, size_t len, struct date_format format)
+{
+	char plain[DATE_SIMPLE_SIZE];
+
+	if (plain_to_iso(out, text, len, format.form, format.first_year))
+		return true;
+	return format.form <= DATE_YMD && date_simplify(plain, text, len) &&
+	       plain_to_iso(out, plain, strlen(plain), format.form, format.first_year);
 }
 
 unsigned date_forms_of(const char *text, size_t len)
@@ -171,14 +214,16 @@ unsigned date_forms_of(const char *text, size_t len)
 		return has_odd_end ? DATE_ANY_ORDER : 1u << DATE_NONE;
 	}
 	for (enum date_form form = DATE_DMY; form <= DATE_YMD && strspn(copy, DIGITS) <= 4; form++) {
-		/* 1.2.24 is more likely a version, and "May 2024" or 12/2024 has no day. */
+		/* 1.2.24 is more likely a version, 10.12.00 (read as the year 100) a time or a code, and
+		 * "May 2024" or 12/2024 has no day. */
 		const char *first = strpbrk(copy, "/.-"), *p = copy;
+		struct tm day = {0};
 		bool has_three_parts = first != NULL && strchr(first + 1, *first) != NULL;
 		bool may_be_short =
 		    form != DATE_YMD && has_three_parts && (*first != '.' || (copy[2] == '.' && copy[5] == '.'));
 
 		if ((has_three_parts || strchr(copy, ' ') != strrchr(copy, ' ')) &&
-		    take_day(&p, form_names[form], may_be_short ? 2 : 4, &(struct tm){0}) &&
+		    take_day(&p, form_names[form], may_be_short ? 1 : 0, &day) && day.tm_year + 1900 != 100 &&
 		    (*p == '\0' || (strchr(" ,T", *p) != NULL && strchr(p, ':') != NULL)))
 			forms |= 1u << form;
 	}

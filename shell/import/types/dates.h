@@ -19,11 +19,21 @@ enum date_form {
 
 #define DATE_ANY_ORDER (1u << DATE_DMY | 1u << DATE_MDY | 1u << DATE_YMD)
 
-/* A bit for each order in which the text looks like a date, or the bit DATE_NONE if SQLite can read it. */
+/* What --date says about a column. */
+struct date_format {
+	enum date_form form;
+	int first_year; /* a year of two digits is this one or one of the next 99; 0: a year needs four digits */
+};
+
+/* A bit for each order in which the text looks like a plain date, or the bit DATE_NONE if SQLite can read it. */
 unsigned date_forms_of(const char *text, size_t len);
-enum date_form date_form_named(const char *name); /* DATE_NONE: unknown */
-/* Writes "2024-01-31" or "2024-01-31 17:05:00", with fraction and offset as given. False: the text is not such a date.
- * A year needs four digits. */
+/* Parses "dmy" or "dmy:1969". The form is DATE_NONE if the name is invalid. */
+struct date_format date_format_named(const char *name);
+const char *date_form_name(enum date_form form);
+/* Writes "2024-01-31" or "2024-01-31 17:05:00", with fraction and offset as given. False: the text is not a plain date
+ * of this form. A year needs four digits. */
 bool date_to_iso(char out[DATE_SIZE], const char *text, size_t len, enum date_form form);
+/* The same, but it also accepts what date_simplify() does, and short years if the format allows them. */
+bool date_convert(char out[DATE_SIZE], const char *text, size_t len, struct date_format format);
 
 #endif

@@ -17,7 +17,7 @@ struct column_choice {
 	const char *name; /* not NUL-terminated */
 	size_t name_len;
 	const char *type; /* NULL: it is a date */
-	enum date_form date;
+	struct date_format date;
 };
 
 struct plan_options {

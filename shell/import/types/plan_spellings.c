@@ -25,7 +25,7 @@ static bool may_merge(const struct plan *p, const struct planned_column *c)
 	const struct conversion *how = &c->conversion;
 
 	return !c->is_left_out && c->reading->has_other_zeros && p->records->separator != 0 && how->kind != KIND_TEXT &&
-	       how->kind != KIND_INTEGER && how->date == DATE_NONE && !how->is_forced && !how->exact;
+	       how->kind != KIND_INTEGER && how->date.form == DATE_NONE && !how->is_forced && !how->exact;
 }
 
 static void check_cell(struct spellings *s, const struct plan *p, size_t column, bool is_lookup)

@@ -193,14 +193,8 @@ static void note_kept_texts(const struct evidence *e)
 {
 	const struct planned_column *c = e->column;
 	const struct column_survey *seen = e->seen;
-	const unsigned orders = ~seen->wrong_orders & DATE_ANY_ORDER;
-	const bool is_sure = orders == DATE_ANY_ORDER || __builtin_popcount(orders) == 1;
-	const char *order = (orders & 1u << DATE_YMD) != 0 ? "ymd" : orders == 1u << DATE_MDY ? "mdy" : "dmy";
 
-	if (seen->dates.count > seen->non_dates)
-		notes_add(e->plan->notes, c->name, &seen->dates,
-			  "SQL cannot sort or read dates in this form; to convert them, use --date %s%.100s=%s%s%s",
-			  quote_for(c->name), c->name, order, quote_for(c->name), is_sure ? "" : " or =mdy");
+	date_survey_note(&seen->dates, e->plan->notes, c->name, quote_for(c->name));
 	if (c->target != NULL && c->conversion.kind == KIND_TEXT)
 		return;
 	if (seen->dimensions >= EMBEDDING_DIMENSIONS_MIN && strcasestr(c->type, "JSON") == NULL)
@@ -226,7 +220,7 @@ static void note_target(const struct evidence *e)
 		note_type(e, &seen->strings, "a string is read as a blob; to confirm that, use", "BLOB");
 	if (target != NULL && target->is_rowid && seen->values < e->plan->survey->rows)
 		note(e, NULL, "rows without a value get new numbers");
-	if (kind != KIND_TEXT && kind != KIND_ANY && !column_kind_is_number(how->kind) && how->date == DATE_NONE) {
+	if (kind != KIND_TEXT && kind != KIND_ANY && !column_kind_is_number(how->kind) && how->date.form == DATE_NONE) {
 		note(e, &seen->quoted_numbers, "the column's type turns this string into a number");
 		if (how->is_forced)
 			note(e, &seen->point.codes, "the column's type turns this text into a number");
@@ -238,7 +232,7 @@ static void note_changes(const struct evidence *e, struct marks file)
 	const struct conversion *how = &e->column->conversion;
 	const struct column_survey *seen = e->seen;
 	bool is_number = column_kind_is_number(how->kind);
-	bool is_parsed = how->date != DATE_NONE || how->vector_shape != 0;
+	bool is_parsed = how->date.form != DATE_NONE || how->vector_shape != 0;
 	char separator = e->plan->records->separator;
 
 	note(e, &seen->blanks_cut, "blanks around a value are cut; --keep-blanks keeps them");
@@ -282,7 +276,7 @@ static enum db_err plan_type(struct evidence *e, struct marks file, struct errms
 	how->not_null = c->target != NULL && c->target->not_null && !c->target->is_rowid;
 	if (c->type == NULL && c->target != NULL)
 		c->type = c->target->type;
-	if (c->type == NULL && how->date != DATE_NONE)
+	if (c->type == NULL && how->date.form != DATE_NONE)
 		c->type = "TEXT";
 	if (c->type == NULL && how->exact)
 		c->type = "";

@@ -6,7 +6,7 @@
 
 #include "shell/import/types/convert.h"
 
-#define PLAIN_WORDS_LEAD 8 /* with so many more plain words than units or dates, the search for these ends */
+#define PLAIN_WORDS_LEAD 8 /* with so many more plain words than units, the search for these ends */
 
 static inline void count_if(bool applies, struct tally *t, const struct cell *cell, uint64_t line)
 {
@@ -67,13 +67,7 @@ static void count_text(struct column_survey *c, const struct cell *cell, uint64_
 {
 	if (c->plain_words < c->units.count + PLAIN_WORDS_LEAD)
 		count_unit(c, cell, line);
-	if (c->non_dates < c->dates.count + PLAIN_WORDS_LEAD) {
-		unsigned forms = date_forms_of(cell->text, cell->len);
-
-		c->non_dates += forms == 0;
-		c->wrong_orders |= (forms & DATE_ANY_ORDER) != 0 ? ~forms : 0;
-		count_if((forms & DATE_ANY_ORDER) != 0, &c->dates, cell, line);
-	}
+	date_survey_add(&c->dates, cell->text, cell->len, line);
 	if (c->values == 1 && cell->text[0] == '[' && memchr(cell->text, '.', cell->len) != NULL) {
 		c->dimensions = 1;
 		for (size_t i = 1; i < cell->len && c->dimensions > 0; i++)

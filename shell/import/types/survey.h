@@ -8,6 +8,7 @@
 
 #include "shell/import/read/numeral.h"
 #include "shell/import/read/records.h"
+#include "shell/import/types/date_survey.h"
 
 #define FRACTION_LENGTHS 24
 
@@ -44,10 +45,8 @@ struct column_survey {
 	struct tally missing_strings; /* JSON: "" and "n/a" */
 	uint64_t own_names;           /* values that equal the column's name */
 	struct tally non_blobs;
-	struct tally dates;    /* that SQLite cannot read */
-	uint64_t non_dates;    /* words; no longer counted when they are far more */
-	unsigned wrong_orders; /* a bit for each enum date_form that some date contradicts */
-	size_t dimensions;     /* of the first value, if it is an array of numbers with a fraction */
+	struct date_survey dates;
+	size_t dimensions; /* of the first value, if it is an array of numbers with a fraction */
 };
 
 struct survey {

@@ -1,6 +1,7 @@
 """How `grizzly import` reads CSV and JSON as people save them: docs/import.md, "How input is interpreted"."""
 import base64
 import gzip
+import re
 import struct
 
 from support.harness import scenario
@@ -54,6 +55,18 @@ def column(texts, values=None, **more):
 
 def key(texts, values, **more):
     return reads("".join('{"v":%s}\n' % text for text in texts), [[v] for v in values], **more)
+
+
+def dates(cases, options=""):
+    """Each text, in a column of its own, gets a note, and the first --date of that note gives the value."""
+    content = "\t".join("c%d" % i for i in range(len(cases))) + "\n" + "\t".join(cases) + "\n"
+
+    def check(c):
+        table, notes = run(c, content, "--tsv " + options, None)
+        assert rows_of(c, table) == [list(cases)]
+        advice = " ".join(re.findall(r"--date \S+", notes))
+        reads(content, [list(cases.values())], options="--tsv --strict " + advice)(c)
+    return check
 
 
 def blob(layout, *values):
@@ -203,6 +216,8 @@ FILES = {
     "the_decimal_mark_of_another_column": [
         lambda c: assert_same(grizzly(c, "import", save(c, "a;b\n1,5;1,250\n")).stderr.count("decimal point"), 0),
         reads('a,b\n1.5,"2,300"\n', [[1.5, 2300]], note="decimal point"),
+        reads("a;b\n12,5;1.200\n", [[12.5, 1200]], options="--decimal ,"),
+        reads("a;b\n12.5;1,200\n", [[12.5, "1,200"]], note="--decimal"),
         reads("a;b;c\n1.000,5;2.300;2,300\n", [[1000.5, 2300, 2.3]], note="decimal comma")],
     "vectors": [
         key(["[1, 0.1]", '"[1,1e-1]"', '{"$blob":"%s"}' % FLOATS["$blob"]], [FLOATS] * 3, into="v F32_BLOB(2)"),
@@ -242,6 +257,32 @@ FILES = {
         column(["01/02/2024", "31 Jan 2024 5:07 PM"], ["2024-02-01", "2024-01-31 17:07:00"], options="--date v=dmy"),
         key(['"01/02/2024"'], ["2024-01-02"], options="--date v=mdy"),
         stops("v\n30.02.2024\n", "line 2", "not a date", options="--date v=dmy")],
+    "years_of_two_digits": [
+        dates({"22.02.18": "2018-02-22", "1/31/69 5:07 PM": "1969-01-31 17:07:00", "31-Jan-68": "2068-01-31",
+               "31/12/00": "2000-12-31", "29 Dec 26": "2026-12-29"}),
+        column(["22.02.29", "22.02.30", "1.1.1800"], ["2029-02-22", "1930-02-22", "1800-01-01"],
+               options="--date v=dmy:1930"),
+        stops("v\n22.02.18\n", "v=dmy:1969 or =ymd:1969", options="--strict"),
+        stops("v\n22.02.18\n", "dmy:1969", options="--date v=dmy"),
+        stops("v\n12/2024\n", "not a date", options="--date v=mdy:1969"),
+        lambda c: run(c, "v\n1\n", "--date v=dmy:69", None, code=2)],
+    "unusual_dates": [
+        dates({"2019.04.19.": "2019-04-19", "2019. 4. 19. 8:05": "2019-04-19 08:05:00", "19.4.2019.": "2019-04-19",
+               "2019年4月19日": "2019-04-19", "29DEC2026": "2026-12-29", "1st of August 2026": "2026-08-01",
+               "Tue, 29 Dec 2026 17:00:00 GMT": "2026-12-29 17:00:00Z",
+               "Tuesday, 29-Dec-26 17:00:00 GMT+1": "2026-12-29 17:00:00+01:00",
+               "Tuesday, December 29th, 2026 at 5:00\u202fPM": "2026-12-29 17:00:00",
+               "Tue Dec  1 17:00:00 2026": "2026-12-01 17:00:00",
+               "Tue Dec 29 17:00:00 UTC 2026": "2026-12-29 17:00:00Z",
+               "Tue Dec 29 17:00:00 2026 -0500": "2026-12-29 17:00:00-05:00",
+               "Tue Dec 29 2026 17:00:00 GMT+0100 (Central European Standard Time)": "2026-12-29 17:00:00+01:00",
+               "29/Dec/2026:17:00:00 +0100": "2026-12-29 17:00:00+01:00",
+               "2026-12-29 17:00:00 GMT": "2026-12-29 17:00:00Z"}, options="--strict"),
+        reads("k,2019.04.19.\nMonday 5,1.2.24.\n", [["Monday 5", "1.2.24."]], options="--strict")],
+    "dates_that_no_option_converts": [
+        column(["31/1/2024", "1/31/2024"], note='correct line 3 ("1/31/2024"), then use --date v=dmy'),
+        column(["soon", "31.1.2024", "30.2.2024"], note='correct line 2 ("soon") and others'),
+        column(["Tue, 29 Dec 2026 17:00:00 CST"], note="rewrite them", options="--strict")],
     "titles": [
         reads("Bears\n" + CSV, ROWS, note="skipped"), reads("Bears,\n,\n" + CSV, ROWS, note="skipped"),
         reads("# made today, by me\n#\n" + CSV, ROWS, note="2 times"), reads("#,b\n1,Åse\n2,Bo\n", ROWS),
