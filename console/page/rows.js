@@ -36,8 +36,8 @@ export class RowBrowser {
   filters = html('div');
   outcome = html('span', {role: 'status'});
 
-  // source: {name, columns, isTable, hasConflictClause}. parents: a Map from a column to the [table, column] that it
-  // refers to. wanted: [column, value] to begin with, or [].
+  // source: {name, columns, isTable, hasConflictClause, effects}. parents: a Map from a column to the [table, column]
+  // that it refers to. wanted: [column, value] to begin with, or [].
   constructor(source, parents, [column, value], onWrite) {
     Object.assign(this, {source, parents, onWrite, keys: source.columns.filter(({isKey}) => isKey)});
     this.element = html('div', {},

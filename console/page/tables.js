@@ -1,6 +1,7 @@
 // tables.js - the page that lists tables and views, and shows the rows, columns and indexes of one.
 import {hex, resultTable, runSql, valueText} from './answer.js';
 import {get} from './api.js';
+import {EFFECTS_SQL, effectsOf} from './cascade.js';
 import {grouped, html, note, setText, size, update, withCode} from './dom.js';
 import {askAll, membersOf} from './group.js';
 import {RowBrowser, tableLink} from './rows.js';
@@ -22,7 +23,8 @@ const STRUCTURE_SQL = `
     FROM (SELECT * FROM pragma_foreign_key_list(:name) GROUP BY id HAVING count(*) = 1) k
     JOIN sqlite_schema parent ON parent.type = 'table' AND parent.name = k."table" COLLATE NOCASE
     JOIN pragma_table_info(parent.name) c ON coalesce(c.name = k."to" COLLATE NOCASE, c.pk = 1);
-  SELECT name, type, dflt_value, nullif(pk, 0), nullif(hidden, 0) FROM pragma_table_xinfo(:name) WHERE hidden <> 1`;
+  SELECT name, type, dflt_value, nullif(pk, 0), nullif(hidden, 0) FROM pragma_table_xinfo(:name) WHERE hidden <> 1;
+  ${EFFECTS_SQL}`;
 
 // dbstat covers only the partition that runs it.
 async function sizeText(name, status) {
@@ -42,11 +44,12 @@ async function sizeText(name, status) {
 }
 
 async function describe(name, wanted, onWrite) {
-  const [{results: [columns, indexes, definition, keys, details]}, status] =
+  const [{results: [columns, indexes, definition, keys, details, ...effects]}, status] =
     await Promise.all([runSql({sql: STRUCTURE_SQL, params: {name}}), get('/status')]);
   const [kind, key] = status.partition && (await runSql({sql: 'SELECT kind, key FROM _grizzly_tables WHERE name = ?', params: [name]})).rows[0] || [];
   const parents = new Map(keys.rows.map(([column, ...parent]) => [column, parent]));
   const source = {name, isTable: !/^CREATE VIEW/.test(definition.rows), hasConflictClause: /\bCONFLICT\b/i.test(definition.rows),
+    effects: effectsOf(effects),
     columns: details.rows.map(([column, type, fallback, isKey, isGenerated]) =>
       ({name: column, type, fallback, isKey, isGenerated, isPartitionKey: column === key}))};
   const placement = {partitioned: `Partitioned by ${key}`, copied: 'Copied to all partitions'}[kind] ??

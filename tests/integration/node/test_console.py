@@ -63,7 +63,7 @@ def reports_need_a_token_and_outlive_a_failover(c):
 @scenario(replicas=0)
 def page_is_small_and_needs_no_token(c):
     files = list(pathlib.Path(c.ctx.source_dir, "console", "page").iterdir())
-    assert sum(file.stat().st_size for file in files) <= 100000
+    assert sum(file.stat().st_size for file in files) <= 110000
     for file in files:
         answer = c.client().request("GET", "/console/" + file.name, token=None)
         assert answer.text == file.read_text(encoding="utf-8") and "innerHTML" not in answer.text, file
@@ -250,6 +250,54 @@ def edit_rows(c, b):
     b.call("/alert/dismiss")
     b.wait_for("Not saved")
     b.press("Close")
+
+
+def edit_by_declared_type(c, b):
+    def stored():
+        return c.ok("SELECT quote(active), quote(price), quote(day) FROM typed")["rows"]
+
+    c.ok("CREATE TABLE typed(id INTEGER PRIMARY KEY, active BOOLEAN, price DECIMAL(6, 2), day DATE)")
+    open_table(c, b, "typed")
+    save_row(b, "Add row", {"active": "maybe", "price": "12,50", "day": "31.01.2026"}, "active must be true or false")
+    save_row(b, None, {"active": "True"}, "price must be a number")
+    save_row(b, None, {"price": "3"}, "day must be a date")
+    save_row(b, None, {"day": "2026-01-31"}, "The row was added.")
+    assert stored() == [["1", "3", "'2026-01-31'"]]
+    for values, expected in (
+            ({"active": "false", "price": "2.5"}, ["0", "2.5"]),
+            ({"Type of active": "text", "active": "n/a", "price": "9007199254740993"}, ["'n/a'", "9007199254740993"]),
+            ({"price": "1"}, ["'n/a'", "1"]), ({"active": "true"}, ["1", "1"])):
+        save_row(b, "Edit", values, "The row was saved.")
+        assert stored()[0][:2] == expected
+
+
+def question_before_delete(c, b, table):
+    """Declines to delete the first row."""
+    open_table(c, b, table)
+    b.run("const ask = confirm; window.asked = null;"
+          "window.confirm = text => { window.asked = text; window.confirm = ask; return false; }")
+    b.press("Edit")
+    b.press("Delete")
+    question = c.wait(lambda: b.run("return window.asked"), 20, "the question")
+    b.press("Close")
+    return question.splitlines()
+
+
+def warn_of_child_rows(c, b):
+    c.ok("""CREATE TABLE den(a COLLATE NOCASE, b, up, PRIMARY KEY(b, a),
+                FOREIGN KEY(up, a) REFERENCES den ON DELETE SET NULL);
+            CREATE TABLE cub(id INTEGER PRIMARY KEY, a, b, c, FOREIGN KEY(b, a) REFERENCES DEN ON DELETE CASCADE,
+                FOREIGN KEY(c, a) REFERENCES den(b, a) ON DELETE CASCADE);
+            CREATE TABLE toy(cub REFERENCES cub ON DELETE CASCADE);
+            CREATE TRIGGER audit AFTER DELETE ON den BEGIN SELECT 1; END;
+            CREATE TRIGGER other AFTER UPDATE ON den BEGIN DELETE FROM toy; END;
+            INSERT INTO den VALUES ('x', 1, 1), ('x', 2, 1);
+            INSERT INTO cub(a, b, c) VALUES ('X', 1, 1), ('x', 1, 2), ('x', 2, 1), ('x', 2, 2)""")
+    assert question_before_delete(c, b, "den") == [
+        "Delete this row?", "This also sets the reference to NULL in 1 row of den.", "This also deletes 3 rows of cub.",
+        "The cascade may delete or change more rows of toy.", "The trigger audit may change other rows."]
+    assert question_before_delete(c, b, "cub") == ["Delete this row?"]
+    assert c.query("SELECT count(*) FROM cub").value == 4
 
 
 def answer_question(b, sql, reply):
@@ -453,6 +501,10 @@ def show_a_group(c, b):
     open_table(c, b, "twins")
     save_row(b, "Edit", {"v": "x"}, "The row was saved.")
     assert g.ok("SELECT count(v) FROM twins")["rows"] == [[1]]
+    g.ok("CREATE TABLE child(id INTEGER PRIMARY KEY, n INTEGER NOT NULL REFERENCES t ON DELETE CASCADE);"
+         "ALTER TABLE child PARTITION BY (n)")
+    g.ok("INSERT INTO child(n) VALUES (?1), (?1)", [key])
+    assert "This also deletes 2 rows of child." in question_before_delete(c, b, "t")
     b.press("Query")
     b.type("#sql", "SELECT count(*) FROM t WHERE v = ?")
     b.press("Plan")
@@ -484,7 +536,7 @@ def every_page_works_in_chromium(c):
     except Skip as reason:
         c.ctx.note("without axe-core: %s" % reason)
     with Browser(c.environment(), 30 * c.ctx.patience) as b:
-        for step in (sign_in, cancel_a_write, browse_tables, edit_rows, query_and_save, confirm_what_destroys,
-                     watch_a_failover, keep_a_result_live, lose_the_login, diagnose_faults, try_another_origin,
-                     open_without_a_master, show_a_group):
+        for step in (sign_in, cancel_a_write, browse_tables, edit_rows, edit_by_declared_type, warn_of_child_rows,
+                     query_and_save, confirm_what_destroys, watch_a_failover, keep_a_result_live, lose_the_login,
+                     diagnose_faults, try_another_origin, open_without_a_master, show_a_group):
             step(c, b)
