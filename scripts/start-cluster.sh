@@ -255,7 +255,9 @@ add_partitions() {
 			--http-port $((${endpoint##*:} + 10 * (k - 1))) --token-file "$data_dir/token") ||
 			die "partition $k did not start"
 		rm "$dir.json"
-		run_sql "ADD PARTITION $address" >/dev/null || die "partition $k was not added"
+		# This script rebalances below, so it drops the advice to do so.
+		run_sql "ADD PARTITION $address" 2>&1 >/dev/null | sed 's/; run REBALANCE PARTITIONS to give it rows//' >&2 ||
+			die "partition $k was not added"
 		[ "$count" -gt 1 ] || [ "$(run_sql 'SELECT state FROM _grizzly_feed' 2>/dev/null)" != group ] ||
 			say "the change feed now covers the group; for one in each partition, run STOP FEED, then START FEED in each"
 	done

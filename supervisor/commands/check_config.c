@@ -229,7 +229,8 @@ static enum exit_code check(const struct cluster_config *c, bool in_data_dir)
 	struct errmsg em = {0};
 
 	if (in_data_dir && !config_has_id(c))
-		error_of(&errors, DATADIR_CONFIG " has no \"cluster\": 32 hex digits");
+		error_of(&errors, DATADIR_CONFIG " has no \"cluster\": 32 hex digits; "
+						 "pass the settings for a new cluster with --config FILE");
 	check_tokens(&errors, c, in_data_dir);
 	check_archive(&errors, c, in_data_dir);
 	check_sinks(&errors, c);

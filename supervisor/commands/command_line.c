@@ -330,7 +330,9 @@ static enum exit_code run_one(const struct command *c, int argc, char **argv)
 			return options_error("--data-dir is missing, and no cluster is in " LOCAL_CLUSTER_PLACES, NULL);
 		/* A cluster.json alone may be a file for --config. */
 		if (!only_shows && strcmp(a.data_dir, ".") == 0 && !datadir_has_nodes())
-			return options_error("--data-dir is missing, and the current directory has no nodes", NULL);
+			return options_error("--data-dir is missing, and the current directory has no nodes; "
+					     "to start a new cluster, use run --data-dir DIR --config cluster.json",
+					     NULL);
 		if (isatty(STDERR_FILENO))
 			fprintf(stderr, "using the data directory \"%s\"\n", a.data_dir);
 	}

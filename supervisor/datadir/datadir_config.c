@@ -409,7 +409,10 @@ enum db_err datadir_config(struct cluster_config *config, const struct datadir_o
 	if (err != DB_OK)
 		return err;
 	if (!config_has_id(config))
-		return errmsg_set(em, DB_INVALID, "\"%s\" has no \"cluster\": 32 hex digits", DATADIR_CONFIG);
+		return errmsg_set(em, DB_INVALID, "\"%s\" has no \"cluster\": 32 hex digits%s", DATADIR_CONFIG,
+				  datadir_has_nodes() ? ""
+						      : "; to start a new cluster with these settings, move the file "
+							"out of the data directory and pass it with --config FILE");
 	is_new_name = o->name != NULL && config->name[0] == '\0';
 	if (is_new_name)
 		config_set_name(config, o->name);

@@ -137,7 +137,7 @@ def the_scripts_start_and_stop_every_partition(ctx):
         done = subprocess.run([os.path.join(ctx.source_dir, "scripts", name), "--data-dir", c.data_dir + "-group",
                                *options], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=100,
                               env=dict(c.environment(), GRIZZLY_BUILD_DIR=os.path.abspath(ctx.build_dir)), check=False)
-        assert done.returncode == 0, done
+        assert done.returncode == 0 and "run REBALANCE" not in done.stdout + done.stderr, done
         return done.stdout
     config = save(c, json.dumps({"replicas": 0, "http_port": c.port}), "first.json")
     second = "partition 2: http://127.0.0.1:%d" % (c.port + 10)
