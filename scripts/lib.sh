@@ -137,6 +137,38 @@ fetch_server() {
 	fi
 }
 
+# Unpacks Debian's PostgreSQL server and client into the current directory, and installs their libraries, except for the
+# large one of the JIT compiler.
+unpack_postgresql() {
+	local server package libraries
+	server=$(apt-cache depends postgresql | grep -m 1 -oE 'postgresql-[0-9]+') || return 1
+	for package in "$server" "${server/-/-client-}"; do
+		apt-get download -q "$package" && dpkg-deb --extract "$package"_*.deb . || return 1
+		mapfile -t libraries < <(LC_ALL=C apt-cache depends "$package" |
+			awk '$1 == "Depends:" && $2 ~ /^(lib|tzdata)/ && $2 !~ /llvm/ { print $2 }')
+		install_packages "${libraries[@]}"
+	done
+}
+
+# fetch_postgresql DIRECTORY: puts PostgreSQL into DIRECTORY/postgresql. It is not installed, so no service starts.
+fetch_postgresql() {
+	local dir=$1
+	[ ! -d "$dir/postgresql" ] || return 0
+	if ! command -v apt-get >/dev/null 2>&1; then
+		say "this is not Debian: going on without PostgreSQL"
+		return 0
+	fi
+	say "fetching PostgreSQL"
+	rm -rf "$dir/fetched"
+	mkdir -p "$dir/fetched"
+	if ! (cd "$dir/fetched" && { unpack_postgresql || { apt_get update -q && unpack_postgresql; }; } &&
+		mv usr ../postgresql) >"$dir/fetch.log" 2>&1; then
+		tail -n 3 "$dir/fetch.log" >&2
+		say "could not fetch PostgreSQL ($dir/fetch.log): going on without it"
+	fi
+	rm -rf "$dir/fetched"
+}
+
 # fetch_conda PROGRAM DIRECTORY PACKAGE: links DIRECTORY/PROGRAM to the program of a conda-forge package, which is
 # installed below DIRECTORY, unless the program is there already. This is for test tools that Debian does not have.
 # A fourth argument names another folder of the package than bin.

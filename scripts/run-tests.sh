@@ -337,6 +337,7 @@ if [ "${GRIZZLY_TESTS_PART:-packages}" = packages ]; then
 		fetch_program usr/bin/etcd "$top_dir/build-tools" etcd-server
 		fetch_server haproxy "$top_dir/build-tools"
 		fetch_server keepalived "$top_dir/build-tools"
+		fetch_postgresql "$top_dir/build-tools"
 		fetch_conda helm "$top_dir/build-tools" kubernetes-helm
 		fetch_conda minio "$top_dir/build-tools" minio-server
 		fetch_conda libsqlite3.so.0 "$top_dir/build-tools" libsqlite lib

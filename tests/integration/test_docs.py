@@ -14,7 +14,7 @@ import stat
 import subprocess
 import time
 
-from support.documents import FENCE, blocks, chapter, read_document
+from support.documents import FENCE, blocks, chapter, commands_in_prose, read_document
 from support.harness import scenario
 from support.metrics import await_supervisor_metrics
 
@@ -236,6 +236,7 @@ def session(text):
 def place(text, c):
     """A document's ports and directory as this run has them."""
     text = re.sub(r"\b8(0|1|2)(\d\d)\b", lambda m: str(c.port + int(m.group(0)) - 8080), text)
+    text = text.replace("--http-port 9080", "--http-port %d" % (c.port + 10))
     return text.replace("scripts/start-cluster.sh", "scripts/start-cluster.sh --http-port %d" % c.port)
 
 
@@ -330,12 +331,57 @@ def tour_shows_what_is_printed(ctx):
             process.communicate()
 
 
-@scenario(start=False, timeout_s=60)
+@scenario(start=False, timeout_s=60, long=True)
 def page_for_people_from_sqlite_shows_what_is_printed(ctx):
     c = ctx.cluster(replicas=2)
     directory = checkout(c)
     c.start()
     check_session(c, directory, "docs/migrating.md")
+    start, = (call for call in commands_in_prose(read_document(c, "docs/migrating.md")) if "start-cluster.sh" in call)
+    assert "the cluster is ready" in run_step(start, c, directory)
+    assert run_step("grizzly --data-dir shop 'SELECT count(*) FROM item'", c, directory) == "2\n"
+    assert "is stopped" in run_step("scripts/stop-cluster.sh --data-dir shop", c, directory)
+
+
+def all_commands_in_prose(c):
+    pages = ["README.md", "CONTRIBUTING.md", "tests/README.md"] + glob.glob("docs/*.md", root_dir=c.ctx.source_dir)
+    return sorted({call for page in pages for call in commands_in_prose(read_document(c, page))})
+
+
+@scenario(start=False)
+def commands_in_prose_have_only_options_that_exist(ctx):
+    c, helps = ctx.cluster(), {}  # never started
+    calls = all_commands_in_prose(c)
+    assert len(calls) > 40, calls
+    for call in calls:
+        command = re.match(r"grizzly\S*( archive| token)?( [a-z][a-z-]+(?= |$))?|\S+", call)[0]
+        if command not in helps:
+            helps[command] = re.findall(r"[\w-]+", run_step(command + " --help || echo FAILED", c, ctx.source_dir))
+        named = command.split()[1:] + re.findall(r"--[a-z-]+|(?<=--only )\w+", call)
+        assert "FAILED" not in helps[command] and set(named) <= {"--help", "--data-dir", *helps[command]}, call
+
+
+@scenario(replicas=0)
+def supervisor_commands_in_prose_are_accepted(c):
+    """A command may fail in this cluster's state, or because it has no bucket, but not for wrong usage."""
+    calls = [call for call in all_commands_in_prose(c)
+             if re.fullmatch(r"grizzly-supervisor [a-z -]+ D[a-z0-9 -]*", call)]
+    assert len(calls) > 10, calls
+    for call in sorted(calls, key=lambda call: " stop " in call):
+        done = subprocess.run([c.data_dir if word == "D" else word for word in call.split()], cwd=c.ctx.directory,
+                              env=c.environment(), capture_output=True, text=True, check=False)
+        assert done.returncode in (0, 1) or "archive.url" in done.stderr, (call, done.stderr)
+
+
+@scenario(start=False)
+def hand_written_settings_are_pointed_to_the_config_option(ctx):
+    c = ctx.cluster(replicas=0)  # never started
+    directory = os.path.join(ctx.directory, "new")
+    os.mkdir(directory)
+    with open(os.path.join(directory, "cluster.json"), "w", encoding="utf-8") as f:
+        json.dump({"http_port": c.port}, f)
+    for words in ("run", "run --data-dir .", "check-config --data-dir ."):
+        assert "--config" in run_step("grizzly-supervisor " + words, c, directory), words
 
 
 @scenario(start=False, timeout_s=120)

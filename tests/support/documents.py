@@ -18,3 +18,10 @@ def blocks(text):
 def chapter(text, heading):
     """What stands below a heading of the second level."""
     return text.split("\n## %s\n" % heading)[1].split("\n## ")[0]
+
+
+def commands_in_prose(text):
+    """The calls of our programs and scripts that stand in backticks, outside the fenced blocks."""
+    spans = re.findall(r"`([^`]+)`", re.sub(r"^ *```.*?^ *```", "", text, flags=re.M | re.S))
+    calls = (" ".join(span.split()).removeprefix("sudo ") for span in spans)
+    return [call for call in calls if re.match(r"(grizzly(-supervisor)?|scripts/[\w-]+\.sh) ", call)]

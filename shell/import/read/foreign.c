@@ -136,9 +136,11 @@ const char *foreign_columns(const char *p, const char *end)
 
 #define MYSQL                                                                                                          \
 	"MySQL or MariaDB. Import each table as JSON instead: mysql -N --raw DB -e \"SELECT JSON_OBJECT('id', id, "    \
-	"'name', name) FROM t\" | grizzly import - t"
+	"'f', a_float + 0) FROM t\" | grizzly import - t"
+/* Without the casts, JSON has a T in times, blanks after a char(n) and a currency sign, so queries would miss rows. */
 #define POSTGRESQL                                                                                                     \
-	"PostgreSQL. Import each table as JSON instead: psql -At DB -c 'SELECT row_to_json(t) FROM t' | "              \
+	"PostgreSQL. Import each table as JSON instead: psql -At DB -c \"SELECT to_json(r) FROM (SELECT id, "          \
+	"a_char::text, a_money::numeric, a_timestamp::text, timezone('UTC', a_timestamptz)::text utc FROM t) r\" | "   \
 	"grizzly import - t"
 #define SEE_PAGE " (" FOREIGN_SQL_PAGE " has a script for all tables"
 
