@@ -83,7 +83,7 @@ static void release(struct query_conn *c)
 	group_free(c);
 	generated_ids_fini(&c->ids);
 	reserved_rowids_fini(&c->rowids);
-	rebuilds_fini(&c->rebuilds);
+	table_notes_fini(&c->rebuilds.notes);
 	receipts_fini(&c->receipts);
 	counters_fini(&c->counters);
 	statement_cache_free(c->cache);
@@ -132,7 +132,6 @@ enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct
 		c->options.receipts.age_max_ms = RECEIPTS_AGE_MAX_MS;
 	if (c->options.receipts.bytes_max == 0)
 		c->options.receipts.bytes_max = RECEIPTS_BYTES_MAX;
-	rebuilds_init(&c->rebuilds);
 	receipt_ages_init(&c->receipts.ages, c->options.receipts.age_max_ms, clock_mono_ms());
 	rc = configure(db);
 	if (rc == SQLITE_OK)

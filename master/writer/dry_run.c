@@ -70,7 +70,6 @@ static void execute(struct dry_run_thread *t, const struct write_job *job, struc
 		query_error_set(error, QUERY_INTERNAL, "%s", em.text);
 		goto done;
 	}
-	conn->rebuilds.recent = &t->writer->conn->rebuilds.own_recent;
 	if (capture_if_on(conn, error) != QUERY_OK)
 		goto done;
 	if (!job->alone && query_batch_begin(conn, &em) != DB_OK)

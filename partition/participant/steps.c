@@ -60,7 +60,6 @@ static enum query_code close_savepoint(struct query_conn *c, bool keeps, struct 
 static enum query_code replay_step(struct query_conn *c, struct step *body, struct query_error *error)
 {
 	uint64_t event_bytes_max = c->options.event_bytes_max;
-	struct recent_notes *recent = c->rebuilds.recent;
 	const struct catalog *catalog;
 	enum query_code code;
 
@@ -68,7 +67,7 @@ static enum query_code replay_step(struct query_conn *c, struct step *body, stru
 		return error->code;
 	body->claim.version = catalog->version;
 	c->options.event_bytes_max = 0;
-	c->rebuilds.recent = NULL;
+	c->rebuilds.ignores_stored = true;
 	guard_arm(&c->guard, 0, 0, NULL);
 	memory_meter_stop();
 	if (group_begin(c, &body->claim, error) != QUERY_OK ||
@@ -79,7 +78,7 @@ static enum query_code replay_step(struct query_conn *c, struct step *body, stru
 	guard_disarm(&c->guard);
 	group_end(c);
 	c->options.event_bytes_max = event_bytes_max;
-	c->rebuilds.recent = recent;
+	c->rebuilds.ignores_stored = false;
 	return close_savepoint(c, code == QUERY_OK, error) == QUERY_OK ? code : error->code;
 }
 

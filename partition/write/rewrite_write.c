@@ -7,6 +7,7 @@
 
 #include "common/base/array.h"
 #include "common/base/memory.h"
+#include "common/query/ddl/child_tables.h"
 #include "common/query/typed_rows.h"
 #include "common/rows/grizzly_rows.h"
 #include "common/sql/table_walk.h"
@@ -106,6 +107,16 @@ void draft_put_rows(struct rewrite *r)
 	draft_put_param(&r->write, "(?) AS grizzly_rows", (struct query_value){0});
 }
 
+/* After an error the answer is yes, which can only make a DROP more careful. */
+static bool may_be_copied(struct rewrite *r, const char *table)
+{
+	const struct query_statement *s = &r->plan->statement;
+	struct query_error error = {0};
+
+	return children_may_move(r->conn, table, r->name, (struct sql_lexer){s->sql, s->sql + s->sql_len}, &error) ||
+	       error.code != QUERY_OK;
+}
+
 /* Names the source tables without reading them, so that the receivers can recognise a rebuild (rebuild.h). */
 static void mention_sources(struct rewrite *r)
 {
@@ -117,7 +128,7 @@ static void mention_sources(struct rewrite *r)
 		char *name = sql_token_name(&token);
 
 		names.outer.failed |= name == NULL;
-		if (name != NULL && sql_table_exists(r->conn->db, "main", name))
+		if (name != NULL && sql_table_exists(r->conn->db, "main", name) && may_be_copied(r, name))
 			buf_printf(&r->write.sql, " OR EXISTS (SELECT 1 FROM main.%.*s)",
 				   (int)(token.end - token.start), token.start);
 		sqlite3_free(name);

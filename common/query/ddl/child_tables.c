@@ -5,6 +5,7 @@
 
 #include "common/query/conn.h"
 #include "common/query/feed/capture.h"
+#include "common/sql/selected_columns.h"
 
 /* The columns of the foreign keys to the table %Q. The search in the text saves a PRAGMA for most tables. */
 #define FOREIGN_KEYS                                                                                                   \
@@ -23,6 +24,37 @@ char *children_find(struct query_conn *c, const char *parent, const char *which,
 bool children_exist(struct query_conn *c, const char *parent, const char *which, struct query_error *error)
 {
 	return schema_has(c, error, CHILDREN, parent, which);
+}
+
+/* The quoted names of the primary key, of the rowid, and of other columns that children refer to. */
+static char *list_keys(struct query_conn *c, const char *parent, struct query_error *error)
+{
+	return schema_ask(c, error,
+			  "SELECT 'rowid,_rowid_,oid,' || group_concat(DISTINCT format('\"%%w\"', name)) "
+			  "FROM " FOREIGN_KEYS " CROSS JOIN pragma_table_xinfo(parent, 'main') "
+			  "WHERE pk OR name = \"to\" COLLATE NOCASE",
+			  parent);
+}
+
+/* Such a target can generate the same keys again. */
+static bool has_similar_columns(struct query_conn *c, const char *target, const char *table, struct query_error *error)
+{
+	return schema_has(c, error,
+			  "SELECT max(new.pk) FROM pragma_table_info(%Q) new "
+			  "LEFT JOIN pragma_table_info(%Q, 'main') old ON old.name = new.name COLLATE NOCASE "
+			  "HAVING max(new.pk) AND 2 * count(old.name) > "
+			  "min(count(*), (SELECT count(*) FROM pragma_table_info(%Q, 'main'))) AND min(old.pk) = 0",
+			  target, table, table);
+}
+
+bool children_may_move(struct query_conn *c, const char *parent, const char *target, struct sql_lexer statement,
+		       struct query_error *error)
+{
+	char *keys = list_keys(c, parent, error);
+	const bool selects_key = keys == NULL || sql_may_select_column(statement, parent, keys);
+
+	sqlite3_free(keys);
+	return selects_key || has_similar_columns(c, target, parent, error);
 }
 
 char *children_find_filled(struct query_conn *c, const char *parent, const char *which, struct query_error *error)

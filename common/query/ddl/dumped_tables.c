@@ -62,7 +62,8 @@ static bool take_own_name(struct sql_lexer *l)
 	return take_catalog_name(l) || sql_take(l, RECEIPTS_PREFIX "receipts") ||
 	       sql_take(l, RECEIPTS_PREFIX "members") || sql_take(l, RECEIPTS_PREFIX "tokens") ||
 	       sql_take(l, RECEIPTS_PREFIX "feed") || sql_take(l, RECEIPTS_PREFIX "changes") ||
-	       sql_take(l, RECEIPTS_PREFIX "sinks");
+	       sql_take(l, RECEIPTS_PREFIX "sinks") || sql_take(l, RECEIPTS_PREFIX "rebuilds") ||
+	       sql_take(l, RECEIPTS_PREFIX "libraries");
 }
 
 const char *dumped_own_table(const char *sql, const char *end)

@@ -5,10 +5,12 @@
 #include <string.h>
 
 #include "common/base/array.h"
-#include "common/base/clock.h"
 #include "common/query/conn.h"
 #include "common/query/ddl/child_tables.h"
+#include "common/query/ddl/stored_notes.h"
 #include "common/sql/table_walk.h"
+
+#define SOURCES_MAX 1000 /* of one statement, including those of its views */
 
 /* ---- notes */
 
@@ -35,22 +37,13 @@ void table_notes_truncate(struct table_notes *notes, size_t count)
 		remove_note(notes, notes->count - 1);
 }
 
-void rebuilds_init(struct rebuilds *r)
+void table_notes_fini(struct table_notes *notes)
 {
-	pthread_mutex_init(&r->own_recent.mutex, NULL);
-	r->recent = &r->own_recent;
+	table_notes_truncate(notes, 0);
+	free(notes->items);
 }
 
-void rebuilds_fini(struct rebuilds *r)
-{
-	table_notes_truncate(&r->notes, 0);
-	table_notes_truncate(&r->own_recent.notes, 0);
-	free(r->notes.items);
-	free(r->own_recent.notes.items);
-	pthread_mutex_destroy(&r->own_recent.mutex);
-}
-
-static struct table_note *add_note(struct table_notes *notes, enum note_kind kind, const char *table, const char *other,
+struct table_note *table_notes_add(struct table_notes *notes, enum note_kind kind, const char *table, const char *other,
 				   struct query_error *error)
 {
 	if (error->code != QUERY_OK)
@@ -58,7 +51,7 @@ static struct table_note *add_note(struct table_notes *notes, enum note_kind kin
 	if (ARRAY_RESERVE(notes->items, notes->capacity, notes->count + 1)) {
 		struct table_note *n = &notes->items[notes->count++];
 
-		*n = (struct table_note){kind, strdup(table), strdup(other), .time_ms = clock_mono_ms()};
+		*n = (struct table_note){.kind = kind, .table = strdup(table), .other = strdup(other)};
 		if (n->table != NULL && n->other != NULL)
 			return n;
 		remove_note(notes, notes->count - 1);
@@ -70,7 +63,7 @@ static struct table_note *add_note(struct table_notes *notes, enum note_kind kin
 struct table_note *rebuild_note(struct query_conn *c, enum note_kind kind, const char *table, const char *other,
 				struct query_error *error)
 {
-	return add_note(&c->rebuilds.notes, kind, table, other, error);
+	return table_notes_add(&c->rebuilds.notes, kind, table, other, error);
 }
 
 static bool is_about(const struct table_note *n, enum note_kind kind, const char *table)
@@ -85,33 +78,6 @@ const struct table_note *table_notes_find(const struct table_notes *notes, size_
 		if (is_about(&notes->items[i - 1], kind, table))
 			return &notes->items[i - 1];
 	return NULL;
-}
-
-static struct table_notes *lock_recent(struct recent_notes *recent)
-{
-	struct table_notes *notes = &recent->notes;
-
-	pthread_mutex_lock(&recent->mutex);
-	while (notes->count > REBUILD_RECENT_MAX ||
-	       (notes->count > 0 && clock_mono_ms() - notes->items[0].time_ms > REBUILD_RECENT_MS))
-		remove_note(notes, 0);
-	return notes;
-}
-
-static void remember(struct recent_notes *recent, const struct table_note *n, struct query_error *error)
-{
-	struct table_notes *notes;
-	struct table_note *added;
-
-	if (recent == NULL)
-		return;
-	notes = lock_recent(recent);
-	for (size_t i = notes->count; i-- > 0;)
-		if (is_about(&notes->items[i], n->kind, n->table) && strcmp(notes->items[i].other, n->other) == 0)
-			remove_note(notes, i);
-	if ((added = add_note(notes, n->kind, n->table, n->other, error)) != NULL)
-		added->position = n->position;
-	pthread_mutex_unlock(&recent->mutex);
 }
 
 /* ---- statements */
@@ -129,19 +95,36 @@ static int64_t table_position(struct query_conn *c, const char *table, struct qu
 	return position;
 }
 
+/* With the rows that it has read, a router names only the tables that they may be a copy of (rewrite_write.c). */
+static void note_source(struct query_conn *c, const char *sql, const char *source, const char *target,
+			struct query_error *error)
+{
+	const struct sql_lexer text = {sql, sql + strlen(sql)};
+	const bool has_children = children_exist(c, source, "1", error);
+	const bool copies = !has_children || sql_has_token(text.p, text.end, "grizzly_rows") ||
+			    children_may_move(c, source, target, text, error);
+	struct table_note *n = rebuild_note(c, copies ? NOTE_COPIED : NOTE_READ, source, target, error);
+
+	if (n != NULL)
+		n->is_lasting = copies && has_children;
+}
+
 /* The statement's notes begin at index `first`. */
 static void note_sources(struct query_conn *c, const char *sql, const char *target, size_t first,
 			 struct query_error *error)
 {
+	const struct table_notes *notes = &c->rebuilds.notes;
+	const size_t first_of_text = notes->count;
 	struct table_walk names = {.lexer = {sql, sql + strlen(sql)}};
 	struct sql_token token;
 
-	while (c->rebuilds.notes.count - first < REBUILD_RECENT_MAX && table_walk_next(&names, USE_READ, &token)) {
+	while (notes->count - first < SOURCES_MAX && table_walk_next(&names, USE_READ, &token)) {
 		char *source = sql_token_name(&token);
 
 		names.outer.failed |= source == NULL;
-		if (source != NULL && table_notes_find(&c->rebuilds.notes, first, NOTE_COPIED, source) == NULL)
-			rebuild_note(c, NOTE_COPIED, source, target, error);
+		if (source != NULL && table_notes_find(notes, first, NOTE_COPIED, source) == NULL &&
+		    table_notes_find(notes, first_of_text, NOTE_READ, source) == NULL)
+			note_source(c, sql, source, target, error);
 		sqlite3_free(source);
 	}
 	if (names.outer.failed)
@@ -159,9 +142,7 @@ static void note_copy(struct query_conn *c, const char *sql, const char *target,
 	for (size_t i = first; i < notes->count; i++) {
 		char *view = NULL;
 
-		if (sql_table_exists(c->db, "main", notes->items[i].table))
-			remember(c->rebuilds.recent, &notes->items[i], error);
-		else
+		if (!sql_table_exists(c->db, "main", notes->items[i].table))
 			view = schema_ask(
 			    c, error,
 			    "SELECT sql FROM main.sqlite_schema WHERE type = 'view' AND name = %Q COLLATE NOCASE",
@@ -199,7 +180,7 @@ static void note_rename(struct query_conn *c, const char *from, const struct sql
 	if (children_exist(c, from, CHILD_IS_OTHER, error) &&
 	    (n = rebuild_note(c, NOTE_SET_ASIDE, to, from, error)) != NULL) {
 		n->position = table_position(c, from, error);
-		remember(c->rebuilds.recent, n, error);
+		n->is_lasting = true;
 	}
 	sqlite3_free(to);
 }
@@ -268,18 +249,19 @@ static void find_copy(struct query_conn *c, const struct table_notes *notes, con
 
 struct rebuild rebuild_recognise(struct query_conn *c, const char *table, struct query_error *error)
 {
-	const struct table_notes none = {0}, *own = &c->rebuilds.notes;
-	const struct table_notes *recent = c->rebuilds.recent != NULL ? lock_recent(c->rebuilds.recent) : &none;
+	const struct table_notes *own = &c->rebuilds.notes;
+	struct table_notes stored = {0};
 	const struct table_note *aside = table_notes_find(own, 0, NOTE_SET_ASIDE, table);
 	struct rebuild r = {0};
 
+	if (!c->rebuilds.ignores_stored)
+		stored_notes_read(c, &stored, error);
 	if (aside == NULL)
-		aside = table_notes_find(recent, 0, NOTE_SET_ASIDE, table);
+		aside = table_notes_find(&stored, 0, NOTE_SET_ASIDE, table);
 	if (aside != NULL && aside->position == table_position(c, table, error))
 		r.former_name = schema_ask(c, error, "SELECT %Q", aside->other);
 	find_copy(c, own, table, &r, error);
-	find_copy(c, recent, table, &r, error);
-	if (c->rebuilds.recent != NULL)
-		pthread_mutex_unlock(&c->rebuilds.recent->mutex);
+	find_copy(c, &stored, table, &r, error);
+	table_notes_fini(&stored);
 	return r;
 }

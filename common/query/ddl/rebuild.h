@@ -2,24 +2,20 @@
  * rebuild.h - recognises table rebuilds, in which a tool copies a table's rows into a new table, drops the old table,
  * and gives its name to a new one. rebuild_drop.h keeps such a DROP from changing other tables.
  *
- * The statements of a transaction leave notes. Copies and renames are also remembered for REBUILD_RECENT_MS, for tools
- * that commit each statement. Those may have been rolled back since, so they are compared with the database.
+ * The statements of a transaction leave notes. For tools that commit each statement, stored_notes.h keeps the copies and
+ * renames. Their tables may have changed since, so they are compared with the database.
  *
  * As in schema_edit.h, the functions do nothing while *error is set. On the connection's thread.
  */
 #ifndef GRIZZLY_COMMON_QUERY_DDL_REBUILD_H
 #define GRIZZLY_COMMON_QUERY_DDL_REBUILD_H
 
-#include <pthread.h>
-
 #include "common/query/ddl/schema_edit.h"
 #include "common/sql/outline.h"
 
-#define REBUILD_RECENT_MS  (10 * 60 * 1000)
-#define REBUILD_RECENT_MAX 1000
-
 enum note_kind {
 	NOTE_CREATED,
+	NOTE_READ,      /* for the new table `other`, which is no copy of it */
 	NOTE_COPIED,    /* into the new table `other` */
 	NOTE_RENAMED,   /* from `other` */
 	NOTE_SET_ASIDE, /* likewise, and its children have followed it */
@@ -37,7 +33,7 @@ struct rebuild {
 struct table_note {
 	enum note_kind kind;
 	char *table, *other;
-	uint64_t time_ms;
+	bool is_lasting;  /* the table has children, so a later transaction may need the note */
 	int64_t position; /* of NOTE_SET_ASIDE: see table_position() */
 
 	/* Of NOTE_POSTPONED. */
@@ -51,24 +47,20 @@ struct table_notes {
 	size_t count, capacity;
 };
 
-struct recent_notes {
-	pthread_mutex_t mutex;
-	struct table_notes notes;
-};
-
 /* A part of each connection. */
 struct rebuilds {
 	struct table_notes notes; /* of the open transaction */
-	struct recent_notes own_recent;
-	struct recent_notes *recent; /* own_recent, or in a dry run the writer's; NULL: only `notes` count */
-	const char *stand_in;        /* the change feed ignores the rows of this table: children_run_actions() */
+	bool ignores_stored;      /* only `notes` count */
+	const char *stand_in;     /* the change feed ignores the rows of this table: children_run_actions() */
 };
 
-void rebuilds_init(struct rebuilds *r);
-void rebuilds_fini(struct rebuilds *r);
+void table_notes_fini(struct table_notes *notes);
 void table_notes_truncate(struct table_notes *notes, size_t count); /* keeps the first ones */
 
 /* The result is valid until the next note. NULL: an error. */
+struct table_note *table_notes_add(struct table_notes *notes, enum note_kind kind, const char *table, const char *other,
+				   struct query_error *error);
+/* The same for the open transaction. */
 struct table_note *rebuild_note(struct query_conn *c, enum note_kind kind, const char *table, const char *other,
 				struct query_error *error);
 /* The last such note from index `from` on, or NULL. */

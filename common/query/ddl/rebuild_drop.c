@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/query/ddl/child_tables.h"
+#include "common/query/ddl/stored_notes.h"
 #include "common/query/partition_rules/group_priv.h"
 #include "common/query/step.h"
 
@@ -178,7 +179,7 @@ static void finish_postponed(struct query_conn *c, const struct table_note *n, s
 	sqlite3_free(child);
 }
 
-/* The copy goes unnoticed if the client makes it from values, or if another master has made it. */
+/* The copy goes unnoticed if the client makes it from values, or if a master of release 0.4.0 has made it. */
 static bool was_unnoticed_rebuild(struct query_conn *c, const struct table_note *n, size_t number,
 				  struct query_error *error)
 {
@@ -190,7 +191,15 @@ static bool was_unnoticed_rebuild(struct query_conn *c, const struct table_note 
 	       sql_table_exists(c->db, "main", n->table) && schema_has(c, error, "SELECT 1 FROM main.\"%w\"", n->table);
 }
 
-static enum query_code finish_drops(struct query_conn *c, struct query_error *error)
+static bool is_unfinished(const struct table_notes *notes, size_t number)
+{
+	const struct table_note *n = &notes->items[number];
+
+	return n->is_lasting && table_notes_find(notes, number, NOTE_POSTPONED, n->table) == NULL &&
+	       table_notes_find(notes, number, NOTE_DROPPED, n->table) == NULL;
+}
+
+static enum query_code finish_notes(struct query_conn *c, struct query_error *error)
 {
 	const bool enforces = !c->scope.switched[SWITCH_FOREIGN_KEYS], is_armed = c->guard.armed;
 
@@ -206,6 +215,8 @@ static enum query_code finish_drops(struct query_conn *c, struct query_error *er
 			finish_postponed(c, n, i, error);
 		else if (was_unnoticed_rebuild(c, n, i, error))
 			refuse(n->table, n->other, NEEDS_TRANSACTION, error);
+		else if (is_unfinished(&c->rebuilds.notes, i))
+			stored_notes_add(c, n, error);
 	}
 	c->guard.armed = is_armed;
 	scope_enforce(c, enforces);
@@ -223,9 +234,9 @@ enum query_code rebuild_finish(struct query_conn *c, struct query_error *error)
 	bool is_due = false;
 
 	for (size_t i = 0; i < notes->count; i++)
-		is_due = is_due || notes->items[i].kind == NOTE_POSTPONED ||
+		is_due = is_due || notes->items[i].kind == NOTE_POSTPONED || is_unfinished(notes, i) ||
 			 (notes->items[i].kind == NOTE_DROPPED && notes->items[i].other[0] != '\0');
-	code = is_due ? finish_drops(c, error) : QUERY_OK;
+	code = is_due ? finish_notes(c, error) : QUERY_OK;
 	if (code == QUERY_OK || c->scope.depth == 0)
 		table_notes_truncate(&c->rebuilds.notes, 0);
 	return code;

@@ -187,11 +187,41 @@ def a_failover_before_the_transaction_loses_no_child(c):
     reset(c)
     c.ok(CREATE + ";" + COPY)
     c.kill(c.master())
-    c.query(DROP + ";" + RENAME).must_fail(409, "CONSTRAINT")
+    c.query(DROP).must_fail(409, "CONSTRAINT")
     s = open_stream(c).run("DELETE FROM p2", "BEGIN", COPY)
     c.ok("INSERT INTO log VALUES (7)")  # The open transaction is replayed after this write.
     s.run(DROP, RENAME, "COMMIT")
     assert_like_sqlite(c, ["INSERT INTO log VALUES (7)"])
+
+
+@scenario(replicas=0)
+def a_drop_after_a_restart_finishes_the_rebuild(c):
+    reset(c)
+    s = open_stream(c).run(SET_ASIDE, *COPY_BACK[:2])
+    assert s.rows("SELECT changes(), total_changes(), last_insert_rowid()") == [(2, 2, 2)]
+    c.stop()
+    c.start()
+    c.ok(COPY_BACK[2])
+    assert_like_sqlite(c, [])
+
+
+@scenario(replicas=0, long=True)
+def only_a_table_with_the_keys_is_a_copy(c):
+    summaries = ["count(*) FROM p", "max(id), 2 * sum(p.id) FROM p", "up, count(id) FROM p WHERE id > 0 GROUP BY up",
+                 "* FROM c WHERE id IN (SELECT id FROM p)"]
+    for select in summaries:
+        reset(c)
+        sqls = ["CREATE TABLE summary AS SELECT " + select, DROP]
+        open_stream(c).run(*sqls)
+        assert_like_sqlite(c, sqls, "ON")
+    reset(c)
+    for sql in ("CREATE TABLE t1 AS SELECT (SELECT 1 FROM c), CAST(id AS TEXT) AS renamed FROM p",
+                "CREATE TABLE t2 AS SELECT min(rowid) FROM p GROUP BY up",
+                "CREATE TABLE t3 AS SELECT 1, x.* FROM p x",
+                "CREATE TABLE t4 (id INTEGER PRIMARY KEY, up); INSERT INTO t4(up) SELECT up FROM p"):
+        c.ok(sql)
+        c.query(DROP).must_fail(409, "CONSTRAINT")
+        c.ok("DROP TABLE " + sql.split()[2])
 
 
 @scenario(tsan=True)
