@@ -4,9 +4,9 @@
  * SQLite keeps them for as long as a connection lives, but requests share connections: here they begin at 0 with each
  * request, and go on from statement to statement. One per connection, on the connection's thread.
  *
- * The three functions are replaced by ours. changes() is SQLite's count, which a DELETE that changes nothing sets to 0,
- * for SQLite has no call that does. Before a statement runs, SQLite's last rowid is set to `unset`, a random value.
- * If that is still there afterwards, the statement has inserted no row, and the answer's last_insert_id is 0.
+ * The three functions are replaced by ours. changes() is SQLite's count, which we set with a DELETE from a virtual
+ * table, for SQLite has no call that does. Before a statement runs, SQLite's last rowid is set to `unset`, a random
+ * value. If that is still there afterwards, the statement has inserted no row, and the answer's last_insert_id is 0.
  */
 #ifndef GRIZZLY_COMMON_QUERY_COUNTERS_H
 #define GRIZZLY_COMMON_QUERY_COUNTERS_H
@@ -23,6 +23,8 @@ struct counters {
 	int64_t set_changes;          /* of counters_set(); counts while SQLite's total_changes is set_at_total */
 	int64_t set_at_total;         /* -1: it does not count */
 	bool rowid_is_hidden;         /* the last one; set by streams (common/transaction/execution.c) */
+	bool is_capped;               /* SQLite's count stands for a larger set_changes */
+	int64_t virtual_rows;         /* that change_nothing deletes */
 	sqlite3_stmt *change_nothing; /* NULL until it is needed */
 };
 
@@ -46,5 +48,8 @@ struct counter_values {
 
 struct counter_values counters_get(const struct counters *c);
 void counters_set(struct counters *c, const struct counter_values *values);
+/* Passes the changes() of counters_set() on to SQLite, which saves and restores it around each trigger. Call it before
+ * an INSERT, UPDATE or DELETE, like counters_begin_request(). An SQLite result code. */
+int counters_apply(struct counters *c);
 
 #endif

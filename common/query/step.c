@@ -102,6 +102,16 @@ static int prepare_integrity_check(struct query_conn *c)
 	return rc == SQLITE_OK ? full_text_refresh(c->db) : rc;
 }
 
+static int apply_counters(struct query_conn *c)
+{
+	int rc;
+
+	c->authorizer.phase = AUTHORIZER_TRUSTED;
+	rc = counters_apply(&c->counters);
+	c->authorizer.phase = AUTHORIZER_STEP;
+	return rc;
+}
+
 static int step(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write)
 {
 	const bool can_retry = !sqlite3_stmt_busy(s->stmt) && sqlite3_txn_state(c->db, "main") == SQLITE_TXN_NONE;
@@ -111,6 +121,8 @@ static int step(struct query_conn *c, const struct statement *s, enum auth_role 
 	if (s->alters != NULL)
 		return alter(c, s->alters);
 	if (s->checks_integrity && !sqlite3_stmt_busy(s->stmt) && (rc = prepare_integrity_check(c)) != SQLITE_OK)
+		return rc;
+	if (s->dml && (rc = apply_counters(c)) != SQLITE_OK)
 		return rc;
 	rc = stale_indexes_step(c, s, may_write);
 	if (rc == SQLITE_SCHEMA && can_retry && (rc = statement_cache_pin_schema(c->cache)) == SQLITE_OK)
