@@ -268,6 +268,7 @@ void authorizer_enter(struct authorizer *a, enum authorizer_phase phase)
 	a->lists = 0;
 	a->checks_integrity = false;
 	a->nested_role = AUTH_NONE;
+	a->started_statements = 0;
 	a->needed_version = 0;
 	a->advice = NULL;
 	a->pragma_writes_allowed = false;

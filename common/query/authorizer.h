@@ -52,6 +52,7 @@ struct authorizer {
 	bool checks_integrity;               /* likewise: it has integrity_check or quick_check, in either form */
 	const struct extensions *extensions; /* whose functions and modules are allowed */
 	enum auth_role nested_role;          /* what the SQL needs that ran while the statement did: step.h */
+	uint64_t started_statements;         /* with extensions: the statement itself, and that SQL */
 	int needed_version;                  /* after preparing has failed: newer_sql_needed() */
 	const char *advice;                  /* likewise: sql_advice() */
 	enum authorizer_phase phase;

@@ -21,6 +21,7 @@ struct extensions {
 	sqlite3 *db;
 	char *builtins; /* SQLite's own functions: an extension may add some of its own at any time */
 	char *modules;  /* those of the extensions */
+	char *volatiles; /* their scalar functions that are not declared deterministic */
 };
 
 /* A name without a slash that is no file here is looked for where the system has its libraries. */
@@ -51,6 +52,15 @@ enum db_err extensions_load(const struct extensions *x, sqlite3 *db, struct errm
 	return err;
 }
 
+/* Aggregates are left out, because SQLite ignores the flag for them, and so few extensions set it. */
+static char *list_volatiles(const struct extensions *x)
+{
+	return sql_query_text(x->db, NULL,
+			      LIST("SELECT DISTINCT name FROM pragma_function_list WHERE type = 's' AND NOT flags & %d "
+				   "AND NOT instr(%Q, char(10) || name || char(10))"),
+			      SQLITE_DETERMINISTIC, x->builtins);
+}
+
 enum db_err extensions_open(struct extensions **out, const struct config_extensions *files, struct errmsg *em)
 {
 	static const char after[] = LIST(
@@ -69,6 +79,8 @@ enum db_err extensions_open(struct extensions **out, const struct config_extensi
 	}
 	if (err == DB_OK && (x->modules = sql_query_text(x->db, NULL, "%s", after)) == NULL)
 		err = DB_NOMEM;
+	if (err == DB_OK && (x->volatiles = list_volatiles(x)) == NULL)
+		err = DB_NOMEM;
 	if (err == DB_OK)
 		*out = x;
 	else
@@ -83,6 +95,7 @@ void extensions_free(struct extensions *x)
 	sqlite3_close(x->db);
 	sqlite3_free(x->builtins);
 	sqlite3_free(x->modules);
+	sqlite3_free(x->volatiles);
 	free(x);
 }
 
@@ -101,4 +114,9 @@ bool extensions_have_function(const struct extensions *x, const char *name)
 bool extensions_have_module(const struct extensions *x, const char *name)
 {
 	return x != NULL && is_listed(x->modules, name);
+}
+
+bool extensions_have_volatile(const struct extensions *x, const char *name)
+{
+	return x != NULL && (name != NULL ? is_listed(x->volatiles, name) : strcmp(x->volatiles, "\n\n") != 0);
 }

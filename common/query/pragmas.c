@@ -97,6 +97,16 @@ const struct pragma *pragma_find(const char *name)
 	return bsearch(name, pragmas, sizeof(pragmas) / sizeof(pragmas[0]), sizeof(pragmas[0]), compare);
 }
 
+const struct pragma *pragma_take(struct sql_lexer *l)
+{
+	struct sql_token schema, name = sql_take_qualified(l, &schema);
+	char text[64] = "";
+
+	if (sql_token_is_name(&name) && (size_t)(name.end - name.start) < sizeof(text))
+		sql_unquote(text, name.start, name.end);
+	return pragma_find(text);
+}
+
 bool pragma_is_on(const char *argument)
 {
 	return strcasecmp(argument, "on") == 0 || strcasecmp(argument, "yes") == 0 ||

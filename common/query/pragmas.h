@@ -10,6 +10,8 @@
 
 #include <stdbool.h>
 
+#include "common/sql/lexer.h"
+
 enum pragma_rule {
 	PRAGMA_DENIED,   /* unknown ones, too: a new SQLite may bring one that does harm */
 	PRAGMA_READS,    /* with or without an argument */
@@ -51,6 +53,7 @@ struct pragma {
 
 /* NULL: PRAGMA_DENIED. */
 const struct pragma *pragma_find(const char *name);
+const struct pragma *pragma_take(struct sql_lexer *l); /* the same for the [schema.]name that comes next */
 
 /* Whether SQLite takes this argument for "on". */
 bool pragma_is_on(const char *argument);

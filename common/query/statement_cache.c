@@ -103,7 +103,7 @@ int statement_rewrite(struct statement_cache *c, struct statement *s, const char
 		return sql == NULL ? SQLITE_OK : SQLITE_NOMEM;
 	*r = *s; /* It borrows the texts. */
 	r->shape = (struct result_shape){0};
-	r->rowid_checked = 0;
+	r->rowid_checked = r->volatility_checked = 0;
 	r->original_sql = sqlite3_sql(s->stmt);
 	s->rewritten = r;
 	s->bytes += r->bytes;
@@ -296,6 +296,7 @@ static int examine(struct statement_cache *c, struct statement *s, const char *s
 	bool readonly = sqlite3_stmt_readonly(s->stmt) != 0;
 
 	s->needs = AUTH_READ;
+	s->is_pragma = kind == SQL_PRAGMA;
 	if (sqlite3_stmt_isexplain(s->stmt) != 0)
 		return SQLITE_OK; /* only lists what it would do */
 	if ((kind == SQL_PRAGMA || sql_is_control(kind)) && c->authorizer->control != CONTROL_NONE)

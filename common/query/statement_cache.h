@@ -36,6 +36,7 @@ struct statement {
 	bool has_head;               /* it creates an object, or fills, renames or drops a table */
 	bool alone;                  /* VACUUM: outside any transaction */
 	bool patterns, snippets;     /* for the pace: it has LIKE or GLOB in it; snippet() */
+	bool is_pragma;
 	bool pragma_writes;          /* for the authorizer, while it runs */
 	bool makes_temporary;        /* a table, view or trigger */
 	bool calls_extension;        /* which may write, though SQLite sees none of that: step.h */
@@ -49,6 +50,8 @@ struct statement {
 	char *inserts_into;          /* the table of an INSERT; else NULL */
 	int rowid_checked;           /* execution.c: for which compilation of stmt, from 1, the next is known */
 	bool rowid_is_hidden;
+	int volatility_checked; /* likewise, for repeatable.c */
+	bool is_volatile;
 	char *alters;                /* the text of an ALTER COLUMN, which stmt does not execute; else NULL */
 	struct result_shape shape;
 

@@ -21,6 +21,8 @@ static int on_statement(unsigned event, void *arg, void *stmt, void *text)
 	(void)text;
 	if (event == SQLITE_TRACE_STMT)
 		guard_note_statement(&c->guard);
+	if (event == SQLITE_TRACE_STMT && c->authorizer.phase == AUTHORIZER_STEP)
+		c->authorizer.started_statements++;
 	if (c->authorizer.phase != AUTHORIZER_STEP || sqlite3_stmt_readonly(stmt) || sql == NULL)
 		return 0;
 	kind = sql_kind_of(sql, sql + strlen(sql));

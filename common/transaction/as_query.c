@@ -27,13 +27,8 @@ bool is_one_statement(const struct query_statement *s)
 /* l is after PRAGMA. */
 static enum statement_need need_of_pragma(struct sql_lexer l)
 {
-	struct sql_token schema, name = sql_take_qualified(&l, &schema);
-	const struct pragma *pragma;
-	char text[CONTROL_ARGUMENT_MAX] = "";
+	const struct pragma *pragma = pragma_take(&l);
 
-	if (sql_token_is_name(&name) && name.end - name.start < CONTROL_ARGUMENT_MAX)
-		sql_unquote(text, name.start, name.end);
-	pragma = pragma_find(text);
 	if (pragma == NULL || pragma->rule > PRAGMA_WRITES)
 		return NEEDS_NO_ROWS;
 	return pragma->rule == PRAGMA_WRITES || (pragma->rule == PRAGMA_GET_SET && sql_skip_blank(l.p, l.end) < l.end)

@@ -14,6 +14,7 @@
 #include "common/query/step.h"
 #include "common/query/typed_rows.h"
 #include "common/store/store.h"
+#include "common/transaction/repeatable.h"
 
 #define OPS_OF_A_STATEMENT 50 /* what it costs beside its operations: a budget ends many small ones, too */
 #define SQL_BYTES_OF_AN_OP 64
@@ -198,7 +199,7 @@ static enum execution_end step_through(const struct executor *on, struct executi
 	const struct result_columns columns = columns_of(stmt);
 	bool is_typed = x->rows != NULL && columns.count > 0;
 	enum execution_end end;
-	uint64_t rows = 0;
+	uint64_t rows = 0, unordered = 0;
 
 	if (x->answer != NULL)
 		step_answer_begin_result(x->answer, x->step, &columns);
@@ -210,7 +211,13 @@ static enum execution_end step_through(const struct executor *on, struct executi
 		end = put_row(on, x, stmt, rows++ == 0);
 		if (end != EXECUTION_DONE)
 			return end;
+		if (s->is_pragma) { /* Each connection lists the tables in its own order. */
+			unordered += x->shown;
+			x->shown = 0;
+		}
 	}
+	x->ignores_data = x->ignores_data && on->conn->authorizer.started_statements <= 1;
+	x->shown = x->ignores_data ? 0 : x->shown + unordered;
 	if (is_typed)
 		typed_rows_put_result_end(x->rows, rows);
 	x->has_effect = x->has_effect || on->conn->authorizer.nested_role > AUTH_READ;
@@ -350,6 +357,11 @@ static enum execution_end end_result(const struct executor *on, struct execution
 	return s->control == CONTROL_NONE ? check_answer(on, x) : EXECUTION_DONE;
 }
 
+static bool needs_lock(struct query_conn *c, const struct execution *x, struct statement *s)
+{
+	return x->may_lock && !x->ignores_data && statement_is_volatile(c, s);
+}
+
 static enum execution_end run_prepared(const struct executor *on, struct execution *x, struct statement *s)
 {
 	struct query_statement statement = *x->statement;
@@ -362,7 +374,8 @@ static enum execution_end run_prepared(const struct executor *on, struct executi
 
 	if (run_check_role(&request, s, x->error) != QUERY_OK)
 		return failed(x);
-	if (s->writes && !on->may_write)
+	x->ignores_data = x->random != NULL && statement_ignores_data(s, x->statement);
+	if (!on->may_write && (s->writes || (s->calls_extension && needs_lock(c, x, s))))
 		return EXECUTION_WRITES;
 	if (crash_list_enter(&mark, CRASH_RUNNING, sqlite3_sql(s->stmt), x->statement, x->error) != QUERY_OK)
 		return failed(x);
@@ -385,6 +398,11 @@ static enum execution_end run_prepared(const struct executor *on, struct executi
 	pace_relax(&c->pace);
 	crash_list_leave(&mark);
 	sqlite3_clear_bindings(s->stmt);
+	x->is_volatile = (end == EXECUTION_DONE || end == EXECUTION_FAILED) && needs_lock(c, x, s);
+	/* Only running it has shown that a function reads the database, or that a view has changed. */
+	if (x->is_volatile && end == EXECUTION_DONE && !on->may_write &&
+	    (x->answer == NULL || x->answer->sent_bytes == 0))
+		return EXECUTION_WRITES;
 	return end == EXECUTION_DONE ? end_result(on, x, s) : end;
 }
 

@@ -29,7 +29,7 @@ struct executor {
 enum execution_end {
 	EXECUTION_DONE,
 	EXECUTION_FAILED,      /* an error of the statement; the stream goes on */
-	EXECUTION_WRITES,      /* not run: it writes, which the executor may not */
+	EXECUTION_WRITES,      /* not run: it writes or is volatile, and the executor may not write */
 	EXECUTION_OVER_BUDGET, /* it is to run where it may take longer */
 	EXECUTION_FATAL,       /* time, memory, disk or a limit of the answer: the request fails */
 };
@@ -45,11 +45,14 @@ struct execution {
 	struct random_tape *random; /* not NULL: it is logged or replayed; the clock stands at time_us */
 	uint64_t time_us;
 	bool hides_rowids; /* see rowid_is_hidden() in execution.c */
+	bool may_lock;     /* its transaction can take the write lock, and so avoid a replay */
 
 	/* Found. */
 	uint64_t shown;         /* with `random`: the hash of all that the client learns of it */
 	bool has_effect;        /* later statements of the transaction may depend on it */
 	bool is_dml;            /* it is an INSERT, UPDATE or DELETE */
+	bool ignores_data;      /* its rows are not part of `shown`: repeatable.h */
+	bool is_volatile;       /* with may_lock: a replay would give other values */
 	bool is_conflict;       /* it failed, and its conflict clause decides what remains of it */
 	const char *code;       /* of EXECUTION_FAILED: "SQLITE_CONSTRAINT", … */
 	int64_t inserted_rowid; /* the last one, if the client is shown it; else 0 */

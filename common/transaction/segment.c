@@ -313,8 +313,10 @@ static void log_statement(struct segment *g, const struct execution *x, enum sql
 		log->before = g->run->at.state.conn;
 		log->role = g->on.role;
 	}
-	if (kind == SQL_PRAGMA || (x->has_effect && sql_may_change_schema(kind)))
+	if (x->has_effect && (kind == SQL_PRAGMA || sql_may_change_schema(kind)))
 		log->end.has_schema_sql = true;
+	if (x->is_volatile && g->on.may_write)
+		log->end.has_gap = true;
 	if ((!txn_log_add(log, x, ops) || log->end.effect_count > READER_EFFECTS_MAX) && !g->on.may_write)
 		fail_request(g, QUERY_TOO_LARGE, "a transaction that only reads has too many savepoints and PRAGMAs");
 }
@@ -371,6 +373,7 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	assert(run->at.state.txn != TXN_PRIVATE || g->place == PLACE_PRIVATE || g->place == PLACE_BATCH);
 	x.time_us = x.random != NULL ? clock_wall_us() : 0;
 	x.hides_rowids = x.random != NULL && run->at.state.begin == BEGIN_CONCURRENT;
+	x.may_lock = x.random != NULL && run->options.role >= AUTH_WRITE && !is_readonly(&run->at.state);
 	on.may_write = on.may_write && !is_readonly(&run->at.state);
 	end = execution_run(&on, &x);
 	run->scanned = c->scanned - scanned_before;

@@ -40,7 +40,7 @@ struct txn_log_mark {
 	uint64_t ops;
 	size_t replayed;     /* statements that were repeated on private connections */
 	bool has_gap;        /* something was shown that is not logged: no replay can prove it unchanged */
-	bool has_schema_sql; /* DDL or a PRAGMA, which make a connection prepare its statements anew */
+	bool has_schema_sql; /* DDL or a PRAGMA with an effect, which make a connection prepare its statements anew */
 };
 
 /* All zero: empty. */

@@ -548,8 +548,7 @@ static bool prefers_writer(const struct statement_plan *plan)
 {
 	const char *sql = plan->statement.sql, *end = sql + plan->statement.sql_len;
 
-	return plan->changes_schema || (plan->kind == SQL_PRAGMA && plan->action != PLAN_CONTROL) ||
-	       sql_is_explain(sql, end);
+	return plan->changes_schema || (plan->kind == SQL_PRAGMA && plan->writes) || sql_is_explain(sql, end);
 }
 
 static bool lacks_locks(const struct group_txn *t)

@@ -118,6 +118,24 @@ def a_function_cannot_alter_a_table_in_one_partition(ctx):
     assert c.first.query("SELECT sum(X(at)) FROM place").value == 3
 
 
+@scenario(start=False)
+def a_function_that_is_not_deterministic_causes_no_conflict(ctx):
+    c = ctx.cluster(replicas=0, settings=with_spatialite(ctx)).start()
+    c.ok("CREATE TABLE t(id DEFAULT (CreateUUID())); CREATE TABLE seen(id); INSERT INTO t DEFAULT VALUES;"
+         "CREATE VIEW v AS SELECT CreateUUID() FROM t LIMIT 1")
+    for begin in ("BEGIN", "BEGIN IMMEDIATE", "BEGIN CONCURRENT"):
+        for sql in ("SELECT CreateUUID()", "SELECT * FROM v", "INSERT INTO t DEFAULT VALUES RETURNING id"):
+            s = open_stream(c).run(begin)
+            value = s.value(sql)
+            s.run("INSERT INTO seen VALUES ('%s')" % value, "COMMIT")
+    assert c.query("SELECT count(*) FROM t JOIN seen USING (id)").value == 3
+    for sqls in (["BEGIN CONCURRENT", "SELECT CreateUUID()", "INSERT INTO t VALUES (MakePoint(1, 1))"],
+                 ["BEGIN READONLY", "SELECT * FROM v"]):
+        s.run(*sqls)
+        open_stream(c).run("BEGIN IMMEDIATE", "COMMIT")  # This would abort a holder of the lock.
+        s.run("COMMIT")
+
+
 @scenario(replicas=0)
 def a_missing_file_stops_the_start(c):
     pids = c.pids()

@@ -1,10 +1,16 @@
 """A transaction moves between connections and is replayed, and its client does not notice."""
 import sqlite3
 
+from support.group import Group
 from support.harness import scenario
-from support.hrana import open_stream
+from support.hrana import fails, open_stream
+from support.tokens import metric
 
 BEGINS = ("BEGIN", "BEGIN IMMEDIATE", "BEGIN CONCURRENT")
+PRAGMAS = ["PRAGMA " + name for name in (
+    "table_info(t)", "main.INDEX_LIST(`t`)", "foreign_key_list(t)", "table_list", "user_version", "schema_version",
+    "foreign_keys", "journal_mode", "cache_size", "data_version", "page_count", "module_list")]
+CHECKS = ["PRAGMA foreign_key_check", "PRAGMA quick_check"]
 
 
 @scenario(replicas=0)
@@ -25,3 +31,37 @@ def changes_is_that_of_sqlite_in_and_around_triggers(c):
                 if sql.startswith("INSERT"):
                     c.ok("INSERT INTO other VALUES (1)")  # This leaves another count in the writer's connection.
     db.close()
+
+
+@scenario(replicas=0)
+def a_pragma_that_reads_blocks_no_write(c):
+    c.ok("CREATE TABLE t(n UNIQUE); CREATE TABLE other(n)")
+    for begin in BEGINS:
+        s = open_stream(c).run(begin, *PRAGMAS, "INSERT INTO t VALUES (random())", *PRAGMAS, *CHECKS)
+        c.ok("INSERT INTO other VALUES (zeroblob(9000))")
+        if begin == "BEGIN CONCURRENT":
+            open_stream(c).run("BEGIN IMMEDIATE", "COMMIT")
+        s.run("COMMIT")
+    for change in ("ALTER TABLE t ADD m", "PRAGMA user_version = 2"):
+        s.run("BEGIN CONCURRENT", "DELETE FROM other", "PRAGMA table_info(t)", "PRAGMA user_version")
+        c.ok(change)
+        with fails("SQLITE_BUSY"):
+            s.run("COMMIT")
+
+
+@scenario(start=False)
+def a_pragma_that_reads_repeats_no_write_in_a_group(ctx):
+    g = Group(ctx)
+    g.ok("CREATE TABLE t(k INT, n INTEGER PRIMARY KEY); ALTER TABLE t PARTITION BY (k)")
+    insert = "INSERT INTO t(k) VALUES (%d)" % g.keys_of(1, "t", "k")[0]
+    for begin in BEGINS:
+        s = open_stream(g[1]).run(begin, PRAGMAS[0], insert, insert, insert)
+        before = metric(g[1], None, "transaction_replays_total")
+        for pragma in PRAGMAS:
+            s.run(pragma, insert)
+        assert metric(g[1], None, "transaction_replays_total") - before < 3, "only a stalled machine evicts it"
+        s.run("COMMIT", begin, insert, *CHECKS, "COMMIT")
+    s.run("BEGIN", "ALTER TABLE t ADD m")
+    assert [row[1] for row in s.rows(PRAGMAS[0])] == ["k", "n", "m"]
+    s.run("COMMIT")
+    assert g.query("SELECT count(*) FROM t").value == len(BEGINS) * (len(PRAGMAS) + 4)
