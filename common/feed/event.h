@@ -41,6 +41,7 @@ enum feed_flag {
 	FEED_MOVED = 1,       /* a move between partitions has changed them */
 	FEED_PARTITIONED = 2, /* this and the next are only set for a group's feed */
 	FEED_LOCAL_ROWID = 4, /* their rowids repeat in other partitions, and change in a move */
+	FEED_RENAMED = 8,     /* only their table's name has changed; release 0.4.0 ignores this */
 };
 
 enum feed_change { FEED_CREATE, FEED_ALTER, FEED_DROP };

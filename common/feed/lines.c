@@ -202,6 +202,8 @@ static void put_change(struct output *o, const struct feed_position *p)
 	buf_put(o->out, o->shared.data, o->ends[0]);
 	if (e->table.flags & FEED_MOVED)
 		buf_puts(o->out, ",\"moved\":true");
+	if (e->table.flags & FEED_RENAMED)
+		buf_puts(o->out, ",\"renamed\":true");
 	if (e->table.has_rowid && !(e->table.flags & FEED_LOCAL_ROWID)) {
 		put_member(o, ",\"rowid\":", e->new != NULL ? e->new : e->old);
 		if (e->old != NULL && e->new != NULL && e->old->integer != e->new->integer)

@@ -100,6 +100,8 @@ static void update_flags(struct capture *cp, struct captured_table *table, bool 
 	const struct catalog_table *entry = catalog != NULL ? catalog_find_table(catalog, name) : NULL;
 	unsigned flags = is_moved ? FEED_MOVED : 0;
 
+	if (cp->leaving.new_name != NULL)
+		flags |= FEED_RENAMED;
 	if (entry != NULL && entry->kind == TABLE_PARTITIONED)
 		flags |= FEED_PARTITIONED | (entry->id == NULL ? FEED_LOCAL_ROWID : 0);
 	if (flags == table->flags)

@@ -20,7 +20,7 @@ static int64_t first_number(struct capture *cp, struct sql_cursor q)
 /* ---- the rows that leave a table's name by RENAME TO or DROP TABLE
  *
  * Filters and Kafka's topics know rows only by their table's name. So a RENAME deletes each row under the old name, and
- * inserts it under the new one. These are ordinary events, which suit every consumer, position and release.
+ * inserts it under the new one. Except for FEED_RENAMED these are ordinary events, which suit every consumer.
  *
  * They must not make a migration fail. If they would not fit, the schema event says that it omits rows (event.h).
  */

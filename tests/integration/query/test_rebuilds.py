@@ -146,6 +146,18 @@ def the_feed_reports_only_the_actions_that_ran(c):
             assert contents(copy.rows) == contents(lambda sql: c.query(sql).rows)
 
 
+@scenario(replicas=0)
+def the_feed_marks_the_rows_of_a_rename(c):
+    c.ok("START FEED")
+    c.ok("CREATE TABLE a(id INTEGER PRIMARY KEY); CREATE TABLE taken(n)")
+    s = open_stream(c).run("BEGIN", "INSERT INTO a VALUES (1)", "ALTER TABLE a RENAME TO b")
+    with fails("SQLITE_ERROR"):
+        s.run("ALTER TABLE b RENAME TO taken")
+    s.run("DELETE FROM b", "COMMIT")
+    rows = [(e["op"], e["table"], e.get("renamed")) for e in feed.events(c.client(), after="oldest") if "table" in e]
+    assert rows == [("insert", "a", None), ("delete", "a", True), ("insert", "b", True), ("delete", "b", None)]
+
+
 @scenario()
 def a_rebuild_that_loses_a_parent_cannot_commit(c):
     reset(c)
