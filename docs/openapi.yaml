@@ -1359,6 +1359,7 @@ components:
           type: [integer, "null"]
           format: int64
           description: The LSN of the newest backup in the bucket or, without a bucket, of the last one from this node.
+        double_quoted_string: {type: boolean, description: The node has taken a name in double quotes for a string.}
         group_backup_us: {type: integer, format: int64, description: When the node last served a backup of the group.}
         partial_backup_us: {type: integer, format: int64, description: Likewise for one of its partition alone.}
         backup_age_s: {type: [integer, "null"]}

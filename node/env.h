@@ -15,6 +15,7 @@
 #include "common/base/timings.h"
 #include "common/feed/retention.h"
 #include "common/query/diagnostics/slow_log.h"
+#include "common/query/double_quotes.h"
 #include "gateway/role.h"
 #include "node/options.h"
 #include "node/own_store.h"
@@ -50,6 +51,7 @@ struct node_env {
 	struct mesh *mesh;
 	struct extensions *extensions; /* stays NULL without any */
 	struct rowid_counters *rowids; /* stays NULL without query.reserve_rowids */
+	struct double_quotes double_quotes;
 	struct peer_copies *copies;
 	struct control *control; /* answers supervisors only once all parts are there */
 	struct disk_watch *disk;

@@ -54,8 +54,10 @@ static enum db_err start_store(struct node_env *env, struct errmsg *em)
 	struct store_status status;
 	enum db_err err;
 
-	err = guard_watch_memory() == SQLITE_OK ? store_init_sqlite(em)
-						: errmsg_set(em, DB_INVALID, "SQLite is in use already");
+	if (guard_watch_memory() != SQLITE_OK ||
+	    double_quotes_watch(&env->double_quotes, env->config.sql.double_quoted_strings) != SQLITE_OK)
+		return errmsg_set(em, DB_INVALID, "SQLite is in use already");
+	err = store_init_sqlite(em);
 	if (err == DB_OK)
 		err = extensions_open(&env->extensions, &env->config.sql.extensions, em);
 	if (err == DB_OK && env->config.query.reserve_rowids && (env->rowids = rowid_counters_create()) == NULL)

@@ -76,6 +76,9 @@ static const struct kind kinds[] = {
      "NONE`."},
     {"feed_partial", WARNING, "Run `START FEED ON ALL PARTITIONS`, or start or stop the feed in each partition."},
     {"move_paused", WARNING, "Fix the cause of the error. The move continues by itself."},
+    {"double_quoted_string", NOTICE,
+     "Search that node's log for \"double-quoted string\", and correct the name or use single quotes. Then set "
+     "`sql.double_quoted_strings` to false."},
     {"member_wildcard", NOTICE,
      "Put `tls.member_name` itself into every member's certificate, then set `tls.member_name_exact`."},
 };
@@ -357,6 +360,9 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 		check_certificate(p, node, "certificate_expires_s", "certificate");
 		check_certificate(p, node, "ca_expires_s", "CA certificate");
 		check_wildcard(p, node);
+		if (json_get(node, "double_quoted_string") != NULL)
+			report(p, "double_quoted_string", "%s has taken an unknown name in double quotes for a string",
+			       text_of(node, "id"));
 		check_archive(p, node);
 		if (is(p->status, "master", text_of(node, "id"))) {
 			check_sinks(p, node);

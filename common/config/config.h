@@ -162,6 +162,7 @@ struct cluster_config {
 	} query;
 	struct {
 		struct config_extensions extensions;
+		bool double_quoted_strings;
 	} sql;
 	struct {
 		size_t segment_size_bytes;

@@ -67,6 +67,7 @@ struct authorizer {
 	char inserts_into[128];     /* seen while preparing: the table of its own INSERT, cut if long; "": none */
 	bool needs_sqlite_rowids;   /* seen while preparing: that table is temporary, or gets keys in another way */
 	const char *rowid_name;     /* of that table, for finding an UPDATE of it; may be NULL */
+	bool allows_quoted_strings; /* whatever the setting: a database is loaded, or a prepared transaction commits */
 	char reason[192];           /* of the last denial, for the client */
 };
 

@@ -19,8 +19,8 @@
 struct extensions {
 	struct config_extensions files;
 	sqlite3 *db;
-	char *builtins; /* SQLite's own functions: an extension may add some of its own at any time */
-	char *modules;  /* those of the extensions */
+	char *builtins;  /* SQLite's own functions: an extension may add some of its own at any time */
+	char *modules;   /* those of the extensions */
 	char *volatiles; /* their scalar functions that are not declared deterministic */
 };
 

@@ -21,6 +21,7 @@
 #include "common/query/ddl/alter_column.h"
 #include "common/query/ddl/dumped_tables.h"
 #include "common/query/ddl/listings.h"
+#include "common/query/double_quotes.h"
 #include "common/query/exec.h"
 #include "common/query/functions/guard.h"
 #include "common/query/idempotency/receipts.h"
@@ -56,6 +57,7 @@ struct statement_cache {
 	sqlite3 *db;                   /* borrowed */
 	struct authorizer *authorizer; /* borrowed */
 	struct sql_cursor pin;         /* see statement_cache_pin_schema() */
+	bool has_expired;
 	size_t statements_max;
 	size_t statements;
 	size_t bytes; /* of all scripts in the table */
@@ -93,8 +95,16 @@ static void free_rewritten(struct statement *s)
 	s->rewritten = NULL;
 }
 
+/* Only a statement that has passed the check may stay in the cache. */
+static int check_double_quotes(struct statement_cache *c, const struct statement *s)
+{
+	c->has_expired |= c->authorizer->allows_quoted_strings;
+	return double_quotes_check(s->stmt, c->authorizer);
+}
+
 int statement_rewrite(struct statement_cache *c, struct statement *s, const char *sql)
 {
+	const uint64_t warnings = double_quotes_warnings();
 	struct statement *r;
 	int rc;
 
@@ -110,6 +120,8 @@ int statement_rewrite(struct statement_cache *c, struct statement *s, const char
 	authorizer_enter(c->authorizer, AUTHORIZER_PREPARE);
 	guard_set_preparing(true);
 	rc = sqlite3_prepare_v3(c->db, sql, -1, SQLITE_PREPARE_PERSISTENT, &r->stmt, NULL);
+	if (rc == SQLITE_OK && double_quotes_warnings() != warnings)
+		rc = check_double_quotes(c, r);
 	guard_set_preparing(false);
 	c->authorizer->phase = AUTHORIZER_STEP;
 	return rc;
@@ -150,6 +162,11 @@ void statement_cache_clear(struct statement_cache *c)
 {
 	while (!TAILQ_EMPTY(&c->scripts))
 		drop(c, TAILQ_FIRST(&c->scripts));
+}
+
+void statement_cache_expire(struct statement_cache *c)
+{
+	c->has_expired = true;
 }
 
 void statement_cache_free(struct statement_cache *c)
@@ -420,6 +437,7 @@ static int compile_text(struct statement_cache *c, struct statement *s, const ch
 			unsigned flags, const char **tail)
 {
 	const char *values = dumped_table_values(sql, end);
+	const uint64_t warnings = double_quotes_warnings();
 	int rc;
 
 	statement_fini(s);
@@ -448,6 +466,8 @@ static int compile_text(struct statement_cache *c, struct statement *s, const ch
 		rc = SQLITE_MISUSE; /* sql_skip_blank() says there is a statement and SQLite says there is none */
 	if (rc == SQLITE_OK)
 		rc = examine(c, s, sql, *tail);
+	if (rc == SQLITE_OK && double_quotes_warnings() != warnings)
+		rc = check_double_quotes(c, s);
 	if (rc == SQLITE_OK && s->lists != 0)
 		rc = listings_filter(c->db, s->lists, &s->stmt);
 	if (rc == SQLITE_OK)
@@ -600,6 +620,9 @@ void script_walk_end(struct script_walk *w)
 	else if (w->script->kept == 0 || w->script->shows_schema || count_bytes(c, w->script) > bytes_max)
 		drop(c, w->script); /* nothing of it could be prepared, (4), or it would displace all others */
 	w->script = NULL;
+	if (c->has_expired)
+		statement_cache_clear(c);
+	c->has_expired = false;
 	while (c->statements > c->statements_max || c->bytes > bytes_max)
 		drop(c, TAILQ_FIRST(&c->scripts));
 }

@@ -76,6 +76,7 @@ struct script_walk {
 struct statement_cache *statement_cache_create(sqlite3 *db, struct authorizer *authorizer, size_t statements_max);
 void statement_cache_free(struct statement_cache *c); /* NULL is fine */
 void statement_cache_clear(struct statement_cache *c); /* not during a walk */
+void statement_cache_expire(struct statement_cache *c); /* clears it when the walk ends */
 size_t statement_cache_bytes(const struct statement_cache *c);
 
 /* Makes SQLite compare the schema that the connection knows with the database's, and forget one that is out of date. It

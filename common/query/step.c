@@ -6,6 +6,7 @@
 #include "common/query/ddl/alter_column.h"
 #include "common/query/ddl/listings.h"
 #include "common/query/ddl/rebuild_drop.h"
+#include "common/query/double_quotes.h"
 #include "common/query/feed/capture.h"
 #include "common/query/full_text.h"
 #include "common/query/partition_rules/group_priv.h"
@@ -114,9 +115,31 @@ static int apply_counters(struct query_conn *c)
 	return rc;
 }
 
+/* SQLite has prepared the statement again in its step, perhaps because a column is gone. */
+static int check_double_quotes(struct query_conn *c, const struct statement *s, int rc)
+{
+	const bool has_run = rc == SQLITE_ROW || rc == SQLITE_DONE;
+	int verdict;
+
+	if (!has_run) /* The check must not be skipped next time. */
+		statement_cache_expire(c->cache);
+	if (step_is_conflict(rc)) /* OR FAIL keeps the rows before, and the check replaces the message. */
+		conn_error(c, rc, &c->refusal);
+	else if (!has_run)
+		return rc;
+	verdict = double_quotes_check(s->stmt, &c->authorizer);
+	if (verdict == SQLITE_OK)
+		return has_run ? rc : STEP_REFUSED;
+	statement_cache_expire(c->cache);
+	conn_error(c, verdict, &c->refusal);
+	return c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_REFUSED;
+}
+
 static int step(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write)
 {
 	const bool can_retry = !sqlite3_stmt_busy(s->stmt) && sqlite3_txn_state(c->db, "main") == SQLITE_TXN_NONE;
+	const uint64_t warnings = double_quotes_warnings();
+	bool keeps_rows;
 	int rc;
 
 	c->indexes.has_run_ddl |= may_write && s->needs == AUTH_ADMIN;
@@ -133,8 +156,12 @@ static int step(struct query_conn *c, const struct statement *s, enum auth_role 
 		rc = sqlite3_step(s->stmt);
 	if (c->options.extensions != NULL)
 		rc = check_extensions(c, rc, role, may_write);
-	if (step_is_conflict(rc) && c->vectors.is_due) { /* OR FAIL keeps the rows before */
-		conn_error(c, rc, &c->refusal);
+	keeps_rows = step_is_conflict(rc);
+	if (double_quotes_warnings() != warnings && (s->dml || !s->writes))
+		rc = check_double_quotes(c, s, rc);
+	if (keeps_rows && c->vectors.is_due) { /* OR FAIL keeps the rows before */
+		if (rc != STEP_REFUSED)
+			conn_error(c, rc, &c->refusal);
 		rc = check_vectors(c);
 		return rc == SQLITE_DONE ? STEP_REFUSED : rc;
 	}

@@ -110,6 +110,8 @@ static char *gather(struct facts *f, struct errmsg *em)
 	add_backup(facts, f, "backup_lsn", backups_sent_lsn(env->backups));
 	add_backup(facts, f, "group_backup_us", backups_sent_us(env->backups, false));
 	add_backup(facts, f, "partial_backup_us", backups_sent_us(env->backups, true));
+	if (atomic_load(&env->double_quotes.logged_ms) != 0)
+		json_add_bool(facts, "double_quoted_string", true);
 	roles_get_view(env->roles, &view);
 	if (view.role == WIRE_ROLE_MASTER && view.ready) {
 		add_sinks(facts, f, em);

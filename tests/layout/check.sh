@@ -82,7 +82,7 @@ node/sinks                     common/sql common/store common/feed common/query 
 node                           common/auth common/api common/wal common/store common/client common/http
 node                           common/query/functions common/query/diagnostics common/wire master/replication replica
 node                           common/feed gateway master node/health node/sinks
-node                           common/sql partition partition/plan replica/salvage
+node                           common/sql common/query partition partition/plan replica/salvage
 node/backup                    common/api common/store common/archive common/http common/query/dump gateway/dialects
 node/backup                    common/partition gateway partition/router partition/snapshot common/query common/rows node
 node/monitoring                common/auth common/api common/client common/http common/query common/query/diagnostics

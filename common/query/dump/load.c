@@ -37,6 +37,7 @@ static enum query_code begin(struct query_conn *c, struct query_error *error)
 {
 	struct errmsg em = {0};
 
+	c->authorizer.allows_quoted_strings = true;
 	c->write_pace = QUERY_PROVEN;
 	return query_batch_begin(c, &em) == DB_OK ? QUERY_OK : query_error_set(error, QUERY_INTERNAL, "%s", em.text);
 }
@@ -51,6 +52,7 @@ static enum query_code end(struct query_conn *c, enum query_code code, struct qu
 	else if (query_batch_commit(c, &em) != DB_OK)
 		code = query_error_set(error, QUERY_INTERNAL, "%s", em.text);
 	scope_reset(c);
+	c->authorizer.allows_quoted_strings = false;
 	return code;
 }
 
