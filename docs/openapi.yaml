@@ -1051,7 +1051,11 @@ components:
         last_insert_id: *last_insert_id
         results: &results {type: array, items: {$ref: "#/components/schemas/Result"}}
         message: {type: string, description: The effect of an administrative statement such as ADD REPLICA.}
-        warning: {type: string, description: The nodes that did not respond to SHOW QUERIES or SHOW STATEMENTS.}
+        warning:
+          type: string
+          description: >-
+            The nodes that did not respond to SHOW QUERIES or SHOW STATEMENTS, or the partition that an LSN in `as_of`
+            was taken for.
         repeated: {type: boolean, description: "The write was executed earlier, and this is its stored response."}
         lsn: {$ref: "#/components/schemas/Lsn"}
         node: {type: string, description: The node that executed the request.}

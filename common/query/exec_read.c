@@ -19,6 +19,18 @@ static uint64_t elapsed_since(uint64_t started_us)
 	return now > started_us ? now - started_us : 0;
 }
 
+/* Nothing tells which partition's response the client has taken an LSN from. */
+static void warn_of_lsn(struct run *r)
+{
+	const unsigned partition = past_partition_of_lsn(r->c, r->request->as_of);
+
+	if (partition != 0)
+		buf_printf(r->out,
+			   ",\"warning\":\"as_of was taken for an LSN of partition %u, but each partition has its own "
+			   "LSNs; send an event's id or a time instead\"",
+			   partition);
+}
+
 static void put_end(struct run *r, uint64_t lsn, uint64_t started_us)
 {
 	if (r->request->format == QUERY_NDJSON)
@@ -27,6 +39,8 @@ static void put_end(struct run *r, uint64_t lsn, uint64_t started_us)
 		typed_rows_put_end(r->out, r->index, lsn);
 		return;
 	}
+	if (r->request->as_of[0] != '\0')
+		warn_of_lsn(r);
 	answer_put_trailer_fields(r->out, lsn, r->c->options.node_id, elapsed_since(started_us));
 	if (r->sink != NULL)
 		buf_puts(r->out, ",\"status\":\"ok\"");

@@ -17,6 +17,7 @@
 #include "common/query/bind.h"
 #include "common/query/conn.h"
 #include "common/query/feed/feed_state.h"
+#include "common/query/partition_rules/group.h"
 #include "common/sql/outline.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
@@ -338,6 +339,16 @@ static enum query_code check_lsn(struct past *p, uint64_t lsn, uint64_t seq)
 			return code == QUERY_CONFLICT ? QUERY_OK : code;
 	}
 	return check(p, rc);
+}
+
+unsigned past_partition_of_lsn(struct query_conn *c, const char *as_of)
+{
+	const struct catalog *catalog = group_last_catalog(c);
+	struct feed_after after;
+
+	if (catalog == NULL || partition_set_count(catalog->members) < 2)
+		return 0;
+	return feed_after_parse(&after, as_of) && after.kind == FEED_AFTER_LSN ? catalog->self : 0;
 }
 
 /* ---- the request */

@@ -95,6 +95,7 @@ def as_of_shows_the_same_past_at_every_endpoint(ctx):
     c.ok("START FEED")
     c.ok(TABLE + "; ALTER TABLE a PARTITION BY (id); CREATE TABLE r(n); CREATE TABLE plain(n)")
     early = c.ok("INSERT INTO r VALUES (1)")["lsn"]
+    assert "warning" not in c.ok("SELECT * FROM r", as_of=early)
     c.ok("ALTER TABLE r COPY TO ALL PARTITIONS")
     group = Group(ctx, partitions=1, first=c)
     group.add(*group.start_empty())
@@ -113,6 +114,8 @@ def as_of_shows_the_same_past_at_every_endpoint(ctx):
             c.ok("INSERT INTO plain VALUES (0)")
             assert endpoint.query(both, as_of=event["id"]).value == count
         assert endpoint.query(both, as_of=own).value == len(inserts) == 4
+        assert "an LSN of partition 1," in endpoint.ok(both, as_of=own)["warning"]
+        assert "warning" not in endpoint.ok(both, as_of=inserts[0]["id"])
 
 
 @scenario(start=False)
