@@ -278,11 +278,13 @@ static bool cancel_here(struct inquiry *q, struct front_worker *w, bool is_first
 {
 	const enum cancel_result before = q->local_result;
 	const uint64_t waited_ms = clock_mono_ms() - q->began_ms;
+	enum cancel_result idle;
 
 	q->local_result =
 	    activities_cancel(w->frontend->activities, q->id, before == CANCEL_NOT_FOUND, waited_ms >= STEP_DELAY_MS);
-	if (streams_cancel(w->frontend->streams, q->id, w))
-		q->local_result = CANCEL_UNDONE;
+	idle = streams_cancel(w->frontend->streams, q->id, w);
+	if (idle != CANCEL_NOT_FOUND)
+		q->local_result = idle;
 	if (w->stopping || waited_ms >= CANCEL_MS ||
 	    (q->local_result > CANCEL_PENDING && q->local_result != CANCEL_FINISHED))
 		return true;

@@ -570,6 +570,8 @@ static void fail(struct as_query *q, const struct query_error *error)
 	const char *code = code_of(run, error);
 
 	run->error = *error;
+	if (error->outcome_unknown && run->options.activity != NULL) /* for CANCEL QUERY */
+		run->options.activity->may_have_committed = true;
 	if (run->at.state.is_in_group && run->at.state.txn == TXN_NONE && !q->is_transaction && q->results_left > 0)
 		as_query_explain_or_fail(run_statement(run).sql, run_statement(run).sql_len, &run->error);
 	if (run->at.state.is_in_group && error->code == QUERY_CONSTRAINT && !q->is_transaction &&

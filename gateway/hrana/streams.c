@@ -187,6 +187,7 @@ void streams_describe(struct client_stream *s, const struct activity *a, bool ha
 		s->listing.began_us = a->started_us;
 	}
 	s->listing.attempt = a->attempt;
+	s->listing.is_in_doubt = s->stream.state.txn == TXN_FAILED && (a->may_have_committed || s->listing.is_in_doubt);
 	strcpy(s->listing.token, a->token);
 	if (a->statement_count > 0 && a->statements[a->statement_count - 1].sql != NULL) {
 		free(s->listing.sql);
@@ -215,8 +216,9 @@ void streams_put_queries(struct streams *t, const char *place, struct buf *out)
 	pthread_mutex_unlock(&t->mutex);
 }
 
-bool streams_cancel(struct streams *t, uint64_t query_id, struct front_worker *w)
+enum cancel_result streams_cancel(struct streams *t, uint64_t query_id, struct front_worker *w)
 {
+	enum cancel_result result;
 	struct client_stream *s;
 
 	pthread_mutex_lock(&t->mutex);
@@ -229,11 +231,12 @@ bool streams_cancel(struct streams *t, uint64_t query_id, struct front_worker *w
 	}
 	pthread_mutex_unlock(&t->mutex);
 	if (s == NULL)
-		return false;
+		return CANCEL_NOT_FOUND;
+	result = s->listing.is_in_doubt ? CANCEL_IN_DOUBT : CANCEL_UNDONE;
 	stream_txn_free(s->in_group, w);
 	s->in_group = NULL;
 	streams_close(t, s);
-	return true;
+	return result;
 }
 
 /* ---- all streams */

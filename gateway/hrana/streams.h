@@ -21,6 +21,7 @@ struct client_stream {
 	char id[STREAM_ID_LEN + 1];  /* "": it has none */
 	struct {
 		uint64_t id, attempt, began_us;
+		bool is_in_doubt;                     /* its COMMIT has failed with an unknown outcome */
 		char token[TOKEN_NAME_MAX + 1], *sql; /* its name, and the last statement; NULL: unknown */
 	} listing;                                    /* of its open transaction, for SHOW QUERIES */
 
@@ -60,8 +61,8 @@ void streams_sweep(struct streams *t, uint64_t keep_lsn);
 void streams_describe(struct client_stream *s, const struct activity *a, bool has_begun);
 /* As activities_put_queries(), for the idle transactions. */
 void streams_put_queries(struct streams *t, const char *place, struct buf *out);
-/* Undoes the idle transaction that is listed with this id, on w's thread. False: there is none. */
-bool streams_cancel(struct streams *t, uint64_t query_id, struct front_worker *w);
+/* Undoes the idle transaction that is listed with this id, on w's thread. */
+enum cancel_result streams_cancel(struct streams *t, uint64_t query_id, struct front_worker *w);
 
 size_t streams_count(struct streams *t); /* that have an id */
 
