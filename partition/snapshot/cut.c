@@ -429,6 +429,17 @@ static bool borrow_here(const struct reading *r, struct cut_view *view)
 	       view->replay_count == 0;
 }
 
+bool cut_error_is_result(const struct query_error *error)
+{
+	return (error->code == QUERY_SQL_ERROR || error->code == QUERY_TOO_LARGE) &&
+	       error->reason != QUERY_REASON_STALE_CATALOG;
+}
+
+bool cut_was_read(const struct cut *cut)
+{
+	return cut->was_read;
+}
+
 enum query_outcome cut_read(struct cut *cut, struct query_conn *c, const struct query_request *request,
 			    const struct query_read_limits *limits, const struct query_sink *sink, uint64_t started_us,
 			    struct buf *out, struct query_error *error)
@@ -462,6 +473,7 @@ enum query_outcome cut_read(struct cut *cut, struct query_conn *c, const struct 
 			outcome = group_read(&reader, request, limits, sink, started_us, out, error);
 		}
 		kept_cuts_return(cut->frontend->cuts, &view);
+		cut->was_read |= outcome == QUERY_FAILED && !cut->is_single && cut_error_is_result(error);
 	} while (outcome == QUERY_FAILED && !cut->was_read && pause_for_retry(&r, until_ms));
 	cut->was_read = cut->catalog != NULL;
 	if (outcome == QUERY_FAILED && (error->reason == QUERY_REASON_STALE_CATALOG ||

@@ -36,6 +36,11 @@ enum query_outcome cut_read(struct cut *cut, struct query_conn *c, const struct 
 			    const struct query_read_limits *limits, const struct query_sink *sink, uint64_t started_us,
 			    struct buf *out, struct query_error *error);
 
+/* Whether an error of cut_read() may depend on the rows. Later reads then get the same snapshots. */
+bool cut_error_is_result(const struct query_error *error);
+/* Whether a cut_read() has fixed the snapshots. */
+bool cut_was_read(const struct cut *cut);
+
 /* For a backup: takes a cut whose snapshots all have one catalog, and describes it. The partitions keep it for some
  * seconds, for GET /backup. A cluster that has never had a second partition takes no snapshot. */
 enum query_code cut_take_for_backup(struct frontend *f, struct query_conn *c, const struct query_read_limits *limits,

@@ -14,6 +14,7 @@ enum router_state {
 	ROUTER_PLANNING_SLOWLY,      /* a slow-query thread plans; the worker must not touch the transaction */
 	ROUTER_PAUSED,               /* before a new attempt, or until the worker sees the transaction's catalog */
 	ROUTER_OPENING,              /* `open` steps take locks and run statements */
+	ROUTER_REPEATING_FAILURE,    /* an `open` step runs a statement that has failed under lost locks */
 	ROUTER_COMMITTING,           /* `prepare`, `decide`, perhaps `resolve`, and `finish` */
 	ROUTER_FINDING_FIRST_ERROR,  /* a statement has failed; `open` steps run those before it */
 	ROUTER_ABORTING_TO_RETRY,    /* `finish` steps free the locks, and then a new attempt begins */

@@ -33,8 +33,9 @@ struct stream_txn {
 	struct stream_read {
 		struct query_request *request;
 		struct counter_values counters;
-		uint64_t hash;
-	} * reads; /* at the cut */
+		enum query_code code;
+		uint64_t hash; /* of its rows, or of its error */
+	} * reads;             /* at the cut */
 	size_t read_count, read_capacity, verified_count;
 };
 

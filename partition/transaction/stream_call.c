@@ -42,7 +42,7 @@ struct stream_call {
 	/* The hash of a read's rows. */
 	struct answer_reader hasher;
 	bool is_ordered;
-	uint64_t hash;
+	uint64_t hash, row_count;
 };
 
 /* ---- the end */
@@ -68,6 +68,7 @@ static void finish(struct stream_call *c, const struct query_error *error, bool 
 
 	if (c->kind == STREAM_EXECUTE)
 		as_query_begin(&c->step, &h->run, h->req->worker->conn, 0);
+	h->has_written |= error != NULL && error->outcome_unknown; /* A later failure must not deny that. */
 	if (error != NULL)
 		c->step.reader.error = *error;
 	else
@@ -97,6 +98,7 @@ static void hash_row(void *arg, const struct answer_result *result, struct span 
 	struct stream_call *c = arg;
 
 	c->hash += XXH3_64bits_withSeed(row.p, span_len(row), c->is_ordered ? result->row_count : 0);
+	c->row_count++;
 }
 
 static void begin_hash(struct stream_call *c, const struct query_request *request)
@@ -107,7 +109,7 @@ static void begin_hash(struct stream_call *c, const struct query_request *reques
 	answer_reader_fini(&c->hasher);
 	answer_reader_init(&c->hasher, &handler, c);
 	c->is_ordered = sql_has_token(s->sql, s->sql + s->sql_len, "ORDER");
-	c->hash = 0;
+	c->hash = c->row_count = 0;
 }
 
 /* ---- at a cut */
@@ -171,24 +173,32 @@ static bool read_on_thread(struct slow_fill *fill, struct query_conn *conn, cons
 		cut_free(cut);
 	else
 		c->t->cut = cut;
-	if (c->t != NULL && outcome == QUERY_ANSWERED && !stream->snapshot.is_held)
+	if (c->t != NULL && cut != NULL && cut_was_read(cut) && !stream->snapshot.is_held)
 		store_hold(stream->holds, &stream->snapshot);
 	return true;
 }
 
-/* A transaction that cannot remember a read cannot write afterwards. */
-static void remember_read(struct stream_call *c)
+/* A transaction that cannot remember a read cannot write afterwards. Nothing can verify the rows that a cursor has
+ * returned before an error. */
+static void remember_read(struct stream_call *c, const struct query_error *error)
 {
 	struct txn_log_mark *log = &c->h->run.stream->log.end;
 	struct stream_txn *t = c->t;
 
+	if (error->code != QUERY_OK) {
+		log->has_gap |= c->row_count > 0 && pipeline_is_cursor(&c->h->pipeline);
+		if (!cut_error_is_result(error))
+			return;
+		c->hash = group_txn_hash_error(error);
+	}
 	if (log->bytes + c->step.body.len > TXN_LOG_BYTES_MAX ||
 	    !ARRAY_RESERVE(t->reads, t->read_capacity, t->read_count + 1)) {
 		log->has_gap = true;
 		return;
 	}
 	log->bytes += c->step.body.len;
-	t->reads[t->read_count++] = (struct stream_read){c->request, c->h->run.at.state.conn.counters, c->hash};
+	t->reads[t->read_count++] =
+	    (struct stream_read){c->request, c->h->run.at.state.conn.counters, error->code, c->hash};
 	c->request = NULL;
 }
 
@@ -198,8 +208,8 @@ static void on_read(struct slow_fill *fill)
 	const struct query_error *error = &c->fill.error;
 
 	log_set_request_id(c->h->req->query->trace_id);
-	if (error->code == QUERY_OK && c->t != NULL && c->h->run.at.state.begin != BEGIN_READONLY)
-		remember_read(c);
+	if (c->t != NULL && c->h->run.at.state.begin != BEGIN_READONLY)
+		remember_read(c, error);
 	finish(c, error->code != QUERY_OK ? error : NULL, error->code == QUERY_CONFLICT);
 }
 
@@ -288,6 +298,18 @@ static void confirm_at_cut(struct stream_call *c)
 		read_at_cut_instead(c);
 }
 
+static void execute_next(struct stream_call *c);
+
+static void on_repeated_read_failed(struct stream_call *c)
+{
+	const struct stream_read *read = &c->t->reads[c->t->verified_count++];
+
+	if (read->code != QUERY_OK && group_txn_hash_error(&c->call.error) == read->hash)
+		execute_next(c);
+	else
+		conflict(c);
+}
+
 static void on_operation(struct http_task *task)
 {
 	struct stream_call *c = CONTAINER_OF(task, struct stream_call, task);
@@ -301,7 +323,9 @@ static void on_operation(struct http_task *task)
 		c->then(c);
 	} else if (c->call.end == GROUP_NEEDS_CUT) {
 		read_at_cut_instead(c);
-	} else if (c->call.end == GROUP_CONFLICT || (c->call.end == GROUP_STATEMENT_FAILED && verifies)) {
+	} else if (c->call.end == GROUP_STATEMENT_FAILED && verifies) {
+		on_repeated_read_failed(c);
+	} else if (c->call.end == GROUP_CONFLICT) {
 		conflict(c);
 	} else if (c->call.end == GROUP_NOT_MASTER && !error->outcome_unknown) {
 		fail(c, QUERY_STREAM_EXPIRED, HRANA_MASTER_CHANGED);
@@ -312,8 +336,7 @@ static void on_operation(struct http_task *task)
 		free_call(c);
 		hrana_fail_with(h, &h->run.error);
 	} else if (c->kind == STREAM_COMMIT && error->code == QUERY_CONSTRAINT && !error->outcome_unknown) {
-		group_txn_reopen(c->t->txn); /* A deferred foreign key is violated. */
-		finish(c, error, false);
+		finish(c, error, !group_txn_reopen(c->t->txn)); /* A deferred foreign key is violated. */
 	} else {
 		finish(c, error, c->call.end != GROUP_STATEMENT_FAILED);
 	}
@@ -331,7 +354,14 @@ static void on_operation_done(struct group_call *call)
 		http_worker_post(call->worker->worker, &c->task);
 }
 
-static void execute_next(struct stream_call *c);
+/* Only a read at a cut has these limits. */
+static bool exceeds_limits(const struct stream_call *c)
+{
+	const struct query_read_limits *limits = &c->h->run.options.limits;
+
+	return (limits->result_rows_max != 0 && c->row_count > limits->result_rows_max) ||
+	       (limits->result_bytes_max != 0 && c->response.len > limits->result_bytes_max);
+}
 
 static void on_verified(struct stream_call *c)
 {
@@ -347,7 +377,7 @@ static void on_verified(struct stream_call *c)
 	buf_puts(&c->response, "}");
 	begin_hash(c, read->request);
 	answer_reader_feed(&c->hasher, c->response.data, c->response.len);
-	if (c->hash == read->hash)
+	if (read->code == QUERY_OK ? c->hash == read->hash : read->code == QUERY_TOO_LARGE && exceeds_limits(c))
 		execute_next(c);
 	else
 		conflict(c);

@@ -182,7 +182,7 @@ static void restart(struct group_txn *t)
 
 static void restart_with_new_catalog(struct group_txn *t)
 {
-	if ((t->op.start > 0 && t->next_index > 0) || t->has_own_catalog) {
+	if ((t->op.start > 0 && t->next_index > 0) || t->has_shown_error || t->has_own_catalog) {
 		conflict(t);
 		return;
 	}
@@ -249,32 +249,46 @@ static bool is_one_piece(const struct group_txn *t)
 	       partition_set_count(last->partitions) == 1;
 }
 
-/* An error shows what the database holds, and OR FAIL keeps some rows. So the statement stays in the log if one
- * partition has run all of it. Otherwise only locks protect what it has shown. */
+/* The statement stays in the log, with the rows that OR FAIL has kept. */
+static void keep_one_piece(struct group_txn *t)
+{
+	struct log_entry *e = &t->entries[t->count - 1];
+
+	e->failure_hash = group_txn_hash_error(&t->op.error);
+	e->s.must_fail = true;
+	e->s.wants_result = false;
+	e->s.shown = t->op.error_hash;
+	e->s.first_rowid = t->op.error_rowid;
+	for (size_t i = t->op.start; i < t->count; i++)
+		t->entries[i].unrun = (struct partition_set){0};
+}
+
+/* An error shows what the database holds, so it is a result. The commit verifies it if one partition has run the whole
+ * statement. Any other statement must stay out of the commit, because its parts would succeed in some partitions. So
+ * locks protect its error, and a new attempt repeats it (replay_sources() in transaction_plan.c). */
 static void on_statement_error(struct group_txn *t)
 {
+	const struct query_statement *s = t->op.call->batch.statements;
 	bool has_run = t->state == ROUTER_OPENING && t->count > t->op.start;
+	bool source_has_failed = t->count > t->op.start && t->entries[t->op.start].failure_hash != 0;
 
 	if (has_run && is_one_piece(t) &&
 	    (t->op.error.code == QUERY_CONSTRAINT || t->op.error.code == QUERY_SQL_ERROR)) {
-		struct step_statement *s = &t->entries[t->count - 1].s;
-
-		s->must_fail = true;
-		s->wants_result = false;
-		s->shown = t->op.error_hash;
-		s->first_rowid = t->op.error_rowid;
-		for (size_t i = t->op.start; i < t->count; i++)
-			t->entries[i].unrun = (struct partition_set){0};
-	} else if (has_run && t->commit.is_lockless) {
+		keep_one_piece(t);
+	} else if ((has_run || source_has_failed) && t->commit.is_lockless) {
 		t->mode = MIN(t->mode, GROUP_PRIVATE);
 		txn_abort(t, ROUTER_ABORTING_TO_RETRY);
 		return;
 	} else {
-		const struct query_statement *s = t->op.call->batch.statements;
-
+		if (has_run)
+			txn_keep_failure(t, t->commit.culprit);
+		else
+			txn_cut(t, source_has_failed ? t->op.start + 1 : t->op.start);
 		as_query_explain_or_fail(s->sql, s->sql_len, &t->op.error);
-		txn_cut(t, t->op.start);
 	}
+	if (has_run)
+		t->verified = t->count;
+	t->has_shown_error = true;
 	t->next_index++;
 	t->op.error.statement = -1;
 	end_operation(t, ROUTER_IDLE, GROUP_STATEMENT_FAILED);
@@ -426,6 +440,9 @@ static void on_planned(struct group_txn *t, enum txn_need need)
 	case TXN_NEEDS_OPEN:
 		txn_open(t, ROUTER_OPENING, txn_unopened(t));
 		break;
+	case TXN_NEEDS_FAILURE:
+		txn_open(t, ROUTER_REPEATING_FAILURE, partition_set_of(t->entries[t->verified].failed_in));
+		break;
 	case TXN_NEEDS_THREAD:
 		start_thread(t);
 		break;
@@ -501,6 +518,20 @@ static void on_unknown(struct group_txn *t)
 	fail(t, GROUP_FAILED);
 }
 
+static void on_failure_repeated(struct group_txn *t)
+{
+	const struct log_entry *e = &t->entries[t->verified];
+	const struct txn_commit *c = &t->commit;
+
+	if (c->cause != STEP_STATUS_FAILED || c->error.statement != (int)e->s.index ||
+	    group_txn_hash_error(&c->error) != e->failure_hash) {
+		conflict(t);
+		return;
+	}
+	t->verified = txn_failure_end(t);
+	proceed(t);
+}
+
 static void on_round_end(struct group_txn *t)
 {
 	const struct txn_commit *c = &t->commit;
@@ -513,6 +544,8 @@ static void on_round_end(struct group_txn *t)
 		fail(t, GROUP_FAILED); /* undoes this execution, and reports the earlier one */
 	} else if (c->outcome == ATTEMPT_UNKNOWN) {
 		on_unknown(t);
+	} else if (c->outcome == ATTEMPT_OPEN && t->state == ROUTER_REPEATING_FAILURE) {
+		on_failure_repeated(t);
 	} else if (all_ran && t->state == ROUTER_FINDING_FIRST_ERROR) {
 		t->op.error = t->op.call->first_error;
 		fail_request(t);
@@ -541,6 +574,7 @@ void txn_resume(struct group_txn *t)
 		proceed(t);
 		break;
 	case ROUTER_OPENING:
+	case ROUTER_REPEATING_FAILURE:
 	case ROUTER_COMMITTING:
 	case ROUTER_FINDING_FIRST_ERROR:
 		on_round_end(t);

@@ -101,8 +101,12 @@ void group_txn_leave_to_cut(struct group_txn *t, struct front_worker *worker, bo
 bool group_txn_holds_at(struct group_txn *t, struct cut *cut, struct query_conn *c,
 			const struct query_read_limits *limits);
 
-/* After a commit has failed for certain, lets the transaction go on. It takes its locks again when it is next used. */
-void group_txn_reopen(struct group_txn *t);
+/* After a commit has failed for certain, lets the transaction go on. It takes its locks again when it is next used.
+ * False: no memory. */
+bool group_txn_reopen(struct group_txn *t);
+
+/* The hash of what a client learns from a statement's error. It is never 0. */
+uint64_t group_txn_hash_error(const struct query_error *error);
 
 /* A connection that has the schema as the transaction sees it: c, which is a reader, or the transaction's own. */
 struct query_conn *group_txn_schema(struct group_txn *t, struct query_conn *c);

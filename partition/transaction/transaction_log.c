@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
+#include <xxhash.h>
 
 #include "common/base/array.h"
 #include "common/base/clock.h"
@@ -99,6 +100,20 @@ bool group_txn_savepoint(struct group_txn *t, const char *verb, size_t level)
 	return true;
 }
 
+/* The private connections and the fork must not keep the effects of the entries from `mark` on. */
+static void forget_effects(struct group_txn *t, size_t mark)
+{
+	for (unsigned p = 0; t->in != NULL && (p = partition_set_next(t->parts, p)) != 0;)
+		t->in[p].is_current &= t->in[p].sent <= mark;
+	t->settled = MIN(t->settled, mark);
+	t->verified = MIN(t->verified, mark);
+	if (t->applied > mark) {
+		planner_free(t->fork);
+		t->fork = NULL;
+		t->applied = 0;
+	}
+}
+
 void txn_cut(struct group_txn *t, size_t mark)
 {
 	assert(txn_commit_is_idle(&t->commit));            /* transaction.c (4) */
@@ -111,15 +126,40 @@ void txn_cut(struct group_txn *t, size_t mark)
 		t->frontend->transaction_bytes -= e->bytes;
 		free(e->memory);
 	}
-	for (unsigned p = 0; t->in != NULL && (p = partition_set_next(t->parts, p)) != 0;)
-		t->in[p].is_current &= t->in[p].sent <= mark;
-	t->settled = MIN(t->settled, mark);
-	t->verified = MIN(t->verified, mark);
-	if (t->applied > mark) {
-		planner_free(t->fork);
-		t->fork = NULL;
-		t->applied = 0;
+	forget_effects(t, mark);
+}
+
+uint64_t group_txn_hash_error(const struct query_error *error)
+{
+	return XXH3_64bits_withSeed(error->message, strlen(error->message), error->code) | 1;
+}
+
+void txn_keep_failure(struct group_txn *t, unsigned partition)
+{
+	const uint64_t hash = group_txn_hash_error(&t->op.error);
+
+	assert(t->mode != GROUP_LOCKLESS); /* No commit verifies these entries. */
+	for (struct log_entry *e = t->entries + t->op.start; e < t->entries + t->count; e++) {
+		if (e->is_control || partition_set_has(e->partitions, partition)) {
+			e->failed_in = partition;
+			e->failure_hash = hash;
+		}
+		e->partitions = e->unrun = (struct partition_set){0};
+		e->is_control = e->needs_fork = e->has_inserted = e->has_only_read = false;
+		e->s.wants_result = false;
+		e->s.shown = 0;
 	}
+	forget_effects(t, t->op.start);
+}
+
+size_t txn_failure_end(const struct group_txn *t)
+{
+	size_t end = t->verified;
+
+	assert(t->entries[end].failed_in != 0);
+	while (end < t->op.start && t->entries[end].s.index == t->entries[t->verified].s.index)
+		end++;
+	return end;
 }
 
 struct counter_values *group_txn_counters(struct group_txn *t)
@@ -216,6 +256,13 @@ static bool locks_group(const struct group_txn *t)
 	return p == 0;
 }
 
+static bool runs_in(const struct group_txn *t, const struct log_entry *e, unsigned partition)
+{
+	if (e->failed_in == partition)
+		return t->state == ROUTER_REPEATING_FAILURE && e >= t->entries + t->verified;
+	return e->is_control || partition_set_has(e->partitions, partition);
+}
+
 bool txn_fill_step(struct group_txn *t, unsigned partition, size_t count, struct step *step)
 {
 	bool is_verified = step->kind == STEP_KIND_OPEN && partition_set_has(t->replayed, partition);
@@ -237,8 +284,7 @@ bool txn_fill_step(struct group_txn *t, unsigned partition, size_t count, struct
 	for (const struct log_entry *e = t->entries + first; e < t->entries + count; e++) {
 		struct step_statement *s;
 
-		if ((!e->is_control && !partition_set_has(e->partitions, partition)) ||
-		    (is_verified && e->has_only_read))
+		if (!runs_in(t, e, partition) || (is_verified && e->has_only_read))
 			continue;
 		if (key != NULL && e >= t->entries + from && !e->is_control && e->key != *key)
 			continue;

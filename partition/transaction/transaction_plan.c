@@ -243,7 +243,7 @@ static enum query_code run_source(struct source *source, struct planner *planner
 }
 
 /* After the locks were lost, partitions verify what they have returned, but only the router can verify what it has
- * computed from their rows. */
+ * computed from their rows, and the errors of statements that no commit runs. */
 static enum txn_need replay_sources(struct group_txn *t, struct planner *own)
 {
 	for (; t->verified < t->op.start; t->verified++) {
@@ -255,10 +255,12 @@ static enum txn_need replay_sources(struct group_txn *t, struct planner *own)
 		struct planner *planner = NULL;
 		enum query_code code;
 
-		if (e->read_hash == 0)
+		if (e->s.must_fail || (e->read_hash == 0 && e->failure_hash == 0))
 			continue;
 		if (partition_set_count(t->locked) < partition_set_count(t->parts))
 			return TXN_NEEDS_OPEN;
+		if (e->failed_in != 0)
+			return TXN_NEEDS_FAILURE;
 		if (!is_slow(t))
 			return TXN_NEEDS_THREAD;
 		code = planner_at(t, own, source.at, &planner);
@@ -267,11 +269,13 @@ static enum txn_need replay_sources(struct group_txn *t, struct planner *own)
 		if (code == QUERY_OK)
 			code = run_source(&source, planner, plan);
 		statement_plan_free(plan);
+		if (code != QUERY_OK && group_txn_hash_error(&t->op.error) == e->failure_hash)
+			continue;
 		if (code != QUERY_OK) {
 			t->op.error.statement = (int)e->s.index;
 			return TXN_NEEDS_TO_FAIL;
 		}
-		if (source.hash != e->read_hash)
+		if (e->read_hash == 0 || source.hash != e->read_hash)
 			return TXN_NEEDS_CONFLICT;
 	}
 	return TXN_NEEDS_NOTHING;
@@ -293,7 +297,7 @@ bool group_txn_holds_at(struct group_txn *t, struct cut *cut, struct query_conn 
 		counters_set(&c->counters,
 			     &(struct counter_values){e->s.last_rowid, e->s.changes, e->s.total_changes, false});
 		if (cut_read(cut, c, &request, limits, NULL, 0, rows, &t->op.error) != QUERY_ANSWERED)
-			holds = e->s.must_fail;
+			holds = group_txn_hash_error(&t->op.error) == e->failure_hash;
 		else
 			holds = (e->is_source ? e->read_hash : e->rows_hash) ==
 				txn_hash_rows(&e->s.statement,
@@ -332,6 +336,22 @@ static enum query_code add_source(struct source *source, struct planner *planner
 		source->alters = 0;
 	}
 	return run_source(source, planner, plan);
+}
+
+/* A replay only reads. So it must fail with the same error, or return the rows that have led to the error. */
+static enum query_code note_source_failure(const struct source *source, const struct statement_plan *plan)
+{
+	struct group_txn *t = source->t;
+	struct log_entry *e = &t->entries[source->at];
+
+	if (plan->action == PLAN_READ || source->hash != 0) {
+		e->failure_hash = group_txn_hash_error(&t->op.error);
+		e->read_hash = source->hash != REWRITE_HASH_OF_NO_ROWS ? source->hash : 0;
+		e->needs_fork = false;
+	}
+	if (surely_reads(plan)) /* Otherwise it may have failed without its locks. */
+		t->verified = t->count;
+	return t->op.error.code;
 }
 
 /* An UPDATE or DELETE has an entry for each partition, because each has its own result. */
@@ -404,7 +424,7 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 	}
 	if (e->is_source) {
 		if (add_source(&source, planner, plan) != QUERY_OK)
-			return t->op.error.code;
+			return note_source_failure(&source, plan);
 		t->entries[source.at].read_hash = source.hash;
 		if (source.hash != 0)
 			t->mode = MIN(t->mode, GROUP_PRIVATE);

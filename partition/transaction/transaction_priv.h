@@ -20,6 +20,7 @@
 enum txn_need {
 	TXN_NEEDS_NOTHING, /* all statements are in the log */
 	TXN_NEEDS_OPEN,    /* the next one needs its locks, or the earlier results */
+	TXN_NEEDS_FAILURE, /* the statement at `verified` must fail again in its partition */
 	TXN_NEEDS_THREAD,
 	TXN_NEEDS_LOCKS, /* the mode has changed, so the lockless attempt must end */
 	TXN_NEEDS_CUT,
@@ -39,9 +40,11 @@ struct log_entry {
 	bool is_source;    /* the router runs it itself, through read.h or rewrite_write.h */
 	bool needs_fork;   /* later statements are planned on a private schema */
 	bool is_dml, has_inserted, has_only_read;
-	uint64_t rows_hash; /* of a read before the first write, for group_txn_holds_at() */
-	uint64_t key;       /* the hash of the only key that it touches; 0: it may touch other rows */
-	uint64_t read_hash; /* of what a source has made of the rows that it read; 0: it has read none */
+	uint64_t rows_hash;    /* of a read before the first write, for group_txn_holds_at() */
+	uint64_t key;          /* the hash of the only key that it touches; 0: it may touch other rows */
+	uint64_t read_hash;    /* of what a source has made of the rows that it read; 0: it has read none */
+	uint64_t failure_hash; /* group_txn_hash_error() of its statement; 0: that has not failed */
+	unsigned failed_in;    /* if not 0, the entry runs only in ROUTER_REPEATING_FAILURE, in this partition */
 	struct counter_values result;
 	size_t bytes; /* with its memory */
 };
@@ -122,6 +125,7 @@ struct group_txn {
 	unsigned next_index;            /* likewise */
 	bool has_written;               /* or cannot move to a cut for another reason */
 	bool has_savepoints;
+	bool has_shown_error; /* which depends on the schema, even if it has left no entry */
 	bool takes_ids;       /* see struct group_reader */
 	bool has_ddl;         /* an entry has needed the fork */
 	struct planner *fork; /* has the effect of the entries before `applied` */
@@ -133,7 +137,7 @@ struct group_txn {
 	struct txn_commit commit;
 	struct partition_set locked;   /* the partitions that have granted their whole claim */
 	struct partition_set replayed; /* those that have run their part of the log */
-	size_t verified;               /* the sources before this entry have run */
+	size_t verified;               /* the sources and failed statements before this entry have run */
 	struct id_stock *ids;
 	LIST_ENTRY(group_txn) listed; /* frontend's mutex guards the list and listed_id */
 	struct txn_id listed_id;
@@ -163,6 +167,10 @@ uint64_t txn_random(struct group_txn *t);
 /* Appends an entry with a copy of the statement, or with that of the previous entry. It lasts until the next call. */
 struct log_entry *txn_append(struct group_txn *t, const struct query_statement *statement, bool shares);
 void txn_cut(struct group_txn *t, size_t count); /* removes the later entries, and keeps their locks */
+/* Undoes the operation, which has failed in that partition, but keeps what has run there for ROUTER_REPEATING_FAILURE. */
+void txn_keep_failure(struct group_txn *t, unsigned partition);
+/* Returns the end of the entries that txn_keep_failure() has kept of the statement at `verified`. */
+size_t txn_failure_end(const struct group_txn *t);
 void txn_assign(struct log_entry *e, unsigned partition);
 bool txn_claim(struct group_txn *t, struct partition_set partitions, const struct partition_claim *claim);
 /* A partition that takes part already, or else this one. */

@@ -1,6 +1,7 @@
 /* transaction_state.c - creates, moves and frees a group_txn, and lists its attempt for partitions that ask. */
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "partition/transaction/transaction_priv.h"
@@ -60,11 +61,36 @@ size_t group_txn_batch_max(const struct group_txn *t)
 	return t->batch_max;
 }
 
-void group_txn_reopen(struct group_txn *t)
+/* The errors of a rebuild begin with the same words, and a colon. */
+static bool is_deferred_violation(const struct query_error *error)
+{
+	static const char words[] = "FOREIGN KEY constraint failed";
+
+	return strncmp(error->message, words, strlen(words)) == 0 && error->message[strlen(words)] != ':';
+}
+
+/* The error shows that a parent is missing. In an `open` step, releasing the outermost savepoint repeats the check. */
+static bool keep_failed_commit(struct group_txn *t)
+{
+	const bool had_savepoints = t->has_savepoints;
+
+	if ((!had_savepoints && !group_txn_savepoint(t, "SAVEPOINT", 0)) || !group_txn_savepoint(t, "RELEASE", 0))
+		return false;
+	t->has_savepoints = had_savepoints;
+	t->mode = MIN(t->mode, GROUP_PRIVATE);
+	txn_keep_failure(t, t->commit.culprit);
+	t->next_index++;
+	return true;
+}
+
+bool group_txn_reopen(struct group_txn *t)
 {
 	txn_cut(t, t->op.start);
+	if (is_deferred_violation(&t->op.error) && !keep_failed_commit(t))
+		return false;
 	txn_begin_attempt(t);
 	txn_move(t, ROUTER_IDLE);
+	return true;
 }
 
 void txn_forget_catalog(struct group_txn *t)

@@ -102,6 +102,10 @@ static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 		return;
 	}
 	t->in[partition].state = PART_IDLE;
+	if (round == ROUND_OPENING && reply->can_go_on) /* An unseen copy of the step does not change the error. */
+		reply->error.outcome_unknown = false;
+	if (t->state == ROUTER_REPEATING_FAILURE)
+		ran = false; /* The step had only a part of the log. */
 	if (round != ROUND_FINISHING && reply->status == STEP_STATUS_COMMITTED) {
 		t->op.call->lsn = reply->lsn;
 		if (!txn_take_reply(t, partition, reply) && t->op.results_at == RESULTS_IN_LIST)
@@ -129,6 +133,8 @@ static bool fill_step(struct group_txn *t, unsigned partition, struct step *step
 {
 	bool only_locks = t->commit.phase == ROUND_PREPARING && step->kind == STEP_KIND_OPEN;
 
+	if (t->commit.phase == ROUND_OPENING && t->state == ROUTER_REPEATING_FAILURE)
+		return txn_fill_step(t, partition, txn_failure_end(t), step);
 	if (t->commit.phase == ROUND_OPENING &&
 	    ((t->mode != GROUP_ON_WRITERS && !t->op.on_writers) || t->commit.is_lockless))
 		return txn_fill_execute(t, partition, step);

@@ -560,7 +560,7 @@ enum query_code rewrite_write(const struct group_reader *reader, const struct st
 			    .keys_are_fixed = true};
 	bool ok = rewrite(&r);
 
-	*read_hash = r.has_asked ? r.selected.hash | 1 : 0;
+	*read_hash = r.has_asked ? r.selected.hash | REWRITE_HASH_OF_NO_ROWS : 0;
 	selection_fini(&r.selected);
 	selection_fini(&r.defaults);
 	selection_fini(&r.present);

@@ -16,6 +16,8 @@
 /* A partition of release 0.3.0 returns this inside an error about JSON. */
 #define REBUILD_NEEDS_UPGRADE "upgrade all partitions before this rebuild, or turn foreign_keys off"
 
+#define REWRITE_HASH_OF_NO_ROWS 1 /* *read_hash after a read that has found nothing, or has failed */
+
 /* Takes one statement, of which only `statement`, `piece`, `is_everywhere` and `wants_result` are set, and copies what
  * it keeps. claim has the keys that the statement touches in that partition. keys_are_fixed: the text and parameters of
  * the client's statement determine them. False: memory is short. */
