@@ -175,11 +175,11 @@ class Run:
 
     def random_transaction(self, dice, _):
         transaction, client = self.source.make(dice), self.client(dice)
-        n = self.history.invoke(0, f=transaction.f, v=transaction.steps, mode=transaction.mode)
+        n = self.history.invoke(0, f=transaction.f, k=transaction.number, v=transaction.steps, mode=transaction.mode)
         outcome, what = transaction.run(lambda: client, 5000 * self.ctx.slow)
         self.history.complete(n, outcome, **what)
-        self.counts["random transactions"] += outcome == "ok"
-        if "message" in what:
+        self.counts["random transactions"] += outcome == "ok" and transaction.f != transactions.Cancel.f
+        if "message" in what and what["err"] != "CANCELLED":
             self.check_error(what["err"], what["message"])
 
     def read_sum(self, dice, _):
@@ -352,6 +352,8 @@ class Run:
         actions = [(self.transfer, pause_s)] * 4 + [(self.read_sum, pause_s)] * 2 + [
             (self.interactive_transfer, pause_s), (self.other_write, pause_s), (self.fault, self.ctx.slow),
             (self.move, max(1, o.seconds / 60))] + [(self.random_transaction, pause_s)] * 4
+        if o.workload == "serial":
+            actions = [(self.fault, 3 * self.ctx.slow)] + [(self.random_transaction, pause_s)] * 8
         threads = [threading.Thread(target=self.repeat, name=action.__name__, args=(i, action, pause), daemon=True)
                    for i, (action, pause) in enumerate(actions)]
         for thread in threads:
@@ -360,11 +362,12 @@ class Run:
 
     def attack(self):
         end = time.monotonic() + self.options.seconds
+        required = ["random transactions"] + (["transfers", "sums"] if self.options.workload == "all" else [])
         while time.monotonic() < end and not self.findings.found and not self.follower.failure:
             time.sleep(0.1)
         with self.members:  # holds up further faults
-            self.group[1].wait(lambda: self.findings.found or all(
-                self.counts[work] for work in ("transfers", "sums", "random transactions")), 60, "clients to be served")
+            self.group[1].wait(lambda: self.findings.found or all(self.counts[work] for work in required), 60,
+                               "clients to be served")
             if not self.findings.found:
                 transactions.await_evictions(list(self.group.clusters.values()))
 
@@ -426,6 +429,8 @@ def main():
     parser.add_argument("--seconds", type=float, default=20)
     parser.add_argument("--partitions", type=int, default=4, help="at least 3 (4)")
     parser.add_argument("--pause-ms", type=float, default=5, help="of each client between two requests, on average (5)")
+    parser.add_argument("--workload", choices=("serial", "all"), default="all",
+                        help="serial: only random transactions, with fewer faults and no moves (all)")
     transactions.add_options(parser)
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))

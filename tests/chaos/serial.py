@@ -3,13 +3,18 @@
 A transaction reads lists, appends to them, and inserts rows. Each written element is unique, so a list's final value
 gives the order of its writers, and a read shows which of them came before it. The history is serializable if these
 dependencies have no cycle. Lost updates, write skew, phantoms and torn reads all form one.
+
+An error is a read too: the result of a probe is the length of a list as its error has shown it, or None.
 """
 import collections
 import graphlib
+import itertools
 
 import checks
 
 Step = collections.namedtuple("Step", "kind target element")  # target: a list's key, the keys of a read, or a table
+FAILED = "failed"  # the result of a step whose error shows nothing
+CYCLES_MAX = 20
 
 
 class Effects:
@@ -17,21 +22,38 @@ class Effects:
 
     def __init__(self, op):
         self.writes = []  # (step, rows); rows is None if the outcome is unknown
-        self.reads = []  # (key, the elements seen, the elements that the transaction had appended by then)
+        self.reads = []  # (key, the elements seen or their number, the elements that it had appended by then)
         savepoints = []
-        for step, rows in zip(map(Step._make, op.value), op.seen or [None] * len(op.value)):
+        for step, rows in itertools.zip_longest(map(Step._make, op.value), op.seen or []):
+            if rows == FAILED:
+                continue
+            if op.outcome != "ok":
+                rows = None
             if step.kind == "savepoint":
                 savepoints.append(len(self.writes))
             elif step.kind == "release":
-                savepoints.pop()
+                del savepoints[-1:]
             elif step.kind == "rollback":
-                del self.writes[savepoints[-1]:]
+                if savepoints:  # The SAVEPOINT may have failed.
+                    del self.writes[savepoints[-1]:]
+            elif step.kind == "probe":
+                if rows is not None:
+                    self.add_read(step.target, rows)
             elif step.kind != "read":
                 self.writes.append((step, rows))
             elif rows is not None:
-                self.reads += [(key, dict(rows).get(key, "").split(),
-                                [write.element for write, _ in self.writes if write.target == key])
-                               for key in step.target]
+                for key in step.target:
+                    self.add_read(key, dict(rows).get(key, "").split())
+
+    def add_read(self, key, seen):
+        self.reads.append((key, seen, [write.element for write, _ in self.writes if write.target == key]))
+
+
+def check_cancels(ops, lists, rows):
+    """Takes the transactions for which CANCEL QUERY has succeeded."""
+    stored = {*rows.values(), *(element for elements in lists.values() for element in elements)}
+    return ["CANCEL QUERY has succeeded, but the transaction is committed: %r" % op for op in ops
+            if any(Step._make(step).element in stored for step in op.value)]
 
 
 def check_writes(effects, lists, rows):
@@ -57,8 +79,9 @@ def check_order(effects, lists, is_group):
     for op, effect in effects.items():
         earlier, later = set(), set()
         for key, seen, own in effect.reads:
-            count, ops = len(seen) - len(own), writers.get(key, [])
-            if seen != lists.get(key, [])[:count] + own or op in ops[:count]:
+            count, ops = (seen if isinstance(seen, int) else len(seen)) - len(own), writers.get(key, [])
+            expected = lists.get(key, [])[:count] + own
+            if seen not in (expected, len(expected)) or op in ops[:count]:
                 bad.append("list %s never was %s: %r" % (key, seen, op))
             earlier.update(ops[:count])
             later.update(ops[count:])
@@ -67,18 +90,29 @@ def check_order(effects, lists, is_group):
         # Two snapshots of a group may disagree on the order of independent writes in different partitions.
         if effect.writes or not is_group or op.mode == "BEGIN EXCLUSIVE":
             edges.update([(other, op) for other in earlier], [(op, other) for other in later])
-    graph = graphlib.TopologicalSorter()
-    for first, second in edges:
-        if first is not second:
-            graph.add(second, first)
-    try:
-        graph.prepare()
-    except graphlib.CycleError as e:
-        bad.append("not serializable, because each must precede the next: %r" % e.args[1])
-    return bad
+    return bad + ["not serializable, because each must precede the next: %r" % cycle
+                  for cycle in itertools.islice(find_cycles(edges), CYCLES_MAX)]
 
 
-def check(ops, lists, rows, is_group=False):
-    """Returns the violations. lists: {key: [elements]} at the end; rows: {(table, id): element} at the end."""
+def find_cycles(edges):
+    """Yields cycles that share no transaction."""
+    reported = set()
+    while True:
+        graph = graphlib.TopologicalSorter()
+        for first, second in edges:
+            if first is not second and first not in reported:
+                graph.add(second, first)
+        try:
+            graph.prepare()
+            return
+        except graphlib.CycleError as e:
+            reported.update(e.args[1])
+            yield e.args[1]
+
+
+def check(ops, lists, rows, is_group=False, cancelled=()):
+    """Returns the violations. lists: {key: [elements]} at the end; rows: {(table, id): element} at the end;
+    cancelled: the keys of the operations for which CANCEL QUERY has succeeded."""
     effects = {op: Effects(op) for op in ops if op.outcome != "fail"}
-    return check_writes(effects, lists, rows) or check_order(effects, lists, is_group)
+    return check_cancels([op for op in ops if op.key in cancelled], lists, rows) + (
+        check_writes(effects, lists, rows) or check_order(effects, lists, is_group))

@@ -176,6 +176,27 @@ class Serial(unittest.TestCase):
         skewed = [[reads(1), appends(2, "a")], [reads(2), appends(1, "b")]]
         self.assertIn("not serializable", self.violations(skewed, {1: ["b"], 2: ["a"]}, is_group=True))
 
+    def test_an_error_is_a_read(self):
+        def history(length):
+            return [[(("probe", 1, None), length), appends(2, "a")], [reads(2), appends(1, "b")]]
+
+        lists = {1: ["b"], 2: ["a"]}
+        self.assertIn("not serializable", self.violations(history(0), lists, is_group=True))
+        self.assertIn("never was", self.violations(history(2), lists))
+        for length in 1, None, serial.FAILED:
+            self.assertEqual("", self.violations(history(length), lists))
+
+    def test_a_commit_after_an_error_stores_all_other_steps(self):
+        steps = [appends(1, "a"), (("append", 1, "b"), serial.FAILED), appends(1, "c")]
+        self.assertEqual("", self.violations([steps], {1: ["a", "c"]}))
+        self.assertIn("0 times", self.violations([steps], {1: ["c"]}))
+        self.assertIn("'b' is there", self.violations([steps], {1: ["a", "b", "c"]}))
+
+    def test_a_cancelled_transaction_is_not_committed(self):
+        ops = Made().add(0, "transaction", "info", key=7, value=[("append", 1, "a")]).ops
+        self.assertEqual([], serial.check(ops, {}, {}, cancelled={7}))
+        self.assertIn("CANCEL QUERY", serial.check(ops, {1: ["a"]}, {}, cancelled={7})[0])
+
     def test_torn_and_stale_reads(self):
         writer, lists = [appends(1, "a"), appends(2, "b")], {1: ["a"], 2: ["b"]}
         self.assertEqual("", self.violations([writer, [reads(1), reads(2)]], lists))

@@ -1,12 +1,14 @@
 """Random transactions for a cluster or a group. serial.py checks their history.
 
 They use every kind of BEGIN, savepoints, and generated and explicit ids. Their statements travel alone, in pipelines or
-in batches, or all in one request to /query.
+in batches, or all in one request to /query. Some statements fail on a list, and show its length in their error. Clients
+go on after errors, and an admin cancels some transactions.
 """
 import contextlib
 import http.client
 import itertools
 import random
+import re
 
 import serial
 from support import hrana
@@ -19,7 +21,7 @@ PARTITIONING = ["ALTER TABLE journal PARTITION BY (k)", "ALTER TABLE receipt PAR
 FINAL_QUERIES = ["SELECT k, elements FROM journal", "SELECT id, element FROM ticket", "SELECT id, element FROM receipt"]
 ONE_REQUEST, READONLY = "/query", "BEGIN READONLY"
 MODES = {ONE_REQUEST: 4, READONLY: 2, "BEGIN CONCURRENT": 8, "BEGIN IMMEDIATE": 3, "BEGIN": 2, "BEGIN EXCLUSIVE": 1}
-KINDS = {"read": 6, "append": 5, "insert": 3, "insert or ignore": 1, "savepoint": 2}
+KINDS = {"read": 4, "probe": 3, "append": 5, "insert": 3, "insert or ignore": 1, "savepoint": 2}
 KINDS_IN_ONE_REQUEST = {"read": 2, "append": 2, "insert": 1, "insert or ignore": 3}
 KINDS_IN_SAVEPOINT = {"rollback": 4, "release": 1}
 SAVEPOINTS = {"savepoint": "SAVEPOINT s", "rollback": "ROLLBACK TO s", "release": "RELEASE s"}
@@ -28,6 +30,18 @@ APPEND = "INSERT INTO journal VALUES (?, ?) ON CONFLICT(k) DO UPDATE SET element
 INSERTS = ["INSERT INTO {0}(element) VALUES (?)", "REPLACE INTO {0} VALUES (NULL, ?)",
            "INSERT OR REPLACE INTO {0}(element) VALUES (?)", "INSERT INTO {0}(element) SELECT ?",
            "INSERT OR REPLACE INTO {0} SELECT coalesce(max(id), 0) + 1, ? FROM {0}"]
+# A probe changes no list. It fails if the list ?1 exists, and its message has the length. ?2 is another list.
+LENGTH = "length(elements) - length(replace(elements, ' ', ''))"
+FAILURE = "iif(k = ?1, json_extract('{}', 'length ' || (%s)), elements)" % LENGTH
+READING_PROBES = ["SELECT %s FROM journal WHERE k = ?1" % FAILURE,
+                  "SELECT max(%s) IS 0 FROM journal WHERE k IN (?1, ?2)" % FAILURE]
+WRITING_PROBES = ["UPDATE journal SET elements = %s WHERE k = ?1" % FAILURE,
+                  "UPDATE journal SET elements = %s WHERE k IN (?1, ?2)" % FAILURE,
+                  "INSERT INTO ticket(element) SELECT %s FROM journal WHERE k = ?1" % FAILURE,
+                  "INSERT INTO journal VALUES (?1, ''), (?2, '') ON CONFLICT(k) DO UPDATE SET elements = " + FAILURE]
+# This one violates a constraint if the length is ?3.
+GUESS = "UPDATE journal SET elements = iif(k = ?1 AND %s = ?3, NULL, elements) WHERE k IN (?1, ?2)" % LENGTH
+CANCEL_REFUSALS = {"NOT_FOUND", "CONFLICT"}
 LISTS_IN_USE, TRANSACTIONS_PER_LIST = 5, 12
 BROKEN = (OSError, http.client.HTTPException)
 
@@ -66,6 +80,8 @@ class Source:
         self.last_ids = {"ticket": 0, "receipt": 0}  # explicit ids aim at these, which may be only reserved
 
     def make(self, dice):
+        if dice.random() < 0.15:
+            return Cancel(dice)
         return RandomTransaction(dice, next(self.numbers), self.last_ids)
 
     def check(self, ops, journal, tickets, receipts, is_group=False):
@@ -73,7 +89,36 @@ class Source:
         lists = {key: elements.split() for key, elements in journal}
         rows = {("ticket", rowid): element for rowid, element in tickets}
         rows |= {("receipt", rowid): element for rowid, element in receipts}
-        return serial.check([op for op in ops if op.f == RandomTransaction.f], lists, rows, is_group)
+        cancelled = {op.seen for op in ops if op.f == Cancel.f and op.outcome == "ok"}
+        ops = [op for op in ops if op.f == RandomTransaction.f]
+        committed = [op for op in ops if op.outcome == "ok"]
+        print("\trandom transactions: %d, committed %d, of these after an error %d, cancelled %d" % (
+            len(ops), len(committed), sum(op.result["errors"] > 0 for op in committed), len(cancelled)))
+        return serial.check(ops, lists, rows, is_group, cancelled)
+
+
+class Cancel:
+    """Cancels a running transaction, which it knows by a comment in its SQL. On success, v is that one's number."""
+    f, number, steps, mode = "cancel", None, None, None
+
+    def __init__(self, dice):
+        self.dice = dice
+
+    def run(self, next_client, timeout_ms):
+        try:
+            answer = next_client().query("SHOW QUERIES", format="objects", timeout_ms=timeout_ms)
+            if answer.ok:
+                running = [(row["id"], int(tag[1])) for row in answer.rows
+                           if (tag := re.search(r"/\* transaction (\d+) \*/", row["sql"] or ""))]
+                if not running:
+                    return "fail", {}
+                query_id, number = self.dice.choice(running)
+                answer = next_client().query("CANCEL QUERY '%s'" % query_id, timeout_ms=timeout_ms)
+                if answer.ok:
+                    return "ok", {"v": number}
+        except BROKEN as e:
+            return "fail", {"err": type(e).__name__}
+        return "fail", {} if answer.code in CANCEL_REFUSALS else {"err": answer.code, "message": answer.message}
 
 
 class RandomTransaction:
@@ -83,7 +128,10 @@ class RandomTransaction:
         self.dice, self.last_ids, self.mode = dice, last_ids, draw(dice, MODES)
         self.keys = range(number // TRANSACTIONS_PER_LIST, number // TRANSACTIONS_PER_LIST + LISTS_IN_USE)
         self.steps, self.statements, self.results, self.may_have_committed = [], [], [], False
-        kinds = {READONLY: {"read": 1}, ONE_REQUEST: KINDS_IN_ONE_REQUEST}.get(self.mode, KINDS)
+        self.number, self.error_count, self.first_error, self.has_committed = number, 0, None, False
+        self.gives_up = dice.random() < 0.5
+        self.tag = " /* transaction %d */" % number if dice.random() < 0.4 else ""  # It defeats the statement cache.
+        kinds = {READONLY: {"read": 3, "probe": 1}, ONE_REQUEST: KINDS_IN_ONE_REQUEST}.get(self.mode, KINDS)
         depth = 0
         for i in range(dice.randint(1, 3 if self.mode == ONE_REQUEST else 8)):
             kind, element = draw(dice, kinds | KINDS_IN_SAVEPOINT if depth else kinds), "t%d.%d" % (number, i)
@@ -101,6 +149,9 @@ class RandomTransaction:
             return dice.choice([([key], select + "= ?", key)] * 3 + [
                 ([key, other], select + "IN (?, ?)", key, other),
                 ([key, key + 1, key + 2], select + "BETWEEN ? AND ?", key, key + 2)])
+        if kind == "probe":
+            sql = dice.choice(READING_PROBES + ([] if self.mode == READONLY else WRITING_PROBES + [GUESS] * 2))
+            return key, sql, *[key, other, dice.randint(1, 4)][:1 + ("?2" in sql) + ("?3" in sql)]
         if kind == "append":
             return key, APPEND, key, " " + element
         if kind == "insert":
@@ -111,31 +162,57 @@ class RandomTransaction:
         return None, SAVEPOINTS[kind]
 
     def run(self, next_client, timeout_ms):
-        """Returns the outcome as history.py has it, and its details: v has the rows of each step."""
+        """Returns the outcome as history.py has it, and its details: v has the result of each step."""
         try:
             (self.as_one_request if self.mode == ONE_REQUEST else self.on_stream)(next_client, timeout_ms)
         except hrana.HranaError as e:
             is_unknown = self.may_have_committed and e.outcome == "unknown"
-            return "info" if is_unknown else "fail", {"err": e.code, "message": e.message}
+            return "info" if is_unknown else "fail", describe(self.first_error or e) | {"v": self.results}
         except BROKEN as e:
-            return "info" if self.may_have_committed else "fail", {"err": type(e).__name__}
-        return "ok" if self.may_have_committed else "fail", {"v": self.results}
+            return "info" if self.may_have_committed else "fail", {"err": type(e).__name__, "v": self.results}
+        what = {"v": self.results, "errors": self.error_count}
+        return "ok" if self.has_committed else "fail", what | (describe(self.first_error) if self.first_error else {})
 
     def add_result(self, rows, last_rowid):
         step = self.steps[len(self.results)]
         if step.kind == "insert":
             rows = rows or [[int(last_rowid)]]
             self.last_ids[step.target] = rows[0][0]
+        if step.kind == "probe":
+            rows = None if self.statements[len(self.results)][0] == GUESS else 0
         self.results.append(rows)
+
+    def add_error(self, error):
+        """After an unplanned error, half of the clients go on. Their COMMIT must then store all other steps or fail."""
+        sql, *args = self.statements[len(self.results)]
+        self.error_count += 1
+        if error.code == "SQLITE_ERROR" and (shown := re.search(r"'length (\d+)'", error.message)):
+            self.results.append(int(shown[1]))
+        elif error.code.startswith("SQLITE_CONSTRAINT") and sql == GUESS:
+            self.results.append(args[2])
+        elif (self.may_have_committed and error.outcome == "unknown") or self.gives_up:
+            raise error
+        else:
+            self.first_error = self.first_error or error
+            self.results.append(serial.FAILED)
+
+    def take(self, result, is_step):
+        if isinstance(result, hrana.HranaError):
+            if not is_step:
+                raise result
+            self.add_error(result)
+        elif is_step:
+            self.add_result(hrana.rows_of(result), result["last_insert_rowid"])
 
     def as_one_request(self, next_client, timeout_ms):
         self.may_have_committed = True
-        answer = next_client().query(statements=[{"sql": sql, "params": args} for sql, *args in self.statements],
-                                     timeout_ms=timeout_ms)
+        statements = [{"sql": sql + self.tag, "params": args} for sql, *args in self.statements]
+        answer = next_client().query(statements=statements, timeout_ms=timeout_ms)
         if not answer.ok:
             raise hrana.HranaError(answer.http, answer.json)
         for result in answer.json["results"]:
             self.add_result(result.get("rows", []), result.get("last_insert_id"))
+        self.has_committed = True
 
     def on_stream(self, next_client, timeout_ms):
         stream, sent = hrana.Stream(None, "/v3"), 0
@@ -145,32 +222,37 @@ class RandomTransaction:
         try:
             while part := statements[sent:sent + self.dice.choice((1, 1, 1, 2, 4))]:
                 stream.client, self.may_have_committed = next_client(), ["COMMIT"] in part
-                # A pipeline goes on after an error, so it would commit a part, or write without its BEGIN.
-                needs_batch = len(part) > 1 and (self.may_have_committed or sent == 0)
-                for result in (send_batch if needs_batch or self.dice.random() < 0.3 else send_pipeline)(stream, part):
-                    if 1 <= sent <= len(self.steps):
-                        self.add_result(hrana.rows_of(result), result["last_insert_rowid"])
+                # A pipeline goes on after an error, so it would write without its BEGIN, or commit unasked.
+                needs_batch = len(part) > 1 and (sent == 0 or (self.may_have_committed and self.gives_up))
+                send = send_batch if needs_batch or self.dice.random() < 0.3 else send_pipeline
+                try:
+                    results = send(stream, [[sql + self.tag, *args] for sql, *args in part])
+                except hrana.HranaError as e:
+                    results = [e] * len(part)
+                for result in results:
+                    self.take(result, is_step=1 <= sent <= len(self.steps))
                     sent += 1
+            self.has_committed = self.may_have_committed
         finally:
             if stream.baton is not None:
                 with contextlib.suppress(hrana.HranaError, *BROKEN):  # then the stream expires
                     stream.pipeline(hrana.CLOSE)
 
 
-def raise_first(errors):
-    for error in filter(None, errors):
-        raise hrana.HranaError(200, error)
+def describe(error):
+    return {"err": error.code, "message": error.message}
 
 
 def send_pipeline(stream, statements):
+    """Returns each statement's result or HranaError."""
     results = stream.pipeline(*(hrana.execute(*statement) for statement in statements))
-    raise_first(result.get("error") for result in results)
-    return [result["response"]["result"] for result in results]
+    return [hrana.HranaError(200, r["error"]) if "error" in r else r["response"]["result"] for r in results]
 
 
 def send_batch(stream, statements):
+    """Likewise, but only up to the first error."""
     steps = [{"stmt": hrana.statement(*statement), "condition": {"type": "ok", "step": i - 1} if i else None}
              for i, statement in enumerate(statements)]
-    result = stream.ask({"type": "batch", "batch": {"steps": steps}})["result"]
-    raise_first(result["step_errors"])
-    return result["step_results"]
+    batch = stream.ask({"type": "batch", "batch": {"steps": steps}})["result"]
+    return [result or hrana.HranaError(200, error)
+            for result, error in zip(batch["step_results"], batch["step_errors"]) if result or error]

@@ -18,7 +18,7 @@ from support.hrana import CLOSE, HranaError, Stream
 WRITES = ("write", "cas", "append", "transfer", "insert")
 FAULTS = {"NO_MASTER", "OVERLOADED", "TOO_LARGE", "NO_QUORUM", "TIMEOUT", "INTERNAL", "REMOTE_ERROR"}
 # The codes with which a fault or another client may end a transaction.
-EXCUSED = FAULTS | {"STREAM_EXPIRED", "SQLITE_BUSY"}
+EXCUSED = FAULTS | {"STREAM_EXPIRED", "SQLITE_BUSY", "CANCELLED"}
 
 
 class Request:
@@ -82,7 +82,8 @@ class Worker(threading.Thread):
         while not self.run_state.stopping.is_set():
             time.sleep(self.run_state.options.pause_ms / 1000)
             request = self.workload.make(self)
-            send = {Request: self.attempt, Transaction: self.transact, transactions.RandomTransaction: self.run_random}
+            send = {Request: self.attempt, Transaction: self.transact, transactions.RandomTransaction: self.run_random,
+                    transactions.Cancel: self.run_random}
             retry = send[type(request)](request)
             while retry and not self.run_state.stopping.is_set():
                 time.sleep(0.01)
@@ -148,7 +149,8 @@ class Worker(threading.Thread):
 
     def run_random(self, transaction):
         run = self.run_state
-        n = run.history.invoke(self.process, f=transaction.f, v=transaction.steps, mode=transaction.mode)
+        n = run.history.invoke(self.process, f=transaction.f, k=transaction.number, v=transaction.steps,
+                               mode=transaction.mode)
         outcome, what = transaction.run(lambda: self.client(run.choose_node(self.dice, "linearizable")),
                                         4000 * run.slow)
         if "message" in what and what["err"] not in EXCUSED:
