@@ -506,6 +506,7 @@ paths:
       tags: [Monitoring]
       summary: Get a report from a partition of the group
       description: Relays `/cluster`, `/status`, `/events`, `/history`, `/slow`, `/archive` or `/size?HEX`.
+        `/archive` needs the role admin.
       x-role: read
       responses:
         "200":

@@ -216,10 +216,6 @@ void front_request_fail_with(struct front_request *req, const struct query_error
 
 /* ---- receive.c */
 
-/* What the request may do: what its token allows and, when another node sends it for a client of its own, no more than
- * that node says. A client that sends the header itself can only take from what it may do. */
-enum auth_role front_role_of(const struct http_request *http);
-
 /* How often clusters have passed it on. */
 unsigned front_request_hops(const struct front_request *req);
 

@@ -87,7 +87,7 @@ static enum query_code start(struct http_request *http, const struct query_load 
 		free(query);
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");
 	}
-	query->role = front_role_of(http);
+	query->role = http_request_limited_role(http);
 	strcpy(query->trace_id, http_request_id(http));
 	l->load = *load;
 	l->req = (struct front_request){.kind = REQUEST_LOAD, .query = query, .load = &l->load};

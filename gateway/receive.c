@@ -25,17 +25,6 @@ static bool is_authorized(struct http_request *http, const struct query_request 
 	return bearer != NULL ? auth_same_token(bearer, query->token) : http_request_authenticate(http, query->token);
 }
 
-enum auth_role front_role_of(const struct http_request *http)
-{
-	const char *text = http_request_header(http, ROLE_MAX_HEADER);
-	enum auth_role role = http_request_role(http), role_max = AUTH_READ;
-
-	if (text == NULL)
-		return role;
-	auth_role_parse(text, &role_max); /* what it does not know takes all but reading */
-	return role < role_max ? role : role_max;
-}
-
 static unsigned hops_of(const struct http_request *http)
 {
 	const char *hops = http_request_header(http, HOPS_HEADER);
@@ -153,6 +142,6 @@ void frontend_on_query(struct http_request *http)
 		http_reply_unauthorized(http);
 		return;
 	}
-	query->role = front_role_of(http);
+	query->role = http_request_limited_role(http);
 	start(http, query);
 }

@@ -1,7 +1,8 @@
 /*
  * between_nodes.h - what a node says to another one, beside the request, when it asks for a client of its own.
  *
- * Used by gateway/ (requests sent on whole) and federation (requests for rows).
+ * Used by gateway/ (requests sent on whole) and federation (requests for rows). The headers that the server itself acts on
+ * are in common/http/server.h.
  */
 #ifndef GRIZZLY_COMMON_CLIENT_BETWEEN_NODES_H
 #define GRIZZLY_COMMON_CLIENT_BETWEEN_NODES_H
@@ -10,14 +11,6 @@
  * refused. */
 #define HOPS_HEADER "Grizzly-Hops"
 #define HOPS_MAX    4u
-
-/*
- * The most that a request may do, for a node that sends it on: "read", "write", "admin". It is obeyed from anybody,
- * for it only ever takes from what the token allows. A request is forwarded within the cluster with the client's own
- * token, so that the master checks it as the first node did; to a node named in SQL it goes with a token of this
- * node's, and this header is what keeps the client's role.
- */
-#define ROLE_MAX_HEADER "Grizzly-Role-Max"
 
 /* Says that a node has forwarded the request already: it is not forwarded twice. */
 #define FORWARDED_HEADER "Grizzly-Forwarded"

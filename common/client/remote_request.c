@@ -5,6 +5,7 @@
 
 #include "common/base/hex.h"
 #include "common/client/between_nodes.h"
+#include "common/http/server.h"
 #include "common/config/config.h"
 #include "common/json/number.h"
 

@@ -137,6 +137,17 @@ enum auth_role http_request_role(const struct http_request *req)
 	return req->role;
 }
 
+enum auth_role http_request_limited_role(const struct http_request *req)
+{
+	const char *text = http_request_header(req, ROLE_MAX_HEADER);
+	enum auth_role role_max = AUTH_READ;
+
+	if (text == NULL)
+		return req->role;
+	auth_role_parse(text, &role_max); /* what it does not know takes all but reading */
+	return req->role < role_max ? req->role : role_max;
+}
+
 bool http_request_authorized(const struct http_request *req)
 {
 	return req->role != AUTH_NONE;
@@ -169,12 +180,13 @@ static void reply_too_many(struct http_request *req)
 void http_refuse_token(struct http_request *req, enum auth_role needed)
 {
 	struct query_error error = {.statement = -1};
+	const enum auth_role role = http_request_limited_role(req);
 
-	if (req->role == AUTH_NONE || req->role >= needed) {
+	if (role == AUTH_NONE || role >= needed) {
 		http_reply_unauthorized(req);
 		return;
 	}
-	query_error_set_role(&error, "this", needed, req->role);
+	query_error_set_role(&error, "this", needed, role);
 	http_reply_error(req, &error);
 }
 

@@ -335,7 +335,6 @@ void http_refuse_early(struct http_conn *c, struct evbuffer *input);
 
 /* auth.c */
 void http_request_read_header(struct http_request *req); /* sets bearer, role, has_authorization */
-void http_refuse_token(struct http_request *req, enum auth_role needed); /* replies with 401 or 403 */
 void http_delayed_answer_until(struct http_worker *w, uint64_t until_ms);
 void http_delayed_due(evutil_socket_t fd, short what, void *worker);
 

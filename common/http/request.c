@@ -389,7 +389,9 @@ static bool is_for_other_cluster(const struct http_request *req)
 
 bool http_request_is_allowed(const struct http_request *req, const struct http_route *route)
 {
-	if (route->access == HTTP_TOKEN)
+	if (route->access == HTTP_TOKEN && route->role > AUTH_READ)
+		return http_request_limited_role(req) >= route->role;
+	if (route->access == HTTP_TOKEN || route->access == HTTP_TOKEN_ALONE)
 		return req->role != AUTH_NONE && req->role >= route->role;
 	return route->access == HTTP_OPEN || req->role != AUTH_NONE || !req->has_authorization;
 }

@@ -31,6 +31,7 @@ struct http_request;
 enum http_access {
 	HTTP_OPEN,          /* no token asked */
 	HTTP_TOKEN,         /* Authorization must have a valid token, checked before the handler runs */
+	HTTP_TOKEN_ALONE,   /* likewise, but ROLE_MAX_HEADER is ignored: a forwarded step has its client's role there */
 	HTTP_TOKEN_OR_BODY, /* the header is checked when present; when absent the handler checks the body's token
 			       itself */
 };
@@ -123,6 +124,16 @@ const char *http_request_method_name(const struct http_request *req);
 bool http_request_authorized(const struct http_request *req);     /* its token is valid: the header's, or see below */
 enum auth_role http_request_role(const struct http_request *req); /* what it allows; AUTH_NONE: not authorized */
 const char *http_request_bearer(const struct http_request *req);  /* the header's token, also of Basic; NULL: none */
+/*
+ * The most that a request may do, for a node that sends it on: "read", "write", "admin". It is obeyed from anybody,
+ * for it only ever takes from what the token allows. A request is forwarded within the cluster with the client's own
+ * token, so that the master checks it as the first node did; to a node named in SQL it goes with a token of this
+ * node's, and this header is what keeps the client's role.
+ */
+#define ROLE_MAX_HEADER "Grizzly-Role-Max"
+enum auth_role http_request_limited_role(const struct http_request *req); /* the token's role, as that header limits it */
+/* Responds with FORBIDDEN if that role is lower than `needed`, and otherwise with UNAUTHORIZED. */
+void http_refuse_token(struct http_request *req, enum auth_role needed);
 /* Checks a token that came in the body instead; false: it is not valid, and the request is not authorized. */
 bool http_request_authenticate(struct http_request *req, const char *token);
 uint64_t http_request_started_us(const struct http_request *req); /* clock_mono_us() when it was complete */

@@ -44,7 +44,7 @@ static struct hrana *hrana_create(struct http_request *http)
 	req->kind = REQUEST_STREAM;
 	req->query = query;
 	req->hrana = h;
-	query->role = front_role_of(http);
+	query->role = http_request_limited_role(http);
 	front_request_begin_activity(req);
 	query->statements = h->samples;
 	snprintf(query->trace_id, sizeof(query->trace_id), "%s", http_request_id(http));

@@ -414,7 +414,7 @@ void live_start(struct live *l, const struct live_kind *kind, struct http_reques
 		return;
 	}
 	l->http = http;
-	l->role = front_role_of(http);
+	l->role = http_request_limited_role(http);
 	l->pool = l->worker->frontend->slow_pool;
 	l->is_sse = accept != NULL && strcasestr(accept, "text/event-stream") != NULL;
 	l->is_event_source = l->is_sse && options->url_token != NULL;

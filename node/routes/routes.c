@@ -212,7 +212,7 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/dump", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, on_current_backup},
 	    {"/db/load*", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, on_load},
 	    {"/boot", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, on_load},
-	    {"/partition", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, frontend_on_step},
+	    {"/partition", HTTP_POST, HTTP_TOKEN_ALONE, AUTH_ADMIN, frontend_on_step},
 	    {"/tokens", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, token_sync_on_offer},
 	    {"/tokens/group", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, token_group_on_exchange},
 	    {"/tokens/*", HTTP_GET, HTTP_TOKEN, AUTH_ADMIN, token_sync_on_state},

@@ -140,6 +140,13 @@ def forwarding_never_raises_a_role(c):
                                     ("write", "INSERT INTO t VALUES (2)", True), ("read", "SELECT 1", True)):
             answer = ask(c, admin, sql, node, {"Grizzly-Role-Max": limit})
             assert answer.ok if allowed else answer.code == "FORBIDDEN", (limit, sql, answer.text)
+    for method, path, limit in [("GET", "/dump", "read"), ("GET", "/backup", "write"), ("GET", "/backup/cut", "read"),
+                                ("GET", "/db/backup", "nonsense"), ("GET", "/archive", "read"),
+                                ("POST", "/tokens", "write"), ("POST", "/boot", "write"),
+                                ("POST", "/db/execute", "read")]:
+        answer = c.client().request(method, path, "[]" if method == "POST" else None,
+                                    headers={"Grizzly-Role-Max": limit})
+        assert answer.must_fail(403, "FORBIDDEN")["reason"] == "role"
     # The token in the body alone is passed on as well.
     replica = c.replicas()[0]
     for token, code in ((reader, 403), (writer, 200)):
