@@ -83,21 +83,31 @@ static bool is_active(const struct activity *a)
 	return a != NULL && a->shard != NULL;
 }
 
-void activity_begin(struct activity *a, struct activity_shard *shard, const char *header, bool is_admin)
+/* With these fields a client could hide its request behind another one, or from the statistics. Only the doubt about
+ * an earlier try is accepted from anybody, because a replica of release 0.4.0 cannot prove that it is a node. */
+static void read_header(struct activity *a, const char *header, bool is_trusted)
 {
 	char *rest;
+	const uint64_t id = strtoull(header, &rest, 10);
+	const uint64_t transaction = strtoull(rest, &rest, 10);
+	const uint8_t depth = (uint8_t)strtoul(rest, &rest, 10);
 
+	a->may_have_committed = strtoul(rest, &rest, 10) != 0;
+	if (!is_trusted)
+		return;
+	a->id = id;
+	a->transaction = transaction;
+	a->depth = depth;
+	a->is_tentative |= strtoul(rest, &rest, 10) != 0;
+	a->form = strtoull(rest, &rest, 10);
+	*stpncpy(a->token, rest + (*rest == ' '), TOKEN_NAME_MAX) = '\0';
+}
+
+void activity_begin(struct activity *a, struct activity_shard *shard, const char *header, bool is_trusted)
+{
 	a->shard = shard;
-	if (header != NULL) {
-		a->id = strtoull(header, &rest, 10);
-		a->transaction = strtoull(rest, &rest, 10);
-		a->depth = (uint8_t)strtoul(rest, &rest, 10);
-		a->may_have_committed = strtoul(rest, &rest, 10) != 0;
-		a->is_tentative |= strtoul(rest, &rest, 10) != 0;
-		a->form = strtoull(rest, &rest, 10);
-		if (is_admin)
-			*stpncpy(a->token, rest + (*rest == ' '), TOKEN_NAME_MAX) = '\0';
-	}
+	if (header != NULL)
+		read_header(a, header, is_trusted);
 	if (a->id == 0)
 		a->id = ++shard->last_id;
 }

@@ -103,8 +103,8 @@ enum cancel_result activities_cancel(struct activities *all, uint64_t id, bool i
 
 /* ---- one activity */
 
-/* On the shard's worker. header: from activity_put_header(), or NULL; only an admin's may name the token. */
-void activity_begin(struct activity *a, struct activity_shard *shard, const char *header, bool is_admin);
+/* On the shard's worker. header: from activity_put_header(), or NULL; is_trusted: a node or an admin has sent it. */
+void activity_begin(struct activity *a, struct activity_shard *shard, const char *header, bool is_trusted);
 /* Returns out, or NULL if there is no activity. */
 const char *activity_put_header(struct activity *a, bool for_step, char out[ACTIVITY_HEADER_SIZE]);
 void activity_enter(struct activity *a, enum activity_state state);

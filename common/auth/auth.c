@@ -6,6 +6,7 @@
  */
 #include "common/auth/auth.h"
 
+#include <endian.h>
 #include <openssl/crypto.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -22,6 +23,7 @@ struct auth {
 	uint8_t cluster_id[16];
 	uint8_t secret[SECRET_SIZE]; /* of the memos' hash */
 	atomic_uint_fast64_t generation;
+	_Atomic uint64_t node_proof;
 	pthread_mutex_t mutex;  /* guards what follows */
 	struct token_file file; /* entries sorted by id */
 	struct buf members;
@@ -62,16 +64,20 @@ void auth_free(struct auth *a)
 
 enum db_err auth_set_first(struct auth *a, const char *token, struct errmsg *em)
 {
+	static const uint8_t proof_salt[TOKEN_SALT_SIZE] = "node proof";
 	uint8_t salt[TOKEN_SALT_SIZE], hash[TOKEN_HASH_SIZE];
+	uint64_t proof[TOKEN_HASH_SIZE / sizeof(uint64_t)];
 
 	if (getentropy(salt, sizeof(salt)) != 0)
 		return errmsg_set(em, DB_IO, "cannot get random bytes");
-	if (token_hash(hash, salt, a->cluster_id, token, strlen(token)) != DB_OK)
+	if (token_hash(hash, salt, a->cluster_id, token, strlen(token)) != DB_OK ||
+	    token_hash((uint8_t *)proof, proof_salt, a->cluster_id, token, strlen(token)) != DB_OK)
 		return errmsg_set(em, DB_NOMEM, "the token cannot be hashed");
 	pthread_mutex_lock(&a->mutex);
 	memcpy(a->first_salt, salt, sizeof(salt));
 	memcpy(a->first_hash, hash, sizeof(hash));
 	a->has_first = true;
+	a->node_proof = le64toh(proof[0]);
 	a->first_well_known = strcmp(token, AUTH_WELL_KNOWN) == 0;
 	atomic_fetch_add(&a->generation, 1);
 	pthread_mutex_unlock(&a->mutex);
@@ -125,6 +131,11 @@ size_t auth_token_count(struct auth *a)
 	count = a->file.count - token_file_count_partitions(&a->file);
 	pthread_mutex_unlock(&a->mutex);
 	return count;
+}
+
+uint64_t auth_node_proof(const struct auth *a)
+{
+	return a->node_proof;
 }
 
 /* ---- checking */

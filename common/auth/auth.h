@@ -59,6 +59,9 @@ void auth_set_members(struct auth *a, struct buf *ids);
 uint64_t auth_file_checksum(struct auth *a);
 size_t auth_token_count(struct auth *a); /* of the tokens file, without partition tokens */
 
+/* A number that only the holders of the first token can compute. It grants no access. Any thread. */
+uint64_t auth_node_proof(const struct auth *a);
+
 /* Whether memo is of this very token and still good; the role, or AUTH_NONE: ask auth_check(). Any thread. */
 enum auth_role auth_remembered(struct auth *a, const struct auth_memo *memo, const char *token, size_t len);
 /* The whole check; notes the outcome in memo when it is AUTH_OK. name: of an expired token, else "". */

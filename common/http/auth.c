@@ -148,6 +148,11 @@ enum auth_role http_request_limited_role(const struct http_request *req)
 	return req->role < role_max ? req->role : role_max;
 }
 
+uint64_t http_request_node_proof(const struct http_request *req)
+{
+	return req->role == AUTH_ADMIN ? 0 : auth_node_proof(req->worker->server->options.auth);
+}
+
 bool http_request_authorized(const struct http_request *req)
 {
 	return req->role != AUTH_NONE;

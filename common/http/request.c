@@ -13,6 +13,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/hex.h"
+#include "common/base/integer.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/text.h"
@@ -270,6 +271,12 @@ struct activity *http_request_activity(struct http_request *req)
 	return &req->activity;
 }
 
+static bool is_from_admin_or_node(const struct http_request *req)
+{
+	return req->parent != NULL || req->role == AUTH_ADMIN ||
+	       integer_or_zero(http_request_header(req, NODE_PROOF_HEADER), UINT64_MAX) == http_request_node_proof(req);
+}
+
 struct activity *http_request_begin_activity(struct http_request *req, struct activity_shard *shard, const char *header)
 {
 	struct activity *a = &req->activity;
@@ -282,7 +289,7 @@ struct activity *http_request_begin_activity(struct http_request *req, struct ac
 		memcpy(a->token, req->conn->memo.name, sizeof(a->token));
 	if (req->parent != NULL)
 		header = activity_put_header(&req->parent->activity, false, inherited);
-	activity_begin(a, shard, header, req->parent != NULL || req->role == AUTH_ADMIN);
+	activity_begin(a, shard, header, header != NULL && is_from_admin_or_node(req));
 	return a;
 }
 

@@ -301,6 +301,7 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	    .timeout_ms = remote_request_timeout_ms(req->deadline_ms, now_ms),
 	    .catalog_version = to_master ? req->sender_version : req->plan->catalog->version,
 	    .is_forwarded = to_master,
+	    .node_proof = to_master ? http_request_node_proof(req->http) : 0,
 	    .cancels_on_close = cancels_on_close(req),
 	    .headers = headers,
 	    .deadline_ms = req->deadline_ms + (left_ms / 2 < GRACE_MS_MAX ? left_ms / 2 : GRACE_MS_MAX),

@@ -73,6 +73,24 @@ def a_request_is_listed_once_and_undone_in_every_protocol(c):
     assert c.query("SELECT count(*) FROM a").value == 0
 
 
+@scenario(shared=True)
+def a_client_cannot_hide_a_query_with_the_headers_of_nodes(c):
+    token = tokens.add(c, "curious", "read")
+    c.wait(lambda: tokens.ask(c, token, "SELECT 1").ok, 20, "the token")
+
+    def ask(sql, depth):
+        return tokens.ask(c, token, sql, headers={"Grizzly-Forwarded": "1", "Grizzly-Node-Proof": "1",
+                                                  "Grizzly-Query": "7 8 %d 0 1 0 other" % depth})
+
+    victims = [start(ask, "SELECT %s AS hidden%d" % (FOREVER, depth), depth) for depth in (1, 2)]
+    for row in [listed(c, "hidden%d" % depth, token="curious") for depth in (1, 2)]:
+        cancel(c, row)
+    for victim in victims:
+        victim.result().must_fail(499, "CANCELLED")
+    assert ask("SELECT json('{') AS uncounted", 1).http == 400
+    assert list(totals(c, "uncounted", "calls", "errors").values()) == [(1, 1)]
+
+
 @scenario(settings=SETTINGS, replicas=0, tsan=True)
 def a_cancel_works_while_the_writer_and_all_slow_threads_are_busy(c):
     c.ok("CREATE TABLE b(n)")
