@@ -25,6 +25,7 @@ struct admin_job {
 	const struct admin_statement *statement; /* borrowed */
 	const char *request_id;                  /* borrowed; for the audit log, like by */
 	char by[AUDIT_BY_MAX];                   /* whose request it is */
+	bool has_first_token;                    /* that client knows the first token */
 	uint64_t deadline_ms;                    /* clock_mono_ms() */
 	struct query_error error;                /* code QUERY_OK: it was done */
 	char message[ERRMSG_TEXT_MAX];           /* of a change that was */

@@ -66,6 +66,7 @@ void ask_supervisor(struct front_request *req)
 	a->job.done = on_job_done;
 	a->job.request_id = req->query->trace_id;
 	http_request_put_client(req->http, a->job.by, sizeof(a->job.by));
+	a->job.has_first_token = http_request_has_first_token(req->http);
 	if (req->kind == REQUEST_CHANGE_GROUP)
 		mover_submit(req->worker->frontend->mover, &a->job);
 	else

@@ -52,6 +52,8 @@ static const struct kind kinds[] = {
      "Renew it in `tls.cert_file` or `tls.ca_file`, then run `grizzly-supervisor reload`."},
     {"certificate_expired", CRITICAL,
      "Renew it in `tls.cert_file` or `tls.ca_file`, then run `grizzly-supervisor reload`."},
+    {"token_exposed", CRITICAL,
+     "Unless you trust that address and add it now, rotate the first token. See \"Tokens\" in security.md."},
     {"archive_failing", CRITICAL, "Fix the cause of the error. Until then, new writes cannot be restored."},
     {"archive_gap", CRITICAL, "Take a new backup. With a bucket, the supervisor does that by itself."},
     {"backup_failing", CRITICAL, "Fix the cause, then run `grizzly-supervisor archive backup` on the master's host."},
@@ -259,17 +261,23 @@ static void check_certificate(struct pass *p, const struct json *node, const cha
 	       text_of(node, "host"), has_expired ? "expired" : "expires", time);
 }
 
-static void check_wildcard(struct pass *p, const struct json *node)
+/* Whether the node has this fact, and no node before it has the same. */
+static bool is_first_with(const struct pass *p, const struct json *node, const char *key)
 {
-	const char *name = text_of(node, "wildcard_member");
-
-	if (name[0] == '\0')
-		return;
 	for (const struct json *other = json_first(p->nodes); other != node; other = json_next(other))
-		if (is(other, "wildcard_member", name))
-			return;
-	report(p, "member_wildcard", "host %s has accepted a certificate for %s as a member's", text_of(node, "host"),
-	       name);
+		if (is(other, key, text_of(node, key)))
+			return false;
+	return !is(node, key, "");
+}
+
+static void check_trust(struct pass *p, const struct json *node)
+{
+	if (is_first_with(p, node, "wildcard_member"))
+		report(p, "member_wildcard", "host %s has accepted a certificate for %s as a member's",
+		       text_of(node, "host"), text_of(node, "wildcard_member"));
+	if (is_first_with(p, node, "token_sent_to"))
+		report(p, "token_exposed", "the first token was sent to %s, which has not joined the group",
+		       text_of(node, "token_sent_to"));
 }
 
 static int64_t largest_of_nodes(const struct pass *p, const char *key)
@@ -359,10 +367,10 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 		check_node(p, node);
 		check_certificate(p, node, "certificate_expires_s", "certificate");
 		check_certificate(p, node, "ca_expires_s", "CA certificate");
-		check_wildcard(p, node);
 		if (json_get(node, "double_quoted_string") != NULL)
 			report(p, "double_quoted_string", "%s has taken an unknown name in double quotes for a string",
 			       text_of(node, "id"));
+		check_trust(p, node);
 		check_archive(p, node);
 		if (is(p->status, "master", text_of(node, "id"))) {
 			check_sinks(p, node);

@@ -16,6 +16,7 @@
 #include <sys/param.h>
 
 #include "common/auth/token.h"
+#include "common/auth/token_exposure.h"
 #include "common/base/array.h"
 #include "common/base/clock.h"
 #include "common/file/stamp.h"
@@ -398,6 +399,20 @@ bool remote_access_partition_failed(struct remote_access *a, struct partition_tr
 	}
 	pthread_mutex_unlock(&a->known->mutex);
 	return goes_on;
+}
+
+enum db_err remote_access_note_exposure(const struct remote_access *a, const char *addresses, struct errmsg *em)
+{
+	const struct token_exposure exposure = {.token_path = a->own_token_path, .cluster_id = a->config->cluster_id};
+	char address[REMOTE_ADDRESS_MAX];
+	enum db_err err = DB_OK;
+
+	for (const char *p = addresses; err == DB_OK && *p != '\0'; p += *p == ',') {
+		p += snprintf(address, sizeof(address), "%.*s", (int)strcspn(p, ","), p);
+		if (!is_own(a, address))
+			err = token_exposure_add(&exposure, address, em);
+	}
+	return err;
 }
 
 /* ---- TLS */

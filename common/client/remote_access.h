@@ -77,6 +77,10 @@ bool remote_access_partition_refused(struct remote_access *a, struct partition_t
 void remote_access_set_partition_token(struct remote_access *a, const char *token, unsigned known_to);
 bool remote_access_partition_fails(struct remote_access *a, unsigned partition); /* whether the last try has failed */
 
+/* Records that the first token may have reached these addresses, which have commas between them. This cluster's own
+ * are left out. See common/auth/token_exposure.h. */
+enum db_err remote_access_note_exposure(const struct remote_access *a, const char *addresses, struct errmsg *em);
+
 /* Fills *tls, how to ask address: member, or an address of this cluster or of one of its partitions, as its members ask
  * each other; one that remote.nodes names as that says; any other without TLS. For http_client_options.tls_of. Any
  * thread. */

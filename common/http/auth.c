@@ -153,6 +153,11 @@ uint64_t http_request_node_proof(const struct http_request *req)
 	return req->role == AUTH_ADMIN ? 0 : auth_node_proof(req->worker->server->options.auth);
 }
 
+bool http_request_has_first_token(const struct http_request *req)
+{
+	return req->role == AUTH_ADMIN && req->conn != NULL && req->conn->memo.name[0] == '\0';
+}
+
 bool http_request_authorized(const struct http_request *req)
 {
 	return req->role != AUTH_NONE;

@@ -137,6 +137,7 @@ void http_refuse_token(struct http_request *req, enum auth_role needed);
 /* A replica forwards a request with the client's token, so the master needs this header to tell it from a client. */
 #define NODE_PROOF_HEADER "Grizzly-Node-Proof"
 uint64_t http_request_node_proof(const struct http_request *req); /* its value; 0: an admin's token needs none */
+bool http_request_has_first_token(const struct http_request *req); /* or a partition token; false if the client is gone */
 /* Checks a token that came in the body instead; false: it is not valid, and the request is not authorized. */
 bool http_request_authenticate(struct http_request *req, const char *token);
 uint64_t http_request_started_us(const struct http_request *req); /* clock_mono_us() when it was complete */

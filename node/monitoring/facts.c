@@ -9,6 +9,7 @@
 #include "common/api/problems.h"
 #include "common/auth/tls.h"
 #include "common/auth/tls_members.h"
+#include "common/auth/token_exposure.h"
 #include "common/base/log.h"
 #include "common/file/textfile.h"
 #include "common/sql/cursor.h"
@@ -83,6 +84,34 @@ static void add_group(struct json *to, struct frontend *frontend)
 		json_add_string(to, "move", mover.progress);
 }
 
+/* After an error the address counts as a stranger's, so its record stays. */
+static bool is_in_catalog(void *arg, const char *address)
+{
+	struct facts *f = arg;
+
+	if (f->db == NULL && store_open_reader(f->env->own.store, &f->db, NULL) != DB_OK)
+		return false;
+	return sql_query_int(f->db, NULL,
+			     "SELECT 1 FROM _grizzly_partitions WHERE instr(',' || addresses || ',', ',%q,')",
+			     address) != 0;
+}
+
+static void add_exposure(struct json *to, struct facts *f, struct errmsg *em)
+{
+	const struct token_exposure exposure = {f->env->options.token_path, f->env->config.cluster_id, is_in_catalog,
+						f};
+	struct buf addresses = {0};
+	char shown[256];
+
+	if (token_exposure_list(&exposure, &addresses, em) == DB_OK && addresses.failed)
+		errmsg_set(em, DB_NOMEM, "out of memory");
+	if (addresses.len > 0) {
+		snprintf(shown, sizeof(shown), "%.*s", (int)addresses.len, (const char *)addresses.data);
+		json_add_string(to, "token_sent_to", shown);
+	}
+	buf_fini(&addresses);
+}
+
 /* With a bucket, only the backups in it count, and the supervisor knows those. */
 static void add_backup(struct json *to, const struct facts *f, const char *key, uint64_t own)
 {
@@ -112,6 +141,7 @@ static char *gather(struct facts *f, struct errmsg *em)
 	add_backup(facts, f, "partial_backup_us", backups_sent_us(env->backups, true));
 	if (atomic_load(&env->double_quotes.logged_ms) != 0)
 		json_add_bool(facts, "double_quoted_string", true);
+	add_exposure(facts, f, em);
 	roles_get_view(env->roles, &view);
 	if (view.role == WIRE_ROLE_MASTER && view.ready) {
 		add_sinks(facts, f, em);

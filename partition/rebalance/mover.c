@@ -117,6 +117,7 @@ enum query_code mover_send_step(struct mover *m, const struct catalog *catalog, 
 	r->catalog = catalog;
 	r->to = to;
 	r->payloads = payloads;
+	r->stranger = &m->stranger;
 	r->step = *step;
 	r->step.is_rejoin = m->repairs;
 	r->deadline_ms =
@@ -284,6 +285,22 @@ static struct admin_job *take_job(struct mover *m, uint64_t due_ms)
 	return oldest;
 }
 
+/* Asking an address for a proof first would not help, because it can pose as a release that gives none. */
+static enum query_code execute(struct mover *m, const struct admin_statement *s, const char *addresses,
+			       char message[ERRMSG_TEXT_MAX])
+{
+	struct errmsg em = {0};
+	enum query_code code;
+
+	m->stranger.addresses = m->job->has_first_token ? NULL : addresses;
+	code = membership_execute(m, s->kind, s->partition, addresses, s->is_confirmed, message);
+	if (code != QUERY_OK && m->stranger.was_reached &&
+	    remote_access_note_exposure(m->f->options.access, addresses, &em) != DB_OK)
+		log_error("partitions: cannot record that the first token was sent to %s: %s", addresses, em.text);
+	m->stranger = (struct stranger){0};
+	return code;
+}
+
 static void run_job(struct mover *m)
 {
 	static const char *const actions[ADMIN_KIND_COUNT] = {[ADMIN_ADD_PARTITION] = "add partition",
@@ -305,8 +322,7 @@ static void run_job(struct mover *m)
 	else if (!mover_is_master(m, &view))
 		code = query_error_set(&m->error, QUERY_NO_MASTER, "this node is not the master; nothing was changed");
 	else
-		code =
-		    membership_execute(m, s.kind, s.partition, (const char *)addresses.data, s.is_confirmed, message);
+		code = execute(m, &s, (const char *)addresses.data, message);
 	if (code == QUERY_OK && s.list != NULL && m->f->options.share_tokens != NULL)
 		m->f->options.share_tokens(m->f->options.arg);
 	log_info("partitions: %s: %s", actions[s.kind], code == QUERY_OK ? message : m->error.message);

@@ -29,6 +29,7 @@ struct mover {
 	bool repairs;                    /* its steps may reach a partition that has yet to rejoin */
 	bool has_statement;              /* a statement is being executed */
 	struct admin_job *job;           /* its job, until that is answered */
+	struct stranger stranger;        /* the addresses in it */
 	char *named[PARTITIONS_MAX + 1]; /* relocate.c: the addresses so far, for sqlite3_free() */
 
 	/* The operation that the thread waits for. */

@@ -286,6 +286,16 @@ static bool is_cancelled(const struct step_call *call)
 	return call->sending.cancelled != NULL && atomic_load(call->sending.cancelled);
 }
 
+static void note_contact(struct step_call *call)
+{
+	struct stranger *stranger = call->sending.stranger;
+
+	if (stranger == NULL || stranger->addresses == NULL || strcmp(stranger->addresses, call->tries.addresses) != 0)
+		return;
+	stranger->was_reached = true;
+	call->tries.was_refused = true; /* so that no other token is tried after status 401 */
+}
+
 static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 {
 	struct step_call *call = arg;
@@ -294,6 +304,8 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 	call->fetch = NULL;
 	if (call->timer != NULL)
 		evtimer_del(call->timer);
+	if (retry_may_have_run(err))
+		note_contact(call);
 	if (err != DB_OK) {
 		call->may_have_run |= retry_may_have_run(err);
 		note_failure(call, err, em);

@@ -17,6 +17,13 @@
 #define STEP_OP_BUNDLE  1
 #define STEP_BUNDLE_MAX 64
 
+/* Addresses from a client that does not know the first token. Anybody may listen there, so they are never offered the
+ * partition token, which cannot be rotated. */
+struct stranger {
+	const char *addresses; /* as in the catalog; NULL: there are none */
+	bool was_reached;      /* one of them may have received a request */
+};
+
 /* Everything is copied. */
 struct step_sending {
 	struct front_worker *worker;
@@ -28,6 +35,7 @@ struct step_sending {
 	const char *trace_id;         /* for logs; may be NULL */
 	const atomic_bool *cancelled; /* stops the step's statements; it must last until done(), or be NULL */
 	struct activity *activity;    /* of the client's request; likewise */
+	struct stranger *stranger;    /* likewise; it counts if the partition has its addresses */
 	/*
 	 * Is called once, from the worker's loop; it may be NULL. The callee owns the reply: it copies the struct if it
 	 * needs it later, and calls step_reply_fini(). A partition that does not answer gives STEP_STATUS_FAILED with
