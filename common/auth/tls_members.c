@@ -18,6 +18,7 @@ struct pair {
 };
 
 struct tls_members {
+	_Atomic uint64_t generation;
 	pthread_mutex_t mutex; /* guards what follows */
 	struct pair pair;
 	char wildcard[CONFIG_NAME_MAX];
@@ -164,6 +165,7 @@ enum db_err tls_members_reload(struct tls_members *t, const struct cluster_confi
 	pthread_mutex_lock(&t->mutex);
 	old = t->pair;
 	t->pair = fresh;
+	t->generation++;
 	t->wildcard[0] = '\0';
 	note_wildcard(t, SSL_CTX_get0_certificate(fresh.accept));
 	pthread_mutex_unlock(&t->mutex);
@@ -202,6 +204,11 @@ bool tls_members_lend(struct tls_members *t, SSL_CTX *to, bool trust, bool certi
 						       SSL_CTX_get0_privatekey(from), chain, 1) == 1);
 	pthread_mutex_unlock(&t->mutex);
 	return ok;
+}
+
+uint64_t tls_members_generation(const struct tls_members *t)
+{
+	return t->generation;
 }
 
 enum db_err tls_check(const struct cluster_config *config, struct errmsg *em)

@@ -4,14 +4,15 @@
  * Members of the cluster are addressed by the address that they are bound to, which a certificate need not name: they
  * are known by tls.ca_file, which must therefore be a private CA, or, without it, by tls.cert_file
  * (common/auth/tls_holder.h). Any other node must show a certificate for its name, of the CA in its entry of
- * remote.nodes or else of one that the system trusts. Files are read with every new connection, unless
- * they are `loaded`.
+ * remote.nodes or else of one that the system trusts. A new connection sees the current content of the files,
+ * unless they are `loaded`.
  */
 #ifndef GRIZZLY_COMMON_CLIENT_CLIENT_TLS_H
 #define GRIZZLY_COMMON_CLIENT_CLIENT_TLS_H
 
 #include <openssl/types.h>
 #include <stdbool.h>
+#include <sys/queue.h>
 
 #include "common/config/config.h"
 
@@ -30,6 +31,9 @@ struct client_tls {
 	struct tls_members *loaded;
 };
 
+/* One thread's OpenSSL contexts. They are kept because loading the system's CAs takes tens of milliseconds. */
+SLIST_HEAD(client_contexts, client_context);
+
 /* Towards members of the cluster. */
 void client_tls_own(struct client_tls *out, const struct cluster_config *config);
 /* The same for a node, whose threads must not read the settings that a reload changes. */
@@ -37,7 +41,12 @@ void client_tls_own_loaded(struct client_tls *out, const struct cluster_config *
 /* Adds the checks that replace that of the name with any_name. False: out of memory. */
 bool client_tls_expect_member(const struct client_tls *tls, SSL_CTX *ctx);
 /* Prepares the handshake on a connected socket. The caller frees *out, also after an error. */
-enum db_err client_tls_start(SSL **out, const struct client_tls *tls, int fd, const char *host, struct errmsg *em);
+enum db_err client_tls_start(SSL **out, struct client_contexts *contexts, const struct client_tls *tls, int fd,
+			     const char *host, struct errmsg *em);
+void client_contexts_fini(struct client_contexts *contexts);
+/* Whether an OpenSSL error is an alert with which a server refuses a handshake. In TLS 1.3 the client reads it only
+ * after it has written its request, which the server has then not read. */
+bool client_tls_is_refusal(unsigned long error);
 /* Without any_name, this must follow the handshake. */
 enum db_err client_tls_check_name(const SSL *ssl, const char *host, struct errmsg *em);
 

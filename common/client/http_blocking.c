@@ -17,6 +17,7 @@ struct run {
 	struct http_transfer *t;
 	struct curl_slist *headers;
 	char error[CURL_ERROR_SIZE];
+	unsigned copies; /* libcurl sends a request again if a kept connection breaks */
 	bool has_body;
 	enum db_err stopped; /* why this side ended the transfer; DB_OK: it did not */
 };
@@ -43,10 +44,11 @@ static size_t on_bytes(char *bytes, size_t size, size_t count, void *arg)
 
 static int on_about_to_send(void *arg, char *remote_ip, char *local_ip, int remote_port, int local_port)
 {
-	struct http_transfer *t = arg;
+	struct run *r = arg;
 
 	(void)remote_ip, (void)local_ip, (void)remote_port, (void)local_port;
-	t->sent = true;
+	r->t->sent = true;
+	r->copies++;
 	return CURL_PREREQFUNC_OK;
 }
 
@@ -155,7 +157,7 @@ static bool set_options(struct run *r)
 	curl_easy_setopt(easy, CURLOPT_OPENSOCKETFUNCTION, open_socket);
 	curl_easy_setopt(easy, CURLOPT_OPENSOCKETDATA, t);
 	curl_easy_setopt(easy, CURLOPT_PREREQFUNCTION, on_about_to_send);
-	curl_easy_setopt(easy, CURLOPT_PREREQDATA, t);
+	curl_easy_setopt(easy, CURLOPT_PREREQDATA, r);
 	curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_bytes);
 	curl_easy_setopt(easy, CURLOPT_WRITEDATA, r);
 	return SET(easy, CURLOPT_CUSTOMREQUEST, t->method) && SET(easy, CURLOPT_ERRORBUFFER, r->error) &&
@@ -186,12 +188,22 @@ static CURLcode drive(CURLM *multi, struct run *r)
 	return CURLE_OUT_OF_MEMORY;
 }
 
+/* libcurl has OpenSSL's error only in its message, as in "error:0A00045C:SSL routines::...". */
+static bool is_refused_handshake(const struct run *r, CURLcode code)
+{
+	const char *error = strstr(r->error, "error:");
+
+	return code == CURLE_RECV_ERROR && r->copies == 1 && r->t->status == 0 && error != NULL &&
+	       client_tls_is_refusal(strtoul(error + strlen("error:"), NULL, 16));
+}
+
 static enum db_err explain(const struct run *r, CURLcode code, struct errmsg *em)
 {
 	struct http_transfer *t = r->t;
 	enum db_err err = r->stopped != DB_OK ? r->stopped : code == CURLE_OUT_OF_MEMORY ? DB_NOMEM : DB_IO;
 
 	t->cause = curl_easy_strerror(code);
+	t->sent = t->sent && !is_refused_handshake(r, code);
 	t->unreachable = code == CURLE_COULDNT_CONNECT || code == CURLE_COULDNT_RESOLVE_HOST;
 	t->timed_out = err == DB_IO && code == CURLE_OPERATION_TIMEDOUT;
 	t->untrusted = code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;

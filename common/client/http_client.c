@@ -6,7 +6,7 @@
  *
  * Invariants: (1) on_end is called exactly once for each started call, and nothing after it. (2) A call counts as sent
  * from just before its first byte is written. From then on it never ends with DB_UNAVAILABLE, and it is sent a second
- * time only if it is repeatable.
+ * time only if it is repeatable. Only a server that refuses the TLS handshake afterwards makes it unsent again.
  */
 #include "common/client/http_client.h"
 
@@ -52,6 +52,7 @@ struct http_client {
 	struct http_client_options options;
 	LIST_HEAD(, http_call) calls;
 	struct lookups lookups;
+	struct client_contexts contexts;
 	bool closing;
 	struct http_client_counters counters;
 };
@@ -291,6 +292,9 @@ static bool receive(struct http_call *call)
 		x->may_resend = false;
 	} else if (err == DB_CLOSED && x->response.ends_at_close) {
 		call_end(call, DB_OK, "");
+	} else if (err == DB_UNAVAILABLE) {
+		x->sent = x->resent; /* (2) */
+		call_fail(call, DB_IO, em.text);
 	} else if (x->may_resend) {
 		x->may_resend = false;
 		x->resent = true;
@@ -352,7 +356,7 @@ static struct http_call *call_create(struct http_client *c, const char *address,
 
 	if (call == NULL)
 		return NULL;
-	*call = (struct http_call){.client = c, .transport = {.tls = *tls, .fd = -1}};
+	*call = (struct http_call){.client = c, .transport = {.tls = *tls, .contexts = &c->contexts, .fd = -1}};
 	strcpy(call->address, address);
 	evtimer_assign(&call->input, c->base, on_input, call);
 	evtimer_assign(&call->resumed, c->base, on_input, call);
@@ -486,6 +490,7 @@ void http_client_free(struct http_client *c)
 		else
 			call_close(call);
 	lookups_fini(&c->lookups);
+	client_contexts_fini(&c->contexts);
 	free(c);
 }
 

@@ -15,14 +15,18 @@
 static enum db_err tls_result(const struct transport *t, int rc, struct errmsg *em)
 {
 	const int kind = SSL_get_error(t->ssl, rc);
+	unsigned long error;
 	const char *why;
 
 	if (kind == SSL_ERROR_NONE)
 		return DB_OK;
 	if (kind == SSL_ERROR_WANT_READ || kind == SSL_ERROR_WANT_WRITE)
 		return DB_BUSY;
-	why = ERR_reason_error_string(ERR_peek_error());
+	error = ERR_peek_error();
+	why = ERR_reason_error_string(error);
 	ERR_clear_error();
+	if (!t->has_received && client_tls_is_refusal(error))
+		return errmsg_set(em, DB_UNAVAILABLE, "TLS: %s", why != NULL ? why : "the handshake was refused");
 	if (SSL_get_verify_result(t->ssl) != X509_V_OK)
 		return errmsg_set(em, DB_IO, "SSL certificate problem: %s",
 				  X509_verify_cert_error_string(SSL_get_verify_result(t->ssl)));
@@ -66,7 +70,8 @@ static enum db_err connect_tcp(struct transport *t, bool timed_out, struct trans
 
 static enum db_err connect_tls(struct transport *t, struct transport_wait *wait, struct errmsg *em)
 {
-	enum db_err err = t->ssl != NULL ? DB_OK : client_tls_start(&t->ssl, &t->tls, t->fd, t->lookup->host, em);
+	enum db_err err =
+	    t->ssl != NULL ? DB_OK : client_tls_start(&t->ssl, t->contexts, &t->tls, t->fd, t->lookup->host, em);
 
 	if (err != DB_OK)
 		return err;
@@ -114,10 +119,14 @@ static enum db_err count_bytes(const struct transport *t, ssize_t n, size_t *cou
 
 enum db_err transport_read(struct transport *t, void *bytes, size_t len, size_t *count, struct errmsg *em)
 {
+	int n;
+
 	if (t->ssl == NULL)
 		return count_bytes(t, recv(t->fd, bytes, len, 0), count, em);
 	ERR_clear_error(); /* SSL_get_error() would take another connection's error for ours */
-	return count_bytes(t, SSL_read(t->ssl, bytes, (int)MIN(len, INT_MAX)), count, em);
+	n = SSL_read(t->ssl, bytes, (int)MIN(len, INT_MAX));
+	t->has_received |= n > 0;
+	return count_bytes(t, n, count, em);
 }
 
 enum db_err transport_write(struct transport *t, const void *bytes, size_t len, size_t *count)
@@ -140,5 +149,5 @@ void transport_close(struct transport *t)
 	SSL_free(t->ssl);
 	if (t->fd != -1)
 		close(t->fd);
-	*t = (struct transport){.tls = t->tls, .fd = -1};
+	*t = (struct transport){.tls = t->tls, .contexts = t->contexts, .fd = -1};
 }

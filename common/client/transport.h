@@ -11,14 +11,16 @@
 #include "common/client/client_tls.h"
 #include "common/client/lookup.h"
 
-/* The caller sets the first three fields, sets fd to -1, and zeroes the rest. */
+/* The caller sets the fields before fd, sets fd to -1, and zeroes the rest. */
 struct transport {
 	struct client_tls tls;
-	struct lookup *lookup; /* is released when the connection is made or closed */
-	uint64_t deadline_ms;  /* for the lookup, all addresses and the handshake together */
+	struct client_contexts *contexts; /* borrowed */
+	struct lookup *lookup;            /* is released when the connection is made or closed */
+	uint64_t deadline_ms;             /* for the lookup, all addresses and the handshake together */
 	int fd;
 	SSL *ssl;
-	unsigned tried; /* addresses */
+	unsigned tried;    /* addresses */
+	bool has_received; /* a byte of a response has come over TLS */
 };
 
 struct transport_wait {
@@ -29,7 +31,8 @@ struct transport_wait {
 
 /* Goes on connecting. DB_BUSY: wait as *wait says, and call it again. Any other error is final. */
 enum db_err transport_connect(struct transport *t, bool timed_out, struct transport_wait *wait, struct errmsg *em);
-/* These two add the number of bytes to *count. Errors: DB_BUSY (try later), DB_CLOSED (an orderly end), DB_IO. */
+/* These two add the number of bytes to *count. Errors: DB_BUSY (try later), DB_CLOSED (an orderly end), DB_IO,
+ * DB_UNAVAILABLE (the server has refused the handshake after all, and so has read nothing). */
 enum db_err transport_read(struct transport *t, void *bytes, size_t len, size_t *count, struct errmsg *em);
 enum db_err transport_write(struct transport *t, const void *bytes, size_t len, size_t *count);
 /* Whether the peer has neither closed the connection nor sent anything. The loop may not have seen that yet. */

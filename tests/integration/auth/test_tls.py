@@ -12,6 +12,7 @@ import time
 from support.certs import CLIENTS, FILES, certs_of, make_certs, openssl, prepare, serve, trusting
 from support.client import Client, raw_exchange
 from support.cluster import rss_kb
+from support.fakes import Listener
 from support.harness import scenario
 
 
@@ -452,6 +453,49 @@ def federation_speaks_https_to_those_that_the_configuration_names(ctx):
     near.start()
     answer = near.query(sql)
     assert not answer.ok and "certificate" in answer.text, answer.text
+
+
+@scenario(start=False)
+def a_write_whose_certificate_is_refused_was_not_sent(ctx):
+    """With TLS 1.3, the refusal comes after the client has written its request."""
+    far = prepare(ctx, tls=dict(CLIENTS, client_certificates="required"))
+    far.tls = trusting(certs_of(far), os.path.join(certs_of(far), "client"))
+    far.start()
+    near = ctx.cluster(replicas=0, settings={"remote": {"nodes": {"127.0.0.1:%d" % far.port: {
+        "token_file": os.path.join(far.data_dir, "token"), "tls": {"ca_file": "far.pem"}}}}})
+    shutil.copy(os.path.join(certs_of(far), "client.pem"), os.path.join(near.data_dir, "far.pem"))
+    near.start()
+    sql = "INSERT INTO 127.0.0.1:%d@t VALUES (1)" % far.port
+    assert "SSL certificate problem" in near.query(sql).message
+    shutil.copy(os.path.join(certs_of(far), "ca.pem"), os.path.join(near.data_dir, "far.pem"))
+
+    def is_refused():
+        answer = near.query(sql).must_fail(502, "REMOTE_ERROR")
+        assert "outcome" not in answer, answer
+        return "certificate required" in answer["message"]
+    near.wait(is_refused, 20, "a connection with the new CA")
+
+
+@scenario(start=False)
+def the_shell_knows_that_a_write_whose_certificate_is_refused_was_not_sent(ctx):
+    class Server(Listener):
+        def serve(self, s):
+            with s:  # It stays open, so that no reset comes before the shell has written its request.
+                try:
+                    context.wrap_socket(s.dup(), server_side=True).close()
+                except ssl.SSLError:
+                    while s.recv(4096):
+                        pass
+
+    certs = make_certs(ctx, os.path.join(ctx.directory, "certs"))
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(os.path.join(certs, "node.pem"), os.path.join(certs, "node.key"))
+    context.verify_mode = ssl.CERT_REQUIRED
+    done = subprocess.run([os.path.join(ctx.build_dir, "grizzly"), "--url", "https://" + Server().address,
+                           "--ca-file", os.path.join(certs, "ca.pem"), "--retry-for", "0", "DELETE FROM t"],
+                          env=dict(os.environ, GRIZZLY_TOKEN="x" * 32), capture_output=True, text=True, check=False)
+    assert done.returncode == 3 and "certificate required" in done.stderr, done.stderr
+    assert len(done.stderr.splitlines()) == 1, done.stderr  # A second line would say that the outcome is unknown.
 
 
 @scenario(start=False)
