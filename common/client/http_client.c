@@ -198,7 +198,7 @@ static void connect_soon(struct http_call *call)
 {
 	struct http_client *c = call->client;
 
-	call->transport.lookup = lookup_start(&c->lookups, call->address);
+	call->transport.lookup = lookup_start(&c->lookups, call->address, &call->transport.renewal);
 	call->transport.deadline_ms = clock_mono_ms() + c->options.connect_timeout_ms;
 	event_assign(&call->output, c->base, -1, 0, on_connecting, call);
 	event_active(&call->output, EV_WRITE, 0);

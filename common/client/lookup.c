@@ -70,7 +70,7 @@ static void start_thread(struct lookup *l, unsigned abandoned)
 }
 
 /* Takes `fresh`, and starts it unless its name has a recent lookup. Returns the name's newest result, if there is one. */
-static struct lookup *share_or_start(struct lookups *list, struct lookup *fresh)
+static struct lookup *share_or_start(struct lookups *list, struct lookup *fresh, struct lookup **renewal)
 {
 	struct lookup *cached = NULL, *recent = NULL, *shared;
 	unsigned abandoned = 0, results = 0;
@@ -99,22 +99,27 @@ static struct lookup *share_or_start(struct lookups *list, struct lookup *fresh)
 	}
 	shared = cached != NULL ? cached : recent;
 	shared->refs++;
+	if (recent != shared) {
+		recent->refs++;
+		*renewal = recent;
+	}
 	return shared;
 }
 
-struct lookup *lookup_start(struct lookups *list, const char *address)
+struct lookup *lookup_start(struct lookups *list, const char *address, struct lookup **renewal)
 {
 	const char *colon = strrchr(address, ':');
 	const int brackets = address[0] == '[' && colon[-1] == ']';
 	struct lookup *l = malloc(sizeof(*l));
 
+	*renewal = NULL;
 	if (l == NULL)
 		return NULL;
 	*l = (struct lookup){.refs = 1, .started_ms = clock_mono_ms(), .done_fd = -1};
 	snprintf(l->host, sizeof(l->host), "%.*s", (int)(colon - address) - 2 * brackets, address + brackets);
 	snprintf(l->port, sizeof(l->port), "%hu", (uint16_t)integer_or_zero(colon + 1, UINT16_MAX));
 	l->is_done = resolve(l, AI_NUMERICHOST);
-	return l->is_done ? l : share_or_start(list, l);
+	return l->is_done ? l : share_or_start(list, l, renewal);
 }
 
 const struct addrinfo *lookup_address(const struct lookup *l, unsigned index)

@@ -11,6 +11,8 @@
 #include "common/auth/tls_members.h"
 #include "common/base/clock.h"
 
+#define RENEWAL_WAIT_MS 100 /* a name server that takes longer delays no connection to a cached address */
+
 /* Explains the result of an OpenSSL call, and leaves this thread's error queue empty for its other connections. */
 static enum db_err tls_result(const struct transport *t, int rc, struct errmsg *em)
 {
@@ -34,11 +36,17 @@ static enum db_err tls_result(const struct transport *t, int rc, struct errmsg *
 			  why != NULL ? why : "the connection was closed");
 }
 
-/* Returns 0 or an errno value. */
-static int start_connecting(struct transport *t, const struct addrinfo *to)
+static void close_socket(struct transport *t)
 {
 	if (t->fd != -1)
 		close(t->fd);
+	t->fd = -1;
+}
+
+/* Returns 0 or an errno value. */
+static int start_connecting(struct transport *t, const struct addrinfo *to)
+{
+	close_socket(t);
 	t->fd = socket(to->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (t->fd == -1 || setsockopt(t->fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)) != 0 ||
 	    setsockopt(t->fd, SOL_SOCKET, SO_KEEPALIVE, &(int){1}, sizeof(int)) != 0 ||
@@ -64,7 +72,49 @@ static enum db_err connect_tcp(struct transport *t, bool timed_out, struct trans
 		return DB_OK;
 	if (error != EINPROGRESS)
 		return errmsg_set(em, DB_IO, "Failed to connect to %s port %s: %s", l->host, l->port, strerror(error));
-	*wait = (struct transport_wait){t->fd, EV_WRITE, lookup_address(l, t->tried) != NULL ? wait->ms / 2 : wait->ms};
+	*wait = (struct transport_wait){t->fd, EV_WRITE, wait->ms};
+	if (lookup_address(l, t->tried) != NULL || t->renewal != NULL)
+		wait->ms /= 2;
+	return DB_BUSY;
+}
+
+static void take_renewal(struct transport *t)
+{
+	if (t->renewal->found != NULL) {
+		lookup_release(t->lookup);
+		t->lookup = t->renewal;
+	} else {
+		lookup_release(t->renewal);
+	}
+	t->renewal = NULL;
+	t->tried = 0;
+}
+
+/* A cached address may be out of date. Its renewal is awaited briefly at first, and again if the address fails. */
+static enum db_err connect_newest(struct transport *t, bool timed_out, struct transport_wait *wait, struct errmsg *em)
+{
+	enum db_err err;
+
+	if (t->renewal != NULL && t->fd == -1) {
+		const uint64_t age_ms = clock_mono_ms() - t->renewal->started_ms;
+
+		if (t->renewal->is_done) {
+			take_renewal(t);
+		} else if (t->tried > 0) {
+			return errmsg_set(em, DB_IO,
+					  "Failed to connect to %s port %s, and resolving it again timed out",
+					  t->lookup->host, t->lookup->port);
+		} else if (!timed_out && age_ms < RENEWAL_WAIT_MS) {
+			*wait = (struct transport_wait){t->renewal->done_fd, EV_READ,
+							MIN(RENEWAL_WAIT_MS - age_ms, wait->ms / 2)};
+			return DB_BUSY;
+		}
+	}
+	err = connect_tcp(t, timed_out, wait, em);
+	if (err != DB_IO || t->renewal == NULL)
+		return err;
+	close_socket(t);
+	*wait = (struct transport_wait){t->renewal->done_fd, EV_READ, wait->ms};
 	return DB_BUSY;
 }
 
@@ -94,12 +144,13 @@ enum db_err transport_connect(struct transport *t, bool timed_out, struct transp
 		return timed_out ? errmsg_set(em, DB_IO, "Resolving timed out") : DB_BUSY;
 	if (t->lookup->found == NULL)
 		return errmsg_set(em, DB_IO, "Could not resolve host: %s", t->lookup->host);
-	err = t->ssl != NULL ? DB_OK : connect_tcp(t, timed_out, wait, em);
+	err = t->ssl != NULL ? DB_OK : connect_newest(t, timed_out, wait, em);
 	if (err == DB_OK && t->tls.on)
 		err = connect_tls(t, wait, em);
 	if (err == DB_OK) {
 		lookup_release(t->lookup);
-		t->lookup = NULL;
+		lookup_release(t->renewal);
+		t->lookup = t->renewal = NULL;
 	}
 	return err;
 }
@@ -146,8 +197,8 @@ bool transport_is_quiet(const struct transport *t)
 void transport_close(struct transport *t)
 {
 	lookup_release(t->lookup);
+	lookup_release(t->renewal);
 	SSL_free(t->ssl);
-	if (t->fd != -1)
-		close(t->fd);
+	close_socket(t);
 	*t = (struct transport){.tls = t->tls, .contexts = t->contexts, .fd = -1};
 }

@@ -16,6 +16,7 @@ struct transport {
 	struct client_tls tls;
 	struct client_contexts *contexts; /* borrowed */
 	struct lookup *lookup;            /* is released when the connection is made or closed */
+	struct lookup *renewal;           /* likewise; see lookup_start() */
 	uint64_t deadline_ms;             /* for the lookup, all addresses and the handshake together */
 	int fd;
 	SSL *ssl;

@@ -4,6 +4,7 @@ import pathlib
 import signal
 import socket
 import subprocess
+import time
 
 from support.fakes import FakeNode
 from support.federation import rows_answer
@@ -69,6 +70,22 @@ def a_new_connection_follows_a_name_to_its_new_address(ctx):
     c.start().wait(lambda: '"rows":[[1]]' in c.query(sql).text, 20, "the old address")
     resolver.release()
     c.wait(lambda: '"rows":[[2]]' in c.query(sql).text, 20, "the new address")
+
+
+@scenario(start=False, no_asan="preloads a library")
+def the_first_query_after_a_move_succeeds(ctx):
+    c = ctx.cluster(replicas=0, settings={"remote": {"allow": ["*.test:*"]}})
+    resolver = Resolver(c)
+    listener = socket.create_server(("127.0.0.1", 0))
+    old = FakeNode(lambda number, s: not rows_answer(["a"], [[1]])(number, s), listener)  # closes each connection
+    FakeNode(rows_answer(["a"], [[2]]), socket.create_server(("127.0.0.2", old.port)))
+    sql = "SELECT a FROM moving.test:%d@t" % old.port
+    c.start().wait(lambda: '"rows":[[1]]' in c.query(sql).text, 20, "the old address")
+    stale_at = time.monotonic() + 1  # SHARED_MS in lookup.c
+    listener.shutdown(socket.SHUT_RDWR)
+    resolver.release()
+    c.wait(lambda: time.monotonic() > stale_at, 20, "the cached address to become stale")
+    assert '"rows":[[2]]' in c.query(sql).text
 
 
 @scenario(start=False, no_asan="preloads a library")
