@@ -91,6 +91,8 @@ static bool add_headers(struct curl_slist **headers, const struct http_transfer 
 	}
 	if (t->body != NULL && !has_type && !add_header(headers, "Content-Type: ", "application/json"))
 		return false;
+	if (!add_header(headers, "Accept-Encoding: ", "identity")) /* otherwise a proxy may compress the response */
+		return false;
 	if (!t->expects_continue && !add_header(headers, "Expect:", "")) /* removes libcurl's header */
 		return false;
 	if (t->bearer_token != NULL && !add_header(headers, "Authorization: Bearer ", t->bearer_token))

@@ -76,6 +76,8 @@ void remote_request_put_head(struct buf *out, const struct remote_request *r)
 		put_number(out, "Content-Length: ", r->body_len);
 	}
 	put_text(out, "Accept: ", r->accept);
+	if (!r->member) /* Without this header, a proxy may compress the response. */
+		buf_puts(out, "Accept-Encoding: identity\r\n");
 	put_text(out, ROLE_MAX_HEADER ": ", r->role_max);
 	put_text(out, REQUEST_ID_HEADER ": ", r->trace_id);
 	put_text(out, ACTIVITY_HEADER ": ", r->activity);

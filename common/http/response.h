@@ -12,6 +12,7 @@ struct http_response {
 	int status; /* 0 until the status line has come */
 	char content_type[RESPONSE_TYPE_SIZE];
 	bool ends_at_close; /* the body has no length, and is complete when the server closes the connection */
+	size_t scanned;     /* so many bytes of the next line are known not to end it */
 	struct http_frame frame;
 };
 

@@ -529,6 +529,7 @@ static void test_answer_that_breaks_off_is_an_error(void)
 {
 	static const char *const broken[] = {"HTTP/1.1 200 OK\r\nContent-Length: 10\r\n\r\nhalf",
 					     "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n4\r\nhalf\r\n",
+					     "HTTP/1.1 200 OK\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\nok",
 					     "HTTP/1.1 200 OK\r\nConte", "nonsense\r\n\r\n", NULL};
 	struct result r;
 	struct rig rig;
@@ -624,6 +625,44 @@ UNIT_TEST(a_body_without_a_length_ends_with_its_connection)
 	buf_fini(&r.body);
 	rogue_close(&g);
 	rig_close(&rig);
+}
+
+UNIT_TEST(a_response_is_not_held_to_the_rules_for_requests)
+{
+	static const char *const heads[] = {
+	    "X-Note: a\r\n Content-Length: 9\r\n\tc\r\nContent-Length:\r\n 2\r\n\r\nok",
+	    "Host: a\r\nHost: /\r\nExpect: b\r\nAuthorization: c\r\nAuthorization: d\r\nContent-Length: 2\r\n\r\nok",
+	    "Content-Length: 2\r\nContent-Encoding: UTF-8\r\nContent-Length: 2\r\n\r\nok",
+	    "Content-Length: 9\r\nTransfer-Encoding:\r\n chunked\r\n\r\n2\r\nok\r\n0\r\nX-Sum: a\r\n b\r\n\r\n"};
+	struct result r;
+	struct rig rig;
+
+	rig_open(&rig, (struct http_client_options){0});
+	for (size_t i = 0; i < sizeof(heads) / sizeof(heads[0]); i++) {
+		char response[256];
+		struct rogue g = {.replies = {response}, .connections_max = 1, .requests_max = 1};
+
+		snprintf(response, sizeof(response), "HTTP/1.1 200 OK\r\nContent-Type:\r\n a/b\r\n%s", heads[i]);
+		rogue_open(&g);
+		start_at(&r, &rig, g.address, NULL);
+		run_until_end(&r);
+		UNIT_EQ(r.err, DB_OK);
+		UNIT_EQ(r.body.len, 2);
+		UNIT_STR_EQ(r.content_type, "a/b");
+		buf_fini(&r.body);
+		rogue_close(&g);
+	}
+	rig_close(&rig);
+}
+
+UNIT_TEST(a_request_to_another_cluster_forbids_compression)
+{
+	struct buf head = {0};
+
+	remote_request_put_head(&head, &(struct remote_request){.address = "127.0.0.1:1", .path = "/"});
+	buf_put_u8(&head, '\0');
+	CU_ASSERT_PTR_NOT_NULL(strstr((const char *)head.data, "\r\nAccept-Encoding: identity\r\n"));
+	buf_fini(&head);
 }
 
 UNIT_TEST(a_withdrawn_call_is_unsent_only_before_its_first_byte)
