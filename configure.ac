@@ -110,6 +110,9 @@ AC_CHECK_HEADER([nng/nng.h],
 		[AC_CHECK_LIB([nng], [nng_aio_reap], [NNG_LIBS=-lnng],
 			      [unmet "nng 1.5 or later is needed; found: one without nng_aio_reap()"])],
 		[unmet "nng 1.5 or later is missing (library and headers)" libnng-dev])
+dnl NNG 2 has that function too, but lacks others.
+AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[#include <nng/nng.h>]], [[_Static_assert(NNG_MAJOR_VERSION >= 2, "");]])],
+		  [unmet "nng 1.x is needed; found: 2 or later, which has another API"])
 AC_SUBST([NNG_LIBS])
 dnl grizzly-sink loads librdkafka at run time, so only its header is needed.
 AC_CHECK_HEADER([librdkafka/rdkafka.h], [], [unmet "librdkafka is missing (library and headers)" librdkafka-dev])

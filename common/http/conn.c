@@ -425,6 +425,10 @@ void http_conn_flush_all(evutil_socket_t fd, short what, void *worker)
 
 /* --- Birth. --- */
 
+/* Since libevent 2.2, evhttp leaves closing the socket to the bufferevent. Before, it closes the socket itself, and at
+ * once, whereas this option would defer that. */
+#define SOCKET_OPTIONS (LIBEVENT_VERSION_NUMBER >= 0x02020000 ? BEV_OPT_CLOSE_ON_FREE : 0)
+
 /* evhttp's bufferevent callback: a connection was accepted; evhttp has not made its own object yet. */
 struct bufferevent *http_conn_create(struct event_base *base, void *worker)
 {
@@ -439,7 +443,7 @@ struct bufferevent *http_conn_create(struct event_base *base, void *worker)
 		if (options->tls != NULL)
 			c->bev = http_tls_bufferevent(c, base, options->tls);
 		else
-			c->bev = bufferevent_socket_new(base, -1, 0);
+			c->bev = bufferevent_socket_new(base, -1, SOCKET_OPTIONS);
 		if (c->bev != NULL)
 			c->input_cb = evbuffer_add_cb(bufferevent_get_input(c->bev), on_input, c);
 	}

@@ -58,7 +58,10 @@ def configure_tells_old_libraries_from_missing_ones(ctx):
     assert "docker run" in said and "apt-get" not in said and "-dev" not in said
     mocks.update({"apt-get": "exit 1", "dpkg-query": "exit 1"})
     said = run(top, "./configure", "-q", "-C", path=mock_system(ctx, "ubuntu", **mocks), code=1)
-    assert "apt-get install libevent-dev\n" in said
+    assert "apt-get install libevent-dev\n" in said and "nng" not in said
+    (top / "nng").mkdir()
+    (top / "nng/nng.h").write_text("#define NNG_MAJOR_VERSION 2\n")
+    assert "nng 1.x is needed" in run(top, "./configure", "-q", "CPPFLAGS=-I.", code=1)
 
 
 @scenario(start=False, timeout_s=240, no_asan="it runs no program of the build", long=True)
