@@ -1,8 +1,8 @@
 /*
  * between_nodes.h - what a node says to another one, beside the request, when it asks for a client of its own.
  *
- * Used by gateway/ (requests sent on whole) and federation (requests for rows). The headers that the server itself acts on
- * are in common/http/server.h.
+ * Used by gateway/ (requests sent on whole) and federation (requests for rows). The headers that the server itself
+ * acts on are in common/http/server.h.
  */
 #ifndef GRIZZLY_COMMON_CLIENT_BETWEEN_NODES_H
 #define GRIZZLY_COMMON_CLIENT_BETWEEN_NODES_H

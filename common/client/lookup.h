@@ -3,8 +3,8 @@
  *
  * getaddrinfo() runs on a thread of its own, so that names mean what they mean to the rest of the system. A result is
  * used for up to a minute, so a short outage of DNS fails nothing. One that is over a second old is only the fallback
- * for a new lookup. IP addresses need no thread, and neither does "localhost": the access rules allow that name, so it always
- * means the loopback addresses.
+ * for a new lookup. IP addresses need no thread, and neither does "localhost": the access rules allow that name, so
+ * it always means the loopback addresses.
  */
 #ifndef GRIZZLY_COMMON_CLIENT_LOOKUP_H
 #define GRIZZLY_COMMON_CLIENT_LOOKUP_H

@@ -131,13 +131,13 @@ const char *http_request_bearer(const struct http_request *req);  /* the header'
  * node's, and this header is what keeps the client's role.
  */
 #define ROLE_MAX_HEADER "Grizzly-Role-Max"
-enum auth_role http_request_limited_role(const struct http_request *req); /* the token's role, as that header limits it */
+enum auth_role http_request_limited_role(const struct http_request *req); /* the token's, limited by that header */
 /* Responds with FORBIDDEN if that role is lower than `needed`, and otherwise with UNAUTHORIZED. */
 void http_refuse_token(struct http_request *req, enum auth_role needed);
 /* A replica forwards a request with the client's token, so the master needs this header to tell it from a client. */
 #define NODE_PROOF_HEADER "Grizzly-Node-Proof"
 uint64_t http_request_node_proof(const struct http_request *req); /* its value; 0: an admin's token needs none */
-bool http_request_has_first_token(const struct http_request *req); /* or a partition token; false if the client is gone */
+bool http_request_has_first_token(const struct http_request *req); /* false once the client has gone */
 /* Checks a token that came in the body instead; false: it is not valid, and the request is not authorized. */
 bool http_request_authenticate(struct http_request *req, const char *token);
 uint64_t http_request_started_us(const struct http_request *req); /* clock_mono_us() when it was complete */
