@@ -78,6 +78,11 @@ podSecurityContext:
   seccompProfile:
     type: RuntimeDefault
 
+# Only for the Jobs' pods, where they override podAnnotations and podLabels. Use them to turn off an injected sidecar,
+# which would keep a Job from ending.
+jobPodAnnotations: {}
+jobPodLabels: {}
+
 extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []

@@ -139,6 +139,19 @@ def values_reach_the_objects_unchanged(ctx):
 
 
 @scenario(start=False, no_asan="runs none of our programs")
+def jobs_override_the_annotations_and_labels_of_the_pods(ctx):
+    shared, own = {"inject": "true", "role": "db", "team": "a"}, {"inject": "false", "role": ""}
+    objects = render(ctx, partitions=2, podAnnotations=shared, podLabels=shared, jobPodAnnotations=own,
+                     jobPodLabels={**own, "app.kubernetes.io/component": "host"})
+    for name in "shrink", "remove", "add":
+        job = pod_of(objects, "Job", "db-" + name)["metadata"]
+        assert job["annotations"] == {**shared, **own}
+        assert job["labels"].items() >= {**shared, **own, "app.kubernetes.io/component": name}.items()
+    for kind in "annotations", "labels":
+        assert pod_of(objects)["metadata"][kind].items() >= shared.items()
+
+
+@scenario(start=False, no_asan="runs none of our programs")
 def each_partition_has_its_own_pods_and_services(ctx):
     objects = render(ctx, partitions=3, hosts=2, tls={"issuer": "ca"},
                      settings={"remote": {"allow": ["other:1"]}, "archive": {"url": "s3://b/db/"}})
@@ -170,3 +183,4 @@ def a_quorum_that_depends_on_leaving_hosts_is_protected(ctx):
                            "sh", "-c", "grizzly() { printf '%s'; }\n%s" % (members, script)],
                           cwd=ctx.directory, capture_output=True, text=True, check=False)
     assert done.returncode == 1 and "no voter to spare" in done.stderr, done
+    assert "--no-hooks" in done.stderr

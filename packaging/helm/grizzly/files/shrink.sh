@@ -48,7 +48,8 @@ check_quorum() {
 		{ print host " is " state }
 		END { exit (voters >= 3 && running > all_voters / 2 && others <= voters / 2) }' && return
 	echo "The cluster has no voter to spare, so restarting a pod would stop writes." \
-		"Repair the hosts above first, or set allowQuorumLoss=true." >&2
+		"Repair the hosts above first, or set allowQuorumLoss=true." \
+		"helm rollback takes no values: give it --no-hooks, unless it changes the number of hosts or partitions." >&2
 	exit 1
 }
 

@@ -184,8 +184,8 @@ spec:
     metadata:
       labels:
         {{- $labels := set (include "grizzly.labels" . | fromYaml) "app.kubernetes.io/component" $.name }}
-        {{- merge $labels (.Values.podLabels | default dict) | toYaml | nindent 8 }}
-      {{- with .Values.podAnnotations }}
+        {{- mergeOverwrite (dict) (.Values.podLabels | default dict) (.Values.jobPodLabels | default dict) $labels | toYaml | nindent 8 }}
+      {{- with mergeOverwrite (dict) (.Values.podAnnotations | default dict) (.Values.jobPodAnnotations | default dict) }}
       annotations: {{ toJson . }}
       {{- end }}
     spec:
