@@ -12,8 +12,10 @@
 #define GROUP_SQL                                                                                                      \
 	"SELECT version, self, owners, revision, ifnull(targets, owners), leaving, ifnull(last_number, 1) "            \
 	"FROM _grizzly_group LEFT JOIN _grizzly_layout"
-#define STARTS_SQL     "SELECT max(generation), min(generation), max(witness) FROM _grizzly_starts"
-#define PARTITIONS_SQL "SELECT number, addresses, cluster_id, moving FROM _grizzly_partitions"
+#define STARTS_SQL "SELECT max(generation), min(generation), max(witness) FROM _grizzly_starts"
+/* A partition that has dropped its address still has a stored id, which after a restore is that of another cluster. */
+#define PARTITIONS_SQL                                                                                                 \
+	"SELECT number, addresses, iif(addresses = '', zeroblob(16), cluster_id), moving FROM _grizzly_partitions"
 /* A primary key without an index is the rowid. */
 #define TABLES_SQL                                                                                                     \
 	"SELECT t.name, t.kind = 'copied', k.name, k.cid, "                                                            \

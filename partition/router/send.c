@@ -32,6 +32,7 @@ struct step_call {
 	LIST_ENTRY(step_call) listed; /* in the worker's list */
 	struct step_sending sending;  /* without its pointers to the catalog, the step and the trace_id */
 	bool is_own;                  /* it is for this cluster */
+	bool is_to_master;            /* it is a replica's heartbeat, to which remote.nodes does not apply */
 	enum step_kind kind;
 	unsigned level; /* as in struct remote_request */
 	struct buf message;
@@ -340,6 +341,7 @@ static void post(struct step_call *call, uint64_t now_ms)
 					       .body = call->message.data,
 					       .body_len = call->message.len,
 					       .deadline_ms = deadline_ms + (step_is_job(call->kind) ? GRACE_MS : 0),
+					       .member = call->is_to_master,
 					       .may_skip_pool = call->tries.may_skip_pool,
 					       .at_once = true,
 					       .level = call->level};
@@ -581,6 +583,7 @@ enum query_code step_send(const struct step_sending *sending, struct query_error
 	if ((call = call_create(sending, addresses, partition->cluster_id)) == NULL)
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");
 	call->is_own = sending->partition == sending->catalog->self;
+	call->is_to_master = call->is_own && call->kind == STEP_KIND_DESCRIBE && sending->addresses != NULL;
 	call->company = should_bundle(call, sending->step) ? QUEUED : ALONE;
 	if (call->company == QUEUED)
 		send_bundle(sending->worker, sending->partition);
