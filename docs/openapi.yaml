@@ -1381,6 +1381,7 @@ components:
         partitions_away: {type: array, items: {type: integer}, description: Partitions that the master cannot reach.}
         partitions_outdated: {type: array, items: {type: integer}, description: Partitions that have lost writes.}
         partition_displaced: {type: integer, description: This partition's number if it is not at its recorded address.}
+        unverified: {type: string, description: Why this node of a partition has held all queries for over 5 s.}
         unpartitioned: {type: string, description: The tables that a migration has made ordinary.}
         in_doubt: {type: integer, description: The number of transactions in doubt on the master.}
         move: {type: string}

@@ -47,6 +47,9 @@ struct fence {
 	/* These change together, under the frontend's mutex. */
 	_Atomic uint64_t revision, lost_generation;
 	atomic_uint self, witness; /* as in the catalog, or about to be stored there */
+	/* So do these, in fence_note_wait(). */
+	_Atomic uint64_t waits_since_ms; /* 0: it does not wait */
+	char wait_reason[256];
 };
 
 struct frontend {

@@ -4,6 +4,8 @@
  * They are dispatched again when this node's role changes and every few milliseconds, until their deadline: to a
  * client, a failover is a slow answer and not an error.
  */
+#include <stdio.h>
+
 #include "common/base/clock.h"
 #include "common/wire/no_master.h"
 #include "gateway/destinations.h"
@@ -36,15 +38,23 @@ static bool should_ask_another_host(const struct front_request *req)
 	return view.has_hosts && view.role == WIRE_ROLE_REPLICA;
 }
 
+static void give_up(struct front_request *req)
+{
+	char reason[ERRMSG_TEXT_MAX], wait[ERRMSG_TEXT_MAX];
+
+	if (req->was_fenced && fence_has_waited(req->worker->frontend, 0, wait, sizeof(wait)))
+		snprintf(reason, sizeof(reason), "the request was not executed: %.400s", wait);
+	else
+		no_master_message(reason, sizeof(reason));
+	front_request_fail(req, QUERY_NO_MASTER, reason);
+}
+
 void park_request(struct front_request *req)
 {
-	char reason[ERRMSG_TEXT_MAX];
-
 	if (front_request_is_over(req))
 		return;
 	if (clock_mono_ms() >= req->deadline_ms || should_ask_another_host(req)) {
-		no_master_message(reason, sizeof(reason));
-		front_request_fail(req, QUERY_NO_MASTER, reason);
+		give_up(req);
 		return;
 	}
 	enlist(req);

@@ -33,6 +33,11 @@ bool explain_partitions_is_asked(const struct query_request *request);
 /* fence.c. REMOTE_ERROR: this partition is outdated. NO_MASTER: that is not known yet. Any thread, as are the next. */
 enum query_code fence_check(struct frontend *f, struct query_error *error);
 const char *fence_state(const struct frontend *f); /* "outdated", "displaced" or NULL */
+/* Notes why the fence holds requests that the node could otherwise serve. NULL: it holds none. */
+void fence_note_wait(struct frontend *f, const char *reason);
+#define FENCE_OVERDUE_MS 5000 /* longer than a start waits for partitions that are down */
+/* Returns whether the fence has held such requests for at least min_ms. Only then it fills the message. */
+bool fence_has_waited(struct frontend *f, uint64_t min_ms, char *message, size_t size);
 void fence_set_at_address(struct frontend *f);
 void fence_note_write(struct frontend *f, const struct write_job *job); /* it is committed */
 void fence_leave(struct frontend *f, uint64_t wait_ms); /* before a stop: blocks for a last exchange of marks */

@@ -43,6 +43,8 @@ static const struct kind kinds[] = {
     {"node_lagging", WARNING, "If the lag grows, check its disk, its network and its log in `log/`."},
     {"node_degraded", WARNING, "Read the node's log in `log/` for the details."},
     {"node_unfit", WARNING, "Remove the cause. Until then, other nodes are preferred as master."},
+    {"node_unverified", CRITICAL,
+     "Fix the cause in the message. A replica must reach its master's HTTP port with the cluster's first token."},
     {"changes_salvaged", WARNING, "Review them with `grizzly-supervisor salvage`, then delete the files."},
     {"log_lost", CRITICAL,
      "Restore a backup, or accept the loss by deleting the file `log-lost` in the data directory."},
@@ -238,6 +240,8 @@ static void check_node(struct pass *p, const struct json *node)
 		       "%s cannot write to run/, so problems of sinks, partitions and certificates are not listed", id);
 	if (!is(node, "unfit", ""))
 		report(p, "node_unfit", "%s: unfit to be master: %s", id, text_of(node, "unfit"));
+	if (!is(node, "unverified", ""))
+		report(p, "node_unverified", "%s serves no queries: %s", id, text_of(node, "unverified"));
 	for (const struct json *v = json_first(json_get(node, "salvage")); v != NULL; v = json_next(v))
 		if (json_as_string(v) != NULL)
 			report(p, "changes_salvaged", "%s: had changes that the cluster lacks, kept in %s", id,

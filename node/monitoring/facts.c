@@ -126,6 +126,7 @@ static char *gather(struct facts *f, struct errmsg *em)
 {
 	const struct node_env *env = f->env;
 	struct json *facts = json_new_object();
+	char wait[ERRMSG_TEXT_MAX];
 	struct roles_view view;
 	char wildcard[CONFIG_NAME_MAX];
 
@@ -142,6 +143,8 @@ static char *gather(struct facts *f, struct errmsg *em)
 	if (atomic_load(&env->double_quotes.logged_ms) != 0)
 		json_add_bool(facts, "double_quoted_string", true);
 	add_exposure(facts, f, em);
+	if (fence_has_waited(env->frontend, FENCE_OVERDUE_MS, wait, sizeof(wait)))
+		json_add_string(facts, "unverified", wait);
 	roles_get_view(env->roles, &view);
 	if (view.role == WIRE_ROLE_MASTER && view.ready) {
 		add_sinks(facts, f, em);

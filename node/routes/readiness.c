@@ -63,6 +63,20 @@ static const char *why_not_settled(struct node_env *env, const struct roles_view
 	return NULL;
 }
 
+/* A partition's recorded address may be a load balancer, which must pass the heartbeats that verify a starting master.
+ * So a short wait leaves a node ready. The master's heartbeats time out, so its wait also ends while it is not ready. */
+static bool is_unverified(struct node_env *env, const struct roles_view *view, bool settled, char *reason, size_t size)
+{
+	struct query_error fenced;
+
+	if (fence_has_waited(env->frontend, FENCE_OVERDUE_MS, reason, size))
+		return true;
+	if (!settled || view->role == WIRE_ROLE_MASTER || fence_check(env->frontend, &fenced) == QUERY_OK)
+		return false;
+	snprintf(reason, size, "%s", fenced.message);
+	return true;
+}
+
 /* Returns QUERY_OK, or the error code, with its message in reason. */
 static enum query_code check_ready(struct node_env *env, const struct roles_view *view, bool settled, char *reason,
 				   size_t size)
@@ -74,13 +88,13 @@ static enum query_code check_ready(struct node_env *env, const struct roles_view
 		return QUERY_INTERNAL;
 	if (atomic_load(&env->host_drains))
 		snprintf(reason, size, "%s", DRAIN_MARK_TEXT);
-	else if (fence_check(env->frontend, &fenced) == QUERY_REMOTE_ERROR) /* a balancer must pass the heartbeats */
+	else if (fence_check(env->frontend, &fenced) == QUERY_REMOTE_ERROR)
 		snprintf(reason, size, "%s", fenced.message);
 	else if (why != NULL)
 		no_master_reason(reason, size, why);
 	else if (settled && (why = why_not_settled(env, view)) != NULL)
 		snprintf(reason, size, "%s", why);
-	else
+	else if (!is_unverified(env, view, settled, reason, size))
 		return QUERY_OK;
 	return QUERY_NO_MASTER;
 }
@@ -139,6 +153,8 @@ void readiness_on_master(void *arg, struct http_request *req)
 		http_reply_errorf(req, QUERY_NO_QUORUM, ROLES_AWAITS_HOSTS);
 	} else if (roles_is_stuck(env->roles, why)) {
 		http_reply_errorf(req, QUERY_NO_QUORUM, "this master cannot commit: %s", why);
+	} else if (is_unverified(env, &view, false, why, sizeof(why))) {
+		http_reply_errorf(req, QUERY_NO_MASTER, "%s", why);
 	} else {
 		buf_printf(&body, "{\"status\":\"ok\",\"role\":\"master\",\"term\":%" PRIu64 "}\n", view.term);
 		http_reply(req, 200, "application/json", &body);

@@ -4,11 +4,14 @@
  * A process is verified once, so a failover does not wait.
  */
 #include <poll.h>
+#include <stdio.h>
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/query/partition_rules/group.h"
 #include "gateway/destinations.h"
+
+#define STILL_VERIFYING "this partition is still verifying that its data is current"
 
 void fence_set_at_address(struct frontend *f)
 {
@@ -62,7 +65,35 @@ enum query_code fence_check(struct frontend *f, struct query_error *error)
 	view = role_view(&f->options.role);
 	if (view.role != WIRE_ROLE_MASTER && !view.ready && clock_mono_ms() > fence->began_ms + REMOTE_PATIENCE_MS)
 		return QUERY_OK; /* stale reads need no master */
-	return query_error_set(error, QUERY_NO_MASTER, "this partition is still verifying that its data is current");
+	return query_error_set(error, QUERY_NO_MASTER, STILL_VERIFYING);
+}
+
+void fence_note_wait(struct frontend *f, const char *reason)
+{
+	struct fence *fence = &f->fence;
+
+	pthread_mutex_lock(&f->mutex);
+	if (reason == NULL) {
+		fence->waits_since_ms = 0;
+	} else {
+		snprintf(fence->wait_reason, sizeof(fence->wait_reason), "%s", reason);
+		if (fence->waits_since_ms == 0)
+			fence->waits_since_ms = clock_mono_ms();
+	}
+	pthread_mutex_unlock(&f->mutex);
+}
+
+bool fence_has_waited(struct frontend *f, uint64_t min_ms, char *message, size_t size)
+{
+	const uint64_t since_ms = f->fence.waits_since_ms;
+
+	if (since_ms == 0 || clock_mono_ms() < since_ms + min_ms ||
+	    fence_check(f, &(struct query_error){0}) != QUERY_NO_MASTER)
+		return false;
+	pthread_mutex_lock(&f->mutex);
+	snprintf(message, size, STILL_VERIFYING ": %s", f->fence.wait_reason);
+	pthread_mutex_unlock(&f->mutex);
+	return true;
 }
 
 const char *fence_state(const struct frontend *f)

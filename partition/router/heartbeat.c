@@ -270,14 +270,29 @@ static void on_other(struct heartbeat *h, const struct catalog *c, unsigned p, c
 	pthread_mutex_unlock(&f->mutex);
 }
 
+/* Returns DB_OK if the master's reply verifies this replica. */
+static enum db_err check_master(const struct step_reply *reply, uint64_t own_revision, struct errmsg *em)
+{
+	const struct peer peer = read_peer(reply);
+
+	if (reply->status != STEP_STATUS_OK)
+		return errmsg_set(em, DB_UNAVAILABLE, "the replica's heartbeat to its master fails: %s",
+				  reply->error.message);
+	if (peer.flags & IS_FENCED)
+		return errmsg_set(em, DB_BUSY, "the replica's master is not verified either");
+	if (peer.revision > own_revision)
+		return errmsg_set(em, DB_BUSY, "the replica has not received its master's catalog of partitions yet");
+	return DB_OK;
+}
+
 static void on_own(struct heartbeat *h, bool is_master, const struct step_reply *reply)
 {
 	struct frontend *f = h->worker->frontend;
 	const struct peer peer = read_peer(reply);
 	bool is_displaced = is_master ? peer.process != f->fence.process : peer.flags & IS_DISPLACED;
 
-	if (!is_master &&
-	    (reply->status != STEP_STATUS_OK || peer.flags & IS_FENCED || peer.revision > h->asked_revision))
+	h->refusal = (struct errmsg){0};
+	if (!is_master && check_master(reply, h->asked_revision, &h->refusal) != DB_OK)
 		return;
 	if (is_displaced && f->fence.displaced_below == 0)
 		log_warn("partition: %s. %s", REMOTE_DISPLACED, reply->error.message);
@@ -428,6 +443,36 @@ static void tick_as_master(struct heartbeat *h, const struct catalog *c, bool is
 		send_heartbeat(h, c, c->self, NULL);
 }
 
+static const char *wait_reason(const struct heartbeat *h, const struct catalog *c, bool is_master)
+{
+	const struct fence *fence = &h->worker->frontend->fence;
+
+	if (c == NULL)
+		return "the node cannot read a catalog of partitions from its database";
+	if (fence->phase == FENCE_VERIFIED && fence->tokens_until_ms != 0)
+		return "the node is exchanging tokens with the other partitions";
+	if (!is_master)
+		return h->refusal.err != DB_OK ? h->refusal.text : "the replica's master has not responded yet";
+	if (fence->phase == FENCE_STARTING)
+		return "the master has not committed its first write yet";
+	return fence->is_at_address ? "the master waits for the other partitions"
+				    : "the master waits for a response from its own recorded address";
+}
+
+/* A node that has no master or awaits its hosts reports that instead. */
+static void report_wait(struct heartbeat *h, const struct catalog *c, const struct roles_view *view, bool is_fenced)
+{
+	struct frontend *f = h->worker->frontend;
+	const bool waits = is_fenced && view->ready && view->contact != MASTER_LOST && !view->awaits_hosts;
+	const bool was_overdue = h->is_overdue;
+	char message[ERRMSG_TEXT_MAX];
+
+	fence_note_wait(f, waits ? wait_reason(h, c, view->role == WIRE_ROLE_MASTER) : NULL);
+	h->is_overdue = fence_has_waited(f, FENCE_OVERDUE_MS, message, sizeof(message));
+	if (h->is_overdue && !was_overdue)
+		log_warn("partition: this node serves no queries, because %s", message);
+}
+
 unsigned heartbeat_tick(struct heartbeat *h)
 {
 	struct frontend *f = h->worker->frontend;
@@ -436,6 +481,8 @@ unsigned heartbeat_tick(struct heartbeat *h)
 	const bool is_due = clock_mono_ms() >= h->due_ms, is_leaving = f->fence.is_leaving;
 	const bool is_urgent = fence_check(f, &(struct query_error){0}) == QUERY_NO_MASTER;
 
+	if (!h->worker->stopping)
+		report_wait(h, c, &view, is_urgent);
 	if (c == NULL)
 		return f->fence.phase != FENCE_VERIFIED ? 20 : INTERVAL_MS;
 	if (is_due)
@@ -449,5 +496,5 @@ unsigned heartbeat_tick(struct heartbeat *h)
 		send_heartbeat(h, c, c->self, view.master_http);
 	if (is_leaving && h->last_awaited == 0 && !h->is_storing)
 		f->fence.is_leaving = false;
-	return is_urgent || is_leaving ? 10 : 100;
+	return (is_urgent && !h->is_overdue) || is_leaving ? 10 : 100;
 }

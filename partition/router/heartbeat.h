@@ -17,6 +17,8 @@ struct heartbeat {
 	uint64_t due_ms, store_due_ms;
 	uint64_t asked_revision; /* of the catalog, at that heartbeat */
 	bool is_storing, has_sent_last;
+	bool is_overdue;       /* the fence has waited for FENCE_OVERDUE_MS, which is logged */
+	struct errmsg refusal; /* why the master's last reply has not verified this replica */
 	unsigned last_awaited; /* replies to the steps before a stop */
 	struct partition_set awaited, asked;
 	struct mark reports[PARTITIONS_MAX + 1]; /* verified, and not yet stored */

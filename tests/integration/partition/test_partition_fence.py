@@ -3,19 +3,22 @@ import pathlib
 import re
 import shutil
 
+from support.backups import back_up, restored
 from support.buckets import Archive
 from support.group import Group
 from support.harness import scenario
+from support.peers import Peers
 from support.receivers import Webhook, events_of
 from support.s3_mock import S3Mock
 
+PARTITIONED = "CREATE TABLE a(id INTEGER PRIMARY KEY, n); ALTER TABLE a PARTITION BY (id)"
 ADD, READ, SUM = "UPDATE a SET n = n + %d WHERE id = %d;", "SELECT n FROM a WHERE id = %d", "SELECT sum(n) FROM a"
 
 
 def start(ctx, **options):
     """The group, and a key of each of its two partitions."""
     g = Group(ctx, 2, **options)
-    g.ok("CREATE TABLE a(id INTEGER PRIMARY KEY, n); ALTER TABLE a PARTITION BY (id)")
+    g.ok(PARTITIONED)
     keys = g.keys_of(1, "a", "id") + g.keys_of(2, "a", "id")
     g.ok("INSERT INTO a VALUES (?, 100), (?, 100)", keys)
     g.wait_unlocked()
@@ -168,6 +171,68 @@ def moved_partitions_get_new_addresses(ctx):
     g[1].wait(lambda: g.show()[0]["state"] == "up", 30, "the only partition to drop its address")
     g.add(*g.start_empty())
     assert g.query(SUM, at=3).value == 200
+
+
+@scenario(start=False, timeout_s=180)
+def a_former_group_without_an_address_is_restored(ctx):
+    g = Group(ctx, 1)
+    g.ok(PARTITIONED + "; INSERT INTO a VALUES (1, 100)")
+    g.add(*g.start_empty())
+    g.ok("REMOVE PARTITION 2")
+    moved = stop_and_copy(ctx, g, 1)
+    start_copy(moved)
+    moved.wait(lambda: moved.query("SELECT addresses FROM _grizzly_partitions").rows == [[""]], 30, "no address")
+    backup = str(pathlib.Path(ctx.directory, "backup.db"))
+    back_up(moved, backup)
+    c, _ = restored(moved, backup, replicas=1)
+    for node in "node1", "node2":
+        assert c.query(SUM, node=node, consistency="stale").value == 100
+
+
+@scenario(start=False)
+def remote_nodes_does_not_apply_to_the_heartbeat_of_a_replica(ctx):
+    others = {"127.0.0.1:*": {"token_file": "token", "tls": {}}}
+    c = ctx.cluster(replicas=1, settings={"remote": {"nodes": others}}).start()
+    c.ok(PARTITIONED)
+    c.stop()
+    c.start()
+    c.wait_all_up()
+    for node in "node1", "node2":
+        assert c.query("SELECT count(*) FROM a", node=node).value == 0
+
+
+@scenario(start=False, timeout_s=180, long=True)
+def a_replica_that_stays_unverified_says_so(ctx):
+    hosts = Peers(ctx, tls=True).start()
+    master = hosts.master()
+    replica, other = hosts.others(master)
+    master.ok(PARTITIONED)
+    cause = "heartbeat to its master fails"
+
+    def ready(host, options=""):
+        return host.client().request("GET", "/ready" + options)
+
+    def is_reported():
+        assert ready(replica, "?settled").http == 503
+        return cause in str(ready(replica))
+
+    replica.wait(lambda: replica.query(SUM, consistency="stale").ok, 30, "the table")
+    replica.stop()
+    for host in master, other:
+        port = host.node_port(host.own_node())
+        hosts.net.cut([replica.number], [host.number], one_way=True, port=port)
+    hosts.launch(replica)
+    hosts.wait(is_reported, 60, "the replica to name the cause")
+    assert ready(replica).http == 503
+    answer = replica.query("SELECT 1", consistency="stale", timeout_ms=100)
+    assert answer.code == "NO_MASTER" and cause in answer.message and "not executed" in answer.message, answer
+    for host in master, other:
+        wait_problem(host, "node_unverified")
+        host.wait(lambda: ready(host, "?settled").http == 200, 30, "the other hosts to be ready")
+    hosts.net.heal()
+    hosts.wait(lambda: ready(replica, "?settled").http == 200, 30, "the replica to be verified")
+    replica.ok(SUM)
+    hosts.wait(lambda: "unverified" not in str(master.status()["problems"]), 30, "the problem to end")
 
 
 @scenario(start=False, timeout_s=180)
