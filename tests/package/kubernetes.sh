@@ -215,6 +215,25 @@ check_rows() {
 	[ "$missing" -eq 0 ] || die "$missing acknowledged rows are missing"
 }
 
+# The service hides a pod that is ready but serves nothing. So each pod must execute a write, and read it back both from
+# the master and from its own copy.
+check_pods() {
+	local pods pod id consistency
+	pods=$(kube get statefulsets -o 'jsonpath={range .items[*]}{.metadata.name} {.spec.replicas}{"\n"}{end}' |
+		awk '{ for (i = 0; i < $2; i++) print $1 "-" i }')
+	[ -n "$pods" ] || die "the release has no pods"
+	for pod in $pods; do
+		id=$(openssl rand -hex 12)
+		for consistency in linearizable session; do
+			[ "$(kube exec -i "$pod" -- grizzly --retry-for 0 --list --consistency "$consistency" <<-END
+				REPLACE INTO t VALUES ('$id');
+				SELECT id FROM t WHERE id = '$id';
+				END
+			)" = "$id" ] || die "$pod does not serve a write and a $consistency read"
+		done
+	done
+}
+
 # ---- the steps
 
 renew_certificate() {
@@ -333,6 +352,7 @@ step_scale() {
 		else
 			stop_writes
 		fi
+		check_pods
 		check_rows
 	done
 	[ "$(incarnations | grep '^db-0 ')" = "$before" ] || die "db-0 was restarted"
@@ -356,6 +376,7 @@ step_partitions() {
 		await "$partitions partitions" has_partitions "$partitions"
 		await_hosts 3
 		stop_writes
+		check_pods
 	done
 }
 
@@ -433,6 +454,7 @@ for step in install "${steps[@]}"; do
 	[[ $scheme == https || ($step != certificate && $step != mutual_tls) ]] || continue
 	started=$SECONDS result='ok  '
 	"step_$step"
+	check_pods
 	check_rows
 	say "$result $step ($((SECONDS - started)) s)"
 	[ "$result" != FAIL ] || failed+=("$step")
