@@ -708,6 +708,7 @@ x-other-protocols:
       - {path: /v1, methods: [get, head]}
       - {path: /v2, methods: [get, head]}
       - {path: /v3, methods: [get, head]}
+      - {path: /version, methods: [get, head], role: read}
       - {path: /dump, methods: [get], role: admin}
       # The same protocol, with optimistic concurrency for every transaction.
       - {path: /concurrent/v2/pipeline, methods: [post], role: read}

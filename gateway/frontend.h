@@ -78,6 +78,7 @@ void frontend_on_query(struct http_request *http);
 void frontend_on_writes(void *arg, struct http_request *http);
 /* The same for pipelines and cursors of libSQL's protocol. */
 void frontend_on_hrana(void *arg, struct http_request *http);
+struct http_refusal_hook frontend_hrana_refusal_hook(void);
 /* The same for an upload (common/http/upload.h) of a script or a SQLite file. */
 void frontend_on_load(struct http_request *http, bool must_be_file);
 /* Appends the answer to such an upload, and returns its HTTP status. */

@@ -506,3 +506,11 @@ bool pipeline_step_asks_autocommit(const struct pipeline *p, size_t index)
 			return true;
 	return p->steps[index].kind == STEP_GET_AUTOCOMMIT;
 }
+
+bool pipeline_tracks_autocommit(const struct pipeline *p)
+{
+	if (pipeline_is_cursor(p))
+		return p->step_count > 2 && pipeline_step_asks_autocommit(p, p->step_count - 2);
+	return p->form == FORM_V3_PIPELINE && p->step_count > 0 &&
+	       p->steps[p->step_count - 1].kind == STEP_GET_AUTOCOMMIT;
+}

@@ -99,4 +99,8 @@ bool pipeline_step_is_due(const struct pipeline *p, size_t index, bool is_autoco
 /* Whether the step is get_autocommit, or has is_autocommit in its condition. */
 bool pipeline_step_asks_autocommit(const struct pipeline *p, size_t index);
 
+/* Whether it is a request to /v3 that ends by asking for autocommit mode, as those of Turso's serverless drivers do.
+ * These drivers drop their baton at an HTTP error, and run the program's next statement outside its transaction. */
+bool pipeline_tracks_autocommit(const struct pipeline *p);
+
 #endif

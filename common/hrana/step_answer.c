@@ -1,7 +1,6 @@
 /* step_answer.c - see step_answer.h. */
 #include "common/hrana/step_answer.h"
 
-#include <inttypes.h>
 #include <math.h>
 #include <string.h>
 
@@ -170,14 +169,20 @@ void step_answer_end_row(struct step_answer *a)
 	buf_puts(&a->out, pipeline_is_cursor(a->pipeline) ? "]}\n" : "]");
 }
 
-/* Hrana 3 requires these members. */
+/* Hrana 3 requires these members, and PHP's turso-client-http needs them on /v2. */
 static void put_statistics(struct step_answer *a, int64_t changes)
 {
 	uint64_t elapsed_us = clock_mono_us() - a->started_us;
 
-	buf_printf(&a->out,
-		   ",\"rows_read\":%" PRIu64 ",\"rows_written\":%" PRId64 ",\"query_duration_ms\":%" PRIu64 ".%03u",
-		   a->rows - a->rows_before, changes, elapsed_us / 1000, (unsigned)(elapsed_us % 1000));
+	buf_puts(&a->out, ",\"rows_read\":");
+	json_put_int(&a->out, (int64_t)(a->rows - a->rows_before));
+	buf_puts(&a->out, ",\"rows_written\":");
+	json_put_int(&a->out, changes);
+	buf_puts(&a->out, ",\"query_duration_ms\":");
+	json_put_int(&a->out, (int64_t)(elapsed_us / 1000));
+	buf_puts(&a->out, ".");
+	for (unsigned unit = 100; unit > 0; unit /= 10)
+		buf_put_u8(&a->out, (uint8_t)('0' + elapsed_us / unit % 10));
 }
 
 void step_answer_end_result(struct step_answer *a, size_t step, int64_t changes, const int64_t *last_rowid)
@@ -186,7 +191,7 @@ void step_answer_end_result(struct step_answer *a, size_t step, int64_t changes,
 	buf_puts(&a->out, pipeline_is_cursor(a->pipeline) ? "{\"type\":\"step_end\"" : "]");
 	buf_puts(&a->out, ",\"affected_row_count\":");
 	json_put_int(&a->out, changes);
-	if (a->pipeline->form == FORM_V3_PIPELINE)
+	if (a->pipeline->form < FORM_CURSOR)
 		put_statistics(a, changes);
 	if (last_rowid == NULL) {
 		buf_puts(&a->out, ",\"last_insert_rowid\":null}");
@@ -284,9 +289,24 @@ void step_answer_put_baton(struct step_answer *a, const char *baton)
 	buf_fini(&lines);
 }
 
+void step_answer_end_cursor(struct step_answer *a)
+{
+	buf_puts(&a->out, "{\"type\":\"replication_index\",\"replication_index\":null}\n");
+}
+
 void step_answer_put_cursor_error(struct buf *out, const struct query_error *error)
 {
 	buf_puts(out, "{\"type\":\"error\",\"error\":");
 	begin_error(out, query_code_name(error->code), error->message, error->outcome_unknown);
 	buf_puts(out, "}}\n");
+}
+
+void step_answer_put_unparsed(struct buf *out, bool is_cursor, const char *baton, const struct query_error *error)
+{
+	buf_puts(out, "{\"baton\":");
+	put_text(out, baton);
+	buf_puts(out, is_cursor ? ",\"base_url\":null}\n" : ",\"base_url\":null,\"results\":[");
+	step_answer_put_cursor_error(out, error); /* A pipeline's failed result has the same form. */
+	if (!is_cursor)
+		buf_puts(out, ",{\"type\":\"ok\",\"response\":{\"type\":\"get_autocommit\",\"is_autocommit\":false}}]}\n");
 }

@@ -16,7 +16,7 @@ struct step_answer {
 	uint64_t rows;        /* of all steps */
 	uint64_t rows_before; /* the open result */
 	uint64_t last_rows;   /* that the last result has changed, or else returned */
-	uint64_t started_us;  /* of the running statement; the run sets it for FORM_V3_PIPELINE */
+	uint64_t started_us;  /* of the running statement; the run sets it */
 };
 
 struct answer_mark {
@@ -50,7 +50,13 @@ void step_answer_put_outcome(struct step_answer *a, size_t step, bool is_autocom
  * line of a cursor, of which nothing must have been sent. An answer of /v1 has none. */
 void step_answer_put_baton(struct step_answer *a, const char *baton);
 
+/* The last line of a cursor that has run all its steps. */
+void step_answer_end_cursor(struct step_answer *a);
+
 /* The last line of a cursor that fails after its beginning was sent. */
 void step_answer_put_cursor_error(struct buf *out, const struct query_error *error);
+
+/* The whole response to a cursor, or to one request and get_autocommit, whose body could not be parsed. */
+void step_answer_put_unparsed(struct buf *out, bool is_cursor, const char *baton, const struct query_error *error);
 
 #endif

@@ -290,7 +290,8 @@ static void take_input(struct http_conn *c, struct evbuffer *input, size_t added
 	if (awaits_continue(f))
 		send_continue(c);
 	if (f->state == FRAME_BAD) {
-		http_conn_refuse(c, &f->error);
+		if (!http_refusal_awaits_body(c, input))
+			http_conn_refuse(c, &f->error);
 	} else if (!count_body(c, evbuffer_get_length(input))) {
 		refuse_overload(c, no_room);
 	} else if (f->state == FRAME_COMPLETE) {

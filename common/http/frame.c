@@ -427,7 +427,8 @@ static bool check_head(struct http_frame *f)
 		return refuse_as(f, 415, QUERY_BAD_REQUEST,
 				 "the body's Content-Encoding is not supported; use gzip, deflate or none");
 	f->is_upload |= f->has_large_path && f->method == HTTP_POST && f->content_length > f->body_bytes_max;
-	return check_size(f, f->content_length);
+	f->has_excess_length = !check_size(f, f->content_length);
+	return !f->has_excess_length;
 }
 
 static void end_head(struct http_frame *f)

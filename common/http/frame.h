@@ -63,6 +63,7 @@ struct http_frame {
 	bool has_large_path; /* see struct http_uploads */
 	bool rewrite; /* evhttp would refuse it or read it differently */
 	bool has_length;
+	bool has_excess_length; /* the head is valid, but its Content-Length is over the limit */
 	bool has_transfer; /* Transfer-Encoding */
 	bool has_unknown_transfer;
 	bool chunked;

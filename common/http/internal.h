@@ -297,6 +297,12 @@ void http_conn_watch(struct http_conn *c);
 void http_conn_look_after(struct http_conn *c);   /* now and then: closes c if the client has gone */
 void http_conn_head_written(struct http_conn *c); /* removes from the output what was sent ahead of it */
 
+/* refusal_hook.c */
+bool http_refusal_awaits_body(struct http_conn *c, struct evbuffer *input); /* the hook needs more of it */
+/* Returns as the hook's put() does. */
+const char *http_refusal_rewrite(struct http_conn *c, struct evbuffer *input, const struct query_error *error,
+				 struct buf *out);
+
 /* last_words.c */
 void http_conn_refuse(struct http_conn *c, const struct query_error *error);
 void http_conn_refuse_websocket(struct http_conn *c); /* after http_headers_take() */
@@ -332,6 +338,9 @@ void http_cors_preflight(struct http_request *req, const char *methods); /* repl
 
 /* early_refusal.c. The input has the head of a request, whose body is still to come. */
 void http_refuse_early(struct http_conn *c, struct evbuffer *input);
+/* Fills *probe with the path and headers of the valid head that input begins with. Returns the text that has the path,
+ * which the caller frees. NULL: out of memory. */
+char *http_peek_request(struct http_conn *c, struct evbuffer *input, struct http_request *probe);
 
 /* auth.c */
 void http_request_read_header(struct http_request *req); /* sets bearer, role, has_authorization */

@@ -105,18 +105,24 @@ void http_conn_refuse(struct http_conn *c, const struct query_error *error)
 	    c->frame.state == FRAME_BAD && c->frame.status != 0 ? c->frame.status : query_code_http_status(error->code);
 	struct evbuffer *input = bufferevent_get_input(c->bev), *output = bufferevent_get_output(c->bev);
 	struct buf head = {0}, body = {0};
+	const char *content_type = http_refusal_rewrite(c, input, error, &body);
 	char id[QUERY_REQUEST_ID_MAX + 1];
 
+	if (content_type != NULL) {
+		status = 200;
+	} else {
+		content_type = "application/json";
+		answer_put_error(&body, error);
+	}
 	http_trace_refused(c->worker, error, id);
 	atomic_fetch_sub(&c->worker->server->body_bytes, c->body_bytes);
 	c->body_bytes = 0;
 	http_count(&c->worker->counts.requests_total);
 	http_count(&c->worker->counts.replies_by_class[status / 100]);
-	answer_put_error(&body, error);
 	buf_printf(&head,
-		   "HTTP/1.1 %d %s\r\nContent-Type: application/json\r\nContent-Length: %zu\r\n" HTTP_REQUEST_ID_HEADER
+		   "HTTP/1.1 %d %s\r\nContent-Type: %s\r\nContent-Length: %zu\r\n" HTTP_REQUEST_ID_HEADER
 		   ": %s\r\nDate: %s\r\n",
-		   status, query_code_name(error->code), body.len, id, http_worker_date(c->worker));
+		   status, query_code_name(error->code), content_type, body.len, id, http_worker_date(c->worker));
 	put_special_headers(&head, c, status);
 	buf_puts(&head, "Connection: close\r\n\r\n");
 	evbuffer_drain(input, evbuffer_get_length(input));

@@ -44,6 +44,16 @@ struct http_route {
 	void (*handle)(void *arg, struct http_request *req); /* arg: http_options.arg */
 };
 
+/* Replaces the refusal of a body that is too large, finds no memory or arrives too slowly. The request has only its
+ * path and headers, and its token was not checked. */
+struct http_refusal_hook {
+	bool (*applies)(const struct http_request *req); /* NULL: never */
+	size_t prefix_bytes;                             /* of the body, which put() needs */
+	/* Appends a body for status 200, and returns its content type. NULL: the usual refusal is sent. */
+	const char *(*put)(const struct http_request *req, const void *prefix, size_t len,
+			   const struct query_error *error, struct buf *out);
+};
+
 struct http_options {
 	unsigned worker_count;            /* 0: 2 */
 	size_t body_bytes_max;            /* 0: 16 MiB; more: TOO_LARGE 413 */
@@ -58,6 +68,7 @@ struct http_options {
 	uint64_t request_timeout_ms; /* from the first byte of a request to its last; 0: 10 s */
 	uint64_t idle_timeout_ms;    /* kept-alive connection without a request; 0: 60 s */
 	struct http_uploads uploads;
+	struct http_refusal_hook refusal;
 	const struct config_cors *cors; /* whose web pages may read the answers; copied; NULL: nobody's */
 	struct tls_server *tls;         /* borrowed, outlives the server; every listener speaks TLS. NULL: none does */
 	const atomic_bool *closes; /* while it is true, each response closes its connection; borrowed; may be NULL */

@@ -75,7 +75,7 @@ static void sweep_reading(struct http_conn *c, uint64_t now_ms)
 	} else if (now_ms > c->since_ms && now_ms - c->since_ms >= options->request_timeout_ms) {
 		query_error_set(&error, QUERY_TIMEOUT, "the request did not arrive within %llu ms",
 				(unsigned long long)options->request_timeout_ms);
-		http_conn_refuse(c, &error);
+		http_conn_refuse(c, c->frame.state == FRAME_BAD ? &c->frame.error : &error);
 	}
 }
 

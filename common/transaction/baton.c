@@ -64,8 +64,11 @@ struct baton baton_parse(const char *text)
 	size = strlen(text) / 2;
 	if ((size != FLAGS_AT && size != ID_AT && size != sizeof(bytes)) || !hex_parse(bytes, size, text) ||
 	    load_u64le(bytes + 8) > COUNT_MAX || load_u64le(bytes + 16) > COUNT_MAX)
-		return (struct baton){text, {.lost = LOST_TRANSACTION | LOST_PERHAPS}, true, true};
+		return (struct baton){
+		    .id = text, .state.lost = LOST_TRANSACTION | LOST_PERHAPS, .has_written = true, .hides_commit = true};
 	b.id = size > ID_AT ? text + 2 * ID_AT : NULL;
+	b.key = load_u64le(bytes + ID_AT);
+	b.nonce = load_u64le(bytes + ID_AT + 8);
 	b.state.conn.counters = (struct counter_values){.last_rowid = (int64_t)load_u64le(bytes),
 							.changes = (int64_t)load_u64le(bytes + 8),
 							.total_changes = (int64_t)load_u64le(bytes + 16)};
@@ -76,6 +79,15 @@ struct baton baton_parse(const char *text)
 	b.has_written = bytes[FLAGS_AT] & FLAG_HAS_WRITTEN;
 	b.hides_commit = bytes[FLAGS_AT] & FLAG_HIDES_COMMIT;
 	return b;
+}
+
+void stream_id_format(char out[STREAM_ID_LEN + 1], uint64_t key, uint64_t nonce)
+{
+	uint8_t bytes[STREAM_ID_LEN / 2];
+
+	store_u64le(bytes, key);
+	store_u64le(bytes + 8, nonce);
+	hex_format(out, bytes, sizeof(bytes));
 }
 
 enum auth_role baton_role_needed(const struct baton *b)

@@ -77,7 +77,7 @@ static bool step_may_commit(struct walk *w, const struct pipeline_step *step)
 	return false;
 }
 
-bool pipeline_may_commit(const struct pipeline *p, const struct baton *baton)
+static bool may_commit(const struct pipeline *p, const struct baton *baton, bool may_abort)
 {
 	struct walk w = {.is_inside = (baton->state.lost & (LOST_TRANSACTION | LOST_PERHAPS)) == LOST_TRANSACTION,
 			 .has_written = baton->has_written,
@@ -87,7 +87,7 @@ bool pipeline_may_commit(const struct pipeline *p, const struct baton *baton)
 	for (size_t i = 0; i < p->step_count; i++) {
 		const struct pipeline_step *step = &p->steps[i];
 
-		if (pipeline_step_asks_autocommit(p, i)) /* stream.h (3) */
+		if (may_abort && pipeline_step_asks_autocommit(p, i)) /* stream.h (3) */
 			w.is_inside = false;
 		if (step->kind == STEP_STORE_SQL) {
 			w.hides_commit |= sql_is_control(step->text.kind);
@@ -97,6 +97,67 @@ bool pipeline_may_commit(const struct pipeline *p, const struct baton *baton)
 		}
 	}
 	return false;
+}
+
+bool pipeline_may_commit(const struct pipeline *p, const struct baton *baton)
+{
+	return may_commit(p, baton, true);
+}
+
+bool pipeline_asks_commit(const struct pipeline *p, const struct baton *baton)
+{
+	return may_commit(p, baton, false);
+}
+
+/* What the statements that are sent as text do to the transaction if all of them succeed. */
+struct control {
+	bool has_ended;
+	bool has_begun, has_work; /* since the last end */
+};
+
+static void follow_control(struct control *c, enum sql_kind kind)
+{
+	if (kind == SQL_COMMIT || kind == SQL_ROLLBACK)
+		*c = (struct control){.has_ended = true};
+	else if (c->has_begun)
+		c->has_work = true;
+	else
+		c->has_begun = kind == SQL_BEGIN;
+}
+
+/* Whether the step runs only to show a driver that no transaction is open. */
+static bool is_probe(const struct pipeline *p, size_t index)
+{
+	return p->steps[index].text.kind == SQL_READ && pipeline_step_asks_autocommit(p, index);
+}
+
+static struct control control_of(const struct pipeline *p)
+{
+	struct control c = {0};
+
+	for (size_t i = 0; i < p->step_count; i++) {
+		const struct pipeline_step *step = &p->steps[i];
+		const char *at = step->statement.sql, *end;
+
+		if (step->kind == STEP_CLOSE)
+			follow_control(&c, SQL_ROLLBACK);
+		if (!step_executes(step) || step->has_sql_id || is_probe(p, i))
+			continue;
+		end = at + step->statement.sql_len;
+		for (; (at = sql_skip_blank(at, end)) < end; at = sql_statement_end(at, end))
+			follow_control(&c, sql_kind_of(at, end));
+	}
+	return c;
+}
+
+bool pipeline_ends_transaction(const struct pipeline *p)
+{
+	return control_of(p).has_ended;
+}
+
+bool pipeline_leaves_work_open(const struct pipeline *p)
+{
+	return control_of(p).has_work;
 }
 
 bool pipeline_needs_one_master(const struct pipeline *p)

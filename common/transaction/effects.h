@@ -9,6 +9,15 @@
 /* False: it cannot commit a write, so its outcome is never unknown, and it may be sent again. */
 bool pipeline_may_commit(const struct pipeline *p, const struct baton *baton);
 
+/* The same, supposing that no statement aborts the open transaction. */
+bool pipeline_asks_commit(const struct pipeline *p, const struct baton *baton);
+
+/* Whether it has a ROLLBACK, COMMIT or close. */
+bool pipeline_ends_transaction(const struct pipeline *p);
+
+/* Whether it begins a transaction, runs a statement in it, and leaves it open. */
+bool pipeline_leaves_work_open(const struct pipeline *p);
+
 /* Whether a switchover could interrupt it on a stream without a transaction. Reads finish on the old master, and a
  * single write moves to the new one. */
 bool pipeline_needs_one_master(const struct pipeline *p);

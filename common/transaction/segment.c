@@ -45,6 +45,19 @@ static void pass_step(struct stream_run *run, enum step_outcome outcome)
 	go_to_next_step(run);
 }
 
+/* Whether a program for SQLite expects that this error of the current statement may have ended its transaction. */
+static bool may_end_transaction(const struct stream_run *run, const char *code)
+{
+	const struct query_statement *s = &run_current(run)->statement;
+	enum sql_kind kind;
+
+	if (s->sql == NULL || !step_executes(run_current(run)))
+		return false;
+	kind = sql_kind_of(s->sql + run->at.offset, s->sql + s->sql_len);
+	return strcmp(code, "SQLITE_CONSTRAINT") == 0 || kind == SQL_COMMIT ||
+	       (kind == SQL_RELEASE && run->at.state.began_by_savepoint);
+}
+
 /* The error's position counts from the step's present statement. */
 static void fail_step_with(struct stream_run *run, const char *code, const struct query_error *error)
 {
@@ -56,6 +69,7 @@ static void fail_step_with(struct stream_run *run, const char *code, const struc
 	step->error_position = error->position > 0 ? error->position + (unsigned)run->at.offset : 0;
 	step->outcome_unknown = error->outcome_unknown;
 	step->constraint = error->constraint;
+	run->at.state.awaits_rollback = run->options.tracks_autocommit && !may_end_transaction(run, code);
 	stream_run_note(run, strcmp(code, "SQLITE_BUSY") == 0 ? QUERY_CONFLICT : QUERY_SQL_ERROR);
 	pass_step(run, STEP_FAILED);
 }
@@ -434,7 +448,7 @@ static void report_loss(struct stream_run *run)
 	const struct query_error *loss = run->options.loss;
 
 	assert(has_loss(run));
-	if (run->at.state.lost & LOST_IN_DOUBT)
+	if ((run->at.state.lost & LOST_IN_DOUBT) && !loss->outcome_unknown)
 		loss = &in_doubt;
 	query_error_set(&run->error, loss->code, "%.480s (%s)", loss->message, query_code_name(loss->code));
 	run->error.outcome_unknown = loss->outcome_unknown;
@@ -514,13 +528,22 @@ static void place_and_run(struct segment *g, struct query_statement statement, s
 		execute(g, &statement, &text);
 }
 
+/* A BEGIN ends a lost or failed transaction that the client need not take for open. */
+static void start_over(struct stream_state *state)
+{
+	if (state->lost & LOST_PERHAPS)
+		state->lost &= LOST_OBJECTS;
+	if (state->txn == TXN_FAILED && state->awaits_rollback)
+		state->txn = TXN_NONE;
+}
+
 static void run_sql(struct segment *g)
 {
 	struct stream_run *run = g->run;
 	struct query_statement statement = run_statement(run);
 	struct statement_text text = run_current(run)->text;
-	enum txn_state txn = run->at.state.txn;
 	bool takes_rollback = run->at.state.takes_rollback;
+	enum txn_state txn;
 
 	if (statement.sql == NULL) {
 		fail_request(g, QUERY_INTERNAL, "out of memory");
@@ -530,10 +553,10 @@ static void run_sql(struct segment *g)
 		text = statement_text_read(statement.sql, statement.sql_len);
 	if (run_current(run)->kind != STEP_DESCRIBE && text.kind != SQL_READ && text.kind != SQL_COMMIT)
 		run->at.state.takes_rollback = false;
-	if (run->pipeline->form == FORM_V3_PIPELINE)
-		run->answer.started_us = clock_mono_us();
-	if (text.kind == SQL_BEGIN && step_executes(run_current(run)) && (run->at.state.lost & LOST_PERHAPS))
-		run->at.state.lost &= LOST_OBJECTS;
+	run->answer.started_us = clock_mono_us();
+	if (text.kind == SQL_BEGIN && step_executes(run_current(run)) && !run->options.refuses_all)
+		start_over(&run->at.state);
+	txn = run->at.state.txn;
 	if (has_loss(run))
 		run_after_loss(g, &statement, text.kind);
 	else if (txn == TXN_FAILED || (takes_rollback && text.kind == SQL_ROLLBACK))
@@ -605,7 +628,7 @@ static void run_step(struct segment *g)
 	bool has_sql =
 	    step->kind == STEP_SEQUENCE ? find_in_sequence(run) : step_executes(step) || step->kind == STEP_DESCRIBE;
 
-	if (run->at.state.txn == TXN_FAILED && shows_autocommit(run))
+	if (run->at.state.txn == TXN_FAILED && !run->at.state.awaits_rollback && shows_autocommit(run))
 		leave_failed_transaction(run);
 	if (!pipeline_step_is_due(run->pipeline, run->at.step, is_autocommit(run)))
 		pass_step(run, STEP_SKIPPED);

@@ -10,7 +10,7 @@
  * (1) A segment in PLACE_BATCH may be repeated, as the writer does with any request, until stream_run_go_on().
  * (2) A transaction that begins and ends in one request runs in one segment if it writes, so it meets no conflict.
  * (3) After an error has undone a transaction, nothing runs until the client has ended it with ROLLBACK or a failing
- *     COMMIT, or was told that it is in autocommit mode.
+ *     COMMIT, or was told that it is in autocommit mode. With awaits_rollback it is not told so.
  * (4) The same holds for a lost transaction, but that one counts as open until the client ends it.
  */
 #ifndef GRIZZLY_COMMON_TRANSACTION_STREAM_H
@@ -43,6 +43,7 @@ struct stream_state {
 	bool is_closed;
 	bool is_in_group;    /* the cluster is a partition, so all statements go to PLACE_GROUP */
 	bool takes_rollback; /* the client was told of a failed transaction, and has only read since */
+	bool awaits_rollback; /* with TXN_FAILED: SQLite would have kept the transaction open after that error */
 	uint8_t lost;        /* bits of enum stream_loss; with any of them txn is TXN_NONE */
 	bool began_by_savepoint, began_unenforced; /* the open transaction; the latter: with foreign keys off */
 };
@@ -76,6 +77,7 @@ struct run_options {
 	bool all_concurrent;             /* every BEGIN that may write is BEGIN CONCURRENT */
 	struct query_read_limits limits; /* ops_max: of an HTTP worker; bytes_max is not used */
 	const struct query_error *loss;  /* the error of a statement that is refused because of state.lost */
+	bool tracks_autocommit;          /* the driver goes on outside the transaction once it is told that none is open */
 	bool refuses_all;                /* all further statements but ROLLBACK are refused with that error */
 };
 

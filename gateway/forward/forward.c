@@ -184,8 +184,8 @@ static void relay(struct forward *f)
 		}
 		error.outcome_unknown =
 		    error.outcome_unknown && !forward_is_read(f->req); /* a table name may have the words */
-		if (error.code == QUERY_STREAM_EXPIRED && hrana_report_loss(f->req->hrana, &error))
-			return; /* The master runs an older release. */
+		if (hrana_report_relayed(f->req->hrana, &error))
+			return;
 		answer_upgrade_error(&f->body, &error);
 	}
 	forward_relay(f, DB_OK, NULL);
@@ -285,7 +285,8 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	uint64_t now_ms = clock_mono_ms(), left_ms = req->deadline_ms > now_ms ? req->deadline_ms - now_ms : 0;
 	char wait[LOCK_WAIT_HEADER_SIZE], path[SCRIPT_PATH_SIZE], activity_header[ACTIVITY_HEADER_SIZE];
 	struct activity *activity = front_request_activity(req);
-	const char *const headers[] = {wait, NULL};
+	const bool drops_baton = req->hrana != NULL && req->hrana->drops_baton;
+	const char *const headers[] = {wait, drops_baton ? HRANA_DROPS_BATON_HEADER ": 1" : NULL, NULL};
 	struct remote_request request = {
 	    .address = f->to.address,
 	    .path = req->query != NULL && req->hrana == NULL && req->load == NULL && req->step == NULL

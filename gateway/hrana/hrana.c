@@ -1,27 +1,44 @@
 /* hrana.c - see hrana.h: a request's arrival, its stream, and its answer. */
 #include "gateway/hrana/hrana.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "common/base/clock.h"
+#include "common/transaction/unparsed.h"
 #include "gateway/parsed_size.h"
 
 #define CONCURRENT_PREFIX "/concurrent/"
 
-#define STREAM_GONE                                                                                                    \
-	"the stream has expired, and its transaction was undone: it was idle for too long, the master has changed, "   \
-	"or the baton was used before. Its temporary tables and stored SQL are gone; send ROLLBACK to go on"
+#define STREAM_GONE(proviso)                                                                                           \
+	"the stream has expired, and its transaction was undone" proviso ": it was idle for too long, an earlier "     \
+	"request has failed, the master has changed, or the baton was used before. Its temporary tables and stored "   \
+	"SQL are gone; send ROLLBACK to go on"
+#define STREAM_IN_USE "the stream's cursor was not read to its end, or its last request is still running"
+
+/* A response that breaks off has no baton, so a driver that would then drop its own gets this much in one piece. */
+#define UNBROKEN_BYTES ((size_t)16 << 20)
 
 static struct streams *streams_of(const struct hrana *h)
 {
 	return h->req->worker->frontend->streams;
 }
 
-static const char *content_type_of(const struct hrana *h)
+static const char *content_type_of(enum pipeline_form form)
 {
-	return pipeline_is_cursor(&h->pipeline) ? "application/x-ndjson" : "application/json";
+	return form == FORM_CURSOR ? "application/x-ndjson" : "application/json";
+}
+
+static uint64_t hash_request(const struct hrana *h)
+{
+	const char *token = http_request_bearer(h->req->http);
+	size_t len;
+	const void *body = http_request_body(h->req->http, &len);
+
+	return XXH3_64bits_withSeed(body, len, XXH3_64bits_withSeed(token, strlen(token), h->pipeline.form));
 }
 
 /* ---- arrival */
@@ -61,6 +78,47 @@ static enum pipeline_form form_of(const char *path)
 	return strstr(path, "/cursor") != NULL ? FORM_CURSOR : FORM_V3_PIPELINE;
 }
 
+/* The shell asks for autocommit mode as Turso's drivers do, but it replays its transaction after an HTTP error. Released
+ * shells can be told only by their headers: a time limit, libcurl's Accept, and no User-Agent. */
+static bool may_drop_baton(const struct http_request *http)
+{
+	if (strstr(http_request_path(http), "/v3/") == NULL)
+		return false;
+	if (http_request_header(http, FORWARDED_HEADER) != NULL)
+		return http_request_header(http, HRANA_DROPS_BATON_HEADER) != NULL;
+	return http_request_header(http, FORWARDED_TIMEOUT_HEADER) == NULL ||
+	       http_request_header(http, "Accept") == NULL || http_request_header(http, "User-Agent") != NULL;
+}
+
+static const char *put_unparsed(const struct http_request *http, const void *body, size_t len,
+				const struct query_error *error, struct buf *out)
+{
+	enum pipeline_form form = form_of(http_request_path(http));
+
+	return unparsed_put_failure(out, form, body, len, error) ? content_type_of(form) : NULL;
+}
+
+struct http_refusal_hook frontend_hrana_refusal_hook(void)
+{
+	return (struct http_refusal_hook){may_drop_baton, UNPARSED_PREFIX_BYTES, put_unparsed};
+}
+
+static void fail_unparsed(struct front_request *req, const void *body, size_t len, const struct query_error *error)
+{
+	static const char probe[] = "_autocommit\"";
+	bool drops_baton = may_drop_baton(req->http) && len > 0 && memmem(body, len, probe, sizeof(probe) - 1) != NULL;
+	struct buf out = {0};
+	const char *content_type = drops_baton ? put_unparsed(req->http, body, len, error, &out) : NULL;
+
+	if (content_type == NULL) {
+		front_request_fail_with(req, error);
+		return;
+	}
+	activity_end(req->query->activity, error);
+	http_reply(req->http, 200, content_type, &out);
+	front_request_free(req);
+}
+
 void frontend_on_hrana(void *arg, struct http_request *http)
 {
 	const struct front_worker *w = http_worker_data(http_request_worker(http));
@@ -81,10 +139,11 @@ void frontend_on_hrana(void *arg, struct http_request *http)
 	parsed_size_begin();
 	if (parsed_size_end(http, false, pipeline_parse(&h->pipeline, body, len, form_of(path), &limits, &error),
 			    &error) != QUERY_OK) {
-		front_request_fail_with(h->req, &error);
+		fail_unparsed(h->req, body, len, &error);
 		return;
 	}
 	h->baton = baton_parse(h->pipeline.baton);
+	h->drops_baton = pipeline_tracks_autocommit(&h->pipeline) && may_drop_baton(http);
 	if (h->req->query->role >= baton_role_needed(&h->baton)) {
 		front_request_dispatch(h->req);
 		return;
@@ -95,7 +154,7 @@ void frontend_on_hrana(void *arg, struct http_request *http)
 
 /* ---- the stream */
 
-static void end_run(struct hrana *h)
+void hrana_end_run(struct hrana *h)
 {
 	h->req->query->statement_count = 0;
 	stream_run_fini(&h->run);
@@ -114,9 +173,9 @@ void hrana_free(struct hrana *h)
 {
 	if (h == NULL)
 		return;
-	end_run(h);
+	hrana_end_run(h);
 	if (!h->has_started && h->baton.id != NULL) /* its transaction must not go on without this request */
-		streams_close_id(streams_of(h), h->baton.id);
+		streams_roll_back(streams_of(h), h->baton.key);
 	pipeline_fini(&h->pipeline);
 	free(h);
 }
@@ -133,7 +192,7 @@ static void refuse_accidental_close(struct hrana *h)
 				   "the statement after BEGIN";
 }
 
-static void begin_run(struct hrana *h, bool refuses_all)
+static void begin_run(struct hrana *h)
 {
 	const struct cluster_config *config = frontend_get_options(h->req->worker->frontend)->config;
 	struct query_request *query = h->req->query;
@@ -141,7 +200,8 @@ static void begin_run(struct hrana *h, bool refuses_all)
 					    .activity = query->activity,
 					    .all_concurrent = h->all_concurrent,
 					    .loss = &h->loss,
-					    .refuses_all = refuses_all,
+					    .tracks_autocommit = h->drops_baton,
+					    .refuses_all = h->is_refused,
 					    .limits = {.ops_max = config->query.inline_ops,
 						       .deadline_ms = h->req->deadline_ms,
 						       .cancelled = query->cancelled,
@@ -167,7 +227,7 @@ static void begin_run(struct hrana *h, bool refuses_all)
 static bool enter_gate(struct hrana *h)
 {
 	struct txn_gate *gate = h->req->worker->frontend->options.gate;
-	bool continues = h->baton.id != NULL && (h->baton.state.lost & LOST_TRANSACTION);
+	bool continues = h->baton.id != NULL && baton_has_transaction(&h->baton);
 
 	if (!continues && !pipeline_needs_one_master(&h->pipeline))
 		return true;
@@ -176,65 +236,150 @@ static bool enter_gate(struct hrana *h)
 	return continues || !gate->is_closed;
 }
 
-static void park(struct hrana *h)
+void hrana_park(struct hrana *h)
 {
 	activity_set_sql(h->req->query->activity, NULL, 0);
-	end_run(h);
+	hrana_end_run(h);
 	park_request(h->req);
+}
+
+static void reply_again(struct hrana *h, struct buf *response)
+{
+	activity_end(h->req->query->activity, NULL);
+	http_reply(h->req->http, 200, content_type_of(h->pipeline.form), response);
+	front_request_free(h->req);
+}
+
+/* Sets h->loss if the stream has not simply expired. False: the request has run before, and has got that response. */
+static bool look_up_outcome(struct hrana *h)
+{
+	struct buf response = {0};
+	enum outcome outcome = streams_find_outcome(streams_of(h), h->baton.key, hash_request(h), &response);
+
+	if (outcome == OUTCOME_REPEATED)
+		reply_again(h, &response);
+	else if (outcome == OUTCOME_CANCELLED)
+		query_error_set(&h->loss, QUERY_CANCELLED, ACTIVITY_CANCELLED "; send ROLLBACK to go on");
+	else if (outcome == OUTCOME_IN_DOUBT || (outcome == OUTCOME_NOT_RECORDED && hrana_may_repeat_commit(h)))
+		h->loss = (struct query_error){
+		    .code = QUERY_STREAM_EXPIRED, .outcome_unknown = true, .message = HRANA_IN_DOUBT};
+	else if (outcome == OUTCOME_NOT_RECORDED && baton_is_live(&h->baton) && h->baton.has_written)
+		query_error_set(&h->loss, QUERY_STREAM_EXPIRED, STREAM_GONE(" unless a COMMIT was sent before"));
+	buf_fini(&response);
+	return outcome != OUTCOME_REPEATED;
+}
+
+static void wait_for_stream(struct hrana *h)
+{
+	if (clock_mono_ms() < h->req->deadline_ms)
+		hrana_park(h);
+	else if (hrana_may_repeat_commit(h))
+		front_request_fail_unknown(h->req, QUERY_TIMEOUT, STREAM_IN_USE "; it may have been committed");
+	else
+		hrana_fail(h, QUERY_TIMEOUT, STREAM_IN_USE);
+}
+
+/* Sets h->stream if the baton is current. False: it has taken the request. */
+static bool take_stream(struct hrana *h, const char *token, uint64_t term)
+{
+	struct activity *activity = h->req->query->activity;
+	enum baton_status status = streams_take(streams_of(h), &h->baton, token, term, &h->stream);
+
+	/* The copy of a statement that a proxy has sent leaves the transaction to whoever has got the first response. */
+	if (status == BATON_OUTDATED && baton_is_live(&h->baton) && !pipeline_ends_transaction(&h->pipeline) &&
+	    !hrana_may_repeat_commit(h)) {
+		h->abandoned_key = h->baton.key;
+		return true;
+	}
+	if (status == BATON_IN_USE || (status == BATON_OUTDATED && !streams_roll_back(streams_of(h), h->baton.key))) {
+		wait_for_stream(h);
+		return false;
+	}
+	if (status != BATON_CURRENT)
+		return look_up_outcome(h);
+	h->has_taken_stream = true;
+	if (h->stream->stream.state.txn != TXN_NONE)
+		activity->transaction = h->stream->listing.id;
+	activity->attempt = h->stream->listing.attempt;
+	return true;
 }
 
 void hrana_start(struct front_request *req, uint64_t term)
 {
 	struct hrana *h = req->hrana;
 	const char *token = http_request_bearer(req->http);
-	enum db_err err = DB_NOTFOUND;
 
 	if (!enter_gate(h)) {
-		park(h);
+		hrana_park(h);
 		return;
 	}
 	h->has_started = true;
-	if (h->baton.id != NULL)
-		err = streams_take(streams_of(h), h->baton.id, token, term, &h->stream);
-	if (err == DB_OK && h->stream->stream.state.txn != TXN_NONE)
-		req->query->activity->transaction = h->stream->listing.id;
-	if (err == DB_OK)
-		req->query->activity->attempt = h->stream->listing.attempt;
-	if (err == DB_CLOSED)
-		query_error_set(&h->loss, QUERY_CANCELLED, ACTIVITY_CANCELLED "; send ROLLBACK to go on");
-	if (err == DB_NOTFOUND || err == DB_CLOSED) {
+	if (h->baton.id != NULL && !take_stream(h, token, term))
+		return;
+	if (h->stream == NULL) {
 		h->baton.id = NULL;
 		h->stream = streams_open(streams_of(h), token, term, &h->baton.state);
 	}
 	if (h->stream != NULL && h->stream->stream.state.lost != 0 && h->loss.code == QUERY_OK)
-		query_error_set(&h->loss, QUERY_STREAM_EXPIRED, STREAM_GONE);
-	if (err != DB_BUSY)
-		begin_run(h, false);
-	else if (clock_mono_ms() < req->deadline_ms)
-		park(h);
-	else
-		hrana_fail(h, QUERY_TIMEOUT, "the stream's cursor was not read to its end");
+		query_error_set(&h->loss, QUERY_STREAM_EXPIRED, STREAM_GONE(""));
+	begin_run(h);
+}
+
+void hrana_refuse_statements(struct hrana *h)
+{
+	assert(!h->has_sent && h->loss.code != QUERY_OK);
+	if (h->baton.id != NULL && !h->has_taken_stream)
+		h->abandoned_key = h->baton.key;
+	hrana_end_run(h);
+	h->stream = streams_open(streams_of(h), "", 0, &h->baton.state);
+	h->is_refused = true;
+	begin_run(h);
 }
 
 /* ---- the answer */
 
 bool hrana_open_reply(struct hrana *h)
 {
-	return h->reply != NULL || http_stream_create(&h->reply, h->req->http, 200, content_type_of(h)) == DB_OK;
+	return h->reply != NULL ||
+	       http_stream_create(&h->reply, h->req->http, 200, content_type_of(h->pipeline.form)) == DB_OK;
+}
+
+/* Whether the run is on the stream that the master has kept for the request's baton. */
+static bool is_on_kept_stream(const struct hrana *h)
+{
+	return h->baton.id != NULL && !h->is_refused;
+}
+
+/* Whether the whole request has run inside one transaction. */
+static bool stays_in_transaction(const struct hrana *h)
+{
+	return is_on_kept_stream(h) && h->run.next == PLACE_DONE && h->run.at.state.txn != TXN_NONE &&
+	       !h->run.has_begun && !h->has_written;
 }
 
 /* False: the master would have to keep the stream, and cannot. Clients of /v2 take a null baton for a closed stream. */
 static bool put_baton(struct hrana *h)
 {
-	char text[BATON_SIZE];
+	char text[BATON_SIZE], id[STREAM_ID_LEN + 1];
 	bool has_baton;
 
-	if (stream_run_needs_stream(&h->run) && !streams_give_id(streams_of(h), h->stream))
+	if (stream_run_needs_stream(&h->run) && !streams_give_id(streams_of(h), h->stream, stays_in_transaction(h)))
 		return false;
-	has_baton = !h->run.at.state.is_closed &&
-		    (baton_format(text, &h->run, h->stream->id) || h->pipeline.form == FORM_V2_PIPELINE);
+	if (h->stream->id[0] == '\0' && h->abandoned_key != 0 && (h->run.at.state.lost & LOST_TRANSACTION))
+		stream_id_format(id, h->abandoned_key, STREAM_NONCE_LOST);
+	else
+		strcpy(id, h->stream->id);
+	has_baton =
+	    !h->run.at.state.is_closed && (baton_format(text, &h->run, id) || h->pipeline.form == FORM_V2_PIPELINE);
 	step_answer_put_baton(&h->run.answer, has_baton ? text : NULL);
 	return true;
+}
+
+size_t hrana_piece_bytes(const struct hrana *h, size_t usual)
+{
+	bool must_not_break = h->drops_baton && baton_has_transaction(&h->baton) && !pipeline_is_cursor(&h->pipeline);
+
+	return must_not_break ? UNBROKEN_BYTES : usual;
 }
 
 bool hrana_prepare_piece(struct hrana *h)
@@ -243,11 +388,22 @@ bool hrana_prepare_piece(struct hrana *h)
 	return h->has_sent;
 }
 
-static bool send_last(struct hrana *h, struct buf *piece)
+bool hrana_send_last(struct hrana *h, struct buf *piece)
 {
 	enum db_err err = http_stream_put(h->reply, piece);
 
 	return err == DB_OK || err == DB_BUSY;
+}
+
+/* Keeps the response of a request that may have committed, in case the request comes again. */
+static void record_outcome(struct hrana *h)
+{
+	bool ends = baton_has_transaction(&h->baton) && !stays_in_transaction(h);
+
+	h->stream->may_have_committed = h->has_written || (ends && !pipeline_only_ends(&h->pipeline));
+	if (h->stream->may_have_committed && is_on_kept_stream(h))
+		streams_add_response(streams_of(h), h->baton.key, hash_request(h),
+				     h->has_sent ? NULL : &h->run.answer.out);
 }
 
 void hrana_finish(struct hrana *h)
@@ -260,6 +416,9 @@ void hrana_finish(struct hrana *h)
 		hrana_fail(h, QUERY_OVERLOADED, "too many streams are open (query.streams_max), or they are too large");
 		return;
 	}
+	if (pipeline_is_cursor(&h->pipeline))
+		step_answer_end_cursor(&h->run.answer);
+	record_outcome(h);
 	if (h->timing == TIMING_WRITE_WHOLE)
 		front_count(&counts->writes);
 	else
@@ -277,105 +436,8 @@ void hrana_finish(struct hrana *h)
 	if (h->reply != NULL && status != 200)
 		http_stream_set_status(h->reply, status);
 	if (h->reply != NULL)
-		http_stream_end(h->reply, send_last(h, &h->run.answer.out));
+		http_stream_end(h->reply, hrana_send_last(h, &h->run.answer.out));
 	else
-		http_reply(req->http, status, content_type_of(h), &h->run.answer.out);
+		http_reply(req->http, status, content_type_of(h->pipeline.form), &h->run.answer.out);
 	front_request_free(req);
-}
-
-/* ---- failures */
-
-/* The beginning of the answer was sent. A cursor has a line for an error; a pipeline can only break off. */
-static void break_off(struct hrana *h, const struct query_error *error)
-{
-	struct buf line = {0};
-
-	step_answer_put_cursor_error(&line, error);
-	http_stream_end(h->reply, pipeline_is_cursor(&h->pipeline) && send_last(h, &line));
-	buf_fini(&line);
-}
-
-static bool is_master(const struct hrana *h)
-{
-	const struct roles_view view = role_view(&frontend_get_options(h->req->worker->frontend)->role);
-
-	return view.role == WIRE_ROLE_MASTER && view.lease_until_us > clock_boot_us();
-}
-
-/* After NO_MASTER a forwarding node tries again. A request without a baton has no connection to lose. */
-static bool is_loss(const struct hrana *h, enum query_code code)
-{
-	if (code == QUERY_STREAM_EXPIRED || code == QUERY_CANCELLED)
-		return !pipeline_is_v1(&h->pipeline);
-	return h->pipeline.baton != NULL && (code == QUERY_REMOTE_ERROR || (code == QUERY_NO_QUORUM && !is_master(h)) ||
-					     (code == QUERY_NO_MASTER && !h->req->is_forwarded));
-}
-
-bool hrana_report_loss(struct hrana *h, const struct query_error *error)
-{
-	if (h == NULL || h->has_sent || !is_loss(h, error->code))
-		return false;
-	h->loss = *error;
-	activity_end(h->req->query->activity, error);
-	if (!error->outcome_unknown && error->code != QUERY_CANCELLED && (h->baton.state.lost & LOST_TRANSACTION))
-		h->loss.code = QUERY_STREAM_EXPIRED;
-	end_run(h);
-	h->has_written = error->outcome_unknown; /* in case this run fails too */
-	h->stream = streams_open(streams_of(h), "", 0, &h->baton.state);
-	begin_run(h, true);
-	return true;
-}
-
-/* The request runs again without the lost state, perhaps on another master, unless it would only lose the lock again. */
-static bool runs_again(const struct hrana *h)
-{
-	return !h->has_written && h->reply == NULL &&
-	       (h->baton.id != NULL || !is_master(h) || h->req->worker->frontend->options.gate->is_closed);
-}
-
-void hrana_fail_with(struct hrana *h, const struct query_error *failure)
-{
-	const struct query_error *cause = activity_error(h->req->query->activity, failure);
-	enum query_code code = cause->code;
-	struct query_error error;
-
-	if ((h->baton.state.lost & LOST_TRANSACTION) && (cause->outcome_unknown || h->has_written) &&
-	    !pipeline_may_commit(&h->pipeline, &h->baton)) {
-		h->has_written = false;
-		hrana_fail(h, code, "the transaction was undone, and the writes that it has read are not confirmed");
-		return;
-	}
-	if (code == QUERY_STREAM_EXPIRED && runs_again(h)) {
-		h->loss = *cause;
-		park(h);
-		return;
-	}
-	/* After these two codes, nodes and clients send a request again. */
-	if (h->has_written && (code == QUERY_NO_MASTER || code == QUERY_STREAM_EXPIRED))
-		code = QUERY_NO_QUORUM;
-	query_error_set(&error, code, "%s%s", cause->message,
-			h->has_written ? "; earlier statements of this request may have been committed" : "");
-	error.outcome_unknown = cause->outcome_unknown || h->has_written;
-	error.reason = cause->reason;
-	if (h->stream != NULL)
-		stream_run_note(&h->run, code);
-	activity_end(h->req->query->activity, &error);
-	if (hrana_report_loss(h, &error))
-		return;
-	end_run(h);
-	if (h->has_sent)
-		break_off(h, &error);
-	else if (h->reply != NULL)
-		http_stream_error(h->reply, &error);
-	else
-		http_reply_error(h->req->http, &error);
-	front_request_free(h->req);
-}
-
-void hrana_fail(struct hrana *h, enum query_code code, const char *message)
-{
-	struct query_error error;
-
-	query_error_set(&error, code, "%s", message);
-	hrana_fail_with(h, &error);
 }

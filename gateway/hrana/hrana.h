@@ -14,17 +14,27 @@
 
 #define HRANA_SAMPLES_MAX    8
 #define HRANA_MASTER_CHANGED "the master has changed; the open transaction was undone"
+#define HRANA_IN_DOUBT                                                                                                 \
+	"the stream has expired with its temporary tables and stored SQL, and this request was not executed; if its "  \
+	"baton was sent before, its transaction may have been committed"
+
+/* A forwarding node sends this header if hrana.drops_baton is true. */
+#define HRANA_DROPS_BATON_HEADER "Grizzly-Drops-Baton"
 
 struct hrana {
 	struct front_request *req;
 	struct pipeline pipeline;
 	bool all_concurrent;
+	bool drops_baton; /* see pipeline_tracks_autocommit() */
 	struct baton baton;
+	uint64_t abandoned_key;  /* of a transaction that is reported as lost, but that the master may still have */
 	struct query_error loss; /* for run_options.loss */
 	struct query_statement
 	    samples[HRANA_SAMPLES_MAX]; /* req->query's: for the slow log and the writer's time slices */
 
 	bool has_started;             /* hrana_start() was called */
+	bool has_taken_stream;        /* the baton was current, so no copy of the request has run */
+	bool is_refused;              /* the run only reports h->loss */
 	bool is_in_gate;              /* it is counted in txn_gate.open */
 	struct client_stream *stream; /* NULL: the run has not begun */
 	struct stream_run run;
@@ -39,9 +49,8 @@ struct hrana {
 
 void hrana_free(struct hrana *h); /* for front_request_free(); NULL is fine */
 
-/* Drivers give up their connection at an HTTP error. So if the error comes from a lost stream or master, this takes the
- * request and responds with status 200, a baton, and the error for each statement. On any node; h may be NULL. */
-bool hrana_report_loss(struct hrana *h, const struct query_error *error);
+/* Closes the stream, which rolls back its transaction. */
+void hrana_end_run(struct hrana *h);
 
 /* Makes h->reply, unless it is there. False: out of memory. */
 bool hrana_open_reply(struct hrana *h);
@@ -50,8 +59,26 @@ bool hrana_open_reply(struct hrana *h);
  * would need a baton, and gets none. */
 bool hrana_prepare_piece(struct hrana *h);
 
-/* Each of these takes the request. The run is at PLACE_DONE; it fails, and its transaction is lost. */
-void hrana_finish(struct hrana *h);
+size_t hrana_piece_bytes(const struct hrana *h, size_t usual); /* how much of the answer is collected for a piece */
+bool hrana_send_last(struct hrana *h, struct buf *piece);      /* to h->reply; false: that has failed */
+
+/* Each of these takes the request. */
+void hrana_finish(struct hrana *h);            /* the run is at PLACE_DONE */
+void hrana_park(struct hrana *h);              /* it starts again later */
+void hrana_refuse_statements(struct hrana *h); /* with h->loss, on any node */
+
+/* ---- hrana_failure.c */
+
+/* Whether an earlier copy of the request may have committed, as far as the request itself shows. */
+bool hrana_may_repeat_commit(const struct hrana *h);
+
+/* At an HTTP error, drivers give up their connection or their baton. So if the error comes from a lost stream or master,
+ * or the driver would go on outside its transaction, these take the request and respond with status 200, a baton, and
+ * the error for each statement. On any node; h may be NULL. The second is for an error that the master has sent. */
+bool hrana_report_loss(struct hrana *h, const struct query_error *error);
+bool hrana_report_relayed(struct hrana *h, const struct query_error *error);
+
+/* These take the request, whose transaction is lost. */
 void hrana_fail(struct hrana *h, enum query_code code, const char *message);
 void hrana_fail_with(struct hrana *h, const struct query_error *cause);
 

@@ -108,7 +108,7 @@ static bool read_on_thread(struct slow_fill *fill, struct query_conn *c, const s
 {
 	struct trip *t = CONTAINER_OF(fill, struct trip, fill);
 	struct stream_run *run = &t->hrana->run;
-	const struct query_sink with_baton = {send_piece, t, sink->chunk_bytes};
+	const struct query_sink with_baton = {send_piece, t, hrana_piece_bytes(t->hrana, sink->chunk_bytes)};
 
 	t->sink = sink;
 	stream_run_read(run, c, &with_baton, http_stream_gone(fill->stream));

@@ -1,22 +1,19 @@
 /* streams.c - see streams.h. The mutex is never held while the role is asked for anything. */
 #include "gateway/hrana/streams.h"
 
+#include <assert.h>
 #include <malloc.h>
 #include <openssl/rand.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
-#include <xxhash.h>
 
 #include "common/base/clock.h"
-#include "common/base/hex.h"
 #include "common/base/memory.h"
 #include "partition/entry_points.h"
 
 #define BUCKETS    4096
 #define TRIM_AFTER 256 /* streams swept */
-
-#define CANCELLED_KEPT 64 /* the client of an earlier one is told that its stream has expired */
 
 LIST_HEAD(stream_chain, client_stream);
 TAILQ_HEAD(stream_list, client_stream);
@@ -34,22 +31,16 @@ struct streams {
 	size_t count, idle_bytes;
 	unsigned char random[32 * STREAM_ID_LEN]; /* for the next ids: a call of RAND_bytes() costs microseconds */
 	size_t random_left;
-	char cancelled[CANCELLED_KEPT][STREAM_ID_LEN + 1];
-	size_t cancelled_count;
+	struct outcomes *outcomes;
 };
 
 /* ---- the table; mutex held */
 
-static struct stream_chain *chain_of(struct streams *t, const char *id)
+static struct client_stream *find(struct streams *t, uint64_t key)
 {
-	return &t->buckets[XXH3_64bits(id, strlen(id)) % BUCKETS];
-}
+	struct client_stream *s = LIST_FIRST(&t->buckets[key % BUCKETS]);
 
-static struct client_stream *find(struct streams *t, const char *id)
-{
-	struct client_stream *s = LIST_FIRST(chain_of(t, id));
-
-	while (s != NULL && !auth_same_token(s->id, id))
+	while (s != NULL && s->key != key)
 		s = LIST_NEXT(s, chained);
 	return s;
 }
@@ -61,10 +52,19 @@ static void take_out(struct streams *t, struct client_stream *s)
 		t->options->gate->open -= s->stream.state.txn != TXN_NONE;
 		t->idle_bytes -= stream_bytes(&s->stream);
 	}
-	LIST_REMOVE(s, chained);
 	t->count--;
 	s->is_idle = false;
 	s->id[0] = '\0';
+}
+
+static void retire(struct streams *t, struct client_stream *s, bool is_cancelled)
+{
+	if (s->id[0] != '\0')
+		take_out(t, s);
+	if (!s->may_have_committed)
+		outcomes_add_rollback(t->outcomes, s->key, is_cancelled);
+	LIST_REMOVE(s, chained);
+	s->key = 0;
 }
 
 /* ---- a stream */
@@ -84,48 +84,80 @@ struct client_stream *streams_open(struct streams *t, const char *token, uint64_
 	return s;
 }
 
-enum db_err streams_take(struct streams *t, const char *id, const char *token, uint64_t term,
-			 struct client_stream **out)
+/* Mutex held. s: the stream with the baton's key, or NULL. */
+static enum baton_status status_of(const struct client_stream *s, const struct baton *b, const char *token,
+				   uint64_t term)
 {
-	enum db_err err = DB_NOTFOUND;
+	if (s == NULL || !auth_same_token(s->token, token))
+		return BATON_UNKNOWN;
+	if (!s->is_idle)
+		return BATON_IN_USE;
+	return s->term == term && auth_same_token(s->id, b->id) ? BATON_CURRENT : BATON_OUTDATED;
+}
+
+enum baton_status streams_take(struct streams *t, const struct baton *b, const char *token, uint64_t term,
+			       struct client_stream **out)
+{
+	enum baton_status status;
 	struct client_stream *s;
 
 	pthread_mutex_lock(&t->mutex);
-	s = find(t, id);
-	if (s != NULL && s->term == term && auth_same_token(s->token, token))
-		err = s->is_idle ? DB_OK : DB_BUSY;
-	for (size_t i = 0; s == NULL && i < CANCELLED_KEPT && i < t->cancelled_count; i++)
-		err = strcmp(t->cancelled[i], id) == 0 ? DB_CLOSED : err;
-	if (err == DB_OK)
+	s = find(t, b->key);
+	status = status_of(s, b, token, term);
+	if (status == BATON_CURRENT) {
 		take_out(t, s);
+		s->may_have_committed = true;
+		*out = s;
+	}
 	pthread_mutex_unlock(&t->mutex);
-	*out = err == DB_OK ? s : NULL;
-	return err;
+	return status;
 }
 
-/* Mutex held. */
-static bool draw_id(struct streams *t, char id[STREAM_ID_LEN + 1])
+bool streams_roll_back(struct streams *t, uint64_t key)
+{
+	struct client_stream *s;
+	bool is_idle;
+
+	pthread_mutex_lock(&t->mutex);
+	s = find(t, key);
+	is_idle = s != NULL && s->is_idle;
+	if (is_idle)
+		retire(t, s, false);
+	pthread_mutex_unlock(&t->mutex);
+	if (is_idle)
+		streams_close(t, s);
+	return is_idle;
+}
+
+/* Draws a number other than 0. Mutex held. */
+static bool draw(struct streams *t, uint64_t *out)
 {
 	if (t->random_left == 0) {
 		if (RAND_bytes(t->random, sizeof(t->random)) != 1)
 			return false;
 		t->random_left = sizeof(t->random);
 	}
-	t->random_left -= STREAM_ID_LEN / 2;
-	hex_format(id, t->random + t->random_left, STREAM_ID_LEN / 2);
-	return true;
+	t->random_left -= sizeof(*out);
+	*out = load_u64le(t->random + t->random_left);
+	return *out != 0 || draw(t, out);
 }
 
-bool streams_give_id(struct streams *t, struct client_stream *s)
+bool streams_give_id(struct streams *t, struct client_stream *s, bool keeps_key)
 {
 	size_t count_max = t->options->config->query.streams_max;
+	uint64_t key = s->key, nonce = 0;
 	bool fits;
 
+	assert(!keeps_key || key != 0);
 	pthread_mutex_lock(&t->mutex);
 	fits = t->count < count_max && t->idle_bytes + stream_bytes(&s->stream) <= memory_get_limits()->held_bytes &&
-	       draw_id(t, s->id);
+	       draw(t, &nonce) && (keeps_key || draw(t, &key));
 	if (fits) {
-		LIST_INSERT_HEAD(chain_of(t, s->id), s, chained);
+		if (s->key != 0)
+			LIST_REMOVE(s, chained);
+		s->key = key;
+		stream_id_format(s->id, key, nonce);
+		LIST_INSERT_HEAD(&t->buckets[key % BUCKETS], s, chained);
 		t->count++;
 	}
 	pthread_mutex_unlock(&t->mutex);
@@ -137,6 +169,7 @@ void streams_keep(struct streams *t, struct client_stream *s)
 	stored_sql_free_closed(&s->stream.stored);
 	pthread_mutex_lock(&t->mutex);
 	s->is_idle = true;
+	s->may_have_committed = false; /* A request that has committed has changed the key. */
 	s->idle_since_ms = clock_mono_ms();
 	TAILQ_INSERT_TAIL(&t->idle, s, idle);
 	t->options->gate->open += s->stream.state.txn != TXN_NONE;
@@ -150,9 +183,9 @@ void streams_close(struct streams *t, struct client_stream *s)
 
 	if (s == NULL)
 		return;
-	if (s->id[0] != '\0') {
+	if (s->key != 0) {
 		pthread_mutex_lock(&t->mutex);
-		take_out(t, s);
+		retire(t, s, false);
 		pthread_mutex_unlock(&t->mutex);
 	}
 	if (s->stream.state.txn == TXN_LOCK)
@@ -164,18 +197,21 @@ void streams_close(struct streams *t, struct client_stream *s)
 	free(s);
 }
 
-void streams_close_id(struct streams *t, const char *id)
+void streams_add_response(struct streams *t, uint64_t key, uint64_t request_hash, const struct buf *response)
 {
-	struct client_stream *s;
+	pthread_mutex_lock(&t->mutex);
+	outcomes_add_response(t->outcomes, key, request_hash, response);
+	pthread_mutex_unlock(&t->mutex);
+}
+
+enum outcome streams_find_outcome(struct streams *t, uint64_t key, uint64_t request_hash, struct buf *response)
+{
+	enum outcome outcome;
 
 	pthread_mutex_lock(&t->mutex);
-	s = find(t, id);
-	if (s != NULL && s->is_idle)
-		take_out(t, s);
-	else
-		s = NULL;
+	outcome = outcomes_find(t->outcomes, key, request_hash, response);
 	pthread_mutex_unlock(&t->mutex);
-	streams_close(t, s);
+	return outcome;
 }
 
 /* ---- SHOW QUERIES and CANCEL QUERY */
@@ -224,8 +260,7 @@ enum cancel_result streams_cancel(struct streams *t, uint64_t query_id, struct f
 	pthread_mutex_lock(&t->mutex);
 	TAILQ_FOREACH(s, &t->idle, idle) {
 		if (s->stream.state.txn != TXN_NONE && s->listing.id == query_id) {
-			strcpy(t->cancelled[t->cancelled_count++ % CANCELLED_KEPT], s->id);
-			take_out(t, s);
+			retire(t, s, true);
 			break;
 		}
 	}
@@ -270,7 +305,7 @@ static void sweep_list(struct streams *t, const struct sweep *sweep)
 	for (s = TAILQ_FIRST(&t->idle); s != NULL; s = next) {
 		next = TAILQ_NEXT(s, idle);
 		if (is_over(t, s, sweep, now_ms)) {
-			take_out(t, s);
+			retire(t, s, false);
 			TAILQ_INSERT_TAIL(&over, s, idle);
 		}
 	}
@@ -312,7 +347,10 @@ struct streams *streams_create(const struct frontend_options *options, struct co
 {
 	struct streams *t = calloc(1, sizeof(*t));
 
-	if (t == NULL || (t->holds = store_holds_create(options->store)) == NULL) {
+	if (t == NULL)
+		return NULL;
+	if ((t->outcomes = outcomes_create()) == NULL || (t->holds = store_holds_create(options->store)) == NULL) {
+		outcomes_free(t->outcomes);
 		free(t);
 		return NULL;
 	}
@@ -331,6 +369,7 @@ void streams_free(struct streams *t)
 		return;
 	sweep_list(t, &all);
 	store_holds_free(t->holds);
+	outcomes_free(t->outcomes);
 	pthread_mutex_destroy(&t->mutex);
 	free(t);
 }

@@ -1,7 +1,7 @@
 /*
  * streams.h - the streams that wait on this master for their clients' next requests, by the id in their baton.
  *
- * An id is 128 random bits. It is good once, with the token and in the term that it was given for. A stream belongs
+ * An id (baton.h) is good once, with the token and in the term that it was given for. A stream belongs
  * to a request from streams_open() or streams_take() until streams_keep() or streams_close(), and to the table in
  * between. Any thread.
  */
@@ -10,6 +10,7 @@
 
 #include "common/transaction/baton.h"
 #include "gateway/frontend.h"
+#include "gateway/hrana/outcomes.h"
 
 struct front_worker;
 struct stream_txn;
@@ -19,6 +20,7 @@ struct client_stream {
 	struct stream stream;
 	struct stream_txn *in_group; /* its open transaction in a group of partitions; else NULL */
 	char id[STREAM_ID_LEN + 1];  /* "": it has none */
+	bool may_have_committed;     /* under its key; if so, streams_close() records no rollback */
 	struct {
 		uint64_t id, attempt, began_us;
 		bool is_in_doubt;                     /* its COMMIT has failed with an unknown outcome */
@@ -26,9 +28,10 @@ struct client_stream {
 	} listing;                                    /* of its open transaction, for SHOW QUERIES */
 
 	/* Private. */
-	LIST_ENTRY(client_stream) chained; /* while it has an id */
+	LIST_ENTRY(client_stream) chained; /* while it has a key */
 	TAILQ_ENTRY(client_stream) idle;   /* while is_idle */
 	bool is_idle;
+	uint64_t key; /* of its last id, also while a request has the stream; 0: none */
 	uint64_t term, idle_since_ms;
 	char token[];
 };
@@ -41,17 +44,27 @@ void streams_free(struct streams *t); /* no request has a stream; NULL is fine *
 struct client_stream *streams_open(struct streams *t, const char *token, uint64_t term,
 				   const struct stream_state *state);
 
-/* DB_NOTFOUND: the id is not good. DB_BUSY: the cursor that gave it out has not ended yet. DB_CLOSED: its
- * transaction was cancelled. */
-enum db_err streams_take(struct streams *t, const char *id, const char *token, uint64_t term,
-			 struct client_stream **out);
+enum baton_status {
+	BATON_CURRENT,
+	BATON_IN_USE,   /* another request of the same transaction is running */
+	BATON_OUTDATED, /* the transaction has not committed, but it has a newer baton or is of an earlier term */
+	BATON_UNKNOWN,  /* see streams_find_outcome() */
+};
+
+/* Sets *out to the stream of a current baton. */
+enum baton_status streams_take(struct streams *t, const struct baton *b, const char *token, uint64_t term,
+			       struct client_stream **out);
 
 /* Gives s its next id. False: there are too many streams, or they have too much memory. */
-bool streams_give_id(struct streams *t, struct client_stream *s);
+bool streams_give_id(struct streams *t, struct client_stream *s, bool keeps_key);
 
 void streams_keep(struct streams *t, struct client_stream *s);  /* it has an id */
 void streams_close(struct streams *t, struct client_stream *s); /* undoes its transaction; NULL is fine */
-void streams_close_id(struct streams *t, const char *id);       /* if the table has its stream */
+bool streams_roll_back(struct streams *t, uint64_t key);        /* false: no idle stream has this key */
+
+/* As the functions of outcomes.h. */
+void streams_add_response(struct streams *t, uint64_t key, uint64_t request_hash, const struct buf *response);
+enum outcome streams_find_outcome(struct streams *t, uint64_t key, uint64_t request_hash, struct buf *response);
 
 /* Closes the streams that were idle for too long, are of an earlier term, have the write lock by a token that was
  * revoked, or hold a snapshot before keep_lsn. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/file/audit.h"
+#include "config.h"
 #include "console/assets.h"
 #include "gateway/barrier.h"
 #include "gateway/dialects/handlers.h"
@@ -43,6 +44,15 @@ static void on_health(void *arg, struct http_request *req)
 	(void)arg;
 	buf_puts(&body, "{\"status\":\"ok\"}\n");
 	http_reply(req, 200, "application/json", &body);
+}
+
+static void on_version(void *arg, struct http_request *req)
+{
+	struct buf body = {0};
+
+	(void)arg;
+	buf_puts(&body, "grizzly " PACKAGE_VERSION);
+	http_reply(req, 200, "text/plain", &body);
 }
 
 /* rqlite's name for /ready. With the option noleader it asks only whether the node runs. */
@@ -179,6 +189,7 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/v3", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/concurrent/v2", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/concurrent/v3", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
+	    {"/version", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_version},
 	    {"/writes/*", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, frontend_on_writes},
 	    {"/changes", HTTP_GET, HTTP_TOKEN_OR_BODY, AUTH_NONE, on_changes}, /* the token may be in the URL */
 	    {"/watch", HTTP_GET | HTTP_POST, HTTP_TOKEN_OR_BODY, AUTH_NONE, watch_on_request},
@@ -235,6 +246,7 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 					     .request_timeout_ms = env->config.http.request_timeout_ms,
 					     .idle_timeout_ms = env->config.http.idle_timeout_ms,
 					     .uploads = uploads,
+					     .refusal = frontend_hrana_refusal_hook(),
 					     .cors = &env->config.http.cors,
 					     .tls = env->tls,
 					     .closes = &env->host_drains,

@@ -127,7 +127,7 @@ static bool send_piece(void *arg, struct buf *piece)
 	struct step_answer *a = &c->h->run.answer;
 
 	take_piece(c, piece);
-	if (a->out.len < c->sink->chunk_bytes)
+	if (a->out.len < hrana_piece_bytes(c->h, c->sink->chunk_bytes))
 		return true;
 	a->sent_bytes += a->out.len;
 	return hrana_prepare_piece(c->h) && c->sink->flush(c->sink->arg, &a->out);

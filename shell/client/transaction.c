@@ -133,6 +133,18 @@ static void close_stream(struct transaction *t)
 	buf_fini(&body);
 }
 
+/* A new master cannot know the outcome of a COMMIT on a lost stream. A read finds the loss while a replay is safe. */
+static enum reply_end check_stream(struct transaction *t, struct attempt *outer, struct query_error *error)
+{
+	static const char sql[] = "SELECT 1";
+	const struct step step = {.kind = STEP_SCRIPT, .len = sizeof(sql) - 1};
+	struct attempt a = {0};
+	enum reply_end end = send_step(t, &step, sql, &a, error);
+
+	outer->ended = end == REPLY_REFUSED;
+	return end == REPLY_LOST ? REPLY_NOT_SENT : end;
+}
+
 static enum reply_end send_until_answered(struct transaction *t, const struct step *step, const char *sql,
 					  struct attempt *a, struct query_error *error)
 {
@@ -141,7 +153,10 @@ static enum reply_end send_until_answered(struct transaction *t, const struct st
 	enum reply_end end;
 
 	do {
-		end = t->baton[0] == '\0' ? replay(t, a, error) : REPLY_OK;
+		if (t->baton[0] == '\0')
+			end = replay(t, a, error);
+		else
+			end = step->kind == STEP_COMMIT ? check_stream(t, a, error) : REPLY_OK;
 		if (end == REPLY_OK) {
 			end = send_step(t, step, sql, a, error);
 			t->client->outcome_unknown =

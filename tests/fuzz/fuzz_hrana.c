@@ -14,6 +14,7 @@
 #include "common/query/functions/rowid_counters.h"
 #include "common/transaction/as_query.h"
 #include "common/transaction/effects.h"
+#include "common/transaction/unparsed.h"
 #include "tests/fuzz/fuzz.h"
 
 #define DEADLINE_MS  100
@@ -187,11 +188,26 @@ static void put_body(struct buf *body, const char *p, const char *end)
 	}
 }
 
+static void check_unparsed(const struct buf *body, const struct query_error *error)
+{
+	struct buf out = {0};
+	struct json_reader r;
+
+	if (!unparsed_put_failure(&out, FORM_V3_PIPELINE, body->data, body->len, error))
+		return;
+	json_reader_init(&r, out.data, out.len);
+	FUZZ_CHECK(json_reader_next(&r));
+	json_reader_skip(&r);
+	FUZZ_CHECK(!json_reader_next(&r) && r.error.err == DB_OK);
+	json_reader_fini(&r);
+	buf_fini(&out);
+}
+
 /* False: the stream is closed. */
 static bool run_line(struct stream *stream, const char *p, const char *end)
 {
 	const struct query_request_limits limits = {.sql_length_max = 4096, .statements_max = 100};
-	const struct run_options options = {
+	struct run_options options = {
 	    .role = AUTH_ADMIN,
 	    .loss = &(const struct query_error){.code = QUERY_STREAM_EXPIRED},
 	    .limits = {.ops_max = 1000, .deadline_ms = clock_mono_ms() + DEADLINE_MS, .result_bytes_max = 1 << 20}};
@@ -208,7 +224,9 @@ static bool run_line(struct stream *stream, const char *p, const char *end)
 
 		if (pipeline.baton != NULL && stream->state.txn == TXN_NONE)
 			stream->state = baton.state;
-		pipeline_may_commit(&pipeline, &baton);
+		FUZZ_CHECK(pipeline_may_commit(&pipeline, &baton) || !pipeline_asks_commit(&pipeline, &baton));
+		pipeline_leaves_work_open(&pipeline);
+		options.tracks_autocommit = pipeline_tracks_autocommit(&pipeline);
 		stream_run_init(&run, stream, &pipeline, &options);
 		run_to_end(&run);
 		goes_on = run.next == PLACE_DONE;
@@ -217,6 +235,8 @@ static bool run_line(struct stream *stream, const char *p, const char *end)
 		baton_format(text, &run, "");
 		FUZZ_CHECK(baton_parse(text).id != NULL || baton_parse(text).state.lost == run.at.state.lost);
 		stream_run_fini(&run);
+	} else {
+		check_unparsed(&body, &error);
 	}
 	pipeline_fini(&pipeline);
 	buf_fini(&body);

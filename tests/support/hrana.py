@@ -87,6 +87,8 @@ class Stream:
         answer = self.post("/cursor", batch={"steps": [{"stmt": statement(sql)} for sql in sqls]})
         lines = [json.loads(line) for line in answer.body.splitlines()]
         self.baton = lines[0]["baton"]
+        if lines[-1]["type"] != "error":
+            assert lines.pop() == {"type": "replication_index", "replication_index": None}
         return lines[1:]
 
     def ask(self, request):

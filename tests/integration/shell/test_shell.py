@@ -395,7 +395,7 @@ def commit_without_an_answer_is_not_repeated(c):
     with prompt(c, "--url", node.address) as t:
         t.enter("BEGIN;")
         assert "not known whether the write was done" in t.enter("COMMIT;")
-    assert len(node.requests) == 2
+    assert ["COMMIT" in json.dumps(request[1]) for request in node.requests] == [False, False, True]
 
 
 def fail_over(c):

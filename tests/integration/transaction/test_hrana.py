@@ -33,7 +33,9 @@ def values_and_results_have_their_shape(c):
     s.run("CREATE TABLE shape(id INTEGER PRIMARY KEY, v VarChar(3))")
     named = [{"name": name, "value": encode(v)} for name, v in (("a", 7), ("$b", "x"), ("unused", 0))]
     insert = {"sql": "INSERT INTO shape VALUES (:a, $b) RETURNING 1 AS one", "named_args": named, "want_rows": False}
-    assert s.ask({"type": "execute", "stmt": insert})["result"] == {
+    result = s.ask({"type": "execute", "stmt": insert})["result"]
+    assert result == {
+        "rows_read": 0, "rows_written": 1, "query_duration_ms": result["query_duration_ms"],
         "cols": [{"name": "one", "decltype": None}], "rows": [], "affected_row_count": 1, "last_insert_rowid": "7"}
     describe = {"type": "describe", "sql": "SELECT * FROM shape WHERE id IN (?, :x)"}
     assert s.ask(describe)["result"] == {
@@ -91,6 +93,14 @@ def batons_are_given_when_needed_and_good_once(c):
         assert [r["type"] for r in results] == ["ok"] * 3 and results[1]["response"]["is_autocommit"]
         assert s.baton is None
     assert others.pipeline(CLOSE, execute("SELECT 1"))[1]["error"]["code"] == "STREAM_CLOSED"
+
+
+@scenario(shared=True)
+def php_gets_statistics_on_v2_and_a_version(c):
+    result = open_stream(c).ask(execute("VALUES (1), (2)"))["result"]
+    assert (result["rows_read"], result["rows_written"]) == (2, 0) and isinstance(result["query_duration_ms"], float)
+    assert re.fullmatch(r"grizzly \d+\.\d+\.\d+", c.client().request("GET", "/version").text)
+    assert c.client().request("GET", "/version", token=None).http == 401
 
 
 @scenario(shared=True)

@@ -1,0 +1,19 @@
+/*
+ * unparsed.h - the response to a request on /v3 that fails before its body is parsed.
+ *
+ * A driver that drops its baton at an HTTP error (pipeline_tracks_autocommit()) needs status 200 here too. Such drivers
+ * begin the body with the baton, so its first bytes are enough. Pure; the bytes are hostile.
+ */
+#ifndef GRIZZLY_COMMON_TRANSACTION_UNPARSED_H
+#define GRIZZLY_COMMON_TRANSACTION_UNPARSED_H
+
+#include "common/hrana/pipeline.h"
+
+#define UNPARSED_PREFIX_BYTES 160
+
+/* Appends a response with the error and with the baton of a lost transaction. Returns false instead if the body does
+ * not begin as the requests of those drivers do in an open transaction. */
+bool unparsed_put_failure(struct buf *out, enum pipeline_form form, const void *body, size_t len,
+			  const struct query_error *error);
+
+#endif

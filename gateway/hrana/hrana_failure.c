@@ -1,0 +1,145 @@
+/* hrana_failure.c - see hrana.h: what a client is told when its whole request fails. */
+#include "gateway/hrana/hrana.h"
+
+#include "common/base/clock.h"
+
+/* The beginning of the answer was sent. A cursor has a line for an error; a pipeline can only break off. */
+static void break_off(struct hrana *h, const struct query_error *error)
+{
+	struct buf line = {0};
+
+	step_answer_put_cursor_error(&line, error);
+	http_stream_end(h->reply, pipeline_is_cursor(&h->pipeline) && hrana_send_last(h, &line));
+	buf_fini(&line);
+}
+
+static bool is_master(const struct hrana *h)
+{
+	const struct roles_view view = role_view(&frontend_get_options(h->req->worker->frontend)->role);
+
+	return view.role == WIRE_ROLE_MASTER && view.lease_until_us > clock_boot_us();
+}
+
+/* After NO_MASTER a forwarding node tries again. A request without a baton has no connection to lose. */
+static bool is_loss(const struct hrana *h, enum query_code code)
+{
+	if (code == QUERY_STREAM_EXPIRED || code == QUERY_CANCELLED)
+		return !pipeline_is_v1(&h->pipeline);
+	return h->pipeline.baton != NULL && (code == QUERY_REMOTE_ERROR || (code == QUERY_NO_QUORUM && !is_master(h)) ||
+					     (code == QUERY_NO_MASTER && !h->req->is_forwarded));
+}
+
+bool hrana_may_repeat_commit(const struct hrana *h)
+{
+	return baton_is_live(&h->baton) && !h->has_taken_stream && pipeline_asks_commit(&h->pipeline, &h->baton);
+}
+
+/* Whether an HTTP error would let the program's next statement run outside its transaction. The node that the client
+ * is connected to decides that, because a forwarding node needs the error to try again. */
+static bool needs_baton(const struct hrana *h)
+{
+	return h->drops_baton && !h->req->is_forwarded &&
+	       (baton_has_transaction(&h->baton) || pipeline_leaves_work_open(&h->pipeline));
+}
+
+/* is_expired: the stream or its master is lost. */
+static void report(struct hrana *h, const struct query_error *error, bool is_expired)
+{
+	h->loss = *error;
+	activity_end(h->req->query->activity, error);
+	if (is_expired && !error->outcome_unknown && baton_has_transaction(&h->baton)) {
+		h->loss.code = QUERY_STREAM_EXPIRED;
+		if (hrana_may_repeat_commit(h)) {
+			query_error_set(&h->loss, QUERY_STREAM_EXPIRED, HRANA_IN_DOUBT ": %.200s", error->message);
+			h->loss.outcome_unknown = true;
+		}
+	}
+	if (h->drops_baton && !baton_has_transaction(&h->baton) && pipeline_leaves_work_open(&h->pipeline))
+		h->baton.state.lost |= LOST_TRANSACTION | LOST_PERHAPS;
+	h->has_written = h->loss.outcome_unknown; /* in case the next run fails too */
+	hrana_refuse_statements(h);
+}
+
+bool hrana_report_loss(struct hrana *h, const struct query_error *error)
+{
+	bool is_lost;
+
+	if (h == NULL || h->has_sent || h->is_refused)
+		return false;
+	is_lost = is_loss(h, error->code);
+	if (!is_lost && !needs_baton(h))
+		return false;
+	report(h, error, is_lost && error->code != QUERY_CANCELLED);
+	return true;
+}
+
+bool hrana_report_relayed(struct hrana *h, const struct query_error *error)
+{
+	/* Only a master of release 0.3.0 or earlier sends STREAM_EXPIRED as an HTTP error. */
+	if (h == NULL || !(needs_baton(h) || (error->code == QUERY_STREAM_EXPIRED && is_loss(h, error->code))))
+		return false;
+	report(h, error, false);
+	return true;
+}
+
+/* The request runs again without the lost state, perhaps on another master, unless it would only lose the lock again.
+ * A COMMIT does not, because only this node knows that it has failed. */
+static bool runs_again(const struct hrana *h)
+{
+	if (h->has_written || h->reply != NULL)
+		return false;
+	if (h->baton.id != NULL)
+		return !pipeline_asks_commit(&h->pipeline, &h->baton);
+	return !is_master(h) || h->req->worker->frontend->options.gate->is_closed;
+}
+
+void hrana_fail_with(struct hrana *h, const struct query_error *failure)
+{
+	const struct query_error *cause = activity_error(h->req->query->activity, failure);
+	enum query_code code = cause->code;
+	struct query_error error;
+
+	if (baton_has_transaction(&h->baton) && (cause->outcome_unknown || h->has_written) &&
+	    !pipeline_may_commit(&h->pipeline, &h->baton)) {
+		h->has_written = false;
+		hrana_fail(h, code, "the transaction was undone, and the writes that it has read are not confirmed");
+		return;
+	}
+	if (h->stream != NULL)
+		h->stream->may_have_committed = cause->outcome_unknown || h->has_written;
+	if (h->stream != NULL && h->stream->may_have_committed && h->has_taken_stream)
+		streams_add_response(h->req->worker->frontend->streams, h->baton.key, 0, NULL);
+	if (code == QUERY_STREAM_EXPIRED && runs_again(h)) {
+		h->loss = *cause;
+		hrana_park(h);
+		return;
+	}
+	/* After these two codes, nodes and clients send a request again. */
+	if (h->has_written && (code == QUERY_NO_MASTER || code == QUERY_STREAM_EXPIRED))
+		code = QUERY_NO_QUORUM;
+	query_error_set(&error, code, "%s%s", cause->message,
+			h->has_written ? "; earlier statements of this request may have been committed" : "");
+	error.outcome_unknown = cause->outcome_unknown || h->has_written;
+	error.reason = cause->reason;
+	if (h->stream != NULL)
+		stream_run_note(&h->run, code);
+	activity_end(h->req->query->activity, &error);
+	if (hrana_report_loss(h, &error))
+		return;
+	hrana_end_run(h);
+	if (h->has_sent)
+		break_off(h, &error);
+	else if (h->reply != NULL)
+		http_stream_error(h->reply, &error);
+	else
+		http_reply_error(h->req->http, &error);
+	front_request_free(h->req);
+}
+
+void hrana_fail(struct hrana *h, enum query_code code, const char *message)
+{
+	struct query_error error;
+
+	query_error_set(&error, code, "%s", message);
+	hrana_fail_with(h, &error);
+}
