@@ -4,6 +4,7 @@ npm installs the clients once, at the versions of tests/clients/package-lock.jso
 Node.js or the network their scenarios are skipped.
 """
 import os
+import shutil
 import subprocess
 import sys
 
@@ -14,7 +15,7 @@ from support.npm import client_environment, need, provide_clients
 
 # A busy machine must not make a client's transaction expire.
 SHARED = {"settings": {"mcp": True, "query": {"turn_ms": 60000}}}
-PROGRAMS = ("libsql_client", "libsql_driver", "serverless", "drizzle", "kysely", "rqlite", "mcp")
+PROGRAMS = ("libsql_client", "libsql_driver", "serverless", "drizzle", "kysely", "rqlite", "mcp", "large_values")
 # By the heading of docs/clients.md: the example's file and the program that runs it.
 EXAMPLES = {"JavaScript": ("example.mjs", "node"), "Python": ("example.py", sys.executable),
             "PHP": ("example.php", "php"), "Java": ("Example.java", "java"), "curl": ("example.sh", "sh")}
@@ -33,7 +34,8 @@ def run_program(c, name):
     run(c, os.path.join(c.ctx.directory, "clients"), "node", name + ".mjs")
 
 
-@scenario(shared=True, timeout_s=120, cases={name: (name,) for name in PROGRAMS}, long=["libsql_client", "kysely"])
+@scenario(shared=True, timeout_s=120, cases={name: (name,) for name in PROGRAMS},
+          long=["libsql_client", "kysely", "large_values"])
 def program_with(c, name):
     run_program(c, name)
 
@@ -47,6 +49,14 @@ def master_is_killed_under_the_clients(c):
 @scenario(timeout_s=120, replicas=0, settings={"query": {"reserve_rowids": True}})
 def generated_keys_of_orms_do_not_conflict(c):
     run_program(c, "concurrent")
+
+
+@scenario(timeout_s=120, replicas=0, settings={"query": {"result_rows_max": 5}})
+def the_preload_replaces_a_sqlite_file(c):
+    provide_clients(c.ctx)
+    preload = shutil.copy(os.path.join(c.ctx.source_dir, "packaging", "sqlite-preload.cjs"), c.ctx.directory)
+    run(c, c.ctx.directory, "node", "--require", preload, "clients/preloaded.mjs")
+    assert c.query('SELECT name FROM sqlite3 UNION ALL SELECT name FROM "better-sqlite3"').rows == [["Bo"], ["Ursa"]] * 2
 
 
 @scenario(timeout_s=180, replicas=0, settings=SHARED["settings"], long=True)
