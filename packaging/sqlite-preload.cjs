@@ -9,10 +9,11 @@ const Module = require("node:module");
 const { GRIZZLY_URL: url, GRIZZLY_TOKEN: authToken } = process.env;
 if (!url || !authToken) throw new Error("sqlite-preload.cjs needs GRIZZLY_URL and GRIZZLY_TOKEN");
 
-const BEGINS = /(^|[;\n]|\*\/)\s*(BEGIN|SAVEPOINT)\b/i;
+// The BEGIN of a trigger is followed by a statement.
+const BEGINS = /(^|[;\n]|\*\/)\s*(BEGIN\b(?!\s+(SELECT|INSERT|REPLACE|UPDATE|DELETE)\b)|SAVEPOINT\b)/i;
 const ENDS = /(^\s*END|(^|;)\s*(COMMIT|ROLLBACK))(\s+TRANSACTION)?[\s;]*$/i;
 const ROLLBACK = /^\s*ROLLBACK(\s+TRANSACTION)?[\s;]*$/i;
-const SETS_FOREIGN_KEYS = /^\s*PRAGMA\s+foreign_keys\s*=\s*\w+[\s;]*$/i;
+const FOREIGN_KEYS_OFF = /^\s*PRAGMA\s+foreign_keys\s*=\s*(OFF|FALSE|NO|0)[\s;]*$/i;
 
 const mapValues = (object, f) => Object.fromEntries(Object.entries(object).map(([key, value]) => [key, f(value)]));
 
@@ -32,7 +33,7 @@ class ReconnectingStream {
   #client;
   #stream;
   #inTransaction = false;
-  #foreignKeys;
+  #hasForeignKeysOff = false;
   #queue = Promise.resolve();
 
   constructor(client) {
@@ -48,18 +49,20 @@ class ReconnectingStream {
     }
     if (this.#stream.closed && !this.#inTransaction) {
       const stream = this.#client.openStream();
-      if (this.#foreignKeys) await stream.run(this.#foreignKeys);
+      if (this.#hasForeignKeysOff) await stream.run("PRAGMA foreign_keys = OFF");
       this.#stream = stream;
     }
     this.#inTransaction ||= BEGINS.test(sql);
     try {
       const result = await this.#stream[method](statement);
       if (ENDS.test(sql)) this.#inTransaction = false;
-      if (SETS_FOREIGN_KEYS.test(sql) && !this.#inTransaction) this.#foreignKeys = sql;
+      if (/PRAGMA\s+foreign_keys\s*[=(]/i.test(sql))
+        this.#hasForeignKeysOff = FOREIGN_KEYS_OFF.test(sql) && (this.#hasForeignKeysOff || !this.#inTransaction);
       return result && { ...result, row: copyRow(result.row), rows: result.rows?.map(copyRow) };
     } catch (error) {
       // Knex sends no ROLLBACK after a failed BEGIN or COMMIT.
-      if (this.#stream.closed && (ENDS.test(sql) || /^\s*BEGIN[\w\s]*;?\s*$/i.test(sql))) this.#inTransaction = false;
+      const isLost = this.#stream.closed || /STREAM_EXPIRED|database is locked/.test(error.message);
+      if (isLost && (ENDS.test(sql) || /^\s*BEGIN[\w\s]*;?\s*$/i.test(sql))) this.#inTransaction = false;
       throw error;
     }
   }

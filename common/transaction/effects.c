@@ -113,16 +113,18 @@ bool pipeline_asks_commit(const struct pipeline *p, const struct baton *baton)
 struct control {
 	bool has_ended;
 	bool has_begun, has_work; /* since the last end */
+	size_t savepoints;        /* likewise */
 };
 
 static void follow_control(struct control *c, enum sql_kind kind)
 {
 	if (kind == SQL_COMMIT || kind == SQL_ROLLBACK)
 		*c = (struct control){.has_ended = true};
-	else if (c->has_begun)
-		c->has_work = true;
-	else
-		c->has_begun = kind == SQL_BEGIN;
+	else if (kind == SQL_RELEASE && c->savepoints > 0)
+		c->savepoints--;
+	c->has_work = c->has_begun || c->savepoints > 0;
+	c->has_begun |= kind == SQL_BEGIN;
+	c->savepoints += kind == SQL_SAVEPOINT;
 }
 
 /* Whether the step runs only to show a driver that no transaction is open. */

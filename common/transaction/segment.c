@@ -467,6 +467,8 @@ static void refuse_after_loss(struct stream_run *run, enum sql_kind kind)
 		run->options.refuses_all = true;
 	else if (run->error.outcome_unknown)
 		state->lost |= LOST_IN_DOUBT;
+	if (state->lost == 0 && run->options.leaves_work_open)
+		state->lost = LOST_TRANSACTION | LOST_PERHAPS;
 }
 
 static void run_after_loss(struct segment *g, const struct query_statement *statement, enum sql_kind kind)

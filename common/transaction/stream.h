@@ -78,6 +78,7 @@ struct run_options {
 	struct query_read_limits limits; /* ops_max: of an HTTP worker; bytes_max is not used */
 	const struct query_error *loss;  /* the error of a statement that is refused because of state.lost */
 	bool tracks_autocommit;          /* the driver goes on outside the transaction once it is told that none is open */
+	bool leaves_work_open;           /* with a loss: such a driver expects a transaction after this request */
 	bool refuses_all;                /* all further statements but ROLLBACK are refused with that error */
 };
 

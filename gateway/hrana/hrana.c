@@ -201,6 +201,8 @@ static void begin_run(struct hrana *h)
 					    .all_concurrent = h->all_concurrent,
 					    .loss = &h->loss,
 					    .tracks_autocommit = h->drops_baton,
+					    .leaves_work_open = h->drops_baton && h->loss.code != QUERY_OK &&
+								pipeline_leaves_work_open(&h->pipeline),
 					    .refuses_all = h->is_refused,
 					    .limits = {.ops_max = config->query.inline_ops,
 						       .deadline_ms = h->req->deadline_ms,
@@ -350,11 +352,13 @@ static bool is_on_kept_stream(const struct hrana *h)
 	return h->baton.id != NULL && !h->is_refused;
 }
 
-/* Whether the whole request has run inside one transaction. */
+/* Whether the whole request runs inside one transaction. A long cursor asks before its end. */
 static bool stays_in_transaction(const struct hrana *h)
 {
-	return is_on_kept_stream(h) && h->run.next == PLACE_DONE && h->run.at.state.txn != TXN_NONE &&
-	       !h->run.has_begun && !h->has_written;
+	if (!is_on_kept_stream(h) || h->run.at.state.txn == TXN_NONE || h->run.has_begun || h->has_written)
+		return false;
+	return h->run.next == PLACE_DONE ||
+	       (!pipeline_ends_transaction(&h->pipeline) && !pipeline_may_commit(&h->pipeline, &h->baton));
 }
 
 /* False: the master would have to keep the stream, and cannot. Clients of /v2 take a null baton for a closed stream. */

@@ -42,34 +42,32 @@ static bool needs_baton(const struct hrana *h)
 	       (baton_has_transaction(&h->baton) || pipeline_leaves_work_open(&h->pipeline));
 }
 
-/* is_expired: the stream or its master is lost. */
-static void report(struct hrana *h, const struct query_error *error, bool is_expired)
+/* code: what the client gets. is_verified: the master has sent the error, so its outcome stands. */
+static void report(struct hrana *h, const struct query_error *error, enum query_code code, bool is_verified)
 {
 	h->loss = *error;
+	h->loss.code = code;
 	activity_end(h->req->query->activity, error);
-	if (is_expired && !error->outcome_unknown && baton_has_transaction(&h->baton)) {
-		h->loss.code = QUERY_STREAM_EXPIRED;
-		if (hrana_may_repeat_commit(h)) {
-			query_error_set(&h->loss, QUERY_STREAM_EXPIRED, HRANA_IN_DOUBT ": %.200s", error->message);
-			h->loss.outcome_unknown = true;
-		}
+	if (!is_verified && !error->outcome_unknown && baton_has_transaction(&h->baton) && hrana_may_repeat_commit(h)) {
+		query_error_set(&h->loss, code, HRANA_IN_DOUBT ": %.200s", error->message);
+		h->loss.outcome_unknown = true;
 	}
-	if (h->drops_baton && !baton_has_transaction(&h->baton) && pipeline_leaves_work_open(&h->pipeline))
-		h->baton.state.lost |= LOST_TRANSACTION | LOST_PERHAPS;
 	h->has_written = h->loss.outcome_unknown; /* in case the next run fails too */
 	hrana_refuse_statements(h);
 }
 
 bool hrana_report_loss(struct hrana *h, const struct query_error *error)
 {
-	bool is_lost;
+	bool is_lost, has_expired;
 
 	if (h == NULL || h->has_sent || h->is_refused)
 		return false;
 	is_lost = is_loss(h, error->code);
 	if (!is_lost && !needs_baton(h))
 		return false;
-	report(h, error, is_lost && error->code != QUERY_CANCELLED);
+	has_expired =
+	    is_lost && error->code != QUERY_CANCELLED && !error->outcome_unknown && baton_has_transaction(&h->baton);
+	report(h, error, has_expired ? QUERY_STREAM_EXPIRED : error->code, false);
 	return true;
 }
 
@@ -78,7 +76,14 @@ bool hrana_report_relayed(struct hrana *h, const struct query_error *error)
 	/* Only a master of release 0.3.0 or earlier sends STREAM_EXPIRED as an HTTP error. */
 	if (h == NULL || !(needs_baton(h) || (error->code == QUERY_STREAM_EXPIRED && is_loss(h, error->code))))
 		return false;
-	report(h, error, false);
+	if (error->code == QUERY_OK)
+		report(h,
+		       &(struct query_error){.code = QUERY_REMOTE_ERROR,
+					     .outcome_unknown = pipeline_may_commit(&h->pipeline, &h->baton),
+					     .message = "the master's response has an error status, but no code"},
+		       QUERY_REMOTE_ERROR, false);
+	else
+		report(h, error, error->code, error->code != QUERY_STREAM_EXPIRED);
 	return true;
 }
 

@@ -74,6 +74,7 @@ static void finish(struct stream_call *c, const struct query_error *error, bool 
 	else
 		answer_reader_feed(&c->step.reader, c->response.data, c->response.len);
 	as_query_end(&c->step, !c->response.failed);
+	h->has_written |= error != NULL && error->outcome_unknown && h->run.next != PLACE_FAILED;
 	if (ends && c->t != NULL)
 		stream_end_txn(h, error != NULL ? TXN_FAILED : TXN_NONE);
 	if (pipeline_is_cursor(&h->pipeline) && h->has_sent && atomic_load(http_stream_gone(h->reply)))

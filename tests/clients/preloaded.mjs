@@ -42,6 +42,7 @@ test("sqlite3 binds integers, reuses statements, and keeps foreign_keys when it 
   for (const n of [1, 2.5, true]) insert.run(n);
   await promisify(insert.finalize)();
   assert.deepEqual(await all("SELECT n FROM numbers LIMIT $n", { $n: 3 }), [{ n: "1" }, { n: "2.5" }, { n: "1" }]);
+  await all("CREATE TRIGGER no_transaction AFTER DELETE ON numbers\nBEGIN\nSELECT 1;\nEND");
   await all("PRAGMA foreign_keys = OFF");
   await assert.rejects(all(TOO_LARGE));
   assert.deepEqual(await all("PRAGMA foreign_keys"), [{ foreign_keys: 0 }]);

@@ -76,10 +76,11 @@ def a_driver_that_drops_batons_gets_status_200_from_a(ctx, partitions):
                 assert send_as_turso(s, path, sql) == code, (node, path)
                 s.headers = {}
                 assert_lost_and_released(c, s, path)
-    s.headers = {"Grizzly-Timeout-Ms": "200"}
-    assert send_as_turso(s, "/pipeline", "BEGIN; %s; %s" % (insert(1), failures[0][1])) == "TIMEOUT"
-    s.headers = {}
-    assert_lost_and_released(c, s, "/pipeline")
+    for before, begin in (([], "BEGIN"), ([], "SAVEPOINT x"), (["BEGIN"], "COMMIT; BEGIN")):
+        s.run(*before).headers = {"Grizzly-Timeout-Ms": "200"}
+        assert send_as_turso(s, "/pipeline", "%s; %s; %s" % (begin, insert(1), failures[0][1])) == "TIMEOUT"
+        s.headers = {}
+        assert_lost_and_released(c, s, "/pipeline")
 
 
 @scenario(start=False)
