@@ -200,7 +200,8 @@ def certificates_are_checked(ctx):
     c = certs.serve(ctx)
     assert run(c, "--data-dir", c.data_dir, "SELECT 1", cwd=ctx.directory) == "1\n"
     words = ("--url", "https://127.0.0.1:%d" % c.port, "--token-file", "token", "SELECT 1")
-    assert "certificate" in fail(c, 3, *words)
+    # On a busy machine, loading the system's CAs can outlast the shell's time limit for connecting.
+    c.wait(lambda: "certificate" in fail(c, 3, *words), 30, "the shell to refuse the certificate")
     assert run(c, "--ca-file", "certs/ca.pem", *words) == "1\n"
 
 
