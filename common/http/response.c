@@ -108,7 +108,7 @@ static bool take_header(struct http_response *r, const char *field, size_t len)
 		r->frame.head_bytes += len;
 		return r->frame.head_bytes < RESPONSE_HEAD_BYTES_MAX;
 	}
-	if (len > sizeof(line))
+	if (len == 0 || len > sizeof(line))
 		return false;
 	for (size_t i = 0; i < len; i++)
 		line[i] = field[i] == '\r' || field[i] == '\n' ? ' ' : field[i];
