@@ -308,5 +308,6 @@ void step_answer_put_unparsed(struct buf *out, bool is_cursor, const char *baton
 	buf_puts(out, is_cursor ? ",\"base_url\":null}\n" : ",\"base_url\":null,\"results\":[");
 	step_answer_put_cursor_error(out, error); /* A pipeline's failed result has the same form. */
 	if (!is_cursor)
-		buf_puts(out, ",{\"type\":\"ok\",\"response\":{\"type\":\"get_autocommit\",\"is_autocommit\":false}}]}\n");
+		buf_puts(out,
+			 ",{\"type\":\"ok\",\"response\":{\"type\":\"get_autocommit\",\"is_autocommit\":false}}]}\n");
 }

@@ -58,5 +58,6 @@ const char *http_refusal_rewrite(struct http_conn *c, struct evbuffer *input, co
 	if (bytes != NULL)
 		content_type = c->worker->server->options.refusal.put(&probe, bytes + start, end - start, error, out);
 	free(line);
+	/* cppcheck-suppress returnDanglingLifetime ; the content type is static */
 	return content_type;
 }

@@ -64,8 +64,10 @@ struct baton baton_parse(const char *text)
 	size = strlen(text) / 2;
 	if ((size != FLAGS_AT && size != ID_AT && size != sizeof(bytes)) || !hex_parse(bytes, size, text) ||
 	    load_u64le(bytes + 8) > COUNT_MAX || load_u64le(bytes + 16) > COUNT_MAX)
-		return (struct baton){
-		    .id = text, .state.lost = LOST_TRANSACTION | LOST_PERHAPS, .has_written = true, .hides_commit = true};
+		return (struct baton){.id = text,
+				      .state.lost = LOST_TRANSACTION | LOST_PERHAPS,
+				      .has_written = true,
+				      .hides_commit = true};
 	b.id = size > ID_AT ? text + 2 * ID_AT : NULL;
 	b.key = load_u64le(bytes + ID_AT);
 	b.nonce = load_u64le(bytes + ID_AT + 8);

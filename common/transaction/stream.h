@@ -41,10 +41,10 @@ struct stream_state {
 	enum txn_state txn;
 	enum begin_kind begin;
 	bool is_closed;
-	bool is_in_group;    /* the cluster is a partition, so all statements go to PLACE_GROUP */
-	bool takes_rollback; /* the client was told of a failed transaction, and has only read since */
+	bool is_in_group;     /* the cluster is a partition, so all statements go to PLACE_GROUP */
+	bool takes_rollback;  /* the client was told of a failed transaction, and has only read since */
 	bool awaits_rollback; /* with TXN_FAILED: SQLite would have kept the transaction open after that error */
-	uint8_t lost;        /* bits of enum stream_loss; with any of them txn is TXN_NONE */
+	uint8_t lost;         /* bits of enum stream_loss; with any of them txn is TXN_NONE */
 	bool began_by_savepoint, began_unenforced; /* the open transaction; the latter: with foreign keys off */
 };
 
@@ -77,7 +77,7 @@ struct run_options {
 	bool all_concurrent;             /* every BEGIN that may write is BEGIN CONCURRENT */
 	struct query_read_limits limits; /* ops_max: of an HTTP worker; bytes_max is not used */
 	const struct query_error *loss;  /* the error of a statement that is refused because of state.lost */
-	bool tracks_autocommit;          /* the driver goes on outside the transaction once it is told that none is open */
+	bool tracks_autocommit;          /* see pipeline_tracks_autocommit() */
 	bool leaves_work_open;           /* with a loss: such a driver expects a transaction after this request */
 	bool refuses_all;                /* all further statements but ROLLBACK are refused with that error */
 };

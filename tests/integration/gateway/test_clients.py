@@ -56,7 +56,8 @@ def the_preload_replaces_a_sqlite_file(c):
     provide_clients(c.ctx)
     preload = shutil.copy(os.path.join(c.ctx.source_dir, "packaging", "sqlite-preload.cjs"), c.ctx.directory)
     run(c, c.ctx.directory, "node", "--require", preload, "clients/preloaded.mjs")
-    assert c.query('SELECT name FROM sqlite3 UNION ALL SELECT name FROM "better-sqlite3"').rows == [["Bo"], ["Ursa"]] * 2
+    for table in ("sqlite3", "[better-sqlite3]"):
+        assert c.query("SELECT name FROM " + table).rows == [["Bo"], ["Ursa"]]
 
 
 @scenario(timeout_s=180, replicas=0, settings=SHARED["settings"], long=True)
