@@ -446,7 +446,7 @@ enum db_err peers_reload(struct peers *ps, struct errmsg *em)
 
 struct tls_members *peers_tls(const struct peers *ps)
 {
-	return ps->links.net.tls;
+	return ps != NULL ? ps->links.net.tls : NULL;
 }
 
 enum db_err peers_create(struct peers **out, struct supervisor_env *env, const struct peers_options *options,
