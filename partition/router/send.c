@@ -20,10 +20,11 @@
 #include "partition/participant/intake.h"
 #include "partition/router/describe.h"
 
-#define PAUSE_MS 5
-#define CHECK_MS 100
-#define GRACE_MS 250 /* a partition is awaited so much longer than the deadline, because its own error says more */
-#define DAY_MS   86400000
+#define PAUSE_MS        5
+#define STRANGER_TRY_MS 500
+#define CHECK_MS        100
+#define GRACE_MS        250 /* a partition is awaited so much longer than the deadline, because its own error says more */
+#define DAY_MS          86400000
 
 #define BUNDLE_MS         500 /* a bundle's time, which bounds what a long step in it costs the others */
 #define BUNDLED_BYTES_MAX 4096
@@ -241,6 +242,14 @@ static void note_failure(struct step_call *call, enum db_err err, const struct e
 		query_error_set(&call->error, QUERY_REMOTE_ERROR, "%s", em->text);
 }
 
+static bool is_to_stranger(const struct step_call *call)
+{
+	const struct stranger *stranger = call->sending.stranger;
+
+	return stranger != NULL && stranger->addresses != NULL &&
+	       strcmp(stranger->addresses, call->tries.addresses) == 0;
+}
+
 /* A single address is tried again for a failover. But a router that fails has lost its transactions anyway. */
 static void try_elsewhere(struct step_call *call)
 {
@@ -255,6 +264,8 @@ static void try_elsewhere(struct step_call *call)
 	try.is_final = call->status == query_code_http_status(QUERY_REMOTE_ERROR) &&
 		       partition_set_has(f->partitions_outdated, call->sending.partition);
 	pthread_mutex_unlock(&f->mutex);
+	/* A try that times out may have sent the token, so a last short one would make a closed port look reached. */
+	try.is_final |= is_to_stranger(call) && clock_mono_ms() + STRANGER_TRY_MS > call->sending.deadline_ms;
 	try_later(call, retry_is_due(&try));
 }
 
@@ -289,11 +300,9 @@ static bool is_cancelled(const struct step_call *call)
 
 static void note_contact(struct step_call *call)
 {
-	struct stranger *stranger = call->sending.stranger;
-
-	if (stranger == NULL || stranger->addresses == NULL || strcmp(stranger->addresses, call->tries.addresses) != 0)
+	if (!is_to_stranger(call))
 		return;
-	stranger->was_reached = true;
+	call->sending.stranger->was_reached = true;
 	call->tries.was_refused = true; /* so that no other token is tried after status 401 */
 }
 
