@@ -79,7 +79,7 @@ static enum pipeline_form form_of(const char *path)
 }
 
 /* The shell asks for autocommit mode as Turso's drivers do, but it replays its transaction after an HTTP error. Released
- * shells can be told only by their headers: a time limit, libcurl's Accept, and no User-Agent. */
+ * shells can be told only by their headers: a time limit, Accept, and no User-Agent. */
 static bool may_drop_baton(const struct http_request *http)
 {
 	if (strstr(http_request_path(http), "/v3/") == NULL)
