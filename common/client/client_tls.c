@@ -16,7 +16,7 @@ struct client_context {
 	SLIST_ENTRY(client_context) listed;
 	struct client_tls tls;
 	SSL_CTX *ctx; /* NULL: it has to be built */
-	/* What it was built from. */
+	/* The context was built from these files, in this generation. */
 	struct file_stamp ca_file, ca_directory, cert_file, key_file;
 	uint64_t generation;
 };

@@ -109,7 +109,7 @@ bool pipeline_asks_commit(const struct pipeline *p, const struct baton *baton)
 	return may_commit(p, baton, false);
 }
 
-/* What the statements that are sent as text do to the transaction if all of them succeed. */
+/* The transaction has this state if all statements succeed. Stored SQL is ignored. */
 struct control {
 	bool has_ended;
 	bool has_begun, has_work; /* since the last end */
