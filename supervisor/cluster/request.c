@@ -216,17 +216,21 @@ static enum wire_type next_request(const struct cluster *c, unsigned n)
 	return WIRE_HEARTBEAT;
 }
 
-/* A node that answers late gets as long as it has been silent, so that in the end its answer is in time. */
+/* A node that answers late gets as long as it has been silent, so that in the end its answer is in time.
+ * The first connection to an adopted node may lead to a deaf listener, and only a timeout replaces it
+ * (common/wire/libnng.h). So the first heartbeats time out well before the node counts as hung. */
 static uint64_t answer_timeout_ms(const struct cluster *c, const struct member *m, uint64_t now_ms)
 {
-	uint64_t hung_ms = member_hung_after_ms(c, m);
+	bool has_answered = m->status.role != 0 || m->answered_ms > m->started_ms;
+	bool is_first_contact = m->local && !has_answered && m->asked == WIRE_HEARTBEAT;
+	uint64_t least_ms = is_first_contact ? c->opt.interval_ms : member_hung_after_ms(c, m);
 	uint64_t silent_ms = now_ms - m->silent_since_ms;
 
 	if (m->phase == MEMBER_STARTING)
 		return CONNECT_TIMEOUT_MS;
 	if (!m->local && silent_ms > c->opt.lease_ms)
 		silent_ms = c->opt.lease_ms; /* the request may be lost, and its host may be back at any time */
-	return silent_ms > hung_ms ? silent_ms : hung_ms;
+	return silent_ms > least_ms ? silent_ms : least_ms;
 }
 
 static uint64_t version_to_tell(const struct cluster *c, const struct member *m)

@@ -162,10 +162,11 @@ def listeners_of_libnng_outlive_hang_ups_before_the_handshake(c):
     """NNG 1.5 goes deaf over them. A new supervisor and a new master must be heard all the same."""
     c.ok("CREATE TABLE t(v)")
     pids = c.pids()
-    for node in c.replicas():
+    replicas = c.replicas()
+    c.kill("supervisor")
+    for node in replicas:  # The new supervisor usually connects before the nodes have replaced their listeners.
         for name in (".replication", ".ctl") * 5:
             at_file(c, node + name, None).close()
-    c.kill("supervisor")
     c.start_supervisor()
     c.wait_all_up(30)
     assert c.command("switchover").returncode == 0

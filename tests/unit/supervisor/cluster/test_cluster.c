@@ -888,6 +888,31 @@ static void a_new_supervisor_carries_on_with_the_serving_master(void)
 	rig_fini(&r);
 }
 
+static void an_adopted_master_outlives_the_loss_of_its_first_heartbeats(void)
+{
+	struct cluster_event timeout = {.type = CLUSTER_NO_REPLY, .node = 0};
+	struct rig r;
+
+	rig_serve(&r, 3);
+	rig_new_core(&r);
+	r.nodes[0].hung = true;
+	rig_begin(&r, false);
+	for (unsigned lost = 0; lost < 2; lost++) {
+		CU_ASSERT_NOT_EQUAL(r.nodes[0].seq, 0);
+		rig_run(&r, r.nodes[0].asked_timeout_ms);
+		timeout.u.reply.seq = r.nodes[0].seq;
+		r.nodes[0].seq = 0;
+		rig_step(&r, &timeout);
+		rig_run(&r, r.opt.interval_ms);
+	}
+	r.nodes[0].hung = false;
+	rig_run(&r, 2000);
+	CU_ASSERT_EQUAL(r.nodes[0].killed, 0);
+	CU_ASSERT_EQUAL(rig_master(&r), 0);
+	CU_ASSERT_EQUAL(r.persisted_term, 1);
+	rig_fini(&r);
+}
+
 /* The state file was lost and cannot be written: the master serves, but its term is told to nobody before it is stored.
  */
 static void a_term_adopted_but_not_stored_is_not_announced(void)
@@ -1366,6 +1391,7 @@ static const struct unit_test tests[] = {
     TEST(a_failed_replica_gives_its_promise_before_it_is_restarted),
     TEST(a_new_supervisor_goes_on_counting_restarts),
     TEST(a_new_supervisor_carries_on_with_the_serving_master),
+    TEST(an_adopted_master_outlives_the_loss_of_its_first_heartbeats),
     TEST(a_term_adopted_but_not_stored_is_not_announced),
     TEST(a_new_supervisor_starts_what_is_missing),
     TEST(a_new_supervisor_without_a_term_file_keeps_the_master),
