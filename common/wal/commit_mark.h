@@ -23,6 +23,20 @@ static inline bool commit_mark_is_beyond(struct wal_pos committed, struct wal_po
 	return last.term <= committed.term && last.lsn < committed.lsn;
 }
 
+/* The newest commits that a node is known to have seen. */
+struct known_commits {
+	struct wal_pos marked;   /* by the node itself */
+	struct wal_pos reported; /* to its supervisor, if that is newer; the term is only an upper bound */
+};
+
+/* The LSN of the newest one that a log which ends at `last` lacks; 0: it lacks neither. */
+static inline uint64_t known_commits_lacked_lsn(struct known_commits known, struct wal_pos last)
+{
+	if (commit_mark_is_beyond(known.reported, last))
+		return known.reported.lsn;
+	return wal_pos_cmp(last, known.marked) < 0 ? known.marked.lsn : 0;
+}
+
 /* dir is the node's directory. *out is zero without a file or an intact slot, and after an error. */
 enum db_err commit_mark_read(const char *dir, struct wal_pos *out, struct errmsg *em);
 

@@ -40,6 +40,7 @@
 #include "common/config/floor.h"
 #include "common/base/log.h"
 #include "common/config/members.h"
+#include "common/wal/commit_mark.h"
 #include "common/wire/wire.h"
 #include "supervisor/cluster/timeline_note.h"
 
@@ -232,7 +233,7 @@ const struct members_entry *cluster_entry(const struct cluster *c, unsigned node
 /* What each of the CLUSTER_NODES_MAX nodes was seen to hold. The caller keeps it, and tells the other supervisors. */
 const struct floor *cluster_floors(const struct cluster *c);
 /* Call it at CLUSTER_SPAWN, with the newest commit that the node has seen. No later master may lack that record. */
-void cluster_set_committed(struct cluster *c, unsigned node, struct wal_pos committed);
+void cluster_set_committed(struct cluster *c, unsigned node, struct known_commits committed);
 
 struct cluster_node_view {
 	bool local;   /* on this host; else its answers are all that is known of its process */

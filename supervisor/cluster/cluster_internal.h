@@ -45,8 +45,9 @@ struct member {
 	uint64_t probed_ms;
 	struct floor start_floor; /* hosts_floor_of() when its process was started */
 	struct floor asked_floor; /* the same when the last request was sent */
-	struct wal_pos committed; /* see cluster_set_committed() */
 	uint64_t asked_version;   /* of c->agreed then */
+	/* see cluster_set_committed() */
+	struct known_commits committed;
 	/* what was last noted in the timeline about it */
 	bool told;
 	enum wire_role told_role;

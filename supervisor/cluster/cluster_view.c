@@ -211,6 +211,14 @@ static bool put_minority(struct text *t, const struct cluster *c, uint64_t now_m
 	return true;
 }
 
+static bool has_outdated_voter(const struct cluster *c)
+{
+	for (unsigned n = 0; n < c->count; n++)
+		if (member_votes(c, n) && c->members[n].forgot)
+			return true;
+	return false;
+}
+
 static void put_lost_log(struct text *t, const struct cluster *c)
 {
 	const uint64_t lsn = lost_log_awaited_lsn(c);
@@ -220,6 +228,10 @@ static void put_lost_log(struct text *t, const struct cluster *c)
 		    "log files are missing or damaged: no running voter has the acknowledged writes up to LSN %" PRIu64
 		    ". Stop the cluster, then put the files back or run grizzly-supervisor recover; ",
 		    lsn);
+	else if (has_outdated_voter(c))
+		put(t, "log files are missing or outdated on this host. Empty no data directory until a master serves. "
+		       "If the other hosts cannot elect one, stop all hosts, then put the files back or run "
+		       "grizzly-supervisor recover on one; ");
 }
 
 void cluster_reason(const struct cluster *c, uint64_t now_ms, char *out, size_t size)

@@ -6,12 +6,13 @@
  * durability allows a master that lacks commits, so there a lost log is only reported. Pure.
  */
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "common/wal/commit_mark.h"
 #include "supervisor/cluster/cluster.h"
 #include "supervisor/cluster/cluster_internal.h"
 
-void cluster_set_committed(struct cluster *c, unsigned node, struct wal_pos committed)
+void cluster_set_committed(struct cluster *c, unsigned node, struct known_commits committed)
 {
 	c->members[node].committed = committed;
 }
@@ -23,8 +24,7 @@ uint64_t lost_log_needed_lsn(const struct cluster *c, struct wal_pos last)
 	if (c->opt.async)
 		return 0;
 	for (unsigned n = 0; n < c->count; n++)
-		if (commit_mark_is_beyond(c->members[n].committed, last) && c->members[n].committed.lsn > lsn)
-			lsn = c->members[n].committed.lsn;
+		lsn = MAX(lsn, known_commits_lacked_lsn(c->members[n].committed, last));
 	return lsn;
 }
 
@@ -53,14 +53,14 @@ void lost_log_note_promotion(struct cluster *c, unsigned winner)
 	for (unsigned n = 0; n < c->count; n++) {
 		const struct member *m = &c->members[n];
 		const bool has_lost =
-		    (m->promised || m->refused) && commit_mark_is_beyond(m->committed, m->status.last);
+		    (m->promised || m->refused) && known_commits_lacked_lsn(m->committed, m->status.last) > 0;
 
-		if (has_lost && commit_mark_is_beyond(m->committed, last) && m->committed.lsn > lsn)
-			lsn = m->committed.lsn;
+		if (has_lost)
+			lsn = MAX(lsn, known_commits_lacked_lsn(m->committed, last));
 	}
 	if (lsn > 0)
 		cluster_note(c, TIMELINE_LOG_LOST, winner,
 			     "log files were deleted or damaged: term %" PRIu64
 			     " began without the acknowledged writes of LSN %" PRIu64 " to %" PRIu64,
-			     c->term, last.lsn + 1, lsn);
+			     c->term, MIN(last.lsn + 1, lsn), lsn);
 }

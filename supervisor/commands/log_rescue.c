@@ -14,6 +14,7 @@
 #include "common/archive/log_objects.h"
 #include "common/archive/target.h"
 #include "common/file/dirs.h"
+#include "common/store/base_file.h"
 #include "common/store/meta.h"
 
 #define RECORD_ALIGNMENT 8
@@ -203,6 +204,19 @@ static enum db_err take_archive(struct chain *c, struct errmsg *em)
 
 /* ---- the rescue */
 
+static enum db_err check_database_file(const struct meta *m, const char *dir, struct errmsg *em)
+{
+	const bool was_interrupted = m->intent_lsn > m->checkpoint.lsn; /* that checkpoint may have truncated it */
+	const uint32_t pages = was_interrupted ? MIN(m->intent_size_pages, m->db_size_pages) : m->db_size_pages;
+	struct base_file file;
+	enum db_err err = base_file_open(&file, dirs_path("%s/main.db", dir).text, em);
+
+	if (err == DB_OK)
+		err = base_file_check(&file, pages, em);
+	base_file_close(&file);
+	return err == DB_OK ? DB_OK : errmsg_context(em, "%s cannot be recovered", dir);
+}
+
 enum db_err log_rescue_plan(struct log_rescue *out, const char *dir, const struct cluster_config *config,
 			    uint64_t known_lsn, struct errmsg *em)
 {
@@ -231,6 +245,8 @@ enum db_err log_rescue_plan(struct log_rescue *out, const char *dir, const struc
 				  "record %" PRIu64 " of %s is damaged, and an interrupted checkpoint has written a "
 				  "part of the later changes to main.db: restore a backup",
 				  c.found.last.lsn + 1, dir);
+	if (err == DB_OK && c.found.is_needed)
+		err = check_database_file(&c.meta, dir, em);
 	*out = c.found;
 	return err;
 }

@@ -1,5 +1,5 @@
 /*
- * log_rescue.h - replaces the damaged log of a cluster's only node by a new one with the records that can be saved.
+ * log_rescue.h - replaces the damaged log of a node by a new one with the records that can be saved.
  *
  * Those are the intact records that continue the checkpoint without a gap, from the node's segments or the archive.
  * Only their chain of checksums counts, so damage to a segment's header, a frame or an older record loses nothing.

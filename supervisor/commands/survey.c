@@ -158,13 +158,22 @@ static enum db_err plan_rescue(struct survey *s, unsigned n, const char *dir, co
 /* A complete older copy of the node's directory agrees with its own mark, so it is recovered as it is. */
 static bool has_lost_records(const struct survey *s, unsigned n, const char *dir)
 {
-	struct wal_pos committed;
+	struct known_commits known;
+	enum standing standing;
 
 	if (s->nodes[n].state != SURVEY_WHOLE)
-		return s->nodes[n].state == SURVEY_DAMAGED;
-	if (commit_mark_read(dir, &committed, NULL) != DB_OK || committed.lsn == 0)
-		committed = ledger_committed(members_number(&s->members, n));
-	return commit_mark_is_beyond(committed, s->nodes[n].last);
+		return s->nodes[n].state == SURVEY_DAMAGED && standing_read(dir, &standing, NULL) == DB_OK &&
+		       standing != STANDING_WRONG;
+	known = ledger_committed(members_number(&s->members, n));
+	return commit_mark_is_beyond(known.marked.lsn > 0 ? known.marked : known.reported, s->nodes[n].last);
+}
+
+/* Between equal logs, a node whose store opens comes first. */
+static bool is_best_rescue(const struct survey *s, unsigned n, const struct log_rescue *rescue)
+{
+	const int order = s->best < s->node_count ? wal_pos_cmp(rescue->last, s->nodes[s->best].last) : 1;
+
+	return order > 0 || (order == 0 && s->nodes[n].state == SURVEY_WHOLE);
 }
 
 /* No node can repair the others, so the cluster continues from the one whose log and archive reach furthest. */
@@ -178,12 +187,11 @@ static enum db_err plan_best_rescue(struct survey *s, const struct cluster_confi
 		if (!has_lost_records(s, n, dir.text) || standing_look(dir.text) != STANDING_STORE_THERE)
 			continue;
 		err = log_rescue_plan(&rescue, dir.text, config, s->lacked_lsn, em);
-		if (err == DB_CORRUPT)
+		if (err == DB_CORRUPT || err == DB_INVALID)
 			fprintf(stderr, "grizzly-supervisor: %s\n", em->text);
 		else if (err != DB_OK)
 			return err;
-		else if (rescue.is_needed &&
-			 (s->best == s->node_count || wal_pos_cmp(rescue.last, s->nodes[s->best].last) >= 0)) {
+		else if (rescue.is_needed && is_best_rescue(s, n, &rescue)) {
 			s->best = n;
 			s->rescue = rescue;
 			s->nodes[n].state = SURVEY_DAMAGED;

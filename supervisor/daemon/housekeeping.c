@@ -141,7 +141,7 @@ static void watch_directory(struct housekeeping *h)
 
 /* ---- the round */
 
-static void note_positions(struct housekeeping *h, uint64_t now_ms)
+void housekeeping_note_positions(struct housekeeping *h, uint64_t now_ms)
 {
 	struct cluster_node_view view;
 	unsigned n;
@@ -174,7 +174,7 @@ static void on_round(void *arg)
 	watch_directory(h);
 	watch_salvage(h);
 	rounds_tick(&h->rounds, h->env->cluster, &h->env->config, now_ms);
-	note_positions(h, now_ms);
+	housekeeping_note_positions(h, now_ms);
 	if (getpid() == 1)
 		launcher_collect_orphans(&h->spared);
 }
@@ -208,7 +208,7 @@ void housekeeping_free(struct housekeeping *h)
 	if (h == NULL)
 		return;
 	loop_event_cancel(&h->timer);
-	note_positions(h, clock_mono_ms());
+	housekeeping_note_positions(h, clock_mono_ms());
 	rounds_fini(&h->rounds);
 	refusal_free(h->refusal);
 	ledger_free(h->ledger);

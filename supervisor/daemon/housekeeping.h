@@ -20,4 +20,7 @@ struct housekeeping;
 enum db_err housekeeping_create(struct housekeeping **out, struct supervisor_env *env, struct errmsg *em);
 void housekeeping_free(struct housekeeping *h); /* NULL is fine */
 
+/* Call it before the core learns of a node's exit, because the core then forgets that node's position. */
+void housekeeping_note_positions(struct housekeeping *h, uint64_t now_ms);
+
 #endif

@@ -258,6 +258,8 @@ static void feed(struct supervisor_env *env, const struct cluster_event *ev)
 		next = s->queue[0];
 		s->queue_count--;
 		memmove(&s->queue[0], &s->queue[1], s->queue_count * sizeof(s->queue[0]));
+		if (next.type == CLUSTER_NODE_EXITED && s->housekeeping != NULL)
+			housekeeping_note_positions(s->housekeeping, clock_mono_ms());
 		cluster_step(s->cluster, &next, clock_mono_ms(), &s->actions);
 		carry_out(s);
 	}

@@ -133,28 +133,28 @@ enum db_err ledger_read(struct ledger_book *out, struct errmsg *em)
 	return err;
 }
 
-struct wal_pos ledger_committed(unsigned number)
+struct known_commits ledger_committed(unsigned number)
 {
 	uint8_t bytes[BOOK_SIZE_MAX];
 	struct ledger_book book;
 	struct errmsg em = {0};
-	struct wal_pos marked;
+	struct known_commits known = {0};
 	size_t len;
 
-	if (commit_mark_read(dirs_path("node%u", number).text, &marked, &em) != DB_OK)
+	if (commit_mark_read(dirs_path("node%u", number).text, &known.marked, &em) != DB_OK)
 		log_warn("%s", em.text);
 	if (slotfile_peek(LEDGER_PATH, bytes, sizeof(bytes), &len, &em) != DB_OK ||
 	    decode(&book, bytes, len, &em) != DB_OK) {
 		log_warn("%s", em.text);
-		return marked;
+		return known;
 	}
 	for (unsigned n = 0; n < book.node_count; n++) {
 		const struct wal_pos seen = {.term = book.nodes[n].last.term, .lsn = book.nodes[n].committed_lsn};
 
-		if (seats_number(n, book.nodes[n].generation) == number && commit_mark_is_beyond(seen, marked))
-			return seen;
+		if (seats_number(n, book.nodes[n].generation) == number && commit_mark_is_beyond(seen, known.marked))
+			known.reported = seen;
 	}
-	return marked;
+	return known;
 }
 
 uint64_t ledger_lacked_lsn(struct wal_pos last)
@@ -162,10 +162,10 @@ uint64_t ledger_lacked_lsn(struct wal_pos last)
 	uint64_t lsn = 0;
 
 	for (unsigned n = datadir_next_node(0, ""); n != 0; n = datadir_next_node(n, "")) {
-		const struct wal_pos committed = ledger_committed(n);
+		const uint64_t lacked_lsn = known_commits_lacked_lsn(ledger_committed(n), last);
 
-		if (commit_mark_is_beyond(committed, last) && committed.lsn > lsn)
-			lsn = committed.lsn;
+		if (lacked_lsn > lsn)
+			lsn = lacked_lsn;
 	}
 	return lsn;
 }

@@ -21,7 +21,7 @@
 #include "common/config/config.h"
 #include "common/base/err.h"
 #include "common/config/floor.h"
-#include "common/wal/record.h"
+#include "common/wal/commit_mark.h"
 
 #define LEDGER_PATH     "supervisor.positions"
 #define LEDGER_WRITE_MS 1000u
@@ -44,7 +44,7 @@ struct ledger_book {
 enum db_err ledger_read(struct ledger_book *out, struct errmsg *em);
 /* The newest commit that the node has seen, according to this file or to its own mark (common/wal/commit_mark.h).
  * A file that cannot be read is logged and left out. It writes nothing, so a ledger may be open. */
-struct wal_pos ledger_committed(unsigned number);
+struct known_commits ledger_committed(unsigned number);
 /* The highest such LSN, among the nodes with a directory, that a log which ends at `last` lacks; 0: it lacks none. */
 uint64_t ledger_lacked_lsn(struct wal_pos last);
 /* Replaces what is recorded, durably. Only while no ledger is open. */

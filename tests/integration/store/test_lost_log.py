@@ -67,6 +67,21 @@ def only_recover_continues_without_the_files(ctx, replicas, which):
 
 
 @scenario(start=False)
+def recover_passes_over_a_node_without_its_database_file(ctx):
+    c = with_table(ctx, 2)
+    write_rows(c)
+    c.wait_converged()
+    c.kill_all()
+    delete(c, "node[12]")
+    delete(c, "node3", LAST)
+    pathlib.Path(c.data_dir, "node3", "main.db").unlink()
+    done = c.command("recover", "--accept-loss")
+    assert done.returncode == 0 and "node3 cannot be recovered" in done.stderr, done
+    c.wait_all_up(30)
+    assert c.query(COUNT).value == 0
+
+
+@scenario(start=False)
 def one_node_with_the_log_is_enough(ctx):
     c = with_table(ctx, 2)
     write_rows(c)
@@ -123,6 +138,7 @@ def async_durability_reports_the_loss(c):
     delete(c, "node1")
     assert "log_lost" not in problems(c.start())
     lsn = write_rows(c)[-1]
+    c.wait(lambda: all(c.node(node)["committed_lsn"] >= lsn for node in c.pids()), 20, "all nodes to see the commit")
     c.kill_all()
     delete(c)
     assert "to %d" % lsn in problems(c.start())["log_lost"]
@@ -144,18 +160,25 @@ def a_group_returns_no_partial_result(ctx):
     assert g[1].start().query(COUNT, timeout_ms=300).http >= 500
 
 
-@scenario(start=False, long=True)
-def hosts_notice_the_loss_of_their_last_second(ctx):
+@scenario(start=False, long=True, cases={"of_their_last_second": (False,), "of_synced_positions": (True,)})
+def hosts_notice_the_loss(ctx, has_positions):
     hosts = Hosts(ctx)
     hosts.start()
     hosts[1].ok("CREATE TABLE t(v)")
     hosts[1].wait_converged()
+    positions = [pathlib.Path(host.data_dir, "supervisor.positions") for host in hosts]
+    for _ in range(2 if has_positions else 0):  # The first version may be from before the write.
+        before = {path: path.read_bytes() for path in positions}
+        hosts.wait(lambda: hosts[1].ok("INSERT INTO t VALUES (1)") and
+                   all(path.read_bytes() != before[path] for path in positions), 20, "new positions")
     for host in hosts:
         host.power_off()
     for host in hosts:
         delete(host)
-        pathlib.Path(host.data_dir, "supervisor.positions").unlink()
+    if not has_positions:
+        for path in positions:
+            path.unlink()
     for host in hosts:
         host.power_on()
     for host in hosts:
-        hosts.wait(lambda: "log files are missing" in problems(host).get("no_master", ""), 20, "the reason")
+        hosts.wait(lambda: "supervisor recover" in problems(host).get("no_master", ""), 20, "the remedy")

@@ -60,3 +60,14 @@ UNIT_TEST(any_damaged_byte_leaves_the_other_slot)
 	}
 	buf_fini(&file);
 }
+
+UNIT_TEST(a_longer_log_of_an_older_term_lacks_a_marked_commit)
+{
+	const struct wal_pos commit = {6, 95}, longer = {5, 100};
+
+	UNIT_EQ(known_commits_lacked_lsn((struct known_commits){.marked = commit}, longer), 95);
+	UNIT_EQ(known_commits_lacked_lsn((struct known_commits){.marked = commit}, commit), 0);
+	UNIT_EQ(known_commits_lacked_lsn((struct known_commits){.marked = commit}, (struct wal_pos){7, 90}), 0);
+	UNIT_EQ(known_commits_lacked_lsn((struct known_commits){.reported = commit}, longer), 0);
+	UNIT_EQ(known_commits_lacked_lsn((struct known_commits){.reported = commit}, (struct wal_pos){5, 94}), 95);
+}
