@@ -22,14 +22,32 @@ static bool is_wildcard(const struct sql_token *before, const struct sql_token *
 					     sql_token_is_mark(before, ',') || sql_token_is_mark(before, '.'));
 }
 
-/* A wildcard over one subquery adds nothing to what that selects. */
-static bool is_from_subquery(struct sql_lexer l)
+static bool is_at_end_of_from(struct sql_lexer l)
 {
-	struct sql_lexer inside;
 	struct sql_token next;
 
-	return sql_take_keyword(&l, "FROM") && sql_take_inside(&l, &inside) && sql_begins_select(inside) &&
-	       (!sql_token_next(&l, &next) || sql_token_is_any(&next, "WHERE ORDER LIMIT"));
+	return !sql_token_next(&l, &next) || sql_token_is_mark(&next, ')') || sql_token_is_mark(&next, ';') ||
+	       sql_token_is_any(&next, "WHERE ORDER LIMIT");
+}
+
+/* A wildcard over one subquery, or over one name that is not the table's, adds nothing to what that selects. */
+static bool is_from_other_source(struct sql_lexer l, const char *table)
+{
+	struct sql_lexer inside;
+	struct sql_token name;
+
+	if (!sql_take_keyword(&l, "FROM"))
+		return false;
+	if (sql_take_inside(&l, &inside)) {
+		if (!sql_begins_select(inside))
+			return false;
+	} else if (!sql_token_next(&l, &name) || sql_token_is_named(&name, table)) {
+		return false;
+	}
+	if (is_at_end_of_from(l))
+		return true;
+	sql_take_keyword(&l, "AS");
+	return sql_token_next(&l, &name) && sql_token_is_name(&name) && is_at_end_of_from(l);
 }
 
 /* With groups, min() and max() can choose one of several duplicate rows. */
@@ -58,7 +76,7 @@ bool sql_may_select_column(struct sql_lexer l, const char *table, const char *co
 		} else if (sql_token_is_mark(&t, ')') && depth > 0) {
 			depth--;
 		} else if (!hides_operand(&t, has_groups) || !sql_take_parentheses(&l)) {
-			const bool selects_all = is_wildcard(&before, &t) && !is_from_subquery(l);
+			const bool selects_all = is_wildcard(&before, &t) && !is_from_other_source(l, table);
 
 			has_table |= sql_token_is_named(&t, table);
 			has_column |= is_in_result[depth] && (selects_all || is_listed(&t, columns));

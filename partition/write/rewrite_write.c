@@ -111,9 +111,10 @@ void draft_put_rows(struct rewrite *r)
 static bool may_be_copied(struct rewrite *r, const char *table)
 {
 	const struct query_statement *s = &r->plan->statement;
+	const struct sql_lexer text = {s->sql, s->sql + s->sql_len};
 	struct query_error error = {0};
 
-	return children_may_move(r->conn, table, r->name, (struct sql_lexer){s->sql, s->sql + s->sql_len}, &error) ||
+	return children_classify_copy(r->conn, table, r->name, text, &error) != COPIED_SUMMARY ||
 	       error.code != QUERY_OK;
 }
 

@@ -47,14 +47,32 @@ static bool has_similar_columns(struct query_conn *c, const char *target, const 
 			  target, table, table);
 }
 
-bool children_may_move(struct query_conn *c, const char *parent, const char *target, struct sql_lexer statement,
-		       struct query_error *error)
+static bool may_select_rows(struct query_conn *c, const char *table, struct sql_lexer statement,
+			    struct query_error *error)
+{
+	char *columns = schema_ask(
+	    c, error, "SELECT group_concat(format('\"%%w\"', name)) FROM pragma_table_xinfo(%Q, 'main')", table);
+	const bool selects_column = columns == NULL || sql_may_select_column(statement, table, columns);
+
+	sqlite3_free(columns);
+	return selects_column && !sql_has_token(statement.p, statement.end, "GROUP");
+}
+
+enum copied children_classify_copy(struct query_conn *c, const char *parent, const char *target,
+				   struct sql_lexer statement, struct query_error *error)
 {
 	char *keys = list_keys(c, parent, error);
-	const bool selects_key = keys == NULL || sql_may_select_column(statement, parent, keys);
+	const bool has_children = keys != NULL;
+	const bool selects_key = has_children && sql_may_select_column(statement, parent, keys);
 
 	sqlite3_free(keys);
-	return selects_key || has_similar_columns(c, target, parent, error);
+	if (selects_key || has_similar_columns(c, target, parent, error))
+		return COPIED_KEYS; /* also without children, which a migration may add before its DROP */
+	if (!has_children)
+		return COPIED_ROWS;
+	if (!may_select_rows(c, parent, statement, error))
+		return COPIED_SUMMARY;
+	return schema_has(c, error, "SELECT 1 FROM pragma_table_info(%Q) WHERE pk", target) ? COPIED_KEYS : COPIED_ROWS;
 }
 
 char *children_find_filled(struct query_conn *c, const char *parent, const char *which, struct query_error *error)

@@ -16,10 +16,16 @@ char *children_find(struct query_conn *c, const char *parent, const char *which,
 /* The same for a child that has a row whose foreign key is not NULL. */
 char *children_find_filled(struct query_conn *c, const char *parent, const char *which, struct query_error *error);
 bool children_exist(struct query_conn *c, const char *parent, const char *which, struct query_error *error);
-/* Whether the statement may give `target` the keys of parent, so that the children could refer to it instead. A summary
- * lacks them. */
-bool children_may_move(struct query_conn *c, const char *parent, const char *target, struct sql_lexer statement,
-		       struct query_error *error);
+
+/* What a statement that reads a table may give its target. */
+enum copied {
+	COPIED_SUMMARY,
+	COPIED_ROWS, /* without the keys that children refer to; a copy back may generate them again */
+	COPIED_KEYS, /* so the children could refer to the target instead */
+};
+
+enum copied children_classify_copy(struct query_conn *c, const char *parent, const char *target,
+				   struct sql_lexer statement, struct query_error *error);
 
 /* Counts the rows that lack their row in parent. If there are some and `child` is not NULL, it gets one's table. */
 int64_t children_count_orphans(struct query_conn *c, const char *parent, char **child, struct query_error *error);

@@ -96,17 +96,27 @@ static int64_t table_position(struct query_conn *c, const char *table, struct qu
 }
 
 /* With the rows that it has read, a router names only the tables that they may be a copy of (rewrite_write.c). */
+static enum copied classify_copy(struct query_conn *c, const char *sql, const char *source, const char *target,
+				 struct query_error *error)
+{
+	const struct sql_lexer text = {sql, sql + strlen(sql)};
+
+	if (!sql_table_exists(c->db, "main", source))
+		return COPIED_ROWS;
+	if (sql_has_token(text.p, text.end, "grizzly_rows") && children_exist(c, source, "1", error))
+		return COPIED_KEYS;
+	return children_classify_copy(c, source, target, text, error);
+}
+
 static void note_source(struct query_conn *c, const char *sql, const char *source, const char *target,
 			struct query_error *error)
 {
-	const struct sql_lexer text = {sql, sql + strlen(sql)};
-	const bool has_children = children_exist(c, source, "1", error);
-	const bool copies = !has_children || sql_has_token(text.p, text.end, "grizzly_rows") ||
-			    children_may_move(c, source, target, text, error);
-	struct table_note *n = rebuild_note(c, copies ? NOTE_COPIED : NOTE_READ, source, target, error);
+	const enum copied copied = classify_copy(c, sql, source, target, error);
+	struct table_note *n =
+	    rebuild_note(c, copied == COPIED_SUMMARY ? NOTE_READ : NOTE_COPIED, source, target, error);
 
 	if (n != NULL)
-		n->is_lasting = copies && has_children;
+		n->is_lasting = copied == COPIED_KEYS;
 }
 
 /* The statement's notes begin at index `first`. */

@@ -33,7 +33,7 @@ struct rebuild {
 struct table_note {
 	enum note_kind kind;
 	char *table, *other;
-	bool is_lasting;  /* the table has children, so a later transaction may need the note */
+	bool is_lasting;  /* a later transaction may need the note */
 	int64_t position; /* of NOTE_SET_ASIDE: see table_position() */
 
 	/* Of NOTE_POSTPONED. */

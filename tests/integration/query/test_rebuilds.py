@@ -29,6 +29,8 @@ CREATE, CREATE_AGAIN = "CREATE TABLE p2" + COLUMNS, "CREATE TABLE p" + COLUMNS
 COPY, DROP, RENAME = "INSERT INTO p2 SELECT * FROM p", "DROP TABLE p", "ALTER TABLE p2 RENAME TO p"
 BACKUP, SET_ASIDE = "CREATE TABLE old AS SELECT * FROM p", "ALTER TABLE p RENAME TO old"
 COPY_BACK = [CREATE_AGAIN, "INSERT INTO p SELECT * FROM old", "DROP TABLE old"]
+CHILDLESS = "CREATE TABLE p(id INTEGER PRIMARY KEY, name)"
+ADD_CHILD = ["CREATE TABLE tag(p REFERENCES p ON DELETE CASCADE)", "INSERT INTO tag SELECT id FROM p"]
 REBUILDS = [
     [CREATE, COPY, DROP, RENAME] * 2,
     [CREATE.replace("up ", "renamed "), "WITH x AS (SELECT * FROM main.[P]) REPLACE INTO `P2` SELECT * FROM x",
@@ -220,7 +222,10 @@ def a_drop_after_a_restart_finishes_the_rebuild(c):
 @scenario(replicas=0, long=True)
 def only_a_table_with_the_keys_is_a_copy(c):
     summaries = ["count(*) FROM p", "max(id), 2 * sum(p.id) FROM p", "up, count(id) FROM p WHERE id > 0 GROUP BY up",
-                 "* FROM c WHERE id IN (SELECT id FROM p)"]
+                 "* FROM c WHERE id IN (SELECT id FROM p)", "* FROM (SELECT count(*) FROM p) AS x",
+                 "* FROM (WITH x AS (SELECT count(*) FROM p) SELECT * FROM x)"]
+    if c.ctx.tables is None:  # A group counts any copy of rows.
+        summaries.append("DISTINCT up FROM p")
     for select in summaries:
         reset(c)
         sqls = ["CREATE TABLE summary AS SELECT " + select, DROP]
@@ -230,10 +235,28 @@ def only_a_table_with_the_keys_is_a_copy(c):
     for sql in ("CREATE TABLE t1 AS SELECT (SELECT 1 FROM c), CAST(id AS TEXT) AS renamed FROM p",
                 "CREATE TABLE t2 AS SELECT min(rowid) FROM p GROUP BY up",
                 "CREATE TABLE t3 AS SELECT 1, x.* FROM p x",
-                "CREATE TABLE t4 (id INTEGER PRIMARY KEY, up); INSERT INTO t4(up) SELECT up FROM p"):
+                "CREATE TABLE t4 (id INTEGER PRIMARY KEY, up); INSERT INTO t4(up) SELECT up FROM p",
+                "CREATE TABLE t5 (n INTEGER PRIMARY KEY, boss); INSERT INTO t5(boss) SELECT up FROM p",
+                "CREATE TABLE t6 AS WITH x AS (SELECT * FROM p) SELECT * FROM x"):
         c.ok(sql)
         c.query(DROP).must_fail(409, "CONSTRAINT")
         c.ok("DROP TABLE " + sql.split()[2])
+
+
+@scenario(replicas=0)
+def a_child_that_is_newer_than_the_copy_keeps_its_rows(c):
+    c.ok(CHILDLESS + "; INSERT INTO p VALUES (1, 'a'), (2, 'b')")
+    open_stream(c).run(CHILDLESS.replace("p(", "p2("), COPY, *ADD_CHILD)
+    c.query(DROP).must_fail(409, "CONSTRAINT")
+    assert c.query("SELECT count(*) FROM tag").value == 2
+
+
+@scenario(replicas=0)
+def a_rebuild_in_a_transaction_may_generate_the_keys_again(c):
+    s = open_stream(c).run(CHILDLESS, "INSERT INTO p VALUES (1, 'a'), (2, 'b')", *ADD_CHILD)
+    s.run("BEGIN", "CREATE TEMP TABLE names AS SELECT name FROM p ORDER BY id", DROP, CHILDLESS,
+          "INSERT INTO p(name) SELECT name FROM names", "COMMIT")
+    assert c.query("SELECT name FROM tag JOIN p ON id = p ORDER BY 1").rows == [["a"], ["b"]]
 
 
 @scenario(tsan=True)
