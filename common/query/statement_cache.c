@@ -4,7 +4,8 @@
  * Invariants: (1) the script of the current walk is pinned: it is never dropped before script_walk_end(); (2)
  * statements counts those of all scripts in the table; (3) a script that is not in the table is owned by its walk; (4)
  * an EXPLAIN or PRAGMA is not kept beyond its walk: what it answers was taken from the schema when it was prepared, and
- * SQLite does not look whether that has changed.
+ * SQLite does not look whether that has changed. Nor is DDL with double quotes, whose names can be checked only
+ * before it runs (double_quotes.h).
  */
 #include "common/query/statement_cache.h"
 
@@ -43,7 +44,7 @@ struct script {
 	LIST_ENTRY(script) in_bucket;
 	uint64_t hash;
 	bool cached;       /* in the table */
-	bool shows_schema; /* one of statements[] does, see (4) */
+	bool is_transient; /* it is not kept beyond its walk, see (4) */
 	size_t kept;       /* of statements[] */
 	size_t bytes;      /* of them, when its last walk ended */
 	const char *rest;  /* text behind the kept statements */
@@ -560,7 +561,8 @@ static int prepare_kept(struct script_walk *w)
 	w->next = script->rest;
 	if (rc != SQLITE_OK)
 		return rc;
-	script->shows_schema = script->shows_schema || shows_schema(s, sql, w->next);
+	script->is_transient |= shows_schema(s, sql, w->next);
+	script->is_transient |= s->writes && !s->dml && memchr(sql, '"', (size_t)(w->next - sql)) != NULL;
 	script->kept++;
 	w->cache->statements++;
 	return SQLITE_OK;
@@ -617,7 +619,7 @@ void script_walk_end(struct script_walk *w)
 	c->pin.rc = SQLITE_OK;
 	if (!w->script->cached)
 		script_free(w->script); /* (3) */
-	else if (w->script->kept == 0 || w->script->shows_schema || count_bytes(c, w->script) > bytes_max)
+	else if (w->script->kept == 0 || w->script->is_transient || count_bytes(c, w->script) > bytes_max)
 		drop(c, w->script); /* nothing of it could be prepared, (4), or it would displace all others */
 	w->script = NULL;
 	if (c->has_expired)

@@ -46,6 +46,18 @@ def an_unknown_name_is_refused_and_the_schema_works(ctx, is_group):
     assert c.query("SELECT count(*), count(kind), (SELECT count(n) FROM log) FROM u").rows == [[4, 0, 0]]
 
 
+@scenario(replicas=0, settings=STRICT)
+def repeated_ddl_is_checked_again(c):
+    texts = ['CREATE TABLE r AS SELECT * FROM u WHERE "deletedAt" IS NULL; DROP TABLE r',
+             'CREATE INDEX i ON u("deletedAt"); DROP INDEX i']
+    c.ok("CREATE TABLE u(deletedAt)")
+    for sql in texts * 2:
+        c.ok(sql)
+    c.ok("ALTER TABLE u RENAME deletedAt TO deleted_at")
+    for sql in texts:
+        refused(c, sql, "no such column: deletedAt")
+
+
 @scenario(replicas=0)
 def by_default_an_unknown_name_is_a_string_and_gives_a_notice(c):
     c.ok("CREATE TABLE u(k, deleted_at);" + FILL)
