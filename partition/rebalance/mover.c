@@ -293,6 +293,7 @@ static enum query_code execute(struct mover *m, const struct admin_statement *s,
 	enum query_code code;
 
 	m->stranger.addresses = m->job->has_first_token ? NULL : addresses;
+	m->stranger.is_joining = s->kind == ADMIN_ADD_PARTITION;
 	code = membership_execute(m, s->kind, s->partition, addresses, s->is_confirmed, message);
 	if (code != QUERY_OK && m->stranger.was_reached &&
 	    remote_access_note_exposure(m->f->options.access, addresses, &em) != DB_OK)

@@ -303,7 +303,8 @@ static void note_contact(struct step_call *call)
 	if (!is_to_stranger(call))
 		return;
 	call->sending.stranger->was_reached = true;
-	call->tries.was_refused = true; /* so that no other token is tried after status 401 */
+	if (call->sending.stranger->is_joining)
+		call->tries.was_refused = true; /* so that no other token is tried after status 401 */
 }
 
 static void on_end(void *arg, enum db_err err, const struct errmsg *em)

@@ -17,11 +17,12 @@
 #define STEP_OP_BUNDLE  1
 #define STEP_BUNDLE_MAX 64
 
-/* Addresses from a client that does not know the first token. Anybody may listen there, so they are never offered the
- * partition token, which cannot be rotated. */
+/* Addresses from a client that does not know the first token. Anybody may listen there, so a cluster that is only
+ * joining is not offered the partition token, which cannot be rotated. A member that has moved may accept no other. */
 struct stranger {
 	const char *addresses; /* as in the catalog; NULL: there are none */
-	bool was_reached;      /* one of them may have received a request */
+	bool is_joining;
+	bool was_reached; /* one of them may have received a request */
 };
 
 /* Everything is copied. */

@@ -53,11 +53,11 @@ def an_address_that_got_the_first_token_is_a_problem_until_it_joins_or_the_token
     c.client().request("GET", "/partitions/2/archive", headers={"Grizzly-Role-Max": "read"}).must_fail(403, "FORBIDDEN")
 
     places = []
-    for statement in "ADD PARTITION ", "ALTER PARTITION 2 ADDRESS ":
+    for statement, count in ("ADD PARTITION ", 1), ("ALTER PARTITION 2 ADDRESS ", 2):  # the partition token too
         listener = Stranger()
         places.append("127.0.0.1:%d" % listener.port)
         assert not tokens.ask(c, admin, statement + places[-1]).ok
-        assert listener.tokens == {c.token}
+        assert c.token in listener.tokens and len(listener.tokens) <= count
     c.stop()
     c.start()
     await_exposed(c, *places)
