@@ -1,8 +1,6 @@
 /* effects.c - see effects.h. Any statement may fail or be skipped, except a valid BEGIN without a condition. */
 #include "common/transaction/effects.h"
 
-#include <stdio.h>
-
 #include "common/sql/splitter.h"
 
 struct walk {
@@ -25,16 +23,12 @@ static bool is_valid_begin(struct sql_lexer l)
 static bool may_write(struct sql_lexer l, enum sql_kind kind)
 {
 	const struct pragma *pragma;
-	struct sql_token t;
-	char name[32];
 
 	if (kind == SQL_WITH)
 		return sql_main_kind_of(l.p, l.end) != SQL_READ;
 	if (!sql_take(&l, "PRAGMA"))
 		return sql_may_write(kind) && kind != SQL_SHOW;
-	t = sql_token_take(&l);
-	snprintf(name, sizeof(name), "%.*s", (int)(t.end - t.start), t.start);
-	pragma = pragma_find(name);
+	pragma = pragma_take(&l);
 	return pragma == NULL || pragma->rule == PRAGMA_WRITES ||
 	       (pragma->rule == PRAGMA_GET_SET && sql_skip_blank(l.p, l.end) < l.end);
 }

@@ -10,11 +10,11 @@
 #include "common/query/crash_list.h"
 #include "common/query/ddl/rebuild_drop.h"
 #include "common/query/partition_rules/group_priv.h"
+#include "common/query/repeatable.h"
 #include "common/query/run.h"
 #include "common/query/step.h"
 #include "common/query/typed_rows.h"
 #include "common/store/store.h"
-#include "common/transaction/repeatable.h"
 
 #define OPS_OF_A_STATEMENT 50 /* what it costs beside its operations: a budget ends many small ones, too */
 #define SQL_BYTES_OF_AN_OP 64

@@ -45,7 +45,8 @@ static void pass_step(struct stream_run *run, enum step_outcome outcome)
 	go_to_next_step(run);
 }
 
-/* Whether a program for SQLite expects that this error of the current statement may have ended its transaction. */
+/* Whether a program for SQLite expects that this error of the current statement may have ended its transaction.
+ * A RELEASE that a failed transaction refuses may be that of an inner savepoint. */
 static bool may_end_transaction(const struct stream_run *run, const char *code)
 {
 	const struct query_statement *s = &run_current(run)->statement;
@@ -55,7 +56,7 @@ static bool may_end_transaction(const struct stream_run *run, const char *code)
 		return false;
 	kind = sql_kind_of(s->sql + run->at.offset, s->sql + s->sql_len);
 	return strcmp(code, "SQLITE_CONSTRAINT") == 0 || kind == SQL_COMMIT ||
-	       (kind == SQL_RELEASE && run->at.state.began_by_savepoint);
+	       (kind == SQL_RELEASE && run->at.state.began_by_savepoint && strcmp(code, "SQLITE_ABORT") != 0);
 }
 
 /* The error's position counts from the step's present statement. */

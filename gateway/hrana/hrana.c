@@ -175,7 +175,7 @@ void hrana_free(struct hrana *h)
 		return;
 	hrana_end_run(h);
 	if (!h->has_started && h->baton.id != NULL) /* its transaction must not go on without this request */
-		streams_roll_back(streams_of(h), h->baton.key);
+		streams_roll_back(streams_of(h), h->baton.key, h->baton.id);
 	pipeline_fini(&h->pipeline);
 	free(h);
 }
@@ -293,7 +293,8 @@ static bool take_stream(struct hrana *h, const char *token, uint64_t term)
 		h->abandoned_key = h->baton.key;
 		return true;
 	}
-	if (status == BATON_IN_USE || (status == BATON_OUTDATED && !streams_roll_back(streams_of(h), h->baton.key))) {
+	if (status == BATON_IN_USE ||
+	    (status == BATON_OUTDATED && !streams_roll_back(streams_of(h), h->baton.key, NULL))) {
 		wait_for_stream(h);
 		return false;
 	}

@@ -113,20 +113,20 @@ enum baton_status streams_take(struct streams *t, const struct baton *b, const c
 	return status;
 }
 
-bool streams_roll_back(struct streams *t, uint64_t key)
+bool streams_roll_back(struct streams *t, uint64_t key, const char *id)
 {
 	struct client_stream *s;
-	bool is_idle;
+	bool is_found;
 
 	pthread_mutex_lock(&t->mutex);
 	s = find(t, key);
-	is_idle = s != NULL && s->is_idle;
-	if (is_idle)
+	is_found = s != NULL && s->is_idle && (id == NULL || auth_same_token(s->id, id));
+	if (is_found)
 		retire(t, s, false);
 	pthread_mutex_unlock(&t->mutex);
-	if (is_idle)
+	if (is_found)
 		streams_close(t, s);
-	return is_idle;
+	return is_found;
 }
 
 /* Draws a number other than 0. Mutex held. */

@@ -60,7 +60,10 @@ bool streams_give_id(struct streams *t, struct client_stream *s, bool keeps_key)
 
 void streams_keep(struct streams *t, struct client_stream *s);  /* it has an id */
 void streams_close(struct streams *t, struct client_stream *s); /* undoes its transaction; NULL is fine */
-bool streams_roll_back(struct streams *t, uint64_t key);        /* false: no idle stream has this key */
+
+/* Closes the idle stream that has this key and this id. A caller that has checked the token may pass NULL for any id.
+ * False: there is no such stream. */
+bool streams_roll_back(struct streams *t, uint64_t key, const char *id);
 
 /* As the functions of outcomes.h. */
 void streams_add_response(struct streams *t, uint64_t key, uint64_t request_hash, const struct buf *response);

@@ -5,6 +5,7 @@
 
 #include "common/query/ddl/schema_edit.h"
 #include "common/query/partition_rules/group.h"
+#include "common/query/repeatable.h"
 #include "common/query/run.h"
 #include "common/sql/splitter.h"
 #include "partition/plan/checks.h"
@@ -275,6 +276,7 @@ static enum query_code prepare_and_plan(struct planner *p, struct plan_walk *wal
 	} else if ((code = check_place(walk, s, is_last, error)) == QUERY_OK &&
 		   (code = take_params(c, &walk->binder, s, is_last, o, error)) == QUERY_OK) {
 		code = plan_statement(p, o, s, walk, error);
+		o->plan.is_volatile = code == QUERY_OK && statement_is_volatile(c, s);
 	}
 	script_walk_end(&script);
 	return code;

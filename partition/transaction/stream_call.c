@@ -12,6 +12,7 @@
 #include "common/base/array.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
+#include "common/query/repeatable.h"
 #include "common/rows/results.h"
 #include "common/transaction/as_query.h"
 #include "common/transaction/segment.h"
@@ -68,13 +69,12 @@ static void finish(struct stream_call *c, const struct query_error *error, bool 
 
 	if (c->kind == STREAM_EXECUTE)
 		as_query_begin(&c->step, &h->run, h->req->worker->conn, 0);
-	h->has_written |= error != NULL && error->outcome_unknown; /* A later failure must not deny that. */
 	if (error != NULL)
 		c->step.reader.error = *error;
 	else
 		answer_reader_feed(&c->step.reader, c->response.data, c->response.len);
 	as_query_end(&c->step, !c->response.failed);
-	h->has_written |= error != NULL && error->outcome_unknown && h->run.next != PLACE_FAILED;
+	h->has_written |= error != NULL && error->outcome_unknown; /* A later failure must not deny that. */
 	if (ends && c->t != NULL)
 		stream_end_txn(h, error != NULL ? TXN_FAILED : TXN_NONE);
 	if (pipeline_is_cursor(&h->pipeline) && h->has_sent && atomic_load(http_stream_gone(h->reply)))
@@ -209,7 +209,7 @@ static void on_read(struct slow_fill *fill)
 	const struct query_error *error = &c->fill.error;
 
 	log_set_request_id(c->h->req->query->trace_id);
-	if (c->t != NULL && c->h->run.at.state.begin != BEGIN_READONLY)
+	if (c->t != NULL && c->h->run.at.state.begin != BEGIN_READONLY && !pragma_ignores_data(c->request->statements))
 		remember_read(c, error);
 	finish(c, error->code != QUERY_OK ? error : NULL, error->code == QUERY_CONFLICT);
 }
@@ -316,6 +316,7 @@ static void on_operation(struct http_task *task)
 	struct stream_call *c = CONTAINER_OF(task, struct stream_call, task);
 	struct query_error *error = &c->call.error;
 	bool verifies = c->t != NULL && c->t->verified_count < c->t->read_count;
+	bool commits = c->call.commits || (c->kind == STREAM_COMMIT && c->h->pipeline.baton != NULL);
 
 	log_set_request_id(c->h->req->query->trace_id);
 	if (c->call.end == GROUP_DONE && c->call.has_deferred_cut) {
@@ -330,7 +331,7 @@ static void on_operation(struct http_task *task)
 		conflict(c);
 	} else if (c->call.end == GROUP_NOT_MASTER && !error->outcome_unknown) {
 		fail(c, QUERY_STREAM_EXPIRED, HRANA_MASTER_CHANGED);
-	} else if (c->call.commits && error->outcome_unknown) { /* No single statement may say that it was undone. */
+	} else if (commits && error->outcome_unknown) { /* No later statement may say that it was undone. */
 		struct hrana *h = c->h;
 
 		h->run.error = *error;

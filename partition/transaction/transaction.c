@@ -631,6 +631,10 @@ void group_txn_lock_all(struct group_txn *t, struct group_call *call)
 
 void group_txn_commit(struct group_txn *t, struct group_call *call, unsigned decider)
 {
+	/* The commit computes the values of a volatile write again, and a later read may have shown the first ones. */
+	for (size_t i = 0; i < t->verified; i++)
+		if (t->entries[i].is_volatile && t->entries[i].is_dml && t->entries[i].failure_hash == 0)
+			txn_verify_from(t, i + 1);
 	start(t, (struct txn_operation){.kind = TXN_OP_COMMIT, .call = call, .decider = decider});
 }
 

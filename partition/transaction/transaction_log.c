@@ -292,7 +292,7 @@ bool txn_fill_step(struct group_txn *t, unsigned partition, size_t count, struct
 			return false;
 		s = &t->scratch[step->statement_count++];
 		*s = e->s;
-		if (e->reporter != partition) {
+		if (e->reporter != partition || e->relies_on_locks) {
 			s->wants_result = false;
 			s->shown = 0;
 		}
@@ -310,6 +310,7 @@ static void take_result(struct group_txn *t, struct log_entry *e, struct step_re
 	e->result = (struct counter_values){r.last_rowid, r.changes, r.total_changes, r.hides_rowid};
 	e->has_inserted = r.last_rowid != 0 || r.inserts_zero;
 	e->has_only_read = !r.writes && !e->is_control && !e->s.is_everywhere;
+	e->relies_on_locks = e->is_volatile && e->has_only_read && !t->commit.is_lockless;
 	t->has_written |= r.writes && !e->is_control; /* A function of an extension may write in a SELECT. */
 	if (!t->has_written)
 		e->rows_hash = txn_hash_rows(&e->s.statement, &r);

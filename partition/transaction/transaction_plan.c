@@ -12,6 +12,7 @@
 #include "common/base/clock.h"
 #include "common/query/conn.h"
 #include "common/query/ddl/schema_edit.h"
+#include "common/query/repeatable.h"
 #include "common/query/typed_rows.h"
 #include "common/rows/results.h"
 #include "gateway/destinations.h"
@@ -291,7 +292,7 @@ bool group_txn_holds_at(struct group_txn *t, struct cut *cut, struct query_conn 
 		const struct query_request request = {
 		    .role = t->role, .statements = &e->s.statement, .statement_count = 1, .typed = true};
 
-		if (e->is_control)
+		if (e->is_control || pragma_ignores_data(&e->s.statement))
 			continue;
 		buf_clear(rows);
 		counters_set(&c->counters,
@@ -405,6 +406,7 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 	e->is_dml = plan->target != NULL;
 	e->is_control = plan->action == PLAN_CONTROL;
 	e->is_source = is_source(plan);
+	e->is_volatile = plan->is_volatile;
 	e->needs_fork = plan->changes_schema || (e->is_control && plan->kind == SQL_PRAGMA);
 	e->s.wants_result = !e->is_source;
 	e->s.is_everywhere = plan->action == PLAN_EVERY;

@@ -39,7 +39,8 @@ struct log_entry {
 	bool is_control;   /* it runs in every partition that takes part */
 	bool is_source;    /* the router runs it itself, through read.h or rewrite_write.h */
 	bool needs_fork;   /* later statements are planned on a private schema */
-	bool is_dml, has_inserted, has_only_read;
+	bool is_dml, has_inserted, has_only_read, is_volatile;
+	bool relies_on_locks;  /* a volatile read: its rows are not compared while the attempt keeps its locks */
 	uint64_t rows_hash;    /* of a read before the first write, for group_txn_holds_at() */
 	uint64_t key;          /* the hash of the only key that it touches; 0: it may touch other rows */
 	uint64_t read_hash;    /* of what a source has made of the rows that it read; 0: it has read none */
@@ -203,6 +204,8 @@ void txn_release_connections(struct group_txn *t, struct front_worker *worker);
 void txn_move(struct group_txn *t, enum router_state to);
 void txn_begin_attempt(struct group_txn *t);  /* with a new id, and without locks */
 void txn_forget_catalog(struct group_txn *t); /* and the claims that depend on it */
+/* The reads from this entry on must be compared again with what the client has seen. */
+void txn_verify_from(struct group_txn *t, size_t first);
 
 /* ---- transaction_steps.c: each moves to a state that waits, and sends its steps. txn_resume() follows the last
  * reply, or at once if no step is needed. */

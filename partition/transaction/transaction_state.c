@@ -14,6 +14,14 @@ void txn_move(struct group_txn *t, enum router_state to)
 	t->state = to;
 }
 
+void txn_verify_from(struct group_txn *t, size_t first)
+{
+	assert(first <= t->verified);
+	t->verified = first;
+	for (size_t i = first; i < t->count; i++)
+		t->entries[i].relies_on_locks = false;
+}
+
 void txn_begin_attempt(struct group_txn *t)
 {
 	assert(t->commit.outcome != ATTEMPT_COMMITTED && t->commit.outcome != ATTEMPT_UNKNOWN); /* transaction.c (2) */
@@ -21,7 +29,7 @@ void txn_begin_attempt(struct group_txn *t)
 	t->commit.is_lockless = t->mode == GROUP_LOCKLESS;
 	txn_release_connections(t, t->op.call != NULL ? t->op.call->worker : NULL);
 	t->locked = t->replayed = (struct partition_set){0};
-	t->verified = 0;
+	txn_verify_from(t, 0);
 	id_stock_free(&t->ids); /* their reservation may have been lost with the locks */
 	pthread_mutex_lock(&t->frontend->mutex);
 	if (t->listed_id.time_us != 0)

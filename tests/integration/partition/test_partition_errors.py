@@ -124,8 +124,10 @@ def a_commit_with_an_unknown_outcome_cannot_be_cancelled(ctx):
     decider = g[2].pid("node1")  # It has the first key.
     frozen = [g[2].freeze("supervisor"), g[2].freeze_pid(decider)]
     s.headers["Grizzly-Timeout-Ms"] = "3000"
-    _, commit = s.pipeline(execute("SELECT 1"), execute("COMMIT"))  # A lone COMMIT leaves no failed transaction.
+    _, commit = s.pipeline(execute("SELECT 1"), execute("COMMIT"))
     assert commit["error"]["outcome"] == "unknown"
     for pid in reversed(frozen):
         g[2].thaw(pid)
-    assert "may have been committed" in g.query("CANCEL QUERY '%s'" % query_id).must_fail(409, "CONFLICT")["message"]
+    g.query("CANCEL QUERY '%s'" % query_id).must_fail(404, "NOT_FOUND")
+    with fails("SQLITE_ERROR", "no transaction is active"):  # It must not say "undone".
+        s.run("COMMIT")

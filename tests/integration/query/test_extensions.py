@@ -4,6 +4,7 @@ import os
 
 from support.backups import back_up, restored
 from support.feed import events, newest
+from support.group import Group
 from support.harness import scenario
 from support.hosts import Hosts
 from support.hrana import fails, open_stream
@@ -134,6 +135,23 @@ def a_function_that_is_not_deterministic_causes_no_conflict(ctx):
         s.run(*sqls)
         open_stream(c).run("BEGIN IMMEDIATE", "COMMIT")  # This would abort a holder of the lock.
         s.run("COMMIT")
+
+
+@scenario(start=False)
+def a_group_stores_no_other_random_value_than_it_has_shown(ctx):
+    g = Group(ctx, settings=with_spatialite(ctx))
+    g.ok("CREATE TABLE t(k INTEGER PRIMARY KEY, id); ALTER TABLE t PARTITION BY (k)")
+    g.ok("INSERT INTO t VALUES (1, NULL)")
+    write = "UPDATE t SET id = CreateUUID() WHERE k = 1"
+    for rows in ("t", "t WHERE k = 1"):
+        s = open_stream(g[1]).run("BEGIN IMMEDIATE")
+        value = s.value("SELECT CreateUUID() FROM " + rows)
+        s.run("UPDATE t SET id = '%s' WHERE k = 1" % value, "COMMIT")
+        for columns in ("id", "id, CreateUUID()"):
+            with fails("SQLITE_BUSY"):
+                open_stream(g[1]).run("BEGIN IMMEDIATE", write, "SELECT %s FROM %s" % (columns, rows), "COMMIT")
+        assert g.query("SELECT id FROM t").value == value
+        s.run("BEGIN IMMEDIATE", write, "SELECT count(id) FROM " + rows, "COMMIT")
 
 
 @scenario(replicas=0)

@@ -83,6 +83,18 @@ def a_driver_that_drops_batons_gets_status_200_from_a(ctx, partitions):
         assert_lost_and_released(c, s, "/pipeline")
 
 
+@scenario(replicas=0, settings=SETTINGS)
+def an_inner_release_does_not_end_a_failed_transaction(c):
+    c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY)")
+    s = open_stream(c, prefix="/v3").run("SAVEPOINT a", "SELECT count(*) FROM t", "SAVEPOINT b")
+    c.ok(insert(1))
+    assert send_as_turso(s, "/cursor", insert(2)) == "SQLITE_BUSY"
+    for sql in ("ROLLBACK TO b", "RELEASE b", insert(3)):
+        assert send_as_turso(s, "/cursor", sql) == "SQLITE_ABORT"
+    assert send_as_turso(s, "/cursor", "ROLLBACK") is None
+    assert keys(c) == [1]
+
+
 @scenario(start=False)
 def a_large_body_gets_a_baton_under_tls(ctx):
     c = certs.serve(ctx, 0)
@@ -177,6 +189,19 @@ def an_earlier_baton_ends_its_transaction_in_a(ctx, partitions):
     earlier.run("ROLLBACK")
     s.run("COMMIT")
     assert keys(c) == [2], "a baton cannot end the stream's next transaction"
+
+
+@scenario(replicas=0, settings=SETTINGS)
+def a_refused_request_with_an_earlier_baton_leaves_the_transaction_open(c):
+    c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY)")
+    stranger = open_stream(c, token=add(c, "other", "read"))
+    s = open_stream(c).run("PRAGMA ignore_check_constraints = ON", "BEGIN IMMEDIATE", insert(1))
+    stranger.baton = s.baton
+    s.run(insert(2))
+    with fails("FORBIDDEN", "a PRAGMA of this stream", http=403):
+        stranger.run("ROLLBACK")
+    s.run("COMMIT")
+    assert keys(c) == [1, 2]
 
 
 @scenario(start=False, cases=KINDS, timeout_s=300, long=True)

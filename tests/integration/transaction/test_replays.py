@@ -65,3 +65,6 @@ def a_pragma_that_reads_repeats_no_write_in_a_group(ctx):
     assert [row[1] for row in s.rows(PRAGMAS[0])] == ["k", "n", "m"]
     s.run("COMMIT")
     assert g.query("SELECT count(*) FROM t").value == len(BEGINS) * (len(PRAGMAS) + 4)
+    s.run("BEGIN", "PRAGMA page_count", "PRAGMA data_version")
+    g.ok("UPDATE t SET m = zeroblob(9000)")
+    s.run(insert, "COMMIT")

@@ -36,6 +36,8 @@ UNIT_TEST(outside_a_transaction_a_write_commits_unless_begin_surely_precedes_it)
 	CU_ASSERT(!may_commit(b, RUN("BEGIN READONLY") STORE("SELECT 1") RUN_STORED RUN("COMMIT")));
 	CU_ASSERT(!may_commit(b, RUN("PRAGMA foreign_keys = ON") RUN("PRAGMA user_version") RUN("")));
 	CU_ASSERT(may_commit(b, RUN("PRAGMA user_version = 1")));
+	CU_ASSERT(!may_commit(b, RUN("PRAGMA main.table_info(t)") RUN("PRAGMA [user_version]")));
+	CU_ASSERT(may_commit(b, RUN("PRAGMA main.user_version = 1")));
 	CU_ASSERT(may_commit(b, RUN("WITH x AS (SELECT 1) DELETE FROM t")));
 	CU_ASSERT(may_commit(b, RUN("BEGIN WRONG") WRITE));
 	CU_ASSERT(may_commit(b, RUN("BEGIN; SELECT 1") WRITE));

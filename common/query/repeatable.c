@@ -1,21 +1,27 @@
 /* repeatable.c - see repeatable.h. */
-#include "common/transaction/repeatable.h"
+#include "common/query/repeatable.h"
 
 #include <stdio.h>
 
 #include "common/sql/statement_kind.h"
 
-bool statement_ignores_data(const struct statement *s, const struct query_statement *text)
+bool pragma_ignores_data(const struct query_statement *text)
 {
 	struct sql_lexer l = {text->sql, text->sql + text->sql_len};
 	const struct pragma *pragma;
 
-	if (!s->is_pragma)
-		return s->calls_extension && !s->writes && !sql_has_token(l.p, l.end, "FROM IN last_insert_rowid");
 	l.p = sql_skip_blank(l.p, l.end);
 	pragma = sql_take(&l, "PRAGMA") ? pragma_take(&l) : NULL;
 	return pragma != NULL && (pragma->rule == PRAGMA_SETTLED ||
 				  (pragma->rule == PRAGMA_GET_ONLY && strcmp(pragma->name, "schema_version") != 0));
+}
+
+bool statement_ignores_data(const struct statement *s, const struct query_statement *text)
+{
+	if (s->is_pragma)
+		return pragma_ignores_data(text);
+	return s->calls_extension && !s->writes &&
+	       !sql_has_token(text->sql, text->sql + text->sql_len, "FROM IN last_insert_rowid");
 }
 
 /* q is at a row of EXPLAIN, which shows a function as "name(argument count)". */
