@@ -107,6 +107,8 @@ static struct envelope_part put_source(struct translation *t, size_t at, const c
 	put_member(t->b, ',', "seq", line_find(&t->line.members, "seq"));
 	if (line_find(&t->line.members, "partition") != NULL)
 		put_member(t->b, ',', "partition", line_find(&t->line.members, "partition"));
+	if (line_find(&t->line.members, "renamed") != NULL)
+		put_member(t->b, ',', "renamed", line_find(&t->line.members, "renamed"));
 	buf_puts(t->b, "}}");
 	return part_since(t->b, at);
 }

@@ -72,6 +72,13 @@ UNIT_TEST(a_changed_key_is_a_delete_and_a_create)
 	       "db.bear {'a':0} {'before':{'a':0},'after':{'a':0},'op':'u'" SOURCE(7, "'bear'", 1));
 }
 
+UNIT_TEST(the_rows_of_a_renamed_table_are_marked)
+{
+	expect(BEAR("insert", 1) "'renamed':true,'key':['id'],'new':{'id':1}}\n",
+	       "db.bear {'id':1} {'before':null,'after':{'id':1},'op':'c','ts_ms':7,'source':{'connector':'grizzly',"
+	       "'ts_ms':7,'db':'db','table':'bear','lsn':78,'seq':1,'renamed':true}}\n");
+}
+
 UNIT_TEST(values_stay_exact)
 {
 	expect(BEAR("insert", 1) "'key':['\\''],'new':{'\\'':{'$blob':'AP8='},'i':-9223372036854775808,'r':1e+300,"
