@@ -13,7 +13,7 @@ const ISO_DATE = new RegExp(`^(${ISO_DAY}([ T]${ISO_TIME})?|${ISO_TIME})$`);
 // The kind of value that a declared type calls for. The first four rules are SQLite's. All other types have NUMERIC
 // affinity, which silently keeps a text that is no number, so the name must tell what the column is for.
 const KINDS = [[/INT/i, 'integer'], [/CHAR|CLOB|TEXT/i, 'text'], [/BLOB/i, 'blob'], [/REAL|FLOA|DOUB/i, 'real'],
-  [/BOOL|^BIT$/i, 'boolean'], [/\bNUM|DEC|MONEY|CURRENCY|FIXED|SERIAL|YEAR/i, 'number'], [/DATE|TIME/i, 'date'],
+  [/BOOL|^BIT(\(1\))?$/i, 'boolean'], [/\bNUM|DEC|MONEY|CURRENCY|FIXED|SERIAL|YEAR/i, 'number'], [/DATE|TIME/i, 'date'],
   [/BINARY|BYTEA/i, 'blob'], [/^/, 'text']];
 const STORAGE_CLASSES = ['text', 'integer', 'real', 'blob', 'NULL'];
 const NUMBERS = ['integer', 'real', 'number', 'boolean'];
@@ -30,7 +30,7 @@ const PARSERS = {
   },
   number: text => INTEGER.test(text) ? PARSERS.integer(text) : PARSERS.real(text),
   boolean: text => PARSERS.integer(text.replace(/^(true|t|yes|y|on)$/i, '1').replace(/^(false|f|no|n|off)$/i, '0')),
-  date: text => ISO_DATE.test(text) ? text : PARSERS.number(text),
+  date: text => ISO_DATE.test(text) && text,
   blob(text) {
     const hex = text.replace(/^x'(.*)'$/i, '$1');
     return !/[^\da-f]/i.test(hex) && hex.length % 2 === 0 && {$blob: btoa(hex.replace(/../g, pair => String.fromCharCode(parseInt(pair, 16))))};

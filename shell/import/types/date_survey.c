@@ -59,7 +59,8 @@ void date_survey_add(struct date_survey *s, const char *text, size_t len, uint64
 	if (s->words >= s->dates.count + WORDS_LEAD)
 		return;
 	forms = date_forms_of(text, len);
-	if (forms == IS_ISO && s->dates.count == 0 && (isdigit((uint8_t)text[len - 1]) || text[len - 1] == 'Z'))
+	if (forms == IS_ISO && s->dates.count == 0 && memmem(text, strlen("0000-00-00"), "-00", 3) == NULL &&
+	    (isdigit((uint8_t)text[len - 1]) || text[len - 1] == 'Z'))
 		return; /* the usual column of ISO dates needs no parsing */
 	if (forms != IS_ISO && s->plain_lead > -WORDS_LEAD)
 		s->plain_lead += forms != 0 ? 1 : -1;
@@ -68,6 +69,15 @@ void date_survey_add(struct date_survey *s, const char *text, size_t len, uint64
 	else if (forms != IS_ISO)
 		s->words++;
 	narrow_orders(s, text, len, line);
+}
+
+/* The usual column of numbers needs no parsing either. */
+void date_survey_add_number(struct date_survey *s, const char *text, size_t len, uint64_t line)
+{
+	if (s->dates.count > 0)
+		narrow_orders(s, text, len, line);
+	else if (len < strlen("20240131"))
+		tally_add(&s->obstacles, line, text, len);
 }
 
 /* Appends "--date day=dmy or =mdy". */

@@ -22,6 +22,7 @@ struct date_survey {
 
 /* len is not 0. */
 void date_survey_add(struct date_survey *s, const char *text, size_t len, uint64_t line);
+void date_survey_add_number(struct date_survey *s, const char *text, size_t len, uint64_t line);
 /* Prints a note if most texts are such dates. quote is what the column's name needs in a shell. */
 void date_survey_note(const struct date_survey *s, struct notes *notes, const char *column, const char *quote);
 

@@ -108,6 +108,7 @@ static void count_untyped(struct column_survey *c, const struct cell *cell, uint
 		count_word(c, cell, line);
 		return;
 	}
+	date_survey_add_number(&c->dates, cell->text, cell->len, line);
 	count_if(point != NULL && comma == &by_comma, &c->two_readings, cell, line);
 	count_reading(&c->point, point, '.', comma != NULL, cell, line);
 	count_reading(&c->comma, comma, ',', point != NULL, cell, line);

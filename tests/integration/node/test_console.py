@@ -261,6 +261,7 @@ def edit_by_declared_type(c, b):
     save_row(b, "Add row", {"active": "maybe", "price": "12,50", "day": "31.01.2026"}, "active must be true or false")
     save_row(b, None, {"active": "True"}, "price must be a number")
     save_row(b, None, {"price": "3"}, "day must be a date")
+    save_row(b, None, {"day": "31.01"}, "day must be a date")
     save_row(b, None, {"day": "2026-01-31"}, "The row was added.")
     assert stored() == [["1", "3", "'2026-01-31'"]]
     for values, expected in (

@@ -281,6 +281,9 @@ FILES = {
         reads("k,2019.04.19.\nMonday 5,1.2.24.\n", [["Monday 5", "1.2.24."]], options="--strict")],
     "dates_that_no_option_converts": [
         column(["31/1/2024", "1/31/2024"], note='correct line 3 ("1/31/2024"), then use --date v=dmy'),
+        column(["31.01.2024", "15.02.2024", "2024"], note='correct line 4 ("2024")'),
+        column(["45322", "31.01.2024", "15.02.2024"], note='correct line 2 ("45322")'),
+        column(["0000-00-00", "31.01.2024", "15.02.2024"], note='correct line 2 ("0000-00-00")'),
         column(["soon", "31.1.2024", "30.2.2024"], note='correct line 2 ("soon") and others'),
         column(["Tue, 29 Dec 2026 17:00:00 CST"], note="rewrite them", options="--strict")],
     "titles": [
