@@ -32,11 +32,14 @@ class NoTarget(Skipped):
     pass
 
 
-def processes(directory):
-    """{"node1": (pid, is it called master)} of the nodes that live, and "supervisor"."""
+def processes(directory, data_dir=None):
+    """{"node1": (pid, is it called master)} of the nodes that live, and "supervisor".
+    The partitions of a group use the same names; data_dir selects one of them."""
     found = {}
     for pid in tagged_pids(directory):
         try:
+            if data_dir is not None and not os.path.samefile("/proc/%d/cwd" % pid, data_dir):
+                continue
             with open("/proc/%d/cmdline" % pid, "rb") as f:
                 words = f.read().decode("utf-8", "replace").split("\0")
             with open("/proc/%d/comm" % pid) as f:
@@ -210,13 +213,16 @@ class Breaker(threading.Thread):
 
     # -- finding
 
+    def cluster_processes(self):
+        return processes(self.c.ctx.directory, self.c.data_dir)
+
     def find(self, target):
         """[(name, pid)] for "master", "replica" (one, drawn), "replicas", "nodes", "supervisor"."""
         if target == "supervisor":  # not by its name: a node that it is just starting still has that
             if self.c.supervisor is None:
                 raise NoTarget("no supervisor at the moment")
             return [("supervisor", self.c.supervisor.pid)]
-        here = processes(self.c.ctx.directory)
+        here = self.cluster_processes()
         nodes = sorted(n for n in here if n != "supervisor")
         if target == "nodes":
             names = nodes

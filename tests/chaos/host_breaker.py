@@ -22,6 +22,9 @@ class HostBreaker(Breaker):
                     host.number, host.supervisor.returncode))
                 host.start_supervisor()
 
+    def cluster_processes(self):
+        return processes(self.c.ctx.directory)
+
     def find_host(self, target):
         """A host whose supervisor runs, and its node."""
         (name, _), = self.find(target)

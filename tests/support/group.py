@@ -3,6 +3,7 @@ import os
 import shutil
 
 from . import certs
+from .cluster import MissedDeadline
 
 BUCKETS = 4096
 
@@ -46,7 +47,10 @@ class Group:
 
     def add(self, c):
         """Returns the new partition's number."""
-        self.ok("ADD PARTITION " + address(c))
+        answer = self.query("ADD PARTITION " + address(c))
+        if answer.code == "REMOTE_ERROR" and "no time left" in answer.message:  # The new partition has only 2 s.
+            raise MissedDeadline(answer.message)
+        answer.must()
         number, = [p["partition"] for p in self.show() if p["address"] == address(c)]
         self.clusters[number] = c
         return number

@@ -4,6 +4,7 @@ import re
 import subprocess
 
 from support.client import Client
+from support.cluster import MissedDeadline
 
 
 def token_command(c, *words, environment=None):
@@ -12,9 +13,15 @@ def token_command(c, *words, environment=None):
                           timeout=60 * c.ctx.slow, check=False)
 
 
+def check_success(done):
+    if "does not have the change yet: it does not answer" in done.stderr:  # The command waits only 2 s.
+        raise MissedDeadline(done.stderr)
+    assert done.returncode == 0, (done.returncode, done.stderr)
+
+
 def add(c, name, role, *words):
     done = token_command(c, "add", name, "--role", role, *words)
-    assert done.returncode == 0, (done.returncode, done.stderr)
+    check_success(done)
     lines = done.stdout.splitlines()
     form = r"gz_[0-9a-f]{12}_[0-9a-f]{64}" if "the long form" in done.stderr else r"gz_[0-9A-Za-z]{43}"
     assert len(lines) == 1 and re.fullmatch(form, lines[0]), done.stdout
@@ -23,7 +30,8 @@ def add(c, name, role, *words):
 
 def revoke(c, name):
     done = token_command(c, "revoke", name)
-    assert done.returncode == 0 and done.stdout == "", (done.returncode, done.stdout, done.stderr)
+    check_success(done)
+    assert done.stdout == "", done.stdout
     return done
 
 

@@ -47,11 +47,15 @@ def reads_show_whole_transactions(ctx):
         answer = g.query("SELECT balance FROM bank WHERE id IN (?, ?)", keys[1:], at=3)
         assert answer.rows == [[n], [n]] and [r["node"] for r in answer.must()["remote"]] == [g.show()[1]["address"]]
 
+    def reads_write_nothing():
+        before = lsns(g)
+        for _ in range(3):
+            g.ok(SUMS[0])
+        return lsns(g) == before
+
+    # The partitions may still be cleaning up after the transactions, which writes too.
     g.wait_unlocked()
-    g.ok(SUMS[0])
-    before = lsns(g)
-    g.ok(SUMS[0])
-    assert lsns(g) == before, "a read of an idle group has written"
+    g[1].wait(reads_write_nothing, 10, "reads of an idle group that write nothing")
 
     # The client takes nothing for a while, so the second statement asks the partitions after the writes.
     total = g.query(SUMS[0]).value
