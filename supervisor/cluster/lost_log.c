@@ -6,7 +6,6 @@
  * durability allows a master that lacks commits, so there a lost log is only reported. Pure.
  */
 #include <inttypes.h>
-#include <sys/param.h>
 
 #include "common/wal/commit_mark.h"
 #include "supervisor/cluster/cluster.h"
@@ -23,8 +22,12 @@ uint64_t lost_log_needed_lsn(const struct cluster *c, struct wal_pos last)
 
 	if (c->opt.async)
 		return 0;
-	for (unsigned n = 0; n < c->count; n++)
-		lsn = MAX(lsn, known_commits_lacked_lsn(c->members[n].committed, last));
+	for (unsigned n = 0; n < c->count; n++) {
+		const uint64_t lacked_lsn = known_commits_lacked_lsn(c->members[n].committed, last);
+
+		if (lacked_lsn > lsn)
+			lsn = lacked_lsn;
+	}
 	return lsn;
 }
 
@@ -52,15 +55,16 @@ void lost_log_note_promotion(struct cluster *c, unsigned winner)
 
 	for (unsigned n = 0; n < c->count; n++) {
 		const struct member *m = &c->members[n];
+		const uint64_t lacked_lsn = known_commits_lacked_lsn(m->committed, last);
 		const bool has_lost =
 		    (m->promised || m->refused) && known_commits_lacked_lsn(m->committed, m->status.last) > 0;
 
-		if (has_lost)
-			lsn = MAX(lsn, known_commits_lacked_lsn(m->committed, last));
+		if (has_lost && lacked_lsn > lsn)
+			lsn = lacked_lsn;
 	}
 	if (lsn > 0)
 		cluster_note(c, TIMELINE_LOG_LOST, winner,
 			     "log files were deleted or damaged: term %" PRIu64
 			     " began without the acknowledged writes of LSN %" PRIu64 " to %" PRIu64,
-			     c->term, MIN(last.lsn + 1, lsn), lsn);
+			     c->term, last.lsn < lsn ? last.lsn + 1 : lsn, lsn);
 }
