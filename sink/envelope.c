@@ -97,6 +97,14 @@ static struct envelope_part put_key(struct translation *t, const struct line_fie
 	return part_since(t->b, f != NULL ? at : t->b->len);
 }
 
+static void put_if_present(struct translation *t, const char *name)
+{
+	const struct line_field *f = line_find(&t->line.members, name);
+
+	if (f != NULL)
+		put_member(t->b, ',', name, f);
+}
+
 /* Ends the value that begins at the offset at. */
 static struct envelope_part put_source(struct translation *t, size_t at, const char *table_member)
 {
@@ -105,10 +113,8 @@ static struct envelope_part put_source(struct translation *t, size_t at, const c
 	put_member(t->b, ',', "table", line_find(&t->line.members, table_member));
 	put_member(t->b, ',', "lsn", line_find(&t->line.members, "lsn"));
 	put_member(t->b, ',', "seq", line_find(&t->line.members, "seq"));
-	if (line_find(&t->line.members, "partition") != NULL)
-		put_member(t->b, ',', "partition", line_find(&t->line.members, "partition"));
-	if (line_find(&t->line.members, "renamed") != NULL)
-		put_member(t->b, ',', "renamed", line_find(&t->line.members, "renamed"));
+	put_if_present(t, "partition");
+	put_if_present(t, "renamed");
 	buf_puts(t->b, "}}");
 	return part_since(t->b, at);
 }

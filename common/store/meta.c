@@ -43,6 +43,13 @@ static enum db_err meta_decode(struct meta *m, const uint8_t *bytes, size_t len,
 	return DB_OK;
 }
 
+uint32_t meta_least_pages(const struct meta *m)
+{
+	const bool was_interrupted = m->intent_lsn > m->checkpoint.lsn;
+
+	return was_interrupted && m->intent_size_pages < m->db_size_pages ? m->intent_size_pages : m->db_size_pages;
+}
+
 void meta_set_checkpoint(struct meta *m, const struct snapshot_header *at)
 {
 	m->checkpoint = at->pos;

@@ -39,6 +39,8 @@ struct meta {
 
 /* Makes `at` the checkpoint, with no other one under way. */
 void meta_set_checkpoint(struct meta *m, const struct snapshot_header *at);
+/* The base file has at least this many pages. An interrupted checkpoint may have truncated it already. */
+uint32_t meta_least_pages(const struct meta *m);
 /* Opens or creates path. *found is false for a new file; then *m is all zero. DB_INVALID: a newer format. */
 enum db_err meta_open(struct slotfile *f, const char *path, struct meta *m, bool *found, struct errmsg *em);
 /* Whether the file, which a running node may have open, is readable and belongs to a partition. */

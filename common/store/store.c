@@ -105,12 +105,9 @@ static enum db_err check_base(struct store *s, struct errmsg *em)
 {
 	const struct meta *m = &s->meta;
 	bool interrupted = m->intent_lsn > m->checkpoint.lsn;
-	uint32_t size = m->db_size_pages;
+	uint32_t size = meta_least_pages(m);
 	enum db_err err;
 
-	/* An interrupted checkpoint may have cut the file already. */
-	if (interrupted && m->intent_size_pages < size)
-		size = m->intent_size_pages;
 	if (size > PAGE_INDEX_PGNO_MAX)
 		return errmsg_set(em, DB_CORRUPT, "\"%s/store.meta\" is damaged", s->dir);
 	err = base_file_check(&s->base, size, em);

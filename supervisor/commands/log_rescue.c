@@ -206,13 +206,11 @@ static enum db_err take_archive(struct chain *c, struct errmsg *em)
 
 static enum db_err check_database_file(const struct meta *m, const char *dir, struct errmsg *em)
 {
-	const bool was_interrupted = m->intent_lsn > m->checkpoint.lsn; /* that checkpoint may have truncated it */
-	const uint32_t pages = was_interrupted ? MIN(m->intent_size_pages, m->db_size_pages) : m->db_size_pages;
 	struct base_file file;
 	enum db_err err = base_file_open(&file, dirs_path("%s/main.db", dir).text, em);
 
 	if (err == DB_OK)
-		err = base_file_check(&file, pages, em);
+		err = base_file_check(&file, meta_least_pages(m), em);
 	base_file_close(&file);
 	return err == DB_OK ? DB_OK : errmsg_context(em, "%s cannot be recovered", dir);
 }

@@ -17,11 +17,11 @@ char *children_find(struct query_conn *c, const char *parent, const char *which,
 char *children_find_filled(struct query_conn *c, const char *parent, const char *which, struct query_error *error);
 bool children_exist(struct query_conn *c, const char *parent, const char *which, struct query_error *error);
 
-/* What a statement that reads a table may give its target. */
+/* A statement that reads a parent table gives its target a summary, the rows, or the rows with their keys. */
 enum copied {
 	COPIED_SUMMARY,
-	COPIED_ROWS, /* without the keys that children refer to; a copy back may generate them again */
-	COPIED_KEYS, /* so the children could refer to the target instead */
+	COPIED_ROWS, /* The target lacks the keys, but a copy back may generate them again. */
+	COPIED_KEYS, /* The children could refer to the target instead. */
 };
 
 enum copied children_classify_copy(struct query_conn *c, const char *parent, const char *target,
