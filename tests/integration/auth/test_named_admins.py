@@ -57,7 +57,7 @@ def an_address_that_got_the_first_token_is_a_problem_until_it_joins_or_the_token
         listener = Stranger()
         places.append("127.0.0.1:%d" % listener.port)
         assert not tokens.ask(c, admin, statement + places[-1]).ok
-        assert c.token in listener.tokens and len(listener.tokens) <= count
+        assert c.token in listener.tokens and len(listener.tokens) == count
     c.stop()
     c.start()
     await_exposed(c, *places)
