@@ -49,12 +49,13 @@ def an_unknown_name_is_refused_and_the_schema_works(ctx, is_group):
 @scenario(replicas=0, settings=STRICT)
 def repeated_ddl_is_checked_again(c):
     texts = ['CREATE TABLE r AS SELECT * FROM u WHERE "deletedAt" IS NULL; DROP TABLE r',
-             'CREATE INDEX i ON u("deletedAt"); DROP INDEX i']
-    c.ok("CREATE TABLE u(deletedAt)")
-    for sql in texts * 2:
-        c.ok(sql)
-    c.ok("ALTER TABLE u RENAME deletedAt TO deleted_at")
+             'CREATE INDEX i ON u("deletedAt"); DROP INDEX i',
+             'DROP INDEX IF EXISTS i; CREATE INDEX i ON u("deletedAt")']
     for sql in texts:
+        c.ok("DROP TABLE IF EXISTS u; CREATE TABLE u(deletedAt)")
+        c.ok(sql)
+        c.ok(sql)
+        c.ok("ALTER TABLE u RENAME deletedAt TO deleted_at")
         refused(c, sql, "no such column: deletedAt")
 
 
