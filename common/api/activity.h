@@ -17,6 +17,7 @@
 
 #include "common/api/request.h"
 #include "common/auth/token_file.h"
+#include "common/base/backlog.h"
 
 #define ACTIVITY_HEADER_SIZE (96 + TOKEN_NAME_MAX)
 #define ACTIVITY_SQL_MAX     2048 /* bytes that SHOW QUERIES shows */
@@ -59,6 +60,7 @@ struct statement_cost {
 struct activity {
 	struct activity_shard *shard; /* NULL: it has not begun, or has ended */
 	uint64_t id, started_us;
+	uint64_t leaves_ms; /* clock_mono_ms() when its client will probably stop waiting; 0: it will not */
 	unsigned depth; /* how often it was passed on */
 	bool is_step;   /* of a statement over several partitions */
 	uint64_t form;  /* the hash of that statement's form, which gets the scans of the steps; 0: unknown */
@@ -117,6 +119,20 @@ void activity_note(struct activity *a, struct statement_cost cost);
 /* Returns the error for the client: CANCELLED, if the request was cancelled and has certainly not been committed. */
 const struct query_error *activity_error(const struct activity *a, const struct query_error *error);
 void activity_end(struct activity *a, const struct query_error *error); /* NULL: it has succeeded */
+
+/* For backlog_admits(). The node's own work is never refused, and nor is the rest of a request that may have committed. */
+static inline struct response_due activity_due(const struct activity *a, uint64_t deadline_ms)
+{
+	if (a == NULL || a->may_have_committed)
+		return (struct response_due){0};
+	return (struct response_due){deadline_ms, a->leaves_ms};
+}
+
+/* The value of PATIENCE_HEADER; 0: none. */
+static inline uint64_t activity_patience_ms(const struct activity *a, uint64_t now_ms)
+{
+	return a != NULL && a->leaves_ms > now_ms ? a->leaves_ms - now_ms : 0;
+}
 
 static inline bool activity_is_cancelled(const struct activity *a)
 {

@@ -84,6 +84,7 @@ void remote_request_put_head(struct buf *out, const struct remote_request *r)
 	put_cluster(out, r->cluster_id);
 	put_number(out, HOPS_HEADER ": ", r->hops);
 	put_number(out, FORWARDED_TIMEOUT_HEADER ": ", r->timeout_ms);
+	put_number(out, PATIENCE_HEADER ": ", r->patience_ms);
 	put_number(out, PARTITION_HEADER ": ", r->catalog_version);
 	put_number(out, FORWARDED_HEADER ": ", r->is_forwarded);
 	put_number(out, NODE_PROOF_HEADER ": ", r->node_proof);

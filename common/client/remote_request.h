@@ -24,7 +24,7 @@ struct remote_request {
 	const char *content_type; /* NULL: JSON */
 	const char *accept, *role_max, *trace_id, *activity;
 	const uint8_t *cluster_id;
-	uint64_t hops, timeout_ms, catalog_version, node_proof;
+	uint64_t hops, timeout_ms, patience_ms, catalog_version, node_proof;
 	bool is_forwarded, cancels_on_close;
 	const char *const *headers; /* any others, as "Name: value", NULL-terminated; "Name:" is not sent */
 

@@ -12,6 +12,7 @@
 struct http_address {
 	LIST_ENTRY(http_address) chained;
 	struct throttle_address key;
+	uint64_t hash;
 	atomic_uint connections; /* written under the table's lock */
 };
 
@@ -19,17 +20,20 @@ struct http_address *http_addresses_enter(struct http_addresses *t, const struct
 {
 	struct throttle_address key;
 	struct http_address *a;
+	uint64_t hash;
 	size_t chain;
 
 	if (!throttle_address_of(&key, address))
 		return NULL;
-	chain = XXH3_64bits_withSeed(&key, sizeof(key), t->seed) % HTTP_ADDRESS_CHAINS;
+	hash = XXH3_64bits_withSeed(&key, sizeof(key), t->seed);
+	chain = hash % HTTP_ADDRESS_CHAINS;
 	pthread_mutex_lock(&t->lock);
 	LIST_FOREACH(a, &t->chains[chain], chained)
 		if (memcmp(&a->key, &key, sizeof(key)) == 0)
 			break;
 	if (a == NULL && (a = calloc(1, sizeof(*a))) != NULL) {
 		a->key = key;
+		a->hash = hash;
 		LIST_INSERT_HEAD(&t->chains[chain], a, chained);
 	}
 	if (a != NULL)
@@ -48,6 +52,11 @@ void http_addresses_leave(struct http_addresses *t, struct http_address *a)
 		free(a);
 	}
 	pthread_mutex_unlock(&t->lock);
+}
+
+uint64_t http_address_hash(const struct http_address *a)
+{
+	return a == NULL ? 0 : a->hash;
 }
 
 unsigned http_address_connections(const struct http_address *a)

@@ -63,6 +63,8 @@ static void on_event(struct bufferevent *bev, short what, void *arg)
 	(void)bev;
 	if ((what & BEV_EVENT_CONNECTED) != 0)
 		return;
+	if (c->req != NULL) /* A client that only shuts down its sending side does so at once, which does not count. */
+		http_client_wait_ends(c->req, true);
 	if ((what & BEV_EVENT_EOF) == 0 || c->ssl != NULL) {
 		http_conn_close(c);
 		return;

@@ -20,6 +20,7 @@
 #include "common/auth/throttle.h"
 #include "common/base/thread.h"
 #include "common/http/inbox.h"
+#include "common/http/patience.h"
 #include "common/http/server.h"
 #include "common/json/number.h"
 #include "common/api/request.h"
@@ -99,6 +100,12 @@ struct http_addresses {
 	LIST_HEAD(, http_address) chains[HTTP_ADDRESS_CHAINS];
 };
 
+struct http_client_waits {
+	pthread_mutex_t lock; /* guards patience */
+	struct patience patience;
+	_Atomic uint64_t until_ms; /* by then patience has forgotten all departures */
+};
+
 struct http_worker {
 	struct http_server *server;
 	unsigned index;
@@ -162,6 +169,7 @@ struct http_server {
 	atomic_uint connections;
 	atomic_size_t body_bytes; /* of large bodies, arriving or being worked on */
 	struct http_addresses addresses;
+	struct http_client_waits waits;
 	pthread_mutex_t accept_lock;
 	pthread_cond_t accept_cond; /* a worker applied a generation, drained, or started */
 	struct http_listener listeners[HTTP_LISTENERS_MAX];
@@ -202,6 +210,7 @@ struct http_request {
 	uint64_t started_us;
 	struct http_stream *stream;
 	bool has_begun, is_chunked; /* the stream's head was sent; its end shows by a last chunk */
+	bool is_awaited;            /* it runs SQL for a client that still waits: client_waits.c */
 	struct http_request *child; /* its subrequest; NULL: none */
 	/* Of a subrequest. */
 	struct http_request *parent; /* NULL: this is a client's own request */
@@ -274,6 +283,11 @@ bool http_conn_is_idle(const struct http_conn *c);
 struct http_address *http_addresses_enter(struct http_addresses *t, const struct sockaddr *address);
 void http_addresses_leave(struct http_addresses *t, struct http_address *a);
 unsigned http_address_connections(const struct http_address *a);
+uint64_t http_address_hash(const struct http_address *a);
+
+/* client_waits.c */
+uint64_t http_client_wait_begins(struct http_request *req, bool is_from_node); /* returns activity.leaves_ms */
+void http_client_wait_ends(struct http_request *req, bool has_left);           /* req still has its connection */
 
 /* unpack.c. Fills out, which is empty. BAD_REQUEST: the bytes are not in that coding; TOO_LARGE; INTERNAL. */
 enum query_code http_unpack(struct buf *out, const void *bytes, size_t len, enum http_frame_coding coding,

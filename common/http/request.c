@@ -84,6 +84,7 @@ void http_request_put_headers(struct http_request *req, int status, const char *
 	const atomic_bool *closes = w->server->options.closes;
 
 	assert(status >= 200 && status <= 599);
+	http_client_wait_ends(req, false);
 	http_count(&w->counts.replies_by_class[status / 100]);
 	if (log_is_wanted(LOG_LEVEL_DEBUG))
 		http_trace_answered(req, status);
@@ -285,6 +286,7 @@ struct activity *http_request_begin_activity(struct http_request *req, struct ac
 	a->gone = &req->gone;
 	a->request_id = req->id;
 	a->started_us = req->parent != NULL ? clock_mono_us() : req->started_us;
+	a->leaves_ms = http_client_wait_begins(req, header != NULL);
 	if (req->conn != NULL)
 		memcpy(a->token, req->conn->memo.name, sizeof(a->token));
 	if (req->parent != NULL)

@@ -49,6 +49,7 @@ static void destroy(struct http_server *s)
 	pthread_mutex_destroy(&s->throttle_lock);
 	pthread_mutex_destroy(&s->failures_lock);
 	pthread_mutex_destroy(&s->addresses.lock);
+	pthread_mutex_destroy(&s->waits.lock);
 	http_cors_free(s);
 	free(s->throttle);
 	free(s->workers);
@@ -70,6 +71,7 @@ enum db_err http_server_create(struct http_server **out, const struct http_optio
 	pthread_cond_init(&s->accept_cond, NULL);
 	pthread_mutex_init(&s->failures_lock, NULL);
 	pthread_mutex_init(&s->addresses.lock, NULL);
+	pthread_mutex_init(&s->waits.lock, NULL);
 	err = http_trace_init(s, em);
 	s->workers = calloc(s->options.worker_count, sizeof(*s->workers));
 	if (getentropy(&s->addresses.seed, sizeof(s->addresses.seed)) == 0)

@@ -164,6 +164,8 @@ void http_request_put_client(const struct http_request *req, char *out, size_t s
 /* False: it comes from a web page whose origin is not in http_options.cors. */
 bool http_request_origin_allowed(const struct http_request *req);
 struct activity *http_request_activity(struct http_request *req);
+/* From a node that passes a request on: for how many more milliseconds the client will probably wait. */
+#define PATIENCE_HEADER "Grizzly-Patience-Ms"
 /* Begins the request's activity, which its response ends. A subrequest continues that of its parent. */
 struct activity *http_request_begin_activity(struct http_request *req, struct activity_shard *shard, const char *header);
 /* Becomes true when the client has gone, or the request is cancelled; may be read by any thread while the request lives. */

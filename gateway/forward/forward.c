@@ -300,6 +300,7 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	    .cluster_id = to_master ? NULL : req->plan->catalog->partitions[f->to.partition].cluster_id,
 	    .hops = front_request_hops(req) + !to_master,
 	    .timeout_ms = remote_request_timeout_ms(req->deadline_ms, now_ms),
+	    .patience_ms = activity_patience_ms(activity, now_ms),
 	    .catalog_version = to_master ? req->sender_version : req->plan->catalog->version,
 	    .is_forwarded = to_master,
 	    .node_proof = to_master ? http_request_node_proof(req->http) : 0,

@@ -346,6 +346,7 @@ static void post(struct step_call *call, uint64_t now_ms)
 					       .trace_id = call->request.trace_id,
 					       .activity = activity_put_header(call->sending.activity, true, activity),
 					       .timeout_ms = deadline_ms - now_ms,
+					       .patience_ms = activity_patience_ms(call->sending.activity, now_ms),
 					       .cancels_on_close = call->sending.cancelled != NULL,
 					       .headers = headers,
 					       .body = call->message.data,
