@@ -1373,6 +1373,7 @@ components:
         certificate_expires_s: {type: integer, format: int64}
         ca_expires_s: {type: integer, format: int64, description: "When the first of the node's CAs expires, or 0."}
         token_sent_to: {type: string, description: Addresses outside the group that were sent the first token.}
+        disk_use: {type: string, description: What uses the disk. It is present while the disk is nearly full.}
         wildcard_member: {type: string, description: A wildcard name that was accepted for `tls.member_name`.}
         facts_missing:
           type: boolean

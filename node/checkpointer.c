@@ -7,12 +7,15 @@
 #include <sys/param.h>
 
 #include "common/base/clock.h"
+#include "common/base/container.h"
 #include "common/base/log.h"
 #include "common/base/thread.h"
+#include "common/file/space.h"
 #include "common/wal/retention.h"
 #include "gateway/frontend.h"
 #include "node/backup/archiver.h"
 #include "node/backup/backup.h"
+#include "node/disk_use.h"
 #include "node/health/disk_watch.h"
 #include "node/env.h"
 #include "node/roles.h"
@@ -21,22 +24,35 @@
 #define LOOK_MS        50   /* how often to look whether something is due */
 #define IDLE_LOOK_MS   500  /* the same without commits, when only streams and snapshots can expire */
 #define RETRY_AFTER_MS 2000 /* after a failure */
+#define TIDY_MS        2000 /* how often to look for files that are larger than necessary */
 
 #define AT_STOP_BYTES_MAX ((uint64_t)16 << 20) /* a larger checkpoint would delay the stop */
 
 struct checkpointer {
 	struct node_env *env;
 	uint64_t over_ms; /* not before this the log is looked at that could not be brought back to its bounds */
+	uint64_t checkpoint_ms;      /* after a failed checkpoint: the time of the next attempt */
+	uint64_t prepare_ms;         /* likewise for a spare segment; 0: the last attempt has succeeded */
+	uint64_t prepare_free_bytes; /* with more free space than at that failure, the next attempt is made at once */
+	uint64_t tidy_ms, tidy_lsn;  /* the time of the last tidy(), and the visible LSN then */
+	struct write_job job;        /* of end_large_segment() */
+	atomic_bool job_runs;
 	struct thread thread;
 };
+
+/* Lowers an LSN up to which the log is to go, so that the archive keeps its records. */
+static uint64_t spare_archive(struct checkpointer *c, uint64_t keep_lsn)
+{
+	struct archiver_status archive;
+
+	archiver_get_status(c->env->archiver, &archive);
+	return archive.on ? MIN(keep_lsn, archive.archived_lsn + 1) : keep_lsn;
+}
 
 /* False: the log is within its bounds, or was not brought back to them a moment ago. */
 static bool decide(struct checkpointer *c, struct retention_plan *plan)
 {
-	const struct cluster_config *config = &c->env->config;
-	const struct retention_policy policy = {.keep_bytes = config->log.keep_bytes,
-						.max_bytes = config->log.max_bytes,
-						.segment_size_bytes = config->store.segment_size_bytes};
+	const struct retention_policy policy = disk_use_policy(c->env);
 	struct archiver_status archive;
 	struct wal *wal = store_wal(c->env->own.store);
 	struct retention_facts facts = {.log_bytes = wal_size_bytes(wal),
@@ -77,45 +93,174 @@ static void trim_damage(struct checkpointer *c)
 		log_warn("checkpoint failed, the old one stands: %s", em.text);
 }
 
-static bool do_what_is_due(struct checkpointer *c)
+static bool checkpoint(struct checkpointer *c, uint64_t keep_lsn)
 {
-	struct retention_plan plan;
 	struct store_status before, after;
 	struct errmsg em = {0};
 	uint64_t started_ms = clock_mono_ms();
-	enum db_err err = wal_prepare(store_wal(c->env->own.store), &em);
-	bool ok = true, over;
 
-	disk_watch_set_log_full(c->env->disk, err == DB_FULL);
-	if (err != DB_OK) {
-		log_warn("cannot prepare a log segment: %s", em.text);
-		ok = false;
-	}
-	spare_disk(c);
-	trim_damage(c);
-	over = decide(c, &plan);
-	frontend_sweep_streams(c->env->frontend, over ? plan.keep_lsn : 0);
-	if (!over && !store_checkpoint_due(c->env->own.store))
-		return ok;
-	if (over) {
-		roles_cut_slow(c->env->roles, plan.keep_lsn);
-		backups_cut(c->env->backups, plan.keep_lsn, "it needs old log, and the log has reached log.max_bytes");
-	}
-	store_get_status(c->env->own.store, &before);
-	if (store_checkpoint(c->env->own.store, plan.keep_lsn, &em) != DB_OK) {
-		log_warn("checkpoint failed, the old one stands: %s", em.text);
+	if (started_ms < c->checkpoint_ms)
 		return false;
-	}
-	if (over && decide(c, &plan)) {
-		log_warn("the log has %" PRIu64 " bytes, and what lies before its bounds is still being read",
-			 wal_size_bytes(store_wal(c->env->own.store)));
-		c->over_ms = clock_mono_ms() + RETRY_AFTER_MS;
+	store_get_status(c->env->own.store, &before);
+	if (store_checkpoint(c->env->own.store, keep_lsn, &em) != DB_OK) {
+		log_warn("checkpoint failed, the old one stands: %s", em.text);
+		c->checkpoint_ms = clock_mono_ms() + RETRY_AFTER_MS;
+		return false;
 	}
 	store_get_status(c->env->own.store, &after);
 	if (after.checkpoint_lsn > before.checkpoint_lsn) /* else a reader or a snapshot holds it back */
 		log_info("checkpoint took %" PRIu64 " ms lsn=%" PRIu64, clock_mono_ms() - started_ms,
 			 after.checkpoint_lsn);
-	return ok;
+	return true;
+}
+
+/* Removes the log before keep_lsn. The part that needs no checkpoint goes first, because a checkpoint takes space. */
+static void shorten_log(struct checkpointer *c, uint64_t keep_lsn, size_t spares)
+{
+	struct store *store = c->env->own.store;
+	struct wal *wal = store_wal(store);
+	struct store_status status;
+
+	store_get_status(store, &status);
+	if (status.first_lsn < keep_lsn)
+		store_trim(store, keep_lsn);
+	wal_drop_spares(wal, spares);
+	if (wal_bytes_from(wal, status.checkpoint_lsn + 1) > wal_bytes_from(wal, keep_lsn) && checkpoint(c, keep_lsn))
+		wal_drop_spares(wal, spares);
+}
+
+static void on_job_done(struct write_job *job)
+{
+	struct checkpointer *c = CONTAINER_OF(job, struct checkpointer, job);
+
+	if (job->error.code != QUERY_OK)
+		log_debug("cannot begin a new log segment: %s", job->error.message);
+	buf_fini(&job->answer);
+	atomic_store(&c->job_runs, false);
+}
+
+/* The last segment is never trimmed. If a large record has filled the disk, no write may ever follow it, so the master
+ * adds an empty record. That begins a new segment on every node. */
+static void end_large_segment(struct checkpointer *c)
+{
+	static const struct query_request no_request;
+
+	if (!wal_can_end_large_segment(store_wal(c->env->own.store)) || atomic_exchange(&c->job_runs, true))
+		return;
+	c->job = (struct write_job){.request = &no_request,
+				    .is_empty_record = true,
+				    .alone = true,
+				    .uses_reserve = true,
+				    .deadline_ms = clock_mono_ms() + RETRY_AFTER_MS,
+				    .done = on_job_done};
+	if (roles_submit(c->env->roles, &c->job, NULL) != DB_OK) /* as on a replica */
+		atomic_store(&c->job_runs, false);
+}
+
+/* It is of no use to cut anybody off from records that the archive or a commit still waits for. */
+static void cut_holders(struct checkpointer *c, uint64_t keep_lsn)
+{
+	struct wal *wal = store_wal(c->env->own.store);
+	const uint64_t visible_lsn = store_visible_lsn(c->env->own.store);
+	const uint64_t needed_lsn = spare_archive(c, MIN(keep_lsn, visible_lsn));
+	const uint64_t lsn = wal_lsn_within(wal, wal_bytes_from(wal, needed_lsn)); /* the start of its segment */
+
+	if (lsn <= wal_first_lsn(wal) || lsn > needed_lsn)
+		return;
+	roles_cut_slow(c->env->roles, lsn, "the disk is nearly full");
+	backups_cut(c->env->backups, lsn, "it needs old log, and the disk is nearly full");
+	frontend_sweep_streams(c->env->frontend, lsn);
+	thread_note_work(&c->thread);
+}
+
+/* Gives up log if the disk is short of space. */
+static void make_room(struct checkpointer *c)
+{
+	const struct retention_policy policy = disk_use_policy(c->env);
+	const struct retention_disk disk = disk_use_measure(c->env, space_free_bytes(c->env->options.id));
+	const struct retention_budget budget = retention_budget(&policy, &disk);
+	struct wal *wal = store_wal(c->env->own.store);
+	uint64_t keep_lsn;
+
+	if (budget.pressure == RETENTION_ROOM)
+		return;
+	keep_lsn = wal_lsn_within(wal, budget.keep_bytes);
+	if (spare_archive(c, keep_lsn) < keep_lsn)
+		archiver_hurry(c->env->archiver, keep_lsn - 1);
+	shorten_log(c, spare_archive(c, keep_lsn), 1);
+	if (wal_bytes_from(wal, 0) < disk.segment_bytes) {
+		thread_note_work(&c->thread); /* the next look comes soon, and tells whether that was enough */
+		return;
+	}
+	if (budget.pressure >= RETENTION_TIGHT)
+		end_large_segment(c);
+	if (budget.pressure == RETENTION_CRITICAL && disk.segment_bytes > budget.hold_bytes)
+		cut_holders(c, MIN(keep_lsn, wal_lsn_within(wal, budget.hold_bytes)));
+}
+
+/* Without further writes, no checkpoint would become due after a VACUUM, or after log.keep_bytes was lowered. */
+static void tidy(struct checkpointer *c, uint64_t keep_lsn)
+{
+	struct store *store = c->env->own.store;
+	const uint64_t lsn = store_visible_lsn(store);
+
+	if (clock_mono_ms() - c->tidy_ms < TIDY_MS)
+		return;
+	if (store_checkpoint_growth(store) < 0)
+		checkpoint(c, keep_lsn);
+	if (lsn == c->tidy_lsn && wal_size_bytes(store_wal(store)) > c->env->config.log.keep_bytes)
+		shorten_log(c, keep_lsn, 1);
+	else if (wal_first_lsn(store_wal(store)) < keep_lsn)
+		store_trim(store, keep_lsn);
+	c->tidy_ms = clock_mono_ms();
+	c->tidy_lsn = lsn;
+}
+
+static void prepare_segment(struct checkpointer *c)
+{
+	const char *dir = c->env->options.id;
+	struct wal *wal = store_wal(c->env->own.store);
+	struct errmsg em = {0};
+	enum db_err err;
+
+	if (clock_mono_ms() < c->prepare_ms && wal_spare_count(wal) == 0 &&
+	    space_free_bytes(dir) <= c->prepare_free_bytes)
+		return;
+	err = wal_prepare(wal, &em);
+	disk_watch_set_log_full(c->env->disk, err == DB_FULL);
+	if (err == DB_OK) {
+		c->prepare_ms = 0;
+		return;
+	}
+	if (c->prepare_ms == 0)
+		log_warn("cannot prepare a log segment: %s", em.text);
+	c->prepare_ms = clock_mono_ms() + RETRY_AFTER_MS;
+	c->prepare_free_bytes = space_free_bytes(dir);
+}
+
+static void do_what_is_due(struct checkpointer *c)
+{
+	struct retention_plan plan;
+	bool over;
+
+	make_room(c);
+	prepare_segment(c);
+	spare_disk(c);
+	trim_damage(c);
+	over = decide(c, &plan);
+	frontend_sweep_streams(c->env->frontend, over ? plan.keep_lsn : 0);
+	tidy(c, plan.keep_lsn);
+	if (!over && !store_checkpoint_due(c->env->own.store))
+		return;
+	if (over) {
+		roles_cut_slow(c->env->roles, plan.keep_lsn, "the log has reached log.max_bytes");
+		backups_cut(c->env->backups, plan.keep_lsn, "it needs old log, and the log has reached log.max_bytes");
+	}
+	if (checkpoint(c, plan.keep_lsn) && over && decide(c, &plan)) {
+		log_warn("the log has %" PRIu64 " bytes, and what lies before its bounds is still being read",
+			 wal_size_bytes(store_wal(c->env->own.store)));
+		c->over_ms = clock_mono_ms() + RETRY_AFTER_MS;
+	}
 }
 
 /* An idle node keeps the short interval if the long one would let streams outlive their limit by more than 5%. */
@@ -123,11 +268,11 @@ static void run(void *arg)
 {
 	struct checkpointer *c = arg;
 	const uint64_t idle_ms = c->env->config.query.stream_idle_ms < 20 * IDLE_LOOK_MS ? LOOK_MS : IDLE_LOOK_MS;
-	bool ok;
 
+	c->tidy_ms = clock_mono_ms(); /* replicas get time to say which log they need */
 	do
-		ok = do_what_is_due(c);
-	while (ok ? thread_poll(&c->thread, LOOK_MS, idle_ms) : thread_wait(&c->thread, RETRY_AFTER_MS));
+		do_what_is_due(c);
+	while (thread_poll(&c->thread, LOOK_MS, idle_ms));
 }
 
 void checkpointer_run_at_stop(struct node_env *env)

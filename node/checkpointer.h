@@ -1,7 +1,7 @@
 /*
  * checkpointer.h - the thread that keeps the base file close behind the log, the next segment ready, and the log within
- * its bounds (common/wal/retention.h). When the log has reached its cap, slow replicas and backups are cut off that
- * hold it.
+ * its bounds (common/wal/retention.h). When the log has reached its cap or is about to fill the disk, slow replicas
+ * and backups are cut off that hold it.
  */
 #ifndef GRIZZLY_NODE_CHECKPOINTER_H
 #define GRIZZLY_NODE_CHECKPOINTER_H

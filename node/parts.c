@@ -46,6 +46,11 @@
 
 /* ---- starting */
 
+static bool has_old_log(const struct node_env *env)
+{
+	return wal_size_bytes(store_wal(env->own.store)) > 3 * env->config.store.segment_size_bytes;
+}
+
 static enum db_err start_store(struct node_env *env, struct errmsg *em)
 {
 	const struct disk_watch_options disk = {.dir = env->options.id,
@@ -71,7 +76,7 @@ static enum db_err start_store(struct node_env *env, struct errmsg *em)
 	if (err == DB_OK)
 		err = own_store_open(&env->own, env, em);
 	if (err == DB_OK)
-		err = disk_watch_start(env->disk, em);
+		err = disk_watch_start(env->disk, has_old_log(env), em);
 	if (err == DB_OK)
 		err = scrubber_create(&env->scrubber, env, em);
 	if (err != DB_OK)

@@ -509,11 +509,11 @@ void roles_on_ack_message(struct roles *r, const struct wire_msg *msg)
 	pthread_rwlock_unlock(&r->lock);
 }
 
-void roles_cut_slow(struct roles *r, uint64_t keep_lsn)
+void roles_cut_slow(struct roles *r, uint64_t keep_lsn, const char *why)
 {
 	pthread_rwlock_rdlock(&r->lock);
 	if (r->master != NULL)
-		replication_cut_slow(master_replication(r->master), keep_lsn);
+		replication_cut_slow(master_replication(r->master), keep_lsn, why);
 	pthread_rwlock_unlock(&r->lock);
 }
 

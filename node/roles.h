@@ -85,7 +85,7 @@ void roles_take_news(struct roles *r, struct roles_news *out);
 void roles_set_rebuilt(struct roles *r);
 
 /* As replication_cut_slow(); nothing on a replica. Any thread. */
-void roles_cut_slow(struct roles *r, uint64_t keep_lsn);
+void roles_cut_slow(struct roles *r, uint64_t keep_lsn, const char *why);
 
 /* A supervisor has seen that this record of the master does not get through. Any thread. */
 void roles_note_blocked(struct roles *r, struct wal_pos record);

@@ -50,6 +50,8 @@ static const struct kind kinds[] = {
      "Restore a backup, or accept the loss by deleting the file `log-lost` in the data directory."},
     {"disk_low", CRITICAL,
      "Free some space on its disk. Never delete files in `nodeN/wal/`, which hold the newest writes."},
+    {"disk_filling", WARNING,
+     "Enlarge the disk, remove other files, or delete rows and run `VACUUM`. Never delete files in `nodeN/wal/`."},
     {"certificate_expiring", WARNING,
      "Renew it in `tls.cert_file` or `tls.ca_file`, then run `grizzly-supervisor reload`."},
     {"certificate_expired", CRITICAL,
@@ -235,6 +237,8 @@ static void check_node(struct pass *p, const struct json *node)
 		report(p, code, "%s is %" PRId64 " s behind", id, lag_s);
 	else if (code != NULL)
 		report(p, code, "%s is %s", id, text_of(node, "state"));
+	if (!is(node, "disk_use", ""))
+		report(p, "disk_filling", "%s: its disk is nearly full: %s", id, text_of(node, "disk_use"));
 	if (json_get_bool(node, "facts_missing"))
 		report(p, "node_degraded",
 		       "%s cannot write to run/, so problems of sinks, partitions and certificates are not listed", id);

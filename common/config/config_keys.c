@@ -202,8 +202,8 @@ const struct config_key config_keys[] = {
      "The period within which each node verifies and repairs all its pages and its write-ahead log. 0 disables "
      "background scrubbing."},
     {"log", "keep_bytes", 0, NUMBER(log.keep_bytes, 64 * KIB, 1024 * GIB, GIB),
-     "The amount of write-ahead log that a node always keeps for returning replicas. The older name "
-     "`store.keep_bytes` is also accepted."},
+     "The amount of write-ahead log that a node keeps for returning replicas, while its disk has room. The older "
+     "name `store.keep_bytes` is also accepted."},
     {"log", "max_bytes", 0, NUMBER(log.max_bytes, 64 * KIB, 4096 * GIB, 4 * GIB),
      "The maximum size of a node's write-ahead log. Near this limit, the node stops retaining old records for slow "
      "replicas, backups and the archive. It must be at least `log.keep_bytes`, and at least 4 times "

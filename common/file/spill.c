@@ -8,6 +8,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "common/file/space.h"
+
 enum db_err spill_open_unlinked(const char *dir, int *fd, struct errmsg *em)
 {
 	char path[4096];
@@ -42,7 +44,7 @@ enum db_err spill_open(struct spill *s, const char *dir, size_t size, struct err
 	err = spill_open_unlinked(dir, &fd, em);
 	if (err != DB_OK)
 		return err;
-	rc = posix_fallocate(fd, 0, (off_t)size); /* a full disk shows here and not as SIGBUS later */
+	rc = space_allocate(dir, fd, 0, size); /* a full disk shows here and not as SIGBUS later */
 	if (rc != 0)
 		err = errmsg_errno(em, rc, "cannot allocate %zu bytes of scratch space in \"%s\"", size, dir);
 	else if ((at = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0)) == MAP_FAILED)

@@ -10,11 +10,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 #include <zlib.h>
 
 #include "common/base/clock.h"
+#include "common/file/space.h"
 #include "common/file/spill.h"
 #include "common/file/write_all.h"
 
@@ -71,10 +71,10 @@ static void refuse_to_keep(struct http_conn *c, int number)
 static bool has_space(const struct http_conn *c, size_t len)
 {
 	const struct http_upload *u = c->upload;
-	struct statvfs fs;
+	const struct space_request step = {
+	    .dir = c->frame.uploads->dir, .bytes = SPACE_STEP, .reserve_bytes = c->frame.uploads->low_space_bytes};
 
-	return u->size / SPACE_STEP == (u->size + len) / SPACE_STEP || fstatvfs(u->fd, &fs) != 0 ||
-	       (uint64_t)fs.f_bavail * fs.f_frsize >= c->frame.uploads->low_space_bytes + SPACE_STEP;
+	return u->size / SPACE_STEP == (u->size + len) / SPACE_STEP || space_reclaim(&step);
 }
 
 static void append(struct http_conn *c, const void *bytes, size_t len)

@@ -232,6 +232,15 @@ static enum query_outcome run_rows(struct run *r, struct statement *s)
 	return QUERY_ANSWERED;
 }
 
+/* SQLite silently ignores PRAGMA incremental_vacuum in a database without auto_vacuum. */
+static bool is_idle_vacuum(struct query_conn *c, const struct statement *s)
+{
+	const char *sql = sqlite3_sql(s->stmt);
+
+	return sql_has_word(sql, sql + strlen(sql), "incremental_vacuum") &&
+	       sql_query_int(c->db, NULL, "PRAGMA auto_vacuum") == 0;
+}
+
 /* Once it has run and before anything else touches the connection's counters. */
 static void put_changes(struct run *r, const struct statement *s)
 {
@@ -247,6 +256,8 @@ static void put_changes(struct run *r, const struct statement *s)
 	rowid = s->dml ? counters_end_statement(&r->c->counters) : 0;
 	json_put_result_value(r->out, &(struct query_value){QUERY_INTEGER, .integer = rowid},
 			      r->request->integer_texts);
+	if (s->pragma_writes && is_idle_vacuum(r->c, s))
+		buf_puts(r->out, ",\"message\":\"nothing was freed, because auto_vacuum is off; run VACUUM instead\"");
 }
 
 /* Runs a statement that SQLite does not execute itself (script_scope.h). Its answer has no rows. */

@@ -75,6 +75,8 @@ enum db_err store_append_record(struct store *s, const uint8_t *bytes, size_t le
 				  r.lsn, r.term, tip.term);
 	piece = (struct iovec){.iov_base = (void *)(uintptr_t)bytes, .iov_len = len};
 	err = wal_append(s->wal, &piece, 1, &appended, em);
+	for (int waits = 0; err == DB_FULL && waits < WAL_SPACE_WAITS && wal_await_space(s->wal); waits++)
+		err = wal_append(s->wal, &piece, 1, &appended, em);
 	if (err != DB_OK)
 		return err;
 	atomic_store(&s->tip_lsn, r.lsn);
@@ -218,7 +220,7 @@ enum db_err store_cut(struct store *s, uint64_t keep_lsn, struct errmsg *em)
 	return err;
 }
 
-enum db_err store_append_term_start(struct store *s, uint64_t *lsn, struct errmsg *em)
+static enum db_err append_without_pages(struct store *s, enum wal_type type, uint64_t *lsn, struct errmsg *em)
 {
 	struct wal_record r, appended;
 	uint8_t header[WAL_RECORD_HEADER_SIZE];
@@ -228,15 +230,12 @@ enum db_err store_append_term_start(struct store *s, uint64_t *lsn, struct errms
 	assert(!s->overlay.active);
 	if (store_tip_lsn(s) != s->applied.pos.lsn)
 		return errmsg_set(em, DB_INVALID, "records after %" PRIu64 " wait to be applied", s->applied.pos.lsn);
-	r = store_next_record(s, WAL_TERM_START);
+	r = store_next_record(s, type);
 	r.checksum = wal_record_checksum(&r, NULL, 0);
 	wal_record_encode_header(&r, header);
 	c = change_create(s, &r);
 	if (c == NULL)
-		return errmsg_set(em, DB_NOMEM, "no memory for a term start");
-	pthread_mutex_lock(&s->lock);
-	s->overtaken_lsn = 0; /* what a replica was told; from now on it is this term's */
-	pthread_mutex_unlock(&s->lock);
+		return errmsg_set(em, DB_NOMEM, "no memory for a log record");
 	err = wal_append(s->wal, &(struct iovec){header, sizeof(header)}, 1, &appended, em);
 	if (err != DB_OK) {
 		change_free(s, c);
@@ -246,4 +245,22 @@ enum db_err store_append_term_start(struct store *s, uint64_t *lsn, struct errms
 	atomic_store(&s->tip_lsn, r.lsn);
 	*lsn = r.lsn;
 	return DB_OK;
+}
+
+enum db_err store_append_term_start(struct store *s, uint64_t *lsn, struct errmsg *em)
+{
+	pthread_mutex_lock(&s->lock);
+	s->overtaken_lsn = 0; /* what a replica was told; from now on it is this term's */
+	pthread_mutex_unlock(&s->lock);
+	return append_without_pages(s, WAL_TERM_START, lsn, em);
+}
+
+enum db_err store_append_empty(struct store *s, struct errmsg *em)
+{
+	uint64_t lsn;
+	enum db_err err = append_without_pages(s, WAL_PAGES, &lsn, em);
+
+	if (err == DB_OK)
+		store_publish_overtaken(s);
+	return err;
 }

@@ -244,6 +244,23 @@ uint64_t store_checkpoint_backlog(struct store *s)
 	return atomic_load(&s->visible_page_bytes) - atomic_load(&s->checkpoint_page_bytes);
 }
 
+int64_t store_checkpoint_growth(struct store *s)
+{
+	int64_t pages = snapshots_visible(&s->snapshots).db_size_pages;
+
+	pthread_mutex_lock(&s->lock);
+	pages -= s->meta.db_size_pages;
+	pthread_mutex_unlock(&s->lock);
+	return pages * WAL_PAGE_SIZE;
+}
+
+void store_trim(struct store *s, uint64_t keep_lsn)
+{
+	pthread_mutex_lock(&s->checkpoint_lock);
+	trim_log(s, keep_lsn);
+	pthread_mutex_unlock(&s->checkpoint_lock);
+}
+
 bool store_checkpoint_due(struct store *s)
 {
 	return store_checkpoint_backlog(s) >= s->checkpoint_bytes;

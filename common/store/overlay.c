@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/base/array.h"
+#include "common/file/space.h"
 #include "common/file/spill.h"
 #include "common/wal/record.h"
 
@@ -121,7 +122,7 @@ static enum db_err map_chunk(struct overlay *o, uint8_t **chunk, struct errmsg *
 		if (err != DB_OK)
 			return err;
 	}
-	failed = posix_fallocate(o->fd, at, (off_t)CHUNK_BYTES);
+	failed = space_allocate(o->dir, o->fd, (uint64_t)at, CHUNK_BYTES);
 	if (failed != 0)
 		return errmsg_errno(em, failed, "no room for a large transaction in \"%s\"", o->dir);
 	if (place % MAP_CHUNKS != 0) {

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/base/array.h"
+#include "common/file/space.h"
 #include "common/file/spill.h"
 #include "common/file/write_all.h"
 
@@ -28,8 +29,12 @@ void scratch_fini(struct scratch *s)
 
 static enum db_err write_at(struct scratch *s, const uint8_t *bytes, size_t len, uint64_t at, struct errmsg *em)
 {
-	if (!write_all_at(s->fd, bytes, len, (off_t)at))
-		return errmsg_errno(em, errno, "cannot write a scratch file in \"%s\"", s->dir);
+	int failed = write_all_at(s->fd, bytes, len, (off_t)at) ? 0 : errno;
+
+	if (failed == ENOSPC && space_reclaim(&(struct space_request){.dir = s->dir, .bytes = len}))
+		failed = write_all_at(s->fd, bytes, len, (off_t)at) ? 0 : errno;
+	if (failed != 0)
+		return errmsg_errno(em, failed, "cannot write a scratch file in \"%s\"", s->dir);
 	return DB_OK;
 }
 

@@ -138,6 +138,8 @@ uint64_t store_tip_lsn(struct store *s);             /* any thread, one atomic l
 void store_set_deltas(struct store *s, bool allowed);
 /* Appends a WAL_TERM_START record in the term set before; not inside a transaction. */
 enum db_err store_append_term_start(struct store *s, uint64_t *lsn, struct errmsg *em);
+/* Likewise a WAL_PAGES record that changes nothing. */
+enum db_err store_append_empty(struct store *s, struct errmsg *em);
 
 /* fdatasyncs the log; see wal_sync(). */
 enum db_err store_sync(struct store *s, uint64_t *durable_lsn, struct errmsg *em);
@@ -172,6 +174,10 @@ struct wal *store_wal(struct store *s);
 bool store_checkpoint_due(struct store *s);
 /* The most bytes that a checkpoint would write now. */
 uint64_t store_checkpoint_backlog(struct store *s);
+/* By how many bytes a checkpoint would extend the base file now. Negative: it would shrink it. */
+int64_t store_checkpoint_growth(struct store *s);
+/* Trims the log as store_checkpoint() does, but writes nothing, and so works on a full disk. */
+void store_trim(struct store *s, uint64_t keep_lsn);
 /* Copies pages newer than the base file's into it up to min(visible_lsn, oldest pinned snapshot), syncs, advances
  * checkpoint_lsn, then trims log segments that end before keep_lsn and that nobody needs. One thread at a time; never
  * blocks readers or the writer for longer than a few instructions. DB_FULL, DB_IO: the old checkpoint stands and a

@@ -344,6 +344,25 @@ static int refuse_pragma(const struct db_file *f, char **arg)
 	return SQLITE_NOTFOUND;
 }
 
+/* The writer's pin would keep the log that it waits for. SQLite holds only copies of its pages, so the pin can go. */
+static enum db_err seal(struct db_file *f)
+{
+	enum db_err err = store_seal(f->store);
+
+	for (int waits = 0; err == DB_FULL && waits < WAL_SPACE_WAITS; waits++) {
+		bool has_space;
+
+		snapshots_unpin(f->pin);
+		has_space = wal_await_space(f->store->wal);
+		snapshots_pin_memory(&f->store->snapshots, f->pin);
+		if (!has_space)
+			break;
+		f->store->seal_error = (struct errmsg){0};
+		err = store_seal(f->store);
+	}
+	return err;
+}
+
 static int db_file_control(sqlite3_file *file, int op, void *arg)
 {
 	struct db_file *f = (struct db_file *)file;
@@ -354,7 +373,7 @@ static int db_file_control(sqlite3_file *file, int op, void *arg)
 		if (writes_tip(f) && (f->doubts != atomic_load(&f->store->doubts) ||
 				      atomic_load(&f->store->sums_state) == STORE_SUMS_WRONG))
 			return SQLITE_IOERR_DATA;
-		if (writes_tip(f) && store_seal(f->store) != DB_OK)
+		if (writes_tip(f) && seal(f) != DB_OK)
 			return write_failed(f);
 		return SQLITE_OK; /* what a trial commits is forgotten when it unlocks */
 	case SQLITE_FCNTL_LAST_ERRNO:

@@ -33,6 +33,9 @@ struct wal {
 	uint64_t low_space_bytes;  /* constant */
 	struct wal_pos base;       /* constant: as of open */
 	uint64_t base_checksum;    /* constant */
+	uint64_t lacking_bytes;    /* the appender's: the size of a segment that it could not create; 0: none */
+	uint64_t refused_bytes;    /* the appender's: the size for which it has last waited in vain; 0: none */
+	uint64_t refused_ms;       /* the appender's: when that was */
 	pthread_mutex_t sync_lock;
 	pthread_mutex_t index_lock;
 	pthread_mutex_t lock;      /* guards everything below, and what segment.h says of each segment */

@@ -1,11 +1,14 @@
 /*
  * retention.h - how much of the log a node keeps, and when those are cut off who hold more.
  *
- * The newest log.keep_bytes are always kept, for replicas that come back. More is kept as long as somebody needs it: a
+ * The newest log.keep_bytes are kept for replicas that come back. More is kept as long as somebody needs it: a
  * replica that is behind (its walsender's cursor), a snapshot that is being sent, a backup, and the archive, which has
  * yet to copy it. That ends near log.max_bytes: before a full disk stops the writes of all, those who hold the oldest
  * part are cut off, down to log.keep_bytes or half of the cap, whichever is less. A replica then gets a snapshot, a
  * backup is broken off, and the archive has a hole, which it says.
+ *
+ * A node also keeps some headroom free above store.low_space_bytes. As that is used up, it gives up its oldest log, then
+ * all log that nobody needs, and last what slow replicas and readers hold. The archive keeps its log: a gap is for ever.
  *
  * What a reader's snapshot or a checkpoint under way still needs cannot be given up: the former ends with its query's
  * time. Pure. Used by node/checkpointer.c and master/replication/sender.c.
@@ -20,6 +23,7 @@ struct retention_policy {
 	uint64_t keep_bytes;
 	uint64_t max_bytes; /* >= keep_bytes and >= 4 segments: common/config/config.c sees to it */
 	uint64_t segment_size_bytes;
+	uint64_t low_space_bytes;
 };
 
 /* Files may have so many bytes before somebody is cut off: what is written meanwhile has room below max_bytes. */
@@ -41,5 +45,30 @@ struct retention_plan {
 };
 
 void retention_decide(const struct retention_policy *p, const struct retention_facts *f, struct retention_plan *out);
+
+struct retention_disk {
+	uint64_t free_bytes;
+	uint64_t growth_bytes;  /* that the next checkpoint adds to the base file */
+	uint64_t segment_bytes; /* of the log without its spares */
+	uint64_t db_bytes;
+	bool is_low; /* writes are refused, until an eighth more than the mark is free */
+};
+
+enum retention_pressure {
+	RETENTION_ROOM,     /* the headroom is free */
+	RETENTION_SHORT,    /* half of it is */
+	RETENTION_TIGHT,    /* a quarter is */
+	RETENTION_CRITICAL, /* writes are about to fail */
+};
+
+struct retention_budget {
+	enum retention_pressure pressure;
+	uint64_t keep_bytes; /* replaces log.keep_bytes */
+	uint64_t hold_bytes; /* with RETENTION_CRITICAL, a replica or reader that holds more log is cut off */
+};
+
+struct retention_budget retention_budget(const struct retention_policy *p, const struct retention_disk *d);
+/* Whether to warn of a full disk. needed_bytes is the part of the log that cannot be given up. */
+bool retention_disk_is_filling(const struct retention_policy *p, const struct retention_disk *d, uint64_t needed_bytes);
 
 #endif

@@ -9,13 +9,25 @@
 #include <string.h>
 #include <sys/statvfs.h>
 
+#include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/file/space.h"
 #include "common/wal/log.h"
+
+#define REFUSAL_MS 10000u /* after a wait for space has failed, appends fail at once for so long */
+
+static void remove_spare(struct wal *w, struct segment *s)
+{
+	struct errmsg em = {0};
+
+	if (wal_file_unlink(&w->dir, s->name, &em) != DB_OK)
+		log_warn("log: an unneeded file stays: %s", em.text);
+	segment_free(s);
+}
 
 /* Without lock. Keeps a segment file that is not needed as a spare; removes and frees it when there are enough. */
 static void discard_spare(struct wal *w, struct segment *s)
 {
-	struct errmsg em = {0};
 	bool kept = false;
 
 	pthread_mutex_lock(&w->lock);
@@ -24,11 +36,32 @@ static void discard_spare(struct wal *w, struct segment *s)
 		kept = true;
 	}
 	pthread_mutex_unlock(&w->lock);
-	if (kept)
-		return;
-	if (wal_file_unlink(&w->dir, s->name, &em) != DB_OK)
-		log_warn("log: an unneeded file stays: %s", em.text);
-	segment_free(s);
+	if (!kept)
+		remove_spare(w, s);
+}
+
+void wal_drop_spares(struct wal *w, size_t keep)
+{
+	for (;;) {
+		struct segment *s;
+
+		pthread_mutex_lock(&w->lock);
+		s = w->spare_count > keep ? w->spares[--w->spare_count] : NULL;
+		pthread_mutex_unlock(&w->lock);
+		if (s == NULL)
+			return;
+		remove_spare(w, s);
+	}
+}
+
+size_t wal_spare_count(struct wal *w)
+{
+	size_t count;
+
+	pthread_mutex_lock(&w->lock);
+	count = w->spare_count;
+	pthread_mutex_unlock(&w->lock);
+	return count;
 }
 
 /* Takes the first segment out of the log when all of its records are below keep_lsn; NULL: there is none, or a cursor
@@ -59,7 +92,8 @@ static bool rename_to_spare(struct wal *w, struct segment *s)
 	wanted = s->size == w->segment_size_bytes && w->spare_count < LOG_SPARES_MAX;
 	number = ++w->file_number;
 	pthread_mutex_unlock(&w->lock);
-	if (!wanted)
+	/* Other nodes on a full disk may need the space more urgently. */
+	if (!wanted || log_check_space(w, w->segment_size_bytes, NULL) == DB_FULL)
 		return false;
 	snprintf(name, sizeof(name), "%" PRIu64 ".spare", number);
 	if (wal_file_rename(&w->dir, s->name, name, NULL) != DB_OK)
@@ -128,6 +162,47 @@ uint64_t wal_lsn_within(struct wal *w, uint64_t bytes)
 	}
 	pthread_mutex_unlock(&w->lock);
 	return lsn;
+}
+
+uint64_t wal_bytes_from(struct wal *w, uint64_t lsn)
+{
+	uint64_t bytes = 0;
+
+	pthread_mutex_lock(&w->lock);
+	for (size_t i = w->segment_count; i > 0; i--) {
+		bytes += w->segments[i - 1]->size;
+		if (w->segments[i - 1]->first_lsn <= lsn)
+			break;
+	}
+	pthread_mutex_unlock(&w->lock);
+	return bytes;
+}
+
+bool wal_can_end_large_segment(struct wal *w)
+{
+	return wal_bytes_from(w, UINT64_MAX) > w->segment_size_bytes &&
+	       (wal_spare_count(w) > 0 || space_free_bytes(w->path) / 2 >= w->segment_size_bytes);
+}
+
+static bool spare_suffices(void *arg)
+{
+	struct wal *w = arg;
+
+	return w->lacking_bytes <= w->segment_size_bytes && wal_spare_count(w) > 0;
+}
+
+bool wal_await_space(struct wal *w)
+{
+	const struct space_request request = {w->path, w->lacking_bytes, w->low_space_bytes, spare_suffices, w};
+
+	if (request.bytes == 0 ||
+	    (w->refused_bytes > 0 && request.bytes >= w->refused_bytes && clock_mono_ms() - w->refused_ms < REFUSAL_MS))
+		return false;
+	if (space_reclaim(&request))
+		return true;
+	w->refused_bytes = request.bytes;
+	w->refused_ms = clock_mono_ms();
+	return false;
 }
 
 enum db_err log_check_space(const struct wal *w, uint64_t bytes, struct errmsg *em)

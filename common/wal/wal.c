@@ -269,8 +269,10 @@ static enum db_err begin_segment(struct wal *w, const struct wal_record *r, stru
 		err = log_check_space(w, size, em);
 	if (s == NULL && err == DB_OK)
 		err = segment_create(&s, &w->dir, number, (size_t)size, em);
+	w->lacking_bytes = err == DB_FULL ? size : 0;
 	if (err != DB_OK)
 		return err;
+	w->refused_bytes = 0;
 	err = segment_begin(s, &w->dir, r, has_deltas, synced_lsn, em);
 	if (err != DB_OK) {
 		if (wal_file_unlink(&w->dir, s->name, NULL) != DB_OK)
@@ -305,8 +307,11 @@ static void undo_write(struct wal *w, const struct segment *s)
 		log_fail(w, &em);
 }
 
-static bool takes(const struct segment *s, const struct wal_record *r)
+static bool takes(struct wal *w, const struct segment *s, const struct wal_record *r)
 {
+	/* The segment of a large record cannot be trimmed while it is the last one. */
+	if (r->payload_len == 0 && wal_can_end_large_segment(w))
+		return false;
 	return segment_fits(s, WAL_RECORD_HEADER_SIZE + r->payload_len) &&
 	       (!r->has_deltas || s->version != SEGMENT_VERSION_WHOLE);
 }
@@ -321,7 +326,7 @@ static enum db_err prepare_append(struct wal *w, const struct wal_record *r, str
 	err = w->failed ? log_failed_error(em) : check_continues(w, r, em);
 	s = w->segment_count == 0 ? NULL : w->segments[w->segment_count - 1];
 	pthread_mutex_unlock(&w->lock);
-	if (err == DB_OK && (s == NULL || !takes(s, r)))
+	if (err == DB_OK && (s == NULL || !takes(w, s, r)))
 		err = begin_segment(w, r, em);
 	if (err != DB_OK)
 		return err;

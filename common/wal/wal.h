@@ -137,6 +137,19 @@ const uint8_t *wal_record_bytes(const struct wal_record *r, size_t *len);
  * segment that a cursor holds stays until the cursor leaves it. */
 void wal_trim(struct wal *w, uint64_t keep_lsn);
 
+/* Removes spares until at most `keep` are left. The trimmer calls it. */
+void wal_drop_spares(struct wal *w, size_t keep);
+size_t wal_spare_count(struct wal *w);
+/* The bytes of the segments that hold lsn and all later records. The last segment always counts. */
+uint64_t wal_bytes_from(struct wal *w, uint64_t lsn);
+/* Whether the last segment is larger than usual, and a record without payload would begin a new one. */
+bool wal_can_end_large_segment(struct wal *w);
+
+/* After wal_append() has failed with DB_FULL, the appender waits here while old log is removed from the disk
+ * (common/file/space.h). True: another attempt may succeed. On a disk that stays full, it soon returns false at once. */
+bool wal_await_space(struct wal *w);
+#define WAL_SPACE_WAITS 4 /* for one record, because other nodes on the disk may take the space first */
+
 /* The oldest LSN such that the segments from its own on have at most so many bytes; that of the last segment when even
  * that one is larger. For a limit in bytes to be told to wal_trim(). */
 uint64_t wal_lsn_within(struct wal *w, uint64_t bytes);

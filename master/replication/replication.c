@@ -202,14 +202,14 @@ void replication_on_message(struct replication *r, const struct wire_msg *msg)
 		note_durable(r, index, msg->body.ack.durable_lsn);
 }
 
-void replication_cut_slow(struct replication *r, uint64_t keep_lsn)
+void replication_cut_slow(struct replication *r, uint64_t keep_lsn, const char *why)
 {
 	size_t i;
 
 	pthread_rwlock_rdlock(&r->senders_lock);
 	for (i = 0; i < MEMBERS_MAX; i++)
 		if (r->senders[i] != NULL)
-			sender_cut(r->senders[i], keep_lsn);
+			sender_cut(r->senders[i], keep_lsn, why);
 	pthread_rwlock_unlock(&r->senders_lock);
 }
 

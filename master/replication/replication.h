@@ -60,9 +60,9 @@ void replication_on_message(struct replication *r,
 			    const struct wire_msg *msg); /* POSITION or ACK of our term or newer */
 uint64_t replication_committed_lsn(struct replication *r);
 
-/* The log has reached its cap: senders that hold records below keep_lsn let go of them, and their replicas are sent
+/* The log cannot grow further: senders that hold records below keep_lsn let go of them, and their replicas are sent
  * snapshots when they are heard of again. Any thread. */
-void replication_cut_slow(struct replication *r, uint64_t keep_lsn);
+void replication_cut_slow(struct replication *r, uint64_t keep_lsn, const char *why);
 
 /* Replaces the connections to these replicas (bit n: entry n), which were unreachable. Any thread. */
 void replication_redial(struct replication *r, uint32_t nodes);

@@ -455,17 +455,15 @@ static uint64_t held_lsn(struct sender *s)
 	return snapshot_lsn < lsn ? snapshot_lsn : lsn;
 }
 
-void sender_cut(struct sender *s, uint64_t keep_lsn)
+void sender_cut(struct sender *s, uint64_t keep_lsn, const char *why)
 {
 	uint64_t lsn;
 
 	pthread_mutex_lock(&s->mutex);
 	lsn = held_lsn(s);
 	if (lsn < keep_lsn) {
-		log_warn("walsender %s is cut off: it needs the log from lsn=%" PRIu64
-			 " on, and the log has reached log.max_bytes",
-			 s->id, lsn);
-		walsender_cut(s->walsender, "the log has reached log.max_bytes");
+		log_warn("walsender %s is cut off: it needs the log from lsn=%" PRIu64 " on, and %s", s->id, lsn, why);
+		walsender_cut(s->walsender, why);
 		wal_cursor_free(s->cursor);
 		s->cursor = NULL;
 		s->cut_offs++;

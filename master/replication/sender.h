@@ -65,7 +65,7 @@ bool sender_on_message(struct sender *s, const struct wire_msg *msg);
  * between. */
 bool sender_on_tick(struct sender *s);
 /* Takes the log from a replica that holds it from before keep_lsn on. */
-void sender_cut(struct sender *s, uint64_t keep_lsn);
+void sender_cut(struct sender *s, uint64_t keep_lsn, const char *why);
 
 struct replication_peer {
 	char id[WIRE_NAME_MAX];

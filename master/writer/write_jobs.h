@@ -82,6 +82,7 @@ struct write_job {
 	bool has_lock;                       /* an earlier job of the stream got the lock */
 	bool alone;                          /* runs outside any transaction: QUERY_KIND_WRITE_ALONE */
 	bool uses_reserve;                   /* it may write below store.low_space_bytes */
+	bool is_empty_record;                /* it only appends a record that changes nothing; needs `alone` */
 	bool is_patient;                     /* with trusted_sql: it waits as JOB_PATIENT, and gets its own batch */
 	enum feed_switch feed;               /* if set, it starts or stops the change feed; needs `alone` */
 	uint64_t deadline_ms;                /* clock_mono_ms() */

@@ -193,6 +193,15 @@ void writer_defer(struct writer *w, struct write_job *job)
 	writer_unlock(w);
 }
 
+static enum query_code append_empty_record(struct writer *w, struct write_job *job)
+{
+	struct errmsg em = {0};
+
+	if (store_append_empty(w->options.store, &em) != DB_OK)
+		return query_error_set(&job->error, QUERY_INTERNAL, "%s", em.text);
+	return QUERY_OK;
+}
+
 /* Refuses a VACUUM that would block others for minutes and then fail. False: job has ended. */
 static bool check_vacuum(struct writer *w, struct write_job *job)
 {
@@ -233,7 +242,7 @@ static bool begin_slice(struct writer *w, struct write_job *job)
 		writer_block(w, job);
 		return false;
 	}
-	if (job->load != NULL || job->feed != FEED_SWITCH_NONE)
+	if (job->load != NULL || job->feed != FEED_SWITCH_NONE || job->is_empty_record)
 		return true;
 	if (job->alone && !check_vacuum(w, job))
 		return false;
@@ -306,6 +315,8 @@ static void execute(struct writer *w, struct write_job *job, bool *batch_lost)
 					   : query_write_trusted(w->conn, job->trusted_sql, &job->error, batch_lost);
 		if (code == QUERY_OK && (code = writer_sign_feed(w, &job->error)) != QUERY_OK)
 			*batch_lost = true;
+	} else if (job->is_empty_record) {
+		code = append_empty_record(w, job);
 	} else if (job->feed != FEED_SWITCH_NONE) {
 		code = writer_switch_feed(w, job);
 	} else if (job->load != NULL) {
@@ -347,7 +358,7 @@ static void run_alone(struct writer *w, struct write_job *job)
 {
 	struct batch *batch = calloc(1, sizeof(*batch));
 	bool may_run = writer_resume_feed(w), batch_lost = false;
-	bool moves_rows = job->feed == FEED_SWITCH_NONE;
+	bool moves_rows = job->feed == FEED_SWITCH_NONE && !job->is_empty_record;
 
 	w->open_lsn = store_tip_lsn(w->options.store) + 1;
 	if (batch == NULL || !may_run)

@@ -412,6 +412,14 @@ enum archiver_history archiver_history(struct archiver *a, uint64_t term)
 	return atomic_load(&a->has_conflict) ? ARCHIVER_HISTORY_OTHER : ARCHIVER_HISTORY_OWN;
 }
 
+void archiver_hurry(struct archiver *a, uint64_t lsn)
+{
+	if (atomic_load(&a->urgent_lsn) >= lsn)
+		return;
+	atomic_store(&a->urgent_lsn, lsn);
+	thread_wake(&a->thread);
+}
+
 void archiver_on_backup(struct archiver *a, uint64_t lsn)
 {
 	if (!has_bucket(a))

@@ -5,10 +5,10 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 #include <zlib.h>
 
+#include "common/file/space.h"
 #include "common/store/checksum.h"
 #include "common/store/damaged_tables.h"
 #include "common/store/integrity.h"
@@ -165,13 +165,13 @@ static bool send_file(struct body *b, int fd)
 	return true;
 }
 
-static bool has_space(const struct body *b, int fd)
+static bool has_space(const struct body *b)
 {
 	uint64_t bytes = (uint64_t)snapshot_source_header(b->source)->db_size_pages * WAL_PAGE_SIZE;
-	struct statvfs fs;
 
-	return fstatvfs(fd, &fs) != 0 || (uint64_t)fs.f_bavail * fs.f_frsize >=
-					     bytes * b->form->partitions + b->env->config.store.low_space_bytes;
+	return space_reclaim(&(struct space_request){.dir = b->env->options.id,
+						     .bytes = bytes * b->form->partitions,
+						     .reserve_bytes = b->env->config.store.low_space_bytes});
 }
 
 /* The file is made in the store's directory for scratch files, which a start empties. */
@@ -187,7 +187,7 @@ static bool send_compact(struct body *b, struct query_conn *reader)
 		query_error_set(b->error, QUERY_INTERNAL, "cannot create \"%s\": %s", path, strerror(errno));
 		return false;
 	}
-	ok = has_space(b, fd) ? copy_into(b, reader, path)
+	ok = has_space(b) ? copy_into(b, reader, path)
 			      : fail(b, "this node's disk has no room for a second copy of the database");
 	unlink(path);
 	ok = ok && send_file(b, fd);

@@ -15,6 +15,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/thread.h"
+#include "common/file/space.h"
 
 #define LOOK_MS     200u
 #define STOP_S      1     /* how long the end of the thread is waited for */
@@ -28,6 +29,7 @@ struct disk_watch {
 	struct disk_pulse pulse;
 	int probe_fd; /* the thread's; -1: not open */
 	uint64_t probes;
+	uint64_t room_ms; /* the thread's: when the space was last above the mark; 0: never */
 	atomic_bool low, probe_full;
 	_Atomic uint64_t log_full_bytes; /* the log counts as full while fewer bytes are free */
 	_Atomic uint64_t free_bytes;
@@ -57,13 +59,16 @@ enum db_err disk_watch_create(struct disk_watch **out, const struct disk_watch_o
 /* ---- space */
 
 /* Below the mark it is low; it is so until there is an eighth of the mark more, or writes would come and go with every
- * log file. */
+ * log file. The nodes on the disk first get time to remove old log, which cannot grow meanwhile. */
 static void note_space(struct disk_watch *w, uint64_t free_bytes)
 {
 	bool was_low = atomic_load(&w->low);
 	uint64_t enough = w->low_space_bytes + (was_low ? w->low_space_bytes / 8 : 0);
-	bool low = free_bytes < enough;
+	uint64_t now_ms = clock_mono_ms();
+	bool low = free_bytes < enough && (w->room_ms == 0 || now_ms - w->room_ms >= SPACE_PATIENCE_MS);
 
+	if (free_bytes >= enough)
+		w->room_ms = now_ms;
 	atomic_store(&w->free_bytes, free_bytes);
 	atomic_store(&w->low, low);
 	if (low && !was_low)
@@ -142,10 +147,12 @@ static void run(void *arg)
 	} while (thread_tick(&w->thread, LOOK_MS));
 }
 
-enum db_err disk_watch_start(struct disk_watch *w, struct errmsg *em)
+enum db_err disk_watch_start(struct disk_watch *w, bool has_old_log, struct errmsg *em)
 {
-	enum db_err err = look_at_space(w, em);
+	enum db_err err;
 
+	w->room_ms = has_old_log ? clock_mono_ms() : 0;
+	err = look_at_space(w, em);
 	return err == DB_OK ? thread_start(&w->thread, "disk-watch", 0, run, w, em) : err;
 }
 

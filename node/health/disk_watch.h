@@ -37,8 +37,8 @@ struct disk_report {
 
 /* Nothing runs yet, so that the pulse can be handed to the store before its directory exists. DB_NOMEM. */
 enum db_err disk_watch_create(struct disk_watch **out, const struct disk_watch_options *options, struct errmsg *em);
-/* Looks once, and starts the thread. DB_IO, DB_NOMEM. */
-enum db_err disk_watch_start(struct disk_watch *w, struct errmsg *em);
+/* Looks once, and starts the thread. has_old_log: the node may be about to free space. DB_IO, DB_NOMEM. */
+enum db_err disk_watch_start(struct disk_watch *w, bool has_old_log, struct errmsg *em);
 /* Ends the thread; one that hangs with the disk is left behind, with what it uses. NULL is fine. */
 void disk_watch_free(struct disk_watch *w);
 

@@ -10,15 +10,19 @@
 #include "common/auth/tls.h"
 #include "common/auth/tls_members.h"
 #include "common/auth/token_exposure.h"
+#include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/file/textfile.h"
 #include "common/sql/cursor.h"
 #include "common/wire/mesh.h"
 #include "node/backup/backup.h"
+#include "node/disk_use.h"
 #include "node/env.h"
 #include "node/roles.h"
 #include "node/sinks/sinks.h"
 #include "partition/entry_points.h"
+
+#define FILLING_MS 2500u /* a shorter shortage of space is no problem, because old log is still being removed */
 
 static void add_sinks(struct json *to, struct facts *f, struct errmsg *em)
 {
@@ -121,6 +125,18 @@ static void add_backup(struct json *to, const struct facts *f, const char *key, 
 		json_add_int(to, key, newest);
 }
 
+static void add_disk_use(struct json *to, struct facts *f)
+{
+	char text[DISK_USE_TEXT_MAX];
+
+	if (!disk_use_is_filling(f->env)) {
+		f->room_ms = clock_mono_ms();
+	} else if (clock_mono_ms() - f->room_ms >= FILLING_MS) {
+		disk_use_describe(f->env, text);
+		json_add_string(to, "disk_use", text);
+	}
+}
+
 /* Returns the file's text, or NULL if memory is short. If some facts are missing, em says why. */
 static char *gather(struct facts *f, struct errmsg *em)
 {
@@ -142,6 +158,7 @@ static char *gather(struct facts *f, struct errmsg *em)
 	add_backup(facts, f, "partial_backup_us", backups_sent_us(env->backups, true));
 	if (atomic_load(&env->double_quotes.logged_ms) != 0)
 		json_add_bool(facts, "double_quoted_string", true);
+	add_disk_use(facts, f);
 	add_exposure(facts, f, em);
 	if (fence_has_waited(env->frontend, FENCE_OVERDUE_MS, wait, sizeof(wait)))
 		json_add_string(facts, "unverified", wait);
@@ -184,7 +201,7 @@ void facts_publish(struct facts *f)
 
 void facts_init(struct facts *f, const struct node_env *env)
 {
-	*f = (struct facts){.env = env};
+	*f = (struct facts){.env = env, .room_ms = clock_mono_ms()};
 	snprintf(f->path, sizeof(f->path), PROBLEMS_FACTS_PATH, env->options.id);
 	if (json_load(&f->former, f->path, NULL) != DB_OK)
 		f->former = NULL;

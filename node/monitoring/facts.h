@@ -11,6 +11,7 @@
 
 #include <sqlite3.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 struct node_env;
 
@@ -20,6 +21,7 @@ struct facts {
 	sqlite3 *db;         /* open while the node is the master */
 	struct json *former; /* the facts of an earlier process */
 	char *written;       /* NULL: the file is not up to date */
+	uint64_t room_ms;    /* when the disk last had enough room */
 	bool is_failing;     /* which has been logged */
 };
 

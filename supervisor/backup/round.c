@@ -14,7 +14,6 @@
 #include <sys/file.h>
 #include <sys/param.h>
 #include <sys/resource.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "common/archive/pieces.h"
@@ -26,6 +25,7 @@
 #include "common/base/time_text.h"
 #include "common/config/config_overrides.h"
 #include "common/file/owner.h"
+#include "common/file/space.h"
 #include "common/file/spill.h"
 #include "supervisor/backup/bucket_check.h"
 #include "supervisor/backup/bucket_source.h"
@@ -78,9 +78,9 @@ static struct catalog_backup *find_made(const struct round *r)
 static enum db_err open_scratch(const struct round *r, uint64_t bytes, int *fd, struct errmsg *em)
 {
 	uint64_t needed = bytes + REPLAY_BYTES + 2 * r->config.store.low_space_bytes;
-	struct statvfs fs;
+	uint64_t reserve = r->config.store.low_space_bytes;
 
-	if (statvfs(".", &fs) == 0 && (uint64_t)fs.f_bavail * fs.f_frsize < needed)
+	if (!space_reclaim(&(struct space_request){.dir = ".", .bytes = needed - reserve, .reserve_bytes = reserve}))
 		return errmsg_set(em, DB_FULL,
 				  "a test restore needs %" PRIu64
 				  " bytes of free space on the disk of the data directory; "

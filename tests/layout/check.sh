@@ -131,6 +131,7 @@ gateway/hrana/streams.c        partition
 master/main.c                  node
 node/checkpointer.c            node/backup
 node/control.c                 node/backup
+node/disk_use.c                node/backup
 node/parts.c                   node/backup node/monitoring node/routes gateway/live
 node/token_group.c             common/query
 replica/main.c                 node

@@ -1,0 +1,31 @@
+/*
+ * space.h - gets disk space back from the nodes that keep old log on a file system.
+ *
+ * Every node removes old log when little space is free (common/wal/retention.h). To ask for more than they leave free,
+ * a process occupies the free space with an unlinked file until enough has come together. This needs no messages, so it
+ * also reaches the nodes of other clusters. Any thread; the functions block.
+ */
+#ifndef GRIZZLY_COMMON_FILE_SPACE_H
+#define GRIZZLY_COMMON_FILE_SPACE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define SPACE_PATIENCE_MS 1500u /* even an idle node reacts to a shortage within this time */
+
+struct space_request {
+	const char *dir;
+	uint64_t bytes;
+	uint64_t reserve_bytes;      /* must be free in addition, and is never occupied */
+	bool (*is_needless)(void *); /* optional; true ends the wait with success */
+	void *arg;
+};
+
+/* Returns the free bytes of dir's file system, or UINT64_MAX if it does not tell. */
+uint64_t space_free_bytes(const char *dir);
+/* Waits until the space is free, without reserving it. False: no more has come free for SPACE_PATIENCE_MS. */
+bool space_reclaim(const struct space_request *request);
+/* Extends a file in dir that ends at offset, and reclaims space if necessary. Returns what posix_fallocate() does. */
+int space_allocate(const char *dir, int fd, uint64_t offset, uint64_t bytes);
+
+#endif

@@ -1,0 +1,142 @@
+/* disk_use.c - see disk_use.h. */
+#include "node/disk_use.h"
+
+#include <fts.h>
+#include <inttypes.h>
+#include <string.h>
+#include <sys/param.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+
+#include "common/base/text.h"
+#include "node/backup/archiver.h"
+#include "node/env.h"
+#include "node/health/disk_watch.h"
+#include "node/roles.h"
+
+/* The oldest record that something needs. */
+struct log_need {
+	uint64_t lsn;
+	char holder[64];
+};
+
+/* The files of the data directory on this node's disk, without the node's own directory. */
+struct neighbours {
+	uint64_t bytes, largest_bytes;
+	char largest[48];
+};
+
+struct retention_policy disk_use_policy(const struct node_env *env)
+{
+	return (struct retention_policy){.keep_bytes = env->config.log.keep_bytes,
+					 .max_bytes = env->config.log.max_bytes,
+					 .segment_size_bytes = env->config.store.segment_size_bytes,
+					 .low_space_bytes = env->config.store.low_space_bytes};
+}
+
+struct retention_disk disk_use_measure(const struct node_env *env, uint64_t free_bytes)
+{
+	const int64_t growth = store_checkpoint_growth(env->own.store);
+	struct store_status store;
+
+	store_get_status(env->own.store, &store);
+	return (struct retention_disk){.free_bytes = free_bytes,
+				       .growth_bytes = (uint64_t)MAX(growth, 0),
+				       .segment_bytes = wal_bytes_from(store_wal(env->own.store), 0),
+				       .db_bytes = (uint64_t)store.db_size_pages * WAL_PAGE_SIZE,
+				       .is_low = disk_watch_is_low(env->disk)};
+}
+
+static void note_need(struct log_need *need, uint64_t lsn, const char *holder)
+{
+	if (lsn >= need->lsn)
+		return;
+	need->lsn = lsn;
+	snprintf(need->holder, sizeof(need->holder), "%s", holder);
+}
+
+static struct log_need find_need(const struct node_env *env)
+{
+	struct log_need need = {.lsn = UINT64_MAX};
+	struct replication_peer peers[MEMBERS_MAX];
+	const size_t peer_count = roles_get_peers(env->roles, peers, MEMBERS_MAX);
+	struct archiver_status archive;
+	struct store_status store;
+
+	archiver_get_status(env->archiver, &archive);
+	if (archive.on)
+		note_need(&need, archive.archived_lsn + 1, "the archive");
+	for (size_t i = 0; i < peer_count; i++)
+		note_need(&need, peers[i].held_lsn, peers[i].id);
+	store_get_status(env->own.store, &store);
+	note_need(&need, store.checkpoint_lsn + 1, "the next checkpoint or a long read");
+	return need;
+}
+
+bool disk_use_is_filling(const struct node_env *env)
+{
+	const struct retention_policy policy = disk_use_policy(env);
+	struct retention_disk disk;
+	struct disk_report report;
+
+	disk_watch_get_report(env->disk, &report);
+	disk = disk_use_measure(env, report.free_bytes);
+	return retention_disk_is_filling(&policy, &disk, wal_bytes_from(store_wal(env->own.store), find_need(env).lsn));
+}
+
+/* Files that cannot be read are left out, and so count as another program's. */
+static struct neighbours measure_neighbours(const char *id)
+{
+	char here[] = ".", name[sizeof(((struct neighbours *)NULL)->largest)] = "";
+	struct neighbours n = {.largest = "none"};
+	uint64_t bytes = 0;
+	struct stat own;
+	FTS *walk;
+
+	if (stat(id, &own) != 0 ||
+	    (walk = fts_open((char *[]){here, NULL}, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, NULL)) == NULL)
+		return n;
+	for (const FTSENT *e = fts_read(walk); e != NULL; e = fts_read(walk)) {
+		if (e->fts_level == 1) {
+			snprintf(name, sizeof(name), "%s", e->fts_path + strlen("./"));
+			name[text_utf8_valid_len(name, strlen(name))] = '\0';
+			bytes = 0;
+		}
+		if (e->fts_info != FTS_F || e->fts_statp->st_dev != own.st_dev || strcmp(name, id) == 0)
+			continue;
+		bytes += (uint64_t)e->fts_statp->st_blocks * S_BLKSIZE;
+		n.bytes += (uint64_t)e->fts_statp->st_blocks * S_BLKSIZE;
+		if (bytes > n.largest_bytes) {
+			n.largest_bytes = bytes;
+			memcpy(n.largest, name, sizeof(name));
+		}
+	}
+	fts_close(walk);
+	return n;
+}
+
+void disk_use_describe(const struct node_env *env, char text[DISK_USE_TEXT_MAX])
+{
+	const struct neighbours n = measure_neighbours(env->options.id);
+	const struct log_need need = find_need(env);
+	const struct retention_disk disk = disk_use_measure(env, 0);
+	struct wal *wal = store_wal(env->own.store);
+	const uint64_t log_bytes = wal_size_bytes(wal), known = disk.db_bytes + log_bytes + n.bytes;
+	char held[sizeof(need.holder) + 16] = "";
+	struct statvfs fs;
+	uint64_t used;
+
+	if (statvfs(env->options.id, &fs) != 0) {
+		snprintf(text, DISK_USE_TEXT_MAX, "its use cannot be measured");
+		return;
+	}
+	used = (uint64_t)(fs.f_blocks - fs.f_bfree) * fs.f_frsize + disk.growth_bytes;
+	if (need.lsn < wal_lsn_within(wal, 0))
+		snprintf(held, sizeof(held), " (kept for %s)", need.holder);
+	snprintf(text, DISK_USE_TEXT_MAX,
+		 "%" PRIu64 " MiB are free; its database uses %" PRIu64 " MiB, its log %" PRIu64
+		 " MiB%s, the rest of the data directory %" PRIu64 " MiB (largest: %s), and other files %" PRIu64
+		 " MiB",
+		 (uint64_t)fs.f_bavail * fs.f_frsize >> 20, disk.db_bytes >> 20, log_bytes >> 20, held, n.bytes >> 20,
+		 n.largest, (used - MIN(used, known)) >> 20);
+}
