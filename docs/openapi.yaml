@@ -1374,6 +1374,7 @@ components:
         ca_expires_s: {type: integer, format: int64, description: "When the first of the node's CAs expires, or 0."}
         token_sent_to: {type: string, description: Addresses outside the group that were sent the first token.}
         disk_use: {type: string, description: What uses the disk. It is present while the disk is nearly full.}
+        sinks_moved_from: {type: string, description: The former host and path of a data directory with sinks.}
         wildcard_member: {type: string, description: A wildcard name that was accepted for `tls.member_name`.}
         facts_missing:
           type: boolean

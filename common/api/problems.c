@@ -85,6 +85,9 @@ static const struct kind kinds[] = {
     {"double_quoted_string", NOTICE,
      "Search that node's log for \"double-quoted string\", and correct the name or use single quotes. Then set "
      "`sql.double_quoted_strings` to false."},
+    {"sink_moved", NOTICE,
+     "If this cluster is a copy, remove `feed.sinks` and reload. If it has only moved, or has its own receivers, "
+     "delete the file `sinks.location` in that host's data directory."},
     {"member_wildcard", NOTICE,
      "Put `tls.member_name` itself into every member's certificate, then set `tls.member_name_exact`."},
 };
@@ -288,6 +291,14 @@ static void check_trust(struct pass *p, const struct json *node)
 		       text_of(node, "token_sent_to"));
 }
 
+static void check_sink_location(struct pass *p, const struct json *node)
+{
+	if (is_first_with(p, node, "sinks_moved_from"))
+		report(p, "sink_moved",
+		       "the data directory of host %s was copied or moved from %s, and its sinks go on sending",
+		       text_of(node, "host"), text_of(node, "sinks_moved_from"));
+}
+
 static int64_t largest_of_nodes(const struct pass *p, const char *key)
 {
 	int64_t largest = 0;
@@ -379,6 +390,7 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 			report(p, "double_quoted_string", "%s has taken an unknown name in double quotes for a string",
 			       text_of(node, "id"));
 		check_trust(p, node);
+		check_sink_location(p, node);
 		check_archive(p, node);
 		if (is(p->status, "master", text_of(node, "id"))) {
 			check_sinks(p, node);

@@ -19,6 +19,7 @@
 #include "node/disk_use.h"
 #include "node/env.h"
 #include "node/roles.h"
+#include "node/sinks/location.h"
 #include "node/sinks/sinks.h"
 #include "partition/entry_points.h"
 
@@ -34,6 +35,19 @@ static void add_sinks(struct json *to, struct facts *f, struct errmsg *em)
 		json_add(to, "sinks", rows);
 	else
 		json_free(rows);
+}
+
+static void add_sink_location(struct json *to, const struct node_env *env, struct errmsg *em)
+{
+	char former[SINK_LOCATION_SIZE];
+	struct errmsg failure = {0};
+
+	if (!sinks_are_listed(env->sinks))
+		return;
+	if (sink_location_check(env->config.name, former, &failure) != DB_OK)
+		*em = failure;
+	else if (former[0] != '\0')
+		json_add_string(to, "sinks_moved_from", former);
 }
 
 static void add_partitions(struct json *to, const char *name, struct partition_set set)
@@ -160,6 +174,7 @@ static char *gather(struct facts *f, struct errmsg *em)
 		json_add_bool(facts, "double_quoted_string", true);
 	add_disk_use(facts, f);
 	add_exposure(facts, f, em);
+	add_sink_location(facts, env, em);
 	if (fence_has_waited(env->frontend, FENCE_OVERDUE_MS, wait, sizeof(wait)))
 		json_add_string(facts, "unverified", wait);
 	roles_get_view(env->roles, &view);

@@ -129,6 +129,16 @@ static struct json *read_rows(struct sinks *s)
 	return rows;
 }
 
+bool sinks_are_listed(struct sinks *s)
+{
+	bool are_listed;
+
+	pthread_mutex_lock(&s->mutex);
+	are_listed = json_first(s->config) != NULL;
+	pthread_mutex_unlock(&s->mutex);
+	return are_listed;
+}
+
 struct json *sinks_describe(struct sinks *s, sqlite3 *db, struct errmsg *em)
 {
 	struct json *listed, *rows;

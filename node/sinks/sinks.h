@@ -26,6 +26,8 @@ void sinks_set_term(struct sinks *s, uint64_t term);
 /* Applies a new "feed.sinks". Unchanged sinks are not interrupted. */
 void sinks_reload(struct sinks *s, const struct cluster_config *config);
 void sinks_on_visible(struct sinks *s); /* any thread; never blocks */
+/* Whether "feed.sinks" lists any sink. Any thread. */
+bool sinks_are_listed(struct sinks *s);
 /* Calls sink_table_read() with the current "feed.sinks". Any thread. */
 struct json *sinks_describe(struct sinks *s, sqlite3 *db, struct errmsg *em);
 

@@ -165,7 +165,7 @@ static const struct json *look_at(struct cluster_node_view *v, const struct supe
 static void copy_facts(struct json *to, const struct json *from)
 {
 	static const char *const keys[] = {
-	    "group_backup_us",       "partial_backup_us", "wildcard_member", "token_sent_to",
+	    "group_backup_us",       "partial_backup_us", "wildcard_member", "token_sent_to", "sinks_moved_from",
 	    "certificate_expires_s", "backup_lsn", "backup_age_s", "backup_error", "sinks",
 	    "partitions_outdated",   "partition_displaced", "unpartitioned", "feed_differs",
 	    "partitions_unarchived", "double_quoted_string", "unverified", "disk_use",

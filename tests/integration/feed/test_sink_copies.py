@@ -1,8 +1,10 @@
 """A consumer's copy stays right through migrations, refusals and restores, or the consumer is told that it does not."""
 import itertools
 import os
+import pathlib
 import re
 import shutil
+import socket
 
 from support import backups, feed, hrana
 from support.feed_copy import Copy
@@ -281,3 +283,35 @@ def a_rolled_back_disk_sends_nothing_if_the_archive_reveals_it(ctx):
     c.start().ok(FILL % ("t", 5, 2))
     wait_state(c, "gone", "another history")
     assert hook.batches == sent
+
+
+def wait_notices(c, *codes):
+    def current():
+        status = c.status()
+        has_facts = any(node["id"] == status["master"] and "sinks" in node for node in status["nodes"])
+        return has_facts and tuple(notice["code"] for notice in status["notices"]) == codes and status
+    return c.wait(current, 30, "the notices %s" % (codes,))
+
+
+@scenario(start=False, timeout_s=120)
+def a_copied_directory_goes_on_sending_with_a_notice(ctx):
+    hook = Webhook()
+    c = start(ctx, [sink(hook)], replicas=1)
+    c.kill(c.master())
+    c.wait_writable()
+    wait_notices(c)
+    c.stop()
+    copy = ctx.cluster(replicas=1, settings={key: value for key, value in c.config.items() if key != "http_port"})
+    shutil.copytree(c.data_dir, copy.data_dir, dirs_exist_ok=True, ignore=shutil.ignore_patterns("run", "cluster.json"))
+    copy.start().ok("INSERT INTO t(v) VALUES ('from the copy')")
+    copy.wait(lambda: "from the copy" in str(hook.batches), 30, "the event")
+    assert os.path.realpath(c.data_dir) + "," in wait_notices(copy, "sink_moved")["notices"][0]["message"]
+
+    record = pathlib.Path(copy.data_dir, "sinks.location")
+    record.unlink()
+    wait_notices(copy)
+    assert record.read_text() == "%s:%s\n" % (socket.gethostname(), os.path.realpath(copy.data_dir))
+    record.write_text("other-" + record.read_text())
+    wait_notices(copy, "sink_moved")
+    reload(copy)
+    wait_notices(copy)
