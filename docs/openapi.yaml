@@ -58,6 +58,10 @@ paths:
           in: header
           description: Rolls back a write that is still executing when the client closes the connection.
           schema: {type: string, const: "1"}
+        - name: Grizzly-Uncounted
+          in: header
+          description: Keeps the request out of SHOW STATEMENTS. It is ignored without an admin's token.
+          schema: {type: string, const: "1"}
         - name: Grizzly-Cluster
           in: header
           description: The id of the intended cluster. Any other cluster executes nothing and responds with NO_MASTER.

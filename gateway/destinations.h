@@ -25,7 +25,7 @@ void fill_and_write(struct front_request *req);
 void write_state_answer(struct front_request *req);
 /* show.c: answers SHOW FEED, SHOW SINKS or SHOW PARTITIONS. */
 void show_here(struct front_request *req);
-/* queries.c: answers SHOW QUERIES, SHOW STATEMENTS or CANCEL QUERY, also in a step. */
+/* queries.c: answers SHOW QUERIES, SHOW or RESET STATEMENTS, or CANCEL QUERY, also in a step. */
 void queries_answer(struct front_request *req);
 /* hrana.c: runs a pipeline or a cursor on its stream, on the master of that term. */
 void hrana_start(struct front_request *req, uint64_t term);

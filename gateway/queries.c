@@ -1,5 +1,6 @@
 /*
- * queries.c - SHOW QUERIES, SHOW STATEMENTS and CANCEL QUERY (common/api/activity.h). They need only HTTP workers.
+ * queries.c - SHOW QUERIES, SHOW and RESET STATEMENTS, and CANCEL QUERY (common/api/activity.h). They need only HTTP
+ * workers.
  *
  * The node sends the statement to the other members with LOCAL_HEADER, and in a step to each other partition's master,
  * which asks its own members. A reply has REPLY_MAGIC, a cancel_result, and two blobs: rows, and the silent nodes.
@@ -24,6 +25,9 @@
 #define HOP_MS        500  /* is added to these for each node on the way */
 #define STEP_DELAY_MS 20   /* see activities_cancel() */
 
+/* A partition of release 0.4.0 replies to RESET STATEMENTS without executing it, but not with this result. */
+#define RESET_DONE CANCEL_ENDED
+
 #define TRIM_BYTES (128 << 10) /* Merging takes 7 times the size of the rows, which each worker would keep. */
 
 /* A request has a part on each node that it has passed. The last one that is no step executes it. */
@@ -46,7 +50,10 @@ static const char select_queries[] =
 static const char select_statements[] =
     "SELECT max(value->>1) AS sql, sum(value->>2) AS calls, sum(value->>3) / 1e3 AS total_ms, "
     "max(value->>4) / 1e3 AS max_ms, sum(value->>5) AS rows, sum(value->>6) AS errors, sum(value->>7) AS conflicts, "
-    "sum(value->>8) AS full_scan_rows FROM json_each(?1) GROUP BY value->>0 HAVING sql <> '' ORDER BY 3 DESC";
+    "sum(value->>8) AS full_scan_rows, coalesce(sum(value->>9), 0) AS vm_steps "
+    "FROM json_each(?1) GROUP BY value->>0 HAVING sql <> '' ORDER BY 3 DESC";
+
+static const char select_not_reset[] = "SELECT value->>0 AS not_reset FROM json_each(?1)";
 
 static const struct {
 	enum query_code code;
@@ -118,6 +125,26 @@ static void reply_to_cancel(struct inquiry *q, const char *warning)
 		front_request_fail_with(q->req, &outcome);
 }
 
+static void reply_with_rows(struct inquiry *q, const char *select, const char *warning)
+{
+	q->rows.len -= q->rows.len > 1; /* the last comma */
+	buf_puts(&q->rows, "]");
+	show_rows(q->req, select, &q->rows, warning);
+}
+
+static void reply_to_reset(struct inquiry *q, const char *warning)
+{
+	char by[AUDIT_BY_MAX];
+
+	http_request_put_client(q->req->http, by, sizeof(by));
+	audit_write(q->req->worker->frontend->options.node_id, "reset statements", "", by,
+		    warning[0] == '\0' ? "ok" : warning);
+	if (warning[0] == '\0')
+		show_message(q->req, "the statement statistics were reset");
+	else
+		reply_with_rows(q, select_not_reset, warning);
+}
+
 static void respond(struct inquiry *q)
 {
 	char warning[ERRMSG_TEXT_MAX] = "";
@@ -130,11 +157,11 @@ static void respond(struct inquiry *q)
 		reply_to_node(q);
 	} else if (q->statement.kind == ADMIN_CANCEL_QUERY) {
 		reply_to_cancel(q, warning);
+	} else if (q->statement.kind == ADMIN_RESET_STATEMENTS) {
+		reply_to_reset(q, warning);
 	} else {
-		q->rows.len -= q->rows.len > 1; /* the last comma */
-		buf_puts(&q->rows, "]");
-		show_rows(q->req, q->statement.kind == ADMIN_SHOW_QUERIES ? select_queries : select_statements,
-			  &q->rows, warning);
+		reply_with_rows(q, q->statement.kind == ADMIN_SHOW_QUERIES ? select_queries : select_statements,
+				warning);
 	}
 	q->req = NULL;
 }
@@ -181,7 +208,8 @@ static void take_reply(struct inquiry *q, unsigned partition, const char *node, 
 	size_t rows_len = 0, silent_len = 0;
 	const uint8_t *rows = rd_blob(&in, SIZE_MAX, &rows_len), *silent = rd_blob(&in, SIZE_MAX, &silent_len);
 
-	if (in.bad || magic != REPLY_MAGIC || result > CANCEL_FINISHED) {
+	if (in.bad || magic != REPLY_MAGIC || result > CANCEL_FINISHED ||
+	    (q->statement.kind == ADMIN_RESET_STATEMENTS && result != RESET_DONE)) {
 		add_silent(q, partition, node);
 		count_down(q, CANCEL_NOT_FOUND);
 		return;
@@ -312,6 +340,9 @@ static void answer_here(struct inquiry *q, struct front_worker *w)
 		streams_put_queries(w->frontend->streams, place, &q->rows);
 	} else if (q->statement.kind == ADMIN_SHOW_STATEMENTS) {
 		activities_put_statements(w->frontend->activities, &q->rows);
+	} else if (q->statement.kind == ADMIN_RESET_STATEMENTS) {
+		activities_reset_statements(w->frontend->activities);
+		q->local_result = RESET_DONE;
 	} else if (q->id != 0 && !cancel_here(q, w, true)) {
 		LIST_INSERT_HEAD(&w->cancels, q, listed);
 		front_worker_arm_tick(w);

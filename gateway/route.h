@@ -34,7 +34,7 @@ enum request_kind {
 	REQUEST_SHOW_PARTITIONS, /* SHOW PARTITIONS */
 	REQUEST_CHANGE_GROUP,    /* ADD, ALTER or REMOVE PARTITION, REBALANCE PARTITIONS */
 	REQUEST_ABANDON,         /* ABANDON PARTITION */
-	REQUEST_QUERIES,         /* SHOW QUERIES, SHOW STATEMENTS, CANCEL QUERY */
+	REQUEST_QUERIES,         /* SHOW QUERIES, SHOW and RESET STATEMENTS, CANCEL QUERY */
 	REQUEST_WRITE_STATE,     /* GET /writes/ID: what became of a write */
 	REQUEST_STREAM,          /* a pipeline or cursor of libSQL's protocol */
 	REQUEST_LOAD,            /* an uploaded script or SQLite file */

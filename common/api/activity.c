@@ -16,8 +16,10 @@
 #include "common/sql/form.h"
 #include "common/sql/lexer.h"
 #include "common/sql/splitter.h"
+#include "common/sql/statement_kind.h"
 
-#define RESULTS_KEPT 256
+#define RESULTS_KEPT   256
+#define FORM_UNCOUNTED 1 /* stands for is_uncounted in the header; no form has this hash */
 
 struct activity_shard {
 	struct activities *all;
@@ -100,6 +102,7 @@ static void read_header(struct activity *a, const char *header, bool is_trusted)
 	a->depth = depth;
 	a->is_tentative |= strtoul(rest, &rest, 10) != 0;
 	a->form = strtoull(rest, &rest, 10);
+	a->is_uncounted |= a->form == FORM_UNCOUNTED;
 	*stpncpy(a->token, rest + (*rest == ' '), TOKEN_NAME_MAX) = '\0';
 }
 
@@ -114,17 +117,16 @@ void activity_begin(struct activity *a, struct activity_shard *shard, const char
 
 const char *activity_put_header(struct activity *a, bool for_step, char out[ACTIVITY_HEADER_SIZE])
 {
-	struct sql_form form;
 	char *end = out;
 
 	if (!is_active(a))
 		return NULL;
-	if (for_step && a->form == 0 && a->statement_count == 1) { /* Steps do not name one of several statements. */
-		sql_form_of(&form, a->statements->sql, a->statements->sql_len);
-		a->form = form.hash;
-	}
-	const uint64_t fields[] = {a->id,           a->transaction,        a->depth + 1, a->may_have_committed,
-				   a->is_tentative, for_step ? a->form : 0};
+	if (for_step && a->form == 0 && a->statement_count == 1) /* Steps do not name one of several statements. */
+		a->form = sql_form_hash(a->statements->sql, a->statements->sql_len, a->quoted_strings);
+	const uint64_t form = for_step ? a->form : 0;
+	const uint64_t fields[] = {a->id,           a->transaction,
+				   a->depth + 1,    a->may_have_committed,
+				   a->is_tentative, a->is_uncounted ? FORM_UNCOUNTED : form};
 
 	for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++) {
 		end += number_put_uint(end, fields[i]);
@@ -213,7 +215,28 @@ static void find_texts(struct activity *a)
 	}
 }
 
-/* The slowest statement also gets the time for which the request has waited, and the scans of its steps here. */
+/* All transactions share the form of COMMIT, so it counts only the conflicts whose cause is unknown. */
+static void count_call(const struct activity *a, const struct statement_cost *c)
+{
+	struct stats_cache *stats = &a->shard->stats;
+	struct form_totals call = {.quoted_strings = MAX(c->work.quoted_strings, a->quoted_strings),
+				   .calls = 1,
+				   .total_us = c->us,
+				   .max_us = c->us,
+				   .rows = c->rows,
+				   .errors = c->code != QUERY_OK,
+				   .conflicts = c->code == QUERY_CONFLICT,
+				   .scanned = c->work.scanned,
+				   .vm_steps = c->work.vm_steps};
+
+	if (c->code == QUERY_CONFLICT && c->changed_form != 0) {
+		stats_add(stats, NULL, 0, &(struct form_totals){.hash = c->changed_form, .conflicts = 1});
+		call.conflicts = !sql_is_control(sql_kind_of(c->sql, c->sql + c->sql_len));
+	}
+	stats_add(stats, c->sql, c->sql_len, &call);
+}
+
+/* The slowest statement also gets the time for which the request has waited, and the work of its steps here. */
 static void count_statements(struct activity *a)
 {
 	uint64_t rest_us = (a->ended_us != 0 ? a->ended_us : clock_mono_us()) - a->started_us;
@@ -224,30 +247,23 @@ static void count_statements(struct activity *a)
 		slowest = cost_at(a, i)->us > slowest->us ? cost_at(a, i) : slowest;
 	}
 	slowest->us += rest_us;
-	slowest->scanned += a->step_scanned;
-	for (size_t i = 0; i < a->cost_count; i++) {
-		const struct statement_cost *c = cost_at(a, i);
-
-		if (c->sql != NULL)
-			stats_add(&a->shard->stats, c->sql, c->sql_len,
-				  &(struct form_totals){.calls = 1,
-							.total_us = c->us,
-							.max_us = c->us,
-							.rows = c->rows,
-							.errors = c->code != QUERY_OK,
-							.conflicts = c->code == QUERY_CONFLICT,
-							.scanned = c->scanned});
-	}
+	slowest->work.scanned += a->step_work.scanned;
+	slowest->work.vm_steps += a->step_work.vm_steps;
+	for (size_t i = 0; i < a->cost_count; i++)
+		if (cost_at(a, i)->sql != NULL)
+			count_call(a, cost_at(a, i));
 }
 
 static void count_step(struct activity *a)
 {
-	struct form_totals scans = {.hash = a->form, .scanned = a->step_scanned};
+	struct form_totals work = {.hash = a->form, .scanned = a->step_work.scanned, .vm_steps = a->step_work.vm_steps};
 
-	for (size_t i = 0; i < a->cost_count; i++)
-		scans.scanned += cost_at(a, i)->scanned;
-	if (scans.hash != 0 && scans.scanned != 0)
-		stats_add(&a->shard->stats, NULL, 0, &scans);
+	for (size_t i = 0; i < a->cost_count; i++) {
+		work.scanned += cost_at(a, i)->work.scanned;
+		work.vm_steps += cost_at(a, i)->work.vm_steps;
+	}
+	if (work.hash != 0 && work.vm_steps != 0)
+		stats_add(&a->shard->stats, NULL, 0, &work);
 }
 
 /* ---- the end */
@@ -302,7 +318,7 @@ void activity_end(struct activity *a, const struct query_error *error)
 	pthread_mutex_lock(&a->shard->mutex);
 	if (a->is_listed)
 		LIST_REMOVE(a, listed);
-	if (a->is_step)
+	if (a->is_step && !a->is_uncounted)
 		count_step(a);
 	else if (is_counted)
 		count_statements(a);
@@ -421,12 +437,23 @@ void activities_put_queries(struct activities *all, const char *place, struct bu
 	}
 }
 
-void activities_put_statements(struct activities *all, struct buf *out)
+static void flush_statements(struct activities *all)
 {
 	for (struct activity_shard *s = all->shards; s < all->shards + all->shard_count; s++) {
 		pthread_mutex_lock(&s->mutex);
 		stats_flush(&s->stats);
 		pthread_mutex_unlock(&s->mutex);
 	}
+}
+
+void activities_put_statements(struct activities *all, struct buf *out)
+{
+	flush_statements(all);
 	stats_put_rows(&all->stats, out);
+}
+
+void activities_reset_statements(struct activities *all)
+{
+	flush_statements(all);
+	stats_clear(&all->stats);
 }

@@ -16,12 +16,16 @@
 #include <sys/queue.h>
 
 #include "common/api/request.h"
+#include "common/api/work.h"
 #include "common/auth/token_file.h"
 #include "common/base/backlog.h"
 
 #define ACTIVITY_HEADER_SIZE (96 + TOKEN_NAME_MAX)
 #define ACTIVITY_SQL_MAX     2048 /* bytes that SHOW QUERIES shows */
 #define ACTIVITY_CANCELLED   "the query was cancelled by an administrator"
+
+/* SHOW STATEMENTS omits a request with this header, if it has an admin's token. */
+#define UNCOUNTED_HEADER "Grizzly-Uncounted"
 
 enum activity_state {
 	ACTIVITY_RUNNING,
@@ -53,8 +57,10 @@ struct statement_cost {
 	uint64_t position; /* in the request; without `sql`, the statement's index */
 	const char *sql;   /* of a stream's statement; borrowed until the activity ends */
 	size_t sql_len;
-	uint64_t rows, scanned, us;
+	uint64_t rows, us;
+	struct sql_work work;
 	enum query_code code;
+	uint64_t changed_form; /* of a conflict: the earlier statement whose result has changed; 0: unknown */
 };
 
 struct activity {
@@ -63,17 +69,18 @@ struct activity {
 	uint64_t leaves_ms; /* clock_mono_ms() when its client will probably stop waiting; 0: it will not */
 	unsigned depth; /* how often it was passed on */
 	bool is_step;   /* of a statement over several partitions */
-	uint64_t form;  /* the hash of that statement's form, which gets the scans of the steps; 0: unknown */
+	uint64_t form;  /* the hash of that statement's form, which gets the work of the steps; 0: unknown */
 	char token[TOKEN_NAME_MAX + 1];
 	const char *request_id;
 	const struct query_statement *statements; /* see activity_set_sql() */
 	size_t statement_count;
 	bool is_stream;          /* only the statements with a cost are counted */
-	bool is_uncounted;       /* it repeats the request_id of a committed write */
+	bool is_uncounted;       /* it repeats the request_id of a committed write, or has UNCOUNTED_HEADER */
 	bool is_tentative;       /* if a statement fails, the sender runs the statements again in smaller requests */
 	bool may_have_committed; /* an earlier try or statement */
-	uint64_t step_scanned;
-	uint64_t ended_us; /* saves reading the clock at the end; may be 0 */
+	struct sql_work step_work;
+	uint64_t quoted_strings; /* the most that a group's planner has found in one of its statements */
+	uint64_t ended_us;       /* saves reading the clock at the end; may be 0 */
 
 	/* Any thread. */
 	atomic_bool cancelled, *gone;
@@ -99,6 +106,7 @@ struct activity_shard *activities_next_shard(struct activities *all);
 void activities_put_queries(struct activities *all, const char *place, struct buf *out);
 void activity_put_query(const struct activity *a, const char *place, struct buf *out);
 void activities_put_statements(struct activities *all, struct buf *out);
+void activities_reset_statements(struct activities *all);
 /* Stops the request or transaction with this id. Call it again while it returns CANCEL_PENDING. Steps should be
  * stopped a little later than their router, which would otherwise report their failure instead of the cancel. */
 enum cancel_result activities_cancel(struct activities *all, uint64_t id, bool is_first_call, bool stops_steps);

@@ -32,6 +32,7 @@ static const struct {
     [ADMIN_SHOW_QUERIES] = {"SHOW QUERIES", ""},
     [ADMIN_SHOW_STATEMENTS] = {"SHOW STATEMENTS", ""},
     [ADMIN_CANCEL_QUERY] = {"CANCEL QUERY", " 'id'"},
+    [ADMIN_RESET_STATEMENTS] = {"RESET STATEMENTS", ""},
 };
 
 /* Sets *l after the first two words, if they are those of such a statement. */

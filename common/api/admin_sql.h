@@ -5,7 +5,7 @@
  *   START FEED      STOP FEED      SHOW FEED      SHOW SINKS      REMOVE SINK name
  *   ADD PARTITION host:port[, host:port]...      ALTER PARTITION n ADDRESS host:port[, host:port]...
  *   REMOVE PARTITION n      REBALANCE PARTITIONS      STOP REBALANCE      SHOW PARTITIONS      ABANDON PARTITION n [CONFIRM]
- *   SHOW QUERIES      SHOW STATEMENTS      CANCEL QUERY 'id'
+ *   SHOW QUERIES      SHOW STATEMENTS      RESET STATEMENTS      CANCEL QUERY 'id'
  *
  * In any case, with comments and semicolons around, the address bare or in quotes. Each is a request of its own,
  * without parameters. Pure.
@@ -39,6 +39,7 @@ enum admin_kind {
 	ADMIN_SHOW_QUERIES,
 	ADMIN_SHOW_STATEMENTS,
 	ADMIN_CANCEL_QUERY,
+	ADMIN_RESET_STATEMENTS,
 	ADMIN_KIND_COUNT
 };
 

@@ -83,6 +83,7 @@ struct query_request {
 	unsigned id_partition;             /* the partition that should generate its keys; 0: this one */
 	const atomic_bool *cancelled;      /* stops and undoes a write that is executing; NULL: nothing does */
 	struct activity *activity;         /* valid until the response; NULL: it is neither listed nor counted */
+	struct activity *stream_activity;  /* of the stream that has made this request, and counts it itself */
 	void *document;                    /* private: the memory that query_request_free() frees; NULL in a copy */
 };
 

@@ -22,12 +22,13 @@ static void add(struct form_totals *to, const struct form_totals *from)
 	to->errors += from->errors;
 	to->conflicts += from->conflicts;
 	to->scanned += from->scanned;
+	to->vm_steps += from->vm_steps;
 }
 
-/* A form that has only scans here is weighed by their approximate time. */
+/* A form that has only the work of steps here is weighed by its approximate time. */
 static uint64_t weight(const struct form_totals *f)
 {
-	return f->calls + f->total_us + f->scanned / 16;
+	return f->calls + f->total_us + f->vm_steps / 64;
 }
 
 /* Returns the form's own slot or a free one, after evicting as many others as its text needs. */
@@ -97,26 +98,28 @@ static uint64_t hash_text(const char *sql, size_t len)
 				    XXH3_64bits(sql, (size_t)(value.start - sql)));
 }
 
-static struct form_totals *slot_of_text(struct stats_cache *c, const char *sql, size_t len)
+static struct form_totals *slot_of_text(struct stats_cache *c, const char *sql, size_t len, uint64_t quoted_strings)
 {
-	const uint64_t text = hash_text(sql, len), i = text % STATS_CACHE_TEXTS;
+	const uint64_t text = hash_text(sql, len) + quoted_strings, i = text % STATS_CACHE_TEXTS;
 	struct form_totals *slot = &c->forms[(uint32_t)c->texts[i].form % c->form_count];
 	struct sql_form form;
 
 	if (c->texts[i].text == text && slot->hash == c->texts[i].form && slot->sql != NULL)
 		return slot;
-	sql_form_of(&form, sql, len);
 	c->texts[i].text = text;
-	c->texts[i].form = form.hash;
-	slot = take_slot(c, form.hash);
-	if (slot->sql == NULL && (slot->sql = strdup(form.text)) != NULL) /* else the next call tries again */
+	c->texts[i].form = sql_form_hash(sql, len, quoted_strings);
+	slot = take_slot(c, c->texts[i].form);
+	if (slot->sql != NULL)
+		return slot;
+	sql_form_with(&form, sql, len, (struct sql_form_options){SQL_FORM_SIZE, quoted_strings});
+	if ((slot->sql = strdup(form.text)) != NULL) /* else the next call tries again */
 		slot->sql_len = form.len;
 	return slot;
 }
 
 void stats_add(struct stats_cache *c, const char *sql, size_t len, const struct form_totals *call)
 {
-	add(sql != NULL ? slot_of_text(c, sql, len) : take_slot(c, call->hash), call);
+	add(sql != NULL ? slot_of_text(c, sql, len, call->quoted_strings) : take_slot(c, call->hash), call);
 }
 
 void stats_flush(struct stats_cache *c)
@@ -134,15 +137,25 @@ void stats_put_rows(struct statement_stats *table, struct buf *out)
 		buf_printf(out, "[%" PRId64 ",", (int64_t)f->hash);
 		json_put_string(out, f->sql, f->sql_len);
 		buf_printf(out,
-			   ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 "],",
-			   f->calls, f->total_us, f->max_us, f->rows, f->errors, f->conflicts, f->scanned);
+			   ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64
+			   ",%" PRIu64 "],",
+			   f->calls, f->total_us, f->max_us, f->rows, f->errors, f->conflicts, f->scanned, f->vm_steps);
+	}
+	pthread_mutex_unlock(&table->mutex);
+}
+
+void stats_clear(struct statement_stats *table)
+{
+	pthread_mutex_lock(&table->mutex);
+	for (size_t i = 0; i < STATS_FORMS; i++) {
+		free(table->forms[i].sql);
+		table->forms[i] = (struct form_totals){0};
 	}
 	pthread_mutex_unlock(&table->mutex);
 }
 
 void stats_fini(struct statement_stats *table)
 {
-	for (size_t i = 0; i < STATS_FORMS; i++)
-		free(table->forms[i].sql);
+	stats_clear(table);
 	pthread_mutex_destroy(&table->mutex);
 }

@@ -19,7 +19,8 @@ struct form_totals {
 	uint64_t hash; /* 0: the slot is free */
 	char *sql;     /* NULL: the node that routed the statement has the text */
 	size_t sql_len;
-	uint64_t calls, total_us, max_us, rows, errors, conflicts, scanned;
+	uint64_t quoted_strings; /* only of a call; see struct sql_form_options */
+	uint64_t calls, total_us, max_us, rows, errors, conflicts, scanned, vm_steps;
 };
 
 struct statement_stats {
@@ -42,6 +43,7 @@ void stats_add(struct stats_cache *c, const char *sql, size_t len, const struct 
 void stats_flush(struct stats_cache *c); /* moves all its forms to the table */
 /* Appends a JSON array and a comma for each form that has been flushed, with its hash, text and totals. */
 void stats_put_rows(struct statement_stats *table, struct buf *out);
+void stats_clear(struct statement_stats *table);
 void stats_fini(struct statement_stats *table);
 
 #endif

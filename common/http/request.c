@@ -278,6 +278,13 @@ static bool is_from_admin_or_node(const struct http_request *req)
 	       integer_or_zero(http_request_header(req, NODE_PROOF_HEADER), UINT64_MAX) == http_request_node_proof(req);
 }
 
+static bool is_uncounted(const struct http_request *req)
+{
+	while (req->parent != NULL) /* A subrequest may have a lower role than its token. */
+		req = req->parent;
+	return req->role == AUTH_ADMIN && http_request_header(req, UNCOUNTED_HEADER) != NULL;
+}
+
 struct activity *http_request_begin_activity(struct http_request *req, struct activity_shard *shard, const char *header)
 {
 	struct activity *a = &req->activity;
@@ -285,6 +292,7 @@ struct activity *http_request_begin_activity(struct http_request *req, struct ac
 
 	a->gone = &req->gone;
 	a->request_id = req->id;
+	a->is_uncounted = is_uncounted(req);
 	a->started_us = req->parent != NULL ? clock_mono_us() : req->started_us;
 	a->leaves_ms = http_client_wait_begins(req, header != NULL);
 	if (req->conn != NULL)

@@ -7,6 +7,7 @@
 #ifndef GRIZZLY_COMMON_QUERY_CONN_H
 #define GRIZZLY_COMMON_QUERY_CONN_H
 
+#include "common/api/work.h"
 #include "common/query/authorizer.h"
 #include "common/query/counters.h"
 #include "common/query/ddl/rebuild.h"
@@ -66,7 +67,7 @@ struct query_conn {
 	struct stale_indexes indexes;
 	struct index_libraries libraries;
 	struct query_error refusal;      /* of STEP_REFUSED: step.h */
-	uint64_t scanned;                /* rows that the full scans of all statements have visited */
+	struct sql_work work;            /* of all its statements */
 	uint64_t repeated_lsn;           /* at which the last query_write() was done before; 0: it was new */
 	const struct built_index *built; /* see query_use_built_index() */
 	struct capture *capture;         /* NULL: the change feed is off (capture.h) */

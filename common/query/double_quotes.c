@@ -2,6 +2,8 @@
 #include "common/query/double_quotes.h"
 
 #include <assert.h>
+#include <stdio.h>
+#include <sys/param.h>
 
 #include "common/base/buf.h"
 #include "common/base/clock.h"
@@ -13,11 +15,13 @@
 #define NO_COLUMN "no such column: "
 
 #define LOG_INTERVAL_MS 60000 /* so that a program with such strings does not prepare each statement twice */
+#define STRINGS_KEPT    32
 
 /* SQLite's log does not name the connection, but it is called on the connection's thread. */
 static _Thread_local struct {
 	struct double_quotes *node;
 	uint64_t count;
+	char strings[STRINGS_KEPT][32]; /* the beginnings of the last ones, with their quotes */
 } warnings;
 
 static void on_log(void *arg, int rc, const char *message)
@@ -25,6 +29,8 @@ static void on_log(void *arg, int rc, const char *message)
 	if (rc != SQLITE_WARNING || strncmp(message, WARNING, strlen(WARNING)) != 0)
 		return;
 	warnings.node = arg;
+	snprintf(warnings.strings[warnings.count % STRINGS_KEPT], sizeof(warnings.strings[0]), "%s",
+		 strchrnul(message, '"'));
 	warnings.count++;
 }
 
@@ -37,6 +43,15 @@ int double_quotes_watch(struct double_quotes *q, bool are_allowed)
 uint64_t double_quotes_warnings(void)
 {
 	return warnings.count;
+}
+
+uint64_t double_quotes_count_own(const char *sql, uint64_t before)
+{
+	uint64_t count = warnings.count - before;
+
+	for (uint64_t i = warnings.count - MIN(count, STRINGS_KEPT); i < warnings.count; i++)
+		count -= strstr(sql, warnings.strings[i % STRINGS_KEPT]) == NULL;
+	return count;
 }
 
 static bool was_logged_recently(const struct double_quotes *q)

@@ -24,6 +24,8 @@ int double_quotes_watch(struct double_quotes *q, bool are_allowed);
 
 /* Counts the warnings on this thread. */
 uint64_t double_quotes_warnings(void);
+/* Counts those since the count was `before`, except the ones that certainly come from the schema instead of sql. */
+uint64_t double_quotes_count_own(const char *sql, uint64_t before);
 /* Call it if that count rose while stmt was prepared. SQLITE_OK: the statement may run. Otherwise its connection has
  * the message. */
 int double_quotes_check(sqlite3_stmt *stmt, struct authorizer *a);

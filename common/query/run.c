@@ -365,7 +365,8 @@ static enum query_outcome run_next(struct run *r, const struct query_statement *
 				   struct statement *s)
 {
 	enum query_outcome outcome = r->index == 0 ? begin_answer(r, s) : QUERY_ANSWERED;
-	uint64_t rows = r->rows, scanned = r->c->scanned;
+	const struct sql_work before = r->c->work;
+	uint64_t rows = r->rows;
 	struct crash_mark mark;
 	enum query_code code;
 	int rc;
@@ -385,7 +386,7 @@ static enum query_outcome run_next(struct run *r, const struct query_statement *
 		outcome = s->control == CONTROL_NONE ? run_statement(r, s) : run_control(r, s);
 	rows = s->dml && outcome == QUERY_ANSWERED ? (uint64_t)sqlite3_changes64(r->c->db) : r->rows - rows;
 	activity_note(r->request->activity,
-		      (struct statement_cost){r->index, .rows = rows, .scanned = r->c->scanned - scanned});
+		      (struct statement_cost){r->index, .rows = rows, .work = sql_work_since(r->c->work, before)});
 	reserved_rowids_end(r->c);
 	crash_list_leave(&mark);
 	sqlite3_clear_bindings(s->stmt); /* always SQLITE_OK */

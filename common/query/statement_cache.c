@@ -115,6 +115,7 @@ int statement_rewrite(struct statement_cache *c, struct statement *s, const char
 	*r = *s; /* It borrows the texts. */
 	r->shape = (struct result_shape){0};
 	r->rowid_checked = r->volatility_checked = 0;
+	r->counted_steps = 0;
 	r->original_sql = sqlite3_sql(s->stmt);
 	s->rewritten = r;
 	s->bytes += r->bytes;
@@ -467,8 +468,10 @@ static int compile_text(struct statement_cache *c, struct statement *s, const ch
 		rc = SQLITE_MISUSE; /* sql_skip_blank() says there is a statement and SQLite says there is none */
 	if (rc == SQLITE_OK)
 		rc = examine(c, s, sql, *tail);
-	if (rc == SQLITE_OK && double_quotes_warnings() != warnings)
+	if (rc == SQLITE_OK && double_quotes_warnings() != warnings) {
+		s->quoted_strings = (uint32_t)double_quotes_count_own(sqlite3_sql(s->stmt), warnings);
 		rc = check_double_quotes(c, s);
+	}
 	if (rc == SQLITE_OK && s->lists != 0)
 		rc = listings_filter(c->db, s->lists, &s->stmt);
 	if (rc == SQLITE_OK)

@@ -54,6 +54,8 @@ struct statement {
 	bool is_volatile;
 	char *alters;                /* the text of an ALTER COLUMN, which stmt does not execute; else NULL */
 	struct result_shape shape;
+	uint32_t counted_steps;  /* SQLITE_STMTSTATUS_VM_STEP at the last step_reset() */
+	uint32_t quoted_strings; /* see double_quotes_count_own() */
 
 	/* For reserved_rowids.h. */
 	bool resets_rowids;          /* it creates or renames a table, or changes sqlite_sequence */

@@ -223,11 +223,16 @@ int step_statement(struct query_conn *c, const struct statement *s, enum auth_ro
 }
 
 /* SQLite counts the steps from one row to the next. It builds an automatic index by a full scan too. */
-void step_reset(struct query_conn *c, const struct statement *s)
+void step_reset(struct query_conn *c, struct statement *s)
 {
+	/* This counter is not reset, because SQLite also uses it to space the calls of the progress handler. */
+	const uint32_t vm_steps = (uint32_t)sqlite3_stmt_status(s->stmt, SQLITE_STMTSTATUS_VM_STEP, false);
 	uint64_t steps = (uint32_t)sqlite3_stmt_status(s->stmt, SQLITE_STMTSTATUS_FULLSCAN_STEP, true);
 
 	steps += (uint32_t)sqlite3_stmt_status(s->stmt, SQLITE_STMTSTATUS_AUTOINDEX, true);
-	c->scanned += steps + (steps > 0);
+	c->work.scanned += steps + (steps > 0);
+	c->work.vm_steps += vm_steps - s->counted_steps;
+	c->work.quoted_strings += s->quoted_strings;
+	s->counted_steps = vm_steps;
 	sqlite3_reset(s->stmt); /* returns the step's error again */
 }

@@ -32,7 +32,7 @@ void step_watch_extensions(struct query_conn *c);
  * c->authorizer.nested_role tells afterwards whether an extension has written. */
 int step_statement(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write);
 
-/* Resets the statement, and adds its full scans to c->scanned. */
-void step_reset(struct query_conn *c, const struct statement *s);
+/* Resets the statement, and adds its work to c->work. */
+void step_reset(struct query_conn *c, struct statement *s);
 
 #endif

@@ -7,6 +7,7 @@
 #define USE_QUERIES    "use SHOW QUERIES"
 #define USE_STATEMENTS "use SHOW STATEMENTS"
 #define USE_CANCEL     "use CANCEL QUERY 'id', with an id from SHOW QUERIES"
+#define USE_RESET      "use RESET STATEMENTS, alone in its request"
 #define USE_ALTER      "create the table first, and then use ALTER TABLE t PARTITION BY (column)"
 
 static const struct {
@@ -19,6 +20,7 @@ static const struct {
      "there are SHOW QUERIES, STATEMENTS, REPLICAS, PARTITIONS, FEED and SINKS, each alone in its request"},
     {"near \"KILL\"%", "%", USE_CANCEL},
     {"near \"CANCEL\"%", "%", USE_CANCEL},
+    {"near \"RESET\"%", "%STAT%", USE_RESET},
     {"near \"START\"%", "%FEED%", "use START FEED, alone in its request"},
     {"near \"STOP\"%", "%", "use STOP FEED, STOP REBALANCE or CANCEL QUERY 'id', alone in its request"},
     {"near \"REBALANCE\"%", "%", "use REBALANCE PARTITIONS, alone in its request"},
@@ -31,6 +33,7 @@ static const struct {
     {"no such table: performance_schema.%statement%", "%", USE_STATEMENTS},
     {"no such table: crdb_internal.%statement%", "%", USE_STATEMENTS},
     {"no such function: pg_%_backend", "%", USE_CANCEL},
+    {"no such function: pg_stat_statements_reset", "%", USE_RESET},
     {"near \"BY\"%", "CREATE%TABLE%PARTITION%", USE_ALTER},
     {"near \"PARTITION\"%", "CREATE%TABLE%PARTITION%", USE_ALTER},
     {"unknown table option: PARTITION", "%", USE_ALTER},

@@ -1,23 +1,46 @@
 /* form.c - see form.h. */
 #include "common/sql/form.h"
 
+#include <assert.h>
+#include <sys/param.h>
+
 #include "common/sql/lexer.h"
 
-#define FNV_PRIME 0x100000001b3u
-#define TEXT_MAX  (SQL_FORM_SIZE - sizeof(" …"))
+#define FNV_PRIME  0x100000001b3u
+#define LEVELS     16 /* of parentheses, in which lists are shortened */
+#define LIST_SHARE 16 /* A shortened list keeps the items that begin in this fraction of the text's size. */
+#define NAMES_KEPT 32
+#define NO_DEPTH   (-1)
 
-static void put(struct sql_form *form, bool after_space, const char *token, size_t len)
+#define CLAUSES "SELECT FROM WHERE GROUP HAVING WINDOW ORDER LIMIT UNION INTERSECT EXCEPT SET RETURNING ON WITH"
+
+/* One pass over a statement. */
+struct pass {
+	struct sql_form *form;
+	size_t size;
+	bool shortens_lists, hides_all_quotes;
+	int depth; /* of parentheses */
+
+	size_t list_limits[LEVELS]; /* the length of the text from which each open list omits its items */
+	int omitted_depth;          /* of the list whose items are being omitted */
+
+	int values_depth; /* of the outermost parentheses that begin where a value would */
+	bool is_in_between, follows_distinct_from;
+	struct sql_token names[NAMES_KEPT]; /* the last tokens in double quotes that were kept */
+	size_t name_count;
+};
+
+/* ---- the text */
+
+static void put_text(struct pass *p, bool after_space, const char *token, size_t len)
 {
-	uint64_t hash = form->hash + len;
+	struct sql_form *form = p->form;
 
-	for (size_t i = 0; i < len; i++)
-		hash = (hash ^ (uint8_t)(token[i] | (token[i] & 0x40) >> 1)) * FNV_PRIME;
-	form->hash = hash;
-	if (form->is_cut)
+	if (form->is_cut || p->omitted_depth != NO_DEPTH)
 		return;
 	if (after_space)
 		form->text[form->len++] = ' ';
-	if (form->len + len >= TEXT_MAX) {
+	if (form->len + len + sizeof(" …") >= p->size) {
 		form->is_cut = true;
 		len = strlen(token = "…");
 	}
@@ -25,16 +48,93 @@ static void put(struct sql_form *form, bool after_space, const char *token, size
 	form->len += len;
 }
 
+static void put(struct pass *p, bool after_space, const char *token, size_t len)
+{
+	uint64_t hash = p->form->hash + len;
+
+	for (size_t i = 0; i < len; i++)
+		hash = (hash ^ (uint8_t)(token[i] | (token[i] & 0x40) >> 1)) * FNV_PRIME;
+	p->form->hash = hash;
+	put_text(p, after_space, token, len);
+}
+
+/* Decides whether the text has t and what follows. Lists of tables stay whole, because they identify a statement. */
+static void shorten_list(struct pass *p, const struct sql_token *t, const struct sql_token *before)
+{
+	const bool begins_clause =
+	    sql_token_is_mark(t, ';') || (sql_token_is_any(t, CLAUSES) && !sql_token_is_word(before, "DISTINCT"));
+
+	if (p->depth == p->omitted_depth && (begins_clause || sql_token_is_mark(t, ')')))
+		p->omitted_depth = NO_DEPTH;
+	if (p->omitted_depth != NO_DEPTH || p->depth < 0 || p->depth >= LEVELS)
+		return;
+	if (sql_token_is_any(t, "FROM ON WITH") && begins_clause) {
+		p->list_limits[p->depth] = SIZE_MAX;
+	} else if (begins_clause || sql_token_is_mark(before, '(') || before->kind == SQL_TOKEN_END) {
+		p->list_limits[p->depth] = p->form->len + p->size / LIST_SHARE;
+	} else if (sql_token_is_mark(t, ',') && p->form->len >= p->list_limits[p->depth]) {
+		put_text(p, false, ", …", strlen(", …"));
+		p->omitted_depth = p->depth;
+	}
+}
+
+/* ---- values */
+
 static bool begins_item(const struct sql_token *before)
 {
 	return sql_token_is_mark(before, '(') || sql_token_is_mark(before, ',');
 }
 
+static bool is_operator(const struct pass *p, const struct sql_token *t)
+{
+	if (t->kind == SQL_TOKEN_MARK)
+		return *t->start == '=' || *t->start == '<' || *t->start == '>' || *t->start == '|';
+	return sql_token_is_any(t, "LIKE GLOB MATCH REGEXP IS IN BETWEEN THEN ELSE DEFAULT VALUES") ||
+	       p->follows_distinct_from || (p->is_in_between && sql_token_is_word(t, "AND"));
+}
+
+/* Follows the places where values usually stand. l is the position after t. */
+static void track_values(struct pass *p, const struct sql_lexer *l, const struct sql_token *t,
+			 const struct sql_token *before)
+{
+	if (p->values_depth == NO_DEPTH) {
+		const bool is_call = t->kind == SQL_TOKEN_WORD && l->p < l->end && *l->p == '(';
+
+		if ((is_call || sql_token_is_mark(t, '(')) && is_operator(p, before))
+			p->values_depth = p->depth + 1;
+	} else if (sql_token_is_word(t, "SELECT") || (sql_token_is_mark(t, ')') && p->depth == p->values_depth)) {
+		p->values_depth = NO_DEPTH;
+	}
+	p->follows_distinct_from = sql_token_is_word(before, "DISTINCT") && sql_token_is_word(t, "FROM");
+	p->is_in_between = sql_token_is_word(t, "BETWEEN") || (p->is_in_between && !sql_token_is_word(before, "AND"));
+}
+
+static bool is_quoted_string(const struct pass *p, struct sql_lexer after, const struct sql_token *t,
+			     const struct sql_token *before)
+{
+	const size_t len = (size_t)(t->end - t->start);
+
+	if (sql_token_is_mark(before, '.') || sql_take_mark(&after, '.') || sql_take_mark(&after, '(') ||
+	    (!p->follows_distinct_from && sql_token_is_any(before, "AS FROM JOIN INTO UPDATE SET TABLE COLLATE IN")))
+		return false;
+	if (p->hides_all_quotes)
+		return true;
+	if (p->values_depth == NO_DEPTH && !is_operator(p, before))
+		return false;
+	for (const struct sql_token *name = p->names; name < p->names + MIN(p->name_count, NAMES_KEPT); name++)
+		if ((size_t)(name->end - name->start) == len && memcmp(name->start, t->start, len) == 0)
+			return false;
+	return true;
+}
+
 /* Whether t is a value. If t is the sign of a number, this takes the number too. */
-static bool take_value(struct sql_lexer *l, const struct sql_token *t, const struct sql_token *before)
+static bool take_value(const struct pass *p, struct sql_lexer *l, const struct sql_token *t,
+		       const struct sql_token *before)
 {
 	struct sql_lexer ahead = *l;
 
+	if (*t->start == '"')
+		return is_quoted_string(p, *l, t, before);
 	if (t->kind == SQL_TOKEN_WORD)
 		return (begins_item(before) || sql_token_is_mark(before, '=')) &&
 		       sql_token_is_any(t, "NULL TRUE FALSE");
@@ -62,13 +162,13 @@ static bool take_row(struct sql_lexer *l)
 }
 
 /* Skips the items of a list that follow, for as long as they are values, or rows in parentheses. */
-static void skip_items(struct sql_lexer *l, bool are_rows)
+static void skip_items(const struct pass *p, struct sql_lexer *l, bool are_rows)
 {
 	struct sql_lexer ahead = *l;
 	struct sql_token comma = sql_token_take(&ahead), t;
 
 	while (sql_token_is_mark(&comma, ',') &&
-	       (are_rows ? take_row(&ahead) : sql_token_next(&ahead, &t) && take_value(&ahead, &t, &comma))) {
+	       (are_rows ? take_row(&ahead) : sql_token_next(&ahead, &t) && take_value(p, &ahead, &t, &comma))) {
 		const char *item_end = ahead.p;
 
 		comma = sql_token_take(&ahead);
@@ -77,41 +177,106 @@ static void skip_items(struct sql_lexer *l, bool are_rows)
 	}
 }
 
-void sql_form_of(struct sql_form *form, const char *sql, size_t len)
-{
-	struct sql_lexer l = {sql_skip_blank(sql, sql + len), sql + len};
-	struct sql_token t, before = {.end = l.p};
-	int depth = 0, rows_depth = -1, by_depth = -1; /* the levels of parentheses that VALUES and BY are in */
-	bool begins_list = false;
+/* ---- a statement */
 
-	form->hash = form->len = 0;
-	form->is_cut = false;
-	for (; sql_token_next(&l, &t); before = t) {
-		bool is_column = t.kind == SQL_TOKEN_NUMBER && t.end - t.start <= 2 && depth == by_depth &&
+/* ORMs number their savepoints. */
+static bool is_savepoint_name(const struct sql_token *t)
+{
+	return sql_token_is_name(t) && !sql_token_is_any(t, "SAVEPOINT RELEASE ROLLBACK TRANSACTION TO");
+}
+
+static void begin_pass(struct pass *p)
+{
+	p->form->hash = p->form->len = 0;
+	p->form->is_cut = p->size == 0;
+	p->depth = 0;
+	p->omitted_depth = p->values_depth = NO_DEPTH;
+	p->is_in_between = p->follows_distinct_from = false;
+	p->name_count = 0;
+}
+
+static void run_pass(struct pass *p, struct sql_lexer l)
+{
+	const bool has_quotes = memchr(l.p, '"', (size_t)(l.end - l.p)) != NULL;
+	struct sql_token t, before = {.end = l.p};
+	int rows_depth = NO_DEPTH, by_depth = NO_DEPTH; /* the levels of parentheses that VALUES and BY are in */
+	bool begins_list = false, names_savepoint = false;
+
+	for (begin_pass(p); sql_token_next(&l, &t); before = t) {
+		bool is_column = t.kind == SQL_TOKEN_NUMBER && t.end - t.start <= 2 && p->depth == by_depth &&
 				 (begins_item(&before) || sql_token_is_word(&before, "BY"));
-		bool is_value = !is_column && take_value(&l, &t, &before);
+		bool is_value =
+		    (names_savepoint && is_savepoint_name(&t)) || (!is_column && take_value(p, &l, &t, &before));
 
 		if (sql_token_is_mark(&t, ';') && !sql_token_is_mark(&before, ';') &&
 		    sql_skip_blank(l.p, l.end) == l.end)
 			break;
-		put(form, t.start > before.end, is_value ? "?" : t.start, is_value ? 1 : (size_t)(t.end - t.start));
-		depth += sql_token_is_mark(&t, '(') - sql_token_is_mark(&t, ')');
+		if (before.kind == SQL_TOKEN_END)
+			names_savepoint = sql_token_is_any(&t, "SAVEPOINT RELEASE ROLLBACK");
+		if (has_quotes)
+			track_values(p, &l, &t, &before);
+		if (*t.start == '"' && !is_value)
+			p->names[p->name_count++ % NAMES_KEPT] = t;
+		if (p->shortens_lists)
+			shorten_list(p, &t, &before);
+		put(p, t.start > before.end, is_value ? "?" : t.start, is_value ? 1 : (size_t)(t.end - t.start));
+		p->depth += sql_token_is_mark(&t, '(') - sql_token_is_mark(&t, ')');
 		if (is_value && begins_list) {
-			skip_items(&l, false);
-		} else if (sql_token_is_mark(&t, ')') && depth == rows_depth) {
-			skip_items(&l, true);
-			rows_depth = -1;
+			skip_items(p, &l, false);
+		} else if (sql_token_is_mark(&t, ')') && p->depth == rows_depth) {
+			skip_items(p, &l, true);
+			rows_depth = NO_DEPTH;
 		} else if (sql_token_is_word(&t, "VALUES")) {
-			rows_depth = depth;
+			rows_depth = p->depth;
 		} else if (sql_token_is_word(&t, "BY")) {
-			by_depth = depth;
-		} else if (by_depth >= 0 && (depth < by_depth || sql_token_is_mark(&t, ';') ||
+			by_depth = p->depth;
+		} else if (by_depth >= 0 && (p->depth < by_depth || sql_token_is_mark(&t, ';') ||
 					     sql_token_is_any(&t, "LIMIT SELECT RETURNING"))) {
-			by_depth = -1;
+			by_depth = NO_DEPTH;
 		}
 		begins_list = sql_token_is_mark(&t, '(') && sql_token_is_word(&before, "IN");
 		t.end = l.p;
 	}
+}
+
+static size_t count_double_quoted(struct sql_lexer l)
+{
+	struct sql_token t;
+	size_t count = 0;
+
+	while (sql_token_next(&l, &t))
+		count += *t.start == '"';
+	return count;
+}
+
+void sql_form_with(struct sql_form *form, const char *sql, size_t len, struct sql_form_options options)
+{
+	const struct sql_lexer l = {sql_skip_blank(sql, sql + len), sql + len};
+	struct pass p = {.form = form, .size = options.size};
+
+	assert(p.size == 0 || (p.size >= LIST_SHARE && p.size <= SQL_FORM_SIZE));
+	run_pass(&p, l);
+	if (options.quoted_strings > 0 && count_double_quoted(l) - p.name_count < options.quoted_strings) {
+		p.hides_all_quotes = true;
+		run_pass(&p, l);
+	}
+	if (form->is_cut && p.size > 0) {
+		p.shortens_lists = true;
+		run_pass(&p, l);
+	}
 	form->text[form->len] = '\0';
 	form->hash = (form->hash ^ form->hash >> 32) | (uint64_t)1 << 63;
+}
+
+void sql_form_of(struct sql_form *form, const char *sql, size_t len)
+{
+	sql_form_with(form, sql, len, (struct sql_form_options){.size = SQL_FORM_SIZE});
+}
+
+uint64_t sql_form_hash(const char *sql, size_t len, uint64_t quoted_strings)
+{
+	struct sql_form form;
+
+	sql_form_with(&form, sql, len, (struct sql_form_options){.quoted_strings = quoted_strings});
+	return form.hash;
 }

@@ -17,6 +17,7 @@ static const struct {
     {"VACUUM", SQL_VACUUM},        {"SHOW", SQL_SHOW},          {"ADD", SQL_MEMBERSHIP},
     {"REMOVE", SQL_MEMBERSHIP},    {"START", SQL_FEED},         {"STOP", SQL_FEED},
     {"REBALANCE", SQL_MEMBERSHIP}, {"ABANDON", SQL_MEMBERSHIP}, {"CANCEL", SQL_MEMBERSHIP},
+    {"RESET", SQL_MEMBERSHIP},
 };
 
 static enum sql_kind take_verb(struct sql_lexer *l)

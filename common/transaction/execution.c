@@ -226,7 +226,7 @@ static enum execution_end step_through(const struct executor *on, struct executi
 	return rc == SQLITE_DONE ? EXECUTION_DONE : sqlite_failed(on->conn, x, rc);
 }
 
-static enum execution_end run_plain(const struct executor *on, struct execution *x, const struct statement *s)
+static enum execution_end run_plain(const struct executor *on, struct execution *x, struct statement *s)
 {
 	struct query_conn *c = on->conn;
 	enum execution_end end;
@@ -247,7 +247,7 @@ static enum execution_end run_plain(const struct executor *on, struct execution 
 
 /* SQLite undoes a statement that violates a constraint as its conflict clause says. After other errors it may leave a
  * part of it, and it checks deferred foreign keys at the COMMIT of the whole batch: hence the savepoint. */
-static enum execution_end run_write(const struct executor *on, struct execution *x, const struct statement *s)
+static enum execution_end run_write(const struct executor *on, struct execution *x, struct statement *s)
 {
 	struct query_conn *c = on->conn;
 	enum execution_end end;
@@ -270,7 +270,7 @@ static enum execution_end run_write(const struct executor *on, struct execution 
 }
 
 /* Runs a statement for which the caller has not called group_begin(), so that there must be no other partition. */
-static enum execution_end run_unclaimed(const struct executor *on, struct execution *x, const struct statement *s)
+static enum execution_end run_unclaimed(const struct executor *on, struct execution *x, struct statement *s)
 {
 	struct query_conn *c = on->conn;
 	enum execution_end end;

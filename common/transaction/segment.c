@@ -256,18 +256,21 @@ static void use_snapshot(struct segment *g, const struct statement_text *text)
 		store_read_at(g->on.conn->db, &stream->snapshot);
 }
 
-static void conflict(struct segment *g, bool is_over_key)
+static void conflict(struct segment *g, const struct query_statement *changed, bool is_over_key)
 {
+	struct query_error error;
+
+	stream_run_explain_conflict(g->run, changed, is_over_key, &error);
 	g->run->met_conflict = true;
 	fail_transaction(g);
-	fail_step(g->run, "SQLITE_BUSY", is_over_key ? STREAM_CONFLICT RESERVED_ROWIDS_HINT : STREAM_CONFLICT);
+	fail_step_with(g->run, "SQLITE_BUSY", &error);
 }
 
 /* The cluster has turned out to be a partition. A transaction that began earlier holds none of a partition's locks. */
 static void join_group(struct segment *g)
 {
 	if (g->run->at.state.txn != TXN_NONE) {
-		conflict(g, false);
+		conflict(g, NULL, false);
 		return;
 	}
 	g->run->at.state.is_in_group = true;
@@ -292,6 +295,7 @@ static bool enter(struct segment *g)
 {
 	struct stream_run *run = g->run;
 	struct query_conn *c = g->on.conn;
+	const struct query_statement *changed = NULL;
 	enum execution_end end = EXECUTION_FATAL;
 
 	g->has_entered = true;
@@ -301,11 +305,12 @@ static bool enter(struct segment *g)
 		return false;
 	}
 	if (run->at.state.txn != TXN_NONE)
-		end = txn_log_replay(g->log, &g->on, is_on_writer(g) ? REPLAY_ALL : REPLAY_EFFECTS, &run->error);
+		end = txn_log_replay(g->log, &g->on, is_on_writer(g) ? REPLAY_ALL : REPLAY_EFFECTS, &changed,
+				     &run->error);
 	else if (conn_state_set(c, &run->at.state.conn, &run->error) == QUERY_OK)
 		end = EXECUTION_DONE;
 	if (end == EXECUTION_FAILED)
-		conflict(g, run->error.code == QUERY_CONFLICT);
+		conflict(g, changed, run->error.code == QUERY_CONFLICT);
 	else if (end != EXECUTION_DONE)
 		break_off(g, end);
 	return end == EXECUTION_DONE;
@@ -380,7 +385,8 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 			      .random = is_logged(g, text) ? &random : NULL,
 			      .error = &run->error};
 	struct executor on = g->on;
-	uint64_t ops_before = c->guard.ops, scanned_before = c->scanned;
+	const struct sql_work work_before = c->work;
+	uint64_t ops_before = c->guard.ops;
 	enum execution_end end;
 
 	assert(g->has_entered && !g->is_over && !g->is_lost);
@@ -391,7 +397,7 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	x.may_lock = x.random != NULL && run->options.role >= AUTH_WRITE && !is_readonly(&run->at.state);
 	on.may_write = on.may_write && !is_readonly(&run->at.state);
 	end = execution_run(&on, &x);
-	run->scanned = c->scanned - scanned_before;
+	run->work = sql_work_since(c->work, work_before);
 	if (!has_result && x.is_dml && end == EXECUTION_DONE)
 		run->answer.last_rows = (uint64_t)counters_get(&c->counters).changes;
 	if (c->capture != NULL && c->scope.depth == 0 && (end == EXECUTION_DONE || end == EXECUTION_FAILED) &&

@@ -2,12 +2,17 @@
 #include "common/transaction/stream.h"
 
 #include <assert.h>
+#include <string.h>
 
 #include "common/base/memory.h"
 #include "common/query/ddl/dumped_tables.h"
+#include "common/sql/form.h"
 #include "common/sql/splitter.h"
 #include "common/transaction/segment.h"
 #include "common/transaction/temporaries.h"
+
+#define STREAM_CONFLICT                                                                                                \
+	"database is locked: another transaction has changed what this one has read; roll it back and try again"
 
 /* Times a reader's budget, because a private segment that exceeds it takes the write lock. */
 #define PRIVATE_BUDGETS 5
@@ -91,9 +96,10 @@ void stream_run_note(struct stream_run *run, enum query_code code)
 {
 	const struct pipeline_step *step = run->at.step < run->pipeline->step_count ? run_current(run) : NULL;
 	struct statement_cost cost = {(uint64_t)run->at.step << 32 | run->at.offset, .rows = run->answer.last_rows,
-				      .scanned = run->scanned, .code = code};
+				      .work = run->work, .code = code, .changed_form = run->changed_form};
 
-	run->answer.last_rows = run->scanned = 0;
+	run->answer.last_rows = run->changed_form = 0;
+	run->work = (struct sql_work){0};
 	if (step == NULL || step->statement.sql == NULL || !step_executes(step))
 		return;
 	if (!run->is_in_subrequest || sql_is_control(step->text.kind)) {
@@ -104,6 +110,24 @@ void stream_run_note(struct stream_run *run, enum query_code code)
 		    (size_t)((step->kind == STEP_SEQUENCE ? sql_statement_end(cost.sql, end) : end) - cost.sql);
 	}
 	activity_note(run->options.activity, cost);
+}
+
+/* Applications log this message, so it has the statement's form instead of its values. */
+void stream_run_explain_conflict(struct stream_run *run, const struct query_statement *changed, bool is_over_key,
+				 struct query_error *error)
+{
+	struct sql_form form;
+	size_t used;
+
+	query_error_set(error, QUERY_CONFLICT, STREAM_CONFLICT "%s%s", is_over_key ? RESERVED_ROWIDS_HINT : "",
+			changed != NULL ? "; the result of this statement has changed: " : "");
+	if (changed == NULL)
+		return;
+	used = strlen(error->message);
+	sql_form_with(&form, changed->sql, changed->sql_len,
+		      (struct sql_form_options){.size = sizeof(error->message) - used});
+	memcpy(error->message + used, form.text, form.len + 1);
+	run->changed_form = form.hash;
 }
 
 bool stream_run_needs_stream(const struct stream_run *run)

@@ -24,9 +24,6 @@
 
 #define WORKER_ANSWER_BYTES_MAX ((size_t)256 << 10)
 
-#define STREAM_CONFLICT                                                                                                \
-	"database is locked: another transaction has changed what this one has read; roll it back and try again"
-
 /* What a stream has lost with the master's part of its state. The values are part of a baton. */
 enum stream_loss {
 	LOST_TRANSACTION = 1,
@@ -94,7 +91,8 @@ struct stream_run {
 
 	/* Private. */
 	struct run_point at;
-	uint64_t scanned;       /* by the current statement */
+	struct sql_work work;   /* of the current statement */
+	uint64_t changed_form;  /* likewise; see struct statement_cost */
 	struct run_point start; /* of the segment */
 	struct run_point begun; /* before the open transaction or the running statement, if has_begun */
 	bool has_begun;         /* the open transaction, if there is one, began in this request */
@@ -117,6 +115,11 @@ void stream_run_go_on(struct stream_run *run);
 
 /* Notes the cost of the current statement, which has ended with this code. */
 void stream_run_note(struct stream_run *run, enum query_code code);
+
+/* Makes the error for a conflict, with which the current statement must then fail. changed is the earlier statement
+ * whose result differs now, or NULL if that is unknown. is_over_key: the result is a generated key. */
+void stream_run_explain_conflict(struct stream_run *run, const struct query_statement *changed, bool is_over_key,
+				 struct query_error *error);
 
 /* Whether the stream will, or before the run's end may, hold something that a baton cannot. */
 bool stream_run_needs_stream(const struct stream_run *run);

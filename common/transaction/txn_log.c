@@ -189,7 +189,7 @@ static enum execution_end replay_entry(const struct txn_entry *e, const struct e
 }
 
 enum execution_end txn_log_replay(const struct txn_log *log, const struct executor *on, enum replay_scope scope,
-				  struct query_error *error)
+				  const struct query_statement **changed, struct query_error *error)
 {
 	const struct txn_entry *e = scope == REPLAY_ALL ? log->first : log->first_effect;
 	enum execution_end end = EXECUTION_DONE;
@@ -199,18 +199,23 @@ enum execution_end txn_log_replay(const struct txn_log *log, const struct execut
 	assert(scope == REPLAY_EFFECTS || on->may_write);
 	as_before.role = log->role;
 	error->code = QUERY_OK;
+	*changed = NULL;
 	if (conn_state_set(on->conn, &log->before, error) != QUERY_OK)
 		return EXECUTION_FATAL;
 	if (scope == REPLAY_ALL && log->end.has_gap)
 		return EXECUTION_FAILED;
-	for (; e != NULL && end == EXECUTION_DONE; e = scope == REPLAY_ALL ? e->next : e->next_effect)
+	for (; e != NULL && end == EXECUTION_DONE; e = scope == REPLAY_ALL ? e->next : e->next_effect) {
 		end = replay_entry(e, &as_before, error);
+		if (end == EXECUTION_FAILED)
+			*changed = &e->statement;
+	}
 	return end;
 }
 
 bool txn_log_still_holds(const struct txn_log *log, struct query_conn *c, bool *batch_lost)
 {
 	const struct executor on = {.conn = c, .pace = QUERY_PATIENT, .may_write = true};
+	const struct query_statement *changed;
 	struct query_error error;
 	bool holds;
 
@@ -218,7 +223,7 @@ bool txn_log_still_holds(const struct txn_log *log, struct query_conn *c, bool *
 	if (*batch_lost)
 		return false;
 	guard_arm(&c->guard, CHECK_OPS_MAX, 0, NULL);
-	holds = txn_log_replay(log, &on, REPLAY_ALL, &error) == EXECUTION_DONE;
+	holds = txn_log_replay(log, &on, REPLAY_ALL, &changed, &error) == EXECUTION_DONE;
 	guard_disarm(&c->guard);
 	*batch_lost = query_savepoint_close(c, false, &error) != QUERY_OK;
 	conn_state_reset(c);

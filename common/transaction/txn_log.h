@@ -65,10 +65,10 @@ enum replay_scope {
 	REPLAY_ALL,
 };
 
-/* Runs the statements, and leaves their transaction open. EXECUTION_FAILED: one shows something else now. The
- * error is then QUERY_CONFLICT if that is a generated key. */
+/* Runs the statements, and leaves their transaction open. EXECUTION_FAILED: one shows something else now, which
+ * is *changed, or NULL if the log has a gap. The error is then QUERY_CONFLICT if a generated key differs. */
 enum execution_end txn_log_replay(const struct txn_log *log, const struct executor *on, enum replay_scope scope,
-				  struct query_error *error);
+				  const struct query_statement **changed, struct query_error *error);
 
 /* Whether a short log shows the same behind all that the writer's open batch has done. Changes nothing, unless
  * *batch_lost is set as by query_write(). */

@@ -8,7 +8,7 @@ const ROWS_MAX = 200;
 const STATEMENTS_MS = 3000;
 const AS_ADMIN = {allowWrites: true, timeoutMs: 10e3};
 const FIGURES = {calls: 'Calls', total_ms: 'Total', mean_ms: 'Mean', max_ms: 'Longest', rows: 'Rows',
-  full_scan_rows: 'Rows scanned', errors: 'Errors', conflicts: 'Conflicts'};
+  full_scan_rows: 'Rows scanned', errors: 'Errors', conflicts: 'Conflicts', vm_steps: 'VM steps'};
 
 async function show(what) {
   const {columns, rows, warning, cut} = await runSql({sql: `SHOW ${what}`}, AS_ADMIN);
@@ -24,7 +24,7 @@ const planButton = sql => plannable(sql).length > 0 && html('button', {'data-pla
 async function showPlan(text) {
   const dialog = showDialog('Plan');
   for (const sql of plannable(text)) {
-    dialog.append(html('pre', {}, sql), sql.endsWith('…') ? note('Only the beginning of this statement is kept, so it has no plan.') :
+    dialog.append(html('pre', {}, sql), /…$|, …[ )]/.test(sql) ? note('Only a part of this statement is kept, so it has no plan.') :
       await explain(sql, AS_ADMIN).then(({results}) => planSection(results[0]), error => banner('bad', error.message)));
   }
 }
@@ -82,7 +82,8 @@ export function create() {
     }
     if (performance.now() < totalsDue) return;
     update(statements, statementList(totals = await show('STATEMENTS'), order),
-      note('Sums of all nodes since each one started. “Rows scanned” counts full scans, which an index may avoid.'));
+      note('Sums of all nodes since each one started, or since RESET STATEMENTS. “Rows scanned” counts full scans, which an index may avoid. ' +
+        '“VM steps” also shows the work in indexes.'));
     totalsDue = performance.now() + STATEMENTS_MS;
   }
 

@@ -51,11 +51,12 @@ async function readAnswer(response) {
 }
 
 // body is that of POST /query. The answer always has results; cut is set if it was not read to its end.
-export async function runSql(body, {allowWrites, signal, timeoutMs = TIMEOUT_MS} = {}) {
+export async function runSql(body, {allowWrites, byUser, signal, timeoutMs = TIMEOUT_MS} = {}) {
   const answer = await readAnswer(await request('/query', {
     method: 'POST',
     headers: allowWrites ? {'Grizzly-Cancel-On-Close': '1'} : {'Grizzly-Role-Max': 'read'},
     body: JSON.stringify({...body, integers: 'text', timeout_ms: timeoutMs}),
+    byUser,
     signal,
   }));
   if (answer.status === 'error') throw new ApiError(answer);

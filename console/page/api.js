@@ -13,8 +13,9 @@ export class ApiError extends Error {
   }
 }
 
-// The response, if its status is 200.
-export async function request(path, {headers, ...options}) {
+// The response, if its status is 200. SHOW STATEMENTS should count only the user's own statements, which have byUser.
+export async function request(path, {headers, byUser, ...options}) {
+  if (!byUser) headers = {...headers, 'Grizzly-Uncounted': '1'};
   const token = sessionStorage.getItem('token');
   const unreachable = {code: 'UNREACHABLE', message: `${location.host} does not answer`};
   const response = await fetch(path, {...options, cache: 'no-store', headers: {...headers, Authorization: `Bearer ${token}`}})

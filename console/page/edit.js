@@ -141,7 +141,7 @@ export async function editRow(table, row, onEnd) {
     isBusy = true;
     update(problem, note('Writing…'));
     try {
-      const {rows_affected: count} = await runSql({...statement(build), request_id: requestId}, {allowWrites: true});
+      const {rows_affected: count} = await runSql({...statement(build), request_id: requestId}, {allowWrites: true, byUser: true});
       if (!count) throw new Error(isNew ? 'A trigger has skipped the row' : 'Not written: the row was changed or deleted meanwhile, or a trigger has skipped it');
       dialog.close();
       onEnd(done);

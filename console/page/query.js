@@ -129,7 +129,7 @@ class QueryPage {
     if (allowWrites && !userConfirms(sql, statements)) return this.say('Not executed.');
     const requestId = allowWrites && !VERBS_WITHOUT_ID.includes(statements[0]?.tokens[0]) ? newRequestId() : undefined;
     const isShow = statements.length === 1 && statements[0].tokens[0] === 'SHOW';  // it may need an admin, but never writes
-    await this.send(options => runSql({sql, request_id: requestId}, options), allowWrites || isShow, resultSection, requestId);
+    await this.send(options => runSql({sql, request_id: requestId}, {...options, byUser: true}), allowWrites || isShow, resultSection, requestId);
     if (allowWrites && statements.some(({tokens}) => ['CREATE', 'ALTER', 'DROP'].includes(tokens[0]))) this.showSchema();
   }
 

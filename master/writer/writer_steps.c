@@ -63,14 +63,14 @@ enum query_code writer_execute_step(struct writer *w, struct write_job *job, boo
 			       .out = &job->answer,
 			       .changes = &w->changes,
 			       .lsn = w->open_lsn};
-	const uint64_t scanned = w->conn->scanned;
+	const struct sql_work before = w->conn->work;
 	enum query_code code;
 
 	if (job->step->kind == STEP_KIND_FINISH)
 		store_lift_limit(w->options.store, true);
 	code = steps_execute(&run, &job->error, batch_lost);
 	if (job->request->activity != NULL)
-		job->request->activity->step_scanned = w->conn->scanned - scanned;
+		job->request->activity->step_work = sql_work_since(w->conn->work, before);
 	job->clock = run.clock;
 	job->keeps_nothing = job->step->kind == STEP_KIND_OPEN && !run.has_stored;
 	if (run.has_released)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "common/api/activity.h"
 #include "common/api/problems.h"
 #include "common/base/clock.h"
 #include "common/base/container.h"
@@ -198,7 +199,9 @@ static bool may_wait(struct http_transfer *t)
 static enum db_err relay(struct remote_access *access, struct job *job)
 {
 	struct partition_tries to = {job->partition, .addresses = job->catalog->partitions[job->partition].addresses};
+	const char *const headers[] = {UNCOUNTED_HEADER ": 1", NULL};
 	struct http_transfer t = {.address = to.address,
+				  .headers = headers,
 				  .path = (const char *)job->path.data,
 				  .bearer_token = job->token,
 				  .connect_timeout_ms = SUPERVISOR_TIMEOUT_MS,

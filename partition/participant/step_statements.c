@@ -172,7 +172,7 @@ enum statements_end step_statements_run(struct query_conn *c, const struct step 
 			if (check_size(c, results, error) != STATEMENTS_DONE)
 				end = STATEMENTS_STOPPED;
 		}
-		if (end == STATEMENTS_FAILED)
+		if (end == STATEMENTS_FAILED || end == STATEMENTS_CHANGED)
 			error->statement = (int)s->index;
 	}
 	buf_fini(&rows);

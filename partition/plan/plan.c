@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "common/api/activity.h"
 #include "common/query/ddl/schema_edit.h"
 #include "common/query/partition_rules/group.h"
 #include "common/query/repeatable.h"
@@ -254,6 +255,15 @@ static enum query_code check_place(const struct plan_walk *walk, const struct st
 	return QUERY_OK;
 }
 
+/* Other nodes may execute the statement, but this one counts it, and must hide its values. */
+static void note_quoted_strings(const struct query_request *request, const struct statement *s)
+{
+	struct activity *a = request->activity != NULL ? request->activity : request->stream_activity;
+
+	if (s->quoted_strings > 0 && a != NULL && a->quoted_strings < s->quoted_strings)
+		a->quoted_strings = s->quoted_strings;
+}
+
 /* The first statement of a text is looked up by the whole text, so that it shares the cache entry of its execution. */
 static enum query_code prepare_and_plan(struct planner *p, struct plan_walk *walk, const char *start, bool is_last,
 					struct owned_plan *o, struct query_error *error)
@@ -275,6 +285,7 @@ static enum query_code prepare_and_plan(struct planner *p, struct plan_walk *wal
 			error->position = script.error_position + (text == entry ? 0 : (unsigned)(start - entry->sql));
 	} else if ((code = check_place(walk, s, is_last, error)) == QUERY_OK &&
 		   (code = take_params(c, &walk->binder, s, is_last, o, error)) == QUERY_OK) {
+		note_quoted_strings(walk->request, s);
 		code = plan_statement(p, o, s, walk, error);
 		o->plan.is_volatile = code == QUERY_OK && statement_is_volatile(c, s);
 	}

@@ -58,7 +58,7 @@ static enum step_status run_statements(struct execute *x, struct query_conn *c)
 {
 	struct write_job *job = x->job;
 	struct query_error *error = &x->reply.error;
-	const uint64_t scanned = c->scanned;
+	const struct sql_work before = c->work;
 	enum statements_end end;
 	bool is_too_long;
 
@@ -72,7 +72,7 @@ static enum step_status run_statements(struct execute *x, struct query_conn *c)
 	    step_statements_query(c, job->request, &job->answer, error) != QUERY_OK)
 		end = STATEMENTS_STOPPED;
 	if (job->request->activity != NULL)
-		job->request->activity->step_scanned = c->scanned - scanned;
+		job->request->activity->step_work = sql_work_since(c->work, before);
 	is_too_long = c->guard.stop == GUARD_OVER_BUDGET || c->pace.outgrown;
 	c->guard.yields = NULL;
 	guard_disarm(&c->guard);

@@ -152,7 +152,7 @@ static bool read_on_thread(struct slow_fill *fill, struct query_conn *conn, cons
 	limits.cancelled = http_stream_gone(fill->stream);
 	if (cut != NULL && c->t != NULL && c->t->cut == NULL && c->t->txn != NULL &&
 	    !group_txn_holds_at(c->t->txn, cut, conn, &limits)) {
-		query_error_set(&fill->error, QUERY_CONFLICT, STREAM_CONFLICT);
+		stream_run_explain_conflict(run, group_txn_changed(c->t->txn), false, &fill->error);
 		cut_free(cut);
 		return true;
 	}
@@ -198,6 +198,7 @@ static void remember_read(struct stream_call *c, const struct query_error *error
 		return;
 	}
 	log->bytes += c->step.body.len;
+	c->request->stream_activity = NULL; /* The read outlives its HTTP request. */
 	t->reads[t->read_count++] =
 	    (struct stream_read){c->request, c->h->run.at.state.conn.counters, error->code, c->hash};
 	c->request = NULL;
@@ -239,10 +240,13 @@ static void start_read(struct stream_call *c)
 
 /* ---- in a group_txn */
 
-static void conflict(struct stream_call *c)
+static void conflict(struct stream_call *c, const struct query_statement *changed)
 {
+	struct query_error error;
+
 	front_count(&c->h->req->worker->counts.conflicts);
-	fail(c, QUERY_CONFLICT, c->call.is_key_conflict ? STREAM_CONFLICT RESERVED_ROWIDS_HINT : STREAM_CONFLICT);
+	stream_run_explain_conflict(&c->h->run, changed, c->call.is_key_conflict, &error);
+	finish(c, &error, true);
 }
 
 static void read_at_cut_instead(struct stream_call *c)
@@ -308,7 +312,7 @@ static void on_repeated_read_failed(struct stream_call *c)
 	if (read->code != QUERY_OK && group_txn_hash_error(&c->call.error) == read->hash)
 		execute_next(c);
 	else
-		conflict(c);
+		conflict(c, read->request->statements);
 }
 
 static void on_operation(struct http_task *task)
@@ -328,7 +332,7 @@ static void on_operation(struct http_task *task)
 	} else if (c->call.end == GROUP_STATEMENT_FAILED && verifies) {
 		on_repeated_read_failed(c);
 	} else if (c->call.end == GROUP_CONFLICT) {
-		conflict(c);
+		conflict(c, group_txn_changed(c->t != NULL ? c->t->txn : c->own));
 	} else if (c->call.end == GROUP_NOT_MASTER && !error->outcome_unknown) {
 		fail(c, QUERY_STREAM_EXPIRED, HRANA_MASTER_CHANGED);
 	} else if (commits && error->outcome_unknown) { /* No later statement may say that it was undone. */
@@ -382,7 +386,7 @@ static void on_verified(struct stream_call *c)
 	if (read->code == QUERY_OK ? c->hash == read->hash : read->code == QUERY_TOO_LARGE && exceeds_limits(c))
 		execute_next(c);
 	else
-		conflict(c);
+		conflict(c, read->request->statements);
 }
 
 static void on_switched(struct stream_call *c)
@@ -426,6 +430,7 @@ static enum query_code parse(struct stream_call *c, struct query_request **out, 
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");
 	if (query_request_parse(out, body->data, body->len, &(struct query_request_limits){0}, error) != QUERY_OK)
 		return error->code;
+	(*out)->stream_activity = c->h->run.options.activity;
 	(*out)->role = c->h->run.options.role;
 	memcpy((*out)->trace_id, c->h->req->query->trace_id, sizeof((*out)->trace_id));
 	return QUERY_OK;
@@ -466,6 +471,7 @@ static void execute_batch(struct stream_call *c)
 
 	assert(c->t->verified_count == c->t->read_count); /* No write may depend on an unverified read. */
 	c->call.may_read_cut = c->t->is_lockless;
+	c->batch.stream_activity = run->options.activity;
 	c->batch.role = run->options.role;
 	c->batch.document = c; /* so that an error has its position in the text */
 	memcpy(c->batch.trace_id, c->h->req->query->trace_id, sizeof(c->batch.trace_id));
@@ -527,7 +533,7 @@ static void start_operation(struct stream_call *c)
 	    c->t != NULL)
 		group_txn_set_mode(*txn, c->t->is_lockless ? GROUP_LOCKLESS : GROUP_PRIVATE);
 	if (stream->log.end.has_gap) {
-		conflict(c);
+		conflict(c, NULL);
 	} else if (*txn == NULL) {
 		fail(c, QUERY_INTERNAL, "out of memory");
 	} else if (c->kind == STREAM_EXECUTE) {

@@ -95,8 +95,9 @@ static void fail(struct group_txn *t, enum group_end end)
 	txn_abort(t, ROUTER_ABORTING_TO_FAIL);
 }
 
-static void conflict(struct group_txn *t)
+static void conflict(struct group_txn *t, int changed)
 {
+	t->op.changed = changed;
 	query_error_set(&t->op.error, QUERY_CONFLICT,
 			"another transaction has changed what this one has read, or the schema or the partitions have "
 			"changed; it was rolled back");
@@ -166,7 +167,7 @@ static void pause_and_proceed(struct group_txn *t)
 static void restart(struct group_txn *t)
 {
 	if (t->has_own_catalog && t->op.kind == TXN_OP_COMMIT) {
-		conflict(t);
+		conflict(t, -1);
 		return;
 	}
 	front_count(&t->op.call->worker->counts.group_retries);
@@ -183,7 +184,7 @@ static void restart(struct group_txn *t)
 static void restart_with_new_catalog(struct group_txn *t)
 {
 	if ((t->op.start > 0 && t->next_index > 0) || t->has_shown_error || t->has_own_catalog) {
-		conflict(t);
+		conflict(t, -1);
 		return;
 	}
 	txn_release_connections(t, t->op.call->worker);
@@ -347,7 +348,7 @@ static void on_error(struct group_txn *t)
 	else if (t->op.kind == TXN_OP_WRITE)
 		on_request_error(t);
 	else if (is_statements && (unsigned)t->op.error.statement < t->next_index)
-		conflict(t);
+		conflict(t, t->op.error.statement);
 	else if (is_batch_error(t))
 		on_batch_error(t);
 	else if (is_statements && t->op.kind == TXN_OP_EXECUTE && t->commit.outcome == ATTEMPT_OPEN && !t->op.is_broken)
@@ -463,7 +464,7 @@ static void on_planned(struct group_txn *t, enum txn_need need)
 		fail(t, GROUP_NOT_MASTER);
 		break;
 	case TXN_NEEDS_CONFLICT:
-		conflict(t);
+		conflict(t, (int)t->entries[t->verified].s.index);
 		break;
 	case TXN_NEEDS_TO_FAIL:
 		on_error(t);
@@ -525,7 +526,7 @@ static void on_failure_repeated(struct group_txn *t)
 
 	if (c->cause != STEP_STATUS_FAILED || c->error.statement != (int)e->s.index ||
 	    group_txn_hash_error(&c->error) != e->failure_hash) {
-		conflict(t);
+		conflict(t, (int)e->s.index);
 		return;
 	}
 	t->verified = txn_failure_end(t);
@@ -555,7 +556,7 @@ static void on_round_end(struct group_txn *t)
 		txn_abort(t, ROUTER_ABORTING_FOR_CATALOG);
 	} else if (c->cause == STEP_STATUS_CHANGED && t->op.start > 0) {
 		t->op.call->is_key_conflict = strstr(c->error.message, RESERVED_ROWIDS_HINT) != NULL;
-		conflict(t);
+		conflict(t, c->error.statement);
 	} else if (c->cause != STEP_STATUS_FAILED || c->outcome == ATTEMPT_RETRY) {
 		txn_abort(t, ROUTER_ABORTING_TO_RETRY);
 	} else {

@@ -111,6 +111,9 @@ uint64_t group_txn_hash_error(const struct query_error *error);
 /* A connection that has the schema as the transaction sees it: c, which is a reader, or the transaction's own. */
 struct query_conn *group_txn_schema(struct group_txn *t, struct query_conn *c);
 
+/* After GROUP_CONFLICT, or false from group_txn_holds_at(): the statement whose result has changed; NULL: unknown. */
+const struct query_statement *group_txn_changed(const struct group_txn *t);
+
 /* The values of last_insert_rowid(), changes() and total_changes(), which the caller may also set. */
 struct counter_values *group_txn_counters(struct group_txn *t);
 

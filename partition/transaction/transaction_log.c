@@ -162,6 +162,15 @@ size_t txn_failure_end(const struct group_txn *t)
 	return end;
 }
 
+/* A statement's first entry has the client's text. A savepoint has the index of the statement that follows it. */
+const struct query_statement *group_txn_changed(const struct group_txn *t)
+{
+	for (size_t i = 0; i < t->count; i++)
+		if ((int)t->entries[i].s.index == t->op.changed && !t->entries[i].is_control)
+			return &t->entries[i].s.statement;
+	return NULL;
+}
+
 struct counter_values *group_txn_counters(struct group_txn *t)
 {
 	return &t->counters;

@@ -288,6 +288,7 @@ bool group_txn_holds_at(struct group_txn *t, struct cut *cut, struct query_conn 
 	struct buf *rows = &t->op.rows;
 	bool holds = !t->has_written;
 
+	t->op.changed = -1;
 	for (struct log_entry *e = t->entries; holds && e < t->entries + t->count; e++) {
 		const struct query_request request = {
 		    .role = t->role, .statements = &e->s.statement, .statement_count = 1, .typed = true};
@@ -304,6 +305,8 @@ bool group_txn_holds_at(struct group_txn *t, struct cut *cut, struct query_conn 
 				txn_hash_rows(&e->s.statement,
 					      &(struct step_result){.rows = rows->data + TYPED_ROWS_MAGIC_LEN,
 								    .rows_len = rows->len - TYPED_ROWS_MAGIC_LEN});
+		if (!holds)
+			t->op.changed = (int)e->s.index;
 	}
 	counters_set(&c->counters, &(struct counter_values){0});
 	buf_fini(rows);

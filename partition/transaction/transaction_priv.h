@@ -95,6 +95,7 @@ struct txn_operation {
 	/* Its result. */
 	enum group_end end;
 	struct query_error error;
+	int changed; /* the index of the statement for group_txn_changed(); -1: unknown */
 	enum {
 		RESULTS_IN_LIST,    /* in `results` */
 		RESULTS_IN_RECEIPT, /* a partition has sent the idempotency record, so `response` is complete */

@@ -134,9 +134,10 @@ static void offer_keyword(struct completion *c, const char *keyword, int len)
 
 static void offer_keywords(struct completion *c)
 {
-	static const char *const ours[] = {"SHOW REPLICAS",  "SHOW FEED",    "SHOW SINKS",      "START FEED",
-					   "STOP FEED",      "REMOVE SINK",  "SHOW PARTITIONS", "REBALANCE PARTITIONS",
-					   "STOP REBALANCE", "SHOW QUERIES", "SHOW STATEMENTS", "CANCEL QUERY"};
+	static const char *const ours[] = {"SHOW REPLICAS",   "SHOW FEED",    "SHOW SINKS",      "START FEED",
+					   "STOP FEED",       "REMOVE SINK",  "SHOW PARTITIONS", "REBALANCE PARTITIONS",
+					   "STOP REBALANCE",  "SHOW QUERIES", "SHOW STATEMENTS", "CANCEL QUERY",
+					   "RESET STATEMENTS"};
 	const char *keyword;
 	int len;
 

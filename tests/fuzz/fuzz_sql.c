@@ -288,7 +288,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct sql_form form;
 
 	sql_form_of(&form, (const char *)data, size);
-	FUZZ_CHECK(form.len < SQL_FORM_SIZE && form.hash != 0);
+	FUZZ_CHECK(form.len < SQL_FORM_SIZE && form.hash == sql_form_hash((const char *)data, size, 0));
+	sql_form_with(&form, (const char *)data, size, (struct sql_form_options){.size = 64, .quoted_strings = 1});
+	FUZZ_CHECK(form.len < 64 && form.hash != 0);
 	if (store == NULL)
 		open_all();
 	if (r == NULL)

@@ -55,7 +55,7 @@ def a_request_is_listed_once_and_undone_in_every_protocol(c):
                    headers={"Grizzly-Cancel-On-Close": "1"})
     row = listed(c, "INTO a", token="shop", node=c.master(), request_id="mine")
     assert row["sql"] == "INSERT INTO a VALUES (1); " + write
-    for sql in "SHOW QUERIES", "SHOW STATEMENTS", "CANCEL QUERY '%s'" % row["id"]:
+    for sql in "SHOW QUERIES", "SHOW STATEMENTS", "RESET STATEMENTS", "CANCEL QUERY '%s'" % row["id"]:
         tokens.ask(c, token, sql).must_fail(403, "FORBIDDEN")
     cancel(c, row, replica)
     assert "outcome" not in victim.result().must_fail(499, "CANCELLED")
@@ -156,6 +156,7 @@ def a_replica_without_its_master_asks_an_added_replica(c):
     frozen = [c.freeze_pid(pid) for pid in (c.supervisor.pid, c.pid(master), added)]
     warning = client.query("SHOW QUERIES").must()["warning"]
     assert master in warning and "node3" in warning, warning
+    assert sorted(client.query("RESET STATEMENTS").rows) == [[master], ["node3"]]
     for pid in reversed(frozen):
         c.thaw(pid)
 
@@ -183,6 +184,104 @@ def each_statement_is_counted_once_under_its_form(c):
     assert found[scan % "?"] == (3, 4, 0, 0, 150000)
     assert found[update % "?"] == (5, 4, 1, 1, 0)
     assert found["INSERT INTO counted VALUES (?, ?)"] == (1, 0, 1, 0, 0)
+
+
+def reset(c):
+    c.wait(lambda: "warning" not in c.ok("RESET STATEMENTS"), 30, "all nodes to respond")
+
+
+def check_conflicts(c, table):
+    """The table has the columns k and v, and the keys 1 to 4."""
+    insert = "INSERT INTO " + table + " VALUES (%s, %s)"
+    hot_forms = ["SELECT v FROM %s WHERE k = ?" % table, "SELECT sum(v) FROM %s WHERE k >= ?" % table,
+                 "UPDATE %s SET v = v + k WHERE k = ? RETURNING v" % table]
+    reset(c)
+    for key in 1, 2, 3, 4:
+        for hot in hot_forms[0], hot_forms[2]:
+            loser = hrana.open_stream(c).run("BEGIN CONCURRENT", insert % (-1, 0), "SAVEPOINT s%d" % key,
+                                             hot.replace("?", str(key)), insert % (-2, 0))
+            c.ok("UPDATE %s SET v = v + 1 WHERE k = %d" % (table, key))
+            with hrana.fails("SQLITE_BUSY", "try again; the result of this statement has changed: " + hot):
+                loser.run("COMMIT")
+    loser = hrana.open_stream(c).run("BEGIN", hot_forms[1].replace("?", "1"))
+    c.ok("UPDATE %s SET v = v + 1 WHERE k = 1" % table)
+    with hrana.fails("SQLITE_BUSY", hot_forms[1]):
+        loser.run(insert % (-1, 0))
+    loser.run("ROLLBACK")
+    found = totals(c, "", "calls", "errors", "conflicts")
+    assert [found[hot] for hot in hot_forms] == [(4, 0, 4), (1, 0, 1), (4, 0, 4)]
+    assert (found["COMMIT"], found["SAVEPOINT ?"], found[insert % ("?", "?")]) == ((8, 8, 0), (8, 0, 0), (17, 1, 1))
+
+
+def check_double_quotes(c, table):
+    for sql in ('SELECT "v" FROM %s WHERE "v" = "secret"', 'SELECT "secret", v FROM %s',
+                'SELECT k FROM %s WHERE "secret" = v AND k = 1', 'UPDATE %s SET v = 0 WHERE v = "secret"',
+                'UPDATE %s SET v = 0 WHERE instr(v, "secret")', 'SELECT count(*) FROM %s WHERE instr(v, "secret")'):
+        c.ok(sql % table)
+        hrana.open_stream(c).run(sql % table, "BEGIN", sql % table, "COMMIT")
+    refused(c, 'SELECT 1 FROM missing WHERE v = "secret"', "no such table")
+    assert totals(c, "secret") == {}
+    assert totals(c, '"v"', "calls") == {'SELECT "v" FROM %s WHERE "v" = ?' % table: (3,)}
+
+
+@scenario(shared=True)
+def a_conflict_names_the_statement_whose_result_has_changed(c):
+    c.ok("CREATE TABLE hot(k INTEGER PRIMARY KEY, v); INSERT INTO hot VALUES (1, 0), (2, 0), (3, 0), (4, 0)")
+    check_conflicts(c, "hot")
+
+
+@scenario(shared=True)
+def strings_in_double_quotes_are_hidden_and_names_are_not(c):
+    c.ok('CREATE TABLE quoted(k INTEGER PRIMARY KEY, v); CREATE VIEW legacy AS SELECT k FROM quoted WHERE v = "old"')
+    check_double_quotes(c, "quoted")
+    c.ok('SELECT "k" FROM "legacy"')
+    assert list(totals(c, '"legacy"')) == ['SELECT "k" FROM "legacy"']
+
+
+@scenario(shared=True)
+def steps_show_the_work_in_an_index(c):
+    c.ok("CREATE TABLE skewed(account, ref); CREATE INDEX by_account ON skewed(account)")
+    c.ok(ENDLESS + "INSERT INTO skewed SELECT 1, n FROM c LIMIT 500")
+    sql = "SELECT ref FROM skewed INDEXED BY by_account WHERE account = ? AND ref = ?"
+    c.ok(sql, [1, 77])
+    scanned, steps = totals(c, sql, "full_scan_rows", "vm_steps")[sql]
+    assert scanned == 0 and steps > 1000
+    stream = hrana.open_stream(c)
+    assert stream.value(sql, 1, 77) == stream.value(sql, 1, 77) == 77
+    assert round(totals(c, sql, "vm_steps")[sql][0] / steps) == 3
+
+
+@scenario(shared=True)
+def only_an_admin_resets_the_statistics_or_stays_out_of_them(c):
+    token, replica, uncounted = tokens.add(c, "app", "write"), c.replicas()[0], {"Grizzly-Uncounted": "1"}
+    c.wait(lambda: tokens.ask(c, token, "SELECT 1", replica).ok, 20, "the token")
+    c.ok("SELECT 1", node=replica, consistency="stale")
+    with hrana.fails("SQLITE_AUTH"):
+        hrana.open_stream(c, token=token).run("RESET STATEMENTS")
+    refused(c, "SELECT 1; RESET STATEMENTS", "alone in its request")
+    assert "SELECT ?" in totals(c, "")
+    c.wait(lambda: hrana.open_stream(c, replica).rows("reset statements;") == [], 30, "all nodes to respond")
+    for node in None, replica:
+        tokens.ask(c, c.token, "SELECT 1 AS own", node, dict(uncounted, **{"Grizzly-Role-Max": "read"})).must()
+        assert c.client(node).request("GET", "/db/query?q=SELECT+1+AS+own", headers=uncounted).http == 200
+        tokens.ask(c, token, "SELECT 1", node, uncounted).must()
+    assert totals(c, "", "calls") == {"SELECT ?": (2,)}
+
+
+@scenario(start=False)
+def a_group_has_the_same_statistics(ctx):
+    g = Group(ctx, settings=SETTINGS)
+    g.ok("CREATE TABLE t(k INTEGER PRIMARY KEY, v); ALTER TABLE t PARTITION BY (k)")
+    g.ok(ENDLESS + "INSERT INTO t SELECT n, 0 FROM c LIMIT 100")
+    check_conflicts(g[1], "t")
+    check_double_quotes(g[1], "t")
+    c, (key,) = g[2], g.keys_of(1, "t", "k")
+    reset(c)
+    for sql in "SELECT count(*) FROM t", "SELECT v FROM t WHERE k = %d" % key:
+        tokens.ask(c, c.token, sql, headers={"Grizzly-Uncounted": "1"}).must()
+    assert totals(c, "") == {}
+    c.ok("SELECT max(v) FROM t")
+    c.wait(lambda: totals(c, "max", "vm_steps")["SELECT max(v) FROM t"] > (400,), 30, "the steps of both partitions")
 
 
 @scenario(shared=True)

@@ -354,6 +354,8 @@ def query_and_save(c, b):
     b.wait_for("SCAN a")
     b.press("History")
     b.wait_for("INSERT INTO a VALUES (1)", ".history")
+    forms = [row[0] for row in c.query("SHOW STATEMENTS").rows]
+    assert "SELECT ? || count(*) FROM a" in forms and not any("dbstat" in form or "pragma_" in form for form in forms)
 
 
 def cancel_a_write(c, b):

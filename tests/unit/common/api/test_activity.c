@@ -18,6 +18,16 @@ UNIT_TEST(a_form_has_no_values)
 	    {"GROUP BY 1, f(a, 9) ORDER BY 2 DESC, 1 LIMIT 5, 6", "GROUP BY 1, f(a, ?) ORDER BY 2 DESC, 1 LIMIT ?, ?"},
 	    {"ORDER BY 1234.5 * a, 4711 - b", "ORDER BY ? * a, ? - b"},
 	    {"SELECT 'a' AS 'b'", "SELECT ? AS 'b'"},
+	    {"SAVEPOINT s140_x7", "SAVEPOINT ?"},
+	    {"release \"trx2\";", "release ?"},
+	    {"ROLLBACK TRANSACTION TO SAVEPOINT `sp-1`", "ROLLBACK TRANSACTION TO SAVEPOINT ?"},
+	    {"SELECT release r FROM savepoint s", "SELECT release r FROM savepoint s"},
+	    {"INSERT INTO \"t\"(\"a\") VALUES (\"x\", f(\"y\"))", "INSERT INTO \"t\"(\"a\") VALUES (?, f(?))"},
+	    {"\"a\" = lower(\"x\") OR \"b\" IN (\"y\", \"z\")", "\"a\" = lower(?) OR \"b\" IN (?)"},
+	    {"a BETWEEN \"x\" AND \"y\" AND \"b\" LIKE \"z\"", "a BETWEEN ? AND ? AND \"b\" LIKE ?"},
+	    {"SET \"n\" = \"n\" + 1, m = \"t\".\"m\"", "SET \"n\" = \"n\" + ?, m = \"t\".\"m\""},
+	    {"a IS DISTINCT FROM \"x\"", "a IS DISTINCT FROM ?"},
+	    {"a IN (SELECT max(\"b\") FROM \"t\")", "a IN (SELECT max(\"b\") FROM \"t\")"},
 	    {"SELECT 'unfinished", "SELECT ?"},
 	};
 	struct sql_form form, other;
@@ -43,6 +53,34 @@ UNIT_TEST(long_forms_are_cut_but_stay_distinct)
 	UNIT_STR_EQ(form.text, other.text);
 	UNIT_NE(form.hash, other.hash);
 	buf_fini(&sql);
+}
+
+UNIT_TEST(a_long_form_loses_its_columns_before_its_tables)
+{
+	static const char *const cases[][4] = {
+	    {"SELECT ", "t.a AS b, ", "c FROM t, u JOIN v ON 1", "b, … FROM t, u JOIN v ON ?"},
+	    {"SELECT * FROM (SELECT ", "(SELECT a FROM b), ", "c FROM t) LIMIT 1", "b), … FROM t) LIMIT ?"},
+	    {"SELECT ", "a IS DISTINCT FROM b, ", "c FROM t", "b, … FROM t"},
+	    {"SELECT json_array(", "a, ", "c) FROM t", "a, …) FROM t"},
+	    {"UPDATE t SET ", "a = 1, ", "c = 2 WHERE k = 3", "?, … WHERE k = ?"},
+	    {"INSERT INTO t(", "a, ", "c) SELECT * FROM u", "a, …) SELECT * FROM u"},
+	    {"SELECT a, b FROM t WHERE ", "a OR ", "c", " …"},
+	};
+
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct sql_form form;
+		struct buf sql = {0};
+
+		buf_puts(&sql, cases[i][0]);
+		while (sql.len < 2 * SQL_FORM_SIZE)
+			buf_puts(&sql, cases[i][1]);
+		buf_puts(&sql, cases[i][2]);
+		sql_form_of(&form, (const char *)sql.data, sql.len);
+		UNIT_CONTAINS(form.text, cases[i][0]);
+		UNIT_CONTAINS(form.text, cases[i][3]);
+		UNIT_EQ(form.hash, sql_form_hash((const char *)sql.data, sql.len, 0));
+		buf_fini(&sql);
+	}
 }
 
 UNIT_TEST(expensive_forms_survive_a_flood_of_others)
