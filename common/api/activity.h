@@ -67,9 +67,9 @@ struct activity {
 	struct activity_shard *shard; /* NULL: it has not begun, or has ended */
 	uint64_t id, started_us;
 	uint64_t leaves_ms; /* clock_mono_ms() when its client will probably stop waiting; 0: it will not */
-	unsigned depth; /* how often it was passed on */
-	bool is_step;   /* of a statement over several partitions */
-	uint64_t form;  /* the hash of that statement's form, which gets the work of the steps; 0: unknown */
+	unsigned depth;     /* how often it was passed on */
+	bool is_step;       /* of a statement over several partitions */
+	uint64_t form;      /* the hash of that statement's form, which gets the work of the steps; 0: unknown */
 	char token[TOKEN_NAME_MAX + 1];
 	const char *request_id;
 	const struct query_statement *statements; /* see activity_set_sql() */
