@@ -93,6 +93,20 @@ static void trim_damage(struct checkpointer *c)
 		log_warn("checkpoint failed, the old one stands: %s", em.text);
 }
 
+/* The nodes on one disk retry at different times, because its space may suffice for only one checkpoint at a time. */
+static void schedule_retry(struct checkpointer *c, enum db_err err)
+{
+	const int64_t growth = store_checkpoint_growth(c->env->own.store);
+	const struct space_request request = {.dir = c->env->options.id,
+					      .bytes = (uint64_t)MAX(growth, 0),
+					      .reserve_bytes = c->env->config.store.low_space_bytes};
+	const bool got_space = err == DB_FULL && space_free_bytes(request.dir) < request.bytes && space_reclaim(&request);
+
+	c->checkpoint_ms = clock_mono_ms() + (got_space ? 0 : RETRY_AFTER_MS) +
+			   (uint64_t)(c->env->options.node % MEMBERS_MAX) * LOOK_MS;
+	thread_note_work(&c->thread);
+}
+
 static bool checkpoint(struct checkpointer *c, uint64_t keep_lsn)
 {
 	struct store_status before, after;
@@ -104,7 +118,7 @@ static bool checkpoint(struct checkpointer *c, uint64_t keep_lsn)
 	store_get_status(c->env->own.store, &before);
 	if (store_checkpoint(c->env->own.store, keep_lsn, &em) != DB_OK) {
 		log_warn("checkpoint failed, the old one stands: %s", em.text);
-		c->checkpoint_ms = clock_mono_ms() + RETRY_AFTER_MS;
+		schedule_retry(c, em.err);
 		return false;
 	}
 	store_get_status(c->env->own.store, &after);

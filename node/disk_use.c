@@ -9,6 +9,7 @@
 #include <sys/statvfs.h>
 
 #include "common/base/text.h"
+#include "common/sql/cursor.h"
 #include "node/backup/archiver.h"
 #include "node/env.h"
 #include "node/health/disk_watch.h"
@@ -115,6 +116,23 @@ static struct neighbours measure_neighbours(const char *id)
 	return n;
 }
 
+/* Names the parts of the database that hold no rows of the user. A part that cannot be read is left out. */
+static void describe_database(struct store *store, char *text, size_t size)
+{
+	int64_t feed_mib, unused_mib;
+	sqlite3 *db;
+
+	if (store_open_reader(store, &db, NULL) != DB_OK)
+		return;
+	feed_mib = sql_query_int(db, NULL,
+				 "SELECT ((SELECT total FROM _grizzly_changes ORDER BY seq DESC) - "
+				 "(SELECT total - length(data) FROM _grizzly_changes ORDER BY seq)) >> 20");
+	unused_mib = sql_query_int(db, NULL, "PRAGMA freelist_count") * WAL_PAGE_SIZE >> 20;
+	sqlite3_close(db);
+	if (feed_mib > 0 || unused_mib > 0)
+		snprintf(text, size, " (change feed: %" PRId64 " MiB, unused: %" PRId64 " MiB)", feed_mib, unused_mib);
+}
+
 void disk_use_describe(const struct node_env *env, char text[DISK_USE_TEXT_MAX])
 {
 	const struct neighbours n = measure_neighbours(env->options.id);
@@ -122,7 +140,7 @@ void disk_use_describe(const struct node_env *env, char text[DISK_USE_TEXT_MAX])
 	const struct retention_disk disk = disk_use_measure(env, 0);
 	struct wal *wal = store_wal(env->own.store);
 	const uint64_t log_bytes = wal_size_bytes(wal), known = disk.db_bytes + log_bytes + n.bytes;
-	char held[sizeof(need.holder) + 16] = "";
+	char held[sizeof(need.holder) + 16] = "", parts[80] = "";
 	struct statvfs fs;
 	uint64_t used;
 
@@ -131,12 +149,13 @@ void disk_use_describe(const struct node_env *env, char text[DISK_USE_TEXT_MAX])
 		return;
 	}
 	used = (uint64_t)(fs.f_blocks - fs.f_bfree) * fs.f_frsize + disk.growth_bytes;
+	describe_database(env->own.store, parts, sizeof(parts));
 	if (need.lsn < wal_lsn_within(wal, 0))
 		snprintf(held, sizeof(held), " (kept for %s)", need.holder);
 	snprintf(text, DISK_USE_TEXT_MAX,
-		 "%" PRIu64 " MiB are free; its database uses %" PRIu64 " MiB, its log %" PRIu64
+		 "%" PRIu64 " MiB are free; its database uses %" PRIu64 " MiB%s, its log %" PRIu64
 		 " MiB%s, the rest of the data directory %" PRIu64 " MiB (largest: %s), and other files %" PRIu64
 		 " MiB",
-		 (uint64_t)fs.f_bavail * fs.f_frsize >> 20, disk.db_bytes >> 20, log_bytes >> 20, held, n.bytes >> 20,
-		 n.largest, (used - MIN(used, known)) >> 20);
+		 (uint64_t)fs.f_bavail * fs.f_frsize >> 20, disk.db_bytes >> 20, parts, log_bytes >> 20, held,
+		 n.bytes >> 20, n.largest, (used - MIN(used, known)) >> 20);
 }

@@ -4,7 +4,7 @@
 
 #include "common/wal/retention.h"
 
-#define DISK_USE_TEXT_MAX 384
+#define DISK_USE_TEXT_MAX 512
 
 struct node_env;
 

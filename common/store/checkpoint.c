@@ -20,9 +20,13 @@
 #include "common/store/store_internal.h"
 
 #include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "common/base/log.h"
 #include "common/wal/file.h"
@@ -102,6 +106,24 @@ static enum db_err collect_writes(struct checkpoint *cp, struct errmsg *em)
 			add_write(cp, versions[i].v);
 	free(versions);
 	return DB_OK;
+}
+
+/* Takes all the space or none. Otherwise the nodes on one disk could each take a part, and none could finish and trim its
+ * log. Other errors, as of a file system without fallocate(), are left to the writes. */
+static enum db_err reserve_growth(const struct checkpoint *cp, struct errmsg *em)
+{
+	const struct base_file *base = &cp->s->base;
+	const off_t size = (off_t)cp->target->after.db_size_pages * WAL_PAGE_SIZE;
+	struct stat st;
+
+	if (fstat(base->fd, &st) != 0)
+		return errmsg_errno(em, errno, "cannot stat \"%s\"", base->path);
+	if (size <= st.st_size || fallocate(base->fd, FALLOC_FL_KEEP_SIZE, st.st_size, size - st.st_size) == 0 ||
+	    errno != ENOSPC)
+		return DB_OK;
+	if (ftruncate(base->fd, st.st_size) != 0)
+		return errmsg_errno(em, errno, "cannot release the space behind \"%s\"", base->path);
+	return errmsg_errno(em, ENOSPC, "cannot extend \"%s\"", base->path);
 }
 
 static enum db_err write_intent(struct checkpoint *cp, struct errmsg *em)
@@ -223,7 +245,9 @@ static enum db_err advance(struct checkpoint *cp, struct errmsg *em)
 	enum db_err err;
 
 	find_changes(cp);
-	err = collect_writes(cp, em);
+	err = reserve_growth(cp, em);
+	if (err == DB_OK)
+		err = collect_writes(cp, em);
 	if (err == DB_OK)
 		err = write_intent(cp, em);
 	if (err == DB_OK)

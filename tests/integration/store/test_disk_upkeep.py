@@ -31,11 +31,11 @@ def update(c, times):
         c.ok("UPDATE t SET v = randomblob(3000)", timeout_ms=60000)
 
 
-def occupy(c):
+def occupy(c, free_bytes=2 * MIB):
     """Takes the free space at once, as another program could."""
     path = os.path.join(c.data_dir, "ballast")
     with open(path, "wb") as f:
-        os.posix_fallocate(f.fileno(), 0, shutil.disk_usage(c.data_dir).free - 2 * MIB)
+        os.posix_fallocate(f.fileno(), 0, shutil.disk_usage(c.data_dir).free - free_bytes)
     return path
 
 
@@ -93,6 +93,27 @@ def a_large_record_does_not_stay_as_the_end_of_the_log(ctx):
     c.start()
     assert c.query("SELECT count(*) FROM large").value == 3300
     update(c, 1)
+
+
+@scenario(start=False, long=True, timeout_s=120)
+def nodes_take_turns_if_the_disk_has_room_for_one_checkpoint(ctx):
+    c = start(ctx, 170)
+    c.ok("START FEED")
+    insert(c, "large", 2000)
+    c.wait_converged()
+    oldest = c.query("SHOW FEED").rows[0][1]
+    c.kill_all()
+    ballast = occupy(c, 20 * MIB)
+    c.start()
+    c.wait(lambda: all(c.node_status("node%d" % n)["wal_size_bytes"] <= 3 * MIB for n in (1, 2, 3)), 60, "short logs")
+    os.unlink(ballast)
+    c.kill(c.master())
+    c.wait_writable()
+    assert c.query("SHOW FEED").rows[0][1] == oldest
+    c.wait_converged()
+    occupy(c, 6 * MIB)
+    c.wait(lambda: "change feed: " in problems(c).get("disk_filling", ""), 30, "a warning")
+    assert "largest: ballast" in problems(c)["disk_filling"]
 
 
 @scenario(start=False)

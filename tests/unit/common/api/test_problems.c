@@ -58,6 +58,7 @@ UNIT_TEST(each_state_of_a_node_has_its_code)
 	check("'state':'starting'", "'state':'catching-up'", "'master':null", "code", "no_master node_starting");
 	check(UP ",'reason':'a','unfit':'b'", UP ",'low_space':true", NULL, "code",
 	      "disk_low node_degraded node_unfit");
+	check(UP, UP ",'disk_use':'a'", NULL, "code", "disk_filling");
 	check(UP, UP ",'unverified':'a'", NULL, "message", "node2 serves no queries: a");
 }
 
