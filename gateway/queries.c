@@ -42,10 +42,10 @@ static const char select_queries[] =
     "SELECT q.shown AS id, v->>'node' AS node, v->>'token' AS token, "
     "  iif(v->>'state' = 'running' AND coalesce(holder, writer) NOT NULL, 'waiting', v->>'state') AS state, "
     "  ms AS elapsed_ms, nullif(coalesce(h.shown, w.shown), q.shown) AS blocked_by, v->>'sql' AS sql, "
-    "  nullif(v->>'partition', 0) AS partition, v->>'request_id' AS request_id "
+    "  nullif(v->>'partition', 0) AS partition, v->>'request_id' AS request_id, v->>'waiting_for' AS waiting_for "
     "FROM last JOIN whole q USING (id) LEFT JOIN names h ON h.name = holder LEFT JOIN names w ON w.name = writer "
     "UNION ALL SELECT NULL, nullif(v->>'node', ''), NULL, 'not responding', NULL, NULL, NULL, "
-    "  nullif(v->>'partition', 0), NULL FROM parts WHERE id IS NULL ORDER BY elapsed_ms DESC";
+    "  nullif(v->>'partition', 0), NULL, NULL FROM parts WHERE id IS NULL ORDER BY elapsed_ms DESC";
 
 static const char select_statements[] =
     "SELECT max(value->>1) AS sql, sum(value->>2) AS calls, sum(value->>3) / 1e3 AS total_ms, "

@@ -34,6 +34,7 @@
 #include "node/routes/readiness.h"
 #include "node/routes/routes.h"
 #include "node/scrubber.h"
+#include "node/settings.h"
 #include "node/sinks/sinks.h"
 #include "node/sockets.h"
 #include "node/token_group.h"
@@ -167,7 +168,8 @@ static enum db_err start_gateway(struct node_env *env, struct errmsg *em)
 					   .sinks = env->sinks,
 					   .describe_sinks = sinks_describe,
 					   .share_tokens = token_group_await};
-	struct remote_pool_options pool = {.max_connections = env->config.remote.max_connections};
+	struct remote_pool_options pool = {.max_connections = env->config.remote.max_connections,
+					   .slow_readers_max = settings_slow_client_descriptors()};
 	enum db_err err = remote_access_create(&env->access, &env->config, env->options.token_path, em);
 
 	pool.access = env->access;

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/param.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -26,6 +27,9 @@
 #define SINKS_NEEDED      (5 * CONFIG_SINKS_MAX) /* four pipes and a pidfd for each program */
 #define CONNECTIONS_LEAST 16u
 #define REMOTES_EXPECTED  4u /* addresses that are asked at a time: the master, and other clusters */
+
+#define SLOW_CLIENT_SHARE           16
+#define SLOW_CLIENT_DESCRIPTORS_MAX 1024
 
 /* ---- at the start */
 
@@ -96,6 +100,15 @@ enum db_err settings_load(struct node_env *env, struct errmsg *em)
 	return err == DB_OK ? load_secrets(env, em) : err;
 }
 
+unsigned settings_slow_client_descriptors(void)
+{
+	struct rlimit limit;
+
+	if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
+		return 0;
+	return (unsigned)MIN(limit.rlim_cur / SLOW_CLIENT_SHARE, SLOW_CLIENT_DESCRIPTORS_MAX);
+}
+
 /* Clients may use the descriptors that the log, the links and the rest do not need: else a crowd of them would stop the
  * log at its next file. */
 void settings_fit_descriptors(struct node_env *env)
@@ -113,6 +126,7 @@ void settings_fit_descriptors(struct node_env *env)
 	limit.rlim_cur = limit.rlim_max;
 	if (setrlimit(RLIMIT_NOFILE, &limit) != 0)
 		log_warn("the limit of open files cannot be raised: %s", strerror(errno));
+	needed += 2 * settings_slow_client_descriptors();
 	if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= needed + c->http.connections_max)
 		return;
 	if (limit.rlim_cur > needed + left)

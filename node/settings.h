@@ -13,6 +13,9 @@ struct node_env;
 enum db_err settings_load(struct node_env *env, struct errmsg *em);
 /* Raises the limit of open files, and lowers the number of clients where that is not enough. */
 void settings_fit_descriptors(struct node_env *env);
+/* That reserves this many for connections to other nodes that wait for slow clients, and as many again for the temporary
+ * files of suspended reads. */
+unsigned settings_slow_client_descriptors(void);
 /* Derives the limits of common/base/memory.h and the default of http.requests_bytes_max from the host's memory. */
 void settings_fit_memory(struct node_env *env);
 /* After SIGHUP: takes up what can be changed while the node runs, certificates included. What cannot is logged. */

@@ -156,6 +156,12 @@ void activity_enter(struct activity *a, enum activity_state state)
 	pthread_mutex_unlock(&a->shard->mutex);
 }
 
+void activity_set_awaits_client(struct activity *a, bool awaits)
+{
+	if (is_active(a))
+		a->awaits_client = awaits;
+}
+
 void activity_set_sql(struct activity *a, const struct query_statement *statements, size_t count)
 {
 	if (!is_active(a))
@@ -418,6 +424,8 @@ void activity_put_query(const struct activity *a, const char *place, struct buf 
 		put_id(out, "holder", state == ACTIVITY_AWAITS_KEYS ? a->awaited : a->shard->all->lock_holder);
 	if (state == ACTIVITY_AWAITS_WRITER || state == ACTIVITY_AWAITS_LOCK)
 		put_id(out, "writer", a->shard->all->writer);
+	if (a->awaits_client)
+		json_put_member(out, "waiting_for", "client");
 	json_put_member(out, "token", a->token[0] != '\0' ? a->token : "(first)");
 	json_put_member(out, "request_id", a->request_id);
 	if (!a->is_step)

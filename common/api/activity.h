@@ -84,6 +84,7 @@ struct activity {
 
 	/* Any thread. */
 	atomic_bool cancelled, *gone;
+	atomic_bool awaits_client; /* which has not read the earlier rows */
 	_Atomic enum activity_state state;
 	_Atomic uint64_t transaction; /* the id of the request that has opened it; 0: none has */
 	_Atomic uint64_t attempt;     /* the txn_id.random under which it locks keys in a group */
@@ -118,6 +119,7 @@ void activity_begin(struct activity *a, struct activity_shard *shard, const char
 /* Returns out, or NULL if there is no activity. */
 const char *activity_put_header(struct activity *a, bool for_step, char out[ACTIVITY_HEADER_SIZE]);
 void activity_enter(struct activity *a, enum activity_state state);
+void activity_set_awaits_client(struct activity *a, bool awaits);
 /* Replaces the borrowed statements, and forgets their costs. */
 void activity_set_sql(struct activity *a, const struct query_statement *statements, size_t count);
 /* Several statements begin to run. Without this call they are not timed separately. */

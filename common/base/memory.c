@@ -141,6 +141,11 @@ bool memory_meter_is_on(void)
 	return meter.depth > 0;
 }
 
+size_t memory_meter_reserved(void)
+{
+	return (size_t)meter.reserved;
+}
+
 bool memory_charge(int64_t bytes)
 {
 	int64_t used = meter.used + bytes;

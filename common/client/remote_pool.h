@@ -6,7 +6,8 @@
  * run concurrently, at most max_connections of one address; further ones queue, in order, within their deadline.
  *
  * An answer is read no faster than its reader takes it: a fetch keeps at most REMOTE_FETCH_BUFFER bytes (and a piece as
- * the network brought it), then its connection waits.
+ * the network brought it), then its connection waits. If the request is `at_once`, a connection that keeps waiting no
+ * longer counts towards max_connections, so that slow clients do not take them all.
  *
  * An address that cannot be reached, or whose connection breaks before an answer's head, is left alone for 50 ms,
  * doubling to 5 s with each further failure (backoff.h); then one request goes and looks, and the others follow when it
@@ -34,6 +35,7 @@ struct remote_pool_options {
 	unsigned max_connections;           /* per address; 0: 10 */
 	uint64_t connect_timeout_ms;        /* 0: 1000 */
 	uint64_t idle_timeout_ms;           /* an unused connection is closed; 0: 45000 */
+	unsigned slow_readers_max;          /* of all addresses together */
 	const struct remote_access *access; /* borrowed, outlives the pool: who is asked with TLS; NULL: nobody */
 };
 

@@ -50,7 +50,8 @@ struct remote_fetch {
 	STAILQ_ENTRY(remote_fetch) in_dirty;
 	bool is_dirty;            /* the reader is to be told */
 	struct http_call *call;   /* FETCH_RUNNING */
-	struct event timer;       /* FETCH_QUEUED: its deadline */
+	struct event timer;       /* FETCH_QUEUED: its deadline; FETCH_RUNNING: see on_body() */
+	bool has_slow_reader;
 	uint64_t patient_till_ms; /* an address that fails is waited for so long; 0: it has not waited yet */
 	bool is_probe;            /* it went to look whether its address still fails */
 	bool was_resent; /* set before head_known, after which the reader may read it */
@@ -82,6 +83,7 @@ struct remote_address {
 	char name[REMOTE_ADDRESS_MAX];
 	struct remote_pool *pool;
 	struct fetch_list queue;
+	unsigned slow_readers; /* of in_flight */
 	struct backoff backoff;
 	struct event timer;  /* the queue may go on: the next look, or at once */
 	/* Changed on the pool's thread, read by any. */
@@ -104,6 +106,7 @@ struct remote_pool {
 	struct http_client *client;
 	TAILQ_HEAD(, remote_address) addresses;
 	unsigned address_count;
+	unsigned slow_readers;
 	STAILQ_HEAD(, remote_fetch) dirty; /* their readers are to be told */
 
 	/* Any thread. */

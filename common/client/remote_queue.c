@@ -5,8 +5,9 @@
  * that a queue never runs against an address that has just failed.
  *
  * Invariants: (1) a fetch that was started ends once, with remote_fetch_on_end(); (2) a fetch goes to the http_client
- * only while fewer than max_connections, and one more for each of its levels, of its address are there; (3) the list of
- * addresses changes under the mutex, only on the pool's thread, and one with fetches or connections stays.
+ * only while fewer than max_connections, and one more for each of its levels, of its address are there, not counting
+ * those with slow readers; (3) the list of addresses changes under the mutex, only on the pool's thread, and one with
+ * fetches or connections stays.
  */
 #include <assert.h>
 #include <inttypes.h>
@@ -17,6 +18,16 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/client/remote_pool_priv.h"
+
+#define SLOW_READER_MS 100
+
+static void arm(struct event *timer, uint64_t now_ms, uint64_t at_ms)
+{
+	uint64_t left_ms = at_ms > now_ms ? at_ms - now_ms : 0;
+	const struct timeval delay = {(time_t)(left_ms / 1000), (suseconds_t)(left_ms % 1000 * 1000)};
+
+	event_add(timer, &delay); /* fails only when memory is short: then deadlines do what it would have done */
+}
 
 /* ---- addresses */
 
@@ -167,12 +178,40 @@ static void on_head(void *arg, int status, const char *content_type)
 	remote_pool_mark_dirty(f);
 }
 
+static void on_reader_timer(evutil_socket_t fd, short what, void *arg)
+{
+	struct remote_fetch *f = arg;
+
+	(void)fd;
+	(void)what;
+	if (!remote_fetch_is_paused(f) || f->pool->slow_readers >= f->pool->options.slow_readers_max)
+		return;
+	f->has_slow_reader = true;
+	f->at->slow_readers++;
+	f->pool->slow_readers++;
+	advance_soon(f->at);
+}
+
+/* A reader is slow if its buffer is full now, and also a while later. */
+static bool on_body(void *arg, const void *bytes, size_t len)
+{
+	struct remote_fetch *f = arg;
+	const bool is_taken = remote_fetch_on_body(f, bytes, len);
+
+	if (!is_taken && f->request.at_once && !f->has_slow_reader && !evtimer_pending(&f->timer, NULL))
+		arm(&f->timer, 0, SLOW_READER_MS);
+	return is_taken;
+}
+
 static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 {
 	struct remote_fetch *f = arg;
 	struct remote_address *a = f->at;
 
 	f->call = NULL;
+	event_del(&f->timer);
+	a->slow_readers -= f->has_slow_reader;
+	f->pool->slow_readers -= f->has_slow_reader;
 	a->in_flight--;
 	f->pool->in_flight--;
 	if (!f->head_known && (err == DB_UNAVAILABLE || err == DB_IO))
@@ -189,8 +228,7 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 /* It may go now; it is in no queue. */
 static void fetch_go(struct remote_fetch *f)
 {
-	const struct http_call_handler handler = {
-	    .on_head = on_head, .on_body = remote_fetch_on_body, .on_end = on_end, .arg = f};
+	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = f};
 	struct errmsg em = {0};
 	enum db_err err = http_call_start(&f->call, f->pool->client, &f->request, &handler, &em);
 
@@ -201,6 +239,7 @@ static void fetch_go(struct remote_fetch *f)
 		fetch_end(f, err, &em);
 		return;
 	}
+	evtimer_assign(&f->timer, f->pool->base, on_reader_timer, f);
 	f->place = FETCH_RUNNING;
 	f->at->in_flight++;
 	f->pool->in_flight++;
@@ -237,17 +276,9 @@ static void refuse_impatient(struct remote_address *a, uint64_t now_ms)
 	}
 }
 
-static void arm(struct event *timer, uint64_t now_ms, uint64_t at_ms)
-{
-	uint64_t left_ms = at_ms > now_ms ? at_ms - now_ms : 0;
-	const struct timeval delay = {(time_t)(left_ms / 1000), (suseconds_t)(left_ms % 1000 * 1000)};
-
-	event_add(timer, &delay); /* fails only when memory is short: then deadlines do what it would have done */
-}
-
 static bool has_room(const struct remote_address *a, const struct remote_fetch *f)
 {
-	return a->in_flight < a->pool->options.max_connections + f->request.level; /* (2) */
+	return a->in_flight - a->slow_readers < a->pool->options.max_connections + f->request.level; /* (2) */
 }
 
 /* The address fails, and some do not mind. */

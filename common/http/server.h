@@ -194,6 +194,9 @@ void http_stream_set_status(struct http_stream *st, int status);
 /* Producer's thread: hands over a piece (b is left cleared), blocks while more than 256 KiB wait to be sent.
  * DB_CLOSED: the client has gone. DB_TIMEOUT: the client has taken nothing for stall_ms. */
 enum db_err http_stream_write(struct http_stream *st, struct buf *b, uint64_t stall_ms);
+/* The same in two steps. If the first returns DB_BUSY, it has taken the piece, and the second must follow. */
+enum db_err http_stream_offer(struct http_stream *st, struct buf *b);
+enum db_err http_stream_await_room(struct http_stream *st, uint64_t stall_ms);
 /* Any thread, while the producer has not ended the stream: the client is not served on. The connection is closed, a
  * write under way returns with DB_TIMEOUT, and so does every later one. */
 void http_stream_give_up(struct http_stream *st);

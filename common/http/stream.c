@@ -404,14 +404,24 @@ static enum db_err hand_over(struct http_stream *st, struct buf *b)
 	return DB_OK;
 }
 
-enum db_err http_stream_write(struct http_stream *st, struct buf *b, uint64_t stall_ms)
+enum db_err http_stream_offer(struct http_stream *st, struct buf *b)
 {
 	bool is_empty = b->len == 0;
 	enum db_err err = hand_over(st, b);
 
-	assert(!http_worker_is_self(st->worker)); /* it would wait for itself */
 	if (err != DB_OK || is_empty)
 		return err;
+	pthread_mutex_lock(&st->lock);
+	err = st->queued + st->in_output > HTTP_STREAM_PENDING_MAX ? DB_BUSY : refusal(st);
+	pthread_mutex_unlock(&st->lock);
+	return err;
+}
+
+enum db_err http_stream_await_room(struct http_stream *st, uint64_t stall_ms)
+{
+	enum db_err err;
+
+	assert(!http_worker_is_self(st->worker)); /* it would wait for itself */
 	pthread_mutex_lock(&st->lock);
 	while ((err = refusal(st)) == DB_OK && st->queued + st->in_output > HTTP_STREAM_PENDING_MAX && !st->req->gone) {
 		if (clock_mono_ms() >= st->progress_ms + stall_ms) {
@@ -423,6 +433,13 @@ enum db_err http_stream_write(struct http_stream *st, struct buf *b, uint64_t st
 	}
 	pthread_mutex_unlock(&st->lock);
 	return err;
+}
+
+enum db_err http_stream_write(struct http_stream *st, struct buf *b, uint64_t stall_ms)
+{
+	enum db_err err = http_stream_offer(st, b);
+
+	return err == DB_BUSY ? http_stream_await_room(st, stall_ms) : err;
 }
 
 void http_stream_give_up(struct http_stream *st)

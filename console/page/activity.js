@@ -40,7 +40,8 @@ function queryList(answer) {
   return listing('Running queries and open transactions', answer, ['Statement', 'State', 'Elapsed', 'Node', 'Token'],
     answer.rows.filter(row => row.id), row => [
       [html('code', {}, row.sql), note(row.id)],
-      [row.state, blockers.has(row.id) && note(html('mark', {}, 'blocks others')), row.blocked_by && note(`blocked by ${row.blocked_by}`)],
+      [row.state, row.waiting_for && note(`waiting for its ${row.waiting_for}`),
+        blockers.has(row.id) && note(html('mark', {}, 'blocks others')), row.blocked_by && note(`blocked by ${row.blocked_by}`)],
       numberCell(duration(row.elapsed_ms)), [row.node, row.partition && note(`partition ${row.partition}`)], row.token,
       html('td', {class: 'actions'}, html('button', {'data-cancel': row.id, 'data-sql': row.sql ?? ''}, 'Cancel'), planButton(row.sql)),
     ]);

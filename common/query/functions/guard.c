@@ -103,14 +103,29 @@ static bool count_allocation(struct guard *g)
 	return g->allocations % ALLOCATIONS_PERIOD == 0 && guard_check(g) != GUARD_GO;
 }
 
-static bool refuses(int bytes)
+static bool counts_as_too_much(int bytes)
 {
-	if (running == NULL)
-		return false;
 	if (running->preparing && count_allocation(running))
 		return true;
 	return bytes >= GUARD_ALLOCATION_BYTES && count(running, (uint64_t)bytes / BYTES_OF_AN_OP) &&
 	       (running->preparing || running->extended == NULL);
+}
+
+static bool refuses(int bytes)
+{
+	bool is_refused;
+
+	if (running == NULL || (!running->preparing && bytes < GUARD_ALLOCATION_BYTES))
+		return false;
+	running->is_in_allocator = true;
+	is_refused = counts_as_too_much(bytes);
+	running->is_in_allocator = false;
+	return is_refused;
+}
+
+bool guard_is_in_allocator(void)
+{
+	return running != NULL && running->is_in_allocator;
 }
 
 /* The overdraft lets most statements reach the progress handler, and lets SQLite roll them back. */

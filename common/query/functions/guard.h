@@ -37,6 +37,7 @@ struct guard {
 	uint64_t allocations;     /* while statements were prepared, since it was armed */
 	uint64_t allocations_max; /* 0: no limit */
 	bool preparing;
+	bool is_in_allocator;
 	uint64_t deadline_ms;         /* clock_mono_ms(); 0: none */
 	const atomic_bool *cancelled; /* NULL: never */
 	/* Called whenever the clock is looked at. True: the statement gives way to others (GUARD_OVER_BUDGET). NULL:
@@ -58,6 +59,9 @@ void guard_disarm(struct guard *g);
 
 /* Around each sqlite3_prepare() of a client's statement. It fails with SQLITE_NOMEM when it is to stop. */
 void guard_set_preparing(bool preparing);
+
+/* Whether SQLite's allocator has called `yields`, which must not block then: the thread may hold a mutex. */
+bool guard_is_in_allocator(void);
 
 /* On a connection with extensions, whenever any statement begins. */
 void guard_note_statement(struct guard *g);
