@@ -97,8 +97,8 @@ static void note_broken(const struct query_error *error)
 		  ours ? 2 : 1);
 }
 
-/* Runs and answers a read. False: it was broken off, nothing was sent. */
-static bool run_read(struct slow_thread *t, struct slow_job *job)
+/* Runs and answers a read. */
+static enum slow_end run_read(struct slow_thread *t, struct slow_job *job)
 {
 	const struct query_read_limits limits = {.deadline_ms = job->deadline_ms,
 						 .result_rows_max = t->pool->options->config->query.result_rows_max,
@@ -122,7 +122,9 @@ static bool run_read(struct slow_thread *t, struct slow_job *job)
 		http_stream_error(job->stream, &error);
 	}
 	buf_fini(&out);
-	return outcome != QUERY_OVER_BUDGET;
+	if (outcome == QUERY_OVER_BUDGET)
+		return SLOW_RESTARTS;
+	return outcome == QUERY_ANSWERED ? SLOW_DONE : SLOW_STOPPED;
 }
 
 static void call_done(struct http_task *task)
@@ -173,7 +175,7 @@ static void run_fill(struct slow_thread *t, struct slow_job *job)
 bool slow_job_is_expired(const struct slow_job *job, uint64_t now_ms)
 {
 	return now_ms >= job->deadline_ms || (job->stream != NULL && atomic_load(http_stream_gone(job->stream))) ||
-	       activity_is_cancelled(slow_job_activity(job));
+	       activity_is_cancelled(slow_job_activity(job)) || job->is_shed;
 }
 
 void slow_job_fail(struct slow_pool *p, struct slow_job *job, enum query_code code, const char *message)
@@ -192,12 +194,16 @@ void slow_job_fail(struct slow_pool *p, struct slow_job *job, enum query_code co
 
 void slow_job_answer_expired(struct slow_pool *p, struct slow_job *job)
 {
-	slow_job_fail(p, job, QUERY_TIMEOUT, "the time ran out while the query waited for other long queries");
+	if (job->is_shed)
+		slow_job_fail(p, job, QUERY_OVERLOADED, SLOW_POOL_FULL);
+	else
+		slow_job_fail(p, job, QUERY_TIMEOUT, "the time ran out while the query waited for other long queries");
 }
 
 static enum slow_end run_owners_read(struct slow_thread *t, struct slow_job *job)
 {
 	const struct query_sink sink = {flush_to_stream, t, CHUNK_BYTES};
+	enum slow_end end;
 	bool is_done;
 
 	t->must_stay = job->fill->must_stay;
@@ -206,19 +212,21 @@ static enum slow_end run_owners_read(struct slow_thread *t, struct slow_job *job
 	watch_fill(t, NULL, NULL);
 	if (!is_done && !atomic_load(&t->pool->fills_stopped))
 		return SLOW_RESTARTS;
+	end = slow_job_is_expired(job, clock_mono_ms()) ? SLOW_STOPPED : SLOW_DONE;
 	end_fill(t->pool, job);
-	return SLOW_DONE;
+	return end;
 }
 
 enum slow_end slow_job_run(struct slow_thread *t, struct slow_job *job)
 {
 	const struct query_request *request = job->fill != NULL ? job->fill->request : job->request;
+	enum slow_end end;
 	uint64_t ended_us;
 
 	log_set_request_id(request != NULL ? request->trace_id : NULL);
 	if (slow_job_is_expired(job, clock_mono_ms())) {
 		slow_job_answer_expired(t->pool, job);
-		return SLOW_DONE;
+		return SLOW_STOPPED;
 	}
 	if (job->fill != NULL && job->fill->read != NULL)
 		return run_owners_read(t, job);
@@ -228,14 +236,14 @@ enum slow_end slow_job_run(struct slow_thread *t, struct slow_job *job)
 	}
 	if (job->restarts == 0)
 		timings_add(t->pool->options->timings, TIMING_SLOW_WAIT, t->began_us - job->started_us);
-	if (!run_read(t, job))
-		return SLOW_RESTARTS;
+	if ((end = run_read(t, job)) == SLOW_RESTARTS)
+		return end;
 	ended_us = clock_mono_us();
 	timings_add(t->pool->options->timings, TIMING_SLOW_EXECUTE, ended_us - t->began_us);
 	timings_add(t->pool->options->timings, TIMING_SLOW_WHOLE, ended_us - job->started_us);
 	slow_log_note(t->pool->options->slow_log, t->conn, job->request, "slow_read", ended_us - job->started_us);
 	free_job(t->pool, job);
-	return SLOW_DONE;
+	return end;
 }
 
 enum db_err slow_job_open_conn(struct slow_thread *t, struct errmsg *em)

@@ -40,6 +40,8 @@ static struct slow_job *take_job(struct slow_thread *t)
 	job = queue_take(is_long ? &p->preempted : &p->fresh);
 	assert(job->paused_on == NULL); /* slow_turns_schedule() would have resumed it */
 	p->queued--;
+	t->form = job->form;
+	t->cost_us = 0;
 	slow_turns_enter(t, SLOW_RUNNING, is_long);
 	slow_turns_schedule(p);
 	return job;
@@ -80,6 +82,10 @@ static void run_in_slot(struct slow_thread *t, struct slow_job *job)
 		job->restarts++;
 		STAILQ_INSERT_TAIL(&p->preempted, job, queued);
 		p->queued++;
+	} else if (t->form != 0 && end == SLOW_DONE) {
+		read_costs_note_finished(&p->costs, t->form, t->cost_us, clock_mono_us());
+	} else if (t->form != 0) {
+		read_costs_note_stopped(&p->costs, t->form, t->cost_us, clock_mono_us());
 	}
 	if (!STAILQ_EMPTY(&p->preempted)) /* Otherwise this thread takes the next job itself. */
 		slow_turns_schedule(p);
@@ -239,8 +245,10 @@ static enum db_err submit(struct slow_pool *p, struct slow_job given)
 		job->request->claim = &job->claim;
 	}
 	activity_enter(slow_job_activity(job), ACTIVITY_WAITING);
+	slow_shedding_describe(job);
 	pthread_mutex_lock(&p->mutex);
-	if (p->queued >= p->queue_max || p->stopping || (job->fill != NULL && atomic_load(&p->fills_stopped))) {
+	if (!slow_shedding_admits(p, job) || p->queued >= p->queue_max || p->stopping ||
+	    (job->fill != NULL && atomic_load(&p->fills_stopped))) {
 		err = DB_BUSY;
 	} else {
 		STAILQ_INSERT_TAIL(&p->fresh, job, queued);

@@ -2,7 +2,8 @@
  * slow_pool.h - threads for reads that would hold up an event loop.
  *
  * Each thread has a reader connection of its own and streams its answer with back-pressure. A bounded queue feeds them;
- * when it is full the client is told so (OVERLOADED) instead of waiting without end.
+ * when it is full the client is told so (OVERLOADED) instead of waiting without end. The queue also counts as full for
+ * a read that would end after its client has left. A job with a stream is submitted by that stream's worker.
  */
 #ifndef GRIZZLY_GATEWAY_SLOW_POOL_H
 #define GRIZZLY_GATEWAY_SLOW_POOL_H
@@ -69,6 +70,7 @@ struct slow_fill {
 	 * has given way to other reads, and is to be called again. */
 	bool (*read)(struct slow_fill *f, struct query_conn *c, const struct query_sink *sink);
 	bool must_stay; /* `read` asks other nodes, so it never has to give way */
+	bool may_be_shed; /* if it would end after its client has left; it then fails with OVERLOADED */
 	struct http_stream *stream;
 	struct query_request *filled; /* the request for the writer, the owner's to free; NULL: error */
 	struct buf remote;            /* ,"remote":[…], the owner's */

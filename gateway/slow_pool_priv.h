@@ -1,6 +1,6 @@
 /*
  * slow_pool_priv.h - what the files of the slow-query pool share: slow_pool.c has the threads and the queues,
- * slow_turns.c suspends and resumes reads, and slow_job.c executes and answers them.
+ * slow_turns.c suspends and resumes reads, slow_shedding.c refuses them, and slow_job.c executes and answers them.
  */
 #ifndef GRIZZLY_GATEWAY_SLOW_POOL_PRIV_H
 #define GRIZZLY_GATEWAY_SLOW_POOL_PRIV_H
@@ -11,6 +11,7 @@
 
 #include "common/base/thread.h"
 #include "gateway/front_request.h"
+#include "gateway/read_costs.h"
 #include "gateway/slow_pool.h"
 #include "gateway/slow_slots.h"
 
@@ -26,6 +27,12 @@ struct slow_job {
 	uint64_t deadline_ms;
 	unsigned restarts;
 	struct slow_thread *paused_on; /* NULL unless it is paused */
+
+	/* slow_shedding.c */
+	uint64_t form;                  /* 0: it is no client's read */
+	uint64_t client;                /* 0: unknown */
+	uint64_t arrived_ms, leaves_ms; /* 0: it is not shed */
+	bool is_shed;                   /* so it counts as expired */
 };
 
 STAILQ_HEAD(job_queue, slow_job);
@@ -45,6 +52,8 @@ struct slow_thread {
 	struct activity *filling; /* of run_fill() */
 	bool is_long;             /* which kind of slot it has, or gets back */
 	size_t suspended_bytes;
+	uint64_t form, cost_us;    /* of its job (read_costs.h) */
+	uint64_t charged_share_us; /* the pool's share_us that cost_us includes */
 
 	/* The thread's own. Others may read these under the mutex while it is suspended. */
 	struct slow_job *job;
@@ -68,9 +77,11 @@ struct slow_pool {
 	uint64_t next_start_us;     /* after a thread could not be started */
 	pthread_cond_t work;
 	struct slow_slots slots;
-	struct job_queue fresh, preempted; /* these wait for a short and for a long slot */
-	atomic_uint under_way;             /* submitted, not answered */
-	unsigned queued;                   /* in both queues */
+	struct read_costs costs;
+	uint64_t share_us, shared_until_us; /* the cost of a read that had always run, until that time */
+	struct job_queue fresh, preempted;  /* these wait for a short and for a long slot */
+	atomic_uint under_way;              /* submitted, not answered */
+	unsigned queued;                    /* in both queues */
 	bool stopping;
 	unsigned fills; /* submitted, not done */
 	pthread_cond_t no_fills;
@@ -99,9 +110,18 @@ bool slow_turns_must_break_off(void *thread);
 /* Like http_stream_write() on the job's stream, but other reads run while it waits. */
 enum db_err slow_turns_send(struct slow_thread *t, struct buf *out);
 
+/* ---- slow_shedding.c */
+
+/* Sets the job's form, and what is known of its client. */
+void slow_shedding_describe(struct slow_job *job);
+/* Updates t->cost_us before its state changes. Mutex held. */
+void slow_shedding_charge(struct slow_thread *t);
+/* Whether a new job may be queued. It also marks the queued jobs that have become too late. Mutex held. */
+bool slow_shedding_admits(struct slow_pool *p, const struct slow_job *job);
+
 /* ---- slow_job.c */
 
-enum slow_end { SLOW_DONE, SLOW_RESTARTS };
+enum slow_end { SLOW_DONE, SLOW_STOPPED, SLOW_RESTARTS };
 
 struct activity *slow_job_activity(const struct slow_job *job);
 bool slow_job_is_expired(const struct slow_job *job, uint64_t now_ms);

@@ -28,6 +28,7 @@ static unsigned *counter_of(struct slow_thread *t)
 
 void slow_turns_enter(struct slow_thread *t, enum slow_state state, bool is_long)
 {
+	slow_shedding_charge(t);
 	t->pool->slots.suspended_bytes -= t->suspended_bytes;
 	t->suspended_bytes = 0;
 	if (t->state != SLOW_IDLE) {
@@ -119,7 +120,7 @@ static void end_turn(struct slow_thread *t)
 		slow_turns_schedule(p);
 	}
 	pthread_mutex_unlock(&p->mutex);
-	t->is_broken_off = action == TURN_RESTART;
+	t->is_broken_off = action == TURN_RESTART || (t->job->is_shed && read.can_restart);
 	if (action == TURN_PAUSE || action == TURN_BECOME_LONG)
 		slow_turns_begin(t);
 }

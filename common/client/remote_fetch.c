@@ -43,7 +43,10 @@ static bool copy_request(struct remote_fetch *f, const struct remote_request *r)
 	f->request.address = strcpy(f->address, r->address);
 	f->request.level = r->level < REMOTE_LEVEL_MAX ? r->level : REMOTE_LEVEL_MAX;
 	f->request.head = &f->head;
-	remote_request_put_head(&f->head, r);
+	f->client_leaves_ms = r->patience_ms != 0 ? clock_mono_ms() + r->patience_ms : 0;
+	f->request.patience_ms = 0; /* That header is added when the fetch leaves the queue. */
+	remote_request_put_head(&f->head, &f->request);
+	f->request.patience_ms = r->patience_ms;
 	if (r->body_is_mapped) {
 		void *again = mremap((void *)(uintptr_t)r->body, 0, r->body_len + 1, MREMAP_MAYMOVE);
 

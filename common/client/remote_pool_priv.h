@@ -35,7 +35,8 @@ struct remote_fetch {
 	/* The request; not changed after the start. */
 	struct remote_request request; /* its address, head and body point to these copies */
 	char address[REMOTE_ADDRESS_MAX];
-	struct buf head;
+	struct buf head;           /* the pool's thread completes it */
+	uint64_t client_leaves_ms; /* 0: unknown */
 	void *body;
 	struct spill mapped_body; /* in the place of body */
 

@@ -18,6 +18,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/client/remote_pool_priv.h"
+#include "common/http/server.h"
 
 #define SLOW_READER_MS 100
 
@@ -225,13 +226,28 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 
 /* ---- going, waiting */
 
+/* The other node must not count on time that the request has spent in the queue. */
+static enum db_err put_patience(struct remote_fetch *f, struct errmsg *em)
+{
+	uint64_t now_ms;
+
+	if (f->client_leaves_ms == 0)
+		return DB_OK;
+	now_ms = clock_mono_ms();
+	buf_printf(&f->head, PATIENCE_HEADER ": %" PRIu64 "\r\n",
+		   f->client_leaves_ms > now_ms ? f->client_leaves_ms - now_ms : 1);
+	return f->head.failed ? errmsg_set(em, DB_NOMEM, "%s: request: out of memory", f->address) : DB_OK;
+}
+
 /* It may go now; it is in no queue. */
 static void fetch_go(struct remote_fetch *f)
 {
 	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = f};
 	struct errmsg em = {0};
-	enum db_err err = http_call_start(&f->call, f->pool->client, &f->request, &handler, &em);
+	enum db_err err = put_patience(f, &em);
 
+	if (err == DB_OK)
+		err = http_call_start(&f->call, f->pool->client, &f->request, &handler, &em);
 	f->has_begun = true;
 	if (err != DB_OK) {
 		if (f->is_probe)

@@ -11,7 +11,7 @@
 #include "common/base/clock.h"
 #include "common/base/integer.h"
 
-static uint64_t client_of(const struct http_conn *c)
+uint64_t http_client_of(const struct http_conn *c)
 {
 	return XXH3_64bits_withSeed(c->memo.name, strlen(c->memo.name), http_address_hash(c->address));
 }
@@ -34,11 +34,19 @@ uint64_t http_client_wait_begins(struct http_request *req, bool is_from_node)
 		req->conn->req->is_awaited = true; /* the client's own request, if req is a subrequest */
 		if (anybody_has_left(req)) {
 			pthread_mutex_lock(&waits->lock);
-			ms = patience_ms(&waits->patience, client_of(req->conn), started_ms);
+			ms = patience_ms(&waits->patience, http_client_of(req->conn), started_ms);
 			pthread_mutex_unlock(&waits->lock);
 		}
 	}
 	return ms != 0 ? started_ms + ms : 0;
+}
+
+bool http_request_learn_patience(struct http_request *req)
+{
+	if (req->activity.leaves_ms != 0 || req->conn == NULL || !req->conn->req->is_awaited)
+		return false;
+	req->activity.leaves_ms = http_client_wait_begins(req, false);
+	return req->activity.leaves_ms != 0;
 }
 
 void http_client_wait_ends(struct http_request *req, bool has_left)
@@ -56,10 +64,10 @@ void http_client_wait_ends(struct http_request *req, bool has_left)
 		return;
 	pthread_mutex_lock(&waits->lock);
 	if (has_left) {
-		patience_note_departure(&waits->patience, client_of(req->conn), waited_ms, now_ms);
+		patience_note_departure(&waits->patience, http_client_of(req->conn), waited_ms, now_ms);
 		waits->until_ms = now_ms + PATIENCE_FORGET_MS;
 	} else {
-		patience_note_response(&waits->patience, client_of(req->conn), waited_ms, now_ms);
+		patience_note_response(&waits->patience, http_client_of(req->conn), waited_ms, now_ms);
 	}
 	pthread_mutex_unlock(&waits->lock);
 }

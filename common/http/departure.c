@@ -56,6 +56,8 @@ static void on_written(struct bufferevent *bev, void *arg)
 	bufferevent_setcb(bev, read_cb, NULL, event_cb, arg);
 }
 
+static bool ask(struct http_conn *c);
+
 static void on_event(struct bufferevent *bev, short what, void *arg)
 {
 	struct http_conn *c = arg;
@@ -74,6 +76,13 @@ static void on_event(struct bufferevent *bev, short what, void *arg)
 	c->half_closed = true;
 	c->silent_ms = clock_mono_ms();
 	c->ask_ms = c->silent_ms + ASK_AFTER_MS;
+	/* A client that has waited this long has probably given up, and its read takes time from others. */
+	if (c->req == NULL || c->silent_ms < c->req->started_us / 1000 + ASK_AFTER_MS)
+		return;
+	if (ask(c))
+		http_conn_look_after(c);
+	else
+		http_conn_close(c);
 }
 
 void http_conn_watch(struct http_conn *c)

@@ -286,6 +286,8 @@ unsigned http_address_connections(const struct http_address *a);
 uint64_t http_address_hash(const struct http_address *a);
 
 /* client_waits.c */
+uint64_t http_client_of(const struct http_conn *c); /* the key for patience.h */
+
 uint64_t http_client_wait_begins(struct http_request *req, bool is_from_node); /* returns activity.leaves_ms */
 void http_client_wait_ends(struct http_request *req, bool has_left);           /* req still has its connection */
 

@@ -164,6 +164,8 @@ void http_request_put_client(const struct http_request *req, char *out, size_t s
 /* False: it comes from a web page whose origin is not in http_options.cors. */
 bool http_request_origin_allowed(const struct http_request *req);
 struct activity *http_request_activity(struct http_request *req);
+/* Sets the activity's leaves_ms if that has become known since the request arrived, and returns whether it has. */
+bool http_request_learn_patience(struct http_request *req);
 /* From a node that passes a request on: for how many more milliseconds the client will probably wait. */
 #define PATIENCE_HEADER "Grizzly-Patience-Ms"
 /* Begins the request's activity, which its response ends. A subrequest continues that of its parent. */
@@ -189,6 +191,8 @@ struct http_stream;
  * and replaces the chunks: so many bytes come, or the stream is broken. */
 enum db_err http_stream_create(struct http_stream **out, struct http_request *req, int status,
 			       const char *content_type);
+/* On the worker's thread: a hash of the client's token and address, or 0 if it has gone. */
+uint64_t http_stream_client(const struct http_stream *st);
 /* On the worker's thread, before the first write: replaces the status. */
 void http_stream_set_status(struct http_stream *st, int status);
 /* Producer's thread: hands over a piece (b is left cleared), blocks while more than 256 KiB wait to be sent.

@@ -540,6 +540,11 @@ void http_stream_end(struct http_stream *st, bool whole)
 	end_with(st, whole ? STREAM_WHOLE : STREAM_BROKEN);
 }
 
+uint64_t http_stream_client(const struct http_stream *st)
+{
+	return st->req->conn != NULL ? http_client_of(st->req->conn) : 0;
+}
+
 void http_stream_set_status(struct http_stream *st, int status)
 {
 	st->status = status;

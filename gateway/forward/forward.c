@@ -365,6 +365,14 @@ static bool client_has_gone(struct forward *f)
 	return atomic_load(http_request_gone(f->req->http)) && (forward_is_read(f->req) || cancels_on_close(f->req));
 }
 
+/* A queue may have grown before the first clients left. Its reads are sent anew, so that the master learns how little
+ * time they have and does not execute them in vain. */
+static bool lacks_patience(struct forward *f)
+{
+	return f->on_end == NULL && front_fetch_is_queued(f->fetch) && http_request_learn_patience(f->req->http) &&
+	       (f->req->hrana == NULL || hrana_may_be_shed(f->req->hrana)) && forward_is_read(f->req);
+}
+
 static void leave_former_master(struct forward *f, bool was_lost)
 {
 	bool has_stream_there = f->req->hrana != NULL && f->req->hrana->baton.id != NULL;
@@ -387,7 +395,7 @@ void forward_look_after(struct front_worker *w)
 		next = LIST_NEXT(f, listed);
 		if (client_has_gone(f) || (is_cancelled(f) && f->req->hrana == NULL && forward_is_read(f->req)))
 			front_fetch_cancel(f->fetch);
-		else if (is_cancelled(f) && front_fetch_is_queued(f->fetch))
+		else if ((is_cancelled(f) && front_fetch_is_queued(f->fetch)) || lacks_patience(f))
 			front_fetch_withdraw(f->fetch);
 		else if (f->on_end != NULL)
 			front_fetch_check_alive(f->fetch, &f->to);

@@ -72,6 +72,9 @@ void hrana_refuse_statements(struct hrana *h); /* with h->loss, on any node */
 /* Whether an earlier copy of the request may have committed, as far as the request itself shows. */
 bool hrana_may_repeat_commit(const struct hrana *h);
 
+/* Whether the client loses nothing but this request if it is refused now. */
+bool hrana_may_be_shed(const struct hrana *h);
+
 /* At an HTTP error, drivers give up their connection or their baton. So if the error comes from a lost stream or master,
  * or the driver would go on outside its transaction, these take the request and respond with status 200, a baton, and
  * the error for each statement. On any node; h may be NULL. The second is for an error that the master has sent. */

@@ -34,6 +34,11 @@ bool hrana_may_repeat_commit(const struct hrana *h)
 	return baton_is_live(&h->baton) && !h->has_taken_stream && pipeline_asks_commit(&h->pipeline, &h->baton);
 }
 
+bool hrana_may_be_shed(const struct hrana *h)
+{
+	return h->baton.id == NULL && !baton_has_transaction(&h->baton) && !h->has_written && !h->has_sent;
+}
+
 /* Whether an HTTP error would let the program's next statement run outside its transaction. The node that the client
  * is connected to decides that, because a forwarding node needs the error to try again. */
 static bool needs_baton(const struct hrana *h)

@@ -143,6 +143,7 @@ static void go_to_slow_reader(struct hrana *h)
 	if (hrana_open_reply(h)) {
 		t->fill = (struct slow_fill){.request = h->req->query,
 					     .read = read_on_thread,
+					     .may_be_shed = hrana_may_be_shed(h),
 					     .stream = h->reply,
 					     .deadline_ms = h->req->deadline_ms,
 					     .worker = w->worker,

@@ -228,6 +228,7 @@ static void start_read(struct stream_call *c)
 	c->fill = (struct slow_fill){.request = h->req->query,
 				     .read = read_on_thread,
 				     .must_stay = true,
+				     .may_be_shed = hrana_may_be_shed(h),
 				     .stream = h->reply,
 				     .deadline_ms = h->req->deadline_ms,
 				     .worker = w->worker,

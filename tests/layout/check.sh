@@ -60,7 +60,8 @@ replica                        common/api common/wal common/store common/query c
 gateway                        common/api common/store common/client common/http common/query common/query/diagnostics
 gateway                        common/query/dump common/rows common/transaction common/wire federation/plan federation
 gateway                        common/feed master/replication master/writer replica
-gateway                        common/partition partition/plan replica/salvage federation/remote
+gateway                        common/partition partition/plan replica/salvage federation/remote common/sql
+gateway                        common/query/functions
 partition                      common/feed common/partition gateway
 partition/router               common/sql common/api common/partition common/query partition/read gateway
 partition/router               common/client common/store common/transaction federation/remote partition/participant

@@ -105,3 +105,20 @@ def a_paused_read_does_not_begin_again(c):
             await_queries(c, 1, sql=sql, state="waiting", waiting_for=None)
             c.query(ENDLESS + "SELECT min(n) FROM c", timeout_ms=200).must_fail(504, "TIMEOUT")
     await_queries(c, 0)
+
+
+@scenario(replicas=0, settings=SETTINGS)
+def a_read_is_refused_if_its_client_would_leave_first(c):
+    """The headers are those with which a replica tells the master of an impatient client."""
+    impatient = {"Grizzly-Forwarded": "1", "Grizzly-Query": "7 0 1 0 0 0 shop", "Grizzly-Patience-Ms": "1"}
+    report = "SELECT count(*) FROM generate_series(1, 20000)"
+
+    def statuses(headers):
+        return [c.client().request("POST", path, json.dumps(body), headers=headers).http
+                for path, body in requests(report)[:2]]
+
+    assert c.client().request("POST", "/query", json.dumps({"sql": report}), headers=impatient).value == 20000
+    with c.open_query(ENDLESS + "SELECT max(n) FROM c"), c.open_query(ENDLESS + "SELECT min(n) FROM c"):
+        await_queries(c, 2)
+        assert statuses(impatient) == [429, 429]
+        assert statuses({}) == [200, 200]
