@@ -146,6 +146,7 @@ static enum db_err start_parts(struct master *m, struct errmsg *em)
 					      .receipts = {.count_max = m->options.config->retries.count_max,
 							   .age_max_ms = m->options.config->retries.age_max_ms,
 							   .bytes_max = m->options.config->retries.bytes_max},
+					      .auto_analyze = m->options.config->query.auto_analyze,
 					      .feed = m->options.feed,
 					      .sinks = m->options.config->feed.sinks,
 					      .group = &group,

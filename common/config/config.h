@@ -157,6 +157,7 @@ struct cluster_config {
 		uint64_t stream_idle_ms;
 		unsigned streams_max;
 		unsigned transaction_connections;
+		bool auto_analyze;
 		bool reserve_rowids;
 		bool spread_keys;
 	} query;

@@ -165,6 +165,8 @@ const struct config_key config_keys[] = {
     {"query", "transaction_connections", 0, NUMBER(query.transaction_connections, 0, 256, 128),
      "How many interactive transactions keep a SQLite connection between their requests. Further ones replay their "
      "writes with each request."},
+    {"query", "auto_analyze", 0, FLAG(query.auto_analyze, true),
+     "Lets the master gather the query planner's statistics for large tables, when they are missing or far off."},
     {"query", "reserve_rowids", 0, FLAG(query.reserve_rowids, false),
      "Takes generated keys from a counter on the master, so that concurrent transactions do not conflict over them. "
      "The keys then have gaps, and may not ascend in commit order."},

@@ -83,6 +83,7 @@ static int check_pragma(struct authorizer *a, const char *name, const char *argu
 		a->checks_integrity |= is_integrity_check(name);
 		return SQLITE_OK;
 	case PRAGMA_GET_ONLY:
+		a->lists |= listings_named(name, true);
 		return argument == NULL ? SQLITE_OK : authorizer_deny(a, "PRAGMA %.40s may be read, not set", name);
 	case PRAGMA_GET_SET:
 		return argument == NULL ? SQLITE_OK : writing_pragma(a, name);

@@ -17,6 +17,7 @@
 #include "common/query/functions/sql_functions.h"
 #include "common/query/newer_sql.h"
 #include "common/query/partition_rules/group_priv.h"
+#include "common/query/statistics/optimize.h"
 #include "common/query/step.h"
 #include "common/query/typed_rows.h"
 
@@ -138,6 +139,8 @@ enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct
 		rc = functions_install(db, &c->guard, &c->vectors);
 	if (rc == SQLITE_OK)
 		rc = listings_install(db);
+	if (rc == SQLITE_OK)
+		rc = optimize_install(db);
 	if (rc == SQLITE_OK)
 		rc = group_install(c);
 	if (rc == SQLITE_OK)

@@ -8,7 +8,7 @@
 
 /* In the order of strcasecmp(). */
 static const struct pragma pragmas[] = {
-    {.name = "analysis_limit", .rule = PRAGMA_SETTLED, .echo = "analysis_limit"},
+    {.name = "analysis_limit", .rule = PRAGMA_SETTLED, .echo = "analysis_limit", .limits_analysis = true},
     {.name = "application_id", .rule = PRAGMA_GET_SET},
     {.name = "auto_vacuum", .rule = PRAGMA_FIXED},
     {.name = "automatic_index", .rule = PRAGMA_SETTLED},

@@ -350,6 +350,20 @@ enum query_code scope_set_switches(struct query_conn *c, const bool switched[SWI
 	return QUERY_OK;
 }
 
+int scope_limit_analysis(struct query_conn *c, long long limit)
+{
+	const enum authorizer_phase phase = c->authorizer.phase;
+	int rc;
+
+	if (limit < 0 || limit == c->scope.analysis_limit)
+		return SQLITE_OK;
+	c->scope.analysis_limit = (int)(limit & INT32_MAX);
+	c->authorizer.phase = AUTHORIZER_TRUSTED;
+	rc = sql_exec(c->db, "PRAGMA analysis_limit=%d", c->scope.analysis_limit);
+	c->authorizer.phase = phase;
+	return rc;
+}
+
 void scope_put_switch(struct buf *out, enum pragma_switch which, bool is_switched)
 {
 	buf_printf(out, "PRAGMA %s=%d", which == SWITCH_WRITABLE_SCHEMA ? "writable_schema" : switches[which].pragma,
@@ -366,6 +380,8 @@ void scope_reset(struct query_conn *c)
 		if (scope->switched[which] && turn(c, which, switches[which].usual) != SQLITE_OK)
 			log_error("query cannot turn %s back why=\"%s\"", switches[which].pragma,
 				  sqlite3_errmsg(c->db));
+	if (scope_limit_analysis(c, 0) != SQLITE_OK)
+		log_error("query cannot turn analysis_limit back why=\"%s\"", sqlite3_errmsg(c->db));
 	scope->temporary = scope->temporary_last = false;
 	scope->last_switched = NULL;
 	scope->unenforced_inside = false;

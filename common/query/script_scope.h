@@ -29,6 +29,7 @@ struct script_scope {
 	size_t depth;                /* how many there are */
 	bool switched[SWITCH_COUNT]; /* differs from what it is between requests */
 	const char *last_switched;   /* the last PRAGMA that changed a switch, by name; NULL: none */
+	int analysis_limit;          /* 0: none */
 	bool temporary;              /* something temporary was created */
 	bool temporary_last;         /* by the statement that ran last */
 	bool unenforced_inside;      /* foreign keys were turned off inside the open transaction */
@@ -57,6 +58,9 @@ void scope_enforce(struct query_conn *c, bool on);
 /* For a stream: sets the switches as it left them on another connection; rolls back its open transaction. */
 enum query_code scope_set_switches(struct query_conn *c, const bool switched[SWITCH_COUNT], struct query_error *error);
 enum query_code scope_roll_back(struct query_conn *c, struct query_error *error);
+
+/* Sets PRAGMA analysis_limit until scope_reset(). As in SQLite, a negative one is ignored. An SQLite result code. */
+int scope_limit_analysis(struct query_conn *c, long long limit);
 
 /* Appends the PRAGMA that gives a switch this state. */
 void scope_put_switch(struct buf *out, enum pragma_switch which, bool is_switched);

@@ -27,6 +27,7 @@
 #include "common/query/functions/guard.h"
 #include "common/query/idempotency/receipts.h"
 #include "common/query/newer_sql.h"
+#include "common/query/statistics/optimize.h"
 #include "common/sql/advice.h"
 #include "common/sql/cursor.h"
 #include "common/sql/outline.h"
@@ -313,6 +314,7 @@ static int examine(struct statement_cache *c, struct statement *s, const char *s
 {
 	enum sql_kind kind = sql_kind_of(sql, end);
 	bool readonly = sqlite3_stmt_readonly(s->stmt) != 0;
+	const char *stand_in;
 
 	s->needs = AUTH_READ;
 	s->is_pragma = kind == SQL_PRAGMA;
@@ -353,6 +355,8 @@ static int examine(struct statement_cache *c, struct statement *s, const char *s
 		if (head.if_not_exists) /* step_statement() executes it only for an admin */
 			s->needs = AUTH_WRITE;
 	}
+	if (s->is_pragma && s->pragma_writes && (stand_in = optimize_stand_in(sql, end, &s->optimizes)) != NULL)
+		return replace(c, s, sqlite3_mprintf("%s", stand_in));
 	if (!s->dml || c->authorizer->inserts_into[0] == '\0')
 		return SQLITE_OK;
 	s->inserts_into = strdup(c->authorizer->inserts_into);
@@ -386,7 +390,8 @@ int statement_cache_pin_schema(struct statement_cache *c)
 /* Whether the prepared statement at sql answers from the schema as it was known when it was prepared. */
 static bool shows_schema(const struct statement *s, const char *sql, const char *end)
 {
-	return s->lists != 0 || sqlite3_stmt_isexplain(s->stmt) != 0 || sql_kind_of(sql, end) == SQL_PRAGMA;
+	return s->lists != 0 || s->checks_integrity || sqlite3_stmt_isexplain(s->stmt) != 0 ||
+	       sql_kind_of(sql, end) == SQL_PRAGMA;
 }
 
 /* Prepares a statement that does nothing, in the place of one in a dump that is passed over. */
@@ -472,8 +477,10 @@ static int compile_text(struct statement_cache *c, struct statement *s, const ch
 		s->quoted_strings = (uint32_t)double_quotes_count_own(sqlite3_sql(s->stmt), warnings);
 		rc = check_double_quotes(c, s);
 	}
-	if (rc == SQLITE_OK && s->lists != 0)
-		rc = listings_filter(c->db, s->lists, &s->stmt);
+	if (rc == SQLITE_OK && s->checks_integrity) /* no unfinished index may appear before it runs */
+		rc = statement_cache_pin_schema(c);
+	if (rc == SQLITE_OK && (s->lists != 0 || s->checks_integrity))
+		rc = listings_filter(c->db, s->lists, s->checks_integrity, &s->stmt);
 	if (rc == SQLITE_OK)
 		s->bytes = (size_t)sqlite3_stmt_status(s->stmt, SQLITE_STMTSTATUS_MEMUSED, 0);
 	if (rc == SQLITE_OK && s->bytes > QUERY_VALUE_BYTES_MAX && has_oversized_blob(sql, *tail))

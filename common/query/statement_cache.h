@@ -38,6 +38,7 @@ struct statement {
 	bool patterns, snippets;     /* for the pace: it has LIKE or GLOB in it; snippet() */
 	bool is_pragma;
 	bool pragma_writes;          /* for the authorizer, while it runs */
+	bool optimizes;              /* PRAGMA optimize, which stmt only answers: optimize.h */
 	bool makes_temporary;        /* a table, view or trigger */
 	bool calls_extension;        /* which may write, though SQLite sees none of that: step.h */
 	bool reads;                  /* a table */

@@ -1,15 +1,17 @@
 /* step.c - see step.h. */
 #include "common/query/step.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/query/ddl/alter_column.h"
-#include "common/query/ddl/listings.h"
+#include "common/query/ddl/built_index.h"
 #include "common/query/ddl/rebuild_drop.h"
 #include "common/query/double_quotes.h"
 #include "common/query/feed/capture.h"
 #include "common/query/full_text.h"
 #include "common/query/partition_rules/group_priv.h"
+#include "common/query/statistics/optimize.h"
 #include "common/sql/statement_kind.h"
 
 /* Called when any statement begins to run and, for the change feed, when it has ended. */
@@ -89,13 +91,10 @@ static int alter(struct query_conn *c, const char *sql)
 	return c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_REFUSED;
 }
 
-/* SQLite loads new statistics only into the connection that has made them, and keeps them after a rollback. Others
- * would use other plans, and a replay there would return rows in another order. */
-static bool may_analyze(const char *sql)
+static enum query_code update_statistics(struct query_conn *c, const struct statement *s)
 {
-	struct sql_lexer l = {sql_skip_blank(sql, sql + strlen(sql)), sql + strlen(sql)};
-
-	return sql_take(&l, "ANALYZE") || (sql_take(&l, "PRAGMA") && strcasestr(l.p, "optimize") != NULL);
+	return s->optimizes ? optimize_all(c, &c->refusal)
+			    : optimize_follow_analyze(c, sqlite3_sql(s->stmt), &c->refusal);
 }
 
 static int prepare_integrity_check(struct query_conn *c)
@@ -143,6 +142,12 @@ static int step(struct query_conn *c, const struct statement *s, enum auth_role 
 	int rc;
 
 	c->indexes.has_run_ddl |= may_write && s->needs == AUTH_ADMIN;
+	if (may_write && s->needs == AUTH_ADMIN &&
+	    built_index_give_way(c, s->alters != NULL ? s->alters : sqlite3_sql(s->stmt), &c->refusal) != QUERY_OK)
+		return c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_REFUSED;
+	if (s->pragma != NULL && s->pragma->limits_analysis &&
+	    (rc = scope_limit_analysis(c, strtoll(s->argument, NULL, 10))) != SQLITE_OK)
+		return rc;
 	if (s->alters != NULL)
 		return alter(c, s->alters);
 	if (s->checks_integrity && !sqlite3_stmt_busy(s->stmt) && (rc = prepare_integrity_check(c)) != SQLITE_OK)
@@ -152,8 +157,6 @@ static int step(struct query_conn *c, const struct statement *s, enum auth_role 
 	rc = stale_indexes_step(c, s, may_write);
 	if (rc == SQLITE_SCHEMA && can_retry && (rc = statement_cache_pin_schema(c->cache)) == SQLITE_OK)
 		rc = stale_indexes_step(c, s, may_write); /* resets the failed statement first */
-	while (s->pragma_writes && rc == SQLITE_ROW && listings_hide_analyze(s->stmt))
-		rc = sqlite3_step(s->stmt);
 	if (c->options.extensions != NULL)
 		rc = check_extensions(c, rc, role, may_write);
 	keeps_rows = step_is_conflict(rc);
@@ -167,7 +170,7 @@ static int step(struct query_conn *c, const struct statement *s, enum auth_role 
 	}
 	if (rc != SQLITE_DONE || !s->writes)
 		return rc;
-	if (!s->dml && may_analyze(sqlite3_sql(s->stmt)) && schema_renew(c, &c->refusal) != QUERY_OK)
+	if (!s->dml && update_statistics(c, s) != QUERY_OK)
 		return c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_REFUSED;
 	return c->vectors.is_due || (!s->dml && strcasestr(sqlite3_sql(s->stmt), VECTOR_INDEX_FUNCTION) != NULL)
 		   ? check_vectors(c)

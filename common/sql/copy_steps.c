@@ -7,7 +7,8 @@
 
 #define ROWID_NAME SQL_ROWID_NAME("o.name")
 
-/* Needs the tables wanted(name), spread(name, key) and settings(keep_rowids, at_once, is_whole, partitions). */
+/* Needs the tables wanted(name), spread(name, key) and settings(keep_rowids, at_once, is_whole, partitions,
+ * with_statistics). */
 static const char steps[] =
     "kinds AS MATERIALIZED (SELECT name, type, wr FROM pragma_table_list WHERE schema = 'main'),"
     "objects AS MATERIALIZED ("
@@ -37,7 +38,7 @@ static const char steps[] =
     "  SELECT position, 'FROM sqlite_sequence WHERE name = ' || quote(name) AS counter FROM objects"
     "  WHERE type = 'table' AND sql LIKE '%autoincrement%' AND 'sqlite_sequence' IN (SELECT name FROM kinds)),"
     "statistics AS (SELECT 1 FROM kinds, settings WHERE name = 'sqlite_stat1' AND at_once AND is_whole"
-    "  AND NOT partitions),"
+    "  AND NOT partitions AND with_statistics),"
     "steps(stage, position, name, sql, list) AS ("
     "  SELECT 0, position, '', '" COPY_WARNING "the rowids of table ' || json_quote(name) || ' cannot be copied,"
     " because it has columns named rowid, _rowid_ and oid; rename one of them', '' FROM rowids WHERE rowid_item IS NULL"
@@ -75,12 +76,14 @@ char *copy_steps_query(char *const *tables, size_t count, unsigned options)
 	for (size_t i = 0; i < count; i++)
 		sqlite3_str_appendf(sql, " OR name %s %Q COLLATE NOCASE",
 				    !at_once && strchr(tables[i], '%') != NULL ? "LIKE" : "=", tables[i]);
-	sqlite3_str_appendf(
-	    sql,
-	    "), spread(name, key) AS (%s), "
-	    "settings(keep_rowids, at_once, is_whole, partitions) AS (VALUES (%d, %d, %d, %d)), %s",
-	    options & COPY_FROM_GROUP ? "SELECT name, key FROM _grizzly_tables" : "SELECT '', '' WHERE 0",
-	    (options & COPY_ROWIDS) != 0, at_once, count == 0, (options & COPY_PARTITIONING) != 0, steps);
+	sqlite3_str_appendf(sql,
+			    "), spread(name, key) AS (%s), "
+			    "settings(keep_rowids, at_once, is_whole, partitions, with_statistics) AS (VALUES (%d, %d, "
+			    "%d, %d, %d)), %s",
+			    options & COPY_FROM_GROUP ? "SELECT name, key FROM _grizzly_tables"
+						      : "SELECT '', '' WHERE 0",
+			    (options & COPY_ROWIDS) != 0, at_once, count == 0, (options & COPY_PARTITIONING) != 0,
+			    (options & COPY_NO_STATISTICS) == 0, steps);
 	return sqlite3_str_finish(sql);
 }
 

@@ -49,6 +49,7 @@ static void keep_oldest(struct store_holds *h)
 
 void store_hold(struct store_holds *h, struct store_hold *hold)
 {
+	txn_gate_enter(h->store);
 	pthread_mutex_lock(&h->mutex);
 	hold->snapshot = TAILQ_EMPTY(&h->held) ? snapshots_pin(&h->store->snapshots, h->slot)
 					       : snapshots_visible(&h->store->snapshots);
@@ -77,6 +78,8 @@ bool store_hold_at(struct store_holds *h, struct store_hold *hold, uint64_t lsn)
 	}
 	keep_oldest(h);
 	pthread_mutex_unlock(&h->mutex);
+	if (first != NULL)
+		txn_gate_enter(h->store);
 	return first != NULL;
 }
 
@@ -86,6 +89,7 @@ void store_release(struct store_holds *h, struct store_hold *hold)
 		return;
 	pthread_mutex_lock(&h->mutex);
 	hold->is_held = false;
+	txn_gate_leave(h->store);
 	TAILQ_REMOVE(&h->held, hold, listed);
 	keep_oldest(h);
 	pthread_mutex_unlock(&h->mutex);

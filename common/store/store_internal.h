@@ -30,6 +30,7 @@
 #include "common/store/record_clock.h"
 #include "common/store/snapshots.h"
 #include "common/store/store.h"
+#include "common/store/txn_gate.h"
 #include "common/store/sums.h"
 
 struct vfs;
@@ -61,6 +62,7 @@ struct store {
 	struct page_index *index;
 	struct images *images; /* of the pages that records hold as deltas */
 	struct base_file base;
+	struct txn_gate txn_gate;
 	struct snapshots snapshots;
 	struct vfs *vfs;
 

@@ -169,6 +169,12 @@ static void put_with_switches(struct as_query *q, const struct query_statement *
 		as_query_put_switch(&q->body, which, true);
 		buf_puts(&q->body, ",");
 	}
+	if (state->is_in_group && state->txn == TXN_NONE && state->conn.analysis_limit != 0 &&
+	    sql_comes_next((struct sql_lexer){sql_skip_blank(s->sql, s->sql + s->sql_len), s->sql + s->sql_len},
+			   "ANALYZE")) {
+		buf_puts(&q->body, q->switches_left++ > 0 ? "" : "\"statements\":[");
+		buf_printf(&q->body, "{\"sql\":\"PRAGMA analysis_limit=%d\"},", state->conn.analysis_limit);
+	}
 	buf_puts(&q->body, q->switches_left > 0 ? "{" : "");
 	put_statement(q, s);
 	buf_puts(&q->body, q->switches_left > 0 ? "}]" : "");
@@ -415,7 +421,7 @@ static void on_row(void *arg, const struct answer_result *result, struct span ro
 	struct span values = span_inside(row), v;
 	const char *comma = "";
 
-	if (q->results_left == 0 || !wants_rows(run_current(q->run)))
+	if (q->switches_left > 0 || q->results_left == 0 || !wants_rows(run_current(q->run)))
 		return;
 	if (result->row_count == 0)
 		put_columns(q, result);

@@ -13,7 +13,11 @@
 
 enum { FLAGS_LOST = 15, FLAG_HAS_WRITTEN = 16, FLAG_HIDES_COMMIT = 32 };
 
-_Static_assert(SWITCH_COUNT < 8 && 2 * ID_AT + STREAM_ID_LEN < BATON_SIZE, "the baton's parts must fit");
+/* The byte with the switches has one bit for PRAGMA analysis_limit, so any limit returns as the same one. */
+#define HAS_ANALYSIS_LIMIT 0x80
+#define ANALYSIS_LIMIT     1000
+
+_Static_assert(SWITCH_COUNT < 7 && 2 * ID_AT + STREAM_ID_LEN < BATON_SIZE, "the baton's parts must fit");
 
 static uint8_t flags_of_kept_stream(const struct stream_run *run)
 {
@@ -45,7 +49,7 @@ bool baton_format(char out[BATON_SIZE], const struct stream_run *run, const char
 	store_u64le(bytes, (uint64_t)conn.counters.last_rowid);
 	store_u64le(bytes + 8, (uint64_t)conn.counters.changes);
 	store_u64le(bytes + 16, (uint64_t)conn.counters.total_changes);
-	bytes[SWITCHES_AT] = state->takes_rollback;
+	bytes[SWITCHES_AT] = state->takes_rollback | (conn.analysis_limit != 0 ? HAS_ANALYSIS_LIMIT : 0);
 	for (int i = 0; i < SWITCH_COUNT; i++)
 		bytes[SWITCHES_AT] |= (uint8_t)(conn.switched[i] << (i + 1));
 	bytes[FLAGS_AT] = id[0] != '\0' ? flags_of_kept_stream(run) : state->lost;
@@ -77,6 +81,7 @@ struct baton baton_parse(const char *text)
 	b.state.takes_rollback = bytes[SWITCHES_AT] & 1;
 	for (int i = 0; i < SWITCH_COUNT; i++)
 		b.state.conn.switched[i] = bytes[SWITCHES_AT] >> (i + 1) & 1;
+	b.state.conn.analysis_limit = (bytes[SWITCHES_AT] & HAS_ANALYSIS_LIMIT) != 0 ? ANALYSIS_LIMIT : 0;
 	b.state.lost = bytes[FLAGS_AT] & FLAGS_LOST;
 	b.has_written = bytes[FLAGS_AT] & FLAG_HAS_WRITTEN;
 	b.hides_commit = bytes[FLAGS_AT] & FLAG_HIDES_COMMIT;

@@ -10,6 +10,7 @@
 #include "common/base/memory.h"
 #include "common/rows/grizzly_rows.h"
 #include "common/store/overlay.h"
+#include "common/store/txn_gate.h"
 #include "common/transaction/txn_log.h"
 
 #define KEPT_BYTES_MAX ((size_t)48 << 20)
@@ -36,12 +37,20 @@ struct conn_pool {
 
 /* ---- a connection */
 
+static void release_snapshot(struct pooled_conn *p)
+{
+	store_release(p->holds, &p->hold);
+	if (p->entered != NULL)
+		txn_gate_leave(p->entered);
+	p->entered = NULL;
+}
+
 static void close_conn(struct pooled_conn *p)
 {
 	conn_rollback(p->conn);
 	conn_state_reset(p->conn);
 	query_conn_free(p->conn);
-	store_release(p->holds, &p->hold);
+	release_snapshot(p);
 	free(p);
 }
 
@@ -159,6 +168,8 @@ struct pooled_conn *conn_pool_take(struct conn_pool *pool, uint64_t owner, uint6
 	assert(!p->hold.is_held); /* The new owner must not read the previous one's snapshot. */
 	p->is_resumed = false;
 	p->owner = owner;
+	p->entered = pool->store;
+	txn_gate_enter(pool->store);
 	p->begun_lsn = store_visible_lsn(pool->store);
 	rc = conn_control(p->conn, CONN_BEGIN); /* so that no RELEASE of the client's commits */
 	if (rc == SQLITE_OK)
@@ -211,7 +222,7 @@ void conn_pool_release(struct conn_pool *pool, struct pooled_conn *p)
 	conn_rollback(p->conn);
 	conn_state_reset(p->conn);
 	store_read_at(p->conn->db, NULL);
-	store_release(p->holds, &p->hold);
+	release_snapshot(p);
 	p->used_ms = clock_mono_ms();
 	pthread_mutex_lock(&pool->mutex);
 	TAILQ_INSERT_TAIL(&pool->spare, p, listed);

@@ -25,6 +25,7 @@ struct pooled_conn {
 
 	/* Private. */
 	TAILQ_ENTRY(pooled_conn) listed;
+	struct store *entered; /* whose txn_gate.h it has passed; NULL while it is spare */
 	uint64_t owner, position, begun_lsn, used_ms, measured_ms;
 	size_t bytes, schema_bytes;
 };

@@ -26,7 +26,7 @@ struct txn_entry {
 
 struct conn_state conn_state_get(const struct query_conn *c)
 {
-	struct conn_state state = {.counters = counters_get(&c->counters)};
+	struct conn_state state = {.counters = counters_get(&c->counters), .analysis_limit = c->scope.analysis_limit};
 
 	memcpy(state.switched, c->scope.switched, sizeof(state.switched));
 	return state;
@@ -34,6 +34,10 @@ struct conn_state conn_state_get(const struct query_conn *c)
 
 enum query_code conn_state_set(struct query_conn *c, const struct conn_state *state, struct query_error *error)
 {
+	const int rc = scope_limit_analysis(c, state->analysis_limit);
+
+	if (rc != SQLITE_OK)
+		return conn_error(c, rc, error);
 	counters_set(&c->counters, &state->counters);
 	return scope_set_switches(c, state->switched, error);
 }

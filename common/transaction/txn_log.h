@@ -20,6 +20,7 @@
 /* What SQLite keeps in a connection from statement to statement. A stream takes it along. */
 struct conn_state {
 	bool switched[SWITCH_COUNT];
+	int analysis_limit;
 	struct counter_values counters;
 };
 

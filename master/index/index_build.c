@@ -42,6 +42,7 @@ struct index_build {
 	sqlite3_stmt *get_version, *insert, *remove, *refresh, *changes, *forget, *first, *equal, *equal_to_row,
 	    *suspect, *suspects;
 	struct index_changes following;
+	bool is_described; /* texts has the statements on entries */
 	bool violated;     /* two rows have the same key, and must not */
 	unsigned catch_up; /* slices of it */
 	struct {
@@ -344,7 +345,7 @@ static enum db_err remove_slice(struct index_build *b, uint64_t slice_us, struct
 	find_unfinished(b);
 	if (b->phase == PHASE_GONE)
 		return DB_OK;
-	if (has_imposters())
+	if (has_imposters() && b->is_described)
 		err = run_slice(b, clear, slice_us, em);
 	if (err == DB_OK || err == DB_FULL || err == DB_TOO_LARGE)
 		return err;
@@ -434,6 +435,7 @@ static enum db_err create(struct index_build **out, const struct index_build_opt
 	if (b == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	b->options = *options;
+	b->is_described = true;
 	b->schema_version = -1;
 	err = store_open_helper(options->store, &b->db, em);
 	if (err == DB_OK)
@@ -515,8 +517,10 @@ enum db_err index_build_clear(struct index_build **out, const struct index_build
 	b->texts.unfinished = sql_query_text(b->db, NULL, "SELECT sql " OF_UNFINISHED);
 	b->schema_of_table = sql_query_text(b->db, NULL, TABLE_TEXT, b->texts.table);
 	if (b->texts.table != NULL && b->texts.condition != NULL && b->texts.result.from != NULL &&
-	    b->texts.unfinished != NULL && b->schema_of_table != NULL && index_texts_describe(&b->texts, b->db))
+	    b->texts.unfinished != NULL && b->schema_of_table != NULL) {
+		b->is_described = index_texts_describe(&b->texts, b->db); /* a generated column may have been added */
 		return DB_OK;
+	}
 	index_build_free(b);
 	*out = NULL;
 	return errmsg_set(em, DB_NOTFOUND, "no unfinished index is left");

@@ -85,12 +85,13 @@ static void abandon_open(struct writer *w)
 	writer_fail_batch(w, QUERY_NO_QUORUM, "not enough replicas answer; the write was not executed");
 }
 
-/* When the node's own background work is due: a JOB_PATIENT, or pruning. Never while a client holds the write lock. */
+/* When the node's own background work is due: a JOB_PATIENT, pruning, or statistics. Never while a client holds the
+ * write lock. */
 static uint64_t background_due_us(const struct writer *w, uint64_t now_us)
 {
 	if (w->draining || w->txn.lock.holder != 0 || (w->in_flight > 0 && w->in_flight >= w->options.pipeline_depth))
 		return UINT64_MAX;
-	return writer_has(w, JOB_PATIENT) ? 0 : writer_feed_due_us(w, now_us);
+	return writer_has(w, JOB_PATIENT) ? 0 : MIN(writer_feed_due_us(w, now_us), writer_statistics_due_us(w));
 }
 
 /* Uses a separate batch, so that another job's failure cannot move a JOB_PATIENT to the ordinary queue. */
@@ -177,7 +178,7 @@ static void run_writer(void *arg)
 		} else if (w->reindex.due_us <= now_us && !w->draining && w->txn.lock.holder == 0) {
 			work_unlocked(w, writer_reindex);
 		} else if (background_due_us(w, now_us) <= now_us) {
-			work_unlocked(w, run_background);
+			work_unlocked(w, writer_statistics_due_us(w) <= now_us ? writer_run_statistics : run_background);
 		} else if (writer_index_due_us(w, now_us) <= now_us) {
 			work_unlocked(w, writer_run_index);
 		} else if (writer_txn_is_due(w, now_us)) {
@@ -470,6 +471,7 @@ void writer_free(struct writer *w)
 	assert(w->stopping && !writer_has(w, JOB_QUEUED) && w->in_flight == 0);
 	pthread_cond_destroy(&w->dry_runs.work);
 	query_conn_free(w->conn);
+	sqlite3_free(w->statistics.table);
 	pthread_cond_destroy(&w->work);
 	pthread_cond_destroy(&w->sealed);
 	pthread_mutex_destroy(&w->mutex);

@@ -36,6 +36,7 @@ struct writer_options {
 	uint64_t commit_timeout_ms;      /* how long a write may wait for its quorum */
 	uint64_t lock_wait_ms;           /* how long the write lock may keep others waiting */
 	unsigned queue_max;              /* jobs waiting */
+	bool auto_analyze;               /* it gathers statistics by itself */
 	struct receipts_bounds receipts; /* how long answers are kept for repeats */
 	const struct feed_settings *feed; /* borrowed; NULL: the writer ignores the change feed */
 	const char *sinks;                /* borrowed; "feed.sinks" at the node's start, as JSON; "" or NULL: none */

@@ -222,22 +222,12 @@ static void fail_build(struct writer *w, const struct errmsg *why)
 	writer_defer(w, job);
 }
 
-static bool until_prepared(void *found, const struct lock_holder *holder)
-{
-	*(bool *)found = holder->prepared != 0;
-	return holder->prepared == 0;
-}
-
 /* A transaction that is prepared in this partition must run again exactly as before, and so with the same indexes. */
 static bool awaits_transactions(struct writer *w)
 {
 	uint64_t now_us = clock_mono_us();
-	bool found = false;
 
-	if (group_last_catalog(w->conn) == NULL ||
-	    (locks_each_conflict(group_locks(w->conn), &(struct partition_claim){.all = true}, until_prepared,
-				 &found) == SQLITE_OK &&
-	     !found))
+	if (!writer_has_transactions(w, true))
 		return false;
 	if (w->index_waits_us == 0)
 		w->index_waits_us = now_us;

@@ -78,6 +78,17 @@ struct writer_reindex {
 	bool is_done;
 };
 
+/* The automatic ANALYZE (writer_statistics.c). */
+struct writer_statistics {
+	bool is_in_round;
+	uint64_t jobs_total;    /* when the last round began */
+	uint64_t due_us;        /* of the next step */
+	char *table;            /* the last one that this round has checked, or NULL */
+	bool is_due;            /* that table needs new statistics */
+	uint64_t waits_us;      /* since when it waits for transactions; 0: it does not */
+	uint64_t holds_back_us; /* since when new transactions of a group wait for it; 0: they do not */
+};
+
 #define DRY_RUN_THREADS 2 /* each may need as much memory and scratch space as the writer */
 
 struct dry_run_thread {
@@ -109,6 +120,7 @@ struct writer {
 	uint64_t open_lsn;                    /* the LSN that the open batch's record will have */
 	struct writer_feed feed;
 	struct writer_reindex reindex;
+	struct writer_statistics statistics;
 	uint64_t index_waits_us, index_due_us; /* since when, and until when, a built index waits for transactions */
 	struct claim_changes changes;
 
@@ -220,6 +232,12 @@ void writer_take_over(struct writer *w);
 /* Rebuilds one stale index. */
 void writer_reindex(struct writer *w);
 
+/* writer_statistics.c; on the writer thread */
+
+/* When to call writer_run_statistics(); UINT64_MAX: not before the next job. */
+uint64_t writer_statistics_due_us(const struct writer *w);
+void writer_run_statistics(struct writer *w);
+
 /* writer_feed.c; on the writer thread */
 
 typedef enum query_code work_fn(struct writer *w, struct query_error *error);
@@ -245,6 +263,8 @@ void writer_maintain_feed(struct writer *w);
 /* writer_steps.c; on the writer thread */
 
 enum query_code writer_execute_step(struct writer *w, struct write_job *job, bool *batch_lost);
+/* True if a transaction of the group has locks in this partition, or if that cannot be read. */
+bool writer_has_transactions(struct writer *w, bool only_prepared);
 /* Notes the keys of an executed job that is no step. key_count: that of the generated ids when it began. */
 void writer_note_change(struct writer *w, const struct write_job *job, uint64_t key_count);
 /* Makes the executing job, which has failed with QUERY_REASON_LOCKED, wait. False: it has another error now. */

@@ -28,10 +28,35 @@ static const struct partition_claim *claim_of(const struct write_job *job)
 	return job->step != NULL ? &job->step->claim : job->request->claim != NULL ? job->request->claim : &all;
 }
 
+static bool until_prepared(void *found, const struct lock_holder *holder)
+{
+	*(bool *)found = holder->prepared != 0;
+	return holder->prepared == 0;
+}
+
+bool writer_has_transactions(struct writer *w, bool only_prepared)
+{
+	const struct partition_claim all = {.all = true};
+	const struct catalog *catalog;
+	struct query_error error;
+	struct lock_holder holder;
+	bool found = false;
+	int rc;
+
+	if (group_catalog(w->conn, &catalog, &error) != QUERY_OK)
+		return true;
+	if (catalog == NULL)
+		return false;
+	rc = only_prepared ? locks_each_conflict(group_locks(w->conn), &all, until_prepared, &found)
+			   : locks_find_conflict(group_locks(w->conn), &all, NULL, &holder, &found);
+	return rc != SQLITE_OK || found;
+}
+
 static bool is_wanted(struct writer *w, const struct write_job *job)
 {
 	const struct write_job *other;
-	bool found = w->index_waits_us != 0 && w->slice.began_us < w->index_waits_us + HOLD_BACK_MS * 1000;
+	const uint64_t waits_us = MAX(w->index_waits_us, w->statistics.holds_back_us);
+	bool found = waits_us != 0 && w->slice.began_us < waits_us + HOLD_BACK_MS * 1000;
 
 	pthread_mutex_lock(&w->mutex);
 	for (other = w->jobs.in[JOB_AWAITS_KEYS].head; other != NULL && !found; other = other->next) {

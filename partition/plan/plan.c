@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/api/activity.h"
+#include "common/query/ddl/built_index.h"
 #include "common/query/ddl/schema_edit.h"
 #include "common/query/partition_rules/group.h"
 #include "common/query/repeatable.h"
@@ -173,7 +174,8 @@ static enum query_code plan_vacuum(struct planner *p, struct statement_plan *pla
 		schema_refuse(p->conn, error,
 			      "SELECT format('VACUUM would renumber the rows of the copied table \"%%s\" in this "
 			      "partition alone; create an index on that table first', name) FROM _grizzly_tables t "
-			      "WHERE kind = 'copied' AND NOT EXISTS (SELECT 1 FROM pragma_index_list(t.name)) "
+			      "WHERE kind = 'copied' AND NOT EXISTS (SELECT 1 FROM pragma_index_list(t.name) "
+			      "WHERE name <> '" BUILT_INDEX_UNFINISHED "') "
 			      "AND NOT EXISTS (SELECT 1 FROM pragma_table_info(t.name) WHERE pk)");
 	return error->code;
 }
@@ -194,6 +196,7 @@ static enum query_code plan_statement(struct planner *p, struct owned_plan *o, c
 
 	plan->kind = sql_kind_of(plan->statement.sql, plan->statement.sql + plan->statement.sql_len);
 	plan->writes = s->writes;
+	plan->limits_analysis = s->pragma != NULL && s->pragma->limits_analysis;
 	plan->claim.version = p->version;
 	if (s->control != CONTROL_NONE && s->control != CONTROL_DUMPED_TABLE)
 		plan->action = PLAN_CONTROL;

@@ -30,6 +30,7 @@ struct statement_plan {
 	bool writes;
 	bool uses_counters;   /* it calls last_insert_rowid(), changes() or total_changes() */
 	bool is_volatile;     /* it calls an extension's function that is not deterministic */
+	bool limits_analysis; /* it sets PRAGMA analysis_limit */
 	bool merges_sequence; /* it reads sqlite_sequence of all partitions */
 	bool changes_schema;  /* later statements need planner_apply(); also for a temporary table, with PLAN_ONE */
 	/* What it reads and writes, in all partitions. For an INSERT with PLAN_REWRITE this omits the new rows' keys. */

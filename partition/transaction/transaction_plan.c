@@ -407,10 +407,10 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 	if (e == NULL)
 		return query_error_set(&t->op.error, QUERY_INTERNAL, "out of memory");
 	e->is_dml = plan->target != NULL;
-	e->is_control = plan->action == PLAN_CONTROL;
+	e->is_control = plan->action == PLAN_CONTROL || plan->limits_analysis;
 	e->is_source = is_source(plan);
 	e->is_volatile = plan->is_volatile;
-	e->needs_fork = plan->changes_schema || (e->is_control && plan->kind == SQL_PRAGMA);
+	e->needs_fork = plan->changes_schema || (plan->action == PLAN_CONTROL && plan->kind == SQL_PRAGMA);
 	e->s.wants_result = !e->is_source;
 	e->s.is_everywhere = plan->action == PLAN_EVERY;
 	e->s.may_reserve = may_reserve(t, plan);

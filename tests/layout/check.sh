@@ -151,7 +151,7 @@ grep '^#include' $sources | awk -F '["<>]' -v folders="$folders" -v core="$core"
 	function folder_of(path) {
 		sub(/\/[^\/]*$/, "", path)
 		# These subfolders and their parent include each other, so they count as one folder.
-		if (path ~ /^common\/query\/(ddl|feed|idempotency|partition_rules|stale_indexes)$|^gateway\/(forward|hrana)$/)
+		if (path ~ /^common\/query\/(ddl|feed|idempotency|partition_rules|stale_indexes|statistics)$|^gateway\/(forward|hrana)$/)
 			sub(/\/[^\/]*$/, "", path)
 		return path
 	}

@@ -5,6 +5,7 @@
 
 #include "common/query/ddl/schema_edit.h"
 #include "common/query/feed/capture.h"
+#include "common/sql/lexer.h"
 
 void query_use_built_index(struct query_conn *c, const struct built_index *index)
 {
@@ -34,4 +35,27 @@ enum query_code built_index_finish(struct query_conn *c, struct query_error *err
 		return error->code;
 	return capture_edited_schema(c, strcmp(index->from, BUILT_INDEX_UNFINISHED) == 0 ? index->sql : index->original,
 				     error);
+}
+
+enum query_code built_index_give_way(struct query_conn *c, const char *sql, struct query_error *error)
+{
+	static const char find[] = "SELECT 1 FROM main.sqlite_schema WHERE name = %Q AND tbl_name = %Q COLLATE NOCASE";
+	struct sql_lexer l = {sql_skip_blank(sql, sql + strlen(sql)), sql + strlen(sql)};
+	struct sql_token schema, name;
+	bool is_temporary;
+	char *table;
+
+	if (!sql_take(&l, "ALTER TABLE"))
+		return QUERY_OK;
+	name = sql_take_qualified(&l, &schema);
+	if (!sql_take(&l, "DROP") && !sql_take(&l, "ALTER"))
+		return QUERY_OK;
+	if ((table = sql_token_name(&name)) == NULL)
+		return query_error_set_memory(error);
+	error->code = QUERY_OK;
+	is_temporary = !sql_token_is_named(&schema, "main") && sql_table_exists(c->db, "temp", table);
+	if (!is_temporary && schema_has(c, error, find, BUILT_INDEX_UNFINISHED, table))
+		schema_has(c, error, "DROP INDEX main." BUILT_INDEX_UNFINISHED);
+	sqlite3_free(table);
+	return error->code;
 }

@@ -31,4 +31,8 @@ void query_use_built_index(struct query_conn *c, const struct built_index *index
 /* Called by query_write(): names the index given to query_use_built_index(). QUERY_OK also when there is none. */
 enum query_code built_index_finish(struct query_conn *c, struct query_error *error);
 
+/* Call this before a client's statement. If that drops or alters a column in the table of the unfinished index, the
+ * index is dropped first. Such a statement reads the whole table anyway, and ends a build in any case. */
+enum query_code built_index_give_way(struct query_conn *c, const char *sql, struct query_error *error);
+
 #endif

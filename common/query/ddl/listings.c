@@ -6,7 +6,9 @@
 
 #include "common/query/ddl/built_index.h"
 #include "common/query/functions/table_function.h"
+#include "common/query/statistics/statistics.h"
 #include "common/sql/copy_steps.h"
+#include "common/sql/cursor.h"
 #include "common/sql/outline.h"
 #include "common/sql/statement_kind.h"
 #include "common/sql/table.h"
@@ -21,16 +23,65 @@
 
 #define PAGES "SELECT rowid, *, schema, aggregate FROM dbstat(ifnull(?11, 'main'), ifnull(?12, 0))"
 
+static bool is_given(sqlite3_value *value)
+{
+	return value != NULL && sqlite3_value_type(value) != SQLITE_NULL;
+}
+
+static char *message_of(int rc)
+{
+	return rc == SQLITE_OK ? NULL : sqlite3_mprintf("%s", sqlite3_errstr(rc));
+}
+
+/* Continues the condition for rows that are not looked up by name. */
+static char *complete_visible(sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
+{
+	bool are_hidden;
+	const int rc = statistics_are_hidden(db, &are_hidden);
+
+	(void)values;
+	if (are_hidden)
+		sqlite3_str_appendall(select, " AND name NOT IN ('sqlite_stat1', 'sqlite_stat4')");
+	return message_of(rc);
+}
+
 /* A join looks a name up for each row, so each case has its own short condition. */
 static char *complete_schema(sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
 {
-	(void)db;
 	if (values[1] != NULL)
 		sqlite3_str_appendall(select, "name = ?2 COLLATE NOCASE");
 	else if (values[2] != NULL)
 		sqlite3_str_appendall(select, "tbl_name = ?3 COLLATE NOCASE AND name <> '" BUILT_INDEX_UNFINISHED "'");
 	else
 		sqlite3_str_appendall(select, "NOT " OURS("name") " AND NOT " OURS("tbl_name"));
+	return values[1] == NULL && values[2] == NULL ? complete_visible(db, values, select) : NULL;
+}
+
+static char *complete_tables(sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
+{
+	return is_given(values[1]) || is_given(values[6]) ? NULL : complete_visible(db, values, select);
+}
+
+static char *complete_version(sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
+{
+	int64_t count;
+	const int rc = statistics_hidden_versions(db, &count);
+
+	(void)values;
+	sqlite3_str_appendf(select, "%lld FROM pragma_schema_version", (long long)count);
+	return message_of(rc);
+}
+
+/* The argument is a table's name, or the most faults to report. */
+static char *complete_check(sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
+{
+	const int limit = is_given(values[1]) ? sqlite3_value_int(values[1]) : 0;
+
+	(void)db;
+	sqlite3_str_appendf(select,
+			    "%s) WHERE integrity_check NOT GLOB '* index " BUILT_INDEX_UNFINISHED "' LIMIT %d) "
+			    "SELECT row_number() OVER (), ifnull(fault, 'ok'), ?2, ?3 FROM (SELECT 1) LEFT JOIN faults",
+			    limit != 0 ? "NULL, ?3" : "?2, ?3", limit > 0 ? limit : -1);
 	return NULL;
 }
 
@@ -40,16 +91,23 @@ static const struct table_function listings[] = {
      "SELECT rowid, * FROM main.sqlite_schema WHERE ", complete_schema},
     {PREFIX "pragma_table_list",
      "(schema, name, type, ncol, wr, strict, arg HIDDEN, PRIMARY KEY (schema, name)) WITHOUT ROWID", 0x40, 0x2,
-     "SELECT 0, *, ?7 FROM pragma_table_list(ifnull(?7, ?2)) WHERE ifnull(?7, ?2) NOT NULL OR NOT " OURS("name"), NULL},
+     "SELECT 0, *, ?7 FROM pragma_table_list(ifnull(?7, ?2)) WHERE ifnull(?7, ?2) NOT NULL OR NOT " OURS("name"),
+     complete_tables},
     {PREFIX "pragma_index_list", "(seq, name, \"unique\", origin, partial, arg HIDDEN, schema HIDDEN)", 0x60, 0,
-     "SELECT seq, *, ?6, ?7 FROM pragma_index_list(?6, ?7) WHERE name <> '" BUILT_INDEX_UNFINISHED "'", NULL},
+     "SELECT seq, row_number() OVER () - 1, name, \"unique\", origin, partial, ?6, ?7 FROM pragma_index_list(?6, ?7) "
+     "WHERE name <> '" BUILT_INDEX_UNFINISHED "'",
+     NULL},
     {PREFIX "dbstat",
      "(name TEXT, path TEXT, pageno INTEGER, pagetype TEXT, ncell INTEGER, payload INTEGER, unused INTEGER, "
      "mx_payload INTEGER, pgoffset INTEGER, pgsize INTEGER, schema TEXT HIDDEN, aggregate BOOLEAN HIDDEN)",
      0xC00, 0x1, PAGES " WHERE ?1 NOT NULL AND name = ?1 UNION ALL " PAGES " WHERE ?1 IS NULL AND NOT " OURS("name"),
-     NULL},
+     complete_visible},
+    {PREFIX "pragma_schema_version", "(schema_version)", 0, 0, "SELECT 1, schema_version - ", complete_version},
+    {PREFIX "pragma_integrity_check", "(integrity_check, arg HIDDEN, schema HIDDEN)", 0x6, 0,
+     "WITH faults(fault) AS (SELECT * FROM pragma_integrity_check(", complete_check},
 };
 #define LISTINGS_END (listings + sizeof(listings) / sizeof(listings[0]))
+#define CHECK_BIT    (1u << (LISTINGS_END - listings - 1)) /* it is replaced only while there is an unfinished index */
 
 bool listings_hide(const char *table)
 {
@@ -57,15 +115,7 @@ bool listings_hide(const char *table)
 	       strcasecmp(table, BOOKMARK_TABLE) == 0;
 }
 
-bool listings_hide_analyze(sqlite3_stmt *row)
-{
-	const char *sql = sqlite3_column_count(row) > 0 ? (const char *)sqlite3_column_text(row, 0) : NULL;
-
-	return sql != NULL && (sqlite3_strglob("ANALYZE \"main\".\"" RECEIPTS_PREFIX "*", sql) == 0 ||
-			       strcasecmp(sql, "ANALYZE \"main\".\"" BOOKMARK_TABLE "\"") == 0);
-}
-
-unsigned listings_named(const char *name, bool is_pragma)
+static unsigned bit_of(const char *name, bool is_pragma)
 {
 	for (const struct table_function *f = listings; f < LISTINGS_END; f++) {
 		const char *own = f->name + PREFIX_LEN;
@@ -75,6 +125,11 @@ unsigned listings_named(const char *name, bool is_pragma)
 			return 1u << (f - listings);
 	}
 	return strcasecmp(name, "sqlite_schema") == 0;
+}
+
+unsigned listings_named(const char *name, bool is_pragma)
+{
+	return bit_of(name, is_pragma) & ~CHECK_BIT;
 }
 
 int listings_install(sqlite3 *db)
@@ -92,7 +147,7 @@ int listings_install(sqlite3 *db)
 static const char *function_for(sqlite3 *db, unsigned read, const struct sql_token *t)
 {
 	char *name = sql_token_is_name(t) ? sql_token_name(t) : NULL;
-	unsigned bit = name != NULL ? listings_named(name, false) & read : 0;
+	unsigned bit = name != NULL ? bit_of(name, false) & read : 0;
 
 	if (bit > 1 && sql_table_exists(db, NULL, name))
 		bit = 0;
@@ -146,8 +201,17 @@ static bool put_pragma(sqlite3_str *out, struct sql_lexer l)
 	name = sql_take_qualified(&l, &schema);
 	if (sql_take_mark(&l, '(') || sql_take_mark(&l, '='))
 		argument = sql_token_take(&l);
+	if (sql_token_is_named(&name, "schema_version")) {
+		sqlite3_str_appendall(out, "SELECT * FROM " PREFIX "pragma_schema_version");
+		return !sql_token_is_named(&schema, "temp");
+	}
 	of_tables = sql_token_is_named(&name, "table_list");
-	sqlite3_str_appendf(out, "SELECT * FROM " PREFIX "pragma_%s_list(", of_tables ? "table" : "index");
+	if (sql_token_is_named(&name, "integrity_check"))
+		sqlite3_str_appendall(out, "SELECT * FROM " PREFIX "pragma_integrity_check(");
+	else if (of_tables || sql_token_is_named(&name, "index_list"))
+		sqlite3_str_appendf(out, "SELECT * FROM " PREFIX "pragma_%s_list(", of_tables ? "table" : "index");
+	else
+		return false;
 	put_string(out, &argument);
 	sqlite3_str_appendall(out, of_tables ? ") WHERE ifnull(schema = lower(" : ", ");
 	put_string(out, &schema);
@@ -199,7 +263,7 @@ static char *with_names_of(sqlite3_stmt *original, sqlite3_stmt *filtered)
 	return sqlite3_str_finish(sql);
 }
 
-int listings_filter(sqlite3 *db, unsigned read, sqlite3_stmt **stmt)
+static int filter(sqlite3 *db, unsigned read, sqlite3_stmt **stmt)
 {
 	sqlite3_str *text = sqlite3_str_new(NULL);
 	bool is_changed = put_filtered(text, db, read, sqlite3_sql(*stmt));
@@ -222,4 +286,14 @@ int listings_filter(sqlite3 *db, unsigned read, sqlite3_stmt **stmt)
 	sqlite3_free(renaming);
 	/* The name stood for something else, such as a column: the statement stays as it is. */
 	return rc == SQLITE_ERROR ? SQLITE_OK : rc;
+}
+
+int listings_filter(sqlite3 *db, unsigned read, bool checks_integrity, sqlite3_stmt **stmt)
+{
+	int rc = SQLITE_OK;
+
+	if (checks_integrity &&
+	    sql_query_int(db, &rc, "SELECT 1 FROM main.sqlite_schema WHERE name = %Q", BUILT_INDEX_UNFINISHED))
+		read |= CHECK_BIT;
+	return rc == SQLITE_OK && read != 0 ? filter(db, read, stmt) : rc;
 }

@@ -2,6 +2,7 @@
 #include "common/query/dump/copy_walk.h"
 
 #include "common/api/typed_value.h"
+#include "common/query/statistics/statistics.h"
 #include "common/sql/copy_steps.h"
 
 enum query_code copy_walk_fail(struct copy_walk *w, int rc)
@@ -51,16 +52,24 @@ static enum query_code walk_step(struct copy_walk *w, sqlite3_stmt *step)
 	return code;
 }
 
-/* The query of the steps holds the read transaction until its last row is done. */
+/* The query of the schema holds the read transaction until the last step is done. */
 enum query_code copy_walk(struct copy_walk *w, char *const *tables, size_t count, unsigned options)
 {
-	struct sql_cursor steps = {.owns_stmt = true};
+	struct sql_cursor schema, steps = {.owns_stmt = true};
+	bool hides_statistics = false;
 	enum query_code code = QUERY_OK;
 
 	authorizer_enter(&w->source->authorizer, AUTHORIZER_TRUSTED);
-	steps.rc = sql_prepare(w->source->db, &steps.stmt, copy_steps_query(tables, count, options | COPY_AT_ONCE));
+	schema = sql_open(w->source->db, "SELECT count(*) FROM main.sqlite_schema");
+	steps.rc = sql_next(&schema) ? statistics_are_hidden(w->source->db, &hides_statistics) : schema.rc;
+	options |= COPY_AT_ONCE | (hides_statistics ? COPY_NO_STATISTICS : 0);
+	if (steps.rc == SQLITE_OK)
+		steps.rc = sql_prepare(w->source->db, &steps.stmt, copy_steps_query(tables, count, options));
 	while (code == QUERY_OK && sql_next(&steps))
 		code = walk_step(w, steps.stmt);
 	w->source->authorizer.phase = AUTHORIZER_STEP;
-	return sql_close(&steps) == SQLITE_OK ? code : copy_walk_fail(w, steps.rc);
+	if (sql_close(&steps) != SQLITE_OK)
+		code = copy_walk_fail(w, steps.rc);
+	sql_close(&schema); /* its error has been reported */
+	return code;
 }

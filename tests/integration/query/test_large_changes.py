@@ -3,6 +3,7 @@ import http.client
 import threading
 
 from support.harness import scenario
+from support.hrana import open_stream
 from support.load import Load
 
 ROWS = 200000
@@ -48,3 +49,18 @@ def an_index_is_built_beside_writes_and_survives_its_master(c):
     c.wait_all_up()
     c.wait_converged()
     c.check_integrity()
+
+
+@scenario(replicas=0, long=True, timeout_s=180)
+def a_column_is_dropped_right_after_its_index(c):
+    c.ok("CREATE TABLE ballast(b); INSERT INTO ballast SELECT zeroblob(1e6) FROM generate_series(1, 17);"
+         "CREATE TABLE t(id INTEGER PRIMARY KEY, a, b); CREATE INDEX a ON t(a); CREATE INDEX b ON t(b);"
+         "INSERT INTO t SELECT value, value, value FROM generate_series(1, 50000)", timeout_ms=60000)
+    c.ok("START FEED")
+    c.ok("DROP INDEX a", timeout_ms=60000)
+    c.ok("ALTER TABLE t DROP COLUMN a", timeout_ms=60000)
+    c.ok("DROP INDEX b", timeout_ms=60000)
+    s = open_stream(c).run("BEGIN IMMEDIATE")
+    assert c.query("PRAGMA integrity_check(t)", timeout_ms=60000).rows == [["ok"]]
+    s.run("ALTER TABLE t DROP COLUMN b", "COMMIT")
+    assert unfinished(c) == 0 and c.query("SELECT * FROM t WHERE id = 7").rows == [[7]]

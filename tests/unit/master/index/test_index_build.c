@@ -7,6 +7,7 @@
 
 #include "common/query/exec.h"
 #include "master/index/index_build.h"
+#include "master/index/index_texts.h"
 #include "tests/unit/common/store/store_fixture.h"
 
 struct rig {
@@ -265,10 +266,76 @@ static void test_an_unfinished_index_is_in_nobodys_way(void)
 	rig_close(&r);
 }
 
+static void expect_rows(struct rig *r, const char *sql, const char *rows)
+{
+	struct query_statement statement = {.sql = sql, .sql_len = strlen(sql)};
+	struct query_request request = {.role = AUTH_ADMIN, .statements = &statement, .statement_count = 1};
+	struct query_error error = {0};
+	struct errmsg em = {0};
+	struct buf out = {0};
+	bool lost, is_found;
+
+	UNIT_OK(query_batch_begin(r->conn, &em), &em);
+	CU_ASSERT_EQUAL(query_write(r->conn, &request, 0, &out, &error, &lost), QUERY_OK);
+	query_batch_rollback(r->conn);
+	buf_put_u8(&out, 0);
+	is_found = strstr((const char *)out.data, rows) != NULL;
+	if (!is_found)
+		fprintf(stderr, "%s: %s%s\n", sql, out.data, error.message);
+	CU_ASSERT(is_found);
+	buf_fini(&out);
+}
+
+static void test_no_statement_sees_a_dropped_index(void)
+{
+	static const char *const cases[][2] = {
+	    {"pragma integrity_check", "[[\"ok\"]]"},
+	    {"pragma main.integrity_check(1)", "[[\"ok\"]]"},
+	    {"pragma quick_check", "[[\"ok\"]]"},
+	    {"select integrity_check from pragma_integrity_check('t')", "[[\"ok\"]]"},
+	    {"create table k(a check (a)); pragma ignore_check_constraints = on; insert into k values (0); "
+	     "pragma ignore_check_constraints = off; pragma integrity_check",
+	     "[[\"CHECK constraint failed in k\"]]"},
+	    {"pragma index_list(t)", "[[0,\"sqlite_autoindex_t_1\",1,\"u\",0]]"},
+	    {"analyze; select idx from sqlite_stat1 where tbl = 't'", "[[\"sqlite_autoindex_t_1\"]]"},
+	    {"pragma optimize; select idx from sqlite_stat1 where tbl = 't'", "[[\"sqlite_autoindex_t_1\"]]"},
+	    {"alter table t drop column a; pragma integrity_check", "[[\"ok\"]]"},
+	    {"begin; alter table main.[T] drop a; rollback; alter table t drop a; select count(*) from t", "[[800]]"},
+	    {"alter table t rename to s; alter table s rename a to z; alter table s drop z; select 7", "[[7]]"},
+	    {"alter table t alter column a to a text; pragma integrity_check", "[[\"ok\"]]"},
+	    {"drop table t; create table t(a); create index i on t(a); pragma integrity_check", "[[\"ok\"]]"},
+	};
+	static const char drop[] = "drop index i";
+	struct query_error error = {0};
+	struct index_texts texts;
+	struct errmsg em = {0};
+	struct index_build *b;
+	struct rig r;
+	sqlite3 *db;
+
+	rig_init(&r, 5);
+	fill(&r);
+	write_ok(&r, "create index i on t(a)");
+	UNIT_OK(store_open_helper(r.store, &db, &em), &em);
+	CU_ASSERT_FATAL(index_texts_parse_drop(&texts, db, drop, strlen(drop)));
+	sqlite3_close(db);
+	CU_ASSERT_EQUAL(write_as(&r, texts.result.no_op, &texts.result, &error), QUERY_OK);
+	index_texts_fini(&texts);
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+		expect_rows(&r, cases[i][0], cases[i][1]);
+	write_ok(&r, "alter table t add column generated_column as (a)");
+	UNIT_OK(index_build_clear(&b, &r.options, &em), &em);
+	CU_ASSERT_PTR_NULL(build(&r, b, 0));
+	index_build_free(b);
+	CU_ASSERT(is_intact(&r));
+	rig_close(&r);
+}
+
 static void test_a_table_that_is_altered_ends_the_build(void)
 {
 	static const char *const changes[] = {"alter table t rename column a to z", "alter table t drop column c",
-					      "drop table t; create table t(a)", "alter table t rename to s"};
+					      "drop table t; create table t(a)", "alter table t rename to s",
+					      "alter table t drop column a"};
 	static const char sql[] = "create index i on t(a)";
 	struct errmsg em = {0};
 	struct index_build *b;
@@ -392,6 +459,7 @@ int main(void)
 	static const struct unit_test tests[] = {
 	    {"an index is complete whatever changes meanwhile", test_an_index_is_complete_whatever_changes_meanwhile},
 	    {"an unfinished index is in nobody's way", test_an_unfinished_index_is_in_nobodys_way},
+	    {"no statement sees a dropped index", test_no_statement_sees_a_dropped_index},
 	    {"a table that is altered ends the build", test_a_table_that_is_altered_ends_the_build},
 	    {"a name that is taken meanwhile is an error", test_a_name_that_is_taken_meanwhile_is_an_error},
 	    {"equal keys are found when they are there in the end",

@@ -1,0 +1,33 @@
+/*
+ * statistics.h - finds the tables whose rows in sqlite_stat1 are missing or far off, and gathers new ones.
+ *
+ * _grizzly_statistics has a copy of each row that an ANALYZE has written, with its tree's size at that time. Any other
+ * row counts as written by a user, and its table is left alone.
+ *
+ * The one row of _grizzly_statistics_state says what listings.h hides from clients: sqlite_stat1, if no client has
+ * asked for that table, and the schema versions that automatic runs have used.
+ *
+ * The functions return SQLite result codes. Those that write need a transaction and an authorizer that allows it, and
+ * the caller must renew the schema afterwards.
+ */
+#ifndef GRIZZLY_COMMON_QUERY_STATISTICS_STATISTICS_H
+#define GRIZZLY_COMMON_QUERY_STATISTICS_STATISTICS_H
+
+#include <sqlite3.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Replaces *table, which is for sqlite3_free(), by the next name. NULL precedes the first and follows the last. */
+int statistics_next_table(sqlite3 *db, char **table);
+/* A table with fewer than rows_min rows is never due. */
+int statistics_are_due(sqlite3 *db, const char *table, int64_t rows_min, bool *are_due);
+/* Runs ANALYZE with the connection's analysis_limit. */
+int statistics_gather(sqlite3 *db, const char *table);
+/* Records what a client's ANALYZE has written. target: the table or index that it names; NULL: all. */
+int statistics_adopt(sqlite3 *db, const char *target);
+
+int statistics_are_hidden(sqlite3 *db, bool *are_hidden);
+int statistics_hide_versions(sqlite3 *db, int64_t count); /* after statistics_gather() */
+int statistics_hidden_versions(sqlite3 *db, int64_t *count);
+
+#endif

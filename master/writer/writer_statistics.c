@@ -1,0 +1,128 @@
+/*
+ * writer_statistics.c - keeps the query planner's statistics up to date (common/query/statistics/statistics.h).
+ *
+ * Jobs start a round over all tables, in short steps between other work. So an idle cluster does nothing.
+ *
+ * New statistics can change the order of a statement's rows, and a transaction that is replayed with them would fail
+ * with a conflict. So a table waits for a moment without open transactions. If they overlap for PATIENCE_US, the rest
+ * of the round waits only for the prepared transactions of a group, which must not fail.
+ */
+#include "master/writer/writer_priv.h"
+
+#include <sys/param.h>
+
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/query/statistics/optimize.h"
+#include "common/query/statistics/statistics.h"
+#include "common/store/txn_gate.h"
+
+#define ROWS_MIN     2000 /* no plan for a smaller table is slow */
+#define ROUND_US     1000000
+#define STEP_US      2000
+#define PAUSE_FACTOR 100 /* the steps take a hundredth of the writer's time */
+#define RECHECK_US   10000
+#define PATIENCE_US  60000000
+#define RETRY_US     60000000
+
+uint64_t writer_statistics_due_us(const struct writer *w)
+{
+	const struct writer_statistics *s = &w->statistics;
+
+	return w->options.auto_analyze && (s->is_in_round || s->jobs_total != w->jobs_total) ? s->due_us : UINT64_MAX;
+}
+
+/* Sets is_due for the present table, or for the next one. */
+static enum query_code check(struct writer *w, bool advances, struct query_error *error)
+{
+	struct writer_statistics *s = &w->statistics;
+	int rc;
+
+	s->is_due = false;
+	authorizer_enter(&w->conn->authorizer, AUTHORIZER_TRUSTED);
+	rc = advances ? statistics_next_table(w->db, &s->table) : SQLITE_OK;
+	if (rc == SQLITE_OK && s->table != NULL)
+		rc = statistics_are_due(w->db, s->table, ROWS_MIN, &s->is_due);
+	w->conn->authorizer.phase = AUTHORIZER_STEP;
+	return rc == SQLITE_OK ? QUERY_OK : conn_error(w->conn, rc, error);
+}
+
+static enum query_code find_due_table(struct writer *w, struct query_error *error)
+{
+	struct writer_statistics *s = &w->statistics;
+	const uint64_t until_us = clock_mono_us() + STEP_US;
+	enum query_code code;
+
+	writer_seal(w);
+	if (s->table == NULL)
+		s->jobs_total = w->jobs_total;
+	do
+		code = check(w, true, error);
+	while (code == QUERY_OK && s->table != NULL && !s->is_due && clock_mono_us() < until_us);
+	return code;
+}
+
+/* A client may have dropped the table, or written statistics, while it waited. */
+static enum query_code gather(struct writer *w, struct query_error *error)
+{
+	const struct writer_statistics *s = &w->statistics;
+	const enum query_code code = check(w, false, error);
+
+	if (code != QUERY_OK || !s->is_due)
+		return code;
+	log_info("gathering statistics for table \"%s\"", s->table);
+	return optimize_quietly(w->conn, s->table, error) == QUERY_OK ? writer_sign_feed(w, error) : error->code;
+}
+
+/* Leaves is_due set if the table has to wait. */
+static enum query_code try_to_gather(struct writer *w, struct query_error *error)
+{
+	struct writer_statistics *s = &w->statistics;
+	const uint64_t now_us = clock_mono_us();
+	enum query_code code = QUERY_OK;
+	bool is_patient;
+
+	if (s->waits_us == 0)
+		s->waits_us = now_us;
+	is_patient = now_us < s->waits_us + PATIENCE_US;
+	if (!is_patient && s->holds_back_us == 0)
+		s->holds_back_us = now_us;
+	if (writer_has_transactions(w, !is_patient) || (is_patient && !txn_gate_close(w->options.store)))
+		return QUERY_OK;
+	writer_seal(w);
+	/* A batch that cannot be sealed is rolled back, and the transactions that it has ended return. */
+	if (writer_resume_feed(w) && !writer_has_transactions(w, !is_patient)) {
+		writer_set_open(w, true); /* A switchover waits while a batch is open. */
+		code = writer_run_batch(w, gather, error);
+		writer_set_open(w, false);
+		s->is_due = false;
+		s->holds_back_us = 0;
+		if (is_patient)
+			s->waits_us = 0;
+	}
+	if (is_patient)
+		txn_gate_open_at(w->options.store, store_tip_lsn(w->options.store));
+	return code;
+}
+
+void writer_run_statistics(struct writer *w)
+{
+	struct writer_statistics *s = &w->statistics;
+	const uint64_t began_cpu_us = thread_cpu_us();
+	struct query_error error;
+	uint64_t pause_us;
+
+	if (!s->is_in_round) { /* The jobs that follow the first one share its round. */
+		*s = (struct writer_statistics){.is_in_round = true, .due_us = clock_mono_us() + ROUND_US};
+		return;
+	}
+	if ((s->is_due ? try_to_gather(w, &error) : find_due_table(w, &error)) == QUERY_OK) {
+		pause_us = s->is_due ? RECHECK_US : (thread_cpu_us() - began_cpu_us) * PAUSE_FACTOR;
+	} else {
+		writer_use_stores_reason(w, &error);
+		log_warn("writer: cannot gather statistics: %s", error.message);
+		pause_us = RETRY_US;
+	}
+	s->is_in_round = s->table != NULL;
+	s->due_us = clock_mono_us() + MIN(pause_us, RETRY_US);
+}

@@ -1,0 +1,138 @@
+"""The query planner's statistics: PRAGMA optimize, analysis_limit, and the master's own runs."""
+from support import feed
+from support.group import Group
+from support.harness import scenario
+from support.hrana import open_stream
+from support.other_sqlite import other_sqlite, restart
+
+MANUAL = {"query": {"auto_analyze": False}}
+TABLE = "CREATE TABLE {0}(id INTEGER PRIMARY KEY, account, ref, shop);"
+# Without statistics, SQLite chooses the newest index. The two return their rows in opposite orders.
+INDEXES = "CREATE INDEX {0}_ref ON {0}(ref, id DESC); CREATE INDEX {0}_account ON {0}(account, id);"
+FILL = "INSERT INTO {0} SELECT value, 1, 'r' || (value / 2), value % 2 FROM generate_series({1}, {2});"
+READ = "SELECT * FROM {0} WHERE account = 1 AND ref = 'r77'"
+LISTINGS = ("SELECT * FROM sqlite_master", "SELECT name FROM pragma_table_list ORDER BY 1", "PRAGMA schema_version",
+            "SELECT DISTINCT name FROM dbstat", "SELECT * FROM pragma_schema_version")
+
+
+def filled(table, rows=2500):
+    return (TABLE + INDEXES + FILL).format(table, 1, rows)
+
+
+def uses(c, index, sql=READ.format("t"), **options):
+    return index in c.query("EXPLAIN QUERY PLAN " + sql, **options).rows[0][3]
+
+
+def wait_for_plan(c, table="t"):
+    c.wait(lambda: uses(c, table + "_ref", READ.format(table)), 40, "statistics for " + table)
+
+
+def stats(c, table="t"):
+    return dict(c.query("SELECT idx, stat FROM sqlite_stat1 WHERE tbl = ?", [table]).rows)
+
+
+def dump(c):
+    return c.client().request("GET", "/db/backup?fmt=sql").text
+
+
+@scenario(replicas=1)
+def the_master_gathers_statistics_unnoticed(c):
+    c.ok("START FEED")
+    c.ok(filled("small", 200) + (TABLE + INDEXES).format("t"))
+    listed = [c.query(sql).rows for sql in LISTINGS]
+    assert uses(c, "t_account")
+    c.ok(FILL.format("t", 1, 2500))
+    position = feed.newest(c.client())
+    wait_for_plan(c)
+    c.wait_converged()
+    assert all(uses(c.client(node), "t_ref", consistency="stale") for node in ("node1", "node2"))
+    assert [c.query(sql).rows for sql in LISTINGS] == listed and stats(c, "small") == {}
+    assert feed.newest(c.client()) == position
+    assert "t_ref" in dump(c) and "sqlite_stat1" not in dump(c)
+
+    c.ok("UPDATE sqlite_stat1 SET stat = '7 7 1'")
+    assert "'7 7 1'" in dump(c) and ["sqlite_stat1"] in c.query(LISTINGS[1]).rows
+    c.ok(filled("u"))  # A round checks the tables in the order of their names.
+    wait_for_plan(c, "u")
+    assert set(stats(c).values()) == {"7 7 1"}
+
+
+@scenario(start=False, cases={"cluster": (False,), "group": (True,)}, timeout_s=240, long=True)
+def new_statistics_fail_no_transaction(ctx, is_group):
+    """One transaction follows another, and each reads rows whose order depends on the plan."""
+    c = Group(ctx, 2)[1] if is_group else ctx.cluster(replicas=0).start()
+    c.ok("CREATE TABLE log(n)")
+    s = open_stream(c)
+    for begin in ("DEFERRED", "CONCURRENT", "IMMEDIATE"):
+        c.ok(filled("t_" + begin))
+        has_new_order = False
+        while not has_new_order:
+            first, second = s.run("BEGIN " + begin).rows(READ.format("t_" + begin))
+            s.run("INSERT INTO log VALUES (1)", "COMMIT")
+            has_new_order = first > second
+
+
+@scenario(start=False, cases={"own_sqlite": (False,), "other_sqlite": (True,)})
+def optimize_gathers_what_is_missing_or_far_off(ctx, is_other):
+    c = restart(ctx.cluster(replicas=0, settings=MANUAL), other_sqlite(ctx) if is_other else {})
+
+    def optimize_after(sql, *tables):
+        c.ok(sql, timeout_ms=60000)
+        assert c.query("PRAGMA optimize(-1)").rows == [['ANALYZE "main"."%s"' % table] for table in tables]
+        lsn = c.ok("PRAGMA optimize")["lsn"]
+        assert c.ok("PRAGMA main.optimize = 0x10002")["lsn"] == lsn
+
+    optimize_after(filled("t", 20) + "ANALYZE")
+    optimize_after(FILL.format("t", 21, 25000), "t")
+    assert uses(c, "t_ref")
+    optimize_after(FILL.format("t", 25001, 26000))
+    optimize_after("CREATE INDEX t_shop ON t(shop, ref, id)", "t")
+    assert uses(c, "t_shop", "SELECT * FROM t WHERE account = 1 AND shop = 1")  # Both have more rows than the limit.
+    optimize_after(TABLE.format("new") + "INSERT INTO new SELECT * FROM t LIMIT 500; DROP TABLE t;"
+                   "ALTER TABLE new RENAME TO t;" + INDEXES.format("t"), "t")
+    optimize_after("UPDATE t SET account = id, ref = NULL", "t")
+    assert uses(c, "t_account")
+    optimize_after("ALTER TABLE t RENAME TO v", "v")
+    assert stats(c) == {}
+    optimize_after("""CREATE TABLE "w'x"(k TEXT COLLATE NOCASE PRIMARY KEY, x UNIQUE) WITHOUT ROWID;
+        CREATE INDEX computed ON "w'x"(x + 1); INSERT INTO "w'x" VALUES ('a', 1), ('B', NULL);
+        CREATE TABLE p(a); CREATE INDEX empty ON p(a) WHERE a < 0; CREATE TABLE plain AS SELECT 1;
+        CREATE VIRTUAL TABLE f USING fts5(a); INSERT INTO f VALUES ('a'); INSERT INTO p VALUES (1)""", "p", "w'x")
+    assert set(stats(c, "w'x").values()) == {"2 1"}
+    optimize_after("UPDATE sqlite_stat1 SET stat = '1 1 1' WHERE tbl = 'v'; CREATE INDEX i ON v(shop)")
+    optimize_after("ANALYZE v; CREATE INDEX j ON v(shop, ref)", "v")
+    results = c.ok("DROP TABLE sqlite_stat1; INSERT INTO p VALUES (2), (3); PRAGMA optimize; ANALYZE;"
+                   "SELECT changes(), total_changes(), last_insert_rowid(); PRAGMA analysis_limit")["results"]
+    assert [result["rows"] for result in results[-2:]] == [[[2, 2, 3]], [[0]]]
+
+
+def check_analysis_limit(c, rows_for_a_value):
+    c.ok("PRAGMA analysis_limit = 100; ANALYZE")
+    assert rows_for_a_value() == {101}
+    s = open_stream(c)
+    assert s.value("PRAGMA analysis_limit = 1000") == 1000 and s.rows("ANALYZE") == []
+    assert rows_for_a_value() == {1001}
+    c.ok("PRAGMA analysis_limit = 100")
+    c.ok("ANALYZE")
+    assert min(rows_for_a_value()) > 2000
+
+
+@scenario(replicas=0, settings=MANUAL)
+def analysis_limit_holds_for_its_request_or_stream(c):
+    c.ok(filled("t"))
+    check_analysis_limit(c, lambda: {int(stats(c)["t_account"].split()[1])})
+
+
+@scenario(start=False)
+def each_partition_gathers_its_own(ctx):
+    g = Group(ctx, 2)
+    g.ok((TABLE + INDEXES).format("t") + "ALTER TABLE t PARTITION BY (id)")
+    g.ok(FILL.format("t", 1, 5000), timeout_ms=60000)
+    for c in g[1], g[2]:
+        wait_for_plan(c)
+        assert "sqlite_stat1" not in c.query(LISTINGS[0]).text
+    assert len(g.query(READ.format("t")).rows) == len(stats(g[2])) == 2
+    g.ok(filled("small", 200) + "PRAGMA optimize", at=2)
+    assert uses(g[1], "small_ref", READ.format("small"))
+    copy = "SELECT stat FROM _grizzly_statistics WHERE idx = 't_account'"
+    check_analysis_limit(g[1], lambda: {int(g.query(copy, at=at).value.split()[1]) for at in (1, 2)})
