@@ -87,7 +87,7 @@ def slow_clients_beyond_the_limit_are_disconnected(c):
     c.ok("CREATE TABLE t(k INTEGER PRIMARY KEY); " + FILL)
     sockets = [c.open_query(DOWNLOAD) for _ in range(135)]
     for s in sockets:
-        assert s.recv(1)
+        assert s.recv(12) == b"HTTP/1.1 200"
     assert c.query(REPORT).value == 9000
     c.wait(lambda: len(c.query("SHOW QUERIES").rows) <= 128, 25, "the newest downloads to end")
 
