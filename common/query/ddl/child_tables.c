@@ -36,15 +36,16 @@ static char *list_keys(struct query_conn *c, const char *parent, struct query_er
 			  parent);
 }
 
-/* Such a target can generate the same keys again. */
+/* Such a target can generate the same keys again. A join would run the inner PRAGMA once for each column. */
 static bool has_similar_columns(struct query_conn *c, const char *target, const char *table, struct query_error *error)
 {
 	return schema_has(c, error,
-			  "SELECT max(new.pk) FROM pragma_table_info(%Q) new "
-			  "LEFT JOIN pragma_table_info(%Q, 'main') old ON old.name = new.name COLLATE NOCASE "
-			  "HAVING max(new.pk) AND 2 * count(old.name) > "
-			  "min(count(*), (SELECT count(*) FROM pragma_table_info(%Q, 'main'))) AND min(old.pk) = 0",
-			  target, table, table);
+			  "WITH old AS (SELECT name, pk FROM pragma_table_info(%Q, 'main')) "
+			  "SELECT max(pk) FROM pragma_table_info(%Q) HAVING max(pk) "
+			  "AND 2 * sum(name COLLATE NOCASE IN (SELECT name FROM old)) > "
+			  "  min(count(*), (SELECT count(*) FROM old)) "
+			  "AND max(name COLLATE NOCASE IN (SELECT name FROM old WHERE NOT pk))",
+			  table, target);
 }
 
 static bool may_select_rows(struct query_conn *c, const char *table, struct sql_lexer statement,

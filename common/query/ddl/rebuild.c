@@ -219,8 +219,9 @@ static bool is_child(struct query_conn *c, const char *target, const char *table
 	    "child = %Q COLLATE NOCASE AND NOT EXISTS (SELECT 1 FROM pragma_table_info(parent) "
 	    "  WHERE name = \"from\" COLLATE NOCASE AND NOT pk AND name IS NOT \"to\" COLLATE NOCASE) "
 	    "AND NOT (parent COLLATE NOCASE IN (SELECT own.\"table\" FROM pragma_foreign_key_list(parent) own) AND "
-	    "  (SELECT count(*) FROM pragma_table_info(parent)) <= (SELECT max(count(*), 2 * count(old.name) - 1) "
-	    "  FROM pragma_table_info(child) LEFT JOIN pragma_table_info(parent) old USING (name)))",
+	    "  (SELECT count(*) FROM pragma_table_info(parent)) <= max((SELECT count(*) FROM pragma_table_info(child)), "
+	    "  (SELECT 2 * count(*) - 1 FROM "
+	    "    (SELECT name FROM pragma_table_info(child) INTERSECT SELECT name FROM pragma_table_info(parent)))))",
 	    target);
 	char *child = children_find_filled(c, table, which, error);
 	const bool found = child != NULL;

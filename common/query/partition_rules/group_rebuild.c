@@ -20,11 +20,9 @@ bool group_is_copy(struct query_conn *c, const char *copy, const char *table, bo
 	    "EXISTS (SELECT 1 FROM (VALUES ('new'), ('next'), ('tmp'), ('temp'), ('temporary'), ('rebuil[dt]')) "
 	    "  WHERE '_' || copy || '_' GLOB '*[^a-z]' || column1 || '[^a-z]*' AND NOT instr(old, column1) "
 	    "  OR replace(copy, '_', '') IN (replace(old || column1, '_', ''), replace(column1 || old, '_', ''))))) "
-	    "AND "
-	    "(SELECT 2 * count(b.name) >= count(*) AND (max(a.pk) = 0 OR (SELECT max(pk) FROM "
-	    "pragma_table_info(copy))) "
-	    "  FROM pragma_table_info(old) a LEFT JOIN pragma_table_info(copy) b ON a.name = b.name COLLATE NOCASE)",
-	    copy, table, has_former_name, is_migration);
+	    "AND (SELECT 2 * sum(name COLLATE NOCASE IN (SELECT name FROM pragma_table_info(%Q))) >= count(*) "
+	    "  AND (max(pk) = 0 OR (SELECT max(pk) FROM pragma_table_info(copy))) FROM pragma_table_info(old))",
+	    copy, table, has_former_name, is_migration, copy);
 }
 
 void group_adopt_copies(struct query_conn *c, struct query_error *error)
