@@ -36,6 +36,7 @@ from bench_cluster import BenchError, Client, Cluster, cpu_seconds, memory_kib  
 from cleanup import guarded_work_dir  # noqa: E402
 from feed import Feed  # noqa: E402
 from hops import measure_hops  # noqa: E402
+from overload import measure_overload  # noqa: E402
 from partitions import Partitions  # noqa: E402
 from postgres import Postgres  # noqa: E402
 from workloads.measure import Workloads  # noqa: E402
@@ -599,6 +600,9 @@ class Bench:
     def hops(self):
         measure_hops(self)
 
+    def overload(self):
+        measure_overload(self)
+
     def workloads(self):
         Workloads(self).run()
 
@@ -606,7 +610,7 @@ class Bench:
 
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood", "hops",
                   "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions",
-                  "workloads")
+                  "workloads", "overload")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "queries", "vectors")
 
     def run(self):

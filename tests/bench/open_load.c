@@ -243,16 +243,11 @@ static bool add_phase(struct options *o, const char *text)
 static bool parse(struct options *o, int argc, char **argv)
 {
 	static const struct option table[] = {
-	    {"address", required_argument, NULL, 'a'},
-	    {"path", required_argument, NULL, 'p'},
-	    {"body", required_argument, NULL, 'b'},
-	    {"token-file", required_argument, NULL, 't'},
-	    {"phase", required_argument, NULL, 'r'},
-	    {"connections", required_argument, NULL, 'c'},
-	    {"leave-ms", required_argument, NULL, 'l'},
-	    {"ids", required_argument, NULL, 'i'},
-	    {"close", no_argument, NULL, 'x'},
-	    {NULL, 0, NULL, 0},
+	    {"address", required_argument, NULL, 'a'},  {"path", required_argument, NULL, 'p'},
+	    {"body", required_argument, NULL, 'b'},     {"token-file", required_argument, NULL, 't'},
+	    {"phase", required_argument, NULL, 'r'},    {"connections", required_argument, NULL, 'c'},
+	    {"leave-ms", required_argument, NULL, 'l'}, {"ids", required_argument, NULL, 'i'},
+	    {"close", no_argument, NULL, 'x'},          {NULL, 0, NULL, 0},
 	};
 	int c;
 
