@@ -16,6 +16,8 @@
 #include "common/query/feed/past.h"
 #include "common/query/partition_rules/group.h"
 #include "gateway/destinations.h"
+#include "gateway/forward/forward.h"
+#include "gateway/hrana/hrana.h"
 #include "master/replication/lease.h"
 
 #define CATALOG_READ_US 1000000 /* how often a replica of a plain cluster looks for a catalog */
@@ -371,6 +373,14 @@ static bool refuses_token(struct front_request *req)
 	return true;
 }
 
+/* Short reads run on the HTTP worker, so they queue up in its sockets. A stream would lose its state by a refusal. */
+static bool is_late_read(struct front_request *req, enum route route)
+{
+	if (route != ROUTE_READ_HERE && (route != ROUTE_STREAM || req->hrana->baton.id != NULL))
+		return false;
+	return http_request_is_late(req->http) && (route == ROUTE_READ_HERE || forward_is_read(req));
+}
+
 static void dispatch(struct front_request *req, struct prepared *p)
 {
 	struct roles_view view;
@@ -379,6 +389,11 @@ static void dispatch(struct front_request *req, struct prepared *p)
 
 	if (activity_is_cancelled(front_request_activity(req))) {
 		front_request_fail(req, QUERY_TIMEOUT, ACTIVITY_CANCELLED);
+		return;
+	}
+	if (http_request_is_spare(req->http) && !front_request_is_urgent(req)) {
+		http_spare_refusal(req->worker->worker, &p->error);
+		front_request_fail_with(req, &p->error);
 		return;
 	}
 	if ((req->kind != REQUEST_QUERIES && fence_takes(req)) || (req->was_fenced && refuses_token(req)))
@@ -395,7 +410,10 @@ static void dispatch(struct front_request *req, struct prepared *p)
 			return;
 		add_prepared(&facts, p, req);
 	}
-	hand_over(req, route, p, &view);
+	if (is_late_read(req, route))
+		front_request_fail(req, QUERY_OVERLOADED, "too many reads are waiting; try again later");
+	else
+		hand_over(req, route, p, &view);
 }
 
 /* When it has to wait now, its statements are prepared again afterwards: the schema may have changed by then. */

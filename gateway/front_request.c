@@ -56,6 +56,13 @@ void front_request_begin_activity(struct front_request *req)
 		query->cancelled = http_request_gone(req->http);
 }
 
+bool front_request_is_urgent(const struct front_request *req)
+{
+	if (req->hrana != NULL)
+		return baton_is_live(&req->hrana->baton) && req->hrana->baton.has_written;
+	return req->kind == REQUEST_QUERIES || req->step != NULL;
+}
+
 void front_request_free(struct front_request *req)
 {
 	hrana_free(req->hrana);

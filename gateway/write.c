@@ -104,6 +104,8 @@ static void on_written(struct http_task *task)
 		break;
 	case WRITE_MOVED:
 		req->in_doubt = req->in_doubt || w->job.error.code != QUERY_OK;
+		if (req->in_doubt && req->query->activity != NULL)
+			req->query->activity->is_continuation = true;
 		front_request_dispatch(req);
 		break;
 	}

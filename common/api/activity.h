@@ -78,6 +78,7 @@ struct activity {
 	bool is_uncounted;       /* it repeats the request_id of a committed write, or has UNCOUNTED_HEADER */
 	bool is_tentative;       /* if a statement fails, the sender runs the statements again in smaller requests */
 	bool may_have_committed; /* an earlier try or statement */
+	bool is_continuation;    /* an earlier part of the client's request has run, so overload does not refuse it */
 	struct sql_work step_work;
 	uint64_t quoted_strings; /* the most that a group's planner has found in one of its statements */
 	uint64_t ended_us;       /* saves reading the clock at the end; may be 0 */
@@ -133,7 +134,7 @@ void activity_end(struct activity *a, const struct query_error *error); /* NULL:
 /* For backlog_admits(). The node's own work is never refused, and nor is the rest of a request that may have committed. */
 static inline struct response_due activity_due(const struct activity *a, uint64_t deadline_ms)
 {
-	if (a == NULL || a->may_have_committed)
+	if (a == NULL || a->may_have_committed || a->is_continuation)
 		return (struct response_due){0};
 	return (struct response_due){deadline_ms, a->leaves_ms};
 }
@@ -141,7 +142,9 @@ static inline struct response_due activity_due(const struct activity *a, uint64_
 /* The value of PATIENCE_HEADER; 0: none. */
 static inline uint64_t activity_patience_ms(const struct activity *a, uint64_t now_ms)
 {
-	return a != NULL && a->leaves_ms > now_ms ? a->leaves_ms - now_ms : 0;
+	const uint64_t leaves_ms = activity_due(a, 0).leaves_ms;
+
+	return leaves_ms > now_ms ? leaves_ms - now_ms : 0;
 }
 
 static inline bool activity_is_cancelled(const struct activity *a)

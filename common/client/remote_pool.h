@@ -19,6 +19,7 @@
 #ifndef GRIZZLY_COMMON_CLIENT_REMOTE_POOL_H
 #define GRIZZLY_COMMON_CLIENT_REMOTE_POOL_H
 
+#include "common/base/backlog.h"
 #include "common/client/remote_request.h"
 
 struct http_client_options;
@@ -71,6 +72,9 @@ struct remote_pool_address {
 };
 /* Any thread. Returns how many, at most max. */
 size_t remote_pool_get_addresses(struct remote_pool *p, struct remote_pool_address *out, size_t max);
+
+/* False: a request to that address would wait for a connection until its response is useless. Any thread. */
+bool remote_pool_admits(struct remote_pool *p, const char *address, struct response_due due);
 
 /* Returns at once; what goes wrong later is the reader's to hear. Errors: DB_TIMEOUT (no time is left), DB_NOMEM,
  * DB_INVALID (address, token or header malformed). */

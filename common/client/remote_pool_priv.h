@@ -53,6 +53,7 @@ struct remote_fetch {
 	struct http_call *call;   /* FETCH_RUNNING */
 	struct event timer;       /* FETCH_QUEUED: its deadline; FETCH_RUNNING: see on_body() */
 	bool has_slow_reader;
+	uint64_t queued_us;       /* FETCH_QUEUED: since when */
 	uint64_t patient_till_ms; /* an address that fails is waited for so long; 0: it has not waited yet */
 	bool is_probe;            /* it went to look whether its address still fails */
 	bool was_resent; /* set before head_known, after which the reader may read it */
@@ -91,6 +92,8 @@ struct remote_address {
 	atomic_uint_fast64_t connections, in_flight, queued, requests, failures;
 	atomic_uint_fast64_t asked_ms, failing_since_ms; /* clock_mono_ms(); 0: it does not fail */
 	char last_error[ERRMSG_TEXT_MAX];                /* under the pool's mutex */
+	struct backlog backlog;                          /* of the queue; likewise */
+	atomic_uint_fast64_t first_queued_us;            /* of the queue's first fetch */
 };
 
 struct remote_pool {

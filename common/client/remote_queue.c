@@ -162,6 +162,8 @@ static void fetch_end_with(struct remote_fetch *f, enum db_err err, const char *
 static void leave_queue(struct remote_fetch *f)
 {
 	TAILQ_REMOVE(&f->at->queue, f, listed);
+	if (!TAILQ_EMPTY(&f->at->queue))
+		f->at->first_queued_us = TAILQ_FIRST(&f->at->queue)->queued_us;
 	f->at->queued--;
 	f->pool->queued--;
 	event_del(&f->timer);
@@ -325,6 +327,9 @@ static void address_advance(struct remote_address *a)
 				arm(&a->timer, now_ms, a->backoff.until_ms);
 			return;
 		}
+		pthread_mutex_lock(&a->pool->mutex);
+		backlog_note_start(&a->backlog, f->queued_us, clock_mono_us());
+		pthread_mutex_unlock(&a->pool->mutex);
 		leave_queue(f);
 		fetch_go(f);
 	}
@@ -372,12 +377,31 @@ static void enqueue(struct remote_fetch *f)
 	evtimer_assign(&f->timer, f->pool->base, on_deadline, f);
 	arm(&f->timer, now_ms, f->request.deadline_ms);
 	f->place = FETCH_QUEUED;
+	f->queued_us = clock_mono_us();
 	insert_in_queue(a, f);
+	a->first_queued_us = TAILQ_FIRST(&a->queue)->queued_us;
 	a->queued++;
 	f->pool->queued++;
 	f->pool->waited++;
 	if (has_room(a, f))
 		address_advance(a); /* it fails: may it look, may it wait? */
+}
+
+/* The requests that have a connection are ahead too: they wait in the other node's queue. */
+bool remote_pool_admits(struct remote_pool *p, const char *address, struct response_due due)
+{
+	const struct remote_address *a;
+	bool admits;
+
+	if (p->queued == 0)
+		return true;
+	pthread_mutex_lock(&p->mutex);
+	a = address_find(p, address);
+	admits = a == NULL || a->queued == 0 ||
+		 backlog_admits(&a->backlog, a->queued + p->options.max_connections, a->first_queued_us, due,
+				clock_mono_us());
+	pthread_mutex_unlock(&p->mutex);
+	return admits;
 }
 
 void remote_fetch_begin(struct remote_fetch *f)

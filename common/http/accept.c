@@ -20,6 +20,7 @@
 #include "common/base/log.h"
 
 #define GIVE_WAY_US 1000
+#define SKIP_TURNS  8
 
 void http_accept_show(struct http_worker *w)
 {
@@ -28,7 +29,7 @@ void http_accept_show(struct http_worker *w)
 	for (i = 0; i < HTTP_LISTENERS_MAX; i++) {
 		if (w->listeners[i] == NULL)
 			continue;
-		if (w->listening[i] && !w->paused)
+		if (w->listening[i] && !w->paused && (i > 0 || !w->skips_first_listener))
 			evconnlistener_enable(w->listeners[i]);
 		else
 			evconnlistener_disable(w->listeners[i]);
@@ -48,9 +49,12 @@ static void run_resume(struct http_task *task)
 
 static void on_resume(evutil_socket_t fd, short what, void *arg)
 {
+	struct http_worker *w = arg;
+
 	(void)fd;
 	(void)what;
-	http_accept_set_paused(arg, false);
+	w->skips_first_listener = false;
+	http_accept_set_paused(w, atomic_load(&w->full));
 }
 
 /* accept() failed, most likely for want of descriptors. The socket stays readable, so trying on would only spin: the
@@ -72,20 +76,41 @@ static bool has_more_than_another(const struct http_worker *w)
 	return false;
 }
 
+/* After a long turn of slow reads, a worker takes one connection for each of its milliseconds. Otherwise a new client,
+ * such as a health check, would wait for minutes. TLS handshakes cost too much for that. */
+void http_accept_took_one(struct http_worker *w)
+{
+	const struct http_options *o = &w->server->options;
+	const unsigned count = atomic_load(&w->server->connections) + o->worker_count;
+	const bool has_room =
+	    count < o->connections_max && (o->address_connections_max == 0 || count < o->address_connections_max);
+
+	if (has_room && o->tls == NULL && http_turn_is_costly(&w->turn) && w->extra_accepts < http_turn_ms(&w->turn))
+		w->extra_accepts++;
+	else
+		http_accept_set_paused(w, true);
+}
+
 void http_accept_after(struct http_worker *w)
 {
 	struct http_server *s = w->server;
 
+	if (!w->paused)
+		http_accept_set_paused(w, true);
 	if (atomic_load(&s->connections) >= s->options.connections_max && http_conn_find_useless(w, NULL) == NULL) {
 		atomic_store(&w->full, true);
 		/* A connection may have been closed between the two; whoever resets the flag resumes. */
 		if (atomic_load(&s->connections) >= s->options.connections_max || !atomic_exchange(&w->full, false))
 			return;
 	}
-	if (has_more_than_another(w))
+	if (has_more_than_another(w)) {
 		event_add(&w->resume_event, &(struct timeval){0, GIVE_WAY_US});
-	else
-		http_accept_set_paused(w, false);
+		return;
+	}
+	/* In overload the endpoint is always ready first, and the node's own port would never be served. */
+	if (++w->accepting_turns % SKIP_TURNS == 0)
+		w->skips_first_listener = event_add(&w->resume_event, &(struct timeval){0, 0}) == 0;
+	http_accept_set_paused(w, false);
 }
 
 /* Time has passed: who was busy may be idle now, and make room for whoever comes. */

@@ -30,9 +30,9 @@
 
 #include "common/base/clock.h"
 
+#define LONG_TURN_MS        20 /* from then on, responses do not wait for the end of the turn */
 #define PEEK_VECS           16
 #define IO_BYTES_MAX        (256u * 1024u) /* of one connection in one turn of the loop */
-#define ADDRESS_REFUSED_MAX 64             /* of one address, beyond its limit, that are told so */
 
 void http_conn_set_state(struct http_conn *c, enum http_conn_state state)
 {
@@ -94,6 +94,7 @@ static void conn_free(struct http_conn *c)
 	remove_ready(c);
 	remove_flush(c);
 	remove_held(c);
+	http_spare_remove(c);
 	atomic_fetch_sub(&s->body_bytes, c->body_bytes);
 	http_addresses_leave(&s->addresses, c->address);
 	http_frame_fini(&c->frame);
@@ -256,8 +257,10 @@ void http_conn_run_ready(evutil_socket_t fd, short what, void *worker)
 	struct http_worker *w = worker;
 	struct http_conn *c;
 
-	(void)fd, (void)what;
 	w->round++;
+	w->last_turn = w->turn;
+	w->turn = (struct http_turn){0};
+	w->extra_accepts = 0;
 	TAILQ_FOREACH(c, &w->held, in_held)
 		if (c->ssl == NULL)                           /* under TLS such an end closes it anyway */
 			bufferevent_disable(c->bev, EV_READ); /* (2) */
@@ -268,6 +271,10 @@ void http_conn_run_ready(evutil_socket_t fd, short what, void *worker)
 		w->parsing = c;
 		http_conn_hold(c, false);
 		bufferevent_trigger(c->bev, EV_READ, 0);
+		if (http_turn_ms(&w->turn) >= LONG_TURN_MS && http_turn_is_costly(&w->turn)) {
+			http_conn_flush_all(fd, what, w);
+			w->round++; /* Under TLS, writing can read a new request. */
+		}
 	}
 }
 
@@ -333,6 +340,7 @@ static void on_reply_sent(struct evhttp_request *ereq, void *arg)
 	http_frame_reset(&c->frame);
 	c->half_closed = false; /* it will be heard of again */
 	c->asked = 0;
+	c->is_reused = true;
 	if (evbuffer_get_length(input) == 0)
 		return;
 	if (c->held == NULL)
@@ -437,7 +445,7 @@ struct bufferevent *http_conn_create(struct event_base *base, void *worker)
 	const struct http_options *options = &w->server->options;
 	struct http_conn *c = calloc(1, sizeof(*c));
 
-	http_accept_set_paused(w, true);
+	http_accept_took_one(w);
 	http_worker_set_idle(w, false);
 	w->accepted = true;
 	if (c != NULL) {
@@ -473,7 +481,7 @@ struct bufferevent *http_conn_create(struct event_base *base, void *worker)
 	return c->bev;
 }
 
-/* A flood from one address makes room for itself, or is told so; one that goes on all the same is told nothing. */
+/* A flood from one address makes room for itself, or gets only spare connections. */
 static void check_address(struct http_conn *c)
 {
 	struct http_worker *w = c->worker;
@@ -485,13 +493,8 @@ static void check_address(struct http_conn *c)
 	if (getpeername(bufferevent_getfd(c->bev), (struct sockaddr *)&address, &len) == 0)
 		c->address = http_addresses_enter(&w->server->addresses, (struct sockaddr *)&address);
 	count = http_address_connections(c->address);
-	if (max == 0 || count <= max || http_conn_evict(w, c->address))
-		return;
-	http_count(&w->counts.connections_refused_total);
-	if (count > max + ADDRESS_REFUSED_MAX)
-		http_conn_close(c);
-	else
-		refuse_overload(c, "there are too many connections from your address");
+	if (max != 0 && count > max && !http_conn_evict(w, c->address))
+		http_spare_add(c);
 }
 
 /* The accept callback has returned and no event of the new connections has run yet: find their evhttp_connection, which

@@ -34,6 +34,8 @@
 #define HTTP_LINGER_BYTES_MAX   (64u << 20) /* the most that is discarded of such input */
 #define HTTP_SMALL_BODY_MAX     65536u      /* smaller bodies are not counted: connections_max bounds them */
 #define HTTP_EVICT_MS           1000u       /* who has been idle or sending for less is not closed to make room */
+#define HTTP_SPARE_MS           1000u       /* a spare connection's time to send its request */
+#define HTTP_COSTLY_US          150u        /* see http_turn_is_costly() */
 #define HTTP_TAKE_MIN           65536u      /* what a client must take of its answer in idle_timeout_ms */
 #define HTTP_STREAM_TAKE_MIN    4096u       /* less is no progress of a stream, unless it is all that waits */
 #define HTTP_RETRY_AFTER_S      "1"         /* with each 429 */
@@ -63,8 +65,9 @@ struct http_conn {
 	TAILQ_ENTRY(http_conn) entry;        /* of the worker's conns */
 	struct http_address *address;        /* NULL: not known */
 	SLIST_ENTRY(http_conn) in_fresh;
-	TAILQ_ENTRY(http_conn) in_held, in_ready, in_flush;
+	TAILQ_ENTRY(http_conn) in_held, in_ready, in_flush, in_spare;
 	bool is_held, is_ready, is_flush; /* whether it is on that list of the worker's */
+	bool is_spare;                    /* likewise */
 	struct http_request *req;         /* CONN_PENDING: the handler's; else NULL */
 	struct evhttp_request *answered;  /* CONN_WRITING: whose response is being sent */
 	uint16_t local_port;              /* 0: not looked up yet */
@@ -75,6 +78,7 @@ struct http_conn {
 	struct evbuffer *held; /* bytes of the next request, put back when evhttp is ready for it */
 	enum http_conn_state state;
 	bool wrote_bad;       /* our last words break off: close with a reset */
+	bool is_reused;       /* it has had a response */
 	bool has_unread_body; /* see early_refusal.c */
 	size_t body_bytes;    /* of the request that is arriving, as counted in the server's body_bytes */
 	size_t lingered;      /* bytes thrown away since it was refused */
@@ -106,6 +110,12 @@ struct http_client_waits {
 	_Atomic uint64_t until_ms; /* by then patience has forgotten all departures */
 };
 
+/* The requests that a worker has run in one turn of its loop. */
+struct http_turn {
+	uint64_t first_us, last_us; /* when the first and the last one began */
+	unsigned requests;
+};
+
 struct http_worker {
 	struct http_server *server;
 	unsigned index;
@@ -129,6 +139,8 @@ struct http_worker {
 	struct evconnlistener *listeners[HTTP_LISTENERS_MAX];
 	bool listening[HTTP_LISTENERS_MAX]; /* wanted, as applied last */
 	bool accepted;                      /* in this turn; http_accept_after() is due */
+	unsigned accepting_turns;           /* accept.c, as is the next */
+	bool skips_first_listener;
 	bool paused;                        /* not accepting for now, whatever is wanted */
 	atomic_bool full;                   /* paused because of connections_max; any thread */
 	struct http_task resume_task;
@@ -140,8 +152,12 @@ struct http_worker {
 	TAILQ_HEAD(, http_conn) held;     /* whose next request waits */
 	TAILQ_HEAD(, http_conn) ready;    /* whose requests run after the events of this turn */
 	TAILQ_HEAD(, http_conn) flush;    /* replies written at the end of this turn */
+	TAILQ_HEAD(, http_conn) spare;    /* spare.c; the oldest first */
+	unsigned spare_count;
 	struct http_conn *parsing;        /* whose request evhttp is parsing right now */
 	uint64_t round;                   /* see http_worker_round() */
+	struct http_turn turn, last_turn;
+	unsigned extra_accepts;           /* accept.c */
 	struct http_conn *flushing;       /* whose response evhttp is ending right now */
 	bool draining;
 	void *data;
@@ -211,7 +227,9 @@ struct http_request {
 	struct http_stream *stream;
 	bool has_begun, is_chunked; /* the stream's head was sent; its end shows by a last chunk */
 	bool is_awaited;            /* it runs SQL for a client that still waits: client_waits.c */
+	uint32_t unread_ms;         /* for how long it lay in the socket, if that may have been long */
 	struct http_request *child; /* its subrequest; NULL: none */
+	bool has_had_child;
 	/* Of a subrequest. */
 	struct http_request *parent; /* NULL: this is a client's own request */
 	const void *body;
@@ -240,6 +258,17 @@ static inline void http_uncount(_Atomic uint64_t *counter)
 	atomic_store_explicit(counter, atomic_load_explicit(counter, memory_order_relaxed) - 1, memory_order_relaxed);
 }
 
+static inline uint64_t http_turn_ms(const struct http_turn *t)
+{
+	return (t->last_us - t->first_us) / 1000;
+}
+
+/* Whether its requests took much longer than it takes to refuse one, or to accept a connection. */
+static inline bool http_turn_is_costly(const struct http_turn *t)
+{
+	return t->last_us - t->first_us > (uint64_t)t->requests * HTTP_COSTLY_US;
+}
+
 /* worker.c */
 enum db_err http_worker_start(struct http_worker *w, struct http_server *s, unsigned index, struct errmsg *em);
 void http_worker_join(struct http_worker *w); /* after quit_task was posted */
@@ -251,6 +280,7 @@ void http_worker_conn_closed(struct http_worker *w);
 void http_accept_init(struct http_worker *w);
 void http_accept_show(struct http_worker *w); /* turns the listeners on or off, as wanted and possible */
 void http_accept_set_paused(struct http_worker *w, bool paused);
+void http_accept_took_one(struct http_worker *w);  /* pauses, unless it may take more in this turn */
 void http_accept_after(struct http_worker *w);     /* decides whether to go on after a connection came */
 void http_accept_make_room(struct http_worker *w); /* now and then, while connections_max is reached */
 void http_accept_slot_freed(struct http_server *s);
@@ -284,6 +314,12 @@ struct http_address *http_addresses_enter(struct http_addresses *t, const struct
 void http_addresses_leave(struct http_addresses *t, struct http_address *a);
 unsigned http_address_connections(const struct http_address *a);
 uint64_t http_address_hash(const struct http_address *a);
+
+/* spare.c */
+void http_spare_add(struct http_conn *c); /* may free c */
+void http_spare_remove(struct http_conn *c);
+bool http_spare_recheck(struct http_conn *c); /* makes it an ordinary one if there is room now; true: it is spare */
+bool http_spare_allows(const struct http_request *req);
 
 /* client_waits.c */
 uint64_t http_client_of(const struct http_conn *c); /* the key for patience.h */

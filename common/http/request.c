@@ -76,12 +76,22 @@ void http_request_take_headers_back(struct evhttp_request *ereq, struct http_len
 	}
 }
 
+static bool closes_connection(const struct http_request *req, int status)
+{
+	const struct http_server *s = req->worker->server;
+
+	if (req->worker->draining || req->conn->is_spare)
+		return true;
+	if (status == 429 && s->connections > http_crowded_count(s->options.connections_max))
+		return true;
+	return s->options.closes != NULL && atomic_load_explicit(s->options.closes, memory_order_relaxed);
+}
+
 void http_request_put_headers(struct http_request *req, int status, const char *content_type, struct http_lent *lent)
 {
 	struct evkeyvalq *headers = evhttp_request_get_output_headers(req->ereq);
 	struct http_worker *w = req->worker;
 	const struct config_cors *cors = http_cors_of(w->server);
-	const atomic_bool *closes = w->server->options.closes;
 
 	assert(status >= 200 && status <= 599);
 	http_client_wait_ends(req, false);
@@ -95,7 +105,7 @@ void http_request_put_headers(struct http_request *req, int status, const char *
 	lend(lent, headers, "Date", http_worker_date(w));
 	if (status == 429 && evhttp_find_header(headers, "Retry-After") == NULL)
 		evhttp_add_header(headers, "Retry-After", HTTP_RETRY_AFTER_S);
-	if (w->draining || (closes != NULL && atomic_load_explicit(closes, memory_order_relaxed)))
+	if (closes_connection(req, status))
 		evhttp_add_header(headers, "Connection", "close");
 	if (cors != NULL)
 		http_cors_answer(req, cors);
@@ -418,6 +428,13 @@ static void dispatch(struct http_request *req)
 	const struct http_server *s = req->worker->server;
 	const struct http_route *route = http_find_route(s, req->path);
 
+	if (http_spare_recheck(req->conn) && !http_spare_allows(req)) {
+		struct query_error error;
+
+		http_spare_refusal(req->worker, &error);
+		http_reply_error(req, &error);
+		return;
+	}
 	/* This comes before the token is checked, because only NO_MASTER makes the forwarding node try again. */
 	if (is_for_other_cluster(req)) {
 		http_reply_add_header(req, "Connection", "close");
@@ -459,6 +476,9 @@ void http_request_arrived(struct evhttp_request *ereq, void *worker)
 	req->method = c->frame.method;
 	memcpy(req->method_name, c->frame.method_name, sizeof(req->method_name));
 	req->started_us = clock_mono_us();
+	w->turn.last_us = req->started_us;
+	if (w->turn.requests++ == 0)
+		w->turn.first_us = req->started_us;
 	http_count(&w->counts.requests_total);
 	http_count(&w->counts.requests_in_flight);
 	http_trace_begin(req);

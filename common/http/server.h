@@ -64,6 +64,7 @@ struct http_options {
 	const char *websocket_refusal;
 	unsigned connections_max;         /* all workers together; 0: 4096; beyond it see accept.c */
 	unsigned address_connections_max; /* of one client address; 0: no limit but the one above */
+	const char *const *spare_paths;   /* prefixes that are served beyond that limit; borrowed, ends with NULL */
 	size_t requests_bytes_max;   /* of bodies larger than 64 KiB that are here; 0: 256 MiB; more: OVERLOADED 429 */
 	uint64_t request_timeout_ms; /* from the first byte of a request to its last; 0: 10 s */
 	uint64_t idle_timeout_ms;    /* kept-alive connection without a request; 0: 60 s */
@@ -83,6 +84,12 @@ struct http_options {
 	enum db_err (*worker_start)(void *arg, struct http_worker *worker, void **data, struct errmsg *em);
 	void (*worker_stop)(void *arg, struct http_worker *worker, void *data);
 };
+
+/* Beyond so many connections, a response with status 429 closes its own, to keep room for new ones. */
+static inline unsigned http_crowded_count(unsigned connections_max)
+{
+	return connections_max - connections_max / 16;
+}
 
 /* Starts the workers; nothing is accepted until http_server_listen(). On error *out is NULL. */
 enum db_err http_server_create(struct http_server **out, const struct http_options *options, struct errmsg *em);
@@ -163,6 +170,12 @@ uint16_t http_request_local_port(const struct http_request *req); /* at which it
 void http_request_put_client(const struct http_request *req, char *out, size_t size);
 /* False: it comes from a web page whose origin is not in http_options.cors. */
 bool http_request_origin_allowed(const struct http_request *req);
+/* True if the worker is so far behind that it should refuse this read instead of running it, because clients like this
+ * one have been leaving. Call it after http_request_begin_activity(). */
+bool http_request_is_late(const struct http_request *req);
+/* Whether its connection is beyond the limit of its address. The handler then refuses it, unless it is urgent. */
+bool http_request_is_spare(const struct http_request *req);
+void http_spare_refusal(struct http_worker *w, struct query_error *error); /* counts that refusal, and sets its error */
 struct activity *http_request_activity(struct http_request *req);
 /* Sets the activity's leaves_ms if that has become known since the request arrived, and returns whether it has. */
 bool http_request_learn_patience(struct http_request *req);

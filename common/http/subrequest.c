@@ -27,6 +27,9 @@ struct http_request *http_subrequest_create(struct http_request *parent, const v
 	sub->has_begun = false;
 	if (sub->role > role_max)
 		sub->role = role_max;
+	sub->has_had_child = false;
+	sub->activity.is_continuation = parent->has_had_child;
+	parent->has_had_child = true;
 	parent->child = sub;
 	return sub;
 }

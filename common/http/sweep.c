@@ -34,7 +34,7 @@ struct http_conn *http_conn_find_useless(struct http_worker *w, const struct htt
 	TAILQ_FOREACH_REVERSE(c, &w->conns, http_conns, entry) {
 		if (looked++ >= EVICT_LOOKS && best != NULL && (address == NULL || http_conn_is_idle(best)))
 			break;
-		if (!is_of_no_use(c) || (address != NULL && c->address != address))
+		if (!is_of_no_use(c) || (address != NULL && (c->address != address || c->is_spare)))
 			continue;
 		count = address == NULL ? http_address_connections(c->address) : 0;
 		if (best == NULL || count > best_count ||
@@ -67,6 +67,9 @@ static void sweep_reading(struct http_conn *c, uint64_t now_ms)
 	if (c->ssl != NULL && !http_tls_is_open(c)) {
 		if (now_ms > c->since_ms && now_ms - c->since_ms >= options->request_timeout_ms)
 			http_conn_close(c);
+	} else if (http_spare_recheck(c) && now_ms >= c->since_ms + HTTP_SPARE_MS) {
+		http_spare_refusal(c->worker, &error);
+		http_conn_refuse(c, &error);
 	} else if (http_conn_is_idle(c)) {
 		if (now_ms - c->since_ms >= options->idle_timeout_ms)
 			http_conn_close(c);

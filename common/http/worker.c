@@ -233,6 +233,7 @@ enum db_err http_worker_start(struct http_worker *w, struct http_server *s, unsi
 	TAILQ_INIT(&w->held);
 	TAILQ_INIT(&w->ready);
 	TAILQ_INIT(&w->flush);
+	TAILQ_INIT(&w->spare);
 	w->drain_task.run = run_drain;
 	w->close_task.run = run_close;
 	w->quit_task.run = run_quit;

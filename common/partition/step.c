@@ -307,6 +307,20 @@ unsigned step_level(enum step_kind kind)
 	return kind == STEP_KIND_DECIDE || kind == STEP_KIND_EXECUTE ? 2 : 1;
 }
 
+/* A transaction waits in a writer's queue several times. It is refused at its first steps, which wastes the least. */
+struct response_due step_due(enum step_kind kind, struct response_due of_request, uint64_t now_ms)
+{
+	const unsigned waits = 3;
+
+	if (kind == STEP_KIND_DECIDE)
+		return of_request;
+	if (kind != STEP_KIND_OPEN && kind != STEP_KIND_PREPARE)
+		return (struct response_due){0};
+	if (of_request.leaves_ms > now_ms)
+		of_request.leaves_ms = now_ms + (of_request.leaves_ms - now_ms) / waits;
+	return of_request;
+}
+
 /* ---- results */
 
 void step_result_encode(struct buf *out, const struct step_result *result)

@@ -7,6 +7,7 @@
 #ifndef GRIZZLY_COMMON_PARTITION_STEP_H
 #define GRIZZLY_COMMON_PARTITION_STEP_H
 
+#include "common/base/backlog.h"
 #include "common/partition/catalog.h"
 
 #define STEP_COPIES_DIFFER                                                                                             \
@@ -146,6 +147,8 @@ static inline bool step_passes_fence(const struct step *step)
 
 /* For remote_request.level, so that the steps which free locks never queue behind those that wait for locks. */
 unsigned step_level(enum step_kind kind);
+/* When the step's reply becomes useless, if the response to the client's request is due as given. */
+struct response_due step_due(enum step_kind kind, struct response_due of_request, uint64_t now_ms);
 
 /* What one statement has returned. */
 struct step_result {

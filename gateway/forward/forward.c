@@ -278,6 +278,25 @@ static bool cancels_on_close(const struct front_request *req)
 	return http_request_header(req->http, CANCEL_HEADER) != NULL;
 }
 
+/* The pool's connections may all be waiting for the transaction that an urgent request continues. */
+static unsigned level_of(const struct front_request *req, bool to_master)
+{
+	if (req->step != NULL)
+		return step_level(req->step->kind);
+	if (to_master)
+		return front_request_is_urgent(req) ? 1 : 0;
+	return front_request_hops(req);
+}
+
+static bool is_admitted(const struct forward *f)
+{
+	const struct front_request *req = f->req;
+
+	return req->in_doubt || front_request_is_urgent(req) ||
+	       remote_pool_admits(frontend_get_options(req->worker->frontend)->pool, f->to.address,
+				  activity_due(front_request_activity(req), req->deadline_ms));
+}
+
 enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em)
 {
 	const bool to_master = f->on_end == NULL;
@@ -310,10 +329,12 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	    .member = to_master,
 	    .may_skip_pool = f->to.may_skip_pool,
 	    .at_once = true,
-	    .level = req->step != NULL ? step_level(req->step->kind) : to_master ? 0 : front_request_hops(req)};
+	    .level = level_of(req, to_master)};
 	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = f};
 	enum db_err err;
 
+	if (!is_admitted(f))
+		return errmsg_set(em, DB_BUSY, "too many requests are waiting for %s; try again later", f->to.address);
 	if (activity != NULL)
 		activity->may_have_committed |= req->in_doubt;
 	request.activity = activity_put_header(activity, req->step != NULL, activity_header);
@@ -353,7 +374,7 @@ void forward_start(struct front_request *req, const char *master_http)
 	if (err == DB_TIMEOUT || err == DB_CLOSED)
 		park_request(req); /* which says what became of it */
 	else
-		front_request_fail(req, QUERY_INTERNAL, em.text);
+		front_request_fail(req, err == DB_BUSY ? QUERY_OVERLOADED : QUERY_INTERNAL, em.text);
 }
 
 /* ---- looking after those under way */

@@ -22,7 +22,7 @@ struct forward {
 	void (*on_end)(struct forward *f, enum db_err err, const struct errmsg *em);
 };
 
-/* Takes f, which is from calloc(), on DB_OK. */
+/* Takes f, which is from calloc(), on DB_OK. DB_BUSY: the request would wait too long for a connection. */
 enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em);
 
 /* Passes on f->body as the end of the response, and takes the request. */

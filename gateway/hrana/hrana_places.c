@@ -82,6 +82,7 @@ static void go_to_writer(struct hrana *h)
 	t->job.trace_id = h->req->query->trace_id;
 	t->job.deadline_ms = h->req->deadline_ms;
 	t->job.done = on_job_done;
+	h->req->query->activity->is_continuation = h->has_written;
 	h->timing = TIMING_WRITE_WHOLE;
 	err = role->submit(role->roles, &t->job, &em);
 	if (err == DB_OK)

@@ -167,7 +167,7 @@ static bool start_threads(struct writer *w)
 bool dry_runs_add(struct writer *w, struct write_job *job)
 {
 	assert(!w->dry_runs.stopping);
-	if (writer_count(w, JOB_AWAITS_DRY_RUN) > w->options.queue_max / 4 || !start_threads(w))
+	if (!writer_admits_dry_run(w, job) || !start_threads(w))
 		return false;
 	job_move(&w->jobs, job, JOB_AWAITS_DRY_RUN);
 	w->dry_runs.others_wait = true;

@@ -99,6 +99,7 @@ struct write_job {
 	struct write_job *next, *previous;
 	uint64_t submitted_us;
 	uint64_t sql_hash; /* of its SQL without the parameters; never 0 */
+	bool has_started;  /* the writer thread has taken it before */
 	enum job_retry retry;
 	unsigned dry_runs;      /* how many it has had */
 	uint64_t measured_us;   /* the CPU time of the last one */

@@ -15,6 +15,7 @@
 #include "common/rows/grizzly_rows.h"
 
 #define BATCH_JOBS_MAX 512
+#define BATCH_US       25000 /* an older batch is sealed as soon as the pipeline has room, even if more jobs wait */
 /* A batch waits for the jobs it expects as long as they keep coming: until none came for GAP_US, at most PATIENCE_US.
  */
 #define GAP_US      1000
@@ -67,12 +68,22 @@ static bool may_run(const struct writer *w, uint64_t now_us)
 	       is_urgent(w->jobs.in[JOB_QUEUED].head);
 }
 
+static bool is_pipeline_full(const struct writer *w)
+{
+	return w->in_flight > 0 && w->in_flight >= w->options.pipeline_depth;
+}
+
+static bool must_seal(const struct writer *w, uint64_t now_us)
+{
+	return w->open && now_us >= w->opened_us + BATCH_US && !is_pipeline_full(w);
+}
+
 /* A batch goes out beside another one only when it is worth a batch's costs. */
 static bool may_seal(const struct writer *w)
 {
 	if (!w->open || (w->runs_early && !w->draining))
 		return false;
-	if (w->in_flight > 0 && w->in_flight >= w->options.pipeline_depth)
+	if (is_pipeline_full(w))
 		return false;
 	return w->in_flight == 0 || w->draining ||
 	       writer_count(w, JOB_EXECUTED) * 2 >= STAILQ_FIRST(&w->batches)->job_count;
@@ -89,7 +100,7 @@ static void abandon_open(struct writer *w)
  * write lock. */
 static uint64_t background_due_us(const struct writer *w, uint64_t now_us)
 {
-	if (w->draining || w->txn.lock.holder != 0 || (w->in_flight > 0 && w->in_flight >= w->options.pipeline_depth))
+	if (w->draining || w->txn.lock.holder != 0 || is_pipeline_full(w))
 		return UINT64_MAX;
 	return writer_has(w, JOB_PATIENT) ? 0 : MIN(writer_feed_due_us(w, now_us), writer_statistics_due_us(w));
 }
@@ -130,13 +141,17 @@ static void wait_for_work(struct writer *w, uint64_t now_us)
 		pthread_cond_wait(&w->work, &w->mutex);
 }
 
-/* Runs all waiting jobs in the open transaction. Called and left with the mutex held. */
+/* Runs waiting jobs in the open transaction, until that must be sealed. Called and left with the mutex held. */
 static void run_queue(struct writer *w)
 {
 	struct write_job *job;
 
 	while (!w->stopping && !w->draining && writer_count(w, JOB_EXECUTED) < BATCH_JOBS_MAX && writer_has_ready(w)) {
-		job = jobs_take(&w->jobs, is_long_next(w, clock_mono_us()) ? JOB_MEASURED : JOB_QUEUED, JOB_EXECUTING);
+		const uint64_t now_us = clock_mono_us();
+
+		if (must_seal(w, now_us))
+			break;
+		job = writer_start_next(w, is_long_next(w, now_us) ? JOB_MEASURED : JOB_QUEUED, now_us);
 		if (job->trusted_sql != NULL)
 			w->txn.own_write_waits = false;
 		pthread_mutex_unlock(&w->mutex);
@@ -175,6 +190,8 @@ static void run_writer(void *arg)
 			work_unlocked(w, writer_start_sync);
 		} else if (w->open && writer_lacks_quorum(w, now_us / 1000)) {
 			work_unlocked(w, abandon_open);
+		} else if (must_seal(w, now_us)) {
+			work_unlocked(w, writer_seal);
 		} else if (w->reindex.due_us <= now_us && !w->draining && w->txn.lock.holder == 0) {
 			work_unlocked(w, writer_reindex);
 		} else if (background_due_us(w, now_us) <= now_us) {
@@ -232,12 +249,6 @@ static void run_timeouts(void *arg)
 
 /* ---- life */
 
-/* Mutex held. */
-static unsigned waiting_count(const struct writer *w)
-{
-	return writer_count(w, JOB_QUEUED) + writer_count(w, JOB_AWAITS_LOCK) + writer_count(w, JOB_BLOCKED);
-}
-
 static uint64_t sql_hash(const struct write_job *job)
 {
 	const struct query_request *request = job->request;
@@ -281,9 +292,6 @@ enum db_err writer_submit(struct writer *w, struct write_job *job)
 {
 	enum db_err err = DB_OK;
 	uint64_t now_us = clock_mono_us();
-	bool ends_wait =
-	    job->has_lock ||
-	    (job->step != NULL && (job->step->kind == STEP_KIND_FINISH || job->step->kind == STEP_KIND_RESOLVE));
 	bool wake;
 
 	assert(job->state == JOB_IDLE && job->record_lsn == 0 && job->dry_runs == 0);
@@ -293,7 +301,7 @@ enum db_err writer_submit(struct writer *w, struct write_job *job)
 	pthread_mutex_lock(&w->mutex);
 	if (w->stopping)
 		err = DB_CLOSED;
-	else if (!ends_wait && waiting_count(w) + writer_count(w, JOB_MEASURED) >= w->options.queue_max)
+	else if (!writer_admits(w, job))
 		err = DB_BUSY;
 	wake = err == DB_OK && enqueue(w, job);
 	pthread_mutex_unlock(&w->mutex);
@@ -345,7 +353,7 @@ void writer_get_counters(struct writer *w, struct writer_counters *out)
 	pthread_mutex_lock(&w->mutex);
 	out->batches_total = w->batches_total;
 	out->jobs_total = w->jobs_total;
-	out->queue_length = waiting_count(w);
+	out->queue_length = writer_waiting_count(w);
 	memcpy(out->lock_ends_total, w->txn.lock.ends_total, sizeof(out->lock_ends_total));
 	out->lock_total_us = w->txn.lock.held_total_us;
 	out->dry_runs_total = w->dry_runs_total;

@@ -36,6 +36,7 @@ struct writer_options {
 	uint64_t commit_timeout_ms;      /* how long a write may wait for its quorum */
 	uint64_t lock_wait_ms;           /* how long the write lock may keep others waiting */
 	unsigned queue_max;              /* jobs waiting */
+	unsigned lock_waiters_max;       /* the same, while a transaction has locks; 0: no other limit */
 	bool auto_analyze;               /* it gathers statistics by itself */
 	struct receipts_bounds receipts; /* how long answers are kept for repeats */
 	const struct feed_settings *feed; /* borrowed; NULL: the writer ignores the change feed */
@@ -72,7 +73,7 @@ enum db_err writer_start(struct writer *w, struct errmsg *em);
 void writer_stop(struct writer *w);
 void writer_free(struct writer *w); /* after writer_stop(); NULL is fine */
 
-/* DB_OK: done() will be called. DB_BUSY: the queue is full. DB_CLOSED: stopped. Any thread. */
+/* DB_OK: done() will be called. DB_BUSY: the queue is full, or too slow. DB_CLOSED: stopped. Any thread. */
 enum db_err writer_submit(struct writer *w, struct write_job *job);
 /* The stream of that number is gone: if it has the write lock, its transaction is undone. Any thread. */
 void writer_abandon_lock(struct writer *w, uint64_t holder);

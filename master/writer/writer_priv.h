@@ -3,7 +3,7 @@
  *
  * writer.c has the threads and chooses what to do next. writer_run.c executes jobs, writer_batches.c commits them,
  * writer_index.c builds indexes, writer_txn.c runs interactive transactions, writer_feed.c keeps the change feed, and
- * writer_steps.c runs the steps of transactions over several partitions.
+ * writer_steps.c runs the steps of transactions over several partitions. writer_admission.c refuses jobs in overload.
  *
  * The mutex guards the jobs and the counters; SQL, sealing, syncing and done() run without it. Only the writer thread
  * moves jobs to or from JOB_EXECUTED, so it may read that list without the mutex.
@@ -118,6 +118,7 @@ struct writer {
 	struct time_slice slice;
 	const struct query_request *stand_in; /* if set, it runs instead of the job's request */
 	uint64_t open_lsn;                    /* the LSN that the open batch's record will have */
+	uint64_t opened_us;                   /* when that batch began */
 	struct writer_feed feed;
 	struct writer_reindex reindex;
 	struct writer_statistics statistics;
@@ -128,6 +129,9 @@ struct writer {
 	pthread_cond_t work;   /* wakes the writer thread */
 	pthread_cond_t sealed; /* wakes the sync thread */
 	struct jobs jobs;
+	struct {
+		struct backlog queue, lock, dry_runs;
+	} backlogs; /* writer_admission.c */
 	struct slice_history history;
 	struct writer_txn txn;
 	struct index_build *build; /* NULL: none; only the writer thread sets and uses it */
@@ -168,6 +172,14 @@ static inline bool writer_has_ready(const struct writer *w)
 /* writer.c. Takes db, and adds the options that the writer and its dry runs share. Free *out after an error too. */
 enum db_err writer_connect(const struct writer *w, struct query_conn **out, sqlite3 *db,
 			   struct query_conn_options options, struct errmsg *em);
+
+/* writer_admission.c; mutex held */
+
+unsigned writer_waiting_count(const struct writer *w);
+bool writer_admits(const struct writer *w, const struct write_job *job); /* a new job */
+bool writer_admits_dry_run(const struct writer *w, const struct write_job *job);
+/* Moves the first job of JOB_QUEUED, JOB_MEASURED or JOB_AWAITS_LOCK to JOB_EXECUTING, and notes that queue's speed. */
+struct write_job *writer_start_next(struct writer *w, enum job_state from, uint64_t now_us);
 
 /* dry_run.c */
 

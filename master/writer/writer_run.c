@@ -95,6 +95,7 @@ bool writer_begin_batch(struct writer *w)
 		return false;
 	}
 	w->open_lsn = store_tip_lsn(w->options.store) + 1; /* until it is sealed nobody else writes the log */
+	w->opened_us = clock_mono_us();
 	writer_set_open(w, true);
 	return true;
 }

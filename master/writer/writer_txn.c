@@ -64,7 +64,7 @@ static struct write_job *take_job(struct writer *w, uint64_t now_us)
 	struct write_job *job = jobs_take(&w->jobs, JOB_HOLDS_LOCK, JOB_EXECUTING);
 
 	if (job == NULL && may_grant(w, now_us)) {
-		job = jobs_take(&w->jobs, JOB_AWAITS_LOCK, JOB_EXECUTING);
+		job = writer_start_next(w, JOB_AWAITS_LOCK, now_us);
 		write_lock_grant(&w->txn.lock, job->lock_holder, now_us);
 	}
 	if (job != NULL && job->lock_holder == w->txn.lock.holder)

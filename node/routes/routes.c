@@ -231,6 +231,9 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {NULL, 0, HTTP_OPEN, AUTH_NONE, NULL},
 	};
 	static const char *const upload_paths[] = {"/db/load", "/boot", NULL};
+	/* The gateway refuses the SQL on such a connection, unless it is urgent. */
+	static const char *const spare_paths[] = {"/health", "/ready",     "/master", "/status", "/metrics",     "/cluster",
+						  "/query",  "/partition", "/v2",     "/v3",     "/concurrent/", NULL};
 	const struct http_uploads uploads = {.paths = upload_paths,
 					     .large_path = "/partition",
 					     .dir = env->options.id,
@@ -242,6 +245,7 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 					     .websocket_refusal = LIBSQL_NO_WEBSOCKET,
 					     .connections_max = env->config.http.connections_max,
 					     .address_connections_max = env->config.http.address_connections_max,
+					     .spare_paths = spare_paths,
 					     .requests_bytes_max = env->config.http.requests_bytes_max,
 					     .request_timeout_ms = env->config.http.request_timeout_ms,
 					     .idle_timeout_ms = env->config.http.idle_timeout_ms,

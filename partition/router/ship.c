@@ -160,5 +160,8 @@ void ship_to_partition(struct front_request *req)
 	if (err == DB_OK)
 		return;
 	free(f);
-	fail(req, em.text, false);
+	if (err == DB_BUSY)
+		front_request_fail(req, QUERY_OVERLOADED, em.text);
+	else
+		fail(req, em.text, false);
 }

@@ -219,7 +219,8 @@ static bool is_child(struct query_conn *c, const char *target, const char *table
 	    "child = %Q COLLATE NOCASE AND NOT EXISTS (SELECT 1 FROM pragma_table_info(parent) "
 	    "  WHERE name = \"from\" COLLATE NOCASE AND NOT pk AND name IS NOT \"to\" COLLATE NOCASE) "
 	    "AND NOT (parent COLLATE NOCASE IN (SELECT own.\"table\" FROM pragma_foreign_key_list(parent) own) AND "
-	    "  (SELECT count(*) FROM pragma_table_info(parent)) <= max((SELECT count(*) FROM pragma_table_info(child)), "
+	    "  (SELECT count(*) FROM pragma_table_info(parent)) <= max((SELECT count(*) FROM "
+	    "pragma_table_info(child)), "
 	    "  (SELECT 2 * count(*) - 1 FROM "
 	    "    (SELECT name FROM pragma_table_info(child) INTERSECT SELECT name FROM pragma_table_info(parent)))))",
 	    target);

@@ -145,7 +145,7 @@ static void test_flood_from_one_address_is_bounded(void)
 		client_open_from(&c[i], &site, 1);
 	AWAIT(counters_of(&site).connections_total == 200);
 	CU_ASSERT(counters_of(&site).connections_open <= 4 + 64 + 1);
-	CU_ASSERT(counters_of(&site).connections_refused_total >= 196 - 4);
+	AWAIT(counters_of(&site).connections_refused_total >= 196 - 4);
 	client_open_from(&other, &site, 2);
 	ask(&other);
 	client_close(&other);
