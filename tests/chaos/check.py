@@ -16,7 +16,7 @@ sys.path.insert(0, os.path.dirname(HERE))
 
 from findings import EXIT_PASSED, EXIT_SKIPPED, HARNESS_ERROR, fail_line, settle  # noqa: E402
 
-UNIT_TESTS = "test_linear", "test_checks", "test_findings", "test_breaker"
+UNIT_TESTS = "test_linear", "test_checks", "test_findings", "test_breaker", "test_soak_levels"
 LIMIT = 1 << 31
 
 
@@ -39,10 +39,11 @@ def batches(build_dir, seed, seconds, is_sample):
     group = command("partitions.py", seconds // 2, "--partitions", "3", "--pause-ms", "20")
     lifecycle = command("lifecycle.py", seconds * 5)
     group_lifecycle = command("lifecycle.py", seconds * 5, "--partitions", "2")
+    soak = command("soak.py", seconds * 5)
     if is_sample:  # Not by a remainder of the seed, from which the programs derive their settings.
         pairs = [[one_host, group_lifecycle], [three_hosts, group_lifecycle], [group, lifecycle]]
-        return [random.Random(seed).choice(pairs)]
-    return [[three_hosts, one_host], [group], [group_lifecycle, lifecycle]]
+        return [random.Random(seed).choice(pairs) + [soak]]
+    return [[three_hosts, one_host], [group], [group_lifecycle, lifecycle, soak]]
 
 
 def run_unit_tests(name, seed):

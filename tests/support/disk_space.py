@@ -8,9 +8,12 @@ STORE = {"store": {"segment_size_bytes": 1 << 20, "checkpoint_bytes": 4 << 20, "
 
 def small_disk(ctx, c, node, size_mb):
     """Mounts a small file system where the node keeps its data; removed with the scenario's directory."""
+    return mount_volume(ctx, os.path.join(c.data_dir, node), size_mb)
+
+
+def mount_volume(ctx, place, size_mb):
     if os.geteuid() != 0:
         ctx.skip("needs root to mount a small tmpfs")
-    place = os.path.join(c.data_dir, node)
     os.makedirs(place, exist_ok=True)
     done = subprocess.run(["mount", "-t", "tmpfs", "-o", "size=%dm,mode=0700" % size_mb, "grizzly-test", place],
                           capture_output=True, text=True, check=False)
