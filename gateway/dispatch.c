@@ -381,6 +381,14 @@ static bool is_late_read(struct front_request *req, enum route route)
 	return http_request_is_late(req->http) && (route == ROUTE_READ_HERE || forward_is_read(req));
 }
 
+static bool may_use_spare(const struct front_request *req)
+{
+	const enum urgency urgency = front_request_urgency(req);
+
+	return urgency == URGENCY_ENDS_WAIT ||
+	       (urgency == URGENCY_MAY_END_WAIT && !http_spares_are_scarce(req->worker->worker));
+}
+
 static void dispatch(struct front_request *req, struct prepared *p)
 {
 	struct roles_view view;
@@ -391,7 +399,7 @@ static void dispatch(struct front_request *req, struct prepared *p)
 		front_request_fail(req, QUERY_TIMEOUT, ACTIVITY_CANCELLED);
 		return;
 	}
-	if (http_request_is_spare(req->http) && !front_request_is_urgent(req)) {
+	if (http_request_is_spare(req->http) && !may_use_spare(req)) {
 		http_spare_refusal(req->worker->worker, &p->error);
 		front_request_fail_with(req, &p->error);
 		return;

@@ -56,11 +56,15 @@ void front_request_begin_activity(struct front_request *req)
 		query->cancelled = http_request_gone(req->http);
 }
 
-bool front_request_is_urgent(const struct front_request *req)
+enum urgency front_request_urgency(const struct front_request *req)
 {
-	if (req->hrana != NULL)
-		return baton_is_live(&req->hrana->baton) && req->hrana->baton.has_written;
-	return req->kind == REQUEST_QUERIES || req->step != NULL;
+	if (req->kind == REQUEST_QUERIES)
+		return URGENCY_ENDS_WAIT;
+	if (req->step != NULL)
+		return URGENCY_MAY_END_WAIT;
+	if (req->hrana == NULL || !baton_is_live(&req->hrana->baton) || !req->hrana->baton.has_written)
+		return URGENCY_NONE;
+	return req->hrana->baton.has_lock ? URGENCY_ENDS_WAIT : URGENCY_MAY_END_WAIT;
 }
 
 void front_request_free(struct front_request *req)

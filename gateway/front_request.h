@@ -201,8 +201,12 @@ static inline struct activity *front_request_activity(const struct front_request
 	return req->query != NULL ? req->query->activity : NULL;
 }
 
-/* Whether others may be waiting for it, or an operator needs it to find and end such a wait. */
-bool front_request_is_urgent(const struct front_request *req);
+enum urgency {
+	URGENCY_NONE,
+	URGENCY_MAY_END_WAIT, /* its transaction may have locks, but it may also have to wait itself */
+	URGENCY_ENDS_WAIT,    /* it comes from the holder of the write lock, or from an operator */
+};
+enum urgency front_request_urgency(const struct front_request *req);
 /* True: nobody waits for the answer any more, or this node is stopping; the request has been answered. */
 bool front_request_is_over(struct front_request *req);
 #define FRONT_STOPPING "the node is stopping; the request was not executed"

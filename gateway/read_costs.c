@@ -3,18 +3,22 @@
 
 #include <sys/param.h>
 
+#define CROWDED_OUT_US  30000000
 #define ALWAYS_ADMITTED 2 /* These correct a cost that is too high, and show whether reads run in parallel. */
 
 static void note(struct read_cost *entry, uint64_t form, uint64_t cost_us, uint64_t now_us)
 {
 	if (entry->form == form && now_us < entry->until_us)
-		cost_us = (3 * entry->cost_us + cost_us) / 4;
-	*entry = (struct read_cost){form, cost_us, now_us + READ_COSTS_KEPT_US};
+		entry->cost_us = (3 * entry->cost_us + cost_us) / 4;
+	else
+		*entry = (struct read_cost){.form = form, .cost_us = cost_us};
+	entry->until_us = now_us + READ_COSTS_KEPT_US;
 }
 
 void read_costs_note_finished(struct read_costs *c, uint64_t form, uint64_t cost_us, uint64_t now_us)
 {
 	note(&c->forms[form % READ_COSTS_FORMS], form, cost_us, now_us);
+	c->forms[form % READ_COSTS_FORMS].has_finished = true;
 	note(&c->any, 0, cost_us, now_us);
 }
 
@@ -24,6 +28,15 @@ void read_costs_note_stopped(struct read_costs *c, uint64_t form, uint64_t cost_
 	const uint64_t expected_us = read_costs_expect(c, form, now_us);
 
 	note(&c->forms[form % READ_COSTS_FORMS], form, MAX(cost_us, expected_us), now_us);
+	c->forms[form % READ_COSTS_FORMS].stopped_us = now_us;
+}
+
+bool read_costs_are_crowded_out(const struct read_costs *c, uint64_t form, uint64_t now_us)
+{
+	const struct read_cost *entry = &c->forms[form % READ_COSTS_FORMS];
+
+	return entry->form == form && entry->has_finished && entry->stopped_us != 0 &&
+	       now_us < MIN(entry->until_us, entry->stopped_us + CROWDED_OUT_US);
 }
 
 uint64_t read_costs_expect(const struct read_costs *c, uint64_t form, uint64_t now_us)

@@ -16,8 +16,10 @@
 
 struct read_cost {
 	uint64_t form;
-	uint64_t cost_us;  /* a moving average */
-	uint64_t until_us; /* when it becomes outdated */
+	uint64_t cost_us;    /* a moving average */
+	uint64_t until_us;   /* when it becomes outdated */
+	uint64_t stopped_us; /* when such a read was last stopped; 0: never */
+	bool has_finished;
 };
 
 /* All zero at first. */
@@ -34,6 +36,8 @@ struct read_load {
 void read_costs_note_finished(struct read_costs *c, uint64_t form, uint64_t cost_us, uint64_t now_us);
 /* The read was stopped, so cost_us is a lower bound. */
 void read_costs_note_stopped(struct read_costs *c, uint64_t form, uint64_t cost_us, uint64_t now_us);
+/* Whether reads of this form can finish, and yet one has been stopped lately. */
+bool read_costs_are_crowded_out(const struct read_costs *c, uint64_t form, uint64_t now_us);
 /* Returns 0 if nothing is known. */
 uint64_t read_costs_expect(const struct read_costs *c, uint64_t form, uint64_t now_us);
 

@@ -117,7 +117,7 @@ void slow_shedding_describe(struct slow_job *job);
 /* Updates t->cost_us before its state changes. Mutex held. */
 void slow_shedding_charge(struct slow_thread *t);
 /* Whether a new job may be queued. It also marks the queued jobs that have become too late. Mutex held. */
-bool slow_shedding_admits(struct slow_pool *p, const struct slow_job *job);
+bool slow_shedding_admits(struct slow_pool *p, struct slow_job *job);
 
 /* ---- slow_job.c */
 

@@ -2,7 +2,8 @@
  * slow_shedding.c - finds the long reads that would end after their clients have left (common/http/patience.h).
  *
  * They are refused when they arrive. A queue may have grown before the first clients left, so queued reads are checked
- * too. A read that runs or has sent rows is never shed.
+ * too. A read that runs or has sent rows is never shed. A read's own time limit counts only once others of its form have
+ * been stopped, because the costs are too rough to refuse a client that waits.
  */
 #include <sys/param.h>
 
@@ -30,7 +31,7 @@ void slow_shedding_describe(struct slow_job *job)
 	}
 	job->form += job->form == 0;
 	/* A step's router has admitted the whole read, on which other partitions are already working. */
-	if (a->is_step || a->may_have_committed || (job->fill != NULL && !job->fill->may_be_shed))
+	if (a->is_step || a->may_have_committed || a->is_continuation || (job->fill != NULL && !job->fill->may_be_shed))
 		return;
 	job->arrived_ms = a->started_us / 1000;
 	job->leaves_ms = a->leaves_ms;
@@ -76,7 +77,8 @@ static void check_queue(struct slow_pool *p, struct job_queue *q, const struct s
 	STAILQ_FOREACH(job, q, queued) {
 		const struct slow_thread *t = job->paused_on;
 
-		if (job->leaves_ms == 0 && job->client != 0 && job->client == newest->client)
+		if (job->leaves_ms == 0 && job->client != 0 && job->client == newest->client &&
+		    newest->leaves_ms > newest->arrived_ms)
 			job->leaves_ms = job->arrived_ms + (newest->leaves_ms - newest->arrived_ms);
 		if (t == NULL || !(t->has_sent || t->is_long))
 			job->is_shed |= !fits(p, job, *load, 100, now_us);
@@ -85,14 +87,17 @@ static void check_queue(struct slow_pool *p, struct job_queue *q, const struct s
 	}
 }
 
-bool slow_shedding_admits(struct slow_pool *p, const struct slow_job *job)
+bool slow_shedding_admits(struct slow_pool *p, struct slow_job *job)
 {
+	const uint64_t now_us = clock_mono_us();
 	struct read_load load = {0};
-	uint64_t now_us;
 
+	if (job->leaves_ms == 0 && job->arrived_ms != 0 && read_costs_are_crowded_out(&p->costs, job->form, now_us)) {
+		job->leaves_ms = job->deadline_ms;
+		job->client = 0; /* The client's other reads have their own time limits. */
+	}
 	if (job->leaves_ms == 0)
 		return true;
-	now_us = clock_mono_us();
 	for (const struct slow_thread *t = p->threads; t < p->threads + p->thread_count; t++)
 		if (t->state == SLOW_RUNNING)
 			add(&load, p, t->form, now_us);

@@ -5,7 +5,6 @@
 #include <inttypes.h>
 #include <string.h>
 #include <sys/param.h>
-#include <sys/param.h>
 #include <sys/resource.h>
 #include <unistd.h>
 

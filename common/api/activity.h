@@ -78,7 +78,7 @@ struct activity {
 	bool is_uncounted;       /* it repeats the request_id of a committed write, or has UNCOUNTED_HEADER */
 	bool is_tentative;       /* if a statement fails, the sender runs the statements again in smaller requests */
 	bool may_have_committed; /* an earlier try or statement */
-	bool is_continuation;    /* an earlier part of the client's request has run, so overload does not refuse it */
+	bool is_continuation;    /* it has locks, or an earlier part has run, so overload does not refuse it */
 	struct sql_work step_work;
 	uint64_t quoted_strings; /* the most that a group's planner has found in one of its statements */
 	uint64_t ended_us;       /* saves reading the clock at the end; may be 0 */

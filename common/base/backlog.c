@@ -6,6 +6,7 @@
 #define WINDOW_US     50000
 #define WINDOWS_MIN   3       /* fewer give no estimate */
 #define OUTDATED_US   1000000 /* a queue that was empty for so long forgets its windows */
+#define LEFT_US       1000    /* a client with no more time than this counts as gone */
 #define MARGIN_US_MAX 500000
 
 static uint64_t elapsed_us(uint64_t from_us, uint64_t to_us)
@@ -70,7 +71,7 @@ bool backlog_admits(const struct backlog *b, uint64_t ahead, uint64_t oldest_us,
 	if (ahead == 0)
 		return true;
 	/* A client that has left already cannot be told of a refusal, and its write is promised to continue. */
-	if (until_leaving_us > 0 && MAX(estimate_us(b, ahead + 1, oldest_us), stalled_us) > until_leaving_us)
+	if (until_leaving_us > LEFT_US && MAX(estimate_us(b, ahead + 1, oldest_us), stalled_us) > until_leaving_us)
 		return false;
 	/* The estimate is far too high for a burst of short requests that follows long ones. So a client that waits
 	 * for its response is refused only once the queue has really become slow. */

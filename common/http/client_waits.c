@@ -67,13 +67,19 @@ static void inspect_socket(struct http_request *req)
 		note_wait(req, info.tcpi_last_data_recv - info.tcpi_last_ack_recv, true);
 }
 
+static uint64_t arrived_ms(const struct http_request *req)
+{
+	return req->started_us / 1000 - (req->conn != NULL ? req->conn->req->unread_ms : 0);
+}
+
 /* req is the client's own request. */
 static uint64_t begin_wait(struct http_request *req)
 {
 	struct http_client_waits *waits = &req->worker->server->waits;
 	uint64_t ms;
 
-	if (!req->is_awaited && !req->has_begun && !req->conn->half_closed) {
+	if (!req->runs_sql) {
+		req->runs_sql = true;
 		req->is_awaited = true;
 		if (may_have_lain_unread(req))
 			inspect_socket(req);
@@ -94,7 +100,7 @@ uint64_t http_client_wait_begins(struct http_request *req, bool is_from_node)
 		ms = integer_or_zero(http_request_header(req, PATIENCE_HEADER), UINT32_MAX);
 	else if (req->conn != NULL)
 		ms = begin_wait(req->conn->req);
-	return ms != 0 ? req->started_us / 1000 + ms : 0;
+	return ms != 0 ? arrived_ms(req) + ms : 0;
 }
 
 bool http_request_learn_patience(struct http_request *req)
@@ -108,7 +114,7 @@ bool http_request_learn_patience(struct http_request *req)
 void http_client_wait_ends(struct http_request *req, bool has_left)
 {
 	if (req->is_awaited && (has_left || anybody_has_left(req)))
-		note_wait(req, clock_mono_ms() - req->started_us / 1000 + req->unread_ms, has_left);
+		note_wait(req, clock_mono_ms() - arrived_ms(req), has_left);
 	req->is_awaited = false;
 }
 
@@ -120,7 +126,7 @@ bool http_request_is_late(const struct http_request *req)
 
 	if (activity_due(&req->activity, 0).leaves_ms == 0 || req->conn == NULL)
 		return false;
-	limit_ms = req->activity.leaves_ms - req->started_us / 1000;
+	limit_ms = req->activity.leaves_ms - arrived_ms(req);
 	if (req->conn->req->unread_ms > limit_ms / 2)
 		return true;
 	return turn->last_us == req->started_us && http_turn_ms(turn) > limit_ms / 8 && http_turn_is_costly(turn);

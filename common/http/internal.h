@@ -226,7 +226,8 @@ struct http_request {
 	uint64_t started_us;
 	struct http_stream *stream;
 	bool has_begun, is_chunked; /* the stream's head was sent; its end shows by a last chunk */
-	bool is_awaited;            /* it runs SQL for a client that still waits: client_waits.c */
+	bool runs_sql;              /* client_waits.c, as are the next two */
+	bool is_awaited;            /* it runs SQL for a client that still waits */
 	uint32_t unread_ms;         /* for how long it lay in the socket, if that may have been long */
 	struct http_request *child; /* its subrequest; NULL: none */
 	bool has_had_child;

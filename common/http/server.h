@@ -175,6 +175,7 @@ bool http_request_origin_allowed(const struct http_request *req);
 bool http_request_is_late(const struct http_request *req);
 /* Whether its connection is beyond the limit of its address. The handler then refuses it, unless it is urgent. */
 bool http_request_is_spare(const struct http_request *req);
+bool http_spares_are_scarce(const struct http_worker *w); /* over half of such connections wait for a response */
 void http_spare_refusal(struct http_worker *w, struct query_error *error); /* counts that refusal, and sets its error */
 struct activity *http_request_activity(struct http_request *req);
 /* Sets the activity's leaves_ms if that has become known since the request arrived, and returns whether it has. */

@@ -66,6 +66,16 @@ bool http_request_is_spare(const struct http_request *req)
 	return req->parent == NULL && req->conn != NULL && req->conn->is_spare;
 }
 
+bool http_spares_are_scarce(const struct http_worker *w)
+{
+	const struct http_conn *c;
+	unsigned pending = 0;
+
+	TAILQ_FOREACH(c, &w->spare, in_spare)
+		pending += c->state == CONN_PENDING;
+	return pending > SPARE_MAX / 2;
+}
+
 void http_spare_refusal(struct http_worker *w, struct query_error *error)
 {
 	http_count(&w->counts.connections_refused_total);

@@ -11,7 +11,7 @@
 #define ID_AT       26
 #define COUNT_MAX   ((uint64_t)1 << 62) /* so that counting on cannot overflow */
 
-enum { FLAGS_LOST = 15, FLAG_HAS_WRITTEN = 16, FLAG_HIDES_COMMIT = 32 };
+enum { FLAGS_LOST = 15, FLAG_HAS_WRITTEN = 16, FLAG_HIDES_COMMIT = 32, FLAG_HAS_LOCK = 64 };
 
 /* The byte with the switches has one bit for PRAGMA analysis_limit, so any limit returns as the same one. */
 #define HAS_ANALYSIS_LIMIT 0x80
@@ -28,6 +28,8 @@ static uint8_t flags_of_kept_stream(const struct stream_run *run)
 		flags |= LOST_OBJECTS;
 	if ((state->txn != TXN_NONE && state->txn != TXN_OPEN) || run->at.step < run->last_write)
 		flags |= FLAG_HAS_WRITTEN;
+	if (state->txn == TXN_LOCK)
+		flags |= FLAG_HAS_LOCK;
 	if (state->began_by_savepoint || run->stream->stored.had_control)
 		flags |= FLAG_HIDES_COMMIT;
 	for (size_t i = run->at.step; i < run->pipeline->step_count; i++) /* a cursor sends its baton first */
@@ -84,6 +86,7 @@ struct baton baton_parse(const char *text)
 	b.state.conn.analysis_limit = (bytes[SWITCHES_AT] & HAS_ANALYSIS_LIMIT) != 0 ? ANALYSIS_LIMIT : 0;
 	b.state.lost = bytes[FLAGS_AT] & FLAGS_LOST;
 	b.has_written = bytes[FLAGS_AT] & FLAG_HAS_WRITTEN;
+	b.has_lock = bytes[FLAGS_AT] & FLAG_HAS_LOCK;
 	b.hides_commit = bytes[FLAGS_AT] & FLAG_HIDES_COMMIT;
 	return b;
 }

@@ -284,7 +284,7 @@ static unsigned level_of(const struct front_request *req, bool to_master)
 	if (req->step != NULL)
 		return step_level(req->step->kind);
 	if (to_master)
-		return front_request_is_urgent(req) ? 1 : 0;
+		return front_request_urgency(req);
 	return front_request_hops(req);
 }
 
@@ -292,7 +292,7 @@ static bool is_admitted(const struct forward *f)
 {
 	const struct front_request *req = f->req;
 
-	return req->in_doubt || front_request_is_urgent(req) ||
+	return req->in_doubt || front_request_urgency(req) != URGENCY_NONE ||
 	       remote_pool_admits(frontend_get_options(req->worker->frontend)->pool, f->to.address,
 				  activity_due(front_request_activity(req), req->deadline_ms));
 }

@@ -188,7 +188,7 @@ static bool send_compact(struct body *b, struct query_conn *reader)
 		return false;
 	}
 	ok = has_space(b) ? copy_into(b, reader, path)
-			      : fail(b, "this node's disk has no room for a second copy of the database");
+			  : fail(b, "this node's disk has no room for a second copy of the database");
 	unlink(path);
 	ok = ok && send_file(b, fd);
 	close(fd);

@@ -567,6 +567,8 @@ static bool should_bundle(const struct step_call *call, const struct step *step)
 	    (step->kind == STEP_KIND_DECIDE && step->may_wait) || call->message.len > BUNDLED_BYTES_MAX ||
 	    call->sending.deadline_ms < clock_coarse_ms() + 4 * BUNDLE_MS)
 		return false;
+	if (activity_due(call->sending.activity, 0).leaves_ms != 0) /* A bundle has no header for that. */
+		return false;
 	LIST_FOREACH(other, &call->sending.worker->steps, listed)
 		if (other != call && other->sending.partition == call->sending.partition)
 			return true;

@@ -613,6 +613,8 @@ static void start(struct group_txn *t, struct txn_operation op)
 	t->op = op;
 	t->asker.request = op.request != NULL ? op.request : &no_request;
 	t->asker.deadline_ms = op.call->deadline_ms;
+	if (op.call->activity != NULL && partition_set_count(t->commit.held) > 0)
+		op.call->activity->is_continuation = true;
 	t->asker.cancelled = op.call->cancelled;
 	rewind_operation(t);
 	proceed(t);

@@ -34,3 +34,16 @@ UNIT_TEST(a_read_is_refused_only_for_the_time_that_others_take_from_it)
 	CU_ASSERT_TRUE(read_load_admits((struct read_load){60, 60}, 500, 650));
 	CU_ASSERT_TRUE(read_load_admits((struct read_load){1, 9000}, 9000, 650));
 }
+
+UNIT_TEST(only_a_form_that_can_finish_counts_as_crowded_out)
+{
+	struct read_costs c = {0};
+
+	read_costs_note_finished(&c, 1, 100, 1);
+	read_costs_note_stopped(&c, 2, 100, 1);
+	CU_ASSERT_FALSE(read_costs_are_crowded_out(&c, 1, 2));
+	CU_ASSERT_FALSE(read_costs_are_crowded_out(&c, 2, 2));
+	read_costs_note_stopped(&c, 1, 100, 2);
+	CU_ASSERT_TRUE(read_costs_are_crowded_out(&c, 1, 3));
+	CU_ASSERT_FALSE(read_costs_are_crowded_out(&c, 1, 2 + READ_COSTS_KEPT_US));
+}
