@@ -17,7 +17,6 @@
 #include "common/query/statistics/statistics.h"
 #include "common/store/txn_gate.h"
 
-#define ROWS_MIN     2000 /* no plan for a smaller table is slow */
 #define ROUND_US     1000000
 #define STEP_US      2000
 #define PAUSE_FACTOR 100 /* the steps take a hundredth of the writer's time */
@@ -42,7 +41,7 @@ static enum query_code check(struct writer *w, bool advances, struct query_error
 	authorizer_enter(&w->conn->authorizer, AUTHORIZER_TRUSTED);
 	rc = advances ? statistics_next_table(w->db, &s->table) : SQLITE_OK;
 	if (rc == SQLITE_OK && s->table != NULL)
-		rc = statistics_are_due(w->db, s->table, ROWS_MIN, &s->is_due);
+		rc = statistics_are_due(w->db, s->table, STATISTICS_AUTOMATIC, &s->is_due);
 	w->conn->authorizer.phase = AUTHORIZER_STEP;
 	return rc == SQLITE_OK ? QUERY_OK : conn_error(w->conn, rc, error);
 }

@@ -21,7 +21,7 @@ static int next_due_table(sqlite3 *db, char **table)
 	int rc = SQLITE_OK;
 
 	while (rc == SQLITE_OK && !is_due && (rc = statistics_next_table(db, table)) == SQLITE_OK && *table != NULL)
-		rc = statistics_are_due(db, *table, 1, &is_due);
+		rc = statistics_are_due(db, *table, STATISTICS_REQUESTED, &is_due);
 	return rc;
 }
 
@@ -107,9 +107,9 @@ static enum query_code finish(struct query_conn *c, const struct saved *saved, i
 	return code == QUERY_OK && rc != SQLITE_OK ? conn_error(c, rc, error) : code;
 }
 
-/* Gathers for *table, and with `continues` for the due tables after it. The first renewal makes SQLite forget what it
+/* Gathers for *table, and if it is requested for the due tables after it. The first renewal makes SQLite forget what it
  * has loaded if an error causes a rollback. The second one makes it load the corrected rows. */
-static enum query_code gather(struct query_conn *c, char **table, bool continues, struct query_error *error)
+static enum query_code gather(struct query_conn *c, char **table, enum statistics_run run, struct query_error *error)
 {
 	struct saved saved;
 	int rc;
@@ -118,7 +118,8 @@ static enum query_code gather(struct query_conn *c, char **table, bool continues
 		return error->code;
 	saved = begin(c);
 	rc = scope_limit_analysis(c, saved.analysis_limit != 0 ? saved.analysis_limit : ANALYSIS_LIMIT);
-	while (rc == SQLITE_OK && *table != NULL && (rc = statistics_gather(c->db, *table)) == SQLITE_OK && continues)
+	while (rc == SQLITE_OK && *table != NULL && (rc = statistics_gather(c->db, *table, run)) == SQLITE_OK &&
+	       run == STATISTICS_REQUESTED)
 		rc = next_due_table(c->db, table);
 	return finish(c, &saved, rc, error) == QUERY_OK ? schema_renew(c, error) : error->code;
 }
@@ -130,7 +131,7 @@ enum query_code optimize_all(struct query_conn *c, struct query_error *error)
 	enum query_code code = finish(c, &saved, next_due_table(c->db, &table), error);
 
 	if (code == QUERY_OK && table != NULL)
-		code = gather(c, &table, true, error);
+		code = gather(c, &table, STATISTICS_REQUESTED, error);
 	sqlite3_free(table);
 	return code;
 }
@@ -175,7 +176,8 @@ enum query_code optimize_quietly(struct query_conn *c, char *table, struct query
 	int64_t before, after;
 	struct saved saved;
 
-	if (conn_ask(c, version, NULL, &before, error) != QUERY_OK || gather(c, &table, false, error) != QUERY_OK ||
+	if (conn_ask(c, version, NULL, &before, error) != QUERY_OK ||
+	    gather(c, &table, STATISTICS_AUTOMATIC, error) != QUERY_OK ||
 	    conn_ask(c, version, NULL, &after, error) != QUERY_OK)
 		return error->code;
 	saved = begin(c);

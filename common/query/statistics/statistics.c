@@ -18,6 +18,13 @@
 #define ITS_COPY   "main." COPIES " c WHERE c.tbl = s.tbl AND c.idx = ifnull(s.idx, '') AND c.stat = s.stat"
 #define USERS_ROWS "SELECT 1 FROM main.sqlite_stat1 s WHERE NOT EXISTS (SELECT 1 FROM " ITS_COPY ")"
 
+#define AUTOMATIC_ROWS_MIN 2000 /* no plan for a smaller table is slow */
+
+/* SQLite assumes so many rows for a table without statistics. Beside the true size of a large table, a small or
+ * temporary one would look like the larger, and a join of the two would scan the large one. So an automatic run pads
+ * the number of rows to this, unless a client has had the table analyzed before. */
+#define ASSUMED_ROWS 1048576
+
 static bool has_table(sqlite3 *db, const char *name)
 {
 	return sql_table_exists(db, "main", name);
@@ -51,6 +58,12 @@ static enum origin origin_of(sqlite3 *db, const char *table, int *rc)
 	return ORIGIN_ANALYZE;
 }
 
+static bool is_padded(sqlite3 *db, const char *table, int *rc)
+{
+	return sql_query_int(db, rc, "SELECT 1 FROM main.sqlite_stat1 WHERE tbl = %Q AND CAST(stat AS INTEGER) = %d",
+			     table, ASSUMED_ROWS);
+}
+
 /* A tree that has become small keeps its statistics, because their plans also suit it when it has grown again. */
 static int check_tree(sqlite3 *db, const char *table, const struct tree *tree, int64_t rows_min, bool *is_due)
 {
@@ -78,8 +91,9 @@ static int check_trees(sqlite3 *db, const char *table, int64_t rows_min, bool *a
 	return rc;
 }
 
-int statistics_are_due(sqlite3 *db, const char *table, int64_t rows_min, bool *are_due)
+int statistics_are_due(sqlite3 *db, const char *table, enum statistics_run run, bool *are_due)
 {
+	const int64_t rows_min = run == STATISTICS_AUTOMATIC ? AUTOMATIC_ROWS_MIN : 1;
 	int rc = SQLITE_OK;
 	enum origin origin;
 
@@ -91,13 +105,13 @@ int statistics_are_due(sqlite3 *db, const char *table, int64_t rows_min, bool *a
 	origin = origin_of(db, table, &rc);
 	if (origin == ORIGIN_USER)
 		return rc;
-	if (origin == ORIGIN_NONE &&
+	if (origin == ORIGIN_NONE && run == STATISTICS_AUTOMATIC &&
 	    !sql_query_int(db, &rc, "SELECT 1 FROM pragma_index_list(%Q, 'main') WHERE name <> %Q", table,
 			   BUILT_INDEX_UNFINISHED))
 		return rc;
 	if (!sql_query_int(db, &rc, "SELECT 1 FROM main.\"%w\" LIMIT 1 OFFSET %lld", table, (long long)rows_min - 1))
 		return rc;
-	if (origin == ORIGIN_NONE)
+	if (origin == ORIGIN_NONE || (run == STATISTICS_REQUESTED && is_padded(db, table, &rc)))
 		*are_due = true;
 	else
 		rc = check_trees(db, table, rows_min, are_due);
@@ -146,6 +160,15 @@ static int delete_rows(sqlite3 *db, const char *table)
 			table);
 }
 
+/* SQLite ignores an index whose average value has many of the rows, but programs look up the rare values, such as the
+ * new jobs in a queue. So a value never counts for more than a twentieth of the table. The indexes keep their order. */
+static long long damped(long long rows_for_value, long long rows)
+{
+	const long long exact_max = MAX(rows / 100, 10);
+
+	return rows_for_value <= exact_max ? rows_for_value : exact_max + (rows_for_value - exact_max) / 25;
+}
+
 /* A limited ANALYZE never reports more rows for a value than its limit, so a column with one value would look as
  * selective as one with a hundred. `stat` has the number of rows, and then the rows for a value of each prefix. */
 static char *corrected(char *stat, long long rows, int64_t values)
@@ -157,9 +180,9 @@ static char *corrected(char *stat, long long rows, int64_t values)
 	sqlite3_str_appendf(out, "%lld", rows);
 	for (bool is_first = true; *rest == ' '; is_first = false) {
 		const long long sampled = strtoll(rest + 1, &rest, 10);
+		const long long best = is_first && values < TREE_VALUES_MAX ? counted : MIN(sampled, counted);
 
-		sqlite3_str_appendf(out, " %lld",
-				    is_first && values < TREE_VALUES_MAX ? counted : MIN(sampled, counted));
+		sqlite3_str_appendf(out, " %lld", damped(best, rows));
 	}
 	return sqlite3_str_finish(out);
 }
@@ -189,10 +212,21 @@ static int analyze(sqlite3 *db, const char *table, const struct tree *tree)
 	return sql_exec(db, "ANALYZE main.\"%w\"", tree->index);
 }
 
-int statistics_gather(sqlite3 *db, const char *table)
+/* The first number of a partial index is its own size, not the table's. */
+static int pad_rows(sqlite3 *db, const char *table)
+{
+	return sql_exec(db,
+			"UPDATE main.sqlite_stat1 SET stat = %d || ltrim(stat, '0123456789') WHERE tbl = %Q "
+			"AND ifnull(idx, '') NOT IN (SELECT name FROM pragma_index_list(%Q, 'main') WHERE partial)",
+			ASSUMED_ROWS, table, table);
+}
+
+int statistics_gather(sqlite3 *db, const char *table, enum statistics_run run)
 {
 	struct trees trees;
 	int rc = trees_read(&trees, db, table);
+	const bool pads =
+	    run == STATISTICS_AUTOMATIC && (origin_of(db, table, &rc) == ORIGIN_NONE || is_padded(db, table, &rc));
 	int64_t rows;
 
 	if (rc == SQLITE_OK)
@@ -204,8 +238,12 @@ int statistics_gather(sqlite3 *db, const char *table)
 	/* Each index has its own estimate of the rows, but their figures must be comparable. */
 	rows = sql_query_int(db, &rc, "SELECT max(CAST(stat AS INTEGER)) FROM main.sqlite_stat1 WHERE tbl = %Q", table);
 	for (size_t i = 0; i < trees.count && rc == SQLITE_OK; i++)
-		if (trees.items[i].size.values == 0 || (rc = correct(db, &trees.items[i], rows)) == SQLITE_OK)
-			rc = store_copy(db, table, &trees.items[i]);
+		if (trees.items[i].size.values > 0)
+			rc = correct(db, &trees.items[i], rows);
+	if (rc == SQLITE_OK && pads && rows < ASSUMED_ROWS)
+		rc = pad_rows(db, table);
+	for (size_t i = 0; i < trees.count && rc == SQLITE_OK; i++)
+		rc = store_copy(db, table, &trees.items[i]);
 	trees_fini(&trees);
 	return rc == SQLITE_OK ? prune_copies(db) : rc;
 }

@@ -17,12 +17,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+enum statistics_run {
+	STATISTICS_AUTOMATIC, /* only large tables with an index */
+	STATISTICS_REQUESTED, /* by PRAGMA optimize: all tables */
+};
+
 /* Replaces *table, which is for sqlite3_free(), by the next name. NULL precedes the first and follows the last. */
 int statistics_next_table(sqlite3 *db, char **table);
-/* A table with fewer than rows_min rows is never due. */
-int statistics_are_due(sqlite3 *db, const char *table, int64_t rows_min, bool *are_due);
+int statistics_are_due(sqlite3 *db, const char *table, enum statistics_run run, bool *are_due);
 /* Runs ANALYZE with the connection's analysis_limit. */
-int statistics_gather(sqlite3 *db, const char *table);
+int statistics_gather(sqlite3 *db, const char *table, enum statistics_run run);
 /* Records what a client's ANALYZE has written. target: the table or index that it names; NULL: all. */
 int statistics_adopt(sqlite3 *db, const char *target);
 

@@ -57,6 +57,17 @@ def the_master_gathers_statistics_unnoticed(c):
     assert set(stats(c).values()) == {"7 7 1"}
 
 
+@scenario(replicas=0)
+def statistics_spoil_no_plan_of_a_join_or_a_queue(c):
+    c.ok("CREATE TABLE few(id INTEGER PRIMARY KEY); INSERT INTO few VALUES (1), (2);" + filled("t"))
+    wait_for_plan(c)
+    for _ in "the master's", "those of PRAGMA optimize":
+        assert uses(c, "SCAN few", "SELECT * FROM few JOIN t USING (id)")
+        assert uses(c, "t_account", "SELECT * FROM t WHERE account IN (2, 3) ORDER BY shop LIMIT 1")
+        c.ok("PRAGMA optimize")
+    assert stats(c)["t_ref"].startswith("2500 ")
+
+
 @scenario(start=False, cases={"cluster": (False,), "group": (True,)}, timeout_s=240, long=True)
 def new_statistics_fail_no_transaction(ctx, is_group):
     """One transaction follows another, and each reads rows whose order depends on the plan."""
@@ -97,7 +108,8 @@ def optimize_gathers_what_is_missing_or_far_off(ctx, is_other):
     optimize_after("""CREATE TABLE "w'x"(k TEXT COLLATE NOCASE PRIMARY KEY, x UNIQUE) WITHOUT ROWID;
         CREATE INDEX computed ON "w'x"(x + 1); INSERT INTO "w'x" VALUES ('a', 1), ('B', NULL);
         CREATE TABLE p(a); CREATE INDEX empty ON p(a) WHERE a < 0; CREATE TABLE plain AS SELECT 1;
-        CREATE VIRTUAL TABLE f USING fts5(a); INSERT INTO f VALUES ('a'); INSERT INTO p VALUES (1)""", "p", "w'x")
+        CREATE VIRTUAL TABLE f USING fts5(a); INSERT INTO f VALUES ('a'); INSERT INTO p VALUES (1)""",
+                   "p", "plain", "w'x")
     assert set(stats(c, "w'x").values()) == {"2 1"}
     optimize_after("UPDATE sqlite_stat1 SET stat = '1 1 1' WHERE tbl = 'v'; CREATE INDEX i ON v(shop)")
     optimize_after("ANALYZE v; CREATE INDEX j ON v(shop, ref)", "v")
