@@ -9,6 +9,7 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
+#include "common/base/memory.h"
 #include "common/http/server.h"
 #include "common/config/seats.h"
 #include "common/query/feed/capture.h"
@@ -222,6 +223,7 @@ void master_free(struct master *m)
 	pthread_mutex_destroy(&m->members_call);
 	pthread_mutex_destroy(&m->members_mutex);
 	free(m);
+	memory_trim(); /* The next term's writer gets another malloc arena, and would not reuse the page cache. */
 }
 
 /* ---- members */

@@ -147,6 +147,7 @@ static void run_thread(void *arg)
 			pthread_cond_wait(&w->dry_runs.work, &w->mutex);
 	}
 	pthread_mutex_unlock(&w->mutex);
+	memory_trim(); /* No other thread can shrink this one's heap. */
 }
 
 /* The threads start with the first dry run, so that a promotion does not wait for them. False: no thread runs. */

@@ -212,6 +212,8 @@ static void run_writer(void *arg)
 		}
 	}
 	pthread_mutex_unlock(&w->mutex);
+	sqlite3_db_release_memory(w->db);
+	memory_trim(); /* No other thread can shrink this one's heap. */
 }
 
 static void run_sync(void *arg)
