@@ -120,6 +120,12 @@ void frontend_sweep_streams(struct frontend *f, uint64_t keep_lsn)
 	kept_cuts_sweep(f->cuts, keep_lsn);
 }
 
+void frontend_disconnect_slow_clients(struct frontend *f, uint64_t keep_lsn)
+{
+	slow_pool_disconnect_before(f->slow_pool, keep_lsn);
+	slow_pool_disconnect_before(f->federated_pool, keep_lsn);
+}
+
 /* ---- figures */
 
 void frontend_collect_timings(struct frontend *f, struct timings *sum)

@@ -87,6 +87,8 @@ int frontend_put_load_answer(struct buf *body, const struct query_load *load, co
 /* Closes the streams and cuts that have expired, and those that hold a snapshot before keep_lsn. Any thread, several
  * times a second. */
 void frontend_sweep_streams(struct frontend *f, uint64_t keep_lsn);
+/* The same for the downloads that hold such a snapshot. */
+void frontend_disconnect_slow_clients(struct frontend *f, uint64_t keep_lsn);
 
 /* The role changed: every worker dispatches its waiting requests again. Any thread. */
 void frontend_on_role_change(struct frontend *f);

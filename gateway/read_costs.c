@@ -39,11 +39,18 @@ bool read_costs_are_crowded_out(const struct read_costs *c, uint64_t form, uint6
 	       now_us < MIN(entry->until_us, entry->stopped_us + CROWDED_OUT_US);
 }
 
+bool read_costs_know(const struct read_costs *c, uint64_t form, uint64_t now_us)
+{
+	const struct read_cost *entry = &c->forms[form % READ_COSTS_FORMS];
+
+	return entry->form == form && now_us < entry->until_us;
+}
+
 uint64_t read_costs_expect(const struct read_costs *c, uint64_t form, uint64_t now_us)
 {
 	const struct read_cost *entry = &c->forms[form % READ_COSTS_FORMS];
 
-	if (entry->form != form || now_us >= entry->until_us)
+	if (!read_costs_know(c, form, now_us))
 		entry = &c->any;
 	return now_us < entry->until_us ? entry->cost_us : 0;
 }

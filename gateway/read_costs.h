@@ -38,6 +38,7 @@ void read_costs_note_finished(struct read_costs *c, uint64_t form, uint64_t cost
 void read_costs_note_stopped(struct read_costs *c, uint64_t form, uint64_t cost_us, uint64_t now_us);
 /* Whether reads of this form can finish, and yet one has been stopped lately. */
 bool read_costs_are_crowded_out(const struct read_costs *c, uint64_t form, uint64_t now_us);
+bool read_costs_know(const struct read_costs *c, uint64_t form, uint64_t now_us);
 /* Returns 0 if nothing is known. */
 uint64_t read_costs_expect(const struct read_costs *c, uint64_t form, uint64_t now_us);
 

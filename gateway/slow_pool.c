@@ -54,6 +54,7 @@ static enum slow_end work(struct slow_thread *t, struct slow_job *job)
 
 	t->job = job;
 	t->began_us = clock_mono_us();
+	t->began_lsn = store_visible_lsn(t->pool->options->store);
 	t->sent_bytes = t->blocked_us = 0;
 	t->must_stay = job->federated != NULL || job->fill != NULL || (job->reader != NULL && job->reader->asks_others);
 	t->has_sent = t->is_broken_off = false;
@@ -172,7 +173,7 @@ bool slow_pool_reserve_thread(struct slow_pool *p)
 	const uint64_t now_us = clock_mono_us();
 	struct errmsg em = {0};
 
-	if (p->stopping)
+	if (p->stopping || needed > threads_max(p))
 		return false;
 	if (p->live_threads <= needed)
 		p->threads_needed_us = now_us;
@@ -230,6 +231,15 @@ void slow_pool_expire(struct slow_pool *p)
 	pthread_mutex_unlock(&p->mutex);
 	while ((job = queue_take(&expired)) != NULL)
 		slow_job_answer_expired(p, job);
+}
+
+void slow_pool_disconnect_before(struct slow_pool *p, uint64_t keep_lsn)
+{
+	pthread_mutex_lock(&p->mutex);
+	for (const struct slow_thread *t = p->threads; t < p->threads + p->thread_count; t++)
+		if (t->awaits_client && t->began_lsn + 1 < keep_lsn)
+			http_stream_give_up(t->job->stream);
+	pthread_mutex_unlock(&p->mutex);
 }
 
 static enum db_err submit(struct slow_pool *p, struct slow_job given)

@@ -51,13 +51,14 @@ struct slow_thread {
 	struct http_stream *lent; /* by the fill that runs */
 	struct activity *filling; /* of run_fill() */
 	bool is_long;             /* which kind of slot it has, or gets back */
+	bool awaits_client;       /* even if it could not be suspended */
 	size_t suspended_bytes;
 	uint64_t form, cost_us;    /* of its job (read_costs.h) */
 	uint64_t charged_share_us; /* the pool's share_us that cost_us includes */
 
-	/* The thread's own. Others may read these under the mutex while it is suspended. */
+	/* The thread's own. Others may read these under the mutex while it is suspended or awaits its client. */
 	struct slow_job *job;
-	uint64_t began_us;
+	uint64_t began_us, began_lsn;
 	uint64_t turn_end_cpu_us, next_check_us;
 	uint64_t sent_bytes, blocked_us, blocked_since_us;
 	bool must_stay; /* it neither pauses nor restarts, for example because it has asked other nodes */
@@ -102,7 +103,7 @@ void slow_turns_enter(struct slow_thread *t, enum slow_state state, bool is_long
 void slow_turns_schedule(struct slow_pool *p);
 /* Continues a paused job that the caller has removed from the queue, even if no slot is free. */
 void slow_turns_resume(struct slow_job *job);
-/* Disconnects the newest slow client if there are too many. */
+/* Disconnects the newest slow client if there are too many, and any that keeps a slot from waiting jobs. */
 void slow_turns_limit_clients(struct slow_pool *p);
 void slow_turns_begin(struct slow_thread *t);
 /* For query_conn_options.yields. It does not return while the read is paused. */

@@ -103,5 +103,7 @@ bool slow_shedding_admits(struct slow_pool *p, struct slow_job *job)
 			add(&load, p, t->form, now_us);
 	check_queue(p, &p->preempted, job, &load, now_us);
 	check_queue(p, &p->fresh, job, &load, now_us);
+	if (p->queued == 0 && !read_costs_know(&p->costs, job->form, now_us))
+		return true; /* It may be short, which a refusal would never show. */
 	return fits(p, job, load, ADMITTED_PERCENT, now_us);
 }

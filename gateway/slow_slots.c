@@ -1,6 +1,8 @@
 /* slow_slots.c - see slow_slots.h. */
 #include "gateway/slow_slots.h"
 
+#include <sys/param.h>
+
 #define SLOW_AFTER_US     2000000
 #define SLOW_BYTES_PER_US 1
 
@@ -39,7 +41,8 @@ bool slots_admit_blocked(const struct slow_slots *s, size_t bytes)
 
 unsigned slots_threads_needed(const struct slow_slots *s)
 {
-	return s->long_max + SLOTS_SHORT + s->paused + s->blocked;
+	/* Reads whose clients have caught up can exceed the long slots. */
+	return MAX(s->long_max, s->long_running) + SLOTS_SHORT + s->paused + s->blocked;
 }
 
 bool slots_client_is_slow(uint64_t sent_bytes, uint64_t blocked_us)

@@ -108,6 +108,9 @@ static void end_turn(struct slow_thread *t)
 				.bytes = memory_meter_reserved()};
 	enum turn_action action;
 
+	/* A thread of low priority may lose the CPU while it has the mutex, which the HTTP workers need. */
+	if (t->is_long && p->under_way <= p->slots.long_max)
+		return;
 	pthread_mutex_lock(&p->mutex);
 	read.others_wait = !STAILQ_EMPTY(&p->preempted);
 	if (slots_end_turn(&p->slots, read) == TURN_PAUSE)
@@ -155,6 +158,7 @@ static void begin_blocking(struct slow_thread *t)
 	t->blocked_since_us = clock_mono_us();
 	activity_set_awaits_client(slow_job_activity(t->job), true);
 	pthread_mutex_lock(&p->mutex);
+	t->awaits_client = true;
 	if (slots_admit_blocked(&p->slots, memory_meter_reserved()) && slow_pool_reserve_thread(p))
 		suspend(t, SLOW_BLOCKED);
 	pthread_mutex_unlock(&p->mutex);
@@ -165,6 +169,7 @@ static void begin_blocking(struct slow_thread *t)
 static void end_blocking(struct slow_thread *t)
 {
 	pthread_mutex_lock(&t->pool->mutex);
+	t->awaits_client = false;
 	slow_turns_enter(t, SLOW_RUNNING, t->is_long);
 	pthread_mutex_unlock(&t->pool->mutex);
 	activity_set_awaits_client(slow_job_activity(t->job), false);
@@ -194,12 +199,14 @@ void slow_turns_limit_clients(struct slow_pool *p)
 	const struct slow_thread *newest = NULL;
 	unsigned slow = 0;
 
-	if (p->slots.blocked <= SLOTS_SLOW_CLIENTS_MAX)
+	if (p->slots.blocked <= SLOTS_SLOW_CLIENTS_MAX && p->queued == 0)
 		return;
 	for (const struct slow_thread *t = p->threads; t < p->threads + p->thread_count; t++) {
-		if (t->state != SLOW_BLOCKED ||
+		if (!t->awaits_client ||
 		    !slots_client_is_slow(t->sent_bytes, t->blocked_us + now_us - t->blocked_since_us))
 			continue;
+		if (t->state == SLOW_RUNNING && p->queued > 0)
+			http_stream_give_up(t->job->stream);
 		slow++;
 		if (newest == NULL || t->began_us > newest->began_us)
 			newest = t;

@@ -184,6 +184,7 @@ static void cut_holders(struct checkpointer *c, uint64_t keep_lsn)
 	roles_cut_slow(c->env->roles, lsn, "the disk is nearly full");
 	backups_cut(c->env->backups, lsn, "it needs old log, and the disk is nearly full");
 	frontend_sweep_streams(c->env->frontend, lsn);
+	frontend_disconnect_slow_clients(c->env->frontend, lsn);
 	thread_note_work(&c->thread);
 }
 

@@ -53,7 +53,7 @@ static void note_need(struct log_need *need, uint64_t lsn, const char *holder)
 	if (lsn >= need->lsn)
 		return;
 	need->lsn = lsn;
-	snprintf(need->holder, sizeof(need->holder), "%s", holder);
+	snprintf(need->holder, sizeof(need->holder), "%.*s", (int)sizeof(need->holder) - 1, holder);
 }
 
 static struct log_need find_need(const struct node_env *env)

@@ -21,11 +21,15 @@ uint64_t space_free_bytes(const char *dir)
 	return statvfs(dir, &fs) == 0 && fs.f_blocks > 0 ? (uint64_t)fs.f_bavail * fs.f_frsize : UINT64_MAX;
 }
 
-static bool could_fit(const char *dir, uint64_t bytes)
+static bool could_fit(const struct space_request *r, uint64_t bytes)
 {
 	struct statvfs fs;
 
-	return statvfs(dir, &fs) != 0 || fs.f_blocks == 0 || bytes <= (uint64_t)fs.f_blocks * fs.f_frsize;
+	if (statvfs(r->dir, &fs) != 0 || fs.f_blocks == 0)
+		return true;
+	if (r->shortfall_max != 0 && bytes > (uint64_t)fs.f_bavail * fs.f_frsize + r->shortfall_max)
+		return false;
+	return bytes <= (uint64_t)fs.f_blocks * fs.f_frsize;
 }
 
 /* A failure usually means that another process was faster. It only counts as a round without progress. */
@@ -43,7 +47,7 @@ bool space_reclaim(const struct space_request *r)
 	bool has_space;
 	int fd = -1;
 
-	if (!could_fit(r->dir, wanted))
+	if (!could_fit(r, wanted))
 		return false;
 	for (;;) {
 		const bool is_overdue = clock_mono_ms() - progress_ms >= SPACE_PATIENCE_MS;

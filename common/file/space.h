@@ -19,6 +19,7 @@ struct space_request {
 	uint64_t reserve_bytes;      /* must be free in addition, and is never occupied */
 	bool (*is_needless)(void *); /* optional; true ends the wait with success */
 	void *arg;
+	uint64_t shortfall_max; /* if more than this is lacking, it fails at once; 0: the size of the file system */
 };
 
 /* Returns the free bytes of dir's file system, or UINT64_MAX if it does not tell. */

@@ -193,7 +193,7 @@ static bool spare_suffices(void *arg)
 
 bool wal_await_space(struct wal *w)
 {
-	const struct space_request request = {w->path, w->lacking_bytes, w->low_space_bytes, spare_suffices, w};
+	const struct space_request request = {w->path, w->lacking_bytes, w->low_space_bytes, spare_suffices, .arg = w};
 
 	if (request.bytes == 0 ||
 	    (w->refused_bytes > 0 && request.bytes >= w->refused_bytes && clock_mono_ms() - w->refused_ms < REFUSAL_MS))

@@ -169,9 +169,11 @@ static bool has_space(const struct body *b)
 {
 	uint64_t bytes = (uint64_t)snapshot_source_header(b->source)->db_size_pages * WAL_PAGE_SIZE;
 
-	return space_reclaim(&(struct space_request){.dir = b->env->options.id,
-						     .bytes = bytes * b->form->partitions,
-						     .reserve_bytes = b->env->config.store.low_space_bytes});
+	return space_reclaim(
+	    &(struct space_request){.dir = b->env->options.id,
+				    .bytes = bytes * b->form->partitions,
+				    .reserve_bytes = b->env->config.store.low_space_bytes,
+				    .shortfall_max = b->env->members * wal_size_bytes(store_wal(b->env->own.store))});
 }
 
 /* The file is made in the store's directory for scratch files, which a start empties. */

@@ -79,8 +79,12 @@ static enum db_err open_scratch(const struct round *r, uint64_t bytes, int *fd, 
 {
 	uint64_t needed = bytes + REPLAY_BYTES + 2 * r->config.store.low_space_bytes;
 	uint64_t reserve = r->config.store.low_space_bytes;
+	const struct space_request request = {.dir = ".",
+					      .bytes = needed - reserve,
+					      .reserve_bytes = reserve,
+					      .shortfall_max = (r->config.replicas + 1) * r->config.log.keep_bytes};
 
-	if (!space_reclaim(&(struct space_request){.dir = ".", .bytes = needed - reserve, .reserve_bytes = reserve}))
+	if (!space_reclaim(&request))
 		return errmsg_set(em, DB_FULL,
 				  "a test restore needs %" PRIu64
 				  " bytes of free space on the disk of the data directory; "

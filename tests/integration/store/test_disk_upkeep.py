@@ -74,11 +74,21 @@ def a_replica_that_is_away_does_not_fill_the_disk(ctx):
     c.wait_converged(60)
 
 
+@scenario(start=False, timeout_s=120)
+def a_slow_download_does_not_fill_the_disk(ctx):
+    c = start(ctx, 32, replicas=0)
+    with c.open_query("SELECT a.v FROM t a, t b", timeout_ms=300000) as download:
+        assert download.recv(12) == b"HTTP/1.1 200"
+        update(c, 120)
+
+
 @scenario(start=False, long=True, timeout_s=120)
 def all_nodes_make_room_for_one_large_write(ctx):
     c = start(ctx, 256)
     update(c, 170)
-    assert shutil.disk_usage(c.data_dir).free < 30 * MIB
+    c.wait_converged(60)
+    while shutil.disk_usage(c.data_dir).free >= 30 * MIB:
+        update(c, 1)
     insert(c, "large", 8000)
     update(c, 10)
     c.wait_converged(60)
