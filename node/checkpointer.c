@@ -24,6 +24,7 @@
 #define LOOK_MS        50   /* how often to look whether something is due */
 #define IDLE_LOOK_MS   500  /* the same without commits, when only streams and snapshots can expire */
 #define RETRY_AFTER_MS 2000 /* after a failure */
+#define RECLAIM_MS     60000 /* after space_reclaim() has failed */
 #define TIDY_MS        2000 /* how often to look for files that are larger than necessary */
 
 #define AT_STOP_BYTES_MAX ((uint64_t)16 << 20) /* a larger checkpoint would delay the stop */
@@ -32,6 +33,7 @@ struct checkpointer {
 	struct node_env *env;
 	uint64_t over_ms; /* not before this the log is looked at that could not be brought back to its bounds */
 	uint64_t checkpoint_ms;      /* after a failed checkpoint: the time of the next attempt */
+	uint64_t reclaim_ms;         /* likewise for reclaiming its space */
 	uint64_t prepare_ms;         /* likewise for a spare segment; 0: the last attempt has succeeded */
 	uint64_t prepare_free_bytes; /* with more free space than at that failure, the next attempt is made at once */
 	uint64_t tidy_ms, tidy_lsn;  /* the time of the last tidy(), and the visible LSN then */
@@ -93,15 +95,20 @@ static void trim_damage(struct checkpointer *c)
 		log_warn("checkpoint failed, the old one stands: %s", em.text);
 }
 
-/* The nodes on one disk retry at different times, because its space may suffice for only one checkpoint at a time. */
+/* The nodes on one disk retry at different times, because its space may suffice for only one checkpoint at a time.
+ * Reclaiming occupies that space, so nodes that reclaimed after every failure would make each other fail for ever. */
 static void schedule_retry(struct checkpointer *c, enum db_err err)
 {
 	const int64_t growth = store_checkpoint_growth(c->env->own.store);
 	const struct space_request request = {.dir = c->env->options.id,
 					      .bytes = (uint64_t)MAX(growth, 0),
 					      .reserve_bytes = c->env->config.store.low_space_bytes};
-	const bool got_space = err == DB_FULL && space_free_bytes(request.dir) < request.bytes && space_reclaim(&request);
+	bool got_space = false;
 
+	if (err == DB_FULL && clock_mono_ms() >= c->reclaim_ms && space_free_bytes(request.dir) < request.bytes) {
+		got_space = space_reclaim(&request);
+		c->reclaim_ms = got_space ? 0 : clock_mono_ms() + RECLAIM_MS;
+	}
 	c->checkpoint_ms = clock_mono_ms() + (got_space ? 0 : RETRY_AFTER_MS) +
 			   (uint64_t)(c->env->options.node % MEMBERS_MAX) * LOOK_MS;
 	thread_note_work(&c->thread);

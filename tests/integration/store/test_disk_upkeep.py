@@ -1,5 +1,6 @@
 """Old log gives way before a write fails, and space comes back without an operator."""
 import os
+import re
 import shutil
 
 from support.disk_space import small_disk
@@ -122,8 +123,7 @@ def nodes_take_turns_if_the_disk_has_room_for_one_checkpoint(ctx):
     assert c.query("SHOW FEED").rows[0][1] == oldest
     c.wait_converged()
     occupy(c, 6 * MIB)
-    c.wait(lambda: "change feed: " in problems(c).get("disk_filling", ""), 30, "a warning")
-    assert "largest: ballast" in problems(c)["disk_filling"]
+    c.wait(lambda: re.search("change feed: .*largest: ballast", problems(c).get("disk_filling", "")), 30, "a warning")
 
 
 @scenario(start=False)
