@@ -170,7 +170,7 @@ static struct disk_watch *start_watch(char dir[], uint64_t low_space_bytes)
 	snprintf(dir, DIR_SIZE, "/tmp/grizzly-pulse-XXXXXX");
 	CU_ASSERT_PTR_NOT_NULL_FATAL(mkdtemp(dir));
 	UNIT_OK(disk_watch_create(&w, &o, &em), &em);
-	UNIT_OK(disk_watch_start(w, &em), &em);
+	UNIT_OK(disk_watch_start(w, false, &em), &em);
 	return w;
 }
 
@@ -220,7 +220,7 @@ static void a_probe_that_fails_is_told(void)
 		struct errmsg em = {0};
 
 		UNIT_OK(disk_watch_create(&w, &o, &em), &em);
-		UNIT_OK(disk_watch_start(w, &em), &em);
+		UNIT_OK(disk_watch_start(w, false, &em), &em);
 	}
 	for (i = 0; i < 10000 && report.failure[0] == '\0'; i++) {
 		usleep(1000);
