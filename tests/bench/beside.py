@@ -97,6 +97,7 @@ class Beside:
             runs = self.alternate(lambda c: self.load(c, body, 64), {"bare evhttp": bare})
         self.show("SELECT by key, 64 connections", runs, "rate", "%.0f/s")
         self.show("  the master's CPU for each", runs, "cpu_us", "%.1f us")
+        self.show("SELECT by key, 1 connection", self.alternate(lambda c: self.load(c, body, 1)), "rate", "%.0f/s")
 
     def writes(self):
         with Postgres() if self.bench.args.postgres else contextlib.nullcontext() as pg:
