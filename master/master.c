@@ -11,7 +11,6 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/config/seats.h"
-#include "common/http/server.h"
 #include "common/query/feed/capture.h"
 #include "common/query/partition_rules/group.h"
 #include "master/members_table.h"
@@ -144,8 +143,7 @@ static enum db_err start_parts(struct master *m, struct errmsg *em)
 					      .commit_timeout_ms = m->options.config->commit_timeout_ms,
 					      .lock_wait_ms = m->options.config->query.turn_ms,
 					      .queue_max = m->options.config->query.write_queue_max,
-					      .lock_waiters_max =
-						  http_crowded_count(m->options.config->http.connections_max),
+					      .lock_waiters_max = m->options.lock_waiters_max,
 					      .pipeline_depth = m->options.config->commit_pipeline_depth,
 					      .receipts = {.count_max = m->options.config->retries.count_max,
 							   .age_max_ms = m->options.config->retries.age_max_ms,

@@ -25,6 +25,7 @@ struct master_options {
 	const struct cluster_config *config; /* borrowed, outlives it */
 	struct mesh *mesh;                   /* likewise */
 	const char *node_id;                 /* borrowed */
+	unsigned lock_waiters_max;           /* as in writer_options */
 	const struct extensions *extensions; /* borrowed */
 	struct rowid_counters *rowids;       /* borrowed; may be NULL */
 	const struct feed_settings *feed;    /* borrowed */

@@ -11,6 +11,7 @@
 #include "common/base/log.h"
 #include "common/base/wake.h"
 #include "common/config/seats.h"
+#include "common/http/server.h"
 #include "common/store/integrity.h"
 #include "node/health/disk_watch.h"
 #include "node/scrubber.h"
@@ -131,6 +132,7 @@ static enum db_err start_master(struct roles *r, uint64_t term, const struct mem
 {
 	const struct master_options options = {.store = r->env->own.store,
 					       .check_triggers = planner_check_triggers,
+					       .lock_waiters_max = http_crowded_count(r->env->config.http.connections_max),
 					       .config = &r->env->config,
 					       .extensions = r->env->extensions,
 					       .rowids = r->env->rowids,

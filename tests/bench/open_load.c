@@ -158,7 +158,7 @@ static void receive(struct load *l, struct connection *c)
 {
 	const ssize_t n = recv(c->fd, c->response + c->received, sizeof(c->response) - c->received, 0);
 	enum http1_state state = HTTP1_BAD;
-	struct http1_answer answer;
+	struct http1_answer answer = {0};
 
 	if (n > 0) {
 		c->received += (size_t)n;
