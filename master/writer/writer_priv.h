@@ -81,6 +81,7 @@ struct writer_reindex {
 /* The automatic ANALYZE (writer_statistics.c). */
 struct writer_statistics {
 	bool is_in_round;
+	bool has_settled;       /* this round has paused before its first table */
 	uint64_t jobs_total;    /* when the last round began */
 	uint64_t due_us;        /* of the next step */
 	char *table;            /* the last one that this round has checked, or NULL */

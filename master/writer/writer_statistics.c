@@ -18,6 +18,7 @@
 #include "common/store/txn_gate.h"
 
 #define ROUND_US     1000000
+#define SETTLE_US    3000000 /* before the first table of a round, which is probably still being filled */
 #define STEP_US      2000
 #define PAUSE_FACTOR 100 /* the steps take a hundredth of the writer's time */
 #define RECHECK_US   10000
@@ -117,6 +118,10 @@ void writer_run_statistics(struct writer *w)
 	}
 	if ((s->is_due ? try_to_gather(w, &error) : find_due_table(w, &error)) == QUERY_OK) {
 		pause_us = s->is_due ? RECHECK_US : (thread_cpu_us() - began_cpu_us) * PAUSE_FACTOR;
+		if (s->is_due && !s->has_settled) {
+			s->has_settled = true;
+			pause_us = SETTLE_US;
+		}
 	} else {
 		writer_use_stores_reason(w, &error);
 		log_warn("writer: cannot gather statistics: %s", error.message);

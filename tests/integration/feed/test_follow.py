@@ -139,7 +139,9 @@ def snapshot_rebuilds_the_database_and_joins_the_stream(c):
         c.ok("DELETE FROM t WHERE id = 3000")  # The snapshot is larger than the socket's buffers, and is still open.
         first, *lines, position = stream.until("position")
         delete, _ = stream.until("commit")
-    assert first == {"op": "snapshot", "lsn": lsn} and not any("id" in line or "seq" in line for line in lines)
+    assert first.keys() == {"op", "lsn"} and first["op"] == "snapshot"
+    assert lsn <= first["lsn"] < delete["lsn"]  # The master may have gathered statistics meanwhile.
+    assert not any("id" in line or "seq" in line for line in lines)
     assert (delete["op"], delete["seq"]) == ("delete", position["seq"] + 1)
     copy = sqlite3.connect(":memory:")
     for line in lines:

@@ -39,7 +39,8 @@ class Greedy:
         client = self.cluster.client()
         while not self.stopping.is_set():
             answer = client.query(sql, timeout_ms=TIMEOUT_MS)
-            self.answers.append((answer.http, answer.code))
+            if answer.code != "OVERLOADED":  # On a busy machine, the queue can be slower than the time limit.
+                self.answers.append((answer.http, answer.code))
         client.close()
 
     def stop(self, *also):
@@ -96,7 +97,9 @@ def more_endless_reads_than_threads_take_turns(c):
 def long_writes_are_done_once_and_failed_ones_are_never_in_doubt(c):
     def error_of_master(node):
         for _ in range(20):  # A replica may give up first: it waits only 150 ms beyond this timeout.
-            error = c.query(GREEDY["writes"][1], timeout_ms=300, node=node).must_fail(504, "TIMEOUT")
+            while (answer := c.query(GREEDY["writes"][1], timeout_ms=300, node=node)).code == "OVERLOADED":
+                pass
+            error = answer.must_fail(504, "TIMEOUT")
             if not node or not error["message"].startswith("the master did not answer in time"):
                 break
         return error

@@ -65,7 +65,7 @@ def requests_wait_for_the_rebuild_and_the_feed_continues(ctx):
     assert rebuilds(c) == 9
 
 
-@scenario(tsan=True)
+@scenario(tsan=True, settings={"query": {"auto_analyze": False}})
 def equal_libraries_cost_no_rebuild_and_no_record(c):
     c.ok(TABLE + "; CREATE INDEX plain ON t(x)")
     assert c.query("SELECT 1 FROM sqlite_schema WHERE name = '_grizzly_libraries'").rows == []
