@@ -144,6 +144,7 @@ static enum db_err start_parts(struct master *m, struct errmsg *em)
 					      .lock_wait_ms = m->options.config->query.turn_ms,
 					      .queue_max = m->options.config->query.write_queue_max,
 					      .lock_waiters_max = m->options.lock_waiters_max,
+					      .batch_us = WRITER_BATCH_US,
 					      .pipeline_depth = m->options.config->commit_pipeline_depth,
 					      .receipts = {.count_max = m->options.config->retries.count_max,
 							   .age_max_ms = m->options.config->retries.age_max_ms,

@@ -15,7 +15,6 @@
 #include "common/rows/grizzly_rows.h"
 
 #define BATCH_JOBS_MAX 512
-#define BATCH_US       25000 /* an older batch is sealed as soon as the pipeline has room, even if more jobs wait */
 /* A batch waits for the jobs it expects as long as they keep coming: until none came for GAP_US, at most PATIENCE_US.
  */
 #define GAP_US      1000
@@ -75,7 +74,8 @@ static bool is_pipeline_full(const struct writer *w)
 
 static bool must_seal(const struct writer *w, uint64_t now_us)
 {
-	return w->open && now_us >= w->opened_us + BATCH_US && !is_pipeline_full(w);
+	return w->open && w->options.batch_us != 0 && now_us >= w->opened_us + w->options.batch_us &&
+	       !is_pipeline_full(w);
 }
 
 /* A batch goes out beside another one only when it is worth a batch's costs. */

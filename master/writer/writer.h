@@ -24,6 +24,8 @@
 #include "master/writer/write_jobs.h"
 #include "master/writer/write_lock.h"
 
+#define WRITER_BATCH_US 25000
+
 struct group_hooks;
 struct writer;
 struct timings;
@@ -43,6 +45,7 @@ struct writer_options {
 	const char *sinks;                /* borrowed; "feed.sinks" at the node's start, as JSON; "" or NULL: none */
 	const struct group_hooks *group; /* borrowed during writer_create(); NULL: none */
 	unsigned pipeline_depth;         /* batches under way at a time; 0: one, and nothing is executed meanwhile */
+	uint64_t batch_us;               /* an older batch is sealed even if more jobs wait; 0: no limit */
 	uint64_t first_lsn;              /* sealed before the writer existed (the term's first record), to be synced */
 	void (*on_sealed)(void *arg);    /* new records lie in the log; calls may overlap */
 	void (*on_durable)(void *arg, uint64_t lsn);      /* sync thread */
