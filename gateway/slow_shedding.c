@@ -34,6 +34,9 @@ void slow_shedding_describe(struct slow_job *job)
 	if (a->is_step || a->may_have_committed || a->is_continuation || (job->fill != NULL && !job->fill->may_be_shed))
 		return;
 	job->arrived_ms = a->started_us / 1000;
+	/* People abandon long reads at any time, which says less than the time limit that this client has sent. */
+	if (a->depth == 0 && job->request != NULL && job->request->timeout_ms != 0)
+		return;
 	job->leaves_ms = a->leaves_ms;
 	job->client = a->depth == 0 ? http_stream_client(job->stream) : 0;
 }
