@@ -40,7 +40,7 @@ void memory_meter_start(int64_t (*on_excess)(void));
 /* Turns it off, if it is on. Returns the bytes that are still allocated. */
 size_t memory_meter_stop(void);
 bool memory_meter_is_on(void);
-/* What this thread's meter has taken from the total. It is 0 for a request that needs less than 1 MiB. */
+/* Returns the bytes that this thread's meter has reserved. A request that needs less than 1 MiB reserves none. */
 size_t memory_meter_reserved(void);
 /* The first limit that was exceeded since the meter started. */
 enum memory_excess memory_meter_excess(void);

@@ -18,7 +18,8 @@ void http_spare_remove(struct http_conn *c)
 	c->is_spare = false;
 }
 
-/* One that has its refusal already, or else the oldest without a whole request, which may be the new one. */
+/* Returns a spare connection that was refused already, or else the oldest that has not sent a whole request.
+ * The new connection always qualifies. */
 static struct http_conn *find_useless(struct http_worker *w)
 {
 	struct http_conn *c, *silent = NULL;

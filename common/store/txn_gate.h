@@ -1,8 +1,9 @@
 /*
  * txn_gate.h - lets the writer commit a record at a moment when no transaction has an older snapshot.
  *
- * Whatever keeps a snapshot between requests passes the gate. It closes only while nobody is inside, and opens again
- * when the record is visible. Newcomers wait meanwhile, but at most TXN_GATE_WAIT_MS from the closing. Any thread.
+ * A transaction or a group's read enters the gate if it keeps a snapshot between requests. The writer closes the gate
+ * only while it is empty, and the gate opens when the record is visible. Meanwhile txn_gate_enter() blocks, for at most
+ * TXN_GATE_WAIT_MS from the closing. Any thread.
  */
 #ifndef GRIZZLY_COMMON_STORE_TXN_GATE_H
 #define GRIZZLY_COMMON_STORE_TXN_GATE_H

@@ -84,7 +84,7 @@ const char *optimize_stand_in(const char *sql, const char *end, bool *gathers)
 
 /* ---- writing */
 
-/* What the client must find unchanged afterwards. */
+/* finish() restores these values of the client's connection. */
 struct saved {
 	struct counter_values counters;
 	int analysis_limit;

@@ -18,7 +18,7 @@ struct tree_size {
 	int64_t values; /* distinct ones in the first column, up to TREE_VALUES_MAX; 0: they were not counted */
 };
 
-/* What one row of sqlite_stat1 describes. */
+/* A tree is the index or table that one row of sqlite_stat1 describes. */
 struct tree {
 	char *index;     /* NULL: the table itself, because no index has all of its rows */
 	const char *idx; /* as in sqlite_stat1, where the key of a WITHOUT ROWID table has the table's name */
