@@ -116,9 +116,11 @@ struct statement_text statement_text_read(const char *sql, size_t len)
 	struct statement_text text = {.kind = l.p < l.end ? sql_kind_of(l.p, l.end) : SQL_READ,
 				      .is_federated = sql_has_ref(l.p, l.end)};
 
-	if (text.kind == SQL_BEGIN && sql_take(&l, "BEGIN"))
+	if (text.kind == SQL_BEGIN && sql_take(&l, "BEGIN")) {
 		text.begin = read_begin(l);
-	else if (text.kind == SQL_ROLLBACK && sql_take(&l, "ROLLBACK") && !is_finished(l))
+		text.is_exclusive = sql_take(&l, "EXCLUSIVE");
+	} else if (text.kind == SQL_ROLLBACK && sql_take(&l, "ROLLBACK") && !is_finished(l)) {
 		text.kind = SQL_ROLLBACK_TO;
+	}
 	return text;
 }

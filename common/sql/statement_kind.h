@@ -76,6 +76,7 @@ enum begin_kind { BEGIN_DEFERRED, BEGIN_IMMEDIATE, BEGIN_CONCURRENT, BEGIN_READO
 struct statement_text {
 	enum sql_kind kind;
 	enum begin_kind begin; /* of SQL_BEGIN */
+	bool is_exclusive;     /* BEGIN EXCLUSIVE, which counts as BEGIN_IMMEDIATE */
 	bool is_federated;     /* it names a host:port@table */
 };
 

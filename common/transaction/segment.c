@@ -207,11 +207,21 @@ static void fail_transaction(struct segment *g)
 
 /* ---- a statement */
 
+static bool begins_parallel(const struct stream_run *run, const struct statement_text *text)
+{
+	if (run->options.url != URL_PARALLEL || run->options.role < AUTH_WRITE)
+		return false;
+	return text->kind == SQL_SAVEPOINT ||
+	       (text->kind == SQL_BEGIN && text->begin <= BEGIN_IMMEDIATE && !text->is_exclusive);
+}
+
 static enum begin_kind begin_kind_of(const struct stream_run *run, const struct statement_text *text)
 {
 	if (text->kind != SQL_BEGIN || run->options.role < AUTH_WRITE)
 		return BEGIN_DEFERRED;
-	return run->options.all_concurrent && text->begin != BEGIN_READONLY ? BEGIN_CONCURRENT : text->begin;
+	if (begins_parallel(run, text))
+		return BEGIN_CONCURRENT;
+	return run->options.url == URL_CONCURRENT && text->begin != BEGIN_READONLY ? BEGIN_CONCURRENT : text->begin;
 }
 
 static bool is_readonly(const struct stream_state *state)
@@ -508,6 +518,7 @@ static void place_and_run(struct segment *g, struct query_statement statement, s
 		run->begun = run->at;
 		run->has_begun = true;
 		run->at.state.begin = begin_kind_of(run, &text);
+		run->at.state.is_parallel = begins_parallel(run, &text);
 		run->at.state.began_by_savepoint = text.kind == SQL_SAVEPOINT;
 		run->at.state.began_unenforced = run->at.state.conn.switched[SWITCH_FOREIGN_KEYS];
 	}

@@ -37,6 +37,7 @@ struct stream_state {
 	struct conn_state conn;
 	enum txn_state txn;
 	enum begin_kind begin;
+	bool is_parallel; /* the transaction waits for those that use the same rows, instead of failing at COMMIT */
 	bool is_closed;
 	bool is_in_group;     /* the cluster is a partition, so all statements go to PLACE_GROUP */
 	bool takes_rollback;  /* the client was told of a failed transaction, and has only read since */
@@ -68,10 +69,16 @@ struct run_point {
 	struct answer_mark answer;
 };
 
+enum stream_url {
+	URL_PLAIN,
+	URL_CONCURRENT, /* every BEGIN that may write is BEGIN CONCURRENT */
+	URL_PARALLEL,   /* see stream_state.is_parallel */
+};
+
 struct run_options {
 	struct activity *activity; /* may be NULL */
 	enum auth_role role;
-	bool all_concurrent;             /* every BEGIN that may write is BEGIN CONCURRENT */
+	enum stream_url url;
 	struct query_read_limits limits; /* ops_max: of an HTTP worker; bytes_max is not used */
 	const struct query_error *loss;  /* the error of a statement that is refused because of state.lost */
 	bool tracks_autocommit;          /* see pipeline_tracks_autocommit() */

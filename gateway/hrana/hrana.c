@@ -12,6 +12,7 @@
 #include "gateway/parsed_size.h"
 
 #define CONCURRENT_PREFIX "/concurrent/"
+#define PARALLEL_PREFIX   "/parallel/"
 
 #define STREAM_GONE(proviso)                                                                                           \
 	"the stream has expired, and its transaction was undone" proviso ": it was idle for too long, an earlier "     \
@@ -78,6 +79,13 @@ static enum pipeline_form form_of(const char *path)
 	return strstr(path, "/cursor") != NULL ? FORM_CURSOR : FORM_V3_PIPELINE;
 }
 
+static enum stream_url url_of(const char *path)
+{
+	if (strncmp(path, PARALLEL_PREFIX, strlen(PARALLEL_PREFIX)) == 0)
+		return URL_PARALLEL;
+	return strncmp(path, CONCURRENT_PREFIX, strlen(CONCURRENT_PREFIX)) == 0 ? URL_CONCURRENT : URL_PLAIN;
+}
+
 /* The shell asks for autocommit mode as Turso's drivers do, but it replays its transaction after an HTTP error. Released
  * shells can be told only by their headers: a time limit, Accept, and no User-Agent. */
 static bool may_drop_baton(const struct http_request *http)
@@ -135,7 +143,7 @@ void frontend_on_hrana(void *arg, struct http_request *http)
 		http_reply_errorf(http, QUERY_INTERNAL, "out of memory");
 		return;
 	}
-	h->all_concurrent = strncmp(path, CONCURRENT_PREFIX, strlen(CONCURRENT_PREFIX)) == 0;
+	h->url = url_of(path);
 	parsed_size_begin();
 	if (parsed_size_end(http, false, pipeline_parse(&h->pipeline, body, len, form_of(path), &limits, &error),
 			    &error) != QUERY_OK) {
@@ -198,7 +206,7 @@ static void begin_run(struct hrana *h)
 	struct query_request *query = h->req->query;
 	const struct run_options options = {.role = query->role,
 					    .activity = query->activity,
-					    .all_concurrent = h->all_concurrent,
+					    .url = h->url,
 					    .loss = &h->loss,
 					    .tracks_autocommit = h->drops_baton,
 					    .leaves_work_open = h->drops_baton && h->loss.code != QUERY_OK &&

@@ -24,7 +24,7 @@
 struct hrana {
 	struct front_request *req;
 	struct pipeline pipeline;
-	bool all_concurrent;
+	enum stream_url url;
 	bool drops_baton; /* see pipeline_tracks_autocommit() */
 	struct baton baton;
 	uint64_t abandoned_key;  /* of a transaction that is reported as lost, but that the master may still have */

@@ -184,11 +184,16 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/concurrent/v2/pipeline", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_hrana},
 	    {"/concurrent/v3/pipeline", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_hrana},
 	    {"/concurrent/v3/cursor", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_hrana},
+	    {"/parallel/v2/pipeline", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_hrana},
+	    {"/parallel/v3/pipeline", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_hrana},
+	    {"/parallel/v3/cursor", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_hrana},
 	    {"/v1", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/v2", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/v3", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/concurrent/v2", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/concurrent/v3", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
+	    {"/parallel/v2", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
+	    {"/parallel/v3", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/version", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_version},
 	    {"/writes/*", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, frontend_on_writes},
 	    {"/changes", HTTP_GET, HTTP_TOKEN_OR_BODY, AUTH_NONE, on_changes}, /* the token may be in the URL */
@@ -233,7 +238,8 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	static const char *const upload_paths[] = {"/db/load", "/boot", NULL};
 	/* The gateway refuses the SQL on such a connection, unless it is urgent. */
 	static const char *const spare_paths[] = {"/health", "/ready",     "/master", "/status", "/metrics",     "/cluster",
-						  "/query",  "/partition", "/v2",     "/v3",     "/concurrent/", NULL};
+						  "/query",  "/partition", "/v2",     "/v3",     "/concurrent/", "/parallel/",
+						  NULL};
 	const struct http_uploads uploads = {.paths = upload_paths,
 					     .large_path = "/partition",
 					     .dir = env->options.id,
