@@ -50,7 +50,7 @@ struct node_env {
 	struct tls_server *tls; /* stays NULL without TLS */
 	struct mesh *mesh;
 	struct extensions *extensions; /* stays NULL without any */
-	struct rowid_counters *rowids; /* stays NULL without query.reserve_rowids */
+	struct rowid_counters *rowids;
 	struct double_quotes double_quotes;
 	struct peer_copies *copies;
 	struct control *control; /* answers supervisors only once all parts are there */

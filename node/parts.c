@@ -66,7 +66,7 @@ static enum db_err start_store(struct node_env *env, struct errmsg *em)
 	err = store_init_sqlite(em);
 	if (err == DB_OK)
 		err = extensions_open(&env->extensions, &env->config.sql.extensions, em);
-	if (err == DB_OK && env->config.query.reserve_rowids && (env->rowids = rowid_counters_create()) == NULL)
+	if (err == DB_OK && (env->rowids = rowid_counters_create(env->config.query.reserve_rowids)) == NULL)
 		err = errmsg_set(em, DB_NOMEM, "out of memory");
 	if (err == DB_OK)
 		err = peer_copies_create(&env->copies, env, em);

@@ -169,7 +169,7 @@ const struct config_key config_keys[] = {
      "Lets the master gather the query planner's statistics for large tables, when they are missing or far off."},
     {"query", "reserve_rowids", 0, FLAG(query.reserve_rowids, false),
      "Takes generated keys from a counter on the master, so that concurrent transactions do not conflict over them. "
-     "The keys then have gaps, and may not ascend in commit order."},
+     "The keys then have gaps, and may not ascend in commit order. Transactions at /parallel/ do not need it."},
     {"query", "spread_keys", 0, FLAG(query.spread_keys, true),
      "Spreads rows with a generated partition key over the partitions that are up. With false, they stay in the "
      "partition that receives the request, which saves a hop if clients use all endpoints."},

@@ -92,6 +92,7 @@ static void release(struct query_conn *c)
 	sqlite3_progress_handler(c->db, 0, NULL, NULL);
 	sqlite3_trace_v2(c->db, 0, NULL, NULL);
 	sqlite3_commit_hook(c->db, NULL, NULL);
+	sqlite3_update_hook(c->db, NULL, NULL);
 	if (c->options.watch_reads != NULL)
 		c->options.watch_reads(c->db, NULL, NULL);
 	free(c);

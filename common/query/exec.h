@@ -36,7 +36,7 @@ struct query_conn_options {
 	bool (*yields)(void *arg);
 	void *yields_arg;
 	/* Of a connection that writes: */
-	struct rowid_counters *rowids; /* borrowed; NULL: query.reserve_rowids is off */
+	struct rowid_counters *rowids; /* borrowed; NULL: it reserves no rowids */
 	struct receipts_bounds receipts;
 	uint64_t (*next_lsn)(void *arg); /* what the open transaction's record will have, for its receipts; NULL: 0 */
 	void *next_lsn_arg;

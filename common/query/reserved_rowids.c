@@ -17,6 +17,7 @@
 
 struct rowid_table {
 	struct sql_table columns;
+	uint64_t hash;       /* names its counter */
 	uint64_t serial;     /* of this description */
 	sqlite3_stmt *probe; /* SQLite compiles it again if the schema has changed, which outdates the description */
 };
@@ -78,7 +79,7 @@ static int find_table(struct query_conn *c, const char *name, struct rowid_table
 	if (!ARRAY_RESERVE(r->tables, r->capacity, r->count + 1))
 		return SQLITE_NOMEM;
 	*out = t = &r->tables[r->count++];
-	*t = (struct rowid_table){.serial = ++r->last_serial};
+	*t = (struct rowid_table){.hash = rowid_counters_hash(name), .serial = ++r->last_serial};
 	if ((rc = statement_cache_forget_old_schema(c->cache)) == SQLITE_OK &&
 	    (rc = sql_table_read(&t->columns, c->db, name)) == SQLITE_OK && t->columns.name != NULL &&
 	    (rc = sql_prepare(c->db, &t->probe, probe_sql(c->db, &t->columns))) == SQLITE_OK)
@@ -127,19 +128,64 @@ static int reset_counters(struct query_conn *c, const char *sql)
 	return SQLITE_OK;
 }
 
-/* A replay must get its rowids even where the setting is off. */
-static bool needs_rewrite(const struct query_conn *c, const char *table)
+static bool is_writer(const struct query_conn *c)
 {
-	struct rowid_counters *counters = c->options.rowids;
-	bool has_reserved;
+	return c->options.next_lsn != NULL;
+}
 
-	if (c->random != NULL)
-		return c->random->first_rowid != 0 || (c->random->may_reserve && counters != NULL);
-	if (counters == NULL)
+static bool is_permanent(const struct query_conn *c)
+{
+	return rowid_counters_are_permanent(c->options.rowids);
+}
+
+/* Whether the statement runs for the first time, in a transaction that holds the counters which it uses. */
+static bool may_hold(const struct query_conn *c)
+{
+	return c->random != NULL && c->random->holds != NULL && c->options.rowids != NULL && !is_permanent(c);
+}
+
+static int hold(struct query_conn *c, uint64_t table)
+{
+	return rowid_holds_add(c->random->holds, c->options.rowids, table) ? SQLITE_OK : SQLITE_NOMEM;
+}
+
+/* A replay must get its rowids even where the setting is off. */
+static bool must_rewrite(const struct query_conn *c)
+{
+	const struct random_tape *tape = c->random;
+
+	if (tape == NULL)
 		return false;
-	has_reserved = rowid_counters_lock(counters, table)->reserved > 0;
-	rowid_counters_unlock(counters);
-	return has_reserved;
+	return tape->first_rowid != 0 ||
+	       (tape->may_reserve && c->options.rowids != NULL && (tape->must_reserve || is_permanent(c)));
+}
+
+static bool may_meet_reservations(const struct query_conn *c, const char *table)
+{
+	bool was_reserved;
+
+	if (c->options.rowids == NULL || (c->random != NULL && !may_hold(c)))
+		return false;
+	was_reserved = rowid_counters_lock(c->options.rowids, rowid_counters_hash(table))->was_reserved;
+	rowid_counters_unlock(c->options.rowids);
+	return was_reserved;
+}
+
+static int64_t rows_to_reserve(const struct running_insert *in)
+{
+	return in->rows > 0 ? (int64_t)in->rows : ROWS_OF_SELECT;
+}
+
+/* True if SQLite may generate the rowids. A reservation that begins during the writer's statement then avoids them. */
+static bool leave_to_sqlite(struct query_conn *c, const struct running_insert *in)
+{
+	struct rowid_counter *n = rowid_counters_lock(c->options.rowids, in->table->hash);
+	bool is_free = n->reserved == 0;
+
+	if (is_free && is_writer(c) && in->largest < ROWID_MAX)
+		n->announced = in->largest + rows_to_reserve(in);
+	rowid_counters_unlock(c->options.rowids);
+	return is_free;
 }
 
 int reserved_rowids_begin(struct query_conn *c, struct statement **s)
@@ -153,7 +199,12 @@ int reserved_rowids_begin(struct query_conn *c, struct statement **s)
 
 	if (original->resets_rowids && c->options.rowids != NULL)
 		return reset_counters(c, sqlite3_sql(original->stmt));
-	if (original->inserts_into == NULL || !needs_rewrite(c, original->inserts_into))
+	c->rowids.takes_notes = true;
+	if (original->inserts_into == NULL)
+		return SQLITE_OK;
+	if (may_hold(c) && is_writer(c) && (rc = hold(c, rowid_counters_hash(original->inserts_into))) != SQLITE_OK)
+		return rc;
+	if (!must_rewrite(c) && !may_meet_reservations(c, original->inserts_into))
 		return SQLITE_OK;
 	if (group_catalog(c, &catalog, &c->refusal) != QUERY_OK)
 		return STEP_REFUSED;
@@ -168,31 +219,120 @@ int reserved_rowids_begin(struct query_conn *c, struct statement **s)
 	if (original->rewritten_for != t->serial && (rc = rewrite(c, original, &t->columns)) != SQLITE_OK)
 		return rc;
 	original->rewritten_for = t->serial;
-	if (original->rewritten != NULL) {
-		c->rowids.insert = (struct running_insert){t, original->rewritten_rows, largest, 0, 0};
-		*s = original->rewritten;
+	if (original->rewritten == NULL)
+		return SQLITE_OK;
+	c->rowids.insert = (struct running_insert){.table = t, .rows = original->rewritten_rows, .largest = largest};
+	if (!must_rewrite(c) && leave_to_sqlite(c, &c->rowids.insert))
+		return SQLITE_OK;
+	*s = original->rewritten;
+	return may_hold(c) ? hold(c, t->hash) : SQLITE_OK;
+}
+
+/* ---- the rows that were inserted */
+
+static void count_row(void *counters, int op, const char *schema, const char *table, sqlite3_int64 rowid)
+{
+	if (op == SQLITE_INSERT && rowid < GENERATED_IDS_JUMP_MAX && strcmp(schema, "main") == 0) {
+		struct rowid_counter *n = rowid_counters_lock(counters, rowid_counters_hash(table));
+
+		n->used = MAX(n->used, rowid);
+		rowid_counters_unlock(counters);
 	}
-	return SQLITE_OK;
+}
+
+static void count_notes(struct query_conn *c)
+{
+	while (c->rowids.note_count > 0) {
+		const struct rowid_note *note = &c->rowids.notes[--c->rowids.note_count];
+		struct rowid_counter *n = rowid_counters_lock(c->options.rowids, note->table);
+
+		n->used = MAX(n->used, note->largest);
+		n->used_lsn = c->options.next_lsn(c->options.next_lsn_arg);
+		if (may_hold(c) && n->holders > 0) /* Other records may pass the write lock's holder. */
+			n->uncommitted = MAX(n->uncommitted, note->largest);
+		rowid_counters_unlock(c->options.rowids);
+	}
+}
+
+static void note_row(void *arg, int op, const char *schema, const char *table, sqlite3_int64 rowid)
+{
+	struct query_conn *c = arg;
+	struct reserved_rowids *r = &c->rowids;
+
+	if (op != SQLITE_INSERT || !r->takes_notes || rowid >= GENERATED_IDS_JUMP_MAX)
+		return;
+	for (struct rowid_note *note = r->notes; note < r->notes + r->note_count; note++) {
+		if (note->name == table) {
+			note->largest = MAX(note->largest, rowid);
+			return;
+		}
+	}
+	if (r->note_count == ROWID_NOTES_MAX)
+		count_notes(c);
+	if (strcmp(schema, "main") == 0)
+		r->notes[r->note_count++] = (struct rowid_note){table, rowid_counters_hash(table), rowid};
 }
 
 /* ---- rowids */
 
 static int64_t *own_count(const struct query_conn *c, struct rowid_counter *n)
 {
-	return c->random != NULL ? &n->reserved : &n->used;
+	if (c->random != NULL)
+		return &n->reserved;
+	return is_permanent(c) || !is_writer(c) ? &n->used : &n->announced;
+}
+
+/* The largest rowid that may be taken although the connection does not see it. A lone transaction on the newest
+ * snapshot sees them all, and so gets the rowids that SQLite would generate. */
+static int64_t largest_unseen(struct query_conn *c, const struct rowid_counter *n)
+{
+	int64_t largest = n->announced;
+
+	if (c->random == NULL)
+		return n->reserved;
+	if (is_permanent(c))
+		return MAX(n->reserved, n->used);
+	if (n->holders > 1)
+		largest = MAX(largest, MAX(n->reserved, n->uncommitted));
+	if (!is_writer(c) && conn_snapshot_lsn(c) < n->used_lsn)
+		largest = MAX(largest, n->used);
+	return largest;
 }
 
 /* Moves in->last to just before the next rowid, and raises the counter for the rows that may follow. */
 static void reserve(struct query_conn *c, struct running_insert *in)
 {
-	struct rowid_counter *n = rowid_counters_lock(c->options.rowids, in->table->columns.name);
+	struct rowid_counter *n = rowid_counters_lock(c->options.rowids, in->table->hash);
+	int64_t *count = own_count(c, n);
 
-	if (in->end == 0)
-		in->last = MAX(MAX(in->last, in->largest), MAX(n->reserved, c->random != NULL ? n->used : 0));
-	if (in->last < ROWID_MAX) {
-		in->end = in->last + (in->rows > 0 ? (int64_t)in->rows : ROWS_OF_SELECT);
-		*own_count(c, n) = MAX(*own_count(c, n), in->end);
+	if (in->end == 0) {
+		const int64_t unseen = largest_unseen(c, n);
+
+		in->last = MAX(MAX(in->last, in->largest), unseen);
+		in->count_before = *count;
 	}
+	if (in->last < ROWID_MAX) {
+		in->end = in->last + rows_to_reserve(in);
+		*count = MAX(*count, in->end);
+		n->was_reserved = true;
+	}
+	rowid_counters_unlock(c->options.rowids);
+}
+
+/* Returns the unused rowids to the counter, and reserves a transaction's explicit keys, which only it can see. */
+static void settle_counter(struct query_conn *c, const struct running_insert *in)
+{
+	struct rowid_counter *n = rowid_counters_lock(c->options.rowids, in->table->hash);
+	int64_t *count = own_count(c, n);
+
+	if (in->last < in->end && *count == in->end)
+		*count = MAX(in->last, in->count_before);
+	if (may_hold(c) && n->holders > 0 && in->last > in->largest && in->last < GENERATED_IDS_JUMP_MAX) {
+		n->reserved = MAX(n->reserved, in->last);
+		n->was_reserved = true;
+	}
+	if (is_writer(c))
+		n->announced = 0;
 	rowid_counters_unlock(c->options.rowids);
 }
 
@@ -200,12 +340,10 @@ void reserved_rowids_end(struct query_conn *c)
 {
 	struct running_insert *in = &c->rowids.insert;
 
-	if (in->table != NULL && in->last < in->end && in->end != INT64_MAX) {
-		int64_t *count = own_count(c, rowid_counters_lock(c->options.rowids, in->table->columns.name));
-
-		*count = *count == in->end ? in->last : *count;
-		rowid_counters_unlock(c->options.rowids);
-	}
+	count_notes(c); /* first, so that the counter covers the announced rowids at all times */
+	c->rowids.takes_notes = false;
+	if (in->table != NULL && in->end != INT64_MAX && c->options.rowids != NULL)
+		settle_counter(c, in);
 	in->table = NULL;
 }
 
@@ -252,20 +390,12 @@ static void on_key(sqlite3_context *context, int argc, sqlite3_value **argv)
 		sqlite3_result_int64(context, rowid);
 }
 
-static void on_row(void *counters, int op, const char *schema, const char *table, sqlite3_int64 rowid)
-{
-	if (op == SQLITE_INSERT && rowid < GENERATED_IDS_JUMP_MAX && strcmp(schema, "main") == 0) {
-		struct rowid_counter *n = rowid_counters_lock(counters, table);
-
-		n->used = MAX(n->used, rowid);
-		rowid_counters_unlock(counters);
-	}
-}
-
 int reserved_rowids_install(struct query_conn *c)
 {
-	if (c->options.rowids != NULL)
-		sqlite3_update_hook(c->db, on_row, c->options.rowids);
+	if (c->options.rowids != NULL && is_permanent(c))
+		sqlite3_update_hook(c->db, count_row, c->options.rowids);
+	else if (c->options.rowids != NULL && is_writer(c))
+		sqlite3_update_hook(c->db, note_row, c);
 	return sqlite3_create_function(c->db, "grizzly_rowid", 1, SQLITE_UTF8 | SQLITE_DIRECTONLY, c, on_key, NULL,
 				       NULL);
 }

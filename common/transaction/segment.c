@@ -387,7 +387,8 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	struct stream_run *run = g->run;
 	const struct query_conn *c = g->on.conn;
 	bool has_result = run_current(run)->kind != STEP_SEQUENCE;
-	struct random_tape random = {.may_reserve = true};
+	struct random_tape random = {
+	    .may_reserve = true, .holds = &g->log->rowids, .must_reserve = run->options.url == URL_PARALLEL};
 	struct execution x = {.statement = statement,
 			      .wants_rows = has_result && !run_current(run)->omits_rows,
 			      .answer = has_result ? &run->answer : NULL,

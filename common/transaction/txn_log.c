@@ -153,6 +153,7 @@ void txn_log_cut(struct txn_log *log, const struct txn_log_mark *mark)
 void txn_log_clear(struct txn_log *log)
 {
 	txn_log_cut(log, &(struct txn_log_mark){0});
+	rowid_holds_release(&log->rowids);
 }
 
 bool txn_log_is_short(const struct txn_log *log)

@@ -8,6 +8,7 @@
 #ifndef GRIZZLY_COMMON_TRANSACTION_TXN_LOG_H
 #define GRIZZLY_COMMON_TRANSACTION_TXN_LOG_H
 
+#include "common/query/functions/rowid_counters.h"
 #include "common/transaction/execution.h"
 
 /* Up to here a log is short: cheap enough to replay after each batch of other writes, in about a millisecond. */
@@ -50,6 +51,7 @@ struct txn_log {
 	enum auth_role role;
 	struct txn_entry *first, *first_effect;
 	struct txn_log_mark end;
+	struct rowid_holds rowids; /* until txn_log_clear() */
 };
 
 /* Appends a copy of a statement that has run with x->random, at the cost of ops. False: there is no room for a

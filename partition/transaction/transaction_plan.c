@@ -381,7 +381,7 @@ static bool may_reserve(const struct group_txn *t, const struct statement_plan *
 {
 	const struct query_statement *s = &plan->statement;
 
-	return t->frontend->options.rowids != NULL && plan->target != NULL &&
+	return t->frontend->options.config->query.reserve_rowids && plan->target != NULL &&
 	       (plan->action == PLAN_EVERY || catalog_find_table(t->catalog, plan->target) == NULL) &&
 	       sql_outline_head(s->sql, s->sql + s->sql_len).verb == VERB_INSERT;
 }

@@ -21,6 +21,9 @@ struct random_tape {
 	uint64_t seed[2];
 	bool may_reserve;    /* rowids (reserved_rowids.h): the caller keeps first_rowid for any replay */
 	int64_t first_rowid; /* 0: the statement has reserved none */
+	/* Without query.reserve_rowids, only a statement with `holds` reserves. */
+	struct rowid_holds *holds; /* those of its transaction */
+	bool must_reserve;         /* even if no other transaction has reserved a rowid of the table */
 };
 
 /* *tape is looked at with each call, and may be NULL. An SQLite result code. */

@@ -1,25 +1,31 @@
 /* rowid_counters.c - see rowid_counters.h. A hash table of fixed size, in which a full bucket loses a counter. */
 #include "common/query/functions/rowid_counters.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/array.h"
+
 #define BUCKETS     1021
 #define BUCKET_SIZE 8
 
 struct rowid_counters {
+	bool are_permanent;
 	pthread_mutex_t mutex;
 	struct rowid_counter buckets[BUCKETS][BUCKET_SIZE];
 };
 
-struct rowid_counters *rowid_counters_create(void)
+struct rowid_counters *rowid_counters_create(bool are_permanent)
 {
 	struct rowid_counters *all = calloc(1, sizeof(*all));
 
-	if (all != NULL)
-		pthread_mutex_init(&all->mutex, NULL);
+	if (all == NULL)
+		return NULL;
+	all->are_permanent = are_permanent;
+	pthread_mutex_init(&all->mutex, NULL);
 	return all;
 }
 
@@ -30,20 +36,34 @@ void rowid_counters_free(struct rowid_counters *all)
 	free(all);
 }
 
-struct rowid_counter *rowid_counters_lock(struct rowid_counters *all, const char *table)
+bool rowid_counters_are_permanent(const struct rowid_counters *all)
 {
-	struct rowid_counter *bucket;
+	return all->are_permanent;
+}
+
+uint64_t rowid_counters_hash(const char *table)
+{
 	uint64_t hash = 0xCBF29CE484222325; /* FNV-1a */
 
 	for (; *table != '\0'; table++)
 		hash = (hash ^ (uint64_t)tolower((unsigned char)*table)) * 0x100000001B3;
-	bucket = all->buckets[hash % BUCKETS];
+	return hash;
+}
+
+struct rowid_counter *rowid_counters_lock(struct rowid_counters *all, uint64_t table)
+{
+	struct rowid_counter *bucket = all->buckets[table % BUCKETS];
+	size_t evicted = BUCKET_SIZE - 1;
+
 	pthread_mutex_lock(&all->mutex);
-	for (size_t i = 0; i < BUCKET_SIZE; i++)
-		if (bucket[i].table == hash)
+	for (size_t i = 0; i < BUCKET_SIZE; i++) {
+		if (bucket[i].table == table)
 			return &bucket[i];
-	memmove(bucket + 1, bucket, (BUCKET_SIZE - 1) * sizeof(*bucket));
-	*bucket = (struct rowid_counter){.table = hash};
+		if (bucket[i].holders == 0)
+			evicted = i;
+	}
+	memmove(bucket + 1, bucket, evicted * sizeof(*bucket));
+	*bucket = (struct rowid_counter){.table = table};
 	return bucket;
 }
 
@@ -52,10 +72,52 @@ void rowid_counters_unlock(struct rowid_counters *all)
 	pthread_mutex_unlock(&all->mutex);
 }
 
+static void reset(struct rowid_counter *n)
+{
+	if (n->holders == 0)
+		*n = (struct rowid_counter){.table = n->table};
+}
+
 void rowid_counters_reset(struct rowid_counters *all, const char *table)
 {
-	*rowid_counters_lock(all, table != NULL ? table : "") = (struct rowid_counter){0};
-	if (table == NULL)
-		memset(all->buckets, 0, sizeof(all->buckets));
+	if (table != NULL) {
+		reset(rowid_counters_lock(all, rowid_counters_hash(table)));
+		rowid_counters_unlock(all);
+		return;
+	}
+	pthread_mutex_lock(&all->mutex);
+	for (size_t b = 0; b < BUCKETS; b++)
+		for (size_t i = 0; i < BUCKET_SIZE && all->buckets[b][i].table != 0; i++)
+			reset(&all->buckets[b][i]);
+	pthread_mutex_unlock(&all->mutex);
+}
+
+bool rowid_holds_add(struct rowid_holds *holds, struct rowid_counters *all, uint64_t table)
+{
+	assert(!all->are_permanent);
+	for (size_t i = 0; i < holds->count; i++)
+		if (holds->tables[i] == table)
+			return true;
+	if (!ARRAY_RESERVE(holds->tables, holds->capacity, holds->count + 1))
+		return false;
+	holds->all = all;
+	holds->tables[holds->count++] = table;
+	rowid_counters_lock(all, table)->holders++;
 	rowid_counters_unlock(all);
+	return true;
+}
+
+void rowid_holds_release(struct rowid_holds *holds)
+{
+	for (size_t i = 0; i < holds->count; i++) {
+		struct rowid_counter *n = rowid_counters_lock(holds->all, holds->tables[i]);
+
+		if (n->holders > 0) /* A full bucket may have lost the count. */
+			n->holders--;
+		if (n->holders == 0)
+			n->reserved = n->uncommitted = 0;
+		rowid_counters_unlock(holds->all);
+	}
+	free(holds->tables);
+	*holds = (struct rowid_holds){0};
 }

@@ -1,28 +1,51 @@
 /*
- * rowid_counters.h - a node's counters for query.reserve_rowids, one for each table. They are only in memory, and one
+ * rowid_counters.h - a node's counters for generated rowids, one for each table. They are only in memory, and a counter
  * that is lost or too low costs at most a conflict (reserved_rowids.h). Any thread may call these functions.
+ *
+ * With query.reserve_rowids the counters are permanent: all transactions use them, and they only rise. Otherwise a
+ * table's reservations end with the last transaction that holds its counter.
  */
 #ifndef GRIZZLY_COMMON_QUERY_FUNCTIONS_ROWID_COUNTERS_H
 #define GRIZZLY_COMMON_QUERY_FUNCTIONS_ROWID_COUNTERS_H
 
+#include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 /* A write that commits at once must only avoid `reserved`, because it sees all other rows. So it leaves no gap if it
- * fails or is repeated. An open transaction has an older snapshot, and must avoid `used` as well. */
+ * fails or is repeated. An open transaction has an older snapshot, and must avoid the other rowids as well. */
 struct rowid_counter {
-	uint64_t table;   /* the hash of its name */
+	uint64_t table;   /* rowid_counters_hash() of its name */
 	int64_t reserved; /* the largest rowid that an open transaction was given */
-	int64_t used;     /* the largest one that any connection has inserted */
+	int64_t used;     /* the largest one that the writer has inserted; if permanent, any connection */
+
+	/* Unless permanent. */
+	uint64_t used_lsn;   /* a snapshot with this record has all rows that count in `used` */
+	int64_t uncommitted; /* the largest rowid of the write lock's holder */
+	int64_t announced;   /* the largest one that the writer's running statement may generate */
+	unsigned holders;
+	bool was_reserved; /* at any time */
 };
 
-struct rowid_counters;
+/* The counters that one transaction holds. All zero: none. */
+struct rowid_holds {
+	struct rowid_counters *all;
+	uint64_t *tables;
+	size_t count, capacity;
+};
 
-struct rowid_counters *rowid_counters_create(void); /* NULL: out of memory */
+struct rowid_counters *rowid_counters_create(bool are_permanent); /* NULL: out of memory */
 void rowid_counters_free(struct rowid_counters *all);
+bool rowid_counters_are_permanent(const struct rowid_counters *all);
 
+uint64_t rowid_counters_hash(const char *table);
 /* Returns the table's counter, which is valid until rowid_counters_unlock(). */
-struct rowid_counter *rowid_counters_lock(struct rowid_counters *all, const char *table);
+struct rowid_counter *rowid_counters_lock(struct rowid_counters *all, uint64_t table);
 void rowid_counters_unlock(struct rowid_counters *all);
 void rowid_counters_reset(struct rowid_counters *all, const char *table); /* NULL: all tables */
+
+/* Does nothing if the transaction holds that counter already. False: out of memory. */
+bool rowid_holds_add(struct rowid_holds *holds, struct rowid_counters *all, uint64_t table);
+void rowid_holds_release(struct rowid_holds *holds);
 
 #endif
