@@ -14,7 +14,7 @@ print_help() {
 	cat <<-END
 	Usage: scripts/bench.sh [--quick] [--only NAME]… [--json FILE] [--build-dir DIR] [--work-dir DIR] [--http-port PORT]
 	                        [--workers N] [--postgres] [--size-gb N] [--part NAME]… [--keep]
-	                        [--beside REVISION] [--rounds N]
+	                        [--beside REVISION] [--rounds N] [--workload NAME]… [--parallel-only] [--transactions N]
 
 	Prints a table: what was measured, the baseline measured in the same run, the ratio of both, p50 and p99.
 
@@ -28,6 +28,11 @@ print_help() {
 	                   memory, reads, writes, scans, failover, idle and archived (writes with the feed and a bucket),
 	                   or those of them that --only names; also hops and partitions, if --only names them
 	  --rounds N       how many rounds --beside, partitions, hops and workloads take
+	  --workload NAME  workloads: measure only this: order-entry, checkout, single-writes (checkout beside them),
+	                   whole-rows, job-queue, idle (checkout beside idle transactions), long, queries or abandoned;
+	                   may be repeated
+	  --parallel-only  workloads: only the cluster's /parallel/, unbatched, and PostgreSQL with --postgres
+	  --transactions N workloads: each case runs at least N transactions in a round, and one round unless --rounds
 	  --size-gb N      large, bucket: size of the database (1); needs four to seven times that on the disk
 	  --part NAME      large: measure only this: the rest of a name tests/bench/large_NAME.py; may be repeated
 	  --postgres       compare with scratch servers of PostgreSQL 15, which is installed for it: writes and workloads
@@ -69,7 +74,7 @@ while [ $# -gt 0 ]; do
 		revision=$2
 		shift 2
 		;;
-	--only | --rounds | --json | --work-dir | --http-port | --workers | --size-gb | --part)
+	--only | --rounds | --json | --work-dir | --http-port | --workers | --size-gb | --part | --workload | --transactions)
 		take_value "$1" $#
 		arguments+=("$1" "$2")
 		shift 2
@@ -79,7 +84,7 @@ while [ $# -gt 0 ]; do
 		arguments+=("$1")
 		shift
 		;;
-	--quick | --keep)
+	--quick | --keep | --parallel-only)
 		arguments+=("$1")
 		shift
 		;;

@@ -755,6 +755,10 @@ def main():
     parser.add_argument("--work-dir", help="where databases are written; must be on the disk to be measured")
     parser.add_argument("--size-gb", type=float, default=1.0, help="large, bucket: of the database, on each node")
     parser.add_argument("--part", action="append", choices=large.part_names(), help="large: measure only this")
+    parser.add_argument("--workload", action="append", choices=Workloads.PARTS, help="workloads: measure only this")
+    parser.add_argument("--parallel-only", action="store_true",
+                        help="workloads: only the cluster's /parallel/, and PostgreSQL with --postgres")
+    parser.add_argument("--transactions", type=int, default=0, help="workloads: at least so many in each round")
     parser.add_argument("--keep", action="store_true", help="keep the databases and logs")
     args = parser.parse_args()
     if {"scans", "idle", "archived"} & set(args.only or ()) and not args.beside:

@@ -5,19 +5,21 @@ import abc
 import contextlib
 import itertools
 import os
+import re
 import shutil
 import tempfile
 import time
 from collections.abc import Iterable
 from typing import Any
 
-from bench_cluster import Cluster
+from bench_cluster import BenchError, Cluster
 from bucket import wait_for
 from cleanup import children_of
 from postgres import Postgres
-from workloads.sessions import TIMEOUT_S, HranaSession, PostgresSession, Rows, Session
+from workloads.sessions import TIMEOUT_S, HranaSession, Mode, PostgresSession, QuerySession, Rows, Session
 
 COPIED = "COPY TO ALL PARTITIONS"
+CLAIM_COUNTER = re.compile(r"^grizzly_claim_(waits|deadlocks)_total(?:\{.*\})? (\S+)$", re.MULTILINE)
 
 
 class Database(abc.ABC):
@@ -32,8 +34,16 @@ class Database(abc.ABC):
         """Runs one statement outside a measurement."""
 
     @abc.abstractmethod
-    def session(self, home: str) -> Session:
+    def session(self, home: str, mode: Mode) -> Session:
         """In a group, the session goes to the partition of `home`, which is a table's name and a WHERE clause."""
+
+    @abc.abstractmethod
+    def query_session(self) -> Session:
+        """Returns a session for standalone statements in the database's own protocol."""
+
+    def claim_counters(self) -> dict[str, float]:
+        """Returns the numbers of "waits" and "deadlocks" so far, if the database has claims."""
+        return {}
 
     def create(self, table: str, columns: str, placement: str = "") -> None:
         self.query("CREATE TABLE %s(%s)" % (table, columns))
@@ -87,9 +97,24 @@ class Grizzly(Database):
     def query(self, sql: str) -> Rows:
         return list(self.response(sql).get("rows", ()))
 
-    def session(self, home: str) -> HranaSession:
+    def session(self, home: str, mode: Mode) -> HranaSession:
         partition = int(self.query("EXPLAIN PARTITIONS SELECT * FROM " + home)[0][1]) if self.is_group else 1
-        return HranaSession(self.clusters[partition - 1].client())
+        return HranaSession(self.clusters[partition - 1].client(), mode)
+
+    def query_session(self) -> Session:
+        return QuerySession(self.clusters[0].client())
+
+    def claim_counters(self) -> dict[str, float]:
+        if self.is_group:  # a group locks keys instead
+            return {}
+        with contextlib.closing(self.clusters[0].client()) as client:
+            status, body = client.request("GET", "/metrics")
+        if status != 200:
+            raise BenchError("/metrics: %d: %s" % (status, body[:300].decode()))
+        counters: dict[str, float] = {}
+        for name, value in CLAIM_COUNTER.findall(body.decode()):
+            counters[name] = counters.get(name, 0) + float(value)
+        return counters
 
 
 class PostgreSQL(Database):
@@ -105,5 +130,8 @@ class PostgreSQL(Database):
         with contextlib.closing(PostgresSession(self.port)) as session:
             return session.execute(sql)
 
-    def session(self, home: str) -> Session:
+    def session(self, home: str, mode: Mode) -> Session:
+        return PostgresSession(self.port)
+
+    def query_session(self) -> Session:
         return PostgresSession(self.port)

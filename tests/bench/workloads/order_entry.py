@@ -148,12 +148,12 @@ class OrderEntry:
         self.db, self.commits = db, dict.fromkeys(PERCENT, 0)
         data.load(db)
 
-    def session(self, client: int) -> Session:
-        return self.db.session("warehouse WHERE w = %d" % warehouse_of(client))
+    def home(self, client: int) -> str:
+        return "warehouse WHERE w = %d" % warehouse_of(client)
 
-    async def transact(self, s: Session, begin: str, client: int, number: int) -> None:
+    async def transact(self, s: Session, client: int, number: int) -> None:
         kind, transaction = MIX[number % len(MIX)], Transaction(s, warehouse_of(client), number)
-        s.add(self.db.BEGIN_READ if kind in READERS else begin)
+        s.add(self.db.BEGIN_READ if kind in READERS and s.mode.declares_read_only else s.mode.begin)
         await kind(transaction)
         await s.fetch(transaction.ending)
         self.commits[kind] += transaction.ending == "COMMIT"

@@ -15,7 +15,7 @@ import struct
 import time
 import types
 from collections.abc import Coroutine, Generator, Iterable, Sequence
-from typing import Any, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from bench_cluster import BenchError, Client
 
@@ -26,6 +26,18 @@ Task = Coroutine["Session", None, None]
 TIMEOUT_S = 120
 
 
+class Mode(NamedTuple):
+    """The URL of an application, and the way it begins its transactions."""
+    name: str
+    path: str
+    begin: str = "BEGIN"
+    declares_read_only: bool = True
+
+
+PARALLEL, CONCURRENT = Mode("/parallel/", "/parallel/"), Mode("/concurrent/", "/concurrent/")
+PLAIN = Mode("plain URL, IMMEDIATE", "/", "BEGIN IMMEDIATE")
+
+
 class Conflict(BenchError):
     """The client must roll back, and may run the transaction again."""
 
@@ -33,8 +45,8 @@ class Conflict(BenchError):
 class Session(abc.ABC):
     sock: socket.socket
 
-    def __init__(self) -> None:
-        self.is_batched = False
+    def __init__(self, mode: Mode = PARALLEL) -> None:
+        self.mode, self.is_batched = mode, False
         self.queued: list[Statement] = []
         self.request = b""
 
@@ -86,9 +98,8 @@ class Session(abc.ABC):
         return [items] if self.is_batched else [[item] for item in items]
 
 
-def run_tasks(tasks: Iterable[Task], delay_s: float) -> None:
-    """Runs the tasks until all have ended, and delays each of their requests."""
-    runnable = collections.deque(tasks)
+def run_tasks(runnable: collections.deque[Task], delay_s: float) -> None:
+    """Runs the tasks until all have ended, and delays each of their requests. A task may append further ones."""
     delayed: collections.deque[tuple[float, Session, Task]] = collections.deque()
     sent: dict[int, Task] = {}
     while runnable or delayed or sent:
@@ -123,7 +134,7 @@ def connect(port: int) -> socket.socket:
 
 @functools.cache
 def hrana_prefix(sql: str) -> str:
-    return '{"sql":%s,"args":[' % json.dumps(sql.replace(" FOR UPDATE", ""))
+    return '{"sql":%s,"args":[' % json.dumps(sql.partition(" FOR UPDATE")[0])
 
 
 def hrana_statement(sql: str, args: Iterable[int | str]) -> str:
@@ -131,14 +142,18 @@ def hrana_statement(sql: str, args: Iterable[int | str]) -> str:
                                          f'{{"type":"text","value":{json.dumps(arg)}}}' for arg in args]) + "]}"
 
 
-class HranaSession(Session):
-    """Closes its stream after each transaction, as libSQL's drivers do."""
+def http_head(path: str, client: Client) -> str:
+    return "POST %s HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: Bearer %s" % (path, client.token)
 
-    def __init__(self, client: Client) -> None:
-        super().__init__()
+
+class HranaSession(Session):
+    """Closes its stream after each transaction or standalone statement, as libSQL's drivers do."""
+
+    def __init__(self, client: Client, mode: Mode) -> None:
+        super().__init__(mode)
         self.client, self.baton = client, "null"  # as JSON
         self.sock = client.sock = connect(client.address[1])
-        self.head = "POST /v2/pipeline HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: Bearer " + client.token
+        self.head = http_head(mode.path + "v2/pipeline", client)
 
     def pipeline(self, requests: list[str]) -> bytes:
         body = f'{{"baton":{self.baton},"requests":[{",".join(requests)}]}}'
@@ -154,7 +169,10 @@ class HranaSession(Session):
 
     def encode(self, statements: list[Statement]) -> bytes:
         requests = [f'{{"type":"execute","stmt":{hrana_statement(sql, args)}}}' for sql, args, _ in statements]
-        return self.pipeline(requests + ['{"type":"close"}'] * (statements[-1][0] in ("COMMIT", "ROLLBACK")))
+        is_standalone = self.baton == "null" and not statements[0][0].startswith("BEGIN")
+        if is_standalone or statements[-1][0] in ("COMMIT", "ROLLBACK"):
+            requests.append('{"type":"close"}')
+        return self.pipeline(requests)
 
     def receive(self, statements: list[Statement]) -> None:
         for (sql, _, rows), result in zip(statements, self.results()):
@@ -175,6 +193,27 @@ class HranaSession(Session):
         result, = self.results()
         if "error" in result or any(result["response"]["result"]["step_errors"]):
             raise BenchError("a batch failed: %.300s" % result)
+
+
+class QuerySession(Session):
+    """Sends standalone statements to /query."""
+
+    def __init__(self, client: Client) -> None:
+        super().__init__()
+        self.client, self.head = client, http_head("/query", client)
+        self.sock = client.sock = connect(client.address[1])
+
+    def encode(self, statements: list[Statement]) -> bytes:
+        (sql, args, _), = statements
+        body = json.dumps({"sql": sql, "params": args})
+        return f"{self.head}\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
+
+    def receive(self, statements: list[Statement]) -> None:
+        (sql, _, rows), = statements
+        status, body = self.client.read_answer()
+        if status != 200:
+            raise BenchError("%s: %d: %s" % (sql, status, body[:300].decode()))
+        rows.extend(json.loads(body.decode()).get("rows", ()))
 
 
 # -- PostgreSQL
