@@ -714,6 +714,15 @@ x-other-protocols:
       - {path: /v3, methods: [get, head]}
       - {path: /version, methods: [get, head], role: read}
       - {path: /dump, methods: [get], role: admin}
+      # The same protocol, with transactions that wait only for those that use the same rows. Give drivers this prefix.
+      - {path: /parallel/v2/pipeline, methods: [post], role: read}
+      - {path: /parallel/v3/pipeline, methods: [post], role: read}
+      - {path: /parallel/v3/cursor, methods: [post], role: read}
+      - {path: /parallel/v2, methods: [get, head]}
+      - {path: /parallel/v3, methods: [get, head]}
+      # libSQL's Rust driver doubles the final slash of its URL.
+      - {path: /parallel//v3/pipeline, methods: [post], role: read}
+      - {path: /parallel//v3/cursor, methods: [post], role: read}
       # The same protocol, with optimistic concurrency for every transaction.
       - {path: /concurrent/v2/pipeline, methods: [post], role: read}
       - {path: /concurrent/v3/pipeline, methods: [post], role: read}

@@ -56,13 +56,25 @@ void front_request_begin_activity(struct front_request *req)
 		query->cancelled = http_request_gone(req->http);
 }
 
+/* The master may still have a transaction that its client has lost. */
+static bool releases_claims(const struct hrana *h)
+{
+	if (h->url != URL_PARALLEL || h->baton.id == NULL || !baton_has_transaction(&h->baton))
+		return false;
+	return !baton_is_live(&h->baton) || (h->baton.has_claims && pipeline_ends_transaction(&h->pipeline));
+}
+
 enum urgency front_request_urgency(const struct front_request *req)
 {
 	if (req->kind == REQUEST_QUERIES)
 		return URGENCY_ENDS_WAIT;
 	if (req->step != NULL)
 		return URGENCY_MAY_END_WAIT;
-	if (req->hrana == NULL || !baton_is_live(&req->hrana->baton) || !req->hrana->baton.has_written)
+	if (req->hrana == NULL)
+		return URGENCY_NONE;
+	if (releases_claims(req->hrana))
+		return URGENCY_ENDS_WAIT;
+	if (!baton_is_live(&req->hrana->baton) || !(req->hrana->baton.has_written || req->hrana->baton.has_claims))
 		return URGENCY_NONE;
 	return req->hrana->baton.has_lock ? URGENCY_ENDS_WAIT : URGENCY_MAY_END_WAIT;
 }

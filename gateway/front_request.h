@@ -203,8 +203,8 @@ static inline struct activity *front_request_activity(const struct front_request
 
 enum urgency {
 	URGENCY_NONE,
-	URGENCY_MAY_END_WAIT, /* its transaction may have locks, but it may also have to wait itself */
-	URGENCY_ENDS_WAIT,    /* it comes from the holder of the write lock, or from an operator */
+	URGENCY_MAY_END_WAIT, /* its transaction may have locks or claims, but it may also have to wait itself */
+	URGENCY_ENDS_WAIT,    /* it releases claims, or comes from the holder of the write lock or an operator */
 };
 enum urgency front_request_urgency(const struct front_request *req);
 /* True: nobody waits for the answer any more, or this node is stopping; the request has been answered. */

@@ -169,7 +169,8 @@ static enum db_err start_gateway(struct node_env *env, struct errmsg *em)
 					   .describe_sinks = sinks_describe,
 					   .share_tokens = token_group_await};
 	struct remote_pool_options pool = {.max_connections = env->config.remote.max_connections,
-					   .slow_readers_max = settings_slow_client_descriptors()};
+					   .slow_readers_max = settings_slow_client_descriptors(),
+					   .own_connections_max = settings_transaction_forwards(env)};
 	enum db_err err = remote_access_create(&env->access, &env->config, env->options.token_path, em);
 
 	pool.access = env->access;

@@ -108,6 +108,17 @@ unsigned settings_slow_client_descriptors(void)
 	return (unsigned)MIN(limit.rlim_cur / SLOW_CLIENT_SHARE, SLOW_CLIENT_DESCRIPTORS_MAX);
 }
 
+/* The master has the same limits, and must have room for the other replicas and for its own clients. */
+unsigned settings_transaction_forwards(const struct node_env *env)
+{
+	const struct cluster_config *c = &env->config;
+	unsigned max = c->http.connections_max / 2;
+
+	if (c->http.address_connections_max != 0)
+		max = MIN(max, c->http.address_connections_max);
+	return MIN(max / 2, settings_slow_client_descriptors());
+}
+
 /* Clients may use the descriptors that the log, the links and the rest do not need: else a crowd of them would stop the
  * log at its next file. */
 void settings_fit_descriptors(struct node_env *env)

@@ -16,6 +16,8 @@ void settings_fit_descriptors(struct node_env *env);
 /* That reserves this many for connections to other nodes that wait for slow clients, and as many again for the temporary
  * files of suspended reads. */
 unsigned settings_slow_client_descriptors(void);
+/* How many requests of parallel transactions a replica may forward on connections of their own. */
+unsigned settings_transaction_forwards(const struct node_env *env);
 /* Derives the limits of common/base/memory.h and the default of http.requests_bytes_max from the host's memory. */
 void settings_fit_memory(struct node_env *env);
 /* After SIGHUP: takes up what can be changed while the node runs, certificates included. What cannot is logged. */

@@ -7,7 +7,8 @@
  *
  * An answer is read no faster than its reader takes it: a fetch keeps at most REMOTE_FETCH_BUFFER bytes (and a piece as
  * the network brought it), then its connection waits. If the request is `at_once`, a connection that keeps waiting no
- * longer counts towards max_connections, so that slow clients do not take them all.
+ * longer counts towards max_connections, so that slow clients do not take them all. Nor does that of a request
+ * that `wants_own_connection`, up to own_connections_max.
  *
  * An address that cannot be reached, or whose connection breaks before an answer's head, is left alone for 50 ms,
  * doubling to 5 s with each further failure (backoff.h); then one request goes and looks, and the others follow when it
@@ -37,6 +38,7 @@ struct remote_pool_options {
 	uint64_t connect_timeout_ms;        /* 0: 1000 */
 	uint64_t idle_timeout_ms;           /* an unused connection is closed; 0: 45000 */
 	unsigned slow_readers_max;          /* of all addresses together */
+	unsigned own_connections_max;       /* likewise; they also count as slow readers */
 	const struct remote_access *access; /* borrowed, outlives the pool: who is asked with TLS; NULL: nobody */
 };
 

@@ -6,8 +6,8 @@
  *
  * Invariants: (1) a fetch that was started ends once, with remote_fetch_on_end(); (2) a fetch goes to the http_client
  * only while fewer than max_connections, and one more for each of its levels, of its address are there, not counting
- * those with slow readers; (3) the list of addresses changes under the mutex, only on the pool's thread, and one with
- * fetches or connections stays.
+ * those with slow readers, or if it gets a connection of its own; (3) the list of addresses changes under the mutex,
+ * only on the pool's thread, and one with fetches or connections stays.
  */
 #include <assert.h>
 #include <inttypes.h>
@@ -181,6 +181,14 @@ static void on_head(void *arg, int status, const char *content_type)
 	remote_pool_mark_dirty(f);
 }
 
+static void exempt_from_limit(struct remote_fetch *f)
+{
+	assert(!f->has_slow_reader);
+	f->has_slow_reader = true;
+	f->at->slow_readers++;
+	f->pool->slow_readers++;
+}
+
 static void on_reader_timer(evutil_socket_t fd, short what, void *arg)
 {
 	struct remote_fetch *f = arg;
@@ -189,9 +197,7 @@ static void on_reader_timer(evutil_socket_t fd, short what, void *arg)
 	(void)what;
 	if (!remote_fetch_is_paused(f) || f->pool->slow_readers >= f->pool->options.slow_readers_max)
 		return;
-	f->has_slow_reader = true;
-	f->at->slow_readers++;
-	f->pool->slow_readers++;
+	exempt_from_limit(f);
 	advance_soon(f->at);
 }
 
@@ -241,6 +247,14 @@ static enum db_err put_patience(struct remote_fetch *f, struct errmsg *em)
 	return f->head.failed ? errmsg_set(em, DB_NOMEM, "%s: request: out of memory", f->address) : DB_OK;
 }
 
+/* Requests of level 0 leave half of these connections to those that they may be waiting for. */
+static bool gets_own_connection(const struct remote_fetch *f)
+{
+	const unsigned max = f->pool->options.own_connections_max;
+
+	return f->request.wants_own_connection && f->pool->slow_readers < (f->request.level > 0 ? max : max / 2);
+}
+
 /* It may go now; it is in no queue. */
 static void fetch_go(struct remote_fetch *f)
 {
@@ -261,6 +275,8 @@ static void fetch_go(struct remote_fetch *f)
 	f->place = FETCH_RUNNING;
 	f->at->in_flight++;
 	f->pool->in_flight++;
+	if (gets_own_connection(f))
+		exempt_from_limit(f);
 }
 
 static void fetch_refuse(struct remote_fetch *f)
@@ -296,6 +312,8 @@ static void refuse_impatient(struct remote_address *a, uint64_t now_ms)
 
 static bool has_room(const struct remote_address *a, const struct remote_fetch *f)
 {
+	if (gets_own_connection(f))
+		return true;
 	return a->in_flight - a->slow_readers < a->pool->options.max_connections + f->request.level; /* (2) */
 }
 
@@ -421,7 +439,8 @@ void remote_fetch_begin(struct remote_fetch *f)
 	first = TAILQ_FIRST(&a->queue);
 	if (f->request.deadline_ms <= a->asked_ms)
 		fetch_end_with(f, DB_TIMEOUT, "no time left for a request");
-	else if (has_room(a, f) && (first == NULL || first->request.level < f->request.level) &&
+	else if (has_room(a, f) &&
+		 (first == NULL || first->request.level < f->request.level || gets_own_connection(f)) &&
 		 (f->request.at_once || a->backoff.failures == 0))
 		fetch_go(f);
 	else

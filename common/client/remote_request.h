@@ -33,6 +33,7 @@ struct remote_request {
 	/* Goes whatever became of others before: the caller knows from elsewhere that the address is the one to ask,
 	 * and makes its own pauses. */
 	bool at_once;
+	bool wants_own_connection; /* beyond max_connections, because such requests wait for each other */
 	/* How many nodes have passed on the client's request to this one; 0: it is the client's own. Each level may
 	 * have one connection more than the one before: nodes that ask each other in a circle would otherwise hold all
 	 * of them while they wait for one. */

@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#define SHOWN_BYTES_MAX 8192 /* The hook gets more of the body than it needs, if that has arrived. */
+
 /* Whether the input begins with a valid head, which a body of a known length follows. */
 static bool has_head(const struct http_conn *c)
 {
@@ -49,9 +51,10 @@ bool http_refusal_awaits_body(struct http_conn *c, struct evbuffer *input)
 const char *http_refusal_rewrite(struct http_conn *c, struct evbuffer *input, const struct query_error *error,
 				 struct buf *out)
 {
-	const size_t start = body_offset(c), end = prefix_end(c);
+	const size_t start = body_offset(c), arrived = evbuffer_get_length(input);
+	const size_t end = MIN(arrived, start + (size_t)MIN(c->frame.content_length, SHOWN_BYTES_MAX));
 	struct http_request probe;
-	char *line = evbuffer_get_length(input) >= end ? match(c, input, &probe) : NULL;
+	char *line = end >= prefix_end(c) ? match(c, input, &probe) : NULL;
 	const uint8_t *bytes = line != NULL ? evbuffer_pullup(input, (ev_ssize_t)end) : NULL;
 	const char *content_type = NULL;
 

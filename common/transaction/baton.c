@@ -11,13 +11,23 @@
 #define ID_AT       26
 #define COUNT_MAX   ((uint64_t)1 << 62) /* so that counting on cannot overflow */
 
-enum { FLAGS_LOST = 15, FLAG_HAS_WRITTEN = 16, FLAG_HIDES_COMMIT = 32, FLAG_HAS_LOCK = 64 };
+enum { FLAGS_LOST = 15, FLAG_HAS_WRITTEN = 16, FLAG_HIDES_COMMIT = 32, FLAG_HAS_LOCK = 64, FLAG_HAS_CLAIMS = 128 };
 
 /* The byte with the switches has one bit for PRAGMA analysis_limit, so any limit returns as the same one. */
 #define HAS_ANALYSIS_LIMIT 0x80
 #define ANALYSIS_LIMIT     1000
 
 _Static_assert(SWITCH_COUNT < 7 && 2 * ID_AT + STREAM_ID_LEN < BATON_SIZE, "the baton's parts must fit");
+
+/* The log's first entry is the BEGIN. A long cursor sends its baton before its statement is logged. */
+static bool may_have_claims(const struct stream_run *run)
+{
+	const struct stream_state *state = &run->at.state;
+
+	if (!state->is_parallel || state->txn == TXN_NONE)
+		return false;
+	return state->txn != TXN_OPEN || run->stream->log.end.count > 1 || run->at.step < run->pipeline->step_count;
+}
 
 static uint8_t flags_of_kept_stream(const struct stream_run *run)
 {
@@ -30,6 +40,8 @@ static uint8_t flags_of_kept_stream(const struct stream_run *run)
 		flags |= FLAG_HAS_WRITTEN;
 	if (state->txn == TXN_LOCK)
 		flags |= FLAG_HAS_LOCK;
+	if (may_have_claims(run))
+		flags |= FLAG_HAS_CLAIMS;
 	if (state->began_by_savepoint || run->stream->stored.had_control)
 		flags |= FLAG_HIDES_COMMIT;
 	for (size_t i = run->at.step; i < run->pipeline->step_count; i++) /* a cursor sends its baton first */
@@ -87,6 +99,7 @@ struct baton baton_parse(const char *text)
 	b.state.lost = bytes[FLAGS_AT] & FLAGS_LOST;
 	b.has_written = bytes[FLAGS_AT] & FLAG_HAS_WRITTEN;
 	b.has_lock = bytes[FLAGS_AT] & FLAG_HAS_LOCK;
+	b.has_claims = bytes[FLAGS_AT] & FLAG_HAS_CLAIMS;
 	b.hides_commit = bytes[FLAGS_AT] & FLAG_HIDES_COMMIT;
 	return b;
 }

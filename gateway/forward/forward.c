@@ -164,6 +164,11 @@ bool forward_resends_locked(struct forward *f, const struct query_error *error)
 	return true;
 }
 
+static bool is_parallel(const struct front_request *req)
+{
+	return req->hrana != NULL && req->hrana->url == URL_PARALLEL;
+}
+
 /* NO_MASTER means that the node is not the master any more, so the request waits for the next one. */
 static void relay(struct forward *f)
 {
@@ -180,6 +185,13 @@ static void relay(struct forward *f)
 		}
 		if (f->req->in_doubt && !front_status_settles(f->status)) {
 			front_request_fail(f->req, QUERY_NO_QUORUM, "");
+			return;
+		}
+		if (is_parallel(f->req) && error.code == QUERY_NOT_FOUND &&
+		    strstr(error.message, "no such path") != NULL) {
+			front_request_fail(f->req, QUERY_NOT_FOUND,
+					   "the master runs a release before 0.5.0, which has no /parallel/: finish the "
+					   "upgrade, or use the URL without that path");
 			return;
 		}
 		error.outcome_unknown =
@@ -288,11 +300,19 @@ static unsigned level_of(const struct front_request *req, bool to_master)
 	return front_request_hops(req);
 }
 
+/* Any request of a parallel transaction may wait for another one, and only the master can tell which must go first. */
+static bool is_of_parallel_transaction(const struct front_request *req)
+{
+	return is_parallel(req) &&
+	       (baton_has_transaction(&req->hrana->baton) || pipeline_leaves_work_open(&req->hrana->pipeline));
+}
+
 static bool is_admitted(const struct forward *f)
 {
 	const struct front_request *req = f->req;
 
 	return req->in_doubt || front_request_urgency(req) != URGENCY_NONE ||
+	       (is_parallel(req) && baton_has_transaction(&req->hrana->baton)) ||
 	       remote_pool_admits(frontend_get_options(req->worker->frontend)->pool, f->to.address,
 				  activity_due(front_request_activity(req), req->deadline_ms));
 }
@@ -329,6 +349,7 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	    .member = to_master,
 	    .may_skip_pool = f->to.may_skip_pool,
 	    .at_once = true,
+	    .wants_own_connection = is_of_parallel_transaction(req),
 	    .level = level_of(req, to_master)};
 	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = f};
 	enum db_err err;

@@ -98,25 +98,36 @@ static bool may_drop_baton(const struct http_request *http)
 	       http_request_header(http, "Accept") == NULL || http_request_header(http, "User-Agent") != NULL;
 }
 
+/* A forwarding node has parsed the body, and needs the error's status. */
+static bool may_report_unparsed(const struct http_request *http)
+{
+	if (url_of(http_request_path(http)) == URL_PARALLEL)
+		return http_request_header(http, FORWARDED_HEADER) == NULL;
+	return may_drop_baton(http);
+}
+
 static const char *put_unparsed(const struct http_request *http, const void *body, size_t len,
 				const struct query_error *error, struct buf *out)
 {
 	enum pipeline_form form = form_of(http_request_path(http));
 
+	if (url_of(http_request_path(http)) == URL_PARALLEL)
+		return unparsed_put_results(out, form, body, len, error) ? content_type_of(form) : NULL;
 	return unparsed_put_failure(out, form, body, len, error) ? content_type_of(form) : NULL;
 }
 
 struct http_refusal_hook frontend_hrana_refusal_hook(void)
 {
-	return (struct http_refusal_hook){may_drop_baton, UNPARSED_PREFIX_BYTES, put_unparsed};
+	return (struct http_refusal_hook){may_report_unparsed, UNPARSED_PREFIX_BYTES, put_unparsed};
 }
 
 static void fail_unparsed(struct front_request *req, const void *body, size_t len, const struct query_error *error)
 {
 	static const char probe[] = "_autocommit\"";
-	bool drops_baton = may_drop_baton(req->http) && len > 0 && memmem(body, len, probe, sizeof(probe) - 1) != NULL;
+	bool needs_baton = may_report_unparsed(req->http) && len > 0 &&
+			   (req->hrana->url == URL_PARALLEL || memmem(body, len, probe, sizeof(probe) - 1) != NULL);
 	struct buf out = {0};
-	const char *content_type = drops_baton ? put_unparsed(req->http, body, len, error, &out) : NULL;
+	const char *content_type = needs_baton ? put_unparsed(req->http, body, len, error, &out) : NULL;
 
 	if (content_type == NULL) {
 		front_request_fail_with(req, error);
@@ -209,7 +220,8 @@ static void begin_run(struct hrana *h)
 					    .url = h->url,
 					    .loss = &h->loss,
 					    .tracks_autocommit = h->drops_baton,
-					    .leaves_work_open = h->drops_baton && h->loss.code != QUERY_OK &&
+					    .leaves_work_open = (h->drops_baton || h->url == URL_PARALLEL) &&
+								h->loss.code != QUERY_OK &&
 								pipeline_leaves_work_open(&h->pipeline),
 					    .refuses_all = h->is_refused,
 					    .limits = {.ops_max = config->query.inline_ops,
@@ -370,13 +382,19 @@ static bool stays_in_transaction(const struct hrana *h)
 	       (!pipeline_ends_transaction(&h->pipeline) && !pipeline_may_commit(&h->pipeline, &h->baton));
 }
 
+/* At /parallel/, a refusal must succeed even if there is no room for a stream, so the SQL that it stores is dropped. */
+static bool must_keep_stream(const struct hrana *h)
+{
+	return stream_run_needs_stream(&h->run) && !(h->is_refused && h->url == URL_PARALLEL);
+}
+
 /* False: the master would have to keep the stream, and cannot. Clients of /v2 take a null baton for a closed stream. */
 static bool put_baton(struct hrana *h)
 {
 	char text[BATON_SIZE], id[STREAM_ID_LEN + 1];
 	bool has_baton;
 
-	if (stream_run_needs_stream(&h->run) && !streams_give_id(streams_of(h), h->stream, stays_in_transaction(h)))
+	if (must_keep_stream(h) && !streams_give_id(streams_of(h), h->stream, stays_in_transaction(h)))
 		return false;
 	if (h->stream->id[0] == '\0' && h->abandoned_key != 0 && (h->run.at.state.lost & LOST_TRANSACTION))
 		stream_id_format(id, h->abandoned_key, STREAM_NONCE_LOST);
@@ -390,9 +408,10 @@ static bool put_baton(struct hrana *h)
 
 size_t hrana_piece_bytes(const struct hrana *h, size_t usual)
 {
-	bool must_not_break = h->drops_baton && baton_has_transaction(&h->baton) && !pipeline_is_cursor(&h->pipeline);
+	bool must_not_break =
+	    h->url == URL_PARALLEL ? h->pipeline.baton != NULL : h->drops_baton && baton_has_transaction(&h->baton);
 
-	return must_not_break ? UNBROKEN_BYTES : usual;
+	return must_not_break && !pipeline_is_cursor(&h->pipeline) ? UNBROKEN_BYTES : usual;
 }
 
 bool hrana_prepare_piece(struct hrana *h)

@@ -39,12 +39,16 @@ bool hrana_may_be_shed(const struct hrana *h)
 	return h->baton.id == NULL && !baton_has_transaction(&h->baton) && !h->has_written && !h->has_sent;
 }
 
-/* Whether an HTTP error would let the program's next statement run outside its transaction. The node that the client
- * is connected to decides that, because a forwarding node needs the error to try again. */
+/* Whether an HTTP error would let the program's next statement run outside its transaction, or would cost a client of
+ * /parallel/ its stream. The node that the client is connected to decides that, because a forwarding node needs the
+ * error to try again. */
 static bool needs_baton(const struct hrana *h)
 {
-	return h->drops_baton && !h->req->is_forwarded &&
-	       (baton_has_transaction(&h->baton) || pipeline_leaves_work_open(&h->pipeline));
+	if (h->req->is_forwarded)
+		return false;
+	if (h->url == URL_PARALLEL)
+		return h->pipeline.baton != NULL || pipeline_leaves_work_open(&h->pipeline);
+	return h->drops_baton && (baton_has_transaction(&h->baton) || pipeline_leaves_work_open(&h->pipeline));
 }
 
 /* code: what the client gets. is_verified: the master has sent the error, so its outcome stands. */

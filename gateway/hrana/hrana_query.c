@@ -33,7 +33,7 @@ static void on_body(void *arg, const void *bytes, size_t len)
 	enum db_err err = DB_NOMEM;
 
 	answer_reader_feed(&q->steps.reader, bytes, len);
-	if (a->out.len < PIECE_BYTES)
+	if (a->out.len < (h->url == URL_PARALLEL ? hrana_piece_bytes(h, PIECE_BYTES) : PIECE_BYTES))
 		return;
 	a->sent_bytes += a->out.len;
 	if (hrana_open_reply(h) && hrana_prepare_piece(h)) {

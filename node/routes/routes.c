@@ -187,6 +187,9 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/parallel/v2/pipeline", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_hrana},
 	    {"/parallel/v3/pipeline", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_hrana},
 	    {"/parallel/v3/cursor", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_hrana},
+	    /* libSQL's Rust driver appends its path to the final slash, which the JavaScript driver needs. */
+	    {"/parallel//v3/pipeline", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_hrana},
+	    {"/parallel//v3/cursor", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_hrana},
 	    {"/v1", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/v2", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/v3", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},

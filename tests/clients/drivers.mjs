@@ -18,7 +18,7 @@ const serverless = (send) => (url) => {
 };
 
 const libsql = (send) => (url) => {
-  const db = new Database(url.replace(/\/$/, ""), { authToken });
+  const db = new Database(url.replace(/concurrent\/$/, "concurrent"), { authToken });
   return begin(async (sql) => send(db, sql), () => db.close());
 };
 

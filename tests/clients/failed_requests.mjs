@@ -21,15 +21,16 @@ const failures = {
   },
 };
 const succeeds = (promise) => promise.then(() => true, () => false);
+const cases = ["concurrent", "parallel"].flatMap((path) => [[path, true, true], [path, false, false]]);
 
 let key = 0;
 for (const [driver, begin] of Object.entries(drivers)) {
   for (const [failure, fail] of Object.entries(failures)) {
     if (driver.endsWith("exec") && failure === "a large result") continue; // It asks for no rows.
     test(`${driver}, ${failure}`, async () => {
-      for (const [writesFirst, commits] of [[true, true], [false, false]]) {
+      for (const [path, writesFirst, commits] of cases) {
         const [a, b] = [++key, ++key];
-        const tx = await begin(`${url}/concurrent/`);
+        const tx = await begin(`${url}/${path}/`);
         try {
           await tx.run(writesFirst ? `INSERT INTO t VALUES (${a})` : "SELECT 1");
           const error = await fail(tx).then(() => null, (e) => e);
@@ -39,6 +40,7 @@ for (const [driver, begin] of Object.entries(drivers)) {
           const { rows } = await other.execute(`SELECT id FROM t WHERE id >= ${a} ORDER BY id`);
           assert.deepEqual(rows.map((row) => row.id), commits && hasEnded ? [a, b] : []);
           assert.ok(hasEnded || failure !== "an SQL error");
+          assert.ok(hasEnded || commits || path !== "parallel", "ROLLBACK succeeds");
         } finally {
           await tx.close();
         }

@@ -188,18 +188,26 @@ static void put_body(struct buf *body, const char *p, const char *end)
 	}
 }
 
-static void check_unparsed(const struct buf *body, const struct query_error *error)
+static void check_json(const struct buf *out)
 {
-	struct buf out = {0};
 	struct json_reader r;
 
-	if (!unparsed_put_failure(&out, FORM_V3_PIPELINE, body->data, body->len, error))
-		return;
-	json_reader_init(&r, out.data, out.len);
+	json_reader_init(&r, out->data, out->len);
 	FUZZ_CHECK(json_reader_next(&r));
 	json_reader_skip(&r);
 	FUZZ_CHECK(!json_reader_next(&r) && r.error.err == DB_OK);
 	json_reader_fini(&r);
+}
+
+static void check_unparsed(const struct buf *body, const struct query_error *error)
+{
+	struct buf out = {0};
+
+	if (unparsed_put_failure(&out, FORM_V3_PIPELINE, body->data, body->len, error))
+		check_json(&out);
+	buf_clear(&out);
+	if (unparsed_put_results(&out, FORM_V3_PIPELINE, body->data, body->len, error))
+		check_json(&out);
 	buf_fini(&out);
 }
 

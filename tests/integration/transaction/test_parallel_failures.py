@@ -1,0 +1,111 @@
+"""At /parallel/, a failed request keeps its stream, and waiters never keep a transaction from ending."""
+import json
+import os
+
+from support.group import Group
+from support.harness import scenario
+from support.hrana import CLOSE, execute, fails, open_stream, transaction
+from support.metrics import metrics
+from support.releases import release, take
+
+V2, V3 = "/parallel/v2", "/parallel/v3"
+PATIENT = {"turn_ms": 300000, "timeout_ms": 300000, "stream_idle_ms": 300000}
+LIMITED = {"query": {**PATIENT, "result_rows_max": 5000, "sql_length_max": 4096},
+           "http": {"body_bytes_max": 200000, "requests_bytes_max": 65536}, "heartbeat": {"misses": 100}}
+TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, n)"
+INSERT = "INSERT INTO t VALUES (1, 0)"
+READ = "SELECT n FROM t WHERE id = 1"
+ENDLESS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) "
+STORE = {"type": "store_sql", "sql_id": 1, "sql": "SELECT 1"}
+AUTOCOMMIT = {"type": "get_autocommit"}
+SLOW = ENDLESS + "SELECT count(*) FROM n"
+MANY_ROWS = ENDLESS + "SELECT zeroblob(60) FROM n"
+LONG = "SELECT 1" + " " * 5000
+FAILURES = [("TIMEOUT", SLOW), ("BAD_REQUEST", "SELECT '\0'"), ("TOO_LARGE", LONG), ("OVERLOADED", " " * 100000),
+            ("TOO_LARGE", " " * 300000)]
+
+
+def send(s, *requests, timeout_ms=0):
+    """Sends the baton first, as drivers do. Returns each result's error code, or else its type."""
+    body = json.dumps({"baton": s.baton, "requests": requests})
+    response = s.client.request("POST", s.prefix + "/pipeline", body, {"Grizzly-Timeout-Ms": str(timeout_ms)})
+    assert response.http == 200, response.text
+    s.baton = response.json["baton"]
+    return [r["error"]["code"] if "error" in r else r["response"]["type"] for r in response.json["results"]]
+
+
+def check_lost(c, s):
+    with fails("STREAM_EXPIRED"):
+        s.run("INSERT INTO t VALUES (2, 0)")
+    assert s.run("ROLLBACK").rows("SELECT * FROM t") == []
+    assert sum(metrics(c)["grizzly_streams_open"].values()) == 0
+
+
+@scenario(start=False, cases={"cluster": (1,), "group": (2,)}, timeout_s=180)
+def a_failed_request_is_an_error_of_its_statements_in_a(ctx, partitions):
+    c = Group(ctx, partitions, settings=LIMITED, first=ctx.cluster(replicas=1, settings=LIMITED).start())[1]
+    c.ok(TABLE)
+    if partitions > 1:
+        c.ok("ALTER TABLE t PARTITION BY (id)")
+    for node in (c.master(), c.replicas()[0]):
+        for code, sql in FAILURES:
+            timeout_ms = 100 if code == "TIMEOUT" else 0
+            s = open_stream(c, node, V2).run("BEGIN", INSERT)
+            assert send(s, STORE, execute(sql), timeout_ms=timeout_ms) == ["store_sql", code], (node, sql[:99])
+            check_lost(c, s)
+            assert send(s, execute(sql), timeout_ms=timeout_ms) == [code], "outside a transaction"
+            assert s.value("SELECT 7") == 7
+        # Other URLs would have begun to stream the rows. A group fails only the statement.
+        code = "TOO_LARGE" if partitions == 1 else "SQLITE_TOOBIG"
+        assert send(s, execute(MANY_ROWS)) == [code]
+        assert send(s.run("BEGIN READONLY"), execute(MANY_ROWS)) == [code]
+        s.run("ROLLBACK")
+        s = open_stream(c, node, V3).run("BEGIN", INSERT)
+        assert s.cursor(LONG)[-1]["error"]["code"] == "TOO_LARGE"
+        check_lost(c, s)
+        s = open_stream(c, node, V2)
+        assert send(s, execute("BEGIN"), execute(SLOW), timeout_ms=100) == ["TIMEOUT"] * 2
+        check_lost(c, s)
+
+
+@scenario(replicas=0, settings=LIMITED)
+def each_request_of_an_unparsed_body_gets_a_result(c):
+    c.ok(TABLE)
+    long = 'SELECT \'\\"}]},{"type":"close"\'' + " " * 5000
+    s = open_stream(c, prefix=V3).run("BEGIN", INSERT)
+    requests = [{"sql_id": 1, "type": "close_sql"}, execute(long, 1), transaction(INSERT), {}, AUTOCOMMIT, CLOSE]
+    assert send(s, *requests) == ["close_sql", "TOO_LARGE", "TOO_LARGE", "TOO_LARGE", "get_autocommit", "TOO_LARGE"]
+    assert not s.pipeline(execute(long), AUTOCOMMIT)[1]["response"]["is_autocommit"]
+    assert send(s, transaction(" " * 300000), AUTOCOMMIT) == ["TOO_LARGE", "get_autocommit"]
+    for requests in ([{}] * 1000, [{"type": "close_sql"}]):  # Results would be far larger, or would hide the error.
+        with fails("BAD_REQUEST", http=400):
+            s.pipeline(*requests)
+    check_lost(c, s)
+    with fails("TOO_LARGE", http=413):
+        open_stream(c, prefix=V2).run(long)
+
+
+@scenario(replicas=0, settings={"query": {**PATIENT, "streams_max": 1}})
+def a_refusal_needs_no_room_for_a_stream(c):
+    c.ok(TABLE)
+    other = open_stream(c).run("BEGIN")
+    s = open_stream(c, prefix=V2)
+    assert send(s, STORE, execute("BEGIN"), execute(INSERT)) == ["store_sql", "OVERLOADED", "OVERLOADED"]
+    other.run("ROLLBACK")
+    check_lost(c, s)
+
+
+@scenario(start=False, timeout_s=900, long=True)
+def a_replica_explains_that_its_master_is_too_old(ctx):
+    c, programs = ctx.cluster(settings={"heartbeat": {"misses": 100}}), os.path.join(ctx.directory, "bin")
+    c.supervisor_bin = os.path.join(programs, "grizzly-supervisor")
+    take(release(ctx, "04973fe4"), programs)
+    replica = c.start().replicas()[0]
+    take(ctx.build_dir, programs)
+    assert c.command("restart", replica).returncode == 0
+    s = open_stream(c, replica, V2)
+    with fails("NOT_FOUND", "finish the upgrade", http=404):
+        s.run("BEGIN")
+    s.baton = open_stream(c, replica).run("SELECT 1").baton
+    with fails("NOT_FOUND", "finish the upgrade"):
+        s.run("BEGIN")
