@@ -1,6 +1,6 @@
 // Connects a Node.js application that accepts only a SQLite file name to Grizzly. See docs/clients.md.
 //
-//   GRIZZLY_URL=http://host:8080 GRIZZLY_TOKEN=... node --require ./sqlite-preload.cjs application.js
+//   GRIZZLY_URL=http://host:8080/parallel/ GRIZZLY_TOKEN=... node --require ./sqlite-preload.cjs application.js
 //
 // Every database that the application opens with require("sqlite3") or require("better-sqlite3") is then the cluster.
 "use strict";
@@ -13,6 +13,7 @@ if (!url || !authToken) throw new Error("sqlite-preload.cjs needs GRIZZLY_URL an
 const BEGINS = /(^|[;\n]|\*\/)\s*(BEGIN\b(?!\s+(SELECT|INSERT|REPLACE|UPDATE|DELETE)\b)|SAVEPOINT\b)/i;
 const ENDS = /(^\s*END|(^|;)\s*(COMMIT|ROLLBACK))(\s+TRANSACTION)?[\s;]*$/i;
 const ROLLBACK = /^\s*ROLLBACK(\s+TRANSACTION)?[\s;]*$/i;
+const LOST = /STREAM_EXPIRED|database is locked| \((TIMEOUT|OVERLOADED|TOO_LARGE|NO_QUORUM|INTERNAL)\)$/;
 const FOREIGN_KEYS_OFF = /^\s*PRAGMA\s+foreign_keys\s*=\s*(OFF|FALSE|NO|0)[\s;]*$/i;
 
 const mapValues = (object, f) => Object.fromEntries(Object.entries(object).map(([key, value]) => [key, f(value)]));
@@ -61,7 +62,7 @@ class ReconnectingStream {
       return result && { ...result, row: copyRow(result.row), rows: result.rows?.map(copyRow) };
     } catch (error) {
       // Knex sends no ROLLBACK after a failed BEGIN or COMMIT.
-      const isLost = this.#stream.closed || /STREAM_EXPIRED|database is locked/.test(error.message);
+      const isLost = this.#stream.closed || LOST.test(error.message);
       if (isLost && (ENDS.test(sql) || /^\s*BEGIN[\w\s]*;?\s*$/i.test(sql))) this.#inTransaction = false;
       throw error;
     }

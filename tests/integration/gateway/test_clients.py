@@ -21,9 +21,10 @@ EXAMPLES = {"JavaScript": ("example.mjs", "node"), "Python": ("example.py", sys.
             "PHP": ("example.php", "php"), "Java": ("Example.java", "java"), "curl": ("example.sh", "sh")}
 
 
-def run(c, directory, *command):
+def run(c, directory, *command, path=""):
     """What the program printed."""
     environment = client_environment(c)
+    environment["GRIZZLY_URL"] += path
     done = subprocess.run(command, cwd=directory, env=environment, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout[-20000:] + done.stderr[-3000:]
     return done.stdout
@@ -51,13 +52,22 @@ def generated_keys_of_orms_do_not_conflict(c):
     run_program(c, "concurrent")
 
 
-@scenario(timeout_s=120, replicas=0, settings={"query": {"result_rows_max": 5}})
-def the_preload_replaces_a_sqlite_file(c):
+def check_preload(c, path):
     provide_clients(c.ctx)
     preload = shutil.copy(os.path.join(c.ctx.source_dir, "packaging", "sqlite-preload.cjs"), c.ctx.directory)
-    run(c, c.ctx.directory, "node", "--require", preload, "clients/preloaded.mjs")
+    run(c, c.ctx.directory, "node", "--require", preload, "clients/preloaded.mjs", path=path)
     for table in ("sqlite3", "[better-sqlite3]"):
         assert c.query("SELECT name FROM " + table).rows == [["Bo"], ["Ursa"]]
+
+
+@scenario(timeout_s=120, replicas=0, settings={"query": {"result_rows_max": 5}})
+def the_preload_replaces_a_sqlite_file(c):
+    check_preload(c, "")
+
+
+@scenario(timeout_s=120, replicas=0, settings={"query": {"result_rows_max": 5}}, long=True)
+def the_preload_works_at_parallel(c):
+    check_preload(c, "/parallel/")
 
 
 @scenario(timeout_s=180, replicas=0, settings=SHARED["settings"], long=True)
