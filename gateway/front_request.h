@@ -74,6 +74,8 @@ struct frontend {
 	atomic_bool stopping;
 	atomic_bool has_recovery; /* a worker runs partition/transaction/recovery.c */
 	atomic_uint in_doubt;     /* its count of prepared transactions whose decider does not answer */
+
+	atomic_uint_fast64_t deadlock_search_ms; /* when partition/transaction/deadlocks.c may search again */
 	struct partition_set partitions_away, partitions_outdated; /* at the last heartbeats; guarded by mutex */
 	struct partition_set partitions_unarchived, partitions_unmarked; /* likewise; the latter run release 0.3.0 */
 	struct partition_set partitions_unwritable; /* likewise: away, outdated, or with a full disk */

@@ -40,10 +40,15 @@ enum {
 	STEP_OP_SAME_KEYS = 8, /* the connection's earlier steps have claimed all keys of this one */
 	STEP_OP_PINNED = 16,   /* the partition keeps the snapshot of `execute` under `id`, for replays */
 	STEP_OP_BARRIER = 32,  /* of `prepare` and `decide`: the transaction locks everything in all partitions */
+	/* Of a step that may wait while its transaction has locks. Release 0.4.0 ignores them. */
+	STEP_OP_GIVES_WAY = 64,    /* the transaction is a preferred victim in a deadlock */
+	STEP_OP_KEEPS_LOCKS = 128, /* see txn_commit.keeps_locks */
 };
 
 /* Values of `op` in `run` and `describe`. Even an outdated or displaced partition sends and executes these steps. */
 enum { STEP_OP_REPAIR = 2, STEP_OP_HEARTBEAT = 3 };
+/* A `run` with this op returns the steps that wait for locks (key_waits.h). Release 0.4.0 returns none. */
+enum { STEP_OP_WAITS = 4 };
 
 /* One statement, for one partition. */
 struct step_statement {

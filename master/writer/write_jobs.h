@@ -110,7 +110,7 @@ struct write_job {
 	unsigned decider;       /* of that holder; 0: it is not prepared */
 	uint64_t recheck_ms;    /* when it runs again even if no holder has ended */
 	uint64_t holds_back_ms; /* until when it keeps new transactions from its keys */
-	bool keeps_nothing;     /* it is an `open` step that has taken no new lock */
+	bool keeps_nothing;     /* it is an `open` step that has taken no new lock, or STEP_OP_WAITS */
 	struct step_clock clock;
 	size_t response_bytes; /* as passed to memory_hold_response() */
 	uint64_t repeated_lsn; /* if not 0, its request_id was executed before, in this record */

@@ -12,6 +12,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/partition/key_waits.h"
 #include "common/query/partition_rules/group.h"
 #include "common/sql/table.h"
 #include "partition/participant/steps.h"
@@ -62,6 +63,9 @@ static bool is_wanted(struct writer *w, const struct write_job *job)
 	for (other = w->jobs.in[JOB_AWAITS_KEYS].head; other != NULL && !found; other = other->next) {
 		if (job_waits_since_us(other) >= job_waits_since_us(job))
 			break;
+		/* The other job may be waiting for this transaction, through locks in another partition. */
+		if (job->step->op & STEP_OP_KEEPS_LOCKS && !claim_of(other)->all)
+			continue;
 		found =
 		    w->slice.began_us / 1000 < other->holds_back_ms && claims_conflict(claim_of(other), claim_of(job));
 	}
@@ -69,11 +73,27 @@ static bool is_wanted(struct writer *w, const struct write_job *job)
 	return found;
 }
 
-static void wake(struct writer *w, struct txn_id id)
+static void wake(struct writer *w, const uint64_t *holder)
 {
 	pthread_mutex_lock(&w->mutex);
-	jobs_wake(&w->jobs, &id.random);
+	jobs_wake(&w->jobs, holder);
 	pthread_mutex_unlock(&w->mutex);
+}
+
+static enum query_code list_waits(struct writer *w, struct write_job *job)
+{
+	struct buf waits = {0};
+
+	pthread_mutex_lock(&w->mutex);
+	for (const struct write_job *other = w->jobs.in[JOB_AWAITS_KEYS].head; other != NULL; other = other->next)
+		if (other->step != NULL && other->blocker != 0)
+			key_waits_put(&waits, other->step, other->blocker);
+	pthread_mutex_unlock(&w->mutex);
+	step_reply_encode_head(&job->answer, &(struct step_reply){.answer = waits.data, .answer_len = waits.len});
+	job->answer.failed |= waits.failed;
+	job->keeps_nothing = true;
+	buf_fini(&waits);
+	return job->answer.failed ? query_error_set(&job->error, QUERY_INTERNAL, "out of memory") : QUERY_OK;
 }
 
 enum query_code writer_execute_step(struct writer *w, struct write_job *job, bool *batch_lost)
@@ -91,6 +111,9 @@ enum query_code writer_execute_step(struct writer *w, struct write_job *job, boo
 	const struct sql_work before = w->conn->work;
 	enum query_code code;
 
+	*batch_lost = false;
+	if (job->step->kind == STEP_KIND_RUN && job->step->op == STEP_OP_WAITS)
+		return list_waits(w, job);
 	if (job->step->kind == STEP_KIND_FINISH)
 		store_lift_limit(w->options.store, true);
 	code = steps_execute(&run, &job->error, batch_lost);
@@ -98,8 +121,10 @@ enum query_code writer_execute_step(struct writer *w, struct write_job *job, boo
 		job->request->activity->step_work = sql_work_since(w->conn->work, before);
 	job->clock = run.clock;
 	job->keeps_nothing = job->step->kind == STEP_KIND_OPEN && !run.has_stored;
-	if (run.has_released)
-		wake(w, job->step->id);
+	if (job->step->kind == STEP_KIND_RESOLVE && run.has_stored) /* The aborted transaction may itself be waiting. */
+		wake(w, NULL);
+	else if (run.has_released)
+		wake(w, &job->step->id.random);
 	return code;
 }
 
@@ -154,7 +179,7 @@ bool writer_await_keys(struct writer *w, struct write_job *job, bool *batch_lost
 	job->holds_back_ms = now_ms + HOLD_BACK_MS - MIN(HOLD_BACK_MS, held_ms);
 	writer_move(w, job, JOB_AWAITS_KEYS);
 	if (is_held && left_ms == 0)
-		wake(w, holder.id);
+		wake(w, &holder.id.random);
 	return true;
 }
 

@@ -18,6 +18,7 @@ void txn_commit_begin(struct txn_commit *c, uint64_t wall_us, uint64_t random)
 	assert(c->phase == ROUND_IDLE);
 	assert(c->outcome != ATTEMPT_OPEN || is_empty(c->held)); /* Nothing would release those locks. */
 	*c = (struct txn_commit){.id = {wall_us > least_us ? wall_us : least_us, random},
+				 .keeps_locks = c->keeps_locks,
 				 .is_ordered = c->is_ordered,
 				 .horizon_us = c->horizon_us};
 }
@@ -60,6 +61,7 @@ static void begin_round(struct txn_commit *c)
 void txn_commit_open(struct txn_commit *c, struct partition_set partitions)
 {
 	begin_round(c);
+	c->is_sequential |= c->keeps_locks;
 	enter(c, ROUND_OPENING, partitions);
 }
 
@@ -124,7 +126,7 @@ unsigned txn_commit_next(struct txn_commit *c, struct step *step)
 	step->decider = c->decider;
 	step->participants = c->participants;
 	step->may_wait = (is_alone && !skips_decider && partition_set_next(c->held, p - 1) == 0) ||
-			 PLANTED(BUG_TXN_WAITS_OUT_OF_ORDER);
+			 (c->keeps_locks && c->phase == ROUND_OPENING) || PLANTED(BUG_TXN_WAITS_OUT_OF_ORDER);
 	step->commits = c->outcome == ATTEMPT_COMMITTED;
 	step->stamp = c->phase == ROUND_DECIDING || step->commits ? c->stamp : 0;
 	step->has_copied_hash = c->phase == ROUND_DECIDING && c->has_copied_hash;

@@ -5,7 +5,8 @@
  * txn_commit_next() returns, and reports each reply, until txn_commit_is_idle(). Pure: no I/O and no clock.
  *
  * Invariants: (1) A step waits for a lock only if the attempt can hold none in that partition or a higher one, so there
- * is no deadlock. (2) Once `decide` may have run, only the decider's stored outcome ends the attempt.
+ * is no deadlock. With keeps_locks it may always wait, and deadlocks.c ends the deadlocks.
+ * (2) Once `decide` may have run, only the decider's stored outcome ends the attempt.
  */
 #ifndef GRIZZLY_PARTITION_TRANSACTION_COMMIT_H
 #define GRIZZLY_PARTITION_TRANSACTION_COMMIT_H
@@ -36,6 +37,7 @@ struct txn_commit {
 	struct partition_set held;            /* may have locks of this attempt */
 	struct partition_set unsent, awaited; /* the steps of this phase */
 	bool is_lockless;   /* the rounds of `open` take no locks; the caller sets it before the first */
+	bool keeps_locks;   /* they wait for any lock instead of ending the attempt; likewise */
 	bool is_ordered;    /* an earlier attempt met a lock */
 	bool is_sequential; /* the phase sends one step at a time, in ascending order */
 	bool in_doubt;      /* a copy of `decide` may have run unseen */

@@ -157,7 +157,8 @@ static bool begin(struct hrana *h, struct sql_lexer text)
 	if (!open_level(h, NULL))
 		return false;
 	/* As on one cluster, a transaction that ends in the same request does not risk a conflict. */
-	h->stream->in_group->is_lockless = run->at.state.begin == BEGIN_CONCURRENT && run->at.step >= run->last_end;
+	h->stream->in_group->is_lockless =
+	    run->at.state.begin == BEGIN_CONCURRENT && !run->at.state.is_parallel && run->at.step >= run->last_end;
 	return run->at.state.begin == BEGIN_IMMEDIATE && sql_take(&text, "BEGIN EXCLUSIVE") ? call(h, STREAM_LOCK_ALL)
 											    : pass(run);
 }
@@ -249,8 +250,8 @@ static bool run_in_transaction(struct hrana *h, bool writes)
 	const struct stream_txn *t = h->stream->in_group;
 	bool prefers_cut = run->options.limits.result_rows_max != 0 || run->options.limits.result_bytes_max != 0 ||
 			   run->options.role < AUTH_WRITE || pipeline_is_cursor(run->pipeline);
-	bool reads_in_txn =
-	    t->txn != NULL || run->at.state.begin == BEGIN_IMMEDIATE || (t->is_lockless && !prefers_cut);
+	bool reads_in_txn = t->txn != NULL || run->at.state.begin == BEGIN_IMMEDIATE || run->at.state.is_parallel ||
+			    (t->is_lockless && !prefers_cut);
 
 	if (writes && run->options.role < AUTH_WRITE) /* Reading it takes no lock, and gives the usual refusal. */
 		return call(h, STREAM_READ);

@@ -531,8 +531,11 @@ static void start_operation(struct stream_call *c)
 		store_release(stream->holds, &stream->snapshot);
 	}
 	if (*txn == NULL && (*txn = group_txn_create(h->req->worker->frontend, h->run.options.role, NULL)) != NULL &&
-	    c->t != NULL)
+	    c->t != NULL) {
 		group_txn_set_mode(*txn, c->t->is_lockless ? GROUP_LOCKLESS : GROUP_PRIVATE);
+		if (h->run.at.state.is_parallel)
+			group_txn_keep_locks(*txn);
+	}
 	if (stream->log.end.has_gap) {
 		conflict(c, NULL);
 	} else if (*txn == NULL) {

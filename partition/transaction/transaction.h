@@ -91,6 +91,10 @@ void group_txn_abort(struct group_txn *t, struct front_worker *worker);
 void group_txn_set_mode(struct group_txn *t, enum group_mode mode); /* before the first operation */
 size_t group_txn_batch_max(const struct group_txn *t);              /* the most statements for group_txn_execute() */
 
+/* Before the first operation: the transaction keeps its locks while it waits for others, so that its results stay valid
+ * unless it is the victim of a deadlock. */
+void group_txn_keep_locks(struct group_txn *t);
+
 /* Appends SAVEPOINT, RELEASE or ROLLBACK TO for a level. Level 0 lasts until the commit, which also verifies the results
  * of the statements that were rolled back. False: no memory. */
 bool group_txn_savepoint(struct group_txn *t, const char *verb, size_t level);

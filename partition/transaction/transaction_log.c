@@ -318,6 +318,7 @@ static void take_result(struct group_txn *t, struct log_entry *e, struct step_re
 	r.first_rowid = 0; /* The results may go to a decider of release 0.3.0. */
 	e->result = (struct counter_values){r.last_rowid, r.changes, r.total_changes, r.hides_rowid};
 	e->has_inserted = r.last_rowid != 0 || r.inserts_zero;
+	t->has_shown_rows |= r.rows != NULL || (e->has_inserted && !r.hides_rowid);
 	e->has_only_read = !r.writes && !e->is_control && !e->s.is_everywhere;
 	e->relies_on_locks = e->is_volatile && e->has_only_read && !t->commit.is_lockless;
 	t->has_written |= r.writes && !e->is_control; /* A function of an extension may write in a SELECT. */

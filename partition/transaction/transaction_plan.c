@@ -431,6 +431,7 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 		if (add_source(&source, planner, plan) != QUERY_OK)
 			return note_source_failure(&source, plan);
 		t->entries[source.at].read_hash = source.hash;
+		t->has_shown_rows |= source.hash != 0;
 		if (source.hash != 0)
 			t->mode = MIN(t->mode, GROUP_PRIVATE);
 	} else if (plan->action == PLAN_EVERY) {
@@ -515,8 +516,9 @@ static bool needs_open(struct group_txn *t, const struct statement_plan *plan)
 	bool is_retry =
 	    t->commit.is_ordered && partition_set_count(partition_set_union(t->commit.held, t->replayed)) == 0;
 	bool reads = surely_reads(plan) || (is_source(plan) && is_retry);
+	bool needs_locks = reads || (is_source(plan) && t->commit.keeps_locks);
 
-	return (reads && partition_set_count(t->locked) < partition_set_count(t->parts)) ||
+	return (needs_locks && partition_set_count(t->locked) < partition_set_count(t->parts)) ||
 	       (is_source(plan) && txn_awaits_rowids(t)) ||
 	       ((reads || plan->uses_counters) && partition_set_count(txn_pending(t, txn_any_partition(t))) > 0);
 }

@@ -106,6 +106,7 @@ struct txn_operation {
 	uint64_t round_us;  /* when the last step was sent */
 	unsigned lookups;   /* ROUTER_FINDING_RECEIPT: the replies that are due */
 	enum txn_need need; /* ROUTER_PLANNING_SLOWLY: the thread's result */
+	struct event *deadlock_timer;
 };
 
 struct group_txn {
@@ -127,6 +128,7 @@ struct group_txn {
 	unsigned next_index;            /* likewise */
 	bool has_written;               /* or cannot move to a cut for another reason */
 	bool has_savepoints;
+	bool has_shown_rows;  /* or a rowid, so that a replay is likely to have other results */
 	bool has_shown_error; /* which depends on the schema, even if it has left no entry */
 	bool takes_ids;       /* see struct group_reader */
 	bool has_ddl;         /* an entry has needed the fork */
@@ -215,6 +217,11 @@ void txn_open(struct group_txn *t, enum router_state state, struct partition_set
 void txn_decide(struct group_txn *t);
 void txn_abort(struct group_txn *t, enum router_state state);
 void txn_find_receipt(struct group_txn *t);
+
+/* ---- deadlocks.c: searches again and again, from the first call until the second. */
+
+void txn_watch_for_deadlock(struct group_txn *t);
+void txn_stop_watching(struct group_txn *t);
 
 /* ---- transaction.c */
 

@@ -11,6 +11,7 @@ void txn_move(struct group_txn *t, enum router_state to)
 {
 	assert(router_may_move(t->state, to, t->commit.outcome));
 	assert(txn_commit_is_idle(&t->commit) && t->op.lookups == 0); /* transaction.c (1) */
+	assert(t->op.deadlock_timer == NULL);
 	t->state = to;
 }
 
@@ -62,6 +63,12 @@ void group_txn_set_mode(struct group_txn *t, enum group_mode mode)
 	assert(t->state == ROUTER_IDLE && t->count == 0);
 	t->mode = mode;
 	t->commit.is_lockless = mode == GROUP_LOCKLESS;
+}
+
+void group_txn_keep_locks(struct group_txn *t)
+{
+	assert(t->state == ROUTER_IDLE && t->count == 0 && t->mode != GROUP_LOCKLESS);
+	t->commit.keeps_locks = true;
 }
 
 size_t group_txn_batch_max(const struct group_txn *t)

@@ -8,7 +8,8 @@
 #include "partition/router/send.h"
 #include "partition/transaction/transaction_priv.h"
 
-#define ENDING_MS 2000 /* for `resolve` and `finish`, also beyond the operation's deadline */
+#define ENDING_MS        2000 /* for `resolve` and `finish`, also beyond the operation's deadline */
+#define TRIES_GIVING_WAY 8    /* after them an operation wins its deadlocks, so that it does not starve */
 
 static const char *request_id_of(const struct group_txn *t)
 {
@@ -93,6 +94,7 @@ static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 
 	assert(partition_set_has(t->commit.awaited, partition)); /* Each step has one reply. */
 	assert(t->in[partition].state == PART_IDLE || round == ROUND_OPENING);
+	txn_stop_watching(t);
 	t->op.call->has_waited = t->in[partition].state == PART_EXECUTING;
 	note_reply(t, partition, reply);
 	if (txn_take_execute(t, partition, reply)) {
@@ -147,15 +149,32 @@ static bool fill_step(struct group_txn *t, unsigned partition, struct step *step
 	return step->kind > STEP_KIND_DECIDE || txn_fill_step(t, partition, only_locks ? 0 : t->count, step);
 }
 
+/* Only the client of a transaction that keeps its locks does not expect to repeat it. */
+static void prepare_for_deadlock(struct group_txn *t, struct step *step)
+{
+	if (!step->may_wait || step->kind > STEP_KIND_DECIDE || partition_set_count(t->commit.held) == 0)
+		return;
+	if (t->op.tries < TRIES_GIVING_WAY && !(t->commit.keeps_locks && t->has_shown_rows))
+		step->op |= STEP_OP_GIVES_WAY;
+	if (t->commit.keeps_locks) {
+		step->op |= STEP_OP_KEEPS_LOCKS;
+		txn_watch_for_deadlock(t);
+	}
+}
+
 static void send_next(struct group_txn *t, unsigned partition, struct step *step)
 {
 	struct step_sending sending = {.worker = t->op.call->worker, .partition = partition, .done = on_reply};
 	struct step_reply unsent = {.status = STEP_STATUS_FAILED};
 
-	if (!fill_step(t, partition, step))
+	if (fill_step(t, partition, step)) {
+		prepare_for_deadlock(t, step);
+		if (send_step(t, &sending, step, &unsent.error) == QUERY_OK)
+			return;
+	} else {
 		query_error_set(&unsent.error, QUERY_INTERNAL, "out of memory");
-	else if (send_step(t, &sending, step, &unsent.error) == QUERY_OK)
-		return;
+	}
+	txn_stop_watching(t);
 	t->in[partition].state = PART_IDLE;
 	txn_commit_on_reply(&t->commit, partition, &unsent);
 }

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "common/json/json_reader.h"
+#include "common/partition/key_waits.h"
 #include "common/partition/lock_wait.h"
 #include "common/rows/results.h"
 #include "common/rows/shipped_answer.h"
@@ -241,6 +242,15 @@ static void fuzz_step(const uint8_t *data, size_t size)
 	step_reply_fini(&reply);
 }
 
+static void fuzz_waits(const uint8_t *data, size_t size)
+{
+	struct key_waits waits = {0};
+
+	FUZZ_CHECK(key_waits_read(&waits, 1, (struct rd){.p = data, .left = size}) || size > 0);
+	key_waits_choose_victims(&waits);
+	free(waits.items);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct fuzz_in in = {data, size};
@@ -265,6 +275,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	fuzz_forwarded_error(in.p, in.left);
 	fuzz_results(in.p, in.left);
 	fuzz_step(in.p, in.left);
+	fuzz_waits(in.p, in.left);
 	fuzz_client(choice, in.p, in.left, step);
 	return 0;
 }

@@ -1,0 +1,85 @@
+/* key_waits.c - see key_waits.h. */
+#include "common/partition/key_waits.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "common/base/array.h"
+
+void key_waits_put(struct buf *answer, const struct step *waiting, uint64_t holder)
+{
+	buf_put_u64le(answer, waiting->id.time_us);
+	buf_put_u64le(answer, waiting->id.random);
+	buf_put_u64le(answer, holder);
+	buf_put_u8(answer, (uint8_t)waiting->op);
+}
+
+bool key_waits_read(struct key_waits *w, unsigned partition, struct rd answer)
+{
+	while (answer.left > 0) {
+		struct key_wait wait = {.partition = partition};
+
+		wait.id.time_us = rd_u64le(&answer);
+		wait.id.random = rd_u64le(&answer);
+		wait.holder = rd_u64le(&answer);
+		wait.op = rd_u8(&answer);
+		if (answer.bad || !ARRAY_RESERVE(w->items, w->capacity, w->count + 1))
+			return false;
+		w->items[w->count++] = wait;
+	}
+	return true;
+}
+
+static int compare_ids(const void *a, const void *b)
+{
+	const struct key_wait *x = a, *y = b;
+
+	return (x->id.random > y->id.random) - (x->id.random < y->id.random);
+}
+
+/* NULL: the holder does not wait. */
+static struct key_wait *holder_of(const struct key_waits *w, const struct key_wait *wait)
+{
+	const struct key_wait wanted = {.id.random = wait->holder};
+
+	return bsearch(&wanted, w->items, w->count, sizeof(wanted), compare_ids);
+}
+
+/* A step with neither bit is from an older release, or its transaction has given way often enough. */
+static int harm_of(const struct key_wait *wait)
+{
+	return (wait->op & STEP_OP_GIVES_WAY ? 0 : 2) + (wait->op & STEP_OP_KEEPS_LOCKS ? 0 : 1);
+}
+
+static bool is_better_victim(const struct key_wait *a, const struct key_wait *b)
+{
+	if (harm_of(a) != harm_of(b))
+		return harm_of(a) < harm_of(b);
+	return a->id.time_us != b->id.time_us ? a->id.time_us > b->id.time_us : a->id.random > b->id.random;
+}
+
+static void mark_victim(const struct key_waits *w, struct key_wait *on_cycle)
+{
+	struct key_wait *victim = on_cycle;
+
+	for (struct key_wait *at = holder_of(w, on_cycle); at != on_cycle; at = holder_of(w, at)) {
+		assert(at != NULL && !at->is_victim);
+		if (is_better_victim(at, victim))
+			victim = at;
+	}
+	victim->is_victim = true;
+}
+
+void key_waits_choose_victims(struct key_waits *w)
+{
+	if (w->count > 0)
+		qsort(w->items, w->count, sizeof(*w->items), compare_ids);
+	for (size_t walk = 1; walk <= w->count; walk++) {
+		struct key_wait *at = &w->items[walk - 1];
+
+		for (; at != NULL && at->walk == 0; at = holder_of(w, at))
+			at->walk = walk;
+		if (at != NULL && at->walk == walk)
+			mark_victim(w, at);
+	}
+}

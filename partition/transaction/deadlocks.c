@@ -1,0 +1,111 @@
+/*
+ * deadlocks.c - ends the deadlocks of transactions that keep their locks while they wait.
+ *
+ * Every cycle has such a transaction, because others wait in the order of the partitions. While it waits, its router
+ * asks all partitions for their waiting steps, and aborts the attempt of one victim on each cycle. The victim's router
+ * then begins a new attempt. So a false alarm costs a replay, and a missed cycle lasts for query.turn_ms.
+ */
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/partition/key_waits.h"
+#include "partition/router/round.h"
+#include "partition/transaction/transaction_priv.h"
+
+#define PAUSE_MS_MIN 10 /* before a transaction's first search, and between two searches of a node */
+#define PAUSE_MS_MAX 100
+#define STEP_MS      1000
+
+struct search {
+	struct round round;
+	struct front_worker *worker;
+	struct catalog *catalog;
+};
+
+/* The victim may be prepared in other partitions, but not where it waits. */
+static void abort_victim(const struct search *s, const struct key_wait *victim)
+{
+	const struct step step = {STEP_KIND_RESOLVE, .id = victim->id};
+	const struct step_sending sending = {s->worker, s->catalog, victim->partition, &step,
+					     .deadline_ms = clock_mono_ms() + STEP_MS};
+	struct query_error error;
+
+	if (step_send(&sending, &error) != QUERY_OK)
+		log_debug("a deadlock was not ended in partition %u: %s", victim->partition, error.message);
+}
+
+static void on_waits(struct round *round)
+{
+	struct search *s = round->arg;
+	struct key_waits waits = {0};
+
+	for (unsigned p = 0; (p = partition_set_next(round->to, p)) != 0;)
+		if (round->parts[p].error.code != QUERY_OK || !key_waits_read(&waits, p, round_rows(round, p)))
+			log_debug("a search for deadlocks lacks the waits of partition %u", p);
+	key_waits_choose_victims(&waits);
+	for (size_t i = 0; i < waits.count; i++)
+		if (waits.items[i].is_victim)
+			abort_victim(s, &waits.items[i]);
+	atomic_store(&s->worker->frontend->deadlock_search_ms, clock_mono_ms() + PAUSE_MS_MIN);
+	free(waits.items);
+	round_clear(round);
+	catalog_unref(s->catalog);
+	free(s);
+}
+
+static void search(struct front_worker *w, const struct catalog *catalog)
+{
+	uint_fast64_t due_ms = atomic_load(&w->frontend->deadlock_search_ms);
+	const uint64_t now_ms = clock_mono_ms();
+	struct search *s;
+
+	if (now_ms < due_ms ||
+	    !atomic_compare_exchange_strong(&w->frontend->deadlock_search_ms, &due_ms, now_ms + STEP_MS))
+		return;
+	if ((s = malloc(sizeof(*s))) == NULL)
+		return; /* The timer tries again. */
+	s->worker = w;
+	s->catalog = catalog_ref(catalog);
+	s->round = (struct round){.catalog = s->catalog,
+				  .to = catalog->members,
+				  .step = {STEP_KIND_RUN, .op = STEP_OP_WAITS},
+				  .deadline_ms = now_ms + STEP_MS,
+				  .done = on_waits,
+				  .arg = s};
+	round_start(&s->round, w);
+}
+
+static void schedule(struct group_txn *t, uint64_t ms)
+{
+	const struct timeval after = {.tv_usec = (suseconds_t)MIN(ms, PAUSE_MS_MAX) * 1000};
+
+	if (t->op.deadlock_timer == NULL || evtimer_add(t->op.deadlock_timer, &after) != 0)
+		log_error("cannot add a timer: a deadlock may last for query.turn_ms");
+}
+
+static void on_timer(evutil_socket_t fd, short what, void *arg)
+{
+	struct group_txn *t = arg;
+	const uint64_t waited_ms = (clock_mono_us() - t->op.round_us) / 1000;
+
+	(void)fd;
+	(void)what;
+	schedule(t, PAUSE_MS_MIN + waited_ms / 4);
+	search(t->op.call->worker, t->catalog);
+}
+
+void txn_watch_for_deadlock(struct group_txn *t)
+{
+	if (t->op.deadlock_timer == NULL)
+		t->op.deadlock_timer = evtimer_new(http_worker_base(t->op.call->worker->worker), on_timer, t);
+	schedule(t, PAUSE_MS_MIN);
+}
+
+void txn_stop_watching(struct group_txn *t)
+{
+	if (t->op.deadlock_timer != NULL)
+		event_free(t->op.deadlock_timer);
+	t->op.deadlock_timer = NULL;
+}
