@@ -123,6 +123,20 @@ bool token_file_same_ids(const struct token_file *a, const struct token_file *b)
 	return a->count == b->count;
 }
 
+static int oldest_first(const void *left, const void *right)
+{
+	const struct token_entry *a = left, *b = right;
+
+	if (a->created_us != b->created_us)
+		return a->created_us < b->created_us ? -1 : 1;
+	return strcmp(a->id, b->id);
+}
+
+void token_file_sort(struct token_file *f)
+{
+	qsort(f->entries, f->count, sizeof(*f->entries), oldest_first);
+}
+
 static bool append(struct token_file *f, const struct token_entry *e)
 {
 	if (!ARRAY_RESERVE(f->entries, f->capacity, f->count + 1))
@@ -221,27 +235,44 @@ void token_file_fini(struct token_file *f)
 
 /* ---- text */
 
-void token_file_put(struct buf *out, struct token_file *f, const uint8_t cluster_id[16])
+/* The entry whose line shows the name that e has. */
+static const struct token_entry *find_named(const struct token_file *f, const struct token_entry *e)
 {
-	const struct token_entry *e;
-	size_t start = out->len;
+	for (const struct token_entry *other = f->entries; other < f->entries + f->count; other++)
+		if (other->shows_name && strcmp(other->name, e->name) == 0)
+			return other;
+	return token_file_find(f, e->name);
+}
 
-	buf_printf(out, MAGIC " %d ", TOKEN_FILE_VERSION);
-	hex_put(out, cluster_id, CLUSTER_SIZE);
-	buf_puts(out, "\n");
-	for (e = f->entries; e < f->entries + f->count; e++) {
-		const struct token_entry *first = token_file_find(f, e->name);
+/* Release 0.4.0 resolves only references to earlier lines, so the other references come last. */
+static void put_entries(struct buf *out, const struct token_file *f, bool refer_forward)
+{
+	for (const struct token_entry *e = f->entries; e < f->entries + f->count; e++) {
+		const struct token_entry *named = find_named(f, e);
 
+		if ((named > e) != refer_forward)
+			continue;
 		buf_printf(out, "%s %s %" PRIu64 " %" PRIu64 " ", e->id, auth_role_name(e->role), e->created_us,
 			   e->expires_us);
 		hex_put(out, e->salt, sizeof(e->salt));
 		buf_puts(out, " ");
 		hex_put(out, e->hash, sizeof(e->hash));
-		if (first == e)
+		if (named == e)
 			buf_printf(out, " %s\n", e->name);
 		else
-			buf_printf(out, " %s.%s\n", e->id, first->id);
+			buf_printf(out, " %s.%s\n", e->id, named->id);
 	}
+}
+
+void token_file_put(struct buf *out, struct token_file *f, const uint8_t cluster_id[16])
+{
+	size_t start = out->len;
+
+	buf_printf(out, MAGIC " %d ", TOKEN_FILE_VERSION);
+	hex_put(out, cluster_id, CLUSTER_SIZE);
+	buf_puts(out, "\n");
+	put_entries(out, f, false);
+	put_entries(out, f, true);
 	if (out->failed)
 		return;
 	f->checksum = XXH3_64bits(out->data + start, out->len - start);
@@ -317,12 +348,30 @@ static enum db_err parse_entry(struct parser *p, struct token_file *f, char **at
 	is_reference = strncmp(e.name, e.id, TOKEN_ID_LEN) == 0 && e.name[TOKEN_ID_LEN] == '.';
 	if (token_file_has_id(f, e.id) || (!is_reference && token_file_find(f, e.name) != NULL))
 		return damaged(p, "a token is in it twice");
-	for (size_t i = 0; is_reference && i < f->count; i++)
-		if (strcmp(words[6] + TOKEN_ID_LEN + 1, f->entries[i].id) == 0)
-			memcpy(e.name, f->entries[i].name, sizeof(e.name));
+	e.shows_name = !is_reference;
 	if (f->count >= TOKEN_FILE_MAX)
 		return damaged(p, "too many tokens");
 	return append(f, &e) ? DB_OK : errmsg_set(p->em, DB_NOMEM, "out of memory for the tokens");
+}
+
+/* Release 0.3.0 sorts the lines, so a reference may also precede its line. */
+static void resolve_references(struct token_file *f)
+{
+	bool has_resolved = false;
+
+	for (size_t i = 0; i < f->count; i++) {
+		struct token_entry *e = &f->entries[i];
+
+		for (size_t other = 0; !e->shows_name && other < f->count; other++) {
+			if (other != i && strcmp(e->name + TOKEN_ID_LEN + 1, f->entries[other].id) == 0) {
+				memcpy(e->name, f->entries[other].name, sizeof(e->name));
+				has_resolved = true;
+				break;
+			}
+		}
+	}
+	if (has_resolved)
+		token_file_sort(f);
 }
 
 static enum db_err parse_end(struct parser *p, struct token_file *f, char *at, uint64_t checksum)
@@ -337,6 +386,7 @@ static enum db_err parse_end(struct parser *p, struct token_file *f, char *at, u
 	if (be64toh(said) != checksum)
 		return damaged(p, "its checksum is wrong: only `grizzly-supervisor token` may change it");
 	f->checksum = checksum;
+	resolve_references(f);
 	return DB_OK;
 }
 

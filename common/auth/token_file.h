@@ -15,7 +15,7 @@
  *
  * In a group, the file also has the lines of the other partitions, and for each cluster a partition token, with which
  * that cluster authenticates to the others. Its NAME is "partition.ID" and its SALT the cluster's id, so these lines
- * list the ids that a hash may include. A NAME that an earlier line has is written as "ID.THAT_LINE'S_ID". Release
+ * list the ids that a hash may include. A NAME that another line has is written as "ID.THAT_LINE'S_ID". Release
  * 0.3.0 reads and keeps all these lines, but accepts only its own cluster's. Since that release, a SALT begins with
  * the first bytes of the issuing cluster's id.
  *
@@ -65,6 +65,9 @@ struct token_entry {
 	uint64_t expires_us; /* 0: never */
 	uint8_t salt[TOKEN_SALT_SIZE];
 	uint8_t hash[TOKEN_HASH_SIZE];
+	/* Its line in this cluster has the name, not a reference. That must not change: a node of release 0.3.0 that
+	 * merges both versions would find the name twice, and revoke the newer token. */
+	bool shows_name;
 };
 
 /* Zero-initialised it is an empty file. */
@@ -80,6 +83,7 @@ bool token_file_has_id(const struct token_file *f, const char *id);
 bool token_is_partition(const struct token_entry *e);
 size_t token_file_count_partitions(const struct token_file *f);
 bool token_file_same_ids(const struct token_file *a, const struct token_file *b); /* in the same order */
+void token_file_sort(struct token_file *f); /* from the oldest */
 
 /* Pure. DB_CORRUPT: damaged; DB_INVALID: of a newer format or of another cluster. The message names path and line. On
  * an error *out is empty. */

@@ -12,15 +12,6 @@ void token_set_fini(struct token_set *s)
 	explicit_bzero(s, sizeof(*s));
 }
 
-static int oldest_first(const void *left, const void *right)
-{
-	const struct token_entry *a = left, *b = right;
-
-	if (a->created_us != b->created_us)
-		return a->created_us < b->created_us ? -1 : 1;
-	return strcmp(a->id, b->id);
-}
-
 static int youngest_first(const void *left, const void *right)
 {
 	const struct revoked_token *a = left, *b = right;
@@ -94,7 +85,7 @@ static void sort_and_limit(struct token_set *s)
 	const bool is_group = token_file_count_partitions(&s->file) > 0;
 	size_t count = s->file.count, i;
 
-	qsort(s->file.entries, count, sizeof(*s->file.entries), oldest_first);
+	token_file_sort(&s->file);
 	s->file.count = 0;
 	for (i = 0; i < count; i++) {
 		const struct token_entry e = s->file.entries[i];
