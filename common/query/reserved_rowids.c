@@ -6,7 +6,6 @@
 
 #include "common/base/array.h"
 #include "common/query/partition_rules/group.h"
-#include "common/query/functions/rowid_counters.h"
 #include "common/query/step.h"
 #include "common/sql/insert_key.h"
 

@@ -17,6 +17,7 @@
 #ifndef GRIZZLY_COMMON_QUERY_RESERVED_ROWIDS_H
 #define GRIZZLY_COMMON_QUERY_RESERVED_ROWIDS_H
 
+#include "common/query/functions/rowid_counters.h"
 #include "common/query/statement_cache.h"
 
 #define RESERVED_ROWIDS_HINT " (if both have generated the same key, see the setting query.reserve_rowids)"

@@ -8,7 +8,6 @@
 #ifndef GRIZZLY_COMMON_TRANSACTION_TXN_LOG_H
 #define GRIZZLY_COMMON_TRANSACTION_TXN_LOG_H
 
-#include "common/query/functions/rowid_counters.h"
 #include "common/transaction/execution.h"
 
 /* Up to here a log is short: cheap enough to replay after each batch of other writes, in about a millisecond. */
