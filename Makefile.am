@@ -40,6 +40,7 @@ include common/api/sources.am
 include common/feed/sources.am
 include common/partition/sources.am
 include common/query/sources.am
+include common/probe/sources.am
 include common/transaction/sources.am
 include common/hrana/sources.am
 include common/client/sources.am

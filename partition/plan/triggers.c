@@ -5,8 +5,7 @@
  * table must be pinned to NEW's or OLD's key, or follow such a scan, and each row that it inserts must have that key.
  */
 #include "common/query/ddl/schema_edit.h"
-#include "common/sql/splitter.h"
-#include "common/sql/statement_kind.h"
+#include "common/sql/trigger.h"
 #include "partition/plan/planner.h"
 
 struct proof {
@@ -177,26 +176,15 @@ static void check_statement(struct proof *p, const char *before, const char *sql
 	sqlite3_free(text);
 }
 
-/* BEGIN may also be a name, so the body is known by the verb after it. */
 static void check_trigger(struct proof *p, const char *sql)
 {
-	struct sql_lexer l = {sql, sql + strlen(sql)};
-	const char *when = NULL, *end;
-	bool has_table = false;
-	struct sql_token t;
+	struct sql_trigger trigger = sql_trigger_read(sql);
+	struct sql_lexer statement;
 
-	while (sql_token_next(&l, &t)) {
-		const enum sql_kind next = sql_token_is_word(&t, "BEGIN") ? sql_kind_of(l.p, l.end) : SQL_OTHER;
-
-		if (has_table && (next == SQL_READ || next == SQL_DML || next == SQL_WITH))
-			break;
-		has_table = has_table || sql_token_is_word(&t, "ON");
-		when = when == NULL && sql_token_is_word(&t, "WHEN") ? t.end : when;
-	}
-	if (when != NULL)
-		check_statement(p, "SELECT", when, t.start);
-	for (; p->error->code == QUERY_OK && (end = sql_statement_end(l.p, l.end)) < l.end; l.p = end + 1)
-		check_statement(p, "", l.p, end);
+	if (!clause_is_empty(trigger.when))
+		check_statement(p, "SELECT", trigger.when.p, trigger.when.end);
+	while (p->error->code == QUERY_OK && sql_trigger_take_statement(&trigger.body, &statement))
+		check_statement(p, "", statement.p, statement.end);
 }
 
 enum query_code planner_check_triggers(struct query_conn *c, const struct catalog *catalog, struct query_error *error)

@@ -12,7 +12,7 @@
 #include "common/sql/table_walk.h"
 #include "federation/rewrite.h"
 #include "partition/plan/checks.h"
-#include "partition/plan/parameters.h"
+#include "common/probe/parameters.h"
 #include "partition/plan/write_form.h"
 #include "partition/read/subqueries.h"
 

@@ -19,7 +19,7 @@
 #include "federation/scan/scan_sql.h"
 #include "federation/scan/scan_study.h"
 #include "federation/scan/virtual_table.h"
-#include "partition/plan/parameters.h"
+#include "common/probe/parameters.h"
 #include "partition/plan/planner.h"
 #include "partition/plan/checks.h"
 #include "partition/read/subqueries.h"

@@ -5,8 +5,8 @@
 
 #include "common/sql/cursor.h"
 #include "common/sql/literal.h"
-#include "partition/plan/parameters.h"
-#include "partition/plan/probe_text.h"
+#include "common/probe/parameters.h"
+#include "common/probe/probe_text.h"
 
 /* ---- columns */
 

@@ -11,9 +11,9 @@
 
 #include "common/sql/cursor.h"
 #include "common/sql/literal.h"
-#include "partition/plan/parameters.h"
+#include "common/probe/parameters.h"
 #include "partition/plan/probe.h"
-#include "partition/plan/probe_text.h"
+#include "common/probe/probe_text.h"
 #include "partition/plan/write_form.h"
 
 #define GATHERED    "gathered" /* its alias in the final SELECT */

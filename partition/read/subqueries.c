@@ -7,7 +7,7 @@
 
 #include "common/sql/literal.h"
 #include "common/sql/table_walk.h"
-#include "partition/plan/parameters.h"
+#include "common/probe/parameters.h"
 #include "partition/plan/planner.h"
 
 #define SELECTS_MAX     100    /* that are tried in one text */

@@ -16,7 +16,7 @@
 #include "common/query/typed_rows.h"
 #include "common/rows/results.h"
 #include "gateway/destinations.h"
-#include "partition/plan/probe_text.h"
+#include "common/probe/probe_text.h"
 #include "partition/snapshot/cut.h"
 #include "partition/transaction/transaction_priv.h"
 #include "partition/write/rewrite_write.h"

@@ -11,7 +11,7 @@
 #include "common/query/typed_rows.h"
 #include "common/rows/grizzly_rows.h"
 #include "common/sql/table_walk.h"
-#include "partition/plan/parameters.h"
+#include "common/probe/parameters.h"
 
 #define ROWS_MAX        5000000
 #define ROWS_BYTES_MAX  ((size_t)256 << 20)

@@ -10,7 +10,7 @@
 #include "federation/plan/federated_text.h"
 #include "partition/plan/footprint.h"
 #include "partition/plan/write_form.h"
-#include "partition/plan/parameters.h"
+#include "common/probe/parameters.h"
 #include "partition/plan/planner.h"
 #include "partition/read/subqueries.h"
 #include "tests/fuzz/fuzz.h"

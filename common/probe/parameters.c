@@ -1,5 +1,5 @@
 /* parameters.c - see parameters.h. */
-#include "partition/plan/parameters.h"
+#include "common/probe/parameters.h"
 
 #include <stdlib.h>
 

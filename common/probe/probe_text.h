@@ -6,8 +6,8 @@
  * Statements that differ only in such constants or in comments get the same text, and so share a cache entry. INDEXED
  * BY is dropped, because the probe's tables have no indexes. Pure; text.failed reports a lack of memory.
  */
-#ifndef GRIZZLY_PARTITION_PLAN_PROBE_TEXT_H
-#define GRIZZLY_PARTITION_PLAN_PROBE_TEXT_H
+#ifndef GRIZZLY_COMMON_PROBE_PROBE_TEXT_H
+#define GRIZZLY_COMMON_PROBE_PROBE_TEXT_H
 
 #include <sqlite3.h>
 
@@ -19,6 +19,7 @@ enum probe_text_mode {
 	/* A list becomes two parameters. With one, SQLite would replace a joined column by it, and hide the join. */
 	PROBE_TEXT_JOINS,
 	PROBE_TEXT_TRIGGER, /* NEW.x and OLD.x become parameters too, and RAISE becomes a function */
+	PROBE_TEXT_ROW,     /* the same, but constants stay */
 	PROBE_TEXT_VIEW,    /* nothing becomes a parameter */
 };
 

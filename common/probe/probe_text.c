@@ -1,5 +1,5 @@
 /* probe_text.c - see probe_text.h. Every request in a group passes here, so each token is read about once. */
-#include "partition/plan/probe_text.h"
+#include "common/probe/probe_text.h"
 
 #include <stdlib.h>
 #include <strings.h>
@@ -7,7 +7,7 @@
 #include "common/api/answer.h"
 #include "common/base/array.h"
 #include "common/sql/outline.h"
-#include "partition/plan/parameters.h"
+#include "common/probe/parameters.h"
 
 /* ---- constants */
 
@@ -245,6 +245,8 @@ static bool put_replaced(struct rewriter *r, const struct sql_token *t, enum rol
 	}
 	if (r->mode == PROBE_TEXT_VIEW)
 		return false;
+	if (r->mode == PROBE_TEXT_ROW)
+		return put_trigger_part(r, t, role);
 	if (r->mode == PROBE_TEXT_TRIGGER && put_trigger_part(r, t, role))
 		return true;
 	return role == ROLE_IN ? put_list(r) : put_constant(r, t);

@@ -1,8 +1,8 @@
 /*
  * parameters.h - keeps the bind parameters of a statement right while parts of its text are moved or removed. Pure.
  */
-#ifndef GRIZZLY_PARTITION_PLAN_PARAMETERS_H
-#define GRIZZLY_PARTITION_PLAN_PARAMETERS_H
+#ifndef GRIZZLY_COMMON_PROBE_PARAMETERS_H
+#define GRIZZLY_COMMON_PROBE_PARAMETERS_H
 
 #include <sqlite3.h>
 
