@@ -42,6 +42,7 @@ include common/partition/sources.am
 include common/query/sources.am
 include common/probe/sources.am
 include common/transaction/sources.am
+include common/claims/sources.am
 include common/hrana/sources.am
 include common/client/sources.am
 include common/bucket/sources.am

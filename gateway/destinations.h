@@ -40,6 +40,8 @@ void park_for_lease(struct front_request *req);
 /* wait_for_lsn.c: until this node shows min_lsn, or its deadline. */
 void wait_for_lsn(struct front_request *req);
 
+/* wait_for_claims.c: until the claimant has the claims that it has asked for. */
+void wait_for_claims(struct front_request *req, struct claimant *claimant, claim_wait_end *then);
 /* wait_for_locks.c: until the prepared transactions that a read meets first on these keys have ended. False: there is
  * none, or the claim is NULL or has no version, and the request is not taken. The claim must outlast the wait. */
 bool wait_for_locks(struct front_request *req, const struct partition_claim *claim);
@@ -49,6 +51,7 @@ bool wait_for_indexes(struct front_request *req);
 /* ---- looking after those that are there */
 
 /* After a commit, or with each tick: dispatches the reads whose transactions have ended. */
+void wait_for_claims_look_after(struct front_worker *w);
 void wait_for_locks_look_after(struct front_worker *w, bool is_tick);
 
 /* Dispatches the reads that wait for an LSN, and whose time or LSN has come. */

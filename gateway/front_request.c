@@ -22,6 +22,7 @@ void front_request_init(struct front_request *req, struct http_request *http, ui
 
 	req->http = http;
 	req->worker = w;
+	req->claimant.all = w->frontend->claims;
 	req->started_us = http_request_started_us(http);
 	req->is_forwarded = http_request_header(http, FORWARDED_HEADER) != NULL;
 	req->sender_version = integer_or_zero(http_request_header(http, PARTITION_HEADER), UINT64_MAX);
@@ -81,6 +82,7 @@ enum urgency front_request_urgency(const struct front_request *req)
 
 void front_request_free(struct front_request *req)
 {
+	claimant_release(&req->claimant);
 	hrana_free(req->hrana);
 	request_plan_free(req->plan);
 	federated_request_free(req->federated);

@@ -13,6 +13,7 @@
 #include <stdbool.h>
 #include <sys/queue.h>
 
+#include "common/claims/claims.h"
 #include "common/client/between_nodes.h"
 #include "common/partition/lock_wait.h"
 #include "common/partition/step.h"
@@ -64,6 +65,7 @@ struct frontend {
 	struct mover *mover;
 	struct collector *collector;
 	struct streams *streams;
+	struct claims *claims;
 	struct activities *activities;
 	struct conn_pool *conns; /* common/transaction/conn_pool.h */
 	struct kept_cuts *cuts; /* partition/router/kept_cuts.h */
@@ -121,6 +123,7 @@ struct front_worker {
 	LIST_HEAD(, front_fetch) fetches; /* front_fetch.c */
 	struct http_client *client;       /* front_fetch.c; NULL until it is needed */
 	LIST_HEAD(, forward) forwards;    /* forward.c */
+	struct request_list claiming;     /* wait_for_claims.c; oldest first */
 	struct request_list locked;       /* wait_for_locks.c, as is the next */
 	uint64_t unlocked_lsn;            /* the last snapshot that had no locks */
 	uint64_t reindexed_term;          /* wait_for_indexes.c: as its master, this node has finished rebuilding */
@@ -148,6 +151,9 @@ static inline uint64_t front_visible_lsn(const struct front_worker *w)
 	return store_visible_lsn(w->frontend->options.store);
 }
 
+/* Takes the request. Without an error, the claimant can ask again. QUERY_NO_MASTER: the request should go elsewhere. */
+typedef void claim_wait_end(struct front_request *req, const struct query_error *error);
+
 struct front_request {
 	struct http_request *http;
 	struct front_worker *worker;
@@ -172,6 +178,14 @@ struct front_request {
 	/* park.c and wait_for_lsn.c */
 	TAILQ_ENTRY(front_request) listed;
 	uint64_t parked_ms; /* when it was first parked; 0: never */
+	/* write.c */
+	struct claimant claimant;
+	/* wait_for_claims.c */
+	struct claim_wait {
+		struct claimant *claimant;
+		claim_wait_end *then;
+		struct http_task task;
+	} claim_wait;
 	/* wait_for_locks.c */
 	struct lock_wait lock_wait;
 	const struct partition_claim *awaited;

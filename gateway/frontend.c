@@ -26,7 +26,7 @@ static bool has_work(const struct front_worker *w)
 
 	return !TAILQ_EMPTY(&w->parked) || !TAILQ_EMPTY(&w->waiting) || !TAILQ_EMPTY(&w->locked) ||
 	       !LIST_EMPTY(&w->forwards) || !LIST_EMPTY(&w->ships) || slow_pool_has_jobs(f->slow_pool) ||
-	       slow_pool_has_jobs(f->federated_pool) || !LIST_EMPTY(&w->cancels);
+	       slow_pool_has_jobs(f->federated_pool) || !LIST_EMPTY(&w->cancels) || !TAILQ_EMPTY(&w->claiming);
 }
 
 void front_worker_arm_tick(struct front_worker *w)
@@ -51,6 +51,7 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
 	w->ticking = false;
 	wait_for_lsn_dispatch_due(w); /* for deadlines and clients that have gone */
 	wait_for_locks_look_after(w, true);
+	wait_for_claims_look_after(w);
 	front_dispatch_list(&w->parked);
 	forward_look_after(w);
 	federate_look_after(w);
@@ -94,6 +95,7 @@ static void on_role_task(struct http_task *task)
 
 	atomic_store(&w->role_task_posted, false);
 	forward_look_after(w);
+	wait_for_claims_look_after(w);
 	front_dispatch_list(&w->waiting);
 	front_dispatch_list(&w->parked);
 	look_after_live(w);
@@ -149,6 +151,7 @@ void frontend_get_counters(struct frontend *f, struct frontend_counters *out)
 					  .kept_conns = conns.kept,
 					  .replays = conns.replays,
 					  .evictions = conns.evictions,
+					  .claims = claims_get_counters(f->claims),
 					  .rows_sent = mover.rows_sent,
 					  .rows_deleted = mover.rows_deleted,
 					  .followers = atomic_load(&f->live_counts[FRONT_FOLLOWERS]),
@@ -222,6 +225,7 @@ enum db_err front_worker_create(struct front_worker **out, struct frontend *f, s
 	w->visible_task.run = on_visible_task;
 	TAILQ_INIT(&w->parked);
 	TAILQ_INIT(&w->waiting);
+	TAILQ_INIT(&w->claiming);
 	TAILQ_INIT(&w->locked);
 	err = open_conn(w, em);
 	if (err == DB_OK && (w->tick = evtimer_new(http_worker_base(worker), on_tick, w)) == NULL)
@@ -262,6 +266,7 @@ void front_worker_free(struct front_worker *w)
 	step_calls_stop(w);
 	federate_stop(w);
 	look_after_live(w);
+	wait_for_claims_look_after(w);
 	fail_all(&w->parked);
 	fail_all(&w->waiting);
 	fail_all(&w->locked);
@@ -315,7 +320,8 @@ enum db_err frontend_create(struct frontend **out, const struct frontend_options
 	sqlite3_randomness(sizeof(f->fence.process), &f->fence.process);
 	f->fence.began_ms = clock_mono_ms();
 	f->conns = conn_pool_create(options->store, &conn_options, options->config->query.transaction_connections);
-	f->streams = f->conns != NULL ? streams_create(&f->options, f->conns) : NULL;
+	f->claims = claims_create(options->config->query.turn_ms);
+	f->streams = f->conns != NULL && f->claims != NULL ? streams_create(&f->options, f->conns, f->claims) : NULL;
 	f->cuts = kept_cuts_create(options->store);
 	f->activities = activities_create(options->config->http.workers);
 	err = f->streams != NULL && f->cuts != NULL && f->activities != NULL
@@ -360,6 +366,7 @@ void frontend_free(struct frontend *f)
 	slow_pool_free(f->watch_pool);
 	federation_free(f->federation);
 	streams_free(f->streams);
+	claims_free(f->claims);
 	conn_pool_free(f->conns);
 	kept_cuts_free(f->cuts);
 	mover_free(f->mover);

@@ -12,6 +12,7 @@
 #define GRIZZLY_GATEWAY_FRONTEND_H
 
 #include "common/base/timings.h"
+#include "common/claims/claims.h"
 #include "common/client/remote_access.h"
 #include "common/client/remote_pool.h"
 #include "common/config/config.h"
@@ -54,6 +55,7 @@ struct frontend_options {
 struct frontend_counters {
 	uint64_t reads_inline, reads_slow, writes, forwarded, parked;
 	uint64_t streams, conflicts, kept_conns, replays, evictions;
+	struct claim_counters claims;
 	uint64_t group_commits, group_retries, group_unknown;
 	uint64_t followers, watches;
 	uint64_t rows_sent, rows_deleted; /* by moves between partitions */

@@ -80,6 +80,18 @@ bool write_outlasted_lease(const struct front_request *req)
 	       options->role.is_cut_off(options->role.roles);
 }
 
+static void on_claims(struct front_request *req, const struct query_error *error)
+{
+	if (error != NULL)
+		claimant_release(&req->claimant);
+	if (error == NULL)
+		front_request_dispatch(req);
+	else if (error->code == QUERY_NO_MASTER)
+		park_request(req);
+	else
+		front_request_fail_with(req, error);
+}
+
 /* Back on the worker's thread with the writer's verdict. */
 static void on_written(struct http_task *task)
 {
@@ -91,7 +103,12 @@ static void on_written(struct http_task *task)
 		audit(w, w->job.feed == FEED_SWITCH_ON ? "start feed" : "stop feed", "");
 	if (w->sink != NULL && w->job.outcome != WRITE_MOVED)
 		audit(w, "remove sink", w->sink);
+	if (w->job.outcome != WRITE_CLAIMED)
+		claimant_release(&req->claimant);
 	switch (w->job.outcome) {
+	case WRITE_CLAIMED:
+		wait_for_claims(req, &req->claimant, on_claims);
+		break;
 	case WRITE_DONE:
 		fence_note_write(req->worker->frontend, &w->job);
 		if (write_outlasted_lease(req))
@@ -137,13 +154,33 @@ static struct write *write_create(struct front_request *req)
 	return w;
 }
 
+/* VACUUM and loads cannot be undone, so they claim everything first. False: the write must wait for that. */
+static bool begin_claims(struct write *w)
+{
+	struct claimant *claimant = &w->req->claimant;
+	const uint64_t label = activity_id(w->req->query->activity);
+
+	if (w->job.feed != FEED_SWITCH_NONE || w->job.trusted_sql != NULL)
+		return true;
+	if (w->job.alone)
+		return claimant_claim_everything(claimant, label);
+	w->job.claimant = claimant_begin_write(claimant, label) ? claimant : NULL;
+	return true;
+}
+
 static void submit(struct write *w)
 {
 	struct front_request *req = w->req;
 	const struct role_functions *role = &frontend_get_options(req->worker->frontend)->role;
 	struct errmsg em = {0};
-	enum db_err err = role->submit(role->roles, &w->job, &em);
+	enum db_err err;
 
+	if (!begin_claims(w)) {
+		write_free(w);
+		wait_for_claims(req, &req->claimant, on_claims);
+		return;
+	}
+	err = role->submit(role->roles, &w->job, &em);
 	if (err == DB_OK) {
 		front_count(&req->worker->counts.writes);
 		return;
@@ -154,6 +191,7 @@ static void submit(struct write *w)
 		return;
 	}
 	write_free(w);
+	claimant_release(&req->claimant);
 	if (err == DB_BUSY)
 		front_request_fail(req, QUERY_OVERLOADED, "too many writes are waiting; try again later");
 	else if (err == DB_FULL)

@@ -89,7 +89,7 @@ struct activity {
 	_Atomic enum activity_state state;
 	_Atomic uint64_t transaction; /* the id of the request that has opened it; 0: none has */
 	_Atomic uint64_t attempt;     /* the txn_id.random under which it locks keys in a group */
-	_Atomic uint64_t awaited;     /* of ACTIVITY_AWAITS_KEYS: the holder's attempt */
+	_Atomic uint64_t awaited;     /* of ACTIVITY_AWAITS_KEYS: the holder's attempt or activity_id() */
 
 	/* Private. */
 	LIST_ENTRY(activity) listed;
@@ -145,6 +145,14 @@ static inline uint64_t activity_patience_ms(const struct activity *a, uint64_t n
 	const uint64_t leaves_ms = activity_due(a, 0).leaves_ms;
 
 	return leaves_ms > now_ms ? leaves_ms - now_ms : 0;
+}
+
+/* The id under which SHOW QUERIES lists the request, or its transaction. */
+static inline uint64_t activity_id(const struct activity *a)
+{
+	if (a == NULL)
+		return 0;
+	return a->transaction != 0 ? a->transaction : a->id;
 }
 
 static inline bool activity_is_cancelled(const struct activity *a)

@@ -192,6 +192,8 @@ void query_conn_free(struct query_conn *c)
 	conn_rollback(c);
 	if (c->planner != NULL)
 		c->free_planner(c->planner);
+	if (c->claims != NULL)
+		c->free_claims(c->claims);
 	capture_stop(c);
 	release(c);
 	if (sqlite3_close(db) != SQLITE_OK)

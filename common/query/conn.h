@@ -74,9 +74,14 @@ struct query_conn {
 	bool has_capture_table;          /* the virtual table of capture.c is registered */
 	conn_row_hook *row_hook;         /* shares the preupdate hook with the capture; NULL: none */
 	void *row_hook_arg;
+	conn_row_hook *row_watch; /* likewise: capture_watch_rows() */
+	void *row_watch_arg;
+	bool has_watched_rows;
 	struct conn_group *group;        /* the catalog and the row check of a partition; NULL until it is needed */
 	struct planner *planner;         /* partition/plan/plan.h; NULL until it is needed */
 	void (*free_planner)(struct planner *p);
+	struct conn_claims *claims; /* common/claims/finder/finder.h; NULL until it is needed */
+	void (*free_claims)(struct conn_claims *claims);
 	bool foreign_keys_failed;        /* the running write failed because of a foreign key */
 	bool in_batch; /* between query_batch_begin() and commit or rollback, even when SQLite lost the transaction */
 };

@@ -362,6 +362,59 @@ static bool needs_lock(struct query_conn *c, const struct execution *x, struct s
 	return x->may_lock && !x->ignores_data && statement_is_volatile(c, s);
 }
 
+static enum execution_end bind_and_run(const struct executor *on, struct execution *x,
+				       const struct query_request *request, struct statement **s)
+{
+	struct query_conn *c = on->conn;
+	struct binder binder;
+	int rc;
+
+	binder_init(&binder, x->statement);
+	binder.allows_unused = true;
+	if ((*s)->writes && (rc = reserved_rowids_begin(c, s)) != SQLITE_OK)
+		return sqlite_failed(c, x, rc);
+	if (binder_bind(&binder, c, *s, x->error) != QUERY_OK)
+		return failed(x);
+	if ((*s)->control != CONTROL_NONE)
+		return run_control(on, x, request, *s);
+	if (!c->group->has_begun)
+		return run_unclaimed(on, x, *s);
+	return (*s)->writes || (*s)->calls_extension ? run_write(on, x, *s) : run_plain(on, x, *s);
+}
+
+/* The finder's reads may have run out of time or memory, after which SQLite may have rolled the transaction back. */
+static enum execution_end check_after_finder(struct query_conn *c, struct execution *x)
+{
+	if (c->guard.stop != GUARD_GO)
+		return sqlite_failed(c, x, SQLITE_INTERRUPT);
+	return conn_in_transaction(c) ? EXECUTION_DONE
+				      : fatal(x, QUERY_INTERNAL, "a failed read has undone the transaction");
+}
+
+/* A read asks for its claims first, because it may send rows. A write knows its rows only when it has run. */
+static enum execution_end run_with_claims(const struct executor *on, struct execution *x,
+					  const struct query_request *request, struct statement **s)
+{
+	struct query_conn *c = on->conn;
+	const bool writes = (*s)->writes;
+	const struct claim_set *claims;
+	enum execution_end end, check;
+	bool goes_on;
+
+	claim_finder_begin_statement(x->finder, c, x->statement, *s);
+	if ((end = check_after_finder(c, x)) == EXECUTION_DONE && writes)
+		end = bind_and_run(on, x, request, s);
+	goes_on = (end == EXECUTION_DONE || end == EXECUTION_FAILED) && conn_in_transaction(c);
+	claims = claim_finder_end_statement(x->finder, end == EXECUTION_FAILED);
+	if (!goes_on)
+		return end;
+	if ((check = check_after_finder(c, x)) != EXECUTION_DONE)
+		return check;
+	if (claimant_request(x->claimant, STEP_CLAIMS_STATEMENT, claims) != CLAIMS_GRANTED)
+		return EXECUTION_WAITS;
+	return writes ? end : bind_and_run(on, x, request, s);
+}
+
 static enum execution_end run_prepared(const struct executor *on, struct execution *x, struct statement *s)
 {
 	struct query_statement statement = *x->statement;
@@ -369,8 +422,6 @@ static enum execution_end run_prepared(const struct executor *on, struct executi
 	struct query_conn *c = on->conn;
 	enum execution_end end;
 	struct crash_mark mark;
-	struct binder binder;
-	int rc;
 
 	if (run_check_role(&request, s, x->error) != QUERY_OK)
 		return failed(x);
@@ -382,18 +433,7 @@ static enum execution_end run_prepared(const struct executor *on, struct executi
 	x->has_effect = s->writes || s->control != CONTROL_NONE;
 	x->is_dml = s->dml;
 	pace_begin(&c->pace, on->pace, &request);
-	binder_init(&binder, x->statement);
-	binder.allows_unused = true;
-	if (s->writes && (rc = reserved_rowids_begin(c, &s)) != SQLITE_OK)
-		end = sqlite_failed(c, x, rc);
-	else if (binder_bind(&binder, c, s, x->error) != QUERY_OK)
-		end = failed(x);
-	else if (s->control != CONTROL_NONE)
-		end = run_control(on, x, &request, s);
-	else if (!c->group->has_begun)
-		end = run_unclaimed(on, x, s);
-	else
-		end = s->writes || s->calls_extension ? run_write(on, x, s) : run_plain(on, x, s);
+	end = x->finder != NULL ? run_with_claims(on, x, &request, &s) : bind_and_run(on, x, &request, &s);
 	reserved_rowids_end(c);
 	pace_relax(&c->pace);
 	crash_list_leave(&mark);

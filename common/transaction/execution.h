@@ -8,6 +8,7 @@
 #ifndef GRIZZLY_COMMON_TRANSACTION_EXECUTION_H
 #define GRIZZLY_COMMON_TRANSACTION_EXECUTION_H
 
+#include "common/claims/finder/finder.h"
 #include "common/hrana/step_answer.h"
 #include "common/query/conn.h"
 
@@ -30,6 +31,7 @@ enum execution_end {
 	EXECUTION_DONE,
 	EXECUTION_FAILED,      /* an error of the statement; the stream goes on */
 	EXECUTION_WRITES,      /* not run: it writes or is volatile, and the executor may not write */
+	EXECUTION_WAITS,       /* it is to run again when it has its claims; a write has not been undone */
 	EXECUTION_OVER_BUDGET, /* it is to run where it may take longer */
 	EXECUTION_FATAL,       /* time, memory, disk or a limit of the answer: the request fails */
 };
@@ -44,8 +46,10 @@ struct execution {
 	bool qualifies_columns;     /* of `rows`, as in struct query_request */
 	struct random_tape *random; /* not NULL: it is logged or replayed; the clock stands at time_us */
 	uint64_t time_us;
-	bool hides_rowids; /* see rowid_is_hidden() in execution.c */
-	bool may_lock;     /* its transaction can take the write lock, and so avoid a replay */
+	bool hides_rowids;           /* see rowid_is_hidden() in execution.c */
+	bool may_lock;               /* its transaction can take the write lock, and so avoid a replay */
+	struct claim_finder *finder; /* not NULL: the claimant needs the statement's claims */
+	struct claimant *claimant;
 
 	/* Found. */
 	uint64_t shown;         /* with `random`: the hash of all that the client learns of it */

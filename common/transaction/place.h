@@ -17,6 +17,7 @@ enum place {
 	PLACE_LOCK,        /* the writer's, with the write lock */
 	PLACE_QUERY,       /* as a request to /query (as_query.h) */
 	PLACE_GROUP,       /* in a group of partitions, where partition/transaction/stream.h decides */
+	PLACE_CLAIMS,      /* nowhere yet: a parallel transaction waits for claims, or needs a newer snapshot */
 	PLACE_DONE,        /* nowhere: the pipeline has run */
 	PLACE_FAILED,      /* nowhere: the request fails, and the stream is closed */
 };

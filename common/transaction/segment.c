@@ -190,6 +190,7 @@ static void end_transaction(struct segment *g, enum txn_state after)
 		store_read_at(g->on.conn->db, NULL);
 		store_release(g->run->stream->holds, &g->run->stream->snapshot);
 		txn_log_clear(g->log);
+		claimant_release(&g->run->stream->claimant);
 	}
 }
 
@@ -253,17 +254,46 @@ static bool moves_on(struct segment *g, const struct statement_text *text, bool 
 	return place != g->place;
 }
 
-/* Has the connection read the transaction's snapshot, which its first statement that needs one takes. */
-static void use_snapshot(struct segment *g, const struct statement_text *text)
+/* A transaction needs no claims if it ends in this request and has only read, or has also begun in it (2). They cannot
+ * help it if its log has a gap. */
+static bool takes_claims(const struct segment *g)
+{
+	const struct stream_run *run = g->run;
+
+	if (!run->at.state.is_parallel || run->at.state.txn == TXN_NONE || is_on_writer(g) || g->log->end.has_gap)
+		return false;
+	if (g->place == PLACE_PRIVATE) /* After DDL the segment will run again, with the write lock. */
+		return !g->log->end.has_schema_sql;
+	return run->at.step >= run->last_end || (!run->has_begun && run->at.step < run->last_write);
+}
+
+/* Has the connection read the transaction's snapshot, which its first statement that needs one takes. False: the
+ * transaction must wait first. */
+static bool use_snapshot(struct segment *g, const struct statement_text *text)
 {
 	struct stream *stream = g->run->stream;
 
 	if (is_on_writer(g) || g->run->at.state.txn == TXN_NONE)
-		return;
-	if (!stream->snapshot.is_held && !sql_is_control(text->kind))
+		return true;
+	if (!stream->snapshot.is_held && !sql_is_control(text->kind)) {
+		if (takes_claims(g) &&
+		    !claimant_begin_snapshot(&stream->claimant, activity_id(g->run->options.activity)))
+			return false;
 		store_hold(stream->holds, &stream->snapshot);
+	}
 	if (stream->snapshot.is_held)
 		store_read_at(g->on.conn->db, &stream->snapshot);
+	return true;
+}
+
+/* NULL: the statement runs without claims. */
+static struct claim_finder *finder_for(const struct segment *g, enum sql_kind kind)
+{
+	const struct claimant *claimant = &g->run->stream->claimant;
+
+	if (!takes_claims(g) || !claimant_is_transaction(claimant) || kind > SQL_DML || kind == SQL_PRAGMA)
+		return NULL;
+	return claim_finder_of(g->reader, claimant->all);
 }
 
 static void conflict(struct segment *g, const struct query_statement *changed, bool is_over_key)
@@ -305,6 +335,7 @@ static bool enter(struct segment *g)
 {
 	struct stream_run *run = g->run;
 	struct query_conn *c = g->on.conn;
+	const enum replay_scope scope = is_on_writer(g) || g->log->end.has_moved ? REPLAY_ALL : REPLAY_EFFECTS;
 	const struct query_statement *changed = NULL;
 	enum execution_end end = EXECUTION_FATAL;
 
@@ -315,14 +346,15 @@ static bool enter(struct segment *g)
 		return false;
 	}
 	if (run->at.state.txn != TXN_NONE)
-		end = txn_log_replay(g->log, &g->on, is_on_writer(g) ? REPLAY_ALL : REPLAY_EFFECTS, &changed,
-				     &run->error);
+		end = txn_log_replay(g->log, &g->on, scope, &changed, &run->error);
 	else if (conn_state_set(c, &run->at.state.conn, &run->error) == QUERY_OK)
 		end = EXECUTION_DONE;
 	if (end == EXECUTION_FAILED)
 		conflict(g, changed, run->error.code == QUERY_CONFLICT);
 	else if (end != EXECUTION_DONE)
 		break_off(g, end);
+	else if (!is_on_writer(g))
+		g->log->end.has_moved = false;
 	return end == EXECUTION_DONE;
 }
 
@@ -374,6 +406,8 @@ static void conclude(struct segment *g, const struct execution *x, enum executio
 
 	if (end == EXECUTION_DONE)
 		run_pass_statement(run);
+	else if (end == EXECUTION_WAITS && run_go_back(run, &run->at))
+		end_segment(g, PLACE_CLAIMS);
 	else if (end == EXECUTION_FATAL && x->error->reason == QUERY_REASON_STALE_CATALOG && run_go_back(run, &run->at))
 		join_group(g);
 	else if (end != EXECUTION_FAILED)
@@ -394,6 +428,8 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 			      .answer = has_result ? &run->answer : NULL,
 			      .step = run->at.step,
 			      .random = is_logged(g, text) ? &random : NULL,
+			      .finder = finder_for(g, text->kind),
+			      .claimant = &run->stream->claimant,
 			      .error = &run->error};
 	struct executor on = g->on;
 	const struct sql_work work_before = c->work;
@@ -535,7 +571,10 @@ static void place_and_run(struct segment *g, struct query_statement statement, s
 		run_pass_without_rows(run);
 		return;
 	}
-	use_snapshot(g, &text);
+	if (!use_snapshot(g, &text)) {
+		end_segment(g, PLACE_CLAIMS);
+		return;
+	}
 	/* A transaction that has itself made the cluster a partition goes on; its COMMIT checks the schema's rules. */
 	if ((!g->has_entered || run->at.state.txn == TXN_NONE) && finds_group(g, &text)) {
 		join_group(g);

@@ -11,6 +11,7 @@ struct segment {
 	struct stream_run *run;
 	enum place place;
 	struct executor on;
+	struct query_conn *reader; /* the thread's own connection; NULL on the writer */
 	struct txn_log *log;
 	bool has_entered; /* the connection has the stream's settings and transaction */
 	bool is_over;

@@ -21,6 +21,7 @@ void stream_fini(struct stream *s)
 {
 	if (s->state.txn == TXN_PRIVATE)
 		conn_pool_drop(s->conns, s->number);
+	claimant_release(&s->claimant);
 	stored_sql_fini(&s->stored);
 	txn_log_clear(&s->log);
 	store_release(s->holds, &s->snapshot);
@@ -76,6 +77,8 @@ void stream_run_go_on(struct stream_run *run)
 	assert(run->at.state.lost == 0 || run->at.state.txn == TXN_NONE);
 	assert(run->at.state.txn != TXN_GROUP || run->at.state.is_in_group);
 	assert(run->at.state.txn != TXN_LOCK || stream->log.first == NULL); /* The writer has the log. */
+	if (run->at.state.txn == TXN_NONE || run->at.state.txn == TXN_FAILED)
+		claimant_release(&stream->claimant);
 	if (stream->state.txn == TXN_PRIVATE && run->at.state.txn != TXN_PRIVATE)
 		conn_pool_drop(stream->conns, stream->number);
 	stream->state = run->at.state;
@@ -199,6 +202,7 @@ void stream_run_read(struct stream_run *run, struct query_conn *c, const struct 
 				   .pace = sink != NULL ? QUERY_PATIENT : QUERY_BRISK,
 				   .may_spend = sink != NULL,
 				   .sink = sink},
+			    .reader = c,
 			    .log = &run->stream->log};
 	const struct txn_log_mark before = g.log->end;
 	struct query_read_limits limits = run->options.limits;
@@ -216,13 +220,13 @@ void stream_run_read(struct stream_run *run, struct query_conn *c, const struct 
 	redirect(&g, &before);
 }
 
-void stream_run_private(struct stream_run *run)
+void stream_run_private(struct stream_run *run, struct query_conn *reader)
 {
 	struct stream *s = run->stream;
 	const struct txn_log_mark before = s->log.end;
 	struct pooled_conn *p =
 	    conn_pool_take(s->conns, s->number, s->state.txn == TXN_PRIVATE ? before.count : 0, &run->error);
-	struct segment g = {.run = run, .place = PLACE_PRIVATE, .log = &s->log};
+	struct segment g = {.run = run, .place = PLACE_PRIVATE, .reader = reader, .log = &s->log};
 	struct query_read_limits limits = run->options.limits;
 
 	assert(s->state.txn == TXN_OPEN || s->state.txn == TXN_PRIVATE);
@@ -245,6 +249,20 @@ void stream_run_private(struct stream_run *run)
 		conn_pool_keep(s->conns, p, s->log.end.count);
 	else
 		conn_pool_release(s->conns, p);
+}
+
+void stream_run_end_wait(struct stream_run *run)
+{
+	struct stream *s = run->stream;
+
+	assert(run->next == PLACE_CLAIMS);
+	run->next = PLACE_READER;
+	if (!claimant_is_stale(&s->claimant))
+		return;
+	if (txn_log_move(&s->log))
+		store_release(s->holds, &s->snapshot);
+	else
+		run->next = PLACE_LOCK;
 }
 
 /* ---- on the writer's connection */
@@ -333,6 +351,12 @@ enum query_code stream_run_write(struct stream_run *run, struct query_conn *c, s
 		repeat_lost_work(run);
 	*error = run->error;
 	return error->code;
+}
+
+void stream_run_take_back(struct stream_run *run)
+{
+	run_go_back(run, &run->start);
+	run->next = PLACE_BATCH;
 }
 
 enum lock_need stream_run_locked(struct stream_run *run, struct query_conn *c, struct txn_log *log, bool is_resumed)

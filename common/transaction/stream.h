@@ -46,11 +46,12 @@ struct stream_state {
 	bool began_by_savepoint, began_unenforced; /* the open transaction; the latter: with foreign keys off */
 };
 
-/* All zero at first, except for the first three fields. */
+/* All zero at first, except for the first three fields and claimant.all. */
 struct stream {
 	struct store_holds *holds; /* borrowed */
 	struct conn_pool *conns;   /* borrowed */
 	uint64_t number;           /* names it to the pool and to the writer */
+	struct claimant claimant;  /* of its transaction or write */
 	struct stream_state state;
 	struct stored_sql stored;
 	struct txn_log log;
@@ -138,12 +139,15 @@ void stream_run_cut_short(struct stream_run *run);
 /* A segment in PLACE_READER, or with a sink and a flag in PLACE_SLOW_READER. */
 void stream_run_read(struct stream_run *run, struct query_conn *c, const struct query_sink *sink,
 		     const atomic_bool *cancelled);
-void stream_run_private(struct stream_run *run); /* a segment in PLACE_PRIVATE */
+/* A segment in PLACE_PRIVATE. reader is the thread's own connection. */
+void stream_run_private(struct stream_run *run, struct query_conn *reader);
+void stream_run_end_wait(struct stream_run *run); /* leaves PLACE_CLAIMS */
 
 /* A segment in PLACE_BATCH; as query_write(). If run->next is not PLACE_FAILED the segment stands in spite of an error:
  * that is a statement's, which has rolled back the batch. */
 enum query_code stream_run_write(struct stream_run *run, struct query_conn *c, struct query_error *error,
 				 bool *batch_lost);
+void stream_run_take_back(struct stream_run *run); /* that segment, which the writer has undone */
 
 /* How a segment in PLACE_LOCK leaves the writer's transaction. */
 enum lock_need {

@@ -12,6 +12,7 @@
 #define PRIVATE_OPS_MAX      500000
 #define PRIVATE_BYTES_MAX    ((size_t)2 << 20)
 #define PRIVATE_REPLAYED_MAX 10000
+#define OPS_OF_A_REPLAYED    5000 /* a long statement counts as several */
 
 /* One allocation: behind params lie the bytes that the pointers lead to. */
 struct txn_entry {
@@ -172,6 +173,13 @@ bool txn_log_may_stay_private(const struct txn_log *log)
 	       end->bytes <= PRIVATE_BYTES_MAX && end->replayed <= PRIVATE_REPLAYED_MAX;
 }
 
+bool txn_log_move(struct txn_log *log)
+{
+	log->end.has_moved = true;
+	log->end.replayed += log->end.count - log->end.effect_count + log->end.ops / OPS_OF_A_REPLAYED;
+	return log->end.replayed <= PRIVATE_REPLAYED_MAX;
+}
+
 /* ---- replays */
 
 static enum execution_end replay_entry(const struct txn_entry *e, const struct executor *on, struct query_error *error)
@@ -201,7 +209,7 @@ enum execution_end txn_log_replay(const struct txn_log *log, const struct execut
 	struct executor as_before = *on;
 
 	assert((log->first_effect == NULL) == (log->end.effect_count == 0));
-	assert(scope == REPLAY_EFFECTS || on->may_write);
+	assert(scope == REPLAY_EFFECTS || on->may_write || log->end.has_moved);
 	as_before.role = log->role;
 	error->code = QUERY_OK;
 	*changed = NULL;

@@ -39,7 +39,8 @@ struct txn_log_mark {
 	struct txn_entry *last, *last_effect;
 	size_t count, effect_count, bytes;
 	uint64_t ops;
-	size_t replayed;     /* statements that were repeated on private connections */
+	size_t replayed;     /* statements that were repeated beside the writer */
+	bool has_moved;      /* to a newer snapshot, on which no replay has checked the results yet */
 	bool has_gap;        /* something was shown that is not logged: no replay can prove it unchanged */
 	bool has_schema_sql; /* DDL or a PRAGMA with an effect, which make a connection prepare its statements anew */
 };
@@ -61,6 +62,9 @@ void txn_log_clear(struct txn_log *log);
 bool txn_log_is_short(const struct txn_log *log);
 /* Whether a concurrent transaction may continue without the write lock. */
 bool txn_log_may_stay_private(const struct txn_log *log);
+
+/* Prepares the replay on a newer snapshot. False: replays have cost too much, so it should take the write lock. */
+bool txn_log_move(struct txn_log *log);
 
 enum replay_scope {
 	REPLAY_EFFECTS, /* on the snapshot that the statements had: reads need not be repeated */

@@ -30,6 +30,31 @@ static struct trip *trip_create(struct hrana *h)
 	return t;
 }
 
+/* ---- claims */
+
+static void go_to_writer(struct hrana *h);
+
+static void on_claims(struct front_request *req, const struct query_error *error)
+{
+	struct hrana *h = req->hrana;
+
+	if (error != NULL && error->code == QUERY_NO_MASTER) {
+		hrana_fail(h, QUERY_STREAM_EXPIRED, HRANA_MASTER_CHANGED);
+	} else if (error != NULL) {
+		hrana_fail_with(h, error);
+	} else if (h->run.next == PLACE_CLAIMS) {
+		stream_run_end_wait(&h->run);
+		hrana_go_on(h);
+	} else {
+		go_to_writer(h);
+	}
+}
+
+static void go_to_claims(struct hrana *h)
+{
+	wait_for_claims(h->req, &h->stream->stream.claimant, on_claims);
+}
+
 /* ---- the writer */
 
 static void on_written(struct http_task *task)
@@ -42,6 +67,9 @@ static void on_written(struct http_task *task)
 	log_set_request_id(job->trace_id);
 	if (job->outcome == WRITE_MOVED) {
 		hrana_fail(h, QUERY_STREAM_EXPIRED, HRANA_MASTER_CHANGED);
+	} else if (job->outcome == WRITE_CLAIMED) {
+		stream_run_take_back(&h->run);
+		go_to_claims(h);
 	} else if (is_committed && write_outlasted_lease(h->req)) {
 		hrana_fail_with(h, &(struct query_error){
 				       .code = QUERY_NO_QUORUM, .outcome_unknown = true, .message = WRITE_LEASE_LOST});
@@ -49,8 +77,6 @@ static void on_written(struct http_task *task)
 		/* A segment that only finds out that its first statement belongs elsewhere has written nothing. */
 		h->has_written |=
 		    is_committed && (h->run.at.step != h->run.start.step || h->run.at.offset != h->run.start.offset);
-		if (h->run.met_conflict)
-			front_count(&h->req->worker->counts.conflicts);
 		hrana_go_on(h);
 	} else {
 		hrana_fail_with(h, &job->error);
@@ -66,7 +92,8 @@ static void on_job_done(struct write_job *job)
 	http_worker_post(t->hrana->req->worker->worker, &t->task);
 }
 
-static void go_to_writer(struct hrana *h)
+/* claimant is NULL unless the job must claim its writes. */
+static void submit(struct hrana *h, struct claimant *claimant)
 {
 	const struct role_functions *role = &frontend_get_options(h->req->worker->frontend)->role;
 	struct trip *t = trip_create(h);
@@ -77,12 +104,14 @@ static void go_to_writer(struct hrana *h)
 		return;
 	t->job.request = h->req->query;
 	t->job.stream = &h->run;
+	t->job.claimant = claimant;
 	t->job.lock_holder = h->run.next == PLACE_LOCK ? h->stream->stream.number : 0;
 	t->job.has_lock = h->stream->stream.state.txn == TXN_LOCK;
 	t->job.trace_id = h->req->query->trace_id;
 	t->job.deadline_ms = h->req->deadline_ms;
 	t->job.done = on_job_done;
-	h->req->query->activity->is_continuation = h->has_written;
+	h->req->query->activity->is_continuation =
+	    h->has_written || claimant_is_transaction(&h->stream->stream.claimant);
 	h->timing = TIMING_WRITE_WHOLE;
 	err = role->submit(role->roles, &t->job, &em);
 	if (err == DB_OK)
@@ -94,6 +123,19 @@ static void go_to_writer(struct hrana *h)
 		hrana_fail(h, QUERY_INTERNAL, em.text);
 	else
 		hrana_fail(h, QUERY_STREAM_EXPIRED, HRANA_MASTER_CHANGED);
+}
+
+static void go_to_writer(struct hrana *h)
+{
+	struct stream *s = &h->stream->stream;
+	const uint64_t label = activity_id(h->req->query->activity);
+
+	if (h->run.next == PLACE_BATCH)
+		submit(h, claimant_begin_write(&s->claimant, label) ? &s->claimant : NULL);
+	else if (s->state.txn == TXN_LOCK || claimant_claim_everything(&s->claimant, label))
+		submit(h, NULL);
+	else
+		go_to_claims(h);
 }
 
 /* ---- a slow-query thread */
@@ -160,16 +202,24 @@ static void go_to_slow_reader(struct hrana *h)
 
 /* ---- the worker */
 
+static void end_segment(struct hrana *h)
+{
+	if (h->run.met_conflict)
+		front_count(&h->req->worker->counts.conflicts);
+	h->run.met_conflict = false;
+	stream_run_go_on(&h->run);
+}
+
 void hrana_go_on(struct hrana *h)
 {
 	struct stream_run *run = &h->run;
 
-	for (stream_run_go_on(run); run->next == PLACE_READER || run->next == PLACE_PRIVATE || run->next == PLACE_GROUP;
-	     stream_run_go_on(run)) {
+	for (end_segment(h); run->next == PLACE_READER || run->next == PLACE_PRIVATE || run->next == PLACE_GROUP;
+	     end_segment(h)) {
 		if (run->next == PLACE_READER)
 			stream_run_read(run, h->req->worker->conn, NULL, NULL);
 		else if (run->next == PLACE_PRIVATE)
-			stream_run_private(run);
+			stream_run_private(run, h->req->worker->conn);
 		else if (!hrana_run_in_group(h))
 			return;
 	}
@@ -182,6 +232,8 @@ void hrana_go_on(struct hrana *h)
 		hrana_fail_with(h, &run->error);
 	else if (run->next == PLACE_SLOW_READER)
 		go_to_slow_reader(h);
+	else if (run->next == PLACE_CLAIMS)
+		go_to_claims(h);
 	else if (run->next == PLACE_QUERY)
 		hrana_ask_query(h);
 	else

@@ -22,6 +22,7 @@ struct streams {
 	const struct frontend_options *options;
 	struct store_holds *holds;
 	struct conn_pool *conns;
+	struct claims *claims;
 	atomic_uint_fast64_t last_number;
 	atomic_size_t swept; /* since memory was given back */
 
@@ -80,6 +81,7 @@ struct client_stream *streams_open(struct streams *t, const char *token, uint64_
 	*s = (struct client_stream){
 	    .stream = {.holds = t->holds, .conns = t->conns, .number = ++t->last_number, .state = *state},
 	    .term = term};
+	s->stream.claimant.all = t->claims;
 	memcpy(s->token, token, token_size);
 	return s;
 }
@@ -290,7 +292,8 @@ static bool is_over(struct streams *t, const struct client_stream *s, const stru
 	if (s->term < sweep->term || now_ms - s->idle_since_ms >= sweep->idle_max_ms ||
 	    (hold->is_held && hold->snapshot.lsn < sweep->keep_lsn))
 		return true;
-	return (s->stream.state.txn == TXN_LOCK || s->stream.state.txn == TXN_GROUP) &&
+	return (s->stream.state.txn == TXN_LOCK || s->stream.state.txn == TXN_GROUP ||
+		claimant_is_transaction(&s->stream.claimant)) &&
 	       auth_check(t->options->auth, &memo, s->token, strlen(s->token), true, name) != AUTH_OK;
 }
 
@@ -343,7 +346,7 @@ size_t streams_count(struct streams *t)
 	return count;
 }
 
-struct streams *streams_create(const struct frontend_options *options, struct conn_pool *conns)
+struct streams *streams_create(const struct frontend_options *options, struct conn_pool *conns, struct claims *claims)
 {
 	struct streams *t = calloc(1, sizeof(*t));
 
@@ -356,6 +359,7 @@ struct streams *streams_create(const struct frontend_options *options, struct co
 	}
 	t->options = options;
 	t->conns = conns;
+	t->claims = claims;
 	pthread_mutex_init(&t->mutex, NULL);
 	TAILQ_INIT(&t->idle);
 	return t;

@@ -36,8 +36,8 @@ struct client_stream {
 	char token[];
 };
 
-/* Borrows both. NULL: out of memory. */
-struct streams *streams_create(const struct frontend_options *options, struct conn_pool *conns);
+/* Borrows all three. NULL: out of memory. */
+struct streams *streams_create(const struct frontend_options *options, struct conn_pool *conns, struct claims *claims);
 void streams_free(struct streams *t); /* no request has a stream; NULL is fine */
 
 /* NULL: out of memory. */

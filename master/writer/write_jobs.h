@@ -45,6 +45,7 @@ enum write_outcome {
 	/* This node is no longer the master, and the request may be sent to the new one. Either it was not executed, or
 	 * it has a request_id and error says that its outcome is unknown. */
 	WRITE_MOVED,
+	WRITE_CLAIMED, /* it was undone, and can be submitted again when its claimant has waited */
 };
 
 /* How a job is executed again. */
@@ -75,6 +76,7 @@ struct write_job {
 	struct stream_run *stream;           /* if set, its next segment runs instead of the request */
 	const struct step *step;             /* if set, it runs instead, and answer gets its encoded reply */
 	const struct feed_append *append;    /* if set, it is added to the group's feed; needs an empty trusted_sql */
+	struct claimant *claimant;           /* if set, it must get the claims for the rows that the job writes */
 	uint64_t waited_ms;                  /* for locked keys, in earlier tries of the request */
 	bool waits_briefly;                  /* for locked keys; then it fails with QUERY_REASON_LOCKED */
 	struct query_load *load;             /* if set, it runs instead of the request; needs `alone` */

@@ -15,7 +15,7 @@ unsigned writer_waiting_count(const struct writer *w)
 
 static bool ends_a_wait(const struct write_job *job)
 {
-	return job->has_lock ||
+	return job->has_lock || (job->claimant != NULL && claimant_is_transaction(job->claimant)) ||
 	       (job->step != NULL && (job->step->kind == STEP_KIND_FINISH || job->step->kind == STEP_KIND_RESOLVE));
 }
 

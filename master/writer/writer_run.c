@@ -420,25 +420,57 @@ static void lose_batch(struct writer *w, struct write_job *job)
 		writer_fail(w, job);
 }
 
-/* As execute(), with a check against the holder of the write lock. False: the job conflicts, and is now blocked. */
+/* Returns the claims of the job's writes, or NULL if it needs none. An index that is already built does not wait. */
+static const struct claim_set *execute_with_claims(struct writer *w, struct write_job *job, bool *batch_lost)
+{
+	struct claim_finder *finder = NULL;
+
+	if (job->claimant != NULL && w->stand_in == NULL)
+		finder = claim_finder_of(w->conn, job->claimant->all);
+	if (finder != NULL)
+		claim_finder_begin_commit(finder, w->conn);
+	*batch_lost = !conn_in_transaction(w->conn); /* The finder has failed to read a page. */
+	if (!*batch_lost)
+		execute(w, job, batch_lost);
+	return finder != NULL ? claim_finder_end_commit(finder) : NULL;
+}
+
+static void send_back(struct writer *w, struct write_job *job)
+{
+	pthread_mutex_lock(&w->mutex);
+	job_end(&w->jobs, job, WRITE_CLAIMED);
+	writer_unlock(w);
+}
+
+/* As execute(), with checks against the holder of the write lock and against claims. False: the job conflicts, and is
+ * now blocked or back with its submitter. */
 static bool execute_checked(struct writer *w, struct write_job *job, bool *batch_lost)
 {
-	bool keeps;
+	const struct claim_set *claims = NULL;
+	bool is_blocked = false, is_claimed = false, keeps;
 
 	*batch_lost = query_savepoint_open(w->conn, &job->error) != QUERY_OK;
 	if (!*batch_lost)
-		execute(w, job, batch_lost);
+		claims = execute_with_claims(w, job, batch_lost);
 	if (*batch_lost)
 		return true;
-	keeps = job->error.code != QUERY_OK || !writer_batch_conflicts(w, batch_lost);
+	if (job->error.code == QUERY_OK && w->txn.checks_each)
+		is_blocked = writer_batch_conflicts(w, batch_lost);
+	if (job->error.code == QUERY_OK && claims != NULL && !is_blocked)
+		is_claimed = claimant_request(job->claimant, STEP_CLAIMS_COMMIT, claims) == CLAIMS_WAIT;
+	keeps = !is_blocked && !is_claimed;
 	*batch_lost = *batch_lost || query_savepoint_close(w->conn, keeps, &job->error) != QUERY_OK;
 	if (keeps)
 		return true;
-	if (*batch_lost) {
+	/* SQLite would commit the pages that the rollback to the savepoint has restored. */
+	if (*batch_lost || (is_claimed && !writer_has(w, JOB_EXECUTED))) {
 		query_batch_rollback(w->conn);
 		retry_batch(w, RETRY_TOGETHER);
 	}
-	writer_block(w, job);
+	if (is_blocked)
+		writer_block(w, job);
+	else
+		send_back(w, job);
 	return false;
 }
 
@@ -451,7 +483,7 @@ void writer_run_in_batch(struct writer *w, struct write_job *job)
 		writer_fail(w, job);
 		return;
 	}
-	if (!w->txn.checks_each)
+	if (!w->txn.checks_each && job->claimant == NULL)
 		execute(w, job, &batch_lost);
 	else if (!execute_checked(w, job, &batch_lost))
 		return;

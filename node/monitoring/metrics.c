@@ -89,6 +89,13 @@ static void put_transactions(struct metrics_text *m, const struct frontend_count
 		    front->evictions);
 	metrics_one(m, "transaction_replays_total", "counter", "Replays of open transactions on another connection.",
 		    front->replays);
+	metrics_one(m, "claim_waits_total", "counter", "Statements and writes that have waited for claims.",
+		    front->claims.waits);
+	metrics_one(m, "claim_deadlocks_total", "counter", "Deadlocks between claims.", front->claims.deadlocks);
+	metrics_one(m, "claim_timeouts_total", "counter", "Waits for claims that have reached their time limit.",
+		    front->claims.timeouts);
+	metrics_one(m, "claim_waiters", "gauge", "Requests that wait for claims.", front->claims.waiters);
+	metrics_one(m, "claim_bytes", "gauge", "Memory of claims.", front->claims.bytes);
 	metrics_family(m, "partition_attempts_total", "counter",
 		       "Attempts of transactions over partitions that this node has routed, by how they ended.");
 	metrics_sample(m, "end=\"committed\"", front->group_commits);

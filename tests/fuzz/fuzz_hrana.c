@@ -4,7 +4,7 @@
  * Each line of the input is a request: a JSON body, after a '!' that of a cursor, after a '1' or '2' that of /v1/execute
  * or /v1/batch; or else SQL, which becomes one `execute` for each part between two '|'. Nothing is committed. Every run
  * ends; an answer is JSON, a pipeline's with one result for each request; connections are left without a transaction or
- * a setting of the stream.
+ * a setting of the stream. Each input also runs at /parallel/, where the claims of its statements are found.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -23,6 +23,7 @@
 static struct store *store;
 static struct store_holds *holds;
 static struct conn_pool *conns;
+static struct claims *claims;
 static struct rowid_counters *rowids;
 static struct query_conn *reader, *writer;
 static struct txn_log lock_log;
@@ -44,6 +45,7 @@ static void close_all(void)
 	query_conn_free(reader);
 	conn_pool_free(conns);
 	query_conn_free(writer);
+	claims_free(claims);
 	rowid_counters_free(rowids);
 	store_holds_free(holds);
 	store_close(store);
@@ -60,14 +62,23 @@ static void open_all(void)
 	store_set_term(store, 1);
 	FUZZ_CHECK((rowids = rowid_counters_create(true)) != NULL);
 	writer = open_conn(store_open_writer);
-	FUZZ_CHECK(conn_run(writer, "CREATE TABLE t(a INTEGER PRIMARY KEY, b UNIQUE); INSERT INTO t VALUES (1, 1);"
-				    "CREATE TABLE u(a REFERENCES t DEFERRABLE INITIALLY DEFERRED)") == SQLITE_OK);
+	FUZZ_CHECK(
+	    conn_run(
+		writer,
+		"CREATE TABLE t(a INTEGER PRIMARY KEY, b UNIQUE); INSERT INTO t VALUES (1, 1);"
+		"CREATE TABLE u(a REFERENCES t DEFERRABLE INITIALLY DEFERRED);"
+		"CREATE TABLE w(k TEXT COLLATE NOCASE PRIMARY KEY, g AS (n + 1), n INT CHECK (n > 0)) WITHOUT ROWID;"
+		"CREATE VIEW v AS SELECT * FROM t JOIN w ON n = a; INSERT INTO w VALUES ('x', 1);"
+		"CREATE TRIGGER r BEFORE UPDATE ON w WHEN NEW.n > 1 BEGIN "
+		"  INSERT OR IGNORE INTO t VALUES (NEW.n, OLD.k); SELECT RAISE(IGNORE) FROM v WHERE b = NEW.k; END") ==
+	    SQLITE_OK);
 	FUZZ_CHECK(store_sync(store, NULL, &em) == DB_OK);
 	store_set_committed(store, store_tip_lsn(store));
 	reader = open_conn(store_open_reader);
 	conns = conn_pool_create(store, &reader->options, 1);
 	holds = store_holds_create(store);
-	FUZZ_CHECK(conns != NULL && holds != NULL && atexit(close_all) == 0);
+	claims = claims_create(DEADLINE_MS);
+	FUZZ_CHECK(claims != NULL && conns != NULL && holds != NULL && atexit(close_all) == 0);
 }
 
 static void check_clean(const struct query_conn *c)
@@ -131,7 +142,7 @@ static void run_to_end(struct stream_run *run)
 		else if (run->next == PLACE_GROUP) /* It needs the gateway. */
 			run->next = PLACE_FAILED;
 		else if (run->next == PLACE_PRIVATE)
-			stream_run_private(run);
+			stream_run_private(run, reader);
 		else
 			stream_run_read(run, reader, run->next == PLACE_SLOW_READER ? &never_full : NULL, NULL);
 		check_clean(reader);
@@ -212,11 +223,12 @@ static void check_unparsed(const struct buf *body, const struct query_error *err
 }
 
 /* False: the stream is closed. */
-static bool run_line(struct stream *stream, const char *p, const char *end)
+static bool run_line(struct stream *stream, enum stream_url url, const char *p, const char *end)
 {
 	const struct query_request_limits limits = {.sql_length_max = 4096, .statements_max = 100};
 	struct run_options options = {
 	    .role = AUTH_ADMIN,
+	    .url = url,
 	    .loss = &(const struct query_error){.code = QUERY_STREAM_EXPIRED},
 	    .limits = {.ops_max = 1000, .deadline_ms = clock_mono_ms() + DEADLINE_MS, .result_bytes_max = 1 << 20}};
 	struct query_error error;
@@ -251,22 +263,28 @@ static bool run_line(struct stream *stream, const char *p, const char *end)
 	return goes_on;
 }
 
-int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+static void run_input(const uint8_t *data, size_t size, enum stream_url url)
 {
 	const char *p = (const char *)data, *line_end;
-	struct stream stream = {0};
+	struct stream stream = {.claimant.all = claims};
 
-	if (store == NULL)
-		open_all();
 	rowid_counters_reset(rowids, NULL);
 	stream.holds = holds;
 	stream.conns = conns;
-	while (size > 0 && (line_end = memchr(p, '\n', size)) != NULL && run_line(&stream, p, line_end)) {
+	while (size > 0 && (line_end = memchr(p, '\n', size)) != NULL && run_line(&stream, url, p, line_end)) {
 		size -= (size_t)(line_end + 1 - p);
 		p = line_end + 1;
 	}
 	leave_lock(false);
 	stream_fini(&stream);
-	FUZZ_CHECK(conn_pool_get_counters(conns).kept == 0);
+	FUZZ_CHECK(conn_pool_get_counters(conns).kept == 0 && claims_get_counters(claims).bytes == 0);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	if (store == NULL)
+		open_all();
+	run_input(data, size, URL_PLAIN);
+	run_input(data, size, URL_PARALLEL);
 	return 0;
 }

@@ -16,6 +16,7 @@ common/config                  common/json common/file
 common/auth
 common/sql
 common/api                     common/auth common/sql
+common/probe                   common/sql common/api
 common/wal
 common/store                   common/wal
 common/http                    common/auth common/api
@@ -31,6 +32,11 @@ common/query/diagnostics       common/sql common/api common/query
 common/query/dump              common/sql common/api common/partition common/query
 common/rows                    common/api common/partition common/query
 common/hrana                   common/sql common/api common/query
+common/claims/rules            common/api
+common/claims                  common/claims/rules
+common/claims/finder           common/sql common/api common/probe common/query/functions common/query
+common/claims/finder           common/claims/rules common/claims
+common/transaction             common/claims/finder
 common/transaction             common/sql common/api common/store common/query common/rows common/hrana
 common/wire                    common/auth common/wal
 console                        common/http
@@ -43,10 +49,11 @@ federation/scan                federation/schema
 federation                     common/sql common/api common/client common/query common/rows federation/plan
 federation                     federation/remote federation/schema federation/scan
 partition/plan                 common/sql common/api common/partition common/query common/query/functions
+partition/plan                 common/probe
 partition/read                 common/sql common/api common/partition common/query federation/schema federation/scan
-partition/read                 federation partition/plan
+partition/read                 federation partition/plan common/probe
 partition/write                common/sql common/api common/partition common/query common/rows federation/remote
-partition/write                partition/plan partition/read
+partition/write                partition/plan partition/read common/probe
 partition/participant          common/sql common/api common/partition common/query common/query/dump common/rows
 partition/participant          common/transaction
 master/snapshot                common/wire
@@ -61,7 +68,7 @@ gateway                        common/api common/store common/client common/http
 gateway                        common/query/dump common/rows common/transaction common/wire federation/plan federation
 gateway                        common/feed master/replication master/writer replica
 gateway                        common/partition partition/plan replica/salvage federation/remote common/sql
-gateway                        common/query/functions
+gateway                        common/query/functions common/claims
 partition                      common/feed common/partition gateway
 partition/router               common/sql common/api common/partition common/query partition/read gateway
 partition/router               common/client common/store common/transaction federation/remote partition/participant
@@ -70,7 +77,7 @@ partition/snapshot             common/rows federation/remote partition/read part
 partition/snapshot             partition/router
 partition/transaction          common/sql common/api common/partition common/query common/http common/rows
 partition/transaction          common/transaction federation/remote partition/plan partition/write gateway
-partition/transaction          partition/router partition/snapshot
+partition/transaction          partition/router partition/snapshot common/probe
 partition/rebalance            common/sql common/api common/partition common/query common/feed partition/participant
 partition/rebalance            gateway partition/router partition/transaction
 partition/feed                 common/sql common/partition common/query partition/router partition/rebalance
@@ -140,9 +147,10 @@ shell/main.c                   shell/export shell/import shell/prompt shell/sess
 supervisor/commands/other_partitions.c supervisor/backup
 supervisor/main.c              supervisor/commands
 '
-# The core only decides and does no I/O, so it may include only these system headers.
-core=supervisor/cluster
+# The cores only decide and do no I/O, so they may include only these system headers.
+core='^(supervisor/cluster|common/claims/rules)$'
 core_system='assert.h inttypes.h limits.h signal.h stdarg.h stdbool.h stddef.h stdint.h stdio.h stdlib.h string.h'
+core_system="$core_system sys/queue.h xxhash.h"
 
 sources=$(find common federation partition master replica gateway node supervisor shell sink console -name '*.[ch]')
 
@@ -180,7 +188,7 @@ grep '^#include' $sources | awk -F '["<>]' -v folders="$folders" -v core="$core"
 		from = folder_of(file)
 		to = folder_of($2)
 	}
-	from == core && /</ && !($2 in harmless) {
+	from ~ core && /</ && !($2 in harmless) {
 		complain(file " includes " $2 ": the core does no I/O")
 	}
 	/"/ && to != from && !(known[to] && known[to] <= 5 && known[to] < known[from]) && $2 != "config.h" && !((from, to) in allowed) && !((file, to) in allowed) {

@@ -28,6 +28,8 @@ void capture_use_settings(struct query_conn *c, const struct feed_settings *sett
 
 /* Sets or, with NULL, removes a second user of the connection's preupdate hook. Needs capture_is_possible(). */
 void capture_share_hook(struct query_conn *c, conn_row_hook *hook, void *arg);
+/* The same for a third user, which comes and goes with each statement. So the hook stays installed. */
+void capture_watch_rows(struct query_conn *c, conn_row_hook *hook, void *arg);
 void capture_install_hook(struct query_conn *c); /* or removes it, if nobody needs it */
 
 /* ---- called by the code that executes statements, only while c->capture is set */

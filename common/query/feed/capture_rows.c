@@ -290,6 +290,8 @@ static void on_row(void *arg, sqlite3 *db, int op, const char *schema, const cha
 	c->group->is_copy = false;
 	if (c->row_hook != NULL)
 		c->row_hook(c->row_hook_arg, db, op, schema, name, old_rowid, new_rowid);
+	if (c->row_watch != NULL)
+		c->row_watch(c->row_watch_arg, db, op, schema, name, old_rowid, new_rowid);
 	if (c->group->is_stepping && strcmp(schema, "main") == 0)
 		group_check_row(c, op, name, old_rowid, new_rowid);
 	if (cp == NULL)
@@ -321,9 +323,21 @@ bool capture_is_possible(void)
 
 void capture_install_hook(struct query_conn *c)
 {
-	bool is_needed = c->capture != NULL || c->row_hook != NULL || c->group->has_hook;
+	bool is_needed = c->capture != NULL || c->row_hook != NULL || c->has_watched_rows || c->group->has_hook;
 
 	sqlite3_preupdate_hook(c->db, is_needed ? on_row : NULL, c);
+}
+
+void capture_watch_rows(struct query_conn *c, conn_row_hook *hook, void *arg)
+{
+	c->row_watch = hook;
+	c->row_watch_arg = arg;
+	if (hook == NULL || c->has_watched_rows)
+		return;
+	c->has_watched_rows = true;
+	capture_install_hook(c);
+	/* SQLite must prepare a DELETE FROM t again: if it was prepared without a hook, it calls none. */
+	authorizer_install(&c->authorizer, c->db);
 }
 
 void capture_share_hook(struct query_conn *c, conn_row_hook *hook, void *arg)

@@ -189,6 +189,11 @@ void guard_set_preparing(bool preparing)
 void guard_install(struct guard *g, sqlite3 *db)
 {
 	guard_disarm(g);
+	guard_watch(g, db);
+}
+
+void guard_watch(struct guard *g, sqlite3 *db)
+{
 	sqlite3_progress_handler(db, GUARD_PERIOD_OPS, on_progress, g);
 }
 

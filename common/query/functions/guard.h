@@ -54,6 +54,7 @@ struct guard {
 };
 
 void guard_install(struct guard *g, sqlite3 *db); /* g outlives db's use of it */
+void guard_watch(struct guard *g, sqlite3 *db);   /* the same, but g keeps its state */
 void guard_arm(struct guard *g, uint64_t ops_max, uint64_t deadline_ms, const atomic_bool *cancelled);
 void guard_disarm(struct guard *g);
 

@@ -1,0 +1,220 @@
+/* claims.c - see claims.h. */
+#include "common/claims/claims.h"
+
+#include <assert.h>
+#include <pthread.h>
+#include <stdlib.h>
+
+#include "common/base/clock.h"
+#include "common/base/container.h"
+#include "common/base/integer.h"
+
+/* Writes go on claiming for so long after the last transaction, so that the next one need not wait for all of them. */
+#define IN_USE_MS 10000
+
+/* Tests set this variable to a percentage, to show that no result depends on claims. */
+#define DROP_VARIABLE "GRIZZLY_TEST_DROP_CLAIMS"
+
+struct claims {
+	uint64_t wait_ms, drop_percent;
+
+	pthread_mutex_t mutex; /* guards what follows, and each claimant's owner and wake */
+	struct scheduler *scheduler;
+	size_t transactions, counted;
+	uint64_t in_use_until_ms;
+	struct claimant for_counted; /* claims everything in their place, from the first transaction on */
+	unsigned drop_seed;
+};
+
+static void unlock(struct claims *all)
+{
+	struct claim_owner *woken;
+
+	while ((woken = scheduler_take_woken(all->scheduler)) != NULL) {
+		struct claimant *c = CONTAINER_OF(woken, struct claimant, owner);
+		void (*wake)(void *) = c->wake;
+
+		c->wake = NULL;
+		if (wake != NULL)
+			wake(c->wake_arg);
+	}
+	pthread_mutex_unlock(&all->mutex);
+}
+
+/* ---- requests */
+
+static void join_as_transaction(struct claims *all, struct claimant *c, uint64_t label)
+{
+	if (all->counted > 0 && all->for_counted.role == CLAIMANT_ABSENT) {
+		assert(all->transactions == 0); /* So the request is granted. */
+		all->for_counted.role = CLAIMANT_WRITE;
+		scheduler_join(all->scheduler, &all->for_counted.owner, 0);
+		scheduler_request(all->scheduler, &all->for_counted.owner, STEP_CLAIMS_LOCK, NULL, clock_mono_ms());
+	}
+	all->transactions++;
+	c->role = CLAIMANT_TRANSACTION;
+	scheduler_join(all->scheduler, &c->owner, label);
+}
+
+bool claimant_begin_snapshot(struct claimant *c, uint64_t label)
+{
+	struct claims *all = c->all;
+	bool is_granted;
+
+	pthread_mutex_lock(&all->mutex);
+	if (c->role == CLAIMANT_ABSENT)
+		join_as_transaction(all, c, label);
+	assert(c->role == CLAIMANT_TRANSACTION);
+	is_granted = c->owner.has_snapshot || scheduler_request(all->scheduler, &c->owner, STEP_CLAIMS_BEGIN, NULL,
+								clock_mono_ms()) == CLAIMS_GRANTED;
+	if (is_granted)
+		scheduler_note_snapshot(all->scheduler, &c->owner);
+	unlock(all);
+	return is_granted;
+}
+
+bool claimant_begin_write(struct claimant *c, uint64_t label)
+{
+	struct claims *all = c->all;
+
+	if (c->role != CLAIMANT_ABSENT)
+		return c->role != CLAIMANT_COUNTED;
+	pthread_mutex_lock(&all->mutex);
+	if (all->transactions > 0 || all->for_counted.role != CLAIMANT_ABSENT ||
+	    clock_coarse_ms() < all->in_use_until_ms) {
+		c->role = CLAIMANT_WRITE;
+		scheduler_join(all->scheduler, &c->owner, label);
+	} else {
+		c->role = CLAIMANT_COUNTED;
+		all->counted++;
+	}
+	pthread_mutex_unlock(&all->mutex);
+	return c->role == CLAIMANT_WRITE;
+}
+
+bool claimant_claim_everything(struct claimant *c, uint64_t label)
+{
+	return !claimant_begin_write(c, label) || claimant_request(c, STEP_CLAIMS_LOCK, NULL) == CLAIMS_GRANTED;
+}
+
+enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, const struct claim_set *set)
+{
+	const uint64_t now_ms = clock_mono_ms();
+	const struct claim_set none = {0};
+	struct claims *all = c->all;
+	enum claim_verdict verdict;
+
+	assert(c->role >= CLAIMANT_WRITE);
+	pthread_mutex_lock(&all->mutex);
+	if (set != NULL && (uint64_t)rand_r(&all->drop_seed) % 100 < all->drop_percent)
+		set = &none;
+	verdict = scheduler_request(all->scheduler, &c->owner, step, set, now_ms);
+	unlock(all);
+	return verdict;
+}
+
+void claimant_release(struct claimant *c)
+{
+	struct claims *all = c->all;
+
+	if (c->role == CLAIMANT_ABSENT)
+		return;
+	pthread_mutex_lock(&all->mutex);
+	assert(c->wake == NULL);
+	if (c->role != CLAIMANT_COUNTED) {
+		scheduler_leave(all->scheduler, &c->owner);
+	} else if (--all->counted == 0 && all->for_counted.role != CLAIMANT_ABSENT) {
+		scheduler_leave(all->scheduler, &all->for_counted.owner);
+		all->for_counted.role = CLAIMANT_ABSENT;
+	}
+	if (c->role == CLAIMANT_TRANSACTION && --all->transactions == 0)
+		all->in_use_until_ms = clock_coarse_ms() + IN_USE_MS;
+	unlock(all);
+	c->role = CLAIMANT_ABSENT;
+}
+
+/* ---- waits */
+
+bool claimant_await(struct claimant *c, void (*wake)(void *arg), void *arg)
+{
+	bool waits;
+
+	pthread_mutex_lock(&c->all->mutex);
+	waits = c->owner.verdict == CLAIMS_WAIT;
+	c->wake = waits ? wake : NULL;
+	c->wake_arg = arg;
+	pthread_mutex_unlock(&c->all->mutex);
+	return waits;
+}
+
+bool claimant_cancel_wait(struct claimant *c)
+{
+	return claimant_await(c, NULL, NULL);
+}
+
+uint64_t claimant_check_wait(struct claimant *c, uint64_t until_ms)
+{
+	const uint64_t now_ms = clock_mono_ms();
+	struct claims *all = c->all;
+	uint64_t label = 0;
+
+	pthread_mutex_lock(&all->mutex);
+	if (c->owner.verdict == CLAIMS_WAIT && (now_ms >= until_ms || now_ms >= c->owner.asked_ms + all->wait_ms))
+		scheduler_time_out(all->scheduler, &c->owner, now_ms > all->wait_ms ? now_ms - all->wait_ms : 0);
+	if (c->owner.verdict == CLAIMS_WAIT)
+		label = scheduler_blocker_label(all->scheduler, &c->owner);
+	unlock(all);
+	return label;
+}
+
+bool claimant_is_stale(const struct claimant *c)
+{
+	assert(c->owner.verdict != CLAIMS_WAIT); /* So no other thread changes it. */
+	return c->owner.verdict == CLAIMS_STALE;
+}
+
+/* ---- the whole */
+
+struct intent claims_get_intent(struct claims *all, uint64_t form)
+{
+	struct intent intent;
+
+	pthread_mutex_lock(&all->mutex);
+	intent = scheduler_intent(all->scheduler, form);
+	pthread_mutex_unlock(&all->mutex);
+	return intent;
+}
+
+struct claim_counters claims_get_counters(struct claims *all)
+{
+	struct claim_counters counters;
+
+	pthread_mutex_lock(&all->mutex);
+	counters = scheduler_counters(all->scheduler);
+	pthread_mutex_unlock(&all->mutex);
+	return counters;
+}
+
+struct claims *claims_create(uint64_t wait_ms)
+{
+	struct claims *all = calloc(1, sizeof(*all));
+
+	if (all == NULL || (all->scheduler = scheduler_create()) == NULL) {
+		free(all);
+		return NULL;
+	}
+	all->wait_ms = wait_ms;
+	all->drop_percent = integer_or_zero(getenv(DROP_VARIABLE), 100);
+	pthread_mutex_init(&all->mutex, NULL);
+	return all;
+}
+
+void claims_free(struct claims *all)
+{
+	if (all == NULL)
+		return;
+	assert(all->transactions == 0 && all->counted == 0);
+	scheduler_free(all->scheduler);
+	pthread_mutex_destroy(&all->mutex);
+	free(all);
+}

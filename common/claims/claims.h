@@ -1,0 +1,61 @@
+/*
+ * claims.h - a master's claims, which make writes and the transactions of /parallel/ wait for each other.
+ *
+ * rules/ decides who waits, and finder/ finds the claims of SQL. This file adds the lock and the clock. While nobody
+ * uses /parallel/, writes are only counted, and the first transaction waits until those have ended.
+ *
+ * Any thread, but one at a time for each claimant.
+ */
+#ifndef GRIZZLY_COMMON_CLAIMS_CLAIMS_H
+#define GRIZZLY_COMMON_CLAIMS_CLAIMS_H
+
+#include "common/claims/rules/scheduler.h"
+
+struct claims;
+
+/* A stream or a write request. All zero at first, except for `all`. */
+struct claimant {
+	struct claims *all;
+
+	/* Private. */
+	enum { CLAIMANT_ABSENT, CLAIMANT_COUNTED, CLAIMANT_WRITE, CLAIMANT_TRANSACTION } role;
+	struct claim_owner owner;
+	void (*wake)(void *arg);
+	void *wake_arg;
+};
+
+/* wait_ms limits each wait. NULL: out of memory. */
+struct claims *claims_create(uint64_t wait_ms);
+void claims_free(struct claims *all); /* every claimant is released; NULL is fine */
+struct claim_counters claims_get_counters(struct claims *all);
+struct intent claims_get_intent(struct claims *all, uint64_t form);
+
+/* A label is an id of SHOW QUERIES. After false or CLAIMS_WAIT, call claimant_await(), and then ask again. */
+
+/* Before a parallel transaction takes a snapshot. */
+bool claimant_begin_snapshot(struct claimant *c, uint64_t label);
+/* Before a job goes to the writer. Returns whether the job must claim its writes. */
+bool claimant_begin_write(struct claimant *c, uint64_t label);
+/* Before writes that claim nothing themselves, such as those under the write lock. */
+bool claimant_claim_everything(struct claimant *c, uint64_t label);
+enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, const struct claim_set *set);
+/* The transaction or write has ended, and its commit is visible. Does nothing if it has not begun. */
+void claimant_release(struct claimant *c);
+
+static inline bool claimant_is_transaction(const struct claimant *c)
+{
+	return c->role == CLAIMANT_TRANSACTION;
+}
+
+/* ---- waits */
+
+/* Calls wake() once when the wait is over: on any thread, and with the lock held. False: it is over already. */
+bool claimant_await(struct claimant *c, void (*wake)(void *arg), void *arg);
+/* Withdraws that call; the claimant must be released next. False: wake() has been called. */
+bool claimant_cancel_wait(struct claimant *c);
+/* Ends the wait if it has lasted for wait_ms, or until until_ms. Returns the blocker's label, or 0 if it has none. */
+uint64_t claimant_check_wait(struct claimant *c, uint64_t until_ms);
+/* After the wait: whether the transaction needs a new snapshot. */
+bool claimant_is_stale(const struct claimant *c);
+
+#endif

@@ -1,0 +1,229 @@
+/* scan_plan.c - see finder_priv.h: takes a scan's conditions and order from SQLite, and passes them on to the source. */
+#include "common/claims/finder/finder_priv.h"
+
+#include <xxhash.h>
+
+#include "common/base/array.h"
+
+#define PLANS_MAX  256
+#define TABLE_ROWS 1e6 /* SQLite assumes about as many without statistics */
+
+/* NULL: the probe evaluates this operator itself. */
+static const char *operator_text(int op)
+{
+	switch (op) {
+	case SQLITE_INDEX_CONSTRAINT_EQ:
+		return "=";
+	case SQLITE_INDEX_CONSTRAINT_NE:
+		return "<>";
+	case SQLITE_INDEX_CONSTRAINT_LT:
+		return "<";
+	case SQLITE_INDEX_CONSTRAINT_LE:
+		return "<=";
+	case SQLITE_INDEX_CONSTRAINT_GT:
+		return ">";
+	case SQLITE_INDEX_CONSTRAINT_GE:
+		return ">=";
+	case SQLITE_INDEX_CONSTRAINT_IS:
+		return "IS";
+	case SQLITE_INDEX_CONSTRAINT_ISNULL:
+		return "IS NULL";
+	case SQLITE_INDEX_CONSTRAINT_ISNOTNULL:
+		return "IS NOT NULL";
+	default:
+		return NULL;
+	}
+}
+
+/* -1: the column can have no range. */
+static int ranged_column(const struct claim_table *t, int cid)
+{
+	const int column = cid < (int)t->sql.all_count ? claim_table_column(t, cid) : -1;
+
+	return column != COLUMN_OTHERS ? column : -1;
+}
+
+/* ---- choosing */
+
+static void take_order(struct scan_plan *p, sqlite3_index_info *info)
+{
+	if (info->nOrderBy > SCAN_ORDER_MAX)
+		return;
+	for (int i = 0; i < info->nOrderBy; i++) {
+		p->order[i].is_descending = info->aOrderBy[i].desc;
+		if ((p->order[i].column = ranged_column(p->table, info->aOrderBy[i].iColumn)) < 0)
+			return;
+	}
+	p->order_count = info->nOrderBy;
+	info->orderByConsumed = p->order_count > 0;
+}
+
+/* SQLite would scan once for each value after IN, and then have to sort all rows itself. */
+static void take_terms(struct scan_plan *p, sqlite3_index_info *info)
+{
+	for (int i = 0; i < info->nConstraint && p->term_count < SCAN_TERMS_MAX; i++) {
+		const struct sqlite3_index_constraint *c = &info->aConstraint[i];
+		struct scan_term term = {.op = c->op};
+
+		if (!c->usable || operator_text(c->op) == NULL ||
+		    (term.column = ranged_column(p->table, c->iColumn)) < 0)
+			continue;
+		term.collation = collation_named(sqlite3_vtab_collation(info, i));
+		if (term.collation == COLLATION_UNKNOWN)
+			continue;
+		if (p->order_count > 0 && p->list_term < 0 && sqlite3_vtab_in(info, i, 1))
+			p->list_term = p->term_count;
+		p->terms[p->term_count++] = term;
+		info->aConstraintUsage[i].argvIndex = p->term_count;
+	}
+}
+
+struct restrictions {
+	uint64_t equal, compared; /* columns */
+};
+
+static struct restrictions restrictions_of(const struct scan_plan *p)
+{
+	struct restrictions r = {0};
+
+	for (const struct scan_term *term = p->terms; term < p->terms + p->term_count; term++) {
+		if (term->op == SQLITE_INDEX_CONSTRAINT_EQ)
+			r.equal |= COLUMN_BIT(term->column);
+		if (term->op != SQLITE_INDEX_CONSTRAINT_NE && term->op != SQLITE_INDEX_CONSTRAINT_ISNOTNULL)
+			r.compared |= COLUMN_BIT(term->column);
+	}
+	return r;
+}
+
+static double rows_by_index(const struct table_index *x, struct restrictions r)
+{
+	size_t prefix = 0;
+	double rows;
+
+	if (x->is_unique && x->filter == 0 && (x->columns & ~r.equal) == 0)
+		return 1;
+	while (prefix < x->order_count && (r.equal & COLUMN_BIT(x->order[prefix])))
+		prefix++;
+	rows = prefix == 0 ? TABLE_ROWS : 400.0 / (double)(prefix * prefix);
+	return prefix < x->order_count && (r.compared & COLUMN_BIT(x->order[prefix])) ? rows / 4 : rows;
+}
+
+/* The estimates make the probe join tables in about the order of the real plan. */
+static void estimate(struct scan_plan *p, sqlite3_index_info *info)
+{
+	const struct claim_table *t = p->table;
+	const struct restrictions r = restrictions_of(p);
+	double rows = t->rowid >= 0 && (r.equal & COLUMN_BIT(t->rowid)) ? 1 : TABLE_ROWS;
+
+	for (const struct table_index *x = t->indexes; x < t->indexes + t->index_count; x++)
+		if (rows_by_index(x, r) < rows)
+			rows = rows_by_index(x, r);
+	p->is_unique = rows <= 1;
+	info->estimatedCost = 10 + rows;
+	info->estimatedRows = 1 + (sqlite3_int64)(rows / (2 + 4 * p->term_count));
+}
+
+/* Rows come in the order of whichever index the real plan uses, unless ORDER BY leaves no ties. */
+static uint64_t ordering_columns(const struct scan_plan *p)
+{
+	const struct claim_table *t = p->table;
+	uint64_t columns = t->key, sorted = 0;
+
+	for (int i = 0; i < p->order_count; i++)
+		sorted |= COLUMN_BIT(p->order[i].column);
+	if (p->is_unique || (t->key & ~sorted) == 0)
+		return 0;
+	for (const struct table_index *x = t->indexes; x < t->indexes + t->index_count; x++) {
+		const bool is_covering = p->used != 0 && (p->used & ~(x->columns | t->key)) == 0;
+
+		if (is_covering || x->order_count == 0 || (p->used & COLUMN_BIT(x->order[0])))
+			columns |= x->columns;
+	}
+	return columns;
+}
+
+static uint64_t used_columns(const struct claim_table *t, uint64_t by_cid)
+{
+	const uint64_t first = COLUMN_BIT(COLUMN_OTHERS) - 1;
+
+	return ((by_cid & first) | ((by_cid & ~first) != 0 ? COLUMN_BIT(COLUMN_OTHERS) : 0)) & t->all;
+}
+
+/* Finders share a connection's statements, so the hash has the table's id instead of its address. */
+static uint64_t hash_plan(const struct scan_plan *p, int64_t version)
+{
+	const uint64_t fields[] = {p->table->id, p->used, (uint64_t)p->list_term, (uint64_t)version};
+	uint64_t hash = XXH3_64bits(fields, sizeof(fields));
+
+	hash = XXH3_64bits_withSeed(p->terms, (size_t)p->term_count * sizeof(p->terms[0]), hash);
+	return XXH3_64bits_withSeed(p->order, (size_t)p->order_count * sizeof(p->order[0]), hash);
+}
+
+int scan_plan_choose(struct claim_finder *f, const struct claim_table *t, sqlite3_index_info *info)
+{
+	struct scan_plan p = {.table = t, .used = used_columns(t, info->colUsed), .list_term = -1};
+	struct probe_query *q = f->query;
+	size_t i = 0;
+
+	if (q->may_stop)
+		take_order(&p, info);
+	take_terms(&p, info);
+	estimate(&p, info);
+	p.reads = p.used | (q->is_select || q->may_stop ? ordering_columns(&p) : 0);
+	p.hash = hash_plan(&p, f->version);
+	while (i < q->plan_count && q->plans[i].hash != p.hash)
+		i++;
+	if (i == PLANS_MAX || !ARRAY_RESERVE(q->plans, q->plan_capacity, i + 1))
+		return SQLITE_TOOBIG;
+	q->plans[i] = p;
+	q->plan_count += i == q->plan_count;
+	info->idxNum = (int)i;
+	return SQLITE_OK;
+}
+
+/* ---- the source's statement */
+
+static const char *name_of(const struct claim_table *t, int column)
+{
+	return column == t->rowid ? sql_table_rowid(&t->sql) : t->sql.all[column].name;
+}
+
+static void put_term(sqlite3_str *out, const struct scan_plan *p, int index, int list_length)
+{
+	static const char *const collations[] = {"BINARY", "NOCASE", "RTRIM"};
+	const struct scan_term *term = &p->terms[index];
+
+	sqlite3_str_appendf(out, " %s \"%w\"", index == 0 ? "WHERE" : "AND", name_of(p->table, term->column));
+	if (scan_term_has_value(term) && term->collation != p->table->types[term->column].collation)
+		sqlite3_str_appendf(out, " COLLATE %s", collations[term->collation]);
+	if (index != p->list_term) {
+		sqlite3_str_appendf(out, " %s%s", operator_text(term->op), scan_term_has_value(term) ? " ?" : "");
+		return;
+	}
+	sqlite3_str_appendall(out, " IN (");
+	for (int i = 0; i < list_length; i++)
+		sqlite3_str_appendall(out, i == 0 ? "?" : ",?");
+	sqlite3_str_appendall(out, ")");
+}
+
+char *scan_plan_sql(const struct scan_plan *p, int list_length)
+{
+	const struct claim_table *t = p->table;
+	sqlite3_str *out = sqlite3_str_new(NULL);
+
+	sqlite3_str_appendall(out, "SELECT ");
+	for (const struct sql_column *c = t->sql.all; c < t->sql.all + t->sql.all_count; c++) {
+		if ((p->used | t->indexed) & COLUMN_BIT(claim_table_column(t, c->cid)))
+			sqlite3_str_appendf(out, "\"%w\", ", c->name);
+		else
+			sqlite3_str_appendall(out, "NULL, ");
+	}
+	sqlite3_str_appendf(out, "%s FROM main.\"%w\"", t->sql.rowid_name != NULL ? t->sql.rowid_name : "NULL",
+			    t->sql.name);
+	for (int i = 0; i < p->term_count; i++)
+		put_term(out, p, i, list_length);
+	for (int i = 0; i < p->order_count; i++)
+		sqlite3_str_appendf(out, "%s \"%w\"%s", i == 0 ? " ORDER BY" : ",", name_of(t, p->order[i].column),
+				    p->order[i].is_descending ? " DESC" : "");
+	return sqlite3_str_finish(out);
+}

@@ -1,0 +1,88 @@
+/* wait_for_claims.c - requests that wait for the claims of others (common/claims/claims.h), on no thread of their own. */
+#include "common/base/clock.h"
+#include "common/base/container.h"
+#include "gateway/destinations.h"
+
+static void end_wait(struct front_request *req, const struct query_error *error)
+{
+	TAILQ_REMOVE(&req->worker->claiming, req, listed);
+	front_request_speaks(req);
+	activity_enter(req->query->activity, ACTIVITY_RUNNING);
+	req->claim_wait.then(req, error);
+}
+
+static void on_task(struct http_task *task)
+{
+	end_wait(CONTAINER_OF(task, struct front_request, claim_wait.task), NULL);
+}
+
+static void wake(void *arg)
+{
+	struct front_request *req = arg;
+
+	http_worker_post(req->worker->worker, &req->claim_wait.task);
+}
+
+/* Only a parallel transaction may time out because of claims. Other writes keep half of their time for themselves. */
+static uint64_t patience_ends_ms(const struct front_request *req)
+{
+	if (claimant_is_transaction(req->claim_wait.claimant))
+		return UINT64_MAX;
+	return (req->started_us / 1000 + req->deadline_ms) / 2;
+}
+
+/* A blocker without a label is in the writer, or has the write lock. */
+static void check_wait(struct front_request *req)
+{
+	const uint64_t blocker = claimant_check_wait(req->claim_wait.claimant, patience_ends_ms(req));
+	struct activity *a = req->query->activity;
+
+	if (a != NULL)
+		a->awaited = blocker;
+	activity_enter(a, blocker != 0 ? ACTIVITY_AWAITS_KEYS : ACTIVITY_AWAITS_LOCK);
+}
+
+static enum query_code reason_to_stop(const struct front_request *req, bool is_master, struct query_error *error)
+{
+	if (!is_master || req->worker->stopping || atomic_load(&req->worker->frontend->stopping))
+		return query_error_set(error, QUERY_NO_MASTER, "the master has changed");
+	if (atomic_load(http_request_gone(req->http)))
+		return query_error_set(error, QUERY_TIMEOUT, "the client has gone");
+	if (clock_mono_ms() >= req->deadline_ms)
+		return query_error_set(error, QUERY_TIMEOUT,
+				       "the time ran out while another transaction was using the same rows");
+	return QUERY_OK;
+}
+
+void wait_for_claims(struct front_request *req, struct claimant *claimant, claim_wait_end *then)
+{
+	struct query_error error;
+
+	if (reason_to_stop(req, true, &error) != QUERY_OK) {
+		then(req, &error);
+		return;
+	}
+	req->claim_wait = (struct claim_wait){.claimant = claimant, .then = then, .task.run = on_task};
+	TAILQ_INSERT_TAIL(&req->worker->claiming, req, listed);
+	if (!claimant_await(claimant, wake, req)) {
+		wake(req);
+		return;
+	}
+	check_wait(req);
+	front_worker_arm_tick(req->worker);
+}
+
+void wait_for_claims_look_after(struct front_worker *w)
+{
+	struct front_request *req = TAILQ_FIRST(&w->claiming), *next;
+	const bool is_master = req != NULL && role_view(&w->frontend->options.role).role == WIRE_ROLE_MASTER;
+	struct query_error error;
+
+	for (; req != NULL; req = next) {
+		next = TAILQ_NEXT(req, listed);
+		if (reason_to_stop(req, is_master, &error) == QUERY_OK)
+			check_wait(req);
+		else if (claimant_cancel_wait(req->claim_wait.claimant))
+			end_wait(req, &error);
+	}
+}

@@ -1,0 +1,162 @@
+"""Which rows a statement claims at /parallel/: writes that change its result wait, and others do not."""
+from support.claims import PATIENT, at_once, claim_metric, parallel, waiting
+from support.harness import scenario
+from support.hrana import CLOSE, encode, execute
+
+SHARED = {"replicas": 0, "settings": {"query": PATIENT}}
+SCHEMA = """
+CREATE TABLE IF NOT EXISTS person(id INTEGER PRIMARY KEY, email TEXT COLLATE NOCASE UNIQUE, zip TEXT, n INT);
+CREATE TABLE IF NOT EXISTS post(id INTEGER PRIMARY KEY, author INT REFERENCES person, title TEXT, seen INT);
+CREATE INDEX IF NOT EXISTS by_author ON post(author, seen);
+CREATE TABLE IF NOT EXISTS job(id INTEGER PRIMARY KEY, state TEXT, rank INT);
+CREATE TABLE IF NOT EXISTS stock(name TEXT PRIMARY KEY, n INT CHECK (n >= 0), note TEXT) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS sale(id INTEGER PRIMARY KEY, twice AS (2 * id), item TEXT, code TEXT);
+CREATE UNIQUE INDEX IF NOT EXISTS by_code ON sale(lower(code));
+CREATE TABLE IF NOT EXISTS audit(id INTEGER PRIMARY KEY, item TEXT);
+CREATE VIRTUAL TABLE IF NOT EXISTS words USING fts5(body);
+CREATE VIEW IF NOT EXISTS signed AS SELECT post.id, title, email FROM post JOIN person ON person.id = author;
+CREATE TRIGGER IF NOT EXISTS retitle INSTEAD OF UPDATE ON signed BEGIN
+    UPDATE post SET title = NEW.title WHERE id = OLD.id;
+END;
+CREATE TRIGGER IF NOT EXISTS sell AFTER INSERT ON sale BEGIN
+    SELECT RAISE(ABORT, 'withdrawn') FROM stock WHERE name = NEW.item AND note = 'withdrawn';
+    INSERT INTO audit(item) VALUES (NEW.item);
+    INSERT INTO words VALUES (NEW.item);
+END;
+DELETE FROM post; DELETE FROM person; DELETE FROM job; DELETE FROM stock; DELETE FROM sale; DELETE FROM audit;
+DELETE FROM words;
+INSERT INTO person VALUES (1, 'a@x', '10', 0), (2, 'b@x', '20', 0), (3, 'c@x', '30', 0), (4, 'd@x', '40', 0);
+INSERT INTO post VALUES (1, 1, 'one', 1), (2, 2, 'two', 2), (3, 2, 'three', 3);
+INSERT INTO job VALUES (1, 'done', 5), (2, 'new', 5), (3, 'new', 5);
+INSERT INTO stock VALUES ('nut', 1, ''), ('bolt', 1, '');
+"""
+
+
+def bump(person):
+    return "UPDATE person SET n = n + 1 WHERE id = %d" % person
+
+
+def named(sql, **values):
+    arguments = [{"name": name, "value": encode(value)} for name, value in values.items()]
+    return {"type": "execute", "stmt": {"sql": sql, "named_args": arguments}}
+
+
+def signup(email):
+    return "INSERT INTO person(email) VALUES ('%s')" % email
+
+
+def sell(item, code):
+    return "INSERT INTO sale(item, code) VALUES ('%s', '%s')" % (item, code)
+
+
+PRODUCE, TAKE = "INSERT INTO job(state, rank) VALUES ('new', 5)", "DELETE FROM job WHERE id = 2"
+MANY = "SELECT value FROM json_each('%s')" % list(range(100, 800))
+
+# Each case: the holder's statements, a write that need not wait for them, and a write that must.
+READS = [
+    ("SELECT n FROM person WHERE id = 1", bump(2), bump(1)),
+    ("SELECT n FROM main.person WHERE rowid = 3 - 2", "UPDATE person SET zip = '', n = n WHERE id = 1", bump(1)),
+    (execute("SELECT n FROM person WHERE id = ?", "1"), bump(2), bump(1)),
+    (execute("SELECT n FROM person WHERE id = ?", 1.0), bump(2), bump(1)),
+    (named("SELECT n, :a FROM person WHERE zip = $b", b=10, a=20), bump(2), bump(1)),
+    ("SELECT * FROM person WHERE email = 'A@X'", bump(2), bump(1)),
+    ("SELECT * FROM person WHERE email = 'new@x'", signup("other@x"), signup("NEW@x")),
+    ("SELECT n FROM person WHERE id IN (1, 3) ORDER BY id LIMIT 9", bump(2), bump(3)),
+    ("SELECT n FROM person WHERE id = 1 OR email = 'c@x'", bump(2), bump(3)),
+    ("SELECT n FROM person WHERE id IN (SELECT value FROM json_each('[1, 3]'))", bump(2), bump(3)),
+    ("SELECT sum(n) FROM person WHERE id > 2", bump(2), bump(3)),
+    ("SELECT count(*) FROM job", "UPDATE job SET rank = 0", "DELETE FROM job"),
+    ("SELECT count(*) FROM person WHERE zip IS NULL", bump(1), "UPDATE person SET zip = NULL WHERE id = 2"),
+    ("SELECT n, random() FROM person WHERE id IN (1, 3)", bump(2), bump(3)),
+    ("SELECT n FROM post INDEXED BY by_author JOIN person p ON p.id = seen WHERE author = 2", bump(1), bump(3)),
+    ("SELECT * FROM signed WHERE id = 2", "UPDATE person SET email = 'z' WHERE id = 1",
+     "UPDATE person SET email = 'y' WHERE id = 2"),
+    ("SELECT title FROM post WHERE author = 2", "UPDATE post SET seen = 9 WHERE id = 1",
+     "UPDATE post SET seen = 9 WHERE id = 2"),
+    ("SELECT title FROM post WHERE id = 1", "UPDATE post SET title = '' WHERE id = 2",
+     "UPDATE signed SET title = '' WHERE id = 1"),
+    ("SELECT * FROM words WHERE words MATCH 'nut'", bump(1), sell("nut", "a")),
+    ("SELECT count(*) FROM generate_series(1, 4200) s LEFT JOIN job ON rank = s.value", bump(1), PRODUCE),
+    ("PRAGMA table_info(job)", PRODUCE, "ALTER TABLE job ADD extra; ALTER TABLE job DROP extra"),
+]
+QUEUES = [
+    ("SELECT id FROM job WHERE state = 'new' ORDER BY id LIMIT 1", PRODUCE, TAKE),
+    ("SELECT id FROM job WHERE state = 'new' ORDER BY id LIMIT 1", PRODUCE, "UPDATE job SET state = 'new'"),
+    ("SELECT * FROM job WHERE state IN ('new', 'again') ORDER BY rank DESC, id LIMIT 1", PRODUCE,
+     "INSERT INTO job(state, rank) VALUES ('again', 6)"),
+    ("SELECT id FROM job WHERE state = 'new' ORDER BY id LIMIT 3", "DELETE FROM job WHERE id = 1", PRODUCE),
+    ("SELECT id FROM job ORDER BY id DESC LIMIT 1", TAKE, PRODUCE),
+    ("SELECT min(id) FROM job WHERE state <> 'done'", PRODUCE, TAKE),
+    ("UPDATE job SET state = 'done' WHERE id = (SELECT id FROM job WHERE state = 'new' ORDER BY id LIMIT 1) "
+     "RETURNING *", PRODUCE, TAKE),
+]
+WRITES = [
+    (bump(3), bump(3), "DELETE FROM person WHERE id = 3"),
+    (bump(1) + " RETURNING n", bump(2), bump(1)),
+    (named("UPDATE person SET zip = :zip WHERE id = :id AND n = 0", zip=2, id=1), bump(2), bump(1)),
+    ("UPDATE job SET rank = (SELECT n FROM person WHERE id = 1) WHERE id = 2", bump(2), bump(1)),
+    ("UPDATE job SET (state, rank) = (zip, n) FROM person p WHERE p.id = job.id AND p.id = 1", bump(2), bump(1)),
+    ("INSERT INTO job(rank) SELECT n FROM person WHERE id = 1", bump(2), bump(1)),
+    (["UPDATE person SET zip = 'mine' WHERE id = 1", "SELECT n FROM person WHERE zip = 'mine'"], bump(2), bump(1)),
+    (["SAVEPOINT s", bump(1) + " RETURNING n", "ROLLBACK TO s"], bump(2), bump(1)),
+    ([PRODUCE, "SELECT * FROM job WHERE id = last_insert_rowid()"], PRODUCE, "DROP VIEW signed"),
+    ("INSERT INTO job(id) " + MANY, "INSERT INTO job(id) VALUES (900)", "REPLACE INTO job(id) VALUES (790)"),
+]
+CONSTRAINTS = [
+    (signup("new@x"), signup("other@x"), signup("NEW@X") + " ON CONFLICT DO NOTHING"),
+    (signup("c@x"), "DELETE FROM person WHERE id = 4", "DELETE FROM person WHERE id = 3"),
+    (signup("c@x") + " ON CONFLICT DO NOTHING", bump(3), "DELETE FROM person WHERE id = 3"),
+    (signup("c@x") + " ON CONFLICT(email) DO UPDATE SET n = 1 WHERE n = 1", bump(2), bump(3)),
+    ("UPDATE person SET email = 'c@x' WHERE id = 1", bump(3), "DELETE FROM person WHERE id = 3"),
+    ("INSERT INTO post(author) VALUES (3)", bump(3),
+     "DELETE FROM person WHERE id = 3 AND NOT EXISTS (SELECT 1 FROM post WHERE author = 3)"),
+    ("INSERT INTO post(author) VALUES (8)", "INSERT INTO person(id) VALUES (9)", "INSERT INTO person(id) VALUES (8)"),
+    ("DELETE FROM person WHERE id = 3", "INSERT INTO post(author) VALUES (4)",
+     "INSERT INTO post(author) SELECT id FROM person WHERE id = 3"),
+    ("UPDATE stock SET n = n - 1 WHERE name = 'nut'", "UPDATE stock SET n = 0 WHERE name = 'bolt'",
+     "UPDATE stock SET n = 0 WHERE name = 'nut'"),
+    ("UPDATE stock SET n = n - 2 WHERE name = 'nut'", "UPDATE stock SET n = 5 WHERE name = 'bolt'",
+     "UPDATE stock SET n = 5 WHERE name = 'nut'"),
+    (sell("nut", "a"), sell("nut", "b"), sell("bolt", "A") + " ON CONFLICT DO NOTHING"),
+    (sell("nut", "a"), "UPDATE stock SET note = 'withdrawn' WHERE name = 'bolt'",
+     "UPDATE stock SET note = 'withdrawn'"),
+    ([sell("nut", "a"), "SELECT id FROM audit WHERE item = 'nut'"], bump(1), sell("bolt", "b")),
+    ("INSERT INTO words VALUES ('a')", bump(1), "INSERT INTO words VALUES ('b')"),
+]
+
+
+def check(c, write, statements, free, blocked):
+    c.ok(SCHEMA)
+    holder = parallel(c).run("BEGIN")
+    try:
+        for s in statements if isinstance(statements, list) else [statements]:
+            result, = holder.pipeline(execute(s) if isinstance(s, str) else s)
+            assert result["type"] == "ok" or result["error"]["code"] == "SQLITE_CONSTRAINT", result
+        holder.run("UPDATE job SET rank = 0 WHERE id = -1")  # so that COMMIT replays it
+        at_once(c, write, free)
+        later = waiting(c, write, blocked)
+    finally:
+        holder.run("COMMIT")
+    later.result()
+
+
+@scenario(shared=True, quick=True, tsan=["constraints"], timeout_s=180,
+          cases={"reads": (READS,), "queues": (QUEUES,), "writes": (WRITES,), "constraints": (CONSTRAINTS,)})
+def only_conflicting_writes_wait_for(c, cases):
+    def in_transaction(sql):
+        s = parallel(c)
+        try:
+            s.run("BEGIN", *sql.split("; "), "COMMIT")
+        finally:
+            s.pipeline(CLOSE)
+
+    wrong = []
+    for case in cases:
+        for write in c.ok, in_transaction:
+            try:
+                check(c, write, *case)
+            except AssertionError as e:
+                wrong.append("%s, %.200s: %.300s" % (write.__name__, case[0], e))
+                c.wait(lambda: claim_metric(c, "bytes") == 0, 30, "the end of all transactions")
+    assert not wrong, "\n".join(wrong)
+    assert claim_metric(c, "bytes") == claim_metric(c, "deadlocks_total") == 0
