@@ -29,7 +29,7 @@ def other_writes_use_the_counter_only_while_a_key_is_reserved(c):
     plain = open_stream(c).run("BEGIN CONCURRENT")
     assert [first.value(INSERT), second.value(INSERT), c.query(INSERT).value, plain.value(INSERT)] == [1, 2, 3, 4]
     second.run("COMMIT")
-    assert [plain.run("COMMIT", "BEGIN IMMEDIATE").value(INSERT), first.value(INSERT)] == [5, 6]
+    assert [plain.value(INSERT), first.value(INSERT)] == [5, 6]
     plain.run("COMMIT")
     first.run("ROLLBACK")
     c.ok("INSERT INTO t VALUES (NULL, 0); CREATE UNIQUE INDEX u ON t(v); INSERT OR IGNORE INTO t(v) VALUES (0), (1)")
@@ -47,15 +47,23 @@ def a_counter_starts_above_the_keys_that_a_snapshot_lacks(c):
     s = parallel(c).run("BEGIN", "SELECT 1 FROM t WHERE id = 0")
     c.ok("INSERT INTO other VALUES (7), (1)")
     assert s.value(INSERT) == 8
-    s.run("COMMIT")
-    holder = open_stream(c).run("BEGIN IMMEDIATE", INSERT)
-    c.ok("INSERT INTO other VALUES (0)")
-    assert s.run("BEGIN").value(INSERT) == 10
-    holder.run("COMMIT")
     s.run("INSERT INTO t VALUES (20, 0)")
     c.ok(INSERT)
     s.run("COMMIT")
-    assert keys(c) == [1, 7, 8, 9, 10, 20, 21]
+    assert keys(c) == [1, 7, 8, 20, 21]
+
+
+@scenario(replicas=0, settings={"query": {"turn_ms": 200}})
+def the_holder_of_the_write_lock_shares_no_key(c):
+    """The holder and a parallel transaction wait for each other, and overlap only after query.turn_ms."""
+    fresh(c)
+    holder, s = open_stream(c).run("BEGIN IMMEDIATE", INSERT), parallel(c)
+    c.ok("INSERT INTO other VALUES (0)")
+    assert s.run("BEGIN").value(INSERT) == 2
+    assert holder.run("COMMIT", "BEGIN IMMEDIATE").value(INSERT) == 3
+    holder.run("COMMIT")
+    s.run("COMMIT")
+    assert keys(c) == [1, 2, 3]
 
 
 @scenario(shared=True)
