@@ -1,0 +1,210 @@
+"""Random transactions at /parallel/ fail with SQLITE_BUSY only after a deadlock, and are serializable.
+
+A round interleaves a few clients, request by request. A conflict in a round without a deadlock is a missed claim. No
+wait can time out, so a deadlock that the master overlooks stops the round. Plain SQLite must also give the results and
+the final rows of the committed clients, in some serial order. A failed round is reduced before it is printed.
+
+GRIZZLY_PARALLEL_SEED is the seed of the first round, and GRIZZLY_PARALLEL_ROUNDS is the number of rounds.
+"""
+import collections
+import concurrent.futures
+import itertools
+import os
+import random
+import re
+import sqlite3
+
+from support import hrana
+from support.harness import scenario
+from support.parallel_generator import CONCURRENT, QUERY, SCHEMA, draw_round, smaller_rounds
+
+SEED = int(os.environ.get("GRIZZLY_PARALLEL_SEED", 1))
+ROUNDS = int(os.environ.get("GRIZZLY_PARALLEL_ROUNDS", 40))
+LONG_ROUNDS = 600
+FAILURES_MAX = 8
+SQL_ERRORS = ("SQLITE_CONSTRAINT", "SQLITE_ERROR", "CONSTRAINT", "SQL_ERROR")
+
+Result = collections.namedtuple("Result", "rows changes last_rowid code message", defaults=[None] * 5)
+
+
+def ordered(rows):
+    return sorted(map(tuple, rows), key=repr)
+
+
+def send_query(stream, step):
+    answer = stream.client.query(step.sql(), step.args or None)
+    if not answer.ok:
+        return Result(code=answer.code, message=answer.message)
+    return Result(ordered(answer.json.get("rows", [])), answer.json.get("rows_affected"),
+                  answer.json.get("last_insert_id"))
+
+
+def send_hrana(stream, step):
+    if isinstance(step.args, dict):
+        named = [{"name": ":" + name, "value": hrana.encode(value)} for name, value in step.args.items()]
+        statement = {"sql": step.sql(), "named_args": named}
+    else:
+        statement = hrana.statement(step.sql(), *step.args)
+    try:
+        result = stream.ask({"type": "execute", "stmt": statement})["result"]
+    except hrana.HranaError as e:
+        return Result(code=e.code, message=e.message)
+    return Result(ordered(hrana.rows_of(result)), result["affected_row_count"], result["last_insert_rowid"])
+
+
+def claim_metric(c, name):
+    """Parsing all metrics at each poll would be too expensive."""
+    return int(re.search(r"\ngrizzly_claim_%s\S* (\d+)" % name, c.client().request("GET", "/metrics").text)[1])
+
+
+class Interleaving:
+    """Sends a round's steps in order, except that the other clients overtake a waiting one."""
+
+    def __init__(self, c, pool):
+        self.c, self.pool = c, pool
+        self.pending = {}  # the step and the future of each client that has a request in flight
+        self.results = collections.defaultdict(list)  # each client's steps, with their results
+        self.transcript = []
+
+    def run(self, steps):
+        streams = {client: hrana.open_stream(self.c, prefix=client.url) for client in {s.client for s in steps}}
+        remaining = list(steps)
+        while remaining or self.pending:
+            step = next((s for s in remaining if s.client not in self.pending), None)
+            if step is None:
+                self.wait(self.collect, "one of the waiting clients to go on")
+            else:
+                remaining.remove(step)
+                send = send_query if step.client.url == QUERY else send_hrana
+                self.pending[step.client] = step, self.pool.submit(send, streams[step.client], step)
+            self.wait(self.is_settled, "each request to end or to wait for a claim")
+            if step and step.client in self.pending:
+                self.record(step, "waits")
+        for stream in streams.values():
+            stream.client.close()
+
+    def wait(self, condition, what):
+        in_flight = [step for step, _ in self.pending.values()]
+        self.c.wait(condition, 8, "\n".join(["%s: %s, after" % (what, in_flight), *self.transcript]), interval_s=0)
+
+    def is_settled(self):
+        while self.collect():
+            pass
+        return not self.pending or claim_metric(self.c, "waiters") == len(self.pending)
+
+    def collect(self):
+        """Returns whether a response has come."""
+        done, _ = concurrent.futures.wait([future for _, future in self.pending.values()], 0.01 * self.c.ctx.slow,
+                                          concurrent.futures.FIRST_COMPLETED)
+        for step, future in reversed(list(self.pending.values())):  # The last request has released the earlier ones.
+            if future in done:
+                result = future.result()
+                del self.pending[step.client]
+                self.results[step.client].append((step, result))
+                self.record(step, "%s: %s" % (result.code, result.message) if result.code else "%s%s" % (
+                    result.rows or "ok", ", %s changed" % result.changes if step.writes else ""))
+        return bool(done)
+
+    def record(self, step, text):
+        self.transcript.append("  %s %s: %s %s -> %s" % (
+            step.client.name, step.client.url, step.sql(), step.args or "", text))
+
+
+def has_committed(client, results):
+    step, result = results[-1]
+    return not client.is_transaction or (step.text == "COMMIT" and not result.code)
+
+
+def repeats_step(db, step, result):
+    key = None
+    if step.generates_key and (result.rows or result.changes):
+        key = result.rows[0][0] if result.rows else int(result.last_rowid)
+    try:
+        rows = ordered(db.execute(step.sql(key), step.args))
+    except sqlite3.Error as e:
+        if step.client.url == QUERY:  # It also undoes the rows that OR FAIL keeps.
+            db.execute("ROLLBACK TO client")
+        return str(e) in (result.message or "")
+    counts_changes = step.writes and step.client.url != QUERY
+    changes, = db.execute("SELECT changes()").fetchone()
+    return rows == result.rows and (not counts_changes or changes == result.changes)
+
+
+def repeats_order(db, order, contents):
+    db.execute("BEGIN")
+    try:
+        for results in order:
+            db.execute("SAVEPOINT client")
+            if not all(repeats_step(db, step, result) for step, result in results if not step.is_boundary):
+                return False
+            db.execute("RELEASE client")
+        return all(ordered(db.execute(sql)) == rows for sql, rows in contents.items())
+    finally:
+        db.rollback()
+
+
+class Checker:
+    def __init__(self, c):
+        self.c, self.pool = c, concurrent.futures.ThreadPoolExecutor(max_workers=8)
+        self.db = sqlite3.connect(":memory:", isolation_level=None)
+        self.db.executescript("PRAGMA foreign_keys = ON;" + SCHEMA)
+        c.ok(SCHEMA)
+        self.deadlocks = self.excused_rounds = 0
+
+    def check(self, played):
+        """Returns the round's fault or None, and its transcript."""
+        self.c.ok(played.reset)
+        interleaving = Interleaving(self.c, self.pool)
+        interleaving.run(played.steps)
+        before, self.deadlocks = self.deadlocks, claim_metric(self.c, "deadlocks_total")
+        self.excused_rounds += self.deadlocks > before
+        return self.find_fault(played, interleaving.results, self.deadlocks > before), interleaving.transcript
+
+    def find_fault(self, played, results_by_client, had_deadlock):
+        failures = {}
+        for client, results in results_by_client.items():
+            codes = [result.code for _, result in results if result.code and not result.code.startswith(SQL_ERRORS)]
+            if codes:
+                failures[client] = codes[0]
+        if any(code != "SQLITE_BUSY" or not client.is_transaction for client, code in failures.items()):
+            return "an unexpected error"
+        if not self.is_serializable(played, results_by_client):
+            return "no serial order gives these results"
+        if not had_deadlock and any(client.url != CONCURRENT for client in failures):
+            return "a missed claim"
+        return None
+
+    def is_serializable(self, played, results_by_client):
+        tables = self.c.ok(statements=[{"sql": sql} for sql in played.contents])["results"]
+        contents = {sql: ordered(table["rows"]) for sql, table in zip(played.contents, tables)}
+        committed = [results for client, results in results_by_client.items() if has_committed(client, results)]
+        self.db.executescript(played.reset)
+        return any(repeats_order(self.db, order, contents) for order in itertools.permutations(committed))
+
+    def reduce(self, played, fault, transcript):
+        """Returns the transcript of a smallest part of the round that has the same fault."""
+        for smaller in smaller_rounds(played):
+            its_fault, its_transcript = self.check(smaller)
+            if its_fault == fault:
+                return self.reduce(smaller, fault, its_transcript)
+        return transcript
+
+
+@scenario(replicas=0, settings={"query": {"turn_ms": 3600000}}, timeout_s=max(ROUNDS, LONG_ROUNDS), long=["long"],
+          cases={"short": (SEED, ROUNDS), "long": (SEED + ROUNDS, LONG_ROUNDS)})
+def only_a_deadlock_causes_a_conflict(c, first_seed, rounds):
+    checker, failures = Checker(c), []
+    for seed in range(first_seed, first_seed + rounds):
+        played = draw_round(random.Random(seed))
+        fault, transcript = checker.check(played)
+        if fault:
+            failures.append("\n".join(["seed %d: %s" % (seed, fault), *checker.reduce(played, fault, transcript)]))
+        if len(failures) == FAILURES_MAX:
+            break
+    if failures:
+        raise AssertionError("\n".join(["%d rounds have failed" % len(failures), *failures]))
+    waits = claim_metric(c, "waits_total")
+    c.ctx.note("%d waits, %d of %d rounds with a deadlock" % (waits, checker.excused_rounds, rounds))
+    assert claim_metric(c, "timeouts_total") == 0
+    assert waits >= rounds // 10
+    assert rounds - checker.excused_rounds >= rounds // 2, "deadlocks have excused too many rounds"
