@@ -3,6 +3,7 @@
 
     chaos.py --build-dir B [--seed N] [--seconds S] [--workload NAME|all] [--runs R] [--keep DIR]
              [--links FORM] [--hosts] [--lease-ms N] [--pause-ms N] [--pool tiny|default] [--reserve-rowids on|off]
+             [--parallel] [--drop-claims PERCENT]
     chaos.py --check HISTORY       judges a register's history once more
 
 A run: a cluster of three nodes, its data on a small file system of its own where mounting is permitted; clients that
@@ -39,6 +40,7 @@ sys.path.insert(0, HERE)
 
 from support import certs  # noqa: E402
 import checks  # noqa: E402
+import claims  # noqa: E402
 import end_state  # noqa: E402
 import evidence  # noqa: E402
 import history  # noqa: E402
@@ -54,7 +56,7 @@ from support.harness import Context, build_sanitizer  # noqa: E402
 from host_breaker import HostBreaker  # noqa: E402
 from support.hosts import Hosts  # noqa: E402
 
-SETTINGS = {"commit_timeout_ms": 2000, "query": {"turn_ms": 500},
+SETTINGS = {"commit_timeout_ms": 2000, "query": {"turn_ms": transactions.TURN_MS},
             "store": {"segment_size_bytes": 1 << 20, "checkpoint_bytes": 256 << 10, "keep_bytes": 8 << 20}}
 DISK_BYTES = 256 << 20
 LINKS = ("ipc", "tcp", "tls")  # what the nodes' records cross
@@ -100,6 +102,8 @@ class Run:
 
     def execute(self):
         faults = schedule.make(self.seed, self.options.seconds, self.slow, self.options.hosts)
+        if self.options.parallel:  # Even a short run must lose its claims once.
+            faults = sorted(faults + [schedule.Fault(self.options.seconds / 2, "kill", "master", 0.0)])
         links = self.options.links or LINKS[self.seed % len(LINKS)]
         print("seed %s: %d faults in %g s, links over %s" % (self.seed, len(faults), self.options.seconds, links))
         if self.options.verbose:
@@ -200,8 +204,13 @@ class Run:
         if "serial" in self.options.workloads:
             with self.findings.during("the evictions"):
                 transactions.await_evictions(self.ctx.clusters)
+            if self.options.parallel:
+                with self.findings.during("the waits for claims"):
+                    claims.await_waits(self.ctx.clusters)
 
     def check_nodes(self):
+        with self.findings.during("the end of the waits"):
+            claims.await_no_waiters(self.ctx.clusters)
         with self.findings.checking("the checksums"):
             self.cluster.wait_converged(60)
         with self.findings.checking("the integrity check"):
@@ -283,7 +292,7 @@ class HostsRun(Run):
 
 def run_seed(options, seed, totals):
     """Returns the run's exit code."""
-    name = "chaos, %s, seed %d" % ("three hosts" if options.hosts else "one host", seed)
+    name = "chaos, %s%s, seed %d" % ("three hosts" if options.hosts else "one host", claims.describe(options), seed)
     command = command_line(os.path.abspath(__file__), dict(vars(options), seed=seed, runs=None, workloads=None))
     directory = tempfile.mkdtemp(prefix="gz-chaos-")
     run = (HostsRun if options.hosts else Run)(options, seed, directory)
@@ -331,7 +340,9 @@ def main():
     parser.add_argument("--verbose", action="store_true", help="print the schedule and what was done")
     parser.add_argument("--check", metavar="HISTORY", help="judge a recorded history of registers, run nothing")
     transactions.add_options(parser)
+    claims.add_options(parser)
     options = parser.parse_args()
+    claims.apply_options(options)
     if options.check:
         return check_again(options.check)
     options.build_dir = os.path.abspath(options.build_dir)

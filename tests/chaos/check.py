@@ -40,10 +40,17 @@ def batches(build_dir, seed, seconds, is_sample):
     lifecycle = command("lifecycle.py", seconds * 5)
     group_lifecycle = command("lifecycle.py", seconds * 5, "--partitions", "2")
     soak = command("soak.py", seconds * 5)
+    parallel_seconds = seconds // 2 if is_sample else seconds * 2
+    serial = command("chaos.py", parallel_seconds, "--workload", "serial")
+    parallel = [serial + ["--parallel", "--pool", "tiny"], serial + ["--drop-claims", "30"]]
+    parallel_group = group + ["--parallel"]
     if is_sample:  # Not by a remainder of the seed, from which the programs derive their settings.
-        pairs = [[one_host, group_lifecycle], [three_hosts, group_lifecycle], [group, lifecycle]]
-        return [random.Random(seed).choice(pairs) + [soak]]
-    return [[three_hosts, one_host], [group], [group_lifecycle, lifecycle, soak]]
+        dice = random.Random(seed)
+        pairs = [[one_host, group_lifecycle], [three_hosts, group_lifecycle],
+                 [dice.choice([group, parallel_group]), lifecycle]]
+        return [dice.choice(pairs) + [soak], parallel]
+    return [[three_hosts, one_host], [group], [group_lifecycle, lifecycle, soak], parallel,
+            [three_hosts + ["--parallel"]], [parallel_group]]
 
 
 def run_unit_tests(name, seed):

@@ -56,9 +56,10 @@ def check_errors(ops):
 
 
 def check_conflicts(ops):
-    """On one cluster, only deferred and concurrent transactions may fail with a conflict."""
+    """On one cluster, only deferred, concurrent and parallel transactions may fail with a conflict."""
     return ["%s failed with a conflict: %r" % (op.mode, op) for op in ops if op.result.get("err") == "SQLITE_BUSY"
-            and op.mode not in ("BEGIN", "BEGIN DEFERRED", "BEGIN CONCURRENT")]
+            and op.mode not in ("BEGIN", "BEGIN DEFERRED", "BEGIN CONCURRENT")
+            and (op.url, op.mode) != ("/parallel", "BEGIN IMMEDIATE")]
 
 
 def check_register(ops, initial=0):

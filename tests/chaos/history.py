@@ -51,6 +51,7 @@ class Op:
         self.n, self.process, self.start = event["n"], event["p"], event["t"]
         self.f, self.key, self.value = event["f"], event.get("k"), event.get("v")
         self.mode, self.via, self.min_lsn = event.get("mode"), event.get("via"), event.get("min_lsn", 0)
+        self.url = event.get("url", "")  # the prefix of a transaction's routes
         self.outcome, self.end, self.result = "info", UNKNOWN_END, {}
 
     def completed(self, event):
@@ -67,8 +68,8 @@ class Op:
         return self.result.get("v")
 
     def __repr__(self):
-        return "#%d p%d %s k=%r v=%r mode=%s via=%s [%.6f, %.6f] %s %s" % (
-            self.n, self.process, self.f, self.key, self.value, self.mode, self.via, self.start, self.end,
+        return "#%d p%d %s k=%r v=%r mode=%s%s via=%s [%.6f, %.6f] %s %s" % (
+            self.n, self.process, self.f, self.key, self.value, self.mode, self.url, self.via, self.start, self.end,
             self.outcome, {k: v for k, v in self.result.items() if k not in ("n", "e", "t")})
 
 

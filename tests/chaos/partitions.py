@@ -30,6 +30,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(HERE))
 
+import claims  # noqa: E402
 import end_state  # noqa: E402
 import evidence  # noqa: E402
 import history  # noqa: E402
@@ -152,7 +153,7 @@ class Run:
     def interactive_transfer(self, dice, name):
         """It writes balances that it has read, so a lost update would show."""
         source, target = dice.sample(range(1, ACCOUNTS + 1), 2)
-        stream = Stream(self.client(dice))
+        stream = Stream(self.client(dice), transactions.draw_url(dice, self.options.parallel) + "/v2")
         self.outcomes[name] = False
         try:
             try:
@@ -174,8 +175,9 @@ class Run:
             pass
 
     def random_transaction(self, dice, _):
-        transaction, client = self.source.make(dice), self.client(dice)
-        n = self.history.invoke(0, f=transaction.f, k=transaction.number, v=transaction.steps, mode=transaction.mode)
+        transaction, client = self.source.make(dice, self.options.parallel), self.client(dice)
+        n = self.history.invoke(0, f=transaction.f, k=transaction.number, v=transaction.steps, mode=transaction.mode,
+                                url=transaction.url)
         outcome, what = transaction.run(lambda: client, 5000 * self.ctx.slow)
         self.history.complete(n, outcome, **what)
         self.counts["random transactions"] += outcome == "ok" and transaction.f != transactions.Cancel.f
@@ -338,6 +340,8 @@ class Run:
         self.archive = Archive(self.ctx, S3Mock(self.ctx), backup_interval_ms=60000, keep_ms=300000 * self.ctx.slow)
         settings = {"commit_timeout_ms": 2000 * self.ctx.slow, "query": transactions.query_settings(o, o.seed),
                     "archive": self.archive.settings | {"interval_ms": 1000}}
+        if o.parallel:
+            settings["query"]["turn_ms"] = transactions.TURN_MS
         self.group = Group(self.ctx, o.partitions, replicas=2, settings=settings)
         self.group.ok(";".join([SCHEMA, *transactions.TABLES, *transactions.PARTITIONING]))
         for c in self.group.clusters.values():
@@ -370,6 +374,8 @@ class Run:
                                "clients to be served")
             if not self.findings.found:
                 transactions.await_evictions(list(self.group.clusters.values()))
+                if self.options.parallel:
+                    claims.await_lock_waits(list(self.group.clusters.values()))
 
     def judge_transactions(self):
         tables = end_state.final_rows(self.group[1], "the transactions", transactions.FINAL_QUERIES, self.findings)
@@ -432,10 +438,12 @@ def main():
     parser.add_argument("--workload", choices=("serial", "all"), default="all",
                         help="serial: only random transactions, with fewer faults and no moves (all)")
     transactions.add_options(parser)
+    claims.add_options(parser)
     options = parser.parse_args()
+    claims.apply_options(options)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     run = Run(options, tempfile.mkdtemp(prefix="gz-chaos-"))
-    name = "partitions, group of %d, seed %d" % (options.partitions, options.seed)
+    name = "partitions, group of %d%s, seed %d" % (options.partitions, claims.describe(options), options.seed)
     print("%s: %g s" % (name, options.seconds), flush=True)
     try:
         with run.findings.during("the run"):

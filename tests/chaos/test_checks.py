@@ -225,6 +225,12 @@ class Serial(unittest.TestCase):
             made = Made().add(0, "transaction", "fail", mode=mode, err="SQLITE_BUSY")
             self.assertEqual(count, len(checks.check_conflicts(made.ops)))
 
+    def test_the_parallel_url_excuses_conflicts_of_immediate_only(self):
+        for mode, count in ("BEGIN IMMEDIATE", 0), ("BEGIN EXCLUSIVE", 1), ("BEGIN READONLY", 1):
+            op, = Made().add(0, "transaction", "fail", mode=mode, err="SQLITE_BUSY").ops
+            op.url = "/parallel"
+            self.assertEqual(count, len(checks.check_conflicts([op])))
+
 
 class Schedule(unittest.TestCase):
     def test_follows_from_the_seed(self):

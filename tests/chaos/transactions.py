@@ -2,13 +2,15 @@
 
 They use every kind of BEGIN, savepoints, and generated and explicit ids. Their statements travel alone, in pipelines or
 in batches, or all in one request to /query. Some statements fail on a list, and show its length in their error. Clients
-go on after errors, and an admin cancels some transactions.
+go on after errors, and an admin cancels some transactions. In a parallel run, most of them use /parallel/. Some of
+those only read, and a few stall until the waits for their claims time out.
 """
 import contextlib
 import http.client
 import itertools
 import random
 import re
+import time
 
 import serial
 from support import hrana
@@ -21,6 +23,11 @@ PARTITIONING = ["ALTER TABLE journal PARTITION BY (k)", "ALTER TABLE receipt PAR
 FINAL_QUERIES = ["SELECT k, elements FROM journal", "SELECT id, element FROM ticket", "SELECT id, element FROM receipt"]
 ONE_REQUEST, READONLY = "/query", "BEGIN READONLY"
 MODES = {ONE_REQUEST: 4, READONLY: 2, "BEGIN CONCURRENT": 8, "BEGIN IMMEDIATE": 3, "BEGIN": 2, "BEGIN EXCLUSIVE": 1}
+PARALLEL = "/parallel"
+PARALLEL_MODES = {"BEGIN": 12, "BEGIN DEFERRED": 4, "BEGIN IMMEDIATE": 12, "BEGIN CONCURRENT": 1, "BEGIN EXCLUSIVE": 1,
+                  READONLY: 1}
+TURN_MS = 500
+READING_KINDS = {"read": 3, "probe": 1}
 KINDS = {"read": 4, "probe": 3, "append": 5, "insert": 3, "insert or ignore": 1, "savepoint": 2}
 KINDS_IN_ONE_REQUEST = {"read": 2, "append": 2, "insert": 1, "insert or ignore": 3}
 KINDS_IN_SAVEPOINT = {"rollback": 4, "release": 1}
@@ -72,6 +79,10 @@ def draw(dice, weights):
     return dice.choices(list(weights), list(weights.values()))[0]
 
 
+def draw_url(dice, is_parallel_run):
+    return PARALLEL if is_parallel_run and dice.random() < 0.7 else ""
+
+
 class Source:
     """Makes the transactions of all clients. They move on to new lists, so that the lists stay short."""
 
@@ -79,10 +90,10 @@ class Source:
         self.numbers = itertools.count()
         self.last_ids = {"ticket": 0, "receipt": 0}  # explicit ids aim at these, which may be only reserved
 
-    def make(self, dice):
+    def make(self, dice, is_parallel_run):
         if dice.random() < 0.15:
             return Cancel(dice)
-        return RandomTransaction(dice, next(self.numbers), self.last_ids)
+        return RandomTransaction(dice, next(self.numbers), self.last_ids, draw_url(dice, is_parallel_run))
 
     def check(self, ops, journal, tickets, receipts, is_group=False):
         """Takes the rows of FINAL_QUERIES."""
@@ -94,12 +105,17 @@ class Source:
         committed = [op for op in ops if op.outcome == "ok"]
         print("\trandom transactions: %d, committed %d, of these after an error %d, cancelled %d" % (
             len(ops), len(committed), sum(op.result["errors"] > 0 for op in committed), len(cancelled)))
+        if parallel := [op for op in ops if op.url == PARALLEL]:
+            print("\tat /parallel/: %d, committed %d, conflicts %d, cancelled %d" % (
+                len(parallel), sum(op.outcome == "ok" for op in parallel),
+                sum(op.result.get("err") == "SQLITE_BUSY" for op in parallel),
+                sum(op.key in cancelled for op in parallel)))
         return serial.check(ops, lists, rows, is_group, cancelled)
 
 
 class Cancel:
     """Cancels a running transaction, which it knows by a comment in its SQL. On success, v is that one's number."""
-    f, number, steps, mode = "cancel", None, None, None
+    f, number, steps, mode, url = "cancel", None, None, None, ""
 
     def __init__(self, dice):
         self.dice = dice
@@ -124,14 +140,17 @@ class Cancel:
 class RandomTransaction:
     f = "transaction"
 
-    def __init__(self, dice, number, last_ids):
-        self.dice, self.last_ids, self.mode = dice, last_ids, draw(dice, MODES)
+    def __init__(self, dice, number, last_ids, url):
+        self.dice, self.last_ids, self.url = dice, last_ids, url
+        self.mode = draw(dice, PARALLEL_MODES if url == PARALLEL else MODES)
+        self.only_reads = self.mode == READONLY or (url == PARALLEL and dice.random() < 0.25)
+        self.stalls = url == PARALLEL and dice.random() < 0.02
         self.keys = range(number // TRANSACTIONS_PER_LIST, number // TRANSACTIONS_PER_LIST + LISTS_IN_USE)
         self.steps, self.statements, self.results, self.may_have_committed = [], [], [], False
         self.number, self.error_count, self.first_error, self.has_committed = number, 0, None, False
         self.gives_up = dice.random() < 0.5
         self.tag = " /* transaction %d */" % number if dice.random() < 0.4 else ""  # It defeats the statement cache.
-        kinds = {READONLY: {"read": 3, "probe": 1}, ONE_REQUEST: KINDS_IN_ONE_REQUEST}.get(self.mode, KINDS)
+        kinds = READING_KINDS if self.only_reads else KINDS_IN_ONE_REQUEST if self.mode == ONE_REQUEST else KINDS
         depth = 0
         for i in range(dice.randint(1, 3 if self.mode == ONE_REQUEST else 8)):
             kind, element = draw(dice, kinds | KINDS_IN_SAVEPOINT if depth else kinds), "t%d.%d" % (number, i)
@@ -150,7 +169,7 @@ class RandomTransaction:
                 ([key, other], select + "IN (?, ?)", key, other),
                 ([key, key + 1, key + 2], select + "BETWEEN ? AND ?", key, key + 2)])
         if kind == "probe":
-            sql = dice.choice(READING_PROBES + ([] if self.mode == READONLY else WRITING_PROBES + [GUESS] * 2))
+            sql = dice.choice(READING_PROBES + ([] if self.only_reads else WRITING_PROBES + [GUESS] * 2))
             return key, sql, *[key, other, dice.randint(1, 4)][:1 + ("?2" in sql) + ("?3" in sql)]
         if kind == "append":
             return key, APPEND, key, " " + element
@@ -215,12 +234,14 @@ class RandomTransaction:
         self.has_committed = True
 
     def on_stream(self, next_client, timeout_ms):
-        stream, sent = hrana.Stream(None, "/v3"), 0
+        stream, sent = hrana.Stream(None, self.url + "/v3"), 0
         stream.headers["Grizzly-Timeout-Ms"] = str(timeout_ms)
         ending = self.dice.choice([[["COMMIT"]]] * 14 + [[["ROLLBACK"]], []])
         statements = [[self.mode], *self.statements, *ending]
         try:
             while part := statements[sent:sent + self.dice.choice((1, 1, 1, 2, 4))]:
+                if self.stalls and ["COMMIT"] in part:
+                    time.sleep(1.5 * TURN_MS / 1000)
                 stream.client, self.may_have_committed = next_client(), ["COMMIT"] in part
                 # A pipeline goes on after an error, so it would write without its BEGIN, or commit unasked.
                 needs_batch = len(part) > 1 and (sent == 0 or (self.may_have_committed and self.gives_up))

@@ -122,7 +122,8 @@ class Worker(threading.Thread):
     def transact(self, transaction):
         """As attempt(). Each statement may go to another node. Only a COMMIT can have an unknown outcome."""
         run = self.run_state
-        stream, sent = Stream(None, "/v3"), []
+        url = transactions.draw_url(self.dice, run.options.parallel)
+        stream, sent = Stream(None, url + "/v3"), []
         stream.headers["Grizzly-Timeout-Ms"] = str(4000 * run.slow)
 
         def execute(sql, *args):
@@ -130,7 +131,7 @@ class Worker(threading.Thread):
             sent.append(sql)
             return stream.rows(sql, *args)
 
-        n = run.history.invoke(self.process, f=transaction.f, v=transaction.value, mode=transaction.begin)
+        n = run.history.invoke(self.process, f=transaction.f, v=transaction.value, mode=transaction.begin, url=url)
         try:
             execute(transaction.begin)
             seen = transaction.steps(execute)
@@ -150,7 +151,7 @@ class Worker(threading.Thread):
     def run_random(self, transaction):
         run = self.run_state
         n = run.history.invoke(self.process, f=transaction.f, k=transaction.number, v=transaction.steps,
-                               mode=transaction.mode)
+                               mode=transaction.mode, url=transaction.url)
         outcome, what = transaction.run(lambda: self.client(run.choose_node(self.dice, "linearizable")),
                                         4000 * run.slow)
         if "message" in what and what["err"] not in EXCUSED:
@@ -374,7 +375,7 @@ class Serial(Workload):
         return transactions.TABLES
 
     def make(self, worker):
-        return self.source.make(worker.dice)
+        return self.source.make(worker.dice, worker.run_state.options.parallel)
 
     def final(self, worker):
         pass
