@@ -54,11 +54,23 @@ static enum query_code reason_to_stop(const struct front_request *req, bool is_m
 	return QUERY_OK;
 }
 
+/* The holders' next requests need connections. A waiter that others may be waiting for gets half of that reserve. */
+static enum query_code check_room(const struct front_request *req, struct claims *all, struct query_error *error)
+{
+	const unsigned max = req->worker->frontend->options.config->http.connections_max;
+	const unsigned crowded = http_crowded_count(max);
+	const unsigned allowed = front_request_urgency(req) == URGENCY_NONE ? crowded : (crowded + max) / 2;
+
+	if (claims_get_counters(all).waiters <= allowed)
+		return QUERY_OK;
+	return query_error_set(error, QUERY_OVERLOADED, "too many requests are waiting for rows; try again later");
+}
+
 void wait_for_claims(struct front_request *req, struct claimant *claimant, claim_wait_end *then)
 {
 	struct query_error error;
 
-	if (reason_to_stop(req, true, &error) != QUERY_OK) {
+	if (reason_to_stop(req, true, &error) != QUERY_OK || check_room(req, claimant->all, &error) != QUERY_OK) {
 		then(req, &error);
 		return;
 	}

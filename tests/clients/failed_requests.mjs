@@ -21,7 +21,7 @@ const failures = {
   },
 };
 const succeeds = (promise) => promise.then(() => true, () => false);
-const cases = ["concurrent", "parallel"].flatMap((path) => [[path, true, true], [path, false, false]]);
+const cases = [["concurrent", true, true], ["concurrent", false, false], ["parallel", true, false]];
 
 let key = 0;
 for (const [driver, begin] of Object.entries(drivers)) {

@@ -1,10 +1,13 @@
 """At /parallel/, a failed request keeps its stream, and waiters never keep a transaction from ending."""
 import json
 import os
+import resource
+from concurrent.futures import ThreadPoolExecutor
 
+from support.client import read_to_end
 from support.group import Group
 from support.harness import scenario
-from support.hrana import CLOSE, execute, fails, open_stream, transaction
+from support.hrana import CLOSE, Stream, execute, fails, open_stream, transaction
 from support.metrics import metrics
 from support.releases import release, take
 
@@ -109,3 +112,78 @@ def a_replica_explains_that_its_master_is_too_old(ctx):
     s.baton = open_stream(c, replica).run("SELECT 1").baton
     with fails("NOT_FOUND", "finish the upgrade"):
         s.run("BEGIN")
+
+
+def increment(s, n):
+    s.run("UPDATE t SET n = %d WHERE id = 1" % (n + 1), "COMMIT")
+
+
+def await_waiters(c, count):
+    def waiting():
+        with c.open_query("SHOW QUERIES") as sock:  # The server has closed this connection before the next one opens.
+            queries = json.loads(read_to_end(sock).partition(b"\r\n\r\n")[2])
+        column = queries["columns"].index("blocked_by")
+        return sum(row[column] is not None for row in queries["rows"])
+
+    c.wait(lambda: waiting() >= count, 60, "%d waiting transactions" % count)
+
+
+def check_hot_row(c, holder, waiters, visible, meanwhile):
+    """The holder has read the row, but not written it, when the others begin to wait for it."""
+    assert holder.value(READ) == 0
+    pool = ThreadPoolExecutor(len(waiters))
+    results = pool.map(lambda s: increment(s, s.value(READ)), waiters)
+    await_waiters(c, visible)
+    meanwhile()
+    increment(holder, 0)
+    list(results)
+    assert c.query(READ).value == len(waiters) + 1
+
+
+@scenario(replicas=1, settings={"query": PATIENT}, timeout_s=180, cases={"30": (30,), "300": (300,)}, long=["300"])
+def a_replica_serves_the_holder_beside_waiters_numbering(c, count):
+    """Each waiter has claims too, so the replica cannot tell which transaction must go first."""
+    if resource.getrlimit(resource.RLIMIT_NOFILE)[1] // 16 <= count:
+        c.ctx.skip("the limit of open files allows too few forwarding connections")
+    c.ok(TABLE + "; CREATE TABLE notes(id INTEGER PRIMARY KEY); " + INSERT)
+    replica = c.replicas()[0]
+    holder, *waiters = [open_stream(c, replica, V2).run("BEGIN", "INSERT INTO notes VALUES (%d)" % i)
+                        for i in range(count + 1)]
+    check_hot_row(c, holder, waiters, count, lambda: open_stream(c, replica, V2).run(READ))
+
+
+@scenario(replicas=1, timeout_s=120,
+          settings={"query": PATIENT, "remote": {"max_connections": 1}, "http": {"connections_max": 64}})
+def waiters_without_claims_leave_forwarding_connections_to_the_holder(c):
+    c.ok(TABLE + "; " + INSERT)
+    holder, *waiters = [open_stream(c, c.replicas()[0], V2).run("BEGIN") for _ in range(25)]
+    check_hot_row(c, holder, waiters, 9, lambda: holder.run(READ))
+
+
+def check_room_for_the_holder(c, admitted, refusal):
+    """Each request has a new connection."""
+    c.ok(TABLE + "; " + INSERT)
+    holder, late, *waiters = [Stream(c.client(), V2).run("BEGIN") for _ in range(admitted + 2)]
+    assert holder.value(READ) == 0
+    connections = []
+    for s in waiters:
+        body = {"baton": s.baton, "requests": [execute("UPDATE t SET n = n + 1"), execute("COMMIT")]}
+        connections.append(c.client().open_connection())
+        connections[-1].request("POST", V2 + "/pipeline", json.dumps(body), {"Authorization": "Bearer " + c.token})
+        await_waiters(c, len(connections))
+    with fails("OVERLOADED", refusal):
+        late.run(READ)
+    late.run("ROLLBACK")
+    increment(holder, 0)
+    for connection in connections:
+        assert [r["type"] for r in json.load(connection.getresponse())["results"]] == ["ok", "ok"]
+
+
+@scenario(replicas=0, timeout_s=120, settings={"query": PATIENT, "http": {"address_connections_max": 8, "workers": 1}})
+def a_holder_that_has_only_read_gets_a_spare_connection(c):
+    check_room_for_the_holder(c, 8, "too many connections")
+
+
+@scenario(replicas=0, timeout_s=120, settings={"query": PATIENT, "http": {"connections_max": 32}})
+def waiters_do_not_take_the_last_connections(c):
+    check_room_for_the_holder(c, 30, "waiting for rows")
