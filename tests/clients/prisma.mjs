@@ -1,20 +1,12 @@
 // Prisma's client on partitioned tables, and a migration in the form that `prisma migrate diff` writes.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { createClient } from "@libsql/client";
 import { PrismaLibSql } from "@prisma/adapter-libsql";
 import { authToken, url } from "./cluster.mjs";
+import { generateClient } from "./prisma_generate.mjs";
 
-writeFileSync("schema.prisma", `
-  generator client {
-    provider = "prisma-client-js"
-    output   = "./prisma_client"
-  }
-  datasource db {
-    provider = "sqlite"
-  }
+const PrismaClient = await generateClient(`
   model User {
     id    Int @id @default(autoincrement())
     posts Post[]
@@ -25,10 +17,6 @@ writeFileSync("schema.prisma", `
     userId Int
     user   User @relation(fields: [userId], references: [id], onDelete: Cascade)
   }`);
-// These variables keep Prisma off the network. `generate` does not use the schema engine, but would download it.
-const env = { ...process.env, PRISMA_SCHEMA_ENGINE_BINARY: "/bin/true", CHECKPOINT_DISABLE: "1", HOME: process.cwd() };
-execFileSync("../node_modules/.bin/prisma", ["generate", "--no-hints"], { env });
-const { PrismaClient } = await import("./prisma_client/index.js");
 const prisma = new PrismaClient({ adapter: new PrismaLibSql({ url, authToken }) });
 const db = createClient({ url, authToken });
 
