@@ -11,7 +11,7 @@ BUYERS = {"drizzle": 4, "knex": 4, "prisma": 4, "mikro": 2}
 
 # A busy machine must not end a wait.
 @scenario(replicas=0, timeout_s=180, settings={"query": {"turn_ms": 300000}}, cases={orm: (orm,) for orm in BUYERS},
-          long=True)
+          long=["knex", "prisma", "mikro"])
 def no_transaction_fails_with(c, orm):
     provide_clients(c.ctx)
     buyers = BUYERS[orm]
