@@ -24,6 +24,7 @@ CREATE TABLE jobs(id INTEGER PRIMARY KEY, state TEXT NOT NULL DEFAULT 'new', pri
 CREATE INDEX jobs_state ON jobs(state, priority);
 CREATE TABLE settings(name TEXT COLLATE NOCASE PRIMARY KEY ON CONFLICT REPLACE, value) WITHOUT ROWID;
 CREATE TABLE posts(id INTEGER PRIMARY KEY, body TEXT, likes INTEGER NOT NULL DEFAULT 0);
+CREATE TABLE visits(n); INSERT INTO visits VALUES (0);
 CREATE VIRTUAL TABLE search USING fts5(body, content=posts, content_rowid=id);
 CREATE VIEW spending AS SELECT u.id, email, sum(total) AS spent FROM users u LEFT JOIN orders ON user_id = u.id
   GROUP BY u.id;
@@ -274,12 +275,18 @@ def draw_transaction(dice, client, templates):
             Step(client, "COMMIT" if dice.random() < 0.93 else "ROLLBACK")]
 
 
-def draw_round(dice):
+def draw_topic(dice):
+    """Returns a round without steps, the topic's templates, and those of them that write."""
     topic, = dice.choices(list(TOPICS), list(TOPICS.values()))
     templates = [line for line in topic.splitlines() if line]
+    empty = Round(RESET_PLANS, [], ["SELECT * FROM plans"]) if topic == PLANS else Round(RESET, [], CONTENTS)
+    return empty, templates, [template for template in templates if Step(None, template).writes]
+
+
+def draw_round(dice):
+    empty, templates, writes = draw_topic(dice)
     urls = [PARALLEL, PARALLEL] + dice.choice(([], [], [PARALLEL], [PARALLEL], [CONCURRENT]))
     scripts = [draw_transaction(dice, Client(name, url, True), templates) for name, url in zip("ABC", urls)]
-    writes = [template for template in templates if Step(None, template).writes]
     for name in "XY"[:dice.choice((0, 1, 1, 2))]:
         scripts.append([draw_step(dice, Client(name, dice.choice((QUERY, "/v3", PARALLEL)), False), writes)])
     turns = [script for script in scripts for _ in script]
@@ -288,7 +295,18 @@ def draw_round(dice):
     if dice.random() < 0.6:  # Late commits make the transactions overlap.
         endings = [step for step in steps if step.text in ENDINGS or not step.client.is_transaction]
         steps = [step for step in steps if step not in endings] + dice.sample(endings, len(endings))
-    return Round(RESET_PLANS, steps, ["SELECT * FROM plans"]) if topic == PLANS else Round(RESET, steps, CONTENTS)
+    return empty._replace(steps=steps)
+
+
+def draw_focused_round(dice):
+    """Several writers try to overtake one statement, whose transaction has no other claim that could protect it.
+    That transaction also counts a visit, because a COMMIT without a write compares no results."""
+    empty, templates, writes = draw_topic(dice)
+    a, b = (Client(name, PARALLEL, True) for name in "AB")
+    pair = dice.sample([draw_step(dice, a, templates), draw_step(dice, b, writes)], 2)
+    singles = [draw_step(dice, Client(name, QUERY, False), writes) for name in "XYZ"]
+    return empty._replace(steps=[Step(a, "BEGIN"), Step(b, "BEGIN"), *pair, Step(b, "COMMIT"), *singles,
+                                 Step(a, "UPDATE visits SET n = n + 1"), Step(a, "COMMIT")])
 
 
 def smaller_rounds(whole):

@@ -4,7 +4,7 @@ A round interleaves a few clients, request by request. A conflict in a round wit
 wait can time out, so a deadlock that the master overlooks stops the round. Plain SQLite must also give the results and
 the final rows of the committed clients, in some serial order. A failed round is reduced before it is printed.
 
-GRIZZLY_PARALLEL_SEED is the seed of the first round, and GRIZZLY_PARALLEL_ROUNDS is the number of rounds.
+GRIZZLY_PARALLEL_SEED is the first seed, and GRIZZLY_PARALLEL_COUNT is the number of seeds. Each gives two rounds.
 """
 import collections
 import concurrent.futures
@@ -16,11 +16,12 @@ import sqlite3
 
 from support import hrana
 from support.harness import scenario
-from support.parallel_generator import CONCURRENT, QUERY, SCHEMA, draw_round, smaller_rounds
+from support.parallel_generator import CONCURRENT, QUERY, SCHEMA, draw_focused_round, draw_round, smaller_rounds
 
 SEED = int(os.environ.get("GRIZZLY_PARALLEL_SEED", 1))
-ROUNDS = int(os.environ.get("GRIZZLY_PARALLEL_ROUNDS", 40))
-LONG_ROUNDS = 600
+COUNT = int(os.environ.get("GRIZZLY_PARALLEL_COUNT", 20))
+LONG_COUNT = 800
+SETTINGS = {"query": {"turn_ms": 3600000}}
 FAILURES_MAX = 8
 SQL_ERRORS = ("SQLITE_CONSTRAINT", "SQLITE_ERROR", "CONSTRAINT", "SQL_ERROR")
 
@@ -190,12 +191,10 @@ class Checker:
         return transcript
 
 
-@scenario(replicas=0, settings={"query": {"turn_ms": 3600000}}, timeout_s=max(ROUNDS, LONG_ROUNDS), long=["long"],
-          cases={"short": (SEED, ROUNDS), "long": (SEED + ROUNDS, LONG_ROUNDS)})
-def only_a_deadlock_causes_a_conflict(c, first_seed, rounds):
-    checker, failures = Checker(c), []
-    for seed in range(first_seed, first_seed + rounds):
-        played = draw_round(random.Random(seed))
+def check_seeds(c, seeds):
+    checker, failures, rounds = Checker(c), [], 2 * len(seeds)
+    for seed, draw in itertools.product(seeds, (draw_round, draw_focused_round)):
+        played = draw(random.Random(seed))
         fault, transcript = checker.check(played)
         if fault:
             failures.append("\n".join(["seed %d: %s" % (seed, fault), *checker.reduce(played, fault, transcript)]))
@@ -208,3 +207,13 @@ def only_a_deadlock_causes_a_conflict(c, first_seed, rounds):
     assert claim_metric(c, "timeouts_total") == 0
     assert waits >= rounds // 10
     assert rounds - checker.excused_rounds >= rounds // 2, "deadlocks have excused too many rounds"
+
+
+@scenario(replicas=0, settings=SETTINGS, timeout_s=60 + COUNT)
+def only_a_deadlock_causes_a_conflict(c):
+    check_seeds(c, range(SEED, SEED + COUNT))
+
+
+@scenario(replicas=0, settings=SETTINGS, timeout_s=LONG_COUNT, long=True, full_only="it only adds more seeds")
+def many_rounds_miss_no_claim(c):
+    check_seeds(c, range(SEED + COUNT, SEED + COUNT + LONG_COUNT))
