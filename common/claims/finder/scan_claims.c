@@ -19,7 +19,7 @@ struct claim_shape scan_intent(const struct claim_finder *f, uint64_t table, uin
 	shape.columns = intent.writes;
 	if (intent.writes == 0 && !intent.is_known) {
 		shape.kind = CLAIM_GUESS;
-		shape.columns = reads | COLUMN_BIT(COLUMN_EXISTENCE);
+		shape.columns = reads != 0 ? reads : COLUMN_BIT(COLUMN_EXISTENCE);
 	}
 	return shape;
 }
