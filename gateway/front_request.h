@@ -181,7 +181,7 @@ struct front_request {
 	/* write.c */
 	struct claimant claimant;
 	/* wait_for_claims.c */
-	struct claim_wait {
+	struct awaited_claims {
 		struct claimant *claimant;
 		claim_wait_end *then;
 		struct http_task task;

@@ -23,23 +23,10 @@ static void wake(void *arg)
 	http_worker_post(req->worker->worker, &req->claim_wait.task);
 }
 
-/* Only a parallel transaction may time out because of claims. Other writes keep half of their time for themselves. */
-static uint64_t patience_ends_ms(const struct front_request *req)
-{
-	if (claimant_is_transaction(req->claim_wait.claimant))
-		return UINT64_MAX;
-	return (req->started_us / 1000 + req->deadline_ms) / 2;
-}
-
 /* A blocker without a label is in the writer, or has the write lock. */
-static void check_wait(struct front_request *req)
+static void show_wait(struct activity *a)
 {
-	const uint64_t blocker = claimant_check_wait(req->claim_wait.claimant, patience_ends_ms(req));
-	struct activity *a = req->query->activity;
-
-	if (a != NULL)
-		a->awaited = blocker;
-	activity_enter(a, blocker != 0 ? ACTIVITY_AWAITS_KEYS : ACTIVITY_AWAITS_LOCK);
+	activity_enter(a, a != NULL && a->awaited != 0 ? ACTIVITY_AWAITS_KEYS : ACTIVITY_AWAITS_LOCK);
 }
 
 static enum query_code reason_to_stop(const struct front_request *req, bool is_master, struct query_error *error)
@@ -74,13 +61,13 @@ void wait_for_claims(struct front_request *req, struct claimant *claimant, claim
 		then(req, &error);
 		return;
 	}
-	req->claim_wait = (struct claim_wait){.claimant = claimant, .then = then, .task.run = on_task};
+	req->claim_wait = (struct awaited_claims){.claimant = claimant, .then = then, .task.run = on_task};
 	TAILQ_INSERT_TAIL(&req->worker->claiming, req, listed);
-	if (!claimant_await(claimant, wake, req)) {
+	if (!claimant_await(claimant, &(struct claim_wait){wake, req, req->query->activity, req->deadline_ms})) {
 		wake(req);
 		return;
 	}
-	check_wait(req);
+	show_wait(req->query->activity);
 	front_worker_arm_tick(req->worker);
 }
 
@@ -90,10 +77,12 @@ void wait_for_claims_look_after(struct front_worker *w)
 	const bool is_master = req != NULL && role_view(&w->frontend->options.role).role == WIRE_ROLE_MASTER;
 	struct query_error error;
 
+	if (is_master)
+		claims_check_waits(w->frontend->claims);
 	for (; req != NULL; req = next) {
 		next = TAILQ_NEXT(req, listed);
 		if (reason_to_stop(req, is_master, &error) == QUERY_OK)
-			check_wait(req);
+			show_wait(req->query->activity);
 		else if (claimant_cancel_wait(req->claim_wait.claimant))
 			end_wait(req, &error);
 	}

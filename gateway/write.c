@@ -80,18 +80,6 @@ bool write_outlasted_lease(const struct front_request *req)
 	       options->role.is_cut_off(options->role.roles);
 }
 
-static void on_claims(struct front_request *req, const struct query_error *error)
-{
-	if (error != NULL)
-		claimant_release(&req->claimant);
-	if (error == NULL)
-		front_request_dispatch(req);
-	else if (error->code == QUERY_NO_MASTER)
-		park_request(req);
-	else
-		front_request_fail_with(req, error);
-}
-
 /* Back on the worker's thread with the writer's verdict. */
 static void on_written(struct http_task *task)
 {
@@ -103,12 +91,8 @@ static void on_written(struct http_task *task)
 		audit(w, w->job.feed == FEED_SWITCH_ON ? "start feed" : "stop feed", "");
 	if (w->sink != NULL && w->job.outcome != WRITE_MOVED)
 		audit(w, "remove sink", w->sink);
-	if (w->job.outcome != WRITE_CLAIMED)
-		claimant_release(&req->claimant);
+	claimant_release(&req->claimant);
 	switch (w->job.outcome) {
-	case WRITE_CLAIMED:
-		wait_for_claims(req, &req->claimant, on_claims);
-		break;
 	case WRITE_DONE:
 		fence_note_write(req->worker->frontend, &w->job);
 		if (write_outlasted_lease(req))
@@ -152,6 +136,18 @@ static struct write *write_create(struct front_request *req)
 	w->job.done = on_job_done;
 	front_request_limit_wait(req, &w->job);
 	return w;
+}
+
+static void on_claims(struct front_request *req, const struct query_error *error)
+{
+	if (error != NULL)
+		claimant_release(&req->claimant);
+	if (error == NULL)
+		front_request_dispatch(req);
+	else if (error->code == QUERY_NO_MASTER)
+		park_request(req);
+	else
+		front_request_fail_with(req, error);
 }
 
 /* VACUUM and loads cannot be undone, so they claim everything first. False: the write must wait for that. */

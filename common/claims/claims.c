@@ -11,6 +11,7 @@
 
 /* Writes go on claiming for so long after the last transaction, so that the next one need not wait for all of them. */
 #define IN_USE_MS 10000
+#define CHECK_MS  10
 
 /* Tests set this variable to a percentage, to show that no result depends on claims. */
 #define DROP_VARIABLE "GRIZZLY_TEST_DROP_CLAIMS"
@@ -18,25 +19,35 @@
 struct claims {
 	uint64_t wait_ms, drop_percent;
 
-	pthread_mutex_t mutex; /* guards what follows, and each claimant's owner and wake */
+	pthread_mutex_t mutex; /* guards what follows, and each claimant's owner and wait */
 	struct scheduler *scheduler;
 	size_t transactions, counted;
-	uint64_t in_use_until_ms;
+	TAILQ_HEAD(, claimant) waiting;
+	uint64_t in_use_until_ms, next_check_ms;
 	struct claimant for_counted; /* claims everything in their place, from the first transaction on */
 	unsigned drop_seed;
 };
+
+/* Mutex held. Returns the wait, whose wake is NULL if there was none. */
+static struct claim_wait take_wait(struct claimant *c)
+{
+	const struct claim_wait wait = c->wait;
+
+	if (wait.wake != NULL)
+		TAILQ_REMOVE(&c->all->waiting, c, listed);
+	c->wait.wake = NULL;
+	return wait;
+}
 
 static void unlock(struct claims *all)
 {
 	struct claim_owner *woken;
 
 	while ((woken = scheduler_take_woken(all->scheduler)) != NULL) {
-		struct claimant *c = CONTAINER_OF(woken, struct claimant, owner);
-		void (*wake)(void *) = c->wake;
+		const struct claim_wait wait = take_wait(CONTAINER_OF(woken, struct claimant, owner));
 
-		c->wake = NULL;
-		if (wake != NULL)
-			wake(c->wake_arg);
+		if (wait.wake != NULL)
+			wait.wake(wait.arg);
 	}
 	pthread_mutex_unlock(&all->mutex);
 }
@@ -120,7 +131,7 @@ void claimant_release(struct claimant *c)
 	if (c->role == CLAIMANT_ABSENT)
 		return;
 	pthread_mutex_lock(&all->mutex);
-	assert(c->wake == NULL);
+	assert(c->wait.wake == NULL);
 	if (c->role != CLAIMANT_COUNTED) {
 		scheduler_leave(all->scheduler, &c->owner);
 	} else if (--all->counted == 0 && all->for_counted.role != CLAIMANT_ABSENT) {
@@ -135,36 +146,63 @@ void claimant_release(struct claimant *c)
 
 /* ---- waits */
 
-bool claimant_await(struct claimant *c, void (*wake)(void *arg), void *arg)
+static void show_blocker(const struct claimant *c)
+{
+	if (c->wait.activity != NULL)
+		c->wait.activity->awaited = scheduler_blocker_label(c->all->scheduler, &c->owner);
+}
+
+bool claimant_await(struct claimant *c, const struct claim_wait *wait)
 {
 	bool waits;
 
 	pthread_mutex_lock(&c->all->mutex);
 	waits = c->owner.verdict == CLAIMS_WAIT;
-	c->wake = waits ? wake : NULL;
-	c->wake_arg = arg;
+	if (waits) {
+		c->wait = *wait;
+		TAILQ_INSERT_TAIL(&c->all->waiting, c, listed);
+		show_blocker(c);
+	}
 	pthread_mutex_unlock(&c->all->mutex);
 	return waits;
 }
 
 bool claimant_cancel_wait(struct claimant *c)
 {
-	return claimant_await(c, NULL, NULL);
+	bool was_waiting;
+
+	pthread_mutex_lock(&c->all->mutex);
+	was_waiting = take_wait(c).wake != NULL;
+	pthread_mutex_unlock(&c->all->mutex);
+	return was_waiting;
 }
 
-uint64_t claimant_check_wait(struct claimant *c, uint64_t until_ms)
+/* Only a parallel transaction may miss its deadline because of claims. Other writes keep half of their time. */
+static bool is_overdue(const struct claimant *c, uint64_t now_ms)
+{
+	return now_ms >= c->owner.asked_ms + c->all->wait_ms ||
+	       (c->role != CLAIMANT_TRANSACTION && now_ms >= (c->owner.asked_ms + c->wait.deadline_ms) / 2);
+}
+
+void claims_check_waits(struct claims *all)
 {
 	const uint64_t now_ms = clock_mono_ms();
-	struct claims *all = c->all;
-	uint64_t label = 0;
+	struct claimant *c;
 
 	pthread_mutex_lock(&all->mutex);
-	if (c->owner.verdict == CLAIMS_WAIT && (now_ms >= until_ms || now_ms >= c->owner.asked_ms + all->wait_ms))
-		scheduler_time_out(all->scheduler, &c->owner, now_ms > all->wait_ms ? now_ms - all->wait_ms : 0);
-	if (c->owner.verdict == CLAIMS_WAIT)
-		label = scheduler_blocker_label(all->scheduler, &c->owner);
+	if (now_ms < all->next_check_ms) {
+		unlock(all);
+		return;
+	}
+	all->next_check_ms = now_ms + CHECK_MS;
+	TAILQ_FOREACH(c, &all->waiting, listed) {
+		if (c->owner.verdict == CLAIMS_WAIT && is_overdue(c, now_ms))
+			scheduler_time_out(all->scheduler, &c->owner,
+					   now_ms > all->wait_ms ? now_ms - all->wait_ms : 0);
+		if (c->owner.verdict == CLAIMS_WAIT)
+			show_blocker(c);
+	}
 	unlock(all);
-	return label;
 }
 
 bool claimant_is_stale(const struct claimant *c)
@@ -204,6 +242,7 @@ struct claims *claims_create(uint64_t wait_ms)
 		return NULL;
 	}
 	all->wait_ms = wait_ms;
+	TAILQ_INIT(&all->waiting);
 	all->drop_percent = integer_or_zero(getenv(DROP_VARIABLE), 100);
 	pthread_mutex_init(&all->mutex, NULL);
 	return all;

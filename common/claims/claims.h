@@ -9,9 +9,17 @@
 #ifndef GRIZZLY_COMMON_CLAIMS_CLAIMS_H
 #define GRIZZLY_COMMON_CLAIMS_CLAIMS_H
 
+#include "common/api/activity.h"
 #include "common/claims/rules/scheduler.h"
 
 struct claims;
+
+struct claim_wait {
+	void (*wake)(void *arg); /* when the wait is over: on any thread, with the lock held */
+	void *arg;
+	struct activity *activity; /* its `awaited` gets the blocker's label, or 0 if that has none; may be NULL */
+	uint64_t deadline_ms;      /* of the request */
+};
 
 /* A stream or a write request. All zero at first, except for `all`. */
 struct claimant {
@@ -20,8 +28,8 @@ struct claimant {
 	/* Private. */
 	enum { CLAIMANT_ABSENT, CLAIMANT_COUNTED, CLAIMANT_WRITE, CLAIMANT_TRANSACTION } role;
 	struct claim_owner owner;
-	void (*wake)(void *arg);
-	void *wake_arg;
+	struct claim_wait wait; /* without wake, it is not listed */
+	TAILQ_ENTRY(claimant) listed;
 };
 
 /* wait_ms limits each wait. NULL: out of memory. */
@@ -49,12 +57,11 @@ static inline bool claimant_is_transaction(const struct claimant *c)
 
 /* ---- waits */
 
-/* Calls wake() once when the wait is over: on any thread, and with the lock held. False: it is over already. */
-bool claimant_await(struct claimant *c, void (*wake)(void *arg), void *arg);
-/* Withdraws that call; the claimant must be released next. False: wake() has been called. */
+bool claimant_await(struct claimant *c, const struct claim_wait *wait); /* false: the wait is over already */
+/* Withdraws the call of wake(); the claimant must be released next. False: it has been called. */
 bool claimant_cancel_wait(struct claimant *c);
-/* Ends the wait if it has lasted for wait_ms, or until until_ms. Returns the blocker's label, or 0 if it has none. */
-uint64_t claimant_check_wait(struct claimant *c, uint64_t until_ms);
+/* Ends the waits that have lasted too long. Call it every few milliseconds while anybody waits. */
+void claims_check_waits(struct claims *all);
 /* After the wait: whether the transaction needs a new snapshot. */
 bool claimant_is_stale(const struct claimant *c);
 

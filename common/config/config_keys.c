@@ -156,7 +156,8 @@ const struct config_key config_keys[] = {
     {"query", "write_queue_max", 0, NUMBER(query.write_queue_max, 1, 1000000, 4096),
      "The maximum number of queued writes. Further ones fail with OVERLOADED."},
     {"query", "turn_ms", 0, NUMBER(query.turn_ms, 10, 3600000, 5000),
-     "How long an interactive transaction may hold the write lock while other writes wait. It is then rolled back."},
+     "How long an interactive transaction may hold the write lock while other writes wait. It is then rolled back. "
+     "Also the longest wait for the claims of a transaction at /parallel/."},
     {"query", "stream_idle_ms", 0, NUMBER(query.stream_idle_ms, 100, 86400000, 60000),
      "How long a stream (a client's session) may be idle before it loses its transaction, temporary tables and "
      "stored SQL."},

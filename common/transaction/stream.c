@@ -35,6 +35,13 @@ size_t stream_bytes(const struct stream *s)
 
 /* ---- a run */
 
+/* A transaction takes the write lock if it does not end as expected, which a parallel one should avoid. */
+static bool script_may_end(const struct stream_run *run, const struct query_statement *script)
+{
+	return run->options.url != URL_PARALLEL || script->sql == NULL ||
+	       sql_has_token(script->sql, script->sql + script->sql_len, "COMMIT END");
+}
+
 static void look_ahead(struct stream_run *run)
 {
 	size_t i;
@@ -46,7 +53,8 @@ static void look_ahead(struct stream_run *run)
 
 		if (is_script || sql_may_write(kind))
 			run->last_write = i + 1;
-		if (is_script || kind == SQL_COMMIT || step->kind == STEP_CLOSE)
+		if ((is_script && script_may_end(run, &step->statement)) || kind == SQL_COMMIT ||
+		    step->kind == STEP_CLOSE)
 			run->last_end = i + 1;
 	}
 }
@@ -176,8 +184,8 @@ static void run_guarded(struct segment *g, const struct query_read_limits *limit
 static void redirect(struct segment *g, const struct txn_log_mark *before)
 {
 	struct stream_run *run = g->run;
-	bool is_long =
-	    run->next != PLACE_FAILED && run->at.state.txn == TXN_PRIVATE && !txn_log_may_stay_private(g->log);
+	bool is_long = run->next != PLACE_FAILED && run->next != PLACE_CLAIMS && run->at.state.txn == TXN_PRIVATE &&
+		       !txn_log_may_stay_private(g->log);
 
 	assert(!run->has_begun || run->begun.state.txn == TXN_NONE);
 	if (g->is_over_budget) /* the budget may have ended while the schema was read */
@@ -351,12 +359,6 @@ enum query_code stream_run_write(struct stream_run *run, struct query_conn *c, s
 		repeat_lost_work(run);
 	*error = run->error;
 	return error->code;
-}
-
-void stream_run_take_back(struct stream_run *run)
-{
-	run_go_back(run, &run->start);
-	run->next = PLACE_BATCH;
 }
 
 enum lock_need stream_run_locked(struct stream_run *run, struct query_conn *c, struct txn_log *log, bool is_resumed)

@@ -147,7 +147,6 @@ void stream_run_end_wait(struct stream_run *run); /* leaves PLACE_CLAIMS */
  * that is a statement's, which has rolled back the batch. */
 enum query_code stream_run_write(struct stream_run *run, struct query_conn *c, struct query_error *error,
 				 bool *batch_lost);
-void stream_run_take_back(struct stream_run *run); /* that segment, which the writer has undone */
 
 /* How a segment in PLACE_LOCK leaves the writer's transaction. */
 enum lock_need {

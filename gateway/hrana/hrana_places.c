@@ -67,9 +67,6 @@ static void on_written(struct http_task *task)
 	log_set_request_id(job->trace_id);
 	if (job->outcome == WRITE_MOVED) {
 		hrana_fail(h, QUERY_STREAM_EXPIRED, HRANA_MASTER_CHANGED);
-	} else if (job->outcome == WRITE_CLAIMED) {
-		stream_run_take_back(&h->run);
-		go_to_claims(h);
 	} else if (is_committed && write_outlasted_lease(h->req)) {
 		hrana_fail_with(h, &(struct query_error){
 				       .code = QUERY_NO_QUORUM, .outcome_unknown = true, .message = WRITE_LEASE_LOST});

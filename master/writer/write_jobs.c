@@ -27,11 +27,12 @@ static const struct {
     [JOB_HOLDS_LOCK] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true},
     [JOB_BLOCKED] = {TO(JOB_QUEUED) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_AWAITS_KEYS] = {TO(JOB_QUEUED) | TO(JOB_ENDED), .waits = true, .expires = true},
+    [JOB_AWAITS_CLAIMS] = {TO(JOB_QUEUED) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_AWAITS_INDEX] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_INDEXING] = {TO(JOB_EXECUTING) | TO(JOB_AWAITS_INDEX) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_PATIENT] = {TO(JOB_EXECUTING) | TO(JOB_ENDED), .waits = true, .expires = true},
     [JOB_EXECUTING] = {TO(JOB_EXECUTED) | TO(JOB_QUEUED) | TO(JOB_AWAITS_DRY_RUN) | TO(JOB_BLOCKED) |
-		       TO(JOB_AWAITS_KEYS) | TO(JOB_AWAITS_INDEX) | TO(JOB_INDEXING) | TO(JOB_ENDED)},
+		       TO(JOB_AWAITS_KEYS) | TO(JOB_AWAITS_CLAIMS) | TO(JOB_AWAITS_INDEX) | TO(JOB_INDEXING) | TO(JOB_ENDED)},
     [JOB_EXECUTED] = {TO(JOB_SEALED) | TO(JOB_QUEUED) | TO(JOB_ENDED)},
     [JOB_SEALED] = {TO(JOB_ENDED), .expires = true},
     [JOB_ENDED] = {TO(JOB_IDLE)},
@@ -52,11 +53,10 @@ uint64_t job_waits_since_us(const struct write_job *job)
 	return job->submitted_us - job->waited_ms * 1000;
 }
 
-static void link_job(struct job_list *list, struct write_job *job, bool first)
+static void link_job(struct job_list *list, struct write_job *job, bool first, bool by_age)
 {
 	job->previous = first ? NULL : list->tail;
-	while (job->state == JOB_AWAITS_KEYS && job->previous != NULL &&
-	       job_waits_since_us(job->previous) > job_waits_since_us(job))
+	while (by_age && job->previous != NULL && job_waits_since_us(job->previous) > job_waits_since_us(job))
 		job->previous = job->previous->previous;
 	job->next = job->previous != NULL ? job->previous->next : list->head;
 	*(job->previous != NULL ? &job->previous->next : &list->head) = job;
@@ -92,6 +92,7 @@ static enum activity_state activity_state_of(const struct write_job *job)
 	case JOB_AWAITS_INDEX:
 		return ACTIVITY_AWAITS_LOCK;
 	case JOB_AWAITS_KEYS:
+	case JOB_AWAITS_CLAIMS:
 		return ACTIVITY_AWAITS_KEYS;
 	case JOB_AWAITS_DRY_RUN:
 		return ACTIVITY_WAITING;
@@ -117,7 +118,7 @@ void job_move(struct jobs *jobs, struct write_job *job, enum job_state to)
 		unlink_job(&jobs->in[from], job);
 	job->state = to;
 	if (to != JOB_IDLE)
-		link_job(&jobs->in[to], job, first);
+		link_job(&jobs->in[to], job, first, to == JOB_AWAITS_KEYS || from == JOB_AWAITS_CLAIMS);
 	assert(jobs->in[JOB_EXECUTING].count <= 1); /* (1) */
 	if (states[to].waits) {                     /* (2) */
 		memset(&job->error, 0, sizeof(job->error));
@@ -324,6 +325,8 @@ void jobs_deliver(struct write_job *ended)
 	while ((job = ended) != NULL) {
 		assert(job->state == JOB_IDLE);
 		ended = job->next;
+		if (job->claims_writer != NULL)
+			claimant_cancel_wait(job->claimant);
 		if (job->outcome == WRITE_DONE)
 			log_record("write committed", job, job->lsn);
 		else if (job->error.outcome_unknown)

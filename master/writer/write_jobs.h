@@ -29,6 +29,7 @@ enum job_state {
 	JOB_HOLDS_LOCK,     /* is a later request of that transaction, and waits for the writer thread */
 	JOB_BLOCKED,        /* conflicts with the holder of the write lock, and waits for the release */
 	JOB_AWAITS_KEYS,    /* waits for keys that a transaction over several partitions has locked */
+	JOB_AWAITS_CLAIMS,  /* waits for rows that a parallel transaction has read */
 	JOB_AWAITS_INDEX,   /* creates or drops an index, and waits for the index builds before it */
 	JOB_INDEXING,       /* waits while its index is built */
 	JOB_PATIENT,        /* waits until the write lock is free, without limiting its holder's time */
@@ -45,7 +46,6 @@ enum write_outcome {
 	/* This node is no longer the master, and the request may be sent to the new one. Either it was not executed, or
 	 * it has a request_id and error says that its outcome is unknown. */
 	WRITE_MOVED,
-	WRITE_CLAIMED, /* it was undone, and can be submitted again when its claimant has waited */
 };
 
 /* How a job is executed again. */
@@ -113,6 +113,8 @@ struct write_job {
 	uint64_t recheck_ms;    /* when it runs again even if no holder has ended */
 	uint64_t holds_back_ms; /* until when it keeps new transactions from its keys */
 	bool keeps_nothing;     /* it is an `open` step that has taken no new lock, or STEP_OP_WAITS */
+	struct writer *claims_writer; /* set once it has waited for claims */
+	bool has_claims;              /* that wait is over */
 	struct step_clock clock;
 	size_t response_bytes; /* as passed to memory_hold_response() */
 	uint64_t repeated_lsn; /* if not 0, its request_id was executed before, in this record */

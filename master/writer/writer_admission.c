@@ -10,7 +10,8 @@
 
 unsigned writer_waiting_count(const struct writer *w)
 {
-	return writer_count(w, JOB_QUEUED) + writer_count(w, JOB_AWAITS_LOCK) + writer_count(w, JOB_BLOCKED);
+	return writer_count(w, JOB_QUEUED) + writer_count(w, JOB_AWAITS_LOCK) + writer_count(w, JOB_BLOCKED) +
+	       writer_count(w, JOB_AWAITS_CLAIMS);
 }
 
 static bool ends_a_wait(const struct write_job *job)
@@ -31,7 +32,8 @@ static bool crowds_out_holder(const struct writer *w)
 {
 	const unsigned max = w->options.lock_waiters_max;
 
-	return max > 0 && (w->txn.lock.holder != 0 || writer_has(w, JOB_AWAITS_KEYS)) &&
+	return max > 0 &&
+	       (w->txn.lock.holder != 0 || writer_has(w, JOB_AWAITS_KEYS) || writer_has(w, JOB_AWAITS_CLAIMS)) &&
 	       writer_waiting_count(w) + writer_count(w, JOB_AWAITS_KEYS) >= max;
 }
 

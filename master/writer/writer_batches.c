@@ -30,6 +30,7 @@ void writer_sweep(struct writer *w)
 	uint64_t now_ms = clock_mono_ms();
 	bool sync_is_late, has_woken;
 
+	writer_check_claim_waits(w);
 	pthread_mutex_lock(&w->mutex);
 	jobs_expire(&w->jobs, now_ms, w->options.commit_timeout_ms, writer_lacks_quorum(w, now_ms));
 	for (enum job_state state = JOB_QUEUED; state < JOB_STATE_COUNT; state++)

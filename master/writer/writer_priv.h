@@ -3,7 +3,8 @@
  *
  * writer.c has the threads and chooses what to do next. writer_run.c executes jobs, writer_batches.c commits them,
  * writer_index.c builds indexes, writer_txn.c runs interactive transactions, writer_feed.c keeps the change feed, and
- * writer_steps.c runs the steps of transactions over several partitions. writer_admission.c refuses jobs in overload.
+ * writer_steps.c runs the steps of transactions over several partitions. writer_admission.c refuses jobs in overload,
+ * and writer_claims.c makes them wait for parallel transactions.
  *
  * The mutex guards the jobs and the counters; SQL, sealing, syncing and done() run without it. Only the writer thread
  * moves jobs to or from JOB_EXECUTED, so it may read that list without the mutex.
@@ -301,5 +302,12 @@ bool writer_txn_must_stop(struct writer *w);
 bool writer_batch_conflicts(struct writer *w, bool *batch_lost);
 /* Blocks a job, which was undone, until the write lock is released. */
 void writer_block(struct writer *w, struct write_job *job);
+
+/* ---- writer_claims.c */
+
+/* Begins to collect the claims of the job's writes. NULL: it needs none. */
+struct claim_finder *writer_begin_claims(struct writer *w, const struct write_job *job);
+void writer_await_claims(struct writer *w, struct write_job *job); /* which was undone */
+void writer_check_claim_waits(struct writer *w);
 
 #endif

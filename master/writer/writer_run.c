@@ -420,30 +420,19 @@ static void lose_batch(struct writer *w, struct write_job *job)
 		writer_fail(w, job);
 }
 
-/* Returns the claims of the job's writes, or NULL if it needs none. An index that is already built does not wait. */
+/* Returns the claims of the job's writes, or NULL if it needs none. */
 static const struct claim_set *execute_with_claims(struct writer *w, struct write_job *job, bool *batch_lost)
 {
-	struct claim_finder *finder = NULL;
+	struct claim_finder *finder = writer_begin_claims(w, job);
 
-	if (job->claimant != NULL && w->stand_in == NULL)
-		finder = claim_finder_of(w->conn, job->claimant->all);
-	if (finder != NULL)
-		claim_finder_begin_commit(finder, w->conn);
 	*batch_lost = !conn_in_transaction(w->conn); /* The finder has failed to read a page. */
 	if (!*batch_lost)
 		execute(w, job, batch_lost);
 	return finder != NULL ? claim_finder_end_commit(finder) : NULL;
 }
 
-static void send_back(struct writer *w, struct write_job *job)
-{
-	pthread_mutex_lock(&w->mutex);
-	job_end(&w->jobs, job, WRITE_CLAIMED);
-	writer_unlock(w);
-}
-
-/* As execute(), with checks against the holder of the write lock and against claims. False: the job conflicts, and is
- * now blocked or back with its submitter. */
+/* As execute(), with checks against the holder of the write lock and against claims. False: the job conflicts, and now
+ * waits. */
 static bool execute_checked(struct writer *w, struct write_job *job, bool *batch_lost)
 {
 	const struct claim_set *claims = NULL;
@@ -470,7 +459,7 @@ static bool execute_checked(struct writer *w, struct write_job *job, bool *batch
 	if (is_blocked)
 		writer_block(w, job);
 	else
-		send_back(w, job);
+		writer_await_claims(w, job);
 	return false;
 }
 

@@ -33,7 +33,7 @@ common/query/dump              common/sql common/api common/partition common/que
 common/rows                    common/api common/partition common/query
 common/hrana                   common/sql common/api common/query
 common/claims/rules            common/api
-common/claims                  common/claims/rules
+common/claims                  common/api common/claims/rules
 common/claims/finder           common/sql common/api common/probe common/query/functions common/query
 common/claims/finder           common/claims/rules common/claims
 common/transaction             common/claims/finder

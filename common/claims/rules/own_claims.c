@@ -1,9 +1,13 @@
-/* own_claims.c - see scheduler_priv.h. OWNER_EXACT_CLAIMS_MAX bounds the linear searches. */
+/* own_claims.c - see scheduler_priv.h. */
 #include "common/claims/rules/scheduler_priv.h"
 
-static bool has_claim(const struct claim_entry *chain, const struct row_claim *c)
+/* These keep the time of a long transaction linear. */
+#define COMPARED_MAX     256 /* of its latest claims */
+#define READS_BY_KEY_MAX 256 /* in one step */
+
+static bool has_claim(const struct claim_entry *e, const struct row_claim *c)
 {
-	for (const struct claim_entry *e = chain; e != NULL; e = e->next)
+	for (int i = 0; i < COMPARED_MAX && e != NULL; i++, e = e->next)
 		if (e->claim->shape.table == c->shape.table && row_claims_equal(e->claim, c))
 			return true;
 	return false;
@@ -55,15 +59,16 @@ static bool needs_read_by_key(const struct row_claim *write, const struct row_cl
 static void compare_with_earlier(struct scheduler *s, struct claim_owner *o, const struct row_claim *c)
 {
 	const enum row_claim_kind opposite = c->shape.kind == CLAIM_READ ? CLAIM_WRITE : CLAIM_READ;
+	const struct claim_entry *e = o->held;
 
-	for (const struct claim_entry *e = o->held; e != NULL; e = e->next) {
+	for (int i = 0; i < COMPARED_MAX && e != NULL; i++, e = e->next) {
 		const struct row_claim *earlier = e->claim;
 
 		if (earlier->shape.table != c->shape.table || earlier->shape.kind != opposite)
 			continue;
 		if (earlier->form != 0 && row_claims_conflict(earlier, c))
 			intents_learn(&s->intents, earlier, c);
-		if (opposite == CLAIM_WRITE && needs_read_by_key(earlier, c))
+		if (opposite == CLAIM_WRITE && needs_read_by_key(earlier, c) && o->reads_by_key++ < READS_BY_KEY_MAX)
 			add_read_of(s, o, earlier, (struct intended_read){c->shape.columns, earlier->key});
 	}
 }
@@ -82,7 +87,7 @@ void own_claims_ask(struct scheduler *s, struct claim_owner *o, const struct row
 	const bool is_new = o->step == STEP_CLAIMS_STATEMENT || !o->has_written;
 
 	add(s, o, c);
-	if (is_new && c->shape.kind <= CLAIM_WRITE && o->held_count < OWNER_EXACT_CLAIMS_MAX)
+	if (is_new && c->shape.kind <= CLAIM_WRITE)
 		compare_with_earlier(s, o, c);
 	if (o->step != STEP_CLAIMS_STATEMENT || c->shape.kind != CLAIM_WRITE)
 		return;

@@ -4,6 +4,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "common/base/container.h"
+
 /* ---- lists and chains */
 
 /* list may be NULL. */
@@ -139,7 +141,7 @@ static void begin_step(struct scheduler *s, struct claim_owner *o, enum claim_st
 	if (o->asked != NULL)
 		uncheck_dependents(s, o);
 	free_chain(s, &o->asked);
-	o->asked_count = 0;
+	o->asked_count = o->reads_by_key = 0;
 	if (!is_repeated) {
 		o->asked_ms = now_ms;
 		o->has_waited = o->has_deadlocked = o->has_timed_out = false;
@@ -190,19 +192,28 @@ enum claim_verdict scheduler_request(struct scheduler *s, struct claim_owner *o,
 	return o->verdict;
 }
 
-/* The owner will not wait for the same holders at its next step. */
-static void pass_holders(struct scheduler *s, struct claim_owner *o, const struct row_claim *c, uint64_t idle_since_ms)
-{
-	struct claim_owner *holder;
+struct timeout {
+	struct claim_search search;
+	struct scheduler *scheduler;
+	struct claim_owner *waiter;
+	uint64_t idle_since_ms;
+};
 
-	while ((holder = blockers_find_holder(s, o, c).blocker) != NULL) {
-		if (holder->ticket == 0 && holder->active_ms <= idle_since_ms) {
-			holder->is_abandoned = true;
-			uncheck_dependents(s, holder);
-		} else if (!blockers_pass(o, holder, HARM_COMMIT)) {
-			return;
-		}
+/* The waiter will not wait for the same holder at its next step, as far as it can remember them. */
+static enum claim_visit pass_holder(struct claim_search *search, const struct claim_entry *e)
+{
+	const struct timeout *t = CONTAINER_OF(search, struct timeout, search);
+	struct claim_owner *holder = e->owner;
+
+	if (holder == t->waiter || !row_claims_conflict(search->claim, e->claim))
+		return VISIT_NEXT;
+	if (holder->ticket == 0 && holder->active_ms <= t->idle_since_ms) {
+		holder->is_abandoned = true;
+		uncheck_dependents(t->scheduler, holder);
+	} else {
+		blockers_pass(t->waiter, holder, HARM_COMMIT);
 	}
+	return VISIT_NEXT;
 }
 
 void scheduler_time_out(struct scheduler *s, struct claim_owner *o, uint64_t idle_since_ms)
@@ -211,8 +222,11 @@ void scheduler_time_out(struct scheduler *s, struct claim_owner *o, uint64_t idl
 	s->counters.timeouts++;
 	o->has_timed_out = true;
 	move_to(o, &s->unchecked);
-	for (const struct claim_entry *e = o->asked; e != NULL; e = e->next)
-		pass_holders(s, o, e->claim, idle_since_ms);
+	for (const struct claim_entry *e = o->asked; e != NULL; e = e->next) {
+		struct timeout t = {{.claim = e->claim, .visit = pass_holder}, s, o, idle_since_ms};
+
+		claim_index_find(&s->held, &t.search);
+	}
 	check_all(s);
 	assert(o->verdict != CLAIMS_WAIT);
 }

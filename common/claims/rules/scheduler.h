@@ -66,7 +66,7 @@ struct claim_owner {
 	bool has_waited, has_deadlocked, has_timed_out; /* in its current step */
 	bool is_abandoned;                              /* nobody waits for it until it asks again */
 	struct claim_entry *held, *asked;               /* those of complete statements, and of the current step */
-	size_t held_count, asked_count;
+	size_t held_count, asked_count, reads_by_key;
 	struct claim_owner *blocker;
 	const struct row_claim *blocked_claim;
 	enum claim_harm harm;

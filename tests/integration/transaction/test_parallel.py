@@ -271,3 +271,30 @@ def a_transaction_that_keeps_meeting_new_data_takes_the_write_lock(c):
     s.run(t.write(1), "COMMIT")
     written.result()
     assert 5 < row < 40 and sum(t.values()) == row + 1
+
+
+@scenario(shared=True)
+def a_request_that_outgrows_its_private_connection_while_it_waits_goes_on(c):
+    t = Table(c)
+    holder, large = parallel(c).run("BEGIN", t.read(1)), parallel(c).run("BEGIN", t.write(2))
+    filler = execute(t.write(3, "length(?)"), "x" * 300000)
+    for _ in range(6):
+        large.ask(filler)
+    results = waiting(c, large.pipeline, filler, filler, execute(t.write(1)))
+    holder.run(t.write(4), "COMMIT")
+    assert [r["type"] for r in results.result()] == ["ok"] * 3
+    large.run("COMMIT")
+    assert t.values() == [1, 1, 300000, 1]
+
+
+@scenario(shared=True, tsan=True)
+def waiting_writes_are_pending_and_keep_their_order(c):
+    t = Table(c)
+    holder = parallel(c)
+    holder.ask({"type": "sequence", "sql": "BEGIN; %s; %s" % (t.read(1), t.write(2))})
+    writes = [waiting(c, lambda i: c.ok(t.write(1, "10 * n + %d" % i), request_id="digit-%d" % i), i)
+              for i in range(1, 7)]
+    assert c.client().request("GET", "/writes/digit-1").json["state"] == "pending"
+    holder.run("COMMIT")
+    assert [w.result()["rows_affected"] for w in writes] == [1] * 6
+    assert t.values() == [123456, 1, 0, 0]

@@ -1,0 +1,59 @@
+/*
+ * writer_claims.c - jobs that wait for the claims of parallel transactions (common/claims/claims.h, writer_priv.h).
+ *
+ * A job runs, and then claims the rows that it has written. If it must wait, it is undone and runs again afterwards.
+ * The claims' lock is taken before the writer's mutex.
+ */
+#include "master/writer/writer_priv.h"
+
+struct claim_finder *writer_begin_claims(struct writer *w, const struct write_job *job)
+{
+	struct claim_finder *finder;
+
+	if (job->claimant == NULL || w->stand_in != NULL) /* An index that is already built does not wait. */
+		return NULL;
+	if ((finder = claim_finder_of(w->conn, job->claimant->all)) != NULL)
+		claim_finder_begin_commit(finder, w->conn);
+	return finder;
+}
+
+/* The job may still be executing, or have ended. */
+static void wake(void *arg)
+{
+	struct write_job *job = arg;
+	struct writer *w = job->claims_writer;
+
+	pthread_mutex_lock(&w->mutex);
+	job->has_claims = true;
+	if (job->state == JOB_AWAITS_CLAIMS)
+		job_move(&w->jobs, job, JOB_QUEUED);
+	pthread_mutex_unlock(&w->mutex);
+	pthread_cond_signal(&w->work);
+}
+
+void writer_await_claims(struct writer *w, struct write_job *job)
+{
+	const struct claim_wait wait = {wake, job, job->request->activity, job->deadline_ms};
+	bool waits;
+
+	job->claims_writer = w;
+	job->has_claims = false;
+	waits = claimant_await(job->claimant, &wait);
+	pthread_mutex_lock(&w->mutex);
+	job_move(&w->jobs, job, JOB_AWAITS_CLAIMS);
+	if (!waits || job->has_claims)
+		job_move(&w->jobs, job, JOB_QUEUED);
+	pthread_mutex_unlock(&w->mutex);
+}
+
+void writer_check_claim_waits(struct writer *w)
+{
+	struct claims *claims = NULL;
+
+	pthread_mutex_lock(&w->mutex);
+	if (writer_has(w, JOB_AWAITS_CLAIMS))
+		claims = w->jobs.in[JOB_AWAITS_CLAIMS].head->claimant->all;
+	pthread_mutex_unlock(&w->mutex);
+	if (claims != NULL)
+		claims_check_waits(claims);
+}
