@@ -401,7 +401,7 @@ static enum execution_end run_with_claims(const struct executor *on, struct exec
 	enum execution_end end, check;
 	bool goes_on;
 
-	claim_finder_begin_statement(x->finder, c, x->statement, *s);
+	claim_finder_begin_statement(x->finder, c, x->statement, *s, !on->may_write && on->sink == NULL);
 	if ((end = check_after_finder(c, x)) == EXECUTION_DONE && writes)
 		end = bind_and_run(on, x, request, s);
 	goes_on = (end == EXECUTION_DONE || end == EXECUTION_FAILED) && conn_in_transaction(c);

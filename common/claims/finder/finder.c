@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/base/log.h"
+#include "common/base/memory.h"
 #include "common/probe/stand_ins.h"
 #include "common/query/feed/capture.h"
 #include "common/query/functions/functions.h"
@@ -12,7 +13,8 @@
 
 #define QUERIES_MAX           200
 #define SOURCE_STATEMENTS_MAX 32
-#define PROBE_OPS_MAX         200000 /* for a statement and its triggers: a few milliseconds */
+#define PROBE_OPS_MAX         200000             /* for a statement and its triggers: a few milliseconds */
+#define PROBE_MEMORY_MAX      ((size_t)16 << 20) /* It counts against the request, and cannot spill to a file. */
 #define PROBE_VALUE_BYTES_MAX (1 << 20)
 
 /* The finders' part of a connection. */
@@ -93,6 +95,13 @@ static int read_version(struct query_conn *c, int64_t *version)
 	return sql_close(&q);
 }
 
+bool finder_schema_is_current(const struct claim_finder *f)
+{
+	int64_t version = 0;
+
+	return read_version(f->source, &version) == SQLITE_OK && version == f->version;
+}
+
 static int update_schema(struct claim_finder *f)
 {
 	int64_t version = 0;
@@ -114,7 +123,17 @@ static void last_insert_rowid(sqlite3_context *context, int argc, sqlite3_value 
 	sqlite3_result_int64(context, counters_get(&f->source->counters).last_rowid);
 }
 
-/* The functions of extensions, and random(), are only stand-ins. */
+/* A random key of an INSERT is new, so any value will do. Elsewhere the probe would read other rows than the source. */
+static void random_value(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+	const struct claim_finder *f = sqlite3_user_data(context);
+
+	(void)argc, (void)argv;
+	if (f->query->inserted_count == 0 || f->query->plan_count > 0)
+		sqlite3_result_error(context, "the probe has no random values", -1);
+}
+
+/* The functions of extensions are only stand-ins. */
 static int add_functions(struct claim_finder *f)
 {
 	int rc = sql_functions_restrict(f->probe);
@@ -128,7 +147,19 @@ static int add_functions(struct claim_finder *f)
 	if (rc == SQLITE_OK)
 		rc = sqlite3_create_function(f->probe, "last_insert_rowid", 0, SQLITE_UTF8, f, last_insert_rowid, NULL,
 					     NULL);
+	if (rc == SQLITE_OK)
+		rc = sqlite3_create_function(f->probe, "random", 0, SQLITE_UTF8, f, random_value, NULL, NULL);
+	if (rc == SQLITE_OK)
+		rc = sqlite3_create_function(f->probe, "randomblob", 1, SQLITE_UTF8, f, random_value, NULL, NULL);
 	return rc == SQLITE_OK ? stand_ins_add_functions(f->probe, f->source->db) : rc;
+}
+
+/* Some PRAGMAs compile views, which would add plans to a running query. They describe only the probe anyway. */
+static int deny_pragmas(void *arg, int action, const char *name, const char *value, const char *schema,
+			const char *view)
+{
+	(void)arg, (void)name, (void)value, (void)schema, (void)view;
+	return action == SQLITE_PRAGMA ? SQLITE_DENY : SQLITE_OK;
 }
 
 static int open_probe(struct claim_finder *f)
@@ -148,7 +179,7 @@ static int open_probe(struct claim_finder *f)
 			rc = stand_ins_add_view(f->probe, o->sql, false);
 	}
 	sqlite3_limit(f->probe, SQLITE_LIMIT_LENGTH, PROBE_VALUE_BYTES_MAX);
-	return rc;
+	return rc == SQLITE_OK ? sqlite3_set_authorizer(f->probe, deny_pragmas, NULL) : rc;
 }
 
 static void claim_everything(struct claim_finder *f)
@@ -200,6 +231,13 @@ static const struct claim_set *end(struct claim_finder *f)
 
 /* ---- a statement */
 
+static bool lacks_memory(void *arg)
+{
+	const struct claim_finder *f = arg;
+
+	return memory_meter_reserved() > f->memory_before + PROBE_MEMORY_MAX;
+}
+
 /* The probe's guard takes over, because it stops a statement in a way that leaves its transaction open. Returns the
  * source's guard for leave_probe(). */
 static struct guard enter_probe(struct claim_finder *f)
@@ -210,6 +248,7 @@ static struct guard enter_probe(struct claim_finder *f)
 	c->authorizer.phase = AUTHORIZER_TRUSTED;
 	if (c->guard.ops_max != 0)
 		c->guard.ops_max += 4 * PROBE_OPS_MAX; /* It still counts pages and memory. */
+	f->memory_before = memory_meter_reserved();
 	guard_watch(&f->guard, c->db);
 	return before;
 }
@@ -235,13 +274,14 @@ static void probe_statement(struct claim_finder *f, bool has_failed)
 }
 
 void claim_finder_begin_statement(struct claim_finder *f, struct query_conn *c, const struct query_statement *statement,
-				  const struct statement *prepared)
+				  const struct statement *prepared, bool may_go_slow)
 {
 	struct guard before;
 
 	begin(f, c, statement);
 	f->prepared = prepared;
-	f->guard = (struct guard){.armed = true, .ops_max = PROBE_OPS_MAX};
+	f->may_go_slow = may_go_slow;
+	f->guard = (struct guard){.armed = true, .ops_max = PROBE_OPS_MAX, .yields = lacks_memory, .yields_arg = f};
 	before = enter_probe(f);
 	probe_statement(f, false);
 	leave_probe(f, &before);
@@ -276,10 +316,8 @@ void claim_finder_begin_commit(struct claim_finder *f, struct query_conn *c)
 /* DDL may be rolled back, and other DDL then gets the same version. So the schema is forgotten after each. */
 const struct claim_set *claim_finder_end_commit(struct claim_finder *f)
 {
-	int64_t version = 0;
-
 	f->source->authorizer.phase = AUTHORIZER_TRUSTED;
-	if (read_version(f->source, &version) != SQLITE_OK || version != f->version) {
+	if (!finder_schema_is_current(f)) {
 		forget_schema(f);
 		claim_set_clear(&f->set);
 		claim_everything(f);

@@ -21,9 +21,9 @@ struct claim_finder;
 struct claim_finder *claim_finder_of(struct query_conn *home, struct claims *claims); /* NULL: out of memory */
 
 /* These enclose a transaction's write on c, whose guard is armed. A read may run after both. The result is valid
- * until the finder's next use. */
+ * until the finder's next use. may_go_slow: the finder may stop the guard, to get more time on a slow-query thread. */
 void claim_finder_begin_statement(struct claim_finder *f, struct query_conn *c, const struct query_statement *statement,
-				  const struct statement *prepared);
+				  const struct statement *prepared, bool may_go_slow);
 const struct claim_set *claim_finder_end_statement(struct claim_finder *f, bool has_failed);
 
 /* These enclose any SQL on the writer's connection, and find only its writes. DDL claims everything. */

@@ -7,7 +7,7 @@
 #include "common/claims/finder/row_values.h"
 
 #define SCAN_TERMS_MAX 12
-#define SCAN_ORDER_MAX 4
+#define SCAN_ORDER_MAX 6
 
 /* A way to scan a table that SQLite has considered. */
 struct scan_plan {
@@ -33,9 +33,10 @@ struct probe_query {
 	uint64_t form;
 	struct schema_object *target; /* of a write; else NULL */
 	bool is_select;
-	bool is_coarse;       /* all tables that it names are claimed */
-	bool has_one_scan;    /* so the scans do not depend on the rows */
-	bool may_stop;        /* it may leave a sorted scan before its end */
+	bool is_coarse;    /* all tables that it names are claimed */
+	bool has_one_scan; /* so the scans do not depend on the rows */
+	bool may_stop;     /* it may leave a sorted scan before its end */
+	bool has_limit;
 	sqlite3_stmt *select; /* NULL: the probe has nothing to run */
 	struct scan_plan *plans;
 	size_t plan_count, plan_capacity;
@@ -80,6 +81,8 @@ struct claim_finder {
 	uint64_t form;
 	struct claim_set set;
 	struct guard guard; /* of the probe, and of the source while it serves the probe */
+	size_t memory_before;
+	bool may_go_slow;
 	struct fired_row *fired;
 	size_t written_count, fired_count;
 
@@ -98,6 +101,7 @@ struct probed_sql {
 
 /* ---- finder.c */
 
+bool finder_schema_is_current(const struct claim_finder *f);        /* on the source */
 struct lru *finder_source_statements(const struct claim_finder *f); /* of the scans */
 
 static inline uint64_t finder_intent_key(uint64_t form, uint64_t table)

@@ -32,20 +32,25 @@ static void put_token(struct buf *out, const char *before, const struct sql_toke
 
 static bool has_subquery(struct sql_lexer span)
 {
-	return !clause_is_empty(span) && sql_has_token(span.p, span.end, "FROM");
+	return !clause_is_empty(span) && sql_has_token(span.p, span.end, "SELECT");
 }
 
 /* ---- UPDATE and DELETE */
 
-/* `n = n + 1` reads nothing, because the replay orders such writes, and a later read of n claims n itself. */
+/* `n = n + 1` reads nothing, because the replay orders such writes, and a later read of n claims n itself.
+ * That does not hold if the old value can make the statement fail: through a constraint, or as malformed JSON. */
 static void put_assignment(struct buf *out, const struct sql_outline *o, const struct claim_table *t,
 			   struct sql_lexer value)
 {
 	const struct sql_lexer assigned = sql_take_assigned(&value);
 	const uint64_t columns = t != NULL ? claim_table_columns_in(t, assigned) : 0;
 
+	if (t != NULL && (columns & t->constrained) != 0 && __builtin_popcountll(columns) == 1) {
+		put_token(out, ",", &o->alias);
+		put_span(out, ".", assigned);
+	}
 	if (__builtin_popcountll(columns) == 1 && (claim_table_columns_in(t, value) & ~columns) == 0 &&
-	    clause_is_empty(o->from) && !has_subquery(value))
+	    clause_is_empty(o->from) && !has_subquery(value) && !sql_has_word(value.p, value.end, "json"))
 		return;
 	put_span(out, ", (", value);
 	if (__builtin_popcountll(columns) > 1) /* A row value is no result column. */
@@ -111,6 +116,12 @@ static void put_insert(struct buf *out, const struct sql_outline *o, const struc
 	buf_puts(out, ")");
 }
 
+static bool inserts_given_rowids(const struct sql_outline *o)
+{
+	return o->verb == VERB_INSERT && !clause_is_empty(o->columns) &&
+	       sql_has_word(o->columns.p, o->columns.end, "rowid") && !has_subquery(o->source);
+}
+
 /* ---- any statement */
 
 static void put_write(struct buf *out, struct claim_finder *f, const struct probed_sql *sql,
@@ -124,7 +135,7 @@ static void put_write(struct buf *out, struct claim_finder *f, const struct prob
 		return;
 	/* Only the client's own statement shows a rowid or a count. */
 	if (q->target->type == OBJECT_VIRTUAL) {
-		q->is_coarse = sql->row == NULL;
+		q->is_coarse = sql->row == NULL && !inserts_given_rowids(o);
 		return;
 	}
 	t = claim_table_get(&f->schema, q->target, f->source->db);
@@ -183,6 +194,29 @@ static bool has_one_scan(const struct claim_finder *f, struct sql_lexer select)
 	       !sql_has_token(select.p, select.end, "WITH");
 }
 
+static bool is_lone_column(struct sql_lexer l)
+{
+	struct sql_token table;
+	const struct sql_token column = sql_take_qualified(&l, &table), next = sql_token_take(&l);
+
+	return sql_token_is_name(&column) && (next.kind == SQL_TOKEN_END || sql_token_is_mark(&next, ')') ||
+					      sql_token_is_any(&next, "AND OR GROUP ORDER LIMIT"));
+}
+
+/* SQLite passes only comparisons to a virtual table, so the condition `NOT done` becomes `0 = done`. */
+static void compare_negations(struct buf *select)
+{
+	struct sql_lexer l = text_of(select);
+	struct sql_token token;
+	bool begins_term = false;
+
+	while (sql_token_next(&l, &token)) {
+		if (begins_term && sql_token_is_word(&token, "NOT") && is_lone_column(l))
+			memcpy(select->data + (token.start - text_of(select).p), "0 =", strlen("NOT"));
+		begins_term = sql_token_is_any(&token, "WHERE AND") || sql_token_is_mark(&token, '(');
+	}
+}
+
 static bool prepare(struct claim_finder *f, struct sql_lexer select)
 {
 	struct probe_query *q = f->query;
@@ -190,8 +224,10 @@ static bool prepare(struct claim_finder *f, struct sql_lexer select)
 	int rc = SQLITE_NOMEM;
 
 	q->has_one_scan = q->inserted_count == 0 && has_one_scan(f, select);
-	q->may_stop = !q->has_one_scan || sql_has_token(select.p, select.end, "LIMIT min max");
+	q->has_limit = sql_has_token(select.p, select.end, "LIMIT");
+	q->may_stop = q->has_limit || !q->has_one_scan || sql_has_token(select.p, select.end, "min max");
 	probe_text_make(&plain, PROBE_TEXT_VIEW, select.p, (size_t)(select.end - select.p), NULL);
+	compare_negations(&plain.text);
 	parameters_finish(&plain.text);
 	guard_set_preparing(true);
 	if (!plain.text.failed)

@@ -47,7 +47,7 @@ static int ranged_column(const struct claim_table *t, int cid)
 
 static void take_order(struct scan_plan *p, sqlite3_index_info *info)
 {
-	if (info->nOrderBy > SCAN_ORDER_MAX)
+	if (info->nOrderBy >= SCAN_ORDER_MAX)
 		return;
 	for (int i = 0; i < info->nOrderBy; i++) {
 		p->order[i].is_descending = info->aOrderBy[i].desc;
@@ -142,6 +142,24 @@ static uint64_t ordering_columns(const struct scan_plan *p)
 	return columns;
 }
 
+/* SQLite returns ties by ascending rowid, unless it reads an index that has further columns, or reads one backwards. */
+static bool has_ties_by_rowid(const struct scan_plan *p)
+{
+	const struct claim_table *t = p->table;
+	uint64_t fixed = restrictions_of(p).equal, descending = 0;
+
+	if (p->order_count == 0 || p->list_term >= 0 || t->sql.rowid_name == NULL || ordering_columns(p) == 0)
+		return false;
+	for (int i = 0; i < p->order_count; i++) {
+		fixed |= COLUMN_BIT(p->order[i].column);
+		descending |= p->order[i].is_descending ? COLUMN_BIT(p->order[i].column) : 0;
+	}
+	for (const struct table_index *x = t->indexes; x < t->indexes + t->index_count; x++)
+		if (x->has_descending || (x->columns & descending) != 0)
+			return false;
+	return (ordering_columns(p) & ~(fixed | t->key)) == 0;
+}
+
 static uint64_t used_columns(const struct claim_table *t, uint64_t by_cid)
 {
 	const uint64_t first = COLUMN_BIT(COLUMN_OTHERS) - 1;
@@ -170,6 +188,8 @@ int scan_plan_choose(struct claim_finder *f, const struct claim_table *t, sqlite
 	take_terms(&p, info);
 	estimate(&p, info);
 	p.reads = p.used | (q->is_select || q->may_stop ? ordering_columns(&p) : 0);
+	if (has_ties_by_rowid(&p))
+		p.order[p.order_count++].column = t->rowid;
 	p.hash = hash_plan(&p, f->version);
 	while (i < q->plan_count && q->plans[i].hash != p.hash)
 		i++;

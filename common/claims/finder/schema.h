@@ -18,7 +18,7 @@ struct table_index {
 	size_t order_count;
 	uint64_t columns; /* also those in its expressions */
 	uint64_t filter;  /* those in its WHERE */
-	bool is_unique;
+	bool is_unique, has_descending;
 };
 
 /* One end of a foreign key. */
@@ -40,6 +40,7 @@ struct claim_table {
 
 	/* Sets of columns. */
 	uint64_t all, virtuals, key, indexed;
+	uint64_t defaulted;   /* with a default other than NULL */
 	uint64_t described;   /* those for which the claim of a row has the values */
 	uint64_t constrained; /* in a CHECK, a unique key or a foreign key */
 	uint64_t triggered;   /* named in a trigger */

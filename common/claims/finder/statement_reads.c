@@ -6,6 +6,8 @@
 #include "common/query/bind.h"
 
 #define CACHED_SQL_BYTES_MAX 8192
+#define SLOW_OPS_MAX         5000000 /* for finding where a LIMIT ends: about 0.1 s */
+#define BOUND_BYTES_MAX      500000
 
 /* NULL: the value is unknown. */
 static const struct query_value *parameter_value(const struct claim_finder *f, const struct fired_row *row,
@@ -26,6 +28,14 @@ static const struct query_value *parameter_value(const struct claim_finder *f, c
 	name = sqlite3_bind_parameter_name(f->prepared->stmt, (int)index + 1);
 	param = name != NULL ? binder_find(&(struct binder){.params = s->params, .count = s->param_count}, name) : NULL;
 	return param != NULL ? &param->value : NULL;
+}
+
+/* So large a value is no key, and usually belongs to a part of the statement that the probe omits. */
+static int bind_truncated(sqlite3_stmt *stmt, int index, struct query_value v)
+{
+	if ((v.type == QUERY_TEXT || v.type == QUERY_BLOB) && v.data.len > BOUND_BYTES_MAX)
+		v.data.len = BOUND_BYTES_MAX;
+	return bind_value(stmt, index, &v);
 }
 
 /* A key that the statement leaves to the defaults is assumed to be new. */
@@ -56,7 +66,7 @@ static bool run(struct claim_finder *f, const struct fired_row *row, bool fetche
 		const struct query_value *v = parameter_value(f, row, (size_t)i);
 
 		if (v != NULL)
-			sql_check(&rows, bind_value(q->select, i + 1, v));
+			sql_check(&rows, bind_truncated(q->select, i + 1, *v));
 	}
 	while (sql_next(&rows))
 		if (q->inserted_count > 0)
@@ -72,7 +82,8 @@ static bool run_without_rows(struct claim_finder *f, const struct fired_row *row
 	const struct guard spent = f->guard;
 	bool is_complete;
 
-	f->guard = (struct guard){.armed = true, .ops_max = spent.ops_max / 4};
+	f->guard.ops_max = spent.ops + spent.ops_max / 4;
+	f->guard.stop = GUARD_GO;
 	is_complete = run(f, row, false);
 	f->guard = spent;
 	return is_complete;
@@ -82,7 +93,13 @@ static void run_or_widen(struct claim_finder *f, const struct fired_row *row)
 {
 	const struct probe_query *q = f->query;
 
-	if (run(f, row, true) || (q->has_one_scan && run_without_rows(f, row)))
+	if (q->has_limit && f->source->guard.ops_max == 0)
+		f->guard.ops_max = SLOW_OPS_MAX;
+	if (run(f, row, true))
+		return;
+	if (q->has_limit && f->may_go_slow && f->guard.stop != GUARD_GO && f->source->guard.stop == GUARD_GO)
+		f->source->guard.stop = GUARD_OVER_BUDGET;
+	if (q->has_one_scan && run_without_rows(f, row))
 		return;
 	for (size_t i = 0; i < q->plan_count; i++)
 		scan_claim_whole_table(f, q->plans[i].table->id, q->plans[i].reads);
@@ -118,8 +135,8 @@ void find_statement_reads(struct claim_finder *f, const struct probed_sql *sql)
 		claim_silent_triggers(f, q->target, sql->has_failed);
 	f->query = NULL;
 	/* A guard may have stopped the compilation. */
-	if (len > CACHED_SQL_BYTES_MAX || f->source->guard.stop != GUARD_GO ||
-	    (q->is_coarse && f->guard.stop != GUARD_GO))
+	if (len > CACHED_SQL_BYTES_MAX ||
+	    (q->is_coarse && (f->guard.stop != GUARD_GO || f->source->guard.stop != GUARD_GO)))
 		probe_query_free(q);
 	else
 		lru_put(&f->queries, hash, q);

@@ -8,7 +8,8 @@
 
 #define DESCRIBED_COLUMNS 16 /* more only if they are indexed */
 
-/* The columns of the PRAGMAs index_list and foreign_key_list. */
+/* The columns of the PRAGMAs table_xinfo, index_list and foreign_key_list. */
+enum { INFO_CID, INFO_DEFAULT = 4 };
 enum { INDEX_NAME = 1, INDEX_IS_UNIQUE };
 enum { REFERENCE_POSITION = 1, REFERENCE_PARENT, REFERENCE_FROM, REFERENCE_TO };
 
@@ -139,6 +140,7 @@ static int read_index(const struct claim_schema *s, struct claim_table *t, sqlit
 		const int column = claim_table_column(t, index.columns[i].cid);
 
 		x.columns |= COLUMN_BIT(column);
+		x.has_descending |= index.columns[i].is_descending;
 		if (i < KEY_COLUMNS_MAX)
 			x.order[x.order_count++] = column;
 	}
@@ -222,6 +224,16 @@ static bool may_refer_to(const struct schema_object *child, const char *parent)
 
 /* ---- the rest */
 
+static int read_defaults(struct claim_table *t, sqlite3 *db)
+{
+	struct sql_cursor q = sql_open(db, "PRAGMA main.table_xinfo(%Q)", t->sql.name);
+
+	while (sql_next(&q))
+		if (*sql_text(&q, INFO_DEFAULT) != '\0' && sqlite3_stricmp(sql_text(&q, INFO_DEFAULT), "NULL") != 0)
+			t->defaulted |= COLUMN_BIT(claim_table_column(t, (int)sql_int(&q, INFO_CID)));
+	return sql_close(&q);
+}
+
 static void read_checks(struct claim_table *t, const char *sql)
 {
 	struct sql_lexer l = {sql, sql + strlen(sql)}, expression;
@@ -248,7 +260,7 @@ static int complete(const struct claim_schema *s, struct claim_table *t, const c
 	int rc;
 
 	t->index_count = t->reference_count = t->trigger_count = 0;
-	if ((rc = read_indexes(s, t, db)) == SQLITE_OK)
+	if ((rc = read_defaults(t, db)) == SQLITE_OK && (rc = read_indexes(s, t, db)) == SQLITE_OK)
 		rc = read_references(s, t, db, NULL);
 	for (struct schema_object *o = s->objects; o < s->objects + s->count && rc == SQLITE_OK; o++) {
 		if (o->type == OBJECT_TRIGGER && o->id == t->id)

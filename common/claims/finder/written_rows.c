@@ -50,7 +50,7 @@ static void read_values(struct row_values *row, const struct claim_table *t, sql
 
 		if (index < 0 || (is_old ? sqlite3_preupdate_old : sqlite3_preupdate_new)(db, index, &v) != SQLITE_OK)
 			continue;
-		if (!is_old || !t->sql.all[cid].has_default || sqlite3_value_type(v) != SQLITE_NULL)
+		if (!is_old || !(t->defaulted & COLUMN_BIT(cid)) || sqlite3_value_type(v) != SQLITE_NULL)
 			row_values_set(row, cid, v);
 	}
 	if (t->rowid >= 0) {
@@ -225,16 +225,19 @@ static void claim_implied_reads(struct claim_finder *f, struct written_row *r)
 
 /* ---- the hook */
 
+/* A job's own DDL may be rolled back, so no table is described after it. */
 static const struct claim_table *describe(struct claim_finder *f, struct schema_object *object)
 {
 	struct query_conn *c = f->source;
 	const enum authorizer_phase phase = c->authorizer.phase;
 	const bool was_armed = c->guard.armed;
-	const struct claim_table *t;
+	const struct claim_table *t = object->table;
 
+	if (object->type != OBJECT_TABLE || (t != NULL && t->is_complete))
+		return t;
 	c->authorizer.phase = AUTHORIZER_TRUSTED;
 	c->guard.armed = false;
-	t = claim_table_get(&f->schema, object, c->db);
+	t = finder_schema_is_current(f) ? claim_table_get(&f->schema, object, c->db) : NULL;
 	c->guard.armed = was_armed;
 	c->authorizer.phase = phase;
 	return t;

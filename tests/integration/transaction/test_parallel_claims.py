@@ -5,7 +5,8 @@ from support.hrana import CLOSE, encode, execute
 
 SHARED = {"replicas": 0, "settings": {"query": PATIENT}}
 SCHEMA = """
-CREATE TABLE IF NOT EXISTS person(id INTEGER PRIMARY KEY, email TEXT COLLATE NOCASE UNIQUE, zip TEXT, n INT);
+CREATE TABLE IF NOT EXISTS person(id INTEGER PRIMARY KEY, email TEXT COLLATE NOCASE UNIQUE, zip TEXT DEFAULT NULL,
+                                  n INT);
 CREATE TABLE IF NOT EXISTS post(id INTEGER PRIMARY KEY, author INT REFERENCES person, title TEXT, seen INT);
 CREATE INDEX IF NOT EXISTS by_author ON post(author, seen);
 CREATE TABLE IF NOT EXISTS job(id INTEGER PRIMARY KEY, state TEXT, rank INT);
@@ -77,6 +78,7 @@ READS = [
      "UPDATE signed SET title = '' WHERE id = 1"),
     ("SELECT * FROM words WHERE words MATCH 'nut'", bump(1), sell("nut", "a")),
     ("SELECT count(*) FROM generate_series(1, 4200) s LEFT JOIN job ON rank = s.value", bump(1), PRODUCE),
+    ("SELECT n, l.name FROM person CROSS JOIN pragma_table_list l ORDER BY 1, 2", PRODUCE, bump(1)),
     ("PRAGMA table_info(job)", PRODUCE, "ALTER TABLE job ADD extra; ALTER TABLE job DROP extra"),
 ]
 QUEUES = [
@@ -86,6 +88,8 @@ QUEUES = [
      "INSERT INTO job(state, rank) VALUES ('again', 6)"),
     ("SELECT id FROM job WHERE state = 'new' ORDER BY id LIMIT 3", "DELETE FROM job WHERE id = 1", PRODUCE),
     ("SELECT id FROM job ORDER BY id DESC LIMIT 1", TAKE, PRODUCE),
+    ("SELECT id FROM job WHERE state = 'new' ORDER BY rank LIMIT 1", PRODUCE, TAKE),
+    ('SELECT id FROM job WHERE (NOT "job"."rank" AND state = state)', PRODUCE, "UPDATE job SET rank = 0"),
     ("SELECT min(id) FROM job WHERE state <> 'done'", PRODUCE, TAKE),
     ("UPDATE job SET state = 'done' WHERE id = (SELECT id FROM job WHERE state = 'new' ORDER BY id LIMIT 1) "
      "RETURNING *", PRODUCE, TAKE),
@@ -100,6 +104,8 @@ WRITES = [
     (["UPDATE person SET zip = 'mine' WHERE id = 1", "SELECT n FROM person WHERE zip = 'mine'"], bump(2), bump(1)),
     (["SAVEPOINT s", bump(1) + " RETURNING n", "ROLLBACK TO s"], bump(2), bump(1)),
     ([PRODUCE, "SELECT * FROM job WHERE id = last_insert_rowid()"], PRODUCE, "DROP VIEW signed"),
+    (execute("UPDATE job SET state = ? WHERE id = 2", "x" * 1100000), PRODUCE, TAKE),
+    ("UPDATE person SET zip = json(zip) WHERE id = 1", bump(1), "UPDATE person SET zip = '{' WHERE id = 1"),
     ("INSERT INTO job(id) " + MANY, "INSERT INTO job(id) VALUES (900)", "REPLACE INTO job(id) VALUES (790)"),
 ]
 CONSTRAINTS = [
@@ -121,6 +127,11 @@ CONSTRAINTS = [
     (sell("nut", "a"), "UPDATE stock SET note = 'withdrawn' WHERE name = 'bolt'",
      "UPDATE stock SET note = 'withdrawn'"),
     ([sell("nut", "a"), "SELECT id FROM audit WHERE item = 'nut'"], bump(1), sell("bolt", "b")),
+    ("UPDATE post SET author = 1 WHERE id = 1", bump(1), "UPDATE post SET author = 2 WHERE id = 1"),
+    ("INSERT INTO person VALUES (3, hex(randomblob(8)), 1, 1) ON CONFLICT DO UPDATE SET n = 1 "
+     "WHERE n IS DISTINCT FROM 1", bump(2), bump(3)),
+    (["INSERT INTO words(rowid, body) VALUES (7, 'a')", bump(1) + " RETURNING n"],
+     "INSERT INTO words(rowid, body) VALUES (8, 'b')", bump(1)),
     ("INSERT INTO words VALUES ('a')", bump(1), "INSERT INTO words VALUES ('b')"),
 ]
 
@@ -160,3 +171,30 @@ def only_conflicting_writes_wait_for(c, cases):
                 c.wait(lambda: claim_metric(c, "bytes") == 0, 30, "the end of all transactions")
     assert not wrong, "\n".join(wrong)
     assert claim_metric(c, "bytes") == claim_metric(c, "deadlocks_total") == 0
+
+
+@scenario(shared=True)
+def a_consumer_that_sorts_a_long_backlog_does_not_block_producers(c):
+    c.ok(SCHEMA + "INSERT INTO job(state, rank) SELECT 'new', 5 FROM generate_series(1, 30000)")
+    consumer = parallel(c).run("BEGIN")
+    assert consumer.value("SELECT id FROM job WHERE state = 'new' ORDER BY rank, id LIMIT 1") == 2
+    at_once(c, c.ok, PRODUCE)
+    consumer.run(TAKE, "COMMIT")
+
+
+@scenario(shared=True)
+def an_undone_migration_hides_no_later_write(c):
+    c.ok(SCHEMA + "CREATE TABLE late(id INTEGER PRIMARY KEY, a DEFAULT NULL, b); INSERT INTO late(b) VALUES (1), (2)")
+    holder = parallel(c).run("BEGIN", "SELECT b FROM late WHERE id = 1", "SELECT b FROM late WHERE a = 7", bump(1))
+    failed = c.query("ALTER TABLE late DROP b; UPDATE late SET a = 2; INSERT INTO late(id) VALUES (1)")
+    assert failed.json["code"] == "CONSTRAINT"
+    at_once(c, c.ok, "UPDATE late SET b = 5 WHERE id = 2")
+    later = waiting(c, c.ok, "UPDATE late SET b = 5 WHERE id = 1")
+    holder.run("COMMIT")
+    later.result()
+
+
+@scenario(replicas=0, settings={"query": {**PATIENT, "memory_bytes_max": 64 << 20}})
+def finding_claims_leaves_a_statement_its_memory(c):
+    sql = "WITH b AS MATERIALIZED (SELECT zeroblob(50000) || value AS v FROM generate_series(1, 1500)) "
+    assert parallel(c).run("BEGIN").value(sql + "SELECT count(v) FROM b") == 1500
