@@ -5,8 +5,9 @@
 #include "common/sql/outline.h"
 
 struct sql_trigger {
-	enum sql_verb event;   /* INSERT, UPDATE or DELETE */
-	bool is_after;         /* rather than BEFORE or INSTEAD OF */
+	enum sql_verb event; /* INSERT, UPDATE or DELETE */
+	bool is_after;       /* rather than BEFORE or INSTEAD OF */
+	bool raises_ignore;
 	struct sql_lexer when; /* without the keyword; empty if there is none */
 	struct sql_lexer body; /* all after BEGIN */
 };

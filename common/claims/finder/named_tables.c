@@ -34,16 +34,6 @@ void claim_named_tables(struct claim_finder *f, struct sql_lexer text)
 	}
 }
 
-static bool raises_ignore(struct sql_lexer body)
-{
-	struct sql_token token;
-
-	while (sql_token_next(&body, &token))
-		if (sql_token_is_word(&token, "RAISE") && sql_take_mark(&body, '(') && sql_take(&body, "IGNORE"))
-			return true;
-	return false;
-}
-
 static void claim_trigger(struct claim_finder *f, struct sql_trigger trigger)
 {
 	claim_named_tables(f, (struct sql_lexer){trigger.when.p, trigger.body.end});
@@ -54,7 +44,7 @@ void claim_silent_triggers(struct claim_finder *f, const struct schema_object *t
 	const struct claim_table *t = target->table;
 
 	for (size_t i = 0; t != NULL && i < t->trigger_count; i++)
-		if (!t->triggers[i].is_after && (has_failed || raises_ignore(t->triggers[i].body)))
+		if (!t->triggers[i].is_after && (has_failed || t->triggers[i].raises_ignore))
 			claim_trigger(f, t->triggers[i]);
 	for (size_t i = f->schema.first_trigger; target->type == OBJECT_VIEW && i < f->schema.count; i++)
 		if (f->schema.objects[i].id == target->id)

@@ -141,6 +141,8 @@ static void put_write(struct buf *out, struct claim_finder *f, const struct prob
 	t = claim_table_get(&f->schema, q->target, f->source->db);
 	may_skip_rows =
 	    sql->has_failed || o->conflict == WRITE_OR_IGNORE || strcasestr(q->target->sql, "IGNORE") != NULL;
+	for (size_t i = 0; t != NULL && i < t->trigger_count; i++)
+		may_skip_rows |= t->triggers[i].raises_ignore && t->triggers[i].event == o->verb;
 	if (o->verb == VERB_INSERT)
 		put_insert(out, o, t, may_skip_rows, q);
 	else

@@ -71,14 +71,20 @@ bool claim_compare(struct row_claim *c, const struct claim_table *t, int column,
 	return row_claim_narrow(c, column, &range);
 }
 
-void claim_pin(struct row_claim *c, const struct claim_table *t, const struct row_values *row, uint64_t columns,
-	       enum comparison comparison)
+static void pin(struct row_claim *c, const struct claim_table *t, const struct row_values *row, uint64_t columns,
+		enum comparison comparison)
 {
 	for (uint64_t left = columns & row->known; left != 0;) {
 		const int column = columns_take(&left);
 
 		claim_compare(c, t, column, comparison, row->at[column]);
 	}
+}
+
+void claim_pin_row(struct row_claim *c, const struct claim_table *t, const struct row_values *row, uint64_t columns)
+{
+	pin(c, t, row, columns & t->described, COMPARE_EQUAL);
+	c->shape.pinned &= t->indexed | t->constrained;
 }
 
 /* An expression is assumed to differ if its columns do, apart from case. That holds for lower(), the usual one. */
@@ -91,7 +97,7 @@ void claim_unique_key(struct claim_set *set, const struct claim_table *t, const 
 	for (size_t i = 0; i < x->order_count; i++)
 		if (has_null(row, COLUMN_BIT(x->order[i])))
 			return;
-	claim_pin(c, t, row, x->columns, COMPARE_ALIKE);
+	pin(c, t, row, x->columns, COMPARE_ALIKE);
 	claim_set_add(set, c);
 }
 

@@ -57,7 +57,7 @@ static void claim_row_intent(const struct scan *s)
 	struct row_values row;
 
 	read_row(s, &row);
-	claim_pin(c, t, &row, t->described, COMPARE_EQUAL);
+	claim_pin_row(c, t, &row, ALL_COLUMNS);
 	claim_set_add(&s->finder->set, c);
 }
 

@@ -104,17 +104,29 @@ static uint64_t unsettled_columns(const struct written_row *r)
 	return r->event == VERB_INSERT && r->is_nested && r->table->sql.key.count == 0 ? r->table->key : 0;
 }
 
-static void claim_write(struct claim_finder *f, const struct written_row *r, const struct row_values *values)
+static void claim_version(struct claim_finder *f, const struct written_row *r, const struct row_claim *unchanged,
+			  const struct row_values *values)
 {
-	const struct claim_table *t = r->table;
 	union claim_buffer buffer;
-	struct row_claim *c = row_claim_init(&buffer, CLAIM_WRITE, t->id, r->changed);
+	struct row_claim *c = row_claim_copy(&buffer, unchanged, ALL_COLUMNS);
 
-	claim_pin(c, t, values, t->described, COMPARE_EQUAL);
-	c->form = finder_intent_key(f->form, t->id);
-	c->key = t->key;
-	c->unsettled = unsettled_columns(r);
+	claim_pin_row(c, r->table, values, r->changed);
 	claim_set_add(&f->set, c);
+}
+
+static void claim_write(struct claim_finder *f, const struct written_row *r)
+{
+	union claim_buffer buffer;
+	struct row_claim *c = row_claim_init(&buffer, CLAIM_WRITE, r->table->id, r->changed);
+
+	claim_pin_row(c, r->table, &r->new, ~r->changed);
+	c->form = finder_intent_key(f->form, r->table->id);
+	c->key = r->table->key;
+	c->unsettled = unsettled_columns(r);
+	if (r->event != VERB_INSERT)
+		claim_version(f, r, c, &r->old);
+	if (r->event != VERB_DELETE)
+		claim_version(f, r, c, &r->new);
 }
 
 static void claim_all_rows(struct claim_finder *f, struct schema_object *table)
@@ -161,7 +173,7 @@ static void claim_old_values(struct claim_finder *f, const struct written_row *r
 	union claim_buffer buffer;
 	struct row_claim *c = row_claim_init(&buffer, CLAIM_READ, r->table->id, columns);
 
-	claim_pin(c, r->table, &r->old, r->table->key, COMPARE_EQUAL);
+	claim_pin_row(c, r->table, &r->old, r->table->key);
 	claim_set_add(&f->set, c);
 }
 
@@ -264,10 +276,8 @@ void claim_written_row(void *arg, sqlite3 *db, int op, const char *schema, const
 	if (r.event != VERB_DELETE)
 		read_values(&r.new, r.table, db, false, new_rowid);
 	r.changed = changed_columns(&r);
-	if (r.changed != 0 && r.event != VERB_INSERT)
-		claim_write(f, &r, &r.old);
-	if (r.changed != 0 && r.event != VERB_DELETE)
-		claim_write(f, &r, &r.new);
+	if (r.changed != 0)
+		claim_write(f, &r);
 	if (f->statement != NULL)
 		claim_implied_reads(f, &r);
 }

@@ -1,14 +1,23 @@
 /* own_claims.c - see scheduler_priv.h. */
 #include "common/claims/rules/scheduler_priv.h"
 
+#include "common/base/array.h"
+
 /* These keep the time of a long transaction linear. */
 #define COMPARED_MAX     256 /* of its latest claims */
 #define READS_BY_KEY_MAX 256 /* in one step */
 
-static bool has_claim(const struct claim_entry *e, const struct row_claim *c)
+static size_t first_compared(size_t count)
 {
-	for (int i = 0; i < COMPARED_MAX && e != NULL; i++, e = e->next)
-		if (e->claim->shape.table == c->shape.table && row_claims_equal(e->claim, c))
+	return count > COMPARED_MAX ? count - COMPARED_MAX : 0;
+}
+
+static bool has_claim(const struct claim_owner *o, uint64_t hash)
+{
+	const size_t count = o->held_count + o->asked_count;
+
+	for (size_t i = first_compared(count); i < count; i++)
+		if (o->own[i].hash == hash)
 			return true;
 	return false;
 }
@@ -17,16 +26,20 @@ static bool has_claim(const struct claim_entry *e, const struct row_claim *c)
 static void add(struct scheduler *s, struct claim_owner *o, const struct row_claim *c)
 {
 	const bool is_private = o->step < STEP_CLAIMS_COMMIT;
+	const size_t count = o->held_count + o->asked_count;
 	union claim_buffer whole_table;
 	struct claim_entry *e;
+	uint64_t hash = 0;
 
-	if (s->counters.bytes >= EXACT_CLAIM_BYTES_MAX ||
-	    (is_private && o->held_count + o->asked_count >= OWNER_EXACT_CLAIMS_MAX))
+	if (s->counters.bytes >= EXACT_CLAIM_BYTES_MAX || (is_private && count >= OWNER_EXACT_CLAIMS_MAX))
 		c = row_claim_init(&whole_table, c->shape.kind, c->shape.table, ALL_COLUMNS);
-	if (is_private && (has_claim(o->asked, c) || has_claim(o->held, c)))
+	if (is_private && has_claim(o, hash = row_claim_hash(c)))
 		return;
-	if (s->counters.bytes >= CLAIM_BYTES_MAX || (e = claim_entry_create(c)) == NULL)
+	if (s->counters.bytes >= CLAIM_BYTES_MAX || !ARRAY_RESERVE(o->own, o->own_capacity, count + 1) ||
+	    (e = claim_entry_create(c)) == NULL)
 		return;
+	o->own[count] = (struct own_claim){hash, c->shape.table, e->claim};
+	e->bytes += 2 * sizeof(o->own[0]);
 	e->owner = o;
 	e->next = o->asked;
 	o->asked = e;
@@ -59,12 +72,11 @@ static bool needs_read_by_key(const struct row_claim *write, const struct row_cl
 static void compare_with_earlier(struct scheduler *s, struct claim_owner *o, const struct row_claim *c)
 {
 	const enum row_claim_kind opposite = c->shape.kind == CLAIM_READ ? CLAIM_WRITE : CLAIM_READ;
-	const struct claim_entry *e = o->held;
 
-	for (int i = 0; i < COMPARED_MAX && e != NULL; i++, e = e->next) {
-		const struct row_claim *earlier = e->claim;
+	for (size_t i = first_compared(o->held_count); i < o->held_count; i++) {
+		const struct row_claim *earlier = o->own[i].claim;
 
-		if (earlier->shape.table != c->shape.table || earlier->shape.kind != opposite)
+		if (o->own[i].table != c->shape.table || earlier->shape.kind != opposite)
 			continue;
 		if (earlier->form != 0 && row_claims_conflict(earlier, c))
 			intents_learn(&s->intents, earlier, c);

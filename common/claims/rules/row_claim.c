@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <string.h>
+#include <xxhash.h>
 
 static size_t position_of(const struct row_claim *c, int column)
 {
@@ -53,6 +54,15 @@ bool row_claim_narrow(struct row_claim *c, int column, const struct value_range 
 	return true;
 }
 
+uint64_t row_claim_hash(const struct row_claim *c)
+{
+	const struct claim_shape *s = &c->shape;
+	const uint64_t ranges = XXH3_64bits(c->ranges, range_count(c) * sizeof(c->ranges[0]));
+	const uint64_t fields[] = {s->table, s->columns, s->ranged, s->kind, s->is_phantom, c->form, ranges};
+
+	return XXH3_64bits(fields, sizeof(fields));
+}
+
 size_t row_claim_size(const struct row_claim *c)
 {
 	return sizeof(*c) + range_count(c) * sizeof(c->ranges[0]);
@@ -83,12 +93,6 @@ bool claim_shapes_conflict(const struct claim_shape *a, const struct claim_shape
 	if (a->table != b->table || read->kind != CLAIM_READ || write->kind == CLAIM_READ)
 		return false;
 	return (a->columns & b->columns) != 0 && !(write->is_phantom && (write->ranged & ~read->ranged) != 0);
-}
-
-bool row_claims_equal(const struct row_claim *a, const struct row_claim *b)
-{
-	return claim_shapes_equal(&a->shape, &b->shape) && a->form == b->form &&
-	       memcmp(a->ranges, b->ranges, range_count(a) * sizeof(a->ranges[0])) == 0;
 }
 
 bool row_claims_overlap(const struct row_claim *a, const struct row_claim *b, uint64_t columns)

@@ -36,7 +36,8 @@ enum row_claim_kind {
 struct claim_shape {
 	uint64_t table; /* the hash of its name */
 	uint64_t columns;
-	uint64_t ranged, pinned; /* the columns that have a range, and those whose range is one value */
+	uint64_t ranged; /* the columns that have a range */
+	uint64_t pinned; /* those whose range is one value; a whole row lists only its keys, which saves indexing */
 	enum row_claim_kind kind;
 	/* An intent for rows that do not match yet. Their other values are unknown, so it would conflict with all reads
 	 * by another key. It is limited to the reads that have ranges for the same columns. */
@@ -72,12 +73,12 @@ struct row_claim *row_claim_copy(union claim_buffer *b, const struct row_claim *
 /* c is in a buffer. False: no row can match any more. */
 bool row_claim_narrow(struct row_claim *c, int column, const struct value_range *range);
 
+uint64_t row_claim_hash(const struct row_claim *c);
 size_t row_claim_size(const struct row_claim *c);
 const struct value_range *row_claim_range(const struct row_claim *c, int column); /* it must have one */
 
 bool claim_shapes_equal(const struct claim_shape *a, const struct claim_shape *b);
-bool claim_shapes_conflict(const struct claim_shape *a, const struct claim_shape *b); /* for some values */
-bool row_claims_equal(const struct row_claim *a, const struct row_claim *b);
+bool claim_shapes_conflict(const struct claim_shape *a, const struct claim_shape *b);            /* for some values */
 bool row_claims_overlap(const struct row_claim *a, const struct row_claim *b, uint64_t columns); /* in those ranges */
 bool row_claims_conflict(const struct row_claim *a, const struct row_claim *b);
 

@@ -279,6 +279,7 @@ void scheduler_leave(struct scheduler *s, struct claim_owner *o)
 	update_history(s, o);
 	free_chain(s, &o->asked);
 	free_chain(s, &o->held);
+	free(o->own);
 	free(o->passed);
 	uncheck_dependents(s, o);
 	check_all(s);

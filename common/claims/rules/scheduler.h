@@ -67,6 +67,11 @@ struct claim_owner {
 	bool is_abandoned;                              /* nobody waits for it until it asks again */
 	struct claim_entry *held, *asked;               /* those of complete statements, and of the current step */
 	size_t held_count, asked_count, reads_by_key;
+	struct own_claim {
+		uint64_t hash, table;
+		const struct row_claim *claim;
+	} * own; /* the held claims and then the asked ones, for searches that touch little memory */
+	size_t own_capacity;
 	struct claim_owner *blocker;
 	const struct row_claim *blocked_claim;
 	enum claim_harm harm;

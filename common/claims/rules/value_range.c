@@ -4,9 +4,11 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "common/base/buf.h"
+
 #define VALUE_SIZE       (SORT_KEY_SIZE - 2)
 #define SIDE             (SORT_KEY_SIZE - 1)
-#define HASHED_BYTES_MAX 256
+#define HASHED_BYTES_MAX 64 /* the last ones, because the key has the first */
 #define SIGN_BIT         ((uint64_t)1 << 63)
 
 enum { CLASS_NULL = 1, CLASS_NUMBER, CLASS_TEXT, CLASS_BLOB };
@@ -14,8 +16,7 @@ enum { JUST_BELOW, AT_VALUE, JUST_ABOVE };
 
 static void put_big_endian(uint8_t *out, uint64_t bits)
 {
-	for (int i = 0; i < 8; i++)
-		out[i] = (uint8_t)(bits >> (56 - 8 * i));
+	store_u64le(out, __builtin_bswap64(bits));
 }
 
 /* A large integer is the nearest double, followed by the difference. */
@@ -42,11 +43,12 @@ static size_t trimmed_length(const struct query_value *v)
 
 static void put_bytes(uint8_t *out, const struct query_value *v, size_t len, bool folds_case)
 {
-	for (size_t i = 0; i < len; i++) {
-		const uint8_t byte = (uint8_t)v->data.bytes[i];
-
-		out[i] = folds_case && v->type == QUERY_TEXT && byte >= 'A' && byte <= 'Z' ? byte | 0x20 : byte;
-	}
+	if (len > 0)
+		memcpy(out, v->data.bytes, len);
+	if (!folds_case || v->type != QUERY_TEXT)
+		return;
+	for (size_t i = 0; i < len; i++)
+		out[i] |= out[i] >= 'A' && out[i] <= 'Z' ? 0x20 : 0;
 }
 
 /* Returns whether no other value has this key. Blobs that differ in their final zeros have the same. */
@@ -73,13 +75,15 @@ static bool put_key(uint8_t *key, const struct query_value *v, enum collation co
 
 static uint64_t hash_of(const struct query_value *v, const uint8_t *key)
 {
+	struct query_value tail = *v;
 	uint8_t folded[HASHED_BYTES_MAX];
 	size_t len, hashed;
 
 	if (key[0] <= CLASS_NUMBER || (len = trimmed_length(v)) == 0)
 		return XXH3_64bits(key, key[0] == CLASS_NUMBER ? SORT_KEY_SIZE : 1) | 1;
 	hashed = len < sizeof(folded) ? len : sizeof(folded);
-	put_bytes(folded, v, hashed, true);
+	tail.data.bytes += len - hashed;
+	put_bytes(folded, &tail, hashed, true);
 	return XXH3_64bits_withSeed(folded, hashed, len) | 1;
 }
 
