@@ -50,8 +50,9 @@ bool wait_for_indexes(struct front_request *req);
 
 /* ---- looking after those that are there */
 
-/* After a commit, or with each tick: dispatches the reads whose transactions have ended. */
+/* Ends the waits for claims of the requests that must stop. */
 void wait_for_claims_look_after(struct front_worker *w);
+/* After a commit, or with each tick: dispatches the reads whose transactions have ended. */
 void wait_for_locks_look_after(struct front_worker *w, bool is_tick);
 
 /* Dispatches the reads that wait for an LSN, and whose time or LSN has come. */

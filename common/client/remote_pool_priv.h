@@ -52,7 +52,7 @@ struct remote_fetch {
 	bool is_dirty;            /* the reader is to be told */
 	struct http_call *call;   /* FETCH_RUNNING */
 	struct event timer;       /* FETCH_QUEUED: its deadline; FETCH_RUNNING: see on_body() */
-	bool has_slow_reader;     /* or a connection of its own, which is counted in the same way */
+	bool is_exempt;           /* from max_connections: it has a slow reader or a connection of its own */
 	uint64_t queued_us;       /* FETCH_QUEUED: since when */
 	uint64_t patient_till_ms; /* an address that fails is waited for so long; 0: it has not waited yet */
 	bool is_probe;            /* it went to look whether its address still fails */

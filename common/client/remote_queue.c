@@ -183,8 +183,8 @@ static void on_head(void *arg, int status, const char *content_type)
 
 static void exempt_from_limit(struct remote_fetch *f)
 {
-	assert(!f->has_slow_reader);
-	f->has_slow_reader = true;
+	assert(!f->is_exempt);
+	f->is_exempt = true;
 	f->at->slow_readers++;
 	f->pool->slow_readers++;
 }
@@ -207,7 +207,7 @@ static bool on_body(void *arg, const void *bytes, size_t len)
 	struct remote_fetch *f = arg;
 	const bool is_taken = remote_fetch_on_body(f, bytes, len);
 
-	if (!is_taken && f->request.at_once && !f->has_slow_reader && !evtimer_pending(&f->timer, NULL))
+	if (!is_taken && f->request.at_once && !f->is_exempt && !evtimer_pending(&f->timer, NULL))
 		arm(&f->timer, 0, SLOW_READER_MS);
 	return is_taken;
 }
@@ -219,8 +219,8 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 
 	f->call = NULL;
 	event_del(&f->timer);
-	a->slow_readers -= f->has_slow_reader;
-	f->pool->slow_readers -= f->has_slow_reader;
+	a->slow_readers -= f->is_exempt;
+	f->pool->slow_readers -= f->is_exempt;
 	a->in_flight--;
 	f->pool->in_flight--;
 	if (!f->head_known && (err == DB_UNAVAILABLE || err == DB_IO))

@@ -14,6 +14,7 @@ struct outline {
 	size_t baton_len;
 	struct buf kinds; /* one enum pipeline_step_kind in a byte for each request; an unknown one is STEP_EXECUTE */
 	bool is_cut;      /* the body ends inside a bracket */
+	bool may_begin;   /* its SQL has a BEGIN or SAVEPOINT, and no COMMIT or ROLLBACK after that */
 };
 
 /* The caller finishes the result's kinds. */

@@ -40,7 +40,7 @@ enum {
 	STEP_OP_SAME_KEYS = 8, /* the connection's earlier steps have claimed all keys of this one */
 	STEP_OP_PINNED = 16,   /* the partition keeps the snapshot of `execute` under `id`, for replays */
 	STEP_OP_BARRIER = 32,  /* of `prepare` and `decide`: the transaction locks everything in all partitions */
-	/* Of a step that may wait while its transaction has locks. Release 0.4.0 ignores them. */
+	/* Of a step whose transaction has locks. Release 0.4.0 ignores them. */
 	STEP_OP_GIVES_WAY = 64,    /* the transaction is a preferred victim in a deadlock */
 	STEP_OP_KEEPS_LOCKS = 128, /* see txn_commit.keeps_locks */
 };
@@ -148,6 +148,14 @@ static inline bool step_is_repair(const struct step *step)
 static inline bool step_passes_fence(const struct step *step)
 {
 	return step->kind == STEP_KIND_DESCRIBE || step_is_repair(step);
+}
+
+/* Whether the step searches for deadlocks, or commits a transaction that keeps its locks. It never waits for a lock. */
+static inline bool step_frees_waiters(const struct step *step)
+{
+	if (step->kind == STEP_KIND_PREPARE || step->kind == STEP_KIND_DECIDE)
+		return (step->op & STEP_OP_KEEPS_LOCKS) && !step->may_wait;
+	return step->kind == STEP_KIND_RUN && step->op == STEP_OP_WAITS;
 }
 
 /* For remote_request.level, so that the steps which free locks never queue behind those that wait for locks. */

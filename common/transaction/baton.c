@@ -4,6 +4,8 @@
  */
 #include "common/transaction/baton.h"
 
+#include <assert.h>
+
 #include "common/base/hex.h"
 
 #define SWITCHES_AT 24
@@ -102,6 +104,25 @@ struct baton baton_parse(const char *text)
 	b.has_claims = bytes[FLAGS_AT] & FLAG_HAS_CLAIMS;
 	b.hides_commit = bytes[FLAGS_AT] & FLAG_HIDES_COMMIT;
 	return b;
+}
+
+void baton_invalidate(char *text)
+{
+	const struct baton b = baton_parse(text);
+
+	if (b.key != 0)
+		stream_id_format(text + 2 * ID_AT, b.key, STREAM_NONCE_LOST);
+}
+
+void baton_lose_begin(char text[BATON_SIZE])
+{
+	const struct baton b = baton_parse(text);
+	const uint8_t flags = b.state.lost | LOST_TRANSACTION | LOST_PERHAPS;
+
+	assert(!baton_has_transaction(&b)); /* So the text has this file's format. */
+	hex_format(text + 2 * FLAGS_AT, &flags, 1);
+	if (b.key != 0)
+		stream_id_format(text + 2 * ID_AT, b.key, STREAM_NONCE_LOST);
 }
 
 void stream_id_format(char out[STREAM_ID_LEN + 1], uint64_t key, uint64_t nonce)

@@ -34,6 +34,11 @@ bool baton_format(char out[BATON_SIZE], const struct stream_run *run, const char
 /* Borrows text, which may be NULL. Any other format counts as the id of an older release's stream. */
 struct baton baton_parse(const char *text);
 
+/* Makes the baton's id invalid, so that its stream loses all that the master keeps. */
+void baton_invalidate(char *text);
+/* Also marks a baton that has no transaction as having perhaps lost one. */
+void baton_lose_begin(char text[BATON_SIZE]);
+
 void stream_id_format(char out[STREAM_ID_LEN + 1], uint64_t key, uint64_t nonce);
 
 /* Whether the client believes that a transaction is open. */

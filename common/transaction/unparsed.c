@@ -19,8 +19,8 @@ static bool lose_transaction(char *text)
 {
 	const struct baton baton = baton_parse(text);
 
-	if (baton_has_transaction(&baton) && baton.key != 0)
-		stream_id_format(text + strlen(text) - STREAM_ID_LEN, baton.key, STREAM_NONCE_LOST);
+	if (baton_has_transaction(&baton))
+		baton_invalidate(text);
 	return baton_has_transaction(&baton);
 }
 
@@ -70,6 +70,14 @@ static void put_result(struct buf *out, enum pipeline_step_kind kind, bool is_au
 	buf_puts(out, "}}");
 }
 
+static bool changes_stored_sql(const struct buf *kinds)
+{
+	for (size_t i = 0; i < kinds->len; i++)
+		if (kinds->data[i] == STEP_STORE_SQL || kinds->data[i] == STEP_CLOSE_SQL)
+			return true;
+	return false;
+}
+
 static bool put_outlined(struct buf *out, enum pipeline_form form, const struct outline *o,
 			 const struct query_error *error)
 {
@@ -82,6 +90,12 @@ static bool put_outlined(struct buf *out, enum pipeline_form form, const struct 
 	if (strspn(text, "0123456789abcdef") != o->baton_len)
 		return false;
 	has_transaction = lose_transaction(text);
+	if (!has_transaction && o->may_begin) {
+		baton_lose_begin(text);
+		has_transaction = true;
+	}
+	if (changes_stored_sql(&o->kinds)) /* Those requests get "ok", so the old texts must not run again. */
+		baton_invalidate(text);
 	if (form == FORM_CURSOR) {
 		step_answer_put_unparsed(out, true, text, error);
 		return true;

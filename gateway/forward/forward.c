@@ -294,25 +294,18 @@ static bool cancels_on_close(const struct front_request *req)
 static unsigned level_of(const struct front_request *req, bool to_master)
 {
 	if (req->step != NULL)
-		return step_level(req->step->kind);
+		return step_frees_waiters(req->step) ? REMOTE_LEVEL_MAX : step_level(req->step->kind);
 	if (to_master)
 		return front_request_urgency(req);
 	return front_request_hops(req);
 }
 
-/* Any request of a parallel transaction may wait for another one, and only the master can tell which must go first. */
-static bool is_of_parallel_transaction(const struct front_request *req)
-{
-	return is_parallel(req) &&
-	       (baton_has_transaction(&req->hrana->baton) || pipeline_leaves_work_open(&req->hrana->pipeline));
-}
-
+/* Requests at /parallel/ have connections of their own, because they may wait for each other on the master. */
 static bool is_admitted(const struct forward *f)
 {
 	const struct front_request *req = f->req;
 
-	return req->in_doubt || front_request_urgency(req) != URGENCY_NONE ||
-	       (is_parallel(req) && baton_has_transaction(&req->hrana->baton)) ||
+	return req->in_doubt || front_request_urgency(req) != URGENCY_NONE || is_parallel(req) ||
 	       remote_pool_admits(frontend_get_options(req->worker->frontend)->pool, f->to.address,
 				  activity_due(front_request_activity(req), req->deadline_ms));
 }
@@ -349,7 +342,7 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	    .member = to_master,
 	    .may_skip_pool = f->to.may_skip_pool,
 	    .at_once = true,
-	    .wants_own_connection = is_of_parallel_transaction(req),
+	    .wants_own_connection = is_parallel(req),
 	    .level = level_of(req, to_master)};
 	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = f};
 	enum db_err err;

@@ -445,10 +445,10 @@ static struct step_call *call_create(const struct step_sending *sending, const c
 	call->kind = step.kind;
 	/* A transaction that may hold locks in a lower partition must not queue behind those that hold none. */
 	call->level = MAX(step_level(step.kind), lowest != 0 && lowest < sending->partition ? 2u : 1u);
-	if (step.kind == STEP_KIND_OPEN && step.op & STEP_OP_KEEPS_LOCKS)
+	if ((step.kind == STEP_KIND_OPEN || step.kind == STEP_KIND_PREPARE) && step.op & STEP_OP_KEEPS_LOCKS)
 		call->level = 2;
 	call->may_wait = step.may_wait;
-	if (step.kind == STEP_KIND_DESCRIBE && step.op == DESCRIBE_QUERIES)
+	if (step_frees_waiters(&step) || (step.kind == STEP_KIND_DESCRIBE && step.op == DESCRIBE_QUERIES))
 		call->level = REMOTE_LEVEL_MAX;
 	call->tries = (struct partition_tries){.partition = sending->partition, .addresses = strdup(addresses)};
 	if (sending->trace_id != NULL)

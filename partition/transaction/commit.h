@@ -37,7 +37,7 @@ struct txn_commit {
 	struct partition_set held;            /* may have locks of this attempt */
 	struct partition_set unsent, awaited; /* the steps of this phase */
 	bool is_lockless;   /* the rounds of `open` take no locks; the caller sets it before the first */
-	bool keeps_locks;   /* they wait for any lock instead of ending the attempt; likewise */
+	bool keeps_locks;   /* `open` waits for any lock instead of ending the attempt; the caller sets it too */
 	bool is_ordered;    /* an earlier attempt met a lock */
 	bool is_sequential; /* the phase sends one step at a time, in ascending order */
 	bool in_doubt;      /* a copy of `decide` may have run unseen */

@@ -149,17 +149,20 @@ static bool fill_step(struct group_txn *t, unsigned partition, struct step *step
 	return step->kind > STEP_KIND_DECIDE || txn_fill_step(t, partition, only_locks ? 0 : t->count, step);
 }
 
-/* Only the client of a transaction that keeps its locks does not expect to repeat it. */
+/* Marks the step of a lock holder. A parallel transaction that has returned rows is not a preferred victim, because its
+ * replay may fail and its client has no retry loop. */
 static void prepare_for_deadlock(struct group_txn *t, struct step *step)
 {
-	if (!step->may_wait || step->kind > STEP_KIND_DECIDE || partition_set_count(t->commit.held) == 0)
+	if (step->kind > STEP_KIND_DECIDE || partition_set_count(t->commit.held) == 0)
+		return;
+	if (t->commit.keeps_locks)
+		step->op |= STEP_OP_KEEPS_LOCKS;
+	if (!step->may_wait)
 		return;
 	if (t->op.tries < TRIES_GIVING_WAY && !(t->commit.keeps_locks && t->has_shown_rows))
 		step->op |= STEP_OP_GIVES_WAY;
-	if (t->commit.keeps_locks) {
-		step->op |= STEP_OP_KEEPS_LOCKS;
+	if (t->commit.keeps_locks)
 		txn_watch_for_deadlock(t);
-	}
 }
 
 static void send_next(struct group_txn *t, unsigned partition, struct step *step)

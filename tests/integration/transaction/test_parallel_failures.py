@@ -88,6 +88,23 @@ def each_request_of_an_unparsed_body_gets_a_result(c):
         open_stream(c, prefix=V2).run(long)
 
 
+@scenario(replicas=0, settings=LIMITED)
+def an_unparsed_body_loses_its_stored_sql_and_its_begin(c):
+    c.ok(TABLE)
+    s = open_stream(c, prefix=V2)
+    stored = {"type": "execute", "stmt": {"sql_id": 1}}
+    assert send(s, STORE, stored) == ["store_sql", "execute"]
+    replace = [{"type": "close_sql", "sql_id": 1}, {**STORE, "sql": "SELECT 2"}]
+    assert send(s, *replace, execute(LONG)) == ["close_sql", "store_sql", "TOO_LARGE"]
+    assert send(s, stored) == ["STREAM_EXPIRED"]
+    for begin, sql in (("BEGIN", LONG), ("-- a comment\n\tsavepoint s", LONG), ("BEGIN", " " * 300000)):
+        assert set(send(s, execute(begin), execute(sql))) == {"TOO_LARGE"}
+        check_lost(c, s)
+    for request in (transaction(LONG), execute(LONG + ", '; BEGIN'")):
+        assert send(s, request) == ["TOO_LARGE"]
+        assert s.value("SELECT 7") == 7
+
+
 @scenario(replicas=0, settings={"query": {**PATIENT, "streams_max": 1}})
 def a_refusal_needs_no_room_for_a_stream(c):
     c.ok(TABLE)
@@ -158,6 +175,21 @@ def waiters_without_claims_leave_forwarding_connections_to_the_holder(c):
     c.ok(TABLE + "; " + INSERT)
     holder, *waiters = [open_stream(c, c.replicas()[0], V2).run("BEGIN") for _ in range(25)]
     check_hot_row(c, holder, waiters, 9, lambda: holder.run(READ))
+
+
+@scenario(replicas=1, timeout_s=120, settings={"query": PATIENT, "remote": {"max_connections": 1}})
+def waiting_autocommit_writes_do_not_stall_a_replica(c):
+    c.ok(TABLE + "; " + INSERT)
+    replica = c.replicas()[0]
+    holder = open_stream(c, replica, V2).run("BEGIN", READ)
+    pool = ThreadPoolExecutor(3)
+    results = pool.map(lambda _: open_stream(c, replica, V2).run("UPDATE t SET n = n + 1 WHERE id = 1"), range(3))
+    await_waiters(c, 3)
+    open_stream(c, replica, V2).run("BEGIN", "ROLLBACK")
+    open_stream(c, replica).run("INSERT INTO t VALUES (2, 0)")
+    increment(holder, 0)
+    list(results)
+    assert c.query(READ).value == 4
 
 
 def check_room_for_the_holder(c, admitted, refusal):
