@@ -108,6 +108,16 @@ bool claimant_claim_everything(struct claimant *c, uint64_t label)
 	return !claimant_begin_write(c, label) || claimant_request(c, STEP_CLAIMS_LOCK, NULL) == CLAIMS_GRANTED;
 }
 
+void claimant_note_activity(struct claimant *c)
+{
+	struct claimant *holder = c->role == CLAIMANT_COUNTED ? &c->all->for_counted : c;
+
+	pthread_mutex_lock(&c->all->mutex);
+	if (holder->role != CLAIMANT_ABSENT)
+		scheduler_note_activity(&holder->owner, clock_mono_ms());
+	pthread_mutex_unlock(&c->all->mutex);
+}
+
 enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, const struct claim_set *set)
 {
 	const uint64_t now_ms = clock_mono_ms();

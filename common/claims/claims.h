@@ -46,6 +46,7 @@ bool claimant_begin_snapshot(struct claimant *c, uint64_t label);
 bool claimant_begin_write(struct claimant *c, uint64_t label);
 /* Before writes that claim nothing themselves, such as those under the write lock. */
 bool claimant_claim_everything(struct claimant *c, uint64_t label);
+void claimant_note_activity(struct claimant *c); /* before each further write of that kind */
 enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, const struct claim_set *set);
 /* The transaction or write has ended, and its commit is visible. Does nothing if it has not begun. */
 void claimant_release(struct claimant *c);

@@ -127,6 +127,8 @@ static void go_to_writer(struct hrana *h)
 	struct stream *s = &h->stream->stream;
 	const uint64_t label = activity_id(h->req->query->activity);
 
+	if (s->state.txn == TXN_LOCK)
+		claimant_note_activity(&s->claimant);
 	if (h->run.next == PLACE_BATCH)
 		submit(h, claimant_begin_write(&s->claimant, label) ? &s->claimant : NULL);
 	else if (s->state.txn == TXN_LOCK || claimant_claim_everything(&s->claimant, label))

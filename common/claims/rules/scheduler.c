@@ -149,8 +149,7 @@ static void begin_step(struct scheduler *s, struct claim_owner *o, enum claim_st
 	if (o->ticket == 0)
 		o->ticket = ++s->last_ticket;
 	o->step = step;
-	o->active_ms = now_ms;
-	o->is_abandoned = false;
+	scheduler_note_activity(o, now_ms);
 }
 
 /* The claims of a commit stay in `asked`, from where they go into the history. */
@@ -246,6 +245,12 @@ void scheduler_join(struct scheduler *s, struct claim_owner *o, uint64_t label)
 {
 	*o = (struct claim_owner){.label = label, .number = ++s->last_number};
 	TAILQ_INIT(&o->dependents);
+}
+
+void scheduler_note_activity(struct claim_owner *o, uint64_t now_ms)
+{
+	o->active_ms = now_ms;
+	o->is_abandoned = false;
 }
 
 void scheduler_note_snapshot(struct scheduler *s, struct claim_owner *o)

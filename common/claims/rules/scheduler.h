@@ -98,6 +98,8 @@ void scheduler_free(struct scheduler *s); /* all owners have left; NULL is fine 
 void scheduler_join(struct scheduler *s, struct claim_owner *o, uint64_t label);
 /* The owner has ended, even if it waits. Its commit, if it had one, is visible. */
 void scheduler_leave(struct scheduler *s, struct claim_owner *o);
+/* The owner is not idle, although it asks for nothing. */
+void scheduler_note_activity(struct claim_owner *o, uint64_t now_ms);
 /* Call this before the owner takes a snapshot. */
 void scheduler_note_snapshot(struct scheduler *s, struct claim_owner *o);
 
