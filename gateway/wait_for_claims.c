@@ -3,6 +3,23 @@
 #include "common/base/container.h"
 #include "gateway/destinations.h"
 
+static bool serves_as_master(const struct front_worker *w)
+{
+	return role_view(&w->frontend->options.role).role == WIRE_ROLE_MASTER;
+}
+
+static enum query_code reason_to_stop(const struct front_request *req, bool is_master, struct query_error *error)
+{
+	if (!is_master || req->worker->stopping || atomic_load(&req->worker->frontend->stopping))
+		return query_error_set(error, QUERY_NO_MASTER, "the master has changed");
+	if (atomic_load(http_request_gone(req->http)))
+		return query_error_set(error, QUERY_TIMEOUT, "the client has gone");
+	if (clock_mono_ms() >= req->deadline_ms)
+		return query_error_set(error, QUERY_TIMEOUT,
+				       "the time ran out while another transaction was using the same rows");
+	return QUERY_OK;
+}
+
 static void end_wait(struct front_request *req, const struct query_error *error)
 {
 	TAILQ_REMOVE(&req->worker->claiming, req, listed);
@@ -11,9 +28,13 @@ static void end_wait(struct front_request *req, const struct query_error *error)
 	req->claim_wait.then(req, error);
 }
 
+/* A change of master also ends a wait, by closing the stream of the holder. */
 static void on_task(struct http_task *task)
 {
-	end_wait(CONTAINER_OF(task, struct front_request, claim_wait.task), NULL);
+	struct front_request *req = CONTAINER_OF(task, struct front_request, claim_wait.task);
+	struct query_error error;
+
+	end_wait(req, reason_to_stop(req, serves_as_master(req->worker), &error) != QUERY_OK ? &error : NULL);
 }
 
 static void wake(void *arg)
@@ -27,18 +48,6 @@ static void wake(void *arg)
 static void show_wait(struct activity *a)
 {
 	activity_enter(a, a != NULL && a->awaited != 0 ? ACTIVITY_AWAITS_KEYS : ACTIVITY_AWAITS_LOCK);
-}
-
-static enum query_code reason_to_stop(const struct front_request *req, bool is_master, struct query_error *error)
-{
-	if (!is_master || req->worker->stopping || atomic_load(&req->worker->frontend->stopping))
-		return query_error_set(error, QUERY_NO_MASTER, "the master has changed");
-	if (atomic_load(http_request_gone(req->http)))
-		return query_error_set(error, QUERY_TIMEOUT, "the client has gone");
-	if (clock_mono_ms() >= req->deadline_ms)
-		return query_error_set(error, QUERY_TIMEOUT,
-				       "the time ran out while another transaction was using the same rows");
-	return QUERY_OK;
 }
 
 /* The holders' next requests need connections. A waiter that others may be waiting for gets half of that reserve. */
@@ -74,7 +83,7 @@ void wait_for_claims(struct front_request *req, struct claimant *claimant, claim
 void wait_for_claims_look_after(struct front_worker *w)
 {
 	struct front_request *req = TAILQ_FIRST(&w->claiming), *next;
-	const bool is_master = req != NULL && role_view(&w->frontend->options.role).role == WIRE_ROLE_MASTER;
+	const bool is_master = req != NULL && serves_as_master(w);
 	struct query_error error;
 
 	if (is_master)

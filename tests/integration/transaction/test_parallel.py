@@ -3,6 +3,7 @@ import concurrent.futures
 import itertools
 import threading
 
+from support import certs, tokens
 from support.claims import PATIENT, at_once, attempt, claim_metric, parallel, teach, waiting
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream, transaction
@@ -216,7 +217,7 @@ def waiters_go_on_at_the_next_master(c):
     master = c.master()
     holder = parallel(c).run("BEGIN", t.read(1), t.write(2))
     single = waiting(c, c.ok, t.write(1))
-    statement = waiting(c, parallel(c).run, "BEGIN", t.write(1))
+    statement = waiting(c, parallel(c).run, "BEGIN", t.write(1), "COMMIT")
     switched = c.command("switchover")
     assert switched.returncode == 0 and c.master() != master, switched
     single.result()
@@ -298,3 +299,16 @@ def waiting_writes_are_pending_and_keep_their_order(c):
     holder.run("COMMIT")
     assert [w.result()["rows_affected"] for w in writes] == [1] * 6
     assert t.values() == [123456, 1, 0, 0]
+
+
+@scenario(start=False)
+def a_read_token_takes_no_claims_and_a_revoked_one_loses_them_under_tls(ctx):
+    c = certs.serve(ctx, 0, settings=SETTINGS)
+    t = Table(c)
+    parallel(c, token=tokens.add(c, "reader", "read")).run("BEGIN", t.read(1))
+    parallel(c, token=tokens.add(c, "writer", "write")).run("BEGIN", t.read(2))
+    at_once(c, c.ok, t.write(1))
+    later = waiting(c, parallel(c).run, "BEGIN", t.write(2), "COMMIT")
+    tokens.revoke(c, "writer")
+    later.result()
+    assert t.values() == [1, 1, 0, 0]
