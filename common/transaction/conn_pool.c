@@ -121,11 +121,13 @@ static struct pooled_conn *victim_for(struct conn_pool *pool, struct pooled_conn
 }
 
 /* Transactions that have only begun are cheap to replay, so a flood of them does not fill the pool of each partition. */
-static struct pooled_conn *surplus_short(struct conn_pool *pool)
+static struct pooled_conn *surplus_short(struct conn_pool *pool, const struct pooled_conn *newcomer)
 {
 	struct pooled_conn *p;
 	size_t count = 0;
 
+	if (!(newcomer->owner & CONN_OWNER_GROUP))
+		return NULL;
 	TAILQ_FOREACH_REVERSE(p, &pool->kept, conn_list, listed)
 		if (p->owner & CONN_OWNER_GROUP && p->position <= SHORT_LENGTH && ++count > SHORT_KEPT_MAX)
 			break;
@@ -139,9 +141,9 @@ static struct pooled_conn *take_kept(struct conn_pool *pool, uint64_t owner)
 	struct pooled_conn *p;
 
 	pthread_mutex_lock(&pool->mutex);
-	p = TAILQ_FIRST(&pool->kept);
+	p = TAILQ_LAST(&pool->kept, conn_list);
 	while (p != NULL && p->owner != owner)
-		p = TAILQ_NEXT(p, listed);
+		p = TAILQ_PREV(p, conn_list, listed);
 	if (p != NULL)
 		remove_kept(pool, p);
 	pthread_mutex_unlock(&pool->mutex);
@@ -199,7 +201,7 @@ void conn_pool_keep(struct conn_pool *pool, struct pooled_conn *p, uint64_t posi
 	TAILQ_INSERT_TAIL(&pool->kept, p, listed);
 	pool->kept_bytes += p->bytes;
 	pool->counters.kept++;
-	while ((victim = surplus_short(pool)) != NULL || pool->counters.kept > pool->kept_max ||
+	while ((victim = surplus_short(pool, p)) != NULL || pool->counters.kept > pool->kept_max ||
 	       pool->kept_bytes > pool->bytes_max) {
 		victim = remove_kept(pool, victim != NULL ? victim : victim_for(pool, p));
 		TAILQ_INSERT_TAIL(&evicted, victim, listed);

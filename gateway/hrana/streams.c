@@ -292,8 +292,7 @@ static bool is_over(struct streams *t, const struct client_stream *s, const stru
 	if (s->term < sweep->term || now_ms - s->idle_since_ms >= sweep->idle_max_ms ||
 	    (hold->is_held && hold->snapshot.lsn < sweep->keep_lsn))
 		return true;
-	return (s->stream.state.txn == TXN_LOCK || s->stream.state.txn == TXN_GROUP ||
-		claimant_is_transaction(&s->stream.claimant)) &&
+	return (s->stream.state.txn == TXN_LOCK || s->stream.state.txn == TXN_GROUP) &&
 	       auth_check(t->options->auth, &memo, s->token, strlen(s->token), true, name) != AUTH_OK;
 }
 

@@ -69,7 +69,7 @@ bool streams_roll_back(struct streams *t, uint64_t key, const char *id);
 void streams_add_response(struct streams *t, uint64_t key, uint64_t request_hash, const struct buf *response);
 enum outcome streams_find_outcome(struct streams *t, uint64_t key, uint64_t request_hash, struct buf *response);
 
-/* Closes the streams that were idle for too long, are of an earlier term, have locks or claims by a token that was
+/* Closes the streams that were idle for too long, are of an earlier term, have the write lock by a token that was
  * revoked, or hold a snapshot before keep_lsn. */
 void streams_sweep(struct streams *t, uint64_t keep_lsn);
 

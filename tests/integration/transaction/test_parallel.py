@@ -302,13 +302,13 @@ def waiting_writes_are_pending_and_keep_their_order(c):
 
 
 @scenario(start=False)
-def a_read_token_takes_no_claims_and_a_revoked_one_loses_them_under_tls(ctx):
-    c = certs.serve(ctx, 0, settings=SETTINGS)
+def only_a_token_that_may_write_takes_claims_under_tls(ctx):
+    c = certs.serve(ctx, 0, **SETTINGS)
     t = Table(c)
     parallel(c, token=tokens.add(c, "reader", "read")).run("BEGIN", t.read(1))
-    parallel(c, token=tokens.add(c, "writer", "write")).run("BEGIN", t.read(2))
+    holder = parallel(c, token=tokens.add(c, "writer", "write")).run("BEGIN", t.read(2))
     at_once(c, c.ok, t.write(1))
     later = waiting(c, parallel(c).run, "BEGIN", t.write(2), "COMMIT")
-    tokens.revoke(c, "writer")
+    holder.run("COMMIT")
     later.result()
     assert t.values() == [1, 1, 0, 0]

@@ -115,7 +115,7 @@ def a_refusal_needs_no_room_for_a_stream(c):
     check_lost(c, s)
 
 
-@scenario(start=False, timeout_s=900, long=True)
+@scenario(start=False, timeout_s=900, long=True, full_only="builds an old release")
 def a_replica_explains_that_its_master_is_too_old(ctx):
     c, programs = ctx.cluster(settings={"heartbeat": {"misses": 100}}), os.path.join(ctx.directory, "bin")
     c.supervisor_bin = os.path.join(programs, "grizzly-supervisor")
