@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <pthread.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
@@ -23,7 +24,7 @@ struct claims {
 	struct scheduler *scheduler;
 	size_t transactions, counted;
 	TAILQ_HEAD(, claimant) waiting;
-	uint64_t in_use_until_ms, next_check_ms;
+	uint64_t in_use_until_ms, next_check_ms, abandoned_ms;
 	struct claimant for_counted; /* claims everything in their place, from the first transaction on */
 	unsigned drop_seed;
 };
@@ -187,11 +188,15 @@ bool claimant_cancel_wait(struct claimant *c)
 	return was_waiting;
 }
 
-/* Only a parallel transaction may miss its deadline because of claims. Other writes keep half of their time. */
+/* Only a parallel transaction may miss its deadline because of claims. Other writes keep half of their time.
+ * The transactions behind an abandoned holder get more time, or they would all go on at once and conflict. */
 static bool is_overdue(const struct claimant *c, uint64_t now_ms)
 {
-	return now_ms >= c->owner.asked_ms + c->all->wait_ms ||
-	       (c->role != CLAIMANT_TRANSACTION && now_ms >= (c->owner.asked_ms + c->wait.deadline_ms) / 2);
+	const uint64_t since_ms = c->owner.asked_ms, wait_ms = c->all->wait_ms;
+
+	if (c->role != CLAIMANT_TRANSACTION)
+		return now_ms >= since_ms + wait_ms || now_ms >= (since_ms + c->wait.deadline_ms) / 2;
+	return now_ms >= since_ms + wait_ms + (c->all->abandoned_ms > since_ms ? wait_ms / 4 : 0);
 }
 
 void claims_check_waits(struct claims *all)
@@ -206,9 +211,9 @@ void claims_check_waits(struct claims *all)
 	}
 	all->next_check_ms = now_ms + CHECK_MS;
 	TAILQ_FOREACH(c, &all->waiting, listed) {
-		if (c->owner.verdict == CLAIMS_WAIT && is_overdue(c, now_ms))
-			scheduler_time_out(all->scheduler, &c->owner,
-					   now_ms > all->wait_ms ? now_ms - all->wait_ms : 0);
+		if (c->owner.verdict == CLAIMS_WAIT && is_overdue(c, now_ms) &&
+		    scheduler_time_out(all->scheduler, &c->owner, now_ms - MIN(all->wait_ms, now_ms)))
+			all->abandoned_ms = now_ms;
 		if (c->owner.verdict == CLAIMS_WAIT)
 			show_blocker(c);
 	}

@@ -196,18 +196,19 @@ struct timeout {
 	struct scheduler *scheduler;
 	struct claim_owner *waiter;
 	uint64_t idle_since_ms;
+	bool has_abandoned;
 };
 
 /* The waiter will not wait for the same holder at its next step, as far as it can remember them. */
 static enum claim_visit pass_holder(struct claim_search *search, const struct claim_entry *e)
 {
-	const struct timeout *t = CONTAINER_OF(search, struct timeout, search);
+	struct timeout *t = CONTAINER_OF(search, struct timeout, search);
 	struct claim_owner *holder = e->owner;
 
-	if (holder == t->waiter || !row_claims_conflict(search->claim, e->claim))
+	if (holder == t->waiter || holder->is_abandoned || !row_claims_conflict(search->claim, e->claim))
 		return VISIT_NEXT;
 	if (holder->ticket == 0 && holder->active_ms <= t->idle_since_ms) {
-		holder->is_abandoned = true;
+		holder->is_abandoned = t->has_abandoned = true;
 		uncheck_dependents(t->scheduler, holder);
 	} else {
 		blockers_pass(t->waiter, holder, HARM_COMMIT);
@@ -215,19 +216,21 @@ static enum claim_visit pass_holder(struct claim_search *search, const struct cl
 	return VISIT_NEXT;
 }
 
-void scheduler_time_out(struct scheduler *s, struct claim_owner *o, uint64_t idle_since_ms)
+bool scheduler_time_out(struct scheduler *s, struct claim_owner *o, uint64_t idle_since_ms)
 {
+	struct timeout t = {.search.visit = pass_holder, .scheduler = s, .waiter = o, .idle_since_ms = idle_since_ms};
+
 	assert(o->verdict == CLAIMS_WAIT);
 	s->counters.timeouts++;
 	o->has_timed_out = true;
 	move_to(o, &s->unchecked);
 	for (const struct claim_entry *e = o->asked; e != NULL; e = e->next) {
-		struct timeout t = {{.claim = e->claim, .visit = pass_holder}, s, o, idle_since_ms};
-
+		t.search.claim = e->claim;
 		claim_index_find(&s->held, &t.search);
 	}
 	check_all(s);
 	assert(o->verdict != CLAIMS_WAIT);
+	return t.has_abandoned;
 }
 
 struct claim_owner *scheduler_take_woken(struct scheduler *s)

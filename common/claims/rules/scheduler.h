@@ -106,8 +106,9 @@ void scheduler_note_snapshot(struct scheduler *s, struct claim_owner *o);
 /* set is NULL for the steps BEGIN and LOCK. */
 enum claim_verdict scheduler_request(struct scheduler *s, struct claim_owner *o, enum claim_step step,
 				     const struct claim_set *set, uint64_t now_ms);
-/* Ends the owner's wait. Blockers that have not asked for anything after idle_since_ms are abandoned. */
-void scheduler_time_out(struct scheduler *s, struct claim_owner *o, uint64_t idle_since_ms);
+/* Ends the owner's wait. Blockers that have not asked for anything after idle_since_ms are abandoned. Returns
+ * whether there was such a blocker. */
+bool scheduler_time_out(struct scheduler *s, struct claim_owner *o, uint64_t idle_since_ms);
 /* Returns an owner whose wait has ended, or NULL. Take them all after each call that changes claims. */
 struct claim_owner *scheduler_take_woken(struct scheduler *s);
 

@@ -199,6 +199,14 @@ def an_idle_holder_delays_others_only_once(c):
     assert t.values() == [1, 1, 0, 0]
 
 
+@scenario(replicas=0, settings={"query": {"turn_ms": 20000}}, timeout_s=120, full_only="waits for 20 s")
+def the_waiters_behind_an_abandoned_transaction_go_on_one_by_one(c):
+    t = Table(c)
+    parallel(c).run("BEGIN", t.read(1))
+    run_all(*[lambda: parallel(c).run("BEGIN", t.read(1), t.write(1), "COMMIT")] * 8)
+    assert t.values()[0] == 8 and claim_metric(c, "timeouts_total") == 1
+
+
 @scenario(replicas=0, settings=SETTINGS)
 def the_first_parallel_transaction_waits_for_the_write_lock(c):
     t = Table(c)

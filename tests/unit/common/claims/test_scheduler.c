@@ -243,7 +243,7 @@ UNIT_TEST(after_a_timeout_only_an_idle_holder_loses_its_claims)
 			scheduler_join(s, &o[i], i);
 			ask(s, &o[i], STEP_CLAIMS_STATEMENT, i == 0 ? CLAIM_READ : CLAIM_WRITE, 1);
 		}
-		scheduler_time_out(s, &o[1], is_idle);
+		UNIT_EQ(scheduler_time_out(s, &o[1], is_idle), is_idle);
 		CU_ASSERT_PTR_EQUAL(scheduler_take_woken(s), &o[1]);
 		CU_ASSERT_PTR_EQUAL(scheduler_take_woken(s), is_idle ? &o[2] : NULL);
 		UNIT_EQ(ask(s, &o[1], STEP_CLAIMS_STATEMENT, CLAIM_WRITE, 1), CLAIMS_GRANTED);
