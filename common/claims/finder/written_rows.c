@@ -18,7 +18,10 @@
 #define FIRED_ROWS_MAX   256
 
 #define FIRED_VALUE_BYTES_MAX 4096
-#define POSITIONS_BEFORE      3047000 /* up to this version of SQLite, the hook takes a position in the record */
+
+/* The hook of SQLite 3.46 takes a position in the record, and that of 3.54 a cid. The versions between are untested. */
+#define POSITIONS_BEFORE 3047000
+#define CIDS_SINCE       3054000
 
 struct written_row {
 	const struct claim_table *table;
@@ -35,7 +38,7 @@ static int hook_index(const struct claim_table *t, const struct sql_column *c)
 {
 	if (t->virtuals & COLUMN_BIT(c->cid))
 		return -1;
-	if (c->position == c->cid)
+	if (c->position == c->cid || sqlite3_libversion_number() >= CIDS_SINCE)
 		return c->cid;
 	if (!t->sql.has_rowid || c->position == t->sql.rowid_cid || sqlite3_libversion_number() >= POSITIONS_BEFORE)
 		return -1;
