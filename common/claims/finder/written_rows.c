@@ -49,7 +49,7 @@ static void read_values(struct row_values *row, const struct claim_table *t, sql
 {
 	for (int cid = 0; (size_t)cid < t->sql.all_count && cid < COLUMN_OTHERS; cid++) {
 		const int index = hook_index(t, &t->sql.all[cid]);
-		sqlite3_value *v;
+		sqlite3_value *v = NULL;
 
 		if (index < 0 || (is_old ? sqlite3_preupdate_old : sqlite3_preupdate_new)(db, index, &v) != SQLITE_OK)
 			continue;
