@@ -19,6 +19,7 @@
 #include "common/json/json.h"
 #include "common/query/feed/capture.h"
 #include "common/sql/form.h"
+#include "common/sql/trigger.h"
 #include "common/store/store.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -282,6 +283,22 @@ static struct query_request *wrap(const uint8_t *data, size_t size)
 	return r;
 }
 
+/* The parts of a trigger lie within the text, in order. */
+static void check_trigger(const uint8_t *data, size_t size)
+{
+	char *sql = strndup((const char *)data, size);
+	struct sql_lexer statement;
+	struct sql_trigger t;
+
+	FUZZ_CHECK(sql != NULL);
+	t = sql_trigger_read(sql);
+	FUZZ_CHECK(sql <= t.when.p && t.when.p <= t.when.end && t.when.end <= t.body.p);
+	FUZZ_CHECK(t.body.p <= t.body.end && t.body.end == sql + strlen(sql));
+	while (sql_trigger_take_statement(&t.body, &statement))
+		FUZZ_CHECK(statement.p <= statement.end && statement.end < t.body.p && t.body.p <= t.body.end);
+	free(sql);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct query_request *r = parse(data, size);
@@ -291,6 +308,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	FUZZ_CHECK(form.len < SQL_FORM_SIZE && form.hash == sql_form_hash((const char *)data, size, 0));
 	sql_form_with(&form, (const char *)data, size, (struct sql_form_options){.size = 64, .quoted_strings = 1});
 	FUZZ_CHECK(form.len < 64 && form.hash != 0);
+	check_trigger(data, size);
 	if (store == NULL)
 		open_all();
 	if (r == NULL)
