@@ -42,6 +42,11 @@ struct query_value {
 	};
 };
 
+static inline bool query_value_has_bytes(const struct query_value *v)
+{
+	return v->type == QUERY_TEXT || v->type == QUERY_BLOB;
+}
+
 struct query_param {
 	const char *name; /* as in the request, with or without its : @ or $; NULL: positional */
 	struct query_value value;

@@ -76,7 +76,7 @@ struct query_conn {
 	void *row_hook_arg;
 	conn_row_hook *row_watch; /* likewise: capture_watch_rows() */
 	void *row_watch_arg;
-	bool has_watched_rows;
+	bool keeps_hook;                 /* capture_keep_hook() was called */
 	struct conn_group *group;        /* the catalog and the row check of a partition; NULL until it is needed */
 	struct planner *planner;         /* partition/plan/plan.h; NULL until it is needed */
 	void (*free_planner)(struct planner *p);

@@ -41,6 +41,11 @@ struct sql_trigger sql_trigger_read(const char *sql)
 	return trigger;
 }
 
+struct sql_lexer sql_trigger_when_and_body(const struct sql_trigger *trigger)
+{
+	return (struct sql_lexer){trigger->when.p, trigger->body.end};
+}
+
 bool sql_trigger_take_statement(struct sql_lexer *body, struct sql_lexer *statement)
 {
 	*statement = (struct sql_lexer){body->p, sql_statement_end(body->p, body->end)};

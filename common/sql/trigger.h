@@ -13,6 +13,7 @@ struct sql_trigger {
 };
 
 struct sql_trigger sql_trigger_read(const char *sql);
+struct sql_lexer sql_trigger_when_and_body(const struct sql_trigger *trigger);
 /* Takes the body's next statement. False: only END is left. */
 bool sql_trigger_take_statement(struct sql_lexer *body, struct sql_lexer *statement);
 

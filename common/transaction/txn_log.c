@@ -51,18 +51,13 @@ void conn_state_reset(struct query_conn *c)
 
 /* ---- entries */
 
-static bool has_bytes(const struct query_value *v)
-{
-	return v->type == QUERY_TEXT || v->type == QUERY_BLOB;
-}
-
 size_t statement_copy_size(const struct query_statement *s)
 {
 	size_t i, size = s->sql_len + 1;
 
 	for (i = 0; i < s->param_count; i++) {
 		size += sizeof(s->params[i]) + (s->params[i].name != NULL ? strlen(s->params[i].name) + 1 : 0);
-		size += has_bytes(&s->params[i].value) ? s->params[i].value.data.len : 0;
+		size += query_value_has_bytes(&s->params[i].value) ? s->params[i].value.data.len : 0;
 	}
 	return size;
 }
@@ -89,7 +84,7 @@ struct query_statement statement_copy(struct query_param *memory, const struct q
 		*param = s->params[i];
 		if (param->name != NULL)
 			param->name = keep(&room, param->name, strlen(param->name) + 1);
-		if (has_bytes(&param->value))
+		if (query_value_has_bytes(&param->value))
 			param->value.data.bytes = keep(&room, param->value.data.bytes, param->value.data.len);
 	}
 	return (struct query_statement){sql, s->sql_len, memory, s->param_count};

@@ -36,7 +36,7 @@ void claim_named_tables(struct claim_finder *f, struct sql_lexer text)
 
 static void claim_trigger(struct claim_finder *f, struct sql_trigger trigger)
 {
-	claim_named_tables(f, (struct sql_lexer){trigger.when.p, trigger.body.end});
+	claim_named_tables(f, sql_trigger_when_and_body(&trigger));
 }
 
 void claim_silent_triggers(struct claim_finder *f, const struct schema_object *target, bool has_failed)

@@ -115,9 +115,12 @@ static void estimate(struct scan_plan *p, sqlite3_index_info *info)
 	const struct restrictions r = restrictions_of(p);
 	double rows = t->rowid >= 0 && (r.equal & COLUMN_BIT(t->rowid)) ? 1 : TABLE_ROWS;
 
-	for (const struct table_index *x = t->indexes; x < t->indexes + t->index_count; x++)
-		if (rows_by_index(x, r) < rows)
-			rows = rows_by_index(x, r);
+	for (const struct table_index *x = t->indexes; x < t->indexes + t->index_count; x++) {
+		const double by_index = rows_by_index(x, r);
+
+		if (by_index < rows)
+			rows = by_index;
+	}
 	p->is_unique = rows <= 1;
 	info->estimatedCost = 10 + rows;
 	info->estimatedRows = 1 + (sqlite3_int64)(rows / (2 + 4 * p->term_count));

@@ -17,6 +17,7 @@ static enum object_type type_of(const char *type, bool has_pages)
 
 static bool add_object(struct claim_schema *s, struct sql_cursor *row)
 {
+	const char *table_name = sql_text(row, 1);
 	struct schema_object *o;
 
 	if (!ARRAY_RESERVE(s->objects, s->capacity, s->count + 1))
@@ -24,11 +25,10 @@ static bool add_object(struct claim_schema *s, struct sql_cursor *row)
 	o = &s->objects[s->count++];
 	*o = (struct schema_object){.type = type_of(sql_text(row, 3), sql_int(row, 4) != 0),
 				    .name = strdup(sql_text(row, 0)),
-				    .table_name = strdup(sql_text(row, 1)),
 				    .sql = strdup(sql_text(row, 2))};
-	if (o->name == NULL || o->table_name == NULL || o->sql == NULL)
+	if (o->name == NULL || o->sql == NULL)
 		return false;
-	o->id = XXH3_64bits(o->table_name, strlen(o->table_name)) | (uint64_t)1 << 63;
+	o->id = XXH3_64bits(table_name, strlen(table_name)) | (uint64_t)1 << 63;
 	s->first_trigger += o->type != OBJECT_TRIGGER;
 	return true;
 }
@@ -84,7 +84,6 @@ void claim_schema_fini(struct claim_schema *s)
 {
 	for (size_t i = 0; i < s->count; i++) {
 		free(s->objects[i].name);
-		free(s->objects[i].table_name);
 		free(s->objects[i].sql);
 		claim_table_free(s->objects[i].table);
 	}

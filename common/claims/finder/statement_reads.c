@@ -33,7 +33,7 @@ static const struct query_value *parameter_value(const struct claim_finder *f, c
 /* So large a value is no key, and usually belongs to a part of the statement that the probe omits. */
 static int bind_truncated(sqlite3_stmt *stmt, int index, struct query_value v)
 {
-	if ((v.type == QUERY_TEXT || v.type == QUERY_BLOB) && v.data.len > BOUND_BYTES_MAX)
+	if (query_value_has_bytes(&v) && v.data.len > BOUND_BYTES_MAX)
 		v.data.len = BOUND_BYTES_MAX;
 	return bind_value(stmt, index, &v);
 }

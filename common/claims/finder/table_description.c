@@ -251,7 +251,7 @@ static int add_trigger(struct claim_table *t, const char *sql)
 	if (!ARRAY_RESERVE(t->triggers, t->trigger_capacity, t->trigger_count + 1))
 		return SQLITE_NOMEM;
 	t->triggers[t->trigger_count++] = trigger;
-	t->triggered |= claim_table_columns_in(t, (struct sql_lexer){trigger.when.p, trigger.body.end});
+	t->triggered |= claim_table_columns_in(t, sql_trigger_when_and_body(&trigger));
 	return SQLITE_OK;
 }
 

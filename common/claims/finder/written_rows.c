@@ -62,11 +62,6 @@ static void read_values(struct row_values *row, const struct claim_table *t, sql
 	}
 }
 
-static bool has_bytes(const struct query_value *v)
-{
-	return v->type == QUERY_TEXT || v->type == QUERY_BLOB;
-}
-
 static bool is_unchanged(const struct written_row *r, int column)
 {
 	struct query_value a = r->old.at[column], b = r->new.at[column];
@@ -75,7 +70,7 @@ static bool is_unchanged(const struct written_row *r, int column)
 		b = (struct query_value){.type = QUERY_REAL, .real = (double)b.integer};
 	if (a.type != b.type)
 		return false;
-	if (has_bytes(&a))
+	if (query_value_has_bytes(&a))
 		return a.data.len == b.data.len &&
 		       (a.data.len == 0 || memcmp(a.data.bytes, b.data.bytes, a.data.len) == 0);
 	return a.type == QUERY_NULL || a.integer == b.integer; /* also the bits of a real */
@@ -189,7 +184,7 @@ static size_t keep_values(struct row_values *row, uint64_t columns, char *room)
 	for (uint64_t left = row->known; left != 0;) {
 		struct query_value *v = &row->at[columns_take(&left)];
 
-		if (!has_bytes(v))
+		if (!query_value_has_bytes(v))
 			continue;
 		if (v->data.len > FIRED_VALUE_BYTES_MAX)
 			v->data.len = FIRED_VALUE_BYTES_MAX;
@@ -235,7 +230,7 @@ static void claim_implied_reads(struct claim_finder *f, struct written_row *r)
 	if (!fires || keep_for_triggers(f, r))
 		return;
 	for (size_t i = 0; i < t->trigger_count; i++)
-		claim_named_tables(f, (struct sql_lexer){t->triggers[i].when.p, t->triggers[i].body.end});
+		claim_named_tables(f, sql_trigger_when_and_body(&t->triggers[i]));
 }
 
 /* ---- the hook */

@@ -31,6 +31,7 @@ void capture_share_hook(struct query_conn *c, conn_row_hook *hook, void *arg);
 /* The same for a third user, which comes and goes with each statement. So the hook stays installed. */
 void capture_watch_rows(struct query_conn *c, conn_row_hook *hook, void *arg);
 void capture_install_hook(struct query_conn *c); /* or removes it, if nobody needs it */
+void capture_keep_hook(struct query_conn *c);    /* installs it until the connection closes */
 
 /* ---- called by the code that executes statements, only while c->capture is set */
 

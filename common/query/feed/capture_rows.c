@@ -323,21 +323,27 @@ bool capture_is_possible(void)
 
 void capture_install_hook(struct query_conn *c)
 {
-	bool is_needed = c->capture != NULL || c->row_hook != NULL || c->has_watched_rows || c->group->has_hook;
+	bool is_needed = c->capture != NULL || c->row_hook != NULL || c->keeps_hook;
 
 	sqlite3_preupdate_hook(c->db, is_needed ? on_row : NULL, c);
+}
+
+void capture_keep_hook(struct query_conn *c)
+{
+	if (c->keeps_hook)
+		return;
+	c->keeps_hook = true;
+	capture_install_hook(c);
+	/* SQLite must prepare a DELETE FROM t again: if it was prepared without a hook, it calls none. */
+	authorizer_install(&c->authorizer, c->db);
 }
 
 void capture_watch_rows(struct query_conn *c, conn_row_hook *hook, void *arg)
 {
 	c->row_watch = hook;
 	c->row_watch_arg = arg;
-	if (hook == NULL || c->has_watched_rows)
-		return;
-	c->has_watched_rows = true;
-	capture_install_hook(c);
-	/* SQLite must prepare a DELETE FROM t again: if it was prepared without a hook, it calls none. */
-	authorizer_install(&c->authorizer, c->db);
+	if (hook != NULL)
+		capture_keep_hook(c);
 }
 
 void capture_share_hook(struct query_conn *c, conn_row_hook *hook, void *arg)

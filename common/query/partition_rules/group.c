@@ -148,12 +148,8 @@ enum query_code group_resume(struct query_conn *c, struct query_error *error)
 	if (group_catalog(c, &catalog, error) != QUERY_OK)
 		return error->code;
 	g->is_checking = catalog != NULL && is_checked(g);
-	if (g->is_checking && !g->has_hook && capture_is_possible()) {
-		g->has_hook = true;
-		capture_install_hook(c);
-		/* SQLite must prepare a DELETE FROM t again: one that was prepared without a hook calls none. */
-		authorizer_install(&c->authorizer, c->db);
-	}
+	if (g->is_checking && capture_is_possible())
+		capture_keep_hook(c);
 	return QUERY_OK;
 }
 

@@ -24,7 +24,6 @@ struct conn_group {
 	sqlite3_stmt *version, *schema_version;
 	unsigned data_version; /* SQLite's, when the mark was last compared */
 	struct locks locks;
-	bool has_hook;
 	bool has_ddl; /* the schema's rules must be checked at the end */
 
 	/* Between group_begin() and group_end(). */
