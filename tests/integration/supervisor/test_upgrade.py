@@ -3,7 +3,8 @@
 The successor is this build again but for the objects that know versions: it calls itself 99.0, and speaks the next
 minor version of the protocol, that is each of its messages has a field more. Up and down again nothing may be noticed.
 "Newer formats" is the successor with its log files of a newer version as well: there is no way back from these, which
-must be said and must harm nothing. Both successors regard this build as too old for the change feed and partitions.
+must be said and must harm nothing. Both successors regard this build as too old for the change feed, partitions
+and Django's functions in a schema.
 
 The last scenario upgrades from the last release, or from GRIZZLY_OLD_COMMIT=REVISION.
 """
@@ -22,6 +23,7 @@ from support.snapshots import SMALL_LOG, fill, lose_directory, pages_sent, stand
 SOURCES = ("common", "master", "node", "replica", "supervisor")
 BUILD_FILES = ("Makefile", "config.status", "config.h", "stamp-h1", ".dirstamp", *PROGRAMS)
 OTHERS_VERSION = "99.0"
+SUCCESSOR_MINORS = ["WIRE_MINOR=10u", "WIRE_MINOR_FEED=10u", "WIRE_MINOR_PARTITIONS=10u", "WIRE_MINOR_FUNCTIONS=10u"]
 
 
 def copy_build(ctx, build):
@@ -70,9 +72,9 @@ def build_successors(ctx, place):
         lines = [define + '"%s"\n' % OTHERS_VERSION if line.startswith(define) else line for line in f]
     with open(header, "w", encoding="utf-8") as f:
         f.writelines(lines)
-    remake(ctx, build, ["WIRE_MINOR=9u", "WIRE_MINOR_FEED=9u", "WIRE_MINOR_PARTITIONS=9u"])
+    remake(ctx, build, SUCCESSOR_MINORS)
     take(build, os.path.join(place, "successor"))
-    remake(ctx, build, ["WIRE_MINOR=9u", "WIRE_MINOR_FEED=9u", "WIRE_MINOR_PARTITIONS=9u", "SEGMENT_VERSION=3u"])
+    remake(ctx, build, [*SUCCESSOR_MINORS, "SEGMENT_VERSION=3u"])
     take(build, os.path.join(place, "newer-formats"))
 
 
