@@ -4,7 +4,7 @@ AM_CPPFLAGS = -D_GNU_SOURCE -I$(top_srcdir) $(EVENT_CFLAGS) $(EVENT_OPENSSL_CFLA
 AM_CFLAGS = $(GRIZZLY_CFLAGS)
 AM_LDFLAGS = $(GRIZZLY_LDFLAGS)
 ARFLAGS = cr
-EXTRA_DIST = .clang-format .flake8 compile_flags.txt CONTRIBUTING.md tests/README.md
+EXTRA_DIST = .clang-format .flake8 .mypy.ini compile_flags.txt CONTRIBUTING.md tests/README.md
 CLEANFILES =
 bin_PROGRAMS =
 noinst_LIBRARIES =
@@ -60,6 +60,7 @@ include node/sources.am
 include supervisor/sources.am
 include shell/sources.am
 include sink/sources.am
+include clients/python/sources.am
 include tests/layout/sources.am
 include tests/unit/sources.am
 include tests/fuzz/sources.am

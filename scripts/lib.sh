@@ -192,6 +192,29 @@ fetch_conda() {
 	fi
 }
 
+# fetch_python DIRECTORY: installs Python with the packages of tests/clients/python-packages.txt in
+# DIRECTORY/conda/python, unless that list is installed there already. Debian 12's Django and SQLAlchemy are too old.
+fetch_python() {
+	local prefix=$1/conda/python list=$top_dir/tests/clients/python-packages.txt log=$1/fetch.log
+	if [ -n "${GRIZZLY_TESTS_PYTHON:-}" ] || cmp -s "$list" "$prefix/.installed"; then
+		return 0
+	fi
+	if ! command -v micromamba >/dev/null 2>&1; then
+		say "there is no micromamba: going on without Django and SQLAlchemy"
+		return 0
+	fi
+	say "fetching Django and SQLAlchemy"
+	rm -rf "$prefix"
+	mkdir -p "$1/conda"
+	if micromamba create -y -q -p "$prefix" -c conda-forge --file "$list" >"$log" 2>&1; then
+		cp "$list" "$prefix/.installed"
+	else
+		tail -n 3 "$log" >&2
+		rm -rf "$prefix"
+		say "could not fetch Django and SQLAlchemy ($log): going on without them"
+	fi
+}
+
 # download_any PACKAGE…: the first of them that there is, into the current directory.
 download_any() {
 	local package

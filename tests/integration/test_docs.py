@@ -216,6 +216,7 @@ def architecture_lists_every_source_folder(ctx):
     listed = set(re.findall(r"^\| `([\w/]+)` \|", text, re.M))
     folders = {os.path.dirname(path) for top in SOURCE_FOLDERS
                for path in glob.glob(top + "/**/*.[ch]", root_dir=ctx.source_dir, recursive=True)}
+    folders |= {os.path.dirname(path) for path in glob.glob("clients/*/sources.am", root_dir=ctx.source_dir)}
     assert listed == folders, "the table and the tree differ in %s" % sorted(listed ^ folders)
 
 

@@ -224,6 +224,16 @@ only_in curl_easy_init common/client/ 'common/client/http_blocking.h or http_cli
 for_clients='statement_cache|double_quotes|dumped_tables|listings|as_query|execution|index_texts|(step_)?statements|read'
 only_in 'sqlite3_prepare_v[23]' common/sql/cursor.c common/sql/cursor.h "$for_clients|rewrite_write|damaged_tables"
 
+# The Python package needs only the standard library, so only the subpackage for a framework may import it.
+only_imported_in() {
+	if grep -rnE --include '*.py' --exclude-dir "$2" "^ *(from|import) (grizzlydb[.]|[.]+)?($1)\\b" clients/python/grizzlydb; then
+		echo "only clients/python/grizzlydb/$2 may import $1"
+		return 1
+	fi
+}
+only_imported_in django django
+only_imported_in 'sqlalchemy|alembic|greenlet' sqlalchemy
+
 # A header that its own .c includes first has been compiled alone already.
 for header in $sources; do
 	case $header in

@@ -1,0 +1,62 @@
+"""Runs Python programs that use the checkout's package grizzlydb, with Django, SQLAlchemy and Alembic.
+
+scripts/run-tests.sh fetches these frameworks from conda-forge. This command does the same by hand:
+
+    micromamba create -p build-tools/conda/python -c conda-forge --file tests/clients/python-packages.txt
+
+To run the scenarios with other versions, set GRIZZLY_TESTS_PYTHON to the interpreter of any environment that has them:
+
+    GRIZZLY_TESTS_PYTHON=$HOME/venv/bin/python tests/integration/run.py --filter sqlalchemy/
+"""
+import os
+import pathlib
+import subprocess
+import tomllib
+
+from support.npm import client_environment
+
+
+def find_python(source_dir):
+    """The interpreter that has the frameworks, or None."""
+    fetched = pathlib.Path(source_dir, "build-tools/conda/python/bin/python")
+    return os.environ.get("GRIZZLY_TESTS_PYTHON") or (str(fetched) if fetched.exists() else None)
+
+
+def need_python(ctx):
+    """Like find_python(), but it skips the scenario if there is none."""
+    python = find_python(ctx.source_dir)
+    if python is None:
+        ctx.skip("needs Django and SQLAlchemy, which scripts/run-tests.sh fetches with micromamba")
+    return python
+
+
+def package_path(source_dir, directory):
+    """A PYTHONPATH with the checkout's package. SQLAlchemy finds dialects by their entry points, so this function
+    writes those of pyproject.toml below the directory, as an installation would."""
+    package = pathlib.Path(source_dir, "clients/python").resolve()
+    project = tomllib.loads((package / "pyproject.toml").read_text())["project"]
+    metadata = pathlib.Path(directory, "python-metadata", "%(name)s-%(version)s.dist-info" % project)
+    if not metadata.exists():
+        lines = []
+        for group, entries in project["entry-points"].items():
+            lines += ["[%s]" % group, *("%s = %s" % entry for entry in entries.items())]
+        metadata.mkdir(parents=True)
+        (metadata / "METADATA").write_text("Metadata-Version: 2.1\nName: %(name)s\nVersion: %(version)s\n" % project)
+        (metadata / "entry_points.txt").write_text("\n".join(lines) + "\n")
+    return os.pathsep.join([str(package), str(metadata.parent)])
+
+
+def python_environment(c, **variables):
+    """For a program that imports grizzlydb. GRIZZLY_URL and GRIZZLY_TOKEN lead it to the cluster c."""
+    path = package_path(c.ctx.source_dir, c.ctx.directory)
+    return {**client_environment(c), "PYTHONPATH": path, "PYTHONNOUSERSITE": "1", **variables}
+
+
+def run_python(c, *words, cwd=None, check=True, timeout_s=120, **variables):
+    """Runs the interpreter with these arguments and environment variables, by default in the scenario's directory.
+    It returns the CompletedProcess, whose output is text."""
+    done = subprocess.run([need_python(c.ctx), *map(str, words)], env=python_environment(c, **variables),
+                          cwd=cwd or c.ctx.directory, stdin=subprocess.DEVNULL, capture_output=True, text=True,
+                          timeout=timeout_s * c.ctx.slow, check=False)
+    assert not check or done.returncode == 0, done.stdout[-3000:] + done.stderr[-6000:]
+    return done
