@@ -134,8 +134,7 @@ static enum db_err write_intent(struct checkpoint *cp, struct errmsg *em)
 	assert(cp->target_lsn >= m.intent_lsn); /* no snapshot below an earlier intent can be pinned any more */
 	if (cp->target_lsn == m.intent_lsn)
 		return DB_OK;
-	m.intent_lsn = cp->target_lsn;
-	m.intent_size_pages = cp->target->after.db_size_pages;
+	meta_set_intent(&m, &cp->target->after);
 	return store_write_meta(s, &m, em);
 }
 

@@ -1,7 +1,9 @@
 /* meta.c - see meta.h. Used by store_open() and by whoever holds store.checkpoint_lock. */
 #include "common/store/meta.h"
 
+#include <assert.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/buf.h"
 
@@ -43,11 +45,21 @@ static enum db_err meta_decode(struct meta *m, const uint8_t *bytes, size_t len,
 	return DB_OK;
 }
 
+static bool was_interrupted(const struct meta *m)
+{
+	return m->intent_lsn > m->checkpoint.lsn;
+}
+
 uint32_t meta_least_pages(const struct meta *m)
 {
-	const bool was_interrupted = m->intent_lsn > m->checkpoint.lsn;
+	return was_interrupted(m) ? MIN(m->intent_size_pages, m->db_size_pages) : m->db_size_pages;
+}
 
-	return was_interrupted && m->intent_size_pages < m->db_size_pages ? m->intent_size_pages : m->db_size_pages;
+void meta_set_intent(struct meta *m, const struct snapshot_header *at)
+{
+	assert(at->pos.lsn > m->intent_lsn);
+	m->intent_size_pages = was_interrupted(m) ? MIN(m->intent_size_pages, at->db_size_pages) : at->db_size_pages;
+	m->intent_lsn = at->pos.lsn;
 }
 
 void meta_set_checkpoint(struct meta *m, const struct snapshot_header *at)

@@ -8,6 +8,9 @@
  * Intent: before a checkpoint changes the base file it writes down how far it will go. Until it has finished, pages of
  * the base file may be newer than the checkpoint LSN, so after a crash no snapshot below intent_lsn may be read; every
  * one at or above it is right, for the log still has all records after the old checkpoint.
+ *
+ * Several checkpoints in a row may be interrupted, and any of them may have truncated the base file. So the intent size
+ * is the smallest of theirs. The log holds every page that the database has gained beyond that size (seal.c (1)).
  */
 #ifndef GRIZZLY_COMMON_STORE_META_H
 #define GRIZZLY_COMMON_STORE_META_H
@@ -31,7 +34,7 @@ struct meta {
 	uint64_t db_checksum;       /* at checkpoint */
 	uint64_t time_us;           /* in the record at checkpoint */
 	uint32_t db_size_pages;     /* at checkpoint */
-	uint32_t intent_size_pages; /* at intent_lsn */
+	uint32_t intent_size_pages; /* the smallest at any intent since the checkpoint */
 	uint64_t intent_lsn;        /* >= checkpoint.lsn; equal: no checkpoint was under way */
 	uint64_t page1_hash;        /* of the base file at checkpoint: shows that another program wrote to it */
 	bool is_partition;
@@ -39,6 +42,8 @@ struct meta {
 
 /* Makes `at` the checkpoint, with no other one under way. */
 void meta_set_checkpoint(struct meta *m, const struct snapshot_header *at);
+/* Announces a checkpoint up to `at`, which lies beyond any earlier intent. */
+void meta_set_intent(struct meta *m, const struct snapshot_header *at);
 /* The base file has at least this many pages. An interrupted checkpoint may have truncated it already. */
 uint32_t meta_least_pages(const struct meta *m);
 /* Opens or creates path. *found is false for a new file; then *m is all zero. DB_INVALID: a newer format. */

@@ -195,7 +195,7 @@ static enum db_err recover_record(struct store *s, uint64_t lsn, struct errmsg *
 }
 
 /* Not a version that a checkpoint had overtaken when it was interrupted: main.db may have held a later page already, or
- * have lost one that a later record cuts off. */
+ * have lost one that a later record cuts off. A page that returns beyond the intent size comes from the log. */
 static bool can_be_read(struct store *s, const struct version *v)
 {
 	const struct meta *m = &s->meta;

@@ -3,7 +3,7 @@
  *
  * The child of a kill test writes rows 1, 2, 3, ... one per transaction, syncs, and reports through a pipe how far it
  * is durable; the parent kills it at some point and checks that the recovered database holds exactly the rows 1..n for
- * an n that is at least what was reported durable.
+ * an n that is at least what was reported durable. UNIT_SEED varies the random tests.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -91,7 +91,7 @@ static void test_a_killed_process_leaves_exactly_a_prefix(void)
 	struct report report = {0};
 	struct store_status status;
 	struct errmsg em = {0};
-	unsigned seed = 12345;
+	unsigned seed = (unsigned)unit_env_number("UNIT_SEED", 12345);
 	int round;
 	uint64_t rows = 0;
 
@@ -259,7 +259,7 @@ static void test_a_power_cut_leaves_any_mixture_of_sectors(void)
 	struct meta m, done;
 	struct errmsg em = {0};
 	char path[UNIT_PATH_MAX + 16];
-	unsigned seed = 99, round;
+	unsigned seed = (unsigned)unit_env_number("UNIT_SEED", 99), round;
 	int64_t sum;
 
 	fixture_new(&f);
@@ -293,6 +293,128 @@ static void test_a_power_cut_leaves_any_mixture_of_sectors(void)
 	}
 	fixture_close(&f);
 }
+
+/* ---- several interrupted checkpoints in a row */
+
+/* The syncs of a checkpoint, in their order. */
+enum crash_point { AFTER_INTENT = 1, AFTER_PAGES, AFTER_SUMS };
+
+#define CRASHED 42 /* the exit status */
+
+static unsigned syncs_until_crash; /* 0: never */
+
+/* The linker has our code call this (--wrap). */
+int __real_fdatasync(int fd);
+int __wrap_fdatasync(int fd);
+
+int __wrap_fdatasync(int fd)
+{
+	if (syncs_until_crash > 0 && --syncs_until_crash == 0)
+		_exit(CRASHED);
+	return __real_fdatasync(fd);
+}
+
+/* Closes the store, lets another process die in a checkpoint, and checks what recovery makes of that. */
+static void crash_in_checkpoint(struct fixture *f, enum crash_point point)
+{
+	static const char sql[] = "select total(a) + total(b) + total(length(c)) from t";
+	const int64_t sum = VALUE(f->r, sql);
+	struct meta m;
+	int status;
+	pid_t pid;
+
+	fixture_close(f);
+	pid = fork();
+	if (pid == 0) {
+		fixture_open(f);
+		syncs_until_crash = point;
+		fixture_checkpoint(f);
+		_exit(0);
+	}
+	CU_ASSERT(waitpid(pid, &status, 0) == pid && WIFEXITED(status) && WEXITSTATUS(status) == CRASHED);
+	m = exchange_meta(f, NULL);
+	CU_ASSERT(m.intent_lsn > m.checkpoint.lsn);
+	fixture_open(f);
+	CU_ASSERT_EQUAL(VALUE(f->r, sql), sum);
+	CU_ASSERT(fixture_is_intact(f->r));
+	CU_ASSERT(fixture_verifies(f->s));
+}
+
+static void resize_table(struct fixture *f, unsigned rows)
+{
+	SQL(f->w, "delete from t where a > %u; vacuum", rows);
+	SQL(f->w,
+	    "insert or ignore into t with recursive n(i) as (select 1 union all select i+1 from n where i<%u)"
+	    "select i, i, randomblob(3000) from n",
+	    rows);
+	fixture_commit(f);
+}
+
+/* One checkpoint truncates main.db, and the next is for a larger database. Neither ends. */
+static void shrink_and_grow(struct fixture *f, enum crash_point first, enum crash_point second, unsigned rows)
+{
+	fixture_new(f);
+	SQL(f->w, "create table t(a integer primary key, b, c)");
+	resize_table(f, 40);
+	fixture_checkpoint(f);
+	resize_table(f, 10);
+	crash_in_checkpoint(f, first);
+	resize_table(f, rows);
+	crash_in_checkpoint(f, second);
+}
+
+static void test_a_truncation_counts_until_a_checkpoint_ends(void)
+{
+	struct fixture f;
+
+	for (enum crash_point first = AFTER_INTENT; first <= AFTER_SUMS; first++)
+		for (enum crash_point second = AFTER_INTENT; second <= AFTER_SUMS; second++)
+			for (unsigned rows = 25; rows <= 50; rows += 25) {
+				shrink_and_grow(&f, first, second, rows);
+				fixture_check_all(&f, "select sum(a) from t");
+				fixture_close(&f);
+			}
+}
+
+static void test_a_further_truncation_is_damage(void)
+{
+	struct fixture f;
+	struct errmsg em = {0};
+	char path[UNIT_PATH_MAX + 16];
+	struct stat st;
+
+	for (int ends = 0; ends <= 1; ends++) {
+		shrink_and_grow(&f, AFTER_PAGES, AFTER_INTENT, 50);
+		if (ends)
+			fixture_checkpoint(&f);
+		fixture_close(&f);
+		snprintf(path, sizeof(path), "%s/main.db", f.dir);
+		CU_ASSERT_FATAL(stat(path, &st) == 0 && truncate(path, st.st_size - WAL_PAGE_SIZE) == 0);
+		CU_ASSERT_EQUAL(fixture_open_only(&f, &em), DB_CORRUPT);
+	}
+}
+
+static void test_any_series_of_checkpoints_may_be_interrupted(void)
+{
+	struct fixture f;
+	unsigned seed = (unsigned)unit_env_number("UNIT_SEED", 1);
+
+	fixture_new(&f);
+	SQL(f.w, "create table t(a integer primary key, b, c)");
+	for (int round = 0; round < 30; round++) {
+		resize_table(&f, 1 + (unsigned)rand_r(&seed) % 60);
+		SQL(f.w, "update t set b = b + 1 where a %% %d = 0", 1 + rand_r(&seed) % 5);
+		fixture_commit(&f);
+		if (rand_r(&seed) % 5 == 0)
+			fixture_checkpoint(&f);
+		else
+			crash_in_checkpoint(&f, AFTER_INTENT + (unsigned)rand_r(&seed) % AFTER_SUMS);
+	}
+	fixture_check_all(&f, "select sum(a) from t");
+	fixture_close(&f);
+}
+
+/* ---- damage */
 
 static void test_a_torn_tail_is_cut_and_damage_before_it_is_refused(void)
 {
@@ -459,6 +581,9 @@ static const struct unit_test tests[] = {
     {"a killed process leaves exactly a prefix", test_a_killed_process_leaves_exactly_a_prefix},
     {"an interrupted checkpoint shows no mixture", test_an_interrupted_checkpoint_shows_no_mixture},
     {"a power cut leaves any mixture of sectors", test_a_power_cut_leaves_any_mixture_of_sectors},
+    {"a truncation counts until a checkpoint ends", test_a_truncation_counts_until_a_checkpoint_ends},
+    {"a further truncation is damage", test_a_further_truncation_is_damage},
+    {"any series of checkpoints may be interrupted", test_any_series_of_checkpoints_may_be_interrupted},
     {"a torn tail is cut and damage before it is refused", test_a_torn_tail_is_cut_and_damage_before_it_is_refused},
     {"strange directories are refused", test_strange_directories_are_refused},
     {"damaged meta is refused", test_damaged_meta_is_refused},
