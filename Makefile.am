@@ -20,7 +20,7 @@ AM_DISTCHECK_CONFIGURE_FLAGS = --with-systemdsystemunitdir='$${prefix}/lib/syste
 base_libs = libauth.a libconfig.a libfile.a libjson.a libbase.a
 # These five are listed twice, because single files use the one before them (see tests/layout/check.sh).
 sql_libs = libquery.a libpartition.a libfeed.a libapi.a libsql.a
-query_libs = librows.a libclient.a $(sql_libs) $(sql_libs)
+query_libs = librows.a libclient.a $(sql_libs) $(sql_libs) libzone.a
 node_libs = libnode.a libconsole.a libgateway.a libmaster.a libreplica.a libtransaction.a libfederation.a \
 	libgzarchive.a libbucket.a libclient.a libhttp.a $(query_libs) libstore.a libwal.a libwire.a $(base_libs) \
 	$(EVENT_OPENSSL_LIBS) $(EVENT_LIBS) $(EVENT_PTHREADS_LIBS) $(CJSON_LIBS) $(SQLITE_LIBS) $(CURL_LIBS) $(XXHASH_LIBS) \
@@ -37,6 +37,7 @@ include common/archive/sources.am
 include common/wire/sources.am
 include common/sql/sources.am
 include common/api/sources.am
+include common/zone/sources.am
 include common/feed/sources.am
 include common/partition/sources.am
 include common/query/sources.am

@@ -13,6 +13,7 @@
 
 #include "common/query/ddl/built_index.h"
 #include "common/query/ddl/listings.h"
+#include "common/query/functions/django/django_functions.h"
 #include "common/query/functions/sql_functions.h"
 #include "common/query/idempotency/receipts.h"
 
@@ -108,7 +109,7 @@ static int check_function(struct authorizer *a, const char *name)
 		a->patterns = true;
 	if (strcasecmp(name, "snippet") == 0)
 		a->snippets = true;
-	if (sql_function_allowed(name))
+	if (sql_function_allowed(name) && !(extensions_define(a->extensions, name) && django_function_find(name)))
 		return SQLITE_OK;
 	if (extensions_have_function(a->extensions, name)) {
 		a->calls_extension = true;

@@ -13,6 +13,7 @@
 #include "common/query/ddl/listings.h"
 #include "common/query/feed/capture.h"
 #include "common/query/full_text.h"
+#include "common/query/functions/django/django_functions.h"
 #include "common/query/functions/functions.h"
 #include "common/query/functions/sql_functions.h"
 #include "common/query/newer_sql.h"
@@ -110,6 +111,16 @@ static bool may_read(void *arg)
 	return false;
 }
 
+static int install_functions(struct query_conn *c)
+{
+	const struct django_options options = {.guard = &c->guard,
+					       .tape = &c->random,
+					       .is_taken = extensions_define,
+					       .is_taken_arg = c->options.extensions};
+
+	return functions_install_with(c->db, &options, &c->vectors);
+}
+
 enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct query_conn_options *options,
 			      struct errmsg *em)
 {
@@ -137,7 +148,7 @@ enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct
 	receipt_ages_init(&c->receipts.ages, c->options.receipts.age_max_ms, clock_mono_ms());
 	rc = configure(db);
 	if (rc == SQLITE_OK)
-		rc = functions_install(db, &c->guard, &c->vectors);
+		rc = install_functions(c);
 	if (rc == SQLITE_OK)
 		rc = listings_install(db);
 	if (rc == SQLITE_OK)

@@ -20,6 +20,7 @@ struct extensions {
 	struct config_extensions files;
 	sqlite3 *db;
 	char *builtins;  /* SQLite's own functions: an extension may add some of its own at any time */
+	char *functions; /* those that the extensions define as they are loaded */
 	char *modules;   /* those of the extensions */
 	char *volatiles; /* their scalar functions that are not declared deterministic */
 };
@@ -52,6 +53,14 @@ enum db_err extensions_load(const struct extensions *x, sqlite3 *db, struct errm
 	return err;
 }
 
+static char *list_functions(const struct extensions *x)
+{
+	return sql_query_text(
+	    x->db, NULL,
+	    LIST("SELECT DISTINCT name FROM pragma_function_list WHERE NOT instr(%Q, char(10) || name || char(10))"),
+	    x->builtins);
+}
+
 /* Aggregates are left out, because SQLite ignores the flag for them, and so few extensions set it. */
 static char *list_volatiles(const struct extensions *x)
 {
@@ -79,6 +88,8 @@ enum db_err extensions_open(struct extensions **out, const struct config_extensi
 	}
 	if (err == DB_OK && (x->modules = sql_query_text(x->db, NULL, "%s", after)) == NULL)
 		err = DB_NOMEM;
+	if (err == DB_OK && (x->functions = list_functions(x)) == NULL)
+		err = DB_NOMEM;
 	if (err == DB_OK && (x->volatiles = list_volatiles(x)) == NULL)
 		err = DB_NOMEM;
 	if (err == DB_OK)
@@ -94,6 +105,7 @@ void extensions_free(struct extensions *x)
 		return;
 	sqlite3_close(x->db);
 	sqlite3_free(x->builtins);
+	sqlite3_free(x->functions);
 	sqlite3_free(x->modules);
 	sqlite3_free(x->volatiles);
 	free(x);
@@ -109,6 +121,13 @@ static bool is_listed(const char *list, const char *name)
 bool extensions_have_function(const struct extensions *x, const char *name)
 {
 	return x != NULL && !is_listed(x->builtins, name) && strcasestr(name, HARMFUL_FUNCTIONS) == NULL;
+}
+
+bool extensions_define(const void *extensions, const char *name)
+{
+	const struct extensions *x = extensions;
+
+	return x != NULL && is_listed(x->functions, name);
 }
 
 bool extensions_have_module(const struct extensions *x, const char *name)

@@ -24,6 +24,8 @@ enum db_err extensions_load(const struct extensions *x, sqlite3 *db, struct errm
 /* Whether a function that the connection has, or a module, comes from an extension and may be used by clients. */
 bool extensions_have_function(const struct extensions *x, const char *name);
 bool extensions_have_module(const struct extensions *x, const char *name);
+/* Whether an extension defines this function as it is loaded. It fits django_options.is_taken. */
+bool extensions_define(const void *extensions, const char *name);
 /* Whether this function of an extension, or with NULL any of them, is not declared deterministic. */
 bool extensions_have_volatile(const struct extensions *x, const char *name);
 

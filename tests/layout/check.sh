@@ -25,7 +25,8 @@ common/bucket                  common/client
 common/archive                 common/wal common/store common/bucket
 common/feed                    common/sql common/api
 common/partition               common/auth common/sql common/api common/feed
-common/query/functions         common/sql common/api
+common/zone
+common/query/functions         common/sql common/api common/zone
 common/query                   common/auth common/sql common/api common/feed common/query/functions
 common/query                   common/partition
 common/query/diagnostics       common/sql common/api common/query
@@ -159,7 +160,8 @@ grep '^#include' $sources | awk -F '["<>]' -v folders="$folders" -v core="$core"
 	function folder_of(path) {
 		sub(/\/[^\/]*$/, "", path)
 		# These subfolders and their parent include each other, so they count as one folder.
-		if (path ~ /^common\/query\/(ddl|feed|idempotency|partition_rules|stale_indexes|statistics)$|^gateway\/(forward|hrana)$/)
+		if (path ~ /^common\/query\/(ddl|feed|idempotency|partition_rules|stale_indexes|statistics)$|^gateway\/(forward|hrana)$/ ||
+		    path == "common/query/functions/django")
 			sub(/\/[^\/]*$/, "", path)
 		return path
 	}

@@ -8,6 +8,7 @@
 #include "common/base/memory.h"
 #include "common/probe/stand_ins.h"
 #include "common/query/feed/capture.h"
+#include "common/query/functions/django/django_functions.h"
 #include "common/query/functions/functions.h"
 #include "common/query/functions/sql_functions.h"
 
@@ -136,10 +137,13 @@ static void random_value(sqlite3_context *context, int argc, sqlite3_value **arg
 /* The functions of extensions are only stand-ins. */
 static int add_functions(struct claim_finder *f)
 {
+	static const char *const randoms[] = {"random", "rand", "uuidv4", "uuidv7"};
+	const struct django_options options = {
+	    .guard = &f->guard, .is_taken = extensions_define, .is_taken_arg = f->source->options.extensions};
 	int rc = sql_functions_restrict(f->probe);
 
 	if (rc == SQLITE_OK)
-		rc = functions_install(f->probe, &f->guard, NULL);
+		rc = functions_install_with(f->probe, &options, NULL);
 	if (rc == SQLITE_OK)
 		rc = functions_install_patterns(f->probe, &f->guard);
 	if (rc == SQLITE_OK) /* It reads a table without a stand-in. */
@@ -147,8 +151,8 @@ static int add_functions(struct claim_finder *f)
 	if (rc == SQLITE_OK)
 		rc = sqlite3_create_function(f->probe, "last_insert_rowid", 0, SQLITE_UTF8, f, last_insert_rowid, NULL,
 					     NULL);
-	if (rc == SQLITE_OK)
-		rc = sqlite3_create_function(f->probe, "random", 0, SQLITE_UTF8, f, random_value, NULL, NULL);
+	for (size_t i = 0; i < sizeof(randoms) / sizeof(randoms[0]) && rc == SQLITE_OK; i++)
+		rc = sqlite3_create_function(f->probe, randoms[i], 0, SQLITE_UTF8, f, random_value, NULL, NULL);
 	if (rc == SQLITE_OK)
 		rc = sqlite3_create_function(f->probe, "randomblob", 1, SQLITE_UTF8, f, random_value, NULL, NULL);
 	return rc == SQLITE_OK ? stand_ins_add_functions(f->probe, f->source->db) : rc;

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/query/functions/builtins.h"
+#include "common/query/functions/django/django_functions.h"
 #include "common/query/functions/table_function.h"
 #include "common/query/functions/vector_index.h"
 
@@ -84,12 +85,18 @@ struct library_versions functions_libraries(void)
 
 int functions_install(sqlite3 *db, struct guard *guard, struct vector_check *vectors)
 {
+	return functions_install_with(db, &(struct django_options){.guard = guard}, vectors);
+}
+
+int functions_install_with(sqlite3 *db, const struct django_options *options, struct vector_check *vectors)
+{
 	static const struct table_function series = {
 	    "generate_series", "(value, start HIDDEN, stop HIDDEN, step HIDDEN)", 0xE, 0, "", complete_series};
 	static const struct sql_function formats[] = {
 	    {"printf", -1, format, .uses_builtins = true}, {"format", -1, format, .uses_builtins = true}, {0}};
 	const struct sql_function *lists[] = {formats, functions_json, functions_newer, functions_regexp,
 					      functions_vectors};
+	struct guard *guard = options->guard;
 	int rc = functions_install_text(db, guard);
 
 	for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]) && rc == SQLITE_OK; i++)
@@ -98,6 +105,8 @@ int functions_install(sqlite3 *db, struct guard *guard, struct vector_check *vec
 		rc = functions_install_string_agg(db);
 	if (rc == SQLITE_OK)
 		rc = functions_install_dates(db);
+	if (rc == SQLITE_OK)
+		rc = django_functions_install(db, options);
 	if (rc == SQLITE_OK)
 		rc = vector_index_install(db, vectors);
 	return rc == SQLITE_OK ? table_function_install(db, &series) : rc;

@@ -1,7 +1,8 @@
 /*
  * functions.h - the SQL functions that Grizzly adds to SQLite, and those that it replaces.
  *
- * Added are what programs take for granted: functions of newer SQLites, of the sqlite3 program, and libSQL's vectors.
+ * Added are what programs take for granted: functions of newer SQLites, of the sqlite3 program, libSQL's vectors, and
+ * those of Django's SQLite backend (django/django_functions.h).
  * Replaced are those of which one call may run for seconds, for SQLite asks the guard between its operations only; ours
  * give the same answers. Every function either takes time that grows with the size of its arguments, or asks the guard
  * itself and ends with SQLITE_INTERRUPT. The connection's thread.
@@ -11,6 +12,7 @@
 
 #include "common/query/functions/guard.h"
 
+struct django_options;
 struct vector_check;
 
 #define FUNCTIONS_FLAGS (SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS)
@@ -18,6 +20,8 @@ struct vector_check;
 /* Once for every connection that reads a cluster's tables, whose schema may call them. An SQLite result code. guard
  * outlives db's use of it; NULL: nothing is interrupted. vectors: as for vector_index_install(). */
 int functions_install(sqlite3 *db, struct guard *guard, struct vector_check *vectors);
+/* The same for a connection that has a random tape or extensions. The options have the guard. */
+int functions_install_with(sqlite3 *db, const struct django_options *options, struct vector_check *vectors);
 
 /* A list of these ends with a NULL name. Their user data is the guard. */
 struct sql_function {

@@ -7,9 +7,10 @@
 #include <strings.h>
 
 #include "common/base/buf.h"
+#include "common/query/functions/django/django_functions.h"
 #include "common/sql/cursor.h"
 
-/* In the order of strcasecmp(). */
+/* In the order of strcasecmp(). The functions of django_functions.h are allowed too. */
 static const char *const allowed[] = {
     "->",
     "->>",
@@ -205,7 +206,8 @@ bool sql_function_allowed(const char *name)
 	 * version. */
 	if (strncasecmp(name, "sqlite_", 7) == 0)
 		return strcasecmp(name, "sqlite_log") != 0;
-	return bsearch(name, allowed, sizeof(allowed) / sizeof(allowed[0]), sizeof(allowed[0]), compare) != NULL;
+	return bsearch(name, allowed, sizeof(allowed) / sizeof(allowed[0]), sizeof(allowed[0]), compare) != NULL ||
+	       django_function_find(name) != NULL;
 }
 
 static void refuse(sqlite3_context *context, int argc, sqlite3_value **argv)
