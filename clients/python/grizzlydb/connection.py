@@ -1,0 +1,166 @@
+"""The connection of DB-API 2.0."""
+from __future__ import annotations
+
+import json
+import sqlite3
+import ssl
+import threading
+from collections.abc import Callable, Iterable
+from typing import Any, Literal, TypeVar, overload
+
+from .cursor import Cursor
+from .errors import Failure
+from .retries import Retries
+from .session import Session
+from .transport import FilePath, Transport
+
+_C = TypeVar("_C", bound=Cursor)
+_Self = TypeVar("_Self", bound="Connection")
+
+_ISOLATION_LEVELS = ("", "DEFERRED", "IMMEDIATE", "EXCLUSIVE", "CONCURRENT", "READONLY")
+
+
+class Connection:
+    """Behaves like sqlite3.Connection. It sends nothing before the first statement.
+
+    url lists the hosts of one cluster, separated by commas. url and token default to GRIZZLY_URL and GRIZZLY_TOKEN.
+    timeout limits each statement, and the wait for a new master. A transport replaces url, token, timeout and the
+    options for TLS, and stays open after close().
+    """
+
+    Error, Warning, InterfaceError = sqlite3.Error, sqlite3.Warning, sqlite3.InterfaceError
+    DatabaseError, DataError, OperationalError = sqlite3.DatabaseError, sqlite3.DataError, sqlite3.OperationalError
+    IntegrityError, InternalError = sqlite3.IntegrityError, sqlite3.InternalError
+    ProgrammingError, NotSupportedError = sqlite3.ProgrammingError, sqlite3.NotSupportedError
+
+    def __init__(self, url: str | None = None, token: str | None = None, *, timeout: float = 30.0,
+                 isolation_level: str | None = "", detect_types: int = 0, ca_file: FilePath | None = None,
+                 cert_file: FilePath | None = None, key_file: FilePath | None = None,
+                 context: ssl.SSLContext | None = None, transport: Transport | None = None) -> None:
+        self._owns_transport = transport is None
+        self._transport = transport or Transport(url, token, timeout=timeout, ca_file=ca_file, cert_file=cert_file,
+                                                 key_file=key_file, context=context)
+        self._session = Session(self._transport)
+        self._lock = threading.RLock()
+        self._is_closed = False
+        self.detect_types = detect_types
+        self.row_factory: Callable[[Any, tuple[Any, ...]], Any] | None = None
+        self.isolation_level = isolation_level
+
+    def __repr__(self) -> str:
+        return f"<grizzlydb.Connection {','.join(map(str, self._transport.hosts.addresses))}>"
+
+    @property
+    def isolation_level(self) -> str | None:
+        """The mode of the BEGIN that precedes a write outside a transaction. None means autocommit mode."""
+        return self._isolation_level
+
+    @isolation_level.setter
+    def isolation_level(self, level: str | None) -> None:
+        if level is None:
+            self.commit()
+        elif level.upper() not in _ISOLATION_LEVELS:
+            raise ValueError(f"isolation_level must be None or one of {_ISOLATION_LEVELS}")
+        self._isolation_level = level and level.upper()
+
+    @property
+    def in_transaction(self) -> bool:
+        return self._session.in_transaction
+
+    @property
+    def total_changes(self) -> int:
+        return int(self._value("SELECT total_changes()"))
+
+    @property
+    def server_sqlite_version(self) -> tuple[int, ...]:
+        """The version of the server's SQLite. The process asks only once."""
+        hosts = self._transport.hosts
+        if hosts.sqlite_version is None:
+            hosts.sqlite_version = tuple(map(int, self._value("SELECT sqlite_version()").split(".")))
+        return hosts.sqlite_version
+
+    def cluster_id(self) -> str:
+        with self._lock:
+            self._check_open()
+            self._session.free_connection()
+            retries = Retries(self._transport)
+            while True:
+                try:
+                    self._transport.get("/status")
+                    return str(json.loads(self._transport.read_all())["cluster_id"])
+                except Failure as failure:
+                    if not retries.wait(failure):
+                        raise failure.to_exception() from None
+
+    def getlimit(self, category: int, /) -> int:
+        """Knows only SQLITE_LIMIT_VARIABLE_NUMBER."""
+        if category != 9:
+            raise sqlite3.NotSupportedError("only SQLITE_LIMIT_VARIABLE_NUMBER is known to the driver")
+        return 32766
+
+    @overload
+    def cursor(self, factory: None = None) -> Cursor: ...
+
+    @overload
+    def cursor(self, factory: Callable[[Connection], _C]) -> _C: ...
+
+    def cursor(self, factory: Callable[[Connection], Cursor] | None = None) -> Cursor:
+        self._check_open()
+        return (factory or Cursor)(self)
+
+    def execute(self, sql: str, parameters: Any = (), /) -> Cursor:
+        return self.cursor().execute(sql, parameters)
+
+    def executemany(self, sql: str, seq_of_parameters: Iterable[Any], /) -> Cursor:
+        return self.cursor().executemany(sql, seq_of_parameters)
+
+    def executescript(self, sql_script: str, /) -> Cursor:
+        return self.cursor().executescript(sql_script)
+
+    def commit(self) -> None:
+        with self._lock:
+            self._check_open()
+            self._session.commit()
+
+    def rollback(self) -> None:
+        with self._lock:
+            self._check_open()
+            self._session.rollback()
+
+    def close(self) -> None:
+        """Rolls back any open transaction."""
+        with self._lock:
+            if self._is_closed:
+                return
+            self._is_closed = True
+            try:
+                self._session.close()
+            finally:
+                if self._owns_transport:
+                    self._transport.close()
+
+    def __del__(self) -> None:
+        """Others would wait for the rows of a forgotten transaction. A borrowed transport may be in use by now."""
+        if hasattr(self, "_is_closed") and self._owns_transport:
+            self.close()
+
+    def __enter__(self: _Self) -> _Self:
+        self._check_open()
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> Literal[False]:
+        try:
+            if kind is None:
+                self.commit()
+        finally:
+            self.rollback()
+        return False
+
+    def _check_open(self) -> None:
+        if self._is_closed:
+            raise sqlite3.ProgrammingError("Cannot operate on a closed database.")
+
+    def _value(self, sql: str) -> Any:
+        cursor = Cursor(self)
+        cursor.row_factory = None
+        return cursor.execute(sql).fetchone()[0]

@@ -1,0 +1,83 @@
+"""The hosts of a cluster, and what all connections of this process have learned about them."""
+from __future__ import annotations
+
+import functools
+import re
+import sqlite3
+import ssl
+from dataclasses import dataclass
+from urllib.parse import urlsplit
+
+DEFAULT_PATH = "/parallel"
+_EXPECTED = "a URL must look like http://host:8080 or https://a:8080,https://b:8080"
+
+
+@dataclass(frozen=True)
+class Address:
+    uses_tls: bool
+    host: str
+    port: int
+    authority: str  # host:port, as in the URL
+
+    def __str__(self) -> str:
+        return f"{'https' if self.uses_tls else 'http'}://{self.authority}"
+
+
+def _parse_url(url: str) -> tuple[Address, str | None]:
+    """Returns the address and any path. No error quotes the URL, because a misplaced token could be in it."""
+    if "@" in url or "?" in url or "#" in url:
+        raise sqlite3.OperationalError("a URL must have no user, password or query: pass the token separately")
+    try:
+        parts = urlsplit(url)
+        port = parts.port
+        (parts.hostname or "").encode("idna")
+    except ValueError:
+        raise sqlite3.OperationalError(f"the URL has an invalid host or port: {_EXPECTED}") from None
+    if parts.scheme not in ("http", "https") or not parts.hostname or not re.fullmatch(r"[!-~]+", url):
+        raise sqlite3.OperationalError(_EXPECTED)
+    uses_tls = parts.scheme == "https"
+    if port is None:
+        port = 443 if uses_tls else 80
+    return Address(uses_tls, parts.hostname, port, parts.netloc), parts.path.rstrip("/") if parts.path else None
+
+
+class Hosts:
+    """Threads share it without a lock: each field is replaced whole, and an outdated value only costs a retry."""
+
+    def __init__(self, urls: str) -> None:
+        parsed = [_parse_url(url.strip()) for url in urls.split(",")]
+        paths = {path for _, path in parsed if path is not None}
+        if len(paths) > 1:
+            raise sqlite3.OperationalError("all URLs must have the same path")
+        self.addresses = [address for address, _ in parsed]
+        self.path = paths.pop() if paths else DEFAULT_PATH
+        self.is_parallel = self.path.endswith(DEFAULT_PATH)
+        self.preferred = self.addresses[0]
+        self.has_responded = False  # Until then, a failure to connect probably means a wrong URL.
+        self.clock_offset_s = 0.0  # of the cluster's clock; idempotency keys carry its time
+        self.sqlite_version: tuple[int, ...] | None = None
+
+    def avoid(self, address: Address) -> None:
+        if self.preferred == address:
+            self.preferred = self.addresses[(self.addresses.index(address) + 1) % len(self.addresses)]
+
+
+@functools.lru_cache(maxsize=64)
+def shared_hosts(urls: str) -> Hosts:
+    """Frameworks connect for each page, and only the first connection should wait for a dead host."""
+    return Hosts(urls)
+
+
+def create_context(ca_file: str | None, cert_file: str | None, key_file: str | None) -> ssl.SSLContext:
+    try:
+        context = ssl.create_default_context(cafile=ca_file)
+    except OSError as error:
+        raise sqlite3.OperationalError(f"cannot read the CA certificates in {ca_file}: {error}") from None
+    if cert_file is not None:
+        try:
+            context.load_cert_chain(cert_file, key_file)
+        except OSError as error:
+            raise sqlite3.OperationalError(f"cannot read the certificate {cert_file} or its key: {error}") from None
+    elif key_file is not None:
+        raise sqlite3.OperationalError("key_file needs cert_file")
+    return context

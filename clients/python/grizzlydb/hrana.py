@@ -1,0 +1,163 @@
+"""One request of the Hrana protocol and its response, without any retry."""
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Sequence
+from typing import Any
+
+from .errors import Failure
+from .transport import Transport
+from .values import Cell, quote_json
+
+_ROW = b'{"type":"row",'
+_MALFORMED = (ValueError, LookupError, TypeError, AttributeError, RecursionError)
+_NOT_HRANA = "the response is incomplete, or not Grizzly's"
+
+_parse_json = json.JSONDecoder().raw_decode
+
+
+def _batch(statements: Sequence[str], replay_values: Sequence[str | None] | None) -> str:
+    """Each statement runs if the one before has succeeded. With replay_values, the server returns such values too."""
+    steps = []
+    for i, statement in enumerate(statements):
+        if replay_values is not None:
+            value = replay_values[i] if i < len(replay_values) else None
+            statement += f',"replay":{quote_json(value)}' if value else ',"replay":true'
+        condition = f',"condition":{{"type":"ok","step":{i - 1}}}' if i else ""
+        steps.append(f'{{"stmt":{statement}}}{condition}}}')
+    return f'"batch":{{"steps":[{",".join(steps)}]}}'
+
+
+def parse_lines(lines: bytes) -> list[Any]:
+    """Parses complete JSON lines in one call."""
+    parsed: list[Any] = _parse_json("[" + lines[:-1].replace(b"\n", b",").decode() + "]")[0]
+    return parsed
+
+
+class Response:
+    """Holds any error of the statements. Only a request that got no baton raises Failure."""
+
+    baton: str | None = None
+    error: Failure | None = None
+    is_autocommit = False  # Only a pipeline tells this.
+    columns: Sequence[Cell] = ()
+    replay_values: list[str | None]  # one for each statement that has succeeded
+
+    def digest(self) -> bytes:
+        """Returns a hash of all that the program can learn from the response."""
+        raise NotImplementedError
+
+    def _error_text(self) -> bytes:
+        return ascii(self.error and (self.error.code, self.error.message)).encode()
+
+
+class PipelineResponse(Response):
+    def __init__(self, transport: Transport, baton: str | None, statements: Sequence[str],
+                 replay_values: Sequence[str | None] | None = None, key: str | None = None) -> None:
+        body = (f'{{"baton":{quote_json(baton)},"requests":[{{"type":"batch",{_batch(statements, replay_values)}}},'
+                '{"type":"get_autocommit"}]}')
+        transport.post("/v3/pipeline", body.encode(), key)
+        try:
+            self._read(_parse_json(transport.read_all().decode())[0], len(statements))
+        except _MALFORMED:
+            raise transport.broken(_NOT_HRANA) from None
+
+    def _read(self, document: dict[str, Any], count: int) -> None:
+        self.baton = document["baton"]
+        self.results: list[dict[str, Any]] = []
+        batch = document["results"][0]
+        if batch["type"] == "error":
+            self.error = Failure.from_json(batch["error"])
+        else:
+            steps = batch["response"]["result"]
+            self.results = [result for result in steps["step_results"] if result is not None]
+            self.is_autocommit = document["results"][1]["response"]["is_autocommit"]
+            if len(self.results) < count:
+                self.error = Failure.from_json(steps["step_errors"][len(self.results)])
+            else:
+                self.columns = self.results[-1]["cols"]
+        self.replay_values = [result.get("replay") for result in self.results]
+
+    def digest(self) -> bytes:
+        shown = [(r["cols"], r["rows"], r["affected_row_count"], r["affected_row_count"] and r["last_insert_rowid"])
+                 for r in self.results]
+        return hashlib.sha256(ascii(shown).encode() + self._error_text()).digest()
+
+
+class CursorResponse(Response):
+    """The rows of the last statement, as they arrive. The other statements must return none."""
+
+    def __init__(self, transport: Transport, baton: str | None, statements: Sequence[str],
+                 replay_values: Sequence[str | None] | None = None) -> None:
+        self.replay_values = []
+        self.is_complete = False
+        self.row_bytes = 0  # that read_rows() has returned
+        self._transport = transport
+        self._count = len(statements)
+        self._hash = hashlib.sha256()
+        self._rows = b""  # complete lines that read_rows() has yet to return
+        self._partial: list[bytes] = []  # the beginning of the next line
+        self._has_baton = self._has_ended = False
+        transport.post("/v3/cursor", f'{{"baton":{quote_json(baton)},{_batch(statements, replay_values)}}}'.encode())
+        while not self._rows and not self._has_ended:
+            self._receive()
+
+    def read_rows(self, size_max: int | None = None) -> bytes:
+        """Returns the next rows as JSON lines, or nothing at their end. size_max may split a line."""
+        while not self._rows and not self._has_ended:
+            self._receive()
+        rows, self._rows = (self._rows, b"") if size_max is None else (self._rows[:size_max], self._rows[size_max:])
+        self.row_bytes += len(rows)
+        self._hash.update(rows)
+        self.is_complete = self._has_ended and not self._rows
+        return rows
+
+    def digest_of_rows(self) -> bytes:
+        """Returns a hash of the columns, and of the rows so far."""
+        return self._hash.digest()
+
+    def digest(self) -> bytes:
+        assert self.is_complete
+        return self._hash.digest() + self._error_text()
+
+    def _receive(self) -> None:
+        piece = self._transport.read()
+        if not piece:
+            raise self._transport.broken(_NOT_HRANA)
+        end = piece.rfind(b"\n") + 1
+        if end == 0:
+            self._partial.append(piece)
+            return
+        lines = b"".join((*self._partial, piece[:end]))
+        self._partial = [piece[end:]]
+        try:
+            self._take_lines(lines)
+        except _MALFORMED:
+            raise self._transport.broken(_NOT_HRANA) from None
+        if self._has_ended:
+            self._transport.read_all()  # the end of a chunked body, so that the connection can be used again
+
+    def _take_lines(self, lines: bytes) -> None:
+        """A line feed only ends lines, because JSON escapes those in strings. All rows are adjacent."""
+        start = 0 if lines.startswith(_ROW) else lines.find(b"\n" + _ROW) + 1 or len(lines)
+        end = lines.index(b"\n", max(start, lines.rfind(b"\n" + _ROW) + 1)) + 1 if start < len(lines) else start
+        for entry in parse_lines(lines[:start] + lines[end:]):
+            self._take_entry(entry)
+        self._rows = lines[start:end]
+
+    def _take_entry(self, entry: dict[str, Any]) -> None:
+        if not self._has_baton:
+            self.baton, self._has_baton = entry["baton"], True
+            return
+        kind = entry["type"]
+        if kind == "step_begin" and entry["step"] == self._count - 1:
+            self.columns = entry["cols"]
+            self._hash.update(ascii(self.columns).encode())
+        elif kind == "step_end":
+            self.replay_values.append(entry.get("replay"))
+        elif kind in ("step_error", "error"):
+            self.error = Failure.from_json(entry["error"])
+        # Release 0.4.0 has no last line, so the last step counts as the end too.
+        if self.error is not None or len(self.replay_values) == self._count:
+            self._has_ended = True

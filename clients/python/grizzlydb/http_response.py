@@ -1,0 +1,91 @@
+"""Reads one HTTP/1.1 response. http.client would take more CPU time than the rest of a query."""
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+
+HEAD_BYTES_MAX = 1 << 16
+
+_STATUS = re.compile(rb"http/1\.[01] (\d{3})")
+_LENGTH = re.compile(rb"\r\ncontent-length:[ \t]*(\d{1,18})[ \t]*\r\n")
+_CHUNKED = re.compile(rb"\r\ntransfer-encoding:[ \t]*chunked")
+_CLOSE = re.compile(rb"\r\nconnection:[ \t]*close")
+_DATE = re.compile(rb"\r\ndate:([^\r]*)")
+_CHUNK_SIZE = re.compile(rb"([0-9a-fA-F]{1,15})(;.*)?")
+
+
+class ProtocolError(OSError):
+    """The peer has sent something else than a valid response."""
+
+
+class HttpResponse:
+    """The constructor reads the head. All methods raise OSError if the response is invalid or incomplete."""
+
+    def __init__(self, recv: Callable[[], bytes]) -> None:
+        self._recv = recv
+        self._buffer = self._receive()
+        if not b"HTTP/".startswith(self._buffer[:5]):
+            raise ProtocolError("the response is not HTTP; does the server need https://?")
+        self._head = self._take_until(b"\r\n\r\n").lower() + b"\r\n"
+        status = _STATUS.match(self._head)
+        if status is None:
+            raise ProtocolError("the response has no valid status line")
+        self.status = int(status[1])
+        length = _LENGTH.search(self._head)
+        self._is_chunked = length is None and _CHUNKED.search(self._head) is not None
+        self._ends_at_close = length is None and not self._is_chunked
+        self._left = int(length[1]) if length else 0  # of the body, or of the current chunk
+        self._has_chunk = False
+        self.is_complete = length is not None and self._left == 0
+
+    @property
+    def keeps_connection(self) -> bool:
+        return self.is_complete and not (self._buffer or self._ends_at_close or _CLOSE.search(self._head))
+
+    @property
+    def date(self) -> str:
+        match = _DATE.search(self._head)
+        return match[1].decode("latin-1").strip() if match else ""
+
+    def read(self) -> bytes:
+        """Returns the next piece of the body, or nothing at its end."""
+        if self._is_chunked and self._left == 0 and not self.is_complete:
+            self._begin_chunk()
+        if self.is_complete:
+            return b""
+        if self._ends_at_close:
+            piece, self._buffer = self._buffer or self._recv(), b""
+            self.is_complete = not piece
+            return piece
+        data = self._buffer or self._receive()
+        piece, self._buffer = data[:self._left], data[self._left:]
+        self._left -= len(piece)
+        self.is_complete = self._left == 0 and not self._is_chunked
+        return piece
+
+    def _begin_chunk(self) -> None:
+        if self._has_chunk and self._take_until(b"\r\n"):
+            raise ProtocolError("a chunk of the response is longer than announced")
+        size = _CHUNK_SIZE.fullmatch(self._take_until(b"\r\n"))
+        if size is None:
+            raise ProtocolError("a chunk of the response has no valid size")
+        self._has_chunk = True
+        self._left = int(size[1], 16)
+        if self._left == 0:
+            while self._take_until(b"\r\n"):  # trailers
+                pass
+            self.is_complete = True
+
+    def _receive(self) -> bytes:
+        data = self._recv()
+        if not data:
+            raise ConnectionError("the connection was closed before the response was complete")
+        return data
+
+    def _take_until(self, end: bytes) -> bytes:
+        while (at := self._buffer.find(end)) < 0:
+            if len(self._buffer) > HEAD_BYTES_MAX:
+                raise ProtocolError("a header of the response is too long")
+            self._buffer += self._receive()
+        taken, self._buffer = self._buffer[:at], self._buffer[at + len(end):]
+        return taken

@@ -1,0 +1,173 @@
+"""Runs statements as a SQLite connection would, with as few requests as possible."""
+from __future__ import annotations
+
+import contextlib
+import sqlite3
+from collections.abc import Iterable, Iterator
+
+from .download import Download
+from .hrana import PipelineResponse
+from .sql_text import Kind, Statement, parse
+from .stream import Stream
+from .transaction import Transaction
+from .transport import Transport
+
+BATCH_STATEMENTS_MAX = 500
+BATCH_BYTES_MAX = 1 << 20
+QUEUED_MAX = 100
+
+
+def _batches(statements: Iterable[str]) -> Iterator[list[str]]:
+    """As in sqlite3, the rows before an invalid one are written."""
+    batch: list[str] = []
+    size = 0
+    try:
+        for statement in statements:
+            if batch and (len(batch) == BATCH_STATEMENTS_MAX or size + len(statement) > BATCH_BYTES_MAX):
+                yield batch
+                batch, size = [], 0
+            batch.append(statement)
+            size += len(statement)
+    except Exception:
+        if batch:
+            yield batch
+        raise
+    if batch:
+        yield batch
+
+
+class Session:
+    def __init__(self, transport: Transport) -> None:
+        self._stream = Stream(transport)
+        self._download: Download | None = None  # may still occupy the connection
+
+    @property
+    def in_transaction(self) -> bool:
+        return self._stream.transaction is not None
+
+    def execute(self, statement: Statement, bound: str) -> Download | PipelineResponse | None:
+        """bound is the result of statement.bind(). Returns None if the statement can have no result."""
+        self.free_connection(will_roll_back=statement.kind is Kind.ROLLBACK)
+        if statement.kind is Kind.READ:
+            download = Download(self._stream, bound)
+            self._download = download if download.is_running else None
+            return download
+        if statement.kind in (Kind.WRITE, Kind.REPEATABLE, Kind.OTHER):
+            return self._write(statement, bound)
+        if statement.kind is not Kind.EMPTY:
+            self._control(statement, bound)
+        return None
+
+    def execute_many(self, statements: Iterable[str]) -> int:
+        """Runs writes up to the first error, and returns the number of changed rows."""
+        changes = 0
+        with self._own_transaction():
+            for batch in _batches(statements):
+                changes += sum(result["affected_row_count"] for result in self._send(batch, Kind.WRITE).results)
+        return changes
+
+    def begin(self, mode: str) -> None:
+        statement = parse("BEGIN " + mode)
+        self.execute(statement, statement.bind())
+
+    def commit(self) -> None:
+        if self.in_transaction:
+            self.free_connection()
+            self._stream.commit()
+
+    def rollback(self) -> None:
+        if self.in_transaction:
+            self.free_connection(will_roll_back=True)
+            self._stream.rollback()
+
+    def close(self) -> None:
+        if self._download is not None:
+            self._download.abandon()
+        self.rollback()
+
+    def free_connection(self, *, will_roll_back: bool = False) -> None:
+        download, self._download = self._download, None
+        is_forked = self._stream.leave_to_parent()
+        if download is not None and download.is_running:
+            if is_forked:
+                download.cancel("the read belongs to the parent process")
+            else:
+                download.finish(will_roll_back=will_roll_back)
+
+    def _send(self, statements: list[str], kind: Kind) -> PipelineResponse:
+        self.free_connection()  # The iterator of executemany() may have begun a read.
+        response = self._stream.execute(self._stream.take_queued(statements), kind)
+        if response.error is not None:
+            raise response.error.to_exception()
+        return response
+
+    def _write(self, statement: Statement, bound: str) -> PipelineResponse:
+        try:
+            return self._send([bound], statement.kind)
+        except sqlite3.DataError:
+            if self.in_transaction or not statement.is_dml or "RETURNING" not in statement.json.upper():
+                raise
+        with self._own_transaction():  # The rows do not fit into an idempotency record, but the result of COMMIT does.
+            return self._send([bound], statement.kind)
+
+    @contextlib.contextmanager
+    def _own_transaction(self) -> Iterator[None]:
+        """Stands in for autocommit mode, so the statements before one that fails are committed."""
+        if self.in_transaction:
+            yield
+            return
+        self.begin("IMMEDIATE")
+        try:
+            try:
+                yield
+            except Exception:
+                if self._stream.transaction is not None and self._stream.transaction.loss is None:
+                    self.commit()
+                raise
+            self.commit()
+        finally:
+            self.rollback()
+
+    # ---- BEGIN, COMMIT and savepoints
+
+    def _control(self, statement: Statement, bound: str) -> None:
+        transaction = self._stream.transaction
+        if statement.kind is Kind.BEGIN:
+            if transaction is not None:
+                raise sqlite3.OperationalError("cannot start a transaction within a transaction")
+            self._stream.begin(bound)
+            if statement.argument == "EXCLUSIVE":  # The program expects to hold the lock now.
+                self._send([], Kind.WRITE)
+        elif statement.kind is Kind.SAVEPOINT:
+            if transaction is None:  # On the server, a transaction that SAVEPOINT began would take the write lock.
+                transaction = self._stream.begin(parse("BEGIN").bind())
+                transaction.began_by_savepoint = True
+            self._queue(transaction, bound)
+            transaction.savepoints.append(statement.argument)
+        elif statement.kind in (Kind.RELEASE, Kind.ROLLBACK_TO):
+            self._end_savepoint(transaction, statement, bound)
+        elif transaction is None:
+            raise sqlite3.OperationalError(f"cannot {statement.kind.name.lower()} - no transaction is active")
+        elif statement.kind is Kind.COMMIT:
+            self._stream.commit()
+        else:
+            self._stream.rollback()
+
+    def _end_savepoint(self, transaction: Transaction | None, statement: Statement, bound: str) -> None:
+        level = transaction.find_savepoint(statement.argument) if transaction is not None else None
+        if transaction is None or level is None:
+            raise sqlite3.OperationalError(f"no such savepoint: {statement.argument.lower()}")
+        if statement.kind is Kind.ROLLBACK_TO:
+            self._send([bound], Kind.WRITE)  # COMMIT leaves out the queued statements, so this one cannot wait.
+            del transaction.savepoints[level + 1:]
+        elif level == 0 and transaction.began_by_savepoint:
+            self._stream.commit()
+        else:
+            self._queue(transaction, bound)
+            del transaction.savepoints[level:]
+
+    def _queue(self, transaction: Transaction, bound: str) -> None:
+        if transaction.loss is not None or len(transaction.queued) >= QUEUED_MAX:
+            self._send([bound], Kind.WRITE)
+        else:
+            transaction.queued.append(bound)

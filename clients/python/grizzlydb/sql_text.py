@@ -1,0 +1,196 @@
+"""What the driver needs to know of SQL: a statement's kind, its parameters, and where it ends. Pure."""
+from __future__ import annotations
+
+import enum
+import functools
+import itertools
+import re
+import sqlite3
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from .values import encode, quote_json
+
+CACHED_LENGTH_MAX = 8192
+
+_COMMENT = r"--[^\n]*|/\*.*?(?:\*/|\Z)"
+_QUOTES = "'\"`["
+_QUOTED = r"""(?:'[^']*'?)+|(?:"[^"]*"?)+|(?:`[^`]*`?)+|\[[^\]]*\]?"""
+_NAME = r"[\w$\x80-\U0010ffff]+"
+_TOKEN = re.compile(rf"{_COMMENT}|({_QUOTED}|{_NAME}|[^\s\ufeff])", re.S | re.A)
+_SEMICOLON = re.compile(rf"{_COMMENT}|{_QUOTED}|(;)", re.S)
+# The port of host:port@table is no parameter.
+_PARAMETER = re.compile(rf"{_COMMENT}|{_QUOTED}|:\d+@|(\?\d*|(?:[:@]|(?<![\w$])\$){_NAME})", re.S | re.A)
+
+# These match a statement's tokens, in upper case and separated by one space. NAME stands for a quoted token.
+_TRANSACTION = rf"(?: TRANSACTION(?: (?!TO ){_NAME})?)?"
+_BEGIN = re.compile(rf"BEGIN(?: (DEFERRED|IMMEDIATE|EXCLUSIVE|CONCURRENT|READONLY))?{_TRANSACTION}")
+_END = re.compile(rf"(?:COMMIT|END|ROLLBACK){_TRANSACTION}")
+_SAVEPOINT = re.compile(rf"(?:SAVEPOINT|RELEASE(?: SAVEPOINT)?|ROLLBACK{_TRANSACTION} TO(?: SAVEPOINT)?) {_NAME}")
+_CONTROL_TOKENS_MAX = 8
+
+
+class Kind(enum.Enum):
+    EMPTY = enum.auto()
+    READ = enum.auto()
+    WRITE = enum.auto()  # It can carry an idempotency key.
+    REPEATABLE = enum.auto()  # It may write, but a second run does no harm.
+    OTHER = enum.auto()  # It must not be sent twice.
+    BEGIN = enum.auto()
+    COMMIT = enum.auto()
+    ROLLBACK = enum.auto()
+    SAVEPOINT = enum.auto()
+    RELEASE = enum.auto()
+    ROLLBACK_TO = enum.auto()
+
+
+_DML = ("INSERT", "REPLACE", "UPDATE", "DELETE")
+_KINDS = {
+    "": Kind.EMPTY,
+    **dict.fromkeys(("SELECT", "VALUES", "EXPLAIN", "SHOW"), Kind.READ),
+    **dict.fromkeys((*_DML, "CREATE", "DROP", "ALTER"), Kind.WRITE),
+    **dict.fromkeys(("PRAGMA", "ANALYZE", "REINDEX", "VACUUM"), Kind.REPEATABLE),
+}
+_SAVEPOINT_KINDS = {"SAVEPOINT": Kind.SAVEPOINT, "RELEASE": Kind.RELEASE, "ROLLBACK": Kind.ROLLBACK_TO}
+
+
+@dataclass(frozen=True)
+class Statement:
+    kind: Kind
+    verb: str  # in upper case; after WITH, that of the main statement
+    argument: str  # the mode of BEGIN, or the name of a savepoint; in upper case and without quotes
+    parameter_count: int
+    parameter_names: tuple[str, ...] | None  # with their prefix; None: a parameter has no name
+    json: str  # the beginning of Hrana's object for it
+
+    @property
+    def is_dml(self) -> bool:
+        return self.verb in _DML
+
+    def bind(self, parameters: Any = ()) -> str:
+        """Returns Hrana's object for the statement, without its closing brace."""
+        if type(parameters) not in (tuple, list):
+            if isinstance(parameters, Mapping):
+                return self._bind_names(parameters)
+            if not hasattr(parameters, "__len__") or not hasattr(parameters, "__getitem__"):
+                raise sqlite3.ProgrammingError("parameters are of unsupported type")
+        if len(parameters) != self.parameter_count:
+            raise sqlite3.ProgrammingError(f"Incorrect number of bindings supplied. The current statement uses "
+                                           f"{self.parameter_count}, and there are {len(parameters)} supplied.")
+        return f'{self.json},"args":[{",".join(map(encode, parameters, itertools.count(1)))}]'
+
+    def _bind_names(self, parameters: Mapping[str, Any]) -> str:
+        if self.parameter_names is None:
+            raise sqlite3.ProgrammingError("A binding has no name, but you supplied a dictionary.")
+        arguments = []
+        for position, name in enumerate(self.parameter_names, 1):
+            try:
+                value = parameters[name[1:]]
+            except LookupError:
+                raise sqlite3.ProgrammingError(f"You did not supply a value for binding parameter {name}.") from None
+            arguments.append(f'{{"name":{quote_json(name)},"value":{encode(value, position)}}}')
+        return f'{self.json},"named_args":[{",".join(arguments)}]'
+
+
+def _tokens(sql: str) -> Iterator[str]:
+    """Yields them in upper case, without comments and leading semicolons. As in SQLite, only ASCII has a case."""
+    tokens = (match[1].encode().upper().decode() for match in _TOKEN.finditer(sql) if match[1])
+    return itertools.dropwhile(";".__eq__, tokens)
+
+
+def _verb_after_with(tokens: Iterator[str]) -> str:
+    depth, previous = 0, ""
+    for token in tokens:
+        if depth == 0 and previous == ")" and token not in ("AS", ","):
+            return token
+        depth += (token == "(") - (token == ")")
+        previous = token
+    return "WITH"
+
+
+def _unquote(name: str) -> str:
+    if name[0] == "[":
+        return name[1:-1]
+    return name[1:-1].replace(name[0] * 2, name[0]) if name[0] in _QUOTES else name
+
+
+def _classify_control(verb: str, tokens: Iterator[str]) -> tuple[Kind, str]:
+    words = [verb, *itertools.islice(tokens, _CONTROL_TOKENS_MAX)]
+    while words[-1] == ";":
+        words.pop()
+    if any(token != ";" for token in tokens):
+        return Kind.OTHER, ""
+    text = " ".join("NAME" if word[0] in _QUOTES else word for word in words)
+    if match := _BEGIN.fullmatch(text):
+        return Kind.BEGIN, match[1] or ""
+    if _END.fullmatch(text):
+        return Kind.ROLLBACK if verb == "ROLLBACK" else Kind.COMMIT, ""
+    if _SAVEPOINT.fullmatch(text):
+        return _SAVEPOINT_KINDS[verb], _unquote(words[-1])
+    return Kind.OTHER, ""  # The server reports the syntax error.
+
+
+def _find_parameters(sql: str) -> tuple[int, tuple[str, ...] | None]:
+    """Numbers the parameters as SQLite does."""
+    count = 0
+    names: dict[str, None] = {}
+    parameters: list[str] = _PARAMETER.findall(sql)
+    for parameter in filter(len, parameters):
+        if parameter == "?":
+            count += 1
+        elif parameter[0] == "?":
+            count = max(count, int(parameter[1:20]))
+        elif parameter not in names:
+            names[parameter] = None
+            count += 1
+    return count, tuple(names) if len(names) == count else None
+
+
+def _parse(sql: str) -> Statement:
+    if "\0" in sql:
+        raise sqlite3.ProgrammingError("the query contains a null character")
+    tokens = _tokens(sql)
+    verb = next(tokens, "")
+    if verb == "WITH":
+        verb = _verb_after_with(tokens)
+    kind, argument = _KINDS.get(verb, Kind.OTHER), ""
+    if verb in ("BEGIN", "COMMIT", "END", *_SAVEPOINT_KINDS):
+        kind, argument = _classify_control(verb, tokens)
+    elif verb == "ALTER" and next(tokens, "") != "TABLE":
+        kind = Kind.OTHER
+    return Statement(kind, verb, argument, *_find_parameters(sql), '{"sql":' + quote_json(sql))
+
+
+_parse_cached = functools.lru_cache(maxsize=512)(_parse)
+
+
+def parse(sql: str) -> Statement:
+    if not isinstance(sql, str):
+        raise TypeError(f"the SQL must be str, not {type(sql).__name__}")
+    return _parse_cached(sql) if len(sql) <= CACHED_LENGTH_MAX else _parse(sql)
+
+
+def _begins_trigger(sql: str) -> bool:
+    words = [word for word in itertools.islice(_tokens(sql), 6)
+             if word not in ("EXPLAIN", "QUERY", "PLAN", "TEMP", "TEMPORARY")]
+    return words[:2] == ["CREATE", "TRIGGER"]
+
+
+def split_script(script: str) -> Iterator[str]:
+    """Yields the statements. A trigger goes on until END stands alone between two semicolons."""
+    start = piece_start = 0
+    is_in_trigger = False
+    for match in _SEMICOLON.finditer(script):
+        if not match[1]:
+            continue
+        piece = script[piece_start:match.start()]
+        piece_start = match.end()
+        if is_in_trigger:
+            is_in_trigger = list(itertools.islice(_tokens(piece), 2)) != ["END"]
+        else:
+            is_in_trigger = _begins_trigger(piece)
+        if not is_in_trigger:
+            yield script[start:match.end()]
+            start = match.end()
+    yield script[start:]

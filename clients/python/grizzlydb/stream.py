@@ -1,0 +1,285 @@
+"""A stream of Hrana that outlives its master.
+
+A read or a keyed write is sent again after a failure. A transaction is replayed on a new stream, and goes on only if
+every result is the same. These rules keep a write from being applied twice:
+
+1. A write outside a transaction, or a COMMIT, has the same idempotency key in all attempts.
+2. Without a key, nothing that may have committed is sent again, except with a baton that is valid only once.
+3. The log never has a COMMIT, so a replay alone commits nothing.
+
+The methods raise the program's exceptions. Each is called only after the last read has been received completely.
+"""
+from __future__ import annotations
+
+import os
+import sqlite3
+from collections.abc import Callable, Sequence
+from typing import TypeVar
+
+from .errors import CONNECTION, RESULT_CHANGED, Failure, OutcomeUnknown, TransactionLost
+from .hrana import CursorResponse, PipelineResponse, Response
+from .retries import Retries, new_key
+from .sql_text import Kind
+from .transaction import Transaction
+from .transport import Transport
+
+_R = TypeVar("_R", bound=Response)
+
+_COMMIT = ('{"sql":"COMMIT"',)
+_ROLLBACK = ('{"sql":"ROLLBACK"',)
+# Without an unknown outcome, these errors of a COMMIT prove that no earlier copy with its baton has committed.
+_SETTLING = ("STREAM_EXPIRED", "SQLITE_BUSY", "SQLITE_ABORT", "CANCELLED")
+# These are not raised as TransactionLost, because a program's retry loop would meet them again.
+_LASTING = ("UNAUTHORIZED", "FORBIDDEN", "NOT_FOUND", "BAD_REQUEST", "TOO_LARGE")
+
+
+class Stream:
+    def __init__(self, transport: Transport) -> None:
+        self.transport = transport
+        self.transaction: Transaction | None = None
+        self._baton: str | None = None
+        self._failed: Response | None = None  # Its baton counts only if the request is not sent again.
+        self._pid = os.getpid()
+
+    def begin(self, statement: str) -> Transaction:
+        self.transaction = Transaction(statement, self._baton)
+        return self.transaction
+
+    def leave_to_parent(self) -> bool:
+        """After fork(), the child must neither continue nor end the parent's transaction. False: there was no fork."""
+        if self._pid == os.getpid():
+            return False
+        self._pid, self._baton = os.getpid(), None
+        if self.transaction is not None and self.transaction.has_started:
+            self.transaction.has_started = False
+            self.transaction.loss = Failure(CONNECTION, "the transaction belongs to the parent process")
+        return True
+
+    # ---- statements
+
+    def take_queued(self, statements: Sequence[str]) -> list[str]:
+        """Returns the statements of the next request."""
+        transaction = self.transaction
+        if transaction is None:
+            return list(statements)
+        if transaction.loss is not None:
+            raise transaction.loss.to_exception(TransactionLost)
+        queued, transaction.queued = transaction.queued, []
+        transaction.has_started = True
+        return [*queued, *statements]
+
+    def read(self, statements: Sequence[str], consume: Callable[[CursorResponse], None],
+             cause: Failure | None = None) -> CursorResponse:
+        """Sends a read, and has consume() take its first rows. After a cause, it repeats a read that broke off."""
+        def attempt() -> CursorResponse:
+            response = CursorResponse(self.transport, self._baton, statements, self._replay_values())
+            consume(response)
+            return self._accept(response)
+
+        if cause is not None and self.transaction is not None:
+            self.transaction.needs_replay = True
+        return self._run(attempt, cause)
+
+    def execute(self, statements: Sequence[str], kind: Kind) -> PipelineResponse:
+        transaction = self.transaction
+        if transaction is None and kind is not Kind.REPEATABLE:
+            return self._write_alone(statements, new_key(self.transport) if kind is Kind.WRITE else None)
+        response = self._run(
+            lambda: self._accept(PipelineResponse(self.transport, self._baton, statements, self._replay_values())))
+        if transaction is not None:
+            transaction.has_written = True
+            transaction.add_to_log(statements, response)
+            if response.is_autocommit:  # as after INSERT OR ROLLBACK
+                self.transaction = None
+        return response
+
+    def _replay_values(self) -> Sequence[str | None] | None:
+        return () if self.transaction is not None and self.transaction.log is not None else None
+
+    def _accept(self, response: _R) -> _R:
+        """Continues the stream after the response, unless the request as a whole has failed."""
+        if response.error is not None and not response.error.is_statement_error:
+            self._failed = response
+            raise response.error
+        self._baton, self._failed = response.baton, None
+        return response
+
+    def _give_up(self, failure: Failure) -> sqlite3.Error:
+        if self._failed is not None:
+            self._baton, self._failed = self._failed.baton, None
+        if self.transaction is None:
+            return failure.to_exception()
+        self.transaction.loss = failure
+        self.transaction.log = None
+        is_lasting = failure.code in _LASTING or not self.transport.hosts.has_responded
+        return failure.to_exception(None if is_lasting else TransactionLost)
+
+    def _run(self, attempt: Callable[[], _R], failure: Failure | None = None) -> _R:
+        """Repeats a request that cannot commit a write."""
+        retries = Retries(self.transport)
+        while failure is None or self._may_retry(failure, retries):
+            try:
+                self._replay_if_needed()
+                return attempt()
+            except Failure as error:
+                failure = error
+            except BaseException:  # such as KeyboardInterrupt: the statement may or may not have run
+                self.interrupt()
+                raise
+        raise self._give_up(failure)
+
+    def interrupt(self) -> None:
+        self.transport.close()
+        if self.transaction is not None:
+            self.transaction.loss = Failure(CONNECTION, "a statement was interrupted; roll the transaction back")
+
+    def _may_retry(self, failure: Failure, retries: Retries, is_in_doubt: bool = False) -> bool:
+        """A request is sent again with its old baton, until the server says that the stream is gone."""
+        transaction = self.transaction
+        if transaction is not None:
+            transaction.needs_replay |= failure.code == "STREAM_EXPIRED"
+            if transaction.needs_replay and transaction.log is None:
+                return False
+        return retries.wait(failure, is_in_doubt=is_in_doubt)
+
+    def _write_alone(self, statements: Sequence[str], key: str | None) -> PipelineResponse:
+        retries = Retries(self.transport)
+        is_in_doubt = False
+        while True:
+            try:
+                return self._accept(PipelineResponse(self.transport, self._baton, statements, key=key))
+            except Failure as error:
+                failure = error
+            if failure.code == "KEY_OUT_OF_RANGE" and not is_in_doubt:
+                key = self._replace_key()
+            else:
+                is_in_doubt |= failure.outcome_unknown
+            if (is_in_doubt and key is None) or not retries.wait(failure, is_in_doubt=is_in_doubt):
+                exception = self._give_up(failure)
+                raise failure.to_exception(OutcomeUnknown) if is_in_doubt else exception
+
+    def _replace_key(self) -> str | None:
+        """The cluster has refused a key that nothing was committed with, probably because this clock is wrong."""
+        self.transport.adopt_server_clock()
+        return new_key(self.transport)
+
+    # ---- replays
+
+    def _replay_if_needed(self) -> None:
+        transaction = self.transaction
+        if transaction is None or not transaction.needs_replay:
+            return
+        assert transaction.log is not None
+        if self._baton != transaction.first_baton:  # The old stream may still hold claims on the same rows.
+            PipelineResponse(self.transport, self._baton, _ROLLBACK)
+        self._baton = transaction.first_baton
+        for entry in transaction.log:
+            response: Response
+            if entry.is_read:
+                response = cursor = CursorResponse(self.transport, self._baton, entry.statements, entry.replay_values)
+                while not cursor.is_complete:
+                    cursor.read_rows()
+            else:
+                response = PipelineResponse(self.transport, self._baton, entry.statements, entry.replay_values)
+            if self._accept(response).digest() != entry.digest or response.is_autocommit:
+                raise Failure(RESULT_CHANGED, "the transaction was lost in a failover or a timeout, and a statement "
+                              "had another result when it was replayed; roll it back and try again")
+        transaction.needs_replay = False
+
+    # ---- the end of a transaction
+
+    def rollback(self) -> None:
+        """Cannot fail, because the master also ends a transaction whose client is silent."""
+        transaction, self.transaction = self.transaction, None
+        if transaction is None or not transaction.has_started:
+            return
+        baton, self._baton, self._failed = self._baton, transaction.first_baton, None
+        for _ in range(len(self.transport.hosts.addresses) + 1):
+            try:
+                response = PipelineResponse(self.transport, baton, _ROLLBACK)
+            except Failure as failure:
+                if failure.code == CONNECTION:
+                    continue
+            else:
+                if response.is_autocommit:
+                    self._baton = response.baton
+            return
+
+    def commit(self) -> None:
+        """Ends the transaction, unless a deferred foreign key is violated."""
+        transaction = self.transaction
+        if transaction is None:
+            return
+        if transaction.loss is not None:
+            self.rollback()
+            raise transaction.loss.to_exception(TransactionLost)
+        if not transaction.has_started:
+            self.transaction = None
+            return
+        try:
+            response = self._commit(transaction)
+        except sqlite3.Error:
+            raise
+        except BaseException:
+            self.transport.close()
+            self.transaction, self._baton = None, transaction.first_baton
+            raise
+        transaction.log = None  # No replay could verify the error of a COMMIT (3).
+        if response.is_autocommit:
+            self.transaction = None
+        if response.error is not None:
+            raise response.error.to_exception()
+
+    def _commit(self, transaction: Transaction) -> PipelineResponse:
+        key = new_key(self.transport)
+        retries = Retries(self.transport)
+        in_doubt: set[str | None] = set()  # the batons whose COMMIT may have taken effect
+        while True:
+            try:
+                self._replay_if_needed()
+                response = self._send_commit(self._baton, key, in_doubt, transaction.has_written)
+                if response.error is None or not in_doubt:
+                    return response
+                failure = response.error
+                break
+            except Failure as error:
+                failure = error
+            if failure.code == "KEY_OUT_OF_RANGE" and not in_doubt:
+                key = self._replace_key()
+            if in_doubt and key is None:
+                transaction.log = None  # (2)
+            if not self._may_retry(failure, retries, bool(in_doubt)):
+                break
+        self._give_up(failure)
+        self.rollback()
+        return self._settle(key, in_doubt, retries, failure)
+
+    def _send_commit(self, baton: str | None, key: str | None, in_doubt: set[str | None],
+                     has_written: bool) -> PipelineResponse:
+        try:
+            response = self._accept(PipelineResponse(self.transport, baton, _COMMIT, key=key))
+        except Failure as failure:
+            is_harmless = failure.code == "KEY_OUT_OF_RANGE" or (failure.code == CONNECTION and not has_written)
+            if failure.outcome_unknown and not is_harmless:
+                in_doubt.add(baton)
+            elif failure.code in _SETTLING:
+                in_doubt.discard(baton)
+            raise
+        in_doubt.discard(baton)
+        return response
+
+    def _settle(self, key: str | None, in_doubt: set[str | None], retries: Retries,
+                cause: Failure) -> PipelineResponse:
+        """The transaction cannot go on. A replay may have failed just because an earlier COMMIT has taken effect."""
+        baton_after_rollback = self._baton
+        for baton in list(in_doubt) if key is not None and cause.code != CONNECTION else ():
+            while baton in in_doubt:
+                try:
+                    response = self._send_commit(baton, key, in_doubt, True)
+                    if response.error is None:
+                        return response
+                except Failure as failure:
+                    if failure.code == "STREAM_EXPIRED" or not retries.wait(failure, is_in_doubt=True):
+                        break
+        self._baton, self._failed = baton_after_rollback, None
+        raise cause.to_exception(OutcomeUnknown if in_doubt else TransactionLost)

@@ -1,0 +1,50 @@
+"""The driver's record of an open transaction, from which it can be replayed on another master. Pure."""
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from .errors import Failure
+from .hrana import CursorResponse, Response
+
+LOG_BYTES_MAX = 16 << 20
+_ENTRY_BYTES = 300  # of memory, beside the statements
+
+
+@dataclass(frozen=True)
+class LogEntry:
+    """One request."""
+
+    statements: Sequence[str]
+    is_read: bool
+    replay_values: Sequence[str | None]
+    digest: bytes
+
+
+class Transaction:
+    def __init__(self, begin: str, first_baton: str | None) -> None:
+        self.first_baton = first_baton  # of the stream before the transaction
+        self.queued = [begin]  # statements that cannot fail, and travel with the next one
+        self.savepoints: list[str] = []
+        self.began_by_savepoint = False
+        self.has_started = False  # The server may know it.
+        self.has_written = False
+        self.log: list[LogEntry] | None = []  # None: it cannot be replayed.
+        self.needs_replay = False  # The stream is lost, or has only a part of the log.
+        self.loss: Failure | None = None  # If set, all statements fail until the program ends the transaction.
+        self._log_bytes = 0
+
+    def add_to_log(self, statements: Sequence[str], response: Response) -> None:
+        self._log_bytes += _ENTRY_BYTES + sum(len(text or "") for text in (*statements, *response.replay_values))
+        if self._log_bytes > LOG_BYTES_MAX:
+            self.log = None
+        if self.log is not None:
+            is_read = isinstance(response, CursorResponse)
+            self.log.append(LogEntry(statements, is_read, response.replay_values, response.digest()))
+
+    def find_savepoint(self, name: str) -> int | None:
+        """Returns the level of the innermost savepoint with that name."""
+        for level in reversed(range(len(self.savepoints))):
+            if self.savepoints[level] == name:
+                return level
+        return None

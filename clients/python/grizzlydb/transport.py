@@ -1,0 +1,159 @@
+"""One keep-alive connection to whichever host of a cluster responds."""
+from __future__ import annotations
+
+import email.utils
+import json
+import os
+import re
+import sqlite3
+import ssl
+import time
+
+from .errors import CONNECTION, Failure
+from .hosts import create_context, shared_hosts
+from .http_response import HttpResponse
+from .network import BlockingNetwork, Network, Socket
+
+FilePath = str | os.PathLike[str]
+
+GRACE_S = 2.0  # The server's own TIMEOUT should arrive first, because it tells the outcome.
+TIMEOUT_S_MAX = 86400.0
+_ERROR_BYTES_MAX = 1 << 16
+_NEEDS_RELEASE = ("the server has no /parallel/: grizzlydb needs Grizzly 0.5.0 or later on all nodes, or a URL with "
+                  "the path / or /concurrent/")
+
+
+def _setting(value: str | None, name: str, variable: str) -> str:
+    text = value or os.environ.get(variable, "")
+    if not isinstance(text, str) or not text.strip():
+        raise sqlite3.OperationalError(f"the {name} is missing: pass it as a string, or set {variable}")
+    return text.strip()
+
+
+def _path(path: FilePath | None) -> str | None:
+    return None if path is None else os.fspath(path)
+
+
+class Transport:
+    """Sends one request at a time, and never repeats one. Several connections may use it one after another."""
+
+    def __init__(self, url: str | None = None, token: str | None = None, *, timeout: float = 30.0,
+                 ca_file: FilePath | None = None, cert_file: FilePath | None = None, key_file: FilePath | None = None,
+                 context: ssl.SSLContext | None = None, network: Network | None = None) -> None:
+        self.hosts = shared_hosts(_setting(url, "URL", "GRIZZLY_URL"))
+        token = _setting(token, "token", "GRIZZLY_TOKEN")
+        if not re.fullmatch(r"[!-~]+", token):
+            raise sqlite3.OperationalError("the token is not valid: it has spaces or characters outside ASCII")
+        self.timeout = float(timeout)
+        if not 0 < self.timeout <= TIMEOUT_S_MAX:
+            raise sqlite3.OperationalError(f"the timeout must be above 0 and at most {TIMEOUT_S_MAX:.0f} seconds")
+        self.network = network or BlockingNetwork()
+        self._context = context
+        if not any(address.uses_tls for address in self.hosts.addresses):
+            if context or ca_file or cert_file:
+                raise sqlite3.OperationalError("options for TLS are set, but no URL begins with https://")
+        elif context is None:
+            self._context = create_context(_path(ca_file), _path(cert_file), _path(key_file))
+        self._headers = (f"Authorization: Bearer {token}\r\nUser-Agent: grizzlydb\r\nContent-Type: application/json\r\n"
+                         f"Grizzly-Timeout-Ms: {max(1, round(self.timeout * 1000))}\r\n")
+        self._address = self.hosts.preferred
+        self._socket: Socket | None = None
+        self._response: HttpResponse | None = None  # The last one. None while a request awaits it.
+        self._pid = 0
+
+    def __repr__(self) -> str:
+        return f"<grizzlydb.Transport {','.join(map(str, self.hosts.addresses))}>"
+
+    def close(self) -> None:
+        """Closes the socket. The next request opens another."""
+        sock, self._socket = self._socket, None
+        if sock is not None:
+            sock.close()
+
+    def change_host(self) -> None:
+        self.close()
+        self.hosts.avoid(self._address)
+
+    def post(self, route: str, body: bytes, key: str | None = None) -> None:
+        """Sends a request. Raises Failure unless the response has status 200; read() then returns its body."""
+        key_header = f"Grizzly-Idempotency-Key: {key}\r\n" if key else ""
+        self._send(f"POST {self.hosts.path}{route}", f"{key_header}Content-Length: {len(body)}\r\n", body)
+
+    def get(self, route: str) -> None:
+        self._send(f"GET {re.sub(r'/(parallel|concurrent)$', '', self.hosts.path)}{route}", "", b"")
+
+    def read(self) -> bytes:
+        """Returns the next piece of the body, or nothing at its end."""
+        assert self._response is not None
+        try:
+            return self._response.read()
+        except OSError as error:
+            raise self.broken(error) from None
+
+    def read_all(self) -> bytes:
+        return b"".join(iter(self.read, b""))
+
+    def broken(self, cause: object, *, was_sent: bool = True) -> Failure:
+        """Gives up the connection, and returns the failure of its request."""
+        self.change_host()
+        what = "no response from" if was_sent else "cannot connect to"
+        return Failure(CONNECTION, f"{what} {self._address}: {cause}", outcome_unknown=was_sent)
+
+    def adopt_server_clock(self) -> None:
+        date = email.utils.parsedate_tz(self._response.date) if self._response else None
+        if date is not None:
+            self.hosts.clock_offset_s = email.utils.mktime_tz(date) + 1 - time.time()  # The header is rounded down.
+
+    def _open(self) -> Socket:
+        if self._socket is not None:
+            # An interrupted request may still get its response, and a forked process shares the parent's socket.
+            is_idle = self._response is not None and self._response.keeps_connection and self._pid == os.getpid()
+            if is_idle and not self._socket.is_stale():
+                return self._socket
+            self.close()
+        address = self._address = self.hosts.preferred
+        self._pid = os.getpid()
+        try:
+            self._socket = self.network.connect(address.host, address.port,
+                                                self._context if address.uses_tls else None, self.timeout + GRACE_S)
+        except ssl.SSLCertVerificationError as error:
+            raise self.broken(f"its certificate is not trusted ({error.verify_message}); check the host's name and "
+                              "ca_file", was_sent=False) from None
+        except ssl.SSLError as error:
+            raise self.broken(f"TLS has failed ({error}); does the server need http://?", was_sent=False) from None
+        except OSError as error:
+            raise self.broken(str(error) or "timed out", was_sent=False) from None
+        return self._socket
+
+    def _send(self, target: str, headers: str, body: bytes) -> None:
+        sock = self._open()
+        self._response = None
+        head = f"{target} HTTP/1.1\r\nHost: {self._address.authority}\r\n{self._headers}{headers}\r\n"
+        try:
+            try:
+                sock.sendall(head.encode() + body)
+            except (BrokenPipeError, ConnectionResetError):
+                pass  # A node that refuses a large body stops reading it, and its response says why.
+            self._response = HttpResponse(sock.recv)
+        except OSError as error:
+            raise self.broken(str(error) or "timed out") from None
+        if self._response.status != 200:
+            raise self._failure_of(self._response.status)
+        self.hosts.has_responded = True
+
+    def _failure_of(self, status: int) -> Failure:
+        body = b""
+        while len(body) < _ERROR_BYTES_MAX and (piece := self.read()):
+            body += piece
+        try:
+            failure = Failure.from_json(json.loads(body))
+        except (ValueError, LookupError, TypeError, RecursionError):
+            if status >= 500:  # from a proxy
+                return self.broken(f"HTTP status {status}")
+            return Failure("BAD_REQUEST", f"{self._address} is not a Grizzly cluster: HTTP status {status}")
+        self.hosts.has_responded = True
+        if status == 404 and self.hosts.path == "/parallel" and "no such path" in failure.message:
+            return Failure(failure.code, f"{self._address}: {_NEEDS_RELEASE}")
+        if status in (401, 404):
+            return Failure(failure.code, f"{self._address}: {failure.message}")
+        return failure

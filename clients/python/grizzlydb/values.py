@@ -1,0 +1,74 @@
+"""Converts between Python's values and those of Hrana, with the adapters and converters of sqlite3."""
+from __future__ import annotations
+
+import binascii
+import json
+import math
+import re
+import sqlite3
+from collections.abc import Callable, Sequence
+from typing import Any
+
+Cell = dict[str, Any]
+Converter = Callable[[bytes], Any]
+
+quote_json: Callable[[str | None], str] = json.JSONEncoder(ensure_ascii=False).encode
+
+_BASE_TYPES = frozenset((type(None), int, float, str, bytes))
+_TYPE_IN_NAME = re.compile(r"(.*?) ?\[(.*?)\]", re.S)
+_FIRST_WORD = re.compile(r"[^ (]*")
+
+
+def encode(value: Any, position: int) -> str:
+    """Returns a parameter as JSON."""
+    if type(value) not in _BASE_TYPES or (type(value), sqlite3.PrepareProtocol) in sqlite3.adapters:
+        value = sqlite3.adapt(value, sqlite3.PrepareProtocol, value)
+    if isinstance(value, str):
+        return f'{{"type":"text","value":{quote_json(value)}}}'
+    if isinstance(value, int):
+        if not -1 << 63 <= value < 1 << 63:
+            raise OverflowError("Python int too large to convert to SQLite INTEGER")
+        return f'{{"type":"integer","value":"{int.__repr__(value)}"}}'
+    if value is None or (isinstance(value, float) and math.isnan(value)):
+        return '{"type":"null"}'
+    if isinstance(value, float):
+        return f'{{"type":"float","value":{float.__repr__(value).replace("inf", "1e999")}}}'
+    try:
+        data = memoryview(value)
+    except TypeError:
+        raise sqlite3.ProgrammingError(
+            f"Error binding parameter {position}: type '{type(value).__name__}' is not supported") from None
+    return f'{{"type":"blob","base64":"{binascii.b2a_base64(data, newline=False).decode()}"}}'
+
+
+def decode_row(cells: list[Cell]) -> list[Any]:
+    return [int(cell["value"]) if (kind := cell["type"]) == "integer"
+            else cell["value"] if kind == "text"
+            else None if kind == "null"
+            else float(cell["value"]) if kind == "float"
+            else binascii.a2b_base64(cell["base64"] + "==")
+            for cell in cells]
+
+
+def describe(columns: Sequence[Cell], detect_types: int) -> tuple[list[str], list[tuple[int, Converter]]]:
+    """Returns the names of the columns, and the converters by position."""
+    names = [column["name"] for column in columns]
+    converters = []
+    for i, column in enumerate(columns if detect_types else ()):
+        converter = None
+        if detect_types & sqlite3.PARSE_COLNAMES and "[" in names[i] and (match := _TYPE_IN_NAME.match(names[i])):
+            names[i], converter = match[1], sqlite3.converters.get(match[2].upper())
+        if detect_types & sqlite3.PARSE_DECLTYPES and converter is None and (declared := column.get("decltype")):
+            word = _FIRST_WORD.match(declared)
+            converter = sqlite3.converters.get(word[0].upper()) if word else None
+        if converter is not None:
+            converters.append((i, converter))
+    return names, converters
+
+
+def convert(value: Any, converter: Converter) -> Any:
+    """As in sqlite3, a converter gets the value's text as bytes, and never NULL or an empty value."""
+    if value is None:
+        return None
+    data = value if isinstance(value, bytes) else str(value).encode()
+    return converter(data) if data else None
