@@ -87,8 +87,11 @@ static enum query_code try_to_gather(struct writer *w, struct query_error *error
 	is_patient = now_us < s->waits_us + PATIENCE_US;
 	if (!is_patient && s->holds_back_us == 0)
 		s->holds_back_us = now_us;
-	if (writer_has_transactions(w, !is_patient) || (is_patient && !txn_gate_close(w->options.store)))
+	if (writer_has_transactions(w, !is_patient) || (is_patient && !txn_gate_close(w->options.store))) {
+		if (s->waits_us == now_us)
+			log_info("statistics for table \"%s\" wait for open transactions", s->table);
 		return QUERY_OK;
+	}
 	writer_seal(w);
 	/* A batch that cannot be sealed is rolled back, and the transactions that it has ended return. */
 	if (writer_resume_feed(w) && !writer_has_transactions(w, !is_patient)) {

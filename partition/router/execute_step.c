@@ -129,7 +129,10 @@ static void run(struct execute *x)
 		sqlite3_randomness(sizeof(name), &name);
 	name |= CONN_OWNER_GROUP;
 	reply->lsn = store_visible_lsn(x->frontend->options.store);
-	if ((p = conn_pool_take(pool, name, step->position, &reply->error)) == NULL) {
+	p = conn_pool_take(pool, name, step->position, &reply->error);
+	if (step->is_whole && step->connection != 0) /* only now, so that no new statistics come in between */
+		conn_pool_drop(pool, step->connection | CONN_OWNER_GROUP);
+	if (p == NULL) {
 		reply->status = STEP_STATUS_FAILED;
 		return;
 	}
@@ -184,7 +187,7 @@ enum query_code execute_step(struct front_worker *w, struct write_job *job, stru
 	struct execute *x;
 	int rc;
 
-	if (step->connection != 0 && (step->is_whole || step->op & STEP_OP_RELEASE))
+	if (step->connection != 0 && step->op & STEP_OP_RELEASE)
 		conn_pool_drop(w->frontend->conns, step->connection | CONN_OWNER_GROUP);
 	if (step->op == (STEP_OP_RELEASE | STEP_OP_PINNED))
 		kept_cuts_release(w->frontend->cuts, step->id);

@@ -32,6 +32,7 @@ struct stream_call {
 	struct group_call call;
 	void (*then)(struct stream_call *c); /* after an operation has succeeded */
 	struct group_txn *own;               /* of STREAM_WRITE */
+	struct cut *left_cut;                /* keeps new statistics back while its reads are repeated */
 	struct query_request batch; /* of STREAM_EXECUTE, which has no `request`, and a `step` only for an error */
 	struct query_request *pragma;
 	enum pragma_switch which; /* that it sets */
@@ -51,6 +52,7 @@ struct stream_call {
 static void free_call(struct stream_call *c)
 {
 	group_txn_abort(c->own, c->h->req->worker);
+	cut_free(c->left_cut);
 	for (size_t i = 0; i < c->batch.statement_count; i++)
 		free((void *)(uintptr_t)c->batch.statements[i].params);
 	free(c->batch.statements);
@@ -526,7 +528,7 @@ static void start_operation(struct stream_call *c)
 	c->then = on_control;
 	h->timing = TIMING_WRITE_WHOLE;
 	if (c->t != NULL) {
-		cut_free(c->t->cut);
+		c->left_cut = c->t->cut;
 		c->t->cut = NULL;
 		store_release(stream->holds, &stream->snapshot);
 	}

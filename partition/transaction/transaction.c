@@ -187,7 +187,7 @@ static void restart_with_new_catalog(struct group_txn *t)
 		conflict(t, -1);
 		return;
 	}
-	txn_release_connections(t, t->op.call->worker);
+	txn_release_connections(t, t->op.call->worker, t->parts);
 	txn_forget_catalog(t);
 	restart(t);
 }
@@ -429,7 +429,7 @@ void group_txn_leave_to_cut(struct group_txn *t, struct front_worker *worker, bo
 {
 	if (undoes)
 		txn_cut(t, t->op.start);
-	txn_release_connections(t, worker);
+	txn_outdate_connections(t, worker);
 }
 
 static void on_planned(struct group_txn *t, enum txn_need need)

@@ -4,6 +4,9 @@
  * One `open` of commit.h becomes several steps. An `open` without statements takes the new locks, if there are any.
  * Then `execute` has the statements that the connection has not run yet. It has the whole log instead, for a new
  * snapshot, if the connection is gone, or if a newly locked key has changed since its snapshot.
+ *
+ * New statistics could change the results of a replay. A partition gathers none while it has a lock, a connection or a
+ * cut (txn_gate.h). So a transaction without locks there keeps its connection, even an outdated one.
  */
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -94,25 +97,45 @@ bool txn_take_execute(struct group_txn *t, unsigned partition, struct step_reply
 	return true;
 }
 
-void txn_release_connections(struct group_txn *t, struct front_worker *worker)
+static void release(struct group_txn *t, struct front_worker *worker, unsigned partition, uint64_t connection,
+		    uint64_t pin)
+{
+	const struct step step = {STEP_KIND_EXECUTE, .id.random = pin, .connection = connection,
+				  .op = STEP_OP_RELEASE | (pin != 0 ? STEP_OP_PINNED : 0)};
+	const struct step_sending sending = {worker, t->catalog, partition, &step,
+					     .deadline_ms = clock_coarse_ms() + CONN_POOL_IDLE_MS};
+	struct query_error error;
+
+	if (connection == 0 && pin == 0)
+		return;
+	if (partition == t->catalog->self && pin != 0)
+		kept_cuts_release(t->frontend->cuts, step.id);
+	if (partition == t->catalog->self)
+		conn_pool_drop(t->frontend->conns, connection | CONN_OWNER_GROUP);
+	else if (worker != NULL && step_send(&sending, &error) != QUERY_OK)
+		log_debug("a connection was not released in partition %u: %s", partition, error.message);
+}
+
+void txn_release_connections(struct group_txn *t, struct front_worker *worker, struct partition_set partitions)
+{
+	for (unsigned p = 0; t->in != NULL && (p = partition_set_next(partitions, p)) != 0;) {
+		struct txn_part *part = &t->in[p];
+
+		release(t, worker, p, part->connection, part->pin);
+		part->is_current = false;
+		part->connection = part->pin = 0;
+	}
+}
+
+void txn_outdate_connections(struct group_txn *t, struct front_worker *worker)
 {
 	for (unsigned p = 0; t->in != NULL && (p = partition_set_next(t->parts, p)) != 0;) {
 		struct txn_part *part = &t->in[p];
-		const struct step step = {STEP_KIND_EXECUTE, .id.random = part->pin, .connection = part->connection,
-					  .op = STEP_OP_RELEASE | (part->pin != 0 ? STEP_OP_PINNED : 0)};
-		const struct step_sending sending = {worker, t->catalog, p, &step,
-						     .deadline_ms = clock_coarse_ms() + CONN_POOL_IDLE_MS};
-		struct query_error error;
 
 		part->is_current = false;
-		if (part->connection == 0 && part->pin == 0)
-			continue;
-		if (p == t->catalog->self && part->pin != 0)
-			kept_cuts_release(t->frontend->cuts, step.id);
-		if (p == t->catalog->self)
-			conn_pool_drop(t->frontend->conns, part->connection | CONN_OWNER_GROUP);
-		else if (worker != NULL && step_send(&sending, &error) != QUERY_OK)
-			log_debug("a connection was not released in partition %u: %s", p, error.message);
-		part->connection = part->pin = 0;
+		if (!t->has_written) { /* After a write, no step reads the pinned snapshot. */
+			release(t, worker, p, 0, part->pin);
+			part->pin = 0;
+		}
 	}
 }

@@ -200,7 +200,9 @@ bool txn_fill_execute(struct group_txn *t, unsigned partition, struct step *step
 /* Takes the reply to such a step. True: another must follow. Otherwise the reply stands for that to the `open`. */
 bool txn_take_execute(struct group_txn *t, unsigned partition, struct step_reply *reply);
 /* Without a worker, other partitions keep theirs until they expire. */
-void txn_release_connections(struct group_txn *t, struct front_worker *worker);
+void txn_release_connections(struct group_txn *t, struct front_worker *worker, struct partition_set partitions);
+/* The next step in each partition replaces the connection, and replays the log on a new snapshot. */
+void txn_outdate_connections(struct group_txn *t, struct front_worker *worker);
 
 /* ---- transaction_state.c */
 

@@ -28,7 +28,7 @@ void txn_begin_attempt(struct group_txn *t)
 	assert(t->commit.outcome != ATTEMPT_COMMITTED && t->commit.outcome != ATTEMPT_UNKNOWN); /* transaction.c (2) */
 	txn_commit_begin(&t->commit, clock_wall_us(), txn_random(t));
 	t->commit.is_lockless = t->mode == GROUP_LOCKLESS;
-	txn_release_connections(t, t->op.call != NULL ? t->op.call->worker : NULL);
+	txn_outdate_connections(t, t->op.call != NULL ? t->op.call->worker : NULL);
 	t->locked = t->replayed = (struct partition_set){0};
 	txn_verify_from(t, 0);
 	id_stock_free(&t->ids); /* their reservation may have been lost with the locks */
@@ -110,7 +110,7 @@ bool group_txn_reopen(struct group_txn *t)
 
 void txn_forget_catalog(struct group_txn *t)
 {
-	txn_release_connections(t, NULL);
+	txn_release_connections(t, NULL, t->parts);
 	for (unsigned p = 0; t->in != NULL && (p = partition_set_next(t->parts, p)) != 0;) {
 		claim_fini(&t->in[p].claim);
 		claim_fini(&t->in[p].recent);

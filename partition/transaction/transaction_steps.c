@@ -61,7 +61,7 @@ static void finish_in_background(struct group_txn *t, struct front_worker *worke
 void group_txn_abort(struct group_txn *t, struct front_worker *worker)
 {
 	if (t != NULL)
-		txn_release_connections(t, worker);
+		txn_release_connections(t, worker, t->parts);
 	if (t != NULL && t->commit.outcome == ATTEMPT_OPEN) {
 		txn_commit_abort(&t->commit);
 		finish_in_background(t, worker);
@@ -222,7 +222,7 @@ void txn_decide(struct group_txn *t)
 	unsigned decider = t->op.decider != 0 ? t->op.decider : t->home;
 
 	txn_move(t, ROUTER_COMMITTING);
-	txn_release_connections(t, t->op.call->worker);
+	txn_release_connections(t, t->op.call->worker, t->commit.held); /* The others delay new statistics. */
 	if (decider == 0)
 		decider = request_id_of(t) != NULL ? generated_id_partition(t->catalog, request_id_of(t), 0)
 						   : txn_any_partition(t);
