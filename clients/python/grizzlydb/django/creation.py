@@ -1,0 +1,165 @@
+"""Gives Django's tests a database other than HOST: SQLite in memory, or the cluster in TEST["HOST"].
+
+Django switches to a test database by changing NAME, but a cluster has only one database. So this module sets the key
+TEST_TARGET in the alias's settings instead.
+
+Invariants: (1) Once tests begin, every alias of this backend has a TEST_TARGET, even one that no test declares.
+(2) An alias keeps it until the process ends, so exit handlers and remaining threads do not reach HOST either.
+(3) An alias gets a cluster as its target only after the cluster was shown to be no alias's HOST.
+"""
+from __future__ import annotations
+
+import contextlib
+import os
+import sys
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from django.core.exceptions import ImproperlyConfigured
+from django.db import connections
+from django.db.backends.sqlite3 import creation
+
+import grizzlydb
+
+from . import transports
+from .settings import TEST_TARGET, Endpoint, has_host, read_test_target
+
+_DJANGO_PROGRAMS = ("manage.py", "django-admin", os.path.join("django", "__main__.py"))
+
+# Virtual tables go before the other tables, because they drop their shadow tables themselves.
+_LIST_OBJECTS = """
+    SELECT type, name FROM sqlite_schema WHERE type IN ('table', 'view') AND name NOT LIKE 'sqlite!_%' ESCAPE '!'
+    ORDER BY type DESC, sql NOT LIKE 'CREATE VIRTUAL %'"""
+
+
+def is_test_command(argv: Sequence[str]) -> bool:
+    return len(argv) > 1 and argv[1] == "test" and argv[0].endswith(_DJANGO_PROGRAMS)
+
+
+@contextlib.contextmanager
+def _connect(endpoint: Endpoint) -> Iterator[grizzlydb.Connection]:
+    transport = transports.take(endpoint)
+    try:
+        with contextlib.closing(grizzlydb.connect(transport=transport, isolation_level=None)) as db:
+            yield db
+    finally:
+        transport.close()
+
+
+def _identify(endpoint: Endpoint) -> set[str]:
+    """Two endpoints have an element in common if they lead to the same data. The partitions of a group have
+    different cluster ids, but they all list the same addresses."""
+    with _connect(endpoint) as db:
+        marks = {db.cluster_id()}
+        partitions = db.execute("SHOW PARTITIONS").fetchall()
+    if len(partitions) > 1:
+        marks.update(address for _, address, *_ in partitions)
+    return marks
+
+
+def _drop(db: grizzlydb.Connection, objects: Sequence[tuple[str, str]]) -> None:
+    db.execute("PRAGMA foreign_keys = OFF")
+    db.execute("BEGIN EXCLUSIVE")
+    for kind, name in objects:
+        db.execute('DROP {} IF EXISTS "{}"'.format(kind, name.replace('"', '""')))
+    db.commit()
+
+
+def _all_aliases() -> list[Any]:
+    return [wrapper for wrapper in connections.all() if isinstance(wrapper.creation, DatabaseCreation)]
+
+
+class DatabaseCreation(creation.DatabaseCreation):
+    def leave_host(self) -> None:
+        """Until Django creates this alias's test database, the alias is an empty database in memory."""
+        if TEST_TARGET not in self.connection.settings_dict:
+            self.connection.use_test_target(None, self._memory_name())
+
+    def _memory_name(self) -> str:
+        return f"file:memorydb_{self.connection.alias}?mode=memory&cache=shared"
+
+    def _test_target(self) -> dict[str, Any] | None:
+        return read_test_target(self.connection.settings_dict)
+
+    def _get_test_db_name(self) -> str:
+        target = self._test_target()
+        return self._memory_name() if target is None else str(self.connection.endpoint(target).urls)
+
+    def test_db_signature(self) -> tuple[str, ...]:
+        # If no test declares a database, this is the only call that Django's runner makes to the backend.
+        for wrapper in _all_aliases():
+            wrapper.creation.leave_host()  # (1)
+        return ("grizzly", self._get_test_db_name())
+
+    def set_as_test_mirror(self, primary_settings_dict: Mapping[str, Any]) -> None:
+        self.connection.use_test_target(primary_settings_dict.get(TEST_TARGET), primary_settings_dict["NAME"])
+
+    def _create_test_db(self, verbosity: int, autoclobber: bool, keepdb: bool = False) -> str:
+        for wrapper in (self.connection, *_all_aliases()):
+            wrapper.creation.leave_host()  # (1)
+        target, name = self._test_target(), self._get_test_db_name()
+        if target is not None:
+            if os.environ.get("PYTEST_XDIST_WORKER"):
+                raise self._parallel_error()
+            endpoint = self.connection.endpoint(target)
+            self._check_is_no_host(endpoint)  # (3)
+            if not keepdb:
+                self._empty(endpoint, asks=not autoclobber)
+        self.connection.use_test_target(target, name)
+        return name
+
+    def _check_is_no_host(self, endpoint: Endpoint) -> None:
+        with self.connection.wrap_database_errors:
+            marks = _identify(endpoint)
+        for wrapper in dict.fromkeys((self.connection, *_all_aliases())):
+            if not has_host(wrapper.settings_dict):
+                continue
+            try:
+                is_same = bool(marks & _identify(wrapper.endpoint(wrapper.settings_dict)))
+            except grizzlydb.Error as error:
+                raise self._refusal(f"Grizzly cannot check that it differs from the HOST of {wrapper.alias!r}: {error}"
+                                    ". If this machine does not use that HOST, leave it empty.") from error
+            if is_same:
+                raise self._refusal(f"it is the same cluster or group as the HOST of {wrapper.alias!r}. Give it a "
+                                    "cluster of its own, or remove it to test with SQLite in memory.")
+
+    def _refusal(self, reason: str) -> Any:
+        return ImproperlyConfigured(f"The tests would empty settings.DATABASES[{self.connection.alias!r}]['TEST']"
+                                    f"['HOST'], but {reason}")
+
+    def _parallel_error(self) -> Any:
+        return self._refusal("parallel workers cannot share one cluster. Run the tests in one process, or remove it "
+                             "to test with SQLite in memory.")
+
+    def _empty(self, endpoint: Endpoint, asks: bool) -> None:
+        with self.connection.wrap_database_errors, _connect(endpoint) as db:
+            objects = db.execute(_LIST_OBJECTS).fetchall()
+            if not objects:
+                return
+            question = f"The test cluster {endpoint.urls} is not empty. Type 'yes' to empty it, or 'no' to stop: "
+            if asks and input(question) != "yes":
+                self.log("Tests cancelled.")
+                sys.exit(1)
+            _drop(db, objects)
+
+    def _clone_test_db(self, suffix: str, verbosity: int, keepdb: bool = False) -> None:
+        if not self.connection.uses_sqlite:
+            raise self._parallel_error()
+        super()._clone_test_db(suffix, verbosity, keepdb)
+
+    def setup_worker_connection(self, _worker_id: int) -> None:
+        self.connection.choose_features()  # A spawned worker has only now got the parent's settings.
+        super().setup_worker_connection(_worker_id)
+
+    def destroy_test_db(self, old_database_name: object = None, verbosity: int = 1, keepdb: bool = False,
+                        suffix: str | None = None) -> None:
+        # The old NAME is not restored (2). It may be the project's former SQLite file, which would then be opened.
+        self.leave_host()
+        super().destroy_test_db(None, verbosity, keepdb, suffix)
+
+    def _destroy_test_db(self, test_database_name: str, verbosity: int) -> None:
+        target = self.connection.settings_dict[TEST_TARGET]
+        if target is None:
+            super()._destroy_test_db(test_database_name, verbosity)
+        else:
+            self._empty(self.connection.endpoint(target), asks=False)

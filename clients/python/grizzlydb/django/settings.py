@@ -1,0 +1,179 @@
+"""Reads one entry of Django's DATABASES. It opens no connection, and none of its messages contains a setting's value
+that could be a token."""
+from __future__ import annotations
+
+import dataclasses
+import os
+import re
+import ssl
+from collections.abc import Mapping
+from typing import Any
+
+# Tests add this key to an entry, and nothing removes it. Its value replaces HOST, PORT, PASSWORD and OPTIONS; None
+# selects SQLite in memory. It is in the entry because Django shares that with other threads and with parallel workers.
+TEST_TARGET = "GRIZZLY_TEST_TARGET"
+
+DEFAULT_PORT = 8080
+DEFAULT_TIMEOUT_S = 30.0
+TRANSACTION_MODES = ("DEFERRED", "EXCLUSIVE", "IMMEDIATE")
+
+_FILE_OPTIONS = ("ca_file", "cert_file", "key_file")
+_TLS_OPTIONS = (*_FILE_OPTIONS, "context")
+_OPTIONS = ("timeout", *_TLS_OPTIONS, "transaction_mode", "init_command")
+# A project may have these from its time on SQLite. They have no meaning for a cluster.
+_IGNORED_OPTIONS = ("cached_statements", "check_same_thread", "uri")
+
+_URL = re.compile(r"(?P<scheme>\w+://)?(?P<host>[^/]*)(?P<path>.*)", re.DOTALL)
+_ENDS_WITH_PORT = re.compile(r":\d+$")
+
+
+class SettingError(Exception):
+    """A setting is wrong. The message begins with its name."""
+
+
+@dataclasses.dataclass(frozen=True)
+class Endpoint:
+    """All that is needed to reach a cluster."""
+
+    urls: str
+    token: str = dataclasses.field(repr=False)
+    timeout_s: float
+    ca_file: str | None
+    cert_file: str | None
+    key_file: str | None
+    context: ssl.SSLContext | None
+
+
+@dataclasses.dataclass(frozen=True)
+class Session:
+    """The options that apply both to a cluster and to the tests' SQLite."""
+
+    transaction_mode: str | None
+    init_command: str
+
+
+def uses_sqlite(entry: Mapping[str, Any]) -> bool:
+    return TEST_TARGET in entry and entry[TEST_TARGET] is None
+
+
+def active_entry(entry: Mapping[str, Any]) -> Mapping[str, Any]:
+    """The settings of the cluster that the alias uses now."""
+    assert not uses_sqlite(entry)
+    target: Mapping[str, Any] = entry.get(TEST_TARGET, entry)
+    return target
+
+
+def has_host(entry: Mapping[str, Any]) -> bool:
+    return bool(entry["HOST"] or os.environ.get("GRIZZLY_URL"))
+
+
+def read_test_target(entry: Mapping[str, Any]) -> dict[str, Any] | None:
+    """The value for TEST_TARGET. TEST inherits all but HOST from the entry."""
+    test = entry["TEST"]
+    if not test.get("HOST"):
+        return None
+    return {
+        "HOST": test["HOST"],
+        "PORT": test.get("PORT") or entry["PORT"],
+        "PASSWORD": test.get("PASSWORD") or entry["PASSWORD"],
+        "OPTIONS": {**entry["OPTIONS"], **test.get("OPTIONS", {})},
+    }
+
+
+def read_endpoint(entry: Mapping[str, Any]) -> Endpoint:
+    options = entry["OPTIONS"]
+    _check_option_names(options)
+    scheme = "https://" if any(options.get(name) for name in _TLS_OPTIONS) else "http://"
+    port = _read_port(entry["PORT"])
+    ca_file, cert_file, key_file = (_read_path(options, name) for name in _FILE_OPTIONS)
+    return Endpoint(
+        urls=",".join(_complete_url(host, scheme, port) for host in _read_hosts(entry["HOST"])),
+        token=_read_token(entry["PASSWORD"]),
+        timeout_s=_read_timeout(options.get("timeout", DEFAULT_TIMEOUT_S)),
+        ca_file=ca_file,
+        cert_file=cert_file,
+        key_file=key_file,
+        context=_read_context(options.get("context")),
+    )
+
+
+def read_session(entry: Mapping[str, Any]) -> Session:
+    options = entry["OPTIONS"]
+    _check_option_names(options)
+    mode, command = options.get("transaction_mode"), options.get("init_command") or ""
+    if mode is not None and str(mode).upper() not in TRANSACTION_MODES:
+        raise SettingError(f"OPTIONS['transaction_mode'] must be None or one of {', '.join(TRANSACTION_MODES)}.")
+    if not isinstance(command, str):
+        raise SettingError("OPTIONS['init_command'] must be a string of SQL.")
+    return Session(mode and mode.upper(), command)
+
+
+def _check_option_names(options: Mapping[str, Any]) -> None:
+    for name in options:
+        if name not in _OPTIONS and name not in _IGNORED_OPTIONS:
+            raise SettingError(f"OPTIONS has the unknown key {name!r}. Grizzly's options are {', '.join(_OPTIONS)}.")
+
+
+def _read_hosts(value: object) -> list[str]:
+    value = value or os.environ.get("GRIZZLY_URL")
+    if not value:
+        raise SettingError("HOST is empty, and GRIZZLY_URL is not set. Give the cluster's URLs, such as "
+                           "'http://a:8080,http://b:8080'.")
+    hosts = value.split(",") if isinstance(value, str) else value
+    if not isinstance(hosts, (list, tuple)) or not all(isinstance(host, str) and host.strip() for host in hosts):
+        raise SettingError("HOST must be URLs or host names, in a list or separated by commas.")
+    if any("@" in host for host in hosts):
+        raise SettingError("HOST must not contain a user or a token. Put the token into PASSWORD.")
+    return [host.strip() for host in hosts]
+
+
+def _read_port(value: object) -> int | None:
+    if not value:
+        return None
+    if not re.fullmatch(r"[0-9]{1,5}", str(value)) or not 0 < int(str(value)) < 65536:
+        raise SettingError("PORT must be a number from 1 to 65535.")
+    return int(str(value))
+
+
+def _complete_url(text: str, default_scheme: str, port: int | None) -> str:
+    """Adds the scheme and the port where they are missing. The driver checks the result."""
+    parts = _URL.fullmatch(text)
+    assert parts is not None
+    host = parts["host"]
+    if host.count(":") > 1 and not host.startswith("["):
+        host = f"[{host}]"
+    if not parts["scheme"]:
+        port = port or DEFAULT_PORT
+    if port and not _ENDS_WITH_PORT.search(host):
+        host = f"{host}:{port}"
+    return f"{parts['scheme'] or default_scheme}{host}{parts['path']}"
+
+
+def _read_token(value: object) -> str:
+    value = value or os.environ.get("GRIZZLY_TOKEN")
+    if not value:
+        raise SettingError("PASSWORD is empty, and GRIZZLY_TOKEN is not set. Give a token of the cluster.")
+    if not isinstance(value, str):
+        raise SettingError("PASSWORD must be a string.")
+    return value.strip()  # A token's file ends with a newline.
+
+
+def _read_timeout(value: object) -> float:
+    if isinstance(value, bool) or not isinstance(value, (int, float)) or not 0 < value < float("inf"):
+        raise SettingError("OPTIONS['timeout'] must be a positive number of seconds.")
+    return float(value)
+
+
+def _read_path(options: Mapping[str, Any], name: str) -> str | None:
+    value = options.get(name)
+    if not value:
+        return None
+    if not isinstance(value, (str, os.PathLike)):
+        raise SettingError(f"OPTIONS[{name!r}] must be the path of a file.")
+    return os.fsdecode(value)
+
+
+def _read_context(value: object) -> ssl.SSLContext | None:
+    if value is None or isinstance(value, ssl.SSLContext):
+        return value
+    raise SettingError("OPTIONS['context'] must be an ssl.SSLContext.")
