@@ -212,17 +212,19 @@ def other_test_runners_leave_host_too(c):
     assert_production_row(c)
 
 
-@scenario(replicas=0)
-def tests_empty_their_own_cluster(c):
-    need_python(c.ctx)
+@scenario(start=False)
+def tests_empty_their_own_cluster(ctx):
+    need_python(ctx)
+    c = certs.serve(ctx)
+    tls = {"OPTIONS": {"ca_file": os.path.join(certs.certs_of(c), "ca.pem")}}
     add_production_row(c)
-    own = c.ctx.cluster(replicas=0).start()
+    own = ctx.cluster(replicas=0).start()
     own.ok("CREATE TABLE parent(id INTEGER PRIMARY KEY); CREATE TABLE \"a \"\"child\"(p REFERENCES parent);"
            "CREATE VIEW v AS SELECT 1; CREATE VIRTUAL TABLE words USING fts5(w); CREATE TABLE shop_item(x);"
            "INSERT INTO parent VALUES (1); INSERT INTO \"a \"\"child\" VALUES (1)")
     variables = {"SHOP_TESTED_ALIASES": "default mirror second", "SHOP_WRITES_AT_IMPORT": "1",
-                 **databases({"TEST": {"HOST": url(own), "PASSWORD": own.token}},
-                             mirror={"TEST": {"MIRROR": "default"}}, second={}, unused={})}
+                 **databases({**tls, "TEST": {"HOST": url(own), "PASSWORD": own.token}},
+                             mirror={**tls, "TEST": {"MIRROR": "default"}}, second=tls, unused=tls)}
     assert "is not empty" in manage(c, "test", "shop", check=False, **variables).stdout
     assert "parent" in tables(own)
 

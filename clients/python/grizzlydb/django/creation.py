@@ -65,15 +65,19 @@ def _drop(db: grizzlydb.Connection, objects: Sequence[tuple[str, str]]) -> None:
     db.commit()
 
 
-def _all_aliases() -> list[Any]:
-    return [wrapper for wrapper in connections.all() if isinstance(wrapper.creation, DatabaseCreation)]
-
-
 class DatabaseCreation(creation.DatabaseCreation):
     def leave_host(self) -> None:
         """Until Django creates this alias's test database, the alias is an empty database in memory."""
         if TEST_TARGET not in self.connection.settings_dict:
             self.connection.use_test_target(None, self._memory_name())
+
+    def _all_aliases(self) -> list[Any]:
+        others = [wrapper for wrapper in connections.all() if wrapper is not self.connection]
+        return [self.connection, *(wrapper for wrapper in others if isinstance(wrapper.creation, DatabaseCreation))]
+
+    def _leave_all_hosts(self) -> None:
+        for wrapper in self._all_aliases():
+            wrapper.creation.leave_host()  # (1)
 
     def _memory_name(self) -> str:
         return f"file:memorydb_{self.connection.alias}?mode=memory&cache=shared"
@@ -87,16 +91,15 @@ class DatabaseCreation(creation.DatabaseCreation):
 
     def test_db_signature(self) -> tuple[str, ...]:
         # If no test declares a database, this is the only call that Django's runner makes to the backend.
-        for wrapper in _all_aliases():
-            wrapper.creation.leave_host()  # (1)
+        self._leave_all_hosts()
         return ("grizzly", self._get_test_db_name())
 
     def set_as_test_mirror(self, primary_settings_dict: Mapping[str, Any]) -> None:
+        self._leave_all_hosts()
         self.connection.use_test_target(primary_settings_dict.get(TEST_TARGET), primary_settings_dict["NAME"])
 
     def _create_test_db(self, verbosity: int, autoclobber: bool, keepdb: bool = False) -> str:
-        for wrapper in (self.connection, *_all_aliases()):
-            wrapper.creation.leave_host()  # (1)
+        self._leave_all_hosts()
         target, name = self._test_target(), self._get_test_db_name()
         if target is not None:
             if os.environ.get("PYTEST_XDIST_WORKER"):
@@ -111,7 +114,7 @@ class DatabaseCreation(creation.DatabaseCreation):
     def _check_is_no_host(self, endpoint: Endpoint) -> None:
         with self.connection.wrap_database_errors:
             marks = _identify(endpoint)
-        for wrapper in dict.fromkeys((self.connection, *_all_aliases())):
+        for wrapper in self._all_aliases():
             if not has_host(wrapper.settings_dict):
                 continue
             try:

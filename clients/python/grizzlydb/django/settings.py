@@ -68,15 +68,17 @@ def has_host(entry: Mapping[str, Any]) -> bool:
 
 
 def read_test_target(entry: Mapping[str, Any]) -> dict[str, Any] | None:
-    """The value for TEST_TARGET. TEST inherits all but HOST from the entry."""
+    """The value for TEST_TARGET. TEST inherits the other settings, but a plain URL gets no options for TLS."""
     test = entry["TEST"]
     if not test.get("HOST"):
         return None
+    is_plain = "http://" in str(test["HOST"])
+    inherited = {name: value for name, value in entry["OPTIONS"].items() if not (is_plain and name in _TLS_OPTIONS)}
     return {
         "HOST": test["HOST"],
         "PORT": test.get("PORT") or entry["PORT"],
         "PASSWORD": test.get("PASSWORD") or entry["PASSWORD"],
-        "OPTIONS": {**entry["OPTIONS"], **test.get("OPTIONS", {})},
+        "OPTIONS": {**inherited, **test.get("OPTIONS", {})},
     }
 
 
