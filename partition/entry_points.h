@@ -86,6 +86,8 @@ void step_here(struct front_request *req);
 void abandon_partition(struct front_request *req);
 /* stream.c: runs one statement in PLACE_GROUP. Returns false if it has taken the request. */
 bool hrana_run_in_group(struct hrana *h);
+/* stream_key.c: looks for the record of the request's idempotency key, and then calls hrana_go_on(). */
+void hrana_look_up_in_group(struct hrana *h, const struct catalog *catalog);
 /* stream.c: aborts the transaction. Without a worker, the partitions learn that later. NULL is fine. */
 void stream_txn_free(struct stream_txn *t, struct front_worker *worker);
 /* noted_index.c: now and then, on one worker of a partition's master. */

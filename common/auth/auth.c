@@ -31,6 +31,7 @@ struct auth {
 	bool first_well_known;
 	uint8_t first_salt[TOKEN_SALT_SIZE];
 	uint8_t first_hash[TOKEN_HASH_SIZE];
+	uint8_t shared_secret[TOKEN_HASH_SIZE];
 };
 
 enum db_err auth_create(struct auth **out, const uint8_t cluster_id[16], struct errmsg *em)
@@ -64,18 +65,20 @@ void auth_free(struct auth *a)
 
 enum db_err auth_set_first(struct auth *a, const char *token, struct errmsg *em)
 {
-	static const uint8_t proof_salt[TOKEN_SALT_SIZE] = "node proof";
-	uint8_t salt[TOKEN_SALT_SIZE], hash[TOKEN_HASH_SIZE];
+	static const uint8_t proof_salt[TOKEN_SALT_SIZE] = "node proof", secret_salt[TOKEN_SALT_SIZE] = "shared secret";
+	uint8_t salt[TOKEN_SALT_SIZE], hash[TOKEN_HASH_SIZE], secret[TOKEN_HASH_SIZE];
 	uint64_t proof[TOKEN_HASH_SIZE / sizeof(uint64_t)];
 
 	if (getentropy(salt, sizeof(salt)) != 0)
 		return errmsg_set(em, DB_IO, "cannot get random bytes");
 	if (token_hash(hash, salt, a->cluster_id, token, strlen(token)) != DB_OK ||
+	    token_hash(secret, secret_salt, a->cluster_id, token, strlen(token)) != DB_OK ||
 	    token_hash((uint8_t *)proof, proof_salt, a->cluster_id, token, strlen(token)) != DB_OK)
 		return errmsg_set(em, DB_NOMEM, "the token cannot be hashed");
 	pthread_mutex_lock(&a->mutex);
 	memcpy(a->first_salt, salt, sizeof(salt));
 	memcpy(a->first_hash, hash, sizeof(hash));
+	memcpy(a->shared_secret, secret, sizeof(secret));
 	a->has_first = true;
 	a->node_proof = le64toh(proof[0]);
 	a->first_well_known = strcmp(token, AUTH_WELL_KNOWN) == 0;
@@ -136,6 +139,13 @@ size_t auth_token_count(struct auth *a)
 uint64_t auth_node_proof(const struct auth *a)
 {
 	return a->node_proof;
+}
+
+void auth_get_secret(struct auth *a, uint8_t out[TOKEN_HASH_SIZE])
+{
+	pthread_mutex_lock(&a->mutex);
+	memcpy(out, a->shared_secret, sizeof(a->shared_secret));
+	pthread_mutex_unlock(&a->mutex);
 }
 
 /* ---- checking */

@@ -62,6 +62,9 @@ size_t auth_token_count(struct auth *a); /* of the tokens file, without partitio
 /* A number that only the holders of the first token can compute. It grants no access. Any thread. */
 uint64_t auth_node_proof(const struct auth *a);
 
+/* The same for a secret that no node ever sends. It is all zeros until there is a first token. Any thread. */
+void auth_get_secret(struct auth *a, uint8_t out[TOKEN_HASH_SIZE]);
+
 /* Whether memo is of this very token and still good; the role, or AUTH_NONE: ask auth_check(). Any thread. */
 enum auth_role auth_remembered(struct auth *a, const struct auth_memo *memo, const char *token, size_t len);
 /* The whole check; notes the outcome in memo when it is AUTH_OK. name: of an expired token, else "". */

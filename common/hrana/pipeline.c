@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "common/api/request_options.h"
 #include "common/json/json_reader.h"
@@ -231,6 +232,15 @@ static void read_common_member(struct parser *p, struct pipeline_step *step)
 	}
 }
 
+static void read_replay(struct parser *p, struct pipeline_step *step)
+{
+	if (p->json.value.type == JSON_STRING)
+		step->replay_value = p->json.value.text;
+	step->wants_replay_value =
+	    step->replay_value != NULL || (expect(p, JSON_BOOLEAN) && p->json.value.integer != 0);
+	p->pipeline->wants_replay_values |= step->wants_replay_value;
+}
+
 static void read_statement(struct parser *p, struct pipeline_step *step)
 {
 	expect(p, JSON_OBJECT);
@@ -242,6 +252,8 @@ static void read_statement(struct parser *p, struct pipeline_step *step)
 			read_arguments(p, step, true);
 		else if (is_key(p, "want_rows"))
 			step->omits_rows = expect(p, JSON_BOOLEAN) && p->json.value.integer == 0;
+		else if (is_key(p, "replay"))
+			read_replay(p, step);
 		else
 			read_common_member(p, step);
 	}
@@ -513,4 +525,38 @@ bool pipeline_tracks_autocommit(const struct pipeline *p)
 		return p->step_count > 2 && pipeline_step_asks_autocommit(p, p->step_count - 2);
 	return p->form == FORM_V3_PIPELINE && p->step_count > 0 &&
 	       p->steps[p->step_count - 1].kind == STEP_GET_AUTOCOMMIT;
+}
+
+/* ---- the fingerprint, which idempotency records store */
+
+static void add_to_hash(uint8_t hash[QUERY_FINGERPRINT_SIZE], uint64_t a, uint64_t b)
+{
+	uint8_t block[QUERY_FINGERPRINT_SIZE + 16];
+	XXH128_hash_t sum;
+
+	memcpy(block, hash, QUERY_FINGERPRINT_SIZE);
+	store_u64le(block + QUERY_FINGERPRINT_SIZE, a);
+	store_u64le(block + QUERY_FINGERPRINT_SIZE + 8, b);
+	sum = XXH3_128bits(block, sizeof(block));
+	store_u64le(hash, sum.low64);
+	store_u64le(hash + 8, sum.high64);
+}
+
+void pipeline_fingerprint(const struct pipeline *p, uint8_t out[QUERY_FINGERPRINT_SIZE])
+{
+	const struct condition *conditions = (const struct condition *)p->conditions.data;
+
+	memset(out, 0, QUERY_FINGERPRINT_SIZE);
+	add_to_hash(out, p->form, p->step_count);
+	for (size_t i = 0; i < p->step_count; i++) {
+		const struct pipeline_step *step = &p->steps[i];
+
+		add_to_hash(out, (uint64_t)step->kind << 32 | (uint32_t)step->sql_id,
+			    2 * step->condition + step->omits_rows);
+		if (step->statement.sql != NULL)
+			add_to_hash(out, XXH3_64bits(step->statement.sql, step->statement.sql_len), 0);
+		add_to_hash(out, step->statement.param_count, query_values_hash(&step->statement));
+	}
+	for (size_t i = 0; i < p->conditions.len / sizeof(*conditions); i++)
+		add_to_hash(out, (uint64_t)conditions[i].kind << 32 | conditions[i].step, conditions[i].size);
 }

@@ -39,6 +39,8 @@ struct pipeline_step {
 	bool has_sql_id;
 	int32_t sql_id;
 	bool omits_rows;
+	bool wants_replay_value;  /* see common/transaction/replay_value.h */
+	const char *replay_value; /* from an earlier run of the statement; NULL: none */
 	size_t batch;        /* STEP_OF_BATCH, STEP_BATCH_END: the index of the STEP_BATCH */
 	size_t condition;    /* its index plus 1; 0: it has none */
 	const char *refusal; /* why it cannot be executed; static; NULL: it can */
@@ -57,6 +59,7 @@ struct pipeline {
 	const char *baton; /* NULL: it opens a stream */
 	struct pipeline_step *steps;
 	size_t step_count;
+	bool wants_replay_values; /* one of its steps does */
 
 	/* Private. */
 	char *body;
@@ -67,6 +70,9 @@ struct pipeline {
 enum query_code pipeline_parse(struct pipeline *p, const void *body, size_t len, enum pipeline_form form,
 			       const struct query_request_limits *limits, struct query_error *error);
 void pipeline_fini(struct pipeline *p);
+
+/* A hash of the steps, without the baton and replay values. Call it before stored SQL is filled in. */
+void pipeline_fingerprint(const struct pipeline *p, uint8_t out[QUERY_FINGERPRINT_SIZE]);
 
 const char *step_kind_name(enum pipeline_step_kind kind); /* the "type" of a request */
 

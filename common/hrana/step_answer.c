@@ -15,6 +15,12 @@ void step_answer_init(struct step_answer *a, const struct pipeline *pipeline)
 		buf_puts(&a->out, "{\"results\":[");
 }
 
+void step_answer_fini(struct step_answer *a)
+{
+	buf_fini(&a->out);
+	buf_fini(&a->replay_value);
+}
+
 struct answer_mark step_answer_mark(const struct step_answer *a)
 {
 	return (struct answer_mark){a->sent_bytes + a->out.len, a->rows};
@@ -193,6 +199,12 @@ void step_answer_end_result(struct step_answer *a, size_t step, int64_t changes,
 	json_put_int(&a->out, changes);
 	if (a->pipeline->form < FORM_CURSOR)
 		put_statistics(a, changes);
+	if (a->replay_value.len > 0) {
+		buf_puts(&a->out, ",\"replay\":");
+		json_put_string(&a->out, (const char *)a->replay_value.data, a->replay_value.len);
+	}
+	a->out.failed |= a->replay_value.failed;
+	a->replay_value.len = 0;
 	if (last_rowid == NULL) {
 		buf_puts(&a->out, ",\"last_insert_rowid\":null}");
 	} else {

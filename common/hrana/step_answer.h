@@ -17,6 +17,7 @@ struct step_answer {
 	uint64_t rows_before; /* the open result */
 	uint64_t last_rows;   /* that the last result has changed, or else returned */
 	uint64_t started_us;  /* of the running statement; the run sets it */
+	struct buf replay_value; /* for the end of the open result, which clears it; may be empty */
 };
 
 struct answer_mark {
@@ -24,6 +25,7 @@ struct answer_mark {
 };
 
 void step_answer_init(struct step_answer *a, const struct pipeline *pipeline);
+void step_answer_fini(struct step_answer *a);
 struct answer_mark step_answer_mark(const struct step_answer *a);
 bool step_answer_take_back(struct step_answer *a, struct answer_mark mark); /* false: more than that was sent */
 

@@ -105,7 +105,8 @@ struct step {
 	/* If the request has an id: what the receipt needs. A `resolve` with an id of zeros only looks for the receipt. */
 	const char *request_id;
 	uint8_t fingerprint[QUERY_FINGERPRINT_SIZE];
-	const void *other_results; /* the form of the response and the other partitions' results, for results.h */
+	const void *other_results; /* the form of the response and the other partitions' results, for results.h;
+				    * or the record of a pipeline (commit_record.h) */
 	size_t other_results_len;
 
 	/* Of `read` and `open`: the body of a POST /query that reads. It is the rest of the message, so a sender may append

@@ -145,7 +145,7 @@ enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct
 		c->options.receipts.age_max_ms = RECEIPTS_AGE_MAX_MS;
 	if (c->options.receipts.bytes_max == 0)
 		c->options.receipts.bytes_max = RECEIPTS_BYTES_MAX;
-	receipt_ages_init(&c->receipts.ages, c->options.receipts.age_max_ms, clock_mono_ms());
+	receipts_init(&c->receipts, c->options.receipts.age_max_ms);
 	rc = configure(db);
 	if (rc == SQLITE_OK)
 		rc = install_functions(c);

@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "common/base/array.h"
+#include "common/base/clock.h"
 #include "common/query/partition_rules/group.h"
 #include "common/query/step.h"
 #include "common/sql/insert_key.h"
@@ -148,13 +149,19 @@ static int hold(struct query_conn *c, uint64_t table)
 	return rowid_holds_add(c->random->holds, c->options.rowids, table) ? SQLITE_OK : SQLITE_NOMEM;
 }
 
+static bool leaves_gap(const struct query_conn *c)
+{
+	return c->rowids.leaves_gap && c->options.rowids != NULL &&
+	       rowid_counters_have_gap(c->options.rowids, clock_mono_ms());
+}
+
 /* A replay must get its rowids even where the setting is off. */
 static bool must_rewrite(const struct query_conn *c)
 {
 	const struct random_tape *tape = c->random;
 
 	if (tape == NULL)
-		return false;
+		return leaves_gap(c);
 	return tape->first_rowid != 0 ||
 	       (tape->may_reserve && c->options.rowids != NULL && (tape->must_reserve || is_permanent(c)));
 }
@@ -308,6 +315,11 @@ static void reserve(struct query_conn *c, struct running_insert *in)
 		const int64_t unseen = largest_unseen(c, n);
 
 		in->last = MAX(MAX(in->last, in->largest), unseen);
+		if (leaves_gap(c)) {
+			const int64_t gap_end = rowid_counters_gap_end(c->options.rowids, n, in->largest);
+
+			in->last = MAX(in->last, gap_end);
+		}
 		in->count_before = *count;
 	}
 	if (in->last < ROWID_MAX) {
@@ -341,7 +353,8 @@ void reserved_rowids_end(struct query_conn *c)
 
 	count_notes(c); /* first, so that the counter covers the announced rowids at all times */
 	c->rowids.takes_notes = false;
-	if (in->table != NULL && in->end != INT64_MAX && c->options.rowids != NULL)
+	/* A client's replay value brings rowids that this master has not reserved yet. */
+	if (in->table != NULL && (in->end != INT64_MAX || may_hold(c)) && c->options.rowids != NULL)
 		settle_counter(c, in);
 	in->table = NULL;
 }

@@ -30,6 +30,7 @@ struct reserved_rowids {
 	struct rowid_table *tables; /* a cache of their descriptions */
 	size_t count, capacity;
 	uint64_t last_serial;
+	bool leaves_gap; /* the running statement does so after a failover; see rowid_counters.h */
 	struct running_insert {
 		struct rowid_table *table; /* NULL: no running statement uses a counter */
 		size_t rows;               /* 0: unknown */

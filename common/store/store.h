@@ -100,6 +100,7 @@ enum db_err store_open_reader_at(struct store *s, uint64_t lsn, sqlite3 **out, s
 void store_watch_reads(sqlite3 *db, bool (*may_read)(void *arg), void *arg);
 /* For SQL on the calling thread it is wall_us (clock_wall_us()) from now on; 0: the clock runs again. */
 void store_stop_clock(uint64_t wall_us);
+bool store_stopped_clock_was_read(void); /* by SQL, since that call */
 /* The LSN of db's current read transaction, or of its last one that began since the previous call; else visible_lsn. */
 uint64_t store_snapshot_lsn(sqlite3 *db);
 

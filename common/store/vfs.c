@@ -202,10 +202,17 @@ static int vfs_full_pathname(sqlite3_vfs *methods, const char *name, int size, c
 
 /* Of the thread, for SQLite does not say which connection asks for the time. */
 static _Thread_local uint64_t stopped_clock_us;
+static _Thread_local bool stopped_clock_was_read;
 
 void store_stop_clock(uint64_t wall_us)
 {
 	stopped_clock_us = wall_us;
+	stopped_clock_was_read = false;
+}
+
+bool store_stopped_clock_was_read(void)
+{
+	return stopped_clock_was_read;
 }
 
 static int vfs_current_time_ms(sqlite3_vfs *methods, sqlite3_int64 *julian_ms)
@@ -214,6 +221,7 @@ static int vfs_current_time_ms(sqlite3_vfs *methods, sqlite3_int64 *julian_ms)
 
 	if (stopped_clock_us == 0)
 		return v->os->xCurrentTimeInt64(v->os, julian_ms);
+	stopped_clock_was_read = true;
 	*julian_ms = UNIX_EPOCH_JULIAN_MS + (sqlite3_int64)(stopped_clock_us / 1000);
 	return SQLITE_OK;
 }

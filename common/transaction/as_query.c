@@ -525,6 +525,7 @@ void as_query_begin(struct as_query *q, struct stream_run *run, struct query_con
 	static const struct answer_handler handler = {on_row, on_result};
 	const struct query_statement statement = run_statement(run);
 	const struct pipeline_step *step = run_current(run);
+	const bool takes_key = run->options.key != NULL && run->at.state.txn == TXN_NONE && step->text.kind != SQL_SHOW;
 
 	*q = (struct as_query){.run = run, .role = run->options.role, .results_left = 1, .conn = c};
 	answer_reader_init(&q->reader, &handler, q);
@@ -535,6 +536,8 @@ void as_query_begin(struct as_query *q, struct stream_run *run, struct query_con
 		put_transaction(q);
 	else
 		put_with_switches(q, &statement);
+	if (takes_key && q->may_write)
+		buf_printf(&q->body, ",\"request_id\":\"%s\"", run->options.key->id);
 	buf_puts(&q->body, "}");
 	learn_types(q);
 }

@@ -7,6 +7,7 @@ struct walk {
 	bool is_inside; /* a transaction is certainly open, or has failed so that no statement runs */
 	bool has_written, hides_commit;
 	bool stores_write;
+	size_t commits, commits_max; /* The walk ends at the latter. */
 };
 
 static bool is_valid_begin(struct sql_lexer l)
@@ -33,13 +34,13 @@ static bool may_write(struct sql_lexer l, enum sql_kind kind)
 	       (pragma->rule == PRAGMA_GET_SET && sql_skip_blank(l.p, l.end) < l.end);
 }
 
-static bool write_may_commit(struct walk *w)
+static void follow_write(struct walk *w)
 {
 	w->has_written = true;
-	return !w->is_inside;
+	w->commits += !w->is_inside;
 }
 
-static bool statement_may_commit(struct walk *w, struct sql_lexer l, bool surely_runs)
+static void follow_statement(struct walk *w, struct sql_lexer l, bool surely_runs)
 {
 	enum sql_kind kind = sql_kind_of(l.p, l.end);
 	bool commits = kind == SQL_COMMIT || (kind == SQL_RELEASE && w->hides_commit);
@@ -50,35 +51,45 @@ static bool statement_may_commit(struct walk *w, struct sql_lexer l, bool surely
 		w->hides_commit |= !w->is_inside;
 	else if (commits || kind == SQL_ROLLBACK)
 		w->is_inside = false;
-	return commits ? w->has_written : may_write(l, kind) && write_may_commit(w);
+	if (commits) {
+		w->commits += w->has_written;
+	} else if (may_write(l, kind)) {
+		follow_write(w);
+		w->commits += sql_runs_alone(kind) && !w->is_inside;
+	}
 }
 
-static bool step_may_commit(struct walk *w, const struct pipeline_step *step)
+static void follow_step(struct walk *w, const struct pipeline_step *step)
 {
 	bool is_script = step->kind == STEP_SEQUENCE;
 	bool surely_runs = step->condition == 0 && step->statement.param_count == 0;
 	const char *end;
 	struct sql_lexer l;
 
-	if (step->has_sql_id)
-		return is_script || w->hides_commit || (w->stores_write && write_may_commit(w));
-	end = step->statement.sql + step->statement.sql_len;
-	for (l.end = step->statement.sql; (l.p = sql_skip_blank(l.end, end)) < end; surely_runs = false) {
-		l.end = is_script ? sql_statement_end(l.p, end) : end;
-		if (statement_may_commit(w, l, surely_runs))
-			return true;
+	if (step->has_sql_id) {
+		if (is_script || w->hides_commit)
+			w->commits += 1 + is_script;
+		else if (w->stores_write)
+			follow_write(w);
+		return;
 	}
-	return false;
+	end = step->statement.sql + step->statement.sql_len;
+	l.end = step->statement.sql;
+	for (; w->commits < w->commits_max && (l.p = sql_skip_blank(l.end, end)) < end; surely_runs = false) {
+		l.end = is_script ? sql_statement_end(l.p, end) : end;
+		follow_statement(w, l, surely_runs);
+	}
 }
 
-static bool may_commit(const struct pipeline *p, const struct baton *baton, bool may_abort)
+static size_t count_commits(const struct pipeline *p, const struct baton *baton, bool may_abort, size_t most)
 {
 	struct walk w = {.is_inside = (baton->state.lost & (LOST_TRANSACTION | LOST_PERHAPS)) == LOST_TRANSACTION,
 			 .has_written = baton->has_written,
 			 .hides_commit = baton->hides_commit,
-			 .stores_write = baton->id != NULL};
+			 .stores_write = baton->id != NULL,
+			 .commits_max = most};
 
-	for (size_t i = 0; i < p->step_count; i++) {
+	for (size_t i = 0; i < p->step_count && w.commits < most; i++) {
 		const struct pipeline_step *step = &p->steps[i];
 
 		if (may_abort && pipeline_step_asks_autocommit(p, i)) /* stream.h (3) */
@@ -86,21 +97,26 @@ static bool may_commit(const struct pipeline *p, const struct baton *baton, bool
 		if (step->kind == STEP_STORE_SQL) {
 			w.hides_commit |= sql_is_control(step->text.kind);
 			w.stores_write |= sql_may_write(step->text.kind);
-		} else if (step_executes(step) && step_may_commit(&w, step)) {
-			return true;
+		} else if (step_executes(step)) {
+			follow_step(&w, step);
 		}
 	}
-	return false;
+	return w.commits < most ? w.commits : most;
 }
 
 bool pipeline_may_commit(const struct pipeline *p, const struct baton *baton)
 {
-	return may_commit(p, baton, true);
+	return count_commits(p, baton, true, 1) > 0;
 }
 
 bool pipeline_asks_commit(const struct pipeline *p, const struct baton *baton)
 {
-	return may_commit(p, baton, false);
+	return count_commits(p, baton, false, 1) > 0;
+}
+
+size_t pipeline_commit_count(const struct pipeline *p, const struct baton *baton)
+{
+	return count_commits(p, baton, false, 2);
 }
 
 /* The transaction has this state if all statements succeed. Stored SQL is ignored. */

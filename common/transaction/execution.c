@@ -353,6 +353,8 @@ static enum execution_end end_result(const struct executor *on, struct execution
 	x->inserted_rowid = last_rowid != NULL && changes > 0 && s->inserts_into != NULL ? *last_rowid : 0;
 	if (x->answer == NULL)
 		return EXECUTION_DONE;
+	if (x->signer != NULL && (store_stopped_clock_was_read() || x->random->read > 0 || x->random->first_rowid != 0))
+		replay_value_format(&x->answer->replay_value, x->signer, x->statement, x->time_us, x->random);
 	step_answer_end_result(x->answer, x->step, changes, last_rowid);
 	return s->control == CONTROL_NONE ? check_answer(on, x) : EXECUTION_DONE;
 }
@@ -498,6 +500,7 @@ enum execution_end execution_run(const struct executor *on, struct execution *x)
 
 	assert(c->random == NULL); /* Executions do not nest. */
 	c->random = x->random;
+	c->rowids.leaves_gap = x->leaves_key_gap;
 	store_stop_clock(x->random != NULL ? x->time_us : 0);
 	do {
 		if (x->answer != NULL)
@@ -511,6 +514,7 @@ enum execution_end execution_run(const struct executor *on, struct execution *x)
 	} while (end == EXECUTION_FAILED && runs_again(on));
 	store_stop_clock(0);
 	c->random = NULL;
+	c->rowids.leaves_gap = false;
 	if (end == EXECUTION_WRITES && x->answer != NULL && !step_answer_take_back(x->answer, mark))
 		return fatal(x, QUERY_SQL_ERROR, "a function of an extension writes after rows were sent");
 	if (end != EXECUTION_FAILED)

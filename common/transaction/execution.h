@@ -11,6 +11,7 @@
 #include "common/claims/finder/finder.h"
 #include "common/hrana/step_answer.h"
 #include "common/query/conn.h"
+#include "common/transaction/replay_value.h"
 
 #define EXECUTION_NO_STATEMENT    "the SQL text holds no statement"
 #define EXECUTION_MANY_STATEMENTS "the SQL text holds more than one statement"
@@ -50,6 +51,8 @@ struct execution {
 	bool may_lock;               /* its transaction can take the write lock, and so avoid a replay */
 	struct claim_finder *finder; /* not NULL: the claimant needs the statement's claims */
 	struct claimant *claimant;
+	bool leaves_key_gap;                /* see rowid_counters.h */
+	const struct replay_signer *signer; /* not NULL: with `random`, the result has a replay value if it needs one */
 
 	/* Found. */
 	uint64_t shown;         /* with `random`: the hash of all that the client learns of it */

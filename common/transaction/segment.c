@@ -11,6 +11,7 @@
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 #include "common/transaction/as_query.h"
+#include "common/transaction/keyed_run.h"
 #include "common/transaction/temporaries.h"
 
 #define READER_EFFECTS_MAX 1000 /* a reader replays them with each request */
@@ -416,6 +417,33 @@ static void conclude(struct segment *g, const struct execution *x, enum executio
 		end_segment(g, PLACE_FAILED);
 }
 
+/* Whether the statement that has just run leaves a write to be committed. before: the stream's state before it. */
+static bool has_committed(const struct segment *g, const struct execution *x, enum sql_kind kind,
+			  enum execution_end end, const struct stream_state *before)
+{
+	const struct stream_state *after = &g->run->at.state;
+
+	if (!is_on_writer(g) || g->is_lost || (g->is_over && g->run->next == PLACE_FAILED) || after->txn != TXN_NONE)
+		return false;
+	if (end == EXECUTION_FAILED) /* OR FAIL keeps the rows before the error. */
+		return before->txn == TXN_NONE && x->is_conflict && after->conn.counters.changes > 0 && x->is_dml;
+	if (kind == SQL_PRAGMA)
+		return end == EXECUTION_DONE && statement_need_of(x->statement) == NEEDS_TO_WRITE;
+	return end == EXECUTION_DONE && x->has_effect && kind != SQL_ROLLBACK;
+}
+
+/* A client may ask for the statement's replay value, and may bring the one from a transaction that it has lost. */
+static void use_replay_value(const struct stream_run *run, struct execution *x)
+{
+	const struct pipeline_step *step = run_current(run);
+
+	if (x->random == NULL || x->answer == NULL || run->options.signer == NULL || !step->wants_replay_value)
+		return;
+	x->signer = run->options.signer;
+	if (step->replay_value != NULL)
+		replay_value_read(step->replay_value, x->signer, x->statement, &x->time_us, x->random);
+}
+
 static void execute(struct segment *g, const struct query_statement *statement, const struct statement_text *text)
 {
 	struct stream_run *run = g->run;
@@ -428,10 +456,12 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 			      .answer = has_result ? &run->answer : NULL,
 			      .step = run->at.step,
 			      .random = is_logged(g, text) ? &random : NULL,
+			      .leaves_key_gap = run->options.url == URL_PARALLEL,
 			      .finder = finder_for(g, text->kind),
 			      .claimant = &run->stream->claimant,
 			      .error = &run->error};
 	struct executor on = g->on;
+	const struct stream_state before = run->at.state;
 	const struct sql_work work_before = c->work;
 	uint64_t ops_before = c->guard.ops;
 	enum execution_end end;
@@ -440,6 +470,7 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	assert(run->at.state.txn != TXN_FAILED && run->at.state.lost == 0); /* (3), (4) */
 	assert(run->at.state.txn != TXN_PRIVATE || g->place == PLACE_PRIVATE || g->place == PLACE_BATCH);
 	x.time_us = x.random != NULL ? clock_wall_us() : 0;
+	use_replay_value(run, &x);
 	x.hides_rowids = x.random != NULL && run->at.state.begin == BEGIN_CONCURRENT;
 	x.may_lock = x.random != NULL && run->options.role >= AUTH_WRITE && !is_readonly(&run->at.state);
 	on.may_write = on.may_write && !is_readonly(&run->at.state);
@@ -458,6 +489,9 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	buf_fini(&random.bytes);
 	if (end != EXECUTION_WRITES) {
 		conclude(g, &x, end);
+		if (run->options.key != NULL && has_committed(g, &x, text->kind, end, &before) &&
+		    keyed_run_store(run, g->on.conn) != QUERY_OK)
+			end_segment(g, PLACE_FAILED);
 		return;
 	}
 	if (run->last_write <= run->at.step)
@@ -531,10 +565,12 @@ static void run_after_loss(struct segment *g, const struct query_statement *stat
 	struct execution x = {
 	    .statement = statement, .answer = &run->answer, .step = run->at.step, .error = &run->error};
 	bool describes = run_current(run)->kind == STEP_DESCRIBE;
+	bool ends = kind == SQL_ROLLBACK ||
+		    (kind == SQL_COMMIT && run->options.commits_lost_reads && !run->at.state.takes_rollback);
 
-	if (!describes && kind == SQL_ROLLBACK)
+	if (!describes && ends)
 		run->at.state.lost &= LOST_OBJECTS;
-	if (describes ? sql_is_control(kind) : kind == SQL_ROLLBACK)
+	if (describes ? sql_is_control(kind) : ends)
 		run_pass_without_rows(run);
 	else if (describes && !run->options.refuses_all && execution_describe(&g->on, &x) == EXECUTION_DONE)
 		run_pass_statement(run);
@@ -661,8 +697,9 @@ static void close_stream(struct segment *g)
 static bool must_pause(const struct segment *g)
 {
 	const struct stream_run *run = g->run;
+	const bool has_moved = run->at.step != run->start.step || run->at.offset != run->start.offset;
 
-	return g->place == PLACE_BATCH && g->has_entered && run->at.state.txn == TXN_NONE &&
+	return g->place == PLACE_BATCH && has_moved && run->at.state.txn == TXN_NONE &&
 	       run->at.step == run->pause.step && run->at.offset == run->pause.offset;
 }
 

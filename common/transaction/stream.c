@@ -8,6 +8,8 @@
 #include "common/query/ddl/dumped_tables.h"
 #include "common/sql/form.h"
 #include "common/sql/splitter.h"
+#include "common/transaction/commit_record.h"
+#include "common/transaction/keyed_run.h"
 #include "common/transaction/segment.h"
 #include "common/transaction/temporaries.h"
 
@@ -73,7 +75,8 @@ void stream_run_init(struct stream_run *run, struct stream *stream, struct pipel
 
 void stream_run_fini(struct stream_run *run)
 {
-	buf_fini(&run->answer.out);
+	step_answer_fini(&run->answer);
+	buf_fini(&run->receipt);
 	buf_fini(&run->temporaries);
 	buf_fini(&run->sql);
 }
@@ -82,6 +85,9 @@ void stream_run_go_on(struct stream_run *run)
 {
 	struct stream *stream = run->stream;
 
+	if (run->is_repeated)
+		commit_record_restore(run, &run->receipt);
+	run->is_repeated = false;
 	assert(run->at.state.lost == 0 || run->at.state.txn == TXN_NONE);
 	assert(run->at.state.txn != TXN_GROUP || run->at.state.is_in_group);
 	assert(run->at.state.txn != TXN_LOCK || stream->log.first == NULL); /* The writer has the log. */
@@ -338,6 +344,11 @@ enum query_code stream_run_write(struct stream_run *run, struct query_conn *c, s
 	run->has_begun = false;
 	run->next = PLACE_FAILED;
 	c->pace.outgrown = false;
+	if (!keyed_run_look_up(run, c)) {
+		*batch_lost = !conn_in_transaction(c);
+		*error = run->is_repeated ? (struct query_error){0} : run->error;
+		return error->code;
+	}
 	*batch_lost = query_savepoint_open(c, error) != QUERY_OK;
 	if (*batch_lost)
 		return error->code;
@@ -376,6 +387,8 @@ enum lock_need stream_run_locked(struct stream_run *run, struct query_conn *c, s
 	}
 	if (run->at.state.txn != TXN_NONE)
 		run->at.state.txn = TXN_LOCK;
+	if (!keyed_run_look_up(run, c))
+		return LOCK_NEEDS_ROLLBACK;
 	run_on_writer(&g);
 	if (run->next == PLACE_FAILED || g.is_lost)
 		return LOCK_NEEDS_ROLLBACK;

@@ -18,6 +18,7 @@
 
 #include "common/api/activity.h"
 #include "common/hrana/stored_sql.h"
+#include "common/query/idempotency/keys.h"
 #include "common/transaction/conn_pool.h"
 #include "common/transaction/place.h"
 #include "common/transaction/txn_log.h"
@@ -68,12 +69,20 @@ struct run_point {
 	size_t offset; /* into the text of a STEP_SEQUENCE */
 	struct stream_state state;
 	struct answer_mark answer;
+	bool has_committed; /* under the idempotency key */
 };
 
 enum stream_url {
 	URL_PLAIN,
 	URL_CONCURRENT, /* every BEGIN that may write is BEGIN CONCURRENT */
 	URL_PARALLEL,   /* see stream_state.is_parallel */
+};
+
+/* See keyed_run.h. */
+struct run_key {
+	char id[KEY_ID_SIZE];
+	uint8_t fingerprint[QUERY_FINGERPRINT_SIZE];
+	bool is_in_group;
 };
 
 struct run_options {
@@ -85,6 +94,9 @@ struct run_options {
 	bool tracks_autocommit;          /* see pipeline_tracks_autocommit() */
 	bool leaves_work_open;           /* with a loss: such a driver expects a transaction after this request */
 	bool refuses_all;                /* all further statements but ROLLBACK are refused with that error */
+	bool commits_lost_reads;   /* the lost transaction has only read, so a COMMIT as the first statement succeeds */
+	const struct run_key *key; /* NULL: the request has none, or cannot commit */
+	const struct replay_signer *signer; /* NULL: statements get no replay values */
 };
 
 struct stream_run {
@@ -98,6 +110,8 @@ struct stream_run {
 	bool is_in_subrequest;    /* which counts the current statement itself */
 
 	/* Private. */
+	struct buf receipt; /* of options.key; empty: none was found */
+	bool is_repeated;   /* the last segment has found the pipeline's record */
 	struct run_point at;
 	struct sql_work work;   /* of the current statement */
 	uint64_t changed_form;  /* likewise; see struct statement_cost */

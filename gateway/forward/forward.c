@@ -310,6 +310,17 @@ static bool is_admitted(const struct forward *f)
 				  activity_due(front_request_activity(req), req->deadline_ms));
 }
 
+#define KEY_HEADER_SIZE (sizeof(IDEMPOTENCY_KEY_HEADER ": ") + QUERY_REQUEST_ID_MAX)
+
+static const char *put_key_header(const struct front_request *req, char out[KEY_HEADER_SIZE])
+{
+	if (req->hrana == NULL || !req->hrana->has_key)
+		return IDEMPOTENCY_KEY_HEADER ":"; /* which is not sent */
+	snprintf(out, KEY_HEADER_SIZE, IDEMPOTENCY_KEY_HEADER ": %s",
+		 http_request_header(req->http, IDEMPOTENCY_KEY_HEADER));
+	return out;
+}
+
 enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em)
 {
 	const bool to_master = f->on_end == NULL;
@@ -318,7 +329,9 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	char wait[LOCK_WAIT_HEADER_SIZE], path[SCRIPT_PATH_SIZE], activity_header[ACTIVITY_HEADER_SIZE];
 	struct activity *activity = front_request_activity(req);
 	const bool drops_baton = req->hrana != NULL && req->hrana->drops_baton;
-	const char *const headers[] = {wait, drops_baton ? HRANA_DROPS_BATON_HEADER ": 1" : NULL, NULL};
+	char key[KEY_HEADER_SIZE];
+	const char *const headers[] = {wait, put_key_header(req, key),
+				       drops_baton ? HRANA_DROPS_BATON_HEADER ": 1" : NULL, NULL};
 	struct remote_request request = {
 	    .address = f->to.address,
 	    .path = req->query != NULL && req->hrana == NULL && req->load == NULL && req->step == NULL

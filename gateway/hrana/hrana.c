@@ -8,6 +8,7 @@
 #include <xxhash.h>
 
 #include "common/base/clock.h"
+#include "common/transaction/keyed_run.h"
 #include "common/transaction/unparsed.h"
 #include "gateway/parsed_size.h"
 
@@ -138,6 +139,24 @@ static void fail_unparsed(struct front_request *req, const void *body, size_t le
 	front_request_free(req);
 }
 
+/* Only /parallel/ takes a key, because an older node refuses that URL but would ignore the header. */
+static enum query_code read_key(struct hrana *h, struct query_error *error)
+{
+	const char *value = http_request_header(h->req->http, IDEMPOTENCY_KEY_HEADER);
+
+	h->has_key = value != NULL;
+	if (value == NULL)
+		return QUERY_OK;
+	if (h->url != URL_PARALLEL || pipeline_is_cursor(&h->pipeline))
+		return query_error_set(error, QUERY_BAD_REQUEST,
+				       IDEMPOTENCY_KEY_HEADER " works only for pipelines at " PARALLEL_PREFIX);
+	if (run_key_init(&h->key, value, h->req->query->activity->token, &h->pipeline, &h->baton, error) != QUERY_OK)
+		return error->code;
+	if (h->req->query->role < AUTH_WRITE)
+		h->key.id[0] = '\0';
+	return QUERY_OK;
+}
+
 void frontend_on_hrana(void *arg, struct http_request *http)
 {
 	const struct front_worker *w = http_worker_data(http_request_worker(http));
@@ -163,11 +182,13 @@ void frontend_on_hrana(void *arg, struct http_request *http)
 	}
 	h->baton = baton_parse(h->pipeline.baton);
 	h->drops_baton = pipeline_tracks_autocommit(&h->pipeline) && may_drop_baton(http);
-	if (h->req->query->role >= baton_role_needed(&h->baton)) {
+	if (h->req->query->role < baton_role_needed(&h->baton)) {
+		query_error_set_role(&error, "a PRAGMA of this stream", baton_role_needed(&h->baton),
+				     h->req->query->role);
+	} else if (read_key(h, &error) == QUERY_OK) {
 		front_request_dispatch(h->req);
 		return;
 	}
-	query_error_set_role(&error, "a PRAGMA of this stream", baton_role_needed(&h->baton), h->req->query->role);
 	front_request_fail_with(h->req, &error);
 }
 
@@ -211,6 +232,32 @@ static void refuse_accidental_close(struct hrana *h)
 				   "the statement after BEGIN";
 }
 
+static const struct replay_signer *signer_of(struct hrana *h)
+{
+	_Static_assert(sizeof(h->signer.secret) == TOKEN_HASH_SIZE, "the secret must fit");
+	if (!h->pipeline.wants_replay_values || h->url != URL_PARALLEL)
+		return NULL;
+	auth_get_secret(frontend_get_options(h->req->worker->frontend)->auth, h->signer.secret);
+	h->signer.token_name = h->req->query->activity->token;
+	return &h->signer;
+}
+
+/* The key is looked up before any statement runs, unless the baton proves that no copy of the request has run. In a
+ * group, /query does that for a write outside a transaction. */
+static void start_run(struct hrana *h)
+{
+	const bool looks_up = h->run.options.key != NULL && h->run.at.state.txn == TXN_NONE;
+	const struct catalog *catalog = looks_up && h->key.is_in_group ? frontend_get_catalog(h->req->http) : NULL;
+
+	if (catalog != NULL && (pipeline_ends_transaction(&h->pipeline) || h->run.at.state.lost != 0)) {
+		hrana_look_up_in_group(h, catalog);
+		return;
+	}
+	if (looks_up && catalog == NULL)
+		h->run.next = PLACE_BATCH;
+	hrana_go_on(h);
+}
+
 static void begin_run(struct hrana *h)
 {
 	const struct cluster_config *config = frontend_get_options(h->req->worker->frontend)->config;
@@ -224,6 +271,9 @@ static void begin_run(struct hrana *h)
 								h->loss.code != QUERY_OK &&
 								pipeline_leaves_work_open(&h->pipeline),
 					    .refuses_all = h->is_refused,
+					    .commits_lost_reads = h->commits_lost_reads && !h->is_refused,
+					    .key = hrana_is_keyed(h) && !h->is_refused ? &h->key : NULL,
+					    .signer = signer_of(h),
 					    .limits = {.ops_max = config->query.inline_ops,
 						       .deadline_ms = h->req->deadline_ms,
 						       .cancelled = query->cancelled,
@@ -242,7 +292,7 @@ static void begin_run(struct hrana *h)
 			h->samples[query->statement_count++] = h->pipeline.steps[i].statement;
 	activity_set_sql(query->activity, h->samples, query->statement_count);
 	h->timing = TIMING_READ_WHOLE;
-	hrana_go_on(h);
+	start_run(h);
 }
 
 /* False: the request would begin a transaction during a switchover. */
@@ -278,10 +328,15 @@ static bool look_up_outcome(struct hrana *h)
 	struct buf response = {0};
 	enum outcome outcome = streams_find_outcome(streams_of(h), h->baton.key, hash_request(h), &response);
 
+	/* Its reads came from committed snapshots. Without a key, the COMMIT fails as in release 0.4.0. */
+	h->commits_lost_reads = h->has_key && outcome == OUTCOME_NOT_RECORDED && baton_is_live(&h->baton) &&
+				!h->baton.has_written && !pipeline_may_commit(&h->pipeline, &h->baton);
 	if (outcome == OUTCOME_REPEATED)
 		reply_again(h, &response);
 	else if (outcome == OUTCOME_CANCELLED)
 		query_error_set(&h->loss, QUERY_CANCELLED, ACTIVITY_CANCELLED "; send ROLLBACK to go on");
+	else if (hrana_is_keyed(h) && !h->key.is_in_group) /* A commit would be found by its record. */
+		query_error_set(&h->loss, QUERY_STREAM_EXPIRED, STREAM_GONE(""));
 	else if (outcome == OUTCOME_IN_DOUBT || (outcome == OUTCOME_NOT_RECORDED && hrana_may_repeat_commit(h)))
 		h->loss = (struct query_error){
 		    .code = QUERY_STREAM_EXPIRED, .outcome_unknown = true, .message = HRANA_IN_DOUBT};
@@ -337,6 +392,7 @@ void hrana_start(struct front_request *req, uint64_t term)
 		return;
 	}
 	h->has_started = true;
+	h->key.is_in_group = hrana_is_keyed(h) && frontend_get_catalog(req->http) != NULL;
 	if (h->baton.id != NULL && !take_stream(h, token, term))
 		return;
 	if (h->stream == NULL) {

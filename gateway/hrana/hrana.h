@@ -27,6 +27,9 @@ struct hrana {
 	enum stream_url url;
 	bool drops_baton; /* see pipeline_tracks_autocommit() */
 	struct baton baton;
+	bool has_key;       /* the request has the header IDEMPOTENCY_KEY_HEADER */
+	struct run_key key; /* its id is "" unless the request may also commit */
+	struct replay_signer signer;
 	uint64_t abandoned_key;  /* of a transaction that is reported as lost, but that the master may still have */
 	struct query_error loss; /* for run_options.loss */
 	struct query_statement
@@ -34,6 +37,7 @@ struct hrana {
 
 	bool has_started;             /* hrana_start() was called */
 	bool has_taken_stream;        /* the baton was current, so no copy of the request has run */
+	bool commits_lost_reads;      /* see struct run_options */
 	bool is_refused;              /* the run only reports h->loss */
 	bool is_in_gate;              /* it is counted in txn_gate.open */
 	struct client_stream *stream; /* NULL: the run has not begun */
@@ -48,6 +52,11 @@ struct hrana {
 /* ---- hrana.c */
 
 void hrana_free(struct hrana *h); /* for front_request_free(); NULL is fine */
+
+static inline bool hrana_is_keyed(const struct hrana *h)
+{
+	return h->key.id[0] != '\0';
+}
 
 /* Closes the stream, which rolls back its transaction. */
 void hrana_end_run(struct hrana *h);

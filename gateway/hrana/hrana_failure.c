@@ -133,7 +133,7 @@ void hrana_fail_with(struct hrana *h, const struct query_error *failure)
 		code = QUERY_NO_QUORUM;
 	query_error_set(&error, code, "%s%s", cause->message,
 			h->has_written ? "; earlier statements of this request may have been committed" : "");
-	error.outcome_unknown = cause->outcome_unknown || h->has_written;
+	error.outcome_unknown = cause->outcome_unknown || h->has_written || (code == QUERY_GONE && hrana_is_keyed(h));
 	error.reason = cause->reason;
 	if (h->stream != NULL)
 		stream_run_note(&h->run, code);

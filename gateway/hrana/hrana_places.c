@@ -206,6 +206,7 @@ static void end_segment(struct hrana *h)
 	if (h->run.met_conflict)
 		front_count(&h->req->worker->counts.conflicts);
 	h->run.met_conflict = false;
+	h->has_written |= h->run.is_repeated;
 	stream_run_go_on(&h->run);
 }
 

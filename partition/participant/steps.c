@@ -126,6 +126,8 @@ static enum query_code keep_receipt(struct work *w, struct query_error *error)
 	enum query_code code;
 
 	assert(w->verdict.stores == STORED_COMMITTED);
+	if (receipts_is_of_pipeline(w->step->other_results, w->step->other_results_len))
+		return receipts_keep(w->c, &w->request, w->step->other_results, w->step->other_results_len, error);
 	step_reply_encode_head(&encoded, &own);
 	buf_put(&encoded, w->results.data, w->results.len);
 	if (encoded.failed || !step_reply_decode(&own, encoded.data, encoded.len))

@@ -74,37 +74,45 @@ static void add_row(struct slice *s, enum feed_op op, const struct moved_table *
 	s->bytes += out->len - offset;
 }
 
+/* Appends the receipts of one table after *last, as far as the slice has room. Returns SQLite's result code. */
+static int put_receipts(struct slice *s, const char *table, int64_t *last, struct buf *out)
+{
+	struct sql_cursor q;
+
+	if (s->copy->kind != TABLE_PARTITIONED || s->has_more_receipts ||
+	    !sql_table_exists(s->tables.db, "main", table))
+		return SQLITE_OK;
+	q = sql_open(s->tables.db, "SELECT seq, request_id, fingerprint, answer FROM %s WHERE seq > ?", table);
+	sql_bind_int(&q, *last);
+	for (; !(s->has_more_receipts = !has_room(s)) && sql_next(&q); s->entries++) {
+		*last = sql_int(&q, 0);
+		for (int i = 1; i <= 3; i++) {
+			const void *bytes = i == 1 ? sqlite3_column_text(q.stmt, i) : sqlite3_column_blob(q.stmt, i);
+
+			out->failed |= bytes == NULL;
+			buf_put_blob(out, bytes, (size_t)sqlite3_column_bytes(q.stmt, i) + (i == 1));
+		}
+		s->bytes = out->len;
+	}
+	sql_check(&q, out->failed ? SQLITE_NOMEM : SQLITE_OK);
+	return sql_close(&q);
+}
+
 /* A receipt does not say which keys its request had, so every target gets all. */
 static enum query_code add_receipts(struct slice *s)
 {
-	static const char sql[] = "SELECT seq, request_id, fingerprint, answer FROM _grizzly_receipts WHERE seq > ?";
-	sqlite3 *db = s->tables.db;
-	struct sql_cursor q = {0};
 	struct buf receipts = {0};
+	int rc = put_receipts(s, RECEIPTS_TABLE, &s->copy->receipt, &receipts);
 
-	if (s->copy->kind == TABLE_PARTITIONED && sql_table_exists(db, "main", "_grizzly_receipts")) {
-		q = sql_open(db, "%s", sql);
-		sql_bind_int(&q, s->copy->receipt);
-		for (; !(s->has_more_receipts = !has_room(s)) && sql_next(&q); s->entries++) {
-			s->copy->receipt = sql_int(&q, 0);
-			for (int i = 1; i <= 3; i++) {
-				const void *bytes =
-				    i == 1 ? sqlite3_column_text(q.stmt, i) : sqlite3_column_blob(q.stmt, i);
-
-				receipts.failed |= bytes == NULL;
-				buf_put_blob(&receipts, bytes, (size_t)sqlite3_column_bytes(q.stmt, i) + (i == 1));
-			}
-			s->bytes = receipts.len;
-		}
-	}
+	if (rc == SQLITE_OK)
+		rc = put_receipts(s, RECEIPTS_KEYS_TABLE, &s->copy->key_receipt, &receipts);
 	for (unsigned p = 0; (p = partition_set_next(s->copy->targets, p)) != 0;) {
 		buf_clear(&s->copy->slices[p]);
 		buf_put_blob(&s->copy->slices[p], receipts.data, receipts.len);
 		buf_put_u8(&s->copy->slices[p], FEED_VERSION);
 	}
-	sql_check(&q, receipts.failed ? SQLITE_NOMEM : SQLITE_OK);
 	buf_fini(&receipts);
-	return mover_check(s->m, sql_close(&q));
+	return mover_check(s->m, rc);
 }
 
 static enum query_code add_events(struct slice *s, const struct feed_row *row)

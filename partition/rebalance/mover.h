@@ -87,6 +87,7 @@ struct copy {
 	/* The progress: the next event of the feed, the last receipt, and the scan of the tables. */
 	uint64_t event;
 	int64_t receipt;
+	int64_t key_receipt; /* It is not stored: a new master sends those of idempotency keys again. */
 	struct buf position;
 	uint64_t scanned;
 

@@ -15,6 +15,8 @@
 #include "common/query/repeatable.h"
 #include "common/rows/results.h"
 #include "common/transaction/as_query.h"
+#include "common/transaction/commit_record.h"
+#include "common/transaction/keyed_run.h"
 #include "common/transaction/segment.h"
 
 #define DEFERRED_READS_MIN 3 /* fewer reads are cheaper at a cut, one by one */
@@ -34,6 +36,7 @@ struct stream_call {
 	struct group_txn *own;               /* of STREAM_WRITE */
 	struct cut *left_cut;                /* keeps new statistics back while its reads are repeated */
 	struct query_request batch; /* of STREAM_EXECUTE, which has no `request`, and a `step` only for an error */
+	struct group_receipt receipt; /* of STREAM_COMMIT with an idempotency key */
 	struct query_request *pragma;
 	enum pragma_switch which; /* that it sets */
 
@@ -61,6 +64,8 @@ static void free_call(struct stream_call *c)
 	answer_reader_fini(&c->hasher);
 	buf_fini(&c->call.results);
 	buf_fini(&c->response);
+	buf_fini(&c->receipt.record);
+	buf_fini(&c->receipt.found);
 	free(c);
 }
 
@@ -478,10 +483,12 @@ static void execute_batch(struct stream_call *c)
 	c->batch.role = run->options.role;
 	c->batch.document = c; /* so that an error has its position in the text */
 	memcpy(c->batch.trace_id, c->h->req->query->trace_id, sizeof(c->batch.trace_id));
-	if (as_query_copy_batch(run, group_txn_batch_max(c->t->txn), &c->batch, &c->call.commits))
-		execute(c, &c->batch, &run->at.state.conn.counters, on_executed);
-	else
+	if (!as_query_copy_batch(run, group_txn_batch_max(c->t->txn), &c->batch, &c->call.commits)) {
 		fail(c, QUERY_INTERNAL, "out of memory");
+		return;
+	}
+	c->call.commits &= run->options.key == NULL; /* The record needs the results first. */
+	execute(c, &c->batch, &run->at.state.conn.counters, on_executed);
 }
 
 /* The statement follows the reads of the cut, and the savepoints and PRAGMAs that the stream has executed by itself. */
@@ -512,6 +519,36 @@ static void on_control(struct stream_call *c)
 	buf_puts(&c->response, c->kind == STREAM_WRITE ? "}" : "{\"status\":\"ok\"}");
 	c->h->has_written |= c->kind != STREAM_LOCK_ALL;
 	finish(c, NULL, c->kind == STREAM_COMMIT);
+}
+
+/* Another stream may have committed under the same key meanwhile. */
+static void on_keyed_commit(struct stream_call *c)
+{
+	struct stream_run *run = &c->h->run;
+
+	if (!keyed_run_take_receipt(run, &c->receipt.found)) {
+		run->error.outcome_unknown = true;
+		finish(c, &run->error, true);
+		return;
+	}
+	run->at.has_committed = true;
+	on_control(c);
+}
+
+static void commit_with_key(struct stream_call *c)
+{
+	const struct stream_run *run = &c->h->run;
+	struct query_error error;
+
+	c->receipt.request =
+	    (struct query_request){.request_id = run->options.key->id, .fingerprint = run->options.key->fingerprint};
+	c->then = on_keyed_commit;
+	if (run->at.has_committed || run->receipt.len > 0)
+		fail(c, QUERY_BAD_REQUEST, RECEIPTS_KEY_REUSED);
+	else if (commit_record_encode(&c->receipt.record, run, RECORD_BEFORE_COMMIT, &error) != QUERY_OK)
+		finish(c, &error, true);
+	else
+		group_txn_commit_once(c->t->txn, &c->call, KEY_PARTITION, &c->receipt);
 }
 
 static void start_operation(struct stream_call *c)
@@ -549,6 +586,8 @@ static void start_operation(struct stream_call *c)
 		group_txn_write(*txn, &c->call, c->request, &c->response);
 	} else if (c->kind == STREAM_LOCK_ALL) {
 		group_txn_lock_all(*txn, &c->call);
+	} else if (h->run.options.key != NULL) {
+		commit_with_key(c);
 	} else {
 		group_txn_commit(*txn, &c->call, 0);
 	}

@@ -71,6 +71,7 @@ struct txn_operation {
 	const struct query_request *request; /* NULL: it has no statements, or has ended */
 	struct buf *response;                /* of TXN_OP_WRITE */
 	unsigned decider;                    /* of TXN_OP_COMMIT; 0: any */
+	struct group_receipt *receipt;       /* likewise; NULL: none */
 	size_t start;                        /* its first entry in the log */
 
 	/* Its progress, which rewind_operation() resets for a new attempt. */

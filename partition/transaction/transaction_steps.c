@@ -11,9 +11,17 @@
 #define ENDING_MS        2000 /* for `resolve` and `finish`, also beyond the operation's deadline */
 #define TRIES_GIVING_WAY 8    /* after them an operation wins its deadlocks, so that it does not starve */
 
+/* The request whose receipt the operation stores; NULL: none. */
+static const struct query_request *receipt_request_of(const struct group_txn *t)
+{
+	if (t->op.receipt != NULL)
+		return &t->op.receipt->request;
+	return t->op.kind == TXN_OP_WRITE && t->op.request->request_id != NULL ? t->op.request : NULL;
+}
+
 static const char *request_id_of(const struct group_txn *t)
 {
-	return t->op.kind == TXN_OP_WRITE ? t->op.request->request_id : NULL;
+	return receipt_request_of(t) != NULL ? receipt_request_of(t)->request_id : NULL;
 }
 
 static enum query_code send_step(struct group_txn *t, struct step_sending *sending, struct step *step,
@@ -24,7 +32,7 @@ static enum query_code send_step(struct group_txn *t, struct step_sending *sendi
 
 	step->request_id = step->kind != STEP_KIND_FINISH ? request_id_of(t) : NULL;
 	if (step->request_id != NULL)
-		query_request_fingerprint(t->op.request, step->fingerprint);
+		query_request_fingerprint(receipt_request_of(t), step->fingerprint);
 	sending->catalog = t->catalog;
 	sending->step = step;
 	sending->arg = t;
@@ -74,8 +82,9 @@ static void note_reply(struct group_txn *t, unsigned partition, struct step_repl
 {
 	if (partition != t->catalog->self && t->op.kind != TXN_OP_EXECUTE)
 		remote_asker_count_step(&t->asker, t->catalog, partition, clock_mono_us() - t->op.round_us);
-	if (reply->answer_len > 0 && t->op.kind == TXN_OP_WRITE && t->op.results_at != RESULTS_IN_RECEIPT) {
-		buf_put(t->op.response, reply->answer, reply->answer_len);
+	if (reply->answer_len > 0 && request_id_of(t) != NULL && t->op.results_at != RESULTS_IN_RECEIPT) {
+		buf_put(t->op.receipt != NULL ? &t->op.receipt->found : t->op.response, reply->answer,
+			reply->answer_len);
 		t->op.results_at = RESULTS_IN_RECEIPT;
 		t->op.call->lsn = reply->lsn;
 	}
@@ -143,8 +152,10 @@ static bool fill_step(struct group_txn *t, unsigned partition, struct step *step
 	t->in[partition].state = PART_IDLE;
 	t->in[partition].is_current = false;
 	if (step->kind == STEP_KIND_DECIDE && request_id_of(t) != NULL) {
-		step->other_results = t->op.results.data;
-		step->other_results_len = t->op.results.len;
+		const struct buf *results = t->op.receipt != NULL ? &t->op.receipt->record : &t->op.results;
+
+		step->other_results = results->data;
+		step->other_results_len = results->len;
 	}
 	return step->kind > STEP_KIND_DECIDE || txn_fill_step(t, partition, only_locks ? 0 : t->count, step);
 }
@@ -263,9 +274,9 @@ void txn_find_receipt(struct group_txn *t)
 	struct query_error error;
 
 	txn_move(t, ROUTER_FINDING_RECEIPT);
-	if (request_id_of(t) != NULL && t->catalog != NULL && t->op.results_at != RESULTS_IN_RECEIPT &&
-	    t->op.end == GROUP_FAILED && !t->op.error.outcome_unknown && t->op.error.code != QUERY_TIMEOUT &&
-	    t->role >= query_text_role(t->op.request))
+	if (t->op.kind == TXN_OP_WRITE && request_id_of(t) != NULL && t->catalog != NULL &&
+	    t->op.results_at != RESULTS_IN_RECEIPT && t->op.end == GROUP_FAILED && !t->op.error.outcome_unknown &&
+	    t->op.error.code != QUERY_TIMEOUT && t->role >= query_text_role(t->op.request))
 		where = t->op.is_planned ? t->parts : t->catalog->members;
 	if (t->commit.cause == STEP_STATUS_FAILED && t->commit.culprit != 0 && !is_sql_error(&t->commit.error))
 		partition_set_remove(&where, t->commit.culprit);

@@ -37,7 +37,7 @@ common/claims/rules            common/api
 common/claims                  common/api common/claims/rules
 common/claims/finder           common/sql common/api common/probe common/query/functions common/query
 common/claims/finder           common/claims/rules common/claims
-common/transaction             common/claims/finder
+common/transaction             common/claims/finder common/query/functions
 common/transaction             common/sql common/api common/store common/query common/rows common/hrana
 common/wire                    common/auth common/wal
 console                        common/http

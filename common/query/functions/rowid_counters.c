@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <ctype.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -14,6 +15,7 @@
 
 struct rowid_counters {
 	bool are_permanent;
+	_Atomic uint64_t gap_until_ms;
 	pthread_mutex_t mutex;
 	struct rowid_counter buckets[BUCKETS][BUCKET_SIZE];
 };
@@ -72,24 +74,47 @@ void rowid_counters_unlock(struct rowid_counters *all)
 	pthread_mutex_unlock(&all->mutex);
 }
 
-static void reset(struct rowid_counter *n)
+/* No transaction of the former master has keys in a new table, so it gets no gap. */
+static void reset(const struct rowid_counters *all, struct rowid_counter *n)
 {
 	if (n->holders == 0)
-		*n = (struct rowid_counter){.table = n->table};
+		*n = (struct rowid_counter){.table = n->table, .gap_until_ms = all->gap_until_ms};
 }
 
 void rowid_counters_reset(struct rowid_counters *all, const char *table)
 {
 	if (table != NULL) {
-		reset(rowid_counters_lock(all, rowid_counters_hash(table)));
+		reset(all, rowid_counters_lock(all, rowid_counters_hash(table)));
 		rowid_counters_unlock(all);
 		return;
 	}
+	all->gap_until_ms = 0;
 	pthread_mutex_lock(&all->mutex);
 	for (size_t b = 0; b < BUCKETS; b++)
 		for (size_t i = 0; i < BUCKET_SIZE && all->buckets[b][i].table != 0; i++)
-			reset(&all->buckets[b][i]);
+			reset(all, &all->buckets[b][i]);
 	pthread_mutex_unlock(&all->mutex);
+}
+
+void rowid_counters_begin_gap(struct rowid_counters *all, uint64_t now_ms)
+{
+	all->gap_until_ms = now_ms + ROWID_GAP_MS;
+}
+
+bool rowid_counters_have_gap(const struct rowid_counters *all, uint64_t now_ms)
+{
+	return now_ms < all->gap_until_ms;
+}
+
+int64_t rowid_counters_gap_end(const struct rowid_counters *all, struct rowid_counter *n, int64_t largest)
+{
+	const uint64_t until_ms = all->gap_until_ms;
+
+	if (n->gap_until_ms != until_ms) {
+		n->gap_until_ms = until_ms;
+		n->gap_end = largest < INT64_MAX / 2 ? largest + ROWID_GAP : 0;
+	}
+	return n->gap_end;
 }
 
 bool rowid_holds_add(struct rowid_holds *holds, struct rowid_counters *all, uint64_t table)

@@ -4,6 +4,9 @@
  *
  * With query.reserve_rowids the counters are permanent: all transactions use them, and they only rise. Otherwise a
  * table's reservations end with the last transaction that holds its counter.
+ *
+ * After a failover, drivers replay their open transactions, which need the keys that the former master gave them. So for
+ * ROWID_GAP_MS, writes at /parallel/ leave a gap of ROWID_GAP above the largest key that a table had.
  */
 #ifndef GRIZZLY_COMMON_QUERY_FUNCTIONS_ROWID_COUNTERS_H
 #define GRIZZLY_COMMON_QUERY_FUNCTIONS_ROWID_COUNTERS_H
@@ -12,12 +15,17 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#define ROWID_GAP    1000
+#define ROWID_GAP_MS 10000
+
 /* A write that commits at once must only avoid `reserved`, because it sees all other rows. So it leaves no gap if it
  * fails or is repeated. An open transaction has an older snapshot, and must avoid the other rowids as well. */
 struct rowid_counter {
 	uint64_t table;   /* rowid_counters_hash() of its name */
 	int64_t reserved; /* the largest rowid that an open transaction was given */
 	int64_t used;     /* the largest one that the writer has inserted; if permanent, any connection */
+	int64_t gap_end;  /* the last rowid of the gap */
+	uint64_t gap_until_ms; /* of the failover for which gap_end was set */
 
 	/* Unless permanent. */
 	uint64_t used_lsn;   /* a snapshot with this record has all rows that count in `used` */
@@ -43,6 +51,11 @@ uint64_t rowid_counters_hash(const char *table);
 struct rowid_counter *rowid_counters_lock(struct rowid_counters *all, uint64_t table);
 void rowid_counters_unlock(struct rowid_counters *all);
 void rowid_counters_reset(struct rowid_counters *all, const char *table); /* NULL: all tables */
+
+void rowid_counters_begin_gap(struct rowid_counters *all, uint64_t now_ms);
+bool rowid_counters_have_gap(const struct rowid_counters *all, uint64_t now_ms);
+/* Returns the last rowid of the table's gap. n is locked, and largest is the table's largest key. */
+int64_t rowid_counters_gap_end(const struct rowid_counters *all, struct rowid_counter *n, int64_t largest);
 
 /* Does nothing if the transaction holds that counter already. False: out of memory. */
 bool rowid_holds_add(struct rowid_holds *holds, struct rowid_counters *all, uint64_t table);

@@ -5,7 +5,8 @@
  *   seq          1, 2, 3, … without gaps: rows are added behind the last and removed before the first
  *   request_id   the client's
  *   lsn          of the log record that has the write and this row
- *   time_ms      wall clock of the master that wrote it; only informs
+ *   time_ms      wall clock of the master that wrote it; only informs. For keys instead their horizon: the latest time
+ *                of a key before this row, removed ones too. So the first row says which keys may have been removed
  *   bytes        what the row counts for: RECEIPTS_ROW_BYTES and the lengths of request_id and answer
  *   bytes_end    the sum of bytes of this row and all before it, removed ones too
  *   fingerprint  query_request_fingerprint()
@@ -15,30 +16,39 @@
 
 #include <inttypes.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/query/conn.h"
+#include "common/query/idempotency/keys.h"
 
-#define TABLE          RECEIPTS_PREFIX "receipts"
 #define PRUNE_ROWS_MIN 4
 
-static const char create_sql[] =
-    "CREATE TABLE " TABLE "(seq INTEGER PRIMARY KEY, request_id TEXT NOT NULL UNIQUE, lsn INTEGER NOT NULL, "
-    "time_ms INTEGER NOT NULL, bytes INTEGER NOT NULL, bytes_end INTEGER NOT NULL, fingerprint BLOB NOT NULL, "
-    "answer BLOB NOT NULL)";
+const uint8_t receipts_any_fingerprint[QUERY_FINGERPRINT_SIZE] = {0};
 
-static const char *const statement_sql[RECEIPTS_STATEMENT_COUNT] = {
-    [RECEIPTS_FIND] = "SELECT lsn, fingerprint, answer FROM " TABLE " WHERE request_id = ?1",
-    [RECEIPTS_LAST] = "SELECT seq, bytes_end FROM " TABLE " ORDER BY seq DESC LIMIT 1",
-    [RECEIPTS_OLDEST] = "SELECT seq, bytes_end - bytes FROM " TABLE " ORDER BY seq LIMIT 1",
-    [RECEIPTS_INSERT] = "INSERT INTO " TABLE " VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)",
-    [RECEIPTS_DELETE] = "DELETE FROM " TABLE " WHERE seq = ?1",
-};
+#define CREATE_SQL(table)                                                                                              \
+	"CREATE TABLE " table "(seq INTEGER PRIMARY KEY, request_id TEXT NOT NULL UNIQUE, lsn INTEGER NOT NULL, "      \
+	"time_ms INTEGER NOT NULL, bytes INTEGER NOT NULL, bytes_end INTEGER NOT NULL, fingerprint BLOB NOT NULL, "    \
+	"answer BLOB NOT NULL)"
+
+#define STATEMENT_SQL(table)                                                                                           \
+	{                                                                                                              \
+		[RECEIPTS_FIND] = "SELECT lsn, fingerprint, answer FROM " table " WHERE request_id = ?1",              \
+		[RECEIPTS_LAST] =                                                                                      \
+		    "SELECT seq, bytes_end, time_ms, request_id FROM " table " ORDER BY seq DESC LIMIT 1",             \
+		[RECEIPTS_OLDEST] = "SELECT seq, bytes_end - bytes, time_ms FROM " table " ORDER BY seq LIMIT 1",      \
+		[RECEIPTS_INSERT] = "INSERT INTO " table " VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)",                    \
+		[RECEIPTS_DELETE] = "DELETE FROM " table " WHERE seq = ?1",                                            \
+	}
+
+static const char *const sql_of_ids[RECEIPTS_STATEMENT_COUNT] = STATEMENT_SQL(RECEIPTS_TABLE);
+static const char *const sql_of_keys[RECEIPTS_STATEMENT_COUNT] = STATEMENT_SQL(RECEIPTS_KEYS_TABLE);
 
 /* The two ends of the table. */
 struct ends {
 	int64_t last_seq;
 	int64_t bytes_end;
+	int64_t time_ms; /* for the next row */
 };
 
 /* Our own statements' failures: never the client's fault. */
@@ -47,28 +57,51 @@ static enum query_code failed(struct query_conn *c, int rc, struct query_error *
 	enum query_code code = conn_error(c, rc, error);
 
 	if (code == QUERY_SQL_ERROR || code == QUERY_CONSTRAINT || code == QUERY_FORBIDDEN)
-		code = query_error_set(error, QUERY_INTERNAL, "the table " TABLE " cannot be used: %s",
+		code = query_error_set(error, QUERY_INTERNAL, "the idempotency records cannot be used: %s",
 				       sqlite3_errmsg(c->db));
 	return code;
 }
 
 /* ---- statements */
 
-void receipts_fini(struct receipts *r)
+void receipts_init(struct receipts *r, uint64_t age_max_ms)
+{
+	*r = (struct receipts){.of_ids.name = RECEIPTS_TABLE, .of_keys.name = RECEIPTS_KEYS_TABLE};
+	receipt_ages_init(&r->of_ids.ages, age_max_ms, clock_mono_ms());
+	r->of_keys.ages = r->of_ids.ages;
+}
+
+static void forget_statements(struct receipt_table *t)
 {
 	size_t i;
 
 	for (i = 0; i < RECEIPTS_STATEMENT_COUNT; i++) {
-		sqlite3_finalize(r->statements[i]); /* returns an old step's error, already dealt with */
-		r->statements[i] = NULL;
+		sqlite3_finalize(t->statements[i]); /* returns an old step's error, already dealt with */
+		t->statements[i] = NULL;
 	}
 }
 
+void receipts_fini(struct receipts *r)
+{
+	forget_statements(&r->of_ids);
+	forget_statements(&r->of_keys);
+}
+
+static struct receipt_table *table_of(struct query_conn *c, const char *id)
+{
+	return is_key_id(id) ? &c->receipts.of_keys : &c->receipts.of_ids;
+}
+
+static bool has_keys(const struct query_conn *c, const struct receipt_table *t)
+{
+	return t == &c->receipts.of_keys;
+}
+
 /* The statement stays trusted until finish(), because SQLite may prepare it anew in a step. */
-static struct sql_cursor open_statement(struct query_conn *c, enum receipts_statement which)
+static struct sql_cursor open_statement(struct query_conn *c, struct receipt_table *t, enum receipts_statement which)
 {
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
-	return sql_open_cached(c->db, &c->receipts.statements[which], statement_sql[which]);
+	return sql_open_cached(c->db, &t->statements[which], (has_keys(c, t) ? sql_of_keys : sql_of_ids)[which]);
 }
 
 static enum query_code finish(struct query_conn *c, int rc, struct query_error *error)
@@ -78,9 +111,9 @@ static enum query_code finish(struct query_conn *c, int rc, struct query_error *
 }
 
 /* The first receipt creates the table. Returns false after an error, too. */
-static bool has_table(sqlite3 *db, int *rc)
+static bool has_table(sqlite3 *db, const char *name, int *rc)
 {
-	return sql_query_int(db, rc, "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = '" TABLE "'");
+	return sql_query_int(db, rc, "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = %Q", name);
 }
 
 /* ---- finding */
@@ -88,19 +121,20 @@ static bool has_table(sqlite3 *db, int *rc)
 /* Opens a cursor, and returns whether it stands on the receipt. */
 static bool seek(struct query_conn *c, const char *id, struct sql_cursor *q)
 {
+	struct receipt_table *t = table_of(c, id);
 	int rc = SQLITE_OK;
 
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
-	if (c->receipts.statements[RECEIPTS_FIND] != NULL || has_table(c->db, &rc)) {
-		*q = open_statement(c, RECEIPTS_FIND);
+	if (t->statements[RECEIPTS_FIND] != NULL || has_table(c->db, t->name, &rc)) {
+		*q = open_statement(c, t, RECEIPTS_FIND);
 		sql_bind_text(q, id);
 		if (sql_next(q))
 			return true;
-		if (sql_close(q) != SQLITE_ERROR || has_table(c->db, &rc))
+		if (sql_close(q) != SQLITE_ERROR || has_table(c->db, t->name, &rc))
 			return false;
 	}
 	/* The table may have gone with the transaction that made it; then the statements go, too. */
-	receipts_fini(&c->receipts);
+	forget_statements(t);
 	*q = (struct sql_cursor){.rc = rc};
 	return false;
 }
@@ -108,14 +142,19 @@ static bool seek(struct query_conn *c, const char *id, struct sql_cursor *q)
 static enum query_code take_answer(struct query_conn *c, const struct query_request *request, struct buf *out,
 				   uint64_t *lsn, struct query_error *error)
 {
-	sqlite3_stmt *stmt = c->receipts.statements[RECEIPTS_FIND];
+	sqlite3_stmt *stmt = table_of(c, request->request_id)->statements[RECEIPTS_FIND];
 	uint8_t fingerprint[QUERY_FINGERPRINT_SIZE];
 	const void *kept = sqlite3_column_blob(stmt, 1), *answer;
+	bool is_same;
 
 	query_request_fingerprint(request, fingerprint);
 	*lsn = (uint64_t)sqlite3_column_int64(stmt, 0);
-	if (kept == NULL || sqlite3_column_bytes(stmt, 1) != QUERY_FINGERPRINT_SIZE ||
-	    memcmp(kept, fingerprint, QUERY_FINGERPRINT_SIZE) != 0)
+	is_same = memcmp(fingerprint, receipts_any_fingerprint, QUERY_FINGERPRINT_SIZE) == 0 ||
+		  (kept != NULL && sqlite3_column_bytes(stmt, 1) == QUERY_FINGERPRINT_SIZE &&
+		   memcmp(kept, fingerprint, QUERY_FINGERPRINT_SIZE) == 0);
+	if (!is_same && is_key_id(request->request_id))
+		return query_error_set(error, QUERY_BAD_REQUEST, RECEIPTS_KEY_REUSED);
+	if (!is_same)
 		return query_error_set(
 		    error, QUERY_BAD_REQUEST,
 		    "request_id \"%s\" was used for another request, which was executed at lsn %" PRIu64,
@@ -124,8 +163,34 @@ static enum query_code take_answer(struct query_conn *c, const struct query_requ
 	if (answer == NULL)
 		return failed(c, SQLITE_NOMEM, error); /* no answer is empty */
 	buf_put(out, answer, (size_t)sqlite3_column_bytes(stmt, 2));
-	buf_puts(out, ",\"repeated\":true");
+	if (!receipts_is_of_pipeline(answer, 1))
+		buf_puts(out, ",\"repeated\":true");
 	return out->failed ? failed(c, SQLITE_NOMEM, error) : QUERY_OK;
+}
+
+/* After seek() has not found the key. A horizon in the future comes from a clock that was set back since, and would refuse
+ * all writes until then. */
+static enum query_code check_horizon(struct query_conn *c, const char *id, struct query_error *error)
+{
+	struct receipt_table *t = &c->receipts.of_keys;
+	const int64_t key_ms = (int64_t)key_id_time_ms(id);
+	struct sql_cursor q;
+	int64_t horizon_ms;
+
+	if (key_ms == 0 || t->statements[RECEIPTS_FIND] == NULL) /* It has no time, or there is no table. */
+		return QUERY_OK;
+	q = open_statement(c, t, RECEIPTS_OLDEST);
+	horizon_ms = sql_next(&q) ? sql_int(&q, 2) : 0;
+	if (finish(c, sql_close(&q), error) != QUERY_OK)
+		return error->code;
+	if (key_ms > horizon_ms || horizon_ms > (int64_t)(clock_wall_us() / 1000))
+		return QUERY_OK;
+	query_error_set(
+	    error, QUERY_GONE,
+	    "the idempotency key is older than the records that are kept, so an earlier copy of the request "
+	    "may have been committed; if there was none, check the client's clock");
+	error->outcome_unknown = true;
+	return error->code;
 }
 
 enum query_code receipts_find(struct query_conn *c, const struct query_request *request, struct buf *out, bool *found,
@@ -136,7 +201,9 @@ enum query_code receipts_find(struct query_conn *c, const struct query_request *
 
 	if ((*found = seek(c, request->request_id, &q)))
 		code = take_answer(c, request, out, lsn, error);
-	return finish(c, sql_close(&q), error) == QUERY_OK ? code : error->code;
+	if (finish(c, sql_close(&q), error) != QUERY_OK)
+		return error->code;
+	return !*found && is_key_id(request->request_id) ? check_horizon(c, request->request_id, error) : code;
 }
 
 enum query_code query_find_write(struct query_conn *c, const char *request_id, bool *found, uint64_t *lsn,
@@ -154,18 +221,19 @@ enum query_code query_find_write(struct query_conn *c, const char *request_id, b
 static int insert(struct query_conn *c, const struct query_request *request, const void *answer, size_t len,
 		  int64_t bytes, struct ends *e)
 {
-	struct sql_cursor q = open_statement(c, RECEIPTS_INSERT);
+	struct receipt_table *t = table_of(c, request->request_id);
+	struct sql_cursor q = open_statement(c, t, RECEIPTS_INSERT);
 	uint64_t lsn = c->options.next_lsn != NULL ? c->options.next_lsn(c->options.next_lsn_arg) : 0;
 	uint8_t fingerprint[QUERY_FINGERPRINT_SIZE];
 
 	query_request_fingerprint(request, fingerprint);
 	e->last_seq++;
 	e->bytes_end += bytes;
-	receipt_ages_note(&c->receipts.ages, e->last_seq, clock_mono_ms());
+	receipt_ages_note(&t->ages, e->last_seq, clock_mono_ms());
 	sql_bind_int(&q, e->last_seq);
 	sql_bind_text(&q, request->request_id);
 	sql_bind_int(&q, (int64_t)lsn);
-	sql_bind_int(&q, (int64_t)(clock_wall_us() / 1000));
+	sql_bind_int(&q, e->time_ms);
 	sql_bind_int(&q, bytes);
 	sql_bind_int(&q, e->bytes_end);
 	sql_bind_blob(&q, fingerprint, sizeof(fingerprint));
@@ -174,32 +242,42 @@ static int insert(struct query_conn *c, const struct query_request *request, con
 }
 
 /* Whether the oldest receipt, of which seq and the bytes before it are given, has to go. */
-static bool is_over(const struct query_conn *c, const struct ends *e, int64_t seq, int64_t bytes_before)
+static bool is_over(const struct query_conn *c, const struct receipt_table *t, const struct ends *e, int64_t seq,
+		    int64_t bytes_before)
 {
 	const struct receipts_bounds *bounds = &c->options.receipts;
 
 	if (seq >= e->last_seq)
 		return false; /* the newest one stays in any case */
 	return (uint64_t)(e->last_seq - seq) >= bounds->count_max ||
-	       (uint64_t)(e->bytes_end - bytes_before) > bounds->bytes_max || seq <= c->receipts.ages.expired_seq;
+	       (uint64_t)(e->bytes_end - bytes_before) > bounds->bytes_max || seq <= t->ages.expired_seq;
 }
 
-static int prune(struct query_conn *c, const struct ends *e, int64_t bytes)
+static int prune(struct query_conn *c, struct receipt_table *t, const struct ends *e, int64_t bytes)
 {
 	int64_t left = PRUNE_ROWS_MIN + bytes / RECEIPTS_ROW_BYTES; /* no row counts for less than RECEIPTS_ROW_BYTES */
 	int rc = SQLITE_OK;
 
 	while (rc == SQLITE_OK && left-- > 0) {
-		struct sql_cursor q = open_statement(c, RECEIPTS_OLDEST);
-		int64_t seq = sql_next(&q) && is_over(c, e, sql_int(&q, 0), sql_int(&q, 1)) ? sql_int(&q, 0) : 0;
+		struct sql_cursor q = open_statement(c, t, RECEIPTS_OLDEST);
+		int64_t seq = sql_next(&q) && is_over(c, t, e, sql_int(&q, 0), sql_int(&q, 1)) ? sql_int(&q, 0) : 0;
 
 		if (sql_close(&q) != SQLITE_OK || seq == 0)
 			return q.rc;
-		q = open_statement(c, RECEIPTS_DELETE);
+		q = open_statement(c, t, RECEIPTS_DELETE);
 		sql_bind_int(&q, seq);
 		rc = sql_run(&q);
 	}
 	return rc;
+}
+
+/* A key from a client whose clock is ahead counts with the present time, or it would get all others refused. */
+static int64_t horizon_after(struct sql_cursor *last, int64_t now_ms)
+{
+	const char *id = sql_text(last, 3);
+	const int64_t key_ms = is_key_id(id) ? (int64_t)key_id_time_ms(id) : 0, before_ms = sql_int(last, 2);
+
+	return MIN(MAX(before_ms, key_ms), now_ms);
 }
 
 /* Adds a receipt after the last one. */
@@ -207,20 +285,24 @@ static int append(struct query_conn *c, const struct query_request *request, con
 		  bool prunes)
 {
 	int64_t bytes = (int64_t)(RECEIPTS_ROW_BYTES + strlen(request->request_id) + len);
+	const int64_t now_ms = (int64_t)(clock_wall_us() / 1000);
+	struct receipt_table *t = table_of(c, request->request_id);
 	struct sql_cursor last;
-	struct ends ends = {0};
+	struct ends ends = {.time_ms = has_keys(c, t) ? 0 : now_ms};
 	int rc = SQLITE_OK;
 
-	if (c->receipts.statements[RECEIPTS_LAST] == NULL && !has_table(c->db, &rc) && rc == SQLITE_OK)
-		rc = conn_run(c, create_sql);
+	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
+	if (t->statements[RECEIPTS_LAST] == NULL && !has_table(c->db, t->name, &rc) && rc == SQLITE_OK)
+		rc = conn_run(c, has_keys(c, t) ? CREATE_SQL(RECEIPTS_KEYS_TABLE) : CREATE_SQL(RECEIPTS_TABLE));
 	if (rc != SQLITE_OK)
 		return rc;
-	last = open_statement(c, RECEIPTS_LAST);
+	last = open_statement(c, t, RECEIPTS_LAST);
 	if (sql_next(&last))
-		ends = (struct ends){sql_int(&last, 0), sql_int(&last, 1)};
+		ends = (struct ends){sql_int(&last, 0), sql_int(&last, 1),
+				     has_keys(c, t) ? horizon_after(&last, now_ms) : now_ms};
 	if ((rc = sql_close(&last)) == SQLITE_OK)
 		rc = insert(c, request, answer, len, bytes, &ends);
-	return rc == SQLITE_OK && prunes ? prune(c, &ends, bytes) : rc;
+	return rc == SQLITE_OK && prunes ? prune(c, t, &ends, bytes) : rc;
 }
 
 enum query_code receipts_adopt(struct query_conn *c, const struct query_request *request, const void *answer,
@@ -232,17 +314,21 @@ enum query_code receipts_adopt(struct query_conn *c, const struct query_request 
 	return finish(c, sql_close(&q) != SQLITE_OK || found ? q.rc : append(c, request, answer, len, false), error);
 }
 
+enum query_code receipts_refuse_size(size_t len, struct query_error *error)
+{
+	query_error_set(error, QUERY_TOO_LARGE,
+			"the answer has %zu bytes; with a request_id it may have %zu: return less with "
+			"RETURNING, or leave out the request_id or the idempotency key",
+			len, RECEIPTS_ANSWER_MAX);
+	error->reason = QUERY_REASON_REQUEST_ID;
+	return error->code;
+}
+
 enum query_code receipts_keep(struct query_conn *c, const struct query_request *request, const void *answer, size_t len,
 			      struct query_error *error)
 {
-	if (len > RECEIPTS_ANSWER_MAX) {
-		query_error_set(error, QUERY_TOO_LARGE,
-				"the answer has %zu bytes; with a request_id it may have %zu: return less with "
-				"RETURNING, or leave out the request_id",
-				len, RECEIPTS_ANSWER_MAX);
-		error->reason = QUERY_REASON_REQUEST_ID;
-		return error->code;
-	}
+	if (len > RECEIPTS_ANSWER_MAX)
+		return receipts_refuse_size(len, error);
 	return finish(c, append(c, request, answer, len, true), error);
 }
 
@@ -253,8 +339,8 @@ enum db_err receipts_after(sqlite3 *db, uint64_t lsn, void (*each)(void *arg, co
 {
 	struct sql_cursor q = {0};
 
-	if (has_table(db, &q.rc))
-		q = sql_open(db, "SELECT lsn, request_id FROM " TABLE " ORDER BY seq DESC");
+	if (has_table(db, RECEIPTS_TABLE, &q.rc))
+		q = sql_open(db, "SELECT lsn, request_id FROM " RECEIPTS_TABLE " ORDER BY seq DESC");
 	while (sql_next(&q) && (uint64_t)sql_int(&q, 0) > lsn) /* LSNs ascend with seq */
 		each(arg, sql_text(&q, 1), strlen(sql_text(&q, 1)), (uint64_t)sql_int(&q, 0));
 	if (sql_close(&q) == SQLITE_OK)

@@ -12,6 +12,9 @@
  * PRUNE_ROWS_MIN. Invariant: once below its bounds by count and size, the table stays below them, until a move between
  * partitions brings more.
  *
+ * The idempotency keys of pipelines (keys.h) have a second table with the same bounds, _grizzly_keys, so that a driver
+ * which gives each write a key evicts no request_id. That table also knows up to which time it has discarded keys.
+ *
  * On the connection's thread, inside the transaction of its caller; nothing is remembered outside the table but
  * prepared statements and the receipts' ages (receipt_ages.h), and a rollback needs no care.
  */
@@ -36,6 +39,21 @@
 #define RECEIPTS_BYTES_MAX  ((uint64_t)64 << 20)
 #define RECEIPTS_ROW_BYTES  64 /* what a row counts for besides its request_id and its answer */
 
+#define RECEIPTS_TABLE      RECEIPTS_PREFIX "receipts"
+#define RECEIPTS_KEYS_TABLE RECEIPTS_PREFIX "keys"
+#define RECEIPTS_KEY_REUSED "the idempotency key was used for another request, which has committed"
+
+/* The first byte of an answer that is no JSON, but a record of common/transaction/commit_record.h. */
+#define RECEIPTS_PIPELINE_MARK 0xff
+
+static inline bool receipts_is_of_pipeline(const void *answer, size_t len)
+{
+	return len > 0 && *(const uint8_t *)answer == RECEIPTS_PIPELINE_MARK;
+}
+
+/* All zeros: a lookup with it finds the receipt of any request. */
+extern const uint8_t receipts_any_fingerprint[QUERY_FINGERPRINT_SIZE];
+
 /* How long receipts stay; 0: the defaults above. */
 struct receipts_bounds {
 	uint64_t count_max;
@@ -55,19 +73,26 @@ enum receipts_statement {
 	RECEIPTS_STATEMENT_COUNT
 };
 struct receipts {
-	sqlite3_stmt *statements[RECEIPTS_STATEMENT_COUNT];
-	struct receipt_ages ages;
+	struct receipt_table {
+		const char *name;
+		sqlite3_stmt *statements[RECEIPTS_STATEMENT_COUNT];
+		struct receipt_ages ages;
+	} of_ids, of_keys;
 };
+void receipts_init(struct receipts *r, uint64_t age_max_ms);
 void receipts_fini(struct receipts *r);
 
 /* Looks for the receipt of request->request_id. *found: the answer (without trailer) is appended to out and *lsn is
- * the write's. BAD_REQUEST: the id belongs to a request that asked something else. */
+ * the write's. BAD_REQUEST: the id belongs to a request that asked something else. GONE: the id is of a key whose
+ * receipt may have been discarded. */
 enum query_code receipts_find(struct query_conn *c, const struct query_request *request, struct buf *out, bool *found,
 			      uint64_t *lsn, struct query_error *error);
 /* Keeps the receipt of a request that was just done and has none, and removes old ones. TOO_LARGE: see
  * RECEIPTS_ANSWER_MAX. After an error the request must be undone. */
 enum query_code receipts_keep(struct query_conn *c, const struct query_request *request, const void *answer, size_t len,
 			      struct query_error *error);
+/* Sets the error of an answer with more than RECEIPTS_ANSWER_MAX bytes. */
+enum query_code receipts_refuse_size(size_t len, struct query_error *error);
 /* Keeps a receipt that has moved from another partition, unless it is here already. It removes none, so that this
  * partition's own receipts go only gradually, with later writes. */
 enum query_code receipts_adopt(struct query_conn *c, const struct query_request *request, const void *answer,

@@ -1,0 +1,46 @@
+/*
+ * stream_key.c - looks up the idempotency key of a stream's COMMIT in a group (common/transaction/keyed_run.h).
+ *
+ * The partition KEY_PARTITION decides all such commits and stores their records, so no two copies can commit, whichever
+ * partitions have received them. A missing record does not prove that the transaction was undone, because the `decide`
+ * of a router that has failed may still arrive.
+ */
+#include "common/transaction/keyed_run.h"
+#include "partition/router/send.h"
+#include "partition/transaction/stream.h"
+
+static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
+{
+	struct hrana *h = arg;
+	struct buf receipt = {0};
+
+	(void)partition;
+	front_request_speaks(h->req);
+	buf_put(&receipt, reply->answer, reply->answer_len);
+	if (reply->status == STEP_STATUS_FAILED) {
+		h->run.error = reply->error;
+		h->run.error.outcome_unknown = true;
+		h->run.next = PLACE_FAILED;
+	} else if (!keyed_run_take_receipt(&h->run, &receipt)) {
+		h->run.next = PLACE_FAILED;
+	}
+	buf_fini(&receipt);
+	step_reply_fini(reply);
+	hrana_go_on(h);
+}
+
+void hrana_look_up_in_group(struct hrana *h, const struct catalog *catalog)
+{
+	const struct step step = {.kind = STEP_KIND_RESOLVE, .request_id = h->key.id}; /* with any fingerprint */
+	const struct step_sending sending = {.worker = h->req->worker,
+					     .catalog = catalog,
+					     .partition = KEY_PARTITION,
+					     .step = &step,
+					     .deadline_ms = h->req->deadline_ms,
+					     .trace_id = h->req->query->trace_id,
+					     .done = on_reply,
+					     .arg = h};
+
+	if (step_send(&sending, &h->run.error) != QUERY_OK)
+		hrana_fail_with(h, &h->run.error);
+}

@@ -1,0 +1,172 @@
+"""The header Grizzly-Idempotency-Key: a pipeline commits once, however often and wherever it is sent."""
+import concurrent.futures
+import os
+import time
+
+from support import tokens
+from support.group import Group
+from support.harness import scenario
+from support.hrana import CLOSE, execute, fails, open_stream, rows_of, statement, transaction
+
+HEADER = "Grizzly-Idempotency-Key"
+TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, n);"
+INSERT = "INSERT INTO t(n) VALUES (random()) RETURNING *"
+AUTOCOMMIT = {"type": "get_autocommit"}
+KINDS = {"cluster": (False,), "group": (True,)}
+
+
+def uuid7(time_s=None):
+    return "%012x7%s" % (int((time_s or time.time()) * 1000), os.urandom(10).hex()[1:])
+
+
+def keyed(c, key, node=None, token=None, baton=None, prefix="/parallel/v3"):
+    s = open_stream(c, node, prefix, token)
+    s.headers, s.baton = {HEADER: key}, baton
+    return s
+
+
+def without_durations(value):
+    if isinstance(value, dict):
+        return {name: without_durations(v) for name, v in value.items() if name != "query_duration_ms"}
+    return [without_durations(v) for v in value] if isinstance(value, list) else value
+
+
+def start(ctx, is_group, **options):
+    """Returns the cluster for a request, and where its copy goes: to a replica, or to another partition."""
+    if not is_group:
+        c = ctx.cluster(**options).start()
+        c.ok(TABLE)
+        return c, (c, "node2")
+    g = Group(ctx, 2, **options)
+    g.ok(TABLE + "ALTER TABLE t PARTITION BY (id)")
+    return g[2], (g[1], None)
+
+
+def count(c):
+    return c.query("SELECT count(*) FROM t").value
+
+
+def unconditional(*sqls):
+    return {"type": "batch", "batch": {"steps": [{"stmt": statement(sql)} for sql in sqls]}}
+
+
+@scenario(start=False, cases=KINDS, quick=["cluster"], tsan=["cluster"])
+def a_repeated_pipeline_gets_its_first_response(ctx, is_group):
+    c, (other, node) = start(ctx, is_group)
+    pipelines = (
+        [execute(INSERT)],
+        [execute("SELECT 1"), execute(INSERT), execute("SELECT last_insert_rowid(), changes()"), AUTOCOMMIT, CLOSE],
+        [transaction("SELECT count(*) FROM t", INSERT, begin="BEGIN IMMEDIATE"), AUTOCOMMIT],
+        [unconditional("BEGIN", "SELECT * FROM nowhere", INSERT, "COMMIT", "ROLLBACK")],
+        [{"type": "sequence", "sql": "BEGIN; %s; COMMIT; SELECT 1" % INSERT}],
+        [execute("PRAGMA foreign_keys = OFF"), execute(INSERT), execute("PRAGMA foreign_keys")])
+    for number, requests in enumerate(pipelines, 1):
+        key = uuid7()
+        first = keyed(c, key).pipeline(*requests)
+        assert without_durations(keyed(other, key, node).pipeline(*requests)) == without_durations(first), requests
+        assert count(c) == number, requests
+    for sql in "CREATE TABLE u(n)", "CREATE INDEX i ON u(n)", "ALTER TABLE u ADD m", "DROP TABLE u":
+        key = uuid7()
+        assert keyed(c, key).rows(sql) == keyed(other, key, node).rows(sql) == []
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        assert len(set(pool.map(lambda _: keyed(c, "at once").rows(INSERT)[0], range(8)))) == 1
+    assert count(c) == len(pipelines) + 1
+    assert c.query("SELECT name FROM sqlite_schema").rows == [["t"]]
+
+
+@scenario(start=False, cases=KINDS)
+def a_commit_is_found_on_the_next_master(ctx, is_group):
+    c, (other, node) = start(ctx, is_group, replicas=2)
+    committed, lost = keyed(c, "committed"), keyed(c, "lost")
+    committed.run("BEGIN", INSERT)
+    batons = [committed.baton]
+    first = committed.pipeline(execute(INSERT), execute("COMMIT"), AUTOCOMMIT)
+    batons.append(lost.run("BEGIN", INSERT).baton)
+    c.kill(c.master())
+    c.wait_writable()
+    again = keyed(other, "committed", node, baton=batons[0])
+    assert without_durations(again.pipeline(execute(INSERT), execute("COMMIT"), AUTOCOMMIT)) == without_durations(first)
+    assert again.value("SELECT last_insert_rowid()") == rows_of(first[0]["response"]["result"])[0][0]
+
+    lost = keyed(c, "lost", baton=batons[1])
+    error = lost.pipeline(execute("COMMIT"))[0]["error"]
+    assert (error["code"], error.get("outcome")) == ("STREAM_EXPIRED", "unknown" if is_group else None)
+    lost.run("BEGIN", INSERT, "COMMIT")
+    keyed(c, "lost", baton=batons[1]).run("COMMIT")
+    assert count(c) == 3
+
+
+@scenario(start=False, cases={"cluster": (False, "BEGIN"), "locked": (False, "BEGIN EXCLUSIVE"),
+                              "group": (True, "BEGIN"), "lockless": (True, "BEGIN CONCURRENT")})
+def two_streams_with_one_key_commit_once(ctx, is_group, begin):
+    c, (other, node) = start(ctx, is_group)
+    keyed(c, "k").run(begin, "INSERT INTO t VALUES (1, 0)", "COMMIT")
+    for row in range(2, 8):
+        second = keyed(other, "k", node).run(begin, "INSERT INTO t VALUES (%d, 0)" % row, "COMMIT")
+        assert second.ask(AUTOCOMMIT)["is_autocommit"]
+    assert c.query("SELECT id FROM t").rows == [[1]]
+
+
+@scenario(replicas=0)
+def a_key_protects_one_commit_of_one_token(c):
+    c.ok(TABLE)
+    for requests in ([execute(INSERT)] * 2, [transaction(INSERT), execute(INSERT)], [execute("VACUUM")],
+                     [{"type": "sequence", "sql": INSERT + ";" + INSERT}]):
+        with fails("BAD_REQUEST", "may have one write", 400):
+            keyed(c, "k").pipeline(*requests)
+    for prefix in "/v3", "/concurrent/v3":
+        with fails("BAD_REQUEST", "only for pipelines at /parallel/", 400):
+            keyed(c, "k", prefix=prefix).rows(INSERT)
+    with fails("BAD_REQUEST", "only for pipelines", 400):
+        keyed(c, "k").cursor(INSERT)
+    for key in "", "k" * 65, "é":
+        with fails("BAD_REQUEST", "printable ASCII", 400):
+            keyed(c, key).rows(INSERT)
+    with fails("TOO_LARGE", "idempotency key", 413):
+        keyed(c, "k").rows("INSERT INTO t VALUES (1, 1) RETURNING zeroblob(1000000)")
+    with fails("SQLITE_ERROR"):
+        keyed(c, "k").rows("INSERT INTO nowhere VALUES (1)")
+    assert count(c) == 0
+
+    keyed(c, "k").rows("INSERT INTO t VALUES (1, ?)", 1)
+    with fails("BAD_REQUEST", "used for another request", 400):
+        keyed(c, "k").rows("INSERT INTO t VALUES (1, ?)", 2)
+    token = tokens.add(c, "other", "write")
+    c.wait(lambda: tokens.ask(c, token, "SELECT 1").http == 200, 10, "the token")
+    keyed(c, "k", token=token).rows(INSERT)
+    for _ in range(2):  # The first row stays.
+        with fails("SQLITE_CONSTRAINT"):
+            keyed(c, "or fail").rows("INSERT OR FAIL INTO t VALUES (NULL, 0), (1, 0)")
+    assert count(c) == 3
+
+
+@scenario(replicas=0, settings={"retries": {"count_max": 10}})
+def a_key_older_than_the_records_has_an_unknown_outcome(c):
+    c.ok(TABLE)
+    c.ok(INSERT, request_id="kept")
+    keys = [uuid7(time.time() - 100 + i) for i in range(30)]
+    keyed(c, uuid7(time.time() + 86400)).rows("SELECT 1")
+    for key in keys:
+        keyed(c, key).rows(INSERT)
+    with fails("GONE", "older than the records", 410, "unknown"):
+        keyed(c, keys[19]).rows(INSERT)
+    keyed(c, keys[20]).rows(INSERT)
+    assert c.ok(INSERT, request_id="kept")["repeated"] and count(c) == 31
+    for _ in range(30):  # A client whose clock is ahead does not get the others refused.
+        keyed(c, uuid7(time.time() + 86400)).rows(INSERT)
+    keyed(c, uuid7(time.time() + 1)).rows(INSERT)
+    assert c.query("SELECT count(*) FROM _grizzly_keys").value == 10
+
+
+@scenario(start=False)
+def records_follow_their_rows_to_a_new_partition(ctx):
+    g = Group(ctx, 2)
+    g.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, n); ALTER TABLE t PARTITION BY (id)")
+    g.ok("INSERT INTO t SELECT value, 0 FROM generate_series(1, 20)")
+    for attempt in range(2):
+        for row in range(1, 21):
+            keyed(g[1], "row %d" % row).rows("UPDATE t SET n = n + 1 WHERE id = ?", row)
+        if attempt == 0:
+            g.add(g.start_empty()[0])
+            g.rebalance()
+    assert g.query("SELECT DISTINCT n FROM t").rows == [[1]]
