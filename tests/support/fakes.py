@@ -104,7 +104,7 @@ class Relay(Listener):
                 return
             left = len(piece) if self.limit is None else max(0, self.limit - passed)
             near.sendall(piece[:left])
-            passed += left
+            passed += len(piece[:left])
             if left < len(piece):
                 if self.then == "stall":
                     self.closed.wait(60)

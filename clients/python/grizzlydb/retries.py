@@ -13,8 +13,8 @@ PAUSE_S_MAX = 0.5
 DOUBTFUL_RETRIES_MAX = 8
 
 _FAILOVER = (CONNECTION, "NO_MASTER", "NO_QUORUM")
-# A failover causes these too, but so do lasting faults, such as a remote cluster that is gone.
-_DOUBTFUL = ("STREAM_EXPIRED", "REMOTE_ERROR", "KEY_OUT_OF_RANGE")
+# A failover or a wrong clock causes these, but so do lasting faults, such as a remote cluster that is down.
+_DOUBTFUL = ("STREAM_EXPIRED", "REMOTE_ERROR", "GONE")
 _WORTH_A_LOOKUP = ("REMOTE_ERROR", "OVERLOADED", "TIMEOUT", "INTERNAL")
 
 

@@ -150,7 +150,7 @@ class Stream:
                 return self._accept(PipelineResponse(self.transport, self._baton, statements, key=key))
             except Failure as error:
                 failure = error
-            if failure.code == "KEY_OUT_OF_RANGE" and not is_in_doubt:
+            if failure.code == "GONE" and not is_in_doubt:
                 key = self._replace_key()
             else:
                 is_in_doubt |= failure.outcome_unknown
@@ -244,7 +244,7 @@ class Stream:
                 break
             except Failure as error:
                 failure = error
-            if failure.code == "KEY_OUT_OF_RANGE" and not in_doubt:
+            if failure.code == "GONE" and not in_doubt:
                 key = self._replace_key()
             if in_doubt and key is None:
                 transaction.log = None  # (2)
@@ -259,7 +259,7 @@ class Stream:
         try:
             response = self._accept(PipelineResponse(self.transport, baton, _COMMIT, key=key))
         except Failure as failure:
-            is_harmless = failure.code == "KEY_OUT_OF_RANGE" or (failure.code == CONNECTION and not has_written)
+            is_harmless = failure.code == "GONE" or (failure.code == CONNECTION and not has_written)
             if failure.outcome_unknown and not is_harmless:
                 in_doubt.add(baton)
             elif failure.code in _SETTLING:

@@ -17,6 +17,7 @@ from .network import BlockingNetwork, Network, Socket
 FilePath = str | os.PathLike[str]
 
 GRACE_S = 2.0  # The server's own TIMEOUT should arrive first, because it tells the outcome.
+CLOCK_TOLERANCE_S = 2.0
 TIMEOUT_S_MAX = 86400.0
 _ERROR_BYTES_MAX = 1 << 16
 _NEEDS_RELEASE = ("the server has no /parallel/: grizzlydb needs Grizzly 0.5.0 or later on all nodes, or a URL with "
@@ -99,10 +100,14 @@ class Transport:
         what = "no response from" if was_sent else "cannot connect to"
         return Failure(CONNECTION, f"{what} {self._address}: {cause}", outcome_unknown=was_sent)
 
-    def adopt_server_clock(self) -> None:
-        date = email.utils.parsedate_tz(self._response.date) if self._response else None
-        if date is not None:
-            self.hosts.clock_offset_s = email.utils.mktime_tz(date) + 1 - time.time()  # The header is rounded down.
+    def adopt_server_clock(self, tolerance_s: float = 0.0) -> None:
+        """Sets the clock of idempotency keys by the last response, if this machine's clock is wrong."""
+        try:
+            date = email.utils.parsedate_to_datetime(self._response.date if self._response else "")
+        except (ValueError, OverflowError):
+            return  # A proxy has sent no valid date, so the own clock must do.
+        offset_s = date.timestamp() + 1 - time.time()  # The header is rounded down, and a key must not be too old.
+        self.hosts.clock_offset_s = offset_s if abs(offset_s) > tolerance_s else 0.0
 
     def _open(self) -> Socket:
         if self._socket is not None:
@@ -139,7 +144,9 @@ class Transport:
             raise self.broken(str(error) or "timed out") from None
         if self._response.status != 200:
             raise self._failure_of(self._response.status)
-        self.hosts.has_responded = True
+        if not self.hosts.has_responded:
+            self.hosts.has_responded = True
+            self.adopt_server_clock(CLOCK_TOLERANCE_S)
 
     def _failure_of(self, status: int) -> Failure:
         body = b""

@@ -27,9 +27,9 @@ def outcome(call):
     """What a program can see of a call."""
     try:
         cursor = call()
+        return cursor and (cursor.description, repr(cursor.fetchall()), cursor.rowcount)
     except (sqlite3.Error, OverflowError, UnicodeError) as error:
         return type(error), isinstance(error, sqlite3.IntegrityError) and str(error)
-    return cursor and (cursor.description, repr(cursor.fetchall()), cursor.rowcount)
 
 
 def random_call(rng):

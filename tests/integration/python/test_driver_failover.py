@@ -1,0 +1,210 @@
+"""The Python driver hides a failover, applies nothing twice, and never goes on with a result that has changed."""
+import time
+
+from support import certs
+from support.driver import connect, grizzlydb, raises, rows, url_of
+from support.fakes import Relay
+from support.group import Group
+from support.harness import scenario
+
+TABLES = """CREATE TABLE t(id INTEGER PRIMARY KEY, n UNIQUE, at DEFAULT (julianday('now')), r DEFAULT (random()));
+    CREATE TABLE counter(id INTEGER PRIMARY KEY, n); INSERT INTO counter VALUES (1, 0), (2, 0);"""
+ADD = "UPDATE counter SET n = n + 1 WHERE id = 1 RETURNING n"
+READ = "SELECT n FROM counter WHERE id = 1"
+SERIES = "SELECT value, n FROM generate_series(1, 200000), counter WHERE id = 1"
+
+
+def kill_master(c):
+    c.wait_all_up()
+    c.kill(c.master())
+
+
+def switch_over(c):
+    c.wait_all_up()
+    assert c.command("switchover").returncode == 0
+
+
+class Interfering(grizzlydb.Transport):
+    """Loses the next response that it is told to, and calls then() before the driver learns of that."""
+
+    then = None
+
+    def post(self, *arguments):
+        super().post(*arguments)
+        then, self.then = self.then, None
+        if then is not None:
+            self.read_all()
+            then()
+            raise self.broken("lost on purpose")
+
+
+def interfering(c, path="", **options):
+    transport = Interfering(url_of(c) + path, c.token, timeout=30 * c.ctx.slow)
+    return transport, grizzlydb.connect(transport=transport, **options)
+
+
+@scenario(start=False, cases={"kill": (kill_master, None), "forwarded": (kill_master, "node3"),
+                              "switchover": (switch_over, None)}, tsan=["kill"])
+def a_transaction_goes_on_with_the_next_master(ctx, fault, node):
+    c = certs.serve(ctx, replicas=2)
+    c.ok(TABLES)
+    db = connect(c, url_of(c, node) + "," + url_of(c) if node else None)
+    db.execute("PRAGMA recursive_triggers = ON")
+    inserted = rows(db, "INSERT INTO t(n) VALUES (1), (2) RETURNING *")
+    with raises(grizzlydb.IntegrityError):
+        db.execute("INSERT INTO t(n) VALUES (1)")
+    for sql in "SAVEPOINT a", ADD, "ROLLBACK TO a", "SELECT random(), julianday('now')":
+        db.execute(sql)
+    fault(c)
+    with connect(c) as other:
+        other.execute("INSERT INTO t(n) VALUES (3)")
+    assert rows(db, ADD) == [(1,)]
+    fault(c)
+    db.commit()
+    assert rows(db, "SELECT * FROM t WHERE n < 3") == inserted
+    assert rows(db, READ) == rows(db, "PRAGMA recursive_triggers") == [(1,)]
+
+
+@scenario(cases={"statement": (lambda db: db.execute(ADD),), "commit": (lambda db: db.commit(),)})
+def a_changed_result_loses_the_transaction(c, next_call):
+    c.ok(TABLES)
+    db = connect(c)
+    db.execute("INSERT INTO t(n) VALUES (1)")
+    db.execute(READ)
+    kill_master(c)
+    connect(c, isolation_level=None).execute("UPDATE counter SET n = 10")
+    with raises(grizzlydb.TransactionLost, "another result"):
+        next_call(db)
+    if db.in_transaction:
+        with raises(grizzlydb.TransactionLost):
+            db.execute("INSERT INTO t(n) VALUES (2)")
+        with raises(grizzlydb.TransactionLost):
+            db.commit()
+    with db:
+        assert rows(db, ADD) == [(11,)]
+    assert rows(db, "SELECT * FROM t") == []
+
+
+@scenario()
+def the_commit_of_reads_needs_no_replay(c):
+    c.ok(TABLES)
+    db = connect(c)
+    db.execute("BEGIN")
+    db.execute(READ)
+    kill_master(c)
+    connect(c, isolation_level=None).execute(ADD)
+    db.commit()
+    assert rows(db, READ) == [(1,)]
+
+
+@scenario(start=False, cases={"cluster": (False,), "group": (True,)})
+def a_lost_response_applies_nothing_twice(ctx, is_group):
+    c = Group(ctx, 2, replicas=2)[2] if is_group else ctx.cluster().start()
+    c.ok(TABLES.replace("INSERT", "ALTER TABLE counter PARTITION BY (id); INSERT") if is_group else TABLES)
+    transport, db = interfering(c, isolation_level=None)
+    total = 0
+    for then in (lambda: None), (lambda: kill_master(c)):
+        transport.then = then
+        assert rows(db, ADD) == [(total + 1,)]
+        db.execute("BEGIN")
+        assert rows(db, ADD) == [(total + 2,)]
+        transport.then = then
+        assert rows(db, ADD) == [(total + 3,)]
+        transport.then = then
+        db.commit()
+        total += 3
+        assert rows(db, READ) == [(total,)]
+
+
+@scenario()
+def without_keys_a_write_in_doubt_is_not_repeated(c):
+    c.ok(TABLES)
+    transport, db = interfering(c, "/", isolation_level=None)
+    transport.then = lambda: None
+    with raises(grizzlydb.OutcomeUnknown):
+        db.execute(ADD)
+    db.execute("BEGIN")
+    db.execute(ADD)
+    kill_master(c)
+    assert rows(db, ADD) == [(3,)]
+    transport.then = lambda: kill_master(c)
+    with raises(grizzlydb.OutcomeUnknown):
+        db.commit()
+    assert rows(db, READ) == [(3,)] and not db.in_transaction
+
+
+@scenario(replicas=0)
+def a_cancelled_or_interrupted_transaction_is_not_replayed(c):
+    c.ok(TABLES)
+    transport, db = interfering(c)
+    for next_call in (lambda: db.execute(ADD)), db.commit:
+        db.execute(ADD)
+        query_id, = [row["id"] for row in c.query("SHOW QUERIES", format="objects").rows if row["sql"] == ADD]
+        c.ok("CANCEL QUERY '%s'" % query_id)
+        with raises(grizzlydb.TransactionLost, "cancelled"):
+            next_call()
+        db.rollback()
+
+    def interrupt():
+        raise TimeoutError  # as from a signal handler
+
+    db.execute(ADD)
+    transport.then = interrupt
+    with raises(TimeoutError):
+        db.execute(ADD)
+    with raises(grizzlydb.TransactionLost, "interrupted"):
+        db.commit()
+    assert rows(db, READ) == [(0,)]
+
+
+@scenario()
+def a_lost_temporary_table_and_a_large_transaction_are_reported(c):
+    c.ok(TABLES)
+    temporary, large = connect(c, isolation_level=None), connect(c)
+    temporary.execute("CREATE TEMP TABLE counter(id, n)")
+    large.executemany("INSERT INTO t(n) VALUES (length(?) + ?)", (("x" * (1 << 20), n) for n in range(17)))
+    kill_master(c)
+    with raises(grizzlydb.OperationalError, "temporary tables"):
+        temporary.execute(ADD)
+    with raises(grizzlydb.TransactionLost):
+        large.commit()
+    assert rows(temporary, READ) == rows(large, "SELECT count(*) FROM t") == [(0,)]
+
+
+@scenario(replicas=0, cases={"alone": (False,), "in_a_transaction": (True,)})
+def a_read_that_breaks_off_goes_on_with_the_same_rows(c, is_in_transaction):
+    c.ok(TABLES)
+    relay = Relay(c.port)
+    relay.then = "shutdown"
+    db = connect(c, "http://" + relay.address, isolation_level=None)
+    for changes_rows in False, True:
+        if is_in_transaction:
+            db.execute("BEGIN READONLY")
+        db._transport.close()
+        relay.limit = 3 << 20
+        cursor = db.execute(SERIES)
+        c.wait(lambda: cursor.fetchmany(1000) and relay.open == 0, 20, "the broken connection", 0)
+        relay.limit = None
+        if changes_rows:
+            c.ok(ADD)
+            with raises(grizzlydb.TransactionLost if is_in_transaction else grizzlydb.OperationalError, "other rows"):
+                cursor.fetchall()
+        else:
+            rest = cursor.fetchall()
+            assert rest == [(value, 0) for value in range(200001 - len(rest), 200001)] and len(rest) > 150000
+        db.rollback()
+
+
+@scenario(replicas=0, settings={"retries": {"count_max": 2}})
+def a_clock_that_is_behind_costs_one_retry(c):
+    c.ok(TABLES)
+    db = connect(c, isolation_level=None)
+    for _ in range(5):
+        db.execute(ADD)
+    real_time = time.time
+    for expected, begin in (6, ""), (7, "BEGIN"):
+        time.time = lambda: real_time() - 3600 * expected
+        db.execute(begin)
+        db.execute(ADD)
+        db.commit()
+        assert rows(db, READ) == [(expected,)]
