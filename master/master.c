@@ -130,10 +130,23 @@ static enum query_code check_partitions(void *arg, struct query_error *error)
 	return QUERY_OK;
 }
 
+static enum query_code check_functions(void *arg, const char *name, struct query_error *error)
+{
+	struct master *m = arg;
+	char id[WIRE_NAME_MAX];
+
+	if (replication_check_members(m->replication, WIRE_MINOR_FUNCTIONS, false, id) != DB_INVALID)
+		return QUERY_OK;
+	return query_error_set(
+	    error, QUERY_CONFLICT,
+	    "%s runs an older version without %s(): upgrade it before the schema calls this function", id, name);
+}
+
 static enum db_err start_parts(struct master *m, struct errmsg *em)
 {
 	const struct group_hooks group = {.check_triggers = m->options.check_triggers,
 					  .check_cluster = check_partitions,
+					  .check_functions = check_functions,
 					  .arg = m,
 					  .is_async = m->options.config->durability == DURABILITY_ASYNC};
 	const struct writer_options writer = {.store = m->options.store,

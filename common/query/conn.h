@@ -83,6 +83,7 @@ struct query_conn {
 	struct conn_claims *claims; /* common/claims/finder/finder.h; NULL until it is needed */
 	void (*free_claims)(struct conn_claims *claims);
 	bool foreign_keys_failed;        /* the running write failed because of a foreign key */
+	bool commits_prepared;           /* it replays a transaction that the group has decided to commit */
 	bool in_batch; /* between query_batch_begin() and commit or rollback, even when SQLite lost the transaction */
 };
 

@@ -6,6 +6,7 @@
 
 #include "common/query/ddl/alter_column.h"
 #include "common/query/ddl/built_index.h"
+#include "common/query/ddl/newer_functions.h"
 #include "common/query/ddl/rebuild_drop.h"
 #include "common/query/double_quotes.h"
 #include "common/query/feed/capture.h"
@@ -134,6 +135,14 @@ static int check_double_quotes(struct query_conn *c, const struct statement *s, 
 	return c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_REFUSED;
 }
 
+static enum query_code prepare_ddl(struct query_conn *c, const struct statement *s)
+{
+	const char *sql = s->alters != NULL ? s->alters : sqlite3_sql(s->stmt);
+	const enum query_code code = newer_functions_check(c, sql, strlen(sql), &c->refusal);
+
+	return code == QUERY_OK ? built_index_give_way(c, sql, &c->refusal) : code;
+}
+
 static int step(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write)
 {
 	const bool can_retry = !sqlite3_stmt_busy(s->stmt) && sqlite3_txn_state(c->db, "main") == SQLITE_TXN_NONE;
@@ -142,8 +151,7 @@ static int step(struct query_conn *c, const struct statement *s, enum auth_role 
 	int rc;
 
 	c->indexes.has_run_ddl |= may_write && s->needs == AUTH_ADMIN;
-	if (may_write && s->needs == AUTH_ADMIN &&
-	    built_index_give_way(c, s->alters != NULL ? s->alters : sqlite3_sql(s->stmt), &c->refusal) != QUERY_OK)
+	if (may_write && s->needs == AUTH_ADMIN && prepare_ddl(c, s) != QUERY_OK)
 		return c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_REFUSED;
 	if (s->pragma != NULL && s->pragma->limits_analysis &&
 	    (rc = scope_limit_analysis(c, strtoll(s->argument, NULL, 10))) != SQLITE_OK)

@@ -8,7 +8,7 @@
  * longer one becomes a stream, and its fetch is paused while the client does not read. A write is answered there with
  * JSON in the client's format, which is passed on when it has come whole. A read whose connection breaks before
  * anything was sent to the client is asked again a few times (the other side may be changing its master); a write only
- * with a request_id.
+ * with a request_id. A read that calls a function which the other node lacks runs here instead.
  *
  * Invariant: once a stream exists, what was sent ends at a whole row, and the stream ends with "status":"ok" only when
  * the other node's answer came whole and said so.
@@ -23,6 +23,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/client/retry.h"
+#include "common/query/functions/django/django_functions.h"
 #include "common/rows/shipped_answer.h"
 #include "federation/plan/ship_request.h"
 #include "federation/remote/ask.h"
@@ -344,6 +345,30 @@ static bool is_statements_fault(enum query_code code)
 	       code == QUERY_FORBIDDEN || code == QUERY_BAD_REQUEST;
 }
 
+/* Whether a read has failed only because the other node is too old for one of our functions. */
+static bool lacks_function(const struct ship *s)
+{
+	static const char prefix[] = "no such function: ";
+	const struct query_error *theirs = &s->answer.error;
+
+	return !s->writes && s->stream == NULL && theirs->code == QUERY_SQL_ERROR &&
+	       strncmp(theirs->message, prefix, sizeof(prefix) - 1) == 0 &&
+	       django_function_find(theirs->message + sizeof(prefix) - 1) != NULL &&
+	       !federated_request_explains(s->req->federated);
+}
+
+/* Runs the request like a join, which fetches the rows and calls the function on this node. */
+static void run_here_instead(struct ship *s)
+{
+	struct front_request *req = s->req;
+
+	LIST_REMOVE(s, listed);
+	shipped_answer_fini(&s->answer);
+	free(s);
+	req->kind = REQUEST_JOIN;
+	front_request_dispatch(req);
+}
+
 /* The other node answered with an error. */
 static void relay_error(struct ship *s)
 {
@@ -413,6 +438,8 @@ static void finish(struct ship *s)
 		end_unanswered(s);
 	} else if (s->answer.end == ROWS_DONE) {
 		succeed(s);
+	} else if (s->answer.end == ROWS_REFUSED && lacks_function(s)) {
+		run_here_instead(s);
 	} else if (s->answer.end == ROWS_REFUSED) {
 		relay_error(s);
 	} else {

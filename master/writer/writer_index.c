@@ -12,6 +12,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/query/ddl/newer_functions.h"
 #include "common/query/partition_rules/group.h"
 #include "common/sql/cursor.h"
 #include "common/sql/statement_kind.h"
@@ -160,6 +161,13 @@ static void begin_build(struct writer *w)
 	assert(w->build == NULL);
 	if (job == NULL || drop_index(w, job))
 		return;
+	/* The unfinished index would call the function too. In one piece, the statement gets the error. */
+	if (newer_functions_check(w->conn, job->request->statements->sql, job->request->statements->sql_len,
+				  &(struct query_error){0}) != QUERY_OK) {
+		job->in_one_piece = true;
+		writer_move(w, job, JOB_QUEUED);
+		return;
+	}
 	if ((batch = calloc(1, sizeof(*batch))) != NULL)
 		err = index_build_begin(&build, &options, job->request->statements->sql,
 					job->request->statements->sql_len, &em);

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/query/functions/django/calls.h"
 #include "common/sql/cursor.h"
 #include "common/sql/literal.h"
 #include "common/probe/parameters.h"
@@ -20,7 +21,7 @@
 #define OWN_PREFIX  "_grizzly_"
 #define COLUMNS_MAX 2000 /* SQLite's limit for a result */
 #define SPECIAL_SQL "SELECT DISTINCT name FROM pragma_function_list WHERE type <> 's' OR flags & 2048 = 0"
-#define RANDOM_SQL  "SELECT 1 FROM sqlite_schema WHERE type = 'view' AND sql LIKE '%random%'"
+#define VIEWS_SQL   "SELECT sql FROM sqlite_schema WHERE type = 'view' AND (sql LIKE '%rand%' OR sql LIKE '%uuid%')"
 
 enum mode {
 	MODE_PLAIN,  /* there are no groups */
@@ -585,6 +586,21 @@ static void choose(struct splitting *s)
 		    !scope_is_column(&s->scope, select_without_alias(f, term), &(struct column_ref){0});
 }
 
+/* If the schema cannot be read, the answer is yes. */
+static bool has_random_view(sqlite3 *db)
+{
+	struct sql_cursor q = sql_open(db, "%s", VIEWS_SQL);
+	bool found = false;
+
+	while (!found && sql_next(&q)) {
+		const char *sql = sql_text(&q, 0);
+
+		found = strcasestr(sql, "random") != NULL ||
+			django_calls_random((struct sql_lexer){sql, sql + strlen(sql)});
+	}
+	return sql_close(&q) != SQLITE_OK || found;
+}
+
 /* A subquery runs once in each partition, so it must give the same rows in all of them. */
 static bool has_random_subquery(const struct splitting *s)
 {
@@ -597,7 +613,7 @@ static bool has_random_subquery(const struct splitting *s)
 	for (size_t i = all.from; i < all.to && !found; i++)
 		found = sql_token_is_named(select_token(f, i), "random") ||
 			sql_token_is_named(select_token(f, i), "randomblob");
-	return found || !sql_query_int(s->scope.context.db, NULL, "SELECT NOT EXISTS (%s)", RANDOM_SQL);
+	return found || django_calls_random(select_span(f, all)) || has_random_view(s->scope.context.db);
 }
 
 /* Whether each subquery outside FROM and WHERE depends only on one row. A partition would compute it for all rows, even

@@ -377,8 +377,27 @@ def hrana():
         yield "json%d" % i, ("%s\n!%s\n%s\n" % tuple(map(json.dumps, bodies))).encode()
 
 
+def zone():
+    def block(version, time_format):
+        counts = struct.pack(">6I", 2, 2, 1, 3, 2, 4)
+        times = struct.pack(">3" + time_format, -10 ** 9, 0, 10 ** 9) + bytes([1, 0, 1])
+        types = struct.pack(">iBBiBB", -1800, 0, 0, 7200, 1, 2) + b"A\0B\0"
+        leap_second = struct.pack(">%si" % time_format, 9, 1)
+        return b"TZif" + version + bytes(15) + counts + times + types + leap_second + bytes(4)
+
+    yield "version_1", block(b"\0", "i")
+    for i, rule in enumerate((b"", b"CET-1CEST,M3.5.0,M10.5.0/3", b"<-03>+3:30:15<-02>2,J60/-1,365/167")):
+        yield "file%d" % i, block(b"2", "i") + block(b"2", "q") + b"\n" + rule + b"\n"
+        if rule:
+            yield "rule%d" % i, rule
+    for i, value in enumerate((b"2024-02-29 23:59:59.1234567+02:00", b"0001-01-01", b"7:05:00.5", b"Etc/GMT+5-0330",
+                               b"America/Port-au-Prince+5:30", b"WITH a AS (SELECT rand()), md5(b) AS (SELECT 1)",
+                               b"CREATE INDEX i ON repeat(django_date_trunc('day', max(a, b), c, 'UTC'))")):
+        yield "text%d" % i, value
+
+
 TARGETS = {"cluster": cluster, "federation": federation, "files": files, "hrana": hrana, "http": http, "json": json_texts, "pipeline": pipeline, "request": request, "rows": rows, "sql": sql,
-           "stream": stream, "wal": wal, "wire": wire}
+           "stream": stream, "wal": wal, "wire": wire, "zone": zone}
 
 
 def main():

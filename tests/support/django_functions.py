@@ -46,7 +46,8 @@ def moment_near_a_change(rng, zone, stored):
     if not hours:
         return any_moment(rng)
     start = rng.choice(hours).replace(tzinfo=timezone.utc).astimezone(zoneinfo.ZoneInfo(stored))
-    return start.replace(tzinfo=None, fold=0) + timedelta(minutes=30 * rng.randint(-1, 7)) - rng.randrange(2) * MICROSECOND
+    distance = timedelta(minutes=30 * rng.randint(-1, 7), microseconds=-rng.randrange(2))
+    return start.replace(tzinfo=None, fold=0) + distance
 
 
 def zoned_moment(rng):
@@ -156,10 +157,13 @@ BITWISE = {name: skipping_nulls(functools.partial(functools.reduce, function), 1
 
 
 def samples(rng, count):
-    """Rows of (id, group, real, integer). Some groups have a large mean or an outlier, where doubles lose the result."""
+    """Rows of (id, group, real, integer). Some groups have a large mean or an outlier, which doubles get wrong."""
     def real(group):
         return (rng.gauss(0, 1), 1e9 + rng.random(), rng.random() * 10.0 ** rng.randint(-100, 100), 0.1)[group % 4]
 
+    def or_null(value):
+        return None if rng.random() < 0.1 else value
+
     groups = [rng.randrange(count // 6) for _ in range(count)]
-    return [(n, group, *(None if rng.random() < 0.1 else v for v in (real(group), rng.randrange(-2 ** 63, 2 ** 63) | 6)))
+    return [(n, group, or_null(real(group)), or_null(rng.randrange(-2 ** 63, 2 ** 63) | 6))
             for n, group in enumerate(groups, 1)]

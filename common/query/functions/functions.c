@@ -11,6 +11,7 @@
 #include "common/query/functions/django/django_functions.h"
 #include "common/query/functions/table_function.h"
 #include "common/query/functions/vector_index.h"
+#include "common/zone/tzdata.h"
 
 /* A missing stop is 2^32 - 1; a missing step, or 0, is 1. With a NULL there are no rows. A sum that overflows is a
  * real, and ends the series. */
@@ -80,6 +81,15 @@ struct library_versions functions_libraries(void)
 	pcre2_config(PCRE2_CONFIG_VERSION, pcre); /* a date follows the number */
 	snprintf(versions.text, sizeof(versions.text), "SQLite %s, PCRE2 %.*s, glibc %s", sqlite3_libversion(),
 		 (int)strcspn(pcre, " "), pcre, gnu_get_libc_version());
+	return versions;
+}
+
+struct library_versions functions_libraries_with_zones(void)
+{
+	struct library_versions versions = functions_libraries();
+	const size_t len = strlen(versions.text);
+
+	snprintf(versions.text + len, sizeof(versions.text) - len, ", tzdata %s", tzdata_version());
 	return versions;
 }
 

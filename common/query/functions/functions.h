@@ -46,6 +46,8 @@ struct library_versions {
 	char text[96];
 };
 struct library_versions functions_libraries(void);
+/* The same with the version of tzdata, for an index that uses a time zone. */
+struct library_versions functions_libraries_with_zones(void);
 
 /* Makes text the result, or its error, and frees it. */
 void functions_result_str(sqlite3_context *context, sqlite3_str *text);

@@ -6,6 +6,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+#include "common/query/functions/functions.h"
+
 enum computed_state {
 	COMPUTED_USABLE,
 	COMPUTED_UNRECORDED, /* it has no row */
@@ -18,6 +20,7 @@ struct computed_index {
 	char *error; /* empty unless a rebuild has failed */
 	sqlite3_int64 root_page;
 	enum computed_state state;
+	struct library_versions libraries; /* those of this process that its entries depend on */
 };
 
 struct computed_indexes {

@@ -8,7 +8,6 @@
 #include "common/base/log.h"
 #include "common/query/conn.h"
 #include "common/query/ddl/schema_edit.h"
-#include "common/query/functions/functions.h"
 
 static const struct computed_indexes *read_list(struct query_conn *c, struct query_error *error)
 {
@@ -46,10 +45,10 @@ static bool is_intact(struct query_conn *c, const char *name, struct query_error
 	return intact;
 }
 
-static void store(struct query_conn *c, const char *name, const char *failure, struct query_error *error)
+static void store(struct query_conn *c, const struct computed_index *x, const char *failure, struct query_error *error)
 {
-	schema_has(c, error, "REPLACE INTO _grizzly_libraries VALUES (%Q, iif(%d, NULL, %Q), %Q, %Q)", name,
-		   c->libraries.is_invalid, functions_libraries().text, failure, c->libraries.master);
+	schema_has(c, error, "REPLACE INTO _grizzly_libraries VALUES (%Q, iif(%d, NULL, %Q), %Q, %Q)", x->name,
+		   c->libraries.is_invalid, x->libraries.text, failure, c->libraries.master);
 }
 
 /* Returns true if the index's state has changed. */
@@ -58,7 +57,7 @@ static bool record_index(struct query_conn *c, const struct computed_index *x, s
 	bool may_be_rebuilt = c->indexes.has_run_ddl && (x->state == COMPUTED_FAILED || x->state == COMPUTED_FOREIGN);
 
 	if (c->libraries.is_invalid || (may_be_rebuilt && is_intact(c, x->name, error))) {
-		store(c, x->name, NULL, error);
+		store(c, x, NULL, error);
 		return true;
 	}
 	/* The index of a UNIQUE constraint is renamed with its table, so it may be a stale one. */
@@ -66,7 +65,7 @@ static bool record_index(struct query_conn *c, const struct computed_index *x, s
 		bool is_stale =
 		    c->libraries.has_stale && strncmp(x->name, "sqlite_", 7) == 0 && !is_intact(c, x->name, error);
 
-		store(c, x->name, is_stale ? "UNIQUE constraint failed" : NULL, error);
+		store(c, x, is_stale ? "UNIQUE constraint failed" : NULL, error);
 	}
 	return false;
 }
@@ -113,21 +112,21 @@ enum query_code index_libraries_rebuild(struct query_conn *c, const char *failur
 					struct query_error *error)
 {
 	const struct computed_indexes *list = read_list(c, error);
-	const char *name = NULL;
+	const struct computed_index *x = NULL;
 
 	assert(conn_in_transaction(c) && !c->libraries.is_invalid);
-	for (size_t i = 0; i < list->count && name == NULL; i++)
+	for (size_t i = 0; i < list->count && x == NULL; i++)
 		if (list->items[i].state == COMPUTED_FOREIGN)
-			name = list->items[i].name;
-	*is_done = name == NULL;
-	if (name == NULL)
+			x = &list->items[i];
+	*is_done = x == NULL;
+	if (x == NULL)
 		return error->code;
 	if (failure == NULL) {
-		log_info("rebuilding index \"%s\" for %s", name, functions_libraries().text);
-		schema_has(c, error, "REINDEX main.\"%w\"", name);
+		log_info("rebuilding index \"%s\" for %s", x->name, x->libraries.text);
+		schema_has(c, error, "REINDEX main.\"%w\"", x->name);
 	} else {
-		log_warn("cannot rebuild index \"%s\", verifying it instead: %s", name, failure);
+		log_warn("cannot rebuild index \"%s\", verifying it instead: %s", x->name, failure);
 	}
-	store(c, name, failure == NULL || is_intact(c, name, error) ? NULL : failure, error);
+	store(c, x, failure == NULL || is_intact(c, x->name, error) ? NULL : failure, error);
 	return error->code == QUERY_OK ? schema_renew(c, error) : error->code;
 }

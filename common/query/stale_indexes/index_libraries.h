@@ -6,7 +6,7 @@
  * with other versions, which must not use it (stale_indexes.h).
  *
  * The table _grizzly_libraries appears with the first computed index, and has a row for each:
- *   libraries  functions_libraries() of the master that built it; NULL: unknown
+ *   libraries  functions_libraries() of the master that built it, with tzdata if it uses a time zone; NULL: unknown
  *   error      why that master could not rebuild it, or NULL
  *   master     the cluster and term of the last master that wrote anything. Releases up to 0.3.0 do not maintain the
  *              table, so it is valid only if this value matches the last write in the log.

@@ -1,7 +1,6 @@
 /* stale_indexes.c - see stale_indexes.h. */
 #include "common/query/stale_indexes/stale_indexes.h"
 
-#include "common/query/functions/functions.h"
 #include "common/query/step.h"
 
 int stale_indexes_refresh(struct query_conn *c)
@@ -46,7 +45,7 @@ static void describe(const struct computed_index *x, struct query_error *error)
 	}
 	query_error_set(error, QUERY_OVERLOADED,
 			"index \"%.100s\" is unusable on this node until a master has rebuilt it with %s", x->name,
-			functions_libraries().text);
+			x->libraries.text);
 	error->reason = QUERY_REASON_STALE_INDEX;
 }
 

@@ -1,17 +1,23 @@
 """The functions of Django's SQLite backend give Python's results on every node, in a replay and in a group."""
+import os
+import pathlib
 import random
+import shutil
 import time
 import uuid
 
 from support.django_functions import BITWISE, VARIANCES, samples, scalar_cases
+from support.federation import at, knows
 from support.group import Group
-from support.harness import scenario
-from support.hrana import open_stream
+from support.harness import build_preloaded, scenario
+from support.hrana import HranaError, open_stream
+from support.other_sqlite import restart
+from support.releases import release, take
 from support.statements import refused
-from support.tokens import metric
 
 SHARED = {"replicas": 1}
-AGGREGATES = ", ".join(["%s(x) %%(over)s" % name for name in VARIANCES] + ["%s(n) %%(over)s" % name for name in BITWISE])
+AGGREGATES = ["%s(x)" % name for name in VARIANCES] + ["%s(n)" % name for name in BITWISE]
+WITHOUT_FUNCTIONS = "04973fe4"  # release 0.4.0
 RANDOMS = "rand(), uuidv4(), uuidv7()"
 VALUES = {
     "django_datetime_cast_time('2026-03-29 12:00:00.1234567+09:00', '+0530', 'UTC')": "17:30:00.123456",
@@ -30,6 +36,8 @@ VALUES = {
     "repeat('', 9223372036854775807) || lpad('a', 9223372036854775807, '')": "a",
     "rpad('abc', -9223372036854775808, 'x')": "",
     "cot('x')": None,
+    r"('é' REGEXP '(*UCP)(?-s)(?i)^\w(?<=É)\Z') || (char(10) REGEXP '(*UCP)(?-s).')": "10",
+    "sign(-2.5) + floor(2.5) + ceiling(0.5) + mod(7, 4) + power(2, 3) + log(2, 8) + ln(1)": 16,
     "(SELECT var_pop(column1) FROM (VALUES (1), (1e999)))": None,
     "(SELECT stddev_pop(column1) FROM (VALUES (1.7e308), (-1.7e308), (1.7e308), (-1.7e308)))": 1.7e308,
     "(SELECT var_samp(column1) FROM (VALUES (9223372036854775807), ('9223372036854775805')))": 2,
@@ -60,7 +68,7 @@ ERRORS = {
 def check_scalars(rows, seed, rounds):
     """rows(sql, parameters) runs a statement."""
     cases = scalar_cases(random.Random(seed), rounds)
-    for batch in (cases[at:at + 200] for at in range(0, len(cases), 200)):
+    for batch in (cases[n:n + 200] for n in range(0, len(cases), 200)):
         calls = ", ".join("%s(%s)" % (name, ", ".join("?" * len(arguments))) for name, arguments, _ in batch)
         row, = rows("SELECT " + calls, [value for _, arguments, _ in batch for value in arguments])
         for (name, arguments, expected), got in zip(batch, row):
@@ -74,23 +82,22 @@ def load_samples(c, seed, then=""):
     return rows
 
 
-def aggregates_of(rows):
-    return [f([row[2] for row in rows]) for f in VARIANCES.values()] + [f([row[3] for row in rows])
-                                                                        for f in BITWISE.values()]
+def check_sets(rows, sets):
+    """Each row has the AGGREGATES of its set of samples, and then any_value(id)."""
+    assert len(rows) == len(sets)
+    for row, members in zip(rows, sets):
+        ids, reals, integers = ([member[column] for member in members] for column in (0, 2, 3))
+        assert row[:-1] == [f(reals) for f in VARIANCES.values()] + [f(integers) for f in BITWISE.values()]
+        assert row[-1] in (ids or [None])
 
 
 def check_aggregates(c, rows, **options):
-    groups = [[row for row in rows if row[1] == g] for g in sorted({row[1] for row in rows})]
-    assert c.query("SELECT %s FROM samples GROUP BY g ORDER BY g" % (AGGREGATES % {"over": ""}),
-                **options).rows == [aggregates_of(group) for group in groups]
-    window = "FROM samples WINDOW w AS (ORDER BY id ROWS BETWEEN 4 PRECEDING AND 1 PRECEDING) ORDER BY id"
-    frames = [rows[max(n - 4, 0):n] for n in range(len(rows))]
-    assert c.query("SELECT %s %s" % (AGGREGATES % {"over": "OVER w"}, window),
-                **options).rows == [aggregates_of(frame) for frame in frames]
-    for (chosen,), frame in zip(c.query("SELECT any_value(id) OVER w " + window, **options).rows, frames):
-        assert chosen in ([row[0] for row in frame] or [None])
-    for (chosen,), group in zip(c.query("SELECT any_value(id) FROM samples GROUP BY g ORDER BY g", **options).rows, groups):
-        assert chosen in [row[0] for row in group]
+    calls = [*AGGREGATES, "any_value(id)"]
+    check_sets(c.query("SELECT %s FROM samples GROUP BY g ORDER BY g" % ", ".join(calls), **options).rows,
+               [[row for row in rows if row[1] == g] for g in sorted({row[1] for row in rows})])
+    windows = ", ".join(call + " OVER (ORDER BY id ROWS BETWEEN 4 PRECEDING AND 1 PRECEDING)" for call in calls)
+    check_sets(c.query("SELECT %s FROM samples ORDER BY id" % windows, **options).rows,
+               [rows[max(n - 4, 0):n] for n in range(len(rows))])
 
 
 def check_randoms(rows, count):
@@ -115,12 +122,12 @@ def odd_values_are_converted_or_refused_in_words(c):
     assert {sql: c.query("SELECT " + sql).value for sql in VALUES} == VALUES
     for sql, text in ERRORS.items():
         refused(c, "SELECT " + sql, text)
-    for sql in ("repeat('ab', 9223372036854775807)", "lpad('a', 9223372036854775807, '熊')", "rpad('a', 1 << 32, 'b')"):
+    for sql in ("repeat('ab', 9223372036854775807)", "lpad('a', 9223372036854775807, '熊')", "rpad('', 1 << 32, 1)"):
         assert c.query("SELECT " + sql).code == "TOO_LARGE"
     c.query("SELECT count(sha512(repeat('a', 5000000 + value % 2))) FROM generate_series(1, 1e9)",
             timeout_ms=100).must_fail(504, "TIMEOUT")
     assert c.query("SELECT django_datetime_extract('hour', '2026-07-01 12:00:00', value, 'UTC') FROM json_each(?)",
-                ['["Asia/Tokyo", "Europe/Paris", "UTC-01:00"]']).rows == [[21], [14], [11]]
+                   ['["Asia/Tokyo", "Europe/Paris", "UTC-01:00"]']).rows == [[21], [14], [11]]
 
 
 @scenario(shared=True, quick=True)
@@ -128,7 +135,7 @@ def a_schema_may_call_them_and_may_use_their_names(c):
     c.ok("CREATE TABLE repeat(rand DEFAULT (uuidv4()), md5 CHECK (reverse(md5) <> 'x'), lpad AS (sha1(md5)));"
          "CREATE INDEX reverse ON repeat(md5(md5)); INSERT INTO repeat(md5) VALUES ('a'), ('b')")
     assert c.query("SELECT length(rand), substr(lpad, 1, 4) FROM repeat INDEXED BY reverse WHERE md5(md5) = md5('a')",
-                node=c.replicas()[0]).rows == [[32, "86f7"]]
+                   node=c.replicas()[0]).rows == [[32, "86f7"]]
     refused(c, "CREATE INDEX unstable ON repeat(rand())", "non-deterministic")
 
 
@@ -139,13 +146,17 @@ def a_replay_gets_the_same_values(c, prefix, begin):
     seen = s.rows("INSERT INTO drawn SELECT %s FROM generate_series(1, 50) RETURNING *" % RANDOMS)
     seen += s.rows("INSERT INTO drawn(a, b) VALUES (rand(), uuidv4()) RETURNING *")
     check_scalars(lambda sql, parameters: s.rows(sql, *parameters), 2, 20)
-    before = metric(c, None, "transaction_replays_total")
     c.wait(lambda: c.query("SELECT uuidv7()").value[:12] > seen[-1][2][:12], 10, "a later millisecond")
     c.ok("CREATE TABLE IF NOT EXISTS other(n); INSERT INTO other VALUES (1)")
     s.run("COMMIT")
-    c.ctx.note("%s" % (metric(c, None, "transaction_replays_total") - before))
     assert sorted(map(tuple, c.query("SELECT * FROM drawn").rows)) == sorted(seen)
     check_randoms(seen, 51)
+
+
+def check_one_draw(g, subquery, count):
+    """The subquery is true for all rows or for none, so the partitions must not draw their own values."""
+    for _ in range(8):
+        assert g.query("SELECT count(*) FROM samples WHERE (%s)" % subquery).value in (0, count)
 
 
 @scenario(start=False)
@@ -153,17 +164,15 @@ def results_are_those_of_python_in_a_group(ctx):
     g = Group(ctx)
     rows = load_samples(g, 3, "ALTER TABLE samples PARTITION BY (id)")
     check_aggregates(g, rows, at=2)
-    check_scalars(lambda sql, parameters: g.query(sql + " FROM samples WHERE id IN (1, 2, 3, 4, 5) LIMIT 1", parameters).rows,
-                  4, 20)
+    check_scalars(lambda sql, parameters: g.query(sql + " FROM samples LIMIT 1", parameters).rows, 4, 20)
     check_randoms(g.query("SELECT %s FROM samples" % RANDOMS).rows, len(rows))
-    # Each partition would draw its own values for a subquery.
-    g.ok("CREATE TABLE copied(a, b, c); ALTER TABLE copied COPY TO ALL PARTITIONS; INSERT INTO copied SELECT " + RANDOMS)
+    g.ok("CREATE TABLE copied(a, b, c); ALTER TABLE copied COPY TO ALL PARTITIONS")
+    g.ok("INSERT INTO copied SELECT " + RANDOMS)
     assert g.query("SELECT * FROM copied", at=1).rows == g.query("SELECT * FROM copied", at=2).rows
-    for call in RANDOMS.split(", "):
-        assert g.query("SELECT count(DISTINCT (SELECT %s FROM copied)) FROM samples" % call).value == 1
-        assert g.query("SELECT count(DISTINCT v) FROM samples, (SELECT %s AS v FROM copied LIMIT 1)" % call).value == 1
-        g.ok("CREATE VIEW once AS SELECT %s AS v FROM copied LIMIT 1" % call)
-        assert g.query("SELECT count(DISTINCT v) FROM samples, once").value == 1
+    for coin in ("rand() < 0.5", "uuidv4() < '8'", "substr(uuidv7(), -1) < '8'"):
+        check_one_draw(g, "SELECT %s FROM copied" % coin, len(rows))
+        g.ok("CREATE VIEW once AS SELECT %s FROM copied" % coin)
+        check_one_draw(g, "SELECT * FROM once", len(rows))
         g.ok("DROP VIEW once")
     g.ok("CREATE TABLE keyed(k TEXT PRIMARY KEY DEFAULT (uuidv7()), n); ALTER TABLE keyed PARTITION BY (k)")
     s = open_stream(g[1]).run("BEGIN")
@@ -171,3 +180,99 @@ def results_are_those_of_python_in_a_group(ctx):
                                                       "INSERT INTO keyed VALUES (uuidv4(), 0)") * 5]
     s.run("COMMIT")
     assert [g.query("SELECT k FROM keyed WHERE k = ?", [key], at=2).value for key in keys] == keys
+
+
+@scenario(start=False)
+def a_function_of_an_extension_wins(ctx):
+    library = os.path.join(ctx.directory, "same_names.so")
+    build_preloaded(os.path.join(os.path.dirname(__file__), "same_names.c"), library)
+    c = ctx.cluster(replicas=0, settings={"sql": {"extensions": [library]}}).start()
+    assert c.query("SELECT md5('a'), lpad('a', 2, 'b'), rpad('a', 2, 'b')").rows == [["extension", "extension", "ab"]]
+
+
+@scenario(replicas=0, settings={"query": {"memory_bytes_max": 16 << 20}})
+def a_long_result_counts_towards_the_memory_limit(c):
+    assert c.query("SELECT length(repeat('ab', 1 << 20))").value == 2 << 20
+    refused(c, "SELECT length(repeat('a', 15 << 20) || lpad('', 15 << 20, 'b'))", "memory")
+
+
+def tzdata_of(ctx, version, zone):
+    """The environment of a node whose only zone is a copy of this one, named Test/Zone."""
+    directory = pathlib.Path(ctx.directory, version)
+    (directory / "Test").mkdir(parents=True)
+    shutil.copy("/usr/share/zoneinfo/" + zone, directory / "Test" / "Zone")
+    (directory / "Test" / "Damaged").write_text("TZif2")
+    (directory / "tzdata.zi").write_text("# version %s\n" % version)
+    return {"TZDIR": str(directory)}
+
+
+@scenario(start=False)
+def new_tzdata_rebuilds_only_the_indexes_that_use_a_zone(ctx):
+    hour = "django_datetime_extract('hour', moment, 'Test/Zone', 'UTC')"
+    c = restart(ctx.cluster(replicas=0), tzdata_of(ctx, "2001a", "Asia/Tokyo"))
+    c.ok("CREATE TABLE t(moment, hour AS (%s), later AS (hour + 1)); INSERT INTO t VALUES ('2026-07-01 12:00:00');"
+         "CREATE INDEX direct ON t(%s); CREATE INDEX indirect ON t(moment) WHERE later = 15;"
+         "CREATE INDEX utc ON t(django_datetime_cast_date(moment, 'UTC', 'UTC'), md5(moment))" % (hour, hour))
+    refused(c, "SELECT django_datetime_cast_date(moment, 'Test/Damaged', 'UTC') FROM t", "not a complete TZif file")
+    restart(c, tzdata_of(ctx, "2002b", "Europe/Paris"))
+    assert c.query("SELECT count(*) FROM t INDEXED BY direct WHERE %s = 14" % hour).value == 1
+    assert c.query("SELECT count(*) FROM t INDEXED BY indirect WHERE later = 15").value == 1
+    assert c.query("SELECT name FROM _grizzly_libraries WHERE libraries LIKE '%, tzdata 2002b'").rows == [
+        ["direct"], ["indirect"]]
+    assert pathlib.Path(c.data_dir, "log", "node1.log").read_text().count("rebuilding index") == 2
+    c.check_integrity()
+
+
+def older_cluster(ctx, replicas):
+    c = ctx.cluster(replicas=replicas)
+    c.supervisor_bin = os.path.join(ctx.directory, "bin", "grizzly-supervisor")
+    take(release(ctx, WITHOUT_FUNCTIONS), os.path.dirname(c.supervisor_bin))
+    return c.start()
+
+
+def error_of(stream, sql):
+    """The statement gets the error if the writer runs it at once. Otherwise the COMMIT does."""
+    try:
+        stream.run(sql, "COMMIT")
+    except HranaError as error:
+        if error.http == 200:
+            stream.ask({"type": "close"})
+        return error.message
+    return ""
+
+
+@scenario(start=False, timeout_s=900, long=True)
+def a_schema_calls_them_only_after_every_node_is_upgraded(ctx):
+    c = older_cluster(ctx, 1)
+    c.ok("CREATE TABLE t(a); INSERT INTO t SELECT value FROM generate_series(1, 20000)")
+    take(ctx.build_dir, os.path.dirname(c.supervisor_bin))
+    new, old = c.replicas()[0], c.master()
+    assert c.command("restart", new).returncode == 0 and c.command("switchover").returncode == 0
+    c.ok("CREATE TABLE repeat(md5 UNIQUE REFERENCES repeat(md5)); CREATE INDEX rand ON repeat(md5);"
+         "INSERT INTO repeat VALUES (NULL * rand()); CREATE TABLE computed AS SELECT md5('a')")
+    c.wait_converged()  # so the master has heard the other node's version
+    changes = ("CREATE INDEX i ON t(md5(a))", "CREATE TABLE u(a DEFAULT (uuidv4()))", "ALTER TABLE t ADD b AS (cot(a))",
+               "CREATE VIEW v AS SELECT var_pop(a) FROM t", "CREATE TRIGGER g DELETE ON t BEGIN SELECT rand(); END")
+    for sql in changes:
+        assert "%s runs an older version without" % old in c.query(sql).must_fail(409, "CONFLICT")["message"]
+    for prefix in ("/v2", "/parallel/v2"):
+        for begin in ("BEGIN", "BEGIN CONCURRENT"):
+            stream = open_stream(c, prefix=prefix).run(begin)
+            assert "runs an older version without md5()" in error_of(stream, changes[0])
+    assert c.command("restart", old).returncode == 0
+    for sql in changes:
+        c.wait(lambda: c.query(sql).ok, 20, "the schema change")
+    c.check_integrity()
+
+
+@scenario(start=False, timeout_s=900, long=True)
+def a_read_of_an_older_cluster_calls_them_here(ctx):
+    old = older_cluster(ctx, 0)
+    old.ok("CREATE TABLE t(a); INSERT INTO t VALUES ('ab'), ('cd')")
+    c, t = ctx.cluster(replicas=1, settings=knows(old)).start(), at(old, "t")
+    c.ok("CREATE TABLE here(b); INSERT INTO here VALUES (1)")
+    for node in (c.master(), c.replicas()[0]):
+        assert c.query("SELECT REVERSE(a) FROM %s WHERE lpad(a, 3, 'x') = 'xcd'" % t, node=node).rows == [["dc"]]
+        assert c.query("SELECT b, v FROM here, (SELECT var_pop(length(a)) v FROM %s)" % t, node=node).rows == [[1, 0]]
+    for sql in ("UPDATE %s SET a = md5(a)", "EXPLAIN SELECT md5(a) FROM %s", "SELECT md6(a) FROM %s"):
+        refused(c, sql % t, "no such function")
