@@ -9,7 +9,7 @@ top_dir=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 sqlite_option=
 build_packages=(build-essential autoconf automake pkg-config libevent-dev libnng-dev libcjson-dev libsqlite3-dev
 	libcurl4-openssl-dev libedit-dev libpcre2-dev libxxhash-dev libssl-dev zlib1g-dev libisal-dev libcunit1-dev curl
-	openssl librdkafka-dev)
+	openssl librdkafka-dev tzdata)
 
 say() {
 	printf '%s\n' "$*"
