@@ -2,9 +2,9 @@
 from __future__ import annotations
 
 import functools
-import sqlite3
 from typing import Any
 
+import django
 from django.db.backends.sqlite3 import features
 
 OLDEST_SERVER_SQLITE = (3, 40, 0)
@@ -37,8 +37,9 @@ class DatabaseFeatures(features.DatabaseFeatures):
 
     @functools.cached_property
     def django_test_skips(self) -> dict[str, Any]:
+        """Only Django's own test suite reads this."""
         skips = dict(super().django_test_skips)
-        if sqlite3.sqlite_version_info >= (3, 47) > self.connection.get_database_version():
+        if django.VERSION >= (5, 2) and self.connection.get_database_version() < (3, 47):
             skips["The server's SQLite is older than 3.47, and cannot escape a double quote in a JSON path."] = {
                 "model_fields.test_jsonfield.TestQuerying.test_lookups_special_chars_double_quotes"}
         return skips
