@@ -1,0 +1,109 @@
+"""The dialect of grizzly:// URLs. Its name stays "sqlite", because Alembic and with_variant() choose by the name."""
+from __future__ import annotations
+
+import importlib.metadata
+from types import ModuleType
+from typing import Any
+
+from sqlalchemy import pool, util
+from sqlalchemy.dialects.sqlite.base import SQLiteExecutionContext
+from sqlalchemy.dialects.sqlite.pysqlite import SQLiteDialect_pysqlite
+from sqlalchemy.engine import URL
+
+import grizzlydb
+from grizzlydb.errors import CONNECTION
+
+from .options import driver_arguments, options_of
+
+# SQLAlchemy's isolation levels, and the driver's. All transactions are serializable, and only their BEGIN differs.
+_LEVELS = {"SERIALIZABLE": "", "READONLY": "READONLY", "IMMEDIATE": "IMMEDIATE", "EXCLUSIVE": "EXCLUSIVE",
+           "CONCURRENT": "CONCURRENT", "AUTOCOMMIT": None}
+
+
+class Connection(grizzlydb.Connection):
+    @property
+    def autocommit(self) -> bool:
+        """The event handlers in SQLAlchemy's manual for SQLite use this attribute."""
+        return self.isolation_level is None
+
+    @autocommit.setter
+    def autocommit(self, value: bool) -> None:
+        if value != self.autocommit:
+            self.isolation_level = None if value is True else ""
+
+
+class ExecutionContext(SQLiteExecutionContext):
+    def create_server_side_cursor(self) -> Any:
+        """Each of the driver's cursors streams a large result."""
+        return self._dbapi_connection.cursor()
+
+
+class Dialect(SQLiteDialect_pysqlite):
+    driver = "grizzly"
+    supports_statement_cache = True
+    supports_server_side_cursors = True
+    execution_ctx_cls: type[ExecutionContext] = ExecutionContext
+
+    # ---- connections
+
+    @classmethod
+    def import_dbapi(cls) -> ModuleType:
+        return grizzlydb
+
+    def retrieve_dbapi_version(self, dbapi: ModuleType) -> Any:
+        """Only SQLAlchemy 2.1 calls this."""
+        return util.parse_version_string(importlib.metadata.version("grizzlydb"))
+
+    @classmethod
+    def get_pool_class(cls, url: URL) -> Any:
+        return pool.QueuePool
+
+    @classmethod
+    def get_async_dialect_cls(cls, url: URL) -> Any:
+        """So one grizzly:// URL can serve an asynchronous program and its synchronous migrations."""
+        return url.set(drivername="grizzly+async").get_dialect()
+
+    def create_connect_args(self, url: URL) -> tuple[list[Any], dict[str, Any]]:
+        return [], options_of(url)
+
+    def connect(self, **options: Any) -> Connection:
+        return Connection(**driver_arguments(options))
+
+    def on_connect(self) -> None:
+        """The base class would register regexp() and floor(), which the server has."""
+
+    def _get_server_version_info(self, connection: Any) -> tuple[int, ...]:
+        """This request also makes an engine's first connect() fail if its URL or token is wrong."""
+        return tuple(map(int, connection.exec_driver_sql("SELECT sqlite_version()").scalar().split(".")))
+
+    def is_disconnect(self, e: Exception, connection: Any, cursor: Any) -> bool:
+        """The driver reconnects by itself, so it reports CONNECTION only when it has given up on all hosts."""
+        return getattr(e, "error_code", None) == CONNECTION or bool(super().is_disconnect(e, connection, cursor))
+
+    # ---- transactions
+
+    def get_isolation_level_values(self, dbapi_connection: Connection) -> list[str]:
+        return list(_LEVELS)
+
+    def get_isolation_level(self, dbapi_connection: Connection) -> str:
+        """Like every dialect, it never reports AUTOCOMMIT."""
+        level = dbapi_connection.isolation_level
+        return level if level is not None and level in _LEVELS else "SERIALIZABLE"
+
+    def set_isolation_level(self, dbapi_connection: Connection, level: str) -> None:
+        dbapi_connection.isolation_level = _LEVELS[level]
+
+    def do_begin(self, dbapi_connection: Connection) -> None:
+        """Like sqlite3, the driver would begin only at the first write, and leave out reads and DDL. This BEGIN travels
+        with the next statement. A program's handler of the event "begin" may have sent its own."""
+        if dbapi_connection.isolation_level is not None and not dbapi_connection.in_transaction:
+            dbapi_connection.execute("BEGIN " + dbapi_connection.isolation_level)
+
+    def do_commit(self, dbapi_connection: Connection) -> None:
+        """A violated deferred foreign key leaves the transaction open, but SQLAlchemy assumes that it has ended."""
+        try:
+            dbapi_connection.commit()
+        except grizzlydb.Error:
+            if dbapi_connection.in_transaction:
+                dbapi_connection.rollback()
+            raise

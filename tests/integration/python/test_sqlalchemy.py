@@ -1,0 +1,61 @@
+"""SQLAlchemy and Alembic with the dialects of grizzlydb: the programs in tests/clients/sqlalchemy."""
+import os
+import subprocess
+
+from support import certs
+from support.harness import scenario
+from support.python_tools import need_python, python_environment, run_python
+
+# A busy machine must not end a wait for rows. So a transaction that a program forgets makes the scenario fail.
+PATIENT = {"query": {"turn_ms": 600000}}
+
+
+def program(c, name):
+    return os.path.join(c.ctx.source_dir, "tests", "clients", "sqlalchemy", name)
+
+
+def run(c, name, *words, **variables):
+    done = run_python(c, program(c, name), *words, **variables)
+    assert done.stdout.splitlines()[-1].startswith("ok"), done.stdout
+    return done
+
+
+@scenario(timeout_s=120, replicas=0, settings=PATIENT, cases={"sync": ("blocking.py",), "async": ("asynchronous.py",)})
+def core_and_orm_work(c, name):
+    assert run(c, name).stderr == ""
+
+
+@scenario(timeout_s=120, replicas=0)
+def urls_connect_or_get_a_clear_error(c):
+    run(c, "addresses.py")
+
+
+@scenario(timeout_s=120, start=False)
+def tls_is_set_in_the_url_or_connect_args(ctx):
+    need_python(ctx)
+    c = certs.prepare(ctx, tls=dict(certs.CLIENTS, client_certificates="required"))
+    client = os.path.join(certs.certs_of(c), "client")
+    c.tls = certs.trusting(certs.certs_of(c), client)
+    run(c.start(), "addresses.py", "tls", CERTS=certs.certs_of(c))
+    run(c, "asynchronous.py", "a_large_result_outlives_its_connection",
+        URL_OPTIONS="?ca_file=%s/ca.pem&cert_file=%s.pem&key_file=%s.key" % (certs.certs_of(c), client, client))
+
+
+@scenario(timeout_s=120, replicas=0, cases={"sync": ("generic",), "async": ("async",)})
+def alembic_rebuilds_parents_and_keeps_their_children(c, template):
+    run(c, "migrations.py", template)
+
+
+@scenario(timeout_s=120, cases={"sync": ("blocking",), "async": ("asynchronous",)})
+def an_open_session_outlives_its_master(c, check):
+    with subprocess.Popen([need_python(c.ctx), program(c, "failover.py"), check], env=python_environment(c), text=True,
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
+        for _ in range(2):
+            line = process.stdout.readline()
+            assert line == "kill\n", line + process.stdout.read()
+            c.wait_all_up()
+            c.kill(c.master())
+            print(file=process.stdin, flush=True)
+        assert process.stdout.read() == "ok %s\n" % check
+    assert c.query("SELECT name, title FROM author JOIN book ON author.id = author_id ORDER BY title").rows == [
+        ["a", "before"], ["a", "between"]]
