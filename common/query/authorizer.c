@@ -109,6 +109,7 @@ static int check_function(struct authorizer *a, const char *name)
 		a->patterns = true;
 	if (strcasecmp(name, "snippet") == 0)
 		a->snippets = true;
+	/* An extension may have taken the name of one of Django's functions. */
 	if (sql_function_allowed(name) && !(extensions_define(a->extensions, name) && django_function_find(name)))
 		return SQLITE_OK;
 	if (extensions_have_function(a->extensions, name)) {

@@ -160,6 +160,7 @@ def up_and_down(c, ours, other):
     assert "node1 runs an older version" in c.query("START FEED").must_fail(409, "CONFLICT")["message"]
     refused = c.query("CREATE TABLE copied(a); ALTER TABLE copied COPY TO ALL PARTITIONS").must_fail(409, "CONFLICT")
     assert "node1 runs an older version" in refused["message"]
+    assert "without md5()" in c.query("CREATE VIEW hashed AS SELECT md5('a')").must_fail(409, "CONFLICT")["message"]
     must_restart(c, "node1")
     load.wait_more(100)
     assert versions(c) == [old, new, new, new], versions(c)
