@@ -4,7 +4,8 @@
  * Each line of the input is a request: a JSON body, after a '!' that of a cursor, after a '1' or '2' that of /v1/execute
  * or /v1/batch; or else SQL, which becomes one `execute` for each part between two '|'. Nothing is committed. Every run
  * ends; an answer is JSON, a pipeline's with one result for each request; connections are left without a transaction or
- * a setting of the stream. Each input also runs at /parallel/, where the claims of its statements are found.
+ * a setting of the stream. Each input also runs at /parallel/, where the claims of its statements are found, with
+ * an idempotency key and replay values.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +15,7 @@
 #include "common/query/functions/rowid_counters.h"
 #include "common/transaction/as_query.h"
 #include "common/transaction/effects.h"
+#include "common/transaction/keyed_run.h"
 #include "common/transaction/unparsed.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -240,14 +242,22 @@ static bool run_line(struct stream *stream, enum stream_url url, const char *p, 
 	put_body(&body, p, end);
 	if (pipeline_parse(&pipeline, body.data, body.len, form_of(*p), &limits, &error) == QUERY_OK) {
 		const struct baton baton = baton_parse(pipeline.baton);
+		const struct replay_signer signer = {.token_name = ""};
 		char text[BATON_SIZE];
+		struct run_key key = {0};
 
 		if (pipeline.baton != NULL && stream->state.txn == TXN_NONE)
 			stream->state = baton.state;
 		FUZZ_CHECK(pipeline_may_commit(&pipeline, &baton) || !pipeline_asks_commit(&pipeline, &baton));
 		pipeline_leaves_work_open(&pipeline);
 		options.tracks_autocommit = pipeline_tracks_autocommit(&pipeline);
+		if (url == URL_PARALLEL && !pipeline_is_cursor(&pipeline) &&
+		    run_key_init(&key, "key", "", &pipeline, &baton, &error) == QUERY_OK && key.id[0] != '\0')
+			options.key = &key;
+		options.signer = url == URL_PARALLEL ? &signer : NULL;
 		stream_run_init(&run, stream, &pipeline, &options);
+		if (options.key != NULL && stream->state.txn == TXN_NONE)
+			run.next = PLACE_BATCH;
 		run_to_end(&run);
 		goes_on = run.next == PLACE_DONE;
 		if (goes_on && !pipeline_is_cursor(&pipeline))

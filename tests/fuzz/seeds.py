@@ -377,6 +377,14 @@ def hrana():
         yield "json%d" % i, ("%s\n!%s\n%s\n" % tuple(map(json.dumps, bodies))).encode()
 
 
+def idempotency():
+    yield "key", b"01890a5d-ac96-774b-bcce-b302099a8057"
+    yield "value", b"00" * 40
+    failed = b"\2" + b"".join(struct.pack("<I", len(text)) + text for text in (b"CODE\0", b"message\0")) + bytes(5)
+    for flags, step, offset, steps in (1, 3, 0, b"\1" + failed), (0, 4, 0, b"\1\1\1"), (2, 5, 9, b""):
+        yield "record%d" % step, struct.pack("<BII", flags, step, offset) + bytes(37) + steps + b'{"results":['
+
+
 def zone():
     def block(version, time_format):
         counts = struct.pack(">6I", 2, 2, 1, 3, 2, 4)
@@ -396,7 +404,7 @@ def zone():
         yield "text%d" % i, value
 
 
-TARGETS = {"cluster": cluster, "federation": federation, "files": files, "hrana": hrana, "http": http, "json": json_texts, "pipeline": pipeline, "request": request, "rows": rows, "sql": sql,
+TARGETS = {"cluster": cluster, "federation": federation, "files": files, "hrana": hrana, "idempotency": idempotency, "http": http, "json": json_texts, "pipeline": pipeline, "request": request, "rows": rows, "sql": sql,
            "stream": stream, "wal": wal, "wire": wire, "zone": zone}
 
 

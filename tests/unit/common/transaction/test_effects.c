@@ -11,20 +11,45 @@
 	"\"}}]}},"
 #define WRITE RUN("DELETE FROM t")
 
-static bool may_commit(struct baton baton, const char *requests)
+static size_t commit_count(struct baton baton, const char *requests, bool *may_commit)
 {
 	struct query_error error;
 	struct buf body = {0};
 	struct pipeline p;
-	bool result;
+	size_t count;
 
 	buf_printf(&body, "{\"requests\":[%s{\"type\":\"close\"}]}", requests);
 	UNIT_EQ(pipeline_parse(&p, body.data, body.len, FORM_V3_PIPELINE, &(struct query_request_limits){0}, &error),
 		QUERY_OK);
-	result = pipeline_may_commit(&p, &baton);
+	*may_commit = pipeline_may_commit(&p, &baton);
+	count = pipeline_commit_count(&p, &baton);
 	pipeline_fini(&p);
 	buf_fini(&body);
+	return count;
+}
+
+static bool may_commit(struct baton baton, const char *requests)
+{
+	bool result;
+
+	commit_count(baton, requests, &result);
 	return result;
+}
+
+UNIT_TEST(an_idempotency_key_needs_at_most_one_commit)
+{
+	const struct baton none = {0}, open = {.id = "", .state.lost = LOST_TRANSACTION, .has_written = true};
+	bool unused;
+
+	UNIT_EQ(commit_count(none, RUN("BEGIN") WRITE WRITE, &unused), 0);
+	UNIT_EQ(commit_count(none, RUN("SELECT 1") WRITE RUN("SELECT 1"), &unused), 1);
+	UNIT_EQ(commit_count(none, RUN("BEGIN") WRITE RUN_IF("is_autocommit", "DELETE FROM t") RUN("END"), &unused), 1);
+	UNIT_EQ(commit_count(open, WRITE RUN("COMMIT") RUN("ROLLBACK"), &unused), 1);
+	UNIT_EQ(commit_count(open, RUN("COMMIT") WRITE, &unused), 2);
+	UNIT_EQ(commit_count(none, WRITE WRITE WRITE, &unused), 2);
+	UNIT_EQ(commit_count(none, SCRIPT("DELETE FROM t; DELETE FROM t"), &unused), 2);
+	UNIT_EQ(commit_count(none, STORE("DELETE FROM t") RUN_STORED RUN_STORED, &unused), 2);
+	UNIT_EQ(commit_count(none, RUN("VACUUM"), &unused), 2);
 }
 
 UNIT_TEST(outside_a_transaction_a_write_commits_unless_begin_surely_precedes_it)

@@ -1,0 +1,93 @@
+/*
+ * fuzz_idempotency.c - what lets a client repeat a pipeline: its key, its stored record, and replay values.
+ *
+ * The input is read as each of the three. A key gives a valid request_id or is refused. No text is a replay value unless
+ * it was signed, and a signed one gives back its contents. As a record, the input gets the fingerprint of a fixed
+ * pipeline; if it passes the check, the run that it restores lies within that pipeline, and can be stored again.
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/transaction/commit_record.h"
+#include "tests/fuzz/fuzz.h"
+
+static const char body[] = "{\"requests\":[{\"type\":\"batch\",\"batch\":{\"steps\":[{\"stmt\":{\"sql\":\"BEGIN\"}},"
+			   "{\"stmt\":{\"sql\":\"DELETE FROM t\"}},{\"stmt\":{\"sql\":\"COMMIT\"}}]}},"
+			   "{\"type\":\"sequence\",\"sql\":\"SELECT 1; SELECT 2\"},{\"type\":\"close\"}]}";
+
+static void check_key(const char *text)
+{
+	char id[KEY_ID_SIZE];
+
+	if (key_id_format(id, text, "token"))
+		FUZZ_CHECK(is_key_id(id) && query_request_id_ok(id, strlen(id)) && key_id_time_ms(id) >> 48 == 0);
+}
+
+static void check_replay_value(const char *text, const uint8_t *data, size_t size)
+{
+	const struct replay_signer signer = {.secret = "secret", .token_name = "token"};
+	const struct query_statement statement = {.sql = "SELECT 1", .sql_len = 8};
+	struct random_tape drawn = {.first_rowid = 7}, tape = {0};
+	struct buf value = {0};
+	uint64_t time_us = 2;
+
+	FUZZ_CHECK(!replay_value_read(text, &signer, &statement, &time_us, &tape));
+	buf_put(&drawn.bytes, data, size);
+	replay_value_format(&value, &signer, &statement, 1, &drawn);
+	FUZZ_CHECK((value.len > 0) == (size <= REPLAY_VALUE_RANDOM_MAX));
+	if (value.len > 0) {
+		const char *signed_text = (const char *)value.data;
+
+		FUZZ_CHECK(!replay_value_read(signed_text, &signer, &statement,
+					      &(uint64_t){REPLAY_VALUE_AGE_MAX_US + 2}, &tape));
+		FUZZ_CHECK(replay_value_read(signed_text, &signer, &statement, &time_us, &tape));
+		FUZZ_CHECK(time_us == 1 && tape.first_rowid == 7 && tape.bytes.len == size);
+		FUZZ_CHECK(size == 0 || memcmp(tape.bytes.data, data, size) == 0);
+	}
+	buf_fini(&value);
+	buf_fini(&tape.bytes);
+	buf_fini(&drawn.bytes);
+}
+
+static void check_record(const uint8_t *data, size_t size)
+{
+	struct buf record = {0}, again = {0};
+	struct run_key key = {0};
+	struct stream stream = {0};
+	struct query_error error;
+	struct pipeline pipeline;
+	struct stream_run run;
+
+	FUZZ_CHECK(pipeline_parse(&pipeline, body, strlen(body), FORM_V3_PIPELINE, &(struct query_request_limits){0},
+				  &error) == QUERY_OK);
+	pipeline_fingerprint(&pipeline, key.fingerprint);
+	stream_run_init(&run, &stream, &pipeline, &(struct run_options){.key = &key});
+	buf_put_u8(&record, RECEIPTS_PIPELINE_MARK);
+	buf_put_u8(&record, data[0]);
+	buf_put(&record, key.fingerprint, sizeof(key.fingerprint));
+	buf_put(&record, data + 1, size - 1);
+	if (commit_record_check(&run, &record, &error) == QUERY_OK) {
+		commit_record_restore(&run, &record);
+		FUZZ_CHECK(run.at.step <= pipeline.step_count && run.at.has_committed);
+		FUZZ_CHECK(commit_record_encode(&again, &run, 0, &error) == QUERY_TOO_LARGE ||
+			   commit_record_check(&run, &again, &error) == QUERY_OK);
+	}
+	stream_run_fini(&run);
+	pipeline_fini(&pipeline);
+	buf_fini(&record);
+	buf_fini(&again);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	char *text;
+
+	if (size == 0)
+		return 0;
+	FUZZ_CHECK((text = strndup((const char *)data, size)) != NULL);
+	check_key(text);
+	check_replay_value(text, data, size);
+	check_record(data, size);
+	free(text);
+	return 0;
+}
