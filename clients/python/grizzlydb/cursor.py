@@ -8,9 +8,9 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from .download import Download
-from .hrana import PipelineResponse, parse_lines
+from .hrana import PipelineResponse, decode_rows
 from .sql_text import Kind, Statement, parse, split_script
-from .values import Cell, Converter, convert, decode_row, describe
+from .values import Column, Converter, convert, describe
 
 if TYPE_CHECKING:
     from .connection import Connection
@@ -38,7 +38,7 @@ class Cursor:
     def __init__(self, connection: Connection) -> None:
         self.connection = connection
         self.row_factory: Callable[[Any, tuple[Any, ...]], Any] | None = connection.row_factory
-        self._cells: Iterator[list[Cell]] = iter(())  # of the rows that are in memory
+        self._rows: Iterator[list[Any]] = iter(())  # those in memory, before any converter
         self._converters: list[tuple[int, Converter]] = []
         self._row_cursor: sqlite3.Cursor | None = None
         self._is_closed = False
@@ -117,7 +117,7 @@ class Cursor:
         self.connection._check_open()
 
     def _drop_rows(self) -> None:
-        self._cells = iter(())
+        self._rows = iter(())
         if self._download is not None:
             self._download.abandon()
             self._download = None
@@ -132,37 +132,34 @@ class Cursor:
             connection._session.begin(level)
 
     def _take(self, statement: Statement, result: Download | PipelineResponse | None) -> None:
-        if result is None:
-            return
-        self._describe(result.columns)
         if isinstance(result, Download):
             self._download = result
-            return
-        last = result.results[-1]
-        self._cells = iter(last["rows"])
-        if statement.is_dml:
-            self.rowcount = last["affected_row_count"]
-            self.lastrowid = None if last["last_insert_rowid"] is None else int(last["last_insert_rowid"])
+            self._describe(result.columns)
+        elif result is not None:
+            last = result.results[-1]
+            self._rows = iter(last.rows)
+            self._describe(last.columns)
+            if statement.is_dml:
+                self.rowcount, self.lastrowid = last.changes, last.last_rowid
 
-    def _describe(self, columns: Sequence[Cell]) -> None:
+    def _describe(self, columns: Sequence[Column]) -> None:
         names, self._converters = describe(columns, self.connection.detect_types)
         self.description = tuple([(name, None, None, None, None, None, None) for name in names]) or None
 
     def _fetch(self, count: int | None) -> list[Any]:
         self._check_open()
-        rows = [self._make_row(cells) for cells in itertools.islice(self._cells, count)]
+        rows = list(map(self._make_row, itertools.islice(self._rows, count)))
         while len(rows) != count and self._download is not None:
             with self.connection._lock:
                 block = self._download.next_block()
             if not block:
                 self._download = None
                 break
-            self._cells = iter([line["row"] for line in parse_lines(block)])
-            rows += map(self._make_row, itertools.islice(self._cells, None if count is None else count - len(rows)))
+            self._rows = iter(decode_rows(block))
+            rows += map(self._make_row, itertools.islice(self._rows, None if count is None else count - len(rows)))
         return rows
 
-    def _make_row(self, cells: list[Cell]) -> Any:
-        values = decode_row(cells)
+    def _make_row(self, values: list[Any]) -> Any:
         for i, converter in self._converters:
             values[i] = convert(values[i], converter)
         if self.row_factory is None:

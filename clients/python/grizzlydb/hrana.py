@@ -3,12 +3,14 @@ from __future__ import annotations
 
 import hashlib
 import json
+import sqlite3
 from collections.abc import Sequence
+from dataclasses import dataclass
 from typing import Any
 
 from .errors import Failure
 from .transport import Transport
-from .values import Cell, quote_json
+from .values import Column, decode_row, quote_json
 
 _ROW = b'{"type":"row",'
 _MALFORMED = (ValueError, LookupError, TypeError, AttributeError, RecursionError)
@@ -29,10 +31,38 @@ def _batch(statements: Sequence[str], replay_values: Sequence[str | None] | None
     return f'"batch":{{"steps":[{",".join(steps)}]}}'
 
 
-def parse_lines(lines: bytes) -> list[Any]:
+def _parse_lines(lines: bytes) -> list[Any]:
     """Parses complete JSON lines in one call."""
     parsed: list[Any] = _parse_json("[" + lines[:-1].replace(b"\n", b",").decode() + "]")[0]
     return parsed
+
+
+def _columns(columns: list[Any]) -> list[Column]:
+    return [(str(column["name"]), str(column.get("decltype") or "")) for column in columns]
+
+
+def decode_rows(lines: bytes) -> list[list[Any]]:
+    """Takes the result of CursorResponse.read_rows()."""
+    try:
+        return [decode_row(line["row"]) for line in _parse_lines(lines)]
+    except _MALFORMED:
+        raise sqlite3.OperationalError(_NOT_HRANA) from None
+
+
+@dataclass
+class Result:
+    """Of one statement in a pipeline."""
+
+    columns: list[Column]
+    rows: list[list[Any]]
+    changes: int
+    last_rowid: int | None
+
+    @classmethod
+    def from_json(cls, result: dict[str, Any]) -> Result:
+        rowid = result["last_insert_rowid"]
+        return cls(_columns(result["cols"]), [decode_row(row) for row in result["rows"]],
+                   int(result["affected_row_count"]), None if rowid is None else int(rowid))
 
 
 class Response:
@@ -41,7 +71,6 @@ class Response:
     baton: str | None = None
     error: Failure | None = None
     is_autocommit = False  # Only a pipeline tells this.
-    columns: Sequence[Cell] = ()
     replay_values: list[str | None]  # one for each statement that has succeeded
 
     def digest(self) -> bytes:
@@ -65,23 +94,21 @@ class PipelineResponse(Response):
 
     def _read(self, document: dict[str, Any], count: int) -> None:
         self.baton = document["baton"]
-        self.results: list[dict[str, Any]] = []
+        results = []
         batch = document["results"][0]
         if batch["type"] == "error":
             self.error = Failure.from_json(batch["error"])
         else:
             steps = batch["response"]["result"]
-            self.results = [result for result in steps["step_results"] if result is not None]
+            results = [result for result in steps["step_results"] if result is not None]
             self.is_autocommit = document["results"][1]["response"]["is_autocommit"]
-            if len(self.results) < count:
-                self.error = Failure.from_json(steps["step_errors"][len(self.results)])
-            else:
-                self.columns = self.results[-1]["cols"]
-        self.replay_values = [result.get("replay") for result in self.results]
+            if len(results) < count:
+                self.error = Failure.from_json(steps["step_errors"][len(results)])
+        self.results = [Result.from_json(result) for result in results]
+        self.replay_values = [result.get("replay") for result in results]
 
     def digest(self) -> bytes:
-        shown = [(r["cols"], r["rows"], r["affected_row_count"], r["affected_row_count"] and r["last_insert_rowid"])
-                 for r in self.results]
+        shown = [(r.columns, r.rows, r.changes, r.changes and r.last_rowid) for r in self.results]
         return hashlib.sha256(ascii(shown).encode() + self._error_text()).digest()
 
 
@@ -91,6 +118,7 @@ class CursorResponse(Response):
     def __init__(self, transport: Transport, baton: str | None, statements: Sequence[str],
                  replay_values: Sequence[str | None] | None = None) -> None:
         self.replay_values = []
+        self.columns: list[Column] = []
         self.is_complete = False
         self.row_bytes = 0  # that read_rows() has returned
         self._transport = transport
@@ -142,7 +170,7 @@ class CursorResponse(Response):
         """A line feed only ends lines, because JSON escapes those in strings. All rows are adjacent."""
         start = 0 if lines.startswith(_ROW) else lines.find(b"\n" + _ROW) + 1 or len(lines)
         end = lines.index(b"\n", max(start, lines.rfind(b"\n" + _ROW) + 1)) + 1 if start < len(lines) else start
-        for entry in parse_lines(lines[:start] + lines[end:]):
+        for entry in _parse_lines(lines[:start] + lines[end:]):
             self._take_entry(entry)
         self._rows = lines[start:end]
 
@@ -152,7 +180,7 @@ class CursorResponse(Response):
             return
         kind = entry["type"]
         if kind == "step_begin" and entry["step"] == self._count - 1:
-            self.columns = entry["cols"]
+            self.columns = _columns(entry["cols"])
             self._hash.update(ascii(self.columns).encode())
         elif kind == "step_end":
             self.replay_values.append(entry.get("replay"))

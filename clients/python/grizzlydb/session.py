@@ -63,7 +63,7 @@ class Session:
         changes = 0
         with self._own_transaction():
             for batch in _batches(statements):
-                changes += sum(result["affected_row_count"] for result in self._send(batch, Kind.WRITE).results)
+                changes += sum(result.changes for result in self._send(batch, Kind.WRITE).results)
         return changes
 
     def begin(self, mode: str) -> None:

@@ -9,14 +9,13 @@ import sqlite3
 from collections.abc import Callable, Sequence
 from typing import Any
 
-Cell = dict[str, Any]
+Column = tuple[str, str]  # its name, and its declared type or ""
 Converter = Callable[[bytes], Any]
 
 quote_json: Callable[[str | None], str] = json.JSONEncoder(ensure_ascii=False).encode
 
 _BASE_TYPES = frozenset((type(None), int, float, str, bytes))
 _TYPE_IN_NAME = re.compile(r"(.*?) ?\[(.*?)\]", re.S)
-_FIRST_WORD = re.compile(r"[^ (]*")
 
 
 def encode(value: Any, position: int) -> str:
@@ -41,7 +40,7 @@ def encode(value: Any, position: int) -> str:
     return f'{{"type":"blob","base64":"{binascii.b2a_base64(data, newline=False).decode()}"}}'
 
 
-def decode_row(cells: list[Cell]) -> list[Any]:
+def decode_row(cells: list[dict[str, Any]]) -> list[Any]:
     return [int(cell["value"]) if (kind := cell["type"]) == "integer"
             else cell["value"] if kind == "text"
             else None if kind == "null"
@@ -50,19 +49,19 @@ def decode_row(cells: list[Cell]) -> list[Any]:
             for cell in cells]
 
 
-def describe(columns: Sequence[Cell], detect_types: int) -> tuple[list[str], list[tuple[int, Converter]]]:
+def describe(columns: Sequence[Column], detect_types: int) -> tuple[list[str], list[tuple[int, Converter]]]:
     """Returns the names of the columns, and the converters by position."""
-    names = [column["name"] for column in columns]
+    names: list[str] = []
     converters = []
-    for i, column in enumerate(columns if detect_types else ()):
+    for name, declared in columns:
         converter = None
-        if detect_types & sqlite3.PARSE_COLNAMES and "[" in names[i] and (match := _TYPE_IN_NAME.match(names[i])):
-            names[i], converter = match[1], sqlite3.converters.get(match[2].upper())
-        if detect_types & sqlite3.PARSE_DECLTYPES and converter is None and (declared := column.get("decltype")):
-            word = _FIRST_WORD.match(declared)
-            converter = sqlite3.converters.get(word[0].upper()) if word else None
+        if detect_types & sqlite3.PARSE_COLNAMES and "[" in name and (match := _TYPE_IN_NAME.match(name)):
+            name, converter = match[1], sqlite3.converters.get(match[2].upper())
+        if detect_types & sqlite3.PARSE_DECLTYPES and converter is None:
+            converter = sqlite3.converters.get(declared.partition("(")[0].partition(" ")[0].upper())
         if converter is not None:
-            converters.append((i, converter))
+            converters.append((len(names), converter))
+        names.append(name)
     return names, converters
 
 
