@@ -238,7 +238,8 @@ const struct config_key config_keys[] = {
      "the last two backups and the log between them."},
     {"retries", "count_max", CONFIG_MAY_DIFFER, NUMBER(retries.count_max, 1, 10000000, 100000),
      "The maximum number of idempotency records, which make it safe to retry a write with a `request_id`. The oldest "
-     "are discarded first. 100000 records take about 15 MB, or more with large responses."},
+     "are discarded first. 100000 records take about 15 MB, or more with large responses. The keys of pipelines, "
+     "which the Python driver sends, have as many records again, of about 50 MB."},
     {"retries", "age_max_ms", CONFIG_MAY_DIFFER, NUMBER(retries.age_max_ms, 1000, 366 * DAY_MS, DAY_MS),
      "How long an idempotency record is kept, unless the other `retries` limits discard it first. A new or restarted "
      "master starts this period again."},
