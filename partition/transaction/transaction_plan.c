@@ -11,6 +11,7 @@
 
 #include "common/base/clock.h"
 #include "common/query/conn.h"
+#include "common/query/ddl/newer_functions.h"
 #include "common/query/ddl/schema_edit.h"
 #include "common/query/repeatable.h"
 #include "common/query/typed_rows.h"
@@ -501,8 +502,22 @@ static bool is_at_end(const struct plan_walk *walk)
 			     sql_skip_blank(s->sql + walk->offset, s->sql + s->sql_len) == s->sql + s->sql_len);
 }
 
+/* A master of release 0.4.0 or older would store a default, view or trigger that it cannot run. So each partition first
+ * prepares a call of one of the newer functions. */
+static bool require_functions(struct group_txn *t, struct planner *planner, const struct statement_plan *plan)
+{
+	static const char call[] = "SELECT django_time_diff(NULL, NULL) WHERE 0";
+
+	return !plan->changes_schema || !catalog_has_others(t->catalog) ||
+	       newer_functions_find(planner_conn(planner), plan->statement.sql, plan->statement.sql_len) == NULL ||
+	       group_txn_add_trusted(t, plan->partitions,
+				     &(struct query_statement){.sql = call, .sql_len = strlen(call)});
+}
+
 static enum query_code add_plan(struct group_txn *t, struct planner *planner, const struct statement_plan *plan)
 {
+	if (!require_functions(t, planner, plan))
+		return query_error_set(&t->op.error, QUERY_INTERNAL, "out of memory");
 	if (plan->kind == SQL_INDEX && plan->changes_schema && t->op.kind == TXN_OP_WRITE && t->op.index == 0 &&
 	    is_at_end(&t->op.walk) && is_harmless_index(planner_conn(planner), &plan->statement))
 		return note_index(t, planner, plan);

@@ -276,3 +276,18 @@ def a_read_of_an_older_cluster_calls_them_here(ctx):
         assert c.query("SELECT b, v FROM here, (SELECT var_pop(length(a)) v FROM %s)" % t, node=node).rows == [[1, 0]]
     for sql in ("UPDATE %s SET a = md5(a)", "EXPLAIN SELECT md5(a) FROM %s", "SELECT md6(a) FROM %s"):
         refused(c, sql % t, "no such function")
+
+
+@scenario(start=False, timeout_s=900, long=True)
+def a_group_stores_a_call_only_after_every_partition_is_upgraded(ctx):
+    g = Group(ctx, first=older_cluster(ctx, 0))
+    changes = ("CREATE TABLE u(a DEFAULT (uuidv4()))", "CREATE VIEW v AS SELECT md5('a')")
+    for sql in changes:
+        refused(g, sql, "no such function", at=2)
+        assert "no such function" in error_of(open_stream(g[2]).run("BEGIN"), sql)
+    take(ctx.build_dir, os.path.dirname(g[1].supervisor_bin))
+    assert g[1].command("restart", "all").returncode == 0
+    g[1].wait_writable()
+    g[2].wait(lambda: g.query(changes[0], at=2).ok, 20, "the schema change")
+    open_stream(g[2]).run("BEGIN", changes[1], "INSERT INTO u DEFAULT VALUES", "COMMIT")
+    assert g.query("SELECT length(a) FROM u, v").value == 32
