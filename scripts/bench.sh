@@ -21,13 +21,13 @@ print_help() {
 	  --quick          short runs: a smoke test, not a measurement
 	  --only NAME      one of disk, store, pipeline, catchup, snapshot, memory, reads, writes, bulk, import, lag, tools,
 	                   failover, restart, add-replica, federation, flood, greedy, guarded, hosts, clients, large,
-	                   peers, bucket, feed, partitions, hops, workloads, overload, queries, vectors (needs npm);
-	                   may be repeated
+	                   peers, bucket, feed, partitions, hops, workloads, overload, queries, vectors (needs npm),
+	                   django (needs micromamba); may be repeated
 	  --beside REVISION
 	                   build that git revision, and compare it with this tree in alternating rounds (10, or --rounds):
 	                   memory, reads, writes, scans, failover, idle and archived (writes with the feed and a bucket),
 	                   or those of them that --only names; also hops and partitions, if --only names them
-	  --rounds N       how many rounds --beside, partitions, hops and workloads take
+	  --rounds N       how many rounds --beside, partitions, hops, workloads and django take
 	  --workload NAME  workloads: measure only this: order-entry, checkout, single-writes (checkout beside them),
 	                   whole-rows, job-queue, idle (checkout beside idle transactions), long, queries or abandoned;
 	                   may be repeated
@@ -35,9 +35,9 @@ print_help() {
 	  --transactions N workloads: each case runs at least N transactions in a round, and one round unless --rounds
 	  --size-gb N      large, bucket: size of the database (1); needs four to seven times that on the disk
 	  --part NAME      large: measure only this: the rest of a name tests/bench/large_NAME.py; may be repeated
-	  --postgres       compare with scratch servers of PostgreSQL 15, which is installed for it: writes and workloads
-	                   with two standbys of which one must confirm, federation with postgres_fdw between two servers,
-	                   feed with wal2json; clients uses it whenever it is installed
+	  --postgres       compare with scratch servers of PostgreSQL 15, which is installed for it: writes, workloads and
+	                   django with two standbys of which one must confirm, federation with postgres_fdw between two
+	                   servers, feed with wal2json; clients uses it whenever it is installed
 	  --json FILE      write every figure there
 	  --build-dir DIR  where to build (build/)
 	  --work-dir DIR   where databases are written (\$TMPDIR or /tmp): its disk is the one that is measured
@@ -97,6 +97,9 @@ while [ $# -gt 0 ]; do
 done
 
 install_packages "${build_packages[@]}" "${yardstick_packages[@]}" git python3 sqlite3 chromium-driver iproute2 nftables
+if [[ " ${arguments[*]} " == *" --only django "* || (" ${arguments[*]} " != *" --only "* && -z $revision) ]]; then
+	fetch_python "$top_dir/build-tools"
+fi
 mkdir -p "$build_dir"
 build_dir=$(cd "$build_dir" && pwd)
 [ -z "$revision" ] || build_revision

@@ -34,6 +34,7 @@ import tools  # noqa: E402
 from beside import Beside  # noqa: E402
 from bench_cluster import BenchError, Client, Cluster, cpu_seconds, memory_kib  # noqa: E402
 from cleanup import guarded_work_dir  # noqa: E402
+from django_bench import measure_django  # noqa: E402
 from feed import Feed  # noqa: E402
 from hops import measure_hops  # noqa: E402
 from overload import measure_overload  # noqa: E402
@@ -606,11 +607,14 @@ class Bench:
     def workloads(self):
         Workloads(self).run()
 
+    def django(self):
+        measure_django(self)
+
     # -- all of it
 
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood", "hops",
                   "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions",
-                  "workloads", "overload")
+                  "workloads", "django", "overload")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "queries", "vectors")
 
     def run(self):
@@ -747,7 +751,7 @@ def main():
     parser.add_argument("--only", action="append",
                         choices=Bench.STANDALONE + Bench.CLUSTERED + ("scans", "idle", "archived"))
     parser.add_argument("--beside", metavar="BUILD", type=os.path.abspath, help="compare with this other build")
-    parser.add_argument("--rounds", type=int, help="of --beside, partitions, hops and workloads")
+    parser.add_argument("--rounds", type=int, help="of --beside, partitions, hops, workloads and django")
     parser.add_argument("--postgres", action="store_true", help="compare with PostgreSQL where a section can")
     parser.add_argument("--json", metavar="FILE", help="write everything measured there")
     parser.add_argument("--http-port", type=int, default=18480)
