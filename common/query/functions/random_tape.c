@@ -18,10 +18,8 @@ static void compute(struct random_tape *tape, uint8_t *out, size_t len)
 	}
 }
 
-static void draw(sqlite3_context *context, void *out, size_t len)
+void random_tape_draw(struct random_tape *tape, void *out, size_t len)
 {
-	struct random_tape *tape = *(struct random_tape **)sqlite3_user_data(context);
-
 	if (tape != NULL && tape->is_seeded) {
 		compute(tape, out, len);
 		return;
@@ -38,6 +36,11 @@ static void draw(sqlite3_context *context, void *out, size_t len)
 		buf_put(&tape->bytes, out, len);
 	tape->read += len;
 	tape->ran_out = tape->read != tape->bytes.len;
+}
+
+static void draw(sqlite3_context *context, void *out, size_t len)
+{
+	random_tape_draw(*(struct random_tape **)sqlite3_user_data(context), out, len);
 }
 
 static void random_integer(sqlite3_context *context, int argc, sqlite3_value **argv)

@@ -26,6 +26,8 @@ struct random_tape {
 	bool must_reserve;         /* even if no other transaction has reserved a rowid of the table */
 };
 
+void random_tape_draw(struct random_tape *tape, void *out, size_t len); /* tape may be NULL */
+
 /* *tape is looked at with each call, and may be NULL. An SQLite result code. */
 int random_tape_install(sqlite3 *db, struct random_tape **tape);
 

@@ -47,7 +47,7 @@ bool django_work(sqlite3_context *context, size_t steps)
 {
 	const struct django_state *state = sqlite3_user_data(context);
 
-	if (guard_work(state->builtins.guard, steps))
+	if (guard_work(state->guard, steps))
 		return true;
 	sqlite3_result_error_code(context, SQLITE_INTERRUPT);
 	return false;
@@ -77,11 +77,11 @@ static int install(sqlite3 *db, const struct django_function *f, const struct dj
 
 	if (state == NULL)
 		return SQLITE_NOMEM;
-	*state = (struct django_state){.builtins = {.guard = options->guard}, .function = f, .tape = options->tape};
+	*state = (struct django_state){.guard = options->guard, .function = f, .tape = options->tape};
 	if (f->end != NULL)
 		return sqlite3_create_window_function(db, f->name, f->argc, flags, state, f->call, f->end, f->value,
-						      f->remove, builtins_free);
-	return sqlite3_create_function_v2(db, f->name, f->argc, flags, state, call_scalar, NULL, NULL, builtins_free);
+						      f->remove, sqlite3_free);
+	return sqlite3_create_function_v2(db, f->name, f->argc, flags, state, call_scalar, NULL, NULL, sqlite3_free);
 }
 
 int django_functions_install(sqlite3 *db, const struct django_options *options)

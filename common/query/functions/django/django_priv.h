@@ -6,12 +6,12 @@
 #include <stdint.h>
 
 #include "common/base/err.h"
-#include "common/query/functions/builtins.h"
 #include "common/query/functions/django/django_functions.h"
+#include "common/query/functions/guard.h"
 
 /* The user data of each function. */
 struct django_state {
-	struct builtins builtins; /* has the guard */
+	struct guard *guard;
 	const struct django_function *function;
 	struct random_tape **tape;
 };

@@ -1,11 +1,9 @@
 /*
  * random.c - rand(), uuidv4() and uuidv7(): see django_functions.h.
  *
- * They get the same values in a replay: their bytes come from the tape's randomblob(), and their time from the
+ * They get the same values in a replay: their bytes come from the statement's tape, and their time from the
  * connection's VFS, whose clock stands still for a statement of a transaction.
  */
-#include <string.h>
-
 #include "common/base/hex.h"
 #include "common/query/functions/django/django_priv.h"
 #include "common/query/functions/random_tape.h"
@@ -14,36 +12,11 @@
 #define UUID_TIME_BYTES      6
 #define UNIX_EPOCH_JULIAN_MS 210866760000000
 
-/* Gives the function's private connection the tape of the connection that calls it. */
-static bool attach_tape(struct django_state *state)
+static void draw(sqlite3_context *context, uint8_t *out, size_t len)
 {
-	struct builtins *b = &state->builtins;
+	const struct django_state *state = sqlite3_user_data(context);
 
-	if (b->db != NULL || state->tape == NULL)
-		return true;
-	if (sqlite3_open_v2(":memory:", &b->db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL) == SQLITE_OK &&
-	    random_tape_install(b->db, state->tape) == SQLITE_OK)
-		return true;
-	sqlite3_close(b->db);
-	b->db = NULL;
-	return false;
-}
-
-/* False: context has the error. */
-static bool draw(sqlite3_context *context, uint8_t *out, int len)
-{
-	struct django_state *state = sqlite3_user_data(context);
-	sqlite3_stmt *stmt;
-
-	if (!attach_tape(state)) {
-		sqlite3_result_error_nomem(context);
-		return false;
-	}
-	stmt = builtins_prepare(&state->builtins, context, "randomblob", 1);
-	if (stmt == NULL || !builtins_run(stmt, context, sqlite3_bind_int(stmt, 1, len)))
-		return false;
-	memcpy(out, sqlite3_column_blob(stmt, 0), (size_t)len);
-	return true;
+	random_tape_draw(state->tape != NULL ? *state->tape : NULL, out, len);
 }
 
 /* From 0 up to, but not including, 1. */
@@ -52,8 +25,8 @@ static void fraction(sqlite3_context *context, int argc, sqlite3_value **argv)
 	uint8_t bytes[8];
 
 	(void)argc, (void)argv;
-	if (draw(context, bytes, sizeof(bytes)))
-		sqlite3_result_double(context, (double)(load_u64le(bytes) >> 11) * 0x1p-53);
+	draw(context, bytes, sizeof(bytes));
+	sqlite3_result_double(context, (double)(load_u64le(bytes) >> 11) * 0x1p-53);
 }
 
 static bool put_time(sqlite3_context *context, uint8_t *out)
@@ -80,7 +53,8 @@ static void uuid(sqlite3_context *context, int argc, sqlite3_value **argv)
 	uint8_t bytes[UUID_BYTES];
 
 	(void)argc, (void)argv;
-	if (!draw(context, bytes, UUID_BYTES) || (version == 7 && !put_time(context, bytes)))
+	draw(context, bytes, UUID_BYTES);
+	if (version == 7 && !put_time(context, bytes))
 		return;
 	bytes[6] = (uint8_t)(version << 4 | (bytes[6] & 0x0F));
 	bytes[8] = 0x80 | (bytes[8] & 0x3F);
