@@ -3,7 +3,7 @@
 
     chaos.py --build-dir B [--seed N] [--seconds S] [--workload NAME|all] [--runs R] [--keep DIR]
              [--links FORM] [--hosts] [--lease-ms N] [--pause-ms N] [--pool tiny|default] [--reserve-rowids on|off]
-             [--parallel] [--drop-claims PERCENT]
+             [--parallel] [--drop-claims PERCENT] [--driver]
     chaos.py --check HISTORY       judges a register's history once more
 
 A run: a cluster of three nodes, its data on a small file system of its own where mounting is permitted; clients that
@@ -17,6 +17,7 @@ SIGKILL of everything stands for a power cut as far as processes go: the kernel 
 so what fdatasync is worth is tests/sim's and the log's own tests' to show.
 
 With --hosts each node is on a test host of its own, and hosts are cut off, paused and switched off (host_breaker.py).
+With --driver the clients use the Python driver (driver_clients.py).
 
 Ends with "N passed, N failed" (runs). findings.py has the kinds of failures.
 Exit codes: 0 passed, 1 failed, 2 usage, 3 only deadlines were missed, 77 no test hosts here.
@@ -41,6 +42,7 @@ sys.path.insert(0, HERE)
 from support import certs  # noqa: E402
 import checks  # noqa: E402
 import claims  # noqa: E402
+import driver_clients  # noqa: E402
 import end_state  # noqa: E402
 import evidence  # noqa: E402
 import history  # noqa: E402
@@ -97,6 +99,12 @@ class Run:
     def choose_node(self, dice, mode):
         """Whose own port a request goes to; None: the endpoint."""
         return dice.choice(self.nodes) if mode != "linearizable" or dice.random() < 0.25 else None
+
+    def draw_addresses(self, dice):
+        """For the driver: the endpoint, or the nodes' own ports."""
+        c = self.cluster
+        ports = [c.port] if dice.random() < 0.5 else map(c.node_port, dice.sample(self.nodes, len(self.nodes)))
+        return [(c.address, port) for port in ports]
 
     # -- one after the other
 
@@ -156,7 +164,8 @@ class Run:
             c.ok("; ".join(w.tables()))
         self.followers = self.start_followers()
         self.history = history.History(self.history_path)
-        workers = [workloads.Worker(self, i, w) for i, w in enumerate(self.workloads_of_workers(chosen))]
+        worker_class = driver_clients.Worker if self.options.driver else workloads.Worker
+        workers = [worker_class(self, i, w) for i, w in enumerate(self.workloads_of_workers(chosen))]
         is_settled = False
         with self.findings.during("the recovery from the faults"):
             for thread in [*workers, breaker]:
@@ -223,6 +232,8 @@ class Run:
 
     def judge(self, chosen):
         ops = history.load(self.history_path)
+        if self.options.driver:
+            print(driver_clients.describe(ops))
         for check in checks.check_errors, checks.check_conflicts, checks.check_lsns:
             with self.findings.during(check.__name__):
                 self.findings.add(VIOLATION, *check(ops))
@@ -285,6 +296,9 @@ class HostsRun(Run):
     def choose_node(self, dice, mode):
         return None
 
+    def draw_addresses(self, dice):
+        return [(host.address, host.port) for host in dice.sample(self.hosts.all, len(self.hosts.all))]
+
     def workloads_of_workers(self, chosen):
         readers = [workloads.RegisterReader(self.seed)] * 3 if "register" in self.options.workloads else []
         return readers + super().workloads_of_workers(chosen)
@@ -341,7 +355,9 @@ def main():
     parser.add_argument("--check", metavar="HISTORY", help="judge a recorded history of registers, run nothing")
     transactions.add_options(parser)
     claims.add_options(parser)
+    driver_clients.add_options(parser)
     options = parser.parse_args()
+    driver_clients.apply_options(options)
     claims.apply_options(options)
     if options.check:
         return check_again(options.check)

@@ -20,6 +20,8 @@ def apply_options(options):
 
 def describe(options):
     """Returns an addition to the run's name."""
+    if options.driver:
+        return ", driver"
     if options.drop_claims:
         return ", dropped claims"
     return ", parallel" if options.parallel else ""

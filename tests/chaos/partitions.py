@@ -31,6 +31,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(HERE))
 
 import claims  # noqa: E402
+import driver_clients  # noqa: E402
 import end_state  # noqa: E402
 import evidence  # noqa: E402
 import history  # noqa: E402
@@ -75,6 +76,14 @@ def check_balances(ledger, accounts):
     assert dict(accounts) == balances, "a balance contradicts the ledger"
 
 
+def transfer_in_steps(execute, name, source, target):
+    """It writes balances that it has read, so a lost update would show."""
+    for account, change in (source, -7), (target, 7):
+        (balance,), = execute("SELECT balance FROM accounts WHERE id = ?", account)
+        execute("UPDATE accounts SET balance = ? WHERE id = ?", balance + change, account)
+    execute(RECORD, source, name, target, 7)
+
+
 def read_ledger(c):
     ledger, accounts = (c.ok(sql, timeout_ms=120000)["rows"] for sql in LEDGER_QUERIES)
     check_balances(ledger, accounts)
@@ -104,8 +113,15 @@ class Run:
             self.local.clients[cluster] = cluster.client(timeout_s=15, keep_alive=True)
         return self.local.clients[cluster]
 
+    def driver(self, dice, prefix=transactions.PARALLEL):
+        """A driver that knows the endpoints of two partitions."""
+        addresses = [(c.address, c.port) for c in dice.sample(list(self.group.clusters.values()), 2)]
+        return contextlib.closing(driver_clients.Client(dice, self.group[1], addresses, prefix))
+
     def check_error(self, code, message):
         self.counts["error " + str(code)] += 1
+        if self.options.driver and code in driver_clients.OWN_CODES:
+            return
         if code not in TEMPORARY and not (code in ("FORBIDDEN", "SQLITE_AUTH") and "mov" in message):
             self.findings.add(VIOLATION, "unexpected error %s: %s" % (code, message))
 
@@ -151,17 +167,13 @@ class Run:
                 self.findings.add(VIOLATION, "the acknowledged transfer %s is seen %d times" % (name, seen.value))
 
     def interactive_transfer(self, dice, name):
-        """It writes balances that it has read, so a lost update would show."""
         source, target = dice.sample(range(1, ACCOUNTS + 1), 2)
         stream = Stream(self.client(dice), transactions.draw_url(dice, self.options.parallel) + "/v2")
         self.outcomes[name] = False
         try:
             try:
                 stream.run(dice.choice(["BEGIN", "BEGIN IMMEDIATE"]))
-                for account, change in (source, -7), (target, 7):
-                    balance = stream.value("SELECT balance FROM accounts WHERE id = ?", account)
-                    stream.rows("UPDATE accounts SET balance = ? WHERE id = ?", balance + change, account)
-                stream.rows(RECORD, source, name, target, 7)
+                transfer_in_steps(stream.rows, name, source, target)
                 self.outcomes[name] = None
                 stream.run("COMMIT")
                 self.outcomes[name] = True
@@ -174,11 +186,33 @@ class Run:
         except (HranaError, *BROKEN):
             pass
 
+    def driver_write(self, dice, name):
+        """A transfer, or a single insert with generated ids."""
+        accounts = dice.sample(range(1, ACCOUNTS + 1), 2)
+        self.outcomes[name] = None
+        with self.driver(dice) as client:
+            try:
+                if dice.randrange(2):
+                    client.transact("BEGIN", lambda: transfer_in_steps(client.rows, name, *accounts))
+                else:
+                    self.ids[name] = sorted(row[0] for row in client.rows(
+                        "INSERT INTO notes(account, name) VALUES (?1, ?3), (?2, ?3) RETURNING id", *accounts, name))
+                self.outcomes[name] = True
+            except HranaError as e:
+                self.check_error(e.code, e.message)
+                if e.outcome != "unknown":
+                    self.outcomes[name] = False
+        self.counts["driver's writes " + {True: "ok", False: "failed", None: "unknown"}[self.outcomes[name]]] += 1
+
     def random_transaction(self, dice, _):
         transaction, client = self.source.make(dice, self.options.parallel), self.client(dice)
         n = self.history.invoke(0, f=transaction.f, k=transaction.number, v=transaction.steps, mode=transaction.mode,
                                 url=transaction.url)
-        outcome, what = transaction.run(lambda: client, 5000 * self.ctx.slow)
+        if self.options.driver and driver_clients.fits(transaction):
+            with self.driver(dice, transaction.url) as driver:
+                outcome, what = driver.run_random(transaction)
+        else:
+            outcome, what = transaction.run(lambda: client, 5000 * self.ctx.slow)
         self.history.complete(n, outcome, **what)
         self.counts["random transactions"] += outcome == "ok" and transaction.f != transactions.Cancel.f
         if "message" in what and what["err"] != "CANCELLED":
@@ -269,7 +303,6 @@ class Run:
         with self.members:
             removed = g.clusters.pop(number)
             removed.stop()
-            removed.ports.release()
             shutil.rmtree(os.path.join(removed.data_dir, "node1"))
             os.rename(removed.data_dir, "%s-removed-%d" % (removed.data_dir, number))
             removed.data_dir += "-removed-%d" % number
@@ -282,6 +315,7 @@ class Run:
         began = time.time()
         self.until_done("REBALANCE PARTITIONS", lambda shown: all(p["buckets"] and p["state"] == "up" for p in shown))
         self.counts["moves"] += 2
+        removed.ports.release()  # only now, because a driver may still have tried them
         with self.findings.checking("the restore"):
             self.check_restore(dice.uniform(began, time.time()))
 
@@ -356,6 +390,8 @@ class Run:
         actions = [(self.transfer, pause_s)] * 4 + [(self.read_sum, pause_s)] * 2 + [
             (self.interactive_transfer, pause_s), (self.other_write, pause_s), (self.fault, self.ctx.slow),
             (self.move, max(1, o.seconds / 60))] + [(self.random_transaction, pause_s)] * 4
+        if o.driver:
+            actions[:2] = [(self.driver_write, pause_s)] * 3
         if o.workload == "serial":
             actions = [(self.fault, 3 * self.ctx.slow)] + [(self.random_transaction, pause_s)] * 8
         threads = [threading.Thread(target=self.repeat, name=action.__name__, args=(i, action, pause), daemon=True)
@@ -382,6 +418,8 @@ class Run:
         if tables:
             with self.findings.during("judging the transactions"):
                 ops = history.load(self.history_path)
+                if self.options.driver:
+                    print(driver_clients.describe(ops))
                 self.findings.add(VIOLATION, *self.source.check(ops, *tables, is_group=True))
 
     def judge_writes(self):
@@ -439,7 +477,9 @@ def main():
                         help="serial: only random transactions, with fewer faults and no moves (all)")
     transactions.add_options(parser)
     claims.add_options(parser)
+    driver_clients.add_options(parser)
     options = parser.parse_args()
+    driver_clients.apply_options(options)
     claims.apply_options(options)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     run = Run(options, tempfile.mkdtemp(prefix="gz-chaos-"))

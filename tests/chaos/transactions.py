@@ -102,6 +102,7 @@ class Source:
         rows |= {("receipt", rowid): element for rowid, element in receipts}
         cancelled = {op.seen for op in ops if op.f == Cancel.f and op.outcome == "ok"}
         ops = [op for op in ops if op.f == RandomTransaction.f]
+        cancelled -= {op.key for op in ops if op.result.get("began_again")}  # by the driver
         committed = [op for op in ops if op.outcome == "ok"]
         print("\trandom transactions: %d, committed %d, of these after an error %d, cancelled %d" % (
             len(ops), len(committed), sum(op.result["errors"] > 0 for op in committed), len(cancelled)))
@@ -181,9 +182,13 @@ class RandomTransaction:
         return None, SAVEPOINTS[kind]
 
     def run(self, next_client, timeout_ms):
+        send = self.as_one_request if self.mode == ONE_REQUEST else self.on_stream
+        return self.outcome_of(lambda: send(next_client, timeout_ms))
+
+    def outcome_of(self, send):
         """Returns the outcome as history.py has it, and its details: v has the result of each step."""
         try:
-            (self.as_one_request if self.mode == ONE_REQUEST else self.on_stream)(next_client, timeout_ms)
+            send()
         except hrana.HranaError as e:
             is_unknown = self.may_have_committed and e.outcome == "unknown"
             return "info" if is_unknown else "fail", describe(self.first_error or e) | {"v": self.results}

@@ -45,6 +45,8 @@ def judge(answer, writes):
 
 
 class Worker(threading.Thread):
+    excused = EXCUSED
+
     def __init__(self, run, number, workload):
         super().__init__(name="%s-%d" % (workload.name, number), daemon=True)
         self.run_state = run           # history, cluster, stopping, process numbers, tallies
@@ -152,12 +154,15 @@ class Worker(threading.Thread):
         run = self.run_state
         n = run.history.invoke(self.process, f=transaction.f, k=transaction.number, v=transaction.steps,
                                mode=transaction.mode, url=transaction.url)
-        outcome, what = transaction.run(lambda: self.client(run.choose_node(self.dice, "linearizable")),
-                                        4000 * run.slow)
-        if "message" in what and what["err"] not in EXCUSED:
+        outcome, what = self.send_random(transaction)
+        if "message" in what and what["err"] not in self.excused:
             what["wrong"] = True
         self.oks += outcome == "ok"
         return self.finish(n, transaction, outcome, **what)
+
+    def send_random(self, transaction):
+        run = self.run_state
+        return transaction.run(lambda: self.client(run.choose_node(self.dice, "linearizable")), 4000 * run.slow)
 
     def finish(self, n, request, outcome, **what):
         run = self.run_state

@@ -1,0 +1,183 @@
+"""Runs the workloads through the Python driver, which must hide faults without breaking any guarantee.
+
+OutcomeUnknown is an unknown outcome, and every other exception promises that nothing was committed. The breaker only
+ends many connections at once, so the clients here also lose single requests and responses, or deliver a request late.
+"""
+import contextlib
+import threading
+import time
+
+import transactions
+import workloads
+from support.driver import grizzlydb
+from support.hrana import HranaError
+
+from grizzlydb.errors import CONNECTION, RESULT_CHANGED, Failure  # support.driver has set the path
+
+OWN_CODES = {CONNECTION, RESULT_CHANGED}  # with which the driver may give up after a fault
+LOSSES = {None: 97, "request": 1, "response": 1, "late request": 1}
+DELAYS_S = (0, 0.002, 0.02, 0.2)
+TIMEOUT_S = 10
+
+
+def add_options(parser):
+    parser.add_argument("--driver", action="store_true", help="use the Python driver; implies --parallel")
+
+
+def apply_options(options):
+    options.parallel |= options.driver
+
+
+class LossyTransport(grizzlydb.Transport):
+    def __init__(self, dice, url, token, **options):
+        super().__init__(url, token, **options)
+        self.dice = dice
+        self.make_twin = lambda: grizzlydb.Transport(url, token, **options)
+        self.begins = 0  # more than one for a transaction means that the driver has begun it again
+        self.was_told_of_cancel = False
+
+    def post(self, route, body, key=None):
+        begins = b'"sql":"BEGIN' in body
+        self.begins += begins
+        loss = transactions.draw(self.dice, LOSSES)
+        # Nobody could end a transaction whose first response is lost, and all writes would wait for its lock.
+        if begins and (b"BEGIN EXCLUSIVE" in body or not self.hosts.is_parallel):
+            loss = None
+        if loss == "late request":
+            timer = threading.Timer(self.dice.choice(DELAYS_S), self.deliver, (route, body, key))
+            timer.daemon = True
+            timer.start()
+        elif loss != "request":
+            super().post(route, body, key)
+            if loss is None:
+                return
+            while super().read():
+                pass
+        raise self.broken("the test has lost the " + loss)
+
+    def read(self):
+        piece = super().read()
+        self.was_told_of_cancel |= b'"CANCELLED"' in piece
+        return piece
+
+    def deliver(self, *request):
+        with contextlib.closing(self.make_twin()) as twin, contextlib.suppress(Failure):  # Nobody awaits the response.
+            twin.post(*request)
+            twin.read_all()
+
+
+class Client:
+    """A connection in autocommit mode to several addresses of a cluster. It raises the tests' HranaError."""
+
+    def __init__(self, dice, c, addresses, prefix=transactions.PARALLEL):
+        url = ",".join("%s://%s:%d%s" % ("https" if c.tls else "http", *address, prefix or "/")
+                       for address in addresses)
+        self.transport = LossyTransport(dice, url, c.token, timeout=TIMEOUT_S * c.ctx.slow, context=c.tls)
+        self.db = grizzlydb.connect(transport=self.transport, isolation_level=None)
+
+    def close(self):
+        self.db.close()
+        self.transport.close()
+
+    def run(self, sql, params=()):
+        """Returns the result as /query has it."""
+        try:
+            cursor = self.db.execute(sql, params)
+            return {"rows": cursor.fetchall(), "rows_affected": cursor.rowcount, "last_insert_id": cursor.lastrowid}
+        except grizzlydb.Error as e:
+            raise HranaError(200, {"code": getattr(e, "error_code", type(e).__name__), "message": str(e),
+                                   "outcome": "unknown" if isinstance(e, grizzlydb.OutcomeUnknown) else None}) from e
+
+    def rows(self, sql, *args):
+        return self.run(sql, args)["rows"]
+
+    def transact(self, begin, steps):
+        """Returns the result of steps()."""
+        try:
+            self.run(begin)
+            seen = steps()
+            self.run("COMMIT")
+            return seen
+        finally:
+            self.db.rollback()
+
+    def run_random(self, transaction):
+        """Like RandomTransaction.run(). A cancel may have hit an attempt that the driver had lost, or lost afterwards,
+        so it need not stop a transaction that was begun again."""
+        transport = self.transport
+        transport.begins, transport.was_told_of_cancel = 0, False
+        outcome, what = transaction.outcome_of(lambda: self.send_random(transaction))
+        return outcome, what | {"began_again": transport.begins > 1 and not transport.was_told_of_cancel}
+
+    def send_random(self, transaction):
+        try:
+            self.run(transaction.mode)
+            for sql, *args in transaction.statements:
+                try:
+                    result = self.run(sql + transaction.tag, args)
+                    transaction.add_result(result["rows"], result["last_insert_id"])
+                except HranaError as e:
+                    transaction.add_error(e)
+            if transaction.stalls:
+                time.sleep(1.5 * transactions.TURN_MS / 1000)
+            if transaction.dice.random() < 0.9:
+                transaction.may_have_committed = True
+                self.run("COMMIT")
+                transaction.has_committed = True
+        finally:
+            self.db.rollback()
+
+
+class Worker(workloads.Worker):
+    """Only cancels and the random transactions for /query go past the driver."""
+    excused = workloads.EXCUSED | OWN_CODES
+
+    def driver(self, prefix):
+        run, key = self.run_state, ("driver", prefix)
+        if self.dice.random() < 0.02:
+            self.drop(key)
+        if key not in self.clients:
+            self.clients[key] = Client(self.dice, run.cluster, run.draw_addresses(self.dice), prefix)
+        return self.clients[key]
+
+    def attempt(self, request):
+        client, body = self.driver(transactions.PARALLEL), request.body
+        if "statements" not in body:
+            return self.record(request, "linearizable", transactions.PARALLEL,
+                               lambda: request.result(self, client.run(body["sql"], body.get("params", ()))))
+        return self.record(request, "BEGIN", transactions.PARALLEL, lambda: request.result(self, client.transact(
+            "BEGIN", lambda: {"results": [client.run(**statement) for statement in body["statements"]]})))
+
+    def transact(self, transaction):
+        url = transactions.draw_url(self.dice, True)
+        client = self.driver(url)
+        return self.record(transaction, transaction.begin, url,
+                           lambda: client.transact(transaction.begin, lambda: transaction.steps(client.rows)))
+
+    def record(self, request, mode, url, send):
+        n = self.run_state.history.invoke(self.process, f=request.f, k=getattr(request, "key", None), v=request.value,
+                                          mode=mode, url=url)
+        try:
+            seen = send()
+        except HranaError as e:
+            return self.finish(n, request, "info" if e.outcome == "unknown" else "fail", **transactions.describe(e),
+                               wrong=e.code not in self.excused)
+        self.oks += 1
+        return self.finish(n, request, "ok", v=seen)
+
+    def send_random(self, transaction):
+        if not fits(transaction):
+            return super().send_random(transaction)
+        return self.driver(transaction.url).run_random(transaction)
+
+
+def fits(transaction):
+    return transaction.mode not in (None, transactions.ONE_REQUEST)
+
+
+def describe(ops):
+    """Returns a line that tells how much the driver has hidden."""
+    again = [op for op in ops if op.result.get("began_again")]
+    unknown = [op for op in ops if op.url == transactions.PARALLEL and op.outcome == "info"]
+    return "\tdriver: random transactions begun again %d, of these committed %d; OutcomeUnknown at /parallel/ %d" % (
+        len(again), sum(op.outcome == "ok" for op in again), len(unknown))
