@@ -161,8 +161,7 @@ static enum db_err start_master(struct roles *r, uint64_t term, const struct mem
 	r->draining = false;
 	atomic_store(&r->env->gate.is_closed, false);
 	r->master_term = term;
-	if (term > 1)
-		rowid_counters_begin_gap(r->env->rowids, clock_mono_ms());
+	rowid_counters_begin_gap(r->env->rowids, term, clock_mono_ms());
 	store_forget_checks(r->env->own.store);
 	err = master_create(&r->master, &options, em);
 	if (err != DB_OK)

@@ -16,6 +16,7 @@
 struct rowid_counters {
 	bool are_permanent;
 	_Atomic uint64_t gap_until_ms;
+	_Atomic int64_t gap_size;
 	pthread_mutex_t mutex;
 	struct rowid_counter buckets[BUCKETS][BUCKET_SIZE];
 };
@@ -96,8 +97,11 @@ void rowid_counters_reset(struct rowid_counters *all, const char *table)
 	pthread_mutex_unlock(&all->mutex);
 }
 
-void rowid_counters_begin_gap(struct rowid_counters *all, uint64_t now_ms)
+void rowid_counters_begin_gap(struct rowid_counters *all, uint64_t term, uint64_t now_ms)
 {
+	if (term < 2)
+		return;
+	all->gap_size = ROWID_GAP + (int64_t)((term - 2) % ROWID_GAP_SIZES) * ROWID_GAP_STEP;
 	all->gap_until_ms = now_ms + ROWID_GAP_MS;
 }
 
@@ -112,7 +116,7 @@ int64_t rowid_counters_gap_end(const struct rowid_counters *all, struct rowid_co
 
 	if (n->gap_until_ms != until_ms) {
 		n->gap_until_ms = until_ms;
-		n->gap_end = largest < INT64_MAX / 2 ? largest + ROWID_GAP : 0;
+		n->gap_end = largest < INT64_MAX / 2 ? largest + all->gap_size : 0;
 	}
 	return n->gap_end;
 }

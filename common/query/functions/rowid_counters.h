@@ -6,7 +6,8 @@
  * table's reservations end with the last transaction that holds its counter.
  *
  * After a failover, drivers replay their open transactions, which need the keys that the former master gave them. So for
- * ROWID_GAP_MS, writes at /parallel/ leave a gap of ROWID_GAP above the largest key that a table had.
+ * ROWID_GAP_MS, writes at /parallel/ leave a gap of at least ROWID_GAP above the largest key that a table had. Its size
+ * depends on the term, because the former master may have given out the keys behind its own gap, and committed none.
  */
 #ifndef GRIZZLY_COMMON_QUERY_FUNCTIONS_ROWID_COUNTERS_H
 #define GRIZZLY_COMMON_QUERY_FUNCTIONS_ROWID_COUNTERS_H
@@ -15,8 +16,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define ROWID_GAP    1000
-#define ROWID_GAP_MS 10000
+#define ROWID_GAP       1000
+#define ROWID_GAP_STEP  100 /* more in each term */
+#define ROWID_GAP_SIZES 10  /* then they repeat */
+#define ROWID_GAP_MS    10000
 
 /* A write that commits at once must only avoid `reserved`, because it sees all other rows. So it leaves no gap if it
  * fails or is repeated. An open transaction has an older snapshot, and must avoid the other rowids as well. */
@@ -52,7 +55,8 @@ struct rowid_counter *rowid_counters_lock(struct rowid_counters *all, uint64_t t
 void rowid_counters_unlock(struct rowid_counters *all);
 void rowid_counters_reset(struct rowid_counters *all, const char *table); /* NULL: all tables */
 
-void rowid_counters_begin_gap(struct rowid_counters *all, uint64_t now_ms);
+/* A master calls this when it starts. The first term has no gap. */
+void rowid_counters_begin_gap(struct rowid_counters *all, uint64_t term, uint64_t now_ms);
 bool rowid_counters_have_gap(const struct rowid_counters *all, uint64_t now_ms);
 /* Returns the last rowid of the table's gap. n is locked, and largest is the table's largest key. */
 int64_t rowid_counters_gap_end(const struct rowid_counters *all, struct rowid_counter *n, int64_t largest);
