@@ -48,6 +48,7 @@ class Retries:
                 transport.change_host()
         elif failure.code in _DOUBTFUL and self._doubtful_count < DOUBTFUL_RETRIES_MAX:
             self._doubtful_count += 1
+            transport.leave_slow_host()
         else:
             return False
         if time.monotonic() >= self._deadline:

@@ -203,6 +203,7 @@ class Stream:
             else:
                 if response.is_autocommit:
                     self._baton = response.baton
+            self.transport.leave_slow_host()
             return
 
     def commit(self) -> None:

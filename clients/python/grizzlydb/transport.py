@@ -18,6 +18,7 @@ FilePath = str | os.PathLike[str]
 
 GRACE_S = 2.0  # The server's own TIMEOUT should arrive first, because it tells the outcome.
 CLOCK_TOLERANCE_S = 2.0
+SLOW_FAILURE_S = 1.0
 TIMEOUT_S_MAX = 86400.0
 _ERROR_BYTES_MAX = 1 << 16
 _NEEDS_RELEASE = ("the server has no /parallel/: grizzlydb needs Grizzly 0.5.0 or later on all nodes, or a URL with "
@@ -61,6 +62,7 @@ class Transport:
         self._socket: Socket | None = None
         self._response: HttpResponse | None = None  # The last one. None while a request awaits it.
         self._pid = 0
+        self._sent_at = 0.0  # of the last request
 
     def __repr__(self) -> str:
         return f"<grizzlydb.Transport {','.join(map(str, self.hosts.addresses))}>"
@@ -74,6 +76,11 @@ class Transport:
     def change_host(self) -> None:
         self.close()
         self.hosts.avoid(self._address)
+
+    def leave_slow_host(self) -> None:
+        """Follows a failure. A host that is cut off from the others lets each request wait before it fails."""
+        if time.monotonic() - self._sent_at >= SLOW_FAILURE_S:
+            self.change_host()
 
     def post(self, route: str, body: bytes, key: str | None = None) -> None:
         """Sends a request. Raises Failure unless the response has status 200; read() then returns its body."""
@@ -132,7 +139,7 @@ class Transport:
 
     def _send(self, target: str, headers: str, body: bytes) -> None:
         sock = self._open()
-        self._response = None
+        self._response, self._sent_at = None, time.monotonic()
         head = f"{target} HTTP/1.1\r\nHost: {self._address.authority}\r\n{self._headers}{headers}\r\n"
         try:
             try:

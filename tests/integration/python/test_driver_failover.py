@@ -6,6 +6,7 @@ from support.driver import connect, grizzlydb, raises, rows, url_of
 from support.fakes import Relay
 from support.group import Group
 from support.harness import scenario
+from support.hosts import Hosts
 
 TABLES = """CREATE TABLE t(id INTEGER PRIMARY KEY, n UNIQUE, at DEFAULT (julianday('now')), r DEFAULT (random()));
     CREATE TABLE counter(id INTEGER PRIMARY KEY, n); INSERT INTO counter VALUES (1, 0), (2, 0);"""
@@ -83,6 +84,47 @@ def a_changed_result_loses_the_transaction(c, next_call):
     with db:
         assert rows(db, ADD) == [(11,)]
     assert rows(db, "SELECT * FROM t") == []
+
+
+@scenario()
+def a_key_from_the_gap_is_still_free_after_the_next_failover(c):
+    c.ok(TABLES)
+    kill_master(c)
+    db = connect(c)
+    inserted = rows(db, "INSERT INTO t(n) VALUES (1) RETURNING *")
+    kill_master(c)
+    connect(c, isolation_level=None).execute("INSERT INTO t(n) VALUES (2)")
+    db.commit()
+    assert rows(db, "SELECT * FROM t WHERE n = 1") == inserted
+
+
+class Counting(grizzlydb.Transport):
+    """Lists the hosts that have got its requests."""
+
+    def post(self, *arguments):
+        try:
+            super().post(*arguments)
+        finally:
+            self.asked.append(self._address.host)
+
+
+@scenario(start=False, cases={"replay": (False,), "rollback": (True,)})
+def a_host_that_is_cut_off_gets_no_second_request(ctx, rolls_back):
+    hosts = Hosts(ctx, settings={"commit_timeout_ms": 1500 * ctx.slow}).start()
+    c = hosts.master()
+    c.ok(TABLES)
+    transport = Counting(",".join(map(url_of, [c, *hosts.others(c)])), c.token, timeout=30 * ctx.slow)
+    transport.asked = []
+    db = grizzlydb.connect(transport=transport)
+    db.execute(ADD)
+    hosts.isolate(c)
+    hosts.master(hosts.others(c))
+    transport.asked = []
+    if rolls_back:
+        db.rollback()
+    assert rows(db, ADD) == [(1 if rolls_back else 2,)]
+    db.commit()
+    assert transport.asked.count(c.address) == 1, transport.asked
 
 
 @scenario()
