@@ -213,7 +213,7 @@ class Run:
         if "serial" in self.options.workloads:
             with self.findings.during("the evictions"):
                 transactions.await_evictions(self.ctx.clusters)
-            if self.options.parallel:
+            if self.options.parallel and not self.options.driver:
                 with self.findings.during("the waits for claims"):
                     claims.await_waits(self.ctx.clusters)
 

@@ -42,7 +42,8 @@ def batches(build_dir, seed, seconds, is_sample):
     soak = command("soak.py", seconds * 5)
     parallel_seconds = seconds // 2 if is_sample else seconds * 2
     serial = command("chaos.py", parallel_seconds, "--workload", "serial")
-    parallel = [serial + ["--parallel", "--pool", "tiny"], serial + ["--drop-claims", "30"]]
+    parallel = [serial + ["--parallel", "--pool", "tiny"], serial + ["--drop-claims", "30"],
+                command("chaos.py", parallel_seconds, "--driver", "--pause-ms", "10", "--pool", "default")]
     parallel_group = group + ["--parallel"]
     if is_sample:  # Not by a remainder of the seed, from which the programs derive their settings.
         dice = random.Random(seed)

@@ -3,6 +3,7 @@
 OutcomeUnknown is an unknown outcome, and every other exception promises that nothing was committed. The breaker only
 ends many connections at once, so the clients here also lose single requests and responses, or deliver a request late.
 """
+import collections
 import contextlib
 import threading
 import time
@@ -176,8 +177,10 @@ def fits(transaction):
 
 
 def describe(ops):
-    """Returns a line that tells how much the driver has hidden."""
+    """Tells how much the driver has hidden, and why it could not learn an outcome."""
     again = [op for op in ops if op.result.get("began_again")]
     unknown = [op for op in ops if op.url == transactions.PARALLEL and op.outcome == "info"]
-    return "\tdriver: random transactions begun again %d, of these committed %d; OutcomeUnknown at /parallel/ %d" % (
-        len(again), sum(op.outcome == "ok" for op in again), len(unknown))
+    reasons = collections.Counter(op.result.get("message", "no response yet") for op in unknown)
+    return "\tdriver: random transactions begun again %d, of these committed %d; OutcomeUnknown at /parallel/ %d%s" % (
+        len(again), sum(op.outcome == "ok" for op in again), len(unknown),
+        "".join("\n\t\t%d: %s" % (count, reason) for reason, count in reasons.items()))
