@@ -571,6 +571,20 @@ class Bench:
         if any(r["lost"] or r["doubled"] for r in self.results["hosts"].values()):
             raise BenchError("acknowledged writes were lost or doubled")
 
+    def driver_failover(self):
+        program = os.path.join(os.path.dirname(os.path.abspath(__file__)), "driver_failover.py")
+        results = self.results["driver-failover"] = self.run_json(
+            program, "--build-dir", self.args.build_dir, "--work-dir", self.work_dir,
+            "--rounds", 2 if self.args.quick else 50)
+        print()
+        self.line("the Python driver, 12 threads", "calls", "exceptions", "faults", "wait ms", "worst ms")
+        for name, r in results.items():
+            notes = ["%s %d" % count for count in r["exceptions"].items()]
+            if r["open"]:
+                notes.append("%(survived)d of %(open)d open transactions survived" % r)
+            self.line(name, sum(r["calls"].values()), sum(r["exceptions"].values()), r["faults"],
+                      "%.0f" % r["median_ms"], "%.0f" % r["worst_ms"], ", ".join(notes))
+
     def peers(self):
         program = os.path.join(os.path.dirname(os.path.abspath(__file__)), "peers.py")
         self.results["peers"] = self.run_json(program, "--build-dir", self.args.build_dir, "--work-dir", self.work_dir,
@@ -614,7 +628,7 @@ class Bench:
 
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood", "hops",
                   "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions",
-                  "workloads", "django", "overload")
+                  "workloads", "django", "driver-failover", "overload")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "queries", "vectors")
 
     def run(self):
