@@ -11,6 +11,7 @@ The methods raise the program's exceptions. Each is called only after the last r
 """
 from __future__ import annotations
 
+import contextlib
 import os
 import sqlite3
 from collections.abc import Callable, Sequence
@@ -25,8 +26,12 @@ from .transport import Transport
 
 _R = TypeVar("_R", bound=Response)
 
+FENCES_MAX = 3
+
 _COMMIT = ('{"sql":"COMMIT"',)
 _ROLLBACK = ('{"sql":"ROLLBACK"',)
+_FENCE = ('{"sql":"END"',)  # commits too, but is another request than _COMMIT
+_KEY_IS_TAKEN = "the idempotency key was used for another request"
 # Without an unknown outcome, these errors of a COMMIT prove that no earlier copy with its baton has committed.
 _SETTLING = ("STREAM_EXPIRED", "SQLITE_BUSY", "SQLITE_ABORT", "CANCELLED")
 # These are not raised as TransactionLost, because a program's retry loop would meet them again.
@@ -88,6 +93,8 @@ class Stream:
             lambda: self._accept(PipelineResponse(self.transport, self._baton, statements, self._replay_values())))
         if transaction is not None:
             transaction.has_written = True
+            if transaction.first_change is None and not response.error and response.results[-1].changes:
+                transaction.first_change = statements[-1]
             transaction.add_to_log(statements, response)
             if response.is_autocommit:  # as after INSERT OR ROLLBACK
                 self.transaction = None
@@ -253,7 +260,7 @@ class Stream:
                 break
         self._give_up(failure)
         self.rollback()
-        return self._settle(key, in_doubt, retries, failure)
+        return self._settle(transaction, key, in_doubt, retries, failure)
 
     def _send_commit(self, baton: str | None, key: str | None, in_doubt: set[str | None],
                      has_written: bool) -> PipelineResponse:
@@ -269,10 +276,10 @@ class Stream:
         in_doubt.discard(baton)
         return response
 
-    def _settle(self, key: str | None, in_doubt: set[str | None], retries: Retries,
+    def _settle(self, transaction: Transaction, key: str | None, in_doubt: set[str | None], retries: Retries,
                 cause: Failure) -> PipelineResponse:
         """The transaction cannot go on. A replay may have failed just because an earlier COMMIT has taken effect."""
-        baton_after_rollback = self._baton
+        baton_after_rollback, fences = self._baton, 0
         for baton in list(in_doubt) if key is not None and cause.code != CONNECTION else ():
             while baton in in_doubt:
                 try:
@@ -280,7 +287,29 @@ class Stream:
                     if response.error is None:
                         return response
                 except Failure as failure:
-                    if failure.code == "STREAM_EXPIRED" or not retries.wait(failure, is_in_doubt=True):
-                        break
+                    if failure.code == "BAD_REQUEST" and _KEY_IS_TAKEN in failure.message:
+                        in_doubt.clear()
+                    elif failure.code != "STREAM_EXPIRED":
+                        if not retries.wait(failure, is_in_doubt=True):
+                            break
+                    elif baton in in_doubt:
+                        if fences == FENCES_MAX or transaction.first_change is None:
+                            break
+                        fences += 1
+                        self._fence(key, transaction.first_change)
         self._baton, self._failed = baton_after_rollback, None
         raise cause.to_exception(OutcomeUnknown if in_doubt else TransactionLost)
+
+    def _fence(self, key: str | None, change: str) -> None:
+        """Tries to use the key up with a transaction that changes nothing, so that no COMMIT with it can follow.
+
+        In a group, a missing record proves nothing, because the decision of a failed master may still be on its way.
+        Only a transaction that has written gets a record, so this one undoes a write. The next lookup shows the result.
+        """
+        with contextlib.suppress(Failure):
+            response = PipelineResponse(self.transport, None, (
+                '{"sql":"BEGIN"', '{"sql":"SAVEPOINT fence"', change, '{"sql":"ROLLBACK TO fence"'))
+            if response.error is None:
+                response = PipelineResponse(self.transport, response.baton, _FENCE, key=key)
+            if response.error is not None:
+                PipelineResponse(self.transport, response.baton, _ROLLBACK)

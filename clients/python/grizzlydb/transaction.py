@@ -29,6 +29,7 @@ class Transaction:
         self.began_by_savepoint = False
         self.has_started = False  # The server may know it.
         self.has_written = False
+        self.first_change: str | None = None  # the first statement that has changed rows
         self.log: list[LogEntry] | None = []  # None: it cannot be replayed.
         self.needs_replay = False  # The stream is lost, or has only a part of the log.
         self.loss: Failure | None = None  # If set, all statements fail until the program ends the transaction.

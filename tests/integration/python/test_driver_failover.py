@@ -10,6 +10,7 @@ from support.hosts import Hosts
 
 TABLES = """CREATE TABLE t(id INTEGER PRIMARY KEY, n UNIQUE, at DEFAULT (julianday('now')), r DEFAULT (random()));
     CREATE TABLE counter(id INTEGER PRIMARY KEY, n); INSERT INTO counter VALUES (1, 0), (2, 0);"""
+PARTITIONED_TABLES = TABLES.replace("INSERT", "ALTER TABLE counter PARTITION BY (id); INSERT")
 ADD = "UPDATE counter SET n = n + 1 WHERE id = 1 RETURNING n"
 READ = "SELECT n FROM counter WHERE id = 1"
 SERIES = "SELECT value, n FROM generate_series(1, 200000), counter WHERE id = 1"
@@ -86,6 +87,27 @@ def a_changed_result_loses_the_transaction(c, next_call):
     assert rows(db, "SELECT * FROM t") == []
 
 
+@scenario(start=False, cases={"lost": (False,), "committed": (True,)})
+def a_group_tells_the_outcome_of_a_commit_whose_replay_differs(ctx, has_committed):
+    c = Group(ctx, 2, replicas=2)[2]
+    c.ok(PARTITIONED_TABLES)
+    transport, db = interfering(c)
+    db.execute(ADD)
+
+    def fail_over():
+        kill_master(c)
+        connect(c, isolation_level=None).execute("UPDATE counter SET n = n + 10")
+
+    if has_committed:
+        transport.then = fail_over
+        db.commit()
+    else:
+        fail_over()
+        with raises(grizzlydb.TransactionLost, "another result"):
+            db.commit()
+    assert rows(db, "SELECT n FROM counter ORDER BY id") == [(10 + has_committed,), (10,)]
+
+
 @scenario()
 def a_key_from_the_gap_is_still_free_after_the_next_failover(c):
     c.ok(TABLES)
@@ -142,7 +164,7 @@ def the_commit_of_reads_needs_no_replay(c):
 @scenario(start=False, cases={"cluster": (False,), "group": (True,)})
 def a_lost_response_applies_nothing_twice(ctx, is_group):
     c = Group(ctx, 2, replicas=2)[2] if is_group else ctx.cluster().start()
-    c.ok(TABLES.replace("INSERT", "ALTER TABLE counter PARTITION BY (id); INSERT") if is_group else TABLES)
+    c.ok(PARTITIONED_TABLES if is_group else TABLES)
     transport, db = interfering(c, isolation_level=None)
     total = 0
     for then in (lambda: None), (lambda: kill_master(c)):
