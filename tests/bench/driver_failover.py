@@ -6,6 +6,7 @@ if an acknowledged write is missing or doubled, or has other values than the pro
 """
 import argparse
 import collections
+import itertools
 import json
 import os
 import random
@@ -26,6 +27,7 @@ from support.harness import Context  # noqa: E402
 from support.hosts import Hosts  # noqa: E402
 
 AFTER_GAP_S = 10.5  # A new master leaves the former one's keys free for 10 s.
+ROUNDS_PER_CLUSTER = 10  # The supervisor waits ever longer before it restarts a node that keeps dying.
 
 
 def kill(c):
@@ -95,31 +97,49 @@ CASES = {
 }
 
 
-def summarize(calls, moments, messages):
-    """A transaction counts as open at a fault if it had a generated key, and had not called commit() yet."""
-    was_open = [call for call in calls if call.keyed_at and any(call.keyed_at < at < call.commit_at for at in moments)]
-    waits_ms = [1000 * max(call.ended - call.began for call in calls if call.ended > at and call.began < until)
-                for at, until in zip(moments, [*moments[1:], time.monotonic()])]
-    return {"faults": len(moments), "calls": collections.Counter(call.kind for call in calls),
-            "exceptions": count_errors(calls), "messages": sorted(messages),
-            "open": len(was_open), "survived": sum(not call.error for call in was_open),
-            "median_ms": statistics.median(waits_ms), "worst_ms": max(waits_ms)}
-
-
-def measure(ctx, case, rounds):
+def attack(ctx, case, rounds):
+    """Returns the calls, the moments of the faults, and the exceptions' messages."""
     c, url = case.start(ctx)
     try:
         load, dice, moments = DriverLoad(c, url, generates_keys=case.generates_keys), random.Random(1), []
-        for fault in case.faults * max(1, round(rounds * case.share)):
+        for fault in case.faults * rounds:
             time.sleep(case.pause_s + dice.uniform(0, 0.2))
             moments.append(fault(c))
             load.await_progress()
             if case.start is three_hosts:
                 repair_hosts(c.hosts)
             c.wait_all_up()
-        return summarize(load.stop(), moments, load.messages)
+        return load.stop(), moments, load.messages
     finally:
         (c.hosts if case.start is three_hosts else c).close()
+
+
+def attack_new_cluster(options, case, rounds):
+    directory = tempfile.mkdtemp(prefix="driver-", dir=options.work_dir)
+    ctx = Context(os.path.abspath(options.build_dir), os.path.dirname(TESTS), directory, "")
+    ctx.store_settings = {}  # the defaults
+    try:
+        return attack(ctx, case, rounds)
+    except AssertionError:
+        print(ctx.log_tails(), file=sys.stderr)
+        raise
+    finally:
+        remove_directory(directory)
+
+
+def measure(options, case):
+    """A transaction counts as open at a fault if it had a generated key, and had not called commit() yet."""
+    rounds = max(1, round(options.rounds * case.share))
+    parts = [attack_new_cluster(options, case, min(ROUNDS_PER_CLUSTER, rounds - done))
+             for done in range(0, rounds, ROUNDS_PER_CLUSTER)]
+    calls, moments, messages = (list(itertools.chain(*lists)) for lists in zip(*parts))
+    was_open = [call for call in calls if call.keyed_at and any(call.keyed_at < at < call.commit_at for at in moments)]
+    waits_ms = [1000 * max(call.ended - call.began for call in calls if call.ended > at and call.began < until)
+                for at, until in zip(moments, [*moments[1:], time.monotonic()])]
+    return {"faults": len(moments), "calls": collections.Counter(call.kind for call in calls),
+            "exceptions": count_errors(calls), "messages": sorted(set(messages)),
+            "open": len(was_open), "survived": sum(not call.error for call in was_open),
+            "median_ms": statistics.median(waits_ms), "worst_ms": max(waits_ms)}
 
 
 def main():
@@ -130,19 +150,7 @@ def main():
     parser.add_argument("--case", action="append", choices=CASES)
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    results = {}
-    for name in options.case or CASES:
-        directory = tempfile.mkdtemp(prefix="driver-", dir=options.work_dir)
-        ctx = Context(os.path.abspath(options.build_dir), os.path.dirname(TESTS), directory, "")
-        ctx.store_settings = {}  # the defaults
-        try:
-            results[name] = measure(ctx, CASES[name], options.rounds)
-        except AssertionError:
-            print(ctx.log_tails(), file=sys.stderr)
-            raise
-        finally:
-            remove_directory(directory)
-    print(json.dumps(results))
+    print(json.dumps({name: measure(options, CASES[name]) for name in options.case or CASES}))
 
 
 if __name__ == "__main__":
