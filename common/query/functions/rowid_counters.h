@@ -24,10 +24,10 @@
 /* A write that commits at once must only avoid `reserved`, because it sees all other rows. So it leaves no gap if it
  * fails or is repeated. An open transaction has an older snapshot, and must avoid the other rowids as well. */
 struct rowid_counter {
-	uint64_t table;   /* rowid_counters_hash() of its name */
-	int64_t reserved; /* the largest rowid that an open transaction was given */
-	int64_t used;     /* the largest one that the writer has inserted; if permanent, any connection */
-	int64_t gap_end;  /* the last rowid of the gap */
+	uint64_t table;        /* rowid_counters_hash() of its name */
+	int64_t reserved;      /* the largest rowid that an open transaction was given */
+	int64_t used;          /* the largest one that the writer has inserted; if permanent, any connection */
+	int64_t gap_end;       /* the last rowid of the gap */
 	uint64_t gap_until_ms; /* of the failover for which gap_end was set */
 
 	/* Unless permanent. */
