@@ -122,11 +122,11 @@ def read_large_table(recorder: Recorder, shop: Shop, rows: int) -> None:
     reads = {"the driver": shop.programs.call(None, "large_read.with_driver", setting["HOST"], setting["PASSWORD"]),
              "Django's iterator()": shop.call("large_read.with_django")}
     recorder.results["large read"] = reads
-    heading("reading %d rows" % rows, "peak MB", "rows per s")
+    heading("reading %d rows" % rows, "peak MB", "MB before", "rows per s")
     for name, read in reads.items():
         if read["rows"] != rows:
             raise BenchError("%s read %d of %d rows" % (name, read["rows"], rows))
-        line(name, "%.1f" % read["peak_mb"], "%.0f" % read["rate"])
+        line(name, "%.1f" % read["peak_mb"], "%.1f" % read["before_mb"], "%.0f" % read["rate"])
 
 
 def measure_django(bench: Any) -> None:

@@ -4,11 +4,14 @@ import re
 import time
 
 
+def peak_mb():
+    return int(re.search(r"VmHWM:\s*(\d+)", pathlib.Path("/proc/self/status").read_text())[1]) * 1024 / 1e6
+
+
 def measure(rows):
-    began = time.monotonic()
+    before_mb, began = peak_mb(), time.monotonic()
     count = sum(1 for _ in rows())
-    peak_kib = int(re.search(r"VmHWM:\s*(\d+)", pathlib.Path("/proc/self/status").read_text())[1])
-    return {"rows": count, "rate": count / (time.monotonic() - began), "peak_mb": peak_kib * 1024 / 1e6}
+    return {"rows": count, "rate": count / (time.monotonic() - began), "peak_mb": peak_mb(), "before_mb": before_mb}
 
 
 def with_driver(url, token):

@@ -1,6 +1,7 @@
 """Forked workers that call the project's WSGI application, as those of a web server do, but without its HTTP."""
 import collections
-import concurrent.futures
+import gc
+import itertools
 import multiprocessing
 import sys
 import time
@@ -13,7 +14,7 @@ from django.core.wsgi import get_wsgi_application
 from django_shop.data import CATEGORIES, CUSTOMERS, PRODUCTS
 from django_shop.views import PAGE
 
-LINES, WARM_UP_S = 3, 2.0
+LINES, WARM_UP_REQUESTS, TIMEOUT_S = 3, 30, 120
 
 
 def requests(dice):
@@ -36,32 +37,44 @@ def succeeds(application, method, path, query):
     return response.status_code == 200
 
 
-def work(seed, start, end):
-    """Returns its counts and its exceptions. Only "views" and "client_s" are limited to the measured period."""
+def work(seed, seconds, barrier, results):
+    """Reports its counts and its exceptions. Only "views" and "client_s" are limited to the measured period."""
     application, counts, exceptions = get_wsgi_application(), collections.Counter(), []
     got_request_exception.connect(lambda **_: exceptions.append(repr(sys.exc_info()[1])), weak=False)
-    for method, path, query in requests(Random(seed)):
-        cpu_s = time.process_time()
+
+    def call(method, path, query):
         is_ok = succeeds(application, method, path, query)
-        now = time.monotonic()
         counts.update(requests=1, errors=int(not is_ok), checkouts=int(is_ok and method == "POST"))
-        if now >= end:
-            return counts, exceptions
-        if now >= start:
-            counts.update(views=int(is_ok), client_s=time.process_time() - cpu_s)
+        return is_ok
+
+    pending = requests(Random(seed))
+    for request in itertools.islice(pending, WARM_UP_REQUESTS + seed % 5):  # Workers begin at different views.
+        call(*request)
+    barrier.wait(TIMEOUT_S)
+    end, cpu_s = time.monotonic() + seconds, time.process_time()
+    for request in pending:
+        is_ok = call(*request)
+        if time.monotonic() >= end:
+            break
+        counts["views"] += is_ok
+        counts["client_s"] = time.process_time() - cpu_s
+    results.put((counts, exceptions))
 
 
 def serve(workers, seconds, seed):
     """Prints a line when the measured period begins and when it ends, so that the caller can sample the servers."""
-    start = time.monotonic() + WARM_UP_S
-    with concurrent.futures.ProcessPoolExecutor(workers, multiprocessing.get_context("fork")) as pool:
-        futures = [pool.submit(work, seed * workers + i, start, start + seconds) for i in range(workers)]
-        for moment in start, start + seconds:
-            time.sleep(max(0, moment - time.monotonic()))
-            print(flush=True)
-        counts, exceptions = collections.Counter(), []
-        for future in futures:
-            own_counts, own_exceptions = future.result()
-            counts.update(own_counts)
-            exceptions += own_exceptions
+    context = multiprocessing.get_context("fork")
+    barrier, results = context.Barrier(workers + 1), context.Queue()
+    gc.freeze()  # A worker's first collections would copy all pages of its parent.
+    for i in range(workers):
+        context.Process(target=work, args=(seed * workers + i, seconds, barrier, results), daemon=True).start()
+    barrier.wait(TIMEOUT_S)
+    print(flush=True)
+    time.sleep(seconds)
+    print(flush=True)
+    counts, exceptions = collections.Counter(), []
+    for _ in range(workers):
+        own_counts, own_exceptions = results.get(timeout=TIMEOUT_S)
+        counts.update(own_counts)
+        exceptions += own_exceptions
     return {"counts": counts, "first_error": exceptions[0] if exceptions else ""}
