@@ -56,18 +56,18 @@ class StreamingCursor(Cursor):
 class BufferedCursor(StreamingCursor):
     """Receives all rows in execute(), because the program fetches them outside a greenlet, maybe after close()."""
 
-    _rows: Iterator[Any] = iter(())
+    _buffered: Iterator[Any] = iter(())
 
     def _execute(self, sql: str, parameters: Any) -> None:
         super()._execute(sql, parameters)
-        self._rows = iter(Cursor._fetch(self, None))
+        self._buffered = iter(Cursor._fetch(self, None))
 
     def _fetch(self, count: int | None) -> list[Any]:
-        return list(itertools.islice(self._rows, count))
+        return list(itertools.islice(self._buffered, count))
 
     def _drop_rows(self) -> None:
         super()._drop_rows()
-        self._rows = iter(())
+        self._buffered = iter(())
 
 
 def _create_transport(url: str | None = None, **options: Any) -> Transport:
