@@ -24,7 +24,7 @@ enum query_code run_key_init(struct run_key *key, const char *value, const char 
 	commits = pipeline_commit_count(p, &assumed);
 	if (commits > 1)
 		return query_error_set(error, QUERY_BAD_REQUEST, COMMITS_TWICE);
-	if (commits == 0)
+	if (!pipeline_may_commit(p, &assumed))
 		key->id[0] = '\0';
 	else
 		pipeline_fingerprint(p, key->fingerprint);

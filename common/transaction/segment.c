@@ -417,16 +417,29 @@ static void conclude(struct segment *g, const struct execution *x, enum executio
 		end_segment(g, PLACE_FAILED);
 }
 
-/* Whether the statement that has just run leaves a write to be committed. before: the stream's state before it. */
-static bool has_committed(const struct segment *g, const struct execution *x, enum sql_kind kind,
-			  enum execution_end end, const struct stream_state *before)
+/* OR FAIL and RAISE(FAIL) keep the rows before the error, and SQLite does not count those of an unfinished trigger. */
+static bool may_have_kept_rows(struct query_conn *c)
 {
-	const struct stream_state *after = &g->run->at.state;
+	int rc = SQLITE_OK;
+	bool has_triggers;
 
-	if (!is_on_writer(g) || g->is_lost || (g->is_over && g->run->next == PLACE_FAILED) || after->txn != TXN_NONE)
+	if (counters_get(&c->counters).changes > 0 || c->scope.temporary)
+		return true;
+	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
+	has_triggers = sql_query_int(c->db, &rc, "SELECT 1 FROM sqlite_schema WHERE type = 'trigger'");
+	c->authorizer.phase = AUTHORIZER_STEP;
+	return has_triggers || rc != SQLITE_OK;
+}
+
+/* Whether the statement that has just run leaves a write to be committed. */
+static bool has_committed(const struct segment *g, const struct execution *x, enum sql_kind kind,
+			  enum execution_end end, bool was_in_transaction)
+{
+	if (!is_on_writer(g) || g->is_lost || (g->is_over && g->run->next == PLACE_FAILED) ||
+	    g->run->at.state.txn != TXN_NONE)
 		return false;
-	if (end == EXECUTION_FAILED) /* OR FAIL keeps the rows before the error. */
-		return before->txn == TXN_NONE && x->is_conflict && after->conn.counters.changes > 0 && x->is_dml;
+	if (end == EXECUTION_FAILED)
+		return !was_in_transaction && x->is_conflict && x->is_dml && may_have_kept_rows(g->on.conn);
 	if (kind == SQL_PRAGMA)
 		return end == EXECUTION_DONE && statement_need_of(x->statement) == NEEDS_TO_WRITE;
 	return end == EXECUTION_DONE && x->has_effect && kind != SQL_ROLLBACK;
@@ -461,7 +474,7 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 			      .claimant = &run->stream->claimant,
 			      .error = &run->error};
 	struct executor on = g->on;
-	const struct stream_state before = run->at.state;
+	const bool was_in_transaction = run->at.state.txn != TXN_NONE;
 	const struct sql_work work_before = c->work;
 	uint64_t ops_before = c->guard.ops;
 	enum execution_end end;
@@ -489,7 +502,7 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	buf_fini(&random.bytes);
 	if (end != EXECUTION_WRITES) {
 		conclude(g, &x, end);
-		if (run->options.key != NULL && has_committed(g, &x, text->kind, end, &before) &&
+		if (run->options.key != NULL && has_committed(g, &x, text->kind, end, was_in_transaction) &&
 		    keyed_run_store(run, g->on.conn) != QUERY_OK)
 			end_segment(g, PLACE_FAILED);
 		return;

@@ -464,8 +464,8 @@ static bool put_baton(struct hrana *h)
 
 size_t hrana_piece_bytes(const struct hrana *h, size_t usual)
 {
-	bool must_not_break =
-	    h->url == URL_PARALLEL ? h->pipeline.baton != NULL : h->drops_baton && baton_has_transaction(&h->baton);
+	bool must_not_break = h->url == URL_PARALLEL ? h->pipeline.baton != NULL || hrana_is_keyed(h)
+						     : h->drops_baton && baton_has_transaction(&h->baton);
 
 	return must_not_break && !pipeline_is_cursor(&h->pipeline) ? UNBROKEN_BYTES : usual;
 }

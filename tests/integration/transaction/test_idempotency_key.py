@@ -170,3 +170,22 @@ def records_follow_their_rows_to_a_new_partition(ctx):
             g.add(g.start_empty()[0])
             g.rebalance()
     assert g.query("SELECT DISTINCT n FROM t").rows == [[1]]
+
+
+@scenario(replicas=0)
+def writes_that_stay_after_an_error_are_recorded(c):
+    c.ok(TABLE + """INSERT INTO t VALUES (1, 0); CREATE TABLE u(n);
+        CREATE TRIGGER raises BEFORE INSERT ON u WHEN new.n = 1 BEGIN
+            INSERT INTO t(n) VALUES (1); SELECT RAISE(FAIL, 'no'); END;
+        CREATE TRIGGER fails BEFORE INSERT ON u WHEN new.n = 2 BEGIN
+            INSERT OR FAIL INTO t VALUES (NULL, 2), (1, 2); END""")
+    rolls_back = [execute("BEGIN"), execute("INSERT OR ROLLBACK INTO t VALUES (1, 0)"), AUTOCOMMIT,
+                  execute("INSERT INTO t(n) VALUES (3)")]
+    for _ in range(2):
+        for n in 1, 2:
+            with fails("SQLITE_CONSTRAINT"):
+                keyed(c, "trigger %d" % n).rows("INSERT INTO u VALUES (?)", n)
+        keyed(c, "rolls back").pipeline(*rolls_back)
+        keyed(c, "long").pipeline(*[execute("SELECT zeroblob(250000)")] * 2, execute("SHOW QUERIES"),
+                                  execute("INSERT INTO t(n) VALUES (4)"))
+    assert c.query("SELECT n FROM t").rows == [[0], [1], [2], [3], [4]]
