@@ -64,6 +64,25 @@ class Connection:
         self._isolation_level = level and level.upper()
 
     @property
+    def autocommit(self) -> int:
+        """Always sqlite3's LEGACY_TRANSACTION_CONTROL."""
+        return -1
+
+    @autocommit.setter
+    def autocommit(self, mode: int) -> None:
+        if mode != -1:
+            raise sqlite3.NotSupportedError("autocommit cannot be set: use isolation_level")
+
+    @property
+    def text_factory(self) -> object:
+        return str
+
+    @text_factory.setter
+    def text_factory(self, factory: object) -> None:
+        if factory is not str:
+            raise sqlite3.NotSupportedError("text_factory cannot be set: use CAST(… AS BLOB) or a converter")
+
+    @property
     def in_transaction(self) -> bool:
         return self._session.in_transaction
 

@@ -32,7 +32,8 @@ class Cursor:
     arraysize = 1
     description: Description | None = None
     rowcount = -1
-    lastrowid: int | None = None
+    _last_rowid: int | None = None
+    _hidden_insert: int | None = None  # the session's insert_count, if the server has not sent the rowid
     _download: Download | None = None
 
     def __init__(self, connection: Connection) -> None:
@@ -42,6 +43,16 @@ class Cursor:
         self._converters: list[tuple[int, Converter]] = []
         self._row_cursor: sqlite3.Cursor | None = None
         self._is_closed = False
+
+    @property
+    def lastrowid(self) -> int | None:
+        """In a transaction, the server omits a rowid that is no primary key, since showing it can cause a conflict."""
+        if self._hidden_insert is not None:
+            if self._hidden_insert != self.connection._session.insert_count:
+                raise sqlite3.ProgrammingError("this table's primary key is not its rowid, so read lastrowid before "
+                                               "the next INSERT")
+            self._last_rowid, self._hidden_insert = self.connection._value("SELECT last_insert_rowid()"), None
+        return self._last_rowid
 
     def execute(self: _C, sql: str, parameters: Any = (), /) -> _C:
         statement = parse(sql)
@@ -140,7 +151,8 @@ class Cursor:
             self._rows = iter(last.rows)
             self._describe(last.columns)
             if statement.is_dml:
-                self.rowcount, self.lastrowid = last.changes, last.last_rowid
+                self.rowcount, self._last_rowid = last.changes, last.last_rowid
+                self._hidden_insert = self.connection._session.insert_count if last.last_rowid is None else None
 
     def _describe(self, columns: Sequence[Column]) -> None:
         names, self._converters = describe(columns, self.connection.detect_types)
@@ -148,6 +160,9 @@ class Cursor:
 
     def _fetch(self, count: int | None) -> list[Any]:
         self._check_open()
+        if self._download is not None and self._download.is_overdue:
+            with self.connection._lock:
+                self._download.finish()
         rows = list(map(self._make_row, itertools.islice(self._rows, count)))
         while len(rows) != count and self._download is not None:
             with self.connection._lock:

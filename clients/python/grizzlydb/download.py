@@ -7,11 +7,13 @@ that breaks off is sent again, and continues if the rows that have arrived are t
 from __future__ import annotations
 
 import collections
+import contextlib
+import os
 import sqlite3
 import tempfile
 import time
 import zlib
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import IO
 
 from .errors import CONNECTION, RESULT_CHANGED, Failure
@@ -33,6 +35,7 @@ class Download:
         self._error: BaseException | None = None  # It follows the last row.
         self._is_wanted = True
         self._repeats = 0
+        self._pid = os.getpid()
         self._lazy_until = time.monotonic() + stream.transport.timeout * LAZY_SHARE
         self._response = stream.read(self._statements, self._take_first_rows)
         self.columns = self._response.columns
@@ -42,13 +45,19 @@ class Download:
             if self._error is not None:
                 raise self._error
 
+    @property
+    def is_overdue(self) -> bool:
+        """The program is slow, so finish() should receive the rest before the server's time limit."""
+        return self.is_running and time.monotonic() >= self._lazy_until
+
     def next_block(self) -> bytes:
         """Returns some rows as JSON lines, or nothing at the end."""
-        if self.is_running and not self._blocks:
-            if time.monotonic() < self._lazy_until:
+        self._leave_to_parent()
+        if self.is_overdue:
+            self.finish()
+        elif self.is_running and not self._blocks:
+            with self._cancelled_by_exception():
                 self._receive()
-            else:
-                self.finish()
         if self._blocks:
             return self._blocks.popleft()
         if self._file is not None and self._sizes:
@@ -73,20 +82,36 @@ class Download:
 
     def finish(self, *, will_roll_back: bool = False) -> None:
         """Frees the connection. A transaction needs all rows, because its replay compares their hash."""
+        self._leave_to_parent()
         if will_roll_back and not self._is_wanted:
             self.is_running = False
-            self._stream.transport.close()
         in_memory = len(self._blocks)
-        while self.is_running:
-            self._receive()
-            if len(self._blocks) > in_memory:
-                self._store(self._blocks.pop())
-        if self._file is not None:
-            self._file.seek(0)
+        with self._cancelled_by_exception():
+            while self.is_running:
+                self._receive()
+                if len(self._blocks) > in_memory:
+                    self._store(self._blocks.pop())
+            if self._file is not None:
+                self._file.seek(0)
 
-    def cancel(self, reason: str) -> None:
+    def _cancel(self, reason: str) -> None:
+        """An error follows the rows in memory. Any transaction is lost, because its log lacks the read."""
         self.is_running = False
+        self._sizes.clear()
         self._error = sqlite3.OperationalError(reason)
+
+    @contextlib.contextmanager
+    def _cancelled_by_exception(self) -> Iterator[None]:
+        try:
+            yield
+        except BaseException:  # such as KeyboardInterrupt, which may have dropped rows
+            self._cancel("the read was interrupted")
+            raise
+
+    def _leave_to_parent(self) -> None:
+        """After fork(), both processes have the same socket and file offset."""
+        if (self.is_running or self._sizes) and self._pid != os.getpid():
+            self._cancel("the read belongs to the parent process")
 
     def _store(self, block: bytes) -> None:
         if not self._is_wanted:
@@ -97,8 +122,7 @@ class Download:
             self._file.flush()
             self._sizes.append(size)
         except OSError as error:
-            self._stream.interrupt()
-            self.cancel(f"cannot keep the rest of a result in a temporary file: {error}")
+            self._cancel(f"cannot keep the rest of a result in a temporary file: {error}")
 
     def _take_first_rows(self, response: CursorResponse) -> None:
         self._blocks.clear()
@@ -122,10 +146,6 @@ class Download:
         except sqlite3.Error as error:
             self.is_running, self._error = False, error
             return
-        except BaseException:
-            self._stream.interrupt()
-            self.cancel("the read was interrupted")
-            raise
         if rows:
             self._blocks.append(rows)
         else:

@@ -40,6 +40,7 @@ class Session:
     def __init__(self, transport: Transport) -> None:
         self._stream = Stream(transport)
         self._download: Download | None = None  # may still occupy the connection
+        self.insert_count = 0  # of statements that may have changed last_insert_rowid()
 
     @property
     def in_transaction(self) -> bool:
@@ -53,6 +54,7 @@ class Session:
             self._download = download if download.is_running else None
             return download
         if statement.kind in (Kind.WRITE, Kind.REPEATABLE, Kind.OTHER):
+            self.insert_count += statement.verb in ("INSERT", "REPLACE")
             return self._write(statement, bound)
         if statement.kind is not Kind.EMPTY:
             self._control(statement, bound)
@@ -61,6 +63,7 @@ class Session:
     def execute_many(self, statements: Iterable[str]) -> int:
         """Runs writes up to the first error, and returns the number of changed rows."""
         changes = 0
+        self.insert_count += 1
         with self._own_transaction():
             for batch in _batches(statements):
                 changes += sum(result.changes for result in self._send(batch, Kind.WRITE).results)
@@ -87,12 +90,9 @@ class Session:
 
     def free_connection(self, *, will_roll_back: bool = False) -> None:
         download, self._download = self._download, None
-        is_forked = self._stream.leave_to_parent()
+        self._stream.leave_to_parent()
         if download is not None and download.is_running:
-            if is_forked:
-                download.cancel("the read belongs to the parent process")
-            else:
-                download.finish(will_roll_back=will_roll_back)
+            download.finish(will_roll_back=will_roll_back)
 
     def _send(self, statements: list[str], kind: Kind) -> PipelineResponse:
         self.free_connection()  # The iterator of executemany() may have begun a read.

@@ -34,6 +34,9 @@ _FENCE = ('{"sql":"END"',)  # commits too, but is another request than _COMMIT
 _KEY_IS_TAKEN = "the idempotency key was used for another request"
 # Without an unknown outcome, these errors of a COMMIT prove that no earlier copy with its baton has committed.
 _SETTLING = ("STREAM_EXPIRED", "SQLITE_BUSY", "SQLITE_ABORT", "CANCELLED")
+# Any other failure ends the stream without a word about its temporary tables. The driver then keeps the old baton, so
+# that the next statement reports their loss instead of using the ordinary tables of the same names.
+_TELLING = ("STREAM_EXPIRED", "SQLITE_BUSY", "SQLITE_ABORT")
 # These are not raised as TransactionLost, because a program's retry loop would meet them again.
 _LASTING = ("UNAUTHORIZED", "FORBIDDEN", "NOT_FOUND", "BAD_REQUEST", "TOO_LARGE")
 
@@ -50,15 +53,14 @@ class Stream:
         self.transaction = Transaction(statement, self._baton)
         return self.transaction
 
-    def leave_to_parent(self) -> bool:
-        """After fork(), the child must neither continue nor end the parent's transaction. False: there was no fork."""
+    def leave_to_parent(self) -> None:
+        """After fork(), the child must neither continue nor end the parent's transaction."""
         if self._pid == os.getpid():
-            return False
+            return
         self._pid, self._baton = os.getpid(), None
         if self.transaction is not None and self.transaction.has_started:
             self.transaction.has_started = False
             self.transaction.loss = Failure(CONNECTION, "the transaction belongs to the parent process")
-        return True
 
     # ---- statements
 
@@ -67,11 +69,18 @@ class Stream:
         transaction = self.transaction
         if transaction is None:
             return list(statements)
-        if transaction.loss is not None:
-            raise transaction.loss.to_exception(TransactionLost)
+        if (loss := self._loss_of(transaction)) is not None:
+            raise loss.to_exception(TransactionLost)
+        transaction.has_started = transaction.has_unlogged_request = True
         queued, transaction.queued = transaction.queued, []
-        transaction.has_started = True
         return [*queued, *statements]
+
+    @staticmethod
+    def _loss_of(transaction: Transaction) -> Failure | None:
+        """An exception such as KeyboardInterrupt can come anywhere, and a replay would lack that request."""
+        if transaction.loss is None and transaction.has_unlogged_request:
+            transaction.loss = Failure(CONNECTION, "a statement was interrupted; roll the transaction back")
+        return transaction.loss
 
     def read(self, statements: Sequence[str], consume: Callable[[CursorResponse], None],
              cause: Failure | None = None) -> CursorResponse:
@@ -112,8 +121,9 @@ class Stream:
         return response
 
     def _give_up(self, failure: Failure) -> sqlite3.Error:
-        if self._failed is not None:
-            self._baton, self._failed = self._failed.baton, None
+        if self._failed is not None and (self.transaction is not None or failure.code in _TELLING):
+            self._baton = self._failed.baton
+        self._failed = None
         if self.transaction is None:
             return failure.to_exception()
         self.transaction.loss = failure
@@ -130,22 +140,14 @@ class Stream:
                 return attempt()
             except Failure as error:
                 failure = error
-            except BaseException:  # such as KeyboardInterrupt: the statement may or may not have run
-                self.interrupt()
-                raise
         raise self._give_up(failure)
-
-    def interrupt(self) -> None:
-        self.transport.close()
-        if self.transaction is not None:
-            self.transaction.loss = Failure(CONNECTION, "a statement was interrupted; roll the transaction back")
 
     def _may_retry(self, failure: Failure, retries: Retries, is_in_doubt: bool = False) -> bool:
         """A request is sent again with its old baton, until the server says that the stream is gone."""
         transaction = self.transaction
         if transaction is not None:
             transaction.needs_replay |= failure.code == "STREAM_EXPIRED"
-            if transaction.needs_replay and transaction.log is None:
+            if transaction.needs_replay and not transaction.may_replay:
                 return False
         return retries.wait(failure, is_in_doubt=is_in_doubt)
 
@@ -159,6 +161,8 @@ class Stream:
                 failure = error
             if failure.code == "GONE" and not is_in_doubt:
                 key = self._replace_key()
+            elif failure.code == "TOO_LARGE" and key is not None:  # An earlier commit would have been found first.
+                is_in_doubt = failure.outcome_unknown
             else:
                 is_in_doubt |= failure.outcome_unknown
             if (is_in_doubt and key is None) or not retries.wait(failure, is_in_doubt=is_in_doubt):
@@ -177,6 +181,7 @@ class Stream:
         if transaction is None or not transaction.needs_replay:
             return
         assert transaction.log is not None
+        transaction.replay_count += 1
         if self._baton != transaction.first_baton:  # The old stream may still hold claims on the same rows.
             PipelineResponse(self.transport, self._baton, _ROLLBACK)
         self._baton = transaction.first_baton
@@ -208,7 +213,7 @@ class Stream:
                 if failure.code == CONNECTION:
                     continue
             else:
-                if response.is_autocommit:
+                if response.is_autocommit and (transaction.loss is None or transaction.loss.code in _TELLING):
                     self._baton = response.baton
             self.transport.leave_slow_host()
             return
@@ -218,9 +223,9 @@ class Stream:
         transaction = self.transaction
         if transaction is None:
             return
-        if transaction.loss is not None:
+        if (loss := self._loss_of(transaction)) is not None:
             self.rollback()
-            raise transaction.loss.to_exception(TransactionLost)
+            raise loss.to_exception(TransactionLost)
         if not transaction.has_started:
             self.transaction = None
             return

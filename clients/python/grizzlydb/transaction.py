@@ -8,6 +8,10 @@ from .errors import Failure
 from .hrana import CursorResponse, Response
 
 LOG_BYTES_MAX = 16 << 20
+# The server may have ended a large transaction because it held the write lock for too long, and each replay would block
+# the other writers again.
+LARGE_LOG_BYTES = 256 << 10
+LARGE_REPLAYS_MAX = 2
 _ENTRY_BYTES = 300  # of memory, beside the statements
 
 
@@ -31,9 +35,15 @@ class Transaction:
         self.has_written = False
         self.first_change: str | None = None  # the first statement that has changed rows
         self.log: list[LogEntry] | None = []  # None: it cannot be replayed.
+        self.has_unlogged_request = False  # It may have reached the server.
+        self.replay_count = 0
         self.needs_replay = False  # The stream is lost, or has only a part of the log.
         self.loss: Failure | None = None  # If set, all statements fail until the program ends the transaction.
         self._log_bytes = 0
+
+    @property
+    def may_replay(self) -> bool:
+        return self.log is not None and (self._log_bytes <= LARGE_LOG_BYTES or self.replay_count < LARGE_REPLAYS_MAX)
 
     def add_to_log(self, statements: Sequence[str], response: Response) -> None:
         self._log_bytes += _ENTRY_BYTES + sum(len(text or "") for text in (*statements, *response.replay_values))
@@ -42,6 +52,7 @@ class Transaction:
         if self.log is not None:
             is_read = isinstance(response, CursorResponse)
             self.log.append(LogEntry(statements, is_read, response.replay_values, response.digest()))
+        self.has_unlogged_request = False
 
     def find_savepoint(self, name: str) -> int | None:
         """Returns the level of the innermost savepoint with that name."""

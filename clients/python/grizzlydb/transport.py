@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import email.utils
+import functools
 import json
 import os
 import re
@@ -34,6 +35,23 @@ def _setting(value: str | None, name: str, variable: str) -> str:
 
 def _path(path: FilePath | None) -> str | None:
     return None if path is None else os.fspath(path)
+
+
+class _SignalHandlerError(Exception):
+    """Carries the TimeoutError of a program's alarm past the handlers for the socket's own errors."""
+
+    def __init__(self, cause: TimeoutError) -> None:
+        self.cause = cause
+
+
+def _receive(sock: Socket, timeout: float) -> bytes:
+    started = time.monotonic()
+    try:
+        return sock.recv()
+    except TimeoutError as error:
+        if error.errno is None and time.monotonic() - started < timeout:
+            raise _SignalHandlerError(error) from None
+        raise
 
 
 class Transport:
@@ -95,6 +113,8 @@ class Transport:
         assert self._response is not None
         try:
             return self._response.read()
+        except _SignalHandlerError as error:
+            raise error.cause from None
         except OSError as error:
             raise self.broken(error) from None
 
@@ -146,7 +166,9 @@ class Transport:
                 sock.sendall(head.encode() + body)
             except (BrokenPipeError, ConnectionResetError):
                 pass  # A node that refuses a large body stops reading it, and its response says why.
-            self._response = HttpResponse(sock.recv)
+            self._response = HttpResponse(functools.partial(_receive, sock, self.timeout))
+        except _SignalHandlerError as error:
+            raise error.cause from None
         except OSError as error:
             raise self.broken(str(error) or "timed out") from None
         if self._response.status != 200:

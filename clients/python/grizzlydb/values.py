@@ -12,10 +12,16 @@ from typing import Any
 Column = tuple[str, str]  # its name, and its declared type or ""
 Converter = Callable[[bytes], Any]
 
-quote_json: Callable[[str | None], str] = json.JSONEncoder(ensure_ascii=False).encode
+_encode_json = json.JSONEncoder(ensure_ascii=False).encode
 
 _BASE_TYPES = frozenset((type(None), int, float, str, bytes))
 _TYPE_IN_NAME = re.compile(r"(.*?) ?\[(.*?)\]", re.S)
+
+
+def quote_json(text: str | None) -> str:
+    if text is not None and not text.isascii():
+        text.encode()  # A lone surrogate must fail before a request begins, or the transaction would be lost.
+    return _encode_json(text)
 
 
 def encode(value: Any, position: int) -> str:
@@ -69,5 +75,7 @@ def convert(value: Any, converter: Converter) -> Any:
     """As in sqlite3, a converter gets the value's text as bytes, and never NULL or an empty value."""
     if value is None:
         return None
+    if isinstance(value, float):
+        value = float(f"{value:.15g}")  # SQLite's text has 15 digits.
     data = value if isinstance(value, bytes) else str(value).encode()
     return converter(data) if data else None

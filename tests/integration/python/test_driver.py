@@ -4,9 +4,14 @@ import decimal
 import gc
 import os
 import random
+import signal
 import socket
 import sqlite3
+import sys
+import threading
+import time
 import tracemalloc
+import unittest.mock
 
 from support import certs, tokens
 from support.driver import connect, grizzlydb, raises, rows, url_of
@@ -212,3 +217,73 @@ def wrong_settings_get_clear_errors_without_the_token(ctx):
     with raises(grizzlydb.DatabaseError, "role"):
         db.execute("CREATE TABLE t(n)")
     assert url_of(c) in repr(db)
+
+
+@scenario(replicas=0)
+def a_failed_request_does_not_hide_the_loss_of_temporary_tables(c):
+    c.ok("CREATE TABLE t AS " + SERIES.replace("?", "30000"))
+    db = connect(c, isolation_level=None)
+    db.execute("CREATE TEMP TABLE t AS SELECT value FROM main.t")
+    with raises(grizzlydb.TransactionLost, "temporary tables"):
+        db.execute("DELETE FROM t RETURNING *")  # This is too large for an idempotency record.
+    assert c.query("SELECT count(*) FROM t").value == 30000
+
+
+@scenario(replicas=0)
+def a_transaction_survives_bad_text_and_tells_hidden_rowids(c):
+    c.ok("CREATE TABLE t(name TEXT PRIMARY KEY); INSERT INTO t VALUES ('a')")
+    db = connect(c)
+    first, second = [db.execute("INSERT INTO t VALUES (?)", [name]) for name in "bc"]
+    with raises(UnicodeEncodeError):
+        db.execute("INSERT INTO t VALUES (?)", ["\ud800"])
+    assert second.lastrowid == 3
+    with raises(grizzlydb.ProgrammingError, "before the next INSERT"):
+        print(first.lastrowid)
+    for name, value in ("autocommit", True), ("text_factory", bytes):
+        with raises(grizzlydb.NotSupportedError):
+            setattr(db, name, value)
+    db.commit()
+    assert c.query("SELECT count(*) FROM t").value == 3
+
+
+@scenario(replicas=0)
+def a_slow_program_gets_the_rows_of_its_snapshot(c):
+    c.ok("CREATE TABLE t AS " + SERIES.replace("?", "30000"))
+    transport = CountingTransport(url_of(c), c.token)
+    cursor = grizzlydb.connect(transport=transport).execute("SELECT value FROM t")
+    assert cursor.fetchone() == (1,)
+    real_clock = time.monotonic
+    with unittest.mock.patch("time.monotonic", lambda: real_clock() + 10):
+        assert cursor.fetchone() == (2,)
+    transport.close()
+    c.ok("DELETE FROM t")
+    assert (len(cursor.fetchall()), transport.count) == (29998, 1)
+
+
+@scenario(replicas=0)
+def an_interrupt_loses_the_transaction_and_is_not_swallowed(c):
+    def ring(*_):
+        raise TimeoutError("the program's alarm")
+
+    c.ok("CREATE TABLE t(n)")
+    db = connect(c)
+    db.execute("BEGIN")
+    cursor = db.execute(SERIES, [30000])
+    with unittest.mock.patch("zlib.compress", side_effect=LookupError), raises(LookupError):
+        db.execute("SELECT 1")
+    with raises(grizzlydb.TransactionLost, "interrupted"):
+        db.execute("INSERT INTO t VALUES (1)")
+    with raises(grizzlydb.OperationalError, "interrupted"):
+        cursor.fetchall()
+    db.rollback()
+
+    signal.signal(signal.SIGUSR1, ring)
+    silent = FakeNode(lambda *_: c.wait(is_receiving, 10, "the driver's recv()") and signal.pthread_kill(
+        threading.main_thread().ident, signal.SIGUSR1) or True)
+    with raises(TimeoutError, "alarm"):
+        connect(c, "http://" + silent.address).execute("SELECT 1")
+    assert len(silent.requests) == 1
+
+
+def is_receiving():
+    return sys._current_frames()[threading.main_thread().ident].f_code.co_name == "recv"
