@@ -64,12 +64,12 @@ class Connection:
         self._isolation_level = level and level.upper()
 
     @property
-    def autocommit(self) -> int:
+    def autocommit(self) -> Any:
         """Always sqlite3's LEGACY_TRANSACTION_CONTROL."""
         return -1
 
     @autocommit.setter
-    def autocommit(self, mode: int) -> None:
+    def autocommit(self, mode: Any) -> None:
         if mode != -1:
             raise sqlite3.NotSupportedError("autocommit cannot be set: use isolation_level")
 

@@ -5,7 +5,7 @@ import os
 import random
 import time
 
-from .errors import CONNECTION, Failure
+from .errors import CERTIFICATE, CONNECTION, Failure
 from .transport import Transport
 
 PAUSE_S_MIN = 0.005
@@ -33,6 +33,7 @@ class Retries:
         self._transport = transport
         self._deadline = 0.0
         self._count = self._doubtful_count = 0
+        self._refusals = 0  # of certificates, in a row
 
     def wait(self, failure: Failure, *, is_in_doubt: bool = False) -> bool:
         """Returns False to give up. is_in_doubt: only a retry can tell the outcome of a write."""
@@ -41,7 +42,11 @@ class Retries:
         if self._count == 0:
             self._deadline = time.monotonic() + transport.timeout
         self._count += 1
-        if failure.code in _FAILOVER or (is_in_doubt and failure.code in _WORTH_A_LOOKUP):
+        self._refusals = self._refusals + 1 if failure.code == CERTIFICATE else 0
+        if failure.code == CERTIFICATE:
+            if self._refusals >= host_count:
+                return False
+        elif failure.code in _FAILOVER or (is_in_doubt and failure.code in _WORTH_A_LOOKUP):
             if not transport.hosts.has_responded and not is_in_doubt and self._count > 2 * host_count:
                 return False
             if failure.code != CONNECTION:  # The node may be cut off from the others.

@@ -17,7 +17,7 @@ import sqlite3
 from collections.abc import Callable, Sequence
 from typing import TypeVar
 
-from .errors import CONNECTION, RESULT_CHANGED, Failure, OutcomeUnknown, TransactionLost
+from .errors import CERTIFICATE, CONNECTION, RESULT_CHANGED, Failure, OutcomeUnknown, TransactionLost
 from .hrana import CursorResponse, PipelineResponse, Response
 from .retries import Retries, new_key
 from .sql_text import Kind
@@ -38,7 +38,7 @@ _SETTLING = ("STREAM_EXPIRED", "SQLITE_BUSY", "SQLITE_ABORT", "CANCELLED")
 # that the next statement reports their loss instead of using the ordinary tables of the same names.
 _TELLING = ("STREAM_EXPIRED", "SQLITE_BUSY", "SQLITE_ABORT")
 # These are not raised as TransactionLost, because a program's retry loop would meet them again.
-_LASTING = ("UNAUTHORIZED", "FORBIDDEN", "NOT_FOUND", "BAD_REQUEST", "TOO_LARGE")
+_LASTING = (CERTIFICATE, "UNAUTHORIZED", "FORBIDDEN", "NOT_FOUND", "BAD_REQUEST", "TOO_LARGE")
 
 
 class Stream:
@@ -210,7 +210,7 @@ class Stream:
             try:
                 response = PipelineResponse(self.transport, baton, _ROLLBACK)
             except Failure as failure:
-                if failure.code == CONNECTION:
+                if failure.code in (CONNECTION, CERTIFICATE):
                     continue
             else:
                 if response.is_autocommit and (transaction.loss is None or transaction.loss.code in _TELLING):

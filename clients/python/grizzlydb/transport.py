@@ -10,7 +10,7 @@ import sqlite3
 import ssl
 import time
 
-from .errors import CONNECTION, Failure
+from .errors import CERTIFICATE, CONNECTION, Failure
 from .hosts import create_context, shared_hosts
 from .http_response import HttpResponse
 from .network import BlockingNetwork, Network, Socket
@@ -22,6 +22,7 @@ CLOCK_TOLERANCE_S = 2.0
 SLOW_FAILURE_S = 1.0
 TIMEOUT_S_MAX = 86400.0
 _ERROR_BYTES_MAX = 1 << 16
+_CERTIFICATE_ALERT = re.compile(r"ALERT_.*(CERTIFICATE|UNKNOWN_CA)")
 _NEEDS_RELEASE = ("the server has no /parallel/: grizzlydb needs Grizzly 0.5.0 or later on all nodes, or a URL with "
                   "the path / or /concurrent/")
 
@@ -136,6 +137,16 @@ class Transport:
         offset_s = date.timestamp() + 1 - time.time()  # The header is rounded down, and a key must not be too old.
         self.hosts.clock_offset_s = offset_s if abs(offset_s) > tolerance_s else 0.0
 
+    def _refused(self, reason: str) -> Failure:
+        self.change_host()
+        return Failure(CERTIFICATE, f"cannot connect to {self._address}: {reason}")
+
+    def _refused_certificate(self, error: OSError) -> Failure | None:
+        """With TLS 1.3, the server's alert arrives only in place of the first response."""
+        if not isinstance(error, ssl.SSLError) or not _CERTIFICATE_ALERT.search(getattr(error, "reason", None) or ""):
+            return None
+        return self._refused(f"it needs a client certificate that it trusts ({error.reason}); check cert_file")
+
     def _open(self) -> Socket:
         if self._socket is not None:
             # An interrupted request may still get its response, and a forked process shares the parent's socket.
@@ -149,10 +160,11 @@ class Transport:
             self._socket = self.network.connect(address.host, address.port,
                                                 self._context if address.uses_tls else None, self.timeout + GRACE_S)
         except ssl.SSLCertVerificationError as error:
-            raise self.broken(f"its certificate is not trusted ({error.verify_message}); check the host's name and "
-                              "ca_file", was_sent=False) from None
+            raise self._refused(f"its certificate is not trusted ({error.verify_message}); check the host's name and "
+                                "ca_file") from None
         except ssl.SSLError as error:
-            raise self.broken(f"TLS has failed ({error}); does the server need http://?", was_sent=False) from None
+            raise (self._refused_certificate(error) or
+                   self.broken(f"TLS has failed ({error}); does the server need http://?", was_sent=False)) from None
         except OSError as error:
             raise self.broken(str(error) or "timed out", was_sent=False) from None
         return self._socket
@@ -164,13 +176,13 @@ class Transport:
         try:
             try:
                 sock.sendall(head.encode() + body)
-            except (BrokenPipeError, ConnectionResetError):
+            except (BrokenPipeError, ConnectionResetError, ssl.SSLEOFError):
                 pass  # A node that refuses a large body stops reading it, and its response says why.
             self._response = HttpResponse(functools.partial(_receive, sock, self.timeout))
         except _SignalHandlerError as error:
             raise error.cause from None
         except OSError as error:
-            raise self.broken(str(error) or "timed out") from None
+            raise self._refused_certificate(error) or self.broken(str(error) or "timed out") from None
         if self._response.status != 200:
             raise self._failure_of(self._response.status)
         if not self.hosts.has_responded:

@@ -287,3 +287,18 @@ def an_interrupt_loses_the_transaction_and_is_not_swallowed(c):
 
 def is_receiving():
     return sys._current_frames()[threading.main_thread().ident].f_code.co_name == "recv"
+
+
+@scenario(start=False)
+def a_refused_certificate_is_not_retried(ctx):
+    c = certs.prepare(ctx, tls={"client_certificates": "required", **certs.CLIENTS})
+    own = os.path.join(certs.certs_of(c), "node")
+    c.tls = certs.trusting(certs.certs_of(c), own)
+    files = {"cert_file": own + ".pem", "key_file": own + ".key"}
+    connect(c.start(), **files).execute("CREATE TABLE t(n)")
+    ca_file = os.path.join(certs.certs_of(c), "ca.pem")
+    for options, text in (files, "not trusted"), ({"ca_file": ca_file}, "client certificate"):
+        transport = CountingTransport(url_of(c), c.token, **options)
+        with raises(grizzlydb.OperationalError, text):
+            grizzlydb.connect(transport=transport, isolation_level=None).execute("DELETE FROM t")
+        assert transport.count == 1
