@@ -120,6 +120,8 @@ class Run:
         settings = dict(SETTINGS, durability=self.options.durability,
                         query=SETTINGS["query"] | transactions.query_settings(self.options, self.seed),
                         replication={"local": "ipc" if links == "ipc" else "tcp"})
+        if self.options.driver:
+            settings["query"]["stream_idle_ms"] = driver_clients.STREAM_IDLE_MS * self.slow
         try:
             with self.findings.during("the run"):
                 self.attack(self.set_up(settings, links, faults))
@@ -220,6 +222,8 @@ class Run:
     def check_nodes(self):
         with self.findings.during("the end of the waits"):
             claims.await_no_waiters(self.ctx.clusters)
+            if self.options.driver:
+                driver_clients.await_no_transactions(self.cluster)
         with self.findings.checking("the checksums"):
             self.cluster.wait_converged(60)
         with self.findings.checking("the integrity check"):

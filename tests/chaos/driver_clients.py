@@ -19,6 +19,7 @@ OWN_CODES = {CONNECTION, RESULT_CHANGED}  # with which the driver may give up af
 LOSSES = {None: 97, "request": 1, "response": 1, "late request": 1}
 DELAYS_S = (0, 0.002, 0.02, 0.2)
 TIMEOUT_S = 10
+STREAM_IDLE_MS = 2000
 
 
 def add_options(parser):
@@ -114,8 +115,10 @@ class Client:
         try:
             self.run(transaction.mode)
             for sql, *args in transaction.statements:
+                # A forwarding node may repeat the request with BEGIN, and no cancel should find the first copy.
+                tag = transaction.tag if self.transport.begins else ""
                 try:
-                    result = self.run(sql + transaction.tag, args)
+                    result = self.run(sql + tag, args)
                     transaction.add_result(result["rows"], result["last_insert_id"])
                 except HranaError as e:
                     transaction.add_error(e)
@@ -174,6 +177,13 @@ class Worker(workloads.Worker):
 
 def fits(transaction):
     return transaction.mode not in (None, transactions.ONE_REQUEST)
+
+
+def await_no_transactions(c):
+    """A transaction whose first response was lost stays open until it expires. Its snapshot may need old pages that
+    the other nodes have overwritten, so a scrub could not repair them."""
+    c.wait(lambda: all(row["state"] != "idle in transaction" for row in c.query("SHOW QUERIES", format="objects").rows),
+           20, "the abandoned transactions to expire", interval_s=0.1)
 
 
 def describe(ops):
