@@ -358,7 +358,7 @@ def commands_in_prose_have_only_options_that_exist(ctx):
         command = re.match(r"grizzly\S*( archive| token)?( [a-z][a-z-]+(?= |$))?|\S+", call)[0]
         if command not in helps:
             helps[command] = re.findall(r"[\w-]+", run_step(command + " --help || echo FAILED", c, ctx.source_dir))
-        named = command.split()[1:] + re.findall(r"--[a-z-]+|(?<=--only )\w+", call)
+        named = command.split()[1:] + re.findall(r"--[a-z-]+|(?<=--only )[\w-]+", call)
         assert "FAILED" not in helps[command] and set(named) <= {"--help", "--data-dir", *helps[command]}, call
 
 
