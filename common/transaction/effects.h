@@ -12,7 +12,7 @@ bool pipeline_may_commit(const struct pipeline *p, const struct baton *baton);
 /* The same, supposing that no statement aborts the open transaction. */
 bool pipeline_asks_commit(const struct pipeline *p, const struct baton *baton);
 
-/* How often it may commit under that supposition, up to 2. A statement that must run alone, such as VACUUM, counts as 2. */
+/* How often it may commit under that supposition, up to 2. A statement that runs alone, such as VACUUM, counts as 2. */
 size_t pipeline_commit_count(const struct pipeline *p, const struct baton *baton);
 
 /* Whether it has a ROLLBACK, COMMIT or close. */

@@ -28,8 +28,8 @@ struct replay_signer {
 void replay_value_format(struct buf *out, const struct replay_signer *signer, const struct query_statement *s,
 			 uint64_t time_us, const struct random_tape *tape);
 
-/* *time_us is the present time, and the tape is empty. Both get the value's contents, unless it is invalid or has expired.
- * The statement then simply runs with new ones, and the driver compares the results in any case. */
+/* *time_us is the present time, and the tape is empty. Both get the value's contents, unless it is invalid or has
+ * expired. The statement then runs with new ones, and the driver compares the results in any case. */
 bool replay_value_read(const char *text, const struct replay_signer *signer, const struct query_statement *s,
 		       uint64_t *time_us, struct random_tape *tape);
 

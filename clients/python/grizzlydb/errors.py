@@ -6,6 +6,7 @@ from typing import Any
 
 CONNECTION = "CONNECTION"  # The driver's own code: no complete response has arrived.
 CERTIFICATE = "CERTIFICATE"  # Likewise: one side has refused the other's certificate, so no request was read.
+INTERRUPTED = "INTERRUPTED"  # Likewise: an exception such as KeyboardInterrupt has ended a statement.
 RESULT_CHANGED = "RESULT_CHANGED"  # Likewise: a statement had another result when it ran again.
 
 # After these errors the transaction goes on. Any other code fails the whole request.

@@ -17,7 +17,7 @@ import sqlite3
 from collections.abc import Callable, Sequence
 from typing import TypeVar
 
-from .errors import CERTIFICATE, CONNECTION, RESULT_CHANGED, Failure, OutcomeUnknown, TransactionLost
+from .errors import CERTIFICATE, CONNECTION, INTERRUPTED, RESULT_CHANGED, Failure, OutcomeUnknown, TransactionLost
 from .hrana import CursorResponse, PipelineResponse, Response
 from .retries import Retries, new_key
 from .sql_text import Kind
@@ -79,7 +79,7 @@ class Stream:
     def _loss_of(transaction: Transaction) -> Failure | None:
         """An exception such as KeyboardInterrupt can come anywhere, and a replay would lack that request."""
         if transaction.loss is None and transaction.has_unlogged_request:
-            transaction.loss = Failure(CONNECTION, "a statement was interrupted; roll the transaction back")
+            transaction.loss = Failure(INTERRUPTED, "a statement was interrupted; roll the transaction back")
         return transaction.loss
 
     def read(self, statements: Sequence[str], consume: Callable[[CursorResponse], None],
@@ -206,6 +206,8 @@ class Stream:
         if transaction is None or not transaction.has_started:
             return
         baton, self._baton, self._failed = self._baton, transaction.first_baton, None
+        if transaction.loss is not None and transaction.loss.code == CONNECTION:
+            return  # No host has responded for a whole timeout, and each further request could wait as long.
         for _ in range(len(self.transport.hosts.addresses) + 1):
             try:
                 response = PipelineResponse(self.transport, baton, _ROLLBACK)

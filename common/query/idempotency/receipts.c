@@ -168,8 +168,8 @@ static enum query_code take_answer(struct query_conn *c, const struct query_requ
 	return out->failed ? failed(c, SQLITE_NOMEM, error) : QUERY_OK;
 }
 
-/* After seek() has not found the key. A horizon in the future comes from a clock that was set back since, and would refuse
- * all writes until then. */
+/* After seek() has not found the key. A horizon in the future comes from a clock that was set back since, and would
+ * refuse all writes until then. */
 static enum query_code check_horizon(struct query_conn *c, const char *id, struct query_error *error)
 {
 	struct receipt_table *t = &c->receipts.of_keys;

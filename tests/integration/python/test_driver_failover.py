@@ -272,3 +272,17 @@ def a_clock_that_is_behind_costs_one_retry(c):
         db.execute(ADD)
         db.commit()
         assert rows(db, READ) == [(expected,)]
+
+
+@scenario(replicas=0)
+def a_silent_host_is_not_awaited_again_for_the_rollback(c):
+    c.ok(TABLES)
+    relay = Relay(c.port)
+    relay.then = "shutdown"
+    transport = grizzlydb.Transport("http://" + relay.address, c.token)
+    db = grizzlydb.connect(transport=transport)
+    db.execute(ADD)
+    relay.limit, transport.timeout = 0, 0  # The retries end with the first failure.
+    with raises(grizzlydb.OutcomeUnknown):
+        db.commit()
+    assert relay.total == 1 and not db.in_transaction
