@@ -41,9 +41,9 @@ struct pipeline_step {
 	bool omits_rows;
 	bool wants_replay_value;  /* see common/transaction/replay_value.h */
 	const char *replay_value; /* from an earlier run of the statement; NULL: none */
-	size_t batch;        /* STEP_OF_BATCH, STEP_BATCH_END: the index of the STEP_BATCH */
-	size_t condition;    /* its index plus 1; 0: it has none */
-	const char *refusal; /* why it cannot be executed; static; NULL: it can */
+	size_t batch;             /* STEP_OF_BATCH, STEP_BATCH_END: the index of the STEP_BATCH */
+	size_t condition;         /* its index plus 1; 0: it has none */
+	const char *refusal;      /* why it cannot be executed; static; NULL: it can */
 
 	/* Set anew each time that the step runs. */
 	enum step_outcome outcome;

@@ -11,12 +11,12 @@
 
 struct step_answer {
 	const struct pipeline *pipeline;
-	struct buf out;       /* not sent yet */
-	uint64_t sent_bytes;  /* before out */
-	uint64_t rows;        /* of all steps */
-	uint64_t rows_before; /* the open result */
-	uint64_t last_rows;   /* that the last result has changed, or else returned */
-	uint64_t started_us;  /* of the running statement; the run sets it */
+	struct buf out;          /* not sent yet */
+	uint64_t sent_bytes;     /* before out */
+	uint64_t rows;           /* of all steps */
+	uint64_t rows_before;    /* the open result */
+	uint64_t last_rows;      /* that the last result has changed, or else returned */
+	uint64_t started_us;     /* of the running statement; the run sets it */
 	struct buf replay_value; /* for the end of the open result, which clears it; may be empty */
 };
 

@@ -346,7 +346,9 @@ enum query_code stream_run_write(struct stream_run *run, struct query_conn *c, s
 	c->pace.outgrown = false;
 	if (!keyed_run_look_up(run, c)) {
 		*batch_lost = !conn_in_transaction(c);
-		*error = run->is_repeated ? (struct query_error){0} : run->error;
+		if (run->is_repeated)
+			return QUERY_OK;
+		*error = run->error;
 		return error->code;
 	}
 	*batch_lost = query_savepoint_open(c, error) != QUERY_OK;

@@ -35,7 +35,7 @@ struct stream_call {
 	void (*then)(struct stream_call *c); /* after an operation has succeeded */
 	struct group_txn *own;               /* of STREAM_WRITE */
 	struct cut *left_cut;                /* keeps new statistics back while its reads are repeated */
-	struct query_request batch; /* of STREAM_EXECUTE, which has no `request`, and a `step` only for an error */
+	struct query_request batch;   /* of STREAM_EXECUTE, which has no `request`, and a `step` only for an error */
 	struct group_receipt receipt; /* of STREAM_COMMIT with an idempotency key */
 	struct query_request *pragma;
 	enum pragma_switch which; /* that it sets */

@@ -57,7 +57,8 @@ static enum query_code failed(struct query_conn *c, int rc, struct query_error *
 	enum query_code code = conn_error(c, rc, error);
 
 	if (code == QUERY_SQL_ERROR || code == QUERY_CONSTRAINT || code == QUERY_FORBIDDEN)
-		code = query_error_set(error, QUERY_INTERNAL, "the idempotency records cannot be used: %s",
+		code = query_error_set(error, QUERY_INTERNAL,
+				       "the table " RECEIPTS_TABLE " or " RECEIPTS_KEYS_TABLE " cannot be used: %s",
 				       sqlite3_errmsg(c->db));
 	return code;
 }
