@@ -119,6 +119,18 @@ void claimant_note_activity(struct claimant *c)
 	pthread_mutex_unlock(&c->all->mutex);
 }
 
+bool claimant_blocks_others(const struct claimant *c)
+{
+	bool blocks;
+
+	if (!claimant_is_transaction(c))
+		return false;
+	pthread_mutex_lock(&c->all->mutex);
+	blocks = scheduler_blocks_others(&c->owner);
+	pthread_mutex_unlock(&c->all->mutex);
+	return blocks;
+}
+
 enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, const struct claim_set *set)
 {
 	const uint64_t now_ms = clock_mono_ms();

@@ -63,6 +63,8 @@ bool claimant_await(struct claimant *c, const struct claim_wait *wait); /* false
 bool claimant_cancel_wait(struct claimant *c);
 /* Ends the waits that have lasted too long. Call it every few milliseconds while anybody waits. */
 void claims_check_waits(struct claims *all);
+/* Whether anybody waits for its claims. */
+bool claimant_blocks_others(const struct claimant *c);
 /* After the wait: whether the transaction needs a new snapshot. */
 bool claimant_is_stale(const struct claimant *c);
 

@@ -102,6 +102,7 @@ static void submit(struct hrana *h, struct claimant *claimant)
 	t->job.request = h->req->query;
 	t->job.stream = &h->run;
 	t->job.claimant = claimant;
+	t->job.blocks_others = claimant_blocks_others(&h->stream->stream.claimant);
 	t->job.lock_holder = h->run.next == PLACE_LOCK ? h->stream->stream.number : 0;
 	t->job.has_lock = h->stream->stream.state.txn == TXN_LOCK;
 	t->job.trace_id = h->req->query->trace_id;

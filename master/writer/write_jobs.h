@@ -86,6 +86,7 @@ struct write_job {
 	bool uses_reserve;                   /* it may write below store.low_space_bytes */
 	bool is_empty_record;                /* it only appends a record that changes nothing; needs `alone` */
 	bool is_patient;                     /* with trusted_sql: it waits as JOB_PATIENT, and gets its own batch */
+	bool blocks_others;                  /* transactions wait for its claims, until it is committed */
 	enum feed_switch feed;               /* if set, it starts or stops the change feed; needs `alone` */
 	uint64_t deadline_ms;                /* clock_mono_ms() */
 	void (*done)(struct write_job *job); /* any thread, no lock held; the writer's last access */

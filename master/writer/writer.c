@@ -282,6 +282,10 @@ static bool enqueue(struct writer *w, struct write_job *job)
 	if (job->trusted_sql != NULL && w->txn.lock.holder != 0)
 		w->txn.own_write_waits = true;
 	w->last_queued_us = job->submitted_us;
+	if (job->blocks_others) { /* The jobs that the batch expects may be those of the waiting clients. */
+		w->expected_jobs = 0;
+		return true;
+	}
 	if (writer_count(w, JOB_QUEUED) == 1 && !w->runs_early) {
 		w->first_queued_us = job->submitted_us; /* the first one sets the clock for the rest */
 		return true;

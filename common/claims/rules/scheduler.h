@@ -85,6 +85,11 @@ struct claim_owner {
 	size_t passed_count, passed_capacity;
 };
 
+static inline bool scheduler_blocks_others(const struct claim_owner *o)
+{
+	return !TAILQ_EMPTY(&o->dependents);
+}
+
 struct claim_counters {
 	uint64_t waits, deadlocks, timeouts; /* steps that have had one */
 	uint64_t waiters, bytes;
