@@ -4,19 +4,18 @@ from __future__ import annotations
 import contextlib
 import itertools
 import sqlite3
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from .download import Download
 from .hrana import PipelineResponse, decode_rows
 from .sql_text import Kind, Statement, parse, split_script
-from .values import Column, Converter, convert, describe
+from .values import Columns, Converter, Description, convert, describe
 
 if TYPE_CHECKING:
     from .connection import Connection
 
 _C = TypeVar("_C", bound="Cursor")
-Description = tuple[tuple[str, None, None, None, None, None, None], ...]
 
 
 def _sqlite_cursor(description: Description) -> sqlite3.Cursor:
@@ -40,7 +39,7 @@ class Cursor:
         self.connection = connection
         self.row_factory: Callable[[Any, tuple[Any, ...]], Any] | None = connection.row_factory
         self._rows: Iterator[list[Any]] = iter(())  # those in memory, before any converter
-        self._converters: list[tuple[int, Converter]] = []
+        self._converters: dict[int, Converter] = {}  # by column
         self._row_cursor: sqlite3.Cursor | None = None
         self._is_closed = False
 
@@ -154,9 +153,10 @@ class Cursor:
                 self.rowcount, self._last_rowid = last.changes, last.last_rowid
                 self._hidden_insert = self.connection._session.insert_count if last.last_rowid is None else None
 
-    def _describe(self, columns: Sequence[Column]) -> None:
-        names, self._converters = describe(columns, self.connection.detect_types)
-        self.description = tuple([(name, None, None, None, None, None, None) for name in names]) or None
+    def _describe(self, columns: Columns) -> None:
+        description, types = describe(columns, self.connection.detect_types)
+        self.description = description or None
+        self._converters = {i: sqlite3.converters[name] for name, i in types if name in sqlite3.converters}
 
     def _fetch(self, count: int | None) -> list[Any]:
         self._check_open()
@@ -167,15 +167,14 @@ class Cursor:
         while len(rows) != count and self._download is not None:
             with self.connection._lock:
                 block = self._download.next_block()
-            if not block:
-                self._download = None
-                break
+                if self._download.is_exhausted:
+                    self._download = None
             self._rows = iter(decode_rows(block))
             rows += map(self._make_row, itertools.islice(self._rows, None if count is None else count - len(rows)))
         return rows
 
     def _make_row(self, values: list[Any]) -> Any:
-        for i, converter in self._converters:
+        for i, converter in self._converters.items():
             values[i] = convert(values[i], converter)
         if self.row_factory is None:
             return tuple(values)

@@ -50,6 +50,11 @@ class Download:
         """The program is slow, so finish() should receive the rest before the server's time limit."""
         return self.is_running and time.monotonic() >= self._lazy_until
 
+    @property
+    def is_exhausted(self) -> bool:
+        """next_block() has neither rows nor an error left."""
+        return not (self.is_running or self._blocks or self._file or self._error)
+
     def next_block(self) -> bytes:
         """Returns some rows as JSON lines, or nothing at the end."""
         self._leave_to_parent()

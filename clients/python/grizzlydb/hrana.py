@@ -1,6 +1,7 @@
 """One request of the Hrana protocol and its response, without any retry."""
 from __future__ import annotations
 
+import functools
 import hashlib
 import json
 import sqlite3
@@ -10,9 +11,10 @@ from typing import Any
 
 from .errors import Failure
 from .transport import Transport
-from .values import Column, decode_row, quote_json
+from .values import Columns, decode_row, quote_json
 
 _ROW = b'{"type":"row",'
+_STEP_BEGIN = b'{"type":"step_begin",'
 _MALFORMED = (ValueError, LookupError, TypeError, AttributeError, RecursionError)
 _NOT_HRANA = "the response is incomplete, or not Grizzly's"
 
@@ -31,20 +33,22 @@ def _batch(statements: Sequence[str], replay_values: Sequence[str | None] | None
     return f'"batch":{{"steps":[{",".join(steps)}]}}'
 
 
-def _parse_lines(lines: bytes) -> list[Any]:
-    """Parses complete JSON lines in one call."""
-    parsed: list[Any] = _parse_json("[" + lines[:-1].replace(b"\n", b",").decode() + "]")[0]
-    return parsed
+def _columns(columns: list[Any]) -> Columns:
+    return tuple([(str(column["name"]), str(column.get("decltype") or "")) for column in columns])
 
 
-def _columns(columns: list[Any]) -> list[Column]:
-    return [(str(column["name"]), str(column.get("decltype") or "")) for column in columns]
+@functools.lru_cache(maxsize=512)
+def _parse_step_begin(line: bytes) -> tuple[int, Columns]:
+    """The longest line of a small response is the same each time that its statement runs."""
+    entry = json.loads(line)
+    return entry["step"], _columns(entry["cols"])
 
 
 def decode_rows(lines: bytes) -> list[list[Any]]:
     """Takes the result of CursorResponse.read_rows()."""
     try:
-        return [decode_row(line["row"]) for line in _parse_lines(lines)]
+        entries = _parse_json("[" + lines[:-1].replace(b"\n", b",").decode() + "]")[0]  # One call is much faster.
+        return [decode_row(entry["row"]) for entry in entries]
     except _MALFORMED:
         raise sqlite3.OperationalError(_NOT_HRANA) from None
 
@@ -53,7 +57,7 @@ def decode_rows(lines: bytes) -> list[list[Any]]:
 class Result:
     """Of one statement in a pipeline."""
 
-    columns: list[Column]
+    columns: Columns
     rows: list[list[Any]]
     changes: int
     last_rowid: int | None
@@ -118,7 +122,7 @@ class CursorResponse(Response):
     def __init__(self, transport: Transport, baton: str | None, statements: Sequence[str],
                  replay_values: Sequence[str | None] | None = None) -> None:
         self.replay_values = []
-        self.columns: list[Column] = []
+        self.columns: Columns = ()
         self.is_complete = False
         self.row_bytes = 0  # that read_rows() has returned
         self._transport = transport
@@ -170,19 +174,25 @@ class CursorResponse(Response):
         """A line feed only ends lines, because JSON escapes those in strings. All rows are adjacent."""
         start = 0 if lines.startswith(_ROW) else lines.find(b"\n" + _ROW) + 1 or len(lines)
         end = lines.index(b"\n", max(start, lines.rfind(b"\n" + _ROW) + 1)) + 1 if start < len(lines) else start
-        for entry in _parse_lines(lines[:start] + lines[end:]):
-            self._take_entry(entry)
+        for line in (lines[:start] + lines[end:]).split(b"\n")[:-1]:
+            if line.startswith(_STEP_BEGIN):
+                self._take_step_begin(line)
+            else:
+                self._take_entry(_parse_json(line.decode())[0])
         self._rows = lines[start:end]
+
+    def _take_step_begin(self, line: bytes) -> None:
+        step, columns = _parse_step_begin(line)
+        if step == self._count - 1:
+            self.columns = columns
+            self._hash.update(line)
 
     def _take_entry(self, entry: dict[str, Any]) -> None:
         if not self._has_baton:
             self.baton, self._has_baton = entry["baton"], True
             return
         kind = entry["type"]
-        if kind == "step_begin" and entry["step"] == self._count - 1:
-            self.columns = _columns(entry["cols"])
-            self._hash.update(ascii(self.columns).encode())
-        elif kind == "step_end":
+        if kind == "step_end":
             self.replay_values.append(entry.get("replay"))
         elif kind in ("step_error", "error"):
             self.error = Failure.from_json(entry["error"])

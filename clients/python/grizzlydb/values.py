@@ -2,20 +2,22 @@
 from __future__ import annotations
 
 import binascii
+import functools
 import json
 import math
 import re
 import sqlite3
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import Any
 
-Column = tuple[str, str]  # its name, and its declared type or ""
+Columns = tuple[tuple[str, str], ...]  # the name of each, and its declared type or ""
+Description = tuple[tuple[str, None, None, None, None, None, None], ...]
 Converter = Callable[[bytes], Any]
 
 _encode_json = json.JSONEncoder(ensure_ascii=False).encode
 
 _BASE_TYPES = frozenset((type(None), int, float, str, bytes))
-_TYPE_IN_NAME = re.compile(r"(.*?) ?\[(.*?)\]", re.S)
+_TYPE_IN_NAME = re.compile(r"([^\[]*?) ?\[([^\]]*)\]")
 
 
 def quote_json(text: str | None) -> str:
@@ -55,20 +57,18 @@ def decode_row(cells: list[dict[str, Any]]) -> list[Any]:
             for cell in cells]
 
 
-def describe(columns: Sequence[Column], detect_types: int) -> tuple[list[str], list[tuple[int, Converter]]]:
-    """Returns the names of the columns, and the converters by position."""
-    names: list[str] = []
-    converters = []
-    for name, declared in columns:
-        converter = None
-        if detect_types & sqlite3.PARSE_COLNAMES and "[" in name and (match := _TYPE_IN_NAME.match(name)):
-            name, converter = match[1], sqlite3.converters.get(match[2].upper())
-        if detect_types & sqlite3.PARSE_DECLTYPES and converter is None:
-            converter = sqlite3.converters.get(declared.partition("(")[0].partition(" ")[0].upper())
-        if converter is not None:
-            converters.append((len(names), converter))
+@functools.lru_cache(maxsize=512)
+def describe(columns: Columns, detect_types: int) -> tuple[Description, tuple[tuple[str, int], ...]]:
+    """Returns the description, and the names of converters to look for, with their columns. A later one outranks."""
+    names, types = [], []
+    for position, (name, declared) in enumerate(columns):
+        if detect_types & sqlite3.PARSE_DECLTYPES:
+            types.append((declared.partition("(")[0].partition(" ")[0].upper(), position))
+        if detect_types & sqlite3.PARSE_COLNAMES and (match := _TYPE_IN_NAME.match(name)):
+            name = match[1]
+            types.append((match[2].upper(), position))
         names.append(name)
-    return names, converters
+    return tuple((name, None, None, None, None, None, None) for name in names), tuple(types)
 
 
 def convert(value: Any, converter: Converter) -> Any:
