@@ -1173,7 +1173,6 @@ components:
         disk_free_bytes: {type: integer, format: int64}
         low_space: {type: boolean, description: The free space is below `store.low_space_bytes`.}
         db_checksum: {type: string, description: Nodes with the same `applied_lsn` have the same checksum.}
-        cluster_id: {type: string, description: The same on all nodes of one cluster.}
         db_size_bytes: {type: integer, format: int64}
         wal_size_bytes: {type: integer, format: int64}
         uptime_ms: {type: integer, format: int64}

@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
-#include "common/base/hex.h"
 #include "common/config/config.h"
 #include "common/auth/tls.h"
 #include "common/client/remote_pool.h"
@@ -215,7 +214,7 @@ void status_put_json(struct buf *out, const struct node_env *env, const struct c
 {
 	struct wire_node_status node;
 	struct store_status store;
-	char checksum[20], cluster_id[2 * sizeof(env->config.cluster_id) + 1];
+	char checksum[20];
 
 	roles_get_status(env->roles, &node);
 	store_get_status(env->own.store, &store);
@@ -242,8 +241,6 @@ void status_put_json(struct buf *out, const struct node_env *env, const struct c
 	buf_printf(out, ",\"low_space\":%s", node.low_space ? "true" : "false");
 	put_nonempty(out, "unfit", node.unfit);
 	json_put_member(out, "db_checksum", checksum);
-	hex_format(cluster_id, env->config.cluster_id, sizeof(env->config.cluster_id));
-	json_put_member(out, "cluster_id", cluster_id);
 	put_number(out, "db_size_bytes", (uint64_t)store.db_size_pages * WAL_PAGE_SIZE);
 	put_number(out, "wal_size_bytes", store.wal_bytes);
 	if (env->tls != NULL)

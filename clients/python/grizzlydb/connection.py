@@ -99,14 +99,15 @@ class Connection:
         return hosts.sqlite_version
 
     def cluster_id(self) -> str:
+        """The same for all hosts of one cluster. The host's supervisor must be running."""
         with self._lock:
             self._check_open()
             self._session.free_connection()
             retries = Retries(self._transport)
             while True:
                 try:
-                    self._transport.get("/status")
-                    return str(json.loads(self._transport.read_all())["cluster_id"])
+                    self._transport.get("/cluster")
+                    return str(json.loads(self._transport.read_all())["cluster"])
                 except Failure as failure:
                     if not retries.wait(failure):
                         raise failure.to_exception() from None

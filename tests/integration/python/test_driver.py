@@ -100,7 +100,7 @@ def adapters_converters_and_factories_apply(c):
         db.execute("INSERT INTO t(id) VALUES (7)")
     assert caught[0].sqlite_errorname == "SQLITE_CONSTRAINT_PRIMARYKEY"
     assert ".".join(map(str, db.server_sqlite_version)) == c.query("SELECT sqlite_version()").value
-    assert db.cluster_id() == c.node_status("node1")["cluster_id"]
+    assert db.cluster_id() == c.status()["cluster"]
     db.close()
     with raises(grizzlydb.ProgrammingError, "closed database"):
         cursor.execute("SELECT 1")
