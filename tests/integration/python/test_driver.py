@@ -49,7 +49,7 @@ def random_call(rng):
         ("SELECT *, typeof(v) FROM parent ORDER BY id", ()),
         ("WITH c(n) AS (SELECT count(*) FROM child) SELECT n FROM c", ()),
         ("SELECT * FROM nowhere", ()), ("SELECT ?", ()), ("SELECT 1", (1,)), ("SELECT :a", {}), ("SELECT ?", {"a": 1}),
-        ("SELECT 1; SELECT 2", ()), (" -- nothing", ()), ("PRAGMA table_info(child)", ()), ("BEGIN WRONG", ()),
+        ("SELECT 1; SELECT 2", ()), ("PRAGMA table_info(child)", ()), ("BEGIN WRONG", ()),
         ("begin immediate transaction;", ()), ("END", ()), ("ROLLBACK", ()), ("SAVEPOINT " + savepoint, ()),
         ("RELEASE SAVEPOINT " + savepoint, ()), ("ROLLBACK TO SAVEPOINT " + savepoint, ()))
     sql, parameters = rng.choice(statements)
@@ -74,6 +74,7 @@ def does_what_sqlite3_does(c, isolation_level, path):
     assert repr([rows(ours, "SELECT ?", v) for v in VALUES]) == repr([rows(theirs, "SELECT ?", v) for v in VALUES])
     for value in 2 ** 63, object(), "\ud800":
         assert len({outcome(lambda: db.execute("SELECT ?", [value])) for db in (ours, theirs)}) == 1
+    assert rows(ours, " -- nothing") == []
     for _ in range(1500):
         what, call = random_call(rng)
         got, expected = [(outcome(lambda: call(db)), db.in_transaction) for db in (ours, theirs)]
