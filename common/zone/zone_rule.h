@@ -34,7 +34,7 @@ bool zone_rule_parse(struct zone_rule *rule, const char *text);
 /* time_s counts from 1970, and is within a million years of it. */
 int32_t zone_rule_offset(const struct zone_rule *rule, int64_t time_s, enum zone_clock clock);
 
-/* What to add to the UTC time of a change between two offsets, to get the first time on that clock after it. */
+/* Returns the seconds from the UTC time of an offset change to the first time after it on the given clock. */
 int32_t zone_clock_shift(enum zone_clock clock, int32_t before_s, int32_t after_s);
 
 #endif

@@ -42,7 +42,7 @@ class LossyTransport(grizzlydb.Transport):
         begins = b'"sql":"BEGIN' in body
         self.begins += begins
         loss = transactions.draw(self.dice, LOSSES)
-        # Nobody could end a transaction whose first response is lost, and all writes would wait for its lock.
+        # The driver cannot end a transaction whose first response is lost, and all writes would wait for its lock.
         if begins and (b"BEGIN EXCLUSIVE" in body or not self.hosts.is_parallel):
             loss = None
         if loss == "late request":
@@ -63,7 +63,7 @@ class LossyTransport(grizzlydb.Transport):
         return piece
 
     def deliver(self, *request):
-        with contextlib.closing(self.make_twin()) as twin, contextlib.suppress(Failure):  # Nobody awaits the response.
+        with contextlib.closing(self.make_twin()) as twin, contextlib.suppress(Failure):  # The client has moved on.
             twin.post(*request)
             twin.read_all()
 

@@ -3,7 +3,7 @@
 
 #include "common/query/functions/django/django_priv.h"
 
-/* What is no number gives NULL, as in SQLite's tan(). */
+/* An argument that is not a number gives NULL, as in SQLite's tan(). */
 static void cotangent(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
 	const int type = sqlite3_value_numeric_type(argv[0]);
