@@ -6,6 +6,9 @@
 
 #include "partition/transaction/commit.h"
 
+/* One for each operation of transaction.h. */
+enum txn_operation_kind { TXN_OP_EXECUTE, TXN_OP_LOCK_ALL, TXN_OP_COMMIT, TXN_OP_WRITE };
+
 enum router_state {
 	ROUTER_IDLE,     /* between operations */
 	ROUTER_PLANNING, /* the HTTP worker adds the operation's statements to the log */

@@ -36,6 +36,7 @@
 #include "common/transaction/as_query.h"
 #include "gateway/destinations.h"
 #include "partition/router/send.h"
+#include "partition/transaction/error_path.h"
 #include "partition/transaction/transaction_priv.h"
 #include "partition/write/rewrite_write.h"
 
@@ -298,14 +299,6 @@ static void on_statement_error(struct group_txn *t)
 
 static void proceed(struct group_txn *t);
 
-/* A request for generated ids also runs the earlier statements, and reports an error of theirs as REMOTE_ERROR. */
-static bool is_batch_error(const struct group_txn *t)
-{
-	return t->op.kind == TXN_OP_EXECUTE && t->op.call->batch.statement_count > 1 && t->log_refusal == QUERY_OK &&
-	       (is_sql_error(&t->op.error) ||
-		(t->op.error.code == QUERY_REMOTE_ERROR && t->op.error.statement > (int)t->next_index));
-}
-
 /* Runs the operation again, without the failed statement and the later ones, but with the first. The partitions must
  * replay the log for that. Batches shrink, so that many errors do not take quadratic time. */
 static void on_batch_error(struct group_txn *t)
@@ -324,38 +317,59 @@ static void on_batch_error(struct group_txn *t)
 	proceed(t);
 }
 
-/* If the partition that was chosen for generated keys has failed, the next attempt generates them here. */
-static bool stop_spreading(struct group_txn *t)
+static struct error_facts gather_error_facts(const struct group_txn *t)
 {
-	if (!partition_set_has(t->parts, t->op.id_partition) || t->op.id_partition == t->catalog->self ||
-	    query_code_http_status(t->op.error.code) < 500 || t->op.error.code == QUERY_TIMEOUT)
-		return false;
-	t->op.id_partition = t->catalog->self;
-	return true;
+	const struct txn_operation *op = &t->op;
+
+	return (struct error_facts){
+	    .code = op->error.code,
+	    .reason = op->error.reason,
+	    .statement = op->error.statement,
+	    .operation = op->kind,
+	    .first_statement = t->next_index,
+	    .batch_size = op->kind == TXN_OP_EXECUTE ? op->call->batch.statement_count : 0,
+	    .took_shortcut = op->call->has_deferred_cut || (op->call->commits && t->state == ROUTER_COMMITTING),
+	    .has_remote_keys = partition_set_has(t->parts, op->id_partition) && op->id_partition != t->catalog->self,
+	    .can_go_on = t->commit.outcome == ATTEMPT_OPEN && !op->is_broken,
+	    .has_own_catalog = t->has_own_catalog,
+	    .is_log_full = t->log_refusal != QUERY_OK,
+	};
 }
 
 static void on_error(struct group_txn *t)
 {
-	bool is_statements = is_sql_error(&t->op.error) && t->op.error.statement >= 0 && !t->has_own_catalog;
-	bool took_shortcut = t->op.call->has_deferred_cut || (t->op.call->commits && t->state == ROUTER_COMMITTING);
+	const struct error_facts facts = gather_error_facts(t);
 
-	t->op.call->commits = t->op.call->may_defer_cut = false;
+	t->op.call->commits = t->op.call->may_defer_cut = false; /* no more shortcuts */
 	if (strstr(t->op.error.message, REBUILD_NEEDS_UPGRADE) != NULL)
 		strcpy(t->op.error.message, REBUILD_NEEDS_UPGRADE);
-	if (t->op.error.reason == QUERY_REASON_STALE_CATALOG || stop_spreading(t))
+	switch (error_path_of(&facts)) {
+	case ERROR_PATH_NEW_CATALOG:
 		txn_abort(t, ROUTER_ABORTING_FOR_CATALOG);
-	else if (t->op.error.code == QUERY_CONFLICT || (took_shortcut && is_sql_error(&t->op.error)))
+		break;
+	case ERROR_PATH_OWN_KEYS:
+		t->op.id_partition = t->catalog->self;
+		txn_abort(t, ROUTER_ABORTING_FOR_CATALOG);
+		break;
+	case ERROR_PATH_NEW_ATTEMPT:
 		txn_abort(t, ROUTER_ABORTING_TO_RETRY);
-	else if (t->op.kind == TXN_OP_WRITE)
-		on_request_error(t);
-	else if (is_statements && (unsigned)t->op.error.statement < t->next_index)
-		conflict(t, t->op.error.statement);
-	else if (is_batch_error(t))
+		break;
+	case ERROR_PATH_SHORTER_BATCH:
 		on_batch_error(t);
-	else if (is_statements && t->op.kind == TXN_OP_EXECUTE && t->commit.outcome == ATTEMPT_OPEN && !t->op.is_broken)
+		break;
+	case ERROR_PATH_FAIL_STATEMENT:
 		on_statement_error(t);
-	else
+		break;
+	case ERROR_PATH_FAIL_REQUEST:
+		on_request_error(t);
+		break;
+	case ERROR_PATH_CONFLICT:
+		conflict(t, facts.statement);
+		break;
+	case ERROR_PATH_FAIL:
 		fail(t, GROUP_FAILED);
+		break;
+	}
 }
 
 /* ---- planning */

@@ -66,7 +66,7 @@ struct txn_part {
 
 /* One call of transaction.h, from its start until done(). The next operation overwrites it. */
 struct txn_operation {
-	enum { TXN_OP_EXECUTE, TXN_OP_LOCK_ALL, TXN_OP_COMMIT, TXN_OP_WRITE } kind;
+	enum txn_operation_kind kind;
 	struct group_call *call;             /* NULL once it has ended */
 	const struct query_request *request; /* NULL: it has no statements, or has ended */
 	struct buf *response;                /* of TXN_OP_WRITE */
