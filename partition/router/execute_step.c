@@ -4,6 +4,7 @@
  * The step stores nothing, and the commit runs the statements again and compares their results. So a step that is lost,
  * late or repeated costs at most a replay. Each new snapshot gets a random name, which only its own reply has.
  */
+#include <assert.h>
 #include <stdlib.h>
 
 #include "common/base/container.h"
@@ -187,6 +188,7 @@ enum query_code execute_step(struct front_worker *w, struct write_job *job, stru
 	struct execute *x;
 	int rc;
 
+	assert(step->kind == STEP_KIND_EXECUTE);
 	if (step->connection != 0 && step->op & STEP_OP_RELEASE)
 		conn_pool_drop(w->frontend->conns, step->connection | CONN_OWNER_GROUP);
 	if (step->op == (STEP_OP_RELEASE | STEP_OP_PINNED))

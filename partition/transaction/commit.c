@@ -54,6 +54,7 @@ static void give_up(struct txn_commit *c)
 static void begin_round(struct txn_commit *c)
 {
 	assert(c->phase == ROUND_IDLE && c->outcome == ATTEMPT_OPEN);
+	assert(!c->in_doubt); /* (2) */
 	c->cause = STEP_STATUS_OK;
 	c->is_sequential = c->is_ordered && is_empty(c->held);
 }
@@ -83,6 +84,7 @@ void txn_commit_decide(struct txn_commit *c, struct partition_set partitions, un
 void txn_commit_abort(struct txn_commit *c)
 {
 	assert(c->phase == ROUND_IDLE && c->outcome == ATTEMPT_OPEN);
+	assert(!c->in_doubt); /* (2) */
 	c->is_ordered = true;
 	finish(c, ATTEMPT_ABORTED);
 }

@@ -1,6 +1,7 @@
 /* stream.c - see stream.h: where a statement runs, and the statements that run on the HTTP worker. */
 #include "partition/transaction/stream.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "common/base/array.h"
@@ -33,6 +34,7 @@ void stream_end_txn(struct hrana *h, enum txn_state after)
 	struct stream_state *state = &h->run.at.state;
 	struct stream_txn *t = h->stream->in_group;
 
+	assert(after == TXN_NONE || after == TXN_FAILED);
 	if (after == TXN_FAILED)
 		state->conn = t->before;
 	state->conn.switched[SWITCH_FOREIGN_KEYS] = t->before.switched[SWITCH_FOREIGN_KEYS];

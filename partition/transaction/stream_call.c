@@ -425,6 +425,7 @@ static void on_executed(struct stream_call *c)
 static void execute(struct stream_call *c, const struct query_request *request, const struct counter_values *counters,
 		    void (*then)(struct stream_call *c))
 {
+	assert(c->t->cut == NULL); /* A read at the cut would miss the transaction's writes. */
 	c->then = then;
 	c->call.may_defer_cut = request->statement_count >= DEFERRED_READS_MIN;
 	*group_txn_counters(c->t->txn) = *counters;

@@ -49,6 +49,9 @@ static void end_operation(struct group_txn *t, enum router_state state, enum gro
 {
 	struct group_call *call = t->op.call;
 
+	assert(call != NULL); /* done() is called once. */
+	assert((state == ROUTER_IDLE) == (end < GROUP_CONFLICT) || state == ROUTER_COMMITTED);
+	assert(end != GROUP_NEEDS_CUT || call->may_read_cut);
 	txn_move(t, state);
 	call->end = end;
 	if (end == GROUP_DONE)
@@ -442,6 +445,7 @@ static void run_log(struct group_txn *t)
 /* A later write will repeat the reads of the cut, so it needs a newer snapshot. */
 void group_txn_leave_to_cut(struct group_txn *t, struct front_worker *worker, bool undoes)
 {
+	assert(t->state == ROUTER_IDLE);
 	if (undoes)
 		txn_cut(t, t->op.start);
 	txn_outdate_connections(t, worker);
@@ -618,7 +622,8 @@ static void start(struct group_txn *t, struct txn_operation op)
 {
 	static const struct query_request no_request;
 
-	assert(t->state == ROUTER_IDLE);
+	assert(t->state == ROUTER_IDLE && t->op.call == NULL);
+	assert(op.kind != TXN_OP_WRITE || t->count == 0);
 	assert(op.request == NULL || !t->has_own_catalog); /* There is no planner for such a catalog. */
 	op.call->txn = t;
 	op.call->has_waited = false;

@@ -8,6 +8,8 @@
  * New statistics could change the results of a replay. A partition gathers none while it has a lock, a connection or a
  * cut (txn_gate.h). So a transaction without locks there keeps its connection, even an outdated one.
  */
+#include <assert.h>
+
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/transaction/conn_pool.h"
@@ -21,6 +23,8 @@ bool txn_fill_execute(struct group_txn *t, unsigned partition, struct step *step
 	bool is_lockless = t->commit.is_lockless;
 	bool locks = part->state == PART_IDLE && !is_lockless && !partition_set_has(t->locked, partition);
 
+	assert(step->kind == STEP_KIND_OPEN);
+	assert(!part->is_current || part->connection != 0);
 	part->state = locks ? PART_LOCKING : PART_EXECUTING;
 	if (!locks)
 		*step = (struct step){STEP_KIND_EXECUTE,

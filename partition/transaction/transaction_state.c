@@ -100,6 +100,7 @@ static bool keep_failed_commit(struct group_txn *t)
 
 bool group_txn_reopen(struct group_txn *t)
 {
+	assert(t->state == ROUTER_FAILED && t->op.kind == TXN_OP_COMMIT);
 	txn_cut(t, t->op.start);
 	if (is_deferred_violation(&t->op.error) && !keep_failed_commit(t))
 		return false;
