@@ -54,36 +54,35 @@ static enum db_err grow_memory(struct scratch *s, size_t need, struct errmsg *em
 	return DB_OK;
 }
 
+static enum db_err read_at(struct scratch *s, uint8_t *out, size_t len, uint64_t at, struct errmsg *em)
+{
+	size_t done = 0;
+
+	while (done < len) {
+		ssize_t n = pread(s->fd, out + done, len - done, (off_t)(at + done));
+
+		if (n < 0 && errno == EINTR)
+			continue;
+		if (n <= 0)
+			return errmsg_errno(em, n < 0 ? errno : EIO, "cannot read a scratch file in \"%s\"", s->dir);
+		done += (size_t)n;
+	}
+	return DB_OK;
+}
+
+/* A read never flushes the window: on a full disk, SQLite would report that failure as an I/O error. */
 enum db_err scratch_read(struct scratch *s, void *out, size_t len, uint64_t at, size_t *got, struct errmsg *em)
 {
 	uint8_t *p = out;
-	size_t left;
-	ssize_t n;
-	enum db_err err;
+	size_t from_file = 0;
 
 	*got = at >= s->size ? 0 : (size_t)(s->size - at < len ? s->size - at : len);
 	memset(p + *got, 0, len - *got);
-	if (*got == 0)
-		return DB_OK;
-	if (at >= s->window_start) {
-		memcpy(p, s->memory + (at - s->window_start), *got);
-		return DB_OK;
-	}
-	if (at + *got > s->window_start) {
-		err = flush_window(s, em);
-		if (err != DB_OK)
-			return err;
-	}
-	for (left = *got; left > 0; left -= (size_t)n, p += n, at += (uint64_t)n) {
-		n = pread(s->fd, p, left, (off_t)at);
-		if (n < 0 && errno == EINTR) {
-			n = 0;
-			continue;
-		}
-		if (n <= 0)
-			return errmsg_errno(em, n < 0 ? errno : EIO, "cannot read a scratch file in \"%s\"", s->dir);
-	}
-	return DB_OK;
+	if (at < s->window_start)
+		from_file = s->window_start - at < *got ? (size_t)(s->window_start - at) : *got;
+	if (from_file < *got)
+		memcpy(p + from_file, s->memory + (at + from_file - s->window_start), *got - from_file);
+	return read_at(s, p, from_file, at, em);
 }
 
 /* Memory is no longer enough: everything held so far goes to a new file. */
