@@ -15,11 +15,12 @@ def fill(c, megabytes, table="big"):
 
 
 def trim(c, lsn=0, nodes=None):
-    """Writes until the logs of nodes (the master's) do not have the record behind lsn any more."""
+    """Writes until the logs of nodes do not have the record behind lsn any more. The default is all nodes, because
+    any of them can be the master after a restart."""
     def trimmed():
         c.ok("CREATE TABLE IF NOT EXISTS churn(v BLOB); DELETE FROM churn; "
              "INSERT INTO churn VALUES (randomblob(900000))")
-        return all(c.node_status(node)["first_lsn"] > lsn + 1 for node in nodes or [c.master()])
+        return all(c.node_status(node)["first_lsn"] > lsn + 1 for node in nodes or c.pids())
     c.wait(trimmed, 30, "the log to be trimmed")
 
 

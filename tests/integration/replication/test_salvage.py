@@ -144,7 +144,7 @@ def salvage_that_cannot_be_written_delays_the_return_but_does_not_prevent_it(c):
 @scenario(timeout_s=120, settings=dict(SMALL_LOG, **SETTINGS))
 def log_that_a_snapshot_replaces_is_kept_too(c):
     """The deposed master was away for so long that its successor's log does not reach back to where they part."""
-    c.ok("CREATE TABLE b(v); INSERT INTO b VALUES (1)")
+    last_shared = c.ok("CREATE TABLE b(v); INSERT INTO b VALUES (1)")["lsn"]
 
     def write(node):
         c.query("INSERT INTO b VALUES ('only here')", node=node).must_fail(503, "NO_QUORUM")
@@ -155,7 +155,7 @@ def log_that_a_snapshot_replaces_is_kept_too(c):
     shutil.move(directory, aside)
     c.start()
     fill(c, 4)
-    trim(c)
+    trim(c, last_shared)
     c.wait_converged()
     c.stop()
     shutil.rmtree(directory)
