@@ -5,7 +5,6 @@ import dataclasses
 import gc
 import json
 import os
-import pathlib
 import resource
 import select
 import signal
@@ -18,7 +17,7 @@ from runner.discovery import SOURCE_DIR, split_batches
 from runner.reports import (FAIL, FLAKY, HARNESS_ERROR, MISSED_DEADLINE, PASS, Report, print_costs, print_report,
                             repeat_command)
 from runner.scenario_process import die_with_parent, failure_of, keep_evidence, run_scenario
-from support.cluster import remove_directory, tagged_pids
+from support.cluster import process_stat, remove_directory, tagged_pids
 from support.harness import SLOWDOWN, Context, build_preloaded, build_sanitizer
 
 PR_SET_CHILD_SUBREAPER = 36
@@ -54,9 +53,8 @@ def cpu_seconds(cluster) -> float:
     """The CPU time so far of this process, a cluster, and their children that have ended."""
     ticks = 0
     for pid in [os.getpid(), *tagged_pids(cluster.ctx.directory)]:
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            fields = pathlib.Path("/proc/%d/stat" % pid).read_text().rsplit(")", 1)[1].split()
-            ticks += sum(map(int, fields[11:15]))
+        fields = process_stat(pid) or []  # It may have ended.
+        ticks += sum(map(int, fields[11:15]))
     return ticks / os.sysconf("SC_CLK_TCK")
 
 

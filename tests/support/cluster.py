@@ -73,24 +73,29 @@ def wait_until(condition, deadline_s, what, interval_s=None):
         time.sleep(poll_interval_s(started) if interval_s is None else interval_s)
 
 
-def process_state(pid):
-    """The letter of /proc/PID/stat; None when there is no such process. Z: it has ended, nobody asked."""
+def process_stat(pid):
+    """The fields of /proc/PID/stat from the state on; None when there is no such process."""
     try:
         with open("/proc/%d/stat" % pid) as f:
-            return f.read().rsplit(")", 1)[1].split()[0]
+            return f.read().rsplit(")", 1)[1].split()
     except (OSError, IndexError):
         return None
 
 
+def process_state(pid):
+    """The letter of /proc/PID/stat; None when there is no such process. Z: it has ended, nobody asked."""
+    fields = process_stat(pid)
+    return fields and fields[0]
+
+
 def alive(pid):
-    """Whether it may still have files and ports: so it does until its last thread, not its first, has ended."""
-    state = process_state(pid)
-    if state != "Z":
-        return state not in (None, "X")
-    try:
-        return len(os.listdir("/proc/%d/task" % pid)) > 1
-    except OSError:
+    """Whether it may still have files and ports: so it does until its last thread, not its first, has ended.
+    The count comes from the same read as the state, because a listing of /proc/PID/task skips threads while others end."""
+    fields = process_stat(pid)
+    if fields is None:
         return False
+    state, thread_count = fields[0], int(fields[17])
+    return thread_count > 1 if state == "Z" else state != "X"
 
 
 def rss_kb(pid):
@@ -323,7 +328,7 @@ class Cluster:
                 return self.ask_supervisor_once(request)
             except OSError as e:
                 if give_up is None and isinstance(e, ConnectionResetError):
-                    give_up = time.monotonic() + NOTICE_S
+                    give_up = time.monotonic() + CALL_TIMEOUT_S
                 if give_up is None or time.monotonic() >= give_up:
                     raise
                 time.sleep(POLL_FIRST_S)
@@ -345,8 +350,8 @@ class Cluster:
 
     def status(self):
         """The supervisor's word, once it has seen what has ended: it answers sooner than it hears of a kill."""
-        give_up = time.monotonic() + NOTICE_S
         status = self.ask_supervisor({"command": "status"})
+        give_up = time.monotonic() + NOTICE_S  # A slow first response does not use up that time.
         while time.monotonic() < give_up and not all(map(alive, self.pids_in(status).values())):
             time.sleep(POLL_FIRST_S)
             status = self.ask_supervisor({"command": "status"})
