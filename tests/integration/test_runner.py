@@ -3,15 +3,15 @@ import glob
 import re
 import weakref
 
-from support.asserts import describe_failure
+from support.asserts import describe_failure, describe_place
 from support.harness import scenario
 
 
-def failure_of(function):
+def failure_of(function, describe=describe_failure):
     try:
         function()
     except (AssertionError, KeyError) as error:
-        return describe_failure(error)
+        return describe(error)
     raise AssertionError("%s did not fail" % function.__name__)
 
 
@@ -27,6 +27,8 @@ def a_failed_assert_shows_operands_and_locals(ctx):
     assert queue == [5], "an operand was evaluated twice, or after the result was known"
     assert "AssertionError: the message" in text and "queue.pop() + 1 = 10" in text and "queue.pop() = 7" in text
     assert "unrelated = {'node': 'node2'}" in text and "queue = [5]" in text
+    queue += [7, 9]
+    assert failure_of(compares, describe_place) == "test_runner.py:%d" % (compares.__code__.co_firstlineno + 2)
 
 
 @scenario(start=False, no_asan="runs none of our programs")

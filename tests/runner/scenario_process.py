@@ -14,7 +14,7 @@ import time
 import traceback
 
 from runner.reports import CRASH, FAIL, HARNESS_ERROR, MISSED_DEADLINE, PASS, SKIP, WRONG_RESULT, Report
-from support.asserts import describe_failure
+from support.asserts import describe_failure, describe_place
 from support.cluster import Cluster, Skip, kill_tagged, missed_deadline
 from support.harness import Context, new_evidence_directory
 
@@ -31,7 +31,7 @@ def die_with_parent() -> None:
 
 
 def failure_of(error: BaseException) -> Report:
-    summary = "%s: %s" % (type(error).__name__, str(error).partition("\n")[0][:500])
+    summary = "%s: %s (at %s)" % (type(error).__name__, str(error).partition("\n")[0][:500], describe_place(error))
     kind = MISSED_DEADLINE if missed_deadline(error) else WRONG_RESULT
     return Report(FAIL, summary + "\n" + describe_failure(error), kind)
 

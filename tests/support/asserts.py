@@ -178,9 +178,20 @@ def describe_frame(frame, line):
                    for title, block in (("Operands", lines), ("Locals", local_lines)) if block)
 
 
+def frames_in_tests(error):
+    """The frames and lines below the one that has caught the exception, without those of Python's library."""
+    return [(frame, line) for frame, line in traceback.walk_tb(error.__traceback__.tb_next)
+            if frame.f_code.co_filename.startswith(TESTS_DIR)]
+
+
+def describe_place(error):
+    """The traceback in one line, for a summary that has no room for more."""
+    return ", ".join("%s:%d" % (os.path.basename(frame.f_code.co_filename), line)
+                     for frame, line in frames_in_tests(error))
+
+
 def describe_failure(error):
     """The traceback of an exception that the caller has caught, then the values in the tests' innermost frames."""
-    frames = [(frame, line) for frame, line in traceback.walk_tb(error.__traceback__.tb_next)
-              if frame.f_code.co_filename.startswith(TESTS_DIR)]
+    frames = frames_in_tests(error)
     text = "".join(shorten(part, 8000) for part in traceback.format_exception(error, limit=-FRAMES_MAX))
     return text + "".join(describe_frame(frame, line) for frame, line in reversed(frames[-FRAMES_MAX:]))
