@@ -15,6 +15,7 @@ print_help() {
 	Usage: scripts/bench.sh [--quick] [--only NAME]… [--json FILE] [--build-dir DIR] [--work-dir DIR] [--http-port PORT]
 	                        [--workers N] [--postgres] [--size-gb N] [--part NAME]… [--keep]
 	                        [--beside REVISION] [--rounds N] [--workload NAME]… [--parallel-only] [--transactions N]
+	                        [--case NAME]… [--match TEXT]
 
 	Prints a table: what was measured, the baseline measured in the same run, the ratio of both, p50 and p99.
 
@@ -22,17 +23,20 @@ print_help() {
 	  --only NAME      one of disk, store, pipeline, catchup, snapshot, memory, reads, writes, bulk, import, lag, tools,
 	                   failover, restart, add-replica, federation, flood, greedy, guarded, hosts, clients, large,
 	                   peers, bucket, feed, partitions, hops, workloads, overload, queries, vectors (needs npm),
-	                   driver-failover, django (needs micromamba); may be repeated
+	                   group-cost, driver-failover, django (needs micromamba); may be repeated
 	  --beside REVISION
 	                   build that git revision, and compare it with this tree in alternating rounds (10, or --rounds):
 	                   memory, reads, writes, scans, failover, idle and archived (writes with the feed and a bucket),
 	                   or those of them that --only names; also hops and partitions, if --only names them
-	  --rounds N       how many rounds --beside, partitions, hops, workloads and django take
+	  --rounds N       how many rounds --beside, partitions, hops, workloads, group-cost and django take
 	  --workload NAME  workloads: measure only this: order-entry, checkout, single-writes (checkout beside them),
 	                   whole-rows, job-queue, idle (checkout beside idle transactions), long, queries or abandoned;
 	                   may be repeated
 	  --parallel-only  workloads: only the cluster's /parallel/, unbatched, and PostgreSQL with --postgres
 	  --transactions N workloads: each case runs at least N transactions in a round, and one round unless --rounds
+	                   group-cost: a round has N transactions or actions
+	  --case NAME      group-cost: measure only this: migration, pages, ordinary or order-entry; may be repeated
+	  --match TEXT     group-cost: measure only the lines whose title contains TEXT
 	  --size-gb N      large, bucket: size of the database (1); needs four to seven times that on the disk
 	  --part NAME      large: measure only this: the rest of a name tests/bench/large_NAME.py; may be repeated
 	  --postgres       compare with scratch servers of PostgreSQL 15, which is installed for it: writes, workloads and
@@ -74,7 +78,8 @@ while [ $# -gt 0 ]; do
 		revision=$2
 		shift 2
 		;;
-	--only | --rounds | --json | --work-dir | --http-port | --workers | --size-gb | --part | --workload | --transactions)
+	--only | --rounds | --json | --work-dir | --http-port | --workers | --size-gb | --part | --workload | \
+		--transactions | --case | --match)
 		take_value "$1" $#
 		arguments+=("$1" "$2")
 		shift 2

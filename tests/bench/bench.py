@@ -40,6 +40,7 @@ from hops import measure_hops  # noqa: E402
 from overload import measure_overload  # noqa: E402
 from partitions import Partitions  # noqa: E402
 from postgres import Postgres  # noqa: E402
+from workloads.group_cost import GroupCost  # noqa: E402
 from workloads.measure import Workloads  # noqa: E402
 
 ROWS = 100000
@@ -621,6 +622,9 @@ class Bench:
     def workloads(self):
         Workloads(self).run()
 
+    def group_cost(self):
+        GroupCost(self).run()
+
     def django(self):
         measure_django(self)
 
@@ -628,7 +632,7 @@ class Bench:
 
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood", "hops",
                   "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions",
-                  "workloads", "django", "driver-failover", "overload")
+                  "workloads", "group-cost", "django", "driver-failover", "overload")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "queries", "vectors")
 
     def run(self):
@@ -765,7 +769,7 @@ def main():
     parser.add_argument("--only", action="append",
                         choices=Bench.STANDALONE + Bench.CLUSTERED + ("scans", "idle", "archived"))
     parser.add_argument("--beside", metavar="BUILD", type=os.path.abspath, help="compare with this other build")
-    parser.add_argument("--rounds", type=int, help="of --beside, partitions, hops, workloads and django")
+    parser.add_argument("--rounds", type=int, help="of --beside, partitions, hops, workloads, group-cost and django")
     parser.add_argument("--postgres", action="store_true", help="compare with PostgreSQL where a section can")
     parser.add_argument("--json", metavar="FILE", help="write everything measured there")
     parser.add_argument("--http-port", type=int, default=18480)
@@ -776,7 +780,10 @@ def main():
     parser.add_argument("--workload", action="append", choices=Workloads.PARTS, help="workloads: measure only this")
     parser.add_argument("--parallel-only", action="store_true",
                         help="workloads: only the cluster's /parallel/, and PostgreSQL with --postgres")
-    parser.add_argument("--transactions", type=int, default=0, help="workloads: at least so many in each round")
+    parser.add_argument("--transactions", type=int, default=0,
+                        help="workloads, group-cost: at least so many in each round")
+    parser.add_argument("--case", action="append", choices=GroupCost.PARTS, help="group-cost: measure only this")
+    parser.add_argument("--match", default="", help="group-cost: measure only the lines whose title has this text")
     parser.add_argument("--keep", action="store_true", help="keep the databases and logs")
     args = parser.parse_args()
     if {"scans", "idle", "archived"} & set(args.only or ()) and not args.beside:

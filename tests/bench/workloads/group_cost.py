@@ -1,0 +1,108 @@
+"""What a group of two costs: bench.py --only group-cost.
+
+A group and one cluster run side by side, each cluster with three nodes, and get the same requests over Hrana. The
+measure is the CPU time of all their processes, including their idle work. Except for order entry, one client sends one
+statement after the other, as an ORM does. The line "an ORM's first page" is measured as in costs.py.
+"""
+from __future__ import annotations
+
+import contextlib
+import itertools
+import time
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+from bench_cluster import BenchError
+from workloads import orm
+from workloads.costs import QUERIES, cost
+from workloads.databases import Grizzly
+from workloads.order_entry import OrderEntry
+from workloads.report import Recorder, heading, line, median, ratio
+from workloads.rounds import Case, Figures, Round
+from workloads.sessions import CONCURRENT, PARALLEL, PLAIN, HranaSession
+
+MIGRATIONS = (200, 400, 800)
+WARM_UP = 20  # actions; a server has several threads, each with its own caches
+
+
+def session(db: Grizzly, partition: int = 1) -> contextlib.closing[HranaSession]:
+    return contextlib.closing(HranaSession(db.clusters[partition - 1 if db.is_group else 0].client(), PLAIN))
+
+
+class GroupCost:
+    def __init__(self, bench: Any) -> None:
+        self.args = bench.args
+        self.recorder = Recorder(self.args.rounds or (1 if self.args.quick else 5))
+        self.actions = self.args.transactions or (200 if self.args.quick else 500)
+        bench.results["group-cost"] = self.recorder.results
+        with contextlib.ExitStack() as stack:
+            self.cluster = Grizzly(stack, bench, self.args.http_port)
+            self.group = Grizzly(stack, bench, self.args.http_port + 10, 2)
+            self.stack = stack.pop_all()
+
+    def run(self) -> None:
+        with self.stack:
+            heading("CPU ms of all server processes", "group of two", "one cluster", "ratio")
+            self.compare("idle, per second", lambda db: {"cpu_ms": 2 * cost(db, partial(time.sleep, 0.5), 1)["cpu_ms"]})
+            for name, part in self.PARTS.items():
+                if name in (self.args.case or self.PARTS):
+                    part(self)
+
+    def compare(self, title: str, measure: Callable[[Grizzly], Figures]) -> None:
+        ours, one = self.recorder.alternate(title, {"group": partial(measure, self.group),
+                                                    "cluster": partial(measure, self.cluster)}).values()
+        line(title, median(ours, "cpu_ms", "%.3f"), median(one, "cpu_ms", "%.3f"), ratio(ours, one, "cpu_ms"))
+
+    def compare_action(self, title: str, action: orm.Action, partition: int = 1) -> None:
+        numbers = {db: itertools.count() for db in (self.group, self.cluster)}
+        rows = {}
+
+        def measure(db: Grizzly) -> Figures:
+            with session(db, partition) as s:
+                rows[db] = [action(s, next(numbers[db])) for _ in range(WARM_UP)]
+                return cost(db, lambda: action(s, next(numbers[db])), self.actions)
+
+        if self.args.match in title:
+            self.compare(title, measure)
+            if rows[self.group] != rows[self.cluster]:
+                raise BenchError("%s: the group and the cluster return different rows" % title)
+
+    def migration(self) -> None:
+        def measure(statements: int, db: Grizzly) -> Figures:
+            with session(db) as s:
+                figures = cost(db, partial(orm.migrate, s, statements), 1)
+            orm.undo_migration(db, statements)
+            return figures
+
+        for statements in MIGRATIONS:
+            if self.args.match in (title := "a migration of %d statements" % statements):
+                self.compare(title, partial(measure, statements))
+
+    def pages(self) -> None:
+        for db in self.group, self.cluster:
+            orm.load_posts(db)
+        if self.args.match in (title := "an ORM's first page"):  # at /query, with a new connection each time
+            self.compare(title, lambda db: cost(db, partial(db.query, QUERIES[title]), self.actions))
+        for name, action in orm.PAGES.items():
+            self.compare_action("a page " + name, action)
+
+    def ordinary(self) -> None:
+        for db in self.group, self.cluster:
+            orm.load_articles(db)
+        for partition, (name, action) in itertools.product((1, 2), orm.ORDINARY.items()):
+            self.compare_action("at URL %d, %s" % (partition, name), action, partition)
+
+    def order_entry(self) -> None:
+        workloads = {db: OrderEntry(db) for db in (self.group, self.cluster)}
+        numbers, seconds = itertools.count(), 1.0 if self.args.quick else 2.0
+        for mode in CONCURRENT, PARALLEL:
+            if self.args.match in (title := "order entry, " + mode.name):
+                self.compare(title, lambda db: Round(Case(workloads[db], mode), numbers, seconds,
+                                                     self.args.transactions).run())
+        for workload in workloads.values():
+            if broken := workload.broken_conditions():
+                raise BenchError("order entry: these conditions are broken: " + "; ".join(broken))
+
+    PARTS: dict[str, Callable[[GroupCost], None]] = {
+        "migration": migration, "pages": pages, "ordinary": ordinary, "order-entry": order_entry}
