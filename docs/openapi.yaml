@@ -11,7 +11,7 @@ info:
     it. The field `x-role` of an operation names the lowest role that may call it.
 
     Every error has the schema `Error`. If an error contains `"outcome": "unknown"`, a write may have been committed.
-    Retry such a write only with the same `request_id`. The page `errors.md` explains the error codes and retries, and
+    Retry such a write only with the same `request_id`. The page `errors.md` explains the codes, `retries.md` retries, and
     `protocol.md` explains requests in more detail. Later releases may add keys to responses; ignore unknown keys.
 
     Grizzly also implements the HTTP protocols of libSQL and rqlite, and the Model Context Protocol. Their own
@@ -191,7 +191,7 @@ paths:
       operationId: getChanges
       tags: [SQL]
       summary: Follow the change feed
-      description: Sends committed changes in order, and stays open. The page `changes.md` describes the lines.
+      description: Sends committed changes in order, and stays open. The page `change-events.md` has the lines.
       x-role: read
       parameters:
         - {name: after, in: query, description: "An id, an LSN, a time (RFC 3339 or `-5m`), or `oldest`.", schema: {type: string}}
@@ -381,7 +381,7 @@ paths:
       x-role: read
       responses:
         "200":
-          description: The metrics in the text format of Prometheus. The page `monitoring.md` lists them.
+          description: The metrics in the text format of Prometheus. The page `metrics.md` lists them.
           content:
             text/plain:
               schema: {type: string}
@@ -1287,7 +1287,7 @@ components:
         nodes: {type: array, items: {$ref: "#/components/schemas/ClusterNode"}}
         problems:
           type: array
-          description: What is wrong, critical problems first. monitoring.md lists the codes.
+          description: What is wrong, critical problems first. problems.md lists the codes.
           items:
             type: object
             required: [code, severity, message, remedy]
@@ -1298,7 +1298,7 @@ components:
               remedy: {type: string}
         notices:
           type: array
-          description: Advice about a cluster that works. monitoring.md lists the codes.
+          description: Advice about a cluster that works. problems.md lists the codes.
           items:
             type: object
             required: [code, severity, message, remedy]

@@ -2,7 +2,7 @@
  * node.c - see node.h: the process and its main thread.
  *
  * The main thread starts the parts (parts.c), then sleeps in poll(): for signals, for role changes, and for a new
- * supervisor that asks for the endpoint's socket. docs/architecture.md lists the other threads.
+ * supervisor that asks for the endpoint's socket. docs/internals/threads.md lists the others.
  *
  * A snapshot from the master replaces the store while nothing has it open: the node stops in order, exchanges the two
  * directories, and ends with code 0; the supervisor starts it again at once.

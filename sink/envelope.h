@@ -1,4 +1,4 @@
-/* envelope.h - translates a batch into Kafka messages in Debezium's envelope, without schemas (docs/sinks.md). Pure. */
+/* envelope.h - translates a batch into Kafka messages in Debezium's envelope, without schemas (docs/kafka.md). Pure. */
 #ifndef GRIZZLY_SINK_ENVELOPE_H
 #define GRIZZLY_SINK_ENVELOPE_H
 

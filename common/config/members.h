@@ -12,7 +12,7 @@
  *
  * The members of a cluster on one host name no hosts. The version that adds a node on a second host names the host of
  * every entry, and so does each later version. From then on the log alone decides which version is in force, and an
- * addition that is undone ends in REMOVED (docs/replication.md).
+ * addition that is undone ends in REMOVED (docs/internals/membership.md).
  *
  * An entry is a seat. Node n has seat (n - 1) % MEMBERS_MAX, counted from 0, so a later node can inherit the seat of a
  * removed one. Pure values, any thread.

@@ -2,7 +2,7 @@
  * typed_rows.h - answers of reads in the typed form that nodes speak among each other: quick to write and to read.
  *
  * The counterpart of the JSON of answer.h and result_shape.h for run.c; rows_reader.h reads it. The format is described
- * in docs/federation.md, "Typed rows", and here:
+ * in docs/internals/typed-rows.md and here:
  *
  *	answer  = "GzRows" 0x00 version, result*, end
  *	result  = 'C' count name*count type*count, row*, 'c' row_count

@@ -1,7 +1,7 @@
 /*
  * rows_reader.h - reads what another node answers to POST /query, row by row, as the bytes come.
  *
- * Reads are answered with typed rows (docs/federation.md, "Typed rows"; see typed_rows.h), errors and writes with
+ * Reads are answered with typed rows (docs/internals/typed-rows.md; see typed_rows.h), errors and writes with
  * JSON; the Content-Type tells. Whoever asks for rows sends ROWS_ACCEPT_HEADER with the request. Values are exact:
  * integers over all 64 bits, reals to the last bit, texts with NULs inside, blobs.
  *

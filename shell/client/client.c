@@ -78,7 +78,7 @@ static enum reply_end attempt(struct client *c, struct call *call, struct query_
 	end = reply_fetch(&reply, &c->connection, &x, error);
 	call->file_written = call->file != NULL && x.http_status == 200;
 	c->reached |= end != REPLY_NOT_SENT && end != REPLY_FOREIGN;
-	/* docs/errors.md, "When the outcome is unknown". */
+	/* docs/retries.md, "When the outcome is unknown". */
 	c->outcome_unknown |=
 	    end == REPLY_REFUSED ? error->outcome_unknown : end == REPLY_LOST || end == REPLY_INTERRUPTED;
 	if (reply.json.last_rowid != 0)

@@ -1,5 +1,5 @@
 /*
- * etcd_keys.h - a cluster's keys below /grizzly/CLUSTER/ (docs/hosts.md). Blocks, see etcd_client.h.
+ * etcd_keys.h - a cluster's keys below /grizzly/CLUSTER/ (docs/internals/etcd-keys.md). Blocks, see etcd_client.h.
  *
  * `term` only grows, by compare-and-swap. The other keys are for other programs and for hosts that join: no member of
  * the cluster decides anything by them, or by the end of their lease.

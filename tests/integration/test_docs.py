@@ -9,16 +9,18 @@ import glob
 import json
 import os
 import re
+import shlex
 import ssl
 import stat
 import subprocess
+import sys
 import time
 
 from support.documents import FENCE, blocks, chapter, commands_in_prose, read_document
 from support.harness import scenario
 from support.metrics import await_supervisor_metrics
 
-EXAMPLE_PAGES = ("protocol", "errors", "sql", "running", "monitoring")
+EXAMPLE_PAGES = ("protocol", "consistency", "errors", "retries", "monitoring", "metrics")
 SOURCE_FOLDERS = ("common", "federation", "gateway", "master", "node", "replica", "supervisor", "shell", "sink",
                   "console", "partition")
 VOLATILE = ("lsn", "time_ms", "node", "bytes", "ms")
@@ -114,8 +116,8 @@ def protocol_examples_are_answered_as_printed(c):
 
 @scenario(timeout_s=60)
 def federation_examples_are_answered_as_printed(c):
-    text = read_document(c, "docs/federation.md").replace("127.0.0.1:8080", "127.0.0.1:%d" % c.port)
-    pairs, _ = run_examples(c, text)
+    text = read_document(c, "docs/federation.md") + read_document(c, "docs/federation-joins.md")
+    pairs, _ = run_examples(c, text.replace("127.0.0.1:8080", "127.0.0.1:%d" % c.port))
     assert pairs >= 7, pairs
     c.ctx.note("%d examples" % pairs)
 
@@ -133,7 +135,7 @@ def error_codes_are_all_documented_with_their_status(c):
 @scenario(timeout_s=30)
 def metrics_are_all_documented(c):
     await_supervisor_metrics(c)
-    text = read_document(c, "docs/monitoring.md")
+    text = read_document(c, "docs/metrics.md")
     for line in c.client().request("GET", "/metrics").text.splitlines():
         if line.startswith("# TYPE "):
             assert line.split()[2] in text, line
@@ -152,6 +154,10 @@ def command_line_options_are_all_in_the_manual_pages(ctx):
             assert re.search(r"\bFl -%s\b|\| -%s\b" % (option, option), manual), "%s.1 lacks --%s" % (program, option)
 
 
+def manual_pages(ctx):
+    return sorted(glob.glob("docs/**/*.md", root_dir=ctx.source_dir, recursive=True))
+
+
 def anchors(text):
     """The names that a page's headings have in links."""
     headings = re.findall(r"^#+ (.+)$", FENCE.sub("", text), re.M)
@@ -161,9 +167,8 @@ def anchors(text):
 @scenario(start=False, no_asan="runs none of our programs")
 def links_between_pages_lead_somewhere(ctx):
     c = ctx.cluster()  # never started
-    files = os.listdir(os.path.join(ctx.source_dir, "docs"))
-    pages = ["README.md"] + sorted("docs/" + f for f in files if f.endswith(".md"))
-    others = ["CHANGELOG.md", "CONTRIBUTING.md"] + glob.glob("tests/*.md", root_dir=ctx.source_dir)
+    pages = manual_pages(ctx)
+    others = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md"] + glob.glob("tests/*.md", root_dir=ctx.source_dir)
     texts = {page: read_document(c, page) for page in pages + others}
     links, broken = 0, []
     for page, text in texts.items():
@@ -173,8 +178,15 @@ def links_between_pages_lead_somewhere(ctx):
             if not os.path.exists(os.path.join(ctx.source_dir, to)) or (anchor and anchor not in anchors(texts[to])):
                 broken.append("%s: %s#%s" % (page, target, anchor))
     assert links > 50 and not broken, (links, broken)
-    linked = set(re.findall(r"\]\((docs/[\w-]+\.md)\)", texts["README.md"]))
-    assert linked == set(pages[1:]), "README.md names other pages than there are: %s" % (linked ^ set(pages[1:]))
+
+
+@scenario(start=False, no_asan="runs none of our programs")
+def every_page_is_in_the_index_and_is_installed(ctx):
+    c, pages = ctx.cluster(), set(manual_pages(ctx))  # never started
+    indexed = {"docs/" + page for page in re.findall(r"\]\(([\w/-]+\.md)\)", read_document(c, "docs/README.md"))}
+    assert pages - indexed == {"docs/README.md"}, "docs/README.md omits pages: %s" % (pages - indexed)
+    installed = set(re.findall(r"docs/\S+\.md", read_document(c, "docs/sources.am")))
+    assert installed == pages, "docs/sources.am and the tree differ in %s" % (installed ^ pages)
 
 
 @scenario(start=False, no_asan="runs none of our programs")
@@ -187,7 +199,7 @@ def pages_named_in_the_sources_exist(ctx):
                 if not name.endswith((".c", ".h", ".py", ".sh", ".yml")):
                     continue
                 source = read_document(c, os.path.join(directory, name))
-                for page, heading in re.findall(r'\b(docs/[\w-]+\.md)(?:, "([^"]+)")?', source):
+                for page, heading in re.findall(r'\b(docs/[\w/-]+\.md)(?:, "([^"]+)")?', source):
                     named += 1
                     there = os.path.exists(os.path.join(ctx.source_dir, page))
                     if not there or (heading and "# %s\n" % heading not in read_document(c, page)):
@@ -200,8 +212,8 @@ def source_paths_named_on_the_pages_exist(ctx):
     """A path in backticks is a file, a folder, a program with a .c file, or a scenario such as shell/NAME."""
     c, named, missing = ctx.cluster(), 0, []  # never started
     form = r"`((?:%s|docs|scripts|tests|packaging)/[a-z0-9_./-]+)[` ]" % "|".join(SOURCE_FOLDERS)
-    for pattern in ("*.md", "docs/*.md", "tests/*.md"):
-        for page in glob.glob(pattern, root_dir=ctx.source_dir):
+    for pattern in ("*.md", "docs/**/*.md", "tests/*.md"):
+        for page in glob.glob(pattern, root_dir=ctx.source_dir, recursive=True):
             for path in re.findall(form, read_document(c, page)):
                 named += 1
                 exists = any(os.path.exists(os.path.join(ctx.source_dir, path + end)) for end in ("", ".c"))
@@ -211,12 +223,12 @@ def source_paths_named_on_the_pages_exist(ctx):
 
 
 @scenario(start=False, no_asan="runs none of our programs")
-def architecture_lists_every_source_folder(ctx):
-    text = chapter(read_document(ctx.cluster(), "docs/architecture.md"), "Source folders")
-    listed = set(re.findall(r"^\| `([\w/]+)` \|", text, re.M))
-    folders = {os.path.dirname(path) for top in SOURCE_FOLDERS
-               for path in glob.glob(top + "/**/*.[ch]", root_dir=ctx.source_dir, recursive=True)}
-    folders |= {os.path.dirname(path) for path in glob.glob("clients/*/sources.am", root_dir=ctx.source_dir)}
+def source_tree_page_lists_every_main_folder(ctx):
+    """The tables have the top folders and those directly below common."""
+    text = chapter(read_document(ctx.cluster(), "docs/internals/source-tree.md"), "Source folders")
+    listed = set(re.findall(r"`([\w/]+)`", " ".join(re.findall(r"^\| (`[^|]+)\|", text, re.M))))
+    folders = set(SOURCE_FOLDERS) | {os.path.dirname(path) for pattern in ("common/*/*.h", "clients/*/sources.am")
+                                     for path in glob.glob(pattern, root_dir=ctx.source_dir)}
     assert listed == folders, "the table and the tree differ in %s" % sorted(listed ^ folders)
 
 
@@ -345,7 +357,7 @@ def page_for_people_from_sqlite_shows_what_is_printed(ctx):
 
 
 def all_commands_in_prose(c):
-    pages = ["README.md", "CONTRIBUTING.md", "tests/README.md"] + glob.glob("docs/*.md", root_dir=c.ctx.source_dir)
+    pages = ["README.md", "CONTRIBUTING.md", "tests/README.md"] + manual_pages(c.ctx)
     return sorted({call for page in pages for call in commands_in_prose(read_document(c, page))})
 
 
@@ -396,6 +408,19 @@ def first_commands_of_the_readme_can_be_pasted_at_once(ctx):
     assert '"rows":[["Bo"]]' in done.stdout and "is stopped" in done.stdout, (done.stdout, done.stderr)
 
 
+@scenario(start=False, timeout_s=60)
+def page_on_connecting_stores_each_visit_once(ctx):
+    c = ctx.cluster(replicas=0)
+    directory = checkout(c)
+    c.start()
+    token, request, program = (place(body, c) for _, _, body in blocks(read_document(c, "docs/connect.md")))
+    python = shlex.join(["env", "PYTHONPATH=" + os.path.join(ctx.source_dir, "clients", "python"), sys.executable,
+                         "-B", "-c", program])
+    printed = run_step(token + request + request + python, c, directory)
+    assert printed.count('"rows":[[1]]') == 2 and '"repeated":true' in printed and printed.endswith("2\n"), printed
+    assert c.query("SELECT page FROM visit").rows == [["/home"], ["/shop"]]
+
+
 def test_is_there(c, room, name):
     """room: "failover" for a scenario of test_failover.py, "test_wal.c" for a test of that program."""
     folder, file, form = ("unit", room, r"^static void %s\(void\)$") if room.endswith(".c") else (
@@ -429,7 +454,7 @@ def backup_page_shows_what_is_printed(ctx):
     c.write_config()
     c.start()
     c.wait_converged()
-    steps = session(read_document(c, "docs/backup.md"))
+    steps = session("".join(read_document(c, "docs/%s.md" % page) for page in ("backup-files", "restore", "dumps")))
     assert len(steps) >= 8, steps
     functions = ""
     for command, printed in steps:
@@ -488,9 +513,9 @@ def tokens_chapter_of_the_security_page_shows_what_is_printed(ctx):
 
 @scenario(start=False)
 def certificates_of_the_manual(ctx):
-    """docs/security.md, TLS: the script makes what it says, and the line that it prints serves HTTPS."""
+    """docs/tls.md: the script makes what it says, and the line that it prints serves HTTPS."""
     c = ctx.cluster(replicas=0)
-    text = chapter(read_document(c, "docs/security.md"), "TLS")
+    text = read_document(c, "docs/tls.md")
     language, words, body = blocks(text)[0]
     assert language == "console"
     commands = [line[2:] for line in body.splitlines() if line.startswith("$ ")]

@@ -1,4 +1,4 @@
-"""Reads answered as typed rows: what is written in docs/federation.md, "Typed rows", read by a decoder of its own."""
+"""Reads answered as typed rows: what is written in docs/internals/typed-rows.md, read by a decoder of its own."""
 import json
 import struct
 

@@ -1,4 +1,4 @@
-"""How `grizzly import` reads CSV and JSON as people save them: docs/import.md, "How input is interpreted"."""
+"""How `grizzly import` reads CSV and JSON as people save them: docs/import-formats.md."""
 import base64
 import gzip
 import re

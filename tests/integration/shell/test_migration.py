@@ -1,4 +1,4 @@
-"""After docs/migrating.md, "From MySQL or PostgreSQL", queries return the rows that a real PostgreSQL returns."""
+"""After docs/migrating-servers.md, queries return the rows that a real PostgreSQL returns."""
 import json
 import pathlib
 import re
@@ -91,7 +91,7 @@ def unchanged_queries():
 
 def rewritten_queries(page, remarks):
     """Pairs of queries, as the page's table and the script's remarks tell the user to change them."""
-    pairs = re.findall(r"^\| `(.+?)` \| `(.+?)` \|", page.split("### Check your queries")[1], re.M)
+    pairs = re.findall(r"^\| `(.+?)` \| `(.+?)` \|", page.split("## Check your queries")[1], re.M)
     assert len(pairs) >= 8, pairs
     for pair in pairs:
         yield [("visit %s" if text.startswith("ORDER") else "visit WHERE %s ORDER BY id") % text for text in pair]
@@ -142,8 +142,8 @@ def export_with_few_rights(terminal, export):
 
 @scenario(replicas=0, timeout_s=120, long=True)
 def queries_return_what_postgresql_returned(c):
-    page = read_document(c, "docs/migrating.md")
-    export, load = (body for _, _, body in blocks(page.split("### Export from PostgreSQL")[1]))
+    page = read_document(c, "docs/migrating-servers.md")
+    export, load = (body for _, _, body in blocks(page.split("## Export from PostgreSQL")[1]))
     with postgresql(c) as env:
         terminal = Terminal(c, env)
         terminal.run("createdb shop")
