@@ -353,10 +353,10 @@ static void answer_here(struct inquiry *q, struct front_worker *w)
 
 void queries_answer(struct front_request *req)
 {
-	struct query_statement s =
-	    req->step == NULL
-		? req->query->statements[0]
-		: (struct query_statement){.sql = req->step->other_results, .sql_len = req->step->other_results_len};
+	struct query_statement s = req->step == NULL
+				       ? req->query->statements[0]
+				       : (struct query_statement){.sql = (const char *)req->step->admin_sql.p,
+								  .sql_len = req->step->admin_sql.left};
 	const struct catalog *catalog = frontend_get_catalog(req->http);
 	struct query_error error = {QUERY_INTERNAL, -1, .message = "out of memory"};
 	struct inquiry *q = calloc(1, sizeof(*q));

@@ -11,7 +11,7 @@ void key_waits_put(struct buf *answer, const struct step *waiting, uint64_t hold
 	buf_put_u64le(answer, waiting->id.time_us);
 	buf_put_u64le(answer, waiting->id.random);
 	buf_put_u64le(answer, holder);
-	buf_put_u8(answer, (uint8_t)waiting->op);
+	buf_put_u8(answer, (uint8_t)waiting->flags);
 }
 
 bool key_waits_read(struct key_waits *w, unsigned partition, struct rd answer)
@@ -22,7 +22,7 @@ bool key_waits_read(struct key_waits *w, unsigned partition, struct rd answer)
 		wait.id.time_us = rd_u64le(&answer);
 		wait.id.random = rd_u64le(&answer);
 		wait.holder = rd_u64le(&answer);
-		wait.op = rd_u8(&answer);
+		wait.flags = rd_u8(&answer);
 		if (answer.bad || !ARRAY_RESERVE(w->items, w->capacity, w->count + 1))
 			return false;
 		w->items[w->count++] = wait;
@@ -48,7 +48,7 @@ static struct key_wait *holder_of(const struct key_waits *w, const struct key_wa
 /* A step with neither bit is from an older release, or its transaction has given way often enough. */
 static int harm_of(const struct key_wait *wait)
 {
-	return (wait->op & STEP_OP_GIVES_WAY ? 0 : 2) + (wait->op & STEP_OP_KEEPS_LOCKS ? 0 : 1);
+	return (wait->flags & STEP_FLAG_GIVES_WAY ? 0 : 2) + (wait->flags & STEP_FLAG_KEEPS_LOCKS ? 0 : 1);
 }
 
 static bool is_better_victim(const struct key_wait *a, const struct key_wait *b)

@@ -11,7 +11,7 @@
 struct key_wait {
 	struct txn_id id;
 	uint64_t holder; /* the random part of its id */
-	uint8_t op;      /* of the waiting step */
+	uint8_t flags;   /* of the waiting step */
 	unsigned partition;
 	size_t walk; /* private: the first walk that has reached it */
 	bool is_victim;
@@ -23,7 +23,7 @@ struct key_waits {
 	size_t count, capacity;
 };
 
-/* Appends to a partition's answer to STEP_OP_WAITS. */
+/* Appends to a partition's answer to RUN_WAITS. */
 void key_waits_put(struct buf *answer, const struct step *waiting, uint64_t holder);
 /* Adds the waits of such an answer. False: it is malformed, or memory is short. */
 bool key_waits_read(struct key_waits *w, unsigned partition, struct rd answer);

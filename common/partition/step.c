@@ -10,6 +10,7 @@
  */
 #include "common/partition/step.h"
 
+#include <assert.h>
 #include <limits.h>
 #include <stdlib.h>
 
@@ -154,8 +155,91 @@ static void read_statement(struct rd *in, struct step_statement *s, const struct
 	}
 }
 
+/* The fields of the message whose meaning depends on the kind. Only pack() and unpack() know the meanings. */
+struct shared_fields {
+	bool bit;
+	uint64_t first, second;
+	unsigned op;
+	struct rd bytes;
+};
+
+static struct shared_fields pack(const struct step *step)
+{
+	const struct rd none = {0};
+
+	switch (step->kind) {
+	case STEP_KIND_EXECUTE:
+		return (struct shared_fields){step->starts_over, step->connection, step->position, step->flags, none};
+	case STEP_KIND_CLOCK:
+	case STEP_KIND_CUT:
+	case STEP_KIND_READ:
+		return (struct shared_fields){step->is_whole, .second = step->keep_ms};
+	case STEP_KIND_RUN:
+		return (struct shared_fields){step->is_rejoin, .op = step->run_op, .bytes = step->bundled_steps};
+	case STEP_KIND_DESCRIBE:
+		return (struct shared_fields){step->is_rejoin, .op = step->describe_op,
+					      .bytes = step->describe_op == DESCRIBE_HEARTBEAT ? step->sender_cluster_id
+											       : step->admin_sql};
+	case STEP_KIND_INTAKE:
+		return (struct shared_fields){step->is_rejoin, .op = step->intake_op, .bytes = step->payload};
+	case STEP_KIND_FEED:
+		return (struct shared_fields){.second = step->keep_ms, .op = step->feed_op, .bytes = step->payload};
+	default:
+		return (struct shared_fields){step->is_rejoin, step->copied_hash, .op = step->flags,
+					      .bytes = {step->other_results, step->other_results_len}};
+	}
+}
+
+static void unpack(struct step *step, const struct shared_fields *shared)
+{
+	switch (step->kind) {
+	case STEP_KIND_EXECUTE:
+		step->starts_over = shared->bit;
+		step->connection = shared->first;
+		step->position = shared->second;
+		step->flags = shared->op;
+		break;
+	case STEP_KIND_CLOCK:
+	case STEP_KIND_CUT:
+	case STEP_KIND_READ:
+		step->is_whole = shared->bit;
+		step->keep_ms = shared->second;
+		break;
+	case STEP_KIND_RUN:
+		step->is_rejoin = shared->bit;
+		step->run_op = (enum run_op)shared->op;
+		step->bundled_steps = shared->bytes;
+		break;
+	case STEP_KIND_DESCRIBE:
+		step->is_rejoin = shared->bit;
+		step->describe_op = (enum describe_op)shared->op;
+		if (step->describe_op == DESCRIBE_HEARTBEAT)
+			step->sender_cluster_id = shared->bytes;
+		else
+			step->admin_sql = shared->bytes;
+		break;
+	case STEP_KIND_INTAKE:
+		step->is_rejoin = shared->bit;
+		step->intake_op = (enum intake_op)shared->op;
+		step->payload = shared->bytes;
+		break;
+	case STEP_KIND_FEED:
+		step->keep_ms = shared->second;
+		step->feed_op = (enum feed_step_op)shared->op;
+		step->payload = shared->bytes;
+		break;
+	default:
+		step->is_rejoin = shared->bit;
+		step->copied_hash = shared->first;
+		step->flags = shared->op;
+		step->other_results = shared->bytes.p;
+		step->other_results_len = shared->bytes.left;
+	}
+}
+
 void step_encode(struct buf *out, const struct step *step)
 {
+	const struct shared_fields shared = pack(step);
 	const bool has_marks = step->marks.left > 0;
 	size_t param_count = has_marks;
 
@@ -176,17 +260,17 @@ void step_encode(struct buf *out, const struct step *step)
 	put_number(out, step->role);
 	buf_put_u8(out,
 		   (uint8_t)(step->claim.all | step->claim.ordinary << 1 | step->may_wait << 2 | step->commits << 3 |
-			     step->qualifies_columns << 4 | step->has_copied_hash << 5 | step->is_whole << 6));
-	put_number(out, step->copied_hash);
+			     step->qualifies_columns << 4 | step->has_copied_hash << 5 | shared.bit << 6));
+	put_number(out, shared.first);
 	put_number(out, step->stamp);
 	put_number(out, step->timeout_ms);
-	put_number(out, step->keep_ms);
-	put_number(out, step->op);
+	put_number(out, shared.second);
+	put_number(out, shared.op);
 	put_number(out, step->claim.version);
 	put_text(out, step->request_id);
 	if (step->request_id != NULL)
 		buf_put(out, step->fingerprint, sizeof(step->fingerprint));
-	put_bytes(out, step->other_results, step->other_results_len);
+	put_bytes(out, shared.bytes.p, shared.bytes.left);
 	for (size_t i = 0; i < step->claim.count; i++)
 		buf_put_u64le(out, step->claim.keys[i]);
 	for (size_t i = 0; i < step->statement_count; i++)
@@ -202,6 +286,7 @@ void step_encode(struct buf *out, const struct step *step)
 
 static void read_head(struct rd *in, struct step *step)
 {
+	struct shared_fields shared = {0};
 	uint8_t flags;
 
 	step->kind = (enum step_kind)read_number(in, STEP_KIND_COUNT - 1);
@@ -220,19 +305,20 @@ static void read_head(struct rd *in, struct step *step)
 	step->commits = flags & 8;
 	step->qualifies_columns = flags & 16;
 	step->has_copied_hash = flags & 32;
-	step->is_whole = flags & 64;
-	step->copied_hash = typed_number_read(in);
+	shared.bit = flags & 64;
+	shared.first = typed_number_read(in);
 	step->stamp = read_number(in, INT64_MAX / 2);
 	step->timeout_ms = typed_number_read(in);
-	step->keep_ms = typed_number_read(in);
-	step->op = (unsigned)read_number(in, UINT8_MAX);
+	shared.second = typed_number_read(in);
+	shared.op = (unsigned)read_number(in, UINT8_MAX);
 	step->claim.version = typed_number_read(in);
 	step->request_id = read_text(in);
 	if (step->request_id != NULL) {
 		read_into(in, step->fingerprint, sizeof(step->fingerprint));
 		in->bad |= !query_request_id_ok(step->request_id, strlen(step->request_id));
 	}
-	step->other_results = read_bytes(in, &step->other_results_len);
+	shared.bytes.p = read_bytes(in, &shared.bytes.left);
+	unpack(step, &shared);
 	in->bad |= step->kind == STEP_KIND_FINISH && step->commits && step->stamp == 0;
 }
 
@@ -367,6 +453,7 @@ void step_reply_encode_head(struct buf *out, const struct step_reply *reply)
 	char generation[17];
 	uint8_t bytes[8];
 
+	assert(reply->connection == 0 || reply->copied_hash == 0); /* They share a field of the message. */
 	store_u64le(bytes, reply->generation);
 	hex_format(generation, bytes, sizeof(bytes));
 	buf_put(out, REPLY_MAGIC, MAGIC_LEN);
@@ -375,7 +462,7 @@ void step_reply_encode_head(struct buf *out, const struct step_reply *reply)
 	put_number(out, reply->status);
 	buf_put_u8(out, (uint8_t)(reply->can_go_on | reply->lacks_results << 1 | reply->error.constraint << 2));
 	put_number(out, reply->horizon_us);
-	put_number(out, reply->copied_hash);
+	put_number(out, reply->connection != 0 ? reply->connection : reply->copied_hash);
 	put_number(out, reply->error.code);
 	put_number(out, reply->error.reason <= QUERY_REASON_CUT_GONE ? reply->error.reason : QUERY_REASON_NONE);
 	put_number(out, (uint64_t)reply->error.statement + 1);
@@ -395,7 +482,7 @@ void step_reply_set_lsn(struct buf *encoded, uint64_t lsn)
 		store_u64le(encoded->data + LSN_OFFSET, lsn);
 }
 
-static void read_reply_head(struct rd *in, struct step_reply *reply)
+static void read_reply_head(struct rd *in, enum step_kind kind, struct step_reply *reply)
 {
 	struct query_error *error = &reply->error;
 	const char *message;
@@ -410,7 +497,10 @@ static void read_reply_head(struct rd *in, struct step_reply *reply)
 	reply->lacks_results = flags & 2;
 	error->constraint = flags >> 2;
 	reply->horizon_us = typed_number_read(in);
-	reply->copied_hash = typed_number_read(in);
+	if (kind == STEP_KIND_EXECUTE)
+		reply->connection = typed_number_read(in);
+	else
+		reply->copied_hash = typed_number_read(in);
 	error->code = (enum query_code)read_number(in, QUERY_INTERNAL);
 	error->reason = (enum query_reason)read_number(in, QUERY_REASON_CUT_GONE);
 	error->statement = (int)read_number(in, INT_MAX) - 1;
@@ -426,7 +516,7 @@ static void read_reply_head(struct rd *in, struct step_reply *reply)
 }
 
 /* The memory has the results, and then the message. */
-bool step_reply_decode(struct step_reply *reply, const void *bytes, size_t len)
+bool step_reply_decode(struct step_reply *reply, enum step_kind kind, const void *bytes, size_t len)
 {
 	struct step_result *results, result;
 	size_t count = 0;
@@ -434,12 +524,12 @@ bool step_reply_decode(struct step_reply *reply, const void *bytes, size_t len)
 
 	*reply = (struct step_reply){0};
 	rd_init(&in, bytes, len);
-	for (read_reply_head(&in, reply); in.left > 0 && !in.bad; count++)
+	for (read_reply_head(&in, kind, reply); in.left > 0 && !in.bad; count++)
 		step_result_decode(&in, &result);
 	if (in.bad || (results = malloc(count * sizeof(*results) + len)) == NULL)
 		return false;
 	rd_init(&in, memcpy(results + count, bytes, len), len);
-	read_reply_head(&in, reply);
+	read_reply_head(&in, kind, reply);
 	for (size_t i = 0; i < count; i++)
 		step_result_decode(&in, &results[i]);
 	reply->memory = results;

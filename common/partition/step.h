@@ -9,6 +9,7 @@
 
 #include "common/base/backlog.h"
 #include "common/partition/catalog.h"
+#include "common/partition/step_ops.h"
 
 #define STEP_COPIES_DIFFER                                                                                             \
 	"this write gives a copied table different rows in different partitions; make it depend only on copied tables"
@@ -32,24 +33,6 @@ enum step_kind {
 	STEP_KIND_COUNT
 };
 
-/* The bits of `op` in `open` and `execute`. Release 0.3.0 ignores them, and refuses `execute`. */
-enum {
-	STEP_OP_LOCKLESS = 1,  /* the transaction takes no locks before it commits */
-	STEP_OP_LONG = 2,      /* `execute` needs a slow-query thread */
-	STEP_OP_RELEASE = 4,   /* `execute` only releases the connection */
-	STEP_OP_SAME_KEYS = 8, /* the connection's earlier steps have claimed all keys of this one */
-	STEP_OP_PINNED = 16,   /* the partition keeps the snapshot of `execute` under `id`, for replays */
-	STEP_OP_BARRIER = 32,  /* of `prepare` and `decide`: the transaction locks everything in all partitions */
-	/* Of a step whose transaction has locks. Release 0.4.0 ignores them. */
-	STEP_OP_GIVES_WAY = 64,    /* the transaction is a preferred victim in a deadlock */
-	STEP_OP_KEEPS_LOCKS = 128, /* see txn_commit.keeps_locks */
-};
-
-/* Values of `op` in `run` and `describe`. Even an outdated or displaced partition sends and executes these steps. */
-enum { STEP_OP_REPAIR = 2, STEP_OP_HEARTBEAT = 3 };
-/* A `run` with this op returns the steps that wait for locks (key_waits.h). Release 0.4.0 returns none. */
-enum { STEP_OP_WAITS = 4 };
-
 /* One statement, for one partition. */
 struct step_statement {
 	struct query_statement statement; /* a single statement, with its own parameters */
@@ -68,6 +51,7 @@ struct step_statement {
 	int64_t first_rowid; /* from that result; 0: none */
 };
 
+/* A step carries only the fields of its kind. The others are ignored by the encoder, and zero after decoding. */
 struct step {
 	enum step_kind kind;
 	uint8_t cluster_id[CATALOG_CLUSTER_ID_SIZE]; /* of the partition that it is meant for */
@@ -81,23 +65,10 @@ struct step {
 	bool may_wait;          /* for locks: the transaction holds none in this partition or a higher one */
 	bool commits;           /* of `finish` */
 	bool qualifies_columns; /* as in struct query_request */
-	bool has_copied_hash;   /* `decide` fails with STEP_COPIES_DIFFER unless its own hash is copied_hash */
-	union {
-		uint64_t copied_hash;
-		uint64_t connection; /* of `execute`: from the last reply; 0: none */
-	};
+	bool is_rejoin;         /* of a write or `describe`: it comes from partition/rebalance/rejoin.c */
+	unsigned flags;         /* of enum step_flag */
 	uint64_t stamp;
 	uint64_t timeout_ms;
-	union {
-		uint64_t keep_ms;  /* of `clock`, `cut` and `read`: for how long the cut is kept; 0 releases it */
-		uint64_t position; /* of `execute`: the number of statements that the connection has run */
-	};
-	union {
-		bool
-		    is_whole; /* of `cut`: it covers all partitions. Of `execute`: it begins again, on a new snapshot */
-		bool is_rejoin; /* of the other kinds: it comes from partition/rebalance/rejoin.c */
-	};
-	unsigned op; /* depends on the kind. The payload of `intake` is in other_results */
 	const struct step_statement *statements;
 	size_t statement_count;
 	struct rd marks; /* a list (marks.h), which the record of the step stores. step_send() fills it in */
@@ -105,9 +76,37 @@ struct step {
 	/* If the request has an id: what the receipt needs. A `resolve` with an id of zeros only looks for the receipt. */
 	const char *request_id;
 	uint8_t fingerprint[QUERY_FINGERPRINT_SIZE];
-	const void *other_results; /* the form of the response and the other partitions' results, for results.h;
-				    * or the record of a pipeline (commit_record.h) */
+	/* Of `decide`: the form of the response and the other partitions' results, for results.h; or the record of a
+	 * pipeline (commit_record.h). */
+	const void *other_results;
 	size_t other_results_len;
+
+	/* Of `decide`: if it has a copied_hash, it fails with STEP_COPIES_DIFFER unless its own hash is the same. */
+	bool has_copied_hash;
+	uint64_t copied_hash;
+
+	/* Of `execute`. */
+	uint64_t connection; /* from the last reply; 0: none */
+	uint64_t position;   /* the number of statements that the connection has run */
+	bool starts_over;    /* the transaction begins again, on a new snapshot */
+
+	/* Of `clock`, `cut` and `read`; keep_ms also of `feed`. */
+	uint64_t keep_ms; /* for how long the snapshot is kept; 0 releases it */
+	bool is_whole;    /* the cut covers all partitions */
+
+	/* Of `run`. */
+	enum run_op run_op;
+	struct rd bundled_steps; /* of RUN_BUNDLE: encoded steps, as blobs */
+
+	/* Of `describe`. */
+	enum describe_op describe_op;
+	struct rd sender_cluster_id; /* of DESCRIBE_HEARTBEAT */
+	struct rd admin_sql;         /* of DESCRIBE_QUERIES */
+
+	/* Of `intake` and `feed`. */
+	enum intake_op intake_op;
+	enum feed_step_op feed_op;
+	struct rd payload; /* the operation's arguments, as step_ops.h describes them */
 
 	/* Of `read` and `open`: the body of a POST /query that reads. It is the rest of the message, so a sender may append
 	 * it to an encoded step. It runs after the statements, and the response is then that of /query, in typed rows. */
@@ -142,8 +141,14 @@ static inline bool step_is_repair(const struct step *step)
 {
 	if (step->is_rejoin && (step_is_write(step->kind) || step->kind == STEP_KIND_DESCRIBE))
 		return true;
-	return (step->kind == STEP_KIND_RUN || step->kind == STEP_KIND_DESCRIBE) &&
-	       (step->op == STEP_OP_REPAIR || step->op == STEP_OP_HEARTBEAT);
+	if (step->kind == STEP_KIND_RUN)
+		return step->run_op == RUN_REPAIR || step->run_op == RUN_HEARTBEAT;
+	return step->describe_op == DESCRIBE_REPAIR || step->describe_op == DESCRIBE_HEARTBEAT;
+}
+
+static inline bool step_is_heartbeat(const struct step *step)
+{
+	return step->run_op == RUN_HEARTBEAT || step->describe_op == DESCRIBE_HEARTBEAT;
 }
 
 static inline bool step_passes_fence(const struct step *step)
@@ -155,8 +160,8 @@ static inline bool step_passes_fence(const struct step *step)
 static inline bool step_frees_waiters(const struct step *step)
 {
 	if (step->kind == STEP_KIND_PREPARE || step->kind == STEP_KIND_DECIDE)
-		return (step->op & STEP_OP_KEEPS_LOCKS) && !step->may_wait;
-	return step->kind == STEP_KIND_RUN && step->op == STEP_OP_WAITS;
+		return (step->flags & STEP_FLAG_KEEPS_LOCKS) && !step->may_wait;
+	return step->kind == STEP_KIND_RUN && step->run_op == RUN_WAITS;
 }
 
 /* For remote_request.level, so that the steps which free locks never queue behind those that wait for locks. */
@@ -191,7 +196,7 @@ enum step_status {
 	STEP_STATUS_FORGOTTEN, /* the id is older than `horizon_us` */
 	STEP_STATUS_REPEATED,  /* the request_id has a receipt, whose response is `answer` */
 	STEP_STATUS_EVICTED,   /* of `execute`: the connection is gone */
-	STEP_STATUS_TOO_LONG,  /* likewise, because the step needs STEP_OP_LONG */
+	STEP_STATUS_TOO_LONG,  /* likewise, because the step needs STEP_FLAG_LONG */
 	STEP_STATUS_COUNT
 };
 
@@ -207,10 +212,8 @@ struct step_reply {
 	uint64_t horizon_us;
 	uint64_t generation; /* with lsn, a mark of the partition; 0: none */
 	uint64_t lsn; /* of `open`: no later record has changed its keys. Of a whole `execute`: its snapshot has this */
-	union {
-		uint64_t copied_hash; /* of the rows that the statements changed in copied tables */
-		uint64_t connection;  /* of `execute`; 0: none was kept */
-	};
+	uint64_t copied_hash; /* of the rows that the statements changed in reference tables */
+	uint64_t connection;  /* of `execute`, which has no copied_hash; 0: none was kept */
 	const struct step_result *results;
 	size_t result_count;
 	const void *answer;
@@ -223,8 +226,8 @@ void step_reply_encode_head(struct buf *out, const struct step_reply *reply);
 /* These two fill in what is known only when the record is sealed. The LSN of REPEATED stays that of the receipt. */
 void step_reply_set_stamp(struct buf *encoded, uint64_t stamp);
 void step_reply_set_lsn(struct buf *encoded, uint64_t lsn);
-/* Copies the bytes. False: they are no reply, or memory is short. */
-bool step_reply_decode(struct step_reply *reply, const void *bytes, size_t len);
+/* Decodes the reply to a step of that kind, and copies the bytes. False: they are no reply, or memory is short. */
+bool step_reply_decode(struct step_reply *reply, enum step_kind kind, const void *bytes, size_t len);
 void step_reply_fini(struct step_reply *reply);
 
 /* Sets *in to the rows of the first result; to none unless the status is OK. */

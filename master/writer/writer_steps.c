@@ -64,7 +64,7 @@ static bool is_wanted(struct writer *w, const struct write_job *job)
 		if (job_waits_since_us(other) >= job_waits_since_us(job))
 			break;
 		/* The other job may be waiting for this transaction, through locks in another partition. */
-		if (job->step->op & STEP_OP_KEEPS_LOCKS && !claim_of(other)->all)
+		if (job->step->flags & STEP_FLAG_KEEPS_LOCKS && !claim_of(other)->all)
 			continue;
 		found =
 		    w->slice.began_us / 1000 < other->holds_back_ms && claims_conflict(claim_of(other), claim_of(job));
@@ -112,7 +112,7 @@ enum query_code writer_execute_step(struct writer *w, struct write_job *job, boo
 	enum query_code code;
 
 	*batch_lost = false;
-	if (job->step->kind == STEP_KIND_RUN && job->step->op == STEP_OP_WAITS)
+	if (job->step->kind == STEP_KIND_RUN && job->step->run_op == RUN_WAITS)
 		return list_waits(w, job);
 	if (job->step->kind == STEP_KIND_FINISH)
 		store_lift_limit(w->options.store, true);

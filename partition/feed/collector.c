@@ -110,10 +110,11 @@ static enum query_code restart(struct collector *c)
 	uint64_t floor = 1;
 
 	partition_set_remove(&others, 1);
-	if (feed_step_send(m, c->catalog, others, (struct step){.op = FEED_STEP_START}, NULL) != QUERY_OK ||
+	if (feed_step_send(m, c->catalog, others, (struct step){.feed_op = FEED_STEP_START}, NULL) != QUERY_OK ||
 	    mover_lock(m, c->catalog, LOCK_MS) != QUERY_OK)
 		return m->error.code;
-	if (feed_step_send(m, c->catalog, c->catalog->members, (struct step){.op = FEED_STEP_HEAD}, NULL) != QUERY_OK) {
+	if (feed_step_send(m, c->catalog, c->catalog->members, (struct step){.feed_op = FEED_STEP_HEAD}, NULL) !=
+	    QUERY_OK) {
 		mover_unlock(m, c->catalog, NULL); /* an abort cannot fail */
 		return m->error.code;
 	}
@@ -178,7 +179,7 @@ static enum query_code collect(struct collector *c, struct step step, bool check
 	if (c->state.len == 0)
 		return query_error_set(&m->error, QUERY_GONE, "the change feed is starting");
 	to = choose(c, checks_all);
-	step.op = FEED_STEP_EVENTS;
+	step.feed_op = FEED_STEP_EVENTS;
 	if (feed_step_send_cursors(m, c->catalog, to, step, &c->merge) != QUERY_OK &&
 	    (step.id.time_us != 0 || round_failed(&m->round) == 0 || m->f->stopping))
 		return m->error.code;
@@ -232,7 +233,7 @@ static enum query_code notify(struct collector *c, enum feed_step_op op)
 {
 	struct mover *m = c->m;
 
-	if (feed_step_send(m, c->catalog, partition_set_of(1), (struct step){.op = op}, NULL) != QUERY_OK)
+	if (feed_step_send(m, c->catalog, partition_set_of(1), (struct step){.feed_op = op}, NULL) != QUERY_OK)
 		return m->error.code;
 	if (!feed_step_head(m, 1).is_group)
 		return mover_write(m, NULL, FEED_SWITCH_GROUP_OFF);
@@ -310,7 +311,7 @@ static void run(void *arg)
 /* A transaction that locks the whole group may be in only some of the snapshots. The merge then stops before it. */
 static enum query_code try_pin(struct collector *c, struct step pin, struct catalog **catalog, bool *is_reached)
 {
-	pin.op = FEED_STEP_PIN;
+	pin.feed_op = FEED_STEP_PIN;
 	if (group_feed_refresh(c->m, catalog) != QUERY_OK ||
 	    feed_step_send(c->m, *catalog, (*catalog)->members, pin, NULL) != QUERY_OK)
 		return c->m->error.code;

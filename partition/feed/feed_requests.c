@@ -42,7 +42,7 @@ static enum query_code check_progress(struct mover *m, struct wait *w, bool *is_
 	size_t len = 0;
 
 	if (group_feed_refresh(m, &w->catalog) != QUERY_OK ||
-	    feed_step_send(m, w->catalog, partition_set_of(1), (struct step){.op = FEED_STEP_PROGRESS}, NULL) !=
+	    feed_step_send(m, w->catalog, partition_set_of(1), (struct step){.feed_op = FEED_STEP_PROGRESS}, NULL) !=
 		QUERY_OK)
 		return m->error.code;
 	head = feed_step_head(m, 1);
@@ -61,7 +61,8 @@ static enum query_code check_progress(struct mover *m, struct wait *w, bool *is_
 		if (w->target[p] == 0)
 			partition_set_add(&unknown, p);
 	}
-	if (feed_step_send_cursors(m, w->catalog, unknown, (struct step){.op = FEED_STEP_HEAD}, &w->merge) != QUERY_OK)
+	if (feed_step_send_cursors(m, w->catalog, unknown, (struct step){.feed_op = FEED_STEP_HEAD}, &w->merge) !=
+	    QUERY_OK)
 		return m->error.code == QUERY_GONE ? QUERY_OK : m->error.code; /* The feed is about to restart. */
 	for (unsigned p = 0; (p = partition_set_next(unknown, p)) != 0;) {
 		head = feed_step_head(m, p);
@@ -115,7 +116,7 @@ static enum query_code switch_here(struct mover *m, enum feed_switch to)
 /* Release 0.3.0 cannot decode the step. */
 static enum query_code check_releases(struct mover *m, const struct catalog *catalog, struct partition_set others)
 {
-	enum query_code code = feed_step_send(m, catalog, others, (struct step){.op = FEED_STEP_CHECK}, NULL);
+	enum query_code code = feed_step_send(m, catalog, others, (struct step){.feed_op = FEED_STEP_CHECK}, NULL);
 
 	if (code == QUERY_BAD_REQUEST || code == QUERY_CONFLICT)
 		return query_error_set(&m->error, QUERY_CONFLICT,
@@ -137,7 +138,7 @@ enum query_code group_feed_extend(struct mover *m, const struct catalog *catalog
 		code = switch_here(m, FEED_SWITCH_GROUP_ON);
 	if (code != QUERY_OK) /* Beside an older release, each partition has its own feed. */
 		return code == QUERY_CONFLICT && !feed.is_group ? QUERY_OK : code;
-	return feed_step_send(m, catalog, added, (struct step){.op = FEED_STEP_START}, NULL);
+	return feed_step_send(m, catalog, added, (struct step){.feed_op = FEED_STEP_START}, NULL);
 }
 
 const char *group_feed_advice(struct mover *m)
@@ -167,9 +168,10 @@ static enum query_code execute(struct mover *m, const struct front_request *req)
 	struct partition_set others;
 	const struct catalog *catalog;
 
-	assert(req->kind != REQUEST_STEP || (req->step->op >= FEED_STEP_CHECK && req->step->op <= FEED_STEP_STOP));
+	assert(req->kind != REQUEST_STEP ||
+	       (req->step->feed_op >= FEED_STEP_CHECK && req->step->feed_op <= FEED_STEP_STOP));
 	if (req->kind == REQUEST_STEP)
-		return switch_here(m, switches[req->step->op]);
+		return switch_here(m, switches[req->step->feed_op]);
 	if (req->kind == REQUEST_SHOW_SINKS) { /* The lag counts only merged events. The rows report a failure. */
 		if (sql_query_int(m->conn->db, NULL, "SELECT error IS NULL FROM _grizzly_merge"))
 			group_feed_await(m, (clock_mono_ms() + req->deadline_ms) / 2);
@@ -183,7 +185,7 @@ static enum query_code execute(struct mover *m, const struct front_request *req)
 		if (switch_here(m, FEED_SWITCH_GROUP_OFF) != QUERY_OK)
 			return m->error.code;
 		/* A partition that misses this stops when it next notifies partition 1. */
-		feed_step_send(m, catalog, others, (struct step){.op = FEED_STEP_STOP}, NULL);
+		feed_step_send(m, catalog, others, (struct step){.feed_op = FEED_STEP_STOP}, NULL);
 		return QUERY_OK;
 	}
 	if (req->kind == REQUEST_START_FEED &&
@@ -268,7 +270,7 @@ static void submit(struct front_request *req)
 
 void feed_step_here(struct front_request *req)
 {
-	if (req->step->op >= FEED_STEP_CHECK && req->step->op <= FEED_STEP_STOP)
+	if (req->step->feed_op >= FEED_STEP_CHECK && req->step->feed_op <= FEED_STEP_STOP)
 		submit(req);
 	else
 		answer_step(req);

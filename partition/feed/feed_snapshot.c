@@ -44,7 +44,7 @@ static bool begin_table(struct feed_group_rows *rows, const char *name)
 
 static enum query_code fetch(struct group_snapshot *s, struct query_error *error)
 {
-	s->pin.op = FEED_STEP_ROWS;
+	s->pin.feed_op = FEED_STEP_ROWS;
 	if (feed_step_send(s->m, s->catalog, s->unfinished, s->pin, s->payloads) != QUERY_OK)
 		return (*error = s->m->error).code;
 	assert(s->unread.left == 0); /* It points into the chunks. */
@@ -87,7 +87,8 @@ static enum query_code read_chunk(struct feed_group_rows *rows, struct buf *data
 static void keep(struct feed_group_rows *rows, bool is_needed)
 {
 	struct group_snapshot *s = snapshot_of(rows);
-	const struct step step = {.op = FEED_STEP_HEAD, .id = s->pin.id, .keep_ms = is_needed ? s->pin.keep_ms : 0};
+	const struct step step = {
+	    .feed_op = FEED_STEP_HEAD, .id = s->pin.id, .keep_ms = is_needed ? s->pin.keep_ms : 0};
 
 	if (clock_mono_ms() < s->renewed_ms + step.keep_ms / 4)
 		return;

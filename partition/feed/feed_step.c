@@ -106,7 +106,7 @@ static enum query_code put_events(struct feed_reader *r, struct rd in, uint64_t 
 static enum query_code put_answer(struct query_conn *c, struct feed_reader *r, const struct step *step, struct buf *out,
 				  struct query_error *error)
 {
-	const struct rd in = {.p = step->other_results, .left = step->other_results_len};
+	const struct rd in = step->payload;
 	struct feed_row oldest, newest = {.seq = 1};
 	struct sql_cursor q;
 
@@ -122,9 +122,9 @@ static enum query_code put_answer(struct query_conn *c, struct feed_reader *r, c
 	}
 	if (sql_close(&q) != SQLITE_OK)
 		return conn_error(c, q.rc, error);
-	if (step->op == FEED_STEP_ROWS)
+	if (step->feed_op == FEED_STEP_ROWS)
 		return put_rows(c, in, out, error);
-	if (step->op == FEED_STEP_PROGRESS && r->is_group) {
+	if (step->feed_op == FEED_STEP_PROGRESS && r->is_group) {
 		struct buf state = {0};
 		struct errmsg delay;
 		enum query_code code = feed_state_read_merge(c, &state, &delay, error);
@@ -136,7 +136,7 @@ static enum query_code put_answer(struct query_conn *c, struct feed_reader *r, c
 	}
 	if (in.left == 0)
 		return QUERY_OK;
-	return put_events(r, in, step->op == FEED_STEP_EVENTS ? feed_row_end(&newest).seq : 0, out, error);
+	return put_events(r, in, step->feed_op == FEED_STEP_EVENTS ? feed_row_end(&newest).seq : 0, out, error);
 }
 
 static enum query_code put_sinks(const struct frontend_options *o, struct query_conn *c, struct buf *out,
@@ -160,9 +160,9 @@ enum query_code feed_step_answer(struct frontend *f, struct query_conn *c, const
 	struct cut_view view = {0};
 	enum query_code code = QUERY_OK;
 
-	if (step->op == FEED_STEP_NOTIFY || step->op == FEED_STEP_SINKS)
+	if (step->feed_op == FEED_STEP_NOTIFY || step->feed_op == FEED_STEP_SINKS)
 		collector_notify(f->collector, step->router);
-	if (step->op == FEED_STEP_PIN) {
+	if (step->feed_op == FEED_STEP_PIN) {
 		kept_cuts_release(f->cuts, step->id);
 		if (kept_cuts_pin(f->cuts, step->id, step->keep_ms, &view.hold) == NULL)
 			code = query_error_set(error, QUERY_OVERLOADED, "a partition keeps too many snapshots");
@@ -177,13 +177,13 @@ enum query_code feed_step_answer(struct frontend *f, struct query_conn *c, const
 		authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
 		code = rc == SQLITE_OK ? put_answer(c, &reader, step, answer, error) : conn_error(c, rc, error);
 		feed_reader_fini(&reader);
-		if (code == QUERY_OK && step->op == FEED_STEP_SINKS)
+		if (code == QUERY_OK && step->feed_op == FEED_STEP_SINKS)
 			code = put_sinks(&f->options, c, answer, error);
 		conn_rollback(c);
 		store_read_at(c->db, NULL);
 	}
-	if (code == QUERY_OK && step->op == FEED_STEP_EVENTS && step->other_results_len >= sizeof(uint64_t))
-		atomic_store(&f->options.feed->merged_seq, load_u64le(step->other_results));
+	if (code == QUERY_OK && step->feed_op == FEED_STEP_EVENTS && step->payload.left >= sizeof(uint64_t))
+		atomic_store(&f->options.feed->merged_seq, load_u64le(step->payload.p));
 	kept_cuts_return(f->cuts, &view);
 	return error->code = code == QUERY_OK && answer->failed ? query_error_set_memory(error) : code;
 }
@@ -212,17 +212,17 @@ enum query_code feed_step_send(struct mover *m, const struct catalog *catalog, s
 	struct roles_view view;
 	enum query_code code;
 
-	assert(step.id.time_us != 0 || (step.op != FEED_STEP_PIN && step.op != FEED_STEP_ROWS));
+	assert(step.id.time_us != 0 || (step.feed_op != FEED_STEP_PIN && step.feed_op != FEED_STEP_ROWS));
 	step.kind = STEP_KIND_FEED;
-	if (step.op == FEED_STEP_PROGRESS || mover_is_master(m, &view))
+	if (step.feed_op == FEED_STEP_PROGRESS || mover_is_master(m, &view))
 		partition_set_remove(&others, catalog->self);
 	code = mover_send_step(m, catalog, others, &step, payloads);
 	if (partition_set_count(others) == partition_set_count(to))
 		return code;
 	assert(own->answer.len == 0 && own->error.code == QUERY_OK);
 	m->round.to = to;
-	step.other_results = payloads != NULL ? payloads[catalog->self].data : NULL;
-	step.other_results_len = payloads != NULL ? payloads[catalog->self].len : 0;
+	if (payloads != NULL)
+		rd_init(&step.payload, payloads[catalog->self].data, payloads[catalog->self].len);
 	return feed_step_answer(m->f, m->conn, &step, &own->answer, &own->error) == QUERY_OK || code != QUERY_OK
 		   ? code
 		   : (m->error = own->error).code;

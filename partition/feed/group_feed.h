@@ -16,21 +16,6 @@
 #define FEED_WAIT_MS  10000 /* for the merge, if no client's timeout applies */
 #define FEED_UNSTORED "partition 1 cannot store the change feed: "
 
-/* The operations of the step, whose numbers are part of the protocol. Each answer begins with a feed_head. A step with
- * an id runs at that pinned snapshot, and keeps it for keep_ms. */
-enum feed_step_op {
-	FEED_STEP_HEAD,     /* with a cursor, it fails with GONE unless the local feed continues there */
-	FEED_STEP_EVENTS,   /* the same, and returns rows for merge_supply() */
-	FEED_STEP_NOTIFY,   /* tells partition 1 that the sender has new events */
-	FEED_STEP_PROGRESS, /* returns the merge's error as a blob, and its state */
-	FEED_STEP_PIN,      /* pins the current snapshot */
-	FEED_STEP_ROWS,     /* takes a table's index and a position; returns the next position, and blobs of inserts */
-	FEED_STEP_CHECK,    /* fails with CONFLICT if a node runs an older release */
-	FEED_STEP_START,    /* the local feed becomes part of the group's */
-	FEED_STEP_STOP,
-	FEED_STEP_SINKS, /* notifies too, and returns the names of the sinks as a JSON array */
-};
-
 struct feed_head {
 	bool is_group;
 	struct feed_position newest;            /* of the local feed */

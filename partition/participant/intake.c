@@ -257,7 +257,7 @@ static enum query_code check_sender(struct intake *in)
 
 static enum query_code run_op(struct intake *in)
 {
-	const enum intake_op op = in->step->op;
+	const enum intake_op op = in->step->intake_op;
 	const bool takes_copies = in->step->is_rejoin || (in->catalog != NULL && catalog_is_joining(in->catalog));
 
 	if (op == INTAKE_FOUND)
@@ -295,7 +295,7 @@ enum query_code intake_run(struct query_conn *c, const struct step *step, struct
 	if (group_catalog(c, &catalog, error) != QUERY_OK)
 		return error->code;
 	in.catalog = catalog != NULL ? catalog_ref(catalog) : NULL;
-	rd_init(&in.payload, step->other_results, step->other_results_len);
+	in.payload = step->payload;
 	sqlite3_db_config(c->db, SQLITE_DBCONFIG_ENABLE_TRIGGER, 0, (int *)NULL);
 	code = scope_set_switches(c, switched, error);
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
@@ -308,7 +308,7 @@ enum query_code intake_run(struct query_conn *c, const struct step *step, struct
 	moved_tables_fini(&in.tables);
 	sqlite3_db_config(c->db, SQLITE_DBCONFIG_ENABLE_TRIGGER, 1, (int *)NULL);
 	c->authorizer.phase = AUTHORIZER_STEP;
-	if (step->op < INTAKE_ROWS)
+	if (step->intake_op < INTAKE_ROWS)
 		group_forget_catalog(c);
 	catalog_unref(in.catalog);
 	return code == QUERY_OK && answer->failed ? check(&in, SQLITE_NOMEM) : code;

@@ -46,7 +46,7 @@ struct step_verdict step_refuse(const struct step *step, const struct step_facts
 	if (step->kind == STEP_KIND_DECIDE && is_undecided)
 		return abort_with(status);
 	/* A lockless `open` runs even if another transaction holds its keys, so it must not take them. */
-	if (step->kind == STEP_KIND_OPEN && step->op & STEP_OP_LOCKLESS)
+	if (step->kind == STEP_KIND_OPEN && step->flags & STEP_FLAG_LOCKLESS)
 		return v;
 	/* The client of a stream learns the error and goes on, so the keys that caused it must stay locked. */
 	if (step->kind == STEP_KIND_OPEN && is_undecided && status == STEP_STATUS_FAILED)
@@ -63,7 +63,7 @@ static struct step_verdict judge_statements(const struct step *step, const struc
 
 	if (facts->is_stale)
 		return step_refuse(step, facts, STEP_STATUS_STALE);
-	if (step->kind == STEP_KIND_OPEN && step->op & STEP_OP_LOCKLESS) /* It only asks for generated ids. */
+	if (step->kind == STEP_KIND_OPEN && step->flags & STEP_FLAG_LOCKLESS) /* It only asks for generated ids. */
 		return v;
 	if ((facts->is_locked && !(step->kind == STEP_KIND_DECIDE && PLANTED(BUG_STEP_DECIDE_IGNORES_LOCKS))) ||
 	    (facts->is_wanted && takes_locks && txn->stored == STORED_NOTHING)) {

@@ -130,7 +130,7 @@ static enum query_code keep_receipt(struct work *w, struct query_error *error)
 		return receipts_keep(w->c, &w->request, w->step->other_results, w->step->other_results_len, error);
 	step_reply_encode_head(&encoded, &own);
 	buf_put(&encoded, w->results.data, w->results.len);
-	if (encoded.failed || !step_reply_decode(&own, encoded.data, encoded.len))
+	if (encoded.failed || !step_reply_decode(&own, w->step->kind, encoded.data, encoded.len))
 		code = query_error_set(error, QUERY_INTERNAL, "out of memory");
 	else
 		code = results_put_response(&response, w->step->other_results, w->step->other_results_len, own.results,

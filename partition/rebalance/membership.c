@@ -184,7 +184,7 @@ static enum query_code send_schema(struct change *c, struct copy *copy)
 
 static enum query_code check_way_back(struct change *c, struct partition_set joining)
 {
-	const struct step step = {.kind = STEP_KIND_DESCRIBE, .op = DESCRIBE_ASKS_OTHERS};
+	const struct step step = {.kind = STEP_KIND_DESCRIBE, .describe_op = DESCRIBE_ASKS_OTHERS};
 	struct query_error why;
 
 	if (mover_ask(c->m, c->catalog, joining, &step) == QUERY_OK)
@@ -273,7 +273,7 @@ enum query_code membership_store_address(struct mover *m, const struct catalog *
 
 	return mover_ask(
 	    m, catalog, in,
-	    &(struct step){STEP_KIND_RUN, .op = STEP_OP_REPAIR, .statements = &update, .statement_count = 1});
+	    &(struct step){STEP_KIND_RUN, .run_op = RUN_REPAIR, .statements = &update, .statement_count = 1});
 }
 
 /* This is no transaction: one that is in doubt may keep its locks until the new addresses are known. */

@@ -145,7 +145,7 @@ enum query_code mover_greet(struct mover *m, const struct catalog *catalog, stru
 enum query_code mover_send(struct mover *m, const struct catalog *catalog, struct partition_set to, enum intake_op op,
 			   const struct buf *payloads)
 {
-	const struct step step = {.kind = STEP_KIND_INTAKE, .op = op, .id = {m->term, ++m->seq}};
+	const struct step step = {.kind = STEP_KIND_INTAKE, .intake_op = op, .id = {m->term, ++m->seq}};
 
 	assert(op == INTAKE_ROWS || op == INTAKE_SWEEP || m->has_statement);
 	return mover_send_step(m, catalog, to, &step, payloads);
@@ -425,7 +425,8 @@ static enum query_code notice_removal(struct mover *m, const struct catalog *cat
 {
 	static const char leave[] = "DELETE FROM _grizzly_partitions WHERE number = (SELECT self FROM _grizzly_group);"
 				    "UPDATE _grizzly_group SET revision = revision + 1";
-	static const struct step question = {STEP_KIND_DESCRIBE, .op = STEP_OP_REPAIR}; /* also from a new address */
+	static const struct step question = {STEP_KIND_DESCRIBE,
+					     .describe_op = DESCRIBE_REPAIR}; /* also from a new address */
 	struct json *description;
 	bool is_removed;
 

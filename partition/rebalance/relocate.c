@@ -12,7 +12,8 @@
 
 static bool answers(struct mover *m, const struct catalog *catalog, struct partition_set partitions)
 {
-	return mover_ask(m, catalog, partitions, &(struct step){STEP_KIND_DESCRIBE, .op = STEP_OP_REPAIR}) == QUERY_OK;
+	return mover_ask(m, catalog, partitions, &(struct step){STEP_KIND_DESCRIBE, .describe_op = DESCRIBE_REPAIR}) ==
+	       QUERY_OK;
 }
 
 static enum query_code store_addresses(struct mover *m, const struct catalog *next)
@@ -29,7 +30,7 @@ static enum query_code store_addresses(struct mover *m, const struct catalog *ne
 	if ((code = mover_check(m, sqlite3_str_errcode(sql))) == QUERY_OK)
 		code = mover_ask(
 		    m, next, next->members,
-		    &(struct step){STEP_KIND_RUN, .op = STEP_OP_REPAIR, .statements = &update, .statement_count = 1});
+		    &(struct step){STEP_KIND_RUN, .run_op = RUN_REPAIR, .statements = &update, .statement_count = 1});
 	sqlite3_free(sqlite3_str_finish(sql));
 	return code;
 }

@@ -161,8 +161,8 @@ bool describe_ask_queries(struct front_worker *w, const struct catalog *catalog,
 			  const struct query_statement *s, uint64_t deadline_ms,
 			  void (*done)(void *arg, unsigned partition, struct step_reply *reply), void *arg)
 {
-	const struct step step = {STEP_KIND_DESCRIBE,     .router = catalog->self, .role = AUTH_ADMIN,
-				  .op = DESCRIBE_QUERIES, .other_results = s->sql, .other_results_len = s->sql_len};
+	const struct step step = {STEP_KIND_DESCRIBE, .router = catalog->self, .role = AUTH_ADMIN,
+				  .describe_op = DESCRIBE_QUERIES, .admin_sql = {(const uint8_t *)s->sql, s->sql_len}};
 
 	return step_send(&(struct step_sending){w, catalog, partition, &step, deadline_ms, .done = done, .arg = arg},
 			 &(struct query_error){0}) == QUERY_OK;
@@ -174,11 +174,11 @@ void describe_step(struct front_request *req)
 	struct json *description = NULL;
 	struct buf answer = {0};
 
-	if (req->step->op == DESCRIBE_QUERIES && req->step->other_results_len > 0) {
+	if (req->step->describe_op == DESCRIBE_QUERIES && req->step->admin_sql.left > 0) {
 		queries_answer(req);
 		return;
 	}
-	if (req->step->op == DESCRIBE_ASKS_OTHERS) {
+	if (req->step->describe_op == DESCRIBE_ASKS_OTHERS) {
 		start_survey(req, false, on_others_asked);
 		return;
 	}

@@ -2,7 +2,7 @@
  * describe.h - a partition's description of itself, for SHOW PARTITIONS and for the movers.
  *
  * The answer to the step `describe` is a JSON object: cluster_id, prepared, moving, sender_is_removed, and the
- * `state` of fence_state(). An outdated partition also reports an error, unless the op is STEP_OP_REPAIR. A plain
+ * `state` of fence_state(). An outdated partition also reports an error, unless the op is DESCRIBE_REPAIR. A plain
  * cluster answers too. partition/entry_points.h declares the entry points.
  */
 #ifndef GRIZZLY_PARTITION_ROUTER_DESCRIBE_H
@@ -10,9 +10,6 @@
 
 #include "common/partition/catalog.h"
 #include "gateway/front_request.h"
-
-#define DESCRIBE_ASKS_OTHERS 1 /* as the step's op: it fails unless the receiver reaches all members of its catalog */
-#define DESCRIBE_QUERIES     4 /* likewise: other_results has a statement for gateway/queries.c */
 
 /* The catalog that a plain cluster would have as a group of one, for catalog_unref(). NULL: memory is short. */
 struct catalog *describe_plain_catalog(void);

@@ -90,7 +90,7 @@ static enum step_status run_checked(struct execute *x, struct query_conn *c)
 	int rc;
 
 	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
-	if (step->op & STEP_OP_LOCKLESS && !(step->op & STEP_OP_SAME_KEYS) &&
+	if (step->flags & STEP_FLAG_LOCKLESS && !(step->flags & STEP_FLAG_SAME_KEYS) &&
 	    (rc = look_for_prepared(c, step, reply)) != SQLITE_OK) {
 		conn_error(c, rc, &reply->error);
 		return STEP_STATUS_FAILED;
@@ -99,7 +99,7 @@ static enum step_status run_checked(struct execute *x, struct query_conn *c)
 		return reply->status;
 	group_set_hooks(c,
 			&(struct group_hooks){.is_async = x->frontend->options.config->durability == DURABILITY_ASYNC});
-	if (!step->is_whole)
+	if (!step->starts_over)
 		group_continue(c, &step->claim);
 	else if (group_begin(c, &step->claim, &reply->error) != QUERY_OK)
 		return reply->error.reason == QUERY_REASON_STALE_CATALOG ? STEP_STATUS_STALE : STEP_STATUS_FAILED;
@@ -109,8 +109,8 @@ static enum step_status run_checked(struct execute *x, struct query_conn *c)
 /* A transaction that has only read keeps its snapshot without a connection, or a replay could end in a conflict. */
 static void pin_snapshot(struct frontend *f, const struct step *step, struct pooled_conn *p)
 {
-	struct store_holds *holds =
-	    kept_cuts_pin(f->cuts, step->id, f->options.config->query.stream_idle_ms, step->is_whole ? &p->hold : NULL);
+	struct store_holds *holds = kept_cuts_pin(f->cuts, step->id, f->options.config->query.stream_idle_ms,
+						  step->starts_over ? &p->hold : NULL);
 
 	if (holds != NULL) {
 		p->holds = holds;
@@ -126,24 +126,24 @@ static void run(struct execute *x)
 	uint64_t name = step->connection;
 	struct pooled_conn *p;
 
-	if (step->is_whole)
+	if (step->starts_over)
 		sqlite3_randomness(sizeof(name), &name);
 	name |= CONN_OWNER_GROUP;
 	reply->lsn = store_visible_lsn(x->frontend->options.store);
 	p = conn_pool_take(pool, name, step->position, &reply->error);
-	if (step->is_whole && step->connection != 0) /* only now, so that no new statistics come in between */
+	if (step->starts_over && step->connection != 0) /* only now, so that no new statistics come in between */
 		conn_pool_drop(pool, step->connection | CONN_OWNER_GROUP);
 	if (p == NULL) {
 		reply->status = STEP_STATUS_FAILED;
 		return;
 	}
-	if (step->op & STEP_OP_PINNED)
+	if (step->flags & STEP_FLAG_PINNED)
 		pin_snapshot(x->frontend, step, p);
-	reply->status = p->is_resumed || step->is_whole ? run_checked(x, p->conn) : STEP_STATUS_EVICTED;
+	reply->status = p->is_resumed || step->starts_over ? run_checked(x, p->conn) : STEP_STATUS_EVICTED;
 	group_end(p->conn);
 	if (reply->status == STEP_STATUS_OK || reply->can_go_on) {
 		reply->connection = name;
-		conn_pool_keep(pool, p, (step->is_whole ? 0 : step->position) + step->statement_count);
+		conn_pool_keep(pool, p, (step->starts_over ? 0 : step->position) + step->statement_count);
 	} else {
 		conn_pool_release(pool, p);
 	}
@@ -189,11 +189,11 @@ enum query_code execute_step(struct front_worker *w, struct write_job *job, stru
 	int rc;
 
 	assert(step->kind == STEP_KIND_EXECUTE);
-	if (step->connection != 0 && step->op & STEP_OP_RELEASE)
+	if (step->connection != 0 && step->flags & STEP_FLAG_RELEASE)
 		conn_pool_drop(w->frontend->conns, step->connection | CONN_OWNER_GROUP);
-	if (step->op == (STEP_OP_RELEASE | STEP_OP_PINNED))
+	if (step->flags == (STEP_FLAG_RELEASE | STEP_FLAG_PINNED))
 		kept_cuts_release(w->frontend->cuts, step->id);
-	if (!(step->op & (STEP_OP_LOCKLESS | STEP_OP_RELEASE)) &&
+	if (!(step->flags & (STEP_FLAG_LOCKLESS | STEP_FLAG_RELEASE)) &&
 	    (rc = locks_read_facts(group_locks(w->conn), step->id, &facts)) != SQLITE_OK)
 		return conn_error(w->conn, rc, error);
 	if ((x = malloc(sizeof(*x))) == NULL)
@@ -204,9 +204,9 @@ enum query_code execute_step(struct front_worker *w, struct write_job *job, stru
 				       .read = run_on_thread,
 				       .must_stay = true,
 				       .done = finish}};
-	if (facts.stored != STORED_OPEN || step->op & STEP_OP_RELEASE) {
+	if (facts.stored != STORED_OPEN || step->flags & STEP_FLAG_RELEASE) {
 		x->reply.status = STEP_STATUS_ABORTED;
-	} else if (!(step->op & STEP_OP_LONG) && step->statement_count <= WORKER_STATEMENTS_MAX) {
+	} else if (!(step->flags & STEP_FLAG_LONG) && step->statement_count <= WORKER_STATEMENTS_MAX) {
 		x->ops_max = w->frontend->options.config->query.inline_ops;
 		run(x);
 	} else if (slow_step_submit(w, w->frontend->slow_pool, &x->fill)) {

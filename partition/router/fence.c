@@ -118,7 +118,7 @@ bool fence_takes(struct front_request *req)
 	    fence_check(f, &error) == QUERY_OK)
 		return false;
 	if (req->step != NULL && step_passes_fence(req->step) &&
-	    (error.code != QUERY_NO_MASTER || req->step->op == STEP_OP_HEARTBEAT))
+	    (error.code != QUERY_NO_MASTER || step_is_heartbeat(req->step)))
 		return false;
 	if ((req->was_fenced = error.code == QUERY_NO_MASTER))
 		park_request(req);

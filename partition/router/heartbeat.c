@@ -152,10 +152,10 @@ void heartbeat_answer(struct front_request *req)
 	buf_put_u64le(&answer, fence->process);
 	buf_put_u64le(&answer, c != NULL ? c->revision : 0);
 	buf_put_u32le(&answer, c != NULL ? archive_hash(w->frontend, c->self) : 0);
-	if (c != NULL && step->other_results_len == CATALOG_CLUSTER_ID_SIZE) {
+	if (c != NULL && step->sender_cluster_id.left == CATALOG_CLUSTER_ID_SIZE) {
 		const uint8_t *id = c->partitions[step->router].cluster_id;
 		bool is_replaced = partition_set_has(c->members, step->router) &&
-				   memcmp(step->other_results, id, CATALOG_CLUSTER_ID_SIZE) != 0;
+				   memcmp(step->sender_cluster_id.p, id, CATALOG_CLUSTER_ID_SIZE) != 0;
 		uint64_t stored = read_marks(w, c->self, 0, NULL).lsn;
 
 		read_marks(w, step->router, is_replaced ? INT64_MAX : 0, &answer);
@@ -210,7 +210,7 @@ static void store_start(struct heartbeat *h, const struct catalog *c)
 					     {.value = {QUERY_INTEGER, .integer = f->fence.witness}}};
 	const struct step_statement start = {{sql, sizeof(sql) - 1, params, 3}, .is_trusted = true};
 
-	store(h, c, &(struct step){STEP_KIND_RUN, .op = STEP_OP_REPAIR, .statements = &start, .statement_count = 1});
+	store(h, c, &(struct step){STEP_KIND_RUN, .run_op = RUN_REPAIR, .statements = &start, .statement_count = 1});
 }
 
 /* The only partition needs no address, and ADD PARTITION records the current one. */
@@ -220,7 +220,7 @@ static void forget_address(struct heartbeat *h, const struct catalog *c)
 	    "UPDATE _grizzly_partitions SET addresses = ''; UPDATE _grizzly_group SET revision = revision + 1";
 	static const struct step_statement update = {{sql, .sql_len = sizeof(sql) - 1}, .is_trusted = true};
 
-	store(h, c, &(struct step){STEP_KIND_RUN, .op = STEP_OP_REPAIR, .statements = &update, .statement_count = 1});
+	store(h, c, &(struct step){STEP_KIND_RUN, .run_op = RUN_REPAIR, .statements = &update, .statement_count = 1});
 }
 
 static void store_reports(struct heartbeat *h, const struct catalog *c)
@@ -230,7 +230,7 @@ static void store_reports(struct heartbeat *h, const struct catalog *c)
 	for (unsigned p = 0; (p = partition_set_next(c->members, p)) != 0; h->reports[p] = (struct mark){0})
 		mark_put(&marks, p, h->reports[p]);
 	if (marks.len > 0)
-		store(h, c, &(struct step){STEP_KIND_RUN, .op = STEP_OP_HEARTBEAT, .marks = {marks.data, marks.len}});
+		store(h, c, &(struct step){STEP_KIND_RUN, .run_op = RUN_HEARTBEAT, .marks = {marks.data, marks.len}});
 	buf_fini(&marks);
 }
 
@@ -365,9 +365,9 @@ static void on_last_reply(void *arg, unsigned p, struct step_reply *reply)
 /* One for this partition has no marks, because it may reach the original of a copy. */
 static void send_heartbeat(struct heartbeat *h, const struct catalog *c, unsigned p, const char *addresses)
 {
-	struct step step = {STEP_KIND_DESCRIBE, .op = STEP_OP_HEARTBEAT, .router = c->self,
-			    .other_results = h->worker->frontend->options.config->cluster_id,
-			    .other_results_len = CATALOG_CLUSTER_ID_SIZE};
+	struct step step = {
+	    STEP_KIND_DESCRIBE, .describe_op = DESCRIBE_HEARTBEAT, .router = c->self,
+	    .sender_cluster_id = {h->worker->frontend->options.config->cluster_id, CATALOG_CLUSTER_ID_SIZE}};
 	const uint64_t deadline_ms =
 	    clock_mono_ms() + (p == c->self && addresses == NULL ? OWN_STEP_MS : REMOTE_PATIENCE_MS);
 	const struct step_sending sending = {h->worker,

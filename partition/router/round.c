@@ -51,10 +51,9 @@ void round_start(struct round *r, struct front_worker *worker)
 	r->step.claim.version = r->step.kind == STEP_KIND_INTAKE ? r->catalog->version : 0;
 	r->pending = 1;
 	while ((sending.partition = partition_set_next(r->to, sending.partition)) != 0) {
-		if (r->payloads != NULL) {
-			r->step.other_results = r->payloads[sending.partition].data;
-			r->step.other_results_len = r->payloads[sending.partition].len;
-		}
+		if (r->payloads != NULL)
+			rd_init(&r->step.payload, r->payloads[sending.partition].data,
+				r->payloads[sending.partition].len);
 		r->pending += step_send(&sending, &r->parts[sending.partition].error) == QUERY_OK;
 	}
 	count_down(r);

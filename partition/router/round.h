@@ -14,7 +14,7 @@ struct round {
 	uint64_t deadline_ms;          /* clock_mono_ms() */
 	void (*done)(struct round *r); /* may be called before round_start() returns */
 	void *arg;
-	const struct buf *payloads; /* by partition, for the step's other_results; may be NULL */
+	const struct buf *payloads; /* by partition, for the step's payload; may be NULL */
 	struct stranger *stranger;  /* may be NULL */
 
 	struct round_part {

@@ -116,7 +116,7 @@ static void deliver_bytes(struct step_call *call, const struct buf *bytes)
 {
 	struct step_reply reply;
 
-	if (!bytes->failed && step_reply_decode(&reply, bytes->data, bytes->len)) {
+	if (!bytes->failed && step_reply_decode(&reply, call->kind, bytes->data, bytes->len)) {
 		deliver(call, &reply);
 		return;
 	}
@@ -152,7 +152,7 @@ static void try_later(struct step_call *call, bool is_worthwhile)
  * transactions, and an admin may stop the move that fills the disk. */
 static bool may_use_reserve(const struct step *step)
 {
-	bool is_own = step->kind != STEP_KIND_INTAKE || step->op == INTAKE_SWEEP;
+	bool is_own = step->kind != STEP_KIND_INTAKE || step->intake_op == INTAKE_SWEEP;
 
 	for (size_t i = 0; is_own && i < step->statement_count; i++)
 		is_own = step->statements[i].is_trusted;
@@ -445,10 +445,10 @@ static struct step_call *call_create(const struct step_sending *sending, const c
 	call->kind = step.kind;
 	/* A transaction that may hold locks in a lower partition must not queue behind those that hold none. */
 	call->level = MAX(step_level(step.kind), lowest != 0 && lowest < sending->partition ? 2u : 1u);
-	if ((step.kind == STEP_KIND_OPEN || step.kind == STEP_KIND_PREPARE) && step.op & STEP_OP_KEEPS_LOCKS)
+	if ((step.kind == STEP_KIND_OPEN || step.kind == STEP_KIND_PREPARE) && step.flags & STEP_FLAG_KEEPS_LOCKS)
 		call->level = 2;
 	call->may_wait = step.may_wait;
-	if (step_frees_waiters(&step) || (step.kind == STEP_KIND_DESCRIBE && step.op == DESCRIBE_QUERIES))
+	if (step_frees_waiters(&step) || (step.kind == STEP_KIND_DESCRIBE && step.describe_op == DESCRIBE_QUERIES))
 		call->level = REMOTE_LEVEL_MAX;
 	call->tries = (struct partition_tries){.partition = sending->partition, .addresses = strdup(addresses)};
 	if (sending->trace_id != NULL)
@@ -491,7 +491,7 @@ static void unbundle(struct step_call *call, struct rd *answer)
 
 	call->company = ALONE;
 	call->may_have_run |= may_have_run;
-	if (bytes == NULL || !step_reply_decode(&reply, bytes, len)) {
+	if (bytes == NULL || !step_reply_decode(&reply, call->kind, bytes, len)) {
 		call->may_have_run |= len > 0;
 		try_step(call);
 	} else if (reply.status == STEP_STATUS_LOCKED && call->may_wait) {
@@ -542,8 +542,7 @@ static void send_bundle(struct front_worker *w, unsigned partition)
 		found.calls[i]->company = BUNDLED;
 		buf_put_blob(&steps, found.calls[i]->message.data, found.calls[i]->message.len);
 	}
-	sending.step = &(struct step){STEP_KIND_RUN, .op = STEP_OP_BUNDLE, .other_results = steps.data,
-				      .other_results_len = steps.len};
+	sending.step = &(struct step){STEP_KIND_RUN, .run_op = RUN_BUNDLE, .bundled_steps = {steps.data, steps.len}};
 	sending.deadline_ms = clock_mono_ms() + BUNDLE_MS;
 	if (!steps.failed && (sending.arg = malloc(sizeof(found))) != NULL)
 		carrier = call_create(&sending, found.calls[0]->tries.addresses, found.calls[0]->cluster_id);

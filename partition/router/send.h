@@ -11,10 +11,9 @@
 #include "common/partition/step.h"
 #include "gateway/front_request.h"
 
-/* Under load, short steps share a request and thereby a commit: a `run` with this op has them in other_results, as
- * blobs. They do not wait for locks. Its answer has for each the byte outcome_unknown and a blob with the reply, which
- * is empty if the step is to be sent again alone. */
-#define STEP_OP_BUNDLE  1
+/* Under load, short steps share a request and thereby a commit: RUN_BUNDLE carries them. They do not wait for
+ * locks. Its answer has for each the byte outcome_unknown and a blob with the reply, which is empty if the step is to
+ * be sent again alone. */
 #define STEP_BUNDLE_MAX 64
 
 /* Addresses from a client that does not know the first token. Anybody may listen there, so a cluster that is only

@@ -70,7 +70,7 @@ static void search(struct front_worker *w, const struct catalog *catalog)
 	s->catalog = catalog_ref(catalog);
 	s->round = (struct round){.catalog = s->catalog,
 				  .to = catalog->members,
-				  .step = {STEP_KIND_RUN, .op = STEP_OP_WAITS},
+				  .step = {STEP_KIND_RUN, .run_op = RUN_WAITS},
 				  .deadline_ms = now_ms + STEP_MS,
 				  .done = on_waits,
 				  .arg = s};

@@ -130,7 +130,7 @@ static void write_bundle(struct front_request *req)
 	struct step_sending sending = {req->worker, .deadline_ms = req->deadline_ms, .done = on_bundled};
 	struct bundle *b = calloc(1, sizeof(*b));
 	struct query_error error;
-	struct rd in;
+	struct rd in = req->step->bundled_steps;
 
 	if (b == NULL || group_catalog(req->worker->conn, &sending.catalog, &error) != QUERY_OK ||
 	    sending.catalog == NULL) {
@@ -141,7 +141,6 @@ static void write_bundle(struct front_request *req)
 	b->req = req;
 	b->pending = 1;
 	sending.partition = sending.catalog->self;
-	rd_init(&in, req->step->other_results, req->step->other_results_len);
 	while (in.left > 0 && b->count < STEP_BUNDLE_MAX) {
 		size_t len = 0;
 		const uint8_t *bytes = rd_blob(&in, SIZE_MAX, &len);
@@ -174,11 +173,11 @@ static void answer_status(struct front_request *req)
 
 void step_here(struct front_request *req)
 {
-	if (req->step->kind == STEP_KIND_RUN && req->step->op == STEP_OP_BUNDLE)
+	if (req->step->kind == STEP_KIND_RUN && req->step->run_op == RUN_BUNDLE)
 		write_bundle(req);
 	else if (step_is_job(req->step->kind))
 		write_step(req);
-	else if (req->step->kind == STEP_KIND_DESCRIBE && req->step->op == STEP_OP_HEARTBEAT)
+	else if (req->step->kind == STEP_KIND_DESCRIBE && req->step->describe_op == DESCRIBE_HEARTBEAT)
 		heartbeat_answer(req);
 	else if (req->step->kind == STEP_KIND_DESCRIBE)
 		describe_step(req);

@@ -32,14 +32,15 @@ bool txn_fill_execute(struct group_txn *t, unsigned partition, struct step *step
 				      .connection = part->connection,
 				      .position = part->position,
 				      .stamp = part->stamp,
-				      .is_whole = !part->is_current,
-				      .op = (is_lockless ? STEP_OP_LOCKLESS : 0) | (part->is_long ? STEP_OP_LONG : 0)};
+				      .starts_over = !part->is_current,
+				      .flags = (is_lockless ? STEP_FLAG_LOCKLESS : 0) |
+					       (part->is_long ? STEP_FLAG_LONG : 0)};
 	if (part->is_current && partition_set_has(t->locked, partition))
-		step->op |= STEP_OP_SAME_KEYS;
+		step->flags |= STEP_FLAG_SAME_KEYS;
 	if (is_lockless && !t->has_written) {
 		part->pin = part->pin != 0 ? part->pin : txn_random(t);
 		step->id = (struct txn_id){.random = part->pin};
-		step->op |= STEP_OP_PINNED;
+		step->flags |= STEP_FLAG_PINNED;
 	}
 	if (!txn_fill_step(t, partition, locks ? 0 : t->count, step))
 		return false;
@@ -48,7 +49,7 @@ bool txn_fill_execute(struct group_txn *t, unsigned partition, struct step *step
 		step->claim.version = t->catalog->version;
 	}
 	if (!locks)
-		part->position = (step->is_whole ? 0 : part->position) + step->statement_count;
+		part->position = (step->starts_over ? 0 : part->position) + step->statement_count;
 	return true;
 }
 
@@ -79,7 +80,7 @@ static bool on_executed(struct group_txn *t, unsigned partition, struct step_rep
 	if (reply->status == STEP_STATUS_EVICTED) /* The partition has counted this replay. */
 		part->position = 0;
 	if (needs_writer(t, part, reply)) {
-		txn_commit_add_holder(&t->commit, partition); /* It may have ignored STEP_OP_LOCKLESS. */
+		txn_commit_add_holder(&t->commit, partition); /* It may have ignored STEP_FLAG_LOCKLESS. */
 		t->mode = GROUP_ON_WRITERS;
 		reply->status = STEP_STATUS_ABORTED;
 		return !t->commit.is_lockless;
@@ -105,7 +106,7 @@ static void release(struct group_txn *t, struct front_worker *worker, unsigned p
 		    uint64_t pin)
 {
 	const struct step step = {STEP_KIND_EXECUTE, .id.random = pin, .connection = connection,
-				  .op = STEP_OP_RELEASE | (pin != 0 ? STEP_OP_PINNED : 0)};
+				  .flags = STEP_FLAG_RELEASE | (pin != 0 ? STEP_FLAG_PINNED : 0)};
 	const struct step_sending sending = {worker, t->catalog, partition, &step,
 					     .deadline_ms = clock_coarse_ms() + CONN_POOL_IDLE_MS};
 	struct query_error error;

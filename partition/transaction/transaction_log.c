@@ -276,14 +276,14 @@ bool txn_fill_step(struct group_txn *t, unsigned partition, size_t count, struct
 {
 	bool is_verified = step->kind == STEP_KIND_OPEN && partition_set_has(t->replayed, partition);
 	bool may_skip = is_verified && t->mode == GROUP_ON_WRITERS && count == t->count && t->op.plan == NULL;
-	size_t first = step->kind == STEP_KIND_EXECUTE && !step->is_whole ? t->in[partition].sent : 0;
+	size_t first = step->kind == STEP_KIND_EXECUTE && !step->starts_over ? t->in[partition].sent : 0;
 	size_t from = 0;
 	uint64_t *key = may_skip ? find_only_key(t, partition, &from) : NULL;
 
 	step->router = t->catalog->self;
 	step->role = t->role;
 	if ((step->kind == STEP_KIND_PREPARE || step->kind == STEP_KIND_DECIDE) && locks_group(t))
-		step->op |= STEP_OP_BARRIER;
+		step->flags |= STEP_FLAG_BARRIER;
 	step->claim = t->in[partition].claim;
 	if (key != NULL && from == 0 && !step->claim.all) /* The partition keeps the earlier locks. */
 		step->claim = (struct partition_claim){.keys = key, .count = 1};

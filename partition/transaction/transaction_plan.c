@@ -110,12 +110,12 @@ static void put_step(void *arg, unsigned partition, struct buf *out)
 	memcpy(step.cluster_id, t->catalog->partitions[partition].cluster_id, sizeof(step.cluster_id));
 	partition_set_add(&t->parts, partition);
 	if (t->commit.is_lockless)
-		step.op = STEP_OP_LOCKLESS;
+		step.flags = STEP_FLAG_LOCKLESS;
 	else
 		txn_commit_add_holder(&t->commit, partition);
 	if (source->is_private && t->in[partition].is_current) {
 		step.kind = STEP_KIND_EXECUTE;
-		step.op = STEP_OP_LONG;
+		step.flags = STEP_FLAG_LONG;
 		step.connection = t->in[partition].connection;
 		step.position = t->in[partition].position;
 	}

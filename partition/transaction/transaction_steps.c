@@ -167,11 +167,11 @@ static void prepare_for_deadlock(struct group_txn *t, struct step *step)
 	if (step->kind > STEP_KIND_DECIDE || partition_set_count(t->commit.held) == 0)
 		return;
 	if (t->commit.keeps_locks)
-		step->op |= STEP_OP_KEEPS_LOCKS;
+		step->flags |= STEP_FLAG_KEEPS_LOCKS;
 	if (!step->may_wait)
 		return;
 	if (t->op.tries < TRIES_GIVING_WAY && !(t->commit.keeps_locks && t->has_shown_rows))
-		step->op |= STEP_OP_GIVES_WAY;
+		step->flags |= STEP_FLAG_GIVES_WAY;
 	if (t->commit.keeps_locks)
 		txn_watch_for_deadlock(t);
 }

@@ -81,7 +81,7 @@ static void fuzz_merge(const uint8_t *data, size_t size)
 /* This partition owns every key, so no payload may change its rows. */
 static void fuzz_intake(const uint8_t *data, size_t size)
 {
-	struct step step = {.router = 1, .claim.version = 1, .other_results = data, .other_results_len = size};
+	struct step step = {STEP_KIND_INTAKE, .router = 1, .claim.version = 1, .payload = {data, size}};
 	struct query_error error;
 	struct buf answer = {0};
 	struct query_conn *c;
@@ -93,8 +93,9 @@ static void fuzz_intake(const uint8_t *data, size_t size)
 	FUZZ_CHECK(conn_run(c, CATALOG_CREATE_SQL
 			    "CREATE TABLE t(k, v, PRIMARY KEY (k, v)); INSERT INTO t VALUES (1, 2), (3, 4);"
 			    "INSERT INTO _grizzly_tables VALUES ('t', 'partitioned', 'k'); BEGIN") == SQLITE_OK);
-	for (step.op = INTAKE_ROWS; step.op <= INTAKE_SWEEP; step.op++)
-		FUZZ_CHECK(intake_run(c, &step, &answer, &error) == QUERY_OK || size > 0 || step.op == INTAKE_ROWS);
+	for (step.intake_op = INTAKE_ROWS; step.intake_op <= INTAKE_SWEEP; step.intake_op++)
+		FUZZ_CHECK(intake_run(c, &step, &answer, &error) == QUERY_OK || size > 0 ||
+			   step.intake_op == INTAKE_ROWS);
 	FUZZ_CHECK(conn_ask(c, "SELECT sum(k + v) FROM t", NULL, &sum, &error) == QUERY_OK && sum == 10);
 	buf_fini(&answer);
 	query_conn_free(c);

@@ -232,7 +232,7 @@ static void fuzz_step(const uint8_t *data, size_t size)
 	}
 	buf_fini(&once);
 	buf_fini(&twice);
-	if (!step_reply_decode(&reply, data, size))
+	if (!step_reply_decode(&reply, size % STEP_KIND_COUNT, data, size))
 		return;
 	for (step_reply_open_rows(&reply, &rows); step_read_row(&rows, row, 2);)
 		;

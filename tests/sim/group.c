@@ -343,7 +343,7 @@ static void go_on(struct group *g, struct write *w)
 		w->has_opened = true;
 	}
 	while ((call.partition = txn_commit_next(c, &call.step)) != 0) {
-		call.step.op = c->is_lockless ? STEP_OP_LOCKLESS : 0;
+		call.step.flags = c->is_lockless ? STEP_FLAG_LOCKLESS : 0;
 		call.keys = call.step.kind <= STEP_KIND_DECIDE ? w->keys[call.partition] : 0;
 		if (c->phase == ROUND_OPENING && !c->is_ordered)
 			call.keys &= -call.keys; /* a stream learns its other keys later */

@@ -273,7 +273,7 @@ void capture_begin_part(struct query_conn *c, const struct step *step)
 	struct partition_set owners, empty;
 	size_t offset;
 
-	if (!c->capture->is_group || !(step->op & STEP_OP_BARRIER) || catalog == NULL)
+	if (!c->capture->is_group || !(step->flags & STEP_FLAG_BARRIER) || catalog == NULL)
 		return;
 	owners = catalog_owners(catalog);
 	if (!partition_set_has(owners, catalog->self) || !capture_begin_event(c->capture, NULL))
@@ -297,7 +297,7 @@ enum query_code capture_end_part(struct query_conn *c, const struct step *step, 
 	const unsigned parts = partition_set_count(step->participants);
 	struct capture *cp = c->capture;
 
-	if (!cp->is_group || parts < 2 || (step->op & STEP_OP_BARRIER))
+	if (!cp->is_group || parts < 2 || (step->flags & STEP_FLAG_BARRIER))
 		return capture_end_transaction(c, step->request_id, error);
 	if (capture_begin_event(cp, NULL)) {
 		const size_t offset = cp->buffer.tail.len;

@@ -4,9 +4,9 @@
 #include "common/partition/key_waits.h"
 #include "tests/unit/unit.h"
 
-static void put(struct buf *answer, uint64_t id, uint64_t holder, unsigned op)
+static void put(struct buf *answer, uint64_t id, uint64_t holder, unsigned flags)
 {
-	key_waits_put(answer, &(struct step){.id = {id, id}, .op = op}, holder);
+	key_waits_put(answer, &(struct step){.id = {id, id}, .flags = flags}, holder);
 }
 
 /* Returns a bit for each victim's id, and frees the answer. */
@@ -31,20 +31,20 @@ UNIT_TEST(each_cycle_loses_its_youngest_and_a_queue_loses_nobody)
 
 	UNIT_EQ(victims_of(&answer), 0);
 	for (size_t i = 0; i < sizeof(waits) / sizeof(*waits); i++)
-		put(&answer, waits[i][0], waits[i][1], STEP_OP_KEEPS_LOCKS);
+		put(&answer, waits[i][0], waits[i][1], STEP_FLAG_KEEPS_LOCKS);
 	UNIT_EQ(victims_of(&answer), 1 << 4 | 1 << 6);
 }
 
 UNIT_TEST(harm_counts_more_than_age)
 {
-	static const unsigned ops[] = {STEP_OP_GIVES_WAY | STEP_OP_KEEPS_LOCKS, STEP_OP_GIVES_WAY, STEP_OP_KEEPS_LOCKS,
-				       0};
+	static const unsigned flags[] = {STEP_FLAG_GIVES_WAY | STEP_FLAG_KEEPS_LOCKS, STEP_FLAG_GIVES_WAY,
+					 STEP_FLAG_KEEPS_LOCKS, 0};
 
 	for (size_t i = 0; i < 3; i++) {
 		struct buf answer = {0};
 
-		put(&answer, 1, 2, ops[i]);
-		put(&answer, 2, 1, ops[i + 1]);
+		put(&answer, 1, 2, flags[i]);
+		put(&answer, 2, 1, flags[i + 1]);
 		UNIT_EQ(victims_of(&answer), 1 << 1);
 	}
 }

@@ -56,7 +56,7 @@ UNIT_TEST(the_steps_of_a_transaction_keep_their_bytes)
 				     .role = AUTH_ADMIN,
 				     .may_wait = true,
 				     .timeout_ms = 100,
-				     .op = STEP_OP_BARRIER | STEP_OP_GIVES_WAY | STEP_OP_KEEPS_LOCKS,
+				     .flags = STEP_FLAG_BARRIER | STEP_FLAG_GIVES_WAY | STEP_FLAG_KEEPS_LOCKS,
 				     .statements = &statement,
 				     .statement_count = 1,
 				     .marks = {(const uint8_t *)"mk", 2}};
@@ -64,7 +64,7 @@ UNIT_TEST(the_steps_of_a_transaction_keep_their_bytes)
 				    .stamp = 0x12,          .request_id = "id",      .fingerprint = {0xf1},
 				    .other_results = "res", .other_results_len = 3};
 
-	check_step(&(struct step){STEP_KIND_OPEN, .op = STEP_OP_LOCKLESS, .query = "{}", .query_len = 2},
+	check_step(&(struct step){STEP_KIND_OPEN, .flags = STEP_FLAG_LOCKLESS, .query = "{}", .query_len = 2},
 		   "477a53746570000100000000000000000000000000000000000000"
 		   "0000000000000000000000000000000000000000010000007b7d");
 	check_step(&prepare,
@@ -86,13 +86,16 @@ UNIT_TEST(the_steps_of_a_transaction_keep_their_bytes)
 
 UNIT_TEST(the_step_execute_keeps_its_bytes)
 {
-	const struct step execute = {STEP_KIND_EXECUTE, .connection = 0x21, .position = 0x22, .is_whole = true,
-				     .op = STEP_OP_LONG | STEP_OP_RELEASE | STEP_OP_SAME_KEYS | STEP_OP_PINNED};
+	const struct step execute = {STEP_KIND_EXECUTE, .connection = 0x21, .position = 0x22, .starts_over = true,
+				     .flags =
+					 STEP_FLAG_LONG | STEP_FLAG_RELEASE | STEP_FLAG_SAME_KEYS | STEP_FLAG_PINNED};
 	struct step *decoded = round_trip(&execute, "477a5374657000010000000c0000000000000000000000000000"
 						    "0000000000000000000000000000000040210000221e000000");
 
 	UNIT_EQ(decoded->connection, 0x21);
 	UNIT_EQ(decoded->position, 0x22);
+	CU_ASSERT(decoded->starts_over);
+	CU_ASSERT(decoded->copied_hash == 0 && decoded->keep_ms == 0 && !decoded->is_whole && !decoded->is_rejoin);
 	free(decoded);
 }
 
@@ -103,6 +106,8 @@ UNIT_TEST(the_steps_of_a_cut_keep_their_bytes)
 						"00000000000000000000000000000000400012003100000000");
 
 	UNIT_EQ(decoded->keep_ms, 0x31);
+	CU_ASSERT(decoded->is_whole);
+	CU_ASSERT(decoded->position == 0 && !decoded->starts_over && !decoded->is_rejoin);
 	free(decoded);
 	check_step(&(struct step){STEP_KIND_CLOCK, .keep_ms = 0x31},
 		   "477a537465700001000000080000000000000000000000000000"
@@ -114,42 +119,45 @@ UNIT_TEST(the_steps_of_a_cut_keep_their_bytes)
 
 UNIT_TEST(the_steps_with_operations_keep_their_bytes)
 {
-	check_step(&(struct step){STEP_KIND_RUN, .op = 1, .other_results = "steps", .other_results_len = 5},
+	check_step(&(struct step){STEP_KIND_RUN, .run_op = RUN_BUNDLE, .bundled_steps = {(const uint8_t *)"steps", 5}},
 		   "477a5374657000010000000600000000000000000000000000000000"
 		   "00000000000000000000000000000000000000010000057374657073");
-	check_step(&(struct step){STEP_KIND_RUN, .op = STEP_OP_REPAIR},
+	check_step(&(struct step){STEP_KIND_RUN, .run_op = RUN_REPAIR},
 		   "477a537465700001000000060000000000000000000000000000"
 		   "00000000000000000000000000000000000000000002000000");
-	check_step(&(struct step){STEP_KIND_RUN, .op = STEP_OP_HEARTBEAT},
+	check_step(&(struct step){STEP_KIND_RUN, .run_op = RUN_HEARTBEAT},
 		   "477a537465700001000000060000000000000000000000000000"
 		   "00000000000000000000000000000000000000000003000000");
-	check_step(&(struct step){STEP_KIND_RUN, .op = STEP_OP_WAITS},
+	check_step(&(struct step){STEP_KIND_RUN, .run_op = RUN_WAITS},
 		   "477a537465700001000000060000000000000000000000000000"
 		   "00000000000000000000000000000000000000000004000000");
-	check_step(&(struct step){STEP_KIND_DESCRIBE, .op = 1}, "477a5374657000010000000b0000000000000000000000000000"
-								"00000000000000000000000000000000000000000001000000");
-	check_step(&(struct step){STEP_KIND_DESCRIBE, .op = STEP_OP_REPAIR},
+	check_step(&(struct step){STEP_KIND_DESCRIBE, .describe_op = DESCRIBE_ASKS_OTHERS},
+		   "477a5374657000010000000b0000000000000000000000000000"
+		   "00000000000000000000000000000000000000000001000000");
+	check_step(&(struct step){STEP_KIND_DESCRIBE, .describe_op = DESCRIBE_REPAIR},
 		   "477a5374657000010000000b0000000000000000000000000000"
 		   "00000000000000000000000000000000000000000002000000");
-	check_step(
-	    &(struct step){STEP_KIND_DESCRIBE, .op = STEP_OP_HEARTBEAT, .other_results = "id", .other_results_len = 2},
-	    "477a5374657000010000000b000000000000000000000000000000"
-	    "0000000000000000000000000000000000000000030000026964");
-	check_step(&(struct step){STEP_KIND_DESCRIBE, .op = 4, .other_results = "SHOW", .other_results_len = 4},
+	check_step(&(struct step){STEP_KIND_DESCRIBE, .describe_op = DESCRIBE_HEARTBEAT,
+				  .sender_cluster_id = {(const uint8_t *)"id", 2}},
+		   "477a5374657000010000000b000000000000000000000000000000"
+		   "0000000000000000000000000000000000000000030000026964");
+	check_step(&(struct step){STEP_KIND_DESCRIBE, .describe_op = DESCRIBE_QUERIES,
+				  .admin_sql = {(const uint8_t *)"SHOW", 4}},
 		   "477a5374657000010000000b00000000000000000000000000000000"
 		   "000000000000000000000000000000000000000400000453484f57");
-	check_step(
-	    &(struct step){STEP_KIND_INTAKE, .op = 5, .is_rejoin = true, .other_results = "at", .other_results_len = 2},
-	    "477a53746570000100000005000000000000000000000000000000"
-	    "0000000000000000000000000000004000000000050000026174");
-	check_step(
-	    &(struct step){STEP_KIND_FEED, .op = 9, .keep_ms = 0x31, .other_results = "at", .other_results_len = 2},
-	    "477a5374657000010000000d000000000000000000000000000000"
-	    "0000000000000000000000000000000000000031090000026174");
+	check_step(&(struct step){STEP_KIND_INTAKE, .intake_op = INTAKE_SWEEP, .is_rejoin = true,
+				  .payload = {(const uint8_t *)"at", 2}},
+		   "477a53746570000100000005000000000000000000000000000000"
+		   "0000000000000000000000000000004000000000050000026174");
+	check_step(&(struct step){STEP_KIND_FEED, .feed_op = FEED_STEP_SINKS, .keep_ms = 0x31,
+				  .payload = {(const uint8_t *)"at", 2}},
+		   "477a5374657000010000000d000000000000000000000000000000"
+		   "0000000000000000000000000000000000000031090000026174");
 }
 
 /* Decodes the reply into *decoded, for step_reply_fini(). */
-static void check_reply(const struct step_reply *reply, struct step_reply *decoded, const char *expected)
+static void check_reply(enum step_kind kind, const struct step_reply *reply, struct step_reply *decoded,
+			const char *expected)
 {
 	struct buf bytes = {0};
 
@@ -157,7 +165,7 @@ static void check_reply(const struct step_reply *reply, struct step_reply *decod
 	for (size_t i = 0; i < reply->result_count; i++)
 		step_result_encode(&bytes, &reply->results[i]);
 	check_bytes(&bytes, expected);
-	CU_ASSERT_FATAL(step_reply_decode(decoded, bytes.data, bytes.len));
+	CU_ASSERT_FATAL(step_reply_decode(decoded, kind, bytes.data, bytes.len));
 	buf_fini(&bytes);
 }
 
@@ -170,15 +178,19 @@ UNIT_TEST(replies_keep_their_bytes)
 	const struct step_reply failed = {STEP_STATUS_FAILED, {QUERY_CONFLICT, 1, .message = "no"}, .can_go_on = true};
 	struct step_reply decoded;
 
-	check_reply(&prepared, &decoded,
+	check_reply(STEP_KIND_PREPARE, &prepared, &decoded,
 		    "477a446f6e65000101000000000000000200000000000000000000110000"
 		    "010011303330303030303030303030303030300000010002000200000172");
 	UNIT_EQ(decoded.copied_hash, 0x11);
+	UNIT_EQ(decoded.connection, 0);
 	step_reply_fini(&decoded);
-	check_reply(&executed, &decoded, "477a446f6e65000100000000000000000000000000000000000000210000010001000161");
+	check_reply(STEP_KIND_EXECUTE, &executed, &decoded,
+		    "477a446f6e65000100000000000000000000000000000000000000210000010001000161");
 	UNIT_EQ(decoded.connection, 0x21);
+	UNIT_EQ(decoded.copied_hash, 0);
 	step_reply_fini(&decoded);
-	check_reply(&failed, &decoded, "477a446f6e650001000000000000000000000000000000000101000005000200036e6f0000");
+	check_reply(STEP_KIND_OPEN, &failed, &decoded,
+		    "477a446f6e650001000000000000000000000000000000000101000005000200036e6f0000");
 	UNIT_STR_EQ(decoded.error.message, "no");
 	step_reply_fini(&decoded);
 }

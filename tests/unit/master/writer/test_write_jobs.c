@@ -189,7 +189,7 @@ UNIT_TEST(a_failed_open_keeps_its_keys_locked_unless_it_is_lockless)
 
 	UNIT_EQ(step_refuse(&step, &facts, STEP_STATUS_FAILED).stores, STORED_OPEN);
 
-	step.op = STEP_OP_LOCKLESS;
+	step.flags = STEP_FLAG_LOCKLESS;
 	facts.is_locked = true;
 	CU_ASSERT(step_judge(&step, &facts).runs);
 	UNIT_EQ(step_refuse(&step, &facts, STEP_STATUS_FAILED).stores, STORED_NOTHING);

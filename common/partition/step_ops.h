@@ -1,0 +1,69 @@
+/*
+ * step_ops.h - the flags of a transaction's steps, and the operations of the steps `run`, `describe`, `intake` and
+ * `feed`. All these numbers are part of the protocol between partitions: add, never renumber.
+ */
+#ifndef GRIZZLY_COMMON_PARTITION_STEP_OPS_H
+#define GRIZZLY_COMMON_PARTITION_STEP_OPS_H
+
+/* The flags of `open`, `prepare`, `decide` and `execute`. Release 0.3.0 ignores them, and refuses `execute`. */
+enum step_flag {
+	STEP_FLAG_LOCKLESS = 1,  /* the transaction takes no locks before it commits */
+	STEP_FLAG_LONG = 2,      /* `execute` needs a slow-query thread */
+	STEP_FLAG_RELEASE = 4,   /* `execute` only releases the connection */
+	STEP_FLAG_SAME_KEYS = 8, /* the connection's earlier steps have claimed all keys of this one */
+	STEP_FLAG_PINNED = 16,   /* the partition keeps the snapshot of `execute` under `id`, for replays */
+	STEP_FLAG_BARRIER = 32,  /* of `prepare` and `decide`: the transaction locks everything in all partitions */
+	/* Of a step whose transaction has locks. Release 0.4.0 ignores them. */
+	STEP_FLAG_GIVES_WAY = 64,    /* the transaction is a preferred victim in a deadlock */
+	STEP_FLAG_KEEPS_LOCKS = 128, /* see txn_commit.keeps_locks */
+};
+
+/* The operations of `run`. Even an outdated or displaced partition sends and executes repairs and heartbeats. */
+enum run_op {
+	RUN_STATEMENTS,
+	RUN_BUNDLE,    /* executes bundled_steps with one commit (partition/router/send.h) */
+	RUN_REPAIR,    /* runs statements that bring the catalog up to date */
+	RUN_HEARTBEAT, /* stores the marks that heartbeats have brought */
+	RUN_WAITS,     /* returns the steps that wait for locks (key_waits.h). Release 0.4.0 returns none */
+};
+
+/* The operations of `describe` (partition/router/describe.h), with the same rule for repairs and heartbeats. */
+enum describe_op {
+	DESCRIBE_SELF,        /* returns the partition's description */
+	DESCRIBE_ASKS_OTHERS, /* fails unless the receiver reaches all members of its catalog */
+	DESCRIBE_REPAIR,      /* as DESCRIBE_SELF, but an outdated partition reports no error */
+	DESCRIBE_HEARTBEAT,   /* see partition/router/heartbeat.c */
+	DESCRIBE_QUERIES,     /* executes admin_sql, a statement for gateway/queries.c */
+};
+
+/* The operations of `intake` (partition/participant/intake.h), and their payloads. */
+enum intake_op {
+	INTAKE_FOUND, /* nothing. A plain cluster becomes a group of one */
+	INTAKE_JOIN,  /* one byte. An empty cluster prepares to be the partition of that number */
+	/* Only the latest sender may send the rest. For a cluster that is joining, the term must be that of INTAKE_JOIN. */
+	INTAKE_LEAVE,  /* nothing. A cluster that is joining becomes empty again */
+	INTAKE_SCRIPT, /* SQL and a NUL, for a cluster that is joining */
+	/* A blob of receipts, each three blobs: id with a NUL, fingerprint, response. Then inserts and deletes as in the
+	 * change feed. The answer is the time that it took, a u32 of microseconds. */
+	INTAKE_ROWS,
+	/* A position of moved_rows.h. It deletes some of the rows after it that this partition does not own. The answer is
+	 * a u32, the number of deleted rows, then the next position unless all is done. */
+	INTAKE_SWEEP,
+};
+
+/* The operations of `feed` (partition/feed/group_feed.h). Each answer begins with a feed_head. A step with an id runs
+ * at that pinned snapshot, and keeps it for keep_ms. */
+enum feed_step_op {
+	FEED_STEP_HEAD,     /* with a cursor, it fails with GONE unless the local feed continues there */
+	FEED_STEP_EVENTS,   /* the same, and returns rows for merge_supply() */
+	FEED_STEP_NOTIFY,   /* tells partition 1 that the sender has new events */
+	FEED_STEP_PROGRESS, /* returns the merge's error as a blob, and its state */
+	FEED_STEP_PIN,      /* pins the current snapshot */
+	FEED_STEP_ROWS,     /* takes a table's index and a position; returns the next position, and blobs of inserts */
+	FEED_STEP_CHECK,    /* fails with CONFLICT if a node runs an older release */
+	FEED_STEP_START,    /* the local feed becomes part of the group's */
+	FEED_STEP_STOP,
+	FEED_STEP_SINKS, /* notifies too, and returns the names of the sinks as a JSON array */
+};
+
+#endif
