@@ -117,7 +117,7 @@ static void reply_to_cancel(struct inquiry *q, const char *warning)
 	else
 		query_error_set(&outcome, outcomes[q->result].code, "%s", outcomes[q->result].message);
 	http_request_put_client(q->req->http, by, sizeof(by));
-	audit_write(q->req->worker->frontend->options.node_id, "cancel query", q->statement.address, by,
+	audit_write(q->req->worker->frontend->options.node_id, "cancel query", q->statement.query_id, by,
 		    outcome.code == QUERY_OK ? "ok" : outcome.message);
 	if (outcome.code == QUERY_OK)
 		show_message(q->req, outcome.message);
@@ -372,7 +372,7 @@ void queries_answer(struct front_request *req)
 	buf_puts(&q->rows, "[");
 	q->began_ms = clock_mono_ms();
 	q->partition = catalog != NULL && partition_set_has(catalog->members, catalog->self) ? catalog->self : 0;
-	q->id = hex_parse((uint8_t *)&q->id, sizeof(q->id), q->statement.address) ? be64toh(q->id) : 0;
+	q->id = hex_parse((uint8_t *)&q->id, sizeof(q->id), q->statement.query_id) ? be64toh(q->id) : 0;
 	if (http_request_header(req->http, LOCAL_HEADER) == NULL)
 		ask_others(q, &s, catalog);
 	answer_here(q, req->worker);

@@ -206,9 +206,9 @@ static enum query_code prepare_sink_removal(struct write *w, struct query_error 
 
 	if (admin_sql_parse(w->req->query, &statement, error) != QUERY_OK)
 		return error->code;
-	sink_table_put_removal(&w->sql, statement.address);
+	sink_table_put_removal(&w->sql, statement.sink);
 	buf_put_u8(&w->sql, '\0');
-	w->sink = strdup(statement.address);
+	w->sink = strdup(statement.sink);
 	w->job.trusted_sql = (const char *)w->sql.data;
 	w->job.is_patient = true;
 	rows = w->sink != NULL && !w->sql.failed ? sink_table_read(w->req->worker->conn->db, NULL, &em) : NULL;

@@ -49,8 +49,8 @@ static enum admin_kind kind_of(const struct query_statement *s, struct sql_lexer
 	return ADMIN_NONE;
 }
 
-/* An address without quotes is not an SQL token: it extends to the next white space, comma or semicolon. */
-static bool take_address(struct sql_lexer *l, struct admin_statement *out)
+/* An address is not an SQL token, so an argument without quotes extends to the next white space, comma or semicolon. */
+static bool take_argument(struct sql_lexer *l, char out[ADMIN_ARGUMENT_MAX])
 {
 	const char *start = sql_skip_space(l->p, l->end), *p = start;
 	bool is_quoted = p < l->end && (*p == '\'' || *p == '"');
@@ -60,11 +60,10 @@ static bool take_address(struct sql_lexer *l, struct admin_statement *out)
 	else if (start > l->p || start[-1] == ',')
 		while (p < l->end && *p != ';' && *p != ',' && sql_skip_white(p, l->end) == p)
 			p++;
-	if (p == NULL || p - start - 2 * is_quoted >= ADMIN_ADDRESS_MAX)
+	if (p == NULL || p - start - 2 * is_quoted >= ADMIN_ARGUMENT_MAX)
 		return false;
 	l->p = p;
-	return snprintf(out->address, sizeof(out->address), "%.*s", (int)(p - start) - 2 * is_quoted,
-			start + is_quoted) > 0;
+	return snprintf(out, ADMIN_ARGUMENT_MAX, "%.*s", (int)(p - start) - 2 * is_quoted, start + is_quoted) > 0;
 }
 
 static bool is_host_and_port(const char *address)
@@ -81,14 +80,14 @@ static bool is_host_and_port(const char *address)
 /* Appends the addresses to joined, unless that is NULL. */
 static bool take_list(struct sql_lexer *l, struct buf *joined)
 {
-	struct admin_statement one;
+	char address[ADMIN_ARGUMENT_MAX];
 	unsigned count = 0;
 
 	do {
-		if (++count > LIST_MAX || !take_address(l, &one) || !is_host_and_port(one.address))
+		if (++count > LIST_MAX || !take_argument(l, address) || !is_host_and_port(address))
 			return false;
 		if (joined != NULL)
-			buf_printf(joined, "%s%s", count > 1 ? "," : "", one.address);
+			buf_printf(joined, "%s%s", count > 1 ? "," : "", address);
 	} while (sql_take_mark(l, ','));
 	return true;
 }
@@ -103,16 +102,21 @@ void admin_sql_put_addresses(struct buf *out, const struct admin_statement *s)
 static bool take_arguments(struct sql_lexer *l, struct admin_statement *out)
 {
 	if (strncmp(syntax[out->kind].arguments, " number", strlen(" number")) == 0) {
+		char digits[ADMIN_ARGUMENT_MAX];
 		uint64_t number;
 
-		if (!take_address(l, out) || !integer_parse(out->address, 0, INT32_MAX, &number))
+		if (!take_argument(l, digits) || !integer_parse(digits, 0, INT32_MAX, &number))
 			return false;
 		out->partition = (unsigned)number;
 		out->is_confirmed = out->kind == ADMIN_ABANDON_PARTITION && sql_take(l, "CONFIRM");
 		if (out->kind != ADMIN_ALTER_PARTITION || !sql_take(l, "ADDRESS"))
 			return out->kind != ADMIN_ALTER_PARTITION;
+	} else if (out->kind == ADMIN_REMOVE_SINK) {
+		return take_argument(l, out->sink);
+	} else if (out->kind == ADMIN_CANCEL_QUERY) {
+		return take_argument(l, out->query_id);
 	} else if (out->kind != ADMIN_ADD_PARTITION) {
-		return syntax[out->kind].arguments[0] == '\0' || take_address(l, out);
+		return syntax[out->kind].arguments[0] == '\0' || take_argument(l, out->address);
 	}
 	out->list = l->p;
 	out->list_end = l->end;

@@ -17,7 +17,7 @@
 
 #include "common/api/request.h"
 
-#define ADMIN_ADDRESS_MAX 272 /* a name of 253 characters, a port and the NUL */
+#define ADMIN_ARGUMENT_MAX 272 /* a name of 253 characters, a port and the NUL */
 
 enum admin_kind {
 	ADMIN_NONE,
@@ -44,13 +44,15 @@ enum admin_kind {
 };
 
 struct admin_statement {
-	enum admin_kind kind;            /* ADMIN_NONE: the request is SQLite's */
-	bool readonly;                   /* of ADD */
-	char address[ADMIN_ADDRESS_MAX]; /* of ADD and REMOVE; or the sink's name, or the query's id */
-	unsigned partition;              /* of ALTER, REMOVE and ABANDON PARTITION */
-	bool is_confirmed;               /* of ABANDON PARTITION */
-	bool is_everywhere;              /* START FEED ON ALL PARTITIONS */
-	const char *list, *list_end;     /* of ADD and ALTER PARTITION: the addresses, in the request's text */
+	enum admin_kind kind;              /* ADMIN_NONE: the request is SQLite's */
+	bool readonly;                     /* of ADD */
+	char address[ADMIN_ARGUMENT_MAX];  /* of ADD and REMOVE REPLICA */
+	char sink[ADMIN_ARGUMENT_MAX];     /* of REMOVE SINK */
+	char query_id[ADMIN_ARGUMENT_MAX]; /* of CANCEL QUERY */
+	unsigned partition;                /* of ALTER, REMOVE and ABANDON PARTITION */
+	bool is_confirmed;                 /* of ABANDON PARTITION */
+	bool is_everywhere;                /* START FEED ON ALL PARTITIONS */
+	const char *list, *list_end;       /* of ADD and ALTER PARTITION: the addresses, in the request's text */
 };
 
 /* QUERY_OK: *out says which. QUERY_BAD_REQUEST: it is one of these, but wrong or not alone; *error says why. */

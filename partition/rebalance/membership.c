@@ -89,7 +89,7 @@ static enum query_code check_number(struct change *c)
 /* The group's token is sent to these addresses. */
 static enum query_code check_allowed(struct change *c)
 {
-	char address[ADMIN_ADDRESS_MAX], token[REMOTE_TOKEN_MAX];
+	char address[ADMIN_ARGUMENT_MAX], token[REMOTE_TOKEN_MAX];
 	struct errmsg em = {0};
 
 	for (const char *p = c->addresses; *p != '\0'; p += *p == ',') {

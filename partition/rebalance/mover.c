@@ -310,7 +310,7 @@ static void run_job(struct mover *m)
 							      [ADMIN_STOP_REBALANCE] = "stop rebalance",
 							      [ADMIN_REBALANCE_PARTITIONS] = "rebalance partitions"};
 	const struct admin_statement s = *m->job->statement; /* the job may be answered and freed before it ends */
-	char message[ERRMSG_TEXT_MAX] = "", detail[ERRMSG_TEXT_MAX], by[AUDIT_BY_MAX];
+	char message[ERRMSG_TEXT_MAX] = "", detail[ERRMSG_TEXT_MAX], by[AUDIT_BY_MAX], number[16] = "";
 	struct roles_view view;
 	struct buf addresses = {0};
 	enum query_code code;
@@ -327,8 +327,9 @@ static void run_job(struct mover *m)
 	if (code == QUERY_OK && s.list != NULL && m->f->options.share_tokens != NULL)
 		m->f->options.share_tokens(m->f->options.arg);
 	log_info("partitions: %s: %s", actions[s.kind], code == QUERY_OK ? message : m->error.message);
-	snprintf(detail, sizeof(detail), "%s%s%s", s.address, s.partition != 0 && s.list != NULL ? " " : "",
-		 addresses.failed ? "" : (const char *)addresses.data);
+	if (s.kind == ADMIN_ALTER_PARTITION || s.kind == ADMIN_REMOVE_PARTITION)
+		snprintf(number, sizeof(number), "%u%s", s.partition, s.list != NULL ? " " : "");
+	snprintf(detail, sizeof(detail), "%s%s", number, addresses.failed ? "" : (const char *)addresses.data);
 	audit_write(m->f->options.node_id, actions[s.kind], detail, by, code == QUERY_OK ? "ok" : m->error.message);
 	log_set_request_id(NULL);
 	buf_fini(&addresses);

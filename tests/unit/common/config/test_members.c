@@ -243,9 +243,9 @@ static void the_clusters_own_statements_are_told_from_sql(void)
 	check_sql("STOP FEED", ADMIN_STOP_FEED, "", false);
 	check_sql("SHOW FEED", ADMIN_SHOW_FEED, "", false);
 	check_sql("ADD PARTITION a-b.c:1,[::1]:65535 , 'h:2';", ADMIN_ADD_PARTITION, "", false);
-	check_sql("alter partition 2 address h:1", ADMIN_ALTER_PARTITION, "2", false);
-	check_sql("REMOVE PARTITION 12", ADMIN_REMOVE_PARTITION, "12", false);
-	check_sql("abandon partition 3 confirm;", ADMIN_ABANDON_PARTITION, "3", false);
+	check_sql("alter partition 2 address h:1", ADMIN_ALTER_PARTITION, "", false);
+	check_sql("REMOVE PARTITION 12", ADMIN_REMOVE_PARTITION, "", false);
+	check_sql("abandon partition 3 confirm;", ADMIN_ABANDON_PARTITION, "", false);
 	check_sql("REBALANCE PARTITIONS", ADMIN_REBALANCE_PARTITIONS, "", false);
 	check_sql("ALTER TABLE partition PARTITION BY (a)", ADMIN_NONE, "", false);
 	check_sql("START TRANSACTION", ADMIN_NONE, "", false);
@@ -253,6 +253,21 @@ static void the_clusters_own_statements_are_told_from_sql(void)
 	check_sql("ADD COLUMN x", ADMIN_NONE, "", false);
 	check_sql("SHOW", ADMIN_NONE, "", false);
 	check_sql("SELECT 1; SHOW REPLICAS", ADMIN_NONE, "", false); /* SQLite says what it thinks of it */
+}
+
+static void each_argument_has_its_own_field(void)
+{
+	struct admin_statement s;
+	struct query_error error;
+
+	UNIT_EQ(parse("{\"sql\":\"REMOVE SINK audit\"}", &s, &error), QUERY_OK);
+	UNIT_STR_EQ(s.sink, "audit");
+	UNIT_STR_EQ(s.address, "");
+	UNIT_EQ(parse("{\"sql\":\"CANCEL QUERY '1f'\"}", &s, &error), QUERY_OK);
+	UNIT_STR_EQ(s.query_id, "1f");
+	UNIT_STR_EQ(s.address, "");
+	UNIT_EQ(parse("{\"sql\":\"REMOVE PARTITION 12\"}", &s, &error), QUERY_OK);
+	UNIT_EQ(s.partition, 12);
 }
 
 static void wrong_statements_are_refused(void)
@@ -455,6 +470,7 @@ static const struct unit_test tests[] = {
     {"cut_bytes_are_bad", cut_bytes_are_bad},
     {"states_have_names", states_have_names},
     {"the_clusters_own_statements_are_told_from_sql", the_clusters_own_statements_are_told_from_sql},
+    {"each_argument_has_its_own_field", each_argument_has_its_own_field},
     {"wrong_statements_are_refused", wrong_statements_are_refused},
     {"an_address_names_its_node_or_gets_the_next_number", an_address_names_its_node_or_gets_the_next_number},
     {"wrong_addresses_are_refused", wrong_addresses_are_refused},
