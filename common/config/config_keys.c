@@ -68,13 +68,14 @@ const struct config_key config_keys[] = {
     {"http", "cors_origins", CONFIG_COMMON | CONFIG_RELOAD, OTHER(config_origins, http.cors),
      "The origins whose web pages may access the database (CORS), such as `[\"https://app.example.org\"]`, or "
      "`\"*\"` for all."},
-    {"archive", "dir", CONFIG_COMMON, OTHER(config_path, archive.dir),
-     "The directory in which the master archives the write-ahead log for point-in-time recovery. All nodes should "
-     "share it. The path is relative to the data directory. Without this setting or `archive.url`, nothing is "
-     "archived."},
     {"archive", "url", CONFIG_COMMON, OTHER(config_bucket, archive.url),
      "The S3 bucket and prefix that receive the write-ahead log and regular backups, such as "
-     "`s3://backups/shop`. It cannot be combined with `archive.dir`."},
+     "`s3://backups/shop`. This is the recommended way to back up a cluster. Without this setting or `archive.dir`, "
+     "nothing is archived."},
+    {"archive", "dir", CONFIG_COMMON, OTHER(config_path, archive.dir),
+     "A directory in which the master archives the write-ahead log if you have no bucket. You must then make the "
+     "backups yourself. All nodes should share it. The path is relative to the data directory. It cannot be combined "
+     "with `archive.url`."},
     {"remote", "nodes", CONFIG_COMMON | CONFIG_MAY_DIFFER | CONFIG_OWN, LIST(config_nodes, remote.nodes),
      "The nodes of other clusters that federated queries may access, each with its token file: `{\"host:port\": "
      "{\"token_file\": \"path\", \"tls\": {\"ca_file\": \"path\"}}}`. Host and port may contain `*`. `tls` enables "
