@@ -12,7 +12,8 @@
 #include "common/partition/step_ops.h"
 
 #define STEP_COPIES_DIFFER                                                                                             \
-	"this write gives a copied table different rows in different partitions; make it depend only on copied tables"
+	"this write gives a reference table different rows in different partitions; make it depend only on "           \
+	"reference tables"
 
 enum step_kind {
 	STEP_KIND_OPEN,     /* takes the locks, runs the statements, and rolls them back */

@@ -183,7 +183,8 @@ static enum query_code apply_rows(struct intake *in)
 		(long long)in->catalog->version, (long long)in->catalog->version) != QUERY_OK)
 		return in->error->code;
 	if (filled < 0)
-		return query_error_set(in->error, QUERY_GONE, "a write to a copied table has changed the moved rows");
+		return query_error_set(in->error, QUERY_GONE,
+				       "a write to a reference table has changed the moved rows");
 	authorizer_enter(&in->c->authorizer, AUTHORIZER_TRUSTED);
 	for (feed_decoder_start(&d, in->payload.p, in->payload.left); rc == SQLITE_OK && feed_decoder_next(&d);)
 		if (d.op == FEED_TABLE)

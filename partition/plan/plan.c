@@ -172,7 +172,7 @@ static enum query_code plan_vacuum(struct planner *p, struct statement_plan *pla
 	error->code = QUERY_OK;
 	if (partition_set_count(p->catalog->members) > 1)
 		schema_refuse(p->conn, error,
-			      "SELECT format('VACUUM would renumber the rows of the copied table \"%%s\" in this "
+			      "SELECT format('VACUUM would renumber the rows of the reference table \"%%s\" in this "
 			      "partition alone; create an index on that table first', name) FROM _grizzly_tables t "
 			      "WHERE kind = 'copied' AND NOT EXISTS (SELECT 1 FROM pragma_index_list(t.name) "
 			      "WHERE name <> '" BUILT_INDEX_UNFINISHED "') "

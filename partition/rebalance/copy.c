@@ -223,7 +223,8 @@ static enum query_code send_slice(struct mover *m, struct copy *copy, size_t row
 	conn_rollback(m->conn);
 	if (code != QUERY_OK || mover_send(m, copy->catalog, copy->targets, INTAKE_ROWS, copy->slices) != QUERY_OK)
 		return m->error.code;
-	mover_report(m, s->rows, 0, "sending %s: %" PRIu64 "%%", copy->kind == TABLE_COPIED ? "copied tables" : "rows",
+	mover_report(m, s->rows, 0, "sending %s: %" PRIu64 "%%",
+		     copy->kind == TABLE_COPIED ? "reference tables" : "rows",
 		     MIN(99, 100 * copy->scanned / (copy->total + 1)));
 	return QUERY_OK;
 }
