@@ -120,5 +120,6 @@ def a_read_is_refused_if_its_client_would_leave_first(c):
     assert c.client().request("POST", "/query", json.dumps({"sql": report}), headers=impatient).value == 20000
     with c.open_query(ENDLESS + "SELECT max(n) FROM c"), c.open_query(ENDLESS + "SELECT min(n) FROM c"):
         await_queries(c, 2)
-        assert statuses(impatient) == [429, 429]
+        # SHOW QUERIES lists a read before it has reached the slow pool, whose load decides.
+        c.wait(lambda: statuses(impatient) == [429, 429], 10, "both reads to be refused")
         assert statuses({}) == [200, 200]
