@@ -72,7 +72,7 @@ export function create(partition) {
 
   const element = html('div', {},
     html('div', {class: 'title'}, html('h1', {}, 'Load'), html('label', {}, 'The last ', span)), content,
-    note('The nodes of one host. Percentiles are those of the slowest node’s successful requests. ',
+    note('The nodes of one host. Percentiles are estimates, for the slowest node’s successful requests. ',
       'A vertical line is a failover or switchover. Times are UTC.'));
   return {element, refresh, intervalMs: 2500, isPerPartition: true};
 }

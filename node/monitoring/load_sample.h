@@ -6,7 +6,8 @@
 
 #include "common/base/timings.h"
 
-/* Percentiles are interpolated within the histogram's buckets; 0: there was no such request. */
+/* Percentiles are interpolated within the histogram's buckets. Above its last bound, they are the mean of the requests
+ * there. 0: there was no such request. */
 struct load_sample {
 	uint64_t reads, writes, forwarded;
 	uint64_t p50_us, p99_us; /* of all these requests */
