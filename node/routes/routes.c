@@ -69,6 +69,8 @@ static void on_status(void *arg, struct http_request *req)
 	struct buf body = {0};
 
 	status_put_json(&body, arg, frontend_get_catalog(req));
+	/* Not in the body, which another partition may relay after fetching it with its own token. */
+	http_reply_add_header(req, "Grizzly-Role", auth_role_name(http_request_role(req)));
 	http_reply(req, 200, "application/json", &body);
 }
 
