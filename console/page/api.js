@@ -25,6 +25,12 @@ export async function request(path, {headers, byUser, ...options}) {
   throw new ApiError(await response.json().catch(() => unreachable));
 }
 
+// The node's status, with the role of the token as tokenRole. A node of release 0.4.0 does not name the role.
+export async function getStatus() {
+  const response = await request('/status', {signal: AbortSignal.timeout(REPORT_TIMEOUT_MS)});
+  return {...await response.json(), tokenRole: response.headers.get('Grizzly-Role') ?? 'admin'};
+}
+
 export async function get(path, timeoutMs = REPORT_TIMEOUT_MS) {
   return (await request(path, {signal: AbortSignal.timeout(timeoutMs)})).json();
 }

@@ -1,6 +1,6 @@
 // backups.js - the page with the backups and the times that can be restored, from GET /archive.
-import {get} from './api.js';
-import {banner, button, grouped, html, note, numberCell, size, table, update, withCode} from './dom.js';
+import {get, getStatus} from './api.js';
+import {banner, button, grouped, html, note, numberCell, report, size, update, withCode} from './dom.js';
 import {askAll} from './group.js';
 
 const ARCHIVE_TIMEOUT_MS = 35e3;
@@ -25,6 +25,24 @@ function commonRanges(parts) {
   }).reduce((common, ranges) => common.flatMap(a => ranges.map(b => [Math.max(a[0], b[0]), Math.min(a[1], b[1])])).filter(([from, to]) => from <= to));
 }
 
+const shellWord = text => /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+
+// The command that restores to a time, and what its placeholders stand for.
+function restoreCommand(part) {
+  const {archive} = part.cluster;
+  const isRelative = !isBucket(part) && !archive.startsWith('/');
+  const source = isBucket(part) ? `${shellWord(archive)} --settings SETTINGS` :
+    `FILE --archive ${isRelative ? 'OLD/' : ''}${shellWord(archive)}`;
+  const placeholders = [
+    isBucket(part) ? '`SETTINGS` is a JSON file with this cluster’s `archive` settings, such as its endpoint, credentials and key.' :
+      '`FILE` is a backup from before `TIME`.',
+    isRelative && '`OLD` is this cluster’s data directory.',
+    '`NEW` is the data directory to create. With `--to-end` instead of `--to-time`, the last archived write is included.',
+  ];
+  return [html('code', {id: 'restore'}, `grizzly-supervisor restore --from ${source} --to-time TIME --data-dir NEW`),
+    note(withCode(placeholders.filter(Boolean).join(' ')))];
+}
+
 function summary(parts) {
   if (parts.some(part => part.error)) return banner('bad', 'The range that can be restored is not known.');
   const [{cluster: {archive, nodes}}] = parts;
@@ -38,8 +56,7 @@ function summary(parts) {
   if (ranges.length === 0) return banner('bad', withCode(`The archive continues no known backup yet. To take one, run \`grizzly-supervisor ${isBucket(parts[0]) ? 'archive ' : ''}backup\`.`));
   return html('div', {class: `banner ${ranges.length > 1 || parts.some(part => warningsOf(part).length > 0) ? 'warn' : 'good'}`, id: 'ranges'},
     ranges.map(range => html('h2', {}, 'Restorable: ', span(range))),
-    html('code', {}, `grizzly-supervisor restore --from ${isBucket(parts[0]) ? archive : `FILE --archive ${archive}`} --to-time TIME --data-dir NEW`),
-    note(withCode('With `--to-end` instead, the last archived write is included.')));
+    restoreCommand(parts[0]));
 }
 
 function warningsOf({cluster, backups, archivedLsn}) {
@@ -56,7 +73,7 @@ function section(part) {
   return [html('h2', {}, title), error ? banner('bad', error.message) : [
     warningsOf(part).map(text => banner('warn', text)),
     backups.length === 0 ? note('None.') :
-      table(title, ['Last write', 'LSN', 'Log continues to', ...isBucket(part) ? ['Size', 'Verified'] : []], backups.map(cells).reverse()),
+      report(title, ['Last write', 'LSN', 'Log continues to', ...isBucket(part) ? ['Size', 'Verified'] : []], backups.map(cells).reverse()),
     note(isBucket(part) ? cluster.archive : ['Only the last backup from each node is known, and you must still have its file.',
       log && [' The archive also continues any backup ', span([log.time_us, log.to_time_us]), '.']]),
   ]];
@@ -74,7 +91,10 @@ export function create() {
 
   async function refresh() {
     update(content, note('Reading the archive…'));
-    const parts = await get('/status').then(status => askAll(status, read), error => [{error}]);
+    const status = await getStatus().catch(error => ({error}));
+    if (!status.error && status.tokenRole !== 'admin')
+      return update(content, banner('warn', 'This page needs a token with the role admin.'));
+    const parts = status.error ? [status] : await askAll(status, read);
     update(content, summary(parts), parts.map(section));
   }
 

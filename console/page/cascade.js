@@ -4,24 +4,33 @@ import {counted, visible} from './dom.js';
 import {DML, quoted, statementsOf} from './sql.js';
 
 const COUNT_TIMEOUT_MS = 5000;
-const VERBS = {'CASCADE': 'deletes', 'SET NULL': 'sets the reference to NULL in', 'SET DEFAULT': 'sets the reference to its default in'};
+const SENTENCES = {
+  'CASCADE': rows => `This also deletes ${rows}.`,
+  'SET NULL': rows => `This also sets the reference to NULL in ${rows}.`,
+  'SET DEFAULT': rows => `This also sets the reference to its default in ${rows}.`,
+  'NO ACTION': rows => `The foreign key in ${rows} may prevent this.`,
+};
 
-// The columns of all foreign keys with an action, as one value so that no limit on rows cuts them; the triggers of :name.
-export const EFFECTS_SQL = `
-  SELECT json_group_array(json_object('child', child.name, 'parent', parent.name, 'id', k.id, 'action', k.on_delete, 'from', k."from",
+// The columns of all foreign keys, as one value so that no limit on rows cuts them; the triggers of :name.
+const EFFECTS_SQL = `
+  SELECT json_group_array(json_object('child', child.name, 'parent', parent.name, 'id', k.id, 'from', k."from",
+      'action', replace(k.on_delete, 'RESTRICT', 'NO ACTION'),
       'to', coalesce(k."to", (SELECT name FROM pragma_table_info(parent.name) WHERE pk = k.seq + 1), '')))
     FROM sqlite_schema child CROSS JOIN pragma_foreign_key_list(child.name) k
     JOIN sqlite_schema parent ON parent.type = 'table' AND parent.name = k."table" COLLATE NOCASE
-    WHERE child.type = 'table' AND child.name NOT GLOB '_grizzly_*' AND k.on_delete NOT IN ('NO ACTION', 'RESTRICT');
+    WHERE child.type = 'table' AND child.name NOT GLOB '_grizzly_*';
   SELECT name, sql FROM sqlite_schema WHERE type = 'trigger' AND tbl_name = :name COLLATE NOCASE AND name NOT GLOB '_grizzly_*'`;
 
 const eventOf = trigger => statementsOf(trigger)[0].tokens.find(token => DML.includes(token));
 
-// Takes the results of EFFECTS_SQL.
-export const effectsOf = ([references, triggers]) => ({
-  references: JSON.parse(references.rows[0]?.[0] ?? '[]'),
-  triggers: triggers.rows.filter(([, sql]) => eventOf(sql) === 'DELETE').map(([name]) => name),
-});
+// It is read for each question, because the schema may have changed since the page was opened.
+async function readEffects(name) {
+  const {results: [references, triggers]} = await runSql({sql: EFFECTS_SQL, params: {name}});
+  return {
+    references: JSON.parse(references.rows[0]?.[0] ?? '[]'),
+    triggers: triggers.rows.filter(([, sql]) => eventOf(sql) === 'DELETE').map(([trigger]) => trigger),
+  };
+}
 
 const groupsOf = (items, keyOf) => [...new Set(items.map(keyOf))].map(key => items.filter(item => keyOf(item) === key));
 
@@ -29,7 +38,8 @@ const groupsOf = (items, keyOf) => [...new Set(items.map(keyOf))].map(key => ite
 async function countChildren(table, {sql, params}, references) {
   const [{child, action}] = references;
   const matches = groupsOf(references, ({id}) => id).map(key => key.map(({from, to}) => `p.${quoted(to)} = c.${quoted(from)}`).join(' AND '));
-  const differs = table.columns.filter(({isKey}) => isKey).map(({name}) => `p.${quoted(name)} IS NOT c.${quoted(name)}`);
+  const identity = table.rowidName ? [table.rowidName] : table.keys.map(({name}) => quoted(name));
+  const differs = identity.map(name => `p.${name} IS NOT c.${name}`);
   const others = child === table.name ? `WHERE ${differs.join(' OR ')}` : '';
   try {
     const {rows} = await runSql({sql: `SELECT count(*) FROM (${sql}) p JOIN ${quoted(child)} c ON ${matches.join(' OR ')} ${others}`, params},
@@ -46,6 +56,7 @@ function descendantsOf(tables, references) {
   const [deleting, reached] = [new Set(tables), new Set()];
   for (const table of deleting) {
     for (const {child, action} of references.filter(({parent}) => parent === table)) {
+      if (action === 'NO ACTION') continue;
       reached.add(child);
       if (action === 'CASCADE') deleting.add(child);
     }
@@ -53,13 +64,13 @@ function descendantsOf(tables, references) {
   return [...reached];
 }
 
-// row: {sql, params} of a query for the row.
+// row: {sql, params} of a query for the row's columns, and for table.rowidName if there is one.
 export async function deleteQuestion(table, row) {
-  const {references, triggers} = table.effects;
+  const {references, triggers} = await readEffects(table.name);
   const groups = groupsOf(references.filter(({parent}) => parent === table.name), ({action, child}) => action + child);
   const children = (await Promise.all(groups.map(group => countChildren(table, row, group)))).filter(Boolean);
   const further = descendantsOf(children.filter(({action}) => action === 'CASCADE').map(({child}) => child), references);
-  const lines = children.map(({child, action, amount}) => `This also ${VERBS[action]} ${amount} of ${child}.`);
+  const lines = children.map(({child, action, amount}) => SENTENCES[action](`${amount} of ${child}`));
   if (further.length > 0) lines.push(`The cascade may delete or change more rows of ${further.join(', ')}.`);
   return visible(['Delete this row?', ...lines, ...triggers.map(name => `The trigger ${name} may change other rows.`)].join('\n'));
 }

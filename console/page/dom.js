@@ -49,6 +49,15 @@ export function table(label, columns, rows) {
       html('tbody', {}, rows.map(row => html('tr', {}, row.map(cell))))));
 }
 
+// A table whose rows a narrow screen shows as blocks, with the name of its column beside each figure.
+export function report(label, columns, rows) {
+  const element = table(label, columns, rows);
+  const names = [...element.querySelectorAll('th')].map(head => head.textContent);
+  for (const cell of element.querySelectorAll('td')) cell.dataset.label = names[cell.cellIndex];
+  element.classList.add('report');
+  return element;
+}
+
 export function showDialog(title, ...content) {
   const dialog = html('dialog', {class: 'card', 'aria-label': title, onclose: () => dialog.remove()},
     html('div', {class: 'title'}, html('h2', {}, title), button('Close', () => dialog.close())), content);

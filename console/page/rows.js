@@ -1,8 +1,9 @@
 // rows.js - the rows of one table by page, with sorting, filters, foreign keys as links, and buttons to edit.
 import {resultTable, runSql, valueText} from './answer.js';
 import {button, choice, grouped, html, note, setText} from './dom.js';
-import {editRow} from './edit.js';
+import {editRow, isIdentifiable} from './edit.js';
 import {literal, quoted} from './sql.js';
+import {usualKind} from './values.js';
 
 const PAGE_ROWS = 50;
 const COUNT_TIMEOUT_MS = 10e3;
@@ -11,12 +12,25 @@ const UNARY = {'is NULL': 'IS NULL', 'is not NULL': 'IS NOT NULL', 'is empty': "
 const OPERATORS = ['contains', 'equals', 'differs from', '<', '<=', '>', '>=', ...Object.keys(UNARY)];
 
 // A column without a type does not convert the text, so a number or blob is also compared as one.
+function operand(text, type) {
+  if (usualKind({type}) === 'boolean' && /^(true|false)$/i.test(text)) return /^t/i.test(text) ? '1' : '0';
+  return NUMBER_OR_BLOB.test(text) && !/CHAR|CLOB|TEXT/i.test(type) ? text : literal(text);
+}
+
 function condition({name, type}, operator, text) {
   const column = `t.${quoted(name)}`;
-  const value = NUMBER_OR_BLOB.test(text) && !/CHAR|CLOB|TEXT/i.test(type) ? text : literal(text);
+  const value = operand(text, type);
   const equals = `${column} IN (${literal(text)}, ${value})`;
   return {contains: `instr(lower(${column}), lower(${literal(text)})) > 0`, equals, 'differs from': `(${equals}) IS NOT 1`}[operator] ??
     `${column} ${UNARY[operator] ?? `${operator} ${value}`}`;
+}
+
+// Why the user cannot change the table's rows, or undefined.
+function editingHint({obstacle, keys, rowidName}, mayWrite) {
+  if (obstacle) return obstacle;
+  if (!mayWrite) return 'Editing needs a token with the role write.';
+  if (keys.length === 0 && !rowidName) return 'Rows cannot be edited: the table has no primary key or usable rowid.';
+  return undefined;
 }
 
 export const tableLink = (...parts) => ['#tables', ...parts.map(encodeURIComponent)].join('/');
@@ -36,15 +50,16 @@ export class RowBrowser {
   filters = html('div');
   outcome = html('span', {role: 'status'});
 
-  // source: {name, columns, isTable, hasConflictClause, effects}. parents: a Map from a column to the [table, column]
-  // that it refers to. wanted: [column, value] to begin with, or [].
-  constructor(source, parents, [column, value], onWrite) {
-    Object.assign(this, {source, parents, onWrite, keys: source.columns.filter(({isKey}) => isKey)});
+  // source: see structure.js. wanted: the [column, value] to begin with, or [].
+  constructor(source, {wanted: [column, value], mayWrite, onWrite}) {
+    const hint = editingHint(source, mayWrite);
+    const canAdd = mayWrite && !source.obstacle;
+    Object.assign(this, {source, onWrite, canEdit: !hint});
     this.element = html('div', {},
       html('form', {class: 'toolbar', onsubmit: event => this.filter(event)}, this.filters, html('button', {}, 'Filter'),
         button('Add filter', () => this.addFilter()[0].focus())),
-      html('div', {class: 'title'}, html('div', {class: 'toolbar'}, source.isTable && button('Add row', () => this.edit([])), this.outcome,
-        this.keys.length === 0 && note('Rows without a primary key cannot be edited here.')),
+      html('div', {class: 'title'}, html('div', {class: 'toolbar'}, canAdd && button('Add row', () => this.edit(null)),
+        this.outcome, hint && note(hint)),
       html('div', {class: 'toolbar'}, html('span', {role: 'status'}, this.range, this.total), this.previous, this.next)), this.content);
     const [columns, operator, text] = this.addFilter();
     if (value !== undefined) {
@@ -59,7 +74,8 @@ export class RowBrowser {
   addFilter() {
     const isFirst = !this.filters.firstChild;
     const operator = choice('Comparison', OPERATORS);
-    const text = html('input', {id: isFirst && 'filter', type: 'search', 'aria-label': 'Value', oninput: () => text.value || this.filter()});
+    const text = html('input', {id: isFirst && 'filter', type: 'search', placeholder: 'Value', 'aria-label': 'Value',
+      oninput: () => text.value || this.filter()});
     const row = html('div', {class: 'toolbar', onchange: () => text.disabled = operator.value in UNARY},
       choice('Column', ['Any column', ...this.source.columns.map(({name}) => name)]), operator, text, !isFirst && button('Remove', () => {
         row.remove();
@@ -122,27 +138,50 @@ export class RowBrowser {
     if (!signal.aborted) setText(this.total, text);
   }
 
+  // What a page selects: the columns, and behind them what identifies a row.
+  selected() {
+    const {columns, keys, rowidName} = this.source;
+    const values = columns.map(({name}) => `t.${quoted(name)}`);
+    if (!this.canEdit) return values;
+    return [...values, ...keys.map(({name}) => `CAST(t.${quoted(name)} AS BLOB)`), ...rowidName ? [`t.${rowidName}`] : []];
+  }
+
+  // Takes a result row of selected().
+  rowOf(cells) {
+    const {columns, keys} = this.source;
+    const keysEnd = columns.length + keys.length;
+    return {values: cells.slice(0, columns.length), keyBytes: cells.slice(columns.length, keysEnd), rowid: cells[keysEnd]};
+  }
+
+  // Without the primary key, a group would return all rows of one partition before those of the next.
+  orderBy() {
+    const {columns, keys, placement} = this.source;
+    const sorted = new Set([...this.order ? [columns[this.order.column]] : [], ...placement === 'partitioned' ? keys : []]);
+    const terms = [...sorted].map(column => `${columns.indexOf(column) + 1}${this.order?.descending ? ' DESC' : ''}`);
+    return terms.length > 0 ? `ORDER BY ${terms}` : '';
+  }
+
   table({rows}) {
+    const {parents} = this.source;
     const [columns, types] = ['name', 'type'].map(key => this.source.columns.map(column => column[key]));
     const head = (name, i) => html('button', {onclick: () => this.sort(i)}, name,
       this.order?.column === i && (this.order.descending ? ' ▼' : ' ▲'));
-    const link = (value, i) => this.parents.has(columns[i]) && value.$blob === undefined &&
-      tableLink(...this.parents.get(columns[i]), valueText(value));
-    const action = row => html('td', {class: 'actions'}, row.includes(null, columns.length) ? note('NULL key') : button('Edit', () => this.edit(row)));
-    const hasKey = this.keys.length > 0;
-    return resultTable('Rows', {columns: [...columns.map(head), ...hasKey ? ['Actions'] : []], types,
-      rows: rows.slice(0, PAGE_ROWS).map(row => hasKey ? [...row.slice(0, columns.length), action(row)] : row)}, link);
+    const link = (value, i) => parents.has(columns[i]) && value.$blob === undefined &&
+      tableLink(...parents.get(columns[i]), valueText(value));
+    const action = row => html('td', {class: 'actions'},
+      isIdentifiable(this.source, row) ? button('Edit', () => this.edit(row)) : note('NULL key'));
+    const cells = row => this.canEdit ? [...row.values, action(row)] : row.values;
+    return resultTable('Rows', {columns: [...columns.map(head), ...this.canEdit ? ['Actions'] : []], types,
+      rows: rows.slice(0, PAGE_ROWS).map(row => cells(this.rowOf(row)))}, link);
   }
 
   async show() {
     const offset = this.starts.at(-1);
-    const order = this.order ? `ORDER BY ${this.order.column + 1} ${this.order.descending ? 'DESC' : ''}` : '';
     this.loading?.abort();
     const {signal} = this.loading = new AbortController();
     this.previous.ariaDisabled = this.next.ariaDisabled = true;
     try {
-      const what = [...this.source.columns.map(({name}) => `t.${quoted(name)}`), ...this.keys.map(({name}) => `CAST(t.${quoted(name)} AS BLOB)`)];
-      const answer = await this.select(what, `${order} LIMIT ${PAGE_ROWS + 1} OFFSET ${offset}`, {signal});
+      const answer = await this.select(this.selected(), `${this.orderBy()} LIMIT ${PAGE_ROWS + 1} OFFSET ${offset}`, {signal});
       this.end = offset + Math.min(answer.rows.length, PAGE_ROWS);
       setText(this.range, this.end > offset ? `Rows ${grouped(offset + 1)} to ${grouped(this.end)}` : 'No rows');
       this.content.replaceChildren(this.table(answer));

@@ -4,8 +4,18 @@
 export const TOKEN = /--.*|\/\*[^]*?(?:\*\/|$)|'[^']*'?|"[^"]*"?|`[^`]*`?|\[[^\]]*\]?|[\w$\u0080-\ufefe\uff00-\uffff]+|\S/g;
 export const DML = ['SELECT', 'VALUES', 'INSERT', 'REPLACE', 'UPDATE', 'DELETE'];
 
+// The tables in which virtual tables keep their data, each with its owner. SQLite takes the name up to the last
+// underscore for the owner's. sqlite-vec does not declare the shadow tables NAME_vector_chunksNN.
+export const SHADOW_TABLES_SQL = `
+  SELECT name, substr(name, 1, length(rtrim(name, replace(name, '_', ''))) - 1) AS owner
+    FROM pragma_table_list WHERE type = 'shadow'
+  UNION ALL
+  SELECT s.name, v.name FROM sqlite_schema s JOIN sqlite_schema v ON v.name = substr(s.name, 1, length(s.name) - 16)
+    WHERE s.name GLOB '*_vector_chunks[0-9][0-9]' AND v.type = 'table' AND v.rootpage = 0`;
+
 export const TABLES_SQL = `SELECT name, type = 'table' AND rootpage > 0 FROM sqlite_schema WHERE type IN ('table', 'view')
-  AND name NOT GLOB 'sqlite_*' AND name NOT GLOB '_grizzly_*' AND name <> 'grizzly_import' ORDER BY name`;
+  AND name NOT GLOB 'sqlite_*' AND name NOT GLOB '_grizzly_*' AND name <> 'grizzly_import'
+  AND name NOT IN (SELECT name FROM (${SHADOW_TABLES_SQL})) ORDER BY name`;
 
 export const quoted = name => `"${name.replaceAll('"', '""')}"`;
 export const literal = text => `'${text.replaceAll("'", "''")}'`;

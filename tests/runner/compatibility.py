@@ -28,7 +28,7 @@ OMITTED = {
     "the build and the tests themselves": """
         ./bench/ ./build/ ./runner/ ./gate/ hosts/chart/ query/json/texts_are_taken_and_read_as_by_python""",
     "files, protocols between nodes and the console's markup, on which no user's program depends": """
-        released/ replication/ store/ */*upgrade/ query/stale_indexes/ partition/partition_steps/ node/console/""",
+        released/ replication/ store/ */*upgrade/ query/stale_indexes/ partition/partition_steps/ node/console""",
     "faults and load, with requests that other scenarios send too": """
         hosts/clocks/ hosts/resolver/ hosts/hosts_failover/ hosts/hosts_first_host/ hosts/hosts_lease/
         hosts/hosts_names/ hosts/hosts_regions/ hosts/hosts_renewal/ supervisor/accidents/ supervisor/failover/

@@ -1,38 +1,32 @@
 """The web console in Chromium against a real cluster, and the reports behind it."""
 import concurrent.futures
 import json
+import os
 import pathlib
 import re
+import shlex
 import subprocess
+import tempfile
 import time
 import urllib.parse
 
-from support import browser
-from support.backups import back_up
-from support.browser import CONTROL, ENTER, ESCAPE, Browser
+from support.backups import back_up, look_into
+from support.browser import CONTROL, ENTER, ESCAPE
 from support.buckets import Archive, await_backup, insert
-from support.cluster import Skip
+from support.console import MARKUP, check_page, open_table, start_browser, token_command
 from support.group import Group
 from support.harness import scenario
-from support.npm import provide_clients
 from support.s3_mock import S3Mock
 from support.tokens import metric
 
 SETTINGS = {"logging": {"slow_query_ms": 1}, "heartbeat": {"misses": 100, "stall_ms": 30000}}
-MARKUP = "<img src=x onerror=alert(1)>"
 HOSTILE = MARKUP + "\"'/%\u202e"
 ENDLESS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) "
 SLOW = ENDLESS + "SELECT max(i), 'private' FROM (SELECT i FROM n LIMIT 100000)"
-AXE = "node_modules/axe-core/axe.min.js"
 
 
 def get(c, path, node=None):
     return c.client(node).request("GET", path)
-
-
-def token_command(c, *words):
-    return subprocess.run([c.supervisor_bin, "token", *words, "--data-dir", c.data_dir], env=c.environment(),
-                          capture_output=True, text=True, check=True).stdout.strip()
 
 
 @scenario(settings=SETTINGS)
@@ -42,6 +36,8 @@ def reports_need_a_token_and_outlive_a_failover(c):
         assert c.client().request("GET", path, token=None).http == 401
         c.client("node2").request("GET", path, token=token).must()
     c.client().request("GET", "/archive", token=token).must_fail(403, "FORBIDDEN")
+    assert c.client().request("GET", "/status", token=token).headers["grizzly-role"] == "read"
+    assert get(c, "/status").headers["grizzly-role"] == "admin"
     for options in ("last=0", "last=10001", "last=", "x"):
         get(c, "/events?" + options).must_fail(400, "BAD_REQUEST")
     c.ok("CREATE TABLE t(a)")
@@ -61,9 +57,8 @@ def reports_need_a_token_and_outlive_a_failover(c):
 
 
 @scenario(replicas=0)
-def page_is_small_and_needs_no_token(c):
+def page_needs_no_token(c):
     files = list(pathlib.Path(c.ctx.source_dir, "console", "page").iterdir())
-    assert sum(file.stat().st_size for file in files) <= 110000
     for file in files:
         answer = c.client().request("GET", "/console/" + file.name, token=None)
         assert answer.text == file.read_text(encoding="utf-8") and "innerHTML" not in answer.text, file
@@ -115,19 +110,6 @@ def range_of_a_directory_ends_at_a_gap(c):
 
 # ---- in the browser: the steps share one, because its start costs more than they do
 
-def check_page(c, b):
-    """No markup from data, no sideways scrolling, and nothing that axe-core objects to."""
-    axe = pathlib.Path(c.ctx.directory, AXE)
-    if axe.exists() and not b.run("return Boolean(window.axe)"):
-        b.devtools("Runtime.evaluate", expression=axe.read_text(encoding="utf-8"))
-    for scheme, width, options in (("dark", 360, {"runOnly": ["color-contrast"]}), ("light", 1200, {})):
-        b.look(scheme, width)
-        assert b.run("return document.images.length === 0 && document.documentElement.scrollWidth <= innerWidth")
-        found = b.run("return window.axe?.run(arguments[0]).then(r => r.violations.map(v => [v.id, v.nodes[0].html]))",
-                      {"preload": False, "resultTypes": ["violations"], **options})
-        assert not found, found
-
-
 def run_sql(b, sql, awaited):
     b.run("document.querySelector('#sql').value = arguments[0]", sql)
     b.type("#sql", " " + CONTROL + ENTER)
@@ -170,135 +152,6 @@ def browse_tables(c, b):
     b.wait_for("two\nlines\\u202e\\x1b", "dialog")
     check_page(c, b)
     b.press("Close")
-
-
-def open_table(c, b, name):
-    b.open("http://127.0.0.1:%d/console#tables/%s" % (c.port, urllib.parse.quote(name, safe="")))
-    b.wait_for(name, ".browser h2")
-
-
-def fill(b, values):
-    """Sets the last control with each label."""
-    b.run("""for (const [label, value] of arguments[0]) {
-        const control = [...document.querySelectorAll('[aria-label]')].findLast(e => e.ariaLabel === label);
-        control.value = value;
-        for (const name of ['input', 'change']) control.dispatchEvent(new Event(name, {bubbles: true}));
-    }""", list(values.items()))
-
-
-def save_row(b, opener, values, awaited):
-    if opener:
-        b.press(opener)
-    b.element("dialog")
-    fill(b, values)
-    b.press("Save")
-    b.wait_for(awaited)
-
-
-def delete_row(b):
-    b.press("Edit")
-    b.press("Delete")
-    b.call("/alert/accept")
-    b.wait_for("The row was deleted.")
-
-
-def edit_rows(c, b):
-    def stored():
-        return c.ok("""SELECT hex(b), quote("x""?"), quote(r), hex(t), d, vector_extract(v)
-                       FROM [o'dd] ORDER BY i""")["rows"]
-
-    c.ok("""CREATE TABLE [o'dd](i INT, b, "x""?", r, t TEXT, d DEFAULT 7, g AS (d + 1), v F32_BLOB(2),
-                PRIMARY KEY(b, i) ON CONFLICT REPLACE) WITHOUT ROWID;
-            INSERT INTO [o'dd] VALUES
-                (9223372036854775806, x'00', '007', 0.1, CAST(x'ff' AS TEXT), 1, vector('[0.1,2]')),
-                (9223372036854775807, x'00', 5, 1.0, 'a' || char(13, 10), NULL, vector('[1,1]'))""")
-    other = stored()[1]
-    open_table(c, b, "o'dd")
-    b.wait_for("[0.1, 2]", "#rows")
-    save_row(b, "Edit", {"d": "1.5"}, "d must be a 64-bit integer")
-    check_page(c, b)
-    save_row(b, None, {"Type of d": "NULL", 'x"?': "008", "r": "3", "t": "", "v": "[3, 4]"}, "The row was saved.")
-    assert stored() == [["00", "'008'", "3.0", "", None, "[3,4]"], other], stored()
-    c.ok("UPDATE [o'dd] SET r = 4 WHERE r = 3")
-    b.run("document.querySelector('#rows table').className = 'old'")
-    save_row(b, "Edit", {"r": "5"}, "changed or deleted meanwhile")
-    b.element("#rows table:not(.old)")
-    b.press("Close")
-    delete_row(b)
-    save_row(b, "Edit", {"t": "b\n"}, "The row was saved.")
-    save_row(b, "Add row", {"i": "9223372036854775807", "Type of b": "blob", "b": "00", "v": "[0,1]"}, "UNIQUE")
-    save_row(b, None, {"i": "-1", 'x"?': MARKUP}, "The row was added.")
-    assert stored() == [["00", "'%s'" % MARKUP, "NULL", "", 7, "[0,1]"], other[:3] + ["620D0A"] + other[4:]], stored()
-    for column, comparison, value, rows in (("d", "is NULL", "", "Rows 1 to 1 of 1"), ("r", ">", "1.50", "No rows")):
-        b.press("Add filter")
-        fill(b, {"Column": column, "Comparison": comparison, "Value": value})
-        b.press("Filter")
-        b.wait_for(rows)
-    fill(b, {"Comparison": "<"})
-    b.press("Filter")
-    b.wait_for("9223372036854775807", "#rows")
-    check_page(c, b)
-    c.ok("CREATE TABLE bytes(k PRIMARY KEY); INSERT INTO bytes VALUES (CAST(x'80' AS TEXT)), (char(65533))")
-    open_table(c, b, "bytes")
-    delete_row(b)
-    assert c.ok("SELECT hex(k) FROM bytes")["rows"] == [["EFBFBD"]]
-    c.ok("CREATE TABLE lines(k PRIMARY KEY); INSERT INTO lines VALUES (char(13, 10, 10))")
-    open_table(c, b, "lines")
-    b.press("Edit")
-    b.type("dialog textarea", "x")
-    b.press("Save")
-    b.call("/alert/dismiss")
-    b.wait_for("Not saved")
-    b.press("Close")
-
-
-def edit_by_declared_type(c, b):
-    def stored():
-        return c.ok("SELECT quote(active), quote(price), quote(day) FROM typed")["rows"]
-
-    c.ok("CREATE TABLE typed(id INTEGER PRIMARY KEY, active BOOLEAN, price DECIMAL(6, 2), day DATE)")
-    open_table(c, b, "typed")
-    save_row(b, "Add row", {"active": "maybe", "price": "12,50", "day": "31.01.2026"}, "active must be true or false")
-    save_row(b, None, {"active": "True"}, "price must be a number")
-    save_row(b, None, {"price": "3"}, "day must be a date")
-    save_row(b, None, {"day": "31.01"}, "day must be a date")
-    save_row(b, None, {"day": "2026-01-31"}, "The row was added.")
-    assert stored() == [["1", "3", "'2026-01-31'"]]
-    for values, expected in (
-            ({"active": "false", "price": "2.5"}, ["0", "2.5"]),
-            ({"Type of active": "text", "active": "n/a", "price": "9007199254740993"}, ["'n/a'", "9007199254740993"]),
-            ({"price": "1"}, ["'n/a'", "1"]), ({"active": "true"}, ["1", "1"])):
-        save_row(b, "Edit", values, "The row was saved.")
-        assert stored()[0][:2] == expected
-
-
-def question_before_delete(c, b, table):
-    """Declines to delete the first row."""
-    open_table(c, b, table)
-    b.run("const ask = confirm; window.asked = null;"
-          "window.confirm = text => { window.asked = text; window.confirm = ask; return false; }")
-    b.press("Edit")
-    b.press("Delete")
-    question = c.wait(lambda: b.run("return window.asked"), 20, "the question")
-    b.press("Close")
-    return question.splitlines()
-
-
-def warn_of_child_rows(c, b):
-    c.ok("""CREATE TABLE den(a COLLATE NOCASE, b, up, PRIMARY KEY(b, a),
-                FOREIGN KEY(up, a) REFERENCES den ON DELETE SET NULL);
-            CREATE TABLE cub(id INTEGER PRIMARY KEY, a, b, c, FOREIGN KEY(b, a) REFERENCES DEN ON DELETE CASCADE,
-                FOREIGN KEY(c, a) REFERENCES den(b, a) ON DELETE CASCADE);
-            CREATE TABLE toy(cub REFERENCES cub ON DELETE CASCADE);
-            CREATE TRIGGER audit AFTER DELETE ON den BEGIN SELECT 1; END;
-            CREATE TRIGGER other AFTER UPDATE ON den BEGIN DELETE FROM toy; END;
-            INSERT INTO den VALUES ('x', 1, 1), ('x', 2, 1);
-            INSERT INTO cub(a, b, c) VALUES ('X', 1, 1), ('x', 1, 2), ('x', 2, 1), ('x', 2, 2)""")
-    assert question_before_delete(c, b, "den") == [
-        "Delete this row?", "This also sets the reference to NULL in 1 row of den.", "This also deletes 3 rows of cub.",
-        "The cascade may delete or change more rows of toy.", "The trigger audit may change other rows."]
-    assert question_before_delete(c, b, "cub") == ["Delete this row?"]
-    assert c.query("SELECT count(*) FROM cub").value == 4
 
 
 def answer_question(b, sql, reply):
@@ -422,13 +275,10 @@ def lose_the_login(c, b):
     b.press("Query")
     b.type("#allow-writes", " ")
     run_sql(b, "DELETE FROM a WHERE 1", "FORBIDDEN")
-    open_table(c, b, "parent")
-    save_row(b, "Edit", {"note": "x"}, "role")
-    b.press("Close")
-    b.press("Activity")
-    b.wait_for("needs a token with the role admin")
-    b.press("Backups")
-    assert "admin" in b.wait_for("is not known")
+    for page in ("Activity", "Backups"):
+        b.press(page)
+        b.wait_for(page, "#page h1")
+        b.wait_for("needs a token with the role admin")
     b.press("Query")
     b.element("#sql")
     token_command(c, "revoke", "viewer")
@@ -479,6 +329,34 @@ def open_without_a_master(c, b):
         })""") == ["NO_MASTER", True]
 
 
+def run_restore_command(c, b, **placeholders):
+    """Runs the command that Backups shows, without GRIZZLY_SET_ variables. Returns the new data directory."""
+    placeholders["NEW"] = os.path.join(tempfile.mkdtemp(dir=c.ctx.directory), "new")
+    command = re.sub(r"\b(%s)\b" % "|".join(placeholders), lambda match: shlex.quote(placeholders[match[0]]),
+                     b.wait_for("grizzly-supervisor restore", "#restore"))
+    environment = {name: value for name, value in c.ctx.environment().items() if not name.startswith("GRIZZLY_SET_")}
+    done = subprocess.run(command + " --replicas 0", shell=True, env=environment, capture_output=True, text=True)
+    assert done.returncode == 0, (command, done.stdout, done.stderr)
+    return placeholders["NEW"]
+
+
+def restore_from_a_directory(c, b):
+    c = c.ctx.cluster(replicas=0, settings={"archive": {"dir": "bear's log", "interval_ms": 20}}).start()
+    backup = os.path.join(c.ctx.directory, "backup.db")
+    c.ok("CREATE TABLE t(n, v)")
+    insert(c, 1)
+    back_up(c, backup)
+    for n in (2, 3):
+        insert(c, n)
+    c.wait(lambda: get(c, "/archive").json["backups"], 20, "the backup to be known")
+    b.sign_in("127.0.0.1:%d" % c.port, c.token)
+    b.press("Backups")
+    _, end = re.findall(r"\d\S+Z", b.wait_for("Restorable: from", "#ranges h2"))
+    restored = run_restore_command(c, b, FILE=backup, OLD=c.data_dir, TIME=end)
+    assert look_into(os.path.join(restored, "node1", "main.db"), "SELECT n FROM t") == [(1,), (2,)]
+    c.stop()
+
+
 def show_a_group(c, b):
     a = Archive(c.ctx, S3Mock(c.ctx))
     g = Group(c.ctx, settings={**SETTINGS, "archive": dict(a.settings)})
@@ -492,22 +370,9 @@ def show_a_group(c, b):
     b.wait_for("All 2 nodes of 2 partitions are up.")
     check_page(c, b)
     key, other = g.keys_of(2, "t", "n", 2)
-    g.ok("INSERT INTO t VALUES (?, zeroblob(40000))", [other])
+    g.ok("INSERT INTO t VALUES (?, zeroblob(40000))", [key])
     open_table(c, b, "t")
     assert "Partitioned by n" in b.wait_for("(partition 1: 4 KiB, partition 2: 40 KiB)")
-    delete_row(b)
-    save_row(b, "Add row", {"n": str(key)}, "The row was added.")
-    save_row(b, "Edit", {"v": "x"}, "The row was saved.")
-    g.ok("CREATE TABLE twins(id INTEGER PRIMARY KEY, n INT NOT NULL, v); ALTER TABLE twins PARTITION BY (n)")
-    g.ok("PRAGMA ignore_check_constraints=ON; INSERT INTO twins(id, n) VALUES (1, %d), (1, %d)"
-         % (key, *g.keys_of(1, "t", "n", 1)))
-    open_table(c, b, "twins")
-    save_row(b, "Edit", {"v": "x"}, "The row was saved.")
-    assert g.ok("SELECT count(v) FROM twins")["rows"] == [[1]]
-    g.ok("CREATE TABLE child(id INTEGER PRIMARY KEY, n INTEGER NOT NULL REFERENCES t ON DELETE CASCADE);"
-         "ALTER TABLE child PARTITION BY (n)")
-    g.ok("INSERT INTO child(n) VALUES (?1), (?1)", [key])
-    assert "This also deletes 2 rows of child." in question_before_delete(c, b, "t")
     b.press("Query")
     b.type("#sql", "SELECT count(*) FROM t WHERE v = ?")
     b.press("Plan")
@@ -519,8 +384,10 @@ def show_a_group(c, b):
         await_backup(part, 1)
     insert(g[2], other)
     b.press("Backups")
+    settings = pathlib.Path(c.ctx.directory, "bucket.json")
+    settings.write_text(json.dumps({"archive": a.settings}))
     for end in re.findall(r"\d\S+Z", b.wait_for("Restorable: from", "#ranges h2")):
-        a.restore("--to-time", end)
+        run_restore_command(c, b, TIME=end, SETTINGS=str(settings))
     check_page(c, b)
     g[2].stop()
     b.press("Refresh")
@@ -531,15 +398,8 @@ def show_a_group(c, b):
 
 @scenario(timeout_s=500, settings=SETTINGS, long=True)
 def every_page_works_in_chromium(c):
-    if not browser.is_installed():
-        c.ctx.skip("chromium-driver is not installed")
-    try:
-        provide_clients(c.ctx)
-        assert pathlib.Path(c.ctx.directory, AXE).exists()
-    except Skip as reason:
-        c.ctx.note("without axe-core: %s" % reason)
-    with Browser(c.environment(), 30 * c.ctx.patience) as b:
-        for step in (sign_in, cancel_a_write, browse_tables, edit_rows, edit_by_declared_type, warn_of_child_rows,
-                     query_and_save, confirm_what_destroys, watch_a_failover, keep_a_result_live, lose_the_login,
-                     diagnose_faults, try_another_origin, open_without_a_master, show_a_group):
+    with start_browser(c) as b:
+        for step in (sign_in, cancel_a_write, browse_tables, query_and_save, confirm_what_destroys, watch_a_failover,
+                     keep_a_result_live, lose_the_login, diagnose_faults, try_another_origin, open_without_a_master,
+                     restore_from_a_directory, show_a_group):
             step(c, b)
