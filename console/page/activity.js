@@ -1,6 +1,6 @@
 // activity.js - the page with SHOW QUERIES and SHOW STATEMENTS, and buttons to cancel a query and to see a plan.
 import {runSql, valueText} from './answer.js';
-import {banner, duration, grouped, html, note, numberCell, showDialog, table, update, visible} from './dom.js';
+import {banner, duration, grouped, html, note, numberCell, report, showDialog, update, visible} from './dom.js';
 import {explain, planSection} from './plan.js';
 import {DML, literal, statementsOf} from './sql.js';
 
@@ -31,7 +31,7 @@ async function showPlan(text) {
 
 function listing(label, {warning, cut}, heads, rows, cells) {
   return [html('h2', {}, label), html('div', {}, warning && banner('warn', `Incomplete: ${warning}.`)),
-    rows.length > 0 ? table(label, [...heads, 'Actions'], rows.slice(0, ROWS_MAX).map(cells)) : note('None.'),
+    rows.length > 0 ? report(label, [...heads, 'Actions'], rows.slice(0, ROWS_MAX).map(cells)) : note('None.'),
     rows.length > ROWS_MAX && note(`The first ${ROWS_MAX} of ${grouped(rows.length)}${cut ? ' or more' : ''}.`)];
 }
 

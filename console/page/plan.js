@@ -1,7 +1,7 @@
 // plan.js - the plan of a statement, and in a group the partitions that would run it.
 import {runSql, valueText} from './answer.js';
 import {get} from './api.js';
-import {html, note, table} from './dom.js';
+import {html, note, report} from './dom.js';
 import {membersOf} from './group.js';
 import {TOKEN} from './sql.js';
 
@@ -30,7 +30,7 @@ export function planSection({rows, routing, params}) {
     return '   '.repeat(depths.get(id)) + detail;
   });
   return html('div', {}, html('pre', {class: 'card'}, lines.join('\n') || 'This statement has no plan.'),
-    routing.rows && table('Partitions', ['Strategy', 'Partitions', 'Statement'],
+    routing.rows && report('Partitions', ['Strategy', 'Partitions', 'Statement'],
       routing.rows.map(([way, partitions, sql]) => [way, partitions, html('code', {}, sql)])),
     routing.error && note(`The partitions are not known: ${routing.error.message}`),
     params.length > 0 && note('Planned with sample values. Other values may use other indexes', routing && ' and partitions', '.'));

@@ -1,6 +1,6 @@
 // slow.js - the page with slow statements and their plans, from GET /slow.
 import {get} from './api.js';
-import {duration, html, moment, note, numberCell, table, update, withCode} from './dom.js';
+import {duration, html, moment, note, numberCell, report, update, withCode} from './dom.js';
 import {prefixOf} from './group.js';
 
 // One row for each SQL text, the one with the most time first.
@@ -33,7 +33,7 @@ export function create(partition) {
   async function refresh() {
     const {statements, slow_query_ms: thresholdMs} = await get(`${prefixOf(partition)}/slow`);
     update(content, html('p', {}, withCode(explanation(thresholdMs, statements.length))), statements.length > 0 &&
-      table('Slow statements', ['Statement and plan', 'Times', 'Total', 'Longest', 'Last'], rowsOf(statements)));
+      report('Slow statements', ['Statement and plan', 'Times', 'Total', 'Longest', 'Last'], rowsOf(statements)));
   }
 
   return {element: html('div', {}, html('h1', {}, 'Slow statements'), content), refresh, intervalMs: 2000, isPerPartition: true};

@@ -1,6 +1,6 @@
 // timeline.js - the page with each failover's steps and all other events, from GET /events.
 import {get} from './api.js';
-import {html, moment, note, numberCell, svg, table, update} from './dom.js';
+import {html, moment, note, numberCell, report, svg, update} from './dom.js';
 import {prefixOf} from './group.js';
 
 const BEGINNINGS = ['master-lost', 'switchover-begin'];
@@ -39,13 +39,13 @@ function changeSection({change, events}) {
     [numberCell(`${event.mono_ms - events[0].mono_ms} ms`), bar(events[i - 1] ?? event, event), event.event, event.node, event.text];
   return [
     html('div', {class: 'title'}, html('h2', {}, title), moment(change.time)),
-    table(title, ['At', 'Took', 'Step', 'Node', 'What happened'], events.map(step)),
+    report(title, ['At', 'Took', 'Step', 'Node', 'What happened'], events.map(step)),
   ];
 }
 
 function otherEvents(runs) {
   const events = runs.filter(run => !run.change).flatMap(run => run.events).reverse();
-  return table('Other events', ['Time', 'Event', 'Node', 'What happened'],
+  return report('Other events', ['Time', 'Event', 'Node', 'What happened'],
     events.map(event => [moment(event.time), event.event, event.node, event.text]));
 }
 
@@ -60,5 +60,5 @@ export function create(partition) {
     update(others, html('h2', {}, 'Other events'), otherEvents(runs));
   }
 
-  return {element: html('div', {}, html('h1', {}, 'Timeline'), changes, others), refresh, intervalMs: 2000, isPerPartition: true};
+  return {element: html('div', {class: 'timeline'}, html('h1', {}, 'Timeline'), changes, others), refresh, intervalMs: 2000, isPerPartition: true};
 }
