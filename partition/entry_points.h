@@ -123,6 +123,9 @@ enum query_code group_feed_catch_up(struct frontend *f, struct query_conn *c, ui
 enum query_code group_feed_drain(struct mover *m); /* the same, before a partition leaves */
 /* Makes the feed cover a partition that is being added, if it has covered the database so far. */
 enum query_code group_feed_extend(struct mover *m, const struct catalog *catalog, struct partition_set added);
+/* Stops the feed that an earlier attempt has started there. The cluster may have been a group of one since, and the
+ * merge could never pass a barrier from that time. */
+enum query_code group_feed_retract(struct mover *m, const struct catalog *catalog, struct partition_set joining);
 const char *group_feed_advice(struct mover *m); /* for the message of ADD PARTITION; may be "" */
 /* feed_snapshot.c: blocks, on partition 1's master. The next transaction of db sees this partition's snapshot. The
  * caller frees *out before it closes db, also after an error. */

@@ -141,6 +141,16 @@ enum query_code group_feed_extend(struct mover *m, const struct catalog *catalog
 	return feed_step_send(m, catalog, added, (struct step){.feed_op = FEED_STEP_START}, NULL);
 }
 
+enum query_code group_feed_retract(struct mover *m, const struct catalog *catalog, struct partition_set joining)
+{
+	struct feed_state feed;
+	enum query_code code = feed_state_read(m->conn, &feed, &m->error);
+
+	if (code != QUERY_OK || !feed.is_group || (code = check_releases(m, catalog, joining)) != QUERY_OK)
+		return code;
+	return feed_step_send(m, catalog, joining, (struct step){.feed_op = FEED_STEP_STOP}, NULL);
+}
+
 const char *group_feed_advice(struct mover *m)
 {
 	struct feed_state feed;

@@ -202,6 +202,8 @@ static enum query_code take_in(struct change *c, struct copy *copy)
 	struct mover *m = c->m;
 	struct catalog next = *c->catalog;
 
+	if (group_feed_retract(m, c->catalog, copy->targets) != QUERY_OK)
+		return m->error.code;
 	if (send_schema(c, copy) != QUERY_OK || check_way_back(c, copy->targets) != QUERY_OK)
 		return refuse_cluster(c);
 	if (c->is_plain)
@@ -244,6 +246,9 @@ static enum query_code add(struct change *c)
 	} else if ((code = take_in(c, &copy)) != QUERY_OK && !m->error.outcome_unknown) {
 		const struct query_error why = m->error;
 
+		if (group_feed_retract(m, c->catalog, copy.targets) != QUERY_OK)
+			log_warn("partitions: the change feed of %s may still be on: %s", c->addresses,
+				 m->error.message);
 		if (mover_send(m, c->catalog, copy.targets, INTAKE_LEAVE, NULL) != QUERY_OK)
 			log_warn("partitions: %s serves no clients until ADD PARTITION is repeated: %s", c->addresses,
 				 m->error.message);

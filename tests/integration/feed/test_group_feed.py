@@ -1,12 +1,15 @@
 """The feed of a group has each change once, in one order, at every endpoint."""
+import contextlib
 import json
 import os
 import random
 import shutil
+import socket
 import sys
 import threading
 
 from support import feed
+from support.fakes import Relay
 from support.faults import Faults
 from support.feed_copy import Copy, Follower
 from support.group import Group
@@ -270,3 +273,31 @@ def kafka_and_a_program_have_all_changes_once_their_lag_is_0(ctx):
     values = {key["id"]: value for _, key, value in kafka.read("db.a")}
     assert sorted(value["after"]["n"] for value in values.values()) == list(range(1, 301))
     assert [values[key]["source"]["partition"] for key in (1, 2)] == [2, 1]
+
+
+class WritingRelay(Relay):
+    """Writes to a cluster before it passes a request on. That takes the locks from a sender who holds them."""
+
+    def __init__(self, port, c):
+        self.cluster = c
+        super().__init__(port)
+
+    def pump_requests(self, near, far):
+        with contextlib.suppress(OSError):  # One of the two has gone.
+            while piece := near.recv(65536):
+                self.cluster.ok("INSERT INTO plain VALUES (1)")
+                far.sendall(piece)
+            far.shutdown(socket.SHUT_RDWR)
+
+
+@scenario(start=False, timeout_s=120)
+def positions_outlast_failed_attempts_to_add_a_partition(ctx):
+    g = start(ctx, 2, settings={"query": {"turn_ms": 10}})
+    early = feed.changes(g[1].client(), after="oldest")
+    new, = g.start_empty()
+    with contextlib.closing(WritingRelay(new.port, g[1])) as relay:
+        g[1].wait(lambda: g.query("ADD PARTITION " + relay.address).code == "CONFLICT", 60, "ADD to lose its locks")
+    g.add(new)
+    g.rebalance()
+    g.ok("UPDATE a SET n = n + 1")
+    assert_copy(g, early + feed.events(g[1].client(), after=early[-1]["id"]))
