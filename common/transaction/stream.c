@@ -81,6 +81,19 @@ void stream_run_fini(struct stream_run *run)
 	buf_fini(&run->sql);
 }
 
+void stream_run_repeat(struct stream_run *run)
+{
+	const bool is_whole = run->has_begun && run->begun.step < run->last_end && run->begun.step < run->last_write;
+	const bool may_write = run->options.role >= AUTH_WRITE && run->at.state.begin != BEGIN_READONLY;
+
+	assert(run->at.state.txn == TXN_FAILED);
+	if (is_whole && may_write && run->repeat != REPEAT_EXCLUSIVE && run->next != PLACE_FAILED &&
+	    run_go_back(run, &run->begun))
+		run->repeat++;
+	else
+		run->repeat = REPEAT_NONE;
+}
+
 void stream_run_go_on(struct stream_run *run)
 {
 	struct stream *stream = run->stream;

@@ -9,6 +9,7 @@
  * One thread at a time. Invariants:
  * (1) A segment in PLACE_BATCH may be repeated, as the writer does with any request, until stream_run_go_on().
  * (2) A transaction that begins and ends in one request runs in one segment if it writes, so it meets no conflict.
+ *     In a group it may need several, so it is repeated after a conflict.
  * (3) After an error has undone a transaction, nothing runs until the client has ended it with ROLLBACK or a failing
  *     COMMIT, or was told that it is in autocommit mode. With awaits_rollback it is not told so.
  * (4) The same holds for a lost transaction, but that one counts as open until the client ends it.
@@ -97,6 +98,16 @@ struct run_options {
 	bool commits_lost_reads;   /* the lost transaction has only read, so a COMMIT as the first statement succeeds */
 	const struct run_key *key; /* NULL: the request has none, or cannot commit */
 	const struct replay_signer *signer; /* NULL: statements get no replay values */
+	/* In a group, after the statement has changed several rows: whether its result must omit the last rowid.
+	 * NULL: none must. */
+	bool (*omits_bulk_rowid)(struct stream_run *run, const struct query_statement *statement);
+};
+
+/* How a transaction in a group runs again after a conflict; see stream_run_repeat(). */
+enum repeat_mode {
+	REPEAT_NONE,      /* this is its first attempt */
+	REPEAT_IMMEDIATE, /* its reads take locks too, which is enough for a single key */
+	REPEAT_EXCLUSIVE, /* it first locks all partitions */
 };
 
 struct stream_run {
@@ -124,6 +135,7 @@ struct stream_run {
 	struct buf temporaries; /* what the stream has after this segment, if has_saved */
 	bool has_saved;
 	bool splits_transactions; /* in a group, one has failed as a whole (as_query.h) */
+	enum repeat_mode repeat;  /* of the open transaction in a group */
 	struct buf sql;           /* the current statement of a STEP_SEQUENCE */
 };
 
@@ -142,6 +154,10 @@ void stream_run_note(struct stream_run *run, enum query_code code);
  * whose result differs now, or NULL if that is unknown. is_over_key: the result is a generated key. */
 void stream_run_explain_conflict(struct stream_run *run, const struct query_statement *changed, bool is_over_key,
 				 struct query_error *error);
+
+/* Call it when a conflict has undone a transaction in a group. If that begins and ends in this request, and the client
+ * has seen none of its results, the run returns to its start, with the next repeat_mode. */
+void stream_run_repeat(struct stream_run *run);
 
 /* Whether the stream will, or before the run's end may, hold something that a baton cannot. */
 bool stream_run_needs_stream(const struct stream_run *run);

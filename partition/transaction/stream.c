@@ -37,6 +37,8 @@ void stream_end_txn(struct hrana *h, enum txn_state after)
 	assert(after == TXN_NONE || after == TXN_FAILED);
 	if (after == TXN_FAILED)
 		state->conn = t->before;
+	else
+		h->run.repeat = REPEAT_NONE;
 	state->conn.switched[SWITCH_FOREIGN_KEYS] = t->before.switched[SWITCH_FOREIGN_KEYS];
 	state->conn.switched[SWITCH_DEFER_FOREIGN_KEYS] = false;
 	state->conn.counters.rowid_is_hidden = false;
@@ -161,8 +163,10 @@ static bool begin(struct hrana *h, struct sql_lexer text)
 	/* As on one cluster, a transaction that ends in the same request does not risk a conflict. */
 	h->stream->in_group->is_lockless =
 	    run->at.state.begin == BEGIN_CONCURRENT && !run->at.state.is_parallel && run->at.step >= run->last_end;
-	return run->at.state.begin == BEGIN_IMMEDIATE && sql_take(&text, "BEGIN EXCLUSIVE") ? call(h, STREAM_LOCK_ALL)
-											    : pass(run);
+	if (run->repeat == REPEAT_EXCLUSIVE ||
+	    (run->at.state.begin == BEGIN_IMMEDIATE && sql_take(&text, "BEGIN EXCLUSIVE")))
+		return call(h, STREAM_LOCK_ALL);
+	return pass(run);
 }
 
 static bool end(struct hrana *h, bool commits)
@@ -253,7 +257,7 @@ static bool run_in_transaction(struct hrana *h, bool writes)
 	bool prefers_cut = run->options.limits.result_rows_max != 0 || run->options.limits.result_bytes_max != 0 ||
 			   run->options.role < AUTH_WRITE || pipeline_is_cursor(run->pipeline);
 	bool reads_in_txn = t->txn != NULL || run->at.state.begin == BEGIN_IMMEDIATE || run->at.state.is_parallel ||
-			    (t->is_lockless && !prefers_cut);
+			    run->repeat != REPEAT_NONE || (t->is_lockless && !prefers_cut);
 
 	if (writes && run->options.role < AUTH_WRITE) /* Reading it takes no lock, and gives the usual refusal. */
 		return call(h, STREAM_READ);

@@ -84,6 +84,8 @@ static void finish(struct stream_call *c, const struct query_error *error, bool 
 	h->has_written |= error != NULL && error->outcome_unknown; /* A later failure must not deny that. */
 	if (ends && c->t != NULL)
 		stream_end_txn(h, error != NULL ? TXN_FAILED : TXN_NONE);
+	if (ends && c->t != NULL && error != NULL && error->code == QUERY_CONFLICT && !error->outcome_unknown)
+		stream_run_repeat(&h->run);
 	if (pipeline_is_cursor(&h->pipeline) && h->has_sent && atomic_load(http_stream_gone(h->reply)))
 		stream_run_cut_short(&h->run);
 	free_call(c);

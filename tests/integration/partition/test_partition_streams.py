@@ -157,3 +157,27 @@ def a_transaction_from_before_the_group_cannot_commit(c):
         early.run("COMMIT")
     for s in (early.run("ROLLBACK"), maker):
         assert s.value("INSERT INTO a(n) VALUES (1) RETURNING id") % 128 == 1
+
+
+@scenario(start=False, timeout_s=120)
+def a_transaction_in_one_request_meets_no_conflict(ctx):
+    """It cannot run as one request to /query, because of its savepoint, its PRAGMA or its failing statement."""
+    g = start(ctx)
+    keys = [g.keys_of(number, "a", "id")[0] for number in (1, 2)]
+    fillers = (["SAVEPOINT s"], ["PRAGMA defer_foreign_keys=ON"], ["INSERT INTO a VALUES (%d, 0)" % keys[0]])
+
+    def transfer(client):
+        stream, (source, target) = open_stream(g[client % 2 + 1]), keys[::1 if client < 2 else -1]
+        for i in range(15):
+            sqls = ["BEGIN", "SELECT n FROM a WHERE id = %d" % source, *fillers[i % 3],
+                    "UPDATE a SET n = n + 1 WHERE id = %d" % target, "UPDATE a SET n = n + 1 WHERE id = %d" % source,
+                    "SELECT n FROM a WHERE id = %d" % source, "COMMIT"]
+            results = stream.pipeline(*map(execute, sqls))
+            codes = [result["error"]["code"] for result in results if result["type"] == "error"]
+            assert codes == (["SQLITE_CONSTRAINT"] if i % 3 == 2 else []), results
+            (before,), (after,) = (rows_of(results[n]["response"]["result"])[0] for n in (1, -2))
+            assert after == before + 1
+
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(transfer, range(4)))
+    assert g.query("SELECT n FROM a WHERE id IN (?, ?)", keys).rows == [[160], [160]]
