@@ -54,6 +54,14 @@
 	"CREATE TABLE IF NOT EXISTS " FORMER_TABLES "(name TEXT PRIMARY KEY COLLATE NOCASE, is_refilled) WITHOUT "     \
 	"ROWID;"
 
+/* For each such name, the tables that looked like copies when it was given up. key is the copy's column for the
+ * partition key, or NULL for a reference table. The table appears with its first row; releases before 0.5.0 ignore
+ * it. */
+#define FORMER_COPIES "_grizzly_former_copies"
+#define FORMER_COPIES_SQL                                                                                              \
+	"CREATE TABLE IF NOT EXISTS " FORMER_COPIES "(name TEXT COLLATE NOCASE, copy TEXT COLLATE NOCASE, key TEXT, "  \
+	"PRIMARY KEY (name, copy)) WITHOUT ROWID"
+
 #define CATALOG_CLUSTER_ID_SIZE 16
 
 enum table_kind { TABLE_ORDINARY, TABLE_PARTITIONED, TABLE_COPIED };

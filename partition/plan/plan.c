@@ -213,10 +213,13 @@ static enum query_code plan_statement(struct planner *p, struct owned_plan *o, c
 	else
 		code = plan_ddl(p, plan, s, error);
 	plan->partitions = catalog_partitions_of(p->catalog, &plan->claim);
-	if (code == QUERY_OK && s->has_head && plan->target != NULL && walk->request->role == AUTH_ADMIN &&
-	    !p->conn->scope.temporary && !catalog_is_moving(p->catalog))
+	if (code != QUERY_OK || walk->request->role != AUTH_ADMIN || p->conn->scope.temporary)
+		return code;
+	if (s->has_head && plan->target != NULL && !catalog_is_moving(p->catalog))
 		return plan_rebuild(p, walk, plan, error);
-	return code;
+	if (plan->kind == SQL_ALTER && plan->action == PLAN_EVERY && !catalog_is_moving(p->catalog))
+		return plan_alter(p, walk, plan, error);
+	return QUERY_OK;
 }
 
 /* ---- the walk */

@@ -44,7 +44,9 @@ struct statement_plan {
 	/* Of such an INSERT that has one row and lacks only its id: the text with which its one receiver can run it. The
 	 * claim then has the row's key, unless that is the id. Otherwise NULL. */
 	char *with_id;
-	char *rebuilds; /* the table of the catalog that such an INSERT copies in a migration; else NULL */
+	/* The table whose rows such an INSERT, or a RENAME, carries over in a migration; else NULL. It is in the
+	 * catalog, or is the copy of one that was (group_find_former()). */
+	char *rebuilds;
 };
 
 struct planner;

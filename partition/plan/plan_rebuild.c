@@ -1,7 +1,9 @@
-/* plan_rebuild.c - see planner.h: recognises the INSERT … SELECT of a migration that rebuilds a table. */
+/* plan_rebuild.c - see planner.h: recognises the statements with which a migration rebuilds a table. */
 #include "partition/plan/planner.h"
 
+#include "common/query/ddl/schema_edit.h"
 #include "common/query/partition_rules/group.h"
+#include "common/sql/partition_alter.h"
 #include "common/sql/splitter.h"
 #include "common/sql/table_walk.h"
 
@@ -10,17 +12,38 @@
 /* The effects of the request's later statements on the copy. */
 struct sequel {
 	bool renames;     /* an ALTER gives the copy the table's name */
+	bool drops;       /* a DROP removes the table */
+	bool copies_back; /* after that, an INSERT fills a table of its name from the copy */
 	bool adds_unique; /* a new UNIQUE index lacks the key */
+	bool declines;    /* PARTITION BY NONE names the copy or the table */
 };
+
+static bool reads_from(struct sql_lexer statement, const char *table)
+{
+	struct table_walk names = {.lexer = statement};
+	struct sql_token token;
+	bool found = false;
+
+	while (!found && table_walk_next(&names, USE_FROM, &token))
+		found = sql_token_is_named(&token, table);
+	buf_fini(&names.outer); /* Without memory the answer is no, and the copy stays ordinary. */
+	return found;
+}
 
 static void read_statement(struct sequel *s, struct sql_lexer l, const char *copy, const struct catalog_table *table)
 {
 	const struct sql_outline head = sql_outline_head(l.p, l.end);
 	struct sql_lexer columns, column;
+	struct partition_alter alter;
 	struct sql_token t;
 
+	s->declines |= partition_alter_parse(&alter, l.p, l.end) != NULL && alter.is_none &&
+		       (sql_token_is_named(&alter.table, copy) || sql_token_is_named(&alter.table, table->name));
 	s->renames |= head.verb == VERB_RENAME_TABLE && sql_token_is_named(&head.name, copy) &&
 		      sql_token_is_named(&head.new_name, table->name);
+	s->drops |= head.verb == VERB_DROP_TABLE && sql_token_is_named(&head.name, table->name);
+	s->copies_back |= s->drops && head.verb == VERB_INSERT && sql_token_is_named(&head.name, table->name) &&
+			  reads_from((struct sql_lexer){l.p, sql_statement_end(l.p, l.end)}, copy);
 	if (table->key == NULL || !sql_take(&l, "CREATE UNIQUE"))
 		return;
 	while (sql_token_next(&l, &t) && !sql_token_is_word(&t, "ON"))
@@ -60,6 +83,31 @@ static bool seems_rebuilt(struct planner *p, const struct plan_walk *walk, const
 	       group_is_copy(p->conn, plan->target, table, is_migration, error);
 }
 
+/* Whether a table that is about to get the rows of `copy` should get its former partitioning, too. */
+static bool comes_back(struct planner *p, const struct plan_walk *walk, const char *table, const char *copy,
+		       struct query_error *error)
+{
+	struct catalog_table former;
+	bool found = group_find_former(p->conn, table, copy, &former, error);
+
+	if (found) {
+		struct sequel s;
+
+		former.name = (char *)table;
+		s = look_ahead(walk, table, &former);
+		found = !s.adds_unique && !s.declines;
+	}
+	sqlite3_free(former.key);
+	return found;
+}
+
+static void rewrite_under_all_locks(const struct planner *p, struct statement_plan *plan)
+{
+	plan->action = PLAN_REWRITE;
+	plan->partitions = p->catalog->members;
+	claim_set_all(&plan->claim);
+}
+
 enum query_code plan_rebuild(struct planner *p, const struct plan_walk *walk, struct statement_plan *plan,
 			     struct query_error *error)
 {
@@ -74,8 +122,12 @@ enum query_code plan_rebuild(struct planner *p, const struct plan_walk *walk, st
 		if (t != NULL && names.outer.len == 0 && (t->key == NULL || plan->claim.all)) {
 			const struct sequel s = look_ahead(walk, plan->target, t);
 
-			if (!s.adds_unique && (s.renames || seems_rebuilt(p, walk, plan, name, error)))
+			if (!s.adds_unique && (s.renames || s.copies_back || seems_rebuilt(p, walk, plan, name, error)))
 				plan->rebuilds = name;
+		} else if (t == NULL && names.outer.len == 0 && !names.outer.failed &&
+			   catalog_find_table(p->catalog, plan->target) == NULL &&
+			   comes_back(p, walk, plan->target, name, error)) {
+			plan->rebuilds = name;
 		}
 		if (plan->rebuilds == NULL)
 			sqlite3_free(name);
@@ -83,10 +135,59 @@ enum query_code plan_rebuild(struct planner *p, const struct plan_walk *walk, st
 	if (names.outer.failed)
 		query_error_set_memory(error);
 	buf_fini(&names.outer);
-	if (plan->rebuilds != NULL) {
-		plan->action = PLAN_REWRITE;
-		plan->partitions = p->catalog->members;
-		claim_set_all(&plan->claim);
+	if (plan->rebuilds != NULL)
+		rewrite_under_all_locks(p, plan);
+	return error->code;
+}
+
+/* ---- ALTER TABLE */
+
+/* Moving the copy's rows would fire its triggers. */
+static void plan_rename(struct planner *p, const struct plan_walk *walk, const struct sql_outline *head,
+			struct statement_plan *plan, struct query_error *error)
+{
+	char *copy = sql_token_name(&head->name), *table = sql_token_name(&head->new_name);
+
+	if (copy == NULL || table == NULL)
+		query_error_set_memory(error);
+	else if (catalog_find_table(p->catalog, copy) == NULL && comes_back(p, walk, table, copy, error) &&
+		 !schema_has(p->conn, error,
+			     "SELECT 1 FROM main.sqlite_schema WHERE type = 'trigger' AND tbl_name = %Q COLLATE NOCASE",
+			     copy))
+		plan->rebuilds = copy;
+	if (plan->rebuilds == NULL)
+		sqlite3_free(copy);
+	sqlite3_free(table);
+}
+
+static bool has_local_counter(struct planner *p, const struct sql_token *token, struct query_error *error)
+{
+	char *table = sql_token_name(token);
+	const struct catalog_table *t = table != NULL ? catalog_find_table(p->catalog, table) : NULL;
+	bool has;
+
+	if (table == NULL)
+		query_error_set_memory(error);
+	has = (t == NULL || t->kind != TABLE_COPIED) && group_may_autoincrement(p->conn, table, error);
+	sqlite3_free(table);
+	return has;
+}
+
+enum query_code plan_alter(struct planner *p, const struct plan_walk *walk, struct statement_plan *plan,
+			   struct query_error *error)
+{
+	const char *sql = plan->statement.sql, *end = sql + plan->statement.sql_len;
+	const struct sql_outline head = sql_outline_head(sql, end);
+	struct partition_alter alter;
+	bool needs_counter = false;
+
+	if (head.verb == VERB_RENAME_TABLE)
+		plan_rename(p, walk, &head, plan, error);
+	else if (partition_alter_parse(&alter, sql, end) != NULL && alter.is_valid && alter.copies)
+		needs_counter = catalog_has_others(p->catalog) && has_local_counter(p, &alter.table, error);
+	if (plan->rebuilds != NULL || needs_counter) {
+		rewrite_under_all_locks(p, plan);
+		plan->changes_schema = false; /* The statements that replace it do. */
 	}
 	return error->code;
 }

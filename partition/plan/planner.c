@@ -144,7 +144,7 @@ const struct known_plan *known_plans_find(struct planner *p, const struct query_
 	"SELECT group_concat(format('SELECT ''INSERT INTO %s VALUES ('' || %s || '')'', NULL FROM %s', name, "         \
 	"(SELECT group_concat(format('quote(\"%w\")', c.name), ' || '','' || ') FROM pragma_table_info(t.name) c), "   \
 	"name), ' UNION ALL '), NULL FROM main.sqlite_schema t "                                                       \
-	"WHERE name IN ('" FORMER_TABLES "', "                                                                         \
+	"WHERE name IN ('" FORMER_TABLES "', '" FORMER_COPIES "', "                                                    \
 	"'_grizzly_group', '_grizzly_partitions', '_grizzly_tables', '_grizzly_layout')"
 
 /* Runs each text that the SELECT gives on the origin: on the fork, unless the table that the second column names exists

@@ -43,6 +43,10 @@ enum query_code plan_keys(struct planner *p, struct statement_plan *plan, sqlite
 enum query_code plan_rebuild(struct planner *p, const struct plan_walk *walk, struct statement_plan *plan,
 			     struct query_error *error);
 
+/* Likewise for an ALTER TABLE that needs the rows, or the AUTOINCREMENT counter, that only some partitions have. */
+enum query_code plan_alter(struct planner *p, const struct plan_walk *walk, struct statement_plan *plan,
+			   struct query_error *error);
+
 /* planner.c. Planning must have looked at no value but `key`. */
 void known_plans_add(struct planner *p, const struct statement_plan *plan, struct key_param key);
 /* NULL: the statement must be planned. Sets *key_hash if the plan has a key. */

@@ -400,16 +400,21 @@ static int append_column(struct rewrite *r, const char *name)
 
 bool rewrite_insert(struct rewrite *r)
 {
-	const struct sql_outline *f = &r->form;
-	bool has_source = !clause_is_empty(f->source);
+	const bool has_source = !clause_is_empty(r->form.source);
 	struct draft one_row = {0};
 
 	if (!has_source)
 		buf_puts(&one_row.sql, "SELECT NULL");
 	if (!(has_source ? selection_read_source(r) : selection_read(&r->selected, r, &one_row)))
 		return false;
-	if (r->emit == NULL)
-		return true;
+	return r->emit == NULL || rewrite_insert_selected(r);
+}
+
+bool rewrite_insert_selected(struct rewrite *r)
+{
+	const struct sql_outline *f = &r->form;
+	const bool has_source = !clause_is_empty(f->source);
+
 	r->width = r->selected.width = has_source ? r->selected.width : 0;
 	if (rewrite_is_partitioned(r) && !complete_rows(r))
 		return false;

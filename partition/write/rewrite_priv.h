@@ -2,7 +2,8 @@
  * rewrite_priv.h - the state of rewrite_write(), for its files.
  *
  * rewrite_insert.c and rewrite_change.c write the SELECT and the partitions' statement. rewrite_write.c reads the rows,
- * and sends each to its partition. Functions that return false have set r->error.
+ * and sends each to its partition. rewrite_rebuild.c and rewrite_alter.c give a table its kind on the way.
+ * Functions that return false have set r->error.
  */
 #ifndef GRIZZLY_PARTITION_WRITE_REWRITE_PRIV_H
 #define GRIZZLY_PARTITION_WRITE_REWRITE_PRIV_H
@@ -51,6 +52,7 @@ struct rewrite {
 
 	struct selection selected, defaults; /* the second has default values of the key */
 	struct selection present;            /* in a rebuild: a row that the target has already */
+	struct selection counter;            /* the target's row of sqlite_sequence */
 	struct buf packed;   /* for each selected column a uint16_t: how many values it packs (typed_rows.h), or 0 */
 	struct draft write;  /* for the partitions */
 	size_t rows_param;   /* which of its parameters takes the rows */
@@ -59,6 +61,7 @@ struct rewrite {
 	size_t ordered_from; /* the results of the rows from here on are merged in the order of the selection */
 	bool keys_are_fixed;
 	bool imports_ids; /* the rows have chosen ids that other partitions must not have */
+	bool is_silent;   /* the client does not get the result of r->write */
 	bool has_asked;   /* a SELECT has asked a partition */
 };
 
@@ -95,13 +98,36 @@ void rewrite_end_rows(struct buf *out, size_t count);
 /* Emits a statement whose result the client does not get, and frees the draft. Partition 0 means all. */
 bool rewrite_emit_silent(struct rewrite *r, unsigned partition, struct draft *d, const struct partition_claim *claim);
 
-/* For plan->rebuilds. *is_local: each partition can run the statement as it is. */
+/* Emits r->write with each partition's share of r->selected. */
+bool rewrite_send_rows(struct rewrite *r);
+bool rewrite_send_unchanged(struct rewrite *r); /* emits the client's statement for every partition */
+
+/* ---- rewrite_rebuild.c */
+
+/* Sets r->table, unless the rules refuse r->name this key, or with NULL the kind of a reference table. The rules apply
+ * after `rename`, unless that is NULL. */
+bool rewrite_try_kind(struct rewrite *r, const char *key, const struct query_statement *rename);
+/* Emits the ALTER for r->table. */
+bool rewrite_emit_kind(struct rewrite *r);
+/* For an INSERT with plan->rebuilds. *is_local: each partition can run the statement as it is. */
 bool rewrite_rebuild(struct rewrite *r, bool *is_local);
+
+/* ---- rewrite_alter.c */
+
+bool rewrite_alter(struct rewrite *r);
+/* Only the partitions that had a table's rows have its AUTOINCREMENT counter, but those of a reference table must
+ * generate the same ids. The first function reads it, and the second gives it to all. */
+bool rewrite_read_counter(struct rewrite *r, struct selection *counter);
+bool rewrite_emit_counter(struct rewrite *r, const struct selection *counter);
+
+/* ---- rewrite_insert.c and rewrite_change.c */
+
 /* Call it after the rows of an INSERT were sent, if r->imports_ids. */
 bool rewrite_check_ids(struct rewrite *r);
 
 /* Each of these fills r->selected and r->write. */
 bool rewrite_insert(struct rewrite *r);
-bool rewrite_change(struct rewrite *r); /* an UPDATE or DELETE */
+bool rewrite_change(struct rewrite *r);          /* an UPDATE or DELETE */
+bool rewrite_insert_selected(struct rewrite *r); /* the part of rewrite_insert() after r->selected is read */
 
 #endif

@@ -3,6 +3,7 @@
  *
  * An empty, ordinary copy first gets the table's partitioning, if a fork shows that the rules allow it. If the rows
  * keep their keys and ids, each partition then copies its own, so the router's limits do not apply.
+ * A table that is created again and filled from an ordinary copy gets its former partitioning, but as a general write.
  */
 #include "partition/write/rewrite_priv.h"
 
@@ -46,24 +47,60 @@ static char *find_key(struct rewrite *r, const struct catalog_table *old)
 	return key;
 }
 
-/* Sets r->table, unless the rules refuse the ALTER. Other tables may break them until the migration ends. */
-static void try_alter(struct rewrite *r, const char *alter)
+/* The result is for sqlite3_free(). */
+static char *alter_sql(const char *table, const char *key)
 {
-	struct query_error error = {.statement = -1};
-	struct planner *fork = NULL;
+	return sqlite3_mprintf(key != NULL ? "ALTER TABLE \"%w\" PARTITION BY (\"%w\")"
+					   : "ALTER TABLE \"%w\" COPY TO ALL PARTITIONS",
+			       table, key);
+}
+
+/* Other tables may break the rules until the migration ends. */
+static bool keeps_rules(struct planner *fork, const char *table, struct query_error *error)
+{
 	char quoted[TABLE_KINDS_NAME_MAX];
 
-	sqlite3_snprintf(sizeof(quoted), quoted, "\"%s\"", r->name);
-	if (planner_fork(r->reader->planner, &fork, &error) == QUERY_OK &&
-	    planner_apply(fork, &(struct query_statement){.sql = alter, .sql_len = strlen(alter)}, &error) ==
-		QUERY_OK &&
-	    (group_check_schema(planner_conn(fork), &error) == QUERY_OK || strcasestr(error.message, quoted) == NULL)) {
+	sqlite3_snprintf(sizeof(quoted), quoted, "\"%s\"", table);
+	return group_check_schema(planner_conn(fork), error) == QUERY_OK || strcasestr(error->message, quoted) == NULL;
+}
+
+bool rewrite_try_kind(struct rewrite *r, const char *key, const struct query_statement *rename)
+{
+	const struct sql_outline head =
+	    rename != NULL ? sql_outline_head(rename->sql, rename->sql + rename->sql_len) : (struct sql_outline){0};
+	char *name = rename != NULL ? sql_token_name(&head.new_name) : sqlite3_mprintf("%s", r->name);
+	char *alter = alter_sql(r->name, key);
+	struct query_error error = {.statement = -1};
+	struct planner *fork = NULL;
+
+	if (name == NULL || alter == NULL) {
+		query_error_set_memory(&error);
+	} else if (planner_fork(r->reader->planner, &fork, &error) == QUERY_OK &&
+		   planner_apply(fork, &(struct query_statement){.sql = alter, .sql_len = strlen(alter)}, &error) ==
+		       QUERY_OK) {
 		r->altered = catalog_ref(planner_catalog(fork));
-		r->table = catalog_find_table(r->altered, r->name);
+		if ((rename == NULL || planner_apply(fork, rename, &error) == QUERY_OK) &&
+		    keeps_rules(fork, name, &error))
+			r->table = catalog_find_table(r->altered, r->name);
 	}
 	if (error.code != QUERY_OK && error.code != QUERY_FORBIDDEN)
 		*r->error = error;
 	planner_free(fork);
+	sqlite3_free(alter);
+	sqlite3_free(name);
+	return r->error->code == QUERY_OK;
+}
+
+bool rewrite_emit_kind(struct rewrite *r)
+{
+	char *alter = alter_sql(r->name, r->table->key);
+	struct draft d = {0};
+
+	if (alter == NULL)
+		return rewrite_check(r, SQLITE_NOMEM);
+	buf_puts(&d.sql, alter);
+	sqlite3_free(alter);
+	return rewrite_emit_silent(r, 0, &d, NULL);
 }
 
 /* A partition of release 0.3.0 would run the children's foreign key actions when the old table is dropped. It lacks
@@ -82,26 +119,33 @@ static bool protect_children(struct rewrite *r, const char *table)
 	return r->error->code == QUERY_OK;
 }
 
+/* Gives the empty target the kind of `old`, if the rules allow it. */
 static bool inherit(struct rewrite *r, const struct catalog_table *old)
 {
 	char *key = old->key != NULL ? find_key(r, old) : NULL;
-	char *alter = sqlite3_mprintf(key != NULL ? "ALTER TABLE \"%w\" PARTITION BY (\"%w\")"
-						  : "ALTER TABLE \"%w\" COPY TO ALL PARTITIONS",
-				      r->name, key);
-	struct draft d = {0};
+	bool ok = key != NULL || old->key == NULL ? rewrite_try_kind(r, key, NULL) : r->error->code == QUERY_OK;
 
-	if (alter == NULL)
-		rewrite_check(r, SQLITE_NOMEM);
-	else if (key != NULL || old->key == NULL)
-		try_alter(r, alter);
-	if (r->table != NULL) {
-		buf_puts(&d.sql, alter);
-		if (rewrite_emit_silent(r, 0, &d, NULL) && key != NULL)
-			rewrite_check(r, write_form_find_columns(&r->form, r->conn->db, r->table, &r->key, &r->id));
-	}
-	sqlite3_free(alter);
 	sqlite3_free(key);
-	return r->error->code == QUERY_OK;
+	if (!ok || r->table == NULL)
+		return ok;
+	if (rewrite_is_partitioned(r))
+		return rewrite_emit_kind(r) &&
+		       rewrite_check(r, write_form_find_columns(&r->form, r->conn->db, r->table, &r->key, &r->id));
+	ok = rewrite_read_counter(r, &r->counter) && rewrite_emit_kind(r) && rewrite_emit_counter(r, &r->counter);
+	r->has_asked = false; /* A replay does not read the counter. */
+	return ok;
+}
+
+/* The source is the ordinary copy of a table that was dropped, and the target has that table's name. */
+static bool inherit_from_former(struct rewrite *r)
+{
+	struct catalog_table former;
+	const bool ok = group_find_former(r->conn, r->name, r->plan->rebuilds, &former, r->error)
+			    ? inherit(r, &former)
+			    : r->error->code == QUERY_OK;
+
+	sqlite3_free(former.key);
+	return ok;
 }
 
 static bool keeps_keys(const struct rewrite *r, const struct catalog_table *old)
@@ -141,8 +185,10 @@ bool rewrite_rebuild(struct rewrite *r, bool *is_local)
 		return false;
 	r->has_asked = false; /* a replay need not repeat this read, because the ALTER checks it too */
 	r->error->code = QUERY_OK;
-	if (r->present.count > 0 || old == NULL)
+	if (r->present.count > 0)
 		return true;
+	if (old == NULL)
+		return inherit_from_former(r);
 	if ((r->table == NULL && !inherit(r, old)) || !protect_children(r, old->name))
 		return false;
 	*is_local = r->table != NULL && r->table->kind == old->kind && (old->key == NULL || keeps_keys(r, old)) &&

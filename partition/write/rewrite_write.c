@@ -394,8 +394,7 @@ static void put_row(struct buf *out, const struct rewrite *r, const struct selec
 
 static bool send_share(struct rewrite *r, const struct query_statement *write, struct share *share, unsigned partition)
 {
-	struct step_statement s = {
-	    .statement = *write, .piece = (unsigned)share->last, .wants_result = r->form.verb != VERB_CREATE_TABLE};
+	struct step_statement s = {.statement = *write, .piece = (unsigned)share->last, .wants_result = !r->is_silent};
 	bool ok;
 
 	if (share->count == 0)
@@ -447,7 +446,7 @@ static bool send_rows(struct rewrite *r, const struct query_statement *write, st
 	return send_share(r, write, shares, any); /* for the columns of RETURNING */
 }
 
-static bool send_write(struct rewrite *r)
+bool rewrite_send_rows(struct rewrite *r)
 {
 	struct share shares[PARTITIONS_MAX + 1] = {0};
 	struct query_statement write;
@@ -493,17 +492,18 @@ static bool rewrite_create(struct rewrite *r)
 	draft_fini(&d);
 
 	r->width = r->selected.width;
+	r->is_silent = true;
 	buf_puts(&r->write.sql, "INSERT INTO main.");
 	draft_put(&r->write, r, (struct sql_lexer){r->form.name.start, r->form.head.end});
 	draft_put_select(r);
-	return ok && (r->selected.count == 0 || send_write(r));
+	return ok && (r->selected.count == 0 || rewrite_send_rows(r));
 }
 
-static bool send_unchanged(struct rewrite *r)
+bool rewrite_send_unchanged(struct rewrite *r)
 {
 	struct step_statement s = {.statement = r->plan->statement, .wants_result = true};
 
-	if (!rewrite_is_partitioned(r))
+	if (!rewrite_is_partitioned(r) || r->plan->kind == SQL_ALTER)
 		return emit_to(r, 0, &s, NULL);
 	while ((s.piece = partition_set_next(r->catalog->members, s.piece)) != 0)
 		if (!emit_to(r, s.piece, &s, &r->plan->claim))
@@ -515,6 +515,8 @@ static bool rewrite(struct rewrite *r)
 {
 	bool is_local = false;
 
+	if (r->plan->kind == SQL_ALTER)
+		return rewrite_alter(r);
 	if (!sql_outline_write(&r->form, r->plan->statement.sql, r->plan->statement.sql_len)) {
 		query_error_set(r->error, QUERY_FORBIDDEN,
 				"this write cannot read tables of other partitions: read them with a SELECT first");
@@ -535,10 +537,10 @@ static bool rewrite(struct rewrite *r)
 	if (r->plan->rebuilds != NULL && r->emit != NULL && !rewrite_rebuild(r, &is_local))
 		return false;
 	if (is_local)
-		return send_unchanged(r);
+		return rewrite_send_unchanged(r);
 	r->keys_are_fixed = !rewrite_is_partitioned(r) || r->plan->has_fixed_keys;
 	return (r->form.verb == VERB_INSERT ? rewrite_insert(r) : rewrite_change(r)) &&
-	       (r->emit == NULL || send_write(r)) && (!r->imports_ids || rewrite_check_ids(r));
+	       (r->emit == NULL || rewrite_send_rows(r)) && (!r->imports_ids || rewrite_check_ids(r));
 }
 
 enum query_code rewrite_write(const struct group_reader *reader, const struct statement_plan *plan, enum auth_role role,
@@ -565,6 +567,7 @@ enum query_code rewrite_write(const struct group_reader *reader, const struct st
 	selection_fini(&r.selected);
 	selection_fini(&r.defaults);
 	selection_fini(&r.present);
+	selection_fini(&r.counter);
 	catalog_unref(r.altered);
 	draft_fini(&r.write);
 	buf_fini(&r.variables);

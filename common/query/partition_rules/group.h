@@ -58,10 +58,19 @@ enum query_code group_check_local(struct query_conn *c, const struct query_reque
 				  struct query_error *error);
 
 /* Whether `copy` seems to be the new table of a rebuild of `table`: it has half of its columns, a primary key if that
- * has one, and a name such as new_t, _tmp_t or one in FORMER_TABLES; with is_migration also tmp or t2.
+ * has one, and a name such as new_t, _tmp_t or one in FORMER_TABLES; with is_migration also tmp, t2 or t_backup.
  * It does nothing while *error is set. */
 bool group_is_copy(struct query_conn *c, const char *copy, const char *table, bool is_migration,
 		   struct query_error *error);
+
+/* Whether `table` was partitioned or a reference table when it gave up its name, and `copy` looked like its copy then.
+ * If so, *former gets the kind, and the key and key_cid in the copy; the caller frees former->key with sqlite3_free().
+ * It does nothing while *error is set. */
+bool group_find_former(struct query_conn *c, const char *table, const char *copy, struct catalog_table *former,
+		       struct query_error *error);
+
+/* Whether sqlite_sequence may have a counter for this table. It does nothing while *error is set. */
+bool group_may_autoincrement(struct query_conn *c, const char *table, struct query_error *error);
 
 #define TABLE_KINDS          (TABLE_COPIED + 1)
 #define TABLE_KINDS_NAME_MAX 64

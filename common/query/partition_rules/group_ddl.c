@@ -92,6 +92,15 @@ void group_store_table(struct query_conn *c, const char *table, const char *key,
 	group_forget_catalog(c);
 }
 
+bool group_may_autoincrement(struct query_conn *c, const char *table, struct query_error *error)
+{
+	return sql_table_exists(c->db, "main", "sqlite_sequence") &&
+	       schema_has(c, error,
+			  "SELECT 1 FROM main.sqlite_schema WHERE type = 'table' AND name = %Q COLLATE NOCASE "
+			  "AND sql LIKE '%%autoincrement%%'",
+			  table);
+}
+
 static void accept_ordinary(struct query_conn *c, const char *table, struct query_error *error)
 {
 	if (!sql_table_exists(c->db, "main", FORMER_TABLES))
@@ -101,6 +110,7 @@ static void accept_ordinary(struct query_conn *c, const char *table, struct quer
 		      "name, kind) FROM _grizzly_tables WHERE name = %Q",
 		      table);
 	schema_has(c, error, "DELETE FROM " FORMER_TABLES " WHERE name = %Q", table);
+	group_forget_copies(c, table, error);
 }
 
 enum query_code group_alter(struct query_conn *c, const char *sql, struct query_error *error)

@@ -82,7 +82,11 @@ void group_store_table(struct query_conn *c, const char *table, const char *key,
 
 /* Partitions the empty copies (group_is_copy()) that the rule for foreign keys would refuse as ordinary tables. */
 void group_adopt_copies(struct query_conn *c, struct query_error *error);
-/* Updates FORMER_TABLES for a statement on a table of the main schema that is about to run. */
+/* Gives the empty tables that have a name in FORMER_COPIES their former kind. False: there is none, or an error. */
+bool group_adopt_successors(struct query_conn *c, struct query_error *error);
+/* From now on, this table takes no former partitioning, neither by its name nor as a copy. */
+void group_forget_copies(struct query_conn *c, const char *table, struct query_error *error);
+/* Updates FORMER_TABLES and FORMER_COPIES for a statement on a table of the main schema that is about to run. */
 void group_track_names(struct query_conn *c, const struct sql_outline *head, const char *table,
 		       struct query_error *error);
 

@@ -221,20 +221,12 @@ static void check_content(struct query_conn *c, const char *const *row, struct q
 	sqlite3_free(select);
 }
 
-enum query_code group_check_schema(struct query_conn *c, struct query_error *error)
+static enum query_code check_rules(struct query_conn *c, struct query_error *error)
 {
-	struct conn_group *g = c->group;
+	const struct conn_group *g = c->group;
 	const struct catalog *catalog;
 	int rc;
 
-	if (g->has_spoiled_copies &&
-	    (rc = conn_run(c, "UPDATE _grizzly_intake SET filled = -abs(filled)")) != SQLITE_OK)
-		return conn_error(c, rc, error);
-	if (!g->has_ddl)
-		return QUERY_OK;
-	error->code = QUERY_OK;
-	if (group_has_catalog(c))
-		group_adopt_copies(c, error);
 	if (error->code != QUERY_OK || group_catalog(c, &catalog, error) != QUERY_OK)
 		return error->code;
 	if (catalog != NULL && catalog->table_count > 0) {
@@ -250,6 +242,37 @@ enum query_code group_check_schema(struct query_conn *c, struct query_error *err
 		g->hooks.check_triggers(c, catalog, error);
 	if (error->code == QUERY_OK && catalog != NULL && (rc = generated_ids_pass_old(c, catalog)) != SQLITE_OK)
 		conn_error(c, rc, error);
+	return error->code;
+}
+
+/* Sequelize commits the CREATE of a table that it has dropped before it copies the rows back. A foreign key or a
+ * trigger may not allow that table to be ordinary meanwhile. If its former kind does not help, *error stays as it
+ * is. */
+static void check_with_successors(struct query_conn *c, struct query_error *error)
+{
+	struct query_error second = {.statement = -1};
+
+	if (group_adopt_successors(c, &second) && check_rules(c, &second) == QUERY_OK)
+		error->code = QUERY_OK;
+	else if (second.code != QUERY_OK && second.code != QUERY_FORBIDDEN)
+		*error = second;
+}
+
+enum query_code group_check_schema(struct query_conn *c, struct query_error *error)
+{
+	struct conn_group *g = c->group;
+	int rc;
+
+	if (g->has_spoiled_copies &&
+	    (rc = conn_run(c, "UPDATE _grizzly_intake SET filled = -abs(filled)")) != SQLITE_OK)
+		return conn_error(c, rc, error);
+	if (!g->has_ddl)
+		return QUERY_OK;
+	error->code = QUERY_OK;
+	if (group_has_catalog(c))
+		group_adopt_copies(c, error);
+	if (check_rules(c, error) == QUERY_FORBIDDEN)
+		check_with_successors(c, error);
 	g->has_ddl = error->code != QUERY_OK;
 	return error->code;
 }

@@ -98,7 +98,7 @@ def a_table_that_becomes_ordinary_is_a_problem(ctx):
     g.ok("ALTER TABLE posts PARTITION BY NONE")
     await_problem(g[2], "table_unpartitioned", False)
     g.ok("PRAGMA foreign_keys=OFF; CREATE TABLE saved AS SELECT * FROM users; DROP TABLE users;"
-         "CREATE TABLE users%s; INSERT INTO users SELECT * FROM saved" % USERS)
+         "CREATE TABLE users%s; INSERT INTO users SELECT * FROM saved" % USERS.replace("TEXT", "TEXT UNIQUE"))
     await_problem(g[1], "table_unpartitioned")
     assert content(g) == before
 

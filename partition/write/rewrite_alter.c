@@ -1,0 +1,155 @@
+/*
+ * rewrite_alter.c - see rewrite_priv.h: the ALTER TABLE statements that need data from other partitions (plan_alter()).
+ *
+ * COPY TO ALL PARTITIONS needs the table's AUTOINCREMENT counter. A RENAME that gives an ordinary copy the name of a
+ * dropped table also gives it that table's partitioning: it reads the rows, empties the copy, alters it, and inserts
+ * the rows again. All that is one statement of the transaction, so a failure loses no row.
+ */
+#include "partition/write/rewrite_priv.h"
+
+#include "common/base/memory.h"
+#include "common/query/ddl/schema_edit.h"
+#include "common/query/partition_rules/group.h"
+#include "common/sql/literal.h"
+#include "common/sql/partition_alter.h"
+
+static struct query_value text_value(const char *text)
+{
+	return (struct query_value){.type = QUERY_TEXT, .data = {text, strlen(text)}};
+}
+
+/* ---- the counter */
+
+bool rewrite_read_counter(struct rewrite *r, struct selection *counter)
+{
+	struct draft select = {0};
+
+	if (!group_may_autoincrement(r->conn, r->name, r->error))
+		return r->error->code == QUERY_OK;
+	draft_put_param(&select, "SELECT name, seq FROM sqlite_sequence WHERE name = ? COLLATE NOCASE",
+			text_value(r->name));
+	return selection_read(counter, r, &select);
+}
+
+bool rewrite_emit_counter(struct rewrite *r, const struct selection *counter)
+{
+	struct draft delete = {0}, insert = {0};
+	struct query_value name;
+
+	if (counter->count == 0)
+		return true;
+	name = selection_value(counter, counter->rows->values, 0);
+	draft_put_param(&delete, "DELETE FROM sqlite_sequence WHERE name = ?", name);
+	if (!rewrite_emit_silent(r, 0, &delete, NULL))
+		return false;
+	draft_put_param(&insert, "INSERT INTO sqlite_sequence VALUES (?, ", name);
+	draft_put_param(&insert, "?)", selection_value(counter, counter->rows->values, 1));
+	return rewrite_emit_silent(r, 0, &insert, NULL);
+}
+
+/* r->selected has the counter, so that a replay compares it. */
+static bool copy_to_all(struct rewrite *r)
+{
+	return rewrite_read_counter(r, &r->selected) &&
+	       (r->emit == NULL || (rewrite_send_unchanged(r) && rewrite_emit_counter(r, &r->selected)));
+}
+
+/* ---- RENAME */
+
+/* The rows only change their place, so no foreign key may act or fail. */
+static bool switch_foreign_keys(struct rewrite *r, const char *state)
+{
+	struct draft pragma = {0};
+
+	if (r->conn->scope.switched[SWITCH_FOREIGN_KEYS]) /* The client has turned them off. */
+		return true;
+	buf_printf(&pragma.sql, "PRAGMA foreign_keys=%s", state);
+	return rewrite_emit_silent(r, 0, &pragma, NULL);
+}
+
+static bool empty_copy(struct rewrite *r)
+{
+	struct draft delete = {0};
+
+	sql_put_name(&delete.sql, "DELETE FROM main.", r->name);
+	return rewrite_emit_silent(r, 1, &delete, &(struct partition_claim){.all = true});
+}
+
+/* A transaction's log may take half of bulk_bytes, and may already have these rows once. */
+static bool fits_log(const struct rewrite *r)
+{
+	const size_t copies = rewrite_is_partitioned(r) ? 1 : partition_set_count(r->catalog->members);
+
+	return r->selected.answer.len * copies <= (size_t)memory_get_limits()->bulk_bytes / 4;
+}
+
+/* r->form inserts the copy's rows into the copy. If they are too many, it stays ordinary, and the RENAME succeeds. */
+static bool spread_rows(struct rewrite *r)
+{
+	const bool has_read = selection_read_source(r);
+
+	if (r->emit == NULL || (!has_read && r->error->code != QUERY_TOO_LARGE))
+		return has_read;
+	if (!has_read || !fits_log(r)) {
+		r->error->code = QUERY_OK;
+		r->has_asked = false; /* Nothing depends on the rows. */
+		return true;
+	}
+	if (rewrite_is_partitioned(r) &&
+	    !rewrite_check(r, write_form_find_columns(&r->form, r->conn->db, r->table, &r->key, &r->id)))
+		return false;
+	r->is_silent = true;
+	r->keys_are_fixed = !rewrite_is_partitioned(r);
+	return rewrite_read_counter(r, &r->counter) && switch_foreign_keys(r, "OFF") && empty_copy(r) &&
+	       rewrite_emit_kind(r) && rewrite_emit_counter(r, &r->counter) && rewrite_insert_selected(r) &&
+	       rewrite_send_rows(r) && switch_foreign_keys(r, "ON");
+}
+
+static bool give_kind(struct rewrite *r)
+{
+	char *insert;
+	bool ok;
+
+	if (!catalog_has_others(r->catalog))
+		return rewrite_emit_kind(r);
+	insert = schema_ask(
+	    r->conn, r->error,
+	    "SELECT format('INSERT INTO main.\"%%w\"(%%s) SELECT %%s FROM main.\"%%w\"', %Q, list, list, %Q) "
+	    "FROM (SELECT group_concat(format('\"%%w\"', name)) AS list FROM pragma_table_info(%Q))",
+	    r->name, r->name, r->name);
+	if (insert == NULL)
+		return false;
+	ok = sql_outline_write(&r->form, insert, strlen(insert)) ? spread_rows(r) : rewrite_check(r, SQLITE_INTERNAL);
+	r->form = (struct sql_outline){0};
+	sqlite3_free(insert);
+	return ok;
+}
+
+static bool rename_copy(struct rewrite *r, const struct sql_token *new_name)
+{
+	char *table = sql_token_name(new_name);
+	struct catalog_table former = {0};
+
+	if (table == NULL)
+		rewrite_check(r, SQLITE_NOMEM);
+	else if (group_find_former(r->conn, table, r->name, &former, r->error))
+		rewrite_try_kind(r, former.key, &r->plan->statement);
+	sqlite3_free(former.key);
+	sqlite3_free(table);
+	return r->error->code == QUERY_OK && (r->table == NULL || give_kind(r)) &&
+	       (r->emit == NULL || rewrite_send_unchanged(r));
+}
+
+bool rewrite_alter(struct rewrite *r)
+{
+	const char *sql = r->plan->statement.sql, *end = sql + r->plan->statement.sql_len;
+	const struct sql_outline head = sql_outline_head(sql, end);
+	struct sql_token schema, table;
+
+	r->error->code = QUERY_OK;
+	if (!sql_take_alter_table(&(struct sql_lexer){sql, end}, &schema, &table))
+		return rewrite_check(r, SQLITE_INTERNAL);
+	if ((r->name = sql_token_name(&table)) == NULL)
+		return rewrite_check(r, SQLITE_NOMEM);
+	return head.verb == VERB_RENAME_TABLE ? rename_copy(r, &head.new_name) : copy_to_all(r);
+}
