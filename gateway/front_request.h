@@ -83,6 +83,7 @@ struct frontend {
 	struct partition_set partitions_unwritable; /* likewise: away, outdated, or with a full disk */
 	struct fence fence;
 	struct partition_set feed_differs; /* likewise: their feed is on while this one's is off, or the reverse */
+	char bulk_insert_table[64]; /* likewise: the last one for the notice of partition/transaction/id_advice.c */
 	atomic_uint live_counts[FRONT_LIVE_KINDS]; /* live/live.c */
 };
 

@@ -14,6 +14,7 @@
 #include "gateway/front_request.h"
 
 struct hrana;
+struct stream_run;
 struct stream_txn;
 
 /* ---- router/ */
@@ -90,6 +91,11 @@ bool hrana_run_in_group(struct hrana *h);
 void hrana_look_up_in_group(struct hrana *h, const struct catalog *catalog);
 /* stream.c: aborts the transaction. Without a worker, the partitions learn that later. NULL is fine. */
 void stream_txn_free(struct stream_txn *t, struct front_worker *worker);
+/* id_advice.c: for run_options.omits_bulk_rowid of a struct hrana, on its worker. */
+bool bulk_insert_omits_rowid(struct stream_run *run, const struct query_statement *statement);
+/* id_advice.c: appends ,"warning":"…" if the request, which is committed, has partitioned a table by another column
+ * than its id. */
+void partition_by_put_warning(const struct front_request *req, struct buf *out);
 /* noted_index.c: now and then, on one worker of a partition's master. */
 void noted_index_look_after(struct front_worker *w);
 /* recovery.c: one worker ends the transactions that have lost their routers. False: memory is short. */

@@ -85,6 +85,9 @@ static const struct kind kinds[] = {
     {"double_quoted_string", NOTICE,
      "Search that node's log for \"double-quoted string\", and correct the name or use single quotes. Then set "
      "`sql.double_quoted_strings` to false."},
+    {"bulk_insert_ids", NOTICE,
+     "If the application counts back from `last_insert_rowid`, as Sequelize's `bulkCreate` and TypeORM's `insert` "
+     "do, it gets wrong ids. Use RETURNING, or insert one row at a time."},
     {"sink_moved", NOTICE,
      "If this cluster is a copy, remove `feed.sinks` and reload. If it has only moved, or has its own receivers, "
      "delete the file `sinks.location` in that host's data directory."},
@@ -389,6 +392,11 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 		if (json_get(node, "double_quoted_string") != NULL)
 			report(p, "double_quoted_string", "%s has taken an unknown name in double quotes for a string",
 			       text_of(node, "id"));
+		if (!is(node, "bulk_insert_table", ""))
+			report(p, "bulk_insert_ids",
+			       "an INSERT without RETURNING has generated several ids of the partitioned table \"%s\", "
+			       "and these are not consecutive",
+			       text_of(node, "bulk_insert_table"));
 		check_trust(p, node);
 		check_sink_location(p, node);
 		check_archive(p, node);

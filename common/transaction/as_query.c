@@ -433,6 +433,17 @@ static void on_row(void *arg, const struct answer_result *result, struct span ro
 	step_answer_end_row(a);
 }
 
+/* Ends the result of the statement at run->at. */
+static void end_result(struct stream_run *run, int64_t changes, bool hides_rowid)
+{
+	const struct query_statement *s = &run_current(run)->statement;
+
+	if (changes > 1 && run->at.state.is_in_group && run->options.omits_bulk_rowid != NULL)
+		hides_rowid |= run->options.omits_bulk_rowid(run, s);
+	step_answer_end_result(&run->answer, run->at.step, changes,
+			       hides_rowid ? NULL : &run->at.state.conn.counters.last_rowid);
+}
+
 static void on_result(void *arg, const struct answer_result *result)
 {
 	struct as_query *q = arg;
@@ -459,7 +470,7 @@ static void on_result(void *arg, const struct answer_result *result)
 	if (step->kind != STEP_SEQUENCE && (result->row_count == 0 || !wants_rows(step)))
 		put_columns(q, result);
 	if (step->kind != STEP_SEQUENCE && step->kind != STEP_DESCRIBE)
-		step_answer_end_result(&run->answer, run->at.step, result->rows_affected, &counters->last_rowid);
+		end_result(run, result->rows_affected, false);
 	run_pass_statement(run);
 	if (q->results_left > 0)
 		learn_types(q);
@@ -503,8 +514,7 @@ static bool put_typed(void *arg, const struct step_result *result)
 			step_answer_begin_result(&run->answer, run->at.step, &(struct result_columns){0});
 		else if (!put_typed_rows(arg, result))
 			return false;
-		step_answer_end_result(&run->answer, run->at.step, result->changes,
-				       counters->rowid_is_hidden ? NULL : &counters->last_rowid);
+		end_result(run, result->changes, counters->rowid_is_hidden);
 	}
 	run_pass_statement(run);
 	return true;

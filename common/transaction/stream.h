@@ -86,6 +86,8 @@ struct run_key {
 	bool is_in_group;
 };
 
+struct stream_run;
+
 struct run_options {
 	struct activity *activity; /* may be NULL */
 	enum auth_role role;

@@ -274,6 +274,7 @@ static void begin_run(struct hrana *h)
 					    .commits_lost_reads = h->commits_lost_reads && !h->is_refused,
 					    .key = hrana_is_keyed(h) && !h->is_refused ? &h->key : NULL,
 					    .signer = signer_of(h),
+					    .omits_bulk_rowid = bulk_insert_omits_rowid,
 					    .limits = {.ops_max = config->query.inline_ops,
 						       .deadline_ms = h->req->deadline_ms,
 						       .cancelled = query->cancelled,

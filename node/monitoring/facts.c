@@ -77,6 +77,14 @@ static void add_unpartitioned(struct json *to, sqlite3 *db, struct errmsg *em)
 	sqlite3_free(names);
 }
 
+static void add_bulk_insert(struct json *to, struct frontend *frontend)
+{
+	pthread_mutex_lock(&frontend->mutex);
+	if (frontend->bulk_insert_table[0] != '\0')
+		json_add_string(to, "bulk_insert_table", frontend->bulk_insert_table);
+	pthread_mutex_unlock(&frontend->mutex);
+}
+
 static void add_group(struct json *to, struct frontend *frontend)
 {
 	unsigned in_doubt = atomic_load(&frontend->in_doubt);
@@ -172,6 +180,7 @@ static char *gather(struct facts *f, struct errmsg *em)
 	add_backup(facts, f, "partial_backup_us", backups_sent_us(env->backups, true));
 	if (atomic_load(&env->double_quotes.logged_ms) != 0)
 		json_add_bool(facts, "double_quoted_string", true);
+	add_bulk_insert(facts, env->frontend);
 	add_disk_use(facts, f);
 	add_exposure(facts, f, em);
 	add_sink_location(facts, env, em);

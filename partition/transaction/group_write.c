@@ -38,6 +38,7 @@ static void respond(struct group_write *w)
 {
 	struct front_request *req = w->req;
 
+	partition_by_put_warning(req, &w->response);
 	answer_put_trailer_fields(&w->response, w->call.lsn, frontend_get_options(req->worker->frontend)->node_id,
 				  clock_mono_us() - req->started_us);
 	group_txn_put_remote(w->txn, &w->response);

@@ -168,7 +168,7 @@ static void copy_facts(struct json *to, const struct json *from)
 	    "group_backup_us",       "partial_backup_us", "wildcard_member", "token_sent_to", "sinks_moved_from",
 	    "certificate_expires_s", "backup_lsn", "backup_age_s", "backup_error", "sinks",
 	    "partitions_outdated",   "partition_displaced", "unpartitioned", "feed_differs",
-	    "partitions_unarchived", "double_quoted_string", "unverified", "disk_use",
+	    "partitions_unarchived", "double_quoted_string", "unverified", "disk_use", "bulk_insert_table",
 	    "partitions_away",       "in_doubt",   "move",         "ca_expires_s", "facts_missing"};
 
 	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)

@@ -45,7 +45,8 @@ class Cursor:
 
     @property
     def lastrowid(self) -> int | None:
-        """In a transaction, the server omits a rowid that is no primary key, since showing it can cause a conflict."""
+        """In a transaction, the server omits a rowid that is no primary key, since showing it can cause a conflict.
+        After several rows it may also omit it because their ids are not consecutive. The value is None then."""
         if self._hidden_insert is not None:
             if self._hidden_insert != self.connection._session.insert_count:
                 raise sqlite3.ProgrammingError("this table's primary key is not its rowid, so read lastrowid before "
@@ -151,7 +152,8 @@ class Cursor:
             self._describe(last.columns)
             if statement.is_dml:
                 self.rowcount, self._last_rowid = last.changes, last.last_rowid
-                self._hidden_insert = self.connection._session.insert_count if last.last_rowid is None else None
+                is_hidden = last.last_rowid is None and last.changes <= 1
+                self._hidden_insert = self.connection._session.insert_count if is_hidden else None
 
     def _describe(self, columns: Columns) -> None:
         description, types = describe(columns, self.connection.detect_types)

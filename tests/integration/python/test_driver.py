@@ -303,3 +303,14 @@ def a_refused_certificate_is_not_retried(ctx):
         with raises(grizzlydb.OperationalError, text):
             grizzlydb.connect(transport=transport, isolation_level=None).execute("DELETE FROM t")
         assert transport.count == 1
+
+
+@scenario(replicas=0)
+def a_bulk_insert_of_generated_ids_has_no_lastrowid(c):
+    c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, n); ALTER TABLE t PARTITION BY (id)")
+    for isolation_level in (None, "IMMEDIATE"):
+        db = connect(c, isolation_level=isolation_level)
+        bulk, single = db.execute("INSERT INTO t(n) VALUES (1), (2)"), db.execute("INSERT INTO t(n) VALUES (3)")
+        assert (bulk.rowcount, bulk.lastrowid) == (2, None)
+        assert db.execute("SELECT n FROM t WHERE id = ?", [single.lastrowid]).fetchall() == [(3,)]
+        db.commit()

@@ -1,0 +1,233 @@
+"""A table that a migration drops and brings back keeps its partitioning and its rows, whatever its copy is called."""
+from support.group import Group
+from support.harness import scenario
+from support.hrana import execute, fails, open_stream
+
+TABLES = {"lands": "(id INTEGER PRIMARY KEY AUTOINCREMENT, code TEXT)",
+          "users": "(id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT, land REFERENCES lands)",
+          "posts": "(id INTEGER PRIMARY KEY, user INTEGER REFERENCES users ON DELETE CASCADE, day INTEGER)",
+          "logs": "(id INTEGER PRIMARY KEY, device TEXT, line)"}
+KEYS = {"lands": None, "users": "id", "posts": "user", "logs": "device"}
+FILL = """INSERT INTO lands(code) VALUES ('fi'), ('ca'), ('se'); DELETE FROM lands WHERE id = 3;
+    INSERT INTO users SELECT value, 'u' || value, 1 FROM generate_series(1, 20);
+    INSERT INTO posts(user, day) SELECT value % 20 + 1, value FROM generate_series(1, 60);
+    INSERT INTO logs(device, line) SELECT 'd' || (value % 9), randomblob(4) FROM generate_series(1, 40)"""
+OFF = "PRAGMA foreign_keys=OFF"
+
+
+def start(ctx, partitions=2, **more):
+    g = Group(ctx, partitions, **more)
+    g.ok("".join("CREATE TABLE %s%s; ALTER TABLE %s %s;" % (
+        table, TABLES[table], table, "PARTITION BY (%s)" % key if key else "COPY TO ALL PARTITIONS")
+        for table, key in KEYS.items()) + FILL)
+    return g
+
+
+def state(g, at=1):
+    """The keys and the rows. A row in the wrong partition would be missing from a read by key."""
+    keys = dict(g.query("SELECT name, key FROM _grizzly_tables", at=at).rows)
+    rows = {table: g.query("SELECT * FROM %s ORDER BY 1" % table, at=at).rows for table in TABLES}
+    if "logs" in keys:
+        select = "SELECT count(*) FROM logs WHERE %s = ?" % keys["logs"]
+        assert sum(g.query(select, [key]).value for key in {row[1] for row in rows["logs"]}) == len(rows["logs"])
+    return keys, rows
+
+
+def there_and_back(table, copy, columns=None):
+    """As Sequelize's changeColumn(), removeColumn() and renameColumn() do."""
+    columns = columns or TABLES[table]
+    return ["CREATE TABLE IF NOT EXISTS `%s`%s" % (copy, columns),
+            "INSERT INTO `%s` SELECT * FROM `%s`" % (copy, table), "DROP TABLE `%s`" % table,
+            "CREATE TABLE IF NOT EXISTS `%s`%s" % (table, columns),
+            "INSERT INTO `%s` SELECT * FROM `%s`" % (table, copy), "DROP TABLE `%s`" % copy]
+
+
+def copy_and_rename(table, copy, columns=None):
+    """As TypeORM, Django, Alembic, Knex and Prisma do."""
+    return ['CREATE TABLE "%s"%s' % (copy, columns or TABLES[table]),
+            'INSERT INTO "%s" SELECT * FROM "%s"' % (copy, table), 'DROP TABLE "%s"' % table,
+            'ALTER TABLE "%s" RENAME TO "%s"' % (copy, table)]
+
+
+def one_by_one(c, statements):
+    open_stream(c).run(*statements)
+
+
+def in_transaction(c, statements):
+    open_stream(c).run("BEGIN", *statements, "COMMIT")
+
+
+def in_one_request(c, statements):
+    c.ok(";".join(statements))
+
+
+def has_finding(c, kind, code):
+    return any(finding["code"] == code for finding in c.status()[kind])
+
+
+@scenario(start=False, timeout_s=120,
+          cases={way.__name__: (way,) for way in (one_by_one, in_transaction, in_one_request)})
+def a_table_that_comes_back_keeps_its_key(ctx, send):
+    g = start(ctx)
+    before = state(g)
+    for at, rebuild in enumerate((there_and_back("logs", "logs_backup"), there_and_back("logs", "x"),
+                                  copy_and_rename("logs", "temporary_logs"), copy_and_rename("logs", "x"),
+                                  there_and_back("posts", "posts_backup"))):
+        send(g[at % 2 + 1], rebuild)
+        assert state(g, 2) == before, rebuild
+    for table in ("lands", "users"):  # Other tables refer to these.
+        for rebuild in (there_and_back(table, "x"), there_and_back(table, table + "_backup"),
+                        copy_and_rename(table, "x")):
+            send(g[2], [OFF, *rebuild])
+            assert state(g) == before, rebuild
+    send(g[1], there_and_back("logs", "x", TABLES["logs"].replace("device", "sensor")))
+    assert state(g) == ({**KEYS, "logs": "sensor"}, before[1])
+    for at in (1, 2):
+        g.ok("INSERT INTO lands(code) VALUES ('no'); INSERT INTO logs(sensor) VALUES ('d1'), ('d2'), ('d3')", at=at)
+    assert g.query("SELECT count(DISTINCT id) FROM logs").value == 46
+    assert g.query("SELECT * FROM _grizzly_former_copies WHERE copy NOT IN (SELECT name FROM sqlite_schema)").rows == []
+
+
+@scenario(start=False, timeout_s=120)
+def a_rebuild_with_foreign_keys_on_never_loses_a_child(ctx):
+    g = start(ctx)
+    before = state(g)
+    in_transaction(g[2], there_and_back("users", "users_backup"))
+    assert state(g) == before
+    for rebuild in (there_and_back("users", "x"), copy_and_rename("users", "x")):
+        for send in (in_transaction, one_by_one):
+            with fails("SQLITE_CONSTRAINT", "FOREIGN KEY"):
+                send(g[2], rebuild)
+            g.ok("DROP TABLE IF EXISTS x")
+            assert state(g) == before
+
+    # The copy refers to a table that is missing while its rows move.
+    tree = "(id INTEGER PRIMARY KEY AUTOINCREMENT, parent REFERENCES tree ON DELETE CASCADE)"
+    g.ok("CREATE TABLE tree%s; ALTER TABLE tree COPY TO ALL PARTITIONS" % tree)
+    g.ok("INSERT INTO tree VALUES (1, 2), (2, NULL)")
+    *copy, rename = copy_and_rename("tree", "x", tree)
+    one_by_one(g[1], [OFF, *copy])
+    stream = open_stream(g[2]).run("BEGIN", rename)
+    with fails("SQLITE_CONSTRAINT", "FOREIGN KEY"):
+        stream.run("INSERT INTO tree VALUES (3, 9)")
+    stream.run("COMMIT")
+    assert g.explain("SELECT * FROM tree") == [("one", "1")] and "tree" in state(g)[0]
+    assert g.query("SELECT * FROM tree", at=2).rows == [[1, 2], [2, None]]
+
+
+@scenario(start=False, timeout_s=120)
+def a_rename_that_is_undone_or_repeated_moves_each_row_once(ctx):
+    g = start(ctx, settings={"query": {"turn_ms": 300}})
+    before = state(g)
+    *copy, rename = copy_and_rename("logs", "x")
+    one_by_one(g[1], copy)
+    open_stream(g[2]).run("BEGIN", rename, "ROLLBACK")
+    assert g.query("SELECT * FROM x ORDER BY 1").rows == before[1]["logs"]
+
+    # Each write of another client takes the locks from the idle transaction.
+    stream = open_stream(g[2]).run("BEGIN", rename)
+    g.ok("INSERT INTO x VALUES (1, 'd1', NULL)")
+    with fails("SQLITE_BUSY"):
+        stream.run("COMMIT")
+    g.ok("DELETE FROM x WHERE id = 1")
+    stream = open_stream(g[2]).run("BEGIN", rename)
+    g.ok("UPDATE users SET name = name")
+    stream.run("COMMIT")
+    assert state(g) == before
+
+
+@scenario(start=False, timeout_s=120)
+def other_tables_stay_ordinary(ctx):
+    g = start(ctx)
+    before = state(g)
+    unique = "(id INTEGER PRIMARY KEY, device TEXT, line, UNIQUE (id, line))"
+    create, fill, drop, rename = copy_and_rename("logs", "x")
+    trigger = "CREATE TRIGGER t AFTER DELETE ON x BEGIN SELECT raise(ABORT, 'fired'); END"
+    for rebuild in (there_and_back("logs", "x", unique), copy_and_rename("logs", "x", unique),
+                    [create, fill, trigger, drop, rename],
+                    [create, fill, drop, "ALTER TABLE x PARTITION BY NONE", rename],
+                    [create, fill, drop, rename + "; CREATE UNIQUE INDEX u ON logs(line, id)"],
+                    [create, fill, drop, rename + "; ALTER TABLE logs PARTITION BY NONE"],
+                    # This table was no copy when the old one was dropped.
+                    [create, fill, drop, "CREATE TABLE y AS SELECT * FROM x; DROP TABLE x",
+                     *there_and_back("logs", "y")[3:]]):
+        for sql in rebuild:
+            g.ok(sql, at=2)
+        keys, rows = state(g)
+        assert "logs" not in keys and rows == before[1], rebuild
+        create_new, *rest = copy_and_rename("logs", "new")
+        in_one_request(g[1], [create_new, "ALTER TABLE new PARTITION BY (device)", *rest])
+
+
+@scenario(start=False)
+def a_cluster_that_is_not_split_yet_keeps_its_keys(ctx):
+    g = start(ctx, 1)
+    before = state(g)
+    one_by_one(g[1], [OFF, *there_and_back("users", "x"), *copy_and_rename("logs", "x"),
+                      *copy_and_rename("lands", "x")])
+    assert state(g) == before
+
+
+@scenario(start=False)
+def an_emptied_table_keeps_its_counter_as_a_reference_table(ctx):
+    g = Group(ctx)
+    for table, send in (("a", one_by_one), ("b", in_transaction), ("c", in_one_request)):
+        send(g[2], ["CREATE TABLE %s(id INTEGER PRIMARY KEY AUTOINCREMENT, n)" % table,
+                    "INSERT INTO %s(n) VALUES (1), (2), (3)" % table, "DELETE FROM " + table,
+                    "ALTER TABLE %s COPY TO ALL PARTITIONS" % table.upper(), "INSERT INTO %s(n) VALUES (4)" % table])
+        for at in (1, 2):
+            assert g.query("SELECT * FROM " + table, at=at).rows == [[4, 4]]
+
+    # The copy of a rebuild may have been used before.
+    create, *rest = copy_and_rename("a", "new_a", "(id INTEGER PRIMARY KEY AUTOINCREMENT, n)")
+    in_one_request(g[1], [create, "INSERT INTO new_a VALUES (9, 0)", "DELETE FROM new_a", *rest])
+    assert g.query("INSERT INTO a(n) VALUES (5) RETURNING id", at=2).value == 10
+
+
+@scenario(start=False)
+def partitioning_by_another_column_warns_of_the_id(ctx):
+    g = Group(ctx, 1)
+    for table in "abc":  # on a plain cluster, in a group of one, and in a group of two
+        g.ok("CREATE TABLE %s(id INTEGER PRIMARY KEY, k INT)" % table)
+        warning = g.ok("ALTER TABLE %s PARTITION BY (k)" % table)["warning"]
+        assert warning.startswith(table + ".id: an INSERT that supplies this id will be refused"), warning
+        if table == "b":
+            g.add(*g.start_empty())
+    for columns, key in (("id INTEGER PRIMARY KEY, k INT", "id"), ("id TEXT, k INT, PRIMARY KEY (k, id)", "k")):
+        g.ok("DROP TABLE c; CREATE TABLE c(%s)" % columns)
+        assert "warning" not in g.ok("ALTER TABLE c PARTITION BY (%s)" % key)
+
+
+@scenario(start=False)
+def a_bulk_insert_has_no_rowid_to_count_back_from(ctx):
+    g = start(ctx)
+    g.ok("CREATE TABLE plain(id INTEGER PRIMARY KEY, n)")
+
+    def rowid(stream, sql, *args):
+        return stream.ask(execute(sql, *args))["result"]["last_insert_rowid"]
+
+    harmless = ("INSERT INTO users(name) VALUES ('a')", "INSERT INTO users(name) VALUES ('a'), ('b') RETURNING id",
+                "REPLACE INTO users(id, name) VALUES (-1, NULL), (-2, NULL)", "UPDATE logs SET line = 1",
+                "INSERT INTO lands(code) VALUES ('a'), ('b')", "INSERT INTO plain(n) VALUES (1), (2)")
+    for begin in ([], ["BEGIN"]):
+        stream = open_stream(g[2], prefix="/parallel/v2").run(*begin)
+        assert rowid(stream, "INSERT INTO users(name) VALUES (?), (?)", "a", "b") is None
+        assert rowid(stream, "INSERT INTO users VALUES (NULL, 'a', 1), (NULL, 'b', 1)") is None
+        assert rowid(stream, "INSERT INTO users(name, id) VALUES (?, ?), (?, ?)", "a", None, "b", None) is None
+        assert rowid(stream, "INSERT INTO posts(user, day) SELECT id, -1 FROM users WHERE id IN (1, 2)") is None
+        assert stream.value("SELECT day FROM posts WHERE id = last_insert_rowid()") == -1
+        assert None not in [rowid(stream, sql) for sql in harmless]
+        stream.run(*["COMMIT"] * len(begin))
+    stream = open_stream(g[2], prefix="/parallel/v2")
+    stream.run("BEGIN", "CREATE TABLE new(id INTEGER PRIMARY KEY, n)", "ALTER TABLE new PARTITION BY (id)")
+    assert rowid(stream, "INSERT INTO new(n) VALUES (1), (2)") is None
+    stream.run("COMMIT")
+
+    # The notice names the last table, so it would show a wrong one from any statement but the first.
+    stream = open_stream(g[1])
+    last = rowid(stream, "INSERT INTO logs(device, line) VALUES ('d1', 'first'), ('d2', 'last')")
+    assert stream.value("SELECT line FROM logs WHERE id = ?", int(last)) == "last"
+    stream.run(*harmless)
+    g[1].wait(lambda: has_finding(g[1], "notices", "bulk_insert_ids"), 30, "the notice")
+    assert any('"logs"' in notice["message"] for notice in g[1].status()["notices"])
+    assert not has_finding(g[2], "notices", "bulk_insert_ids")
