@@ -274,6 +274,27 @@ def a_project_runs_on_a_group(ctx):
     check(group[1], "values")
 
 
+@scenario(start=False, timeout_s=180, long=True)
+def a_partitioned_project_migrates_and_works_through_failovers(ctx):
+    python, failovers = need_python(ctx), []
+    group = Group(ctx, replicas=2)
+    environment = python_environment(group[1], DJANGO_SETTINGS_MODULE="forum.settings")
+    with open(os.path.join(ctx.directory, "errors"), "w+") as errors, subprocess.Popen(
+            [python, "-B", "-m", "forum.checks"], cwd=project(group[1]), env=environment, stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE, stderr=errors, text=True) as program:
+        for line in program.stdout:
+            failovers.append(int(line))
+            c = group[failovers[-1]]
+            c.wait_all_up()
+            c.kill(c.master())
+            print(file=program.stdin, flush=True)
+        program.wait()
+        errors.seek(0)
+        assert program.returncode == 0, errors.read()[-6000:]
+    assert failovers == [2, 1, 1, 2]
+    assert [name for name in tables(group[2]) if not name.startswith("_grizzly_")] == ["django_migrations"]
+
+
 @scenario()
 def atomic_survives_the_master_or_says_that_it_is_lost(c):
     manage(c, "migrate", "shop")

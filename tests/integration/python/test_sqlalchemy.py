@@ -3,6 +3,7 @@ import os
 import subprocess
 
 from support import certs
+from support.group import Group
 from support.harness import scenario
 from support.python_tools import need_python, python_environment, run_python
 
@@ -44,6 +45,12 @@ def tls_is_set_in_the_url_or_connect_args(ctx):
 @scenario(timeout_s=120, replicas=0, cases={"sync": ("generic",), "async": ("async",)})
 def alembic_rebuilds_parents_and_keeps_their_children(c, template):
     run(c, "migrations.py", template)
+
+
+@scenario(timeout_s=120, start=False)
+def partitioned_tables_get_their_ids_and_outlast_alembic(ctx):
+    need_python(ctx)
+    run(Group(ctx)[2], "partitions.py")
 
 
 @scenario(timeout_s=120, cases={"sync": ("blocking",), "async": ("asynchronous",)})
