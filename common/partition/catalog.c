@@ -5,7 +5,8 @@
 
 #include "common/base/array.h"
 #include "common/sql/cursor.h"
-#include "common/sql/lexer.h"
+#include "common/sql/outline.h"
+#include "common/sql/partition_alter.h"
 
 /* Release 0.3.0 made no column "format". The name then refers to the outer query. */
 #define FORMAT_SQL "SELECT (SELECT format FROM _grizzly_group) FROM (SELECT 1 AS format)"
@@ -171,6 +172,48 @@ int catalog_read(sqlite3 *db, struct catalog **out)
 	return rc;
 }
 
+/* Replaces a borrowed text, which may be NULL, by a copy. */
+static void own_text(char **text, bool *failed)
+{
+	if (*text == NULL)
+		return;
+	*text = strdup(*text);
+	*failed |= *text == NULL;
+}
+
+struct catalog *catalog_copy_next(const struct catalog *c)
+{
+	const size_t first = offsetof(struct catalog, version); /* Other threads may change the count of references. */
+	struct catalog *next = malloc(sizeof(*next));
+	struct catalog_table *tables = calloc(c->table_count + 1, sizeof(*tables));
+	bool failed = false;
+
+	if (next == NULL || tables == NULL) {
+		free(next);
+		free(tables);
+		return NULL;
+	}
+	memcpy((char *)next + first, (const char *)c + first, sizeof(*c) - first);
+	atomic_init(&next->references, 1);
+	next->version++;
+	next->tables = tables;
+	next->table_capacity = c->table_count + 1;
+	for (size_t i = 0; i < c->table_count; i++) {
+		tables[i] = c->tables[i];
+		own_text(&tables[i].name, &failed);
+		own_text(&tables[i].key, &failed);
+		own_text(&tables[i].id, &failed);
+	}
+	for (unsigned p = 0; (p = partition_set_next(c->members, p)) != 0;)
+		own_text(&next->partitions[p].addresses, &failed);
+	next->counter_users = (struct buf){0};
+	buf_put(&next->counter_users, c->counter_users.data, c->counter_users.len);
+	if (!failed && !next->counter_users.failed)
+		return next;
+	catalog_unref(next);
+	return NULL;
+}
+
 struct catalog *catalog_ref(const struct catalog *c)
 {
 	struct catalog *shared = (struct catalog *)(uintptr_t)c;
@@ -203,6 +246,39 @@ static int compare_name(const void *name, const void *table)
 const struct catalog_table *catalog_find_table(const struct catalog *c, const char *name)
 {
 	return c->table_count > 0 ? bsearch(name, c->tables, c->table_count, sizeof(*c->tables), compare_name) : NULL;
+}
+
+static bool names_ordinary_table(const struct catalog *c, const struct sql_token *token)
+{
+	char *name = sql_token_is_name(token) ? sql_token_name(token) : NULL;
+	const bool is_ordinary = name != NULL && catalog_find_table(c, name) == NULL;
+
+	sqlite3_free(name);
+	return is_ordinary;
+}
+
+bool catalog_is_ordinary_ddl(const struct catalog *c, const char *sql, const char *end)
+{
+	struct sql_outline head = sql_outline_head(sql, end);
+	struct sql_token table;
+
+	switch (head.verb) {
+	case VERB_CREATE_TABLE:
+		return !head.selects;
+	case VERB_DROP_OTHER:
+		return sql_comes_next(head.head, "DROP INDEX");
+	case VERB_CREATE_OTHER: /* Only an index has ON after its name. */
+		if (!sql_take(&head.source, "ON"))
+			return false;
+		table = sql_token_take(&head.source);
+		return names_ordinary_table(c, &table);
+	case VERB_ALTER_OTHER:
+	case VERB_RENAME_TABLE:
+	case VERB_DROP_TABLE:
+		return partition_alter_parse(NULL, head.head.p, end) == NULL && names_ordinary_table(c, &head.name);
+	default:
+		return false;
+	}
 }
 
 enum query_code catalog_check_member(const struct catalog *c, struct query_error *error)

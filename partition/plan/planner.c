@@ -175,7 +175,6 @@ static enum query_code follow_fork(struct planner *fork, struct query_error *err
 {
 	const struct catalog *catalog;
 
-	group_forget_catalog(fork->conn);
 	if (group_catalog(fork->conn, &catalog, error) != QUERY_OK)
 		return error->code;
 	take_catalog(fork, catalog);
@@ -190,6 +189,7 @@ static enum query_code fill_fork(struct planner *fork, struct query_conn *from, 
 
 	if (rc != SQLITE_OK)
 		return conn_error(c, rc, error);
+	group_forget_catalog(c);
 	if (copy(from, c, SCHEMA_SQL, false, error) != QUERY_OK || copy(from, c, ROWS_SQL, true, error) != QUERY_OK ||
 	    follow_fork(fork, error) != QUERY_OK)
 		return error->code;

@@ -166,11 +166,35 @@ static void follow_rename(struct query_conn *c, struct sql_lexer l, struct query
 	sqlite3_free(name);
 }
 
+static void follow_tables(struct query_conn *c, const char *sql, struct query_error *error)
+{
+	struct sql_lexer l = {sql, sql + strlen(sql)};
+	struct sql_token schema, table;
+
+	if (!sql_take_alter_table(&l, &schema, &table)) {
+		if (!sql_take(&l, "CREATE"))
+			schema_has(c, error, "DELETE FROM _grizzly_tables WHERE " IS_GONE);
+	} else if (sql_take(&l, "RENAME")) {
+		follow_rename(c, l, error);
+	} else if (sql_take(&l, "DROP")) {
+		schema_refuse(c, error,
+			      "SELECT format('\"%%s\" cannot be dropped, because it is the partition key of \"%%s\"; "
+			      "create a new table instead', key, name) FROM _grizzly_tables t WHERE " KEY_IS_GONE);
+	}
+}
+
+/* Reading the catalog again costs more than most DDL, and a migration would do it after each statement. */
+static bool changes_only_version(const struct conn_group *g, const char *sql)
+{
+	return g->is_known && catalog_is_ordinary_ddl(g->catalog, sql, sql + strlen(sql)) &&
+	       g->catalog->counter_users.len == 0 && strcasestr(sql, "last_insert_rowid") == NULL &&
+	       strcasestr(sql, "changes") == NULL;
+}
+
 enum query_code group_follow_ddl(struct query_conn *c, const char *sql, struct query_error *error)
 {
 	const struct counter_values counters = counters_get(&c->counters);
-	struct sql_lexer l = {sql, sql + strlen(sql)};
-	struct sql_token schema, table;
+	const bool keeps_catalog = changes_only_version(c->group, sql);
 
 	error->code = QUERY_OK;
 	if (c->group->claim != NULL && !c->group->claim->all)
@@ -184,19 +208,14 @@ enum query_code group_follow_ddl(struct query_conn *c, const char *sql, struct q
 		error->reason = QUERY_REASON_STALE_CATALOG; /* so the router tries again */
 		return QUERY_CONFLICT;
 	}
-	if (!sql_take_alter_table(&l, &schema, &table)) {
-		if (!sql_take(&l, "CREATE"))
-			schema_has(c, error, "DELETE FROM _grizzly_tables WHERE " IS_GONE);
-	} else if (sql_take(&l, "RENAME")) {
-		follow_rename(c, l, error);
-	} else if (sql_take(&l, "DROP")) {
-		schema_refuse(c, error,
-			      "SELECT format('\"%%s\" cannot be dropped, because it is the partition key of \"%%s\"; "
-			      "create a new table instead', key, name) FROM _grizzly_tables t WHERE " KEY_IS_GONE);
-	}
+	if (!keeps_catalog)
+		follow_tables(c, sql, error);
 	schema_has(c, error, "UPDATE _grizzly_group SET version = version + 1");
 	counters_set(&c->counters, &counters);
-	group_forget_catalog(c);
+	if (keeps_catalog && error->code == QUERY_OK)
+		group_advance_catalog(c);
+	else
+		group_forget_catalog(c);
 	c->group->has_ddl = true;
 	return error->code;
 }
@@ -226,9 +245,10 @@ static enum query_code prepare_step(struct query_conn *c, const struct statement
 	/* These change no row of a table in the catalog, so a series of them reads the catalog only once. */
 	const bool only_creates = sql_take(&(struct sql_lexer){sql, end}, "CREATE") ||
 				  (s->alters != NULL && partition_alter_parse(NULL, sql, end) != NULL);
+	const bool may_stay_unknown = !g->is_known && only_creates && group_has_catalog(c);
 
 	/* The change that c has made to the catalog may have been rolled back since. */
-	if (g->is_own && !(only_creates && group_has_catalog(c)) && group_resume(c, error) != QUERY_OK)
+	if (g->is_own && !may_stay_unknown && group_resume(c, error) != QUERY_OK)
 		return error->code;
 	if (!g->is_checking)
 		return QUERY_OK;

@@ -159,6 +159,72 @@ UNIT_TEST(the_catalog_follows_ddl_and_rollbacks)
 	fixture_fini(&b);
 }
 
+UNIT_TEST(ordinary_ddl_is_told_from_that_on_the_catalogs_tables)
+{
+	static const struct {
+		const char *sql;
+		bool is_ordinary;
+	} cases[] = {
+	    {"CREATE TABLE t(a REFERENCES land)", true},
+	    {"/* x */ create unique index if not exists main.i ON \"note\"(a)", true},
+	    {"DROP INDEX IF EXISTS i", true},
+	    {"ALTER TABLE main.note RENAME TO cust2", true},
+	    {"ALTER TABLE note ADD land", true},
+	    {"DROP TABLE IF EXISTS note", true},
+	    {"CREATE TABLE t AS SELECT * FROM cust", false},
+	    {"CREATE INDEX note ON [CUST](name)", false},
+	    {"ALTER TABLE 'land' ADD note", false},
+	    {"ALTER TABLE note PARTITION BY (a)", false},
+	    {"ALTER TABLE note COPY TO ALL PARTITIONS", false},
+	    {"DROP TABLE main.\"ord\"", false},
+	    {"DROP VIEW v", false},
+	    {"CREATE VIEW v AS SELECT 1", false},
+	    {"CREATE VIRTUAL TABLE v USING fts5(a)", false},
+	    {"CREATE TRIGGER g INSERT ON note BEGIN SELECT 1; END", false},
+	    {"ANALYZE note", false},
+	    {"CREATE INDEX i ON", false},
+	    {"", false},
+	};
+	struct query_fixture b;
+
+	begin(&b);
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		const char *sql = cases[i].sql;
+		const bool is_ordinary = catalog_is_ordinary_ddl(catalog_of(b.reader), sql, sql + strlen(sql));
+
+		if (is_ordinary != cases[i].is_ordinary)
+			fprintf(stderr, "%s\n", sql);
+		UNIT_EQ(is_ordinary, cases[i].is_ordinary);
+	}
+	fixture_fini(&b);
+}
+
+/* The writer derives its catalog from the previous one, while the reader reads it. */
+UNIT_TEST(the_catalog_is_right_after_ordinary_ddl)
+{
+	static const char *const requests[] = {
+	    "CREATE TABLE a(x); CREATE INDEX ax ON a(x); ALTER TABLE a RENAME TO b; INSERT INTO cust VALUES (1, 1)",
+	    "BEGIN; DROP TABLE land; DROP INDEX ax; ROLLBACK; CREATE TABLE c(x); CREATE TABLE d(x)",
+	    "ALTER TABLE c ADD y DEFAULT 0; CREATE TABLE counted(x DEFAULT (total_changes()))",
+	    "DROP TABLE counted",
+	};
+	struct query_fixture b;
+
+	begin(&b);
+	for (size_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++) {
+		const struct catalog *derived, *read;
+
+		expect(&b, requests[i], NULL);
+		derived = group_last_catalog(b.writer);
+		read = catalog_of(b.reader);
+		UNIT_EQ(derived->version, read->version);
+		UNIT_EQ(derived->table_count, 4);
+		UNIT_STR_EQ(catalog_find_table(derived, "ord")->key, "cid");
+		UNIT_EQ(derived->counter_users.len, i == 2 ? strlen("tcounted") + 1 : 0);
+	}
+	fixture_fini(&b);
+}
+
 UNIT_TEST(a_row_needs_a_claimed_key_of_this_partition)
 {
 	static const char *const tables[] = {
