@@ -98,6 +98,7 @@ TAILQ_HEAD(request_list, front_request);
 struct front_counts {
 	atomic_uint_fast64_t reads_here, reads_slow, writes, forwarded, parked, conflicts;
 	atomic_uint_fast64_t group_commits, group_retries, group_unknown; /* attempts of a group_txn */
+	atomic_uint_fast64_t group_statements;                            /* in their steps; any thread adds to it */
 };
 
 static inline void front_count(atomic_uint_fast64_t *count)

@@ -167,6 +167,7 @@ void frontend_get_counters(struct frontend *f, struct frontend_counters *out)
 		out->group_commits += atomic_load(&w->counts.group_commits);
 		out->group_retries += atomic_load(&w->counts.group_retries);
 		out->group_unknown += atomic_load(&w->counts.group_unknown);
+		out->group_statements += atomic_load(&w->counts.group_statements);
 	}
 	pthread_mutex_unlock(&f->mutex);
 }

@@ -101,6 +101,9 @@ static void put_transactions(struct metrics_text *m, const struct frontend_count
 	metrics_sample(m, "end=\"committed\"", front->group_commits);
 	metrics_sample(m, "end=\"retried\"", front->group_retries);
 	metrics_sample(m, "end=\"unknown\"", front->group_unknown);
+	metrics_one(m, "partition_statements_total", "counter",
+		    "Statements that this node has sent to partitions for such transactions, including replays.",
+		    front->group_statements);
 	metrics_family(m, "write_turn_seconds_total", "counter",
 		       "Time for which the write lock was held in this term.");
 	metrics_sample_ms(m, "", writer->lock_total_us / 1000);

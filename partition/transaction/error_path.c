@@ -39,6 +39,8 @@ enum error_path error_path_of(const struct error_facts *f)
 		return ERROR_PATH_NEW_ATTEMPT;
 	if (f->operation == TXN_OP_WRITE)
 		return ERROR_PATH_FAIL_REQUEST;
+	if (f->was_postponed) /* The partition may have an older SQLite, and then a retry would fail too. */
+		return ERROR_PATH_FAIL;
 	if (is_clients_statement(f) && (unsigned)f->statement < f->first_statement)
 		return ERROR_PATH_CONFLICT;
 	if (is_batch_error(f))

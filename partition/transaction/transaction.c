@@ -328,6 +328,8 @@ static struct error_facts gather_error_facts(const struct group_txn *t)
 	    .code = op->error.code,
 	    .reason = op->error.reason,
 	    .statement = op->error.statement,
+	    .was_postponed =
+		t->commit.cause == STEP_STATUS_FAILED && txn_was_postponed(t, op->error.statement, t->commit.culprit),
 	    .operation = op->kind,
 	    .first_statement = t->next_index,
 	    .batch_size = op->kind == TXN_OP_EXECUTE ? op->call->batch.statement_count : 0,

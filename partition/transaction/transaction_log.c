@@ -171,6 +171,14 @@ const struct query_statement *group_txn_changed(const struct group_txn *t)
 	return NULL;
 }
 
+bool txn_was_postponed(const struct group_txn *t, int statement, unsigned partition)
+{
+	for (const struct log_entry *e = t->entries; e < t->entries + t->count; e++)
+		if ((int)e->s.index == statement && e->is_postponed)
+			return partition != e->reporter;
+	return false;
+}
+
 struct counter_values *group_txn_counters(struct group_txn *t)
 {
 	return &t->counters;
@@ -295,6 +303,8 @@ bool txn_fill_step(struct group_txn *t, unsigned partition, size_t count, struct
 
 		if (!runs_in(t, e, partition) || (is_verified && e->has_only_read))
 			continue;
+		if (e->relies_on_locks && !e->is_volatile) /* An extension's function may have effects. */
+			continue;
 		if (key != NULL && e >= t->entries + from && !e->is_control && e->key != *key)
 			continue;
 		if (!ARRAY_RESERVE(t->scratch, t->scratch_capacity, step->statement_count + 1))
@@ -307,7 +317,18 @@ bool txn_fill_step(struct group_txn *t, unsigned partition, size_t count, struct
 		}
 	}
 	step->statements = t->scratch;
+	atomic_fetch_add_explicit(&t->op.call->worker->counts.group_statements, step->statement_count,
+				  memory_order_relaxed);
 	return true;
+}
+
+/* A new table's `rootpage` depends on the free pages, which the partition's own writes change even under all locks. */
+static bool reads_schema(const struct query_statement *s)
+{
+	const char *end = s->sql + s->sql_len;
+
+	return sql_kind_of(s->sql, end) == SQL_PRAGMA || sql_has_word(s->sql, end, "sqlite_master") ||
+	       sql_has_word(s->sql, end, "sqlite_schema");
 }
 
 static void take_result(struct group_txn *t, struct log_entry *e, struct step_result r)
@@ -320,7 +341,8 @@ static void take_result(struct group_txn *t, struct log_entry *e, struct step_re
 	e->has_inserted = r.last_rowid != 0 || r.inserts_zero;
 	t->has_shown_rows |= r.rows != NULL || (e->has_inserted && !r.hides_rowid);
 	e->has_only_read = !r.writes && !e->is_control && !e->s.is_everywhere;
-	e->relies_on_locks = e->is_volatile && e->has_only_read && !t->commit.is_lockless;
+	e->relies_on_locks = e->has_only_read && !t->commit.is_lockless &&
+			     (e->is_volatile || (t->has_ddl && locks_group(t) && reads_schema(&e->s.statement)));
 	t->has_written |= r.writes && !e->is_control; /* A function of an extension may write in a SELECT. */
 	if (!t->has_written)
 		e->rows_hash = txn_hash_rows(&e->s.statement, &r);
@@ -351,6 +373,7 @@ bool txn_take_reply(struct group_txn *t, unsigned partition, const struct step_r
 	if (!failed) {
 		partition_set_add(&t->locked, partition);
 		partition_set_add(&t->replayed, partition);
+		partition_set_remove(&t->behind, partition);
 	}
 	return true;
 }

@@ -157,7 +157,7 @@ static bool emit(void *arg, unsigned partition, const struct step_statement *s, 
 		e->s.wants_result = false;
 	if (s->is_everywhere && sql_kind_of(sql, sql + s->statement.sql_len) == SQL_ALTER) { /* in a rebuild */
 		e->needs_fork = is_first;
-		t->has_ddl = t->op.on_writers = true;
+		t->has_ddl = true;
 		source->alters++;
 	}
 	e->key = only_key(claim);
@@ -399,6 +399,46 @@ static void reveal_rowid(struct group_txn *t)
 	}
 }
 
+static bool is_ordinary_ddl(const struct planner *planner, const struct statement_plan *plan)
+{
+	const struct query_statement *s = &plan->statement;
+
+	return plan->changes_schema && catalog_is_ordinary_ddl(planner_catalog(planner), s->sql, s->sql + s->sql_len);
+}
+
+static void note_ddl(struct group_txn *t, const struct planner *planner, const struct statement_plan *plan)
+{
+	/* An HTTP worker's budget cannot stop DDL, which may read the whole schema, or a table. */
+	for (unsigned p = 0; (p = partition_set_next(plan->partitions, p)) != 0;)
+		t->in[p].is_long = true;
+	if (!is_ordinary_ddl(planner, plan)) /* Another table may get the name of one that has ids in stock. */
+		id_stock_free(&t->ids);
+}
+
+/* Only partition 1 has rows of ordinary tables, so DDL on these has the same result elsewhere. The other partitions run
+ * it with their next step, which in most migrations is the commit. A transaction's first statement runs everywhere,
+ * because only that one can wait for a partition that still builds an index. Extensions may differ by partition. */
+static bool may_postpone(const struct group_txn *t, const struct planner *planner, const struct statement_plan *plan)
+{
+	return t->op.kind == TXN_OP_EXECUTE && t->next_index > 0 && planner_conn(planner)->options.extensions == NULL &&
+	       partition_set_count(t->locked) == partition_set_count(t->parts) && is_ordinary_ddl(planner, plan);
+}
+
+static void postpone(struct group_txn *t, struct log_entry *e)
+{
+	e->is_postponed = true;
+	e->unrun = partition_set_of(e->reporter);
+	t->behind = e->partitions;
+	partition_set_remove(&t->behind, e->reporter);
+}
+
+/* The router reads through steps without statements, so a round must first bring the postponed DDL to the connections. */
+static void end_postponement(struct group_txn *t)
+{
+	for (unsigned p = 0; (p = partition_set_next(t->behind, p)) != 0;)
+		partition_set_remove(&t->locked, p);
+}
+
 static enum query_code add_statement(struct group_txn *t, struct planner *planner, const struct statement_plan *plan)
 {
 	struct source source = {.t = t, .at = t->count};
@@ -418,7 +458,7 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 	t->op.reserves |= e->s.may_reserve;
 	t->has_ddl |= e->needs_fork;
 	if (plan->changes_schema)
-		id_stock_free(&t->ids);
+		note_ddl(t, planner, plan);
 	t->op.has_begin |= plan->kind == SQL_BEGIN;
 	if (plan->uses_counters) {
 		txn_count(t, source.at);
@@ -438,6 +478,8 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 	} else if (plan->action == PLAN_EVERY) {
 		e->partitions = e->unrun = plan->partitions;
 		e->reporter = first;
+		if (may_postpone(t, planner, plan))
+			postpone(t, e);
 	} else if (plan->action == PLAN_ONE || plan->action == PLAN_EACH) {
 		e->key = plan->changes_schema ? 0 : only_key(&plan->claim);
 		txn_assign(e, first);
@@ -585,11 +627,16 @@ static enum group_mode mode_for(const struct statement_plan *plan)
 		   : GROUP_LOCKLESS;
 }
 
-/* Whether the result may depend on the connection, so that the commit would get another. */
-static bool prefers_writer(const struct statement_plan *plan)
+/* Whether the result may depend on the connection, so that the commit would get another. A writer repeats the whole log
+ * for such a statement, so the usual statements of a migration must not be among them. */
+static bool prefers_writer(struct planner *planner, const struct statement_plan *plan)
 {
 	const char *sql = plan->statement.sql, *end = sql + plan->statement.sql_len;
 
+	if (plan->kind >= SQL_DDL && plan->kind <= SQL_ALTER) /* Only a writer knows the releases of its replicas. */
+		return newer_functions_find(planner_conn(planner), sql, plan->statement.sql_len) != NULL;
+	if (plan->kind == SQL_PRAGMA && sql_has_token(sql, end, "user_version application_id"))
+		return false;
 	return plan->changes_schema || (plan->kind == SQL_PRAGMA && plan->writes) || sql_is_explain(sql, end);
 }
 
@@ -632,7 +679,7 @@ static enum txn_need plan_guarded(struct group_txn *t, struct planner *planner)
 		t->mode = MIN(t->mode, GROUP_PRIVATE);
 	}
 	t->mode = MIN(t->mode, mode_for(t->op.plan));
-	t->op.on_writers |= prefers_writer(t->op.plan);
+	t->op.on_writers |= prefers_writer(planner, t->op.plan);
 	note_home(t, &t->op.plan->claim);
 	return lacks_locks(t) ? TXN_NEEDS_LOCKS : TXN_NEEDS_NOTHING;
 }
@@ -651,6 +698,8 @@ static enum txn_need plan_statements(struct group_txn *t, struct planner *own)
 		t->op.error.statement = (int)t->op.index;
 		if (need != TXN_NEEDS_NOTHING || t->op.plan == NULL)
 			return need;
+		if (surely_reads(t->op.plan))
+			end_postponement(t);
 		if (needs_open(t, t->op.plan))
 			return TXN_NEEDS_OPEN;
 		if (is_source(t->op.plan) && !is_slow(t))

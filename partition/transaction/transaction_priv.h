@@ -39,8 +39,9 @@ struct log_entry {
 	bool is_control;   /* it runs in every partition that takes part */
 	bool is_source;    /* the router runs it itself, through read.h or rewrite_write.h */
 	bool needs_fork;   /* later statements are planned on a private schema */
+	bool is_postponed; /* DDL that only the reporter runs at once; the others get it with their next step */
 	bool is_dml, has_inserted, has_only_read, is_volatile;
-	bool relies_on_locks;  /* a volatile read: its rows are not compared while the attempt keeps its locks */
+	bool relies_on_locks;  /* a read whose rows are not compared while the attempt keeps its locks */
 	uint64_t rows_hash;    /* of a read before the first write, for group_txn_holds_at() */
 	uint64_t key;          /* the hash of the only key that it touches; 0: it may touch other rows */
 	uint64_t read_hash;    /* of what a source has made of the rows that it read; 0: it has read none */
@@ -142,6 +143,7 @@ struct group_txn {
 	struct txn_commit commit;
 	struct partition_set locked;   /* the partitions that have granted their whole claim */
 	struct partition_set replayed; /* those that have run their part of the log */
+	struct partition_set behind;   /* those that have yet to run postponed DDL */
 	size_t verified;               /* the sources and failed statements before this entry have run */
 	struct id_stock *ids;
 	LIST_ENTRY(group_txn) listed; /* frontend's mutex guards the list and listed_id */
@@ -176,6 +178,8 @@ void txn_cut(struct group_txn *t, size_t count); /* removes the later entries, a
 void txn_keep_failure(struct group_txn *t, unsigned partition);
 /* Returns the end of the entries that txn_keep_failure() has kept of the statement at `verified`. */
 size_t txn_failure_end(const struct group_txn *t);
+/* Whether the client has got the statement's result without waiting for that partition, which runs it too. */
+bool txn_was_postponed(const struct group_txn *t, int statement, unsigned partition);
 void txn_assign(struct log_entry *e, unsigned partition);
 bool txn_claim(struct group_txn *t, struct partition_set partitions, const struct partition_claim *claim);
 /* A partition that takes part already, or else this one. */

@@ -29,7 +29,7 @@ void txn_begin_attempt(struct group_txn *t)
 	txn_commit_begin(&t->commit, clock_wall_us(), txn_random(t));
 	t->commit.is_lockless = t->mode == GROUP_LOCKLESS;
 	txn_outdate_connections(t, t->op.call != NULL ? t->op.call->worker : NULL);
-	t->locked = t->replayed = (struct partition_set){0};
+	t->locked = t->replayed = t->behind = (struct partition_set){0};
 	txn_verify_from(t, 0);
 	id_stock_free(&t->ids); /* their reservation may have been lost with the locks */
 	pthread_mutex_lock(&t->frontend->mutex);

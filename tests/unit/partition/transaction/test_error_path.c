@@ -30,6 +30,8 @@ static const struct {
     {"an error in a replay", {ONE, ERROR(CONSTRAINT, 4), .can_go_on = true}, ERROR_PATH_CONFLICT},
     {"an error in a batch's replay", {BATCH, ERROR(CONSTRAINT, 0), .can_go_on = true}, ERROR_PATH_CONFLICT},
     {"an error in the commit's replay", {COMMIT, ERROR(CONSTRAINT, 4)}, ERROR_PATH_CONFLICT},
+    {"postponed DDL", {COMMIT, ERROR(SQL_ERROR, 4), .was_postponed = true}, ERROR_PATH_FAIL},
+    {"postponed DDL before a batch", {BATCH, ERROR(SQL_ERROR, 4), .was_postponed = true}, ERROR_PATH_FAIL},
     {"a timeout in a replay", {ONE, ERROR(TIMEOUT, 4), .can_go_on = true}, ERROR_PATH_FAIL},
     {"a deferred foreign key", {COMMIT, ERROR(CONSTRAINT, -1)}, ERROR_PATH_FAIL},
     {"the commit's RELEASE", {COMMIT, ERROR(CONSTRAINT, 5), .can_go_on = true}, ERROR_PATH_FAIL},
