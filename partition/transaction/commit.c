@@ -51,17 +51,28 @@ static void give_up(struct txn_commit *c)
 	finish(c, retries ? ATTEMPT_RETRY : ATTEMPT_ABORTED);
 }
 
-static void begin_round(struct txn_commit *c)
+/* Whether a step for one of these partitions could wait for locks, if it went alone (1). */
+static bool could_wait(const struct txn_commit *c, struct partition_set partitions)
+{
+	for (unsigned p = 0; (p = partition_set_next(partitions, p)) != 0;)
+		if (partition_set_next(c->held, p - 1) == 0)
+			return true;
+	return false;
+}
+
+/* An attempt may need several rounds for its locks: one that reserves rowids locks the lowest partition first. If the
+ * next round were not sequential too, every attempt would fail at the same lock, and nobody would wait for it. */
+static void begin_round(struct txn_commit *c, struct partition_set partitions)
 {
 	assert(c->phase == ROUND_IDLE && c->outcome == ATTEMPT_OPEN);
 	assert(!c->in_doubt); /* (2) */
 	c->cause = STEP_STATUS_OK;
-	c->is_sequential = c->is_ordered && is_empty(c->held);
+	c->is_sequential = c->is_ordered && could_wait(c, partitions);
 }
 
 void txn_commit_open(struct txn_commit *c, struct partition_set partitions)
 {
-	begin_round(c);
+	begin_round(c, partitions);
 	c->is_sequential |= c->keeps_locks;
 	enter(c, ROUND_OPENING, partitions);
 }
@@ -69,7 +80,7 @@ void txn_commit_open(struct txn_commit *c, struct partition_set partitions)
 void txn_commit_decide(struct txn_commit *c, struct partition_set partitions, unsigned decider)
 {
 	assert(partition_set_has(partitions, decider));
-	begin_round(c);
+	begin_round(c, partitions);
 	c->is_lockless = false;
 	c->decider = decider;
 	c->participants = partitions = partition_set_union(partitions, c->held);

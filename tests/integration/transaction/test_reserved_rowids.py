@@ -163,3 +163,17 @@ def without_the_setting_a_conflict_names_it(c):
         c.ok(INSERT)
         with fails("SQLITE_BUSY", "query.reserve_rowids"):
             s.run("COMMIT")
+
+
+@scenario(start=False)
+def an_insert_into_a_reference_table_waits_for_an_idle_transaction(ctx):
+    """It locks partition 1 first, for its rowid, and must still be able to wait in one of the other two."""
+    g = Group(ctx, 3, settings={"query": {"reserve_rowids": True, "turn_ms": 100}})
+    g.ok("CREATE TABLE t%s; ALTER TABLE t COPY TO ALL PARTITIONS" % PLAIN)
+    g.ok("CREATE TABLE p%s; ALTER TABLE p PARTITION BY (id)" % PLAIN)
+    for number in (2, 3):
+        key, = g.keys_of(number, "p", "id")
+        idle = open_stream(g[1]).run("BEGIN IMMEDIATE", "INSERT INTO p VALUES (%d, 0)" % key)
+        g.ok(INSERT)
+        idle.run("COMMIT")
+    assert g.query("SELECT count(*), (SELECT count(*) FROM p) FROM t", at=3).rows == [[2, 2]]

@@ -62,6 +62,24 @@ UNIT_TEST(after_a_lock_the_partitions_are_locked_in_order)
 	expect(&c, "finish1 finish3");
 }
 
+UNIT_TEST(an_ordered_attempt_also_waits_in_its_later_rounds)
+{
+	const struct partition_set others = {{6 << 1}}, all = {{7 << 1}};
+	struct txn_commit c = {.is_ordered = true};
+
+	txn_commit_begin(&c, 1000, 1);
+	txn_commit_open(&c, partition_set_of(1));
+	expect(&c, "open1?");
+	reply(&c, 1, STEP_STATUS_OK);
+	txn_commit_open(&c, others);
+	expect(&c, "open2?");
+	reply(&c, 2, STEP_STATUS_OK);
+	expect(&c, "open3?");
+	reply(&c, 3, STEP_STATUS_OK);
+	txn_commit_decide(&c, all, 1); /* No step can wait now, so they go together. */
+	expect(&c, "prepare2 prepare3");
+}
+
 UNIT_TEST(only_the_decider_ends_an_attempt_whose_decide_was_lost)
 {
 	static const struct {
