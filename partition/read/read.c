@@ -288,6 +288,7 @@ static enum query_outcome run_reading(struct reading *r, struct remote_job *job,
 	int64_t found;
 
 	counters_set(&r->here->counters, &counters);
+	r->here->random = planner_conn(r->planner)->random; /* A transaction may have to repeat the read. */
 	fresh->c = r->here;
 	fresh->described = described;
 	for (size_t i = 0; described != NULL && i < r->count; i++)
@@ -299,6 +300,7 @@ static enum query_outcome run_reading(struct reading *r, struct remote_job *job,
 		outcome = remote_job_run(job, fresh);
 	}
 	free(described);
+	r->here->random = NULL;
 	return outcome;
 }
 

@@ -207,7 +207,7 @@ static unsigned choose_id_partition(struct group_txn *t, const struct statement_
 	return t->op.id_partition;
 }
 
-/* Runs the statement of a source entry with that entry's time and counters. */
+/* Runs the statement of a source entry with that entry's time, random numbers and counters. */
 static enum query_code run_source(struct source *source, struct planner *planner, const struct statement_plan *plan)
 {
 	struct group_txn *t = source->t;
@@ -223,7 +223,9 @@ static enum query_code run_source(struct source *source, struct planner *planner
 				      .arg = source,
 				      .ids = &t->ids,
 				      .takes_ids = &t->takes_ids};
-	struct counters *counters = &planner_conn(planner)->counters;
+	/* The statements that it emits may have the entry's own seed, and must not draw the same numbers. */
+	struct random_tape random = {.is_seeded = true, .seed = {~s->seed, s->time_us}};
+	struct query_conn *c = planner_conn(planner);
 	enum query_code code;
 
 	if (plan->action == PLAN_REWRITE && t->frontend->options.config->query.spread_keys)
@@ -232,7 +234,8 @@ static enum query_code run_source(struct source *source, struct planner *planner
 		reader.later_count = t->op.call->batch.statement_count - t->op.walk.index;
 	if (partition_set_count(reader.partitions) == 0)
 		partition_set_add(&reader.partitions, txn_any_partition(t));
-	counters_set(counters, &(struct counter_values){s->last_rowid, s->changes, s->total_changes, false});
+	c->random = &random;
+	counters_set(&c->counters, &(struct counter_values){s->last_rowid, s->changes, s->total_changes, false});
 	store_stop_clock(s->time_us);
 	if (plan->action == PLAN_READ)
 		code = read_rows(source, &reader, plan, &limits);
@@ -240,7 +243,8 @@ static enum query_code run_source(struct source *source, struct planner *planner
 		code = rewrite_write(&reader, plan, t->role, &limits, source->is_replay ? NULL : emit, source,
 				     &source->hash, &t->op.error);
 	store_stop_clock(0);
-	counters_set(counters, &(struct counter_values){0});
+	counters_set(&c->counters, &(struct counter_values){0});
+	c->random = NULL;
 	return code;
 }
 

@@ -116,6 +116,23 @@ def a_failed_read_belongs_to_the_snapshot(ctx):
     s.run("INSERT INTO wait VALUES (1)", "COMMIT")
 
 
+@scenario(start=False)
+def a_replay_draws_the_same_random_numbers(ctx):
+    """A COMMIT that fails loses the locks, so the router reads the rows of the INSERT again."""
+    g, here, there = start(ctx, turn_ms=60000)
+    g.ok("INSERT INTO seat(k, v) VALUES (?, 'x'), (?, 'x')", [here, there])
+    general = "SELECT random() FROM seat a, seat b"
+    assert g.explain(general)[0][0] == "general"
+    for select, count in ((general, 4), (general, 4), ("SELECT random() FROM seat", 2)):
+        s = open_stream(g[2]).run("BEGIN IMMEDIATE", "INSERT INTO guest VALUES (-1)")
+        drawn = s.rows("INSERT INTO wait %s RETURNING k" % select)
+        with fails("SQLITE_CONSTRAINT"):
+            s.run("COMMIT")
+        s.run("DELETE FROM guest WHERE k = -1", "COMMIT")
+        assert len(drawn) == count and set(drawn) <= set(map(tuple, g.query("SELECT k FROM wait").rows))
+    assert g.query("SELECT count(*) FROM wait").value == 10
+
+
 @scenario(start=False, timeout_s=120)
 def a_commit_with_an_unknown_outcome_cannot_be_cancelled(ctx):
     g, here, there = start(ctx, turn_ms=60000)
