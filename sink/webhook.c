@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <time.h>
 
+#include "common/base/known_texts.h"
 #include "common/client/http_blocking.h"
 #include "common/file/textfile.h"
 #include "sink/sink.h"
@@ -51,7 +52,7 @@ static bool on_body(struct http_transfer *t, const void *bytes, size_t len)
 	return r->len <= RESPONSE_BYTES_MAX;
 }
 
-/* The master finds the status and the delay in the error's text (node/sinks/sink_rules.c). */
+/* The master finds the status and the delay in the error's text (common/api/known_messages.h). */
 static enum db_err post(struct http_blocking *client, const struct sink_options *o, const char *token,
 			const struct buf *batch, struct errmsg *em)
 {
@@ -73,10 +74,10 @@ static enum db_err post(struct http_blocking *client, const struct sink_options 
 	if (t.status / 100 == 2)
 		return DB_OK;
 	if (t.status >= 400 && response.retry_after_s > 0)
-		return errmsg_set(em, DB_IO, "%s responded with status %ld and Retry-After: %lld", o->url.host,
-				  t.status, response.retry_after_s);
+		return errmsg_set(em, DB_IO, "%s " SINK_STATUS_LABEL "%ld and " SINK_RETRY_AFTER_LABEL "%lld",
+				  o->url.host, t.status, response.retry_after_s);
 	if (t.status >= 300)
-		return errmsg_set(em, DB_IO, "%s responded with status %ld%s", o->url.host, t.status,
+		return errmsg_set(em, DB_IO, "%s " SINK_STATUS_LABEL "%ld%s", o->url.host, t.status,
 				  t.status / 100 == 3 ? ", and redirects are not followed" : "");
 	if (t.timed_out)
 		return errmsg_set(em, DB_TIMEOUT, "%s: no response within %g s", o->url.host,

@@ -1,10 +1,10 @@
 /* answer.c - see answer.h: the public codes and the fixed parts of an answer. Only memory can be short: out->failed. */
 #include "common/api/answer.h"
 
-#include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "common/api/known_messages.h"
 #include "common/base/memory.h"
 #include "common/json/json_reader.h"
 #include "common/json/number.h"
@@ -19,6 +19,8 @@ static const char *const reason_names[] = {[QUERY_REASON_ROLE] = "role",
 					   [QUERY_REASON_STALE_CATALOG] = "stale_catalog",
 					   [QUERY_REASON_LOCKED] = "locked",
 					   [QUERY_REASON_CUT_GONE] = "cut_gone"};
+_Static_assert(sizeof(reason_names) / sizeof(reason_names[0]) == QUERY_REASON_STALE_INDEX + 1,
+	       "each sent reason has a name");
 
 static const char *const constraint_names[] = {NULL,
 					       "SQLITE_CONSTRAINT_CHECK",
@@ -65,6 +67,7 @@ enum query_code query_error_set(struct query_error *error, enum query_code code,
 	error->outcome_unknown = false;
 	error->constraint = 0;
 	error->reason = QUERY_REASON_NONE;
+	error->lock_clock = 0;
 	va_start(ap, fmt);
 	vsnprintf(error->message, sizeof(error->message), fmt, ap);
 	va_end(ap);
@@ -101,30 +104,6 @@ enum query_code query_error_set_role(struct query_error *error, const char *subj
 
 /* ---- reading errors */
 
-static bool says(const struct query_error *error, enum query_code code, const char *words)
-{
-	return error->code == code && strstr(error->message, words) != NULL;
-}
-
-/* This is the only place that interprets our own messages. Releases 0.1.0 and 0.2.0 have no keys for these facts. */
-static void derive_keys(struct query_error *error)
-{
-	static const char *const unknown[] = {"may still be committed", "may have been committed", "see SHOW REPLICAS",
-					      "out of memory for the answer"};
-	/* Below this status a message may quote the client's SQL, or the text of a RAISE(). */
-	bool is_our_text = query_code_http_status(error->code) >= query_code_http_status(QUERY_TOO_LARGE);
-
-	for (size_t i = 0; is_our_text && i < sizeof(unknown) / sizeof(unknown[0]); i++)
-		error->outcome_unknown |= strstr(error->message, unknown[i]) != NULL;
-	error->outcome_unknown |= says(error, QUERY_CONFLICT, "is completed at its next start");
-	if (says(error, QUERY_FORBIDDEN, "needs a token with the role"))
-		error->reason = QUERY_REASON_ROLE;
-	else if (says(error, QUERY_CONFLICT, "another change of the members is under way"))
-		error->reason = QUERY_REASON_CHANGE_IN_PROGRESS;
-	else if (says(error, QUERY_TOO_LARGE, "leave out the request_id"))
-		error->reason = QUERY_REASON_REQUEST_ID;
-}
-
 static bool equals(const char *text, size_t len, const char *word)
 {
 	return len == strlen(word) && memcmp(text, word, len) == 0;
@@ -139,10 +118,8 @@ void query_error_read_member(struct query_error *error, const char *key, const c
 		for (enum query_code code = QUERY_OK + 1; code < CODE_COUNT; code++)
 			if (equals(text, len, codes[code].name))
 				error->code = code;
-		derive_keys(error);
 	} else if (strcmp(key, "message") == 0) {
 		snprintf(error->message, sizeof(error->message), "%.*s", (int)(len < room ? len : room), text);
-		derive_keys(error);
 	} else if (strcmp(key, "outcome") == 0) {
 		error->outcome_unknown |= equals(text, len, "unknown");
 	} else if (strcmp(key, "extended_code") == 0) {
@@ -154,6 +131,8 @@ void query_error_read_member(struct query_error *error, const char *key, const c
 			if (equals(text, len, reason_names[i]))
 				error->reason = (enum query_reason)i;
 	}
+	message_restore_old_keys(error);
+	message_restore_reason(error);
 }
 
 void query_error_read(struct query_error *error, const void *body, size_t len)
@@ -190,9 +169,8 @@ void answer_put_error_outcome(struct buf *out, bool is_unknown)
 
 static void put_keys(struct buf *out, const struct query_error *error)
 {
-	assert(error->reason < sizeof(reason_names) / sizeof(reason_names[0]));
 	answer_put_error_outcome(out, error->outcome_unknown);
-	if (error->reason != QUERY_REASON_NONE)
+	if (query_reason_is_sent(error->reason))
 		buf_printf(out, REASON_KEY "\"%s\"", reason_names[error->reason]);
 }
 

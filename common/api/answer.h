@@ -56,7 +56,18 @@ enum query_reason {
 	QUERY_REASON_CUT_GONE,      /* a partition no longer has the snapshot that a read needs */
 	/* Partitions exchange the values above as numbers, and release 0.3.0 rejects any other. */
 	QUERY_REASON_STALE_INDEX, /* OVERLOADED: an index must be rebuilt with this node's libraries */
+	/* The rest are for decisions inside a node, and are never sent. A receiver restores them (known_messages.h). */
+	QUERY_REASON_NO_SUCH_PATH,  /* the node lacks the route, as an older release may */
+	QUERY_REASON_TOKEN_NEEDED,  /* the node has refused the token */
+	QUERY_REASON_GENERATED_KEY, /* CONFLICT: a replayed INSERT, which has generated a rowid, has another result */
+	QUERY_REASON_REBUILD_NEEDS_UPGRADE, /* SQL_ERROR: a partition of release 0.3.0 cannot take part in the rebuild */
 };
+
+/* Whether a response has the key "reason" for it. */
+static inline bool query_reason_is_sent(enum query_reason reason)
+{
+	return reason != QUERY_REASON_NONE && reason <= QUERY_REASON_STALE_INDEX;
+}
 
 /* A client's error; caller-owned, nothing to free. */
 struct query_error {
@@ -66,6 +77,7 @@ struct query_error {
 	bool outcome_unknown; /* a write of the request may have been committed, or may be committed later */
 	uint8_t constraint;   /* of CONSTRAINT: SQLite's extended result code >> 8; 0: not known */
 	enum query_reason reason;
+	uint64_t lock_clock; /* of QUERY_REASON_LOCKED: see lock_wait.clock; 0: not known */
 	char message[ERRMSG_TEXT_MAX];
 };
 
@@ -82,8 +94,8 @@ enum query_code query_error_set_role(struct query_error *error, const char *subj
 				     enum auth_role role);
 
 /* Reads one string member of a node's error response into *error, in any order, and ignores unknown keys. An unknown
- * code leaves a code that is already set, and is INTERNAL otherwise. Releases 0.1.0 and 0.2.0 send neither "outcome"
- * nor "reason", so this function also derives both from the message. */
+ * code leaves a code that is already set, and is INTERNAL otherwise. It also derives from the message what the node
+ * has not sent (known_messages.h). */
 void query_error_read_member(struct query_error *error, const char *key, const char *text, size_t len);
 /* Reads the string members of a complete response in that way. The code is QUERY_OK if the response has none. */
 void query_error_read(struct query_error *error, const void *body, size_t len);

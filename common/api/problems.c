@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/api/known_messages.h"
 #include "common/base/time_text.h"
 
 #define CERTIFICATE_NOTICE_S (14 * 86400)
@@ -376,7 +377,7 @@ static void check_group(struct pass *p, const struct json *master)
 	if (json_get_int(master, "in_doubt") > 0)
 		report(p, "transactions_in_doubt", "transactions in doubt keep their keys locked: %" PRId64,
 		       json_get_int(master, "in_doubt"));
-	if (strncmp(text_of(master, "move"), "waiting:", strlen("waiting:")) == 0)
+	if (message_is(text_of(master, "move"), MESSAGE_MOVE_WAITING))
 		report(p, "move_paused", "the move of rows between partitions is %s", text_of(master, "move"));
 }
 

@@ -8,6 +8,7 @@
 
 #include "common/archive/log_objects.h"
 #include "common/base/hex.h"
+#include "common/base/known_texts.h"
 #include "common/file/dirs.h"
 #include "common/file/spill.h"
 

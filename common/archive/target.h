@@ -10,9 +10,6 @@
 #include "common/bucket/bucket.h"
 #include "common/config/config.h"
 
-#define ARCHIVE_CONFLICT "the archive holds another history" /* begins the message of archive_target_conflict() */
-#define ARCHIVE_FENCED   "nothing is archived while this partition is outdated or displaced"
-
 /* The options for the bucket of these settings. They borrow from config. */
 struct bucket_options archive_bucket_options(const struct cluster_config *config);
 /* Checks the key file and the bucket's options, and sends no request. DB_INVALID: they are unusable. */

@@ -18,6 +18,7 @@
 #include <sys/socket.h>
 
 #include "common/base/clock.h"
+#include "common/base/known_texts.h"
 #include "common/base/log.h"
 #include "common/json/base64.h"
 
@@ -176,7 +177,7 @@ static void reply_unauthorized(struct http_request *req)
 	if (req->verdict == AUTH_EXPIRED)
 		http_reply_errorf(req, QUERY_UNAUTHORIZED, "the token has expired");
 	else
-		http_reply_errorf(req, QUERY_UNAUTHORIZED, "a valid token is needed: Authorization: Bearer <token>");
+		http_reply_errorf(req, QUERY_UNAUTHORIZED, TOKEN_NEEDED ": Authorization: Bearer <token>");
 }
 
 static void reply_too_many(struct http_request *req)

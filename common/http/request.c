@@ -14,6 +14,7 @@
 #include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/base/integer.h"
+#include "common/base/known_texts.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/text.h"
@@ -339,7 +340,7 @@ const struct http_route *http_find_route(const struct http_server *s, const char
 
 static void reply_not_found(struct http_request *req)
 {
-	http_reply_errorf(req, QUERY_NOT_FOUND, "no such path: \"%s\"", req->path);
+	http_reply_errorf(req, QUERY_NOT_FOUND, NO_SUCH_PATH ": \"%s\"", req->path);
 }
 
 /* Browsers and probes ask for a page at "/". */

@@ -1,26 +1,24 @@
-/* lock_wait.c - see lock_wait.h. A refusal carries the clock at the end of its message. */
+/* lock_wait.c - see lock_wait.h. Between nodes, the clock travels at the end of the message. */
 #include "common/partition/lock_wait.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/known_texts.h"
 #include "common/partition/locks.h"
 
 #define TRY_MS      20
 #define LAST_TRY_MS 200 /* so that the deadline is met where the reason is known */
-#define CLOCK_MARK  "; clock "
 
 bool lock_wait_note(struct lock_wait *wait, const struct query_error *error, uint64_t now_ms)
 {
-	const char *clock;
-
 	if (error->code != QUERY_CONFLICT || error->reason != QUERY_REASON_LOCKED)
 		return false;
 	if (wait->since_ms == 0)
 		wait->since_ms = now_ms > TRY_MS ? now_ms - TRY_MS : 1;
-	if ((clock = strstr(error->message, CLOCK_MARK)) != NULL)
-		wait->clock = strtoull(clock + strlen(CLOCK_MARK), NULL, 10);
+	if (error->lock_clock != 0)
+		wait->clock = error->lock_clock;
 	return true;
 }
 
@@ -55,8 +53,9 @@ void lock_wait_refuse(const struct lock_wait *wait, struct query_error *error)
 	size_t len;
 
 	locks_refuse(error);
+	error->lock_clock = wait->clock;
 	len = strlen(error->message);
-	snprintf(error->message + len, sizeof(error->message) - len, CLOCK_MARK "%" PRIu64, wait->clock);
+	snprintf(error->message + len, sizeof(error->message) - len, LOCK_CLOCK_MARK "%" PRIu64, wait->clock);
 }
 
 void lock_wait_time_out(struct query_error *error, unsigned decider)

@@ -14,6 +14,7 @@
 #include <limits.h>
 #include <stdlib.h>
 
+#include "common/api/known_messages.h"
 #include "common/api/typed_value.h"
 #include "common/base/hex.h"
 
@@ -512,6 +513,7 @@ static void read_reply_head(struct rd *in, enum step_kind kind, struct step_repl
 		reply->generation = load_u64le(generation);
 	else if (!in->bad)
 		strcpy(error->message, message);
+	message_restore_reason(error);
 	reply->answer = read_bytes(in, &reply->answer_len);
 }
 

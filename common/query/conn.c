@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/known_messages.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/query/ddl/listings.h"
@@ -328,11 +329,9 @@ static enum query_code interrupted(struct query_conn *c, struct query_error *err
  * gives. */
 static bool is_about_foreign_keys(int rc, const char *text)
 {
-	static const char mismatch[] = "foreign key mismatch", no_parent[] = "no such table: main.";
-
 	return rc == SQLITE_CONSTRAINT_FOREIGNKEY ||
-	       (rc == SQLITE_ERROR && (strncmp(text, mismatch, sizeof(mismatch) - 1) == 0 ||
-				       strncmp(text, no_parent, sizeof(no_parent) - 1) == 0));
+	       (rc == SQLITE_ERROR &&
+		(message_is(text, MESSAGE_FOREIGN_KEY_MISMATCH) || message_is(text, MESSAGE_NO_SUCH_MAIN_TABLE)));
 }
 
 /* The store's VFS tells the page as its last errno. */

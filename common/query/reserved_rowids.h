@@ -20,8 +20,6 @@
 #include "common/query/functions/rowid_counters.h"
 #include "common/query/statement_cache.h"
 
-#define RESERVED_ROWIDS_HINT " (if both have generated the same key, see the setting query.reserve_rowids)"
-
 #define ROWID_NOTES_MAX 8
 
 struct query_conn;

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/known_messages.h"
 #include "common/base/array.h"
 #include "common/base/memory.h"
 #include "common/json/json.h"
@@ -556,7 +557,7 @@ static const char *code_of(const struct stream_run *run, const struct query_erro
 {
 	if (error->code == QUERY_CONFLICT && run->at.state.txn == TXN_GROUP)
 		return "SQLITE_BUSY";
-	if (error->code == QUERY_SQL_ERROR && strcmp(error->message, sqlite3_errstr(SQLITE_MISMATCH)) == 0)
+	if (error->code == QUERY_SQL_ERROR && message_is(error->message, MESSAGE_DATATYPE_MISMATCH))
 		return "SQLITE_MISMATCH";
 	return error->code == QUERY_REMOTE_ERROR ? "REMOTE_ERROR" : execution_code_of(error->code);
 }

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "common/base/known_texts.h"
 #include "common/base/memory.h"
 #include "common/query/ddl/dumped_tables.h"
 #include "common/sql/form.h"

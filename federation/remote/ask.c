@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #include "common/api/activity.h"
+#include "common/api/known_messages.h"
 #include "common/base/clock.h"
 #include "common/client/retry.h"
 #include "federation/plan/ship_request.h"
@@ -194,7 +195,7 @@ static void fail_refused(struct source *s, struct query_error *error, const stru
 		error->reason = theirs->reason;
 	} else if (theirs->code == QUERY_UNAUTHORIZED) {
 		fail(s, error, QUERY_REMOTE_ERROR, remote_token_text(s->has_token), "");
-	} else if (strncmp(theirs->message, "no such table: main.", 20) == 0) {
+	} else if (message_is(theirs->message, MESSAGE_NO_SUCH_MAIN_TABLE)) {
 		fail(s, error, QUERY_REMOTE_ERROR, "that node has no such table", "");
 	} else {
 		snprintf(what, sizeof(what), "that node answered %s", query_code_name(theirs->code));

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <sqlite3.h>
 
+#include "common/api/known_messages.h"
 #include "common/json/base64.h"
 #include "gateway/dialects/rqlite_time.h"
 
@@ -215,7 +216,7 @@ static int sqlite_code_of(const struct query_error *error)
 	case QUERY_CONSTRAINT:
 		return SQLITE_CONSTRAINT | error->constraint << 8;
 	case QUERY_SQL_ERROR:
-		return strcmp(error->message, sqlite3_errstr(SQLITE_MISMATCH)) == 0 ? SQLITE_MISMATCH : SQLITE_ERROR;
+		return message_is(error->message, MESSAGE_DATATYPE_MISMATCH) ? SQLITE_MISMATCH : SQLITE_ERROR;
 	case QUERY_FORBIDDEN:
 		return SQLITE_AUTH;
 	case QUERY_TOO_LARGE:

@@ -20,6 +20,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/known_messages.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/client/retry.h"
@@ -325,15 +326,15 @@ static void fail(struct ship *s, enum query_code code, const char *what, const c
 /* The table in SQLite's "no such table: main.x" is the one to name. */
 static const struct federated_ref *find_unknown(const struct ship *s, const char *message)
 {
-	static const char prefix[] = "no such table: main.";
+	const char *table = message_rest(message, MESSAGE_NO_SUCH_MAIN_TABLE);
 	const struct federated_request *fr = s->req->federated;
 	size_t i, j;
 
-	if (strncmp(message, prefix, sizeof(prefix) - 1) != 0)
+	if (table == NULL)
 		return NULL;
 	for (i = 0; i < fr->request->statement_count; i++)
 		for (j = 0; j < fr->texts[i]->ref_count; j++)
-			if (strcmp(fr->texts[i]->refs[j].table, message + sizeof(prefix) - 1) == 0)
+			if (strcmp(fr->texts[i]->refs[j].table, table) == 0)
 				return &fr->texts[i]->refs[j];
 	return NULL;
 }
@@ -348,13 +349,11 @@ static bool is_statements_fault(enum query_code code)
 /* Whether a read has failed only because the other node is too old for one of our functions. */
 static bool lacks_function(const struct ship *s)
 {
-	static const char prefix[] = "no such function: ";
 	const struct query_error *theirs = &s->answer.error;
+	const char *function = message_rest(theirs->message, MESSAGE_NO_SUCH_FUNCTION);
 
-	return !s->writes && s->stream == NULL && theirs->code == QUERY_SQL_ERROR &&
-	       strncmp(theirs->message, prefix, sizeof(prefix) - 1) == 0 &&
-	       django_function_find(theirs->message + sizeof(prefix) - 1) != NULL &&
-	       !federated_request_explains(s->req->federated);
+	return !s->writes && s->stream == NULL && theirs->code == QUERY_SQL_ERROR && function != NULL &&
+	       django_function_find(function) != NULL && !federated_request_explains(s->req->federated);
 }
 
 /* Runs the request like a join, which fetches the rows and calls the function on this node. */

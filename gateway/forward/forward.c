@@ -187,8 +187,7 @@ static void relay(struct forward *f)
 			front_request_fail(f->req, QUERY_NO_QUORUM, "");
 			return;
 		}
-		if (is_parallel(f->req) && error.code == QUERY_NOT_FOUND &&
-		    strstr(error.message, "no such path") != NULL) {
+		if (is_parallel(f->req) && error.reason == QUERY_REASON_NO_SUCH_PATH) {
 			front_request_fail(f->req, QUERY_NOT_FOUND,
 					   "the master runs a release before 0.5.0, which has no /parallel/: finish the "
 					   "upgrade, or use the URL without that path");

@@ -10,6 +10,7 @@
 #include "common/archive/marks.h"
 #include "common/archive/target.h"
 #include "common/base/clock.h"
+#include "common/base/known_texts.h"
 #include "common/base/log.h"
 #include "common/base/thread.h"
 #include "node/backup/archive_end.h"

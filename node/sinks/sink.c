@@ -258,8 +258,12 @@ static void serve_program(struct sink *s, const struct pollfd fds[SINK_FD_COUNT]
 	if (reply == SINK_REPLY_OK) {
 		confirm_batch(s);
 	} else if (reply == SINK_REPLY_ERROR) {
-		fail_batch(s, has_scheme(s, "nng") ? SINK_IN_DOUBT : sink_classify(error, has_scheme(s, "http")),
+		const struct receiver_response response = message_read_sink_error(error);
+
+		fail_batch(s, has_scheme(s, "nng") ? SINK_IN_DOUBT : sink_classify(response, has_scheme(s, "http")),
 			   error);
+		if (response.has_retry_after && response.status != 413) /* A smaller batch may follow at once. */
+			sink_status_delay(&s->status, response.retry_after_s, clock_mono_ms());
 	} else if (reply == SINK_REPLY_BROKEN) {
 		fail_batch(s, SINK_IN_DOUBT, error);
 	} else if (s->snapshot.deadline_ms != 0 && clock_mono_ms() >= s->snapshot.deadline_ms) {

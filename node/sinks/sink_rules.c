@@ -10,19 +10,10 @@
 
 #define PAUSE_FIRST_MS    100u
 #define PAUSE_MAX_MS      10000u
-#define RETRY_AFTER       "Retry-After: "
 #define RETRY_AFTER_S_MAX 3600u
 #define PATIENCE_MAX      31u
 #define DOUBTS_MAX        2u /* a snapshot starts over for this many batches in doubt */
 #define FAILURES_MAX      8u /* in a row: the receiver may be refusing rows that it has already */
-
-/* Returns 0 if the text lacks the label. */
-static uint64_t number_after(const char *text, const char *label)
-{
-	const char *found = strstr(text, label);
-
-	return found != NULL ? strtoull(found + strlen(label), NULL, 10) : 0;
-}
 
 const char *sink_state_name(enum sink_state state)
 {
@@ -34,7 +25,6 @@ const char *sink_state_name(enum sink_state state)
 bool sink_status_set(struct sink_status *s, enum sink_state state, const char *error, uint64_t now_ms)
 {
 	char text[SINK_LINE_MAX];
-	uint64_t asked_s = state == SINK_RETRYING ? number_after(error, RETRY_AFTER) : 0;
 	bool changed;
 
 	sink_copy_text(text, error, strlen(error));
@@ -42,17 +32,22 @@ bool sink_status_set(struct sink_status *s, enum sink_state state, const char *e
 	s->state = state;
 	strcpy(s->error, text);
 	s->backoff_ms = state != SINK_RETRYING ? 0 : MIN(MAX(2 * s->backoff_ms, PAUSE_FIRST_MS), PAUSE_MAX_MS);
-	s->retry_ms = now_ms + MAX(s->backoff_ms, 1000 * MIN(asked_s, RETRY_AFTER_S_MAX));
+	s->retry_ms = now_ms + s->backoff_ms;
 	return changed;
 }
 
-enum sink_failure sink_classify(const char *error, bool is_webhook)
+void sink_status_delay(struct sink_status *s, uint64_t retry_after_s, uint64_t now_ms)
 {
-	uint64_t status = number_after(error, "responded with status ");
+	s->retry_ms = MAX(s->retry_ms, now_ms + 1000 * MIN(retry_after_s, RETRY_AFTER_S_MAX));
+}
+
+enum sink_failure sink_classify(struct receiver_response response, bool is_webhook)
+{
+	const uint64_t status = response.status;
 
 	if (status == 413)
 		return SINK_TOO_LARGE;
-	if (status == 429 || strstr(error, RETRY_AFTER) != NULL)
+	if (status == 429 || response.has_retry_after)
 		return SINK_BUSY;
 	return is_webhook && (status == 0 || status == 502 || status == 504) ? SINK_IN_DOUBT : SINK_REFUSED;
 }

@@ -10,6 +10,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/api/known_messages.h"
+
 #define SINK_BATCH_BYTES_MAX ((size_t)1 << 20)
 #define SINK_LINE_MAX        512 /* a reply with its line feed, or an error with its NUL */
 
@@ -25,9 +27,10 @@ struct sink_status {
 
 const char *sink_state_name(enum sink_state state);
 /* Sets the state and the error, and returns whether either has changed. SINK_RETRYING counts a failure, and starts a
- * pause of 0.1 s that doubles up to 10 s, or of the error's "Retry-After: SECONDS" if that is longer. Any other state
- * ends the back-off. */
+ * pause of 0.1 s that doubles up to 10 s. Any other state ends the back-off. */
 bool sink_status_set(struct sink_status *s, enum sink_state state, const char *error, uint64_t now_ms);
+/* Lengthens the pause to what the receiver has asked for, but to at most an hour. */
+void sink_status_delay(struct sink_status *s, uint64_t retry_after_s, uint64_t now_ms);
 
 enum sink_failure {
 	SINK_TOO_LARGE,
@@ -36,8 +39,7 @@ enum sink_failure {
 	SINK_IN_DOUBT, /* the receiver may have applied the batch */
 };
 
-/* Classifies a program's error line. */
-enum sink_failure sink_classify(const char *error, bool is_webhook);
+enum sink_failure sink_classify(struct receiver_response response, bool is_webhook);
 
 /* Finds the batch size that a receiver takes. All zero for a new sink. */
 struct sink_sizing {

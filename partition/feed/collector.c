@@ -12,6 +12,7 @@
 #include <sys/param.h>
 
 #include "common/base/clock.h"
+#include "common/base/known_texts.h"
 #include "common/base/log.h"
 #include "common/sql/cursor.h"
 

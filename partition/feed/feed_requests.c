@@ -3,9 +3,11 @@
 
 #include <assert.h>
 #include <poll.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/api/known_messages.h"
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/sql/cursor.h"
@@ -38,7 +40,8 @@ static enum query_code check_progress(struct mover *m, struct wait *w, bool *is_
 {
 	struct partition_set unknown = {0};
 	struct feed_head head;
-	const char *delay;
+	char delay[ERRMSG_TEXT_MAX];
+	const uint8_t *bytes;
 	size_t len = 0;
 
 	if (group_feed_refresh(m, &w->catalog) != QUERY_OK ||
@@ -49,9 +52,10 @@ static enum query_code check_progress(struct mover *m, struct wait *w, bool *is_
 	*is_done = !head.is_group;
 	if (*is_done)
 		return QUERY_OK;
-	delay = (const char *)rd_blob(&head.rest, ERRMSG_TEXT_MAX, &len);
-	if (len > strlen(FEED_UNSTORED) && memcmp(delay, FEED_UNSTORED, strlen(FEED_UNSTORED)) == 0)
-		return query_error_set(&m->error, QUERY_REMOTE_ERROR, "%.*s", (int)len, delay);
+	bytes = rd_blob(&head.rest, sizeof(delay), &len);
+	snprintf(delay, sizeof(delay), "%.*s", bytes != NULL ? (int)len : 0, bytes != NULL ? (const char *)bytes : "");
+	if (message_is(delay, MESSAGE_FEED_UNSTORED))
+		return query_error_set(&m->error, QUERY_REMOTE_ERROR, "%s", delay);
 	if (len > 0) /* A partition was unreachable, so ask again. */
 		memset(w->target, 0, sizeof(w->target));
 	merge_load(&w->merge, head.rest);

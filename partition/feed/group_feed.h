@@ -13,8 +13,7 @@
 #include "common/query/partition_rules/group.h"
 #include "partition/rebalance/mover.h"
 
-#define FEED_WAIT_MS  10000 /* for the merge, if no client's timeout applies */
-#define FEED_UNSTORED "partition 1 cannot store the change feed: "
+#define FEED_WAIT_MS 10000 /* for the merge, if no client's timeout applies */
 
 struct feed_head {
 	bool is_group;

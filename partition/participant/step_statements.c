@@ -3,6 +3,7 @@
 
 #include <assert.h>
 
+#include "common/base/known_texts.h"
 #include "common/query/bind.h"
 #include "common/query/feed/capture.h"
 #include "common/query/partition_rules/group.h"
@@ -118,7 +119,8 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 		return STATEMENTS_FAILED;
 	is_same = s->shown == 0 || s->shown == x.shown || s->shown == (x.shown ^ (uint64_t)result->last_rowid);
 	if (rows != NULL && (!is_same || (s->must_fail && end == EXECUTION_DONE))) {
-		query_error_set(error, QUERY_CONFLICT, "the result of an earlier statement has changed%s",
+		/* The router finds QUERY_REASON_GENERATED_KEY by the hint. */
+		query_error_set(error, QUERY_CONFLICT, RESULT_CHANGED "%s",
 				result->last_rowid != 0 && !s->must_fail ? RESERVED_ROWIDS_HINT : "");
 		return STATEMENTS_CHANGED;
 	}

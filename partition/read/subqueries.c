@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <xxhash.h>
 
+#include "common/api/known_messages.h"
 #include "common/sql/literal.h"
 #include "common/sql/table_walk.h"
 #include "common/probe/parameters.h"
@@ -50,7 +51,7 @@ static bool read_ctes(struct pushdown *p, struct sql_lexer l)
 			continue;
 		table = sql_open(p->context.db, "SELECT 1 FROM %.*s", (int)(name.end - name.start), name.start);
 		if (sql_close(&table) != SQLITE_ERROR ||
-		    strstr(sqlite3_errmsg(p->context.db), "no such table") == NULL || find_cte(p, &name) != NULL ||
+		    !message_is(sqlite3_errmsg(p->context.db), MESSAGE_NO_SUCH_TABLE) || find_cte(p, &name) != NULL ||
 		    p->cte_count == TABLE_WALK_CTES_MAX)
 			return false;
 		p->ctes[p->cte_count++] = (struct cte){name, {name.end, l.end}};
@@ -120,7 +121,7 @@ static bool fits_parser(sqlite3 *db, const char *before, const struct buf *text)
 	if (!sql.failed)
 		q = sql_open(db, "%s", sql.data);
 	buf_fini(&sql);
-	return sql_close(&q) == SQLITE_ERROR && strstr(sqlite3_errmsg(db), "stack overflow") == NULL;
+	return sql_close(&q) == SQLITE_ERROR && !message_is(sqlite3_errmsg(db), MESSAGE_PARSER_OVERFLOW);
 }
 
 static bool try_split(struct split *out, struct pushdown *p, struct sql_lexer select, const char *gathered_name,

@@ -112,10 +112,10 @@ static enum query_code refuse_cluster(struct change *c)
 {
 	struct query_error why = c->m->error;
 
-	if (strstr(why.message, "a valid token is needed") != NULL)
+	if (why.reason == QUERY_REASON_TOKEN_NEEDED)
 		query_error_set(&why, QUERY_REMOTE_ERROR,
 				"it has another first token; start it with --token-file and this cluster's token");
-	else if (strstr(why.message, "no such path") != NULL)
+	else if (why.reason == QUERY_REASON_NO_SUCH_PATH)
 		query_error_set(&why, QUERY_REMOTE_ERROR, "it runs an older release; upgrade it first");
 	return query_error_set(&c->m->error, why.code, "%.150s cannot become a partition: %.330s", c->addresses,
 			       why.message);
@@ -190,10 +190,12 @@ static enum query_code check_way_back(struct change *c, struct partition_set joi
 	if (mover_ask(c->m, c->catalog, joining, &step) == QUERY_OK)
 		return QUERY_OK;
 	why = c->m->error;
-	return query_error_set(&c->m->error, QUERY_REMOTE_ERROR,
-			       "it cannot reach every partition (if an address is wrong, run ALTER PARTITION n "
-			       "ADDRESS): %.220s",
-			       why.message);
+	query_error_set(&c->m->error, QUERY_REMOTE_ERROR,
+			"it cannot reach every partition (if an address is wrong, run ALTER PARTITION n "
+			"ADDRESS): %.220s",
+			why.message);
+	c->m->error.reason = why.reason;
+	return QUERY_REMOTE_ERROR;
 }
 
 /* A plain cluster gets its catalog only after all checks. Until then its DDL raises no version, so it starts again. */

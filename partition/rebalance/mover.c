@@ -11,6 +11,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
+#include "common/base/known_texts.h"
 #include "common/base/log.h"
 #include "common/json/json.h"
 #include "common/partition/shares.h"
@@ -50,7 +51,8 @@ static enum query_code take_error(struct mover *m, const struct query_error *err
 {
 	m->error = *error;
 	m->error.statement = -1;
-	m->error.reason = QUERY_REASON_NONE;
+	if (query_reason_is_sent(error->reason)) /* It is about a step, not about the client's statement. */
+		m->error.reason = QUERY_REASON_NONE;
 	return error->code;
 }
 
@@ -480,7 +482,7 @@ static void run(void *arg)
 			if (strcmp(logged, m->error.message) != 0)
 				log_warn("partitions: the move is paused, and will be retried: %s", m->error.message);
 			memcpy(logged, m->error.message, sizeof(logged));
-			mover_report(m, 0, 0, "waiting: %s", logged);
+			mover_report(m, 0, 0, MOVE_WAITING " %s", logged);
 			mover_pause(m, RETRY_MS); /* the next pass notices a change of the role */
 			wait_ms = 0;
 		} else {

@@ -106,9 +106,12 @@ static void deliver_error(struct step_call *call)
 	struct step_reply reply = {.status = STEP_STATUS_FAILED, .error = *why};
 	bool keeps_code = why->code == QUERY_TIMEOUT || why->code == QUERY_OVERLOADED || call->step != NULL;
 
-	if (!front_status_settles(query_code_http_status(why->code)) || why->code == QUERY_NOT_FOUND)
+	if (!front_status_settles(query_code_http_status(why->code)) || why->code == QUERY_NOT_FOUND) {
 		query_error_set(&reply.error, keeps_code ? why->code : QUERY_REMOTE_ERROR, "partition %u: %s",
 				call->sending.partition, why->message);
+		if (!query_reason_is_sent(why->reason)) /* ADD PARTITION explains why a cluster has refused it. */
+			reply.error.reason = why->reason;
+	}
 	deliver(call, &reply);
 }
 

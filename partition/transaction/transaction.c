@@ -32,6 +32,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
+#include "common/base/known_texts.h"
 #include "common/rows/results.h"
 #include "common/transaction/as_query.h"
 #include "gateway/destinations.h"

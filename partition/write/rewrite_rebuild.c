@@ -7,6 +7,7 @@
  */
 #include "partition/write/rewrite_priv.h"
 
+#include "common/base/known_texts.h"
 #include "common/query/ddl/child_tables.h"
 #include "common/query/partition_rules/group.h"
 #include "common/sql/literal.h"

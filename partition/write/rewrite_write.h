@@ -13,9 +13,6 @@
 #include "common/partition/step.h"
 #include "partition/read/read.h"
 
-/* A partition of release 0.3.0 returns this inside an error about JSON. */
-#define REBUILD_NEEDS_UPGRADE "upgrade all partitions before this rebuild, or turn foreign_keys off"
-
 #define REWRITE_HASH_OF_NO_ROWS 1 /* *read_hash after a read that has found nothing, or has failed */
 
 /* Takes one statement, of which only `statement`, `piece`, `is_everywhere` and `wants_result` are set, and copies what

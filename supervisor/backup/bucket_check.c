@@ -12,6 +12,7 @@
 #include "common/archive/target.h"
 #include "common/base/clock.h"
 #include "common/base/hex.h"
+#include "common/base/known_texts.h"
 #include "common/base/log.h"
 #include "supervisor/backup/bucket_source.h"
 
@@ -25,7 +26,7 @@ enum db_err bucket_check_await(const struct bucket_check *k, uint64_t lsn, struc
 	enum db_err err;
 
 	while ((err = online_look(k->nodes, m, em)) == DB_OK && m->archived_lsn < lsn) {
-		if (strstr(m->archive_error, ARCHIVE_CONFLICT) != NULL || strcmp(m->archive_error, ARCHIVE_FENCED) == 0)
+		if (m->archive_conflicts || m->archive_is_fenced)
 			return errmsg_set(em, DB_UNAVAILABLE, "%s", m->archive_error);
 		if (clock_mono_ms() > deadline_ms)
 			return errmsg_set(em, DB_TIMEOUT, "%s has archived the log only up to LSN %" PRIu64, m->id,

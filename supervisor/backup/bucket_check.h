@@ -10,8 +10,6 @@
 #include "common/archive/catalog.h"
 #include "supervisor/backup/online.h"
 
-#define BUCKET_CHECK_RIVAL "another cluster shares the bucket"
-
 struct bucket_check {
 	const struct cluster_config *config;
 	const struct object_keys *keys;

@@ -180,7 +180,7 @@ static enum db_err back_up_to_bucket(struct group *g, const struct group_target 
 	enum db_err err = object_keys_load(&g->keys, g->config.archive.key_file, em);
 
 	for (unsigned i = 0; i < g->nodes.count && strcmp(to->root, g->config.archive.url) == 0; i++)
-		if (strstr(g->nodes.sources[i].archive_error, ARCHIVE_CONFLICT) != NULL)
+		if (g->nodes.sources[i].archive_conflicts)
 			return errmsg_set(em, DB_DIVERGED, "%s", g->nodes.sources[i].archive_error);
 	for (struct transfer *t = g->transfers; t < g->transfers + g->cut.count; t++)
 		if (memcmp(t->part->cluster_id, g->config.cluster_id, sizeof(g->config.cluster_id)) == 0)
@@ -265,7 +265,7 @@ static enum db_err ask_archiver(const struct transfer *t, bool *confirmed, struc
 		snprintf(node.address, sizeof(node.address), "%.*s", (int)len, next);
 		next += len + (next[len] == ',');
 		*confirmed = online_look(&nodes, &node, em) == DB_OK && node.archived_lsn >= t->part->lsn;
-		if (strstr(node.archive_error, ARCHIVE_CONFLICT) != NULL)
+		if (node.archive_conflicts)
 			return errmsg_set(em, DB_DIVERGED, "partition %u: %s", t->part->number, node.archive_error);
 	}
 	return DB_OK;

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/known_messages.h"
 #include "common/auth/token.h"
 #include "common/base/hex.h"
 #include "common/config/address_book.h"
@@ -39,6 +40,8 @@ enum db_err online_look(const struct online *o, struct online_source *s, struct 
 		s->archived_lsn = (uint64_t)json_get_int(json_get(json, "archive"), "archived_lsn");
 		s->hole_lsn = (uint64_t)json_get_int(json_get(json, "archive"), "hole_before_lsn");
 		snprintf(s->archive_error, sizeof(s->archive_error), "%s", error != NULL ? error : "");
+		s->archive_conflicts = message_is(s->archive_error, MESSAGE_ARCHIVE_CONFLICT);
+		s->archive_is_fenced = message_is(s->archive_error, MESSAGE_ARCHIVE_FENCED);
 	} else if (err == DB_OK) {
 		err = errmsg_set(em, DB_INVALID, "the status of %s is not understood", s->id);
 	}
@@ -179,7 +182,7 @@ static void ask_for_damage(const struct online *o, struct online_source s, struc
 	struct errmsg why = {0};
 
 	if (online_look(o, &s, &why) == DB_OK && fetch_get(&f, &why) == DB_INVALID &&
-	    strstr(why.text, "damaged") != NULL)
+	    message_is(why.text, MESSAGE_BACKUP_DAMAGED))
 		errmsg_set(em, DB_CLOSED, "%s", why.text);
 }
 

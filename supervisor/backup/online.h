@@ -24,6 +24,7 @@ struct online_source {
 	bool whole;         /* the master, or a replica with every record of its master */
 	uint64_t term, first_lsn, committed_lsn, archived_lsn, hole_lsn, term_start_lsn; /* from its /status */
 	char archive_error[ERRMSG_TEXT_MAX];
+	bool archive_conflicts, archive_is_fenced; /* two reasons for that error, which waiting does not end */
 };
 
 /* Zero-initialise it. */

@@ -16,6 +16,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include "common/api/known_messages.h"
 #include "common/archive/pieces.h"
 #include "common/archive/retention.h"
 #include "common/archive/round_state.h"
@@ -35,7 +36,6 @@
 
 #define LOCK_PATH    "run/backups.lock"
 #define NICENESS     10
-#define CUT_FAILED   "cannot record a cut of the group"
 #define REPLAY_BYTES ((uint64_t)64 << 20) /* the scratch space of bucket_replay() */
 
 struct round {
@@ -229,9 +229,9 @@ static enum db_err prepare(struct round *r, const struct archive_options *o, int
 	return err;
 }
 
-static void clear_error(struct round *r, const char *start)
+static void clear_error(struct round *r, enum known_message known)
 {
-	if (strncmp(r->state.error, start, strlen(start)) == 0)
+	if (message_is(r->state.error, known))
 		r->state.error[0] = '\0';
 }
 
@@ -241,7 +241,7 @@ static enum db_err check_rivals(struct round *r, struct errmsg *em)
 	const enum db_err err =
 	    bucket_check_rivals(&r->config, catalog_origin_of(&r->catalog), &r->state.clusters_hash, em);
 
-	clear_error(r, BUCKET_CHECK_RIVAL);
+	clear_error(r, MESSAGE_BUCKET_RIVAL);
 	r->state.done = err == DB_OK || err == DB_EXISTS;
 	if (err != DB_EXISTS)
 		return err;
@@ -255,7 +255,7 @@ static enum db_err record_cut(struct round *r, const struct archive_options *o, 
 {
 	const enum db_err err = group_record_cut(&r->config, o->if_needed, em);
 
-	clear_error(r, CUT_FAILED);
+	clear_error(r, MESSAGE_CUT_FAILED);
 	if (err != DB_OK)
 		errmsg_context(em, CUT_FAILED);
 	return err;

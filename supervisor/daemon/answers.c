@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/api/known_messages.h"
 #include "common/file/audit.h"
 #include "common/base/clock.h"
 #include "common/json/json.h"

@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/api/known_messages.h"
 #include "common/base/hex.h"
 #include "common/file/textfile.h"
 #include "supervisor/datadir/datadir.h"

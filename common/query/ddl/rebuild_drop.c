@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "common/api/known_messages.h"
 #include "common/query/ddl/child_tables.h"
 #include "common/query/ddl/stored_notes.h"
 #include "common/query/partition_rules/group_priv.h"
@@ -143,7 +144,7 @@ int rebuild_step(struct query_conn *c, const struct statement *s, rebuild_step_f
 		redirect_children(c, &error);
 	else if ((rc & 0xff) == SQLITE_CONSTRAINT && note_count > 0 && c->rebuilds.notes.count > note_count &&
 		 c->rebuilds.notes.items[note_count].kind == NOTE_DROPPED &&
-		 strstr(sqlite3_errmsg(c->db), "FOREIGN KEY") != NULL && c->group->is_checking)
+		 message_is(sqlite3_errmsg(c->db), MESSAGE_FOREIGN_KEY_FAILED) && c->group->is_checking)
 		refuse(c->rebuilds.notes.items[note_count].table, "", NEEDS_PLAIN_COPY, &error);
 	scope_enforce(c, enforces);
 	if (error.code != QUERY_OK) {

@@ -79,11 +79,15 @@ UNIT_TEST(retry_after_lengthens_the_pause_up_to_an_hour)
 {
 	struct sink_status s = {0};
 
-	sink_status_set(&s, SINK_RETRYING, "h responded with status 503 and Retry-After: 60", 1);
+	sink_status_set(&s, SINK_RETRYING, "no such table: Retry-After: 60", 1);
+	UNIT_EQ(s.retry_ms, 101);
+	sink_status_delay(&s, 0, 1);
+	UNIT_EQ(s.retry_ms, 101);
+	sink_status_delay(&s, 60, 1);
 	UNIT_EQ(s.retry_ms, 60001);
-	UNIT_EQ(sink_classify(s.error, true), SINK_BUSY);
-	sink_status_set(&s, SINK_RETRYING, "Retry-After: 99999999999999999999999", 1);
+	sink_status_delay(&s, UINT64_MAX, 1);
 	UNIT_EQ(s.retry_ms, 3600001);
+	UNIT_EQ(sink_classify((struct receiver_response){503, 60, true}, true), SINK_BUSY);
 }
 
 /* Returns the number of refused batches. */

@@ -1,0 +1,132 @@
+/* known_messages.c - see known_messages.h. */
+#include "common/api/known_messages.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/base/integer.h"
+
+enum place { WHOLE, AT_START, AT_END, ANYWHERE };
+
+struct pattern {
+	enum place place;
+	const char *words;
+};
+
+/* Returns what follows the words, or NULL if they are not in their place. */
+static const char *match(const char *message, struct pattern pattern)
+{
+	const size_t len = strlen(message), words_len = strlen(pattern.words);
+	const char *at = message;
+
+	if (len < words_len || (pattern.place == WHOLE && len != words_len))
+		return NULL;
+	if (pattern.place == AT_END)
+		at = message + len - words_len;
+	else if (pattern.place == ANYWHERE)
+		at = strstr(message, pattern.words);
+	return at != NULL && memcmp(at, pattern.words, words_len) == 0 ? at + words_len : NULL;
+}
+
+/* ---- reasons */
+
+struct reason_rule {
+	enum query_code code;
+	struct pattern pattern;
+	enum query_reason reason;
+};
+
+static const struct reason_rule unsent_reasons[] = {
+    {QUERY_NOT_FOUND, {AT_START, NO_SUCH_PATH}, QUERY_REASON_NO_SUCH_PATH},
+    {QUERY_UNAUTHORIZED, {AT_START, TOKEN_NEEDED}, QUERY_REASON_TOKEN_NEEDED},
+    {QUERY_REMOTE_ERROR, {ANYWHERE, ": " TOKEN_NEEDED}, QUERY_REASON_TOKEN_NEEDED}, /* from a third node */
+    {QUERY_CONFLICT, {WHOLE, RESULT_CHANGED RESERVED_ROWIDS_HINT}, QUERY_REASON_GENERATED_KEY},
+    /* SQLite quotes it as an invalid JSON path, in words that depend on its version. */
+    {QUERY_SQL_ERROR, {ANYWHERE, "'" REBUILD_NEEDS_UPGRADE "'"}, QUERY_REASON_REBUILD_NEEDS_UPGRADE},
+    {QUERY_OK},
+};
+
+static const struct reason_rule old_reasons[] = {
+    {QUERY_FORBIDDEN, {ANYWHERE, "needs a token with the role"}, QUERY_REASON_ROLE},
+    {QUERY_CONFLICT, {ANYWHERE, "another change of the members is under way"}, QUERY_REASON_CHANGE_IN_PROGRESS},
+    {QUERY_TOO_LARGE, {ANYWHERE, "leave out the request_id"}, QUERY_REASON_REQUEST_ID},
+    {QUERY_OK},
+};
+
+static void apply(const struct reason_rule *rules, struct query_error *error)
+{
+	for (const struct reason_rule *r = rules; r->code != QUERY_OK && error->reason == QUERY_REASON_NONE; r++)
+		if (error->code == r->code && match(error->message, r->pattern) != NULL)
+			error->reason = r->reason;
+}
+
+static uint64_t read_lock_clock(const char *message)
+{
+	const char *digits = match(message, (struct pattern){ANYWHERE, LOCK_CLOCK_MARK});
+	uint64_t clock;
+
+	return digits != NULL && integer_parse(digits, 0, UINT64_MAX, &clock) ? clock : 0;
+}
+
+void message_restore_reason(struct query_error *error)
+{
+	apply(unsent_reasons, error);
+	error->lock_clock = error->reason == QUERY_REASON_LOCKED ? read_lock_clock(error->message) : 0;
+}
+
+void message_restore_old_keys(struct query_error *error)
+{
+	static const char *const unknown[] = {"may still be committed", "may have been committed", "see SHOW REPLICAS",
+					      "out of memory for the answer"};
+	/* Below this status a message may quote the client's SQL, or the text of a RAISE(). */
+	bool is_our_text = query_code_http_status(error->code) >= query_code_http_status(QUERY_TOO_LARGE);
+
+	for (size_t i = 0; is_our_text && i < sizeof(unknown) / sizeof(unknown[0]); i++)
+		error->outcome_unknown |= strstr(error->message, unknown[i]) != NULL;
+	if (error->code == QUERY_CONFLICT)
+		error->outcome_unknown |= strstr(error->message, "is completed at its next start") != NULL;
+	apply(old_reasons, error);
+}
+
+/* ---- texts */
+
+static const struct pattern patterns[MESSAGE_COUNT] = {
+    [MESSAGE_ARCHIVE_CONFLICT] = {ANYWHERE, ARCHIVE_CONFLICT},
+    [MESSAGE_ARCHIVE_FENCED] = {WHOLE, ARCHIVE_FENCED},
+    [MESSAGE_BACKUP_DAMAGED] = {ANYWHERE, "damaged"},
+    [MESSAGE_BUCKET_RIVAL] = {AT_START, BUCKET_CHECK_RIVAL},
+    [MESSAGE_CUT_FAILED] = {AT_START, CUT_FAILED},
+    [MESSAGE_FEED_UNSTORED] = {AT_START, FEED_UNSTORED},
+    [MESSAGE_MOVE_WAITING] = {AT_START, MOVE_WAITING},
+    [MESSAGE_REBUILD_REFUSED] = {AT_START, "FOREIGN KEY constraint failed:"},
+    [MESSAGE_ALREADY_EXISTS] = {AT_END, " already exists"},
+    [MESSAGE_DATATYPE_MISMATCH] = {WHOLE, "datatype mismatch"},
+    [MESSAGE_FOREIGN_KEY_FAILED] = {AT_START, "FOREIGN KEY constraint failed"},
+    [MESSAGE_FOREIGN_KEY_MISMATCH] = {AT_START, "foreign key mismatch"},
+    [MESSAGE_NO_SUCH_FUNCTION] = {AT_START, "no such function: "},
+    [MESSAGE_NO_SUCH_TABLE] = {AT_START, "no such table: "},
+    [MESSAGE_NO_SUCH_MAIN_TABLE] = {AT_START, "no such table: main."},
+    [MESSAGE_PARSER_OVERFLOW] = {WHOLE, "parser stack overflow"},
+};
+
+const char *message_rest(const char *message, enum known_message known)
+{
+	assert(known < MESSAGE_COUNT && patterns[known].words != NULL);
+	return match(message, patterns[known]);
+}
+
+bool message_is(const char *message, enum known_message known)
+{
+	return message_rest(message, known) != NULL;
+}
+
+struct receiver_response message_read_sink_error(const char *line)
+{
+	const char *status = match(line, (struct pattern){ANYWHERE, SINK_STATUS_LABEL});
+	const char *retry_after = match(line, (struct pattern){ANYWHERE, SINK_RETRY_AFTER_LABEL});
+
+	return (struct receiver_response){.status = status != NULL ? strtoull(status, NULL, 10) : 0,
+					  .retry_after_s = retry_after != NULL ? strtoull(retry_after, NULL, 10) : 0,
+					  .has_retry_after = retry_after != NULL};
+}

@@ -1,0 +1,32 @@
+/*
+ * known_texts.h - the words by which a node or a command recognises an error of another process.
+ *
+ * Other releases send these words, store them and look for them, so they must never change. The code that reports such
+ * an error takes them from here, and only common/api/known_messages.c searches for them.
+ */
+#ifndef GRIZZLY_COMMON_BASE_KNOWN_TEXTS_H
+#define GRIZZLY_COMMON_BASE_KNOWN_TEXTS_H
+
+/* Requests. */
+#define NO_SUCH_PATH "no such path"
+#define TOKEN_NEEDED "a valid token is needed"
+
+/* Partitions. */
+#define LOCK_CLOCK_MARK       "; clock " /* and a number end the message of QUERY_REASON_LOCKED */
+#define RESULT_CHANGED        "the result of an earlier statement has changed"
+#define RESERVED_ROWIDS_HINT  " (if both have generated the same key, see the setting query.reserve_rowids)"
+#define REBUILD_NEEDS_UPGRADE "upgrade all partitions before this rebuild, or turn foreign_keys off"
+#define FEED_UNSTORED         "partition 1 cannot store the change feed: "
+#define MOVE_WAITING          "waiting:"
+
+/* Backups. */
+#define ARCHIVE_CONFLICT   "the archive holds another history"
+#define ARCHIVE_FENCED     "nothing is archived while this partition is outdated or displaced"
+#define BUCKET_CHECK_RIVAL "another cluster shares the bucket"
+#define CUT_FAILED         "cannot record a cut of the group"
+
+/* The error line of a sink's program. A number follows each. */
+#define SINK_STATUS_LABEL      "responded with status "
+#define SINK_RETRY_AFTER_LABEL "Retry-After: "
+
+#endif
