@@ -5,6 +5,7 @@
  * table must be pinned to NEW's or OLD's key, or follow such a scan, and each row that it inserts must have that key.
  */
 #include "common/query/ddl/schema_edit.h"
+#include "common/query/partition_rules/group.h"
 #include "common/sql/trigger.h"
 #include "partition/plan/planner.h"
 
@@ -150,12 +151,14 @@ static enum query_code check_footprint(struct proof *p)
 	if (f->table != NULL && f->table->kind == TABLE_PARTITIONED && f->form.verb == VERB_INSERT) {
 		if (!inserts_own_key(p))
 			return refuse(p, "it may insert rows with other keys");
-		if (f->table->id != NULL && f->table->id_cid != f->table->key_cid)
+		if (f->table->id != NULL && f->table->id_cid != f->table->key_cid) {
+			group_note_refusal(p->c, f->table->name, NULL);
 			return query_error_set(
 			    p->error, QUERY_FORBIDDEN,
 			    "trigger \"%.60s\" cannot generate a unique \"%.60s\" for the partitioned "
 			    "table \"%.60s\"; give that table a PRIMARY KEY that contains its key",
 			    p->name, f->table->id, f->table->name);
+		}
 	}
 	return may_hide_row(f) ? refuse(p, "it has a table or column named NEW or OLD") : p->error->code;
 }

@@ -59,10 +59,8 @@ static char *alter_sql(const char *table, const char *key)
 /* Other tables may break the rules until the migration ends. */
 static bool keeps_rules(struct planner *fork, const char *table, struct query_error *error)
 {
-	char quoted[TABLE_KINDS_NAME_MAX];
-
-	sqlite3_snprintf(sizeof(quoted), quoted, "\"%s\"", table);
-	return group_check_schema(planner_conn(fork), error) == QUERY_OK || strcasestr(error->message, quoted) == NULL;
+	return group_check_schema(planner_conn(fork), error) == QUERY_OK ||
+	       !group_refusal_involves(planner_conn(fork), table);
 }
 
 bool rewrite_try_kind(struct rewrite *r, const char *key, const struct query_statement *rename)

@@ -94,6 +94,10 @@ void group_continue(struct query_conn *c, const struct partition_claim *claim);
 void group_trust(struct query_conn *c, bool trusts);
 /* Call it after the last statement. It applies the schema's rules after DDL, and stores has_spoiled_copies. */
 enum query_code group_check_schema(struct query_conn *c, struct query_error *error);
+/* Whether the rule by which the last group_check_schema() has refused the schema is about this table. */
+bool group_refusal_involves(const struct query_conn *c, const char *table);
+/* A check of the schema calls this with its refusal. `other` may be NULL. */
+void group_note_refusal(struct query_conn *c, const char *table, const char *other);
 /* Returns a hash of the rows that were changed in copied tables, in any order. It may be called without a begin. */
 uint64_t group_end(struct query_conn *c);
 

@@ -25,6 +25,9 @@ struct conn_group {
 	unsigned data_version; /* SQLite's, when the mark was last compared */
 	struct locks locks;
 	bool has_ddl; /* the schema's rules must be checked at the end */
+	struct refused_tables {
+		char table[TABLE_KINDS_NAME_MAX], other[TABLE_KINDS_NAME_MAX]; /* truncated */
+	} refused;                                                             /* see group_note_refusal() */
 
 	/* Between group_begin() and group_end(). */
 	bool has_begun;

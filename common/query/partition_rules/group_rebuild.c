@@ -41,6 +41,8 @@ void group_adopt_copies(struct query_conn *c, struct query_error *error)
 		if (group_is_copy(c, sql_text(&q, 0), sql_text(&q, 1), true, error) &&
 		    !schema_has(c, error, "SELECT 1 FROM main.\"%w\"", sql_text(&q, 0)))
 			group_store_table(c, sql_text(&q, 0), sql_text(&q, 2), error);
+		if (error->code == QUERY_FORBIDDEN)
+			group_note_refusal(c, sql_text(&q, 0), NULL);
 		c->authorizer.phase = AUTHORIZER_TRUSTED;
 	}
 	conn_close_cursor(c, &q, error);

@@ -135,24 +135,38 @@ static void check_rows(struct query_conn *c, const char *sql,
 	conn_close_cursor(c, &q, error);
 }
 
-static void check_unique(struct query_conn *c, struct query_error *error)
+void group_note_refusal(struct query_conn *c, const char *table, const char *other)
 {
-	schema_refuse(
-	    c, error,
-	    "SELECT format('\"%%s\" cannot be partitioned without a PRIMARY KEY, because moving its rows needs "
-	    "one; declare one that contains \"%%s\", or an INTEGER PRIMARY KEY', name, key) "
-	    "FROM _grizzly_tables t WHERE kind = 'partitioned' "
-	    "AND NOT EXISTS (SELECT 1 FROM pragma_table_info(t.name, 'main') WHERE pk)");
-	schema_refuse(
-	    c, error,
-	    "SELECT format('%%s of the partitioned table \"%%s\" must contain its key \"%%s\", because a partition "
-	    "sees only its own rows; add the key, or keep the unique values in a table partitioned by them', "
-	    "CASE origin WHEN 'pk' THEN 'the PRIMARY KEY' WHEN 'u' THEN 'each UNIQUE constraint' "
-	    "ELSE format('the UNIQUE index \"%%s\"', l.name) END, t.name, t.key) "
-	    "FROM _grizzly_tables t CROSS JOIN pragma_index_list(t.name, 'main') l WHERE kind = 'partitioned' "
-	    "AND \"unique\" AND l.name NOT GLOB '" RECEIPTS_PREFIX "*' AND NOT EXISTS ("
-	    "SELECT 1 FROM pragma_index_xinfo(l.name, 'main') x "
-	    "WHERE x.key AND x.name = t.key COLLATE NOCASE AND upper(coll) IN " GROUP_COLLATIONS ")");
+	sqlite3_snprintf(TABLE_KINDS_NAME_MAX, c->group->refused.table, "%s", table);
+	sqlite3_snprintf(TABLE_KINDS_NAME_MAX, c->group->refused.other, "%s", other != NULL ? other : table);
+}
+
+bool group_refusal_involves(const struct query_conn *c, const char *table)
+{
+	return sqlite3_strnicmp(c->group->refused.table, table, TABLE_KINDS_NAME_MAX - 1) == 0 ||
+	       sqlite3_strnicmp(c->group->refused.other, table, TABLE_KINDS_NAME_MAX - 1) == 0;
+}
+
+/* These two return a table and the message that refuses it. */
+static const char without_primary_key[] =
+    "SELECT name, format('\"%s\" cannot be partitioned without a PRIMARY KEY, because moving its rows needs "
+    "one; declare one that contains \"%s\", or an INTEGER PRIMARY KEY', name, key), '' "
+    "FROM _grizzly_tables t WHERE kind = 'partitioned' "
+    "AND NOT EXISTS (SELECT 1 FROM pragma_table_info(t.name, 'main') WHERE pk)";
+static const char unique_without_key[] =
+    "SELECT t.name, format('%s of the partitioned table \"%s\" must contain its key \"%s\", because a partition "
+    "sees only its own rows; add the key, or keep the unique values in a table partitioned by them', "
+    "CASE origin WHEN 'pk' THEN 'the PRIMARY KEY' WHEN 'u' THEN 'each UNIQUE constraint' "
+    "ELSE format('the UNIQUE index \"%s\"', l.name) END, t.name, t.key), '' "
+    "FROM _grizzly_tables t CROSS JOIN pragma_index_list(t.name, 'main') l WHERE kind = 'partitioned' "
+    "AND \"unique\" AND l.name NOT GLOB '" RECEIPTS_PREFIX "*' AND NOT EXISTS ("
+    "SELECT 1 FROM pragma_index_xinfo(l.name, 'main') x "
+    "WHERE x.key AND x.name = t.key COLLATE NOCASE AND upper(coll) IN " GROUP_COLLATIONS ")";
+
+static void refuse_table(struct query_conn *c, const char *const *row, struct query_error *error)
+{
+	group_note_refusal(c, row[0], NULL);
+	query_error_set(error, QUERY_FORBIDDEN, "%s", row[1]);
 }
 
 /* The child, the parent, and whether the foreign key pairs their keys. A parent may be created later. */
@@ -169,13 +183,14 @@ static void check_foreign_key(struct query_conn *c, const char *const *row, stru
 	const struct catalog_table *child = catalog_find_table(c->group->catalog, row[0]);
 	const struct catalog_table *parent = catalog_find_table(c->group->catalog, row[1]);
 
-	if (row[2][0] != '1' || child->affinity != parent->affinity)
-		query_error_set(
-		    error, QUERY_FORBIDDEN,
-		    "a foreign key of the %s table \"%.60s\" cannot refer to the %s table \"%.60s\", because "
-		    "the two rows may be in different partitions; copy the parent to all partitions, or "
-		    "partition both tables in one request by columns of that foreign key with one type",
-		    kind_names[kind_of(c, row[0])], row[0], kind_names[kind_of(c, row[1])], row[1]);
+	if (row[2][0] == '1' && child->affinity == parent->affinity)
+		return;
+	group_note_refusal(c, row[0], row[1]);
+	query_error_set(error, QUERY_FORBIDDEN,
+			"a foreign key of the %s table \"%.60s\" cannot refer to the %s table \"%.60s\", because "
+			"the two rows may be in different partitions; copy the parent to all partitions, or "
+			"partition both tables in one request by columns of that foreign key with one type",
+			kind_names[kind_of(c, row[0])], row[0], kind_names[kind_of(c, row[1])], row[1]);
 }
 
 /* The row has the trigger's name, its table or view, and its text. */
@@ -187,14 +202,15 @@ static void check_trigger(struct query_conn *c, const char *const *row, struct q
 	for (enum table_kind kind = 0; kind < TABLE_KINDS; kind++) {
 		const char *other = kind == TABLE_COPIED ? u.written[kind] : u.named[kind];
 
-		if (kind != own && other[0] != '\0')
-			query_error_set(
-			    error, QUERY_FORBIDDEN,
-			    "the trigger \"%.60s\" on \"%.60s\" cannot %s the %s table \"%s\", because it runs "
-			    "in one partition and may use only %s tables, and read copied ones; do its work in "
-			    "a statement of the same request",
-			    row[0], row[1], kind == TABLE_COPIED ? "write" : "use", kind_names[kind], other,
-			    kind_names[own]);
+		if (kind == own || other[0] == '\0')
+			continue;
+		group_note_refusal(c, row[1], other);
+		query_error_set(error, QUERY_FORBIDDEN,
+				"the trigger \"%.60s\" on \"%.60s\" cannot %s the %s table \"%s\", because it runs "
+				"in one partition and may use only %s tables, and read copied ones; do its work in "
+				"a statement of the same request",
+				row[0], row[1], kind == TABLE_COPIED ? "write" : "use", kind_names[kind], other,
+				kind_names[own]);
 	}
 }
 
@@ -230,7 +246,8 @@ static enum query_code check_rules(struct query_conn *c, struct query_error *err
 	if (error->code != QUERY_OK || group_catalog(c, &catalog, error) != QUERY_OK)
 		return error->code;
 	if (catalog != NULL && catalog->table_count > 0) {
-		check_unique(c, error);
+		check_rows(c, without_primary_key, refuse_table, error);
+		check_rows(c, unique_without_key, refuse_table, error);
 		check_rows(c, foreign_keys, check_foreign_key, error);
 		check_rows(c, "SELECT name, tbl_name, sql FROM main.sqlite_schema WHERE type = 'trigger'",
 			   check_trigger, error);
@@ -251,11 +268,13 @@ static enum query_code check_rules(struct query_conn *c, struct query_error *err
 static void check_with_successors(struct query_conn *c, struct query_error *error)
 {
 	struct query_error second = {.statement = -1};
+	const struct refused_tables first = c->group->refused;
 
 	if (group_adopt_successors(c, &second) && check_rules(c, &second) == QUERY_OK)
 		error->code = QUERY_OK;
 	else if (second.code != QUERY_OK && second.code != QUERY_FORBIDDEN)
 		*error = second;
+	c->group->refused = first;
 }
 
 enum query_code group_check_schema(struct query_conn *c, struct query_error *error)
@@ -263,6 +282,7 @@ enum query_code group_check_schema(struct query_conn *c, struct query_error *err
 	struct conn_group *g = c->group;
 	int rc;
 
+	group_note_refusal(c, "", NULL);
 	if (g->has_spoiled_copies &&
 	    (rc = conn_run(c, "UPDATE _grizzly_intake SET filled = -abs(filled)")) != SQLITE_OK)
 		return conn_error(c, rc, error);

@@ -72,6 +72,25 @@ static uint64_t hash_of(int64_t key)
 	return key_hash(&(struct query_value){.type = QUERY_INTEGER, .integer = key});
 }
 
+UNIT_TEST(a_refusal_knows_its_tables)
+{
+	struct query_fixture b;
+
+	begin(&b);
+	expect(&b, "CREATE TABLE child(a REFERENCES cust)", "foreign key");
+	CU_ASSERT(group_refusal_involves(b.writer, "child") && group_refusal_involves(b.writer, "CUST"));
+	CU_ASSERT_FALSE(group_refusal_involves(b.writer, "ord"));
+
+	/* The message quotes the key, which has the name of another table. */
+	expect(&b, PARTITIONED("t", "(note INT)", "note"), "\"note\"");
+	CU_ASSERT_TRUE(group_refusal_involves(b.writer, "t"));
+	CU_ASSERT_FALSE(group_refusal_involves(b.writer, "note"));
+
+	expect(&b, "CREATE TABLE plain(a)", NULL);
+	CU_ASSERT_FALSE(group_refusal_involves(b.writer, "t"));
+	fixture_fini(&b);
+}
+
 UNIT_TEST(the_schema_rules_refuse_and_change_nothing)
 {
 	static const char *const cases[][2] = {
