@@ -83,18 +83,34 @@ static bool fits_log(const struct rewrite *r)
 	return r->selected.answer.len * copies <= (size_t)memory_get_limits()->bulk_bytes / 4;
 }
 
-/* r->form inserts the copy's rows into the copy. If they are too many, it stays ordinary, and the RENAME succeeds. */
+/* SQLite allows NULL in most primary keys, but a partitioned table does not. */
+static bool has_null_in_primary_key(struct rewrite *r)
+{
+	struct sql_cursor q = conn_open_cursor(r->conn, "SELECT pk FROM pragma_table_info(%Q)", r->name);
+	const struct selection *s = &r->selected;
+	bool found = false;
+
+	for (int column = 0; !found && sql_next(&q); column++)
+		for (size_t i = 0; !found && sql_int(&q, 0) != 0 && i < s->count; i++)
+			found = selection_value(s, s->rows[i].values, column).type == QUERY_NULL;
+	return conn_close_cursor(r->conn, &q, r->error) == QUERY_OK && found;
+}
+
+/* r->form inserts the copy's rows into the copy. If they cannot move, it stays ordinary, because the table would be
+ * missing if the RENAME failed. */
 static bool spread_rows(struct rewrite *r)
 {
 	const bool has_read = selection_read_source(r);
 
 	if (r->emit == NULL || (!has_read && r->error->code != QUERY_TOO_LARGE))
 		return has_read;
-	if (!has_read || !fits_log(r)) {
+	if (!has_read || !fits_log(r) || (rewrite_is_partitioned(r) && has_null_in_primary_key(r))) {
 		r->error->code = QUERY_OK;
 		r->has_asked = false; /* Nothing depends on the rows. */
 		return true;
 	}
+	if (r->error->code != QUERY_OK)
+		return false;
 	if (rewrite_is_partitioned(r) &&
 	    !rewrite_check(r, write_form_find_columns(&r->form, r->conn->db, r->table, &r->key, &r->id)))
 		return false;

@@ -70,17 +70,18 @@ def has_finding(c, kind, code):
 def a_table_that_comes_back_keeps_its_key(ctx, send):
     g = start(ctx)
     before = state(g)
-    for at, rebuild in enumerate((there_and_back("logs", "logs_backup"), there_and_back("logs", "x"),
-                                  copy_and_rename("logs", "temporary_logs"), copy_and_rename("logs", "x"),
+    # Each copy has a new name, because one that a partitioned table has had would give it away.
+    for at, rebuild in enumerate((there_and_back("logs", "logs_backup"), there_and_back("logs", "a"),
+                                  copy_and_rename("logs", "temporary_logs"), copy_and_rename("logs", "b"),
                                   there_and_back("posts", "posts_backup"))):
         send(g[at % 2 + 1], rebuild)
         assert state(g, 2) == before, rebuild
     for table in ("lands", "users"):  # Other tables refer to these.
-        for rebuild in (there_and_back(table, "x"), there_and_back(table, table + "_backup"),
-                        copy_and_rename(table, "x")):
+        for rebuild in (there_and_back(table, "c" + table), there_and_back(table, table + "_backup"),
+                        copy_and_rename(table, "d" + table)):
             send(g[2], [OFF, *rebuild])
             assert state(g) == before, rebuild
-    send(g[1], there_and_back("logs", "x", TABLES["logs"].replace("device", "sensor")))
+    send(g[1], there_and_back("logs", "e", TABLES["logs"].replace("device", "sensor")))
     assert state(g) == ({**KEYS, "logs": "sensor"}, before[1])
     for at in (1, 2):
         g.ok("INSERT INTO lands(code) VALUES ('no'); INSERT INTO logs(sensor) VALUES ('d1'), ('d2'), ('d3')", at=at)
@@ -158,13 +159,33 @@ def other_tables_stay_ordinary(ctx):
         create_new, *rest = copy_and_rename("logs", "new")
         in_one_request(g[1], [create_new, "ALTER TABLE new PARTITION BY (device)", *rest])
 
+    g.ok("UPDATE logs SET line = NULL")
+    one_by_one(g[2], copy_and_rename("logs", "z", "(id, device TEXT, line, PRIMARY KEY (device, id, line))"))
+    keys, rows = state(g)
+    assert "logs" not in keys and len(rows["logs"]) == 40
+
+
+@scenario(start=False)
+def a_rename_that_fails_halfway_changes_nothing(ctx):
+    g = start(ctx)
+    rows = state(g)[1]["logs"]
+    create, fill, drop, rename = copy_and_rename("logs", "x", "(id INTEGER PRIMARY KEY, device TEXT, line CHECK (0))")
+    in_one_request(g[1], ["PRAGMA ignore_check_constraints=ON", create, fill, drop])
+    stream = open_stream(g[2]).run("BEGIN", "CREATE TABLE other(n)")
+    with fails("SQLITE_CONSTRAINT", "CHECK"):
+        stream.run(rename)
+    with fails("SQLITE_CONSTRAINT", "FOREIGN KEY"):
+        stream.run("INSERT INTO users VALUES (1000, 'a', 99)")
+    stream.run("COMMIT")
+    assert g.query("SELECT * FROM x ORDER BY 1").rows == rows
+
 
 @scenario(start=False)
 def a_cluster_that_is_not_split_yet_keeps_its_keys(ctx):
     g = start(ctx, 1)
     before = state(g)
-    one_by_one(g[1], [OFF, *there_and_back("users", "x"), *copy_and_rename("logs", "x"),
-                      *copy_and_rename("lands", "x")])
+    one_by_one(g[1], [OFF, *there_and_back("users", "x"), *copy_and_rename("logs", "y"),
+                      *copy_and_rename("lands", "z")])
     assert state(g) == before
 
 

@@ -84,3 +84,28 @@ def a_group_is_upgraded_under_load(ctx, order):
 def a_group_of_0_3_0_is_upgraded_under_load(ctx, order):
     """A partition of that release has its own tokens and an older catalog, and knows fewer messages."""
     check_upgrade(ctx, release(ctx, "1f67c486"), order)
+
+
+@scenario(start=False, timeout_s=900, cases=ORDERS, long=True)
+def a_table_comes_back_beside_the_last_release(ctx, order):
+    """Only the router must know of the copy. An older one makes the table ordinary, with all its rows."""
+    new, old = order
+    builds = {new: ctx.build_dir, old: last_release(ctx)}
+    g = Group(ctx, 1, first=start(ctx, builds[1]))
+    g.add(start(ctx, builds[2], g[1]))
+    g.rebalance()
+    columns, select = "(id INTEGER PRIMARY KEY AUTOINCREMENT, k INT)", "SELECT * FROM t ORDER BY id"
+    copies = iter("abcdefgh")  # A name that was used before would give the copy away.
+    for kind in ("PARTITION BY (k)", "COPY TO ALL PARTITIONS"):
+        g.ok("DROP TABLE IF EXISTS t; CREATE TABLE t%s; ALTER TABLE t %s" % (columns, kind))
+        g.ok("INSERT INTO t(k) SELECT value FROM generate_series(1, 20)")
+        rows = g.query(select).rows
+        for at in (new, old):
+            for ending in (["ALTER TABLE {} RENAME TO t"],
+                           ["CREATE TABLE t" + columns, "INSERT INTO t SELECT * FROM {}", "DROP TABLE {}"]):
+                copy = next(copies)
+                for sql in ("CREATE TABLE {}" + columns, "INSERT INTO {} SELECT * FROM t", "DROP TABLE t", *ending):
+                    g.ok(sql.format(copy), at=at)
+                assert g.query(select, at=old).rows == rows
+                for n in order:
+                    assert g.query("SELECT count(*) FROM _grizzly_tables", at=n).value == (at == new)
