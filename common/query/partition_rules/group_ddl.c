@@ -106,8 +106,8 @@ static void accept_ordinary(struct query_conn *c, const char *table, struct quer
 	if (!sql_table_exists(c->db, "main", FORMER_TABLES))
 		return;
 	schema_refuse(c, error,
-		      "SELECT format('\"%%s\" is %%s, and cannot become ordinary; copy its rows into a new table', "
-		      "name, kind) FROM _grizzly_tables WHERE name = %Q",
+		      "SELECT format('\"%%s\" is %%s, and cannot become ordinary; copy its rows into a new table, "
+		      "drop it, and run this statement on the copy', name, kind) FROM _grizzly_tables WHERE name = %Q",
 		      table);
 	schema_has(c, error, "DELETE FROM " FORMER_TABLES " WHERE name = %Q", table);
 	group_forget_copies(c, table, error);
