@@ -111,6 +111,8 @@ bool frontend_get_lock_counters(struct http_request *http, struct lock_counters 
 
 /* ---- feed/: the group's change feed */
 
+struct group_io;
+
 #define GROUP_FEED_IS_LATE "the change feed did not catch up with all partitions in time"
 
 /* collector.c: these are like the mover's functions below. */
@@ -126,13 +128,13 @@ bool group_feed_takes(struct front_request *req);
 /* Blocks until the feed has all writes that any partition has acknowledged. c is a reader in partition 1. */
 enum query_code group_feed_catch_up(struct frontend *f, struct query_conn *c, uint64_t deadline_ms,
 				    struct query_error *error);
-enum query_code group_feed_drain(struct mover *m); /* the same, before a partition leaves */
+enum query_code group_feed_drain(struct group_io *io); /* the same, before a partition leaves */
 /* Makes the feed cover a partition that is being added, if it has covered the database so far. */
-enum query_code group_feed_extend(struct mover *m, const struct catalog *catalog, struct partition_set added);
+enum query_code group_feed_extend(struct group_io *io, const struct catalog *catalog, struct partition_set added);
 /* Stops the feed that an earlier attempt has started there. The cluster may have been a group of one since, and the
  * merge could never pass a barrier from that time. */
-enum query_code group_feed_retract(struct mover *m, const struct catalog *catalog, struct partition_set joining);
-const char *group_feed_advice(struct mover *m); /* for the message of ADD PARTITION; may be "" */
+enum query_code group_feed_retract(struct group_io *io, const struct catalog *catalog, struct partition_set joining);
+const char *group_feed_advice(struct group_io *io); /* for the message of ADD PARTITION; may be "" */
 /* feed_snapshot.c: blocks, on partition 1's master. The next transaction of db sees this partition's snapshot. The
  * caller frees *out before it closes db, also after an error. */
 enum query_code group_feed_snapshot(struct frontend *f, sqlite3 *db, struct feed_group_rows **out,

@@ -25,11 +25,12 @@
 #define RECORD_BYTES (2u << 20)
 
 struct collector {
-	struct mover *m; /* has the thread */
+	struct thread thread;
 	atomic_bool awaits_commit;
 	atomic_bool is_notified[PARTITIONS_MAX + 1];
 
-	pthread_mutex_t mutex; /* guards the rest, and the use of m */
+	pthread_mutex_t mutex; /* guards the rest */
+	struct group_io *io;
 	struct catalog *catalog;
 	struct merge merge;
 	struct buf state;                    /* of merge, as it is stored */
@@ -53,48 +54,48 @@ static bool are_equal(const struct buf *a, const struct buf *b)
 static enum query_code load(struct collector *c)
 {
 	struct buf own = {0};
-	enum query_code code = feed_state_read_merge(c->m->conn, &c->state, &c->delay, &c->m->error);
+	enum query_code code = feed_state_read_merge(c->io->conn, &c->state, &c->delay, &c->io->error);
 
 	merge_save(&c->merge, &own);
 	if (!are_equal(&own, &c->state))
 		merge_load(&c->merge, (struct rd){.p = c->state.data, .left = c->state.len});
 	buf_fini(&own);
-	return code == QUERY_OK ? group_feed_refresh(c->m, &c->catalog) : code;
+	return code == QUERY_OK ? group_feed_refresh(c->io, &c->catalog) : code;
 }
 
-static enum query_code write_own(struct mover *m, const char *sql, const struct feed_append *a)
+static enum query_code write_own(struct group_io *io, const char *sql, const struct feed_append *a)
 {
 	static const struct partition_claim no_keys = {.version = 1};
 	static const struct query_request request = {.claim = &no_keys};
 
-	return mover_write_job(m, (struct write_job){&request, .trusted_sql = sql, .append = a,
-						     .uses_reserve = a == NULL || a->rows.len == 0});
+	return group_io_write_job(io, (struct write_job){&request, .trusted_sql = sql, .append = a,
+							 .uses_reserve = a == NULL || a->rows.len == 0});
 }
 
 /* Merges the input, and stores whatever has changed. If that fails, as on a full disk, it stores the error. */
 static enum query_code store(struct collector *c, uint64_t floor)
 {
 	const bool is_failing = c->delay.text[0] != '\0';
-	const size_t len_max = MIN(c->m->f->options.config->store.transaction_bytes_max / 8, RECORD_BYTES);
+	const size_t len_max = MIN(c->io->f->options.config->store.transaction_bytes_max / 8, RECORD_BYTES);
 	struct feed_append append = {.old_state = &c->state, .floor = floor};
 	enum query_code code = QUERY_OK;
 
-	assert(c->m->txn == NULL); /* A restart counts only after the commit of its locks. */
+	assert(c->io->txn == NULL); /* A restart counts only after the commit of its locks. */
 	for (unsigned p = 0; (p = partition_set_next(c->catalog->members, p)) != 0;)
 		if (partition_set_has(c->away, p))
 			append.error = c->away_error.message;
 	if (!merge_run(&c->merge, c->catalog->members, &append.rows, len_max)) {
 		merge_fini(&c->merge);
-		code = query_error_set(&c->m->error, QUERY_INTERNAL, "an event is malformed, or memory ran out");
+		code = query_error_set(&c->io->error, QUERY_INTERNAL, "an event is malformed, or memory ran out");
 	}
 	merge_save(&c->merge, &append.state);
 	c->has_advanced = floor != 0 || !are_equal(&append.state, &c->state);
 	if (code == QUERY_OK && (c->has_advanced || is_failing != (append.error != NULL)))
-		code = write_own(c->m, "", &append);
+		code = write_own(c->io, "", &append);
 	if ((code == QUERY_NO_MASTER || code == QUERY_INTERNAL || code == QUERY_TOO_LARGE) && !is_failing &&
 	    c->state.len > 0) {
-		errmsg_set(&c->delay, DB_IO, FEED_UNSTORED "%s", c->m->error.message);
-		write_own(c->m, "", &(struct feed_append){&c->state, c->state, .error = c->delay.text});
+		errmsg_set(&c->delay, DB_IO, FEED_UNSTORED "%s", c->io->error.message);
+		write_own(c->io, "", &(struct feed_append){&c->state, c->state, .error = c->delay.text});
 	}
 	buf_fini(&append.rows);
 	buf_fini(&append.state);
@@ -107,27 +108,27 @@ static enum query_code restart(struct collector *c)
 {
 	uint8_t sql[] = "SELECT 1";
 	struct partition_set others = c->catalog->members;
-	struct mover *m = c->m;
+	struct group_io *io = c->io;
 	uint64_t floor = 1;
 
 	partition_set_remove(&others, 1);
-	if (feed_step_send(m, c->catalog, others, (struct step){.feed_op = FEED_STEP_START}, NULL) != QUERY_OK ||
-	    mover_lock(m, c->catalog, LOCK_MS) != QUERY_OK)
-		return m->error.code;
-	if (feed_step_send(m, c->catalog, c->catalog->members, (struct step){.feed_op = FEED_STEP_HEAD}, NULL) !=
+	if (feed_step_send(io, c->catalog, others, (struct step){.feed_op = FEED_STEP_START}, NULL) != QUERY_OK ||
+	    group_io_lock(io, c->catalog, LOCK_MS) != QUERY_OK)
+		return io->error.code;
+	if (feed_step_send(io, c->catalog, c->catalog->members, (struct step){.feed_op = FEED_STEP_HEAD}, NULL) !=
 	    QUERY_OK) {
-		mover_unlock(m, c->catalog, NULL); /* an abort cannot fail */
-		return m->error.code;
+		group_io_unlock(io, c->catalog, NULL); /* an abort cannot fail */
+		return io->error.code;
 	}
 	merge_fini(&c->merge);
 	for (unsigned p = 0; (p = partition_set_next(c->catalog->members, p)) != 0;) {
-		c->merge.sources[p].cursor = feed_step_head(m, p).newest;
+		c->merge.sources[p].cursor = feed_step_head(io, p).newest;
 		floor = MAX(floor, c->merge.sources[p].cursor.seq + 1);
 	}
 	c->away = (struct partition_set){0};
 	c->stalled_at = 0;
-	if (mover_unlock(m, c->catalog, &(struct buf){.data = sql, .len = sizeof(sql)}) != QUERY_OK)
-		return m->error.code;
+	if (group_io_unlock(io, c->catalog, &(struct buf){.data = sql, .len = sizeof(sql)}) != QUERY_OK)
+		return io->error.code;
 	if (c->state.len > 0)
 		log_warn(
 		    "the change feed begins anew, and its earlier positions are GONE: a partition has lost events");
@@ -161,7 +162,7 @@ static uint64_t find_stall(const struct collector *c, struct partition_set asked
 		if (s->has_next)
 			place += s->cursor.seq + s->cursor.tag + 1;
 		else if (!partition_set_has(asked, p) || partition_set_has(c->away, p) ||
-			 s->cursor.seq < c->newest[p] || feed_step_head(c->m, p).first_prepared != 0)
+			 s->cursor.seq < c->newest[p] || feed_step_head(c->io, p).first_prepared != 0)
 			return 0;
 	}
 	return c->merge.open != 0 && c->has_advanced ? 0 : place;
@@ -170,23 +171,23 @@ static uint64_t find_stall(const struct collector *c, struct partition_set asked
 /* One pass. An unreachable partition delays the others only at a barrier. GONE: the feed must restart. */
 static enum query_code collect(struct collector *c, struct step step, bool checks_all)
 {
-	struct mover *m = c->m;
+	struct group_io *io = c->io;
 	struct partition_set to;
 	bool has_gap = false;
 	uint64_t stall;
 
 	if (load(c) != QUERY_OK)
-		return m->error.code;
+		return io->error.code;
 	if (c->state.len == 0)
-		return query_error_set(&m->error, QUERY_GONE, "the change feed is starting");
+		return query_error_set(&io->error, QUERY_GONE, "the change feed is starting");
 	to = choose(c, checks_all);
 	step.feed_op = FEED_STEP_EVENTS;
-	if (feed_step_send_cursors(m, c->catalog, to, step, &c->merge) != QUERY_OK &&
-	    (step.id.time_us != 0 || round_failed(&m->round) == 0 || m->f->stopping))
-		return m->error.code;
+	if (feed_step_send_cursors(io, c->catalog, to, step, &c->merge) != QUERY_OK &&
+	    (step.id.time_us != 0 || round_failed(&io->round) == 0 || io->f->stopping))
+		return io->error.code;
 	for (unsigned p = 0; (p = partition_set_next(to, p)) != 0;) {
-		const struct query_error *error = &m->round.parts[p].error;
-		const struct feed_head head = feed_step_head(m, p);
+		const struct query_error *error = &io->round.parts[p].error;
+		const struct feed_head head = feed_step_head(io, p);
 
 		assert(!c->merge.sources[p].has_next); /* The merge would skip that event. */
 		c->events += head.newest.seq - MIN(head.newest.seq, c->newest[p]);
@@ -203,28 +204,28 @@ static enum query_code collect(struct collector *c, struct step step, bool check
 		}
 	}
 	/* The merge takes a partition that a barrier names, and that the catalog lacks, for a removed one. */
-	if (group_feed_refresh(m, &c->catalog) != QUERY_OK || store(c, 0) != QUERY_OK)
-		return m->error.code;
+	if (group_feed_refresh(io, &c->catalog) != QUERY_OK || store(c, 0) != QUERY_OK)
+		return io->error.code;
 	for (unsigned p = 0; (p = partition_set_next(to, p)) != 0;) {
 		c->has_backlog |= c->has_advanced && c->merge.sources[p].cursor.seq < c->newest[p];
-		if (c->events > FEW_EVENTS && feed_step_head(m, p).rest.left > 0)
+		if (c->events > FEW_EVENTS && feed_step_head(io, p).rest.left > 0)
 			atomic_store(&c->is_notified[p], true); /* Its own pause would add to this one. */
 	}
 	stall = checks_all && step.id.time_us == 0 ? find_stall(c, to) : 0;
 	if (has_gap || (stall != 0 && stall == c->stalled_at))
-		return query_error_set(&m->error, QUERY_GONE, "a partition has pruned or lost events");
+		return query_error_set(&io->error, QUERY_GONE, "a partition has pruned or lost events");
 	c->stalled_at = stall != 0 ? stall : c->stalled_at;
 	return QUERY_OK;
 }
 
-static enum query_code store_sinks(struct mover *m, struct rd names)
+static enum query_code store_sinks(struct group_io *io, struct rd names)
 {
 	char *sql = sqlite3_mprintf("UPDATE _grizzly_merge SET sinks = %.*Q", (int)names.left, names.p);
-	enum query_code code = mover_check(m, sql == NULL ? SQLITE_NOMEM : SQLITE_OK);
+	enum query_code code = group_io_check(io, sql == NULL ? SQLITE_NOMEM : SQLITE_OK);
 
 	if (code == QUERY_OK &&
-	    sql_query_int(m->conn->db, NULL, "SELECT sinks IS NOT %.*Q FROM _grizzly_merge", (int)names.left, names.p))
-		code = write_own(m, sql, NULL);
+	    sql_query_int(io->conn->db, NULL, "SELECT sinks IS NOT %.*Q FROM _grizzly_merge", (int)names.left, names.p))
+		code = write_own(io, sql, NULL);
 	sqlite3_free(sql);
 	return code;
 }
@@ -232,26 +233,26 @@ static enum query_code store_sinks(struct mover *m, struct rd names)
 /* A partition that has missed STOP FEED learns of it here. */
 static enum query_code notify(struct collector *c, enum feed_step_op op)
 {
-	struct mover *m = c->m;
+	struct group_io *io = c->io;
 
-	if (feed_step_send(m, c->catalog, partition_set_of(1), (struct step){.feed_op = op}, NULL) != QUERY_OK)
-		return m->error.code;
-	if (!feed_step_head(m, 1).is_group)
-		return mover_write(m, NULL, FEED_SWITCH_GROUP_OFF);
-	return op == FEED_STEP_SINKS ? store_sinks(m, feed_step_head(m, 1).rest) : QUERY_OK;
+	if (feed_step_send(io, c->catalog, partition_set_of(1), (struct step){.feed_op = op}, NULL) != QUERY_OK)
+		return io->error.code;
+	if (!feed_step_head(io, 1).is_group)
+		return group_io_write(io, NULL, FEED_SWITCH_GROUP_OFF);
+	return op == FEED_STEP_SINKS ? store_sinks(io, feed_step_head(io, 1).rest) : QUERY_OK;
 }
 
 /* Sets *wait_ms to the time until the next pass is due, if the group has a feed. */
 static enum query_code look_after_feed(struct collector *c, uint64_t *wait_ms)
 {
 	const bool checks_all = clock_mono_ms() >= c->checked_ms + CHECK_MS;
-	struct mover *m = c->m;
+	struct group_io *io = c->io;
 	struct feed_state feed;
 	enum query_code code;
 
-	if (mover_connect(m) != QUERY_OK || feed_state_read(m->conn, &feed, &m->error) != QUERY_OK ||
-	    (feed.is_group && group_feed_refresh(m, &c->catalog) != QUERY_OK))
-		return m->error.code;
+	if (group_io_connect(io) != QUERY_OK || feed_state_read(io->conn, &feed, &io->error) != QUERY_OK ||
+	    (feed.is_group && group_feed_refresh(io, &c->catalog) != QUERY_OK))
+		return io->error.code;
 	if (!feed.is_group)
 		return QUERY_OK;
 	*wait_ms = CHECK_MS;
@@ -263,7 +264,7 @@ static enum query_code look_after_feed(struct collector *c, uint64_t *wait_ms)
 			   ? notify(c, checks_all ? FEED_STEP_SINKS : FEED_STEP_NOTIFY)
 			   : QUERY_OK;
 	else if ((code = collect(c, (struct step){0}, checks_all)) == QUERY_GONE)
-		code = load(c) == QUERY_OK ? restart(c) : m->error.code;
+		code = load(c) == QUERY_OK ? restart(c) : io->error.code;
 	if (checks_all || code != QUERY_OK)
 		c->checked_ms = code == QUERY_OK ? clock_mono_ms() : 0;
 	if (c->has_advanced || c->events > 0)
@@ -274,14 +275,14 @@ static enum query_code look_after_feed(struct collector *c, uint64_t *wait_ms)
 static void run(void *arg)
 {
 	struct collector *c = arg;
-	struct mover *m = c->m;
+	struct group_io *io = c->io;
 	struct roles_view view;
 	uint64_t wait_ms = THREAD_FOREVER;
 	bool has_failed = false;
 
-	while (thread_wait(&m->thread, wait_ms)) {
+	while (thread_wait(&c->thread, wait_ms)) {
 		const bool is_master =
-		    mover_is_master(m, &view) && fence_check(m->f, &(struct query_error){0}) == QUERY_OK;
+		    group_io_is_master(io, &view) && fence_check(io->f, &(struct query_error){0}) == QUERY_OK;
 		const bool had_failed = has_failed;
 		int pause_ms;
 
@@ -289,15 +290,14 @@ static void run(void *arg)
 		pthread_mutex_lock(&c->mutex);
 		atomic_store(&c->awaits_commit, true);
 		has_failed = is_master && look_after_feed(c, &wait_ms) != QUERY_OK;
-		assert(m->txn == NULL);
+		assert(io->txn == NULL);
 		if (has_failed && !had_failed)
-			log_warn("the group's change feed is delayed: %s", m->error.message);
+			log_warn("the group's change feed is delayed: %s", io->error.message);
 		if (has_failed)
 			wait_ms = 0;
 		if (wait_ms == THREAD_FOREVER) {
 			atomic_store(&c->awaits_commit, false);
-			query_conn_free(m->conn);
-			m->conn = NULL;
+			group_io_disconnect(io);
 			c->checked_ms = 0;
 		}
 		pause_ms = has_failed ? RETRY_MS : c->has_backlog ? 0 : c->events > FEW_EVENTS ? GATHER_MS : PAUSE_MS;
@@ -313,12 +313,12 @@ static void run(void *arg)
 static enum query_code try_pin(struct collector *c, struct step pin, struct catalog **catalog, bool *is_reached)
 {
 	pin.feed_op = FEED_STEP_PIN;
-	if (group_feed_refresh(c->m, catalog) != QUERY_OK ||
-	    feed_step_send(c->m, *catalog, (*catalog)->members, pin, NULL) != QUERY_OK)
-		return c->m->error.code;
+	if (group_feed_refresh(c->io, catalog) != QUERY_OK ||
+	    feed_step_send(c->io, *catalog, (*catalog)->members, pin, NULL) != QUERY_OK)
+		return c->io->error.code;
 	do
 		if (collect(c, pin, true) != QUERY_OK)
-			return c->m->error.code;
+			return c->io->error.code;
 	while (c->has_advanced && c->catalog->version == (*catalog)->version);
 	*is_reached = c->catalog->version == (*catalog)->version;
 	for (unsigned p = 0; (p = partition_set_next(c->catalog->members, p)) != 0;)
@@ -335,9 +335,9 @@ enum query_code collector_pin(struct collector *c, struct step pin, uint64_t dea
 	for (bool is_reached = false; code == QUERY_OK && !is_reached; poll(NULL, 0, PAUSE_MS)) {
 		pthread_mutex_lock(&c->mutex);
 		if (try_pin(c, pin, catalog, &is_reached) != QUERY_OK)
-			code = query_error_set(error, QUERY_REMOTE_ERROR, "%s", c->m->error.message);
+			code = query_error_set(error, QUERY_REMOTE_ERROR, "%s", c->io->error.message);
 		else if (is_reached)
-			code = feed_state_read_public(c->m->conn, &feed, error);
+			code = feed_state_read_public(c->io->conn, &feed, error);
 		else if (clock_mono_ms() >= deadline_ms)
 			code =
 			    query_error_set(error, QUERY_TIMEOUT, "the partitions did not agree on a snapshot in time");
@@ -351,7 +351,7 @@ enum query_code collector_pin(struct collector *c, struct step pin, uint64_t dea
 
 void collector_wake(struct collector *c)
 {
-	thread_wake(&c->m->thread);
+	thread_wake(&c->thread);
 }
 
 void collector_notify(struct collector *c, unsigned partition)
@@ -370,26 +370,26 @@ enum db_err collector_create(struct collector **out, struct frontend *f, struct 
 {
 	struct collector *c = calloc(1, sizeof(*c));
 
-	if (c == NULL || (c->m = mover_create_passive(f)) == NULL) {
+	if (c == NULL || (c->io = group_io_create(f, &c->thread)) == NULL) {
 		free(c);
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	}
 	pthread_mutex_init(&c->mutex, NULL);
 	*out = c;
-	return thread_start(&c->m->thread, "collector", 0, run, c, em);
+	return thread_start(&c->thread, "collector", 0, run, c, em);
 }
 
 void collector_stop(struct collector *c)
 {
 	if (c != NULL)
-		thread_stop(&c->m->thread);
+		thread_stop(&c->thread);
 }
 
 void collector_free(struct collector *c)
 {
 	if (c == NULL)
 		return;
-	mover_free(c->m);
+	group_io_free(c->io);
 	catalog_unref(c->catalog);
 	merge_fini(&c->merge);
 	buf_fini(&c->state);

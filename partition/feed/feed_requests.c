@@ -14,14 +14,14 @@
 
 #define PAUSE_MAX_MS 20
 
-enum query_code group_feed_refresh(struct mover *m, struct catalog **catalog)
+enum query_code group_feed_refresh(struct group_io *io, struct catalog **catalog)
 {
 	const struct catalog *current;
 
-	if (mover_connect(m) != QUERY_OK || group_catalog(m->conn, &current, &m->error) != QUERY_OK)
-		return m->error.code;
+	if (group_io_connect(io) != QUERY_OK || group_catalog(io->conn, &current, &io->error) != QUERY_OK)
+		return io->error.code;
 	if (current == NULL)
-		return query_error_set(&m->error, QUERY_CONFLICT, "this cluster is not a partition; run STOP FEED");
+		return query_error_set(&io->error, QUERY_CONFLICT, "this cluster is not a partition; run STOP FEED");
 	catalog_unref(*catalog);
 	*catalog = catalog_ref(current);
 	return QUERY_OK;
@@ -36,7 +36,7 @@ struct wait {
 	uint64_t target[PARTITIONS_MAX + 1];   /* the newest event after they have ended; 0: not known yet */
 };
 
-static enum query_code check_progress(struct mover *m, struct wait *w, bool *is_done)
+static enum query_code check_progress(struct group_io *io, struct wait *w, bool *is_done)
 {
 	struct partition_set unknown = {0};
 	struct feed_head head;
@@ -44,18 +44,18 @@ static enum query_code check_progress(struct mover *m, struct wait *w, bool *is_
 	const uint8_t *bytes;
 	size_t len = 0;
 
-	if (group_feed_refresh(m, &w->catalog) != QUERY_OK ||
-	    feed_step_send(m, w->catalog, partition_set_of(1), (struct step){.feed_op = FEED_STEP_PROGRESS}, NULL) !=
+	if (group_feed_refresh(io, &w->catalog) != QUERY_OK ||
+	    feed_step_send(io, w->catalog, partition_set_of(1), (struct step){.feed_op = FEED_STEP_PROGRESS}, NULL) !=
 		QUERY_OK)
-		return m->error.code;
-	head = feed_step_head(m, 1);
+		return io->error.code;
+	head = feed_step_head(io, 1);
 	*is_done = !head.is_group;
 	if (*is_done)
 		return QUERY_OK;
 	bytes = rd_blob(&head.rest, sizeof(delay), &len);
 	snprintf(delay, sizeof(delay), "%.*s", bytes != NULL ? (int)len : 0, bytes != NULL ? (const char *)bytes : "");
 	if (message_is(delay, MESSAGE_FEED_UNSTORED))
-		return query_error_set(&m->error, QUERY_REMOTE_ERROR, "%s", delay);
+		return query_error_set(&io->error, QUERY_REMOTE_ERROR, "%s", delay);
 	if (len > 0) /* A partition was unreachable, so ask again. */
 		memset(w->target, 0, sizeof(w->target));
 	merge_load(&w->merge, head.rest);
@@ -65,11 +65,11 @@ static enum query_code check_progress(struct mover *m, struct wait *w, bool *is_
 		if (w->target[p] == 0)
 			partition_set_add(&unknown, p);
 	}
-	if (feed_step_send_cursors(m, w->catalog, unknown, (struct step){.feed_op = FEED_STEP_HEAD}, &w->merge) !=
+	if (feed_step_send_cursors(io, w->catalog, unknown, (struct step){.feed_op = FEED_STEP_HEAD}, &w->merge) !=
 	    QUERY_OK)
-		return m->error.code == QUERY_GONE ? QUERY_OK : m->error.code; /* The feed is about to restart. */
+		return io->error.code == QUERY_GONE ? QUERY_OK : io->error.code; /* The feed is about to restart. */
 	for (unsigned p = 0; (p = partition_set_next(unknown, p)) != 0;) {
-		head = feed_step_head(m, p);
+		head = feed_step_head(io, p);
 		if (w->prepared[p] == 0)
 			w->prepared[p] = head.last_prepared;
 		if (head.first_prepared == 0 || head.first_prepared > w->prepared[p])
@@ -78,18 +78,18 @@ static enum query_code check_progress(struct mover *m, struct wait *w, bool *is_
 	return QUERY_OK;
 }
 
-enum query_code group_feed_await(struct mover *m, uint64_t deadline_ms)
+enum query_code group_feed_await(struct group_io *io, uint64_t deadline_ms)
 {
 	struct wait *w = calloc(1, sizeof(*w));
 	enum query_code code;
 	bool is_done = false;
 
-	assert(m->txn == NULL); /* The collector may need the locks for a restart. */
+	assert(io->txn == NULL); /* The collector may need the locks for a restart. */
 	if (w == NULL)
-		return query_error_set_memory(&m->error);
-	for (int pause_ms = 0; (code = check_progress(m, w, &is_done)) == QUERY_OK && !is_done; pause_ms++) {
-		if (clock_mono_ms() >= deadline_ms || m->f->stopping) {
-			code = query_error_set(&m->error, QUERY_TIMEOUT, GROUP_FEED_IS_LATE);
+		return query_error_set_memory(&io->error);
+	for (int pause_ms = 0; (code = check_progress(io, w, &is_done)) == QUERY_OK && !is_done; pause_ms++) {
+		if (clock_mono_ms() >= deadline_ms || io->f->stopping) {
+			code = query_error_set(&io->error, QUERY_TIMEOUT, GROUP_FEED_IS_LATE);
 			break;
 		}
 		poll(NULL, 0, MIN(pause_ms, PAUSE_MAX_MS));
@@ -99,67 +99,67 @@ enum query_code group_feed_await(struct mover *m, uint64_t deadline_ms)
 	return code;
 }
 
-enum query_code group_feed_drain(struct mover *m)
+enum query_code group_feed_drain(struct group_io *io)
 {
 	struct feed_state feed;
-	enum query_code code = feed_state_read(m->conn, &feed, &m->error);
+	enum query_code code = feed_state_read(io->conn, &feed, &io->error);
 
-	return code == QUERY_OK && feed.is_group ? group_feed_await(m, clock_mono_ms() + FEED_WAIT_MS) : code;
+	return code == QUERY_OK && feed.is_group ? group_feed_await(io, clock_mono_ms() + FEED_WAIT_MS) : code;
 }
 
 /* ---- starting and stopping */
 
-static enum query_code switch_here(struct mover *m, enum feed_switch to)
+static enum query_code switch_here(struct group_io *io, enum feed_switch to)
 {
-	enum query_code code = mover_write(m, NULL, to);
+	enum query_code code = group_io_write(io, NULL, to);
 
-	collector_wake(m->f->collector);
+	collector_wake(io->f->collector);
 	return code;
 }
 
 /* Release 0.3.0 cannot decode the step. */
-static enum query_code check_releases(struct mover *m, const struct catalog *catalog, struct partition_set others)
+static enum query_code check_releases(struct group_io *io, const struct catalog *catalog, struct partition_set others)
 {
-	enum query_code code = feed_step_send(m, catalog, others, (struct step){.feed_op = FEED_STEP_CHECK}, NULL);
+	enum query_code code = feed_step_send(io, catalog, others, (struct step){.feed_op = FEED_STEP_CHECK}, NULL);
 
 	if (code == QUERY_BAD_REQUEST || code == QUERY_CONFLICT)
-		return query_error_set(&m->error, QUERY_CONFLICT,
+		return query_error_set(&io->error, QUERY_CONFLICT,
 				       "partition %u runs an older release, which has no feed for a whole group; "
 				       "upgrade it first",
-				       round_failed(&m->round));
+				       round_failed(&io->round));
 	return code;
 }
 
-enum query_code group_feed_extend(struct mover *m, const struct catalog *catalog, struct partition_set added)
+enum query_code group_feed_extend(struct group_io *io, const struct catalog *catalog, struct partition_set added)
 {
 	struct feed_state feed;
-	enum query_code code = feed_state_read(m->conn, &feed, &m->error);
+	enum query_code code = feed_state_read(io->conn, &feed, &io->error);
 
 	if (code != QUERY_OK ||
 	    (!feed.is_group && (!feed.is_on || feed.is_private || partition_set_count(catalog->members) > 2)))
 		return code;
-	if ((code = check_releases(m, catalog, added)) == QUERY_OK)
-		code = switch_here(m, FEED_SWITCH_GROUP_ON);
+	if ((code = check_releases(io, catalog, added)) == QUERY_OK)
+		code = switch_here(io, FEED_SWITCH_GROUP_ON);
 	if (code != QUERY_OK) /* Beside an older release, each partition has its own feed. */
 		return code == QUERY_CONFLICT && !feed.is_group ? QUERY_OK : code;
-	return feed_step_send(m, catalog, added, (struct step){.feed_op = FEED_STEP_START}, NULL);
+	return feed_step_send(io, catalog, added, (struct step){.feed_op = FEED_STEP_START}, NULL);
 }
 
-enum query_code group_feed_retract(struct mover *m, const struct catalog *catalog, struct partition_set joining)
+enum query_code group_feed_retract(struct group_io *io, const struct catalog *catalog, struct partition_set joining)
 {
 	struct feed_state feed;
-	enum query_code code = feed_state_read(m->conn, &feed, &m->error);
+	enum query_code code = feed_state_read(io->conn, &feed, &io->error);
 
-	if (code != QUERY_OK || !feed.is_group || (code = check_releases(m, catalog, joining)) != QUERY_OK)
+	if (code != QUERY_OK || !feed.is_group || (code = check_releases(io, catalog, joining)) != QUERY_OK)
 		return code;
-	return feed_step_send(m, catalog, joining, (struct step){.feed_op = FEED_STEP_STOP}, NULL);
+	return feed_step_send(io, catalog, joining, (struct step){.feed_op = FEED_STEP_STOP}, NULL);
 }
 
-const char *group_feed_advice(struct mover *m)
+const char *group_feed_advice(struct group_io *io)
 {
 	struct feed_state feed;
 
-	if (feed_state_read(m->conn, &feed, &m->error) != QUERY_OK || !feed.is_on || feed.is_private)
+	if (feed_state_read(io->conn, &feed, &io->error) != QUERY_OK || !feed.is_on || feed.is_private)
 		return "";
 	return feed.is_group
 		   ? ". The change feed covers the whole group; for a feed in each partition, run STOP FEED, "
@@ -174,7 +174,7 @@ struct job {
 	struct front_request *req;
 };
 
-static enum query_code execute(struct mover *m, const struct front_request *req)
+static enum query_code execute(struct group_io *io, const struct front_request *req)
 {
 	static const enum feed_switch switches[] = {[FEED_STEP_CHECK] = FEED_SWITCH_GROUP_CHECK,
 						    [FEED_STEP_START] = FEED_SWITCH_GROUP_ON,
@@ -185,10 +185,10 @@ static enum query_code execute(struct mover *m, const struct front_request *req)
 	assert(req->kind != REQUEST_STEP ||
 	       (req->step->feed_op >= FEED_STEP_CHECK && req->step->feed_op <= FEED_STEP_STOP));
 	if (req->kind == REQUEST_STEP)
-		return switch_here(m, switches[req->step->feed_op]);
+		return switch_here(io, switches[req->step->feed_op]);
 	if (req->kind == REQUEST_SHOW_SINKS) { /* The lag counts only merged events. The rows report a failure. */
-		if (sql_query_int(m->conn->db, NULL, "SELECT error IS NULL FROM _grizzly_merge"))
-			group_feed_await(m, (clock_mono_ms() + req->deadline_ms) / 2);
+		if (sql_query_int(io->conn->db, NULL, "SELECT error IS NULL FROM _grizzly_merge"))
+			group_feed_await(io, (clock_mono_ms() + req->deadline_ms) / 2);
 		return QUERY_OK;
 	}
 	catalog = req->plan->catalog;
@@ -196,31 +196,31 @@ static enum query_code execute(struct mover *m, const struct front_request *req)
 	others = catalog->members;
 	partition_set_remove(&others, 1);
 	if (req->kind == REQUEST_STOP_FEED) {
-		if (switch_here(m, FEED_SWITCH_GROUP_OFF) != QUERY_OK)
-			return m->error.code;
+		if (switch_here(io, FEED_SWITCH_GROUP_OFF) != QUERY_OK)
+			return io->error.code;
 		/* A partition that misses this stops when it next notifies partition 1. */
-		feed_step_send(m, catalog, others, (struct step){.feed_op = FEED_STEP_STOP}, NULL);
+		feed_step_send(io, catalog, others, (struct step){.feed_op = FEED_STEP_STOP}, NULL);
 		return QUERY_OK;
 	}
 	if (req->kind == REQUEST_START_FEED &&
-	    (check_releases(m, catalog, others) != QUERY_OK || switch_here(m, FEED_SWITCH_GROUP_ON) != QUERY_OK))
-		return m->error.code;
-	return group_feed_await(m, req->deadline_ms);
+	    (check_releases(io, catalog, others) != QUERY_OK || switch_here(io, FEED_SWITCH_GROUP_ON) != QUERY_OK))
+		return io->error.code;
+	return group_feed_await(io, req->deadline_ms);
 }
 
 /* Executes the request, or without one only waits. */
 static enum query_code run_on(struct frontend *f, struct query_conn *c, const struct front_request *req,
 			      uint64_t deadline_ms, struct query_error *error)
 {
-	struct mover *m = mover_create_passive(f);
+	struct group_io *io = group_io_create(f, NULL);
 
-	if (m == NULL)
+	if (io == NULL)
 		return query_error_set_memory(error);
-	m->conn = c;
-	m->error.code = req != NULL ? execute(m, req) : group_feed_await(m, deadline_ms);
-	*error = m->error;
-	m->conn = NULL;
-	mover_free(m);
+	io->conn = c;
+	io->error.code = req != NULL ? execute(io, req) : group_feed_await(io, deadline_ms);
+	*error = io->error;
+	io->conn = NULL;
+	group_io_free(io);
 	return error->code;
 }
 

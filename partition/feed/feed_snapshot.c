@@ -10,7 +10,7 @@
 
 struct group_snapshot {
 	struct feed_group_rows rows;
-	struct mover *m;
+	struct group_io *io;
 	struct catalog *catalog;
 	struct step pin;
 	uint64_t renewed_ms;
@@ -45,12 +45,12 @@ static bool begin_table(struct feed_group_rows *rows, const char *name)
 static enum query_code fetch(struct group_snapshot *s, struct query_error *error)
 {
 	s->pin.feed_op = FEED_STEP_ROWS;
-	if (feed_step_send(s->m, s->catalog, s->unfinished, s->pin, s->payloads) != QUERY_OK)
-		return (*error = s->m->error).code;
+	if (feed_step_send(s->io, s->catalog, s->unfinished, s->pin, s->payloads) != QUERY_OK)
+		return (*error = s->io->error).code;
 	assert(s->unread.left == 0); /* It points into the chunks. */
 	buf_clear(&s->chunks);
 	for (unsigned p = 0; (p = partition_set_next(s->unfinished, p)) != 0;) {
-		struct rd in = feed_step_head(s->m, p).rest;
+		struct rd in = feed_step_head(s->io, p).rest;
 		size_t len = 0;
 		const uint8_t *position = rd_blob(&in, SIZE_MAX, &len);
 
@@ -93,7 +93,7 @@ static void keep(struct feed_group_rows *rows, bool is_needed)
 	if (clock_mono_ms() < s->renewed_ms + step.keep_ms / 4)
 		return;
 	s->renewed_ms = clock_mono_ms();
-	feed_step_send(s->m, s->catalog, s->catalog->members, step, NULL);
+	feed_step_send(s->io, s->catalog, s->catalog->members, step, NULL);
 }
 
 static void snapshot_free(struct feed_group_rows *rows)
@@ -101,12 +101,12 @@ static void snapshot_free(struct feed_group_rows *rows)
 	struct group_snapshot *s = snapshot_of(rows);
 
 	store_read_at(s->db, NULL);
-	kept_cuts_return(s->m->f->cuts, &s->view);
+	kept_cuts_return(s->io->f->cuts, &s->view);
 	for (unsigned p = 1; p <= PARTITIONS_MAX; p++)
 		buf_fini(&s->payloads[p]);
 	buf_fini(&s->chunks);
 	catalog_unref(s->catalog);
-	mover_free(s->m);
+	group_io_free(s->io);
 	free(s);
 }
 
@@ -116,7 +116,7 @@ enum query_code group_feed_snapshot(struct frontend *f, sqlite3 *db, struct feed
 	const uint64_t deadline_ms = clock_mono_ms() + FEED_WAIT_MS;
 	struct group_snapshot *s = calloc(1, sizeof(*s));
 
-	if (s == NULL || (s->m = mover_create_passive(f)) == NULL) {
+	if (s == NULL || (s->io = group_io_create(f, NULL)) == NULL) {
 		free(s);
 		return query_error_set_memory(error);
 	}
@@ -125,8 +125,8 @@ enum query_code group_feed_snapshot(struct frontend *f, sqlite3 *db, struct feed
 	sqlite3_randomness(sizeof(s->pin.id.random), &s->pin.id.random);
 	s->db = db;
 	*out = &s->rows;
-	if (group_feed_await(s->m, deadline_ms) != QUERY_OK)
-		return (*error = s->m->error).code;
+	if (group_feed_await(s->io, deadline_ms) != QUERY_OK)
+		return (*error = s->io->error).code;
 	if (collector_pin(f->collector, s->pin, deadline_ms, &s->catalog, &s->rows.position, error) != QUERY_OK)
 		return error->code;
 	if (kept_cuts_borrow(f->cuts, s->pin.id, s->pin.keep_ms, &s->view, error) != QUERY_OK)

@@ -190,11 +190,11 @@ enum query_code feed_step_answer(struct frontend *f, struct query_conn *c, const
 
 /* ---- the sender */
 
-struct feed_head feed_step_head(const struct mover *m, unsigned partition)
+struct feed_head feed_step_head(const struct group_io *io, unsigned partition)
 {
-	struct feed_head head = {.rest = round_rows(&m->round, partition)};
+	struct feed_head head = {.rest = round_rows(&io->round, partition)};
 
-	assert(partition_set_has(m->round.to, partition));
+	assert(partition_set_has(io->round.to, partition));
 	head.is_group = rd_u8(&head.rest);
 	head.newest.seq = rd_u64le(&head.rest);
 	head.newest.tag = rd_u32le(&head.rest);
@@ -204,31 +204,31 @@ struct feed_head feed_step_head(const struct mover *m, unsigned partition)
 }
 
 /* A replica also answers `progress` itself, because its own copy of the feed must have the events. */
-enum query_code feed_step_send(struct mover *m, const struct catalog *catalog, struct partition_set to,
+enum query_code feed_step_send(struct group_io *io, const struct catalog *catalog, struct partition_set to,
 			       struct step step, const struct buf *payloads)
 {
-	struct round_part *own = &m->round.parts[catalog->self];
+	struct round_part *own = &io->round.parts[catalog->self];
 	struct partition_set others = to;
 	struct roles_view view;
 	enum query_code code;
 
 	assert(step.id.time_us != 0 || (step.feed_op != FEED_STEP_PIN && step.feed_op != FEED_STEP_ROWS));
 	step.kind = STEP_KIND_FEED;
-	if (step.feed_op == FEED_STEP_PROGRESS || mover_is_master(m, &view))
+	if (step.feed_op == FEED_STEP_PROGRESS || group_io_is_master(io, &view))
 		partition_set_remove(&others, catalog->self);
-	code = mover_send_step(m, catalog, others, &step, payloads);
+	code = group_io_send_step(io, catalog, others, &step, payloads);
 	if (partition_set_count(others) == partition_set_count(to))
 		return code;
 	assert(own->answer.len == 0 && own->error.code == QUERY_OK);
-	m->round.to = to;
+	io->round.to = to;
 	if (payloads != NULL)
 		rd_init(&step.payload, payloads[catalog->self].data, payloads[catalog->self].len);
-	return feed_step_answer(m->f, m->conn, &step, &own->answer, &own->error) == QUERY_OK || code != QUERY_OK
+	return feed_step_answer(io->f, io->conn, &step, &own->answer, &own->error) == QUERY_OK || code != QUERY_OK
 		   ? code
-		   : (m->error = own->error).code;
+		   : (io->error = own->error).code;
 }
 
-enum query_code feed_step_send_cursors(struct mover *m, const struct catalog *catalog, struct partition_set to,
+enum query_code feed_step_send_cursors(struct group_io *io, const struct catalog *catalog, struct partition_set to,
 				       struct step step, const struct merge *merge)
 {
 	uint8_t bytes[PARTITIONS_MAX + 1][sizeof(uint64_t) + sizeof(uint32_t)];
@@ -239,5 +239,5 @@ enum query_code feed_step_send_cursors(struct mover *m, const struct catalog *ca
 		store_u32le(bytes[p] + sizeof(uint64_t), merge->sources[p].cursor.tag);
 		payloads[p] = (struct buf){.data = bytes[p], .len = sizeof(bytes[p])};
 	}
-	return feed_step_send(m, catalog, to, step, payloads);
+	return feed_step_send(io, catalog, to, step, payloads);
 }

@@ -2,8 +2,8 @@
  * group_feed.h - what the files of the group's change feed share (docs/internals/partitioning-moves.md).
  *
  * feed_step.c answers the step `feed`. collector.c has the thread that merges the local feeds in partition 1.
- * feed_requests.c serves clients, and feed_snapshot.c their snapshots. A function with a struct mover blocks, uses it
- * for its messages and writes, and sets its error.
+ * feed_requests.c serves clients, and feed_snapshot.c their snapshots. A function with a struct group_io blocks,
+ * uses it for its messages and writes, and sets its error.
  */
 #ifndef GRIZZLY_PARTITION_FEED_GROUP_FEED_H
 #define GRIZZLY_PARTITION_FEED_GROUP_FEED_H
@@ -11,7 +11,7 @@
 #include "common/partition/merge.h"
 #include "common/query/feed/feed_state.h"
 #include "common/query/partition_rules/group.h"
-#include "partition/rebalance/mover.h"
+#include "partition/transaction/group_io.h"
 
 #define FEED_WAIT_MS 10000 /* for the merge, if no client's timeout applies */
 
@@ -26,13 +26,13 @@ struct feed_head {
 
 enum query_code feed_step_answer(struct frontend *f, struct query_conn *c, const struct step *step, struct buf *answer,
 				 struct query_error *error);
-/* Sends the step with the payloads, which are indexed by partition, or NULL. The answers are in m->round. */
-enum query_code feed_step_send(struct mover *m, const struct catalog *catalog, struct partition_set to,
+/* Sends the step with the payloads, which are indexed by partition, or NULL. The answers are in io->round. */
+enum query_code feed_step_send(struct group_io *io, const struct catalog *catalog, struct partition_set to,
 			       struct step step, const struct buf *payloads);
 /* The same with each partition's cursor. */
-enum query_code feed_step_send_cursors(struct mover *m, const struct catalog *catalog, struct partition_set to,
+enum query_code feed_step_send_cursors(struct group_io *io, const struct catalog *catalog, struct partition_set to,
 				       struct step step, const struct merge *merge);
-struct feed_head feed_step_head(const struct mover *m, unsigned partition);
+struct feed_head feed_step_head(const struct group_io *io, unsigned partition);
 
 /* ---- collector.c. Any thread. */
 
@@ -45,7 +45,7 @@ enum query_code collector_pin(struct collector *c, struct step pin, uint64_t dea
 /* ---- feed_requests.c */
 
 /* Replaces the reference in *catalog, which may be NULL, by the current one. */
-enum query_code group_feed_refresh(struct mover *m, struct catalog **catalog);
-enum query_code group_feed_await(struct mover *m, uint64_t deadline_ms); /* as group_feed_catch_up() */
+enum query_code group_feed_refresh(struct group_io *io, struct catalog **catalog);
+enum query_code group_feed_await(struct group_io *io, uint64_t deadline_ms); /* as group_feed_catch_up() */
 
 #endif

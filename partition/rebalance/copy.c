@@ -132,7 +132,7 @@ static enum query_code add_events(struct slice *s, const struct feed_row *row)
 				add_row(s, FEED_INSERT, table, d.new);
 		}
 	}
-	code = rc != SQLITE_OK ? mover_check(s->m, rc) : feed_decoder_error(&d, &s->m->error);
+	code = rc != SQLITE_OK ? mover_check(s->m, rc) : feed_decoder_error(&d, &s->m->io->error);
 	feed_decoder_fini(&d);
 	return code;
 }
@@ -140,7 +140,7 @@ static enum query_code add_events(struct slice *s, const struct feed_row *row)
 static enum query_code add_feed(struct slice *s)
 {
 	struct feed_reader reader = {.db = s->tables.db, .accepts_private = true};
-	struct query_error *error = &s->m->error;
+	struct query_error *error = &s->m->io->error;
 	uint64_t first = 0;
 	enum query_code code = feed_reader_first(&reader, &first, error);
 	struct feed_row row;
@@ -178,17 +178,17 @@ static enum query_code read_slice(struct slice *s)
 	const struct catalog *current;
 	int rc;
 
-	if (group_catalog(m->conn, &current, &m->error) != QUERY_OK)
-		return m->error.code;
+	if (group_catalog(m->io->conn, &current, &m->io->error) != QUERY_OK)
+		return m->io->error.code;
 	if (current == NULL || current->version != s->copy->catalog->version)
-		return query_error_set(&m->error, QUERY_CONFLICT,
+		return query_error_set(&m->io->error, QUERY_CONFLICT,
 				       "the schema or the partitions have changed meanwhile");
-	authorizer_enter(&m->conn->authorizer, AUTHORIZER_TRUSTED);
+	authorizer_enter(&m->io->conn->authorizer, AUTHORIZER_TRUSTED);
 	if (add_receipts(s) != QUERY_OK)
-		return m->error.code;
+		return m->io->error.code;
 	s->entries = s->bytes = 0;
 	if (add_feed(s) != QUERY_OK)
-		return m->error.code;
+		return m->io->error.code;
 	if (s->has_more_receipts || s->has_more_events)
 		return QUERY_OK;
 	rc = moved_tables_scan(&s->tables, &s->copy->position, false, add_scanned, s);
@@ -212,17 +212,20 @@ static void adapt(struct copy *copy, const struct round *round, size_t rows)
 /* Every target gets a slice, even an empty one, so that it refuses those of an earlier master from now on. */
 static enum query_code send_slice(struct mover *m, struct copy *copy, size_t rows_max, struct slice *s)
 {
-	enum query_code code = mover_check(m, conn_control(m->conn, CONN_BEGIN));
+	enum query_code code = mover_check(m, conn_control(m->io->conn, CONN_BEGIN));
 
 	assert(rows_max >= ROWS_MIN && rows_max <= ROWS_MAX);
-	*s = (struct slice){
-	    m, copy, {m->conn->db, copy->catalog, copy->kind, NULL}, .rows_max = rows_max, .began_us = clock_mono_us()};
+	*s = (struct slice){m,
+			    copy,
+			    {m->io->conn->db, copy->catalog, copy->kind, NULL},
+			    .rows_max = rows_max,
+			    .began_us = clock_mono_us()};
 	if (code == QUERY_OK)
 		code = read_slice(s);
 	moved_tables_fini(&s->tables);
-	conn_rollback(m->conn);
+	conn_rollback(m->io->conn);
 	if (code != QUERY_OK || mover_send(m, copy->catalog, copy->targets, INTAKE_ROWS, copy->slices) != QUERY_OK)
-		return m->error.code;
+		return m->io->error.code;
 	mover_report(m, s->rows, 0, "sending %s: %" PRIu64 "%%",
 		     copy->kind == TABLE_COPIED ? "reference tables" : "rows",
 		     MIN(99, 100 * copy->scanned / (copy->total + 1)));
@@ -237,12 +240,12 @@ static enum query_code count_rows(struct mover *m, struct copy *copy)
 	enum query_code code;
 	int rc = SQLITE_OK;
 
-	guard_arm(&m->conn->guard, 0, 0, &m->f->stopping);
+	guard_arm(&m->io->conn->guard, 0, 0, &m->io->f->stopping);
 	for (const struct catalog_table *t = tables; t < tables + copy->catalog->table_count; t++)
 		if (t->kind == copy->kind)
-			copy->total += sql_query_int(m->conn->db, &rc, "SELECT count(*) FROM main.\"%w\"", t->name);
+			copy->total += sql_query_int(m->io->conn->db, &rc, "SELECT count(*) FROM main.\"%w\"", t->name);
 	code = mover_check(m, rc);
-	guard_disarm(&m->conn->guard);
+	guard_disarm(&m->io->conn->guard);
 	return code;
 }
 
@@ -250,8 +253,8 @@ static enum query_code count_rows(struct mover *m, struct copy *copy)
 static enum query_code count_backlog(struct mover *m, const struct copy *copy, uint64_t *count)
 {
 	int64_t next = 0;
-	enum query_code code =
-	    conn_ask(m->conn, "SELECT seq + count FROM _grizzly_changes ORDER BY seq DESC", NULL, &next, &m->error);
+	enum query_code code = conn_ask(m->io->conn, "SELECT seq + count FROM _grizzly_changes ORDER BY seq DESC", NULL,
+					&next, &m->io->error);
 
 	*count = (uint64_t)next - copy->event;
 	return code;
@@ -262,9 +265,9 @@ enum query_code copy_begin(struct mover *m, struct copy *copy)
 	assert(copy->kind == TABLE_PARTITIONED || partition_set_count(copy->targets) == 1);
 	copy->rows_max = ROWS_FIRST;
 	copy->stored_ms = clock_mono_ms();
-	if (mover_write(m, NULL, FEED_SWITCH_PRIVATE_ON) != QUERY_OK ||
+	if (group_io_write(m->io, NULL, FEED_SWITCH_PRIVATE_ON) != QUERY_OK ||
 	    (copy->event == 0 && count_backlog(m, copy, &copy->event) != QUERY_OK)) /* all events so far are skipped */
-		return m->error.code;
+		return m->io->error.code;
 	return count_rows(m, copy);
 }
 
@@ -293,7 +296,8 @@ static enum query_code store_progress(struct mover *m, struct copy *copy)
 	    intake_epoch(copy->catalog, copy->catalog->self), copy->event, copy->receipt, copy->scanned);
 	hex_put(&sql, copy->position.data, copy->position.len);
 	buf_put(&sql, "')", sizeof("')"));
-	code = sql.failed ? mover_check(m, SQLITE_NOMEM) : mover_write(m, (const char *)sql.data, FEED_SWITCH_NONE);
+	code =
+	    sql.failed ? mover_check(m, SQLITE_NOMEM) : group_io_write(m->io, (const char *)sql.data, FEED_SWITCH_NONE);
 	buf_fini(&sql);
 	return code;
 }
@@ -308,15 +312,15 @@ static enum query_code catch_up(struct mover *m, struct copy *copy)
 
 		if (began_ms >= copy->stored_ms + STORE_MS) {
 			if (store_progress(m, copy) != QUERY_OK || count_backlog(m, copy, &copy->backlog) != QUERY_OK)
-				return m->error.code;
+				return m->io->error.code;
 			copy->is_outrun |= earlier > 0 && copy->backlog >= earlier;
 			began_ms = clock_mono_ms();
 		}
 		if (send_slice(m, copy, copy->rows_max, &s) != QUERY_OK)
-			return m->error.code;
-		adapt(copy, &m->round, s.entries);
+			return m->io->error.code;
+		adapt(copy, &m->io->round, s.entries);
 		if ((s.is_last || s.has_more_events ? mover_pause(m, 0) : mover_pace(m, began_ms)) != QUERY_OK)
-			return m->error.code;
+			return m->io->error.code;
 		if (!s.has_more_events)
 			copy->backlog = copy->is_outrun = false;
 		if (s.is_last || copy->is_outrun)
@@ -326,7 +330,7 @@ static enum query_code catch_up(struct mover *m, struct copy *copy)
 
 enum query_code copy_put_script(struct mover *m, struct buf *script, const char *select)
 {
-	struct sql_cursor q = conn_open_cursor(m->conn, "%s", select);
+	struct sql_cursor q = conn_open_cursor(m->io->conn, "%s", select);
 
 	while (sql_next(&q) && sql_text(&q, 0)[0] != '\0')
 		sql_put_statement(script, sql_text(&q, 0));
@@ -345,12 +349,12 @@ static enum query_code send_counters(struct mover *m, struct copy *copy)
 	    "name, name, quote(seq)) FROM sqlite_sequence JOIN _grizzly_tables t USING (name) WHERE kind = 'copied'";
 	struct buf *script = &copy->slices[partition_set_next(copy->targets, 0)];
 
-	assert(m->txn != NULL || m->repairs); /* No client may change the values meanwhile. */
+	assert(m->io->txn != NULL || m->io->repairs); /* No client may change the values meanwhile. */
 	buf_clear(script);
 	if (copy_put_script(m, script, header) != QUERY_OK ||
-	    (sql_table_exists(m->conn->db, "main", "sqlite_sequence") &&
+	    (sql_table_exists(m->io->conn->db, "main", "sqlite_sequence") &&
 	     copy_put_script(m, script, sequences) != QUERY_OK))
-		return m->error.code;
+		return m->io->error.code;
 	buf_put_u8(script, '\0');
 	return mover_send(m, copy->catalog, copy->targets, INTAKE_SCRIPT, copy->slices);
 }
@@ -380,10 +384,10 @@ static enum query_code send_under_locks(struct mover *m, struct copy *copy, bool
 	const uint64_t end_ms = clock_mono_ms() + HOLD_MS;
 	struct slice s;
 
-	assert(m->txn != NULL);
+	assert(m->io->txn != NULL);
 	do {
 		if (send_slice(m, copy, ROWS_MAX, &s) != QUERY_OK)
-			return m->error.code;
+			return m->io->error.code;
 	} while (!s.is_last && clock_mono_ms() < end_ms);
 	*is_complete = s.is_last;
 	return s.is_last && copy->kind == TABLE_COPIED ? send_counters(m, copy) : QUERY_OK;
@@ -422,7 +426,7 @@ void change_put_sql(struct buf *out, const struct catalog *catalog)
 static enum query_code put_id_count(struct mover *m, struct buf *sql)
 {
 	int rc = SQLITE_OK;
-	int64_t count = sql_query_int(m->conn->db, &rc, "SELECT ids FROM _grizzly_group");
+	int64_t count = sql_query_int(m->io->conn->db, &rc, "SELECT ids FROM _grizzly_group");
 
 	sql->len -= !sql->failed; /* its NUL */
 	buf_printf(sql, ";\nUPDATE _grizzly_group SET ids = max(ids, %" PRId64 ")",
@@ -437,11 +441,12 @@ static enum query_code lock_when_ready(struct mover *m, const struct catalog *ca
 		/* No partition is locked in vain while another is away. */
 		if (mover_greet(m, catalog, catalog->members) != QUERY_OK ||
 		    (copy != NULL && catch_up(m, copy) != QUERY_OK))
-			return m->error.code;
-		if (mover_lock(m, catalog, wait_ms) == QUERY_OK)
+			return m->io->error.code;
+		if (group_io_lock(m->io, catalog, wait_ms) == QUERY_OK)
 			return QUERY_OK;
-		if (m->error.code == QUERY_CONFLICT || wait_ms >= LOCK_LAST_MS || mover_pause(m, wait_ms) != QUERY_OK)
-			return m->error.code;
+		if (m->io->error.code == QUERY_CONFLICT || wait_ms >= LOCK_LAST_MS ||
+		    mover_pause(m, wait_ms) != QUERY_OK)
+			return m->io->error.code;
 	}
 }
 
@@ -457,7 +462,7 @@ enum query_code change_commit(struct mover *m, const struct catalog *catalog, st
 	       memcmp(next->owners, catalog->owners, sizeof(next->owners)) == 0);
 	assert((copy != NULL && copy->kind == TABLE_COPIED) || next->last_number == catalog->last_number);
 	if (partition_set_count(next->members) < partition_set_count(catalog->members))
-		code = group_feed_drain(m);
+		code = group_feed_drain(m->io);
 	next->version = catalog->version + 1;
 	/* A copy under way restarts with the new version, and its targets must first delete its rows. */
 	if (copy == NULL)
@@ -468,14 +473,14 @@ enum query_code change_commit(struct mover *m, const struct catalog *catalog, st
 		if (copy != NULL)
 			code = send_under_locks(m, copy, &is_complete);
 		if (code == QUERY_OK && is_complete && next->last_number > catalog->last_number)
-			code = group_feed_extend(m, catalog, partition_set_of(next->last_number));
+			code = group_feed_extend(m->io, catalog, partition_set_of(next->last_number));
 		if (code == QUERY_OK && is_complete && copy != NULL && copy->kind == TABLE_PARTITIONED)
 			code = put_id_count(m, &sql);
 		if (code == QUERY_OK && is_complete) {
-			code = mover_unlock(m, catalog, &sql);
+			code = group_io_unlock(m->io, catalog, &sql);
 			break;
 		}
-		mover_unlock(m, catalog, NULL); /* an abort cannot fail */
+		group_io_unlock(m->io, catalog, NULL); /* an abort cannot fail */
 	}
 	buf_fini(&sql);
 	if (code == QUERY_OK) /* This wakes the other movers. One that misses it finds the change a second later. */

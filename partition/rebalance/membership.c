@@ -50,18 +50,18 @@ static enum query_code read_catalog(struct change *c)
 	enum query_code code;
 
 	if (mover_read_catalog(m, &c->catalog) != QUERY_OK)
-		return m->error.code;
+		return m->io->error.code;
 	c->is_plain = c->catalog == NULL;
 	if (c->is_plain && (c->catalog = describe_plain_catalog()) == NULL)
 		return mover_check(m, SQLITE_NOMEM);
-	if (catalog_check_member(c->catalog, &m->error) != QUERY_OK)
-		return m->error.code;
+	if (catalog_check_member(c->catalog, &m->io->error) != QUERY_OK)
+		return m->io->error.code;
 	if (partition_set_count(c->catalog->members) > 1)
 		return QUERY_OK;
-	memcpy(c->catalog->partitions[1].cluster_id, m->f->options.config->cluster_id, CATALOG_CLUSTER_ID_SIZE);
+	memcpy(c->catalog->partitions[1].cluster_id, m->io->f->options.config->cluster_id, CATALOG_CLUSTER_ID_SIZE);
 	if (c->catalog->partitions[1].addresses[0] != '\0')
 		return QUERY_OK;
-	describe_put_own_addresses(&own, m->f, c->kind == ADMIN_ADD_PARTITION ? c->addresses : NULL);
+	describe_put_own_addresses(&own, m->io->f, c->kind == ADMIN_ADD_PARTITION ? c->addresses : NULL);
 	code = set_addresses(c, 1, own.failed ? NULL : (const char *)own.data);
 	buf_fini(&own);
 	return code;
@@ -72,9 +72,9 @@ static enum query_code check_no_move(struct change *c)
 	if (!catalog_is_moving(c->catalog))
 		return QUERY_OK;
 	query_error_set(
-	    &c->m->error, QUERY_CONFLICT,
+	    &c->m->io->error, QUERY_CONFLICT,
 	    "buckets are moving; wait until SHOW PARTITIONS shows every partition as up, or run STOP REBALANCE");
-	c->m->error.reason = QUERY_REASON_CHANGE_IN_PROGRESS;
+	c->m->io->error.reason = QUERY_REASON_CHANGE_IN_PROGRESS;
 	return QUERY_CONFLICT;
 }
 
@@ -82,7 +82,7 @@ static enum query_code check_number(struct change *c)
 {
 	if (c->number <= PARTITIONS_MAX && partition_set_has(c->catalog->members, c->number))
 		return QUERY_OK;
-	return query_error_set(&c->m->error, QUERY_NOT_FOUND, "there is no partition %u; see SHOW PARTITIONS",
+	return query_error_set(&c->m->io->error, QUERY_NOT_FOUND, "there is no partition %u; see SHOW PARTITIONS",
 			       c->number);
 }
 
@@ -96,28 +96,28 @@ static enum query_code check_allowed(struct change *c)
 		enum db_err err;
 
 		p += snprintf(address, sizeof(address), "%.*s", (int)strcspn(p, ","), p);
-		err = remote_access_token(c->m->f->options.access, address, token, &em);
+		err = remote_access_token(c->m->io->f->options.access, address, token, &em);
 		explicit_bzero(token, sizeof(token));
 		if (err != DB_OK)
-			return query_error_set(&c->m->error, QUERY_FORBIDDEN, "a partition cannot have the address %s",
-					       em.text);
+			return query_error_set(&c->m->io->error, QUERY_FORBIDDEN,
+					       "a partition cannot have the address %s", em.text);
 	}
 	return QUERY_OK;
 }
 
 /* ---- ADD PARTITION */
 
-/* Says which cluster m->error is about. */
+/* Says which cluster m->io->error is about. */
 static enum query_code refuse_cluster(struct change *c)
 {
-	struct query_error why = c->m->error;
+	struct query_error why = c->m->io->error;
 
 	if (why.reason == QUERY_REASON_TOKEN_NEEDED)
 		query_error_set(&why, QUERY_REMOTE_ERROR,
 				"it has another first token; start it with --token-file and this cluster's token");
 	else if (why.reason == QUERY_REASON_NO_SUCH_PATH)
 		query_error_set(&why, QUERY_REMOTE_ERROR, "it runs an older release; upgrade it first");
-	return query_error_set(&c->m->error, why.code, "%.150s cannot become a partition: %.330s", c->addresses,
+	return query_error_set(&c->m->io->error, why.code, "%.150s cannot become a partition: %.330s", c->addresses,
 			       why.message);
 }
 
@@ -128,13 +128,14 @@ enum query_code membership_ask_id(struct mover *m, struct catalog *catalog, unsi
 	bool is_valid;
 
 	if (mover_greet(m, catalog, partition_set_of(number)) != QUERY_OK)
-		return m->error.code;
-	description = round_description(&m->round, number);
+		return m->io->error.code;
+	description = round_description(&m->io->round, number);
 	is_valid = json_get_string(description, "cluster_id") != NULL &&
 		   hex_parse(id, CATALOG_CLUSTER_ID_SIZE, json_get_string(description, "cluster_id"));
 	json_free(description);
 	if (!is_valid)
-		return query_error_set(&m->error, QUERY_REMOTE_ERROR, "its response is not that of a Grizzly cluster");
+		return query_error_set(&m->io->error, QUERY_REMOTE_ERROR,
+				       "its response is not that of a Grizzly cluster");
 	return QUERY_OK;
 }
 
@@ -146,10 +147,10 @@ static enum query_code identify(struct change *c)
 
 	if (set_addresses(c, c->number, c->addresses) != QUERY_OK ||
 	    membership_ask_id(m, c->catalog, c->number) != QUERY_OK)
-		return m->error.code;
+		return m->io->error.code;
 	for (unsigned p = 0; (p = partition_set_next(c->catalog->members, p)) != c->number;)
 		if (memcmp(id, c->catalog->partitions[p].cluster_id, CATALOG_CLUSTER_ID_SIZE) == 0)
-			return query_error_set(&m->error, QUERY_FORBIDDEN, "it is %spartition %u of this group",
+			return query_error_set(&m->io->error, QUERY_FORBIDDEN, "it is %spartition %u of this group",
 					       p == c->catalog->self ? "this cluster itself, " : "already ", p);
 	return QUERY_OK;
 }
@@ -167,14 +168,14 @@ static enum query_code send_schema(struct change *c, struct copy *copy)
 	    "FROM _grizzly_indexes";
 	struct buf *script = &copy->slices[c->number];
 	struct catalog others = *c->catalog;
-	enum query_code code = mover_check(c->m, conn_control(c->m->conn, CONN_BEGIN));
+	enum query_code code = mover_check(c->m, conn_control(c->m->io->conn, CONN_BEGIN));
 
 	buf_clear(script);
 	if (code == QUERY_OK)
 		code = copy_put_script(c->m, script, schema);
 	if (code == QUERY_OK && !c->is_plain)
 		code = copy_put_script(c->m, script, tables);
-	conn_rollback(c->m->conn);
+	conn_rollback(c->m->io->conn);
 	if (code != QUERY_OK)
 		return code;
 	partition_set_remove(&others.members, c->number);
@@ -187,14 +188,14 @@ static enum query_code check_way_back(struct change *c, struct partition_set joi
 	const struct step step = {.kind = STEP_KIND_DESCRIBE, .describe_op = DESCRIBE_ASKS_OTHERS};
 	struct query_error why;
 
-	if (mover_ask(c->m, c->catalog, joining, &step) == QUERY_OK)
+	if (group_io_ask(c->m->io, c->catalog, joining, &step) == QUERY_OK)
 		return QUERY_OK;
-	why = c->m->error;
-	query_error_set(&c->m->error, QUERY_REMOTE_ERROR,
+	why = c->m->io->error;
+	query_error_set(&c->m->io->error, QUERY_REMOTE_ERROR,
 			"it cannot reach every partition (if an address is wrong, run ALTER PARTITION n "
 			"ADDRESS): %.220s",
 			why.message);
-	c->m->error.reason = why.reason;
+	c->m->io->error.reason = why.reason;
 	return QUERY_REMOTE_ERROR;
 }
 
@@ -204,16 +205,17 @@ static enum query_code take_in(struct change *c, struct copy *copy)
 	struct mover *m = c->m;
 	struct catalog next = *c->catalog;
 
-	if (group_feed_retract(m, c->catalog, copy->targets) != QUERY_OK)
-		return m->error.code;
+	if (group_feed_retract(m->io, c->catalog, copy->targets) != QUERY_OK)
+		return m->io->error.code;
 	if (send_schema(c, copy) != QUERY_OK || check_way_back(c, copy->targets) != QUERY_OK)
 		return refuse_cluster(c);
 	if (c->is_plain)
 		return mover_send(m, c->catalog, partition_set_of(1), INTAKE_FOUND, NULL) != QUERY_OK
-			   ? m->error.code
-			   : query_error_set(&m->error, QUERY_CONFLICT, "the cluster has only just become a partition");
+			   ? m->io->error.code
+			   : query_error_set(&m->io->error, QUERY_CONFLICT,
+					     "the cluster has only just become a partition");
 	next.last_number = c->number;
-	return copy_begin(m, copy) == QUERY_OK ? change_commit(m, c->catalog, &next, copy) : m->error.code;
+	return copy_begin(m, copy) == QUERY_OK ? change_commit(m, c->catalog, &next, copy) : m->io->error.code;
 }
 
 static enum query_code add(struct change *c)
@@ -226,17 +228,17 @@ static enum query_code add(struct change *c)
 	c->number = c->catalog->last_number + 1;
 	if (c->number > PARTITIONS_MAX)
 		return query_error_set(
-		    &m->error, QUERY_FORBIDDEN,
+		    &m->io->error, QUERY_FORBIDDEN,
 		    "a group can have %d partitions, including removed ones; dump it, and import the "
 		    "dump into a new group",
 		    PARTITIONS_MAX);
-	if (m->f->options.config->durability == DURABILITY_ASYNC)
+	if (m->io->f->options.config->durability == DURABILITY_ASYNC)
 		return query_error_set(
-		    &m->error, QUERY_FORBIDDEN,
+		    &m->io->error, QUERY_FORBIDDEN,
 		    "a cluster with \"durability\": \"async\" cannot have partitions, because a failover "
 		    "may lose its part of a transaction; choose another durability");
 	if (check_no_move(c) != QUERY_OK)
-		return m->error.code;
+		return m->io->error.code;
 	if (identify(c) != QUERY_OK)
 		return refuse_cluster(c);
 	copy.targets = partition_set_of(c->number);
@@ -245,21 +247,21 @@ static enum query_code add(struct change *c)
 	m->term &= INT64_MAX;
 	if (mover_send(m, c->catalog, copy.targets, INTAKE_JOIN, copy.slices) != QUERY_OK) {
 		code = refuse_cluster(c);
-	} else if ((code = take_in(c, &copy)) != QUERY_OK && !m->error.outcome_unknown) {
-		const struct query_error why = m->error;
+	} else if ((code = take_in(c, &copy)) != QUERY_OK && !m->io->error.outcome_unknown) {
+		const struct query_error why = m->io->error;
 
-		if (group_feed_retract(m, c->catalog, copy.targets) != QUERY_OK)
+		if (group_feed_retract(m->io, c->catalog, copy.targets) != QUERY_OK)
 			log_warn("partitions: the change feed of %s may still be on: %s", c->addresses,
-				 m->error.message);
+				 m->io->error.message);
 		if (mover_send(m, c->catalog, copy.targets, INTAKE_LEAVE, NULL) != QUERY_OK)
 			log_warn("partitions: %s serves no clients until ADD PARTITION is repeated: %s", c->addresses,
-				 m->error.message);
-		m->error = why;
+				 m->io->error.message);
+		m->io->error = why;
 	}
 	m->term = term;
 	copy_fini(&copy);
 	snprintf(c->message, ERRMSG_TEXT_MAX, "partition %u was added; run REBALANCE PARTITIONS to give it rows%s",
-		 c->number, code == QUERY_OK ? group_feed_advice(m) : "");
+		 c->number, code == QUERY_OK ? group_feed_advice(m->io) : "");
 	return code;
 }
 
@@ -278,8 +280,8 @@ enum query_code membership_store_address(struct mover *m, const struct catalog *
 	    {.value = {QUERY_BLOB, .data = {(const char *)p->cluster_id, sizeof(p->cluster_id)}}}};
 	const struct step_statement update = {{sql, sizeof(sql) - 1, params, 3}, .is_trusted = true};
 
-	return mover_ask(
-	    m, catalog, in,
+	return group_io_ask(
+	    m->io, catalog, in,
 	    &(struct step){STEP_KIND_RUN, .run_op = RUN_REPAIR, .statements = &update, .statement_count = 1});
 }
 
@@ -292,13 +294,13 @@ static enum query_code alter(struct change *c)
 	if (check_number(c) != QUERY_OK || set_addresses(c, c->number, c->addresses) != QUERY_OK ||
 	    rejoin_if_needed(m, c->catalog, c->number, c->is_confirmed) != QUERY_OK ||
 	    (c->is_plain && mover_send(m, c->catalog, c->catalog->members, INTAKE_FOUND, NULL) != QUERY_OK))
-		return m->error.code;
+		return m->io->error.code;
 	snprintf(c->message, ERRMSG_TEXT_MAX, "partition %u is at %s", c->number, c->addresses);
 	if (membership_store_address(m, c->catalog, c->number, c->catalog->members) == QUERY_OK)
 		return QUERY_OK;
-	why = m->error;
+	why = m->io->error;
 	return query_error_set(
-	    &m->error, QUERY_REMOTE_ERROR,
+	    &m->io->error, QUERY_REMOTE_ERROR,
 	    "only the partitions that answer have the new addresses; repeat the statement later: %.300s", why.message);
 }
 
@@ -324,10 +326,10 @@ static enum query_code rebalance(struct change *c)
 	unsigned buckets = 0;
 
 	if (c->kind == ADMIN_REMOVE_PARTITION && c->number == 1)
-		return query_error_set(&m->error, QUERY_FORBIDDEN,
+		return query_error_set(&m->io->error, QUERY_FORBIDDEN,
 				       "partition 1 cannot be removed, because it has the ordinary tables");
 	if (c->kind == ADMIN_REMOVE_PARTITION && check_number(c) != QUERY_OK)
-		return m->error.code;
+		return m->io->error.code;
 	partition_set_remove(&staying, c->number);
 	if (c->kind == ADMIN_STOP_REBALANCE || (is_empty && catalog_is_moving(&next))) {
 		cancel_moves(&next, c->number);
@@ -368,15 +370,15 @@ enum query_code membership_execute(struct mover *m, enum admin_kind kind, unsign
 				   bool is_confirmed, char message[ERRMSG_TEXT_MAX])
 {
 	struct change c = {m, kind, number, addresses, .is_confirmed = is_confirmed, .message = message};
-	enum query_code code = check_allowed(&c) == QUERY_OK ? QUERY_CONFLICT : m->error.code;
+	enum query_code code = check_allowed(&c) == QUERY_OK ? QUERY_CONFLICT : m->io->error.code;
 
-	assert(m->has_statement && !m->repairs);
+	assert(m->has_statement && !m->io->repairs);
 	for (unsigned attempt = 0; attempt < ATTEMPTS_MAX && (code == QUERY_CONFLICT || code == QUERY_GONE);
 	     attempt++) {
 		code = read_catalog(&c);
-		if (code == QUERY_OK && kind == ADMIN_ALTER_PARTITION && !m->f->fence.is_at_address)
+		if (code == QUERY_OK && kind == ADMIN_ALTER_PARTITION && !m->io->f->fence.is_at_address)
 			code = check_number(&c) == QUERY_OK ? relocate(m, c.catalog, number, addresses, message)
-							    : m->error.code;
+							    : m->io->error.code;
 		else if (code == QUERY_OK)
 			code = kind == ADMIN_ADD_PARTITION     ? add(&c)
 			       : kind == ADMIN_ALTER_PARTITION ? alter(&c)

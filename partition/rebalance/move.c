@@ -34,7 +34,7 @@ static bool has_turn(const struct catalog *catalog)
 static enum query_code sweep(struct mover *m, const struct catalog *catalog, unsigned partition)
 {
 	struct buf positions[PARTITIONS_MAX + 1] = {0}, *position = &positions[partition];
-	const struct buf *answer = &m->round.parts[partition].answer;
+	const struct buf *answer = &m->io->round.parts[partition].answer;
 	enum query_code code;
 	uint64_t total = 0;
 
@@ -57,8 +57,8 @@ static enum query_code sweep(struct mover *m, const struct catalog *catalog, uns
 
 static enum query_code read_progress(struct mover *m, struct copy *copy)
 {
-	struct sql_cursor q =
-	    sql_open(m->conn->db, "SELECT event, receipt, scanned, position FROM _grizzly_progress WHERE epoch = ?");
+	struct sql_cursor q = sql_open(
+	    m->io->conn->db, "SELECT event, receipt, scanned, position FROM _grizzly_progress WHERE epoch = ?");
 
 	sql_bind_int(&q, intake_epoch(copy->catalog, copy->catalog->self));
 	if (sql_next(&q)) {
@@ -78,11 +78,11 @@ static enum query_code send_buckets(struct mover *m, struct copy *copy, struct c
 {
 	/* A target that is away would make every attempt count the rows in vain. */
 	if (mover_greet(m, copy->catalog, copy->targets) != QUERY_OK || read_progress(m, copy) != QUERY_OK)
-		return m->error.code;
+		return m->io->error.code;
 	for (unsigned p = 0; (p = partition_set_next(copy->targets, p)) != 0;) {
 		next->partitions[p].is_moving = awaits_buckets(next, p);
 		if (copy->event == 0 && sweep(m, copy->catalog, p) != QUERY_OK)
-			return m->error.code;
+			return m->io->error.code;
 	}
 	log_info("partitions: sending rows to %u other partitions; %" PRIu64 " rows are scanned so far",
 		 partition_set_count(copy->targets), copy->scanned);
@@ -90,10 +90,10 @@ static enum query_code send_buckets(struct mover *m, struct copy *copy, struct c
 		log_info("partitions: the buckets have their new owners");
 		return QUERY_OK;
 	}
-	if (m->error.code != QUERY_GONE)
-		return m->error.code;
-	log_warn("partitions: the move restarts: %s", m->error.message);
-	return mover_write(m, "DELETE FROM _grizzly_progress", FEED_SWITCH_NONE);
+	if (m->io->error.code != QUERY_GONE)
+		return m->io->error.code;
+	log_warn("partitions: the move restarts: %s", m->io->error.message);
+	return group_io_write(m->io, "DELETE FROM _grizzly_progress", FEED_SWITCH_NONE);
 }
 
 enum query_code move_advance(struct mover *m, const struct catalog *catalog, bool *has_advanced)
@@ -102,7 +102,7 @@ enum query_code move_advance(struct mover *m, const struct catalog *catalog, boo
 	struct catalog next = *catalog;
 	enum query_code code;
 
-	assert(!m->has_statement && !m->repairs);
+	assert(!m->has_statement && !m->io->repairs);
 	*has_advanced = has_turn(catalog);
 	if (!*has_advanced)
 		return QUERY_OK;
@@ -123,7 +123,7 @@ enum query_code move_advance(struct mover *m, const struct catalog *catalog, boo
 		next.leaving = 0;
 	}
 	if (sweep(m, catalog, next.self) != QUERY_OK || change_commit(m, catalog, &next, NULL) != QUERY_OK)
-		return m->error.code;
+		return m->io->error.code;
 	log_info("partitions: the moved rows are deleted%s",
 		 catalog->leaving == next.self ? ", and this cluster has left its group" : "");
 	return QUERY_OK;

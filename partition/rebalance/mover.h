@@ -1,74 +1,40 @@
 /*
  * mover.h - the mover's internal functions. They all run on the mover's thread, and block it.
  *
- * mover.c has the thread, and does I/O for the others. copy.c sends rows, and changes the catalog when they have
- * arrived. move.c moves this partition's buckets, and membership.c executes the statements. A function that fails
- * sets m->error.
+ * mover.c has the thread. copy.c sends rows, and changes the catalog when they have arrived. move.c moves this
+ * partition's buckets, and membership.c executes the statements. A function that fails sets m->io->error.
  */
 #ifndef GRIZZLY_PARTITION_REBALANCE_MOVER_H
 #define GRIZZLY_PARTITION_REBALANCE_MOVER_H
 
-#include "common/base/thread.h"
-#include "common/query/conn.h"
-#include "gateway/destinations.h"
 #include "partition/participant/intake.h"
-#include "partition/router/round.h"
-#include "partition/transaction/transaction.h"
+#include "partition/transaction/group_io.h"
 
 struct mover {
-	struct frontend *f;
+	struct group_io *io; /* it has no connection while the mover is idle */
 	struct thread thread;
 	pthread_mutex_t mutex;       /* guards jobs and status */
 	LIST_HEAD(, admin_job) jobs; /* those that wait; the newest is first */
 	struct mover_status status;
 
-	struct query_conn *conn; /* reads this node's database; NULL while the mover is idle */
-	struct query_error error;
 	uint64_t term, seq;              /* the id of the last step `intake` */
 	uint64_t paced_lsn;              /* the visible LSN at the last pause */
-	bool repairs;                    /* its steps may reach a partition that has yet to rejoin */
 	bool has_statement;              /* a statement is being executed */
 	struct admin_job *job;           /* its job, until that is answered */
-	struct stranger stranger;        /* the addresses in it */
 	char *named[PARTITIONS_MAX + 1]; /* relocate.c: the addresses so far, for sqlite3_free() */
-
-	/* The operation that the thread waits for. */
-	sem_t done;
-	struct http_task task;
-	struct front_worker *worker;
-	struct round round;
-	struct group_call call;
-	struct group_txn *txn; /* NULL except from mover_lock() to mover_unlock() */
-	struct write_job write;
 };
 
 /* ---- mover.c */
 
-/* Returns a mover without a thread or jobs, with which another thread can do I/O. NULL: memory is short. */
-struct mover *mover_create_passive(struct frontend *f);
-enum query_code mover_connect(struct mover *m); /* opens m->conn if necessary */
-bool mover_is_master(struct mover *m, struct roles_view *view);
-/* Maps a result code of SQLite on m->conn. */
+/* As group_io_check(), and explains the SQLITE_MISMATCH of a table whose rows cannot move. */
 enum query_code mover_check(struct mover *m, int rc);
 /* Sets *out to a copy of the catalog that the caller may change; NULL for a plain cluster. */
 enum query_code mover_read_catalog(struct mover *m, struct catalog **out);
-/* Runs the node's own SQL on this master's writer; or, if sql is NULL, switches the change feed. */
-enum query_code mover_write(struct mover *m, const char *sql, enum feed_switch feed);
-enum query_code mover_write_job(struct mover *m, struct write_job job);
-/* Sends a step to those partitions. The answers stay in m->round until the next round. */
-enum query_code mover_ask(struct mover *m, const struct catalog *catalog, struct partition_set to,
-			  const struct step *step);
-/* The same for the step `describe`, which succeeds if they all answer. */
+/* As group_io_ask() for the step `describe`, which succeeds if they all answer. */
 enum query_code mover_greet(struct mover *m, const struct catalog *catalog, struct partition_set to);
 /* The same for the step `intake`. payloads is indexed by partition; NULL: they are empty. */
 enum query_code mover_send(struct mover *m, const struct catalog *catalog, struct partition_set to, enum intake_op op,
 			   const struct buf *payloads);
-enum query_code mover_send_step(struct mover *m, const struct catalog *catalog, struct partition_set to,
-				const struct step *step, const struct buf *payloads);
-/* Begins m->txn, which locks all members of the catalog. */
-enum query_code mover_lock(struct mover *m, const struct catalog *catalog, uint64_t wait_ms);
-/* Ends it. It commits the SQL, which ends with a NUL; with NULL it aborts. */
-enum query_code mover_unlock(struct mover *m, const struct catalog *catalog, const struct buf *sql);
 /* Sleeps, but still serves and expires jobs. It fails if this node is no longer the master. */
 enum query_code mover_pause(struct mover *m, uint64_t ms);
 /* The same after a slice of work: if clients write, it sleeps for a multiple of the time that the slice took. */

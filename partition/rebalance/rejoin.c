@@ -44,21 +44,21 @@ static enum query_code run(struct rejoin *r, struct partition_set to, const char
 	va_list arguments;
 	char *sql;
 
-	assert(r->m->repairs);
+	assert(r->m->io->repairs);
 	va_start(arguments, format);
 	sql = sqlite3_vmprintf(format, arguments);
 	va_end(arguments);
 	if (sql == NULL)
 		return mover_check(r->m, SQLITE_NOMEM);
 	s.statement = (struct query_statement){.sql = sql, .sql_len = strlen(sql)};
-	code = mover_ask(r->m, r->catalog, to, &step);
+	code = group_io_ask(r->m->io, r->catalog, to, &step);
 	sqlite3_free(sql);
 	return code;
 }
 
 static bool read_row(const struct rejoin *r, unsigned partition, struct query_value *row, size_t columns)
 {
-	struct rd rows = round_rows(&r->m->round, partition);
+	struct rd rows = round_rows(&r->m->io->round, partition);
 
 	return step_read_row(&rows, row, columns);
 }
@@ -72,9 +72,9 @@ static enum query_code find_present(struct rejoin *r)
 	if (mover_greet(r->m, r->catalog, r->present) == QUERY_OK)
 		return QUERY_OK;
 	for (unsigned p = 0; (p = partition_set_next(r->present, p)) != 0;)
-		if (r->m->round.parts[p].error.code != QUERY_OK && p != r->number && p != r->catalog->self)
+		if (r->m->io->round.parts[p].error.code != QUERY_OK && p != r->number && p != r->catalog->self)
 			partition_set_remove(&r->present, r->absent = p);
-	return r->absent == 0 || catalog_is_moving(r->catalog) ? r->m->error.code : QUERY_OK;
+	return r->absent == 0 || catalog_is_moving(r->catalog) ? r->m->io->error.code : QUERY_OK;
 }
 
 /* Compares the copy with the others' marks and catalogs. */
@@ -82,7 +82,7 @@ static enum query_code compare(struct rejoin *r)
 {
 	struct partition_set others = r->present;
 	char ids[PARTITIONS_MAX * sizeof(r->old_id)], *end = ids;
-	struct query_error *error = &r->m->error;
+	struct query_error *error = &r->m->io->error;
 	struct query_value copy[COPY_COLUMNS], row[3];
 	bool lacks_catalog = false;
 
@@ -105,7 +105,7 @@ static enum query_code compare(struct rejoin *r)
 			   ? error->code
 			   : query_error_set(error, QUERY_FORBIDDEN,
 					     "partition %u runs an older release; upgrade it first",
-					     round_failed(&r->m->round));
+					     round_failed(&r->m->io->round));
 	r->lacks_writes |= !copy[COPY_IS_OF_PARTITION].integer;
 	for (unsigned p = 0; (p = partition_set_next(others, p)) != 0 && read_row(r, p, row, 3);) {
 		lacks_catalog |= row[0].integer > copy[COPY_VERSION].integer;
@@ -127,13 +127,13 @@ static enum query_code check_displaced(struct rejoin *r)
 
 	if (run(r, partition_set_of(r->catalog->self),
 		"SELECT generation, lsn FROM _grizzly_marks WHERE number = %u ORDER BY 1 DESC", r->number) != QUERY_OK)
-		return r->m->error.code;
+		return r->m->io->error.code;
 	if (!read_row(r, r->catalog->self, mark, 2))
 		return QUERY_OK;
 	if (run(r, partition_set_of(r->number),
 		"SELECT 1 FROM _grizzly_starts WHERE generation > %lld AND lsn BETWEEN 1 AND %lld - 1",
 		(long long)mark[0].integer, (long long)mark[1].integer) != QUERY_OK)
-		return r->m->error.code;
+		return r->m->io->error.code;
 	r->lacks_writes = read_row(r, r->number, mark, 1);
 	return QUERY_OK;
 }
@@ -144,14 +144,14 @@ static enum query_code list_losses(const struct rejoin *r)
 
 	if (r->absent != 0)
 		return query_error_set(
-		    &r->m->error, QUERY_REMOTE_ERROR,
+		    &r->m->io->error, QUERY_REMOTE_ERROR,
 		    "partition %u does not respond; start it first. If it is lost too, repeat the statement with "
 		    "CONFIRM to accept that partition %u may lack writes, and that transactions may stay half done",
 		    r->absent, r->number);
 	if (r->is_restored && r->lost_records > 0)
 		snprintf(count, sizeof(count), " (at least %lld log records)", r->lost_records);
 	return query_error_set(
-	    &r->m->error, QUERY_CONFLICT,
+	    &r->m->io->error, QUERY_CONFLICT,
 	    "this copy of partition %u lacks its last writes%s. If it rejoins, their changes to its "
 	    "rows%s are lost, their transactions with other partitions stay half done, their request_ids "
 	    "may run again, and the change feed's positions may be GONE. Nothing was changed; repeat the "
@@ -172,18 +172,19 @@ static enum query_code finish(struct rejoin *r, unsigned partition, const struct
 	struct mover *m = r->m;
 
 	/* The decider must not commit it later. A round reports an outcome as a conflict. */
-	if ((has_decider && mover_ask(m, r->catalog, partition_set_of(decider), &step) != QUERY_OK &&
-	     m->error.code != QUERY_CONFLICT) ||
+	if ((has_decider && group_io_ask(m->io, r->catalog, partition_set_of(decider), &step) != QUERY_OK &&
+	     m->io->error.code != QUERY_CONFLICT) ||
 	    run(r, r->present, "SELECT stamp FROM _grizzly_outcomes WHERE time_us = %lld AND id = %lld",
 		(long long)txn[0].integer, (long long)txn[1].integer) != QUERY_OK)
-		return m->error.code;
+		return m->io->error.code;
 	for (unsigned p = 0; (p = partition_set_next(r->catalog->members, p)) != 0;)
 		if (read_row(r, p, &stamp, 1))
 			step.stamp = MAX(step.stamp, (uint64_t)stamp.integer);
 	step.kind = STEP_KIND_FINISH;
 	step.commits = step.stamp != 0;
 	*in_doubt += !step.commits && !has_decider;
-	return step.commits || has_decider ? mover_ask(m, r->catalog, partition_set_of(partition), &step) : QUERY_OK;
+	return step.commits || has_decider ? group_io_ask(m->io, r->catalog, partition_set_of(partition), &step)
+					   : QUERY_OK;
 }
 
 static enum query_code send_addresses(struct rejoin *r)
@@ -191,7 +192,7 @@ static enum query_code send_addresses(struct rejoin *r)
 	for (unsigned p = 0; (p = partition_set_next(r->catalog->members, p)) != 0;)
 		if (p != r->number &&
 		    membership_store_address(r->m, r->catalog, p, partition_set_of(r->number)) != QUERY_OK)
-			return r->m->error.code;
+			return r->m->io->error.code;
 	return QUERY_OK;
 }
 
@@ -229,13 +230,13 @@ static enum query_code check_lost(const struct rejoin *r)
 	struct catalog *stored;
 	enum query_code code = mover_read_catalog(r->m, &stored);
 
-	r->m->repairs = false;
+	r->m->io->repairs = false;
 	if (code == QUERY_OK && mover_greet(r->m, stored, partition_set_of(r->number)) == QUERY_OK)
-		code = query_error_set(&r->m->error, QUERY_REMOTE_ERROR,
+		code = query_error_set(&r->m->io->error, QUERY_REMOTE_ERROR,
 				       "another cluster answers at that address, and partition %u still runs; stop it "
 				       "before a restored copy takes its place",
 				       r->number);
-	r->m->repairs = true;
+	r->m->io->repairs = true;
 	catalog_unref(stored);
 	return code;
 }
@@ -250,11 +251,11 @@ static enum query_code take_back(struct rejoin *r, bool is_confirmed)
 	bool is_displaced;
 
 	hex_format(r->old_id, id, CATALOG_CLUSTER_ID_SIZE);
-	if (conn_ask(m->conn, "SELECT typeof(restored) = 'text' FROM _grizzly_group", NULL, &is_alone, &m->error) !=
-		QUERY_OK ||
+	if (conn_ask(m->io->conn, "SELECT typeof(restored) = 'text' FROM _grizzly_group", NULL, &is_alone,
+		     &m->io->error) != QUERY_OK ||
 	    membership_ask_id(m, r->catalog, r->number) != QUERY_OK)
-		return m->error.code;
-	if ((description = round_description(&m->round, r->number)) == NULL)
+		return m->io->error.code;
+	if ((description = round_description(&m->io->round, r->number)) == NULL)
 		return mover_check(m, SQLITE_NOMEM);
 	r->is_restored = strcmp(json_get_string(description, "cluster_id"), r->old_id) != 0;
 	state = json_get_string(description, "state");
@@ -262,20 +263,20 @@ static enum query_code take_back(struct rejoin *r, bool is_confirmed)
 	is_displaced = state != NULL && !r->lacks_writes && !r->is_restored;
 	json_free(description);
 	if (is_displaced && check_displaced(r) != QUERY_OK)
-		return m->error.code;
+		return m->io->error.code;
 	if (is_alone || (r->lacks_writes && r->number == r->catalog->self))
 		return query_error_set(
-		    &m->error, QUERY_FORBIDDEN,
+		    &m->io->error, QUERY_FORBIDDEN,
 		    "this partition has yet to rejoin its group; run ALTER PARTITION %u ADDRESS at the "
 		    "endpoint of another partition",
 		    r->catalog->self);
 	if (!r->is_restored && !r->lacks_writes)
 		return is_displaced ? send_addresses(r) : QUERY_OK;
 	if (find_present(r) != QUERY_OK || compare(r) != QUERY_OK)
-		return m->error.code;
+		return m->io->error.code;
 	if ((r->lacks_writes || r->absent != 0) && !is_confirmed)
 		return list_losses(r);
-	return r->is_restored && check_lost(r) != QUERY_OK ? m->error.code : repair(r);
+	return r->is_restored && check_lost(r) != QUERY_OK ? m->io->error.code : repair(r);
 }
 
 enum query_code rejoin_if_needed(struct mover *m, struct catalog *catalog, unsigned number, bool is_confirmed)
@@ -284,8 +285,8 @@ enum query_code rejoin_if_needed(struct mover *m, struct catalog *catalog, unsig
 
 	if (!catalog_has_others(catalog))
 		return mover_greet(m, catalog, catalog->members);
-	m->repairs = true;
+	m->io->repairs = true;
 	code = take_back(&(struct rejoin){.m = m, .catalog = catalog, .number = number}, is_confirmed);
-	m->repairs = false;
+	m->io->repairs = false;
 	return code;
 }

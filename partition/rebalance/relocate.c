@@ -12,8 +12,8 @@
 
 static bool answers(struct mover *m, const struct catalog *catalog, struct partition_set partitions)
 {
-	return mover_ask(m, catalog, partitions, &(struct step){STEP_KIND_DESCRIBE, .describe_op = DESCRIBE_REPAIR}) ==
-	       QUERY_OK;
+	return group_io_ask(m->io, catalog, partitions,
+			    &(struct step){STEP_KIND_DESCRIBE, .describe_op = DESCRIBE_REPAIR}) == QUERY_OK;
 }
 
 static enum query_code store_addresses(struct mover *m, const struct catalog *next)
@@ -28,8 +28,8 @@ static enum query_code store_addresses(struct mover *m, const struct catalog *ne
 	sqlite3_str_appendall(sql, "UPDATE _grizzly_group SET revision = revision + 1");
 	update.statement = (struct query_statement){sqlite3_str_value(sql), .sql_len = (size_t)sqlite3_str_length(sql)};
 	if ((code = mover_check(m, sqlite3_str_errcode(sql))) == QUERY_OK)
-		code = mover_ask(
-		    m, next, next->members,
+		code = group_io_ask(
+		    m->io, next, next->members,
 		    &(struct step){STEP_KIND_RUN, .run_op = RUN_REPAIR, .statements = &update, .statement_count = 1});
 	sqlite3_free(sqlite3_str_finish(sql));
 	return code;
@@ -54,7 +54,7 @@ enum query_code relocate(struct mover *m, const struct catalog *catalog, unsigne
 			continue;
 		}
 		if (has_original && strcmp(m->named[p], catalog->partitions[p].addresses) == 0)
-			return query_error_set(&m->error, QUERY_FORBIDDEN,
+			return query_error_set(&m->io->error, QUERY_FORBIDDEN,
 					       "this is a copy of partition %u, whose original runs at %.200s, so "
 					       "partition %u needs a new address",
 					       next.self, catalog->partitions[next.self].addresses, p);
@@ -64,15 +64,15 @@ enum query_code relocate(struct mover *m, const struct catalog *catalog, unsigne
 	/* It has moved alone if it is gone from its address, and all the others are at theirs. */
 	if (missing != 0 && (named > 0 || has_original || !answers(m, &next, next.members)))
 		return query_error_set(
-		    &m->error, QUERY_REMOTE_ERROR,
+		    &m->io->error, QUERY_REMOTE_ERROR,
 		    "the address is noted, but not in effect yet: this partition may be a copy, so it needs the "
 		    "address of every other partition; next, run ALTER PARTITION %u ADDRESS here",
 		    missing);
-	describe_put_own_addresses(&own, m->f, addresses);
+	describe_put_own_addresses(&own, m->io->f, addresses);
 	if (m->named[next.self] == NULL)
 		next.partitions[next.self].addresses = own.failed ? NULL : (char *)own.data;
 	snprintf(message, ERRMSG_TEXT_MAX, "partition %u is at %s", number, addresses);
-	code = answers(m, &next, self) ? store_addresses(m, &next) : m->error.code;
+	code = answers(m, &next, self) ? store_addresses(m, &next) : m->io->error.code;
 	buf_fini(&own);
 	return code;
 }

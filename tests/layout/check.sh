@@ -81,7 +81,7 @@ partition/transaction          common/transaction federation/remote partition/pl
 partition/transaction          partition/router partition/snapshot common/probe
 partition/rebalance            common/sql common/api common/partition common/query common/feed partition/participant
 partition/rebalance            gateway partition/router partition/transaction
-partition/feed                 common/sql common/partition common/query partition/router partition/rebalance
+partition/feed                 common/sql common/partition common/query partition/router partition/transaction
 master                         common/sql common/store common/query common/wire master/replication master/writer
 gateway/dialects               common/auth common/sql common/api common/http common/rows gateway master
 gateway/live                   common/auth common/api common/store common/http common/query common/feed gateway
