@@ -306,7 +306,7 @@ static bool is_up(struct frontend *f, unsigned partition)
 	pthread_mutex_lock(&f->mutex);
 	is_unfit = partition_set_has(f->partitions_unwritable, partition);
 	pthread_mutex_unlock(&f->mutex);
-	return !is_unfit && !remote_access_partition_fails(f->options.access, partition);
+	return !is_unfit && !partition_contacts_is_failing(remote_access_contacts(f->options.access), partition);
 }
 
 /* Taking turns would send all rows of a table to one partition if a client alternates between tables. */

@@ -64,7 +64,7 @@ static enum db_err merge(struct node_env *env, struct buf *sealed, const struct 
 	if (err == DB_OK && (err = store_mark_partition(env->own.store, em)) == DB_OK) /* commands look for the mark */
 		err = token_share_merge_group(&share, env->config.cluster_id, &theirs, em);
 	if (err == DB_OK)
-		remote_access_set_partition_token(env->access, share.partition_token, 0);
+		partition_contacts_set_token(remote_access_contacts(env->access), share.partition_token, 0);
 	if (err == DB_OK && reply != NULL)
 		err = token_seal(reply, &share.set, key, em);
 	tokens_look(env->tokens);
@@ -137,7 +137,8 @@ static enum db_err exchange(struct token_group *g, struct partition_tries *to, s
 			err = DB_UNAVAILABLE;
 		else if (t.status == 200)
 			err = merge(g->env, &response, &key, NULL, em);
-		else if (t.status == 409 || (t.status == 401 && remote_access_partition_refused(access, to)))
+		else if (t.status == 409 ||
+			 (t.status == 401 && partition_contacts_refused(remote_access_contacts(access), to)))
 			err = DB_BUSY;
 		else
 			err = errmsg_set(em, DB_INVALID, "status %ld %.*s", t.status, (int)response.len,
@@ -161,7 +162,7 @@ static enum db_err load_share(struct token_group *g, struct errmsg *em)
 	token_share_fini(&g->share);
 	err = token_share_merge_group(&g->share, g->env->config.cluster_id, &(struct token_set){0}, em);
 	if (err == DB_OK)
-		remote_access_set_partition_token(g->env->access, g->share.partition_token, 0);
+		partition_contacts_set_token(remote_access_contacts(g->env->access), g->share.partition_token, 0);
 	else
 		token_share_fini(&g->share);
 	return err;
@@ -184,7 +185,7 @@ static void share_with(struct token_group *g, unsigned p)
 	if (err == DB_UNAVAILABLE && to.address[0] == '\0')
 		return; /* this cluster may be a copy, and must not send yet */
 	if (err == DB_OK)
-		remote_access_set_partition_token(g->env->access, g->share.partition_token, p);
+		partition_contacts_set_token(remote_access_contacts(g->env->access), g->share.partition_token, p);
 	else if (err != DB_BUSY && err != DB_UNAVAILABLE && err != g->logged[p])
 		log_info("tokens: partition %u may have other tokens: %s", p, em.text);
 	g->logged[p] = err;

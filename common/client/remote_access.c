@@ -13,11 +13,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "common/auth/token.h"
 #include "common/auth/token_exposure.h"
-#include "common/base/array.h"
 #include "common/base/clock.h"
 #include "common/file/stamp.h"
 
@@ -27,19 +25,9 @@ struct token_cache {
 	char token[REMOTE_TOKEN_MAX]; /* "": nothing is cached */
 };
 
-struct known_partition {
-	char *addresses; /* NULL: it has not been asked */
-	size_t count, current;
-	uint64_t first_failure_ms, last_failure_ms; /* since it last answered; 0: none */
-	bool takes_partition_token;
-};
-
 struct known_members {
 	pthread_mutex_t mutex;
 	struct members members;
-	struct known_partition *partitions; /* by number */
-	size_t partition_count, partition_capacity;
-	char partition_token[REMOTE_TOKEN_MAX]; /* "": none yet */
 };
 
 struct remote_access {
@@ -47,7 +35,7 @@ struct remote_access {
 	const char *own_token_path;
 	struct tls_members *tls;
 	struct known_members *known;
-	_Atomic bool allows_partitions;
+	struct partition_contacts *contacts;
 	pthread_mutex_t mutex; /* guards what follows */
 	struct token_cache cache[CONFIG_REMOTE_NODES_MAX];
 	struct token_cache own_cache;
@@ -237,58 +225,7 @@ enum db_err remote_access_token(struct remote_access *a, const char *address, ch
 			  address);
 }
 
-/* ---- partitions; known->mutex is held in the first three functions */
-
-static void get_address(const struct known_partition *p, size_t index, char out[REMOTE_ADDRESS_MAX])
-{
-	const char *at = p->addresses;
-
-	while (index-- > 0)
-		at = strchr(at, ',') + 1;
-	*(char *)mempcpy(out, at, MIN(strcspn(at, ","), REMOTE_ADDRESS_MAX - 1)) = '\0';
-}
-
-/* NULL: memory is short. */
-static struct known_partition *note_partition(struct known_members *known, const struct partition_tries *tries)
-{
-	struct known_partition *p;
-
-	if (!ARRAY_RESERVE(known->partitions, known->partition_capacity, tries->partition + 1))
-		return NULL;
-	while (known->partition_count <= tries->partition)
-		known->partitions[known->partition_count++] = (struct known_partition){0};
-	p = &known->partitions[tries->partition];
-	if (p->addresses != NULL && strcmp(p->addresses, tries->addresses) == 0)
-		return p;
-	free(p->addresses);
-	*p = (struct known_partition){.addresses = strdup(tries->addresses), .count = 1};
-	for (const char *at = tries->addresses; *at != '\0'; at++)
-		p->count += *at == ',';
-	return p->addresses != NULL ? p : NULL;
-}
-
-static bool has_address(const struct known_partition *p, const char *address)
-{
-	char one[REMOTE_ADDRESS_MAX];
-
-	for (size_t i = 0; p->addresses != NULL && i < p->count; i++) {
-		get_address(p, i, one);
-		if (strcmp(one, address) == 0)
-			return true;
-	}
-	return false;
-}
-
-static bool is_partition(struct known_members *known, const char *address)
-{
-	bool found = false;
-
-	pthread_mutex_lock(&known->mutex);
-	for (size_t i = 0; i < known->partition_count && !found; i++)
-		found = has_address(&known->partitions[i], address);
-	pthread_mutex_unlock(&known->mutex);
-	return found;
-}
+/* ---- partitions */
 
 /* Saves a stat() for most requests. One that a new token fails is tried again. */
 static bool copy_recent_token(struct remote_access *a, char token[REMOTE_TOKEN_MAX])
@@ -311,94 +248,25 @@ static bool needs_system_cas(const struct remote_access *a, const char *address)
 	return node != NULL && node->tls && node->ca_file[0] == '\0';
 }
 
-void remote_access_allow_partitions(struct remote_access *a)
+struct partition_contacts *remote_access_contacts(const struct remote_access *a)
 {
-	a->allows_partitions = true;
+	return a->contacts;
 }
 
 enum db_err remote_access_partition(struct remote_access *a, struct partition_tries *tries,
 				    char token[REMOTE_TOKEN_MAX], struct errmsg *em)
 {
-	const struct known_partition *p;
+	const enum db_err err = partition_contacts_choose(a->contacts, tries, token, em);
 
-	if (!a->allows_partitions && !tries->is_repair)
-		return errmsg_set(em, DB_UNAVAILABLE, "%s", REMOTE_DISPLACED);
-	pthread_mutex_lock(&a->known->mutex);
-	if ((p = note_partition(a->known, tries)) != NULL) {
-		get_address(p, p->current, tries->address);
-		tries->may_skip_pool = p->first_failure_ms == 0 && !needs_system_cas(a, tries->address);
-		if ((tries->has_partition_token = p->takes_partition_token))
-			strcpy(token, a->known->partition_token);
-	}
-	pthread_mutex_unlock(&a->known->mutex);
-	if (p == NULL)
-		return errmsg_set(em, DB_NOMEM, "out of memory");
+	if (err != DB_OK)
+		return err;
+	tries->may_skip_pool &= !needs_system_cas(a, tries->address);
 	if (tries->addresses[0] == '\0') /* the only partition of a group has none */
 		snprintf(tries->address, sizeof(tries->address), "%s:%u", config_local_host(a->config),
 			 a->config->http_port);
 	if (tries->has_partition_token || copy_recent_token(a, token))
 		return DB_OK;
 	return token_from(a, &a->own_cache, a->own_token_path, tries->address, token, em);
-}
-
-void remote_access_set_partition_token(struct remote_access *a, const char *token, unsigned known_to)
-{
-	pthread_mutex_lock(&a->known->mutex);
-	snprintf(a->known->partition_token, REMOTE_TOKEN_MAX, "%s", token);
-	if (known_to < a->known->partition_count)
-		a->known->partitions[known_to].takes_partition_token = true;
-	pthread_mutex_unlock(&a->known->mutex);
-}
-
-bool remote_access_partition_refused(struct remote_access *a, struct partition_tries *tries)
-{
-	bool switches;
-
-	pthread_mutex_lock(&a->known->mutex);
-	if ((switches = !tries->was_refused && a->known->partition_token[0] != '\0'))
-		a->known->partitions[tries->partition].takes_partition_token = !tries->has_partition_token;
-	pthread_mutex_unlock(&a->known->mutex);
-	tries->was_refused = true;
-	return switches;
-}
-
-void remote_access_partition_answered(struct remote_access *a, const struct partition_tries *tries)
-{
-	pthread_mutex_lock(&a->known->mutex);
-	if (tries->partition < a->known->partition_count)
-		a->known->partitions[tries->partition].first_failure_ms = 0;
-	pthread_mutex_unlock(&a->known->mutex);
-}
-
-bool remote_access_partition_fails(struct remote_access *a, unsigned partition)
-{
-	bool fails;
-
-	pthread_mutex_lock(&a->known->mutex);
-	fails = partition < a->known->partition_count && a->known->partitions[partition].first_failure_ms != 0;
-	pthread_mutex_unlock(&a->known->mutex);
-	return fails || !a->allows_partitions;
-}
-
-bool remote_access_partition_failed(struct remote_access *a, struct partition_tries *tries, uint64_t now_ms)
-{
-	enum { MEMORY_MS = 5 * REMOTE_PATIENCE_MS }; /* after so long, the partition may have been back unnoticed */
-	char current[REMOTE_ADDRESS_MAX];
-	struct known_partition *p;
-	bool goes_on = false;
-
-	pthread_mutex_lock(&a->known->mutex);
-	if ((p = note_partition(a->known, tries)) != NULL) {
-		get_address(p, p->current, current);
-		if (strcmp(current, tries->address) == 0) /* otherwise another request has moved on already */
-			p->current = (p->current + 1) % p->count;
-		if (p->first_failure_ms == 0 || now_ms > p->last_failure_ms + MEMORY_MS)
-			p->first_failure_ms = now_ms;
-		p->last_failure_ms = now_ms;
-		goes_on = ++tries->failures < p->count || now_ms < p->first_failure_ms + REMOTE_PATIENCE_MS;
-	}
-	pthread_mutex_unlock(&a->known->mutex);
-	return goes_on;
 }
 
 enum db_err remote_access_note_exposure(const struct remote_access *a, const char *addresses, struct errmsg *em)
@@ -432,7 +300,7 @@ void remote_access_tls(const void *access, const char *address, bool member, str
 	if (node != NULL) {
 		tls->on = node->tls;
 		tls->ca_file = node->ca_file[0] != '\0' ? node->ca_file : NULL;
-	} else if (own || (config_has_tls(a->config) && is_partition(a->known, address))) {
+	} else if (own || (config_has_tls(a->config) && partition_contacts_has_address(a->contacts, address))) {
 		client_tls_own_loaded(tls, a->config, a->tls);
 		tls->cluster_id = own ? tls->cluster_id : NULL;
 	}
@@ -466,7 +334,9 @@ enum db_err remote_access_create(struct remote_access **out, const struct cluste
 	unsigned node;
 
 	*out = NULL;
-	if (a == NULL || (a->known = calloc(1, sizeof(*a->known))) == NULL) {
+	if (a == NULL || (a->known = calloc(1, sizeof(*a->known))) == NULL ||
+	    (a->contacts = partition_contacts_create()) == NULL) {
+		free(a != NULL ? a->known : NULL);
 		free(a);
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	}
@@ -494,9 +364,7 @@ void remote_access_free(struct remote_access *a)
 		return;
 	pthread_mutex_destroy(&a->mutex);
 	pthread_mutex_destroy(&a->known->mutex);
-	for (size_t i = 0; i < a->known->partition_count; i++)
-		free(a->known->partitions[i].addresses);
-	free(a->known->partitions);
+	partition_contacts_free(a->contacts);
 	free(a->known);
 	explicit_bzero(a->cache, sizeof(a->cache));
 	explicit_bzero(&a->own_cache, sizeof(a->own_cache));

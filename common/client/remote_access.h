@@ -20,9 +20,8 @@
 #include "common/config/config.h"
 #include "common/config/members.h"
 #include "common/client/client_tls.h"
+#include "common/client/partition_contacts.h"
 #include "common/client/remote_pool.h"
-
-#define REMOTE_TOKEN_MAX 257 /* with its NUL */
 
 struct remote_access;
 
@@ -43,39 +42,12 @@ void remote_access_set_members(struct remote_access *a, const struct members *me
 enum db_err remote_access_token(struct remote_access *a, const char *address, char token[REMOTE_TOKEN_MAX],
 				struct errmsg *em);
 
-/* The tries of one request to a partition of this cluster's group. Set the first two fields, and zero the rest. */
-struct partition_tries {
-	unsigned partition;
-	const char *addresses; /* as in the catalog */
-	unsigned failures;
-	char address[REMOTE_ADDRESS_MAX]; /* of the current try */
-	/* For remote_request. The pool logs and reports failures, and has the time to load the system's CAs. */
-	bool may_skip_pool;
-	bool has_partition_token, was_refused;
-	bool is_repair; /* set by the caller: it needs no remote_access_allow_partitions() */
-};
-
-#define REMOTE_DISPLACED                                                                                               \
-	"this partition's recorded address does not lead to it, so it sends nothing to the others. Copy a group with " \
-	"`restore`, or run ALTER PARTITION n ADDRESS here for every other partition"
-
-/* Until this call, remote_access_partition() fails with REMOTE_DISPLACED: the node may be a copy. Any thread. */
-void remote_access_allow_partitions(struct remote_access *a);
-
-/* Sets tries->address to the address that answered last, or to the one after a failed one, and gives the cluster's own
- * token. The catalog's addresses are always allowed. Send the request with remote_request.at_once. Any thread. */
+/* How the partitions of this cluster's group have answered. It lives as long as a. */
+struct partition_contacts *remote_access_contacts(const struct remote_access *a);
+/* Begins a try as partition_contacts_choose() does, and gives the token for it. The catalog's addresses are always
+ * allowed. Send the request with remote_request.at_once. Any thread. */
 enum db_err remote_access_partition(struct remote_access *a, struct partition_tries *tries,
 				    char token[REMOTE_TOKEN_MAX], struct errmsg *em);
-/* Call one of these after each try. The second returns true if another try should follow after a short pause: an
- * address is still untried, or the partition has failed for less than REMOTE_PATIENCE_MS, as in a failover. */
-void remote_access_partition_answered(struct remote_access *a, const struct partition_tries *tries);
-bool remote_access_partition_failed(struct remote_access *a, struct partition_tries *tries, uint64_t now_ms);
-/* Call this after status 401. It switches between the first token and the partition token (common/auth/token_file.h),
- * and returns true if another try should follow. */
-bool remote_access_partition_refused(struct remote_access *a, struct partition_tries *tries);
-/* Sets this cluster's partition token. It is tried first from now on for the partition `known_to`, unless that is 0. */
-void remote_access_set_partition_token(struct remote_access *a, const char *token, unsigned known_to);
-bool remote_access_partition_fails(struct remote_access *a, unsigned partition); /* whether the last try has failed */
 
 /* Records that the first token may have reached these addresses, which have commas between them. This cluster's own
  * are left out. See common/auth/token_exposure.h. */

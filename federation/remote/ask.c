@@ -436,7 +436,8 @@ static bool may_try_again(struct source *s, enum db_err err)
 
 	try.is_final = s->handed_out || now_ms >= s->ask->asker->deadline_ms || err == DB_TIMEOUT || err == DB_NOMEM;
 	if (s->at.partition != 0 && (!try.is_final || err == DB_TIMEOUT)) /* The next request goes to another host. */
-		try.may_recover = remote_access_partition_failed(s->ask->asker->access, &s->at, now_ms);
+		try.may_recover =
+		    partition_contacts_failed(remote_access_contacts(s->ask->asker->access), &s->at, now_ms);
 	return retry_is_due(&try);
 }
 
@@ -471,8 +472,9 @@ static enum db_err take_head(struct source *s, struct errmsg *em, enum query_cod
 	if (err != DB_OK)
 		return err;
 	if (s->at.partition != 0)
-		remote_access_partition_answered(s->ask->asker->access, &s->at);
-	if (s->at.partition != 0 && status == 401 && remote_access_partition_refused(s->ask->asker->access, &s->at)) {
+		partition_contacts_answered(remote_access_contacts(s->ask->asker->access), &s->at);
+	if (s->at.partition != 0 && status == 401 &&
+	    partition_contacts_refused(remote_access_contacts(s->ask->asker->access), &s->at)) {
 		remote_fetch_free(s->fetch);
 		s->fetch = NULL;
 		return DB_OK;

@@ -110,8 +110,9 @@ static enum query_code end_call(struct relay *r, struct query_error *error)
 	if (why.code != QUERY_NO_MASTER && why.code != QUERY_NOT_FOUND && why.code != QUERY_UNAUTHORIZED)
 		return (*error = why).code;
 	if (why.code == QUERY_UNAUTHORIZED && r->catalog->self != 1)
-		remote_access_partition_refused(access, &r->tries);
-	if (!remote_access_partition_failed(access, &r->tries, clock_mono_ms()) || r->live->has_begun)
+		partition_contacts_refused(remote_access_contacts(access), &r->tries);
+	if (!partition_contacts_failed(remote_access_contacts(access), &r->tries, clock_mono_ms()) ||
+	    r->live->has_begun)
 		return query_error_set(error, QUERY_REMOTE_ERROR, "partition 1: %s", why.message);
 	r->has_ended = false;
 	buf_clear(&r->partial);
@@ -129,7 +130,8 @@ enum query_code relay_poll(struct relay *r, struct query_error *error)
 	if (r->call == NULL && !r->has_ended)
 		r->has_ended = start_call(r, &r->failure) != DB_OK;
 	if (r->events.len > 0 && !r->live->has_begun)
-		remote_access_partition_answered(frontend_get_options(r->live->worker->frontend)->access, &r->tries);
+		partition_contacts_answered(
+		    remote_access_contacts(frontend_get_options(r->live->worker->frontend)->access), &r->tries);
 	if (r->events.len > 0)
 		live_send(r->live, &r->events);
 	if (r->call != NULL && r->is_paused) {

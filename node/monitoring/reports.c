@@ -217,8 +217,9 @@ static enum db_err relay(struct remote_access *access, struct job *job)
 	while ((err = remote_access_partition(access, &to, own_token, &em)) == DB_OK) {
 		remote_access_tls(access, to.address, false, &t.tls);
 		if ((err = http_blocking_run(&client, &t, &em)) == DB_OK)
-			remote_access_partition_answered(access, &to);
-		if (err != DB_IO || t.sent || !remote_access_partition_failed(access, &to, clock_mono_ms()))
+			partition_contacts_answered(remote_access_contacts(access), &to);
+		if (err != DB_IO || t.sent ||
+		    !partition_contacts_failed(remote_access_contacts(access), &to, clock_mono_ms()))
 			break;
 		poll(NULL, 0, RELAY_PAUSE_MS);
 	}

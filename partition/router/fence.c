@@ -15,7 +15,7 @@
 
 void fence_set_at_address(struct frontend *f)
 {
-	remote_access_allow_partitions(f->options.access);
+	partition_contacts_allow(remote_access_contacts(f->options.access));
 	f->fence.is_at_address = true;
 }
 

@@ -260,7 +260,8 @@ static void try_elsewhere(struct step_call *call)
 	struct frontend *f = call->sending.worker->frontend;
 
 	try.is_gone = call->is_silent || call->kind == STEP_KIND_STATUS || call->sending.addresses != NULL;
-	try.may_recover = remote_access_partition_failed(options_of(call)->access, &call->tries, clock_mono_ms());
+	try.may_recover =
+	    partition_contacts_failed(remote_access_contacts(options_of(call)->access), &call->tries, clock_mono_ms());
 	/* The partition may answer other steps at a new address, while the whole feed waits for this one. */
 	try.may_recover &= call->kind != STEP_KIND_FEED || call->tries.failures * PAUSE_MS < REMOTE_PATIENCE_MS;
 	pthread_mutex_lock(&f->mutex);
@@ -288,9 +289,10 @@ static void on_refusal(struct step_call *call)
 		try_elsewhere(call);
 		return;
 	}
-	remote_access_partition_answered(options_of(call)->access, &call->tries);
-	if (call->status == 401 ? remote_access_partition_refused(options_of(call)->access, &call->tries)
-				: lock_wait_note(&call->wait, error, clock_mono_ms()))
+	partition_contacts_answered(remote_access_contacts(options_of(call)->access), &call->tries);
+	if (call->status == 401
+		? partition_contacts_refused(remote_access_contacts(options_of(call)->access), &call->tries)
+		: lock_wait_note(&call->wait, error, clock_mono_ms()))
 		try_step(call);
 	else
 		deliver_error(call);
@@ -330,7 +332,7 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 	} else if (call->status != 200) {
 		on_refusal(call);
 	} else {
-		remote_access_partition_answered(options_of(call)->access, &call->tries);
+		partition_contacts_answered(remote_access_contacts(options_of(call)->access), &call->tries);
 		deliver_bytes(call, &call->body);
 	}
 }

@@ -73,7 +73,8 @@ static void try_again(struct forward *f, const char *why, bool may_have_run)
 				 .is_gone = front_fetch_was_silent(f->fetch), .addresses = f->to.addresses};
 
 	assert(f->stream == NULL); /* The client has received no part of a response. */
-	try.may_recover = remote_access_partition_failed(req->worker->frontend->options.access, &f->to, now_ms);
+	try.may_recover =
+	    partition_contacts_failed(remote_access_contacts(req->worker->frontend->options.access), &f->to, now_ms);
 	req->ship_failures = f->to.failures;
 	req->in_doubt = req->in_doubt || (may_have_run && !forward_is_read(req));
 	try.is_repeatable = !req->in_doubt || req->query->request_id != NULL;
@@ -98,7 +99,8 @@ static void on_refusal(struct forward *f)
 		return;
 	}
 	if (error.code == QUERY_UNAUTHORIZED &&
-	    remote_access_partition_refused(req->worker->frontend->options.access, &f->to) && req->ship_tries == 1) {
+	    partition_contacts_refused(remote_access_contacts(req->worker->frontend->options.access), &f->to) &&
+	    req->ship_tries == 1) {
 		park_request(req);
 		return;
 	}
@@ -110,7 +112,7 @@ static void on_refusal(struct forward *f)
 		try_again(f, error.message, error.outcome_unknown);
 		return;
 	}
-	remote_access_partition_answered(req->worker->frontend->options.access, &f->to);
+	partition_contacts_answered(remote_access_contacts(req->worker->frontend->options.access), &f->to);
 	if (forward_resends_locked(f, &error))
 		return;
 	if (was_spread(req) && f->status >= 500 && error.code != QUERY_TIMEOUT && !error.outcome_unknown)
@@ -125,7 +127,7 @@ static void on_refusal(struct forward *f)
 static void on_end(struct forward *f, enum db_err err, const struct errmsg *em)
 {
 	if (err == DB_OK && f->status == 200) {
-		remote_access_partition_answered(f->req->worker->frontend->options.access, &f->to);
+		partition_contacts_answered(remote_access_contacts(f->req->worker->frontend->options.access), &f->to);
 		put_remote(f);
 	}
 	if (f->stream != NULL || (err == DB_OK && f->status == 200))
