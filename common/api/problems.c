@@ -9,6 +9,7 @@
 #include <sys/param.h>
 
 #include "common/api/known_messages.h"
+#include "common/api/node_facts.h"
 #include "common/base/time_text.h"
 
 #define CERTIFICATE_NOTICE_S (14 * 86400)
@@ -244,15 +245,16 @@ static void check_node(struct pass *p, const struct json *node)
 		report(p, code, "%s is %" PRId64 " s behind", id, lag_s);
 	else if (code != NULL)
 		report(p, code, "%s is %s", id, text_of(node, "state"));
-	if (!is(node, "disk_use", ""))
-		report(p, "disk_filling", "%s: its disk is nearly full: %s", id, text_of(node, "disk_use"));
-	if (json_get_bool(node, "facts_missing"))
+	if (!is(node, fact_key(FACT_DISK_USE), ""))
+		report(p, "disk_filling", "%s: its disk is nearly full: %s", id,
+		       text_of(node, fact_key(FACT_DISK_USE)));
+	if (json_get_bool(node, fact_key(FACT_FACTS_MISSING)))
 		report(p, "node_degraded",
 		       "%s cannot write to run/, so problems of sinks, partitions and certificates are not listed", id);
 	if (!is(node, "unfit", ""))
 		report(p, "node_unfit", "%s: unfit to be master: %s", id, text_of(node, "unfit"));
-	if (!is(node, "unverified", ""))
-		report(p, "node_unverified", "%s serves no queries: %s", id, text_of(node, "unverified"));
+	if (!is(node, fact_key(FACT_UNVERIFIED), ""))
+		report(p, "node_unverified", "%s serves no queries: %s", id, text_of(node, fact_key(FACT_UNVERIFIED)));
 	for (const struct json *v = json_first(json_get(node, "salvage")); v != NULL; v = json_next(v))
 		if (json_as_string(v) != NULL)
 			report(p, "changes_salvaged", "%s: had changes that the cluster lacks, kept in %s", id,
@@ -287,20 +289,20 @@ static bool is_first_with(const struct pass *p, const struct json *node, const c
 
 static void check_trust(struct pass *p, const struct json *node)
 {
-	if (is_first_with(p, node, "wildcard_member"))
+	if (is_first_with(p, node, fact_key(FACT_WILDCARD_MEMBER)))
 		report(p, "member_wildcard", "host %s has accepted a certificate for %s as a member's",
-		       text_of(node, "host"), text_of(node, "wildcard_member"));
-	if (is_first_with(p, node, "token_sent_to"))
+		       text_of(node, "host"), text_of(node, fact_key(FACT_WILDCARD_MEMBER)));
+	if (is_first_with(p, node, fact_key(FACT_TOKEN_SENT_TO)))
 		report(p, "token_exposed", "the first token was sent to %s, which has not joined the group",
-		       text_of(node, "token_sent_to"));
+		       text_of(node, fact_key(FACT_TOKEN_SENT_TO)));
 }
 
 static void check_sink_location(struct pass *p, const struct json *node)
 {
-	if (is_first_with(p, node, "sinks_moved_from"))
+	if (is_first_with(p, node, fact_key(FACT_SINKS_MOVED_FROM)))
 		report(p, "sink_moved",
 		       "the data directory of host %s was copied or moved from %s, and its sinks go on sending",
-		       text_of(node, "host"), text_of(node, "sinks_moved_from"));
+		       text_of(node, "host"), text_of(node, fact_key(FACT_SINKS_MOVED_FROM)));
 }
 
 static int64_t largest_of_nodes(const struct pass *p, const char *key)
@@ -319,9 +321,9 @@ static void check_archive(struct pass *p, const struct json *node)
 	if (!is(node, "archive_error", ""))
 		report(p, "archive_failing", "%s: cannot archive: %s", text_of(node, "id"),
 		       text_of(node, "archive_error"));
-	if (!is(node, "backup_error", ""))
-		report(p, "backup_failing", "backups: %s", text_of(node, "backup_error"));
-	if (hole_lsn > 0 && largest_of_nodes(p, "backup_lsn") < hole_lsn - 1)
+	if (!is(node, fact_key(FACT_BACKUP_ERROR), ""))
+		report(p, "backup_failing", "backups: %s", text_of(node, fact_key(FACT_BACKUP_ERROR)));
+	if (hole_lsn > 0 && largest_of_nodes(p, fact_key(FACT_BACKUP_LSN)) < hole_lsn - 1)
 		report(p, "archive_gap", "the archive has a gap before LSN %" PRId64 ", and no backup follows it",
 		       hole_lsn);
 }
@@ -330,7 +332,8 @@ static void check_archive(struct pass *p, const struct json *node)
 
 static void check_sinks(struct pass *p, const struct json *master)
 {
-	for (const struct json *sink = json_first(json_get(master, "sinks")); sink != NULL; sink = json_next(sink)) {
+	for (const struct json *sink = json_first(json_get(master, fact_key(FACT_SINKS))); sink != NULL;
+	     sink = json_next(sink)) {
 		const char *code = "sink_failing", *error = text_of(sink, "error");
 		int64_t events = json_get_int(sink, "lag_events");
 		char lag[48] = "";
@@ -354,31 +357,35 @@ static void check_sinks(struct pass *p, const struct json *master)
 
 static void check_group(struct pass *p, const struct json *master)
 {
-	for (const struct json *v = json_first(json_get(master, "partitions_away")); v != NULL; v = json_next(v))
+	for (const struct json *v = json_first(json_get(master, fact_key(FACT_PARTITIONS_AWAY))); v != NULL;
+	     v = json_next(v))
 		report(p, "partition_away", "partition %" PRId64 " does not answer, so requests that need it fail",
 		       json_as_int(v));
-	for (const struct json *v = json_first(json_get(master, "partitions_outdated")); v != NULL; v = json_next(v))
+	for (const struct json *v = json_first(json_get(master, fact_key(FACT_PARTITIONS_OUTDATED))); v != NULL;
+	     v = json_next(v))
 		report(p, "partition_outdated",
 		       "partition %" PRId64 " is an old copy that lacks writes, so it serves nothing", json_as_int(v));
-	for (const struct json *v = json_first(json_get(master, "partitions_unarchived")); v != NULL; v = json_next(v))
+	for (const struct json *v = json_first(json_get(master, fact_key(FACT_PARTITIONS_UNARCHIVED))); v != NULL;
+	     v = json_next(v))
 		report(p, "partition_unarchived",
 		       "partitions 1 and %" PRId64 " do not archive to one place, so the group cannot be restored",
 		       json_as_int(v));
-	if (json_get(master, "partition_displaced") != NULL)
+	if (json_get(master, fact_key(FACT_PARTITION_DISPLACED)) != NULL)
 		report(p, "partition_displaced",
 		       "partition %" PRId64 " is not at its recorded address, so it sends nothing to the others",
-		       json_get_int(master, "partition_displaced"));
-	if (!is(master, "unpartitioned", ""))
+		       json_get_int(master, fact_key(FACT_PARTITION_DISPLACED)));
+	if (!is(master, fact_key(FACT_UNPARTITIONED), ""))
 		report(p, "table_unpartitioned",
 		       "a migration has made tables ordinary, with all rows in partition 1: %s",
-		       text_of(master, "unpartitioned"));
-	if (json_get(master, "feed_differs") != NULL)
+		       text_of(master, fact_key(FACT_UNPARTITIONED)));
+	if (json_get(master, fact_key(FACT_FEED_DIFFERS)) != NULL)
 		report(p, "feed_partial", "the change feed is on in only some partitions, so consumers miss changes");
-	if (json_get_int(master, "in_doubt") > 0)
+	if (json_get_int(master, fact_key(FACT_IN_DOUBT)) > 0)
 		report(p, "transactions_in_doubt", "transactions in doubt keep their keys locked: %" PRId64,
-		       json_get_int(master, "in_doubt"));
-	if (message_is(text_of(master, "move"), MESSAGE_MOVE_WAITING))
-		report(p, "move_paused", "the move of rows between partitions is %s", text_of(master, "move"));
+		       json_get_int(master, fact_key(FACT_IN_DOUBT)));
+	if (message_is(text_of(master, fact_key(FACT_MOVE)), MESSAGE_MOVE_WAITING))
+		report(p, "move_paused", "the move of rows between partitions is %s",
+		       text_of(master, fact_key(FACT_MOVE)));
 }
 
 static void check_all(struct pass *p, enum severity severity, const struct json *warning_codes)
@@ -388,16 +395,16 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 	check_cluster(p, warning_codes);
 	for (const struct json *node = json_first(p->nodes); node != NULL; node = json_next(node)) {
 		check_node(p, node);
-		check_certificate(p, node, "certificate_expires_s", "certificate");
-		check_certificate(p, node, "ca_expires_s", "CA certificate");
-		if (json_get(node, "double_quoted_string") != NULL)
+		check_certificate(p, node, fact_key(FACT_CERTIFICATE_EXPIRES_S), "certificate");
+		check_certificate(p, node, fact_key(FACT_CA_EXPIRES_S), "CA certificate");
+		if (json_get(node, fact_key(FACT_DOUBLE_QUOTED_STRING)) != NULL)
 			report(p, "double_quoted_string", "%s has taken an unknown name in double quotes for a string",
 			       text_of(node, "id"));
-		if (!is(node, "bulk_insert_table", ""))
+		if (!is(node, fact_key(FACT_BULK_INSERT_TABLE), ""))
 			report(p, "bulk_insert_ids",
 			       "an INSERT without RETURNING has generated several ids of the partitioned table \"%s\", "
 			       "and these are not consecutive",
-			       text_of(node, "bulk_insert_table"));
+			       text_of(node, fact_key(FACT_BULK_INSERT_TABLE)));
 		check_trust(p, node);
 		check_sink_location(p, node);
 		check_archive(p, node);
@@ -407,7 +414,7 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 		}
 	}
 	check_versions(p);
-	if (largest_of_nodes(p, "partial_backup_us") > largest_of_nodes(p, "group_backup_us"))
+	if (largest_of_nodes(p, fact_key(FACT_PARTIAL_BACKUP_US)) > largest_of_nodes(p, fact_key(FACT_GROUP_BACKUP_US)))
 		report(p, "backup_partial", "the newest backup has only this partition's rows");
 }
 

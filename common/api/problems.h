@@ -11,9 +11,6 @@
 
 #include "common/json/json.h"
 
-/* The file in which a node tells its supervisor what heartbeats do not carry (node/monitoring/facts.h). */
-#define PROBLEMS_FACTS_PATH "run/%s.facts"
-
 /* Adds the arrays "problems", critical ones first, and "notices", unless status has them. Whoever receives a status
  * calls this too, because the supervisor may be of an older release. Any key may be missing. now_us is the wall clock.
  * warning_codes has the code of each of the "warnings"; only the supervisor knows them, and others pass NULL. */

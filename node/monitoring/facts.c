@@ -6,7 +6,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "common/api/problems.h"
+#include "common/api/node_facts.h"
 #include "common/auth/tls.h"
 #include "common/auth/tls_members.h"
 #include "common/auth/token_exposure.h"
@@ -32,7 +32,7 @@ static void add_sinks(struct json *to, struct facts *f, struct errmsg *em)
 	if (f->db != NULL || store_open_reader(f->env->own.store, &f->db, em) == DB_OK)
 		rows = sinks_describe(f->env->sinks, f->db, em);
 	if (json_first(rows) != NULL)
-		json_add(to, "sinks", rows);
+		json_add(to, fact_key(FACT_SINKS), rows);
 	else
 		json_free(rows);
 }
@@ -47,7 +47,7 @@ static void add_sink_location(struct json *to, const struct node_env *env, struc
 	if (sink_location_check(env->config.name, former, &failure) != DB_OK)
 		*em = failure;
 	else if (former[0] != '\0')
-		json_add_string(to, "sinks_moved_from", former);
+		json_add_string(to, fact_key(FACT_SINKS_MOVED_FROM), former);
 }
 
 static void add_partitions(struct json *to, const char *name, struct partition_set set)
@@ -71,7 +71,7 @@ static void add_unpartitioned(struct json *to, sqlite3 *db, struct errmsg *em)
 				       "SELECT substr(group_concat(name, ', '), 1, 200) FROM " FORMER_TABLES
 				       " WHERE is_refilled AND name NOT IN (SELECT name FROM _grizzly_tables)");
 	if (names != NULL)
-		json_add_string(to, "unpartitioned", names);
+		json_add_string(to, fact_key(FACT_UNPARTITIONED), names);
 	if (rc != SQLITE_OK)
 		errmsg_set(em, DB_IO, "cannot read the catalog: %s", sqlite3_errstr(rc));
 	sqlite3_free(names);
@@ -81,7 +81,7 @@ static void add_bulk_insert(struct json *to, struct frontend *frontend)
 {
 	pthread_mutex_lock(&frontend->mutex);
 	if (frontend->bulk_insert_table[0] != '\0')
-		json_add_string(to, "bulk_insert_table", frontend->bulk_insert_table);
+		json_add_string(to, fact_key(FACT_BULK_INSERT_TABLE), frontend->bulk_insert_table);
 	pthread_mutex_unlock(&frontend->mutex);
 }
 
@@ -94,20 +94,20 @@ static void add_group(struct json *to, struct frontend *frontend)
 	pthread_mutex_lock(&frontend->mutex);
 	away = frontend->partitions_away;
 	outdated = frontend->partitions_outdated;
-	add_partitions(to, "feed_differs", frontend->feed_differs);
-	add_partitions(to, "partitions_unarchived", frontend->partitions_unarchived);
+	add_partitions(to, fact_key(FACT_FEED_DIFFERS), frontend->feed_differs);
+	add_partitions(to, fact_key(FACT_PARTITIONS_UNARCHIVED), frontend->partitions_unarchived);
 	pthread_mutex_unlock(&frontend->mutex);
 	if (frontend->fence.witness != 0)
 		partition_set_add(&outdated, frontend->fence.self);
 	else if (fence_state(frontend) != NULL)
-		json_add_int(to, "partition_displaced", frontend->fence.self);
-	add_partitions(to, "partitions_away", away);
-	add_partitions(to, "partitions_outdated", outdated);
+		json_add_int(to, fact_key(FACT_PARTITION_DISPLACED), frontend->fence.self);
+	add_partitions(to, fact_key(FACT_PARTITIONS_AWAY), away);
+	add_partitions(to, fact_key(FACT_PARTITIONS_OUTDATED), outdated);
 	if (in_doubt > 0)
-		json_add_int(to, "in_doubt", in_doubt);
+		json_add_int(to, fact_key(FACT_IN_DOUBT), in_doubt);
 	mover_get_status(frontend->mover, &mover);
 	if (mover.progress[0] != '\0')
-		json_add_string(to, "move", mover.progress);
+		json_add_string(to, fact_key(FACT_MOVE), mover.progress);
 }
 
 /* After an error the address counts as a stranger's, so its record stays. */
@@ -133,7 +133,7 @@ static void add_exposure(struct json *to, struct facts *f, struct errmsg *em)
 		errmsg_set(em, DB_NOMEM, "out of memory");
 	if (addresses.len > 0) {
 		snprintf(shown, sizeof(shown), "%.*s", (int)addresses.len, (const char *)addresses.data);
-		json_add_string(to, "token_sent_to", shown);
+		json_add_string(to, fact_key(FACT_TOKEN_SENT_TO), shown);
 	}
 	buf_fini(&addresses);
 }
@@ -155,7 +155,7 @@ static void add_disk_use(struct json *to, struct facts *f)
 		f->room_ms = clock_mono_ms();
 	} else if (clock_mono_ms() - f->room_ms >= FILLING_MS) {
 		disk_use_describe(f->env, text);
-		json_add_string(to, "disk_use", text);
+		json_add_string(to, fact_key(FACT_DISK_USE), text);
 	}
 }
 
@@ -170,22 +170,22 @@ static char *gather(struct facts *f, struct errmsg *em)
 
 	json_add_int(facts, "pid", getpid());
 	if (env->tls != NULL) {
-		json_add_int(facts, "certificate_expires_s", tls_server_expires_s(env->tls));
-		json_add_int(facts, "ca_expires_s", tls_server_ca_expires_s(env->tls));
+		json_add_int(facts, fact_key(FACT_CERTIFICATE_EXPIRES_S), tls_server_expires_s(env->tls));
+		json_add_int(facts, fact_key(FACT_CA_EXPIRES_S), tls_server_ca_expires_s(env->tls));
 		if (tls_members_get_wildcard(mesh_tls(env->mesh), wildcard))
-			json_add_string(facts, "wildcard_member", wildcard);
+			json_add_string(facts, fact_key(FACT_WILDCARD_MEMBER), wildcard);
 	}
-	add_backup(facts, f, "backup_lsn", backups_sent_lsn(env->backups));
-	add_backup(facts, f, "group_backup_us", backups_sent_us(env->backups, false));
-	add_backup(facts, f, "partial_backup_us", backups_sent_us(env->backups, true));
+	add_backup(facts, f, fact_key(FACT_BACKUP_LSN), backups_sent_lsn(env->backups));
+	add_backup(facts, f, fact_key(FACT_GROUP_BACKUP_US), backups_sent_us(env->backups, false));
+	add_backup(facts, f, fact_key(FACT_PARTIAL_BACKUP_US), backups_sent_us(env->backups, true));
 	if (atomic_load(&env->double_quotes.logged_ms) != 0)
-		json_add_bool(facts, "double_quoted_string", true);
+		json_add_bool(facts, fact_key(FACT_DOUBLE_QUOTED_STRING), true);
 	add_bulk_insert(facts, env->frontend);
 	add_disk_use(facts, f);
 	add_exposure(facts, f, em);
 	add_sink_location(facts, env, em);
 	if (fence_has_waited(env->frontend, FENCE_OVERDUE_MS, wait, sizeof(wait)))
-		json_add_string(facts, "unverified", wait);
+		json_add_string(facts, fact_key(FACT_UNVERIFIED), wait);
 	roles_get_view(env->roles, &view);
 	if (view.role == WIRE_ROLE_MASTER && view.ready) {
 		add_sinks(facts, f, em);
@@ -226,7 +226,7 @@ void facts_publish(struct facts *f)
 void facts_init(struct facts *f, const struct node_env *env)
 {
 	*f = (struct facts){.env = env, .room_ms = clock_mono_ms()};
-	snprintf(f->path, sizeof(f->path), PROBLEMS_FACTS_PATH, env->options.id);
+	snprintf(f->path, sizeof(f->path), NODE_FACTS_PATH, env->options.id);
 	if (json_load(&f->former, f->path, NULL) != DB_OK)
 		f->former = NULL;
 }

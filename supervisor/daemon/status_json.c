@@ -10,6 +10,7 @@
 
 #include "config.h"
 
+#include "common/api/node_facts.h"
 #include "common/api/problems.h"
 #include "common/archive/round_state.h"
 #include "common/auth/tls_members.h"
@@ -164,16 +165,12 @@ static const struct json *look_at(struct cluster_node_view *v, const struct supe
 
 static void copy_facts(struct json *to, const struct json *from)
 {
-	static const char *const keys[] = {
-	    "group_backup_us",       "partial_backup_us", "wildcard_member", "token_sent_to", "sinks_moved_from",
-	    "certificate_expires_s", "backup_lsn", "backup_age_s", "backup_error", "sinks",
-	    "partitions_outdated",   "partition_displaced", "unpartitioned", "feed_differs",
-	    "partitions_unarchived", "double_quoted_string", "unverified", "disk_use", "bulk_insert_table",
-	    "partitions_away",       "in_doubt",   "move",         "ca_expires_s", "facts_missing"};
+	for (enum node_fact fact = 0; fact < FACT_COUNT; fact++) {
+		const char *key = fact_key(fact);
 
-	for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
-		if (json_get(from, keys[i]) != NULL && json_get(to, keys[i]) == NULL)
-			json_add(to, keys[i], json_copy(json_get(from, keys[i])));
+		if (json_get(from, key) != NULL && json_get(to, key) == NULL)
+			json_add(to, key, json_copy(json_get(from, key)));
+	}
 }
 
 /* Adds the state of the backups and the node's facts (node/monitoring/facts.h). Only its own host has them. */
@@ -185,15 +182,15 @@ static void add_own_facts(struct json *to, const struct cluster_node_view *v, co
 	char path[64];
 
 	if (v->status.role == WIRE_ROLE_MASTER && config->archive.url[0] != '\0' && round_state_read(&last)) {
-		add_known(to, "backup_lsn", last.backup_us > 0, last.lsn);
-		add_known(to, "backup_age_s", last.backup_us > 0, round_state_age_s(last.backup_us));
-		add_text(to, "backup_error", last.error);
+		add_known(to, fact_key(FACT_BACKUP_LSN), last.backup_us > 0, last.lsn);
+		add_known(to, fact_key(FACT_BACKUP_AGE_S), last.backup_us > 0, round_state_age_s(last.backup_us));
+		add_text(to, fact_key(FACT_BACKUP_ERROR), last.error);
 	}
-	snprintf(path, sizeof(path), PROBLEMS_FACTS_PATH, json_get_string_or(to, "id", ""));
+	snprintf(path, sizeof(path), NODE_FACTS_PATH, json_get_string_or(to, "id", ""));
 	if (json_load(&facts, path, NULL) == DB_OK && json_get_int(facts, "pid") == (int64_t)v->status.pid)
 		copy_facts(to, facts);
 	else if (v->answered && stat(path, &st) == 0 && st.st_size == 0)
-		json_add_bool(to, "facts_missing", true);
+		json_add_bool(to, fact_key(FACT_FACTS_MISSING), true);
 	json_free(facts);
 }
 
@@ -202,8 +199,9 @@ static void add_wildcard(struct json *to, const struct supervisor_env *env)
 {
 	char name[CONFIG_NAME_MAX];
 
-	if (json_get(to, "wildcard_member") == NULL && tls_members_get_wildcard(peers_tls(env->peers), name))
-		json_add_string(to, "wildcard_member", name);
+	if (json_get(to, fact_key(FACT_WILDCARD_MEMBER)) == NULL &&
+	    tls_members_get_wildcard(peers_tls(env->peers), name))
+		json_add_string(to, fact_key(FACT_WILDCARD_MEMBER), name);
 }
 
 static struct json *node_to_json(const struct supervisor_env *env, uint64_t now_ms, unsigned n)

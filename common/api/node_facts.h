@@ -1,0 +1,57 @@
+/*
+ * node_facts.h - the keys under which a node in `status --json` has the facts that heartbeats do not carry.
+ *
+ * The node writes them (node/monitoring/facts.h), the supervisors pass them on, and problems.c reads them. A missing key
+ * means that all is well, so a misspelled one would hide a problem; all three therefore take the keys from this list.
+ * Hosts of other releases and users' scripts read them too: add, never rename.
+ */
+#ifndef GRIZZLY_COMMON_API_NODE_FACTS_H
+#define GRIZZLY_COMMON_API_NODE_FACTS_H
+
+#define NODE_FACTS_PATH "run/%s.facts" /* of the node with that id */
+
+#define NODE_FACT_LIST(X)                                                                                              \
+	X(FACT_GROUP_BACKUP_US, "group_backup_us")                                                                     \
+	X(FACT_PARTIAL_BACKUP_US, "partial_backup_us")                                                                 \
+	X(FACT_WILDCARD_MEMBER, "wildcard_member")                                                                     \
+	X(FACT_TOKEN_SENT_TO, "token_sent_to")                                                                         \
+	X(FACT_SINKS_MOVED_FROM, "sinks_moved_from")                                                                   \
+	X(FACT_CERTIFICATE_EXPIRES_S, "certificate_expires_s")                                                         \
+	X(FACT_BACKUP_LSN, "backup_lsn")                                                                               \
+	X(FACT_BACKUP_AGE_S, "backup_age_s")                                                                           \
+	X(FACT_BACKUP_ERROR, "backup_error")                                                                           \
+	X(FACT_SINKS, "sinks")                                                                                         \
+	X(FACT_PARTITIONS_OUTDATED, "partitions_outdated")                                                             \
+	X(FACT_PARTITION_DISPLACED, "partition_displaced")                                                             \
+	X(FACT_UNPARTITIONED, "unpartitioned")                                                                         \
+	X(FACT_FEED_DIFFERS, "feed_differs")                                                                           \
+	X(FACT_PARTITIONS_UNARCHIVED, "partitions_unarchived")                                                         \
+	X(FACT_DOUBLE_QUOTED_STRING, "double_quoted_string")                                                           \
+	X(FACT_UNVERIFIED, "unverified")                                                                               \
+	X(FACT_DISK_USE, "disk_use")                                                                                   \
+	X(FACT_BULK_INSERT_TABLE, "bulk_insert_table")                                                                 \
+	X(FACT_PARTITIONS_AWAY, "partitions_away")                                                                     \
+	X(FACT_IN_DOUBT, "in_doubt")                                                                                   \
+	X(FACT_MOVE, "move")                                                                                           \
+	X(FACT_CA_EXPIRES_S, "ca_expires_s")                                                                           \
+	X(FACT_FACTS_MISSING, "facts_missing")
+
+enum node_fact {
+#define X(fact, key) fact,
+	NODE_FACT_LIST(X)
+#undef X
+	    FACT_COUNT
+};
+
+static inline const char *fact_key(enum node_fact fact)
+{
+	static const char *const keys[FACT_COUNT] = {
+#define X(fact, key) [fact] = key,
+	    NODE_FACT_LIST(X)
+#undef X
+	};
+
+	return keys[fact];
+}
+
+#endif
