@@ -30,31 +30,6 @@
 
 #define TRIM_BYTES (128 << 10) /* Merging takes 7 times the size of the rows, which each worker would keep. */
 
-/* A request has a part on each node that it has passed. The last one that is no step executes it. */
-static const char select_queries[] =
-    "WITH parts AS MATERIALIZED (SELECT value AS v, value->>'id' AS id FROM json_each(?1)), "
-    "last AS (SELECT id, v, max(v->>'depth') FROM parts WHERE v->>'sql' NOT NULL GROUP BY id), "
-    "whole AS MATERIALIZED (SELECT id, coalesce(max(v->>'txn'), id) AS shown, max(v->>'ms') AS ms, "
-    "  max(v->>'attempt') AS attempt, max(v->>'holder') AS holder, max(v->>'writer') AS writer "
-    "  FROM parts GROUP BY id), "
-    "names(name, shown) AS MATERIALIZED (SELECT id, shown FROM whole UNION SELECT shown, shown FROM whole "
-    "  UNION SELECT attempt, shown FROM whole) "
-    "SELECT q.shown AS id, v->>'node' AS node, v->>'token' AS token, "
-    "  iif(v->>'state' = 'running' AND coalesce(holder, writer) NOT NULL, 'waiting', v->>'state') AS state, "
-    "  ms AS elapsed_ms, nullif(coalesce(h.shown, w.shown), q.shown) AS blocked_by, v->>'sql' AS sql, "
-    "  nullif(v->>'partition', 0) AS partition, v->>'request_id' AS request_id, v->>'waiting_for' AS waiting_for "
-    "FROM last JOIN whole q USING (id) LEFT JOIN names h ON h.name = holder LEFT JOIN names w ON w.name = writer "
-    "UNION ALL SELECT NULL, nullif(v->>'node', ''), NULL, 'not responding', NULL, NULL, NULL, "
-    "  nullif(v->>'partition', 0), NULL, NULL FROM parts WHERE id IS NULL ORDER BY elapsed_ms DESC";
-
-static const char select_statements[] =
-    "SELECT max(value->>1) AS sql, sum(value->>2) AS calls, sum(value->>3) / 1e3 AS total_ms, "
-    "max(value->>4) / 1e3 AS max_ms, sum(value->>5) AS rows, sum(value->>6) AS errors, sum(value->>7) AS conflicts, "
-    "sum(value->>8) AS full_scan_rows, coalesce(sum(value->>9), 0) AS vm_steps "
-    "FROM json_each(?1) GROUP BY value->>0 HAVING sql <> '' ORDER BY 3 DESC";
-
-static const char select_not_reset[] = "SELECT value->>0 AS not_reset FROM json_each(?1)";
-
 static const struct {
 	enum query_code code;
 	const char *message;
@@ -142,7 +117,7 @@ static void reply_to_reset(struct inquiry *q, const char *warning)
 	if (warning[0] == '\0')
 		show_message(q->req, "the statement statistics were reset");
 	else
-		reply_with_rows(q, select_not_reset, warning);
+		reply_with_rows(q, activity_rows_select_not_reset, warning);
 }
 
 static void respond(struct inquiry *q)
@@ -160,7 +135,9 @@ static void respond(struct inquiry *q)
 	} else if (q->statement.kind == ADMIN_RESET_STATEMENTS) {
 		reply_to_reset(q, warning);
 	} else {
-		reply_with_rows(q, q->statement.kind == ADMIN_SHOW_QUERIES ? select_queries : select_statements,
+		reply_with_rows(q,
+				q->statement.kind == ADMIN_SHOW_QUERIES ? activity_rows_select_queries
+									: activity_rows_select_statements,
 				warning);
 	}
 	q->req = NULL;
@@ -196,9 +173,9 @@ static void add_silent(struct inquiry *q, unsigned partition, const char *node)
 		snprintf(name, sizeof(name), "%s", node);
 	buf_printf(&q->silent, ", %s", name);
 	if (q->statement.kind == ADMIN_SHOW_QUERIES)
-		buf_printf(&q->rows, "{\"node\":\"%s\",\"partition\":%u},", node, partition);
+		activity_rows_put_silent_node(&q->rows, (struct node_place){node, partition});
 	else
-		buf_printf(&q->rows, "[\"%s\",\"-- no response from %s\",0,0,0,0,0,0,0],", name, name);
+		activity_rows_put_silent_form(&q->rows, name);
 }
 
 static void take_reply(struct inquiry *q, unsigned partition, const char *node, struct rd in)
@@ -332,9 +309,8 @@ void queries_look_after(struct front_worker *w)
 
 static void answer_here(struct inquiry *q, struct front_worker *w)
 {
-	char place[96];
+	const struct node_place place = {w->frontend->options.node_id, q->partition};
 
-	snprintf(place, sizeof(place), "\"node\":\"%s\",\"partition\":%u", w->frontend->options.node_id, q->partition);
 	if (q->statement.kind == ADMIN_SHOW_QUERIES) {
 		activities_put_queries(w->frontend->activities, place, &q->rows);
 		streams_put_queries(w->frontend->streams, place, &q->rows);

@@ -387,26 +387,22 @@ enum cancel_result activities_cancel(struct activities *all, uint64_t id, bool i
 
 /* ---- rows */
 
-static void put_id(struct buf *out, const char *key, uint64_t id)
-{
-	if (id != 0)
-		buf_printf(out, ",\"%s\":\"%016" PRIx64 "\"", key, id);
-}
+#define JOINED_SQL_SIZE (ACTIVITY_SQL_MAX + sizeof("…"))
 
-static void put_sql(struct buf *out, const struct activity *a)
+static const char *join_sql(const struct activity *a, char sql[JOINED_SQL_SIZE])
 {
-	char sql[ACTIVITY_SQL_MAX + sizeof("…")] = "";
 	size_t len = 0;
 
+	sql[0] = '\0';
 	for (size_t i = 0; i < a->statement_count && a->statements[i].sql != NULL && len < ACTIVITY_SQL_MAX; i++)
-		len += (size_t)snprintf(sql + len, sizeof(sql) - len, "%s%.*s", i > 0 ? "; " : "",
-					(int)MIN(a->statements[i].sql_len, sizeof(sql)), a->statements[i].sql);
+		len += (size_t)snprintf(sql + len, JOINED_SQL_SIZE - len, "%s%.*s", i > 0 ? "; " : "",
+					(int)MIN(a->statements[i].sql_len, JOINED_SQL_SIZE), a->statements[i].sql);
 	if (len >= ACTIVITY_SQL_MAX)
 		strcpy(sql + text_utf8_valid_len(sql, ACTIVITY_SQL_MAX), "…");
-	json_put_member(out, "sql", sql);
+	return sql;
 }
 
-void activity_put_query(const struct activity *a, const char *place, struct buf *out)
+void activity_put_query(const struct activity *a, struct node_place place, struct buf *out)
 {
 	const enum activity_state state = a->state;
 	const char *name = state == ACTIVITY_COMMITTING ? "committing"
@@ -414,26 +410,27 @@ void activity_put_query(const struct activity *a, const char *place, struct buf 
 			   : state == ACTIVITY_IDLE     ? "idle in transaction"
 			   : state >= ACTIVITY_WAITING  ? "waiting"
 							: "running";
+	char sql[JOINED_SQL_SIZE];
+	struct query_row row = {.place = place,
+				.state = name,
+				.depth = a->depth,
+				.elapsed_ms = (clock_mono_us() - a->started_us) / 1000,
+				.id = a->id,
+				.transaction = a->transaction,
+				.attempt = a->attempt,
+				.awaits_client = a->awaits_client,
+				.token = a->token[0] != '\0' ? a->token : "(first)",
+				.request_id = a->request_id,
+				.sql = a->is_step ? NULL : join_sql(a, sql)};
 
-	buf_printf(out, "{%s,\"state\":\"%s\",\"depth\":%u,\"ms\":%" PRIu64, place, name, a->depth,
-		   (clock_mono_us() - a->started_us) / 1000);
-	put_id(out, "id", a->id);
-	put_id(out, "txn", a->transaction);
-	put_id(out, "attempt", a->attempt);
 	if (state == ACTIVITY_AWAITS_KEYS || state == ACTIVITY_AWAITS_LOCK)
-		put_id(out, "holder", state == ACTIVITY_AWAITS_KEYS ? a->awaited : a->shard->all->lock_holder);
+		row.holder = state == ACTIVITY_AWAITS_KEYS ? a->awaited : a->shard->all->lock_holder;
 	if (state == ACTIVITY_AWAITS_WRITER || state == ACTIVITY_AWAITS_LOCK)
-		put_id(out, "writer", a->shard->all->writer);
-	if (a->awaits_client)
-		json_put_member(out, "waiting_for", "client");
-	json_put_member(out, "token", a->token[0] != '\0' ? a->token : "(first)");
-	json_put_member(out, "request_id", a->request_id);
-	if (!a->is_step)
-		put_sql(out, a);
-	buf_puts(out, "},");
+		row.writer = a->shard->all->writer;
+	activity_rows_put_query(out, &row);
 }
 
-void activities_put_queries(struct activities *all, const char *place, struct buf *out)
+void activities_put_queries(struct activities *all, struct node_place place, struct buf *out)
 {
 	const struct activity *a;
 

@@ -15,6 +15,7 @@
 
 #include <sys/queue.h>
 
+#include "common/api/activity_rows.h"
 #include "common/api/request.h"
 #include "common/api/work.h"
 #include "common/auth/token_file.h"
@@ -104,9 +105,9 @@ struct activity {
 struct activities *activities_create(unsigned shard_count); /* NULL: memory is short */
 void activities_free(struct activities *all);               /* NULL is fine */
 struct activity_shard *activities_next_shard(struct activities *all);
-/* These append JSON values, each with a comma. place: members for each object, which name this node. */
-void activities_put_queries(struct activities *all, const char *place, struct buf *out);
-void activity_put_query(const struct activity *a, const char *place, struct buf *out);
+/* These append the rows of activity_rows.h. place is that of this node. */
+void activities_put_queries(struct activities *all, struct node_place place, struct buf *out);
+void activity_put_query(const struct activity *a, struct node_place place, struct buf *out);
 void activities_put_statements(struct activities *all, struct buf *out);
 void activities_reset_statements(struct activities *all);
 /* Stops the request or transaction with this id. Call it again while it returns CANCEL_PENDING. Steps should be

@@ -1,12 +1,11 @@
 /* statement_stats.c - see statement_stats.h. */
 #include "common/api/statement_stats.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <xxhash.h>
 
-#include "common/api/answer.h"
+#include "common/api/activity_rows.h"
 #include "common/sql/form.h"
 #include "common/sql/lexer.h"
 
@@ -131,16 +130,9 @@ void stats_flush(struct stats_cache *c)
 void stats_put_rows(struct statement_stats *table, struct buf *out)
 {
 	pthread_mutex_lock(&table->mutex);
-	for (const struct form_totals *f = table->forms; f < table->forms + STATS_FORMS; f++) {
-		if (f->hash == 0)
-			continue;
-		buf_printf(out, "[%" PRId64 ",", (int64_t)f->hash);
-		json_put_string(out, f->sql, f->sql_len);
-		buf_printf(out,
-			   ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64 ",%" PRIu64
-			   ",%" PRIu64 "],",
-			   f->calls, f->total_us, f->max_us, f->rows, f->errors, f->conflicts, f->scanned, f->vm_steps);
-	}
+	for (const struct form_totals *f = table->forms; f < table->forms + STATS_FORMS; f++)
+		if (f->hash != 0)
+			activity_rows_put_form(out, f);
 	pthread_mutex_unlock(&table->mutex);
 }
 

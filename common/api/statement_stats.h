@@ -41,7 +41,7 @@ struct stats_cache {
 /* Adds the numbers to the form of sql; if that is NULL, to the form call->hash. */
 void stats_add(struct stats_cache *c, const char *sql, size_t len, const struct form_totals *call);
 void stats_flush(struct stats_cache *c); /* moves all its forms to the table */
-/* Appends a JSON array and a comma for each form that has been flushed, with its hash, text and totals. */
+/* Appends a row of activity_rows.h for each form that has been flushed. */
 void stats_put_rows(struct statement_stats *table, struct buf *out);
 void stats_clear(struct statement_stats *table);
 void stats_fini(struct statement_stats *table);

@@ -233,7 +233,7 @@ void streams_describe(struct client_stream *s, const struct activity *a, bool ha
 	}
 }
 
-void streams_put_queries(struct streams *t, const char *place, struct buf *out)
+void streams_put_queries(struct streams *t, struct node_place place, struct buf *out)
 {
 	const struct client_stream *s;
 

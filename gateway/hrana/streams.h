@@ -76,7 +76,7 @@ void streams_sweep(struct streams *t, uint64_t keep_lsn);
 /* Updates s->listing from a request that ends in a transaction, which it may have begun. */
 void streams_describe(struct client_stream *s, const struct activity *a, bool has_begun);
 /* As activities_put_queries(), for the idle transactions. */
-void streams_put_queries(struct streams *t, const char *place, struct buf *out);
+void streams_put_queries(struct streams *t, struct node_place place, struct buf *out);
 /* Undoes the idle transaction that is listed with this id, on w's thread. */
 enum cancel_result streams_cancel(struct streams *t, uint64_t query_id, struct front_worker *w);
 
