@@ -2,7 +2,7 @@
  * key.h - the hash of a partition key. Its top 12 bits are the key's bucket.
  *
  * The hash is XXH3-64 of a type byte and the value as it is stored. A REAL that equals an integer counts as that
- * integer. A text is cut at its first NUL, loses its trailing spaces, and has its ASCII letters in lower case. So
+ * integer. A text ends at its first NUL, loses its trailing spaces, and has its ASCII letters in lower case. So
  * values that are equal under BINARY, NOCASE or RTRIM have the same hash. Stored rows depend on it: it must never
  * change.
  */

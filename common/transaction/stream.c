@@ -176,7 +176,7 @@ bool stream_run_needs_stream(const struct stream_run *run)
 	       (run->at.state.txn != TXN_NONE || run->stream->stored.count > 0 || run->stream->temporaries.len > 0);
 }
 
-void stream_run_cut_short(struct stream_run *run)
+void stream_run_end_early(struct stream_run *run)
 {
 	if (run->next != PLACE_FAILED || run->at.step + 2 != run->pipeline->step_count ||
 	    activity_is_cancelled(run->options.activity))
@@ -211,7 +211,7 @@ static void redirect(struct segment *g, const struct txn_log_mark *before)
 	if (g->is_over_budget) /* the budget may have ended while the schema was read */
 		statement_cache_forget_old_schema(g->on.conn->cache);
 	if (g->place == PLACE_PRIVATE && (g->is_over_budget || is_long)) {
-		txn_log_cut(g->log, before);
+		txn_log_truncate(g->log, before);
 		run_go_back(run, &run->start);
 		run->next = PLACE_LOCK;
 	} else if (g->is_over_budget && run_go_back(run, &run->at)) {

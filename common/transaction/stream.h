@@ -166,7 +166,7 @@ bool stream_run_needs_stream(const struct stream_run *run);
 
 /* Ends a cursor's run that has failed in its last statement because the client wants no more rows. The stream stays,
  * and its transaction can go on reading. */
-void stream_run_cut_short(struct stream_run *run);
+void stream_run_end_early(struct stream_run *run);
 
 /* A segment in PLACE_READER, or with a sink and a flag in PLACE_SLOW_READER. */
 void stream_run_read(struct stream_run *run, struct query_conn *c, const struct query_sink *sink,

@@ -133,7 +133,7 @@ bool txn_log_add(struct txn_log *log, const struct execution *x, uint64_t ops)
 	return true;
 }
 
-void txn_log_cut(struct txn_log *log, const struct txn_log_mark *mark)
+void txn_log_truncate(struct txn_log *log, const struct txn_log_mark *mark)
 {
 	struct txn_entry **link = mark->last != NULL ? &mark->last->next : &log->first, *e;
 
@@ -148,7 +148,7 @@ void txn_log_cut(struct txn_log *log, const struct txn_log_mark *mark)
 
 void txn_log_clear(struct txn_log *log)
 {
-	txn_log_cut(log, &(struct txn_log_mark){0});
+	txn_log_truncate(log, &(struct txn_log_mark){0});
 	rowid_holds_release(&log->rowids);
 }
 

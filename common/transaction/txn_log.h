@@ -57,7 +57,7 @@ struct txn_log {
 /* Appends a copy of a statement that has run with x->random, at the cost of ops. False: there is no room for a
  * statement that has an effect, and the transaction cannot go on from this log. */
 bool txn_log_add(struct txn_log *log, const struct execution *x, uint64_t ops);
-void txn_log_cut(struct txn_log *log, const struct txn_log_mark *mark);
+void txn_log_truncate(struct txn_log *log, const struct txn_log_mark *mark);
 void txn_log_clear(struct txn_log *log);
 bool txn_log_is_short(const struct txn_log *log);
 /* Whether a concurrent transaction may continue without the write lock. */

@@ -166,7 +166,7 @@ static void on_read(struct slow_fill *fill)
 	log_set_request_id(h->req->query->trace_id);
 	/* Programs drop a cursor when they have seen enough of it, and go on with its baton. */
 	if (pipeline_is_cursor(&h->pipeline) && h->has_sent && atomic_load(http_stream_gone(h->reply)))
-		stream_run_cut_short(&h->run);
+		stream_run_end_early(&h->run);
 	if (t->fill.error.code == QUERY_OK)
 		hrana_go_on(h);
 	else

@@ -238,7 +238,7 @@ static void write_locally(struct step_call *call, const struct roles_view *view)
 
 /* ---- HTTP */
 
-/* A try that the deadline has cut short says less than the failure before it. */
+/* A try that the deadline has interrupted says less than the failure before it. */
 static void note_failure(struct step_call *call, enum db_err err, const struct errmsg *em)
 {
 	if (err != DB_TIMEOUT || call->tries.failures == 0 || call->error.code == QUERY_CONFLICT)

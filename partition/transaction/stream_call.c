@@ -87,7 +87,7 @@ static void finish(struct stream_call *c, const struct query_error *error, bool 
 	if (ends && c->t != NULL && error != NULL && error->code == QUERY_CONFLICT && !error->outcome_unknown)
 		stream_run_repeat(&h->run);
 	if (pipeline_is_cursor(&h->pipeline) && h->has_sent && atomic_load(http_stream_gone(h->reply)))
-		stream_run_cut_short(&h->run);
+		stream_run_end_early(&h->run);
 	free_call(c);
 	hrana_go_on(h);
 }

@@ -139,7 +139,7 @@ static void succeed(struct group_txn *t)
 
 static void rewind_operation(struct group_txn *t)
 {
-	txn_cut(t, t->op.start);
+	txn_truncate(t, t->op.start);
 	statement_plan_free(t->op.plan);
 	t->op.plan = NULL;
 	t->op.walk = (struct plan_walk){.request = t->op.request};
@@ -231,7 +231,7 @@ static void on_request_error(struct group_txn *t)
 		   (failed > 0 || (t->op.error.code == QUERY_CONSTRAINT && t->op.index > 1))) {
 		while (failed >= 0 && count > 0 && (int)t->entries[count - 1].s.index >= failed)
 			count--;
-		txn_cut(t, count);
+		txn_truncate(t, count);
 		pending = txn_pending(t, txn_any_partition(t));
 	}
 	if (partition_set_count(pending) == 0) {
@@ -290,7 +290,7 @@ static void on_statement_error(struct group_txn *t)
 		if (has_run)
 			txn_keep_failure(t, t->commit.culprit);
 		else
-			txn_cut(t, source_has_failed ? t->op.start + 1 : t->op.start);
+			txn_truncate(t, source_has_failed ? t->op.start + 1 : t->op.start);
 		as_query_explain_or_fail(s->sql, s->sql_len, &t->op.error);
 	}
 	if (has_run)
@@ -450,7 +450,7 @@ void group_txn_leave_to_cut(struct group_txn *t, struct front_worker *worker, bo
 {
 	assert(t->state == ROUTER_IDLE);
 	if (undoes)
-		txn_cut(t, t->op.start);
+		txn_truncate(t, t->op.start);
 	txn_outdate_connections(t, worker);
 }
 

@@ -114,7 +114,7 @@ static void forget_effects(struct group_txn *t, size_t mark)
 	}
 }
 
-void txn_cut(struct group_txn *t, size_t mark)
+void txn_truncate(struct group_txn *t, size_t mark)
 {
 	assert(txn_commit_is_idle(&t->commit));            /* transaction.c (4) */
 	assert(t->op.call == NULL || mark >= t->op.start); /* transaction.c (5) */

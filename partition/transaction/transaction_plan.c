@@ -339,7 +339,7 @@ static enum query_code add_source(struct source *source, struct planner *planner
 	if (source->is_private) {
 		if (run_source(source, planner, plan) == QUERY_OK)
 			return QUERY_OK;
-		txn_cut(t, source->at + 1);
+		txn_truncate(t, source->at + 1);
 		t->locked = (struct partition_set){0}; /* so that the next round restores the connections */
 		source->is_private = false;
 		source->alters = 0;

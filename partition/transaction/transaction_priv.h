@@ -173,7 +173,7 @@ static inline bool is_sql_error(const struct query_error *error)
 uint64_t txn_random(struct group_txn *t);
 /* Appends an entry with a copy of the statement, or with that of the previous entry. It lasts until the next call. */
 struct log_entry *txn_append(struct group_txn *t, const struct query_statement *statement, bool shares);
-void txn_cut(struct group_txn *t, size_t count); /* removes the later entries, and keeps their locks */
+void txn_truncate(struct group_txn *t, size_t count); /* removes the later entries, and keeps their locks */
 /* Undoes the operation, which has failed in that partition, but keeps what has run there for ROUTER_REPEATING_FAILURE. */
 void txn_keep_failure(struct group_txn *t, unsigned partition);
 /* Returns the end of the entries that txn_keep_failure() has kept of the statement at `verified`. */

@@ -101,7 +101,7 @@ static bool keep_failed_commit(struct group_txn *t)
 bool group_txn_reopen(struct group_txn *t)
 {
 	assert(t->state == ROUTER_FAILED && t->op.kind == TXN_OP_COMMIT);
-	txn_cut(t, t->op.start);
+	txn_truncate(t, t->op.start);
 	if (is_deferred_violation(&t->op.error) && !keep_failed_commit(t))
 		return false;
 	txn_begin_attempt(t);
@@ -133,7 +133,7 @@ void group_txn_free(struct group_txn *t)
 	pthread_mutex_lock(&t->frontend->mutex);
 	LIST_REMOVE(t, listed);
 	pthread_mutex_unlock(&t->frontend->mutex);
-	txn_cut(t, 0);
+	txn_truncate(t, 0);
 	assert(t->log_bytes == 0);
 	planner_free(t->fork);
 	txn_forget_catalog(t);
