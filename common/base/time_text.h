@@ -9,6 +9,8 @@
 
 #define TIME_TEXT_MAX 40
 
+#define UNIX_EPOCH_JULIAN_MS 210866760000000LL /* 1970-01-01 as SQLite counts time */
+
 enum time_direction { TIME_PAST, TIME_FUTURE };
 
 /* RFC 3339 ("2026-11-23T09:00:00.25+01:00"), SQLite's shorter forms in UTC ("2026-11-23 08:00", "2026-11-23"), or

@@ -20,6 +20,7 @@
 #include <sys/param.h>
 
 #include "common/base/log.h"
+#include "common/base/time_text.h"
 #include "common/store/scratch.h"
 #include "common/store/store_internal.h"
 
@@ -197,8 +198,6 @@ static int vfs_full_pathname(sqlite3_vfs *methods, const char *name, int size, c
 	(void)methods;
 	return snprintf(out, (size_t)size, "%s", name) < size ? SQLITE_OK : SQLITE_CANTOPEN;
 }
-
-#define UNIX_EPOCH_JULIAN_MS 210866760000000
 
 /* Of the thread, for SQLite does not say which connection asks for the time. */
 static _Thread_local uint64_t stopped_clock_us;

@@ -11,7 +11,6 @@
 #define SWITCHES_AT 24
 #define FLAGS_AT    25
 #define ID_AT       26
-#define COUNT_MAX   ((uint64_t)1 << 62) /* so that counting on cannot overflow */
 
 enum { FLAGS_LOST = 15, FLAG_HAS_WRITTEN = 16, FLAG_HIDES_COMMIT = 32, FLAG_HAS_LOCK = 64, FLAG_HAS_CLAIMS = 128 };
 
@@ -83,7 +82,7 @@ struct baton baton_parse(const char *text)
 		return b;
 	size = strlen(text) / 2;
 	if ((size != FLAGS_AT && size != ID_AT && size != sizeof(bytes)) || !hex_parse(bytes, size, text) ||
-	    load_u64le(bytes + 8) > COUNT_MAX || load_u64le(bytes + 16) > COUNT_MAX)
+	    load_u64le(bytes + 8) > STREAM_COUNTER_MAX || load_u64le(bytes + 16) > STREAM_COUNTER_MAX)
 		return (struct baton){.id = text,
 				      .state.lost = LOST_TRANSACTION | LOST_PERHAPS,
 				      .has_written = true,

@@ -7,8 +7,6 @@
 
 #include "common/transaction/segment.h"
 
-#define COUNT_MAX ((uint64_t)1 << 62) /* as in a baton */
-
 struct head {
 	unsigned flags;
 	const uint8_t *fingerprint;
@@ -96,8 +94,8 @@ static struct head read_head(struct rd *in)
 	h.offset = rd_u32le(in);
 	h.rows = rd_u64le(in);
 	h.conn.counters.last_rowid = (int64_t)rd_u64le(in);
-	h.conn.counters.changes = (int64_t)(rd_u64le(in) % COUNT_MAX);
-	h.conn.counters.total_changes = (int64_t)(rd_u64le(in) % COUNT_MAX);
+	h.conn.counters.changes = (int64_t)(rd_u64le(in) % STREAM_COUNTER_MAX);
+	h.conn.counters.total_changes = (int64_t)(rd_u64le(in) % STREAM_COUNTER_MAX);
 	h.conn.analysis_limit = (int)(rd_u32le(in) & INT32_MAX);
 	switches = rd_u8(in);
 	for (unsigned i = 0; i < SWITCH_COUNT; i++)

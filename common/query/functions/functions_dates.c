@@ -17,11 +17,11 @@
 #include <strings.h>
 #include <time.h>
 
+#include "common/base/time_text.h"
 #include "common/query/functions/builtins.h"
 #include "common/query/functions/functions.h"
 
 #define DAY_MS        86400000LL
-#define UNIX_EPOCH    210866760000000LL /* as a Julian day, in milliseconds */
 #define NEWER_LETTERS "eFGgIklpPRTuUV"
 #define DIGITS        "0123456789"
 
@@ -74,7 +74,7 @@ static int64_t add_months(int64_t ms, int months, int *overflow)
 
 static double julian_day(int64_t ms)
 {
-	return (double)(ms + UNIX_EPOCH) / DAY_MS;
+	return (double)(ms + UNIX_EPOCH_JULIAN_MS) / DAY_MS;
 }
 
 /* ---- the arguments */
@@ -135,7 +135,7 @@ static bool begin(struct moment *m, sqlite3_context *context, sqlite3_value *val
 	if (!m->f->may_vary(context))
 		return false;
 	m->value = NULL;
-	m->ms = m->f->now(context) - UNIX_EPOCH;
+	m->ms = m->f->now(context) - UNIX_EPOCH_JULIAN_MS;
 	return true;
 }
 
@@ -160,7 +160,7 @@ static bool apply_old(struct moment *m, const char *modifier)
 		rc = sqlite3_bind_text(stmt, 2, modifier, -1, SQLITE_TRANSIENT);
 	if (!builtins_run(stmt, m->context, rc) || sqlite3_column_type(stmt, 0) == SQLITE_NULL)
 		return false;
-	m->ms = llround(sqlite3_column_double(stmt, 0) * DAY_MS) - UNIX_EPOCH;
+	m->ms = llround(sqlite3_column_double(stmt, 0) * DAY_MS) - UNIX_EPOCH_JULIAN_MS;
 	m->value = NULL;
 	return true;
 }

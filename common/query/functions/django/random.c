@@ -5,12 +5,12 @@
  * connection's VFS, whose clock stands still for a statement of a transaction.
  */
 #include "common/base/hex.h"
+#include "common/base/time_text.h"
 #include "common/query/functions/django/django_priv.h"
 #include "common/query/functions/random_tape.h"
 
-#define UUID_BYTES           16
-#define UUID_TIME_BYTES      6
-#define UNIX_EPOCH_JULIAN_MS 210866760000000
+#define UUID_BYTES      16
+#define UUID_TIME_BYTES 6
 
 static void draw(sqlite3_context *context, uint8_t *out, size_t len)
 {
