@@ -1,8 +1,9 @@
 """What a group of two costs: bench.py --only group-cost.
 
 A group and one cluster run side by side, each cluster with three nodes, and get the same requests over Hrana. The
-measure is the CPU time of all their processes, including their idle work. Except for order entry, one client sends one
-statement after the other, as an ORM does. The line "an ORM's first page" is measured as in costs.py.
+measure is the CPU time of all their processes. It includes their idle work, which counts for more on a busy machine, so
+a second ratio leaves that out. Except for order entry, one client sends one statement after the other, as an ORM does.
+The line "an ORM's first page" is measured as in costs.py.
 """
 from __future__ import annotations
 
@@ -23,6 +24,7 @@ from workloads.rounds import Case, Figures, Round
 from workloads.sessions import CONCURRENT, PARALLEL, PLAIN, HranaSession
 
 MIGRATIONS = (200, 400, 800)
+IDLE_S = 1.5
 WARM_UP = 20  # actions; a server has several threads, each with its own caches
 
 
@@ -35,6 +37,7 @@ class GroupCost:
         self.args = bench.args
         self.recorder = Recorder(self.args.rounds or (1 if self.args.quick else 5))
         self.actions = self.args.transactions or (200 if self.args.quick else 500)
+        self.idle: dict[Grizzly, float] = {}  # the share of one processor
         bench.results["group-cost"] = self.recorder.results
         with contextlib.ExitStack() as stack:
             self.cluster = Grizzly(stack, bench, self.args.http_port)
@@ -43,16 +46,30 @@ class GroupCost:
 
     def run(self) -> None:
         with self.stack:
-            heading("CPU ms of all server processes", "group of two", "one cluster", "ratio")
-            self.compare("idle, per second", lambda db: {"cpu_ms": 2 * cost(db, partial(time.sleep, 0.5), 1)["cpu_ms"]})
+            heading("CPU ms of all server processes", "group of two", "one cluster", "ratio", "without idle")
+            self.measure_idle()
             for name, part in self.PARTS.items():
                 if name in (self.args.case or self.PARTS):
                     part(self)
 
+    def measure_idle(self) -> None:
+        time.sleep(IDLE_S)  # The group has just moved its buckets.
+        for db in self.group, self.cluster:
+            figures = cost(db, partial(time.sleep, IDLE_S), 1)
+            self.idle[db] = figures["cpu_ms"] / figures["ms"]
+        ours, one = self.recorder.results["idle"] = [1000 * share for share in self.idle.values()]
+        line("idle, per second", "%.3f" % ours, "%.3f" % one, "%.2f" % (ours / one))
+
     def compare(self, title: str, measure: Callable[[Grizzly], Figures]) -> None:
-        ours, one = self.recorder.alternate(title, {"group": partial(measure, self.group),
-                                                    "cluster": partial(measure, self.cluster)}).values()
-        line(title, median(ours, "cpu_ms", "%.3f"), median(one, "cpu_ms", "%.3f"), ratio(ours, one, "cpu_ms"))
+        def with_net(db: Grizzly) -> Figures:
+            figures = measure(db)
+            elapsed_ms = figures["ms"] if "ms" in figures else 1000 / figures["rate"]
+            return figures | {"net_ms": figures["cpu_ms"] - self.idle[db] * elapsed_ms}
+
+        ours, one = self.recorder.alternate(title, {"group": partial(with_net, self.group),
+                                                    "cluster": partial(with_net, self.cluster)}).values()
+        line(title, median(ours, "cpu_ms", "%.3f"), median(one, "cpu_ms", "%.3f"), ratio(ours, one, "cpu_ms"),
+             ratio(ours, one, "net_ms"))
 
     def compare_action(self, title: str, action: orm.Action, partition: int = 1) -> None:
         numbers = {db: itertools.count() for db in (self.group, self.cluster)}
