@@ -125,7 +125,7 @@ static enum query_outcome begin(struct remote_query *q, struct run *r, const str
 
 	*again = false;
 	r->request = job->copied != NULL ? &selects : &rewritten;
-	if (find_encoding(q, r->c, r->error) == QUERY_OK &&
+	if ((job->rewrite != NULL || find_encoding(q, r->c, r->error) == QUERY_OK) &&
 	    (job->rewrite != NULL ? job->rewrite(job->arg, q, &rewritten, r->error)
 				  : remote_rewrite(q, job->request, &rewritten, r->error)) == QUERY_OK &&
 	    (job->copied == NULL || remote_copy_select(q, asked, &selects, r->error) == QUERY_OK))

@@ -36,7 +36,8 @@ struct remote_job {
 	/* Not NULL: the rows of all tables are read instead, and *copied is the request for the writer
 	 * (fill_copies.h). */
 	struct query_request **copied;
-	/* Not NULL: it takes the place of `request` and remote_rewrite(), and the response reports `lsn`. */
+	/* Not NULL: it takes the place of `request` and remote_rewrite(), and sets q->encoding. The response then
+	 * reports `lsn`. */
 	enum query_code (*rewrite)(void *arg, struct remote_query *q, struct query_request *out,
 				   struct query_error *error);
 	void *arg;

@@ -218,7 +218,7 @@ enum query_outcome remote_run(struct remote_query *q, struct run *r, bool explai
 	int rc;
 
 	r->error->code = QUERY_OK;
-	if (check_names(q, c, r->error) != QUERY_OK)
+	if (q->group == NULL && check_names(q, c, r->error) != QUERY_OK) /* A group's run has no tables here. */
 		return QUERY_FAILED;
 	rc = remote_vtab_register(q, c->db);
 	if (rc != SQLITE_OK) {

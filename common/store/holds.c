@@ -103,3 +103,10 @@ void store_read_at(sqlite3 *db, const struct store_hold *hold)
 	if (hold != NULL)
 		f->fixed = hold->snapshot;
 }
+
+struct store_hold store_get_read_hold(sqlite3 *db)
+{
+	const struct db_file *f = db_file_of(db);
+
+	return (struct store_hold){.is_held = f->is_fixed, .snapshot = f->fixed};
+}

@@ -32,5 +32,7 @@ bool store_hold_at(struct store_holds *h, struct store_hold *hold, uint64_t lsn)
 
 /* From its next transaction on, db, a reader or a trial, sees the held snapshot; NULL: the visible one again. */
 void store_read_at(sqlite3 *db, const struct store_hold *hold);
+/* A copy of the hold that db was last given, only for store_read_at(). It is not held if db sees the visible snapshot. */
+struct store_hold store_get_read_hold(sqlite3 *db);
 
 #endif

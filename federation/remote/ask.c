@@ -21,7 +21,7 @@
 #define RETRY_MS       10 /* before a partition is asked again */
 #define CANCEL_LOOK_US 20000
 #define IN_ORDER_MS    20000 /* a node gives up on a reader that takes nothing for 30 s */
-#define PIECE_BYTES    ((size_t)64 << 10)
+#define PIECE_BYTES    ((size_t)32 << 10)
 
 /* The request to one node. */
 struct source {
@@ -31,6 +31,7 @@ struct source {
 	struct remote_tally *tally;
 	struct remote_fetch *fetch;
 	struct rows_reader *reader;
+	bool is_here; /* it has no fetch, and its reader has the whole answer */
 	bool has_token;
 	bool handed_out; /* an event was */
 	bool under_way;
@@ -47,7 +48,6 @@ struct remote_ask {
 	size_t count, under_way; /* of sources */
 	size_t current;          /* the only source whose reader may have bytes left to read */
 	uint64_t started_ms;
-	uint8_t piece[PIECE_BYTES];
 	struct source sources[];
 };
 
@@ -312,6 +312,31 @@ static enum query_code start(struct source *s, struct query_error *error)
 	return err == DB_OK ? QUERY_OK : fail_transport(s, error, err, &em);
 }
 
+static enum query_code start_here(struct source *s, struct query_error *error)
+{
+	const struct remote_ask *ask = s->ask;
+	struct buf body = {0}, answer = {0};
+	struct errmsg em = {0};
+	enum db_err err = DB_OK;
+
+	buf_puts(&body, "{\"statements\":[");
+	buf_put(&body, ask->statements.data, ask->statements.len);
+	buf_puts(&body, "]}");
+	s->is_here = !body.failed && ask->group.read_here(ask->group.arg, &body, &answer);
+	if (s->is_here)
+		err = rows_reader_create(&s->reader, 200, TYPED_ROWS_TYPE, NULL, &em);
+	if (s->is_here && err == DB_OK)
+		err = rows_reader_feed(s->reader, answer.data, answer.len);
+	buf_fini(&body);
+	buf_fini(&answer);
+	if (!s->is_here)
+		return start(s, error);
+	if (err != DB_OK)
+		return fail_transport(s, error, err, &em);
+	rows_reader_finish(s->reader);
+	return QUERY_OK;
+}
+
 static struct remote_ask *create_ask(struct remote_asker *a, size_t count, const struct buf *statements,
 				     struct remote_taker taker)
 {
@@ -332,6 +357,7 @@ static struct remote_ask *create_ask(struct remote_asker *a, size_t count, const
 static enum query_code start_all(struct remote_ask **out, struct remote_ask *ask, struct query_error *error)
 {
 	enum query_code code = QUERY_OK;
+	struct source *own = NULL;
 
 	*out = NULL;
 	if (ask == NULL)
@@ -349,8 +375,13 @@ static enum query_code start_all(struct remote_ask **out, struct remote_ask *ask
 			TAILQ_INSERT_TAIL(&ask->asker->under_way, ask, link);
 		if (s->tally->under_way++ == 0)
 			s->tally->since_us = clock_mono_us();
-		code = start(s, error);
+		if (s->tally->is_own && ask->group.read_here != NULL)
+			own = s;
+		else
+			code = start(s, error);
 	}
+	if (code == QUERY_OK && own != NULL) /* The other partitions work meanwhile. */
+		code = start_here(own, error);
 	if (code == QUERY_OK)
 		*out = ask;
 	else
@@ -490,15 +521,19 @@ static enum db_err take_head(struct source *s, struct errmsg *em, enum query_cod
 /* Feeds the reader. DB_BUSY: nothing has come. */
 static enum db_err take_piece(struct source *s, struct errmsg *em)
 {
+	uint8_t piece[PIECE_BYTES];
+	enum db_err err;
 	size_t got;
-	enum db_err err = remote_fetch_try_read(s->fetch, s->ask->piece, sizeof(s->ask->piece), &got, em);
 
+	if (s->is_here)
+		return DB_OK;
+	err = remote_fetch_try_read(s->fetch, piece, sizeof(piece), &got, em);
 	if (err != DB_OK)
 		return err;
 	s->tally->bytes += got;
 	if (got == 0)
 		rows_reader_finish(s->reader);
-	else if (rows_reader_feed(s->reader, s->ask->piece, got) != DB_OK)
+	else if (rows_reader_feed(s->reader, piece, got) != DB_OK)
 		return DB_NOMEM;
 	return DB_OK;
 }

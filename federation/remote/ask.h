@@ -93,6 +93,9 @@ struct remote_group {
 	/* Appends the encoded step (step.h) that precedes the /query body in a POST /partition to that partition. */
 	void (*put_step)(void *arg, unsigned partition, struct buf *out);
 	void *arg;
+	/* Runs a /query body in this node's own partition, and appends the response in typed rows. False: a message must do
+	 * that. It may be NULL. */
+	bool (*read_here)(void *arg, const struct buf *body, struct buf *out);
 };
 
 /* The same for one or more partitions, which all get the statements at once. group is copied. Their events come in

@@ -1,6 +1,7 @@
 /* schema.c - see schema.h. */
 #include "federation/schema/schema.h"
 
+#include <assert.h>
 #include <sqlite3.h>
 #include <stdlib.h>
 #include <string.h>
@@ -26,6 +27,61 @@ struct remote_schema *remote_schema_create(const char *address, const char *sour
 		return schema;
 	remote_schema_release(schema);
 	return NULL;
+}
+
+static bool copy_column(struct remote_schema *schema, const struct remote_column *from)
+{
+	struct remote_column *c = remote_schema_add_column(schema, from->name, from->type);
+	struct remote_column copy = *from;
+
+	assert(from->expression == NULL);
+	if (c == NULL)
+		return false;
+	copy.name = c->name;
+	copy.type = c->type;
+	if (from->other_collation != NULL)
+		copy.collation = copy.other_collation = sqlite3_mprintf("%s", from->other_collation);
+	*c = copy;
+	return c->collation != NULL;
+}
+
+struct remote_schema *remote_schema_copy(const struct remote_schema *from)
+{
+	struct remote_schema *schema = malloc(sizeof(*schema));
+	bool ok;
+
+	assert(from->filter == NULL && from->params.cap == 0);
+	if (schema == NULL)
+		return NULL;
+	memcpy(schema, from, sizeof(*schema));
+	atomic_init(&schema->refs, 1);
+	schema->address = strdup(from->address);
+	schema->source = strdup(from->source);
+	schema->from = from->from != NULL ? strdup(from->from) : NULL;
+	schema->key_columns = calloc(from->key_count + 1, sizeof(*schema->key_columns));
+	schema->columns = NULL;
+	schema->column_count = schema->column_room = 0;
+	schema->index_names = (struct buf){0};
+	buf_put(&schema->index_names, from->index_names.data, from->index_names.len);
+	ok = schema->address != NULL && schema->source != NULL && (schema->from != NULL) == (from->from != NULL) &&
+	     schema->key_columns != NULL && !schema->index_names.failed;
+	for (size_t i = 0; ok && i < from->key_count; i++)
+		schema->key_columns[i] = from->key_columns[i];
+	for (size_t i = 0; ok && i < from->column_count; i++)
+		ok = copy_column(schema, &from->columns[i]);
+	if (ok)
+		return schema;
+	remote_schema_release(schema);
+	return NULL;
+}
+
+size_t remote_schema_bytes(const struct remote_schema *schema)
+{
+	size_t bytes = sizeof(*schema) + schema->column_room * sizeof(*schema->columns) + strlen(schema->source);
+
+	for (size_t i = 0; i < schema->column_count; i++)
+		bytes += strlen(schema->columns[i].name) + strlen(schema->columns[i].type);
+	return bytes + (schema->from != NULL ? strlen(schema->from) : 0);
 }
 
 struct remote_schema *remote_schema_hold(struct remote_schema *schema)

@@ -74,8 +74,11 @@ struct remote_schema {
 
 /* With one reference. source: how the other node finds it. NULL: no memory. */
 struct remote_schema *remote_schema_create(const char *address, const char *source);
+/* The same for a copy, which may be changed. The original has no filter, parameters or expressions. */
+struct remote_schema *remote_schema_copy(const struct remote_schema *from);
 struct remote_schema *remote_schema_hold(struct remote_schema *schema); /* one more reference */
 void remote_schema_release(struct remote_schema *schema);               /* NULL is fine */
+size_t remote_schema_bytes(const struct remote_schema *schema);         /* of its memory, roughly */
 
 /* For schema_answer.c. NULL: no memory, or too many columns. */
 struct remote_column *remote_schema_add_column(struct remote_schema *schema, const char *name, const char *type);

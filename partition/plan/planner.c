@@ -16,6 +16,9 @@ static void take_catalog(struct planner *p, const struct catalog *catalog)
 
 	probe_free(p->footprint.probe);
 	p->footprint.probe = NULL;
+	if (p->reads != NULL)
+		p->free_reads(p->reads);
+	p->reads = NULL;
 	for (size_t i = 0; i < KNOWN_PLANS; i++) {
 		buf_fini(&p->known[i].text);
 		p->known[i].sql_len = 0;
@@ -31,6 +34,7 @@ static void free_planner(struct planner *p)
 	take_catalog(p, NULL);
 	footprint_fini(&p->footprint);
 	query_conn_free(p->spare);
+	sqlite3_finalize(p->schema_version);
 	free(p);
 }
 

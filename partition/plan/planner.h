@@ -27,6 +27,9 @@ struct planner {
 	struct footprint footprint;           /* its probe is NULL until it is needed */
 	struct partition_claim all;           /* of a fork, for its DDL */
 	struct query_conn *spare;             /* an empty connection in memory that read.c keeps; may be NULL */
+	struct read_cache *reads;             /* partition/read/read_cache.h, for this catalog; may be NULL */
+	void (*free_reads)(struct read_cache *reads);
+	sqlite3_stmt *schema_version;         /* read_plan.c prepares it; may be NULL */
 	struct known_plan known[KNOWN_PLANS]; /* by the hash of the text */
 	uint64_t checked_ms;                  /* when request_plan.c last brought the planner up to date */
 };

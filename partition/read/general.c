@@ -13,16 +13,19 @@
 #include "federation/rewrite.h"
 #include "partition/plan/checks.h"
 #include "common/probe/parameters.h"
+#include "partition/plan/planner.h"
 #include "partition/plan/write_form.h"
 #include "partition/read/subqueries.h"
+#include "partition/read/table_size.h"
 
-#define ROWS_COUNTED  5000   /* of a table in this partition; the size of a larger one is estimated */
-#define ROWS_PER_PAGE 100    /* at most, in that estimate */
-#define ROWS_GUESSED  200000 /* in the place of the largest rowid */
-#define VIEW_BEGIN    "CREATE VIEW "
+#define VIEW_BEGIN "CREATE VIEW "
+#define VIEWS_SQL                                                                                                      \
+	"SELECT name, sql FROM sqlite_schema WHERE type = 'view' AND sql LIKE '" VIEW_BEGIN "%' "                      \
+	"ORDER BY name COLLATE NOCASE"
+#define MODULE_SQL "SELECT 1 FROM pragma_module_list WHERE name = %Q COLLATE NOCASE"
 
 struct general_view {
-	char *name, *sql;
+	const char *name, *sql; /* in general.view_texts */
 	enum { VIEW_UNUSED, VIEW_WANTED, VIEW_CREATED } state;
 };
 
@@ -53,45 +56,17 @@ struct remote_table *general_add_table(struct remote_query *q, const char *name,
 	return table;
 }
 
-static enum query_code ask_for_count(struct general *g, const char *sql, int64_t *count)
+/* A table is registered as a module, which replaces for good any module of the same name, such as dbstat. */
+static bool may_be_module(const struct general *g, const char *name)
 {
-	enum remote_event event = REMOTE_FAILED;
-	struct remote_ask *ask = NULL;
-	struct buf json = {0};
+	char *sql = sqlite3_mprintf(MODULE_SQL, name);
+	struct buf rows = {0};
+	bool is_new = sql != NULL && read_cache_put_rows(g->planner->reads, g->schema->db, sql, &rows) == SQLITE_OK &&
+		      rows.len == 0;
 
-	remote_put_sql(&json, "%s", sql);
-	if (remote_ask_partitions(&ask, g->q->asker, g->q->group, general_choose(g, 1), &json, (struct remote_taker){0},
-				  g->error) == QUERY_OK)
-		while ((event = remote_ask_next(ask, true, g->error, NULL)) <= REMOTE_ROW)
-			if (event == REMOTE_ROW)
-				*count = rows_reader_values(remote_ask_reader(ask))->integer;
-	remote_ask_free(ask);
-	buf_fini(&json);
-	return event == REMOTE_DONE ? QUERY_OK : g->error->code;
-}
-
-/* The rows in one partition stand for those in each of the others. Without any, the size stays unknown. Sizes decide
- * the order of a join's rows, so for a page all routers use those of the same partition. */
-static enum query_code estimate_rows(struct general *g, struct remote_table *table)
-{
-	const bool asks = g->has_join && g->has_limit && g->q->asker != NULL &&
-			  !partition_set_has(general_choose(g, 1), g->q->group->catalog->self);
-	const char *rowid = table->schema->rowid_name, *source = table->schema->source;
-	char *sql = sqlite3_mprintf(
-	    "SELECT iif(n < %d, n, max(n, min((SELECT page_count * %d FROM pragma_page_count), "
-	    "iif(%d, (SELECT max(%s) FROM %s), %d)))) FROM (SELECT count(*) AS n FROM (SELECT 1 FROM %s LIMIT %d))",
-	    ROWS_COUNTED, ROWS_PER_PAGE, rowid != NULL, rowid != NULL ? rowid : "0", source, ROWS_GUESSED, source,
-	    ROWS_COUNTED);
-	enum query_code code;
-	int64_t count = 0;
-
-	if (sql == NULL)
-		return query_error_set_memory(g->error);
-	code = asks ? ask_for_count(g, sql, &count) : conn_ask(g->schema, sql, NULL, &count, g->error);
-	if (count > 0)
-		atomic_store(&table->schema->rows, (uint64_t)count * partition_set_count(table->partitions));
+	buf_fini(&rows);
 	sqlite3_free(sql);
-	return code;
+	return !is_new || strncasecmp(name, "_grizzly_", strlen("_grizzly_")) == 0;
 }
 
 /* Adds the table or table-valued function `name` as `module`, unless it has no columns. */
@@ -105,7 +80,8 @@ static enum query_code add_table(struct general *g, const char *name, const char
 	int rc;
 
 	authorizer_enter(&g->schema->authorizer, AUTHORIZER_TRUSTED);
-	rc = table_schema_read(g->schema->db, catalog, name, &schema);
+	rc = table_schema_read(g->planner->reads, g->schema->db, catalog, name, &schema);
+	g->has_spoiled |= rc == SQLITE_OK && schema != NULL && may_be_module(g, module);
 	g->schema->authorizer.phase = AUTHORIZER_STEP;
 	if (rc != SQLITE_OK || schema == NULL) {
 		remote_schema_release(schema);
@@ -115,7 +91,6 @@ static enum query_code add_table(struct general *g, const char *name, const char
 	table = general_add_table(g->q, module, schema, general_choose(g, known != NULL ? catalog->self : 1));
 	if (table == NULL)
 		return query_error_set_memory(g->error);
-	g->has_added = true;
 	if (strcasecmp(name, "pragma_table_list") == 0)
 		schema->rowid_name = NULL; /* listings.c has none */
 	if (checks_of_function(name) != CHECK_NONE) {
@@ -136,7 +111,7 @@ static enum query_code add_table(struct general *g, const char *name, const char
 				return query_error_set_memory(g->error);
 		}
 	}
-	return schema->is_virtual ? QUERY_OK : estimate_rows(g, table);
+	return schema->is_virtual ? QUERY_OK : table_size_estimate(g, table);
 }
 
 /* Whether it is a table, or a table-valued function that reads the database. The others work on g->here. */
@@ -150,20 +125,21 @@ static bool is_table(const struct general *g, const char *name)
 
 static enum query_code read_views(struct general *g)
 {
-	struct sql_cursor q = sql_open(g->schema->db,
-				       "SELECT name, sql FROM sqlite_schema WHERE type = 'view' AND sql LIKE %Q "
-				       "ORDER BY name COLLATE NOCASE",
-				       VIEW_BEGIN "%");
+	const struct buf *texts = &g->view_texts;
+	int rc = read_cache_put_rows(g->planner->reads, g->schema->db, VIEWS_SQL, &g->view_texts);
 
-	while (sql_next(&q) &&
-	       sql_check(&q, ARRAY_RESERVE(g->views, g->view_capacity, g->view_count + 1) ? SQLITE_OK : SQLITE_NOMEM)) {
-		const struct general_view view = {strdup(sql_text(&q, 0)), strdup(sql_text(&q, 1)), VIEW_UNUSED};
-
-		g->views[g->view_count++] = view;
-		sql_check(&q, view.name != NULL && view.sql != NULL ? SQLITE_OK : SQLITE_NOMEM);
-	}
+	if (rc != SQLITE_OK)
+		return conn_error(g->schema, rc, g->error);
 	g->has_views = true;
-	return sql_close(&q) == SQLITE_OK ? QUERY_OK : conn_error(g->schema, q.rc, g->error);
+	for (size_t at = 0; at < texts->len;) {
+		const char *name = (const char *)texts->data + at, *sql = name + strlen(name) + 1;
+
+		if (!ARRAY_RESERVE(g->views, g->view_capacity, g->view_count + 1))
+			return query_error_set_memory(g->error);
+		g->views[g->view_count++] = (struct general_view){name, sql, VIEW_UNUSED};
+		at += strlen(name) + strlen(sql) + 2;
+	}
+	return QUERY_OK;
 }
 
 static int compare_view(const void *name, const void *view)
@@ -173,10 +149,7 @@ static int compare_view(const void *name, const void *view)
 
 void general_fini(struct general *g)
 {
-	for (size_t i = 0; i < g->view_count; i++) {
-		free(g->views[i].name);
-		free(g->views[i].sql);
-	}
+	buf_fini(&g->view_texts);
 	free(g->views);
 }
 
@@ -389,7 +362,7 @@ static enum query_code create_view(struct general *g, struct general_view *view)
 	int64_t nothing;
 
 	view->state = VIEW_CREATED;
-	g->has_added = true;
+	g->has_created_view = true;
 	buf_puts(&sql, VIEW_BEGIN "IF NOT EXISTS ");
 	code = put_select(g, &(struct query_statement){rest, strlen(rest), NULL, 0}, true, &sql);
 	buf_put_u8(&sql, '\0');
@@ -413,4 +386,16 @@ enum query_code general_add(struct general *g, const struct query_statement *sel
 		i = 0; /* it may want others */
 	}
 	return code;
+}
+
+bool general_drop_views(struct query_conn *here)
+{
+	int rc = SQLITE_OK;
+	char *sql = sql_query_text(here->db, &rc,
+				   "SELECT group_concat(format('DROP VIEW \"%%w\"', name), ';') FROM sqlite_schema");
+
+	if (sql != NULL)
+		rc = conn_run(here, sql);
+	sqlite3_free(sql);
+	return rc == SQLITE_OK;
 }

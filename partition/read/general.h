@@ -19,19 +19,23 @@ struct general {
 	struct partition_set partitions; /* that may be asked */
 	bool merges_sequence;            /* as in the plan of the current statement */
 	bool reads_listing;              /* such as sqlite_schema (listings.h); else dbstat may be a column */
+	uint64_t own_lsn, lowest_lsn;    /* of `schema`, and of the lowest of the partitions; 0: unknown */
 	struct query_error *error;
 	struct planner *planner;
-	bool keeps_text; /* no subquery is pushed down */
-	bool has_added;  /* a table or a view */
+	bool keeps_text;       /* no subquery is pushed down */
+	bool has_spoiled;      /* `here` cannot serve another read */
+	bool has_created_view; /* it can, after general_drop_views() */
 	bool has_views, has_join, has_limit;
 	struct general_view *views; /* all of the schema, sorted by name */
 	size_t view_count, view_capacity;
+	struct buf view_texts;
 };
 
 /* Adds what a SELECT needs to g->q and g->here, and appends the text that runs there, for parameters_finish(). The
  * SELECT has numbered parameters. */
 enum query_code general_add(struct general *g, const struct query_statement *select, struct buf *out);
 void general_fini(struct general *g);
+bool general_drop_views(struct query_conn *here); /* false: that has failed */
 
 /* Adds a table to q that takes over schema, and whose rows these partitions have. NULL: memory is short, and schema was
  * released. */

@@ -10,7 +10,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/base/array.h"
 #include "common/base/memory.h"
 #include "common/sql/literal.h"
 #include "federation/rewrite.h"
@@ -22,89 +21,9 @@
 #include "common/probe/parameters.h"
 #include "partition/plan/planner.h"
 #include "partition/plan/checks.h"
-#include "partition/read/subqueries.h"
-
-enum way {
-	WAY_CONTROL, /* a statement without a result, such as BEGIN */
-	WAY_ONE,
-	WAY_SPLIT,
-	WAY_GENERAL,
-};
-
-struct read_statement {
-	struct statement_plan *plan;
-	sqlite3_stmt *stmt; /* on the planner's connection; it never runs */
-	enum way way;
-	struct query_statement numbered; /* with ?N for each parameter; owns its text */
-	struct split split;              /* of WAY_SPLIT */
-	char gathered[40];               /* the name of the table that has the partitions' rows */
-};
-
-struct reading {
-	struct planner *planner;
-	struct remote_group group;
-	struct partition_set partitions;
-	struct query_request request; /* the client's */
-	struct read_statement *statements;
-	size_t count, capacity;
-	struct query_conn *here;
-	bool reads_listing;
-	bool here_is_changed; /* it has had tables or views of the group, so it cannot serve another read */
-};
-
-/* ---- the way of each statement */
-
-static enum query_code try_split(struct reading *r, struct read_statement *s, struct query_error *error)
-{
-	struct buf sql = {0};
-
-	s->numbered = s->plan->statement;
-	parameters_number(&sql, s->stmt, s->numbered.sql, s->numbered.sql_len);
-	sql.len -= !sql.failed; /* its NUL */
-	if (!remote_statement_take(&s->numbered, &sql))
-		return query_error_set_memory(error);
-	if (s->plan->action == PLAN_READ && !s->plan->uses_counters &&
-	    subqueries_split_whole(&s->split, r->planner, &s->numbered, s->gathered))
-		s->way = WAY_SPLIT;
-	return QUERY_OK;
-}
-
-/* A SELECT runs here if it needs no table, or calls a function such as changes(), which only this thread knows. */
-static enum way way_of(const struct statement_plan *plan, const struct statement *s)
-{
-	bool is_select = plan->kind != SQL_PRAGMA && sqlite3_stmt_isexplain(s->stmt) == 0;
-
-	if (s->control != CONTROL_NONE || sqlite3_column_count(s->stmt) == 0)
-		return WAY_CONTROL;
-	return is_select && (plan->action == PLAN_READ || plan->uses_counters || (!s->reads && !s->calls_extension))
-		   ? WAY_GENERAL
-		   : WAY_ONE;
-}
-
-static enum query_code choose_way(struct reading *r, struct read_statement *s, struct query_error *error)
-{
-	struct query_conn *c = planner_conn(r->planner);
-	enum query_code code = QUERY_OK;
-	struct statement *prepared = NULL;
-	struct script_walk walk;
-	int rc;
-
-	if (s->plan->writes && s->plan->action != PLAN_CONTROL)
-		return query_error_set(error, QUERY_INTERNAL, "a read over partitions cannot run a write statement");
-	if (script_walk_begin(&walk, c->cache, s->plan->statement.sql, s->plan->statement.sql_len) != SQLITE_OK)
-		return query_error_set_memory(error);
-	rc = script_walk_next(&walk, &prepared);
-	if (prepared != NULL && (s->way = way_of(s->plan, prepared)) != WAY_CONTROL) {
-		r->reads_listing = r->reads_listing || prepared->lists != 0;
-		authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
-		rc = sqlite3_prepare_v2(c->db, sqlite3_sql(prepared->stmt), -1, &s->stmt, NULL);
-		c->authorizer.phase = AUTHORIZER_STEP;
-	}
-	if (rc != SQLITE_OK)
-		code = conn_error(c, rc, error);
-	script_walk_end(&walk);
-	return code == QUERY_OK && s->way == WAY_GENERAL ? try_split(r, s, error) : code;
-}
+#include "partition/read/general.h"
+#include "partition/read/read_priv.h"
+#include "partition/read/table_schema.h"
 
 /* The connection has the planner's VFS, so that large sorts go to the data directory. */
 static enum query_code open_here(struct reading *r, struct query_error *error)
@@ -134,40 +53,17 @@ static enum query_code open_here(struct reading *r, struct query_error *error)
 
 static enum query_code begin_reading(struct reading *r, struct query_error *error)
 {
-	struct plan_walk walk = {.request = &r->request};
-	struct statement_plan *plan;
-	struct read_statement *s;
-	enum query_code code;
-
-	r->group.catalog = catalog_ref(planner_catalog(r->planner));
-	while ((code = plan_next(r->planner, &walk, &plan, error)) == QUERY_OK && plan != NULL) {
-		if (!ARRAY_RESERVE(r->statements, r->capacity, r->count + 1)) {
-			statement_plan_free(plan);
-			return query_error_set_memory(error);
-		}
-		s = &r->statements[r->count++];
-		*s = (struct read_statement){.plan = plan};
-		snprintf(s->gathered, sizeof(s->gathered), "_grizzly_gathered_%u", plan->index);
-		if (choose_way(r, s, error) != QUERY_OK)
-			return error->code;
-	}
-	return code == QUERY_OK ? open_here(r, error) : code;
+	return read_plan(r, error) == QUERY_OK ? open_here(r, error) : error->code;
 }
 
 static void end_reading(struct reading *r)
 {
-	if (r->here != NULL && !r->here_is_changed && !query_conn_is_spent(r->here))
+	if (r->here != NULL && !r->here_is_spoiled && !query_conn_is_spent(r->here) &&
+	    (!r->here_has_views || general_drop_views(r->here)))
 		r->planner->spare = r->here;
 	else
 		query_conn_free(r->here);
-	for (struct read_statement *s = r->statements; r->count > 0; s++, r->count--) {
-		split_fini(&s->split);
-		free((char *)s->numbered.sql);
-		sqlite3_finalize(s->stmt);
-		statement_plan_free(s->plan);
-	}
-	free(r->statements);
-	catalog_unref((struct catalog *)r->group.catalog);
+	read_plan_fini(r);
 }
 
 /* ---- the statements that run here */
@@ -229,6 +125,8 @@ static enum query_code rewrite_statement(struct general *g, const struct read_st
 	struct buf sql = {0};
 
 	*out = sent;
+	if (s->way >= WAY_SPLIT)
+		out->params = s->numbered.params;
 	g->merges_sequence = s->plan->merges_sequence;
 	if (s->way == WAY_CONTROL) {
 		buf_put(&sql, sent.sql, sent.sql_len);
@@ -241,7 +139,7 @@ static enum query_code rewrite_statement(struct general *g, const struct read_st
 	} else if (s->way == WAY_SPLIT) {
 		buf_put(&sql, s->split.final.data, s->split.final.len);
 		out->param_count = parameters_finish(&sql);
-		sent = (struct query_statement){(const char *)s->split.partial.data, s->split.partial.len, sent.params,
+		sent = (struct query_statement){(const char *)s->split.partial.data, s->split.partial.len, out->params,
 						s->split.partial_params};
 		code = add_gathered(g, s, &sent);
 	} else {
@@ -260,11 +158,14 @@ static enum query_code rewrite(void *arg, struct remote_query *q, struct query_r
 			    .here = r->here,
 			    .partitions = r->partitions,
 			    .reads_listing = r->reads_listing,
+			    .own_lsn = r->lsn,
+			    .lowest_lsn = r->reader != NULL ? r->reader->lowest_lsn : 0,
 			    .error = error,
 			    .planner = r->planner};
 	enum query_code code = QUERY_OK;
 
 	q->group = &r->group;
+	snprintf(q->encoding, sizeof(q->encoding), "UTF-8"); /* A group has no other. */
 	*out = r->request;
 	out->document = NULL;
 	out->claim = NULL;
@@ -275,7 +176,8 @@ static enum query_code rewrite(void *arg, struct remote_query *q, struct query_r
 		return query_error_set_memory(error);
 	for (size_t i = 0; i < r->count && code == QUERY_OK; i++)
 		code = rewrite_statement(&g, &r->statements[i], &out->statements[i]);
-	r->here_is_changed = r->here_is_changed || g.has_added;
+	r->here_is_spoiled |= g.has_spoiled;
+	r->here_has_views |= g.has_created_view;
 	general_fini(&g);
 	return code;
 }
@@ -285,7 +187,6 @@ static enum query_outcome run_reading(struct reading *r, struct remote_job *job,
 	const struct counter_values counters = counters_get(&planner_conn(r->planner)->counters);
 	sqlite3_stmt **described = calloc(r->count + 1, sizeof(*described));
 	enum query_outcome outcome = QUERY_FAILED;
-	int64_t found;
 
 	counters_set(&r->here->counters, &counters);
 	r->here->random = planner_conn(r->planner)->random; /* A transaction may have to repeat the read. */
@@ -295,8 +196,8 @@ static enum query_outcome run_reading(struct reading *r, struct remote_job *job,
 		described[i] = r->statements[i].stmt;
 	if (described == NULL) {
 		query_error_set_memory(fresh->error);
-	} else if (conn_ask(r->planner->conn, "SELECT 1 FROM sqlite_schema", NULL, &found, fresh->error) == QUERY_OK) {
-		job->lsn = conn_snapshot_lsn(r->planner->conn); /* no LSN describes several partitions */
+	} else {
+		job->lsn = r->lsn; /* no LSN describes several partitions */
 		outcome = remote_job_run(job, fresh);
 	}
 	free(described);
@@ -308,8 +209,10 @@ enum query_outcome group_read(const struct group_reader *reader, const struct qu
 			      const struct query_read_limits *limits, const struct query_sink *sink,
 			      uint64_t started_us, struct buf *out, struct query_error *error)
 {
-	struct reading r = {.planner = reader->planner,
-			    .group = {.put_step = reader->put_step, .arg = reader->arg},
+	struct reading r = {.reader = reader,
+			    .limits = limits,
+			    .planner = reader->planner,
+			    .group = {.put_step = reader->put_step, .arg = reader->arg, .read_here = reader->read_here},
 			    .partitions = reader->partitions,
 			    .request = *request};
 	struct remote_job job = {.asker = reader->asker,
@@ -348,7 +251,7 @@ enum query_outcome group_read(const struct group_reader *reader, const struct qu
 /* Prepares the statement here, which makes SQLite choose its scans. */
 static enum query_code explain_scans(struct reading *r, group_step_fn *step, void *arg, struct query_error *error)
 {
-	struct remote_query q = {.encoding = "UTF-8"};
+	struct remote_query q = {0};
 	struct query_request rewritten = {0};
 	enum query_code code = rewrite(r, &q, &rewritten, error);
 	struct buf sql = {0};
@@ -388,6 +291,9 @@ enum query_code group_explain(struct planner *planner, const struct statement_pl
 	    code == QUERY_OK && r.statements[0].way == WAY_SPLIT ? &r.statements[0].split : NULL;
 	struct partition_set self = partition_set_of(r.group.catalog->self);
 
+	if (code == QUERY_OK && r.statements[0].values_sql.len > 0)
+		step(arg, split != NULL ? "split" : "general", plan->partitions,
+		     (const char *)r.statements[0].values_sql.data, r.statements[0].values_sql.len);
 	if (split != NULL) {
 		step(arg, "split", plan->partitions, (const char *)split->partial.data, split->partial.len);
 		step(arg, "split", self, (const char *)split->final.data, split->final.len);

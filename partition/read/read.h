@@ -22,7 +22,9 @@ struct group_reader {
 	/* Appends the encoded step (step.h) that precedes the /query body in each POST /partition to that partition. */
 	void (*put_step)(void *arg, unsigned partition, struct buf *out);
 	void *arg;
-	bool *asks_once;       /* unless NULL, is set before any request to whether each partition gets one at most */
+	bool (*read_here)(void *arg, const struct buf *body, struct buf *out); /* as in struct remote_group */
+	uint64_t lowest_lsn;   /* of the snapshot that the lowest of the partitions reads; 0: unknown */
+	bool *asks_once;       /* unless NULL, is set to whether each partition gets at most one more request */
 	struct id_stock **ids; /* only for rewrite_write.h */
 	size_t later_count;    /* likewise: the statements that follow in a stream's batch */
 	bool *takes_ids;       /* likewise: is set if a row gets an id that another partition may have generated */

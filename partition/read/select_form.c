@@ -62,6 +62,35 @@ void select_put(struct buf *out, const struct select_form *f, struct token_range
 	buf_put(out, span.p, (size_t)(span.end - span.p));
 }
 
+/* The CAST keeps a sum that overflows an integer. */
+void select_put_total_limit(struct buf *out, const struct select_form *f)
+{
+	const struct token_range clause = f->clauses[CLAUSE_LIMIT];
+	struct token_range limit, offset;
+	size_t i = clause.from;
+
+	while (i < clause.to && !select_is_mark(f, i, ',') && !select_is_word(f, i, "OFFSET"))
+		i = f->tokens[i].next;
+	buf_puts(out, " LIMIT ");
+	if (i == clause.to) {
+		select_put(out, f, clause);
+		return;
+	}
+	limit = (struct token_range){clause.from, i};
+	offset = (struct token_range){i + 1, clause.to};
+	if (select_is_mark(f, i, ',')) {
+		limit = offset;
+		offset = (struct token_range){clause.from, i};
+	}
+	buf_puts(out, "iif(0 + (");
+	select_put(out, f, limit);
+	buf_puts(out, ") < 0, -1, CAST(0 + (");
+	select_put(out, f, limit);
+	buf_puts(out, ") + max(0, 0 + (");
+	select_put(out, f, offset);
+	buf_puts(out, ")) AS INT))");
+}
+
 bool select_subquery_at(const struct select_form *f, size_t i)
 {
 	return select_is_mark(f, i, '(') && sql_begins_select(select_span(f, (struct token_range){i + 1, f->count}));

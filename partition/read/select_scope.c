@@ -93,7 +93,7 @@ bool scope_groups_by_key(const struct select_scope *s)
 /* ---- asking SQLite */
 
 /* With is_strict, an unknown name in double quotes is an error instead of a string. */
-static struct sql_cursor prepare(const struct select_scope *s, struct sql_lexer l, bool is_strict)
+static struct sql_cursor prepare(const struct select_context *context, struct sql_lexer l, bool is_strict)
 {
 	struct sql_cursor q = {.rc = SQLITE_NOMEM};
 	const char *copied = l.p;
@@ -110,29 +110,30 @@ static struct sql_cursor prepare(const struct select_scope *s, struct sql_lexer 
 	buf_put(&sql, copied, (size_t)(l.end - copied));
 	parameters_finish(&sql);
 	if (!sql.failed)
-		q = sql_open(s->context.db, "%s", sql.data);
+		q = sql_open(context->db, "%s", sql.data);
 	buf_fini(&sql);
 	return q;
 }
 
-bool scope_is_uncorrelated(const struct select_scope *s, struct sql_lexer select)
+bool select_is_uncorrelated(const struct select_context *context, struct sql_lexer select)
 {
-	struct sql_cursor q = prepare(s, select, true);
+	struct sql_cursor q = prepare(context, select, true);
 
 	return sql_close(&q) == SQLITE_OK;
 }
 
 /* SQLite refuses to group by an aggregate, even by one inside a subquery, as in (SELECT max(outer_column)). */
-bool scope_is_per_row(const struct select_scope *s, struct sql_lexer list, size_t count)
+bool select_is_per_row(const struct select_context *context, const struct select_form *f, struct sql_lexer list,
+		       size_t count)
 {
 	struct buf sql = {0};
 	bool is_valid;
 
 	buf_printf(&sql, "SELECT %.*s FROM ", (int)(list.end - list.p), list.p);
-	select_put(&sql, &s->f, s->f.clauses[CLAUSE_FROM]);
+	select_put(&sql, f, f->clauses[CLAUSE_FROM]);
 	for (size_t i = 1; i <= count; i++)
 		buf_printf(&sql, "%s %zu", i == 1 ? " GROUP BY" : ",", i);
-	is_valid = !sql.failed && scope_is_uncorrelated(s, select_span_of(&sql));
+	is_valid = !sql.failed && select_is_uncorrelated(context, select_span_of(&sql));
 	buf_fini(&sql);
 	return is_valid;
 }
@@ -140,7 +141,7 @@ bool scope_is_per_row(const struct select_scope *s, struct sql_lexer list, size_
 /* ---- partition-wise subqueries */
 
 /* Takes the number, or a parameter that has it as its value. */
-static bool take_number(const struct select_scope *s, struct sql_lexer *l, int number, const char *text)
+static bool take_number(const struct select_context *context, struct sql_lexer *l, int number, const char *text)
 {
 	const char *start = sql_skip_space(l->p, l->end);
 	struct query_value v = {QUERY_TEXT, .data = {start, 0}};
@@ -149,8 +150,8 @@ static bool take_number(const struct select_scope *s, struct sql_lexer *l, int n
 	sql_take_mark(l, '-');
 	t = sql_token_take(l);
 	v.data.len = (size_t)(l->p - start);
-	if (t.kind == SQL_TOKEN_VARIABLE && t.start == start && s->context.params != NULL)
-		v = s->context.params[parameters_index(&t, NULL, &(int){0}) - 1].value;
+	if (t.kind == SQL_TOKEN_VARIABLE && t.start == start && context->params != NULL)
+		v = context->params[parameters_index(&t, NULL, &(int){0}) - 1].value;
 	if (v.type == QUERY_TEXT)
 		return v.data.len == strlen(text) && memcmp(v.data.bytes, text, v.data.len) == 0;
 	return v.type == QUERY_INTEGER ? v.integer == number : v.type == QUERY_REAL && v.real == number;
@@ -160,8 +161,21 @@ bool scope_has_limit(const struct select_scope *s)
 {
 	struct sql_lexer l = select_span(&s->f, s->f.clauses[CLAUSE_LIMIT]);
 
-	return !clause_is_empty(l) && !(take_number(s, &l, -1, "-1") &&
-					(!sql_take(&l, "OFFSET") || take_number(s, &l, 0, "0")) && clause_is_empty(l));
+	return !clause_is_empty(l) &&
+	       !(take_number(&s->context, &l, -1, "-1") &&
+		 (!sql_take(&l, "OFFSET") || take_number(&s->context, &l, 0, "0")) && clause_is_empty(l));
+}
+
+void scope_put_limit_values(struct buf *out, const struct select_context *context, struct sql_lexer select)
+{
+	for (struct sql_token t; sql_token_next(&select, &t);) {
+		struct sql_lexer value = select;
+
+		if (sql_token_is_named(&t, "LIMIT"))
+			buf_put_u8(out, take_number(context, &value, -1, "-1"));
+		else if (sql_token_is_named(&t, "OFFSET"))
+			buf_put_u8(out, take_number(context, &value, 0, "0"));
+	}
 }
 
 static bool is_partition_wise(const struct select_scope *s, size_t columns)
@@ -171,8 +185,9 @@ static bool is_partition_wise(const struct select_scope *s, size_t columns)
 
 	if (f->is_distinct || scope_has_limit(s) || select_has_word(f, results, "OVER"))
 		return false;
-	return range_is_empty(f->clauses[CLAUSE_GROUP]) ? scope_is_per_row(s, select_span(f, results), columns)
-							: scope_groups_by_key(s);
+	if (!range_is_empty(f->clauses[CLAUSE_GROUP]))
+		return scope_groups_by_key(s);
+	return select_is_per_row(&s->context, f, select_span(f, results), columns);
 }
 
 /* Finds the affinity and collation of a result column. False: they are not certain. */
@@ -332,7 +347,8 @@ static bool read_table(struct select_scope *s, size_t i, struct sql_lexer where)
 		const struct catalog_table *table = name != NULL ? catalog_find_table(s->context.catalog, name) : NULL;
 
 		if (table != NULL)
-			rc = table_schema_read(s->context.db, s->context.catalog, name, &s->tables[i]);
+			rc =
+			    table_schema_read(s->context.cache, s->context.db, s->context.catalog, name, &s->tables[i]);
 		sqlite3_free(name);
 		if (table != NULL && table->kind == TABLE_PARTITIONED && roots < SCOPE_ROOTS_MAX) {
 			s->roots[s->root_count++] = (struct select_root){*at, table, where};
@@ -403,7 +419,7 @@ static bool keeps_names(sqlite3_stmt *stmt)
 /* Makes s->text. */
 static bool expand(struct select_scope *s, struct sql_lexer select)
 {
-	struct sql_cursor q = s->context.depth > 0 ? prepare(s, select, false) : (struct sql_cursor){0};
+	struct sql_cursor q = s->context.depth > 0 ? prepare(&s->context, select, false) : (struct sql_cursor){0};
 	sqlite3_stmt *stmt = q.stmt;
 	bool ok = s->context.depth == 0 || (stmt != NULL && keeps_names(stmt));
 	struct token_range list = s->f.clauses[CLAUSE_SELECT], term;
@@ -433,7 +449,7 @@ bool scope_read(struct select_scope *s, const struct select_context *context, st
 	*s = (struct select_scope){.context = *context};
 	if (!select_form_read(&s->f, select.p, (size_t)(select.end - select.p)) ||
 	    (context->depth > 0 && (text_may_read_clock(select_span(&s->f, s->f.clauses[CLAUSE_SELECT])) ||
-				    !scope_is_uncorrelated(s, select))))
+				    !select_is_uncorrelated(context, select))))
 		return false;
 	s->source = select_span(&s->f, s->f.clauses[CLAUSE_FROM]);
 	where = select_span(&s->f, s->f.clauses[CLAUSE_WHERE]);

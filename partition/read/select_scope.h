@@ -19,6 +19,7 @@ struct select_context {
 	const struct catalog *catalog;
 	const struct query_param *params; /* by index; NULL: unknown */
 	unsigned depth;                   /* above 0, the SELECT is part of another, and its columns keep their names */
+	struct read_cache *cache;         /* may be NULL */
 };
 
 /* Its spans are in the original text. */
@@ -63,11 +64,15 @@ void scope_put_column(struct buf *out, const struct select_scope *s, const struc
 
 /* LIMIT -1 OFFSET 0, which ORMs send, is no limit. */
 bool scope_has_limit(const struct select_scope *s);
+/* Appends a byte for each LIMIT and OFFSET, with all that scope_has_limit() may learn from its value. Nothing else in
+ * a split depends on the values of parameters. */
+void scope_put_limit_values(struct buf *out, const struct select_context *context, struct sql_lexer select);
 /* Whether each group lies in one partition. */
 bool scope_groups_by_key(const struct select_scope *s);
 /* Whether SQLite can prepare a SELECT by itself. */
-bool scope_is_uncorrelated(const struct select_scope *s, struct sql_lexer select);
+bool select_is_uncorrelated(const struct select_context *context, struct sql_lexer select);
 /* Whether a list of `count` expressions needs only the columns of one row: no aggregate and no alias. */
-bool scope_is_per_row(const struct select_scope *s, struct sql_lexer list, size_t count);
+bool select_is_per_row(const struct select_context *context, const struct select_form *f, struct sql_lexer list,
+		       size_t count);
 
 #endif

@@ -84,13 +84,9 @@ static bool is_special(struct splitting *s, const struct sql_token *name)
 {
 	if (sql_token_is_named(name, "min") || sql_token_is_named(name, "max"))
 		return false;
-	if (s->special.len == 0) {
-		struct sql_cursor q = sql_open(s->scope.context.db, SPECIAL_SQL);
-
-		while (sql_next(&q))
-			buf_put(&s->special, sql_text(&q, 0), strlen(sql_text(&q, 0)) + 1);
-		s->ok &= sql_close(&q) == SQLITE_OK && !s->special.failed;
-	}
+	if (s->special.len == 0)
+		s->ok &= read_cache_put_rows(s->scope.context.cache, s->scope.context.db, SPECIAL_SQL, &s->special) ==
+			 SQLITE_OK;
 	for (size_t at = 0; s->ok && at < s->special.len; at += strlen((const char *)s->special.data + at) + 1)
 		if (sql_token_is_named(name, (const char *)s->special.data + at))
 			return true;
@@ -323,8 +319,8 @@ static void put_gathered(struct splitting *s, struct buf *out, struct token_rang
 		if (begins_subquery && s->subqueries == SPLIT_SEND_SUBQUERIES) {
 			put_sent_subquery(s, out, (struct token_range){i, next = subquery_to});
 		} else if (begins_subquery &&
-			   scope_is_uncorrelated(&s->scope,
-						 select_span(f, (struct token_range){open + 1, subquery_to - 1}))) {
+			   select_is_uncorrelated(&s->scope.context,
+						  select_span(f, (struct token_range){open + 1, subquery_to - 1}))) {
 			select_put(out, f, (struct token_range){i, next = subquery_to});
 		} else if (i >= subquery_to && s->mode == MODE_GROUPS && call_at(f, i, &call) &&
 			   call.aggregate != NO_AGGREGATE && !call.is_distinct) {
@@ -448,26 +444,6 @@ static void put_named_results(struct splitting *s)
 	}
 }
 
-/* A partition needs LIMIT + OFFSET rows. The CAST keeps a sum that overflows an integer. */
-static void put_limit(const struct select_form *f, struct buf *out)
-{
-	struct token_range limit = f->clauses[CLAUSE_LIMIT], offset = limit;
-	size_t i = limit.from;
-
-	while (i < limit.to && !select_is_mark(f, i, ',') && !select_is_word(f, i, "OFFSET"))
-		i = f->tokens[i].next;
-	buf_puts(out, keywords[CLAUSE_LIMIT]);
-	if (i < limit.to) {
-		*(select_is_mark(f, i, ',') ? &limit.from : &offset.from) = i + 1;
-		*(select_is_mark(f, i, ',') ? &offset.to : &limit.to) = i;
-		buf_puts(out, "(SELECT iif(n < 0, -1, CAST(n + max(0, 0 + (");
-		select_put(out, f, offset);
-		buf_puts(out, ")) AS INT)) FROM (SELECT 0 + (");
-	}
-	select_put(out, f, limit);
-	buf_puts(out, i < f->clauses[CLAUSE_LIMIT].to ? ") AS n))" : "");
-}
-
 static void put_clause(const struct splitting *s, struct buf *out, enum sql_clause c)
 {
 	struct column_ref ref;
@@ -530,7 +506,7 @@ static void put_partial(const struct splitting *s, struct buf *out, bool for_pro
 	put_clause(s, out, CLAUSE_HAVING);
 	put_clause(s, out, CLAUSE_ORDER);
 	if (s->sends_limit)
-		put_limit(&s->scope.f, out);
+		select_put_total_limit(out, &s->scope.f);
 }
 
 /* ---- choosing what the partitions do */
@@ -587,33 +563,38 @@ static void choose(struct splitting *s)
 }
 
 /* If the schema cannot be read, the answer is yes. */
-static bool has_random_view(sqlite3 *db)
+static bool has_random_view(const struct select_context *context)
 {
-	struct sql_cursor q = sql_open(db, "%s", VIEWS_SQL);
-	bool found = false;
+	struct buf views = {0};
+	bool found = read_cache_put_rows(context->cache, context->db, VIEWS_SQL, &views) != SQLITE_OK;
 
-	while (!found && sql_next(&q)) {
-		const char *sql = sql_text(&q, 0);
+	for (size_t at = 0; !found && at < views.len; at += strlen((const char *)views.data + at) + 1) {
+		const char *sql = (const char *)views.data + at;
 
 		found = strcasestr(sql, "random") != NULL ||
 			django_calls_random((struct sql_lexer){sql, sql + strlen(sql)});
 	}
-	return sql_close(&q) != SQLITE_OK || found;
+	buf_fini(&views);
+	return found;
+}
+
+bool split_may_be_random(const struct select_context *context, const struct select_form *f)
+{
+	for (size_t i = 0; i < f->count; i++)
+		if (sql_token_is_named(select_token(f, i), "random") ||
+		    sql_token_is_named(select_token(f, i), "randomblob"))
+			return true;
+	return django_calls_random(select_span(f, (struct token_range){1, f->count})) || has_random_view(context);
 }
 
 /* A subquery runs once in each partition, so it must give the same rows in all of them. */
 static bool has_random_subquery(const struct splitting *s)
 {
 	const struct select_form *f = &s->scope.f;
-	const struct token_range all = {1, f->count};
-	bool found = false;
 
-	if (s->scope.context.depth == 0 && !select_has_subquery(f, all))
+	if (s->scope.context.depth == 0 && !select_has_subquery(f, (struct token_range){1, f->count}))
 		return false;
-	for (size_t i = all.from; i < all.to && !found; i++)
-		found = sql_token_is_named(select_token(f, i), "random") ||
-			sql_token_is_named(select_token(f, i), "randomblob");
-	return found || django_calls_random(select_span(f, all)) || has_random_view(s->scope.context.db);
+	return split_may_be_random(&s->scope.context, f);
 }
 
 /* Whether each subquery outside FROM and WHERE depends only on one row. A partition would compute it for all rows, even
@@ -636,7 +617,8 @@ static bool has_movable_subqueries(const struct splitting *s)
 			i = f->tokens[i].next - 1;
 		}
 	}
-	ok = ok && !list.failed && (count == 0 || scope_is_per_row(&s->scope, select_span_of(&list), count));
+	ok =
+	    ok && !list.failed && (count == 0 || select_is_per_row(&s->scope.context, f, select_span_of(&list), count));
 	buf_fini(&list);
 	return ok;
 }
@@ -696,6 +678,20 @@ bool split_select(struct split *out, const struct select_context *context, struc
 	buf_fini(&s.groups);
 	buf_fini(&s.list);
 	return is_split;
+}
+
+bool split_copy(struct split *out, const struct split *from)
+{
+	*out = (struct split){.partial_params = from->partial_params,
+			      .gathered = remote_schema_copy(from->gathered),
+			      .has_root = from->has_root,
+			      .reduces = from->reduces};
+	buf_put(&out->partial, from->partial.data, from->partial.len + 1);
+	buf_put(&out->final, from->final.data, from->final.len);
+	if (out->gathered == NULL || out->partial.failed || out->final.failed)
+		return false;
+	out->partial.len--; /* its NUL */
+	return true;
 }
 
 void split_fini(struct split *split)

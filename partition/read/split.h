@@ -30,6 +30,11 @@ struct split {
  * split, perhaps because memory is short. Call split_fini() in any case. */
 bool split_select(struct split *out, const struct select_context *context, struct sql_lexer select,
 		  const char *gathered_name, enum split_subqueries subqueries);
+/* Copies all of a split but `probed`. False: memory is short. Call split_fini() in any case. */
+bool split_copy(struct split *out, const struct split *from);
 void split_fini(struct split *split);
+
+/* Whether the SELECT, or any view of the schema, may call a function that returns random values. */
+bool split_may_be_random(const struct select_context *context, const struct select_form *f);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <xxhash.h>
 
 #include "common/api/known_messages.h"
@@ -59,23 +60,28 @@ static bool read_ctes(struct pushdown *p, struct sql_lexer l)
 	return true;
 }
 
-/* Finds the SELECT of a CTE or a view, unless that names its columns or is MATERIALIZED. *view is for sqlite3_free(). */
-static bool find_body(const struct pushdown *p, const struct sql_token *name, struct sql_lexer *body, char **view)
+/* Finds the SELECT of a CTE or a view, unless that names its columns or is MATERIALIZED. It is in *view if it is
+ * that of a view. */
+static bool find_body(const struct pushdown *p, const struct sql_token *name, struct sql_lexer *body, struct buf *view)
 {
 	const struct cte *cte = find_cte(p, name);
 	struct sql_lexer l;
-	char *text;
+	char *text, *sql = NULL;
 
 	if (cte != NULL) {
 		l = cte->rest;
 		return (sql_take(&l, "AS NOT MATERIALIZED") || sql_take(&l, "AS")) && sql_take_inside(&l, body);
 	}
 	if ((text = sql_token_name(name)) != NULL && catalog_find_table(p->context.catalog, text) == NULL)
-		*view = sql_query_text(p->context.db, NULL, VIEW_SQL, text);
+		sql = sqlite3_mprintf(VIEW_SQL, text);
+	if (sql != NULL && read_cache_put_rows(p->context.cache, p->context.db, sql, view) != SQLITE_OK)
+		view->len = 0;
+	sqlite3_free(sql);
 	sqlite3_free(text);
-	if (*view == NULL)
+	if (view->len == 0)
 		return false;
-	*body = (struct sql_lexer){*view, *view + strlen(*view)};
+	view->len--; /* its NUL */
+	*body = select_span_of(view);
 	sql_token_take(body);
 	return sql_take(body, "AS");
 }
@@ -89,7 +95,7 @@ static bool put_inlined(struct buf *out, struct pushdown *p, struct sql_lexer se
 
 	while (ok && table_walk_next(&w, USE_FROM, &name)) {
 		struct sql_lexer body;
-		char *view = NULL;
+		struct buf view = {0};
 
 		if (find_body(p, &name, &body, &view)) {
 			buf_printf(out, "%.*s(", (int)(w.token.start - select.p), select.p);
@@ -99,7 +105,7 @@ static bool put_inlined(struct buf *out, struct pushdown *p, struct sql_lexer se
 			buf_puts(out, ") AS ");
 			select.p = name.start;
 		}
-		sqlite3_free(view);
+		buf_fini(&view);
 	}
 	buf_put(out, select.p, (size_t)(select.end - select.p));
 	ok = ok && !w.outer.failed && !out->failed;
@@ -111,48 +117,128 @@ static bool put_inlined(struct buf *out, struct pushdown *p, struct sql_lexer se
 
 /* Whether SQLite's parser, whose stack is small, takes the text after `before`. The appended parenthesis is a syntax
  * error, which stops SQLite before it resolves any name. */
-static bool fits_parser(sqlite3 *db, const char *before, const struct buf *text)
+static bool ask_parser(sqlite3 *db, const struct buf *sql)
 {
-	struct sql_cursor q = {0};
-	struct buf sql = {0};
+	struct sql_cursor q = sql_open(db, "%s", sql->data);
+
+	return sql_close(&q) == SQLITE_ERROR && !message_is(sqlite3_errmsg(db), MESSAGE_PARSER_OVERFLOW);
+}
+
+/* Only a success is kept, because a failure may be one of memory or time. */
+static bool fits_parser(const struct select_context *context, const char *before, const struct buf *text)
+{
+	struct read_cache_key key = {CACHED_PARSER_FIT};
+	struct buf sql = {0}, nothing = {0};
+	bool fits;
 
 	buf_printf(&sql, "%s%.*s (", before, (int)text->len, text->data);
 	parameters_finish(&sql);
-	if (!sql.failed)
-		q = sql_open(db, "%s", sql.data);
+	key.text = select_span_of(&sql);
+	fits = !sql.failed && read_cache_find(context->cache, key) != NULL;
+	if (!fits && !sql.failed && ask_parser(context->db, &sql)) {
+		fits = true;
+		read_cache_add_bytes(context->cache, key, &nothing);
+	}
 	buf_fini(&sql);
-	return sql_close(&q) == SQLITE_ERROR && !message_is(sqlite3_errmsg(db), MESSAGE_PARSER_OVERFLOW);
+	return fits;
+}
+
+/* One SELECT that is offered to split.c. */
+struct offer {
+	struct sql_lexer select;
+	const char *gathered_name;
+	enum split_subqueries subqueries;
+};
+
+static void free_split(void *split)
+{
+	split_fini(split);
+	free(split);
+}
+
+/* A SELECT that is not split is kept as an empty split. */
+static void keep_split(struct read_cache *cache, struct read_cache_key key, const struct split *split)
+{
+	struct split *copy = calloc(1, sizeof(*copy));
+	size_t bytes = sizeof(*copy);
+
+	if (copy == NULL)
+		return;
+	if (split != NULL && !split_copy(copy, split)) {
+		free_split(copy);
+		return;
+	}
+	if (split != NULL)
+		bytes += copy->partial.cap + copy->final.cap + remote_schema_bytes(copy->gathered);
+	read_cache_add(cache, key, (struct read_cache_value){copy, bytes, free_split});
+}
+
+static bool split_and_prove(struct split *out, struct pushdown *p, const struct offer *offer)
+{
+	struct footprint *f = &p->planner->footprint;
+
+	return split_select(out, &p->context, offer->select, offer->gathered_name, offer->subqueries) &&
+	       footprint_follows_root(f, (const char *)out->probed.data, out->probed.len) && !f->text.uses_counters;
+}
+
+static bool split_or_recall(struct split *out, struct pushdown *p, const struct offer *offer)
+{
+	struct read_cache_key key = {CACHED_SPLIT};
+	const struct split *kept;
+	struct buf text = {0};
+	bool is_split;
+
+	buf_printf(&text, "%u %d %s ", p->context.depth, (int)offer->subqueries, offer->gathered_name);
+	scope_put_limit_values(&text, &p->context, offer->select);
+	buf_put(&text, offer->select.p, (size_t)(offer->select.end - offer->select.p));
+	key.text = select_span_of(&text);
+	kept = text.failed ? NULL : read_cache_find(p->context.cache, key);
+	if (kept != NULL) {
+		is_split = kept->gathered != NULL && split_copy(out, kept);
+	} else {
+		is_split = split_and_prove(out, p, offer);
+		if (!text.failed)
+			keep_split(p->context.cache, key, is_split ? out : NULL);
+	}
+	buf_fini(&text);
+	return is_split;
 }
 
 static bool try_split(struct split *out, struct pushdown *p, struct sql_lexer select, const char *gathered_name,
 		      enum split_subqueries subqueries)
 {
-	struct footprint *f = &p->planner->footprint;
 	struct buf text = {0};
 	bool is_split;
 
 	p->inlined = 0;
 	split_fini(out);
 	is_split = p->tried_bytes < TRIED_BYTES_MAX && put_inlined(&text, p, select, 0) &&
-		   split_select(out, &p->context, select_span_of(&text), gathered_name, subqueries) &&
-		   footprint_follows_root(f, (const char *)out->probed.data, out->probed.len) && !f->text.uses_counters;
+		   split_or_recall(out, p, &(struct offer){select_span_of(&text), gathered_name, subqueries});
 	p->tried_bytes += text.len;
 	buf_fini(&text);
 	return is_split;
+}
+
+struct select_context subqueries_context(const struct planner *planner, const struct query_statement *select)
+{
+	return (struct select_context){.db = planner_conn(planner)->db,
+				       .catalog = planner_catalog(planner),
+				       .params = select->params,
+				       .cache = planner->reads};
 }
 
 bool subqueries_split_whole(struct split *out, struct planner *planner, const struct query_statement *select,
 			    const char *gathered_name)
 {
 	struct query_conn *c = planner_conn(planner);
-	struct pushdown p = {.planner = planner, .context = {c->db, planner_catalog(planner), select->params, 0}};
+	struct pushdown p = {.planner = planner, .context = subqueries_context(planner, select)};
 	struct sql_lexer all = {select->sql, select->sql + select->sql_len}, l = all;
 	bool is_split;
 
 	sql_take_with(&l);
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
 	is_split = read_ctes(&p, all) && try_split(out, &p, l, gathered_name, SPLIT_SEND_SUBQUERIES) && out->has_root &&
-		   fits_parser(c->db, "SELECT (", &out->final);
+		   fits_parser(&p.context, "SELECT (", &out->final);
 	c->authorizer.phase = AUTHORIZER_STEP;
 	return is_split;
 }
@@ -183,7 +269,7 @@ static bool add_gathered(struct pushdown *p, const struct split *split, const ch
 		buf_puts(&schema->params, i > 0 ? "," : "");
 		json_put_value(&schema->params, &p->context.params[i].value);
 	}
-	if (!schema->params.failed && fits_parser(p->context.db, "EXPLAIN SELECT * FROM ", &from))
+	if (!schema->params.failed && fits_parser(&p->context, "EXPLAIN SELECT * FROM ", &from))
 		schema->from = (char *)buf_take(&from, &(size_t){0});
 	buf_fini(&from);
 	if (same != NULL && schema->from != NULL) /* other spacing can give it other columns */
@@ -277,7 +363,7 @@ static bool names_subquery(struct sql_lexer l)
 
 void subqueries_push_down(struct buf *out, struct general *g, const struct query_statement *text, bool is_view)
 {
-	struct pushdown p = {g->planner, {g->schema->db, planner_catalog(g->planner), text->params, 0}, .g = g};
+	struct pushdown p = {g->planner, subqueries_context(g->planner, text), .g = g};
 	struct sql_lexer all = {text->sql, text->sql + text->sql_len}, l = all;
 
 	sql_take_with(&l);
@@ -287,7 +373,7 @@ void subqueries_push_down(struct buf *out, struct general *g, const struct query
 	authorizer_enter(&g->schema->authorizer, AUTHORIZER_TRUSTED);
 	if (!g->keeps_text && read_ctes(&p, all))
 		put_pushed(out, &p, all);
-	if (out->len == 0 || !fits_parser(p.context.db, is_view ? "CREATE VIEW " : "SELECT (", out)) {
+	if (out->len == 0 || !fits_parser(&p.context, is_view ? "CREATE VIEW " : "SELECT (", out)) {
 		out->len = 0;
 		buf_put(out, text->sql, text->sql_len);
 	}

@@ -11,6 +11,9 @@
 #include "partition/read/general.h"
 #include "partition/read/split.h"
 
+/* For a statement of its own on the planner's connection. */
+struct select_context subqueries_context(const struct planner *planner, const struct query_statement *select);
+
 /* Whether a whole SELECT, with numbered parameters, is split so that the router needs only the table `gathered_name`.
  * Call split_fini() in any case. */
 bool subqueries_split_whole(struct split *out, struct planner *planner, const struct query_statement *select,

@@ -77,7 +77,7 @@ static int take_columns(struct remote_schema *schema, sqlite3 *db, const struct 
 	return sql_close(&indexed);
 }
 
-int table_schema_read(sqlite3 *db, const struct catalog *catalog, const char *name, struct remote_schema **out)
+static int read_schema(sqlite3 *db, const struct catalog *catalog, const char *name, struct remote_schema **out)
 {
 	const struct catalog_table *table = catalog_find_table(catalog, name);
 	char *source = sqlite3_mprintf("main.\"%w\"", name);
@@ -93,5 +93,29 @@ int table_schema_read(sqlite3 *db, const struct catalog *catalog, const char *na
 	}
 	sql_table_fini(&t);
 	sqlite3_free(source);
+	return rc;
+}
+
+static void release_schema(void *schema)
+{
+	remote_schema_release(schema);
+}
+
+int table_schema_read(struct read_cache *cache, sqlite3 *db, const struct catalog *catalog, const char *name,
+		      struct remote_schema **out)
+{
+	const struct read_cache_key key = {CACHED_TABLE, {name, name + strlen(name)}};
+	const struct remote_schema *kept = read_cache_find(cache, key);
+	struct remote_schema *copy;
+	int rc;
+
+	if (kept != NULL) {
+		*out = remote_schema_copy(kept);
+		return *out != NULL ? SQLITE_OK : SQLITE_NOMEM;
+	}
+	rc = read_schema(db, catalog, name, out);
+	copy = rc == SQLITE_OK && *out != NULL ? remote_schema_copy(*out) : NULL;
+	if (copy != NULL)
+		read_cache_add(cache, key, (struct read_cache_value){copy, remote_schema_bytes(copy), release_schema});
 	return rc;
 }

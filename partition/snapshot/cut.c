@@ -20,6 +20,7 @@
 #include "gateway/destinations.h"
 #include "partition/read/read.h"
 #include "partition/router/kept_cuts.h"
+#include "partition/snapshot/brief_read.h"
 
 #define OPTIONAL_WAIT_MS 1000 /* for a partition that the request does not need */
 #define HOST_WAIT_MS     2000 /* for one of a partition's several hosts */
@@ -38,6 +39,7 @@ struct cut {
 	struct partition_set members;       /* keep their snapshot of the cut */
 	struct partition_set with_prepared; /* may have prepared transactions in that snapshot */
 	struct partition_claim resolved;    /* the members have the outcomes for these keys; never `all` */
+	uint64_t lsns[PARTITIONS_MAX + 1];  /* of their snapshots */
 	bool is_whole, was_read;
 	struct slow_fill release;
 };
@@ -48,7 +50,7 @@ struct reading {
 	struct remote_asker asker;
 	struct partition_claim claim;
 	struct partition_set needed;
-	struct query_conn *here; /* not NULL: this connection may execute this partition's `clock` and `cut` */
+	struct query_conn *here; /* not NULL: this connection may execute this partition's steps */
 	bool needs_router;       /* no partition can run the request as it is */
 	unsigned retries;
 	bool asks_once;      /* see group_reader */
@@ -136,7 +138,7 @@ struct call {
 /* A host that has died closes no connection, so a try ends early if the partition has other hosts. */
 static enum query_code send_step(struct reading *r, struct call *call, struct query_error *error)
 {
-	const struct remote_group group = {r->cut->catalog, put_step, r};
+	const struct remote_group group = {.catalog = r->cut->catalog, .put_step = put_step, .arg = r};
 	const struct buf query = {(uint8_t[]){NO_STATEMENT}, .len = strlen(NO_STATEMENT)};
 	const uint64_t early_ms = clock_mono_ms() + HOST_WAIT_MS;
 	const bool has_hosts = strchr(group.catalog->partitions[call->partition].addresses, ',') != NULL;
@@ -214,7 +216,7 @@ static enum query_code run_round(struct reading *r, enum step_kind kind, struct 
 
 	assert(kind == STEP_KIND_CUT || (kind == STEP_KIND_CLOCK && r->cut->stamp == 0));
 	r->kind = kind;
-	if (r->here != NULL && partition_set_has(to, self) && advance_here(r, self))
+	if (r->here != NULL && !r->cut->was_read && partition_set_has(to, self) && advance_here(r, self))
 		partition_set_remove(&to, self);
 	for (unsigned p = 0; code == QUERY_OK && (p = partition_set_next(to, p)) != 0; end++) {
 		*end = (struct call){p, .deadline_ms = partition_set_has(r->needed, p) ? deadline_ms : optional_ms};
@@ -251,7 +253,11 @@ static enum query_code take(struct reading *r, const struct catalog *catalog, ui
 	for (unsigned p = 0; (p = partition_set_next(cut->members, p)) != 0;)
 		if (r->rows[p][CUT_CLOCK] < cut->stamp || r->rows[p][CUT_HAS_PREPARED])
 			partition_set_add(&cut->with_prepared, p);
-	return run_round(r, STEP_KIND_CUT, cut->with_prepared); /* It removes those that have none. */
+	if (run_round(r, STEP_KIND_CUT, cut->with_prepared) != QUERY_OK) /* It removes those that have none. */
+		return r->error->code;
+	for (unsigned p = 0; (p = partition_set_next(cut->members, p)) != 0;)
+		cut->lsns[p] = r->rows[p][CUT_LSN];
+	return QUERY_OK;
 }
 
 static enum query_code fail_gone(struct query_error *error, const char *why)
@@ -261,14 +267,19 @@ static enum query_code fail_gone(struct query_error *error, const char *why)
 	return error->code;
 }
 
-static bool has_new_keys(const struct reading *r)
+static bool has_new_keys(const struct cut *cut, const struct partition_claim *claim)
 {
-	bool has_any = r->claim.all || (r->claim.ordinary && !r->cut->resolved.ordinary);
+	bool has_any = claim->all || (claim->ordinary && !cut->resolved.ordinary);
 
-	assert(!r->cut->resolved.all);
-	for (size_t i = 0; !has_any && i < r->claim.count; i++)
-		has_any = !claim_has_key(&r->cut->resolved, r->claim.keys[i]);
+	assert(!cut->resolved.all);
+	for (size_t i = 0; !has_any && i < claim->count; i++)
+		has_any = !claim_has_key(&cut->resolved, claim->keys[i]);
 	return has_any;
+}
+
+static bool needs_renewal(const struct cut *cut)
+{
+	return clock_mono_ms() - cut->renewed_ms >= cut->keep_ms / 4;
 }
 
 /* A later request may need the outcomes for other keys. Now and then it also renews the snapshots that it does not
@@ -276,7 +287,7 @@ static bool has_new_keys(const struct reading *r)
 static enum query_code resume(struct reading *r, const struct catalog *catalog)
 {
 	struct cut *cut = r->cut;
-	const bool renews = clock_mono_ms() - cut->renewed_ms >= cut->keep_ms / 4;
+	const bool renews = needs_renewal(cut);
 	struct partition_set to = renews ? cut->members : (struct partition_set){0};
 
 	if (catalog->version != cut->catalog->version)
@@ -287,7 +298,7 @@ static enum query_code resume(struct reading *r, const struct catalog *catalog)
 					       "partition %u did not answer during an earlier read, so the snapshot "
 					       "lacks it; begin again",
 					       p);
-		if (partition_set_has(cut->with_prepared, p) && has_new_keys(r))
+		if (partition_set_has(cut->with_prepared, p) && has_new_keys(cut, &r->claim))
 			partition_set_add(&to, p);
 	}
 	if (renews)
@@ -410,8 +421,10 @@ static enum query_code prepare_read(struct reading *r, struct query_conn *c, str
 		return code;
 	reader->partitions = r->needed;
 	catalog = planner_catalog(reader->planner);
-	r->here = r->cut->is_on_master && !r->cut->was_read ? c : NULL;
+	/* The cause of a retry may be that this node is no longer the master. */
+	r->here = r->cut->is_on_master && r->retries == 0 ? c : NULL;
 	code = r->cut->was_read ? resume(r, catalog) : take(r, catalog, keep_ms);
+	reader->lowest_lsn = r->cut->lsns[partition_set_next(r->needed, 0)];
 	if (code != QUERY_OK || r->cut->is_single || !claim_add(&r->cut->resolved, &r->claim) || r->cut->resolved.all)
 		claim_fini(&r->cut->resolved);
 	return code;
@@ -427,6 +440,74 @@ static bool borrow_here(const struct reading *r, struct cut_view *view)
 	       partition_set_has(r->needed, cut->catalog->self) &&
 	       kept_cuts_borrow(cut->frontend->cuts, cut->id, cut->keep_ms, view, &error) == QUERY_OK &&
 	       view->replay_count == 0;
+}
+
+static bool read_briefly(const struct cut *cut, struct query_conn *c, const struct query_request *request,
+			 const struct query_read_limits *limits, struct buf *out)
+{
+	const struct partition_claim claim = {.version = cut->catalog->version};
+	struct query_request claimed = *request;
+	struct cut_view view = {0};
+	struct query_error error;
+	bool has_read;
+
+	claimed.claim = &claim;
+	has_read = kept_cuts_borrow(cut->frontend->cuts, cut->id, cut->keep_ms, &view, &error) == QUERY_OK &&
+		   brief_read(cut->frontend, c, &view, &claimed, limits, out);
+	kept_cuts_return(cut->frontend->cuts, &view);
+	return has_read;
+}
+
+/* For struct remote_group: this partition's step `read`, if it is short. */
+static bool read_own_part(void *arg, const struct buf *body, struct buf *out)
+{
+	const struct reading *r = arg;
+	const struct query_read_limits limits = {.deadline_ms = r->asker.deadline_ms, .cancelled = r->asker.cancelled};
+	struct activity *activity = r->asker.request->activity;
+	struct query_request *request;
+	struct query_error error;
+	struct sql_work before, work;
+	bool has_read;
+
+	if (r->here == NULL ||
+	    query_request_parse(&request, body->data, body->len, &(struct query_request_limits){0}, &error) != QUERY_OK)
+		return false;
+	request->role = AUTH_READ;
+	request->typed = true;
+	before = r->here->work;
+	has_read = read_briefly(r->cut, r->here, request, &limits, out);
+	query_request_free(request);
+	work = sql_work_since(r->here->work, before);
+	if (has_read && activity != NULL) {
+		activity->step_work.scanned += work.scanned;
+		activity->step_work.vm_steps += work.vm_steps;
+	}
+	return has_read;
+}
+
+/* Whether the plan needs only this partition's snapshot, and no outcome that the partition may not know yet. */
+static bool is_ready_here(const struct cut *cut, const struct request_plan *plan)
+{
+	const unsigned self = cut->catalog->self;
+
+	return plan->claim.version == cut->catalog->version && plan->partition == self &&
+	       partition_set_has(cut->members, self) &&
+	       !(partition_set_has(cut->with_prepared, self) && has_new_keys(cut, &plan->claim));
+}
+
+bool cut_read_briefly(struct cut *cut, struct query_conn *c, const struct query_request *request,
+		      const struct query_read_limits *limits, struct buf *out)
+{
+	struct query_error error = {.statement = -1};
+	struct request_plan *plan = NULL;
+	bool is_ready;
+
+	if (!cut->is_on_master || !cut->was_read || needs_renewal(cut))
+		return false;
+	is_ready = request_plan_briefly(c, request, &plan, &error) == QUERY_ANSWERED && plan != NULL &&
+		   is_ready_here(cut, plan);
+	request_plan_free(plan);
+	return is_ready && read_briefly(cut, c, request, limits, out);
 }
 
 bool cut_error_is_result(const struct query_error *error)
@@ -451,6 +532,7 @@ enum query_outcome cut_read(struct cut *cut, struct query_conn *c, const struct 
 				      .asker = &r.asker,
 				      .put_step = put_step,
 				      .arg = &r,
+				      .read_here = read_own_part,
 				      .asks_once = &r.asks_once};
 	enum query_outcome outcome;
 

@@ -36,6 +36,11 @@ enum query_outcome cut_read(struct cut *cut, struct query_conn *c, const struct 
 			    const struct query_read_limits *limits, const struct query_sink *sink, uint64_t started_us,
 			    struct buf *out, struct query_error *error);
 
+/* Like a later cut_read(), but it never blocks, so an HTTP worker may call it. False: the request needs another
+ * partition, is long or fails. It then needs cut_read(), and out is unchanged. */
+bool cut_read_briefly(struct cut *cut, struct query_conn *c, const struct query_request *request,
+		      const struct query_read_limits *limits, struct buf *out);
+
 /* Whether an error of cut_read() may depend on the rows. Later reads then get the same snapshots. */
 bool cut_error_is_result(const struct query_error *error);
 /* Whether a cut_read() has fixed the snapshots. */

@@ -1,6 +1,7 @@
 /* cut_read.c - the requests for which a federated slow-query thread takes a cut of its own (cut.h). */
 #include <stdlib.h>
 
+#include "common/base/clock.h"
 #include "common/base/container.h"
 #include "gateway/destinations.h"
 #include "partition/snapshot/cut.h"
@@ -26,11 +27,21 @@ static void free_read(struct slow_reader *reader)
 	free(r);
 }
 
+/* gateway/route.c lets any node route this read, so it has not waited for the lease. */
+static bool has_lease(const struct frontend *f)
+{
+	const struct roles_view view = role_view(&frontend_get_options(f)->role);
+
+	return view.role == WIRE_ROLE_MASTER && view.ready && !view.awaits_hosts &&
+	       clock_boot_us() < view.lease_until_us;
+}
+
 void read_at_cut(struct front_request *req)
 {
+	struct frontend *f = req->worker->frontend;
 	struct single_read *r = malloc(sizeof(*r));
 
-	if (r == NULL || (r->cut = cut_create(req->worker->frontend, CUT_SINGLE)) == NULL) {
+	if (r == NULL || (r->cut = cut_create(f, CUT_SINGLE | (has_lease(f) ? CUT_ON_MASTER : 0))) == NULL) {
 		free(r);
 		front_request_fail(req, QUERY_INTERNAL, "out of memory");
 		return;

@@ -1,8 +1,8 @@
 /*
  * cut_step.c - a master answers the steps `clock`, `cut` and `read` (kept_cuts.h).
  *
- * The first two wait on no thread, and briefly. `read` needs a slow-query thread but waits for nothing except its
- * router, whose own threads are in the federated pool. So nodes that ask each other cannot block each other's pools.
+ * The first two wait on no thread, and briefly. A long `read` needs a slow-query thread but waits for nothing except
+ * its router, whose own threads are in the federated pool. So nodes that ask each other cannot block each other's pools.
  */
 #include <assert.h>
 #include <stdlib.h>
@@ -17,6 +17,7 @@
 #include "partition/participant/steps.h"
 #include "partition/router/kept_cuts.h"
 #include "partition/router/send.h"
+#include "partition/snapshot/brief_read.h"
 
 /* ---- `read` */
 
@@ -88,6 +89,21 @@ static void free_reader(struct slow_reader *reader)
 	free(r);
 }
 
+/* True: it has taken the request. */
+static bool answer_briefly(struct front_request *req, const struct cut_view *view)
+{
+	const struct query_read_limits limits = {.deadline_ms = req->deadline_ms};
+	struct front_worker *w = req->worker;
+
+	buf_clear(&w->answer);
+	if (!brief_read(w->frontend, w->conn, view, req->query, &limits, &w->answer))
+		return false;
+	front_count(&w->counts.reads_here);
+	http_reply(req->http, 200, TYPED_ROWS_TYPE, &w->answer);
+	front_request_free(req);
+	return true;
+}
+
 static void start_read(struct front_request *req)
 {
 	struct cut_reader *r = calloc(1, sizeof(*r));
@@ -101,12 +117,14 @@ static void start_read(struct front_request *req)
 	r->frontend = req->worker->frontend;
 	r->claim.version = req->step->claim.version;
 	req->query->claim = &r->claim;
-	if (kept_cuts_borrow(r->frontend->cuts, req->step->id, req->step->keep_ms, &r->view, &error) == QUERY_OK) {
+	if (kept_cuts_borrow(r->frontend->cuts, req->step->id, req->step->keep_ms, &r->view, &error) != QUERY_OK) {
+		free_reader(&r->reader);
+		front_request_fail_with(req, &error);
+	} else if (answer_briefly(req, &r->view)) {
+		free_reader(&r->reader);
+	} else {
 		read_slowly_with(req, &r->reader);
-		return;
 	}
-	free_reader(&r->reader);
-	front_request_fail_with(req, &error);
 }
 
 /* ---- `clock` and `cut` */

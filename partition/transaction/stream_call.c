@@ -224,16 +224,44 @@ static void on_read(struct slow_fill *fill)
 	finish(c, error->code != QUERY_OK ? error : NULL, error->code == QUERY_CONFLICT);
 }
 
+static void on_read_briefly(struct http_task *task)
+{
+	on_read(&CONTAINER_OF(task, struct stream_call, task)->fill);
+}
+
+/* A short read at the transaction's cut needs no other thread if this partition has its rows. The call goes on from the
+ * worker's loop, because the reads of a long batch would nest without bound. */
+static bool read_on_worker(struct stream_call *c)
+{
+	const struct stream_run *run = &c->h->run;
+	struct front_worker *w = c->h->req->worker;
+	bool has_read;
+
+	if (c->t == NULL || c->t->cut == NULL || w->stopping || run->answer.out.len > WORKER_ANSWER_BYTES_MAX)
+		return false;
+	counters_set(&w->conn->counters, &run->at.state.conn.counters);
+	has_read = cut_read_briefly(c->t->cut, w->conn, c->request, &run->options.limits, &c->response);
+	counters_set(&w->conn->counters, &(struct counter_values){0});
+	if (!has_read)
+		return false;
+	take_piece(c, &c->response);
+	c->task.run = on_read_briefly;
+	http_worker_post(w->worker, &c->task);
+	return true;
+}
+
 static void start_read(struct stream_call *c)
 {
 	struct hrana *h = c->h;
 	struct front_worker *w = h->req->worker;
 
+	begin_hash(c, c->request);
+	if (read_on_worker(c))
+		return;
 	if (!hrana_open_reply(h)) {
 		fail(c, QUERY_INTERNAL, "out of memory");
 		return;
 	}
-	begin_hash(c, c->request);
 	c->fill = (struct slow_fill){.request = h->req->query,
 				     .read = read_on_thread,
 				     .must_stay = true,

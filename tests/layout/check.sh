@@ -52,7 +52,7 @@ federation                     federation/remote federation/schema federation/sc
 partition/plan                 common/sql common/api common/partition common/query common/query/functions
 partition/plan                 common/probe
 partition/read                 common/sql common/api common/partition common/query federation/schema federation/scan
-partition/read                 federation partition/plan common/probe common/query/functions
+partition/read                 federation partition/plan common/probe common/query/functions common/rows
 partition/write                common/sql common/api common/partition common/query common/rows federation/remote
 partition/write                partition/plan partition/read common/probe
 partition/participant          common/sql common/api common/partition common/query common/query/dump common/rows

@@ -220,3 +220,20 @@ void guard_disarm(struct guard *g)
 	running = NULL;
 	memory_meter_stop();
 }
+
+struct guard *guard_suspend(void)
+{
+	struct guard *g = running;
+
+	running = NULL;
+	if (g != NULL)
+		memory_meter_stop();
+	return g;
+}
+
+void guard_resume(struct guard *g)
+{
+	running = g;
+	if (g != NULL)
+		memory_meter_start(on_excess);
+}

@@ -57,6 +57,10 @@ void guard_install(struct guard *g, sqlite3 *db); /* g outlives db's use of it *
 void guard_watch(struct guard *g, sqlite3 *db);   /* the same, but g keeps its state */
 void guard_arm(struct guard *g, uint64_t ops_max, uint64_t deadline_ms, const atomic_bool *cancelled);
 void guard_disarm(struct guard *g);
+/* Around statements that a virtual table runs on another connection, with that connection's guard. The first returns
+ * the thread's armed guard, or NULL, for the second. */
+struct guard *guard_suspend(void);
+void guard_resume(struct guard *g);
 
 /* Around each sqlite3_prepare() of a client's statement. It fails with SQLITE_NOMEM when it is to stop. */
 void guard_set_preparing(bool preparing);

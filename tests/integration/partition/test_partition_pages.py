@@ -1,0 +1,175 @@
+"""The pages that ORMs read from a group: their rows, how many rows and messages they take, and what nodes keep."""
+import itertools
+
+from support.group import Group
+from support.harness import scenario
+
+SCHEMA = """
+CREATE TABLE author(id INTEGER PRIMARY KEY, name TEXT COLLATE NOCASE, code TEXT);
+CREATE TABLE post(id INTEGER PRIMARY KEY, author INT, likes INT, title TEXT COLLATE NOCASE, code TEXT, v);
+CREATE TABLE editor(id INTEGER PRIMARY KEY, post INT, name TEXT);
+"""
+SPREAD = "ALTER TABLE author PARTITION BY (id); ALTER TABLE post PARTITION BY (id)"
+ROWS = """
+INSERT INTO author SELECT value, iif(value % 2, 'a', 'A') || (value % 9), value FROM generate_series(1, 40);
+INSERT INTO post SELECT value, value * 7 % 50, nullif(value % 11, 0), iif(value % 3, 't', 'T') || (value % 13),
+    value % 20, iif(value % 2, value % 5, '' || (value % 5)) FROM generate_series(1, 600);
+UPDATE post SET code = CAST(x'ff' AS TEXT) WHERE id = 599;
+INSERT INTO editor SELECT value, value % 4, 'e' || value FROM generate_series(1, 9);
+"""
+JOIN = " FROM post p LEFT JOIN author a ON a.id = p.author "
+PRISMA = "SELECT `main`.`post`.`id`, `main`.`post`.`title` FROM `main`.`post` WHERE %s LIMIT ? OFFSET ?"
+
+
+def cursor(column, table="post"):
+    return "(SELECT `main`.`%s`.`%s` FROM `main`.`%s` WHERE (`main`.`%s`.`id`) = (?))" % (table, column, table, table)
+
+
+# The most rows that the other partition may send for each statement, and its parameters.
+SHORT = [
+    (11, "SELECT p.id, a.name" + JOIN + "ORDER BY p.id LIMIT 5"),
+    (17, "SELECT p.*, a.name" + JOIN + "WHERE p.likes > ? ORDER BY p.title DESC, p.id LIMIT ? OFFSET ?", 3, 5, "3"),
+    (17, "SELECT p.id AS k, upper(a.name)" + JOIN + "WHERE title = 't3' ORDER BY k DESC LIMIT 3, 5;"),
+    (11, "SELECT a.name, p.title, p.id" + JOIN + "ORDER BY 2 COLLATE BINARY, likes NULLS LAST, 3 LIMIT 5"),
+    (11, "SELECT main.post.id, main.author.name FROM main.post LEFT OUTER JOIN main.author "
+         "ON main.author.id = main.post.author WHERE main.post.id > 9 ORDER BY main.post.id LIMIT 5"),
+    (20, "SELECT p.id, a.name = 'a7', p.title = 'T1', p.code = 1" + JOIN +
+         "LEFT JOIN editor e ON e.post = p.id ORDER BY p.id LIMIT 4 OFFSET 1"),
+    (21, "SELECT * FROM post LEFT JOIN editor USING (id) ORDER BY post.id LIMIT 10"),
+    (7, PRISMA % ("`main`.`post`.`id` >= " + cursor("id") + " ORDER BY `main`.`post`.`id` ASC"), 30, 5, 1),
+    (1, PRISMA % ("`main`.`post`.`id` >= " + cursor("id") + " ORDER BY `main`.`post`.`id` ASC"), 9999, 5, 1),
+    (9, PRISMA % ("((`main`.`post`.`title` = {0} AND `main`.`post`.`id` <= {1}) OR (`main`.`post`.`title` > {0})) "
+                  "ORDER BY `main`.`post`.`title` ASC, `main`.`post`.`id` DESC".format(cursor("title"), cursor("id"))),
+     30, 30, 30, 5, 1),
+    *((9, PRISMA % ("(likes <= {0} OR {0} IS NULL OR likes IS NULL) ORDER BY likes DESC, id".format(cursor("likes"))),
+       key, key, 5, 1) for key in (22, 23)),
+    (13, "SELECT p.id, a.name" + JOIN + "WHERE p.id < " + cursor("id") + " ORDER BY p.id DESC LIMIT 5", 77),
+]
+# These look alike, but the same rewriting would change their results.
+LONG = [
+    "SELECT p.id, a.name FROM post p JOIN author a ON a.id = p.author ORDER BY p.id LIMIT 9",
+    "SELECT p.id, e.id" + JOIN + "JOIN editor e ON e.id = p.author ORDER BY p.id LIMIT 5",
+    "SELECT p.id, e.id" + JOIN + ", editor e WHERE p.id > 5 AND e.id = p.author ORDER BY p.id LIMIT 5",
+    "SELECT p.id" + JOIN + "WHERE a.id IS NULL ORDER BY p.id LIMIT 5",
+    "SELECT p.id" + JOIN + "WHERE \"name\" = 'a3' ORDER BY p.id LIMIT 5",
+    "SELECT p.id" + JOIN + "ORDER BY a.name, p.id LIMIT 5",
+    *("SELECT p.id, a.id AS likes" + JOIN + "ORDER BY %s DESC, 1 LIMIT 5" % term
+      for term in ("likes", "(likes)", "2", "+2", "0x2", "likes COLLATE NOCASE", "likes + 0")),
+    "SELECT a.*, p.id" + JOIN + "ORDER BY code DESC, p.id LIMIT 5",
+    "SELECT count(*), max(a.id)" + JOIN + "LIMIT 5",
+    "SELECT (SELECT max(p.id))" + JOIN + "LIMIT 5",
+    "SELECT p.id, count(*) OVER ()" + JOIN + "ORDER BY p.id LIMIT 5",
+    "SELECT DISTINCT p.likes" + JOIN + "ORDER BY p.likes LIMIT 5",
+    "SELECT p.likes, count(*)" + JOIN + "GROUP BY 1 ORDER BY p.likes LIMIT 5",
+    "SELECT p.rowid, a.name" + JOIN + "ORDER BY p.id LIMIT 5",
+    "SELECT p.id" + JOIN + "ORDER BY p.id LIMIT -1 OFFSET 590",
+    "SELECT p.id" + JOIN + "ORDER BY p.id LIMIT 9223372036854775807 OFFSET 590",
+    "SELECT p.id" + JOIN + "ORDER BY p.id LIMIT 'x'",
+    *("SELECT id FROM post WHERE %s ORDER BY id LIMIT 5" % condition for condition in (
+        "code > (SELECT code FROM post WHERE id = 599)",
+        "id >= (SELECT id FROM post WHERE json(title) AND id = 3)",
+        "id < 0 AND id >= (SELECT id FROM post WHERE json(title) AND id = 3)",
+        "id > (SELECT id FROM post q WHERE q.id = post.author)",
+        "likes BETWEEN 1 AND id = (SELECT id FROM post WHERE id = 1)",
+        "id > (SELECT id FROM post WHERE id = 3) + 4",
+        "id << (SELECT id FROM post WHERE id = 3)")),
+]
+COLUMNS = ["likes", "title", "code", "v"]
+
+
+def essence(answer):
+    return answer.http, {k: v for k, v in answer.json.items() if k not in ("lsn", "node", "time_ms", "remote")}
+
+
+class Pair:
+    """A group and a plain cluster that get the same statements."""
+
+    def __init__(self, ctx):
+        self.g = Group(ctx, 2, settings={"query": {"slow_threads": 1}})
+        self.plain = ctx.cluster(replicas=0).start()
+        self.plain.ok(SCHEMA)
+        self.g.ok(SCHEMA + SPREAD)
+        self.write(ROWS)
+
+    def write(self, sql):
+        self.plain.ok(sql)
+        self.g.ok(sql)
+
+    def read(self, sql, *params, at=1):
+        """Each thread keeps its own plans, so this reads several times. Returns what the other partition sent."""
+        expected = essence(self.plain.query(sql, list(params)))
+        for _ in range(3):
+            answer = self.g.query(sql, list(params), at=at)
+            assert essence(answer) == expected, (sql, params, answer, expected)
+        return (answer.json.get("remote") or [{}])[0]
+
+
+@scenario(start=False, tsan=True)
+def pages_fetch_few_rows(ctx):
+    pair = Pair(ctx)
+    for at, (most, sql, *params) in itertools.product((1, 2), SHORT):
+        assert pair.read(sql, *params, at=at)["rows"] <= most, sql
+    for sql in LONG:
+        pair.read(sql)
+    for left, right in itertools.product(COLUMNS, COLUMNS):
+        pair.read("SELECT id FROM post WHERE %s >= %s ORDER BY id LIMIT 30" % (left, cursor(right)), 104)
+    assert [way for way, _ in pair.g.explain(SHORT[7][1], SHORT[7][2:])] == ["split"] * 3
+
+    # The other partition gets only `clock` and `read`.
+    assert pair.g.ok("SELECT id FROM post ORDER BY id LIMIT 3")["remote"][0]["requests"] == 2
+
+
+@scenario(start=False, tsan=True)
+def kept_plans_follow_values_schema_and_catalog(ctx):
+    pair = Pair(ctx)
+    count = "SELECT count(*) FROM (SELECT id FROM post LIMIT ? OFFSET ?)"
+    for limit, offset in (-1, 0), (7, 0), (-1, 595), ("-1", "0"), (0, 0):
+        pair.read(count, limit, offset)
+
+    def read_all():
+        for at in 1, 2:
+            pair.read("SELECT * FROM author WHERE name < 'a3' ORDER BY name, id LIMIT 3", at=at)
+            pair.read("SELECT p.id, a.*" + JOIN + "ORDER BY p.id LIMIT 3", at=at)
+            pair.read("SELECT * FROM top, editor WHERE top.id = editor.id ORDER BY 1 LIMIT 3", at=at)
+            pair.read("SELECT id FROM post WHERE code >= " + cursor("code", "author") + " ORDER BY id LIMIT 9", 9,
+                      at=at)
+
+    read_all()
+    for change in ("CREATE VIEW top AS SELECT id FROM post WHERE likes > 5",
+                   "ALTER TABLE author ADD COLUMN born INT DEFAULT 1900",
+                   "DROP VIEW top; CREATE VIEW top AS SELECT id, name FROM author",
+                   "ALTER TABLE author RENAME COLUMN born TO year",
+                   "DROP VIEW top; CREATE TABLE top(id INTEGER PRIMARY KEY); INSERT INTO top VALUES (2)",
+                   "DROP TABLE author; CREATE TABLE author(id INTEGER PRIMARY KEY, code INT, name TEXT)"):
+        pair.write(change)
+        read_all()
+    pair.g.ok("ALTER TABLE author PARTITION BY (id)")
+    pair.write("INSERT INTO author SELECT value, value, iif(value % 2, 'a', 'B') FROM generate_series(1, 40)")
+    read_all()
+    pair.g.add(*pair.g.start_empty())
+    pair.g.rebalance()
+    read_all()
+
+    # A table with the name of a module must not take that module from later reads.
+    pair.write("CREATE TABLE json_each(x); INSERT INTO json_each VALUES (1)")
+    pair.read("SELECT count(*) FROM post, json_each")
+    pair.write("DROP TABLE json_each")
+    pair.read("SELECT count(*) FROM post, json_each('[1, 2]')")
+
+
+@scenario(start=False)
+def sizes_are_counted_again_only_after_a_write(ctx):
+    """Partition 2 takes the sizes of a page's tables from partition 1."""
+    pair = Pair(ctx)
+    sql = "SELECT p.id, a.name" + JOIN + "ORDER BY p.id LIMIT 30"
+
+    def requests():
+        return pair.g.ok(sql, at=2)["remote"][0]["requests"]
+
+    def write_costs_one_count():
+        fewest = min(requests() for _ in range(10))
+        pair.g.ok("UPDATE editor SET name = name || 'x'")
+        return requests() == fewest + 1
+
+    # Partition 1 may still write by itself, which makes partition 2 count again too.
+    pair.g[1].wait(write_costs_one_count, 10, "reads that count the authors only after a write")
