@@ -45,6 +45,8 @@ void wait_for_claims(struct front_request *req, struct claimant *claimant, claim
 /* wait_for_locks.c: until the prepared transactions that a read meets first on these keys have ended. False: there is
  * none, or the claim is NULL or has no version, and the request is not taken. The claim must outlast the wait. */
 bool wait_for_locks(struct front_request *req, const struct partition_claim *claim);
+/* wait_for_locks.c: whether a read of these keys would have to wait now. Also true after an error. */
+bool read_meets_locks(struct front_worker *w, const struct partition_claim *claim);
 /* wait_for_indexes.c. False: no index awaits a rebuild with this node's libraries, and the request is not taken. */
 bool wait_for_indexes(struct front_request *req);
 

@@ -30,22 +30,26 @@ static bool note_holder(void *arg, const struct lock_holder *holder)
 }
 
 /* Sets s->newest if the request must wait. An SQLite result code. */
-static int search(struct front_request *req, struct search *s)
+static int search(struct front_worker *w, const struct partition_claim *claim, struct search *s)
 {
-	struct front_worker *w = req->worker;
 	uint64_t lsn = front_visible_lsn(w);
 	bool has_any;
 	int rc;
 
-	*s = (struct search){.clock = req->lock_wait.clock};
 	if (lsn == w->unlocked_lsn)
 		return SQLITE_OK;
 	rc = locks_find_conflict(group_locks(w->conn), &(struct partition_claim){.all = true}, NULL,
 				 &(struct lock_holder){0}, &has_any);
 	if (rc == SQLITE_OK && !has_any && lsn == front_visible_lsn(w))
 		w->unlocked_lsn = lsn;
-	return rc == SQLITE_OK && has_any ? locks_each_conflict(group_locks(w->conn), req->awaited, note_holder, s)
-					  : rc;
+	return rc == SQLITE_OK && has_any ? locks_each_conflict(group_locks(w->conn), claim, note_holder, s) : rc;
+}
+
+bool read_meets_locks(struct front_worker *w, const struct partition_claim *claim)
+{
+	struct search s = {0};
+
+	return search(w, claim, &s) != SQLITE_OK || s.newest != 0;
 }
 
 bool front_request_is_passed_on(struct front_request *req)
@@ -67,9 +71,9 @@ static bool keep_waiting(struct front_request *req)
 {
 	struct front_worker *w = req->worker;
 	struct query_error error;
-	struct search s;
+	struct search s = {.clock = req->lock_wait.clock};
 	uint64_t now_ms, lsn = front_visible_lsn(w);
-	int rc = search(req, &s);
+	int rc = search(w, req->awaited, &s);
 
 	if (rc == SQLITE_OK && s.newest == 0)
 		return false;

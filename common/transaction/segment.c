@@ -325,6 +325,8 @@ static bool finds_group(struct segment *g, const struct statement_text *text)
 	const struct catalog *catalog;
 	struct query_error error;
 
+	if (g->place == PLACE_READER && g->run->at.state.txn == TXN_NONE && group_last_catalog(g->on.conn) != NULL)
+		return true; /* A partition never becomes a plain cluster again. */
 	if (g->place == PLACE_READER && (g->run->at.state.txn != TXN_NONE || !sql_is_control(text->kind)))
 		return group_confirm(g->on.conn, NULL, false, &error) != QUERY_OK &&
 		       error.reason == QUERY_REASON_STALE_CATALOG;

@@ -47,6 +47,7 @@ struct hrana {
 	struct http_stream *reply; /* has req's HTTP request; NULL: the answer goes in one piece */
 	bool has_sent;
 	struct http_request *subrequest; /* hrana_query.c */
+	uint64_t read_ops;               /* partition/transaction/stream_read.c: spent without leaving the worker */
 };
 
 /* ---- hrana.c */

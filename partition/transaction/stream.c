@@ -294,6 +294,8 @@ bool hrana_run_in_group(struct hrana *h)
 		return run_control(h, &statement, &text);
 	if (need == NEEDS_NO_ROWS && !reveals_rowid && try_on_worker(h, &statement))
 		return true;
+	if (need == NEEDS_TO_READ && run->at.state.txn == TXN_NONE && stream_read_here(h, &statement))
+		return true;
 	if (run->at.state.txn == TXN_NONE)
 		return run_alone(h, l, need == NEEDS_TO_WRITE);
 	/* The results of a group_txn are matched to the steps by their order, so each text must give exactly one. */

@@ -53,6 +53,10 @@ enum stream_call_kind {
 /* stream_call.c: runs the current statement, and then calls hrana_go_on(). It takes the request. */
 void stream_call(struct hrana *h, enum stream_call_kind kind);
 
+/* stream_read.c: runs the current statement, a read outside a transaction. False: it needs another partition, must
+ * wait, is long or fails, and the run is unchanged. */
+bool stream_read_here(struct hrana *h, const struct query_statement *statement);
+
 /* stream.c: aborts the transaction unless it was committed. after is TXN_NONE or TXN_FAILED. */
 void stream_end_txn(struct hrana *h, enum txn_state after);
 

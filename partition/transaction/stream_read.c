@@ -1,0 +1,80 @@
+/*
+ * stream_read.c - see stream.h: a short read outside a transaction, whose rows are all in this partition.
+ *
+ * It runs on the HTTP worker and writes its result directly, as on one cluster. A request to /query would encode and
+ * parse both the statement and its rows once more, which doubles the cost of a read by key.
+ */
+#include "partition/transaction/stream.h"
+
+#include <assert.h>
+
+#include "common/query/partition_rules/group.h"
+#include "common/transaction/segment.h"
+
+/* The claim is verified afterwards, because only then has the connection seen the newest snapshot. */
+static bool execute(struct hrana *h, const struct query_statement *statement, const struct partition_claim *claim)
+{
+	struct stream_run *run = &h->run;
+	struct query_conn *c = h->req->worker->conn;
+	const struct pipeline_step *step = run_current(run);
+	const struct sql_work before = c->work;
+	struct query_read_limits limits = run->options.limits;
+	const struct executor on = {.conn = c, .role = run->options.role, .pace = QUERY_BRISK, .limits = &limits};
+	struct query_error error = {.statement = -1};
+	struct execution x = {.statement = statement,
+			      .wants_rows = step->kind != STEP_SEQUENCE && !step->omits_rows,
+			      .answer = step->kind != STEP_SEQUENCE ? &run->answer : NULL,
+			      .step = run->at.step,
+			      .error = &error};
+	enum execution_end end = EXECUTION_FATAL;
+
+	limits.bytes_max = WORKER_ANSWER_BYTES_MAX;
+	guard_arm(&c->guard, limits.ops_max, limits.deadline_ms, limits.cancelled);
+	c->guard.allocations_max = GUARD_BRIEF_ALLOCATIONS;
+	activity_start_timer(run->options.activity);
+	if (group_begin(c, &group_unchecked, &error) == QUERY_OK &&
+	    conn_state_set(c, &run->at.state.conn, &error) == QUERY_OK)
+		end = execution_run(&on, &x);
+	h->read_ops += c->guard.ops;
+	guard_disarm(&c->guard);
+	group_end(c);
+	conn_rollback(c);
+	conn_state_reset(c);
+	if (end == EXECUTION_OVER_BUDGET) /* The budget may have ended while the schema was read. */
+		statement_cache_forget_old_schema(c->cache);
+	if (end != EXECUTION_DONE || group_confirm(c, claim, false, &error) != QUERY_OK)
+		return false;
+	run->work = sql_work_since(c->work, before);
+	return true;
+}
+
+bool stream_read_here(struct hrana *h, const struct query_statement *statement)
+{
+	struct stream_run *run = &h->run;
+	struct query_conn *c = h->req->worker->conn;
+	struct query_statement planned = *statement;
+	const struct query_request request = {.role = run->options.role, .statements = &planned, .statement_count = 1};
+	struct query_error error = {.statement = -1};
+	struct request_plan *plan = NULL;
+	bool has_read;
+
+	assert(run->at.state.txn == TXN_NONE);
+	if (h->read_ops >= run->options.limits.ops_max) { /* The path through /query lets other requests run. */
+		h->read_ops = 0;
+		return false;
+	}
+	if (request_plan_briefly(c, &request, &plan, &error) != QUERY_ANSWERED || plan == NULL)
+		return false;
+	has_read = plan->partition == plan->catalog->self && !read_meets_locks(h->req->worker, &plan->claim) &&
+		   execute(h, statement, &plan->claim);
+	request_plan_free(plan);
+	if (has_read) {
+		run_pass_statement(run);
+		return true;
+	}
+	if (run_go_back(run, &run->at))
+		return false;
+	query_error_set(&run->error, QUERY_INTERNAL, "the response cannot be taken back");
+	run->next = PLACE_FAILED;
+	return true;
+}
