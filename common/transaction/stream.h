@@ -26,7 +26,7 @@
 
 #define WORKER_ANSWER_BYTES_MAX ((size_t)256 << 10)
 
-/* The most that a baton or a commit record may give for changes and total_changes, so that counting on cannot overflow. */
+/* Bounds changes and total_changes in a baton or a commit record, so that counting on cannot overflow. */
 #define STREAM_COUNTER_MAX ((uint64_t)1 << 62)
 
 /* What a stream has lost with the master's part of its state. The values are part of a baton. */

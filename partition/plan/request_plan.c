@@ -157,7 +157,7 @@ static enum query_code plan_by_names(struct planner *p, const struct query_reque
 			return query_error_set(
 			    error, QUERY_FORBIDDEN,
 			    "a request with host:port@table runs in one partition, so it cannot use "
-			    "partitioned tables, write to copied ones or change the schema; copy the remote "
+			    "partitioned tables, write to reference tables or change the schema; copy the remote "
 			    "rows into an ordinary table first");
 	}
 	plan->partition = plan->claim.ordinary || feed.is_group ? 1 : plan->catalog->self;

@@ -9,7 +9,7 @@
 #include "common/sql/table_walk.h"
 
 static const char *const kind_names[TABLE_KINDS] = {
-    [TABLE_ORDINARY] = "ordinary", [TABLE_PARTITIONED] = "partitioned", [TABLE_COPIED] = "copied"};
+    [TABLE_ORDINARY] = "ordinary", [TABLE_PARTITIONED] = "partitioned", [TABLE_COPIED] = "reference"};
 
 /* ---- the tables of a text */
 
@@ -205,12 +205,12 @@ static void check_trigger(struct query_conn *c, const char *const *row, struct q
 		if (kind == own || other[0] == '\0')
 			continue;
 		group_note_refusal(c, row[1], other);
-		query_error_set(error, QUERY_FORBIDDEN,
-				"the trigger \"%.60s\" on \"%.60s\" cannot %s the %s table \"%s\", because it runs "
-				"in one partition and may use only %s tables, and read copied ones; do its work in "
-				"a statement of the same request",
-				row[0], row[1], kind == TABLE_COPIED ? "write" : "use", kind_names[kind], other,
-				kind_names[own]);
+		query_error_set(
+		    error, QUERY_FORBIDDEN,
+		    "the trigger \"%.60s\" on \"%.60s\" cannot %s the %s table \"%s\", because it runs "
+		    "in one partition and may use only %s tables, and read reference tables; do its work in "
+		    "a statement of the same request",
+		    row[0], row[1], kind == TABLE_COPIED ? "write" : "use", kind_names[kind], other, kind_names[own]);
 	}
 }
 
