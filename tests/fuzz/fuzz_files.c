@@ -103,6 +103,7 @@ static void fuzz_sink_reply(const struct fuzz_in *in)
 
 	FUZZ_CHECK((error[0] != '\0') == (reply == SINK_REPLY_ERROR || reply == SINK_REPLY_BROKEN));
 	FUZZ_CHECK(strchr(error, '\n') == NULL && (reply != SINK_REPLY_OK || in->left <= strlen("ok\r\n")));
+	FUZZ_CHECK(sink_classify(message_read_sink_error(error), false) != SINK_IN_DOUBT);
 }
 
 static void fuzz_token(struct fuzz_in *in)
