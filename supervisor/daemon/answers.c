@@ -6,7 +6,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/api/known_messages.h"
 #include "common/file/audit.h"
 #include "common/base/clock.h"
 #include "common/json/json.h"

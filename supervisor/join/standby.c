@@ -7,7 +7,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/api/known_messages.h"
 #include "common/base/thread.h"
 #include "common/base/wake.h"
 #include "common/config/config_overrides.h"

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/api/known_messages.h"
 #include "common/base/hex.h"
 #include "common/config/bind.h"
 

@@ -8,7 +8,6 @@
 #ifndef GRIZZLY_SUPERVISOR_NET_HOST_MESSAGE_H
 #define GRIZZLY_SUPERVISOR_NET_HOST_MESSAGE_H
 
-#include "common/api/known_messages.h"
 #include "common/base/buf.h"
 #include "common/config/members.h"
 #include "common/json/json.h"

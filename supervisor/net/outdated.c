@@ -6,7 +6,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/api/known_messages.h"
 #include "common/base/hex.h"
 #include "common/file/textfile.h"
 #include "supervisor/datadir/datadir.h"

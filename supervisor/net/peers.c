@@ -7,7 +7,6 @@
 
 #include "config.h"
 
-#include "common/api/known_messages.h"
 #include "common/base/clock.h"
 #include "common/config/address_book.h"
 #include "common/config/config_hosts.h"

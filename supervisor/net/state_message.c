@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 
-#include "common/api/known_messages.h"
 #include "supervisor/net/host_message.h"
 
 struct json *state_request(const char *own_host)

@@ -81,13 +81,13 @@ partition/transaction          common/transaction federation/remote partition/pl
 partition/transaction          partition/router partition/snapshot common/probe
 partition/rebalance            common/sql common/api common/partition common/query common/feed partition/participant
 partition/rebalance            gateway partition/router partition/transaction
-partition/feed                 common/sql common/partition common/query partition/router partition/transaction
+partition/feed                 common/sql common/api common/partition common/query partition/router partition/transaction
 master                         common/sql common/store common/query common/wire master/replication master/writer
 gateway/dialects               common/auth common/sql common/api common/http common/rows gateway master
 gateway/live                   common/auth common/api common/store common/http common/query common/feed gateway
 gateway/live                   common/client gateway/dialects federation/plan
 node/health                    common/store common/query common/wire
-node/sinks                     common/sql common/store common/feed common/query master/writer
+node/sinks                     common/sql common/api common/store common/feed common/query master/writer
 node                           common/auth common/api common/wal common/store common/client common/http
 node                           common/query/functions common/query/diagnostics common/wire master/replication replica
 node                           common/feed gateway master node/health node/sinks
@@ -131,7 +131,7 @@ supervisor/join                supervisor/daemon
 supervisor/commands            common/auth common/wal common/store common/archive common/client common/query common/wire
 supervisor/commands            supervisor/cluster supervisor/process supervisor/datadir supervisor/etcd supervisor/net
 supervisor/commands            common/api common/partition supervisor/daemon supervisor/join
-supervisor/backup              common/auth common/store common/archive common/query/functions common/query
+supervisor/backup              common/api common/auth common/store common/archive common/query/functions common/query
 supervisor/backup              common/client supervisor/process supervisor/datadir supervisor/commands
 supervisor/backup              common/sql common/bucket common/partition supervisor/join
 common/base/planted.h          tests/sim
