@@ -98,3 +98,12 @@ def a_relayed_follower_is_unauthorized_only_by_its_own_token(ctx):
         assert list(revoked)[-1]["code"] == "UNAUTHORIZED"
         g.ok("REMOVE PARTITION 2")
         assert list(kept)[-1]["code"] == "REMOTE_ERROR"
+
+
+@scenario(start=False)
+def a_cluster_with_another_first_token_is_told_to_use_ours(ctx):
+    first, other = ctx.cluster(replicas=0).start(), ctx.cluster(replicas=0).start()
+    refusal = first.query("ADD PARTITION 127.0.0.1:%d" % other.config["http_port"])
+    refusal.must_fail(502, "REMOTE_ERROR")
+    assert "it has another first token" in refusal.message
+    assert "reason" not in refusal.json
