@@ -91,8 +91,9 @@ bool hrana_run_in_group(struct hrana *h);
 void hrana_look_up_in_group(struct hrana *h, const struct catalog *catalog);
 /* stream.c: aborts the transaction. Without a worker, the partitions learn that later. NULL is fine. */
 void stream_txn_free(struct stream_txn *t, struct front_worker *worker);
-/* id_advice.c: for run_options.omits_bulk_rowid of a struct hrana, on its worker. */
+/* id_advice.c: for the run_options of a struct hrana, on its worker. */
 bool bulk_insert_omits_rowid(struct stream_run *run, const struct query_statement *statement);
+void partition_by_warn_stream(struct stream_run *run, const struct query_statement *statement);
 /* id_advice.c: appends ,"warning":"…" if the request, which is committed, has partitioned a table by another column
  * than its id. */
 void partition_by_put_warning(const struct front_request *req, struct buf *out);

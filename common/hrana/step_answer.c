@@ -19,6 +19,7 @@ void step_answer_fini(struct step_answer *a)
 {
 	buf_fini(&a->out);
 	buf_fini(&a->replay_value);
+	buf_fini(&a->warning);
 }
 
 struct answer_mark step_answer_mark(const struct step_answer *a)
@@ -191,6 +192,17 @@ static void put_statistics(struct step_answer *a, int64_t changes)
 		buf_put_u8(&a->out, (uint8_t)('0' + elapsed_us / unit % 10));
 }
 
+/* Appends a member unless its text is empty, and clears the text. */
+static void put_optional(struct step_answer *a, const char *key, struct buf *text)
+{
+	if (text->len > 0) {
+		buf_printf(&a->out, ",\"%s\":", key);
+		json_put_string(&a->out, (const char *)text->data, text->len);
+	}
+	a->out.failed |= text->failed;
+	text->len = 0;
+}
+
 void step_answer_end_result(struct step_answer *a, size_t step, int64_t changes, const int64_t *last_rowid)
 {
 	a->last_rows = changes > 0 ? (uint64_t)changes : a->rows - a->rows_before;
@@ -199,12 +211,8 @@ void step_answer_end_result(struct step_answer *a, size_t step, int64_t changes,
 	json_put_int(&a->out, changes);
 	if (a->pipeline->form < FORM_CURSOR)
 		put_statistics(a, changes);
-	if (a->replay_value.len > 0) {
-		buf_puts(&a->out, ",\"replay\":");
-		json_put_string(&a->out, (const char *)a->replay_value.data, a->replay_value.len);
-	}
-	a->out.failed |= a->replay_value.failed;
-	a->replay_value.len = 0;
+	put_optional(a, "replay", &a->replay_value);
+	put_optional(a, "warning", &a->warning);
 	if (last_rowid == NULL) {
 		buf_puts(&a->out, ",\"last_insert_rowid\":null}");
 	} else {

@@ -441,6 +441,8 @@ static void end_result(struct stream_run *run, int64_t changes, bool hides_rowid
 
 	if (changes > 1 && run->at.state.is_in_group && run->options.omits_bulk_rowid != NULL)
 		hides_rowid |= run->options.omits_bulk_rowid(run, s);
+	if (run_current(run)->text.kind == SQL_ALTER && run->at.state.is_in_group && run->options.warn_of_alter != NULL)
+		run->options.warn_of_alter(run, s);
 	step_answer_end_result(&run->answer, run->at.step, changes,
 			       hides_rowid ? NULL : &run->at.state.conn.counters.last_rowid);
 }

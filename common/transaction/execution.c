@@ -353,6 +353,8 @@ static enum execution_end end_result(const struct executor *on, struct execution
 	x->inserted_rowid = last_rowid != NULL && changes > 0 && s->inserts_into != NULL ? *last_rowid : 0;
 	if (x->answer == NULL)
 		return EXECUTION_DONE;
+	if (s->alters != NULL && group_warn_of_ids(c, x->statement, &x->answer->warning, x->error) != QUERY_OK)
+		return EXECUTION_FATAL;
 	if (x->signer != NULL && (store_stopped_clock_was_read() || x->random->read > 0 || x->random->first_rowid != 0))
 		replay_value_format(&x->answer->replay_value, x->signer, x->statement, x->time_us, x->random);
 	step_answer_end_result(x->answer, x->step, changes, last_rowid);

@@ -106,6 +106,8 @@ struct run_options {
 	/* In a group, after the statement has changed several rows: whether its result must omit the last rowid.
 	 * NULL: none must. */
 	bool (*omits_bulk_rowid)(struct stream_run *run, const struct query_statement *statement);
+	/* In a group, after an ALTER: it may set run->answer.warning. May be NULL. */
+	void (*warn_of_alter)(struct stream_run *run, const struct query_statement *statement);
 };
 
 /* How a transaction in a group runs again after a conflict; see stream_run_repeat(). */

@@ -275,6 +275,7 @@ static void begin_run(struct hrana *h)
 					    .key = hrana_is_keyed(h) && !h->is_refused ? &h->key : NULL,
 					    .signer = signer_of(h),
 					    .omits_bulk_rowid = bulk_insert_omits_rowid,
+					    .warn_of_alter = partition_by_warn_stream,
 					    .limits = {.ops_max = config->query.inline_ops,
 						       .deadline_ms = h->req->deadline_ms,
 						       .cancelled = query->cancelled,

@@ -13,9 +13,18 @@
 #include "common/query/bind.h"
 #include "common/query/partition_rules/group.h"
 #include "common/sql/partition_alter.h"
-#include "common/sql/splitter.h"
 #include "partition/plan/write_form.h"
 #include "partition/transaction/stream.h"
+
+/* A connection that has the schema as the stream sees it. */
+static struct query_conn *schema_of(struct hrana *h)
+{
+	const struct stream_txn *t = h->stream->in_group;
+
+	return t != NULL && t->txn != NULL ? group_txn_schema(t->txn, h->req->worker->conn) : h->req->worker->conn;
+}
+
+/* ---- bulk inserts */
 
 /* Sets *out to the table if it is partitioned and has generated ids, and else to NULL. */
 static enum query_code find_table_with_ids(struct query_conn *c, const struct sql_token *token,
@@ -36,8 +45,6 @@ static enum query_code find_table_with_ids(struct query_conn *c, const struct sq
 	sqlite3_free(name);
 	return QUERY_OK;
 }
-
-/* ---- bulk inserts */
 
 /* Numbers the parameters of a statement as its text is read. */
 struct numbering {
@@ -93,17 +100,15 @@ static bool has_null_at(const struct query_statement *s, struct sql_lexer rows, 
 static enum query_code find_bulk_insert(struct hrana *h, const struct query_statement *s,
 					const struct catalog_table **out, struct query_error *error)
 {
-	const struct stream_txn *t = h->stream->in_group;
-	struct query_conn *c = h->req->worker->conn;
 	struct sql_outline form;
+	struct query_conn *c;
 	int key, id, rc;
 
 	*out = NULL;
 	if (!sql_outline_write(&form, s->sql, s->sql_len) || form.verb != VERB_INSERT ||
 	    !clause_is_empty(form.returning))
 		return QUERY_OK;
-	if (t != NULL && t->txn != NULL)
-		c = group_txn_schema(t->txn, c);
+	c = schema_of(h);
 	if (find_table_with_ids(c, &form.name, out, error) != QUERY_OK)
 		return error->code;
 	if (*out == NULL)
@@ -137,41 +142,28 @@ bool bulk_insert_omits_rowid(struct stream_run *run, const struct query_statemen
 
 /* ---- PARTITION BY */
 
-/* Appends table.column to the list for each table that the text partitions by another column than its id. */
-static enum query_code list_generated_ids(struct query_conn *c, const struct query_statement *s, struct buf *list,
-					  struct query_error *error)
+static void warn(struct query_conn *c, const struct query_statement *text, struct buf *warning)
 {
-	const char *end = s->sql + s->sql_len;
+	struct query_error error = {0};
 
-	if (strcasestr(s->sql, "PARTITION") == NULL) /* This is much faster than finding the statements. */
-		return QUERY_OK;
-	for (const char *p = s->sql; (p = sql_skip_blank(p, end)) < end; p = sql_statement_end(p, end)) {
-		const struct catalog_table *table;
-		struct partition_alter alter;
+	if (group_warn_of_ids(c, text, warning, &error) != QUERY_OK)
+		log_warn("cannot tell whether a request has partitioned a table: %s", error.message);
+}
 
-		if (partition_alter_parse(&alter, p, end) == NULL)
-			continue;
-		if (find_table_with_ids(c, &alter.table, &table, error) != QUERY_OK)
-			return error->code;
-		if (table != NULL && table->id_cid != table->key_cid)
-			buf_printf(list, "%s%s.%s", list->len > 0 ? ", " : "", table->name, table->id);
-	}
-	return QUERY_OK;
+void partition_by_warn_stream(struct stream_run *run, const struct query_statement *statement)
+{
+	if (partition_alter_parse(NULL, statement->sql, statement->sql + statement->sql_len) != NULL)
+		warn(schema_of(CONTAINER_OF(run, struct hrana, run)), statement, &run->answer.warning);
 }
 
 void partition_by_put_warning(const struct front_request *req, struct buf *out)
 {
 	const struct query_request *request = req->query;
-	struct query_error error = {0};
 	struct buf text = {0};
 
 	for (size_t i = 0; request->role == AUTH_ADMIN && i < request->statement_count; i++)
-		if (list_generated_ids(req->worker->conn, &request->statements[i], &text, &error) != QUERY_OK)
-			log_warn("cannot tell whether a request has partitioned a table: %s", error.message);
+		warn(req->worker->conn, &request->statements[i], &text);
 	if (text.len > 0) {
-		buf_puts(&text,
-			 ": an INSERT that supplies this id will be refused, because it is not the partition key; "
-			 "omit it, or partition the table by it");
 		buf_puts(out, ",\"warning\":");
 		json_put_string(out, (const char *)text.data, text.len);
 	}

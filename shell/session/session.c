@@ -5,6 +5,7 @@
 
 #include "common/base/clock.h"
 #include "common/sql/lexer.h"
+#include "common/sql/partition_alter.h"
 #include "shell/base/screen_text.h"
 #include "shell/session/hints.h"
 
@@ -73,7 +74,8 @@ enum shell_status session_submit(struct session *s, struct submission *what)
 	elapsed_us = clock_mono_us() - begun_us;
 	shown = display_end(&s->display);
 	buf_fini(&generated);
-	if (status == SHELL_OK && !what->in_transaction && s->client->notice[0] != '\0')
+	if (status == SHELL_OK && s->client->notice[0] != '\0' &&
+	    (!what->in_transaction || partition_alter_parse(NULL, what->sql, what->sql + what->len) != NULL))
 		session_report(s, status, "%s", s->client->notice);
 	if (s->timer)
 		fprintf(stderr, "Time: %.3f ms\n", (double)elapsed_us / 1000);

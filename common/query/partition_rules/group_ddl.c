@@ -5,6 +5,7 @@
 #include "common/query/step.h"
 #include "common/sql/copy_steps.h"
 #include "common/sql/partition_alter.h"
+#include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 
 /* ---- the two ALTERs */
@@ -140,6 +141,37 @@ enum query_code group_alter(struct query_conn *c, const char *sql, struct query_
 	group_forget_catalog(c);
 	c->group->has_ddl = true;
 	return error->code == QUERY_OK && !c->group->is_checking ? group_resume(c, error) : error->code;
+}
+
+/* A program that supplies its own ids would otherwise learn of the rule only at its first INSERT. */
+enum query_code group_warn_of_ids(struct query_conn *c, const struct query_statement *text, struct buf *warning,
+				  struct query_error *error)
+{
+	static const char advice[] =
+	    "an INSERT that supplies an id which is not the partition key will be refused; omit "
+	    "these columns, or partition by them: ";
+	const char *end = text->sql + text->sql_len;
+
+	if (strcasestr(text->sql, "PARTITION") == NULL) /* This is much faster than finding the statements. */
+		return QUERY_OK;
+	for (const char *p = text->sql; (p = sql_skip_blank(p, end)) < end; p = sql_statement_end(p, end)) {
+		const struct catalog_table *t;
+		const struct catalog *catalog;
+		struct partition_alter a;
+		char *name;
+
+		if (partition_alter_parse(&a, p, end) == NULL)
+			continue;
+		if (group_catalog(c, &catalog, error) != QUERY_OK)
+			return error->code;
+		if ((name = sql_token_name(&a.table)) == NULL)
+			return query_error_set_memory(error);
+		t = catalog != NULL ? catalog_find_table(catalog, name) : NULL;
+		if (t != NULL && t->id != NULL && t->id_cid != t->key_cid)
+			buf_printf(warning, "%s%s.%s", warning->len > 0 ? ", " : advice, t->name, t->id);
+		sqlite3_free(name);
+	}
+	return QUERY_OK;
 }
 
 /* ---- other DDL */

@@ -2,6 +2,7 @@
 from support.group import Group
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream
+from support.transfer import grizzly
 
 TABLES = {"lands": "(id INTEGER PRIMARY KEY AUTOINCREMENT, code TEXT)",
           "users": "(id INTEGER PRIMARY KEY AUTOINCREMENT, name TEXT, land REFERENCES lands)",
@@ -205,18 +206,31 @@ def an_emptied_table_keeps_its_counter_as_a_reference_table(ctx):
     assert g.query("INSERT INTO a(n) VALUES (5) RETURNING id", at=2).value == 10
 
 
-@scenario(start=False)
-def partitioning_by_another_column_warns_of_the_id(ctx):
+def warning_of_query(c, sql):
+    return c.ok(sql).get("warning", "")
+
+
+def warning_of_stream(c, sql):
+    return open_stream(c).ask(execute(sql))["result"].get("warning", "")
+
+
+def warning_of_shell(c, sql):
+    return grizzly(c, stdin=("BEGIN;\n%s;\nSELECT 1;\nCOMMIT;\n" % sql).encode()).stderr.strip()
+
+
+@scenario(start=False,
+          cases={"query": (warning_of_query,), "stream": (warning_of_stream,), "shell": (warning_of_shell,)})
+def partitioning_by_another_column_warns_of_the_id(ctx, warning_of):
     g = Group(ctx, 1)
     for table in "abc":  # on a plain cluster, in a group of one, and in a group of two
         g.ok("CREATE TABLE %s(id INTEGER PRIMARY KEY, k INT)" % table)
-        warning = g.ok("ALTER TABLE %s PARTITION BY (k)" % table)["warning"]
-        assert warning.startswith(table + ".id: an INSERT that supplies this id will be refused"), warning
+        warning = warning_of(g[1], "ALTER TABLE %s PARTITION BY (k)" % table)
+        assert warning.count("will be refused") == 1 and warning.endswith(": %s.id" % table), warning
         if table == "b":
             g.add(*g.start_empty())
     for columns, key in (("id INTEGER PRIMARY KEY, k INT", "id"), ("id TEXT, k INT, PRIMARY KEY (k, id)", "k")):
         g.ok("DROP TABLE c; CREATE TABLE c(%s)" % columns)
-        assert "warning" not in g.ok("ALTER TABLE c PARTITION BY (%s)" % key)
+        assert warning_of(g[2], "ALTER TABLE c PARTITION BY (%s)" % key) == ""
 
 
 @scenario(start=False)
