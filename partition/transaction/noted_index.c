@@ -6,6 +6,7 @@
  */
 #include <stdlib.h>
 
+#include "common/api/known_messages.h"
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
@@ -62,7 +63,7 @@ static void on_written(struct http_task *task)
 	const struct write_job *job = &n->job;
 
 	/* The router has seen that the name was free, so an index of that name is the work of an earlier master. */
-	if (job->outcome == WRITE_ERROR && strstr(job->error.message, "already exists") == NULL) {
+	if (job->outcome == WRITE_ERROR && !message_is(job->error.message, MESSAGE_ALREADY_EXISTS)) {
 		end(n, job->error.message);
 	} else if (job->outcome == WRITE_MOVED || job->trusted_sql != NULL) {
 		end(n, NULL);

@@ -30,6 +30,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/api/known_messages.h"
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/known_texts.h"
@@ -39,7 +40,6 @@
 #include "partition/router/send.h"
 #include "partition/transaction/error_path.h"
 #include "partition/transaction/transaction_priv.h"
-#include "partition/write/rewrite_write.h"
 
 #define PROMPT_TRIES 2
 #define PAUSE_MS_MAX 50
@@ -203,8 +203,9 @@ static void restart_with_new_catalog(struct group_txn *t)
 /* A dump from Python may fill a table before it creates the table's parent. One cluster runs such a script again. */
 static void fail_request(struct group_txn *t)
 {
-	bool lacks_parent = strcmp(t->op.error.message, "FOREIGN KEY constraint failed") == 0 ||
-			    strstr(t->op.error.message, "no such table: main.") == t->op.error.message;
+	const char *advice = message_rest(t->op.error.message, MESSAGE_FOREIGN_KEY_FAILED);
+	bool lacks_parent =
+	    (advice != NULL && advice[0] == '\0') || message_is(t->op.error.message, MESSAGE_NO_SUCH_MAIN_TABLE);
 
 	if (t->op.call->dump_error.code == QUERY_OK && t->has_ddl && t->op.has_begin && lacks_parent) {
 		t->op.call->dump_error = t->op.error;
@@ -347,7 +348,7 @@ static void on_error(struct group_txn *t)
 	const struct error_facts facts = gather_error_facts(t);
 
 	t->op.call->commits = t->op.call->may_defer_cut = false; /* no more shortcuts */
-	if (strstr(t->op.error.message, REBUILD_NEEDS_UPGRADE) != NULL)
+	if (facts.reason == QUERY_REASON_REBUILD_NEEDS_UPGRADE) /* SQLite has wrapped it in an error about JSON. */
 		strcpy(t->op.error.message, REBUILD_NEEDS_UPGRADE);
 	switch (error_path_of(&facts)) {
 	case ERROR_PATH_NEW_CATALOG:
@@ -577,7 +578,7 @@ static void on_round_end(struct group_txn *t)
 	} else if (c->cause == STEP_STATUS_STALE) {
 		txn_abort(t, ROUTER_ABORTING_FOR_CATALOG);
 	} else if (c->cause == STEP_STATUS_CHANGED && t->op.start > 0) {
-		t->op.call->is_key_conflict = strstr(c->error.message, RESERVED_ROWIDS_HINT) != NULL;
+		t->op.call->is_key_conflict = c->error.reason == QUERY_REASON_GENERATED_KEY;
 		conflict(t, c->error.statement);
 	} else if (c->cause != STEP_STATUS_FAILED || c->outcome == ATTEMPT_RETRY) {
 		txn_abort(t, ROUTER_ABORTING_TO_RETRY);

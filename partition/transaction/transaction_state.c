@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/api/known_messages.h"
 #include "common/base/clock.h"
 #include "partition/transaction/transaction_priv.h"
 #include "partition/write/rewrite_write.h"
@@ -76,12 +77,10 @@ size_t group_txn_batch_max(const struct group_txn *t)
 	return t->batch_max;
 }
 
-/* The errors of a rebuild begin with the same words, and a colon. */
 static bool is_deferred_violation(const struct query_error *error)
 {
-	static const char words[] = "FOREIGN KEY constraint failed";
-
-	return strncmp(error->message, words, strlen(words)) == 0 && error->message[strlen(words)] != ':';
+	return message_is(error->message, MESSAGE_FOREIGN_KEY_FAILED) &&
+	       !message_is(error->message, MESSAGE_REBUILD_REFUSED);
 }
 
 /* The error shows that a parent is missing. In an `open` step, releasing the outermost savepoint repeats the check. */
