@@ -54,6 +54,14 @@ struct step_verdict step_refuse(const struct step *step, const struct step_facts
 	return v;
 }
 
+/* No other partition compares such a commit with its clock. If it raised this one's, each transaction of an ORM would
+ * make the next group snapshot write a record in every other partition. A stamp of 0 would mean "aborted". */
+static bool keeps_clock(const struct step *step, const struct txn_facts *txn)
+{
+	return step->kind == STEP_KIND_DECIDE && partition_set_count(step->participants) == 1 && step->claim.ordinary &&
+	       !step->claim.all && step->claim.count == 0 && txn->clock > 0;
+}
+
 /* `open`, `prepare`, `decide` and `run`, once the id and the receipt allow them. */
 static struct step_verdict judge_statements(const struct step *step, const struct step_facts *facts)
 {
@@ -75,6 +83,9 @@ static struct step_verdict judge_statements(const struct step *step, const struc
 		v.clock.at_least = step->stamp;
 	} else if (step->kind == STEP_KIND_OPEN) {
 		v.stores = STORED_OPEN;
+	} else if (keeps_clock(step, txn)) {
+		v.stores = STORED_COMMITTED;
+		v.status = STEP_STATUS_COMMITTED;
 	} else {
 		v.clock = next_clock(txn, step->stamp, true);
 		v.clock.is_outcome = v.keeps && v.clock.is_stamp;
@@ -164,7 +175,8 @@ static void check_transition(const struct step *step, const struct txn_facts *tx
 	assert(v->stores != STORED_COMMITTED || step->kind == STEP_KIND_DECIDE ||
 	       (txn->stored == STORED_PREPARED && step->commits));
 	/* (3). The sum wraps, as in next_clock(), if the stored clock has the largest value. */
-	assert(v->stores == STORED_OPEN || v->stores == STORED_ABORTED || v->clock.at_least >= txn->clock + 1);
+	assert(v->stores == STORED_OPEN || v->stores == STORED_ABORTED || keeps_clock(step, txn) ||
+	       v->clock.at_least >= txn->clock + 1);
 }
 
 struct step_verdict step_judge(const struct step *step, const struct step_facts *facts)

@@ -3,7 +3,8 @@
  *
  * Invariants: (1) An id that has an outcome, or is below the horizon, is not changed by further steps, so any step may
  * arrive late or twice. (2) Only `finish` ends a prepared transaction. (3) A record with a `prepare` or a commit raises
- * the clock, and a transaction's stamp is the clock of the record that has its `decide`.
+ * the clock, and a transaction's stamp is the clock of the record that has its `decide`. The exception is a transaction
+ * that has used only ordinary tables: like a request to /query, it leaves the clock as it is.
  */
 #ifndef GRIZZLY_PARTITION_PARTICIPANT_STEP_RULES_H
 #define GRIZZLY_PARTITION_PARTICIPANT_STEP_RULES_H

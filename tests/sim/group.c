@@ -345,6 +345,7 @@ static void go_on(struct group *g, struct write *w)
 	while ((call.partition = txn_commit_next(c, &call.step)) != 0) {
 		call.step.flags = c->is_lockless ? STEP_FLAG_LOCKLESS : 0;
 		call.keys = call.step.kind <= STEP_KIND_DECIDE ? w->keys[call.partition] : 0;
+		call.step.claim.ordinary = call.partition == 1; /* Its keys stand for the ordinary tables. */
 		if (c->phase == ROUND_OPENING && !c->is_ordered)
 			call.keys &= -call.keys; /* a stream learns its other keys later */
 		send_step(g, call);

@@ -82,6 +82,25 @@ def only_locks_and_the_commit_are_replicated(ctx):
     assert kept(g) <= 32
 
 
+@scenario(start=False)
+def a_transaction_on_ordinary_tables_leaves_the_clocks_alone(ctx):
+    """So the snapshot of the next one needs no record in the other partition."""
+    def clocks():
+        return [g.query("SELECT clock FROM _grizzly_group", at=at).value for at in (1, 2)]
+
+    g, key, _, far = start(ctx)
+    g.ok(ADD % key + ";" + ADD % far)
+    g.ok("SELECT sum(n) FROM a")  # Its snapshot makes the clocks equal.
+    before = clocks()
+    for count, at in enumerate((1, 2, 1)):
+        s = open_stream(g[at]).run("BEGIN")
+        assert s.value("SELECT count(*) FROM parent") == count
+        s.run("INSERT INTO parent VALUES (NULL)", "COMMIT")
+    assert clocks() == before
+    open_stream(g[1]).run("BEGIN", "INSERT INTO parent VALUES (NULL)", ADD % key, "COMMIT")
+    assert clocks()[0] > before[0]
+
+
 def check_new_locks(g, key, other, far):
     """A key that is locked later shows the writes that are newer than the transaction's snapshot."""
     for write in (ADD % other, ADD % far + ";" + ADD % other, ADD % other + ";" + ADD % far):
