@@ -82,7 +82,10 @@ enum query_code planner_need_probe(struct planner *p, struct query_error *error)
 	if (p->footprint.probe != NULL)
 		return QUERY_OK;
 	c->guard.armed = false; /* or a small budget would never suffice for a large schema */
-	rc = probe_create(&p->footprint.probe, c->db, p->catalog);
+	if (c->planner == p)
+		rc = probe_create(&p->footprint.probe, c->db, p->catalog);
+	else /* A fork needs a new one after each DDL statement. */
+		rc = probe_create_lazy(&p->footprint.probe, c->db, p->catalog);
 	c->guard.armed = is_armed;
 	return rc == SQLITE_OK
 		   ? QUERY_OK

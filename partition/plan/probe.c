@@ -7,6 +7,7 @@
 
 #include "common/base/array.h"
 #include "common/base/log.h"
+#include "common/probe/stand_ins.h"
 #include "common/query/functions/guard.h"
 #include "common/sql/cursor.h"
 #include "partition/plan/probe_tables.h"
@@ -24,7 +25,7 @@ struct entry {
 struct probe {
 	sqlite3 *db, *source;
 	const struct catalog *catalog;
-	bool is_trusted;
+	bool is_trusted, has_functions;
 	bool reads_rowid, reads_check, reads_sequence, reads_sequence_rowid; /* set by the authorizer */
 	struct entry *cache[CACHE_SETS][2];
 };
@@ -190,6 +191,14 @@ static int add_scan(const struct catalog *catalog, const struct program *p, cons
 	return SQLITE_OK;
 }
 
+static int add_functions(struct probe *probe)
+{
+	const int rc = stand_ins_add_functions(probe->db, probe->source);
+
+	probe->has_functions = rc == SQLITE_OK;
+	return rc;
+}
+
 /* Returns SQLITE_OK also for a SELECT that the probe cannot prepare, unless a later try might succeed. */
 static int prove(struct probe *probe, const struct buf *select, struct probe_result *r)
 {
@@ -198,6 +207,12 @@ static int prove(struct probe *probe, const struct buf *select, struct probe_res
 
 	probe->reads_rowid = probe->reads_check = probe->reads_sequence = probe->reads_sequence_rowid = false;
 	rc = read_program(probe, select, &p);
+	if (rc == SQLITE_ERROR && !probe->has_functions) {
+		p.count = 0;
+		rc = add_functions(probe);
+		if (rc == SQLITE_OK)
+			rc = read_program(probe, select, &p);
+	}
 	for (size_t i = 0; i < p.count && rc == SQLITE_OK; i++)
 		if (p.at[i].op == OP_FILTER)
 			rc = add_scan(probe->catalog, &p, &p.at[i], r);
@@ -381,7 +396,7 @@ static int test_probe(bool *passes)
 	return rc;
 }
 
-int probe_create(struct probe **out, sqlite3 *source, const struct catalog *catalog)
+int probe_create_lazy(struct probe **out, sqlite3 *source, const struct catalog *catalog)
 {
 	static atomic_int verdict; /* about the process's SQLite: 1 if the test passed, -1 if it failed, 0 at first */
 	bool passes = false;
@@ -393,4 +408,17 @@ int probe_create(struct probe **out, sqlite3 *source, const struct catalog *cata
 	else if (rc != SQLITE_DONE)
 		return rc;
 	return open_probe(out, source, catalog, atomic_load(&verdict) > 0);
+}
+
+int probe_create(struct probe **out, sqlite3 *source, const struct catalog *catalog)
+{
+	int rc = probe_create_lazy(out, source, catalog);
+
+	if (rc == SQLITE_OK)
+		rc = add_functions(*out);
+	if (rc != SQLITE_OK) {
+		probe_free(*out);
+		*out = NULL;
+	}
+	return rc;
 }

@@ -151,7 +151,7 @@ int probe_tables_install(sqlite3 *db, sqlite3 *source, const struct catalog *cat
 	};
 	const struct installer in = {db, source, catalog};
 	size_t count = sizeof(lists) / sizeof(lists[0]) - (sqlite3_txn_state(source, "temp") != SQLITE_TXN_WRITE);
-	int rc = stand_ins_add_functions(db, source);
+	int rc = SQLITE_OK;
 
 	for (size_t i = 0; i < count && rc == SQLITE_OK; i++) {
 		struct sql_cursor q = sql_open(source, "%s", lists[i].sql);

@@ -1,4 +1,4 @@
-/* probe_tables.h - the probe's connection: stand-ins for the tables, functions and collations of another one. */
+/* probe_tables.h - the probe's connection: stand-ins for the tables and views of another one. */
 #ifndef GRIZZLY_PARTITION_PLAN_PROBE_TABLES_H
 #define GRIZZLY_PARTITION_PLAN_PROBE_TABLES_H
 

@@ -128,6 +128,15 @@ def other_partitions_get_postponed_ddl_before_they_need_it(ctx):
         m.check_work()
 
 
+@scenario(start=False)
+def a_statement_after_ddl_may_call_the_nodes_functions(ctx):
+    """If planning did not know the function, it would refuse the subquery, for it might read a partitioned table."""
+    g = start(ctx)
+    s = open_stream(g[1]).run("BEGIN", "CREATE TABLE a(x)")
+    assert s.value("INSERT INTO a VALUES ('ab') RETURNING (SELECT 'ab' REGEXP 'a.')") == 1
+    s.run("COMMIT")
+
+
 @scenario(start=False, timeout_s=180)
 def a_migration_survives_a_failover_unless_it_is_that_of_its_router(ctx):
     g = start(ctx, replicas=2)
