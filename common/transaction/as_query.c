@@ -22,7 +22,8 @@ bool is_one_statement(const struct query_statement *s)
 {
 	const char *end = s->sql + s->sql_len;
 
-	return sql_skip_blank(sql_statement_end(sql_skip_blank(s->sql, end), end), end) == end;
+	return memchr(s->sql, ';', s->sql_len) == NULL ||
+	       sql_skip_blank(sql_statement_end(sql_skip_blank(s->sql, end), end), end) == end;
 }
 
 /* l is after PRAGMA. */

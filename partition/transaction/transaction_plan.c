@@ -471,6 +471,8 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 		e->s.last_rowid = t->op.running.last_rowid;
 		e->s.changes = t->op.running.changes;
 		e->s.total_changes = t->op.running.total_changes;
+	} else { /* A partition needs a statement of its own to reset changes(), which most writes leave at 1. */
+		e->s.changes = MIN(t->op.running.changes, 1);
 	}
 	if (e->is_source) {
 		if (add_source(&source, planner, plan) != QUERY_OK)
