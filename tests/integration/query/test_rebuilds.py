@@ -287,7 +287,8 @@ def a_rebuild_in_a_group_works_or_is_refused(ctx):
         again = [create.replace("p2", "p"), *spread("p"), *COPY_BACK[1:]]
         assert g.query(";".join([SET_ASIDE, *again])).code == "CONSTRAINT"
         out = ["CREATE TABLE old(id)", "INSERT INTO old SELECT * FROM p", DROP]
-        assert g.query(";".join(out + again)).code == ("CONSTRAINT" if way else None)
+        # A copy without a primary key can be a reference table, but cannot be partitioned.
+        assert g.query(";".join(out + again)).code == ("CONSTRAINT" if way == "PARTITION BY (id)" else None)
         for first in ([create], [create, *spread("p2")]):
             with fails("SQLITE_CONSTRAINT", '"c"'):
                 open_stream(g[1]).run(*first, COPY, DROP)
