@@ -415,7 +415,8 @@ static void note_ddl(struct group_txn *t, const struct planner *planner, const s
 	/* An HTTP worker's budget cannot stop DDL, which may read the whole schema, or a table. */
 	for (unsigned p = 0; (p = partition_set_next(plan->partitions, p)) != 0;)
 		t->in[p].is_long = true;
-	if (!is_ordinary_ddl(planner, plan)) /* Another table may get the name of one that has ids in stock. */
+	/* Another table may get the name of one that has ids in stock. */
+	if (plan->kind != SQL_INDEX && !is_ordinary_ddl(planner, plan))
 		id_stock_free(&t->ids);
 }
 

@@ -31,7 +31,8 @@ enum query_code rewrite_write(const struct group_reader *reader, const struct st
 			      uint64_t *read_hash, struct query_error *error);
 
 /* *reader->ids, which is NULL at first, keeps the ids that a transaction has obtained in advance. Each request for ids
- * replays the transaction, so each obtains as many as all earlier ones together. Free them after DDL, too. */
+ * replays the transaction, so each obtains as many as all earlier ones together. Free them after DDL that may
+ * replace a table. */
 void id_stock_free(struct id_stock **ids);
 
 #endif

@@ -31,6 +31,7 @@ def statements_for(table):
         "ALTER TABLE {t} ADD extra DEFAULT 7",
         "PRAGMA table_info({t})",
         "RELEASE s",
+        "CREATE INDEX {t}_event ON event(k)",
         "INSERT INTO event(k) VALUES (1)",
         "CREATE TABLE temporary_{t}({columns}, extra NOT NULL)",
         "INSERT INTO temporary_{t} SELECT * FROM {t}",

@@ -9,6 +9,7 @@ from support import tokens
 from support.feed import events, newest
 from support.group import Group
 from support.harness import scenario
+from support.hrana import open_stream
 from support.releases import last_release, release, take
 
 KEYS = 20
@@ -35,6 +36,13 @@ def transfer(g, done, stopping):
             return
 
 
+def migrate(c, table):
+    """A partition of the old release gets this DDL on its private connection, or only with the commit."""
+    s = open_stream(c).run("BEGIN", "DROP TABLE IF EXISTS " + table, "CREATE TABLE %s(v)" % table,
+                           "ALTER TABLE %s ADD w" % table, "INSERT INTO %s VALUES (1, 2)" % table)
+    return s.run("SELECT sum(n) FROM a", "CREATE INDEX %s_w ON %s(w)" % (table, table), "COMMIT")
+
+
 def check_upgrade(ctx, old, order):
     done, stopping = [], threading.Event()
     g = Group(ctx, 1, first=start(ctx, old))
@@ -53,6 +61,7 @@ def check_upgrade(ctx, old, order):
                 assert restart.returncode == 0, restart
                 for at in order:
                     g[at].wait(lambda: g.ok("CREATE TABLE IF NOT EXISTS t%d%d(v)" % (n, at), at=at), 20, "DDL")
+                    g[at].wait(lambda: migrate(g[at], "m%d%d" % (n, at)), 20, "a migration")
                 count = len(done)
                 g[n].wait(lambda: load.done() or len(done) > count + KEYS, 30, "further transfers")
         finally:
