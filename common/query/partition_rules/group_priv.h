@@ -87,8 +87,10 @@ void group_store_table(struct query_conn *c, const char *table, const char *key,
 
 /* Partitions the empty copies (group_is_copy()) that the rule for foreign keys would refuse as ordinary tables. */
 void group_adopt_copies(struct query_conn *c, struct query_error *error);
-/* Gives the empty tables that have a name in FORMER_COPIES their former kind. False: there is none, or an error. */
-bool group_adopt_successors(struct query_conn *c, struct query_error *error);
+/* Gives the table that the rules have just refused its former kind, if it is empty and its name is in FORMER_COPIES.
+ * Only partition 1 knows whether an ordinary table is empty. So other tables must stay as they are, because only the
+ * refusal makes that partition abort if it disagrees. False: there is no such table, or an error. */
+bool group_adopt_successor(struct query_conn *c, struct query_error *error);
 /* From now on, this table takes no former partitioning, neither by its name nor as a copy. */
 void group_forget_copies(struct query_conn *c, const char *table, struct query_error *error);
 /* Updates FORMER_TABLES and FORMER_COPIES for a statement on a table of the main schema that is about to run. */

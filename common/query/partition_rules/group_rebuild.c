@@ -94,7 +94,7 @@ bool group_find_former(struct query_conn *c, const char *table, const char *copy
 	return conn_close_cursor(c, &q, error) == QUERY_OK && found;
 }
 
-bool group_adopt_successors(struct query_conn *c, struct query_error *error)
+bool group_adopt_successor(struct query_conn *c, struct query_error *error)
 {
 	bool has_adopted = false;
 	struct sql_cursor q;
@@ -107,7 +107,8 @@ bool group_adopt_successors(struct query_conn *c, struct query_error *error)
 			     "WHERE f.name NOT IN (SELECT name FROM _grizzly_tables) AND (f.key IS NULL OR "
 			     "f.key COLLATE NOCASE IN (SELECT name FROM pragma_table_info(f.name))) GROUP BY f.name");
 	while (error->code == QUERY_OK && sql_next(&q)) {
-		if (!schema_has(c, error, "SELECT 1 FROM main.\"%w\"", sql_text(&q, 0))) {
+		if (group_refusal_involves(c, sql_text(&q, 0)) &&
+		    !schema_has(c, error, "SELECT 1 FROM main.\"%w\"", sql_text(&q, 0))) {
 			group_store_table(c, sql_text(&q, 0), sql_int(&q, 1) ? NULL : sql_text(&q, 2), error);
 			has_adopted = true;
 		}

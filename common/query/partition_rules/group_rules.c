@@ -267,13 +267,19 @@ static enum query_code check_rules(struct query_conn *c, struct query_error *err
  * is. */
 static void check_with_successors(struct query_conn *c, struct query_error *error)
 {
-	struct query_error second = {.statement = -1};
 	const struct refused_tables first = c->group->refused;
+	struct query_error later = {.statement = -1};
 
-	if (group_adopt_successors(c, &second) && check_rules(c, &second) == QUERY_OK)
-		error->code = QUERY_OK;
-	else if (second.code != QUERY_OK && second.code != QUERY_FORBIDDEN)
-		*error = second;
+	while (group_adopt_successor(c, &later)) {
+		group_note_refusal(c, "", NULL);
+		if (check_rules(c, &later) == QUERY_OK)
+			error->code = QUERY_OK;
+		if (later.code != QUERY_FORBIDDEN)
+			break;
+		later.code = QUERY_OK;
+	}
+	if (later.code != QUERY_OK && later.code != QUERY_FORBIDDEN)
+		*error = later;
 	c->group->refused = first;
 }
 

@@ -166,6 +166,18 @@ def other_tables_stay_ordinary(ctx):
     assert "logs" not in keys and len(rows["logs"]) == 40
 
 
+@scenario(start=False, timeout_s=120)
+def a_commit_gives_their_kind_only_to_the_tables_that_need_it(ctx):
+    """An ordinary table with a former name is empty in partition 2, which must not partition it alone."""
+    g = start(ctx)
+    one_by_one(g[1], [*there_and_back("logs", "x")[:4], "INSERT INTO logs VALUES (1, 'd1', 0)"])
+    lands, users = there_and_back("lands", "y"), there_and_back("users", "z")
+    one_by_one(g[1], [OFF, *users[:3], *lands[:3], "BEGIN", lands[3], users[3], "COMMIT", *lands[4:], *users[4:]])
+    for at in (1, 2):
+        keys, rows = state(g, at)
+        assert keys == {"lands": None, "users": "id", "posts": "user"} and rows["logs"] == [[1, "d1", 0]], keys
+
+
 @scenario(start=False)
 def a_rename_that_fails_halfway_changes_nothing(ctx):
     g = start(ctx)
