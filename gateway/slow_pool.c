@@ -187,9 +187,14 @@ bool slow_pool_reserve_thread(struct slow_pool *p)
 
 /* ---- jobs that wait */
 
+unsigned slow_pool_count_jobs(struct slow_pool *p)
+{
+	return atomic_load_explicit(&p->under_way, memory_order_relaxed);
+}
+
 bool slow_pool_has_jobs(struct slow_pool *p)
 {
-	return atomic_load_explicit(&p->under_way, memory_order_relaxed) > 0;
+	return slow_pool_count_jobs(p) > 0;
 }
 
 /* Moves what has expired to *expired. A paused job is resumed instead, and then ends by itself. Mutex held. */

@@ -87,6 +87,7 @@ void slow_pool_stop_fills(struct slow_pool *p);
  * thread. */
 bool slow_pool_has_jobs(struct slow_pool *p);
 void slow_pool_expire(struct slow_pool *p);
+unsigned slow_pool_count_jobs(struct slow_pool *p); /* that wait or run; any thread */
 /* Disconnects the clients for which a read waits with a snapshot before keep_lsn. Any thread. */
 void slow_pool_disconnect_before(struct slow_pool *p, uint64_t keep_lsn);
 

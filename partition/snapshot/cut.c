@@ -4,7 +4,7 @@
  * `clock` goes to all partitions of the cut, and the largest clock becomes its stamp. `cut` then goes to those that are
  * below the stamp or have prepared transactions, so an idle group needs no second round.
  */
-#include "partition/snapshot/cut.h"
+#include "partition/snapshot/cut_priv.h"
 
 #include <assert.h>
 #include <poll.h>
@@ -17,32 +17,15 @@
 #include "common/partition/cut_record.h"
 #include "common/query/partition_rules/group.h"
 #include "federation/remote/ask.h"
-#include "gateway/destinations.h"
 #include "partition/read/read.h"
-#include "partition/router/kept_cuts.h"
 #include "partition/snapshot/brief_read.h"
+#include "partition/snapshot/cut_message.h"
 
 #define OPTIONAL_WAIT_MS 1000 /* for a partition that the request does not need */
 #define HOST_WAIT_MS     2000 /* for one of a partition's several hosts */
 #define BACKUP_KEEP_MS   30000
 #define PAUSE_MAX_MS     20
-#define BREAKS_MAX       2                        /* retries of a read whose connection has broken */
-#define NO_STATEMENT     "{\"sql\":\"SELECT 1\"}" /* the query of `clock` and `cut`, which is not run */
-
-struct cut {
-	struct frontend *frontend;
-	bool is_single, is_on_master;
-	struct catalog *catalog; /* NULL: the cut is not taken */
-	struct txn_id id;
-	uint64_t stamp, keep_ms, renewed_ms;
-	struct partition_set holders;       /* may keep a snapshot */
-	struct partition_set members;       /* keep their snapshot of the cut */
-	struct partition_set with_prepared; /* may have prepared transactions in that snapshot */
-	struct partition_claim resolved;    /* the members have the outcomes for these keys; never `all` */
-	uint64_t lsns[PARTITIONS_MAX + 1];  /* of their snapshots */
-	bool is_whole, was_read;
-	struct slow_fill release;
-};
+#define BREAKS_MAX       2 /* retries of a read whose connection has broken */
 
 /* One request's use of a cut. */
 struct reading {
@@ -82,21 +65,26 @@ static void reading_fini(struct reading *r)
 
 /* ---- rounds of steps */
 
+struct step cut_make_step(const struct cut *cut, enum step_kind kind, enum auth_role role, unsigned partition)
+{
+	struct step step = {.kind = kind,
+			    .id = cut->id,
+			    .router = cut->catalog->self,
+			    .claim.version = cut->catalog->version,
+			    .role = role,
+			    .stamp = cut->stamp,
+			    .keep_ms = cut->keep_ms,
+			    .is_whole = cut->is_whole};
+
+	memcpy(step.cluster_id, cut->catalog->partitions[partition].cluster_id, sizeof(step.cluster_id));
+	return step;
+}
+
 /* The caller frees step->claim. False: memory is short. */
 static bool fill_step(const struct reading *r, unsigned partition, struct step *step)
 {
-	const struct cut *cut = r->cut;
-
-	*step = (struct step){.kind = r->kind,
-			      .id = cut->id,
-			      .router = cut->catalog->self,
-			      .claim.version = cut->catalog->version,
-			      .role = r->asker.request->role,
-			      .stamp = cut->stamp,
-			      .keep_ms = cut->keep_ms,
-			      .is_whole = cut->is_whole};
-	memcpy(step->cluster_id, cut->catalog->partitions[partition].cluster_id, sizeof(step->cluster_id));
-	return r->kind == STEP_KIND_READ || catalog_add_part(cut->catalog, &r->claim, partition, &step->claim);
+	*step = cut_make_step(r->cut, r->kind, r->asker.request->role, partition);
+	return r->kind == STEP_KIND_READ || catalog_add_part(r->cut->catalog, &r->claim, partition, &step->claim);
 }
 
 static void put_step(void *arg, unsigned partition, struct buf *out)
@@ -139,7 +127,7 @@ struct call {
 static enum query_code send_step(struct reading *r, struct call *call, struct query_error *error)
 {
 	const struct remote_group group = {.catalog = r->cut->catalog, .put_step = put_step, .arg = r};
-	const struct buf query = {(uint8_t[]){NO_STATEMENT}, .len = strlen(NO_STATEMENT)};
+	const struct buf query = {(uint8_t[]){CUT_NO_STATEMENT}, .len = strlen(CUT_NO_STATEMENT)};
 	const uint64_t early_ms = clock_mono_ms() + HOST_WAIT_MS;
 	const bool has_hosts = strchr(group.catalog->partitions[call->partition].addresses, ',') != NULL;
 
@@ -157,9 +145,7 @@ static enum query_code receive_row(struct remote_ask *ask, uint64_t row[CUT_COLU
 	while ((event = remote_ask_next(ask, true, error, NULL)) != REMOTE_DONE) {
 		if (event == REMOTE_FAILED)
 			return error->code;
-		has_row = event == REMOTE_ROW && rows_reader_column_count(remote_ask_reader(ask)) >= CUT_COLUMNS;
-		for (size_t i = 0; has_row && i < CUT_COLUMNS; i++)
-			row[i] = (uint64_t)rows_reader_values(remote_ask_reader(ask))[i].integer;
+		has_row = event == REMOTE_ROW && cut_message_take_row(remote_ask_reader(ask), row);
 	}
 	return has_row ? QUERY_OK : query_error_set(error, QUERY_REMOTE_ERROR, "a partition did not send its clock");
 }
@@ -170,6 +156,12 @@ static bool must_send_again(const struct call *call, const struct query_error *e
 	return error->reason == QUERY_REASON_LOCKED ||
 	       (call->try_deadline_ms < call->deadline_ms &&
 		clock_mono_ms() + HOST_WAIT_MS / 10 >= call->try_deadline_ms && error->reason == QUERY_REASON_NONE);
+}
+
+/* A partition that is only late has the transaction prepared which has raised the version. */
+bool cut_row_is_outdated(const struct cut *cut, const uint64_t row[CUT_COLUMNS])
+{
+	return row[CUT_VERSION] < cut->catalog->version && !row[CUT_HAS_PREPARED];
 }
 
 static enum query_code await_step(struct reading *r, struct call *call, struct query_error *error)
@@ -186,8 +178,7 @@ static enum query_code await_step(struct reading *r, struct call *call, struct q
 	}
 	if (!row[CUT_HAS_PREPARED])
 		partition_set_remove(&r->cut->with_prepared, call->partition);
-	/* A partition that is only late has the transaction prepared which has raised the version. */
-	if (r->kind == STEP_KIND_CLOCK && row[CUT_VERSION] < r->cut->catalog->version && !row[CUT_HAS_PREPARED])
+	if (r->kind == STEP_KIND_CLOCK && cut_row_is_outdated(r->cut, row))
 		return query_error_set(error, QUERY_REMOTE_ERROR, "an old copy of partition %u answers at its address",
 				       call->partition);
 	return QUERY_OK;
@@ -234,18 +225,44 @@ static enum query_code run_round(struct reading *r, enum step_kind kind, struct 
 
 /* ---- taking a cut, and giving it up */
 
-static enum query_code take(struct reading *r, const struct catalog *catalog, uint64_t keep_ms)
+void cut_open(struct cut *cut, const struct catalog *catalog, struct partition_set needed, uint64_t deadline_ms)
 {
-	struct cut *cut = r->cut;
+	const uint64_t now_ms = clock_mono_ms();
 
 	assert(cut->catalog == NULL && partition_set_count(cut->with_prepared) == 0);
 	cut->catalog = catalog_ref(catalog);
 	cut->id.time_us = clock_wall_us();
-	cut->keep_ms = keep_ms;
-	cut->renewed_ms = clock_mono_ms();
+	cut->keep_ms = cut->is_single ? MAX(deadline_ms, now_ms + 1) - now_ms
+				      : frontend_get_options(cut->frontend)->config->query.timeout_max_ms;
+	cut->renewed_ms = now_ms;
 	sqlite3_randomness(sizeof(cut->id.random), &cut->id.random);
-	cut->holders = cut->members = cut->is_single ? r->needed : catalog->members;
-	if (run_round(r, STEP_KIND_CLOCK, cut->members) != QUERY_OK)
+	cut->holders = cut->members = cut->is_single ? needed : catalog->members;
+}
+
+/* Takes over the clocks of cut_begin(), and returns the members that have not sent theirs. */
+static struct partition_set take_early_clocks(struct reading *r)
+{
+	struct cut *cut = r->cut;
+	struct partition_set missing = cut->members;
+
+	for (unsigned p = 0; cut->early != NULL && (p = partition_set_next(cut->early->answered, p)) != 0;) {
+		memcpy(r->rows[p], cut->early->rows[p], sizeof(r->rows[p]));
+		partition_set_remove(&missing, p);
+		if (p != cut->catalog->self)
+			remote_asker_count_step(&r->asker, cut->catalog, p, cut->early->waited_us);
+	}
+	free(cut->early);
+	cut->early = NULL;
+	return missing;
+}
+
+/* The cut is open. */
+static enum query_code take(struct reading *r)
+{
+	struct cut *cut = r->cut;
+	const struct catalog *catalog = cut->catalog;
+
+	if (run_round(r, STEP_KIND_CLOCK, take_early_clocks(r)) != QUERY_OK)
 		return r->error->code;
 	cut->is_whole = partition_set_count(cut->members) == partition_set_count(catalog->members);
 	for (unsigned p = 0; (p = partition_set_next(cut->members, p)) != 0;)
@@ -253,11 +270,7 @@ static enum query_code take(struct reading *r, const struct catalog *catalog, ui
 	for (unsigned p = 0; (p = partition_set_next(cut->members, p)) != 0;)
 		if (r->rows[p][CUT_CLOCK] < cut->stamp || r->rows[p][CUT_HAS_PREPARED])
 			partition_set_add(&cut->with_prepared, p);
-	if (run_round(r, STEP_KIND_CUT, cut->with_prepared) != QUERY_OK) /* It removes those that have none. */
-		return r->error->code;
-	for (unsigned p = 0; (p = partition_set_next(cut->members, p)) != 0;)
-		cut->lsns[p] = r->rows[p][CUT_LSN];
-	return QUERY_OK;
+	return run_round(r, STEP_KIND_CUT, cut->with_prepared); /* It removes those that have none. */
 }
 
 static enum query_code fail_gone(struct query_error *error, const char *why)
@@ -267,7 +280,7 @@ static enum query_code fail_gone(struct query_error *error, const char *why)
 	return error->code;
 }
 
-static bool has_new_keys(const struct cut *cut, const struct partition_claim *claim)
+bool cut_has_new_keys(const struct cut *cut, const struct partition_claim *claim)
 {
 	bool has_any = claim->all || (claim->ordinary && !cut->resolved.ordinary);
 
@@ -277,7 +290,7 @@ static bool has_new_keys(const struct cut *cut, const struct partition_claim *cl
 	return has_any;
 }
 
-static bool needs_renewal(const struct cut *cut)
+bool cut_needs_renewal(const struct cut *cut)
 {
 	return clock_mono_ms() - cut->renewed_ms >= cut->keep_ms / 4;
 }
@@ -287,7 +300,7 @@ static bool needs_renewal(const struct cut *cut)
 static enum query_code resume(struct reading *r, const struct catalog *catalog)
 {
 	struct cut *cut = r->cut;
-	const bool renews = needs_renewal(cut);
+	const bool renews = cut_needs_renewal(cut);
 	struct partition_set to = renews ? cut->members : (struct partition_set){0};
 
 	if (catalog->version != cut->catalog->version)
@@ -298,7 +311,7 @@ static enum query_code resume(struct reading *r, const struct catalog *catalog)
 					       "partition %u did not answer during an earlier read, so the snapshot "
 					       "lacks it; begin again",
 					       p);
-		if (partition_set_has(cut->with_prepared, p) && has_new_keys(cut, &r->claim))
+		if (partition_set_has(cut->with_prepared, p) && cut_has_new_keys(cut, &r->claim))
 			partition_set_add(&to, p);
 	}
 	if (renews)
@@ -336,6 +349,8 @@ static void give_up(struct cut *cut)
 
 	assert(cut->catalog != NULL || partition_set_count(cut->holders) == 0);
 	claim_fini(&cut->resolved);
+	free(cut->early);
+	cut->early = NULL;
 	if (cut->catalog != NULL && kept_cuts_release(f->cuts, cut->id))
 		partition_set_remove(&cut->holders, cut->catalog->self);
 	copy = partition_set_count(cut->holders) > 0 && !atomic_load(&f->stopping) ? malloc(sizeof(*copy)) : NULL;
@@ -377,34 +392,39 @@ static bool pause_for_retry(struct reading *r, uint64_t until_ms)
 
 /* ---- reads */
 
-static enum query_code plan_request(struct reading *r, struct planner *planner, const struct query_request *request)
+enum query_code cut_plan(struct planner *planner, const struct query_request *request, struct partition_claim *claim,
+			 struct partition_set *needed, bool *needs_router, struct query_error *error)
 {
 	struct plan_walk walk = {.request = request};
 	struct statement_plan *plan;
 	enum query_code code;
 
-	claim_fini(&r->claim);
-	r->needed = (struct partition_set){0};
-	while ((code = plan_next(planner, &walk, &plan, r->error)) == QUERY_OK && plan != NULL) {
-		const bool ok = claim_add(&r->claim, &plan->claim);
+	while ((code = plan_next(planner, &walk, &plan, error)) == QUERY_OK && plan != NULL) {
+		const bool ok = claim_add(claim, &plan->claim);
 
-		r->needed = partition_set_union(r->needed, plan->partitions);
-		r->needs_router |= plan->action > PLAN_ONE || plan->writes || plan->uses_counters;
+		*needed = partition_set_union(*needed, plan->partitions);
+		*needs_router |= plan->action > PLAN_ONE || plan->writes || plan->uses_counters;
 		statement_plan_free(plan);
 		if (!ok)
-			return query_error_set(r->error, QUERY_INTERNAL, "out of memory");
+			return query_error_set(error, QUERY_INTERNAL, "out of memory");
 	}
-	if (partition_set_count(r->needed) == 0)
-		partition_set_add(&r->needed, planner_catalog(planner)->self);
+	if (partition_set_count(*needed) == 0)
+		partition_set_add(needed, planner_catalog(planner)->self);
 	return code;
+}
+
+/* With the same version of the catalog, cut_begin() has found the same keys and partitions. */
+static enum query_code take_first(struct reading *r, const struct catalog *catalog)
+{
+	if (r->cut->early != NULL && r->cut->catalog->version != catalog->version)
+		give_up(r->cut);
+	if (r->cut->early == NULL)
+		cut_open(r->cut, catalog, r->needed, r->asker.deadline_ms);
+	return take(r);
 }
 
 static enum query_code prepare_read(struct reading *r, struct query_conn *c, struct group_reader *reader)
 {
-	const uint64_t now_ms = clock_mono_ms(), deadline_ms = MAX(r->asker.deadline_ms, now_ms + 1);
-	const uint64_t keep_ms = r->cut->is_single
-				     ? deadline_ms - now_ms
-				     : frontend_get_options(r->cut->frontend)->config->query.timeout_max_ms;
 	const struct catalog *catalog;
 	enum query_code code;
 
@@ -413,7 +433,9 @@ static enum query_code prepare_read(struct reading *r, struct query_conn *c, str
 	if (reader->planner == NULL)
 		return query_error_set(r->error, QUERY_INTERNAL, "this cluster is not a partition");
 	memory_meter_start(NULL);
-	code = plan_request(r, reader->planner, r->asker.request);
+	claim_fini(&r->claim);
+	r->needed = (struct partition_set){0};
+	code = cut_plan(reader->planner, r->asker.request, &r->claim, &r->needed, &r->needs_router, r->error);
 	if (memory_meter_excess() != MEMORY_WITHIN_LIMITS)
 		code = query_error_set_memory(r->error);
 	memory_meter_stop();
@@ -423,8 +445,8 @@ static enum query_code prepare_read(struct reading *r, struct query_conn *c, str
 	catalog = planner_catalog(reader->planner);
 	/* The cause of a retry may be that this node is no longer the master. */
 	r->here = r->cut->is_on_master && r->retries == 0 ? c : NULL;
-	code = r->cut->was_read ? resume(r, catalog) : take(r, catalog, keep_ms);
-	reader->lowest_lsn = r->cut->lsns[partition_set_next(r->needed, 0)];
+	code = r->cut->was_read ? resume(r, catalog) : take_first(r, catalog);
+	reader->lowest_lsn = r->rows[partition_set_next(r->needed, 0)][CUT_LSN];
 	if (code != QUERY_OK || r->cut->is_single || !claim_add(&r->cut->resolved, &r->claim) || r->cut->resolved.all)
 		claim_fini(&r->cut->resolved);
 	return code;
@@ -442,8 +464,8 @@ static bool borrow_here(const struct reading *r, struct cut_view *view)
 	       view->replay_count == 0;
 }
 
-static bool read_briefly(const struct cut *cut, struct query_conn *c, const struct query_request *request,
-			 const struct query_read_limits *limits, struct buf *out)
+bool cut_read_own_snapshot(const struct cut *cut, struct query_conn *c, const struct query_request *request,
+			   const struct query_read_limits *limits, struct buf *out)
 {
 	const struct partition_claim claim = {.version = cut->catalog->version};
 	struct query_request claimed = *request;
@@ -475,7 +497,7 @@ static bool read_own_part(void *arg, const struct buf *body, struct buf *out)
 	request->role = AUTH_READ;
 	request->typed = true;
 	before = r->here->work;
-	has_read = read_briefly(r->cut, r->here, request, &limits, out);
+	has_read = cut_read_own_snapshot(r->cut, r->here, request, &limits, out);
 	query_request_free(request);
 	work = sql_work_since(r->here->work, before);
 	if (has_read && activity != NULL) {
@@ -483,31 +505,6 @@ static bool read_own_part(void *arg, const struct buf *body, struct buf *out)
 		activity->step_work.vm_steps += work.vm_steps;
 	}
 	return has_read;
-}
-
-/* Whether the plan needs only this partition's snapshot, and no outcome that the partition may not know yet. */
-static bool is_ready_here(const struct cut *cut, const struct request_plan *plan)
-{
-	const unsigned self = cut->catalog->self;
-
-	return plan->claim.version == cut->catalog->version && plan->partition == self &&
-	       partition_set_has(cut->members, self) &&
-	       !(partition_set_has(cut->with_prepared, self) && has_new_keys(cut, &plan->claim));
-}
-
-bool cut_read_briefly(struct cut *cut, struct query_conn *c, const struct query_request *request,
-		      const struct query_read_limits *limits, struct buf *out)
-{
-	struct query_error error = {.statement = -1};
-	struct request_plan *plan = NULL;
-	bool is_ready;
-
-	if (!cut->is_on_master || !cut->was_read || needs_renewal(cut))
-		return false;
-	is_ready = request_plan_briefly(c, request, &plan, &error) == QUERY_ANSWERED && plan != NULL &&
-		   is_ready_here(cut, plan);
-	request_plan_free(plan);
-	return is_ready && read_briefly(cut, c, request, limits, out);
 }
 
 bool cut_error_is_result(const struct query_error *error)
@@ -557,6 +554,7 @@ enum query_outcome cut_read(struct cut *cut, struct query_conn *c, const struct 
 		kept_cuts_return(cut->frontend->cuts, &view);
 		cut->was_read |= outcome == QUERY_FAILED && !cut->is_single && cut_error_is_result(error);
 	} while (outcome == QUERY_FAILED && !cut->was_read && pause_for_retry(&r, until_ms));
+	assert(cut->early == NULL); /* It was taken over, or given up after an error. */
 	cut->was_read = cut->catalog != NULL;
 	if (outcome == QUERY_FAILED && (error->reason == QUERY_REASON_STALE_CATALOG ||
 					(error->reason == QUERY_REASON_CUT_GONE && error->code != QUERY_CONFLICT)))
@@ -572,7 +570,8 @@ enum query_outcome cut_read(struct cut *cut, struct query_conn *c, const struct 
 static enum query_code take_whole(struct reading *r, const struct catalog *catalog, struct cut_record *record)
 {
 	r->needed = catalog->members;
-	if (take(r, catalog, BACKUP_KEEP_MS) != QUERY_OK)
+	cut_open(r->cut, catalog, r->needed, clock_mono_ms() + BACKUP_KEEP_MS);
+	if (take(r) != QUERY_OK)
 		return r->error->code;
 	assert(r->cut->is_whole);
 	*record = (struct cut_record){.id = r->cut->id, .time_us = clock_wall_us(), .version = catalog->version};

@@ -4,7 +4,7 @@
  * A cut is one snapshot in each partition, chosen so that together they show every transaction entirely or not at all,
  * and every write that was acknowledged before the cut began. The partitions keep these snapshots (kept_cuts.h) until
  * the cut is freed. Any node may take a cut. One thread at a time uses it, and blocks for the partitions' responses, so
- * it must be a thread of the federated pool or one of the caller's own.
+ * it must be a thread of the federated pool or one of the caller's own, except for the functions of cut_worker.c.
  */
 #ifndef GRIZZLY_PARTITION_SNAPSHOT_CUT_H
 #define GRIZZLY_PARTITION_SNAPSHOT_CUT_H
@@ -12,6 +12,7 @@
 #include "common/query/exec.h"
 
 struct cut;
+struct front_worker;
 struct frontend;
 
 enum cut_flag {
@@ -36,11 +37,6 @@ enum query_outcome cut_read(struct cut *cut, struct query_conn *c, const struct 
 			    const struct query_read_limits *limits, const struct query_sink *sink, uint64_t started_us,
 			    struct buf *out, struct query_error *error);
 
-/* Like a later cut_read(), but it never blocks, so an HTTP worker may call it. False: the request needs another
- * partition, is long or fails. It then needs cut_read(), and out is unchanged. */
-bool cut_read_briefly(struct cut *cut, struct query_conn *c, const struct query_request *request,
-		      const struct query_read_limits *limits, struct buf *out);
-
 /* Whether an error of cut_read() may depend on the rows. Later reads then get the same snapshots. */
 bool cut_error_is_result(const struct query_error *error);
 /* Whether a cut_read() has fixed the snapshots. */
@@ -50,5 +46,26 @@ bool cut_was_read(const struct cut *cut);
  * seconds, for GET /backup. A cluster that has never had a second partition takes no snapshot. */
 enum query_code cut_take_for_backup(struct frontend *f, struct query_conn *c, const struct query_read_limits *limits,
 				    struct buf *record, struct query_error *error);
+
+/* ---- cut_worker.c: these do not block, and are for an HTTP worker's thread. They only save work. */
+
+struct cut_beginning {
+	struct front_worker *worker;
+	const struct query_request *request; /* the cut's first read, which must follow unless the cut is freed */
+	uint64_t deadline_ms;                /* of that request */
+	void (*done)(void *arg);             /* is also called when the worker stops */
+	void *arg;
+};
+
+/* Asks the partitions for their clocks, before the first read. True: the cut must not be used until done() has been
+ * called. False: there is nothing to wait for, and done() is not called. */
+bool cut_begin(struct cut *cut, const struct cut_beginning *beginning);
+/* Like cut_read(). False: the request needs another partition or another message, is long or fails. It then needs
+ * cut_read(), and out is unchanged. */
+bool cut_read_briefly(struct cut *cut, struct query_conn *c, const struct query_request *request,
+		      const struct query_read_limits *limits, struct buf *out);
+/* Like cut_free(), but the worker sends the messages itself. With a NULL worker, it is the same. */
+void cut_free_on(struct cut *cut, struct front_worker *w);
+bool cut_needs_release(const struct cut *cut); /* whether there would be any messages; any thread */
 
 #endif

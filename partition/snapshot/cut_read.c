@@ -6,25 +6,75 @@
 #include "gateway/destinations.h"
 #include "partition/snapshot/cut.h"
 
+#define EARLY_JOBS_MAX 64 /* Behind more jobs than these, a read would hold its snapshots for long, or be refused. */
+
 /* ---- a client's read */
 
 struct single_read {
 	struct slow_reader reader;
 	struct cut *cut;
+	struct front_worker *worker;
+	pthread_t worker_thread;
+	struct front_request *req; /* until the pool has it */
 };
+
+struct release {
+	struct http_task task;
+	struct cut *cut;
+	struct front_worker *worker;
+};
+
+static void on_release(struct http_task *task)
+{
+	struct release *release = CONTAINER_OF(task, struct release, task);
+
+	cut_free_on(release->cut, release->worker);
+	free(release);
+}
+
+/* The worker cannot stop before the response has ended, and that wakes it anyway. */
+static void leave_release_to_worker(struct single_read *r)
+{
+	struct release *release = cut_needs_release(r->cut) ? malloc(sizeof(*release)) : NULL;
+
+	if (release == NULL)
+		return;
+	*release = (struct release){.task.run = on_release, .cut = r->cut, .worker = r->worker};
+	r->cut = NULL;
+	http_worker_post(r->worker->worker, &release->task);
+}
 
 static enum query_outcome run_read(struct slow_reader *reader, const struct slow_read *job)
 {
-	return cut_read(CONTAINER_OF(reader, struct single_read, reader)->cut, job->conn, job->request, job->limits,
-			job->sink, job->started_us, job->out, job->error);
+	struct single_read *r = CONTAINER_OF(reader, struct single_read, reader);
+	const enum query_outcome outcome =
+	    cut_read(r->cut, job->conn, job->request, job->limits, job->sink, job->started_us, job->out, job->error);
+
+	if (outcome == QUERY_ANSWERED)
+		leave_release_to_worker(r);
+	return outcome;
 }
 
+/* If the pool has refused the read, it would also refuse the job that releases the snapshots. */
 static void free_read(struct slow_reader *reader)
 {
 	struct single_read *r = CONTAINER_OF(reader, struct single_read, reader);
 
-	cut_free(r->cut);
+	cut_free_on(r->cut, pthread_equal(pthread_self(), r->worker_thread) ? r->worker : NULL);
 	free(r);
+}
+
+static void on_clocks(void *arg)
+{
+	struct single_read *r = arg;
+
+	front_request_speaks(r->req);
+	if (!r->worker->stopping) {
+		read_slowly_with(r->req, &r->reader);
+		return;
+	}
+	front_request_fail(r->req, QUERY_NO_MASTER, FRONT_STOPPING);
+	free_read(&r->reader);
 }
 
 /* gateway/route.c lets any node route this read, so it has not waited for the lease. */
@@ -40,6 +90,7 @@ void read_at_cut(struct front_request *req)
 {
 	struct frontend *f = req->worker->frontend;
 	struct single_read *r = malloc(sizeof(*r));
+	const struct cut_beginning beginning = {req->worker, req->query, req->deadline_ms, on_clocks, r};
 
 	if (r == NULL || (r->cut = cut_create(f, CUT_SINGLE | (has_lease(f) ? CUT_ON_MASTER : 0))) == NULL) {
 		free(r);
@@ -47,7 +98,11 @@ void read_at_cut(struct front_request *req)
 		return;
 	}
 	r->reader = (struct slow_reader){.read = run_read, .free = free_read, .asks_others = true};
-	read_slowly_with(req, &r->reader);
+	r->worker = req->worker;
+	r->req = req;
+	r->worker_thread = pthread_self();
+	if (slow_pool_count_jobs(f->federated_pool) > EARLY_JOBS_MAX || !cut_begin(r->cut, &beginning))
+		read_slowly_with(req, &r->reader);
 }
 
 /* ---- GET /backup/cut */

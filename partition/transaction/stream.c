@@ -21,7 +21,7 @@ void stream_txn_free(struct stream_txn *t, struct front_worker *worker)
 		group_txn_abort(t->txn, worker);
 	else
 		group_txn_free(t->txn);
-	cut_free(t->cut);
+	cut_free_on(t->cut, worker);
 	for (size_t i = 0; i < t->read_count; i++)
 		query_request_free(t->reads[i].request);
 	free(t->reads);

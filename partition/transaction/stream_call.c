@@ -41,6 +41,7 @@ struct stream_call {
 	enum pragma_switch which; /* that it sets */
 
 	/* At a cut. */
+	struct cut *new_cut; /* for the transaction's first read, until that runs; may be NULL */
 	struct slow_fill fill;
 	const struct query_sink *sink;
 
@@ -55,7 +56,8 @@ struct stream_call {
 static void free_call(struct stream_call *c)
 {
 	group_txn_abort(c->own, c->h->req->worker);
-	cut_free(c->left_cut);
+	cut_free_on(c->left_cut, c->h->req->worker);
+	cut_free_on(c->new_cut, c->h->req->worker);
 	for (size_t i = 0; i < c->batch.statement_count; i++)
 		free((void *)(uintptr_t)c->batch.statements[i].params);
 	free(c->batch.statements);
@@ -143,6 +145,12 @@ static bool send_piece(void *arg, struct buf *piece)
 	return hrana_prepare_piece(c->h) && c->sink->flush(c->sink->arg, &a->out);
 }
 
+/* NULL: the read needs a new one. */
+static struct cut *cut_of(const struct stream_call *c)
+{
+	return c->t != NULL && c->t->cut != NULL ? c->t->cut : c->new_cut;
+}
+
 /* From the first read on, the stream holds a snapshot of this node, so that later reads are planned with its schema. */
 static bool read_on_thread(struct slow_fill *fill, struct query_conn *conn, const struct query_sink *sink)
 {
@@ -150,12 +158,12 @@ static bool read_on_thread(struct slow_fill *fill, struct query_conn *conn, cons
 	struct stream_run *run = &c->h->run;
 	struct stream *stream = run->stream;
 	struct query_read_limits limits = run->options.limits;
-	struct frontend *f = c->h->req->worker->frontend;
-	struct cut *cut = c->t != NULL && c->t->cut != NULL
-			      ? c->t->cut
-			      : cut_create(f, CUT_ON_MASTER | (c->t == NULL ? CUT_SINGLE : 0));
+	struct cut *cut = cut_of(c);
 	enum query_outcome outcome = QUERY_FAILED;
 
+	if (cut == NULL)
+		cut = cut_create(c->h->req->worker->frontend, CUT_ON_MASTER | (c->t == NULL ? CUT_SINGLE : 0));
+	c->new_cut = NULL;
 	c->sink = sink;
 	limits.ops_max = 0;
 	limits.cancelled = http_stream_gone(fill->stream);
@@ -237,25 +245,28 @@ static bool read_on_worker(struct stream_call *c)
 	struct front_worker *w = c->h->req->worker;
 	bool has_read;
 
-	if (c->t == NULL || c->t->cut == NULL || w->stopping || run->answer.out.len > WORKER_ANSWER_BYTES_MAX)
+	if (cut_of(c) == NULL || w->stopping || run->answer.out.len > WORKER_ANSWER_BYTES_MAX)
 		return false;
 	counters_set(&w->conn->counters, &run->at.state.conn.counters);
-	has_read = cut_read_briefly(c->t->cut, w->conn, c->request, &run->options.limits, &c->response);
+	has_read = cut_read_briefly(cut_of(c), w->conn, c->request, &run->options.limits, &c->response);
 	counters_set(&w->conn->counters, &(struct counter_values){0});
 	if (!has_read)
 		return false;
+	c->t->cut = cut_of(c);
+	c->new_cut = NULL;
+	if (!run->stream->snapshot.is_held)
+		store_hold(run->stream->holds, &run->stream->snapshot);
 	take_piece(c, &c->response);
 	c->task.run = on_read_briefly;
 	http_worker_post(w->worker, &c->task);
 	return true;
 }
 
-static void start_read(struct stream_call *c)
+static void run_read(struct stream_call *c)
 {
 	struct hrana *h = c->h;
 	struct front_worker *w = h->req->worker;
 
-	begin_hash(c, c->request);
 	if (read_on_worker(c))
 		return;
 	if (!hrana_open_reply(h)) {
@@ -274,6 +285,29 @@ static void start_read(struct stream_call *c)
 		h->timing = TIMING_SLOW_WHOLE;
 	if (!slow_step_submit(w, w->frontend->federated_pool, &c->fill))
 		finish(c, &c->fill.error, true);
+}
+
+static void on_clocks(void *arg)
+{
+	struct stream_call *c = arg;
+
+	front_request_speaks(c->h->req);
+	if (c->h->req->worker->stopping)
+		fail(c, QUERY_STREAM_EXPIRED, HRANA_MASTER_CHANGED);
+	else
+		run_read(c);
+}
+
+static void start_read(struct stream_call *c)
+{
+	const struct front_request *req = c->h->req;
+	const struct cut_beginning beginning = {req->worker, c->request, req->deadline_ms, on_clocks, c};
+
+	begin_hash(c, c->request);
+	if (c->t != NULL && c->t->cut == NULL && c->t->txn == NULL)
+		c->new_cut = cut_create(req->worker->frontend, CUT_ON_MASTER);
+	if (c->new_cut == NULL || !cut_begin(c->new_cut, &beginning))
+		run_read(c);
 }
 
 /* ---- in a group_txn */
