@@ -25,9 +25,10 @@ static bool is_explained(const struct federated_request *fr)
 
 /* The connection lends its sqlite3 handle, its guard and its authorizer; statements are prepared in a cache of their
  * own, because they hold the request's virtual tables. */
-static enum query_outcome run_in_snapshot(struct remote_query *q, struct run *r, const struct remote_job *job,
+static enum query_outcome run_in_snapshot(struct remote_prepared *p, struct run *r, const struct remote_job *job,
 					  uint64_t *lsn)
 {
+	struct remote_query *q = &p->query;
 	struct query_conn *c = r->c;
 	struct statement_cache *shared = c->cache;
 	enum query_outcome outcome = QUERY_FAILED;
@@ -38,7 +39,9 @@ static enum query_outcome run_in_snapshot(struct remote_query *q, struct run *r,
 		return QUERY_FAILED;
 	}
 	conn_snapshot_lsn(c);
-	c->cache = statement_cache_create(c->db, &c->authorizer, STATEMENTS_MAX);
+	if (p->statements == NULL)
+		p->statements = statement_cache_create(c->db, &c->authorizer, STATEMENTS_MAX);
+	c->cache = p->statements;
 	guard_arm(&c->guard, 0, job->limits->deadline_ms, job->limits->cancelled);
 	pace_begin(&c->pace, QUERY_PATIENT, r->request);
 	if (c->cache != NULL)
@@ -48,9 +51,7 @@ static enum query_outcome run_in_snapshot(struct remote_query *q, struct run *r,
 	pace_relax(&c->pace);
 	*lsn = conn_snapshot_lsn(c);
 	guard_disarm(&c->guard);
-	statement_cache_free(c->cache);
 	c->cache = shared;
-	remote_vtab_unregister(q, c->db);
 	if (outcome == QUERY_ANSWERED && (rc = conn_control(c, CONN_COMMIT)) != SQLITE_OK) {
 		conn_error(c, rc, r->error);
 		outcome = QUERY_FAILED;
@@ -115,8 +116,9 @@ static enum query_code find_encoding(struct remote_query *q, struct query_conn *
 
 /* From the schemas to the end of the answer. *again: another node's schema turned out to have changed, or LIKE and GLOB
  * must be ours (pace.h), and nothing was sent. */
-static enum query_outcome begin(struct remote_query *q, struct run *r, const struct remote_job *job, bool *again)
+static enum query_outcome begin(struct remote_prepared *p, struct run *r, const struct remote_job *job, bool *again)
 {
+	struct remote_query *q = &p->query;
 	const struct query_request *asked = q->asker->request;
 	struct query_request rewritten = {0}, selects = {0};
 	enum query_outcome outcome = QUERY_FAILED;
@@ -129,7 +131,7 @@ static enum query_outcome begin(struct remote_query *q, struct run *r, const str
 	    (job->rewrite != NULL ? job->rewrite(job->arg, q, &rewritten, r->error)
 				  : remote_rewrite(q, job->request, &rewritten, r->error)) == QUERY_OK &&
 	    (job->copied == NULL || remote_copy_select(q, asked, &selects, r->error) == QUERY_OK))
-		outcome = run_in_snapshot(q, r, job, &lsn);
+		outcome = run_in_snapshot(p, r, job, &lsn);
 	if (outcome == QUERY_ANSWERED) {
 		r->sink = job->sink;
 		put_end(r, q->asker, job->rewrite != NULL ? job->lsn : lsn, job->started_us);
@@ -169,9 +171,30 @@ void remote_job_init(struct remote_job *job, const struct federation *f, const s
 	remote_asker_init(job->asker);
 }
 
+void remote_prepared_clear(struct remote_prepared *p, struct query_conn *c)
+{
+	statement_cache_free(p->statements);
+	remote_vtab_unregister(&p->query, c->db);
+	remote_scans_free(&p->query);
+	remote_tables_free(&p->query);
+	*p = (struct remote_prepared){0};
+}
+
+/* Drops all that belongs to the run that has succeeded. */
+static void keep(struct remote_query *q)
+{
+	remote_scans_drop_rows(q);
+	q->asker = NULL;
+	q->group = NULL;
+	q->sent = q->stale = false;
+	q->is_prepared = true;
+}
+
 enum query_outcome remote_job_run(struct remote_job *job, const struct run *fresh)
 {
 	enum query_outcome outcome = QUERY_FAILED;
+	struct remote_prepared own = {0}, *p = job->kept != NULL ? job->kept : &own;
+	struct remote_query *q = &p->query;
 	bool again = true, number_rows = false;
 	unsigned i;
 
@@ -181,18 +204,20 @@ enum query_outcome remote_job_run(struct remote_job *job, const struct run *fres
 			return QUERY_FAILED;
 	}
 	for (i = 0; again && i < BEGINNINGS_MAX; i++) {
-		struct remote_query q = {.asker = job->asker,
-					 .schemas = job->federation->schemas,
-					 .budget = {MEMORY_MAX, DISK_MAX, job->federation->dir},
-					 .beginnings = i,
-					 .for_writer = job->copied != NULL,
-					 .number_rows = number_rows};
 		struct run r = *fresh;
 
-		outcome = begin(&q, &r, job, &again);
-		number_rows = q.number_rows;
-		remote_scans_free(&q);
-		remote_tables_free(&q);
+		q->asker = job->asker;
+		q->schemas = job->federation->schemas;
+		q->budget = (struct row_budget){MEMORY_MAX, DISK_MAX, job->federation->dir};
+		q->beginnings = i;
+		q->for_writer = job->copied != NULL;
+		q->number_rows |= number_rows;
+		outcome = begin(p, &r, job, &again);
+		number_rows = q->number_rows;
+		if (outcome == QUERY_ANSWERED && p == job->kept)
+			keep(q);
+		else
+			remote_prepared_clear(p, fresh->c);
 	}
 	return outcome;
 }

@@ -13,6 +13,7 @@
 #include "federation/federation.h"
 #include "federation/plan/federated_request.h"
 #include "federation/remote/ask.h"
+#include "federation/scan/query.h"
 
 /* As query_read() (common/query/exec.h), for a request with references that runs here, EXPLAIN FEDERATED too. An answer
  * has "remote". Errors of other nodes are REMOTE_ERROR (FORBIDDEN: a node that may not be asked) and name
@@ -23,7 +24,14 @@ enum query_outcome run_here(const struct federation *f, struct query_conn *c, co
 
 /* ---- for fill_here.c, which runs reads on behalf of a write, and for partition/read.c */
 
-struct remote_query;
+/* The virtual tables of a query, its scans and its prepared statements, which another run on the same connection can
+ * use again. Zero-initialise it. */
+struct remote_prepared {
+	struct remote_query query;
+	struct statement_cache *statements;
+};
+
+void remote_prepared_clear(struct remote_prepared *p, struct query_conn *c);
 
 struct remote_job {
 	struct remote_asker own_asker; /* of remote_job_init(); for remote_asker_fini() */
@@ -42,6 +50,9 @@ struct remote_job {
 				   struct query_error *error);
 	void *arg;
 	uint64_t lsn;
+	/* Not NULL: it stays prepared after a success, and is cleared after a failure. If it is prepared already, rewrite()
+	 * only brings its tables up to date, or fails with q->stale. */
+	struct remote_prepared *kept;
 };
 
 void remote_job_init(struct remote_job *job, const struct federation *f, const struct federated_request *fr,

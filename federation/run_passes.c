@@ -210,22 +210,25 @@ static enum query_code study(struct remote_query *q, struct run *r)
 	return remote_study(q, r->c, r->request, r->error);
 }
 
+/* The connection of a group's read has no tables that could hide ours. */
+static enum query_code prepare(struct remote_query *q, struct run *r)
+{
+	int rc;
+
+	if (q->group == NULL && check_names(q, r->c, r->error) != QUERY_OK)
+		return r->error->code;
+	rc = remote_vtab_register(q, r->c->db);
+	return rc == SQLITE_OK ? study(q, r) : conn_error(r->c, rc, r->error);
+}
+
 enum query_outcome remote_run(struct remote_query *q, struct run *r, bool explain, const struct query_sink *sink)
 {
 	struct query_conn *c = r->c;
 	const struct run fresh = *r;
 	enum query_outcome outcome;
-	int rc;
 
 	r->error->code = QUERY_OK;
-	if (q->group == NULL && check_names(q, c, r->error) != QUERY_OK) /* A group's run has no tables here. */
-		return QUERY_FAILED;
-	rc = remote_vtab_register(q, c->db);
-	if (rc != SQLITE_OK) {
-		conn_error(c, rc, r->error);
-		return QUERY_FAILED;
-	}
-	if (study(q, r) != QUERY_OK)
+	if (!q->is_prepared && prepare(q, r) != QUERY_OK)
 		return QUERY_FAILED;
 	if (explain)
 		return remote_explain(q, r);

@@ -353,17 +353,25 @@ static void free_shape(struct remote_shape *shape)
 	free(shape->orders);
 }
 
-void remote_scans_free(struct remote_query *q)
+void remote_scans_drop_rows(struct remote_query *q)
 {
 	for (size_t i = 0; i < q->scan_count; i++) {
 		struct remote_scan *scan = q->scans[i];
 
 		row_index_free(scan->whole.index);
 		free(scan->whole.fixed);
+		scan->whole = (struct remote_whole){0};
 		remote_keys_free(scan);
 		remote_results_free(scan);
-		free_shape(&scan->shape);
-		free(scan);
+	}
+}
+
+void remote_scans_free(struct remote_query *q)
+{
+	remote_scans_drop_rows(q);
+	for (size_t i = 0; i < q->scan_count; i++) {
+		free_shape(&q->scans[i]->shape);
+		free(q->scans[i]);
 	}
 	free(q->scans);
 }

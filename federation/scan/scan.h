@@ -40,5 +40,6 @@ struct remote_scan {
 int remote_choose(struct remote_table *table, sqlite3_index_info *info);
 
 void remote_scans_free(struct remote_query *q); /* all, with their rows; no cursor is left */
+void remote_scans_drop_rows(struct remote_query *q); /* likewise, but the scans stay for another run */
 
 #endif

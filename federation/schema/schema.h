@@ -57,6 +57,7 @@ struct remote_schema {
 	bool is_partial;
 	bool keeps_rows;   /* so that each use adds the partial sums in the same order */
 	struct buf params; /* the JSON values of the parameters in `from`, with commas between them */
+	size_t param_count;
 	size_t *key_columns;
 	size_t key_count;
 	bool has_stat;                  /* it has been analysed */

@@ -30,6 +30,7 @@ struct planner {
 	struct read_cache *reads;             /* partition/read/read_cache.h, for this catalog; may be NULL */
 	void (*free_reads)(struct read_cache *reads);
 	sqlite3_stmt *schema_version;         /* read_plan.c prepares it; may be NULL */
+	uint64_t program_ms;                  /* when partition/read/program.c last made a program */
 	struct known_plan known[KNOWN_PLANS]; /* by the hash of the text */
 	uint64_t checked_ms;                  /* when request_plan.c last brought the planner up to date */
 };

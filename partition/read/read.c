@@ -21,8 +21,7 @@
 #include "common/probe/parameters.h"
 #include "partition/plan/planner.h"
 #include "partition/plan/checks.h"
-#include "partition/read/general.h"
-#include "partition/read/read_priv.h"
+#include "partition/read/program.h"
 #include "partition/read/table_schema.h"
 
 /* The connection has the planner's VFS, so that large sorts go to the data directory. */
@@ -53,12 +52,17 @@ static enum query_code open_here(struct reading *r, struct query_error *error)
 
 static enum query_code begin_reading(struct reading *r, struct query_error *error)
 {
-	return read_plan(r, error) == QUERY_OK ? open_here(r, error) : error->code;
+	if (read_plan(r, error) != QUERY_OK)
+		return error->code;
+	if (r->reader != NULL)
+		program_take(r);
+	return r->here != NULL ? QUERY_OK : open_here(r, error);
 }
 
 static void end_reading(struct reading *r)
 {
-	if (r->here != NULL && !r->here_is_spoiled && !query_conn_is_spent(r->here) &&
+	program_return(r);
+	if (r->here != NULL && r->planner->spare == NULL && !r->here_is_spoiled && !query_conn_is_spent(r->here) &&
 	    (!r->here_has_views || general_drop_views(r->here)))
 		r->planner->spare = r->here;
 	else
@@ -149,6 +153,16 @@ static enum query_code rewrite_statement(struct general *g, const struct read_st
 	return !remote_statement_take(out, &sql) && code == QUERY_OK ? query_error_set_memory(g->error) : code;
 }
 
+static enum query_code recall_statement(struct general *g, const struct reading *r, struct query_statement *out)
+{
+	struct buf sql = {0};
+	const enum query_code code = program_refresh(r->program, g, r->statements, &sql);
+
+	*out =
+	    (struct query_statement){.params = r->statements->numbered.params, .param_count = r->program->param_count};
+	return !remote_statement_take(out, &sql) && code == QUERY_OK ? query_error_set_memory(g->error) : code;
+}
+
 /* This replaces remote_rewrite(): it makes the statements that run here, and their virtual tables. */
 static enum query_code rewrite(void *arg, struct remote_query *q, struct query_request *out, struct query_error *error)
 {
@@ -174,8 +188,12 @@ static enum query_code rewrite(void *arg, struct remote_query *q, struct query_r
 	out->statements = calloc(r->count + 1, sizeof(*out->statements));
 	if (out->statements == NULL)
 		return query_error_set_memory(error);
+	if (q->is_prepared)
+		return recall_statement(&g, r, out->statements);
 	for (size_t i = 0; i < r->count && code == QUERY_OK; i++)
 		code = rewrite_statement(&g, &r->statements[i], &out->statements[i]);
+	if (code == QUERY_OK && r->program != NULL)
+		program_note(r->program, &g, out->statements);
 	r->here_is_spoiled |= g.has_spoiled;
 	r->here_has_views |= g.has_created_view;
 	general_fini(&g);
@@ -197,6 +215,7 @@ static enum query_outcome run_reading(struct reading *r, struct remote_job *job,
 	if (described == NULL) {
 		query_error_set_memory(fresh->error);
 	} else {
+		job->kept = r->program != NULL ? &r->program->prepared : NULL;
 		job->lsn = r->lsn; /* no LSN describes several partitions */
 		outcome = remote_job_run(job, fresh);
 	}

@@ -17,7 +17,7 @@
 #include "common/sql/lexer.h"
 
 #define READ_CACHE_VALUES_MAX 1024
-#define READ_CACHE_BYTES_MAX  ((size_t)2 << 20)
+#define READ_CACHE_BYTES_MAX  ((size_t)4 << 20)
 
 enum read_cache_kind {
 	CACHED_ROWS,          /* read_cache_put_rows() */
@@ -26,6 +26,7 @@ enum read_cache_kind {
 	CACHED_SPLIT,         /* subqueries.c */
 	CACHED_PARSER_FIT,    /* likewise */
 	CACHED_STATEMENT,     /* read_plan.c */
+	CACHED_PROGRAM,       /* program.c */
 	CACHED_LIMITED_JOIN,  /* limited_join.c */
 	CACHED_SCALAR_VALUES, /* scalar_values.c */
 	CACHED_SCALAR_SELECT, /* likewise */

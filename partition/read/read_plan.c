@@ -59,7 +59,8 @@ static int describe(struct reading *r, struct read_statement *s, const struct st
 	int rc;
 
 	s->stmt = read_cache_take(r->planner->reads, statement_key(s));
-	if (s->stmt != NULL)
+	s->has_run_before = s->stmt != NULL;
+	if (s->has_run_before)
 		return SQLITE_OK;
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
 	rc = sqlite3_prepare_v3(c->db, sqlite3_sql(prepared->stmt), -1, SQLITE_PREPARE_PERSISTENT, &s->stmt, NULL);

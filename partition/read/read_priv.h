@@ -1,4 +1,4 @@
-/* read_priv.h - the state of one read over several partitions, for read.c and read_plan.c. */
+/* read_priv.h - the state of one read over several partitions, for read.c, read_plan.c and program.c. */
 #ifndef GRIZZLY_PARTITION_READ_READ_PRIV_H
 #define GRIZZLY_PARTITION_READ_READ_PRIV_H
 
@@ -16,6 +16,7 @@ enum way {
 struct read_statement {
 	struct statement_plan *plan;
 	sqlite3_stmt *stmt; /* on the planner's connection; it never runs */
+	bool has_run_before; /* on this planner, and recently */
 	enum way way;
 	struct query_statement numbered; /* with ?N for each parameter; owns its text */
 	struct split split;              /* of WAY_SPLIT */
@@ -37,6 +38,7 @@ struct reading {
 	struct read_statement *statements;
 	size_t count, capacity;
 	struct query_conn *here;
+	struct program *program;              /* program.h; may be NULL */
 	bool here_is_spoiled, here_has_views; /* see struct general */
 	bool reads_listing;
 	uint64_t lsn; /* of the planner's connection */

@@ -254,6 +254,16 @@ static uint64_t hash_tokens(const char *text, size_t len)
 	return hash;
 }
 
+bool subqueries_bind(struct remote_schema *partial, const struct query_param *params)
+{
+	buf_clear(&partial->params);
+	for (size_t i = 0; i < partial->param_count; i++) {
+		buf_puts(&partial->params, i > 0 ? "," : "");
+		json_put_value(&partial->params, &params[i].value);
+	}
+	return !partial->params.failed;
+}
+
 /* Scans read from the partial SELECT, so an outer query's conditions on the groups still reach the partitions. */
 static bool add_gathered(struct pushdown *p, const struct split *split, const char *name)
 {
@@ -265,11 +275,8 @@ static bool add_gathered(struct pushdown *p, const struct split *split, const ch
 	for (size_t i = 0; i < schema->column_count; i++)
 		sql_put_name(&from, i == 0 ? "(WITH _grizzly_partial(" : ", ", schema->columns[i].name);
 	buf_printf(&from, ") AS (%s) SELECT * FROM _grizzly_partial)%c", split->partial.data, '\0');
-	for (size_t i = 0; i < split->partial_params; i++) {
-		buf_puts(&schema->params, i > 0 ? "," : "");
-		json_put_value(&schema->params, &p->context.params[i].value);
-	}
-	if (!schema->params.failed && fits_parser(&p->context, "EXPLAIN SELECT * FROM ", &from))
+	schema->param_count = split->partial_params;
+	if (subqueries_bind(schema, p->context.params) && fits_parser(&p->context, "EXPLAIN SELECT * FROM ", &from))
 		schema->from = (char *)buf_take(&from, &(size_t){0});
 	buf_fini(&from);
 	if (same != NULL && schema->from != NULL) /* other spacing can give it other columns */

@@ -126,6 +126,15 @@ def kept_plans_follow_values_schema_and_catalog(ctx):
     for limit, offset in (-1, 0), (7, 0), (-1, 595), ("-1", "0"), (0, 0):
         pair.read(count, limit, offset)
 
+    # A SELECT that runs often stays prepared, and must take each run's own values.
+    for n in range(30):
+        for sql in ("SELECT id, ? FROM post WHERE likes = ? ORDER BY id LIMIT ?",
+                    "SELECT p.id + ?, a.name" + JOIN + "WHERE likes = ? ORDER BY p.id LIMIT ?",
+                    "SELECT max(id) - ?, (SELECT count(*) FROM author WHERE code LIKE ? || '%') FROM post LIMIT ?"):
+            pair.read(sql, n, n % 9, n % 4 - 1)
+        if n % 10 == 9:
+            pair.write("DELETE FROM author WHERE id %% 10 = %d" % (n // 10))
+
     def read_all():
         for at in 1, 2:
             pair.read("SELECT * FROM author WHERE name < 'a3' ORDER BY name, id LIMIT 3", at=at)
