@@ -213,6 +213,7 @@ enum query_outcome remote_job_run(struct remote_job *job, const struct run *fres
 		q->for_writer = job->copied != NULL;
 		q->number_rows |= number_rows;
 		outcome = begin(p, &r, job, &again);
+		job->rows = r.rows;
 		number_rows = q->number_rows;
 		if (outcome == QUERY_ANSWERED && p == job->kept)
 			keep(q);

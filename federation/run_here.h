@@ -53,6 +53,7 @@ struct remote_job {
 	/* Not NULL: it stays prepared after a success, and is cleared after a failure. If it is prepared already, rewrite()
 	 * only brings its tables up to date, or fails with q->stale. */
 	struct remote_prepared *kept;
+	uint64_t rows; /* that the response has; remote_job_run() sets it */
 };
 
 void remote_job_init(struct remote_job *job, const struct federation *f, const struct federated_request *fr,

@@ -3,15 +3,20 @@
 
 #include <stdlib.h>
 
+#include "common/probe/parameters.h"
 #include "common/probe/probe_text.h"
 #include "common/sql/literal.h"
 #include "partition/read/split.h"
+
+#define KEY_COLUMNS_MAX 63 /* for a guess */
 
 struct join {
 	const struct select_context *context;
 	struct select_form f;
 	struct remote_schema *first; /* the first table */
 	bool has_star;               /* among the result columns */
+	bool is_guess;
+	uint64_t ordered_keys; /* a bit for each of the first table's key columns that ORDER BY has */
 };
 
 /* ---- the form */
@@ -80,6 +85,121 @@ static bool read_first_table(struct join *j)
 	return ok && j->first != NULL;
 }
 
+/* ---- guesses */
+
+/* The length of a name such as main.t.x at token i, in tokens. */
+static size_t name_length(const struct select_form *f, size_t i)
+{
+	size_t last = i;
+
+	while (select_is_mark(f, last + 1, '.'))
+		last += 2;
+	return last + 1 - i;
+}
+
+/* Whether the qualified name at token i is a unique column of the table. */
+static bool is_unique_in(const struct join *j, const struct select_table *table, size_t i)
+{
+	const struct sql_token *column = select_token(&j->f, i + name_length(&j->f, i) - 1);
+	char *name = sql_token_name(&table->name);
+	struct remote_schema *schema = NULL;
+	bool is_unique = false;
+
+	if (name != NULL &&
+	    table_schema_read(j->context->cache, j->context->db, j->context->catalog, name, &schema) == SQLITE_OK)
+		for (size_t k = 0; schema != NULL && k < schema->column_count; k++)
+			is_unique |= schema->columns[k].unique && sql_token_is_named(column, schema->columns[k].name);
+	remote_schema_release(schema);
+	sqlite3_free(name);
+	return is_unique;
+}
+
+static bool is_in_table(const struct select_form *f, size_t i, const struct select_table *table)
+{
+	return sql_token_same_name(select_token(f, i + name_length(f, i) - 3), &table->alias);
+}
+
+/* Whether the tokens from i on are only `ON t.unique = other.x`, in either order and perhaps in parentheses. */
+static bool finds_one_partner(const struct join *j, const struct select_table *table, size_t i)
+{
+	const struct select_form *f = &j->f;
+	const bool is_enclosed = select_is_mark(f, i + 1, '(');
+	const size_t left = i + 1 + is_enclosed, right = left + name_length(f, left) + 1;
+	const size_t close = right + name_length(f, right), end = close + is_enclosed;
+
+	if (table->subquery.p != NULL || !select_is_word(f, i, "ON") || !select_is_mark(f, right - 1, '=') ||
+	    name_length(f, left) == 1 || name_length(f, right) == 1 || is_enclosed != select_is_mark(f, close, ')'))
+		return false;
+	if (end != f->clauses[CLAUSE_FROM].to && !sql_token_is_any(select_token(f, end), "JOIN LEFT INNER"))
+		return false;
+	return is_in_table(f, left, table) != is_in_table(f, right, table) &&
+	       is_unique_in(j, table, is_in_table(f, left, table) ? left : right);
+}
+
+static bool joins_to_one(const struct join *j)
+{
+	const struct select_form *f = &j->f;
+	size_t i = f->clauses[CLAUSE_FROM].from;
+
+	for (const struct select_table *table = f->tables + 1; table < f->tables + f->table_count; table++) {
+		while (i < f->count && select_token(f, i)->start < table->end)
+			i++;
+		if (!finds_one_partner(j, table, i))
+			return false;
+	}
+	return true;
+}
+
+/* A term of ORDER BY begins with the range, which belongs to the first table. `after` follows it in the term. */
+static void note_ordered(struct join *j, struct token_range name, struct token_range after)
+{
+	if (name.from + name_length(&j->f, name.from) != name.to ||
+	    !select_may_be_column(select_token(&j->f, name.from)) ||
+	    (!range_is_empty(after) && !sql_token_is_any(select_token(&j->f, after.from), "ASC DESC NULLS")))
+		return;
+	for (size_t k = 0; k < j->first->key_count && k < KEY_COLUMNS_MAX; k++)
+		if (sql_token_is_named(select_token(&j->f, name.to - 1),
+				       j->first->columns[j->first->key_columns[k]].name))
+			j->ordered_keys |= (uint64_t)1 << k;
+}
+
+static bool is_ordered_by_key(const struct join *j)
+{
+	const size_t count = j->first->key_count;
+
+	return count > 0 && count <= KEY_COLUMNS_MAX && j->ordered_keys == ((uint64_t)1 << count) - 1;
+}
+
+/* The LIMIT if that is one token, and otherwise an empty range. */
+static struct token_range find_limit(const struct select_form *f)
+{
+	const struct token_range clause = f->clauses[CLAUSE_LIMIT];
+	const size_t i = clause.from + (select_is_mark(f, clause.from + 1, ',') ? 2 : 0);
+
+	return (struct token_range){i, i + 1 == clause.to || select_is_word(f, i + 1, "OFFSET") ? i + 1 : i};
+}
+
+/* The value of such a token. 0: it is not a plain number, or is too large for a guess. */
+static uint64_t read_limit(const struct select_context *context, const char *text)
+{
+	struct query_value v = {QUERY_TEXT, .data = {text, strlen(text)}};
+	const struct sql_token t = sql_token_take(&(struct sql_lexer){text, text + v.data.len});
+	uint64_t limit = 0;
+
+	if (t.kind == SQL_TOKEN_VARIABLE)
+		v = context->params[parameters_index(&t, NULL, &(int){0}) - 1].value;
+	if (v.type == QUERY_INTEGER)
+		limit = (uint64_t)v.integer;
+	else if (v.type == QUERY_REAL && v.real >= 1 && v.real <= GUESSED_ROWS_MAX)
+		limit = (uint64_t)v.real;
+	for (size_t i = 0; v.type == QUERY_TEXT && i < v.data.len && limit <= GUESSED_ROWS_MAX; i++) {
+		if (v.data.bytes[i] < '0' || v.data.bytes[i] > '9')
+			return 0;
+		limit = 10 * limit + (uint64_t)(v.data.bytes[i] - '0');
+	}
+	return limit <= GUESSED_ROWS_MAX ? limit : 0;
+}
+
 /* ---- the subquery */
 
 static bool may_need_column(const struct join *j, const char *name)
@@ -119,19 +239,9 @@ static bool find_result(const struct select_form *f, const struct sql_token *t, 
 	return false;
 }
 
-/* The length of a name such as main.t.x at token i, in tokens. */
-static size_t name_length(const struct select_form *f, size_t i)
-{
-	size_t last = i;
-
-	while (select_is_mark(f, last + 1, '.'))
-		last += 2;
-	return last + 1 - i;
-}
-
 /* SQLite takes a term for a result column if it is an alias or a number, even in parentheses or after a sign. A name
  * in any larger expression means a table's column first, as it does in the subquery. */
-static bool put_order_term(struct buf *out, const struct join *j, struct token_range term)
+static bool put_order_term(struct buf *out, struct join *j, struct token_range term)
 {
 	const struct select_form *f = &j->f;
 	const struct sql_token *first = select_token(f, term.from);
@@ -156,12 +266,17 @@ static bool put_order_term(struct buf *out, const struct join *j, struct token_r
 		select_put(out, f, result);
 		buf_put_u8(out, ' ');
 		term.from++;
+		note_ordered(j, result, term);
+	} else {
+		const size_t end = term.from + name_length(f, term.from);
+
+		note_ordered(j, (struct token_range){term.from, end}, (struct token_range){end, term.to});
 	}
 	select_put(out, f, term);
 	return true;
 }
 
-static bool put_subquery(struct buf *out, const struct join *j)
+static bool put_subquery(struct buf *out, struct join *j)
 {
 	const struct select_form *f = &j->f;
 	struct token_range order = f->clauses[CLAUSE_ORDER], term;
@@ -179,7 +294,8 @@ static bool put_subquery(struct buf *out, const struct join *j)
 			return false;
 	}
 	select_put_total_limit(out, f);
-	return !out->failed;
+	buf_puts(out, j->is_guess ? " * 2" : "");
+	return !out->failed && (!j->is_guess || is_ordered_by_key(j));
 }
 
 /* ---- the SELECT around it */
@@ -201,6 +317,19 @@ static void put_without_schema(struct buf *out, const struct select_form *f, str
 	select_put(out, f, (struct token_range){copied, r.to});
 }
 
+/* SQLite does not know how few rows the subquery has, and might begin with another table unless it is told not to. */
+static void put_joins(struct buf *out, const struct select_form *f, struct token_range joins)
+{
+	for (size_t i = joins.from; i < joins.to; i = f->tokens[i].next) {
+		if (!select_is_word(f, i, "JOIN") || sql_token_is_any(select_token(f, i - 1), "LEFT OUTER CROSS"))
+			continue;
+		put_without_schema(out, f, (struct token_range){joins.from, i - select_is_word(f, i - 1, "INNER")});
+		buf_puts(out, " CROSS ");
+		joins.from = i;
+	}
+	put_without_schema(out, f, joins);
+}
+
 static void put_select(struct buf *out, const struct select_form *f, struct sql_lexer subquery)
 {
 	const struct sql_token *alias = &f->tables[0].alias;
@@ -212,39 +341,68 @@ static void put_select(struct buf *out, const struct select_form *f, struct sql_
 		   (int)(alias->end - alias->start), alias->start);
 	while (joins.from < joins.to && select_token(f, joins.from)->start < f->tables[0].end)
 		joins.from++;
-	put_without_schema(out, f, joins);
+	put_joins(out, f, joins);
 	buf_put_u8(out, ' ');
 	put_without_schema(out, f, (struct token_range){range_is_empty(where) ? joins.to : where.to, f->count});
 }
 
-/* The router sorts again, so the order must not be random or depend on the time. SQLite proves the rest: it prepares
- * the subquery alone only if that needs no other table. */
-static bool compose(struct buf *out, struct join *j, struct sql_lexer select)
+/* The router sorts again, so the order must not be random or depend on the time. */
+static bool read_join(struct join *j, struct sql_lexer select)
 {
 	const struct select_form *f = &j->f;
-	struct buf subquery = {0};
-	bool ok = select_form_read(&j->f, select.p, (size_t)(select.end - select.p)) && has_page_form(f) &&
-		  has_only_left_joins(f) && read_first_table(j) && !split_may_be_random(j->context, f) &&
-		  !text_may_read_clock(select_span(f, f->clauses[CLAUSE_ORDER])) && has_no_aggregate(j) &&
-		  put_subquery(&subquery, j) && select_is_uncorrelated(j->context, select_span_of(&subquery));
 
-	if (ok)
-		put_select(out, f, select_span_of(&subquery));
-	buf_fini(&subquery);
-	return ok && !out->failed && select_is_uncorrelated(j->context, select_span_of(out));
+	if (!select_form_read(&j->f, select.p, (size_t)(select.end - select.p)) || !has_page_form(f) ||
+	    !read_first_table(j))
+		return false;
+	j->is_guess = !has_only_left_joins(f);
+	if (j->is_guess && (range_is_empty(find_limit(f)) || !joins_to_one(j)))
+		return false;
+	return !split_may_be_random(j->context, f) && !text_may_read_clock(select_span(f, f->clauses[CLAUSE_ORDER])) &&
+	       has_no_aggregate(j);
 }
 
-bool limited_join_rewrite(struct buf *out, const struct select_context *context, struct sql_lexer select)
+/* Appends the LIMIT of a guess, a NUL, and the new text. SQLite prepares the subquery alone only if that needs no other
+ * table. */
+static bool compose(struct buf *out, struct join *j, struct sql_lexer select)
+{
+	struct buf subquery = {0}, text = {0};
+	bool ok = read_join(j, select) && put_subquery(&subquery, j) &&
+		  select_is_uncorrelated(j->context, select_span_of(&subquery));
+
+	if (ok)
+		put_select(&text, &j->f, select_span_of(&subquery));
+	ok = ok && !text.failed && select_is_uncorrelated(j->context, select_span_of(&text));
+	if (ok && j->is_guess)
+		select_put(out, &j->f, find_limit(&j->f));
+	buf_put_u8(out, '\0');
+	buf_put(out, text.data, text.len);
+	buf_fini(&subquery);
+	buf_fini(&text);
+	return ok;
+}
+
+bool limited_join_rewrite(struct buf *out, uint64_t *rows_needed, const struct select_context *context,
+			  struct sql_lexer select)
 {
 	const struct read_cache_key key = {CACHED_LIMITED_JOIN, select};
 	struct join j = {.context = context};
+	struct buf composed = {0};
 
-	if (!read_cache_find_bytes(context->cache, key, out)) {
-		if (!compose(out, &j, select))
-			out->len = 0;
+	if (!read_cache_find_bytes(context->cache, key, &composed)) {
+		if (!compose(&composed, &j, select))
+			composed.len = 0;
 		free(j.f.tokens);
 		remote_schema_release(j.first);
-		read_cache_add_bytes(context->cache, key, out);
+		read_cache_add_bytes(context->cache, key, &composed);
 	}
+	*rows_needed = 0;
+	if (composed.len > 0 && !composed.failed) {
+		const char *limit = (const char *)composed.data, *text = limit + strlen(limit) + 1;
+
+		*rows_needed = read_limit(context, limit);
+		if (*limit == '\0' || *rows_needed > 0)
+			buf_put(out, text, composed.len - (size_t)(text - limit));
+	}
+	buf_fini(&composed);
 	return out->len > 0 && !out->failed;
 }

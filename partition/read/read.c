@@ -224,41 +224,96 @@ static enum query_outcome run_reading(struct reading *r, struct remote_job *job,
 	return outcome;
 }
 
-enum query_outcome group_read(const struct group_reader *reader, const struct query_request *request,
-			      const struct query_read_limits *limits, const struct query_sink *sink,
-			      uint64_t started_us, struct buf *out, struct query_error *error)
+/* The arguments of group_read(). */
+struct read_call {
+	const struct group_reader *reader;
+	const struct query_request *request;
+	const struct query_read_limits *limits;
+	const struct query_sink *sink;
+	uint64_t started_us;
+	struct buf *out;
+	struct query_error *error;
+};
+
+static bool refuse_piece(void *arg, struct buf *piece)
 {
+	(void)arg;
+	(void)piece;
+	return false;
+}
+
+/* A guess sends nothing before it is known to be right. Its errors may come from rows that the original never reads. */
+static enum query_outcome run_guess(struct reading *r, struct remote_job *job, struct run *fresh, bool *is_wrong)
+{
+	const struct query_sink *sink = job->sink;
+	const struct query_sink refusing = {refuse_piece, NULL, sink != NULL ? sink->chunk_bytes : 0};
+	enum query_outcome outcome;
+
+	job->sink = sink != NULL ? &refusing : NULL;
+	outcome = run_reading(r, job, fresh);
+	job->sink = sink;
+	if (outcome == QUERY_FAILED)
+		*is_wrong = fresh->error->code == QUERY_SQL_ERROR;
+	else
+		*is_wrong = outcome != QUERY_ANSWERED || job->rows != r->rows_needed;
+	return outcome;
+}
+
+/* With a NULL is_wrong it makes no guess. */
+static enum query_outcome read_once(const struct read_call *call, bool *is_wrong)
+{
+	const struct group_reader *reader = call->reader;
+	const struct query_read_limits *limits = call->limits;
 	struct reading r = {.reader = reader,
 			    .limits = limits,
 			    .planner = reader->planner,
 			    .group = {.put_step = reader->put_step, .arg = reader->arg, .read_here = reader->read_here},
 			    .partitions = reader->partitions,
-			    .request = *request};
+			    .request = *call->request,
+			    .may_guess = is_wrong != NULL};
 	struct remote_job job = {.asker = reader->asker,
 				 .federation = reader->federation,
 				 .limits = limits,
-				 .sink = sink,
-				 .started_us = started_us,
+				 .sink = call->sink,
+				 .started_us = call->started_us,
 				 .rewrite = rewrite,
 				 .arg = &r};
-	struct run fresh = {.error = error,
-			    .out = out,
+	struct run fresh = {.error = call->error,
+			    .out = call->out,
 			    .bytes_max = limits->bytes_max,
 			    .result_rows_max = limits->result_rows_max,
 			    .result_bytes_max = limits->result_bytes_max,
 			    .reading = true,
-			    .typed = request->typed && request->format == QUERY_ROWS,
-			    .start = out->len,
-			    .whole = out->len};
+			    .typed = r.request.typed && r.request.format == QUERY_ROWS,
+			    .start = call->out->len,
+			    .whole = call->out->len};
 	enum query_outcome outcome = QUERY_FAILED;
 
-	memory_meter_start(NULL); /* all statements stay prepared until the end */
-	if (begin_reading(&r, error) == QUERY_OK) {
+	if (begin_reading(&r, call->error) == QUERY_OK) {
 		if (reader->asks_once != NULL)
 			*reader->asks_once = r.count == 1 && r.statements[0].way != WAY_GENERAL;
-		outcome = run_reading(&r, &job, &fresh);
+		outcome = r.rows_needed > 0 ? run_guess(&r, &job, &fresh, is_wrong) : run_reading(&r, &job, &fresh);
 	}
 	end_reading(&r);
+	return outcome;
+}
+
+enum query_outcome group_read(const struct group_reader *reader, const struct query_request *request,
+			      const struct query_read_limits *limits, const struct query_sink *sink,
+			      uint64_t started_us, struct buf *out, struct query_error *error)
+{
+	const struct read_call call = {reader, request, limits, sink, started_us, out, error};
+	const size_t start = out->len;
+	enum query_outcome outcome;
+	bool is_wrong = false;
+
+	memory_meter_start(NULL); /* all statements stay prepared until the end */
+	outcome = read_once(&call, &is_wrong);
+	if (is_wrong) {
+		out->len = start;
+		*error = (struct query_error){.statement = -1};
+		outcome = read_once(&call, NULL);
+	}
 	if (outcome == QUERY_FAILED && memory_meter_excess() != MEMORY_WITHIN_LIMITS)
 		query_error_set_memory(error);
 	memory_meter_stop();
@@ -304,7 +359,8 @@ enum query_code group_explain(struct planner *planner, const struct statement_pl
 	struct query_statement select = plan->statement;
 	struct reading r = {.planner = planner,
 			    .partitions = plan->partitions,
-			    .request = {.role = AUTH_READ, .statements = &select, .statement_count = 1}};
+			    .request = {.role = AUTH_READ, .statements = &select, .statement_count = 1},
+			    .may_guess = true};
 	enum query_code code = begin_reading(&r, error);
 	const struct split *split =
 	    code == QUERY_OK && r.statements[0].way == WAY_SPLIT ? &r.statements[0].split : NULL;

@@ -180,11 +180,16 @@ static enum query_code limit_join(struct reading *r, struct read_statement *s, s
 	const struct sql_lexer text = {s->numbered.sql, s->numbered.sql + s->numbered.sql_len};
 	struct authorizer *authorizer = &planner_conn(r->planner)->authorizer;
 	struct buf sql = {0};
-	bool ok;
+	uint64_t rows_needed;
+	bool is_rewritten, ok = true;
 
 	authorizer_enter(authorizer, AUTHORIZER_TRUSTED);
-	ok = !limited_join_rewrite(&sql, &context, text) || replace_text(s, &sql);
+	is_rewritten = limited_join_rewrite(&sql, &rows_needed, &context, text);
 	authorizer->phase = AUTHORIZER_STEP;
+	if (is_rewritten && (rows_needed == 0 || r->may_guess)) {
+		r->rows_needed = rows_needed;
+		ok = replace_text(s, &sql);
+	}
 	buf_fini(&sql);
 	return ok ? QUERY_OK : query_error_set_memory(error);
 }
@@ -249,6 +254,16 @@ static enum query_code choose_way(struct reading *r, struct read_statement *s, s
 	return code == QUERY_OK && s->way == WAY_GENERAL ? try_split(r, s, error) : code;
 }
 
+/* The walk is just behind a statement. */
+static bool is_only_statement(const struct plan_walk *walk)
+{
+	const struct query_statement *text = walk->request->statements;
+	const char *end = text->sql + text->sql_len;
+
+	return walk->request->statement_count == 1 && walk->index == 1 &&
+	       sql_skip_blank(text->sql + walk->offset, end) == end;
+}
+
 enum query_code read_plan(struct reading *r, struct query_error *error)
 {
 	struct plan_walk walk = {.request = &r->request};
@@ -267,6 +282,7 @@ enum query_code read_plan(struct reading *r, struct query_error *error)
 		s = &r->statements[r->count++];
 		*s = (struct read_statement){.plan = plan};
 		snprintf(s->gathered, sizeof(s->gathered), "_grizzly_gathered_%u", plan->index);
+		r->may_guess = r->may_guess && is_only_statement(&walk);
 		if (choose_way(r, s, error) != QUERY_OK)
 			return error->code;
 	}

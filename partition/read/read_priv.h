@@ -41,6 +41,8 @@ struct reading {
 	struct program *program;              /* program.h; may be NULL */
 	bool here_is_spoiled, here_has_views; /* see struct general */
 	bool reads_listing;
+	bool may_guess;       /* see limited_join.h */
+	uint64_t rows_needed; /* not 0: the only statement is a guess, which is right if it returns so many rows */
 	uint64_t lsn; /* of the planner's connection */
 };
 

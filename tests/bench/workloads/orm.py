@@ -45,6 +45,9 @@ PAGES: dict[str, Action] = {
     "with a join": lambda s, n: s.execute(
         'SELECT p."id", p."title", a."name" FROM "post" p LEFT JOIN "author" a ON a."id" = p."author" '
         'WHERE p."id" > ? ORDER BY p."id" LIMIT ?', n % POSTS, 20),
+    "with an inner join": lambda s, n: s.execute(
+        'SELECT "post"."id", "post"."title", "author"."name" FROM "post" INNER JOIN "author" ON ("post"."author" = '
+        '"author"."id") WHERE "post"."likes" <> ? ORDER BY "post"."id" DESC LIMIT 20', n % 7),
     "with a join and literals": lambda s, n: s.execute(
         "SELECT `p`.`id`, `p`.`title`, `a`.`name` AS `a.name` FROM `post` AS `p` LEFT OUTER JOIN `author` AS `a` ON "
         "`p`.`author` = `a`.`id` WHERE `p`.`id` > %d ORDER BY `p`.`id` LIMIT 0, 20;" % (n % POSTS)),

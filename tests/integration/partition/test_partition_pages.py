@@ -18,6 +18,7 @@ UPDATE post SET code = CAST(x'ff' AS TEXT) WHERE id = 599;
 INSERT INTO editor SELECT value, value % 4, 'e' || value FROM generate_series(1, 9);
 """
 JOIN = " FROM post p LEFT JOIN author a ON a.id = p.author "
+INNER = " FROM post p INNER JOIN author a ON (p.author = a.id) "
 PRISMA = "SELECT `main`.`post`.`id`, `main`.`post`.`title` FROM `main`.`post` WHERE %s LIMIT ? OFFSET ?"
 
 
@@ -44,10 +45,16 @@ SHORT = [
     *((9, PRISMA % ("(likes <= {0} OR {0} IS NULL OR likes IS NULL) ORDER BY likes DESC, id".format(cursor("likes"))),
        key, key, 5, 1) for key in (22, 23)),
     (13, "SELECT p.id, a.name" + JOIN + "WHERE p.id < " + cursor("id") + " ORDER BY p.id DESC LIMIT 5", 77),
+    (21, "SELECT p.id, a.name" + INNER + "ORDER BY p.id LIMIT 5"),
+    (33, "SELECT p.id, a.name" + INNER + "WHERE likes > ? ORDER BY title, 1 DESC LIMIT ? OFFSET ?", 2, "5", 3),
 ]
 # These look alike, but the same rewriting would change their results.
 LONG = [
-    "SELECT p.id, a.name FROM post p JOIN author a ON a.id = p.author ORDER BY p.id LIMIT 9",
+    *("SELECT p.id, a.name" + INNER + rest for rest in (
+        "ORDER BY p.author DESC, p.id LIMIT 9", "ORDER BY p.id LIMIT 9 OFFSET 475", "ORDER BY p.id LIMIT 0",
+        "ORDER BY p.id LIMIT 470, 9", "ORDER BY p.id LIMIT 9 OFFSET 9223372036854775807", "ORDER BY p.id LIMIT 1.5",
+        "ORDER BY p.id LIMIT 5; SELECT count(*) FROM post")),
+    "SELECT p.id, printf('%.900c', 'x')" + INNER + "ORDER BY p.id LIMIT 200",
     "SELECT p.id, e.id" + JOIN + "JOIN editor e ON e.id = p.author ORDER BY p.id LIMIT 5",
     "SELECT p.id, e.id" + JOIN + ", editor e WHERE p.id > 5 AND e.id = p.author ORDER BY p.id LIMIT 5",
     "SELECT p.id" + JOIN + "WHERE a.id IS NULL ORDER BY p.id LIMIT 5",
@@ -132,6 +139,7 @@ def kept_plans_follow_values_schema_and_catalog(ctx):
                     "SELECT p.id + ?, a.name" + JOIN + "WHERE likes = ? ORDER BY p.id LIMIT ?",
                     "SELECT max(id) - ?, (SELECT count(*) FROM author WHERE code LIKE ? || '%') FROM post LIMIT ?"):
             pair.read(sql, n, n % 9, n % 4 - 1)
+        pair.read("SELECT p.id, a.name" + INNER + "ORDER BY p.id LIMIT ? OFFSET ?", 20, 20 * n)
         if n % 10 == 9:
             pair.write("DELETE FROM author WHERE id %% 10 = %d" % (n // 10))
 
