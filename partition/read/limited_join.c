@@ -35,19 +35,12 @@ static bool has_page_form(const struct select_form *f)
 	return true;
 }
 
-/* select_table.is_outer does not tell, because it also holds for an inner join after a LEFT JOIN. */
 static bool has_only_left_joins(const struct select_form *f)
 {
-	const struct token_range from = f->clauses[CLAUSE_FROM];
-	size_t count = 0;
-
-	for (size_t i = from.from; i < from.to; i = f->tokens[i].next) {
-		const size_t left = i - 1 - select_is_word(f, i - 1, "OUTER");
-
-		count += select_is_word(f, i, "JOIN") && select_is_word(f, left, "LEFT") &&
-			 !select_is_mark(f, left - 1, '.') && !select_is_word(f, left - 1, "AS");
-	}
-	return count == f->table_count - 1;
+	for (size_t i = 1; i < f->table_count; i++)
+		if (!f->tables[i].is_left_joined)
+			return false;
+	return true;
 }
 
 /* Sets j->has_star too. */

@@ -222,10 +222,11 @@ static bool read_tables(struct select_form *f)
 	struct sql_lexer l = {select_token(f, from.from)->start, select_token(f, from.to)->start};
 	unsigned joins = 0;
 
-	for (; !clause_is_empty(l); joins = (joins & ~(unsigned)JOIN_BY_NAME) | sql_take_join(&l)) {
+	for (unsigned join = 0; !clause_is_empty(l); join = sql_take_join(&l), joins |= join) {
 		if (f->table_count == SELECT_TABLES_MAX || !take_table(&l, &f->tables[f->table_count]))
 			return false;
-		f->tables[f->table_count].is_natural = (joins & JOIN_BY_NAME) != 0;
+		f->tables[f->table_count].is_natural = (join & JOIN_BY_NAME) != 0;
+		f->tables[f->table_count].is_left_joined = (join & JOIN_LEFT) != 0;
 		f->tables[f->table_count++].is_outer = (joins & JOIN_LEFT) != 0;
 	}
 	return f->table_count > 0 && (joins & JOIN_RIGHT) == 0;

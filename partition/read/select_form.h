@@ -35,7 +35,8 @@ struct select_table {
 	struct sql_token alias;           /* its name, if it has no alias; else SQL_TOKEN_END */
 	struct sql_lexer subquery, using; /* without their parentheses; empty: there is none */
 	bool is_natural;
-	bool is_outer; /* it is the right side of a LEFT JOIN, or comes after one */
+	bool is_left_joined; /* it is the right side of a LEFT JOIN */
+	bool is_outer;       /* it is such a table, or comes after one */
 };
 
 struct select_form {

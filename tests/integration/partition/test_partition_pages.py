@@ -57,6 +57,8 @@ LONG = [
     "SELECT p.id, printf('%.900c', 'x')" + INNER + "ORDER BY p.id LIMIT 200",
     "SELECT p.id, e.id" + JOIN + "JOIN editor e ON e.id = p.author ORDER BY p.id LIMIT 5",
     "SELECT p.id, e.id" + JOIN + ", editor e WHERE p.id > 5 AND e.id = p.author ORDER BY p.id LIMIT 5",
+    "SELECT p.id, e.id FROM post p LEFT JOIN (SELECT id AS left FROM author) ON p.author = left "
+    "JOIN editor e ON e.id = p.author ORDER BY p.id LIMIT 5",
     "SELECT p.id" + JOIN + "WHERE a.id IS NULL ORDER BY p.id LIMIT 5",
     "SELECT p.id" + JOIN + "WHERE \"name\" = 'a3' ORDER BY p.id LIMIT 5",
     "SELECT p.id" + JOIN + "ORDER BY a.name, p.id LIMIT 5",
