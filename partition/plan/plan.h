@@ -47,6 +47,7 @@ struct statement_plan {
 	/* The table whose rows such an INSERT, or a RENAME, carries over in a migration; else NULL. It is in the
 	 * catalog, or is the copy of one that was (group_find_former()). */
 	char *rebuilds;
+	bool is_local_refill; /* of an INSERT from such a copy: partition 1 could run it alone */
 };
 
 struct planner;

@@ -128,6 +128,7 @@ enum query_code plan_rebuild(struct planner *p, const struct plan_walk *walk, st
 			   catalog_find_table(p->catalog, plan->target) == NULL &&
 			   comes_back(p, walk, plan->target, name, error)) {
 			plan->rebuilds = name;
+			plan->is_local_refill = plan->action == PLAN_ONE;
 		}
 		if (plan->rebuilds == NULL)
 			sqlite3_free(name);

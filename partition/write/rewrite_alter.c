@@ -7,7 +7,6 @@
  */
 #include "partition/write/rewrite_priv.h"
 
-#include "common/base/memory.h"
 #include "common/query/ddl/schema_edit.h"
 #include "common/query/partition_rules/group.h"
 #include "common/sql/literal.h"
@@ -75,14 +74,6 @@ static bool empty_copy(struct rewrite *r)
 	return rewrite_emit_silent(r, 1, &delete, &(struct partition_claim){.all = true});
 }
 
-/* A transaction's log may take half of bulk_bytes, and may already have these rows once. */
-static bool fits_log(const struct rewrite *r)
-{
-	const size_t copies = rewrite_is_partitioned(r) ? 1 : partition_set_count(r->catalog->members);
-
-	return r->selected.answer.len * copies <= (size_t)memory_get_limits()->bulk_bytes / 4;
-}
-
 /* SQLite allows NULL in most primary keys, but a partitioned table does not. */
 static bool has_null_in_primary_key(struct rewrite *r)
 {
@@ -100,14 +91,11 @@ static bool has_null_in_primary_key(struct rewrite *r)
  * missing if the RENAME failed. */
 static bool spread_rows(struct rewrite *r)
 {
-	const bool has_read = selection_read_source(r);
-
-	if (r->emit == NULL || (!has_read && r->error->code != QUERY_TOO_LARGE))
-		return has_read;
-	if (!has_read || !fits_log(r) || (rewrite_is_partitioned(r) && has_null_in_primary_key(r))) {
-		r->error->code = QUERY_OK;
+	if (r->emit == NULL)
+		return selection_read_source(r);
+	if (!rewrite_read_movable(r, r->table->kind) || (rewrite_is_partitioned(r) && has_null_in_primary_key(r))) {
 		r->has_asked = false; /* Nothing depends on the rows. */
-		return true;
+		return r->error->code == QUERY_OK;
 	}
 	if (r->error->code != QUERY_OK)
 		return false;
@@ -121,6 +109,7 @@ static bool spread_rows(struct rewrite *r)
 	       rewrite_send_rows(r) && switch_foreign_keys(r, "ON");
 }
 
+/* A reference table keeps its rowids too, unless a column hides them. Those of a partitioned table mean nothing. */
 static bool give_kind(struct rewrite *r)
 {
 	char *insert;
@@ -131,8 +120,10 @@ static bool give_kind(struct rewrite *r)
 	insert = schema_ask(
 	    r->conn, r->error,
 	    "SELECT format('INSERT INTO main.\"%%w\"(%%s) SELECT %%s FROM main.\"%%w\"', %Q, list, list, %Q) "
-	    "FROM (SELECT group_concat(format('\"%%w\"', name)) AS list FROM pragma_table_info(%Q))",
-	    r->name, r->name, r->name);
+	    "FROM (SELECT group_concat(format('\"%%w\"', c.name)) || "
+	    "  iif(%d OR t.wr OR max(lower(c.name) = '_rowid_'), '', ',_rowid_') AS list "
+	    "  FROM pragma_table_list(%Q) t, pragma_table_info(t.name) c)",
+	    r->name, r->name, rewrite_is_partitioned(r), r->name);
 	if (insert == NULL)
 		return false;
 	ok = sql_outline_write(&r->form, insert, strlen(insert)) ? spread_rows(r) : rewrite_check(r, SQLITE_INTERNAL);

@@ -86,6 +86,7 @@ void draft_fini(struct draft *d);
 /* Runs the SELECT over the group, and frees the draft. */
 bool selection_read(struct selection *s, struct rewrite *r, struct draft *select);
 bool selection_read_source(struct rewrite *r); /* of an INSERT or CREATE TABLE … AS, into r->selected */
+void selection_fini(struct selection *s);      /* leaves it empty */
 /* One of a row's values; NULL if the position is not within them. */
 struct query_value selection_value(const struct selection *s, const uint8_t *values, int position);
 
@@ -100,7 +101,7 @@ bool rewrite_emit_silent(struct rewrite *r, unsigned partition, struct draft *d,
 
 /* Emits r->write with each partition's share of r->selected. */
 bool rewrite_send_rows(struct rewrite *r);
-bool rewrite_send_unchanged(struct rewrite *r); /* emits the client's statement for every partition */
+bool rewrite_send_unchanged(struct rewrite *r); /* emits the client's statement for the partitions of its table */
 
 /* ---- rewrite_rebuild.c */
 
@@ -109,6 +110,9 @@ bool rewrite_send_unchanged(struct rewrite *r); /* emits the client's statement 
 bool rewrite_try_kind(struct rewrite *r, const char *key, const struct query_statement *rename);
 /* Emits the ALTER for r->table. */
 bool rewrite_emit_kind(struct rewrite *r);
+/* Like selection_read_source(). It also returns false, but without an error, if the rows are too many to move into a
+ * table of that kind. */
+bool rewrite_read_movable(struct rewrite *r, enum table_kind kind);
 /* For an INSERT with plan->rebuilds. *is_local: each partition can run the statement as it is. */
 bool rewrite_rebuild(struct rewrite *r, bool *is_local);
 

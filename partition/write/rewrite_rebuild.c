@@ -8,6 +8,7 @@
 #include "partition/write/rewrite_priv.h"
 
 #include "common/base/known_texts.h"
+#include "common/base/memory.h"
 #include "common/query/ddl/child_tables.h"
 #include "common/query/partition_rules/group.h"
 #include "common/sql/literal.h"
@@ -135,15 +136,32 @@ static bool inherit(struct rewrite *r, const struct catalog_table *old)
 	return ok;
 }
 
-/* The source is the ordinary copy of a table that was dropped, and the target has that table's name. */
-static bool inherit_from_former(struct rewrite *r)
+/* A transaction's log may take half of bulk_bytes, and may already have these rows once. */
+bool rewrite_read_movable(struct rewrite *r, enum table_kind kind)
 {
-	struct catalog_table former;
-	const bool ok = group_find_former(r->conn, r->name, r->plan->rebuilds, &former, r->error)
-			    ? inherit(r, &former)
-			    : r->error->code == QUERY_OK;
+	const size_t copies = kind == TABLE_PARTITIONED ? 1 : partition_set_count(r->catalog->members);
+
+	if (selection_read_source(r))
+		return r->selected.answer.len * copies <= (size_t)memory_get_limits()->bulk_bytes / 4;
+	if (r->error->code == QUERY_TOO_LARGE)
+		r->error->code = QUERY_OK;
+	return false;
+}
+
+/* The source is the ordinary copy of a table that was dropped, and the target has that table's name. A statement that
+ * partition 1 can run alone must not fail at the router's limits, so its target then stays ordinary. */
+static bool inherit_from_former(struct rewrite *r, bool *is_local)
+{
+	struct catalog_table former = {0};
+	const bool inherits = r->present.count == 0 &&
+			      group_find_former(r->conn, r->name, r->plan->rebuilds, &former, r->error) &&
+			      (!r->plan->is_local_refill || rewrite_read_movable(r, former.kind));
+	const bool ok = inherits ? inherit(r, &former) : r->error->code == QUERY_OK;
 
 	sqlite3_free(former.key);
+	selection_fini(&r->selected); /* The rows are read again for the target's new kind. */
+	r->has_asked = false;
+	*is_local = r->table == NULL && r->plan->is_local_refill;
 	return ok;
 }
 
@@ -184,10 +202,10 @@ bool rewrite_rebuild(struct rewrite *r, bool *is_local)
 		return false;
 	r->has_asked = false; /* a replay need not repeat this read, because the ALTER checks it too */
 	r->error->code = QUERY_OK;
+	if (old == NULL)
+		return inherit_from_former(r, is_local);
 	if (r->present.count > 0)
 		return true;
-	if (old == NULL)
-		return inherit_from_former(r);
 	if ((r->table == NULL && !inherit(r, old)) || !protect_children(r, old->name))
 		return false;
 	*is_local = r->table != NULL && r->table->kind == old->kind && (old->key == NULL || keeps_keys(r, old)) &&

@@ -296,10 +296,11 @@ bool selection_read_source(struct rewrite *r)
 	return selection_read(&r->selected, r, &select);
 }
 
-static void selection_fini(struct selection *s)
+void selection_fini(struct selection *s)
 {
 	buf_fini(&s->answer);
 	free(s->rows);
+	*s = (struct selection){0};
 }
 
 struct query_value selection_value(const struct selection *s, const uint8_t *values, int position)
@@ -503,7 +504,9 @@ bool rewrite_send_unchanged(struct rewrite *r)
 {
 	struct step_statement s = {.statement = r->plan->statement, .wants_result = true};
 
-	if (!rewrite_is_partitioned(r) || r->plan->kind == SQL_ALTER)
+	if (r->plan->kind != SQL_ALTER && r->table == NULL)
+		return emit_to(r, 1, &s, &r->plan->claim);
+	if (r->plan->kind == SQL_ALTER || !rewrite_is_partitioned(r))
 		return emit_to(r, 0, &s, NULL);
 	while ((s.piece = partition_set_next(r->catalog->members, s.piece)) != 0)
 		if (!emit_to(r, s.piece, &s, &r->plan->claim))

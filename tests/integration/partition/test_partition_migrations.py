@@ -178,6 +178,33 @@ def a_commit_gives_their_kind_only_to_the_tables_that_need_it(ctx):
         assert keys == {"lands": None, "users": "id", "posts": "user"} and rows["logs"] == [[1, "d1", 0]], keys
 
 
+@scenario(start=False, timeout_s=120)
+def rows_that_are_too_large_to_move_fill_an_ordinary_table(ctx):
+    g = start(ctx)
+    one_by_one(g[1], there_and_back("logs", "x")[:4])
+    # The router could not hold the selected rows. The INSERT ignores them, so they cost no disk.
+    fill = "INSERT OR IGNORE INTO logs SELECT %d, device, iif(row_number() OVER () > 1, zeroblob(8000000), 0) " \
+           "FROM x RETURNING id"
+    for row in (1, 2):  # The second INSERT finds a table that is not empty.
+        assert g.query(fill % row, at=row).rows == [[row]]
+    keys, rows = state(g, 2)
+    assert "logs" not in keys and [row[0] for row in rows["logs"]] == [1, 2]
+
+
+@scenario(start=False)
+def a_renamed_copy_of_a_reference_table_keeps_its_rowids(ctx):
+    g = Group(ctx)
+    for table, columns in ("a", "(code TEXT)"), ("b", "(code TEXT PRIMARY KEY) WITHOUT ROWID"), ("c", "(_rowid_)"):
+        g.ok("CREATE TABLE {0}{1}; ALTER TABLE {0} COPY TO ALL PARTITIONS; INSERT INTO {0} VALUES ('fi'), ('ca')"
+             .format(table, columns))
+        create, fill, drop, rename = copy_and_rename(table, "x", columns)
+        one_by_one(g[1], [create, fill, "DELETE FROM x WHERE rowid = 1" if table == "a" else "SELECT 1", drop, rename])
+    assert g.query("SELECT name FROM _grizzly_tables").rows == [["a"], ["b"], ["c"]]
+    for at in (1, 2):
+        assert g.query("SELECT rowid, code FROM a", at=at).rows == [[2, "ca"]]
+        assert g.query("SELECT count(*) FROM b, c", at=at).value == 4
+
+
 @scenario(start=False)
 def a_rename_that_fails_halfway_changes_nothing(ctx):
     g = start(ctx)
