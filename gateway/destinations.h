@@ -85,6 +85,8 @@ bool slow_step_submit(struct front_worker *w, struct slow_pool *pool, struct slo
 void slow_step(struct front_request *req, const struct federated_request *federated,
 	       void (*then)(struct front_request *req, struct slow_fill *result));
 
+/* dispatch.c: whether this node may answer a linearizable read from its own snapshot now. */
+bool frontend_has_lease(const struct frontend *f);
 /* dispatch.c: a partition for generated keys, chosen by the seed among those that are up. Any thread. */
 unsigned pick_id_partition(struct frontend *f, const struct catalog *catalog, uint64_t seed);
 

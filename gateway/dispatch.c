@@ -145,6 +145,14 @@ static void add_lease(struct route_facts *f, struct front_request *req, uint64_t
 	f->lag_ms = f->lacks_lease ? (req->lease_asked_us - until_us) / 1000 + 1 : 0;
 }
 
+bool frontend_has_lease(const struct frontend *f)
+{
+	const struct roles_view view = role_view(&frontend_get_options(f)->role);
+
+	return view.role == WIRE_ROLE_MASTER && view.ready && !view.awaits_hosts &&
+	       clock_boot_us() < view.lease_until_us;
+}
+
 static void add_prepared(struct route_facts *f, const struct prepared *p, const struct front_request *req)
 {
 	const struct request_plan *plan = req->plan;

@@ -179,7 +179,7 @@ static uint64_t read_limit(const struct select_context *context, const char *tex
 	const struct sql_token t = sql_token_take(&(struct sql_lexer){text, text + v.data.len});
 	uint64_t limit = 0;
 
-	if (t.kind == SQL_TOKEN_VARIABLE)
+	if (t.kind == SQL_TOKEN_VARIABLE && context->params != NULL)
 		v = context->params[parameters_index(&t, NULL, &(int){0}) - 1].value;
 	if (v.type == QUERY_INTEGER)
 		limit = (uint64_t)v.integer;

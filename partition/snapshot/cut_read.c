@@ -1,7 +1,6 @@
 /* cut_read.c - the requests for which a federated slow-query thread takes a cut of its own (cut.h). */
 #include <stdlib.h>
 
-#include "common/base/clock.h"
 #include "common/base/container.h"
 #include "gateway/destinations.h"
 #include "partition/snapshot/cut.h"
@@ -78,21 +77,13 @@ static void on_clocks(void *arg)
 }
 
 /* gateway/route.c lets any node route this read, so it has not waited for the lease. */
-static bool has_lease(const struct frontend *f)
-{
-	const struct roles_view view = role_view(&frontend_get_options(f)->role);
-
-	return view.role == WIRE_ROLE_MASTER && view.ready && !view.awaits_hosts &&
-	       clock_boot_us() < view.lease_until_us;
-}
-
 void read_at_cut(struct front_request *req)
 {
 	struct frontend *f = req->worker->frontend;
 	struct single_read *r = malloc(sizeof(*r));
 	const struct cut_beginning beginning = {req->worker, req->query, req->deadline_ms, on_clocks, r};
 
-	if (r == NULL || (r->cut = cut_create(f, CUT_SINGLE | (has_lease(f) ? CUT_ON_MASTER : 0))) == NULL) {
+	if (r == NULL || (r->cut = cut_create(f, CUT_SINGLE | (frontend_has_lease(f) ? CUT_ON_MASTER : 0))) == NULL) {
 		free(r);
 		front_request_fail(req, QUERY_INTERNAL, "out of memory");
 		return;

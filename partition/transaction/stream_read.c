@@ -63,6 +63,9 @@ bool stream_read_here(struct hrana *h, const struct query_statement *statement)
 		h->read_ops = 0;
 		return false;
 	}
+	/* An earlier statement of the request may have run on a new master, and this read must see its effects. */
+	if ((run->at.step > 0 || run->at.offset > 0) && !frontend_has_lease(h->req->worker->frontend))
+		return false;
 	if (request_plan_briefly(c, &request, &plan, &error) != QUERY_ANSWERED || plan == NULL)
 		return false;
 	has_read = plan->partition == plan->catalog->self && !read_meets_locks(h->req->worker, &plan->claim) &&
