@@ -12,6 +12,8 @@
 #include "partition/plan/write_form.h"
 #include "common/probe/parameters.h"
 #include "partition/plan/planner.h"
+#include "partition/read/limited_join.h"
+#include "partition/read/scalar_values.h"
 #include "partition/read/subqueries.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -126,6 +128,37 @@ static void check_push_down(sqlite3 *db, struct catalog *catalog, const struct b
 	free(params);
 }
 
+/* A rewritten page has the same number of columns, unless it exceeds a limit of SQLite. */
+static void check_rewritten(sqlite3 *db, struct buf *sql, int columns)
+{
+	sqlite3_stmt *stmt = NULL;
+
+	parameters_finish(sql);
+	if (sqlite3_prepare_v2(db, (const char *)sql->data, -1, &stmt, NULL) == SQLITE_OK)
+		FUZZ_CHECK(sqlite3_column_count(stmt) == columns);
+	sqlite3_finalize(stmt);
+}
+
+static void check_page(sqlite3 *db, const struct catalog *catalog, struct sql_lexer text, sqlite3_stmt *stmt)
+{
+	const struct select_context context = {.db = db, .catalog = catalog, .cache = read_cache_create()};
+
+	for (unsigned i = 0; i < 2; i++) { /* The second round uses the cache. */
+		struct scalar_values values = {0};
+		struct buf limited = {0};
+		uint64_t rows_needed;
+
+		if (limited_join_rewrite(&limited, &rows_needed, &context, text))
+			check_rewritten(db, &limited, sqlite3_column_count(stmt));
+		FUZZ_CHECK(rows_needed <= GUESSED_ROWS_MAX);
+		if (scalar_values_find(&values, &context, text, (size_t)sqlite3_bind_parameter_count(stmt)))
+			check_rewritten(db, &values.select, sqlite3_column_count(stmt));
+		scalar_values_fini(&values);
+		buf_fini(&limited);
+	}
+	read_cache_free(context.cache);
+}
+
 static void check_split(const char *sql, size_t size)
 {
 	static const char schema[] =
@@ -158,6 +191,8 @@ static void check_split(const char *sql, size_t size)
 		if (split_select(&split, &context, text, "x", i % 2 ? SPLIT_KEEP_SUBQUERIES : SPLIT_SEND_SUBQUERIES))
 			check_final(db, &split, sqlite3_column_count(stmt));
 		split_fini(&split);
+		if (i == 0)
+			check_page(db, catalog, text, stmt);
 	}
 	if (numbered.len > 0 && !numbered.failed && strchr(sql, ';') == NULL)
 		check_push_down(db, catalog, &numbered, stmt);

@@ -35,12 +35,14 @@ class Comparison:
     def rounds(self, plain):
         return range(int(os.environ.get("GRIZZLY_DIFF_COUNT", 0)) or plain // self.ctx.slow)
 
-    def read(self, query):
+    def read(self, query, times=1):
         """False: SQLite takes too long for the query."""
         expected = outcome(self.sqlite, query)
         if expected is None or not isinstance(expected, Refused) and len(expected[1]) > 5000:
             return False
-        self.note(query, difference(query, expected, outcome(self.generator.pick(self.askers), query)))
+        asker = self.generator.pick(self.askers)
+        for _ in range(times):
+            self.note(query, difference(query, expected, outcome(asker, query)))
         return True
 
     def write(self, queries):
@@ -78,9 +80,9 @@ class Comparison:
 @scenario(start=False, timeout_s=120, cases=SEEDS, long=True)
 def selects_give_what_one_sqlite_gives(ctx, seed):
     c, ways = Comparison(ctx, seed), collections.Counter()
-    for _ in c.rounds(max(500, 160 * ctx.slow)):  # fewer than 160 queries may miss a strategy
+    for i in c.rounds(max(500, 160 * ctx.slow)):  # fewer than 160 queries may miss a strategy
         query = c.generator.query()
-        if c.read(query):
+        if c.read(query, 6 if i % 20 == 0 else 1):  # A node keeps a frequent SELECT prepared.
             plan = c.askers[0].client.query(**{**body_of(query), "sql": "EXPLAIN PARTITIONS " + query.put(quote)})
             ways[plan.rows[0][0] if plan.ok else "error"] += 1
     ctx.note(", ".join("%s %d" % way for way in sorted(ways.items())))
