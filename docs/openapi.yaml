@@ -366,6 +366,10 @@ paths:
       responses:
         "200":
           description: The node's role, its positions in the log, and the state of its disk and connections.
+          headers:
+            Grizzly-Role:
+              description: The role that the request has.
+              schema: {type: string, enum: [read, write, admin]}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/NodeStatus"}
@@ -1069,8 +1073,8 @@ components:
         warning:
           type: string
           description: >-
-            The nodes that did not respond to SHOW QUERIES or SHOW STATEMENTS, or the partition that an LSN in `as_of`
-            was taken for.
+            The nodes that did not respond to SHOW QUERIES or SHOW STATEMENTS, the partition that an LSN in `as_of` was
+            taken for, or the ids that an INSERT may no longer supply after PARTITION BY.
         repeated: {type: boolean, description: "The write was executed earlier, and this is its stored response."}
         lsn: {$ref: "#/components/schemas/Lsn"}
         node: {type: string, description: The node that executed the request.}
@@ -1434,7 +1438,9 @@ components:
         outage_ms: {type: integer, description: The time since the loss of the master was detected.}
         outage_heard_ms: {type: integer, description: The time since the lost master's last heartbeat.}
     LoadSample:
-      description: The load of one node in one interval. Percentiles are estimates, for the successful requests.
+      description: >-
+        The load of one node in one interval. Percentiles are estimates, for the successful requests. A percentile above
+        10 s is the mean of the requests that took more than 10 s.
       type: object
       required: [time, node, reads, writes, forwarded, p50_us, p99_us, quorum_p50_us, quorum_p99_us]
       properties:
