@@ -127,7 +127,7 @@ static bool ask_parser(sqlite3 *db, const struct buf *sql)
 /* Only a success is kept, because a failure may be one of memory or time. */
 static bool fits_parser(const struct select_context *context, const char *before, const struct buf *text)
 {
-	struct read_cache_key key = {CACHED_PARSER_FIT};
+	struct read_cache_key key = {.kind = CACHED_PARSER_FIT};
 	struct buf sql = {0}, nothing = {0};
 	bool fits;
 
@@ -183,7 +183,7 @@ static bool split_and_prove(struct split *out, struct pushdown *p, const struct 
 
 static bool split_or_recall(struct split *out, struct pushdown *p, const struct offer *offer)
 {
-	struct read_cache_key key = {CACHED_SPLIT};
+	struct read_cache_key key = {.kind = CACHED_SPLIT};
 	const struct split *kept;
 	struct buf text = {0};
 	bool is_split;

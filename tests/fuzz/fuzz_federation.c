@@ -183,7 +183,7 @@ static void check_split(const char *sql, size_t size)
 	if (sqlite3_prepare_v2(db, sql, -1, &stmt, NULL) == SQLITE_OK && is_select && sqlite3_stmt_readonly(stmt))
 		parameters_number(&numbered, stmt, sql, size);
 	for (unsigned i = 0; i < 4 && numbered.len > 0 && !numbered.failed; i++) {
-		const struct select_context context = {db, catalog, NULL, i / 2};
+		const struct select_context context = {.db = db, .catalog = catalog, .depth = i / 2};
 		struct sql_lexer text = select_span_of(&numbered);
 		struct split split;
 

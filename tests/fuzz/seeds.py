@@ -151,6 +151,9 @@ def federation():
         b"WITH c AS (SELECT * FROM w WHERE s > ?) SELECT max(s) FROM c UNION SELECT v FROM a, c d ORDER BY 1",
         b"SELECT n, (SELECT avg(s) FROM w) FROM a WHERE v IN (SELECT q FROM b) GROUP BY n",
         b"SELECT min(x) FROM (SELECT CAST(n AS INT) x FROM a WHERE k IN (SELECT k FROM b) LIMIT -1 OFFSET 0) t",
+        b"SELECT main.a.n x, q FROM main.a LEFT JOIN b ON b.q = main.a.v WHERE v > ? ORDER BY x DESC, a.k LIMIT ?, 3",
+        b"SELECT b.k, upper(n) FROM b INNER JOIN a ON (a.k = b.q) ORDER BY 1, b.q NULLS LAST LIMIT 5 OFFSET :o",
+        b"SELECT * FROM a WHERE (n >= (SELECT n FROM a WHERE k = ?) OR (SELECT q FROM b) IS NULL) ORDER BY n LIMIT 2",
     )
     for i, sql in enumerate(texts):
         yield "text%d" % i, sql

@@ -95,6 +95,10 @@ struct table_kinds group_find_kinds(struct query_conn *c, const char *sql, struc
 enum query_code group_begin(struct query_conn *c, const struct partition_claim *claim, struct query_error *error);
 /* Likewise, in an open transaction whose version group_begin() has verified already. */
 void group_continue(struct query_conn *c, const struct partition_claim *claim);
+/* Verifies a claim's version in the snapshot that c has read last, or in a later one. It runs no statement unless data
+ * has changed. Versions only rise, so a claim that holds before and after a read has held in its snapshot. */
+enum query_code group_confirm(struct query_conn *c, const struct partition_claim *claim, bool allows_one,
+			      struct query_error *error);
 /* Suspends or resumes all checks, for statements of the node's own between those two calls. */
 void group_trust(struct query_conn *c, bool trusts);
 /* Call it after the last statement. It applies the schema's rules after DDL, and stores has_spoiled_copies. */

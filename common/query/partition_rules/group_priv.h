@@ -54,10 +54,6 @@ void group_free(struct query_conn *c);
  * one partition needs no claim, as for a stream whose transaction may have created the catalog. */
 enum query_code group_begin_write(struct query_conn *c, const struct partition_claim *claim, bool allows_one,
 				  struct query_error *error);
-/* Verifies a claim's version in the snapshot that c has read last, or in a later one. It runs no statement unless data
- * has changed. Versions only rise, so a claim that holds before and after a read has held in its snapshot. */
-enum query_code group_confirm(struct query_conn *c, const struct partition_claim *claim, bool allows_one,
-			      struct query_error *error);
 /* Brings the catalog and the row check up to date after c has changed the catalog. */
 enum query_code group_resume(struct query_conn *c, struct query_error *error);
 /* Like group_forget_catalog(), after c has changed only the catalog's version, by one. It keeps what it knows. */
