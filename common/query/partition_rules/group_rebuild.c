@@ -133,6 +133,8 @@ static void track_copies(struct query_conn *c, const char *table, const char *ne
 			   table);
 	}
 	group_forget_copies(c, table, error);
+	if (c->group->is_known && catalog_find_table(c->group->catalog, table) == NULL)
+		return; /* Preparing the search would double the cost of dropping an ordinary table. */
 	if (!schema_has(c, error, FIND_COPIES_SQL, table))
 		return;
 	schema_has(c, error, FORMER_COPIES_SQL);
