@@ -150,16 +150,24 @@ static struct pooled_conn *take_kept(struct conn_pool *pool, uint64_t owner)
 	return p;
 }
 
-struct pooled_conn *conn_pool_take(struct conn_pool *pool, uint64_t owner, uint64_t position, struct query_error *error)
+struct pooled_conn *conn_pool_resume(struct conn_pool *pool, uint64_t owner, uint64_t position)
 {
 	struct pooled_conn *p = take_kept(pool, owner);
-	int rc;
 
 	assert(p == NULL || p->is_resumed);
-	if (p != NULL && p->position == position)
+	if (p == NULL || p->position == position)
 		return p;
+	conn_pool_release(pool, p);
+	return NULL;
+}
+
+struct pooled_conn *conn_pool_take(struct conn_pool *pool, uint64_t owner, uint64_t position, struct query_error *error)
+{
+	struct pooled_conn *p = conn_pool_resume(pool, owner, position);
+	int rc;
+
 	if (p != NULL)
-		conn_pool_release(pool, p);
+		return p;
 	pthread_mutex_lock(&pool->mutex);
 	pool->counters.replays += position > 0;
 	if ((p = TAILQ_LAST(&pool->spare, conn_list)) != NULL)

@@ -43,6 +43,9 @@ void conn_pool_free(struct conn_pool *pool); /* no connection is taken; NULL is 
 struct pooled_conn *conn_pool_take(struct conn_pool *pool, uint64_t owner, uint64_t position,
 				   struct query_error *error);
 
+/* Like conn_pool_take(), but it returns NULL instead of another connection. */
+struct pooled_conn *conn_pool_resume(struct conn_pool *pool, uint64_t owner, uint64_t position);
+
 /* Both return a connection whose guard is disarmed. The first leaves its transaction open if there is room. */
 void conn_pool_keep(struct conn_pool *pool, struct pooled_conn *p, uint64_t position);
 void conn_pool_release(struct conn_pool *pool, struct pooled_conn *p);

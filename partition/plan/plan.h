@@ -72,6 +72,12 @@ enum query_code planner_fork(const struct planner *p, struct planner **out, stru
 enum query_code planner_apply(struct planner *fork, const struct query_statement *ddl, struct query_error *error);
 void planner_free(struct planner *fork); /* NULL is fine */
 
+/* Points *guest, which is NULL at first, at a connection that has run a transaction's DDL itself, so that no fork has
+ * to. The caller lends c until it stops using the guest, and may later lend another. A guest only serves plan_next(),
+ * and c must have no temporary objects. */
+enum query_code planner_visit(struct planner **guest, struct query_conn *c, struct query_error *error);
+void planner_free_guest(struct planner *guest); /* NULL is fine */
+
 /* A position between two statements of a request. Zero-initialise it, and set `request`. */
 struct plan_walk {
 	const struct query_request *request;

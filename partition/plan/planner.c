@@ -84,7 +84,7 @@ enum query_code planner_need_probe(struct planner *p, struct query_error *error)
 	c->guard.armed = false; /* or a small budget would never suffice for a large schema */
 	if (c->planner == p)
 		rc = probe_create(&p->footprint.probe, c->db, p->catalog);
-	else /* A fork needs a new one after each DDL statement. */
+	else /* A fork or a guest needs a new one after each DDL statement. */
 		rc = probe_create_lazy(&p->footprint.probe, c->db, p->catalog);
 	c->guard.armed = is_armed;
 	return rc == SQLITE_OK
@@ -134,6 +134,35 @@ const struct known_plan *known_plans_find(struct planner *p, const struct query_
 	if (s->params[0].name != NULL || key->type == QUERY_NULL) /* NULL may ask for a generated id. */
 		return NULL;
 	return key_hash_as(p->conn->db, key, known->key.affinity, key_hash) == SQLITE_OK ? known : NULL;
+}
+
+/* ---- guests */
+
+/* Each connection has its own copy of the catalog, so another connection also replaces the probe. */
+enum query_code planner_visit(struct planner **guest, struct query_conn *c, struct query_error *error)
+{
+	const struct catalog *catalog;
+
+	if (group_catalog(c, &catalog, error) != QUERY_OK)
+		return error->code;
+	if (catalog == NULL)
+		return group_fail_stale(error);
+	if (*guest == NULL && (*guest = calloc(1, sizeof(**guest))) == NULL)
+		return query_error_set_memory(error);
+	(*guest)->conn = c;
+	(*guest)->version = catalog->version;
+	if ((*guest)->catalog == catalog)
+		return QUERY_OK;
+	if ((*guest)->catalog == NULL) /* Its statements are from before the DDL too. */
+		statement_cache_clear(c->cache);
+	take_catalog(*guest, catalog);
+	return QUERY_OK;
+}
+
+void planner_free_guest(struct planner *guest)
+{
+	if (guest != NULL)
+		free_planner(guest);
 }
 
 /* ---- forks */

@@ -21,7 +21,7 @@ struct known_plan {
 };
 
 struct planner {
-	struct query_conn *conn; /* a fork owns it; any other planner is owned by it */
+	struct query_conn *conn; /* a fork owns it, and a guest borrows it; any other planner is owned by it */
 	struct catalog *catalog;
 	uint64_t version;                     /* for claims: a fork keeps that of its origin */
 	struct footprint footprint;           /* its probe is NULL until it is needed */

@@ -12,7 +12,6 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
-#include "common/transaction/conn_pool.h"
 #include "partition/router/kept_cuts.h"
 #include "partition/router/send.h"
 #include "partition/transaction/transaction_priv.h"
@@ -100,6 +99,30 @@ bool txn_take_execute(struct group_txn *t, unsigned partition, struct step_reply
 	txn_commit_add_holder(&t->commit, partition);
 	part->is_current &= reply->lsn <= part->snapshot_lsn;
 	return true;
+}
+
+/* Only partition 1 runs all DDL at once: the others never get that of temporary tables, and get some only later. */
+struct pooled_conn *txn_borrow_connection(struct group_txn *t)
+{
+	const struct txn_part *part = &t->in[1];
+	struct pooled_conn *p;
+
+	if (t->catalog->self != 1 || t->mode != GROUP_PRIVATE || !part->is_current || part->sent < t->schema_end)
+		return NULL;
+	p = conn_pool_resume(t->frontend->conns, part->connection | CONN_OWNER_GROUP, part->position);
+	if (p == NULL || !p->conn->scope.temporary)
+		return p;
+	txn_return_connection(t, p);
+	return NULL;
+}
+
+/* SQLite may have rolled back after a failed allocation. The next step then finds no connection, and replays the log. */
+void txn_return_connection(struct group_txn *t, struct pooled_conn *p)
+{
+	if (conn_in_transaction(p->conn))
+		conn_pool_keep(t->frontend->conns, p, t->in[1].position);
+	else
+		conn_pool_release(t->frontend->conns, p);
 }
 
 static void release(struct group_txn *t, struct front_worker *worker, unsigned partition, uint64_t connection,

@@ -95,8 +95,10 @@ bool group_txn_savepoint(struct group_txn *t, const char *verb, size_t level)
 		return false;
 	e->s.index = t->next_index;
 	e->is_control = t->has_savepoints = true;
-	if (strcmp(verb, "ROLLBACK TO") == 0)
+	if (strcmp(verb, "ROLLBACK TO") == 0) {
 		e->unrun = t->parts;
+		t->schema_end = t->count;
+	}
 	return true;
 }
 
@@ -107,6 +109,7 @@ static void forget_effects(struct group_txn *t, size_t mark)
 		t->in[p].is_current &= t->in[p].sent <= mark;
 	t->settled = MIN(t->settled, mark);
 	t->verified = MIN(t->verified, mark);
+	t->schema_end = MIN(t->schema_end, mark);
 	if (t->applied > mark) {
 		planner_free(t->fork);
 		t->fork = NULL;

@@ -158,6 +158,7 @@ static bool emit(void *arg, unsigned partition, const struct step_statement *s, 
 	if (s->is_everywhere && sql_kind_of(sql, sql + s->statement.sql_len) == SQL_ALTER) { /* in a rebuild */
 		e->needs_fork = is_first;
 		t->has_ddl = true;
+		t->schema_end = t->count;
 		source->alters++;
 	}
 	e->key = only_key(claim);
@@ -462,6 +463,8 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 	e->s.may_reserve = may_reserve(t, plan);
 	t->op.reserves |= e->s.may_reserve;
 	t->has_ddl |= e->needs_fork;
+	if (e->needs_fork)
+		t->schema_end = t->count;
 	if (plan->changes_schema)
 		note_ddl(t, planner, plan);
 	t->op.has_begin |= plan->kind == SQL_BEGIN;
@@ -691,32 +694,67 @@ static enum txn_need plan_guarded(struct group_txn *t, struct planner *planner)
 	return lacks_locks(t) ? TXN_NEEDS_LOCKS : TXN_NEEDS_NOTHING;
 }
 
+/* Takes the next statement as far as the planner can. On a guest it stops after planning a source, because a source's
+ * steps need the connection, and its reads need a planner of the router's own. */
+static enum txn_need plan_statement(struct group_txn *t, struct planner *planner)
+{
+	const enum txn_need need = t->op.plan == NULL ? plan_guarded(t, planner) : TXN_NEEDS_NOTHING;
+
+	t->op.error.statement = (int)t->op.index;
+	if (need != TXN_NEEDS_NOTHING || t->op.plan == NULL)
+		return need;
+	if (surely_reads(t->op.plan))
+		end_postponement(t);
+	if (needs_open(t, t->op.plan))
+		return TXN_NEEDS_OPEN;
+	if (is_source(t->op.plan) && !is_slow(t))
+		return TXN_NEEDS_THREAD;
+	if (is_source(t->op.plan) && planner == t->guest)
+		return TXN_NEEDS_NOTHING;
+	if (add_plan(t, planner, t->op.plan) != QUERY_OK) {
+		t->op.error.statement = (int)t->op.index;
+		return TXN_NEEDS_TO_FAIL;
+	}
+	statement_plan_free(t->op.plan);
+	t->op.plan = NULL;
+	t->op.index++;
+	return TXN_NEEDS_NOTHING;
+}
+
+static enum txn_need plan_as_guest(struct group_txn *t, struct pooled_conn *lent)
+{
+	enum txn_need need = TXN_NEEDS_TO_FAIL;
+
+	if (planner_visit(&t->guest, lent->conn, &t->op.error) == QUERY_OK)
+		need = plan_statement(t, t->guest);
+	txn_return_connection(t, lent);
+	return need;
+}
+
+/* A fork runs all DDL once more, on a thread. So the private connection, which has run it anyway, serves if it can. */
+static enum txn_need plan_with_schema(struct group_txn *t, struct planner *own)
+{
+	const bool may_visit = t->has_ddl && (t->op.plan == NULL || !is_source(t->op.plan));
+	struct pooled_conn *lent = may_visit ? txn_borrow_connection(t) : NULL;
+	struct planner *planner = NULL;
+
+	if (lent != NULL)
+		return plan_as_guest(t, lent);
+	if (t->has_ddl && !is_slow(t))
+		return TXN_NEEDS_THREAD;
+	if (planner_at(t, own, t->count, &planner) != QUERY_OK)
+		return TXN_NEEDS_TO_FAIL;
+	return plan_statement(t, planner);
+}
+
 static enum txn_need plan_statements(struct group_txn *t, struct planner *own)
 {
-	for (; t->op.plan != NULL || !is_at_end(&t->op.walk); t->op.index++) {
-		struct planner *planner = NULL;
-		enum txn_need need;
+	while (t->op.plan != NULL || !is_at_end(&t->op.walk)) {
+		const enum txn_need need =
+		    !is_slow(t) && is_long(t->op.request) ? TXN_NEEDS_THREAD : plan_with_schema(t, own);
 
-		if (!is_slow(t) && (t->has_ddl || is_long(t->op.request)))
-			return TXN_NEEDS_THREAD;
-		if (planner_at(t, own, t->count, &planner) != QUERY_OK)
-			return TXN_NEEDS_TO_FAIL;
-		need = t->op.plan == NULL ? plan_guarded(t, planner) : TXN_NEEDS_NOTHING;
-		t->op.error.statement = (int)t->op.index;
-		if (need != TXN_NEEDS_NOTHING || t->op.plan == NULL)
+		if (need != TXN_NEEDS_NOTHING)
 			return need;
-		if (surely_reads(t->op.plan))
-			end_postponement(t);
-		if (needs_open(t, t->op.plan))
-			return TXN_NEEDS_OPEN;
-		if (is_source(t->op.plan) && !is_slow(t))
-			return TXN_NEEDS_THREAD;
-		if (add_plan(t, planner, t->op.plan) != QUERY_OK) {
-			t->op.error.statement = (int)t->op.index;
-			return TXN_NEEDS_TO_FAIL;
-		}
-		statement_plan_free(t->op.plan);
-		t->op.plan = NULL;
 	}
 	return lacks_locks(t) ? TXN_NEEDS_LOCKS : TXN_NEEDS_NOTHING;
 }

@@ -6,6 +6,7 @@
 #ifndef GRIZZLY_PARTITION_TRANSACTION_TRANSACTION_PRIV_H
 #define GRIZZLY_PARTITION_TRANSACTION_TRANSACTION_PRIV_H
 
+#include "common/transaction/conn_pool.h"
 #include "common/transaction/execution.h"
 #include "federation/remote/ask.h"
 #include "partition/plan/plan.h"
@@ -136,6 +137,8 @@ struct group_txn {
 	bool has_ddl;         /* an entry has needed the fork */
 	struct planner *fork; /* has the effect of the entries before `applied` */
 	size_t applied;
+	struct planner *guest; /* plans on the router's own private connection, if that has run all such entries */
+	size_t schema_end;     /* no entry from this one on needs the fork, or undoes one that does */
 	struct step_statement *scratch; /* for txn_fill_step() */
 	size_t scratch_capacity;
 
@@ -204,6 +207,10 @@ void txn_count(struct group_txn *t, size_t count);
 bool txn_fill_execute(struct group_txn *t, unsigned partition, struct step *step);
 /* Takes the reply to such a step. True: another must follow. Otherwise the reply stands for that to the `open`. */
 bool txn_take_execute(struct group_txn *t, unsigned partition, struct step_reply *reply);
+/* Takes the router's own private connection from the pool, if it has the schema that the next statement must see.
+ * Otherwise NULL. No step may be sent before txn_return_connection(). */
+struct pooled_conn *txn_borrow_connection(struct group_txn *t);
+void txn_return_connection(struct group_txn *t, struct pooled_conn *p);
 /* Without a worker, other partitions keep theirs until they expire. */
 void txn_release_connections(struct group_txn *t, struct front_worker *worker, struct partition_set partitions);
 /* The next step in each partition replaces the connection, and replays the log on a new snapshot. */

@@ -135,6 +135,7 @@ void group_txn_free(struct group_txn *t)
 	txn_truncate(t, 0);
 	assert(t->log_bytes == 0);
 	planner_free(t->fork);
+	planner_free_guest(t->guest);
 	txn_forget_catalog(t);
 	remote_asker_fini(&t->asker);
 	free(t->entries);

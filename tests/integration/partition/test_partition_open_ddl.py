@@ -3,7 +3,7 @@ import sqlite3
 
 from support.group import Group
 from support.harness import scenario
-from support.hrana import fails, open_stream
+from support.hrana import execute, fails, open_stream
 from support.metrics import metrics
 
 COLUMNS = "id INTEGER PRIMARY KEY, name TEXT, k INT"
@@ -14,8 +14,8 @@ TABLES = 12
 RUNS_MAX = 4
 
 
-def start(ctx, replicas=0, turn_ms=600000, partitioned=True):
-    g = Group(ctx, 2, replicas=replicas, settings={"query": {"turn_ms": turn_ms}})
+def start(ctx, replicas=0, partitioned=True, **query):
+    g = Group(ctx, 2, replicas=replicas, settings={"query": {"turn_ms": 600000, **query}})
     g.ok(EVENTS + ("; ALTER TABLE event PARTITION BY (k)" if partitioned else ""))
     return g
 
@@ -127,6 +127,28 @@ def other_partitions_get_postponed_ddl_before_they_need_it(ctx):
         m.run("INSERT INTO b%d VALUES (%d, 1)" % (at, far), "DROP TABLE first%d" % at, "SELECT * FROM b%d" % at)
         m.commit()
         m.check_work()
+
+
+@scenario(start=False, timeout_s=120, cases={"kept": ({},), "evicted": ({"transaction_connections": 0},)})
+def planning_sees_the_schema_of_the_transaction(ctx, settings):
+    """Partition 1 plans on its private connection when it can, and otherwise on a copy of the schema."""
+    g = start(ctx, **settings)
+    near, far = g.keys_of(1, "event", "k") + g.keys_of(2, "event", "k")
+    g.ok("INSERT INTO event(k) VALUES (?), (?)", [near, far])
+    for at in (1, 2):
+        m = Migration(g, at)
+        ordinary, partitioned = "SELECT 1 AS k", "SELECT k FROM event"
+        m.run("CREATE VIEW v AS " + ordinary, "SELECT count(*) FROM v", "SAVEPOINT s", "DROP VIEW v",
+              "CREATE VIEW v AS " + partitioned, "SELECT count(*) FROM v", "ROLLBACK TO s", "SELECT count(*) FROM v",
+              "DROP VIEW v", "CREATE VIEW v AS " + partitioned, "SELECT count(*) FROM v")
+        results = m.stream.pipeline(*map(execute, ["CREATE TABLE a(x)", "INSERT INTO a VALUES (1)", "DROP TABLE a",
+                                                   "SELECT * FROM a", "SELECT count(*) FROM v"]))
+        assert [r["type"] for r in results] == ["ok", "ok", "ok", "error", "ok"], results
+        m.run("CREATE VIEW w0 AS SELECT 1 AS n", *("CREATE VIEW w%d AS SELECT n FROM w%d UNION ALL SELECT n FROM w%d"
+                                                   % (i + 1, i, i) for i in range(10)))
+        m.run("SELECT sum(n) FROM w10", *("DROP VIEW w%d" % i for i in range(11)))  # too much for an HTTP worker
+        m.run("DROP VIEW v", "CREATE TEMP TABLE event2(k)", "INSERT INTO event2 VALUES (1)", "SELECT * FROM event2")
+        m.commit()
 
 
 @scenario(start=False)
