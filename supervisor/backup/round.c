@@ -255,9 +255,9 @@ static enum db_err record_cut(struct round *r, const struct archive_options *o, 
 {
 	const enum db_err err = group_record_cut(&r->config, o->if_needed, em);
 
-	clear_error(r, MESSAGE_CUT_FAILED);
+	clear_error(r, MESSAGE_CUT_UNRECORDED);
 	if (err != DB_OK)
-		errmsg_context(em, CUT_FAILED);
+		errmsg_context(em, CUT_UNRECORDED);
 	return err;
 }
 
