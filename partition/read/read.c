@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
+#include "common/query/partition_rules/group.h"
 #include "common/sql/literal.h"
 #include "federation/rewrite.h"
 #include "federation/run_here.h"
@@ -163,10 +164,9 @@ static enum query_code recall_statement(struct general *g, const struct reading 
 	return !remote_statement_take(out, &sql) && code == QUERY_OK ? query_error_set_memory(g->error) : code;
 }
 
-/* This replaces remote_rewrite(): it makes the statements that run here, and their virtual tables. */
-static enum query_code rewrite(void *arg, struct remote_query *q, struct query_request *out, struct query_error *error)
+static enum query_code rewrite_request(struct reading *r, struct remote_query *q, struct query_request *out,
+				       struct query_error *error)
 {
-	struct reading *r = arg;
 	struct general g = {.q = q,
 			    .schema = planner_conn(r->planner),
 			    .here = r->here,
@@ -197,6 +197,19 @@ static enum query_code rewrite(void *arg, struct remote_query *q, struct query_r
 	r->here_is_spoiled |= g.has_spoiled;
 	r->here_has_views |= g.has_created_view;
 	general_fini(&g);
+	return code;
+}
+
+/* This replaces remote_rewrite(): it makes the statements that run here, and their virtual tables. The planner's
+ * connection may have seen newer DDL meanwhile than the partitions will, and then has given the result other columns. */
+static enum query_code rewrite(void *arg, struct remote_query *q, struct query_request *out, struct query_error *error)
+{
+	struct reading *r = arg;
+	const struct partition_claim planned = {.version = r->group.catalog->version};
+	const enum query_code code = rewrite_request(r, q, out, error);
+
+	if (r->reader != NULL && group_confirm(planner_conn(r->planner), &planned, true, error) != QUERY_OK)
+		return error->code;
 	return code;
 }
 

@@ -1,5 +1,6 @@
 """The pages that ORMs read from a group: their rows, how many rows and messages they take, and what nodes keep."""
 import itertools
+from concurrent.futures import ThreadPoolExecutor
 
 from support.group import Group
 from support.harness import scenario
@@ -192,3 +193,27 @@ def sizes_are_counted_again_only_after_a_write(ctx):
 
     # Partition 1 may still write by itself, which makes partition 2 count again too.
     pair.g[1].wait(write_costs_one_count, 10, "reads that count the authors only after a write")
+
+
+@scenario(start=False, timeout_s=120)
+def a_page_has_the_columns_of_its_snapshot_during_ddl(ctx):
+    """A router may see the next ALTER while it still plans a read at the snapshot before it."""
+    g = Group(ctx)
+    g.ok("CREATE TABLE t(id INTEGER PRIMARY KEY); ALTER TABLE t PARTITION BY (id); INSERT INTO t VALUES (1), (2)")
+    # The joins only make the planning take longer.
+    sql = "SELECT t.*, 7 FROM t %s ORDER BY t.id LIMIT 1" % " ".join(
+        "LEFT JOIN t t{0} ON t{0}.id = t.id".format(i) for i in range(12))
+
+    def alter():
+        for _ in range(20):
+            g.ok("ALTER TABLE t ADD z DEFAULT 3")
+            g.ok("ALTER TABLE t DROP z")
+
+    def read(at):
+        while not altering.done():
+            assert g.ok(sql, at=at, timeout_ms=60000)["rows"] in ([[1, 7]], [[1, 3, 7]])
+
+    with ThreadPoolExecutor(5) as pool:
+        altering = pool.submit(alter)
+        list(pool.map(read, (1, 1, 2, 2)))
+        altering.result()
