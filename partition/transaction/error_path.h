@@ -25,7 +25,7 @@ enum error_path {
 struct error_facts {
 	enum query_code code;
 	enum query_reason reason;
-	int statement; /* the index of the one that has failed, counted from the transaction's start; -1: none */
+	int statement;      /* the index of the one that has failed, counted from the transaction's start; -1: none */
 	bool was_postponed; /* it is DDL whose result the client has got from another partition */
 
 	/* The operation. */

@@ -116,7 +116,7 @@ struct pooled_conn *txn_borrow_connection(struct group_txn *t)
 	return NULL;
 }
 
-/* SQLite may have rolled back after a failed allocation. The next step then finds no connection, and replays the log. */
+/* SQLite may have rolled back after a failed allocation. The next step then replays the log. */
 void txn_return_connection(struct group_txn *t, struct pooled_conn *p)
 {
 	if (conn_in_transaction(p->conn))

@@ -438,7 +438,7 @@ static void postpone(struct group_txn *t, struct log_entry *e)
 	partition_set_remove(&t->behind, e->reporter);
 }
 
-/* The router reads through steps without statements, so a round must first bring the postponed DDL to the connections. */
+/* The router reads through steps without statements, so the connections must first get the postponed DDL. */
 static void end_postponement(struct group_txn *t)
 {
 	for (unsigned p = 0; (p = partition_set_next(t->behind, p)) != 0;)
