@@ -63,7 +63,7 @@ static int describe(struct reading *r, struct read_statement *s, const struct st
 	if (s->has_run_before)
 		return SQLITE_OK;
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
-	rc = sqlite3_prepare_v3(c->db, sqlite3_sql(prepared->stmt), -1, SQLITE_PREPARE_PERSISTENT, &s->stmt, NULL);
+	rc = sql_prepare(c->db, &s->stmt, sqlite3_mprintf("%s", sqlite3_sql(prepared->stmt)));
 	c->authorizer.phase = AUTHORIZER_STEP;
 	return rc;
 }

@@ -15,7 +15,7 @@ enum way {
 
 struct read_statement {
 	struct statement_plan *plan;
-	sqlite3_stmt *stmt; /* on the planner's connection; it never runs */
+	sqlite3_stmt *stmt;  /* on the planner's connection; it never runs */
 	bool has_run_before; /* on this planner, and recently */
 	enum way way;
 	struct query_statement numbered; /* with ?N for each parameter; owns its text */
@@ -43,7 +43,7 @@ struct reading {
 	bool reads_listing;
 	bool may_guess;       /* see limited_join.h */
 	uint64_t rows_needed; /* not 0: the only statement is a guess, which is right if it returns so many rows */
-	uint64_t lsn; /* of the planner's connection */
+	uint64_t lsn;         /* of the planner's connection */
 };
 
 /* read_plan.c: fills in r->statements from r->request. Call read_plan_fini() in any case. */
