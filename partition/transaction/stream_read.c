@@ -10,6 +10,7 @@
 
 #include "common/query/partition_rules/group.h"
 #include "common/transaction/segment.h"
+#include "partition/plan/checks.h"
 
 /* The claim is verified afterwards, because only then has the connection seen the newest snapshot. */
 static bool execute(struct hrana *h, const struct query_statement *statement, const struct partition_claim *claim)
@@ -28,6 +29,8 @@ static bool execute(struct hrana *h, const struct query_statement *statement, co
 			      .error = &error};
 	enum execution_end end = EXECUTION_FATAL;
 
+	if (read_meets_locks(h->req->worker, claim))
+		return false;
 	limits.bytes_max = WORKER_ANSWER_BYTES_MAX;
 	guard_arm(&c->guard, limits.ops_max, limits.deadline_ms, limits.cancelled);
 	c->guard.allocations_max = GUARD_BRIEF_ALLOCATIONS;
@@ -48,15 +51,41 @@ static bool execute(struct hrana *h, const struct query_statement *statement, co
 	return true;
 }
 
-bool stream_read_here(struct hrana *h, const struct query_statement *statement)
+/* Any partition answers a PRAGMA that reads, unless it checks rows. Planning would only prepare it once more, because no
+ * PRAGMA stays in the statement cache. */
+static bool needs_no_plan(const struct catalog *catalog, const struct query_statement *s)
 {
-	struct stream_run *run = &h->run;
+	const char *end = s->sql + s->sql_len, *start = sql_skip_blank(s->sql, end);
+	const struct query_statement pragma = {.sql = start, .sql_len = (size_t)(end - start)};
+	struct query_error error;
+	struct sql_token argument;
+
+	return catalog != NULL && sql_kind_of(start, end) == SQL_PRAGMA &&
+	       checks_of_pragma(&pragma, &argument) == CHECK_NONE && catalog_check_member(catalog, &error) == QUERY_OK;
+}
+
+static bool plan_and_execute(struct hrana *h, const struct query_statement *statement)
+{
 	struct query_conn *c = h->req->worker->conn;
+	const struct catalog *catalog = group_last_catalog(c);
 	struct query_statement planned = *statement;
-	const struct query_request request = {.role = run->options.role, .statements = &planned, .statement_count = 1};
+	const struct query_request request = {
+	    .role = h->run.options.role, .statements = &planned, .statement_count = 1};
 	struct query_error error = {.statement = -1};
 	struct request_plan *plan = NULL;
 	bool has_read;
+
+	if (needs_no_plan(catalog, statement))
+		return execute(h, statement, &(struct partition_claim){.version = catalog->version});
+	has_read = request_plan_briefly(c, &request, &plan, &error) == QUERY_ANSWERED && plan != NULL &&
+		   plan->partition == plan->catalog->self && execute(h, statement, &plan->claim);
+	request_plan_free(plan);
+	return has_read;
+}
+
+bool stream_read_here(struct hrana *h, const struct query_statement *statement)
+{
+	struct stream_run *run = &h->run;
 
 	assert(run->at.state.txn == TXN_NONE);
 	if (h->read_ops >= run->options.limits.ops_max) { /* The path through /query lets other requests run. */
@@ -66,12 +95,7 @@ bool stream_read_here(struct hrana *h, const struct query_statement *statement)
 	/* An earlier statement of the request may have run on a new master, and this read must see its effects. */
 	if ((run->at.step > 0 || run->at.offset > 0) && !frontend_has_lease(h->req->worker->frontend))
 		return false;
-	if (request_plan_briefly(c, &request, &plan, &error) != QUERY_ANSWERED || plan == NULL)
-		return false;
-	has_read = plan->partition == plan->catalog->self && !read_meets_locks(h->req->worker, &plan->claim) &&
-		   execute(h, statement, &plan->claim);
-	request_plan_free(plan);
-	if (has_read) {
+	if (plan_and_execute(h, statement)) {
 		run_pass_statement(run);
 		return true;
 	}

@@ -4,6 +4,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from support.group import Group
 from support.harness import scenario
+from support.hrana import open_stream
 
 SCHEMA = """
 CREATE TABLE author(id INTEGER PRIMARY KEY, name TEXT COLLATE NOCASE, code TEXT);
@@ -217,3 +218,47 @@ def a_page_has_the_columns_of_its_snapshot_during_ddl(ctx):
         altering = pool.submit(alter)
         list(pool.map(read, (1, 1, 2, 2)))
         altering.result()
+
+
+def slow_reads(c):
+    lines = c.client().request("GET", "/metrics").text.splitlines()
+    value, = (line.split()[-1] for line in lines if line.startswith("grizzly_reads_slow_total"))
+    return int(value)
+
+
+@scenario(start=False, tsan=True)
+def short_reads_stay_on_the_http_workers(ctx):
+    pair = Pair(ctx)
+    g, stream = pair.g, open_stream(pair.g[1])
+    name, count = "SELECT name FROM editor WHERE id = 2", "SELECT count(*) FROM post"
+
+    def transaction_stays_on_the_worker():
+        before = slow_reads(g[1])
+        stream.run(name, "PRAGMA table_info(editor)", "BEGIN", name, name, "COMMIT")
+        return slow_reads(g[1]) == before
+
+    # A thread takes over while the partitions' clocks differ, or if one answers late.
+    g[1].wait(transaction_stays_on_the_worker, 10, "a transaction that needs no slow-query thread")
+
+    # Its snapshot still covers the other partition from the first read on.
+    stream.run("BEGIN")
+    assert stream.value(name) == "e2"
+    g.ok("UPDATE editor SET name = 'new'")
+    g.ok("DELETE FROM post WHERE id = ?", g.keys_of(2, "post", "id"))
+    assert (stream.value(count), stream.value(name)) == (600, "e2")
+    stream.run("COMMIT")
+    assert (stream.value(count), stream.value(name)) == (599, "new")
+
+    # A partition moves its part of a read to a thread only if that is long.
+    before = slow_reads(g[2])
+    g.ok("SELECT id FROM post ORDER BY id LIMIT 5")
+    assert slow_reads(g[2]) == before
+    assert g.ok("SELECT count(*) FROM post WHERE (SELECT sum(value) FROM generate_series(id, 1000))")["rows"] == [[599]]
+    assert slow_reads(g[2]) == before + 1
+
+    # A read that the worker has planned before must notice that the table's rows have moved.
+    g.ok("ALTER TABLE editor RENAME TO old; CREATE TABLE editor(id INTEGER PRIMARY KEY, name TEXT); "
+         "ALTER TABLE editor PARTITION BY (id)")
+    g.ok("INSERT INTO editor SELECT value, 'e' FROM generate_series(1, 30)")
+    assert stream.value(name) == "e" and stream.value("SELECT count(*) FROM editor") == 30
+    assert [row[1] for row in stream.rows("PRAGMA table_info(editor)")] == ["id", "name"]
