@@ -143,7 +143,7 @@ enum query_code plan_rebuild(struct planner *p, const struct plan_walk *walk, st
 
 /* ---- ALTER TABLE */
 
-/* Moving the copy's rows would fire its triggers. */
+/* A copy with triggers stays ordinary, because moving its rows would fire them. */
 static void plan_rename(struct planner *p, const struct plan_walk *walk, const struct sql_outline *head,
 			struct statement_plan *plan, struct query_error *error)
 {
@@ -188,7 +188,7 @@ enum query_code plan_alter(struct planner *p, const struct plan_walk *walk, stru
 		needs_counter = catalog_has_others(p->catalog) && has_local_counter(p, &alter.table, error);
 	if (plan->rebuilds != NULL || needs_counter) {
 		rewrite_under_all_locks(p, plan);
-		plan->changes_schema = false; /* The statements that replace it do. */
+		plan->changes_schema = false; /* Only the statements that replace the ALTER change it. */
 	}
 	return error->code;
 }

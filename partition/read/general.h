@@ -24,7 +24,7 @@ struct general {
 	struct planner *planner;
 	bool keeps_text;       /* no subquery is pushed down */
 	bool has_spoiled;      /* `here` cannot serve another read */
-	bool has_created_view; /* it can, after general_drop_views() */
+	bool has_created_view; /* `here` needs general_drop_views() before another read */
 	bool has_views, has_join, has_limit;
 	struct general_view *views; /* all of the schema, sorted by name */
 	size_t view_count, view_capacity;
@@ -35,7 +35,7 @@ struct general {
  * SELECT has numbered parameters. */
 enum query_code general_add(struct general *g, const struct query_statement *select, struct buf *out);
 void general_fini(struct general *g);
-bool general_drop_views(struct query_conn *here); /* false: that has failed */
+bool general_drop_views(struct query_conn *here); /* false: a view may be left */
 
 /* Adds a table to q that takes over schema, and whose rows these partitions have. NULL: memory is short, and schema was
  * released. */

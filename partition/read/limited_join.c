@@ -43,7 +43,7 @@ static bool has_only_left_joins(const struct select_form *f)
 	return true;
 }
 
-/* Sets j->has_star too. */
+/* Whether the result columns have no aggregate. It also sets j->has_star. */
 static bool has_no_aggregate(struct join *j)
 {
 	struct token_range results = j->f.clauses[CLAUSE_SELECT], term;
@@ -143,7 +143,7 @@ static bool joins_to_one(const struct join *j)
 	return true;
 }
 
-/* A term of ORDER BY begins with the range, which belongs to the first table. `after` follows it in the term. */
+/* Notes a term of ORDER BY that is a key column of the first table. The term consists of `name` and `after`. */
 static void note_ordered(struct join *j, struct token_range name, struct token_range after)
 {
 	if (name.from + name_length(&j->f, name.from) != name.to ||
@@ -172,7 +172,7 @@ static struct token_range find_limit(const struct select_form *f)
 	return (struct token_range){i, i + 1 == clause.to || select_is_word(f, i + 1, "OFFSET") ? i + 1 : i};
 }
 
-/* The value of such a token. 0: it is not a plain number, or is too large for a guess. */
+/* The value of find_limit()'s token. 0: it is not a plain number, or is too large for a guess. */
 static uint64_t read_limit(const struct select_context *context, const char *text)
 {
 	struct query_value v = {QUERY_TEXT, .data = {text, strlen(text)}};

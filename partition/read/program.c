@@ -8,7 +8,7 @@
 #include "partition/read/subqueries.h"
 #include "partition/read/table_size.h"
 
-#define NEW_PROGRAM_MS   20 /* between two of them; opening a connection takes about a hundredth of that */
+#define NEW_PROGRAM_MS   20 /* between two new programs; a connection opens in about a hundredth of that */
 #define CONNECTION_BYTES ((size_t)128 << 10)
 
 static void free_program(void *data)
@@ -74,7 +74,7 @@ void program_note(struct program *p, const struct general *g, const struct query
 	p->has_limit = g->has_limit;
 }
 
-/* All routers must choose the same order for the joins of a page, so there any change counts. */
+/* All routers must choose the same order for the joins of a page, so for a page any change counts. */
 static bool has_other_size(const struct program *p, uint64_t prepared, uint64_t now)
 {
 	if (prepared == UINT64_MAX || now == UINT64_MAX || (p->has_join && p->has_limit))

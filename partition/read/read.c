@@ -201,7 +201,7 @@ static enum query_code rewrite_request(struct reading *r, struct remote_query *q
 }
 
 /* This replaces remote_rewrite(): it makes the statements that run here, and their virtual tables. The planner's
- * connection may have seen newer DDL meanwhile than the partitions will, and then has given the result other columns. */
+ * connection may have seen DDL that the partitions' snapshots lack. The result would then have the wrong columns. */
 static enum query_code rewrite(void *arg, struct remote_query *q, struct query_request *out, struct query_error *error)
 {
 	struct reading *r = arg;
@@ -272,7 +272,7 @@ static enum query_outcome run_guess(struct reading *r, struct remote_job *job, s
 	return outcome;
 }
 
-/* With a NULL is_wrong it makes no guess. */
+/* Plans and runs the request. It makes no guess if is_wrong is NULL. */
 static enum query_outcome read_once(const struct read_call *call, bool *is_wrong)
 {
 	const struct group_reader *reader = call->reader;

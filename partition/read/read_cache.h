@@ -4,7 +4,7 @@
  * Each planner has one, so one thread at a time uses it. A value may depend on the schema, on the catalog and on its
  * key. It must not depend on a role or a setting, because requests share it. The planner frees the cache when the
  * catalog changes, and read_plan.c clears it when the schema does. Beyond the limits, the least recently used values
- * leave.
+ * are dropped.
  *
  * Every function accepts NULL for the cache, which then keeps nothing.
  */
@@ -47,18 +47,18 @@ struct read_cache;
 
 struct read_cache *read_cache_create(void); /* NULL: memory is short */
 void read_cache_free(struct read_cache *cache);
-/* Clears the cache unless that was the version of the schema at the last call too. */
+/* Clears the cache if the schema's version differs from that of the last call. */
 void read_cache_set_schema(struct read_cache *cache, int64_t version);
 
 /* The data stays valid until the next value is added. NULL: there is none. */
 void *read_cache_find(struct read_cache *cache, struct read_cache_key key);
-/* Likewise, but it leaves the cache, and is the caller's. */
+/* Removes the value from the cache, and returns its data, which the caller then owns. NULL: there is none. */
 void *read_cache_take(struct read_cache *cache, struct read_cache_key key);
 /* Takes the value, and replaces any with that key. It is freed at once if it is large, or if the request has run short
  * of memory, because it may then be incomplete. */
 void read_cache_add(struct read_cache *cache, struct read_cache_key key, struct read_cache_value value);
 
-/* The same for bytes, which are copied. The first appends them, and returns false if there are none. */
+/* These two store bytes, and copy them. read_cache_find_bytes() appends them, and returns false if there are none. */
 bool read_cache_find_bytes(struct read_cache *cache, struct read_cache_key key, struct buf *out);
 void read_cache_add_bytes(struct read_cache *cache, struct read_cache_key key, const struct buf *bytes);
 

@@ -31,7 +31,7 @@ static enum query_code follow_schema(struct reading *r, struct query_error *erro
 	struct sql_cursor q;
 
 	if (p->reads == NULL)
-		p->reads = read_cache_create(); /* A read also works without one. */
+		p->reads = read_cache_create(); /* A read also works without a cache. */
 	p->free_reads = read_cache_free;
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
 	q = sql_open_cached(c->db, &p->schema_version, "PRAGMA schema_version");
@@ -52,7 +52,8 @@ static void finalize(void *stmt)
 	sqlite3_finalize(stmt);
 }
 
-/* The statement cache may drop its own statement at any time, so s gets another one. An SQLite result code. */
+/* The statement cache may drop its own statement at any time, so s gets another one. Returns an SQLite
+ * result code. */
 static int describe(struct reading *r, struct read_statement *s, const struct statement *prepared)
 {
 	struct query_conn *c = planner_conn(r->planner);
@@ -254,7 +255,7 @@ static enum query_code choose_way(struct reading *r, struct read_statement *s, s
 	return code == QUERY_OK && s->way == WAY_GENERAL ? try_split(r, s, error) : code;
 }
 
-/* The walk is just behind a statement. */
+/* Whether the statement that the walk has just returned is the request's only one. */
 static bool is_only_statement(const struct plan_walk *walk)
 {
 	const struct query_statement *text = walk->request->statements;
@@ -291,7 +292,7 @@ enum query_code read_plan(struct reading *r, struct query_error *error)
 
 void read_plan_fini(struct reading *r)
 {
-	struct query_error error; /* The cache is cleared after any. */
+	struct query_error error; /* An error needs no report, because follow_schema() then clears the cache. */
 
 	for (struct read_statement *s = r->statements; r->count > 0; s++, r->count--) {
 		split_fini(&s->split);

@@ -89,7 +89,7 @@ static void replace_all(struct search *s)
 	const struct select_form *f = &s->scope.f;
 	const struct token_range where = f->clauses[CLAUSE_WHERE];
 
-	/* No condition begins after the AND of a BETWEEN. */
+	/* The loop would take the AND of a BETWEEN for the start of a condition. */
 	if (range_is_empty(f->clauses[CLAUSE_LIMIT]) || select_has_word(f, where, "BETWEEN"))
 		return;
 	for (size_t i = where.from; i < where.to && s->value_count < SCALAR_VALUES_MAX;) {

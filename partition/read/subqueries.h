@@ -22,7 +22,7 @@ bool subqueries_split_whole(struct split *out, struct planner *planner, const st
 /* Appends a SELECT with numbered parameters, or a view's definition from its name on, with the parts replaced that the
  * partitions can run. Adds their tables to g->q. out->failed reports a lack of memory. */
 void subqueries_push_down(struct buf *out, struct general *g, const struct query_statement *text, bool is_view);
-/* Gives such a table the values of the SELECT's parameters. False: memory is short. */
+/* Gives a table of subqueries_push_down() the values of the SELECT's parameters. False: memory is short. */
 bool subqueries_bind(struct remote_schema *partial, const struct query_param *params);
 
 #endif

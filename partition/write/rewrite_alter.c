@@ -109,7 +109,7 @@ static bool spread_rows(struct rewrite *r)
 	       rewrite_send_rows(r) && switch_foreign_keys(r, "ON");
 }
 
-/* A reference table keeps its rowids too, unless a column hides them. Those of a partitioned table mean nothing. */
+/* A reference table keeps its rowids too, unless a column hides them. A partitioned table has no stable ones. */
 static bool give_kind(struct rewrite *r)
 {
 	char *insert;

@@ -147,7 +147,7 @@ bool group_refusal_involves(const struct query_conn *c, const char *table)
 	       sqlite3_strnicmp(c->group->refused.other, table, TABLE_KINDS_NAME_MAX - 1) == 0;
 }
 
-/* These two return a table and the message that refuses it. */
+/* Each row of these two SELECTs has a table and the message that refuses it. */
 static const char without_primary_key[] =
     "SELECT name, format('\"%s\" cannot be partitioned without a PRIMARY KEY, because moving its rows needs "
     "one; declare one that contains \"%s\", or an INTEGER PRIMARY KEY', name, key), '' "
