@@ -223,7 +223,7 @@ only_in pthread_create common/base/thread.c 'thread_start() of common/base/threa
 only_in 'realloc|reallocarray' common/base/array.c 'ARRAY_RESERVE() of common/base/array.h'
 only_in curl_easy_init common/client/ 'common/client/http_blocking.h or http_client.h'
 # These files prepare a client's statement. The store, with damaged_tables.c, does not depend on common/sql.
-for_clients='statement_cache|double_quotes|dumped_tables|listings|as_query|execution|index_texts|(step_)?statements|read'
+for_clients='statement_cache|double_quotes|dumped_tables|listings|as_query|execution|index_texts|(step_)?statements'
 only_in 'sqlite3_prepare_v[23]' common/sql/cursor.c common/sql/cursor.h "$for_clients|rewrite_write|damaged_tables"
 
 # The Python package needs only the standard library, so only the subpackage for a framework may import it.
