@@ -354,13 +354,31 @@ static bool read_join(struct join *j, struct sql_lexer select)
 	       has_no_aggregate(j);
 }
 
+/* TRUE and FALSE are constants only if no alias or column has their name. The subquery may lack that one, and SQLite
+ * would still prepare it. */
+static bool is_shadowed(const struct join *j, const char *constant)
+{
+	const struct select_form *f = &j->f;
+	const size_t after_from = f->clauses[CLAUSE_FROM].to;
+	struct buf probe = {0};
+	bool resolves;
+
+	if (!select_has_word(f, (struct token_range){after_from, f->count}, constant))
+		return false;
+	select_put(&probe, f, (struct token_range){0, after_from});
+	buf_printf(&probe, " WHERE [%s]", constant);
+	resolves = probe.failed || select_is_uncorrelated(j->context, select_span_of(&probe));
+	buf_fini(&probe);
+	return resolves;
+}
+
 /* Appends the LIMIT of a guess, a NUL, and the new text. SQLite prepares the subquery alone only if that needs no other
  * table. */
 static bool compose(struct buf *out, struct join *j, struct sql_lexer select)
 {
 	struct buf subquery = {0}, text = {0};
-	bool ok = read_join(j, select) && put_subquery(&subquery, j) &&
-		  select_is_uncorrelated(j->context, select_span_of(&subquery));
+	bool ok = read_join(j, select) && !is_shadowed(j, "TRUE") && !is_shadowed(j, "FALSE") &&
+		  put_subquery(&subquery, j) && select_is_uncorrelated(j->context, select_span_of(&subquery));
 
 	if (ok)
 		put_select(&text, &j->f, select_span_of(&subquery));

@@ -49,6 +49,7 @@ SHORT = [
     (13, "SELECT p.id, a.name" + JOIN + "WHERE p.id < " + cursor("id") + " ORDER BY p.id DESC LIMIT 5", 77),
     (21, "SELECT p.id, a.name" + INNER + "ORDER BY p.id LIMIT 5"),
     (33, "SELECT p.id, a.name" + INNER + "WHERE likes > ? ORDER BY title, 1 DESC LIMIT ? OFFSET ?", 2, "5", 3),
+    (11, "SELECT p.id, a.name" + JOIN + "WHERE (p.likes > 3) = true ORDER BY p.id LIMIT 5"),
 ]
 # These look alike, but the same rewriting would change their results.
 LONG = [
@@ -64,6 +65,8 @@ LONG = [
     "SELECT p.id" + JOIN + "WHERE a.id IS NULL ORDER BY p.id LIMIT 5",
     "SELECT p.id" + JOIN + "WHERE \"name\" = 'a3' ORDER BY p.id LIMIT 5",
     "SELECT p.id" + JOIN + "ORDER BY a.name, p.id LIMIT 5",
+    "SELECT p.id, a.id > 30 AS [true]" + JOIN + "WHERE true ORDER BY p.id LIMIT 5",
+    "SELECT p.id, a.id AS [false]" + JOIN + "ORDER BY 0 - false, p.id LIMIT 5",
     *("SELECT p.id, a.id AS likes" + JOIN + "ORDER BY %s DESC, 1 LIMIT 5" % term
       for term in ("likes", "(likes)", "2", "+2", "0x2", "likes COLLATE NOCASE", "likes + 0")),
     "SELECT a.*, p.id" + JOIN + "ORDER BY code DESC, p.id LIMIT 5",
