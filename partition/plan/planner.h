@@ -23,11 +23,11 @@ struct known_plan {
 struct planner {
 	struct query_conn *conn; /* a fork owns it, and a guest borrows it; any other planner is owned by it */
 	struct catalog *catalog;
-	uint64_t version;                     /* for claims: a fork keeps that of its origin */
-	struct footprint footprint;           /* its probe is NULL until it is needed */
-	struct partition_claim all;           /* of a fork, for its DDL */
-	struct query_conn *spare;             /* an empty connection in memory that read.c keeps; may be NULL */
-	struct read_cache *reads;             /* partition/read/read_cache.h, for this catalog; may be NULL */
+	uint64_t version;           /* for claims: a fork keeps that of its origin */
+	struct footprint footprint; /* its probe is NULL until it is needed */
+	struct partition_claim all; /* of a fork, for its DDL */
+	struct query_conn *spare;   /* an empty connection in memory that read.c keeps; may be NULL */
+	struct read_cache *reads;   /* partition/read/read_cache.h, for this catalog; may be NULL */
 	void (*free_reads)(struct read_cache *reads);
 	sqlite3_stmt *schema_version;         /* read_plan.c prepares it; may be NULL */
 	uint64_t program_ms;                  /* when partition/read/program.c last made a program */
