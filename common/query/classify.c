@@ -11,6 +11,7 @@ struct classifier {
 	enum query_kind kind;
 	size_t index;
 	bool several;
+	bool switches_foreign_keys; /* an earlier statement does */
 };
 
 static enum query_code blame(struct classifier *k, enum query_code code)
@@ -37,13 +38,29 @@ static enum query_code judge(struct classifier *k, const struct statement *s)
 						RUN_VACUUM_ALONE));
 	if (s->alone && k->request->request_id != NULL)
 		return query_error_set(k->error, QUERY_BAD_REQUEST, "%s", CONN_ALONE_WITH_ID);
+	if (s->control == CONTROL_PRAGMA && s->pragma->rule == PRAGMA_SWITCH && s->pragma->which == SWITCH_FOREIGN_KEYS)
+		k->switches_foreign_keys = true;
 	if (s->writes)
 		k->kind = s->alone ? QUERY_KIND_WRITE_ALONE : QUERY_KIND_WRITE;
 	return QUERY_OK;
 }
 
+/* Whether the writer may be able to prepare the script's statement at that index, although this connection is not. No
+ * PRAGMA has run here, and SQLite prepares a write to a table whose parent is dropped only with foreign_keys=OFF. */
+static bool writer_may_prepare(const struct classifier *k, const struct query_statement *script, size_t index)
+{
+	const char *end = script->sql + script->sql_len, *p = sql_skip_blank(script->sql, end);
+
+	if (!k->switches_foreign_keys || k->request->role < AUTH_WRITE)
+		return false;
+	for (size_t i = 0; i < index; i++)
+		p = sql_skip_blank(sql_statement_end(p, end), end);
+	return sql_surely_writes(sql_main_kind_of(p, end));
+}
+
 static enum query_code classify_script(struct classifier *k, const struct query_statement *script)
 {
+	const size_t first_index = k->index;
 	enum query_code code = QUERY_OK;
 	struct script_walk walk;
 	struct statement *s;
@@ -56,7 +73,9 @@ static enum query_code classify_script(struct classifier *k, const struct query_
 		code = judge(k, s);
 		k->index++;
 	}
-	if (rc != SQLITE_OK) {
+	if (rc == SQLITE_ERROR && writer_may_prepare(k, script, k->index - first_index)) {
+		k->kind = QUERY_KIND_WRITE;
+	} else if (rc != SQLITE_OK) {
 		if (k->index == 0)
 			k->several = run_holds_several(k->request, NULL);
 		code = blame(k, conn_error(k->c, rc, k->error));

@@ -98,7 +98,7 @@ static enum query_code plan_statements(struct planner *p, const struct query_req
 	struct partition_set needed = {0};
 	struct statement_plan *s;
 	struct splice texts = {0};
-	bool is_whole = true, has_owner = true, ok = true;
+	bool is_whole = true, has_owner = true, has_switch = false, ok = true;
 	enum query_code code;
 
 	if (recall(p, r, plan))
@@ -112,13 +112,16 @@ static enum query_code plan_statements(struct planner *p, const struct query_req
 					 !partition_set_has(needed, plan->catalog->self));
 		ok = !is_whole ||
 		     (claim_add(&plan->claim, &s->claim) && (s->with_id == NULL || splice(&texts, plan, &walk, s)));
+		has_switch = has_switch || (s->kind == SQL_PRAGMA && s->action == PLAN_CONTROL);
 		statement_plan_free(s);
 		if (!has_owner || !ok)
 			break;
 	}
 	ok = ok && end_splice(&texts, plan, r);
 	buf_fini(&texts.text);
-	if (!is_whole && code != QUERY_OK) /* An earlier statement may fail first, which only running it shows. */
+	/* Only running the request shows whether an earlier statement fails first, or whether a PRAGMA avoids the error:
+	 * with foreign_keys=OFF, SQLite also prepares a write to a table whose parent is dropped. */
+	if (code != QUERY_OK && (!is_whole || (has_switch && code == QUERY_SQL_ERROR)))
 		code = error->code = QUERY_OK;
 	else if (has_owner)
 		plan->partition = partition_set_count(needed) > 0 ? partition_set_next(needed, 0) : plan->catalog->self;

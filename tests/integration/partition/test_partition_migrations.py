@@ -305,3 +305,21 @@ def a_bulk_insert_has_no_rowid_to_count_back_from(ctx):
     g[1].wait(lambda: has_finding(g[1], "notices", "bulk_insert_ids"), 30, "the notice")
     assert any('"logs"' in notice["message"] for notice in g[1].status()["notices"])
     assert not has_finding(g[2], "notices", "bulk_insert_ids")
+
+
+@scenario(start=False)
+def a_table_whose_parent_is_dropped_takes_writes_without_foreign_keys(ctx):
+    """SQLite prepares such a write only while foreign keys are off, as between the statements of a migration."""
+    g = start(ctx)
+    for c in ctx.cluster(replicas=0).start(), g[1], g[2]:
+        c.ok("CREATE TABLE parent(id INTEGER PRIMARY KEY); CREATE TABLE child(id INTEGER PRIMARY KEY, p REFERENCES "
+             "parent); DROP TABLE parent")
+        open_stream(c).run(OFF, "INSERT INTO child VALUES (1, 1), (2, 2)", "UPDATE child SET p = 3")
+        c.ok(OFF + ";; SELECT 1; DELETE FROM child WHERE id = 1")
+        assert c.query("SELECT * FROM child").rows == [[2, 3]]
+        for sql, index, text in (("SELECT 1; INSERT INTO child VALUES (3, 3)", 1, "no such table: main.parent"),
+                                 (OFF + "; SELECT 1; INSERT INTO child(x) VALUES (3)", 2, "no column named x"),
+                                 (OFF + "; SELECT x FROM child", 1, "no such column: x")):
+            error = c.query(sql).must_fail(400, "SQL_ERROR")
+            assert error["statement"] == index and text in error["message"], error
+        c.ok("DROP TABLE child")
