@@ -47,7 +47,7 @@ bool message_is(const char *message, enum known_message known);
 /* Returns what follows the known words in the message. NULL: it is another message. */
 const char *message_rest(const char *message, enum known_message known);
 
-/* What a sink's program says about the receiver's response. 0: it does not say. */
+/* The receiver's response, as a sink's program reports it. 0: the program has not reported that value. */
 struct receiver_response {
 	uint64_t status, retry_after_s;
 	bool has_retry_after;

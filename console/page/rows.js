@@ -138,7 +138,7 @@ export class RowBrowser {
     if (!signal.aborted) setText(this.total, text);
   }
 
-  // What a page selects: the columns, and behind them what identifies a row.
+  // A page selects the columns, and behind them the values that identify a row.
   selected() {
     const {columns, keys, rowidName} = this.source;
     const values = columns.map(({name}) => `t.${quoted(name)}`);

@@ -69,7 +69,7 @@ static int describe(struct reading *r, struct read_statement *s, const struct st
 	return rc;
 }
 
-/* What a PRAGMA or an EXPLAIN returns may depend on more than the schema. */
+/* The columns of a PRAGMA or an EXPLAIN may depend on more than the schema. */
 static void keep_description(struct reading *r, struct read_statement *s)
 {
 	if (s->stmt != NULL && s->way >= WAY_SPLIT) {

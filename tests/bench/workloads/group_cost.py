@@ -1,4 +1,4 @@
-"""What a group of two costs: bench.py --only group-cost.
+"""The CPU time of a group of two: bench.py --only group-cost.
 
 A group and one cluster run side by side, each cluster with three nodes, and get the same requests over Hrana. The
 measure is the CPU time of all their processes. It includes their idle work, which counts for more on a busy machine, so

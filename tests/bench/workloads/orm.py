@@ -1,4 +1,4 @@
-"""What ORMs send, for group_cost.py: a migration, pages of partitioned tables, and work on ordinary tables.
+"""The statements of ORMs, for group_cost.py: a migration, pages of partitioned tables, and work on ordinary tables.
 
 Each action takes a session and a number, which determines its input. It returns its rows if they must be the same in
 every database.

@@ -21,7 +21,7 @@ def start(ctx, replicas=0, partitioned=True, **query):
 
 
 def statements_for(table):
-    """What ORMs send for one table, with TypeORM's rebuild and Django's savepoints."""
+    """The statements of ORMs for one table, with TypeORM's rebuild and Django's savepoints."""
     return [sql.format(t=table, columns=COLUMNS) for sql in (
         "SELECT type, name, sql FROM sqlite_master WHERE name = '{t}'",
         "CREATE TABLE {t}({columns})",
