@@ -12,6 +12,7 @@ import re
 import shlex
 import ssl
 import stat
+import shutil
 import subprocess
 import sys
 import time
@@ -467,6 +468,8 @@ def backup_page_shows_what_is_printed(ctx):
         got = normal(run_step(functions + command, c, directory))
         while got != printed and " restore " in command and time.monotonic() < give_up:  # the archive takes a moment
             time.sleep(0.05)
+            if got.startswith("restored "):  # --to-end came before the last record, and its directory is in the way.
+                shutil.rmtree(os.path.join(directory, re.search(r"--data-dir (\w+)", command).group(1)))
             got = normal(run_step(functions + command, c, directory))
         assert got == printed, "$ %s\nprinted:\n%s\ncame:\n%s" % (command, printed, got)
     assert os.path.exists(os.path.join(directory, "tuesday.db"))
