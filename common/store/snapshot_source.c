@@ -106,7 +106,7 @@ enum db_err snapshot_source_move(struct snapshot_source *src, uint32_t pages, ui
 		for (; c != NULL; c = c->after.pos.lsn < pinned.lsn ? c->next : NULL) {
 			for (const struct version *v = c->versions; v < c->versions + c->version_count; v++)
 				if (v->pgno <= pages)
-					setbit(changed, v->pgno - 1);
+					changed[(v->pgno - 1) / NBBY] |= (uint8_t)(1u << ((v->pgno - 1) % NBBY));
 			src->header = c->after;
 		}
 	}

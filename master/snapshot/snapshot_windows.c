@@ -26,7 +26,7 @@ void snapshot_windows_move(struct snapshot_windows *s, uint32_t size_pages, uint
 	s->stale_count = 0;
 	for (i = 0; i < s->offered; i++) {
 		if (i < before && isset(s->stale, i))
-			setbit(changed, i);
+			changed[i / NBBY] |= (uint8_t)(1u << (i % NBBY));
 		s->stale_count += isset(changed, i) != 0;
 	}
 	free(s->stale);
