@@ -48,7 +48,8 @@
 	"INSERT INTO _grizzly_partitions(number, addresses, cluster_id) VALUES (1, '', "                               \
 	"zeroblob(16));" CATALOG_ADDITIONS_SQL
 
-/* The names that tables of the catalog have had. is_refilled: a RENAME or an INSERT … SELECT has made a successor. */
+/* The names that tables of the catalog have had. is_refilled is 0 until a RENAME or an INSERT … SELECT makes a successor,
+ * and then 1. It is 2 if the successor got its kind only after the old table was gone. */
 #define FORMER_TABLES "_grizzly_former_tables"
 #define FORMER_TABLES_SQL                                                                                              \
 	"CREATE TABLE IF NOT EXISTS " FORMER_TABLES "(name TEXT PRIMARY KEY COLLATE NOCASE, is_refilled) WITHOUT "     \

@@ -143,7 +143,14 @@ enum query_code plan_rebuild(struct planner *p, const struct plan_walk *walk, st
 
 /* ---- ALTER TABLE */
 
-/* A copy with triggers stays ordinary, because moving its rows would fire them. */
+/* A table with triggers keeps its kind, because moving its rows would fire them. */
+static bool has_triggers(struct planner *p, const char *table, struct query_error *error)
+{
+	return schema_has(p->conn, error,
+			  "SELECT 1 FROM main.sqlite_schema WHERE type = 'trigger' AND tbl_name = %Q COLLATE NOCASE",
+			  table);
+}
+
 static void plan_rename(struct planner *p, const struct plan_walk *walk, const struct sql_outline *head,
 			struct statement_plan *plan, struct query_error *error)
 {
@@ -152,26 +159,28 @@ static void plan_rename(struct planner *p, const struct plan_walk *walk, const s
 	if (copy == NULL || table == NULL)
 		query_error_set_memory(error);
 	else if (catalog_find_table(p->catalog, copy) == NULL && comes_back(p, walk, table, copy, error) &&
-		 !schema_has(p->conn, error,
-			     "SELECT 1 FROM main.sqlite_schema WHERE type = 'trigger' AND tbl_name = %Q COLLATE NOCASE",
-			     copy))
+		 !has_triggers(p, copy, error))
 		plan->rebuilds = copy;
 	if (plan->rebuilds == NULL)
 		sqlite3_free(copy);
 	sqlite3_free(table);
 }
 
-static bool has_local_counter(struct planner *p, const struct sql_token *token, struct query_error *error)
+/* COPY TO ALL PARTITIONS needs a counter that not all of them have. PARTITION BY NONE needs the rows. */
+static bool needs_other_partitions(struct planner *p, const struct partition_alter *alter, struct query_error *error)
 {
-	char *table = sql_token_name(token);
+	char *table = sql_token_name(&alter->table);
 	const struct catalog_table *t = table != NULL ? catalog_find_table(p->catalog, table) : NULL;
-	bool has;
+	bool needs = false;
 
 	if (table == NULL)
 		query_error_set_memory(error);
-	has = (t == NULL || t->kind != TABLE_COPIED) && group_may_autoincrement(p->conn, table, error);
+	else if (alter->copies)
+		needs = (t == NULL || t->kind != TABLE_COPIED) && group_may_autoincrement(p->conn, table, error);
+	else if (alter->is_none && t != NULL)
+		needs = group_has_come_back(p->conn, table, error) && !has_triggers(p, table, error);
 	sqlite3_free(table);
-	return has;
+	return needs;
 }
 
 enum query_code plan_alter(struct planner *p, const struct plan_walk *walk, struct statement_plan *plan,
@@ -180,13 +189,13 @@ enum query_code plan_alter(struct planner *p, const struct plan_walk *walk, stru
 	const char *sql = plan->statement.sql, *end = sql + plan->statement.sql_len;
 	const struct sql_outline head = sql_outline_head(sql, end);
 	struct partition_alter alter;
-	bool needs_counter = false;
+	bool needs_others = false;
 
 	if (head.verb == VERB_RENAME_TABLE)
 		plan_rename(p, walk, &head, plan, error);
-	else if (partition_alter_parse(&alter, sql, end) != NULL && alter.is_valid && alter.copies)
-		needs_counter = catalog_has_others(p->catalog) && has_local_counter(p, &alter.table, error);
-	if (plan->rebuilds != NULL || needs_counter) {
+	else if (partition_alter_parse(&alter, sql, end) != NULL && alter.is_valid)
+		needs_others = catalog_has_others(p->catalog) && needs_other_partitions(p, &alter, error);
+	if (plan->rebuilds != NULL || needs_others) {
 		rewrite_under_all_locks(p, plan);
 		plan->changes_schema = false; /* Only the statements that replace the ALTER change it. */
 	}

@@ -3,7 +3,8 @@
  *
  * COPY TO ALL PARTITIONS needs the table's AUTOINCREMENT counter. A RENAME that gives an ordinary copy the name of a
  * dropped table also gives it that table's partitioning: it reads the rows, empties the copy, alters it, and inserts
- * the rows again. All that is one statement of the transaction, so a failure loses no row.
+ * the rows again. PARTITION BY NONE undoes that in the same way. Each is one statement of the transaction, so a failure
+ * loses no row.
  */
 #include "partition/write/rewrite_priv.h"
 
@@ -53,7 +54,7 @@ static bool copy_to_all(struct rewrite *r)
 	       (r->emit == NULL || (rewrite_send_unchanged(r) && rewrite_emit_counter(r, &r->selected)));
 }
 
-/* ---- RENAME */
+/* ---- moving a table's rows */
 
 /* The rows only change their place, so no foreign key may act or fail. */
 static bool switch_foreign_keys(struct rewrite *r, const char *state)
@@ -66,13 +67,59 @@ static bool switch_foreign_keys(struct rewrite *r, const char *state)
 	return rewrite_emit_silent(r, 0, &pragma, NULL);
 }
 
-static bool empty_copy(struct rewrite *r)
+/* Partition 0 means all. */
+static bool empty_table(struct rewrite *r, unsigned partition)
 {
 	struct draft delete = {0};
 
 	sql_put_name(&delete.sql, "DELETE FROM main.", r->name);
-	return rewrite_emit_silent(r, 1, &delete, &(struct partition_claim){.all = true});
+	return rewrite_emit_silent(r, partition, &delete, &(struct partition_claim){.all = true});
 }
+
+/* Calls `move` while r->form inserts the table's rows into the table. A reference table keeps its rowids too, unless a
+ * column hides them. A partitioned table has no stable ones. */
+static bool move_rows(struct rewrite *r, bool (*move)(struct rewrite *r))
+{
+	char *insert = schema_ask(
+	    r->conn, r->error,
+	    "SELECT format('INSERT INTO main.\"%%w\"(%%s) SELECT %%s FROM main.\"%%w\"', %Q, list, list, %Q) "
+	    "FROM (SELECT group_concat(format('\"%%w\"', c.name)) || "
+	    "  iif(%d OR t.wr OR max(lower(c.name) = '_rowid_'), '', ',_rowid_') AS list "
+	    "  FROM pragma_table_list(%Q) t, pragma_table_info(t.name) c)",
+	    r->name, r->name, rewrite_is_partitioned(r), r->name);
+	bool ok;
+
+	if (insert == NULL)
+		return false;
+	ok = sql_outline_write(&r->form, insert, strlen(insert)) ? move(r) : rewrite_check(r, SQLITE_INTERNAL);
+	r->form = (struct sql_outline){0};
+	sqlite3_free(insert);
+	return ok;
+}
+
+/* ---- PARTITION BY NONE */
+
+/* If the rows are too many to move, they stay, and their partitions refuse the ALTER. */
+static bool gather_rows(struct rewrite *r)
+{
+	if (r->emit == NULL)
+		return selection_read_source(r);
+	r->table = NULL; /* Partition 1 gets all rows. */
+	if (!rewrite_read_movable(r, TABLE_PARTITIONED))
+		return r->error->code == QUERY_OK && rewrite_send_unchanged(r);
+	r->is_silent = true;
+	return rewrite_read_counter(r, &r->counter) && switch_foreign_keys(r, "OFF") && empty_table(r, 0) &&
+	       rewrite_send_unchanged(r) && rewrite_emit_counter(r, &r->counter) && rewrite_insert_selected(r) &&
+	       rewrite_send_rows(r) && switch_foreign_keys(r, "ON");
+}
+
+static bool make_ordinary(struct rewrite *r)
+{
+	r->table = catalog_find_table(r->catalog, r->name);
+	return move_rows(r, gather_rows);
+}
+
+/* ---- RENAME */
 
 /* SQLite allows NULL in most primary keys, but a partitioned table does not. */
 static bool has_null_in_primary_key(struct rewrite *r)
@@ -87,8 +134,7 @@ static bool has_null_in_primary_key(struct rewrite *r)
 	return conn_close_cursor(r->conn, &q, r->error) == QUERY_OK && found;
 }
 
-/* r->form inserts the copy's rows into the copy. If they cannot move, it stays ordinary, because the table would be
- * missing if the RENAME failed. */
+/* If the rows cannot move, the copy stays ordinary, because the table would be missing if the RENAME failed. */
 static bool spread_rows(struct rewrite *r)
 {
 	if (r->emit == NULL)
@@ -104,32 +150,14 @@ static bool spread_rows(struct rewrite *r)
 		return false;
 	r->is_silent = true;
 	r->keys_are_fixed = !rewrite_is_partitioned(r);
-	return rewrite_read_counter(r, &r->counter) && switch_foreign_keys(r, "OFF") && empty_copy(r) &&
+	return rewrite_read_counter(r, &r->counter) && switch_foreign_keys(r, "OFF") && empty_table(r, 1) &&
 	       rewrite_emit_kind(r) && rewrite_emit_counter(r, &r->counter) && rewrite_insert_selected(r) &&
 	       rewrite_send_rows(r) && switch_foreign_keys(r, "ON");
 }
 
-/* A reference table keeps its rowids too, unless a column hides them. A partitioned table has no stable ones. */
 static bool give_kind(struct rewrite *r)
 {
-	char *insert;
-	bool ok;
-
-	if (!catalog_has_others(r->catalog))
-		return rewrite_emit_kind(r);
-	insert = schema_ask(
-	    r->conn, r->error,
-	    "SELECT format('INSERT INTO main.\"%%w\"(%%s) SELECT %%s FROM main.\"%%w\"', %Q, list, list, %Q) "
-	    "FROM (SELECT group_concat(format('\"%%w\"', c.name)) || "
-	    "  iif(%d OR t.wr OR max(lower(c.name) = '_rowid_'), '', ',_rowid_') AS list "
-	    "  FROM pragma_table_list(%Q) t, pragma_table_info(t.name) c)",
-	    r->name, r->name, rewrite_is_partitioned(r), r->name);
-	if (insert == NULL)
-		return false;
-	ok = sql_outline_write(&r->form, insert, strlen(insert)) ? spread_rows(r) : rewrite_check(r, SQLITE_INTERNAL);
-	r->form = (struct sql_outline){0};
-	sqlite3_free(insert);
-	return ok;
+	return catalog_has_others(r->catalog) ? move_rows(r, spread_rows) : rewrite_emit_kind(r);
 }
 
 static bool rename_copy(struct rewrite *r, const struct sql_token *new_name)
@@ -151,6 +179,7 @@ bool rewrite_alter(struct rewrite *r)
 {
 	const char *sql = r->plan->statement.sql, *end = sql + r->plan->statement.sql_len;
 	const struct sql_outline head = sql_outline_head(sql, end);
+	struct partition_alter alter;
 	struct sql_token schema, table;
 
 	r->error->code = QUERY_OK;
@@ -158,5 +187,7 @@ bool rewrite_alter(struct rewrite *r)
 		return rewrite_check(r, SQLITE_INTERNAL);
 	if ((r->name = sql_token_name(&table)) == NULL)
 		return rewrite_check(r, SQLITE_NOMEM);
-	return head.verb == VERB_RENAME_TABLE ? rename_copy(r, &head.new_name) : copy_to_all(r);
+	if (head.verb == VERB_RENAME_TABLE)
+		return rename_copy(r, &head.new_name);
+	return partition_alter_parse(&alter, sql, end) != NULL && alter.is_none ? make_ordinary(r) : copy_to_all(r);
 }

@@ -69,6 +69,11 @@ bool group_is_copy(struct query_conn *c, const char *copy, const char *table, bo
 bool group_find_former(struct query_conn *c, const char *table, const char *copy, struct catalog_table *former,
 		       struct query_error *error);
 
+/* Whether a table got its kind back only after its predecessor was gone. Releases before 0.5.0 left such a table
+ * ordinary, and programs confirm that with PARTITION BY NONE, so the statement must still work for it.
+ * It does nothing while *error is set. */
+bool group_has_come_back(struct query_conn *c, const char *table, struct query_error *error);
+
 /* Extends a warning, which is empty at first, by each table that the text has partitioned by another column than
  * its id. c must see the text's effect. */
 enum query_code group_warn_of_ids(struct query_conn *c, const struct query_statement *text, struct buf *warning,

@@ -49,18 +49,24 @@ static void check_key(struct query_conn *c, const char *table, const char *key, 
 		      key, type != NULL && sql_affinity(type) >= SQL_AFFINITY_REAL, collation, table, key);
 }
 
+static bool has_rows_in_group(struct query_conn *c, const char *table, struct query_error *error)
+{
+	return schema_has(c, error,
+			  "SELECT 1 FROM _grizzly_partitions WHERE number <> (SELECT self FROM _grizzly_group) "
+			  "AND EXISTS (SELECT 1 FROM main.\"%w\")",
+			  table);
+}
+
 /* Each partition checks its own rows. */
 static void check_rows(struct query_conn *c, const char *table, bool has_key, struct query_error *error)
 {
 	char *nulls;
 
-	schema_refuse(
-	    c, error,
-	    "SELECT format('\"%%s\" has rows, and only an empty table can be partitioned or copied in a group "
-	    "of several partitions; create a new table, ALTER it, and fill it with INSERT ... SELECT', %Q) "
-	    "FROM _grizzly_partitions WHERE number <> (SELECT self FROM _grizzly_group) "
-	    "AND EXISTS (SELECT 1 FROM main.\"%w\")",
-	    table, table);
+	if (has_rows_in_group(c, table, error))
+		query_error_set(error, QUERY_FORBIDDEN,
+				"\"%s\" has rows, and only an empty table can be partitioned or copied in a group of "
+				"several partitions; create a new table, ALTER it, and fill it with INSERT ... SELECT",
+				table);
 	nulls = schema_ask(c, error,
 			   "SELECT group_concat(format('\"%%w\" IS NULL', name), ' OR ') FROM pragma_table_info(%Q) "
 			   "WHERE %d AND pk AND NOT \"notnull\" AND 'pk' IN (SELECT origin FROM pragma_index_list(%Q))",
@@ -83,6 +89,7 @@ void group_store_table(struct query_conn *c, const char *table, const char *key,
 		       key))
 		return;
 	check_rows(c, table, key != NULL, error);
+	group_note_comeback(c, table, error);
 	schema_has(
 	    c, error,
 	    "REPLACE INTO _grizzly_tables(name, kind, key) SELECT t.name, %Q, c.name FROM pragma_table_list(%Q) t "
@@ -102,13 +109,20 @@ bool group_may_autoincrement(struct query_conn *c, const char *table, struct que
 			  table);
 }
 
+/* The router empties a table that has come back, and then gives its rows to partition 1 (rewrite_alter.c). */
 static void accept_ordinary(struct query_conn *c, const char *table, struct query_error *error)
 {
 	if (!sql_table_exists(c->db, "main", FORMER_TABLES))
 		return;
+	if (group_has_come_back(c, table, error) && !has_rows_in_group(c, table, error)) {
+		schema_has(c, error, "DELETE FROM _grizzly_tables WHERE name = %Q", table);
+		if (error->code == QUERY_OK)
+			schema_renew(c, error);
+	}
 	schema_refuse(c, error,
 		      "SELECT format('\"%%s\" is %%s, and cannot become ordinary; copy its rows into a new table, "
-		      "drop it, and run this statement on the copy', name, kind) FROM _grizzly_tables WHERE name = %Q",
+		      "drop it, and run this statement on the copy', name, "
+		      "iif(key IS NULL, 'a reference table', 'partitioned')) FROM _grizzly_tables WHERE name = %Q",
 		      table);
 	schema_has(c, error, "DELETE FROM " FORMER_TABLES " WHERE name = %Q", table);
 	group_forget_copies(c, table, error);

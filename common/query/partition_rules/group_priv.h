@@ -87,6 +87,8 @@ void group_adopt_copies(struct query_conn *c, struct query_error *error);
  * Only partition 1 knows whether an ordinary table is empty. So other tables must stay as they are, because only the
  * refusal makes that partition abort if it disagrees. False: there is no such table, or an error. */
 bool group_adopt_successor(struct query_conn *c, struct query_error *error);
+/* Notes for group_has_come_back() that this table is about to enter the catalog. */
+void group_note_comeback(struct query_conn *c, const char *table, struct query_error *error);
 /* From now on, this table takes no former partitioning, neither by its name nor as a copy. */
 void group_forget_copies(struct query_conn *c, const char *table, struct query_error *error);
 /* Updates FORMER_TABLES and FORMER_COPIES for a statement on a table of the main schema that is about to run. */

@@ -118,6 +118,24 @@ bool group_adopt_successor(struct query_conn *c, struct query_error *error)
 	return has_adopted && error->code == QUERY_OK;
 }
 
+void group_note_comeback(struct query_conn *c, const char *table, struct query_error *error)
+{
+	if (has_former_copies(c))
+		schema_has(c, error,
+			   "UPDATE " FORMER_TABLES " SET is_refilled = 2 "
+			   "WHERE name IN (SELECT name FROM " FORMER_COPIES " WHERE name = %Q OR copy = %Q)",
+			   table, table);
+}
+
+bool group_has_come_back(struct query_conn *c, const char *table, struct query_error *error)
+{
+	return sql_table_exists(c->db, "main", FORMER_TABLES) &&
+	       schema_has(c, error,
+			  "SELECT 1 FROM " FORMER_TABLES " f JOIN _grizzly_tables t ON f.name = t.name "
+			  "WHERE f.name = %Q AND is_refilled = 2",
+			  table);
+}
+
 void group_forget_copies(struct query_conn *c, const char *table, struct query_error *error)
 {
 	if (has_former_copies(c))
@@ -144,7 +162,8 @@ static void track_copies(struct query_conn *c, const char *table, const char *ne
 void group_track_names(struct query_conn *c, const struct sql_outline *head, const char *table,
 		       struct query_error *error)
 {
-	static const char mark[] = "UPDATE " FORMER_TABLES " SET is_refilled = %d WHERE name = %Q";
+	static const char mark[] = "UPDATE " FORMER_TABLES " SET is_refilled = %d WHERE name = %Q AND "
+				   "NOT (is_refilled = 2 AND EXISTS (SELECT 1 FROM _grizzly_tables WHERE name = %Q))";
 	const struct counter_values counters = counters_get(&c->counters);
 	const bool leaves = head->verb >= VERB_RENAME_TABLE;
 
@@ -154,13 +173,18 @@ void group_track_names(struct query_conn *c, const struct sql_outline *head, con
 	if (leaves)
 		schema_has(c, error,
 			   "REPLACE INTO " FORMER_TABLES " SELECT name, 0 FROM _grizzly_tables WHERE name = %Q", table);
-	schema_has(c, error, mark, !leaves, table);
+	schema_has(c, error, mark, !leaves, table, table);
 	if (head->verb == VERB_RENAME_TABLE) {
 		char *name = sql_token_name(&head->new_name);
 
 		if (name == NULL)
 			query_error_set_memory(error);
-		schema_has(c, error, mark, true, name);
+		schema_has(c, error, mark, true, name, table);
+		/* A copy that entered the catalog only for this RENAME must not make its name a typical one. */
+		schema_has(c, error,
+			   "DELETE FROM " FORMER_TABLES " WHERE name = %Q AND EXISTS "
+			   "(SELECT 1 FROM " FORMER_TABLES " WHERE name = %Q AND is_refilled = 2)",
+			   table, name);
 		track_copies(c, table, name, error);
 		sqlite3_free(name);
 	} else if (leaves) {

@@ -139,6 +139,49 @@ def a_rename_that_is_undone_or_repeated_moves_each_row_once(ctx):
 
 
 @scenario(start=False, timeout_s=120)
+def a_table_that_came_back_can_be_made_ordinary(ctx):
+    """Release 0.4.0 left it ordinary, and its manual has PARTITION BY NONE after the rebuild."""
+    none = "ALTER TABLE logs PARTITION BY NONE"
+    for partitions in (1, 2):
+        g = start(ctx, partitions)
+        keys, rows = before = state(g)
+        ordinary = {table: key for table, key in keys.items() if table != "logs"}
+        for run, rebuild in ((one_by_one, copy_and_rename), (in_transaction, there_and_back)):
+            assert g.query(none).code == "FORBIDDEN"
+            for sql in rebuild("logs", "x"):
+                g.ok(sql)
+            assert g.query(none + "; SELECT json('{')").code == "SQL_ERROR"
+            g.ok("CREATE TRIGGER t AFTER DELETE ON logs BEGIN SELECT raise(ABORT, 'fired'); END")
+            if partitions > 1:
+                assert g.query(none).code == "FORBIDDEN"
+            g.ok("DROP TRIGGER t")
+            assert state(g) == before
+
+            run(g[partitions], [none, "CREATE UNIQUE INDEX u ON logs(line, id)"])
+            assert state(g, partitions) == (ordinary, rows)
+            create, *rest = copy_and_rename("logs", "new")
+            g.ok(";".join([create, "ALTER TABLE new PARTITION BY (device)", *rest]))
+
+    # The rows move without foreign key actions, and the counter stays.
+    g.ok("CREATE TABLE kinds(id INTEGER PRIMARY KEY AUTOINCREMENT); ALTER TABLE kinds COPY TO ALL PARTITIONS;"
+         "INSERT INTO kinds VALUES (1), (7); DELETE FROM kinds WHERE id = 7")
+    for sql in copy_and_rename("kinds", "x", "(id INTEGER PRIMARY KEY AUTOINCREMENT)"):
+        g.ok(sql)
+    g.ok("CREATE TABLE child(kind REFERENCES kinds ON DELETE CASCADE); INSERT INTO child VALUES (1);"
+         "INSERT INTO kinds VALUES (9); DELETE FROM kinds WHERE id = 9")
+    assert "kinds" in state(g)[0]
+
+    # Another client's write takes the locks from the idle transaction, which must not lose that row.
+    stream = open_stream(g[2]).run("BEGIN", "ALTER TABLE kinds PARTITION BY NONE")
+    g.ok("INSERT INTO kinds VALUES (2)")
+    with fails("SQLITE_BUSY"):
+        stream.run("COMMIT")
+    g.ok("ALTER TABLE kinds PARTITION BY NONE; INSERT INTO kinds DEFAULT VALUES", at=2)
+    assert g.query("SELECT id FROM kinds UNION ALL SELECT kind FROM child").rows == [[1], [2], [10], [1]]
+    assert state(g) == before
+
+
+@scenario(start=False, timeout_s=120)
 def other_tables_stay_ordinary(ctx):
     g = start(ctx)
     before = state(g)
