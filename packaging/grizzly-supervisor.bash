@@ -3,7 +3,8 @@ _grizzly_supervisor()
 {
 	local cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]} command=${COMP_WORDS[1]} i dir='' ids=''
 	local commands="run status switchover add-replica remove-replica replicas backup restore stop reload restart
-		check-config selftest events salvage scrub recover token archive --help --version"
+		check-config selftest events salvage scrub rebuild reinstate recover set-address token archive
+		--help --version"
 	COMPREPLY=()
 	if [ "$COMP_CWORD" -eq 1 ]; then
 		mapfile -t COMPREPLY < <(compgen -W "$commands" -- "$cur")
@@ -23,6 +24,9 @@ _grizzly_supervisor()
 		;;
 	restart:restart)
 		mapfile -t COMPREPLY < <(compgen -W "all supervisor node1 node2 node3 --data-dir" -- "$cur")
+		return
+		;;
+	set-address:--to)
 		return
 		;;
 	switchover:--to | backup:--node)
@@ -46,7 +50,7 @@ _grizzly_supervisor()
 	case $command in
 	run) options+=" --config --settings --replicas --http-port --name --bind --insecure --ca-file --token-file --peers --join --bootstrap --standby --restore-from --daemon" ;;
 	status) options+=" --json --watch" ;;
-	switchover) options+=" --to" ;;
+	switchover | set-address) options+=" --to" ;;
 	add-replica) options+=" --readonly" ;;
 	replicas | salvage) options+=" --json" ;;
 	backup) options+=" --to --all-partitions --settings --node --offline --force --progress" ;;
@@ -56,6 +60,8 @@ _grizzly_supervisor()
 	check-config) options+=" --config --settings" ;;
 	selftest) options+=" --seconds --replicas --json --keep" ;;
 	events) options+=" --json --last --follow" ;;
+	rebuild) options+=" node1 node2 node3" ;;
+	reinstate) options+=" node1 node2 node3 --force" ;;
 	recover) options+=" --accept-loss" ;;
 	esac
 	mapfile -t COMPREPLY < <(compgen -W "$options" -- "$cur")

@@ -134,6 +134,8 @@ static enum exit_code archive_cut_command(const struct arguments *a)
 
 #define NO_ADDRESS "an address is missing, like 127.0.0.1:8084"
 #define NO_NAME    "the token's name is missing"
+#define NO_HOST    "the host is missing: give the name or the old address by which the cluster knows it"
+#define NO_NODE    "the node is missing, like node2"
 #define NO_PART    "what to restart is missing: nodeN, all or supervisor"
 
 #define SETTINGS_HELP                                                                                                  \
@@ -179,6 +181,9 @@ static const struct command {
     {"replicas", command_replicas, NULL,
      "  replicas    show the members\n"
      "      --json          as JSON\n"},
+    {"set-address", command_set_address, NO_HOST,
+     "  set-address HOST --to IP  tell this stopped host where a host has moved; HOST is its old address or name\n"
+     "      --to IP         its new IP address\n"},
     {"backup", backup_command, NULL,
      "  backup      copy the database to a file while the cluster runs\n"
      "      --to FILE       the file; FILE.json beside it describes it\n"
@@ -243,6 +248,11 @@ static const struct command {
     {"salvage", command_salvage, NULL,
      "  salvage     list changes that only a former master had, and that are not in the database\n"
      "      --json          as JSON\n"},
+    {"rebuild", command_rebuild, NO_NODE,
+     "  rebuild nodeN    replace a replica's data from the master; its files are kept in D/nodeN.old-TIME\n"},
+    {"reinstate", command_reinstate, NO_NODE,
+     "  reinstate nodeN  in a stopped cluster: verify a node's files that were put back, and let it vote again\n"
+     "      --force         even if the files cannot be verified; this can lose acknowledged writes\n"},
     {"recover", command_recover, NULL,
      "  recover     after the loss of too many nodes, or damage to the only one: show what survives\n"
      "      --accept-loss   start again with the best surviving node's database\n"},

@@ -1,6 +1,7 @@
 /*
  * commands.h - the command line: run, status, switchover, add-replica, remove-replica, replicas, backup, restore, stop,
- * events, salvage, recover, token, check-config, reload, restart, selftest. Each returns the exit code of the program.
+ * events, salvage, rebuild, reinstate, recover, set-address, token, check-config, reload, restart, selftest. Each
+ * returns the exit code of the program.
  *
  * Messages for people go to stderr, results to stdout. Main thread.
  */
@@ -119,11 +120,14 @@ enum db_err command_read_result(const struct json *answer, struct command_result
 /* Each of these is in the file of its name. */
 enum exit_code command_check_config(const struct arguments *a);
 enum exit_code command_events(const struct arguments *a);
+enum exit_code command_rebuild(const struct arguments *a);
 enum exit_code command_recover(const struct arguments *a);
+enum exit_code command_reinstate(const struct arguments *a);
 enum exit_code command_restart(const struct arguments *a);
 enum exit_code command_salvage(const struct arguments *a);
 enum exit_code command_scrub(const struct arguments *a);
 enum exit_code command_selftest(const struct arguments *a);
+enum exit_code command_set_address(const struct arguments *a);
 enum exit_code command_stop(const struct arguments *a);
 enum exit_code command_token_add(const struct arguments *a);
 enum exit_code command_token_list(const struct arguments *a);

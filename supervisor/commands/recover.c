@@ -21,11 +21,10 @@
 #include "common/file/audit.h"
 #include "common/config/config_overrides.h"
 #include "common/base/clock.h"
-#include "common/file/owner.h"
 #include "common/file/dirs.h"
 #include "common/store/standing.h"
+#include "supervisor/commands/offline.h"
 #include "supervisor/commands/other_hosts.h"
-#include "supervisor/datadir/adopt.h"
 #include "supervisor/cluster/cluster.h"
 #include "supervisor/commands/commands.h"
 #include "supervisor/datadir/term_file.h"
@@ -37,37 +36,6 @@
  * stay below ours, and their nodes do not believe a term so far ahead, so they never elect a master that deposes ours. */
 #define HOSTS_VERSION_LEAP 1000u
 #define HOSTS_TERM_LEAP    (2 * WIRE_TERM_STEP_MAX)
-
-/* ---- nothing may run */
-
-static enum db_err check_nothing_runs(struct errmsg *em)
-{
-	struct process processes[CONFIG_NODES_MAX];
-	unsigned count = adopt_running(processes, &(struct roster){0});
-
-	for (unsigned n = 0; n < CONFIG_NODES_MAX; n++)
-		process_close(&processes[n]);
-	if (count > 0)
-		return errmsg_set(em, DB_BUSY,
-				  "%u nodes run without a supervisor: stop them first, with grizzly-supervisor stop",
-				  count);
-	return DB_OK;
-}
-
-static enum db_err lock(int *lock_fd, const char *data_dir, struct errmsg *em)
-{
-	pid_t holder;
-	enum db_err err = datadir_prepare(em);
-
-	if (err == DB_OK)
-		err = datadir_lock(lock_fd, &holder, em);
-	if (err == DB_BUSY)
-		errmsg_set(em, DB_BUSY,
-			   "the supervisor runs (pid %d): nodes that are only slow may still come back. When they will "
-			   "not, stop it first: grizzly-supervisor stop --data-dir %s",
-			   (int)holder, data_dir);
-	return err == DB_OK ? check_nothing_runs(em) : err;
-}
 
 /* ---- carrying it out */
 
@@ -273,9 +241,9 @@ enum exit_code command_recover(const struct arguments *a)
 	if (err == DB_OK)
 		err = config_load(&config, DATADIR_CONFIG, &em);
 	if (err == DB_OK)
-		err = owner_act(DATADIR_ROSTER, &em);
-	if (err == DB_OK)
-		err = lock(&lock_fd, a->data_dir, &em);
+		err = offline_lock(&lock_fd, a->data_dir,
+				   "nodes that are only slow may still come back. When they will not, stop it first",
+				   &em);
 	if (err == DB_OK)
 		err = survey_take(s, &config, &em);
 	if (err == DB_OK) {

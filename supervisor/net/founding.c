@@ -108,8 +108,8 @@ static enum db_err check_address(const struct members *m, const struct cluster_c
 			    em, err,
 			    "the cluster knows node%u on host %s with \"http_port\" %u, but \"bind\" is %s. Change "
 			    "them back, or, if this host has moved, start it once with --name %s. If several hosts "
-			    "have moved, they also need each other's new addresses: see \"Changing addresses\" in "
-			    "hosts.md",
+			    "have moved, they also need each other's new addresses from grizzly-supervisor "
+			    "set-address: see \"Changing addresses\" in host-addresses.md",
 			    members_number(m, n), e->host, e->endpoint_port, host, e->host);
 		return errmsg_set(em, err,
 				  "the cluster knows node%u on host %.100s with \"http_port\" %u, but \"%s\" is %.100s "

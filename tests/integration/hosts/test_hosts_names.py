@@ -152,6 +152,31 @@ def a_request_that_is_forwarded_to_another_cluster_is_sent_again(ctx):
 
 
 @scenario(start=False)
+def set_address_checks_the_host_and_the_address(ctx):
+    hosts = Hosts(ctx, 2)
+    first, second = hosts
+    hosts.start()
+    new = network.address(12)
+    fails(first.command("set-address", second.address, "--to", new), 1, "the supervisor runs", "stop --data-dir")
+    first.power_off()
+    fails(first.command("set-address", "--to", new), 2, "the host is missing")
+    fails(first.command("set-address", second.address), 2, "--to is missing")
+    for bad in ("db-2", "10.1.0", new + ":8080", "0.0.0.0", "127.0.0.1", "224.0.0.1", "255.255.255.255", "0::0",
+                "ff02::1", "1" * 300):
+        fails(first.command("set-address", second.address, "--to", bad), 2, "--to takes the IP address")
+    for bad in (new, "../token", "node2", "a" * 300):
+        fails(first.command("set-address", bad, "--to", new), 2, "is not a host", first.address + ", " + second.address)
+    fails(ctx.cluster().command("set-address", second.address, "--to", new), 2, "multi-host")
+    assert book_of(first) == {}
+
+    succeeds(first.command("set-address", second.address, "--to", first.address), "warning: host " + first.address)
+    succeeds(first.command("set-address", second.address, "--to", "[FD00:0::2]"))
+    assert book_of(first) == {second.address: "fd00::2"}
+    succeeds(first.command("set-address", second.address, "--to", second.address))
+    assert book_of(first) == {}
+
+
+@scenario(start=False)
 def a_cluster_of_ip_addresses_moves_and_gets_names(ctx):
     hosts = Hosts(ctx, 4, names=[None, None, None, "db-4"])
     first, second, third, named = hosts
@@ -176,11 +201,16 @@ def a_cluster_of_ip_addresses_moves_and_gets_names(ctx):
             text = file.read()
         with open(path, "w") as file:
             file.write(text.replace('"%s"' % old, '"%s"' % host.address))
-        fails(host.command("run"), 2, "--name " + old, "Changing addresses")
+        fails(host.command("run"), 2, "--name " + old, "set-address", "Changing addresses")
         fails(host.command("run", "--name", "db-1"), 2, "cannot be renamed")
-        os.mkdir(os.path.join(host.data_dir, "addresses"))
-        for other, address in new.items():
-            os.symlink(address, os.path.join(host.data_dir, "addresses", other))
+        if host is third:  # scripts for earlier releases make the links themselves
+            os.mkdir(os.path.join(host.data_dir, "addresses"))
+            for other, address in new.items():
+                os.symlink(address, os.path.join(host.data_dir, "addresses", other))
+        else:
+            for other, address in new.items():
+                succeeds(host.command("set-address", other, "--to", address), "host %s is at %s" % (other, address))
+        assert book_of(host) == new
         host.name = old
         host.start_supervisor()
     rows.add(third)

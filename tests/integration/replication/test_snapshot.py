@@ -281,7 +281,7 @@ def damaged_voter_does_not_count(ctx):
     shutil.rmtree(directory)
     shutil.move(os.path.join(ctx.directory, "away"), directory)
     with open(os.path.join(c.data_dir, master + ".state"), "w") as f:
-        f.write("whole\n")  # as docs/recovery-data.md says for files that were brought back
+        f.write("whole\n")  # what `reinstate` writes; scripts for earlier releases do it themselves
     c.start(all_up=False)
     wait_whole(c)
     for node in (master, holder, absent):

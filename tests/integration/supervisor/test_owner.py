@@ -69,6 +69,7 @@ def what_root_commands_leave_is_the_owners(ctx):
     must(c.command("backup", "--to", backup))
     must(c.command("backup", "--to", kept))
     assert os.stat(kept).st_uid == 0
+    c.wait(lambda: c.command("rebuild", c.replicas()[0]).returncode == 0, 60, "a rebuild")
     assert others(c) == []
     must(as_user(c, "stop"))
     must(c.command("backup", "--offline", "--force", "--to", backup))
