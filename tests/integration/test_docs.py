@@ -191,6 +191,20 @@ def every_page_is_in_the_index_and_is_installed(ctx):
 
 
 @scenario(start=False, no_asan="runs none of our programs")
+def installed_pages_link_only_to_installed_files(ctx):
+    c = ctx.cluster()  # never started
+    lists = (read_document(c, "Makefile.am") + read_document(c, "docs/sources.am")).replace("\\\n", " ")
+    installed = set(" ".join(re.findall(r"^\w*doc_DATA \+?=(.*)", lists, re.M)).split())
+    assert {"README.md", "docs/README.md"} < installed, installed
+    missing = []
+    for page in sorted(name for name in installed if name.endswith(".md")):
+        for target in re.findall(r"\]\(([^)#\s]+)", FENCE.sub("", read_document(c, page))):
+            if os.path.normpath(os.path.join(os.path.dirname(page), target)) not in installed:
+                missing.append("%s: %s" % (page, target))
+    assert not missing, missing
+
+
+@scenario(start=False, no_asan="runs none of our programs")
 def pages_named_in_the_sources_exist(ctx):
     """A comment names a page, and sometimes one of its headings: page, comma, heading in quotes."""
     c, named, missing = ctx.cluster(), 0, []

@@ -142,6 +142,17 @@ leftovers() {
 	grep grizzly "$root/etc/passwd" "$root/etc/group" || true
 }
 
+# Prints the pages of the manual that are not installed, and the links of installed pages that lead nowhere.
+manual_faults() {
+	local docs=$root/usr/share/doc/grizzly page target
+	(cd "$top_dir" && find README.md docs -name '*.md') | while read -r page; do
+		[ -f "$docs/$page" ] || say "$page is missing"
+	done
+	(cd "$docs" && grep -roE --include='*.md' '\]\([^)# ]+' .) | while IFS=: read -r page target; do
+		[ -f "$docs/${page%/*}/${target#']('}" ] || say "$page links to ${target#']('}"
+	done
+}
+
 say "building two packages"
 first=$("$top_dir/scripts/build-deb.sh" --out "$work/1" --revision 1 | tail -n 1)
 second=$("$top_dir/scripts/build-deb.sh" --out "$work/2" --revision 2 | tail -n 1)
@@ -153,6 +164,8 @@ expect "programs run" "$(in_root grizzly-supervisor --version)" "grizzly-supervi
 expect "has a user" "$(in_root id grizzly)" "(grizzly)"
 expect "the data directory is private" "$(in_root stat -c '%a %U' /var/lib/grizzly)" "700 grizzly"
 expect "manual pages" "$(find "$root/usr/share/man" -name 'grizzly*' | wc -l)" "6"
+[ -z "$(manual_faults)" ] || die "the installed manual is incomplete: $(manual_faults)"
+say "ok   the manual is complete, and its links resolve"
 expect "the sink's program runs" "$(in_root grizzly-sink --version)" "grizzly-sink"
 expect "make-certs.sh runs" "$(in_root /usr/share/grizzly/scripts/make-certs.sh --help)" "Usage"
 expect "the service file is clean" "$(in_root systemd-analyze verify --man=no grizzly.service 2>&1 | grep -i grizzly ||
@@ -163,6 +176,8 @@ expect "writes" "$(query '{"statements":[{"sql":"CREATE TABLE t(a)"},{"sql":"INS
 expect "logs where logs belong" "$(ls "$root/var/log/grizzly")" "node1.log"
 expect "check-config" "$(as_grizzly grizzly-supervisor check-config --data-dir /var/lib/grizzly)" "\"http_port\": $port"
 expect "the shell finds the service" "$(in_root grizzly 'SELECT 6 * 7')" "42"
+expect "time zones" \
+	"$(in_root grizzly "SELECT django_datetime_cast_time('2026-07-01 12:30:00', 'Europe/Paris', 'UTC')")" "14:30"
 expect "logrotate" "$(in_root sh -c 'command -v logrotate >/dev/null || apt-get install -y -qq logrotate >/dev/null 2>&1;
 	logrotate --force /etc/logrotate.d/grizzly && ls /var/log/grizzly')" "node1.log.1"
 
