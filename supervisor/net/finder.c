@@ -118,6 +118,12 @@ void finder_announce(struct finder *f, const char *host, const char *ip)
 	f->changed(f->arg, host);
 }
 
+void finder_relay(struct finder *f, const char *host, const char *ip)
+{
+	if (ip != NULL && bind_is_address(ip))
+		snprintf(get_host(f, host)->relayed, INET6_ADDRSTRLEN, "%s", ip);
+}
+
 static void add_candidate(struct finder_candidates *c, const char *ip)
 {
 	unsigned i = 0;
@@ -138,6 +144,7 @@ void finder_get(struct finder *f, const char *host, bool is_lost, struct finder_
 	if (address_book_get(last, host))
 		add_candidate(out, last);
 	add_candidate(out, h->announced);
+	add_candidate(out, h->relayed);
 	if (!members_host_is_name(host)) {
 		add_candidate(out, host);
 		return;

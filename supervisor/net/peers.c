@@ -85,6 +85,27 @@ static void tell_members(const struct peers *ps, const struct json *message)
 		ps->env->tell(ps->env, &(struct cluster_event){.type = CLUSTER_AGREED, .u.agreed = &agreed});
 }
 
+/* After all hosts have moved, DNS may lead two of them to a third long before it leads them to each other. The cluster
+ * would serve, but not survive the loss of that third host. So each report says where its sender reaches the others. */
+static struct json *own_addresses(const struct peers *ps)
+{
+	struct json *addresses = json_new_object();
+
+	for (const struct peer *p = ps->items; p < ps->items + MEMBERS_MAX; p++)
+		if (p->report != NULL && p->ip[0] != '\0')
+			json_add_string(addresses, p->at.host, p->ip);
+	return addresses;
+}
+
+static void take_addresses(struct peers *ps, const struct json *report)
+{
+	const struct json *addresses = json_get(report, "addresses");
+
+	for (const struct peer *p = ps->items; p < ps->items + MEMBERS_MAX; p++)
+		if (p->link != NULL && p->report == NULL)
+			finder_relay(&ps->links.finder, p->at.host, json_get_string(addresses, p->at.host));
+}
+
 static bool has_forgetful_node(const struct peers *ps)
 {
 	for (unsigned n = 0; n < CLUSTER_NODES_MAX; n++)
@@ -109,6 +130,7 @@ static struct json *own_report(const struct peers *ps, const struct json *reques
 	json_add(report, "settings", config_agreed(&ps->env->config));
 	json_add(report, "floors", own_floors(ps));
 	add_members(report, ps, request);
+	json_add(report, "addresses", own_addresses(ps));
 	json_add_bool(report, "forgot", has_forgetful_node(ps));
 	json_add(report, "nodes", ps->options.own_nodes(ps->env, clock_mono_ms()));
 	return report;
@@ -236,6 +258,7 @@ static void take_report(struct peer *p, const struct json *report)
 	p->clock_offset_ms = clock_offset_ms(p->asked_wall_ms, json_get_int(report, "time_ms"), wall_ms());
 	config_compare_agreed(&p->owner->env->config, json_get(report, "settings"), p->differences,
 			      sizeof(p->differences));
+	take_addresses(p->owner, report);
 	tell_members(p->owner, report);
 	if (p->differences[0] == '\0' && there != 0)
 		tell_floors(p->owner, report, (unsigned)__builtin_ctz(there));

@@ -104,6 +104,25 @@ def hosts_keep_their_nodes_at_other_addresses(ctx):
 
 
 @scenario(start=False)
+def one_current_dns_record_connects_all_hosts(ctx):
+    hosts = Hosts(ctx, tls=True, names=True).start()
+    first, second, third = hosts
+    rows = Rows(hosts)
+    stale = {host.name: host.address for host in hosts}
+    for host, place in zip(hosts, [11, 12, 13]):
+        host.move(place)
+    hosts.set_dns({**stale, first.name: first.address})
+    for host in hosts:
+        host.power_on()
+    hosts.wait(lambda: book_of(second)[third.name] == third.address and book_of(third)[second.name] == second.address,
+               30, "the hosts with stale records to find each other")
+    rows.add(second)
+    rows.check()
+    first.power_off()
+    rows.add(third)
+
+
+@scenario(start=False)
 def hosts_with_only_ipv6_serve_and_stop_while_dns_hangs(ctx):
     hosts = Hosts(ctx, names=True, ipv6=True).start()
     first, second, third = hosts
