@@ -311,3 +311,11 @@ def atomic_survives_the_master_or_says_that_it_is_lost(c):
 def a_commit_without_a_response_has_an_unknown_outcome(c):
     manage(c, "migrate", "shop")
     check(c, "reports_an_unknown_outcome", **databases({"OPTIONS": {"timeout": 3 * c.ctx.slow}}))
+
+
+@scenario(replicas=0, no_asan="sends no request")
+def an_old_django_is_refused_by_its_version(c):
+    program = ("import django; django.VERSION, django.__version__ = (3, 2, 25, 'final', 0), '3.2.25'; "
+               "import grizzlydb.django.base")
+    done = run_python(c, "-B", "-c", program, check=False)
+    assert done.stderr.endswith("needs Django 4.2 or later, but this is Django 3.2.25.\n"), done

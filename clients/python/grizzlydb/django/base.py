@@ -12,6 +12,7 @@ import sys
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+import django
 from django.core.exceptions import ImproperlyConfigured
 from django.db.backends.sqlite3 import base
 from django.db.backends.sqlite3 import features as sqlite_features
@@ -26,6 +27,9 @@ from .errors import DatabaseErrorWrapper
 from .features import OLDEST_SERVER_SQLITE, DatabaseFeatures
 from .operations import DatabaseOperations
 from .schema import DatabaseSchemaEditor
+
+if django.VERSION < (4, 2):
+    raise ImproperlyConfigured(f"grizzlydb.django needs Django 4.2 or later, but this is Django {django.__version__}.")
 
 _DETECT_TYPES = sqlite3.PARSE_DECLTYPES | sqlite3.PARSE_COLNAMES
 
