@@ -134,7 +134,8 @@ class Transport:
             date = email.utils.parsedate_to_datetime(self._response.date if self._response else "")
         except (ValueError, OverflowError):
             return  # A proxy has sent no valid date, so the own clock must do.
-        offset_s = date.timestamp() + 1 - time.time()  # The header is rounded down, and a key must not be too old.
+        # A key must not be too old. The header is rounded down, and its clock can lag by a few milliseconds.
+        offset_s = date.timestamp() + 1.1 - time.time()
         self.hosts.clock_offset_s = offset_s if abs(offset_s) > tolerance_s else 0.0
 
     def _refused(self, reason: str) -> Failure:
