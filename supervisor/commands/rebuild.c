@@ -30,7 +30,7 @@
 #define END_MS       60000u /* for the node's process to end */
 #define RESTARTS_MAX 6      /* a rebuild needs two; more mean that the node does not start */
 
-/* What is known before the rebuild. */
+/* The command reads these facts about the node and the cluster before it changes anything. */
 struct rebuild {
 	const char *id;
 	unsigned number;
