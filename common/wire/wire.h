@@ -28,7 +28,7 @@
 #define WIRE_MAGIC   0x314d7a47u /* "GzM1" read little-endian */
 #define WIRE_VERSION 3u          /* bump when a body changes; peers of another version are refused by name */
 #ifndef WIRE_MINOR               /* a test builds a successor */
-#define WIRE_MINOR 9u            /* bump when fields are added as said above */
+#define WIRE_MINOR 10u           /* bump when fields are added as said above */
 #endif
 /* Minor version 1 added wire_node_status.version; 2 added wire_node_status.catch_up, wire_snapshot_begin.stale_pages,
  * and: */
@@ -49,6 +49,7 @@
 #ifndef WIRE_MINOR_FUNCTIONS     /* a test raises it in the successor */
 #define WIRE_MINOR_FUNCTIONS 9u  /* no new field: the node has the SQL functions of django_functions.h */
 #endif
+#define WIRE_MINOR_PLANNER 10u /* no new field: the node turns off the faulty optimizations of SQLite */
 #define WIRE_NAME_MAX     64 /* node ids and "host:port" addresses, NUL included */
 #define WIRE_REASON_MAX   256
 #define WIRE_TERMS_MAX    1024              /* newest entries of a term history that travel */
