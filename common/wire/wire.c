@@ -480,7 +480,7 @@ static void code_body(struct codec *c, struct wire_msg *msg)
 	assert(is_known(msg->head.type));
 	if (types[msg->head.type].code != NULL)
 		types[msg->head.type].code(c, msg);
-#if WIRE_MINOR > 9 /* A test builds this successor, which adds a field to each body that may get one. */
+#if WIRE_MINOR > 10 /* A test builds this successor, which adds a field to each body that may get one. */
 	if (c->minor > 9 && (c->out != NULL ? c->tail == NULL : c->in.left > 0)) {
 		uint64_t added = WIRE_MINOR;
 
