@@ -40,7 +40,7 @@ bool remote_fill_split(const struct federated_text *text, const char *sql, struc
 	struct sql_token t;
 
 	if (!sql_outline_write(&o, sql + s->start, s->end - s->start) || o.verb != VERB_INSERT ||
-	    !clause_is_empty(o.with) || !sql_begins_select(o.source))
+	    !clause_is_empty(o.with) || o.has_ignored_with || !sql_begins_select(o.source))
 		return false;
 	*parts = (struct remote_fill_parts){s->start, (size_t)(o.source.p - sql), (size_t)(o.upsert.p - sql), s->end};
 	for (struct sql_lexer tail = {o.upsert.p, sql + s->end}; sql_token_next(&tail, &t);)

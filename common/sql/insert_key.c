@@ -111,10 +111,11 @@ size_t insert_key_put(struct buf *out, const struct sql_outline *f, const struct
 	} else if (!clause_is_empty(rest)) {
 		put_select(out, f->source, put_columns(out, f, key), key);
 	} else {
-		if (key->position < 0)
+		if (key->position < 0) {
 			put_columns(out, f, key);
-		else
-			copy_until(out, &at, f->source.p);
+			at = f->has_ignored_with ? sql_outline_head(f->head.p, f->source.end).source.p : f->source.p;
+		}
+		copy_until(out, &at, f->source.p);
 		put_rows(out, f->source, key);
 	}
 	at = f->source.end;

@@ -129,6 +129,21 @@ bool sql_take_row(struct sql_lexer *source, struct sql_lexer *row)
 	return (sql_take_mark(source, ',') || sql_take_keyword(source, "VALUES")) && sql_take_inside(source, row);
 }
 
+bool sql_inserts_one_row(struct sql_lexer rest)
+{
+	struct sql_token t;
+	ptrdiff_t depth = 0;
+
+	if (!sql_take_keyword(&rest, "VALUES"))
+		return false;
+	do { /* sql_take_parentheses() would read the later statements too if a parenthesis is missing. */
+		t = sql_token_take(&rest);
+		depth += sql_token_is_mark(&t, '(') - sql_token_is_mark(&t, ')');
+	} while (depth > 0 && t.kind != SQL_TOKEN_END && !sql_token_is_mark(&t, ';'));
+	t = sql_token_take(&rest);
+	return !sql_token_is_mark(&t, ',') && sql_clause_at(NULL, &t, rest.end) != CLAUSE_COMPOUND;
+}
+
 struct sql_lexer sql_take_assigned(struct sql_lexer *assignment)
 {
 	struct sql_lexer columns = *assignment;
@@ -287,6 +302,17 @@ struct sql_outline sql_outline_head(const char *sql, const char *end)
 	return o;
 }
 
+static bool take_ignored_with(struct sql_lexer *source)
+{
+	struct sql_lexer rest = *source;
+
+	sql_take_with(&rest);
+	if (!sql_inserts_one_row(rest))
+		return false;
+	*source = rest;
+	return true;
+}
+
 bool sql_outline_write(struct sql_outline *o, const char *sql, size_t len)
 {
 	struct sql_lexer l;
@@ -294,6 +320,7 @@ bool sql_outline_write(struct sql_outline *o, const char *sql, size_t len)
 	*o = sql_outline_head(sql, sql + len);
 	l = o->source;
 	if (o->verb == VERB_INSERT) {
+		o->has_ignored_with = o->selects && take_ignored_with(&l);
 		sql_take_keyword(&l, "DEFAULT VALUES");
 		o->source = sql_take_until(&l, STOP_AT(CLAUSE_UPSERT) | STOP_AT(CLAUSE_RETURNING));
 		o->upsert = sql_take_until(&l, STOP_AT(CLAUSE_RETURNING));

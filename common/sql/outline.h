@@ -64,6 +64,8 @@ bool sql_take_item(struct sql_lexer *list, struct sql_lexer *item);
 /* Takes the next row of `VALUES (…), (…)`, and sets *row to the list of its values. False: no row follows; *source is
  * then empty unless it is more than a list of rows. */
 bool sql_take_row(struct sql_lexer *source, struct sql_lexer *row);
+/* Whether the rest of an INSERT is VALUES with one row. SQLite ignores a WITH that stands directly before that. */
+bool sql_inserts_one_row(struct sql_lexer rest);
 /* Takes `column =` or `(column, …) =` from an item of SET, and returns the list of the columns. */
 struct sql_lexer sql_take_assigned(struct sql_lexer *assignment);
 /* The text of a CREATE TABLE from its first column on, for sql_take_item(). */
@@ -105,6 +107,7 @@ struct sql_outline {
 	struct sql_token name, alias; /* of the object; the alias is the name if the statement has none */
 	struct sql_token new_name;    /* of VERB_RENAME_TABLE */
 	bool if_not_exists;           /* it is a CREATE … IF NOT EXISTS, and not of a temporary object */
+	bool has_ignored_with;        /* before `source`; see sql_inserts_one_row(). It may have parameters */
 	bool selects;                 /* it is an INSERT … SELECT or a CREATE TABLE … AS */
 
 	/* In the order of the text. A span is empty if the statement lacks it. */

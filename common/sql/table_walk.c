@@ -9,6 +9,28 @@ static void add_cte(struct table_walk *w)
 		w->ctes[w->cte_count++] = cte;
 }
 
+/* A WITH after the target of an INSERT belongs only to its SELECT. */
+static bool is_outside_select(const struct table_walk *w, enum sql_clause next)
+{
+	if (!w->has_target || w->outer.len > 0)
+		return false;
+	if (next == CLAUSE_VALUES && w->clause == CLAUSE_WITH)
+		return sql_inserts_one_row((struct sql_lexer){w->token.start, w->lexer.end});
+	return next == CLAUSE_UPSERT || next == CLAUSE_RETURNING;
+}
+
+static void update_scopes(struct table_walk *w, enum sql_clause next)
+{
+	if (is_outside_select(w, next))
+		w->cte_count = w->leading_ctes;
+	for (size_t i = w->cte_count; i > w->leading_ctes && w->ctes[i - 1].depth == w->outer.len; i--) {
+		struct sql_cte *cte = &w->ctes[i - 1];
+
+		cte->is_of_compound |= next == CLAUSE_COMPOUND;
+		cte->may_be_hidden = cte->is_of_compound && next == CLAUSE_LIMIT;
+	}
+}
+
 /* Each of the next three functions handles a token that is no table, and returns the use of a table after it. */
 
 static enum table_use after_mark(struct table_walk *w, char mark)
@@ -22,8 +44,8 @@ static enum table_use after_mark(struct table_walk *w, char mark)
 			w->cte_count--;
 	} else if (mark == ';') {
 		w->clause = CLAUSE_NONE;
-		w->outer.len = w->cte_count = 0;
-		w->in_trigger_head = false;
+		w->outer.len = w->cte_count = w->leading_ctes = 0;
+		w->in_trigger_head = w->has_target = false;
 	} else if (mark == ',' && w->clause == CLAUSE_WITH) {
 		add_cte(w);
 	}
@@ -32,6 +54,7 @@ static enum table_use after_mark(struct table_walk *w, char mark)
 
 static enum table_use after_clause(struct table_walk *w, enum sql_clause clause)
 {
+	update_scopes(w, clause);
 	w->clause = clause;
 	if (clause == CLAUSE_FROM)
 		return sql_token_is_word(&w->before, "DELETE") ? USE_WRITE : USE_FROM;
@@ -39,8 +62,6 @@ static enum table_use after_clause(struct table_walk *w, enum sql_clause clause)
 		sql_take_keyword(&w->lexer, "RECURSIVE");
 		add_cte(w);
 	}
-	for (size_t i = w->cte_count; clause == CLAUSE_LIMIT && i > 0 && w->ctes[i - 1].depth == w->outer.len; i--)
-		w->ctes[i - 1].may_be_hidden = true;
 	return USE_NONE;
 }
 
@@ -79,6 +100,10 @@ bool table_walk_step(struct table_walk *w)
 		w->use = w->expected;
 		w->expected = USE_NONE;
 	}
+	if (w->use == USE_WRITE && w->outer.len == 0) {
+		w->has_target = true;
+		w->leading_ctes = w->cte_count;
+	}
 	return t->kind != SQL_TOKEN_END;
 }
 
@@ -90,16 +115,14 @@ const struct sql_cte *table_walk_cte(const struct table_walk *w)
 		return NULL;
 	for (size_t i = w->cte_count; i > 0; i--)
 		if (sql_token_same_name(&w->ctes[i - 1].name, &w->token))
-			return &w->ctes[i - 1];
+			return w->ctes[i - 1].may_be_hidden ? NULL : &w->ctes[i - 1];
 	return NULL;
 }
 
 bool table_walk_next(struct table_walk *w, unsigned uses, struct sql_token *name)
 {
 	while (table_walk_step(w)) {
-		const struct sql_cte *cte;
-
-		if ((w->use & uses) == 0 || ((cte = table_walk_cte(w)) != NULL && !cte->may_be_hidden))
+		if ((w->use & uses) == 0 || table_walk_cte(w) != NULL)
 			continue;
 		*name = sql_take_mark(&w->lexer, '.') ? sql_token_take(&w->lexer) : w->token;
 		if (sql_token_is_name(name))

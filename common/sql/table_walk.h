@@ -25,7 +25,8 @@ enum table_use {
 
 struct sql_cte {
 	struct sql_token name;
-	unsigned depth;     /* of its WITH */
+	unsigned depth; /* of its WITH */
+	bool is_of_compound;
 	bool may_be_hidden; /* in some compound SELECTs, SQLite does not look for it in the LIMIT clause */
 };
 
@@ -38,13 +39,15 @@ struct table_walk {
 	enum sql_clause clause;
 	bool in_trigger_head; /* between CREATE TRIGGER and ON */
 	struct buf outer;     /* the clause outside each open parenthesis, so its length is the depth */
+	bool has_target;      /* the statement has named the table that it writes */
+	size_t leading_ctes;  /* those before the target, which all clauses see */
 	size_t cte_count;
 	struct sql_cte ctes[TABLE_WALK_CTES_MAX]; /* those in scope */
 };
 
 /* Moves to the next token. Returns false at the end of the text. */
 bool table_walk_step(struct table_walk *w);
-/* The CTE that the current token names, or NULL. */
+/* The CTE that the current token surely names, or NULL. */
 const struct sql_cte *table_walk_cte(const struct table_walk *w);
 /* Moves to the next local table that has one of the uses. *name lacks the schema. False: the text has ended. */
 bool table_walk_next(struct table_walk *w, unsigned uses, struct sql_token *name);

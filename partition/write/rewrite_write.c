@@ -277,15 +277,34 @@ bool selection_read(struct selection *s, struct rewrite *r, struct draft *select
 	return outcome == QUERY_ANSWERED && find_rows(s, r);
 }
 
+/* Whether the statement's WITH cannot stand directly before its SELECT. A compound that is ordered with COLLATE does
+ * not see its own WITH in its LIMIT. */
+static bool needs_subquery(struct sql_lexer source)
+{
+	struct sql_lexer order;
+
+	if (sql_comes_next(source, "WITH"))
+		return true;
+	sql_take_until(&source, STOP_AT(CLAUSE_COMPOUND));
+	sql_take_until(&source, STOP_AT(CLAUSE_ORDER));
+	order = sql_take_until(&source, STOP_AT(CLAUSE_LIMIT));
+	return sql_has_token(order.p, order.end, "COLLATE") && may_read_table(source);
+}
+
 /* The text stays as it is, because a long VALUES may repeat a parameter more often than SQLite allows parameters. */
 bool selection_read_source(struct rewrite *r)
 {
 	const struct sql_outline *f = &r->form;
-	bool nests = !clause_is_empty(f->with) && sql_comes_next(f->source, "WITH");
+	bool nests = !clause_is_empty(f->with) && needs_subquery(f->source);
 	const struct variable *v = (const struct variable *)r->variables.data;
 	struct draft select = {0};
 	size_t count = 0;
 
+	if (f->has_ignored_with) { /* Without its parameters, the later ones have other numbers. */
+		draft_put(&select, r, f->with);
+		draft_put(&select, r, f->source);
+		return selection_read(&r->selected, r, &select);
+	}
 	for (size_t i = 0; i < r->variables.len / sizeof(*v) && v[i].start < f->source.end; i++)
 		count = MAX(count, v[i].index);
 	buf_put(&select.params, r->plan->statement.params, count * sizeof(struct query_param));

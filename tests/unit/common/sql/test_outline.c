@@ -83,6 +83,69 @@ UNIT_TEST(every_keyword_is_a_name_where_sqlite_takes_it_for_one)
 	buf_fini(&found);
 }
 
+#define WITH_S "WITH s(n) AS (SELECT 1) "
+#define READ_S "(SELECT max(n) FROM s)"
+
+/* The database has no table s, so SQLite's error shows that it has not taken the name for the CTE. */
+static void check_scope(sqlite3 *db, const char *sql)
+{
+	struct table_walk w = {.lexer = lexer_of(sql)};
+	const bool is_table = sqlite3_exec(db, sql, NULL, NULL, NULL) != SQLITE_OK;
+	bool found = false;
+
+	if (is_table && strstr(sqlite3_errmsg(db), "no such table") == NULL)
+		UNIT_STR_EQ(sqlite3_errmsg(db), sql);
+	for (struct sql_token t; table_walk_next(&w, USE_READ, &t);)
+		found |= sql_token_is_named(&t, "s");
+	if (is_table || strstr(sql, "COLLATE") == NULL) /* Such a LIMIT sees the CTE only in views and triggers. */
+		UNIT_STR_EQ(found ? sql : "a CTE", is_table ? sql : "a CTE");
+	buf_fini(&w.outer);
+}
+
+UNIT_TEST(a_name_is_a_cte_where_sqlite_takes_it_for_one)
+{
+	static const char *const selects[] = {
+	    "VALUES (" READ_S ")",
+	    "VALUES (1 IN s), (2)",
+	    "VALUES (" READ_S ") UNION ALL VALUES (2)",
+	    "SELECT 1 UNION VALUES (" READ_S ")",
+	    "SELECT n FROM s WHERE 1 IN (VALUES (" READ_S "))",
+	    "SELECT n FROM t ORDER BY " READ_S " LIMIT " READ_S,
+	    "SELECT n FROM t UNION SELECT 9 ORDER BY 1 COLLATE NOCASE LIMIT " READ_S,
+	    "SELECT sum(n) OVER w FROM t WINDOW w AS (ORDER BY " READ_S ")",
+	    "SELECT value FROM json_each(" READ_S ") JOIN t ON n IN s WHERE 1",
+	};
+	static const char *const statements[] = {
+	    WITH_S "$",
+	    "SELECT * FROM (" WITH_S "$)",
+	    "SELECT 1 IN (" WITH_S "$), " READ_S,
+	    "INSERT INTO t " WITH_S "$",
+	    "REPLACE INTO main.t AS x(n) " WITH_S "$ RETURNING n; SELECT 1",
+	    "INSERT INTO t " WITH_S "$ RETURNING " READ_S,
+	    "INSERT INTO t " WITH_S "$ ON CONFLICT DO UPDATE SET n = " READ_S,
+	    WITH_S "INSERT INTO t $ ON CONFLICT DO UPDATE SET n = " READ_S " RETURNING " READ_S,
+	    WITH_S "INSERT INTO t WITH other AS (SELECT 1) $",
+	    WITH_S "UPDATE t SET n = ($) RETURNING " READ_S,
+	    "DELETE FROM t WHERE n IN (" WITH_S "$)",
+	    "CREATE TABLE u AS " WITH_S "$",
+	    "CREATE VIEW v AS " WITH_S "$; SELECT * FROM v",
+	    "CREATE TRIGGER g DELETE ON t BEGIN INSERT INTO t " WITH_S "$; END; DELETE FROM t",
+	};
+	struct buf text = {0};
+
+	for (size_t i = 0; i < sizeof(statements) / sizeof(statements[0]); i++) {
+		for (size_t j = 0; j < sizeof(selects) / sizeof(selects[0]); j++) {
+			sqlite3 *db;
+
+			UNIT_EQ(sqlite3_open(":memory:", &db), SQLITE_OK);
+			UNIT_EQ(sqlite3_exec(db, "CREATE TABLE t(n UNIQUE)", NULL, NULL, NULL), SQLITE_OK);
+			check_scope(db, fill(&text, statements[i], selects[j], (int)strlen(selects[j])));
+			sqlite3_close(db);
+		}
+	}
+	buf_fini(&text);
+}
+
 UNIT_TEST(only_the_words_before_join_give_its_type)
 {
 	struct sql_lexer l =

@@ -224,7 +224,7 @@ UNIT_TEST(every_name_of_a_table_is_found)
 	     "main.a; "
 	     "SELECT * FROM x",
 	     "a x "},
-	    {"SELECT * FROM (WITH a AS (SELECT 1), b AS (SELECT 1 IN a) SELECT * FROM b LIMIT 1 IN b), a", "b a "},
+	    {"SELECT * FROM (WITH a AS (SELECT 1), b AS (SELECT 1 IN a) SELECT * FROM b LIMIT 1 IN b), a", "a "},
 	    {"SELECT with IN (x), a AS b FROM with, a, f(x) AS y", "with a f "},
 	    {")) FROM a.", ""},
 	};

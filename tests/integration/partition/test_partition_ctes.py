@@ -1,0 +1,62 @@
+"""Statements that Grizzly rewrites take a name for a CTE only where SQLite does."""
+import itertools
+
+from support.group import Group
+from support.harness import scenario
+from support.hrana import execute, open_stream
+
+WITH, COUNT = "WITH s AS (SELECT ?) ", "(SELECT count(*) FROM s)"
+FILL = "INSERT INTO s SELECT value FROM generate_series(1, 20)"
+COMPOUND = "SELECT ? UNION SELECT 200 ORDER BY 1 COLLATE NOCASE LIMIT " + COUNT
+# With the parameters 0 and 100, SQLite stores these values.
+INSERTS = {
+    "INSERT INTO {}(n) " + WITH + "VALUES (? + %s)" % COUNT: [120],
+    "INSERT INTO {}(n) " + WITH + "VALUES (?)": [100],
+    "INSERT INTO {}(id, n) " + WITH + "VALUES (NULL, ? + (7 IN s)) RETURNING n": [101],
+    "INSERT INTO {}(n) " + WITH + "VALUES (?), (%s)" % COUNT: [1, 100],
+    "INSERT INTO {}(n) " + WITH + "SELECT ? + " + COUNT: [101],
+    WITH + "INSERT INTO {}(n) " + COMPOUND: [100],
+    WITH + "INSERT INTO {}(n) WITH s AS (VALUES (1), (2)) VALUES (? + %s)" % COUNT: [101],
+}
+
+
+def create(*tables):
+    return "".join("CREATE TABLE %s(id INTEGER PRIMARY KEY, n INT);" % table for table in tables)
+
+
+def take_values(c, table):
+    return sorted(n for n, in c.ok("DELETE FROM %s RETURNING n" % table)["rows"])
+
+
+@scenario(start=False)
+def a_group_stores_what_sqlite_stores(ctx):
+    g, tables = Group(ctx, 2), ("ordinary", "by_id", "by_n", "reference")
+    g.ok(create(*tables) + """CREATE TABLE s(k INTEGER PRIMARY KEY); ALTER TABLE s PARTITION BY (k);
+         ALTER TABLE by_id PARTITION BY (id); ALTER TABLE by_n PARTITION BY (n);
+         ALTER TABLE reference COPY TO ALL PARTITIONS;""" + FILL)
+    for table, (sql, values) in itertools.product(tables, INSERTS.items()):
+        g.ok(sql.format(table), [0, 100])
+        assert take_values(g, table) == values, (table, sql)
+    for source in ("VALUES (%s)", "SELECT 1 WHERE 1 ON CONFLICT DO UPDATE SET n = %s"):
+        insert = "INSERT INTO ordinary(id) WITH s AS (SELECT 1) " + source % COUNT
+        assert g.query("CREATE TRIGGER t AFTER DELETE ON ordinary BEGIN %s; END" % insert).code == "FORBIDDEN"
+
+
+@scenario(replicas=0)
+def reserved_keys_change_no_value(c):
+    c.ok(create("t") + "CREATE TABLE s(k);" + FILL)
+    for sql, values in INSERTS.items():
+        c.ok(sql.format("t"), [0, 100])
+        assert take_values(c, "t") == values, sql
+        stream = open_stream(c, prefix="/parallel/v2").run("BEGIN")
+        stream.ask(execute(sql.format("t"), 0, 100))
+        stream.run("COMMIT")
+        assert take_values(c, "t") == values, sql
+
+
+@scenario(replicas=0)
+def a_federated_insert_reads_the_local_table(c):
+    c.ok(create("t") + "CREATE TABLE s(k);" + FILL)
+    remote = "(SELECT max(k) FROM 127.0.0.1:%d@s)" % c.client().port
+    c.ok("INSERT INTO t(n) " + WITH + "VALUES (? + %s + %s)" % (COUNT, remote), [0, 100])
+    assert take_values(c, "t") == [140]
