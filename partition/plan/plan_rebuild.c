@@ -143,7 +143,7 @@ enum query_code plan_rebuild(struct planner *p, const struct plan_walk *walk, st
 
 /* ---- ALTER TABLE */
 
-/* A table with triggers keeps its kind, because moving its rows would fire them. */
+/* A copy with triggers stays ordinary, because moving its rows would fire them. */
 static bool has_triggers(struct planner *p, const char *table, struct query_error *error)
 {
 	return schema_has(p->conn, error,
@@ -178,7 +178,7 @@ static bool needs_other_partitions(struct planner *p, const struct partition_alt
 	else if (alter->copies)
 		needs = (t == NULL || t->kind != TABLE_COPIED) && group_may_autoincrement(p->conn, table, error);
 	else if (alter->is_none && t != NULL)
-		needs = group_has_come_back(p->conn, table, error) && !has_triggers(p, table, error);
+		needs = group_has_come_back(p->conn, table, error);
 	sqlite3_free(table);
 	return needs;
 }

@@ -19,6 +19,7 @@ struct proof {
 
 static enum query_code refuse(const struct proof *p, const char *why)
 {
+	group_note_refusal(p->c, p->table->name, NULL);
 	return query_error_set(
 	    p->error, QUERY_FORBIDDEN,
 	    "trigger \"%.60s\" must stay on its row's partition key, but %s; use NEW.%.60s or OLD.%.60s "

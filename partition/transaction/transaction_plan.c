@@ -155,7 +155,8 @@ static bool emit(void *arg, unsigned partition, const struct step_statement *s, 
 	/* One partition's result stands for all, also in the counters. */
 	if (s->is_everywhere && !is_first)
 		e->s.wants_result = false;
-	if (s->is_everywhere && sql_kind_of(sql, sql + s->statement.sql_len) == SQL_ALTER) { /* in a rebuild */
+	if (s->is_everywhere && !origin->needs_fork &&
+	    sql_may_change_schema(sql_kind_of(sql, sql + s->statement.sql_len))) { /* in a rebuild */
 		e->needs_fork = is_first;
 		t->has_ddl = true;
 		t->schema_end = t->count;

@@ -99,6 +99,34 @@ static bool move_rows(struct rewrite *r, bool (*move)(struct rewrite *r))
 
 /* ---- PARTITION BY NONE */
 
+/* Emits a statement for each of the table's triggers. `text` computes it from the row of sqlite_schema. */
+static bool emit_for_triggers(struct rewrite *r, const char *text)
+{
+	struct sql_cursor q = conn_open_cursor(
+	    r->conn,
+	    "SELECT %s FROM main.sqlite_schema WHERE type = 'trigger' AND tbl_name = %Q COLLATE NOCASE ORDER BY rowid",
+	    text, r->name);
+	bool ok = true;
+
+	while (ok && sql_next(&q)) {
+		struct draft statement = {0};
+
+		buf_puts(&statement.sql, sql_text(&q, 0));
+		ok = rewrite_emit_silent(r, 0, &statement, NULL);
+	}
+	return conn_close_cursor(r->conn, &q, r->error) == QUERY_OK && ok;
+}
+
+static bool suspend_triggers_and_keys(struct rewrite *r)
+{
+	return switch_foreign_keys(r, "OFF") && emit_for_triggers(r, "format('DROP TRIGGER main.\"%w\"', name)");
+}
+
+static bool restore_triggers_and_keys(struct rewrite *r)
+{
+	return emit_for_triggers(r, "sql") && switch_foreign_keys(r, "ON");
+}
+
 /* If the rows are too many to move, they stay, and their partitions refuse the ALTER. */
 static bool gather_rows(struct rewrite *r)
 {
@@ -108,9 +136,9 @@ static bool gather_rows(struct rewrite *r)
 	if (!rewrite_read_movable(r, TABLE_PARTITIONED))
 		return r->error->code == QUERY_OK && rewrite_send_unchanged(r);
 	r->is_silent = true;
-	return rewrite_read_counter(r, &r->counter) && switch_foreign_keys(r, "OFF") && empty_table(r, 0) &&
+	return rewrite_read_counter(r, &r->counter) && suspend_triggers_and_keys(r) && empty_table(r, 0) &&
 	       rewrite_send_unchanged(r) && rewrite_emit_counter(r, &r->counter) && rewrite_insert_selected(r) &&
-	       rewrite_send_rows(r) && switch_foreign_keys(r, "ON");
+	       rewrite_send_rows(r) && restore_triggers_and_keys(r);
 }
 
 static bool make_ordinary(struct rewrite *r)

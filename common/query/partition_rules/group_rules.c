@@ -283,6 +283,22 @@ static void check_with_successors(struct query_conn *c, struct query_error *erro
 	c->group->refused = first;
 }
 
+/* The client may have rebuilt the table in order to make it ordinary. */
+static bool suggest_ordinary(struct query_conn *c, const char *table, struct query_error *error)
+{
+	const size_t len = strlen(error->message);
+	struct query_error lookup = {.statement = -1};
+	const bool has_come_back = group_has_come_back(c, table, &lookup);
+
+	if (lookup.code != QUERY_OK)
+		*error = lookup;
+	else if (has_come_back)
+		sqlite3_snprintf((int)(sizeof(error->message) - len), error->message + len,
+				 "; or first make the rebuilt table ordinary with ALTER TABLE \"%w\" PARTITION BY NONE",
+				 table);
+	return has_come_back || lookup.code != QUERY_OK;
+}
+
 enum query_code group_check_schema(struct query_conn *c, struct query_error *error)
 {
 	struct conn_group *g = c->group;
@@ -299,6 +315,8 @@ enum query_code group_check_schema(struct query_conn *c, struct query_error *err
 		group_adopt_copies(c, error);
 	if (check_rules(c, error) == QUERY_FORBIDDEN)
 		check_with_successors(c, error);
+	if (error->code == QUERY_FORBIDDEN && !suggest_ordinary(c, g->refused.table, error))
+		suggest_ordinary(c, g->refused.other, error);
 	g->has_ddl = error->code != QUERY_OK;
 	return error->code;
 }

@@ -151,14 +151,19 @@ def a_table_that_came_back_can_be_made_ordinary(ctx):
             for sql in rebuild("logs", "x"):
                 g.ok(sql)
             assert g.query(none + "; SELECT json('{')").code == "SQL_ERROR"
-            g.ok("CREATE TRIGGER t AFTER DELETE ON logs BEGIN SELECT raise(ABORT, 'fired'); END")
-            if partitions > 1:
-                assert g.query(none).code == "FORBIDDEN"
-            g.ok("DROP TRIGGER t")
+            for sql in ("CREATE UNIQUE INDEX u ON logs(line, id)", "CREATE TABLE child(log REFERENCES logs)",
+                        "CREATE TRIGGER t AFTER INSERT ON logs BEGIN DELETE FROM lands; END",
+                        "CREATE TRIGGER t AFTER INSERT ON logs BEGIN DELETE FROM logs; END"):
+                assert 'ALTER TABLE "logs" PARTITION BY NONE' in g.query(sql).message, sql
+            assert "NONE" not in g.query("CREATE UNIQUE INDEX u ON users(name)").message
+            for event in ("DELETE", "INSERT"):
+                g.ok("CREATE TRIGGER [on {0}] AFTER {0} ON Logs BEGIN SELECT raise(ABORT, 'fired'); END".format(event))
             assert state(g) == before
 
             run(g[partitions], [none, "CREATE UNIQUE INDEX u ON logs(line, id)"])
             assert state(g, partitions) == (ordinary, rows)
+            for sql in ("DELETE FROM logs", "INSERT INTO logs DEFAULT VALUES"):
+                assert "fired" in g.query(sql).message
             create, *rest = copy_and_rename("logs", "new")
             g.ok(";".join([create, "ALTER TABLE new PARTITION BY (device)", *rest]))
 
