@@ -1335,6 +1335,7 @@ components:
               clock_offset_ms: {type: integer, format: int64, description: How far its clock is ahead of this host's.}
         warnings: {type: array, items: {type: string}, description: Warnings about the hosts.}
         refused_statements: {type: integer, description: The number of statements refused after they crashed a node.}
+        salvage_notice: {type: boolean, description: The setting of that name on this host.}
         supervisor_pid: {type: integer}
         version: {type: string, description: The version of the supervisor.}
         uptime_ms: {type: integer, format: int64}

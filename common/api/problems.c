@@ -53,7 +53,8 @@ static const struct kind kinds[] = {
     {"disk_low", CRITICAL,
      "Free some space on its disk. Never delete files in `nodeN/wal/`, which hold the newest writes."},
     {"disk_filling", WARNING,
-     "Enlarge the disk, remove other files, or delete rows and run `VACUUM`. Never delete files in `nodeN/wal/`."},
+     "Enlarge the disk, remove other files, or delete rows and run `VACUUM`. If writes are refused, first restart "
+     "with a lower `store.low_space_bytes`. Never delete files in `nodeN/wal/`."},
     {"certificate_expiring", WARNING,
      "Renew it in `tls.cert_file` or `tls.ca_file`, then run `grizzly-supervisor reload`."},
     {"certificate_expired", CRITICAL,
@@ -127,6 +128,13 @@ static void replace_controls(char *text)
 	}
 }
 
+static enum severity severity_of(const struct pass *p, const struct kind *kind)
+{
+	if (strcmp(kind->code, "changes_salvaged") == 0 && json_get_bool(p->status, "salvage_notice"))
+		return NOTICE;
+	return kind->severity;
+}
+
 static void PRINTF_LIKE(3, 4) report(struct pass *p, const char *code, const char *format, ...)
 {
 	const struct kind *kind = kinds;
@@ -138,14 +146,14 @@ static void PRINTF_LIKE(3, 4) report(struct pass *p, const char *code, const cha
 		kind++;
 		assert(kind < kinds + sizeof(kinds) / sizeof(kinds[0]));
 	}
-	if (kind->severity != p->severity)
+	if (severity_of(p, kind) != p->severity)
 		return;
 	va_start(arguments, format);
 	if (vasprintf(&message, format, arguments) >= 0) {
 		replace_controls(message);
 		problem = json_new_object();
 		json_add_string(problem, "code", code);
-		json_add_string(problem, "severity", severity_names[kind->severity]);
+		json_add_string(problem, "severity", severity_names[p->severity]);
 		json_add_string(problem, "message", message);
 		json_add_string(problem, "remedy", kind->remedy);
 		free(message);

@@ -124,6 +124,7 @@ struct cluster_config {
 	uint64_t commit_timeout_ms;
 	uint64_t lease_ms;
 	uint64_t drain_ms;
+	bool salvage_notice;
 	unsigned commit_pipeline_depth;
 	struct {
 		uint64_t interval_ms;

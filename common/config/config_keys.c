@@ -96,6 +96,9 @@ const struct config_key config_keys[] = {
      "How long a host keeps serving after SIGTERM or `stop`, so that a load balancer can take it out of service. "
      "During this time, `/ready` returns 503, responses close their connections, and the master moves to another "
      "host."},
+    {"", "salvage_notice", CONFIG_RELOAD, FLAG(salvage_notice, false),
+     "Reports `changes_salvaged` as a notice instead of a problem, so that it fires no alert. With `async` "
+     "durability, salvage files can hold acknowledged writes. Use the same value on all hosts."},
     {"", "mcp", CONFIG_MAY_DIFFER, FLAG(mcp, false),
      "Enables `POST /mcp`, through which Model Context Protocol clients can read the database."},
     {"", "commit_pipeline_depth", CONFIG_MAY_DIFFER, NUMBER(commit_pipeline_depth, 0, 64, 2),

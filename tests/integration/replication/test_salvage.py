@@ -7,6 +7,7 @@ import socket
 
 from support.cluster import alive, wait_until
 from support.harness import scenario
+from support.metrics import metrics
 from support.snapshots import SMALL_LOG, fill, trim
 
 SETTINGS = {"commit_timeout_ms": 2000}
@@ -46,6 +47,12 @@ def salvaged(c):
     done = c.command("salvage", "--json")
     assert done.returncode == 0, done.stderr
     return json.loads(done.stdout)
+
+
+def salvage_reports(c):
+    status = c.status()
+    return [(key, p["severity"]) for key in ("problems", "notices") for p in status[key]
+            if p["code"] == "changes_salvaged"]
 
 
 @scenario(timeout_s=60, settings=SETTINGS)
@@ -90,6 +97,12 @@ def rows_of_a_deposed_master_are_kept_readable(c):
     table = c.command("status").stdout
     assert entry["changes"] in table, table
     c.wait(lambda: any(e["event"] == "salvage" and e["node"] == old for e in events(c)), 10, "the event")
+    assert salvage_reports(c) == [("problems", "warning")]
+    c.config["salvage_notice"] = True
+    c.write_config()
+    assert c.command("reload").returncode == 0
+    assert salvage_reports(c) == [("notices", "notice")]
+    c.wait(lambda: sum(metrics(c)["grizzly_problems"].values()) == 0, 20, "no problem to be counted")
     os.unlink(os.path.join(c.data_dir, entry["changes"]))
     os.unlink(os.path.join(c.data_dir, entry["records"]))
     assert c.node(old)["salvage"] == [] and salvaged(c) == []
