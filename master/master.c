@@ -107,9 +107,9 @@ static enum db_err find_members(struct master *m, const struct members *told, st
 		members_init(&members, m->options.config);
 	member_versions_init(&m->versions, &members);
 	m->versions.recovering = told == NULL && members_name_hosts(&members);
-	if (seats_find(&members, m->options.node) == NULL ||
-	    !members_votes(members.entries[members_seat(m->options.node)].state))
-		return errmsg_set(em, DB_INVALID, "cannot be promoted: it is not a voting member");
+	err = member_versions_check_master(&members, m->options.node, told != NULL, em);
+	if (err != DB_OK)
+		return err;
 	return member_versions_found(&m->versions, in_log, em);
 }
 

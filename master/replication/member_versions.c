@@ -6,6 +6,17 @@
 #include <string.h>
 
 #include "common/base/planted.h"
+#include "common/config/seats.h"
+
+enum db_err member_versions_check_master(const struct members *members, unsigned number, bool is_elected,
+					 struct errmsg *em)
+{
+	const struct members_entry *own = seats_find(members, number);
+
+	if (own == NULL || (is_elected && !members_votes(own->state)))
+		return errmsg_set(em, DB_INVALID, "cannot be promoted: it is not a voting member");
+	return DB_OK;
+}
 
 void member_versions_init(struct member_versions *v, const struct members *members)
 {

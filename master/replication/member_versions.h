@@ -29,6 +29,11 @@ struct member_versions {
 	bool ready;      /* a record of our term is committed */
 };
 
+/* DB_INVALID: the node of this number may not be the master. Without an election, a node that does not vote may be: the
+ * command `recover` has made it a voter in newer members, which the supervisor tells it next. */
+enum db_err member_versions_check_master(const struct members *members, unsigned number, bool is_elected,
+					 struct errmsg *em);
+
 /* A term begins with members, as the supervisor told. */
 void member_versions_init(struct member_versions *v, const struct members *members);
 

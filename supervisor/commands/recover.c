@@ -139,6 +139,22 @@ static enum db_err remove_other_hosts(const struct survey *s, struct errmsg *em)
 	return err;
 }
 
+/* On one host the other members stay. */
+static enum db_err make_best_a_voter(const struct survey *s, struct errmsg *em)
+{
+	struct coordinator_state state;
+	struct coordinator k;
+	enum db_err err = coordinator_open(&k, DATADIR_TERM, &state, em);
+
+	if (err != DB_OK)
+		return err;
+	state.members.version++;
+	state.members.entries[s->best].state = MEMBERS_VOTER;
+	err = coordinator_store(&k, &state, em);
+	coordinator_close(&k);
+	return err;
+}
+
 static void note(const struct survey *s, uint64_t term)
 {
 	struct timeline_note note = timeline_note_of(TIMELINE_RECOVER);
@@ -158,6 +174,7 @@ static void note(const struct survey *s, uint64_t term)
 static enum db_err accept_loss(const struct survey *s, const struct cluster_config *config, struct errmsg *em)
 {
 	const struct ledger_book nothing = {.node_count = s->node_count};
+	const enum members_state state = s->members.entries[s->best].state;
 	uint64_t term = 0;
 	enum db_err err;
 	char dir[16];
@@ -172,6 +189,8 @@ static enum db_err accept_loss(const struct survey *s, const struct cluster_conf
 		err = recovery_mark_write(members_number(&s->members, s->best), em);
 	if (err == DB_OK && members_name_hosts(&s->members))
 		err = remove_other_hosts(s, em);
+	else if (err == DB_OK && members_present(state) && !members_votes(state))
+		err = make_best_a_voter(s, em);
 	if (err == DB_OK && s->rescue.is_needed)
 		err = replace_log(s, dir, config, em);
 	if (err != DB_OK)

@@ -120,7 +120,8 @@ static enum db_err set_term(struct node *n, uint64_t term, struct errmsg *em)
 	return err;
 }
 
-static enum db_err promote(struct node *n, uint64_t term, const struct members *members, struct errmsg *em)
+static enum db_err promote(struct node *n, uint64_t term, const struct members *members, bool is_elected,
+			   struct errmsg *em)
 {
 	struct walreceiver_status status;
 	struct errmsg again = {0};
@@ -136,8 +137,8 @@ static enum db_err promote(struct node *n, uint64_t term, const struct members *
 		return errmsg_set(em, DB_INVALID, "already master of term %" PRIu64, n->master.term);
 	if (!counts(n))
 		return errmsg_set(em, DB_INVALID, "cannot be promoted: its log is being rebuilt");
-	if (!members_votes(node_state_in(n, members)))
-		return errmsg_set(em, DB_INVALID, "cannot be promoted: it is not a voting member");
+	if (member_versions_check_master(members, n->number, is_elected, em) != DB_OK)
+		return em->err;
 	walreceiver_get_status(n->replica.walreceiver, &status);
 	if (status.diverged || status.state == WALRECEIVER_FAILED)
 		return errmsg_set(em, DB_INVALID, "cannot be promoted: %s", status.reason);
@@ -276,7 +277,7 @@ static enum db_err carry_out(struct node *n, const struct wire_msg *msg, struct 
 			return em->err;
 		return set_term(n, head->term, em);
 	case WIRE_PROMOTE:
-		return promote(n, head->term, &msg->body.members, em);
+		return promote(n, head->term, &msg->body.members, true, em);
 	case WIRE_MEMBERS:
 		return set_members(n, head->term, &msg->body.members, em);
 	case WIRE_DRAIN:
@@ -433,7 +434,7 @@ static void on_up(struct node *n)
 		super_first_members(n->world, &first);
 		err = set_term(n, 1, &em);
 		if (err == DB_OK)
-			err = promote(n, 1, &first, &em);
+			err = promote(n, 1, &first, false, &em);
 	}
 	if (err != DB_OK) {
 		trace(n->world, "node%u cannot start: %s", n->number, em.text);

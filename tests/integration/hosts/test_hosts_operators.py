@@ -6,7 +6,7 @@ import shutil
 
 from support.harness import scenario
 from support.host_checks import await_warning, empty, fails, succeeds
-from support.hosts import Hosts
+from support.hosts import PORT, Hosts
 from support.load import Load
 
 
@@ -117,3 +117,26 @@ def the_last_host_recovers_and_the_lost_ones_cannot_harm_it(ctx):
     second.power_off()
     new.join(last)
     assert new.query("SELECT sum(x) FROM t").value == 3
+
+
+@scenario(start=False, timeout_s=120, cases={"one_voter": (1,), "two_voters": (2,)})
+def a_readonly_replica_recovers_after_the_loss_of(ctx, count):
+    hosts = Hosts(ctx, count + 1).start(count)
+    *voters, last = hosts
+    first = voters[0]
+    last.start_supervisor("--standby", "--insecure", "--bind", last.address,
+                          "--token-file", os.path.join(first.data_dir, "token"))
+    last.wait(lambda: last.status()["standby"], 20, "the standby")
+    first.wait(lambda: first.ok("ADD REPLICA %s:%d READONLY" % (last.address, PORT)), 30, "the replica to be added")
+    first.ok("CREATE TABLE t(x); INSERT INTO t VALUES (1)")
+    last.wait(lambda: last.query("SELECT x FROM t", node=last.own_node(), consistency="stale").rows, 30, "the row")
+    for voter in voters:
+        voter.power_off()
+    last.stop()
+    succeeds(last.command("recover", "--accept-loss"), "node1 is removed")
+    last.wait_writable()
+    last.ok("INSERT INTO t VALUES (2)")
+    last.stop()
+    last.start_supervisor()
+    last.wait_writable()
+    assert last.query("SELECT sum(x) FROM t").value == 3

@@ -175,3 +175,17 @@ def members_that_changed_are_those_that_are_recovered(c):
     assert [node["id"] for node in c.status()["nodes"]] == ["node1", "node3", "node4"]
     assert c.query("SELECT count(*) FROM t").value == 3
     c.stop()
+
+
+@scenario(timeout_s=120, replicas=1, settings=SETTINGS)
+def a_readonly_survivor_becomes_a_voter(c):
+    c.ok("ADD REPLICA 127.0.0.1:%d READONLY" % (c.port + 3))
+    c.replica_count += 1
+    c.ok("CREATE TABLE t(v); INSERT INTO t VALUES (1)")
+    c.wait_all_up()
+    c.wait_converged()
+    assert outlive(c, "node3") == ["node1", "node2", "node3"]
+    assert c.node("node3")["voting"]
+    c.ok("INSERT INTO t VALUES (2)")
+    c.stop()
+    assert c.start().query("SELECT sum(v) FROM t").value == 3
