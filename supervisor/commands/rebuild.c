@@ -7,12 +7,10 @@
  * the master destroys anything. The node overwrites nodeN.damaged each time, so the command renames it before and after.
  */
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/file.h>
 #include <unistd.h>
 
 #include "common/base/clock.h"
@@ -23,10 +21,12 @@
 #include "common/store/standing.h"
 #include "common/wal/commit_mark.h"
 #include "supervisor/commands/commands.h"
+#include "supervisor/commands/other_hosts.h"
 #include "supervisor/datadir/adopt.h"
+#include "supervisor/datadir/rebuild_lock.h"
 
-#define LOCK_PATH    DATADIR_RUN "/rebuild.lock"
 #define POLL_MS      50
+#define TIE_MS       1000u  /* for a command on another host to give up */
 #define END_MS       60000u /* for the node's process to end */
 #define RESTARTS_MAX 6      /* a rebuild needs two; more mean that the node does not start */
 
@@ -152,16 +152,43 @@ static enum db_err check(const struct rebuild *r, struct errmsg *em)
 
 /* ---- carrying it out */
 
-/* Two commands at once would each count on the other's node. */
-static enum db_err lock(int *fd, struct errmsg *em)
+/* If two commands see each other, that of the higher node gives up, and the other waits a moment for that. */
+static enum db_err ask_host_of(const struct rebuild *r, const struct json *voter, struct errmsg *em)
 {
-	*fd = open(LOCK_PATH, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
-	if (*fd < 0)
-		return errmsg_errno(em, errno, "cannot open \"%s\"", LOCK_PATH);
-	if (flock(*fd, LOCK_EX | LOCK_NB) == 0)
-		return DB_OK;
-	return errno == EWOULDBLOCK ? errmsg_set(em, DB_BUSY, "another rebuild is under way: wait until it has ended")
-				    : errmsg_errno(em, errno, "cannot lock \"%s\"", LOCK_PATH);
+	const unsigned number = seats_parse_id(json_get_string_or(voter, "id", ""), "");
+	const uint64_t until_ms = clock_mono_ms() + (r->number < number ? TIE_MS : 0);
+	struct command_result result;
+	char request[64];
+
+	snprintf(request, sizeof(request), "{\"command\":\"" REBUILD_CHECK_COMMAND "\",\"address\":\"node%u\"}",
+		 number);
+	for (;;) {
+		const enum db_err err = other_hosts_ask(json_get_string_or(voter, "host", ""), request, &result, em);
+
+		if (err != DB_OK)
+			return errmsg_context(em, "its supervisor cannot confirm that no other rebuild is under way");
+		/* A supervisor before release 0.6.0 does not know the question. */
+		if (strcmp(result.status, "ok") == 0 || strcmp(result.code, OTHER_HOST_UNSUPPORTED) == 0)
+			return DB_OK;
+		if (strcmp(result.code, "BUSY") != 0 || clock_mono_ms() >= until_ms)
+			return errmsg_set(em, DB_BUSY, "%s", result.message);
+		poll(NULL, 0, POLL_MS);
+	}
+}
+
+/* The status does not show a rebuild that has only just begun on another host (rebuild_lock.h). */
+static enum db_err ask_other_hosts(const struct rebuild *r, struct errmsg *em)
+{
+	for (const struct json *n = json_first(json_get(r->status, "nodes")); n != NULL; n = json_next(n)) {
+		const char *host = json_get_string_or(n, "host", "");
+		struct errmsg why = {0};
+
+		if (!json_get_bool(n, "voting") || json_string_is(r->status, "host", host))
+			continue;
+		if (ask_host_of(r, n, &why) != DB_OK)
+			return errmsg_set(em, DB_BUSY, "%s is not rebuilt: host %s: %s", r->id, host, why.text);
+	}
+	return DB_OK;
 }
 
 static enum db_err read_files(struct rebuild *r, struct errmsg *em)
@@ -287,6 +314,8 @@ static enum exit_code rebuild_locked(struct rebuild *r, const char *data_dir)
 		return command_unreachable(data_dir, err, &em);
 	r->node = find_node(r->status, r->id);
 	err = check(r, &em);
+	if (err == DB_OK && json_get_bool(r->node, "voting"))
+		err = ask_other_hosts(r, &em);
 	if (err == DB_OK)
 		err = begin(r, &em);
 	if (err == DB_OK)
@@ -312,7 +341,7 @@ enum exit_code command_rebuild(const struct arguments *a)
 		return command_unreachable(a->data_dir, errmsg_errno(&em, errno, "\"%s\"", DATADIR_RUN), &em);
 	err = owner_act(DATADIR_ROSTER, &em);
 	if (err == DB_OK)
-		err = lock(&lock_fd, &em);
+		err = rebuild_lock_take(&lock_fd, &em);
 	code = err == DB_OK ? rebuild_locked(&r, a->data_dir) : command_report(err, &em);
 	if (lock_fd >= 0)
 		close(lock_fd);

@@ -12,6 +12,7 @@
 #include "common/base/log.h"
 #include "supervisor/net/addresses.h"
 #include "supervisor/daemon/status_json.h"
+#include "supervisor/datadir/rebuild_lock.h"
 #include "supervisor/net/peers.h"
 
 #define CHANGE_UNDER_WAY "another change of the members is under way"
@@ -228,6 +229,19 @@ static struct json *answer_restart(struct answers *a, const char *address)
 	return answers_result("", "it is being restarted");
 }
 
+static struct json *answer_rebuild_check(const struct answers *a, const char *address)
+{
+	const struct addresses addresses = addresses_of(a, NULL);
+	struct errmsg em = {0};
+	unsigned node;
+
+	if (addresses_find(&node, address, &addresses, &em) != DB_OK)
+		return answers_result("UNKNOWN_NODE", em.text);
+	if (rebuild_lock_check(cluster_number(a->env->cluster, node), &em) != DB_OK)
+		return answers_result(em.err == DB_BUSY ? "BUSY" : "FAILED", em.text);
+	return answers_result("", "");
+}
+
 static struct json *answer_reload(struct answers *a)
 {
 	struct buf said = {0};
@@ -287,6 +301,8 @@ static struct json *dispatch(struct answers *a, const struct json *request)
 		return answer_reload(a);
 	if (strcmp(command, "restart") == 0 && address != NULL)
 		return answer_restart(a, address);
+	if (strcmp(command, REBUILD_CHECK_COMMAND) == 0 && address != NULL)
+		return answer_rebuild_check(a, address);
 	if (strcmp(command, "replace") == 0 && program != NULL)
 		return a->replace(a->arg, program, &em) == DB_OK
 			   ? answers_result("", "the supervisor is being replaced")

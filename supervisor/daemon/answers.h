@@ -1,6 +1,6 @@
 /*
- * answers.h - answers the commands status, replicas, switchover, add-replica, remove-replica, reload, restart, replace
- * and stop.
+ * answers.h - answers the commands status, replicas, switchover, add-replica, remove-replica, reload, restart, replace,
+ * check-rebuild and stop.
  *
  * A request is a JSON object with "command". status and replicas are answered by supervisor/daemon/status_json.h, the
  * others with {"status","code","message","id","pid"}. A switchover and a change of the members take time: their answer

@@ -14,6 +14,7 @@
 #include "common/base/log.h"
 #include "common/query/functions/functions.h"
 #include "supervisor/net/addresses.h"
+#include "supervisor/datadir/rebuild_lock.h"
 #include "supervisor/net/admission.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/net/outdated.h"
@@ -153,7 +154,8 @@ static struct json *answer(void *arg, const struct json *request)
 			ps->env->tell(ps->env, &(struct cluster_event){.type = CLUSTER_INVITED});
 		return reply;
 	}
-	if (host_message_is(request, "restart") || host_message_is(request, "stop"))
+	if (host_message_is(request, "restart") || host_message_is(request, "stop") ||
+	    host_message_is(request, REBUILD_CHECK_COMMAND))
 		return ps->options.command(ps->options.arg, request);
 	refusal = json_new_object();
 	json_add_string(refusal, "error", "this command is not taken from another host");

@@ -118,6 +118,7 @@ sink                           common/api common/client common/wire
 supervisor/cluster             common/wal common/wire
 supervisor/process
 supervisor/datadir             common/auth common/wal common/wire supervisor/cluster supervisor/process common/archive
+supervisor/datadir             common/store
 supervisor                     supervisor/cluster supervisor/process supervisor/datadir
 supervisor/etcd                common/client supervisor/process supervisor
 supervisor/net                 common/auth common/wire supervisor/cluster supervisor/process supervisor/datadir

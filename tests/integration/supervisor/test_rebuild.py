@@ -3,6 +3,7 @@ import fcntl
 import glob
 import os
 import shutil
+from concurrent.futures import ThreadPoolExecutor
 
 from support.harness import scenario
 from support.host_checks import fails, succeeds
@@ -167,6 +168,26 @@ def a_replica_is_rebuilt_on_its_own_host(ctx):
     assert kept_marks(second, node) == ["old"]
     hosts.move_master(second)
     assert second.query("SELECT v FROM t").value == 1
+
+
+@scenario(start=False, timeout_s=120)
+def hosts_rebuild_one_voter_at_a_time(ctx):
+    hosts = Hosts(ctx, 3).start()
+    first, second, third = hosts
+    hosts.move_master(first)
+    for one, other in (second, third), (third, second):
+        with open(path(other, "run", "rebuild.lock"), "a") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            refuses(one, one.own_node(), "host " + other.address, "another rebuild is under way")
+
+    nodes = {host: host.own_node() for host in (second, third)}
+    with ThreadPoolExecutor(2) as pool:
+        list(pool.map(rebuild, nodes, nodes.values()))  # Neither command keeps the other out for ever.
+
+    # An interrupted command leaves only its mark.
+    with open(path(third, nodes[third] + ".state"), "w") as file:
+        file.write("wrong\n")
+    fails(settled_rebuild(second, nodes[second], nodes[third] + " is being rebuilt"), 1)
 
 
 @scenario(timeout_s=120)
