@@ -1454,8 +1454,12 @@ components:
         p99_us: {type: integer, format: int64}
         quorum_p50_us: {type: integer, format: int64}
         quorum_p99_us: {type: integer, format: int64}
-        client_errors: {type: integer, description: Responses with a status of 4xx.}
-        server_errors: {type: integer, description: Responses with a status of 5xx.}
+        client_errors: {type: integer, description: Failed requests whose error code has a status of 4xx.}
+        server_errors: {type: integer, description: Failed requests whose error code has a status of 5xx.}
+        errors:
+          description: The failed requests by error code, if there were any. Their responses may have had status 200.
+          type: object
+          additionalProperties: {type: integer}
         cpu_us: {type: integer, format: int64}
         memory_bytes: {type: integer, format: int64}
     ArchiveRange:

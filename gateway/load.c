@@ -61,6 +61,7 @@ static void reply(struct http_request *http, const struct query_load *load, cons
 {
 	struct buf body = {0};
 
+	http_request_note_failure(http, error->code);
 	http_reply(http, frontend_put_load_answer(&body, load, error), "application/json", &body);
 }
 

@@ -110,8 +110,10 @@ static enum slow_end run_read(struct slow_thread *t, struct slow_job *job)
 	enum query_outcome outcome =
 	    read_job(t, &(struct slow_read){t->conn, job->request, &limits, &sink, job->started_us, &out, &error});
 
-	if (outcome == QUERY_BROKEN)
+	if (outcome == QUERY_BROKEN) {
 		note_broken(&error);
+		http_stream_note_failure(job->stream, error.code);
+	}
 	if (outcome == QUERY_ABANDONED)
 		query_error_set(&error, QUERY_TIMEOUT, "the client has gone");
 	if (outcome == QUERY_ANSWERED || outcome == QUERY_BROKEN) {

@@ -57,6 +57,16 @@ int query_code_http_status(enum query_code code)
 	return codes[code < CODE_COUNT ? code : QUERY_INTERNAL].status;
 }
 
+static bool is_servers_fault(enum query_code code)
+{
+	return code == QUERY_OVERLOADED || query_code_http_status(code) >= 500;
+}
+
+enum query_code query_code_graver(enum query_code first, enum query_code second)
+{
+	return first == QUERY_OK || (is_servers_fault(second) && !is_servers_fault(first)) ? second : first;
+}
+
 enum query_code query_error_set(struct query_error *error, enum query_code code, const char *fmt, ...)
 {
 	va_list ap;

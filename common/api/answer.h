@@ -41,8 +41,14 @@ enum query_code {
 #undef X
 };
 
+#define X(name, status) +1
+enum { QUERY_CODE_COUNT = 1 QUERY_CODE_LIST(X) };
+#undef X
+
 const char *query_code_name(enum query_code code); /* "BAD_REQUEST", …; "OK" */
 int query_code_http_status(enum query_code code);  /* 200 for QUERY_OK */
+/* The code under which a request with two errors is counted: the first, unless only the second is the server's fault. */
+enum query_code query_code_graver(enum query_code first, enum query_code second);
 
 /* The key "reason", for errors that a program must distinguish from others with the same code. */
 enum query_reason {

@@ -560,3 +560,33 @@ void pipeline_fingerprint(const struct pipeline *p, uint8_t out[QUERY_FINGERPRIN
 	for (size_t i = 0; i < p->conditions.len / sizeof(*conditions); i++)
 		add_to_hash(out, (uint64_t)conditions[i].kind << 32 | conditions[i].step, conditions[i].size);
 }
+
+static enum query_code code_of_step(const struct pipeline_step *step)
+{
+	static const struct {
+		const char *name;
+		enum query_code code;
+	} codes[] = {
+	    {"SQLITE_BUSY", QUERY_CONFLICT},      {"SQLITE_CONSTRAINT", QUERY_CONSTRAINT},
+	    {"SQLITE_AUTH", QUERY_FORBIDDEN},     {"SQLITE_TOOBIG", QUERY_TOO_LARGE},
+	    {"SQLITE_MISUSE", QUERY_BAD_REQUEST}, {"ARGS_INVALID", QUERY_BAD_REQUEST},
+	};
+
+	for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++)
+		if (strcmp(step->error_code, codes[i].name) == 0)
+			return codes[i].code;
+	for (unsigned code = QUERY_OK + 1; code < QUERY_CODE_COUNT; code++)
+		if (strcmp(step->error_code, query_code_name(code)) == 0)
+			return code;
+	return QUERY_SQL_ERROR;
+}
+
+enum query_code pipeline_failure(const struct pipeline *p)
+{
+	enum query_code code = QUERY_OK;
+
+	for (size_t i = 0; i < p->step_count; i++)
+		if (p->steps[i].outcome == STEP_FAILED)
+			code = query_code_graver(code, code_of_step(&p->steps[i]));
+	return code;
+}

@@ -74,6 +74,9 @@ void pipeline_fini(struct pipeline *p);
 /* A hash of the steps, without the baton and replay values. Call it before stored SQL is filled in. */
 void pipeline_fingerprint(const struct pipeline *p, uint8_t out[QUERY_FINGERPRINT_SIZE]);
 
+/* The code of /query that stands for the errors of the steps; QUERY_OK: none has failed. */
+enum query_code pipeline_failure(const struct pipeline *p);
+
 const char *step_kind_name(enum pipeline_step_kind kind); /* the "type" of a request */
 
 static inline bool pipeline_is_cursor(const struct pipeline *p)

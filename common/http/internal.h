@@ -231,6 +231,7 @@ struct http_request {
 	uint32_t unread_ms;         /* for how long it lay in the socket, if that may have been long */
 	struct http_request *child; /* its subrequest; NULL: none */
 	bool has_had_child;
+	enum query_code failure; /* see http_request_note_failure() */
 	/* Of a subrequest. */
 	struct http_request *parent; /* NULL: this is a client's own request */
 	const void *body;

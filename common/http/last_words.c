@@ -119,6 +119,7 @@ void http_conn_refuse(struct http_conn *c, const struct query_error *error)
 	c->body_bytes = 0;
 	http_count(&c->worker->counts.requests_total);
 	http_count(&c->worker->counts.replies_by_class[status / 100]);
+	http_count(&c->worker->counts.failures_by_code[error->code]);
 	buf_printf(&head,
 		   "HTTP/1.1 %d %s\r\nContent-Type: %s\r\nContent-Length: %zu\r\n" HTTP_REQUEST_ID_HEADER
 		   ": %s\r\nDate: %s\r\n",

@@ -33,8 +33,24 @@ void http_request_client_gone(struct http_request *req)
 		http_request_client_gone(req->child);
 }
 
+void http_request_note_failure(struct http_request *req, enum query_code code)
+{
+	req->failure = query_code_graver(req->failure, code);
+}
+
+/* For a response that has an error status, but none of our codes. */
+static enum query_code code_of_status(int status)
+{
+	for (unsigned code = 0; code < QUERY_CODE_COUNT; code++)
+		if (query_code_http_status(code) == status)
+			return code;
+	return status < 500 ? QUERY_BAD_REQUEST : QUERY_INTERNAL;
+}
+
 void http_request_forget(struct http_request *req)
 {
+	if (req->failure != QUERY_OK && req->conn != NULL)
+		http_count(&req->worker->counts.failures_by_code[req->failure]);
 	http_uncount(&req->worker->counts.requests_in_flight);
 	if (req->body_bytes > 0)
 		atomic_fetch_sub(&req->worker->server->body_bytes, req->body_bytes);
@@ -171,6 +187,8 @@ void http_reply(struct http_request *req, int status, const char *content_type, 
 		status = 500;
 		content_type = json_type;
 	}
+	if (status >= 400)
+		http_request_note_failure(req, code_of_status(status));
 	http_request_put_headers(req, status, content_type, &lent);
 	if (body->len > 0 || !has_body) { /* HEAD: the length that a GET would have had */
 		lent.length[number_put_uint(lent.length, body->len)] = '\0';
@@ -200,6 +218,7 @@ void http_reply_error(struct http_request *req, const struct query_error *error)
 	activity_end(&req->activity, activity_error(&req->activity, error));
 	error = activity_error(&req->activity, error); /* A cancel may have come just before the end. */
 	http_trace_failed(req, error);
+	http_request_note_failure(req, error->code);
 	answer_put_error(&body, error);
 	http_reply(req, query_code_http_status(error->code), json_type, &body);
 }

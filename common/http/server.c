@@ -201,5 +201,7 @@ void http_server_get_counters(struct http_server *s, struct http_counters *out)
 		out->auth_refused_total += c->auth_refused_total;
 		for (class = 0; class < 6; class ++)
 			out->replies_by_class[class] += c->replies_by_class[class];
+		for (unsigned code = 0; code < QUERY_CODE_COUNT; code++)
+			out->failures_by_code[code] += c->failures_by_code[code];
 	}
 }

@@ -115,6 +115,7 @@ struct http_counters {
 	_Atomic uint64_t auth_failures_total;       /* requests without a valid token */
 	_Atomic uint64_t auth_delayed_total;        /* of these: answered late, for there were many from that address */
 	_Atomic uint64_t auth_refused_total;        /* of these: answered with 429, for too many were waiting */
+	_Atomic uint64_t failures_by_code[QUERY_CODE_COUNT];
 };
 void http_server_get_counters(struct http_server *s, struct http_counters *out);
 
@@ -191,6 +192,9 @@ const atomic_bool *http_request_gone(const struct http_request *req);
 bool http_request_reserve(struct http_request *req, size_t bytes, unsigned percent);
 
 void http_reply_add_header(struct http_request *req, const char *name, const char *value); /* before the reply */
+/* For an error that the handler puts into the response itself, whatever its status. A request is counted as failed once,
+ * when it ends. QUERY_OK changes nothing. */
+void http_request_note_failure(struct http_request *req, enum query_code code);
 /* Each of these ends the request: req must not be used afterwards. body's content is taken (left cleared). */
 void http_reply(struct http_request *req, int status, const char *content_type, struct buf *body);
 void http_reply_error(struct http_request *req, const struct query_error *error);
@@ -238,6 +242,8 @@ uint64_t http_stream_stalled_ms(struct http_stream *st);
 /* Producer's thread: ends it and frees st. whole: false closes the connection without the final chunk, so that no
  * client takes it for complete. */
 void http_stream_end(struct http_stream *st, bool whole);
+/* As http_request_note_failure(), for the producer. */
+void http_stream_note_failure(struct http_stream *st, enum query_code code);
 /* Producer's thread: instead of any write, answers with an error in the usual shape, and frees st. */
 void http_stream_error(struct http_stream *st, const struct query_error *error);
 /* On the worker's thread, before the first write. retry() is offered the request after such an error, and returns true

@@ -61,6 +61,7 @@ struct http_stream {
 	void *wakeup_arg;
 	enum stream_end end;
 	struct query_error error; /* STREAM_ERROR */
+	enum query_code failure;  /* the producer's, until it ends the stream */
 	char content_type[];
 };
 
@@ -262,6 +263,7 @@ static void finish(struct http_stream *st, enum stream_end end)
 {
 	struct http_request *req = st->req;
 
+	http_request_note_failure(req, st->failure);
 	if (req->parent != NULL && (end != STREAM_ERROR || st->req->has_begun)) {
 		http_subrequest_end(req, end == STREAM_WHOLE);
 	} else if (req->parent == NULL && req->conn == NULL) {
@@ -276,6 +278,8 @@ static void finish(struct http_stream *st, enum stream_end end)
 	} else {
 		if (end == STREAM_ERROR)
 			http_trace_failed(req, &st->error);
+		if (req->failure == QUERY_OK)
+			req->failure = end == STREAM_ERROR ? st->error.code : QUERY_INTERNAL;
 		finish_broken(st);
 	}
 	stream_free(st);
@@ -538,6 +542,11 @@ void http_stream_end(struct http_stream *st, bool whole)
 
 	activity_end(a, whole || a->state == ACTIVITY_FORWARDED ? NULL : &broken);
 	end_with(st, whole ? STREAM_WHOLE : STREAM_BROKEN);
+}
+
+void http_stream_note_failure(struct http_stream *st, enum query_code code)
+{
+	st->failure = query_code_graver(st->failure, code);
 }
 
 uint64_t http_stream_client(const struct http_stream *st)

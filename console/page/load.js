@@ -35,6 +35,12 @@ function charts(history, events, spanMs, width) {
   const series = (name, combine) => ({name, values: times.map(time => gaps.has(time) ? null : combine(byTime.get(time)))});
   const sum = (all, key) => all.reduce((total, sample) => total + (sample[key] ?? 0), 0);
   const rate = (name, key = name) => series(name, all => sum(all, key) * 1000 / history.interval_ms);
+  const refused = all => sum(all.map(sample => sample.errors ?? {}), 'OVERLOADED');
+  const errors = [
+    series('client', all => (sum(all, 'client_errors') - refused(all)) * 1000 / history.interval_ms),
+    rate('server', 'server_errors'),
+    series('overload', all => refused(all) * 1000 / history.interval_ms),
+  ];
   const usage = (samples, key, unit) => [
     {name: 'total', values: samples.map(all => sum(all, key) / unit)},
     {name: 'highest node', values: samples.map(all => Math.max(0, ...all.map(sample => sample[key] ?? 0)) / unit)},
@@ -46,7 +52,7 @@ function charts(history, events, spanMs, width) {
   const frame = {times, marks, width};
   return [
     chart('Requests a second', ['reads', 'writes', 'forwarded'].map(key => rate(key)), frame),
-    chart('Errors a second', [rate('status 4xx', 'client_errors'), rate('status 5xx', 'server_errors')], frame),
+    chart('Errors a second', errors, frame),
     chart('Time to answer, ms', [latency('p50', 'p50_us'), latency('p99', 'p99_us')], frame),
     chart('Wait for the quorum, ms', [latency('p50', 'quorum_p50_us'), latency('p99', 'quorum_p99_us')], frame),
     chart('CPU, % of a core', usage([...byTime.values()], 'cpu_us', history.interval_ms * 10), frame),

@@ -145,6 +145,16 @@ static void on_body(void *arg, const void *bytes, size_t len)
 		http_subrequest_pause(x->sub, x->is_full);
 }
 
+/* An error does not reach the client if the dialect has cancelled the subrequest, or runs its statements again. */
+static void note_failure(struct exchange *x, enum query_code code)
+{
+	const bool runs_again =
+	    x->t->is_tentative && query_code_http_status(code) <= query_code_http_status(QUERY_TOO_LARGE);
+
+	if (!x->t->has_enough && !is_abandoned(x) && !runs_again)
+		http_request_note_failure(x->http, code);
+}
+
 static void on_end(void *arg, bool whole)
 {
 	struct exchange *x = arg;
@@ -152,6 +162,7 @@ static void on_end(void *arg, bool whole)
 	x->sub = NULL;
 	note_time(x);
 	answer_reader_finish(&x->reader, whole);
+	note_failure(x, x->reader.error.code);
 	x->t->dialect->on_end(x->t, &x->reader.error, x->reader.lsn);
 	answer_reader_fini(&x->reader);
 	if (x->t->is_done || is_abandoned(x)) {

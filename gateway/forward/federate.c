@@ -301,7 +301,9 @@ static void succeed(struct ship *s)
 static void fail_with(struct ship *s, const struct query_error *error)
 {
 	if (s->stream != NULL) {
-		shipped_answer_break_off(&s->answer, activity_error(s->req->query->activity, error));
+		error = activity_error(s->req->query->activity, error);
+		http_stream_note_failure(s->stream, error->code);
+		shipped_answer_break_off(&s->answer, error);
 		close_stream(s);
 	} else {
 		http_reply_error(s->req->http, error);

@@ -141,6 +141,14 @@ static bool is_repeatable(struct front_request *req)
 
 void forward_relay(struct forward *f, enum db_err err, const struct errmsg *em)
 {
+	if (f->status >= 400) {
+		struct query_error error;
+
+		query_error_read(&error, f->body.data, f->body.len);
+		/* A code that is not ours, as at /v1, is read as INTERNAL. */
+		if (query_code_http_status(error.code) == f->status)
+			http_request_note_failure(f->req->http, error.code);
+	}
 	if (f->stream == NULL) {
 		http_reply(f->req->http, f->status, f->content_type, &f->body);
 	} else {
@@ -148,6 +156,8 @@ void forward_relay(struct forward *f, enum db_err err, const struct errmsg *em)
 			log_warn("forward: an answer breaks off: %s", em->text);
 		if (f->body.len > 0 && http_stream_put(f->stream, &f->body) == DB_NOMEM)
 			err = DB_NOMEM;
+		if (err != DB_OK)
+			http_stream_note_failure(f->stream, QUERY_REMOTE_ERROR);
 		http_stream_end(f->stream, err == DB_OK);
 	}
 	if (f->status == 200 && (err == DB_OK || f->stream == NULL))

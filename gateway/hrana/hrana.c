@@ -135,6 +135,7 @@ static void fail_unparsed(struct front_request *req, const void *body, size_t le
 		return;
 	}
 	activity_end(req->query->activity, error);
+	http_request_note_failure(req->http, error->code);
 	http_reply(req->http, 200, content_type, &out);
 	front_request_free(req);
 }
@@ -509,6 +510,7 @@ void hrana_finish(struct hrana *h)
 	if (pipeline_is_cursor(&h->pipeline))
 		step_answer_end_cursor(&h->run.answer);
 	record_outcome(h);
+	http_request_note_failure(req->http, pipeline_failure(&h->pipeline));
 	if (h->timing == TIMING_WRITE_WHOLE)
 		front_count(&counts->writes);
 	else

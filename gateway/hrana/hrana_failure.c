@@ -8,6 +8,7 @@ static void break_off(struct hrana *h, const struct query_error *error)
 {
 	struct buf line = {0};
 
+	http_stream_note_failure(h->reply, error->code);
 	step_answer_put_cursor_error(&line, error);
 	http_stream_end(h->reply, pipeline_is_cursor(&h->pipeline) && hrana_send_last(h, &line));
 	buf_fini(&line);

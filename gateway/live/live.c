@@ -255,6 +255,7 @@ static void end_stream(struct live *l, const struct query_error *error)
 	if (error != NULL) {
 		if (error->code == QUERY_INTERNAL)
 			log_error("the response to %s has failed: %s", http_request_path(l->http), error->message);
+		http_stream_note_failure(l->stream, error->code);
 		buf_puts(&line, l->is_sse ? "data: " : "");
 		answer_put_error(&line, error);
 		buf_puts(&line, l->is_sse ? "\n" : "");

@@ -32,6 +32,17 @@
 #define SUPERVISOR_FILE      "run/metrics"
 #define SUPERVISOR_BYTES_MAX ((size_t)64 << 10)
 
+static void put_failures(struct metrics_text *m, const struct http_counters *http)
+{
+	char label[48];
+
+	metrics_family(m, "requests_failed_total", "counter", "Failed requests by error code, with any HTTP status.");
+	for (unsigned code = QUERY_OK + 1; code < QUERY_CODE_COUNT; code++) {
+		snprintf(label, sizeof(label), "code=\"%s\"", query_code_name(code));
+		metrics_sample(m, label, http->failures_by_code[code]);
+	}
+}
+
 static void put_http(struct metrics_text *m, struct http_server *server)
 {
 	struct http_counters http;
@@ -57,6 +68,7 @@ static void put_http(struct metrics_text *m, struct http_server *server)
 		snprintf(label, sizeof(label), "class=\"%uxx\"", class);
 		metrics_sample(m, label, http.replies_by_class[class]);
 	}
+	put_failures(m, &http);
 }
 
 static void put_tokens(struct metrics_text *m, struct tokens *t)

@@ -134,6 +134,7 @@ void readiness_on_ready(void *arg, struct http_request *req)
 		buf_puts(&body, ",\"version\":\"" PACKAGE_VERSION "\"");
 	buf_printf(&body, ",\"role\":\"%s\",\"term\":%" PRIu64 "}\n",
 		   view.role == WIRE_ROLE_MASTER ? "master" : "replica", view.term);
+	http_request_note_failure(req, code);
 	http_reply(req, code == QUERY_OK ? 200 : 503, "application/json", &body);
 }
 

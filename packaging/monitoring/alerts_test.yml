@@ -201,3 +201,26 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations: {summary: "the cluster has problems: grizzly-supervisor status lists them with their remedies"}
+  - interval: 15s
+    input_series:
+      - {series: 'grizzly_http_replies_total{instance="a",class="2xx"}', values: "0+100x28"}
+      - {series: 'grizzly_requests_failed_total{instance="a",code="TIMEOUT"}', values: "0+10x28"}
+      - {series: 'grizzly_http_replies_total{instance="b",class="2xx"}', values: "0+100x28"}
+      - {series: 'grizzly_requests_failed_total{instance="b",code="OVERLOADED"}', values: "0+10x28"}
+      - {series: 'grizzly_http_replies_total{instance="c",class="2xx"}', values: "0+100x28"}
+      - {series: 'grizzly_requests_failed_total{instance="c",code="NO_QUORUM"}', values: "0+10x28"}
+      - {series: 'grizzly_http_replies_total{instance="d",class="2xx"}', values: "0+100x28"}
+      - {series: 'grizzly_requests_failed_total{instance="d",code="CONSTRAINT"}', values: "0+10x28"}
+      - {series: 'grizzly_http_replies_total{instance="old",class="5xx"}', values: "0+10x28"}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: GrizzlyErrors
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations: {summary: "more than one in twenty answers of a is an error of the server"}
+          - exp_labels: {severity: critical, instance: b}
+            exp_annotations: {summary: "more than one in twenty answers of b is an error of the server"}
+          - exp_labels: {severity: critical, instance: c}
+            exp_annotations: {summary: "more than one in twenty answers of c is an error of the server"}
+          - exp_labels: {severity: critical, instance: old}
+            exp_annotations: {summary: "more than one in twenty answers of old is an error of the server"}
