@@ -95,11 +95,14 @@ def a_group_of_0_3_0_is_upgraded_under_load(ctx, order):
     check_upgrade(ctx, release(ctx, "1f67c486"), order)
 
 
-@scenario(start=False, timeout_s=900, cases=ORDERS, long=True)
-def a_table_comes_back_beside_the_last_release(ctx, order):
-    """Only the router must know of the copy. An older one makes the table ordinary, with all its rows."""
+@scenario(start=False, timeout_s=900, cases=ORDERS, long=True, full_only="builds a second old release")
+def a_group_of_0_4_0_is_upgraded_under_load(ctx, order):
+    check_upgrade(ctx, release(ctx, "04973fe4"), order)
+
+
+def check_table_comes_back(ctx, order, old_build, old_knows_copies):
     new, old = order
-    builds = {new: ctx.build_dir, old: last_release(ctx)}
+    builds = {new: ctx.build_dir, old: old_build}
     g = Group(ctx, 1, first=start(ctx, builds[1]))
     g.add(start(ctx, builds[2], g[1]))
     g.rebalance()
@@ -116,5 +119,17 @@ def a_table_comes_back_beside_the_last_release(ctx, order):
                 for sql in ("CREATE TABLE {}" + columns, "INSERT INTO {} SELECT * FROM t", "DROP TABLE t", *ending):
                     g.ok(sql.format(copy), at=at)
                 assert g.query(select, at=old).rows == rows
+                comes_back = at == new or old_knows_copies
                 for n in order:
-                    assert g.query("SELECT count(*) FROM _grizzly_tables", at=n).value == (at == new)
+                    assert g.query("SELECT count(*) FROM _grizzly_tables", at=n).value == comes_back
+
+
+@scenario(start=False, timeout_s=900, cases=ORDERS, long=True)
+def a_table_comes_back_beside_the_last_release(ctx, order):
+    check_table_comes_back(ctx, order, last_release(ctx), True)
+
+
+@scenario(start=False, timeout_s=900, cases=ORDERS, long=True, full_only="builds a second old release")
+def a_table_comes_back_beside_0_4_0(ctx, order):
+    """Only the router must know of the copy. An older one makes the table ordinary, with all its rows."""
+    check_table_comes_back(ctx, order, release(ctx, "04973fe4"), False)

@@ -6,12 +6,14 @@ The feeds keep their events for ten years from their release's date, which is th
 """
 import json
 import pathlib
+import shutil
 import subprocess
 
 from support import feed, network, tokens
 from support.backups import back_up, look_into
 from support.harness import scenario
 from support.hosts import Hosts
+from support.hrana import fails, open_stream
 from support.s3_mock import S3Mock
 
 BEARS = ("SELECT count(*), sum(length(photo)), sum(kg), (SELECT count(*) FROM sight), (SELECT count(*) FROM heavy), "
@@ -79,10 +81,13 @@ def wait_archived(c, lsn):
     c.wait(lambda: c.node_status(c.master())["archive"]["archived_lsn"] >= lsn, 20, "LSN %d to be archived" % lsn)
 
 
-def released_tokens(c):
+def listed_tokens(c):
     lines = supervisor(c.ctx, "token", "list", "--data-dir", c.data_dir).splitlines()
-    listed = {tuple(line.split()[:2]) for line in lines}
-    return {t for t in listed if t[0] in ("reader", "writer", "gone")}
+    return {tuple(line.split()[:2]) for line in lines}
+
+
+def released_tokens(c):
+    return {t for t in listed_tokens(c) if t[0] in ("reader", "writer", "gone")}
 
 
 def check_receipt_and_tokens(c, lsn, *expected):
@@ -321,3 +326,97 @@ def group_of_0_4_0_recognises_an_old_disk(ctx):
 def group_of_0_4_0_is_restored_from(ctx, arguments, orders):
     enter(ctx, "0.4.0")
     assert restore_group(ctx, *arguments).query(ORDERS).rows == [orders]
+
+
+def keyed(c, key, baton=None):
+    s = open_stream(c, prefix="/parallel/v3")
+    s.headers, s.baton = {"Grizzly-Idempotency-Key": key}, baton
+    return s
+
+
+def wait_reported(c, kind, code):
+    c.wait(lambda: code in [entry["code"] for entry in c.status()[kind]], 20, code + " in status")
+
+
+@scenario(start=False)
+def cluster_and_idempotency_keys_of_0_5_0(ctx):
+    c = cluster_in(ctx, enter(ctx, "0.5.0") / "data").start()
+    assert c.query(BEARS).rows == [[301, 5672, 75860.5, 80, 180, 42, 33]]
+    key = "01a2cb3e122770008000000000000001"
+    assert keyed(c, key).rows("INSERT INTO ticket(n) VALUES (random() % 1000) RETURNING id, n") == [(1, -866)]
+    with fails("BAD_REQUEST", http=400):
+        keyed(c, key).run("INSERT INTO ticket(n) VALUES (1)")
+    assert c.query("SELECT id FROM ticket ORDER BY id").rows == [[1], [1002], [1003]]
+    check_receipt_and_tokens(c, 4, ("reader", "read"), ("writer", "write"))
+
+
+@scenario(start=False)
+def statistics_and_indexed_functions_of_0_5_0(ctx):
+    c = cluster_in(ctx, enter(ctx, "0.5.0") / "data").start()
+    assert "track_spot" in c.query("EXPLAIN QUERY PLAN SELECT * FROM track WHERE kind = 1 AND spot = 5").text
+    assert ["sqlite_stat1"] not in c.query("SELECT name FROM sqlite_schema").rows
+    for access in "INDEXED BY guest_day", "NOT INDEXED":
+        assert c.query("SELECT count(*) FROM guest %s WHERE django_datetime_cast_date(seen,'Europe/Paris','UTC') = "
+                       "'2026-03-29'" % access).value == 23
+    for index, value in ("guest_md5", "md5(mail)"), ("guest_code", "code"), ("guest_back", "reverse(mail)"):
+        rows = c.query("SELECT id, %s FROM guest NOT INDEXED WHERE bitxor(id,1)>10" % value).rows
+        assert len(rows) == 38
+        for rowid, computed in rows:
+            assert [rowid] in c.query("SELECT id FROM guest INDEXED BY %s WHERE bitxor(id,1)>10 AND %s = ?"
+                                      % (index, value), [computed]).rows
+    assert c.query("SELECT count(*) FROM guest WHERE digest = sha256(mail)").value == 48
+    assert c.query("SELECT * FROM spread").rows == [[191.91666666666666, 63]]
+
+
+@scenario(start=False)
+def feed_sink_and_archive_of_0_5_0(ctx):
+    top = enter(ctx, "0.5.0")
+    for name, goal, sights in ("early", ["--to-lsn", "11"], 40), ("late", ["--to-end"], 80):
+        assert count(restore(ctx, name, "backup.db", "--archive", "data/archive", *goal), "sight") == sights
+    c = cluster_in(ctx, top / "data").start()
+    events = events_in(top / "events.jsonl")
+    assert events[-1]["seq"] == 71 and feed.events(c.client(), after="oldest") == events
+    assert sum(e.get("renamed", False) for e in events) == 4
+    c.wait(lambda: events[-1] in events_in(top / "copy.out"), 20, "the sink to continue")
+    assert events_in(top / "copy.out") == [e for e in events if e["seq"] >= 13]
+    wait_reported(c, "notices", "sink_moved")
+
+
+@scenario(start=False)
+def commit_marks_of_0_5_0_reveal_deleted_log_files(ctx):
+    data = enter(ctx, "0.5.0") / "data"
+    shutil.rmtree(data / "archive")
+    for path in data / "supervisor.positions", *data.glob("node?/wal/*"):
+        path.unlink()
+    c = cluster_in(ctx, data)
+    c.start_supervisor()
+    c.wait(lambda: "log files are missing" in c.command("status").stdout, 20, "the loss in status")
+
+
+@scenario(start=False)
+def async_node_of_0_5_0_still_reports_its_lost_log(ctx):
+    c = cluster_in(ctx, enter(ctx, "0.5.0") / "loose", 19570, 0).start()
+    assert c.query(NOTES).rows == [["kept"], ["later"]]
+    wait_reported(c, "problems", "log_lost")
+
+
+@scenario(start=False)
+def group_of_0_5_0_repeats_its_keyed_commits(ctx):
+    first, second = start_group(ctx, enter(ctx, "0.5.0") / "group", 19510)
+    baton = "0000000000000000010000000000000002000000000000000091db73dbef47f1605ae0c8351bf3305166"
+    for c in first, second:
+        keyed(c, "released-5", baton).run("COMMIT")
+    assert first.query("SELECT id, balance FROM customer WHERE balance <> 100 ORDER BY id").rows == [[1, 110], [2, 90]]
+    assert keyed(first, "released-3").rows(INSERT_ORDERS) == [(129,), (130,)]
+    assert first.query("SELECT count(*) FROM orders").value == 2
+
+
+@scenario(start=False)
+def group_of_0_5_0_ends_its_migration_and_keeps_its_tokens(ctx):
+    c, _ = start_group(ctx, enter(ctx, "0.5.0") / "group", 19510)
+    wait_nothing_prepared(c)
+    c.ok("ALTER TABLE spare RENAME TO visit")
+    entry, = c.query("SELECT * FROM _grizzly_tables WHERE name = 'visit'").rows
+    assert "id" in entry and c.query("SELECT count(*) FROM visit").value == 20
+    assert {("boss", "admin"), ("app", "read"), ("app", "write")} <= listed_tokens(c)
+    wait_reported(c, "problems", "token_exposed")
