@@ -166,6 +166,9 @@ expect "the data directory is private" "$(in_root stat -c '%a %U' /var/lib/grizz
 expect "manual pages" "$(find "$root/usr/share/man" -name 'grizzly*' | wc -l)" "6"
 [ -z "$(manual_faults)" ] || die "the installed manual is incomplete: $(manual_faults)"
 say "ok   the manual is complete, and its links resolve"
+diff -r -x __pycache__ "$top_dir/clients/python/grizzlydb" "$root/usr/share/grizzly/clients/python/grizzlydb" ||
+	die "the Python package is incomplete"
+say "ok   has the Python package"
 expect "the sink's program runs" "$(in_root grizzly-sink --version)" "grizzly-sink"
 expect "make-certs.sh runs" "$(in_root /usr/share/grizzly/scripts/make-certs.sh --help)" "Usage"
 expect "the service file is clean" "$(in_root systemd-analyze verify --man=no grizzly.service 2>&1 | grep -i grizzly ||
