@@ -20,6 +20,7 @@ struct rowid_table {
 	uint64_t hash;       /* names its counter */
 	uint64_t serial;     /* of this description */
 	sqlite3_stmt *probe; /* SQLite compiles it again if the schema has changed, which outdates the description */
+	int has_sequence;    /* its key is AUTOINCREMENT */
 };
 
 /* ---- tables */
@@ -39,19 +40,18 @@ static int probe(const struct rowid_table *t, int64_t rowid, int64_t *result)
 	return sql_close(&q);
 }
 
-static char *probe_sql(sqlite3 *db, const struct sql_table *t)
+static char *probe_sql(sqlite3 *db, const struct sql_table *t, int *has_sequence)
 {
 	const char *key = sql_table_rowid(t);
-	int has_sequence = 0;
 
 	if (!shows_rowid(t))
 		return sqlite3_mprintf("SELECT ? FROM main.sqlite_schema WHERE 0");
-	if (sqlite3_table_column_metadata(db, "main", t->name, key, NULL, NULL, NULL, NULL, &has_sequence) != SQLITE_OK)
+	if (sqlite3_table_column_metadata(db, "main", t->name, key, NULL, NULL, NULL, NULL, has_sequence) != SQLITE_OK)
 		return NULL;
 	return sqlite3_mprintf("SELECT iif(?1, EXISTS (SELECT 1 FROM main.\"%w\" WHERE \"%w\" = ?1), "
 			       "max(ifnull((SELECT max(\"%w\") FROM main.\"%w\"), 0), ifnull((SELECT %s = %Q), 0)))",
 			       t->name, key, key, t->name,
-			       has_sequence ? "seq + 0 FROM main.sqlite_sequence WHERE name" : "NULL", t->name);
+			       *has_sequence ? "seq + 0 FROM main.sqlite_sequence WHERE name" : "NULL", t->name);
 }
 
 static void forget_table(struct reserved_rowids *r, struct rowid_table *t)
@@ -82,7 +82,7 @@ static int find_table(struct query_conn *c, const char *name, struct rowid_table
 	*t = (struct rowid_table){.hash = rowid_counters_hash(name), .serial = ++r->last_serial};
 	if ((rc = statement_cache_forget_old_schema(c->cache)) == SQLITE_OK &&
 	    (rc = sql_table_read(&t->columns, c->db, name)) == SQLITE_OK && t->columns.name != NULL &&
-	    (rc = sql_prepare(c->db, &t->probe, probe_sql(c->db, &t->columns))) == SQLITE_OK)
+	    (rc = sql_prepare(c->db, &t->probe, probe_sql(c->db, &t->columns, &t->has_sequence))) == SQLITE_OK)
 		return probe(t, 0, largest);
 	forget_table(r, t);
 	*out = NULL;
@@ -186,7 +186,7 @@ static int64_t rows_to_reserve(const struct running_insert *in)
 static bool leave_to_sqlite(struct query_conn *c, const struct running_insert *in)
 {
 	struct rowid_counter *n = rowid_counters_lock(c->options.rowids, in->table->hash);
-	bool is_free = n->reserved == 0;
+	bool is_free = n->reserved == 0 && n->abandoned <= in->largest;
 
 	if (is_free && is_writer(c) && in->largest < ROWID_MAX)
 		n->announced = in->largest + rows_to_reserve(in);
@@ -236,26 +236,17 @@ int reserved_rowids_begin(struct query_conn *c, struct statement **s)
 
 /* ---- the rows that were inserted */
 
-static void count_row(void *counters, int op, const char *schema, const char *table, sqlite3_int64 rowid)
-{
-	if (op == SQLITE_INSERT && rowid < GENERATED_IDS_JUMP_MAX && strcmp(schema, "main") == 0) {
-		struct rowid_counter *n = rowid_counters_lock(counters, rowid_counters_hash(table));
-
-		n->used = MAX(n->used, rowid);
-		rowid_counters_unlock(counters);
-	}
-}
-
 static void count_notes(struct query_conn *c)
 {
 	while (c->rowids.note_count > 0) {
 		const struct rowid_note *note = &c->rowids.notes[--c->rowids.note_count];
 		struct rowid_counter *n = rowid_counters_lock(c->options.rowids, note->table);
 
-		n->used = MAX(n->used, note->largest);
+		n->used = MAX(n->used, note->rowids.last);
+		rowid_set_add(&n->inserted, note->rowids);
 		n->used_lsn = c->options.next_lsn(c->options.next_lsn_arg);
 		if (may_hold(c) && n->holders > 0) /* Other records may pass the write lock's holder. */
-			n->uncommitted = MAX(n->uncommitted, note->largest);
+			n->uncommitted = MAX(n->uncommitted, note->rowids.last);
 		rowid_counters_unlock(c->options.rowids);
 	}
 }
@@ -269,14 +260,29 @@ static void note_row(void *arg, int op, const char *schema, const char *table, s
 		return;
 	for (struct rowid_note *note = r->notes; note < r->notes + r->note_count; note++) {
 		if (note->name == table) {
-			note->largest = MAX(note->largest, rowid);
+			note->rowids.first = MIN(note->rowids.first, rowid);
+			note->rowids.last = MAX(note->rowids.last, rowid);
 			return;
 		}
 	}
 	if (r->note_count == ROWID_NOTES_MAX)
 		count_notes(c);
 	if (strcmp(schema, "main") == 0)
-		r->notes[r->note_count++] = (struct rowid_note){table, rowid_counters_hash(table), rowid};
+		r->notes[r->note_count++] = (struct rowid_note){table, rowid_counters_hash(table), {rowid, rowid}};
+}
+
+static void count_row(void *arg, int op, const char *schema, const char *table, sqlite3_int64 rowid)
+{
+	struct query_conn *c = arg;
+
+	if (op == SQLITE_INSERT && rowid < GENERATED_IDS_JUMP_MAX && strcmp(schema, "main") == 0) {
+		struct rowid_counter *n = rowid_counters_lock(c->options.rowids, rowid_counters_hash(table));
+
+		n->used = MAX(n->used, rowid);
+		rowid_counters_unlock(c->options.rowids);
+	}
+	if (is_writer(c))
+		note_row(c, op, schema, table, rowid);
 }
 
 /* ---- rowids */
@@ -314,7 +320,7 @@ static void reserve(struct query_conn *c, struct running_insert *in)
 	if (in->end == 0) {
 		const int64_t unseen = largest_unseen(c, n);
 
-		in->last = MAX(MAX(in->last, in->largest), unseen);
+		in->last = MAX(MAX(in->last, in->largest), MAX(unseen, n->abandoned));
 		if (leaves_gap(c)) {
 			const int64_t gap_end = rowid_counters_gap_end(c->options.rowids, n, in->largest);
 
@@ -342,6 +348,8 @@ static void settle_counter(struct query_conn *c, const struct running_insert *in
 		n->reserved = MAX(n->reserved, in->last);
 		n->was_reserved = true;
 	}
+	if (may_hold(c) && c->random->term != 0 && in->last < GENERATED_IDS_JUMP_MAX)
+		n->promised = MAX(n->promised, in->last);
 	if (is_writer(c))
 		n->announced = 0;
 	rowid_counters_unlock(c->options.rowids);
@@ -357,6 +365,21 @@ void reserved_rowids_end(struct query_conn *c)
 	if (in->table != NULL && (in->end != INT64_MAX || may_hold(c)) && c->options.rowids != NULL)
 		settle_counter(c, in);
 	in->table = NULL;
+}
+
+/* Whether another row may have had this AUTOINCREMENT key of a client's replay value. The writer does not note the
+ * largest keys. */
+static bool may_have_been_used(struct query_conn *c, const struct running_insert *in, int64_t rowid)
+{
+	const struct rowid_counter *n = rowid_counters_lock(c->options.rowids, in->table->hash);
+	bool was_used = rowid >= GENERATED_IDS_JUMP_MAX || rowid_set_has(&n->inserted, rowid);
+
+	if (rowid <= in->largest)
+		was_used = was_used || rowid_counters_miss_history(c->options.rowids, n, rowid, c->random->old_term);
+	else /* No row up to the connection's snapshot has had it. */
+		was_used = was_used && !is_writer(c) && conn_snapshot_lsn(c) < n->used_lsn;
+	rowid_counters_unlock(c->options.rowids);
+	return was_used;
 }
 
 /* Leaves *rowid at 0 if SQLite is to generate it. */
@@ -380,6 +403,10 @@ static int generate(struct query_conn *c, struct running_insert *in, int64_t *ro
 	if (tape != NULL && tape->first_rowid == 0)
 		tape->first_rowid = *rowid;
 	rc = *rowid <= in->largest ? probe(in->table, *rowid, &is_taken) : SQLITE_OK;
+	if (tape != NULL && tape->is_for_client && in->table->has_sequence && c->options.rowids != NULL) {
+		tape->term = rowid_counters_term(c->options.rowids);
+		is_taken = is_taken || (tape->has_old_rowids && may_have_been_used(c, in, *rowid));
+	}
 	if (is_taken)
 		query_error_set(&c->refusal, QUERY_SQL_ERROR, "another transaction has taken a reserved rowid");
 	return is_taken ? STEP_REFUSED : rc;
@@ -405,7 +432,7 @@ static void on_key(sqlite3_context *context, int argc, sqlite3_value **argv)
 int reserved_rowids_install(struct query_conn *c)
 {
 	if (c->options.rowids != NULL && is_permanent(c))
-		sqlite3_update_hook(c->db, count_row, c->options.rowids);
+		sqlite3_update_hook(c->db, count_row, c);
 	else if (c->options.rowids != NULL && is_writer(c))
 		sqlite3_update_hook(c->db, note_row, c);
 	return sqlite3_create_function(c->db, "grizzly_rowid", 1, SQLITE_UTF8 | SQLITE_DIRECTONLY, c, on_key, NULL,

@@ -44,7 +44,7 @@ struct reserved_rowids {
 	struct rowid_note {
 		const char *name; /* SQLite's; only the address is compared */
 		uint64_t table;
-		int64_t largest;
+		struct rowid_range rowids;
 	} notes[ROWID_NOTES_MAX];
 };
 

@@ -5,8 +5,9 @@
  * It is signed, because a client could otherwise choose the time that a trigger records. It is valid for one token, one
  * text with its parameters, and REPLAY_VALUE_AGE_MAX_US. The text is the hex of
  *
- *   signature (16 bytes of HMAC-SHA256), u64 time_us, u64 first_rowid, the random bytes
+ *   signature (16 bytes of HMAC-SHA256), u64 time_us, u64 first_rowid, the random bytes [, "rowterm\0", u64 term]
  *
+ * The term is that in which an AUTOINCREMENT key was reserved. Release 0.5.0 takes it for random bytes that stay unused.
  * Pure, and the text is hostile.
  */
 #ifndef GRIZZLY_COMMON_TRANSACTION_REPLAY_VALUE_H

@@ -455,6 +455,7 @@ static void use_replay_value(const struct stream_run *run, struct execution *x)
 	if (x->random == NULL || x->answer == NULL || run->options.signer == NULL || !step->wants_replay_value)
 		return;
 	x->signer = run->options.signer;
+	x->random->is_for_client = true;
 	if (step->replay_value != NULL)
 		replay_value_read(step->replay_value, x->signer, x->statement, &x->time_us, x->random);
 }

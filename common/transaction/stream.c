@@ -26,6 +26,7 @@ void stream_fini(struct stream *s)
 		conn_pool_drop(s->conns, s->number);
 	claimant_release(&s->claimant);
 	stored_sql_fini(&s->stored);
+	rowid_holds_abandon(&s->log.rowids);
 	txn_log_clear(&s->log);
 	store_release(s->holds, &s->snapshot);
 	buf_fini(&s->temporaries);

@@ -92,8 +92,10 @@ static void release_lock(struct writer *w, enum lock_end why)
 {
 	struct writer_txn *t = &w->txn;
 
-	if (why > LOCK_FAILED)
+	if (why > LOCK_FAILED) {
 		log_info("writer: an open transaction is undone why=%s", lock_end_name(why));
+		rowid_holds_abandon(&t->log.rowids);
+	}
 	txn_log_clear(&t->log);
 	t->checks_each = t->is_resumable = false;
 	pthread_mutex_lock(&w->mutex);

@@ -27,7 +27,7 @@ static void check_replay_value(const char *text, const uint8_t *data, size_t siz
 {
 	const struct replay_signer signer = {.secret = "secret", .token_name = "token"};
 	const struct query_statement statement = {.sql = "SELECT 1", .sql_len = 8};
-	struct random_tape drawn = {.first_rowid = 7}, tape = {0};
+	struct random_tape drawn = {.first_rowid = 7, .term = 3}, tape = {0};
 	struct buf value = {0};
 	uint64_t time_us = 2;
 
@@ -41,7 +41,7 @@ static void check_replay_value(const char *text, const uint8_t *data, size_t siz
 		FUZZ_CHECK(!replay_value_read(signed_text, &signer, &statement,
 					      &(uint64_t){REPLAY_VALUE_AGE_MAX_US + 2}, &tape));
 		FUZZ_CHECK(replay_value_read(signed_text, &signer, &statement, &time_us, &tape));
-		FUZZ_CHECK(time_us == 1 && tape.first_rowid == 7 && tape.bytes.len == size);
+		FUZZ_CHECK(time_us == 1 && tape.first_rowid == 7 && tape.old_term == 3 && tape.bytes.len == size);
 		FUZZ_CHECK(size == 0 || memcmp(tape.bytes.data, data, size) == 0);
 	}
 	buf_fini(&value);

@@ -24,6 +24,11 @@ struct random_tape {
 	/* Without query.reserve_rowids, only a statement with `holds` reserves. */
 	struct rowid_holds *holds; /* those of its transaction */
 	bool must_reserve;         /* even if no other transaction has reserved a rowid of the table */
+	/* For the AUTOINCREMENT keys in a client's replay value. A term of 0 is unknown. */
+	bool is_for_client;  /* the statement gets such a value */
+	bool has_old_rowids; /* first_rowid comes from one */
+	uint64_t old_term;   /* in which that was reserved */
+	uint64_t term;       /* in which it is reserved now */
 };
 
 void random_tape_draw(struct random_tape *tape, void *out, size_t len); /* tape may be NULL */

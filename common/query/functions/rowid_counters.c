@@ -7,6 +7,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/array.h"
 
@@ -15,6 +16,7 @@
 
 struct rowid_counters {
 	bool are_permanent;
+	_Atomic uint64_t term;
 	_Atomic uint64_t gap_until_ms;
 	_Atomic int64_t gap_size;
 	pthread_mutex_t mutex;
@@ -34,8 +36,12 @@ struct rowid_counters *rowid_counters_create(bool are_permanent)
 
 void rowid_counters_free(struct rowid_counters *all)
 {
-	if (all != NULL)
-		pthread_mutex_destroy(&all->mutex);
+	if (all == NULL)
+		return;
+	for (size_t b = 0; b < BUCKETS; b++)
+		for (size_t i = 0; i < BUCKET_SIZE && all->buckets[b][i].table != 0; i++)
+			rowid_set_clear(&all->buckets[b][i].inserted);
+	pthread_mutex_destroy(&all->mutex);
 	free(all);
 }
 
@@ -57,6 +63,7 @@ struct rowid_counter *rowid_counters_lock(struct rowid_counters *all, uint64_t t
 {
 	struct rowid_counter *bucket = all->buckets[table % BUCKETS];
 	size_t evicted = BUCKET_SIZE - 1;
+	bool is_full;
 
 	pthread_mutex_lock(&all->mutex);
 	for (size_t i = 0; i < BUCKET_SIZE; i++) {
@@ -65,8 +72,10 @@ struct rowid_counter *rowid_counters_lock(struct rowid_counters *all, uint64_t t
 		if (bucket[i].holders == 0)
 			evicted = i;
 	}
+	is_full = bucket[evicted].table != 0; /* Then this table may have lost a counter too. */
+	rowid_set_clear(&bucket[evicted].inserted);
 	memmove(bucket + 1, bucket, evicted * sizeof(*bucket));
-	*bucket = (struct rowid_counter){.table = table};
+	*bucket = (struct rowid_counter){.table = table, .inserted.has_all = is_full};
 	return bucket;
 }
 
@@ -79,13 +88,17 @@ void rowid_counters_unlock(struct rowid_counters *all)
 static void reset(const struct rowid_counters *all, struct rowid_counter *n)
 {
 	if (n->holders == 0)
-		*n = (struct rowid_counter){.table = n->table, .gap_until_ms = all->gap_until_ms};
+		*n = (struct rowid_counter){
+		    .table = n->table, .gap_until_ms = all->gap_until_ms, .inserted = n->inserted};
 }
 
 void rowid_counters_reset(struct rowid_counters *all, const char *table)
 {
 	if (table != NULL) {
-		reset(all, rowid_counters_lock(all, rowid_counters_hash(table)));
+		struct rowid_counter *n = rowid_counters_lock(all, rowid_counters_hash(table));
+
+		rowid_set_clear(&n->inserted);
+		reset(all, n);
 		rowid_counters_unlock(all);
 		return;
 	}
@@ -99,6 +112,7 @@ void rowid_counters_reset(struct rowid_counters *all, const char *table)
 
 void rowid_counters_begin_gap(struct rowid_counters *all, uint64_t term, uint64_t now_ms)
 {
+	all->term = term;
 	if (term < 2)
 		return;
 	all->gap_size = ROWID_GAP + (int64_t)((term - 2) % ROWID_GAP_SIZES) * ROWID_GAP_STEP;
@@ -121,6 +135,21 @@ int64_t rowid_counters_gap_end(const struct rowid_counters *all, struct rowid_co
 	return n->gap_end;
 }
 
+uint64_t rowid_counters_term(const struct rowid_counters *all)
+{
+	return all->term;
+}
+
+bool rowid_counters_miss_history(const struct rowid_counters *all, const struct rowid_counter *n, int64_t rowid,
+				 uint64_t term)
+{
+	const bool knows_gap = n->gap_end != 0 && n->gap_until_ms == all->gap_until_ms;
+
+	if (knows_gap && rowid > n->gap_end - all->gap_size) /* The table had not reached it when this term began. */
+		return false;
+	return term == 0 || term + 1 < all->term;
+}
+
 bool rowid_holds_add(struct rowid_holds *holds, struct rowid_counters *all, uint64_t table)
 {
 	assert(!all->are_permanent);
@@ -136,6 +165,16 @@ bool rowid_holds_add(struct rowid_holds *holds, struct rowid_counters *all, uint
 	return true;
 }
 
+void rowid_holds_abandon(const struct rowid_holds *holds)
+{
+	for (size_t i = 0; i < holds->count; i++) {
+		struct rowid_counter *n = rowid_counters_lock(holds->all, holds->tables[i]);
+
+		n->abandoned = MAX(n->abandoned, n->promised);
+		rowid_counters_unlock(holds->all);
+	}
+}
+
 void rowid_holds_release(struct rowid_holds *holds)
 {
 	for (size_t i = 0; i < holds->count; i++) {
@@ -144,7 +183,7 @@ void rowid_holds_release(struct rowid_holds *holds)
 		if (n->holders > 0) /* A full bucket may have lost the count. */
 			n->holders--;
 		if (n->holders == 0)
-			n->reserved = n->uncommitted = 0;
+			n->reserved = n->uncommitted = n->promised = 0;
 		rowid_counters_unlock(holds->all);
 	}
 	free(holds->tables);

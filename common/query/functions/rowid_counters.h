@@ -8,6 +8,10 @@
  * After a failover, drivers replay their open transactions, which need the keys that the former master gave them. So for
  * ROWID_GAP_MS, writes at /parallel/ leave a gap of at least ROWID_GAP above the largest key that a table had. Its size
  * depends on the term, because the former master may have given out the keys behind its own gap, and committed none.
+ *
+ * AUTOINCREMENT promises that no two committed rows ever have one key, so a replay must not get a key that a deleted row
+ * has had. A master knows which keys it has inserted. It can also vouch for the master of the term before, because a
+ * master does not generate a key again whose transaction may still be replayed.
  */
 #ifndef GRIZZLY_COMMON_QUERY_FUNCTIONS_ROWID_COUNTERS_H
 #define GRIZZLY_COMMON_QUERY_FUNCTIONS_ROWID_COUNTERS_H
@@ -15,6 +19,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+
+#include "common/query/functions/rowid_set.h"
 
 #define ROWID_GAP       1000
 #define ROWID_GAP_STEP  100 /* more in each term */
@@ -30,10 +36,14 @@ struct rowid_counter {
 	int64_t gap_end;       /* the last rowid of the gap */
 	uint64_t gap_until_ms; /* of the failover for which gap_end was set */
 
+	struct rowid_set inserted; /* by the writer */
+
 	/* Unless permanent. */
 	uint64_t used_lsn;   /* a snapshot with this record has all rows that count in `used` */
 	int64_t uncommitted; /* the largest rowid of the write lock's holder */
 	int64_t announced;   /* the largest one that the writer's running statement may generate */
+	int64_t promised;    /* the largest AUTOINCREMENT key in a replay value of the holders */
+	int64_t abandoned;   /* the same, of transactions that their client has not ended */
 	unsigned holders;
 	bool was_reserved; /* at any time */
 };
@@ -61,8 +71,15 @@ bool rowid_counters_have_gap(const struct rowid_counters *all, uint64_t now_ms);
 /* Returns the last rowid of the table's gap. n is locked, and largest is the table's largest key. */
 int64_t rowid_counters_gap_end(const struct rowid_counters *all, struct rowid_counter *n, int64_t largest);
 
+uint64_t rowid_counters_term(const struct rowid_counters *all); /* of rowid_counters_begin_gap() */
+/* Whether an earlier master may have given away an AUTOINCREMENT key that was reserved in this term. n is locked. */
+bool rowid_counters_miss_history(const struct rowid_counters *all, const struct rowid_counter *n, int64_t rowid,
+				 uint64_t term);
+
 /* Does nothing if the transaction holds that counter already. False: out of memory. */
 bool rowid_holds_add(struct rowid_holds *holds, struct rowid_counters *all, uint64_t table);
+/* Precedes the release if the client may replay the transaction. */
+void rowid_holds_abandon(const struct rowid_holds *holds);
 void rowid_holds_release(struct rowid_holds *holds);
 
 #endif

@@ -77,3 +77,61 @@ def new_keys_leave_a_gap_after_a_failover(c):
     assert [s.value(insert % "t"), s.run("BEGIN").value(insert % "t")] == [1002, 1003]
     s.run("COMMIT", "CREATE TABLE new(id INTEGER PRIMARY KEY)")
     assert s.value(insert % "new") == c.query(insert % "plain").value == 1
+
+
+JOBS = "CREATE TABLE job(id INTEGER PRIMARY KEY AUTOINCREMENT); CREATE TABLE other(n)"
+ADD_JOB = "INSERT INTO job DEFAULT VALUES RETURNING id"
+
+
+def finish_job(c):
+    """Returns the id of a row that was committed and deleted."""
+    return c.ok(ADD_JOB + "; DELETE FROM job")["results"][0]["rows"][0][0]
+
+
+@scenario(start=False, cases={"next_master": (1, False), "third_master": (2, False), "permanent": (1, True)})
+def a_replay_does_not_get_the_autoincrement_key_of_a_deleted_row(ctx, failovers, reserves):
+    c = ctx.cluster(settings={"query": {"reserve_rowids": reserves}}).start()
+    c.ok(JOBS)
+    rows, value = run(begin(c), ADD_JOB)
+    fail_over(c)
+    replay = begin(c).run("SELECT * FROM other")  # Its snapshot is older than the other job.
+    assert rows == [(finish_job(c),)]
+    if failovers == 2:
+        c.wait_all_up()
+        fail_over(c)
+        replay = begin(c)
+    for s in replay, begin(c):
+        with fails("SQLITE_ERROR", "has taken a reserved rowid"):
+            run(s, ADD_JOB, replay=value)
+        s.run("ROLLBACK")
+
+
+@scenario()
+def a_replay_keeps_an_autoincrement_key_that_nobody_has_had(c):
+    c.ok(JOBS)
+    below = run(begin(c), ADD_JOB)
+    c.ok(ADD_JOB)
+    in_gap = run(begin(c), ADD_JOB)
+    c.kill(c.master())
+    c.wait(lambda: c.query("SELECT 1").http == 200, 20, "a new master")
+    assert open_stream(c, prefix="/parallel/v3").value(ADD_JOB) > 1000
+    for rows, value in in_gap, below:
+        s = begin(c)
+        assert run(s, ADD_JOB, replay=value)[0] == rows
+        s.run("COMMIT")
+
+
+@scenario(replicas=0)
+def only_its_client_frees_an_autoincrement_key(c):
+    """A later master could not know that the key of a lost transaction was used again."""
+    c.ok(JOBS)
+    s = begin(c)
+    run(s, ADD_JOB)
+    s.run("ROLLBACK")
+    assert finish_job(c) == 1
+    outdated = s.run("BEGIN").baton
+    rows, value = run(s, ADD_JOB)
+    s.baton = outdated  # as after a lost response
+    s.run("ROLLBACK")
+    assert finish_job(c) == 3
+    assert run(begin(c), ADD_JOB, replay=value)[0] == rows == [(2,)]
