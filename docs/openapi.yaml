@@ -186,6 +186,41 @@ paths:
         "200": {description: The headers of the response to GET.}
         default: {description: The status and headers of the error that GET returns.}
 
+  /revoke:
+    post:
+      operationId: revokeWrite
+      tags: [SQL]
+      summary: Make sure that a write never takes effect
+      description: Uses up an idempotency key, unless its write has committed. It is safe to repeat.
+      x-role: write
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                request_id: {$ref: "#/components/schemas/RequestId"}
+                idempotency_key: {type: string, description: "A pipeline's key, in place of `request_id`."}
+                timeout_ms: {type: integer, minimum: 1}
+            example: {request_id: order-1750}
+      responses:
+        "200":
+          description: The final state of the write.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [status, state]
+                properties:
+                  status: {type: string, enum: [ok]}
+                  state: {type: string, enum: [revoked, committed]}
+              example: {status: ok, state: revoked}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/OtherError"}
+
   /changes:
     get:
       operationId: getChanges
@@ -722,6 +757,7 @@ x-other-protocols:
       - {path: /parallel/v2/pipeline, methods: [post], role: read}
       - {path: /parallel/v3/pipeline, methods: [post], role: read}
       - {path: /parallel/v3/cursor, methods: [post], role: read}
+      - {path: /parallel/revoke, methods: [post], role: write}
       - {path: /parallel/v2, methods: [get, head]}
       - {path: /parallel/v3, methods: [get, head]}
       # libSQL's Rust driver doubles the final slash of its URL.

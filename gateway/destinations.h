@@ -23,6 +23,9 @@ void write_here(struct front_request *req, bool alone);
 void fill_and_write(struct front_request *req);
 /* write_state.c: answers what became of a write. */
 void write_state_answer(struct front_request *req);
+/* revoke.c: revokes the request_id. */
+void revoke_here(struct front_request *req);
+void revoke_reply(struct front_request *req, struct buf *answer); /* also takes the answer of receipts_revoke() */
 /* show.c: answers SHOW FEED, SHOW SINKS or SHOW PARTITIONS. */
 void show_here(struct front_request *req);
 /* queries.c: answers SHOW QUERIES, SHOW or RESET STATEMENTS, or CANCEL QUERY, also in a step. */

@@ -245,6 +245,9 @@ static void hand_over(struct front_request *req, enum route route, struct prepar
 	case ROUTE_WRITE_STATE:
 		write_state_answer(req);
 		break;
+	case ROUTE_REVOKE:
+		revoke_here(req);
+		break;
 	case ROUTE_SHOW:
 		show_here(req);
 		break;

@@ -78,6 +78,8 @@ void front_worker_free(struct front_worker *w);
 /* Handlers of POST /query and of GET /writes/REQUEST_ID; the worker's data is its front_worker. */
 void frontend_on_query(struct http_request *http);
 void frontend_on_writes(void *arg, struct http_request *http);
+/* POST /revoke */
+void frontend_on_revoke(void *arg, struct http_request *http);
 /* The same for pipelines and cursors of libSQL's protocol. */
 void frontend_on_hrana(void *arg, struct http_request *http);
 struct http_refusal_hook frontend_hrana_refusal_hook(void);

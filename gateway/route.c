@@ -14,7 +14,7 @@ enum auth_role route_role_needed(enum request_kind kind)
 	if (kind == REQUEST_CHANGE_REPLICAS || kind == REQUEST_CHANGE_GROUP || kind == REQUEST_ABANDON ||
 	    kind == REQUEST_QUERIES || is_admin_write(kind))
 		return AUTH_ADMIN;
-	return kind == REQUEST_SHIP_WRITE || kind == REQUEST_FILL ? AUTH_WRITE : AUTH_READ;
+	return kind == REQUEST_SHIP_WRITE || kind == REQUEST_FILL || kind == REQUEST_REVOKE ? AUTH_WRITE : AUTH_READ;
 }
 
 /* A request is forwarded once: the node that took this one for the master looks again rather than wait here. */
@@ -135,6 +135,8 @@ enum route route_of(const struct route_facts *f)
 		return f->is_master ? ROUTE_SHOW : to_master(f);
 	if (is_admin_write(f->kind))
 		return f->is_master ? ROUTE_WRITE : to_master(f);
+	if (f->kind == REQUEST_REVOKE)
+		return f->is_master ? ROUTE_REVOKE : to_master(f);
 	if (f->kind == REQUEST_WRITE_STATE)
 		return f->is_master ? ROUTE_WRITE_STATE : to_master(f);
 	return f->is_master || may_read_on_replica(f) ? route_here(f) : to_master(f);

@@ -39,6 +39,7 @@ enum request_kind {
 	REQUEST_STREAM,          /* a pipeline or cursor of libSQL's protocol */
 	REQUEST_LOAD,            /* an uploaded script or SQLite file */
 	REQUEST_STEP,            /* POST /partition */
+	REQUEST_REVOKE,          /* POST /revoke */
 };
 
 /* Where its rows are. */
@@ -83,6 +84,7 @@ enum route {
 	ROUTE_WRITE,          /* to the writer */
 	ROUTE_FILL,           /* to a slow-query thread for the other clusters' rows, then to the writer */
 	ROUTE_WRITE_STATE,    /* the master's answer to GET /writes/ID */
+	ROUTE_REVOKE,         /* this master revokes a request_id, in all partitions */
 	ROUTE_SHOW,           /* a SHOW statement or CANCEL QUERY, answered by this node */
 	ROUTE_STREAM,         /* runs on a stream of this master */
 	ROUTE_STEP,           /* this master executes the step */

@@ -54,6 +54,10 @@ static void answer(struct front_request *req, struct write *w)
 		front_request_free(req);
 		return;
 	}
+	if (req->kind == REQUEST_REVOKE) {
+		revoke_reply(req, body);
+		return;
+	}
 	if (w->sink != NULL)
 		buf_puts(body, "{\"status\":\"ok\",\"rows_affected\":0,\"last_insert_id\":0");
 	if (w->job.alone && w->job.feed == FEED_SWITCH_NONE && req->plan != NULL &&

@@ -168,7 +168,8 @@ static void ask_others(struct front_request *req, const char *id, const struct c
 	role->get_members(role->roles, &a->members);
 	a->search.done = on_searched;
 	if (catalog != NULL && partition_set_count(catalog->members) > 1)
-		partition_search(&a->search, req, catalog, "SELECT lsn FROM _grizzly_receipts WHERE request_id = ?1",
+		partition_search(&a->search, req, catalog,
+				 "SELECT lsn FROM _grizzly_receipts WHERE request_id = ?1 AND " RECEIPTS_NO_TOMBSTONE,
 				 id);
 	else
 		ask_next(a);

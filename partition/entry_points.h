@@ -80,6 +80,8 @@ void cut_step(struct front_request *req);
 
 /* group_write.c: this master runs the request as a transaction over the partitions that it needs. */
 void group_write(struct front_request *req);
+/* revoke.c: revokes the request_id in all partitions. */
+void group_revoke(struct front_request *req, const struct catalog *catalog);
 /* receive_step.c: the handler of POST /partition, and the execution of its step on this master. */
 void frontend_on_step(void *arg, struct http_request *http);
 void step_here(struct front_request *req);

@@ -230,6 +230,9 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 		a->lists |= name != NULL ? listings_named(name, false) : 0;
 		if (name != NULL && strncasecmp(name, "pragma_", strlen("pragma_")) == 0)
 			a->checks_integrity |= is_integrity_check(name + strlen("pragma_"));
+		/* A pipeline's stored response may have results that only an admin may see. They read as NULL. */
+		if (sqlite3_stricmp(name, RECEIPTS_KEYS_TABLE) == 0 && sqlite3_stricmp(detail, "answer") == 0)
+			return SQLITE_IGNORE;
 		return SQLITE_OK;
 	case SQLITE_ANALYZE: /* sqlite_stat1 would list the table */
 		return listings_hide(name) ? SQLITE_IGNORE : SQLITE_OK;

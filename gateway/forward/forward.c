@@ -343,7 +343,8 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 				       drops_baton ? HRANA_DROPS_BATON_HEADER ": 1" : NULL, NULL};
 	struct remote_request request = {
 	    .address = f->to.address,
-	    .path = req->query != NULL && req->hrana == NULL && req->load == NULL && req->step == NULL
+	    .path = req->query != NULL && req->hrana == NULL && req->load == NULL && req->step == NULL &&
+			    req->kind != REQUEST_REVOKE
 			? path
 			: http_request_path(req->http),
 	    .token = token,

@@ -200,6 +200,8 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/parallel/v2", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/parallel/v3", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/version", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_version},
+	    {"/revoke", HTTP_POST, HTTP_TOKEN, AUTH_WRITE, frontend_on_revoke},
+	    {"/parallel/revoke", HTTP_POST, HTTP_TOKEN, AUTH_WRITE, frontend_on_revoke},
 	    {"/writes/*", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, frontend_on_writes},
 	    {"/changes", HTTP_GET, HTTP_TOKEN_OR_BODY, AUTH_NONE, on_changes}, /* the token may be in the URL */
 	    {"/watch", HTTP_GET | HTTP_POST, HTTP_TOKEN_OR_BODY, AUTH_NONE, watch_on_request},

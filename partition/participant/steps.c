@@ -231,6 +231,11 @@ static enum query_code gather_facts(struct work *w, struct query_error *error)
 	facts->is_wanted = w->run->is_wanted;
 	if (step->request_id == NULL || step->kind == STEP_KIND_FINISH)
 		return QUERY_OK;
+	if (step->kind == STEP_KIND_RESOLVE && receipts_is_revocation(&w->request))
+		return receipts_revoke(w->c, step->request_id, &w->answer, error);
+	if (step->kind != STEP_KIND_DECIDE)
+		return receipts_find_committed(w->c, &w->request, &w->answer, &facts->has_receipt, &w->reply.lsn,
+					       error);
 	return receipts_find(w->c, &w->request, &w->answer, &facts->has_receipt, &w->reply.lsn, error);
 }
 

@@ -78,10 +78,13 @@ static void add_row(struct slice *s, enum feed_op op, const struct moved_table *
 static int put_receipts(struct slice *s, const char *table, int64_t *last, struct buf *out)
 {
 	struct sql_cursor q;
+	int rc;
 
 	if (s->copy->kind != TABLE_PARTITIONED || s->has_more_receipts ||
 	    !sql_table_exists(s->tables.db, "main", table))
 		return SQLITE_OK;
+	if (last == &s->copy->key_receipt && (rc = receipts_put_horizon(s->tables.db, *last, out)) != SQLITE_OK)
+		return rc;
 	q = sql_open(s->tables.db, "SELECT seq, request_id, fingerprint, answer FROM %s WHERE seq > ?", table);
 	sql_bind_int(&q, *last);
 	for (; !(s->has_more_receipts = !has_room(s)) && sql_next(&q); s->entries++) {

@@ -38,6 +38,12 @@ static uint64_t uuid_time_ms(const char *key)
 	return count == UUID_DIGITS ? time_ms : 0;
 }
 
+static void put_id(char out[KEY_ID_SIZE], uint64_t time_ms, XXH128_hash_t hash)
+{
+	snprintf(out, KEY_ID_SIZE, RECEIPTS_PREFIX "%012" PRIx64 "%016" PRIx64 "%016" PRIx64, time_ms & 0xffffffffffff,
+		 (uint64_t)hash.high64, (uint64_t)hash.low64);
+}
+
 bool key_id_format(char out[KEY_ID_SIZE], const char *key, const char *token_name)
 {
 	const size_t len = strlen(key);
@@ -49,9 +55,13 @@ bool key_id_format(char out[KEY_ID_SIZE], const char *key, const char *token_nam
 		if (key[i] < ' ' || key[i] > '~')
 			return false;
 	hash = XXH3_128bits_withSeed(key, len, XXH3_64bits(token_name, strlen(token_name)));
-	snprintf(out, KEY_ID_SIZE, RECEIPTS_PREFIX "%012" PRIx64 "%016" PRIx64 "%016" PRIx64,
-		 uuid_time_ms(key) & 0xffffffffffff, (uint64_t)hash.high64, (uint64_t)hash.low64);
+	put_id(out, uuid_time_ms(key), hash);
 	return true;
+}
+
+void key_id_of_time(char out[KEY_ID_SIZE], uint64_t time_ms)
+{
+	put_id(out, time_ms, (XXH128_hash_t){0});
 }
 
 bool is_key_id(const char *request_id)

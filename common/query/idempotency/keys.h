@@ -15,6 +15,8 @@
 
 /* False: the key is not 1 to QUERY_REQUEST_ID_MAX printable ASCII characters. */
 bool key_id_format(char out[KEY_ID_SIZE], const char *key, const char *token_name);
+/* An id with this time that belongs to no key. */
+void key_id_of_time(char out[KEY_ID_SIZE], uint64_t time_ms);
 bool is_key_id(const char *request_id);
 
 /* The time of a UUIDv7, in milliseconds since 1970; 0 for any other key. */

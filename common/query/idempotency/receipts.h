@@ -15,6 +15,9 @@
  * The idempotency keys of pipelines (keys.h) have a second table with the same bounds, _grizzly_keys, so that a driver
  * which gives each write a key evicts no request_id. That table also knows up to which time it has discarded keys.
  *
+ * A tombstone is a row without a response, which only refuses its id. It belongs to an id that was revoked, or to a
+ * discarded key whose time was ahead of the master's clock. Release 0.5.0 takes it for another request's receipt.
+ *
  * On the connection's thread, inside the transaction of its caller; nothing is remembered outside the table but
  * prepared statements and the receipts' ages (receipt_ages.h), and a rollback needs no care.
  */
@@ -54,6 +57,16 @@ static inline bool receipts_is_of_pipeline(const void *answer, size_t len)
 /* All zeros: a lookup with it finds the receipt of any request. */
 extern const uint8_t receipts_any_fingerprint[QUERY_FINGERPRINT_SIZE];
 
+/* A request or a `resolve` step with this fingerprint asks for receipts_revoke(). */
+extern const uint8_t receipts_revoked_fingerprint[QUERY_FINGERPRINT_SIZE];
+bool receipts_is_revocation(const struct query_request *request);
+
+/* The answers of receipts_revoke(), without their trailer. */
+#define RECEIPTS_REVOKED   "{\"status\":\"ok\",\"state\":\"revoked\""
+#define RECEIPTS_COMMITTED "{\"status\":\"ok\",\"state\":\"committed\""
+
+#define RECEIPTS_NO_TOMBSTONE "length(answer) > 1" /* a condition in SQL */
+
 /* How long receipts stay; 0: the defaults above. */
 struct receipts_bounds {
 	uint64_t count_max;
@@ -83,10 +96,16 @@ void receipts_init(struct receipts *r, uint64_t age_max_ms);
 void receipts_fini(struct receipts *r);
 
 /* Looks for the receipt of request->request_id. *found: the answer (without trailer) is appended to out and *lsn is
- * the write's. BAD_REQUEST: the id belongs to a request that asked something else. GONE: the id is of a key whose
- * receipt may have been discarded. */
+ * the write's. BAD_REQUEST: the id belongs to a request that asked something else, or was revoked. GONE: the id is of a
+ * key whose receipt may have been discarded. */
 enum query_code receipts_find(struct query_conn *c, const struct query_request *request, struct buf *out, bool *found,
 			      uint64_t *lsn, struct query_error *error);
+/* The same, but it ignores a revocation. For a partition that does not decide the write: a revocation leaves tombstones
+ * in those even if the decider has committed. */
+enum query_code receipts_find_committed(struct query_conn *c, const struct query_request *request, struct buf *out,
+					bool *found, uint64_t *lsn, struct query_error *error);
+/* Stores a tombstone unless the id has a row, and appends the answer to out. GONE: as for receipts_find(). */
+enum query_code receipts_revoke(struct query_conn *c, const char *id, struct buf *out, struct query_error *error);
 /* Keeps the receipt of a request that was just done and has none, and removes old ones. TOO_LARGE: see
  * RECEIPTS_ANSWER_MAX. After an error the request must be undone. */
 enum query_code receipts_keep(struct query_conn *c, const struct query_request *request, const void *answer, size_t len,
@@ -97,6 +116,10 @@ enum query_code receipts_refuse_size(size_t len, struct query_error *error);
  * partition's own receipts go only gradually, with later writes. */
 enum query_code receipts_adopt(struct query_conn *c, const struct query_request *request, const void *answer,
 			       size_t len, struct query_error *error);
+
+/* Appends an entry for receipts_adopt(), as three blobs, that says up to which time db has discarded keys. It appends
+ * nothing if db has all keys after seq. db must have their table. Returns SQLite's result code. */
+int receipts_put_horizon(sqlite3 *db, int64_t seq, struct buf *out);
 
 /* Calls each(arg, id, len, lsn) for every receipt of a record after lsn that db sees, newest first. For a store that
  * is about to lose those records. DB_OK also when there are none. */

@@ -1,5 +1,6 @@
 """The header Grizzly-Idempotency-Key: a pipeline commits once, however often and wherever it is sent."""
 import concurrent.futures
+import json
 import os
 import time
 
@@ -189,3 +190,80 @@ def writes_that_stay_after_an_error_are_recorded(c):
         keyed(c, "long").pipeline(*[execute("SELECT zeroblob(250000)")] * 2, execute("SHOW QUERIES"),
                                   execute("INSERT INTO t(n) VALUES (4)"))
     assert c.query("SELECT n FROM t").rows == [[0], [1], [2], [3], [4]]
+
+
+def revoke(c, node=None, token=None, **body):
+    return c.client(node).request("POST", "/revoke", json.dumps(body), token=token or True)
+
+
+@scenario(start=False, cases=KINDS)
+def a_revoked_write_never_commits(ctx, is_group):
+    c, (other, node) = start(ctx, is_group, replicas=2)
+    c.ok("INSERT INTO t VALUES (1, 0), (2, 0), (3, 0), (4, 0)", request_id="done")
+    open_transaction = keyed(c, "key").run("BEGIN", INSERT)
+    for _ in range(2):
+        assert revoke(other, node, request_id="done").json["state"] == "committed"
+        assert revoke(other, node, request_id="late").json["state"] == "revoked"
+        assert revoke(other, node, idempotency_key="key").json["state"] == "revoked"
+    assert "was revoked" in open_transaction.pipeline(execute("COMMIT"), CLOSE)[0]["error"]["message"]
+    c.kill(c.master())
+    c.wait_writable()
+    assert c.ok("INSERT INTO t VALUES (1, 0), (2, 0), (3, 0), (4, 0)", request_id="done")["repeated"]
+    for sql in INSERT, "DELETE FROM t", "DROP TABLE t", "CREATE INDEX i ON t(n)":
+        assert "was revoked" in c.query(sql, request_id="late").message
+    assert [c.client().request("GET", "/writes/" + name).json["state"] for name in ("done", "late")] == [
+        "committed", "unknown"]
+    assert count(c) == 4
+
+
+@scenario(replicas=0)
+def a_revocation_needs_one_valid_id_and_the_role_write(c):
+    for body in {}, {"request_id": 1}, {"request_id": "x" * 65}, {"request_id": "a", "idempotency_key": "a"}:
+        assert revoke(c, **body).code == "BAD_REQUEST"
+    for text in b"", b"[", b"[]", b" " * 5000:
+        assert c.client().request("POST", "/revoke", text).code == "BAD_REQUEST"
+    token = tokens.add(c, "reader", "read")
+    c.wait(lambda: tokens.ask(c, token, "SELECT 1").http == 200, 10, "the token")
+    assert revoke(c, token=token, request_id="a").code == "FORBIDDEN"
+
+
+@scenario(replicas=0, settings={"retries": {"count_max": 10}})
+def a_discarded_key_from_a_clock_that_is_ahead_stays_refused(c):
+    c.ok(TABLE)
+    ahead = uuid7(time.time() + 200)
+    for key in ahead, *map(str, range(30)):
+        keyed(c, key).rows(INSERT)
+    with fails("GONE", "older than the records", 410, "unknown"):
+        keyed(c, ahead).rows(INSERT)
+    assert revoke(c, idempotency_key=ahead).code == "GONE"
+    assert (count(c), c.query("SELECT count(*) FROM _grizzly_keys").value) == (31, 10)
+
+
+@scenario(start=False)
+def a_discarded_key_stays_refused_after_a_move(ctx):
+    g = Group(ctx, 1, settings={"retries": {"count_max": 3}})
+    g.ok(TABLE + "ALTER TABLE t PARTITION BY (id); INSERT INTO t SELECT value, 0 FROM generate_series(1, 8)")
+    keys, add = {row: uuid7(time.time() - 100 + row) for row in range(1, 9)}, "UPDATE t SET n = n + ? WHERE id = ?"
+
+    def push_records_out():
+        for row in keys:
+            keyed(g[1], os.urandom(8).hex()).rows(add, 0, row)
+
+    for row, key in keys.items():
+        keyed(g[1], key).rows(add, 1, row)
+    push_records_out()
+    g.add(g.start_empty()[0])
+    g.rebalance()
+    for _ in range(2):
+        for row, key in keys.items():
+            with fails("GONE", "older than the records", 410, "unknown"):
+                keyed(g[1], key).rows(add, 1, row)
+        push_records_out()
+
+
+@scenario(replicas=0)
+def sql_cannot_read_a_stored_response(c):
+    c.ok(TABLE)
+    keyed(c, "k").pipeline(execute("SHOW QUERIES"), execute(INSERT))
+    assert c.query("SELECT * FROM _grizzly_keys").rows[0][-1] is None
+    assert c.query("SELECT count(*) FROM _GRIZZLY_KEYS WHERE length(ANSWER)").value == 0
