@@ -47,6 +47,8 @@ static int on_about_to_send(void *arg, char *remote_ip, char *local_ip, int remo
 	struct run *r = arg;
 
 	(void)remote_ip, (void)local_ip, (void)remote_port, (void)local_port;
+	if (r->copies > 0 && r->t->never_resends)
+		return CURL_PREREQFUNC_ABORT;
 	r->t->sent = true;
 	r->copies++;
 	return CURL_PREREQFUNC_OK;
@@ -211,6 +213,8 @@ static enum db_err explain(const struct run *r, CURLcode code, struct errmsg *em
 	t->untrusted = code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
 	if (err == DB_TOO_LARGE)
 		return errmsg_set(em, err, "the answer is longer than %zu bytes", t->response_max);
+	if (code == CURLE_ABORTED_BY_CALLBACK)
+		return errmsg_set(em, err, "the connection was closed without a response");
 	/* The details of a refused connection would only repeat the address. */
 	return errmsg_set(em, err, "%s", code == CURLE_COULDNT_CONNECT || r->error[0] == '\0' ? t->cause : r->error);
 }

@@ -32,6 +32,7 @@ struct http_transfer {
 	uint64_t connect_timeout_ms, timeout_ms;
 	unsigned stall_timeout_s; /* how long the server may send nothing */
 	bool once;                /* use a new connection, because libcurl repeats a request if a reused one breaks */
+	bool never_resends;       /* fail with DB_IO instead of such a repeat */
 	bool expects_continue;    /* let the server refuse a large body before it is sent */
 	bool reset_on_close;      /* close with a TCP reset, which the server notices at once */
 

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
+#include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 #include "shell/client/reply.h"
 #include "shell/client/resume.h"
@@ -16,6 +17,8 @@
 #define RETRY_MS       30000
 #define PAUSE_FIRST_MS 10
 #define PAUSE_MAX_MS   500
+
+#define RECORD_MARGIN_MS 1000 /* for the delay of check_records() and of the retry that follows it */
 
 const char *const client_consistency_names[] = {
     [QUERY_LINEARIZABLE] = "linearizable", [QUERY_SESSION] = "session", [QUERY_STALE] = "stale"};
@@ -27,6 +30,7 @@ struct call {
 	FILE *file;
 	bool file_written; /* by the last attempt */
 	bool once;         /* it must not be sent again after it may have been executed */
+	uint64_t written_ms; /* when a write with a request_id was first sent; 0 for other requests */
 	struct resume resume;
 	struct retries retries;
 };
@@ -71,6 +75,7 @@ static enum reply_end attempt(struct client *c, struct call *call, struct query_
 	uint64_t delivered = call->resume.delivered.calls;
 	enum reply_end end;
 
+	x.never_resends = call->written_ms != 0;
 	if (c->deadline_ms != 0)
 		x.timeout_ms = MAX(1, (long)(c->deadline_ms - clock_mono_ms()));
 	if (!call->once)
@@ -79,8 +84,7 @@ static enum reply_end attempt(struct client *c, struct call *call, struct query_
 	call->file_written = call->file != NULL && x.http_status == 200;
 	c->reached |= end != REPLY_NOT_SENT && end != REPLY_FOREIGN;
 	/* docs/retries.md, "When the outcome is unknown". */
-	c->outcome_unknown |=
-	    end == REPLY_REFUSED ? error->outcome_unknown : end == REPLY_LOST || end == REPLY_INTERRUPTED;
+	c->outcome_unknown |= end == REPLY_REFUSED ? error->outcome_unknown : end != REPLY_OK && end != REPLY_NOT_SENT;
 	if (reply.json.last_rowid != 0)
 		c->last_rowid = reply.json.last_rowid;
 	strcpy(c->notice, reply.json.notice);
@@ -112,16 +116,49 @@ static bool empty_file(FILE *file)
 	return fseeko(file, 0, SEEK_SET) == 0 && (fileno(file) < 0 || ftruncate(fileno(file), 0) == 0);
 }
 
+static bool note_row(void *has_row, const struct query_value *values, size_t count)
+{
+	(void)values;
+	(void)count;
+	*(bool *)has_row = true;
+	return true;
+}
+
+/* Sets c->may_lack_record if the cluster has discarded all records that are older than the write. False: it could not
+ * be asked. A lasting error means that it has no records yet, or that the write will be refused too. */
+static bool check_records(struct client *c, const struct call *write)
+{
+	struct buf body = {0};
+	struct call call = {.path = "/query", .body = &body};
+	struct query_error error;
+	enum reply_end end;
+
+	call.resume.receiver = (struct result_sink){.row = note_row, .arg = &c->may_lack_record};
+	buf_printf(&body,
+		   "{\"sql\":\"SELECT 1 FROM (SELECT seq, time_ms FROM _grizzly_receipts ORDER BY seq LIMIT 1) "
+		   "WHERE seq > 1 AND (julianday('now') - 2440587.5) * 86400000 - time_ms <= ?\","
+		   "\"params\":[%" PRIu64 "]}",
+		   clock_mono_ms() - write->written_ms + RECORD_MARGIN_MS);
+	end = body.failed ? REPLY_NOT_SENT : attempt(c, &call, &error);
+	buf_fini(&body);
+	return end == REPLY_OK || (end == REPLY_REFUSED && !reply_error_is_temporary(&error));
+}
+
 static enum shell_status run_call(struct client *c, struct call *call, struct query_error *error)
 {
 	const struct resume *resume = &call->resume;
 
-	c->outcome_unknown = false;
+	c->outcome_unknown = c->may_lack_record = false;
 	do {
 		enum reply_end end;
 
 		if (call->file_written && !empty_file(call->file))
 			return fail(error, QUERY_INTERNAL, "the connection broke, and the file cannot be written anew");
+		if (c->outcome_unknown && call->written_ms != 0 && !check_records(c, call))
+			continue;
+		if (c->may_lack_record)
+			return fail(error, QUERY_GONE,
+				    "the response was lost, and the write is older than the idempotency records");
 		end = attempt(c, call, error);
 		if (end == REPLY_INTERRUPTED)
 			return SHELL_INTERRUPTED;
@@ -171,7 +208,9 @@ enum shell_status client_query(struct client *c, const struct buf *members, enum
 	if (c->as_of != NULL)
 		put_as_of(&body, c->as_of);
 	c->request_id[0] = '\0';
-	if (repeat == REPEAT_BY_ID) { /* ids that ascend share their pages in the server's table */
+	call.written_ms = repeat == REPEAT_BY_ID ? clock_mono_ms() : 0;
+	if (repeat == REPEAT_BY_ID || repeat == REPEAT_READ) {
+		/* ids that ascend share their pages in the server's table */
 		snprintf(c->request_id, sizeof(c->request_id), "%014" PRIx64 "-%08x%08x", clock_wall_us(), arc4random(),
 			 arc4random());
 		buf_printf(&body, "\"request_id\":\"%s\",", c->request_id);
@@ -190,7 +229,12 @@ static enum repeat repeat_of(const char *sql, const char *end)
 
 	if (kind == SQL_VACUUM || kind == SQL_FEED || kind == SQL_SHOW)
 		return REPEAT_FREELY;
-	return kind == SQL_MEMBERSHIP ? REPEAT_NEVER : REPEAT_BY_ID;
+	if (kind == SQL_MEMBERSHIP)
+		return REPEAT_NEVER;
+	for (; (sql = sql_skip_blank(sql, end)) < end; sql = sql_statement_end(sql, end))
+		if (sql_main_kind_of(sql, end) != SQL_READ)
+			return REPEAT_BY_ID;
+	return REPEAT_READ;
 }
 
 enum shell_status client_sql(struct client *c, const char *sql, size_t len, const struct result_sink *sink,
@@ -203,7 +247,8 @@ enum shell_status client_sql(struct client *c, const char *sql, size_t len, cons
 	json_put_string(&members, sql, len);
 	status = client_query(c, &members, repeat_of(sql, sql + len), sink, error);
 	/* The write was undone because its RETURNING rows are too many to be recorded with an id. */
-	if (status == SHELL_FAILED && error->reason == QUERY_REASON_REQUEST_ID)
+	if (status == SHELL_FAILED && error->reason == QUERY_REASON_REQUEST_ID &&
+	    (!c->outcome_unknown || client_revoke(c) == REVOCATION_DONE))
 		status = client_query(c, &members, REPEAT_NEVER, sink, error);
 	buf_fini(&members);
 	return status;
@@ -211,15 +256,22 @@ enum shell_status client_sql(struct client *c, const char *sql, size_t len, cons
 
 /* ---- other paths */
 
-enum shell_status client_download(struct client *c, const char *path, FILE *file, struct query_error *error)
+static enum shell_status download(struct client *c, const char *path, const struct buf *body, FILE *file,
+				  struct query_error *error)
 {
-	struct call call = {.path = path, .file = file};
+	struct call call = {.path = path, .body = body, .file = file};
 	enum shell_status status = run_call(c, &call, error);
 
 	return status == SHELL_OK && fflush(file) != 0 ? fail(error, QUERY_INTERNAL, strerror(errno)) : status;
 }
 
-enum shell_status client_get_json(struct client *c, const char *path, struct json **document, struct query_error *error)
+enum shell_status client_download(struct client *c, const char *path, FILE *file, struct query_error *error)
+{
+	return download(c, path, NULL, file, error);
+}
+
+static enum shell_status fetch_json(struct client *c, const char *path, const struct buf *body, struct json **document,
+				    struct query_error *error)
 {
 	char *text = NULL;
 	size_t len = 0;
@@ -229,10 +281,35 @@ enum shell_status client_get_json(struct client *c, const char *path, struct jso
 	*document = NULL;
 	if (file == NULL)
 		return fail(error, QUERY_INTERNAL, "out of memory");
-	status = client_download(c, path, file, error);
+	status = download(c, path, body, file, error);
 	fclose(file);
 	if (status == SHELL_OK && (*document = json_parse(text, len, NULL)) == NULL)
 		status = fail(error, QUERY_REMOTE_ERROR, "the server's answer is not JSON");
 	free(text);
 	return status;
+}
+
+enum shell_status client_get_json(struct client *c, const char *path, struct json **document, struct query_error *error)
+{
+	return fetch_json(c, path, NULL, document, error);
+}
+
+enum revocation client_revoke(struct client *c)
+{
+	enum revocation result = REVOCATION_FAILED;
+	struct json *answer = NULL;
+	struct query_error error;
+	struct buf body = {0};
+
+	buf_printf(&body, "{\"request_id\":\"%s\"}", c->request_id);
+	if (!body.failed && fetch_json(c, "/revoke", &body, &answer, &error) == SHELL_OK) {
+		if (json_string_is(answer, "state", "revoked"))
+			result = REVOCATION_DONE;
+		else if (json_string_is(answer, "state", "committed"))
+			result = REVOCATION_TOO_LATE;
+	}
+	c->outcome_unknown = result != REVOCATION_DONE;
+	json_free(answer);
+	buf_fini(&body);
+	return result;
 }

@@ -37,6 +37,7 @@ struct client {
 	int64_t last_rowid;                        /* of the last row inserted */
 	char request_id[QUERY_REQUEST_ID_MAX + 1]; /* of the last query; "": it had none */
 	bool outcome_unknown;                      /* the last request failed, but may have been executed */
+	bool may_lack_record;                      /* then no lookup of its request_id can tell its outcome */
 	char notice[2 * ERRMSG_TEXT_MAX];          /* the "message" or "warning" of the last response */
 };
 
@@ -46,7 +47,12 @@ void client_fini(struct client *c);
 /* False: there is no consistency of that name. */
 bool client_set_consistency(struct client *c, const char *name);
 
-enum repeat { REPEAT_BY_ID, REPEAT_FREELY, REPEAT_NEVER };
+enum repeat {
+	REPEAT_BY_ID,
+	REPEAT_READ, /* It gets a request_id too, in case it calls a function that writes. */
+	REPEAT_FREELY,
+	REPEAT_NEVER,
+};
 
 /* POST /query. members are those of its JSON object, without braces: `"sql":…,"params":…` or `"statements":[…]`. */
 enum shell_status client_query(struct client *c, const struct buf *members, enum repeat repeat,
@@ -60,6 +66,11 @@ enum shell_status client_download(struct client *c, const char *path, FILE *file
 /* GET path; *document is the caller's, for json_free(). */
 enum shell_status client_get_json(struct client *c, const char *path, struct json **document,
 				  struct query_error *error);
+
+enum revocation { REVOCATION_FAILED, REVOCATION_DONE, REVOCATION_TOO_LATE };
+
+/* Makes sure that the last query never takes effect, unless it has committed. It must have had a request_id. */
+enum revocation client_revoke(struct client *c);
 
 /* The failed attempts of one request; zero-initialise it. */
 struct retries {

@@ -78,6 +78,7 @@ enum exchange_end exchange_run(struct connection *c, struct exchange *x)
 				  .connect_timeout_ms = CONNECT_TIMEOUT_MS,
 				  .timeout_ms = x->timeout_ms,
 				  .once = x->once,
+				  .never_resends = x->never_resends,
 				  .reset_on_close = true,
 				  .on_body = on_body,
 				  .may_wait = may_wait,

@@ -24,6 +24,7 @@ struct exchange {
 	const char *header;     /* one more line; NULL: none */
 	const char *probe_path; /* is asked while the server is silent; NULL: no probes */
 	bool once;              /* use a new connection: libcurl repeats a request by itself when a kept one breaks */
+	bool never_resends;     /* report that as EXCHANGE_BROKEN instead */
 	bool is_probe;          /* use the second connection */
 	long timeout_ms;        /* 0: none */
 	uint64_t silence_ms;    /* if not 0, the read timeout once the body has begun; it replaces the probes */

@@ -122,6 +122,8 @@ static void take_text(struct json_answer *a, const char *text)
 		query_error_read_member(&a->error, a->framer.key, text, strlen(text));
 	} else if (same(a->framer.key, "last_insert_rowid")) {
 		json_parse_int(text, strlen(text), &a->last_rowid);
+	} else if (same(a->framer.key, "status")) {
+		a->has_error_status = same(text, "error");
 	} else if (same(a->framer.key, "baton")) {
 		snprintf(a->baton, sizeof(a->baton), "%s", text);
 	}

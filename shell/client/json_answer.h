@@ -17,6 +17,7 @@ struct json_answer {
 	const struct result_sink *sink; /* with all three functions */
 	struct json_framer framer;      /* framer.is_complete may be read */
 	bool recognized;                /* the answer has a "status" or a "baton" */
+	bool has_error_status;          /* its "status" is "error" */
 	struct query_error error;       /* the first error in the answer; QUERY_OK: none */
 	uint64_t lsn;
 	char notice[2 * ERRMSG_TEXT_MAX];  /* the "message" or "warning" */

@@ -67,13 +67,32 @@ static bool finish(struct reply *r)
 	return drain(r);
 }
 
+/* Proxies send JSON with a code too. */
+static bool has_own_error(const struct json_answer *a, long http_status)
+{
+	return a->error.code != QUERY_OK &&
+	       (http_status == 200 || (a->has_error_status && query_code_http_status(a->error.code) == http_status));
+}
+
+/* Whatever its status says, a proxy may have forwarded the request. */
+static enum reply_end judge_foreign(const struct exchange *x, struct query_error *error)
+{
+	if (x->http_status == 413 || x->http_status == 429)
+		query_error_set(error, QUERY_REMOTE_ERROR, "a proxy at %s refuses %s (HTTP status %ld)", x->url,
+				x->http_status == 413 ? "so large a request" : "so many requests", x->http_status);
+	else
+		query_error_set(error, QUERY_REMOTE_ERROR, "%s does not answer like Grizzly (HTTP status %ld)", x->url,
+				x->http_status);
+	return x->http_status >= 500 || x->http_status == 408 || x->http_status == 429 ? REPLY_LOST : REPLY_FOREIGN;
+}
+
 static enum reply_end judge(struct reply *r, const struct exchange *x, enum exchange_end end)
 {
 	if (end == EXCHANGE_INTERRUPTED) {
 		query_error_set(r->error, QUERY_TIMEOUT, "interrupted");
 		return REPLY_INTERRUPTED;
 	}
-	if (r->json.error.code != QUERY_OK) {
+	if (has_own_error(&r->json, x->http_status)) {
 		*r->error = r->json.error;
 		return REPLY_REFUSED;
 	}
@@ -85,9 +104,7 @@ static enum reply_end judge(struct reply *r, const struct exchange *x, enum exch
 		query_error_set(r->error, QUERY_REMOTE_ERROR, "cannot reach %s: %s", x->url, x->why.text);
 		return end == EXCHANGE_BROKEN ? REPLY_LOST : REPLY_NOT_SENT;
 	}
-	query_error_set(r->error, QUERY_REMOTE_ERROR, "%s does not answer like Grizzly (HTTP status %ld)", x->url,
-			x->http_status);
-	return x->http_status >= 502 ? REPLY_LOST : REPLY_FOREIGN; /* 502 to 504: a proxy has lost its node */
+	return judge_foreign(x, r->error);
 }
 
 enum reply_end reply_fetch(struct reply *r, struct connection *c, struct exchange *x, struct query_error *error)

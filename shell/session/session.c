@@ -10,7 +10,6 @@
 #include "shell/session/hints.h"
 
 #define OUTCOME_WAIT_MS 850
-#define OUTCOME_POLL_MS 50
 
 enum shell_status session_report(const struct session *s, enum shell_status status, const char *fmt, ...)
 {
@@ -85,42 +84,34 @@ enum shell_status session_submit(struct session *s, struct submission *what)
 	return shown;
 }
 
-/* Asks what became of the last write. NULL: it is still pending, or no server answers. */
-static const char *ask_outcome(struct client *client)
+/* Settles the last write, of which a copy may still be on its way. NULL: no server tells its outcome. */
+static const char *ask_outcome(struct client *client, uint64_t wait_ms)
 {
-	char path[sizeof("/writes/") + QUERY_REQUEST_ID_MAX];
-	const char *outcome = NULL;
-	struct query_error error;
-	struct json *answer;
+	enum revocation revocation;
 
-	snprintf(path, sizeof(path), "/writes/%s", client->request_id);
-	client->deadline_ms = clock_mono_ms() + OUTCOME_WAIT_MS;
-	while (outcome == NULL && interrupt_sleep(OUTCOME_POLL_MS) && clock_mono_ms() < client->deadline_ms &&
-	       client_get_json(client, path, &answer, &error) == SHELL_OK) {
-		const char *state = json_get_string(answer, "state");
-
-		if (state != NULL && strcmp(state, "pending") != 0)
-			outcome = strcmp(state, "committed") == 0 ? "the write was done: it is committed"
-								  : "the write was not done";
-		json_free(answer);
-	}
+	client->deadline_ms = clock_mono_ms() + wait_ms;
+	revocation = client_revoke(client);
 	client->deadline_ms = 0;
-	return outcome;
+	if (revocation == REVOCATION_FAILED)
+		return NULL;
+	return revocation == REVOCATION_DONE ? "the write was not done" : "the write was done: it is committed";
 }
 
-static void tell_outcome(struct client *client, enum shell_status status)
+static void tell_outcome(struct client *client, const struct submission *what, enum shell_status status)
 {
 	const char *outcome = NULL;
 
-	if (client->request_id[0] == '\0') {
+	/* Another cluster has the record of a write to its table. */
+	if (client->request_id[0] == '\0' || client->may_lack_record || sql_has_ref(what->sql, what->sql + what->len)) {
 		shell_report(status,
 			     "it is not known whether the write was done: look at the data before you repeat it");
 		return;
 	}
-	if (status == SHELL_INTERRUPTED) {
+	if (status == SHELL_INTERRUPTED)
 		interrupt_clear();
-		outcome = ask_outcome(client);
-	}
+	if (status != SHELL_UNREACHABLE)
+		outcome = ask_outcome(client, status == SHELL_INTERRUPTED ? OUTCOME_WAIT_MS
+									  : OUTCOME_WAIT_MS + client->retry_ms);
 	if (outcome != NULL)
 		shell_report(status, "%s", outcome);
 	else
@@ -157,7 +148,7 @@ enum shell_status session_explain(struct session *s, const struct submission *wh
 	else
 		report_error(s, what);
 	if (what->writes && s->client->outcome_unknown)
-		tell_outcome(s->client, status);
+		tell_outcome(s->client, what, status);
 	else if (what->in_transaction && !transaction_is_open(&s->transaction))
 		shell_report(status, "the transaction is rolled back");
 	else if (what->writes && status == SHELL_INTERRUPTED)

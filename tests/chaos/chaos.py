@@ -122,6 +122,7 @@ class Run:
                         replication={"local": "ipc" if links == "ipc" else "tcp"})
         if self.options.driver:
             settings["query"]["stream_idle_ms"] = driver_clients.STREAM_IDLE_MS * self.slow
+            settings |= driver_clients.prepare(self.seed, 256 << 10)
         try:
             with self.findings.during("the run"):
                 self.attack(self.set_up(settings, links, faults))
@@ -162,6 +163,8 @@ class Run:
         c = self.cluster
         self.nodes = ["node%d" % (i + 1) for i in range(c.node_count())]
         chosen = [workloads.BY_NAME[n](self.seed) for n in self.options.workloads]
+        if self.options.driver:
+            chosen.append(driver_clients.ProgramWorkload(self.seed))
         for w in chosen:
             c.ok("; ".join(w.tables()))
         self.followers = self.start_followers()

@@ -1,23 +1,23 @@
 """Runs the workloads through the Python driver, which must hide faults without breaking any guarantee.
 
 OutcomeUnknown is an unknown outcome, and every other exception promises that nothing was committed. The breaker only
-ends many connections at once, so the clients here also lose single requests and responses, or deliver a request late.
+ends many connections at once, so most clients are also behind a relay (relay.py).
 """
 import collections
-import contextlib
-import threading
 import time
 
+import programs
+import relay
 import transactions
 import workloads
 from support.driver import grizzlydb
 from support.hrana import HranaError
 
-from grizzlydb.errors import CONNECTION, RESULT_CHANGED, Failure  # support.driver has set the path
+from grizzlydb.errors import CONNECTION, RESULT_CHANGED  # support.driver has set the path
 
-OWN_CODES = {CONNECTION, RESULT_CHANGED}  # with which the driver may give up after a fault
-LOSSES = {None: 97, "request": 1, "response": 1, "late request": 1}
-DELAYS_S = (0, 0.002, 0.02, 0.2)
+# With these the driver may give up after a fault. PROXY stands for any of the relay's own errors.
+OWN_CODES = {CONNECTION, RESULT_CHANGED, "GONE", "PROXY"}
+RELAYED_SHARE = 0.8
 TIMEOUT_S = 10
 STREAM_IDLE_MS = 2000
 
@@ -30,56 +30,45 @@ def apply_options(options):
     options.parallel |= options.driver
 
 
-class LossyTransport(grizzlydb.Transport):
-    def __init__(self, dice, url, token, **options):
-        super().__init__(url, token, **options)
-        self.dice = dice
-        self.make_twin = lambda: grizzlydb.Transport(url, token, **options)
-        self.begins = 0  # more than one for a transaction means that the driver has begun it again
-        self.was_told_of_cancel = False
+def prepare(seed, record_bytes):
+    """Gives the driver a wrong clock. Returns the settings under which idempotency records last only seconds."""
+    relay.JumpingClock(seed).install()
+    relay.done.clear()
+    return {"retries": {"bytes_max": record_bytes}}
+
+
+class WatchedTransport(grizzlydb.Transport):
+    begins = 0  # more than one for a transaction means that the driver has begun it again
+    was_told_of_cancel = False
 
     def post(self, route, body, key=None):
-        begins = b'"sql":"BEGIN' in body
-        self.begins += begins
-        loss = transactions.draw(self.dice, LOSSES)
-        # The driver cannot end a transaction whose first response is lost, and all writes would wait for its lock.
-        if begins and (b"BEGIN EXCLUSIVE" in body or not self.hosts.is_parallel):
-            loss = None
-        if loss == "late request":
-            timer = threading.Timer(self.dice.choice(DELAYS_S), self.deliver, (route, body, key))
-            timer.daemon = True
-            timer.start()
-        elif loss != "request":
-            super().post(route, body, key)
-            if loss is None:
-                return
-            while super().read():
-                pass
-        raise self.broken("the test has lost the " + loss)
+        self.begins += b'"sql":"BEGIN' in body
+        super().post(route, body, key)
 
     def read(self):
         piece = super().read()
         self.was_told_of_cancel |= b'"CANCELLED"' in piece
         return piece
 
-    def deliver(self, *request):
-        with contextlib.closing(self.make_twin()) as twin, contextlib.suppress(Failure):  # The client has moved on.
-            twin.post(*request)
-            twin.read_all()
-
 
 class Client:
     """A connection in autocommit mode to several addresses of a cluster. It raises the tests' HranaError."""
 
     def __init__(self, dice, c, addresses, prefix=transactions.PARALLEL):
-        url = ",".join("%s://%s:%d%s" % ("https" if c.tls else "http", *address, prefix or "/")
-                       for address in addresses)
-        self.transport = LossyTransport(dice, url, c.token, timeout=TIMEOUT_S * c.ctx.slow, context=c.tls)
+        timeout_s, tls, self.relay = TIMEOUT_S * c.ctx.slow, c.tls, None
+        urls = ["%s://%s:%d" % ("https" if tls else "http", *address) for address in addresses]
+        if dice.random() < RELAYED_SHARE:
+            self.relay = relay.Relay(dice.random(), addresses, tls, timeout_s / 2)
+            urls, tls = [proxy.url for proxy in self.relay.proxies], None
+        self.transport = WatchedTransport(",".join(url + (prefix or "/") for url in urls), c.token, timeout=timeout_s,
+                                          context=tls)
         self.db = grizzlydb.connect(transport=self.transport, isolation_level=None)
 
     def close(self):
         self.db.close()
         self.transport.close()
+        if self.relay is not None:
+            self.relay.close()
 
     def run(self, sql, params=()):
         """Returns the result as /query has it."""
@@ -87,7 +76,8 @@ class Client:
             cursor = self.db.execute(sql, params)
             return {"rows": cursor.fetchall(), "rows_affected": cursor.rowcount, "last_insert_id": cursor.lastrowid}
         except grizzlydb.Error as e:
-            raise HranaError(200, {"code": getattr(e, "error_code", type(e).__name__), "message": str(e),
+            code = "PROXY" if "HTTP status" in str(e) else getattr(e, "error_code", type(e).__name__)
+            raise HranaError(200, {"code": code, "message": str(e),
                                    "outcome": "unknown" if isinstance(e, grizzlydb.OutcomeUnknown) else None}) from e
 
     def rows(self, sql, *args):
@@ -153,6 +143,9 @@ class Worker(workloads.Worker):
             "BEGIN", lambda: {"results": [client.run(**statement) for statement in body["statements"]]})))
 
     def transact(self, transaction):
+        if transaction.f == ProgramWorkload.name:
+            return self.record(transaction, transaction.begin, transactions.PARALLEL,
+                               lambda: transaction.steps(self.driver(transactions.PARALLEL)))
         url = transactions.draw_url(self.dice, True)
         client = self.driver(url)
         return self.record(transaction, transaction.begin, url,
@@ -175,6 +168,29 @@ class Worker(workloads.Worker):
         return self.driver(transaction.url).run_random(transaction)
 
 
+class ProgramWorkload(workloads.Workload):
+    """The programs of programs.py, which keep their own record of outcomes."""
+    name, workers = "programs", 8
+    final_queries = programs.FINAL_QUERIES
+
+    def __init__(self, seed):
+        super().__init__(seed)
+        self.programs = programs.Programs()
+
+    def tables(self):
+        return programs.TABLES
+
+    def make(self, worker):
+        return workloads.Transaction(self.name, None, "BEGIN",
+                                     lambda client: self.programs.run_one(worker.dice, client))
+
+    def final(self, worker):
+        """The final queries read all that the check needs."""
+
+    def check(self, ops, rows):
+        return self.programs.check(rows)
+
+
 def fits(transaction):
     return transaction.mode not in (None, transactions.ONE_REQUEST)
 
@@ -191,6 +207,8 @@ def describe(ops):
     again = [op for op in ops if op.result.get("began_again")]
     unknown = [op for op in ops if op.url == transactions.PARALLEL and op.outcome == "info"]
     reasons = collections.Counter(op.result.get("message", "no response yet") for op in unknown)
-    return "\tdriver: random transactions begun again %d, of these committed %d; OutcomeUnknown at /parallel/ %d%s" % (
+    return ("\trelays: %s\n\tdriver: random transactions begun again %d, of these committed %d; "
+            "OutcomeUnknown at /parallel/ %d%s") % (
+        ", ".join("%s %d" % fault for fault in sorted(relay.done.items())),
         len(again), sum(op.outcome == "ok" for op in again), len(unknown),
         "".join("\n\t\t%d: %s" % (count, reason) for reason, count in reasons.items()))

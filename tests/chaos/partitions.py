@@ -35,6 +35,7 @@ import driver_clients  # noqa: E402
 import end_state  # noqa: E402
 import evidence  # noqa: E402
 import history  # noqa: E402
+import programs  # noqa: E402
 import transactions  # noqa: E402
 from findings import VIOLATION, Findings, command_line  # noqa: E402
 from lifecycle_group import restore_partition, start  # noqa: E402
@@ -101,7 +102,7 @@ class Run:
         self.finished = set()  # the names of the actions that are no longer in flight
         self.outcomes, self.ids = {}, {}  # of each write's name: True, False or None for unknown; its generated ids
         self.transfers = []  # the name of each acknowledged one, and when it began and ended
-        self.local = threading.local()
+        self.local, self.programs = threading.local(), programs.Programs()
         self.source, self.history_path = transactions.Source(), os.path.join(directory, evidence.HISTORY)
         self.history = history.History(self.history_path)
 
@@ -203,6 +204,15 @@ class Run:
                 if e.outcome != "unknown":
                     self.outcomes[name] = False
         self.counts["driver's writes " + {True: "ok", False: "failed", None: "unknown"}[self.outcomes[name]]] += 1
+
+    def driver_programs(self, dice, _):
+        with self.driver(dice) as client:
+            for _ in range(5):
+                try:
+                    self.programs.run_one(dice, client)
+                    self.counts["driver's programs"] += 1
+                except HranaError as e:
+                    self.check_error(e.code, e.message)
 
     def random_transaction(self, dice, _):
         transaction, client = self.source.make(dice, self.options.parallel), self.client(dice)
@@ -357,6 +367,8 @@ class Run:
                 is_settled = True
         self.history.close()
         self.judge_transactions()
+        if self.options.driver:
+            self.judge_programs()
         ledger = self.judge_writes()
         end_state.check_follower(self.follower, self.group[1] if is_settled else None, 120 * self.ctx.patience,
                                  self.findings)
@@ -376,8 +388,12 @@ class Run:
                     "archive": self.archive.settings | {"interval_ms": 1000}}
         if o.parallel:
             settings["query"]["turn_ms"] = transactions.TURN_MS
+        if o.driver:  # The bound also applies to the records of request_ids, which must outlast their retries.
+            settings |= driver_clients.prepare(o.seed, 2 << 20)
         self.group = Group(self.ctx, o.partitions, replicas=2, settings=settings)
         self.group.ok(";".join([SCHEMA, *transactions.TABLES, *transactions.PARTITIONING]))
+        if o.driver:
+            self.group.ok(";".join(programs.TABLES + programs.PARTITIONING))
         for c in self.group.clusters.values():
             await_backup(c, 1)
         self.group.ok("START FEED ON ALL PARTITIONS")
@@ -391,7 +407,7 @@ class Run:
             (self.interactive_transfer, pause_s), (self.other_write, pause_s), (self.fault, self.ctx.slow),
             (self.move, max(1, o.seconds / 60))] + [(self.random_transaction, pause_s)] * 4
         if o.driver:
-            actions[:2] = [(self.driver_write, pause_s)] * 3
+            actions[:2] = [(self.driver_write, pause_s)] * 2 + [(self.driver_programs, pause_s)] * 3
         if o.workload == "serial":
             actions = [(self.fault, 3 * self.ctx.slow)] + [(self.random_transaction, pause_s)] * 8
         threads = [threading.Thread(target=self.repeat, name=action.__name__, args=(i, action, pause), daemon=True)
@@ -421,6 +437,11 @@ class Run:
                 if self.options.driver:
                     print(driver_clients.describe(ops))
                 self.findings.add(VIOLATION, *self.source.check(ops, *tables, is_group=True))
+
+    def judge_programs(self):
+        tables = end_state.final_rows(self.group[1], "the programs", programs.FINAL_QUERIES, self.findings)
+        if tables:
+            self.findings.add(VIOLATION, *self.programs.check(*tables))
 
     def judge_writes(self):
         """Returns the ledger, or None. The outcomes are copied before the rows are read, because of late clients."""

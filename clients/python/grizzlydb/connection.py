@@ -11,6 +11,7 @@ from typing import Any, Literal, TypeVar, overload
 from .cursor import Cursor
 from .errors import Failure
 from .retries import Retries
+from .secret import conceal
 from .session import Session
 from .transport import FilePath, Transport
 
@@ -37,6 +38,7 @@ class Connection:
                  isolation_level: str | None = "", detect_types: int = 0, ca_file: FilePath | None = None,
                  cert_file: FilePath | None = None, key_file: FilePath | None = None,
                  context: ssl.SSLContext | None = None, transport: Transport | None = None) -> None:
+        token = conceal(token)
         self._owns_transport = transport is None
         self._transport = transport or Transport(url, token, timeout=timeout, ca_file=ca_file, cert_file=cert_file,
                                                  key_file=key_file, context=context)

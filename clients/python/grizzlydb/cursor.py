@@ -64,7 +64,7 @@ class Cursor:
 
     def executemany(self: _C, sql: str, seq_of_parameters: Iterable[Any], /) -> _C:
         statement = parse(sql)
-        if statement.kind is not Kind.WRITE:
+        if statement.kind is not Kind.WRITE or statement.verb == "PRAGMA":
             raise sqlite3.ProgrammingError("executemany() can only execute DML statements.")
         with self.connection._lock:
             self._start(statement)

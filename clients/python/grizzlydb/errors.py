@@ -1,6 +1,7 @@
 """The driver's exceptions, and which of them a program gets for an error of the server."""
 from __future__ import annotations
 
+import json
 import sqlite3
 from typing import Any
 
@@ -8,6 +9,17 @@ CONNECTION = "CONNECTION"  # The driver's own code: no complete response has arr
 CERTIFICATE = "CERTIFICATE"  # Likewise: one side has refused the other's certificate, so no request was read.
 INTERRUPTED = "INTERRUPTED"  # Likewise: an exception such as KeyboardInterrupt has ended a statement.
 RESULT_CHANGED = "RESULT_CHANGED"  # Likewise: a statement had another result when it ran again.
+
+MALFORMED = (ValueError, LookupError, TypeError, AttributeError, RecursionError)  # what unexpected JSON raises
+NOT_GRIZZLYS = "the response is incomplete, or not Grizzly's"
+
+# Each of Grizzly's errors has one of these codes with its status. Proxies send JSON with a code too.
+_HTTP_STATUSES = {
+    "BAD_REQUEST": 400, "SQL_ERROR": 400, "STREAM_EXPIRED": 400, "UNAUTHORIZED": 401, "FORBIDDEN": 403,
+    "NOT_FOUND": 404, "METHOD_NOT_ALLOWED": 405, "CONSTRAINT": 409, "CONFLICT": 409, "GONE": 410, "TOO_LARGE": 413,
+    "OVERLOADED": 429, "CANCELLED": 499, "INTERNAL": 500, "REMOTE_ERROR": 502, "NO_MASTER": 503, "NO_QUORUM": 503,
+    "TIMEOUT": 504,
+}
 
 # After these errors the transaction goes on. Any other code fails the whole request.
 _STATEMENT_ERRORS: dict[str, type[sqlite3.Error]] = {
@@ -47,6 +59,21 @@ class Failure(Exception):
         return cls(str(error["code"]), str(error["message"]), outcome_unknown=error.get("outcome") == "unknown",
                    extended_code=str(error.get("extended_code", "")))
 
+    @classmethod
+    def from_response(cls, status: int, body: bytes) -> Failure | None:
+        """Returns None unless Grizzly has sent this HTTP error."""
+        try:
+            error = json.loads(body)
+            is_ours = error["status"] == "error" and _HTTP_STATUSES[error["code"]] == status
+            return cls.from_json(error) if is_ours else None
+        except MALFORMED:
+            return None
+
+    @property
+    def is_unanswered(self) -> bool:
+        """No response of Grizzly has arrived."""
+        return self.code == CONNECTION or isinstance(self, ProxyFailure)
+
     @property
     def is_statement_error(self) -> bool:
         return self.code in _STATEMENT_ERRORS and not self.outcome_unknown
@@ -61,3 +88,10 @@ class Failure(Exception):
         name = self.extended_code or self.code
         vars(error).update(error_code=self.code, sqlite_errorname=name, sqlite_errorcode=getattr(sqlite3, name, 1))
         return error
+
+
+class ProxyFailure(Failure):
+    """Another server has refused the request. Whatever its status says, it may have forwarded the request first."""
+
+    def __init__(self, code: str, message: str) -> None:
+        super().__init__(code, message, outcome_unknown=True)

@@ -2,11 +2,14 @@
 from __future__ import annotations
 
 import functools
+import os
 import re
 import sqlite3
 import ssl
 from dataclasses import dataclass
 from urllib.parse import urlsplit
+
+from .keys import ClockReading
 
 DEFAULT_PATH = "/parallel"
 _EXPECTED = "a URL must look like http://host:8080 or https://a:8080,https://b:8080"
@@ -54,7 +57,7 @@ class Hosts:
         self.is_parallel = self.path.endswith(DEFAULT_PATH)
         self.preferred = self.addresses[0]
         self.has_responded = False  # Until then, a failure to connect probably means a wrong URL.
-        self.clock_offset_s = 0.0  # of the cluster's clock; idempotency keys carry its time
+        self.clock: ClockReading | None = None
         self.sqlite_version: tuple[int, ...] | None = None
 
     def avoid(self, address: Address) -> None:
@@ -71,6 +74,8 @@ def shared_hosts(urls: str) -> Hosts:
 def create_context(ca_file: str | None, cert_file: str | None, key_file: str | None) -> ssl.SSLContext:
     try:
         context = ssl.create_default_context(cafile=ca_file)
+        if ca_file is None and (ca_file := os.environ.get("GRIZZLY_CA_FILE")):
+            context.load_verify_locations(ca_file)  # beside the system's, because it may be meant for another cluster
     except OSError as error:
         raise sqlite3.OperationalError(f"cannot read the CA certificates in {ca_file}: {error}") from None
     if cert_file is not None:

@@ -9,14 +9,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from .errors import Failure
+from .errors import MALFORMED, NOT_GRIZZLYS, Failure
+from .keys import Key
 from .transport import Transport
 from .values import Columns, decode_row, quote_json
 
 _ROW = b'{"type":"row",'
 _STEP_BEGIN = b'{"type":"step_begin",'
-_MALFORMED = (ValueError, LookupError, TypeError, AttributeError, RecursionError)
-_NOT_HRANA = "the response is incomplete, or not Grizzly's"
 
 _parse_json = json.JSONDecoder().raw_decode
 
@@ -49,8 +48,8 @@ def decode_rows(lines: bytes) -> list[list[Any]]:
     try:
         entries = _parse_json("[" + lines[:-1].replace(b"\n", b",").decode() + "]")[0]  # One call is much faster.
         return [decode_row(entry["row"]) for entry in entries]
-    except _MALFORMED:
-        raise sqlite3.OperationalError(_NOT_HRANA) from None
+    except MALFORMED:
+        raise sqlite3.OperationalError(NOT_GRIZZLYS) from None
 
 
 @dataclass
@@ -87,14 +86,14 @@ class Response:
 
 class PipelineResponse(Response):
     def __init__(self, transport: Transport, baton: str | None, statements: Sequence[str],
-                 replay_values: Sequence[str | None] | None = None, key: str | None = None) -> None:
+                 replay_values: Sequence[str | None] | None = None, key: Key | None = None) -> None:
         body = (f'{{"baton":{quote_json(baton)},"requests":[{{"type":"batch",{_batch(statements, replay_values)}}},'
                 '{"type":"get_autocommit"}]}')
         transport.post("/v3/pipeline", body.encode(), key)
         try:
             self._read(_parse_json(transport.read_all().decode())[0], len(statements))
-        except _MALFORMED:
-            raise transport.broken(_NOT_HRANA) from None
+        except MALFORMED:
+            raise transport.malformed() from None
 
     def _read(self, document: dict[str, Any], count: int) -> None:
         self.baton = document["baton"]
@@ -156,7 +155,7 @@ class CursorResponse(Response):
     def _receive(self) -> None:
         piece = self._transport.read()
         if not piece:
-            raise self._transport.broken(_NOT_HRANA)
+            raise self._transport.malformed()
         end = piece.rfind(b"\n") + 1
         if end == 0:
             self._partial.append(piece)
@@ -165,8 +164,8 @@ class CursorResponse(Response):
         self._partial = [piece[end:]]
         try:
             self._take_lines(lines)
-        except _MALFORMED:
-            raise self._transport.broken(_NOT_HRANA) from None
+        except MALFORMED:
+            raise self._transport.malformed() from None
         if self._has_ended:
             self._transport.read_all()  # the end of a chunked body, so that the connection can be used again
 

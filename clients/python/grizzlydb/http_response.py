@@ -5,12 +5,12 @@ import re
 from collections.abc import Callable
 
 HEAD_BYTES_MAX = 1 << 16
+INTERIM_RESPONSES_MAX = 10000
 
 _STATUS = re.compile(rb"http/1\.[01] (\d{3})")
 _LENGTH = re.compile(rb"\r\ncontent-length:[ \t]*(\d{1,18})[ \t]*\r\n")
 _CHUNKED = re.compile(rb"\r\ntransfer-encoding:[ \t]*chunked")
 _CLOSE = re.compile(rb"\r\nconnection:[ \t]*close")
-_DATE = re.compile(rb"\r\ndate:([^\r]*)")
 _CHUNK_SIZE = re.compile(rb"([0-9a-fA-F]{1,15})(;.*)?")
 
 
@@ -26,26 +26,17 @@ class HttpResponse:
         self._buffer = self._receive()
         if not b"HTTP/".startswith(self._buffer[:5]):
             raise ProtocolError("the response is not HTTP; does the server need https://?")
-        self._head = self._take_until(b"\r\n\r\n").lower() + b"\r\n"
-        status = _STATUS.match(self._head)
-        if status is None:
-            raise ProtocolError("the response has no valid status line")
-        self.status = int(status[1])
+        self.status, self._head = self._read_final_head()
         length = _LENGTH.search(self._head)
         self._is_chunked = length is None and _CHUNKED.search(self._head) is not None
         self._ends_at_close = length is None and not self._is_chunked
         self._left = int(length[1]) if length else 0  # of the body, or of the current chunk
         self._has_chunk = False
-        self.is_complete = length is not None and self._left == 0
+        self.is_complete = (length is not None and self._left == 0) or self.status in (204, 304)
 
     @property
     def keeps_connection(self) -> bool:
         return self.is_complete and not (self._buffer or self._ends_at_close or _CLOSE.search(self._head))
-
-    @property
-    def date(self) -> str:
-        match = _DATE.search(self._head)
-        return match[1].decode("latin-1").strip() if match else ""
 
     def read(self) -> bytes:
         """Returns the next piece of the body, or nothing at its end."""
@@ -62,6 +53,17 @@ class HttpResponse:
         self._left -= len(piece)
         self.is_complete = self._left == 0 and not self._is_chunked
         return piece
+
+    def _read_final_head(self) -> tuple[int, bytes]:
+        """Skips interim responses, which have no body. After 101, no HTTP would follow."""
+        for _ in range(INTERIM_RESPONSES_MAX):
+            head = self._take_until(b"\r\n\r\n").lower() + b"\r\n"
+            status = _STATUS.match(head)
+            if status is None or status[1] == b"101":
+                raise ProtocolError("the response has no valid status line")
+            if int(status[1]) >= 200:
+                return int(status[1]), head
+        raise ProtocolError("no final response follows the interim ones")
 
     def _begin_chunk(self) -> None:
         if self._has_chunk and self._take_until(b"\r\n"):

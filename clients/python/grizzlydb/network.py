@@ -12,7 +12,9 @@ HANDSHAKE_TIMEOUT_S = 10.0  # While a cluster has no master, connections wait in
 RECEIVE_BYTES = 1 << 16
 
 # A host that has lost power sends no reset. Its silence ends a connection after about three seconds.
-_TCP_OPTIONS = {"TCP_NODELAY": 1, "TCP_KEEPIDLE": 1, "TCP_KEEPINTVL": 1, "TCP_KEEPCNT": 2, "TCP_USER_TIMEOUT": 3000}
+# macOS has TCP_KEEPALIVE in place of TCP_KEEPIDLE.
+_TCP_OPTIONS = {"TCP_NODELAY": 1, "TCP_KEEPIDLE": 1, "TCP_KEEPALIVE": 1, "TCP_KEEPINTVL": 1, "TCP_KEEPCNT": 2,
+                "TCP_USER_TIMEOUT": 3000}
 
 
 class Socket(Protocol):

@@ -1,38 +1,31 @@
 """Decides whether a failed request is sent again, and when."""
 from __future__ import annotations
 
-import os
 import random
 import time
 
-from .errors import CERTIFICATE, CONNECTION, Failure
+from .errors import CERTIFICATE, CONNECTION, Failure, ProxyFailure
 from .transport import Transport
 
 PAUSE_S_MIN = 0.005
 PAUSE_S_MAX = 0.5
 DOUBTFUL_RETRIES_MAX = 8
+PROXY_RETRIES_MAX = 3
 
-_FAILOVER = (CONNECTION, "NO_MASTER", "NO_QUORUM")
+FAILOVER = (CONNECTION, "NO_MASTER", "NO_QUORUM")
 # A failover or a wrong clock causes these, but so do lasting faults, such as a remote cluster that is down.
 _DOUBTFUL = ("STREAM_EXPIRED", "REMOTE_ERROR", "GONE")
 _WORTH_A_LOOKUP = ("REMOTE_ERROR", "OVERLOADED", "TIMEOUT", "INTERNAL")
 
 
-def new_key(transport: Transport) -> str | None:
-    """Returns an idempotency key, which is a UUIDv7 with the cluster's time. Only /parallel/ takes one."""
-    if not transport.hosts.is_parallel:
-        return None
-    now, tail = f"{int((time.time() + transport.hosts.clock_offset_s) * 1000):012x}", os.urandom(9).hex()
-    return f"{now[:8]}-{now[8:]}-7{tail[:3]}-8{tail[3:6]}-{tail[6:]}"
-
-
 class Retries:
     """The retries of one call of the program. They end one timeout after the first failure."""
 
-    def __init__(self, transport: Transport) -> None:
+    def __init__(self, transport: Transport, timeout: float | None = None) -> None:
         self._transport = transport
+        self._timeout = transport.timeout if timeout is None else timeout
         self._deadline = 0.0
-        self._count = self._doubtful_count = 0
+        self._count = self._doubtful_count = self._proxy_count = 0
         self._refusals = 0  # of certificates, in a row
 
     def wait(self, failure: Failure, *, is_in_doubt: bool = False) -> bool:
@@ -40,17 +33,19 @@ class Retries:
         transport = self._transport
         host_count = len(transport.hosts.addresses)
         if self._count == 0:
-            self._deadline = time.monotonic() + transport.timeout
+            self._deadline = time.monotonic() + self._timeout
         self._count += 1
         self._refusals = self._refusals + 1 if failure.code == CERTIFICATE else 0
         if failure.code == CERTIFICATE:
             if self._refusals >= host_count:
                 return False
-        elif failure.code in _FAILOVER or (is_in_doubt and failure.code in _WORTH_A_LOOKUP):
+        elif failure.code in FAILOVER or (is_in_doubt and failure.code in _WORTH_A_LOOKUP):
             if not transport.hosts.has_responded and not is_in_doubt and self._count > 2 * host_count:
                 return False
             if failure.code != CONNECTION:  # The node may be cut off from the others.
                 transport.change_host()
+        elif isinstance(failure, ProxyFailure) and self._proxy_count < PROXY_RETRIES_MAX:
+            self._proxy_count += 1
         elif failure.code in _DOUBTFUL and self._doubtful_count < DOUBTFUL_RETRIES_MAX:
             self._doubtful_count += 1
             transport.leave_slow_host()

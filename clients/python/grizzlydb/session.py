@@ -13,7 +13,7 @@ from .transaction import Transaction
 from .transport import Transport
 
 BATCH_STATEMENTS_MAX = 500
-BATCH_BYTES_MAX = 1 << 20
+BATCH_BYTES_MAX = 768 << 10  # With the rest of the request, this stays below 1 MiB, which is nginx's default limit.
 QUEUED_MAX = 100
 
 
@@ -23,11 +23,12 @@ def _batches(statements: Iterable[str]) -> Iterator[list[str]]:
     size = 0
     try:
         for statement in statements:
-            if batch and (len(batch) == BATCH_STATEMENTS_MAX or size + len(statement) > BATCH_BYTES_MAX):
+            length = len(statement.encode())
+            if batch and (len(batch) == BATCH_STATEMENTS_MAX or size + length > BATCH_BYTES_MAX):
                 yield batch
                 batch, size = [], 0
             batch.append(statement)
-            size += len(statement)
+            size += length
     except Exception:
         if batch:
             yield batch
@@ -45,6 +46,19 @@ class Session:
     @property
     def in_transaction(self) -> bool:
         return self._stream.transaction is not None
+
+    @property
+    def has_lost_transaction(self) -> bool:
+        """If so, each statement and COMMIT raises TransactionLost."""
+        transaction = self._stream.transaction
+        if transaction is None or (self._download is not None and self._download.is_running):
+            return False
+        return transaction.find_loss() is not None
+
+    def manage_transaction(self) -> None:
+        """For frameworks: if SQLite undoes the open transaction, it counts as lost instead of ended."""
+        if self._stream.transaction is not None:
+            self._stream.transaction.is_managed = True
 
     def execute(self, statement: Statement, bound: str) -> Download | PipelineResponse | None:
         """bound is the result of statement.bind(). Returns None if the statement can have no result."""

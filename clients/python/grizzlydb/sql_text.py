@@ -4,6 +4,7 @@ from __future__ import annotations
 import enum
 import functools
 import itertools
+import json
 import re
 import sqlite3
 from collections.abc import Iterator, Mapping
@@ -22,6 +23,7 @@ _TOKEN = re.compile(rf"{_COMMENT}|({_QUOTED}|{_NAME}|[^\s\ufeff])", re.S | re.A)
 _SEMICOLON = re.compile(rf"{_COMMENT}|{_QUOTED}|(;)", re.S)
 # The port of host:port@table is no parameter.
 _PARAMETER = re.compile(rf"{_COMMENT}|{_QUOTED}|:\d+@|(\?\d*|(?:[:@]|(?<![\w$])\$){_NAME})", re.S | re.A)
+_REMOTE_TABLE = re.compile(rf"{_COMMENT}|{_QUOTED}|(:\d+@)", re.S | re.A)
 
 # These match a statement's tokens, in upper case and separated by one space. NAME stands for a quoted token.
 _TRANSACTION = rf"(?: TRANSACTION(?: (?!TO ){_NAME})?)?"
@@ -30,6 +32,7 @@ _END = re.compile(rf"(?:COMMIT|END|ROLLBACK){_TRANSACTION}")
 _SAVEPOINT = re.compile(
     rf"(?:SAVEPOINT|RELEASE(?: SAVEPOINT)?|ROLLBACK{_TRANSACTION} TO(?: SAVEPOINT)?) (?![\d$]){_NAME}")
 _CONTROL_TOKENS_MAX = 8
+_STORED_PRAGMAS = ("USER_VERSION", "APPLICATION_ID")
 
 
 class Kind(enum.Enum):
@@ -132,6 +135,19 @@ def _classify_control(verb: str, tokens: Iterator[str]) -> tuple[Kind, str]:
     return Kind.OTHER, ""  # The server reports the syntax error.
 
 
+def _stores_value(tokens: Iterator[str]) -> bool:
+    """The tokens follow PRAGMA."""
+    words = list(itertools.islice(tokens, 4))
+    if words[1:2] == ["."]:
+        del words[:2]
+    return len(words) > 1 and _unquote(words[0]) in _STORED_PRAGMAS and words[1] in ("=", "(")
+
+
+def may_name_remote_table(bound: str) -> bool:
+    """Takes the result of Statement.bind(). Another cluster may execute such a statement, and keep its record."""
+    return any(_REMOTE_TABLE.findall(json.loads(bound + "}")["sql"]))
+
+
 def _find_parameters(sql: str) -> tuple[int, tuple[str, ...] | None]:
     """Numbers the parameters as SQLite does."""
     count = 0
@@ -160,6 +176,8 @@ def _parse(sql: str) -> Statement:
         kind, argument = _classify_control(verb, tokens)
     elif verb == "ALTER" and next(tokens, "") != "TABLE":
         kind = Kind.OTHER
+    elif verb == "PRAGMA" and _stores_value(tokens):
+        kind = Kind.WRITE
     return Statement(kind, verb, argument, *_find_parameters(sql), '{"sql":' + quote_json(sql))
 
 

@@ -6,6 +6,7 @@ every result is the same. These rules keep a write from being applied twice:
 1. A write outside a transaction, or a COMMIT, has the same idempotency key in all attempts.
 2. Without a key, nothing that may have committed is sent again, except with a baton that is valid only once.
 3. The log never has a COMMIT, so a replay alone commits nothing.
+4. A keyed write that fails has its key revoked, so that no delayed copy of it can succeed.
 
 The methods raise the program's exceptions. Each is called only after the last read has been received completely.
 """
@@ -17,16 +18,19 @@ import sqlite3
 from collections.abc import Callable, Sequence
 from typing import TypeVar
 
-from .errors import CERTIFICATE, CONNECTION, INTERRUPTED, RESULT_CHANGED, Failure, OutcomeUnknown, TransactionLost
+from .errors import CERTIFICATE, CONNECTION, RESULT_CHANGED, Failure, OutcomeUnknown, TransactionLost
 from .hrana import CursorResponse, PipelineResponse, Response
-from .retries import Retries, new_key
-from .sql_text import Kind
+from .keys import Key
+from .retries import FAILOVER, Retries
+from .revocation import State, revoke
+from .sql_text import Kind, may_name_remote_table
 from .transaction import Transaction
 from .transport import Transport
 
 _R = TypeVar("_R", bound=Response)
 
 FENCES_MAX = 3
+FRESH_KEY_S = 0.25  # With its default bounds, the cluster cannot store and discard a record in so short a time.
 
 _COMMIT = ('{"sql":"COMMIT"',)
 _ROLLBACK = ('{"sql":"ROLLBACK"',)
@@ -39,6 +43,8 @@ _SETTLING = ("STREAM_EXPIRED", "SQLITE_BUSY", "SQLITE_ABORT", "CANCELLED")
 _TELLING = ("STREAM_EXPIRED", "SQLITE_BUSY", "SQLITE_ABORT")
 # These are not raised as TransactionLost, because a program's retry loop would meet them again.
 _LASTING = (CERTIFICATE, "UNAUTHORIZED", "FORBIDDEN", "NOT_FOUND", "BAD_REQUEST", "TOO_LARGE")
+# After these errors of a write, a revocation would fail as well.
+_UNREACHABLE = (*FAILOVER, CERTIFICATE, "UNAUTHORIZED", "OVERLOADED", "GONE")
 
 
 class Stream:
@@ -69,18 +75,11 @@ class Stream:
         transaction = self.transaction
         if transaction is None:
             return list(statements)
-        if (loss := self._loss_of(transaction)) is not None:
+        if (loss := transaction.find_loss()) is not None:
             raise loss.to_exception(TransactionLost)
         transaction.has_started = transaction.has_unlogged_request = True
         queued, transaction.queued = transaction.queued, []
         return [*queued, *statements]
-
-    @staticmethod
-    def _loss_of(transaction: Transaction) -> Failure | None:
-        """An exception such as KeyboardInterrupt can come anywhere, and a replay would lack that request."""
-        if transaction.loss is None and transaction.has_unlogged_request:
-            transaction.loss = Failure(INTERRUPTED, "a statement was interrupted; roll the transaction back")
-        return transaction.loss
 
     def read(self, statements: Sequence[str], consume: Callable[[CursorResponse], None],
              cause: Failure | None = None) -> CursorResponse:
@@ -97,17 +96,29 @@ class Stream:
     def execute(self, statements: Sequence[str], kind: Kind) -> PipelineResponse:
         transaction = self.transaction
         if transaction is None and kind is not Kind.REPEATABLE:
-            return self._write_alone(statements, new_key(self.transport) if kind is Kind.WRITE else None)
-        response = self._run(
-            lambda: self._accept(PipelineResponse(self.transport, self._baton, statements, self._replay_values())))
+            return self._write_alone(statements, self._new_key() if kind is Kind.WRITE else None)
+
+        def attempt() -> PipelineResponse:
+            if transaction is not None and not transaction.has_written and self.transport.hosts.is_parallel:
+                self.transport.read_clock()  # for the key of COMMIT, before others wait for the changed rows
+            return self._accept(PipelineResponse(self.transport, self._baton, statements, self._replay_values()))
+
+        response = self._run(attempt)
         if transaction is not None:
             transaction.has_written = True
             if transaction.first_change is None and not response.error and response.results[-1].changes:
                 transaction.first_change = statements[-1]
             transaction.add_to_log(statements, response)
             if response.is_autocommit:  # as after INSERT OR ROLLBACK
-                self.transaction = None
+                self._note_rollback(transaction, response.error)
         return response
+
+    def _note_rollback(self, transaction: Transaction, cause: Failure | None) -> None:
+        if transaction.is_managed and cause is not None:
+            transaction.has_started = False
+            transaction.loss = Failure(cause.code, f"an earlier error has undone the transaction: {cause.message}")
+        else:
+            self.transaction = None
 
     def _replay_values(self) -> Sequence[str | None] | None:
         return () if self.transaction is not None and self.transaction.log is not None else None
@@ -151,28 +162,52 @@ class Stream:
                 return False
         return retries.wait(failure, is_in_doubt=is_in_doubt)
 
-    def _write_alone(self, statements: Sequence[str], key: str | None) -> PipelineResponse:
+    # ---- writes outside a transaction
+
+    def _write_alone(self, statements: Sequence[str], key: Key | None) -> PipelineResponse:
+        result, is_in_doubt = self._repeat_write(statements, key, False)
+        failure = result if isinstance(result, Failure) else result.error
+        if failure is not None and key is not None and key.text and failure.code not in _UNREACHABLE:  # (4)
+            state = revoke(self.transport, key, is_patient=is_in_doubt)
+            if state is State.COMMITTED:  # Its record has the result.
+                result, _ = self._repeat_write(statements, key, True)
+                is_in_doubt = isinstance(result, Failure)
+            elif state is State.REVOKED:
+                is_in_doubt = is_in_doubt and any(map(may_name_remote_table, statements))
+        if isinstance(result, Failure):
+            exception = self._give_up(result)
+            raise result.to_exception(OutcomeUnknown) if is_in_doubt else exception
+        if result.error is not None and is_in_doubt:
+            raise result.error.to_exception(OutcomeUnknown)
+        return result
+
+    def _repeat_write(self, statements: Sequence[str], key: Key | None,
+                      is_in_doubt: bool) -> tuple[PipelineResponse | Failure, bool]:
+        """Returns the result of the last attempt, and whether any attempt had an unknown outcome."""
         retries = Retries(self.transport)
-        is_in_doubt = False
         while True:
             try:
-                return self._accept(PipelineResponse(self.transport, self._baton, statements, key=key))
+                return self._accept(PipelineResponse(self.transport, self._baton, statements, key=key)), is_in_doubt
             except Failure as error:
                 failure = error
-            if failure.code == "GONE" and not is_in_doubt:
-                key = self._replace_key()
-            elif failure.code == "TOO_LARGE" and key is not None:  # An earlier commit would have been found first.
-                is_in_doubt = failure.outcome_unknown
-            else:
+            if not self._renews_key(failure, key, is_in_doubt):
                 is_in_doubt |= failure.outcome_unknown
             if (is_in_doubt and key is None) or not retries.wait(failure, is_in_doubt=is_in_doubt):
-                exception = self._give_up(failure)
-                raise failure.to_exception(OutcomeUnknown) if is_in_doubt else exception
+                return failure, is_in_doubt
 
-    def _replace_key(self) -> str | None:
-        """The cluster has refused a key that nothing was committed with, probably because this clock is wrong."""
-        self.transport.adopt_server_clock()
-        return new_key(self.transport)
+    def _new_key(self) -> Key | None:
+        return Key() if self.transport.hosts.is_parallel else None
+
+    def _renews_key(self, failure: Failure, key: Key | None, is_in_doubt: bool) -> bool:
+        """A key that is too old from the start was never used: the master's clock has changed. If the refusal comes
+        later, a proxy may have sent an earlier copy."""
+        if failure.code != "GONE" or key is None:
+            return False
+        self.transport.hosts.clock = None
+        if is_in_doubt or key.age_s > FRESH_KEY_S:
+            return False
+        key.text = ""
+        return True
 
     # ---- replays
 
@@ -196,6 +231,8 @@ class Stream:
             if self._accept(response).digest() != entry.digest or response.is_autocommit:
                 raise Failure(RESULT_CHANGED, "the transaction was lost in a failover or a timeout, and a statement "
                               "had another result when it was replayed; roll it back and try again")
+            # A new value says that this master has reserved the keys.
+            entry.replay_values = [new or old for new, old in zip(response.replay_values, entry.replay_values)]
         transaction.needs_replay = False
 
     # ---- the end of a transaction
@@ -212,7 +249,7 @@ class Stream:
             try:
                 response = PipelineResponse(self.transport, baton, _ROLLBACK)
             except Failure as failure:
-                if failure.code in (CONNECTION, CERTIFICATE):
+                if failure.is_unanswered or failure.code == CERTIFICATE:
                     continue
             else:
                 if response.is_autocommit and (transaction.loss is None or transaction.loss.code in _TELLING):
@@ -225,7 +262,7 @@ class Stream:
         transaction = self.transaction
         if transaction is None:
             return
-        if (loss := self._loss_of(transaction)) is not None:
+        if (loss := transaction.find_loss()) is not None:
             self.rollback()
             raise loss.to_exception(TransactionLost)
         if not transaction.has_started:
@@ -246,7 +283,7 @@ class Stream:
             raise response.error.to_exception()
 
     def _commit(self, transaction: Transaction) -> PipelineResponse:
-        key = new_key(self.transport)
+        key = self._new_key()
         retries = Retries(self.transport)
         in_doubt: set[str | None] = set()  # the batons whose COMMIT may have taken effect
         while True:
@@ -259,8 +296,6 @@ class Stream:
                 break
             except Failure as error:
                 failure = error
-            if failure.code == "GONE" and not in_doubt:
-                key = self._replace_key()
             if in_doubt and key is None:
                 transaction.log = None  # (2)
             if not self._may_retry(failure, retries, bool(in_doubt)):
@@ -269,12 +304,12 @@ class Stream:
         self.rollback()
         return self._settle(transaction, key, in_doubt, retries, failure)
 
-    def _send_commit(self, baton: str | None, key: str | None, in_doubt: set[str | None],
+    def _send_commit(self, baton: str | None, key: Key | None, in_doubt: set[str | None],
                      has_written: bool) -> PipelineResponse:
         try:
             response = self._accept(PipelineResponse(self.transport, baton, _COMMIT, key=key))
         except Failure as failure:
-            is_harmless = failure.code == "GONE" or (failure.code == CONNECTION and not has_written)
+            is_harmless = self._renews_key(failure, key, bool(in_doubt)) or (failure.is_unanswered and not has_written)
             if failure.outcome_unknown and not is_harmless:
                 in_doubt.add(baton)
             elif failure.code in _SETTLING:
@@ -283,7 +318,7 @@ class Stream:
         in_doubt.discard(baton)
         return response
 
-    def _settle(self, transaction: Transaction, key: str | None, in_doubt: set[str | None], retries: Retries,
+    def _settle(self, transaction: Transaction, key: Key | None, in_doubt: set[str | None], retries: Retries,
                 cause: Failure) -> PipelineResponse:
         """The transaction cannot go on. A replay may have failed just because an earlier COMMIT has taken effect."""
         baton_after_rollback, fences = self._baton, 0
@@ -300,19 +335,28 @@ class Stream:
                         if not retries.wait(failure, is_in_doubt=True):
                             break
                     elif baton in in_doubt:
-                        if fences == FENCES_MAX or transaction.first_change is None:
+                        if fences == FENCES_MAX:
                             break
                         fences += 1
-                        self._fence(key, transaction.first_change)
+                        if self._fence(key, transaction.first_change):
+                            in_doubt.clear()
         self._baton, self._failed = baton_after_rollback, None
         raise cause.to_exception(OutcomeUnknown if in_doubt else TransactionLost)
 
-    def _fence(self, key: str | None, change: str) -> None:
-        """Tries to use the key up with a transaction that changes nothing, so that no COMMIT with it can follow.
+    def _fence(self, key: Key | None, change: str | None) -> bool:
+        """Tries to use the key up, so that no COMMIT with it can follow. After False, a lookup shows the result.
 
         In a group, a missing record proves nothing, because the decision of a failed master may still be on its way.
-        Only a transaction that has written gets a record, so this one undoes a write. The next lookup shows the result.
         """
+        assert key is not None
+        state = revoke(self.transport, key, is_patient=False)
+        if state is State.UNKNOWN and change is not None:
+            self._commit_nothing(key, change)
+        return state is State.REVOKED
+
+    def _commit_nothing(self, key: Key, change: str) -> None:
+        """Unlike a revocation, this works with release 0.5.0, and does not need all partitions. Only a transaction that
+        has written gets a record, so this one undoes a write."""
         with contextlib.suppress(Failure):
             response = PipelineResponse(self.transport, None, (
                 '{"sql":"BEGIN"', '{"sql":"SAVEPOINT fence"', change, '{"sql":"ROLLBACK TO fence"'))

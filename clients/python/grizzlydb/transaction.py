@@ -4,7 +4,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from .errors import Failure
+from .errors import INTERRUPTED, Failure
 from .hrana import CursorResponse, Response
 
 LOG_BYTES_MAX = 16 << 20
@@ -15,7 +15,7 @@ LARGE_REPLAYS_MAX = 2
 _ENTRY_BYTES = 300  # of memory, beside the statements
 
 
-@dataclass(frozen=True)
+@dataclass
 class LogEntry:
     """One request."""
 
@@ -31,6 +31,7 @@ class Transaction:
         self.queued = [begin]  # statements that cannot fail, and travel with the next one
         self.savepoints: list[str] = []
         self.began_by_savepoint = False
+        self.is_managed = False  # A framework takes it for open until it ends it, even after INSERT OR ROLLBACK.
         self.has_started = False  # The server may know it.
         self.has_written = False
         self.first_change: str | None = None  # the first statement that has changed rows
@@ -44,6 +45,13 @@ class Transaction:
     @property
     def may_replay(self) -> bool:
         return self.log is not None and (self._log_bytes <= LARGE_LOG_BYTES or self.replay_count < LARGE_REPLAYS_MAX)
+
+    def find_loss(self) -> Failure | None:
+        """An exception such as KeyboardInterrupt can come anywhere, and a replay would lack that request. Call it only
+        while no read is running."""
+        if self.loss is None and self.has_unlogged_request:
+            self.loss = Failure(INTERRUPTED, "a statement was interrupted; roll the transaction back")
+        return self.loss
 
     def add_to_log(self, statements: Sequence[str], response: Response) -> None:
         self._log_bytes += _ENTRY_BYTES + sum(len(text or "") for text in (*statements, *response.replay_values))

@@ -1,24 +1,23 @@
 """One keep-alive connection to whichever host of a cluster responds."""
 from __future__ import annotations
 
-import email.utils
 import functools
-import json
 import os
 import re
 import sqlite3
 import ssl
 import time
 
-from .errors import CERTIFICATE, CONNECTION, Failure
+from .errors import CERTIFICATE, CONNECTION, MALFORMED, NOT_GRIZZLYS, Failure, ProxyFailure
 from .hosts import create_context, shared_hosts
 from .http_response import HttpResponse
+from .keys import CLOCK_REQUEST, ClockReading, Key
 from .network import BlockingNetwork, Network, Socket
+from .secret import Secret, SecretBytes, conceal
 
 FilePath = str | os.PathLike[str]
 
 GRACE_S = 2.0  # The server's own TIMEOUT should arrive first, because it tells the outcome.
-CLOCK_TOLERANCE_S = 2.0
 SLOW_FAILURE_S = 1.0
 TIMEOUT_S_MAX = 86400.0
 _ERROR_BYTES_MAX = 1 << 16
@@ -61,8 +60,9 @@ class Transport:
     def __init__(self, url: str | None = None, token: str | None = None, *, timeout: float = 30.0,
                  ca_file: FilePath | None = None, cert_file: FilePath | None = None, key_file: FilePath | None = None,
                  context: ssl.SSLContext | None = None, network: Network | None = None) -> None:
+        token = conceal(token)
         self.hosts = shared_hosts(_setting(url, "URL", "GRIZZLY_URL"))
-        token = _setting(token, "token", "GRIZZLY_TOKEN")
+        token = Secret(_setting(token, "token", "GRIZZLY_TOKEN"))
         if not re.fullmatch(r"[!-~]+", token):
             raise sqlite3.OperationalError("the token is not valid: it has spaces or characters outside ASCII")
         self.timeout = float(timeout)
@@ -75,8 +75,9 @@ class Transport:
                 raise sqlite3.OperationalError("options for TLS are set, but no URL begins with https://")
         elif context is None:
             self._context = create_context(_path(ca_file), _path(cert_file), _path(key_file))
-        self._headers = (f"Authorization: Bearer {token}\r\nUser-Agent: grizzlydb\r\nContent-Type: application/json\r\n"
-                         f"Grizzly-Timeout-Ms: {max(1, round(self.timeout * 1000))}\r\n")
+        self._headers = Secret(f"Authorization: Bearer {token}\r\nUser-Agent: grizzlydb\r\n"
+                               "Content-Type: application/json\r\n"
+                               f"Grizzly-Timeout-Ms: {max(1, round(self.timeout * 1000))}\r\n")
         self._address = self.hosts.preferred
         self._socket: Socket | None = None
         self._response: HttpResponse | None = None  # The last one. None while a request awaits it.
@@ -101,10 +102,11 @@ class Transport:
         if time.monotonic() - self._sent_at >= SLOW_FAILURE_S:
             self.change_host()
 
-    def post(self, route: str, body: bytes, key: str | None = None) -> None:
+    def post(self, route: str, body: bytes, key: Key | None = None) -> None:
         """Sends a request. Raises Failure unless the response has status 200; read() then returns its body."""
-        key_header = f"Grizzly-Idempotency-Key: {key}\r\n" if key else ""
-        self._send(f"POST {self.hosts.path}{route}", f"{key_header}Content-Length: {len(body)}\r\n", body)
+        if key is not None and not key.text:
+            key.make(self.read_clock())
+        self._post(route, f"Grizzly-Idempotency-Key: {key}\r\n" if key else "", body)
 
     def get(self, route: str) -> None:
         self._send(f"GET {re.sub(r'/(parallel|concurrent)$', '', self.hosts.path)}{route}", "", b"")
@@ -128,15 +130,30 @@ class Transport:
         what = "no response from" if was_sent else "cannot connect to"
         return Failure(CONNECTION, f"{what} {self._address}: {cause}", outcome_unknown=was_sent)
 
-    def adopt_server_clock(self, tolerance_s: float = 0.0) -> None:
-        """Sets the clock of idempotency keys by the last response, if this machine's clock is wrong."""
+    def malformed(self) -> Failure:
+        return self.broken(NOT_GRIZZLYS)
+
+    def read_clock(self) -> ClockReading:
+        """Asks the master for its time, unless this process knows it."""
+        clock = self.hosts.clock
+        if clock is not None and clock.is_current:
+            return clock
         try:
-            date = email.utils.parsedate_to_datetime(self._response.date if self._response else "")
-        except (ValueError, OverflowError):
-            return  # A proxy has sent no valid date, so the own clock must do.
-        # A key must not be too old. The header is rounded down, and its clock can lag by a few milliseconds.
-        offset_s = date.timestamp() + 1.1 - time.time()
-        self.hosts.clock_offset_s = offset_s if abs(offset_s) > tolerance_s else 0.0
+            clock = self.hosts.clock = self._ask_time()
+        except Failure as failure:
+            failure.outcome_unknown = False  # The caller's write has not been sent.
+            raise
+        return clock
+
+    def _ask_time(self) -> ClockReading:
+        self._post("/v3/pipeline", "", CLOCK_REQUEST)
+        try:
+            return ClockReading(self.read_all(), time.monotonic() - self._sent_at)
+        except MALFORMED:
+            raise self.malformed() from None
+
+    def _post(self, route: str, headers: str, body: bytes) -> None:
+        self._send(f"POST {self.hosts.path}{route}", f"{headers}Content-Length: {len(body)}\r\n", body)
 
     def _refused(self, reason: str) -> Failure:
         self.change_host()
@@ -173,10 +190,10 @@ class Transport:
     def _send(self, target: str, headers: str, body: bytes) -> None:
         sock = self._open()
         self._response, self._sent_at = None, time.monotonic()
-        head = f"{target} HTTP/1.1\r\nHost: {self._address.authority}\r\n{self._headers}{headers}\r\n"
+        head = Secret(f"{target} HTTP/1.1\r\nHost: {self._address.authority}\r\n{self._headers}{headers}\r\n")
         try:
             try:
-                sock.sendall(head.encode() + body)
+                sock.sendall(SecretBytes(head.encode() + body))
             except (BrokenPipeError, ConnectionResetError, ssl.SSLEOFError):
                 pass  # A node that refuses a large body stops reading it, and its response says why.
             self._response = HttpResponse(functools.partial(_receive, sock, self.timeout))
@@ -186,20 +203,29 @@ class Transport:
             raise self._refused_certificate(error) or self.broken(str(error) or "timed out") from None
         if self._response.status != 200:
             raise self._failure_of(self._response.status)
-        if not self.hosts.has_responded:
-            self.hosts.has_responded = True
-            self.adopt_server_clock(CLOCK_TOLERANCE_S)
+        self.hosts.has_responded = True
+
+    def _foreign_failure(self, status: int) -> Failure:
+        if status >= 500 or status == 408:
+            return self.broken(f"HTTP status {status}")
+        self.change_host()
+        proxy = f"a proxy at {self._address}"
+        if status == 413:
+            return ProxyFailure("TOO_LARGE", f"the request is too large for {proxy} (HTTP status 413); raise its "
+                                "limit, such as nginx's client_max_body_size")
+        if status == 429:
+            return ProxyFailure("OVERLOADED", f"{proxy} gets too many requests (HTTP status 429); raise its rate limit")
+        if self.hosts.has_responded:
+            return ProxyFailure("BAD_REQUEST", f"{proxy} has responded with HTTP status {status}")
+        return ProxyFailure("BAD_REQUEST", f"{self._address} is not a Grizzly cluster: HTTP status {status}")
 
     def _failure_of(self, status: int) -> Failure:
         body = b""
         while len(body) < _ERROR_BYTES_MAX and (piece := self.read()):
             body += piece
-        try:
-            failure = Failure.from_json(json.loads(body))
-        except (ValueError, LookupError, TypeError, RecursionError):
-            if status >= 500:  # from a proxy
-                return self.broken(f"HTTP status {status}")
-            return Failure("BAD_REQUEST", f"{self._address} is not a Grizzly cluster: HTTP status {status}")
+        failure = Failure.from_response(status, body)
+        if failure is None:
+            return self._foreign_failure(status)
         self.hosts.has_responded = True
         if status == 404 and self.hosts.path == "/parallel" and "no such path" in failure.message:
             return Failure(failure.code, f"{self._address}: {_NEEDS_RELEASE}")

@@ -10,11 +10,12 @@ import sys
 from unittest import TestCase, mock
 
 import django
-from django.db import IntegrityError, OperationalError, close_old_connections, connection, transaction
+from django.db import DatabaseError, IntegrityError, OperationalError, close_old_connections, connection, transaction
 from django.db.models import Count, F, StdDev
 from django.db.models.functions import MD5, TruncDay
 from django.test import Client
 from django.test.utils import CaptureQueriesContext
+from django.views.debug import ExceptionReporter
 
 import grizzlydb
 
@@ -139,6 +140,54 @@ def bulk():
 def bulk_beyond_one_request():
     Item.objects.bulk_create(Item(name=str(n), picture=bytes(1 << 20)) for n in range(13))
     assert Item.objects.count() == 13
+
+
+def bulk_below_a_proxys_limit():
+    with spy("sendall") as sends:
+        for field, value in ("picture", bytes(9000)), ("slug", "熊" * 3000), ("details", {"a": '"熊' * 1000}):
+            Item.objects.bulk_create(Item(name=field + str(n), **{field: value}) for n in range(150))
+    assert max(len(call.args[1]) for call in sends.call_args_list) < 1 << 20
+
+
+def interrupt_a_query():
+    with mock.patch.object(socket.socket, "sendall", side_effect=ZeroDivisionError):
+        names()
+
+
+def undo_by_conflict():
+    connection.cursor().execute("INSERT OR ROLLBACK INTO shop_item SELECT * FROM shop_item")
+
+
+def exceed_a_request():
+    Item.objects.create(name="large", picture=bytes(13 << 20))
+
+
+def a_caught_error_does_not_hide_a_lost_transaction():
+    committed = []
+    for end_transaction in interrupt_a_query, undo_by_conflict, exceed_a_request:
+        for inner in transaction.atomic(), transaction.atomic(savepoint=False), contextlib.nullcontext():
+            with raises(grizzlydb.TransactionLost), transaction.atomic():
+                Item.objects.create(name="order")
+                transaction.on_commit(lambda: committed.append(True))
+                with raises((DatabaseError, ZeroDivisionError)), inner:
+                    end_transaction()
+                with raises(DatabaseError):
+                    Item.objects.create(name="afterwards")
+            assert names() == committed == []
+    with transaction.atomic():  # A program that asks for the rollback expects no error.
+        Item.objects.create(name="order")
+        with raises(IntegrityError), transaction.atomic():
+            undo_by_conflict()
+        transaction.set_rollback(True)
+    assert names() == []
+
+
+def the_debug_page_has_no_token():
+    try:
+        interrupt_a_query()
+    except ZeroDivisionError:
+        page = ExceptionReporter(None, *sys.exc_info()).get_traceback_html()
+    assert "transport.py" in page and os.environ["GRIZZLY_TOKEN"] not in page
 
 
 def requests():

@@ -100,7 +100,8 @@ def the_manual_moves_a_project_from_its_file(c):
 def an_application_needs_only_the_role_write(c):
     manage(c, "migrate")
     writer = tokens.add(c, "shop", "write")
-    check(c, *APPLICATION, "contention", "bulk_beyond_one_request", GRIZZLY_TOKEN=writer)
+    check(c, *APPLICATION, "contention", "bulk_beyond_one_request", "bulk_below_a_proxys_limit",
+          "the_debug_page_has_no_token", GRIZZLY_TOKEN=writer)
     assert "No migrations to apply" in manage(c, "migrate", GRIZZLY_TOKEN=writer).stdout
     assert "new__shop_item" in manage(c, "sqlmigrate", "shop", "0002", GRIZZLY_TOKEN=writer).stdout
     assert "admin" in refusal(c, "migrate", "shop", "0001", GRIZZLY_TOKEN=writer)
@@ -319,3 +320,39 @@ def an_old_django_is_refused_by_its_version(c):
                "import grizzlydb.django.base")
     done = run_python(c, "-B", "-c", program, check=False)
     assert done.stderr.endswith("needs Django 4.2 or later, but this is Django 3.2.25.\n"), done
+
+
+@scenario(replicas=0)
+def a_block_commits_or_raises_whatever_has_ended_its_transaction(c):
+    manage(c, "migrate", "shop")
+    check(c, "a_caught_error_does_not_hide_a_lost_transaction")
+
+
+def order_during_kills(c, kills):
+    with subprocess.Popen([need_python(c.ctx), "-B", project(c, "orders.py")], stdin=subprocess.PIPE,
+                          stdout=subprocess.PIPE, text=True, env=python_environment(c)) as program:
+        try:
+            for _ in range(kills):
+                c.wait_all_up(60)
+                print(file=program.stdin, flush=True)
+                assert program.stdout.readline() == "served\n"
+                c.kill(c.master())
+            statuses = json.loads(program.communicate(timeout=60 * c.ctx.slow)[0])
+        finally:
+            program.kill()
+    c.wait_writable()
+    stored = {name for name, in c.ok("SELECT name FROM shop_item")["rows"]}
+    confirmed = {name for name, status in statuses.items() if status == 200}
+    print("%d kills, %d requests, %d with status 200, %d of these without a row" % (
+        kills, len(statuses), len(confirmed), len(confirmed - stored)))
+    assert confirmed ^ stored == set()
+
+
+@scenario(timeout_s=120)
+def status_200_means_a_row_over_3_kills(c):
+    order_during_kills(c, 3)
+
+
+@scenario(timeout_s=900, long=True)
+def status_200_means_a_row_over_50_kills(c):
+    order_during_kills(c, 50)

@@ -66,3 +66,8 @@ def an_open_session_outlives_its_master(c, check):
         assert process.stdout.read() == "ok %s\n" % check
     assert c.query("SELECT name, title FROM author JOIN book ON author.id = author_id ORDER BY title").rows == [
         ["a", "before"], ["a", "between"]]
+
+
+@scenario(timeout_s=120, replicas=0)
+def a_caught_error_does_not_hide_a_lost_transaction(c):
+    run(c, "lost.py")

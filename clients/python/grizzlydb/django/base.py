@@ -65,6 +65,7 @@ class DatabaseWrapper(base.DatabaseWrapper):
 
     connection: Any
     transaction_mode: str | None = None
+    _needs_rollback = _wants_rollback = False
 
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, **kwargs)
@@ -182,6 +183,27 @@ class DatabaseWrapper(base.DatabaseWrapper):
 
     def _start_transaction_under_autocommit(self) -> None:
         self.cursor().execute(f"BEGIN {self.transaction_mode}" if self.transaction_mode else "BEGIN")
+        if isinstance(self.connection, grizzlydb.Connection):
+            self.connection._session.manage_transaction()
+
+    @property
+    def needs_rollback(self) -> bool:
+        """Django sets this if it cannot return to a savepoint. The outermost block then rolls back without an
+        exception, although the program may have handled the error. A lost transaction must reach its COMMIT, which
+        raises, unless the program has asked for the rollback."""
+        return self._needs_rollback and (self._wants_rollback or not self._has_lost_transaction())
+
+    @needs_rollback.setter
+    def needs_rollback(self, value: bool) -> None:
+        self._needs_rollback = value
+        self._wants_rollback = self._wants_rollback and value
+
+    def set_rollback(self, rollback: bool) -> None:
+        super().set_rollback(rollback)
+        self._wants_rollback = rollback
+
+    def _has_lost_transaction(self) -> bool:
+        return isinstance(self.connection, grizzlydb.Connection) and self.connection._session.has_lost_transaction
 
     # Django counts on PRAGMA foreign_keys doing nothing inside a transaction, but Grizzly obeys it there.
 

@@ -2,21 +2,23 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import sqlite3
 from collections.abc import Iterable, Sequence
 from typing import Any
 
 from django.db.backends.sqlite3 import operations
 
-# JSON may need six bytes for a character, and a request may have 16 MiB.
-BATCH_CHARACTERS_MAX = 2 << 20
+from ..session import BATCH_BYTES_MAX
 
 
 def _size(value: object) -> int:
-    """About the length of a field's value, if it can be long."""
-    if isinstance(value, (str, bytes, bytearray, memoryview)):
-        return len(value)
-    return len(str(value)) if isinstance(value, (dict, list)) else 0
+    """At least the bytes of a field's value in a request, if it can be long."""
+    if isinstance(value, (bytes, bytearray, memoryview)):
+        return len(value) * 4 // 3
+    if isinstance(value, (dict, list)):
+        value = json.dumps(value, skipkeys=True, default=str)
+    return len(json.dumps(value)) if isinstance(value, str) else 0
 
 
 class DatabaseOperations(operations.DatabaseOperations):
@@ -27,7 +29,7 @@ class DatabaseOperations(operations.DatabaseOperations):
         # getattr() would load a deferred field.
         rows = (vars(obj) for obj in objs if hasattr(obj, "_meta"))
         largest = max((sum(_size(row.get(name)) for name in names) for row in rows), default=0)
-        return min(count, max(1, BATCH_CHARACTERS_MAX // largest)) if largest else count
+        return min(count, max(1, BATCH_BYTES_MAX // largest)) if largest else count
 
     def force_group_by(self) -> list[str]:
         """Only SQLite before 3.39 needs this, and no server has that."""

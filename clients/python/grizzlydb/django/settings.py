@@ -9,6 +9,8 @@ import ssl
 from collections.abc import Mapping
 from typing import Any
 
+from ..secret import Secret
+
 # Tests add this key to an entry, and nothing removes it. Its value replaces HOST, PORT, PASSWORD and OPTIONS; None
 # selects SQLite in memory. It is in the entry because Django shares that with other threads and with parallel workers.
 TEST_TARGET = "GRIZZLY_TEST_TARGET"
@@ -157,7 +159,7 @@ def _read_token(value: object) -> str:
         raise SettingError("PASSWORD is empty, and GRIZZLY_TOKEN is not set. Give a token of the cluster.")
     if not isinstance(value, str):
         raise SettingError("PASSWORD must be a string.")
-    return value.strip()  # A token's file ends with a newline.
+    return Secret(value.strip())  # A token's file ends with a newline.
 
 
 def _read_timeout(value: object) -> float:

@@ -98,6 +98,7 @@ class Dialect(SQLiteDialect_pysqlite):
         with the next statement. A program's handler of the event "begin" may have sent its own."""
         if dbapi_connection.isolation_level is not None and not dbapi_connection.in_transaction:
             dbapi_connection.execute("BEGIN " + dbapi_connection.isolation_level)
+        dbapi_connection._session.manage_transaction()
 
     def do_commit(self, dbapi_connection: Connection) -> None:
         """A violated deferred foreign key leaves the transaction open, but SQLAlchemy assumes that it has ended."""

@@ -11,6 +11,8 @@ from sqlalchemy.engine import URL
 from sqlalchemy.exc import ArgumentError
 from sqlalchemy.util import asbool
 
+from ..secret import conceal
+
 DEFAULT_PORT = 8080
 
 _EXAMPLE = "grizzly://:TOKEN@a:8080?host=b:8080"
@@ -40,7 +42,7 @@ def options_of(url: URL) -> dict[str, Any]:
     """SQLAlchemy adds connect_args to the result, and driver_arguments() takes both."""
     if url.username and not url.password:
         raise ArgumentError(f"the token must be the URL's password, after a colon: {_EXAMPLE}")
-    options: dict[str, Any] = {"hosts": _hosts(url), "path": url.database, "token": url.password}
+    options: dict[str, Any] = {"hosts": _hosts(url), "path": url.database, "token": conceal(url.password)}
     if url.database and not options["hosts"]:
         raise ArgumentError(f"the URL has a path but no host; it must look like {_EXAMPLE}")
     for name, values in url.normalized_query.items():

@@ -1,0 +1,66 @@
+"""What the shell reports of a write is what happened, also behind a proxy."""
+import subprocess
+
+from support.harness import scenario
+from support.proxy import OWN_ERRORS, Proxy
+
+ADD = "UPDATE account SET n = n + %d"
+
+
+def start(c):
+    c.ok("CREATE TABLE account(n CHECK (n >= 0)); INSERT INTO account VALUES (0)")
+    return Proxy((c.address, c.port))
+
+
+def shell(c, url, sql, code=0):
+    """Returns its errors."""
+    done = subprocess.run(["grizzly", "--url", url, sql], env=dict(c.environment(), GRIZZLY_TOKEN=c.token),
+                          stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    assert done.returncode == code, done.stderr
+    return done.stderr
+
+
+def balance(c):
+    return c.query("SELECT n FROM account").value
+
+
+@scenario(replicas=0)
+def the_url_may_have_a_drivers_path(c):
+    proxy = start(c)
+    for path in "/parallel", "/parallel/", "/concurrent/":
+        shell(c, proxy.url + path, ADD % 1)
+    assert balance(c) == 3
+
+
+@scenario(replicas=0)
+def a_proxys_error_is_no_refusal(c):
+    proxy = start(c)
+    for count, error in enumerate(OWN_ERRORS.values(), 1):
+        proxy.intercept(b"UPDATE", lambda request: request.forward() and error)
+        shell(c, proxy.url, "SELECT 1; " + ADD % 1)
+        proxy.intercept(b"COMMIT", lambda request: request.forward() and error)
+        assert "not known whether" in shell(c, proxy.url, "BEGIN CONCURRENT; %s; COMMIT" % (ADD % 1), 3)
+        assert balance(c) == 2 * count
+
+
+@scenario(replicas=0)
+def the_late_copy_of_a_failed_write_has_no_effect(c):
+    proxy = start(c)
+    caught = proxy.intercept(b"UPDATE", lambda _: OWN_ERRORS["504"])
+    assert "the write was not done" in shell(c, proxy.url, ADD % -30, 1)
+    c.ok(ADD % 100)
+    caught[0].forward()
+    assert balance(c) == 100
+
+
+@scenario(replicas=0, settings={"retries": {"count_max": 2}}, cases={"new": ("",), "reused": ("SELECT 1; ",)})
+def a_write_whose_record_is_gone_is_not_repeated(c, before):
+    def lose_response_and_record(request):
+        request.forward()
+        for name in "abc":
+            c.ok(ADD % 0, request_id=name)
+
+    proxy = start(c)
+    proxy.intercept(b"UPDATE", lose_response_and_record)
+    assert "not known whether" in shell(c, proxy.url, before + ADD % 1, 1)
+    assert balance(c) == 1
