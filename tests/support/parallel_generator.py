@@ -24,6 +24,9 @@ CREATE TABLE jobs(id INTEGER PRIMARY KEY, state TEXT NOT NULL DEFAULT 'new', pri
 CREATE INDEX jobs_state ON jobs(state, priority);
 CREATE TABLE settings(name TEXT COLLATE NOCASE PRIMARY KEY ON CONFLICT REPLACE, value) WITHOUT ROWID;
 CREATE TABLE posts(id INTEGER PRIMARY KEY, body TEXT, likes INTEGER NOT NULL DEFAULT 0);
+CREATE TABLE codes(id INTEGER PRIMARY KEY, text TEXT, untyped, number INTEGER, tag TEXT);
+CREATE INDEX codes_untyped ON codes(untyped);
+CREATE VIEW matches AS SELECT a.id, b.tag FROM codes a JOIN codes b ON b.text = a.number;
 CREATE TABLE visits(n); INSERT INTO visits VALUES (0);
 CREATE VIRTUAL TABLE search USING fts5(body, content=posts, content_rowid=id);
 CREATE VIEW spending AS SELECT u.id, email, sum(total) AS spent FROM users u LEFT JOIN orders ON user_id = u.id
@@ -60,17 +63,19 @@ INSERT INTO lines VALUES (1, 1, 'a'), (2, 9, 'a');
 INSERT INTO jobs VALUES (1, 'open', 1, 1), (2, 'new', 2, NULL), (8, 'new', 2, '2'), (9, 'new', 3, NULL);
 INSERT INTO settings VALUES ('red', 1), ('Blue', '2');
 INSERT INTO posts VALUES (1, 'red blue', 1), (2, 'blue', 2), (9, 'green', 0);
+DELETE FROM codes;
+INSERT INTO codes VALUES (1, '02', '1', 1, 'red'), (2, '1.0', 2, 2, 'Blue'), (9, '3', '02', 1, 'RED');
 """
 # The stored rows of this table lack the added column. Only its own rounds pay for the schema change.
 RESET_PLANS = """
 DROP TABLE IF EXISTS plans; CREATE TABLE plans(id INTEGER PRIMARY KEY, name TEXT);
 INSERT INTO plans VALUES (1, 'red'), (2, 'blue'), (9, NULL); ALTER TABLE plans ADD COLUMN seats INTEGER DEFAULT 2;
 """
-CONTENTS = ["SELECT * FROM " + table for table in "users products orders lines jobs settings posts".split()] + [
+CONTENTS = ["SELECT * FROM " + table for table in "users products orders lines jobs settings posts codes".split()] + [
     "SELECT user_id, credit FROM audit", "SELECT rowid FROM search('red OR blue')"]
 VALUES = {"id": [1, 1, 2, 2, 3], "n": [0, 1, 1, 2, 2, 3], "maybe": [None, 1, 2], "sku": ["a", "a", "7", "7", "b"],
           "email": ["ann@x", "ANN@x", "bob@x", "cy@x", "Cy@x"], "word": ["red", "red", "RED", "blue", "green"],
-          "state": ["new", "new", "open", "done"]}
+          "state": ["new", "new", "open", "done"], "code": [1, 2, "1", "01", "002", "1.0", " 2", "1e0", "10", "x"]}
 # <> marks the two places where the replay in SQLite puts the key that the cluster has generated.
 USERS = """
 SELECT * FROM users WHERE id = {id}
@@ -215,7 +220,39 @@ UPDATE plans SET name = {word} WHERE id = {id}
 UPDATE plans SET seats = seats + 1 WHERE id = {id}
 DELETE FROM plans WHERE id = {id}
 """
-TOPICS = {USERS: 5, PRODUCTS: 5, ORDERS: 5, JOBS: 5, SETTINGS: 2, POSTS: 2, PLANS: 1, USERS + PRODUCTS + ORDERS: 2}
+# These comparisons have another affinity or collation than their column.
+CODES = """
+SELECT b.id FROM codes a CROSS JOIN codes b ON b.text = a.number WHERE a.id = {id}
+SELECT b.tag FROM codes a JOIN codes b ON a.id = b.untyped WHERE a.id = {id}
+SELECT b.id FROM codes a LEFT JOIN codes b ON b.text > a.untyped WHERE a.id = {id}
+SELECT c.tag FROM codes a JOIN codes b ON b.text = a.id JOIN codes c ON c.id = b.number WHERE a.id = {id}
+SELECT tag FROM matches WHERE id = {id}
+SELECT id FROM codes WHERE text = CAST({n} AS INTEGER)
+SELECT id FROM codes WHERE untyped <= CAST({n} AS REAL) ORDER BY id LIMIT 1
+SELECT id FROM codes WHERE text BETWEEN CAST({n} AS INT) AND CAST(10 AS INT)
+SELECT id FROM codes WHERE text = number AND number = {n}
+SELECT id FROM codes WHERE text IN (SELECT number FROM codes WHERE id = {id})
+SELECT id FROM codes WHERE untyped IN (SELECT number FROM codes WHERE id = {id}) ORDER BY id LIMIT 1
+SELECT (SELECT tag FROM codes WHERE id = b.number) FROM codes b WHERE text IN (SELECT id FROM codes WHERE id = {id})
+SELECT id FROM codes WHERE (text, untyped) = (SELECT id, number FROM codes WHERE id = {id})
+SELECT id FROM codes WHERE text = {code} OR untyped = {code}
+SELECT id FROM codes WHERE text = 0.1 + 0.2
+SELECT id FROM codes WHERE tag = {word} COLLATE NOCASE OR tag = {word} COLLATE NOCASE
+SELECT id FROM codes WHERE tag COLLATE NOCASE = {word} OR tag COLLATE NOCASE = {word}
+SELECT id FROM codes WHERE tag IN (SELECT {word} COLLATE NOCASE)
+SELECT id FROM codes WHERE (tag, number) = ({word} COLLATE NOCASE, {n})
+SELECT id FROM codes, settings WHERE value = {n} AND name = tag
+SELECT DISTINCT tag FROM codes LIMIT 1
+INSERT INTO codes(<>text, untyped, number, tag) VALUES (<>{code}, {code}, {n}, {word})
+UPDATE codes SET text = {code} WHERE id = {id}
+UPDATE codes SET text = 0.1 + 0.2 WHERE id = {id}
+UPDATE codes SET untyped = {code} WHERE id = {id}
+UPDATE codes SET tag = {word} WHERE id = {id}
+UPDATE codes SET number = {n} WHERE text = (SELECT id FROM codes WHERE id = {id})
+DELETE FROM codes WHERE id = {id}
+"""
+TOPICS = {USERS: 5, PRODUCTS: 5, ORDERS: 5, JOBS: 5, CODES: 5, SETTINGS: 2, POSTS: 2, PLANS: 1,
+          USERS + PRODUCTS + ORDERS: 2}
 PARALLEL, CONCURRENT, QUERY = "/parallel/v3", "/concurrent/v3", "/query"
 ENDINGS = "COMMIT", "ROLLBACK"
 

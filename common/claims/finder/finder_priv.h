@@ -26,6 +26,9 @@ struct scan_plan {
 	int term_count, order_count;
 	int list_term;  /* the term that gets a whole IN list; -1: none does */
 	bool is_unique; /* it finds at most one row */
+
+	/* Sets of columns, which scan_plan_may_convert() fills as it needs them. */
+	uint64_t examined, compared_with_constants;
 };
 
 /* A statement as the probe runs it. */
@@ -36,7 +39,8 @@ struct probe_query {
 	bool is_coarse;    /* all tables that it names are claimed */
 	bool has_one_scan; /* so the scans do not depend on the rows */
 	bool may_stop;     /* it may leave a sorted scan before its end */
-	bool has_limit;
+	bool has_limit, has_order;
+	bool names_collation; /* see comparisons_name_collation() */
 	sqlite3_stmt *select; /* NULL: the probe has nothing to run */
 	struct scan_plan *plans;
 	size_t plan_count, plan_capacity;
@@ -126,12 +130,22 @@ void claim_named_tables(struct claim_finder *f, struct sql_lexer text);
 /* The same for the triggers of a write's target that can run although the hook reports no row. */
 void claim_silent_triggers(struct claim_finder *f, const struct schema_object *target, bool has_failed);
 
+/* ---- comparisons.c */
+
+/* Whether the conditions name the column, and compare it only with operands that have no affinity. */
+bool comparisons_use_constants(struct sql_lexer select, const char *column);
+/* Whether a comparison may have a COLLATE, perhaps in a view. */
+bool comparisons_name_collation(struct sql_lexer select, const struct claim_schema *schema);
+
 /* ---- scan_plan.c */
 
 int scan_plan_choose(struct claim_finder *f, const struct claim_table *t, sqlite3_index_info *info); /* xBestIndex */
+/* Whether SQLite may convert the texts in the term's column to numbers, as it does if the value comes from a numeric
+ * column or a CAST. Then '7', '007' and '7e0' all equal 7. For the plan's list, `value` is that list. */
+bool scan_plan_may_convert(struct scan_plan *p, const struct probe_query *q, int term, sqlite3_value *value);
 /* Returns the SELECT for the source, for sqlite3_free(). It yields each column by its cid, and then the rowid. Its
- * parameters are the values of the terms. */
-char *scan_plan_sql(const struct scan_plan *p, int list_length);
+ * parameters are the values of the terms. `converting` has a bit for each term that may convert. */
+char *scan_plan_sql(const struct scan_plan *p, int list_length, unsigned converting);
 
 static inline bool scan_term_has_value(const struct scan_term *term)
 {

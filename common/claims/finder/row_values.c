@@ -6,7 +6,9 @@
 
 #include "common/api/typed_value.h"
 
-#define NUMBER_SIZE 64
+#define NUMBER_SIZE            64
+#define SPACES                 " \t\n\v\f\r"
+#define VERSION_WITH_17_DIGITS 3052000 /* of SQLite, in the text of a REAL */
 
 void row_values_set(struct row_values *row, int column, sqlite3_value *value)
 {
@@ -24,7 +26,7 @@ static bool has_null(const struct row_values *row, uint64_t columns)
 
 static bool is_whole_text(const char *text, const char *end)
 {
-	return end != text && end[strspn(end, " ")] == '\0';
+	return end != text && end[strspn(end, SPACES)] == '\0';
 }
 
 /* Returns v itself unless it is a decimal number. */
@@ -37,7 +39,7 @@ static struct query_value as_number(struct query_value v)
 		return v;
 	memcpy(text, v.data.bytes, v.data.len);
 	text[v.data.len] = '\0';
-	if (strspn(text, "0123456789+-.eE ") != v.data.len)
+	if (strspn(text, "0123456789+-.eE" SPACES) != v.data.len)
 		return v;
 	errno = 0;
 	number.integer = strtoll(text, &end, 10);
@@ -52,7 +54,8 @@ static struct query_value as_text(struct query_value v, char text[NUMBER_SIZE])
 	if (v.type == QUERY_INTEGER)
 		sqlite3_snprintf(NUMBER_SIZE, text, "%lld", (long long)v.integer);
 	else
-		sqlite3_snprintf(NUMBER_SIZE, text, "%!.15g", v.real);
+		sqlite3_snprintf(NUMBER_SIZE, text,
+				 sqlite3_libversion_number() < VERSION_WITH_17_DIGITS ? "%!.15g" : "%!.17g", v.real);
 	return (struct query_value){.type = QUERY_TEXT, .data = {text, strlen(text)}};
 }
 

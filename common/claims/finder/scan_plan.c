@@ -43,7 +43,22 @@ static int ranged_column(const struct claim_table *t, int cid)
 	return column != COLUMN_OTHERS ? column : -1;
 }
 
+static bool is_numeric(const struct claim_table *t, int column)
+{
+	return column == t->rowid ||
+	       (t->types[column].affinity != SQL_AFFINITY_TEXT && t->types[column].affinity != SQL_AFFINITY_BLOB);
+}
+
 /* ---- choosing */
+
+/* SQLite also asks for an order that only serves DISTINCT or GROUP BY, and the real plan may have another. */
+static bool is_order_required(const struct probe_query *q, sqlite3_index_info *info)
+{
+	enum { FOR_GROUP_BY = 1, FOR_DISTINCT = 2 };
+	const int purpose = sqlite3_vtab_distinct(info);
+
+	return purpose != FOR_DISTINCT && (purpose != FOR_GROUP_BY || q->has_order);
+}
 
 static void take_order(struct scan_plan *p, sqlite3_index_info *info)
 {
@@ -58,8 +73,14 @@ static void take_order(struct scan_plan *p, sqlite3_index_info *info)
 	info->orderByConsumed = p->order_count > 0;
 }
 
-/* SQLite would scan once for each value after IN, and then have to sort all rows itself. */
-static void take_terms(struct scan_plan *p, sqlite3_index_info *info)
+/* SQLite would scan once for each value after IN. It would then have to sort all rows itself, and would compare each row
+ * with that value without the affinity of the subquery. */
+static bool needs_whole_list(const struct scan_plan *p, const struct probe_query *q, int column)
+{
+	return p->order_count > 0 || (!q->has_one_scan && !is_numeric(p->table, column));
+}
+
+static void take_terms(struct scan_plan *p, const struct probe_query *q, sqlite3_index_info *info)
 {
 	for (int i = 0; i < info->nConstraint && p->term_count < SCAN_TERMS_MAX; i++) {
 		const struct sqlite3_index_constraint *c = &info->aConstraint[i];
@@ -71,7 +92,11 @@ static void take_terms(struct scan_plan *p, sqlite3_index_info *info)
 		term.collation = collation_named(sqlite3_vtab_collation(info, i));
 		if (term.collation == COLLATION_UNKNOWN)
 			continue;
-		if (p->order_count > 0 && p->list_term < 0 && sqlite3_vtab_in(info, i, 1))
+		/* SQLite reports the column's collation for an IN that has a subquery or replaces ORed comparisons. */
+		if (q->names_collation && term.collation == p->table->types[term.column].collation &&
+		    !is_numeric(p->table, term.column) && sqlite3_vtab_in(info, i, -1))
+			continue;
+		if (needs_whole_list(p, q, term.column) && p->list_term < 0 && sqlite3_vtab_in(info, i, 1))
 			p->list_term = p->term_count;
 		p->terms[p->term_count++] = term;
 		info->aConstraintUsage[i].argvIndex = p->term_count;
@@ -186,9 +211,9 @@ int scan_plan_choose(struct claim_finder *f, const struct claim_table *t, sqlite
 	struct probe_query *q = f->query;
 	size_t i = 0;
 
-	if (q->may_stop)
+	if (q->may_stop && is_order_required(q, info))
 		take_order(&p, info);
-	take_terms(&p, info);
+	take_terms(&p, q, info);
 	estimate(&p, info);
 	p.reads = p.used | (q->is_select || q->may_stop ? ordering_columns(&p) : 0);
 	if (has_ties_by_rowid(&p))
@@ -204,6 +229,44 @@ int scan_plan_choose(struct claim_finder *f, const struct claim_table *t, sqlite
 	return SQLITE_OK;
 }
 
+/* ---- affinity */
+
+static bool is_number(sqlite3_value *value)
+{
+	return sqlite3_value_type(value) == SQLITE_INTEGER || sqlite3_value_type(value) == SQLITE_FLOAT;
+}
+
+/* After an error the answer is yes, which only widens a claim. */
+static bool has_number(sqlite3_value *list)
+{
+	sqlite3_value *item;
+	int rc = sqlite3_vtab_in_first(list, &item);
+
+	while (rc == SQLITE_OK && !is_number(item))
+		rc = sqlite3_vtab_in_next(list, &item);
+	return rc != SQLITE_DONE;
+}
+
+bool scan_plan_may_convert(struct scan_plan *p, const struct probe_query *q, int term, sqlite3_value *value)
+{
+	const int column = p->terms[term].column;
+
+	if (is_numeric(p->table, column) || !scan_term_has_value(&p->terms[term]) ||
+	    !(term == p->list_term ? has_number(value) : is_number(value)))
+		return false;
+	if (q->row_parameters != NULL) /* In a trigger, a parameter may stand for a rowid. */
+		return true;
+	if (!(p->examined & COLUMN_BIT(column))) {
+		const char *sql = sqlite3_sql(q->select);
+
+		p->examined |= COLUMN_BIT(column);
+		if (comparisons_use_constants((struct sql_lexer){sql, sql + strlen(sql)},
+					      p->table->sql.all[column].name))
+			p->compared_with_constants |= COLUMN_BIT(column);
+	}
+	return !(p->compared_with_constants & COLUMN_BIT(column));
+}
+
 /* ---- the source's statement */
 
 static const char *name_of(const struct claim_table *t, int column)
@@ -216,7 +279,7 @@ static void put_term(sqlite3_str *out, const struct scan_plan *p, int index, int
 	static const char *const collations[] = {"BINARY", "NOCASE", "RTRIM"};
 	const struct scan_term *term = &p->terms[index];
 
-	sqlite3_str_appendf(out, " %s \"%w\"", index == 0 ? "WHERE" : "AND", name_of(p->table, term->column));
+	sqlite3_str_appendf(out, "\"%w\"", name_of(p->table, term->column));
 	if (scan_term_has_value(term) && term->collation != p->table->types[term->column].collation)
 		sqlite3_str_appendf(out, " COLLATE %s", collations[term->collation]);
 	if (index != p->list_term) {
@@ -229,7 +292,27 @@ static void put_term(sqlite3_str *out, const struct scan_plan *p, int index, int
 	sqlite3_str_appendall(out, ")");
 }
 
-char *scan_plan_sql(const struct scan_plan *p, int list_length)
+/* The probe checks each term again, so these may be too many rows. */
+static void put_conditions(sqlite3_str *out, const struct scan_plan *p, int list_length, unsigned converting)
+{
+	int parameters = 0;
+
+	for (int i = 0; i < p->term_count; i++) {
+		const char *name = name_of(p->table, p->terms[i].column);
+
+		parameters += i == p->list_term ? list_length : scan_term_has_value(&p->terms[i]);
+		sqlite3_str_appendall(out, i == 0 ? " WHERE (" : " AND (");
+		put_term(out, p, i, list_length);
+		if (converting & 1u << i) {
+			sqlite3_str_appendf(out, " OR \"%w\" >= '' AND \"%w\" < x''", name, name);
+			if (i != p->list_term && p->terms[i].op == SQLITE_INDEX_CONSTRAINT_EQ)
+				sqlite3_str_appendf(out, " AND \"%w\" = CAST(?%d AS NUMERIC)", name, parameters);
+		}
+		sqlite3_str_appendall(out, ")");
+	}
+}
+
+char *scan_plan_sql(const struct scan_plan *p, int list_length, unsigned converting)
 {
 	const struct claim_table *t = p->table;
 	sqlite3_str *out = sqlite3_str_new(NULL);
@@ -243,8 +326,7 @@ char *scan_plan_sql(const struct scan_plan *p, int list_length)
 	}
 	sqlite3_str_appendf(out, "%s FROM main.\"%w\"", t->sql.rowid_name != NULL ? t->sql.rowid_name : "NULL",
 			    t->sql.name);
-	for (int i = 0; i < p->term_count; i++)
-		put_term(out, p, i, list_length);
+	put_conditions(out, p, list_length, converting);
 	for (int i = 0; i < p->order_count; i++)
 		sqlite3_str_appendf(out, "%s \"%w\"%s", i == 0 ? " ORDER BY" : ",", name_of(t, p->order[i].column),
 				    p->order[i].is_descending ? " DESC" : "");

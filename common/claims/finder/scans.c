@@ -24,7 +24,8 @@ struct scan {
 	const struct scan_plan *plan;
 	struct claim_set reads; /* one for each value of the plan's list */
 	struct claim_shape intent;
-	sqlite3_stmt *rows; /* on the source, at a row; NULL: the scan has ended */
+	unsigned converting; /* a bit for each term that scan_plan_may_convert() */
+	sqlite3_stmt *rows;  /* on the source, at a row; NULL: the scan has ended */
 	uint64_t rows_hash;
 	size_t row_count;
 };
@@ -105,10 +106,10 @@ static int open_rows(struct scan *s, sqlite3_value **values, int list_length)
 {
 	int rc = SQLITE_OK;
 
-	s->rows_hash = s->plan->hash + (uint64_t)list_length;
+	s->rows_hash = s->plan->hash + ((uint64_t)list_length << SCAN_TERMS_MAX) + s->converting;
 	s->rows = lru_take(finder_source_statements(s->finder), s->rows_hash);
 	if (s->rows == NULL)
-		rc = sql_prepare(s->finder->source->db, &s->rows, scan_plan_sql(s->plan, list_length));
+		rc = sql_prepare(s->finder->source->db, &s->rows, scan_plan_sql(s->plan, list_length, s->converting));
 	if (rc == SQLITE_OK && (rc = bind_terms(s, values)) == SQLITE_OK)
 		return next_row(&s->base);
 	close_rows(s);
@@ -158,10 +159,32 @@ static int add_list_reads(struct scan *s, const struct row_claim *common, sqlite
 	return rc == SQLITE_DONE ? SQLITE_OK : rc;
 }
 
+/* No range holds all spellings of a number, so a term that may convert also reads all texts in its column. These reads
+ * have no intents, which would make the readers of different numbers wait for each other. */
+static void claim_converted_texts(const struct scan *s, sqlite3_value **values)
+{
+	const struct query_value first_text = {.type = QUERY_TEXT, .data = {"", 0}};
+	const struct scan_plan *p = s->plan;
+	union claim_buffer common_buffer, buffer;
+	struct row_claim *common = row_claim_init(&common_buffer, CLAIM_READ, p->table->id, p->reads);
+
+	for (int i = 0; i < p->term_count; i++)
+		if (i != p->list_term && !(s->converting & 1u << i) &&
+		    !scan_claim_term(common, p, &p->terms[i], values[i]))
+			return;
+	for (int i = 0; i < p->term_count; i++) {
+		struct row_claim *c = row_claim_copy(&buffer, common, ALL_COLUMNS);
+
+		if ((s->converting & 1u << i) &&
+		    claim_compare(c, p->table, p->terms[i].column, COMPARE_AT_LEAST, first_text))
+			scan_claim_add(s->finder, c, &(struct claim_shape){0});
+	}
+}
+
 static int begin_scan(sqlite3_vtab_cursor *cursor, int plan, const char *unused, int count, sqlite3_value **values)
 {
 	struct scan *s = (struct scan *)cursor;
-	const struct scan_plan *p = &s->finder->query->plans[plan];
+	struct scan_plan *p = &s->finder->query->plans[plan];
 	union claim_buffer buffer;
 	struct row_claim *read = row_claim_init(&buffer, CLAIM_READ, p->table->id, p->reads);
 	int rc = SQLITE_OK, list_length = 0;
@@ -171,8 +194,13 @@ static int begin_scan(sqlite3_vtab_cursor *cursor, int plan, const char *unused,
 	if (s->plan != p)
 		s->intent = scan_intent(s->finder, p->table->id, p->reads);
 	s->plan = p;
+	s->converting = 0;
 	for (int i = 0; i < count; i++)
-		if (i != p->list_term && !scan_claim_term(read, p, &p->terms[i], values[i]))
+		s->converting |= (unsigned)scan_plan_may_convert(p, s->finder->query, i, values[i]) << i;
+	if (s->converting != 0)
+		claim_converted_texts(s, values);
+	for (int i = 0; i < count; i++)
+		if (i != p->list_term && !scan_claim_term(read, p, &p->terms[i], values[i]) && s->converting == 0)
 			return SQLITE_OK;
 	if (p->list_term >= 0)
 		rc = add_list_reads(s, read, values[p->list_term], &list_length);

@@ -14,6 +14,7 @@ CREATE TABLE IF NOT EXISTS stock(name TEXT PRIMARY KEY, n INT CHECK (n >= 0), no
 CREATE TABLE IF NOT EXISTS sale(id INTEGER PRIMARY KEY, twice AS (2 * id), item TEXT, code TEXT);
 CREATE UNIQUE INDEX IF NOT EXISTS by_code ON sale(lower(code));
 CREATE TABLE IF NOT EXISTS audit(id INTEGER PRIMARY KEY, item TEXT);
+CREATE TABLE IF NOT EXISTS code(id INTEGER PRIMARY KEY, text TEXT, untyped, owner INT);
 CREATE VIRTUAL TABLE IF NOT EXISTS words USING fts5(body);
 CREATE VIEW IF NOT EXISTS signed AS SELECT post.id, title, email FROM post JOIN person ON person.id = author;
 CREATE TRIGGER IF NOT EXISTS retitle INSTEAD OF UPDATE ON signed BEGIN
@@ -25,7 +26,8 @@ CREATE TRIGGER IF NOT EXISTS sell AFTER INSERT ON sale BEGIN
     INSERT INTO words VALUES (NEW.item);
 END;
 DELETE FROM post; DELETE FROM person; DELETE FROM job; DELETE FROM stock; DELETE FROM sale; DELETE FROM audit;
-DELETE FROM words;
+DELETE FROM words; DELETE FROM code;
+INSERT INTO code VALUES (1, 'z', 9, 1), (2, '01', 8, 3);
 INSERT INTO person VALUES (1, 'a@x', '10', 0), (2, 'b@x', '20', 0), (3, 'c@x', '30', 0), (4, 'd@x', '40', 0);
 INSERT INTO post VALUES (1, 1, 'one', 1), (2, 2, 'two', 2), (3, 2, 'three', 3);
 INSERT INTO job VALUES (1, 'done', 5), (2, 'new', 5), (3, 'new', 5);
@@ -48,6 +50,10 @@ def signup(email):
 
 def sell(item, code):
     return "INSERT INTO sale(item, code) VALUES ('%s', '%s')" % (item, code)
+
+
+def add_code(value):
+    return "INSERT INTO code(text, untyped) VALUES (%s, %s)" % (value, value)
 
 
 PRODUCE, TAKE = "INSERT INTO job(state, rank) VALUES ('new', 5)", "DELETE FROM job WHERE id = 2"
@@ -80,6 +86,21 @@ READS = [
     ("SELECT count(*) FROM generate_series(1, 4200) s LEFT JOIN job ON rank = s.value", bump(1), PRODUCE),
     ("SELECT n, l.name FROM person CROSS JOIN pragma_table_list l ORDER BY 1, 2", PRODUCE, bump(1)),
     ("PRAGMA table_info(job)", PRODUCE, "ALTER TABLE job ADD extra; ALTER TABLE job DROP extra"),
+    # These comparisons have another affinity or collation than their column.
+    ("SELECT code.id FROM job JOIN code ON untyped = rank WHERE job.id = 1", add_code(6), add_code("'5'")),
+    ("SELECT code.id FROM job JOIN code ON text = job.id WHERE job.id = 2", PRODUCE, add_code("'002'")),
+    ("SELECT code.id FROM job JOIN code ON text = job.id WHERE job.id = 1", PRODUCE, "DELETE FROM code WHERE id = 2"),
+    ("SELECT n FROM code JOIN person p ON p.id = owner WHERE text = CAST(1 AS INT)", bump(1), bump(3)),
+    ("SELECT n FROM code JOIN person p ON p.id = owner WHERE text IN (SELECT id FROM job)", bump(2), bump(3)),
+    ("SELECT id FROM code WHERE untyped < CAST(5 AS REAL)", add_code(6), add_code("'4'")),
+    ("SELECT id FROM code WHERE text = 'a' COLLATE NOCASE OR text = 'b' COLLATE NOCASE", PRODUCE, add_code("'B'")),
+    ("SELECT id FROM code WHERE text IN (SELECT 'b' COLLATE NOCASE)", PRODUCE, add_code("'B'")),
+    ("SELECT DISTINCT text FROM code LIMIT 1", PRODUCE, "DELETE FROM code WHERE id = 1"),
+    # Constants convert no column.
+    ("SELECT id FROM code WHERE text = 0.1 + 0.2", add_code(0.4), add_code("0.1 + 0.2")),
+    ("SELECT text, n FROM code c JOIN person p ON p.id = owner WHERE 7 = c.text", add_code("'007'"), add_code(7)),
+    ("SELECT id FROM code WHERE text IN (6, 7) ORDER BY text COLLATE NOCASE", add_code("'007'"), add_code(7)),
+    ("SELECT id FROM code WHERE untyped BETWEEN 6 AND 7", add_code("'7'"), add_code(7)),
 ]
 QUEUES = [
     ("SELECT id FROM job WHERE state = 'new' ORDER BY id LIMIT 1", PRODUCE, TAKE),
