@@ -176,6 +176,7 @@ static void run(struct rows_job *r, struct errmsg *em)
 	r->plan.options = &r->job->options.plan;
 	r->plan.notes = &r->job->notes;
 	if (em->err != DB_OK || plan_make(&r->plan, em) != DB_OK ||
+	    plan_note_advice(&r->plan, r->records, em) != DB_OK ||
 	    plan_note_spellings(&r->plan, r->records, em) != DB_OK)
 		return;
 	prepare_table(r);

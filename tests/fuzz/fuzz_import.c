@@ -61,7 +61,7 @@ static void check_rows(struct records *r, const struct plan *plan)
 			check_conversion(
 			    r->cells,
 			    (struct conversion){.kind = kind, .mark = ',', .is_forced = true, .cuts_unit = true});
-		for (enum date_form form = DATE_DMY; form <= DATE_EPOCH_MS; form++)
+		for (enum date_form form = DATE_DMY; form <= DATE_TIME; form++)
 			check_conversion(r->cells, (struct conversion){.date = {form, 1969}});
 		for (int shape = -2; shape <= 2; shape += 2)
 			check_conversion(r->cells, (struct conversion){KIND_NUMERIC, .mark = '.', .is_boolean = true,
@@ -81,7 +81,8 @@ static void check_records(struct records *r, struct notes *notes)
 		survey_add_row(&p->survey, r);
 	p->plan = (struct plan){
 	    .records = r, .survey = &p->survey, .table = &p->table, .options = &p->options, .notes = notes};
-	if (em.err == DB_OK && plan_make(&p->plan, &em) == DB_OK && plan_note_spellings(&p->plan, r, &em) == DB_OK)
+	if (em.err == DB_OK && plan_make(&p->plan, &em) == DB_OK && plan_note_advice(&p->plan, r, &em) == DB_OK &&
+	    plan_note_spellings(&p->plan, r, &em) == DB_OK)
 		check_rows(r, &p->plan);
 	plan_fini(&p->plan);
 	records_free(r);

@@ -230,6 +230,17 @@ static const char *put_as_it_is(struct buf *out, const struct cell *cell, const 
 	return !is_text && is_hex(cell->text, cell->len, "x'") ? put_blob(out, cell) : put_text(out, cell);
 }
 
+static const char *refuse_date(const struct cell *cell, enum date_form form)
+{
+	char iso[DATE_SIZE];
+
+	if (date_convert(iso, cell->text, cell->len, (struct date_format){form, 1969}))
+		return NOT_A_DATE SHORT_YEARS;
+	if (date_convert(iso, cell->text, cell->len, (struct date_format){DATE_TIME, 0}))
+		return NOT_A_DATE "; for times of day, use --date COLUMN=time";
+	return form == DATE_TIME ? "is not a time such as 17:05:00 or 5:05 PM; mend it" : NOT_A_DATE "; mend it";
+}
+
 const char *convert_cell(struct buf *out, const struct cell *cell, const struct conversion *how)
 {
 	bool is_number = column_kind_is_number(how->kind);
@@ -248,7 +259,7 @@ const char *convert_cell(struct buf *out, const struct cell *cell, const struct 
 		return NULL;
 	}
 	if (how->date.form != DATE_NONE && !date_convert(iso, cell->text, cell->len, how->date))
-		return how->date.first_year != 0 ? NOT_A_DATE "; mend it" : NOT_A_DATE SHORT_YEARS;
+		return refuse_date(cell, how->date.form);
 	if (how->date.form != DATE_NONE)
 		return put_text(out, &(struct cell){.text = iso, .len = strlen(iso)});
 	if (how->is_binary && cell_is_blob(cell, how->all_quoted))

@@ -36,7 +36,7 @@ static const struct replacement *replacement_at(const char *p, bool follows_digi
 	    {"년", "/", true},     {"월", "/", true},      {"일", "", true},       {" at ", " ", false},
 	    {" of ", " ", false},  {"\u00a0", " ", false}, {"\u202f", " ", false}, {"a.m.", "am", false},
 	    {"p.m.", "pm", false}, {"GMT+", "+", false},   {"GMT-", "-", false},   {"UTC+", "+", false},
-	    {"UTC-", "-", false},  {"GMT", "UTC", false},
+	    {"UTC-", "-", false},  {"GMT", "UTC", false},  {"A.M.", "am", false},  {"P.M.", "pm", false},
 	};
 
 	for (const struct replacement *r = all; r < all + sizeof(all) / sizeof(all[0]); r++)

@@ -1,13 +1,13 @@
 /* date_survey.c - see date_survey.h. */
 #include "shell/import/types/date_survey.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
 
 #include "common/base/buf.h"
 #include "shell/import/types/date_simplify.h"
 #include "shell/import/types/dates.h"
+#include "shell/import/types/iso_time.h"
 
 #define WORDS_LEAD 8    /* with so many more words than dates, the search ends */
 #define FIRST_YEAR 1969 /* the one that the note suggests, as in POSIX's strptime() */
@@ -19,7 +19,9 @@ static unsigned orders_converting(unsigned orders, int first_year, const char *t
 	char iso[DATE_SIZE];
 
 	for (enum date_form form = DATE_DMY; form <= DATE_YMD; form++)
-		if ((orders & 1u << form) != 0 && !date_convert(iso, text, len, (struct date_format){form, first_year}))
+		if ((orders & 1u << form) != 0 &&
+		    !(date_convert(iso, text, len, (struct date_format){form, first_year}) &&
+		      iso_is_date(iso, strlen(iso))))
 			orders &= ~(1u << form);
 	return orders;
 }
@@ -52,19 +54,39 @@ static void narrow_orders(struct date_survey *s, const char *text, size_t len, u
 		s->wrong_orders = DATE_ANY_ORDER & ~(with_long_year | with_short_year);
 }
 
+/* Within a day, all times after a blank sort before those after a T. */
+static bool is_sortable(struct date_survey *s, const char *text, size_t len)
+{
+	if (!iso_is_date(text, len))
+		return false;
+	if (len > ISO_DAY_LEN && s->separator == 0)
+		s->separator = text[ISO_DAY_LEN];
+	return len == ISO_DAY_LEN || text[ISO_DAY_LEN] == s->separator;
+}
+
+/* For an ISO date. Unlike --date, SQLite also reads the year 0, February 30 and 24:00. */
+static bool surely_converts(const char *text, size_t len)
+{
+	return text[0] != '0' && memcmp(text + strlen("2024-01-"), "29", 2) < 0 &&
+	       (len == ISO_DAY_LEN || memcmp(text + ISO_DAY_LEN + 1, "24", 2) < 0);
+}
+
 void date_survey_add(struct date_survey *s, const char *text, size_t len, uint64_t line)
 {
 	unsigned forms;
 
-	if (s->words >= s->dates.count + WORDS_LEAD)
+	if (s->words >= s->dates.count + s->iso_dates + WORDS_LEAD)
 		return;
+	if (is_sortable(s, text, len)) {
+		s->iso_dates++;
+		if (!surely_converts(text, len) && orders_converting(1u << DATE_YMD, 0, text, len) == 0)
+			tally_add(&s->obstacles, line, text, len);
+		return;
+	}
 	forms = date_forms_of(text, len);
-	if (forms == IS_ISO && s->dates.count == 0 && memmem(text, strlen("0000-00-00"), "-00", 3) == NULL &&
-	    (isdigit((uint8_t)text[len - 1]) || text[len - 1] == 'Z'))
-		return; /* the usual column of ISO dates needs no parsing */
 	if (forms != IS_ISO && s->plain_lead > -WORDS_LEAD)
 		s->plain_lead += forms != 0 ? 1 : -1;
-	if ((forms & DATE_ANY_ORDER) != 0 || is_unusual_date(text, len))
+	if ((forms & DATE_ANY_ORDER) != 0 || iso_resembles_date(text, len) || is_unusual_date(text, len))
 		tally_add(&s->dates, line, text, len);
 	else if (forms != IS_ISO)
 		s->words++;
@@ -109,7 +131,7 @@ void date_survey_note(const struct date_survey *s, struct notes *notes, const ch
 	struct notes uncounted = {.to = notes->to};
 	struct buf remedy = {0};
 
-	if (s->dates.count <= s->words)
+	if (s->dates.count == 0 || s->dates.count + s->iso_dates <= s->words)
 		return;
 	if (s->obstacles.count >= s->dates.count + s->words) {
 		buf_puts(&remedy, "rewrite them like 2024-01-31 17:05:00+01:00");

@@ -12,7 +12,9 @@
 
 /* All zero at first. A set of orders has a bit for each enum date_form. */
 struct date_survey {
-	struct tally dates;     /* that SQLite cannot read */
+	struct tally dates;     /* that SQLite cannot read, or sort among the others */
+	uint64_t iso_dates;     /* the others */
+	char separator;         /* before the first time in those; 0: none has a time */
 	struct tally obstacles; /* texts that none of the remaining orders converts */
 	uint64_t words;         /* texts that are no dates; no longer counted when they are far more */
 	int64_t plain_lead;     /* the dates that date_forms_of() recognizes, minus the texts that it does not */

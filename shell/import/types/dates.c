@@ -16,14 +16,14 @@
 #define SERIAL_MIN     61 /* spreadsheets disagree about the days before March 1900 */
 #define DATE_TEXT_MAX  48
 
-static const char *const form_names[] = {"", "dmy", "mdy", "ymd", "serial", "epoch", "epoch-ms"};
+static const char *const form_names[] = {"", "dmy", "mdy", "ymd", "serial", "epoch", "epoch-ms", "time"};
 
 struct date_format date_format_named(const char *name)
 {
 	size_t len = strcspn(name, ":");
 	uint64_t year = 0;
 
-	for (enum date_form form = DATE_DMY; form <= DATE_EPOCH_MS; form++) {
+	for (enum date_form form = DATE_DMY; form <= DATE_TIME; form++) {
 		if (len != strlen(form_names[form]) || strncasecmp(name, form_names[form], len) != 0)
 			continue;
 		if (name[len] == '\0' || (form <= DATE_YMD && integer_parse(name + len + 1, 1000, 9900, &year)))
@@ -91,33 +91,44 @@ static bool take_day(const char **p, const char *order, int first_year, struct t
 	return day->tm_year > -1900 && day->tm_mon >= 0 && day->tm_mon < 12 && day->tm_mday > 0 && day->tm_mday <= 31;
 }
 
-/* Appends the time at p: " 5:07 PM", "T17:07:30.25+01:00". */
+static bool is_am_or_pm(const char *p)
+{
+	p += strspn(p, " ");
+	return strncasecmp(p, "am", 2) == 0 || strncasecmp(p, "pm", 2) == 0;
+}
+
+/* Appends the time at p: " 5:07 PM", " 5 PM", "T17:07:30,25+01:00". If out has no day, the hour may exceed 23. */
 static bool append_time(char out[DATE_SIZE], const char *p)
 {
-	size_t len = strlen(out), gap = strspn(p, " ,T");
-	int hour, minute, second = 0, fraction_len = 0;
+	size_t len = strlen(out), gap = strspn(p, " ,Tt");
+	int hour, minute = 0, second = 0, fraction_len = 0;
 	const char *fraction = "";
 	char offset[sizeof("+01:00")];
 
 	p += gap;
 	hour = (int)take_number(&p, 1, 2);
-	if (gap == 0 || hour < 0 || *p++ != ':')
+	if ((gap == 0 && len > 0) || hour < 0)
 		return false;
-	minute = (int)take_number(&p, 2, 2);
+	if (!is_am_or_pm(p)) {
+		if (*p++ != ':')
+			return false;
+		minute = (int)take_number(&p, 2, 2);
+	}
 	if (*p == ':') {
 		p++;
 		second = (int)take_number(&p, 2, 2);
-		fraction = p;
-		fraction_len = *p == '.' ? 1 + (int)strspn(p + 1, DIGITS) : 0;
+		if (*p == '.' || *p == ',')
+			fraction = ++p;
+		fraction_len = (int)strspn(fraction, DIGITS);
 	}
 	p += fraction_len + strspn(p + fraction_len, " ");
-	if (hour <= 12 && (strncasecmp(p, "am", 2) == 0 || strncasecmp(p, "pm", 2) == 0)) {
+	if (hour <= 12 && is_am_or_pm(p)) {
 		hour = hour % 12 + ((*p | 0x20) == 'p' ? 12 : 0);
 		p += 2 + strspn(p + 2, " ");
 	}
-	if (hour > 23 || minute < 0 || minute > 59 || second < 0 || second > 60)
+	if ((hour > 23 && len > 0) || minute < 0 || minute > 59 || second < 0 || second > 60)
 		return false;
-	if (strcmp(p, "UTC") == 0)
+	if (strcmp(p, "UTC") == 0 || strcmp(p, "z") == 0)
 		p = "Z";
 	if (*p != '\0' && strcmp(p, "Z") != 0 &&
 	    !((*p == '+' || *p == '-') && p[1 + strspn(p + 1, DIGITS ":")] == '\0'))
@@ -129,8 +140,8 @@ static bool append_time(char out[DATE_SIZE], const char *p)
 		snprintf(offset, sizeof(offset), "%c0%c:%.2s", p[0], p[1], p[2] != '\0' ? p + 3 : "00");
 		p = offset;
 	}
-	return snprintf(out + len, DATE_SIZE - len, " %02d:%02d:%02d%.*s%s", hour, minute, second, fraction_len,
-			fraction, p) < (int)(DATE_SIZE - len);
+	return snprintf(out + len, DATE_SIZE - len, "%s%02d:%02d:%02d%s%.*s%s", len > 0 ? " " : "", hour, minute,
+			second, fraction_len > 0 ? "." : "", fraction_len, fraction, p) < (int)(DATE_SIZE - len);
 }
 
 static bool count_to_iso(char out[DATE_SIZE], const char *p, enum date_form form)
@@ -170,6 +181,9 @@ static bool plain_to_iso(char out[DATE_SIZE], const char *text, size_t len, enum
 	if (len > DATE_TEXT_MAX)
 		return false;
 	memcpy(copy, text, len);
+	out[0] = '\0';
+	if (form == DATE_TIME)
+		return append_time(out, p);
 	if (strspn(p, DIGITS) == 4 && p[4] == '-') /* ISO already */
 		form = DATE_YMD;
 	if (form >= DATE_SERIAL)
@@ -195,7 +209,7 @@ bool date_convert(char out[DATE_SIZE], const char *text, size_t len, struct date
 
 	if (plain_to_iso(out, text, len, format.form, format.first_year))
 		return true;
-	return format.form <= DATE_YMD && date_simplify(plain, text, len) &&
+	return (format.form <= DATE_YMD || format.form == DATE_TIME) && date_simplify(plain, text, len) &&
 	       plain_to_iso(out, plain, strlen(plain), format.form, format.first_year);
 }
 

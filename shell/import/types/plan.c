@@ -262,6 +262,7 @@ enum db_err plan_make(struct plan *p, struct errmsg *em)
 
 void plan_fini(struct plan *p)
 {
+	buf_fini(&p->advice);
 	for (size_t i = 0; i < p->column_count; i++) {
 		free(p->columns[i].name);
 		free(p->columns[i].key);

@@ -10,7 +10,7 @@
 
 /* One column and what is known of it. */
 struct evidence {
-	const struct plan *plan;
+	struct plan *plan;
 	struct planned_column *column;
 	const struct column_survey *seen;
 	const struct reading *reading; /* by the column's mark */
@@ -36,9 +36,13 @@ static const char *quote_for(const char *text)
 void plan_note_type(const struct plan *p, const struct planned_column *c, const struct tally *seen, const char *text,
 		    const char *type)
 {
-	const char *quote = quote_for(c->name);
+	const char *quote = *quote_for(c->name) != '\0' ? quote_for(c->name) : quote_for(type);
+	const enum column_kind kind = c->target != NULL ? column_kind_of(c->target->type) : KIND_ANY;
 
-	notes_add(p->notes, c->name, seen, "%s --type %s%.100s=%s%s", text, quote, c->name, type, quote);
+	if (strcmp(type, "TEXT") == 0 && kind != KIND_TEXT && kind != KIND_ANY) /* Its affinity would undo --type. */
+		notes_add(p->notes, c->name, seen, "%s a TEXT column", text);
+	else
+		notes_add(p->notes, c->name, seen, "%s --type %s%.100s=%s%s", text, quote, c->name, type, quote);
 }
 
 static void note_type(const struct evidence *e, const struct tally *seen, const char *text, const char *type)
@@ -51,13 +55,32 @@ static bool has_one_unit(const struct column_survey *seen)
 	return seen->unit[0] != '\0' && seen->plain_words == 0;
 }
 
+static void advise(const struct evidence *e, const struct tally *seen, const char *fact, const char *purpose,
+		   const char *type)
+{
+	struct type_advice a = {.column = (size_t)(e->column - e->plan->columns),
+				.seen = seen,
+				.fact = fact,
+				.purpose = purpose,
+				.conversion = e->column->conversion};
+
+	if (seen != NULL && seen->count == 0)
+		return;
+	snprintf(a.type, sizeof(a.type), "%s", type);
+	a.conversion.kind = column_kind_of(type);
+	a.conversion.vector_shape = vector_type_shape(type);
+	a.conversion.is_forced = true;
+	a.conversion.cuts_unit = has_one_unit(e->seen);
+	buf_put(&e->plan->advice, &a, sizeof(a));
+}
+
 /* Whether most of the column's words are numbers with a unit. */
 static bool note_units(const struct evidence *e)
 {
 	if (e->seen->units.count <= e->seen->plain_words)
 		return false;
 	if (has_one_unit(e->seen))
-		note_type(e, &e->seen->units, "numbers with a unit stay TEXT; to store the numbers alone, use", "REAL");
+		advise(e, &e->seen->units, "numbers with a unit stay TEXT", "to store the numbers alone, use", "REAL");
 	else
 		note(e, &e->seen->units, "numbers with units stay TEXT, which SQL cannot sum or compare as numbers");
 	return true;
@@ -127,7 +150,7 @@ static const char *number_type(const struct evidence *e, const char *fallback)
 	if (r->wide.count > 0)
 		return fallback;
 	if (r->fractions.count == 0 && e->plan->records->separator != 0)
-		note_type(e, &r->reals, "whole numbers with a decimal mark make the column REAL; else use", "INTEGER");
+		advise(e, &r->reals, "whole numbers with a decimal mark make the column REAL", "else use", "INTEGER");
 	return "REAL";
 }
 
@@ -151,8 +174,8 @@ static const char *csv_type(const struct evidence *e)
 		return "TEXT";
 	}
 	if (r->numbers.count + r->real_codes > 0)
-		note_type(e, &r->codes, "a number would lose this spelling, so the column is TEXT; for numbers, use",
-			  "NUMERIC");
+		advise(e, &r->codes, "a number would lose this spelling, so the column is TEXT", "for numbers, use",
+		       "NUMERIC");
 	if (r->numbers.count == 0 || r->codes.count > 0)
 		return "TEXT";
 	if (e->column->conversion.mark_in_doubt) {
@@ -184,7 +207,7 @@ static const char *json_type(const struct evidence *e)
 		return "";
 	note_units(e);
 	if (seen->strings.count <= seen->quoted_numbers.count * WORDS_PER_NUMBER_MAX)
-		note_type(e, &seen->quoted_numbers, "numbers in quotes stay TEXT; to convert them, use", "NUMERIC");
+		advise(e, &seen->quoted_numbers, "numbers in quotes stay TEXT", "to convert them, use", "NUMERIC");
 	return seen->blobs.count > 0 ? "BLOB" : seen->booleans.count > 0 ? "INTEGER" : "TEXT";
 }
 
@@ -195,12 +218,15 @@ static void note_kept_texts(const struct evidence *e)
 	const struct column_survey *seen = e->seen;
 
 	date_survey_note(&seen->dates, e->plan->notes, c->name, quote_for(c->name));
+	time_survey_note(&seen->times, e->plan->notes, c->name, quote_for(c->name));
 	if (c->target != NULL && c->conversion.kind == KIND_TEXT)
 		return;
-	if (seen->dimensions >= EMBEDDING_DIMENSIONS_MIN && strcasestr(c->type, "JSON") == NULL)
-		notes_add(e->plan->notes, c->name, NULL,
-			  "arrays of numbers stay text; to store vectors, use --type '%.100s=F32_BLOB(%zu)'", c->name,
-			  seen->dimensions);
+	if (seen->dimensions >= EMBEDDING_DIMENSIONS_MIN && strcasestr(c->type, "JSON") == NULL) {
+		char type[ADVISED_TYPE_SIZE];
+
+		snprintf(type, sizeof(type), "F32_BLOB(%zu)", seen->dimensions);
+		advise(e, NULL, "arrays of numbers stay text", "to store vectors, use", type);
+	}
 	if (c->conversion.kind == KIND_TEXT && seen->values > 0 && seen->non_blobs.count == 0)
 		note_type(e, NULL, "hexadecimal values stay text; to store blobs, use", "BLOB");
 }

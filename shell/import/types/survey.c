@@ -68,6 +68,7 @@ static void count_text(struct column_survey *c, const struct cell *cell, uint64_
 	if (c->plain_words < c->units.count + PLAIN_WORDS_LEAD)
 		count_unit(c, cell, line);
 	date_survey_add(&c->dates, cell->text, cell->len, line);
+	time_survey_add(&c->times, cell->text, cell->len, line);
 	if (c->values == 1 && cell->text[0] == '[' && memchr(cell->text, '.', cell->len) != NULL) {
 		c->dimensions = 1;
 		for (size_t i = 1; i < cell->len && c->dimensions > 0; i++)
@@ -75,6 +76,12 @@ static void count_text(struct column_survey *c, const struct cell *cell, uint64_
 					    ? c->dimensions + (cell->text[i] == ',')
 					    : 0;
 	}
+}
+
+static void count_obstacle_to_dates(struct column_survey *c, const struct cell *cell, uint64_t line)
+{
+	tally_add(&c->dates.obstacles, line, cell->text, cell->len);
+	tally_add(&c->times.obstacles, line, cell->text, cell->len);
 }
 
 static void count_word(struct column_survey *c, const struct cell *cell, uint64_t line)
@@ -91,6 +98,8 @@ static void count_word(struct column_survey *c, const struct cell *cell, uint64_
 	count_if(cell->text[cell->len - 1] == '\'' && cell_is_blob(cell, false), &c->blobs, cell, line);
 	if (word == WORD_OTHER)
 		count_text(c, cell, line);
+	else if (word != WORD_MISSING)
+		count_obstacle_to_dates(c, cell, line);
 }
 
 static void count_untyped(struct column_survey *c, const struct cell *cell, uint64_t line)
@@ -109,6 +118,7 @@ static void count_untyped(struct column_survey *c, const struct cell *cell, uint
 		return;
 	}
 	date_survey_add_number(&c->dates, cell->text, cell->len, line);
+	time_survey_add(&c->times, cell->text, cell->len, line);
 	count_if(point != NULL && comma == &by_comma, &c->two_readings, cell, line);
 	count_reading(&c->point, point, '.', comma != NULL, cell, line);
 	count_reading(&c->comma, comma, ',', point != NULL, cell, line);
@@ -130,6 +140,8 @@ static void count_cell(struct column_survey *c, const struct cell *cell, uint64_
 		count_if(word == WORD_MISSING, &c->missing_strings, cell, line);
 		if (word == WORD_OTHER)
 			count_text(c, cell, line);
+		else if (word != WORD_MISSING)
+			count_obstacle_to_dates(c, cell, line);
 	} else if (cell->kind == CELL_BLOB) {
 		tally_add(&c->blobs, line, cell->text, cell->len);
 	} else if (cell->len > 0) {

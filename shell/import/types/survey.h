@@ -9,6 +9,7 @@
 #include "shell/import/read/numeral.h"
 #include "shell/import/read/records.h"
 #include "shell/import/types/date_survey.h"
+#include "shell/import/types/time_survey.h"
 
 #define FRACTION_LENGTHS 24
 
@@ -46,6 +47,7 @@ struct column_survey {
 	uint64_t own_names;           /* values that equal the column's name */
 	struct tally non_blobs;
 	struct date_survey dates;
+	struct time_survey times;
 	size_t dimensions; /* of the first value, if it is an array of numbers with a fraction */
 };
 
