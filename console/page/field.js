@@ -2,7 +2,7 @@
 import {valueText, vectorText, vectorType} from './answer.js';
 import {choice, html, note} from './dom.js';
 import {quoted} from './sql.js';
-import {EXPECTED, STORAGE_CLASSES, kindOf, kindToEdit, paramOf, parse, usualKind} from './values.js';
+import {EXPECTED, STORAGE_CLASSES, changesTimeForm, kindOf, kindToEdit, paramOf, parse, usualKind} from './values.js';
 
 const REPLACE_QUESTION = 'Mixed line ends and invalid UTF-8 will be replaced. Save?';
 
@@ -73,9 +73,18 @@ export class Field {
     return text.replaceAll('\n', end);
   }
 
+  confirmTimeForm(param) {
+    if (typeof param !== 'string' || !changesTimeForm(this.value, param)) return;
+    const question = `The new value of ${this.column.name} has another form than ${this.value}. ` +
+      'SQL compares times as text, so filters and sorting can go wrong. Save?';
+    if (!confirm(question)) throw new Error('Not saved');
+  }
+
   // These two return SQL; bind(parameter) returns a placeholder.
   newValue(bind) {
-    const placeholder = bind(parse(this.typedText(), this.kind.value, this.column));
+    const param = parse(this.typedText(), this.kind.value, this.column);
+    this.confirmTimeForm(param);
+    const placeholder = bind(param);
     return this.kind.value === 'vector' ? `vector${vectorType(this.column.type).bits}(${placeholder})` : placeholder;
   }
 

@@ -9,6 +9,7 @@ const REAL = /^[-+]?((\d+\.?\d*|\.\d+)(e[-+]?\d+)?|Inf)$/i;
 const INTEGER = /^[-+]?\d+$/;
 const TIME = /^([01]\d|2[0-3]):[0-5]\d(:[0-5]\d(\.\d+)?)? ?(Z|[-+]\d\d:\d\d)?$/;
 const DAY_AND_TIME = /^(\d{4}-\d\d-\d\d)(?:[ T](.*))?$/;
+const FORM_LENGTH_MAX = 100;
 
 // The first match gives the kind that a declared type calls for. SQLite's affinity cannot, because it is NUMERIC for
 // BOOLEAN, DECIMAL, DATE and UUID alike, and silently keeps a text that is no number.
@@ -61,6 +62,15 @@ function parseDate(text) {
   const [, day, time] = DAY_AND_TIME.exec(text) ?? [];
   const exists = day !== undefined && new Date(day).toJSON()?.startsWith(day) === true;
   return exists && (time === undefined || TIME.test(time)) && text;
+}
+
+// All but the digits and the fraction of a date or time. An offset keeps its digits.
+const formOf = text => text.replace(/\.\d+/, '').replace(/(?<=:.*)[-+].*|\d/g, part => part.length > 1 ? part : '0');
+
+// Whether the old value is a date or time that SQL, which compares texts, could not compare with the new one.
+export function changesTimeForm(old, text) {
+  const isTime = typeof old === 'string' && (parseDate(old) !== false || TIME.test(old));
+  return isTime && formOf(old) !== formOf(text.slice(0, FORM_LENGTH_MAX));
 }
 
 function parseJson(text) {

@@ -117,6 +117,25 @@ def edit_by_declared_type(c, b):
     b.wait_for("No rows")
 
 
+def ask_before_a_time_changes_its_form(c, b):
+    old = {"at": "2026-01-02 09:00:00", "zoned": "2026-01-02T09:00:00+01:00", "clock": "09:00"}
+    c.ok("CREATE TABLE times(at DATETIME, zoned TEXT, clock); INSERT INTO times VALUES (:at, :zoned, :clock)", old)
+    open_table(c, b, "times")
+    b.run("window.realConfirm = confirm; window.confirm = () => false")
+    for values in ({"at": "2026-01-02T10:00"}, {"at": "2026-01-02"}, {"zoned": "2026-01-02T09:00:00+02:00"},
+                   {"clock": "9:30"}):
+        save_row(b, "Edit", values, "Not saved")
+        b.press("Close")
+    new = {"at": "2027-11-12 10:30:00.5", "zoned": "2026-03-04T10:00:00+01:00", "clock": "17:30"}
+    save_row(b, "Edit", new, SAVED)
+    b.wait_for("17:30", "#rows")
+    b.run("window.confirm = () => true")
+    save_row(b, "Edit", {"clock": "18:00:00"}, SAVED)
+    b.wait_for("18:00:00", "#rows")
+    b.run("window.confirm = realConfirm")
+    assert c.ok("SELECT * FROM times")["rows"] == [[new["at"], new["zoned"], "18:00:00"]]
+
+
 def read_each_declared_type(c, b):
     refused = [case for case in TYPED if case[2] is None]
     errors = b.run("""return import('/console/values.js').then(values => arguments[0].map(([type, text]) => {
@@ -316,7 +335,7 @@ def rows_are_edited_in_chromium(c):
         b.sign_in("127.0.0.1:%d" % c.port, c.token)
         for step in (edit_rows, edit_by_declared_type, read_each_declared_type, edit_a_strict_table, edit_by_rowid,
                      offer_no_edit_of_rows_without_identity, hide_shadow_tables, warn_of_child_rows, edit_on_a_phone,
-                     offer_edits_by_role, edit_before_the_second_partition):
+                     ask_before_a_time_changes_its_form, offer_edits_by_role, edit_before_the_second_partition):
             step(c, b)
         g = Group(c.ctx, settings=SETTINGS, first=c)
         b.sign_in("127.0.0.1:%d" % g[2].port, c.token)
