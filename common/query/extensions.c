@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/query/extension_hooks.h"
 #include "common/sql/cursor.h"
 
 /* SpatiaLite 5.0 brings these whatever SPATIALITE_SECURITY says. They read any file of the host, such as its keys, or
@@ -23,34 +24,43 @@ struct extensions {
 	char *functions; /* those that the extensions define as they are loaded */
 	char *modules;   /* those of the extensions */
 	char *volatiles; /* their scalar functions that are not declared deterministic */
+	bool are_hooked; /* all of those */
 };
 
 /* A name without a slash that is no file here is looked for where the system has its libraries. */
-static enum db_err load_file(sqlite3 *db, const char *file, struct errmsg *em)
+static enum db_err load_file(sqlite3 *db, const char *file, struct buf *hooked, struct errmsg *em)
 {
 	bool is_here = strchr(file, '/') == NULL && access(file, F_OK) == 0;
 	char path[CONFIG_PATH_MAX + 2], *why = NULL;
 	enum db_err err = DB_OK;
+	extension_entry *entry;
+	int rc;
 
 	snprintf(path, sizeof(path), "%s%s", is_here ? "./" : "", file);
-	if (sqlite3_load_extension(db, path, NULL, &why) != SQLITE_OK)
+	entry = extension_hooks_find_entry(path);
+	rc = entry != NULL ? extension_hooks_load(entry, db, hooked, &why)
+			   : sqlite3_load_extension(db, path, NULL, &why);
+	if (rc != SQLITE_OK)
 		err = errmsg_set(em, DB_INVALID, "sql.extensions: cannot load \"%s\": %s", file,
-				 why != NULL ? why : sqlite3_errmsg(db));
+				 why != NULL ? why : sqlite3_errstr(rc));
 	sqlite3_free(why);
+	return err;
+}
+
+static enum db_err load_files(const struct extensions *x, sqlite3 *db, struct buf *hooked, struct errmsg *em)
+{
+	enum db_err err = DB_OK;
+
+	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 1, (int *)NULL); /* for C, not for SQL */
+	for (size_t i = 0; i < x->files.count && err == DB_OK; i++)
+		err = load_file(db, x->files.paths[i], hooked, em);
+	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 0, (int *)NULL);
 	return err;
 }
 
 enum db_err extensions_load(const struct extensions *x, sqlite3 *db, struct errmsg *em)
 {
-	enum db_err err = DB_OK;
-
-	if (x == NULL)
-		return DB_OK;
-	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 1, (int *)NULL); /* for C, not for SQL */
-	for (size_t i = 0; i < x->files.count && err == DB_OK; i++)
-		err = load_file(db, x->files.paths[i], em);
-	sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_LOAD_EXTENSION, 0, (int *)NULL);
-	return err;
+	return x != NULL ? load_files(x, db, NULL, em) : DB_OK;
 }
 
 static char *list_functions(const struct extensions *x)
@@ -70,12 +80,25 @@ static char *list_volatiles(const struct extensions *x)
 			      SQLITE_DETERMINISTIC, x->builtins);
 }
 
+/* An extension that is linked against SQLite may define its functions without the hooks. */
+static bool are_hooked(const struct extensions *x, struct buf *hooked)
+{
+	buf_put_u8(hooked, '\0');
+	return !hooked->failed &&
+	       sql_query_int(
+		   x->db, NULL,
+		   "SELECT count(*) = 0 FROM pragma_function_list WHERE instr(%Q, char(10) || name || char(10)) "
+		   "AND NOT instr(char(10) || lower(%Q), char(10) || name || char(10))",
+		   x->volatiles, hooked->data);
+}
+
 enum db_err extensions_open(struct extensions **out, const struct config_extensions *files, struct errmsg *em)
 {
 	static const char after[] = LIST(
 	    "SELECT name FROM pragma_module_list WHERE name NOT IN before AND lower(name) NOT IN " HARMFUL_MODULES);
 	struct extensions *x = files->count > 0 ? calloc(1, sizeof(*x)) : NULL;
 	enum db_err err = DB_NOMEM;
+	struct buf hooked = {0};
 
 	*out = NULL;
 	if (files->count == 0)
@@ -84,7 +107,7 @@ enum db_err extensions_open(struct extensions **out, const struct config_extensi
 	    sql_exec(x->db, "CREATE TABLE before AS SELECT name FROM pragma_module_list") == SQLITE_OK &&
 	    (x->builtins = sql_query_text(x->db, NULL, LIST("pragma_function_list"))) != NULL) {
 		x->files = *files;
-		err = extensions_load(x, x->db, em);
+		err = load_files(x, x->db, &hooked, em);
 	}
 	if (err == DB_OK && (x->modules = sql_query_text(x->db, NULL, "%s", after)) == NULL)
 		err = DB_NOMEM;
@@ -92,6 +115,9 @@ enum db_err extensions_open(struct extensions **out, const struct config_extensi
 		err = DB_NOMEM;
 	if (err == DB_OK && (x->volatiles = list_volatiles(x)) == NULL)
 		err = DB_NOMEM;
+	if (err == DB_OK)
+		x->are_hooked = are_hooked(x, &hooked);
+	buf_fini(&hooked);
 	if (err == DB_OK)
 		*out = x;
 	else
@@ -138,4 +164,9 @@ bool extensions_have_module(const struct extensions *x, const char *name)
 bool extensions_have_volatile(const struct extensions *x, const char *name)
 {
 	return x != NULL && (name != NULL ? is_listed(x->volatiles, name) : strcmp(x->volatiles, "\n\n") != 0);
+}
+
+bool extensions_are_hooked(const struct extensions *x)
+{
+	return x != NULL && x->are_hooked;
 }

@@ -28,5 +28,7 @@ bool extensions_have_module(const struct extensions *x, const char *name);
 bool extensions_define(const void *extensions, const char *name);
 /* Whether this function of an extension, or with NULL any of them, is not declared deterministic. */
 bool extensions_have_volatile(const struct extensions *x, const char *name);
+/* Whether call_tape.h sees the calls of all such functions. */
+bool extensions_are_hooked(const struct extensions *x);
 
 #endif

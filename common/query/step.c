@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/query/call_tape.h"
 #include "common/query/ddl/alter_column.h"
 #include "common/query/ddl/built_index.h"
 #include "common/query/ddl/newer_functions.h"
@@ -15,7 +16,7 @@
 #include "common/query/statistics/optimize.h"
 #include "common/sql/statement_kind.h"
 
-/* Called when any statement begins to run and, for the change feed, when it has ended. */
+/* Called when any statement begins to run, for each of its rows and, for the change feed, when it has ended. */
 static int on_statement(unsigned event, void *arg, void *stmt, void *text)
 {
 	struct query_conn *c = arg;
@@ -23,8 +24,14 @@ static int on_statement(unsigned event, void *arg, void *stmt, void *text)
 	enum sql_kind kind;
 
 	(void)text;
-	if (event == SQLITE_TRACE_STMT)
+	if (event == SQLITE_TRACE_ROW) {
+		call_tape_note_row(stmt);
+		return 0;
+	}
+	if (event == SQLITE_TRACE_STMT) {
 		guard_note_statement(&c->guard);
+		call_tape_note_statement(stmt);
+	}
 	if (event == SQLITE_TRACE_STMT && c->authorizer.phase == AUTHORIZER_STEP)
 		c->authorizer.started_statements++;
 	if (c->authorizer.phase != AUTHORIZER_STEP || sqlite3_stmt_readonly(stmt) || sql == NULL)
@@ -51,7 +58,8 @@ void step_watch_extensions(struct query_conn *c)
 	c->pace.has_extensions = true;
 	c->guard.extended = c->db;
 	sqlite3_commit_hook(c->db, on_commit, c);
-	sqlite3_trace_v2(c->db, SQLITE_TRACE_STMT | (c->capture != NULL ? SQLITE_TRACE_PROFILE : 0), on_statement, c);
+	sqlite3_trace_v2(c->db, SQLITE_TRACE_STMT | SQLITE_TRACE_ROW | (c->capture != NULL ? SQLITE_TRACE_PROFILE : 0),
+			 on_statement, c);
 }
 
 static int check_extensions(struct query_conn *c, int rc, enum auth_role role, bool may_write)

@@ -361,9 +361,20 @@ static enum execution_end end_result(const struct executor *on, struct execution
 	return s->control == CONTROL_NONE ? check_answer(on, x) : EXECUTION_DONE;
 }
 
-static bool needs_lock(struct query_conn *c, const struct execution *x, struct statement *s)
+/* Whether the transaction can rely on x->calls. Claims cover neither a function's own SQL nor the keys that it generates.
+ * A transaction that has only read may never be replayed, so it goes on with an incomplete tape. */
+static bool tape_suffices(const struct executor *on, const struct execution *x, const struct statement *s)
 {
-	return x->may_lock && !x->ignores_data && statement_is_volatile(c, s);
+	if (!extensions_are_hooked(on->conn->options.extensions))
+		return false;
+	if (x->finder != NULL)
+		return !s->writes && !x->calls.has_reads && !x->calls.is_incomplete;
+	return !on->may_write || !x->calls.is_incomplete;
+}
+
+static bool needs_lock(const struct executor *on, const struct execution *x, struct statement *s)
+{
+	return x->may_lock && !x->ignores_data && !tape_suffices(on, x, s) && statement_is_volatile(on->conn, s);
 }
 
 static enum execution_end bind_and_run(const struct executor *on, struct execution *x,
@@ -430,7 +441,7 @@ static enum execution_end run_prepared(const struct executor *on, struct executi
 	if (run_check_role(&request, s, x->error) != QUERY_OK)
 		return failed(x);
 	x->ignores_data = x->random != NULL && statement_ignores_data(s, x->statement);
-	if (!on->may_write && (s->writes || (s->calls_extension && needs_lock(c, x, s))))
+	if (!on->may_write && (s->writes || (s->calls_extension && needs_lock(on, x, s))))
 		return EXECUTION_WRITES;
 	if (crash_list_enter(&mark, CRASH_RUNNING, sqlite3_sql(s->stmt), x->statement, x->error) != QUERY_OK)
 		return failed(x);
@@ -442,7 +453,7 @@ static enum execution_end run_prepared(const struct executor *on, struct executi
 	pace_relax(&c->pace);
 	crash_list_leave(&mark);
 	sqlite3_clear_bindings(s->stmt);
-	x->is_volatile = (end == EXECUTION_DONE || end == EXECUTION_FAILED) && needs_lock(c, x, s);
+	x->is_volatile = (end == EXECUTION_DONE || end == EXECUTION_FAILED) && needs_lock(on, x, s);
 	/* Only running it has shown that a function reads the database, or that a view has changed. */
 	if (x->is_volatile && end == EXECUTION_DONE && !on->may_write &&
 	    (x->answer == NULL || x->answer->sent_bytes == 0))
@@ -512,8 +523,10 @@ enum execution_end execution_run(const struct executor *on, struct execution *x)
 		if (x->random != NULL)
 			x->random->read = 0;
 		x->shown = 0;
+		call_tape_use(x->may_lock || x->calls.is_replayed ? &x->calls : NULL, c->db);
 		end = with_statement(on, x, run_prepared);
 	} while (end == EXECUTION_FAILED && runs_again(on));
+	call_tape_use(NULL, NULL);
 	store_stop_clock(0);
 	c->random = NULL;
 	c->rowids.leaves_gap = false;

@@ -10,6 +10,7 @@
 
 #include "common/claims/finder/finder.h"
 #include "common/hrana/step_answer.h"
+#include "common/query/call_tape.h"
 #include "common/query/conn.h"
 #include "common/transaction/replay_value.h"
 
@@ -47,6 +48,7 @@ struct execution {
 	bool qualifies_columns;     /* of `rows`, as in struct query_request */
 	struct random_tape *random; /* not NULL: it is logged or replayed; the clock stands at time_us */
 	uint64_t time_us;
+	struct call_tape calls;      /* used with may_lock, or if it is replayed; the caller frees its bytes */
 	bool hides_rowids;           /* see rowid_is_hidden() in execution.c */
 	bool may_lock;               /* its transaction can take the write lock, and so avoid a replay */
 	struct claim_finder *finder; /* not NULL: the claimant needs the statement's claims */

@@ -503,6 +503,7 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 		follow_connection(g);
 	}
 	buf_fini(&random.bytes);
+	buf_fini(&x.calls.bytes);
 	if (end != EXECUTION_WRITES) {
 		conclude(g, &x, end);
 		if (run->options.key != NULL && has_committed(g, &x, text->kind, end, was_in_transaction) &&

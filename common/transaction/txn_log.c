@@ -22,6 +22,7 @@ struct txn_entry {
 	uint64_t time_us, shown;
 	int64_t inserted_rowid;
 	struct random_tape random;
+	struct call_tape calls;
 	struct query_param params[];
 };
 
@@ -90,9 +91,19 @@ struct query_statement statement_copy(struct query_param *memory, const struct q
 	return (struct query_statement){sql, s->sql_len, memory, s->param_count};
 }
 
-static void fill_entry(struct txn_entry *e, const struct execution *x, size_t size)
+/* A statement that ignores the data may change a setting of its extension, so a replay must really call the function.
+ * The calls of reads must not fill the log, because many functions give the same results without a tape. */
+static size_t kept_call_bytes(const struct txn_log *log, const struct execution *x)
 {
-	char *room = (char *)e + size - x->random->bytes.len;
+	const bool has_room =
+	    x->has_effect || log->end.bytes + x->calls.bytes.len <= CALL_TAPE_BYTES_MAX + PRIVATE_BYTES_MAX;
+
+	return has_room && !x->ignores_data ? x->calls.bytes.len : 0;
+}
+
+static void fill_entry(struct txn_entry *e, const struct execution *x, size_t size, size_t call_bytes)
+{
+	char *room = (char *)e + size - x->random->bytes.len - call_bytes;
 
 	*e = (struct txn_entry){.wants_rows = x->wants_rows, .time_us = x->time_us, .shown = x->shown};
 	e->hides_rowids = x->hides_rowids;
@@ -102,12 +113,16 @@ static void fill_entry(struct txn_entry *e, const struct execution *x, size_t si
 	e->random.first_rowid = x->random->first_rowid;
 	e->random.bytes.len = x->random->bytes.len;
 	e->random.bytes.data = (uint8_t *)keep(&room, x->random->bytes.data, x->random->bytes.len);
+	e->calls.is_replayed = true;
+	e->calls.bytes.len = call_bytes;
+	e->calls.bytes.data = (uint8_t *)keep(&room, x->calls.bytes.data, call_bytes);
 }
 
 bool txn_log_add(struct txn_log *log, const struct execution *x, uint64_t ops)
 {
 	struct txn_log_mark *end = &log->end;
-	size_t size = sizeof(struct txn_entry) + statement_copy_size(x->statement) + x->random->bytes.len;
+	size_t call_bytes = kept_call_bytes(log, x);
+	size_t size = sizeof(struct txn_entry) + statement_copy_size(x->statement) + x->random->bytes.len + call_bytes;
 	size_t most = TXN_LOG_BYTES_MAX + (x->has_effect ? TXN_LOG_SHORT_BYTES : 0);
 	bool fits = !x->random->ran_out && end->bytes + size <= most;
 	struct txn_entry *e = fits ? malloc(size) : NULL;
@@ -119,7 +134,7 @@ bool txn_log_add(struct txn_log *log, const struct execution *x, uint64_t ops)
 		end->has_gap = true;
 		return !x->has_effect;
 	}
-	fill_entry(e, x, size);
+	fill_entry(e, x, size, call_bytes);
 	*(end->last != NULL ? &end->last->next : &log->first) = e;
 	end->last = e;
 	if (x->has_effect) {
@@ -184,6 +199,7 @@ static enum execution_end replay_entry(const struct txn_entry *e, const struct e
 			      .wants_rows = e->wants_rows,
 			      .random = &random,
 			      .time_us = e->time_us,
+			      .calls = e->calls,
 			      .hides_rowids = e->hides_rowids,
 			      .error = error};
 	enum execution_end end = execution_run(on, &x);
