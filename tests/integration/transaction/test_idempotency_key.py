@@ -257,7 +257,7 @@ def a_discarded_key_stays_refused_after_a_move(ctx):
     for _ in range(2):
         for row, key in keys.items():
             with fails("GONE", "older than the records", 410, "unknown"):
-                keyed(g[1], key).rows(add, 1, row)
+                keyed(g[2], key).rows(add, 1, row)
         push_records_out()
 
 
