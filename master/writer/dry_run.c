@@ -86,13 +86,18 @@ done:
 /* An error in a dry run is final, because it depends on committed data only. The exception is a job with a request_id:
  * it may repeat a job that is not committed yet, which only the writer thread can see. A job that has met a lock waits
  * in the writer. */
-static void finish(struct writer *w, struct write_job *job)
+static void finish(struct writer *w, struct write_job *job, uint64_t began_us)
 {
+	const uint64_t now_us = clock_mono_us();
+	const struct slice_run run = {job->measured_us, now_us - began_us};
 	enum query_code code = job->error.code;
 
-	if (code == QUERY_OK || code == QUERY_TIMEOUT)
-		time_slice_note(&w->history, job->sql_hash, code == QUERY_OK ? job->measured_us : SLICE_UNLIMITED,
-				clock_mono_us());
+	if (code == QUERY_OK) {
+		time_slice_note(&w->history, job->sql_hash, run.cpu_us, now_us);
+		w->history.dry_run = run;
+	} else if (code == QUERY_TIMEOUT) {
+		time_slice_note_timeout(&w->history, job->sql_hash, run, now_us);
+	}
 	if (code != QUERY_OK && job->error.reason != QUERY_REASON_LOCKED &&
 	    !(job->request->request_id != NULL && job_error_depends_on_data(code))) {
 		job_end(&w->jobs, job, WRITE_ERROR);
@@ -108,6 +113,7 @@ static void run_job(struct dry_run_thread *t, struct write_job *job)
 {
 	struct writer *w = t->writer;
 	struct query_error error = {.statement = -1};
+	const uint64_t began_us = clock_mono_us();
 
 	pthread_mutex_unlock(&w->mutex);
 	log_set_request_id(job->trace_id);
@@ -122,7 +128,17 @@ static void run_job(struct dry_run_thread *t, struct write_job *job)
 	if (t->preempted && error.code != QUERY_OK)
 		job_move(&w->jobs, job, JOB_AWAITS_DRY_RUN);
 	else
-		finish(w, job);
+		finish(w, job, began_us);
+}
+
+/* Called and left with the mutex held. */
+static void run_or_shed(struct dry_run_thread *t, struct write_job *job)
+{
+	struct writer *w = t->writer;
+	const uint64_t needed_us = time_slice_expected_dry_us(&w->history, writer_count(w, JOB_MEASURED));
+
+	if (job->dry_runs > 0 || !w->dry_runs.others_wait || !writer_shed_if_late(w, job, needed_us))
+		run_job(t, job);
 	assert(job->state != JOB_DRY_RUN);
 	if (!writer_has(w, JOB_ENDED))
 		return;
@@ -142,7 +158,7 @@ static void run_thread(void *arg)
 		job = jobs_take(&w->jobs, JOB_AWAITS_DRY_RUN, JOB_DRY_RUN);
 		w->dry_runs.others_wait = writer_count(w, JOB_AWAITS_DRY_RUN) > 0;
 		if (job != NULL)
-			run_job(t, job);
+			run_or_shed(t, job);
 		else
 			pthread_cond_wait(&w->dry_runs.work, &w->mutex);
 	}

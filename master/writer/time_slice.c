@@ -1,7 +1,8 @@
 /* time_slice.c - see time_slice.h. Cannot fail. */
 #include "master/writer/time_slice.h"
 
-#define NOTED_US      60000000 /* how long a text is remembered */
+#include <stddef.h>
+
 #define NOTED_MIN_US  (SLICE_MIN_US / 2)
 #define LOST_SHARE    10 /* preempted writes may waste one part in this many of all time */
 #define WAITS_PER_RUN 3  /* a write that waits for disk or CPU may take this multiple of its slice by the clock */
@@ -17,12 +18,19 @@ static void forget_lost(struct slice_history *h, uint64_t now_us)
 	h->lost_at_us = now_us;
 }
 
-uint64_t time_slice_first_us(struct slice_history *h, uint64_t text, uint64_t now_us)
+static const struct slice_text *find_text(const struct slice_history *h, uint64_t text, uint64_t now_us)
 {
 	const struct slice_text *known = &h->texts[text % SLICE_TEXTS];
+
+	return known->text == text && now_us < known->noted_us + SLICE_NOTED_US ? known : NULL;
+}
+
+uint64_t time_slice_first_us(struct slice_history *h, uint64_t text, uint64_t now_us)
+{
+	const struct slice_text *known = find_text(h, text, now_us);
 	uint64_t less_us;
 
-	if (known->text == text && now_us - known->noted_us < NOTED_US)
+	if (known != NULL)
 		return known->took_us == SLICE_UNLIMITED ? 0 : time_slice_measured_us(known->took_us, 0);
 	forget_lost(h, now_us);
 	less_us = h->lost_us / 2;
@@ -46,6 +54,54 @@ void time_slice_note(struct slice_history *h, uint64_t text, uint64_t took_us, u
 	if (known->text != text && took_us < NOTED_MIN_US)
 		return;
 	*known = (struct slice_text){.text = text, .took_us = took_us, .noted_us = now_us};
+}
+
+void time_slice_note_timeout(struct slice_history *h, uint64_t text, struct slice_run run, uint64_t now_us)
+{
+	const struct slice_text *known = find_text(h, text, now_us);
+	const bool has_finished = known != NULL && known->took_us != SLICE_UNLIMITED;
+	const bool was_starved = run.cpu_us < BACKGROUND_US && run.cpu_us < run.elapsed_us / WAITS_PER_RUN;
+
+	h->late_us = now_us;
+	if (known == NULL && was_starved) {
+		time_slice_note(h, text, BACKGROUND_US / 2, now_us);
+		h->texts[text % SLICE_TEXTS].is_guess = true;
+	} else if (has_finished ? run.cpu_us > 2 * known->took_us : !was_starved) {
+		time_slice_note(h, text, SLICE_UNLIMITED, now_us);
+	}
+}
+
+void time_slice_refute_guess(struct slice_history *h, uint64_t text)
+{
+	const struct slice_text *known = &h->texts[text % SLICE_TEXTS];
+
+	if (known->text == text && known->is_guess)
+		time_slice_note(h, text, SLICE_UNLIMITED, known->noted_us);
+}
+
+void time_slice_note_speed(struct slice_history *h, struct slice_run run)
+{
+	h->recent.cpu_us = h->recent.cpu_us / 2 + run.cpu_us;
+	h->recent.elapsed_us = h->recent.elapsed_us / 2 + run.elapsed_us;
+}
+
+static uint64_t by_the_clock_us(const struct slice_history *h, uint64_t cpu_us)
+{
+	return h->recent.cpu_us == 0 ? cpu_us : cpu_us * (100 * h->recent.elapsed_us / h->recent.cpu_us) / 100;
+}
+
+uint64_t time_slice_expected_us(const struct slice_history *h, uint64_t text, uint64_t now_us)
+{
+	const struct slice_text *known = find_text(h, text, now_us);
+
+	if (known == NULL || known->took_us <= SLICE_FIRST_US || known->took_us == SLICE_UNLIMITED)
+		return 0;
+	return by_the_clock_us(h, known->took_us);
+}
+
+uint64_t time_slice_expected_dry_us(const struct slice_history *h, unsigned ahead)
+{
+	return h->dry_run.elapsed_us + (ahead + 1) * by_the_clock_us(h, h->dry_run.cpu_us);
 }
 
 void time_slice_note_preempted(struct slice_history *h, uint64_t lost_us, uint64_t now_us)

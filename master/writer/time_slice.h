@@ -18,6 +18,7 @@
 #define SLICE_FIRST_US  20000      /* for a write of unknown duration */
 #define SLICE_MIN_US    2000       /* the same, when preempted writes have wasted much time lately */
 #define SLICE_UNLIMITED UINT64_MAX /* as a duration: the write timed out */
+#define SLICE_NOTED_US  60000000   /* how long a text is remembered */
 #define SLICE_TEXTS     256
 #define SLICE_IDLE_US   2000 /* a client that writes without pause sends its next write within this time */
 
@@ -26,6 +27,12 @@ struct slice_text {
 	uint64_t text; /* hash of the SQL; 0: free */
 	uint64_t took_us;
 	uint64_t noted_us;
+	bool is_guess; /* no run has finished; see time_slice_note_timeout() */
+};
+
+/* How long one execution took. */
+struct slice_run {
+	uint64_t cpu_us, elapsed_us;
 };
 
 /* What earlier slices have shown. All zero at first. */
@@ -34,8 +41,11 @@ struct slice_history {
 	uint64_t lost_us;                     /* spent on preempted writes; decays with time */
 	uint64_t lost_at_us;                  /* when lost_us was computed */
 	uint64_t next_long_us;                /* while others wait, no long write starts before this time */
-	uint64_t next_index_us; /* while others write, no step of an index build starts before this time */
-	uint64_t committed_us;  /* when a write was last committed */
+	uint64_t next_index_us;   /* while others write, no step of an index build starts before this time */
+	uint64_t committed_us;    /* when a write was last committed */
+	uint64_t late_us;         /* when a long write last timed out or was shed; 0: never */
+	struct slice_run recent;  /* the sum of the long writes, in which older ones weigh less */
+	struct slice_run dry_run; /* the last one that has finished */
 };
 
 /* The slice of a write that has had no dry run; 0: it needs one at once. */
@@ -47,8 +57,20 @@ bool time_slice_is_over(uint64_t allowed_us, uint64_t cpu_us, uint64_t elapsed_u
 
 /* A write finished after took_us, or timed out (SLICE_UNLIMITED). */
 void time_slice_note(struct slice_history *h, uint64_t text, uint64_t took_us, uint64_t now_us);
+/* A write timed out. That makes its text endless only if it has had enough CPU time to show it: in overload, writes time
+ * out because they start late, and on a busy machine a dry run hardly gets the CPU. */
+void time_slice_note_timeout(struct slice_history *h, uint64_t text, struct slice_run run, uint64_t now_us);
+/* A write has exceeded its slice. If that was a guess, the text gets no second one. */
+void time_slice_refute_guess(struct slice_history *h, uint64_t text);
 /* A write was preempted after lost_us. */
 void time_slice_note_preempted(struct slice_history *h, uint64_t lost_us, uint64_t now_us);
+
+/* A long write has run on the writer thread. This shows how much of a CPU that thread gets. */
+void time_slice_note_speed(struct slice_history *h, struct slice_run run);
+/* How long a write will take by the clock; 0: its text is not known to be long. */
+uint64_t time_slice_expected_us(const struct slice_history *h, uint64_t text, uint64_t now_us);
+/* The same for a dry run and the execution after it, behind `ahead` other long writes. */
+uint64_t time_slice_expected_dry_us(const struct slice_history *h, unsigned ahead);
 
 /* After a long write, short ones get the same amount of time before the next long one. */
 void time_slice_note_long(struct slice_history *h, uint64_t took_us, uint64_t now_us);

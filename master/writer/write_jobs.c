@@ -5,11 +5,15 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/partition/lock_wait.h"
+#include "common/sql/form.h"
 #include "common/transaction/stream.h"
+
+#define FORM_BYTES_MAX 4096 /* a longer text is mostly data, on whose amount its time depends */
 
 #define TO(state) (1u << (state))
 
@@ -348,4 +352,25 @@ bool job_use_stores_reason(struct query_error *error, const struct errmsg *why)
 		return false;
 	query_error_set(error, why->err == DB_TOO_LARGE ? QUERY_TOO_LARGE : QUERY_INTERNAL, "%s", why->text);
 	return true;
+}
+
+static uint64_t hash_statement(const struct query_statement *s, bool by_form, uint64_t seed)
+{
+	uint64_t form;
+
+	if (!by_form || s->sql_len == 0 || s->sql_len > FORM_BYTES_MAX)
+		return XXH3_64bits_withSeed(s->sql, s->sql_len, seed);
+	form = sql_form_hash(s->sql, s->sql_len, 0);
+	return XXH3_64bits_withSeed(&form, sizeof(form), seed);
+}
+
+uint64_t job_hash_sql(const struct write_job *job, bool by_form)
+{
+	uint64_t hash = 0;
+
+	for (size_t i = 0; job->step != NULL && i < job->step->statement_count; i++)
+		hash = hash_statement(&job->step->statements[i].statement, by_form, hash);
+	for (size_t i = 0; i < job->request->statement_count; i++)
+		hash = hash_statement(&job->request->statements[i], by_form, hash);
+	return hash != 0 ? hash : 1;
 }

@@ -101,7 +101,7 @@ struct write_job {
 	enum job_state state;
 	struct write_job *next, *previous;
 	uint64_t submitted_us;
-	uint64_t sql_hash; /* of its SQL without the parameters; never 0 */
+	uint64_t sql_hash; /* see job_hash_sql() */
 	bool has_started;  /* the writer thread has taken it before */
 	enum job_retry retry;
 	unsigned dry_runs;      /* how many it has had */
@@ -133,6 +133,9 @@ struct jobs {
 	struct job_list in[JOB_STATE_COUNT];
 	uint64_t unknown_lsn; /* the last record whose job has a request_id and timed out with an unknown outcome */
 };
+
+/* A hash of its SQL without the parameters; never 0. by_form leaves the literals out too, but takes longer. */
+uint64_t job_hash_sql(const struct write_job *job, bool by_form);
 
 bool job_may_move(enum job_state from, enum job_state to);
 void job_move(struct jobs *jobs, struct write_job *job, enum job_state to);

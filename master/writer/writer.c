@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
-#include <xxhash.h>
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -251,21 +250,6 @@ static void run_timeouts(void *arg)
 
 /* ---- life */
 
-static uint64_t sql_hash(const struct write_job *job)
-{
-	const struct query_request *request = job->request;
-	uint64_t hash = 0;
-
-	for (size_t i = 0; job->step != NULL && i < job->step->statement_count; i++) {
-		const struct query_statement *s = &job->step->statements[i].statement;
-
-		hash = XXH3_64bits_withSeed(s->sql, s->sql_len, hash);
-	}
-	for (size_t i = 0; i < request->statement_count; i++)
-		hash = XXH3_64bits_withSeed(request->statements[i].sql, request->statements[i].sql_len, hash);
-	return hash != 0 ? hash : 1;
-}
-
 /* True: the writer thread must be woken. Mutex held. */
 static bool enqueue(struct writer *w, struct write_job *job)
 {
@@ -302,7 +286,7 @@ enum db_err writer_submit(struct writer *w, struct write_job *job)
 
 	assert(job->state == JOB_IDLE && job->record_lsn == 0 && job->dry_runs == 0);
 	job->submitted_us = now_us;
-	job->sql_hash = sql_hash(job);
+	job->sql_hash = job_hash_sql(job, now_us < w->forms_until_us);
 	job->in_one_piece = job->stream != NULL || job->step != NULL;
 	pthread_mutex_lock(&w->mutex);
 	if (w->stopping)

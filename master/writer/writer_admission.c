@@ -8,6 +8,8 @@
 
 #include "common/base/clock.h"
 
+#define OVERLOAD_US 10000000 /* an overload counts as over when no long write has been late for so long */
+
 unsigned writer_waiting_count(const struct writer *w)
 {
 	return writer_count(w, JOB_QUEUED) + writer_count(w, JOB_AWAITS_LOCK) + writer_count(w, JOB_BLOCKED) +
@@ -61,7 +63,7 @@ bool writer_admits_dry_run(const struct writer *w, const struct write_job *job)
 {
 	const struct write_job *oldest = w->jobs.in[JOB_MEASURED].head;
 	const uint64_t now_us = clock_mono_us();
-	/* Long writes differ too much for an estimate that refuses a client who waits. */
+	/* Long writes differ too much to refuse a client who waits now. writer_shed_if_late() decides later. */
 	const struct response_due due = {.leaves_ms = due_of(job, now_us).leaves_ms};
 	const unsigned ahead =
 	    writer_count(w, JOB_AWAITS_DRY_RUN) + writer_count(w, JOB_DRY_RUN) + writer_count(w, JOB_MEASURED);
@@ -72,6 +74,28 @@ bool writer_admits_dry_run(const struct writer *w, const struct write_job *job)
 		oldest = w->jobs.in[JOB_AWAITS_DRY_RUN].head;
 	return oldest == NULL || job->dry_runs > 0 ||
 	       backlog_admits(&w->backlogs.dry_runs, ahead, oldest->submitted_us, due, now_us);
+}
+
+/* If every job started just before its deadline, the writer would be busy all the time and finish none. The estimate
+ * may be wrong, so it only counts for a job that has lost a quarter of its time, after another one was late. */
+bool writer_shed_if_late(struct writer *w, struct write_job *job, uint64_t needed_us)
+{
+	uint64_t now_us, deadline_us;
+
+	if (needed_us == 0 || w->history.late_us == 0 || ends_a_wait(job))
+		return false;
+	now_us = clock_mono_us();
+	if (now_us > w->history.late_us + OVERLOAD_US)
+		return false;
+	deadline_us = due_of(job, now_us).deadline_ms * 1000;
+	if (deadline_us <= now_us || now_us - job->submitted_us < (deadline_us - job->submitted_us) / 4 ||
+	    now_us + needed_us + needed_us / 2 < deadline_us)
+		return false;
+	w->history.late_us = now_us;
+	query_error_set(&job->error, QUERY_OVERLOADED,
+			"too many long writes are waiting, and this one would end too late; try again later");
+	job_end(&w->jobs, job, WRITE_ERROR);
+	return true;
 }
 
 /* A job that runs again has not been waiting in the queue all the time. */

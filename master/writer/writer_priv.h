@@ -135,6 +135,7 @@ struct writer {
 		struct backlog queue, lock, dry_runs;
 	} backlogs; /* writer_admission.c */
 	struct slice_history history;
+	_Atomic uint64_t forms_until_us; /* while it knows long writes, jobs are hashed by form; needs no mutex */
 	struct writer_txn txn;
 	struct index_build *build; /* NULL: none; only the writer thread sets and uses it */
 	struct batches batches;    /* sealed and not committed, in LSN order */
@@ -180,6 +181,8 @@ enum db_err writer_connect(const struct writer *w, struct query_conn **out, sqli
 unsigned writer_waiting_count(const struct writer *w);
 bool writer_admits(const struct writer *w, const struct write_job *job); /* a new job */
 bool writer_admits_dry_run(const struct writer *w, const struct write_job *job);
+/* Ends a long job with OVERLOADED if its wait has left it too little time for needed_us. False: it may start. */
+bool writer_shed_if_late(struct writer *w, struct write_job *job, uint64_t needed_us);
 /* Moves the first job of JOB_QUEUED, JOB_MEASURED or JOB_AWAITS_LOCK to JOB_EXECUTING, and notes that queue's speed. */
 struct write_job *writer_start_next(struct writer *w, enum job_state from, uint64_t now_us);
 

@@ -252,6 +252,11 @@ static bool begin_slice(struct writer *w, struct write_job *job)
 		return false;
 	}
 	pthread_mutex_lock(&w->mutex);
+	if (job->dry_runs == 0 && writer_has_ready(w) &&
+	    writer_shed_if_late(w, job, time_slice_expected_us(&w->history, job->sql_hash, now_us))) {
+		writer_unlock(w);
+		return false;
+	}
 	w->slice.allowed_us = job->dry_runs > 0 ? time_slice_measured_us(job->measured_us, job->dry_runs)
 						: time_slice_first_us(&w->history, job->sql_hash, now_us);
 	/* The next jobs run while the disk reads a page for this one, so the disk reads many pages at a time. */
@@ -267,21 +272,33 @@ static bool begin_slice(struct writer *w, struct write_job *job)
 }
 
 /* Remembers how long the job took, for the next slice of the same SQL. */
-static void end_slice(struct writer *w, const struct write_job *job)
+static void end_slice(struct writer *w, struct write_job *job)
 {
-	uint64_t now_us = clock_mono_us(), took_us;
+	uint64_t now_us = clock_mono_us();
+	struct slice_run run = {.elapsed_us = now_us - w->slice.began_us};
 	enum query_code code = job->error.code;
 
-	if (now_us - w->slice.began_us < SLICE_MIN_US || job->trusted_sql != NULL || job->load != NULL)
+	if (run.elapsed_us < SLICE_MIN_US || job->trusted_sql != NULL || job->load != NULL)
 		return;
-	took_us = thread_cpu_us() - w->slice.began_cpu_us;
+	run.cpu_us = thread_cpu_us() - w->slice.began_cpu_us;
+	if (w->slice.preempted || run.cpu_us > SLICE_FIRST_US) {
+		job->sql_hash = job_hash_sql(job, true);
+		w->forms_until_us = now_us + SLICE_NOTED_US;
+	}
 	pthread_mutex_lock(&w->mutex);
-	if (w->slice.preempted && code != QUERY_OK)
-		time_slice_note_preempted(&w->history, took_us, now_us);
-	else if (code != QUERY_TIMEOUT || took_us > SLICE_FIRST_US)
-		time_slice_note(&w->history, job->sql_hash, code == QUERY_TIMEOUT ? SLICE_UNLIMITED : took_us, now_us);
-	if (took_us > SLICE_FIRST_US)
-		time_slice_note_long(&w->history, took_us, now_us);
+	if (w->slice.preempted && code != QUERY_OK) {
+		time_slice_note_preempted(&w->history, run.cpu_us, now_us);
+		if (w->slice.allowed_us > SLICE_FIRST_US)
+			time_slice_refute_guess(&w->history, job->sql_hash);
+	} else if (code != QUERY_TIMEOUT) {
+		time_slice_note(&w->history, job->sql_hash, run.cpu_us, now_us);
+	} else if (run.cpu_us > SLICE_FIRST_US) {
+		time_slice_note_timeout(&w->history, job->sql_hash, run, now_us);
+	}
+	if (run.cpu_us > SLICE_FIRST_US) {
+		time_slice_note_long(&w->history, run.cpu_us, now_us);
+		time_slice_note_speed(&w->history, run);
+	}
 	pthread_mutex_unlock(&w->mutex);
 }
 

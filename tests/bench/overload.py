@@ -22,14 +22,15 @@ DOWNLOADS = 50
 DOWNLOAD = "SELECT hex(zeroblob(100)) FROM t"  # 20 MB
 DOWNLOAD_BYTES_PER_S = 100000
 WRITE = "INSERT INTO w(amount) SELECT sum(amount) FROM t WHERE id < 50000"
+LONG_WRITE = "INSERT INTO w(amount) SELECT sum(b.amount) + %s FROM t a CROSS JOIN t b WHERE a.id <= 40"
 READ = "SELECT * FROM t WHERE id = ?"
 RANGE = "SELECT sum(amount) FROM t WHERE id < 3000"
 REPORT = "SELECT max(name), sum(amount) FROM t"
 LONG_REPORT = "SELECT sum(b.amount) FROM t a CROSS JOIN t b WHERE a.id <= 50"
 
 
-def query(sql):
-    body = {"sql": sql, "params": ["%r"] * sql.count("?")}
+def query(sql, **options):
+    body = {"sql": sql, "params": ["%r"] * sql.count("?"), **options}
     return "/query", json.dumps(body).replace('"%r"', "%r")
 
 
@@ -48,12 +49,12 @@ def create_token(cluster):
     return path
 
 
-def measure_peak(bench, cluster, title, address, request, *more):
+def measure_peak(bench, cluster, title, address, request, *more, connections=16):
     path, body = request
     peak_s = 6 if bench.args.quick else 20
     common = ["--address", address, "--token-file", create_token(cluster), "--path", path, "--body", body,
               "--ids", 100000]
-    closed = bench.run_json("load", *common, "--connections", 16, "--duration-ms", bench.duration_ms)
+    closed = bench.run_json("load", *common, "--connections", connections, "--duration-ms", bench.duration_ms)
     if closed["bad_status"]:
         raise BenchError("%s: %s" % (title, closed["first_bad"]))
     capacity = closed["rate"]
@@ -125,6 +126,13 @@ def measure_reports(bench, cluster):
     return results
 
 
+def measure_long_writes(bench, cluster):
+    """These clients send a time limit and wait. 16 at once would exceed it, so one measures the capacity."""
+    return {title: measure_peak(bench, cluster, title, cluster.endpoint, query(LONG_WRITE % value, timeout_ms=1000),
+                                "--leave-ms", 3000, connections=1)
+            for title, value in (("long writes", "?"), ("long writes, with literals", "%r"))}
+
+
 def measure_overload(bench):
     cluster = Cluster(bench.args.build_dir, os.path.join(bench.work_dir, "overload"), bench.args.http_port + 40)
     results = bench.results["overload"] = {}
@@ -139,6 +147,7 @@ def measure_overload(bench):
                                             (kind + ", forwarded", replica, query(sql))):
                 results[title] = measure_peak(bench, cluster, title, address, request)
         results["short scans"] = measure_peak(bench, cluster, "short scans", cluster.endpoint, query(RANGE))
+        results.update(measure_long_writes(bench, cluster))
         results.update(measure_reports(bench, cluster))
     finally:
         cluster.stop()

@@ -159,3 +159,22 @@ def a_forwarded_commit_passes_the_writes_that_wait_for_it(c):
     holder.run("COMMIT")
     assert commit.getresponse().status == 200
     assert {response_of(sock)["status"] for sock in writers} == {"ok"}
+
+
+@scenario(replicas=0, timeout_s=240, long=True)
+def long_writes_that_would_end_too_late_are_refused(c):
+    sql = "INSERT INTO t SELECT %d FROM (SELECT sum(value) AS n FROM generate_series(1, 150000)) WHERE n > 0"
+    numbers, refused = itertools.count(1), []
+    c.ok("CREATE TABLE t(n)")
+
+    def burst():
+        """The time limit suffices for about a fifth of these writes."""
+        limit_ms = int(4.5 * c.ok(sql % 0)["time_ms"])
+        writers = {n: c.open_query(sql % n, timeout_ms=limit_ms) for n in itertools.islice(numbers, 20)}
+        responses = {n: response_of(sock) for n, sock in writers.items()}
+        refused.extend(n for n, r in responses.items() if r.get("code") == "OVERLOADED")
+        late = sum("would end too late" in r.get("message", "") for r in responses.values())
+        return late > 10 and any(r["status"] == "ok" for r in responses.values())
+
+    c.wait(burst, 120, "a burst of which some writes succeed, and most are refused")
+    assert not {n for n, in c.query("SELECT n FROM t").rows} & set(refused)

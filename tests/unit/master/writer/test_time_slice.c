@@ -92,6 +92,31 @@ static void test_an_index_pauses_only_while_clients_write(void)
 	CU_ASSERT_EQUAL(time_slice_index_due_us(&t, false), now_us + 20000);
 }
 
+static void test_a_late_start_does_not_make_a_text_endless(void)
+{
+	start();
+	time_slice_note(&t, 5, 170000, now_us);
+	time_slice_note_timeout(&t, 5, (struct slice_run){90000, 90000}, now_us);
+	UNIT_EQ(time_slice_expected_us(&t, 5, now_us), 170000);
+	time_slice_note_speed(&t, (struct slice_run){100000, 200000});
+	UNIT_EQ(time_slice_expected_us(&t, 5, now_us), 340000);
+	time_slice_note_timeout(&t, 5, (struct slice_run){900000, 900000}, now_us);
+	UNIT_EQ(time_slice_first_us(&t, 5, now_us), 0);
+	UNIT_EQ(time_slice_expected_us(&t, 5, now_us), 0);
+}
+
+static void test_a_starved_dry_run_earns_one_long_slice(void)
+{
+	const struct slice_run starved = {50000, 900000};
+
+	start();
+	time_slice_note_timeout(&t, 5, starved, now_us);
+	CU_ASSERT(time_slice_first_us(&t, 5, now_us) > 170000);
+	time_slice_refute_guess(&t, 5);
+	time_slice_note_timeout(&t, 5, starved, now_us);
+	UNIT_EQ(time_slice_first_us(&t, 5, now_us), 0);
+}
+
 int main(void)
 {
 	static const struct unit_test tests[] = {
@@ -101,6 +126,8 @@ int main(void)
 	    {"a proven write has the time it needs", test_a_proven_write_has_the_time_it_needs},
 	    {"after a long turn the others have as much", test_after_a_long_turn_the_others_have_as_much},
 	    {"an index pauses only while clients write", test_an_index_pauses_only_while_clients_write},
+	    {"a late start does not make a text endless", test_a_late_start_does_not_make_a_text_endless},
+	    {"a starved dry run earns one long slice", test_a_starved_dry_run_earns_one_long_slice},
 	    {NULL, NULL},
 	};
 
