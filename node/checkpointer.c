@@ -5,6 +5,7 @@
 #include <stdbool.h>
 #include <stdlib.h>
 #include <sys/param.h>
+#include <unistd.h>
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
@@ -25,6 +26,7 @@
 #define IDLE_LOOK_MS   500  /* the same without commits, when only streams and snapshots can expire */
 #define RETRY_AFTER_MS 2000 /* after a failure */
 #define RECLAIM_MS     60000 /* after space_reclaim() has failed */
+#define DEMAND_MS      60000 /* for how long space is demanded after a quota has refused a write */
 #define TIDY_MS        2000 /* how often to look for files that are larger than necessary */
 
 #define AT_STOP_BYTES_MAX ((uint64_t)16 << 20) /* a larger checkpoint would delay the stop */
@@ -37,6 +39,10 @@ struct checkpointer {
 	uint64_t prepare_ms;         /* likewise for a spare segment; 0: the last attempt has succeeded */
 	uint64_t prepare_free_bytes; /* with more free space than at that failure, the next attempt is made at once */
 	uint64_t tidy_ms, tidy_lsn;  /* the time of the last tidy(), and the visible LSN then */
+	uint64_t failed_lsn;         /* the visible LSN when a checkpoint last failed */
+	bool lacked_space;           /* that was the cause, and update_demand() has yet to see it */
+	int demand_fd;               /* of space_demand(); -1: none */
+	uint64_t demand_until_ms;
 	struct write_job job;        /* of end_large_segment() */
 	atomic_bool job_runs;
 	struct thread thread;
@@ -105,6 +111,8 @@ static void schedule_retry(struct checkpointer *c, enum db_err err)
 					      .reserve_bytes = c->env->config.store.low_space_bytes};
 	bool got_space = false;
 
+	c->failed_lsn = store_visible_lsn(c->env->own.store);
+	c->lacked_space = err == DB_FULL;
 	if (err == DB_FULL && clock_mono_ms() >= c->reclaim_ms && space_free_bytes(request.dir) < request.bytes) {
 		got_space = space_reclaim(&request);
 		c->reclaim_ms = got_space ? 0 : clock_mono_ms() + RECLAIM_MS;
@@ -195,12 +203,42 @@ static void cut_holders(struct checkpointer *c, uint64_t keep_lsn)
 	thread_note_work(&c->thread);
 }
 
+/* If a write is refused although the disk seems to have room, there is a quota. The other nodes probably share it. */
+static void update_demand(struct checkpointer *c, bool seems_roomy)
+{
+	const bool was_refused = wal_take_full(store_wal(c->env->own.store)) || c->lacked_space;
+
+	c->lacked_space = false;
+	if (was_refused && seems_roomy) {
+		c->demand_until_ms = clock_mono_ms() + DEMAND_MS;
+		if (c->demand_fd < 0)
+			c->demand_fd = space_demand(c->env->options.id);
+	} else if (c->demand_fd >= 0 && clock_mono_ms() >= c->demand_until_ms) {
+		close(c->demand_fd);
+		c->demand_fd = -1;
+	}
+}
+
+/* While space is demanded, a node keeps only the log that is needed. */
+static struct retention_budget find_budget(struct checkpointer *c, const struct retention_disk *disk)
+{
+	const struct retention_policy policy = disk_use_policy(c->env);
+	const struct retention_budget budget = retention_budget(&policy, disk);
+
+	update_demand(c, budget.pressure < RETENTION_TIGHT);
+	if (budget.pressure >= RETENTION_TIGHT || !space_is_demanded(c->env->options.id))
+		return budget;
+	/* Nothing keeps a headroom under a quota, so the log would soon take the space that the checkpoint needs. */
+	if (store_visible_lsn(c->env->own.store) > c->failed_lsn)
+		c->checkpoint_ms = 0;
+	return (struct retention_budget){.pressure = RETENTION_TIGHT};
+}
+
 /* Gives up log if the disk is short of space. */
 static void make_room(struct checkpointer *c)
 {
-	const struct retention_policy policy = disk_use_policy(c->env);
 	const struct retention_disk disk = disk_use_measure(c->env, space_free_bytes(c->env->options.id));
-	const struct retention_budget budget = retention_budget(&policy, &disk);
+	const struct retention_budget budget = find_budget(c, &disk);
 	struct wal *wal = store_wal(c->env->own.store);
 	uint64_t keep_lsn;
 
@@ -326,6 +364,7 @@ enum db_err checkpointer_create(struct checkpointer **out, struct node_env *env,
 	if (c == NULL)
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	c->env = env;
+	c->demand_fd = -1;
 	return thread_start(&c->thread, "checkpointer", 0, run, c, em);
 }
 
@@ -334,5 +373,7 @@ void checkpointer_free(struct checkpointer *c)
 	if (c == NULL)
 		return;
 	thread_stop(&c->thread);
+	if (c->demand_fd >= 0)
+		close(c->demand_fd);
 	free(c);
 }

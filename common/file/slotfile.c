@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
@@ -16,6 +17,9 @@
 
 #include "common/base/buf.h"
 #include "common/file/dirs.h"
+#include "common/file/reserve.h"
+#include "common/file/space.h"
+#include "common/file/write_all.h"
 
 #define SLOT_MAGIC       0x31537a47u /* "GzS1"; another format has another digit, and the same header */
 #define SLOT_VERSION     1u
@@ -71,9 +75,13 @@ static bool read_slot(const struct slotfile *f, uint8_t *slot, int index)
 
 static enum db_err write_at(const struct slotfile *f, const uint8_t *bytes, size_t len, off_t at, struct errmsg *em)
 {
-	ssize_t n = pwrite(f->fd, bytes, len, at);
+	struct dirs_path path = dirs_path("%s", f->path);
+	const char *dir = dirname(path.text);
 
-	return n == (ssize_t)len ? DB_OK : errmsg_errno(em, n < 0 ? errno : ENOSPC, "cannot write \"%s\"", f->path);
+	while (!write_all_at(f->fd, bytes, len, at))
+		if (f->is_dispensable || !reserve_release(AT_FDCWD, dir))
+			return errmsg_errno(em, errno, "cannot write \"%s\"", f->path);
+	return DB_OK;
 }
 
 static enum db_err write_slot(const struct slotfile *f, const uint8_t *slot, int index, struct errmsg *em)
@@ -120,7 +128,7 @@ static enum db_err read_newest(struct slotfile *f, bool settle, void *data, size
 				  *len, size);
 	memcpy(data, best + SLOT_HEADER_SIZE, *len);
 	/* The slot may be in the page cache only: when a sync fails, the writing process ends. So the same bytes are
-	 * written again, in the same place: that needs no room, and a torn write of them changes nothing. */
+	 * written again, in the same place: a torn write of them changes nothing. */
 	return settle ? write_slot(f, best, best == slots[1], em) : DB_OK;
 }
 
@@ -131,7 +139,7 @@ static enum db_err reserve_slots(struct slotfile *f, off_t size, struct errmsg *
 	size_t missing = size < (off_t)sizeof(zeros) ? sizeof(zeros) - (size_t)size : 0;
 	ssize_t n = missing == 0 ? 0 : pwrite(f->fd, zeros, missing, size);
 
-	if (n < 0 && errno != ENOSPC && errno != EDQUOT)
+	if (n < 0 && !space_is_lacking(errno))
 		return errmsg_errno(em, errno, "cannot write \"%s\"", f->path);
 	return DB_OK;
 }

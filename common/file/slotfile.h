@@ -11,6 +11,7 @@
 #ifndef GRIZZLY_COMMON_FILE_SLOTFILE_H
 #define GRIZZLY_COMMON_FILE_SLOTFILE_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -23,7 +24,8 @@
 struct slotfile {
 	int fd; /* -1: closed */
 	uint64_t sequence;
-	char path[256]; /* for messages, cut when longer */
+	char path[256];      /* for messages, cut when longer */
+	bool is_dispensable; /* set by the owner: on a full disk, a write fails instead of using reserve.h */
 };
 
 /* Opens path, creating an empty file (mode 0600, directory synced) when there is none. Copies the newest intact blob to

@@ -29,6 +29,7 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
+#include "common/file/space.h"
 #include "common/wal/file.h"
 
 struct page_version {
@@ -115,15 +116,17 @@ static enum db_err reserve_growth(const struct checkpoint *cp, struct errmsg *em
 	const struct base_file *base = &cp->s->base;
 	const off_t size = (off_t)cp->target->after.db_size_pages * WAL_PAGE_SIZE;
 	struct stat st;
+	int failed;
 
 	if (fstat(base->fd, &st) != 0)
 		return errmsg_errno(em, errno, "cannot stat \"%s\"", base->path);
 	if (size <= st.st_size || fallocate(base->fd, FALLOC_FL_KEEP_SIZE, st.st_size, size - st.st_size) == 0 ||
-	    errno != ENOSPC)
+	    !space_is_lacking(errno))
 		return DB_OK;
+	failed = errno;
 	if (ftruncate(base->fd, st.st_size) != 0)
 		return errmsg_errno(em, errno, "cannot release the space behind \"%s\"", base->path);
-	return errmsg_errno(em, ENOSPC, "cannot extend \"%s\"", base->path);
+	return errmsg_errno(em, failed, "cannot extend \"%s\"", base->path);
 }
 
 static enum db_err write_intent(struct checkpoint *cp, struct errmsg *em)

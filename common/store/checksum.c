@@ -1,14 +1,12 @@
 /* checksum.c - see checksum.h. */
 #include "common/store/checksum.h"
 
-#include <setjmp.h>
-#include <signal.h>
 #include <string.h>
 
+#include "common/file/mapped.h"
 #include "common/wal/fast_hash.h"
 
 static const uint8_t zero_page[WAL_PAGE_SIZE];
-static _Thread_local sigjmp_buf *volatile way_back; /* a signal handler can be given no argument */
 
 static bool page_is_zero(const uint8_t *page)
 {
@@ -33,44 +31,27 @@ uint64_t checksum_pages(uint32_t first_pgno, const uint8_t *pages, size_t count)
 	return checksum;
 }
 
-/* Copies the page if out is not NULL, else verifies it. */
-static bool read_guarded(uint32_t pgno, const uint8_t *page, uint64_t hash, uint8_t *out)
-{
-	sigjmp_buf here;
-	bool ok;
+struct expected_page {
+	uint32_t pgno;
+	const uint8_t *page;
+	uint64_t hash;
+};
 
-	if (sigsetjmp(here, 0) != 0)
-		return false;
-	way_back = &here;
-	__asm__ volatile("" ::: "memory"); /* the page is read between the two assignments */
-	ok = out != NULL ? memcpy(out, page, WAL_PAGE_SIZE) == out : checksum_page(pgno, page) == hash;
-	__asm__ volatile("" ::: "memory");
-	way_back = NULL;
-	return ok;
+static bool has_hash(const void *arg)
+{
+	const struct expected_page *e = arg;
+
+	return checksum_page(e->pgno, e->page) == e->hash;
 }
 
 bool checksum_verify(uint32_t pgno, const uint8_t *page, uint64_t hash)
 {
-	return read_guarded(pgno, page, hash, NULL);
+	return mapped_try(has_hash, &(struct expected_page){pgno, page, hash});
 }
 
 bool checksum_copy(uint8_t *out, const uint8_t *page)
 {
-	return read_guarded(0, page, 0, out);
-}
-
-void checksum_on_bus_error(void)
-{
-	sigjmp_buf *to = way_back;
-	sigset_t bus;
-
-	if (to == NULL)
-		return;
-	way_back = NULL;
-	sigemptyset(&bus);
-	sigaddset(&bus, SIGBUS);
-	pthread_sigmask(SIG_UNBLOCK, &bus, NULL); /* sigsetjmp() saved no mask, which would take a system call */
-	siglongjmp(*to, 1);
+	return mapped_copy(out, page, WAL_PAGE_SIZE);
 }
 
 const uint8_t *checksum_zero_page(void)

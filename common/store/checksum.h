@@ -26,8 +26,6 @@ uint64_t checksum_pages(uint32_t first_pgno, const uint8_t *pages, size_t count)
 bool checksum_verify(uint32_t pgno, const uint8_t *page, uint64_t hash);
 /* Copies such a page. False: the disk did not deliver it. */
 bool checksum_copy(uint8_t *out, const uint8_t *page);
-/* For the handler of SIGBUS. Makes one of the two functions above return false, if the thread is inside one. */
-void checksum_on_bus_error(void);
 
 /* A page of zeros that lives as long as the process. */
 const uint8_t *checksum_zero_page(void);

@@ -80,6 +80,7 @@ enum db_err meta_open(struct slotfile *f, const char *path, struct meta *m, bool
 
 	memset(m, 0, sizeof(*m));
 	err = slotfile_open(f, path, bytes, sizeof(bytes), &len, em);
+	f->is_dispensable = true; /* The retries of a checkpoint would use the reserve up. */
 	if (err != DB_OK)
 		return err;
 	*found = len > 0;

@@ -31,7 +31,7 @@ static enum db_err write_at(struct scratch *s, const uint8_t *bytes, size_t len,
 {
 	int failed = write_all_at(s->fd, bytes, len, (off_t)at) ? 0 : errno;
 
-	if (failed == ENOSPC && space_reclaim(&(struct space_request){.dir = s->dir, .bytes = len}))
+	if (space_is_lacking(failed) && space_reclaim(&(struct space_request){.dir = s->dir, .bytes = len}))
 		failed = write_all_at(s->fd, bytes, len, (off_t)at) ? 0 : errno;
 	if (failed != 0)
 		return errmsg_errno(em, failed, "cannot write a scratch file in \"%s\"", s->dir);

@@ -11,7 +11,9 @@
 #include <xxhash.h>
 
 #include "common/base/buf.h"
+#include "common/base/log.h"
 #include "common/file/dirs.h"
+#include "common/file/mapped.h"
 
 #define PATH_FORMAT "%s/committed"
 #define HASH_AT     16u
@@ -23,7 +25,8 @@ struct commit_mark {
 	pthread_mutex_t mutex; /* guards the rest */
 	uint8_t *map;
 	struct wal_pos pos;
-	unsigned slot; /* the one that has pos */
+	unsigned slot;  /* the one that was written last */
+	bool is_behind; /* it does not have pos */
 };
 
 static struct wal_pos decode(const uint8_t *file, unsigned slot)
@@ -95,20 +98,31 @@ enum db_err commit_mark_open(struct commit_mark **out, const char *dir, struct w
 	return DB_OK;
 }
 
+/* An older mark is safe, as it is after a power cut. The next commit tries again. */
+static void write_slot(struct commit_mark *m)
+{
+	const unsigned slot = 1 - m->slot;
+	const bool was_behind = m->is_behind;
+	uint8_t bytes[SLOT_BYTES];
+
+	store_u64le(bytes, m->pos.term);
+	store_u64le(bytes + 8, m->pos.lsn);
+	store_u64le(bytes + HASH_AT, XXH3_64bits(bytes, HASH_AT));
+	m->is_behind = !mapped_copy(m->map + slot * SLOT_BYTES, bytes, sizeof(bytes));
+	if (!m->is_behind)
+		m->slot = slot;
+	else if (!was_behind)
+		log_warn("only the supervisor records the committed position: the disk is full, or fails");
+}
+
 void commit_mark_raise(struct commit_mark *m, struct wal_pos committed)
 {
 	if (m == NULL)
 		return;
 	pthread_mutex_lock(&m->mutex);
 	if (wal_pos_cmp(committed, m->pos) >= 0) {
-		uint8_t *p;
-
 		m->pos = committed;
-		m->slot = 1 - m->slot;
-		p = m->map + m->slot * SLOT_BYTES;
-		store_u64le(p, committed.term);
-		store_u64le(p + 8, committed.lsn);
-		store_u64le(p + HASH_AT, XXH3_64bits(p, HASH_AT));
+		write_slot(m);
 		atomic_store(&m->is_ahead, false);
 	}
 	pthread_mutex_unlock(&m->mutex);

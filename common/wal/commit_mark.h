@@ -2,7 +2,8 @@
  * commit_mark.h - nodeN/committed: the newest record that the node has seen committed.
  *
  * A log whose last files were deleted looks intact, so the position is kept outside of it. The file is mapped and never
- * synced, so that a commit needs no system call for it. It is exact after a kill, and may be older after a power cut.
+ * synced, so that a commit needs no system call for it. It is exact after a kill, and may be older after a power cut
+ * or on a full copy-on-write file system.
  *
  * It has two slots, which are written in turn. Each has, little-endian: term u64, lsn u64, XXH3_64 of these 16 bytes.
  */

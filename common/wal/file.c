@@ -8,6 +8,8 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "common/file/reserve.h"
+
 #define BATCH_PIECES 256u /* iovecs of one pwritev(); well below IOV_MAX */
 /* The kernel keeps what one call writes together, and counts all of it as written when a later call changes a byte of
  * it: a record of some hundred bytes must not pass for one of 256 KiB. */
@@ -23,6 +25,7 @@ static int fault(const struct wal_dir *d, enum wal_op op, const char *name, size
 enum db_err wal_dir_open(struct wal_dir *d, const char *path, const struct wal_faults *faults, struct errmsg *em)
 {
 	memset(d, 0, sizeof(*d));
+	d->uses_reserve = true;
 	if (faults != NULL)
 		d->faults = *faults;
 	d->fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -69,7 +72,7 @@ static int write_batch(const struct wal_dir *d, int fd, const char *name, uint64
 		slot = disk_pulse_begin(d->pulse);
 		n = pwritev(fd, batch + i, (int)(count - i), (off_t)*offset);
 		disk_pulse_end(d->pulse, slot, false);
-		if (n < 0 && errno == EINTR)
+		if (n < 0 && (errno == EINTR || (d->uses_reserve && reserve_release(d->fd, ".."))))
 			continue;
 		if (n < 0)
 			return errno;

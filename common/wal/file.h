@@ -19,7 +19,15 @@ struct wal_dir {
 	int fd;
 	struct wal_faults faults; /* a copy; .before is NULL outside of tests */
 	struct disk_pulse *pulse; /* told of whatever waits for the disk; NULL: nobody watches */
+	bool uses_reserve;        /* on a full disk, writes use that of the parent directory (common/file/reserve.h) */
 };
+
+/* For the writes that make the log grow. The reserve is for a term's first record, for recovery and for cuts. */
+static inline struct wal_dir wal_dir_without_reserve(struct wal_dir d)
+{
+	d.uses_reserve = false;
+	return d;
+}
 
 /* DB_NOTFOUND: there is no such directory. On error d->fd is -1. */
 enum db_err wal_dir_open(struct wal_dir *d, const char *path, const struct wal_faults *faults, struct errmsg *em);

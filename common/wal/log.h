@@ -29,6 +29,7 @@ struct wal {
 	struct repair_io repair;   /* constant */
 	uint64_t known_lsn;        /* constant: see wal_options */
 	atomic_bool saw_damage;    /* see wal_take_damage() */
+	atomic_bool saw_full;      /* see wal_take_full() */
 	size_t segment_size_bytes; /* constant */
 	uint64_t low_space_bytes;  /* constant */
 	struct wal_pos base;       /* constant: as of open */
@@ -113,5 +114,8 @@ struct cut_intent {
 };
 enum db_err cut_intent_read(const struct wal_dir *d, struct cut_intent *out, struct errmsg *em);
 enum db_err cut_intent_remove(const struct wal_dir *d, struct errmsg *em); /* durably */
+
+/* Remembers a write's DB_FULL for wal_take_full(), and returns err. */
+enum db_err log_note_write(struct wal *w, enum db_err err);
 
 #endif

@@ -85,6 +85,7 @@ void segment_free(struct segment *s)
 enum db_err segment_create(struct segment **out, const struct wal_dir *d, uint64_t number, size_t size,
 			   struct errmsg *em)
 {
+	const struct wal_dir plain = wal_dir_without_reserve(*d);
 	char name[SEGMENT_NAME_MAX];
 	struct segment *s;
 	struct errmsg ignored = {0};
@@ -98,7 +99,7 @@ enum db_err segment_create(struct segment **out, const struct wal_dir *d, uint64
 	err = wal_file_create(d, name, &s->fd, em);
 	/* Written, not fallocated: fdatasync into blocks that were written once need not touch the file's metadata. */
 	if (err == DB_OK)
-		err = wal_file_zero(d, s->fd, name, 0, size, em);
+		err = wal_file_zero(&plain, s->fd, name, 0, size, em);
 	if (err == DB_OK)
 		err = wal_file_sync(d, s->fd, name, em);
 	if (err == DB_OK)

@@ -268,12 +268,12 @@ static enum db_err begin_segment(struct wal *w, const struct wal_record *r, stru
 	if (s == NULL && err == DB_OK && r->payload_len > 0)
 		err = log_check_space(w, size, em);
 	if (s == NULL && err == DB_OK)
-		err = segment_create(&s, &w->dir, number, (size_t)size, em);
+		err = log_note_write(w, segment_create(&s, &w->dir, number, (size_t)size, em));
 	w->lacking_bytes = err == DB_FULL ? size : 0;
 	if (err != DB_OK)
 		return err;
 	w->refused_bytes = 0;
-	err = segment_begin(s, &w->dir, r, has_deltas, synced_lsn, em);
+	err = log_note_write(w, segment_begin(s, &w->dir, r, has_deltas, synced_lsn, em));
 	if (err != DB_OK) {
 		if (wal_file_unlink(&w->dir, s->name, NULL) != DB_OK)
 			log_warn("log: unused file \"%s\" stays until the next start", s->name);
@@ -344,6 +344,7 @@ enum db_err wal_append(struct wal *w, const struct iovec *pieces, int piece_coun
 {
 	struct wal_record r;
 	struct segment *s;
+	struct wal_dir dir;
 	uint64_t size, synced_lsn;
 	enum db_err err;
 
@@ -355,10 +356,11 @@ enum db_err wal_append(struct wal *w, const struct iovec *pieces, int piece_coun
 	if (err != DB_OK)
 		return err;
 	size = WAL_RECORD_HEADER_SIZE + r.payload_len;
-	err = segment_write(s, &w->dir, synced_lsn, r.checksum, pieces, (size_t)piece_count, em);
+	dir = r.payload_len == 0 ? w->dir : wal_dir_without_reserve(w->dir);
+	err = segment_write(s, &dir, synced_lsn, r.checksum, pieces, (size_t)piece_count, em);
 	if (err != DB_OK) {
 		undo_write(w, s);
-		return err;
+		return log_note_write(w, err);
 	}
 	r.payload = s->map + s->used + FRAME_SIZE + WAL_RECORD_HEADER_SIZE;
 	pthread_mutex_lock(&w->lock);
@@ -485,6 +487,18 @@ enum db_err wal_describe(struct wal *w, uint64_t lsn, uint64_t *term, uint64_t *
 bool wal_take_damage(struct wal *w)
 {
 	return atomic_exchange(&w->saw_damage, false);
+}
+
+enum db_err log_note_write(struct wal *w, enum db_err err)
+{
+	if (err == DB_FULL)
+		atomic_store(&w->saw_full, true);
+	return err;
+}
+
+bool wal_take_full(struct wal *w)
+{
+	return atomic_exchange(&w->saw_full, false);
 }
 
 enum db_err wal_patch_page(struct wal *w, uint64_t lsn, const uint8_t *place, const uint8_t *page, struct errmsg *em)

@@ -119,6 +119,8 @@ enum db_err wal_describe(struct wal *w, uint64_t lsn, uint64_t *term, uint64_t *
 
 /* Whether a reader has met a damaged record since the last call. */
 bool wal_take_damage(struct wal *w);
+/* Whether the file system has refused a write for lack of space since the last call. */
+bool wal_take_full(struct wal *w);
 /* Reads the durable records of the first segment from *lsn on from the disk, repairs them, and moves *lsn behind that
  * segment. No cut may run meanwhile. DB_NOTFOUND: no segment is left. DB_CORRUPT: damage remains. */
 enum db_err wal_scrub(struct wal *w, uint64_t *lsn, struct errmsg *em);

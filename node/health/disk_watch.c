@@ -15,9 +15,11 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/thread.h"
+#include "common/file/reserve.h"
 #include "common/file/space.h"
 
 #define LOOK_MS     200u
+#define RESERVE_MS  2000u
 #define STOP_S      1     /* how long the end of the thread is waited for */
 #define PROBE_BYTES 512u  /* one sector: overwritten in place it needs no space and no metadata */
 #define FREED_BYTES ((uint64_t)1 << 20) /* with so much more room, a log that was full may be able to grow */
@@ -30,6 +32,7 @@ struct disk_watch {
 	int probe_fd; /* the thread's; -1: not open */
 	uint64_t probes;
 	uint64_t room_ms; /* the thread's: when the space was last above the mark; 0: never */
+	uint64_t reserve_ms; /* the thread's: when the reserves are checked next */
 	atomic_bool low, probe_full;
 	_Atomic uint64_t log_full_bytes; /* the log counts as full while fewer bytes are free */
 	_Atomic uint64_t free_bytes;
@@ -92,6 +95,18 @@ static enum db_err look_at_space(struct disk_watch *w, struct errmsg *em)
 	return DB_OK;
 }
 
+/* The nodes also fill the reserve of the data directory, because the supervisor's loop must not wait for that. */
+static void fill_reserves(struct disk_watch *w)
+{
+	struct errmsg em = {0};
+
+	if (clock_mono_ms() < w->reserve_ms || disk_watch_is_log_full(w) || atomic_load(&w->probe_full))
+		return;
+	if (reserve_fill(w->dir, &em) != DB_OK || reserve_fill(".", &em) != DB_OK)
+		log_debug("%s", em.text); /* the probe will say what is wrong */
+	w->reserve_ms = clock_mono_ms() + RESERVE_MS;
+}
+
 /* ---- probing */
 
 static enum db_err write_probe(struct disk_watch *w, struct errmsg *em)
@@ -144,6 +159,7 @@ static void run(void *arg)
 			log_debug("%s", em.text); /* the probe will say what is wrong */
 		if (disk_pulse_age_ms(&w->pulse, clock_mono_ms()) >= w->probe_ms || atomic_load(&w->probe_full))
 			probe(w);
+		fill_reserves(w);
 	} while (thread_tick(&w->thread, LOOK_MS));
 }
 

@@ -14,7 +14,7 @@
 #include "common/wire/exit_code.h"
 #include "common/base/log.h"
 #include "common/query/crash_list.h"
-#include "common/store/checksum.h"
+#include "common/file/mapped.h"
 
 #define LINE_MAX_BYTES 1024u
 
@@ -166,7 +166,7 @@ static void on_bus_error(int number, siginfo_t *info, void *context)
 	struct line why = {.len = 0};
 
 	if (info->si_code > 0)
-		checksum_on_bus_error();
+		mapped_on_bus_error();
 	put(&why, "the disk did not deliver ");
 	if (info->si_code <= 0 || !put_place(&why, (uint64_t)(uintptr_t)info->si_addr)) {
 		on_crash(number, info, context); /* sent by somebody, or a fault of our own */

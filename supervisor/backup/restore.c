@@ -24,6 +24,7 @@
 #include "common/config/config_overrides.h"
 #include "common/file/dirs.h"
 #include "common/file/owner.h"
+#include "common/file/reserve.h"
 #include "common/file/textfile.h"
 #include "supervisor/backup/group_restore.h"
 #include "supervisor/backup/restore_nodes.h"
@@ -63,11 +64,11 @@ static bool is_of_partition(const char *name)
 	return strncmp(name, CONFIG_PARTITION_PATH, len) == 0 && name[len + strspn(name + len, "0123456789")] == '\0';
 }
 
-/* Entries that may be removed: the run/ of a cluster that ended, and, if a restore was interrupted, what it had moved
- * up. */
+/* Entries that may be removed: run/ and reserve/ of a cluster that ended, and, if a restore was interrupted, what it
+ * had moved up. */
 static bool is_left_over(const char *name, bool interrupted)
 {
-	return strcmp(name, DATADIR_RUN) == 0 ||
+	return strcmp(name, DATADIR_RUN) == 0 || strcmp(name, RESERVE_FOLDER) == 0 ||
 	       (interrupted && (strncmp(name, "node", 4) == 0 || strcmp(name, DATADIR_TERM) == 0 ||
 				strcmp(name, DATADIR_ORIGIN) == 0 || strcmp(name, DATADIR_TOKEN) == 0 ||
 				is_of_partition(name)));

@@ -60,8 +60,9 @@ static enum db_err ask(const struct known *k, const char *host, const char *text
 	json_add_string(request, "by", by);
 	err = host_link_call(&answer, &k->config, &to, false, key, request, CALL_TIMEOUT_MS, em);
 	if (err == DB_OK && json_get(answer, "error") != NULL)
-		*out = (struct command_result){
-		    .status = "error", .code = OTHER_HOST_UNSUPPORTED, .message = "that host does not take the command"};
+		*out = (struct command_result){.status = "error",
+					       .code = OTHER_HOST_UNSUPPORTED,
+					       .message = "that host does not take the command"};
 	else if (err == DB_OK)
 		err = command_read_result(answer, out, em);
 	json_free(answer);

@@ -116,6 +116,7 @@ static enum db_err write_book(struct slotfile *f, const struct ledger_book *book
 {
 	uint8_t bytes[BOOK_SIZE_MAX];
 
+	f->is_dispensable = true;
 	return slotfile_write(f, bytes, encode(book, bytes), em);
 }
 

@@ -1,5 +1,6 @@
 """Gives a node a small file system, and fills it."""
 import os
+import shutil
 import subprocess
 
 STORE = {"store": {"segment_size_bytes": 1 << 20, "checkpoint_bytes": 4 << 20, "keep_bytes": 4 << 20,
@@ -20,6 +21,22 @@ def mount_volume(ctx, place, size_mb):
     if done.returncode != 0:
         ctx.skip("mount: " + done.stderr.strip())
     return place
+
+
+def btrfs_disk(ctx, c, size_mb):
+    """Puts the data directory on a btrfs of its own. The loop device goes when it is unmounted."""
+    if os.geteuid() != 0 or not shutil.which("mkfs.btrfs"):
+        ctx.skip("needs root and btrfs-progs")
+    image = os.path.join(ctx.directory, "btrfs.img")
+    with open(image, "wb") as f:
+        f.truncate(size_mb << 20)
+    subprocess.run(["mkfs.btrfs", "-q", "-m", "single", image], capture_output=True, check=True)
+    done = subprocess.run(["mount", "-o", "loop", image, c.data_dir], capture_output=True, text=True, check=False)
+    if done.returncode != 0:
+        ctx.skip("mount: " + done.stderr.strip())
+    os.unlink(image)
+    os.chmod(c.data_dir, 0o700)
+    c.write_config()
 
 
 def fill(place):

@@ -9,6 +9,7 @@
  *   read    pread()                          hang | errno NUMBER
  *   open    open(), openat() for writing     errno NUMBER
  *   space   statvfs(), fstatvfs()            free BYTES
+ *   sparse  posix_fallocate()                on                         (no path; it only sets the size, as on ZFS)
  *   wall    clock_gettime(CLOCK_REALTIME)    offset SECONDS             (no path: every process)
  *   exchange  renameat2(RENAME_EXCHANGE)     errno NUMBER             (no path)
  *   tmpfile open(), openat() with O_TMPFILE  errno NUMBER             (no path)
@@ -332,6 +333,16 @@ int pidfd_getfd(int pidfd, int fd, unsigned flags)
 }
 
 /* ---- space */
+
+int posix_fallocate(int fd, off_t at, off_t len)
+{
+	struct fault f;
+
+	if (!load(&f, "sparse"))
+		return REAL(int, "posix_fallocate", int, off_t, off_t)(fd, at, len);
+	hit("sparse");
+	return ftruncate(fd, at + len) == 0 ? 0 : errno;
+}
 
 static void shrink(struct statvfs *fs, const char *path)
 {
