@@ -35,11 +35,10 @@ function charts(history, events, spanMs, width) {
   const series = (name, combine) => ({name, values: times.map(time => gaps.has(time) ? null : combine(byTime.get(time)))});
   const sum = (all, key) => all.reduce((total, sample) => total + (sample[key] ?? 0), 0);
   const rate = (name, key = name) => series(name, all => sum(all, key) * 1000 / history.interval_ms);
-  const refused = all => sum(all.map(sample => sample.errors ?? {}), 'OVERLOADED');
   const errors = [
-    series('client', all => (sum(all, 'client_errors') - refused(all)) * 1000 / history.interval_ms),
+    series('client', all => (sum(all, 'client_errors') - sum(all, 'overloaded')) * 1000 / history.interval_ms),
     rate('server', 'server_errors'),
-    series('overload', all => refused(all) * 1000 / history.interval_ms),
+    rate('overloaded'),
   ];
   const usage = (samples, key, unit) => [
     {name: 'total', values: samples.map(all => sum(all, key) / unit)},

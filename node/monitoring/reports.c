@@ -254,24 +254,11 @@ static uint64_t count_failures(const struct http_counters *http, int status_clas
 	return count;
 }
 
-static struct json *failures_between(const struct http_counters *before, const struct http_counters *after)
-{
-	struct json *counts = json_new_object();
-
-	for (unsigned code = 0; code < QUERY_CODE_COUNT; code++) {
-		const uint64_t count = after->failures_by_code[code] - before->failures_by_code[code];
-
-		if (count > 0)
-			json_add_int(counts, query_code_name(code), count);
-	}
-	return counts;
-}
-
 static void record_load(struct reports *r, uint64_t begun_wall_us)
 {
 	const struct http_counters before = r->sampled_http;
 	const uint64_t cpu_us = (uint64_t)clock() - r->sampled_cpu_us; /* POSIX fixes its unit */
-	uint64_t client_errors, server_errors;
+	uint64_t client_errors, server_errors, overloaded;
 	struct timings now = {0};
 	struct errmsg em = {0};
 	struct load_sample sample;
@@ -285,6 +272,7 @@ static void record_load(struct reports *r, uint64_t begun_wall_us)
 	http_server_get_counters(r->env->server, &r->sampled_http);
 	client_errors = count_failures(&r->sampled_http, 4) - count_failures(&before, 4);
 	server_errors = count_failures(&r->sampled_http, 5) - count_failures(&before, 5);
+	overloaded = r->sampled_http.failures_by_code[QUERY_OVERLOADED] - before.failures_by_code[QUERY_OVERLOADED];
 	if (sample.reads + sample.writes + sample.forwarded + client_errors + server_errors == 0 &&
 	    cpu_us < IDLE_CPU_US && begun_wall_us - r->recorded_us < IDLE_SAMPLE_US)
 		return;
@@ -299,8 +287,8 @@ static void record_load(struct reports *r, uint64_t begun_wall_us)
 	json_add_int(entry, "quorum_p99_us", sample.quorum_p99_us);
 	json_add_int(entry, "client_errors", client_errors);
 	json_add_int(entry, "server_errors", server_errors);
-	if (client_errors + server_errors > 0)
-		json_add(entry, "errors", failures_between(&before, &r->sampled_http));
+	if (overloaded > 0)
+		json_add_int(entry, "overloaded", overloaded);
 	json_add_int(entry, "cpu_us", cpu_us);
 	json_add_int(entry, "memory_bytes", metrics_resident_bytes());
 	if (json_log_append(LOAD_PATH, NULL, entry, &em) != DB_OK && !r->sampling_fails)

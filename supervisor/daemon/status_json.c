@@ -362,7 +362,8 @@ struct json *status_json_create(const struct supervisor_env *env, uint64_t now_m
 	json_add_string(v, "version", PACKAGE_VERSION);
 	add_number(v, "uptime_ms", now_ms - env->started_ms);
 	add_refused(v);
-	json_add_bool(v, "salvage_notice", env->config.salvage_notice);
+	if (env->config.salvage_notice)
+		json_add_bool(v, "salvage_notice", true);
 	problems_add(v, warning_codes, clock_wall_us());
 	json_free(warning_codes);
 	return v;

@@ -26,6 +26,11 @@ def counts(c, node=None, **expected):
     assert failures(c, node) - before == expected
 
 
+def wait_for_history(c, key, count):
+    c.wait(lambda: sum(s.get(key, 0) for s in c.client().request("GET", "/history").json["samples"]) >= count, 20,
+           key + " in the history", 0.3)
+
+
 def post(c, path, body):
     return c.client().request("POST", path, json.dumps(body)).http
 
@@ -60,11 +65,7 @@ def a_timeout_with_status_200_is_in_the_metrics_and_the_history(c):
         s.run(ENDLESS)
     with counts(c, TIMEOUT=1):
         assert post(c, "/db/query?db_timeout=200ms", [WRONG, ENDLESS]) == 200
-
-    def samples():
-        return c.client().request("GET", "/history").json["samples"]
-    c.wait(lambda: sum(sample.get("errors", {}).get("TIMEOUT", 0) for sample in samples()) == 2, 20, "the samples", 0.3)
-    assert sum(sample["server_errors"] for sample in samples()) >= 2
+    wait_for_history(c, "server_errors", 2)
 
 
 @scenario(replicas=0, settings={"query": {"write_queue_max": 1, "turn_ms": 300000, "auto_analyze": False}})
@@ -77,6 +78,7 @@ def a_refusal_with_status_200_is_counted(c):
         with counts(c, OVERLOADED=1), fails("OVERLOADED"):
             s.run("INSERT INTO t VALUES (2)")
         holder.run("ROLLBACK")
+    wait_for_history(c, "overloaded", 1)
 
 
 @scenario(settings={"commit_timeout_ms": 2000})
