@@ -1419,6 +1419,7 @@ components:
           type: [integer, "null"]
           format: int64
           description: The LSN of the newest backup in the bucket or, without a bucket, of the last one from this node.
+        faulty_optimizations: {type: boolean, description: The node's SQLite cannot turn off its faulty optimizations.}
         double_quoted_string: {type: boolean, description: The node has taken a name in double quotes for a string.}
         group_backup_us: {type: integer, format: int64, description: When the node last served a backup of the group.}
         partial_backup_us: {type: integer, format: int64, description: Likewise for one of its partition alone.}

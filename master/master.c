@@ -142,6 +142,17 @@ static enum query_code check_functions(void *arg, const char *name, struct query
 	    "%s runs an older version without %s(): upgrade it before the schema calls this function", id, name);
 }
 
+static enum statistics_members statistics_members(void *arg)
+{
+	struct master *m = arg;
+	const bool knows_all = replication_knows_versions(m->replication);
+	char id[WIRE_NAME_MAX];
+
+	if (replication_check_members(m->replication, WIRE_MINOR_PLANNER, false, id) == DB_INVALID)
+		return STATISTICS_MEMBER_OLDER;
+	return knows_all ? STATISTICS_MEMBERS_CURRENT : STATISTICS_MEMBER_UNKNOWN;
+}
+
 static enum db_err start_parts(struct master *m, struct errmsg *em)
 {
 	const struct group_hooks group = {.check_triggers = m->options.check_triggers,
@@ -162,7 +173,11 @@ static enum db_err start_parts(struct master *m, struct errmsg *em)
 					      .receipts = {.count_max = m->options.config->retries.count_max,
 							   .age_max_ms = m->options.config->retries.age_max_ms,
 							   .bytes_max = m->options.config->retries.bytes_max},
-					      .auto_analyze = m->options.config->query.auto_analyze,
+					      .statistics = {.is_enabled = m->options.config->query.auto_analyze,
+							     .is_forced = m->options.config->query.force_auto_analyze,
+							     .sqlite_version = sqlite3_libversion_number(),
+							     .keeps_optimizations = m->options.keeps_optimizations},
+					      .statistics_members = statistics_members,
 					      .feed = m->options.feed,
 					      .sinks = m->options.config->feed.sinks,
 					      .group = &group,

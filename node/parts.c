@@ -16,6 +16,7 @@
 #include "common/client/remote_pool.h"
 #include "common/query/functions/guard.h"
 #include "common/query/functions/rowid_counters.h"
+#include "common/sql/optimizations.h"
 #include "common/wire/link.h"
 #include "common/wire/mesh.h"
 #include "gateway/destinations.h"
@@ -64,6 +65,9 @@ static enum db_err start_store(struct node_env *env, struct errmsg *em)
 	    double_quotes_watch(&env->double_quotes, env->config.sql.double_quoted_strings) != SQLITE_OK)
 		return errmsg_set(em, DB_INVALID, "SQLite is in use already");
 	err = store_init_sqlite(em);
+	if (err == DB_OK && optimizations_install() != SQLITE_OK)
+		err = errmsg_set(em, DB_NOMEM, "out of memory");
+	env->keeps_optimizations = !optimizations_can_be_turned_off();
 	if (err == DB_OK)
 		err = extensions_open(&env->extensions, &env->config.sql.extensions, em);
 	if (err == DB_OK && (env->rowids = rowid_counters_create(env->config.query.reserve_rowids)) == NULL)

@@ -3,6 +3,7 @@
 #include <locale.h>
 #include <unistd.h>
 
+#include "common/sql/optimizations.h"
 #include "config.h"
 #include "shell/export/export.h"
 #include "shell/follow.h"
@@ -76,6 +77,8 @@ int main(int argc, char **argv)
 
 	if (status != SHELL_OK)
 		return status;
+	if (optimizations_install() != SQLITE_OK)
+		return shell_report(SHELL_FAILED, "SQLite cannot be initialized");
 	use_utf8();
 	interrupt_install();
 	if (o.help && o.subcommand != NULL)

@@ -94,6 +94,8 @@ static const struct kind kinds[] = {
     {"sink_moved", NOTICE,
      "If this cluster is a copy, remove `feed.sinks` and reload. If it has only moved, or has its own receivers, "
      "delete the file `sinks.location` in that host's data directory."},
+    {"faulty_optimizations", NOTICE,
+     "Install a SQLite that is built without SQLITE_UNTESTABLE, such as Debian's. See sqlite-faults.md."},
     {"member_wildcard", NOTICE,
      "Put `tls.member_name` itself into every member's certificate, then set `tls.member_name_exact`."},
 };
@@ -413,6 +415,10 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 			       "an INSERT without RETURNING has generated several ids of the partitioned table \"%s\", "
 			       "and these are not consecutive",
 			       text_of(node, fact_key(FACT_BULK_INSERT_TABLE)));
+		if (json_get(node, fact_key(FACT_FAULTY_OPTIMIZATIONS)) != NULL)
+			report(p, "faulty_optimizations",
+			       "the SQLite of %s cannot turn off the optimizations that give wrong results",
+			       text_of(node, "id"));
 		check_trust(p, node);
 		check_sink_location(p, node);
 		check_archive(p, node);

@@ -171,7 +171,10 @@ const struct config_key config_keys[] = {
      "How many interactive transactions keep a SQLite connection between their requests. Further ones replay their "
      "writes with each request."},
     {"query", "auto_analyze", 0, FLAG(query.auto_analyze, true),
-     "Lets the master gather the query planner's statistics for large tables, when they are missing or far off."},
+     "Lets the master gather the query planner's statistics when they are missing or far off, unless they could "
+     "change a result. With the SQLite of Debian 12 or 13 they could; see statistics.md."},
+    {"query", "force_auto_analyze", 0, FLAG(query.force_auto_analyze, false),
+     "Applies `query.auto_analyze` even if a new plan could run into one of the faults in sqlite-faults.md."},
     {"query", "reserve_rowids", 0, FLAG(query.reserve_rowids, false),
      "Takes generated keys from a counter on the master, so that concurrent transactions do not conflict over them. "
      "The keys then have gaps, and may not ascend in commit order. Transactions at /parallel/ do not need it."},

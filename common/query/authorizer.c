@@ -173,6 +173,8 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 {
 	struct authorizer *a = arg;
 
+	if (action == SQLITE_READ)
+		distinct_switch_on_read(&a->distinct, trigger != NULL);
 	if (a->phase == AUTHORIZER_TRUSTED)
 		return SQLITE_OK;
 	switch (action) {
@@ -257,6 +259,11 @@ static int authorize(void *arg, int action, const char *name, const char *detail
 void authorizer_install(struct authorizer *a, sqlite3 *db)
 {
 	authorizer_enter(a, AUTHORIZER_STEP);
+	sqlite3_set_authorizer(db, authorize, a);
+}
+
+void authorizer_expire_statements(struct authorizer *a, sqlite3 *db)
+{
 	sqlite3_set_authorizer(db, authorize, a);
 }
 

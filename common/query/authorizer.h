@@ -14,6 +14,7 @@
 #include "common/auth/role.h"
 #include "common/query/extensions.h"
 #include "common/query/pragmas.h"
+#include "common/query/statistics/distinct_switch.h"
 
 enum authorizer_phase {
 	AUTHORIZER_PREPARE, /* a client's statement is being prepared: every rule holds */
@@ -69,9 +70,12 @@ struct authorizer {
 	const char *rowid_name;     /* of that table, for finding an UPDATE of it; may be NULL */
 	bool allows_quoted_strings; /* whatever the setting: a database is loaded, or a prepared transaction commits */
 	char reason[192];           /* of the last denial, for the client */
+	struct distinct_switch distinct;
 };
 
 void authorizer_install(struct authorizer *a, sqlite3 *db); /* a outlives db's use of it */
+/* Makes SQLite compile each statement of db again before its next run. */
+void authorizer_expire_statements(struct authorizer *a, sqlite3 *db);
 
 /* Sets the reason, and returns SQLITE_DENY. */
 int authorizer_deny(struct authorizer *a, const char *format, ...) PRINTF_LIKE(2, 3);

@@ -83,6 +83,7 @@ static void release(struct query_conn *c)
 		sqlite3_finalize(c->control[i]); /* returns an old step's error, already dealt with */
 	sqlite3_finalize(c->vectors.stmt);
 	stale_indexes_fini(&c->indexes);
+	distinct_switch_fini(&c->authorizer.distinct);
 	group_free(c);
 	generated_ids_fini(&c->ids);
 	reserved_rowids_fini(&c->rowids);
@@ -179,6 +180,7 @@ enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct
 	}
 	if (options->extensions != NULL)
 		step_watch_extensions(c);
+	distinct_switch_init(&c->authorizer.distinct, c);
 	authorizer_install(&c->authorizer, db);
 	guard_install(&c->guard, db);
 	c->guard.yields = options->yields;

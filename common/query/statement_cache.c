@@ -122,7 +122,9 @@ int statement_rewrite(struct statement_cache *c, struct statement *s, const char
 	s->bytes += r->bytes;
 	authorizer_enter(c->authorizer, AUTHORIZER_PREPARE);
 	guard_set_preparing(true);
+	distinct_switch_begin(&c->authorizer->distinct, sql, sql + strlen(sql));
 	rc = sqlite3_prepare_v3(c->db, sql, -1, SQLITE_PREPARE_PERSISTENT, &r->stmt, NULL);
+	r->distinct_risks = distinct_switch_end(&c->authorizer->distinct);
 	if (rc == SQLITE_OK && double_quotes_warnings() != warnings)
 		rc = check_double_quotes(c, r);
 	guard_set_preparing(false);
@@ -555,7 +557,9 @@ static int prepare(struct script_walk *w, struct statement *s, const char **next
 	if (w->script->len > BULK_TEXT_BYTES && sql_kind_of(*next, w->script->sql + w->script->len) == SQL_DML)
 		memory_meter_allow_bulk();
 	guard_set_preparing(true);
+	distinct_switch_begin(&w->cache->authorizer->distinct, *next, w->script->sql + w->script->len);
 	rc = compile(w, s, next, keep);
+	s->distinct_risks = distinct_switch_end(&w->cache->authorizer->distinct);
 	guard_set_preparing(false);
 	crash_list_leave(&mark);
 	return rc;

@@ -43,6 +43,7 @@ struct statement {
 	bool calls_extension;        /* which may write, though SQLite sees none of that: step.h */
 	bool reads;                  /* a table */
 	unsigned lists;              /* see listings_named() */
+	unsigned distinct_risks;     /* see distinct_switch.h */
 	bool checks_integrity;       /* see full_text_refresh() */
 	bool last;                   /* nothing follows in the text */
 	enum script_control control; /* not CONTROL_NONE: scope_run() does it, SQLite does not */

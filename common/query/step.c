@@ -102,8 +102,11 @@ static int alter(struct query_conn *c, const char *sql)
 
 static enum query_code update_statistics(struct query_conn *c, const struct statement *s)
 {
-	return s->optimizes ? optimize_all(c, &c->refusal)
-			    : optimize_follow_analyze(c, sqlite3_sql(s->stmt), &c->refusal);
+	if (s->optimizes)
+		return optimize_all(c, &c->refusal);
+	if (s->makes_temporary && s->has_head)
+		return optimize_temporaries(c, &c->refusal);
+	return optimize_follow_ddl(c, sqlite3_sql(s->stmt), &c->refusal);
 }
 
 static int prepare_integrity_check(struct query_conn *c)
@@ -170,9 +173,9 @@ static int step(struct query_conn *c, const struct statement *s, enum auth_role 
 		return rc;
 	if (s->dml && (rc = apply_counters(c)) != SQLITE_OK)
 		return rc;
-	rc = stale_indexes_step(c, s, may_write);
+	rc = distinct_switch_step(c, s, may_write);
 	if (rc == SQLITE_SCHEMA && can_retry && (rc = statement_cache_pin_schema(c->cache)) == SQLITE_OK)
-		rc = stale_indexes_step(c, s, may_write); /* resets the failed statement first */
+		rc = distinct_switch_step(c, s, may_write); /* resets the failed statement first */
 	if (c->options.extensions != NULL)
 		rc = check_extensions(c, rc, role, may_write);
 	keeps_rows = step_is_conflict(rc);

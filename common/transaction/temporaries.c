@@ -10,6 +10,7 @@
 
 #include "common/api/typed_value.h"
 #include "common/query/bind.h"
+#include "common/query/statistics/optimize.h"
 
 /* If it is NULL, no statement can see the rowids, and the rows only keep their order. */
 #define ROWID_NAME SQL_ROWID_NAME("t.name, 'temp'")
@@ -121,5 +122,5 @@ enum query_code temporaries_restore(struct query_conn *c, const struct buf *save
 	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
 	for (rd_init(&r, saved->data, saved->len); code == QUERY_OK && r.left > 0;)
 		code = restore_next(c, &r, error);
-	return code;
+	return code == QUERY_OK ? optimize_temporaries(c, error) : code;
 }

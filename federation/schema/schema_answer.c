@@ -351,7 +351,7 @@ static bool take_stat(struct remote_schema *schema, const struct query_value *v)
 		return true;
 	snprintf(text, sizeof(text), "%.*s", (int)(v[0].data.len < 20 ? v[0].data.len : 20), v[0].data.bytes);
 	rows = strtoull(text, NULL, 10);
-	if (schema->rowid_name == NULL || rows < atomic_load(&schema->rows) / 4)
+	if (schema->rowid_name == NULL ? atomic_load(&schema->rows) > COUNT_MAX : rows < atomic_load(&schema->rows) / 4)
 		atomic_store(&schema->rows, rows > 0 ? rows : 1);
 	return true;
 }

@@ -168,6 +168,17 @@ enum db_err replication_check_members(struct replication *r, uint8_t minor, bool
 	return err;
 }
 
+bool replication_knows_versions(struct replication *r)
+{
+	bool knows = true;
+
+	pthread_rwlock_rdlock(&r->senders_lock);
+	for (size_t i = 0; i < MEMBERS_MAX && knows; i++)
+		knows = r->senders[i] == NULL || sender_knows_minor(r->senders[i]);
+	pthread_rwlock_unlock(&r->senders_lock);
+	return knows;
+}
+
 void replication_on_message(struct replication *r, const struct wire_msg *msg)
 {
 	bool counts, is_too_old;

@@ -385,6 +385,11 @@ enum db_err sender_check_minor(const struct sender *s, uint8_t wanted)
 	return minor < wanted ? DB_INVALID : DB_OK;
 }
 
+bool sender_knows_minor(const struct sender *s)
+{
+	return atomic_load(&s->minor) != MINOR_UNKNOWN;
+}
+
 bool sender_on_message(struct sender *s, const struct wire_msg *msg)
 {
 	bool counts = false;

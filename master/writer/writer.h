@@ -21,6 +21,7 @@
 #include "common/feed/retention.h"
 #include "common/query/idempotency/receipts.h"
 #include "common/store/store.h"
+#include "common/query/statistics/policy.h"
 #include "master/writer/write_jobs.h"
 #include "master/writer/write_lock.h"
 
@@ -39,7 +40,8 @@ struct writer_options {
 	uint64_t lock_wait_ms;           /* how long the write lock may keep others waiting */
 	unsigned queue_max;              /* jobs waiting */
 	unsigned lock_waiters_max;       /* the same, while a transaction has locks; 0: no other limit */
-	bool auto_analyze;               /* it gathers statistics by itself */
+	struct statistics_facts statistics; /* those that never change */
+	enum statistics_members (*statistics_members)(void *arg); /* NULL: the writer leaves statistics alone */
 	struct receipts_bounds receipts; /* how long answers are kept for repeats */
 	const struct feed_settings *feed; /* borrowed; NULL: the writer ignores the change feed */
 	const char *sinks;                /* borrowed; "feed.sinks" at the node's start, as JSON; "" or NULL: none */

@@ -82,13 +82,15 @@ struct writer_reindex {
 /* The automatic ANALYZE (writer_statistics.c). */
 struct writer_statistics {
 	bool is_in_round;
+	bool is_complete;       /* after this round, only a job starts another */
 	bool has_settled;       /* this round has paused before its first table */
 	uint64_t jobs_total;    /* when the last round began */
 	uint64_t due_us;        /* of the next step */
 	char *table;            /* the last one that this round has checked, or NULL */
-	bool is_due;            /* that table needs new statistics */
+	bool is_due;            /* that table needs new statistics; without a table, all must be removed */
 	uint64_t waits_us;      /* since when it waits for transactions; 0: it does not */
 	uint64_t holds_back_us; /* since when new transactions of a group wait for it; 0: they do not */
+	struct statistics_policy policy;
 };
 
 #define DRY_RUN_THREADS 2 /* each may need as much memory and scratch space as the writer */

@@ -1,7 +1,8 @@
 /*
  * writer_statistics.c - keeps the query planner's statistics up to date (common/query/statistics/statistics.h).
  *
- * Jobs start a round over all tables, in short steps between other work. So an idle cluster does nothing.
+ * A new master, and then its jobs, start a round over all tables, in short steps between other work. So an idle cluster
+ * does nothing. If the policy forbids statistics, the round has one step, which removes them.
  *
  * New statistics can change the order of a statement's rows, and a transaction that is replayed with them would fail
  * with a conflict. So a table waits for a moment without open transactions. If they overlap for PATIENCE_US, the rest
@@ -29,10 +30,47 @@ uint64_t writer_statistics_due_us(const struct writer *w)
 {
 	const struct writer_statistics *s = &w->statistics;
 
-	return w->options.auto_analyze && (s->is_in_round || s->jobs_total != w->jobs_total) ? s->due_us : UINT64_MAX;
+	if (w->options.statistics_members == NULL)
+		return UINT64_MAX;
+	return s->is_in_round || !s->is_complete || s->jobs_total != w->jobs_total ? s->due_us : UINT64_MAX;
 }
 
-/* Sets is_due for the present table, or for the next one. */
+static int decide(struct writer *w)
+{
+	struct writer_statistics *s = &w->statistics;
+	struct statistics_facts facts = w->options.statistics;
+	struct statistics_policy policy = statistics_policy_of(&facts);
+	int rc = SQLITE_OK;
+
+	if (policy.action != STATISTICS_REMOVE) { /* Otherwise no further fact matters. */
+		facts.members = w->options.statistics_members(w->options.arg);
+		rc = statistics_find_nocase_index(w->db, &facts.has_nocase_index);
+		policy = statistics_policy_of(&facts);
+	}
+	if (policy.reason != NULL && policy.reason != s->policy.reason)
+		log_info("automatic statistics are off: %s; see statistics.md", policy.reason);
+	s->policy = policy;
+	s->is_complete = facts.members == STATISTICS_MEMBERS_CURRENT;
+	return rc;
+}
+
+static int check_table(struct writer *w, bool advances)
+{
+	struct writer_statistics *s = &w->statistics;
+	int rc;
+
+	if (s->policy.action != STATISTICS_GATHER) {
+		sqlite3_free(s->table);
+		s->table = NULL;
+		return s->policy.action == STATISTICS_REMOVE ? statistics_find_automatic(w->db, &s->is_due) : SQLITE_OK;
+	}
+	rc = advances ? statistics_next_table(w->db, &s->table) : SQLITE_OK;
+	if (rc != SQLITE_OK || s->table == NULL)
+		return rc;
+	return statistics_are_due(w->db, s->table, STATISTICS_AUTOMATIC, &s->is_due);
+}
+
+/* Sets is_due for the present table, or for the next one. The policy is decided anew before a round and a write. */
 static enum query_code check(struct writer *w, bool advances, struct query_error *error)
 {
 	struct writer_statistics *s = &w->statistics;
@@ -40,9 +78,9 @@ static enum query_code check(struct writer *w, bool advances, struct query_error
 
 	s->is_due = false;
 	authorizer_enter(&w->conn->authorizer, AUTHORIZER_TRUSTED);
-	rc = advances ? statistics_next_table(w->db, &s->table) : SQLITE_OK;
-	if (rc == SQLITE_OK && s->table != NULL)
-		rc = statistics_are_due(w->db, s->table, STATISTICS_AUTOMATIC, &s->is_due);
+	rc = advances && s->table != NULL ? SQLITE_OK : decide(w);
+	if (rc == SQLITE_OK)
+		rc = check_table(w, advances);
 	w->conn->authorizer.phase = AUTHORIZER_STEP;
 	return rc == SQLITE_OK ? QUERY_OK : conn_error(w->conn, rc, error);
 }
@@ -70,7 +108,10 @@ static enum query_code gather(struct writer *w, struct query_error *error)
 
 	if (code != QUERY_OK || !s->is_due)
 		return code;
-	log_info("gathering statistics for table \"%s\"", s->table);
+	if (s->table != NULL)
+		log_info("gathering statistics for table \"%s\"", s->table);
+	else
+		log_info("removing the automatic statistics");
 	return optimize_quietly(w->conn, s->table, error) == QUERY_OK ? writer_sign_feed(w, error) : error->code;
 }
 
@@ -88,7 +129,7 @@ static enum query_code try_to_gather(struct writer *w, struct query_error *error
 	if (!is_patient && s->holds_back_us == 0)
 		s->holds_back_us = now_us;
 	if (writer_has_transactions(w, !is_patient) || (is_patient && !txn_gate_close(w->options.store))) {
-		if (s->waits_us == now_us)
+		if (s->waits_us == now_us && s->table != NULL)
 			log_info("statistics for table \"%s\" wait for open transactions", s->table);
 		return QUERY_OK;
 	}
@@ -116,20 +157,22 @@ void writer_run_statistics(struct writer *w)
 	uint64_t pause_us;
 
 	if (!s->is_in_round) { /* The jobs that follow the first one share its round. */
-		*s = (struct writer_statistics){.is_in_round = true, .due_us = clock_mono_us() + ROUND_US};
+		*s = (struct writer_statistics){
+		    .is_in_round = true, .policy = s->policy, .due_us = clock_mono_us() + ROUND_US};
 		return;
 	}
 	if ((s->is_due ? try_to_gather(w, &error) : find_due_table(w, &error)) == QUERY_OK) {
 		pause_us = s->is_due ? RECHECK_US : (thread_cpu_us() - began_cpu_us) * PAUSE_FACTOR;
-		if (s->is_due && !s->has_settled) {
+		if (s->is_due && s->table != NULL && !s->has_settled) {
 			s->has_settled = true;
 			pause_us = SETTLE_US;
 		}
 	} else {
 		writer_use_stores_reason(w, &error);
 		log_warn("writer: cannot gather statistics: %s", error.message);
+		s->is_complete = false;
 		pause_us = RETRY_US;
 	}
-	s->is_in_round = s->table != NULL;
+	s->is_in_round = s->table != NULL || s->is_due;
 	s->due_us = clock_mono_us() + MIN(pause_us, RETRY_US);
 }

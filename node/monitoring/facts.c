@@ -180,6 +180,8 @@ static char *gather(struct facts *f, struct errmsg *em)
 	add_backup(facts, f, fact_key(FACT_PARTIAL_BACKUP_US), backups_sent_us(env->backups, true));
 	if (atomic_load(&env->double_quotes.logged_ms) != 0)
 		json_add_bool(facts, fact_key(FACT_DOUBLE_QUOTED_STRING), true);
+	if (env->keeps_optimizations)
+		json_add_bool(facts, fact_key(FACT_FAULTY_OPTIMIZATIONS), true);
 	add_bulk_insert(facts, env->frontend);
 	add_disk_use(facts, f);
 	add_exposure(facts, f, em);

@@ -250,8 +250,6 @@ static enum db_err back_up_offline(struct copy *o, const struct backup_options *
 	if (err == DB_BUSY)
 		errmsg_set(em, DB_BUSY, "a supervisor runs (pid %d): leave --offline out, or stop the cluster",
 			   (int)holder);
-	if (err == DB_OK)
-		err = store_init_sqlite(em);
 	if (err == DB_OK && options->node == NULL)
 		err = choose_store(dir, em);
 	else if (err == DB_OK && (snprintf(dir, sizeof(dir), "%s", options->node) >= (int)sizeof(dir) ||

@@ -14,6 +14,8 @@
 #include <unistd.h>
 
 #include "common/config/local_cluster.h"
+#include "common/sql/optimizations.h"
+#include "common/store/store.h"
 #include "supervisor/commands/commands.h"
 #include "supervisor/net/peer_list.h"
 
@@ -364,6 +366,10 @@ int command_line(int argc, char **argv)
 	if (asks_for(argc, argv, "--version")) {
 		puts("grizzly-supervisor " PACKAGE_VERSION);
 		return EXIT_OK;
+	}
+	if (store_init_sqlite(NULL) != DB_OK || optimizations_install() != SQLITE_OK) {
+		fputs("grizzly-supervisor: SQLite cannot be initialized\n", stderr);
+		return EXIT_FAILED;
 	}
 	c = find_command(argv + 1);
 	return (int)(c != NULL ? run_one(c, argc, argv) : options_error("unknown command", argv[1]));

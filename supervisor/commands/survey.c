@@ -213,8 +213,6 @@ enum db_err survey_take(struct survey *s, const struct cluster_config *config, s
 	err = take_members(s, config, em);
 	s->best = s->seen_best = s->node_count;
 	if (err == DB_OK)
-		err = store_init_sqlite(em);
-	if (err == DB_OK)
 		err = ledger_read(&s->seen, em);
 	if (err == DB_CORRUPT) {
 		fprintf(stderr, "grizzly-supervisor: %s: the nodes' last positions are not known\n", em->text);

@@ -145,7 +145,8 @@ node/disk_use.c                node/backup
 node/parts.c                   node/backup node/monitoring node/routes gateway/live
 node/token_group.c             common/query
 replica/main.c                 node
-shell/main.c                   shell/export shell/import shell/prompt shell/session
+shell/main.c                   common/sql shell/export shell/import shell/prompt shell/session
+supervisor/commands/command_line.c common/sql
 supervisor/commands/other_partitions.c supervisor/backup
 supervisor/main.c              supervisor/commands
 '

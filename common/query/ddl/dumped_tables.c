@@ -64,7 +64,8 @@ static bool take_own_name(struct sql_lexer *l)
 	       sql_take(l, RECEIPTS_PREFIX "feed") || sql_take(l, RECEIPTS_PREFIX "changes") ||
 	       sql_take(l, RECEIPTS_PREFIX "sinks") || sql_take(l, RECEIPTS_PREFIX "rebuilds") ||
 	       sql_take(l, RECEIPTS_PREFIX "libraries") || sql_take(l, RECEIPTS_PREFIX "statistics") ||
-	       sql_take(l, RECEIPTS_PREFIX "statistics_state") || sql_take(l, RECEIPTS_KEYS_TABLE);
+	       sql_take(l, RECEIPTS_PREFIX "statistics_state") || sql_take(l, RECEIPTS_PREFIX "statistics_runs") ||
+	       sql_take(l, RECEIPTS_KEYS_TABLE);
 }
 
 const char *dumped_own_table(const char *sql, const char *end)

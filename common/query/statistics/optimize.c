@@ -4,12 +4,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/base/thread.h"
 #include "common/query/conn.h"
 #include "common/query/ddl/schema_edit.h"
 #include "common/query/functions/table_function.h"
 #include "common/query/statistics/statistics.h"
+#include "common/sql/outline.h"
 
-#define ANALYSIS_LIMIT 10000 /* entries of an index, which take about a millisecond */
+#define ANALYSIS_LIMIT 10000  /* entries of an index, which take about a millisecond */
+#define COVER_US       200000 /* writes wait for an automatic run */
 #define DUE_TABLES     "grizzly_due_tables"
 
 enum { MASK_ONLY_LISTS = 1, MASK_ANALYZES = 2 }; /* in the argument of PRAGMA optimize */
@@ -107,9 +110,32 @@ static enum query_code finish(struct query_conn *c, const struct saved *saved, i
 	return code == QUERY_OK && rc != SQLITE_OK ? conn_error(c, rc, error) : code;
 }
 
-/* Gathers for *table, and if it is requested for the due tables after it. The first renewal makes SQLite forget what it
- * has loaded if an error causes a rollback. The second one makes it load the corrected rows. */
-static enum query_code gather(struct query_conn *c, char **table, enum statistics_run run, struct query_error *error)
+/* Gathers for *table, and for the due tables after it. */
+static int write_requested(sqlite3 *db, char **table)
+{
+	int rc = SQLITE_OK;
+
+	while (rc == SQLITE_OK && *table != NULL &&
+	       (rc = statistics_gather(db, *table, STATISTICS_REQUESTED)) == SQLITE_OK)
+		rc = next_due_table(db, table);
+	return rc;
+}
+
+/* As optimize_quietly(). */
+static int write_automatic(sqlite3 *db, const char *table)
+{
+	const uint64_t until_us = thread_cpu_us() + COVER_US;
+	int rc;
+
+	if (table == NULL)
+		return statistics_remove_automatic(db);
+	rc = statistics_gather(db, table, STATISTICS_AUTOMATIC);
+	return rc == SQLITE_OK ? statistics_cover_tables(db, until_us) : rc;
+}
+
+/* The first renewal makes SQLite forget what it has loaded if an error causes a rollback. The second one makes it load
+ * the corrected rows. */
+static enum query_code update(struct query_conn *c, char **table, enum statistics_run run, struct query_error *error)
 {
 	struct saved saved;
 	int rc;
@@ -118,9 +144,8 @@ static enum query_code gather(struct query_conn *c, char **table, enum statistic
 		return error->code;
 	saved = begin(c);
 	rc = scope_limit_analysis(c, saved.analysis_limit != 0 ? saved.analysis_limit : ANALYSIS_LIMIT);
-	while (rc == SQLITE_OK && *table != NULL && (rc = statistics_gather(c->db, *table, run)) == SQLITE_OK &&
-	       run == STATISTICS_REQUESTED)
-		rc = next_due_table(c->db, table);
+	if (rc == SQLITE_OK)
+		rc = run == STATISTICS_REQUESTED ? write_requested(c->db, table) : write_automatic(c->db, *table);
 	return finish(c, &saved, rc, error) == QUERY_OK ? schema_renew(c, error) : error->code;
 }
 
@@ -131,7 +156,7 @@ enum query_code optimize_all(struct query_conn *c, struct query_error *error)
 	enum query_code code = finish(c, &saved, next_due_table(c->db, &table), error);
 
 	if (code == QUERY_OK && table != NULL)
-		code = gather(c, &table, STATISTICS_REQUESTED, error);
+		code = update(c, &table, STATISTICS_REQUESTED, error);
 	sqlite3_free(table);
 	return code;
 }
@@ -157,17 +182,32 @@ static int adopt(sqlite3 *db, struct sql_lexer l)
 	return rc;
 }
 
-enum query_code optimize_follow_analyze(struct query_conn *c, const char *sql, struct query_error *error)
+/* SQLite would go on using the dropped statistics on this connection. */
+static bool drops_statistics(struct sql_lexer l)
+{
+	const struct sql_outline head = sql_outline_head(l.p, l.end);
+
+	return head.verb == VERB_DROP_TABLE && sql_token_is_named(&head.name, "sqlite_stat1");
+}
+
+enum query_code optimize_follow_ddl(struct query_conn *c, const char *sql, struct query_error *error)
 {
 	struct sql_lexer l = {sql_skip_blank(sql, sql + strlen(sql)), sql + strlen(sql)};
 	struct saved saved;
 
 	if (!sql_take(&l, "ANALYZE"))
-		return QUERY_OK;
+		return drops_statistics(l) ? schema_renew(c, error) : QUERY_OK;
 	if (schema_renew(c, error) != QUERY_OK)
 		return error->code;
 	saved = begin(c);
 	return finish(c, &saved, adopt(c->db, l), error);
+}
+
+enum query_code optimize_temporaries(struct query_conn *c, struct query_error *error)
+{
+	const struct saved saved = begin(c);
+
+	return finish(c, &saved, statistics_cover_temporaries(c->db), error);
 }
 
 enum query_code optimize_quietly(struct query_conn *c, char *table, struct query_error *error)
@@ -177,7 +217,7 @@ enum query_code optimize_quietly(struct query_conn *c, char *table, struct query
 	struct saved saved;
 
 	if (conn_ask(c, version, NULL, &before, error) != QUERY_OK ||
-	    gather(c, &table, STATISTICS_AUTOMATIC, error) != QUERY_OK ||
+	    update(c, &table, STATISTICS_AUTOMATIC, error) != QUERY_OK ||
 	    conn_ask(c, version, NULL, &after, error) != QUERY_OK)
 		return error->code;
 	saved = begin(c);

@@ -23,9 +23,12 @@ int optimize_install(sqlite3 *db); /* an SQLite result code */
 const char *optimize_stand_in(const char *sql, const char *end, bool *gathers);
 
 enum query_code optimize_all(struct query_conn *c, struct query_error *error);
-/* Call this after a client's statement has succeeded. It does nothing unless that was an ANALYZE. */
-enum query_code optimize_follow_analyze(struct query_conn *c, const char *sql, struct query_error *error);
-/* Gathers a table's statistics in the open batch, without changing the schema_version that clients see. */
+/* Call this after a client's DDL has succeeded. It acts after an ANALYZE, and after a DROP of sqlite_stat1. */
+enum query_code optimize_follow_ddl(struct query_conn *c, const char *sql, struct query_error *error);
+/* Call this after temporary tables were created. */
+enum query_code optimize_temporaries(struct query_conn *c, struct query_error *error);
+/* Gathers automatic statistics for a table, and for all that have none. NULL removes all automatic statistics instead.
+ * It works in the open batch, without changing the schema_version that clients see. */
 enum query_code optimize_quietly(struct query_conn *c, char *table, struct query_error *error);
 
 #endif

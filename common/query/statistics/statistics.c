@@ -5,6 +5,8 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/base/buf.h"
+#include "common/base/thread.h"
 #include "common/query/ddl/built_index.h"
 #include "common/query/statistics/tree_size.h"
 #include "common/sql/copy_steps.h"
@@ -12,18 +14,33 @@
 #include "common/sql/table.h"
 
 #define COPIES "_grizzly_statistics"
+#define RUNS   "_grizzly_statistics_runs"
 #define STATE  "_grizzly_statistics_state"
 
 /* The copy of the row `s` of sqlite_stat1. */
 #define ITS_COPY   "main." COPIES " c WHERE c.tbl = s.tbl AND c.idx = ifnull(s.idx, '') AND c.stat = s.stat"
-#define USERS_ROWS "SELECT 1 FROM main.sqlite_stat1 s WHERE NOT EXISTS (SELECT 1 FROM " ITS_COPY ")"
+#define USERS_ROWS "SELECT tbl FROM main.sqlite_stat1 s WHERE NOT EXISTS (SELECT 1 FROM " ITS_COPY ")"
 
-#define AUTOMATIC_ROWS_MIN 2000 /* no plan for a smaller table is slow */
+#define IS_CLIENTS_NAME                                                                                                \
+	"name NOT GLOB 'sqlite_*' AND name NOT GLOB '" RECEIPTS_PREFIX "*' AND name <> '" BOOKMARK_TABLE "'"
 
-/* SQLite assumes so many rows for a table without statistics. Beside the true size of a large table, a small or
- * temporary one would look like the larger, and a join of the two would scan the large one. So an automatic run pads
- * the number of rows to this, unless a client has had the table analyzed before. */
-#define ASSUMED_ROWS 1048576
+#define LARGE_ROWS 2000 /* no plan for a smaller table is slow */
+
+/* SQLite assumes 1,048,576 rows for a table without statistics. Beside the true size of a large table, a small one would
+ * look like the larger, so automatic runs cover all tables. They record at least so many rows, because the plans for a
+ * tiny table are very slow once it has grown. */
+#define ROWS_MIN 300
+
+/* Release 0.5.0 did not record its runs. Its automatic ones padded a table to SQLite's assumption, and they kept
+ * sqlite_stat1 hidden, which a client's ANALYZE does not. This is a condition on the row `s`. */
+#define IS_PADDED                                                                                                      \
+	"(CAST(s.stat AS INTEGER) = 1048576 OR "                                                                       \
+	"(CAST(s.stat AS INTEGER) > 1048576 AND (SELECT is_hidden FROM main." STATE ")))"
+
+/* The tables without a user's row, for which a row `s` meets the condition %s. */
+#define TABLES_WHERE                                                                                                   \
+	"SELECT tbl FROM main.sqlite_stat1 s WHERE %s AND tbl COLLATE NOCASE NOT IN "                                  \
+	"(SELECT ifnull(tbl, '') FROM (" USERS_ROWS "))"
 
 static bool has_table(sqlite3 *db, const char *name)
 {
@@ -37,8 +54,7 @@ int statistics_next_table(sqlite3 *db, char **table)
 	int rc = SQLITE_OK;
 	char *next = sql_query_text(db, &rc,
 				    "SELECT min(name) FROM main.sqlite_schema WHERE type = 'table' AND rootpage > 0 "
-				    "AND ifnull(name > %Q, 1) AND name NOT GLOB 'sqlite_*' "
-				    "AND name NOT GLOB '" RECEIPTS_PREFIX "*' AND name <> '" BOOKMARK_TABLE "'",
+				    "AND ifnull(name > %Q, 1) AND " IS_CLIENTS_NAME,
 				    *table);
 
 	sqlite3_free(*table);
@@ -53,15 +69,40 @@ static enum origin origin_of(sqlite3 *db, const char *table, int *rc)
 	if (!has_table(db, "sqlite_stat1") ||
 	    !sql_query_int(db, rc, "SELECT 1 FROM main.sqlite_stat1 WHERE tbl = %Q COLLATE NOCASE", table))
 		return ORIGIN_NONE;
-	if (!has_table(db, COPIES) || sql_query_int(db, rc, USERS_ROWS " AND tbl = %Q COLLATE NOCASE", table))
+	if (!has_table(db, COPIES) ||
+	    sql_query_int(db, rc, "SELECT 1 FROM (" USERS_ROWS ") WHERE tbl = %Q COLLATE NOCASE", table))
 		return ORIGIN_USER;
 	return ORIGIN_ANALYZE;
 }
 
-static bool is_padded(sqlite3 *db, const char *table, int *rc)
+/* These two return conditions on the row `s` of sqlite_stat1. */
+static const char *padded_sql(sqlite3 *db)
 {
-	return sql_query_int(db, rc, "SELECT 1 FROM main.sqlite_stat1 WHERE tbl = %Q AND CAST(stat AS INTEGER) = %d",
-			     table, ASSUMED_ROWS);
+	return has_table(db, RUNS) ? "tbl NOT IN (SELECT tbl FROM main." RUNS ") AND " IS_PADDED : IS_PADDED;
+}
+
+static const char *automatic_sql(sqlite3 *db)
+{
+	return has_table(db, RUNS) ? "ifnull((SELECT is_automatic FROM main." RUNS " WHERE tbl = s.tbl), " IS_PADDED ")"
+				   : IS_PADDED;
+}
+
+static bool has_row(sqlite3 *db, const char *table, const char *condition, int *rc)
+{
+	return sql_query_int(db, rc, "SELECT 1 FROM main.sqlite_stat1 s WHERE tbl = %Q AND %s", table, condition);
+}
+
+/* Whether an automatic run has covered all tables. */
+static bool has_begun(sqlite3 *db, int *rc)
+{
+	return has_table(db, RUNS) && has_table(db, "sqlite_stat1") &&
+	       sql_query_int(db, rc,
+			     "SELECT 1 FROM main.sqlite_stat1 CROSS JOIN main." RUNS " USING (tbl) WHERE is_automatic");
+}
+
+static bool has_rows(sqlite3 *db, const char *table, int64_t count, int *rc)
+{
+	return sql_query_int(db, rc, "SELECT 1 FROM main.\"%w\" LIMIT 1 OFFSET %lld", table, (long long)count - 1);
 }
 
 /* A tree that has become small keeps its statistics, because their plans also suit it when it has grown again. */
@@ -80,20 +121,42 @@ static int check_tree(sqlite3 *db, const char *table, const struct tree *tree, i
 	return sql_close(&q);
 }
 
-static int check_trees(sqlite3 *db, const char *table, int64_t rows_min, bool *are_due)
+static bool is_outdated(sqlite3 *db, const char *table, int64_t rows_min, int *rc)
 {
 	struct trees trees;
-	int rc = trees_read(&trees, db, table);
+	bool is_due = false;
 
-	for (size_t i = 0; i < trees.count && rc == SQLITE_OK && !*are_due; i++)
-		rc = check_tree(db, table, &trees.items[i], rows_min, are_due);
+	if (!has_rows(db, table, rows_min, rc))
+		return false;
+	*rc = trees_read(&trees, db, table);
+	for (size_t i = 0; i < trees.count && *rc == SQLITE_OK && !is_due; i++)
+		*rc = check_tree(db, table, &trees.items[i], rows_min, &is_due);
 	trees_fini(&trees);
-	return rc;
+	return is_due;
+}
+
+static bool is_due_automatically(sqlite3 *db, const char *table, enum origin origin, int *rc)
+{
+	const bool covers_all = has_begun(db, rc);
+
+	if (origin == ORIGIN_ANALYZE)
+		return has_row(db, table, padded_sql(db), rc) ||
+		       is_outdated(db, table, covers_all ? ROWS_MIN : LARGE_ROWS, rc);
+	return covers_all || (sql_query_int(db, rc, "SELECT 1 FROM pragma_index_list(%Q, 'main') WHERE name <> %Q",
+					    table, BUILT_INDEX_UNFINISHED) &&
+			      has_rows(db, table, LARGE_ROWS, rc));
+}
+
+/* A client gets true sizes, which the master does not remove. */
+static bool is_due_on_request(sqlite3 *db, const char *table, enum origin origin, int *rc)
+{
+	if (origin == ORIGIN_NONE || has_row(db, table, automatic_sql(db), rc))
+		return has_rows(db, table, 1, rc);
+	return is_outdated(db, table, 1, rc);
 }
 
 int statistics_are_due(sqlite3 *db, const char *table, enum statistics_run run, bool *are_due)
 {
-	const int64_t rows_min = run == STATISTICS_AUTOMATIC ? AUTOMATIC_ROWS_MIN : 1;
 	int rc = SQLITE_OK;
 	enum origin origin;
 
@@ -105,16 +168,8 @@ int statistics_are_due(sqlite3 *db, const char *table, enum statistics_run run, 
 	origin = origin_of(db, table, &rc);
 	if (origin == ORIGIN_USER)
 		return rc;
-	if (origin == ORIGIN_NONE && run == STATISTICS_AUTOMATIC &&
-	    !sql_query_int(db, &rc, "SELECT 1 FROM pragma_index_list(%Q, 'main') WHERE name <> %Q", table,
-			   BUILT_INDEX_UNFINISHED))
-		return rc;
-	if (!sql_query_int(db, &rc, "SELECT 1 FROM main.\"%w\" LIMIT 1 OFFSET %lld", table, (long long)rows_min - 1))
-		return rc;
-	if (origin == ORIGIN_NONE || (run == STATISTICS_REQUESTED && is_padded(db, table, &rc)))
-		*are_due = true;
-	else
-		rc = check_trees(db, table, rows_min, are_due);
+	*are_due = run == STATISTICS_AUTOMATIC ? is_due_automatically(db, table, origin, &rc)
+					       : is_due_on_request(db, table, origin, &rc);
 	/* Virtual tables need no statistics for their shadow tables. */
 	*are_due =
 	    *are_due &&
@@ -122,12 +177,28 @@ int statistics_are_due(sqlite3 *db, const char *table, enum statistics_run run, 
 	return rc;
 }
 
+int statistics_find_nocase_index(sqlite3 *db, bool *is_found)
+{
+	int rc = SQLITE_OK;
+
+	*is_found = sql_query_int(
+	    db, &rc,
+	    "SELECT 1 FROM (SELECT tbl_name FROM main.sqlite_schema WHERE instr(lower(sql), 'nocase') "
+	    "AND " IS_CLIENTS_NAME ") "
+	    "CROSS JOIN pragma_index_list(tbl_name, 'main') l CROSS JOIN pragma_index_xinfo(l.name, 'main') "
+	    "WHERE key AND lower(coll) = 'nocase'");
+	return rc;
+}
+
 /* ---- gathering */
 
 static int create_own_tables(sqlite3 *db)
 {
-	if (has_table(db, COPIES))
-		return SQLITE_OK;
+	const int rc = sql_exec(db, "CREATE TABLE IF NOT EXISTS main." RUNS
+				    "(tbl PRIMARY KEY, is_automatic INTEGER) WITHOUT ROWID");
+
+	if (rc != SQLITE_OK || has_table(db, COPIES))
+		return rc;
 	return sql_exec(db, "CREATE TABLE main." COPIES "(tbl, idx, stat, entries INTEGER, first_values INTEGER, "
 			    "PRIMARY KEY (tbl, idx)) WITHOUT ROWID;"
 			    "CREATE TABLE main." STATE "(is_hidden INTEGER, hidden_versions INTEGER);"
@@ -142,11 +213,20 @@ static int store_copy(sqlite3 *db, const char *table, const struct tree *tree)
 			(long long)tree->size.entries, (long long)tree->size.values, table, tree->idx);
 }
 
+static int store_run(sqlite3 *db, const char *table, enum statistics_run run)
+{
+	return sql_exec(db, "REPLACE INTO main." RUNS " VALUES (%Q, %d)", table, run == STATISTICS_AUTOMATIC);
+}
+
 static int prune_copies(sqlite3 *db)
 {
-	return sql_exec(db,
-			"DELETE FROM main." COPIES
-			" WHERE (tbl, idx) NOT IN (SELECT ifnull(tbl, ''), ifnull(idx, '') FROM main.sqlite_stat1)");
+	const int rc =
+	    sql_exec(db, "DELETE FROM main." COPIES
+			 " WHERE (tbl, idx) NOT IN (SELECT ifnull(tbl, ''), ifnull(idx, '') FROM main.sqlite_stat1)");
+
+	if (rc != SQLITE_OK || !has_table(db, RUNS))
+		return rc;
+	return sql_exec(db, "DELETE FROM main." RUNS " WHERE tbl NOT IN (SELECT tbl FROM main." COPIES ")");
 }
 
 /* Also deletes the rows that ALTER TABLE … RENAME has left under a former name. */
@@ -213,26 +293,20 @@ static int analyze(sqlite3 *db, const char *table, const struct tree *tree)
 }
 
 /* The first number of a partial index is its own size, not the table's. */
-static int pad_rows(sqlite3 *db, const char *table)
+static int raise_to_minimum(sqlite3 *db, const char *table)
 {
 	return sql_exec(db,
 			"UPDATE main.sqlite_stat1 SET stat = %d || ltrim(stat, '0123456789') WHERE tbl = %Q "
 			"AND ifnull(idx, '') NOT IN (SELECT name FROM pragma_index_list(%Q, 'main') WHERE partial)",
-			ASSUMED_ROWS, table, table);
+			ROWS_MIN, table, table);
 }
 
-int statistics_gather(sqlite3 *db, const char *table, enum statistics_run run)
+static int analyze_trees(sqlite3 *db, const char *table, enum statistics_run run)
 {
 	struct trees trees;
 	int rc = trees_read(&trees, db, table);
-	const bool pads =
-	    run == STATISTICS_AUTOMATIC && (origin_of(db, table, &rc) == ORIGIN_NONE || is_padded(db, table, &rc));
 	int64_t rows;
 
-	if (rc == SQLITE_OK)
-		rc = create_own_tables(db);
-	if (rc == SQLITE_OK)
-		rc = delete_rows(db, table);
 	for (size_t i = 0; i < trees.count && rc == SQLITE_OK; i++)
 		rc = analyze(db, table, &trees.items[i]);
 	/* Each index has its own estimate of the rows, but their figures must be comparable. */
@@ -240,12 +314,125 @@ int statistics_gather(sqlite3 *db, const char *table, enum statistics_run run)
 	for (size_t i = 0; i < trees.count && rc == SQLITE_OK; i++)
 		if (trees.items[i].size.values > 0)
 			rc = correct(db, &trees.items[i], rows);
-	if (rc == SQLITE_OK && pads && rows < ASSUMED_ROWS)
-		rc = pad_rows(db, table);
+	if (rc == SQLITE_OK && run == STATISTICS_AUTOMATIC && rows < ROWS_MIN)
+		rc = raise_to_minimum(db, table);
 	for (size_t i = 0; i < trees.count && rc == SQLITE_OK; i++)
 		rc = store_copy(db, table, &trees.items[i]);
 	trees_fini(&trees);
+	return rc == SQLITE_OK ? store_run(db, table, run) : rc;
+}
+
+/* For a table without rows in sqlite_stat1. Its indexes are due once it has ROWS_MIN rows. */
+static int store_size(sqlite3 *db, const char *table)
+{
+	int64_t rows = ROWS_MIN;
+	int rc = SQLITE_OK;
+
+	if (has_rows(db, table, ROWS_MIN, &rc))
+		rc = tree_estimate_entries(db, table, &rows);
+	rows = MAX(rows, ROWS_MIN);
+	if (rc == SQLITE_OK)
+		rc = sql_exec(db,
+			      "INSERT INTO main.sqlite_stat1 VALUES (%Q, NULL, '%lld');"
+			      "REPLACE INTO main." COPIES " VALUES (%Q, '', '%lld', %lld, 0)",
+			      table, (long long)rows, table, (long long)rows, (long long)rows);
+	return rc == SQLITE_OK ? store_run(db, table, STATISTICS_AUTOMATIC) : rc;
+}
+
+/* ANALYZE records nothing for an empty table. */
+static int measure(sqlite3 *db, const char *table, enum statistics_run run)
+{
+	int rc = SQLITE_OK;
+
+	if (has_rows(db, table, 1, &rc))
+		return analyze_trees(db, table, run);
+	return rc == SQLITE_OK ? store_size(db, table) : rc;
+}
+
+int statistics_gather(sqlite3 *db, const char *table, enum statistics_run run)
+{
+	int rc = create_own_tables(db);
+
+	if (rc == SQLITE_OK)
+		rc = delete_rows(db, table);
+	if (rc == SQLITE_OK)
+		rc = measure(db, table, run);
 	return rc == SQLITE_OK ? prune_copies(db) : rc;
+}
+
+/* ---- covering all tables */
+
+static int delete_tables_where(sqlite3 *db, const char *condition)
+{
+	const int rc = sql_exec(db,
+				"DELETE FROM main.sqlite_stat1 WHERE rowid IN "
+				"(SELECT rowid FROM main.sqlite_stat1 WHERE tbl IN (" TABLES_WHERE "))",
+				condition);
+
+	return rc == SQLITE_OK ? prune_copies(db) : rc;
+}
+
+/* Appends each name with its NUL. ANALYZE would end a statement that is still listing them. */
+static int list_uncovered(sqlite3 *db, struct buf *names)
+{
+	struct sql_cursor q = sql_open(
+	    db, "SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'table' AND " IS_CLIENTS_NAME
+		" AND name COLLATE NOCASE NOT IN (SELECT ifnull(tbl, '') FROM main.sqlite_stat1) ORDER BY name");
+
+	while (sql_next(&q)) {
+		buf_puts(names, sql_text(&q, 0));
+		buf_put_u8(names, 0);
+	}
+	sql_check(&q, names->failed ? SQLITE_NOMEM : SQLITE_OK);
+	return sql_close(&q);
+}
+
+int statistics_cover_tables(sqlite3 *db, uint64_t until_us)
+{
+	struct buf names = {0};
+	int rc = delete_tables_where(db, padded_sql(db));
+
+	if (rc == SQLITE_OK)
+		rc = list_uncovered(db, &names);
+	for (size_t at = 0; at < names.len && rc == SQLITE_OK;) {
+		const char *table = (const char *)names.data + at;
+
+		rc = thread_cpu_us() < until_us ? measure(db, table, STATISTICS_AUTOMATIC) : store_size(db, table);
+		at += strlen(table) + 1;
+	}
+	buf_fini(&names);
+	return rc;
+}
+
+/* SQLite keeps the loaded sizes after the DROP. Clients would see temp.sqlite_stat1, and it would hide the main one. */
+int statistics_cover_temporaries(sqlite3 *db)
+{
+	int rc = SQLITE_OK;
+
+	if (!has_begun(db, &rc) || sql_table_exists(db, "temp", "sqlite_stat1"))
+		return rc;
+	return sql_exec(
+	    db,
+	    "ANALYZE temp.sqlite_schema;"
+	    "INSERT INTO temp.sqlite_stat1 SELECT name, NULL, '%d' FROM temp.sqlite_schema WHERE type = 'table';"
+	    "ANALYZE temp.sqlite_schema; DROP TABLE temp.sqlite_stat1; DROP TABLE IF EXISTS temp.sqlite_stat4",
+	    ROWS_MIN);
+}
+
+/* ---- removing */
+
+int statistics_find_automatic(sqlite3 *db, bool *are_found)
+{
+	int rc = sql_exec(db, "SELECT 1 FROM main.sqlite_schema LIMIT 1"); /* brings the schema up to date */
+
+	*are_found = has_table(db, COPIES) && has_table(db, "sqlite_stat1") &&
+		     sql_query_int(db, &rc, "SELECT 1 FROM (" TABLES_WHERE ")", automatic_sql(db));
+	return rc;
+}
+
+int statistics_remove_automatic(sqlite3 *db)
+{
+	return delete_tables_where(db, automatic_sql(db));
 }
 
 /* ---- a client's ANALYZE */
@@ -266,7 +453,7 @@ static int adopt_table(sqlite3 *db, const char *table, const char *target)
 		if (is_whole || sqlite3_stricmp(target, trees.items[i].index) == 0)
 			rc = store_copy(db, table, &trees.items[i]);
 	trees_fini(&trees);
-	return rc;
+	return rc == SQLITE_OK ? store_run(db, table, STATISTICS_REQUESTED) : rc;
 }
 
 int statistics_adopt(sqlite3 *db, const char *target)

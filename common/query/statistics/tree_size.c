@@ -23,7 +23,7 @@ bool tree_size_is_far_off(struct tree_size then, struct tree_size now)
 }
 
 /* dbstat lists the pages depth first. The path to the first leaf gives the number of leaves. */
-static int estimate_entries(sqlite3 *db, const char *name, int64_t *entries)
+int tree_estimate_entries(sqlite3 *db, const char *name, int64_t *entries)
 {
 	struct sql_cursor q = sql_open(
 	    db, "SELECT pagetype = 'leaf', ncell FROM dbstat('main') WHERE name = %Q LIMIT %d", name, SAMPLED_PAGES);
@@ -71,7 +71,7 @@ static int add(struct trees *t, sqlite3 *db, const char *index, bool is_table, c
 			return SQLITE_NOMEM;
 		tree->idx = is_table ? t->table : tree->index;
 	}
-	rc = estimate_entries(db, is_table ? t->table : index, &tree->size.entries);
+	rc = tree_estimate_entries(db, is_table ? t->table : index, &tree->size.entries);
 	if (rc != SQLITE_OK || column[0] == '\0')
 		return rc;
 	return count_values(db, t->table, index, column, &tree->size.values);

@@ -31,6 +31,8 @@ struct trees {
 	size_t count, capacity;
 };
 
+int tree_estimate_entries(sqlite3 *db, const char *name, int64_t *entries); /* of a table or an index */
+
 /* Lists the trees of a table in the main database. Call trees_fini() after an error too. */
 int trees_read(struct trees *t, sqlite3 *db, const char *table);
 void trees_fini(struct trees *t);

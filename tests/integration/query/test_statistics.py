@@ -1,5 +1,6 @@
 """The query planner's statistics: PRAGMA optimize, analysis_limit, and the master's own runs."""
 import concurrent.futures
+import os
 import time
 
 from support import feed
@@ -8,6 +9,8 @@ from support.harness import scenario
 from support.hrana import open_stream
 from support.metrics import metrics
 from support.other_sqlite import other_sqlite, restart
+from support.planner_statistics import FORCED, are_off, covered_tables, statistics_rows
+from support.releases import release, take
 from support.snapshots import log_of
 
 MANUAL = {"query": {"auto_analyze": False}}
@@ -40,7 +43,7 @@ def dump(c):
     return c.client().request("GET", "/db/backup?fmt=sql").text
 
 
-@scenario(replicas=1)
+@scenario(replicas=1, settings=FORCED, tsan=True)
 def the_master_gathers_statistics_unnoticed(c):
     c.ok("START FEED")
     c.ok(filled("small", 200) + (TABLE + INDEXES).format("t"))
@@ -51,7 +54,7 @@ def the_master_gathers_statistics_unnoticed(c):
     wait_for_plan(c)
     c.wait_converged()
     assert all(uses(c.client(node), "t_ref", consistency="stale") for node in ("node1", "node2"))
-    assert [c.query(sql).rows for sql in LISTINGS] == listed and stats(c, "small") == {}
+    assert [c.query(sql).rows for sql in LISTINGS] == listed and stats(c, "small")["small_ref"] == "300 2 1"
     assert feed.newest(c.client()) == position
     assert "t_ref" in dump(c) and "sqlite_stat1" not in dump(c)
 
@@ -62,7 +65,7 @@ def the_master_gathers_statistics_unnoticed(c):
     assert set(stats(c).values()) == {"7 7 1"}
 
 
-@scenario(replicas=0)
+@scenario(replicas=0, settings=FORCED)
 def statistics_spoil_no_plan_of_a_join_or_a_queue(c):
     c.ok("CREATE TABLE few(id INTEGER PRIMARY KEY); INSERT INTO few VALUES (1), (2);" + filled("t"))
     wait_for_plan(c)
@@ -73,10 +76,94 @@ def statistics_spoil_no_plan_of_a_join_or_a_queue(c):
     assert stats(c)["t_ref"].startswith("2500 ")
 
 
+@scenario(replicas=0, settings=FORCED)
+def all_tables_get_true_sizes_of_at_least_300(c):
+    c.ok((TABLE + INDEXES).format("empty") + filled("small", 20) + (TABLE + FILL).format("plain", 1, 5) +
+         "CREATE VIRTUAL TABLE f USING fts5(a); INSERT INTO f VALUES ('a');" + filled("t"))
+    first = c.wait(lambda: statistics_rows(c), 40, "the first statistics")
+    assert {(table, stat.split()[0]) for table, _, stat in first} == {
+        ("empty", "300"), ("plain", "300"), ("small", "300"), ("t", "2500")}
+    assert stats(c, "empty") == {None: "300"}
+    c.ok(FILL.format("empty", 1, 400) + TABLE.format("later"))
+    c.wait(lambda: stats(c, "later") and stats(c, "empty").get("empty_ref") == "400 2 1", 40, "the next round")
+
+    create = "CREATE TEMP TABLE few(id INTEGER PRIMARY KEY)"
+    plan = "EXPLAIN QUERY PLAN SELECT * FROM t JOIN few USING (id)"
+    results = c.ok(";".join((create, plan, "SELECT name, total_changes() FROM sqlite_temp_schema")))["results"]
+    assert results[1]["rows"][0][3] == "SCAN few" and results[2]["rows"] == [["few", 0]]
+    assert open_stream(c).run(create).rows(plan)[0][3] == "SCAN few"
+
+
+@scenario(start=False)
+def a_recent_sqlite_gets_statistics_until_there_is_a_nocase_index(ctx):
+    c = restart(ctx.cluster(replicas=0), other_sqlite(ctx))
+    if [int(part) for part in c.query("SELECT sqlite_version()").value.split(".")] < [3, 54, 1]:
+        ctx.skip("needs SQLite 3.54.1")
+    c.ok(filled("optimized", 20) + "PRAGMA optimize;" + filled("analyzed", 20) + "ANALYZE analyzed;" +
+         filled("edited") + filled("t") + "CREATE TABLE names(name COLLATE NOCASE)")
+    wait_for_plan(c)
+    c.ok("UPDATE sqlite_stat1 SET stat = '7 7 1' WHERE idx = 'edited_ref'")
+    kept = [row for row in statistics_rows(c) if row[0] not in ("t", "names")]
+    c.ok("CREATE INDEX by_name ON names(name)")
+    c.wait(lambda: uses(c, "t_account"), 40, "the removal")
+    assert statistics_rows(c) == kept and covered_tables(c) == {"analyzed", "edited", "optimized"}
+    c.ok("DROP INDEX by_name")
+    wait_for_plan(c)
+
+
+def start_release_5(ctx, replicas):
+    """Returns a cluster with padded statistics, whose programs on disk are already those of this tree."""
+    programs = os.path.join(ctx.directory, "bin")
+    take(release(ctx, "c87a081c"), programs)
+    c = restart(ctx.cluster(replicas=replicas), {}, programs)
+    c.ok(filled("analyzed", 20) + "ANALYZE analyzed;" + filled("small", 20) + filled("t"))
+    wait_for_plan(c)
+    assert stats(c)["t_ref"] == "1048576 2 1"
+    take(ctx.build_dir, programs)
+    return c
+
+
+@scenario(start=False, cases={"replaced": (True,), "removed": (False,)}, timeout_s=900, long=True)
+def padded_statistics_of_an_idle_cluster_are(ctx, is_forced):
+    c = start_release_5(ctx, replicas=0)
+    c.ok("CREATE TABLE names(name COLLATE NOCASE UNIQUE)")  # No SQLite gets statistics by default now.
+    own, version = stats(c, "analyzed"), c.query("PRAGMA schema_version").value
+    c.config.setdefault("query", {})["force_auto_analyze"] = is_forced
+    c.write_config()
+    restart(c, {})
+    c.wait(lambda: stats(c).get("t_ref") == ("2500 2 1" if is_forced else None), 40, "the new master's round")
+    assert covered_tables(c) == ({"analyzed", "names", "small", "t"} if is_forced else {"analyzed"})
+    assert stats(c, "analyzed") == own and c.query("PRAGMA schema_version").value == version
+
+
+@scenario(start=False, timeout_s=900, long=True)
+def an_older_member_gets_no_statistics(ctx):
+    c = start_release_5(ctx, replicas=2)
+    c.wait_all_up()
+    old, (new, other) = c.master(), c.replicas()
+    c.config.setdefault("query", {}).update(FORCED["query"])
+    c.write_config()
+    for words in ("restart", new), ("restart", other), ("switchover", "--to", new):
+        assert c.command(*words).returncode == 0
+    c.wait(lambda: uses(c.client(old), "t_account", consistency="stale"), 40, "the removal")
+    assert are_off(c, "a member runs a release before") and covered_tables(c) == {"analyzed"}
+    assert c.command("restart", old).returncode == 0
+    wait_for_plan(c)
+
+
+@scenario(replicas=0, settings=MANUAL)
+def dropped_statistics_leave_the_writer_too(c):
+    c.ok(filled("t") + "ANALYZE")
+    plan = "INSERT INTO t DEFAULT VALUES; EXPLAIN QUERY PLAN " + READ.format("t")
+    assert "t_ref" in c.query(plan).text
+    c.ok("DROP TABLE sqlite_stat1")
+    assert "t_account" in c.query(plan).text
+
+
 @scenario(start=False, cases={"cluster": (False,), "group": (True,)}, timeout_s=240, long=True)
 def new_statistics_fail_no_transaction(ctx, is_group):
     """One transaction follows another, and each reads rows whose order depends on the plan."""
-    c = Group(ctx, 2)[1] if is_group else ctx.cluster(replicas=0).start()
+    c = Group(ctx, 2, settings=FORCED)[1] if is_group else ctx.cluster(replicas=0, settings=FORCED).start()
     c.ok("CREATE TABLE log(n)")
     s = open_stream(c)
     for begin in ("DEFERRED", "CONCURRENT", "IMMEDIATE"):
@@ -98,7 +185,7 @@ WAITS = {"commit": (2, ("BEGIN CONCURRENT", FIRST, WRITE, "COMMIT")),
 
 @scenario(start=False, cases=WAITS)
 def statistics_wait_until_a_transaction_has_its_locks(ctx, router, sqls):
-    g = Group(ctx, 2, settings={"query": {"turn_ms": 60000, "timeout_ms": 60000}})
+    g = Group(ctx, 2, settings={"query": {"turn_ms": 60000, "timeout_ms": 60000, **FORCED["query"]}})
     g.ok("CREATE TABLE k(id INTEGER PRIMARY KEY, n); CREATE TABLE t(account INTEGER, ref, n, PRIMARY KEY (n, account));"
          "CREATE INDEX t_ref ON t(ref, n DESC); CREATE INDEX t_account ON t(account, n);"
          "ALTER TABLE k PARTITION BY (id); ALTER TABLE t PARTITION BY (account)")
@@ -181,7 +268,7 @@ def analysis_limit_holds_for_its_request_or_stream(c):
 
 @scenario(start=False)
 def each_partition_gathers_its_own(ctx):
-    g = Group(ctx, 2)
+    g = Group(ctx, 2, settings=FORCED)
     g.ok((TABLE + INDEXES).format("t") + "ALTER TABLE t PARTITION BY (id)")
     g.ok(FILL.format("t", 1, 5000), timeout_ms=60000)
     for c in g[1], g[2]:

@@ -14,6 +14,7 @@ from support.backups import back_up, look_into
 from support.harness import scenario
 from support.hosts import Hosts
 from support.hrana import fails, open_stream
+from support.other_sqlite import restart
 from support.s3_mock import S3Mock
 
 BEARS = ("SELECT count(*), sum(length(photo)), sum(kg), (SELECT count(*) FROM sight), (SELECT count(*) FROM heavy), "
@@ -352,7 +353,7 @@ def cluster_and_idempotency_keys_of_0_5_0(ctx):
 
 @scenario(start=False)
 def statistics_and_indexed_functions_of_0_5_0(ctx):
-    c = cluster_in(ctx, enter(ctx, "0.5.0") / "data").start()
+    c = restart(cluster_in(ctx, enter(ctx, "0.5.0") / "data"), {"GRIZZLY_SET_QUERY_FORCE_AUTO_ANALYZE": "true"})
     assert "track_spot" in c.query("EXPLAIN QUERY PLAN SELECT * FROM track WHERE kind = 1 AND spot = 5").text
     assert ["sqlite_stat1"] not in c.query("SELECT name FROM sqlite_schema").rows
     for access in "INDEXED BY guest_day", "NOT INDEXED":

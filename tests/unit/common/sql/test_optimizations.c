@@ -1,0 +1,33 @@
+/* test_optimizations.c - which optimizations of SQLite are off. test_planner_faults.py checks the results. */
+#include "common/sql/cursor.h"
+#include "common/sql/optimizations.h"
+#include "tests/unit/unit.h"
+
+UNIT_TEST(a_version_keeps_the_optimizations_without_a_known_fault)
+{
+	UNIT_EQ(optimizations_faulty_in(3040001), 0x10a0110);
+	UNIT_EQ(optimizations_faulty_in(3046001), 0x1020310);
+	UNIT_EQ(optimizations_faulty_in(3054001), 0x1000000);
+}
+
+UNIT_TEST(each_bit_has_an_effect_in_this_library)
+{
+	CU_ASSERT(optimizations_can_be_turned_off());
+}
+
+UNIT_TEST(a_new_connection_sorts_downwards_beside_an_unused_join)
+{
+	sqlite3 *db;
+
+	UNIT_EQ(optimizations_install(), SQLITE_OK);
+	UNIT_EQ(sqlite3_open(":memory:", &db), SQLITE_OK);
+	UNIT_EQ(sql_exec(db, "CREATE TABLE o(id INTEGER PRIMARY KEY); CREATE TABLE i(o INT); CREATE INDEX io ON i(o);"
+			     "INSERT INTO o VALUES (1); INSERT INTO i VALUES (1), (1)"),
+		SQLITE_OK);
+	UNIT_EQ(sql_query_int(db, NULL,
+			      "SELECT i.rowid FROM o LEFT JOIN o u ON u.id = o.id LEFT JOIN i ON i.o = o.id "
+			      "WHERE o.id = 1 ORDER BY 1 DESC"),
+		2);
+	sqlite3_close(db);
+	sqlite3_reset_auto_extension();
+}
