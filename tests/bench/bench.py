@@ -27,6 +27,7 @@ import flood  # noqa: E402
 import greedy  # noqa: E402
 import guarded  # noqa: E402
 import imports  # noqa: E402
+import planner  # noqa: E402
 import queries  # noqa: E402
 import vectors  # noqa: E402
 import large  # noqa: E402
@@ -354,6 +355,9 @@ class Bench:
     def import_(self):
         imports.measure(self)
 
+    def planner(self):
+        planner.measure(self)
+
     def queries(self):
         queries.measure(self)
 
@@ -632,7 +636,7 @@ class Bench:
 
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood", "hops",
                   "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions",
-                  "workloads", "group-cost", "django", "driver-failover", "overload")
+                  "workloads", "group-cost", "django", "driver-failover", "overload", "planner")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "queries", "vectors")
 
     def run(self):
