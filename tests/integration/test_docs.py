@@ -421,6 +421,7 @@ def first_commands_of_the_readme_can_be_pasted_at_once(ctx):
     done = subprocess.run(["bash"], input=place(commands, c), cwd=directory, env=c.environment(), text=True,
                           capture_output=True, check=False, timeout=60 * ctx.slow)
     assert '"rows":[["Bo"]]' in done.stdout and "is stopped" in done.stdout, (done.stdout, done.stderr)
+    assert done.stdout.count("Bo") == 3 and re.search(r"^node4 +replica ", done.stdout, re.M), done.stdout
 
 
 @scenario(start=False, timeout_s=60)
