@@ -1371,7 +1371,7 @@ components:
               clock_offset_ms: {type: integer, format: int64, description: How far its clock is ahead of this host's.}
         warnings: {type: array, items: {type: string}, description: Warnings about the hosts.}
         refused_statements: {type: integer, description: The number of statements refused after they crashed a node.}
-        salvage_notice: {type: boolean, description: The setting of that name on this host.}
+        salvage_notice: {type: boolean, description: Present if that setting is true on this host.}
         supervisor_pid: {type: integer}
         version: {type: string, description: The version of the supervisor.}
         uptime_ms: {type: integer, format: int64}
@@ -1493,10 +1493,7 @@ components:
         quorum_p99_us: {type: integer, format: int64}
         client_errors: {type: integer, description: Failed requests whose error code has a status of 4xx.}
         server_errors: {type: integer, description: Failed requests whose error code has a status of 5xx.}
-        errors:
-          description: The failed requests by error code, if there were any. Their responses may have had status 200.
-          type: object
-          additionalProperties: {type: integer}
+        overloaded: {type: integer, description: The part of client_errors with the code OVERLOADED. Omitted if 0.}
         cpu_us: {type: integer, format: int64}
         memory_bytes: {type: integer, format: int64}
     ArchiveRange:
