@@ -22,6 +22,7 @@ static const struct fault {
     {OPTIMIZATION_SEEK_SCAN, 0, 3054001, "SELECT 1 FROM t WHERE a = 1 AND b IN (1, 2, 3)"},
     {OPTIMIZATION_OMIT_NOOP_JOIN, 0, 3054001, "SELECT x.a FROM t x LEFT JOIN t y ON y.id = x.b"},
     {OPTIMIZATION_DISTINCT, 0, 3054001, "SELECT DISTINCT a FROM t"},
+    {OPTIMIZATION_ORDERED_JOIN, 0, 3054001, "SELECT 1 FROM t x LEFT JOIN t y ON y.a = x.id ORDER BY x.id, y.b"},
     {OPTIMIZATION_COUNT_OF_VIEW, 3042000, 3054001, "SELECT count(*) FROM (SELECT a FROM t UNION ALL SELECT b FROM t)"},
     {OPTIMIZATION_INDEXED_EXPR, 0, INT_MAX, "SELECT lower(c) FROM t WHERE lower(c) = 'a'"},
 };
@@ -38,10 +39,12 @@ unsigned optimizations_faulty_in(int version)
 	return bits;
 }
 
-/* DISTINCT is wrong only with statistics, and our databases in memory have none. */
+/* DISTINCT is wrong only with statistics, and our databases in memory have none. An ordered join is wrong only with
+ * DISTINCT, so common/query/statistics/distinct_switch.h turns it off for single statements. */
 unsigned optimizations_faulty_on(sqlite3 *db)
 {
-	const unsigned bits = optimizations_faulty_in(sqlite3_libversion_number());
+	const unsigned bits =
+	    optimizations_faulty_in(sqlite3_libversion_number()) & ~(unsigned)OPTIMIZATION_ORDERED_JOIN;
 	const char *file = sqlite3_db_filename(db, "main");
 
 	return file != NULL && file[0] != '\0' ? bits : bits & ~(unsigned)OPTIMIZATION_DISTINCT;

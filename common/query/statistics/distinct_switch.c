@@ -119,9 +119,15 @@ void distinct_switch_fini(struct distinct_switch *d)
 	sqlite3_finalize(d->temp.stmt);
 }
 
-static void turn(struct distinct_switch *d, bool is_on)
+static void turn_on(struct distinct_switch *d)
 {
-	optimizations_set_off(d->conn->db, is_on ? d->faulty & ~(unsigned)OPTIMIZATION_DISTINCT : d->faulty);
+	optimizations_set_off(d->conn->db, d->faulty & ~(unsigned)OPTIMIZATION_DISTINCT);
+}
+
+/* If ORDER BY has all columns, SQLite makes a GROUP BY of the DISTINCT. That still jumps if the join gives the order. */
+static void turn_off(struct distinct_switch *d)
+{
+	optimizations_set_off(d->conn->db, d->faulty | OPTIMIZATION_ORDERED_JOIN);
 }
 
 void distinct_switch_begin(struct distinct_switch *d, const char *sql, const char *end)
@@ -130,13 +136,13 @@ void distinct_switch_begin(struct distinct_switch *d, const char *sql, const cha
 		return;
 	d->phase = DISTINCT_PREPARING;
 	d->risks = take_risks(&(struct sql_lexer){sql, end});
-	turn(d, true);
+	turn_on(d);
 }
 
 unsigned distinct_switch_end(struct distinct_switch *d)
 {
 	if (d->conn != NULL)
-		turn(d, false);
+		optimizations_set_off(d->conn->db, d->faulty);
 	d->phase = DISTINCT_IDLE;
 	return d->risks;
 }
@@ -151,9 +157,9 @@ void distinct_switch_on_read(struct distinct_switch *d, bool is_indirect)
 		return;
 	if (d->phase == DISTINCT_STEPPING && (!d->is_refreshed || d->data_version != conn_data_version(d->conn))) {
 		d->has_assumed = true; /* (2) */
-		turn(d, false);
+		turn_off(d);
 	} else if (is_unsafe(d->risks, schema_risks(d))) {
-		turn(d, false);
+		turn_off(d);
 	}
 }
 
@@ -171,7 +177,7 @@ int distinct_switch_step(struct query_conn *c, const struct statement *s, bool m
 	d->risks = s->distinct_risks & RISKS_OF_TEXT;
 	d->has_assumed = false;
 	compilation = compilation_of(s->stmt);
-	turn(d, true);
+	turn_on(d);
 	rc = stale_indexes_step(c, s, may_write);
 	distinct_switch_end(d);
 	/* The statement's next run must have the same plan as on other connections. */

@@ -3,7 +3,8 @@
 
 #include <stddef.h>
 
-#define SAFE_SQLITE_VERSION 3054001 /* the first tested one whose only faulty plans need a NOCASE index */
+/* The first tested version in which statistics changed no generated statement, except with a NOCASE index. */
+#define SAFE_SQLITE_VERSION 3054001
 
 static const char *danger_of(const struct statistics_facts *facts)
 {

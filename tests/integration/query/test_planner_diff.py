@@ -67,7 +67,7 @@ class Application:
     def fault_of(self, statement, actual, statistics):
         """The optimization of DISTINCT is safe without statistics, and Grizzly then uses its plans."""
         all_off = reference.FAULTY_OPTIMIZATIONS
-        for off in [all_off] if statistics else [all_off, all_off - reference.OPTIMIZATION_DISTINCT]:
+        for off in [all_off] if statistics else [all_off, all_off - reference.DISTINCT_OPTIMIZATIONS]:
             db = reference.with_statistics(self.indexed, statistics, off)
             if reference.result_of(db, statement) == actual:
                 return reference.listed_fault(db, statement)

@@ -37,6 +37,7 @@ RESULTS = {
     NULLS_LAST: ALL_VALUES,
     "SELECT DISTINCT d FROM few ORDER BY d DESC NULLS FIRST": ALL_VALUES[::-1],
     "SELECT count(*) FROM (SELECT DISTINCT o.id, f.e FROM orders o LEFT JOIN few f ON f.d = o.id)": [[2]],
+    "SELECT DISTINCT o.id, f.e FROM orders o LEFT JOIN few f ON f.d = o.id ORDER BY 1, 2": [[1, 1], [9, None]],
 }
 
 

@@ -5,8 +5,8 @@
 
 UNIT_TEST(a_version_keeps_the_optimizations_without_a_known_fault)
 {
-	UNIT_EQ(optimizations_faulty_in(3040001), 0x10a0110);
-	UNIT_EQ(optimizations_faulty_in(3046001), 0x1020310);
+	UNIT_EQ(optimizations_faulty_in(3040001), 0x10a0150);
+	UNIT_EQ(optimizations_faulty_in(3046001), 0x1020350);
 	UNIT_EQ(optimizations_faulty_in(3054001), 0x1000000);
 }
 
