@@ -28,8 +28,8 @@ struct call {
 	const char *path;
 	const struct buf *body;
 	FILE *file;
-	bool file_written; /* by the last attempt */
-	bool once;         /* it must not be sent again after it may have been executed */
+	bool file_written;   /* by the last attempt */
+	bool once;           /* it must not be sent again after it may have been executed */
 	uint64_t written_ms; /* when a write with a request_id was first sent; 0 for other requests */
 	struct resume resume;
 	struct retries retries;
