@@ -30,7 +30,8 @@ static const char things_sql[] =
     "  'SELECT ' || cols || format(' FROM temp.\"%w\" NOT INDEXED', name),"
     "  format('INSERT INTO temp.\"%w\"(%s) VALUES (%s)', name, cols, marks) "
     "FROM sqlite_temp_schema s LEFT JOIN lists ON type = 'table' AND tbl = name "
-    "WHERE sql IS NOT NULL AND substr(name, 1, 11) <> 'sqlite_stat' "
+    "WHERE sql IS NOT NULL AND substr(name, 1, 11) <> 'sqlite_stat' AND (name <> 'sqlite_sequence'"
+    "  OR EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE type = 'table' AND instr(upper(sql), 'AUTOINCREMENT'))) "
     "ORDER BY type <> 'table', name = 'sqlite_sequence', s.rowid";
 
 static void put_sql(struct buf *saved, sqlite3_stmt *things, int column)

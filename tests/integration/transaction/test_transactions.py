@@ -232,6 +232,12 @@ def settings_counters_and_temporary_tables_are_one_streams(c):
 
 
 @scenario(shared=True)
+def a_stream_outlives_its_temporary_table_with_autoincrement(c):
+    s = open_stream(c).run("CREATE TEMP TABLE gone(id INTEGER PRIMARY KEY AUTOINCREMENT)").run("DROP TABLE gone")
+    assert s.value("SELECT 1") == 1
+
+
+@scenario(shared=True)
 def a_temporary_view_cannot_run_denied_sql(c):
     s = open_stream(c).run("CREATE TEMP TABLE t(v)")
     with fails("FORBIDDEN", "sqlite_stmt", 403):
