@@ -26,6 +26,7 @@ OWN_ERRORS = {
     "502": response(502, b"<html>bad gateway</html>"),
     "503": response(503, b'{"status":"error","code":"UNAVAILABLE","message":"no upstream"}'),
     "504": response(504, b'{"code":504,"message":"timeout"}'),
+    "504 in our format": response(504, b'{"status":"error","code":"TIMEOUT","message":"gateway"}'),
 }
 
 

@@ -38,6 +38,11 @@ class HttpResponse:
     def keeps_connection(self) -> bool:
         return self.is_complete and not (self._buffer or self._ends_at_close or _CLOSE.search(self._head))
 
+    @property
+    def is_gateway_error(self) -> bool:
+        """A gateway's body may look like Grizzly's, but a node sends this header with each response."""
+        return self.status in (502, 504) and b"\r\nx-request-id:" not in self._head
+
     def read(self) -> bytes:
         """Returns the next piece of the body, or nothing at its end."""
         if self._is_chunked and self._left == 0 and not self.is_complete:

@@ -201,6 +201,8 @@ class Transport:
             raise error.cause from None
         except OSError as error:
             raise self._refused_certificate(error) or self.broken(str(error) or "timed out") from None
+        if self._response.is_gateway_error:
+            raise self._foreign_failure(self._response.status)
         if self._response.status != 200:
             raise self._failure_of(self._response.status)
         self.hosts.has_responded = True
