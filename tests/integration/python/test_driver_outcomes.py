@@ -100,17 +100,20 @@ def the_late_copy_of_a_failed_write_has_no_effect(ctx, is_group):
 
 @scenario(start=False, cases=KINDS)
 def a_copy_that_overtakes_the_revocation_is_a_success(ctx, is_group):
-    c, proxy, db = start(ctx, is_group)
+    c, proxy, _ = start(ctx, is_group)
 
     def deliver_copy_first(revocation):
         c.ok("UPDATE account SET n = 100")
         caught[0].forward()
         return revocation.forward()
 
-    proxy.intercept(b"idempotency_key", deliver_copy_first)
-    caught = proxy.intercept(b"UPDATE", hold_back)
-    assert rows(db, "UPDATE account SET n = n - 30 RETURNING n") == [(70,)] * len(IDS)
-    assert balance(c) == 70
+    for _ in range(12):  # The random key chooses the partition that decides.
+        c.ok("UPDATE account SET n = 0")
+        db = connect(c, proxy.url, isolation_level=None)
+        proxy.intercept(b"idempotency_key", deliver_copy_first)
+        caught = proxy.intercept(b"UPDATE", hold_back)
+        assert rows(db, "UPDATE account SET n = n - 30 RETURNING n") == [(70,)] * len(IDS)
+        assert balance(c) == 70
 
 
 @scenario(start=False)
