@@ -35,6 +35,9 @@ OMITTED = {
         hosts/hosts_names/ hosts/hosts_regions/ hosts/hosts_renewal/ supervisor/accidents/ supervisor/failover/
         supervisor/numbers/ gateway/full_sockets/ gateway/applications/work_ query/crashes/ query/greedy/""",
     "random tests, whose expected results come from SQLite": "*/*_diff/ feed/feed_random/ transaction/parallel_random/",
+    "they wait for the automatic statistics that gave wrong results in 0.5.0, and that now need a setting": """
+        query/statistics/the_master_gathers query/statistics/statistics_ query/statistics/new_statistics
+        query/statistics/each_partition""",
     "any new option or metric would fail them": "./docs/*_are_all_ supervisor/service/completion_offers",
 }
 
