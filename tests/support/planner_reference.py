@@ -69,6 +69,8 @@ def listed_fault(db, statement):
     has_right_join = re.search("(RIGHT|FULL) JOIN", text)
     is_collated = any("COLLATE" in sql for table, sql in db.execute(
         "SELECT tbl_name, sql FROM sqlite_schema WHERE sql NOT NULL") if table in text)
+    uses_partial_index = any(name in plan for name, in db.execute(
+        "SELECT name FROM sqlite_schema WHERE type = 'index' AND sql LIKE '% WHERE %'"))
     faults = {
         "LIKE in an outer join": " LIKE " in text and re.search(
             r">\? AND \S+<\?\)" + ("" if has_right_join else " LEFT-JOIN"), plan),
@@ -80,8 +82,8 @@ def listed_fault(db, statement):
         "IN in a LEFT JOIN": (3, 41) <= version < (3, 54) and " IN (" in text and re.search(
             r"=\? AND \S+=\?.*" + ("" if has_right_join else "LEFT-JOIN"), plan),
         "a row value with IN": (3, 41) <= version < (3, 54) and "IN (VALUES" in text and "id=? AND rowid=?" in plan,
-        "RIGHT and FULL JOIN": version < (3, 54) and has_right_join and re.search(
-            r"UNION ALL|IN \(VALUES|\) [<>=]+ \(", text),
+        "RIGHT and FULL JOIN": version < (3, 54) and has_right_join and (uses_partial_index or re.search(
+            r"UNION ALL|IN \(VALUES|\) [<>=]+ \(", text)),
         "a view's subquery": version < (3, 46) and "LEFT-JOIN" in plan and re.search(r"AS c\d, \(SELECT", text),
         "different collations": version < (3, 54) and is_collated and re.search(
             r"\.[st]( COLLATE \w+)? (=|IS) \w+\.|\.\w+ (=|IS) \w+\.[st]", text),
