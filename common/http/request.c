@@ -70,8 +70,12 @@ void http_request_drop(struct http_request *req)
 const char *http_worker_date(struct http_worker *w)
 {
 	if (w->date_ms == 0 || w->now_ms - w->date_ms >= 1000) {
-		evutil_date_rfc1123(w->date, sizeof(w->date), NULL);
-		w->date_ms = w->now_ms;
+		const uint64_t wall_ms = clock_wall_us() / 1000;
+		const time_t second = (time_t)(wall_ms / 1000);
+		struct tm utc;
+
+		evutil_date_rfc1123(w->date, sizeof(w->date), gmtime_r(&second, &utc));
+		w->date_ms = w->now_ms - wall_ms % 1000; /* The text expires with its second. */
 	}
 	return w->date;
 }
