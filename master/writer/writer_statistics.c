@@ -35,6 +35,13 @@ uint64_t writer_statistics_due_us(const struct writer *w)
 	return s->is_in_round || !s->is_complete || s->jobs_total != w->jobs_total ? s->due_us : UINT64_MAX;
 }
 
+static void set_policy(struct writer_statistics *s, struct statistics_policy policy)
+{
+	if (policy.reason != NULL && policy.reason != s->policy.reason)
+		log_info("automatic statistics are off: %s; see statistics.md", policy.reason);
+	s->policy = policy;
+}
+
 static int decide(struct writer *w)
 {
 	struct writer_statistics *s = &w->statistics;
@@ -47,9 +54,7 @@ static int decide(struct writer *w)
 		rc = statistics_find_nocase_index(w->db, &facts.has_nocase_index);
 		policy = statistics_policy_of(&facts);
 	}
-	if (policy.reason != NULL && policy.reason != s->policy.reason)
-		log_info("automatic statistics are off: %s; see statistics.md", policy.reason);
-	s->policy = policy;
+	set_policy(s, policy);
 	s->is_complete = facts.members == STATISTICS_MEMBERS_CURRENT;
 	return rc;
 }
@@ -156,6 +161,8 @@ void writer_run_statistics(struct writer *w)
 	struct query_error error;
 	uint64_t pause_us;
 
+	if (s->due_us == 0) /* A new master logs what it knows already. */
+		set_policy(s, statistics_policy_of(&w->options.statistics));
 	if (!s->is_in_round) { /* The jobs that follow the first one share its round. */
 		*s = (struct writer_statistics){
 		    .is_in_round = true, .policy = s->policy, .due_us = clock_mono_us() + ROUND_US};
