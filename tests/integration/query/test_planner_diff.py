@@ -8,6 +8,7 @@ GRIZZLY_PLANNER_SEED sets the first seed, and GRIZZLY_PLANNER_ROUNDS the number 
 import collections
 import os
 import random
+import re
 import shutil
 import sqlite3
 
@@ -35,7 +36,9 @@ def results_of(c, statements):
     if reply.ok:
         results = reply.json["results"]
         return [statement.normalized(results[at]["rows"]) for statement, at in zip(statements, positions)]
-    return [reply.message] if len(statements) == 1 else [results_of(c, [one])[0] for one in statements]
+    if len(statements) > 1:
+        return [results_of(c, [statement])[0] for statement in statements]
+    return [re.sub(r"^SQLite error \d+: ", "", reply.message)]
 
 
 class Application:
