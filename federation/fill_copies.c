@@ -5,10 +5,10 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/query/exec.h"
-#include "common/rows/grizzly_rows.h"
 #include "common/sql/lexer.h"
 #include "common/sql/literal.h"
+#include "engine/query/exec.h"
+#include "engine/rows/grizzly_rows.h"
 #include "federation/rewrite.h"
 
 static bool is_named(const struct query_request *asked, const char *name)

@@ -3,7 +3,7 @@
  * TABLE … AS, several of them in one request.
  *
  * Each table of another node that the request names, and each subquery that can be sent there whole, is fetched first;
- * the writer, which never waits for another node, finds them as temporary tables (common/query/exec.h) with the same
+ * the writer, which never waits for another node, finds them as temporary tables (engine/query/exec.h) with the same
  * types, collations, rowids and indexes, and runs the request with their names in it. An INSERT … SELECT that reads
  * other nodes in its SELECT alone needs none of this: see fill_here.c.
  *

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/query/typed_rows.h"
-#include "common/rows/grizzly_rows.h"
 #include "common/sql/outline.h"
+#include "engine/query/typed_rows.h"
+#include "engine/rows/grizzly_rows.h"
 #include "federation/run_here.h"
 
 #define FILL_BYTES_MAX ((size_t)48 << 20) /* of the rows; a value may have 64 MiB */

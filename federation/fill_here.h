@@ -4,14 +4,14 @@
  * gateway/slow_pool.c calls it on the master, on the same threads as run_here(). The writer never waits for another
  * node: what the request needs of them is fetched first, and handed to the writer with the request: the rows of an
  * INSERT's SELECT, for grizzly_rows(), or the tables (fill_copies.h). Nothing is fetched for a write that has a receipt
- * (common/query/idempotency/receipts.h). What may fail: whatever run_here() may, and too many rows.
+ * (engine/query/idempotency/receipts.h). What may fail: whatever run_here() may, and too many rows.
  */
 #ifndef GRIZZLY_FEDERATION_FILL_HERE_H
 #define GRIZZLY_FEDERATION_FILL_HERE_H
 
 #include "common/api/request.h"
 #include "common/base/buf.h"
-#include "common/query/exec.h"
+#include "engine/query/exec.h"
 #include "federation/federation.h"
 #include "federation/plan/federated_request.h"
 #include "federation/plan/federated_text.h"

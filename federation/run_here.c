@@ -9,7 +9,7 @@
 #include "federation/run_passes.h"
 #include "federation/scan/scan.h"
 #include "federation/scan/virtual_table.h"
-#include "common/query/typed_rows.h"
+#include "engine/query/typed_rows.h"
 
 #define STATEMENTS_MAX 64
 #define BEGINNINGS_MAX 8                  /* when other nodes' schemas change */

@@ -8,14 +8,14 @@
 #ifndef GRIZZLY_FEDERATION_RUN_HERE_H
 #define GRIZZLY_FEDERATION_RUN_HERE_H
 
-#include "common/query/exec.h"
-#include "common/query/run.h"
+#include "engine/query/exec.h"
+#include "engine/query/run.h"
 #include "federation/federation.h"
 #include "federation/plan/federated_request.h"
 #include "federation/remote/ask.h"
 #include "federation/scan/query.h"
 
-/* As query_read() (common/query/exec.h), for a request with references that runs here, EXPLAIN FEDERATED too. An answer
+/* As query_read() (engine/query/exec.h), for a request with references that runs here, EXPLAIN FEDERATED too. An answer
  * has "remote". Errors of other nodes are REMOTE_ERROR (FORBIDDEN: a node that may not be asked) and name
  * host:port@table. */
 enum query_outcome run_here(const struct federation *f, struct query_conn *c, const struct federated_request *fr,

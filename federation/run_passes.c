@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/base/memory.h"
-#include "common/query/ddl/schema_edit.h"
+#include "engine/query/ddl/schema_edit.h"
 #include "federation/scan/scan_keys.h"
 #include "federation/scan/scan_result.h"
 #include "federation/scan/scan_sql.h"

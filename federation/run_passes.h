@@ -21,7 +21,7 @@
 #define GRIZZLY_FEDERATION_RUN_PASSES_H
 
 #include "federation/scan/query.h"
-#include "common/query/run.h"
+#include "engine/query/run.h"
 
 /* As run_request(). r->request names the tables of q, which are made known to SQLite and stay so. explain: the request
  * is EXPLAIN FEDERATED, and tells of its scans. sink: where the answer goes; NULL: it stays in r->out. */

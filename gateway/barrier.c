@@ -7,7 +7,7 @@
 
 #include "common/base/container.h"
 #include "common/base/log.h"
-#include "common/rows/answer_reader.h"
+#include "engine/rows/answer_reader.h"
 #include "gateway/front_request.h"
 
 struct barrier {

@@ -13,8 +13,8 @@
 #include <xxhash.h>
 
 #include "common/base/clock.h"
-#include "common/query/feed/past.h"
-#include "common/query/partition_rules/group.h"
+#include "engine/query/feed/past.h"
+#include "engine/query/partition_rules/group.h"
 #include "gateway/destinations.h"
 #include "gateway/forward/forward.h"
 #include "gateway/hrana/hrana.h"

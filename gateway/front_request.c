@@ -6,7 +6,7 @@
 #include "common/base/clock.h"
 #include "common/base/integer.h"
 #include "common/base/log.h"
-#include "common/query/typed_rows.h"
+#include "engine/query/typed_rows.h"
 #include "gateway/hrana/hrana.h"
 
 void front_request_speaks(const struct front_request *req)

@@ -13,12 +13,12 @@
 #include <stdbool.h>
 #include <sys/queue.h>
 
-#include "common/claims/claims.h"
 #include "common/client/between_nodes.h"
 #include "common/partition/lock_wait.h"
 #include "common/partition/step.h"
-#include "common/query/dump/load.h"
-#include "common/query/exec.h"
+#include "engine/claims/claims.h"
+#include "engine/query/dump/load.h"
+#include "engine/query/exec.h"
 #include "federation/plan/federated_request.h"
 #include "gateway/frontend.h"
 #include "gateway/route.h"
@@ -67,7 +67,7 @@ struct frontend {
 	struct streams *streams;
 	struct claims *claims;
 	struct activities *activities;
-	struct conn_pool *conns; /* common/transaction/conn_pool.h */
+	struct conn_pool *conns; /* engine/transaction/conn_pool.h */
 	struct kept_cuts *cuts; /* partition/router/kept_cuts.h */
 	pthread_mutex_t mutex;  /* guards the lists */
 	LIST_HEAD(, front_worker) workers;

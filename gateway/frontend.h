@@ -12,13 +12,13 @@
 #define GRIZZLY_GATEWAY_FRONTEND_H
 
 #include "common/base/timings.h"
-#include "common/claims/claims.h"
 #include "common/client/remote_access.h"
 #include "common/client/remote_pool.h"
 #include "common/config/config.h"
 #include "common/http/server.h"
-#include "common/query/diagnostics/slow_log.h"
 #include "common/store/store.h"
+#include "engine/claims/claims.h"
+#include "engine/query/diagnostics/slow_log.h"
 #include "gateway/role.h"
 #include "replica/salvage/lost_writes.h"
 

@@ -1,5 +1,5 @@
 /*
- * load.c - rqlite's POST /db/load and /boot: an uploaded script or SQLite file (common/query/dump/load.h), and its answer.
+ * load.c - rqlite's POST /db/load and /boot: an uploaded script or SQLite file (engine/query/dump/load.h), and its answer.
  *
  * It goes the way of any write, to the master and its writer, but may take query.timeout_max_ms.
  */

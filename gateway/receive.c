@@ -7,9 +7,9 @@
 
 #include "common/api/admin_sql.h"
 #include "common/base/clock.h"
-#include "common/query/feed/past.h"
-#include "common/query/result_shape.h"
-#include "common/query/typed_rows.h"
+#include "engine/query/feed/past.h"
+#include "engine/query/result_shape.h"
+#include "engine/query/typed_rows.h"
 #include "gateway/front_request.h"
 #include "gateway/parsed_size.h"
 #include "gateway/script_body.h"

@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "common/json/json.h"
-#include "common/query/idempotency/keys.h"
-#include "common/query/idempotency/receipts.h"
+#include "engine/query/idempotency/keys.h"
+#include "engine/query/idempotency/receipts.h"
 #include "gateway/destinations.h"
 
 #define BODY_BYTES_MAX 4096

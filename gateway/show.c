@@ -5,9 +5,9 @@
 #include "common/base/clock.h"
 #include "common/base/time_text.h"
 #include "common/json/json.h"
-#include "common/query/conn.h"
-#include "common/query/feed/feed_state.h"
-#include "common/query/partition_rules/group.h"
+#include "engine/query/conn.h"
+#include "engine/query/feed/feed_state.h"
+#include "engine/query/partition_rules/group.h"
 #include "gateway/destinations.h"
 
 void show_message(struct front_request *req, const char *message)

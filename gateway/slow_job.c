@@ -55,7 +55,7 @@ static enum db_err create_conn(struct query_conn **conn, struct slow_thread *t, 
 	return err;
 }
 
-/* A request with "as_of" needs a connection whose writes nobody else sees (common/query/feed/past.h). */
+/* A request with "as_of" needs a connection whose writes nobody else sees (engine/query/feed/past.h). */
 static enum query_outcome read_past(struct slow_thread *t, const struct slow_read *r)
 {
 	enum query_outcome outcome;

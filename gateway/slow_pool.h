@@ -14,7 +14,7 @@
 #include "common/api/request.h"
 #include "common/base/err.h"
 #include "common/http/server.h"
-#include "common/query/exec.h"
+#include "engine/query/exec.h"
 #include "federation/federation.h"
 #include "federation/plan/federated_request.h"
 #include "partition/plan/request_plan.h"

@@ -4,7 +4,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
-#include "common/query/functions/guard.h"
+#include "engine/query/functions/guard.h"
 #include "gateway/slow_pool_priv.h"
 #include "master/writer/time_slice.h"
 

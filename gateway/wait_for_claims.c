@@ -1,4 +1,4 @@
-/* wait_for_claims.c - requests that wait for the claims of others (common/claims/claims.h), on no thread of their own. */
+/* wait_for_claims.c - requests that wait for the claims of others (engine/claims/claims.h), on no thread of their own. */
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "gateway/destinations.h"

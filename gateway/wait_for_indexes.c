@@ -1,10 +1,10 @@
 /*
  * wait_for_indexes.c - requests that may need an index which other libraries have computed
- * (common/query/stale_indexes/index_libraries.h). A replica forwards them. A master holds them until it has rebuilt its
+ * (engine/query/stale_indexes/index_libraries.h). A replica forwards them. A master holds them until it has rebuilt its
  * indexes.
  */
 #include "common/base/clock.h"
-#include "common/query/stale_indexes/stale_indexes.h"
+#include "engine/query/stale_indexes/stale_indexes.h"
 #include "gateway/destinations.h"
 
 bool wait_for_indexes(struct front_request *req)

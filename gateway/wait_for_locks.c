@@ -5,8 +5,8 @@
  * first on its keys. Any snapshot after that has every write that was acknowledged before the read began.
  */
 #include "common/base/clock.h"
-#include "common/query/conn.h"
-#include "common/query/partition_rules/group.h"
+#include "engine/query/conn.h"
+#include "engine/query/partition_rules/group.h"
 #include "gateway/destinations.h"
 
 #define EAGER_MS 50 /* a read that has waited longer is checked with each tick, instead of after each commit */

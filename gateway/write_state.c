@@ -19,7 +19,7 @@
 #include "common/base/container.h"
 #include "common/config/address_book.h"
 #include "common/json/json.h"
-#include "common/query/partition_rules/group.h"
+#include "engine/query/partition_rules/group.h"
 #include "gateway/destinations.h"
 #include "gateway/forward/front_fetch.h"
 

@@ -11,8 +11,8 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/config/seats.h"
-#include "common/query/feed/capture.h"
-#include "common/query/partition_rules/group.h"
+#include "engine/query/feed/capture.h"
+#include "engine/query/partition_rules/group.h"
 #include "master/members_table.h"
 #include "master/replication/member_versions.h"
 

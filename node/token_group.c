@@ -10,7 +10,7 @@
 #include "common/base/thread.h"
 #include "common/client/http_blocking.h"
 #include "common/file/stamp.h"
-#include "common/query/partition_rules/group.h"
+#include "engine/query/partition_rules/group.h"
 #include "gateway/front_request.h"
 #include "node/tokens.h"
 

@@ -40,7 +40,7 @@ unsigned optimizations_faulty_in(int version)
 }
 
 /* DISTINCT is wrong only with statistics, and our databases in memory have none. An ordered join is wrong only with
- * DISTINCT, so common/query/statistics/distinct_switch.h turns it off for single statements. */
+ * DISTINCT, so engine/query/statistics/distinct_switch.h turns it off for single statements. */
 unsigned optimizations_faulty_on(sqlite3 *db)
 {
 	const unsigned bits =

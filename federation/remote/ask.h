@@ -21,7 +21,7 @@
 #include "common/client/remote_access.h"
 #include "common/client/remote_pool.h"
 #include "common/partition/catalog.h"
-#include "common/rows/rows_reader.h"
+#include "engine/rows/rows_reader.h"
 #include "federation/plan/federated_text.h"
 
 /* What one node was asked in the course of a query. */

@@ -10,7 +10,7 @@
 #ifndef GRIZZLY_FEDERATION_SCAN_QUERY_H
 #define GRIZZLY_FEDERATION_SCAN_QUERY_H
 
-#include "common/rows/row_store.h"
+#include "engine/rows/row_store.h"
 #include "federation/remote/ask.h"
 #include "federation/schema/schema_cache.h"
 

@@ -9,7 +9,7 @@
 #define GRIZZLY_FEDERATION_SCAN_SCAN_STUDY_H
 
 #include "federation/scan/query.h"
-#include "common/query/run.h"
+#include "engine/query/run.h"
 
 /* Prepares the statements of request anew on c, and sets scan->chosen, in_loop, q->has_keyed and q->roots.
  * It skips a statement that cannot be prepared; the run reports that error. SQL_ERROR: a statement writes. */

@@ -9,7 +9,7 @@
 #define GRIZZLY_FEDERATION_SCHEMA_SCHEMA_ANSWER_H
 
 #include "federation/schema/schema.h"
-#include "common/rows/rows_reader.h"
+#include "engine/rows/rows_reader.h"
 
 /* A schema while it is being fetched, and what is needed only until it is settled. */
 struct remote_draft {

@@ -3,11 +3,11 @@
 
 #include <stdlib.h>
 
-#include "common/query/authorizer.h"
-#include "common/query/functions/functions.h"
 #include "common/sql/cursor.h"
 #include "common/sql/lexer.h"
 #include "common/sql/literal.h"
+#include "engine/query/authorizer.h"
+#include "engine/query/functions/functions.h"
 #include "federation/schema/schema_types.h"
 
 #define STEPS_BETWEEN_LOOKS 1000

@@ -6,7 +6,7 @@
 #ifndef GRIZZLY_GATEWAY_DIALECTS_RQLITE_ANSWER_H
 #define GRIZZLY_GATEWAY_DIALECTS_RQLITE_ANSWER_H
 
-#include "common/rows/answer_reader.h"
+#include "engine/rows/answer_reader.h"
 #include "gateway/dialects/rqlite_request.h"
 
 struct rqlite_answer {

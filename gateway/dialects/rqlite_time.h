@@ -4,7 +4,7 @@
 #ifndef GRIZZLY_GATEWAY_DIALECTS_RQLITE_TIME_H
 #define GRIZZLY_GATEWAY_DIALECTS_RQLITE_TIME_H
 
-#include "common/rows/answer_reader.h"
+#include "engine/rows/answer_reader.h"
 
 /* Appends a value of a row as a string in the form of RFC 3339: an integer since 1970, or a text in one of SQLite's
  * forms. False: the value is no time of the years 0 to 9999, and nothing was appended. */

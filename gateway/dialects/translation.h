@@ -10,7 +10,7 @@
 
 #include "common/auth/role.h"
 #include "common/json/indenter.h"
-#include "common/rows/answer_reader.h"
+#include "engine/rows/answer_reader.h"
 
 /* Each function gets the translation as arg. */
 struct dialect {

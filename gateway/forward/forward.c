@@ -24,7 +24,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/client/retry.h"
-#include "common/query/typed_rows.h"
+#include "engine/query/typed_rows.h"
 #include "gateway/destinations.h"
 #include "gateway/forward/forward.h"
 #include "gateway/forward/front_fetch.h"
@@ -212,7 +212,7 @@ static void relay(struct forward *f)
 	forward_relay(f, DB_OK, NULL);
 }
 
-/* The master may have crashed on it (common/query/crash_list.h): then no other node is to try. */
+/* The master may have crashed on it (engine/query/crash_list.h): then no other node is to try. */
 static bool is_refused(const struct front_request *req, struct query_error *why)
 {
 	enum query_kind kind;

@@ -8,8 +8,8 @@
 #include <xxhash.h>
 
 #include "common/base/clock.h"
-#include "common/transaction/keyed_run.h"
-#include "common/transaction/unparsed.h"
+#include "engine/transaction/keyed_run.h"
+#include "engine/transaction/unparsed.h"
 #include "gateway/parsed_size.h"
 
 #define CONCURRENT_PREFIX "/concurrent/"

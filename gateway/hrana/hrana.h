@@ -2,13 +2,13 @@
  * hrana.h - a request in Hrana, the protocol of libSQL's clients: a pipeline, a cursor, or a request to /v1.
  *
  * Private to gateway/. It is dispatched like any request, and runs on the master: hrana.c receives and answers it,
- * hrana_places.c takes its run (common/transaction/stream.h) from place to place, hrana_query.c to /query. Between two
+ * hrana_places.c takes its run (engine/transaction/stream.h) from place to place, hrana_query.c to /query. Between two
  * places it is on its worker's thread.
  */
 #ifndef GRIZZLY_GATEWAY_HRANA_HRANA_H
 #define GRIZZLY_GATEWAY_HRANA_HRANA_H
 
-#include "common/transaction/effects.h"
+#include "engine/transaction/effects.h"
 #include "gateway/destinations.h"
 #include "gateway/hrana/streams.h"
 

@@ -1,5 +1,5 @@
 /*
- * hrana_query.c - see hrana.h: a segment that runs as a subrequest to /query (common/transaction/as_query.h). A long
+ * hrana_query.c - see hrana.h: a segment that runs as a subrequest to /query (engine/transaction/as_query.h). A long
  * answer goes on to the client piece by piece, and the subrequest is paused while the client is slow.
  */
 #include "gateway/hrana/hrana.h"
@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "common/base/container.h"
-#include "common/transaction/as_query.h"
+#include "engine/transaction/as_query.h"
 
 #define PIECE_BYTES ((size_t)64 << 10)
 

@@ -8,7 +8,7 @@
 #ifndef GRIZZLY_GATEWAY_HRANA_STREAMS_H
 #define GRIZZLY_GATEWAY_HRANA_STREAMS_H
 
-#include "common/transaction/baton.h"
+#include "engine/transaction/baton.h"
 #include "gateway/frontend.h"
 #include "gateway/hrana/outcomes.h"
 

@@ -1,7 +1,7 @@
 /*
  * index_build.h - builds an index beside other writes, in many short transactions.
  *
- *   1. The unfinished index appears in the schema, empty and used by nobody (common/query/ddl/built_index.h). From then
+ *   1. The unfinished index appears in the schema, empty and used by nobody (engine/query/ddl/built_index.h). From then
  * on the changes of its table are noted: the old entries, and which rows.
  *   2. A thread sorts the rows of a snapshot that has it.
  *   3. Slices append the sorted entries.
@@ -20,8 +20,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "common/query/ddl/built_index.h"
 #include "common/store/store.h"
+#include "engine/query/ddl/built_index.h"
 
 struct index_build;
 

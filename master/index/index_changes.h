@@ -12,7 +12,7 @@
 #include <sqlite3.h>
 #include <stdbool.h>
 
-#include "common/query/feed/capture.h"
+#include "engine/query/feed/capture.h"
 #include "master/index/index_texts.h"
 
 /* All zero at first. */

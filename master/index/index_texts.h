@@ -14,7 +14,7 @@
 #include <sqlite3.h>
 #include <stdbool.h>
 
-#include "common/query/ddl/built_index.h"
+#include "engine/query/ddl/built_index.h"
 
 #define INDEX_ENTRIES     RECEIPTS_PREFIX "entries" /* the imposter's name; no schema on disk has it */
 #define INDEX_COLUMNS_MAX 16

@@ -13,8 +13,8 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "common/query/feed/capture.h"
-#include "common/query/feed/feed_state.h"
+#include "engine/query/feed/capture.h"
+#include "engine/query/feed/feed_state.h"
 #include "partition/participant/steps.h"
 
 #define NICE 10 /* this work may be for nothing */

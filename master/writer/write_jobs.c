@@ -11,7 +11,7 @@
 #include "common/base/memory.h"
 #include "common/partition/lock_wait.h"
 #include "common/sql/form.h"
-#include "common/transaction/stream.h"
+#include "engine/transaction/stream.h"
 
 #define FORM_BYTES_MAX 4096 /* a longer text is mostly data, on whose amount its time depends */
 

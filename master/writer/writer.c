@@ -10,8 +10,8 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "common/query/partition_rules/group.h"
-#include "common/rows/grizzly_rows.h"
+#include "engine/query/partition_rules/group.h"
+#include "engine/rows/grizzly_rows.h"
 
 #define BATCH_JOBS_MAX 512
 /* A batch waits for the jobs it expects as long as they keep coming: until none came for GAP_US, at most PATIENCE_US.

@@ -19,9 +19,9 @@
 #include <stdint.h>
 
 #include "common/feed/retention.h"
-#include "common/query/idempotency/receipts.h"
+#include "engine/query/idempotency/receipts.h"
 #include "common/store/store.h"
-#include "common/query/statistics/policy.h"
+#include "engine/query/statistics/policy.h"
 #include "master/writer/write_jobs.h"
 #include "master/writer/write_lock.h"
 

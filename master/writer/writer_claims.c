@@ -1,5 +1,5 @@
 /*
- * writer_claims.c - jobs that wait for the claims of parallel transactions (common/claims/claims.h, writer_priv.h).
+ * writer_claims.c - jobs that wait for the claims of parallel transactions (engine/claims/claims.h, writer_priv.h).
  *
  * A job runs, and then claims the rows that it has written. If it must wait, it is undone and runs again afterwards.
  * The claims' lock is taken before the writer's mutex.

@@ -1,5 +1,5 @@
 /*
- * writer_feed.c - starts, stops and prunes the change feed (common/query/feed/feed_state.h, writer_priv.h).
+ * writer_feed.c - starts, stops and prunes the change feed (engine/query/feed/feed_state.h, writer_priv.h).
  *
  * The feed's tables decide whether the writer captures. It reads them before its first write, and again after each job
  * that had to stop capturing.
@@ -18,10 +18,10 @@
 #include "common/base/hex.h"
 #include "common/base/log.h"
 #include "common/feed/sink_table.h"
-#include "common/query/conn.h"
-#include "common/query/dump/load.h"
-#include "common/query/feed/capture.h"
-#include "common/query/feed/feed_state.h"
+#include "engine/query/conn.h"
+#include "engine/query/dump/load.h"
+#include "engine/query/feed/capture.h"
+#include "engine/query/feed/feed_state.h"
 
 #define STEP_BYTES (1 << 20) /* the pruning budget of a batch without jobs */
 #define POLL_US    1000000   /* between two checks for reloaded settings, and between two attempts after a failure */

@@ -12,10 +12,10 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
-#include "common/query/ddl/newer_functions.h"
-#include "common/query/partition_rules/group.h"
 #include "common/sql/cursor.h"
 #include "common/sql/statement_kind.h"
+#include "engine/query/ddl/newer_functions.h"
+#include "engine/query/partition_rules/group.h"
 #include "master/index/index_texts.h"
 
 #define STEP_US       10000  /* while others wait */

@@ -17,8 +17,8 @@
 
 #include "common/base/pulse.h"
 #include "common/base/thread.h"
-#include "common/query/exec.h"
-#include "common/transaction/stream.h"
+#include "engine/query/exec.h"
+#include "engine/transaction/stream.h"
 #include "master/index/index_build.h"
 #include "master/writer/time_slice.h"
 #include "master/writer/writer.h"

@@ -1,6 +1,6 @@
 /*
  * writer_reindex.c - rebuilds the indexes that other libraries have computed
- * (common/query/stale_indexes/index_libraries.h).
+ * (engine/query/stale_indexes/index_libraries.h).
  *
  * This precedes all jobs. Each index has its own transaction, so the next master can continue the work.
  */

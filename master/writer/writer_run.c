@@ -8,7 +8,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/timings.h"
-#include "common/query/dump/load.h"
+#include "engine/query/dump/load.h"
 
 /* A job that needs a page from the disk is restarted later, if it has run for at most YIELD_US. */
 #define YIELD_US   1000

@@ -1,5 +1,5 @@
 /*
- * writer_statistics.c - keeps the query planner's statistics up to date (common/query/statistics/statistics.h).
+ * writer_statistics.c - keeps the query planner's statistics up to date (engine/query/statistics/statistics.h).
  *
  * A new master, and then its jobs, start a round over all tables, in short steps between other work. So an idle cluster
  * does nothing. If the policy forbids statistics, the round has one step, which removes them.
@@ -14,9 +14,9 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
-#include "common/query/statistics/optimize.h"
-#include "common/query/statistics/statistics.h"
 #include "common/store/txn_gate.h"
+#include "engine/query/statistics/optimize.h"
+#include "engine/query/statistics/statistics.h"
 
 #define ROUND_US     1000000
 #define SETTLE_US    3000000 /* before the first table of a round, which is probably still being filled */

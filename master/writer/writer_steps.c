@@ -13,8 +13,8 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/partition/key_waits.h"
-#include "common/query/partition_rules/group.h"
 #include "common/sql/table.h"
+#include "engine/query/partition_rules/group.h"
 #include "partition/participant/steps.h"
 
 /* A waiting job keeps new transactions from its keys until the holder that it waits for is this old. So it keeps its

@@ -2,8 +2,8 @@
 #include "node/backup/group_dump.h"
 
 #include "common/base/clock.h"
-#include "common/query/partition_rules/group.h"
-#include "common/rows/rows_reader.h"
+#include "engine/query/partition_rules/group.h"
+#include "engine/rows/rows_reader.h"
 #include "partition/snapshot/cut.h"
 
 #define TABLE_MS_MAX (24 * 3600 * 1000) /* a dump has no time limit, but a read of other partitions needs one */

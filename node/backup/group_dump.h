@@ -4,7 +4,7 @@
 #ifndef GRIZZLY_NODE_BACKUP_GROUP_DUMP_H
 #define GRIZZLY_NODE_BACKUP_GROUP_DUMP_H
 
-#include "common/query/dump/load.h"
+#include "engine/query/dump/load.h"
 
 struct frontend;
 

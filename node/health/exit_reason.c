@@ -13,7 +13,7 @@
 #include "common/base/hex.h"
 #include "common/wire/exit_code.h"
 #include "common/base/log.h"
-#include "common/query/crash_list.h"
+#include "engine/query/crash_list.h"
 #include "common/file/mapped.h"
 
 #define LINE_MAX_BYTES 1024u

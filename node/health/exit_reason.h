@@ -13,7 +13,7 @@
  * the file statics.
  *
  * And of the other signals that a crash sends: the statement that the thread was running is refused from then on
- * (common/query/crash_list.h), and named in the reason. The process then dies of the signal.
+ * (engine/query/crash_list.h), and named in the reason. The process then dies of the signal.
  */
 #ifndef GRIZZLY_NODE_HEALTH_EXIT_REASON_H
 #define GRIZZLY_NODE_HEALTH_EXIT_REASON_H

@@ -8,9 +8,9 @@
 
 #include "common/base/log.h"
 #include "common/base/thread.h"
-#include "common/query/conn.h"
-#include "common/query/partition_rules/group.h"
-#include "common/query/stale_indexes/stale_indexes.h"
+#include "engine/query/conn.h"
+#include "engine/query/partition_rules/group.h"
+#include "engine/query/stale_indexes/stale_indexes.h"
 
 #define LOOK_MS 250
 

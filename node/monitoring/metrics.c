@@ -19,7 +19,7 @@
 #include "common/json/json.h"
 #include "common/partition/catalog.h"
 #include "common/partition/shares.h"
-#include "common/query/crash_list.h"
+#include "engine/query/crash_list.h"
 #include "config.h"
 #include "gateway/frontend.h"
 #include "node/backup/archiver.h"

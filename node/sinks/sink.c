@@ -9,9 +9,9 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/feed/sink_table.h"
-#include "common/query/extensions.h"
 #include "common/sql/cursor.h"
 #include "common/store/store.h"
+#include "engine/query/extensions.h"
 
 #define BATCH_TIMEOUT_MS 30000u
 #define URL_GRACE_MS     1000u /* grizzly-sink times out by itself, and its error says more than ours */

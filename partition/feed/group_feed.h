@@ -9,8 +9,8 @@
 #define GRIZZLY_PARTITION_FEED_GROUP_FEED_H
 
 #include "common/partition/merge.h"
-#include "common/query/feed/feed_state.h"
-#include "common/query/partition_rules/group.h"
+#include "engine/query/feed/feed_state.h"
+#include "engine/query/partition_rules/group.h"
 #include "partition/transaction/group_io.h"
 
 #define FEED_WAIT_MS 10000 /* for the merge, if no client's timeout applies */

@@ -2,7 +2,7 @@
  * intake.c - see intake.h.
  *
  * _grizzly_intake's only row has the id of the last step, and in `filled` the catalog's version when rows last came.
- * A client's write negates it if the copies may no longer converge (common/query/partition_rules/group_rows.c).
+ * A client's write negates it if the copies may no longer converge (engine/query/partition_rules/group_rows.c).
  */
 #include "partition/participant/intake.h"
 
@@ -14,9 +14,9 @@
 #include "common/base/thread.h"
 #include "common/partition/locks.h"
 #include "common/partition/moved_rows.h"
-#include "common/query/dump/load.h"
-#include "common/query/feed/capture.h"
-#include "common/query/partition_rules/group.h"
+#include "engine/query/dump/load.h"
+#include "engine/query/feed/capture.h"
+#include "engine/query/partition_rules/group.h"
 
 #define SWEEP_US    5000 /* the cost of one step */
 #define WAIT_WEIGHT 4    /* time that the writer spends waiting, for the disk or a core, costs so many times less */

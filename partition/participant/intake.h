@@ -8,7 +8,7 @@
 #define GRIZZLY_PARTITION_PARTICIPANT_INTAKE_H
 
 #include "common/partition/step.h"
-#include "common/query/exec.h"
+#include "engine/query/exec.h"
 
 /* Identifies one move from a partition. It also changes when the group is restored from a backup. */
 static inline int64_t intake_epoch(const struct catalog *catalog, unsigned source)

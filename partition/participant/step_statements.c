@@ -4,12 +4,12 @@
 #include <assert.h>
 
 #include "common/base/known_texts.h"
-#include "common/query/bind.h"
-#include "common/query/feed/capture.h"
-#include "common/query/partition_rules/group.h"
-#include "common/query/typed_rows.h"
 #include "common/sql/statement_kind.h"
-#include "common/transaction/execution.h"
+#include "engine/query/bind.h"
+#include "engine/query/feed/capture.h"
+#include "engine/query/partition_rules/group.h"
+#include "engine/query/typed_rows.h"
+#include "engine/transaction/execution.h"
 
 /* ---- the node's own statements */
 

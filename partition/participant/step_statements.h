@@ -8,7 +8,7 @@
 #define GRIZZLY_PARTITION_PARTICIPANT_STEP_STATEMENTS_H
 
 #include "common/partition/step.h"
-#include "common/query/conn.h"
+#include "engine/query/conn.h"
 
 enum statements_end {
 	STATEMENTS_DONE,

@@ -6,10 +6,10 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
-#include "common/query/feed/capture.h"
-#include "common/query/partition_rules/group.h"
-#include "common/rows/results.h"
-#include "common/transaction/txn_log.h"
+#include "engine/query/feed/capture.h"
+#include "engine/query/partition_rules/group.h"
+#include "engine/rows/results.h"
+#include "engine/transaction/txn_log.h"
 #include "partition/participant/intake.h"
 #include "partition/participant/step_statements.h"
 

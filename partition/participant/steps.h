@@ -5,7 +5,7 @@
 #ifndef GRIZZLY_PARTITION_PARTICIPANT_STEPS_H
 #define GRIZZLY_PARTITION_PARTICIPANT_STEPS_H
 
-#include "common/query/conn.h"
+#include "engine/query/conn.h"
 #include "partition/participant/step_rules.h"
 
 struct step_run {

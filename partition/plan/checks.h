@@ -6,8 +6,8 @@
 #define GRIZZLY_PARTITION_PLAN_CHECKS_H
 
 #include "common/partition/catalog.h"
-#include "common/query/conn.h"
 #include "common/sql/lexer.h"
+#include "engine/query/conn.h"
 
 #define CHECKS_FUNCTIONS "PRAGMA_INTEGRITY_CHECK PRAGMA_QUICK_CHECK PRAGMA_FOREIGN_KEY_CHECK"
 

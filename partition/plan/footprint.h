@@ -9,7 +9,7 @@
 #define GRIZZLY_PARTITION_PLAN_FOOTPRINT_H
 
 #include "partition/plan/probe.h"
-#include "common/probe/probe_text.h"
+#include "engine/probe/probe_text.h"
 
 /* Set the first two fields, and zero the rest. It may be used again. */
 struct footprint {

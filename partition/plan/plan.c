@@ -4,12 +4,12 @@
 #include <stdlib.h>
 
 #include "common/api/activity.h"
-#include "common/query/ddl/built_index.h"
-#include "common/query/ddl/schema_edit.h"
-#include "common/query/partition_rules/group.h"
-#include "common/query/repeatable.h"
-#include "common/query/run.h"
 #include "common/sql/splitter.h"
+#include "engine/query/ddl/built_index.h"
+#include "engine/query/ddl/schema_edit.h"
+#include "engine/query/partition_rules/group.h"
+#include "engine/query/repeatable.h"
+#include "engine/query/run.h"
 #include "partition/plan/checks.h"
 
 struct owned_plan {

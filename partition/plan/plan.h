@@ -8,8 +8,8 @@
 #define GRIZZLY_PARTITION_PLAN_PLAN_H
 
 #include "common/partition/catalog.h"
-#include "common/query/bind.h"
 #include "common/sql/statement_kind.h"
+#include "engine/query/bind.h"
 
 enum plan_action {
 	PLAN_ANYWHERE, /* a read of copied tables, of the schema or of nothing: any partition runs it as it is */

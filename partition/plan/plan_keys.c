@@ -3,8 +3,8 @@
 
 #include <stdlib.h>
 
-#include "common/query/functions/vector_index.h"
-#include "common/query/partition_rules/generated_ids.h"
+#include "engine/query/functions/vector_index.h"
+#include "engine/query/partition_rules/generated_ids.h"
 
 #define PLAIN_DIGITS_MAX 18 /* an integer of so many digits cannot overflow */
 

@@ -1,11 +1,11 @@
 /* plan_rebuild.c - see planner.h: recognises the statements with which a migration rebuilds a table. */
 #include "partition/plan/planner.h"
 
-#include "common/query/ddl/schema_edit.h"
-#include "common/query/partition_rules/group.h"
 #include "common/sql/partition_alter.h"
 #include "common/sql/splitter.h"
 #include "common/sql/table_walk.h"
+#include "engine/query/ddl/schema_edit.h"
+#include "engine/query/partition_rules/group.h"
 
 #define LOOKAHEAD_BYTES 16384 /* of the statements that follow, so that a long script takes linear time */
 

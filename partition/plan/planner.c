@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-#include "common/query/partition_rules/group.h"
-#include "common/query/step.h"
 #include "common/sql/outline.h"
 #include "common/sql/splitter.h"
+#include "engine/query/partition_rules/group.h"
+#include "engine/query/step.h"
 
 /* A cached statement may name a table that is gone, and would fail only when it runs. */
 static void take_catalog(struct planner *p, const struct catalog *catalog)

@@ -7,9 +7,9 @@
 
 #include "common/base/array.h"
 #include "common/base/log.h"
-#include "common/probe/stand_ins.h"
-#include "common/query/functions/guard.h"
 #include "common/sql/cursor.h"
+#include "engine/probe/stand_ins.h"
+#include "engine/query/functions/guard.h"
 #include "partition/plan/probe_tables.h"
 #include "partition/plan/checks.h"
 

@@ -3,7 +3,7 @@
 
 #include <stdlib.h>
 
-#include "common/probe/stand_ins.h"
+#include "engine/probe/stand_ins.h"
 #include "partition/plan/probe.h"
 
 struct stand_in {

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 
 #include "common/base/clock.h"
-#include "common/query/feed/feed_state.h"
-#include "common/query/partition_rules/group.h"
 #include "common/sql/splitter.h"
+#include "engine/query/feed/feed_state.h"
+#include "engine/query/partition_rules/group.h"
 #include "partition/plan/planner.h"
 
 void request_plan_free(struct request_plan *plan)

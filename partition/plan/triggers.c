@@ -4,9 +4,9 @@
  * A trigger runs in the partition of its row, under the lock of that row's key. So each of its scans of a partitioned
  * table must be pinned to NEW's or OLD's key, or follow such a scan, and each row that it inserts must have that key.
  */
-#include "common/query/ddl/schema_edit.h"
-#include "common/query/partition_rules/group.h"
 #include "common/sql/trigger.h"
+#include "engine/query/ddl/schema_edit.h"
+#include "engine/query/partition_rules/group.h"
 #include "partition/plan/planner.h"
 
 struct proof {

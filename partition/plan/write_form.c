@@ -1,7 +1,7 @@
 /* write_form.c - see write_form.h. */
 #include "partition/plan/write_form.h"
 
-#include "common/query/partition_rules/generated_ids.h"
+#include "engine/query/partition_rules/generated_ids.h"
 #include "common/sql/insert_key.h"
 #include "common/sql/literal.h"
 #include "common/sql/cursor.h"

@@ -8,11 +8,11 @@
 
 #include "common/api/sql_value.h"
 #include "common/base/array.h"
-#include "common/query/ddl/listings.h"
 #include "common/sql/table_walk.h"
+#include "engine/query/ddl/listings.h"
 #include "federation/rewrite.h"
 #include "partition/plan/checks.h"
-#include "common/probe/parameters.h"
+#include "engine/probe/parameters.h"
 #include "partition/plan/planner.h"
 #include "partition/plan/write_form.h"
 #include "partition/read/subqueries.h"

@@ -8,7 +8,7 @@
 #ifndef GRIZZLY_PARTITION_READ_GENERAL_H
 #define GRIZZLY_PARTITION_READ_GENERAL_H
 
-#include "common/query/conn.h"
+#include "engine/query/conn.h"
 #include "federation/scan/table.h"
 
 /* Set the fields up to `planner`, and zero the rest. */

@@ -3,9 +3,9 @@
 
 #include <stdlib.h>
 
-#include "common/probe/parameters.h"
-#include "common/probe/probe_text.h"
 #include "common/sql/literal.h"
+#include "engine/probe/parameters.h"
+#include "engine/probe/probe_text.h"
 #include "partition/read/split.h"
 
 #define KEY_COLUMNS_MAX 63 /* for a guess */

@@ -11,15 +11,15 @@
 #include <stdlib.h>
 
 #include "common/base/memory.h"
-#include "common/query/partition_rules/group.h"
 #include "common/sql/literal.h"
+#include "engine/query/partition_rules/group.h"
 #include "federation/rewrite.h"
 #include "federation/run_here.h"
 #include "federation/scan/scan.h"
 #include "federation/scan/scan_sql.h"
 #include "federation/scan/scan_study.h"
 #include "federation/scan/virtual_table.h"
-#include "common/probe/parameters.h"
+#include "engine/probe/parameters.h"
 #include "partition/plan/planner.h"
 #include "partition/plan/checks.h"
 #include "partition/read/program.h"

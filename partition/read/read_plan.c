@@ -10,8 +10,8 @@
 #include <stdlib.h>
 
 #include "common/base/array.h"
-#include "common/probe/parameters.h"
-#include "common/rows/rows_reader.h"
+#include "engine/probe/parameters.h"
+#include "engine/rows/rows_reader.h"
 #include "federation/rewrite.h"
 #include "partition/plan/planner.h"
 #include "partition/read/limited_join.h"

@@ -2,7 +2,7 @@
 #include "partition/read/select_form.h"
 
 #include "common/base/array.h"
-#include "common/probe/probe_text.h"
+#include "engine/probe/probe_text.h"
 
 #define TRANSPARENT "CAST likely unlikely likelihood" /* these may pass on an affinity or a collation */
 

@@ -5,8 +5,8 @@
 
 #include "common/sql/cursor.h"
 #include "common/sql/literal.h"
-#include "common/probe/parameters.h"
-#include "common/probe/probe_text.h"
+#include "engine/probe/parameters.h"
+#include "engine/probe/probe_text.h"
 
 /* ---- columns */
 

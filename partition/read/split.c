@@ -9,12 +9,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/query/functions/django/calls.h"
+#include "engine/query/functions/django/calls.h"
 #include "common/sql/cursor.h"
 #include "common/sql/literal.h"
-#include "common/probe/parameters.h"
+#include "engine/probe/parameters.h"
 #include "partition/plan/probe.h"
-#include "common/probe/probe_text.h"
+#include "engine/probe/probe_text.h"
 #include "partition/plan/write_form.h"
 
 #define GATHERED    "gathered" /* its alias in the final SELECT */

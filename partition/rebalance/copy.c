@@ -16,8 +16,8 @@
 #include "common/base/log.h"
 #include "common/feed/reader.h"
 #include "common/partition/moved_rows.h"
-#include "common/query/partition_rules/group.h"
 #include "common/sql/literal.h"
+#include "engine/query/partition_rules/group.h"
 
 /* The number of rows in a slice adapts, so that a target's writer needs about APPLY_US for them. */
 #define APPLY_US    6000

@@ -12,8 +12,8 @@
 #include "common/base/log.h"
 #include "common/json/json.h"
 #include "common/partition/shares.h"
-#include "common/query/feed/feed_state.h"
-#include "common/query/partition_rules/group.h"
+#include "engine/query/feed/feed_state.h"
+#include "engine/query/partition_rules/group.h"
 
 #define POLL_MS      1000 /* in a group: for a move whose beginning this master has missed */
 #define RETRY_MS     250

@@ -9,7 +9,7 @@
 #include "common/config/bind.h"
 #include "common/json/json.h"
 #include "common/partition/shares.h"
-#include "common/query/partition_rules/group.h"
+#include "engine/query/partition_rules/group.h"
 #include "gateway/destinations.h"
 #include "partition/router/round.h"
 

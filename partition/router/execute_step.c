@@ -8,8 +8,8 @@
 #include <stdlib.h>
 
 #include "common/base/container.h"
-#include "common/query/partition_rules/group.h"
-#include "common/transaction/conn_pool.h"
+#include "engine/query/partition_rules/group.h"
+#include "engine/transaction/conn_pool.h"
 #include "gateway/destinations.h"
 #include "partition/participant/step_statements.h"
 #include "partition/router/kept_cuts.h"

@@ -1,6 +1,6 @@
 /* explain.c - EXPLAIN PARTITIONS: plans a statement without running it, and answers with a row for each step. */
-#include "common/query/conn.h"
 #include "common/sql/splitter.h"
+#include "engine/query/conn.h"
 #include "gateway/destinations.h"
 #include "partition/read/read.h"
 

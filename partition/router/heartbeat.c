@@ -13,8 +13,8 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/partition/cut_record.h"
-#include "common/query/partition_rules/group.h"
 #include "common/sql/cursor.h"
+#include "engine/query/partition_rules/group.h"
 #include "gateway/destinations.h"
 
 #define INTERVAL_MS 1000

@@ -9,8 +9,8 @@
 #define GRIZZLY_PARTITION_ROUTER_KEPT_CUTS_H
 
 #include "common/partition/step.h"
-#include "common/query/exec.h"
 #include "common/store/holds.h"
+#include "engine/query/exec.h"
 
 struct kept_cuts; /* partition/entry_points.h creates, sweeps and frees it */
 

@@ -3,7 +3,7 @@
 
 #include <assert.h>
 
-#include "common/query/conn.h"
+#include "engine/query/conn.h"
 #include "gateway/destinations.h"
 
 #define RESPONSE_BYTES_MAX ((size_t)64 << 10)

@@ -15,7 +15,7 @@
 #include "common/base/container.h"
 #include "common/base/memory.h"
 #include "common/partition/cut_record.h"
-#include "common/query/partition_rules/group.h"
+#include "engine/query/partition_rules/group.h"
 #include "federation/remote/ask.h"
 #include "partition/read/read.h"
 #include "partition/snapshot/brief_read.h"

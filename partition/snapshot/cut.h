@@ -9,7 +9,7 @@
 #ifndef GRIZZLY_PARTITION_SNAPSHOT_CUT_H
 #define GRIZZLY_PARTITION_SNAPSHOT_CUT_H
 
-#include "common/query/exec.h"
+#include "engine/query/exec.h"
 
 struct cut;
 struct front_worker;

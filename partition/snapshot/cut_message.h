@@ -7,7 +7,7 @@
 #ifndef GRIZZLY_PARTITION_SNAPSHOT_CUT_MESSAGE_H
 #define GRIZZLY_PARTITION_SNAPSHOT_CUT_MESSAGE_H
 
-#include "common/rows/rows_reader.h"
+#include "engine/rows/rows_reader.h"
 #include "gateway/front_request.h"
 #include "partition/router/kept_cuts.h"
 

@@ -12,7 +12,7 @@
 #include "common/base/array.h"
 #include "common/base/time_text.h"
 #include "common/file/audit.h"
-#include "common/query/partition_rules/group.h"
+#include "engine/query/partition_rules/group.h"
 #include "gateway/destinations.h"
 #include "partition/router/round.h"
 

@@ -1,7 +1,7 @@
 /* error_path.c - see error_path.h. */
 #include "partition/transaction/error_path.h"
 
-#include "common/transaction/execution.h"
+#include "engine/transaction/execution.h"
 
 static bool is_sql_error(const struct error_facts *f)
 {

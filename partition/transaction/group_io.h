@@ -8,7 +8,7 @@
 #define GRIZZLY_PARTITION_TRANSACTION_GROUP_IO_H
 
 #include "common/base/thread.h"
-#include "common/query/conn.h"
+#include "engine/query/conn.h"
 #include "gateway/destinations.h"
 #include "partition/router/round.h"
 #include "partition/transaction/transaction.h"

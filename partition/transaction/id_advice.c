@@ -9,10 +9,10 @@
 #include "common/base/container.h"
 #include "common/base/log.h"
 #include "common/json/json.h"
-#include "common/probe/parameters.h"
-#include "common/query/bind.h"
-#include "common/query/partition_rules/group.h"
 #include "common/sql/partition_alter.h"
+#include "engine/probe/parameters.h"
+#include "engine/query/bind.h"
+#include "engine/query/partition_rules/group.h"
 #include "partition/plan/write_form.h"
 #include "partition/transaction/stream.h"
 

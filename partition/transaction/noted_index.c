@@ -10,7 +10,7 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
-#include "common/query/ddl/schema_edit.h"
+#include "engine/query/ddl/schema_edit.h"
 #include "gateway/destinations.h"
 
 #define BUILD_MS_MAX ((uint64_t)7 * 86400000)

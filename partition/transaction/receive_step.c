@@ -8,7 +8,7 @@
 
 #include "common/base/container.h"
 #include "common/http/upload.h"
-#include "common/query/partition_rules/group.h"
+#include "engine/query/partition_rules/group.h"
 #include "gateway/destinations.h"
 #include "partition/router/heartbeat.h"
 #include "partition/transaction/transaction.h"

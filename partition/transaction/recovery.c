@@ -15,7 +15,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
-#include "common/query/partition_rules/group.h"
+#include "engine/query/partition_rules/group.h"
 #include "gateway/destinations.h"
 #include "partition/router/heartbeat.h"
 #include "partition/router/round.h"

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/query/idempotency/receipts.h"
+#include "engine/query/idempotency/receipts.h"
 #include "gateway/destinations.h"
 #include "partition/router/send.h"
 

@@ -5,9 +5,9 @@
 #include <stdlib.h>
 
 #include "common/base/array.h"
-#include "common/query/partition_rules/group.h"
-#include "common/transaction/as_query.h"
-#include "common/transaction/segment.h"
+#include "engine/query/partition_rules/group.h"
+#include "engine/transaction/as_query.h"
+#include "engine/transaction/segment.h"
 
 #define NO_TEMPORARIES "a stream in a group of partitions keeps temporary tables only until its transaction ends"
 

@@ -12,12 +12,12 @@
 #include "common/base/array.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
-#include "common/query/repeatable.h"
-#include "common/rows/results.h"
-#include "common/transaction/as_query.h"
-#include "common/transaction/commit_record.h"
-#include "common/transaction/keyed_run.h"
-#include "common/transaction/segment.h"
+#include "engine/query/repeatable.h"
+#include "engine/rows/results.h"
+#include "engine/transaction/as_query.h"
+#include "engine/transaction/commit_record.h"
+#include "engine/transaction/keyed_run.h"
+#include "engine/transaction/segment.h"
 
 #define DEFERRED_READS_MIN 3 /* fewer reads are cheaper at a cut, one by one */
 

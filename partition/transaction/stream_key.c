@@ -1,11 +1,11 @@
 /*
- * stream_key.c - looks up the idempotency key of a stream's COMMIT in a group (common/transaction/keyed_run.h).
+ * stream_key.c - looks up the idempotency key of a stream's COMMIT in a group (engine/transaction/keyed_run.h).
  *
  * The partition KEY_PARTITION decides all such commits and stores their records, so no two copies can commit, whichever
  * partitions have received them. A missing record does not prove that the transaction was undone, because the `decide`
  * of a router that has failed may still arrive.
  */
-#include "common/transaction/keyed_run.h"
+#include "engine/transaction/keyed_run.h"
 #include "partition/router/send.h"
 #include "partition/transaction/stream.h"
 

@@ -8,8 +8,8 @@
 
 #include <assert.h>
 
-#include "common/query/partition_rules/group.h"
-#include "common/transaction/segment.h"
+#include "engine/query/partition_rules/group.h"
+#include "engine/transaction/segment.h"
 #include "partition/plan/checks.h"
 
 /* The claim is verified afterwards, because only then has the connection seen the newest snapshot. */

@@ -11,7 +11,7 @@
 #define GRIZZLY_PARTITION_TRANSACTION_TRANSACTION_H
 
 #include "common/partition/step.h"
-#include "common/query/counters.h"
+#include "engine/query/counters.h"
 #include "gateway/front_request.h"
 #include "gateway/slow_pool.h"
 

@@ -8,8 +8,8 @@
 #include "common/base/array.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
-#include "common/rows/results.h"
-#include "common/transaction/txn_log.h"
+#include "engine/rows/results.h"
+#include "engine/transaction/txn_log.h"
 #include "partition/transaction/transaction_priv.h"
 
 /* SplitMix64. */

@@ -6,8 +6,8 @@
 #ifndef GRIZZLY_PARTITION_TRANSACTION_TRANSACTION_PRIV_H
 #define GRIZZLY_PARTITION_TRANSACTION_TRANSACTION_PRIV_H
 
-#include "common/transaction/conn_pool.h"
-#include "common/transaction/execution.h"
+#include "engine/transaction/conn_pool.h"
+#include "engine/transaction/execution.h"
 #include "federation/remote/ask.h"
 #include "partition/plan/plan.h"
 #include "partition/transaction/router_state.h"

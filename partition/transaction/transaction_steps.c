@@ -4,7 +4,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
-#include "common/query/partition_rules/generated_ids.h"
+#include "engine/query/partition_rules/generated_ids.h"
 #include "partition/router/send.h"
 #include "partition/transaction/transaction_priv.h"
 

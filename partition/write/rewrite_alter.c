@@ -8,10 +8,10 @@
  */
 #include "partition/write/rewrite_priv.h"
 
-#include "common/query/ddl/schema_edit.h"
-#include "common/query/partition_rules/group.h"
 #include "common/sql/literal.h"
 #include "common/sql/partition_alter.h"
+#include "engine/query/ddl/schema_edit.h"
+#include "engine/query/partition_rules/group.h"
 
 static struct query_value text_value(const char *text)
 {

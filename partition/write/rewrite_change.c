@@ -7,8 +7,8 @@
  */
 #include "partition/write/rewrite_priv.h"
 
-#include "common/query/typed_rows.h"
 #include "common/sql/literal.h"
+#include "engine/query/typed_rows.h"
 
 struct change {
 	struct draft select;

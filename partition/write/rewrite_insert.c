@@ -5,10 +5,10 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "common/query/conn.h"
-#include "common/query/typed_rows.h"
 #include "common/sql/copy_steps.h"
 #include "common/sql/literal.h"
+#include "engine/query/conn.h"
+#include "engine/query/typed_rows.h"
 #include "federation/remote/ask.h"
 
 /* If conflicts may skip rows, last_insert_id is exact provided that one of this many last rows is inserted. */

@@ -9,9 +9,9 @@
 
 #include "common/base/known_texts.h"
 #include "common/base/memory.h"
-#include "common/query/ddl/child_tables.h"
-#include "common/query/partition_rules/group.h"
 #include "common/sql/literal.h"
+#include "engine/query/ddl/child_tables.h"
+#include "engine/query/partition_rules/group.h"
 
 /* The position of a column that the SELECT returns unchanged, or -1. */
 static int find_selected(struct sql_lexer source, const char *name, int cid)

@@ -7,11 +7,11 @@
 
 #include "common/base/array.h"
 #include "common/base/memory.h"
-#include "common/query/ddl/child_tables.h"
-#include "common/query/typed_rows.h"
-#include "common/rows/grizzly_rows.h"
+#include "engine/query/ddl/child_tables.h"
+#include "engine/query/typed_rows.h"
+#include "engine/rows/grizzly_rows.h"
 #include "common/sql/table_walk.h"
-#include "common/probe/parameters.h"
+#include "engine/probe/parameters.h"
 
 #define ROWS_MAX        5000000
 #define ROWS_BYTES_MAX  ((size_t)256 << 20)

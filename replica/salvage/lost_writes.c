@@ -14,7 +14,7 @@
 #include "common/base/buf.h"
 #include "common/base/log.h"
 #include "common/file/textfile.h"
-#include "common/query/idempotency/receipts.h"
+#include "engine/query/idempotency/receipts.h"
 
 #define PATH_SIZE      512
 #define MAGIC          "GZLOST01"

@@ -18,8 +18,8 @@
 #include "common/file/textfile.h"
 #include "common/file/write_all.h"
 #include "common/json/json.h"
-#include "common/query/functions/functions.h"
 #include "common/wal/wal.h"
+#include "engine/query/functions/functions.h"
 #include "replica/salvage/salvage_diff.h"
 
 #define PATH_SIZE       640

@@ -3,7 +3,7 @@
 
 #include "common/base/clock.h"
 #include "common/client/between_nodes.h"
-#include "common/rows/rows_reader.h"
+#include "engine/rows/rows_reader.h"
 
 #define CONNECT_TIMEOUT_MS 3000u
 #define SILENCE_MS         2000

@@ -6,7 +6,7 @@
 
 #include "common/json/json_reader.h"
 #include "common/json/base64.h"
-#include "common/rows/answer_reader.h"
+#include "engine/rows/answer_reader.h"
 
 #define VALUE_BYTES_MAX ((size_t)512 << 20) /* the largest row, with every byte escaped */
 

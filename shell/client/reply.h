@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-#include "common/rows/rows_reader.h"
+#include "engine/rows/rows_reader.h"
 #include "shell/client/exchange.h"
 #include "shell/client/json_answer.h"
 

@@ -7,9 +7,9 @@
 #include <unistd.h>
 
 #include "common/file/dirs.h"
-#include "common/query/functions/functions.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
+#include "engine/query/functions/functions.h"
 #include "shell/export/copy.h"
 #include "shell/export/export_rows.h"
 #include "shell/export/whole_file.h"

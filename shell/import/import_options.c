@@ -4,7 +4,7 @@
 #include <getopt.h>
 
 #include "common/base/integer.h"
-#include "common/query/functions/vector.h"
+#include "engine/query/functions/vector.h"
 #include "shell/import/read/foreign.h"
 
 /* The letters only tell the options apart. */

@@ -6,11 +6,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/query/ddl/built_index.h"
-#include "common/query/full_text.h"
-#include "common/query/functions/functions.h"
-#include "common/query/stale_indexes/computed_indexes.h"
 #include "common/sql/cursor.h"
+#include "engine/query/ddl/built_index.h"
+#include "engine/query/full_text.h"
+#include "engine/query/functions/functions.h"
+#include "engine/query/stale_indexes/computed_indexes.h"
 
 enum db_err sqlite_file_open(struct sqlite_file *f, const char *path, bool writes,
 			     const struct config_extensions *names, struct errmsg *em)

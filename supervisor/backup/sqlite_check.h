@@ -4,7 +4,7 @@
 
 #include <sqlite3.h>
 
-#include "common/query/extensions.h"
+#include "engine/query/extensions.h"
 
 struct sqlite_file {
 	sqlite3 *db;

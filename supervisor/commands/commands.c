@@ -19,7 +19,7 @@
 #include "common/base/clock.h"
 #include "common/json/json.h"
 #include "common/file/owner.h"
-#include "common/query/extensions.h"
+#include "engine/query/extensions.h"
 #include "supervisor/commands/status_partitions.h"
 #include "supervisor/commands/status_text.h"
 #include "supervisor/process/procfs.h"

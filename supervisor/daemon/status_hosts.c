@@ -9,7 +9,7 @@
 #include "config.h"
 
 #include "common/file/textfile.h"
-#include "common/query/functions/functions.h"
+#include "engine/query/functions/functions.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/net/peers.h"
 

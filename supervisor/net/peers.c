@@ -12,7 +12,7 @@
 #include "common/config/config_hosts.h"
 #include "common/base/hex.h"
 #include "common/base/log.h"
-#include "common/query/functions/functions.h"
+#include "engine/query/functions/functions.h"
 #include "supervisor/net/addresses.h"
 #include "supervisor/datadir/rebuild_lock.h"
 #include "supervisor/net/admission.h"

@@ -6,7 +6,7 @@
  * Reads three tables in memory (many small rows, wide rows, blobs) with query_read(), as the other cluster does, and
  * passes the answer on in pieces of 32 KiB, as the asked node does, for each format of answers. Prints the median CPU
  * time of ROUNDS (7) for both. With ROUNDS 0 each is done once and nothing is printed, for callgrind. Yardstick for
- * common/query/typed_rows.c, result_shape.c and common/rows.
+ * engine/query/typed_rows.c, result_shape.c and engine/rows.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -15,8 +15,8 @@
 #include <time.h>
 
 #include "common/base/clock.h"
-#include "common/query/exec.h"
-#include "common/rows/shipped_answer.h"
+#include "engine/query/exec.h"
+#include "engine/rows/shipped_answer.h"
 
 #define ROUNDS_MAX 101
 #define PIECE      ((size_t)32 << 10)

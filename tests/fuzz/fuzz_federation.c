@@ -10,7 +10,7 @@
 #include "federation/plan/federated_text.h"
 #include "partition/plan/footprint.h"
 #include "partition/plan/write_form.h"
-#include "common/probe/parameters.h"
+#include "engine/probe/parameters.h"
 #include "partition/plan/planner.h"
 #include "partition/read/limited_join.h"
 #include "partition/read/scalar_values.h"

@@ -9,7 +9,7 @@
 #include "common/base/time_text.h"
 #include "common/feed/lines.h"
 #include "common/partition/merge.h"
-#include "common/query/conn.h"
+#include "engine/query/conn.h"
 #include "partition/participant/intake.h"
 #include "tests/fuzz/fuzz.h"
 

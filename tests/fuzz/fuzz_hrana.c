@@ -12,11 +12,11 @@
 
 #include "common/base/clock.h"
 #include "common/json/json.h"
-#include "common/query/functions/rowid_counters.h"
-#include "common/transaction/as_query.h"
-#include "common/transaction/effects.h"
-#include "common/transaction/keyed_run.h"
-#include "common/transaction/unparsed.h"
+#include "engine/query/functions/rowid_counters.h"
+#include "engine/transaction/as_query.h"
+#include "engine/transaction/effects.h"
+#include "engine/transaction/keyed_run.h"
+#include "engine/transaction/unparsed.h"
 #include "tests/fuzz/fuzz.h"
 
 #define DEADLINE_MS  100

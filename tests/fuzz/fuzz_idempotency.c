@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/transaction/commit_record.h"
+#include "engine/transaction/commit_record.h"
 #include "tests/fuzz/fuzz.h"
 
 static const char body[] = "{\"requests\":[{\"type\":\"batch\",\"batch\":{\"steps\":[{\"stmt\":{\"sql\":\"BEGIN\"}},"

@@ -12,8 +12,8 @@
 #include "common/json/json_reader.h"
 #include "common/partition/key_waits.h"
 #include "common/partition/lock_wait.h"
-#include "common/rows/results.h"
-#include "common/rows/shipped_answer.h"
+#include "engine/rows/results.h"
+#include "engine/rows/shipped_answer.h"
 #include "tests/fuzz/fuzz.h"
 
 /* What was read: a typed answer of its own. */

@@ -17,10 +17,10 @@
 
 #include "common/base/clock.h"
 #include "common/json/json.h"
-#include "common/query/feed/capture.h"
 #include "common/sql/form.h"
 #include "common/sql/trigger.h"
 #include "common/store/store.h"
+#include "engine/query/feed/capture.h"
 #include "tests/fuzz/fuzz.h"
 
 #define OPS_MAX     20000u

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/query/functions/django/calls.h"
-#include "common/query/functions/django/moment.h"
+#include "engine/query/functions/django/calls.h"
+#include "engine/query/functions/django/moment.h"
 #include "tests/fuzz/fuzz.h"
 
 #define FAR_S INT64_C(300000000000) /* about 10,000 years */

@@ -22,8 +22,8 @@ from support.harness import scenario
 from support.metrics import await_supervisor_metrics
 
 EXAMPLE_PAGES = ("protocol", "consistency", "errors", "retries", "monitoring", "metrics")
-SOURCE_FOLDERS = ("common", "federation", "gateway", "master", "node", "replica", "supervisor", "shell", "sink",
-                  "console", "partition")
+SOURCE_FOLDERS = ("common", "engine", "federation", "gateway", "master", "node", "replica", "supervisor", "shell",
+                  "sink", "console", "partition")
 VOLATILE = ("lsn", "time_ms", "node", "bytes", "ms")
 
 
@@ -239,10 +239,11 @@ def source_paths_named_on_the_pages_exist(ctx):
 
 @scenario(start=False, no_asan="runs none of our programs")
 def source_tree_page_lists_every_main_folder(ctx):
-    """The tables have the top folders and those directly below common."""
+    """The tables have the top folders and those directly below common and engine."""
     text = chapter(read_document(ctx.cluster(), "docs/internals/source-tree.md"), "Source folders")
     listed = set(re.findall(r"`([\w/]+)`", " ".join(re.findall(r"^\| (`[^|]+)\|", text, re.M))))
-    folders = set(SOURCE_FOLDERS) | {os.path.dirname(path) for pattern in ("common/*/*.h", "clients/*/sources.am")
+    folders = set(SOURCE_FOLDERS) | {os.path.dirname(path)
+                                     for pattern in ("common/*/*.h", "engine/*/*.h", "clients/*/sources.am")
                                      for path in glob.glob(pattern, root_dir=ctx.source_dir)}
     assert listed == folders, "the table and the tree differ in %s" % sorted(listed ^ folders)
 

@@ -16,7 +16,6 @@ common/config                  common/json common/file
 common/auth
 common/sql
 common/api                     common/auth common/sql
-common/probe                   common/sql common/api
 common/wal
 common/store                   common/wal
 common/http                    common/auth common/api
@@ -26,93 +25,96 @@ common/archive                 common/wal common/store common/bucket
 common/feed                    common/sql common/api
 common/partition               common/auth common/sql common/api common/feed
 common/zone
-common/query/functions         common/sql common/api common/zone
-common/query                   common/auth common/sql common/api common/feed common/query/functions
-common/query                   common/partition
-common/query/diagnostics       common/sql common/api common/query
-common/query/dump              common/sql common/api common/partition common/query
-common/rows                    common/api common/partition common/query
-common/hrana                   common/sql common/api common/query
-common/claims/rules            common/api
-common/claims                  common/api common/claims/rules
-common/claims/finder           common/sql common/api common/probe common/query/functions common/query
-common/claims/finder           common/claims/rules common/claims
-common/transaction             common/claims/finder common/query/functions
-common/transaction             common/sql common/api common/store common/query common/rows common/hrana
 common/wire                    common/auth common/wal
+engine/probe                   common/sql common/api
+engine/query/functions         common/sql common/api common/zone
+common/wire                    common/auth common/wal
+engine/probe                   common/sql common/api
+engine/query                   common/auth common/sql common/api common/feed engine/query/functions
+engine/query                   common/partition
+engine/query/diagnostics       common/sql common/api engine/query
+engine/query/dump              common/sql common/api common/partition engine/query
+engine/rows                    common/api common/partition engine/query
+engine/hrana                   common/sql common/api engine/query
+engine/claims/rules            common/api
+engine/claims                  common/api engine/claims/rules
+engine/claims/finder           common/sql common/api engine/probe engine/query/functions engine/query
+engine/claims/finder           engine/claims/rules engine/claims
+engine/transaction             engine/claims/finder engine/query/functions
+engine/transaction             common/sql common/api common/store engine/query engine/rows engine/hrana
 console                        common/http
 federation/plan                common/sql common/api
-federation/remote              common/api common/client common/partition common/rows federation/plan
-federation/schema              common/sql common/api common/client common/query/functions common/query common/rows
+federation/remote              common/api common/client common/partition engine/rows federation/plan
+federation/schema              common/sql common/api common/client engine/query/functions engine/query engine/rows
 federation/schema              common/partition federation/plan federation/remote
-federation/scan                common/sql common/api common/partition common/query common/rows federation/remote
+federation/scan                common/sql common/api common/partition engine/query engine/rows federation/remote
 federation/scan                federation/schema
-federation                     common/sql common/api common/client common/query common/rows federation/plan
+federation                     common/sql common/api common/client engine/query engine/rows federation/plan
 federation                     federation/remote federation/schema federation/scan
-partition/plan                 common/sql common/api common/partition common/query common/query/functions
-partition/plan                 common/probe
-partition/read                 common/sql common/api common/partition common/query federation/schema federation/scan
-partition/read                 federation partition/plan common/probe common/query/functions common/rows
-partition/write                common/sql common/api common/partition common/query common/rows federation/remote
-partition/write                partition/plan partition/read common/probe
-partition/participant          common/sql common/api common/partition common/query common/query/dump common/rows
-partition/participant          common/transaction
+partition/plan                 common/sql common/api common/partition engine/query engine/query/functions
+partition/plan                 engine/probe
+partition/read                 common/sql common/api common/partition engine/query federation/schema federation/scan
+partition/read                 federation partition/plan engine/probe engine/query/functions engine/rows
+partition/write                common/sql common/api common/partition engine/query engine/rows federation/remote
+partition/write                partition/plan partition/read engine/probe
+partition/participant          common/sql common/api common/partition engine/query engine/query/dump engine/rows
+partition/participant          engine/transaction
 master/snapshot                common/wire
 master/replication             common/wal common/store common/wire master/snapshot
-master/index                   common/sql common/store common/query
-master/writer                  common/sql common/api common/store common/query common/query/dump common/rows
-master/writer                  common/feed common/transaction master/index
+master/index                   common/sql common/store engine/query
+master/writer                  common/sql common/api common/store engine/query engine/query/dump engine/rows
+master/writer                  common/feed engine/transaction master/index
 master/writer                  common/partition partition/participant
-replica/salvage                common/sql common/api common/wal common/store common/query/functions common/query
-replica                        common/api common/wal common/store common/query common/wire replica/salvage
-gateway                        common/api common/store common/client common/http common/query common/query/diagnostics
-gateway                        common/query/dump common/rows common/transaction common/wire federation/plan federation
+replica/salvage                common/sql common/api common/wal common/store engine/query/functions engine/query
+replica                        common/api common/wal common/store engine/query common/wire replica/salvage
+gateway                        common/api common/store common/client common/http engine/query engine/query/diagnostics
+gateway                        engine/query/dump engine/rows engine/transaction common/wire federation/plan federation
 gateway                        common/feed master/replication master/writer replica
 gateway                        common/partition partition/plan replica/salvage federation/remote common/sql
-gateway                        common/query/functions common/claims
+gateway                        engine/query/functions engine/claims
 partition                      common/feed common/partition gateway
-partition/router               common/sql common/api common/partition common/query partition/read gateway
-partition/router               common/client common/store common/transaction federation/remote partition/participant
-partition/snapshot             common/sql common/api common/partition common/query common/store common/query/functions
-partition/snapshot             common/rows federation/remote partition/read partition/participant gateway
+partition/router               common/sql common/api common/partition engine/query partition/read gateway
+partition/router               common/client common/store engine/transaction federation/remote partition/participant
+partition/snapshot             common/sql common/api common/partition engine/query common/store engine/query/functions
+partition/snapshot             engine/rows federation/remote partition/read partition/participant gateway
 partition/snapshot             partition/router
-partition/transaction          common/sql common/api common/partition common/query common/http common/rows
-partition/transaction          common/transaction federation/remote partition/plan partition/write gateway
-partition/transaction          partition/router partition/snapshot common/probe
-partition/rebalance            common/sql common/api common/partition common/query common/feed partition/participant
+partition/transaction          common/sql common/api common/partition engine/query common/http engine/rows
+partition/transaction          engine/transaction federation/remote partition/plan partition/write gateway
+partition/transaction          partition/router partition/snapshot engine/probe
+partition/rebalance            common/sql common/api common/partition engine/query common/feed partition/participant
 partition/rebalance            gateway partition/router partition/transaction
-partition/feed                 common/sql common/api common/partition common/query partition/router partition/transaction
-master                         common/sql common/store common/query common/wire master/replication master/writer
-gateway/dialects               common/auth common/sql common/api common/http common/rows gateway master
-gateway/live                   common/auth common/api common/store common/http common/query common/feed gateway
+partition/feed                 common/sql common/api common/partition engine/query partition/router partition/transaction
+master                         common/sql common/store engine/query common/wire master/replication master/writer
+gateway/dialects               common/auth common/sql common/api common/http engine/rows gateway master
+gateway/live                   common/auth common/api common/store common/http engine/query common/feed gateway
 gateway/live                   common/client gateway/dialects federation/plan
-node/health                    common/store common/query common/wire
-node/sinks                     common/sql common/api common/store common/feed common/query master/writer
+node/health                    common/store engine/query common/wire
+node/sinks                     common/sql common/api common/store common/feed engine/query master/writer
 node                           common/auth common/api common/wal common/store common/client common/http
-node                           common/query/functions common/query/diagnostics common/wire master/replication replica
+node                           engine/query/functions engine/query/diagnostics common/wire master/replication replica
 node                           common/feed gateway master node/health node/sinks
-node                           common/sql common/query partition partition/plan replica/salvage
-node/backup                    common/api common/store common/archive common/http common/query/dump gateway/dialects
-node/backup                    common/partition gateway partition/router partition/snapshot common/query common/rows node
-node/monitoring                common/auth common/api common/client common/http common/query common/query/diagnostics
+node                           common/sql engine/query partition partition/plan replica/salvage
+node/backup                    common/api common/store common/archive common/http engine/query/dump gateway/dialects
+node/backup                    common/partition gateway partition/router partition/snapshot engine/query engine/rows node
+node/monitoring                common/auth common/api common/client common/http engine/query engine/query/diagnostics
 node/monitoring                common/wire common/archive common/partition gateway node node/backup
 node/monitoring                node/sinks partition common/sql
 node/routes                    common/http common/wire console gateway gateway/dialects node/health node node/backup
 node/routes                    node/monitoring gateway/live partition
 shell/base                     common/api
-shell/client                   common/auth common/sql common/client common/rows shell/base
+shell/client                   common/auth common/sql common/client engine/rows shell/base
 shell/transfer                 common/sql shell/client
-shell/import/read              common/sql common/query/functions common/query shell/base shell/transfer
+shell/import/read              common/sql engine/query/functions engine/query shell/base shell/transfer
 shell/output                   common/sql common/api shell/base
-shell/export                   common/sql common/query/functions common/query shell/base shell/client shell/transfer
+shell/export                   common/sql engine/query/functions engine/query shell/base shell/client shell/transfer
 shell/export                   common/api shell/import/read shell/output
-shell/session                  common/sql common/query shell/base shell/client shell/transfer shell/output shell/export
+shell/session                  common/sql engine/query shell/base shell/client shell/transfer shell/output shell/export
 shell                          shell/client shell/session
-shell/import/types             common/sql common/query/functions common/api shell/base shell/import/read
-shell/import/load              common/sql common/api common/query shell/transfer shell/import/read
+shell/import/types             common/sql engine/query/functions common/api shell/base shell/import/read
+shell/import/load              common/sql common/api engine/query shell/transfer shell/import/read
 shell/import/load              shell/import/types
 shell/import                   common/sql shell/base shell/client shell/transfer shell/import/read shell/import/types
-shell/import                   common/query/functions common/api shell/import/load
+shell/import                   engine/query/functions common/api shell/import/load
 shell/prompt                   common/sql shell/base shell/client shell/transfer shell/output shell/session
 sink                           common/api common/client common/wire
 supervisor/cluster             common/wal common/wire
@@ -122,17 +124,17 @@ supervisor/datadir             common/store
 supervisor                     supervisor/cluster supervisor/process supervisor/datadir
 supervisor/etcd                common/client supervisor/process supervisor
 supervisor/net                 common/auth common/wire supervisor/cluster supervisor/process supervisor/datadir
-supervisor/net                 common/query/functions supervisor
-supervisor/daemon              common/query/functions supervisor
-supervisor/daemon              common/auth common/api common/http common/query common/query/diagnostics common/wire
+supervisor/net                 engine/query/functions supervisor
+supervisor/daemon              engine/query/functions supervisor
+supervisor/daemon              common/auth common/api common/http engine/query engine/query/diagnostics common/wire
 supervisor/daemon              console supervisor/cluster supervisor/process supervisor/datadir supervisor/etcd
 supervisor/daemon              common/archive supervisor/net
 supervisor/join                common/api common/client supervisor/process supervisor/datadir supervisor/net
 supervisor/join                supervisor/daemon
-supervisor/commands            common/auth common/wal common/store common/archive common/client common/query common/wire
+supervisor/commands            common/auth common/wal common/store common/archive common/client engine/query common/wire
 supervisor/commands            supervisor/cluster supervisor/process supervisor/datadir supervisor/etcd supervisor/net
 supervisor/commands            common/api common/partition supervisor/daemon supervisor/join
-supervisor/backup              common/api common/auth common/store common/archive common/query/functions common/query
+supervisor/backup              common/api common/auth common/store common/archive engine/query/functions engine/query
 supervisor/backup              common/client supervisor/process supervisor/datadir supervisor/commands
 supervisor/backup              common/sql common/bucket common/partition supervisor/join
 common/base/planted.h          tests/sim
@@ -143,7 +145,7 @@ node/checkpointer.c            node/backup
 node/control.c                 node/backup
 node/disk_use.c                node/backup
 node/parts.c                   node/backup node/monitoring node/routes gateway/live
-node/token_group.c             common/query
+node/token_group.c             engine/query
 replica/main.c                 node
 shell/main.c                   common/sql shell/export shell/import shell/prompt shell/session
 supervisor/commands/command_line.c common/sql
@@ -151,19 +153,19 @@ supervisor/commands/other_partitions.c supervisor/backup
 supervisor/main.c              supervisor/commands
 '
 # The cores only decide and do no I/O, so they may include only these system headers.
-core='^(supervisor/cluster|common/claims/rules)$'
+core='^(supervisor/cluster|engine/claims/rules)$'
 core_system='assert.h inttypes.h limits.h signal.h stdarg.h stdbool.h stddef.h stdint.h stdio.h stdlib.h string.h'
 core_system="$core_system sys/queue.h xxhash.h"
 
-sources=$(find common federation partition master replica gateway node supervisor shell sink console -name '*.[ch]')
+sources=$(find common engine federation partition master replica gateway node supervisor shell sink console -name '*.[ch]')
 
 # shellcheck disable=SC2086 # words: names of files, without spaces
 grep '^#include' $sources | awk -F '["<>]' -v folders="$folders" -v core="$core" -v core_system="$core_system" '
 	function folder_of(path) {
 		sub(/\/[^\/]*$/, "", path)
 		# These subfolders and their parent include each other, so they count as one folder.
-		if (path ~ /^common\/query\/(ddl|feed|idempotency|partition_rules|stale_indexes|statistics)$|^gateway\/(forward|hrana)$/ ||
-		    path == "common/query/functions/django")
+		if (path ~ /^engine\/query\/(ddl|feed|idempotency|partition_rules|stale_indexes|statistics)$|^gateway\/(forward|hrana)$/ ||
+		    path == "engine/query/functions/django")
 			sub(/\/[^\/]*$/, "", path)
 		return path
 	}

@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "common/file/write_all.h"
-#include "common/query/functions/functions.h"
+#include "engine/query/functions/functions.h"
 #include "common/json/framer.h"
 #include "common/sql/lexer.h"
 #include "shell/base/status.h"

@@ -3,10 +3,10 @@
 
 #include <sys/param.h>
 
-#include "common/query/ddl/alter_column.h"
 #include "common/sql/copy_steps.h"
 #include "common/sql/partition_alter.h"
 #include "common/sql/splitter.h"
+#include "engine/query/ddl/alter_column.h"
 
 #define PARSED_BYTES_MAX ((size_t)128 << 10) /* the parse tree of a longer statement would need too much memory */
 

@@ -8,9 +8,9 @@
 #include "common/api/answer.h"
 #include "common/base/hex.h"
 #include "common/json/base64.h"
-#include "common/query/functions/vector.h"
 #include "common/sql/affinity.h"
 #include "common/sql/lexer.h"
+#include "engine/query/functions/vector.h"
 #include "shell/import/read/numeral.h"
 
 #define NOT_A_NUMBER                                                                                                   \

@@ -2,7 +2,7 @@
 #include <ctype.h>
 #include <inttypes.h>
 
-#include "common/query/functions/vector.h"
+#include "engine/query/functions/vector.h"
 #include "shell/import/types/plan.h"
 
 #define WORDS_PER_NUMBER_MAX     9  /* with more words it is a column of texts, and a number among them needs no note */

@@ -20,7 +20,7 @@ from support.members import address, use_up_first_numbers
 from support.releases import PROGRAMS, last_release, make, run, take
 from support.snapshots import SMALL_LOG, fill, lose_directory, pages_sent, standing, trim
 
-SOURCES = ("common", "master", "node", "replica", "supervisor")
+SOURCES = ("common", "engine", "master", "node", "replica", "supervisor")
 BUILD_FILES = ("Makefile", "config.status", "config.h", "stamp-h1", ".dirstamp", *PROGRAMS)
 OTHERS_VERSION = "99.0"
 SUCCESSOR_MINORS = ["WIRE_MINOR=11u", "WIRE_MINOR_FEED=11u", "WIRE_MINOR_PARTITIONS=11u", "WIRE_MINOR_FUNCTIONS=11u"]

@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "common/base/metrics_text.h"
-#include "common/query/diagnostics/explain.h"
-#include "tests/unit/common/query/query_fixture.h"
+#include "engine/query/diagnostics/explain.h"
+#include "tests/unit/engine/query/query_fixture.h"
 #include "tests/unit/unit.h"
 
 static uint64_t count_of(const struct histogram *h, size_t bucket)

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/query/exec.h"
+#include "engine/query/exec.h"
 #include "master/index/index_build.h"
 #include "master/index/index_texts.h"
 #include "tests/unit/common/store/store_fixture.h"

@@ -1,5 +1,5 @@
 /* test_plan.c - partition/plan/plan.h: the keys that statements are proved to have, refusals, forks, triggers. */
-#include "common/query/partition_rules/group.h"
+#include "engine/query/partition_rules/group.h"
 #include "partition/plan/plan.h"
 #include "tests/unit/unit.h"
 

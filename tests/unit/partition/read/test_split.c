@@ -2,7 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/probe/parameters.h"
+#include "engine/probe/parameters.h"
 #include "partition/read/split.h"
 #include "tests/unit/unit.h"
 

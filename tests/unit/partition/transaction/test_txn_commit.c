@@ -1,7 +1,7 @@
 /* test_txn_commit.c - the order of a router's steps, and the response that it makes of the partitions' results. */
 #include "partition/transaction/commit.h"
 
-#include "common/rows/results.h"
+#include "engine/rows/results.h"
 #include "tests/unit/unit.h"
 
 /* The steps that are due, such as "prepare2 decide1?". A question mark says that the step may wait. */

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "common/query/exec.h"
+#include "engine/query/exec.h"
 #include "tests/unit/unit.h"
 
 static struct lost_writes *open_list(const char *dir)

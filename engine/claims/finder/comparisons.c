@@ -1,0 +1,118 @@
+/*
+ * comparisons.c - see finder_priv.h: what the text of a SELECT tells about its comparisons.
+ *
+ * SQLite gives a virtual table neither the affinity of a comparison, nor the right collation for every IN.
+ */
+#include "engine/claims/finder/finder_priv.h"
+
+#include "common/sql/table_walk.h"
+
+static enum sql_clause enclosing_clause(const struct table_walk *w)
+{
+	enum sql_clause clause = w->clause;
+
+	for (size_t i = w->outer.len; clause == CLAUSE_NONE && i > 0; i--)
+		clause = w->outer.data[i - 1];
+	return clause;
+}
+
+/* ---- affinity */
+
+static bool is_operator(const struct sql_token *t)
+{
+	return t->kind == SQL_TOKEN_MARK ? strchr("=<>!", *t->start) != NULL : sql_token_is_any(t, "IS NOT");
+}
+
+static bool is_constant(const struct sql_token *t)
+{
+	return sql_token_is_literal(t) || t->kind == SQL_TOKEN_VARIABLE || sql_token_is_any(t, "NULL TRUE FALSE");
+}
+
+/* An operand that begins with a constant or a sign has no affinity, whatever follows. */
+static bool lacks_affinity(struct sql_lexer operand)
+{
+	struct sql_token t;
+
+	while (sql_take_mark(&operand, '('))
+		continue;
+	t = sql_token_take(&operand);
+	return is_constant(&t) || sql_token_is_mark(&t, '-') || sql_token_is_mark(&t, '+');
+}
+
+/* l is after the column. The items of a list have no affinity. */
+static bool precedes_constant(struct sql_lexer l)
+{
+	struct sql_lexer ahead = l;
+	struct sql_token t;
+	bool has_operator = false;
+
+	for (; sql_token_next(&ahead, &t) && is_operator(&t); l = ahead)
+		has_operator = true;
+	if (sql_take_keyword(&l, "IN"))
+		return sql_take_mark(&l, '(') && !sql_begins_select(l);
+	if (!sql_take_keyword(&l, "BETWEEN"))
+		return has_operator && lacks_affinity(l);
+	t = sql_token_take(&l);
+	return is_constant(&t) && sql_take_keyword(&l, "AND") && lacks_affinity(l);
+}
+
+static bool is_qualifier(const struct table_walk *w)
+{
+	struct sql_lexer ahead = w->lexer;
+
+	return sql_token_is_mark(&w->token, '.') || sql_take_mark(&ahead, '.');
+}
+
+bool comparisons_use_constants(struct sql_lexer select, const char *column)
+{
+	struct table_walk w = {.lexer = select};
+	bool is_named = false, has_only_constants = true, follows_constant = false;
+
+	while (has_only_constants && table_walk_step(&w)) {
+		if (is_operator(&w.token)) {
+			follows_constant |= is_constant(&w.before);
+			continue;
+		}
+		if (is_qualifier(&w))
+			continue;
+		if (w.use == USE_NONE && sql_token_is_named(&w.token, column)) {
+			const enum sql_clause clause = enclosing_clause(&w);
+
+			if (clause == CLAUSE_FROM || clause == CLAUSE_WHERE || clause == CLAUSE_HAVING) {
+				is_named = true;
+				has_only_constants = follows_constant || precedes_constant(w.lexer);
+			}
+		}
+		follows_constant = false;
+	}
+	has_only_constants &= !w.outer.failed;
+	buf_fini(&w.outer);
+	return is_named && has_only_constants;
+}
+
+/* ---- collations */
+
+static bool has_view_with_collation(const struct claim_schema *s)
+{
+	for (const struct schema_object *o = s->objects; o < s->objects + s->count; o++)
+		if (o->type == OBJECT_VIEW && strcasestr(o->sql, "COLLATE") != NULL)
+			return true;
+	return false;
+}
+
+bool comparisons_name_collation(struct sql_lexer select, const struct claim_schema *schema)
+{
+	struct table_walk w = {.lexer = select};
+	bool found = false, has_view = false;
+
+	while (!found && table_walk_step(&w)) {
+		const struct schema_object *o =
+		    w.clause == CLAUSE_FROM ? claim_schema_find_token(schema, &w.token) : NULL;
+
+		has_view |= o != NULL && o->type == OBJECT_VIEW;
+		found = sql_token_is_word(&w.token, "COLLATE") && w.clause != CLAUSE_ORDER;
+	}
+	found |= w.outer.failed;
+	buf_fini(&w.outer);
+	return found || (has_view && has_view_with_collation(schema));
+}

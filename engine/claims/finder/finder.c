@@ -1,0 +1,331 @@
+/* finder.c - see finder.h: the life of a finder and its probe, and the order of its work. */
+#include "engine/claims/finder/finder_priv.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "common/base/log.h"
+#include "common/base/memory.h"
+#include "engine/probe/stand_ins.h"
+#include "engine/query/feed/capture.h"
+#include "engine/query/functions/django/django_functions.h"
+#include "engine/query/functions/functions.h"
+#include "engine/query/functions/sql_functions.h"
+
+#define QUERIES_MAX           200
+#define SOURCE_STATEMENTS_MAX 32
+#define PROBE_OPS_MAX         200000             /* for a statement and its triggers: a few milliseconds */
+#define PROBE_MEMORY_MAX      ((size_t)16 << 20) /* It counts against the request, and cannot spill to a file. */
+#define PROBE_VALUE_BYTES_MAX (1 << 20)
+
+/* The finders' part of a connection. */
+struct conn_claims {
+	sqlite3_stmt *schema_version;
+	struct lru statements;
+	struct claim_finder *finder; /* NULL unless it is a finder's home */
+};
+
+/* ---- life */
+
+static void close_probe(struct claim_finder *f)
+{
+	lru_clear(&f->queries);
+	sqlite3_close(f->probe); /* No statement is left, so it succeeds. */
+	f->probe = NULL;
+}
+
+static void forget_schema(struct claim_finder *f)
+{
+	close_probe(f);
+	claim_schema_fini(&f->schema);
+	f->has_schema = false;
+}
+
+static void finalize(void *stmt)
+{
+	sqlite3_finalize(stmt); /* repeats an old step's error */
+}
+
+static void free_part(struct conn_claims *part)
+{
+	if (part->finder != NULL) {
+		forget_schema(part->finder);
+		buf_fini(&part->finder->set.bytes);
+		free(part->finder);
+	}
+	finalize(part->schema_version);
+	lru_clear(&part->statements);
+	free(part);
+}
+
+static struct conn_claims *part_of(struct query_conn *c)
+{
+	if (c->claims == NULL && (c->claims = malloc(sizeof(*c->claims))) != NULL) {
+		*c->claims =
+		    (struct conn_claims){.statements = {.max = SOURCE_STATEMENTS_MAX, .free_object = finalize}};
+		c->free_claims = free_part;
+	}
+	return c->claims;
+}
+
+struct claim_finder *claim_finder_of(struct query_conn *home, struct claims *claims)
+{
+	struct conn_claims *part = part_of(home);
+
+	if (part != NULL && part->finder == NULL && (part->finder = malloc(sizeof(*part->finder))) != NULL)
+		*part->finder = (struct claim_finder){.claims = claims,
+						      .queries = {.max = QUERIES_MAX, .free_object = probe_query_free}};
+	return part != NULL ? part->finder : NULL;
+}
+
+struct lru *finder_source_statements(const struct claim_finder *f)
+{
+	return &f->source->claims->statements;
+}
+
+/* ---- the schema and the probe */
+
+static int read_version(struct query_conn *c, int64_t *version)
+{
+	struct sql_cursor q;
+
+	if (part_of(c) == NULL)
+		return SQLITE_NOMEM;
+	q = sql_open_cached(c->db, &c->claims->schema_version, "PRAGMA main.schema_version");
+	*version = sql_next(&q) ? sql_int(&q, 0) : 0;
+	return sql_close(&q);
+}
+
+bool finder_schema_is_current(const struct claim_finder *f)
+{
+	int64_t version = 0;
+
+	return read_version(f->source, &version) == SQLITE_OK && version == f->version;
+}
+
+static int update_schema(struct claim_finder *f)
+{
+	int64_t version = 0;
+	int rc = read_version(f->source, &version);
+
+	if (rc != SQLITE_OK || (f->has_schema && version == f->version))
+		return rc;
+	forget_schema(f);
+	f->version = version;
+	f->has_schema = true;
+	return claim_schema_read(&f->schema, f->source->db);
+}
+
+static void last_insert_rowid(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+	const struct claim_finder *f = sqlite3_user_data(context);
+
+	(void)argc, (void)argv;
+	sqlite3_result_int64(context, counters_get(&f->source->counters).last_rowid);
+}
+
+/* A random key of an INSERT is new, so any value will do. Elsewhere the probe would read other rows than the source. */
+static void random_value(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+	const struct claim_finder *f = sqlite3_user_data(context);
+
+	(void)argc, (void)argv;
+	if (f->query->inserted_count == 0 || f->query->plan_count > 0)
+		sqlite3_result_error(context, "the probe has no random values", -1);
+}
+
+/* The functions of extensions are only stand-ins. */
+static int add_functions(struct claim_finder *f)
+{
+	static const char *const randoms[] = {"random", "rand", "uuidv4", "uuidv7"};
+	const struct django_options options = {
+	    .guard = &f->guard, .is_taken = extensions_define, .is_taken_arg = f->source->options.extensions};
+	int rc = sql_functions_restrict(f->probe);
+
+	if (rc == SQLITE_OK)
+		rc = functions_install_with(f->probe, &options, NULL);
+	if (rc == SQLITE_OK)
+		rc = functions_install_patterns(f->probe, &f->guard);
+	if (rc == SQLITE_OK) /* It reads a table without a stand-in. */
+		rc = sqlite3_create_module(f->probe, "vector_top_k", NULL, NULL);
+	if (rc == SQLITE_OK)
+		rc = sqlite3_create_function(f->probe, "last_insert_rowid", 0, SQLITE_UTF8, f, last_insert_rowid, NULL,
+					     NULL);
+	for (size_t i = 0; i < sizeof(randoms) / sizeof(randoms[0]) && rc == SQLITE_OK; i++)
+		rc = sqlite3_create_function(f->probe, randoms[i], 0, SQLITE_UTF8, f, random_value, NULL, NULL);
+	if (rc == SQLITE_OK)
+		rc = sqlite3_create_function(f->probe, "randomblob", 1, SQLITE_UTF8, f, random_value, NULL, NULL);
+	return rc == SQLITE_OK ? stand_ins_add_functions(f->probe, f->source->db) : rc;
+}
+
+/* Some PRAGMAs compile views, which would add plans to a running query. They describe only the probe anyway. */
+static int deny_pragmas(void *arg, int action, const char *name, const char *value, const char *schema,
+			const char *view)
+{
+	(void)arg, (void)name, (void)value, (void)schema, (void)view;
+	return action == SQLITE_PRAGMA ? SQLITE_DENY : SQLITE_OK;
+}
+
+static int open_probe(struct claim_finder *f)
+{
+	int rc = sqlite3_open(":memory:", &f->probe);
+
+	if (rc != SQLITE_OK || (rc = sql_exec(f->probe, "PRAGMA temp_store=memory")) != SQLITE_OK)
+		return rc;
+	guard_install(&f->guard, f->probe);
+	rc = add_functions(f);
+	for (size_t i = 0; i < f->schema.count && rc == SQLITE_OK; i++) {
+		struct schema_object *o = &f->schema.objects[i];
+
+		if (o->type == OBJECT_TABLE)
+			rc = scans_add_table(f, o);
+		else if (o->type == OBJECT_VIEW)
+			rc = stand_ins_add_view(f->probe, o->sql, false);
+	}
+	sqlite3_limit(f->probe, SQLITE_LIMIT_LENGTH, PROBE_VALUE_BYTES_MAX);
+	return rc == SQLITE_OK ? sqlite3_set_authorizer(f->probe, deny_pragmas, NULL) : rc;
+}
+
+static void claim_everything(struct claim_finder *f)
+{
+	union claim_buffer buffer;
+
+	claim_set_add(&f->set, row_claim_init(&buffer, CLAIM_WRITE, SCHEMA_TABLE, ALL_COLUMNS));
+}
+
+/* The client's budget does not pay for reading the schema. */
+static void begin(struct claim_finder *f, struct query_conn *c, const struct query_statement *statement)
+{
+	const bool was_armed = c->guard.armed;
+	int rc;
+
+	assert(f->source == NULL && f->fired == NULL);
+	f->serial++;
+	f->source = c;
+	f->statement = statement;
+	f->form = f->written_count = f->fired_count = 0;
+	claim_set_clear(&f->set);
+	c->guard.armed = false;
+	c->authorizer.phase = AUTHORIZER_TRUSTED;
+	if ((rc = update_schema(f)) == SQLITE_OK && statement != NULL && f->probe == NULL)
+		rc = open_probe(f);
+	c->authorizer.phase = AUTHORIZER_STEP;
+	c->guard.armed = was_armed;
+	if (rc == SQLITE_OK)
+		return;
+	log_warn("a statement claims everything, because the schema cannot be read: %s", sqlite3_errstr(rc));
+	forget_schema(f);
+	claim_everything(f);
+}
+
+static void watch_rows(struct claim_finder *f)
+{
+	if (capture_is_possible())
+		capture_watch_rows(f->source, claim_written_row, f);
+	else
+		claim_everything(f);
+}
+
+static const struct claim_set *end(struct claim_finder *f)
+{
+	capture_watch_rows(f->source, NULL, NULL);
+	f->source = NULL;
+	return &f->set;
+}
+
+/* ---- a statement */
+
+static bool lacks_memory(void *arg)
+{
+	const struct claim_finder *f = arg;
+
+	return memory_meter_reserved() > f->memory_before + PROBE_MEMORY_MAX;
+}
+
+/* The probe's guard takes over, because it stops a statement in a way that leaves its transaction open. Returns the
+ * source's guard for leave_probe(). */
+static struct guard enter_probe(struct claim_finder *f)
+{
+	struct query_conn *c = f->source;
+	const struct guard before = c->guard;
+
+	c->authorizer.phase = AUTHORIZER_TRUSTED;
+	if (c->guard.ops_max != 0)
+		c->guard.ops_max += 4 * PROBE_OPS_MAX; /* It still counts pages and memory. */
+	f->memory_before = memory_meter_reserved();
+	guard_watch(&f->guard, c->db);
+	return before;
+}
+
+/* The client's budget pays a little, so that a long request leaves the HTTP worker. */
+static void leave_probe(struct claim_finder *f, const struct guard *before)
+{
+	struct query_conn *c = f->source;
+
+	guard_watch(&c->guard, c->db);
+	c->guard.ops = before->ops + f->guard.ops / 32;
+	c->guard.ops_max = before->ops_max;
+	c->guard.allocations = before->allocations;
+	c->authorizer.phase = AUTHORIZER_STEP;
+}
+
+static void probe_statement(struct claim_finder *f, bool has_failed)
+{
+	const struct query_statement *s = f->statement;
+
+	if (f->has_schema)
+		find_statement_reads(f, &(struct probed_sql){{s->sql, s->sql + s->sql_len}, .has_failed = has_failed});
+}
+
+void claim_finder_begin_statement(struct claim_finder *f, struct query_conn *c, const struct query_statement *statement,
+				  const struct statement *prepared, bool may_go_slow)
+{
+	struct guard before;
+
+	begin(f, c, statement);
+	f->prepared = prepared;
+	f->may_go_slow = may_go_slow;
+	f->guard = (struct guard){.armed = true, .ops_max = PROBE_OPS_MAX, .yields = lacks_memory, .yields_arg = f};
+	before = enter_probe(f);
+	probe_statement(f, false);
+	leave_probe(f, &before);
+	if (prepared->writes)
+		watch_rows(f);
+}
+
+const struct claim_set *claim_finder_end_statement(struct claim_finder *f, bool has_failed)
+{
+	const bool can_probe = conn_in_transaction(f->source) && f->source->guard.stop == GUARD_GO;
+	const struct guard before = enter_probe(f);
+
+	if (can_probe && has_failed)
+		probe_statement(f, true);
+	for (struct fired_row *row; (row = f->fired) != NULL; free(row)) {
+		f->fired = row->next;
+		if (can_probe)
+			find_trigger_reads(f, row, has_failed);
+	}
+	leave_probe(f, &before);
+	return end(f);
+}
+
+/* ---- a commit */
+
+void claim_finder_begin_commit(struct claim_finder *f, struct query_conn *c)
+{
+	begin(f, c, NULL);
+	watch_rows(f);
+}
+
+/* DDL may be rolled back, and other DDL then gets the same version. So the schema is forgotten after each. */
+const struct claim_set *claim_finder_end_commit(struct claim_finder *f)
+{
+	f->source->authorizer.phase = AUTHORIZER_TRUSTED;
+	if (!finder_schema_is_current(f)) {
+		forget_schema(f);
+		claim_set_clear(&f->set);
+		claim_everything(f);
+	}
+	f->source->authorizer.phase = AUTHORIZER_STEP;
+	return end(f);
+}

@@ -1,0 +1,33 @@
+/*
+ * finder.h - finds the claims of SQL statements.
+ *
+ * Reads: a SELECT first runs on a probe (engine/probe/stand_ins.h), whose tables fetch their rows from the statement's
+ * connection and claim each scan. So joins, views and expressions need no analysis, and a sorted scan that stops early
+ * claims only up to its last row. Of a write, the probe runs the part that selects rows.
+ *
+ * Writes: the preupdate hook reports each row, also from triggers and cascades. Constraints and triggers add reads.
+ *
+ * Nothing here fails. If the probe cannot run a statement within its budget, whole tables are claimed.
+ * A finder belongs to a connection, and serves all connections that the same thread uses.
+ */
+#ifndef GRIZZLY_ENGINE_CLAIMS_FINDER_FINDER_H
+#define GRIZZLY_ENGINE_CLAIMS_FINDER_FINDER_H
+
+#include "engine/claims/claims.h"
+#include "engine/query/conn.h"
+
+struct claim_finder;
+
+struct claim_finder *claim_finder_of(struct query_conn *home, struct claims *claims); /* NULL: out of memory */
+
+/* These enclose a transaction's write on c, whose guard is armed. A read may run after both. The result is valid
+ * until the finder's next use. may_go_slow: the finder may stop the guard, to get more time on a slow-query thread. */
+void claim_finder_begin_statement(struct claim_finder *f, struct query_conn *c, const struct query_statement *statement,
+				  const struct statement *prepared, bool may_go_slow);
+const struct claim_set *claim_finder_end_statement(struct claim_finder *f, bool has_failed);
+
+/* These enclose any SQL on the writer's connection, and find only its writes. DDL claims everything. */
+void claim_finder_begin_commit(struct claim_finder *f, struct query_conn *c);
+const struct claim_set *claim_finder_end_commit(struct claim_finder *f);
+
+#endif

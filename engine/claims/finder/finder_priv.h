@@ -1,0 +1,176 @@
+/* finder_priv.h - the parts of a finder. All add their claims to its set. */
+#ifndef GRIZZLY_ENGINE_CLAIMS_FINDER_FINDER_PRIV_H
+#define GRIZZLY_ENGINE_CLAIMS_FINDER_FINDER_PRIV_H
+
+#include "common/base/lru.h"
+#include "engine/claims/finder/finder.h"
+#include "engine/claims/finder/row_values.h"
+
+#define SCAN_TERMS_MAX 12
+#define SCAN_ORDER_MAX 6
+
+/* A way to scan a table that SQLite has considered. */
+struct scan_plan {
+	const struct claim_table *table;
+	uint64_t hash;  /* of the whole plan */
+	uint64_t used;  /* the columns that the statement names */
+	uint64_t reads; /* and those that may decide the order of its rows */
+	struct scan_term {
+		int column;
+		int op; /* SQLITE_INDEX_CONSTRAINT_… */
+		enum collation collation;
+	} terms[SCAN_TERMS_MAX];
+	struct scan_order {
+		int column, is_descending;
+	} order[SCAN_ORDER_MAX];
+	int term_count, order_count;
+	int list_term;  /* the term that gets a whole IN list; -1: none does */
+	bool is_unique; /* it finds at most one row */
+
+	/* Sets of columns, which scan_plan_may_convert() fills as it needs them. */
+	uint64_t examined, compared_with_constants;
+};
+
+/* A statement as the probe runs it. */
+struct probe_query {
+	uint64_t form;
+	struct schema_object *target; /* of a write; else NULL */
+	bool is_select;
+	bool is_coarse;    /* all tables that it names are claimed */
+	bool has_one_scan; /* so the scans do not depend on the rows */
+	bool may_stop;     /* it may leave a sorted scan before its end */
+	bool has_limit, has_order;
+	bool names_collation; /* see comparisons_name_collation() */
+	sqlite3_stmt *select; /* NULL: the probe has nothing to run */
+	struct scan_plan *plans;
+	size_t plan_count, plan_capacity;
+
+	/* If an INSERT's rows may meet existing ones, the SELECT yields them, with these columns of the target. */
+	int *inserted;
+	size_t inserted_count, inserted_capacity;
+	bool updates_existing;
+	uint64_t skipped_columns; /* an UPDATE may have failed to set these, because another row has the key */
+
+	/* In a trigger, each parameter stands for NEW.column or OLD.column. */
+	struct row_parameter {
+		bool is_new;
+		int column;
+	} * row_parameters;
+};
+
+/* A written row whose triggers must be probed. */
+struct fired_row {
+	struct fired_row *next;
+	const struct claim_table *table;
+	enum sql_verb event;
+	struct row_values old, new;
+	char bytes[];
+};
+
+struct claim_finder {
+	struct claims *claims;
+
+	/* For one version of the schema. */
+	bool has_schema;
+	int64_t version;
+	struct claim_schema schema;
+	sqlite3 *probe; /* NULL until it is needed */
+	struct lru queries;
+
+	/* For one statement or commit. */
+	uint64_t serial;
+	struct query_conn *source;
+	const struct query_statement *statement; /* NULL in a commit */
+	const struct statement *prepared;
+	uint64_t form;
+	struct claim_set set;
+	struct guard guard; /* of the probe, and of the source while it serves the probe */
+	size_t memory_before;
+	bool may_go_slow;
+	struct fired_row *fired;
+	size_t written_count, fired_count;
+
+	/* While the probe prepares or runs it. */
+	struct probe_query *query;
+	bool fetches_rows;
+};
+
+/* A statement of the client or of a trigger. */
+struct probed_sql {
+	struct sql_lexer text;
+	const struct fired_row *row; /* NULL: it is the client's */
+	bool is_condition;           /* the text is a trigger's WHEN */
+	bool has_failed;             /* so the hook may not have reported the rows that decide its result */
+};
+
+/* ---- finder.c */
+
+bool finder_schema_is_current(const struct claim_finder *f);        /* on the source */
+struct lru *finder_source_statements(const struct claim_finder *f); /* of the scans */
+
+static inline uint64_t finder_intent_key(uint64_t form, uint64_t table)
+{
+	return (form ^ table) | (uint64_t)1 << 63;
+}
+
+/* ---- probe_query.c */
+
+struct probe_query *probe_query_create(struct claim_finder *f, const struct probed_sql *sql); /* NULL: out of memory */
+void probe_query_free(void *query);
+
+/* ---- statement_reads.c */
+
+void find_statement_reads(struct claim_finder *f, const struct probed_sql *sql);
+void find_trigger_reads(struct claim_finder *f, const struct fired_row *row, bool has_failed);
+
+/* ---- named_tables.c */
+
+/* Claims all rows of each table that the text names, directly or through views and virtual tables. */
+void claim_named_tables(struct claim_finder *f, struct sql_lexer text);
+/* The same for the triggers of a write's target that can run although the hook reports no row. */
+void claim_silent_triggers(struct claim_finder *f, const struct schema_object *target, bool has_failed);
+
+/* ---- comparisons.c */
+
+/* Whether the conditions name the column, and compare it only with operands that have no affinity. */
+bool comparisons_use_constants(struct sql_lexer select, const char *column);
+/* Whether a comparison may have a COLLATE, perhaps in a view. */
+bool comparisons_name_collation(struct sql_lexer select, const struct claim_schema *schema);
+
+/* ---- scan_plan.c */
+
+int scan_plan_choose(struct claim_finder *f, const struct claim_table *t, sqlite3_index_info *info); /* xBestIndex */
+/* Whether SQLite may convert the texts in the term's column to numbers, as it does if the value comes from a numeric
+ * column or a CAST. Then '7', '007' and '7e0' all equal 7. For the plan's list, `value` is that list. */
+bool scan_plan_may_convert(struct scan_plan *p, const struct probe_query *q, int term, sqlite3_value *value);
+/* Returns the SELECT for the source, for sqlite3_free(). It yields each column by its cid, and then the rowid. Its
+ * parameters are the values of the terms. `converting` has a bit for each term that may convert. */
+char *scan_plan_sql(const struct scan_plan *p, int list_length, unsigned converting);
+
+static inline bool scan_term_has_value(const struct scan_term *term)
+{
+	return term->op != SQLITE_INDEX_CONSTRAINT_ISNULL && term->op != SQLITE_INDEX_CONSTRAINT_ISNOTNULL;
+}
+
+/* ---- scan_claims.c */
+
+/* The claims of a scan's intents, apart from their rows. Without columns it has none. */
+struct claim_shape scan_intent(const struct claim_finder *f, uint64_t table, uint64_t reads);
+/* Narrows c by a term. False: no row matches. */
+bool scan_claim_term(struct row_claim *c, const struct scan_plan *p, const struct scan_term *term,
+		     sqlite3_value *value);
+void scan_claim_add(struct claim_finder *f, struct row_claim *read, const struct claim_shape *intent);
+/* Adds the part of `read` that the plan's order puts before a row, or beside it. */
+void scan_claim_add_up_to(struct claim_finder *f, struct row_claim *read, const struct claim_shape *intent,
+			  const struct scan_plan *p, const struct row_values *last);
+void scan_claim_whole_table(struct claim_finder *f, uint64_t table, uint64_t columns);
+
+/* ---- scans.c */
+
+int scans_add_table(struct claim_finder *f, struct schema_object *object); /* to the probe; an SQLite result code */
+
+/* ---- written_rows.c */
+
+conn_row_hook claim_written_row; /* its argument is the finder */
+
+#endif

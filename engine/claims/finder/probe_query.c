@@ -1,0 +1,277 @@
+/* probe_query.c - see finder_priv.h: makes a SELECT that reads all on which a statement's result depends. */
+#include "engine/claims/finder/finder_priv.h"
+
+#include <stdlib.h>
+
+#include "common/base/array.h"
+#include "common/sql/form.h"
+#include "common/sql/table_walk.h"
+#include "engine/probe/parameters.h"
+#include "engine/probe/probe_text.h"
+
+#define SELECT_BYTES_MAX ((size_t)64 << 10)
+
+static struct sql_lexer text_of(const struct buf *b)
+{
+	const char *start = b->len > 0 ? (const char *)b->data : "";
+
+	return (struct sql_lexer){start, start + b->len};
+}
+
+/* Appends nothing for an empty span. */
+static void put_span(struct buf *out, const char *before, struct sql_lexer span)
+{
+	if (!clause_is_empty(span))
+		buf_printf(out, "%s %.*s ", before, (int)(span.end - span.p), span.p);
+}
+
+static void put_token(struct buf *out, const char *before, const struct sql_token *t)
+{
+	put_span(out, before, (struct sql_lexer){t->start, t->end});
+}
+
+static bool has_subquery(struct sql_lexer span)
+{
+	return !clause_is_empty(span) && sql_has_token(span.p, span.end, "SELECT");
+}
+
+/* ---- UPDATE and DELETE */
+
+/* `n = n + 1` reads nothing, because the replay orders such writes, and a later read of n claims n itself.
+ * That does not hold if the old value can make the statement fail: through a constraint, or as malformed JSON. */
+static void put_assignment(struct buf *out, const struct sql_outline *o, const struct claim_table *t,
+			   struct sql_lexer value)
+{
+	const struct sql_lexer assigned = sql_take_assigned(&value);
+	const uint64_t columns = t != NULL ? claim_table_columns_in(t, assigned) : 0;
+
+	if (t != NULL && (columns & t->constrained) != 0 && __builtin_popcountll(columns) == 1) {
+		put_token(out, ",", &o->alias);
+		put_span(out, ".", assigned);
+	}
+	if (__builtin_popcountll(columns) == 1 && (claim_table_columns_in(t, value) & ~columns) == 0 &&
+	    clause_is_empty(o->from) && !has_subquery(value) && !sql_has_word(value.p, value.end, "json"))
+		return;
+	put_span(out, ", (", value);
+	if (__builtin_popcountll(columns) > 1) /* A row value is no result column. */
+		put_span(out, "IS", value);
+	buf_puts(out, ")");
+}
+
+static void put_change(struct buf *out, const struct sql_outline *o, const struct claim_table *t, bool reads_whole_rows)
+{
+	struct sql_lexer assignments = o->source, returning = o->returning, assignment;
+
+	put_span(out, "", o->with);
+	buf_puts(out, "SELECT 1");
+	if (reads_whole_rows || t == NULL) {
+		put_token(out, ",", &o->alias);
+		buf_puts(out, ".*");
+	}
+	while (o->verb == VERB_UPDATE && sql_take_item(&assignments, &assignment))
+		put_assignment(out, o, t, assignment);
+	if (!clause_is_empty(returning) && sql_take(&returning, "RETURNING"))
+		put_span(out, ",", returning);
+	put_token(out, " FROM main.", &o->name);
+	put_token(out, "AS", &o->alias);
+	put_span(out, ",", o->from);
+	put_span(out, "WHERE", o->where);
+	put_span(out, "", o->limit);
+}
+
+/* ---- INSERT */
+
+static void add_inserted(struct probe_query *q, int column)
+{
+	if (column >= 0 && ARRAY_RESERVE(q->inserted, q->inserted_capacity, q->inserted_count + 1))
+		q->inserted[q->inserted_count++] = column;
+	else
+		q->is_coarse = true;
+}
+
+static void list_inserted(struct probe_query *q, const struct claim_table *t, struct sql_lexer names)
+{
+	struct sql_token name;
+
+	for (size_t i = 0; clause_is_empty(names) && i < t->sql.count; i++)
+		add_inserted(q, claim_table_column(t, t->sql.columns[i].cid));
+	while (!clause_is_empty(names) && sql_token_next(&names, &name))
+		if (!sql_token_is_mark(&name, ','))
+			add_inserted(q, claim_table_find_column(t, &name));
+}
+
+static void put_insert(struct buf *out, const struct sql_outline *o, const struct claim_table *t, bool may_skip_rows,
+		       struct probe_query *q)
+{
+	const bool is_upsert = !clause_is_empty(o->upsert);
+
+	q->is_coarse = has_subquery(o->upsert) || has_subquery(o->returning);
+	q->updates_existing = is_upsert && sql_has_token(o->upsert.p, o->upsert.end, "UPDATE");
+	if (t != NULL && (may_skip_rows || is_upsert))
+		list_inserted(q, t, o->columns);
+	if (clause_is_empty(o->source) || (q->inserted_count == 0 && !has_subquery(o->source)))
+		return;
+	put_span(out, "", o->with);
+	put_span(out, "SELECT * FROM (", o->source);
+	buf_puts(out, ")");
+}
+
+static bool inserts_given_rowids(const struct sql_outline *o)
+{
+	return o->verb == VERB_INSERT && !clause_is_empty(o->columns) &&
+	       sql_has_word(o->columns.p, o->columns.end, "rowid") && !has_subquery(o->source);
+}
+
+/* ---- any statement */
+
+static void put_write(struct buf *out, struct claim_finder *f, const struct probed_sql *sql,
+		      const struct sql_outline *o)
+{
+	struct probe_query *q = f->query;
+	const struct claim_table *t;
+	bool may_skip_rows;
+
+	if ((q->target = claim_schema_find_token(&f->schema, &o->name)) == NULL)
+		return;
+	/* Only the client's own statement shows a rowid or a count. */
+	if (q->target->type == OBJECT_VIRTUAL) {
+		q->is_coarse = sql->row == NULL && !inserts_given_rowids(o);
+		return;
+	}
+	t = claim_table_get(&f->schema, q->target, f->source->db);
+	may_skip_rows =
+	    sql->has_failed || o->conflict == WRITE_OR_IGNORE || strcasestr(q->target->sql, "IGNORE") != NULL;
+	for (size_t i = 0; t != NULL && i < t->trigger_count; i++)
+		may_skip_rows |= t->triggers[i].raises_ignore && t->triggers[i].event == o->verb;
+	if (o->verb == VERB_INSERT)
+		put_insert(out, o, t, may_skip_rows, q);
+	else
+		put_change(out, o, t, may_skip_rows);
+	if (o->verb == VERB_UPDATE && t != NULL && (sql->has_failed || o->conflict == WRITE_OR_IGNORE))
+		q->skipped_columns = claim_table_columns_in(t, o->source);
+}
+
+static void put_trigger_text(struct buf *out, struct probe_query *q, const struct probed_sql *sql)
+{
+	struct probe_text t = {0};
+
+	probe_text_make(&t, PROBE_TEXT_ROW, sql->text.p, (size_t)(sql->text.end - sql->text.p), NULL);
+	put_span(out, sql->is_condition ? "SELECT" : "", text_of(&t.text));
+	q->row_parameters = calloc(t.slot_count + 1, sizeof(*q->row_parameters));
+	out->failed |= t.text.failed || q->row_parameters == NULL;
+	for (size_t i = 0; i < t.slot_count && !out->failed; i++) {
+		struct sql_token row;
+		const struct sql_token name = sql_take_qualified(&t.slots[i].text, &row);
+
+		q->row_parameters[i] = (struct row_parameter){sql_token_is_named(&row, "NEW"),
+							      claim_table_find_column(sql->row->table, &name)};
+	}
+	probe_text_fini(&t);
+}
+
+/* Parameters get numbers, because parts of the text are dropped or moved. */
+static void put_numbered(struct buf *out, const struct claim_finder *f, const struct probed_sql *sql)
+{
+	const char *start = sql_skip_blank(sql->text.p, sql->text.end);
+
+	if (sql->row != NULL) {
+		put_trigger_text(out, f->query, sql);
+		return;
+	}
+	parameters_number(out, f->prepared->stmt, start, (size_t)(sql->text.end - start));
+	out->len -= !out->failed; /* the NUL */
+}
+
+static bool has_one_scan(const struct claim_finder *f, struct sql_lexer select)
+{
+	struct table_walk walk = {.lexer = select};
+	const struct schema_object *table = NULL;
+	struct sql_token name;
+	size_t count = 0;
+
+	for (; count < 2 && table_walk_next(&walk, USE_READ, &name); count++)
+		table = claim_schema_find_token(&f->schema, &name);
+	buf_fini(&walk.outer);
+	return count == 1 && table != NULL && table->type == OBJECT_TABLE &&
+	       !sql_has_token(select.p, select.end, "WITH");
+}
+
+static bool is_lone_column(struct sql_lexer l)
+{
+	struct sql_token table;
+	const struct sql_token column = sql_take_qualified(&l, &table), next = sql_token_take(&l);
+
+	return sql_token_is_name(&column) && (next.kind == SQL_TOKEN_END || sql_token_is_mark(&next, ')') ||
+					      sql_token_is_any(&next, "AND OR GROUP ORDER LIMIT"));
+}
+
+/* SQLite passes only comparisons to a virtual table, so the condition `NOT done` becomes `0 = done`. */
+static void compare_negations(struct buf *select)
+{
+	struct sql_lexer l = text_of(select);
+	struct sql_token token;
+	bool begins_term = false;
+
+	while (sql_token_next(&l, &token)) {
+		if (begins_term && sql_token_is_word(&token, "NOT") && is_lone_column(l))
+			memcpy(select->data + (token.start - text_of(select).p), "0 =", strlen("NOT"));
+		begins_term = sql_token_is_any(&token, "WHERE AND") || sql_token_is_mark(&token, '(');
+	}
+}
+
+static bool prepare(struct claim_finder *f, struct sql_lexer select)
+{
+	struct probe_query *q = f->query;
+	struct probe_text plain = {0};
+	int rc = SQLITE_NOMEM;
+
+	q->has_one_scan = q->inserted_count == 0 && has_one_scan(f, select);
+	q->has_limit = sql_has_token(select.p, select.end, "LIMIT");
+	q->has_order = sql_has_token(select.p, select.end, "ORDER");
+	q->names_collation = comparisons_name_collation(select, &f->schema);
+	q->may_stop = q->has_limit || !q->has_one_scan || sql_has_token(select.p, select.end, "min max");
+	probe_text_make(&plain, PROBE_TEXT_VIEW, select.p, (size_t)(select.end - select.p), NULL);
+	compare_negations(&plain.text);
+	parameters_finish(&plain.text);
+	guard_set_preparing(true);
+	if (!plain.text.failed)
+		rc = sql_open_cached(f->probe, &q->select, (const char *)plain.text.data).rc;
+	guard_set_preparing(false);
+	probe_text_fini(&plain);
+	return rc == SQLITE_OK;
+}
+
+struct probe_query *probe_query_create(struct claim_finder *f, const struct probed_sql *sql)
+{
+	struct probe_query *q = f->query = calloc(1, sizeof(*q));
+	struct buf numbered = {0}, select = {0};
+	struct sql_outline outline;
+
+	if (q == NULL)
+		return NULL;
+	q->form = sql_form_hash(sql->text.p, (size_t)(sql->text.end - sql->text.p), 0);
+	put_numbered(&numbered, f, sql);
+	if (sql_outline_write(&outline, text_of(&numbered).p, numbered.len)) {
+		put_write(&select, f, sql, &outline);
+	} else {
+		q->is_select = sql->row == NULL;
+		put_span(&select, "", text_of(&numbered));
+	}
+	q->is_coarse |= numbered.failed || select.failed || select.len > SELECT_BYTES_MAX;
+	if (!q->is_coarse && select.len > 0)
+		q->is_coarse = !prepare(f, text_of(&select));
+	buf_fini(&numbered);
+	buf_fini(&select);
+	return q;
+}
+
+void probe_query_free(void *query)
+{
+	struct probe_query *q = query;
+
+	sqlite3_finalize(q->select); /* repeats an old step's error */
+	free(q->plans);
+	free(q->inserted);
+	free(q->row_parameters);
+	free(q);
+}

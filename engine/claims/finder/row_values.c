@@ -1,0 +1,124 @@
+/* row_values.c - see row_values.h. */
+#include "engine/claims/finder/row_values.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "common/api/typed_value.h"
+
+#define NUMBER_SIZE            64
+#define SPACES                 " \t\n\v\f\r"
+#define VERSION_WITH_17_DIGITS 3052000 /* of SQLite, in the text of a REAL */
+
+void row_values_set(struct row_values *row, int column, sqlite3_value *value)
+{
+	if (column != COLUMN_OTHERS && query_value_from_sqlite(&row->at[column], value))
+		row->known |= COLUMN_BIT(column);
+}
+
+static bool has_null(const struct row_values *row, uint64_t columns)
+{
+	for (uint64_t left = columns & row->known; left != 0;)
+		if (row->at[columns_take(&left)].type == QUERY_NULL)
+			return true;
+	return false;
+}
+
+static bool is_whole_text(const char *text, const char *end)
+{
+	return end != text && end[strspn(end, SPACES)] == '\0';
+}
+
+/* Returns v itself unless it is a decimal number. */
+static struct query_value as_number(struct query_value v)
+{
+	struct query_value number = {.type = QUERY_INTEGER};
+	char text[NUMBER_SIZE], *end;
+
+	if (v.data.len == 0 || v.data.len >= sizeof(text))
+		return v;
+	memcpy(text, v.data.bytes, v.data.len);
+	text[v.data.len] = '\0';
+	if (strspn(text, "0123456789+-.eE" SPACES) != v.data.len)
+		return v;
+	errno = 0;
+	number.integer = strtoll(text, &end, 10);
+	if (errno == 0 && is_whole_text(text, end))
+		return number;
+	number = (struct query_value){.type = QUERY_REAL, .real = strtod(text, &end)};
+	return is_whole_text(text, end) ? number : v;
+}
+
+static struct query_value as_text(struct query_value v, char text[NUMBER_SIZE])
+{
+	if (v.type == QUERY_INTEGER)
+		sqlite3_snprintf(NUMBER_SIZE, text, "%lld", (long long)v.integer);
+	else
+		sqlite3_snprintf(NUMBER_SIZE, text,
+				 sqlite3_libversion_number() < VERSION_WITH_17_DIGITS ? "%!.15g" : "%!.17g", v.real);
+	return (struct query_value){.type = QUERY_TEXT, .data = {text, strlen(text)}};
+}
+
+bool claim_compare(struct row_claim *c, const struct claim_table *t, int column, enum comparison comparison,
+		   struct query_value v)
+{
+	const enum sql_affinity affinity = t->types[column].affinity;
+	struct value_range range;
+	char text[NUMBER_SIZE];
+
+	if (affinity == SQL_AFFINITY_TEXT && (v.type == QUERY_INTEGER || v.type == QUERY_REAL))
+		v = as_text(v, text);
+	else if (affinity != SQL_AFFINITY_TEXT && affinity != SQL_AFFINITY_BLOB && v.type == QUERY_TEXT)
+		v = as_number(v);
+	range = value_range_of(comparison, &v, t->types[column].collation);
+	return row_claim_narrow(c, column, &range);
+}
+
+static void pin(struct row_claim *c, const struct claim_table *t, const struct row_values *row, uint64_t columns,
+		enum comparison comparison)
+{
+	for (uint64_t left = columns & row->known; left != 0;) {
+		const int column = columns_take(&left);
+
+		claim_compare(c, t, column, comparison, row->at[column]);
+	}
+}
+
+void claim_pin_row(struct row_claim *c, const struct claim_table *t, const struct row_values *row, uint64_t columns)
+{
+	pin(c, t, row, columns & t->described, COMPARE_EQUAL);
+	c->shape.pinned &= t->indexed | t->constrained;
+}
+
+/* An expression is assumed to differ if its columns do, apart from case. That holds for lower(), the usual one. */
+void claim_unique_key(struct claim_set *set, const struct claim_table *t, const struct table_index *x,
+		      const struct row_values *row, uint64_t columns)
+{
+	union claim_buffer buffer;
+	struct row_claim *c = row_claim_init(&buffer, CLAIM_READ, t->id, columns | x->columns | x->filter);
+
+	for (size_t i = 0; i < x->order_count; i++)
+		if (has_null(row, COLUMN_BIT(x->order[i])))
+			return;
+	pin(c, t, row, x->columns, COMPARE_ALIKE);
+	claim_set_add(set, c);
+}
+
+void claim_foreign_key(struct claim_set *set, const struct table_reference *reference, const struct row_values *row,
+		       uint64_t changed)
+{
+	union claim_buffer buffer;
+	struct row_claim *c = row_claim_init(&buffer, CLAIM_READ, reference->other->id, 0);
+	uint64_t own_columns = 0;
+
+	for (size_t i = 0; i < reference->count; i++) {
+		const int own = reference->own_columns[i], other = reference->other_columns[i];
+
+		own_columns |= COLUMN_BIT(own);
+		c->shape.columns |= COLUMN_BIT(other);
+		if (row->known & COLUMN_BIT(own))
+			claim_compare(c, reference->other, other, COMPARE_ALIKE, row->at[own]);
+	}
+	if ((own_columns & changed) != 0 && !has_null(row, own_columns))
+		claim_set_add(set, c);
+}

@@ -1,0 +1,27 @@
+/* row_values.h - turns the values of a row into the ranges of claims. Pure. */
+#ifndef GRIZZLY_ENGINE_CLAIMS_FINDER_ROW_VALUES_H
+#define GRIZZLY_ENGINE_CLAIMS_FINDER_ROW_VALUES_H
+
+#include "engine/claims/finder/schema.h"
+
+struct row_values {
+	uint64_t known;
+	struct query_value at[COLUMN_EXISTENCE]; /* borrows texts and blobs */
+};
+
+/* The column stays unknown if memory is short. */
+void row_values_set(struct row_values *row, int column, sqlite3_value *value);
+
+/* As row_claim_narrow(), for a value that first gets the column's affinity. */
+bool claim_compare(struct row_claim *c, const struct claim_table *t, int column, enum comparison comparison,
+		   struct query_value v);
+/* Narrows c to the row's values in these columns, as far as they are known and among the table's described ones. */
+void claim_pin_row(struct row_claim *c, const struct claim_table *t, const struct row_values *row, uint64_t columns);
+/* Adds the read by which SQLite looks for another row with the same key, and these further columns of that row. */
+void claim_unique_key(struct claim_set *set, const struct claim_table *t, const struct table_index *x,
+		      const struct row_values *row, uint64_t columns);
+/* Adds the read of the rows at a foreign key's other end, if one of its columns has changed. */
+void claim_foreign_key(struct claim_set *set, const struct table_reference *reference, const struct row_values *row,
+		       uint64_t changed);
+
+#endif

@@ -1,0 +1,111 @@
+/* schema.c - see schema.h: the list of objects. */
+#include "engine/claims/finder/schema.h"
+
+#include <stdlib.h>
+#include <xxhash.h>
+
+#include "common/base/array.h"
+
+static enum object_type type_of(const char *type, bool has_pages)
+{
+	if (strcmp(type, "table") == 0)
+		return has_pages ? OBJECT_TABLE : OBJECT_VIRTUAL;
+	if (strcmp(type, "view") == 0)
+		return OBJECT_VIEW;
+	return strcmp(type, "index") == 0 ? OBJECT_INDEX : OBJECT_TRIGGER;
+}
+
+static bool add_object(struct claim_schema *s, struct sql_cursor *row)
+{
+	const char *table_name = sql_text(row, 1);
+	struct schema_object *o;
+
+	if (!ARRAY_RESERVE(s->objects, s->capacity, s->count + 1))
+		return false;
+	o = &s->objects[s->count++];
+	*o = (struct schema_object){.type = type_of(sql_text(row, 3), sql_int(row, 4) != 0),
+				    .name = strdup(sql_text(row, 0)),
+				    .sql = strdup(sql_text(row, 2))};
+	if (o->name == NULL || o->sql == NULL)
+		return false;
+	o->id = XXH3_64bits(table_name, strlen(table_name)) | (uint64_t)1 << 63;
+	s->first_trigger += o->type != OBJECT_TRIGGER;
+	return true;
+}
+
+/* Returns the virtual table whose name begins that of a shadow table, or NULL. */
+static const struct schema_object *find_owner(const struct claim_schema *s, const char *shadow)
+{
+	const struct schema_object *owner = NULL;
+	char *name = strdup(shadow), *end;
+
+	while (owner == NULL && name != NULL && (end = strrchr(name, '_')) != NULL) {
+		*end = '\0';
+		if ((owner = claim_schema_find(s, name)) != NULL && owner->type != OBJECT_VIRTUAL)
+			owner = NULL;
+	}
+	free(name);
+	return owner;
+}
+
+static int mark_shadow_tables(const struct claim_schema *s, sqlite3 *db)
+{
+	struct sql_cursor q = sql_open(db, SQL_SHADOW_TABLES);
+
+	while (sql_next(&q)) {
+		struct schema_object *shadow = claim_schema_find(s, sql_text(&q, 0));
+		const struct schema_object *owner = find_owner(s, sql_text(&q, 0));
+
+		if (shadow != NULL && owner != NULL) {
+			shadow->type = OBJECT_VIRTUAL;
+			shadow->id = owner->id;
+		}
+	}
+	return sql_close(&q);
+}
+
+int claim_schema_read(struct claim_schema *s, sqlite3 *db)
+{
+	struct sql_cursor q = sql_open(db, "SELECT name, lower(tbl_name), sql, type, rootpage FROM main.sqlite_schema "
+					   "ORDER BY type = 'trigger', name COLLATE NOCASE");
+
+	while (sql_next(&q))
+		if (!sql_name_is_internal(sql_text(&q, 0)) && !add_object(s, &q))
+			sql_check(&q, SQLITE_NOMEM);
+	if (sql_close(&q) != SQLITE_OK)
+		return q.rc;
+	for (size_t i = 0; i < s->count; i++)
+		if (s->objects[i].type == OBJECT_VIRTUAL)
+			return mark_shadow_tables(s, db);
+	return SQLITE_OK;
+}
+
+void claim_schema_fini(struct claim_schema *s)
+{
+	for (size_t i = 0; i < s->count; i++) {
+		free(s->objects[i].name);
+		free(s->objects[i].sql);
+		claim_table_free(s->objects[i].table);
+	}
+	free(s->objects);
+	*s = (struct claim_schema){0};
+}
+
+static int compare_name(const void *name, const void *object)
+{
+	return sqlite3_stricmp(name, ((const struct schema_object *)object)->name);
+}
+
+struct schema_object *claim_schema_find(const struct claim_schema *s, const char *name)
+{
+	return s->count > 0 ? bsearch(name, s->objects, s->first_trigger, sizeof(s->objects[0]), compare_name) : NULL;
+}
+
+struct schema_object *claim_schema_find_token(const struct claim_schema *s, const struct sql_token *name)
+{
+	char *text = sql_token_is_name(name) ? sql_token_name(name) : NULL;
+	struct schema_object *o = text != NULL ? claim_schema_find(s, text) : NULL;
+
+	sqlite3_free(text);
+	return o;
+}

@@ -1,0 +1,92 @@
+/*
+ * schema.h - one version of the schema, as far as claims depend on it. Columns are numbered as in row_claim.h.
+ *
+ * A table is described at its first use. That only runs PRAGMAs which read no page, so the preupdate hook may do it.
+ */
+#ifndef GRIZZLY_ENGINE_CLAIMS_FINDER_SCHEMA_H
+#define GRIZZLY_ENGINE_CLAIMS_FINDER_SCHEMA_H
+
+#include "common/sql/affinity.h"
+#include "common/sql/table.h"
+#include "common/sql/trigger.h"
+#include "engine/claims/rules/row_claim.h"
+
+#define KEY_COLUMNS_MAX 8 /* further columns of an index or a foreign key get no range */
+
+struct table_index {
+	int order[KEY_COLUMNS_MAX]; /* its columns before the first expression */
+	size_t order_count;
+	uint64_t columns; /* also those in its expressions */
+	uint64_t filter;  /* those in its WHERE */
+	bool is_unique, has_descending;
+};
+
+/* One end of a foreign key. */
+struct table_reference {
+	const struct claim_table *other;
+	bool is_to_parent;
+	int own_columns[KEY_COLUMNS_MAX], other_columns[KEY_COLUMNS_MAX];
+	size_t count;
+};
+
+struct claim_table {
+	uint64_t id;
+	struct sql_table sql;
+	struct {
+		enum sql_affinity affinity;
+		enum collation collation;
+	} types[COLUMN_EXISTENCE];
+	int rowid; /* its column; -1: WITHOUT ROWID */
+
+	/* Sets of columns. */
+	uint64_t all, virtuals, key, indexed;
+	uint64_t defaulted;   /* with a default other than NULL */
+	uint64_t described;   /* those for which the claim of a row has the values */
+	uint64_t constrained; /* in a CHECK, a unique key or a foreign key */
+	uint64_t triggered;   /* named in a trigger */
+
+	bool is_complete;            /* the following have been read */
+	struct table_index *indexes; /* a rowid that is the key counts as one */
+	struct table_reference *references;
+	struct sql_trigger *triggers;
+	size_t index_count, reference_count, trigger_count;
+	size_t index_capacity, reference_capacity, trigger_capacity;
+};
+
+/* A shadow table has the type and the id of its virtual table. */
+enum object_type { OBJECT_TABLE, OBJECT_VIRTUAL, OBJECT_VIEW, OBJECT_INDEX, OBJECT_TRIGGER };
+
+struct schema_object {
+	enum object_type type;
+	char *name, *sql;
+	uint64_t id;                      /* the hash of its table's name */
+	struct claim_table *table;        /* NULL until it is needed */
+	uint64_t read_in, written_in;     /* the last statements that have claimed all its rows */
+	struct schema_object *next_named; /* for named_tables.c */
+};
+
+/* All zero: empty. */
+struct claim_schema {
+	struct schema_object *objects; /* sorted by name, with the triggers last; none is internal */
+	size_t count, capacity, first_trigger;
+};
+
+int claim_schema_read(struct claim_schema *s, sqlite3 *db); /* an SQLite result code; s needs fini in any case */
+void claim_schema_fini(struct claim_schema *s);
+
+/* These find no trigger. NULL: there is no such object. */
+struct schema_object *claim_schema_find(const struct claim_schema *s, const char *name);
+struct schema_object *claim_schema_find_token(const struct claim_schema *s, const struct sql_token *name);
+
+/* ---- table_description.c */
+
+/* NULL: the object is no ordinary table, or cannot be read now. */
+const struct claim_table *claim_table_get(const struct claim_schema *s, struct schema_object *object, sqlite3 *db);
+void claim_table_free(struct claim_table *t); /* NULL is fine */
+
+int claim_table_column(const struct claim_table *t, int cid);                           /* a cid of -1 is the rowid */
+int claim_table_find_column(const struct claim_table *t, const struct sql_token *name); /* -1: there is none */
+uint64_t claim_table_columns_in(const struct claim_table *t, struct sql_lexer text);    /* by their names alone */
+enum collation collation_named(const char *name);
+
+#endif

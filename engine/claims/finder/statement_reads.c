@@ -1,0 +1,159 @@
+/* statement_reads.c - see finder_priv.h: runs statements on the probe. */
+#include "engine/claims/finder/finder_priv.h"
+
+#include <xxhash.h>
+
+#include "engine/query/bind.h"
+
+#define CACHED_SQL_BYTES_MAX 8192
+#define SLOW_OPS_MAX         5000000 /* for finding where a LIMIT ends: about 0.1 s */
+#define BOUND_BYTES_MAX      500000
+
+/* NULL: the value is unknown. */
+static const struct query_value *parameter_value(const struct claim_finder *f, const struct fired_row *row,
+						 size_t index)
+{
+	const struct query_statement *s = f->statement;
+	const struct query_param *param;
+	const char *name;
+
+	if (row != NULL) {
+		const struct row_parameter *p = &f->query->row_parameters[index];
+		const struct row_values *values = p->is_new ? &row->new : &row->old;
+
+		return p->column >= 0 && (values->known & COLUMN_BIT(p->column)) ? &values->at[p->column] : NULL;
+	}
+	if (s->param_count == 0 || s->params[0].name == NULL)
+		return index < s->param_count ? &s->params[index].value : NULL;
+	name = sqlite3_bind_parameter_name(f->prepared->stmt, (int)index + 1);
+	param = name != NULL ? binder_find(&(struct binder){.params = s->params, .count = s->param_count}, name) : NULL;
+	return param != NULL ? &param->value : NULL;
+}
+
+/* So large a value is no key, and usually belongs to a part of the statement that the probe omits. */
+static int bind_truncated(sqlite3_stmt *stmt, int index, struct query_value v)
+{
+	if (query_value_has_bytes(&v) && v.data.len > BOUND_BYTES_MAX)
+		v.data.len = BOUND_BYTES_MAX;
+	return bind_value(stmt, index, &v);
+}
+
+/* A key that the statement leaves to the defaults is assumed to be new. */
+static void claim_inserted_keys(struct claim_finder *f)
+{
+	const struct probe_query *q = f->query;
+	const struct claim_table *t = q->target->table;
+	struct row_values row = {0};
+
+	for (size_t i = 0; i < q->inserted_count; i++)
+		row_values_set(&row, q->inserted[i], sqlite3_column_value(q->select, (int)i));
+	for (const struct table_index *x = t->indexes; x < t->indexes + t->index_count; x++)
+		if (x->is_unique && (x->columns & (row.known | t->virtuals)) != 0)
+			claim_unique_key(&f->set, t, x, &row, q->updates_existing ? ALL_COLUMNS : 0);
+	for (size_t i = 0; i < t->reference_count; i++)
+		if (t->references[i].is_to_parent)
+			claim_foreign_key(&f->set, &t->references[i], &row, row.known);
+}
+
+/* False: the probe has not come to the end, so claims are missing. */
+static bool run(struct claim_finder *f, const struct fired_row *row, bool fetches_rows)
+{
+	const struct probe_query *q = f->query;
+	struct sql_cursor rows = {.stmt = q->select};
+
+	f->fetches_rows = fetches_rows;
+	for (int i = 0; i < sqlite3_bind_parameter_count(q->select); i++) {
+		const struct query_value *v = parameter_value(f, row, (size_t)i);
+
+		if (v != NULL)
+			sql_check(&rows, bind_truncated(q->select, i + 1, *v));
+	}
+	while (sql_next(&rows))
+		if (q->inserted_count > 0)
+			claim_inserted_keys(f);
+	sql_close(&rows);
+	sqlite3_clear_bindings(q->select);
+	return rows.rc == SQLITE_OK;
+}
+
+/* A single scan without its rows is short, so it gets a budget of its own. */
+static bool run_without_rows(struct claim_finder *f, const struct fired_row *row)
+{
+	const struct guard spent = f->guard;
+	bool is_complete;
+
+	f->guard.ops_max = spent.ops + spent.ops_max / 4;
+	f->guard.stop = GUARD_GO;
+	is_complete = run(f, row, false);
+	f->guard = spent;
+	return is_complete;
+}
+
+static void run_or_widen(struct claim_finder *f, const struct fired_row *row)
+{
+	const struct probe_query *q = f->query;
+
+	if (q->has_limit && f->source->guard.ops_max == 0)
+		f->guard.ops_max = SLOW_OPS_MAX;
+	if (run(f, row, true))
+		return;
+	if (q->has_limit && f->may_go_slow && f->guard.stop != GUARD_GO && f->source->guard.stop == GUARD_GO)
+		f->source->guard.stop = GUARD_OVER_BUDGET;
+	if (q->has_one_scan && run_without_rows(f, row))
+		return;
+	for (size_t i = 0; i < q->plan_count; i++)
+		scan_claim_whole_table(f, q->plans[i].table->id, q->plans[i].reads);
+	if (q->inserted_count > 0)
+		scan_claim_whole_table(f, q->target->id, ALL_COLUMNS);
+}
+
+static void claim_skipped_keys(struct claim_finder *f, const struct claim_table *t, uint64_t columns)
+{
+	for (const struct table_index *x = t->indexes; x < t->indexes + t->index_count; x++)
+		if (x->is_unique && ((x->columns | x->filter) & columns) != 0)
+			scan_claim_whole_table(f, t->id, x->columns | x->filter);
+}
+
+void find_statement_reads(struct claim_finder *f, const struct probed_sql *sql)
+{
+	const size_t len = (size_t)(sql->text.end - sql->text.p);
+	const uint64_t seed = (sql->row != NULL ? sql->row->table->id : 0) + sql->has_failed;
+	const uint64_t hash = XXH3_64bits_withSeed(sql->text.p, len, seed);
+	struct probe_query *q = lru_take(&f->queries, hash);
+
+	if (q == NULL && (q = probe_query_create(f, sql)) == NULL)
+		return;
+	f->query = q;
+	f->form = q->form;
+	if (q->is_coarse)
+		claim_named_tables(f, sql->text);
+	else if (q->select != NULL)
+		run_or_widen(f, sql->row);
+	if (q->skipped_columns != 0)
+		claim_skipped_keys(f, q->target->table, q->skipped_columns);
+	if (q->target != NULL)
+		claim_silent_triggers(f, q->target, sql->has_failed);
+	f->query = NULL;
+	/* A guard may have stopped the compilation. */
+	if (len > CACHED_SQL_BYTES_MAX ||
+	    (q->is_coarse && (f->guard.stop != GUARD_GO || f->source->guard.stop != GUARD_GO)))
+		probe_query_free(q);
+	else
+		lru_put(&f->queries, hash, q);
+}
+
+/* This runs after the statement, so it does not know whether a trigger's WHEN was true. */
+void find_trigger_reads(struct claim_finder *f, const struct fired_row *row, bool has_failed)
+{
+	for (size_t i = 0; i < row->table->trigger_count; i++) {
+		struct sql_trigger trigger = row->table->triggers[i];
+		struct probed_sql sql = {.row = row, .has_failed = has_failed};
+
+		if (trigger.event != row->event)
+			continue;
+		if (!clause_is_empty(trigger.when))
+			find_statement_reads(f, &(struct probed_sql){trigger.when, row, .is_condition = true});
+		while (sql_trigger_take_statement(&trigger.body, &sql.text))
+			find_statement_reads(f, &sql);
+	}
+}

@@ -1,0 +1,281 @@
+/*
+ * written_rows.c - see finder_priv.h: the claims of a row that the preupdate hook reports.
+ *
+ * A row is claimed with its old and its new values, in the columns that really change. The hook gets some values wrong
+ * (engine/query/feed/capture_rows.c); those count as unknown and changed.
+ */
+#define SQLITE_ENABLE_PREUPDATE_HOOK /* otherwise sqlite3.h does not declare it */
+#include "engine/claims/finder/finder_priv.h"
+
+#include <stdlib.h>
+
+#pragma weak sqlite3_preupdate_old
+#pragma weak sqlite3_preupdate_new
+#pragma weak sqlite3_preupdate_depth
+
+/* Beyond these, whole tables are claimed. */
+#define WRITTEN_ROWS_MAX 20000
+#define FIRED_ROWS_MAX   256
+
+#define FIRED_VALUE_BYTES_MAX 4096
+
+/* The hook of SQLite 3.46 takes a position in the record, and that of 3.54 a cid. The versions between are untested. */
+#define POSITIONS_BEFORE 3047000
+#define CIDS_SINCE       3054000
+
+struct written_row {
+	const struct claim_table *table;
+	enum sql_verb event;
+	bool is_nested; /* a trigger or a foreign key writes it */
+	struct row_values old, new;
+	uint64_t changed;
+};
+
+/* ---- values */
+
+/* -1: the hook does not report the column. */
+static int hook_index(const struct claim_table *t, const struct sql_column *c)
+{
+	if (t->virtuals & COLUMN_BIT(c->cid))
+		return -1;
+	if (c->position == c->cid || sqlite3_libversion_number() >= CIDS_SINCE)
+		return c->cid;
+	if (!t->sql.has_rowid || c->position == t->sql.rowid_cid || sqlite3_libversion_number() >= POSITIONS_BEFORE)
+		return -1;
+	return c->position;
+}
+
+static void read_values(struct row_values *row, const struct claim_table *t, sqlite3 *db, bool is_old, int64_t rowid)
+{
+	for (int cid = 0; (size_t)cid < t->sql.all_count && cid < COLUMN_OTHERS; cid++) {
+		const int index = hook_index(t, &t->sql.all[cid]);
+		sqlite3_value *v = NULL;
+
+		if (index < 0 || (is_old ? sqlite3_preupdate_old : sqlite3_preupdate_new)(db, index, &v) != SQLITE_OK)
+			continue;
+		if (!is_old || !(t->defaulted & COLUMN_BIT(cid)) || sqlite3_value_type(v) != SQLITE_NULL)
+			row_values_set(row, cid, v);
+	}
+	if (t->rowid >= 0) {
+		row->at[t->rowid] = (struct query_value){.type = QUERY_INTEGER, .integer = rowid};
+		row->known |= COLUMN_BIT(t->rowid);
+	}
+}
+
+static bool is_unchanged(const struct written_row *r, int column)
+{
+	struct query_value a = r->old.at[column], b = r->new.at[column];
+
+	if (r->table->types[column].affinity == SQL_AFFINITY_REAL && a.type == QUERY_REAL && b.type == QUERY_INTEGER)
+		b = (struct query_value){.type = QUERY_REAL, .real = (double)b.integer};
+	if (a.type != b.type)
+		return false;
+	if (query_value_has_bytes(&a))
+		return a.data.len == b.data.len &&
+		       (a.data.len == 0 || memcmp(a.data.bytes, b.data.bytes, a.data.len) == 0);
+	return a.type == QUERY_NULL || a.integer == b.integer; /* also the bits of a real */
+}
+
+/* Scans return rows in the order of their rowids, so a new rowid counts as a new row. */
+static uint64_t changed_columns(const struct written_row *r)
+{
+	uint64_t changed = r->table->all;
+
+	if (r->event != VERB_UPDATE || (r->table->rowid >= 0 && !is_unchanged(r, r->table->rowid)))
+		return ALL_COLUMNS;
+	for (uint64_t left = r->old.known & r->new.known; left != 0;) {
+		const int column = columns_take(&left);
+
+		if (is_unchanged(r, column))
+			changed &= ~COLUMN_BIT(column);
+	}
+	return changed;
+}
+
+/* ---- writes */
+
+/* The client is not shown a nested INSERT's rowid, so a replay may give it another. */
+static uint64_t unsettled_columns(const struct written_row *r)
+{
+	if (r->event == VERB_UPDATE)
+		return r->changed;
+	return r->event == VERB_INSERT && r->is_nested && r->table->sql.key.count == 0 ? r->table->key : 0;
+}
+
+static void claim_version(struct claim_finder *f, const struct written_row *r, const struct row_claim *unchanged,
+			  const struct row_values *values)
+{
+	union claim_buffer buffer;
+	struct row_claim *c = row_claim_copy(&buffer, unchanged, ALL_COLUMNS);
+
+	claim_pin_row(c, r->table, values, r->changed);
+	claim_set_add(&f->set, c);
+}
+
+static void claim_write(struct claim_finder *f, const struct written_row *r)
+{
+	union claim_buffer buffer;
+	struct row_claim *c = row_claim_init(&buffer, CLAIM_WRITE, r->table->id, r->changed);
+
+	claim_pin_row(c, r->table, &r->new, ~r->changed);
+	c->form = finder_intent_key(f->form, r->table->id);
+	c->key = r->table->key;
+	c->unsettled = unsettled_columns(r);
+	if (r->event != VERB_INSERT)
+		claim_version(f, r, c, &r->old);
+	if (r->event != VERB_DELETE)
+		claim_version(f, r, c, &r->new);
+}
+
+static void claim_all_rows(struct claim_finder *f, struct schema_object *table)
+{
+	union claim_buffer buffer;
+	struct row_claim *c = row_claim_init(&buffer, CLAIM_WRITE, table->id, ALL_COLUMNS);
+
+	if (table->written_in == f->serial)
+		return;
+	table->written_in = f->serial;
+	c->form = finder_intent_key(f->form, table->id);
+	claim_set_add(&f->set, c);
+}
+
+/* ---- the reads of constraints and triggers */
+
+static void claim_unique_keys(struct claim_finder *f, const struct written_row *r)
+{
+	const struct claim_table *t = r->table;
+
+	for (const struct table_index *x = t->indexes; x < t->indexes + t->index_count; x++) {
+		const bool is_unseen = r->event == VERB_INSERT && x->columns == unsettled_columns(r);
+
+		if (x->is_unique && ((x->columns | x->filter) & r->changed) != 0 && !is_unseen)
+			claim_unique_key(&f->set, t, x, &r->new, 0);
+	}
+}
+
+/* A new child reads its parent, and a parent that loses its key reads its children. */
+static void claim_references(struct claim_finder *f, const struct written_row *r)
+{
+	const struct claim_table *t = r->table;
+
+	for (size_t i = 0; i < t->reference_count; i++) {
+		const bool is_child = t->references[i].is_to_parent;
+
+		if (r->event != (is_child ? VERB_DELETE : VERB_INSERT))
+			claim_foreign_key(&f->set, &t->references[i], is_child ? &r->new : &r->old, r->changed);
+	}
+}
+
+static void claim_old_values(struct claim_finder *f, const struct written_row *r, uint64_t columns)
+{
+	union claim_buffer buffer;
+	struct row_claim *c = row_claim_init(&buffer, CLAIM_READ, r->table->id, columns);
+
+	claim_pin_row(c, r->table, &r->old, r->table->key);
+	claim_set_add(&f->set, c);
+}
+
+/* Forgets all but the given columns. Returns the size of their texts and blobs, and copies those to room if it is set. */
+static size_t keep_values(struct row_values *row, uint64_t columns, char *room)
+{
+	size_t size = 0;
+
+	row->known &= columns;
+	for (uint64_t left = row->known; left != 0;) {
+		struct query_value *v = &row->at[columns_take(&left)];
+
+		if (!query_value_has_bytes(v))
+			continue;
+		if (v->data.len > FIRED_VALUE_BYTES_MAX)
+			v->data.len = FIRED_VALUE_BYTES_MAX;
+		if (room != NULL)
+			v->data.bytes = v->data.len > 0 ? memcpy(room + size, v->data.bytes, v->data.len) : "";
+		size += v->data.len;
+	}
+	return size;
+}
+
+/* The probe cannot read now, because the table's indexes may be ahead of it. */
+static bool keep_for_triggers(struct claim_finder *f, struct written_row *r)
+{
+	const uint64_t columns = r->table->triggered;
+	const size_t old_size = keep_values(&r->old, columns, NULL), new_size = keep_values(&r->new, columns, NULL);
+	struct fired_row *row = f->fired_count < FIRED_ROWS_MAX ? malloc(sizeof(*row) + old_size + new_size) : NULL;
+
+	if (row == NULL)
+		return false;
+	*row = (struct fired_row){f->fired, r->table, r->event, r->old, r->new};
+	keep_values(&row->old, columns, row->bytes);
+	keep_values(&row->new, columns, row->bytes + old_size);
+	f->fired = row;
+	f->fired_count++;
+	return true;
+}
+
+static void claim_implied_reads(struct claim_finder *f, struct written_row *r)
+{
+	const struct claim_table *t = r->table;
+	uint64_t deciding = r->event == VERB_UPDATE && (r->changed & t->constrained) != 0 ? t->constrained : 0;
+	bool fires = false;
+
+	if (r->event != VERB_DELETE)
+		claim_unique_keys(f, r);
+	claim_references(f, r);
+	for (size_t i = 0; i < t->trigger_count; i++)
+		fires |= t->triggers[i].event == r->event;
+	if (fires && r->event != VERB_INSERT)
+		deciding |= t->triggered;
+	if (deciding != 0)
+		claim_old_values(f, r, deciding);
+	if (!fires || keep_for_triggers(f, r))
+		return;
+	for (size_t i = 0; i < t->trigger_count; i++)
+		claim_named_tables(f, sql_trigger_when_and_body(&t->triggers[i]));
+}
+
+/* ---- the hook */
+
+/* A job's own DDL may be rolled back, so no table is described after it. */
+static const struct claim_table *describe(struct claim_finder *f, struct schema_object *object)
+{
+	struct query_conn *c = f->source;
+	const enum authorizer_phase phase = c->authorizer.phase;
+	const bool was_armed = c->guard.armed;
+	const struct claim_table *t = object->table;
+
+	if (object->type != OBJECT_TABLE || (t != NULL && t->is_complete))
+		return t;
+	c->authorizer.phase = AUTHORIZER_TRUSTED;
+	c->guard.armed = false;
+	t = finder_schema_is_current(f) ? claim_table_get(&f->schema, object, c->db) : NULL;
+	c->guard.armed = was_armed;
+	c->authorizer.phase = phase;
+	return t;
+}
+
+void claim_written_row(void *arg, sqlite3 *db, int op, const char *schema, const char *table, sqlite3_int64 old_rowid,
+		       sqlite3_int64 new_rowid)
+{
+	struct claim_finder *f = arg;
+	struct schema_object *object = strcmp(schema, "main") == 0 ? claim_schema_find(&f->schema, table) : NULL;
+	struct written_row r;
+
+	if (object == NULL)
+		return;
+	if (++f->written_count > WRITTEN_ROWS_MAX || (r.table = describe(f, object)) == NULL) {
+		claim_all_rows(f, object);
+		return;
+	}
+	r.event = op == SQLITE_INSERT ? VERB_INSERT : op == SQLITE_UPDATE ? VERB_UPDATE : VERB_DELETE;
+	r.is_nested = sqlite3_preupdate_depth(db) > 0;
+	r.old.known = r.new.known = 0;
+	if (r.event != VERB_INSERT)
+		read_values(&r.old, r.table, db, true, old_rowid);
+	if (r.event != VERB_DELETE)
+		read_values(&r.new, r.table, db, false, new_rowid);
+	r.changed = changed_columns(&r);
+	if (r.changed != 0)
+		claim_write(f, &r);
+	if (f->statement != NULL)
+		claim_implied_reads(f, &r);
+}

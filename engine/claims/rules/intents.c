@@ -1,0 +1,58 @@
+/* intents.c - see intents.h. */
+#include "engine/claims/rules/intents.h"
+
+#include <assert.h>
+
+static struct intent_slot *slot_for(struct intents *all, uint64_t key)
+{
+	struct intent_slot *set = all->slots[key % INTENT_SETS], *slot = set;
+
+	assert(key != 0);
+	for (size_t i = 1; i < INTENT_WAYS && slot->key != key; i++)
+		if (set[i].key == key || set[i].used_at < slot->used_at)
+			slot = &set[i];
+	if (slot->key != key)
+		*slot = (struct intent_slot){.key = key};
+	slot->used_at = ++all->clock;
+	return slot;
+}
+
+struct intent intents_get(struct intents *all, uint64_t key)
+{
+	return slot_for(all, key)->intent;
+}
+
+/* If there is no room for another read, it replaces the last one. */
+static void learn_read(struct intent *intent, const struct claim_shape *shape)
+{
+	struct intended_read *r = intent->reads;
+
+	while (r < &intent->reads[INTENT_READS_MAX - 1] && r->columns != 0 && r->pinned != shape->pinned)
+		r++;
+	r->columns = shape->columns | (r->pinned == shape->pinned ? r->columns : 0);
+	r->pinned = shape->pinned;
+}
+
+void intents_learn(struct intents *all, const struct row_claim *earlier, const struct row_claim *later)
+{
+	struct intent_slot *slot = slot_for(all, earlier->form);
+
+	slot->needless_uses = 0;
+	if (earlier->shape.kind == CLAIM_READ)
+		slot->intent.writes |= later->shape.columns & earlier->shape.columns;
+	else
+		learn_read(&slot->intent, &later->shape);
+}
+
+void intents_count_use(struct intents *all, uint64_t key, uint64_t transaction)
+{
+	struct intent_slot *slot = slot_for(all, key);
+
+	if (slot->last_transaction == transaction)
+		return;
+	slot->last_transaction = transaction;
+	if (++slot->uses >= INTENT_GUESSED_USES)
+		slot->intent.is_known = true;
+	if (++slot->needless_uses > INTENT_KEPT_USES)
+		slot->intent = (struct intent){.is_known = true};
+}

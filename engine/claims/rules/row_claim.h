@@ -1,0 +1,98 @@
+/*
+ * row_claim.h - a claim: some columns of those rows of a table whose values lie in given ranges.
+ *
+ * A read conflicts with a write or an intent if they share a column, unless some column has disjoint ranges in them.
+ * Every approximation here may add a conflict, but never hides one. Pure.
+ */
+#ifndef GRIZZLY_ENGINE_CLAIMS_RULES_ROW_CLAIM_H
+#define GRIZZLY_ENGINE_CLAIMS_RULES_ROW_CLAIM_H
+
+#include "common/base/buf.h"
+#include "engine/claims/rules/value_range.h"
+
+/* A set of columns has a bit for each. These three follow those of a table's first columns. */
+enum {
+	COLUMN_OTHERS = 61, /* all later columns; they have no range */
+	COLUMN_ROWID,       /* unless the rowid is a column */
+	COLUMN_EXISTENCE,   /* every read has it, and INSERT and DELETE write it */
+};
+
+#define COLUMN_BIT(column) ((uint64_t)1 << (column))
+#define ALL_COLUMNS        UINT64_MAX
+
+/* Every transaction reads this table, so a write to it claims everything. */
+#define SCHEMA_TABLE 0
+
+#define CLAIM_SET_EXACT_MAX 512
+
+enum row_claim_kind {
+	CLAIM_READ,
+	CLAIM_WRITE,
+	CLAIM_INTENT, /* a write that has followed such a read before */
+	CLAIM_GUESS,  /* a write that may follow a read of which too little is known */
+};
+
+/* The part of a claim that does not depend on values. */
+struct claim_shape {
+	uint64_t table; /* the hash of its name */
+	uint64_t columns;
+	uint64_t ranged; /* the columns that have a range */
+	uint64_t pinned; /* those whose range is one value; a whole row lists only its keys, which saves indexing */
+	enum row_claim_kind kind;
+	/* An intent for rows that do not match yet. Their other values are unknown, so it would conflict with all reads
+	 * by another key. It is limited to the reads that have ranges for the same columns. */
+	bool is_phantom;
+};
+
+struct row_claim {
+	struct claim_shape shape;
+	uint64_t form;               /* the key of intents.h; 0: nothing is learned about its statement */
+	uint64_t key;                /* of a write: the columns that identify its row */
+	uint64_t unsettled;          /* of a write: the columns to which a replay may give other values */
+	struct value_range ranges[]; /* in the order of their columns */
+};
+
+/* Room for any claim. */
+union claim_buffer {
+	struct row_claim claim;
+	char room[sizeof(struct row_claim) + COLUMN_EXISTENCE * sizeof(struct value_range)];
+};
+
+/* Removes the lowest column from a set that is not empty, and returns it. */
+static inline int columns_take(uint64_t *columns)
+{
+	const int column = __builtin_ctzll(*columns);
+
+	*columns &= *columns - 1;
+	return column;
+}
+
+struct row_claim *row_claim_init(union claim_buffer *b, enum row_claim_kind kind, uint64_t table, uint64_t columns);
+/* Copies a claim, with the ranges of the given columns only. */
+struct row_claim *row_claim_copy(union claim_buffer *b, const struct row_claim *from, uint64_t ranged);
+/* c is in a buffer. False: no row can match any more. */
+bool row_claim_narrow(struct row_claim *c, int column, const struct value_range *range);
+
+uint64_t row_claim_hash(const struct row_claim *c);
+size_t row_claim_size(const struct row_claim *c);
+const struct value_range *row_claim_range(const struct row_claim *c, int column); /* it must have one */
+
+bool claim_shapes_equal(const struct claim_shape *a, const struct claim_shape *b);
+bool claim_shapes_conflict(const struct claim_shape *a, const struct claim_shape *b);            /* for some values */
+bool row_claims_overlap(const struct row_claim *a, const struct row_claim *b, uint64_t columns); /* in those ranges */
+bool row_claims_conflict(const struct row_claim *a, const struct row_claim *b);
+
+/* The claims of a statement or a commit. All zero: empty. The owner frees `bytes`. */
+struct claim_set {
+	struct buf bytes;
+	size_t count;
+	size_t merged_from; /* the offset behind the exact claims */
+};
+
+/* Beyond CLAIM_SET_EXACT_MAX claims, similar ones merge into one with wider ranges. If memory is short, c is dropped. */
+void claim_set_add(struct claim_set *set, const struct row_claim *c);
+void claim_set_clear(struct claim_set *set);
+/* Returns the claim after `previous`, or the first after NULL. NULL: there is none. */
+struct row_claim *claim_set_next(const struct claim_set *set, const struct row_claim *previous);
+
+#endif

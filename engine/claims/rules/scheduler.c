@@ -1,0 +1,338 @@
+/* scheduler.c - see scheduler.h, whose invariants the numbers refer to. */
+#include "engine/claims/rules/scheduler_priv.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "common/base/container.h"
+
+/* ---- lists and chains */
+
+/* list may be NULL. */
+static void move_to(struct claim_owner *o, struct claim_owners *list)
+{
+	assert(o->blocker == NULL || o->list == &o->blocker->dependents); /* (1) */
+	if (o->list != NULL)
+		TAILQ_REMOVE(o->list, o, listed);
+	if (list != NULL)
+		TAILQ_INSERT_TAIL(list, o, listed);
+	o->list = list;
+	o->blocker = NULL;
+}
+
+static void uncheck_dependents(struct scheduler *s, struct claim_owner *o)
+{
+	while (!TAILQ_EMPTY(&o->dependents))
+		move_to(TAILQ_FIRST(&o->dependents), &s->unchecked);
+}
+
+static void index_chain(struct claim_entry *chain, struct claim_index *x)
+{
+	for (struct claim_entry *e = chain; e != NULL; e = e->next) {
+		claim_index_remove(e);
+		claim_index_add(x, e);
+	}
+}
+
+static struct claim_entry *take_chain(struct scheduler *s, struct claim_entry **chain)
+{
+	struct claim_entry *first = *chain;
+
+	for (struct claim_entry *e = first; e != NULL; e = e->next) {
+		assert(s->counters.bytes >= e->bytes);
+		s->counters.bytes -= e->bytes;
+		claim_index_remove(e);
+	}
+	*chain = NULL;
+	return first;
+}
+
+static void free_chain(struct scheduler *s, struct claim_entry **chain)
+{
+	for (struct claim_entry *e = take_chain(s, chain), *next; e != NULL; e = next) {
+		next = e->next;
+		free(e);
+	}
+}
+
+/* ---- waits */
+
+static bool is_stale(const struct scheduler *s, const struct claim_owner *o)
+{
+	for (const struct claim_entry *e = o->asked; e != NULL && o->has_snapshot; e = e->next)
+		if (e->claim->shape.kind == CLAIM_READ && write_history_outdates(&s->history, o->snapshot, e->claim))
+			return true;
+	return false;
+}
+
+static void grant(struct scheduler *s, struct claim_owner *o)
+{
+	if (o->verdict == CLAIMS_WAIT) {
+		s->counters.waiters--;
+		move_to(o, &s->woken);
+		uncheck_dependents(s, o);
+	}
+	index_chain(o->asked, &s->held);
+	o->verdict = is_stale(s, o) ? CLAIMS_STALE : CLAIMS_GRANTED;
+}
+
+/* Restores (2), if the owner's new blocker has closed a cycle. Of equal waiters, the owner itself passes. */
+static void break_cycle(struct scheduler *s, struct claim_owner *o)
+{
+	struct claim_owner *least = o;
+	uint64_t length = 0;
+
+	if (TAILQ_EMPTY(&o->dependents))
+		return;
+	for (struct claim_owner *member = o->blocker; member != o; member = member->blocker) {
+		if (member->blocker == NULL)
+			return;
+		length++;
+		assert(length < s->counters.waiters); /* (2) */
+		if (member->harm < least->harm)
+			least = member;
+	}
+	if (least->harm > HARM_QUEUE && !o->has_deadlocked) {
+		o->has_deadlocked = least->has_deadlocked = true;
+		s->counters.deadlocks++;
+	}
+	if (!blockers_pass(least, least->blocker, least->harm))
+		least->has_timed_out = true;
+	move_to(least, &s->unchecked);
+}
+
+static void check(struct scheduler *s, struct claim_owner *o)
+{
+	const struct wait_edge b = blockers_find(s, o);
+
+	if (b.blocker == NULL) {
+		grant(s, o);
+		return;
+	}
+	if (o->verdict != CLAIMS_WAIT) {
+		o->verdict = CLAIMS_WAIT;
+		s->counters.waiters++;
+		s->counters.waits += !o->has_waited;
+		o->has_waited = true;
+		index_chain(o->asked, &s->wanted);
+	}
+	assert(b.blocker != o);
+	move_to(o, &b.blocker->dependents);
+	o->blocker = b.blocker;
+	o->blocked_claim = b.claim;
+	o->harm = b.harm;
+	break_cycle(s, o);
+}
+
+/* This ends, because a waiter returns to the list only after a grant, or with a higher harm that it may do. */
+static void check_all(struct scheduler *s)
+{
+	while (!TAILQ_EMPTY(&s->unchecked))
+		check(s, TAILQ_FIRST(&s->unchecked));
+}
+
+/* ---- requests */
+
+static void begin_step(struct scheduler *s, struct claim_owner *o, enum claim_step step, uint64_t now_ms)
+{
+	/* The writer executes a commit again if its batch is rolled back, which does not renew its time to wait. */
+	const bool is_repeated = o->ticket != 0 || (o->step == STEP_CLAIMS_COMMIT && o->has_waited);
+
+	if (o->asked != NULL)
+		uncheck_dependents(s, o);
+	free_chain(s, &o->asked);
+	o->asked_count = o->reads_by_key = 0;
+	if (!is_repeated) {
+		o->asked_ms = now_ms;
+		o->has_waited = o->has_deadlocked = o->has_timed_out = false;
+	}
+	if (o->ticket == 0)
+		o->ticket = ++s->last_ticket;
+	o->step = step;
+	scheduler_note_activity(o, now_ms);
+}
+
+/* The claims of a commit stay in `asked`, from where they go into the history. */
+static void complete_step(struct claim_owner *o)
+{
+	o->ticket = 0;
+	while (o->step < STEP_CLAIMS_COMMIT && o->asked != NULL) {
+		struct claim_entry *e = o->asked;
+
+		o->asked = e->next;
+		o->asked_count--;
+		e->next = o->held;
+		o->held = e;
+		o->held_count++;
+	}
+}
+
+enum claim_verdict scheduler_request(struct scheduler *s, struct claim_owner *o, enum claim_step step,
+				     const struct claim_set *set, uint64_t now_ms)
+{
+	const enum row_claim_kind use_of_schema = step == STEP_CLAIMS_LOCK ? CLAIM_WRITE : CLAIM_READ;
+	union claim_buffer schema;
+
+	assert(o->verdict != CLAIMS_WAIT && o->list == NULL);
+	assert((set == NULL) == (step == STEP_CLAIMS_BEGIN || step == STEP_CLAIMS_LOCK));
+	begin_step(s, o, step, now_ms);
+	if (set == NULL)
+		own_claims_ask(s, o, row_claim_init(&schema, use_of_schema, SCHEMA_TABLE, ALL_COLUMNS));
+	else
+		for (const struct row_claim *c = NULL; (c = claim_set_next(set, c)) != NULL;)
+			own_claims_ask(s, o, c);
+	check(s, o);
+	check_all(s);
+	assert((o->verdict == CLAIMS_WAIT) == (o->blocker != NULL)); /* (1) */
+	if (o->verdict != CLAIMS_WAIT)
+		move_to(o, NULL);
+	if (o->verdict == CLAIMS_GRANTED)
+		complete_step(o);
+	return o->verdict;
+}
+
+struct timeout {
+	struct claim_search search;
+	struct scheduler *scheduler;
+	struct claim_owner *waiter;
+	uint64_t idle_since_ms;
+	bool has_abandoned;
+};
+
+/* The waiter will not wait for the same holder at its next step, as far as it can remember them. */
+static enum claim_visit pass_holder(struct claim_search *search, const struct claim_entry *e)
+{
+	struct timeout *t = CONTAINER_OF(search, struct timeout, search);
+	struct claim_owner *holder = e->owner;
+
+	if (holder == t->waiter || holder->is_abandoned || !row_claims_conflict(search->claim, e->claim))
+		return VISIT_NEXT;
+	if (holder->ticket == 0 && holder->active_ms <= t->idle_since_ms) {
+		holder->is_abandoned = t->has_abandoned = true;
+		uncheck_dependents(t->scheduler, holder);
+	} else {
+		blockers_pass(t->waiter, holder, HARM_COMMIT);
+	}
+	return VISIT_NEXT;
+}
+
+bool scheduler_time_out(struct scheduler *s, struct claim_owner *o, uint64_t idle_since_ms)
+{
+	struct timeout t = {.search.visit = pass_holder, .scheduler = s, .waiter = o, .idle_since_ms = idle_since_ms};
+
+	assert(o->verdict == CLAIMS_WAIT);
+	s->counters.timeouts++;
+	o->has_timed_out = true;
+	move_to(o, &s->unchecked);
+	for (const struct claim_entry *e = o->asked; e != NULL; e = e->next) {
+		t.search.claim = e->claim;
+		claim_index_find(&s->held, &t.search);
+	}
+	check_all(s);
+	assert(o->verdict != CLAIMS_WAIT);
+	return t.has_abandoned;
+}
+
+struct claim_owner *scheduler_take_woken(struct scheduler *s)
+{
+	struct claim_owner *o = TAILQ_FIRST(&s->woken);
+
+	if (o != NULL)
+		move_to(o, NULL);
+	return o;
+}
+
+/* ---- owners */
+
+void scheduler_join(struct scheduler *s, struct claim_owner *o, uint64_t label)
+{
+	*o = (struct claim_owner){.label = label, .number = ++s->last_number};
+	TAILQ_INIT(&o->dependents);
+}
+
+void scheduler_note_activity(struct claim_owner *o, uint64_t now_ms)
+{
+	o->active_ms = now_ms;
+	o->is_abandoned = false;
+}
+
+void scheduler_note_snapshot(struct scheduler *s, struct claim_owner *o)
+{
+	if (o->has_snapshot)
+		TAILQ_REMOVE(&s->by_snapshot, o, by_snapshot);
+	TAILQ_INSERT_TAIL(&s->by_snapshot, o, by_snapshot);
+	o->has_snapshot = true;
+	o->snapshot = s->history.last_commit;
+}
+
+static void update_history(struct scheduler *s, struct claim_owner *leaving)
+{
+	const struct claim_owner *oldest;
+
+	if (leaving->has_snapshot)
+		TAILQ_REMOVE(&s->by_snapshot, leaving, by_snapshot);
+	oldest = TAILQ_FIRST(&s->by_snapshot);
+	if (oldest != NULL && owner_is_committing(leaving))
+		write_history_add(&s->history, take_chain(s, &leaving->asked));
+	write_history_forget(&s->history, oldest != NULL ? oldest->snapshot : s->history.last_commit);
+}
+
+void scheduler_leave(struct scheduler *s, struct claim_owner *o)
+{
+	s->counters.waiters -= o->verdict == CLAIMS_WAIT;
+	move_to(o, NULL);
+	for (const struct claim_entry *e = o->held; e != NULL; e = e->next)
+		if (e->claim->form != 0)
+			intents_count_use(&s->intents, e->claim->form, o->number);
+	update_history(s, o);
+	free_chain(s, &o->asked);
+	free_chain(s, &o->held);
+	free(o->own);
+	free(o->passed);
+	uncheck_dependents(s, o);
+	check_all(s);
+	assert(TAILQ_EMPTY(&o->dependents));
+}
+
+/* ---- the whole */
+
+uint64_t scheduler_blocker_label(const struct scheduler *s, const struct claim_owner *o)
+{
+	const struct claim_owner *holder = NULL;
+
+	assert(o->verdict == CLAIMS_WAIT);
+	if (o->harm == HARM_QUEUE)
+		holder = blockers_find_holder(s, o, o->blocked_claim).blocker;
+	return holder != NULL ? holder->label : o->blocker->label;
+}
+
+struct intent scheduler_intent(struct scheduler *s, uint64_t form)
+{
+	return intents_get(&s->intents, form);
+}
+
+struct claim_counters scheduler_counters(const struct scheduler *s)
+{
+	struct claim_counters counters = s->counters;
+
+	counters.bytes += s->history.bytes;
+	return counters;
+}
+
+struct scheduler *scheduler_create(void)
+{
+	struct scheduler *s = calloc(1, sizeof(*s));
+
+	if (s == NULL)
+		return NULL;
+	TAILQ_INIT(&s->unchecked);
+	TAILQ_INIT(&s->woken);
+	TAILQ_INIT(&s->by_snapshot);
+	return s;
+}
+
+void scheduler_free(struct scheduler *s)
+{
+	assert(s == NULL || (s->counters.bytes == 0 && s->counters.waiters == 0 && s->history.bytes == 0));
+	free(s);
+}

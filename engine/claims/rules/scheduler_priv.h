@@ -1,0 +1,47 @@
+/*
+ * scheduler_priv.h - the parts of the scheduler. scheduler.c keeps the graph of waits, blockers.c finds its edges, and
+ * own_claims.c compares a request with the earlier claims of the same owner.
+ */
+#ifndef GRIZZLY_ENGINE_CLAIMS_RULES_SCHEDULER_PRIV_H
+#define GRIZZLY_ENGINE_CLAIMS_RULES_SCHEDULER_PRIV_H
+
+#include "engine/claims/rules/history.h"
+#include "engine/claims/rules/scheduler.h"
+
+struct scheduler {
+	uint64_t last_number, last_ticket;
+	struct claim_owners unchecked; /* waiters whose blocker has changed; empty between calls */
+	struct claim_owners woken;
+	struct claim_owners by_snapshot; /* oldest first */
+	struct claim_counters counters;
+	struct claim_index held, wanted;
+	struct write_history history;
+	struct intents intents;
+};
+
+/* ---- own_claims.c */
+
+/* Adds c to o->asked unless the owner holds it, with the claims that follow from it. Learns intents. */
+void own_claims_ask(struct scheduler *s, struct claim_owner *o, const struct row_claim *c);
+
+/* ---- blockers.c */
+
+struct wait_edge {
+	struct claim_owner *blocker;   /* NULL: there is none */
+	const struct row_claim *claim; /* of the waiter */
+	enum claim_harm harm;
+};
+
+struct wait_edge blockers_find(const struct scheduler *s, const struct claim_owner *o); /* for o->asked */
+struct wait_edge blockers_find_holder(const struct scheduler *s, const struct claim_owner *o,
+				      const struct row_claim *c);
+/* From now on, o does not wait for the blocker unless that would do more harm. False: it cannot pass any more. */
+bool blockers_pass(struct claim_owner *o, const struct claim_owner *blocker, enum claim_harm harm);
+
+/* Whether the owner's writes are on their way to the log, so that no deadlock can involve it. */
+static inline bool owner_is_committing(const struct claim_owner *o)
+{
+	return o->step >= STEP_CLAIMS_COMMIT && o->ticket == 0;
+}
+
+#endif

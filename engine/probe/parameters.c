@@ -1,0 +1,60 @@
+/* parameters.c - see parameters.h. */
+#include "engine/probe/parameters.h"
+
+#include <stdlib.h>
+
+int parameters_index(const struct sql_token *t, sqlite3_stmt *stmt, int *highest)
+{
+	int index = t->end - t->start == 1 ? *highest + 1 : 0;
+	char *name;
+
+	if (*t->start == '?') {
+		for (const char *p = t->start + 1; p < t->end && index < 1000000; p++)
+			index = index * 10 + (*p - '0');
+	} else if (stmt != NULL && (name = strndup(t->start, (size_t)(t->end - t->start))) != NULL) {
+		index = sqlite3_bind_parameter_index(stmt, name);
+		free(name);
+	}
+	*highest = index > *highest ? index : *highest;
+	return index > 0 ? index : -1;
+}
+
+void parameters_number(struct buf *out, sqlite3_stmt *stmt, const char *sql, size_t len)
+{
+	struct sql_lexer l = {sql, sql + len};
+	struct sql_token t;
+	int highest = 0, index;
+
+	while (sql_token_next(&l, &t)) {
+		if (t.kind != SQL_TOKEN_VARIABLE)
+			continue;
+		index = parameters_index(&t, stmt, &highest);
+		buf_put(out, sql, (size_t)(t.start - sql));
+		buf_printf(out, "?%d", index);
+		out->failed = out->failed || index < 0;
+		sql = t.end;
+	}
+	buf_put(out, sql, (size_t)(l.end - sql));
+	buf_put_u8(out, '\0');
+}
+
+size_t parameters_finish(struct buf *sql)
+{
+	int highest = 0;
+	struct sql_lexer l;
+	struct sql_token t;
+	bool keeps_numbers;
+
+	buf_put_u8(sql, '\0');
+	if (sql->failed)
+		return 0;
+	l = (struct sql_lexer){(char *)sql->data, (char *)sql->data + --sql->len};
+	/* The ORDER BY of a compound must spell an expression as its result column does. */
+	keeps_numbers = sql_has_word(l.p, l.end, "ORDER") &&
+			(sql_has_word(l.p, l.end, "UNION") || sql_has_word(l.p, l.end, "EXCEPT") ||
+			 sql_has_word(l.p, l.end, "INTERSECT"));
+	for (int next = 1; sql_token_next(&l, &t); next = highest + 1)
+		if (t.kind == SQL_TOKEN_VARIABLE && parameters_index(&t, NULL, &highest) == next && !keeps_numbers)
+			memset(sql->data + (t.start + 1 - (char *)sql->data), ' ', (size_t)(t.end - t.start - 1));
+	return (size_t)highest;
+}

@@ -1,0 +1,250 @@
+/* counters.c - see counters.h. */
+#include "engine/query/counters.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "common/sql/cursor.h"
+#include "engine/query/idempotency/receipts.h"
+
+#define MODULE RECEIPTS_PREFIX "nothing" /* so that no client may write to it */
+
+/* Bounds the cost of counters_apply(). It is an unusual count, because it stands for all larger ones. */
+#define VIRTUAL_ROWS_MAX 499
+
+/* ---- a table in every database that stores nothing, but gives DELETE rows to count */
+
+struct nothing_table {
+	sqlite3_vtab base;
+	const struct counters *counters;
+};
+
+struct nothing_cursor {
+	sqlite3_vtab_cursor base;
+	int64_t rows_left;
+};
+
+static int nothing_connect(sqlite3 *db, void *aux, int argc, const char *const *argv, sqlite3_vtab **out, char **error)
+{
+	int rc = sqlite3_declare_vtab(db, "CREATE TABLE x(a)");
+	struct nothing_table *table = rc == SQLITE_OK ? calloc(1, sizeof(*table)) : NULL;
+
+	(void)argc;
+	(void)argv;
+	(void)error;
+	if (table != NULL)
+		table->counters = aux;
+	*out = (sqlite3_vtab *)table;
+	return rc == SQLITE_OK && *out == NULL ? SQLITE_NOMEM : rc;
+}
+
+static int nothing_disconnect(sqlite3_vtab *table)
+{
+	free(table);
+	return SQLITE_OK;
+}
+
+static int nothing_best_index(sqlite3_vtab *table, sqlite3_index_info *info)
+{
+	(void)table;
+	info->estimatedRows = 0;
+	return SQLITE_OK;
+}
+
+static int nothing_open(sqlite3_vtab *table, sqlite3_vtab_cursor **out)
+{
+	(void)table;
+	*out = calloc(1, sizeof(struct nothing_cursor));
+	return *out != NULL ? SQLITE_OK : SQLITE_NOMEM;
+}
+
+static int nothing_close(sqlite3_vtab_cursor *cursor)
+{
+	free(cursor);
+	return SQLITE_OK;
+}
+
+static int nothing_filter(sqlite3_vtab_cursor *cursor, int number, const char *text, int argc, sqlite3_value **argv)
+{
+	(void)number;
+	(void)text;
+	(void)argc;
+	(void)argv;
+	((struct nothing_cursor *)cursor)->rows_left = ((struct nothing_table *)cursor->pVtab)->counters->virtual_rows;
+	return SQLITE_OK;
+}
+
+static int nothing_eof(sqlite3_vtab_cursor *cursor)
+{
+	return ((struct nothing_cursor *)cursor)->rows_left <= 0;
+}
+
+static int nothing_next(sqlite3_vtab_cursor *cursor)
+{
+	((struct nothing_cursor *)cursor)->rows_left--;
+	return SQLITE_OK;
+}
+
+static int nothing_column(sqlite3_vtab_cursor *cursor, sqlite3_context *context, int column)
+{
+	(void)cursor;
+	(void)context;
+	(void)column;
+	return SQLITE_OK;
+}
+
+static int nothing_rowid(sqlite3_vtab_cursor *cursor, sqlite3_int64 *rowid)
+{
+	*rowid = ((struct nothing_cursor *)cursor)->rows_left;
+	return SQLITE_OK;
+}
+
+static int nothing_update(sqlite3_vtab *table, int argc, sqlite3_value **argv, sqlite3_int64 *rowid)
+{
+	(void)table;
+	(void)argc;
+	(void)argv;
+	(void)rowid;
+	return SQLITE_OK;
+}
+
+static const sqlite3_module nothing = {
+    .iVersion = 1,
+    .xConnect = nothing_connect,
+    .xBestIndex = nothing_best_index,
+    .xDisconnect = nothing_disconnect,
+    .xDestroy = nothing_disconnect,
+    .xOpen = nothing_open,
+    .xClose = nothing_close,
+    .xFilter = nothing_filter,
+    .xNext = nothing_next,
+    .xEof = nothing_eof,
+    .xColumn = nothing_column,
+    .xRowid = nothing_rowid,
+    .xUpdate = nothing_update,
+};
+
+/* ---- the functions */
+
+static int64_t last_rowid(const struct counters *c)
+{
+	int64_t rowid = sqlite3_last_insert_rowid(c->db);
+
+	return rowid != c->unset ? rowid : c->last_rowid;
+}
+
+struct counter_values counters_get(const struct counters *c)
+{
+	int64_t total = sqlite3_total_changes64(c->db), count = sqlite3_changes64(c->db);
+	bool is_set = total == c->set_at_total || (c->is_capped && count == VIRTUAL_ROWS_MAX);
+
+	return (struct counter_values){.last_rowid = last_rowid(c),
+				       .changes = is_set ? c->set_changes : count,
+				       .total_changes = total - c->total_before,
+				       .rowid_is_hidden = c->rowid_is_hidden};
+}
+
+void counters_set(struct counters *c, const struct counter_values *values)
+{
+	sqlite3_set_last_insert_rowid(c->db, values->last_rowid);
+	c->rowid_is_hidden = values->rowid_is_hidden;
+	c->set_changes = values->changes;
+	c->is_capped = false;
+	c->set_at_total = sqlite3_total_changes64(c->db);
+	c->total_before = c->set_at_total - values->total_changes;
+}
+
+static void changes(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+	(void)argc;
+	(void)argv;
+	sqlite3_result_int64(context, counters_get(sqlite3_user_data(context)).changes);
+}
+
+static void last_insert_rowid(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+	(void)argc;
+	(void)argv;
+	sqlite3_result_int64(context, last_rowid(sqlite3_user_data(context)));
+}
+
+static void total_changes(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+	(void)argc;
+	(void)argv;
+	sqlite3_result_int64(context, counters_get(sqlite3_user_data(context)).total_changes);
+}
+
+int counters_init(struct counters *c, sqlite3 *db)
+{
+	const int flags = SQLITE_UTF8 | SQLITE_INNOCUOUS;
+	int rc;
+
+	*c = (struct counters){.db = db};
+	sqlite3_randomness(sizeof(c->unset), &c->unset);
+	rc = sqlite3_create_function(db, "last_insert_rowid", 0, flags, c, last_insert_rowid, NULL, NULL);
+	if (rc == SQLITE_OK)
+		rc = sqlite3_create_function(db, "total_changes", 0, flags, c, total_changes, NULL, NULL);
+	if (rc == SQLITE_OK)
+		rc = sqlite3_create_function(db, "changes", 0, flags, c, changes, NULL, NULL);
+	return rc;
+}
+
+void counters_fini(struct counters *c)
+{
+	sqlite3_finalize(c->change_nothing); /* returns an old step's error, already dealt with */
+	c->change_nothing = NULL;
+}
+
+static int change_nothing(struct counters *c, int64_t rows)
+{
+	int rc = c->change_nothing == NULL ? sqlite3_create_module(c->db, MODULE, &nothing, c) : SQLITE_OK;
+	struct sql_cursor q = sql_open_cached(c->db, &c->change_nothing, "DELETE FROM " MODULE);
+
+	c->virtual_rows = rows;
+	if (rc == SQLITE_OK)
+		rc = sql_run(&q);
+	c->virtual_rows = 0;
+	return rc;
+}
+
+static int set_sqlite_changes(struct counters *c, int64_t count)
+{
+	const int64_t rows = MIN(count, VIRTUAL_ROWS_MAX), total = sqlite3_total_changes64(c->db);
+	int rc = sqlite3_changes64(c->db) != rows ? change_nothing(c, rows) : SQLITE_OK;
+
+	c->total_before += sqlite3_total_changes64(c->db) - total;
+	c->set_at_total = -1;
+	c->is_capped = count > rows;
+	return rc;
+}
+
+int counters_apply(struct counters *c)
+{
+	return sqlite3_total_changes64(c->db) == c->set_at_total ? set_sqlite_changes(c, c->set_changes) : SQLITE_OK;
+}
+
+int counters_begin_request(struct counters *c)
+{
+	int rc = set_sqlite_changes(c, 0);
+
+	sqlite3_set_last_insert_rowid(c->db, 0);
+	c->last_rowid = 0;
+	c->total_before = sqlite3_total_changes64(c->db);
+	return rc;
+}
+
+void counters_begin_statement(struct counters *c)
+{
+	c->last_rowid = last_rowid(c);
+	sqlite3_set_last_insert_rowid(c->db, c->unset);
+}
+
+int64_t counters_end_statement(struct counters *c)
+{
+	int64_t rowid = sqlite3_last_insert_rowid(c->db);
+
+	c->set_at_total = -1;
+	c->is_capped = false;
+	return rowid != c->unset ? rowid : 0;
+}

@@ -1,0 +1,55 @@
+/*
+ * counters.h - last_insert_rowid(), changes() and total_changes() as a request sees them.
+ *
+ * SQLite keeps them for as long as a connection lives, but requests share connections: here they begin at 0 with each
+ * request, and go on from statement to statement. One per connection, on the connection's thread.
+ *
+ * The three functions are replaced by ours. changes() is SQLite's count, which we set with a DELETE from a virtual
+ * table, for SQLite has no call that does. Before a statement runs, SQLite's last rowid is set to `unset`, a random
+ * value. If that is still there afterwards, the statement has inserted no row, and the answer's last_insert_id is 0.
+ */
+#ifndef GRIZZLY_ENGINE_QUERY_COUNTERS_H
+#define GRIZZLY_ENGINE_QUERY_COUNTERS_H
+
+#include <sqlite3.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+struct counters {
+	sqlite3 *db;
+	int64_t unset;
+	int64_t last_rowid;           /* of the request's earlier statements; counts while SQLite's own is `unset` */
+	int64_t total_before;         /* SQLite's total_changes when the request began */
+	int64_t set_changes;          /* of counters_set(); counts while SQLite's total_changes is set_at_total */
+	int64_t set_at_total;         /* -1: it does not count */
+	bool rowid_is_hidden;         /* the last one; set by streams (engine/transaction/execution.c) */
+	bool is_capped;               /* SQLite's count stands for a larger set_changes */
+	int64_t virtual_rows;         /* that change_nothing deletes */
+	sqlite3_stmt *change_nothing; /* NULL until it is needed */
+};
+
+/* An SQLite result code. counters_fini() in any case, before db is closed; c outlives db's use of it. */
+int counters_init(struct counters *c, sqlite3 *db);
+void counters_fini(struct counters *c);
+
+/* Sets all to 0; before a request's first statement, inside its transaction, with SQLite's
+ * authorizer at rest. An SQLite result code. */
+int counters_begin_request(struct counters *c);
+/* Around an INSERT, UPDATE or DELETE. The second returns the rowid of the last row that it inserted, 0 if there is
+ * none. */
+void counters_begin_statement(struct counters *c);
+int64_t counters_end_statement(struct counters *c);
+
+/* For a stream, which takes them from one connection to the next. */
+struct counter_values {
+	int64_t last_rowid, changes, total_changes;
+	bool rowid_is_hidden;
+};
+
+struct counter_values counters_get(const struct counters *c);
+void counters_set(struct counters *c, const struct counter_values *values);
+/* Passes the changes() of counters_set() on to SQLite, which saves and restores it around each trigger. Call it before
+ * an INSERT, UPDATE or DELETE, like counters_begin_request(). An SQLite result code. */
+int counters_apply(struct counters *c);
+
+#endif

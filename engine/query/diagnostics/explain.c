@@ -1,0 +1,102 @@
+/* explain.c - see explain.h. */
+#include "engine/query/diagnostics/explain.h"
+
+#include <string.h>
+
+#include "common/sql/lexer.h"
+#include "engine/query/conn.h"
+#include "engine/query/crash_list.h"
+
+#define EXPLAINED_MAX 8 /* statements of one request: enough to see which is the slow one */
+#define PREFIX        "EXPLAIN QUERY PLAN "
+
+/* ---- the text */
+
+/* False: there is no room for more. */
+static bool put_script(struct buf *out, const struct query_statement *script, size_t end)
+{
+	struct sql_lexer l = {script->sql, script->sql + script->sql_len};
+	const char *behind = NULL; /* of the last token */
+	struct sql_token t;
+
+	while (sql_token_next(&l, &t)) { /* the text after a malformed reference is omitted, as it may contain values */
+		if (out->len + (size_t)(t.end - t.start) + 2 > end)
+			return false;
+		if (behind != NULL && t.start > behind)
+			buf_puts(out, " ");
+		if (sql_token_is_literal(&t))
+			buf_puts(out, *t.start == 'x' ? "x?" : *t.start == 'X' ? "X?" : "?");
+		else
+			buf_put(out, t.start, (size_t)(t.end - t.start));
+		behind = t.end;
+	}
+	return true;
+}
+
+void query_put_shape(struct buf *out, const struct query_request *request, size_t bytes_max)
+{
+	size_t end = out->len + bytes_max;
+	size_t i;
+
+	for (i = 0; i < request->statement_count; i++) {
+		if (i > 0)
+			buf_puts(out, "; ");
+		if (!put_script(out, &request->statements[i], end)) {
+			buf_puts(out, "…");
+			return;
+		}
+	}
+}
+
+/* ---- the plan */
+
+static void put_step(struct buf *out, sqlite3_stmt *stmt, bool *first)
+{
+	const unsigned char *detail = sqlite3_column_text(stmt, 3);
+
+	if (detail == NULL)
+		return;
+	buf_printf(out, "%s%s", *first ? "" : "; ", (const char *)detail);
+	*first = false;
+}
+
+/* One statement; *tail is set behind it. False: it cannot be explained, which has been put. */
+static bool put_plan_of(struct buf *out, struct query_conn *c, const char *sql, const char **tail, bool *first)
+{
+	struct sql_cursor q = {.rc = SQLITE_NOMEM};
+	struct query_error refused;
+	struct crash_mark mark;
+
+	authorizer_enter(&c->authorizer, AUTHORIZER_PREPARE);
+	if (crash_list_enter(&mark, CRASH_PREPARING, sql, NULL, &refused) == QUERY_OK) {
+		guard_arm(&c->guard, 0, 0, NULL); /* preparing may be what took long, and others wait for this thread */
+		c->guard.allocations_max = GUARD_BRIEF_ALLOCATIONS;
+		guard_set_preparing(true);
+		q = sql_open(c->db, PREFIX "%s", sql);
+		guard_disarm(&c->guard);
+		crash_list_leave(&mark);
+	}
+	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
+	*tail = q.stmt == NULL ? "" : sql + strlen(sqlite3_sql(q.stmt)) - strlen(PREFIX);
+	while (sql_next(&q))
+		put_step(out, q.stmt, first);
+	if (sql_close(&q) != SQLITE_OK)
+		buf_printf(out, "%sno plan: %s", *first ? "" : "; ",
+			   q.rc == SQLITE_NOMEM ? "the statement is too complex" : sqlite3_errstr(q.rc));
+	return q.rc == SQLITE_OK;
+}
+
+void query_put_plan(struct buf *out, struct query_conn *c, const struct query_request *request)
+{
+	const char *sql;
+	unsigned count = 0;
+	bool first = true, good = true;
+	size_t i;
+
+	statement_cache_forget_old_schema(c->cache); /* if it fails so will what follows */
+	for (i = 0; i < request->statement_count; i++) {
+		sql = request->statements[i].sql;
+		while (good && *(sql = sql_skip_blank(sql, sql + strlen(sql))) != '\0' && count++ < EXPLAINED_MAX)
+			good = put_plan_of(out, c, sql, &sql, &first);
+	}
+}

@@ -1,0 +1,123 @@
+/* functions.c - functions_install() of functions.h, generate_series() and printf(). */
+#include "engine/query/functions/functions.h"
+
+#define PCRE2_CODE_UNIT_WIDTH 8
+#include <gnu/libc-version.h>
+#include <pcre2.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/zone/tzdata.h"
+#include "engine/query/functions/builtins.h"
+#include "engine/query/functions/django/django_functions.h"
+#include "engine/query/functions/table_function.h"
+#include "engine/query/functions/vector_index.h"
+
+/* A missing stop is 2^32 - 1; a missing step, or 0, is 1. With a NULL there are no rows. A sum that overflows is a
+ * real, and ends the series. */
+static char *complete_series(sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
+{
+	(void)db;
+	if (values[1] == NULL)
+		return sqlite3_mprintf("first argument to \"generate_series()\" missing or unusable");
+	sqlite3_str_appendf(
+	    select,
+	    "WITH RECURSIVE a(start, stop, step) AS (SELECT CAST(?2 AS INT), CAST(%s AS INT), "
+	    "CAST(%s AS INT) + (CAST(%s AS INT) = 0)), "
+	    "s(value, start, stop, step) AS (SELECT start, * FROM a "
+	    "WHERE step > 0 AND start <= stop OR step < 0 AND start >= stop "
+	    "UNION ALL SELECT value + step, start, stop, step FROM s WHERE typeof(value + step) = 'integer' "
+	    "AND iif(step > 0, value + step <= stop, value + step >= stop)) SELECT value, * FROM s",
+	    values[2] != NULL ? "?3" : "4294967295", values[3] != NULL ? "?4" : "1", values[3] != NULL ? "?4" : "1");
+	return NULL;
+}
+
+/* SQLite's own printf() answers NULL for a result beyond the limit of length, and so it does for an empty one. With a
+ * character before the format only the first remains. */
+static void format(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+	const unsigned char *text = argc > 0 ? sqlite3_value_text(argv[0]) : NULL;
+	sqlite3_stmt *stmt = text != NULL ? builtins_call(context, "printf", argc, argv) : NULL;
+
+	if (stmt == NULL)
+		return;
+	if (sqlite3_column_type(stmt, 0) != SQLITE_NULL) {
+		sqlite3_result_value(context, sqlite3_column_value(stmt, 0));
+	} else {
+		sqlite3_reset(stmt);
+		if (builtins_run(stmt, context,
+				 sqlite3_bind_text(stmt, 1, sqlite3_mprintf(" %s", text), -1, sqlite3_free)) &&
+		    sqlite3_column_type(stmt, 0) == SQLITE_NULL)
+			sqlite3_result_error_toobig(context);
+	}
+	builtins_end(stmt);
+}
+
+int functions_install_list(sqlite3 *db, const struct sql_function *list, struct guard *guard)
+{
+	int rc = SQLITE_OK;
+
+	for (const struct sql_function *f = list; f->name != NULL && rc == SQLITE_OK; f++) {
+		struct builtins *b = NULL;
+
+		if (f->native_since != 0 && sqlite3_libversion_number() >= f->native_since)
+			continue;
+		if (f->uses_builtins && (b = sqlite3_malloc(sizeof(*b))) == NULL)
+			return SQLITE_NOMEM;
+		if (b != NULL)
+			*b = (struct builtins){.guard = guard};
+		rc = sqlite3_create_function_v2(db, f->name, f->argc, FUNCTIONS_FLAGS ^ f->toggled_flags,
+						b != NULL ? (void *)b : guard, f->call, NULL, NULL,
+						b != NULL ? builtins_free : NULL);
+	}
+	return rc;
+}
+
+struct library_versions functions_libraries(void)
+{
+	struct library_versions versions;
+	char pcre[32] = "";
+
+	pcre2_config(PCRE2_CONFIG_VERSION, pcre); /* a date follows the number */
+	snprintf(versions.text, sizeof(versions.text), "SQLite %s, PCRE2 %.*s, glibc %s", sqlite3_libversion(),
+		 (int)strcspn(pcre, " "), pcre, gnu_get_libc_version());
+	return versions;
+}
+
+struct library_versions functions_libraries_with_zones(void)
+{
+	struct library_versions versions = functions_libraries();
+	const size_t len = strlen(versions.text);
+
+	snprintf(versions.text + len, sizeof(versions.text) - len, ", tzdata %s", tzdata_version());
+	return versions;
+}
+
+int functions_install(sqlite3 *db, struct guard *guard, struct vector_check *vectors)
+{
+	return functions_install_with(db, &(struct django_options){.guard = guard}, vectors);
+}
+
+int functions_install_with(sqlite3 *db, const struct django_options *options, struct vector_check *vectors)
+{
+	static const struct table_function series = {
+	    "generate_series", "(value, start HIDDEN, stop HIDDEN, step HIDDEN)", 0xE, 0, "", complete_series};
+	static const struct sql_function formats[] = {
+	    {"printf", -1, format, .uses_builtins = true}, {"format", -1, format, .uses_builtins = true}, {0}};
+	const struct sql_function *lists[] = {formats, functions_json, functions_newer, functions_regexp,
+					      functions_vectors};
+	struct guard *guard = options->guard;
+	int rc = functions_install_text(db, guard);
+
+	for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]) && rc == SQLITE_OK; i++)
+		rc = functions_install_list(db, lists[i], guard);
+	if (rc == SQLITE_OK)
+		rc = functions_install_string_agg(db);
+	if (rc == SQLITE_OK)
+		rc = functions_install_dates(db);
+	if (rc == SQLITE_OK)
+		rc = django_functions_install(db, options);
+	if (rc == SQLITE_OK)
+		rc = vector_index_install(db, vectors);
+	return rc == SQLITE_OK ? table_function_install(db, &series) : rc;
+}

@@ -1,0 +1,66 @@
+/*
+ * functions.h - the SQL functions that Grizzly adds to SQLite, and those that it replaces.
+ *
+ * Added are what programs take for granted: functions of newer SQLites, of the sqlite3 program, libSQL's vectors, and
+ * those of Django's SQLite backend (django/django_functions.h).
+ * Replaced are those of which one call may run for seconds, for SQLite asks the guard between its operations only; ours
+ * give the same answers. Every function either takes time that grows with the size of its arguments, or asks the guard
+ * itself and ends with SQLITE_INTERRUPT. The connection's thread.
+ */
+#ifndef GRIZZLY_ENGINE_QUERY_FUNCTIONS_FUNCTIONS_H
+#define GRIZZLY_ENGINE_QUERY_FUNCTIONS_FUNCTIONS_H
+
+#include "engine/query/functions/guard.h"
+
+struct django_options;
+struct vector_check;
+
+#define FUNCTIONS_FLAGS (SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS)
+
+/* Once for every connection that reads a cluster's tables, whose schema may call them. An SQLite result code. guard
+ * outlives db's use of it; NULL: nothing is interrupted. vectors: as for vector_index_install(). */
+int functions_install(sqlite3 *db, struct guard *guard, struct vector_check *vectors);
+/* The same for a connection that has a random tape or extensions. The options have the guard. */
+int functions_install_with(sqlite3 *db, const struct django_options *options, struct vector_check *vectors);
+
+/* A list of these ends with a NULL name. Their user data is the guard. */
+struct sql_function {
+	const char *name;
+	int argc;
+	void (*call)(sqlite3_context *context, int argc, sqlite3_value **argv);
+	int native_since;   /* the version of SQLite from which on it is not installed; 0: none */
+	bool uses_builtins; /* its user data is a struct builtins instead */
+	int toggled_flags;  /* those in which it differs from FUNCTIONS_FLAGS */
+};
+
+/* Its parts, one for each file. */
+extern const struct sql_function functions_json[], functions_newer[], functions_regexp[], functions_vectors[];
+int functions_install_list(sqlite3 *db, const struct sql_function *list, struct guard *guard);
+int functions_install_text(sqlite3 *db, struct guard *guard);
+int functions_install_string_agg(sqlite3 *db);
+int functions_install_dates(sqlite3 *db);
+
+/* The versions of the libraries that compute the results of functions. Computed indexes are rebuilt whenever this
+ * text changes (index_libraries.h), so extend it if one of our own functions changes its results. */
+struct library_versions {
+	char text[96];
+};
+struct library_versions functions_libraries(void);
+/* The same with the version of tzdata, for an index that uses a time zone. */
+struct library_versions functions_libraries_with_zones(void);
+
+/* Makes text the result, or its error, and frees it. */
+void functions_result_str(sqlite3_context *context, sqlite3_str *text);
+
+#define FUNCTIONS_PATTERN_BYTES_MAX 50000                              /* SQLite's own default */
+#define FUNCTIONS_PATTERN_ERROR     "LIKE or GLOB pattern too complex" /* SQLite's own words for a longer one */
+
+/* Replaces LIKE and GLOB for the rest of the connection's life. SQLite then searches no index for 'abc%' any more. No
+ * statement may be running. */
+int functions_install_patterns(sqlite3 *db, struct guard *guard);
+
+/* The next character of a NUL-terminated text as SQLite reads it, malformed ones included; 0 (and *at beyond it) at the
+ * end. */
+uint32_t functions_next_char(const unsigned char **at);
+
+#endif

@@ -1,0 +1,89 @@
+/*
+ * functions_json.c - json_patch(), refused where SQLite's own would run for seconds, and json_error_position() for an
+ * SQLite before 3.42: see functions.h.
+ *
+ * SQLite's json_patch() compares each key of one object with each key of the other; its other JSON functions take time
+ * that grows with their arguments. Objects of sensible size are given to SQLite's own function.
+ */
+#include <string.h>
+
+#include "common/json/json_reader.h"
+#include "engine/query/functions/builtins.h"
+#include "engine/query/functions/functions.h"
+
+#define KEY_PAIRS_MAX   ((uint64_t)1 << 24) /* 0.1 s, about */
+#define STEPS_OF_A_PAIR 4
+#define JSON_SUBTYPE    'J'   /* marks a text as JSON, for json_array() and the like */
+#ifndef SQLITE_RESULT_SUBTYPE /* since SQLite 3.45 */
+#define SQLITE_RESULT_SUBTYPE 0x001000000
+#endif
+
+/* At least as many as the text has keys. */
+static uint64_t count_keys(sqlite3_value *value)
+{
+	/* SQLite's binary form: a key and its value take at least two bytes. */
+	const char *text = sqlite3_value_type(value) != SQLITE_BLOB ? (const char *)sqlite3_value_text(value) : NULL;
+	const size_t len = (size_t)sqlite3_value_bytes(value);
+	uint64_t count = 0;
+
+	for (const char *at = text; at != NULL && (at = memchr(at, ':', len - (size_t)(at - text))) != NULL; at++)
+		count++;
+	return text != NULL ? count : len / 2;
+}
+
+static void json_patch(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+	const struct builtins *p = sqlite3_user_data(context);
+	uint64_t pairs = count_keys(argv[0]) * count_keys(argv[1]);
+	sqlite3_stmt *stmt;
+
+	if (pairs > KEY_PAIRS_MAX) {
+		sqlite3_result_error(context, "json_patch(): both objects are too large to be merged", -1);
+		sqlite3_result_error_code(context, SQLITE_TOOBIG);
+		return;
+	}
+	if (!guard_work(p->guard, pairs * STEPS_OF_A_PAIR)) {
+		sqlite3_result_error_code(context, SQLITE_INTERRUPT);
+		return;
+	}
+	if ((stmt = builtins_call(context, "json_patch", argc, argv)) == NULL)
+		return;
+	sqlite3_result_value(context, sqlite3_column_value(stmt, 0));
+	if (sqlite3_column_type(stmt, 0) == SQLITE_TEXT)
+		sqlite3_result_subtype(context, JSON_SUBTYPE);
+	builtins_end(stmt);
+}
+
+/* The number of the character at which our own reader finds a fault, from 1. */
+static int64_t fault_of(const unsigned char *text, size_t len)
+{
+	struct json_reader r;
+	int64_t characters = 0;
+
+	json_reader_init(&r, text, len);
+	r.takes_any_number = true;
+	while (json_reader_next(&r))
+		json_reader_skip(&r);
+	for (unsigned line = 1; line < r.error.line && *text != '\0'; characters++)
+		line += functions_next_char(&text) == '\n';
+	characters += r.error.column > 0 ? r.error.column : 1;
+	json_reader_fini(&r);
+	return characters;
+}
+
+static void json_error_position(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+	const unsigned char *text = sqlite3_value_text(argv[0]);
+	sqlite3_stmt *valid = text != NULL ? builtins_call(context, "json_valid", argc, argv) : NULL;
+
+	if (valid == NULL)
+		return;
+	sqlite3_result_int64(
+	    context, sqlite3_column_int(valid, 0) != 0 ? 0 : fault_of(text, (size_t)sqlite3_value_bytes(argv[0])));
+	builtins_end(valid);
+}
+
+const struct sql_function functions_json[] = {
+    {"json_patch", 2, json_patch, 0, true, SQLITE_RESULT_SUBTYPE},
+    {"json_error_position", 1, json_error_position, 3042000, true, SQLITE_RESULT_SUBTYPE},
+    {0}};

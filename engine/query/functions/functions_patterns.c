@@ -1,0 +1,179 @@
+/*
+ * functions_patterns.c - LIKE and GLOB that can be interrupted: see functions.h.
+ *
+ * Where pattern and text differ, matching goes on behind the last wildcard that stands for any number of characters,
+ * which then takes one character more. No earlier wildcard needs another try. That is at most the length of the text
+ * times that of the pattern in steps, as in SQLite's own.
+ */
+
+#include "engine/query/functions/functions.h"
+
+struct wildcards {
+	uint32_t any, one;    /* any number of characters; one character. 0: the pattern has no such */
+	uint32_t escape, set; /* LIKE: the next one stands for itself; GLOB: begins a set. 0: none */
+	bool no_case;         /* of ASCII letters */
+};
+
+static uint32_t lower(uint32_t c)
+{
+	return c >= 'A' && c <= 'Z' ? c + 'a' - 'A' : c;
+}
+
+/* Whether the set has c. *at is behind its '[', and afterwards behind its ']'. False also for a set without end. */
+static bool in_set(const unsigned char **at, uint32_t c)
+{
+	uint32_t member = functions_next_char(at), before = 0;
+	bool seen = false, inverted = member == '^';
+
+	if (inverted)
+		member = functions_next_char(at);
+	if (member == ']') { /* in first place it is a member */
+		seen = c == ']';
+		member = functions_next_char(at);
+	}
+	for (; member != 0 && member != ']'; member = functions_next_char(at)) {
+		if (member == '-' && before > 0 && **at != ']' && **at != '\0') {
+			member = functions_next_char(at);
+			seen = seen || (c >= before && c <= member);
+			before = 0;
+		} else {
+			seen = seen || c == member;
+			before = member;
+		}
+	}
+	return member != 0 && seen != inverted;
+}
+
+/* Whether the first element of *pattern matches the character c; moves over it. It is neither the end nor `any`. */
+static bool takes(const struct wildcards *w, const unsigned char **pattern, uint32_t c)
+{
+	uint32_t p = functions_next_char(pattern);
+
+	if (p == w->set && w->set != 0)
+		return in_set(pattern, c);
+	if (p == w->escape && w->escape != 0) {
+		p = functions_next_char(pattern);
+		if (p == 0)
+			return false;
+	} else if (p == w->one && w->one != 0) {
+		return true;
+	}
+	return p == c || (w->no_case && p < 0x80 && c < 0x80 && lower(p) == lower(c));
+}
+
+/* Moves both over equal ASCII characters that are no wildcards: the bulk of most comparisons. */
+static void skip_equal(const struct wildcards *w, const unsigned char **pattern, const unsigned char **text)
+{
+	const unsigned char *p = *pattern, *t = *text;
+
+	while (*p != '\0' && *p < 0x80 && *p != w->any && *p != w->one && *p != w->escape && *p != w->set &&
+	       (*p == *t || (w->no_case && *t < 0x80 && lower(*p) == lower(*t)))) {
+		p++;
+		t++;
+	}
+	*pattern = p;
+	*text = t;
+}
+
+/* Whether the pattern matches the text, both NUL-terminated: 1 or 0; -1: interrupted. */
+static int matches(struct guard *guard, const struct wildcards *w, const unsigned char *pattern,
+		   const unsigned char *text)
+{
+	const unsigned char *after_any = NULL, *retry = NULL, *from = pattern;
+	const unsigned char *next;
+	uint32_t c;
+
+	for (;;) {
+		skip_equal(w, &pattern, &text);
+		next = pattern;
+		c = functions_next_char(&next);
+		if (c != 0 && c == w->any) {
+			after_any = from = pattern = next;
+			retry = text;
+			if (*pattern == '\0')
+				return 1;
+			continue;
+		}
+		if (*text == '\0')
+			return c == 0; /* a later try would have even less text */
+		next = text;
+		if (c != 0 && takes(w, &pattern, functions_next_char(&next))) {
+			text = next;
+			continue;
+		}
+		if (after_any == NULL)
+			return 0;
+		if (!guard_work(guard, (size_t)(pattern - from) + 1))
+			return -1;
+		functions_next_char(&retry);
+		text = retry;
+		pattern = after_any;
+	}
+}
+
+static void compare(sqlite3_context *context, sqlite3_value **argv, const struct wildcards *w)
+{
+	const unsigned char *pattern = sqlite3_value_text(argv[0]), *text = sqlite3_value_text(argv[1]);
+	int matched;
+
+	if (pattern == NULL || text == NULL)
+		return;
+	matched = matches(sqlite3_user_data(context), w, pattern, text);
+	if (matched < 0)
+		sqlite3_result_error_code(context, SQLITE_INTERRUPT);
+	else
+		sqlite3_result_int(context, matched);
+}
+
+/* Answers for blobs that never match, and for patterns that are too long. False: texts are to be compared. */
+static bool is_answered(sqlite3_context *context, sqlite3_value **argv)
+{
+	if ((sqlite3_value_type(argv[0]) == SQLITE_BLOB || sqlite3_value_type(argv[1]) == SQLITE_BLOB) &&
+	    sqlite3_compileoption_used("LIKE_DOESNT_MATCH_BLOBS")) {
+		sqlite3_result_int(context, 0);
+		return true;
+	}
+	if (sqlite3_value_bytes(argv[0]) <= FUNCTIONS_PATTERN_BYTES_MAX)
+		return false;
+	sqlite3_result_error(context, FUNCTIONS_PATTERN_ERROR, -1);
+	return true;
+}
+
+static void like(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+	struct wildcards w = {.any = '%', .one = '_', .no_case = true};
+	const unsigned char *escape;
+
+	if (is_answered(context, argv))
+		return;
+	if (argc == 3) {
+		escape = sqlite3_value_text(argv[2]);
+		if (escape == NULL)
+			return;
+		w.escape = *escape != '\0' ? functions_next_char(&escape) : 0;
+		if (w.escape == 0 || *escape != '\0') {
+			sqlite3_result_error(context, "ESCAPE expression must be a single character", -1);
+			return;
+		}
+		w.any = w.escape == w.any ? 0 : w.any;
+		w.one = w.escape == w.one ? 0 : w.one;
+	}
+	compare(context, argv, &w);
+}
+
+static void glob(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+	static const struct wildcards w = {.any = '*', .one = '?', .set = '['};
+
+	(void)argc;
+	if (!is_answered(context, argv))
+		compare(context, argv, &w);
+}
+
+int functions_install_patterns(sqlite3 *db, struct guard *guard)
+{
+	static const struct sql_function list[] = {
+	    {"like", 2, .call = like}, {"like", 3, .call = like}, {"glob", 2, .call = glob}, {0}};
+
+	return functions_install_list(db, list, guard);
+}

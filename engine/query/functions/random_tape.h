@@ -1,0 +1,39 @@
+/*
+ * random_tape.h - random() and randomblob() whose bytes can be recorded, so that a statement that is replayed gets the
+ * same ones. Without a tape they are as SQLite's own. On the connection's thread.
+ */
+#ifndef GRIZZLY_ENGINE_QUERY_FUNCTIONS_RANDOM_TAPE_H
+#define GRIZZLY_ENGINE_QUERY_FUNCTIONS_RANDOM_TAPE_H
+
+#include <sqlite3.h>
+
+#include "common/base/buf.h"
+
+#define RANDOM_TAPE_BYTES_MAX ((size_t)1 << 20)
+
+/* All zero: an empty one that records. */
+struct random_tape {
+	struct buf bytes;
+	size_t read;      /* of bytes: given out */
+	bool is_replayed; /* nothing is added */
+	bool ran_out;     /* bytes were given out that are not on it */
+	bool is_seeded;   /* all bytes are computed from the seed instead, and `read` counts blocks of them */
+	uint64_t seed[2];
+	bool may_reserve;    /* rowids (reserved_rowids.h): the caller keeps first_rowid for any replay */
+	int64_t first_rowid; /* 0: the statement has reserved none */
+	/* Without query.reserve_rowids, only a statement with `holds` reserves. */
+	struct rowid_holds *holds; /* those of its transaction */
+	bool must_reserve;         /* even if no other transaction has reserved a rowid of the table */
+	/* For the AUTOINCREMENT keys in a client's replay value. A term of 0 is unknown. */
+	bool is_for_client;  /* the statement gets such a value */
+	bool has_old_rowids; /* first_rowid comes from one */
+	uint64_t old_term;   /* in which that was reserved */
+	uint64_t term;       /* in which it is reserved now */
+};
+
+void random_tape_draw(struct random_tape *tape, void *out, size_t len); /* tape may be NULL */
+
+/* *tape is looked at with each call, and may be NULL. An SQLite result code. */
+int random_tape_install(sqlite3 *db, struct random_tape **tape);
+
+#endif

@@ -1,0 +1,237 @@
+/* vector_index.c - see vector_index.h. */
+#include "engine/query/functions/vector_index.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "engine/query/functions/functions.h"
+#include "common/sql/lexer.h"
+#include "engine/query/functions/table_function.h"
+#include "engine/query/functions/vector.h"
+#include "common/sql/table.h"
+
+#define INDEXES                                                                                                        \
+	"SELECT name, tbl_name, sql FROM main.sqlite_schema WHERE type = 'index' AND instr(lower(sql), "               \
+	"'" VECTOR_INDEX_FUNCTION "')"
+
+/* A parsed CREATE INDEX statement. */
+struct vector_index {
+	const char *name, *table;
+	struct sql_token column;
+	const char *call; /* of the function */
+	int call_len;
+	const char *condition; /* "1" without a WHERE */
+	bool by_cosine;
+	const char *fault; /* not NULL: it is malformed */
+};
+
+/* libSQL's options for its approximate search are accepted, and mean nothing here. */
+static bool take_option(struct vector_index *x, const struct sql_token *t)
+{
+	static const char *const known[] = {"'metric=cosine'", "'metric=l2'",         "'type=diskann'",
+					    "'alpha=",         "'search_l=",          "'insert_l=",
+					    "'max_neighbors=", "'compress_neighbors="};
+
+	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++) {
+		if (strncasecmp(t->start, known[i], strlen(known[i])) == 0) {
+			x->by_cosine = i < 2 ? i == 0 : x->by_cosine;
+			return true;
+		}
+	}
+	return false;
+}
+
+/* Reads a row of INDEXES, into which x points afterwards. False: the index does not call the function. */
+static bool parse(struct vector_index *x, sqlite3_stmt *row)
+{
+	const char *sql = (const char *)sqlite3_column_text(row, 2);
+	struct sql_lexer l = {sql, sql + sqlite3_column_bytes(row, 2)};
+	struct sql_token before = {0}, t = sql_token_take(&l), next;
+	unsigned parentheses = 0;
+
+	*x = (struct vector_index){(const char *)sqlite3_column_text(row, 0), (const char *)sqlite3_column_text(row, 1),
+				   .condition = "1", .by_cosine = true};
+	for (;; before = t, t = next) {
+		next = sql_token_take(&l);
+		if (sql_token_is_word(&t, VECTOR_INDEX_FUNCTION) && sql_token_is_mark(&next, '('))
+			break;
+		if (t.kind == SQL_TOKEN_END)
+			return false;
+		parentheses += sql_token_is_mark(&t, '(');
+	}
+	x->call = t.start;
+	x->column = sql_token_take(&l);
+	while (t = sql_token_take(&l), sql_token_is_mark(&t, ',')) {
+		t = sql_token_take(&l);
+		if (!take_option(x, &t))
+			x->fault = "it has an unknown option; 'metric=cosine' and 'metric=l2' choose the distance";
+	}
+	x->call_len = (int)(t.end - x->call);
+	next = sql_token_take(&l);
+	if (parentheses != 1 || !sql_token_is_mark(&before, '(') || !sql_token_is_name(&x->column) ||
+	    !sql_token_is_mark(&t, ')') || !sql_token_is_mark(&next, ')'))
+		x->fault = "it must have exactly one column, inside " VECTOR_INDEX_FUNCTION "()";
+	t = sql_token_take(&l);
+	if (sql_token_is_word(&t, "WHERE"))
+		x->condition = t.end;
+	return true;
+}
+
+/* ---- lengths */
+
+static void index_value(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+	struct vector_check *check = sqlite3_user_data(context);
+	const char *fault;
+	struct vector v;
+
+	if (argc == 0 || sqlite3_value_type(argv[0]) == SQLITE_NULL)
+		return;
+	fault = vector_read(&v, argv[0], false);
+	if (fault != NULL)
+		sqlite3_result_error(context, fault, -1);
+	else
+		sqlite3_result_int(context, v.has_doubles ? -(int)v.length : (int)v.length);
+	sqlite3_free(v.owned);
+	if (check != NULL)
+		check->is_due = true;
+}
+
+/* The result of index_value() that the column's declared type requires; 0: the type is not a vector type. */
+static int wanted_value(sqlite3 *db, const struct vector_index *x)
+{
+	char *column = sql_token_name(&x->column);
+	const char *type = NULL;
+
+	if (column != NULL)
+		sqlite3_table_column_metadata(db, "main", x->table, column, &type, NULL, NULL, NULL, NULL);
+	sqlite3_free(column);
+	return type != NULL ? vector_type_shape(type) : 0;
+}
+
+static void put_case(sqlite3_str *sql, sqlite3 *db, const struct vector_index *x)
+{
+	static const char no_type[] =
+	    "its column must have the type F32_BLOB(n) or F64_BLOB(n), with n from 1 to 65536";
+	int wanted = x->fault == NULL ? wanted_value(db, x) : 0;
+
+	if (wanted == 0)
+		sqlite3_str_appendf(sql, " WHEN 1 THEN 'vector index %q: %q'", x->name,
+				    x->fault != NULL ? x->fault : no_type);
+	for (const char *sign = "<>"; wanted != 0 && *sign != '\0'; sign++) {
+		char *wrong = sqlite3_mprintf(
+		    "(SELECT %.*s FROM main.\"%w\" INDEXED BY \"%w\" WHERE (%s\n) AND %.*s %c %d)", x->call_len,
+		    x->call, x->table, x->name, x->condition, x->call_len, x->call, *sign, wanted);
+
+		/* Programs look for libSQL's words. */
+		sqlite3_str_appendf(sql,
+				    " WHEN %s NOT NULL THEN 'vector index %q: dimensions are different: ' || "
+				    "abs(%s) || ' != %d (its column has floats of %d bits)'",
+				    wrong, x->name, wrong, abs(wanted), wanted < 0 ? 64 : 32);
+		sqlite3_free(wrong);
+	}
+}
+
+/* One SELECT whose value is the first fault, or NULL. It names the schema so that SQLite notices when that changes. */
+static int prepare_check(sqlite3 *db, struct vector_check *check)
+{
+	sqlite3_str *text = sqlite3_str_new(NULL);
+	struct vector_index x;
+	struct sql_cursor q = sql_open(db, "%s", INDEXES);
+
+	sqlite3_str_appendall(text, "SELECT CASE WHEN 0 THEN 0");
+	while (sql_next(&q))
+		if (parse(&x, q.stmt))
+			put_case(text, db, &x);
+	sqlite3_str_appendall(text, " END FROM main.sqlite_schema LIMIT 1");
+	if (sql_close(&q) == SQLITE_OK)
+		return sql_prepare(db, &check->stmt, sqlite3_str_finish(text));
+	sqlite3_free(sqlite3_str_finish(text));
+	return q.rc;
+}
+
+int vector_index_check(sqlite3 *db, struct vector_check *check, struct query_error *error)
+{
+	int rc = check->stmt != NULL ? sqlite3_step(check->stmt) : SQLITE_ERROR;
+
+	/* SQLITE_ERROR: it names an index that is gone. */
+	if (rc == SQLITE_ERROR || sqlite3_stmt_status(check->stmt, SQLITE_STMTSTATUS_REPREPARE, 0) > 0) {
+		sqlite3_finalize(check->stmt);
+		check->stmt = NULL;
+		rc = prepare_check(db, check);
+		if (rc == SQLITE_OK)
+			rc = sqlite3_step(check->stmt);
+	}
+	if (rc == SQLITE_ROW && sqlite3_column_type(check->stmt, 0) != SQLITE_NULL) {
+		query_error_set(error, QUERY_SQL_ERROR, "%s", sqlite3_column_text(check->stmt, 0));
+		rc = SQLITE_MISMATCH;
+	}
+	sqlite3_reset(check->stmt); /* returns rc again */
+	check->is_due = false;
+	return rc == SQLITE_ROW || rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+/* ---- vector_top_k() */
+
+/* The rowid, or the primary key of a table WITHOUT ROWID. Returns NULL if it has no name. */
+static const char *key_of(const struct sql_table *t)
+{
+	if (!t->has_rowid)
+		return t->key.count == 1 ? t->all[t->key.columns[0].cid].name : NULL;
+	return sql_table_rowid(t);
+}
+
+/* SQLite's sorter keeps only k rows. Vectors of zeros have no cosine, and come last. */
+static void put_search(sqlite3_str *select, const struct vector_index *x, const char *key)
+{
+	int len = (int)(x->column.end - x->column.start);
+
+	sqlite3_str_appendf(
+	    select,
+	    "SELECT \"%w\", NULL, NULL, NULL, \"%w\" FROM main.\"%w\" NOT INDEXED "
+	    "WHERE (%s\n) AND %.*s NOT NULL ORDER BY ifnull(vector_distance_%s(%.*s, ?2), 1e999) LIMIT ?3",
+	    key, key, x->table, x->condition, len, x->column.start, x->by_cosine ? "cos" : "l2", len, x->column.start);
+}
+
+static char *complete_search(sqlite3 *db, sqlite3_value *const *values, sqlite3_str *select)
+{
+	static const char find[] =
+	    "SELECT * FROM (" INDEXES ") i WHERE ?1 COLLATE NOCASE IN (i.name, 'main.' || i.name)";
+	struct sql_table t = {0};
+	struct sql_cursor q;
+	struct vector_index x;
+	char *message = NULL;
+
+	if (values[0] == NULL || values[1] == NULL || values[2] == NULL)
+		return sqlite3_mprintf("vector_top_k() takes the name of an index, a vector and k");
+	if (sqlite3_value_numeric_type(values[2]) > SQLITE_FLOAT || sqlite3_value_double(values[2]) < 0)
+		return sqlite3_mprintf("vector_top_k(): k must be a non-negative integer");
+	q = sql_open(db, "%s", find);
+	sql_bind_text(&q, (const char *)sqlite3_value_text(values[0]));
+	if (sql_next(&q) && parse(&x, q.stmt) && x.fault == NULL)
+		q.rc = sql_table_read_columns(&t, db, "main", x.table);
+	if (q.rc != SQLITE_OK)
+		message = sqlite3_mprintf("%s", sqlite3_errmsg(db));
+	else if (t.name == NULL)
+		message = sqlite3_mprintf("vector_top_k(): no such vector index: %s", sqlite3_value_text(values[0]));
+	else if (key_of(&t) == NULL && t.has_rowid)
+		message = sqlite3_mprintf("vector_top_k(): columns hide all three names of the rowid; rename one");
+	else if (key_of(&t) == NULL)
+		message = sqlite3_mprintf("vector_top_k(): a table WITHOUT ROWID needs a primary key of one column");
+	else
+		put_search(select, &x, key_of(&t));
+	sql_table_fini(&t);
+	sql_close(&q);
+	return message;
+}
+
+int vector_index_install(sqlite3 *db, struct vector_check *check)
+{
+	static const struct table_function top_k = {
+	    "vector_top_k", "(idx HIDDEN, vector HIDDEN, k HIDDEN, id)", 0x7, 0, "", complete_search};
+	int rc =
+	    sqlite3_create_function(db, VECTOR_INDEX_FUNCTION, -1, FUNCTIONS_FLAGS, check, index_value, NULL, NULL);
+
+	return rc == SQLITE_OK ? table_function_install(db, &top_k) : rc;
+}

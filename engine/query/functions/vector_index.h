@@ -1,0 +1,31 @@
+/*
+ * vector_index.h - CREATE INDEX i ON t(libsql_vector_idx(v)), and vector_top_k('i', q, k).
+ *
+ * The search is exact: it reads the table, and needs of the index only its column, metric and WHERE. The index itself
+ * is an ordinary one on an expression, whose value is the length of the vector, negative for doubles. The function does
+ * not know which length the column wants. So after a statement that has called it, the two ends of each vector index
+ * are looked at. On the connection's thread.
+ */
+#ifndef GRIZZLY_ENGINE_QUERY_FUNCTIONS_VECTOR_INDEX_H
+#define GRIZZLY_ENGINE_QUERY_FUNCTIONS_VECTOR_INDEX_H
+
+#include <sqlite3.h>
+#include <stdbool.h>
+
+#include "common/api/answer.h"
+
+#define VECTOR_INDEX_FUNCTION "libsql_vector_idx"
+
+struct vector_check {
+	bool is_due;        /* the function was called */
+	sqlite3_stmt *stmt; /* for the indexes of the schema that it was prepared with; the owner finalizes it */
+};
+
+/* An SQLite result code. check outlives db's use of it; NULL: lengths are not checked on this connection. */
+int vector_index_install(sqlite3 *db, struct vector_check *check);
+
+/* SQLITE_OK: every vector index is well-formed, and has only vectors of its column's length and type. SQLITE_MISMATCH:
+ * error says which is not. Else an error of db. */
+int vector_index_check(sqlite3 *db, struct vector_check *check, struct query_error *error);
+
+#endif

@@ -1,0 +1,532 @@
+/*
+ * receipts.c - see receipts.h. Every statement here runs trusted: the authorizer knows clients' statements only.
+ *
+ * The table's layout (a change needs another name, for databases live long):
+ *   seq          1, 2, 3, … without gaps: rows are added behind the last and removed before the first
+ *   request_id   the client's
+ *   lsn          of the log record that has the write and this row
+ *   time_ms      wall clock of the master that wrote it; only informs. For keys instead their horizon: the latest time
+ *                of a key before this row, removed ones too. So the first row says which keys may have been removed
+ *   bytes        what the row counts for: RECEIPTS_ROW_BYTES and the lengths of request_id and answer
+ *   bytes_end    the sum of bytes of this row and all before it, removed ones too
+ *   fingerprint  query_request_fingerprint()
+ *   answer       the JSON up to its trailer; last, so that its overflow pages are read for a repeat only
+ */
+#include "engine/query/idempotency/receipts.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/param.h>
+
+#include "common/base/clock.h"
+#include "engine/query/conn.h"
+#include "engine/query/idempotency/keys.h"
+
+#define PRUNE_ROWS_MIN 4
+#define KEY_SKEW_MS    300000 /* how far a key's time may be ahead of the master's clock */
+
+const uint8_t receipts_any_fingerprint[QUERY_FINGERPRINT_SIZE] = {0};
+
+/* The fingerprints and the answer of tombstones are a stored format. */
+const uint8_t receipts_revoked_fingerprint[QUERY_FINGERPRINT_SIZE] = "revoked";
+static const uint8_t discarded_fingerprint[QUERY_FINGERPRINT_SIZE] = "discarded";
+static const uint8_t horizon_fingerprint[QUERY_FINGERPRINT_SIZE] = "horizon";
+static const uint8_t no_answer[] = {RECEIPTS_PIPELINE_MARK};
+
+#define CREATE_SQL(table)                                                                                              \
+	"CREATE TABLE " table "(seq INTEGER PRIMARY KEY, request_id TEXT NOT NULL UNIQUE, lsn INTEGER NOT NULL, "      \
+	"time_ms INTEGER NOT NULL, bytes INTEGER NOT NULL, bytes_end INTEGER NOT NULL, fingerprint BLOB NOT NULL, "    \
+	"answer BLOB NOT NULL)"
+
+#define STATEMENT_SQL(table)                                                                                           \
+	{                                                                                                              \
+		[RECEIPTS_FIND] = "SELECT lsn, fingerprint, answer FROM " table " WHERE request_id = ?1",              \
+		[RECEIPTS_LAST] =                                                                                      \
+		    "SELECT seq, bytes_end, time_ms, request_id FROM " table " ORDER BY seq DESC LIMIT 1",             \
+		[RECEIPTS_OLDEST] =                                                                                    \
+		    "SELECT seq, bytes_end - bytes, time_ms, request_id FROM " table " ORDER BY seq LIMIT 1",          \
+		[RECEIPTS_INSERT] = "INSERT INTO " table " VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)",                    \
+		[RECEIPTS_DELETE] = "DELETE FROM " table " WHERE seq = ?1",                                            \
+	}
+
+static const char *const sql_of_ids[RECEIPTS_STATEMENT_COUNT] = STATEMENT_SQL(RECEIPTS_TABLE);
+static const char *const sql_of_keys[RECEIPTS_STATEMENT_COUNT] = STATEMENT_SQL(RECEIPTS_KEYS_TABLE);
+
+/* The two ends of the table. */
+struct ends {
+	int64_t last_seq;
+	int64_t bytes_end;
+	int64_t time_ms; /* for the next row */
+	int64_t now_ms;
+};
+
+/* Our own statements' failures: never the client's fault. */
+static enum query_code failed(struct query_conn *c, int rc, struct query_error *error)
+{
+	enum query_code code = conn_error(c, rc, error);
+
+	if (code == QUERY_SQL_ERROR || code == QUERY_CONSTRAINT || code == QUERY_FORBIDDEN)
+		code = query_error_set(error, QUERY_INTERNAL,
+				       "the table " RECEIPTS_TABLE " or " RECEIPTS_KEYS_TABLE " cannot be used: %s",
+				       sqlite3_errmsg(c->db));
+	return code;
+}
+
+static int64_t wall_ms(void)
+{
+	return (int64_t)(clock_wall_us() / 1000);
+}
+
+/* 0: the id has no time. */
+static int64_t time_of(const char *id)
+{
+	return is_key_id(id) ? (int64_t)key_id_time_ms(id) : 0;
+}
+
+/* ---- statements */
+
+void receipts_init(struct receipts *r, uint64_t age_max_ms)
+{
+	*r = (struct receipts){.of_ids.name = RECEIPTS_TABLE, .of_keys.name = RECEIPTS_KEYS_TABLE};
+	receipt_ages_init(&r->of_ids.ages, age_max_ms, clock_mono_ms());
+	r->of_keys.ages = r->of_ids.ages;
+}
+
+static void forget_statements(struct receipt_table *t)
+{
+	size_t i;
+
+	for (i = 0; i < RECEIPTS_STATEMENT_COUNT; i++) {
+		sqlite3_finalize(t->statements[i]); /* returns an old step's error, already dealt with */
+		t->statements[i] = NULL;
+	}
+}
+
+void receipts_fini(struct receipts *r)
+{
+	forget_statements(&r->of_ids);
+	forget_statements(&r->of_keys);
+}
+
+static struct receipt_table *table_of(struct query_conn *c, const char *id)
+{
+	return is_key_id(id) ? &c->receipts.of_keys : &c->receipts.of_ids;
+}
+
+static bool has_keys(const struct query_conn *c, const struct receipt_table *t)
+{
+	return t == &c->receipts.of_keys;
+}
+
+/* The statement stays trusted until finish(), because SQLite may prepare it anew in a step. */
+static struct sql_cursor open_statement(struct query_conn *c, struct receipt_table *t, enum receipts_statement which)
+{
+	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
+	return sql_open_cached(c->db, &t->statements[which], (has_keys(c, t) ? sql_of_keys : sql_of_ids)[which]);
+}
+
+static enum query_code finish(struct query_conn *c, int rc, struct query_error *error)
+{
+	c->authorizer.phase = AUTHORIZER_STEP;
+	return rc == SQLITE_OK ? QUERY_OK : failed(c, rc, error);
+}
+
+/* The first receipt creates the table. Returns false after an error, too. */
+static bool has_table(sqlite3 *db, const char *name, int *rc)
+{
+	return sql_query_int(db, rc, "SELECT 1 FROM sqlite_schema WHERE type = 'table' AND name = %Q", name);
+}
+
+/* ---- finding */
+
+/* Opens a cursor, and returns whether it stands on the receipt. */
+static bool seek(struct query_conn *c, const char *id, struct sql_cursor *q)
+{
+	struct receipt_table *t = table_of(c, id);
+	int rc = SQLITE_OK;
+
+	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
+	if (t->statements[RECEIPTS_FIND] != NULL || has_table(c->db, t->name, &rc)) {
+		*q = open_statement(c, t, RECEIPTS_FIND);
+		sql_bind_text(q, id);
+		if (sql_next(q))
+			return true;
+		if (sql_close(q) != SQLITE_ERROR || has_table(c->db, t->name, &rc))
+			return false;
+	}
+	/* The table may have gone with the transaction that made it; then the statements go, too. */
+	forget_statements(t);
+	*q = (struct sql_cursor){.rc = rc};
+	return false;
+}
+
+static bool is_fingerprint(const uint8_t *fingerprint, const uint8_t *expected)
+{
+	return fingerprint != NULL && memcmp(fingerprint, expected, QUERY_FINGERPRINT_SIZE) == 0;
+}
+
+bool receipts_is_revocation(const struct query_request *request)
+{
+	return is_fingerprint(request->fingerprint, receipts_revoked_fingerprint);
+}
+
+enum id_state { ID_UNUSED, ID_COMMITTED, ID_REVOKED, ID_DISCARDED };
+
+/* Opens a cursor like seek(). */
+static enum id_state seek_state(struct query_conn *c, const char *id, struct sql_cursor *q)
+{
+	const uint8_t *kept;
+
+	if (!seek(c, id, q))
+		return ID_UNUSED;
+	kept = sqlite3_column_bytes(q->stmt, 1) == QUERY_FINGERPRINT_SIZE ? sqlite3_column_blob(q->stmt, 1) : NULL;
+	if (is_fingerprint(kept, receipts_revoked_fingerprint))
+		return ID_REVOKED;
+	return is_fingerprint(kept, discarded_fingerprint) ? ID_DISCARDED : ID_COMMITTED;
+}
+
+static enum query_code take_answer(struct query_conn *c, const struct query_request *request, struct buf *out,
+				   uint64_t *lsn, struct query_error *error)
+{
+	sqlite3_stmt *stmt = table_of(c, request->request_id)->statements[RECEIPTS_FIND];
+	uint8_t fingerprint[QUERY_FINGERPRINT_SIZE];
+	const void *kept = sqlite3_column_blob(stmt, 1), *answer;
+	bool is_same;
+
+	query_request_fingerprint(request, fingerprint);
+	*lsn = (uint64_t)sqlite3_column_int64(stmt, 0);
+	is_same = memcmp(fingerprint, receipts_any_fingerprint, QUERY_FINGERPRINT_SIZE) == 0 ||
+		  (kept != NULL && sqlite3_column_bytes(stmt, 1) == QUERY_FINGERPRINT_SIZE &&
+		   memcmp(kept, fingerprint, QUERY_FINGERPRINT_SIZE) == 0);
+	if (!is_same && is_key_id(request->request_id))
+		return query_error_set(error, QUERY_BAD_REQUEST, RECEIPTS_KEY_REUSED);
+	if (!is_same)
+		return query_error_set(
+		    error, QUERY_BAD_REQUEST,
+		    "request_id \"%s\" was used for another request, which was executed at lsn %" PRIu64,
+		    request->request_id, *lsn);
+	answer = sqlite3_column_blob(stmt, 2);
+	if (answer == NULL)
+		return failed(c, SQLITE_NOMEM, error); /* no answer is empty */
+	buf_put(out, answer, (size_t)sqlite3_column_bytes(stmt, 2));
+	if (!receipts_is_of_pipeline(answer, 1))
+		buf_puts(out, ",\"repeated\":true");
+	return out->failed ? failed(c, SQLITE_NOMEM, error) : QUERY_OK;
+}
+
+static enum query_code refuse_discarded(struct query_error *error)
+{
+	query_error_set(
+	    error, QUERY_GONE,
+	    "the idempotency key is older than the records that are kept, so an earlier copy of the request "
+	    "may have been committed; if there was none, check the client's clock");
+	error->outcome_unknown = true;
+	return error->code;
+}
+
+/* After seek() has not found the id. A horizon in the future comes from a clock that was set back since, and would
+ * refuse all writes until then. */
+static enum query_code check_horizon(struct query_conn *c, const char *id, struct query_error *error)
+{
+	struct receipt_table *t = &c->receipts.of_keys;
+	const int64_t key_ms = time_of(id);
+	struct sql_cursor q;
+	int64_t horizon_ms;
+
+	if (key_ms == 0 || t->statements[RECEIPTS_FIND] == NULL) /* It has no time, or there is no table. */
+		return QUERY_OK;
+	q = open_statement(c, t, RECEIPTS_OLDEST);
+	horizon_ms = sql_next(&q) ? sql_int(&q, 2) : 0;
+	if (finish(c, sql_close(&q), error) != QUERY_OK)
+		return error->code;
+	return key_ms > horizon_ms || horizon_ms > wall_ms() ? QUERY_OK : refuse_discarded(error);
+}
+
+/* Closes the cursor of seek_state(). GONE: the id may have had a receipt. */
+static enum query_code end_seek(struct query_conn *c, const char *id, enum id_state state, struct sql_cursor *q,
+				struct query_error *error)
+{
+	if (finish(c, sql_close(q), error) != QUERY_OK)
+		return error->code;
+	if (state == ID_DISCARDED)
+		return refuse_discarded(error);
+	return state == ID_UNUSED ? check_horizon(c, id, error) : QUERY_OK;
+}
+
+static enum query_code find(struct query_conn *c, const struct query_request *request, struct buf *out,
+			    enum id_state *state, uint64_t *lsn, struct query_error *error)
+{
+	enum query_code code = QUERY_OK;
+	struct sql_cursor q;
+
+	if ((*state = seek_state(c, request->request_id, &q)) == ID_COMMITTED)
+		code = take_answer(c, request, out, lsn, error);
+	return end_seek(c, request->request_id, *state, &q, error) != QUERY_OK ? error->code : code;
+}
+
+enum query_code receipts_find(struct query_conn *c, const struct query_request *request, struct buf *out, bool *found,
+			      uint64_t *lsn, struct query_error *error)
+{
+	enum id_state state;
+	const enum query_code code = find(c, request, out, &state, lsn, error);
+
+	*found = state == ID_COMMITTED;
+	if (code == QUERY_OK && state == ID_REVOKED)
+		return query_error_set(error, QUERY_BAD_REQUEST, "the request_id or idempotency key was revoked");
+	return code;
+}
+
+enum query_code receipts_find_committed(struct query_conn *c, const struct query_request *request, struct buf *out,
+					bool *found, uint64_t *lsn, struct query_error *error)
+{
+	enum id_state state;
+	const enum query_code code = find(c, request, out, &state, lsn, error);
+
+	*found = state == ID_COMMITTED;
+	return code;
+}
+
+enum query_code query_find_write(struct query_conn *c, const char *request_id, bool *found, uint64_t *lsn,
+				 struct query_error *error)
+{
+	struct sql_cursor q;
+
+	if ((*found = seek_state(c, request_id, &q) == ID_COMMITTED))
+		*lsn = (uint64_t)sql_int(&q, 0);
+	return finish(c, sql_close(&q), error);
+}
+
+/* ---- keeping */
+
+static int64_t row_bytes(const char *id, size_t answer_len)
+{
+	return (int64_t)(RECEIPTS_ROW_BYTES + strlen(id) + answer_len);
+}
+
+/* A key from a client whose clock is ahead counts with the present time, or it would get all others refused. */
+static int64_t horizon_after(int64_t before_ms, const char *id, int64_t now_ms)
+{
+	const int64_t key_ms = time_of(id);
+
+	return MIN(MAX(before_ms, key_ms), now_ms);
+}
+
+static int insert(struct query_conn *c, const struct query_request *request, const void *answer, size_t len,
+		  struct ends *e)
+{
+	const int64_t bytes = row_bytes(request->request_id, len);
+	struct receipt_table *t = table_of(c, request->request_id);
+	struct sql_cursor q = open_statement(c, t, RECEIPTS_INSERT);
+	uint64_t lsn = c->options.next_lsn != NULL ? c->options.next_lsn(c->options.next_lsn_arg) : 0;
+	uint8_t fingerprint[QUERY_FINGERPRINT_SIZE];
+
+	query_request_fingerprint(request, fingerprint);
+	e->last_seq++;
+	e->bytes_end += bytes;
+	receipt_ages_note(&t->ages, e->last_seq, clock_mono_ms());
+	sql_bind_int(&q, e->last_seq);
+	sql_bind_text(&q, request->request_id);
+	sql_bind_int(&q, (int64_t)lsn);
+	sql_bind_int(&q, e->time_ms);
+	sql_bind_int(&q, bytes);
+	sql_bind_int(&q, e->bytes_end);
+	sql_bind_blob(&q, fingerprint, sizeof(fingerprint));
+	sql_bind_blob(&q, answer, len);
+	e->time_ms = horizon_after(e->time_ms, request->request_id, e->now_ms);
+	return sql_run(&q);
+}
+
+/* Whether the oldest receipt, of which seq and the bytes before it are given, has to go. */
+static bool is_over(const struct query_conn *c, const struct receipt_table *t, const struct ends *e, int64_t seq,
+		    int64_t bytes_before)
+{
+	const struct receipts_bounds *bounds = &c->options.receipts;
+
+	return (uint64_t)(e->last_seq - seq) >= bounds->count_max ||
+	       (uint64_t)(e->bytes_end - bytes_before) > bounds->bytes_max || seq <= t->ages.expired_seq;
+}
+
+struct oldest_row {
+	int64_t seq, bytes_before, horizon_ms;
+	char id[QUERY_REQUEST_ID_MAX + 1];
+};
+
+/* The table must have a row. */
+static int read_oldest(struct query_conn *c, struct receipt_table *t, struct oldest_row *row)
+{
+	struct sql_cursor q = open_statement(c, t, RECEIPTS_OLDEST);
+
+	*row = (struct oldest_row){0};
+	if (sql_next(&q)) {
+		*row = (struct oldest_row){sql_int(&q, 0), sql_int(&q, 1), sql_int(&q, 2), ""};
+		snprintf(row->id, sizeof(row->id), "%s", sql_text(&q, 3));
+	}
+	return sql_close(&q);
+}
+
+static int raise_horizon(struct query_conn *c, int64_t horizon_ms)
+{
+	struct sql_cursor q = sql_open(c->db, "UPDATE " RECEIPTS_KEYS_TABLE " SET time_ms = max(time_ms, ?) "
+					      "WHERE seq = (SELECT min(seq) FROM " RECEIPTS_KEYS_TABLE ")");
+
+	sql_bind_int(&q, horizon_ms);
+	return sql_run(&q);
+}
+
+/* The keys that a removed row has refused must stay refused. Usually the horizon of the next row covers them all. */
+static int cover_removed(struct query_conn *c, const struct oldest_row *removed, struct oldest_row *next,
+			 struct ends *e)
+{
+	const struct query_request tombstone = {.request_id = removed->id, .fingerprint = discarded_fingerprint};
+	const int64_t key_ms = time_of(removed->id);
+	int rc = SQLITE_OK;
+
+	if (removed->horizon_ms > next->horizon_ms && removed->horizon_ms <= e->now_ms) {
+		next->horizon_ms = removed->horizon_ms;
+		rc = raise_horizon(c, next->horizon_ms);
+	}
+	if (rc == SQLITE_OK && key_ms > next->horizon_ms && imaxabs(key_ms - e->now_ms) <= KEY_SKEW_MS)
+		rc = insert(c, &tombstone, no_answer, sizeof(no_answer), e);
+	return rc;
+}
+
+static int prune(struct query_conn *c, struct receipt_table *t, struct ends *e, int64_t bytes)
+{
+	int64_t left = PRUNE_ROWS_MIN + bytes / RECEIPTS_ROW_BYTES; /* no row counts for less than RECEIPTS_ROW_BYTES */
+	const int64_t newest = e->last_seq;                         /* stays in any case */
+	struct oldest_row row;
+	int rc = read_oldest(c, t, &row);
+
+	while (rc == SQLITE_OK && left-- > 0 && row.seq < newest && is_over(c, t, e, row.seq, row.bytes_before)) {
+		const struct oldest_row removed = row;
+		struct sql_cursor q = open_statement(c, t, RECEIPTS_DELETE);
+
+		sql_bind_int(&q, row.seq);
+		if ((rc = sql_run(&q)) == SQLITE_OK)
+			rc = read_oldest(c, t, &row);
+		if (rc == SQLITE_OK && has_keys(c, t))
+			rc = cover_removed(c, &removed, &row, e);
+	}
+	return rc;
+}
+
+/* Adds a receipt after the last one. */
+static int append(struct query_conn *c, const struct query_request *request, const void *answer, size_t len,
+		  bool prunes)
+{
+	const int64_t now_ms = wall_ms();
+	struct receipt_table *t = table_of(c, request->request_id);
+	struct sql_cursor last;
+	struct ends ends = {.time_ms = has_keys(c, t) ? 0 : now_ms, .now_ms = now_ms};
+	int rc = SQLITE_OK;
+
+	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
+	if (t->statements[RECEIPTS_LAST] == NULL && !has_table(c->db, t->name, &rc) && rc == SQLITE_OK)
+		rc = conn_run(c, has_keys(c, t) ? CREATE_SQL(RECEIPTS_KEYS_TABLE) : CREATE_SQL(RECEIPTS_TABLE));
+	if (rc != SQLITE_OK)
+		return rc;
+	last = open_statement(c, t, RECEIPTS_LAST);
+	if (sql_next(&last)) {
+		ends.last_seq = sql_int(&last, 0);
+		ends.bytes_end = sql_int(&last, 1);
+		if (has_keys(c, t))
+			ends.time_ms = horizon_after(sql_int(&last, 2), sql_text(&last, 3), now_ms);
+	}
+	if ((rc = sql_close(&last)) == SQLITE_OK)
+		rc = insert(c, request, answer, len, &ends);
+	return rc == SQLITE_OK && prunes ? prune(c, t, &ends, row_bytes(request->request_id, len)) : rc;
+}
+
+enum query_code receipts_revoke(struct query_conn *c, const char *id, struct buf *out, struct query_error *error)
+{
+	const struct query_request tombstone = {.request_id = id, .fingerprint = receipts_revoked_fingerprint};
+	struct sql_cursor q;
+	const enum id_state state = seek_state(c, id, &q);
+
+	if (end_seek(c, id, state, &q, error) != QUERY_OK)
+		return error->code;
+	buf_puts(out, state == ID_COMMITTED ? RECEIPTS_COMMITTED : RECEIPTS_REVOKED);
+	if (out->failed)
+		return failed(c, SQLITE_NOMEM, error);
+	return state == ID_UNUSED ? receipts_keep(c, &tombstone, no_answer, sizeof(no_answer), error) : QUERY_OK;
+}
+
+enum query_code receipts_refuse_size(size_t len, struct query_error *error)
+{
+	query_error_set(error, QUERY_TOO_LARGE,
+			"the answer has %zu bytes; with a request_id it may have %zu: return less with "
+			"RETURNING, or leave out the request_id or the idempotency key",
+			len, RECEIPTS_ANSWER_MAX);
+	error->reason = QUERY_REASON_REQUEST_ID;
+	return error->code;
+}
+
+enum query_code receipts_keep(struct query_conn *c, const struct query_request *request, const void *answer, size_t len,
+			      struct query_error *error)
+{
+	if (len > RECEIPTS_ANSWER_MAX)
+		return receipts_refuse_size(len, error);
+	return finish(c, append(c, request, answer, len, true), error);
+}
+
+/* ---- moves between partitions */
+
+int receipts_put_horizon(sqlite3 *db, int64_t seq, struct buf *out)
+{
+	struct sql_cursor q = sql_open(db, "%s", sql_of_keys[RECEIPTS_OLDEST]);
+	char id[KEY_ID_SIZE];
+
+	if (sql_next(&q) && sql_int(&q, 2) > 0 && (seq == 0 || sql_int(&q, 0) > seq + 1)) {
+		key_id_of_time(id, (uint64_t)sql_int(&q, 2));
+		buf_put_blob(out, id, sizeof(id));
+		buf_put_blob(out, horizon_fingerprint, sizeof(horizon_fingerprint));
+		buf_put_blob(out, no_answer, sizeof(no_answer));
+	}
+	return sql_close(&q);
+}
+
+/* A row cannot be removed from the middle, so it gets an id that no request can have. */
+static int retire_tombstone(struct query_conn *c, const char *id)
+{
+	struct sql_cursor q =
+	    sql_open(c->db, "UPDATE %s SET request_id = char(1) || seq WHERE request_id = ?", table_of(c, id)->name);
+
+	sql_bind_text(&q, id);
+	return sql_run(&q);
+}
+
+enum query_code receipts_adopt(struct query_conn *c, const struct query_request *request, const void *answer,
+			       size_t len, struct query_error *error)
+{
+	const char *id = request->request_id;
+	struct sql_cursor q;
+	const enum id_state state = seek_state(c, id, &q);
+	const bool replaces = state == ID_REVOKED && !receipts_is_revocation(request);
+	int rc = sql_close(&q);
+
+	if (rc == SQLITE_OK && replaces)
+		rc = retire_tombstone(c, id);
+	if (rc == SQLITE_OK && (replaces || state == ID_UNUSED))
+		rc = append(c, request, answer, len, false);
+	if (rc == SQLITE_OK && is_key_id(id) && is_fingerprint(request->fingerprint, horizon_fingerprint))
+		rc = raise_horizon(c, horizon_after(0, id, wall_ms()));
+	return finish(c, rc, error);
+}
+
+/* ---- before a cut */
+
+enum db_err receipts_after(sqlite3 *db, uint64_t lsn, void (*each)(void *arg, const char *id, size_t len, uint64_t lsn),
+			   void *arg, struct errmsg *em)
+{
+	struct sql_cursor q = {0};
+
+	if (has_table(db, RECEIPTS_TABLE, &q.rc))
+		q = sql_open(db, "SELECT lsn, request_id FROM " RECEIPTS_TABLE " WHERE " RECEIPTS_NO_TOMBSTONE
+				 " ORDER BY seq DESC");
+	while (sql_next(&q) && (uint64_t)sql_int(&q, 0) > lsn) /* LSNs ascend with seq */
+		each(arg, sql_text(&q, 1), strlen(sql_text(&q, 1)), (uint64_t)sql_int(&q, 0));
+	if (sql_close(&q) == SQLITE_OK)
+		return DB_OK;
+	return errmsg_set(em, DB_IO, "cannot read the receipts of the records to be cut: SQLite error %d", q.rc);
+}

@@ -1,0 +1,211 @@
+/*
+ * group_rows.c - checks each row that the preupdate hook reports, so that a fault in routing is an error and not a
+ * misplaced row (see group_priv.h). capture_rows.c lists the faults of the hook's values.
+ */
+#define SQLITE_ENABLE_PREUPDATE_HOOK /* otherwise sqlite3.h does not declare it */
+#include "engine/query/partition_rules/group_priv.h"
+
+#include <stdlib.h>
+#include <xxhash.h>
+
+#pragma weak sqlite3_preupdate_old
+#pragma weak sqlite3_preupdate_new
+#pragma weak sqlite3_preupdate_depth
+
+/* Since this version the hook takes a column's index, and not its position in the record. */
+#define MAPS_COLUMNS_VERSION 3049000
+
+struct row {
+	struct query_conn *c;
+	int op;
+	const struct catalog_table *table;
+	const struct sql_table *columns;
+	int64_t rowid;
+	bool is_old;
+};
+
+void group_forget_tables(struct conn_group *g)
+{
+	for (size_t i = 0; g->tables != NULL && i < g->catalog->table_count; i++)
+		sql_table_fini(&g->tables[i]);
+	free(g->tables);
+	g->tables = NULL;
+}
+
+static bool check(struct query_conn *c, int rc)
+{
+	if (rc != SQLITE_OK)
+		conn_error(c, rc, &c->group->error);
+	return rc == SQLITE_OK;
+}
+
+static const struct sql_table *describe(struct query_conn *c, const struct catalog_table *table)
+{
+	struct conn_group *g = c->group;
+	const enum authorizer_phase phase = c->authorizer.phase;
+	struct sql_table *t;
+
+	if (g->tables == NULL && (g->tables = calloc(g->catalog->table_count, sizeof(*t))) == NULL) {
+		check(c, SQLITE_NOMEM);
+		return NULL;
+	}
+	t = &g->tables[table - g->catalog->tables];
+	c->authorizer.phase = AUTHORIZER_TRUSTED;
+	if (t->name == NULL && !check(c, sql_table_read(t, c->db, table->name)))
+		sql_table_fini(t);
+	c->authorizer.phase = phase;
+	return t->name != NULL ? t : NULL;
+}
+
+/* Returns false if the hook may have a wrong value, and after an error. */
+static bool get(const struct row *r, const struct sql_column *column, struct query_value *v)
+{
+	const bool is_stored = r->is_old || r->op == SQLITE_INSERT;
+	int index = column->cid;
+	sqlite3_value *value = NULL;
+
+	*v = (struct query_value){.type = QUERY_INTEGER, .integer = r->rowid};
+	if (index == r->table->id_cid)
+		return true;
+	if (sqlite3_libversion_number() < MAPS_COLUMNS_VERSION && (r->columns->has_rowid || !is_stored))
+		index = column->position;
+	if (index == r->table->id_cid ||
+	    !check(r->c, (r->is_old ? sqlite3_preupdate_old : sqlite3_preupdate_new)(r->c->db, index, &value)) ||
+	    !check(r->c, query_value_from_sqlite(v, value) ? SQLITE_OK : SQLITE_NOMEM))
+		return false;
+	if (v->type == QUERY_REAL && r->is_old && fabs(v->real) >= 0x1p53)
+		return false;
+	return v->type != QUERY_NULL || !column->has_default || !is_stored || column->key_position > 0;
+}
+
+/* ---- copied tables */
+
+/* A removed row counts with its primary key alone, because other old values depend on the age of its record. */
+static void add_to_hash(struct row *r)
+{
+	uint64_t hash = XXH3_64bits_withSeed(r->table->name, strlen(r->table->name), (uint64_t)r->op);
+	struct query_value v;
+
+	for (const struct sql_column *column = r->columns->columns; column < r->columns->columns + r->columns->count;
+	     column++) {
+		if ((r->is_old && column->key_position == 0) || !get(r, column, &v))
+			continue;
+		if (v.type == QUERY_TEXT || v.type == QUERY_BLOB)
+			hash = XXH3_64bits_withSeed(v.data.bytes, v.data.len, hash);
+		else
+			hash = XXH3_64bits_withSeed(&(uint64_t){key_hash(&v)}, sizeof(uint64_t), hash);
+	}
+	r->c->group->copied_hash += hash;
+}
+
+/* ---- partitioned tables */
+
+static void fail_misplaced(struct conn_group *g, const char *table)
+{
+	query_error_set(&g->error, QUERY_INTERNAL,
+			"the statement would change a row of \"%.100s\" that its plan did not expect in partition %u; "
+			"nothing was changed",
+			table, g->catalog->self);
+}
+
+static void refuse_change(const struct row *r, const char *column)
+{
+	query_error_set(&r->c->group->error, QUERY_FORBIDDEN,
+			"%.100s.%.100s cannot be changed, because it is the %s of a partitioned table; "
+			"DELETE the row and INSERT a new one",
+			r->table->name, column, column == r->table->key ? "key" : "generated id");
+}
+
+static bool changes_primary_key(const struct row *r)
+{
+	struct row old = *r;
+	struct query_value a, b;
+
+	old.is_old = true;
+	for (const struct sql_column *c = r->columns->columns; c < r->columns->columns + r->columns->count; c++)
+		if (c->key_position > 0 && get(r, c, &a) && get(&old, c, &b) &&
+		    (key_hash(&a) != key_hash(&b) ||
+		     (a.type == QUERY_TEXT && b.type == QUERY_TEXT &&
+		      (a.data.len != b.data.len || memcmp(a.data.bytes, b.data.bytes, a.data.len) != 0))))
+			return true;
+	return false;
+}
+
+/* The action of a foreign key to a copied table also reaches the copies of rows that move. If such a copy is out of
+ * date, its owner is about to replace it. But nothing would undo the effects on other rows, or a new primary key. */
+static bool may_reach_copies(const struct row *r)
+{
+	struct conn_group *g = r->c->group;
+	const int depth = sqlite3_preupdate_depth(r->c->db);
+
+	if (!g->catalog->partitions[g->catalog->self].is_moving || g->claim == NULL || !g->claim->all || depth == 0)
+		return false;
+	g->has_spoiled_copies |= depth > 1 || (r->op == SQLITE_UPDATE && changes_primary_key(r));
+	g->is_copy = true;
+	return true;
+}
+
+static void check_key(const struct row *r, const struct sql_column *column, int64_t old_rowid)
+{
+	struct conn_group *g = r->c->group;
+	struct row old = *r;
+	struct query_value v;
+	uint64_t hash;
+
+	if (!get(r, column, &v))
+		return;
+	hash = key_hash(&v);
+	old.is_old = true;
+	old.rowid = old_rowid;
+	if (r->op == SQLITE_UPDATE && get(&old, column, &v) && key_hash(&v) != hash)
+		refuse_change(r, r->table->key);
+	else if ((catalog_owner(g->catalog, hash) != g->catalog->self && !may_reach_copies(r)) ||
+		 (g->claim != NULL && !claim_has_key(g->claim, hash) &&
+		  !(r->c->ids.is_unstored && r->c->ids.last_key == hash)))
+		fail_misplaced(g, r->table->name);
+}
+
+static void check_partitioned(const struct row *r, int64_t old_rowid)
+{
+	struct conn_group *g = r->c->group;
+	const struct sql_table *t = r->columns;
+	struct query_value v;
+
+	if (r->op == SQLITE_UPDATE && r->table->id != NULL && r->rowid != old_rowid)
+		refuse_change(r, r->table->id_cid == r->table->key_cid ? r->table->key : r->table->id);
+	for (const struct sql_column *column = t->columns; column < t->columns + t->count && g->error.code == QUERY_OK;
+	     column++) {
+		if (column->key_position > 0 && t->has_rowid && !r->is_old && get(r, column, &v) &&
+		    v.type == QUERY_NULL)
+			query_error_set(&g->error, QUERY_FORBIDDEN,
+					"the primary key of the partitioned table \"%.100s\" cannot contain NULL, "
+					"because it must identify the row; give \"%.100s\" a value",
+					r->table->name, column->name);
+		else if (column->cid == r->table->key_cid)
+			check_key(r, column, old_rowid);
+	}
+}
+
+void group_check_row(struct query_conn *c, int op, const char *table, int64_t old_rowid, int64_t new_rowid)
+{
+	struct conn_group *g = c->group;
+	const bool has_all = g->claim == NULL || g->claim->all;
+	struct row r = {
+	    .c = c, .op = op, .is_old = op == SQLITE_DELETE, .table = catalog_find_table(g->catalog, table)};
+
+	r.rowid = r.is_old ? old_rowid : new_rowid;
+	if (g->error.code != QUERY_OK)
+		return;
+	if (r.table == NULL) { /* DDL fills the tables of a new virtual table in every partition */
+		if (!g->is_ddl && (g->catalog->self != 1 || !(has_all || g->claim->ordinary)) &&
+		    !sql_name_is_internal(table))
+			fail_misplaced(g, table);
+	} else if (r.table->kind == TABLE_COPIED && !has_all) {
+		fail_misplaced(g, table);
+	} else if ((r.columns = describe(c, r.table)) != NULL) {
+		if (r.table->kind == TABLE_COPIED)
+			add_to_hash(&r);
+		else
+			check_partitioned(&r, old_rowid);
+	}
+}

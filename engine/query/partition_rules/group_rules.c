@@ -1,0 +1,322 @@
+/*
+ * group_rules.c - the rules that keep rows with different keys from constraining each other (see group_priv.h).
+ *
+ * The tables that a trigger or a statement uses are found in its text and in that of its views (table_walk.h).
+ */
+#include "engine/query/partition_rules/group_priv.h"
+
+#include "common/sql/table_walk.h"
+#include "engine/query/ddl/schema_edit.h"
+
+static const char *const kind_names[TABLE_KINDS] = {
+    [TABLE_ORDINARY] = "ordinary", [TABLE_PARTITIONED] = "partitioned", [TABLE_COPIED] = "reference"};
+
+/* ---- the tables of a text */
+
+/* The state of group_find_kinds(). */
+struct uses {
+	struct query_conn *c;
+	struct query_error *error;
+	struct table_kinds *out;
+	struct buf views; /* the definitions of the views found so far, each with its NUL */
+};
+
+static enum table_kind kind_of(const struct query_conn *c, const char *table)
+{
+	const struct catalog_table *t = catalog_find_table(c->group->catalog, table);
+
+	return t != NULL ? t->kind : TABLE_ORDINARY;
+}
+
+static void add_view(struct uses *u, const char *name)
+{
+	char *sql =
+	    schema_ask(u->c, u->error,
+		       "SELECT sql FROM main.sqlite_schema WHERE type = 'view' AND name = %Q COLLATE NOCASE", name);
+
+	if (sql != NULL && (u->views.len == 0 || memmem(u->views.data, u->views.len, sql, strlen(sql) + 1) == NULL))
+		buf_put(&u->views, sql, strlen(sql) + 1);
+	sqlite3_free(sql);
+}
+
+static void add_name(struct uses *u, const struct sql_token *token, bool writes)
+{
+	char *name = sql_token_name(token);
+
+	u->views.failed |= name == NULL;
+	if (name == NULL || sql_name_is_internal(name)) {
+		/* Every partition has it. */
+	} else if (!sql_table_exists(u->c->db, "main", name)) {
+		add_view(u, name);
+	} else {
+		const enum table_kind kind = kind_of(u->c, name);
+
+		sqlite3_snprintf(TABLE_KINDS_NAME_MAX, u->out->named[kind], "%s", name);
+		if (writes)
+			sqlite3_snprintf(TABLE_KINDS_NAME_MAX, u->out->written[kind], "%s", name);
+	}
+	sqlite3_free(name);
+}
+
+static void add_tables(struct uses *u, const char *sql, unsigned uses)
+{
+	struct table_walk names = {.lexer = {sql, sql + strlen(sql)}};
+	struct sql_token name;
+
+	while (u->error->code == QUERY_OK && table_walk_next(&names, uses, &name))
+		add_name(u, &name, names.use == USE_WRITE);
+	u->views.failed |= names.outer.failed;
+	buf_fini(&names.outer);
+}
+
+struct table_kinds group_find_kinds(struct query_conn *c, const char *sql, struct query_error *error)
+{
+	struct table_kinds kinds = {0};
+	struct uses u = {.c = c, .error = error, .out = &kinds};
+
+	add_tables(&u, sql, USE_WRITE | USE_TRIGGER);
+	add_tables(&u, sql, USE_READ);
+	for (size_t at = 0; at < u.views.len && !u.views.failed; at += strlen((char *)u.views.data + at) + 1) {
+		char *view = sqlite3_mprintf("%s", u.views.data + at); /* the buffer may move */
+
+		u.views.failed = view == NULL;
+		add_tables(&u, view != NULL ? view : "", USE_READ);
+		sqlite3_free(view);
+	}
+	if (u.views.failed)
+		query_error_set(error, QUERY_INTERNAL, "out of memory");
+	buf_fini(&u.views);
+	return kinds;
+}
+
+enum query_code group_check_local(struct query_conn *c, const struct query_request *request, const char *feature,
+				  struct query_error *error)
+{
+	const struct catalog *catalog;
+
+	if (group_catalog(c, &catalog, error) != QUERY_OK)
+		return error->code;
+	error->code = QUERY_OK;
+	for (size_t i = 0; catalog != NULL && i < request->statement_count && error->code == QUERY_OK; i++) {
+		const struct table_kinds u = group_find_kinds(c, request->statements[i].sql, error);
+
+		if (u.named[TABLE_PARTITIONED][0] != '\0')
+			query_error_set(
+			    error, QUERY_FORBIDDEN,
+			    "%s cannot read the partitioned table \"%s\", because each partition has its own "
+			    "log; follow GET /changes instead",
+			    feature, u.named[TABLE_PARTITIONED]);
+		else if (u.named[TABLE_ORDINARY][0] != '\0' && catalog->self != 1)
+			query_error_set(
+			    error, QUERY_FORBIDDEN,
+			    "%s cannot read \"%s\" in partition %u, because its rows are in partition 1; send "
+			    "the request to %.200s",
+			    feature, u.named[TABLE_ORDINARY], catalog->self, catalog->partitions[1].addresses);
+	}
+	return error->code;
+}
+
+/* ---- the schema */
+
+/* Calls check with the three texts of each row. */
+static void check_rows(struct query_conn *c, const char *sql,
+		       void (*check)(struct query_conn *, const char *const *, struct query_error *),
+		       struct query_error *error)
+{
+	struct sql_cursor q = conn_open_cursor(c, "%s", sql);
+
+	while (error->code == QUERY_OK && sql_next(&q)) {
+		const char *row[] = {sql_text(&q, 0), sql_text(&q, 1), sql_text(&q, 2)};
+
+		if (q.rc == SQLITE_OK)
+			check(c, row, error);
+		c->authorizer.phase = AUTHORIZER_TRUSTED;
+	}
+	conn_close_cursor(c, &q, error);
+}
+
+void group_note_refusal(struct query_conn *c, const char *table, const char *other)
+{
+	sqlite3_snprintf(TABLE_KINDS_NAME_MAX, c->group->refused.table, "%s", table);
+	sqlite3_snprintf(TABLE_KINDS_NAME_MAX, c->group->refused.other, "%s", other != NULL ? other : table);
+}
+
+bool group_refusal_involves(const struct query_conn *c, const char *table)
+{
+	return sqlite3_strnicmp(c->group->refused.table, table, TABLE_KINDS_NAME_MAX - 1) == 0 ||
+	       sqlite3_strnicmp(c->group->refused.other, table, TABLE_KINDS_NAME_MAX - 1) == 0;
+}
+
+/* Each row of these two SELECTs has a table and the message that refuses it. */
+static const char without_primary_key[] =
+    "SELECT name, format('\"%s\" cannot be partitioned without a PRIMARY KEY, because moving its rows needs "
+    "one; declare one that contains \"%s\", or an INTEGER PRIMARY KEY', name, key), '' "
+    "FROM _grizzly_tables t WHERE kind = 'partitioned' "
+    "AND NOT EXISTS (SELECT 1 FROM pragma_table_info(t.name, 'main') WHERE pk)";
+static const char unique_without_key[] =
+    "SELECT t.name, format('%s of the partitioned table \"%s\" must contain its key \"%s\", because a partition "
+    "sees only its own rows; add the key, or keep the unique values in a table partitioned by them', "
+    "CASE origin WHEN 'pk' THEN 'the PRIMARY KEY' WHEN 'u' THEN 'each UNIQUE constraint' "
+    "ELSE format('the UNIQUE index \"%s\"', l.name) END, t.name, t.key), '' "
+    "FROM _grizzly_tables t CROSS JOIN pragma_index_list(t.name, 'main') l WHERE kind = 'partitioned' "
+    "AND \"unique\" AND l.name NOT GLOB '" RECEIPTS_PREFIX "*' AND NOT EXISTS ("
+    "SELECT 1 FROM pragma_index_xinfo(l.name, 'main') x "
+    "WHERE x.key AND x.name = t.key COLLATE NOCASE AND upper(coll) IN " GROUP_COLLATIONS ")";
+
+static void refuse_table(struct query_conn *c, const char *const *row, struct query_error *error)
+{
+	group_note_refusal(c, row[0], NULL);
+	query_error_set(error, QUERY_FORBIDDEN, "%s", row[1]);
+}
+
+/* The child, the parent, and whether the foreign key pairs their keys. A parent may be created later. */
+static const char foreign_keys[] =
+    "SELECT s.name, f.\"table\", ifnull(max(f.\"from\" = c.key COLLATE NOCASE AND p.key COLLATE NOCASE = ifnull("
+    "  f.\"to\", (SELECT name FROM pragma_table_info(p.name, 'main') WHERE pk = f.seq + 1))), 0) "
+    "FROM main.sqlite_schema s CROSS JOIN pragma_foreign_key_list(s.name, 'main') f "
+    "LEFT JOIN _grizzly_tables c ON c.name = s.name LEFT JOIN _grizzly_tables p ON p.name = f.\"table\" "
+    "WHERE s.type = 'table' AND ifnull(c.kind, p.kind) NOT NULL AND p.kind IS NOT 'copied' AND "
+    "f.\"table\" COLLATE NOCASE IN (SELECT name FROM main.sqlite_schema WHERE type = 'table') GROUP BY s.name, f.id";
+
+static void check_foreign_key(struct query_conn *c, const char *const *row, struct query_error *error)
+{
+	const struct catalog_table *child = catalog_find_table(c->group->catalog, row[0]);
+	const struct catalog_table *parent = catalog_find_table(c->group->catalog, row[1]);
+
+	if (row[2][0] == '1' && child->affinity == parent->affinity)
+		return;
+	group_note_refusal(c, row[0], row[1]);
+	query_error_set(error, QUERY_FORBIDDEN,
+			"a foreign key of the %s table \"%.60s\" cannot refer to the %s table \"%.60s\", because "
+			"the two rows may be in different partitions; copy the parent to all partitions, or "
+			"partition both tables in one request by columns of that foreign key with one type",
+			kind_names[kind_of(c, row[0])], row[0], kind_names[kind_of(c, row[1])], row[1]);
+}
+
+/* The row has the trigger's name, its table or view, and its text. */
+static void check_trigger(struct query_conn *c, const char *const *row, struct query_error *error)
+{
+	const enum table_kind own = kind_of(c, row[1]);
+	const struct table_kinds u = group_find_kinds(c, row[2], error);
+
+	for (enum table_kind kind = 0; kind < TABLE_KINDS; kind++) {
+		const char *other = kind == TABLE_COPIED ? u.written[kind] : u.named[kind];
+
+		if (kind == own || other[0] == '\0')
+			continue;
+		group_note_refusal(c, row[1], other);
+		query_error_set(
+		    error, QUERY_FORBIDDEN,
+		    "the trigger \"%.60s\" on \"%.60s\" cannot %s the %s table \"%s\", because it runs "
+		    "in one partition and may use only %s tables, and read reference tables; do its work in "
+		    "a statement of the same request",
+		    row[0], row[1], kind == TABLE_COPIED ? "write" : "use", kind_names[kind], other, kind_names[own]);
+	}
+}
+
+/* The row has a virtual table's name and its text. A full-text table reads its external content itself. */
+static void check_content(struct query_conn *c, const char *const *row, struct query_error *error)
+{
+	struct sql_lexer l = {row[1], row[1] + strlen(row[1])};
+	struct sql_token t;
+	char *select;
+
+	while (!(sql_take(&l, "content") && sql_take_mark(&l, '=')))
+		if (!sql_token_next(&l, &t))
+			return;
+	t = sql_token_take(&l);
+	select = sqlite3_mprintf("SELECT * FROM %.*s", (int)(t.end - t.start), t.start);
+	if (select == NULL)
+		query_error_set(error, QUERY_INTERNAL, "out of memory");
+	else if (group_find_kinds(c, select, error).named[TABLE_PARTITIONED][0] != '\0')
+		query_error_set(
+		    error, QUERY_FORBIDDEN,
+		    "the virtual table \"%.60s\" cannot take its content from a partitioned table, because it "
+		    "is in partition 1 only; let it store its own content",
+		    row[0]);
+	sqlite3_free(select);
+}
+
+static enum query_code check_rules(struct query_conn *c, struct query_error *error)
+{
+	const struct conn_group *g = c->group;
+	const struct catalog *catalog;
+	int rc;
+
+	if (error->code != QUERY_OK || group_catalog(c, &catalog, error) != QUERY_OK)
+		return error->code;
+	if (catalog != NULL && catalog->table_count > 0) {
+		check_rows(c, without_primary_key, refuse_table, error);
+		check_rows(c, unique_without_key, refuse_table, error);
+		check_rows(c, foreign_keys, check_foreign_key, error);
+		check_rows(c, "SELECT name, tbl_name, sql FROM main.sqlite_schema WHERE type = 'trigger'",
+			   check_trigger, error);
+		check_rows(c, "SELECT name, sql, '' FROM main.sqlite_schema WHERE type = 'table' AND rootpage = 0",
+			   check_content, error);
+	}
+	if (catalog != NULL && g->hooks.check_triggers != NULL &&
+	    schema_has(c, error, "SELECT 1 FROM main.sqlite_schema WHERE type = 'trigger'"))
+		g->hooks.check_triggers(c, catalog, error);
+	if (error->code == QUERY_OK && catalog != NULL && (rc = generated_ids_pass_old(c, catalog)) != SQLITE_OK)
+		conn_error(c, rc, error);
+	return error->code;
+}
+
+/* Sequelize commits the CREATE of a table that it has dropped before it copies the rows back. A foreign key or a
+ * trigger may not allow that table to be ordinary meanwhile. If its former kind does not help, *error stays as it
+ * is. */
+static void check_with_successors(struct query_conn *c, struct query_error *error)
+{
+	const struct refused_tables first = c->group->refused;
+	struct query_error later = {.statement = -1};
+
+	while (group_adopt_successor(c, &later)) {
+		group_note_refusal(c, "", NULL);
+		if (check_rules(c, &later) == QUERY_OK)
+			error->code = QUERY_OK;
+		if (later.code != QUERY_FORBIDDEN)
+			break;
+		later.code = QUERY_OK;
+	}
+	if (later.code != QUERY_OK && later.code != QUERY_FORBIDDEN)
+		*error = later;
+	c->group->refused = first;
+}
+
+/* The client may have rebuilt the table in order to make it ordinary. */
+static bool suggest_ordinary(struct query_conn *c, const char *table, struct query_error *error)
+{
+	const size_t len = strlen(error->message);
+	struct query_error lookup = {.statement = -1};
+	const bool has_come_back = group_has_come_back(c, table, &lookup);
+
+	if (lookup.code != QUERY_OK)
+		*error = lookup;
+	else if (has_come_back)
+		sqlite3_snprintf((int)(sizeof(error->message) - len), error->message + len,
+				 "; or first make the rebuilt table ordinary with ALTER TABLE \"%w\" PARTITION BY NONE",
+				 table);
+	return has_come_back || lookup.code != QUERY_OK;
+}
+
+enum query_code group_check_schema(struct query_conn *c, struct query_error *error)
+{
+	struct conn_group *g = c->group;
+	int rc;
+
+	group_note_refusal(c, "", NULL);
+	if (g->has_spoiled_copies &&
+	    (rc = conn_run(c, "UPDATE _grizzly_intake SET filled = -abs(filled)")) != SQLITE_OK)
+		return conn_error(c, rc, error);
+	if (!g->has_ddl)
+		return QUERY_OK;
+	error->code = QUERY_OK;
+	if (group_has_catalog(c))
+		group_adopt_copies(c, error);
+	if (check_rules(c, error) == QUERY_FORBIDDEN)
+		check_with_successors(c, error);
+	if (error->code == QUERY_FORBIDDEN && !suggest_ordinary(c, g->refused.table, error))
+		suggest_ordinary(c, g->refused.other, error);
+	g->has_ddl = error->code != QUERY_OK;
+	return error->code;
+}

@@ -1,0 +1,20 @@
+/*
+ * repeatable.h - finds the statements whose results can differ in a replay although the data is the same.
+ *
+ * On the connection's thread, while the statement is not running.
+ */
+#ifndef GRIZZLY_ENGINE_QUERY_REPEATABLE_H
+#define GRIZZLY_ENGINE_QUERY_REPEATABLE_H
+
+#include "engine/query/conn.h"
+
+/* Whether the statement describes the connection or the file, or only calls functions of extensions. Unless these run
+ * SQL of their own, its rows say nothing about the data, and a replay need not give them again. */
+bool statement_ignores_data(const struct statement *s, const struct query_statement *text);
+bool pragma_ignores_data(const struct query_statement *text); /* false for any other kind of statement */
+
+/* Whether it calls an extension's function that is not deterministic, perhaps in a view, a trigger or a default. The
+ * answer is yes if the lookup fails, which costs the write lock at most. It replaces the connection's error message. */
+bool statement_is_volatile(struct query_conn *c, struct statement *s);
+
+#endif

@@ -1,0 +1,37 @@
+/* computed_indexes.h - lists a database's computed indexes, with their rows in _grizzly_libraries (index_libraries.h). */
+#ifndef GRIZZLY_ENGINE_QUERY_STALE_INDEXES_COMPUTED_INDEXES_H
+#define GRIZZLY_ENGINE_QUERY_STALE_INDEXES_COMPUTED_INDEXES_H
+
+#include <sqlite3.h>
+#include <stdbool.h>
+#include <stddef.h>
+
+#include "engine/query/functions/functions.h"
+
+enum computed_state {
+	COMPUTED_USABLE,
+	COMPUTED_UNRECORDED, /* it has no row */
+	COMPUTED_FOREIGN,    /* it has other or unknown libraries */
+	COMPUTED_FAILED,     /* it could not be rebuilt with this process's libraries */
+};
+
+struct computed_index {
+	char *name;
+	char *error; /* empty unless a rebuild has failed */
+	sqlite3_int64 root_page;
+	enum computed_state state;
+	struct library_versions libraries; /* those of this process that its entries depend on */
+};
+
+struct computed_indexes {
+	struct computed_index *items;
+	size_t count, capacity;
+	size_t stale_count; /* of the items that are not usable */
+	bool has_table;
+};
+
+/* Replaces the content of list, which starts zeroed. Returns an SQLite result code. */
+int computed_indexes_read(struct computed_indexes *list, sqlite3 *db);
+void computed_indexes_fini(struct computed_indexes *list);
+
+#endif

@@ -1,0 +1,132 @@
+/* index_libraries.c - see index_libraries.h. On the writer's thread. */
+#include "engine/query/stale_indexes/index_libraries.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/log.h"
+#include "engine/query/conn.h"
+#include "engine/query/ddl/schema_edit.h"
+
+static const struct computed_indexes *read_list(struct query_conn *c, struct query_error *error)
+{
+	int rc = stale_indexes_refresh(c);
+
+	error->code = rc == SQLITE_OK ? QUERY_OK : conn_error(c, rc, error);
+	return &c->indexes.list;
+}
+
+void index_libraries_take_over(struct query_conn *c, const char *former, const char *master)
+{
+	struct index_libraries *l = &c->libraries;
+	struct query_error error;
+	const struct computed_indexes *list = read_list(c, &error);
+	bool is_valid =
+	    list->count == 0 ||
+	    (list->has_table && schema_has(c, &error, "SELECT 1 FROM _grizzly_libraries WHERE master = %Q", former));
+
+	snprintf(l->master, sizeof(l->master), "%s", master);
+	l->is_invalid = !is_valid || error.code != QUERY_OK; /* the next commit reports an error that persists */
+	l->has_stale = l->is_invalid || list->stale_count > 0;
+}
+
+/* SQLite reports at most 100 faults. The check fails with SQL_ERROR if an expression no longer accepts some row. */
+static bool is_intact(struct query_conn *c, const char *name, struct query_error *error)
+{
+	bool intact =
+	    schema_has(c, error,
+		       "SELECT nullif(count(*) < 100 AND NOT max(instr(integrity_check || ' ', 'index %q ')), 0) "
+		       "FROM sqlite_schema, pragma_integrity_check(tbl_name) WHERE type = 'index' AND name = %Q",
+		       name, name);
+
+	if (error->code == QUERY_SQL_ERROR && conn_in_transaction(c))
+		error->code = QUERY_OK;
+	return intact;
+}
+
+static void store(struct query_conn *c, const struct computed_index *x, const char *failure, struct query_error *error)
+{
+	schema_has(c, error, "REPLACE INTO _grizzly_libraries VALUES (%Q, iif(%d, NULL, %Q), %Q, %Q)", x->name,
+		   c->libraries.is_invalid, x->libraries.text, failure, c->libraries.master);
+}
+
+/* Returns true if the index's state has changed. */
+static bool record_index(struct query_conn *c, const struct computed_index *x, struct query_error *error)
+{
+	bool may_be_rebuilt = c->indexes.has_run_ddl && (x->state == COMPUTED_FAILED || x->state == COMPUTED_FOREIGN);
+
+	if (c->libraries.is_invalid || (may_be_rebuilt && is_intact(c, x->name, error))) {
+		store(c, x, NULL, error);
+		return true;
+	}
+	/* The index of a UNIQUE constraint is renamed with its table, so it may be a stale one. */
+	if (x->state == COMPUTED_UNRECORDED) {
+		bool is_stale =
+		    c->libraries.has_stale && strncmp(x->name, "sqlite_", 7) == 0 && !is_intact(c, x->name, error);
+
+		store(c, x, is_stale ? "UNIQUE constraint failed" : NULL, error);
+	}
+	return false;
+}
+
+/* A list that was read in the open transaction is not cached, which shows that the schema has changed. */
+bool index_libraries_is_due(struct query_conn *c)
+{
+	const struct index_libraries *l = &c->libraries;
+
+	return l->master[0] != '\0' && (!l->is_recorded || c->indexes.has_run_ddl ||
+					stale_indexes_refresh(c) != SQLITE_OK || !c->indexes.is_cached);
+}
+
+enum query_code index_libraries_record(struct query_conn *c, struct query_error *error)
+{
+	const struct computed_indexes *list = read_list(c, error);
+	bool has_changed = false;
+
+	if (list->count == 0 && !list->has_table)
+		return error->code;
+	schema_has(c, error,
+		   "CREATE TABLE IF NOT EXISTS _grizzly_libraries(name TEXT PRIMARY KEY, libraries TEXT, error TEXT, "
+		   "master TEXT) WITHOUT ROWID");
+	schema_has(
+	    c, error,
+	    "DELETE FROM _grizzly_libraries WHERE name NOT IN (SELECT name FROM sqlite_schema WHERE type = 'index')");
+	schema_has(c, error, "UPDATE _grizzly_libraries SET master = %Q WHERE master <> %Q", c->libraries.master,
+		   c->libraries.master);
+	for (size_t i = 0; i < list->count && error->code == QUERY_OK; i++)
+		has_changed |= record_index(c, &list->items[i], error);
+	return has_changed && error->code == QUERY_OK ? schema_renew(c, error) : error->code;
+}
+
+void index_libraries_on_commit(struct query_conn *c)
+{
+	struct index_libraries *l = &c->libraries;
+
+	l->is_recorded = stale_indexes_refresh(c) == SQLITE_OK;
+	l->is_invalid = c->indexes.has_run_ddl = false;
+	l->has_stale = l->has_stale && (!l->is_recorded || c->indexes.list.stale_count > 0);
+}
+
+enum query_code index_libraries_rebuild(struct query_conn *c, const char *failure, bool *is_done,
+					struct query_error *error)
+{
+	const struct computed_indexes *list = read_list(c, error);
+	const struct computed_index *x = NULL;
+
+	assert(conn_in_transaction(c) && !c->libraries.is_invalid);
+	for (size_t i = 0; i < list->count && x == NULL; i++)
+		if (list->items[i].state == COMPUTED_FOREIGN)
+			x = &list->items[i];
+	*is_done = x == NULL;
+	if (x == NULL)
+		return error->code;
+	if (failure == NULL) {
+		log_info("rebuilding index \"%s\" for %s", x->name, x->libraries.text);
+		schema_has(c, error, "REINDEX main.\"%w\"", x->name);
+	} else {
+		log_warn("cannot rebuild index \"%s\", verifying it instead: %s", x->name, failure);
+	}
+	store(c, x, failure == NULL || is_intact(c, x->name, error) ? NULL : failure, error);
+	return error->code == QUERY_OK ? schema_renew(c, error) : error->code;
+}

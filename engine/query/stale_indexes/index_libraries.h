@@ -1,0 +1,47 @@
+/*
+ * index_libraries.h - records which libraries have computed the entries of each index.
+ *
+ * A computed index is a partial index, or an index on an expression or on a virtual generated column. Its entries
+ * depend on results that change between library versions, such as round(2.675, 2). Such an index is stale for a node
+ * with other versions, which must not use it (stale_indexes.h).
+ *
+ * The table _grizzly_libraries appears with the first computed index, and has a row for each:
+ *   libraries  functions_libraries() of the master that built it, with tzdata if it uses a time zone; NULL: unknown
+ *   error      why that master could not rebuild it, or NULL
+ *   master     the cluster and term of the last master that wrote anything. Releases up to 0.3.0 do not maintain the
+ *              table, so it is valid only if this value matches the last write in the log.
+ *
+ * The schema version changes whenever an index becomes stale or usable, so readers can cache the list.
+ */
+#ifndef GRIZZLY_ENGINE_QUERY_STALE_INDEXES_INDEX_LIBRARIES_H
+#define GRIZZLY_ENGINE_QUERY_STALE_INDEXES_INDEX_LIBRARIES_H
+
+#include "common/api/answer.h"
+
+#define INDEX_MASTER_MAX 64
+
+struct query_conn;
+
+/* The state of the writer's connection. */
+struct index_libraries {
+	char master[INDEX_MASTER_MAX]; /* empty on all other connections */
+	bool is_recorded;              /* the table has this master */
+	bool is_invalid;               /* the next commit marks all libraries as unknown */
+	bool has_stale;                /* false: no index is stale */
+};
+
+/* Makes c the connection that maintains the table. former is the master of the last write. Writes nothing. */
+void index_libraries_take_over(struct query_conn *c, const char *former, const char *master);
+
+/* Whether the next commit must update the table. If so, call the other two before and after that commit. */
+bool index_libraries_is_due(struct query_conn *c);
+enum query_code index_libraries_record(struct query_conn *c, struct query_error *error);
+void index_libraries_on_commit(struct query_conn *c);
+
+/* Rebuilds the first index that has other libraries, in the open transaction. *is_done: there was none. If that
+ * transaction fails, call it again with the message as failure. It then only verifies the index, and records the
+ * message if the index is wrong. */
+enum query_code index_libraries_rebuild(struct query_conn *c, const char *failure, bool *is_done,
+					struct query_error *error);
+
+#endif

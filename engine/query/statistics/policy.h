@@ -1,0 +1,34 @@
+/*
+ * policy.h - decides whether the master gathers statistics by itself. Pure.
+ *
+ * Some plans of SQLite give wrong results, and no switch prevents them (docs/sqlite-faults.md). Statistics change
+ * plans, so they could turn a right result into a wrong one. Where that is known to happen, the master gathers none,
+ * and removes those that it has gathered before.
+ */
+#ifndef GRIZZLY_ENGINE_QUERY_STATISTICS_POLICY_H
+#define GRIZZLY_ENGINE_QUERY_STATISTICS_POLICY_H
+
+#include <stdbool.h>
+
+/* Statistics replicate, and nodes before release 0.6.0 use the faulty optimizations. */
+enum statistics_members { STATISTICS_MEMBERS_CURRENT, STATISTICS_MEMBER_UNKNOWN, STATISTICS_MEMBER_OLDER };
+
+struct statistics_facts {
+	bool is_enabled; /* query.auto_analyze */
+	bool is_forced;  /* query.force_auto_analyze */
+	int sqlite_version;
+	bool keeps_optimizations; /* see optimizations_can_be_turned_off() */
+	bool has_nocase_index;
+	enum statistics_members members;
+};
+
+enum statistics_action { STATISTICS_KEEP, STATISTICS_GATHER, STATISTICS_REMOVE };
+
+struct statistics_policy {
+	enum statistics_action action;
+	const char *reason; /* why the master does not gather; a constant */
+};
+
+struct statistics_policy statistics_policy_of(const struct statistics_facts *facts);
+
+#endif

@@ -1,0 +1,142 @@
+/*
+ * baton.c - see baton.h. The format is hexadecimal: three counters, a byte with takes_rollback and the switches, and
+ * optionally a byte of flags and the id. Release 0.3.0 reads and writes it too, without switches and optional parts.
+ */
+#include "engine/transaction/baton.h"
+
+#include <assert.h>
+
+#include "common/base/hex.h"
+
+#define SWITCHES_AT 24
+#define FLAGS_AT    25
+#define ID_AT       26
+
+enum { FLAGS_LOST = 15, FLAG_HAS_WRITTEN = 16, FLAG_HIDES_COMMIT = 32, FLAG_HAS_LOCK = 64, FLAG_HAS_CLAIMS = 128 };
+
+/* The byte with the switches has one bit for PRAGMA analysis_limit, so any limit returns as the same one. */
+#define HAS_ANALYSIS_LIMIT 0x80
+#define ANALYSIS_LIMIT     1000
+
+_Static_assert(SWITCH_COUNT < 7 && 2 * ID_AT + STREAM_ID_LEN < BATON_SIZE, "the baton's parts must fit");
+
+/* The log's first entry is the BEGIN. A long cursor sends its baton before its statement is logged. */
+static bool may_have_claims(const struct stream_run *run)
+{
+	const struct stream_state *state = &run->at.state;
+
+	if (!state->is_parallel || state->txn == TXN_NONE)
+		return false;
+	return state->txn != TXN_OPEN || run->stream->log.end.count > 1 || run->at.step < run->pipeline->step_count;
+}
+
+static uint8_t flags_of_kept_stream(const struct stream_run *run)
+{
+	const struct stream_state *state = &run->at.state;
+	unsigned flags = state->lost | (state->txn != TXN_NONE ? LOST_TRANSACTION : 0);
+
+	if (flags == 0 || run->stream->temporaries.len > 0)
+		flags |= LOST_OBJECTS;
+	if ((state->txn != TXN_NONE && state->txn != TXN_OPEN) || run->at.step < run->last_write)
+		flags |= FLAG_HAS_WRITTEN;
+	if (state->txn == TXN_LOCK)
+		flags |= FLAG_HAS_LOCK;
+	if (may_have_claims(run))
+		flags |= FLAG_HAS_CLAIMS;
+	if (state->began_by_savepoint || run->stream->stored.had_control)
+		flags |= FLAG_HIDES_COMMIT;
+	for (size_t i = run->at.step; i < run->pipeline->step_count; i++) /* a cursor sends its baton first */
+		if (sql_is_control(run->pipeline->steps[i].text.kind))
+			flags |= LOST_TRANSACTION | LOST_PERHAPS | FLAG_HIDES_COMMIT;
+	return (uint8_t)flags;
+}
+
+bool baton_format(char out[BATON_SIZE], const struct stream_run *run, const char *id)
+{
+	const struct stream_state *state = &run->at.state;
+	struct conn_state conn = state->conn;
+	uint8_t bytes[ID_AT];
+
+	if (state->txn != TXN_NONE) { /* These two end with the transaction. */
+		conn.switched[SWITCH_FOREIGN_KEYS] = state->began_unenforced;
+		conn.switched[SWITCH_DEFER_FOREIGN_KEYS] = false;
+	}
+	store_u64le(bytes, (uint64_t)conn.counters.last_rowid);
+	store_u64le(bytes + 8, (uint64_t)conn.counters.changes);
+	store_u64le(bytes + 16, (uint64_t)conn.counters.total_changes);
+	bytes[SWITCHES_AT] = state->takes_rollback | (conn.analysis_limit != 0 ? HAS_ANALYSIS_LIMIT : 0);
+	for (int i = 0; i < SWITCH_COUNT; i++)
+		bytes[SWITCHES_AT] |= (uint8_t)(conn.switched[i] << (i + 1));
+	bytes[FLAGS_AT] = id[0] != '\0' ? flags_of_kept_stream(run) : state->lost;
+	strcpy(hex_format(out, bytes, bytes[FLAGS_AT] != 0 ? ID_AT : FLAGS_AT), id);
+	return out[strspn(out, "0")] != '\0';
+}
+
+struct baton baton_parse(const char *text)
+{
+	uint8_t bytes[ID_AT + STREAM_ID_LEN / 2] = {0};
+	struct baton b = {0};
+	size_t size;
+
+	if (text == NULL)
+		return b;
+	size = strlen(text) / 2;
+	if ((size != FLAGS_AT && size != ID_AT && size != sizeof(bytes)) || !hex_parse(bytes, size, text) ||
+	    load_u64le(bytes + 8) > STREAM_COUNTER_MAX || load_u64le(bytes + 16) > STREAM_COUNTER_MAX)
+		return (struct baton){.id = text,
+				      .state.lost = LOST_TRANSACTION | LOST_PERHAPS,
+				      .has_written = true,
+				      .hides_commit = true};
+	b.id = size > ID_AT ? text + 2 * ID_AT : NULL;
+	b.key = load_u64le(bytes + ID_AT);
+	b.nonce = load_u64le(bytes + ID_AT + 8);
+	b.state.conn.counters = (struct counter_values){.last_rowid = (int64_t)load_u64le(bytes),
+							.changes = (int64_t)load_u64le(bytes + 8),
+							.total_changes = (int64_t)load_u64le(bytes + 16)};
+	b.state.takes_rollback = bytes[SWITCHES_AT] & 1;
+	for (int i = 0; i < SWITCH_COUNT; i++)
+		b.state.conn.switched[i] = bytes[SWITCHES_AT] >> (i + 1) & 1;
+	b.state.conn.analysis_limit = (bytes[SWITCHES_AT] & HAS_ANALYSIS_LIMIT) != 0 ? ANALYSIS_LIMIT : 0;
+	b.state.lost = bytes[FLAGS_AT] & FLAGS_LOST;
+	b.has_written = bytes[FLAGS_AT] & FLAG_HAS_WRITTEN;
+	b.has_lock = bytes[FLAGS_AT] & FLAG_HAS_LOCK;
+	b.has_claims = bytes[FLAGS_AT] & FLAG_HAS_CLAIMS;
+	b.hides_commit = bytes[FLAGS_AT] & FLAG_HIDES_COMMIT;
+	return b;
+}
+
+void baton_invalidate(char *text)
+{
+	const struct baton b = baton_parse(text);
+
+	if (b.key != 0)
+		stream_id_format(text + 2 * ID_AT, b.key, STREAM_NONCE_LOST);
+}
+
+void baton_lose_begin(char text[BATON_SIZE])
+{
+	const struct baton b = baton_parse(text);
+	const uint8_t flags = b.state.lost | LOST_TRANSACTION | LOST_PERHAPS;
+
+	assert(!baton_has_transaction(&b)); /* So the text has this file's format. */
+	hex_format(text + 2 * FLAGS_AT, &flags, 1);
+	if (b.key != 0)
+		stream_id_format(text + 2 * ID_AT, b.key, STREAM_NONCE_LOST);
+}
+
+void stream_id_format(char out[STREAM_ID_LEN + 1], uint64_t key, uint64_t nonce)
+{
+	uint8_t bytes[STREAM_ID_LEN / 2];
+
+	store_u64le(bytes, key);
+	store_u64le(bytes + 8, nonce);
+	hex_format(out, bytes, sizeof(bytes));
+}
+
+enum auth_role baton_role_needed(const struct baton *b)
+{
+	for (enum pragma_switch which = 0; which < SWITCH_COUNT; which++)
+		if (b->state.conn.switched[which] && pragma_switch_needs_admin(which))
+			return AUTH_ADMIN;
+	return AUTH_READ;
+}

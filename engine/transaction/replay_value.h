@@ -1,0 +1,37 @@
+/*
+ * replay_value.h - a statement's clock, random bytes and first generated key, as a text that the client keeps.
+ *
+ * A driver that replays a lost transaction sends it back, so that the statement has the same result on another master.
+ * It is signed, because a client could otherwise choose the time that a trigger records. It is valid for one token, one
+ * text with its parameters, and REPLAY_VALUE_AGE_MAX_US. The text is the hex of
+ *
+ *   signature (16 bytes of HMAC-SHA256), u64 time_us, u64 first_rowid, the random bytes [, "rowterm\0", u64 term]
+ *
+ * The term is that in which an AUTOINCREMENT key was reserved. Release 0.5.0 takes it for random bytes that stay unused.
+ * Pure, and the text is hostile.
+ */
+#ifndef GRIZZLY_ENGINE_TRANSACTION_REPLAY_VALUE_H
+#define GRIZZLY_ENGINE_TRANSACTION_REPLAY_VALUE_H
+
+#include "common/api/request.h"
+#include "engine/query/functions/random_tape.h"
+
+#define REPLAY_VALUE_AGE_MAX_US ((uint64_t)300 * 1000000)
+#define REPLAY_VALUE_RANDOM_MAX ((size_t)64 << 10) /* A statement that draws more bytes gets no value. */
+#define REPLAY_SECRET_SIZE      32
+
+struct replay_signer {
+	uint8_t secret[REPLAY_SECRET_SIZE]; /* the same on all nodes */
+	const char *token_name;
+};
+
+/* Appends the text, or nothing if there is no value. Memory: out->failed. */
+void replay_value_format(struct buf *out, const struct replay_signer *signer, const struct query_statement *s,
+			 uint64_t time_us, const struct random_tape *tape);
+
+/* *time_us is the present time, and the tape is empty. Both get the value's contents, unless it is invalid or has
+ * expired. The statement then runs with new ones, and the driver compares the results in any case. */
+bool replay_value_read(const char *text, const struct replay_signer *signer, const struct query_statement *s,
+		       uint64_t *time_us, struct random_tape *tape);
+
+#endif

@@ -1,0 +1,419 @@
+/* stream.c - see stream.h: how a segment begins and ends at each place. */
+#include "engine/transaction/stream.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "common/base/known_texts.h"
+#include "common/base/memory.h"
+#include "common/sql/form.h"
+#include "common/sql/splitter.h"
+#include "engine/query/ddl/dumped_tables.h"
+#include "engine/transaction/commit_record.h"
+#include "engine/transaction/keyed_run.h"
+#include "engine/transaction/segment.h"
+#include "engine/transaction/temporaries.h"
+
+#define STREAM_CONFLICT                                                                                                \
+	"database is locked: another transaction has changed what this one has read; roll it back and try again"
+
+/* Times a reader's budget, because a private segment that exceeds it takes the write lock. */
+#define PRIVATE_BUDGETS 5
+
+void stream_fini(struct stream *s)
+{
+	if (s->state.txn == TXN_PRIVATE)
+		conn_pool_drop(s->conns, s->number);
+	claimant_release(&s->claimant);
+	stored_sql_fini(&s->stored);
+	rowid_holds_abandon(&s->log.rowids);
+	txn_log_clear(&s->log);
+	store_release(s->holds, &s->snapshot);
+	buf_fini(&s->temporaries);
+}
+
+size_t stream_bytes(const struct stream *s)
+{
+	return s->stored.bytes + s->log.end.bytes + s->temporaries.cap;
+}
+
+/* ---- a run */
+
+/* A transaction takes the write lock if it does not end as expected, which a parallel one should avoid. */
+static bool script_may_end(const struct stream_run *run, const struct query_statement *script)
+{
+	return run->options.url != URL_PARALLEL || script->sql == NULL ||
+	       sql_has_token(script->sql, script->sql + script->sql_len, "COMMIT END");
+}
+
+static void look_ahead(struct stream_run *run)
+{
+	size_t i;
+
+	for (i = 0; i < run->pipeline->step_count; i++) {
+		const struct pipeline_step *step = &run->pipeline->steps[i];
+		enum sql_kind kind = step_executes(step) ? step->text.kind : SQL_READ;
+		bool is_script = step->kind == STEP_SEQUENCE;
+
+		if (is_script || sql_may_write(kind))
+			run->last_write = i + 1;
+		if ((is_script && script_may_end(run, &step->statement)) || kind == SQL_COMMIT ||
+		    step->kind == STEP_CLOSE)
+			run->last_end = i + 1;
+	}
+}
+
+void stream_run_init(struct stream_run *run, struct stream *stream, struct pipeline *pipeline,
+		     const struct run_options *options)
+{
+	*run = (struct stream_run){.stream = stream, .pipeline = pipeline, .options = *options, .next = PLACE_READER};
+	stored_sql_apply(&stream->stored, pipeline);
+	look_ahead(run);
+	step_answer_init(&run->answer, pipeline);
+	run->at.state = stream->state;
+	run->at.answer = step_answer_mark(&run->answer);
+	run->start = run->at;
+}
+
+void stream_run_fini(struct stream_run *run)
+{
+	step_answer_fini(&run->answer);
+	buf_fini(&run->receipt);
+	buf_fini(&run->temporaries);
+	buf_fini(&run->sql);
+}
+
+void stream_run_repeat(struct stream_run *run)
+{
+	const bool is_whole = run->has_begun && run->begun.step < run->last_end && run->begun.step < run->last_write;
+	const bool may_write = run->options.role >= AUTH_WRITE && run->at.state.begin != BEGIN_READONLY;
+
+	assert(run->at.state.txn == TXN_FAILED);
+	if (is_whole && may_write && run->repeat != REPEAT_EXCLUSIVE && run->next != PLACE_FAILED &&
+	    run_go_back(run, &run->begun))
+		run->repeat++;
+	else
+		run->repeat = REPEAT_NONE;
+}
+
+void stream_run_go_on(struct stream_run *run)
+{
+	struct stream *stream = run->stream;
+
+	if (run->is_repeated)
+		commit_record_restore(run, &run->receipt);
+	run->is_repeated = false;
+	assert(run->at.state.lost == 0 || run->at.state.txn == TXN_NONE);
+	assert(run->at.state.txn != TXN_GROUP || run->at.state.is_in_group);
+	assert(run->at.state.txn != TXN_LOCK || stream->log.first == NULL); /* The writer has the log. */
+	if (run->at.state.txn == TXN_NONE || run->at.state.txn == TXN_FAILED)
+		claimant_release(&stream->claimant);
+	if (stream->state.txn == TXN_PRIVATE && run->at.state.txn != TXN_PRIVATE)
+		conn_pool_drop(stream->conns, stream->number);
+	stream->state = run->at.state;
+	if (stream->state.txn != TXN_OPEN && stream->state.txn != TXN_PRIVATE && stream->state.txn != TXN_GROUP) {
+		txn_log_clear(&stream->log);
+		store_release(stream->holds, &stream->snapshot);
+	}
+	if (run->has_saved) {
+		buf_fini(&stream->temporaries);
+		stream->temporaries = run->temporaries;
+		run->temporaries = (struct buf){0};
+		run->has_saved = false;
+	}
+	run->start = run->at;
+}
+
+void stream_run_note(struct stream_run *run, enum query_code code)
+{
+	const struct pipeline_step *step = run->at.step < run->pipeline->step_count ? run_current(run) : NULL;
+	struct statement_cost cost = {(uint64_t)run->at.step << 32 | run->at.offset, .rows = run->answer.last_rows,
+				      .work = run->work, .code = code, .changed_form = run->changed_form};
+
+	run->answer.last_rows = run->changed_form = 0;
+	run->work = (struct sql_work){0};
+	if (step == NULL || step->statement.sql == NULL || !step_executes(step))
+		return;
+	if (!run->is_in_subrequest || sql_is_control(step->text.kind)) {
+		const char *end = step->statement.sql + step->statement.sql_len;
+
+		cost.sql = step->statement.sql + run->at.offset;
+		cost.sql_len =
+		    (size_t)((step->kind == STEP_SEQUENCE ? sql_statement_end(cost.sql, end) : end) - cost.sql);
+	}
+	activity_note(run->options.activity, cost);
+}
+
+/* Applications log this message, so it has the statement's form instead of its values. */
+void stream_run_explain_conflict(struct stream_run *run, const struct query_statement *changed, bool is_over_key,
+				 struct query_error *error)
+{
+	struct sql_form form;
+	size_t used;
+
+	query_error_set(error, QUERY_CONFLICT, STREAM_CONFLICT "%s%s", is_over_key ? RESERVED_ROWIDS_HINT : "",
+			changed != NULL ? "; the result of this statement has changed: " : "");
+	if (changed == NULL)
+		return;
+	used = strlen(error->message);
+	sql_form_with(&form, changed->sql, changed->sql_len,
+		      (struct sql_form_options){.size = sizeof(error->message) - used});
+	memcpy(error->message + used, form.text, form.len + 1);
+	run->changed_form = form.hash;
+}
+
+bool stream_run_needs_stream(const struct stream_run *run)
+{
+	size_t i;
+
+	for (i = run->at.step; i < run->pipeline->step_count; i++) {
+		enum sql_kind kind = run->pipeline->steps[i].text.kind;
+
+		if (sql_is_control(kind) || kind == SQL_PRAGMA || (sql_surely_writes(kind) && kind != SQL_INDEX) ||
+		    (kind == SQL_WITH && i > run->at.step))
+			return true;
+	}
+	return !run->at.state.is_closed &&
+	       (run->at.state.txn != TXN_NONE || run->stream->stored.count > 0 || run->stream->temporaries.len > 0);
+}
+
+void stream_run_end_early(struct stream_run *run)
+{
+	if (run->next != PLACE_FAILED || run->at.step + 2 != run->pipeline->step_count ||
+	    activity_is_cancelled(run->options.activity))
+		return;
+	run->stream->log.end.has_gap = true;
+	run->next = PLACE_DONE;
+}
+
+static void run_guarded(struct segment *g, const struct query_read_limits *limits)
+{
+	struct guard *guard = &g->on.conn->guard;
+
+	g->on.role = g->run->options.role;
+	g->on.limits = limits;
+	guard_arm(guard, limits->ops_max, limits->deadline_ms, limits->cancelled);
+	guard->allocations_max = limits->ops_max != 0 ? GUARD_BRIEF_ALLOCATIONS : GUARD_MOST_ALLOCATIONS;
+	activity_start_timer(g->run->options.activity);
+	segment_run(g);
+	guard_disarm(guard);
+}
+
+/* ---- beside the writer */
+
+/* Decides what follows a segment that could not do all its statements. before: the log's end when it began. */
+static void redirect(struct segment *g, const struct txn_log_mark *before)
+{
+	struct stream_run *run = g->run;
+	bool is_long = run->next != PLACE_FAILED && run->next != PLACE_CLAIMS && run->at.state.txn == TXN_PRIVATE &&
+		       !txn_log_may_stay_private(g->log);
+
+	assert(!run->has_begun || run->begun.state.txn == TXN_NONE);
+	if (g->is_over_budget) /* the budget may have ended while the schema was read */
+		statement_cache_forget_old_schema(g->on.conn->cache);
+	if (g->place == PLACE_PRIVATE && (g->is_over_budget || is_long)) {
+		txn_log_truncate(g->log, before);
+		run_go_back(run, &run->start);
+		run->next = PLACE_LOCK;
+	} else if (g->is_over_budget && run_go_back(run, &run->at)) {
+		run->next = PLACE_SLOW_READER;
+	}
+	if ((run->next == PLACE_BATCH || run->next == PLACE_LOCK) && run->at.state.txn != TXN_LOCK && run->has_begun)
+		run_go_back(run, &run->begun); /* (2); if rows were sent, the log must do */
+}
+
+void stream_run_read(struct stream_run *run, struct query_conn *c, const struct query_sink *sink,
+		     const atomic_bool *cancelled)
+{
+	struct segment g = {.run = run,
+			    .place = run->next,
+			    .on = {.conn = c,
+				   .pace = sink != NULL ? QUERY_PATIENT : QUERY_BRISK,
+				   .may_spend = sink != NULL,
+				   .sink = sink},
+			    .reader = c,
+			    .log = &run->stream->log};
+	const struct txn_log_mark before = g.log->end;
+	struct query_read_limits limits = run->options.limits;
+
+	assert(run->next == (sink != NULL ? PLACE_SLOW_READER : PLACE_READER));
+	limits.ops_max = sink != NULL ? 0 : limits.ops_max;
+	limits.bytes_max = WORKER_ANSWER_BYTES_MAX;
+	limits.cancelled = cancelled;
+	run_guarded(&g, &limits);
+	conn_rollback(c);
+	if (g.has_entered)
+		conn_state_reset(c);
+	if (run->stream->snapshot.is_held)
+		store_read_at(c->db, NULL);
+	redirect(&g, &before);
+}
+
+void stream_run_private(struct stream_run *run, struct query_conn *reader)
+{
+	struct stream *s = run->stream;
+	const struct txn_log_mark before = s->log.end;
+	struct pooled_conn *p =
+	    conn_pool_take(s->conns, s->number, s->state.txn == TXN_PRIVATE ? before.count : 0, &run->error);
+	struct segment g = {.run = run, .place = PLACE_PRIVATE, .reader = reader, .log = &s->log};
+	struct query_read_limits limits = run->options.limits;
+
+	assert(s->state.txn == TXN_OPEN || s->state.txn == TXN_PRIVATE);
+	assert(s->state.begin == BEGIN_CONCURRENT);
+	if (p == NULL) {
+		run->next = PLACE_FAILED;
+		return;
+	}
+	g.on = (struct executor){.conn = p->conn, .pace = QUERY_BRISK, .may_write = true};
+	g.has_entered = p->is_resumed;
+	if (!p->is_resumed)
+		s->log.end.replayed += before.effect_count;
+	limits.ops_max *= PRIVATE_BUDGETS;
+	limits.bytes_max = WORKER_ANSWER_BYTES_MAX;
+	run_guarded(&g, &limits);
+	if (run->next == PLACE_FAILED && store_trial_error(p->conn->db, &(struct errmsg){0}) != DB_OK)
+		g.is_over_budget = true; /* The writer reports why the store refuses its pages. */
+	redirect(&g, &before);
+	if (run->next == PLACE_DONE && run->at.state.txn == TXN_PRIVATE)
+		conn_pool_keep(s->conns, p, s->log.end.count);
+	else
+		conn_pool_release(s->conns, p);
+}
+
+void stream_run_end_wait(struct stream_run *run)
+{
+	struct stream *s = run->stream;
+
+	assert(run->next == PLACE_CLAIMS);
+	run->next = PLACE_READER;
+	if (!claimant_is_stale(&s->claimant))
+		return;
+	if (txn_log_move(&s->log))
+		store_release(s->holds, &s->snapshot);
+	else
+		run->next = PLACE_LOCK;
+}
+
+/* ---- on the writer's connection */
+
+static void run_on_writer(struct segment *g)
+{
+	struct query_read_limits limits = g->run->options.limits;
+
+	limits.ops_max = 0;
+	limits.bytes_max = g->on.conn->options.result_bytes_max;
+	g->on.may_write = true;
+	g->run->has_saved = false;
+	run_guarded(g, &limits);
+	g->on.limits = NULL;
+}
+
+/* Whether the stream closes before it runs another statement. */
+static bool is_closing(const struct stream_run *run)
+{
+	size_t i;
+
+	for (i = run->at.step; i < run->pipeline->step_count && !step_executes(&run->pipeline->steps[i]); i++)
+		if (run->pipeline->steps[i].kind == STEP_CLOSE)
+			return true;
+	return run->at.state.is_closed;
+}
+
+/* Takes from the connection what must not stay there when the batch goes on or commits. */
+static enum query_code clean_up(struct stream_run *run, struct query_conn *c)
+{
+	enum query_code code = dumped_tables_open(c, &run->error);
+
+	assert(!run->has_saved);
+	buf_fini(&run->temporaries);
+	if (code == QUERY_OK && c->scope.temporary && !is_closing(run)) {
+		memory_meter_start(NULL);
+		code = temporaries_save(c, &run->temporaries, &run->error);
+		memory_meter_stop();
+	}
+	run->has_saved = code == QUERY_OK && c->scope.temporary;
+	return code == QUERY_OK ? scope_drop_temporary(c, &run->error) : code;
+}
+
+/* A statement has rolled back the batch. Transactions that the segment had finished before went with it: they run
+ * again, in a segment that ends before this one. */
+static void repeat_lost_work(struct stream_run *run)
+{
+	if (!run->has_begun || (run->begun.step == run->start.step && run->begun.offset == run->start.offset))
+		return;
+	run->pause = run->begun;
+	run_go_back(run, &run->start);
+	run->next = PLACE_BATCH;
+}
+
+enum query_code stream_run_write(struct stream_run *run, struct query_conn *c, struct query_error *error,
+				 bool *batch_lost)
+{
+	struct segment g = {.run = run,
+			    .place = PLACE_BATCH,
+			    .on = {.conn = c, .pace = c->write_pace, .may_spend = true},
+			    .log = &run->stream->log};
+
+	assert(run->start.state.txn != TXN_LOCK);
+	run_go_back(run, &run->start); /* (1) */
+	run->has_begun = false;
+	run->next = PLACE_FAILED;
+	c->pace.outgrown = false;
+	if (!keyed_run_look_up(run, c)) {
+		*batch_lost = !conn_in_transaction(c);
+		if (run->is_repeated)
+			return QUERY_OK;
+		*error = run->error;
+		return error->code;
+	}
+	*batch_lost = query_savepoint_open(c, error) != QUERY_OK;
+	if (*batch_lost)
+		return error->code;
+	run_on_writer(&g);
+	if (run->next != PLACE_FAILED && run->at.state.txn == TXN_OPEN) { /* it did not end after all */
+		run->next = PLACE_LOCK;
+		segment_undo(&g);
+		run_go_back(run, run->has_begun ? &run->begun : &run->start);
+	}
+	if (run->next != PLACE_FAILED && !g.is_lost && clean_up(run, c) != QUERY_OK)
+		run->next = PLACE_FAILED;
+	if (conn_in_transaction(c) && query_savepoint_close(c, run->next != PLACE_FAILED, &run->error) != QUERY_OK)
+		run->next = PLACE_FAILED;
+	*batch_lost = !conn_in_transaction(c);
+	conn_state_reset(c);
+	if (run->next != PLACE_FAILED && !g.is_lost)
+		return QUERY_OK;
+	if (run->next != PLACE_FAILED)
+		repeat_lost_work(run);
+	*error = run->error;
+	return error->code;
+}
+
+enum lock_need stream_run_locked(struct stream_run *run, struct query_conn *c, struct txn_log *log, bool is_resumed)
+{
+	struct segment g = {.run = run,
+			    .place = PLACE_LOCK,
+			    .on = {.conn = c, .pace = QUERY_PATIENT},
+			    .log = log,
+			    .has_entered = is_resumed};
+
+	if (run->at.state.txn != TXN_LOCK) {
+		assert(log->first == NULL && !is_resumed); /* The previous holder has left nothing behind. */
+		*log = run->stream->log;
+		run->stream->log = (struct txn_log){0};
+	}
+	if (run->at.state.txn != TXN_NONE)
+		run->at.state.txn = TXN_LOCK;
+	if (!keyed_run_look_up(run, c))
+		return LOCK_NEEDS_ROLLBACK;
+	run_on_writer(&g);
+	if (run->next == PLACE_FAILED || g.is_lost)
+		return LOCK_NEEDS_ROLLBACK;
+	if (run->at.state.txn == TXN_LOCK)
+		return txn_log_is_short(log) && !c->scope.temporary ? LOCK_NEEDS_LOG : LOCK_NEEDS_CONNECTION;
+	assert(run->at.state.txn == TXN_NONE || run->at.state.txn == TXN_FAILED);
+	if (clean_up(run, c) == QUERY_OK)
+		return LOCK_NEEDS_COMMIT;
+	run->next = PLACE_FAILED;
+	return LOCK_NEEDS_ROLLBACK;
+}

@@ -1,0 +1,201 @@
+/*
+ * stream.h - a stream, which is to a client what a connection to SQLite is, and the run of a pipeline on it.
+ *
+ * A stream is only data. A run executes the pipeline in segments, each at one place (place.h): the segment puts the
+ * stream's settings on the place's connection, replays the open transaction (txn_log.h), runs steps until one belongs
+ * elsewhere, and leaves the connection clean. The caller then takes the run to run->next. In PLACE_PRIVATE and
+ * PLACE_LOCK the transaction stays open on the connection instead, so the next segment usually needs no replay.
+ *
+ * One thread at a time. Invariants:
+ * (1) A segment in PLACE_BATCH may be repeated, as the writer does with any request, until stream_run_go_on().
+ * (2) A transaction that begins and ends in one request runs in one segment if it writes, so it meets no conflict.
+ *     In a group it may need several, so it is repeated after a conflict.
+ * (3) After an error has undone a transaction, nothing runs until the client has ended it with ROLLBACK or a failing
+ *     COMMIT, or was told that it is in autocommit mode. With awaits_rollback it is not told so.
+ * (4) The same holds for a lost transaction, but that one counts as open until the client ends it.
+ */
+#ifndef GRIZZLY_ENGINE_TRANSACTION_STREAM_H
+#define GRIZZLY_ENGINE_TRANSACTION_STREAM_H
+
+#include "common/api/activity.h"
+#include "engine/hrana/stored_sql.h"
+#include "engine/query/idempotency/keys.h"
+#include "engine/transaction/conn_pool.h"
+#include "engine/transaction/place.h"
+#include "engine/transaction/txn_log.h"
+
+#define WORKER_ANSWER_BYTES_MAX ((size_t)256 << 10)
+
+/* Bounds changes and total_changes in a baton or a commit record, so that counting on cannot overflow. */
+#define STREAM_COUNTER_MAX ((uint64_t)1 << 62)
+
+/* What a stream has lost with the master's part of its state. The values are part of a baton. */
+enum stream_loss {
+	LOST_TRANSACTION = 1,
+	LOST_PERHAPS = 2,  /* with the former: there may have been none, so BEGIN ends it too */
+	LOST_OBJECTS = 4,  /* temporary tables or stored SQL; one request fails to say so */
+	LOST_IN_DOUBT = 8, /* with LOST_TRANSACTION: an earlier request may have committed it */
+};
+
+/* The part of a stream that statements change. */
+struct stream_state {
+	struct conn_state conn;
+	enum txn_state txn;
+	enum begin_kind begin;
+	bool is_parallel; /* the transaction waits for those that use the same rows, instead of failing at COMMIT */
+	bool is_closed;
+	bool is_in_group;     /* the cluster is a partition, so all statements go to PLACE_GROUP */
+	bool takes_rollback;  /* the client was told of a failed transaction, and has only read since */
+	bool awaits_rollback; /* with TXN_FAILED: SQLite would have kept the transaction open after that error */
+	uint8_t lost;         /* bits of enum stream_loss; with any of them txn is TXN_NONE */
+	bool began_by_savepoint, began_unenforced; /* the open transaction; the latter: with foreign keys off */
+};
+
+/* All zero at first, except for the first three fields and claimant.all. */
+struct stream {
+	struct store_holds *holds; /* borrowed */
+	struct conn_pool *conns;   /* borrowed */
+	uint64_t number;           /* names it to the pool and to the writer */
+	struct claimant claimant;  /* of its transaction or write */
+	struct stream_state state;
+	struct stored_sql stored;
+	struct txn_log log;
+	struct store_hold snapshot; /* of the open transaction, from its first read on */
+	struct buf temporaries;     /* temporaries.h */
+};
+
+void stream_fini(struct stream *s);
+size_t stream_bytes(const struct stream *s);
+
+/* A point between two statements of a run. */
+struct run_point {
+	size_t step;
+	size_t offset; /* into the text of a STEP_SEQUENCE */
+	struct stream_state state;
+	struct answer_mark answer;
+	bool has_committed; /* under the idempotency key */
+};
+
+enum stream_url {
+	URL_PLAIN,
+	URL_CONCURRENT, /* every BEGIN that may write is BEGIN CONCURRENT */
+	URL_PARALLEL,   /* see stream_state.is_parallel */
+};
+
+/* See keyed_run.h. */
+struct run_key {
+	char id[KEY_ID_SIZE];
+	uint8_t fingerprint[QUERY_FINGERPRINT_SIZE];
+	bool is_in_group;
+};
+
+struct stream_run;
+
+struct run_options {
+	struct activity *activity; /* may be NULL */
+	enum auth_role role;
+	enum stream_url url;
+	struct query_read_limits limits; /* ops_max: of an HTTP worker; bytes_max is not used */
+	const struct query_error *loss;  /* the error of a statement that is refused because of state.lost */
+	bool tracks_autocommit;          /* see pipeline_tracks_autocommit() */
+	bool leaves_work_open;           /* with a loss: such a driver expects a transaction after this request */
+	bool refuses_all;                /* all further statements but ROLLBACK are refused with that error */
+	bool commits_lost_reads;   /* the lost transaction has only read, so a COMMIT as the first statement succeeds */
+	const struct run_key *key; /* NULL: the request has none, or cannot commit */
+	const struct replay_signer *signer; /* NULL: statements get no replay values */
+	/* In a group, after the statement has changed several rows: whether its result must omit the last rowid.
+	 * NULL: none must. */
+	bool (*omits_bulk_rowid)(struct stream_run *run, const struct query_statement *statement);
+	/* In a group, after an ALTER: it may set run->answer.warning. May be NULL. */
+	void (*warn_of_alter)(struct stream_run *run, const struct query_statement *statement);
+};
+
+/* How a transaction in a group runs again after a conflict; see stream_run_repeat(). */
+enum repeat_mode {
+	REPEAT_NONE,      /* this is its first attempt */
+	REPEAT_IMMEDIATE, /* its reads take locks too, which is enough for a single key */
+	REPEAT_EXCLUSIVE, /* it first locks all partitions */
+};
+
+struct stream_run {
+	struct stream *stream;
+	struct pipeline *pipeline;
+	struct run_options options;
+	struct step_answer answer;
+	enum place next;
+	struct query_error error; /* of PLACE_FAILED */
+	bool met_conflict;        /* in the last segment */
+	bool is_in_subrequest;    /* which counts the current statement itself */
+
+	/* Private. */
+	struct buf receipt; /* of options.key; empty: none was found */
+	bool is_repeated;   /* the last segment has found the pipeline's record */
+	struct run_point at;
+	struct sql_work work;   /* of the current statement */
+	uint64_t changed_form;  /* likewise; see struct statement_cost */
+	struct run_point start; /* of the segment */
+	struct run_point begun; /* before the open transaction or the running statement, if has_begun */
+	bool has_begun;         /* the open transaction, if there is one, began in this request */
+	size_t last_write;      /* the last step that may write, plus 1 */
+	size_t last_end;        /* the last step that may end a transaction, plus 1 */
+	struct run_point pause; /* a segment in PLACE_BATCH that comes here ends */
+	struct buf temporaries; /* what the stream has after this segment, if has_saved */
+	bool has_saved;
+	bool splits_transactions; /* in a group, one has failed as a whole (as_query.h) */
+	enum repeat_mode repeat;  /* of the open transaction in a group */
+	struct buf sql;           /* the current statement of a STEP_SEQUENCE */
+};
+
+/* Borrows stream and pipeline until stream_run_fini(). */
+void stream_run_init(struct stream_run *run, struct stream *stream, struct pipeline *pipeline,
+		     const struct run_options *options);
+void stream_run_fini(struct stream_run *run);
+
+/* The last segment stands: the stream takes over what it has done, and the next one begins behind it. */
+void stream_run_go_on(struct stream_run *run);
+
+/* Notes the cost of the current statement, which has ended with this code. */
+void stream_run_note(struct stream_run *run, enum query_code code);
+
+/* Makes the error for a conflict, with which the current statement must then fail. changed is the earlier statement
+ * whose result differs now, or NULL if that is unknown. is_over_key: the result is a generated key. */
+void stream_run_explain_conflict(struct stream_run *run, const struct query_statement *changed, bool is_over_key,
+				 struct query_error *error);
+
+/* Call it when a conflict has undone a transaction in a group. If that begins and ends in this request, and the client
+ * has seen none of its results, the run returns to its start, with the next repeat_mode. */
+void stream_run_repeat(struct stream_run *run);
+
+/* Whether the stream will, or before the run's end may, hold something that a baton cannot. */
+bool stream_run_needs_stream(const struct stream_run *run);
+
+/* Ends a cursor's run that has failed in its last statement because the client wants no more rows. The stream stays,
+ * and its transaction can go on reading. */
+void stream_run_end_early(struct stream_run *run);
+
+/* A segment in PLACE_READER, or with a sink and a flag in PLACE_SLOW_READER. */
+void stream_run_read(struct stream_run *run, struct query_conn *c, const struct query_sink *sink,
+		     const atomic_bool *cancelled);
+/* A segment in PLACE_PRIVATE. reader is the thread's own connection. */
+void stream_run_private(struct stream_run *run, struct query_conn *reader);
+void stream_run_end_wait(struct stream_run *run); /* leaves PLACE_CLAIMS */
+
+/* A segment in PLACE_BATCH; as query_write(). If run->next is not PLACE_FAILED the segment stands in spite of an error:
+ * that is a statement's, which has rolled back the batch. */
+enum query_code stream_run_write(struct stream_run *run, struct query_conn *c, struct query_error *error,
+				 bool *batch_lost);
+
+/* How a segment in PLACE_LOCK leaves the writer's transaction. */
+enum lock_need {
+	LOCK_NEEDS_LOG,        /* it may be rolled back: the log has the stream's transaction */
+	LOCK_NEEDS_CONNECTION, /* to stay open, with nothing else on the connection */
+	LOCK_NEEDS_COMMIT,     /* the stream's transaction is over; what is left of it is to be committed */
+	LOCK_NEEDS_ROLLBACK,   /* the stream's transaction is over, and nothing of it is to stay */
+};
+
+/* A segment in PLACE_LOCK, in a batch that has nothing else. log: the writer's, which takes over the stream's when the
+ * lock is granted. is_resumed: the connection is as the segment before has left it. After the commit or rollback
+ * conn_state_reset() is due. */
+enum lock_need stream_run_locked(struct stream_run *run, struct query_conn *c, struct txn_log *log, bool is_resumed);
+
+#endif

@@ -1,0 +1,83 @@
+/*
+ * txn_log.h - the statements of an open transaction and what each has shown, from which the transaction can be made
+ * again on any connection.
+ *
+ * A replay runs the statements with the time and the random bytes that they had. If each shows the same as before, the
+ * client cannot tell that the transaction has moved to a newer state of the database. One thread at a time.
+ */
+#ifndef GRIZZLY_ENGINE_TRANSACTION_TXN_LOG_H
+#define GRIZZLY_ENGINE_TRANSACTION_TXN_LOG_H
+
+#include "engine/transaction/execution.h"
+
+/* Up to here a log is short: cheap enough to replay after each batch of other writes, in about a millisecond. */
+#define TXN_LOG_SHORT_COUNT 64
+#define TXN_LOG_SHORT_OPS   20000
+#define TXN_LOG_SHORT_BYTES ((size_t)256 << 10)
+
+#define TXN_LOG_BYTES_MAX ((size_t)16 << 20) /* beyond it reads are not logged, and the log has a gap */
+
+/* What SQLite keeps in a connection from statement to statement. A stream takes it along. */
+struct conn_state {
+	bool switched[SWITCH_COUNT];
+	int analysis_limit;
+	struct counter_values counters;
+};
+
+struct conn_state conn_state_get(const struct query_conn *c);
+enum query_code conn_state_set(struct query_conn *c, const struct conn_state *state, struct query_error *error);
+void conn_state_reset(struct query_conn *c); /* for whoever uses the connection next */
+
+/* Copies a statement with its text and parameters into memory of statement_copy_size() bytes. */
+size_t statement_copy_size(const struct query_statement *s);
+struct query_statement statement_copy(struct query_param *memory, const struct query_statement *s);
+
+struct txn_entry;
+
+/* How far a log goes. */
+struct txn_log_mark {
+	struct txn_entry *last, *last_effect;
+	size_t count, effect_count, bytes;
+	uint64_t ops;
+	size_t replayed;     /* statements that were repeated beside the writer */
+	bool has_moved;      /* to a newer snapshot, on which no replay has checked the results yet */
+	bool has_gap;        /* something was shown that is not logged: no replay can prove it unchanged */
+	bool has_schema_sql; /* DDL or a PRAGMA with an effect, which make a connection prepare its statements anew */
+};
+
+/* All zero: empty. */
+struct txn_log {
+	struct conn_state before; /* the first statement */
+	enum auth_role role;
+	struct txn_entry *first, *first_effect;
+	struct txn_log_mark end;
+	struct rowid_holds rowids; /* until txn_log_clear() */
+};
+
+/* Appends a copy of a statement that has run with x->random, at the cost of ops. False: there is no room for a
+ * statement that has an effect, and the transaction cannot go on from this log. */
+bool txn_log_add(struct txn_log *log, const struct execution *x, uint64_t ops);
+void txn_log_truncate(struct txn_log *log, const struct txn_log_mark *mark);
+void txn_log_clear(struct txn_log *log);
+bool txn_log_is_short(const struct txn_log *log);
+/* Whether a concurrent transaction may continue without the write lock. */
+bool txn_log_may_stay_private(const struct txn_log *log);
+
+/* Prepares the replay on a newer snapshot. False: replays have cost too much, so it should take the write lock. */
+bool txn_log_move(struct txn_log *log);
+
+enum replay_scope {
+	REPLAY_EFFECTS, /* on the snapshot that the statements had: reads need not be repeated */
+	REPLAY_ALL,
+};
+
+/* Runs the statements, and leaves their transaction open. EXECUTION_FAILED: one shows something else now, which
+ * is *changed, or NULL if the log has a gap. The error is then QUERY_CONFLICT if a generated key differs. */
+enum execution_end txn_log_replay(const struct txn_log *log, const struct executor *on, enum replay_scope scope,
+				  const struct query_statement **changed, struct query_error *error);
+
+/* Whether a short log shows the same behind all that the writer's open batch has done. Changes nothing, unless
+ * *batch_lost is set as by query_write(). */
+bool txn_log_still_holds(const struct txn_log *log, struct query_conn *c, bool *batch_lost);
+
+#endif
