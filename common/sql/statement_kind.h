@@ -40,6 +40,11 @@ enum sql_kind sql_main_kind_of(const char *sql, const char *end); /* the same af
 /* Takes WITH and its common table expressions, if they come next. The lexer is then before the main statement. */
 void sql_take_with(struct sql_lexer *l);
 
+static inline bool sql_is_read_or_dml(enum sql_kind kind)
+{
+	return kind == SQL_READ || kind == SQL_WITH || kind == SQL_DML;
+}
+
 static inline bool sql_may_change_schema(enum sql_kind kind)
 {
 	return kind >= SQL_DDL && kind <= SQL_OTHER;

@@ -292,7 +292,7 @@ static struct claim_finder *finder_for(const struct segment *g, enum sql_kind ki
 {
 	const struct claimant *claimant = &g->run->stream->claimant;
 
-	if (!takes_claims(g) || !claimant_is_transaction(claimant) || kind > SQL_DML || kind == SQL_PRAGMA)
+	if (!takes_claims(g) || !claimant_is_transaction(claimant) || !sql_is_read_or_dml(kind))
 		return NULL;
 	return claim_finder_of(g->reader, claimant->all);
 }
@@ -386,7 +386,7 @@ static void log_statement(struct segment *g, const struct execution *x, enum sql
 		fail_request(g, QUERY_TOO_LARGE, "a transaction that only reads has too many savepoints and PRAGMAs");
 }
 
-/* Takes over what a statement that has run has made of the connection. */
+/* Copies the connection's counters and transaction state to the stream. */
 static void follow_connection(struct segment *g)
 {
 	struct stream_state *state = &g->run->at.state;
