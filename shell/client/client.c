@@ -31,6 +31,8 @@ struct call {
 	bool file_written;   /* by the last attempt */
 	bool once;           /* it must not be sent again after it may have been executed */
 	uint64_t written_ms; /* when a write with a request_id was first sent; 0 for other requests */
+	bool is_in_doubt;    /* the last attempt's error may be a proxy's */
+	unsigned doubts;     /* the number of such attempts */
 	struct resume resume;
 	struct retries retries;
 };
@@ -85,6 +87,9 @@ static enum reply_end attempt(struct client *c, struct call *call, struct query_
 	c->reached |= end != REPLY_NOT_SENT && end != REPLY_FOREIGN;
 	/* docs/retries.md, "When the outcome is unknown". */
 	c->outcome_unknown |= end == REPLY_REFUSED ? error->outcome_unknown : end != REPLY_OK && end != REPLY_NOT_SENT;
+	c->outcome_unknown |= reply.may_be_from_proxy;
+	call->is_in_doubt = reply.may_be_from_proxy;
+	call->doubts += reply.may_be_from_proxy;
 	if (reply.json.last_rowid != 0)
 		c->last_rowid = reply.json.last_rowid;
 	strcpy(c->notice, reply.json.notice);
@@ -141,7 +146,14 @@ static bool check_records(struct client *c, const struct call *write)
 		   clock_mono_ms() - write->written_ms + RECORD_MARGIN_MS);
 	end = body.failed ? REPLY_NOT_SENT : attempt(c, &call, &error);
 	buf_fini(&body);
-	return end == REPLY_OK || (end == REPLY_REFUSED && !reply_error_is_temporary(&error));
+	return end == REPLY_OK || (end == REPLY_REFUSED && !call.is_in_doubt && !reply_error_is_temporary(&error));
+}
+
+/* A retry gets the recorded result if the write has committed. There is only one, because the error may be the server's
+ * own, and the write would then run into it each time. */
+static bool retry_may_settle(const struct call *call)
+{
+	return call->written_ms != 0 && call->is_in_doubt && call->doubts == 1;
 }
 
 static enum shell_status run_call(struct client *c, struct call *call, struct query_error *error)
@@ -172,7 +184,7 @@ static enum shell_status run_call(struct client *c, struct call *call, struct qu
 			return SHELL_OK;
 		if (error->code == QUERY_UNAUTHORIZED && c->target.token == NULL)
 			return fail(error, QUERY_UNAUTHORIZED, CLIENT_NEEDS_TOKEN);
-		if (end == REPLY_REFUSED && !reply_error_is_temporary(error))
+		if (end == REPLY_REFUSED && !reply_error_is_temporary(error) && !retry_may_settle(call))
 			return SHELL_FAILED;
 		if (end == REPLY_REFUSED && call->once && error->outcome_unknown && error->code != QUERY_NO_QUORUM)
 			return SHELL_FAILED; /* the master was reached, but a membership change has not ended */

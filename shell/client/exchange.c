@@ -22,6 +22,7 @@ static bool on_body(struct http_transfer *t, const void *bytes, size_t len)
 	struct run *r = t->arg;
 
 	r->x->http_status = t->status;
+	r->x->has_request_id = http_transfer_header(t, REQUEST_ID_HEADER) != NULL;
 	r->x->content_type = http_transfer_header(t, "Content-Type");
 	r->stopped = interrupt_pending() || (len > 0 && r->x->on_body != NULL && !r->x->on_body(r->x, bytes, len));
 	r->heard_ms = clock_mono_ms();

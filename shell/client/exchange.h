@@ -32,6 +32,7 @@ struct exchange {
 	void *arg;
 	/* Results. */
 	long http_status;         /* set before on_body() */
+	bool has_request_id;      /* likewise: the response has the header that a node always sends */
 	const char *content_type; /* valid within on_body() */
 	struct errmsg why;
 };

@@ -74,7 +74,13 @@ static bool has_own_error(const struct json_answer *a, long http_status)
 	       (http_status == 200 || (a->has_error_status && query_code_http_status(a->error.code) == http_status));
 }
 
-/* Whatever its status says, a proxy may have forwarded the request. */
+/* A proxy's 502 or 504 can have exactly our format. A node's own looks the same if a proxy has removed the header. */
+static bool may_be_from_proxy(const struct exchange *x)
+{
+	return (x->http_status == 502 || x->http_status == 504) && !x->has_request_id;
+}
+
+/* The proxy may have forwarded the request before it sent this error, so no status proves that nothing was executed. */
 static enum reply_end judge_foreign(const struct exchange *x, struct query_error *error)
 {
 	if (x->http_status == 413 || x->http_status == 429)
@@ -94,6 +100,7 @@ static enum reply_end judge(struct reply *r, const struct exchange *x, enum exch
 	}
 	if (has_own_error(&r->json, x->http_status)) {
 		*r->error = r->json.error;
+		r->may_be_from_proxy = may_be_from_proxy(x);
 		return REPLY_REFUSED;
 	}
 	if (end == EXCHANGE_WHOLE && x->http_status == 200 && finish(r))

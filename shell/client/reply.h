@@ -24,6 +24,7 @@ struct reply {
 	struct result_sink sink; /* with all three functions */
 	FILE *file;              /* not NULL: a body with status 200 is written here as it is */
 	uint64_t lsn;            /* that was read or written; 0: not known */
+	bool may_be_from_proxy;  /* with REPLY_REFUSED: the request may have been executed nevertheless */
 	struct json_answer json;
 	/* The rest is private. */
 	struct query_error *error;

@@ -71,7 +71,7 @@ static enum reply_end send_step(struct transaction *t, const struct step *step, 
 	if (reply.json.last_rowid != 0)
 		t->client->last_rowid = reply.json.last_rowid;
 	t->client->reached |= end == REPLY_OK;
-	if (end == REPLY_REFUSED && error->outcome_unknown)
+	if (end == REPLY_REFUSED && (error->outcome_unknown || (step->kind == STEP_COMMIT && reply.may_be_from_proxy)))
 		return REPLY_LOST;
 	if (end == REPLY_REFUSED &&
 	    (error->code == QUERY_STREAM_EXPIRED || (x.http_status != 200 && reply_error_is_temporary(error))))

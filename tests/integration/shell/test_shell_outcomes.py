@@ -2,9 +2,12 @@
 import subprocess
 
 from support.harness import scenario
-from support.proxy import OWN_ERRORS, Proxy
+from support.proxy import OWN_ERRORS, Proxy, response
 
 ADD = "UPDATE account SET n = n + %d"
+ENDLESS = "(WITH RECURSIVE endless(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM endless) SELECT max(i) FROM endless)"
+LIKE_OURS = {"502": (response(502, b'{"status":"error","code":"REMOTE_ERROR","message":"gateway"}'),),
+             "504": (OWN_ERRORS["504 in our format"],)}
 
 
 def start(c):
@@ -12,9 +15,10 @@ def start(c):
     return Proxy((c.address, c.port))
 
 
-def shell(c, url, sql, code=0):
+def shell(c, url, sql, code=0, options=()):
     """Returns its errors."""
-    done = subprocess.run(["grizzly", "--url", url, sql], env=dict(c.environment(), GRIZZLY_TOKEN=c.token),
+    done = subprocess.run(["grizzly", "--url", url, *options, sql],
+                          env=dict(c.environment(), GRIZZLY_TOKEN=c.token),
                           stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
     assert done.returncode == code, done.stderr
     return done.stderr
@@ -41,6 +45,49 @@ def a_proxys_error_is_no_refusal(c):
         proxy.intercept(b"COMMIT", lambda request: request.forward() and error)
         assert "not known whether" in shell(c, proxy.url, "BEGIN CONCURRENT; %s; COMMIT" % (ADD % 1), 3)
         assert balance(c) == 2 * count
+
+
+def intercept_all(proxy, text, handle):
+    """Returns a list that gets each request with this text."""
+    caught = []
+
+    def choose(request):
+        if text not in request.body:
+            return request.forward()
+        caught.append(request)
+        return handle(request)
+
+    proxy.handle = choose
+    return caught
+
+
+@scenario(replicas=0, cases=LIKE_OURS)
+def revocation_settles_a_write_if_the_proxy_keeps_failing(c, error):
+    proxy = start(c)
+    intercept_all(proxy, b"UPDATE", lambda request: request.forward() and error)
+    assert "it is committed" in shell(c, proxy.url, ADD % 1, 1)
+    caught = intercept_all(proxy, b"UPDATE", lambda _: error)
+    assert "the write was not done" in shell(c, proxy.url, ADD % 1, 1)
+    caught[0].forward()
+    assert balance(c) == 1
+
+
+@scenario(replicas=0)
+def the_servers_own_timeout_is_final(c):
+    def with_header(request):
+        return request.forward().replace(b"\r\n", b"\r\nX-Request-Id: node1-1\r\n", 1)
+
+    proxy = start(c)
+    options = ["--timeout", "0.2"]
+    for sql, copies_without_header in ("SELECT " + ENDLESS, 1), ("UPDATE account SET n = " + ENDLESS, 2):
+        message = shell(c, "http://%s:%d" % proxy.far, sql, 1, options)
+        assert "time" in message and len(message.splitlines()) == 1
+        caught = intercept_all(proxy, b"endless", with_header)
+        assert len(shell(c, proxy.url, sql, 1, options).splitlines()) == 1
+        assert len(caught) == 1
+        caught = intercept_all(proxy, b"endless", lambda request: request.forward())
+        assert "time" in shell(c, proxy.url, sql, 1, options)
+        assert len(caught) == copies_without_header
 
 
 @scenario(replicas=0)
