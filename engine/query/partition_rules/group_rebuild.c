@@ -9,24 +9,39 @@
 #include "engine/query/partition_rules/group_priv.h"
 
 #include "engine/query/ddl/schema_edit.h"
+#include "engine/query/partition_rules/copy_name.h"
+
+static bool is_former_name(struct query_conn *c, const char *name, struct query_error *error)
+{
+	return sql_table_exists(c->db, "main", FORMER_TABLES) &&
+	       schema_has(c, error, "SELECT 1 FROM " FORMER_TABLES " WHERE name = %Q", name);
+}
+
+static bool has_half_of_columns(struct query_conn *c, const char *copy, const char *table, struct query_error *error)
+{
+	return schema_has(c, error,
+			  "SELECT count(*) FROM pragma_table_info(%Q) "
+			  "HAVING 2 * sum(name COLLATE NOCASE IN (SELECT name FROM pragma_table_info(%Q))) >= count(*)",
+			  table, copy);
+}
+
+static bool has_primary_key(struct query_conn *c, const char *table, struct query_error *error)
+{
+	return schema_has(c, error, "SELECT 1 FROM pragma_table_info(%Q) WHERE pk", table);
+}
+
+static bool resembles(struct query_conn *c, const char *copy, const char *table, struct query_error *error)
+{
+	return has_half_of_columns(c, copy, table, error) &&
+	       (has_primary_key(c, copy, error) || !has_primary_key(c, table, error)) && error->code == QUERY_OK;
+}
 
 bool group_is_copy(struct query_conn *c, const char *copy, const char *table, bool is_migration,
 		   struct query_error *error)
 {
-	const bool has_former_name = sql_table_exists(c->db, "main", FORMER_TABLES) &&
-				     schema_has(c, error, "SELECT 1 FROM " FORMER_TABLES " WHERE name = %Q", copy);
-
-	return schema_has(
-	    c, error,
-	    "SELECT 1 FROM (SELECT lower(%Q) AS copy, lower(%Q) AS old) WHERE copy <> old AND (%d OR "
-	    "%d AND copy = old || '_backup' OR (%d OR copy GLOB '_*' OR instr(copy, old) AND instr(copy, 'new')) AND "
-	    "(copy GLOB '*[^0-9][0-9]' AND substr(copy, 1, length(copy) - 1) IN (old, old || '_', old || '_v') OR "
-	    "EXISTS (SELECT 1 FROM (VALUES ('new'), ('next'), ('tmp'), ('temp'), ('temporary'), ('rebuil[dt]')) "
-	    "  WHERE '_' || copy || '_' GLOB '*[^a-z]' || column1 || '[^a-z]*' AND NOT instr(old, column1) "
-	    "  OR replace(copy, '_', '') IN (replace(old || column1, '_', ''), replace(column1 || old, '_', ''))))) "
-	    "AND (SELECT 2 * sum(name COLLATE NOCASE IN (SELECT name FROM pragma_table_info(%Q))) >= count(*) "
-	    "  AND (max(pk) = 0 OR (SELECT max(pk) FROM pragma_table_info(copy))) FROM pragma_table_info(old))",
-	    copy, table, has_former_name, is_migration, is_migration, copy);
+	return sqlite3_stricmp(copy, table) != 0 &&
+	       (copy_name_is_typical(copy, table, is_migration) || is_former_name(c, copy, error)) &&
+	       resembles(c, copy, table, error);
 }
 
 void group_adopt_copies(struct query_conn *c, struct query_error *error)
