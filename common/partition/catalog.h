@@ -48,8 +48,14 @@
 	"INSERT INTO _grizzly_partitions(number, addresses, cluster_id) VALUES (1, '', "                               \
 	"zeroblob(16));" CATALOG_ADDITIONS_SQL
 
-/* The names that tables of the catalog have had. is_refilled is 0 until a RENAME or an INSERT … SELECT makes a successor,
- * and then 1. It is 2 if the successor got its kind only after the old table was gone. */
+/* The stored values of is_refilled in FORMER_TABLES. */
+enum former_state {
+	FORMER_VACANT = 0,
+	FORMER_REFILLED = 1,  /* a RENAME or an INSERT … SELECT has made a successor */
+	FORMER_CAME_BACK = 2, /* the successor got its kind only after the old table was gone */
+};
+
+/* The names that tables of the catalog have had. */
 #define FORMER_TABLES "_grizzly_former_tables"
 #define FORMER_TABLES_SQL                                                                                              \
 	"CREATE TABLE IF NOT EXISTS " FORMER_TABLES "(name TEXT PRIMARY KEY COLLATE NOCASE, is_refilled) WITHOUT "     \

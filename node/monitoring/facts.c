@@ -69,7 +69,8 @@ static void add_unpartitioned(struct json *to, sqlite3 *db, struct errmsg *em)
 	if (sql_query_int(db, &rc, "SELECT 1 FROM sqlite_schema WHERE name = '" FORMER_TABLES "'"))
 		names = sql_query_text(db, &rc,
 				       "SELECT substr(group_concat(name, ', '), 1, 200) FROM " FORMER_TABLES
-				       " WHERE is_refilled = 1 AND name NOT IN (SELECT name FROM _grizzly_tables)");
+				       " WHERE is_refilled = %d AND name NOT IN (SELECT name FROM _grizzly_tables)",
+				       FORMER_REFILLED);
 	if (names != NULL)
 		json_add_string(to, fact_key(FACT_UNPARTITIONED), names);
 	if (rc != SQLITE_OK)

@@ -55,7 +55,7 @@ enum query_code built_index_give_way(struct query_conn *c, const char *sql, stru
 	error->code = QUERY_OK;
 	is_temporary = !sql_token_is_named(&schema, "main") && sql_table_exists(c->db, "temp", table);
 	if (!is_temporary && schema_has(c, error, find, BUILT_INDEX_UNFINISHED, table))
-		schema_has(c, error, "DROP INDEX main." BUILT_INDEX_UNFINISHED);
+		schema_run(c, error, "DROP INDEX main." BUILT_INDEX_UNFINISHED);
 	sqlite3_free(table);
 	return error->code;
 }

@@ -114,8 +114,8 @@ void children_redirect(struct query_conn *c, const char *from, const char *to, s
 	char *spelled = schema_ask(c, error, "SELECT name FROM pragma_table_list(%Q) WHERE schema = 'main'", to);
 
 	sqlite3_db_config(c->db, SQLITE_DBCONFIG_LEGACY_ALTER_TABLE, 1, (int *)NULL);
-	schema_has(c, error, "ALTER TABLE main.\"%w\" RENAME TO \"%w\"", to, from);
-	schema_has(c, error, "ALTER TABLE main.\"%w\" RENAME TO \"%w\"", from, spelled);
+	schema_run(c, error, "ALTER TABLE main.\"%w\" RENAME TO \"%w\"", to, from);
+	schema_run(c, error, "ALTER TABLE main.\"%w\" RENAME TO \"%w\"", from, spelled);
 	sqlite3_db_config(c->db, SQLITE_DBCONFIG_LEGACY_ALTER_TABLE, (int)c->scope.switched[SWITCH_LEGACY_ALTER_TABLE],
 			  (int *)NULL);
 	sqlite3_free(spelled);
@@ -135,7 +135,7 @@ char *children_save_keys(struct query_conn *c, const char *parent, size_t number
 {
 	char *columns = schema_ask(c, error, WITH_KEYS "SELECT ifnull(group_concat(quoted), 1) FROM keys", parent);
 
-	schema_has(c, error, "CREATE TABLE " SAVED_KEYS " AS SELECT %s FROM main.\"%w\"", (int)number, columns, parent);
+	schema_run(c, error, "CREATE TABLE " SAVED_KEYS " AS SELECT %s FROM main.\"%w\"", (int)number, columns, parent);
 	sqlite3_free(columns);
 	return schema_ask(
 	    c, error,
@@ -159,8 +159,8 @@ void children_run_actions(struct query_conn *c, const char *parent, size_t numbe
 
 	c->rebuilds.stand_in = parent;
 	scope_enforce(c, false); /* or the new rows would cancel deferred violations */
-	schema_has(c, error, "CREATE TABLE main.\"%w\"(%s)", parent, definition);
-	schema_has(c, error, "INSERT INTO main.\"%w\" SELECT * FROM " SAVED_KEYS, parent, (int)number);
+	schema_run(c, error, "CREATE TABLE main.\"%w\"(%s)", parent, definition);
+	schema_run(c, error, "INSERT INTO main.\"%w\" SELECT * FROM " SAVED_KEYS, parent, (int)number);
 	scope_enforce(c, true);
 	/* The children's triggers are a client's SQL. */
 	schema_run_checked(c, error, "DROP TABLE main.\"%w\"", parent);
@@ -172,5 +172,5 @@ void children_run_actions(struct query_conn *c, const char *parent, size_t numbe
 
 void children_drop_keys(struct query_conn *c, size_t number, struct query_error *error)
 {
-	schema_has(c, error, "DROP TABLE " SAVED_KEYS, (int)number);
+	schema_run(c, error, "DROP TABLE " SAVED_KEYS, (int)number);
 }

@@ -68,6 +68,15 @@ bool schema_has(struct query_conn *c, struct query_error *error, const char *for
 	return has;
 }
 
+void schema_run(struct query_conn *c, struct query_error *error, const char *format, ...)
+{
+	va_list ap;
+
+	va_start(ap, format);
+	sqlite3_free(schema_vask(c, AUTHORIZER_TRUSTED, error, format, ap));
+	va_end(ap);
+}
+
 void schema_run_checked(struct query_conn *c, struct query_error *error, const char *format, ...)
 {
 	va_list ap;

@@ -21,6 +21,7 @@ enum query_code schema_renew(struct query_conn *c, struct query_error *error);
  * returns the first value of its first row, for sqlite3_free(); NULL: there is none, or an error. */
 char *schema_ask(struct query_conn *c, struct query_error *error, const char *format, ...);
 bool schema_has(struct query_conn *c, struct query_error *error, const char *format, ...); /* whether there is one */
+void schema_run(struct query_conn *c, struct query_error *error, const char *format, ...);
 /* The authorizer checks this one like a client's. */
 void schema_run_checked(struct query_conn *c, struct query_error *error, const char *format, ...);
 /* If there is such a value, it becomes the message of a FORBIDDEN. */

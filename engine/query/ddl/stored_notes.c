@@ -14,12 +14,12 @@ void stored_notes_add(struct query_conn *c, const struct table_note *n, struct q
 	const struct counter_values counters = counters_get(&c->counters);
 
 	assert(n->kind == NOTE_COPIED || n->kind == NOTE_SET_ASIDE);
-	schema_has(c, error, "CREATE TABLE IF NOT EXISTS main." NOTES "(is_copy, name, other, position, time)");
-	schema_has(c, error,
+	schema_run(c, error, "CREATE TABLE IF NOT EXISTS main." NOTES "(is_copy, name, other, position, time)");
+	schema_run(c, error,
 		   "DELETE FROM main." NOTES " WHERE NOT " IS_RECENT " OR (is_copy, name, other) = (%d, %Q, %Q) "
 		   "OR rowid IN (SELECT rowid FROM main." NOTES " ORDER BY 1 DESC LIMIT -1 OFFSET %d)",
 		   n->kind == NOTE_COPIED, n->table, n->other, NOTES_MAX);
-	schema_has(c, error, "INSERT INTO main." NOTES " VALUES (%d, %Q, %Q, %lld, unixepoch())",
+	schema_run(c, error, "INSERT INTO main." NOTES " VALUES (%d, %Q, %Q, %lld, unixepoch())",
 		   n->kind == NOTE_COPIED, n->table, n->other, (long long)n->position);
 	counters_set(&c->counters, &counters);
 }

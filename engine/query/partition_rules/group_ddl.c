@@ -90,7 +90,7 @@ void group_store_table(struct query_conn *c, const char *table, const char *key,
 		return;
 	check_rows(c, table, key != NULL, error);
 	group_note_comeback(c, table, error);
-	schema_has(
+	schema_run(
 	    c, error,
 	    "REPLACE INTO _grizzly_tables(name, kind, key) SELECT t.name, %Q, c.name FROM pragma_table_list(%Q) t "
 	    "LEFT JOIN pragma_table_info(t.name) c ON c.name = %Q COLLATE NOCASE",
@@ -115,7 +115,7 @@ static void accept_ordinary(struct query_conn *c, const char *table, struct quer
 	if (!sql_table_exists(c->db, "main", FORMER_TABLES))
 		return;
 	if (group_has_come_back(c, table, error) && !has_rows_in_group(c, table, error)) {
-		schema_has(c, error, "DELETE FROM _grizzly_tables WHERE name = %Q", table);
+		schema_run(c, error, "DELETE FROM _grizzly_tables WHERE name = %Q", table);
 		if (error->code == QUERY_OK)
 			schema_renew(c, error);
 	}
@@ -124,7 +124,7 @@ static void accept_ordinary(struct query_conn *c, const char *table, struct quer
 		      "drop it, and run this statement on the copy', name, "
 		      "iif(key IS NULL, 'a reference table', 'partitioned')) FROM _grizzly_tables WHERE name = %Q",
 		      table);
-	schema_has(c, error, "DELETE FROM " FORMER_TABLES " WHERE name = %Q", table);
+	schema_run(c, error, "DELETE FROM " FORMER_TABLES " WHERE name = %Q", table);
 	group_forget_copies(c, table, error);
 }
 
@@ -205,7 +205,7 @@ static void follow_rename(struct query_conn *c, struct sql_lexer l, struct query
 		last = t;
 	if ((name = sql_token_name(&last)) == NULL)
 		query_error_set(error, QUERY_INTERNAL, "out of memory");
-	schema_has(c, error,
+	schema_run(c, error,
 		   is_table ? "UPDATE _grizzly_tables SET name = %Q WHERE " IS_GONE
 			    : "UPDATE _grizzly_tables AS t SET key = %Q WHERE " KEY_IS_GONE,
 		   name);
@@ -219,7 +219,7 @@ static void follow_tables(struct query_conn *c, const char *sql, struct query_er
 
 	if (!sql_take_alter_table(&l, &schema, &table)) {
 		if (!sql_take(&l, "CREATE"))
-			schema_has(c, error, "DELETE FROM _grizzly_tables WHERE " IS_GONE);
+			schema_run(c, error, "DELETE FROM _grizzly_tables WHERE " IS_GONE);
 	} else if (sql_take(&l, "RENAME")) {
 		follow_rename(c, l, error);
 	} else if (sql_take(&l, "DROP")) {
@@ -256,7 +256,7 @@ enum query_code group_follow_ddl(struct query_conn *c, const char *sql, struct q
 	}
 	if (!keeps_catalog)
 		follow_tables(c, sql, error);
-	schema_has(c, error, "UPDATE _grizzly_group SET version = version + 1");
+	schema_run(c, error, "UPDATE _grizzly_group SET version = version + 1");
 	counters_set(&c->counters, &counters);
 	if (keeps_catalog && error->code == QUERY_OK)
 		group_advance_catalog(c);

@@ -136,10 +136,10 @@ bool group_adopt_successor(struct query_conn *c, struct query_error *error)
 void group_note_comeback(struct query_conn *c, const char *table, struct query_error *error)
 {
 	if (has_former_copies(c))
-		schema_has(c, error,
-			   "UPDATE " FORMER_TABLES " SET is_refilled = 2 "
+		schema_run(c, error,
+			   "UPDATE " FORMER_TABLES " SET is_refilled = %d "
 			   "WHERE name IN (SELECT name FROM " FORMER_COPIES " WHERE name = %Q OR copy = %Q)",
-			   table, table);
+			   FORMER_CAME_BACK, table, table);
 }
 
 bool group_has_come_back(struct query_conn *c, const char *table, struct query_error *error)
@@ -147,22 +147,22 @@ bool group_has_come_back(struct query_conn *c, const char *table, struct query_e
 	return sql_table_exists(c->db, "main", FORMER_TABLES) &&
 	       schema_has(c, error,
 			  "SELECT 1 FROM " FORMER_TABLES " f JOIN _grizzly_tables t ON f.name = t.name "
-			  "WHERE f.name = %Q AND is_refilled = 2",
-			  table);
+			  "WHERE f.name = %Q AND is_refilled = %d",
+			  table, FORMER_CAME_BACK);
 }
 
 void group_forget_copies(struct query_conn *c, const char *table, struct query_error *error)
 {
 	if (has_former_copies(c))
-		schema_has(c, error, "DELETE FROM " FORMER_COPIES " WHERE name = %Q OR copy = %Q", table, table);
+		schema_run(c, error, "DELETE FROM " FORMER_COPIES " WHERE name = %Q OR copy = %Q", table, table);
 }
 
 /* The table is about to give up its name. new_name is NULL if it is dropped. */
 static void track_copies(struct query_conn *c, const char *table, const char *new_name, struct query_error *error)
 {
 	if (new_name != NULL && has_former_copies(c)) {
-		schema_has(c, error, "DELETE FROM " FORMER_COPIES " WHERE name = %Q", new_name);
-		schema_has(c, error, "UPDATE OR REPLACE " FORMER_COPIES " SET copy = %Q WHERE copy = %Q", new_name,
+		schema_run(c, error, "DELETE FROM " FORMER_COPIES " WHERE name = %Q", new_name);
+		schema_run(c, error, "UPDATE OR REPLACE " FORMER_COPIES " SET copy = %Q WHERE copy = %Q", new_name,
 			   table);
 	}
 	group_forget_copies(c, table, error);
@@ -170,15 +170,15 @@ static void track_copies(struct query_conn *c, const char *table, const char *ne
 		return; /* Preparing the search would double the cost of dropping an ordinary table. */
 	if (!schema_has(c, error, FIND_COPIES_SQL, table))
 		return;
-	schema_has(c, error, FORMER_COPIES_SQL);
-	schema_has(c, error, "INSERT INTO " FORMER_COPIES " " FIND_COPIES_SQL, table);
+	schema_run(c, error, FORMER_COPIES_SQL);
+	schema_run(c, error, "INSERT INTO " FORMER_COPIES " " FIND_COPIES_SQL, table);
 }
 
 void group_track_names(struct query_conn *c, const struct sql_outline *head, const char *table,
 		       struct query_error *error)
 {
 	static const char mark[] = "UPDATE " FORMER_TABLES " SET is_refilled = %d WHERE name = %Q AND "
-				   "NOT (is_refilled = 2 AND EXISTS (SELECT 1 FROM _grizzly_tables WHERE name = %Q))";
+				   "NOT (is_refilled = %d AND EXISTS (SELECT 1 FROM _grizzly_tables WHERE name = %Q))";
 	const struct counter_values counters = counters_get(&c->counters);
 	const bool leaves = head->verb >= VERB_RENAME_TABLE;
 
@@ -186,20 +186,21 @@ void group_track_names(struct query_conn *c, const struct sql_outline *head, con
 	    (!leaves && c->group->is_known && catalog_find_table(c->group->catalog, table) != NULL))
 		return;
 	if (leaves)
-		schema_has(c, error,
-			   "REPLACE INTO " FORMER_TABLES " SELECT name, 0 FROM _grizzly_tables WHERE name = %Q", table);
-	schema_has(c, error, mark, !leaves, table, table);
+		schema_run(c, error,
+			   "REPLACE INTO " FORMER_TABLES " SELECT name, %d FROM _grizzly_tables WHERE name = %Q",
+			   FORMER_VACANT, table);
+	schema_run(c, error, mark, leaves ? FORMER_VACANT : FORMER_REFILLED, table, FORMER_CAME_BACK, table);
 	if (head->verb == VERB_RENAME_TABLE) {
 		char *name = sql_token_name(&head->new_name);
 
 		if (name == NULL)
 			query_error_set_memory(error);
-		schema_has(c, error, mark, true, name, table);
+		schema_run(c, error, mark, FORMER_REFILLED, name, FORMER_CAME_BACK, table);
 		/* A copy that entered the catalog only for this RENAME must not make its name a typical one. */
-		schema_has(c, error,
+		schema_run(c, error,
 			   "DELETE FROM " FORMER_TABLES " WHERE name = %Q AND EXISTS "
-			   "(SELECT 1 FROM " FORMER_TABLES " WHERE name = %Q AND is_refilled = 2)",
-			   table, name);
+			   "(SELECT 1 FROM " FORMER_TABLES " WHERE name = %Q AND is_refilled = %d)",
+			   table, name, FORMER_CAME_BACK);
 		track_copies(c, table, name, error);
 		sqlite3_free(name);
 	} else if (leaves) {

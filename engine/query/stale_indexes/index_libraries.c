@@ -47,7 +47,7 @@ static bool is_intact(struct query_conn *c, const char *name, struct query_error
 
 static void store(struct query_conn *c, const struct computed_index *x, const char *failure, struct query_error *error)
 {
-	schema_has(c, error, "REPLACE INTO _grizzly_libraries VALUES (%Q, iif(%d, NULL, %Q), %Q, %Q)", x->name,
+	schema_run(c, error, "REPLACE INTO _grizzly_libraries VALUES (%Q, iif(%d, NULL, %Q), %Q, %Q)", x->name,
 		   c->libraries.is_invalid, x->libraries.text, failure, c->libraries.master);
 }
 
@@ -86,13 +86,13 @@ enum query_code index_libraries_record(struct query_conn *c, struct query_error 
 
 	if (list->count == 0 && !list->has_table)
 		return error->code;
-	schema_has(c, error,
+	schema_run(c, error,
 		   "CREATE TABLE IF NOT EXISTS _grizzly_libraries(name TEXT PRIMARY KEY, libraries TEXT, error TEXT, "
 		   "master TEXT) WITHOUT ROWID");
-	schema_has(
+	schema_run(
 	    c, error,
 	    "DELETE FROM _grizzly_libraries WHERE name NOT IN (SELECT name FROM sqlite_schema WHERE type = 'index')");
-	schema_has(c, error, "UPDATE _grizzly_libraries SET master = %Q WHERE master <> %Q", c->libraries.master,
+	schema_run(c, error, "UPDATE _grizzly_libraries SET master = %Q WHERE master <> %Q", c->libraries.master,
 		   c->libraries.master);
 	for (size_t i = 0; i < list->count && error->code == QUERY_OK; i++)
 		has_changed |= record_index(c, &list->items[i], error);
@@ -123,7 +123,7 @@ enum query_code index_libraries_rebuild(struct query_conn *c, const char *failur
 		return error->code;
 	if (failure == NULL) {
 		log_info("rebuilding index \"%s\" for %s", x->name, x->libraries.text);
-		schema_has(c, error, "REINDEX main.\"%w\"", x->name);
+		schema_run(c, error, "REINDEX main.\"%w\"", x->name);
 	} else {
 		log_warn("cannot rebuild index \"%s\", verifying it instead: %s", x->name, failure);
 	}
