@@ -18,7 +18,7 @@ static bool begins_body(const struct sql_token *t, struct sql_lexer rest)
 {
 	const enum sql_kind next = sql_token_is_word(t, "BEGIN") ? sql_kind_of(rest.p, rest.end) : SQL_OTHER;
 
-	return next == SQL_READ || next == SQL_DML || next == SQL_WITH;
+	return sql_is_read_or_dml(next);
 }
 
 struct sql_trigger sql_trigger_read(const char *sql)

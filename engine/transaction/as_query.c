@@ -601,12 +601,14 @@ static void fail(struct as_query *q, const struct query_error *error)
 	    !sql_is_control(run_current(run)->text.kind))
 		run->at.state.conn.counters.changes = 0; /* as in SQLite */
 	if (q->is_transaction && !q->is_federated && execution_code_of(error->code) != NULL &&
-	    !error->outcome_unknown && run_go_back(run, &run->begun))
+	    !error->outcome_unknown && run_go_back(run, &run->begun)) {
 		run->splits_transactions = true;
-	else if (code == NULL || q->results_left == 0 || !run_fail_statement(run, code, &run->error))
+		return;
+	}
+	if (q->is_transaction)
+		run_apply(run, ON_UNDONE);
+	if (code == NULL || q->results_left == 0 || !run_fail_statement(run, code, &run->error))
 		run->next = PLACE_FAILED;
-	else if (q->is_transaction)
-		run->at.state.txn = TXN_FAILED;
 }
 
 void as_query_end(struct as_query *q, bool whole)

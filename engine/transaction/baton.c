@@ -1,5 +1,5 @@
 /*
- * baton.c - see baton.h. The format is hexadecimal: three counters, a byte with takes_rollback and the switches, and
+ * baton.c - see baton.h. The format is hexadecimal: three counters, a byte with WAS_TOLD and the switches, and
  * optionally a byte of flags and the id. Release 0.3.0 reads and writes it too, without switches and optional parts.
  */
 #include "engine/transaction/baton.h"
@@ -12,7 +12,39 @@
 #define FLAGS_AT    25
 #define ID_AT       26
 
-enum { FLAGS_LOST = 15, FLAG_HAS_WRITTEN = 16, FLAG_HIDES_COMMIT = 32, FLAG_HAS_LOCK = 64, FLAG_HAS_CLAIMS = 128 };
+enum {
+	FLAG_TRANSACTION = 1,
+	FLAG_UNSURE = 2,
+	FLAG_OBJECTS = 4,
+	FLAG_IN_DOUBT = 8,
+	FLAGS_OF_HEALTH = 15,
+	FLAG_HAS_WRITTEN = 16,
+	FLAG_HIDES_COMMIT = 32,
+	FLAG_HAS_LOCK = 64,
+	FLAG_HAS_CLAIMS = 128,
+};
+
+#define WAS_TOLD 1
+
+/* The health in which a stream continues without the master's part. An aborted transaction is written like an open
+ * one, by flags_of_kept_stream(). */
+static const struct {
+	uint8_t flags, told;
+} health_codes[HEALTH_COUNT] = {
+    [HEALTH_OK] = {0, 0},
+    [HEALTH_ENDED] = {0, WAS_TOLD},
+    [HEALTH_LOST] = {FLAG_TRANSACTION, 0},
+    [HEALTH_LOST_WITH_OBJECTS] = {FLAG_TRANSACTION | FLAG_OBJECTS, 0},
+    [HEALTH_LOST_TOLD] = {FLAG_TRANSACTION, WAS_TOLD},
+    [HEALTH_LOST_IN_DOUBT] = {FLAG_TRANSACTION | FLAG_IN_DOUBT, WAS_TOLD},
+    [HEALTH_UNSURE] = {FLAG_TRANSACTION | FLAG_UNSURE, 0},
+    [HEALTH_UNSURE_WITH_OBJECTS] = {FLAG_TRANSACTION | FLAG_UNSURE | FLAG_OBJECTS, 0},
+    [HEALTH_UNSURE_TOLD] = {FLAG_TRANSACTION | FLAG_UNSURE, WAS_TOLD},
+    [HEALTH_UNSURE_IN_DOUBT] = {FLAG_TRANSACTION | FLAG_UNSURE | FLAG_IN_DOUBT, WAS_TOLD},
+    [HEALTH_UNSURE_WITH_OBJECTS_ENDED] = {FLAG_TRANSACTION | FLAG_UNSURE | FLAG_OBJECTS, WAS_TOLD},
+    [HEALTH_OBJECTS_LOST] = {FLAG_OBJECTS, 0},
+    [HEALTH_OBJECTS_LOST_ENDED] = {FLAG_OBJECTS, WAS_TOLD},
+};
 
 /* The byte with the switches has one bit for PRAGMA analysis_limit, so any limit returns as the same one. */
 #define HAS_ANALYSIS_LIMIT 0x80
@@ -25,7 +57,7 @@ static bool may_have_claims(const struct stream_run *run)
 {
 	const struct stream_state *state = &run->at.state;
 
-	if (!state->is_parallel || state->txn == TXN_NONE)
+	if (!state->is_parallel || !stream_has_transaction(state))
 		return false;
 	return state->txn != TXN_OPEN || run->stream->log.end.count > 1 || run->at.step < run->pipeline->step_count;
 }
@@ -33,11 +65,11 @@ static bool may_have_claims(const struct stream_run *run)
 static uint8_t flags_of_kept_stream(const struct stream_run *run)
 {
 	const struct stream_state *state = &run->at.state;
-	unsigned flags = state->lost | (state->txn != TXN_NONE ? LOST_TRANSACTION : 0);
+	unsigned flags = health_codes[state->health].flags | (stream_has_transaction(state) ? FLAG_TRANSACTION : 0);
 
 	if (flags == 0 || run->stream->temporaries.len > 0)
-		flags |= LOST_OBJECTS;
-	if ((state->txn != TXN_NONE && state->txn != TXN_OPEN) || run->at.step < run->last_write)
+		flags |= FLAG_OBJECTS;
+	if ((stream_has_transaction(state) && state->txn != TXN_OPEN) || run->at.step < run->last_write)
 		flags |= FLAG_HAS_WRITTEN;
 	if (state->txn == TXN_LOCK)
 		flags |= FLAG_HAS_LOCK;
@@ -47,7 +79,7 @@ static uint8_t flags_of_kept_stream(const struct stream_run *run)
 		flags |= FLAG_HIDES_COMMIT;
 	for (size_t i = run->at.step; i < run->pipeline->step_count; i++) /* a cursor sends its baton first */
 		if (sql_is_control(run->pipeline->steps[i].text.kind))
-			flags |= LOST_TRANSACTION | LOST_PERHAPS | FLAG_HIDES_COMMIT;
+			flags |= FLAG_TRANSACTION | FLAG_UNSURE | FLAG_HIDES_COMMIT;
 	return (uint8_t)flags;
 }
 
@@ -57,19 +89,29 @@ bool baton_format(char out[BATON_SIZE], const struct stream_run *run, const char
 	struct conn_state conn = state->conn;
 	uint8_t bytes[ID_AT];
 
-	if (state->txn != TXN_NONE) { /* These two end with the transaction. */
+	if (stream_has_transaction(state)) { /* These two end with the transaction. */
 		conn.switched[SWITCH_FOREIGN_KEYS] = state->began_unenforced;
 		conn.switched[SWITCH_DEFER_FOREIGN_KEYS] = false;
 	}
 	store_u64le(bytes, (uint64_t)conn.counters.last_rowid);
 	store_u64le(bytes + 8, (uint64_t)conn.counters.changes);
 	store_u64le(bytes + 16, (uint64_t)conn.counters.total_changes);
-	bytes[SWITCHES_AT] = state->takes_rollback | (conn.analysis_limit != 0 ? HAS_ANALYSIS_LIMIT : 0);
+	bytes[SWITCHES_AT] = health_codes[state->health].told | (conn.analysis_limit != 0 ? HAS_ANALYSIS_LIMIT : 0);
 	for (int i = 0; i < SWITCH_COUNT; i++)
 		bytes[SWITCHES_AT] |= (uint8_t)(conn.switched[i] << (i + 1));
-	bytes[FLAGS_AT] = id[0] != '\0' ? flags_of_kept_stream(run) : state->lost;
+	bytes[FLAGS_AT] = id[0] != '\0' ? flags_of_kept_stream(run) : health_codes[state->health].flags;
 	strcpy(hex_format(out, bytes, bytes[FLAGS_AT] != 0 ? ID_AT : FLAGS_AT), id);
 	return out[strspn(out, "0")] != '\0';
+}
+
+/* False: no release writes these bits. */
+static bool read_health(const uint8_t *bytes, enum health *out)
+{
+	for (*out = HEALTH_OK; *out < HEALTH_COUNT; (*out)++)
+		if (health_codes[*out].flags == (bytes[FLAGS_AT] & FLAGS_OF_HEALTH) &&
+		    health_codes[*out].told == (bytes[SWITCHES_AT] & WAS_TOLD))
+			return true;
+	return false;
 }
 
 struct baton baton_parse(const char *text)
@@ -82,22 +124,19 @@ struct baton baton_parse(const char *text)
 		return b;
 	size = strlen(text) / 2;
 	if ((size != FLAGS_AT && size != ID_AT && size != sizeof(bytes)) || !hex_parse(bytes, size, text) ||
-	    load_u64le(bytes + 8) > STREAM_COUNTER_MAX || load_u64le(bytes + 16) > STREAM_COUNTER_MAX)
-		return (struct baton){.id = text,
-				      .state.lost = LOST_TRANSACTION | LOST_PERHAPS,
-				      .has_written = true,
-				      .hides_commit = true};
+	    load_u64le(bytes + 8) > STREAM_COUNTER_MAX || load_u64le(bytes + 16) > STREAM_COUNTER_MAX ||
+	    !read_health(bytes, &b.state.health))
+		return (struct baton){
+		    .id = text, .state.health = HEALTH_UNSURE, .has_written = true, .hides_commit = true};
 	b.id = size > ID_AT ? text + 2 * ID_AT : NULL;
 	b.key = load_u64le(bytes + ID_AT);
 	b.nonce = load_u64le(bytes + ID_AT + 8);
 	b.state.conn.counters = (struct counter_values){.last_rowid = (int64_t)load_u64le(bytes),
 							.changes = (int64_t)load_u64le(bytes + 8),
 							.total_changes = (int64_t)load_u64le(bytes + 16)};
-	b.state.takes_rollback = bytes[SWITCHES_AT] & 1;
 	for (int i = 0; i < SWITCH_COUNT; i++)
 		b.state.conn.switched[i] = bytes[SWITCHES_AT] >> (i + 1) & 1;
 	b.state.conn.analysis_limit = (bytes[SWITCHES_AT] & HAS_ANALYSIS_LIMIT) != 0 ? ANALYSIS_LIMIT : 0;
-	b.state.lost = bytes[FLAGS_AT] & FLAGS_LOST;
 	b.has_written = bytes[FLAGS_AT] & FLAG_HAS_WRITTEN;
 	b.has_lock = bytes[FLAGS_AT] & FLAG_HAS_LOCK;
 	b.has_claims = bytes[FLAGS_AT] & FLAG_HAS_CLAIMS;
@@ -116,7 +155,7 @@ void baton_invalidate(char *text)
 void baton_lose_begin(char text[BATON_SIZE])
 {
 	const struct baton b = baton_parse(text);
-	const uint8_t flags = b.state.lost | LOST_TRANSACTION | LOST_PERHAPS;
+	const uint8_t flags = health_codes[b.state.health].flags | FLAG_TRANSACTION | FLAG_UNSURE;
 
 	assert(!baton_has_transaction(&b)); /* So the text has this file's format. */
 	hex_format(text + 2 * FLAGS_AT, &flags, 1);

@@ -44,7 +44,7 @@ void stream_id_format(char out[STREAM_ID_LEN + 1], uint64_t key, uint64_t nonce)
 /* Whether the client believes that a transaction is open. */
 static inline bool baton_has_transaction(const struct baton *b)
 {
-	return b->state.lost & LOST_TRANSACTION;
+	return health_is_lost(b->state.health);
 }
 
 /* Whether the client believes that the master keeps its stream. */

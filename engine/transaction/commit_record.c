@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "engine/transaction/segment.h"
+#include "engine/transaction/progress.h"
 
 struct head {
 	unsigned flags;
@@ -188,9 +188,9 @@ void commit_record_restore(struct stream_run *run, const struct buf *record)
 	run->has_begun = false;
 	state->conn = h.conn;
 	state->txn = TXN_NONE;
-	state->lost &= LOST_OBJECTS;
+	run_apply(run, ON_RECORD_FOUND);
 	if ((h.flags & RECORD_HAS_TEMPORARIES) && run->stream->temporaries.len == 0)
-		state->lost = LOST_OBJECTS;
+		run_apply(run, ON_TEMPORARIES_MISSING);
 	if (!(h.flags & RECORD_BEFORE_COMMIT))
 		return;
 	if (run_statement(run).sql == NULL)

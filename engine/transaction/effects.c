@@ -83,7 +83,7 @@ static void follow_step(struct walk *w, const struct pipeline_step *step)
 
 static size_t count_commits(const struct pipeline *p, const struct baton *baton, bool may_abort, size_t most)
 {
-	struct walk w = {.is_inside = (baton->state.lost & (LOST_TRANSACTION | LOST_PERHAPS)) == LOST_TRANSACTION,
+	struct walk w = {.is_inside = health_is_surely_lost(baton->state.health),
 			 .has_written = baton->has_written,
 			 .hides_commit = baton->hides_commit,
 			 .stores_write = baton->id != NULL,
@@ -92,7 +92,7 @@ static size_t count_commits(const struct pipeline *p, const struct baton *baton,
 	for (size_t i = 0; i < p->step_count && w.commits < most; i++) {
 		const struct pipeline_step *step = &p->steps[i];
 
-		if (may_abort && pipeline_step_asks_autocommit(p, i)) /* stream.h (3) */
+		if (may_abort && pipeline_step_asks_autocommit(p, i)) /* health.h (2) */
 			w.is_inside = false;
 		if (step->kind == STEP_STORE_SQL) {
 			w.hides_commit |= sql_is_control(step->text.kind);

@@ -6,6 +6,7 @@
 #include "engine/query/partition_rules/group.h"
 #include "engine/transaction/commit_record.h"
 #include "engine/transaction/effects.h"
+#include "engine/transaction/progress.h"
 
 #define COMMITS_TWICE                                                                                                  \
 	"a pipeline with " IDEMPOTENCY_KEY_HEADER " may have one write, or one transaction from BEGIN to COMMIT, and " \
@@ -84,7 +85,7 @@ bool keyed_run_look_up(struct stream_run *run, struct query_conn *c)
 	if (run->is_repeated)
 		run->next = PLACE_READER;
 	else if (!found && !run->options.key->is_in_group)
-		run->at.state.lost &= (uint8_t)~LOST_IN_DOUBT;
+		run_apply(run, ON_RECORD_MISSING);
 	return !run->is_repeated;
 }
 

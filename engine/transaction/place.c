@@ -26,7 +26,7 @@ static enum place for_lasting_write(const struct place_facts *f)
 
 enum place place_of(const struct place_facts *f)
 {
-	assert(f->txn != TXN_GROUP && f->txn != TXN_FAILED); /* These need no connection. */
+	assert(f->txn != TXN_GROUP); /* It needs no connection. */
 	if (f->txn == TXN_LOCK || f->here == PLACE_LOCK)
 		return PLACE_LOCK;
 	if (f->txn == TXN_NONE)

@@ -22,13 +22,13 @@ enum place {
 	PLACE_FAILED,      /* nowhere: the request fails, and the stream is closed */
 };
 
+/* Where the open transaction is. One that is aborted or lost (health.h) is nowhere. */
 enum txn_state {
 	TXN_NONE,
 	TXN_OPEN,    /* between segments it has only read, on a snapshot that the stream holds */
 	TXN_PRIVATE, /* BEGIN CONCURRENT has written, in its log and perhaps on a kept connection */
 	TXN_LOCK,    /* it has the write lock, and the writer has its log */
 	TXN_GROUP,   /* it is in a group of partitions, and the gateway has its state */
-	TXN_FAILED,  /* undone: every statement but ROLLBACK fails */
 };
 
 struct place_facts {

@@ -1,143 +1,19 @@
-/* segment.c - see segment.h: the steps of a pipeline, one after the other. The invariants are those of stream.h. */
+/* segment.c - see segment.h: runs statements on a connection. The invariants are those of stream.h. */
 #include "engine/transaction/segment.h"
 
 #include <assert.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/base/clock.h"
-#include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 #include "engine/query/feed/capture.h"
 #include "engine/query/partition_rules/group_priv.h"
+#include "engine/transaction/admission.h"
 #include "engine/transaction/as_query.h"
 #include "engine/transaction/keyed_run.h"
 #include "engine/transaction/temporaries.h"
 
 #define READER_EFFECTS_MAX 1000 /* a reader replays them with each request */
-
-/* ---- moving through the steps */
-
-bool run_go_back(struct stream_run *run, const struct run_point *point)
-{
-	if (!step_answer_take_back(&run->answer, point->answer))
-		return false;
-	run->at = *point;
-	return true;
-}
-
-static void go_to_next_step(struct stream_run *run)
-{
-	assert(run->at.step < run->pipeline->step_count);
-	run->at.step++;
-	run->at.offset = 0;
-	run->at.answer = step_answer_mark(&run->answer);
-}
-
-static bool is_autocommit(const struct stream_run *run)
-{
-	return run->at.state.txn == TXN_NONE && !(run->at.state.lost & LOST_TRANSACTION);
-}
-
-static void pass_step(struct stream_run *run, enum step_outcome outcome)
-{
-	run_current(run)->outcome = outcome;
-	step_answer_put_outcome(&run->answer, run->at.step, is_autocommit(run));
-	go_to_next_step(run);
-}
-
-/* Whether a program for SQLite expects that this error of the current statement may have ended its transaction.
- * A RELEASE that a failed transaction refuses may be that of an inner savepoint. */
-static bool may_end_transaction(const struct stream_run *run, const char *code)
-{
-	const struct query_statement *s = &run_current(run)->statement;
-	enum sql_kind kind;
-
-	if (s->sql == NULL || !step_executes(run_current(run)))
-		return false;
-	kind = sql_kind_of(s->sql + run->at.offset, s->sql + s->sql_len);
-	return strcmp(code, "SQLITE_CONSTRAINT") == 0 || kind == SQL_COMMIT ||
-	       (kind == SQL_RELEASE && run->at.state.began_by_savepoint && strcmp(code, "SQLITE_ABORT") != 0);
-}
-
-/* The error's position counts from the step's present statement. */
-static void fail_step_with(struct stream_run *run, const char *code, const struct query_error *error)
-{
-	struct pipeline_step *step = run_current(run);
-
-	free(step->error_message);
-	step->error_message = strdup(error->message);
-	step->error_code = code;
-	step->error_position = error->position > 0 ? error->position + (unsigned)run->at.offset : 0;
-	step->outcome_unknown = error->outcome_unknown;
-	step->constraint = error->constraint;
-	run->at.state.awaits_rollback = run->options.tracks_autocommit && !may_end_transaction(run, code);
-	stream_run_note(run, strcmp(code, "SQLITE_BUSY") == 0 ? QUERY_CONFLICT : QUERY_SQL_ERROR);
-	pass_step(run, STEP_FAILED);
-}
-
-static void fail_step(struct stream_run *run, const char *code, const char *message)
-{
-	struct query_error error;
-
-	query_error_set(&error, QUERY_SQL_ERROR, "%s", message);
-	fail_step_with(run, code, &error);
-}
-
-struct query_statement run_statement(struct stream_run *run)
-{
-	const struct query_statement *whole = &run_current(run)->statement;
-	const char *from = whole->sql + run->at.offset, *end = whole->sql + whole->sql_len;
-	size_t len;
-
-	if (run_current(run)->kind != STEP_SEQUENCE)
-		return *whole;
-	len = (size_t)(sql_statement_end(sql_skip_blank(from, end), end) - from);
-	buf_clear(&run->sql);
-	buf_put(&run->sql, from, len);
-	buf_put_u8(&run->sql, '\0');
-	return (struct query_statement){.sql = run->sql.failed ? NULL : (const char *)run->sql.data, .sql_len = len};
-}
-
-void run_pass_statement(struct stream_run *run)
-{
-	stream_run_note(run, QUERY_OK);
-	if (run_current(run)->kind == STEP_SEQUENCE) {
-		run->at.offset += run->sql.len - 1;
-		return;
-	}
-	run_current(run)->outcome = STEP_OK;
-	go_to_next_step(run);
-}
-
-void run_pass_without_rows(struct stream_run *run)
-{
-	if (run_current(run)->kind == STEP_DESCRIBE) {
-		step_answer_put_description(&run->answer, run->at.step, &(struct description){.is_readonly = true});
-	} else if (run_current(run)->kind != STEP_SEQUENCE) {
-		step_answer_begin_result(&run->answer, run->at.step, &(struct result_columns){0});
-		step_answer_end_result(&run->answer, run->at.step, 0, &run->at.state.conn.counters.last_rowid);
-	}
-	run_pass_statement(run);
-}
-
-bool run_fail_statement(struct stream_run *run, const char *code, const struct query_error *error)
-{
-	if (!step_answer_take_back(&run->answer, run->at.answer) && !pipeline_is_cursor(run->pipeline))
-		return false;
-	fail_step_with(run, code, error);
-	return true;
-}
-
-/* Moves to the next statement of a sequence. False: there is none. */
-static bool find_in_sequence(struct stream_run *run)
-{
-	const struct query_statement *whole = &run_current(run)->statement;
-
-	run->at.offset =
-	    (size_t)(sql_skip_blank(whole->sql + run->at.offset, whole->sql + whole->sql_len) - whole->sql);
-	return run->at.offset < whole->sql_len;
-}
 
 /* ---- ends of a segment, and of a transaction */
 
@@ -180,11 +56,11 @@ void segment_undo(struct segment *g)
 	c->guard.armed = armed;
 }
 
-/* The transaction has left the connection. after: TXN_NONE or TXN_FAILED. */
-static void end_transaction(struct segment *g, enum txn_state after)
+/* The transaction has left the connection. */
+static void end_transaction(struct segment *g)
 {
 	assert(g->run->at.state.txn != TXN_LOCK || g->place == PLACE_LOCK); /* Only the writer releases the lock. */
-	g->run->at.state.txn = after;
+	g->run->at.state.txn = TXN_NONE;
 	if (g->place == PLACE_LOCK || g->place == PLACE_PRIVATE || g->is_lost) {
 		end_segment(g, PLACE_READER);
 	} else if (g->place != PLACE_BATCH) { /* (1) */
@@ -195,16 +71,17 @@ static void end_transaction(struct segment *g, enum txn_state after)
 	}
 }
 
-/* (3) */
 static void fail_transaction(struct segment *g)
 {
 	struct stream_run *run = g->run;
 
 	g->is_lost = !conn_in_transaction(g->on.conn) && g->on.may_write;
 	segment_undo(g);
-	if (run->at.state.txn != TXN_NONE)
+	if (run->at.state.txn != TXN_NONE) {
 		run->at.state.conn = run->has_begun ? run->begun.state.conn : g->log->before;
-	end_transaction(g, run->at.state.txn == TXN_NONE ? TXN_NONE : TXN_FAILED);
+		run_apply(run, ON_UNDONE);
+	}
+	end_transaction(g);
 }
 
 /* ---- a statement */
@@ -304,7 +181,7 @@ static void conflict(struct segment *g, const struct query_statement *changed, b
 	stream_run_explain_conflict(g->run, changed, is_over_key, &error);
 	g->run->met_conflict = true;
 	fail_transaction(g);
-	fail_step_with(g->run, "SQLITE_BUSY", &error);
+	run_fail_step_with(g->run, "SQLITE_BUSY", &error);
 }
 
 /* The cluster has turned out to be a partition. A transaction that began earlier holds none of a partition's locks. */
@@ -400,7 +277,7 @@ static void follow_connection(struct segment *g)
 	if (c->scope.depth > 0)
 		state->txn = g->place == PLACE_LOCK ? TXN_LOCK : g->place == PLACE_PRIVATE ? TXN_PRIVATE : TXN_OPEN;
 	else if (state->txn != TXN_NONE || g->place == PLACE_LOCK)
-		end_transaction(g, TXN_NONE);
+		end_transaction(g);
 }
 
 static void conclude(struct segment *g, const struct execution *x, enum execution_end end)
@@ -438,7 +315,7 @@ static bool has_committed(const struct segment *g, const struct execution *x, en
 			  enum execution_end end, bool was_in_transaction)
 {
 	if (!is_on_writer(g) || g->is_lost || (g->is_over && g->run->next == PLACE_FAILED) ||
-	    g->run->at.state.txn != TXN_NONE)
+	    stream_has_transaction(&g->run->at.state))
 		return false;
 	if (end == EXECUTION_FAILED)
 		return !was_in_transaction && x->is_conflict && x->is_dml && may_have_kept_rows(g->on.conn);
@@ -483,7 +360,7 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	enum execution_end end;
 
 	assert(g->has_entered && !g->is_over && !g->is_lost);
-	assert(run->at.state.txn != TXN_FAILED && run->at.state.lost == 0); /* (3), (4) */
+	assert(health_is_usable(run->at.state.health)); /* (3) */
 	assert(run->at.state.txn != TXN_PRIVATE || g->place == PLACE_PRIVATE || g->place == PLACE_BATCH);
 	x.time_us = x.random != NULL ? clock_wall_us() : 0;
 	use_replay_value(run, &x);
@@ -514,7 +391,7 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	if (run->last_write <= run->at.step)
 		run->last_write = run->at.step + 1;
 	if (!moves_on(g, text, true))
-		fail_step(run, "SQLITE_READONLY", "attempt to write in a READONLY transaction");
+		run_fail_step(run, "SQLITE_READONLY", "attempt to write in a READONLY transaction");
 }
 
 static void describe(struct segment *g, const struct query_statement *statement)
@@ -524,75 +401,6 @@ static void describe(struct segment *g, const struct query_statement *statement)
 	    .statement = statement, .answer = &run->answer, .step = run->at.step, .error = &run->error};
 
 	conclude(g, &x, execution_describe(&g->on, &x));
-}
-
-/* (3) */
-static void run_in_failed_transaction(struct stream_run *run, const struct statement_text *text)
-{
-	if (text->kind != SQL_ROLLBACK) {
-		fail_step(run, "SQLITE_ABORT", "the transaction has failed and was undone; send ROLLBACK to go on");
-		return;
-	}
-	if (run_current(run)->kind != STEP_DESCRIBE)
-		run->at.state.txn = TXN_NONE;
-	run_pass_without_rows(run);
-}
-
-static bool has_loss(const struct stream_run *run)
-{
-	return run->at.state.lost != 0 || run->options.refuses_all;
-}
-
-/* Some drivers pass on only the message, so it has the code too. */
-static void report_loss(struct stream_run *run)
-{
-	static const struct query_error in_doubt = {
-	    .code = QUERY_REMOTE_ERROR,
-	    .outcome_unknown = true,
-	    .message = "an earlier request lost its master; the transaction may have been committed"};
-	const struct query_error *loss = run->options.loss;
-
-	assert(has_loss(run));
-	if ((run->at.state.lost & LOST_IN_DOUBT) && !loss->outcome_unknown)
-		loss = &in_doubt;
-	query_error_set(&run->error, loss->code, "%.480s (%s)", loss->message, query_code_name(loss->code));
-	run->error.outcome_unknown = loss->outcome_unknown;
-	run_fail_statement(run, query_code_name(loss->code), &run->error);
-}
-
-/* (4). Knex sends no ROLLBACK after a failed COMMIT, and other clients need theirs to succeed. */
-static void refuse_after_loss(struct stream_run *run, enum sql_kind kind)
-{
-	struct stream_state *state = &run->at.state;
-
-	report_loss(run);
-	state->lost &= kind == SQL_COMMIT ? 0 : (uint8_t)~LOST_OBJECTS;
-	state->takes_rollback = true;
-	if (state->lost == 0)
-		run->options.refuses_all = true;
-	else if (run->error.outcome_unknown)
-		state->lost |= LOST_IN_DOUBT;
-	if (state->lost == 0 && run->options.leaves_work_open)
-		state->lost = LOST_TRANSACTION | LOST_PERHAPS;
-}
-
-static void run_after_loss(struct segment *g, const struct query_statement *statement, enum sql_kind kind)
-{
-	struct stream_run *run = g->run;
-	struct execution x = {
-	    .statement = statement, .answer = &run->answer, .step = run->at.step, .error = &run->error};
-	bool describes = run_current(run)->kind == STEP_DESCRIBE;
-	bool ends = kind == SQL_ROLLBACK ||
-		    (kind == SQL_COMMIT && run->options.commits_lost_reads && !run->at.state.takes_rollback);
-
-	if (!describes && ends)
-		run->at.state.lost &= LOST_OBJECTS;
-	if (describes ? sql_is_control(kind) : ends)
-		run_pass_without_rows(run);
-	else if (describes && !run->options.refuses_all && execution_describe(&g->on, &x) == EXECUTION_DONE)
-		run_pass_statement(run);
-	else
-		refuse_after_loss(run, kind);
 }
 
 static void place_and_run(struct segment *g, struct query_statement statement, struct statement_text text)
@@ -620,7 +428,7 @@ static void place_and_run(struct segment *g, struct query_statement statement, s
 		return;
 	/* A long replay could move to the write lock and meet a conflict there. */
 	if (text.kind == SQL_ROLLBACK && g->place == PLACE_PRIVATE && !g->has_entered && !txn_log_is_short(g->log)) {
-		end_transaction(g, TXN_NONE);
+		end_transaction(g);
 		run_pass_without_rows(run);
 		return;
 	}
@@ -641,63 +449,25 @@ static void place_and_run(struct segment *g, struct query_statement statement, s
 		execute(g, &statement, &text);
 }
 
-/* A BEGIN ends a lost or failed transaction that the client need not take for open. */
-static void start_over(struct stream_state *state)
-{
-	if (state->lost & LOST_PERHAPS)
-		state->lost &= LOST_OBJECTS;
-	if (state->txn == TXN_FAILED && state->awaits_rollback)
-		state->txn = TXN_NONE;
-}
-
 static void run_sql(struct segment *g)
 {
-	struct stream_run *run = g->run;
-	struct query_statement statement = run_statement(run);
-	struct statement_text text = run_current(run)->text;
-	bool takes_rollback = run->at.state.takes_rollback;
-	enum txn_state txn;
+	const struct query_statement statement = run_statement(g->run);
+	struct statement_text text;
 
 	if (statement.sql == NULL) {
 		fail_request(g, QUERY_INTERNAL, "out of memory");
 		return;
 	}
-	if (run_current(run)->kind == STEP_SEQUENCE)
-		text = statement_text_read(statement.sql, statement.sql_len);
-	if (run_current(run)->kind != STEP_DESCRIBE && text.kind != SQL_READ && text.kind != SQL_COMMIT)
-		run->at.state.takes_rollback = false;
-	run->answer.started_us = clock_mono_us();
-	if (text.kind == SQL_BEGIN && step_executes(run_current(run)) && !run->options.refuses_all)
-		start_over(&run->at.state);
-	txn = run->at.state.txn;
-	if (has_loss(run))
-		run_after_loss(g, &statement, text.kind);
-	else if (txn == TXN_FAILED || (takes_rollback && text.kind == SQL_ROLLBACK))
-		run_in_failed_transaction(run, &text);
-	else if (txn != TXN_NONE && text.is_federated)
-		fail_step(run, "SQLITE_ERROR",
-			  "tables of other clusters cannot be used in an open transaction: send the statement by "
-			  "itself, or the whole transaction as one batch");
-	else if (txn != TXN_NONE && sql_runs_alone(text.kind))
-		fail_step(run, "SQLITE_ERROR",
-			  "cannot VACUUM or manage replicas or the feed from within a transaction");
-	else
+	text = run_text_of(g->run, &statement);
+	if (admit_statement(g->run, &g->on, &statement, &text))
 		place_and_run(g, statement, text);
 }
 
 /* ---- steps */
 
-/* libSQL's Rust driver closes the stream with a batch of one and get_autocommit, even if the statement fails. Its
- * ROLLBACK would then fail on a new stream, and MikroORM would never release the connection. */
-static bool must_stay_open(const struct stream_run *run)
-{
-	return has_loss(run) && pipeline_is_closing_statement(run->pipeline) &&
-	       run->pipeline->steps[1].outcome == STEP_FAILED;
-}
-
 static void close_stream(struct segment *g)
 {
-	struct stream_state *state = &g->run->at.state;
+	const struct stream_state *state = &g->run->at.state;
 
 	if (state->txn == TXN_LOCK && g->place != PLACE_LOCK) {
 		end_segment(g, PLACE_LOCK);
@@ -705,10 +475,9 @@ static void close_stream(struct segment *g)
 	}
 	if (state->txn != TXN_NONE) {
 		segment_undo(g);
-		end_transaction(g, TXN_NONE);
+		end_transaction(g);
 	}
-	state->is_closed = true;
-	pass_step(g->run, STEP_OK);
+	run_close(g->run);
 }
 
 static bool must_pause(const struct segment *g)
@@ -716,51 +485,19 @@ static bool must_pause(const struct segment *g)
 	const struct stream_run *run = g->run;
 	const bool has_moved = run->at.step != run->start.step || run->at.offset != run->start.offset;
 
-	return g->place == PLACE_BATCH && has_moved && run->at.state.txn == TXN_NONE &&
+	return g->place == PLACE_BATCH && has_moved && !stream_has_transaction(&run->at.state) &&
 	       run->at.step == run->pause.step && run->at.offset == run->pause.offset;
-}
-
-/* Whether the step tells the client if it is in autocommit mode: by its answer, or by running or not. */
-static bool shows_autocommit(const struct stream_run *run)
-{
-	return run_current(run)->kind == STEP_GET_AUTOCOMMIT ||
-	       pipeline_step_is_due(run->pipeline, run->at.step, true) !=
-		   pipeline_step_is_due(run->pipeline, run->at.step, false);
-}
-
-/* (3) */
-static void leave_failed_transaction(struct stream_run *run)
-{
-	run->at.state.txn = TXN_NONE;
-	run->at.state.takes_rollback = true;
 }
 
 static void run_step(struct segment *g)
 {
-	struct stream_run *run = g->run;
-	const struct pipeline_step *step = run_current(run);
-	bool has_sql =
-	    step->kind == STEP_SEQUENCE ? find_in_sequence(run) : step_executes(step) || step->kind == STEP_DESCRIBE;
+	const enum step_work work = admit_step(g->run);
 
-	if (run->at.state.txn == TXN_FAILED && !run->at.state.awaits_rollback && shows_autocommit(run))
-		leave_failed_transaction(run);
-	if (!pipeline_step_is_due(run->pipeline, run->at.step, is_autocommit(run)))
-		pass_step(run, STEP_SKIPPED);
-	else if (step->refusal != NULL && step->kind != STEP_STORE_SQL && has_loss(run))
-		refuse_after_loss(run, step->text.kind);
-	else if (step->kind == STEP_CLOSE && must_stay_open(run))
-		report_loss(run);
-	else if (step->refusal != NULL)
-		fail_step(run, "SQLITE_MISUSE", step->refusal);
-	else if (step->kind == STEP_CLOSE)
+	if (work == WORK_CLOSE)
 		close_stream(g);
-	else if (!has_sql)
-		pass_step(run, STEP_OK);
-	else if (run->at.state.is_closed)
-		fail_step(run, "STREAM_CLOSED", "the stream is closed");
-	else if (must_pause(g))
+	else if (work == WORK_SQL && must_pause(g))
 		end_segment(g, PLACE_READER);
-	else
+	else if (work == WORK_SQL)
 		run_sql(g);
 }
 
@@ -774,8 +511,6 @@ void segment_run(struct segment *g)
 	run->met_conflict = false;
 	while (!g->is_over && run->at.step < run->pipeline->step_count)
 		run_step(g);
-	if (run->at.state.txn == TXN_FAILED && run->at.step == 1 && run->pipeline->step_count == 1 &&
-	    step_executes(run->pipeline->steps) && run->pipeline->steps->text.kind == SQL_COMMIT)
-		leave_failed_transaction(run);
+	admit_end_segment(run);
 	end_segment(g, PLACE_DONE);
 }

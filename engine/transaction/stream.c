@@ -88,7 +88,7 @@ void stream_run_repeat(struct stream_run *run)
 	const bool is_whole = run->has_begun && run->begun.step < run->last_end && run->begun.step < run->last_write;
 	const bool may_write = run->options.role >= AUTH_WRITE && run->at.state.begin != BEGIN_READONLY;
 
-	assert(run->at.state.txn == TXN_FAILED);
+	assert(health_is_aborted(run->at.state.health));
 	if (is_whole && may_write && run->repeat != REPEAT_EXCLUSIVE && run->next != PLACE_FAILED &&
 	    run_go_back(run, &run->begun))
 		run->repeat++;
@@ -103,10 +103,10 @@ void stream_run_go_on(struct stream_run *run)
 	if (run->is_repeated)
 		commit_record_restore(run, &run->receipt);
 	run->is_repeated = false;
-	assert(run->at.state.lost == 0 || run->at.state.txn == TXN_NONE);
+	assert(health_is_usable(run->at.state.health) || run->at.state.txn == TXN_NONE);
 	assert(run->at.state.txn != TXN_GROUP || run->at.state.is_in_group);
 	assert(run->at.state.txn != TXN_LOCK || stream->log.first == NULL); /* The writer has the log. */
-	if (run->at.state.txn == TXN_NONE || run->at.state.txn == TXN_FAILED)
+	if (run->at.state.txn == TXN_NONE)
 		claimant_release(&stream->claimant);
 	if (stream->state.txn == TXN_PRIVATE && run->at.state.txn != TXN_PRIVATE)
 		conn_pool_drop(stream->conns, stream->number);
@@ -173,8 +173,8 @@ bool stream_run_needs_stream(const struct stream_run *run)
 		    (kind == SQL_WITH && i > run->at.step))
 			return true;
 	}
-	return !run->at.state.is_closed &&
-	       (run->at.state.txn != TXN_NONE || run->stream->stored.count > 0 || run->stream->temporaries.len > 0);
+	return !run->at.state.is_closed && (stream_has_transaction(&run->at.state) || run->stream->stored.count > 0 ||
+					    run->stream->temporaries.len > 0);
 }
 
 void stream_run_end_early(struct stream_run *run)
@@ -411,7 +411,7 @@ enum lock_need stream_run_locked(struct stream_run *run, struct query_conn *c, s
 		return LOCK_NEEDS_ROLLBACK;
 	if (run->at.state.txn == TXN_LOCK)
 		return txn_log_is_short(log) && !c->scope.temporary ? LOCK_NEEDS_LOG : LOCK_NEEDS_CONNECTION;
-	assert(run->at.state.txn == TXN_NONE || run->at.state.txn == TXN_FAILED);
+	assert(run->at.state.txn == TXN_NONE);
 	if (clean_up(run, c) == QUERY_OK)
 		return LOCK_NEEDS_COMMIT;
 	run->next = PLACE_FAILED;

@@ -10,9 +10,7 @@
  * (1) A segment in PLACE_BATCH may be repeated, as the writer does with any request, until stream_run_go_on().
  * (2) A transaction that begins and ends in one request runs in one segment if it writes, so it meets no conflict.
  *     In a group it may need several, so it is repeated after a conflict.
- * (3) After an error has undone a transaction, nothing runs until the client has ended it with ROLLBACK or a failing
- *     COMMIT, or was told that it is in autocommit mode. With awaits_rollback it is not told so.
- * (4) The same holds for a lost transaction, but that one counts as open until the client ends it.
+ * (3) No statement runs in a transaction that is aborted or lost; health.h decides when that is over.
  */
 #ifndef GRIZZLY_ENGINE_TRANSACTION_STREAM_H
 #define GRIZZLY_ENGINE_TRANSACTION_STREAM_H
@@ -21,6 +19,7 @@
 #include "engine/hrana/stored_sql.h"
 #include "engine/query/idempotency/keys.h"
 #include "engine/transaction/conn_pool.h"
+#include "engine/transaction/health.h"
 #include "engine/transaction/place.h"
 #include "engine/transaction/txn_log.h"
 
@@ -29,27 +28,34 @@
 /* Bounds changes and total_changes in a baton or a commit record, so that counting on cannot overflow. */
 #define STREAM_COUNTER_MAX ((uint64_t)1 << 62)
 
-/* What a stream has lost with the master's part of its state. The values are part of a baton. */
-enum stream_loss {
-	LOST_TRANSACTION = 1,
-	LOST_PERHAPS = 2,  /* with the former: there may have been none, so BEGIN ends it too */
-	LOST_OBJECTS = 4,  /* temporary tables or stored SQL; one request fails to say so */
-	LOST_IN_DOUBT = 8, /* with LOST_TRANSACTION: an earlier request may have committed it */
+#define STREAM_GONE(proviso)                                                                                           \
+	"the stream has expired, and its transaction was undone" proviso ": it was idle for too long, an earlier "     \
+	"request has failed, the master has changed, or the baton was used before. Its temporary tables and stored "   \
+	"SQL are gone; send ROLLBACK to go on"
+
+/* What the node knows about a stream whose part on the master is gone. */
+struct stream_loss {
+	struct query_error error; /* of the refused statements; QUERY_OK: the stream has simply expired */
+	bool has_only_reads;      /* the request has an idempotency key, and the transaction had nothing to commit */
 };
 
 /* The part of a stream that statements change. */
 struct stream_state {
 	struct conn_state conn;
 	enum txn_state txn;
+	enum health health; /* see run_apply() */
 	enum begin_kind begin;
 	bool is_parallel; /* the transaction waits for those that use the same rows, instead of failing at COMMIT */
 	bool is_closed;
-	bool is_in_group;     /* the cluster is a partition, so all statements go to PLACE_GROUP */
-	bool takes_rollback;  /* the client was told of a failed transaction, and has only read since */
-	bool awaits_rollback; /* with TXN_FAILED: SQLite would have kept the transaction open after that error */
-	uint8_t lost;         /* bits of enum stream_loss; with any of them txn is TXN_NONE */
+	bool is_in_group;                          /* the cluster is a partition, so all statements go to PLACE_GROUP */
 	bool began_by_savepoint, began_unenforced; /* the open transaction; the latter: with foreign keys off */
 };
+
+/* Whether the master has a transaction for the stream, which may be aborted. */
+static inline bool stream_has_transaction(const struct stream_state *state)
+{
+	return state->txn != TXN_NONE || health_is_aborted(state->health);
+}
 
 /* All zero at first, except for the first three fields and claimant.all. */
 struct stream {
@@ -95,13 +101,10 @@ struct run_options {
 	struct activity *activity; /* may be NULL */
 	enum auth_role role;
 	enum stream_url url;
-	struct query_read_limits limits; /* ops_max: of an HTTP worker; bytes_max is not used */
-	const struct query_error *loss;  /* the error of a statement that is refused because of state.lost */
-	bool tracks_autocommit;          /* see pipeline_tracks_autocommit() */
-	bool leaves_work_open;           /* with a loss: such a driver expects a transaction after this request */
-	bool refuses_all;                /* all further statements but ROLLBACK are refused with that error */
-	bool commits_lost_reads;   /* the lost transaction has only read, so a COMMIT as the first statement succeeds */
-	const struct run_key *key; /* NULL: the request has none, or cannot commit */
+	struct query_read_limits limits;    /* ops_max: of an HTTP worker; bytes_max is not used */
+	const struct stream_loss *loss;     /* needed to run any step */
+	bool tracks_autocommit;             /* see pipeline_tracks_autocommit() */
+	const struct run_key *key;          /* NULL: the request has none, or cannot commit */
 	const struct replay_signer *signer; /* NULL: statements get no replay values */
 	/* In a group, after the statement has changed several rows: whether its result must omit the last rowid.
 	 * NULL: none must. */

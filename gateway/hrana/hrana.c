@@ -8,6 +8,7 @@
 #include <xxhash.h>
 
 #include "common/base/clock.h"
+#include "engine/transaction/admission.h"
 #include "engine/transaction/keyed_run.h"
 #include "engine/transaction/unparsed.h"
 #include "gateway/parsed_size.h"
@@ -15,10 +16,6 @@
 #define CONCURRENT_PREFIX "/concurrent/"
 #define PARALLEL_PREFIX   "/parallel/"
 
-#define STREAM_GONE(proviso)                                                                                           \
-	"the stream has expired, and its transaction was undone" proviso ": it was idle for too long, an earlier "     \
-	"request has failed, the master has changed, or the baton was used before. Its temporary tables and stored "   \
-	"SQL are gone; send ROLLBACK to go on"
 #define STREAM_IN_USE "the stream's cursor was not read to its end, or its last request is still running"
 
 /* A response that breaks off has no baton, so a driver that would then drop its own gets this much in one piece. */
@@ -227,7 +224,7 @@ static void refuse_accidental_close(struct hrana *h)
 {
 	struct pipeline_step *steps = h->pipeline.steps;
 
-	if (h->stream->stream.state.txn != TXN_NONE && pipeline_is_closing_statement(&h->pipeline) &&
+	if (stream_has_transaction(&h->stream->stream.state) && pipeline_is_closing_statement(&h->pipeline) &&
 	    !sql_is_control(steps[1].text.kind))
 		steps[1].refusal = "this request closes the stream inside its transaction, which is undone: prepare "
 				   "the statement after BEGIN";
@@ -247,14 +244,16 @@ static const struct replay_signer *signer_of(struct hrana *h)
  * group, /query does that for a write outside a transaction. */
 static void start_run(struct hrana *h)
 {
-	const bool looks_up = h->run.options.key != NULL && h->run.at.state.txn == TXN_NONE;
+	const bool looks_up = h->run.options.key != NULL && !stream_has_transaction(&h->run.at.state);
 	const struct catalog *catalog = looks_up && h->key.is_in_group ? frontend_get_catalog(h->req->http) : NULL;
 
-	if (catalog != NULL && (pipeline_ends_transaction(&h->pipeline) || h->run.at.state.lost != 0)) {
+	if (catalog != NULL && (pipeline_ends_transaction(&h->pipeline) || health_has_loss(h->run.at.state.health))) {
 		hrana_look_up_in_group(h, catalog);
 		return;
 	}
-	if (looks_up && catalog == NULL)
+	if (h->is_refused)
+		admit_nothing(&h->run);
+	else if (looks_up && catalog == NULL)
 		h->run.next = PLACE_BATCH;
 	hrana_go_on(h);
 }
@@ -268,11 +267,6 @@ static void begin_run(struct hrana *h)
 					    .url = h->url,
 					    .loss = &h->loss,
 					    .tracks_autocommit = h->drops_baton,
-					    .leaves_work_open = (h->drops_baton || h->url == URL_PARALLEL) &&
-								h->loss.code != QUERY_OK &&
-								pipeline_leaves_work_open(&h->pipeline),
-					    .refuses_all = h->is_refused,
-					    .commits_lost_reads = h->commits_lost_reads && !h->is_refused,
 					    .key = hrana_is_keyed(h) && !h->is_refused ? &h->key : NULL,
 					    .signer = signer_of(h),
 					    .omits_bulk_rowid = bulk_insert_omits_rowid,
@@ -332,19 +326,19 @@ static bool look_up_outcome(struct hrana *h)
 	enum outcome outcome = streams_find_outcome(streams_of(h), h->baton.key, hash_request(h), &response);
 
 	/* Its reads came from committed snapshots. Without a key, the COMMIT fails as in release 0.4.0. */
-	h->commits_lost_reads = h->has_key && outcome == OUTCOME_NOT_RECORDED && baton_is_live(&h->baton) &&
-				!h->baton.has_written && !pipeline_may_commit(&h->pipeline, &h->baton);
+	h->loss.has_only_reads = h->has_key && outcome == OUTCOME_NOT_RECORDED && baton_is_live(&h->baton) &&
+				 !h->baton.has_written && !pipeline_may_commit(&h->pipeline, &h->baton);
 	if (outcome == OUTCOME_REPEATED)
 		reply_again(h, &response);
 	else if (outcome == OUTCOME_CANCELLED)
-		query_error_set(&h->loss, QUERY_CANCELLED, ACTIVITY_CANCELLED "; send ROLLBACK to go on");
+		query_error_set(&h->loss.error, QUERY_CANCELLED, ACTIVITY_CANCELLED "; send ROLLBACK to go on");
 	else if (hrana_is_keyed(h) && !h->key.is_in_group) /* A commit would be found by its record. */
-		query_error_set(&h->loss, QUERY_STREAM_EXPIRED, STREAM_GONE(""));
+		query_error_set(&h->loss.error, QUERY_STREAM_EXPIRED, STREAM_GONE(""));
 	else if (outcome == OUTCOME_IN_DOUBT || (outcome == OUTCOME_NOT_RECORDED && hrana_may_repeat_commit(h)))
-		h->loss = (struct query_error){
+		h->loss.error = (struct query_error){
 		    .code = QUERY_STREAM_EXPIRED, .outcome_unknown = true, .message = HRANA_IN_DOUBT};
 	else if (outcome == OUTCOME_NOT_RECORDED && baton_is_live(&h->baton) && h->baton.has_written)
-		query_error_set(&h->loss, QUERY_STREAM_EXPIRED, STREAM_GONE(" unless a COMMIT was sent before"));
+		query_error_set(&h->loss.error, QUERY_STREAM_EXPIRED, STREAM_GONE(" unless a COMMIT was sent before"));
 	buf_fini(&response);
 	return outcome != OUTCOME_REPEATED;
 }
@@ -379,7 +373,7 @@ static bool take_stream(struct hrana *h, const char *token, uint64_t term)
 	if (status != BATON_CURRENT)
 		return look_up_outcome(h);
 	h->has_taken_stream = true;
-	if (h->stream->stream.state.txn != TXN_NONE)
+	if (stream_has_transaction(&h->stream->stream.state))
 		activity->transaction = h->stream->listing.id;
 	activity->attempt = h->stream->listing.attempt;
 	return true;
@@ -402,14 +396,12 @@ void hrana_start(struct front_request *req, uint64_t term)
 		h->baton.id = NULL;
 		h->stream = streams_open(streams_of(h), token, term, &h->baton.state);
 	}
-	if (h->stream != NULL && h->stream->stream.state.lost != 0 && h->loss.code == QUERY_OK)
-		query_error_set(&h->loss, QUERY_STREAM_EXPIRED, STREAM_GONE(""));
 	begin_run(h);
 }
 
 void hrana_refuse_statements(struct hrana *h)
 {
-	assert(!h->has_sent && h->loss.code != QUERY_OK);
+	assert(!h->has_sent && h->loss.error.code != QUERY_OK);
 	if (h->baton.id != NULL && !h->has_taken_stream)
 		h->abandoned_key = h->baton.key;
 	hrana_end_run(h);
@@ -435,7 +427,7 @@ static bool is_on_kept_stream(const struct hrana *h)
 /* Whether the whole request runs inside one transaction. A long cursor asks before its end. */
 static bool stays_in_transaction(const struct hrana *h)
 {
-	if (!is_on_kept_stream(h) || h->run.at.state.txn == TXN_NONE || h->run.has_begun || h->has_written)
+	if (!is_on_kept_stream(h) || !stream_has_transaction(&h->run.at.state) || h->run.has_begun || h->has_written)
 		return false;
 	return h->run.next == PLACE_DONE ||
 	       (!pipeline_ends_transaction(&h->pipeline) && !pipeline_may_commit(&h->pipeline, &h->baton));
@@ -455,7 +447,7 @@ static bool put_baton(struct hrana *h)
 
 	if (must_keep_stream(h) && !streams_give_id(streams_of(h), h->stream, stays_in_transaction(h)))
 		return false;
-	if (h->stream->id[0] == '\0' && h->abandoned_key != 0 && (h->run.at.state.lost & LOST_TRANSACTION))
+	if (h->stream->id[0] == '\0' && h->abandoned_key != 0 && health_is_lost(h->run.at.state.health))
 		stream_id_format(id, h->abandoned_key, STREAM_NONCE_LOST);
 	else
 		strcpy(id, h->stream->id);
@@ -516,7 +508,7 @@ void hrana_finish(struct hrana *h)
 	else
 		front_count(h->timing == TIMING_SLOW_WHOLE ? &counts->reads_slow : &counts->reads_here);
 	front_request_note(req, h->timing);
-	if (h->stream->stream.state.txn != TXN_NONE)
+	if (stream_has_transaction(&h->stream->stream.state))
 		streams_describe(h->stream, req->query->activity, h->run.has_begun);
 	activity_end(req->query->activity, NULL);
 	/* A client that has left without its baton cannot come back for its transaction. */

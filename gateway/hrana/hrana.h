@@ -31,13 +31,12 @@ struct hrana {
 	struct run_key key; /* its id is "" unless the request may also commit */
 	struct replay_signer signer;
 	uint64_t abandoned_key;  /* of a transaction that is reported as lost, but that the master may still have */
-	struct query_error loss; /* for run_options.loss */
+	struct stream_loss loss; /* for run_options.loss */
 	struct query_statement
 	    samples[HRANA_SAMPLES_MAX]; /* req->query's: for the slow log and the writer's time slices */
 
 	bool has_started;             /* hrana_start() was called */
 	bool has_taken_stream;        /* the baton was current, so no copy of the request has run */
-	bool commits_lost_reads;      /* see struct run_options */
 	bool is_refused;              /* the run only reports h->loss */
 	bool is_in_gate;              /* it is counted in txn_gate.open */
 	struct client_stream *stream; /* NULL: the run has not begun */

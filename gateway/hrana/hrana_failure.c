@@ -55,14 +55,14 @@ static bool needs_baton(const struct hrana *h)
 /* code: what the client gets. is_verified: the master has sent the error, so its outcome stands. */
 static void report(struct hrana *h, const struct query_error *error, enum query_code code, bool is_verified)
 {
-	h->loss = *error;
-	h->loss.code = code;
+	h->loss.error = *error;
+	h->loss.error.code = code;
 	activity_end(h->req->query->activity, error);
 	if (!is_verified && !error->outcome_unknown && baton_has_transaction(&h->baton) && hrana_may_repeat_commit(h)) {
-		query_error_set(&h->loss, code, HRANA_IN_DOUBT ": %.200s", error->message);
-		h->loss.outcome_unknown = true;
+		query_error_set(&h->loss.error, code, HRANA_IN_DOUBT ": %.200s", error->message);
+		h->loss.error.outcome_unknown = true;
 	}
-	h->has_written = h->loss.outcome_unknown; /* in case the next run fails too */
+	h->has_written = h->loss.error.outcome_unknown; /* in case the next run fails too */
 	hrana_refuse_statements(h);
 }
 
@@ -125,7 +125,7 @@ void hrana_fail_with(struct hrana *h, const struct query_error *failure)
 	if (h->stream != NULL && h->stream->may_have_committed && h->has_taken_stream)
 		streams_add_response(h->req->worker->frontend->streams, h->baton.key, 0, NULL);
 	if (code == QUERY_STREAM_EXPIRED && runs_again(h)) {
-		h->loss = *cause;
+		h->loss.error = *cause;
 		hrana_park(h);
 		return;
 	}

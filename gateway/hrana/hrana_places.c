@@ -225,7 +225,7 @@ void hrana_go_on(struct hrana *h)
 			return;
 	}
 	if (activity_is_cancelled(run->options.activity) && run->next != PLACE_FAILED &&
-	    (run->next != PLACE_DONE || run->at.state.txn != TXN_NONE))
+	    (run->next != PLACE_DONE || stream_has_transaction(&run->at.state)))
 		hrana_fail(h, QUERY_CANCELLED, ACTIVITY_CANCELLED);
 	else if (run->next == PLACE_DONE)
 		hrana_finish(h);

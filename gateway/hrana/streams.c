@@ -50,7 +50,7 @@ static void take_out(struct streams *t, struct client_stream *s)
 {
 	if (s->is_idle) {
 		TAILQ_REMOVE(&t->idle, s, idle);
-		t->options->gate->open -= s->stream.state.txn != TXN_NONE;
+		t->options->gate->open -= stream_has_transaction(&s->stream.state);
 		t->idle_bytes -= stream_bytes(&s->stream);
 	}
 	t->count--;
@@ -174,7 +174,7 @@ void streams_keep(struct streams *t, struct client_stream *s)
 	s->may_have_committed = false; /* A request that has committed has changed the key. */
 	s->idle_since_ms = clock_mono_ms();
 	TAILQ_INSERT_TAIL(&t->idle, s, idle);
-	t->options->gate->open += s->stream.state.txn != TXN_NONE;
+	t->options->gate->open += stream_has_transaction(&s->stream.state);
 	t->idle_bytes += stream_bytes(&s->stream);
 	pthread_mutex_unlock(&t->mutex);
 }
@@ -225,7 +225,8 @@ void streams_describe(struct client_stream *s, const struct activity *a, bool ha
 		s->listing.began_us = a->started_us;
 	}
 	s->listing.attempt = a->attempt;
-	s->listing.is_in_doubt = s->stream.state.txn == TXN_FAILED && (a->may_have_committed || s->listing.is_in_doubt);
+	s->listing.is_in_doubt =
+	    health_is_aborted(s->stream.state.health) && (a->may_have_committed || s->listing.is_in_doubt);
 	strcpy(s->listing.token, a->token);
 	if (a->statement_count > 0 && a->statements[a->statement_count - 1].sql != NULL) {
 		free(s->listing.sql);
@@ -248,7 +249,7 @@ void streams_put_queries(struct streams *t, struct node_place place, struct buf 
 				     .attempt = s->listing.attempt};
 
 		strcpy(a.token, s->listing.token);
-		if (s->stream.state.txn != TXN_NONE)
+		if (stream_has_transaction(&s->stream.state))
 			activity_put_query(&a, place, out);
 	}
 	pthread_mutex_unlock(&t->mutex);
@@ -261,7 +262,7 @@ enum cancel_result streams_cancel(struct streams *t, uint64_t query_id, struct f
 
 	pthread_mutex_lock(&t->mutex);
 	TAILQ_FOREACH(s, &t->idle, idle) {
-		if (s->stream.state.txn != TXN_NONE && s->listing.id == query_id) {
+		if (stream_has_transaction(&s->stream.state) && s->listing.id == query_id) {
 			retire(t, s, true);
 			break;
 		}

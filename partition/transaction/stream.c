@@ -1,13 +1,12 @@
 /* stream.c - see stream.h: where a statement runs, and the statements that run on the HTTP worker. */
 #include "partition/transaction/stream.h"
 
-#include <assert.h>
 #include <stdlib.h>
 
 #include "common/base/array.h"
 #include "engine/query/partition_rules/group.h"
 #include "engine/transaction/as_query.h"
-#include "engine/transaction/segment.h"
+#include "engine/transaction/progress.h"
 
 #define NO_TEMPORARIES "a stream in a group of partitions keeps temporary tables only until its transaction ends"
 
@@ -29,20 +28,19 @@ void stream_txn_free(struct stream_txn *t, struct front_worker *worker)
 	free(t);
 }
 
-void stream_end_txn(struct hrana *h, enum txn_state after)
+void stream_end_txn(struct hrana *h)
 {
 	struct stream_state *state = &h->run.at.state;
 	struct stream_txn *t = h->stream->in_group;
 
-	assert(after == TXN_NONE || after == TXN_FAILED);
-	if (after == TXN_FAILED)
+	if (health_is_aborted(state->health))
 		state->conn = t->before;
 	else
 		h->run.repeat = REPEAT_NONE;
 	state->conn.switched[SWITCH_FOREIGN_KEYS] = t->before.switched[SWITCH_FOREIGN_KEYS];
 	state->conn.switched[SWITCH_DEFER_FOREIGN_KEYS] = false;
 	state->conn.counters.rowid_is_hidden = false;
-	state->txn = after;
+	state->txn = TXN_NONE;
 	stream_txn_free(t, h->req->worker);
 	h->stream->in_group = NULL;
 }
@@ -176,7 +174,7 @@ static bool end(struct hrana *h, bool commits)
 				      " - no transaction is active");
 	if (commits && h->stream->in_group->txn != NULL && h->stream->in_group->cut == NULL)
 		return call(h, STREAM_COMMIT);
-	stream_end_txn(h, TXN_NONE);
+	stream_end_txn(h);
 	return pass(&h->run);
 }
 

@@ -57,7 +57,7 @@ void stream_call(struct hrana *h, enum stream_call_kind kind);
  * wait, is long or fails, and the run is unchanged. */
 bool stream_read_here(struct hrana *h, const struct query_statement *statement);
 
-/* stream.c: aborts the transaction unless it was committed. after is TXN_NONE or TXN_FAILED. */
-void stream_end_txn(struct hrana *h, enum txn_state after);
+/* stream.c: aborts the transaction unless it was committed. If an error ends it, ON_UNDONE must come first. */
+void stream_end_txn(struct hrana *h);
 
 #endif

@@ -82,10 +82,12 @@ static void finish(struct stream_call *c, const struct query_error *error, bool 
 		c->step.reader.error = *error;
 	else
 		answer_reader_feed(&c->step.reader, c->response.data, c->response.len);
+	if (ends && c->t != NULL && error != NULL)
+		run_apply(&h->run, ON_UNDONE);
 	as_query_end(&c->step, !c->response.failed);
 	h->has_written |= error != NULL && error->outcome_unknown; /* A later failure must not deny that. */
 	if (ends && c->t != NULL)
-		stream_end_txn(h, error != NULL ? TXN_FAILED : TXN_NONE);
+		stream_end_txn(h);
 	if (ends && c->t != NULL && error != NULL && error->code == QUERY_CONFLICT && !error->outcome_unknown)
 		stream_run_repeat(&h->run);
 	if (pipeline_is_cursor(&h->pipeline) && h->has_sent && atomic_load(http_stream_gone(h->reply)))
@@ -479,7 +481,7 @@ static void on_executed(struct stream_call *c)
 		h->run.stream->log.end.bytes += statement_copy_size(&c->batch.statements[i]);
 	h->has_written |= c->call.commits;
 	if (c->call.commits && h->run.next != PLACE_FAILED) {
-		stream_end_txn(h, TXN_NONE);
+		stream_end_txn(h);
 		run_pass_without_rows(&h->run);
 	}
 	free_call(c);

@@ -231,7 +231,7 @@ static bool run_line(struct stream *stream, enum stream_url url, const char *p, 
 	struct run_options options = {
 	    .role = AUTH_ADMIN,
 	    .url = url,
-	    .loss = &(const struct query_error){.code = QUERY_STREAM_EXPIRED},
+	    .loss = &(const struct stream_loss){0},
 	    .limits = {.ops_max = 1000, .deadline_ms = clock_mono_ms() + DEADLINE_MS, .result_bytes_max = 1 << 20}};
 	struct query_error error;
 	struct pipeline pipeline;
@@ -246,7 +246,7 @@ static bool run_line(struct stream *stream, enum stream_url url, const char *p, 
 		char text[BATON_SIZE];
 		struct run_key key = {0};
 
-		if (pipeline.baton != NULL && stream->state.txn == TXN_NONE)
+		if (pipeline.baton != NULL && !stream_has_transaction(&stream->state))
 			stream->state = baton.state;
 		FUZZ_CHECK(pipeline_may_commit(&pipeline, &baton) || !pipeline_asks_commit(&pipeline, &baton));
 		pipeline_leaves_work_open(&pipeline);
@@ -256,14 +256,15 @@ static bool run_line(struct stream *stream, enum stream_url url, const char *p, 
 			options.key = &key;
 		options.signer = url == URL_PARALLEL ? &signer : NULL;
 		stream_run_init(&run, stream, &pipeline, &options);
-		if (options.key != NULL && stream->state.txn == TXN_NONE)
+		if (options.key != NULL && !stream_has_transaction(&stream->state))
 			run.next = PLACE_BATCH;
 		run_to_end(&run);
 		goes_on = run.next == PLACE_DONE;
 		if (goes_on && !pipeline_is_cursor(&pipeline))
 			check_answer(&run);
 		baton_format(text, &run, "");
-		FUZZ_CHECK(baton_parse(text).id != NULL || baton_parse(text).state.lost == run.at.state.lost);
+		FUZZ_CHECK(baton_parse(text).id != NULL || health_is_aborted(run.at.state.health) ||
+			   baton_parse(text).state.health == run.at.state.health);
 		stream_run_fini(&run);
 	} else {
 		check_unparsed(&body, &error);

@@ -38,7 +38,7 @@ static bool may_commit(struct baton baton, const char *requests)
 
 UNIT_TEST(an_idempotency_key_needs_at_most_one_commit)
 {
-	const struct baton none = {0}, open = {.id = "", .state.lost = LOST_TRANSACTION, .has_written = true};
+	const struct baton none = {0}, open = {.id = "", .state.health = HEALTH_LOST, .has_written = true};
 	bool unused;
 
 	UNIT_EQ(commit_count(none, RUN("BEGIN") WRITE WRITE, &unused), 0);
@@ -76,7 +76,7 @@ UNIT_TEST(outside_a_transaction_a_write_commits_unless_begin_surely_precedes_it)
 
 UNIT_TEST(inside_a_transaction_only_its_end_commits)
 {
-	struct baton b = {.id = "", .state.lost = LOST_TRANSACTION};
+	struct baton b = {.id = "", .state.health = HEALTH_LOST};
 
 	CU_ASSERT(!may_commit(b, RUN("COMMIT")));
 	CU_ASSERT(!may_commit(b, WRITE RUN_STORED RUN("RELEASE x") RUN("ROLLBACK")));
