@@ -23,7 +23,7 @@ print_help() {
 	  --only NAME      one of disk, store, pipeline, catchup, snapshot, memory, reads, writes, bulk, import, lag, tools,
 	                   failover, restart, add-replica, federation, flood, greedy, guarded, hosts, clients, large,
 	                   peers, bucket, feed, partitions, hops, workloads, overload, queries, vectors (needs npm),
-	                   group-cost, planner, driver-failover, django (needs micromamba); may be repeated
+	                   group-cost, move-memory, planner, driver-failover, django (needs micromamba); may be repeated
 	  --beside REVISION
 	                   build that git revision, and compare it with this tree in alternating rounds (10, or --rounds):
 	                   memory, reads, writes, scans, failover, idle and archived (writes with the feed and a bucket),

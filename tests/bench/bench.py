@@ -617,6 +617,9 @@ class Bench:
     def partitions(self):
         Partitions(self).run()
 
+    def move_memory(self):
+        Partitions(self, "move-memory").move_memory()
+
     def hops(self):
         measure_hops(self)
 
@@ -636,7 +639,7 @@ class Bench:
 
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood", "hops",
                   "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions",
-                  "workloads", "group-cost", "django", "driver-failover", "overload", "planner")
+                  "workloads", "group-cost", "django", "driver-failover", "overload", "planner", "move-memory")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "queries", "vectors")
 
     def run(self):

@@ -45,12 +45,16 @@ def node_cpu(cluster: Cluster) -> float:
     return float(sum(cpu_seconds(node_pids(cluster)).values()))
 
 
+def largest_mb(pids: list[int]) -> float:
+    return max(memory_mb(pid)[0] for pid in pids)
+
+
 class Partitions:
-    def __init__(self, bench: Any) -> None:
+    def __init__(self, bench: Any, name: str = "partitions") -> None:
         self.bench, self.args = bench, bench.args
         self.rounds = self.args.rounds or (1 if self.args.quick else 7)
         self.rows = 100000 if self.args.quick else 1000000
-        self.results = bench.results["partitions"] = {}
+        self.results = bench.results[name] = {}
         self.plain = Cluster(self.args.build_dir, os.path.join(bench.work_dir, "plain"), self.args.http_port + 400)
         self.group: list[Cluster] = []
         self.baseline, self.build, self.port = [self.plain], self.args.build_dir, self.args.http_port
@@ -82,6 +86,25 @@ class Partitions:
         group_archive.measure(self)
         if self.args.beside:
             self.beside()
+
+    def move_memory(self) -> None:
+        """bench.py --only move-memory: the memory of a move must level off as the table grows."""
+        self.bench.heading("a move's peak of anonymous memory", "before")
+        for rows in (100000,) if self.args.quick else (4000000, 10000000):
+            self.rows, self.group = rows, []
+            try:
+                first = self.add_cluster(replicas=0)
+                self.fill(first, SCHEMA + ";" + PARTITIONING, rows)
+                first.client().query("ADD PARTITION " + self.add_cluster(replicas=0).endpoint)
+                pids = [pid for cluster in self.group for pid in node_pids(cluster).values()]
+                samples = [largest_mb(pids)]
+                first.client().query("REBALANCE PARTITIONS")
+                self.await_moves(lambda: samples.append(largest_mb(pids)))
+                self.show("half of %d rows" % rows, "%.0f MB", [(max(samples), samples[0])])
+            finally:
+                for cluster in self.group:
+                    cluster.stop()
+                    shutil.rmtree(cluster.data_dir)
 
     def beside(self) -> None:
         groups: list[list[Cluster]] = []
@@ -144,9 +167,9 @@ class Partitions:
         for cluster in self.plain, self.group[0]:
             cluster.client().query("STOP FEED")
 
-    def add_cluster(self) -> Cluster:
+    def add_cluster(self, replicas: int = 2) -> Cluster:
         port = self.port + 10 * len(self.group)
-        cluster = Cluster(self.build, os.path.join(self.bench.work_dir, "partition-%d" % port), port)
+        cluster = Cluster(self.build, os.path.join(self.bench.work_dir, "partition-%d" % port), port, replicas)
         os.makedirs(cluster.data_dir)
         if self.group:
             shutil.copy(self.group[0].token_file, cluster.data_dir)
@@ -251,9 +274,8 @@ class Partitions:
         first.client().query("ADD PARTITION " + self.add_cluster().endpoint)
         pids = [n["pid"] for c in self.group for n in c.status()["nodes"]]
         before = [self.load(first, UPDATE, keys, 16, 500) for _ in range(6)]
-        memory = [[memory_mb(pid)[0] for pid in pids]]
-        watcher = threading.Thread(target=self.await_moves,
-                                   args=(lambda: memory.append([memory_mb(pid)[0] for pid in pids]),))
+        memory = [largest_mb(pids)]
+        watcher = threading.Thread(target=self.await_moves, args=(lambda: memory.append(largest_mb(pids)),))
         began = time.monotonic()
         first.client().query("REBALANCE PARTITIONS")
         watcher.start()
@@ -274,4 +296,4 @@ class Partitions:
         self.show("  while they are deleted, against afterwards", "%.0f/s", [(rate(deleting), rate(after))])
         self.show("longest wait of a write", "%.0f ms",
                   [(max(s["max_us"] for s in during) / 1000, max(s["max_us"] for s in before) / 1000)])
-        self.show("anonymous memory of the largest node", "%.0f MB", [(max(map(max, memory)), max(memory[0]))])
+        self.show("anonymous memory of the largest node", "%.0f MB", [(max(memory), memory[0])])

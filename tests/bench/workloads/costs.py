@@ -19,8 +19,6 @@ EVENTS = ("event", "tenant INT, id INT, body TEXT, PRIMARY KEY(tenant, id)", "PA
 TENANT, INSERT, BODY = "event WHERE tenant = 1", "INSERT INTO event VALUES (?, ?, ?)", "e" * 60
 QUERIES = {
     "an aggregate in a subquery": "SELECT * FROM (SELECT count(*), sum(likes) FROM post)",
-    "an ORM's first page": "SELECT id, title, (SELECT json_array(name) FROM (SELECT * FROM author WHERE author.id = "
-                           "post.author LIMIT 1)) FROM post ORDER BY id LIMIT 10",
     "an ORM's count": "SELECT count(*) FROM (SELECT id FROM post WHERE 1 = 1 LIMIT -1 OFFSET 0) AS sub"}
 
 
@@ -59,9 +57,7 @@ class Costs:
 
     def queries(self, cluster: Grizzly, group: Grizzly) -> None:
         for db in cluster, group:
-            db.create("author", "id INTEGER PRIMARY KEY, name TEXT", "PARTITION BY (id)")
             db.create("post", "id INTEGER PRIMARY KEY, author INT, likes INT, title TEXT", "PARTITION BY (id)")
-            db.insert("author", ((i, "author %d" % i) for i in range(1000)))
             db.insert("post", ((i, i % 1000, i % 7, BODY) for i in range(POSTS)))
         heading("queries of %d rows in a group" % POSTS, "rows fetched", "CPU ms", "cluster's", "ratio")
         for title, sql in QUERIES.items():

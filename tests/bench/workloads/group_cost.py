@@ -3,7 +3,6 @@
 A group and one cluster run side by side, each cluster with three nodes, and get the same requests over Hrana. The
 measure is the CPU time of all their processes. It includes their idle work, which counts for more on a busy machine, so
 a second ratio leaves that out. Except for order entry, one client sends one statement after the other, as an ORM does.
-The line "an ORM's first page" is measured as in costs.py.
 """
 from __future__ import annotations
 
@@ -16,7 +15,7 @@ from typing import Any
 
 from bench_cluster import BenchError
 from workloads import orm
-from workloads.costs import QUERIES, cost
+from workloads.costs import cost
 from workloads.databases import Grizzly
 from workloads.order_entry import OrderEntry
 from workloads.report import Recorder, heading, line, median, ratio
@@ -100,7 +99,7 @@ class GroupCost:
         for db in self.group, self.cluster:
             orm.load_posts(db)
         if self.args.match in (title := "an ORM's first page"):  # at /query, with a new connection each time
-            self.compare(title, lambda db: cost(db, partial(db.query, QUERIES[title]), self.actions))
+            self.compare(title, lambda db: cost(db, partial(db.query, orm.FIRST_PAGE), self.actions))
         for name, action in orm.PAGES.items():
             self.compare_action("a page " + name, action)
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from workloads.costs import BODY, QUERIES
+from workloads.costs import BODY
 from workloads.databases import Database
 from workloads.sessions import Rows, Session
 
@@ -38,8 +38,10 @@ def load_posts(db: Database) -> None:
     db.insert("post", ((i, i % AUTHORS, i % 7, BODY) for i in range(POSTS)))
 
 
+FIRST_PAGE = ("SELECT id, title, (SELECT json_array(name) FROM (SELECT * FROM author WHERE author.id = post.author "
+              "LIMIT 1)) FROM post ORDER BY id LIMIT 10")
 PAGES: dict[str, Action] = {
-    "with a subquery for each row": lambda s, n: s.execute(QUERIES["an ORM's first page"]),
+    "with a subquery for each row": lambda s, n: s.execute(FIRST_PAGE),
     "of one table": lambda s, n: s.execute(
         'SELECT "id", "title" FROM "post" WHERE "likes" <> ? ORDER BY "id" LIMIT ? OFFSET ?', n % 7, 20, 0),
     "with a join": lambda s, n: s.execute(
