@@ -3,13 +3,17 @@
 ifneq ($(wildcard Makefile),)
 include Makefile
 else
-goals := $(or $(MAKECMDGOALS),all)
+goals := $(filter-out site,$(or $(MAKECMDGOALS),all))
 
-.PHONY: $(goals) configured
+.PHONY: $(goals) configured site
 $(goals): configured
 	+$(MAKE) -C build $@
 
 configured:
 	@sh scripts/check-system.sh
 	@bash -c 'set -e; . scripts/lib.sh; ensure_programs' make
+
+# The manual needs no compiler.
+site:
+	@scripts/build-site.sh
 endif

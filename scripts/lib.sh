@@ -10,6 +10,8 @@ sqlite_option=
 build_packages=(build-essential autoconf automake pkg-config libevent-dev libnng-dev libcjson-dev libsqlite3-dev
 	libcurl4-openssl-dev libedit-dev libpcre2-dev libxxhash-dev libssl-dev zlib1g-dev libisal-dev libcunit1-dev curl
 	openssl librdkafka-dev tzdata)
+# shellcheck disable=SC2034 # build-site.sh and run-tests.sh install them
+site_packages=(mkdocs mkdocs-material graphviz mscgen fonts-liberation)
 
 say() {
 	printf '%s\n' "$*"

@@ -330,7 +330,7 @@ if [ "${GRIZZLY_TESTS_PART:-packages}" = packages ]; then
 	[ ! -x /usr/bin/python3 ] || ln -sf /usr/bin/python3 "$top_dir/build-tools/"
 	if [ "$suite" != quick ]; then
 		install_packages chromium-driver iproute2 libsqlite3-mod-spatialite nftables vde-switch vde-wirefilter
-		install_packages btrfs-progs kcat nng-utils
+		install_packages btrfs-progs kcat nng-utils "${site_packages[@]}"
 		command -v npm >/dev/null 2>&1 || install_packages nodejs npm ca-certificates
 		python3 -I "$top_dir/tests/support/npm.py" "$top_dir" "$GRIZZLY_TESTS_NPM" || true # the scenarios try again
 		fetch_program usr/bin/promtool "$top_dir/build-tools" promtool prometheus
