@@ -76,3 +76,4 @@ include tests/package/sources.am
 include scripts/sources.am
 include packaging/sources.am
 include docs/sources.am
+include examples/sources.am

@@ -11,13 +11,12 @@ import os
 import re
 import shlex
 import ssl
-import stat
 import shutil
 import subprocess
 import sys
 import time
 
-from support.documents import FENCE, blocks, chapter, commands_in_prose, read_document
+from support.documents import FENCE, blocks, chapter, checkout, commands_in_prose, read_document
 from support.harness import scenario
 from support.metrics import await_supervisor_metrics
 
@@ -169,7 +168,8 @@ def anchors(text):
 def links_between_pages_lead_somewhere(ctx):
     c = ctx.cluster()  # never started
     pages = manual_pages(ctx)
-    others = ["README.md", "CHANGELOG.md", "CONTRIBUTING.md"] + glob.glob("tests/*.md", root_dir=ctx.source_dir)
+    others = [page for pattern in ("*.md", "tests/*.md", "examples/*/*.md")
+              for page in glob.glob(pattern, root_dir=ctx.source_dir)]
     texts = {page: read_document(c, page) for page in pages + others}
     links, broken = 0, []
     for page, text in texts.items():
@@ -193,7 +193,8 @@ def every_page_is_in_the_index_and_is_installed(ctx):
 @scenario(start=False, no_asan="runs none of our programs")
 def installed_pages_link_only_to_installed_files(ctx):
     c = ctx.cluster()  # never started
-    lists = (read_document(c, "Makefile.am") + read_document(c, "docs/sources.am")).replace("\\\n", " ")
+    lists = "".join(read_document(c, name) for name in ("Makefile.am", "docs/sources.am", "examples/sources.am"))
+    lists = lists.replace("\\\n", " ")
     installed = set(" ".join(re.findall(r"^\w*doc_DATA \+?=(.*)", lists, re.M)).split())
     assert {"README.md", "docs/README.md"} < installed, installed
     missing = []
@@ -301,20 +302,6 @@ def run_step(command, c, directory):
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False,
                           timeout=60 * c.ctx.slow)
     return done.stdout
-
-
-def checkout(c):
-    """A directory that looks like a checkout that has been built; its cluster is not afraid of a busy machine."""
-    if not os.stat(c.ctx.source_dir).st_mode & stat.S_IWUSR:
-        c.ctx.skip("the source tree is read-only, as in make distcheck: nobody starts a cluster from there")
-    directory = os.path.join(c.ctx.directory, "checkout")
-    c.data_dir = os.path.join(directory, "data")
-    os.makedirs(c.data_dir)
-    os.symlink(os.path.join(c.ctx.source_dir, "scripts"), os.path.join(directory, "scripts"))
-    os.symlink(c.ctx.build_dir, os.path.join(directory, "build"))
-    c.config["heartbeat"] = {"interval_ms": 100, "misses": 30}
-    c.write_config()
-    return directory
 
 
 def check_session(c, directory, name, before_step=lambda command: None):

@@ -1,6 +1,7 @@
-"""Reads the pages of the documentation: their chapters and their code blocks."""
+"""Reads the pages of the documentation: their chapters and code blocks. It also prepares a place to run those."""
 import os
 import re
+import stat
 
 FENCE = re.compile(r"^```(\w+)[ ]*([^\n]*)\n(.*?)^```$", re.M | re.S)
 
@@ -18,6 +19,20 @@ def blocks(text):
 def chapter(text, heading):
     """What stands below a heading of the second level."""
     return text.split("\n## %s\n" % heading)[1].split("\n## ")[0]
+
+
+def checkout(c):
+    """A directory that looks like a checkout that has been built; its cluster is not afraid of a busy machine."""
+    if not os.stat(c.ctx.source_dir).st_mode & stat.S_IWUSR:
+        c.ctx.skip("the source tree is read-only, as in make distcheck: nobody starts a cluster from there")
+    directory = os.path.join(c.ctx.directory, "checkout")
+    c.data_dir = os.path.join(directory, "data")
+    os.makedirs(c.data_dir)
+    os.symlink(os.path.join(c.ctx.source_dir, "scripts"), os.path.join(directory, "scripts"))
+    os.symlink(c.ctx.build_dir, os.path.join(directory, "build"))
+    c.config["heartbeat"] = {"interval_ms": 100, "misses": 30}
+    c.write_config()
+    return directory
 
 
 def commands_in_prose(text):

@@ -95,7 +95,7 @@ class Proxy(Listener):
             while head := incoming.readline():
                 while not head.endswith(b"\r\n\r\n") and (line := incoming.readline()):
                     head += line
-                length = re.search(rb"Content-Length: (\d+)", head)
+                length = re.search(rb"Content-Length: (\d+)", head, re.I)
                 message = self.handle(Request(self, head, incoming.read(int(length[1])) if length else b""))
                 if message is None:
                     return
