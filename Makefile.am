@@ -13,7 +13,7 @@ check_LIBRARIES =
 check_PROGRAMS =
 TESTS =
 dist_man_MANS =
-dist_doc_DATA = README.md CHANGELOG.md LICENSE
+dist_doc_DATA = README.md CHANGELOG.md LICENSE SECURITY.md
 AM_DISTCHECK_CONFIGURE_FLAGS = --with-systemdsystemunitdir='$${prefix}/lib/systemd/system'
 
 # Everything a node is made of, users before what they use.
