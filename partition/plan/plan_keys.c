@@ -237,7 +237,8 @@ static enum plan_action plan_insert(struct keying *k)
 		       partition_set_union(plan->receivers, catalog_partitions_of(catalog, &plan->claim))) == 1) {
 		check_memory(k, claim_add(&plan->claim, &rows.keys));
 		claim_fini(&rows.keys);
-		return PLAN_ONE;
+		/* With more than CLAIM_KEYS_MAX keys, the claim now concerns all partitions. */
+		return count_partitions(k) == 1 ? PLAN_ONE : PLAN_REWRITE;
 	}
 	claim_fini(&rows.keys);
 	return PLAN_REWRITE;

@@ -149,3 +149,19 @@ def generated_ids_are_unique(ctx):
                 "INSERT INTO own SELECT grizzly_id('own'), 1"):
         answer = g.query(sql)
         assert answer.code == "FORBIDDEN" and "partition" in answer.message, sql
+
+
+@scenario(start=False)
+def an_insert_with_too_many_keys_to_lock_singly_runs_once(ctx):
+    """One partition owns all keys. Only together do those that it reads and writes exceed CLAIM_KEYS_MAX."""
+    g = Group(ctx)
+    g.ok(SCHEMA + PARTITIONING)
+    owned = g.query(series(30000) + "SELECT i FROM n WHERE grizzly_owns(i) LIMIT 10001", at=2).rows
+    first, *keys = (key for key, in owned)
+    assert len(keys) == 10000
+    rows = "".join(", (%d, 0)" % key for key in keys[:5000])
+    read = ", ".join(map(str, keys[5000:]))
+    g.ok("INSERT INTO a(id, v) VALUES (%d, (SELECT count(*) FROM a WHERE id IN (%s)))%s" % (first, read, rows))
+    assert g.query("SELECT count(*) FROM a").value == 5001
+    g.ok("DELETE FROM a WHERE id IN (%s); REPLACE INTO a(id, v) VALUES (%d, 1)%s" % (read, first, rows))
+    assert g.query("SELECT count(*), sum(v) FROM a").rows == [[5001, 1]]
