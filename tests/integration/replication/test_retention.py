@@ -5,10 +5,11 @@ import threading
 import time
 import urllib.request
 
+from support import faults
 from support.cluster import tagged_pids
 from support.harness import scenario
 from support.load import Load
-from support.snapshots import log_of, lose_directory, standing, wait_whole
+from support.snapshots import fill, log_of, lose_directory, standing, trim, wait_whole
 
 MIB = 1 << 20
 CAP = 48 * MIB
@@ -153,14 +154,8 @@ def replica_lost_under_load_comes_back_though_more_is_written_than_the_log_may_h
         began = c.node_status(master)["applied_lsn"]
         lost_pid = c.pid(node)
         lose_directory(c, node)
-
-        def progress():
-            """A replica reports it only while it is over a second behind, which a fast disk does not reach."""
-            now = c.node(node)
-            is_back = now["pid"] != lost_pid and now["state"] == "up" and standing(c, node) == "whole"
-            return now if now["catch_up"] or is_back else None
-        seen = c.wait(progress, 20, "the replica to say how far it is", interval_s=0.005)["catch_up"]
-        assert seen is None or seen["by"] in ("snapshot", "log"), seen
+        c.wait(lambda: (now := c.node(node))["pid"] != lost_pid and now["state"] in ("up", "catching-up"), 60,
+               "%s to start again" % node)
         c.wait(lambda: standing(c, node) == "whole" and c.node(node)["state"] in ("up", "catching-up"), 60,
                "%s to count again" % node)
         written = c.node_status(master)["applied_lsn"] - began
@@ -174,6 +169,25 @@ def replica_lost_under_load_comes_back_though_more_is_written_than_the_log_may_h
         written * 150000 // 10**6, moves, peer(c, node)["cut_offs"]))
     assert c.query("SELECT count(*) FROM big", node=node, consistency="stale").value == 80
     c.check_integrity()
+
+
+@scenario(start=False, timeout_s=90)
+def replica_reports_the_progress_of_its_snapshot(ctx):
+    c, disk = faults.start(ctx, settings=SMALL)
+    fill(c, 2)
+    trim(c)
+    disk.hang("sync", faults.place(c, "node2") + ".incoming/main.db")  # The snapshot cannot end.
+    lose_directory(c, "node2")
+    disk.wait_hit("sync")
+
+    def progress():
+        report = c.node("node2")["catch_up"]
+        return report if report and report["by"] == "snapshot" and report["done_bytes"] > 0 else None
+    seen = c.wait(progress, 20, "the replica to say how far it is")
+    assert seen["total_bytes"] >= max(seen["done_bytes"], 2000000)
+    disk.off("sync")
+    wait_whole(c)
+    c.wait(lambda: c.node("node2")["catch_up"] is None, 20, "the report to end")
 
 
 @scenario(timeout_s=90, settings=SMALL)
