@@ -1,6 +1,7 @@
 /* replica.c - see replica.h. */
 #include "replica/replica.h"
 
+#include <assert.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -460,7 +461,7 @@ static void note_catch_up(struct replica *r)
 {
 	uint64_t now_ms = clock_mono_ms(), replaced, left;
 
-	if (r->status.state == WALRECEIVER_SNAPSHOT && r->snapshot != NULL) {
+	if (r->status.state == WALRECEIVER_SNAPSHOT) {
 		replaced = snapshot_target_replaced(r->snapshot);
 		left = snapshot_target_missing(r->snapshot);
 		left += r->begin.stale_pages > replaced ? r->begin.stale_pages - replaced : 0;
@@ -479,6 +480,8 @@ static void publish_status(struct replica *r)
 {
 	pthread_mutex_lock(&r->status_mutex);
 	walreceiver_get_status(r->walreceiver, &r->status);
+	/* A snapshot that outlived its state would be mixed with the pages of the next one. */
+	assert((r->snapshot != NULL) == (r->status.state == WALRECEIVER_SNAPSHOT));
 	note_catch_up(r);
 	if (r->status.reason[0] == '\0')
 		memcpy(r->status.reason, r->salvage_note, sizeof(r->status.reason));

@@ -1,6 +1,7 @@
 /* walreceiver.c - see walreceiver.h. */
 #include "replica/walreceiver.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -69,6 +70,9 @@ static void set_state(struct walreceiver *w, enum walreceiver_state state, const
 
 	if (w->status.state == state)
 		return;
+	assert(w->status.state != WALRECEIVER_REPLACED);
+	assert(state != WALRECEIVER_REPLACED || w->status.state == WALRECEIVER_SNAPSHOT);
+	assert(state != WALRECEIVER_STREAMING || w->status.state == WALRECEIVER_POSITIONED);
 	log_info("walreceiver %s->%s term=%" PRIu64 " lsn=%" PRIu64 " why=\"%s\"", state_names[w->status.state],
 		 state_names[state], w->status.promised_term, lsn, why);
 	if (w->status.state == WALRECEIVER_SNAPSHOT && state != WALRECEIVER_REPLACED)
@@ -100,6 +104,7 @@ static void send_position(struct walreceiver *w, const char *why)
 	struct wire_msg msg;
 	struct wire_position *position = &msg.body.position;
 
+	assert(w->unsynced_lsn == 0); /* (5) */
 	init_reply(w, &msg, WIRE_POSITION);
 	position->stream_id = w->stream_id;
 	position->last = w->io.tip(w->io.arg, &position->last_checksum);
@@ -116,6 +121,7 @@ static void send_ack(struct walreceiver *w)
 	struct wire_msg msg;
 	struct wire_ack *ack = &msg.body.ack;
 
+	assert(w->unsynced_lsn == 0); /* (2) */
 	init_reply(w, &msg, WIRE_ACK);
 	ack->stream_id = w->stream_id;
 	ack->durable_lsn = w->io.tip(w->io.arg, NULL).lsn; /* (2): only called after a sync */
@@ -231,6 +237,7 @@ enum db_err walreceiver_set_term(struct walreceiver *w, uint64_t term, struct er
 	}
 	if (term == w->status.promised_term)
 		return DB_OK;
+	assert(w->unsynced_lsn == 0); /* (5) */
 	err = w->io.promise(w->io.arg, term, em);
 	if (err != DB_OK)
 		return err;
@@ -358,6 +365,7 @@ static void on_start(struct walreceiver *w, const struct wire_start *start)
 		log_info("walreceiver cuts its log after lsn=%" PRIu64 ": the master of term %" PRIu64
 			 " has no more of it",
 			 start->prev.lsn, w->status.promised_term);
+		assert(w->unsynced_lsn == 0); /* (5) */
 		err = w->io.cut(w->io.arg, start->prev.lsn - (PLANTED(BUG_CUT_WRONG_LSN) ? 1 : 0), &em);
 		if (err != DB_OK) {
 			fail(w, err, &em);
@@ -457,6 +465,7 @@ static void on_records(struct walreceiver *w, const struct wire_records *records
 	bool waits;
 	enum db_err err;
 
+	assert(!w->status.diverged); /* (6) */
 	if (records->first_lsn > tip + 1)
 		err = errmsg_set(&em, DB_GAP, "records %" PRIu64 "..%" PRIu64 " are missing", tip + 1,
 				 records->first_lsn - 1);
@@ -497,6 +506,7 @@ bool walreceiver_on_message(struct walreceiver *w, const struct wire_msg *msg, u
 		sync_records(w);
 	if (w->status.state == WALRECEIVER_REPLACED || !accept_term(w, &msg->head))
 		return true;
+	assert(msg->head.term == w->status.promised_term || PLANTED(BUG_NO_TERM_CHECK)); /* (1) */
 	if (msg->head.type == WIRE_HELLO) {
 		on_hello(w, msg, now_ms);
 		return true;

@@ -1,6 +1,16 @@
-/* plan.c - see plan.h: divides a request into statements, prepares each, and plans it by its kind. */
+/*
+ * plan.c - see plan.h: divides a request into statements, prepares each, and plans it by its kind.
+ *
+ * The router runs a statement in each of its plan's partitions, under the locks of its claim. So every plan keeps these
+ * invariants:
+ * (1) PLAN_ONE has exactly one partition. A second one would repeat the write.
+ * (2) PLAN_EVERY and a rebuild claim everything, so that no partition's schema or reference tables fall behind.
+ * (3) A statement that may run anywhere claims no rows.
+ * (4) An INSERT, UPDATE or DELETE is never planned as a read.
+ */
 #include "partition/plan/planner.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "common/api/activity.h"
@@ -299,6 +309,17 @@ static enum query_code prepare_and_plan(struct planner *p, struct plan_walk *wal
 	return code;
 }
 
+static void assert_invariants(const struct statement_plan *plan)
+{
+	const unsigned count = partition_set_count(plan->partitions);
+	const bool runs_anywhere = plan->action == PLAN_ANYWHERE || plan->action == PLAN_CONTROL;
+
+	assert(plan->action != PLAN_ONE || count == 1);                                    /* (1) */
+	assert(plan->claim.all || (plan->action != PLAN_EVERY && plan->rebuilds == NULL)); /* (2) */
+	assert(!runs_anywhere || count == 0);                                              /* (3) */
+	assert(plan->target == NULL || (!runs_anywhere && plan->action != PLAN_READ));     /* (4) */
+}
+
 enum query_code plan_next(struct planner *p, struct plan_walk *walk, struct statement_plan **out,
 			  struct query_error *error)
 {
@@ -333,6 +354,7 @@ enum query_code plan_next(struct planner *p, struct plan_walk *walk, struct stat
 		statement_plan_free(&o->plan);
 		return error->code;
 	}
+	assert_invariants(&o->plan);
 	walk->offset = (size_t)(end - entry->sql);
 	walk->index++;
 	*out = &o->plan;

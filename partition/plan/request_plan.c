@@ -1,6 +1,7 @@
 /* request_plan.c - see request_plan.h. */
 #include "partition/plan/request_plan.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "common/base/clock.h"
@@ -62,6 +63,7 @@ static bool splice(struct splice *s, struct request_plan *plan, const struct pla
 	if (walk->entry != s->entry && !end_splice(s, plan, walk->request))
 		return false;
 	s->entry = walk->entry;
+	assert(s->copied + statement->statement.sql_len <= walk->offset); /* No text is copied twice. */
 	buf_put(&s->text, walk->request->statements[s->entry].sql + s->copied,
 		walk->offset - statement->statement.sql_len - s->copied);
 	buf_puts(&s->text, statement->with_id);

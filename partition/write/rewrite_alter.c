@@ -185,7 +185,9 @@ static bool spread_rows(struct rewrite *r)
 
 static bool give_kind(struct rewrite *r)
 {
-	return catalog_has_others(r->catalog) ? move_rows(r, spread_rows) : rewrite_emit_kind(r);
+	if (catalog_has_others(r->catalog))
+		return move_rows(r, spread_rows);
+	return r->emit == NULL || rewrite_emit_kind(r);
 }
 
 static bool rename_copy(struct rewrite *r, const struct sql_token *new_name)

@@ -4,6 +4,12 @@
  * rewrite_insert.c and rewrite_change.c write the SELECT and the partitions' statement. rewrite_write.c reads the rows,
  * and sends each to its partition. rewrite_rebuild.c and rewrite_alter.c give a table its kind on the way.
  * Functions that return false have set r->error.
+ *
+ * Invariants:
+ * (1) A row of a partitioned table goes to the owner of its key, or to the partition that has generated that key.
+ * (2) A row of an ordinary table goes to partition 1, and a row of a reference table to all.
+ * (3) Each selected row is emitted exactly once.
+ * (4) A replay, which has no r->emit, only reads.
  */
 #ifndef GRIZZLY_PARTITION_WRITE_REWRITE_PRIV_H
 #define GRIZZLY_PARTITION_WRITE_REWRITE_PRIV_H

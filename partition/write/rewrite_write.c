@@ -1,6 +1,7 @@
 /* rewrite_write.c - see rewrite_write.h and rewrite_priv.h. */
 #include "partition/write/rewrite_priv.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <xxhash.h>
@@ -363,6 +364,7 @@ static bool emit_to(struct rewrite *r, unsigned partition, struct step_statement
 	const struct partition_claim all = {.all = true};
 	bool ok = true;
 
+	assert(r->emit != NULL); /* (4) */
 	s->is_everywhere = partition == 0;
 	if (partition != 0)
 		ok = r->emit(r->arg, partition, s, claim, r->keys_are_fixed);
@@ -384,6 +386,7 @@ bool rewrite_emit_silent(struct rewrite *r, unsigned partition, struct draft *d,
 struct share {
 	struct buf rows;
 	size_t count, last; /* last: the position of the last one in the selection, plus 1 */
+	size_t sent;        /* the number of rows before these */
 	struct partition_claim claim;
 };
 
@@ -426,6 +429,7 @@ static bool send_share(struct rewrite *r, const struct query_statement *write, s
 	ok = share->rows.failed ? rewrite_check(r, SQLITE_NOMEM) : emit_to(r, partition, &s, &share->claim);
 	buf_clear(&share->rows);
 	claim_fini(&share->claim);
+	share->sent += share->count;
 	share->count = 0;
 	return ok;
 }
@@ -438,6 +442,15 @@ static bool send_shares(struct rewrite *r, const struct query_statement *write, 
 	return true;
 }
 
+static bool is_placed(const struct rewrite *r, const struct selected_row *row)
+{
+	if (!rewrite_is_partitioned(r))
+		return row->partition == (is_ordinary(r) ? 1 : 0);
+	if (row->needs_id && r->table->id_cid == r->table->key_cid) /* Another node has chosen the key. */
+		return partition_set_has(r->catalog->members, row->partition);
+	return row->partition == catalog_owner(r->catalog, row->hash);
+}
+
 /* Results are merged by the position of their last rows. So from ordered_from on, all shares are sent whenever a row
  * has another partition than the one before it. */
 static bool send_rows(struct rewrite *r, const struct query_statement *write, struct share *shares)
@@ -448,6 +461,7 @@ static bool send_rows(struct rewrite *r, const struct query_statement *write, st
 	for (size_t i = 0; i < r->selected.count; i++) {
 		struct share *share = &shares[rows[i].partition];
 
+		assert(is_placed(r, &rows[i])); /* (1), (2) */
 		if (i > r->ordered_from && rows[i].partition != rows[i - 1].partition && !send_shares(r, write, shares))
 			return false;
 		if (share->count++ == 0)
@@ -470,6 +484,7 @@ bool rewrite_send_rows(struct rewrite *r)
 {
 	struct share shares[PARTITIONS_MAX + 1] = {0};
 	struct query_statement write;
+	size_t sent = 0;
 	bool ok;
 
 	if (r->width > GRIZZLY_WIDE_ROWS_COLUMNS_MAX) {
@@ -481,9 +496,11 @@ bool rewrite_send_rows(struct rewrite *r)
 	}
 	ok = draft_end(r, &r->write, &write) && send_rows(r, &write, shares);
 	for (unsigned p = 0; p <= PARTITIONS_MAX; p++) {
+		sent += shares[p].sent;
 		buf_fini(&shares[p].rows);
 		claim_fini(&shares[p].claim);
 	}
+	assert(!ok || sent == r->selected.count); /* (3) */
 	return ok;
 }
 

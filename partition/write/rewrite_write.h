@@ -22,7 +22,8 @@ typedef bool rewritten_fn(void *arg, unsigned partition, const struct step_state
 			  const struct partition_claim *claim, bool keys_are_fixed);
 
 /* Reads what the statement needs through reader, and passes each resulting statement to emit, at least one. To generate
- * ids it may also ask a partition that is not in reader->partitions. All reads precede the first emit().
+ * ids it may also ask a partition that is not in reader->partitions. Except in a rebuild, all reads precede the first
+ * emit().
  *
  * *read_hash is a hash of the rows that were read, or 0 if they came from no partition. If emit is NULL, the function
  * only reads them, so that a transaction which has lost its locks can compare the hash. */

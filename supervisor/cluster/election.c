@@ -6,9 +6,15 @@
  * election_progress() decides. It looks again after each event until it succeeds; without enough promises the cluster
  * waits, and says for which nodes. The rules are Raft's (Ongaro's dissertation, 3.4 to 3.6), with the supervisor
  * counting the votes.
+ *
+ * The numbers in comments are the invariants of cluster.h. This file asserts its share of them:
+ * (1) An election's term is higher than every term seen. It promotes at most one node, and none while it is held or its
+ *     term is unclaimed. An adopted master keeps the term that it has.
+ * (2) The promoted node has a quorum of promises, its own among them, from nodes that are not ahead of it.
  */
 #include "supervisor/cluster/cluster.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -61,7 +67,9 @@ static uint64_t take_term(struct cluster *c, uint64_t now_ms)
 	if (PLANTED(BUG_SEAT_SAME_TERM) && c->hosts && c->elector == 0 && c->opt.term == 0 &&
 	    cluster_number(c, watch_own_node(c)) > MEMBERS_MAX)
 		term--; /* otherwise an heir never takes a term that it has seen, and the bug has no effect */
+	assert((term > c->term && term > c->seen_term) || PLANTED(BUG_SEAT_SAME_TERM)); /* (1) */
 	if (c->hosts) {
+		assert(watch_own_node(c) != CLUSTER_NOBODY); /* (1): each term belongs to one seat */
 		c->seen_term = term = watch_own_term(c, term); /* c->term goes back if an older master serves on */
 		c->elector = cluster_number(c, watch_own_node(c));
 		c->claiming = c->opt.claims;
@@ -338,6 +346,7 @@ void election_observe(struct cluster *c, unsigned n, uint64_t now_ms)
 
 void election_adopt(struct cluster *c, unsigned n, uint64_t now_ms)
 {
+	assert(c->members[n].status.promised_term == c->term); /* (1) */
 	c->master = n;
 	c->promote_asked = true;
 	cluster_log(c, LOG_LEVEL_INFO, "adopted master " NODE_NAME_FMT " of term %" PRIu64, NODE_NAME(n), c->term);
@@ -598,6 +607,8 @@ static void promote(struct cluster *c, unsigned n, unsigned count, uint64_t now_
 {
 	struct member *m = &c->members[n];
 
+	assert(c->phase == PHASE_ELECTING && c->master == CLUSTER_NOBODY && !c->held && !c->claiming); /* (1) */
+	assert(m->promised && quorum_elects_by(c, hosts_members_of(c, n), promises_for(c, n)));        /* (2) */
 	if (c->hosts)
 		hosts_set_members(c, hosts_members_of(c, n), now_ms);
 	if (PLANTED(BUG_ELECTION_UNDOES) && members_old_set(&c->membership) > members_new_set(&c->membership))
