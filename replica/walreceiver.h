@@ -17,8 +17,8 @@
  *
  * Invariants: (1) nothing of a term below the promised one is accepted; (2) a record is acknowledged only after it was
  * synced and applied, so one that a damaged master built on other pages than ours is never committed; (3) readers see only what the master called committed; (4) nothing visible is ever cut, or
- * replaced by an older snapshot, unless our own database is known to be wrong; (5) the log is synced before its position
- * is reported, a term is promised or a tail is cut; (6) a database that is known to be wrong takes no records.
+ * replaced by an older snapshot, unless our own database is known to be wrong; (5) the log is synced before its
+ * position is reported, a term is promised or a tail is cut; (6) a database that is known to be wrong takes no records.
  */
 #ifndef GRIZZLY_REPLICA_WALRECEIVER_H
 #define GRIZZLY_REPLICA_WALRECEIVER_H
