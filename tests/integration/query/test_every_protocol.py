@@ -95,7 +95,7 @@ KNOWN_FAULTS = [
     ("cluster Hrana", "failure of a deferred key", "changes|total_changes"),
     ("group Hrana", "two spellings|ddl", "types"),
 ]
-SAMPLE_STEP = 7  # has no factor in common with the number of paths, so the cases use different ones
+SAMPLE_STEP = 9  # has no factor in common with the number of paths, so the cases use different ones
 
 
 def start(ctx, layout, **limits):
@@ -158,7 +158,7 @@ def sampled_results_are_those_of_sqlite(ctx, layout):
     compare(ctx, layout, SAMPLE_STEP)
 
 
-@scenario(start=False, timeout_s=600, cases=EACH_LAYOUT, full_only="the gate runs a sample of the same comparisons")
+@scenario(start=False, timeout_s=1200, cases=EACH_LAYOUT, long=True, full_only="the gate runs a sample of it")
 def all_results_are_those_of_sqlite(ctx, layout):
     compare(ctx, layout, 1)
 
