@@ -30,6 +30,16 @@ def take(build, place, programs=PROGRAMS):
         os.rename(os.path.join(place, name + ".new"), os.path.join(place, name))
 
 
+def start_build(ctx, build, first=None, **options):
+    """Starts a cluster with its own copy of the programs. It has the token of `first`, so it can join that group."""
+    c = ctx.cluster(**options)
+    c.supervisor_bin = os.path.join(ctx.directory, "bin%d" % c.port, "grizzly-supervisor")
+    take(build, os.path.dirname(c.supervisor_bin))
+    if first:
+        shutil.copy(os.path.join(first.data_dir, "token"), c.data_dir)
+    return c.start()
+
+
 def git(top, *words):
     return run(["git", "-c", "safe.directory=*", *words], top)
 

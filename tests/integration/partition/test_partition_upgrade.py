@@ -10,19 +10,10 @@ from support.feed import events, newest
 from support.group import Group
 from support.harness import scenario
 from support.hrana import open_stream
-from support.releases import last_release, release, take
+from support.releases import last_release, release, start_build, take
 
 KEYS = 20
 ORDERS = {"from_the_first": ((1, 2),), "from_the_last": ((2, 1),)}
-
-
-def start(ctx, build, first=None):
-    c = ctx.cluster()
-    c.supervisor_bin = os.path.join(ctx.directory, "bin%d" % c.port, "grizzly-supervisor")
-    take(build, os.path.dirname(c.supervisor_bin))
-    if first:
-        shutil.copy(os.path.join(first.data_dir, "token"), c.data_dir)
-    return c.start()
 
 
 def transfer(g, done, stopping):
@@ -45,8 +36,8 @@ def migrate(c, table):
 
 def check_upgrade(ctx, old, order):
     done, stopping = [], threading.Event()
-    g = Group(ctx, 1, first=start(ctx, old))
-    g.add(start(ctx, old, g[1]))
+    g = Group(ctx, 1, first=start_build(ctx, old))
+    g.add(start_build(ctx, old, g[1]))
     g.rebalance()
     g.ok("CREATE TABLE a(id INTEGER PRIMARY KEY, n DEFAULT 0, writes DEFAULT 0); ALTER TABLE a PARTITION BY (id);"
          "INSERT INTO a(id) VALUES " + ", ".join("(%d)" % key for key in range(KEYS)))
@@ -103,8 +94,8 @@ def a_group_of_0_4_0_is_upgraded_under_load(ctx, order):
 def check_table_comes_back(ctx, order, old_build, old_knows_copies):
     new, old = order
     builds = {new: ctx.build_dir, old: old_build}
-    g = Group(ctx, 1, first=start(ctx, builds[1]))
-    g.add(start(ctx, builds[2], g[1]))
+    g = Group(ctx, 1, first=start_build(ctx, builds[1]))
+    g.add(start_build(ctx, builds[2], g[1]))
     g.rebalance()
     columns, select = "(id INTEGER PRIMARY KEY AUTOINCREMENT, k INT)", "SELECT * FROM t ORDER BY id"
     copies = iter("abcdefgh")  # A name that was used before would give the copy away.
