@@ -26,7 +26,8 @@ print_help() {
 	                   group-cost, move-memory, planner, driver-failover, django (needs micromamba); may be repeated
 	  --beside REVISION
 	                   build that git revision, and compare it with this tree in alternating rounds (10, or --rounds):
-	                   memory, reads, writes, scans, failover, idle and archived (writes with the feed and a bucket),
+	                   memory, reads, writes, streams (Hrana statements and transactions, on a cluster and a group),
+	                   scans, failover, idle and archived (writes with the feed and a bucket),
 	                   or those of them that --only names; also hops and partitions, if --only names them
 	  --rounds N       how many rounds --beside, partitions, hops, workloads, group-cost and django take
 	  --workload NAME  workloads: measure only this: order-entry, checkout, single-writes (checkout beside them),
@@ -36,7 +37,7 @@ print_help() {
 	  --transactions N workloads: each case runs at least N transactions in a round, and one round unless --rounds
 	                   group-cost: a round has N transactions or actions
 	  --case NAME      group-cost: measure only this: migration, pages, ordinary or order-entry; may be repeated
-	  --match TEXT     group-cost: measure only the lines whose title contains TEXT
+	  --match TEXT     group-cost, streams: measure only the lines whose title contains TEXT
 	  --size-gb N      large, bucket: size of the database (1); needs four to seven times that on the disk
 	  --part NAME      large: measure only this: the rest of a name tests/bench/large_NAME.py; may be repeated
 	  --postgres       compare with scratch servers of PostgreSQL 15, which is installed for it: writes, workloads and

@@ -774,7 +774,7 @@ def main():
     parser.add_argument("--build-dir", required=True)
     parser.add_argument("--quick", action="store_true", help="short runs: a smoke test, not a measurement")
     parser.add_argument("--only", action="append",
-                        choices=Bench.STANDALONE + Bench.CLUSTERED + ("scans", "idle", "archived"))
+                        choices=Bench.STANDALONE + Bench.CLUSTERED + ("streams", "scans", "idle", "archived"))
     parser.add_argument("--beside", metavar="BUILD", type=os.path.abspath, help="compare with this other build")
     parser.add_argument("--rounds", type=int, help="of --beside, partitions, hops, workloads, group-cost and django")
     parser.add_argument("--postgres", action="store_true", help="compare with PostgreSQL where a section can")
@@ -790,11 +790,11 @@ def main():
     parser.add_argument("--transactions", type=int, default=0,
                         help="workloads, group-cost: at least so many in each round")
     parser.add_argument("--case", action="append", choices=GroupCost.PARTS, help="group-cost: measure only this")
-    parser.add_argument("--match", default="", help="group-cost: measure only the lines whose title has this text")
+    parser.add_argument("--match", default="", help="group-cost, streams: only the lines whose title has this text")
     parser.add_argument("--keep", action="store_true", help="keep the databases and logs")
     args = parser.parse_args()
-    if {"scans", "idle", "archived"} & set(args.only or ()) and not args.beside:
-        parser.error("--only scans, idle and archived need --beside")
+    if {"streams", "scans", "idle", "archived"} & set(args.only or ()) and not args.beside:
+        parser.error("--only streams, scans, idle and archived need --beside")
     bench = Bench(args, guarded_work_dir(args.work_dir, args.keep))
     print("%s, %d CPUs, load average %.1f" % (os.uname().release, os.cpu_count(), os.getloadavg()[0]))
     failed = bench.run()

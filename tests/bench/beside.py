@@ -15,6 +15,8 @@ import time
 
 from bench_cluster import BenchError, Cluster, cpu_seconds, memory_kib
 from bucket import S3Mock, wait_for, write_credentials
+from clients import CLIENTS, CLOSE
+from partitions import ACCOUNTS, PARTITIONING, SCHEMA, Partitions, node_pids
 from postgres import Postgres
 
 LARGE_ROWS = 1000000
@@ -22,11 +24,17 @@ SCANS = {"a scan with sum()": "SELECT sum(amount) FROM large",
          "a join of 200,000 rows by key":
              "SELECT sum(b.amount) FROM large a JOIN large b ON b.id = a.other WHERE a.id <= 200000",
          "count(*)": "SELECT count(*) FROM large"}
+SELECT, UPDATE = "SELECT * FROM accounts WHERE id = ?", "UPDATE accounts SET balance = balance + 1 WHERE id = ?"
+TRANSACTION = [["BEGIN", SELECT], [UPDATE], ["COMMIT"]]
+STREAMS = {"SELECT": ("/", [[SELECT]]),  # the URL, and the statements of each request
+           "UPDATE": ("/", [[UPDATE]]),
+           "transaction in one request": ("/", [sum(TRANSACTION, [])]),
+           **{"transaction at " + url: (url, TRANSACTION) for url in ("/", "/concurrent/", "/parallel/")}}
 OURS, OTHER = "this build", "other build"
 
 
 class Beside:
-    PARTS = ("memory", "reads", "writes", "scans", "failover", "idle", "archived")
+    PARTS = ("memory", "reads", "writes", "streams", "scans", "failover", "idle", "archived")
 
     def __init__(self, bench, bodies):
         self.bench, self.bodies = bench, bodies
@@ -49,8 +57,7 @@ class Beside:
                 if part in parts:
                     getattr(self, part)()
         finally:
-            for cluster in self.clusters.values():
-                cluster.stop()
+            stop_all(self.clusters.values())
 
     def alternate(self, measure, yardsticks=None):
         """The results of all rounds by side. measure takes a cluster; the yardsticks take nothing."""
@@ -112,6 +119,38 @@ class Beside:
                 self.show("  the master's CPU for each", runs, "cpu_us", "%.1f us")
                 self.show("  99th percentile at %d" % connections, runs, "p99_us", "%.0f us")
 
+    def stream_load(self, clusters, url, requests):
+        pids = {pid: pid for cluster in clusters for pid in node_pids(cluster).values()}
+        before = sum(cpu_seconds(pids).values())
+        result = self.bench.run_json("transactions", clusters[0].endpoint, url + "v2/pipeline", clusters[0].token_file,
+                                     CLIENTS, 1000, 0, ACCOUNTS, 1, *pipelines(requests))
+        result["cpu_us"] = (sum(cpu_seconds(pids).values()) - before) * 1e6 / result["commits"]
+        return result
+
+    def compare_streams(self, kind, targets):
+        """targets: for the cluster of each build, the clusters to measure in its place."""
+        for name, load in STREAMS.items():
+            title = "%s: %s" % (kind, name)
+            if self.bench.args.match in title:
+                runs = self.alternate(lambda c, load=load: self.stream_load(targets[c], *load))
+                self.show(title, runs, "rate", "%.0f/s")
+                self.show("  all nodes' CPU for each", runs, "cpu_us", "%.1f us")
+
+    def streams(self):
+        groups = {cluster: Partitions(self.bench) for cluster in self.clusters.values()}
+        for cluster, partitions in groups.items():
+            partitions.fill(cluster, SCHEMA, 0)
+        self.compare_streams("cluster", {cluster: [cluster] for cluster in groups})
+        with contextlib.ExitStack() as stops:
+            for cluster, partitions in groups.items():
+                partitions.build, partitions.port = os.path.dirname(cluster.supervisor_path), cluster.http_port + 840
+                stops.callback(stop_all, partitions.group)
+                first = partitions.add_cluster()
+                partitions.grow(2)
+                partitions.await_moves()
+                partitions.fill(first, SCHEMA + ";" + PARTITIONING, 0)
+            self.compare_streams("group", {cluster: partitions.group for cluster, partitions in groups.items()})
+
     def idle(self):
         def rest(cluster):
             clocks = [~pid << 3 | 2 for pid in cluster.pids().values()]  # as clock_getcpuclockid(3) returns them
@@ -161,6 +200,20 @@ class Beside:
             return result
 
         self.show("kill -9 to the next write", self.alternate(kill), "median_ms", "%.1f ms")
+
+
+def stop_all(clusters):
+    for cluster in clusters:
+        cluster.stop()
+
+
+def pipelines(requests):
+    """The steps for transactions.c. Every parameter is the transaction's random key."""
+    key = {"type": "integer", "value": "%r"}
+    steps = [[{"type": "execute", "stmt": {"sql": sql, "args": [key] * sql.count("?")}} for sql in sqls]
+             for sqls in requests]
+    steps[-1].append(CLOSE)
+    return map(json.dumps, steps)
 
 
 def fill_large(cluster):
