@@ -211,10 +211,7 @@ static enum query_code run_once(struct run *r, uint64_t deadline_ms)
 
 	if (receipts_is_revocation(r->request))
 		return receipts_revoke(c, r->request->request_id, r->out, r->error);
-	code = receipts_find(c, r->request, r->out, &found, &c->repeated_lsn, r->error);
-	/* Only the partition that decides the write may refuse its id, and a stale plan may have chosen another. */
-	if (code != QUERY_OK && group_confirm(c, r->request->claim, false, r->error) != QUERY_OK)
-		return r->error->code;
+	code = receipts_find(c, r->request, LOOKUP_TO_DECIDE, r->out, &found, &c->repeated_lsn, r->error);
 	if (code != QUERY_OK || found)
 		return code;
 	code = run_and_check(r, deadline_ms);

@@ -3,7 +3,6 @@
 
 #include <assert.h>
 
-#include "engine/query/partition_rules/group.h"
 #include "engine/transaction/commit_record.h"
 #include "engine/transaction/effects.h"
 #include "engine/transaction/progress.h"
@@ -49,26 +48,11 @@ bool keyed_run_take_receipt(struct stream_run *run, struct buf *receipt)
 	return run->is_repeated;
 }
 
-/* A new stream reaches the writer of a partition before it joins the group, but cannot write there. Only the partition
- * that decides the write may refuse a revoked key. */
-static enum query_code find_receipt(struct query_conn *c, const struct query_request *request, struct buf *receipt,
-				    bool *found, struct query_error *error)
-{
-	struct query_error in_group;
-	uint64_t lsn;
-	const enum query_code code = receipts_find(c, request, receipt, found, &lsn, error);
-
-	if (code != QUERY_BAD_REQUEST || group_confirm(c, NULL, true, &in_group) == QUERY_OK ||
-	    in_group.reason != QUERY_REASON_STALE_CATALOG)
-		return code;
-	*error = (struct query_error){0};
-	return receipts_find_committed(c, request, receipt, found, &lsn, error);
-}
-
 bool keyed_run_look_up(struct stream_run *run, struct query_conn *c)
 {
 	struct query_request request = {.fingerprint = receipts_any_fingerprint};
 	struct buf receipt = {0};
+	uint64_t lsn;
 	bool found;
 
 	run->is_repeated =
@@ -76,7 +60,7 @@ bool keyed_run_look_up(struct stream_run *run, struct query_conn *c)
 	if (run->options.key == NULL || run->at.has_committed)
 		return true;
 	request.request_id = run->options.key->id;
-	if (find_receipt(c, &request, &receipt, &found, &run->error) != QUERY_OK ||
+	if (receipts_find(c, &request, LOOKUP_TO_DECIDE, &receipt, &found, &lsn, &run->error) != QUERY_OK ||
 	    !keyed_run_take_receipt(run, &receipt)) {
 		buf_fini(&receipt);
 		run->next = PLACE_FAILED;

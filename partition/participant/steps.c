@@ -233,10 +233,8 @@ static enum query_code gather_facts(struct work *w, struct query_error *error)
 		return QUERY_OK;
 	if (step->kind == STEP_KIND_RESOLVE && receipts_is_revocation(&w->request))
 		return receipts_revoke(w->c, step->request_id, &w->answer, error);
-	if (step->kind != STEP_KIND_DECIDE)
-		return receipts_find_committed(w->c, &w->request, &w->answer, &facts->has_receipt, &w->reply.lsn,
-					       error);
-	return receipts_find(w->c, &w->request, &w->answer, &facts->has_receipt, &w->reply.lsn, error);
+	return receipts_find(w->c, &w->request, step->kind == STEP_KIND_DECIDE ? LOOKUP_TO_DECIDE : LOOKUP_ONLY,
+			     &w->answer, &facts->has_receipt, &w->reply.lsn, error);
 }
 
 static int store_verdict(struct work *w)
@@ -368,12 +366,13 @@ static enum query_code execute_intake(struct work *w, struct query_error *error)
 enum query_code steps_execute(struct step_run *run, struct query_error *error, bool *batch_lost)
 {
 	const struct step *step = run->step;
-	struct work w = {.run = run,
-			 .c = run->conn,
-			 .step = step,
-			 .request = {.request_id = step->request_id, .fingerprint = step->fingerprint},
-			 .reply.error.statement = -1,
-			 .participants = step->participants};
+	struct work w = {
+	    .run = run,
+	    .c = run->conn,
+	    .step = step,
+	    .request = {.request_id = step->request_id, .fingerprint = step->fingerprint, .claim = &step->claim},
+	    .reply.error.statement = -1,
+	    .participants = step->participants};
 	enum query_code code;
 
 	w.c->pace.outgrown = false;

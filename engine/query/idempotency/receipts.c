@@ -22,6 +22,7 @@
 #include "common/base/clock.h"
 #include "engine/query/conn.h"
 #include "engine/query/idempotency/keys.h"
+#include "engine/query/partition_rules/group.h"
 
 #define PRUNE_ROWS_MIN 4
 #define KEY_SKEW_MS    300000 /* how far a key's time may be ahead of the master's clock */
@@ -254,37 +255,37 @@ static enum query_code end_seek(struct query_conn *c, const char *id, enum id_st
 	return state == ID_UNUSED ? check_horizon(c, id, error) : QUERY_OK;
 }
 
-static enum query_code find(struct query_conn *c, const struct query_request *request, struct buf *out,
-			    enum id_state *state, uint64_t *lsn, struct query_error *error)
+/* A revocation leaves tombstones in all other partitions even if the one that decides the write has committed it. So
+ * only that one may refuse the id. A stale plan may have chosen another, and so may a stream that has not joined the
+ * group yet. Neither can write here, because its claim does not hold. */
+static enum query_code refuse_if_decider(struct query_conn *c, const struct query_request *request,
+					 enum receipt_lookup lookup, struct query_error *error)
+{
+	struct query_error why;
+
+	if (lookup != LOOKUP_TO_DECIDE)
+		return QUERY_OK;
+	if (group_confirm(c, request->claim, true, &why) == QUERY_OK)
+		return query_error_set(error, QUERY_BAD_REQUEST, "the request_id or idempotency key was revoked");
+	if (why.reason == QUERY_REASON_STALE_CATALOG)
+		return QUERY_OK;
+	*error = why;
+	return error->code;
+}
+
+enum query_code receipts_find(struct query_conn *c, const struct query_request *request, enum receipt_lookup lookup,
+			      struct buf *out, bool *found, uint64_t *lsn, struct query_error *error)
 {
 	enum query_code code = QUERY_OK;
 	struct sql_cursor q;
+	const enum id_state state = seek_state(c, request->request_id, &q);
 
-	if ((*state = seek_state(c, request->request_id, &q)) == ID_COMMITTED)
+	*found = state == ID_COMMITTED;
+	if (*found)
 		code = take_answer(c, request, out, lsn, error);
-	return end_seek(c, request->request_id, *state, &q, error) != QUERY_OK ? error->code : code;
-}
-
-enum query_code receipts_find(struct query_conn *c, const struct query_request *request, struct buf *out, bool *found,
-			      uint64_t *lsn, struct query_error *error)
-{
-	enum id_state state;
-	const enum query_code code = find(c, request, out, &state, lsn, error);
-
-	*found = state == ID_COMMITTED;
-	if (code == QUERY_OK && state == ID_REVOKED)
-		return query_error_set(error, QUERY_BAD_REQUEST, "the request_id or idempotency key was revoked");
-	return code;
-}
-
-enum query_code receipts_find_committed(struct query_conn *c, const struct query_request *request, struct buf *out,
-					bool *found, uint64_t *lsn, struct query_error *error)
-{
-	enum id_state state;
-	const enum query_code code = find(c, request, out, &state, lsn, error);
-
-	*found = state == ID_COMMITTED;
-	return code;
+	if (end_seek(c, request->request_id, state, &q, error) != QUERY_OK)
+		return error->code;
+	return state == ID_REVOKED ? refuse_if_decider(c, request, lookup, error) : code;
 }
 
 enum query_code query_find_write(struct query_conn *c, const char *request_id, bool *found, uint64_t *lsn,

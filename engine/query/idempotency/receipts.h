@@ -95,15 +95,16 @@ struct receipts {
 void receipts_init(struct receipts *r, uint64_t age_max_ms);
 void receipts_fini(struct receipts *r);
 
+enum receipt_lookup {
+	LOOKUP_TO_DECIDE, /* the caller commits the write here, after it has verified request->claim */
+	LOOKUP_ONLY,
+};
+
 /* Looks for the receipt of request->request_id. *found: the answer (without trailer) is appended to out and *lsn is
- * the write's. BAD_REQUEST: the id belongs to a request that asked something else, or was revoked. GONE: the id is of a
- * key whose receipt may have been discarded. */
-enum query_code receipts_find(struct query_conn *c, const struct query_request *request, struct buf *out, bool *found,
-			      uint64_t *lsn, struct query_error *error);
-/* The same, but it ignores a revocation. For a partition that does not decide the write: a revocation leaves tombstones
- * in those even if the decider has committed. */
-enum query_code receipts_find_committed(struct query_conn *c, const struct query_request *request, struct buf *out,
-					bool *found, uint64_t *lsn, struct query_error *error);
+ * the write's. BAD_REQUEST: the id belongs to a request that asked something else, or it was revoked and this partition
+ * decides the write. GONE: the id is of a key whose receipt may have been discarded. */
+enum query_code receipts_find(struct query_conn *c, const struct query_request *request, enum receipt_lookup lookup,
+			      struct buf *out, bool *found, uint64_t *lsn, struct query_error *error);
 /* Stores a tombstone unless the id has a row, and appends the answer to out. GONE: as for receipts_find(). */
 enum query_code receipts_revoke(struct query_conn *c, const char *id, struct buf *out, struct query_error *error);
 /* Keeps the receipt of a request that was just done and has none, and removes old ones. TOO_LARGE: see
