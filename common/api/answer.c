@@ -16,10 +16,11 @@ static const char *const reason_names[] = {[QUERY_REASON_ROLE] = "role",
 					   [QUERY_REASON_CHANGE_IN_PROGRESS] = "change_in_progress",
 					   [QUERY_REASON_REQUEST_ID] = "request_id",
 					   [QUERY_REASON_STALE_INDEX] = "stale_index",
+					   [QUERY_REASON_KEY_REUSED] = "key_reused",
 					   [QUERY_REASON_STALE_CATALOG] = "stale_catalog",
 					   [QUERY_REASON_LOCKED] = "locked",
 					   [QUERY_REASON_CUT_GONE] = "cut_gone"};
-_Static_assert(sizeof(reason_names) / sizeof(reason_names[0]) == QUERY_REASON_STALE_INDEX + 1,
+_Static_assert(sizeof(reason_names) / sizeof(reason_names[0]) == QUERY_REASON_KEY_REUSED + 1,
 	       "each sent reason has a name");
 
 static const char *const constraint_names[] = {NULL,
@@ -177,11 +178,16 @@ void answer_put_error_outcome(struct buf *out, bool is_unknown)
 		buf_puts(out, OUTCOME_KEY "\"unknown\"");
 }
 
+void answer_put_error_reason(struct buf *out, enum query_reason reason)
+{
+	if (query_reason_is_sent(reason))
+		buf_printf(out, REASON_KEY "\"%s\"", reason_names[reason]);
+}
+
 static void put_keys(struct buf *out, const struct query_error *error)
 {
 	answer_put_error_outcome(out, error->outcome_unknown);
-	if (query_reason_is_sent(error->reason))
-		buf_printf(out, REASON_KEY "\"%s\"", reason_names[error->reason]);
+	answer_put_error_reason(out, error->reason);
 }
 
 /* A quote inside a JSON string is escaped, so a search for a key cannot match a message. */

@@ -62,6 +62,7 @@ enum query_reason {
 	QUERY_REASON_CUT_GONE,      /* a partition no longer has the snapshot that a read needs */
 	/* Partitions exchange the values above as numbers, and release 0.3.0 rejects any other. */
 	QUERY_REASON_STALE_INDEX, /* OVERLOADED: an index must be rebuilt with this node's libraries */
+	QUERY_REASON_KEY_REUSED,  /* BAD_REQUEST: another request has committed with this idempotency key */
 	/* The rest are for decisions inside a node, and are never sent. A receiver restores them (known_messages.h). */
 	QUERY_REASON_NO_SUCH_PATH,  /* the node lacks the route, as an older release may */
 	QUERY_REASON_TOKEN_NEEDED,  /* the node has refused the token */
@@ -72,7 +73,7 @@ enum query_reason {
 /* Whether a response has the key "reason" for it. */
 static inline bool query_reason_is_sent(enum query_reason reason)
 {
-	return reason != QUERY_REASON_NONE && reason <= QUERY_REASON_STALE_INDEX;
+	return reason != QUERY_REASON_NONE && reason <= QUERY_REASON_KEY_REUSED;
 }
 
 /* A client's error; caller-owned, nothing to free. */
@@ -116,6 +117,7 @@ void answer_put_error_offset(struct buf *out, unsigned position);
 void answer_put_error_constraint(struct buf *out, uint8_t constraint);
 /* Appends ,"outcome":"unknown" if is_unknown. */
 void answer_put_error_outcome(struct buf *out, bool is_unknown);
+void answer_put_error_reason(struct buf *out, enum query_reason reason); /* nothing unless it is sent */
 /* Adds "outcome" and "reason" to an older node's response, from which query_error_read() has filled *error. */
 void answer_upgrade_error(struct buf *body, const struct query_error *error);
 

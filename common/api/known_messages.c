@@ -44,6 +44,9 @@ static const struct reason_rule unsent_reasons[] = {
     {QUERY_CONFLICT, {WHOLE, RESULT_CHANGED RESERVED_ROWIDS_HINT}, QUERY_REASON_GENERATED_KEY},
     /* SQLite quotes it as an invalid JSON path, in words that depend on its version. */
     {QUERY_SQL_ERROR, {ANYWHERE, "'" REBUILD_NEEDS_UPGRADE "'"}, QUERY_REASON_REBUILD_NEEDS_UPGRADE},
+    /* Clients get this reason, but partitions' replies and the responses of release 0.5.0 lack it. */
+    {QUERY_BAD_REQUEST, {AT_START, RECEIPTS_KEY_REUSED}, QUERY_REASON_KEY_REUSED},
+    {QUERY_BAD_REQUEST, {ANYWHERE, RECEIPTS_ID_REUSED}, QUERY_REASON_KEY_REUSED},
     {QUERY_OK},
 };
 

@@ -14,7 +14,7 @@
 
 /* ---- for the decoders of responses and replies */
 
-/* Restores the reasons that are never sent, and lock_clock. A reason that has arrived stays. */
+/* Restores the reasons that were not sent, and lock_clock. A reason that has arrived stays. */
 void message_restore_reason(struct query_error *error);
 /* Releases 0.1.0 and 0.2.0 send neither "outcome" nor "reason". This derives both from the message. */
 void message_restore_old_keys(struct query_error *error);

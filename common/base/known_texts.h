@@ -11,6 +11,10 @@
 #define NO_SUCH_PATH "no such path"
 #define TOKEN_NEEDED "a valid token is needed"
 
+/* Idempotency keys. The Python driver also looks for the first text, for servers that send no reason. */
+#define RECEIPTS_KEY_REUSED "the idempotency key was used for another request, which has committed"
+#define RECEIPTS_ID_REUSED  "\" was used for another request, which was executed at lsn " /* follows the request_id */
+
 /* Partitions. */
 #define LOCK_CLOCK_MARK       "; clock " /* and a number end the message of QUERY_REASON_LOCKED */
 #define RESULT_CHANGED        "the result of an earlier statement has changed"

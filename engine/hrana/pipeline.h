@@ -47,11 +47,12 @@ struct pipeline_step {
 
 	/* Set anew each time that the step runs. */
 	enum step_outcome outcome;
-	const char *error_code;  /* static */
-	char *error_message;     /* owned */
-	unsigned error_position; /* as in struct query_error */
-	bool outcome_unknown;    /* likewise */
-	uint8_t constraint;      /* likewise */
+	const char *error_code;   /* static */
+	char *error_message;      /* owned */
+	unsigned error_position;  /* as in struct query_error */
+	enum query_reason reason; /* likewise */
+	bool outcome_unknown;     /* likewise */
+	uint8_t constraint;       /* likewise */
 };
 
 struct pipeline {

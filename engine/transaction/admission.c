@@ -30,6 +30,7 @@ static void report_loss(struct stream_run *run)
 
 	query_error_set(&run->error, loss->code, "%.480s (%s)", loss->message, query_code_name(loss->code));
 	run->error.outcome_unknown = loss->outcome_unknown;
+	run->error.reason = loss->reason;
 	run_fail_statement(run, query_code_name(loss->code), &run->error);
 }
 

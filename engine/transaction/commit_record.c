@@ -127,6 +127,7 @@ static const char *read_step(struct rd *in, struct pipeline_step *step)
 	step->error_position = rd_u32le(in);
 	step->constraint = rd_u8(in);
 	step->outcome_unknown = false;
+	step->reason = QUERY_REASON_NONE;
 	return message;
 }
 
@@ -149,7 +150,7 @@ enum query_code commit_record_check(const struct stream_run *run, const struct b
 	rd_init(&in, record->data, record->len);
 	h = read_head(&in);
 	if (in.bad || memcmp(h.fingerprint, run->options.key->fingerprint, QUERY_FINGERPRINT_SIZE) != 0)
-		return query_error_set(error, QUERY_BAD_REQUEST, RECEIPTS_KEY_REUSED);
+		return receipts_refuse_reused_key(error);
 	in.bad = !is_in_pipeline(&h, run->pipeline);
 	for (size_t i = in.bad ? h.step : first_step_of_open_batch(run->pipeline, h.step); i < h.step; i++)
 		read_step(&in, &(struct pipeline_step){0});

@@ -43,7 +43,7 @@ bool keyed_run_take_receipt(struct stream_run *run, struct buf *receipt)
 	if (!receipts_is_of_pipeline(run->receipt.data, run->receipt.len))
 		return true;            /* /query finds its own receipts. */
 	if (run->answer.sent_bytes > 0) /* No response that long was stored. */
-		return query_error_set(&run->error, QUERY_BAD_REQUEST, RECEIPTS_KEY_REUSED) == QUERY_OK;
+		return receipts_refuse_reused_key(&run->error) == QUERY_OK;
 	run->is_repeated = commit_record_check(run, &run->receipt, &run->error) == QUERY_OK;
 	return run->is_repeated;
 }
@@ -83,7 +83,7 @@ enum query_code keyed_run_store(struct stream_run *run, struct query_conn *c)
 	if (run->at.has_committed) /* After a failed transaction, conditions can let a write run on its own. */
 		return query_error_set(&run->error, QUERY_BAD_REQUEST, COMMITS_TWICE);
 	if (run->receipt.len > 0)
-		return query_error_set(&run->error, QUERY_BAD_REQUEST, RECEIPTS_KEY_REUSED);
+		return receipts_refuse_reused_key(&run->error);
 	code = commit_record_encode(&record, run, c->scope.temporary ? RECORD_HAS_TEMPORARIES : 0, &run->error);
 	if (code == QUERY_OK)
 		code = receipts_keep(c, &request, record.data, record.len, &run->error);

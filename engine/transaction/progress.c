@@ -68,6 +68,7 @@ void run_fail_step_with(struct stream_run *run, const char *code, const struct q
 	step->error_code = code;
 	step->error_position = error->position > 0 ? error->position + (unsigned)run->at.offset : 0;
 	step->outcome_unknown = error->outcome_unknown;
+	step->reason = error->reason;
 	step->constraint = error->constraint;
 	run_apply(run, keeps_open ? ON_ERROR_KEEPS_OPEN : ON_ERROR);
 	stream_run_note(run, strcmp(code, "SQLITE_BUSY") == 0 ? QUERY_CONFLICT : QUERY_SQL_ERROR);

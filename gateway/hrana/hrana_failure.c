@@ -61,6 +61,7 @@ static void report(struct hrana *h, const struct query_error *error, enum query_
 	if (!is_verified && !error->outcome_unknown && baton_has_transaction(&h->baton) && hrana_may_repeat_commit(h)) {
 		query_error_set(&h->loss.error, code, HRANA_IN_DOUBT ": %.200s", error->message);
 		h->loss.error.outcome_unknown = true;
+		h->loss.error.reason = error->reason;
 	}
 	h->has_written = h->loss.error.outcome_unknown; /* in case the next run fails too */
 	hrana_refuse_statements(h);

@@ -47,17 +47,19 @@ class OutcomeUnknown(sqlite3.OperationalError):
 class Failure(Exception):
     """An error inside the driver, which may still hide it. Programs only see the result of to_exception()."""
 
-    def __init__(self, code: str, message: str, *, outcome_unknown: bool = False, extended_code: str = "") -> None:
+    def __init__(self, code: str, message: str, *, outcome_unknown: bool = False, extended_code: str = "",
+                 reason: str = "") -> None:
         super().__init__(message)
         self.code = code
         self.message = message
         self.outcome_unknown = outcome_unknown
         self.extended_code = extended_code
+        self.reason = reason
 
     @classmethod
     def from_json(cls, error: dict[str, Any]) -> Failure:
         return cls(str(error["code"]), str(error["message"]), outcome_unknown=error.get("outcome") == "unknown",
-                   extended_code=str(error.get("extended_code", "")))
+                   extended_code=str(error.get("extended_code", "")), reason=str(error.get("reason", "")))
 
     @classmethod
     def from_response(cls, status: int, body: bytes) -> Failure | None:
@@ -73,6 +75,13 @@ class Failure(Exception):
     def is_unanswered(self) -> bool:
         """No response of Grizzly has arrived."""
         return self.code == CONNECTION or isinstance(self, ProxyFailure)
+
+    @property
+    def is_key_reused(self) -> bool:
+        """Another request has committed with the idempotency key. Servers of 0.5.0 say so only in words."""
+        if self.reason:
+            return self.reason == "key_reused"
+        return self.code == "BAD_REQUEST" and "the idempotency key was used for another request" in self.message
 
     @property
     def is_statement_error(self) -> bool:

@@ -12,7 +12,9 @@ import time
 CLOCK_REQUEST = (b'{"baton":null,"requests":[{"type":"batch","batch":{"steps":[{"stmt":{"sql":'
                  b'"SELECT CAST((julianday(\'now\') - 2440587.5) * 86400000 AS INTEGER)"}}]}}]}')
 
-READING_AGE_S_MAX = 240.0  # Whatever this machine's clocks do, no key is then further ahead than the server allows.
+# The driver adds at most this much to the master's time, and then asks again. The server allows a key to be 5 minutes
+# ahead, so keys stay within that limit even if this machine's clock runs fast.
+READING_AGE_S_MAX = 240.0
 LAG_S_MAX = 1.0
 
 

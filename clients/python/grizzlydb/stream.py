@@ -35,14 +35,13 @@ FRESH_KEY_S = 0.25  # With its default bounds, the cluster cannot store and disc
 _COMMIT = ('{"sql":"COMMIT"',)
 _ROLLBACK = ('{"sql":"ROLLBACK"',)
 _FENCE = ('{"sql":"END"',)  # commits too, but is another request than _COMMIT
-_KEY_IS_TAKEN = "the idempotency key was used for another request"
 # Without an unknown outcome, these errors of a COMMIT prove that no earlier copy with its baton has committed.
 _SETTLING = ("STREAM_EXPIRED", "SQLITE_BUSY", "SQLITE_ABORT", "CANCELLED")
 # Any other failure ends the stream without a word about its temporary tables. The driver then keeps the old baton, so
 # that the next statement reports their loss instead of using the ordinary tables of the same names.
-_TELLING = ("STREAM_EXPIRED", "SQLITE_BUSY", "SQLITE_ABORT")
+_REPORTS_LOST_TABLES = ("STREAM_EXPIRED", "SQLITE_BUSY", "SQLITE_ABORT")
 # These are not raised as TransactionLost, because a program's retry loop would meet them again.
-_LASTING = (CERTIFICATE, "UNAUTHORIZED", "FORBIDDEN", "NOT_FOUND", "BAD_REQUEST", "TOO_LARGE")
+_NOT_RETRYABLE = (CERTIFICATE, "UNAUTHORIZED", "FORBIDDEN", "NOT_FOUND", "BAD_REQUEST", "TOO_LARGE")
 # After these errors of a write, a revocation would fail as well.
 _UNREACHABLE = (*FAILOVER, CERTIFICATE, "UNAUTHORIZED", "OVERLOADED", "GONE")
 
@@ -132,15 +131,15 @@ class Stream:
         return response
 
     def _give_up(self, failure: Failure) -> sqlite3.Error:
-        if self._failed is not None and (self.transaction is not None or failure.code in _TELLING):
+        if self._failed is not None and (self.transaction is not None or failure.code in _REPORTS_LOST_TABLES):
             self._baton = self._failed.baton
         self._failed = None
         if self.transaction is None:
             return failure.to_exception()
         self.transaction.loss = failure
         self.transaction.log = None
-        is_lasting = failure.code in _LASTING or not self.transport.hosts.has_responded
-        return failure.to_exception(None if is_lasting else TransactionLost)
+        is_retryable = failure.code not in _NOT_RETRYABLE and self.transport.hosts.has_responded
+        return failure.to_exception(TransactionLost if is_retryable else None)
 
     def _run(self, attempt: Callable[[], _R], failure: Failure | None = None) -> _R:
         """Repeats a request that cannot commit a write."""
@@ -252,7 +251,8 @@ class Stream:
                 if failure.is_unanswered or failure.code == CERTIFICATE:
                     continue
             else:
-                if response.is_autocommit and (transaction.loss is None or transaction.loss.code in _TELLING):
+                loss = transaction.loss
+                if response.is_autocommit and (loss is None or loss.code in _REPORTS_LOST_TABLES):
                     self._baton = response.baton
             self.transport.leave_slow_host()
             return
@@ -329,7 +329,7 @@ class Stream:
                     if response.error is None:
                         return response
                 except Failure as failure:
-                    if failure.code == "BAD_REQUEST" and _KEY_IS_TAKEN in failure.message:
+                    if failure.is_key_reused:
                         in_doubt.clear()
                     elif failure.code != "STREAM_EXPIRED":
                         if not retries.wait(failure, is_in_doubt=True):

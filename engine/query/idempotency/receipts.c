@@ -187,6 +187,13 @@ static enum id_state seek_state(struct query_conn *c, const char *id, struct sql
 	return is_fingerprint(kept, discarded_fingerprint) ? ID_DISCARDED : ID_COMMITTED;
 }
 
+enum query_code receipts_refuse_reused_key(struct query_error *error)
+{
+	query_error_set(error, QUERY_BAD_REQUEST, RECEIPTS_KEY_REUSED);
+	error->reason = QUERY_REASON_KEY_REUSED;
+	return error->code;
+}
+
 static enum query_code take_answer(struct query_conn *c, const struct query_request *request, struct buf *out,
 				   uint64_t *lsn, struct query_error *error)
 {
@@ -201,12 +208,13 @@ static enum query_code take_answer(struct query_conn *c, const struct query_requ
 		  (kept != NULL && sqlite3_column_bytes(stmt, 1) == QUERY_FINGERPRINT_SIZE &&
 		   memcmp(kept, fingerprint, QUERY_FINGERPRINT_SIZE) == 0);
 	if (!is_same && is_key_id(request->request_id))
-		return query_error_set(error, QUERY_BAD_REQUEST, RECEIPTS_KEY_REUSED);
-	if (!is_same)
-		return query_error_set(
-		    error, QUERY_BAD_REQUEST,
-		    "request_id \"%s\" was used for another request, which was executed at lsn %" PRIu64,
-		    request->request_id, *lsn);
+		return receipts_refuse_reused_key(error);
+	if (!is_same) {
+		query_error_set(error, QUERY_BAD_REQUEST, "request_id \"%s" RECEIPTS_ID_REUSED "%" PRIu64,
+				request->request_id, *lsn);
+		error->reason = QUERY_REASON_KEY_REUSED;
+		return error->code;
+	}
 	answer = sqlite3_column_blob(stmt, 2);
 	if (answer == NULL)
 		return failed(c, SQLITE_NOMEM, error); /* no answer is empty */

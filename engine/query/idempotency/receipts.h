@@ -33,6 +33,7 @@
 #include "common/api/request.h"
 #include "common/base/buf.h"
 #include "common/base/err.h"
+#include "common/base/known_texts.h"
 #include "engine/query/idempotency/receipt_ages.h"
 
 #define RECEIPTS_PREFIX     "_grizzly_"       /* names that begin so are not the clients' to make or change */
@@ -44,7 +45,6 @@
 
 #define RECEIPTS_TABLE      RECEIPTS_PREFIX "receipts"
 #define RECEIPTS_KEYS_TABLE RECEIPTS_PREFIX "keys"
-#define RECEIPTS_KEY_REUSED "the idempotency key was used for another request, which has committed"
 
 /* The first byte of an answer that is no JSON, but a record of engine/transaction/commit_record.h. */
 #define RECEIPTS_PIPELINE_MARK 0xff
@@ -105,6 +105,8 @@ enum receipt_lookup {
  * decides the write. GONE: the id is of a key whose receipt may have been discarded. */
 enum query_code receipts_find(struct query_conn *c, const struct query_request *request, enum receipt_lookup lookup,
 			      struct buf *out, bool *found, uint64_t *lsn, struct query_error *error);
+/* Sets and returns BAD_REQUEST for an idempotency key with which another request has committed. */
+enum query_code receipts_refuse_reused_key(struct query_error *error);
 /* Stores a tombstone unless the id has a row, and appends the answer to out. GONE: as for receipts_find(). */
 enum query_code receipts_revoke(struct query_conn *c, const char *id, struct buf *out, struct query_error *error);
 /* Keeps the receipt of a request that was just done and has none, and removes old ones. TOO_LARGE: see

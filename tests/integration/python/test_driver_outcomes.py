@@ -166,6 +166,16 @@ def a_write_whose_record_is_gone_is_not_repeated_with_any_clock(ctx, is_group):
         assert balance(c) == 2 * count
 
 
+@scenario(start=False)
+def a_reused_key_is_recognised_by_its_reason_or_by_the_old_words(_):
+    def is_reused(code, message, **more):
+        return grizzlydb.errors.Failure.from_json({"code": code, "message": message, **more}).is_key_reused
+
+    words = "the idempotency key was used for another request, which has committed (BAD_REQUEST)"
+    assert is_reused("BAD_REQUEST", "other words", reason="key_reused") and is_reused("BAD_REQUEST", words)
+    assert not is_reused("BAD_REQUEST", "other words") and not is_reused("SQLITE_CONSTRAINT", words)
+
+
 def shown_variables(error):
     frames = [frame for frame, _ in traceback.walk_tb(error.__traceback__) if "/tests/" not in frame.f_code.co_filename]
     assert frames

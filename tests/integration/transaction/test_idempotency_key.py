@@ -108,6 +108,37 @@ def two_streams_with_one_key_commit_once(ctx, is_group, begin):
     assert c.query("SELECT id FROM t").rows == [[1]]
 
 
+@scenario(start=False, cases=KINDS)
+def a_reused_key_has_a_reason(ctx, is_group):
+    c, elsewhere = start(ctx, is_group)
+    write = "INSERT OR REPLACE INTO t VALUES (1, %d)"
+    c.ok(write % 0, request_id="id")
+    keyed(c, "write").run(write % 0)
+    keyed(c, "commit").run("BEGIN", write % 0, "COMMIT")
+    for cluster, node in (c, None), elsewhere:
+        body = json.dumps({"requests": [execute(write % 1)]})
+        alone = cluster.client(node).request("POST", "/parallel/v3/pipeline", body, {HEADER: "write"}).json
+        assert (alone["results"][0]["error"] if is_group else alone)["reason"] == "key_reused"
+        lost = keyed(cluster, "commit", node).run("BEGIN", write % 1)
+        baton = lost.baton
+        lost.run("ROLLBACK").baton = baton
+        errors = [
+            cluster.query(write % 1, request_id="id", node=node).json,
+            cluster.query("UPDATE t SET n = 1", request_id="id", node=node).json,
+            keyed(cluster, "commit", node).run("BEGIN", write % 1).pipeline(execute("END"))[0]["error"],
+            lost.ask(unconditional("END"))["result"]["step_errors"][0]]
+        assert [error.get("reason") for error in errors] == ["key_reused"] * 4, errors
+    assert c.query("SELECT * FROM t").rows == [[1, 0]]
+
+
+@scenario(replicas=0)
+def a_repeated_pipeline_reports_its_lost_temporary_table(c):
+    requests = execute("CREATE TEMP TABLE scratch(n)"), execute("SELECT * FROM scratch")
+    assert [result["type"] for result in keyed(c, "k").pipeline(*requests)] == ["ok", "ok"]
+    created, read = keyed(c, "k").pipeline(*requests)
+    assert (created["type"], read["error"]["code"]) == ("ok", "STREAM_EXPIRED")
+
+
 @scenario(replicas=0)
 def a_key_protects_one_commit_of_one_token(c):
     c.ok(TABLE)

@@ -55,6 +55,24 @@ UNIT_TEST(a_receiver_restores_the_reasons_that_are_not_sent)
 	check_reason(QUERY_SQL_ERROR, "bad JSON path: '" UPGRADE "'", QUERY_REASON_REBUILD_NEEDS_UPGRADE);
 }
 
+UNIT_TEST(a_reused_key_is_recognised_without_its_reason)
+{
+	static const char words[] = "the idempotency key was used for another request, which has committed";
+
+	check_reason(QUERY_BAD_REQUEST, words, QUERY_REASON_KEY_REUSED);
+	check_reason(QUERY_BAD_REQUEST, "request_id \"a\" was used for another request, which was executed at lsn 7",
+		     QUERY_REASON_KEY_REUSED);
+	check_reason(QUERY_CONSTRAINT, words, QUERY_REASON_NONE);
+}
+
+UNIT_TEST(only_a_response_carries_the_reason_of_a_reused_key)
+{
+	const struct query_error error = {QUERY_BAD_REQUEST, -1, .reason = QUERY_REASON_KEY_REUSED, .message = "no"};
+
+	UNIT_EQ(through_response(&error).reason, QUERY_REASON_KEY_REUSED);
+	UNIT_EQ(through_reply(&error).reason, QUERY_REASON_NONE); /* Older partitions would reject the number. */
+}
+
 UNIT_TEST(a_clients_words_give_no_reason)
 {
 	check_reason(QUERY_NOT_FOUND, "there is no sink named no such path", QUERY_REASON_NONE);
