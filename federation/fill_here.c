@@ -15,7 +15,7 @@ static enum query_code run_job(struct remote_job *job, struct query_conn *c, str
 			       struct query_error *error)
 {
 	const struct run fresh = {
-	    .c = c, .error = error, .out = rows, .bytes_max = FILL_BYTES_MAX, .reading = true, .typed = true};
+	    .c = c, .error = error, .out = rows, .limits.bytes_max = FILL_BYTES_MAX, .reading = true, .typed = true};
 
 	switch (remote_job_run(job, &fresh)) {
 	case QUERY_ANSWERED:

@@ -230,7 +230,7 @@ enum query_outcome run_here(const struct federation *f, struct query_conn *c, co
 	const struct run fresh = {.c = c,
 				  .error = error,
 				  .out = out,
-				  .bytes_max = limits->bytes_max,
+				  .limits.bytes_max = limits->bytes_max,
 				  .reading = true,
 				  .start = out->len,
 				  .whole = out->len};

@@ -130,21 +130,18 @@ void step_answer_begin_result(struct step_answer *a, size_t step, const struct r
 	buf_puts(&a->out, pipeline_is_cursor(a->pipeline) ? "}\n" : ",\"rows\":[");
 }
 
-void step_answer_begin_row(struct step_answer *a, bool is_first)
+void step_answer_begin_row(struct step_answer *a)
 {
-	a->rows++;
+	const bool is_first = a->rows++ == a->rows_before;
+
 	if (pipeline_is_cursor(a->pipeline))
 		buf_puts(&a->out, "{\"type\":\"row\",\"row\":[");
 	else
 		buf_puts(&a->out, is_first ? "[" : ",[");
 }
 
-void step_answer_put_value(struct step_answer *a, const struct query_value *v, bool is_first)
+static void put_value(struct buf *out, const struct query_value *v)
 {
-	struct buf *out = &a->out;
-
-	if (!is_first)
-		buf_puts(out, ",");
 	switch (v->type) {
 	case QUERY_NULL:
 		buf_puts(out, "{\"type\":\"null\"");
@@ -176,6 +173,17 @@ void step_answer_put_value(struct step_answer *a, const struct query_value *v, b
 void step_answer_end_row(struct step_answer *a)
 {
 	buf_puts(&a->out, pipeline_is_cursor(a->pipeline) ? "]}\n" : "]");
+}
+
+void step_answer_put_row(struct step_answer *a, const struct query_value *values, size_t count)
+{
+	step_answer_begin_row(a);
+	for (size_t i = 0; i < count; i++) {
+		if (i > 0)
+			buf_put_u8(&a->out, ',');
+		put_value(&a->out, &values[i]);
+	}
+	step_answer_end_row(a);
 }
 
 /* Hrana 3 requires these members, and PHP's turso-client-http needs them on /v2. */

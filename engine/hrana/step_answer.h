@@ -30,10 +30,11 @@ void step_answer_fini(struct step_answer *a);
 struct answer_mark step_answer_mark(const struct step_answer *a);
 bool step_answer_take_back(struct step_answer *a, struct answer_mark mark); /* false: more than that was sent */
 
-/* The result of a statement: its columns, each row value by value, and its end. step: an index of the pipeline. */
+/* The result of a statement: its columns, each row, and its end. step: an index of the pipeline. */
 void step_answer_begin_result(struct step_answer *a, size_t step, const struct result_columns *columns);
-void step_answer_begin_row(struct step_answer *a, bool is_first);
-void step_answer_put_value(struct step_answer *a, const struct query_value *v, bool is_first);
+void step_answer_put_row(struct step_answer *a, const struct query_value *values, size_t count);
+/* Around a row whose values the caller appends itself. */
+void step_answer_begin_row(struct step_answer *a);
 void step_answer_end_row(struct step_answer *a);
 /* last_rowid NULL: it is not told. */
 void step_answer_end_result(struct step_answer *a, size_t step, int64_t changes, const int64_t *last_rowid);

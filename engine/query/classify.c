@@ -28,7 +28,7 @@ static enum query_code judge(struct classifier *k, const struct statement *s)
 		if (run_check_format(k->request, s, k->error) != QUERY_OK)
 			return k->error->code;
 	}
-	if (run_check_role(k->request, s, k->error) != QUERY_OK)
+	if (executor_check_role(k->request->role, s, k->error) != QUERY_OK)
 		return blame(k, QUERY_FORBIDDEN);
 	if (k->request->from_statements && !s->last)
 		return blame(k, query_error_set(k->error, QUERY_BAD_REQUEST,

@@ -209,6 +209,7 @@ void query_conn_free(struct query_conn *c)
 	if (c->claims != NULL)
 		c->free_claims(c->claims);
 	capture_stop(c);
+	free(c->row);
 	release(c);
 	if (sqlite3_close(db) != SQLITE_OK)
 		log_error("query connection cannot be closed why=\"%s\"", sqlite3_errmsg(db));

@@ -59,6 +59,8 @@ struct query_conn {
 	struct reserved_rowids rowids;
 	struct random_tape *random; /* of the running statement; NULL: it has none */
 	struct statement_cache *cache;
+	struct query_value *row; /* the current one of executor.c */
+	size_t row_capacity;
 	sqlite3_stmt *control[CONN_CONTROL_COUNT];
 	struct receipts receipts;
 	struct script_scope scope;

@@ -240,11 +240,18 @@ void counters_begin_statement(struct counters *c)
 	sqlite3_set_last_insert_rowid(c->db, c->unset);
 }
 
-int64_t counters_end_statement(struct counters *c)
+void counters_end_statement(struct counters *c, struct result_counters *result)
 {
 	int64_t rowid = sqlite3_last_insert_rowid(c->db);
 
 	c->set_at_total = -1;
 	c->is_capped = false;
-	return rowid != c->unset ? rowid : 0;
+	result->changes = sqlite3_changes64(c->db);
+	result->has_inserted = rowid != c->unset;
+	result->last_rowid = result->has_inserted ? rowid : 0;
+}
+
+int64_t counters_total(const struct counters *c)
+{
+	return sqlite3_total_changes64(c->db) - c->total_before;
 }

@@ -35,10 +35,19 @@ void counters_fini(struct counters *c);
 /* Sets all to 0; before a request's first statement, inside its transaction, with SQLite's
  * authorizer at rest. An SQLite result code. */
 int counters_begin_request(struct counters *c);
-/* Around an INSERT, UPDATE or DELETE. The second returns the rowid of the last row that it inserted, 0 if there is
- * none. */
+
+/* What one statement has done. Only an INSERT, UPDATE or DELETE has more than total_changes. */
+struct result_counters {
+	int64_t changes;
+	int64_t total_changes; /* including the rows of its triggers and foreign key actions */
+	int64_t last_rowid;    /* 0 unless has_inserted */
+	bool has_inserted;
+};
+
+/* Around an INSERT, UPDATE or DELETE. The second sets all but total_changes. */
 void counters_begin_statement(struct counters *c);
-int64_t counters_end_statement(struct counters *c);
+void counters_end_statement(struct counters *c, struct result_counters *result);
+int64_t counters_total(const struct counters *c); /* total_changes() */
 
 /* For a stream, which takes them from one connection to the next. */
 struct counter_values {

@@ -333,7 +333,7 @@ enum query_code query_write(struct query_conn *c, const struct query_request *re
 	    .request = request,
 	    .error = error,
 	    .out = out,
-	    .bytes_max = c->options.result_bytes_max,
+	    .limits.bytes_max = c->options.result_bytes_max,
 	    .start = out->len,
 	    .whole = out->len,
 	};

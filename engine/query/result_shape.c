@@ -223,24 +223,6 @@ static inline void end_row(struct buf *out, enum query_format format)
 		buf_put_u8(out, '\n');
 }
 
-int result_put_row(struct buf *out, const struct result_shape *shape, enum query_format format, uint64_t row,
-		   sqlite3_stmt *stmt)
-{
-	struct query_value v;
-	size_t i, bytes = 0;
-
-	begin_row(out, format, row);
-	for (i = 0; i < shape->columns; i++) {
-		int rc = result_next_value(&v, stmt, (int)i, &bytes);
-
-		if (rc != SQLITE_OK)
-			return rc;
-		put_item(out, shape, format, i, &v);
-	}
-	end_row(out, format);
-	return SQLITE_OK;
-}
-
 void result_put_values(struct buf *out, const struct result_shape *shape, enum query_format format, uint64_t row,
 		       const struct query_value *values)
 {
@@ -250,4 +232,18 @@ void result_put_values(struct buf *out, const struct result_shape *shape, enum q
 	for (i = 0; i < shape->columns; i++)
 		put_item(out, shape, format, i, &values[i]);
 	end_row(out, format);
+}
+
+void result_put_row_count(struct buf *out, uint64_t rows)
+{
+	buf_puts(out, "],\"row_count\":");
+	json_put_int(out, (int64_t)rows);
+}
+
+void result_put_counters(struct buf *out, const struct result_counters *counters, bool integer_texts)
+{
+	buf_puts(out, "\"rows_affected\":");
+	json_put_int(out, counters->changes);
+	buf_puts(out, ",\"last_insert_id\":");
+	json_put_result_value(out, &(struct query_value){QUERY_INTEGER, .integer = counters->last_rowid}, integer_texts);
 }

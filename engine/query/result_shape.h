@@ -1,7 +1,7 @@
 /*
  * result_shape.h - the JSON of a statement's result: its columns, rendered once, and its rows.
  *
- * Rows come from a prepared statement (run.c, which keeps a shape with each one) or from another node (engine/rows),
+ * Rows come from a prepared statement (each of which keeps a shape) or from another node (engine/rows),
  * and look the same. A shape is made anew when SQLite has prepared its statement again, for `SELECT *` may then have
  * other columns.
  */
@@ -13,6 +13,7 @@
 
 #include "common/base/buf.h"
 #include "common/api/typed_value.h"
+#include "engine/query/counters.h"
 #include "engine/query/exec.h"
 
 #define RESULT_ROW_BYTES_MAX (QUERY_VALUE_BYTES_MAX + (64 << 10)) /* short texts fit beside the largest value */
@@ -48,13 +49,13 @@ bool result_shape_can_qualify(void);
 const char *result_column_name(sqlite3_stmt *stmt, int column, struct buf *qualified);
 void result_shape_fini(struct result_shape *shape);
 
-/* Appends the current row of stmt, which is the row-th of the result, from 0: behind a comma, or as a line. Returns
- * what result_next_value() does. */
-int result_put_row(struct buf *out, const struct result_shape *shape, enum query_format format, uint64_t row,
-		   sqlite3_stmt *stmt);
-/* The same for a row that is there. */
+/* Appends the row-th row of the result, from 0: behind a comma, or as a line. */
 void result_put_values(struct buf *out, const struct result_shape *shape, enum query_format format, uint64_t row,
 		       const struct query_value *values);
+/* Ends the array of rows. */
+void result_put_row_count(struct buf *out, uint64_t rows);
+/* Appends "rows_affected" and "last_insert_id", without a comma before them. */
+void result_put_counters(struct buf *out, const struct result_counters *counters, bool integer_texts);
 
 /* Column i of the current row; texts and blobs are borrowed from stmt. False: SQLite had no memory for it. */
 static inline bool result_get_value(struct query_value *v, sqlite3_stmt *stmt, int i)

@@ -1,5 +1,5 @@
 /*
- * run.h - runs all statements of a request and writes the answer's body; what reads and writes have in common.
+ * run.h - passes the statements of a request to /query to the executor, and collects the response's body.
  *
  * The caller opens and closes the transaction around it, arms the guard, and writes the end of the answer. A run lives
  * on the stack of one query_read() or query_write().
@@ -7,11 +7,10 @@
 #ifndef GRIZZLY_ENGINE_QUERY_RUN_H
 #define GRIZZLY_ENGINE_QUERY_RUN_H
 
-#include "engine/query/conn.h"
+#include "engine/query/executor.h"
 
 #define RUN_ONE_IN_EACH  "each of \"statements\" holds one SQL statement, this one holds several"
 #define RUN_VACUUM_ALONE "VACUUM must be the only statement of its request"
-#define RUN_UNREAD       "responses that other clients have not read use too much memory; try again later"
 
 struct run {
 	struct query_conn *c;
@@ -19,9 +18,7 @@ struct run {
 	struct query_error *error;
 	struct buf *out;
 	const struct query_sink *sink; /* NULL: the whole answer stays in out */
-	size_t bytes_max;              /* of the answer without a sink; 0: no limit */
-	uint64_t result_rows_max;      /* of all statements; 0: no limit */
-	uint64_t result_bytes_max;     /* flushed or not; 0: no limit */
+	struct query_read_limits limits; /* only those of the response count here */
 	bool reading;                  /* statements that write are refused */
 	bool typed;                    /* in the form of typed_rows.h; while reading only */
 	bool wrote;                    /* some statement was one that writes */
@@ -33,7 +30,7 @@ struct run {
 
 	size_t start; /* out->len before the answer; 0 once flushed */
 	bool flushed;
-	uint64_t flushed_bytes;
+	uint64_t bytes; /* flushed or not */
 	uint64_t rows; /* of all statements */
 	bool results;  /* the answer has `results`, one of each statement */
 	bool several;  /* errors say which statement */
@@ -62,10 +59,6 @@ enum query_outcome run_stopped(struct run *r);
 /* Takes a failed run's partial answer back or, when a piece of it was flushed, closes it with the error. Returns the
  * outcome to report. */
 enum query_outcome run_break_off(struct run *r, enum query_outcome outcome);
-
-/* QUERY_FORBIDDEN when the request's role does not allow the statement. */
-enum query_code run_check_role(const struct query_request *request, const struct statement *s,
-			       struct query_error *error);
 
 /* The only rule on formats: ndjson is for a single reading statement in `sql`. */
 enum query_code run_check_format(const struct query_request *request, const struct statement *first,

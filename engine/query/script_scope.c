@@ -107,20 +107,20 @@ static enum query_code turn_foreign_keys(struct query_conn *c, bool on, struct q
 
 /* Turning it off makes SQLite forget violations that were deferred, so they are checked before. Not for an admin, who
  * may have dropped a table and made it anew: SQLite counts its rows as missing parents though they are there again. */
-static enum query_code turn_deferring(struct query_conn *c, const struct query_request *request, bool on,
+static enum query_code turn_deferring(struct query_conn *c, enum auth_role role, bool on,
 				      struct query_error *error)
 {
 	int rc;
 
 	if (!on && !c->scope.switched[SWITCH_DEFER_FOREIGN_KEYS])
 		return QUERY_OK;
-	if (!on && request->role < AUTH_ADMIN && scope_check_deferred(c, error) != QUERY_OK)
+	if (!on && role < AUTH_ADMIN && scope_check_deferred(c, error) != QUERY_OK)
 		return error->code;
 	rc = turn(c, SWITCH_DEFER_FOREIGN_KEYS, on);
 	return rc == SQLITE_OK ? QUERY_OK : conn_error(c, rc, error);
 }
 
-static enum query_code run_switch(struct query_conn *c, const struct query_request *request, const struct statement *s,
+static enum query_code run_switch(struct query_conn *c, enum auth_role role, const struct statement *s,
 				  struct query_error *error)
 {
 	enum pragma_switch which = s->pragma->which;
@@ -133,7 +133,7 @@ static enum query_code run_switch(struct query_conn *c, const struct query_reque
 	if (which == SWITCH_FOREIGN_KEYS)
 		return turn_foreign_keys(c, on, error);
 	if (which == SWITCH_DEFER_FOREIGN_KEYS)
-		return turn_deferring(c, request, on, error);
+		return turn_deferring(c, role, on, error);
 	if (which == SWITCH_WRITABLE_SCHEMA && !on && dumped_tables_open(c, error) != QUERY_OK)
 		return error->code;
 	return set_switch(c, which, on, error);
@@ -283,7 +283,7 @@ void scope_note(struct query_conn *c, const struct statement *s)
 
 /* ---- a request */
 
-enum query_code scope_run(struct query_conn *c, const struct query_request *request, struct statement *s,
+enum query_code scope_run(struct query_conn *c, enum auth_role role, struct statement *s,
 			  struct query_error *error)
 {
 	bool ends = s->control == CONTROL_COMMIT || s->control == CONTROL_ROLLBACK || s->control == CONTROL_RELEASE ||
@@ -307,7 +307,7 @@ enum query_code scope_run(struct query_conn *c, const struct query_request *requ
 	case CONTROL_ROLLBACK_TO:
 		return run_named(c, s, error);
 	case CONTROL_PRAGMA:
-		return s->pragma->rule == PRAGMA_SWITCH ? run_switch(c, request, s, error) : QUERY_OK;
+		return s->pragma->rule == PRAGMA_SWITCH ? run_switch(c, role, s, error) : QUERY_OK;
 	case CONTROL_DUMPED_TABLE:
 		return dumped_table_add(c, s->stmt, error);
 	case CONTROL_DUMPED_OWN: /* every dump has a BEGIN */

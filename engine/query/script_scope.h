@@ -37,7 +37,7 @@ struct script_scope {
 };
 
 /* Executes a statement whose control is not CONTROL_NONE. */
-enum query_code scope_run(struct query_conn *c, const struct query_request *request, struct statement *s,
+enum query_code scope_run(struct query_conn *c, enum auth_role role, struct statement *s,
 			  struct query_error *error);
 
 /* Notes whether any other statement, which has run, made something temporary. */

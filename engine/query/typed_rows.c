@@ -58,6 +58,13 @@ int typed_rows_put_row(struct buf *out, sqlite3_stmt *stmt, size_t columns)
 	return SQLITE_OK;
 }
 
+void typed_rows_put_values(struct buf *out, const struct query_value *values, size_t columns)
+{
+	buf_put_u8(out, TYPED_ROWS_ROW);
+	for (size_t i = 0; i < columns; i++)
+		typed_value_put(out, &values[i]);
+}
+
 void typed_rows_put_magic(struct buf *out)
 {
 	buf_put(out, TYPED_ROWS_MAGIC, TYPED_ROWS_MAGIC_LEN);

@@ -46,6 +46,7 @@ void typed_rows_put_magic(struct buf *out);
 bool typed_rows_put_columns(struct buf *out, sqlite3_stmt *stmt, bool qualifies);
 /* The current row of stmt, whose result has that many columns. Returns what result_next_value() does. */
 int typed_rows_put_row(struct buf *out, sqlite3_stmt *stmt, size_t columns);
+void typed_rows_put_values(struct buf *out, const struct query_value *values, size_t columns);
 void typed_rows_put_result_end(struct buf *out, uint64_t rows);
 void typed_rows_put_end(struct buf *out, uint64_t results, uint64_t lsn);
 void typed_rows_put_error(struct buf *out, const struct query_error *error);

@@ -427,7 +427,7 @@ static void on_row(void *arg, const struct answer_result *result, struct span ro
 		return;
 	if (result->row_count == 0)
 		put_columns(q, result);
-	step_answer_begin_row(a, result->row_count == 0);
+	step_answer_begin_row(a);
 	for (; span_next(&values, &v); comma = ",") {
 		buf_puts(&a->out, comma);
 		put_value(&a->out, v);
@@ -492,12 +492,8 @@ static bool put_typed_rows(struct as_query *q, const struct step_result *result)
 	count = rows_reader_column_count(lists.typed);
 	learn_types(q);
 	step_answer_begin_result(&run->answer, run->at.step, &(struct result_columns){count, name_at, type_at, &lists});
-	while (wants_rows(run_current(run)) && (event = rows_reader_next(lists.typed, &run->error)) == ROWS_ROW) {
-		step_answer_begin_row(&run->answer, rows_reader_rows(lists.typed) == 1);
-		for (size_t i = 0; i < count; i++)
-			step_answer_put_value(&run->answer, &rows_reader_values(lists.typed)[i], i == 0);
-		step_answer_end_row(&run->answer);
-	}
+	while (wants_rows(run_current(run)) && (event = rows_reader_next(lists.typed, &run->error)) == ROWS_ROW)
+		step_answer_put_row(&run->answer, rows_reader_values(lists.typed), count);
 	rows_reader_free(lists.typed);
 	return event == ROWS_MORE;
 }

@@ -329,7 +329,7 @@ static void use_replay_value(const struct stream_run *run, struct execution *x)
 {
 	const struct pipeline_step *step = run_current(run);
 
-	if (x->random == NULL || x->answer == NULL || run->options.signer == NULL || !step->wants_replay_value)
+	if (!x->is_logged || x->answer == NULL || run->options.signer == NULL || !step->wants_replay_value)
 		return;
 	x->signer = run->options.signer;
 	x->random->is_for_client = true;
@@ -348,7 +348,7 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 			      .wants_rows = has_result && !run_current(run)->omits_rows,
 			      .answer = has_result ? &run->answer : NULL,
 			      .step = run->at.step,
-			      .random = is_logged(g, text) ? &random : NULL,
+			      .is_logged = is_logged(g, text),
 			      .leaves_key_gap = run->options.url == URL_PARALLEL,
 			      .finder = finder_for(g, text->kind),
 			      .claimant = &run->stream->claimant,
@@ -362,10 +362,11 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	assert(g->has_entered && !g->is_over && !g->is_lost);
 	assert(health_is_usable(run->at.state.health)); /* (3) */
 	assert(run->at.state.txn != TXN_PRIVATE || g->place == PLACE_PRIVATE || g->place == PLACE_BATCH);
-	x.time_us = x.random != NULL ? clock_wall_us() : 0;
+	x.random = x.is_logged ? &random : NULL;
+	x.time_us = x.is_logged ? clock_wall_us() : 0;
 	use_replay_value(run, &x);
-	x.hides_rowids = x.random != NULL && run->at.state.begin == BEGIN_CONCURRENT;
-	x.may_lock = x.random != NULL && run->options.role >= AUTH_WRITE && !is_readonly(&run->at.state);
+	x.hides_rowids = x.is_logged && run->at.state.begin == BEGIN_CONCURRENT;
+	x.may_lock = x.is_logged && run->options.role >= AUTH_WRITE && !is_readonly(&run->at.state);
 	on.may_write = on.may_write && !is_readonly(&run->at.state);
 	end = execution_run(&on, &x);
 	run->work = sql_work_since(c->work, work_before);
@@ -375,7 +376,7 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	    capture_end_transaction(on.conn, NULL, &run->error) != QUERY_OK)
 		end = EXECUTION_FATAL;
 	if (end == EXECUTION_DONE || end == EXECUTION_FAILED) {
-		if (x.random != NULL && c->scope.depth > 0)
+		if (x.is_logged && c->scope.depth > 0)
 			log_statement(g, &x, text->kind, c->guard.ops - ops_before);
 		follow_connection(g);
 	}

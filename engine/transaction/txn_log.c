@@ -197,6 +197,7 @@ static enum execution_end replay_entry(const struct txn_entry *e, const struct e
 	struct random_tape random = e->random;
 	struct execution x = {.statement = &e->statement,
 			      .wants_rows = e->wants_rows,
+			      .is_logged = true,
 			      .random = &random,
 			      .time_us = e->time_us,
 			      .calls = e->calls,

@@ -18,7 +18,7 @@
 #include "common/base/memory.h"
 #include "common/store/read_set.h"
 #include "engine/query/partition_rules/group.h"
-#include "engine/query/run.h"
+#include "engine/query/response_limits.h"
 #include "gateway/live/live.h"
 #include "gateway/live/watch_request.h"
 #include "gateway/parsed_size.h"
@@ -144,7 +144,7 @@ static void end_run(struct watch *w)
 	if (w->outcome == QUERY_OVER_BUDGET)
 		query_error_set(&w->error, QUERY_TOO_LARGE, "the result of a live query is larger than 1 MiB");
 	if (w->outcome == QUERY_ANSWERED && !memory_admits_response(w->result.len)) {
-		query_error_set(&w->error, QUERY_OVERLOADED, RUN_UNREAD);
+		query_error_set(&w->error, QUERY_OVERLOADED, RESPONSE_UNREAD);
 		w->outcome = QUERY_FAILED;
 	}
 	if (w->outcome == QUERY_ANSWERED)

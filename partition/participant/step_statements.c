@@ -82,7 +82,7 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 				    .pace = rows != NULL ? c->write_pace : QUERY_PROVEN,
 				    .may_write = true,
 				    .may_spend = true,
-				    .is_request = true};
+				    .unit = UNIT_MESSAGE};
 	/* A `prepare` is replayed from its own message, which could not hold new rowids. */
 	struct random_tape random = {.is_seeded = true,
 				     .seed = {s->seed, s->time_us},
@@ -93,6 +93,7 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 			      .wants_rows = rows != NULL,
 			      .rows = s->wants_result ? rows : NULL,
 			      .qualifies_columns = step->qualifies_columns,
+			      .is_logged = true,
 			      .random = &random,
 			      .time_us = s->time_us,
 			      .hides_rowids = rows != NULL,
@@ -101,20 +102,19 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 	bool is_same;
 
 	counters_set(&c->counters, &(struct counter_values){s->last_rowid, s->changes, s->total_changes, true});
-	counters_begin_statement(&c->counters);
 	end = execution_run(&on, &x);
 	result->writes = x.has_effect;
 	result->shown = x.shown;
 	result->first_rowid = random.first_rowid;
-	result->total_changes = counters_get(&c->counters).total_changes - s->total_changes;
-	if (x.is_dml) {
-		result->changes = sqlite3_changes64(c->db);
-		result->inserts_zero = sqlite3_last_insert_rowid(c->db) == 0;
-		result->last_rowid = counters_end_statement(&c->counters);
-		result->hides_rowid = result->last_rowid != 0 && c->counters.rowid_is_hidden;
-	}
+	result->changes = x.counters.changes;
+	result->total_changes = x.counters.total_changes;
+	result->last_rowid = x.counters.last_rowid;
+	result->inserts_zero = x.counters.has_inserted && result->last_rowid == 0;
+	result->hides_rowid = result->last_rowid != 0 && c->counters.rowid_is_hidden;
 	if (end != EXECUTION_DONE && end != EXECUTION_FAILED)
 		return STATEMENTS_STOPPED;
+	if (end == EXECUTION_FAILED && rows != NULL)
+		buf_clear(rows);
 	if (!conn_in_transaction(c)) /* OR ROLLBACK */
 		return STATEMENTS_FAILED;
 	is_same = s->shown == 0 || s->shown == x.shown || s->shown == (x.shown ^ (uint64_t)result->last_rowid);
@@ -124,8 +124,6 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 				result->last_rowid != 0 && !s->must_fail ? RESERVED_ROWIDS_HINT : "");
 		return STATEMENTS_CHANGED;
 	}
-	if (end == EXECUTION_FAILED && rows != NULL)
-		buf_clear(rows);
 	return end == EXECUTION_DONE || s->must_fail ? STATEMENTS_DONE : STATEMENTS_FAILED;
 }
 

@@ -260,7 +260,8 @@ static enum query_code check_place(const struct plan_walk *walk, const struct st
 {
 	const struct query_request *r = walk->request;
 
-	if ((walk->index == 0 && run_check_format(r, s, error) != QUERY_OK) || run_check_role(r, s, error) != QUERY_OK)
+	if ((walk->index == 0 && run_check_format(r, s, error) != QUERY_OK) ||
+	    executor_check_role(r->role, s, error) != QUERY_OK)
 		return error->code;
 	if (r->from_statements && !is_last)
 		return query_error_set(error, QUERY_BAD_REQUEST, RUN_ONE_IN_EACH);

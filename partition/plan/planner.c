@@ -286,7 +286,6 @@ static char *without_rows(const struct query_statement *ddl)
  * made after the savepoint that a statement ends, and then has nothing to undo. */
 static enum query_code execute(struct query_conn *c, struct statement *s, struct query_error *error)
 {
-	const struct query_request admin = {.role = AUTH_ADMIN};
 	bool ends = s->control == CONTROL_COMMIT || s->control == CONTROL_ROLLBACK || s->control == CONTROL_RELEASE ||
 		    s->control == CONTROL_ROLLBACK_TO;
 	enum query_code code;
@@ -295,7 +294,7 @@ static enum query_code execute(struct query_conn *c, struct statement *s, struct
 	if (s->control == CONTROL_DUMPED_TABLE || s->control == CONTROL_DUMPED_OWN || (ends && c->scope.depth == 0))
 		return QUERY_OK;
 	if (s->control != CONTROL_NONE)
-		return scope_run(c, &admin, s, error);
+		return scope_run(c, AUTH_ADMIN, s, error);
 	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
 	c->authorizer.pragma_writes_allowed = s->pragma_writes;
 	while ((rc = step_statement(c, s, AUTH_ADMIN, true)) == SQLITE_ROW)

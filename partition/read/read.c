@@ -293,9 +293,7 @@ static enum query_outcome read_once(const struct read_call *call, bool *is_wrong
 				 .arg = &r};
 	struct run fresh = {.error = call->error,
 			    .out = call->out,
-			    .bytes_max = limits->bytes_max,
-			    .result_rows_max = limits->result_rows_max,
-			    .result_bytes_max = limits->result_bytes_max,
+			    .limits = *limits,
 			    .reading = true,
 			    .typed = r.request.typed && r.request.format == QUERY_ROWS,
 			    .start = call->out->len,
