@@ -59,7 +59,7 @@ enum query_code remote_copy_select(struct remote_query *q, const struct query_re
 	size_t i;
 
 	*out = *like;
-	out->document = NULL;
+	out->reports_positions = false;
 	out->from_statements = true;
 	out->format = QUERY_ROWS;
 	out->request_id = NULL;
@@ -157,6 +157,7 @@ enum query_code remote_copy_build(struct query_request **out, const struct remot
 		at = (char *)&b->statements[count];
 		b->request = *rewritten;
 		b->request.document = NULL;
+		b->request.reports_positions = false;
 		b->request.asked = from;
 		b->request.statements = b->statements;
 		b->request.copies = &b->copies;

@@ -94,6 +94,7 @@ static enum query_code remote_fill_build(struct query_request **out, const struc
 		memcpy(bytes + text.len + 1, rows->data, rows->len);
 		b->request = *from;
 		b->request.document = NULL;
+		b->request.reports_positions = false;
 		b->request.asked = from;
 		b->request.statements = &b->statement;
 		b->param =
@@ -136,7 +137,7 @@ static enum query_code fill_by_select(struct remote_job *job, struct query_conn 
 
 	statement.sql = (const char *)text.data;
 	statement.sql_len = text.len - 1;
-	request.document = NULL;
+	request.reports_positions = false;
 	request.statements = &statement;
 	request.from_statements = false;
 	request.format = QUERY_ROWS;
@@ -177,6 +178,7 @@ static enum query_code copy_request(struct query_request **filled, const struct 
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");
 	*copy = *from;
 	copy->document = NULL;
+	copy->reports_positions = false;
 	copy->asked = from;
 	*filled = copy;
 	return QUERY_OK;

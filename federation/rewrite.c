@@ -287,7 +287,7 @@ enum query_code remote_rewrite(struct remote_query *q, const struct federated_re
 	size_t i;
 
 	*out = *from;
-	out->document = NULL;
+	out->reports_positions = false;
 	out->statements = calloc(from->statement_count, sizeof(*out->statements));
 	if (out->statements == NULL)
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");

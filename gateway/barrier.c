@@ -38,7 +38,7 @@ static void on_end(void *arg, bool whole)
 static void ask(struct barrier *b, const char *consistency)
 {
 	static const struct answer_handler ignore = {NULL, NULL};
-	const struct http_subrequest_handler handler = {on_body, on_end, b};
+	const struct http_subrequest_handler handler = {on_body, on_end, .arg = b};
 	int len =
 	    snprintf(b->query, sizeof(b->query),
 		     "{\"sql\":\"SELECT 1\",\"consistency\":\"%s\",\"min_lsn\":%" PRIu64 "}", consistency, b->lsn);

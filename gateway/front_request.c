@@ -87,6 +87,7 @@ void front_request_free(struct front_request *req)
 	request_plan_free(req->plan);
 	federated_request_free(req->federated);
 	query_request_free(req->query);
+	buf_fini(&req->body);
 	free(req->step);
 	free(req);
 }

@@ -192,6 +192,7 @@ struct front_request {
 	struct lock_wait lock_wait;
 	const struct partition_claim *awaited;
 	/* forward.c */
+	struct buf body;         /* of a stream's query, once another node needs it */
 	unsigned forward_breaks; /* how often the connection broke while the master had it */
 	/* partition/router/ship.c */
 	unsigned ship_tries, ship_failures;

@@ -40,6 +40,7 @@ static enum query_code parse_script(struct query_request **out, struct http_requ
 enum query_code query_body_parse(struct query_request **out, struct http_request *http,
 				 const struct query_request_limits *limits, struct query_error *error)
 {
+	const struct http_subrequest_handler *parent = http_subrequest_handler(http);
 	const char *options = http_request_options(http);
 	struct evkeyvalq list = {0};
 	enum query_code code;
@@ -50,6 +51,8 @@ enum query_code query_body_parse(struct query_request **out, struct http_request
 	if (!is_script_body(http)) {
 		if (options != NULL && (strstr(options, "as_of=") == options || strstr(options, "&as_of=") != NULL))
 			return query_error_set(error, QUERY_BAD_REQUEST, OPTIONS_NO_AS_OF);
+		if (parent != NULL && parent->make_query != NULL)
+			return parent->make_query(parent->arg, out, limits, error);
 		body = http_request_body(http, &len);
 		return query_request_parse(out, body, len, limits, error);
 	}

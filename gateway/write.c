@@ -12,6 +12,7 @@
 #include "common/base/container.h"
 #include "common/feed/sink_table.h"
 #include "common/file/audit.h"
+#include "engine/query/result_list.h"
 #include "gateway/destinations.h"
 
 struct write {
@@ -45,19 +46,10 @@ static void audit(const struct write *w, const char *action, const char *object)
 		    error->code == QUERY_OK ? "ok" : error->message);
 }
 
-static void answer(struct front_request *req, struct write *w)
+static void end_json(const struct front_request *req, struct write *w)
 {
 	struct buf *body = &w->job.answer;
 
-	if (req->load != NULL) {
-		load_reply(req, &w->job.error);
-		front_request_free(req);
-		return;
-	}
-	if (req->kind == REQUEST_REVOKE) {
-		revoke_reply(req, body);
-		return;
-	}
 	if (w->sink != NULL)
 		buf_puts(body, "{\"status\":\"ok\",\"rows_affected\":0,\"last_insert_id\":0");
 	if (w->job.alone && w->job.feed == FEED_SWITCH_NONE && req->plan != NULL &&
@@ -69,9 +61,27 @@ static void answer(struct front_request *req, struct write *w)
 				  clock_mono_us() - req->started_us);
 	buf_put(body, w->remote.data, w->remote.len);
 	buf_puts(body, "}\n");
+}
+
+static void answer(struct front_request *req, struct write *w)
+{
+	const bool is_list = result_list_is_wanted(req->query);
+	struct buf *body = &w->job.answer;
+
+	if (req->load != NULL) {
+		load_reply(req, &w->job.error);
+		front_request_free(req);
+		return;
+	}
+	if (req->kind == REQUEST_REVOKE) {
+		revoke_reply(req, body);
+		return;
+	}
+	if (!is_list)
+		end_json(req, w);
 	if (w->job.repeated_lsn != 0)
 		req->query->activity->is_uncounted = true;
-	http_reply(req->http, 200, "application/json", body);
+	http_reply(req->http, 200, is_list ? RESULT_LIST_TYPE : "application/json", body);
 	timings_add(&req->worker->timings, TIMING_WRITE_PARSE, req->parsed_us - req->started_us);
 	front_request_note(req, TIMING_WRITE_WHOLE);
 	front_request_free(req);

@@ -227,6 +227,12 @@ static void note_statement(struct parser *p, unsigned depth)
 		p->error->statement = (int)index;
 }
 
+static enum query_code refuse_count(size_t count, const struct query_request_limits *limits, struct query_error *error)
+{
+	return query_error_set(error, QUERY_TOO_LARGE, "\"statements\" has %zu entries, at most %zu are allowed", count,
+			       limits->statements_max);
+}
+
 static enum query_code too_many_statements(struct parser *p)
 {
 	size_t count = p->request->statement_count;
@@ -235,8 +241,7 @@ static enum query_code too_many_statements(struct parser *p)
 		json_reader_skip(&p->json);
 		count++;
 	} while (json_reader_next(&p->json));
-	return query_error_set(p->error, QUERY_TOO_LARGE, "\"statements\" has %zu entries, at most %zu are allowed",
-			       count, p->limits->statements_max);
+	return refuse_count(count, p->limits, p->error);
 }
 
 static enum query_code read_statements(struct parser *p)
@@ -256,6 +261,17 @@ static enum query_code read_statements(struct parser *p)
 			return code;
 		}
 	}
+	return QUERY_OK;
+}
+
+enum query_code query_request_check(struct query_request *r, const struct query_request_limits *limits,
+				    struct query_error *error)
+{
+	if (limits->statements_max != 0 && r->statement_count > limits->statements_max)
+		return refuse_count(r->statement_count, limits, error);
+	for (struct query_statement *s = r->statements; s < r->statements + r->statement_count; s++)
+		if (set_sql(s, s->sql, s->sql_len, limits, error) != QUERY_OK)
+			return error->code;
 	return QUERY_OK;
 }
 
@@ -372,8 +388,7 @@ static struct parsed *new_request(void)
 	struct parsed *parsed = malloc(sizeof(*parsed));
 
 	if (parsed != NULL)
-		*parsed = (struct parsed){
-		    .request = {.max_lag_ms = UINT64_MAX, .interval_ms = UINT64_MAX, .document = parsed}};
+		*parsed = (struct parsed){.request = {QUERY_REQUEST_DEFAULTS, .document = parsed}};
 	return parsed;
 }
 

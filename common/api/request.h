@@ -76,6 +76,9 @@ struct query_request {
 	bool integer_texts; /* in the answer, integers beyond +-2^53 are {"$int":"…"} */
 	bool qualifies_columns; /* a read names a column of a table "table.name" */
 	bool typed; /* a read is answered as typed rows: the frontend sets it, for QUERY_ROWS only; the body does not */
+	bool is_of_stream;      /* a stream of this process has made it, so it has no body */
+	bool reports_counters;  /* its results have all that a stream needs: see result_put_counters() */
+	bool reports_positions; /* its SQL is not rewritten, so an error's position is one in the client's text */
 	const char *request_id; /* NUL-terminated, as query_request_id_ok() has it; NULL: not given */
 	/* Its name in logs: its request_id, or the name that the frontend found or made; "": none. */
 	char trace_id[QUERY_REQUEST_ID_MAX + 1];
@@ -89,8 +92,11 @@ struct query_request {
 	const atomic_bool *cancelled;      /* stops and undoes a write that is executing; NULL: nothing does */
 	struct activity *activity;         /* valid until the response; NULL: it is neither listed nor counted */
 	struct activity *stream_activity;  /* of the stream that has made this request, and counts it itself */
-	void *document;                    /* private: the memory that query_request_free() frees; NULL in a copy */
+	void *document;                    /* the parser's memory, which query_request_free() frees too; may be NULL */
 };
+
+/* The fields that are not zero in a client's request without options. */
+#define QUERY_REQUEST_DEFAULTS .max_lag_ms = UINT64_MAX, .interval_ms = UINT64_MAX, .reports_positions = true
 
 struct query_request_limits {
 	size_t sql_length_max; /* bytes of one SQL text; longer: TOO_LARGE; 0: no limit */
@@ -100,6 +106,10 @@ struct query_request_limits {
 /* QUERY_OK: *out is the caller's, for query_request_free(). Otherwise *out is NULL and *error says why. */
 enum query_code query_request_parse(struct query_request **out, const void *body, size_t len,
 				    const struct query_request_limits *limits, struct query_error *error);
+
+/* Checks the statements of a request that was not parsed, as the parser does. */
+enum query_code query_request_check(struct query_request *r, const struct query_request_limits *limits,
+				    struct query_error *error);
 
 struct query_option {
 	const char *name, *value;

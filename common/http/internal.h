@@ -237,6 +237,7 @@ struct http_request {
 	const void *body;
 	size_t body_len;
 	struct http_subrequest_handler handler;
+	const char *response_type; /* during handler.on_body() */
 	/* Other threads write these, so a subrequest does not copy them. */
 	atomic_bool gone;
 	struct activity activity;
@@ -410,7 +411,7 @@ void http_trace_failed(struct http_request *req, const struct query_error *error
 void http_trace_answered(struct http_request *req, int status); /* when LOG_LEVEL_DEBUG is wanted */
 
 /* subrequest.c */
-void http_subrequest_deliver(struct http_request *sub, const void *bytes, size_t len);
+void http_subrequest_deliver(struct http_request *sub, const char *content_type, const void *bytes, size_t len);
 void http_subrequest_end(struct http_request *sub, bool whole); /* frees it */
 
 /* stream.c */

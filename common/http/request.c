@@ -174,7 +174,7 @@ void http_reply(struct http_request *req, int status, const char *content_type, 
 
 	activity_end(&req->activity, NULL);
 	if (req->parent != NULL) {
-		http_subrequest_deliver(req, body->data, body->len);
+		http_subrequest_deliver(req, content_type, body->data, body->len);
 		http_subrequest_end(req, !body->failed);
 		goto done;
 	}

@@ -252,11 +252,18 @@ void http_stream_set_retry(struct http_stream *st,
 			   bool (*retry)(struct http_request *req, const struct query_error *error));
 const atomic_bool *http_stream_gone(const struct http_stream *st);
 
+struct query_request;
+struct query_request_limits;
+
 /* Subrequests: a handler lets another handler work for its client, and gets the answer. On the worker's thread. */
 struct http_subrequest_handler {
 	void (*on_body)(void *arg, const void *bytes, size_t len); /* a piece of the answer, also of an error */
 	void (*on_end)(void *arg, bool whole);                     /* once; the subrequest has been freed */
 	void *arg;
+	/* For /query, in place of a body: makes a request that the caller frees. It may be called again until the
+	 * response begins. May be NULL. */
+	enum query_code (*make_query)(void *arg, struct query_request **out, const struct query_request_limits *limits,
+				      struct query_error *error);
 };
 /* A request with parent's client, name, starting time and headers (without Content-Type and Accept), and a role of at
  * most role_max. Pass it to a route's handler, which may answer before it returns. Until on_end, body is borrowed, and
@@ -268,5 +275,9 @@ void http_subrequest_pause(struct http_request *sub, bool paused);
 /* As if its client had gone: no more on_body; on_end follows, but not within this call. */
 void http_subrequest_cancel(struct http_request *sub);
 bool http_is_subrequest(const struct http_request *req);
+/* NULL unless req is a subrequest. */
+const struct http_subrequest_handler *http_subrequest_handler(const struct http_request *req);
+/* During on_body(): whether the response has this Content-Type. */
+bool http_subrequest_has_type(const struct http_request *sub, const char *content_type);
 
 #endif

@@ -201,7 +201,7 @@ static bool send_pieces(struct http_stream *st, struct pieces *pieces)
 	if (st->req->parent != NULL) {
 		STAILQ_FOREACH(piece, pieces, entry) {
 			st->req->has_begun = true;
-			http_subrequest_deliver(st->req, piece->bytes, piece->len);
+			http_subrequest_deliver(st->req, st->content_type, piece->bytes, piece->len);
 		}
 		return true;
 	}

@@ -8,6 +8,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 struct http_request *http_subrequest_create(struct http_request *parent, const void *body, size_t len,
 					    enum auth_role role_max, const struct http_subrequest_handler *handler)
@@ -45,8 +46,9 @@ void http_subrequest_cancel(struct http_request *sub)
 	http_request_client_gone(sub);
 }
 
-void http_subrequest_deliver(struct http_request *sub, const void *bytes, size_t len)
+void http_subrequest_deliver(struct http_request *sub, const char *content_type, const void *bytes, size_t len)
 {
+	sub->response_type = content_type;
 	if (sub->conn != NULL && len > 0)
 		sub->handler.on_body(sub->handler.arg, bytes, len);
 }
@@ -64,4 +66,14 @@ void http_subrequest_end(struct http_request *sub, bool whole)
 bool http_is_subrequest(const struct http_request *req)
 {
 	return req->parent != NULL;
+}
+
+const struct http_subrequest_handler *http_subrequest_handler(const struct http_request *req)
+{
+	return http_is_subrequest(req) ? &req->handler : NULL;
+}
+
+bool http_subrequest_has_type(const struct http_request *sub, const char *content_type)
+{
+	return sub->response_type != NULL && strcmp(sub->response_type, content_type) == 0;
 }

@@ -251,6 +251,23 @@ void counters_end_statement(struct counters *c, struct result_counters *result)
 	result->last_rowid = result->has_inserted ? rowid : 0;
 }
 
+void counters_undo_statement(struct counters *c, struct result_counters *result)
+{
+	struct counter_values values = counters_get(c);
+
+	values.total_changes -= result->changes;
+	values.changes = result->changes = 0;
+	counters_set(c, &values);
+}
+
+void counter_values_add(struct counter_values *values, const struct result_counters *result)
+{
+	values->changes = result->changes;
+	values->total_changes = (int64_t)((uint64_t)values->total_changes + (uint64_t)result->total_changes);
+	if (result->has_inserted)
+		values->last_rowid = result->last_rowid;
+}
+
 int64_t counters_total(const struct counters *c)
 {
 	return sqlite3_total_changes64(c->db) - c->total_before;

@@ -47,6 +47,8 @@ struct result_counters {
 /* Around an INSERT, UPDATE or DELETE. The second sets all but total_changes. */
 void counters_begin_statement(struct counters *c);
 void counters_end_statement(struct counters *c, struct result_counters *result);
+/* A deferred foreign key has failed the statement after its end. Only its triggers count then, as in SQLite. */
+void counters_undo_statement(struct counters *c, struct result_counters *result);
 int64_t counters_total(const struct counters *c); /* total_changes() */
 
 /* For a stream, which takes them from one connection to the next. */
@@ -54,6 +56,9 @@ struct counter_values {
 	int64_t last_rowid, changes, total_changes;
 	bool rowid_is_hidden;
 };
+
+/* Counts an INSERT, UPDATE or DELETE that has run on another connection. Pure. */
+void counter_values_add(struct counter_values *values, const struct result_counters *result);
 
 struct counter_values counters_get(const struct counters *c);
 void counters_set(struct counters *c, const struct counter_values *values);

@@ -7,6 +7,7 @@
 #include "engine/query/ddl/built_index.h"
 #include "engine/query/feed/capture.h"
 #include "engine/query/partition_rules/group_priv.h"
+#include "engine/query/result_list.h"
 #include "engine/query/run.h"
 
 enum db_err query_batch_begin(struct query_conn *c, struct errmsg *em)
@@ -334,6 +335,7 @@ enum query_code query_write(struct query_conn *c, const struct query_request *re
 	    .error = error,
 	    .out = out,
 	    .limits.bytes_max = c->options.result_bytes_max,
+	    .typed = result_list_is_wanted(request),
 	    .start = out->len,
 	    .whole = out->len,
 	};

@@ -194,6 +194,8 @@ static enum execution_end run_in_savepoint(struct statement_run *r)
 	     (c->group->claim == NULL && group_check_schema(c, r->error) != QUERY_OK))) {
 		end = failed(r);
 		keeps = false;
+		if (r->statement->dml)
+			counters_undo_statement(&c->counters, &r->counters);
 	}
 	return query_savepoint_close(c, keeps, r->error) == QUERY_OK ? end : EXECUTION_FATAL;
 }

@@ -240,10 +240,17 @@ void result_put_row_count(struct buf *out, uint64_t rows)
 	json_put_int(out, (int64_t)rows);
 }
 
-void result_put_counters(struct buf *out, const struct result_counters *counters, bool integer_texts)
+void result_put_counters(struct buf *out, const struct result_counters *counters, bool integer_texts, bool for_stream)
 {
 	buf_puts(out, "\"rows_affected\":");
 	json_put_int(out, counters->changes);
 	buf_puts(out, ",\"last_insert_id\":");
-	json_put_result_value(out, &(struct query_value){QUERY_INTEGER, .integer = counters->last_rowid}, integer_texts);
+	json_put_result_value(out, &(struct query_value){QUERY_INTEGER, .integer = counters->last_rowid},
+			      integer_texts);
+	if (for_stream && counters->total_changes != counters->changes) {
+		buf_puts(out, ",\"total_changes\":");
+		json_put_int(out, counters->total_changes);
+	}
+	if (for_stream && counters->has_inserted && counters->last_rowid == 0)
+		buf_puts(out, ",\"inserts_zero\":true");
 }

@@ -54,8 +54,9 @@ void result_put_values(struct buf *out, const struct result_shape *shape, enum q
 		       const struct query_value *values);
 /* Ends the array of rows. */
 void result_put_row_count(struct buf *out, uint64_t rows);
-/* Appends "rows_affected" and "last_insert_id", without a comma before them. */
-void result_put_counters(struct buf *out, const struct result_counters *counters, bool integer_texts);
+/* Appends "rows_affected" and "last_insert_id", without a comma before them. For a stream, it adds "total_changes" if
+ * triggers have changed more rows, and "inserts_zero" if a last_insert_id of 0 is a rowid. */
+void result_put_counters(struct buf *out, const struct result_counters *counters, bool integer_texts, bool for_stream);
 
 /* Column i of the current row; texts and blobs are borrowed from stmt. False: SQLite had no memory for it. */
 static inline bool result_get_value(struct query_value *v, sqlite3_stmt *stmt, int i)

@@ -254,7 +254,7 @@ static enum query_outcome prepare_failed(struct run *r, const struct script_walk
 	if (r->index == 0)
 		r->several = run_holds_several(r->request, NULL);
 	outcome = sqlite_failed(r, rc);
-	if (r->request->document != NULL) /* a copy's SQL is rewritten: a position in it would mislead the client */
+	if (r->request->reports_positions)
 		r->error->position = walk->error_position;
 	return outcome;
 }

@@ -20,7 +20,7 @@ struct run {
 	const struct query_sink *sink; /* NULL: the whole answer stays in out */
 	struct query_read_limits limits; /* only those of the response count here */
 	bool reading;                  /* statements that write are refused */
-	bool typed;                    /* in the form of typed_rows.h; while reading only */
+	bool typed;                    /* as in typed_rows.h while reading, and else as in result_list.h */
 	bool wrote;                    /* some statement was one that writes */
 	bool made_tables;              /* between BEGIN and COMMIT, as dumps do */
 	bool unenforced;               /* foreign keys need not hold before the request's end */
@@ -29,6 +29,7 @@ struct run {
 	sqlite3_stmt *const *described;
 
 	size_t start; /* out->len before the answer; 0 once flushed */
+	size_t rows_start; /* of the current result in a list */
 	bool flushed;
 	uint64_t bytes; /* flushed or not */
 	uint64_t rows; /* of all statements */

@@ -2,6 +2,7 @@
 #include "engine/query/run_encoding.h"
 
 #include "common/sql/splitter.h"
+#include "engine/query/result_list.h"
 #include "engine/query/typed_rows.h"
 
 /* The statement whose column names and types the result has. */
@@ -48,7 +49,7 @@ static void put_json_counters(struct run *r, const struct statement_run *result)
 			buf_put_u8(r->out, ',');
 	}
 	if (s->writes || s->control != CONTROL_NONE)
-		result_put_counters(r->out, &result->counters, r->request->integer_texts);
+		result_put_counters(r->out, &result->counters, r->request->integer_texts, r->request->reports_counters);
 	if (s->pragma_writes && is_idle_vacuum(r->c, s))
 		buf_puts(r->out, ",\"message\":\"nothing was freed, because auto_vacuum is off; run VACUUM instead\"");
 	if (r->results)
@@ -119,17 +120,57 @@ static void put_typed_rows(struct run *r, const struct response_part *part)
 	}
 }
 
+/* ---- a list of results */
+
+static void end_list_entry(struct run *r, const struct statement_run *result)
+{
+	const struct result_counters *counters = &result->counters;
+	const struct step_result entry = {.index = (unsigned)r->index,
+					  .writes = result->statement->writes,
+					  .inserts_zero = counters->has_inserted && counters->last_rowid == 0,
+					  .changes = counters->changes,
+					  .last_rowid = counters->last_rowid,
+					  .total_changes = counters->total_changes,
+					  .rows_len = r->out->len - r->rows_start};
+
+	result_list_add_in_place(r->out, &entry);
+}
+
+static void put_list(struct run *r, const struct response_part *part)
+{
+	if (part->kind == PART_BEGIN)
+		result_list_begin(r->out, r->request);
+	if (part->kind == PART_COLUMNS)
+		r->rows_start = r->out->len;
+	if (part->result != NULL && statement_has_rows(part->result->statement))
+		put_typed_rows(r, part);
+	if (part->kind == PART_COUNTERS)
+		end_list_entry(r, part->result);
+}
+
 /* ---- any format */
+
+/* A stream's read meets query.result_bytes_max with the size of its JSON, whichever partition executes it. */
+static bool counts_json(const struct run *r)
+{
+	return r->typed && r->request->is_of_stream && r->limits.result_bytes_max != 0;
+}
 
 void run_encode(struct run *r, const struct response_part *part)
 {
 	const size_t before = r->out->len;
 
-	if (r->typed)
+	if (!r->typed || counts_json(r))
+		put_json(r, part);
+	else if (r->reading)
 		put_typed_rows(r, part);
 	else
-		put_json(r, part);
+		put_list(r, part);
 	r->bytes += r->out->len - before;
+	if (counts_json(r)) {
+		r->out->len = before;
+		put_typed_rows(r, part);
+	}
 }
 
 void run_encode_error(struct run *r)

@@ -1,5 +1,5 @@
 /*
- * run_encoding.h - writes the response of a run (run.h) part by part, as JSON or as typed rows.
+ * run_encoding.h - writes the response of a run (run.h) part by part, as JSON, typed rows or a list of results.
  *
  * A response is PART_BEGIN, then for each statement PART_COLUMNS, its rows and PART_COUNTERS, and then PART_END. The
  * caller adds the trailer. Memory: r->out->failed.

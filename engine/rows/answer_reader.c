@@ -66,7 +66,11 @@ static void take_member(struct answer_reader *r, struct span key, struct span va
 	else if (span_is(key, "types"))
 		span_put(&r->result.types, value);
 	else if (span_is(key, "rows_affected"))
-		r->result.rows_affected = integer_of(value);
+		r->result.rows_affected = r->result.total_changes = integer_of(value);
+	else if (span_is(key, "total_changes"))
+		r->result.total_changes = integer_of(value);
+	else if (span_is(key, "inserts_zero"))
+		r->result.inserts_zero = true;
 	else if (span_is(key, "last_insert_id"))
 		r->result.last_insert_id = integer_of(value);
 	else if (span_is(key, "lsn"))

@@ -24,6 +24,8 @@ struct answer_result {
 	struct buf columns, types; /* JSON arrays; empty: the statement returns no rows */
 	uint64_t row_count;        /* rows reported before */
 	int64_t rows_affected, last_insert_id;
+	int64_t total_changes; /* rows_affected, unless the node reports it: see result_put_counters() */
+	bool inserts_zero;
 };
 
 /* Either function may be NULL. */

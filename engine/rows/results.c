@@ -1,11 +1,4 @@
-/*
- * results.c - see results.h.
- *
- *	list   = form result*
- *	result = index piece flags changes last_rowid total_changes length rows
- *
- * The form is one byte. Numbers and rows are those of typed_rows.h.
- */
+/* results.c - see results.h. */
 #include "engine/rows/results.h"
 
 #include <stdlib.h>
@@ -14,50 +7,6 @@
 #include "common/base/array.h"
 #include "engine/query/result_shape.h"
 #include "engine/rows/rows_reader.h"
-
-enum { FORM_OBJECTS = 1, FORM_INTEGER_TEXTS = 2, FORM_STATEMENTS = 4 };
-enum { RESULT_EVERYWHERE = 1, RESULT_WRITES = 2, RESULT_HIDES_ROWID = 4 };
-
-void results_begin(struct buf *list, const struct query_request *request)
-{
-	buf_clear(list);
-	buf_put_u8(list, (request->format == QUERY_OBJECTS ? FORM_OBJECTS : 0) |
-			     (request->integer_texts ? FORM_INTEGER_TEXTS : 0) |
-			     (request->from_statements ? FORM_STATEMENTS : 0));
-}
-
-void results_add(struct buf *list, const struct step_result *r)
-{
-	const uint64_t numbers[] = {r->index,
-				    r->piece,
-				    (r->is_everywhere ? RESULT_EVERYWHERE : 0) | (r->writes ? RESULT_WRITES : 0) |
-					(r->hides_rowid ? RESULT_HIDES_ROWID : 0),
-				    (uint64_t)r->changes,
-				    (uint64_t)r->last_rowid,
-				    (uint64_t)r->total_changes,
-				    r->rows_len};
-
-	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
-		typed_rows_put_number(list, numbers[i]);
-	buf_put(list, r->rows, r->rows_len);
-}
-
-static void read_result(struct rd *in, struct step_result *r)
-{
-	uint64_t flags;
-
-	*r = (struct step_result){.index = (unsigned)typed_number_read(in)};
-	r->piece = (unsigned)typed_number_read(in);
-	flags = typed_number_read(in);
-	r->is_everywhere = flags & RESULT_EVERYWHERE;
-	r->writes = flags & RESULT_WRITES;
-	r->hides_rowid = flags & RESULT_HIDES_ROWID;
-	r->changes = (int64_t)typed_number_read(in);
-	r->last_rowid = (int64_t)typed_number_read(in);
-	r->total_changes = (int64_t)typed_number_read(in);
-	r->rows_len = (size_t)typed_number_read(in);
-	r->rows = r->rows_len > 0 ? rd_bytes(in, r->rows_len) : NULL;
-}
 
 static enum query_code malformed(struct query_error *error)
 {
@@ -99,7 +48,7 @@ static enum query_code sort(struct sorted *s, const void *list, size_t len, cons
 		if (i < count)
 			s->items[s->count] = more[i++];
 		else
-			read_result(&in, &s->items[s->count]);
+			result_list_read(&in, &s->items[s->count]);
 	}
 	if (in.bad || s->count == 0)
 		return malformed(error);
@@ -126,14 +75,29 @@ static bool skip_row(struct rd *in, uint64_t columns)
 	return !in->bad;
 }
 
+uint64_t results_count_rows(const struct step_result *r)
+{
+	struct rd in;
+	uint64_t columns = skip_columns(&in, r), count = 0;
+
+	while (skip_row(&in, columns))
+		count++;
+	return count;
+}
+
+uint64_t results_hash_row(uint64_t hash, const void *row, size_t len, bool is_ordered)
+{
+	return hash + 2 * XXH3_64bits_withSeed(row, len, is_ordered ? hash : 0); /* stays odd */
+}
+
 uint64_t results_hash(const struct step_result *r, bool is_ordered)
 {
 	struct rd in;
-	uint64_t columns = skip_columns(&in, r), hash = 0;
+	uint64_t columns = skip_columns(&in, r), hash = RESULTS_HASH_OF_NO_ROWS;
 
 	for (const uint8_t *row = in.p; skip_row(&in, columns); row = in.p)
-		hash += XXH3_64bits_withSeed(row, (size_t)(in.p - row), is_ordered ? hash : 0);
-	return hash != 0 ? hash : 1;
+		hash = results_hash_row(hash, row, (size_t)(in.p - row), is_ordered);
+	return hash;
 }
 
 /* Appends the rows of one piece and counts them. The first piece also supplies the columns. */
@@ -170,8 +134,10 @@ static enum query_code merge(struct step_result *merged, struct buf *rows, const
 		merged->hides_rowid |= piece->hides_rowid;
 		merged->changes = (int64_t)((uint64_t)merged->changes + (uint64_t)piece->changes);
 		merged->total_changes = (int64_t)((uint64_t)merged->total_changes + (uint64_t)piece->total_changes);
-		if (piece->last_rowid != 0)
+		if (results_counters(piece).has_inserted) {
 			merged->last_rowid = piece->last_rowid;
+			merged->inserts_zero = piece->inserts_zero;
+		}
 		if (piece->rows_len > 0 && !append_rows(rows, &row_count, piece))
 			return malformed(error);
 	}
@@ -183,11 +149,11 @@ static enum query_code merge(struct step_result *merged, struct buf *rows, const
 	return rows->failed ? out_of_memory(error) : QUERY_OK;
 }
 
-enum query_code results_each(const struct buf *list, bool (*take)(void *arg, const struct step_result *merged),
+enum query_code results_each(const void *list, size_t len, bool (*take)(void *arg, const struct step_result *merged),
 			     void *arg, struct query_error *error)
 {
 	struct sorted s = {0};
-	enum query_code code = list->failed ? out_of_memory(error) : sort(&s, list->data, list->len, NULL, 0, error);
+	enum query_code code = sort(&s, list, len, NULL, 0, error);
 	struct step_result merged;
 	struct buf rows = {0};
 
@@ -216,8 +182,8 @@ struct rows_reader *results_open(const struct step_result *r, struct query_error
 
 static enum query_code put_rows(struct buf *out, const struct step_result *r, unsigned form, struct query_error *error)
 {
-	enum query_format format = form & FORM_OBJECTS ? QUERY_OBJECTS : QUERY_ROWS;
-	struct result_shape shape = {.integer_texts = form & FORM_INTEGER_TEXTS};
+	enum query_format format = form & LIST_OBJECTS ? QUERY_OBJECTS : QUERY_ROWS;
+	struct result_shape shape = {.integer_texts = form & LIST_INTEGER_TEXTS};
 	enum rows_event event = ROWS_BROKEN;
 	struct rows_reader *reader = results_open(r, error);
 	uint64_t rows = 0;
@@ -226,8 +192,7 @@ static enum query_code put_rows(struct buf *out, const struct step_result *r, un
 		buf_put(out, shape.head.data, shape.head.len);
 		while ((event = rows_reader_next(reader, error)) == ROWS_ROW)
 			result_put_values(out, &shape, format, rows++, rows_reader_values(reader));
-		buf_puts(out, "],\"row_count\":");
-		json_put_int(out, (int64_t)rows);
+		result_put_row_count(out, rows);
 	}
 	result_shape_fini(&shape);
 	rows_reader_free(reader);
@@ -237,15 +202,14 @@ static enum query_code put_rows(struct buf *out, const struct step_result *r, un
 static enum query_code put_result(struct buf *out, const struct step_result *r, unsigned form,
 				  struct query_error *error)
 {
+	const struct result_counters counters = results_counters(r);
+
 	if (r->rows != NULL && put_rows(out, r, form, error) != QUERY_OK)
 		return error->code;
 	if (r->rows != NULL && !r->writes)
 		return QUERY_OK;
-	buf_puts(out, r->rows != NULL ? ",\"rows_affected\":" : "\"rows_affected\":");
-	json_put_int(out, r->changes);
-	buf_puts(out, ",\"last_insert_id\":");
-	json_put_result_value(out, &(struct query_value){.type = QUERY_INTEGER, .integer = r->last_rowid},
-			      form & FORM_INTEGER_TEXTS);
+	buf_puts(out, r->rows != NULL ? "," : "");
+	result_put_counters(out, &counters, form & LIST_INTEGER_TEXTS, form & LIST_COUNTERS);
 	return QUERY_OK;
 }
 
@@ -254,7 +218,7 @@ enum query_code results_put_response(struct buf *out, const void *list, size_t l
 {
 	struct sorted s = {0};
 	enum query_code code = sort(&s, list, len, more, count, error);
-	bool is_array = code == QUERY_OK && (s.form & FORM_STATEMENTS || s.items[s.count - 1].index > 0);
+	bool is_array = code == QUERY_OK && (s.form & LIST_STATEMENTS || s.items[s.count - 1].index > 0);
 	struct step_result merged;
 	struct buf rows = {0};
 

@@ -147,6 +147,13 @@ enum rows_event rows_reader_next(struct rows_reader *r, struct query_error *erro
 	return event;
 }
 
+const void *rows_reader_encoded_row(const struct rows_reader *r, size_t *len)
+{
+	assert(r->is_typed && r->state == ROWS_AT_ROW);
+	*len = r->pos - r->keep;
+	return r->in.data + r->keep;
+}
+
 size_t rows_reader_column_count(const struct rows_reader *r)
 {
 	return r->column_count;
@@ -174,9 +181,16 @@ static const char *column_type(const void *reader, size_t i)
 	return rows_reader_column_type(reader, i);
 }
 
+struct result_columns rows_reader_columns(const struct rows_reader *r)
+{
+	return (struct result_columns){r->column_count, column_name, column_type, r};
+}
+
 bool rows_reader_make_shape(const struct rows_reader *r, enum query_format format, struct result_shape *shape)
 {
-	return result_shape_make(shape, format, &(struct result_columns){r->column_count, column_name, column_type, r});
+	const struct result_columns columns = rows_reader_columns(r);
+
+	return result_shape_make(shape, format, &columns);
 }
 
 const struct query_value *rows_reader_values(const struct rows_reader *r)

@@ -31,6 +31,7 @@
 #define ROWS_ACCEPT        TYPED_ROWS_TYPE ", application/json;q=0.5"
 #define ROWS_ACCEPT_HEADER "Accept: " ROWS_ACCEPT
 
+struct result_columns;
 struct result_shape;
 struct rows_reader;
 
@@ -74,11 +75,13 @@ enum rows_event rows_reader_next(struct rows_reader *r, struct query_error *erro
 size_t rows_reader_column_count(const struct rows_reader *r);
 const char *rows_reader_column_name(const struct rows_reader *r, size_t i); /* as the statement has it, may repeat */
 const char *rows_reader_column_type(const struct rows_reader *r, size_t i); /* declared, in lower case; "": none */
+struct result_columns rows_reader_columns(const struct rows_reader *r);
 bool rows_reader_make_shape(const struct rows_reader *r, enum query_format format, struct result_shape *shape);
 
 /* The current row, a value for each column, after ROWS_ROW. Texts and blobs are borrowed until the next call of
  * rows_reader_next() or rows_reader_feed(); texts are not NUL-terminated, and may not be valid UTF-8. */
 const struct query_value *rows_reader_values(const struct rows_reader *r);
+const void *rows_reader_encoded_row(const struct rows_reader *r, size_t *len); /* the same row, as it has come */
 
 size_t rows_reader_result_count(const struct rows_reader *r); /* results begun so far: the current one's index plus 1 */
 uint64_t rows_reader_rows(const struct rows_reader *r);       /* rows of all results so far */

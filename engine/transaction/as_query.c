@@ -2,21 +2,20 @@
 #include "engine/transaction/as_query.h"
 
 #include <assert.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/api/known_messages.h"
+#include "common/api/request_copy.h"
 #include "common/base/array.h"
 #include "common/base/memory.h"
-#include "common/json/json.h"
 #include "common/sql/outline.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
-#include "engine/rows/results.h"
-#include "engine/rows/rows_reader.h"
 #include "engine/transaction/segment.h"
+
+#define PRAGMAS_MAX (SWITCH_COUNT + 1)
 
 bool is_one_statement(const struct query_statement *s)
 {
@@ -111,7 +110,6 @@ bool as_query_is_needed(struct stream_run *run, const struct statement_text *tex
 
 /* ---- the request */
 
-/* A stream may give named values that the statement does not use, but /query refuses them. */
 static bool is_used(const struct query_statement *s, const char *name)
 {
 	struct sql_lexer l = {s->sql, s->sql + s->sql_len};
@@ -125,82 +123,124 @@ static bool is_used(const struct query_statement *s, const char *name)
 	return false;
 }
 
-static void put_statement(struct as_query *q, const struct query_statement *s)
+/* A stream may give a name twice, or one that the statement does not use, but /query refuses both. */
+static void drop_unused_params(struct query_statement *copy)
 {
-	struct buf *out = &q->body;
-	bool named = s->param_count > 0 && s->params[0].name != NULL;
-	size_t i, count = 0;
+	struct query_param *params = (struct query_param *)(uintptr_t)copy->params;
+	size_t count = 0;
 
-	if (s->sql == NULL) {
-		out->failed = true;
+	if (copy->param_count == 0 || params[0].name == NULL)
 		return;
+	for (size_t i = 0; i < copy->param_count; i++) {
+		size_t same = 0;
+
+		while (same < count && strcmp(params[same].name, params[i].name) != 0)
+			same++;
+		if (same == count && is_used(copy, params[i].name))
+			params[count++] = params[i];
 	}
-	q->may_write = q->may_write || sql_may_write(statement_text_read(s->sql, s->sql_len).kind);
-	buf_puts(out, "\"sql\":");
-	json_put_string(out, s->sql, s->sql_len);
-	buf_puts(out, named ? ",\"params\":{" : ",\"params\":[");
-	for (i = 0; i < s->param_count; i++) {
-		if (named && !is_used(s, s->params[i].name))
-			continue;
-		buf_puts(out, count++ > 0 ? "," : "");
-		if (named) {
-			json_put_string(out, s->params[i].name, strlen(s->params[i].name));
-			buf_puts(out, ":");
-		}
-		json_put_value(out, &s->params[i].value);
-	}
-	buf_puts(out, named ? "}" : "]");
+	copy->param_count = count;
 }
 
-void as_query_put_switch(struct buf *out, enum pragma_switch which, bool is_switched)
+/* The statement borrows the text. Its sql is NULL if memory is short. */
+static struct query_statement statement_of(struct buf *text)
 {
-	buf_puts(out, "{\"sql\":\"");
-	scope_put_switch(out, which, is_switched);
-	buf_puts(out, "\"}");
+	if (!buf_reserve(text, 1) || text->failed)
+		return (struct query_statement){0};
+	text->data[text->len] = '\0';
+	return (struct query_statement){.sql = (const char *)text->data, .sql_len = text->len};
 }
 
-/* In a group, the stream's PRAGMAs precede a write. */
-static void put_with_switches(struct as_query *q, const struct query_statement *s)
+struct query_request *as_query_switch_request(enum pragma_switch which, bool is_switched)
 {
-	const struct stream_state *state = &q->run->at.state;
+	struct query_statement statement;
+	const struct query_request draft = {QUERY_REQUEST_DEFAULTS, .statements = &statement, .statement_count = 1};
+	struct query_request *request;
+	struct buf text = {0};
 
-	for (int which = 0; state->is_in_group && state->txn == TXN_NONE && which < SWITCH_COUNT; which++) {
-		if (!state->conn.switched[which] || !sql_surely_writes(sql_main_kind_of(s->sql, s->sql + s->sql_len)))
-			continue;
-		buf_puts(&q->body, q->switches_left++ > 0 ? "" : "\"statements\":[");
-		as_query_put_switch(&q->body, which, true);
-		buf_puts(&q->body, ",");
-	}
-	if (state->is_in_group && state->txn == TXN_NONE && state->conn.analysis_limit != 0 &&
+	scope_put_switch(&text, which, is_switched);
+	statement = statement_of(&text);
+	request = statement.sql != NULL ? query_request_copy(&draft) : NULL;
+	buf_fini(&text);
+	return request;
+}
+
+/* In a group, the stream's PRAGMAs precede a write. Returns their number. */
+static size_t put_pragmas(const struct stream_state *state, const struct query_statement *s,
+			  struct buf texts[PRAGMAS_MAX])
+{
+	size_t count = 0;
+
+	if (!state->is_in_group || state->txn != TXN_NONE || s->sql == NULL)
+		return 0;
+	for (int which = 0; which < SWITCH_COUNT; which++)
+		if (state->conn.switched[which] && sql_surely_writes(sql_main_kind_of(s->sql, s->sql + s->sql_len)))
+			scope_put_switch(&texts[count++], which, true);
+	if (state->conn.analysis_limit != 0 &&
 	    sql_comes_next((struct sql_lexer){sql_skip_blank(s->sql, s->sql + s->sql_len), s->sql + s->sql_len},
-			   "ANALYZE")) {
-		buf_puts(&q->body, q->switches_left++ > 0 ? "" : "\"statements\":[");
-		buf_printf(&q->body, "{\"sql\":\"PRAGMA analysis_limit=%d\"},", state->conn.analysis_limit);
-	}
-	buf_puts(&q->body, q->switches_left > 0 ? "{" : "");
-	put_statement(q, s);
-	buf_puts(&q->body, q->switches_left > 0 ? "}]" : "");
+			   "ANALYZE"))
+		buf_printf(&texts[count++], "PRAGMA analysis_limit=%d", state->conn.analysis_limit);
+	return count;
 }
 
-static void put_transaction(struct as_query *q)
+/* Lists borrowed statements in the draft. False: memory is short. */
+static bool list_statements(struct as_query *q, struct query_request *draft, struct buf pragmas[PRAGMAS_MAX])
 {
-	const struct pipeline_step *begin = run_current(q->run);
-	size_t i;
+	const struct pipeline_step *steps = run_current(q->run);
+	const struct query_statement first =
+	    steps->kind == STEP_DESCRIBE ? statement_of(&q->probe) : run_statement(q->run);
+	const size_t skipped = q->is_transaction ? 0 : put_pragmas(&q->run->at.state, &first, pragmas);
 
-	assert(q->run->has_begun && q->run->begun.step == q->run->at.step); /* fail() returns there. */
-	q->is_transaction = true;
-	q->results_left = transaction_size(q->run, &q->is_federated);
-	if (begin->text.begin == BEGIN_READONLY)
-		q->role = AUTH_READ;
-	buf_puts(&q->body, "\"statements\":[");
-	for (i = 1; i <= q->results_left; i++) {
-		buf_puts(&q->body, i > 1 ? ",{" : "{");
-		put_statement(q, &begin[i].statement);
-		buf_puts(&q->body, "}");
+	q->results.skipped = skipped;
+	draft->from_statements = q->is_transaction || skipped > 0;
+	draft->statement_count = skipped + q->results.expected;
+	if ((draft->statements = calloc(draft->statement_count, sizeof(first))) == NULL)
+		return false;
+	for (size_t i = 0; i < draft->statement_count; i++) {
+		struct query_statement *s = &draft->statements[i];
+
+		if (i < skipped)
+			*s = statement_of(&pragmas[i]);
+		else
+			*s = q->is_transaction ? steps[i].statement : first;
+		if (s->sql == NULL)
+			return false;
+		q->may_write = q->may_write || sql_may_write(statement_text_read(s->sql, s->sql_len).kind);
 	}
-	buf_puts(&q->body, "]");
-	run_pass_without_rows(q->run);
+	return true;
 }
+
+static bool takes_key(const struct as_query *q)
+{
+	const struct stream_run *run = q->run;
+
+	return q->may_write && run->options.key != NULL && run->at.state.txn == TXN_NONE &&
+	       (q->is_transaction || run_current(run)->text.kind != SQL_SHOW);
+}
+
+enum query_code as_query_request(struct as_query *q, struct query_request **out, uint64_t timeout_ms,
+				 const struct query_request_limits *limits, struct query_error *error)
+{
+	struct query_request draft = {QUERY_REQUEST_DEFAULTS, .timeout_ms = timeout_ms, .typed = true,
+				      .is_of_stream = true};
+	struct buf pragmas[PRAGMAS_MAX] = {0};
+	enum query_code code = list_statements(q, &draft, pragmas) ? query_request_check(&draft, limits, error)
+								   : query_error_set_memory(error);
+
+	draft.reports_counters = q->may_write;
+	draft.request_id = takes_key(q) ? q->run->options.key->id : NULL;
+	*out = NULL;
+	if (code == QUERY_OK && (*out = query_request_copy(&draft)) == NULL)
+		code = query_error_set_memory(error);
+	for (size_t i = 0; *out != NULL && i < draft.statement_count; i++)
+		drop_unused_params(&(*out)->statements[i]);
+	for (size_t i = 0; i < q->results.skipped; i++)
+		buf_fini(&pragmas[i]);
+	free(draft.statements);
+	return code;
+}
+
+/* ---- a batch in a group's transaction */
 
 static bool copy_used(struct query_statement *copy, const struct query_statement *s)
 {
@@ -209,10 +249,7 @@ static bool copy_used(struct query_statement *copy, const struct query_statement
 	if (params == NULL)
 		return false;
 	*copy = statement_copy(params, s);
-	copy->param_count = 0;
-	for (size_t i = 0; i < s->param_count; i++)
-		if (params[i].name == NULL || is_used(s, params[i].name))
-			params[copy->param_count++] = params[i];
+	drop_unused_params(copy);
 	return true;
 }
 
@@ -226,8 +263,8 @@ static bool fits_batch(const struct stream_run *run, const struct query_statemen
 	    !pipeline_step_is_due(run->pipeline, run->at.step, false))
 		return false;
 	text = step->kind == STEP_SEQUENCE ? statement_text_read(s->sql, s->sql_len) : step->text;
-	return text.kind <= SQL_DML && text.kind != SQL_PRAGMA && !text.is_federated &&
-	       statement_need_of(s) != NEEDS_NO_ROWS && !sql_is_explain(s->sql, s->sql + s->sql_len);
+	return sql_is_read_or_dml(text.kind) && !text.is_federated && statement_need_of(s) != NEEDS_NO_ROWS &&
+	       !sql_is_explain(s->sql, s->sql + s->sql_len);
 }
 
 static bool is_plain_commit(const struct stream_run *run)
@@ -263,293 +300,65 @@ bool as_query_copy_batch(struct stream_run *run, size_t most, struct query_reque
 	return ok;
 }
 
-/* Whether the statement can stand in a FROM clause. */
-static bool is_select(const struct pipeline_step *step)
-{
-	const struct query_statement *s = &step->statement;
-	const struct sql_lexer l = {sql_skip_blank(s->sql, s->sql + s->sql_len), s->sql + s->sql_len};
-
-	return sql_main_kind_of(l.p, l.end) == SQL_READ && !sql_comes_next(l, "EXPLAIN");
-}
+/* ---- the segment */
 
 /* SQLite cannot prepare the statement here. Its columns are those of a read of it without rows; its parameters are
  * numbered as in a list of them alone. */
 static void put_probe(struct as_query *q, struct query_conn *c, const struct query_statement *s)
 {
 	struct sql_lexer l = {s->sql, s->sql + s->sql_len};
-	struct buf probe = {0}, list = {0};
+	struct buf *probe = &q->probe, list = {0};
 	const char *from = l.p;
 	struct sql_token t;
 
-	buf_puts(&probe, "SELECT * FROM (");
+	buf_puts(probe, "SELECT * FROM (");
 	buf_puts(&list, "SELECT 0 IN (0");
 	for (; sql_token_next(&l, &t); from = t.end) {
 		if (t.kind == SQL_TOKEN_VARIABLE) {
 			buf_printf(&list, ",%.*s", (int)(t.end - t.start), t.start);
-			buf_puts(&probe, " (0+0)");
+			buf_puts(probe, " (0+0)");
 		} else if (!sql_token_is_mark(&t, ';')) {
-			buf_put(&probe, from, (size_t)(t.end - from));
+			buf_put(probe, from, (size_t)(t.end - from));
 		}
 	}
-	buf_puts(&probe, ") LIMIT 0");
+	buf_puts(probe, ") LIMIT 0");
 	buf_puts(&list, ")");
-	if (!is_select(run_current(q->run))) {
-		buf_clear(&probe);
-		buf_puts(&probe, "SELECT 1 LIMIT 0");
+	if (!step_is_select(run_current(q->run))) {
+		buf_clear(probe);
+		buf_puts(probe, "SELECT 1 LIMIT 0");
 	}
 	memory_meter_start(NULL);
-	if (probe.failed || list.failed)
-		q->body.failed = true;
-	else if (sqlite3_prepare_v2(c->db, (char *)list.data, (int)list.len, &q->params, NULL) == SQLITE_OK)
-		put_statement(q, &(struct query_statement){.sql = (char *)probe.data, .sql_len = probe.len});
-	else /* for its error */
-		put_statement(q, &(struct query_statement){.sql = (char *)list.data, .sql_len = list.len});
+	if (list.failed) {
+		probe->failed = true;
+	} else if (sqlite3_prepare_v2(c->db, (char *)list.data, (int)list.len, &q->results.params, NULL) != SQLITE_OK) {
+		buf_clear(probe);
+		buf_put(probe, list.data, list.len); /* for its error */
+	}
 	memory_meter_stop();
-	buf_fini(&probe);
 	buf_fini(&list);
 }
 
-/* ---- the answer */
-
-/* The names and types of a result, as arrays of strings. */
-struct column_lists {
-	struct json *names, *types;
-	const struct buf *spellings; /* see as_query.types */
-	struct rows_reader *typed;   /* has them instead, unless it is NULL */
-};
-
-/* /query reports types in lower case, and a stream as they were declared. */
-static void learn_types(struct as_query *q)
+static void begin_transaction(struct as_query *q)
 {
-	const struct query_statement *s = &run_current(q->run)->statement;
-	struct script_walk walk;
-	struct statement *prepared;
-
-	buf_clear(&q->types);
-	if (!q->run->at.state.is_in_group || run_current(q->run)->kind == STEP_SEQUENCE ||
-	    s->sql_len > SCRIPT_BYTES_KEPT ||
-	    (sql_main_kind_of(s->sql, s->sql + s->sql_len) != SQL_READ &&
-	     !sql_has_word(s->sql, s->sql + s->sql_len, "RETURNING")) ||
-	    script_walk_begin(&walk, q->conn->cache, s->sql, s->sql_len) != SQLITE_OK)
-		return;
-	guard_arm(&q->conn->guard, 0, 0, NULL);
-	q->conn->guard.allocations_max = GUARD_BRIEF_ALLOCATIONS;
-	if (script_walk_next(&walk, &prepared) == SQLITE_OK && prepared != NULL) {
-		for (int i = 0; i < sqlite3_column_count(prepared->stmt); i++) {
-			const char *type = sqlite3_column_decltype(prepared->stmt, i);
-
-			buf_put(&q->types, type, type != NULL ? strlen(type) + 1 : 0);
-		}
-	}
-	guard_disarm(&q->conn->guard);
-	script_walk_end(&walk);
+	assert(q->run->has_begun && q->run->begun.step == q->run->at.step); /* fail() returns there. */
+	q->is_transaction = true;
+	q->results.expected = transaction_size(q->run, &q->is_federated);
+	if (run_current(q->run)->text.begin == BEGIN_READONLY)
+		q->role = AUTH_READ;
+	run_pass_without_rows(q->run);
 }
 
-static const char *string_at(const struct json *array, size_t i)
+void as_query_begin(struct as_query *q, struct stream_run *run, struct query_conn *c)
 {
-	const struct json *v = json_first(array);
-
-	while (i-- > 0)
-		v = json_next(v);
-	return json_as_string(v);
-}
-
-static const char *name_at(const void *arg, size_t i)
-{
-	const struct column_lists *lists = arg;
-
-	return lists->typed != NULL ? rows_reader_column_name(lists->typed, i) : string_at(lists->names, i);
-}
-
-static const char *type_at(const void *arg, size_t i)
-{
-	const struct column_lists *lists = arg;
-	const char *type = lists->typed != NULL ? rows_reader_column_type(lists->typed, i) : string_at(lists->types, i);
-	const struct buf *spellings = lists->spellings;
-
-	for (size_t at = 0; type != NULL && at < spellings->len; at += strlen((const char *)spellings->data + at) + 1)
-		if (sqlite3_stricmp((const char *)spellings->data + at, type) == 0)
-			return (const char *)spellings->data + at;
-	return type != NULL && type[0] != '\0' ? type : NULL;
-}
-
-static void put_columns(struct as_query *q, const struct answer_result *result)
-{
-	struct stream_run *run = q->run;
-	struct column_lists lists = {json_parse(result->columns.data, result->columns.len, NULL),
-				     json_parse(result->types.data, result->types.len, NULL), &q->types, NULL};
-	struct description d = {.columns = {json_count(lists.names), name_at, type_at, &lists}};
-
-	if (result->columns.len > 0 && lists.names == NULL)
-		run->answer.out.failed = true;
-	if (run_current(run)->kind == STEP_DESCRIBE) {
-		d.is_readonly = is_select(run_current(run));
-		d.columns.count = d.is_readonly ? d.columns.count : 0;
-		d.params = execution_params_of(q->params);
-		step_answer_put_description(&run->answer, run->at.step, &d);
-	} else {
-		step_answer_begin_result(&run->answer, run->at.step, &d.columns);
-	}
-	json_free(lists.names);
-	json_free(lists.types);
-}
-
-static void put_value(struct buf *out, struct span v)
-{
-	struct span base64;
-
-	if (span_is(v, "null")) {
-		buf_puts(out, "{\"type\":\"null\"}");
-	} else if (span_is_blob(v, &base64)) {
-		buf_printf(out, "{\"type\":\"blob\",\"base64\":\"%.*s\"}", (int)span_len(base64), base64.p);
-	} else if (*v.p != '"' && memchr(v.p, '.', span_len(v)) == NULL && memchr(v.p, 'e', span_len(v)) == NULL) {
-		buf_printf(out, "{\"type\":\"integer\",\"value\":\"%.*s\"}", (int)span_len(v), v.p);
-	} else {
-		buf_puts(out, *v.p == '"' ? "{\"type\":\"text\",\"value\":" : "{\"type\":\"float\",\"value\":");
-		span_put_plain(out, v);
-		buf_puts(out, "}");
-	}
-}
-
-static bool wants_rows(const struct pipeline_step *step)
-{
-	return step->kind != STEP_SEQUENCE && step->kind != STEP_DESCRIBE && !step->omits_rows;
-}
-
-static void on_row(void *arg, const struct answer_result *result, struct span row)
-{
-	struct as_query *q = arg;
-	struct step_answer *a = &q->run->answer;
-	struct span values = span_inside(row), v;
-	const char *comma = "";
-
-	if (q->switches_left > 0 || q->results_left == 0 || !wants_rows(run_current(q->run)))
-		return;
-	if (result->row_count == 0)
-		put_columns(q, result);
-	step_answer_begin_row(a);
-	for (; span_next(&values, &v); comma = ",") {
-		buf_puts(&a->out, comma);
-		put_value(&a->out, v);
-	}
-	step_answer_end_row(a);
-}
-
-/* Ends the result of the statement at run->at. */
-static void end_result(struct stream_run *run, int64_t changes, bool hides_rowid)
-{
-	const struct query_statement *s = &run_current(run)->statement;
-
-	if (changes > 1 && run->at.state.is_in_group && run->options.omits_bulk_rowid != NULL)
-		hides_rowid |= run->options.omits_bulk_rowid(run, s);
-	if (run_current(run)->text.kind == SQL_ALTER && run->at.state.is_in_group && run->options.warn_of_alter != NULL)
-		run->options.warn_of_alter(run, s);
-	step_answer_end_result(&run->answer, run->at.step, changes,
-			       hides_rowid ? NULL : &run->at.state.conn.counters.last_rowid);
-}
-
-static void on_result(void *arg, const struct answer_result *result)
-{
-	struct as_query *q = arg;
-	struct stream_run *run = q->run;
-	struct counter_values *counters = &run->at.state.conn.counters;
-	const struct pipeline_step *step = run_current(run);
-	struct query_statement statement;
-
-	if (q->switches_left > 0) {
-		q->switches_left--;
-		return;
-	}
-	if (q->results_left == 0)
-		return;
-	q->results_left--;
-	statement = run_statement(run);
-	if (run->at.state.is_in_group && statement.sql != NULL &&
-	    sql_main_kind_of(statement.sql, statement.sql + statement.sql_len) == SQL_DML) {
-		counters->changes = result->rows_affected;
-		counters->total_changes += result->rows_affected;
-	}
-	if (result->last_insert_id != 0)
-		counters->last_rowid = result->last_insert_id;
-	if (step->kind != STEP_SEQUENCE && (result->row_count == 0 || !wants_rows(step)))
-		put_columns(q, result);
-	if (step->kind != STEP_SEQUENCE && step->kind != STEP_DESCRIBE)
-		end_result(run, result->rows_affected, false);
-	run_pass_statement(run);
-	if (q->results_left > 0)
-		learn_types(q);
-}
-
-static bool put_typed_rows(struct as_query *q, const struct step_result *result)
-{
-	struct stream_run *run = q->run;
-	struct column_lists lists = {.spellings = &q->types, .typed = results_open(result, &run->error)};
-	enum rows_event event = ROWS_MORE;
-	size_t count;
-
-	if (lists.typed == NULL)
-		return false;
-	count = rows_reader_column_count(lists.typed);
-	learn_types(q);
-	step_answer_begin_result(&run->answer, run->at.step, &(struct result_columns){count, name_at, type_at, &lists});
-	while (wants_rows(run_current(run)) && (event = rows_reader_next(lists.typed, &run->error)) == ROWS_ROW)
-		step_answer_put_row(&run->answer, rows_reader_values(lists.typed), count);
-	rows_reader_free(lists.typed);
-	return event == ROWS_MORE;
-}
-
-static bool put_typed(void *arg, const struct step_result *result)
-{
-	struct stream_run *run = ((struct as_query *)arg)->run;
-	struct counter_values *counters = &run->at.state.conn.counters;
-
-	if (result->last_rowid != 0) {
-		counters->last_rowid = result->last_rowid;
-		counters->rowid_is_hidden = result->hides_rowid && run->at.state.begin == BEGIN_CONCURRENT;
-	}
-	if (run->at.step == run->pipeline->step_count || run_statement(run).sql == NULL)
-		return false;
-	if (run_current(run)->kind != STEP_SEQUENCE) {
-		if (result->rows == NULL)
-			step_answer_begin_result(&run->answer, run->at.step, &(struct result_columns){0});
-		else if (!put_typed_rows(arg, result))
-			return false;
-		end_result(run, result->changes, counters->rowid_is_hidden);
-	}
-	run_pass_statement(run);
-	return true;
-}
-
-enum query_code as_query_put_results(struct stream_run *run, struct query_conn *c, const struct buf *list,
-				     struct query_error *error)
-{
-	struct as_query q = {.run = run, .conn = c};
-	enum query_code code = results_each(list, put_typed, &q, error);
-
-	buf_fini(&q.types);
-	return code;
-}
-
-void as_query_begin(struct as_query *q, struct stream_run *run, struct query_conn *c, uint64_t timeout_ms)
-{
-	static const struct answer_handler handler = {on_row, on_result};
 	const struct query_statement statement = run_statement(run);
 	const struct pipeline_step *step = run_current(run);
-	const bool takes_key = run->options.key != NULL && run->at.state.txn == TXN_NONE && step->text.kind != SQL_SHOW;
 
-	*q = (struct as_query){.run = run, .role = run->options.role, .results_left = 1, .conn = c};
-	answer_reader_init(&q->reader, &handler, q);
-	buf_printf(&q->body, "{\"timeout_ms\":%" PRIu64 ",", timeout_ms);
+	*q = (struct as_query){.run = run, .role = run->options.role};
+	step_results_init(&q->results, run, c, 1);
 	if (step->kind == STEP_DESCRIBE)
 		put_probe(q, c, &statement);
 	else if (step->kind != STEP_SEQUENCE && step->text.kind == SQL_BEGIN && run->at.state.txn == TXN_NONE)
-		put_transaction(q);
-	else
-		put_with_switches(q, &statement);
-	if (takes_key && q->may_write)
-		buf_printf(&q->body, ",\"request_id\":\"%s\"", run->options.key->id);
-	buf_puts(&q->body, "}");
-	learn_types(q);
+		begin_transaction(q);
 }
 
 static const char *code_of(const struct stream_run *run, const struct query_error *error)
@@ -581,6 +390,18 @@ void as_query_explain_or_fail(const char *sql, size_t len, struct query_error *e
 			 "; OR FAIL has kept no rows: in a group, use OR IGNORE or one statement for each row");
 }
 
+/* Whether the current statement is an INSERT, UPDATE or DELETE that had begun to run. */
+static bool has_failed_while_writing(struct as_query *q, const struct query_error *error)
+{
+	const struct query_statement s = run_statement(q->run);
+
+	if (s.sql == NULL || run_current(q->run)->kind == STEP_DESCRIBE ||
+	    sql_main_kind_of(s.sql, s.sql + s.sql_len) != SQL_DML)
+		return false;
+	return error->code == QUERY_CONSTRAINT || ((error->code == QUERY_SQL_ERROR || error->code == QUERY_TOO_LARGE) &&
+						   step_results_prepare(&q->results));
+}
+
 /* /query tells nothing of the statements before the one that fails. So the first one without a result gets the
  * error. */
 static void fail(struct as_query *q, const struct query_error *error)
@@ -591,10 +412,9 @@ static void fail(struct as_query *q, const struct query_error *error)
 	run->error = *error;
 	if (error->outcome_unknown && run->options.activity != NULL) /* for CANCEL QUERY */
 		run->options.activity->may_have_committed = true;
-	if (run->at.state.is_in_group && run->at.state.txn == TXN_NONE && !q->is_transaction && q->results_left > 0)
+	if (run->at.state.is_in_group && run->at.state.txn == TXN_NONE && !q->is_transaction && q->results.expected > 0)
 		as_query_explain_or_fail(run_statement(run).sql, run_statement(run).sql_len, &run->error);
-	if (run->at.state.is_in_group && error->code == QUERY_CONSTRAINT && !q->is_transaction &&
-	    !sql_is_control(run_current(run)->text.kind))
+	if (!q->is_transaction && q->results.expected > 0 && has_failed_while_writing(q, error))
 		run->at.state.conn.counters.changes = 0; /* as in SQLite */
 	if (q->is_transaction && !q->is_federated && execution_code_of(error->code) != NULL &&
 	    !error->outcome_unknown && run_go_back(run, &run->begun)) {
@@ -603,25 +423,21 @@ static void fail(struct as_query *q, const struct query_error *error)
 	}
 	if (q->is_transaction)
 		run_apply(run, ON_UNDONE);
-	if (code == NULL || q->results_left == 0 || !run_fail_statement(run, code, &run->error))
+	if (code == NULL || q->results.expected == 0 || !run_fail_statement(run, code, &run->error))
 		run->next = PLACE_FAILED;
 }
 
-void as_query_end(struct as_query *q, bool whole)
+void as_query_end(struct as_query *q, const struct query_error *error)
 {
-	q->reader.only_reads = !q->may_write;
-	answer_reader_finish(&q->reader, whole);
 	q->run->next = PLACE_READER;
-	if (q->reader.error.code != QUERY_OK) {
-		fail(q, &q->reader.error);
+	if (error != NULL) {
+		fail(q, error);
 	} else {
-		for (; q->results_left > 0; q->results_left--)
+		for (; q->results.expected > 0; q->results.expected--)
 			run_pass_without_rows(q->run); /* ADD REPLICA has no result */
 		if (q->is_transaction)
 			run_pass_without_rows(q->run);
 	}
-	answer_reader_fini(&q->reader);
-	sqlite3_finalize(q->params);
-	buf_fini(&q->types);
-	buf_fini(&q->body);
+	step_results_fini(&q->results);
+	buf_fini(&q->probe);
 }

@@ -3,28 +3,22 @@
  * whole BEGIN … COMMIT that has one, VACUUM, statements about replicas, and indexes, which are built in slices there.
  * In a group of partitions most statements outside a transaction run so, and any BEGIN … COMMIT that can.
  *
- * Writes the request's body, and turns its answer into the steps' results as it comes. Memory may fail.
+ * It makes the request, and decides what an error does to the stream. step_results.h takes the response.
  */
 #ifndef GRIZZLY_ENGINE_TRANSACTION_AS_QUERY_H
 #define GRIZZLY_ENGINE_TRANSACTION_AS_QUERY_H
 
-#include "engine/rows/answer_reader.h"
-#include "engine/transaction/stream.h"
+#include "engine/transaction/step_results.h"
 
 struct as_query {
-	struct buf body;
+	struct step_results results; /* to be fed with the response */
 	enum auth_role role;
-	bool may_write;
-	struct answer_reader reader; /* to be fed with the answer */
+	bool is_transaction, is_federated;
+	bool may_write; /* known after as_query_request() */
 
 	/* Private. */
 	struct stream_run *run;
-	size_t results_left;
-	size_t switches_left; /* results of the PRAGMAs that precede the statement */
-	bool is_transaction, is_federated;
-	struct query_conn *conn;
-	struct buf types;     /* as the schema spells those of the next result, each with a NUL */
-	sqlite3_stmt *params; /* of a STEP_DESCRIBE: has the parameters of its statement */
+	struct buf probe; /* the SQL that runs for a STEP_DESCRIBE */
 };
 
 /* Whether the statement at run->at, outside any transaction, begins such steps. */
@@ -42,8 +36,8 @@ void as_query_explain_or_fail(const char *sql, size_t len, struct query_error *e
 /* Whether the text may need values of last_insert_rowid() and the like, which /query does not have. */
 bool as_query_needs_counters(const struct stream_run *run, const char *sql, const char *end);
 
-/* Appends the statement that gives a switch this state, as a JSON object. */
-void as_query_put_switch(struct buf *out, enum pragma_switch which, bool is_switched);
+/* Returns a request that gives a switch this state. NULL: memory is short. */
+struct query_request *as_query_switch_request(enum pragma_switch which, bool is_switched);
 
 bool is_one_statement(const struct query_statement *s); /* or none */
 
@@ -54,16 +48,17 @@ enum statement_need statement_need_of(const struct query_statement *s);
 /* Copies the statement at run->at, and the reads and writes that follow it if each succeeds, up to `most` in all. The
  * caller frees the `params` of each, and request->statements. *commits: a COMMIT comes next. False: no memory. */
 bool as_query_copy_batch(struct stream_run *run, size_t most, struct query_request *request, bool *commits);
-/* Answers the statements from run->at on with a list of results.h. c is a connection of this thread. */
-enum query_code as_query_put_results(struct stream_run *run, struct query_conn *c, const struct buf *list,
-				     struct query_error *error);
 
 /* ---- the segment */
 
 /* Begins a segment in PLACE_QUERY. c: a connection of this thread, until as_query_end(). */
-void as_query_begin(struct as_query *q, struct stream_run *run, struct query_conn *c, uint64_t timeout_ms);
+void as_query_begin(struct as_query *q, struct stream_run *run, struct query_conn *c);
 
-/* The answer has ended, whole or not: sets run->next, and frees what q has. */
-void as_query_end(struct as_query *q, bool whole);
+/* Makes the request, which the caller frees. It has no role yet. */
+enum query_code as_query_request(struct as_query *q, struct query_request **out, uint64_t timeout_ms,
+				 const struct query_request_limits *limits, struct query_error *error);
+
+/* Sets run->next, and frees what q has. Without an error, the statements that have no result yet get an empty one. */
+void as_query_end(struct as_query *q, const struct query_error *error);
 
 #endif

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/api/request_copy.h"
+
 /* A write that makes a short log take longer than this counts as one that changes what it shows. */
 #define CHECK_OPS_MAX (10 * TXN_LOG_SHORT_OPS)
 
@@ -52,45 +54,6 @@ void conn_state_reset(struct query_conn *c)
 
 /* ---- entries */
 
-size_t statement_copy_size(const struct query_statement *s)
-{
-	size_t i, size = s->sql_len + 1;
-
-	for (i = 0; i < s->param_count; i++) {
-		size += sizeof(s->params[i]) + (s->params[i].name != NULL ? strlen(s->params[i].name) + 1 : 0);
-		size += query_value_has_bytes(&s->params[i].value) ? s->params[i].value.data.len : 0;
-	}
-	return size;
-}
-
-/* Copies to *room, and moves that on. */
-static char *keep(char **room, const void *bytes, size_t len)
-{
-	char *copy = *room;
-
-	if (len > 0)
-		memcpy(copy, bytes, len);
-	*room += len;
-	return copy;
-}
-
-struct query_statement statement_copy(struct query_param *memory, const struct query_statement *s)
-{
-	char *room = (char *)&memory[s->param_count];
-	const char *sql = keep(&room, s->sql, s->sql_len + 1);
-
-	for (size_t i = 0; i < s->param_count; i++) {
-		struct query_param *param = &memory[i];
-
-		*param = s->params[i];
-		if (param->name != NULL)
-			param->name = keep(&room, param->name, strlen(param->name) + 1);
-		if (query_value_has_bytes(&param->value))
-			param->value.data.bytes = keep(&room, param->value.data.bytes, param->value.data.len);
-	}
-	return (struct query_statement){sql, s->sql_len, memory, s->param_count};
-}
-
 /* A statement that ignores the data may change a setting of its extension, so a replay must really call the function.
  * The calls of reads must not fill the log, because many functions give the same results without a tape. */
 static size_t kept_call_bytes(const struct txn_log *log, const struct execution *x)
@@ -112,10 +75,10 @@ static void fill_entry(struct txn_entry *e, const struct execution *x, size_t si
 	e->random.is_replayed = true;
 	e->random.first_rowid = x->random->first_rowid;
 	e->random.bytes.len = x->random->bytes.len;
-	e->random.bytes.data = (uint8_t *)keep(&room, x->random->bytes.data, x->random->bytes.len);
+	e->random.bytes.data = (uint8_t *)copy_and_advance(&room, x->random->bytes.data, x->random->bytes.len);
 	e->calls.is_replayed = true;
 	e->calls.bytes.len = call_bytes;
-	e->calls.bytes.data = (uint8_t *)keep(&room, x->calls.bytes.data, call_bytes);
+	e->calls.bytes.data = (uint8_t *)copy_and_advance(&room, x->calls.bytes.data, call_bytes);
 }
 
 bool txn_log_add(struct txn_log *log, const struct execution *x, uint64_t ops)

@@ -28,10 +28,6 @@ struct conn_state conn_state_get(const struct query_conn *c);
 enum query_code conn_state_set(struct query_conn *c, const struct conn_state *state, struct query_error *error);
 void conn_state_reset(struct query_conn *c); /* for whoever uses the connection next */
 
-/* Copies a statement with its text and parameters into memory of statement_copy_size() bytes. */
-size_t statement_copy_size(const struct query_statement *s);
-struct query_statement statement_copy(struct query_param *memory, const struct query_statement *s);
-
 struct txn_entry;
 
 /* How far a log goes. */

@@ -35,17 +35,23 @@ static void put_statement(struct buf *out, const struct query_statement *s, cons
 	buf_fini(&sql);
 }
 
-static void put_statements(struct buf *out, const struct federated_request *fr)
+/* fr is NULL if the texts stay as they are. */
+static void put_statements(struct buf *out, const struct query_request *r, const struct federated_request *fr)
 {
-	size_t i;
-
-	buf_puts(out, "\"statements\":[");
-	for (i = 0; i < fr->request->statement_count; i++) {
-		buf_puts(out, i > 0 ? ",{" : "{");
-		put_statement(out, &fr->request->statements[i], fr->texts[i]);
-		buf_put_u8(out, '}');
+	buf_puts(out, r->from_statements ? "\"statements\":[{" : "");
+	for (size_t i = 0; i < r->statement_count; i++) {
+		buf_puts(out, i > 0 ? "},{" : "");
+		put_statement(out, &r->statements[i], fr != NULL ? fr->texts[i] : NULL);
 	}
-	buf_put_u8(out, ']');
+	buf_puts(out, r->from_statements ? "}]" : "");
+}
+
+void ship_stream_request_put(struct buf *out, const struct query_request *r)
+{
+	buf_printf(out, "{\"timeout_ms\":%" PRIu64 ",", r->timeout_ms);
+	put_statements(out, r, NULL);
+	json_put_member(out, "request_id", r->request_id);
+	buf_puts(out, "}");
 }
 
 void ship_request_put(struct buf *out, const struct federated_request *fr, enum query_format format, bool integer_texts,
@@ -56,10 +62,7 @@ void ship_request_put(struct buf *out, const struct federated_request *fr, enum 
 	const struct query_request *r = fr->request;
 
 	buf_put_u8(out, '{');
-	if (r->from_statements)
-		put_statements(out, fr);
-	else
-		put_statement(out, &r->statements[0], fr->texts[0]);
+	put_statements(out, r, fr);
 	buf_printf(out, ",\"consistency\":\"%s\",\"format\":\"%s\"", consistencies[r->consistency], formats[format]);
 	if (integer_texts)
 		buf_puts(out, ",\"integers\":\"text\"");

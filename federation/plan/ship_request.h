@@ -13,6 +13,8 @@
  * memory. */
 void ship_request_put(struct buf *out, const struct federated_request *fr, enum query_format format, bool integer_texts,
 		      uint64_t timeout_ms);
+/* The same for the request of a stream, which has no body and no options but a timeout and a request_id. */
+void ship_stream_request_put(struct buf *out, const struct query_request *r);
 /* Appends the members "sql" and "params", without braces. */
 void ship_put_statement(struct buf *out, const struct query_statement *s);
 

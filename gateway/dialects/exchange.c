@@ -175,7 +175,7 @@ static void on_end(void *arg, bool whole)
 
 static void ask(struct exchange *x)
 {
-	const struct http_subrequest_handler handler = {on_body, on_end, x};
+	const struct http_subrequest_handler handler = {on_body, on_end, .arg = x};
 	struct translation *t = x->t;
 
 	buf_clear(&x->query);

@@ -25,6 +25,7 @@
 #include "common/base/log.h"
 #include "common/client/retry.h"
 #include "engine/query/typed_rows.h"
+#include "federation/plan/ship_request.h"
 #include "gateway/destinations.h"
 #include "gateway/forward/forward.h"
 #include "gateway/forward/front_fetch.h"
@@ -330,6 +331,28 @@ static const char *put_key_header(const struct front_request *req, char out[KEY_
 	return out;
 }
 
+static const char *counters_header(const struct front_request *req)
+{
+	return req->query != NULL && req->query->reports_counters ? COUNTERS_HEADER ": 1" : COUNTERS_HEADER ":";
+}
+
+/* False: memory is short. */
+static bool find_body(struct front_request *req, struct remote_request *request)
+{
+	if (req->query != NULL && req->query->is_of_stream) {
+		if (req->body.len == 0)
+			ship_stream_request_put(&req->body, req->query);
+		request->body = req->body.data;
+		request->body_len = req->body.len;
+		return !req->body.failed;
+	}
+	request->body = http_request_upload(req->http, &request->body_len);
+	request->body_is_mapped = request->body != NULL;
+	if (!request->body_is_mapped && req->query != NULL)
+		request->body = http_request_body(req->http, &request->body_len);
+	return true;
+}
+
 enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em)
 {
 	const bool to_master = f->on_end == NULL;
@@ -339,7 +362,7 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	struct activity *activity = front_request_activity(req);
 	const bool drops_baton = req->hrana != NULL && req->hrana->drops_baton;
 	char key[KEY_HEADER_SIZE];
-	const char *const headers[] = {wait, put_key_header(req, key),
+	const char *const headers[] = {wait, put_key_header(req, key), counters_header(req),
 				       drops_baton ? HRANA_DROPS_BATON_HEADER ": 1" : NULL, NULL};
 	struct remote_request request = {
 	    .address = f->to.address,
@@ -349,7 +372,7 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 			: http_request_path(req->http),
 	    .token = token,
 	    .content_type = is_script_body(req->http) ? SCRIPT_TYPE : NULL,
-	    .accept = req->query != NULL && req->query->typed ? TYPED_ROWS_TYPE : NULL,
+	    .accept = req->query != NULL && req->query->typed && !req->query->is_of_stream ? TYPED_ROWS_TYPE : NULL,
 	    .role_max = auth_role_name(req->query != NULL ? req->query->role : http_request_role(req->http)),
 	    .trace_id = http_request_id(req->http),
 	    .cluster_id = to_master ? NULL : req->plan->catalog->partitions[f->to.partition].cluster_id,
@@ -379,10 +402,8 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	front_request_is_passed_on(req);
 	lock_wait_put_header(&req->lock_wait, now_ms + 1, wait);
 	query_body_path(req->http, path);
-	request.body = http_request_upload(req->http, &request.body_len);
-	request.body_is_mapped = request.body != NULL;
-	if (!request.body_is_mapped && req->query != NULL)
-		request.body = http_request_body(req->http, &request.body_len);
+	if (!find_body(req, &request))
+		return errmsg_set(em, DB_NOMEM, "out of memory");
 	strcpy(f->content_type, "application/json");
 	if ((err = front_fetch_start(&f->fetch, req->worker, &request, &handler, em)) != DB_OK)
 		return err;

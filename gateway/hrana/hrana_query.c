@@ -7,6 +7,8 @@
 #include <stdlib.h>
 
 #include "common/base/container.h"
+#include "engine/query/result_list.h"
+#include "engine/query/typed_rows.h"
 #include "engine/transaction/as_query.h"
 
 #define PIECE_BYTES ((size_t)64 << 10)
@@ -16,6 +18,15 @@ struct subquery {
 	struct as_query steps;
 	struct http_task task;
 };
+
+static enum query_code make_query(void *arg, struct query_request **out, const struct query_request_limits *limits,
+				  struct query_error *error)
+{
+	struct subquery *q = arg;
+	const struct front_request *req = q->hrana->req;
+
+	return as_query_request(&q->steps, out, req->deadline_ms - req->started_us / 1000, limits, error);
+}
 
 static void on_room(void *arg)
 {
@@ -32,7 +43,12 @@ static void on_body(void *arg, const void *bytes, size_t len)
 	struct step_answer *a = &h->run.answer;
 	enum db_err err = DB_NOMEM;
 
-	answer_reader_feed(&q->steps.reader, bytes, len);
+	if (http_subrequest_has_type(h->subrequest, RESULT_LIST_TYPE))
+		step_results_feed_list(&q->steps.results, bytes, len);
+	else if (http_subrequest_has_type(h->subrequest, TYPED_ROWS_TYPE))
+		step_results_feed_rows(&q->steps.results, bytes, len);
+	else
+		step_results_feed_json(&q->steps.results, bytes, len);
 	if (a->out.len < (h->url == URL_PARALLEL ? hrana_piece_bytes(h, PIECE_BYTES) : PIECE_BYTES))
 		return;
 	a->sent_bytes += a->out.len;
@@ -62,7 +78,7 @@ static void on_end(void *arg, bool whole)
 	struct hrana *h = q->hrana;
 
 	h->subrequest = NULL;
-	as_query_end(&q->steps, whole);
+	as_query_end(&q->steps, step_results_finish(&q->steps.results, whole, q->steps.may_write));
 	h->run.is_in_subrequest = h->run.next == PLACE_FAILED;
 	h->has_written = h->has_written || (q->steps.may_write && h->run.next != PLACE_FAILED);
 	if (h->run.next == PLACE_FAILED)
@@ -75,7 +91,7 @@ void hrana_ask_query(struct hrana *h)
 {
 	struct front_request *req = h->req;
 	struct subquery *q = calloc(1, sizeof(*q));
-	const struct http_subrequest_handler handler = {on_body, on_end, q};
+	const struct http_subrequest_handler handler = {on_body, on_end, q, make_query};
 
 	if (q == NULL) {
 		hrana_fail(h, QUERY_INTERNAL, "out of memory");
@@ -85,10 +101,8 @@ void hrana_ask_query(struct hrana *h)
 	q->task.run = on_task;
 	h->run.is_in_subrequest = true;
 	req->query->activity->may_have_committed = h->has_written;
-	as_query_begin(&q->steps, &h->run, req->worker->conn, req->deadline_ms - req->started_us / 1000);
-	if (!q->steps.body.failed)
-		h->subrequest =
-		    http_subrequest_create(req->http, q->steps.body.data, q->steps.body.len, q->steps.role, &handler);
+	as_query_begin(&q->steps, &h->run, req->worker->conn);
+	h->subrequest = http_subrequest_create(req->http, "", 0, q->steps.role, &handler);
 	if (h->subrequest == NULL) {
 		on_end(q, false);
 		return;

@@ -298,7 +298,7 @@ static enum query_code prepare_and_plan(struct planner *p, struct plan_walk *wal
 		return conn_error(c, rc, error);
 	if ((rc = script_walk_next(&script, &s)) != SQLITE_OK) {
 		code = conn_error(c, rc, error);
-		if (script.error_position != 0 && walk->request->document != NULL)
+		if (script.error_position != 0 && walk->request->reports_positions)
 			error->position = script.error_position + (text == entry ? 0 : (unsigned)(start - entry->sql));
 	} else if ((code = check_place(walk, s, is_last, error)) == QUERY_OK &&
 		   (code = take_params(c, &walk->binder, s, is_last, o, error)) == QUERY_OK) {

@@ -49,7 +49,7 @@ static bool end_splice(struct splice *s, struct request_plan *plan, const struct
 		with_ids->statements = memcpy(statements, r->statements, size);
 		with_ids->asked = r;
 		with_ids->claim = &plan->claim;
-		with_ids->document = NULL;
+		with_ids->reports_positions = false;
 	}
 	statements[s->entry].sql_len = s->text.len - 1;
 	statements[s->entry].sql = (char *)buf_take(&s->text, &size);

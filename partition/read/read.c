@@ -181,7 +181,7 @@ static enum query_code rewrite_request(struct reading *r, struct remote_query *q
 	q->group = &r->group;
 	snprintf(q->encoding, sizeof(q->encoding), "UTF-8"); /* A group has no other. */
 	*out = r->request;
-	out->document = NULL;
+	out->reports_positions = false;
 	out->claim = NULL;
 	out->from_statements = out->from_statements || r->count > 1;
 	out->statement_count = r->count;

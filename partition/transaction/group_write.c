@@ -5,6 +5,7 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/sql/splitter.h"
+#include "engine/query/result_list.h"
 #include "gateway/destinations.h"
 #include "partition/transaction/transaction.h"
 
@@ -30,6 +31,7 @@ static bool has_one_statement(const struct query_request *request)
 static void write_free(struct group_write *w)
 {
 	group_txn_free(w->txn);
+	buf_fini(&w->call.results);
 	buf_fini(&w->response);
 	free(w);
 }
@@ -38,12 +40,17 @@ static void respond(struct group_write *w)
 {
 	struct front_request *req = w->req;
 
-	partition_by_put_warning(req, &w->response);
-	answer_put_trailer_fields(&w->response, w->call.lsn, frontend_get_options(req->worker->frontend)->node_id,
-				  clock_mono_us() - req->started_us);
-	group_txn_put_remote(w->txn, &w->response);
-	buf_puts(&w->response, "}\n");
-	http_reply(req->http, 200, "application/json", &w->response);
+	if (result_list_is_wanted(req->query)) {
+		http_reply(req->http, 200, RESULT_LIST_TYPE, &w->call.results);
+	} else {
+		partition_by_put_warning(req, &w->response);
+		answer_put_trailer_fields(&w->response, w->call.lsn,
+					  frontend_get_options(req->worker->frontend)->node_id,
+					  clock_mono_us() - req->started_us);
+		group_txn_put_remote(w->txn, &w->response);
+		buf_puts(&w->response, "}\n");
+		http_reply(req->http, 200, "application/json", &w->response);
+	}
 	front_request_note(req, TIMING_WRITE_WHOLE);
 	front_request_free(req);
 	write_free(w);

@@ -1,32 +1,34 @@
 /*
  * stream_call.c - see stream.h: a statement that runs at a cut or in a group_txn.
  *
- * as_query.h turns its response, which has the form of /query or of results.h, into the step's result.
+ * step_results.h turns its typed results into those of the steps.
  */
 #include "partition/transaction/stream.h"
 
 #include <assert.h>
 #include <stdlib.h>
-#include <xxhash.h>
 
+#include "common/api/request_copy.h"
 #include "common/base/array.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
 #include "engine/query/repeatable.h"
+#include "engine/query/response_limits.h"
 #include "engine/rows/results.h"
 #include "engine/transaction/as_query.h"
 #include "engine/transaction/commit_record.h"
 #include "engine/transaction/keyed_run.h"
 #include "engine/transaction/segment.h"
 
-#define DEFERRED_READS_MIN 3 /* fewer reads are cheaper at a cut, one by one */
+#define DEFERRED_READS_MIN 3  /* fewer reads are cheaper at a cut, one by one */
+#define READ_LOG_BYTES     32 /* what a remembered read counts for beside its text and values */
 
 struct stream_call {
 	struct hrana *h;
 	struct stream_txn *t; /* NULL: no transaction is open */
 	enum stream_call_kind kind;
 	struct as_query step;
-	struct query_request *request; /* the statement */
+	struct query_request *request; /* of STREAM_READ and STREAM_WRITE */
 	struct buf response;
 	struct http_task task;
 
@@ -35,8 +37,8 @@ struct stream_call {
 	void (*then)(struct stream_call *c); /* after an operation has succeeded */
 	struct group_txn *own;               /* of STREAM_WRITE */
 	struct cut *left_cut;                /* keeps new statistics back while its reads are repeated */
-	struct query_request batch;   /* of STREAM_EXECUTE, which has no `request`, and a `step` only for an error */
-	struct group_receipt receipt; /* of STREAM_COMMIT with an idempotency key */
+	struct query_request batch;          /* of STREAM_EXECUTE */
+	struct group_receipt receipt;        /* of STREAM_COMMIT with an idempotency key */
 	struct query_request *pragma;
 	enum pragma_switch which; /* that it sets */
 
@@ -44,11 +46,6 @@ struct stream_call {
 	struct cut *new_cut; /* for the transaction's first read, until that runs; may be NULL */
 	struct slow_fill fill;
 	const struct query_sink *sink;
-
-	/* The hash of a read's rows. */
-	struct answer_reader hasher;
-	bool is_ordered;
-	uint64_t hash, row_count;
 };
 
 /* ---- the end */
@@ -63,7 +60,6 @@ static void free_call(struct stream_call *c)
 	free(c->batch.statements);
 	query_request_free(c->request);
 	query_request_free(c->pragma);
-	answer_reader_fini(&c->hasher);
 	buf_fini(&c->call.results);
 	buf_fini(&c->response);
 	buf_fini(&c->receipt.record);
@@ -71,20 +67,16 @@ static void free_call(struct stream_call *c)
 	free(c);
 }
 
-/* Answers with c->response, or with the error. ends: the transaction is over. */
+/* Ends the statement, whose result c->step has got unless there is an error. ends: the transaction is over. */
 static void finish(struct stream_call *c, const struct query_error *error, bool ends)
 {
 	struct hrana *h = c->h;
 
 	if (c->kind == STREAM_EXECUTE)
-		as_query_begin(&c->step, &h->run, h->req->worker->conn, 0);
-	if (error != NULL)
-		c->step.reader.error = *error;
-	else
-		answer_reader_feed(&c->step.reader, c->response.data, c->response.len);
+		as_query_begin(&c->step, &h->run, h->req->worker->conn);
 	if (ends && c->t != NULL && error != NULL)
 		run_apply(&h->run, ON_UNDONE);
-	as_query_end(&c->step, !c->response.failed);
+	as_query_end(&c->step, error);
 	h->has_written |= error != NULL && error->outcome_unknown; /* A later failure must not deny that. */
 	if (ends && c->t != NULL)
 		stream_end_txn(h);
@@ -96,6 +88,16 @@ static void finish(struct stream_call *c, const struct query_error *error, bool 
 	hrana_go_on(h);
 }
 
+/* Sets *error if the results were incomplete. */
+static bool end_results(struct stream_call *c, bool whole, struct query_error *error)
+{
+	const struct query_error *found = step_results_finish(&c->step.results, whole, c->kind != STREAM_READ);
+
+	if (found != NULL)
+		*error = *found;
+	return found == NULL;
+}
+
 static void fail(struct stream_call *c, enum query_code code, const char *message)
 {
 	struct query_error error;
@@ -104,34 +106,28 @@ static void fail(struct stream_call *c, enum query_code code, const char *messag
 	finish(c, &error, true);
 }
 
-/* ---- hashes */
+/* ---- requests */
 
 /* Without ORDER BY, the order of rows depends on which partition answers first. */
-static void hash_row(void *arg, const struct answer_result *result, struct span row)
+static bool is_ordered(const struct query_request *read)
 {
-	struct stream_call *c = arg;
+	const struct query_statement *s = read->statements;
 
-	c->hash += XXH3_64bits_withSeed(row.p, span_len(row), c->is_ordered ? result->row_count : 0);
-	c->row_count++;
+	return sql_has_token(s->sql, s->sql + s->sql_len, "ORDER");
 }
 
-static void begin_hash(struct stream_call *c, const struct query_request *request)
+static void set_client(const struct stream_call *c, struct query_request *request)
 {
-	static const struct answer_handler handler = {hash_row, NULL};
-	const struct query_statement *s = request->statements;
-
-	answer_reader_fini(&c->hasher);
-	answer_reader_init(&c->hasher, &handler, c);
-	c->is_ordered = sql_has_token(s->sql, s->sql + s->sql_len, "ORDER");
-	c->hash = c->row_count = 0;
+	request->stream_activity = c->h->run.options.activity;
+	request->role = c->h->run.options.role;
+	memcpy(request->trace_id, c->h->req->query->trace_id, sizeof(request->trace_id));
 }
 
 /* ---- at a cut */
 
 static void take_piece(struct stream_call *c, struct buf *piece)
 {
-	answer_reader_feed(&c->step.reader, piece->data, piece->len);
-	answer_reader_feed(&c->hasher, piece->data, piece->len);
+	step_results_feed_rows(&c->step.results, piece->data, piece->len);
 	buf_clear(piece);
 }
 
@@ -198,28 +194,39 @@ static bool read_on_thread(struct slow_fill *fill, struct query_conn *conn, cons
 	return true;
 }
 
+/* About the size that the client has sent. */
+static size_t logged_bytes(const struct query_statement *s)
+{
+	size_t bytes = READ_LOG_BYTES + s->sql_len;
+
+	for (const struct query_param *p = s->params; p < s->params + s->param_count; p++)
+		bytes += 2 + (query_value_has_bytes(&p->value) ? p->value.data.len : 0);
+	return bytes;
+}
+
 /* A transaction that cannot remember a read cannot write afterwards. Nothing can verify the rows that a cursor has
  * returned before an error. */
 static void remember_read(struct stream_call *c, const struct query_error *error)
 {
 	struct txn_log_mark *log = &c->h->run.stream->log.end;
+	const size_t bytes = logged_bytes(c->request->statements);
+	uint64_t hash = c->step.results.hash;
 	struct stream_txn *t = c->t;
 
 	if (error->code != QUERY_OK) {
-		log->has_gap |= c->row_count > 0 && pipeline_is_cursor(&c->h->pipeline);
+		log->has_gap |= c->step.results.row_count > 0 && pipeline_is_cursor(&c->h->pipeline);
 		if (!cut_error_is_result(error))
 			return;
-		c->hash = group_txn_hash_error(error);
+		hash = group_txn_hash_error(error);
 	}
-	if (log->bytes + c->step.body.len > TXN_LOG_BYTES_MAX ||
-	    !ARRAY_RESERVE(t->reads, t->read_capacity, t->read_count + 1)) {
+	if (log->bytes + bytes > TXN_LOG_BYTES_MAX || !ARRAY_RESERVE(t->reads, t->read_capacity, t->read_count + 1)) {
 		log->has_gap = true;
 		return;
 	}
-	log->bytes += c->step.body.len;
+	log->bytes += bytes;
 	c->request->stream_activity = NULL; /* The read outlives its HTTP request. */
 	t->reads[t->read_count++] =
-	    (struct stream_read){c->request, c->h->run.at.state.conn.counters, error->code, c->hash};
+	    (struct stream_read){c->request, c->h->run.at.state.conn.counters, error->code, hash};
 	c->request = NULL;
 }
 
@@ -231,6 +238,8 @@ static void on_read(struct slow_fill *fill)
 	log_set_request_id(c->h->req->query->trace_id);
 	if (c->t != NULL && c->h->run.at.state.begin != BEGIN_READONLY && !pragma_ignores_data(c->request->statements))
 		remember_read(c, error);
+	if (error->code == QUERY_OK)
+		end_results(c, true, &c->fill.error);
 	finish(c, error->code != QUERY_OK ? error : NULL, error->code == QUERY_CONFLICT);
 }
 
@@ -305,7 +314,8 @@ static void start_read(struct stream_call *c)
 	const struct front_request *req = c->h->req;
 	const struct cut_beginning beginning = {req->worker, c->request, req->deadline_ms, on_clocks, c};
 
-	begin_hash(c, c->request);
+	c->step.results.is_ordered = is_ordered(c->request);
+	step_results_prepare(&c->step.results); /* while this thread has the call */
 	if (c->t != NULL && c->t->cut == NULL && c->t->txn == NULL)
 		c->new_cut = cut_create(req->worker->frontend, CUT_ON_MASTER);
 	if (c->new_cut == NULL || !cut_begin(c->new_cut, &beginning))
@@ -434,30 +444,45 @@ static void on_operation_done(struct group_call *call)
 		http_worker_post(call->worker->worker, &c->task);
 }
 
-/* Only a read at a cut has these limits. */
-static bool exceeds_limits(const struct stream_call *c)
-{
-	const struct query_read_limits *limits = &c->h->run.options.limits;
+/* A read of the cut, as the group_txn has repeated it. */
+struct repeated_read {
+	bool is_ordered;
+	uint64_t hash;
+	struct response_size size;
+};
 
-	return (limits->result_rows_max != 0 && c->row_count > limits->result_rows_max) ||
-	       (limits->result_bytes_max != 0 && c->response.len > limits->result_bytes_max);
+static bool take_repeated(void *arg, const struct step_result *result)
+{
+	struct repeated_read *repeated = arg;
+
+	repeated->hash = results_hash(result, repeated->is_ordered);
+	repeated->size.rows = results_count_rows(result);
+	return true;
+}
+
+/* Only a read at a cut has these limits. They count the bytes of JSON. */
+static bool exceeds_limits(struct stream_call *c, struct response_size size)
+{
+	const struct buf *list = &c->call.results;
+	struct query_error error;
+
+	buf_clear(&c->response);
+	if (results_put_response(&c->response, list->data, list->len, NULL, 0, &error) != QUERY_OK)
+		return false;
+	size.bytes = c->response.len;
+	return response_check_settings(&c->h->run.options.limits, UNIT_REQUEST, &size, &error) != QUERY_OK;
 }
 
 static void on_verified(struct stream_call *c)
 {
-	struct stream_txn *t = c->t;
-	const struct stream_read *read = &t->reads[t->verified_count++];
+	const struct stream_read *read = &c->t->reads[c->t->verified_count++];
+	struct repeated_read repeated = {.is_ordered = is_ordered(read->request)};
 	const struct buf *list = &c->call.results;
 
-	buf_clear(&c->response);
-	if (results_put_response(&c->response, list->data, list->len, NULL, 0, &c->call.error) != QUERY_OK) {
+	if (results_each(list->data, list->len, take_repeated, &repeated, &c->call.error) != QUERY_OK)
 		finish(c, &c->call.error, true);
-		return;
-	}
-	buf_puts(&c->response, "}");
-	begin_hash(c, read->request);
-	answer_reader_feed(&c->hasher, c->response.data, c->response.len);
-	if (read->code == QUERY_OK ? c->hash == read->hash : read->code == QUERY_TOO_LARGE && exceeds_limits(c))
+	else if (read->code == QUERY_OK ? repeated.hash == read->hash
+					: read->code == QUERY_TOO_LARGE && exceeds_limits(c, repeated.size))
 		execute_next(c);
 	else
 		conflict(c, read->request->statements);
@@ -473,8 +498,13 @@ static void on_executed(struct stream_call *c)
 {
 	struct hrana *h = c->h;
 
-	if (as_query_put_results(&h->run, h->req->worker->conn, &c->call.results, &h->run.error) != QUERY_OK)
+	step_results_init(&c->step.results, &h->run, h->req->worker->conn, c->batch.statement_count);
+	step_results_feed_list(&c->step.results, c->call.results.data, c->call.results.len);
+	if (!end_results(c, !c->call.results.failed, &h->run.error)) {
+		h->run.error.outcome_unknown = c->call.commits;
 		h->run.next = PLACE_FAILED;
+	}
+	step_results_fini(&c->step.results);
 	group_txn_counters(c->t->txn)->rowid_is_hidden = h->run.at.state.conn.counters.rowid_is_hidden;
 	h->run.at.state.conn.counters = *group_txn_counters(c->t->txn);
 	for (size_t i = 0; i < c->batch.statement_count; i++)
@@ -498,34 +528,15 @@ static void execute(struct stream_call *c, const struct query_request *request, 
 	group_txn_execute(c->t->txn, &c->call, request);
 }
 
-static enum query_code parse(struct stream_call *c, struct query_request **out, const struct buf *body,
-			     struct query_error *error)
-{
-	if (body->failed)
-		return query_error_set(error, QUERY_INTERNAL, "out of memory");
-	if (query_request_parse(out, body->data, body->len, &(struct query_request_limits){0}, error) != QUERY_OK)
-		return error->code;
-	(*out)->stream_activity = c->h->run.options.activity;
-	(*out)->role = c->h->run.options.role;
-	memcpy((*out)->trace_id, c->h->req->query->trace_id, sizeof((*out)->trace_id));
-	return QUERY_OK;
-}
-
 static void send_switch(struct stream_call *c, const struct conn_state *state)
 {
-	struct query_error error;
-	struct buf body = {0};
-	enum query_code code;
-
 	query_request_free(c->pragma);
-	c->pragma = NULL;
-	as_query_put_switch(&body, c->which, state->switched[c->which]);
-	code = parse(c, &c->pragma, &body, &error);
-	buf_fini(&body);
-	if (code == QUERY_OK)
-		execute(c, c->pragma, &state->counters, on_switched);
-	else
-		finish(c, &error, true);
+	if ((c->pragma = as_query_switch_request(c->which, state->switched[c->which])) == NULL) {
+		fail(c, QUERY_INTERNAL, "out of memory");
+		return;
+	}
+	set_client(c, c->pragma);
+	execute(c, c->pragma, &state->counters, on_switched);
 }
 
 /* A partition turns foreign keys on inside a savepoint only if it has turned them off there. */
@@ -546,10 +557,8 @@ static void execute_batch(struct stream_call *c)
 
 	assert(c->t->verified_count == c->t->read_count); /* No write may depend on an unverified read. */
 	c->call.may_read_cut = c->t->is_lockless;
-	c->batch.stream_activity = run->options.activity;
-	c->batch.role = run->options.role;
-	c->batch.document = c; /* so that an error has its position in the text */
-	memcpy(c->batch.trace_id, c->h->req->query->trace_id, sizeof(c->batch.trace_id));
+	c->batch.reports_positions = true;
+	set_client(c, &c->batch);
 	if (!as_query_copy_batch(run, group_txn_batch_max(c->t->txn), &c->batch, &c->call.commits)) {
 		fail(c, QUERY_INTERNAL, "out of memory");
 		return;
@@ -581,9 +590,23 @@ static void execute_next(struct stream_call *c)
 	execute_batch(c);
 }
 
+static void on_written(struct stream_call *c)
+{
+	const bool is_list = result_list_is_wanted(c->request);
+	struct buf *response = is_list ? &c->call.results : &c->response;
+
+	if (is_list) {
+		step_results_feed_list(&c->step.results, response->data, response->len);
+	} else {
+		buf_puts(response, "}");
+		step_results_feed_json(&c->step.results, response->data, response->len);
+	}
+	c->h->has_written = true;
+	finish(c, end_results(c, !response->failed, &c->call.error) ? NULL : &c->call.error, false);
+}
+
 static void on_control(struct stream_call *c)
 {
-	buf_puts(&c->response, c->kind == STREAM_WRITE ? "}" : "{\"status\":\"ok\"}");
 	c->h->has_written |= c->kind != STREAM_LOCK_ALL;
 	finish(c, NULL, c->kind == STREAM_COMMIT);
 }
@@ -629,7 +652,7 @@ static void start_operation(struct stream_call *c)
 				      .cancelled = h->req->query->cancelled,
 				      .activity = h->req->query->activity,
 				      .done = on_operation_done};
-	c->then = on_control;
+	c->then = c->kind == STREAM_WRITE ? on_written : on_control;
 	h->timing = TIMING_WRITE_WHOLE;
 	if (c->t != NULL) {
 		c->left_cut = c->t->cut;
@@ -660,25 +683,37 @@ static void start_operation(struct stream_call *c)
 	}
 }
 
+static void start_request(struct stream_call *c)
+{
+	const struct front_request *req = c->h->req;
+	const uint64_t timeout_ms = req->deadline_ms - req->started_us / 1000;
+	struct query_error error;
+
+	if (as_query_request(&c->step, &c->request, timeout_ms, &(struct query_request_limits){0}, &error) !=
+	    QUERY_OK) {
+		finish(c, &error, false);
+		return;
+	}
+	set_client(c, c->request);
+	if (c->kind == STREAM_READ)
+		start_read(c);
+	else
+		start_operation(c);
+}
+
 void stream_call(struct hrana *h, enum stream_call_kind kind)
 {
-	struct stream_call *c = calloc(1, sizeof(*c));
-	struct query_error error;
+	struct stream_call *c = malloc(sizeof(*c));
 
 	if (c == NULL) {
 		hrana_fail(h, QUERY_INTERNAL, "out of memory");
 		return;
 	}
 	*c = (struct stream_call){.h = h, .t = h->stream->in_group, .kind = kind};
-	if (kind == STREAM_EXECUTE) {
-		start_operation(c);
-		return;
-	}
-	as_query_begin(&c->step, &h->run, h->req->worker->conn, h->req->deadline_ms - h->req->started_us / 1000);
-	if (parse(c, &c->request, &c->step.body, &error) != QUERY_OK)
-		finish(c, &error, kind >= STREAM_LOCK_ALL);
-	else if (kind == STREAM_READ)
-		start_read(c);
+	if (kind != STREAM_EXECUTE)
+		as_query_begin(&c->step, &h->run, h->req->worker->conn);
+	if (kind == STREAM_READ || kind == STREAM_WRITE)
+		start_request(c);
 	else
 		start_operation(c);
 }

@@ -112,6 +112,8 @@ static void conflict(struct group_txn *t, int changed)
 
 static void succeed(struct group_txn *t)
 {
+	const bool returns_list =
+	    t->op.kind == TXN_OP_EXECUTE || (t->op.kind == TXN_OP_WRITE && result_list_is_wanted(t->op.request));
 	enum query_code code = QUERY_OK;
 
 	assert(t->op.is_planned);
@@ -119,10 +121,10 @@ static void succeed(struct group_txn *t)
 		code = query_error_set(&t->op.error, QUERY_REMOTE_ERROR,
 				       "the write was committed, but the rows that partition %u returned were lost",
 				       t->commit.decider);
-	else if (t->op.kind == TXN_OP_WRITE && t->op.results_at == RESULTS_IN_LIST)
+	else if (t->op.kind == TXN_OP_WRITE && t->op.results_at == RESULTS_IN_LIST && !returns_list)
 		code =
 		    results_put_response(t->op.response, t->op.results.data, t->op.results.len, NULL, 0, &t->op.error);
-	if (t->op.kind == TXN_OP_EXECUTE) {
+	if (returns_list) {
 		buf_fini(&t->op.call->results);
 		t->op.call->results = t->op.results;
 		t->op.results = (struct buf){0};
@@ -150,7 +152,7 @@ static void rewind_operation(struct group_txn *t)
 	t->op.is_planned = t->op.is_broken = false;
 	buf_clear(&t->op.results);
 	if (t->op.request != NULL)
-		results_begin(&t->op.results, t->op.request);
+		result_list_begin(&t->op.results, t->op.request);
 }
 
 static void on_pause_end(void *arg, unsigned partition, struct step_reply *reply)

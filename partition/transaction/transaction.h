@@ -88,7 +88,7 @@ struct group_receipt {
 void group_txn_commit_once(struct group_txn *t, struct group_call *call, unsigned decider,
 			   struct group_receipt *receipt);
 /* Runs all statements of the request in an empty transaction, and commits. On GROUP_DONE, response has the response up
- * to its trailer. */
+ * to its trailer, or call->results has it if result_list_is_wanted(). */
 void group_txn_write(struct group_txn *t, struct group_call *call, const struct query_request *request,
 		     struct buf *response);
 /* Frees the locks without waiting for the partitions, and then the transaction. On the worker's thread. */

@@ -5,11 +5,11 @@
 #include <sys/param.h>
 #include <xxhash.h>
 
+#include "common/api/request_copy.h"
 #include "common/base/array.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "engine/rows/results.h"
-#include "engine/transaction/txn_log.h"
 #include "partition/transaction/transaction_priv.h"
 
 /* SplitMix64. */
@@ -350,7 +350,7 @@ static void take_result(struct group_txn *t, struct log_entry *e, struct step_re
 	if (!t->has_written)
 		e->rows_hash = txn_hash_rows(&e->s.statement, &r);
 	r.index -= t->next_index;
-	results_add(&t->op.results, &r);
+	result_list_add(&t->op.results, &r);
 }
 
 uint64_t txn_hash_rows(const struct query_statement *s, const struct step_result *r)

@@ -194,7 +194,7 @@ static enum query_code read_rows(struct source *source, const struct group_reade
 	if (!txn_commits(t) || source->is_replay)
 		source->hash = txn_hash_rows(&statement, &result);
 	if (!source->is_replay)
-		results_add(&t->op.results, &result);
+		result_list_add(&t->op.results, &result);
 	return QUERY_OK;
 }
 

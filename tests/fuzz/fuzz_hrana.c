@@ -123,11 +123,18 @@ static void run_as_query(struct stream_run *run)
 {
 	static const char answer[] =
 	    "{\"status\":\"ok\",\"columns\":[\"a\"],\"types\":[\"\"],\"rows\":[[1],[\"x\"]],\"row_count\":2}\n";
+	struct query_request *request;
+	struct query_error error;
 	struct as_query q;
 
-	as_query_begin(&q, run, reader, DEADLINE_MS);
-	answer_reader_feed(&q.reader, answer, strlen(answer));
-	as_query_end(&q, true);
+	as_query_begin(&q, run, reader);
+	if (as_query_request(&q, &request, DEADLINE_MS, &(struct query_request_limits){0}, &error) != QUERY_OK) {
+		as_query_end(&q, &error);
+		return;
+	}
+	query_request_free(request);
+	step_results_feed_json(&q.results, answer, strlen(answer));
+	as_query_end(&q, step_results_finish(&q.results, true, q.may_write));
 }
 
 static void run_to_end(struct stream_run *run)

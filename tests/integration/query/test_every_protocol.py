@@ -87,14 +87,6 @@ DOCUMENTED = [
     ("group Hrana", "failure (in|of a deferred)", "last_"),  # docs/partitioning.md: undone rows do not count
     ("group Hrana", "failure in a trigger", "total_changes"),
 ]
-KNOWN_FAULTS = [
-    ("group Hrana", "trigger|cascade", "total_changes"),
-    ("group Hrana", "rowid 0", "last_"),
-    ("group Hrana", "mismatch|overflow", "changes"),
-    ("group Hrana .* sequence after", "check|duplicate key|failure", "changes"),
-    ("cluster Hrana", "failure of a deferred key", "changes|total_changes"),
-    ("group Hrana", "two spellings|ddl", "types"),
-]
 SAMPLE_STEP = 9  # has no factor in common with the number of paths, so the cases use different ones
 
 
@@ -134,7 +126,7 @@ def differences(client, path, sqls):
 
 
 def may_differ(*place):
-    return any(all(map(re.match, patterns, place)) for patterns in DOCUMENTED + KNOWN_FAULTS)
+    return any(all(map(re.match, patterns, place)) for patterns in DOCUMENTED)
 
 
 def compare(ctx, layout, step):

@@ -143,8 +143,8 @@ UNIT_TEST(pieces_are_merged_in_their_order)
 	struct buf list = {0}, out = {0};
 	struct query_error error;
 
-	results_begin(&list, &(struct query_request){0});
-	results_add(&list, &other);
+	result_list_begin(&list, &(struct query_request){0});
+	result_list_add(&list, &other);
 	UNIT_EQ(results_put_response(&out, list.data, list.len, &own, 1, &error), QUERY_OK);
 	buf_put_u8(&out, '\0');
 	UNIT_STR_EQ((const char *)out.data,
