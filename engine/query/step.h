@@ -19,10 +19,11 @@
 #define STEP_NOT_CAPTURED (SQLITE_ABORT | 0x7D00)
 
 /* Whether the statement's conflict clause decides what remains of it after this error. SQLite can stop in the middle of
- * a row for any other error, including a wrong type in a STRICT table. */
+ * a row for any other error, including a wrong type in a STRICT table, or a child row that a cascade has missed. */
 static inline bool step_is_conflict(int rc)
 {
-	return (rc & 0xFF) == SQLITE_CONSTRAINT && rc != SQLITE_CONSTRAINT_DATATYPE;
+	return (rc & 0xFF) == SQLITE_CONSTRAINT && rc != SQLITE_CONSTRAINT_DATATYPE &&
+	       rc != SQLITE_CONSTRAINT_FOREIGNKEY;
 }
 
 /* For a connection that has extensions. */

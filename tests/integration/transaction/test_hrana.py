@@ -342,3 +342,18 @@ def constraint_errors_have_their_extended_code_in_a(ctx, partitions):
             assert c.query(sql).json["extended_code"] == "SQLITE_CONSTRAINT_" + name
             result, = c.client().request("POST", "/db/execute", json.dumps([sql])).json["results"]
             assert result["error_v2"]["sqlite"] == {"code": 19, "extended_code": number}
+
+
+@scenario(start=False, cases={"cluster": (1,), "group": (2,)})
+def a_delete_that_violates_a_foreign_key_is_undone_in_a(ctx, partitions):
+    """The cascade misses '01'. SQLite expects no error from it, and so keeps no statement journal."""
+    c = Group(ctx, partitions)[1]
+    c.ok("CREATE TABLE p(id INTEGER UNIQUE); CREATE TABLE child(p TEXT REFERENCES p(id) ON DELETE CASCADE); "
+         "INSERT INTO p VALUES (1); INSERT INTO child VALUES ('01')")
+    for prefix in "/v2", "/concurrent/v2", "/parallel/v2":
+        for before, after in ("SELECT 1", "SELECT 1"), ("BEGIN", "COMMIT"):
+            s = open_stream(c, prefix=prefix).run(before)
+            with fails("SQLITE_CONSTRAINT", "FOREIGN KEY"):
+                s.run("DELETE FROM p WHERE id = 1")
+            s.run(after)
+            assert c.query("SELECT id FROM p").rows == [[1]]
