@@ -67,16 +67,26 @@ static void free_call(struct stream_call *c)
 	free(c);
 }
 
+/* A connection that can prepare the statements of STREAM_EXECUTE. */
+static struct query_conn *schema_of(const struct stream_call *c)
+{
+	struct query_conn *fork = c->t->txn != NULL ? group_txn_fork(c->t->txn) : NULL;
+
+	return fork != NULL ? fork : c->h->req->worker->conn;
+}
+
 /* Ends the statement, whose result c->step has got unless there is an error. ends: the transaction is over. */
 static void finish(struct stream_call *c, const struct query_error *error, bool ends)
 {
 	struct hrana *h = c->h;
 
 	if (c->kind == STREAM_EXECUTE)
-		as_query_begin(&c->step, &h->run, h->req->worker->conn);
+		as_query_begin(&c->step, &h->run, schema_of(c));
 	if (ends && c->t != NULL && error != NULL)
 		run_apply(&h->run, ON_UNDONE);
 	as_query_end(&c->step, error);
+	if (c->call.has_failed_counters)
+		counter_values_add(&h->run.at.state.conn.counters, &c->call.failed_counters);
 	h->has_written |= error != NULL && error->outcome_unknown; /* A later failure must not deny that. */
 	if (ends && c->t != NULL)
 		stream_end_txn(h);
@@ -498,7 +508,7 @@ static void on_executed(struct stream_call *c)
 {
 	struct hrana *h = c->h;
 
-	step_results_init(&c->step.results, &h->run, h->req->worker->conn, c->batch.statement_count);
+	step_results_init(&c->step.results, &h->run, schema_of(c), c->batch.statement_count);
 	step_results_feed_list(&c->step.results, c->call.results.data, c->call.results.len);
 	if (!end_results(c, !c->call.results.failed, &h->run.error)) {
 		h->run.error.outcome_unknown = c->call.commits;
@@ -629,13 +639,16 @@ static void commit_with_key(struct stream_call *c)
 {
 	const struct stream_run *run = &c->h->run;
 	struct query_error error;
+	enum query_code code;
 
 	c->receipt.request =
 	    (struct query_request){.request_id = run->options.key->id, .fingerprint = run->options.key->fingerprint};
 	c->then = on_keyed_commit;
 	if (run->at.has_committed || run->receipt.len > 0)
-		fail(c, QUERY_BAD_REQUEST, RECEIPTS_KEY_REUSED);
-	else if (commit_record_encode(&c->receipt.record, run, RECORD_BEFORE_COMMIT, &error) != QUERY_OK)
+		code = receipts_refuse_reused_key(&error);
+	else
+		code = commit_record_encode(&c->receipt.record, run, RECORD_BEFORE_COMMIT, &error);
+	if (code != QUERY_OK)
 		finish(c, &error, true);
 	else
 		group_txn_commit_once(c->t->txn, &c->call, KEY_PARTITION, &c->receipt);

@@ -269,6 +269,7 @@ static void keep_one_piece(struct group_txn *t)
 	e->s.wants_result = false;
 	e->s.shown = t->op.error_hash;
 	e->s.first_rowid = t->op.error_rowid;
+	t->op.call->has_failed_counters = t->entries[t->op.start].is_dml && t->op.error.code == QUERY_CONSTRAINT;
 	for (size_t i = t->op.start; i < t->count; i++)
 		t->entries[i].unrun = (struct partition_set){0};
 }
@@ -632,7 +633,7 @@ static void start(struct group_txn *t, struct txn_operation op)
 	assert(op.kind != TXN_OP_WRITE || t->count == 0);
 	assert(op.request == NULL || !t->has_own_catalog); /* There is no planner for such a catalog. */
 	op.call->txn = t;
-	op.call->has_waited = false;
+	op.call->has_waited = op.call->has_failed_counters = false;
 	op.call->refusal[0] = '\0';
 	op.call->dump_error.code = QUERY_OK;
 	op.start = t->count;

@@ -50,6 +50,8 @@ struct group_call {
 	bool has_deferred_cut; /* the results count only after group_txn_holds_at() */
 	bool has_waited;       /* for an `execute` step, so the caller is not on the stack */
 	struct query_error error;
+	bool has_failed_counters; /* one partition has run the statement that failed, and OR FAIL may have kept rows */
+	struct result_counters failed_counters;
 	struct buf results; /* after group_txn_execute(): a list of results.h, which the caller frees */
 	uint64_t lsn;       /* after a commit: the decider's */
 	bool notes_index;   /* after group_txn_write(): the partitions have yet to build the request's index */
@@ -122,6 +124,8 @@ uint64_t group_txn_hash_error(const struct query_error *error);
 
 /* A connection that has the schema as the transaction sees it: c, which is a reader, or the transaction's own. */
 struct query_conn *group_txn_schema(struct group_txn *t, struct query_conn *c);
+/* The connection on which its last statement was planned, if that has followed DDL; else NULL. */
+struct query_conn *group_txn_fork(const struct group_txn *t);
 
 /* After GROUP_CONFLICT, or false from group_txn_holds_at(): the statement whose result has changed; NULL: unknown. */
 const struct query_statement *group_txn_changed(const struct group_txn *t);

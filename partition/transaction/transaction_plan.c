@@ -76,6 +76,11 @@ struct query_conn *group_txn_schema(struct group_txn *t, struct query_conn *c)
 	return planner_conn(p);
 }
 
+struct query_conn *group_txn_fork(const struct group_txn *t)
+{
+	return t->fork != NULL ? planner_conn(t->fork) : NULL;
+}
+
 static void note_home(struct group_txn *t, const struct partition_claim *claim)
 {
 	if (t->home == 0 && (claim->count > 0 || claim->ordinary))

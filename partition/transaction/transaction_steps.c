@@ -5,6 +5,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "engine/query/partition_rules/generated_ids.h"
+#include "engine/rows/results.h"
 #include "partition/router/send.h"
 #include "partition/transaction/transaction_priv.h"
 
@@ -122,9 +123,13 @@ static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 		if (!txn_take_reply(t, partition, reply) && t->op.results_at == RESULTS_IN_LIST)
 			t->op.results_at = RESULTS_LOST;
 	} else if ((ran || round == ROUND_DECIDING) && reply->status == STEP_STATUS_FAILED) {
+		const struct step_result failed =
+		    reply->result_count > 0 ? reply->results[reply->result_count - 1] : (struct step_result){0};
+
 		t->op.is_broken |= !reply->can_go_on;
-		t->op.error_hash = reply->result_count > 0 ? reply->results[reply->result_count - 1].shown : 0;
-		t->op.error_rowid = reply->result_count > 0 ? reply->results[reply->result_count - 1].first_rowid : 0;
+		t->op.error_hash = failed.shown;
+		t->op.error_rowid = failed.first_rowid;
+		t->op.call->failed_counters = results_counters(&failed);
 		txn_take_reply(t, partition, reply);
 	} else if (ran && reply->status == STEP_STATUS_OK) {
 		if (!txn_take_reply(t, partition, reply) || t->op.results.failed)

@@ -7,6 +7,7 @@ import re
 from support import tokens
 from support.group import Group
 from support.harness import scenario
+from support.hrana import fails, open_stream
 from support.protocols import COUNTERS, PATHS, as_request, json_rows
 from support.sqlite_session import Session
 
@@ -153,6 +154,41 @@ def sampled_results_are_those_of_sqlite(ctx, layout):
 @scenario(start=False, timeout_s=1200, cases=EACH_LAYOUT, long=True, full_only="the gate runs a sample of it")
 def all_results_are_those_of_sqlite(ctx, layout):
     compare(ctx, layout, 1)
+
+
+@scenario(start=False, cases={layout: (layout,) for layout in ("cluster", "ordinary", "partitioned")})
+def the_rows_that_or_fail_keeps_are_counted(ctx, layout):
+    for c, prefix in itertools.product(start(ctx, layout), ("/v2", "/concurrent/v2", "/parallel/v2")):
+        s = open_stream(c, prefix=prefix).run("BEGIN")
+        with fails("SQLITE_CONSTRAINT"):
+            s.run("INSERT OR FAIL INTO audited VALUES (7, 1), (7, 2)")
+        assert s.rows("SELECT last_insert_rowid(), changes(), total_changes()") == [(7, 1, 3)]
+        s.run("ROLLBACK")
+
+
+@scenario(start=False, cases=EACH_LAYOUT)
+def an_idempotency_record_has_all_counters(ctx, layout):
+    clusters = start(ctx, layout)
+    for key, rows in enumerate(([0], [5, 4, 3, 2, 1, 0])):
+        for c in clusters + clusters:
+            s = open_stream(c).run("REPLACE INTO a(id) VALUES (7)")
+            s.headers = {"Grizzly-Idempotency-Key": "key%d" % key}
+            s.run("INSERT INTO audited(id) VALUES " + ", ".join("(%d)" % row for row in rows))
+            assert s.rows("SELECT last_insert_rowid(), changes(), total_changes()") == [
+                (0, len(rows), 1 + 3 * len(rows))]
+        clusters[0].ok(RESET)
+
+
+@scenario(start=False, cases={layout: (layout,) for layout in ("cluster", "partitioned")})
+def a_change_of_invalid_text_is_a_conflict(ctx, layout):
+    """JSON has the same replacement character for both values."""
+    c = start(ctx, layout)[0]
+    c.ok("UPDATE a SET v = CAST(x'fe' AS TEXT)")
+    open_stream(c).run("BEGIN", "SELECT v FROM a", INSERT, "ROLLBACK")
+    s = open_stream(c).run("BEGIN", "SELECT v FROM a")
+    c.ok("UPDATE a SET v = CAST(x'ff' AS TEXT)")
+    with fails("SQLITE_BUSY"):
+        s.run(INSERT)
 
 
 def first_error(client, path, *sqls):
