@@ -3,13 +3,12 @@
 
 #include <stdio.h>
 
-#include "common/base/clock.h"
 #include "federation/fill_copies.h"
 #include "federation/rewrite.h"
 #include "federation/run_passes.h"
 #include "federation/scan/scan.h"
 #include "federation/scan/virtual_table.h"
-#include "engine/query/typed_rows.h"
+#include "engine/query/run_encoding.h"
 
 #define STATEMENTS_MAX 64
 #define BEGINNINGS_MAX 8                  /* when other nodes' schemas change */
@@ -65,17 +64,10 @@ static enum query_outcome run_in_snapshot(struct remote_prepared *p, struct run 
 
 static void put_end(struct run *r, const struct remote_asker *asker, uint64_t lsn, uint64_t started_us)
 {
-	uint64_t now = clock_mono_us();
-
-	if (r->typed) {
-		typed_rows_put_end(r->out, r->index, lsn);
-		return;
-	}
-	if (r->request->format == QUERY_NDJSON)
-		return;
-	answer_put_trailer_fields(r->out, lsn, r->c->options.node_id, now > started_us ? now - started_us : 0);
-	remote_asker_put(asker, r->out);
-	buf_puts(r->out, r->sink != NULL ? ",\"status\":\"ok\"}\n" : "}\n");
+	run_encode_trailer(r, lsn, started_us);
+	if (run_is_one_object(r))
+		remote_asker_put(asker, r->out);
+	run_encode_success(r);
 }
 
 /* The nodes in the order of their first mention. */

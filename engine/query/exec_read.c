@@ -6,18 +6,9 @@
  */
 #include "engine/query/run.h"
 
-#include "common/base/clock.h"
 #include "engine/query/feed/past.h"
 #include "engine/query/partition_rules/group_priv.h"
-#include "engine/query/typed_rows.h"
-
-/* started_us may have come from another thread's clock reading; never negative. */
-static uint64_t elapsed_since(uint64_t started_us)
-{
-	uint64_t now = clock_mono_us();
-
-	return now > started_us ? now - started_us : 0;
-}
+#include "engine/query/run_encoding.h"
 
 /* Nothing tells which partition's response the client has taken an LSN from. */
 static void warn_of_lsn(struct run *r)
@@ -33,18 +24,10 @@ static void warn_of_lsn(struct run *r)
 
 static void put_end(struct run *r, uint64_t lsn, uint64_t started_us)
 {
-	if (r->request->format == QUERY_NDJSON)
-		return;
-	if (r->typed) {
-		typed_rows_put_end(r->out, r->index, lsn);
-		return;
-	}
-	if (r->request->as_of[0] != '\0')
+	if (run_is_one_object(r) && r->request->as_of[0] != '\0')
 		warn_of_lsn(r);
-	answer_put_trailer_fields(r->out, lsn, r->c->options.node_id, elapsed_since(started_us));
-	if (r->sink != NULL)
-		buf_puts(r->out, ",\"status\":\"ok\"");
-	buf_puts(r->out, "}\n");
+	run_encode_trailer(r, lsn, started_us);
+	run_encode_success(r);
 }
 
 static enum query_outcome run_in_past(struct run *r, uint64_t *lsn)

@@ -1,6 +1,7 @@
 /* run_encoding.c - see run_encoding.h. */
 #include "engine/query/run_encoding.h"
 
+#include "common/base/clock.h"
 #include "common/sql/splitter.h"
 #include "engine/query/result_list.h"
 #include "engine/query/typed_rows.h"
@@ -171,6 +172,24 @@ void run_encode(struct run *r, const struct response_part *part)
 		r->out->len = before;
 		put_typed_rows(r, part);
 	}
+}
+
+void run_encode_trailer(struct run *r, uint64_t lsn, uint64_t started_us)
+{
+	if (r->typed) {
+		typed_rows_put_end(r->out, r->index, lsn);
+	} else if (run_is_one_object(r)) {
+		const uint64_t now_us = clock_mono_us(); /* Another thread may have read started_us. */
+
+		answer_put_trailer_fields(r->out, lsn, r->c->options.node_id,
+					  now_us > started_us ? now_us - started_us : 0);
+	}
+}
+
+void run_encode_success(struct run *r)
+{
+	if (run_is_one_object(r))
+		buf_puts(r->out, r->sink != NULL ? ",\"status\":\"ok\"}\n" : "}\n");
 }
 
 void run_encode_error(struct run *r)

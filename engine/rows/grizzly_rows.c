@@ -131,8 +131,7 @@ static int rows_filter(sqlite3_vtab_cursor *base, int index, const char *name, i
 	(void)name;
 	rows_reader_free(c->reader);
 	*c = (struct rows_cursor){.base = *base, .result = -1, .wanted = argc > 1 ? sqlite3_value_int64(argv[1]) : 0};
-	if (rows_reader_create(&c->reader, 200, TYPED_ROWS_TYPE, NULL, NULL) != DB_OK ||
-	    rows_reader_feed(c->reader, bytes, (size_t)sqlite3_value_bytes(argv[0])) != DB_OK)
+	if ((c->reader = rows_reader_open(bytes, (size_t)sqlite3_value_bytes(argv[0]))) == NULL)
 		return SQLITE_NOMEM;
 	rows_reader_finish(c->reader);
 	return rows_next(base);

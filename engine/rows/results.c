@@ -170,11 +170,10 @@ enum query_code results_each(const void *list, size_t len, bool (*take)(void *ar
 
 struct rows_reader *results_open(const struct step_result *r, struct query_error *error)
 {
-	struct rows_reader *reader = NULL;
+	struct rows_reader *reader = rows_reader_open(TYPED_ROWS_MAGIC, TYPED_ROWS_MAGIC_LEN);
 
-	if (rows_reader_create(&reader, 200, TYPED_ROWS_TYPE, NULL, NULL) == DB_OK &&
-	    rows_reader_feed(reader, TYPED_ROWS_MAGIC, TYPED_ROWS_MAGIC_LEN) == DB_OK &&
-	    rows_reader_feed(reader, r->rows, r->rows_len) == DB_OK && rows_reader_next(reader, error) == ROWS_RESULT)
+	if (reader != NULL && rows_reader_feed(reader, r->rows, r->rows_len) == DB_OK &&
+	    rows_reader_next(reader, error) == ROWS_RESULT)
 		return reader;
 	rows_reader_free(reader);
 	return NULL;

@@ -47,6 +47,17 @@ enum db_err rows_reader_create(struct rows_reader **out, int http_status, const 
 	return DB_OK;
 }
 
+struct rows_reader *rows_reader_open(const void *bytes, size_t len)
+{
+	struct rows_reader *r;
+
+	if (rows_reader_create(&r, 200, TYPED_ROWS_TYPE, NULL, NULL) == DB_OK &&
+	    rows_reader_feed(r, bytes, len) == DB_OK)
+		return r;
+	rows_reader_free(r);
+	return NULL;
+}
+
 void rows_reader_free(struct rows_reader *r)
 {
 	if (r == NULL)

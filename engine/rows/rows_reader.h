@@ -57,6 +57,8 @@ enum rows_event {
  * DB_NOMEM. */
 enum db_err rows_reader_create(struct rows_reader **out, int http_status, const char *content_type,
 			       const struct rows_reader_options *options, struct errmsg *em);
+/* A reader of typed rows that has been fed these bytes. NULL: memory is short. */
+struct rows_reader *rows_reader_open(const void *bytes, size_t len);
 void rows_reader_free(struct rows_reader *r); /* NULL is fine */
 
 /* Copies len bytes of the body, cut anywhere. Invalidates rows_reader_values(). DB_NOMEM, which rows_reader_next() then

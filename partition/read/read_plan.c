@@ -111,9 +111,7 @@ static enum query_code read_values(struct reading *r, struct read_statement *s, 
 		return query_error_set_memory(error);
 	reader.asks_once = NULL;
 	outcome = group_read(&reader, &request, &limits, NULL, 0, &rows, &failure);
-	has_row = outcome == QUERY_ANSWERED &&
-		  rows_reader_create(&s->values, 200, TYPED_ROWS_TYPE, NULL, &(struct errmsg){0}) == DB_OK &&
-		  rows_reader_feed(s->values, rows.data, rows.len) == DB_OK &&
+	has_row = outcome == QUERY_ANSWERED && (s->values = rows_reader_open(rows.data, rows.len)) != NULL &&
 		  rows_reader_next(s->values, &failure) == ROWS_RESULT &&
 		  rows_reader_next(s->values, &failure) == ROWS_ROW;
 	buf_fini(&rows);

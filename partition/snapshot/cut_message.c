@@ -27,11 +27,9 @@ bool cut_message_take_row(const struct rows_reader *reader, uint64_t row[CUT_COL
 
 static bool read_response(const struct call *call, uint64_t row[CUT_COLUMNS])
 {
-	struct rows_reader *reader = NULL;
+	struct rows_reader *reader = rows_reader_open(call->response.data, call->response.len);
+	bool ok = call->status == 200 && reader != NULL;
 	struct query_error error;
-	struct errmsg em;
-	bool ok = call->status == 200 && rows_reader_create(&reader, 200, TYPED_ROWS_TYPE, NULL, &em) == DB_OK &&
-		  rows_reader_feed(reader, call->response.data, call->response.len) == DB_OK;
 
 	if (ok)
 		rows_reader_finish(reader);
