@@ -62,6 +62,17 @@ static bool may_have_claims(const struct stream_run *run)
 	return state->txn != TXN_OPEN || run->stream->log.end.count > 1 || run->at.step < run->pipeline->step_count;
 }
 
+/* Nothing tells whether a lost transaction had written. After another loss, its COMMIT must not pass for that of a
+ * transaction which has only read. */
+static bool may_have_written(const struct stream_run *run)
+{
+	const struct stream_state *state = &run->at.state;
+
+	if (health_is_lost(state->health) && health_next(state->health, ON_COMMIT_OF_READS).action == DO_SUCCEED)
+		return true;
+	return (stream_has_transaction(state) && state->txn != TXN_OPEN) || run->at.step < run->last_write;
+}
+
 static uint8_t flags_of_kept_stream(const struct stream_run *run)
 {
 	const struct stream_state *state = &run->at.state;
@@ -69,7 +80,7 @@ static uint8_t flags_of_kept_stream(const struct stream_run *run)
 
 	if (flags == 0 || run->stream->temporaries.len > 0)
 		flags |= FLAG_OBJECTS;
-	if ((stream_has_transaction(state) && state->txn != TXN_OPEN) || run->at.step < run->last_write)
+	if (may_have_written(run))
 		flags |= FLAG_HAS_WRITTEN;
 	if (state->txn == TXN_LOCK)
 		flags |= FLAG_HAS_LOCK;

@@ -3,6 +3,7 @@
 
 #include <assert.h>
 
+#include "common/base/clock.h"
 #include "engine/transaction/commit_record.h"
 #include "engine/transaction/effects.h"
 #include "engine/transaction/progress.h"
@@ -44,6 +45,7 @@ bool keyed_run_take_receipt(struct stream_run *run, struct buf *receipt)
 		return true;            /* /query finds its own receipts. */
 	if (run->answer.sent_bytes > 0) /* No response that long was stored. */
 		return receipts_refuse_reused_key(&run->error) == QUERY_OK;
+	run->answer.started_us = clock_mono_us(); /* for the duration of a COMMIT that the record lacks */
 	run->is_repeated = commit_record_check(run, &run->receipt, &run->error) == QUERY_OK;
 	return run->is_repeated;
 }

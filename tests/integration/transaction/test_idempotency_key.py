@@ -298,3 +298,16 @@ def sql_cannot_read_a_stored_response(c):
     keyed(c, "k").pipeline(execute("SHOW QUERIES"), execute(INSERT))
     assert c.query("SELECT * FROM _grizzly_keys").rows[0][-1] is None
     assert c.query("SELECT count(*) FROM _GRIZZLY_KEYS WHERE length(ANSWER)").value == 0
+
+
+@scenario(replicas=0)
+def a_write_that_is_lost_twice_does_not_commit(c):
+    """store_sql makes the second master keep the stream, although no statement has reported the loss."""
+    c.ok(TABLE)
+    s = open_stream(c, prefix="/parallel/v3").run("BEGIN", INSERT)
+    for request in {"type": "store_sql", "sql_id": 1, "sql": "SELECT 1"}, execute("COMMIT"):
+        c.kill(c.master())
+        assert count(c) == 0
+        s = keyed(c, uuid7(), baton=s.baton)
+        result, = s.pipeline(request)
+    assert result["type"] == "error" and result["error"]["code"] == "STREAM_EXPIRED", result
