@@ -346,6 +346,7 @@ static void begin_transaction(struct as_query *q)
 	if (run_current(q->run)->text.begin == BEGIN_READONLY)
 		q->role = AUTH_READ;
 	run_pass_without_rows(q->run);
+	step_results_prepare(&q->results); /* A later statement may drop its table. */
 }
 
 void as_query_begin(struct as_query *q, struct stream_run *run, struct query_conn *c)

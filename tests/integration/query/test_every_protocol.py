@@ -87,6 +87,7 @@ DOCUMENTED = [
     ("cluster Hrana /(concurrent|parallel)/.* BEGIN", "without rowid", "last_rowid"),  # docs/write-lock.md
     ("group Hrana", "failure (in|of a deferred)", "last_"),  # docs/partitioning.md: undone rows do not count
     ("group Hrana", "failure in a trigger", "total_changes"),
+    ("group Hrana .* (pipeline|batch|cursor) after BEGIN", "ddl", "types"),  # likewise: the request drops the table
 ]
 SAMPLE_STEP = 9  # has no factor in common with the number of paths, so the cases use different ones
 
@@ -171,7 +172,7 @@ def an_idempotency_record_has_all_counters(ctx, layout):
     clusters = start(ctx, layout)
     for key, rows in enumerate(([0], [5, 4, 3, 2, 1, 0])):
         for c in clusters + clusters:
-            s = open_stream(c).run("REPLACE INTO a(id) VALUES (7)")
+            s = open_stream(c, prefix="/parallel/v2").run("REPLACE INTO a(id) VALUES (7)")
             s.headers = {"Grizzly-Idempotency-Key": "key%d" % key}
             s.run("INSERT INTO audited(id) VALUES " + ", ".join("(%d)" % row for row in rows))
             assert s.rows("SELECT last_insert_rowid(), changes(), total_changes()") == [
