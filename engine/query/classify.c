@@ -30,14 +30,8 @@ static enum query_code judge(struct classifier *k, const struct statement *s)
 	}
 	if (executor_check_role(k->request->role, s, k->error) != QUERY_OK)
 		return blame(k, QUERY_FORBIDDEN);
-	if (k->request->from_statements && !s->last)
-		return blame(k, query_error_set(k->error, QUERY_BAD_REQUEST,
-						RUN_ONE_IN_EACH));
-	if (s->alone && k->several)
-		return blame(k, query_error_set(k->error, QUERY_BAD_REQUEST,
-						RUN_VACUUM_ALONE));
-	if (s->alone && k->request->request_id != NULL)
-		return query_error_set(k->error, QUERY_BAD_REQUEST, "%s", CONN_ALONE_WITH_ID);
+	if (run_check_placement(k->request, s, s->last, k->several, k->error) != QUERY_OK)
+		return blame(k, QUERY_BAD_REQUEST);
 	if (s->control == CONTROL_PRAGMA && s->pragma->rule == PRAGMA_SWITCH && s->pragma->which == SWITCH_FOREIGN_KEYS)
 		k->switches_foreign_keys = true;
 	if (s->writes)

@@ -25,8 +25,6 @@
 #include "engine/query/stale_indexes/stale_indexes.h"
 #include "engine/query/statement_cache.h"
 
-#define CONN_ALONE_WITH_ID "VACUUM takes no request_id: it runs outside any transaction, and is harmless to repeat"
-
 #define CONN_NOT_HERE "the request may take long and is to run elsewhere first"
 
 /* Our own statements, prepared once. */

@@ -10,6 +10,8 @@
 #include "engine/query/response_limits.h"
 #include "engine/query/run_encoding.h"
 
+#define VACUUM_ALONE "VACUUM must be the only statement of its request"
+
 /* The statement that is running. */
 struct current {
 	struct statement_run result;
@@ -22,6 +24,21 @@ enum query_code run_check_format(const struct query_request *request, const stru
 	if (request->format == QUERY_NDJSON && (request->from_statements || !first->last || first->writes))
 		return query_error_set(error, QUERY_BAD_REQUEST,
 				       "format \"ndjson\" is for a single statement that reads, given as \"sql\"");
+	return QUERY_OK;
+}
+
+enum query_code run_check_placement(const struct query_request *request, const struct statement *s, bool is_last,
+				    bool has_others, struct query_error *error)
+{
+	if (request->from_statements && !is_last)
+		return query_error_set(error, QUERY_BAD_REQUEST,
+				       "each of \"statements\" holds one SQL statement, this one holds several");
+	if (s->alone && has_others)
+		return query_error_set(error, QUERY_BAD_REQUEST, VACUUM_ALONE);
+	if (s->alone && request->request_id != NULL)
+		return query_error_set(
+		    error, QUERY_BAD_REQUEST,
+		    "VACUUM takes no request_id: it runs outside any transaction, and is harmless to repeat");
 	return QUERY_OK;
 }
 
@@ -193,25 +210,17 @@ static enum query_outcome begin_answer(struct run *r, const struct statement *fi
 	return QUERY_ANSWERED;
 }
 
-/* Returns why the statement does not fit into this request, or NULL. */
-static const char *find_misuse(const struct run *r, const struct statement *s)
-{
-	if (r->request->from_statements && !s->last)
-		return RUN_ONE_IN_EACH;
-	if (s->alone && r->request->request_id != NULL)
-		return CONN_ALONE_WITH_ID;
-	return s->alone && (r->several || !r->alone_allowed) ? RUN_VACUUM_ALONE : NULL;
-}
-
 static enum execution_end run_admitted(struct run *r, struct statement_run *result)
 {
-	const char *misuse = find_misuse(r, result->statement);
+	const struct statement *s = result->statement;
 	const struct sql_work before = r->c->work;
 	enum execution_end end;
 	uint64_t rows;
 
-	if (misuse != NULL)
-		return executor_abort(result, QUERY_BAD_REQUEST, misuse);
+	if (run_check_placement(r->request, s, s->last, false, r->error) != QUERY_OK)
+		return EXECUTION_FATAL;
+	if (s->alone && (r->several || !r->alone_allowed)) /* It would run inside the writer's transaction. */
+		return executor_abort(result, QUERY_BAD_REQUEST, VACUUM_ALONE);
 	end = executor_run(result);
 	if (end == EXECUTION_DONE)
 		end = end_result(r, result);

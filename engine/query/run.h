@@ -9,9 +9,6 @@
 
 #include "engine/query/executor.h"
 
-#define RUN_ONE_IN_EACH  "each of \"statements\" holds one SQL statement, this one holds several"
-#define RUN_VACUUM_ALONE "VACUUM must be the only statement of its request"
-
 struct run {
 	struct query_conn *c;
 	const struct query_request *request;
@@ -64,6 +61,10 @@ enum query_outcome run_break_off(struct run *r, enum query_outcome outcome);
 /* The only rule on formats: ndjson is for a single reading statement in `sql`. */
 enum query_code run_check_format(const struct query_request *request, const struct statement *first,
 				 struct query_error *error);
+
+/* BAD_REQUEST if the statement does not fit into its request. is_last: in its text. */
+enum query_code run_check_placement(const struct query_request *request, const struct statement *s, bool is_last,
+				    bool has_others, struct query_error *error);
 
 /* Whether the request holds several statements, so that errors name theirs. first is the first one, NULL when it could
  * not even be prepared. */

@@ -263,13 +263,7 @@ static enum query_code check_place(const struct plan_walk *walk, const struct st
 	if ((walk->index == 0 && run_check_format(r, s, error) != QUERY_OK) ||
 	    executor_check_role(r->role, s, error) != QUERY_OK)
 		return error->code;
-	if (r->from_statements && !is_last)
-		return query_error_set(error, QUERY_BAD_REQUEST, RUN_ONE_IN_EACH);
-	if (s->alone && (walk->index > 0 || !is_last || r->statement_count > 1))
-		return query_error_set(error, QUERY_BAD_REQUEST, RUN_VACUUM_ALONE);
-	if (s->alone && r->request_id != NULL)
-		return query_error_set(error, QUERY_BAD_REQUEST, CONN_ALONE_WITH_ID);
-	return QUERY_OK;
+	return run_check_placement(r, s, is_last, walk->index > 0 || !is_last || r->statement_count > 1, error);
 }
 
 /* Other nodes may execute the statement, but this one counts it, and must hide its values. */

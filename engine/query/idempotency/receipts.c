@@ -20,6 +20,7 @@
 #include <sys/param.h>
 
 #include "common/base/clock.h"
+#include "common/base/known_texts.h"
 #include "engine/query/conn.h"
 #include "engine/query/idempotency/keys.h"
 #include "engine/query/partition_rules/group.h"

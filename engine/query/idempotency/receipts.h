@@ -33,7 +33,6 @@
 #include "common/api/request.h"
 #include "common/base/buf.h"
 #include "common/base/err.h"
-#include "common/base/known_texts.h"
 #include "engine/query/idempotency/receipt_ages.h"
 
 #define RECEIPTS_PREFIX     "_grizzly_"       /* names that begin so are not the clients' to make or change */
