@@ -146,7 +146,10 @@ struct counter_values counters_get(const struct counters *c)
 
 void counters_set(struct counters *c, const struct counter_values *values)
 {
-	sqlite3_set_last_insert_rowid(c->db, values->last_rowid);
+	/* Restoring the values around the node's own SQL must not look like an insert of the client's statement. */
+	const bool stays_unset = c->is_in_statement && values->last_rowid == c->last_rowid;
+
+	sqlite3_set_last_insert_rowid(c->db, stays_unset ? c->unset : values->last_rowid);
 	c->rowid_is_hidden = values->rowid_is_hidden;
 	c->set_changes = values->changes;
 	c->is_capped = false;
@@ -237,6 +240,7 @@ int counters_begin_request(struct counters *c)
 void counters_begin_statement(struct counters *c)
 {
 	c->last_rowid = last_rowid(c);
+	c->is_in_statement = true;
 	sqlite3_set_last_insert_rowid(c->db, c->unset);
 }
 
@@ -246,6 +250,8 @@ void counters_end_statement(struct counters *c, struct result_counters *result)
 
 	c->set_at_total = -1;
 	c->is_capped = false;
+	c->is_in_statement = false;
+	sqlite3_set_last_insert_rowid(c->db, last_rowid(c));
 	result->changes = sqlite3_changes64(c->db);
 	result->has_inserted = rowid != c->unset;
 	result->last_rowid = result->has_inserted ? rowid : 0;

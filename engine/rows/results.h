@@ -11,10 +11,11 @@
 #include "engine/query/counters.h"
 #include "engine/query/result_list.h"
 
+/* Partitions of release 0.5.0 also set inserts_zero for an INSERT … SELECT without rows. */
 static inline struct result_counters results_counters(const struct step_result *r)
 {
 	return (struct result_counters){r->changes, r->total_changes, r->last_rowid,
-					r->last_rowid != 0 || r->inserts_zero};
+					r->last_rowid != 0 || (r->inserts_zero && r->changes > 0)};
 }
 
 /* Appends the response up to its trailer, for the results in the list and `count` more. */

@@ -54,6 +54,9 @@ INSERT = "INSERT INTO a(id) VALUES (7)"
 WRITES = {
     "insert": [INSERT, "INSERT INTO a(id) VALUES (12), (11), (10), (9), (8)"],
     "insert from select": ["INSERT INTO a(id, n) SELECT id + 10, n FROM a ORDER BY id"],
+    "select without a new row": [INSERT, "INSERT INTO inbox SELECT * FROM inbox WHERE 0",
+                                 "INSERT OR IGNORE INTO a SELECT * FROM a",
+                                 "INSERT INTO a SELECT * FROM a WHERE id = 1 ON CONFLICT DO UPDATE SET n = 1"],
     "update and delete": ["UPDATE a SET n = n + 1", "DELETE FROM child WHERE id = 2"],
     "no row changes": [INSERT, "UPDATE a SET n = 0 WHERE id = 99", "INSERT OR IGNORE INTO a(id) VALUES (1)"],
     "read before write": ["SELECT sum(n) FROM a", INSERT, "SELECT sum(id) FROM a"],
