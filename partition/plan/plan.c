@@ -51,22 +51,6 @@ static enum query_code refuse_temporary(struct query_error *error)
 			       "exist only in partition 1; use WITH, or an ordinary table");
 }
 
-/* Whether DDL names a temporary object. */
-static bool names_temporary(struct planner *p, const struct query_statement *s, struct query_error *error)
-{
-	const struct sql_outline head = sql_outline_head(s->sql, s->sql + s->sql_len);
-	bool found;
-	char *text;
-
-	if (head.verb <= VERB_DELETE || head.schema != NULL)
-		return head.verb > VERB_DELETE && strcmp(head.schema, "temp") == 0;
-	if ((text = sql_token_name(&head.name)) == NULL)
-		query_error_set(error, QUERY_INTERNAL, "out of memory");
-	found = schema_has(p->conn, error, "SELECT 1 FROM temp.sqlite_schema WHERE name = %Q COLLATE NOCASE", text);
-	sqlite3_free(text);
-	return found;
-}
-
 static enum query_code read_footprint(struct planner *p, const struct statement_plan *plan, sqlite3_stmt *stmt,
 				      struct query_error *error)
 {
@@ -92,7 +76,7 @@ static enum query_code plan_ddl(struct planner *p, struct statement_plan *plan, 
 
 	plan->changes_schema = plan->kind != SQL_PRAGMA;
 	error->code = QUERY_OK;
-	is_temporary = s->makes_temporary || (p->conn->scope.temporary && names_temporary(p, &plan->statement, error));
+	is_temporary = group_is_temporary_ddl(p->conn, s, error);
 	if (error->code != QUERY_OK)
 		return error->code;
 	plan->action = is_temporary ? PLAN_ONE : PLAN_EVERY;

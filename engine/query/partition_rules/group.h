@@ -115,4 +115,9 @@ void group_note_refusal(struct query_conn *c, const char *table, const char *oth
 /* Returns a hash of the rows that were changed in copied tables, in any order. It may be called without a begin. */
 uint64_t group_end(struct query_conn *c);
 
+/* Whether DDL is that of a temporary object. Only partition 1 runs it, so it must not raise the catalog's version, as
+ * all other DDL must. The planner and the partition both decide by this function, before the statement runs. */
+struct statement;
+bool group_is_temporary_ddl(struct query_conn *c, const struct statement *s, struct query_error *error);
+
 #endif

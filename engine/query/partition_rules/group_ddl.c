@@ -275,12 +275,49 @@ static const char *text_of(const struct statement *s)
 	return sql_skip_blank(sql, sql + strlen(sql));
 }
 
+/* Whether DDL names a temporary object. */
+static bool names_temporary(struct query_conn *c, const char *sql, struct query_error *error)
+{
+	const struct sql_outline head = sql_outline_head(sql, sql + strlen(sql));
+	bool found;
+	char *text;
+
+	if (head.verb <= VERB_DELETE || head.schema != NULL)
+		return head.verb > VERB_DELETE && strcmp(head.schema, "temp") == 0;
+	if ((text = sql_token_name(&head.name)) == NULL)
+		query_error_set(error, QUERY_INTERNAL, "out of memory");
+	found = schema_has(c, error, "SELECT 1 FROM temp.sqlite_schema WHERE name = %Q COLLATE NOCASE", text);
+	sqlite3_free(text);
+	return found;
+}
+
+bool group_is_temporary_ddl(struct query_conn *c, const struct statement *s, struct query_error *error)
+{
+	return s->makes_temporary || (c->scope.temporary && names_temporary(c, text_of(s), error));
+}
+
 static int64_t schema_version(struct query_conn *c, struct query_error *error)
 {
 	int64_t version = 0;
 
 	conn_ask(c, "PRAGMA main.schema_version", NULL, &version, error);
 	return version;
+}
+
+/* Whether the DDL that has run raises the catalog's version. A name that is in both schemas can mislead the planner,
+ * and the partitions would then get different schemas. */
+static bool raises_version(struct query_conn *c, struct query_error *error)
+{
+	const struct conn_group *g = c->group;
+
+	if (g->schema_before < 0)
+		return true;
+	if (schema_version(c, error) == g->schema_before)
+		return !g->is_temporary_ddl && catalog_has_others(g->catalog);
+	if (g->is_temporary_ddl && catalog_has_others(g->catalog) && !c->commits_prepared && error->code == QUERY_OK)
+		query_error_set(error, QUERY_FORBIDDEN,
+				"a temporary object has the same name; in a group, write main. before the name");
+	return true;
 }
 
 static enum query_code prepare_step(struct query_conn *c, const struct statement *s, struct query_error *error)
@@ -302,6 +339,7 @@ static enum query_code prepare_step(struct query_conn *c, const struct statement
 		return query_error_set(error, QUERY_FORBIDDEN, "%s", GROUP_NOT_ASYNC);
 	g->is_ddl = kind >= SQL_DDL && kind <= SQL_ALTER;
 	g->is_stepping = g->is_known;
+	g->is_temporary_ddl = g->is_ddl && group_is_temporary_ddl(c, s, error);
 	g->schema_before = g->is_ddl && (c->scope.temporary || s->makes_temporary) ? schema_version(c, error) : -1;
 	return error->code;
 }
@@ -366,8 +404,7 @@ int group_after_step(struct query_conn *c, const struct statement *s, int rc)
 	if (!g->is_ddl || rc != SQLITE_DONE)
 		return rc;
 	pace_relax(&c->pace);
-	/* Only one partition runs the DDL of a temporary object, so that must not raise the version. */
-	if (g->schema_before >= 0 && schema_version(c, &c->refusal) == g->schema_before)
+	if (!raises_version(c, &c->refusal) && c->refusal.code == QUERY_OK)
 		return rc;
 	return c->refusal.code == QUERY_OK && group_follow_ddl(c, text_of(s), &c->refusal) == QUERY_OK ? rc
 												       : refused(c);

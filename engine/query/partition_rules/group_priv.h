@@ -41,7 +41,8 @@ struct conn_group {
 	/* During a step. */
 	bool is_stepping; /* rows are checked */
 	bool is_ddl;
-	bool is_copy;             /* another partition owns the last row */
+	bool is_copy; /* another partition owns the last row */
+	bool is_temporary_ddl;
 	int64_t schema_before;    /* the schema's version, if the DDL may be that of a temporary object; else -1 */
 	struct query_error error; /* the first one of the row check, which cannot fail a statement itself */
 };
