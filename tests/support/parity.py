@@ -48,6 +48,8 @@ DIFFERENCES = {
                  feed_state/"""},
     "Failed statements": {
         None: "hrana/random_pipelines hrana/cursors hrana/*are_limited transactions/errors lost_streams/only"},
+    "Result limits": {},
+    "Column types": {},
     "Functions": {"ordinary": "like_sqlite/requests"},
     "Administration": {None: "shell/commands_show scripts/a_dump backup/curl"},
 }
