@@ -37,7 +37,7 @@ void counters_fini(struct counters *c);
  * authorizer at rest. An SQLite result code. */
 int counters_begin_request(struct counters *c);
 
-/* What one statement has done. Only an INSERT, UPDATE or DELETE has more than total_changes. */
+/* The counters of one statement. A statement other than INSERT, UPDATE or DELETE sets only total_changes. */
 struct result_counters {
 	int64_t changes;
 	int64_t total_changes; /* including the rows of its triggers and foreign key actions */

@@ -191,7 +191,7 @@ static enum execution_end end_result(struct run *r, struct statement_run *result
 
 /* ---- statements */
 
-/* What the first statement decides about the whole answer. */
+/* Begins the response. The first statement shows whether it has several results, and whether a read needs BEGIN. */
 static enum query_outcome begin_answer(struct run *r, const struct statement *first)
 {
 	int rc;

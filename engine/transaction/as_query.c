@@ -262,7 +262,7 @@ static bool fits_batch(const struct stream_run *run, const struct query_statemen
 	if (s->sql == NULL || step->refusal != NULL || !(step_executes(step) || step->kind == STEP_SEQUENCE) ||
 	    !pipeline_step_is_due(run->pipeline, run->at.step, false))
 		return false;
-	text = step->kind == STEP_SEQUENCE ? statement_text_read(s->sql, s->sql_len) : step->text;
+	text = run_text_of(run, s);
 	return sql_is_read_or_dml(text.kind) && !text.is_federated && statement_need_of(s) != NEEDS_NO_ROWS &&
 	       !sql_is_explain(s->sql, s->sql + s->sql_len);
 }

@@ -33,7 +33,7 @@
 	"request has failed, the master has changed, or the baton was used before. Its temporary tables and stored "   \
 	"SQL are gone; send ROLLBACK to go on"
 
-/* What the node knows about a stream whose part on the master is gone. */
+/* The master has lost the stream. These facts decide how the node answers its statements. */
 struct stream_loss {
 	struct query_error error; /* of the refused statements; QUERY_OK: the stream has simply expired */
 	bool has_only_reads;      /* the request has an idempotency key, and the transaction had nothing to commit */

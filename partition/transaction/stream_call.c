@@ -21,7 +21,7 @@
 #include "engine/transaction/segment.h"
 
 #define DEFERRED_READS_MIN 3  /* fewer reads are cheaper at a cut, one by one */
-#define READ_LOG_BYTES     32 /* what a remembered read counts for beside its text and values */
+#define READ_LOG_BYTES     32 /* a remembered read counts for this much beside its text and values */
 
 struct stream_call {
 	struct hrana *h;
@@ -204,7 +204,7 @@ static bool read_on_thread(struct slow_fill *fill, struct query_conn *conn, cons
 	return true;
 }
 
-/* About the size that the client has sent. */
+/* Estimates the statement's size in the client's request. */
 static size_t logged_bytes(const struct query_statement *s)
 {
 	size_t bytes = READ_LOG_BYTES + s->sql_len;
@@ -456,7 +456,7 @@ static void on_operation_done(struct group_call *call)
 
 /* A read of the cut, as the group_txn has repeated it. */
 struct repeated_read {
-	bool is_ordered;
+	const struct stream_read *first;
 	uint64_t hash;
 	struct response_size size;
 };
@@ -465,8 +465,10 @@ static bool take_repeated(void *arg, const struct step_result *result)
 {
 	struct repeated_read *repeated = arg;
 
-	repeated->hash = results_hash(result, repeated->is_ordered);
-	repeated->size.rows = results_count_rows(result);
+	if (repeated->first->code == QUERY_OK)
+		repeated->hash = results_hash(result, is_ordered(repeated->first->request));
+	else
+		repeated->size.rows = results_count_rows(result);
 	return true;
 }
 
@@ -486,7 +488,7 @@ static bool exceeds_limits(struct stream_call *c, struct response_size size)
 static void on_verified(struct stream_call *c)
 {
 	const struct stream_read *read = &c->t->reads[c->t->verified_count++];
-	struct repeated_read repeated = {.is_ordered = is_ordered(read->request)};
+	struct repeated_read repeated = {.first = read};
 	const struct buf *list = &c->call.results;
 
 	if (results_each(list->data, list->len, take_repeated, &repeated, &c->call.error) != QUERY_OK)
