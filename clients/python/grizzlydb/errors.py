@@ -84,8 +84,13 @@ class Failure(Exception):
         return self.code == "BAD_REQUEST" and "the idempotency key was used for another request" in self.message
 
     @property
+    def is_row_locked(self) -> bool:
+        """NOWAIT has met another transaction's lock."""
+        return self.code == "SQLITE_BUSY" and self.reason == "locked"
+
+    @property
     def is_statement_error(self) -> bool:
-        return self.code in _STATEMENT_ERRORS and not self.outcome_unknown
+        return (self.code in _STATEMENT_ERRORS or self.is_row_locked) and not self.outcome_unknown
 
     def to_exception(self, kind: type[sqlite3.Error] | None = None) -> sqlite3.Error:
         """Returns the exception that sqlite3 would raise, or one of the given kind."""
@@ -95,7 +100,8 @@ class Failure(Exception):
         suffix = "; the write may have been committed" if kind is OutcomeUnknown else ""
         error = kind(self.message if "may have been committed" in self.message else self.message + suffix)
         name = self.extended_code or self.code
-        vars(error).update(error_code=self.code, sqlite_errorname=name, sqlite_errorcode=getattr(sqlite3, name, 1))
+        vars(error).update(error_code=self.code, error_reason=self.reason or None, sqlite_errorname=name,
+                           sqlite_errorcode=getattr(sqlite3, name, 1))
         return error
 
 

@@ -68,6 +68,11 @@ class Result:
                    int(result["affected_row_count"]), None if rowid is None else int(rowid))
 
 
+def _digest_of(results: Sequence[Result], error_text: bytes = b"") -> bytes:
+    shown = [(r.columns, r.rows, r.changes, r.changes and r.last_rowid) for r in results]
+    return hashlib.sha256(ascii(shown).encode() + error_text).digest()
+
+
 class Response:
     """Holds any error of the statements. Only a request that got no baton raises Failure."""
 
@@ -80,8 +85,12 @@ class Response:
         """Returns a hash of all that the program can learn from the response."""
         raise NotImplementedError
 
+    def digest_before_error(self) -> bytes:
+        """Returns the digest of a pipeline with only those statements that have succeeded."""
+        raise NotImplementedError
+
     def _error_text(self) -> bytes:
-        return ascii(self.error and (self.error.code, self.error.message)).encode()
+        return ascii((self.error.code, self.error.message)).encode() if self.error else b""
 
 
 class PipelineResponse(Response):
@@ -111,8 +120,10 @@ class PipelineResponse(Response):
         self.replay_values = [result.get("replay") for result in results]
 
     def digest(self) -> bytes:
-        shown = [(r.columns, r.rows, r.changes, r.changes and r.last_rowid) for r in self.results]
-        return hashlib.sha256(ascii(shown).encode() + self._error_text()).digest()
+        return _digest_of(self.results, self._error_text())
+
+    def digest_before_error(self) -> bytes:
+        return _digest_of(self.results)
 
 
 class CursorResponse(Response):
@@ -151,6 +162,9 @@ class CursorResponse(Response):
     def digest(self) -> bytes:
         assert self.is_complete
         return self._hash.digest() + self._error_text()
+
+    def digest_before_error(self) -> bytes:
+        return _digest_of([Result((), [], 0, None)] * len(self.replay_values))
 
     def _receive(self) -> None:
         piece = self._transport.read()

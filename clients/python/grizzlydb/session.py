@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 
 from .download import Download
 from .hrana import PipelineResponse
-from .sql_text import Kind, Statement, parse
+from .sql_text import Kind, Lock, Statement, parse
 from .stream import Stream
 from .transaction import Transaction
 from .transport import Transport
@@ -63,6 +63,8 @@ class Session:
     def execute(self, statement: Statement, bound: str) -> Download | PipelineResponse | None:
         """bound is the result of statement.bind(). Returns None if the statement can have no result."""
         self.free_connection(will_roll_back=statement.kind is Kind.ROLLBACK)
+        if statement.lock is not Lock.NONE and self._stream.transaction is not None:
+            self._stream.transaction.has_locks = True
         if statement.kind is Kind.READ:
             download = Download(self._stream, bound)
             self._download = download if download.is_running else None

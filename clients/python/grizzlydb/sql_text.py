@@ -24,6 +24,8 @@ _SEMICOLON = re.compile(rf"{_COMMENT}|{_QUOTED}|(;)", re.S)
 # The port of host:port@table is no parameter.
 _PARAMETER = re.compile(rf"{_COMMENT}|{_QUOTED}|:\d+@|(\?\d*|(?:[:@]|(?<![\w$])\$){_NAME})", re.S | re.A)
 _REMOTE_TABLE = re.compile(rf"{_COMMENT}|{_QUOTED}|(:\d+@)", re.S | re.A)
+_LOCK_HINT = re.compile(rf" ?/\*grizzly( FOR UPDATE[^*]*)\*/|{_COMMENT}|{_QUOTED}", re.S)
+_FOR = re.compile(r"\bFOR\b", re.I | re.A)
 
 # These match a statement's tokens, in upper case and separated by one space. NAME stands for a quoted token.
 _TRANSACTION = rf"(?: TRANSACTION(?: (?!TO ){_NAME})?)?"
@@ -31,6 +33,7 @@ _BEGIN = re.compile(rf"BEGIN(?: (DEFERRED|IMMEDIATE|EXCLUSIVE|CONCURRENT|READONL
 _END = re.compile(rf"(?:COMMIT|END|ROLLBACK){_TRANSACTION}")
 _SAVEPOINT = re.compile(
     rf"(?:SAVEPOINT|RELEASE(?: SAVEPOINT)?|ROLLBACK{_TRANSACTION} TO(?: SAVEPOINT)?) (?![\d$]){_NAME}")
+_LOCK_CLAUSE = re.compile(r" FOR (?:NO KEY )?UPDATE(?: |$)")
 _CONTROL_TOKENS_MAX = 8
 _STORED_PRAGMAS = ("USER_VERSION", "APPLICATION_ID")
 
@@ -47,6 +50,12 @@ class Kind(enum.Enum):
     SAVEPOINT = enum.auto()
     RELEASE = enum.auto()
     ROLLBACK_TO = enum.auto()
+
+
+class Lock(enum.Enum):
+    NONE = enum.auto()
+    ADVISORY = enum.auto()  # It excludes only other lockers, and the server ignores it where no lock is possible.
+    EXPLICIT = enum.auto()  # FOR UPDATE
 
 
 _DML = ("INSERT", "REPLACE", "UPDATE", "DELETE")
@@ -67,6 +76,7 @@ class Statement:
     parameter_count: int
     parameter_names: tuple[str, ...] | None  # with their prefix; None: a parameter has no name
     json: str  # the beginning of Hrana's object for it
+    lock: Lock
 
     @property
     def is_dml(self) -> bool:
@@ -164,6 +174,23 @@ def _find_parameters(sql: str) -> tuple[int, tuple[str, ...] | None]:
     return count, tuple(names) if len(names) == count else None
 
 
+def lock_hint(clause: str) -> str:
+    """Frameworks put FOR UPDATE into a comment, because their SQL must stay valid where no lock is possible, and they
+    cache it across isolation levels. The comment asks for an advisory lock."""
+    assert clause.startswith("FOR UPDATE") and "*" not in clause
+    return f"/*grizzly {clause}*/"
+
+
+def _find_lock(sql: str) -> tuple[Lock, str]:
+    """Also returns the statement without its hints."""
+    if not _FOR.search(sql):
+        return Lock.NONE, sql
+    bare = _LOCK_HINT.sub(lambda match: " " if match[1] else match[0], sql)
+    if _LOCK_CLAUSE.search(" ".join("NAME" if token[0] in _QUOTES else token for token in _tokens(sql))):
+        return Lock.EXPLICIT, bare
+    return Lock.NONE if bare == sql else Lock.ADVISORY, bare
+
+
 def _parse(sql: str) -> Statement:
     if "\0" in sql:
         raise sqlite3.ProgrammingError("the query contains a null character")
@@ -178,7 +205,9 @@ def _parse(sql: str) -> Statement:
         kind = Kind.OTHER
     elif verb == "PRAGMA" and _stores_value(tokens):
         kind = Kind.WRITE
-    return Statement(kind, verb, argument, *_find_parameters(sql), '{"sql":' + quote_json(sql))
+    lock, sql = _find_lock(sql) if verb in ("SELECT", "VALUES", *_DML) else (Lock.NONE, sql)
+    fields = '{"sql":' + quote_json(sql) + (',"lock":"advisory"' if lock is Lock.ADVISORY else "")
+    return Statement(kind, verb, argument, *_find_parameters(sql), fields, lock)
 
 
 _parse_cached = functools.lru_cache(maxsize=512)(_parse)

@@ -34,6 +34,7 @@ class Transaction:
         self.is_managed = False  # A framework takes it for open until it ends it, even after INSERT OR ROLLBACK.
         self.has_started = False  # The server may know it.
         self.has_written = False
+        self.has_locks = False  # It has asked for a lock, which the server may have refused or ignored.
         self.first_change: str | None = None  # the first statement that has changed rows
         self.log: list[LogEntry] | None = []  # None: it cannot be replayed.
         self.has_unlogged_request = False  # It may have reached the server.
@@ -57,7 +58,11 @@ class Transaction:
         self._log_bytes += _ENTRY_BYTES + sum(len(text or "") for text in (*statements, *response.replay_values))
         if self._log_bytes > LOG_BYTES_MAX:
             self.log = None
-        if self.log is not None:
+        if self.log is not None and response.error is not None and response.error.is_row_locked:
+            # The failed statement has shown and changed nothing, and a replay would hardly meet the same lock.
+            if succeeded := statements[:len(response.replay_values)]:
+                self.log.append(LogEntry(succeeded, False, response.replay_values, response.digest_before_error()))
+        elif self.log is not None:
             is_read = isinstance(response, CursorResponse)
             self.log.append(LogEntry(statements, is_read, response.replay_values, response.digest()))
         self.has_unlogged_request = False
