@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from .download import Download
 from .hrana import PipelineResponse, decode_rows
-from .sql_text import Kind, Statement, parse, split_script
+from .sql_text import Kind, Lock, Statement, parse, split_script
 from .values import Columns, Converter, Description, convert, describe
 
 if TYPE_CHECKING:
@@ -139,7 +139,8 @@ class Cursor:
         self.description, self.rowcount, self._row_cursor = None, -1, None
         connection = self.connection
         level = connection.isolation_level
-        if level is not None and statement is not None and statement.is_dml and not connection.in_transaction:
+        opens_transaction = statement is not None and (statement.is_dml or statement.lock is not Lock.NONE)
+        if level is not None and opens_transaction and not connection.in_transaction:
             connection._session.begin(level)
 
     def _take(self, statement: Statement, result: Download | PipelineResponse | None) -> None:

@@ -42,10 +42,11 @@ class Session:
         self._stream = Stream(transport)
         self._download: Download | None = None  # may still occupy the connection
         self.insert_count = 0  # of statements that may have changed last_insert_rowid()
+        self.is_read_committed = False  # If so, a plain BEGIN is a late one.
 
     @property
     def in_transaction(self) -> bool:
-        return self._stream.transaction is not None
+        return self._stream.transaction is not None or self._stream.suspended is not None
 
     @property
     def has_lost_transaction(self) -> bool:
@@ -57,16 +58,20 @@ class Session:
 
     def manage_transaction(self) -> None:
         """For frameworks: if SQLite undoes the open transaction, it counts as lost instead of ended."""
-        if self._stream.transaction is not None:
-            self._stream.transaction.is_managed = True
+        if (transaction := self._stream.transaction or self._stream.suspended) is not None:
+            transaction.is_managed = True
 
     def execute(self, statement: Statement, bound: str) -> Download | PipelineResponse | None:
         """bound is the result of statement.bind(). Returns None if the statement can have no result."""
         self.free_connection(will_roll_back=statement.kind is Kind.ROLLBACK)
-        if statement.lock is not Lock.NONE and self._stream.transaction is not None:
-            self._stream.transaction.has_locks = True
+        if (transaction := self._stream.transaction) is not None:
+            transaction.has_locks |= statement.lock is not Lock.NONE
+            if transaction.is_postponed and not statement.needs_transaction:
+                self._stream.suspend()
         if statement.kind is Kind.READ:
             download = Download(self._stream, bound)
+            if statement.lock is not Lock.NONE and transaction is not None:
+                download.finish()  # A slow program would let the read time out, and lose its locks.
             self._download = download if download.is_running else None
             return download
         if statement.kind in (Kind.WRITE, Kind.REPEATABLE, Kind.OTHER):
@@ -82,6 +87,7 @@ class Session:
         self.insert_count += 1
         with self._own_transaction():
             for batch in _batches(statements):
+                self.free_connection()  # The program's iterator may have begun a read.
                 changes += sum(result.changes for result in self._send(batch, Kind.WRITE).results)
         return changes
 
@@ -109,9 +115,9 @@ class Session:
         self._stream.leave_to_parent()
         if download is not None and download.is_running:
             download.finish(will_roll_back=will_roll_back)
+        self._stream.resume()
 
     def _send(self, statements: list[str], kind: Kind) -> PipelineResponse:
-        self.free_connection()  # The iterator of executemany() may have begun a read.
         response = self._stream.execute(self._stream.take_queued(statements), kind)
         if response.error is not None:
             raise response.error.to_exception()
@@ -151,13 +157,15 @@ class Session:
         if statement.kind is Kind.BEGIN:
             if transaction is not None:
                 raise sqlite3.OperationalError("cannot start a transaction within a transaction")
-            self._stream.begin(bound)
+            transaction = self._stream.begin(bound)
+            transaction.begins_late = self.is_read_committed and statement.argument in ("", "DEFERRED")
             if statement.argument == "EXCLUSIVE":  # The program expects to hold the lock now.
                 self._send([], Kind.WRITE)
         elif statement.kind is Kind.SAVEPOINT:
             if transaction is None:  # On the server, a transaction that SAVEPOINT began would take the write lock.
                 transaction = self._stream.begin(parse("BEGIN").bind())
                 transaction.began_by_savepoint = True
+                transaction.begins_late = self.is_read_committed
             self._queue(transaction, bound)
             transaction.savepoints.append(statement.argument)
         elif statement.kind in (Kind.RELEASE, Kind.ROLLBACK_TO):
@@ -173,11 +181,15 @@ class Session:
         level = transaction.find_savepoint(statement.argument) if transaction is not None else None
         if transaction is None or level is None:
             raise sqlite3.OperationalError(f"no such savepoint: {statement.argument.lower()}")
-        if statement.kind is Kind.ROLLBACK_TO:
+        if statement.kind is Kind.ROLLBACK_TO and transaction.is_postponed:
+            transaction.keep_savepoints(level + 1)
+        elif statement.kind is Kind.ROLLBACK_TO:
             self._send([bound], Kind.WRITE)  # COMMIT leaves out the queued statements, so this one cannot wait.
             del transaction.savepoints[level + 1:]
         elif level == 0 and transaction.began_by_savepoint:
             self._stream.commit()
+        elif transaction.is_postponed:
+            transaction.keep_savepoints(level)
         else:
             self._queue(transaction, bound)
             del transaction.savepoints[level:]

@@ -7,7 +7,7 @@ import itertools
 import json
 import re
 import sqlite3
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -24,7 +24,7 @@ _SEMICOLON = re.compile(rf"{_COMMENT}|{_QUOTED}|(;)", re.S)
 # The port of host:port@table is no parameter.
 _PARAMETER = re.compile(rf"{_COMMENT}|{_QUOTED}|:\d+@|(\?\d*|(?:[:@]|(?<![\w$])\$){_NAME})", re.S | re.A)
 _REMOTE_TABLE = re.compile(rf"{_COMMENT}|{_QUOTED}|(:\d+@)", re.S | re.A)
-_LOCK_HINT = re.compile(rf" ?/\*grizzly( FOR UPDATE[^*]*)\*/|{_COMMENT}|{_QUOTED}", re.S)
+_LOCK_HINT = re.compile(rf"/\*grizzly FOR (?P<mode>UPDATE|SHARE)(?P<options>[^*]*)\*/|{_COMMENT}|{_QUOTED}", re.S)
 _FOR = re.compile(r"\bFOR\b", re.I | re.A)
 
 # These match a statement's tokens, in upper case and separated by one space. NAME stands for a quoted token.
@@ -81,6 +81,13 @@ class Statement:
     @property
     def is_dml(self) -> bool:
         return self.verb in _DML
+
+    @property
+    def needs_transaction(self) -> bool:
+        """It may write or lock, or its effect ends with the transaction."""
+        if self.kind is Kind.REPEATABLE and self.verb == "PRAGMA":
+            return "DEFER_FOREIGN_KEYS" in self.json.upper()
+        return self.kind is not Kind.READ or self.lock is not Lock.NONE
 
     def bind(self, parameters: Any = ()) -> str:
         """Returns Hrana's object for the statement, without its closing brace."""
@@ -174,21 +181,34 @@ def _find_parameters(sql: str) -> tuple[int, tuple[str, ...] | None]:
     return count, tuple(names) if len(names) == count else None
 
 
-def lock_hint(clause: str) -> str:
-    """Frameworks put FOR UPDATE into a comment, because their SQL must stay valid where no lock is possible, and they
-    cache it across isolation levels. The comment asks for an advisory lock."""
-    assert clause.startswith("FOR UPDATE") and "*" not in clause
-    return f"/*grizzly {clause}*/"
+def lock_hint(tables: Iterable[str], *, is_shared: bool = False, nowait: bool = False,
+              skip_locked: bool = False) -> str:
+    """Returns a framework's FOR UPDATE as a comment, which is valid where no lock is possible and can be cached across
+    isolation levels. Unless it is shared, it asks for an advisory lock. Without tables, it covers all of them."""
+    words = ["FOR SHARE" if is_shared else "FOR UPDATE"]
+    names = ", ".join(tables)
+    if names and "*" not in names:  # A name must not end the comment.
+        words += ["OF", names]
+    if nowait:
+        words.append("NOWAIT")
+    if skip_locked:
+        words.append("SKIP LOCKED")
+    return f" /*grizzly {' '.join(words)}*/"
 
 
-def _find_lock(sql: str) -> tuple[Lock, str]:
-    """Also returns the statement without its hints."""
+def enforce_lock_hints(sql: str) -> str:
+    """Turns each hint into FOR UPDATE. The server has no shared locks, and an exclusive one gives their guarantee."""
+    if "/*grizzly " not in sql:
+        return sql
+    return _LOCK_HINT.sub(lambda match: "FOR UPDATE" + match["options"] if match["mode"] else match[0], sql)
+
+
+def _find_lock(sql: str) -> Lock:
     if not _FOR.search(sql):
-        return Lock.NONE, sql
-    bare = _LOCK_HINT.sub(lambda match: " " if match[1] else match[0], sql)
+        return Lock.NONE
     if _LOCK_CLAUSE.search(" ".join("NAME" if token[0] in _QUOTES else token for token in _tokens(sql))):
-        return Lock.EXPLICIT, bare
-    return Lock.NONE if bare == sql else Lock.ADVISORY, bare
+        return Lock.EXPLICIT
+    return Lock.ADVISORY if any(match["mode"] == "UPDATE" for match in _LOCK_HINT.finditer(sql)) else Lock.NONE
 
 
 def _parse(sql: str) -> Statement:
@@ -205,7 +225,7 @@ def _parse(sql: str) -> Statement:
         kind = Kind.OTHER
     elif verb == "PRAGMA" and _stores_value(tokens):
         kind = Kind.WRITE
-    lock, sql = _find_lock(sql) if verb in ("SELECT", "VALUES", *_DML) else (Lock.NONE, sql)
+    lock = _find_lock(sql) if verb in ("SELECT", "VALUES", *_DML) else Lock.NONE
     fields = '{"sql":' + quote_json(sql) + (',"lock":"advisory"' if lock is Lock.ADVISORY else "")
     return Statement(kind, verb, argument, *_find_parameters(sql), fields, lock)
 

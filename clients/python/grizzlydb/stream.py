@@ -50,6 +50,7 @@ class Stream:
     def __init__(self, transport: Transport) -> None:
         self.transport = transport
         self.transaction: Transaction | None = None
+        self.suspended: Transaction | None = None  # A statement runs outside it.
         self._baton: str | None = None
         self._failed: Response | None = None  # Its baton counts only if the request is not sent again.
         self._pid = os.getpid()
@@ -57,6 +58,16 @@ class Stream:
     def begin(self, statement: str) -> Transaction:
         self.transaction = Transaction(statement, self._baton)
         return self.transaction
+
+    def suspend(self) -> None:
+        """Until resume(), statements run outside the transaction, which the server does not know yet."""
+        assert self.transaction is not None and not self.transaction.has_started
+        self.suspended, self.transaction = self.transaction, None
+
+    def resume(self) -> None:
+        if self.suspended is not None:
+            self.suspended.first_baton = self._baton
+            self.transaction, self.suspended = self.suspended, None
 
     def leave_to_parent(self) -> None:
         """After fork(), the child must neither continue nor end the parent's transaction."""

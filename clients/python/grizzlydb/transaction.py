@@ -32,6 +32,7 @@ class Transaction:
         self.savepoints: list[str] = []
         self.began_by_savepoint = False
         self.is_managed = False  # A framework takes it for open until it ends it, even after INSERT OR ROLLBACK.
+        self.begins_late = False  # READ COMMITTED: BEGIN stays queued until the first write or lock.
         self.has_started = False  # The server may know it.
         self.has_written = False
         self.has_locks = False  # It has asked for a lock, which the server may have refused or ignored.
@@ -46,6 +47,17 @@ class Transaction:
     @property
     def may_replay(self) -> bool:
         return self.log is not None and (self._log_bytes <= LARGE_LOG_BYTES or self.replay_count < LARGE_REPLAYS_MAX)
+
+    @property
+    def is_postponed(self) -> bool:
+        """Its late BEGIN is still queued, and only the open savepoints follow it there."""
+        return self.begins_late and not self.has_started and self.loss is None
+
+    def keep_savepoints(self, count: int) -> None:
+        """Before a late BEGIN there is nothing to undo, so the server need not learn of the other savepoints."""
+        assert self.is_postponed and len(self.queued) == 1 + len(self.savepoints)
+        del self.savepoints[count:]
+        del self.queued[1 + count:]
 
     def find_loss(self) -> Failure | None:
         """An exception such as KeyboardInterrupt can come anywhere, and a replay would lack that request. Call it only

@@ -136,6 +136,8 @@ class DatabaseWrapper(base.DatabaseWrapper):
         try:
             session = self._session()
             self.transaction_mode = session.transaction_mode
+            if isinstance(self.connection, grizzlydb.Connection):
+                self.connection._session.is_read_committed = session.isolation_level == settings.READ_COMMITTED
             if session.init_command:
                 self.connection.executescript(session.init_command)
             # Django checks the version here, which would cost a request.

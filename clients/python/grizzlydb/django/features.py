@@ -31,6 +31,17 @@ class DatabaseFeatures(features.DatabaseFeatures):
     can_clone_databases = False
     test_db_allows_multiple_connections = True
 
+    def __init__(self, connection: Any) -> None:
+        super().__init__(connection)
+        # With these features, Django refuses calls that it ignores on SQLite, and other packages choose other queries.
+        # So a project without an isolation level does not get them; see compiler.py.
+        has_level = connection.settings_dict.get("OPTIONS", {}).get("isolation_level") is not None
+        self.has_select_for_update = has_level
+        self.has_select_for_update_nowait = has_level
+        self.has_select_for_update_skip_locked = has_level
+        self.has_select_for_update_of = has_level
+        self.has_select_for_no_key_update = has_level
+
     @functools.cached_property
     def supports_aggregate_order_by_clause(self) -> bool:
         return bool(self.connection.get_database_version() >= (3, 44))

@@ -1,4 +1,4 @@
-"""The few operations in which a cluster differs from a SQLite file. No SQL of Django's is overridden."""
+"""The few operations in which a cluster differs from a SQLite file."""
 from __future__ import annotations
 
 import contextlib
@@ -10,6 +10,7 @@ from typing import Any
 from django.db.backends.sqlite3 import operations
 
 from ..session import BATCH_BYTES_MAX
+from .compiler import SQLCompiler
 
 
 def _size(value: object) -> int:
@@ -22,6 +23,9 @@ def _size(value: object) -> int:
 
 
 class DatabaseOperations(operations.DatabaseOperations):
+    def compiler(self, compiler_name: str) -> Any:
+        return SQLCompiler if compiler_name == "SQLCompiler" else super().compiler(compiler_name)
+
     def bulk_batch_size(self, fields: Sequence[Any], objs: Sequence[Any]) -> int:
         """Django limits the number of parameters, but a request also has a limit for their size."""
         count: int = super().bulk_batch_size(fields, objs)

@@ -18,10 +18,12 @@ TEST_TARGET = "GRIZZLY_TEST_TARGET"
 DEFAULT_PORT = 8080
 DEFAULT_TIMEOUT_S = 30.0
 TRANSACTION_MODES = ("DEFERRED", "EXCLUSIVE", "IMMEDIATE")
+READ_COMMITTED = "READ COMMITTED"
+ISOLATION_LEVELS = (READ_COMMITTED, "SERIALIZABLE")
 
 _FILE_OPTIONS = ("ca_file", "cert_file", "key_file")
 _TLS_OPTIONS = (*_FILE_OPTIONS, "context")
-_OPTIONS = ("timeout", *_TLS_OPTIONS, "transaction_mode", "init_command")
+_OPTIONS = ("timeout", *_TLS_OPTIONS, "isolation_level", "transaction_mode", "init_command")
 # A project may have these from its time on SQLite. They have no meaning for a cluster.
 _IGNORED_OPTIONS = ("cached_statements", "check_same_thread", "uri")
 
@@ -52,6 +54,7 @@ class Session:
 
     transaction_mode: str | None
     init_command: str
+    isolation_level: str | None
 
 
 def uses_sqlite(entry: Mapping[str, Any]) -> bool:
@@ -109,7 +112,20 @@ def read_session(entry: Mapping[str, Any]) -> Session:
         raise SettingError(f"OPTIONS['transaction_mode'] must be None or one of {', '.join(TRANSACTION_MODES)}.")
     if not isinstance(command, str):
         raise SettingError("OPTIONS['init_command'] must be a string of SQL.")
-    return Session(mode and mode.upper(), command)
+    mode, level = mode and mode.upper(), _read_isolation_level(options.get("isolation_level"))
+    if level == READ_COMMITTED and mode == "IMMEDIATE":  # A late BEGIN is followed by its write or lock at once.
+        mode = None
+    return Session(mode, command, level)
+
+
+def _read_isolation_level(value: object) -> str | None:
+    """Also takes the forms of Django's other backends: a name in lower case, and psycopg's IsolationLevel."""
+    if value is None:
+        return None
+    level = str(getattr(value, "name", value)).upper().replace("_", " ")
+    if level not in ISOLATION_LEVELS:
+        raise SettingError(f"OPTIONS['isolation_level'] must be None or one of {', '.join(ISOLATION_LEVELS)}.")
+    return level
 
 
 def _check_option_names(options: Mapping[str, Any]) -> None:

@@ -5,19 +5,22 @@ import importlib.metadata
 from types import ModuleType
 from typing import Any
 
-from sqlalchemy import pool, util
+from sqlalchemy import exc, pool, util
 from sqlalchemy.dialects.sqlite.base import SQLiteExecutionContext
 from sqlalchemy.dialects.sqlite.pysqlite import SQLiteDialect_pysqlite
 from sqlalchemy.engine import URL
 
 import grizzlydb
 from grizzlydb.errors import CONNECTION
+from grizzlydb.sql_text import enforce_lock_hints
 
+from .compiler import Compiler
 from .options import driver_arguments, options_of
 
-# SQLAlchemy's isolation levels, and the driver's. All transactions are serializable, and only their BEGIN differs.
+_READ_COMMITTED = "READ COMMITTED"
+# SQLAlchemy's isolation levels, and the modes of their BEGIN.
 _LEVELS = {"SERIALIZABLE": "", "READONLY": "READONLY", "IMMEDIATE": "IMMEDIATE", "EXCLUSIVE": "EXCLUSIVE",
-           "CONCURRENT": "CONCURRENT", "AUTOCOMMIT": None}
+           "CONCURRENT": "CONCURRENT", "AUTOCOMMIT": None, _READ_COMMITTED: ""}
 
 
 class Connection(grizzlydb.Connection):
@@ -33,6 +36,20 @@ class Connection(grizzlydb.Connection):
 
 
 class ExecutionContext(SQLiteExecutionContext):
+    statement: str
+
+    def pre_exec(self) -> None:
+        """with_for_update() takes full locks if the engine or the connection has READ COMMITTED. Programs with the
+        other levels may rely on its never being refused, so they get advisory locks."""
+        sql = enforce_lock_hints(self.statement)
+        if sql == self.statement:
+            return
+        connection = self._dbapi_connection
+        if connection._session.is_read_committed or self.dialect.default_isolation_level == _READ_COMMITTED:
+            if connection.isolation_level is None and not connection.in_transaction:
+                raise exc.InvalidRequestError("with_for_update() needs a transaction, but the level is AUTOCOMMIT")
+            self.statement = sql
+
     def create_server_side_cursor(self) -> Any:
         """Each of the driver's cursors streams a large result."""
         return self._dbapi_connection.cursor()
@@ -42,6 +59,7 @@ class Dialect(SQLiteDialect_pysqlite):
     driver = "grizzly"
     supports_statement_cache = True
     supports_server_side_cursors = True
+    statement_compiler = Compiler
     execution_ctx_cls: type[ExecutionContext] = ExecutionContext
 
     # ---- connections
@@ -87,11 +105,14 @@ class Dialect(SQLiteDialect_pysqlite):
 
     def get_isolation_level(self, dbapi_connection: Connection) -> str:
         """Like every dialect, it never reports AUTOCOMMIT."""
+        if dbapi_connection._session.is_read_committed:
+            return _READ_COMMITTED
         level = dbapi_connection.isolation_level
         return level if level is not None and level in _LEVELS else "SERIALIZABLE"
 
     def set_isolation_level(self, dbapi_connection: Connection, level: str) -> None:
         dbapi_connection.isolation_level = _LEVELS[level]
+        dbapi_connection._session.is_read_committed = level == _READ_COMMITTED
 
     def do_begin(self, dbapi_connection: Connection) -> None:
         """Like sqlite3, the driver would begin only at the first write, and leave out reads and DDL. This BEGIN travels
