@@ -44,6 +44,13 @@ class OutcomeUnknown(sqlite3.OperationalError):
     """The write or COMMIT may have taken effect, or may still do so."""
 
 
+def explain_unknown_lock_clause(error: sqlite3.Error) -> None:
+    """Takes the error of a statement with FOR UPDATE. A server without locks has only SQLite's message for it."""
+    if str(error).lower().startswith(('near "for": syntax error', 'near "update": syntax error',
+                                      'near "no": syntax error')):
+        error.args = (f"{error}; FOR UPDATE needs Grizzly 0.6.0 or later, and a cluster that is not in a group",)
+
+
 class Failure(Exception):
     """An error inside the driver, which may still hide it. Programs only see the result of to_exception()."""
 
