@@ -19,7 +19,7 @@ class BookingManager(models.Manager):
         """Books nothing twice, so the caller may repeat it even if an earlier commit had an unknown outcome."""
         earlier = self.filter(id=id).first()
         if earlier is None:
-            # select_for_update() takes no lock, so the UPDATE itself checks the seats.
+            # The UPDATE itself checks the seats, which saves the request for a lock.
             available = Event.objects.filter(id=event_id, seats_left__gte=seats)
             if not available.update(seats_left=F("seats_left") - seats):
                 raise Refusal("Not enough seats are left.")
