@@ -147,6 +147,17 @@ static bool rowid_is_hidden(struct query_conn *c, struct statement *s)
 	return found;
 }
 
+/* An INSERT that fails may have set the last rowid. An upsert that only updates leaves that of an earlier statement. */
+static void update_hidden_rowid(const struct statement_run *r)
+{
+	struct query_conn *c = r->on->conn;
+
+	if (r->statement->inserts_into == NULL)
+		return;
+	if (r->counters.has_inserted || (r->counters.changes > 0 && !c->counters.rowid_is_hidden))
+		c->counters.rowid_is_hidden = rowid_is_hidden(c, r->statement);
+}
+
 static enum execution_end end_result(struct statement_run *r, struct execution *x)
 {
 	struct query_conn *c = r->on->conn;
@@ -157,14 +168,12 @@ static enum execution_end end_result(struct statement_run *r, struct execution *
 
 	if (!x->hides_rowids)
 		c->counters.rowid_is_hidden = false;
-	else if (changes > 0 && s->inserts_into != NULL)
-		c->counters.rowid_is_hidden = rowid_is_hidden(c, s);
 	if (c->counters.rowid_is_hidden)
 		last_rowid = NULL;
 	else
 		show(x, last_rowid, sizeof(*last_rowid));
 	show(x, &changes, sizeof(changes));
-	x->inserted_rowid = last_rowid != NULL && changes > 0 && s->inserts_into != NULL ? *last_rowid : 0;
+	x->inserted_rowid = last_rowid != NULL ? r->counters.last_rowid : 0;
 	if (x->rows != NULL && has_columns(s))
 		typed_rows_put_result_end(x->rows, r->row_count);
 	if (x->answer == NULL)
@@ -266,6 +275,8 @@ static enum execution_end run_prepared(struct statement_run *r, struct execution
 	if (x->is_volatile && end == EXECUTION_DONE && !on->may_write &&
 	    (x->answer == NULL || x->answer->sent_bytes == 0))
 		return EXECUTION_WRITES;
+	if (x->hides_rowids && (end == EXECUTION_DONE || end == EXECUTION_FAILED))
+		update_hidden_rowid(r);
 	return end == EXECUTION_DONE ? end_result(r, x) : end;
 }
 

@@ -165,11 +165,11 @@ static bool use_snapshot(struct segment *g, const struct statement_text *text)
 }
 
 /* NULL: the statement runs without claims. */
-static struct claim_finder *finder_for(const struct segment *g, enum sql_kind kind)
+static struct claim_finder *finder_for(const struct segment *g, const struct query_statement *s, enum sql_kind kind)
 {
 	const struct claimant *claimant = &g->run->stream->claimant;
 
-	if (!takes_claims(g) || !claimant_is_transaction(claimant) || !sql_is_read_or_dml(kind))
+	if (!takes_claims(g) || !claimant_is_transaction(claimant) || !statement_has_claims(s, kind))
 		return NULL;
 	return claim_finder_of(g->reader, claimant->all);
 }
@@ -350,7 +350,7 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 			      .step = run->at.step,
 			      .is_logged = is_logged(g, text),
 			      .leaves_key_gap = run->options.url == URL_PARALLEL,
-			      .finder = finder_for(g, text->kind),
+			      .finder = finder_for(g, statement, text->kind),
 			      .claimant = &run->stream->claimant,
 			      .error = &run->error};
 	struct executor on = g->on;

@@ -13,10 +13,13 @@
 #ifndef GRIZZLY_ENGINE_CLAIMS_FINDER_FINDER_H
 #define GRIZZLY_ENGINE_CLAIMS_FINDER_FINDER_H
 
+#include "common/sql/statement_kind.h"
 #include "engine/claims/claims.h"
 #include "engine/query/conn.h"
 
 struct claim_finder;
+
+bool statement_has_claims(const struct query_statement *s, enum sql_kind kind); /* false: it needs no finder */
 
 struct claim_finder *claim_finder_of(struct query_conn *home, struct claims *claims); /* NULL: out of memory */
 

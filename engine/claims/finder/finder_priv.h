@@ -40,6 +40,8 @@ struct probe_query {
 	bool has_one_scan; /* so the scans do not depend on the rows */
 	bool may_stop;     /* it may leave a sorted scan before its end */
 	bool has_limit, has_order;
+	bool shows_order; /* the order of the rows decides its result, or the keys that it generates */
+	bool checks_foreign_keys;
 	bool names_collation; /* see comparisons_name_collation() */
 	sqlite3_stmt *select; /* NULL: the probe has nothing to run */
 	struct scan_plan *plans;
@@ -49,7 +51,7 @@ struct probe_query {
 	int *inserted;
 	size_t inserted_count, inserted_capacity;
 	bool updates_existing;
-	uint64_t skipped_columns; /* an UPDATE may have failed to set these, because another row has the key */
+	uint64_t skipped_columns; /* it may have failed to update these, because another row has the key */
 
 	/* In a trigger, each parameter stands for NEW.column or OLD.column. */
 	struct row_parameter {
@@ -129,6 +131,8 @@ void find_trigger_reads(struct claim_finder *f, const struct fired_row *row, boo
 void claim_named_tables(struct claim_finder *f, struct sql_lexer text);
 /* The same for the triggers of a write's target that can run although the hook reports no row. */
 void claim_silent_triggers(struct claim_finder *f, const struct schema_object *target, bool has_failed);
+/* Claims both ends of the foreign keys that the text's foreign_key_check may examine. */
+void claim_checked_foreign_keys(struct claim_finder *f, struct sql_lexer text);
 
 /* ---- comparisons.c */
 

@@ -50,3 +50,42 @@ void claim_silent_triggers(struct claim_finder *f, const struct schema_object *t
 		if (f->schema.objects[i].id == target->id)
 			claim_trigger(f, sql_trigger_read(f->schema.objects[i].sql));
 }
+
+/* NULL: the text is no PRAGMA with a table as its argument. */
+static const struct schema_object *pragma_table(const struct claim_finder *f, struct sql_lexer text)
+{
+	struct sql_token token;
+
+	if (!sql_take(&text, "PRAGMA"))
+		return NULL;
+	sql_take_qualified(&text, &token);
+	if (!sql_take_mark(&text, '(') && !sql_take_mark(&text, '='))
+		return NULL;
+	token = sql_token_take(&text);
+	return claim_schema_find_token(&f->schema, &token);
+}
+
+static void claim_both_ends(struct claim_finder *f, const struct claim_table *child, const struct table_reference *r)
+{
+	union claim_buffer buffer;
+
+	for (size_t i = 0; i < r->count; i++) {
+		claim_set_add(&f->set, row_claim_init(&buffer, CLAIM_READ, child->id, COLUMN_BIT(r->own_columns[i])));
+		claim_set_add(&f->set,
+			      row_claim_init(&buffer, CLAIM_READ, r->other->id, COLUMN_BIT(r->other_columns[i])));
+	}
+}
+
+void claim_checked_foreign_keys(struct claim_finder *f, struct sql_lexer text)
+{
+	const struct schema_object *only = pragma_table(f, text);
+
+	for (struct schema_object *o = f->schema.objects; o < f->schema.objects + f->schema.count; o++) {
+		const struct claim_table *t =
+		    only == NULL || o == only ? claim_table_get(&f->schema, o, f->source->db) : NULL;
+
+		for (size_t i = 0; t != NULL && i < t->reference_count; i++)
+			if (t->references[i].is_to_parent)
+				claim_both_ends(f, t, &t->references[i]);
+	}
+}

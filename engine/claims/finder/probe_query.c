@@ -37,8 +37,44 @@ static bool has_subquery(struct sql_lexer span)
 
 /* ---- UPDATE and DELETE */
 
+/* Whether an expression may raise an error for some operands. JSON's arrows do, and most functions. */
+static bool may_raise(struct sql_lexer value)
+{
+	struct sql_token token;
+
+	while (sql_token_next(&value, &token)) {
+		struct sql_lexer ahead = value;
+
+		if (sql_token_is_any(&token, "LIKE GLOB REGEXP MATCH") ||
+		    (sql_token_is_mark(&token, '-') && sql_take_mark(&ahead, '>')))
+			return true;
+		if (sql_token_is_name(&token) && sql_take_mark(&ahead, '(') &&
+		    !sql_token_is_any(&token, "CAST coalesce ifnull max min round NOT AND OR IN WHEN THEN ELSE"))
+			return true;
+	}
+	return false;
+}
+
+/* Whether its operators may yield NULL or a fraction for some operands, and not for others. */
+static bool may_change_type(struct sql_lexer value)
+{
+	struct sql_token token;
+
+	while (sql_token_next(&value, &token))
+		if (token.kind == SQL_TOKEN_MARK ? strchr("*/%", *token.start) != NULL
+						 : sql_token_is_any(&token, "CASE NULL"))
+			return true;
+	return false;
+}
+
+static bool may_fail(const struct claim_table *t, uint64_t columns, struct sql_lexer value)
+{
+	return claim_table_columns_in(t, value) != 0 &&
+	       (may_raise(value) || ((columns & t->rejecting) != 0 && may_change_type(value)));
+}
+
 /* `n = n + 1` reads nothing, because the replay orders such writes, and a later read of n claims n itself.
- * That does not hold if the old value can make the statement fail: through a constraint, or as malformed JSON. */
+ * That does not hold if the old value can make the statement fail: through a constraint, or in the expression. */
 static void put_assignment(struct buf *out, const struct sql_outline *o, const struct claim_table *t,
 			   struct sql_lexer value)
 {
@@ -50,7 +86,7 @@ static void put_assignment(struct buf *out, const struct sql_outline *o, const s
 		put_span(out, ".", assigned);
 	}
 	if (__builtin_popcountll(columns) == 1 && (claim_table_columns_in(t, value) & ~columns) == 0 &&
-	    clause_is_empty(o->from) && !has_subquery(value) && !sql_has_word(value.p, value.end, "json"))
+	    clause_is_empty(o->from) && !has_subquery(value) && !may_fail(t, columns, value))
 		return;
 	put_span(out, ", (", value);
 	if (__builtin_popcountll(columns) > 1) /* A row value is no result column. */
@@ -109,6 +145,7 @@ static void put_insert(struct buf *out, const struct sql_outline *o, const struc
 	q->updates_existing = is_upsert && sql_has_token(o->upsert.p, o->upsert.end, "UPDATE");
 	if (t != NULL && (may_skip_rows || is_upsert))
 		list_inserted(q, t, o->columns);
+	q->is_coarse |= clause_is_empty(o->source) && q->inserted_count > 0; /* DEFAULT VALUES */
 	if (clause_is_empty(o->source) || (q->inserted_count == 0 && !has_subquery(o->source)))
 		return;
 	put_span(out, "", o->with);
@@ -123,6 +160,19 @@ static bool inserts_given_rowids(const struct sql_outline *o)
 }
 
 /* ---- any statement */
+
+/* Returns the columns that the statement may have failed to update, because of a row that nothing else claims. */
+static uint64_t skipped_columns(const struct schema_object *target, const struct sql_outline *o, bool has_failed)
+{
+	const struct sql_lexer assignments = o->verb == VERB_UPDATE ? o->source : o->upsert;
+	const bool ignores =
+	    o->verb == VERB_UPDATE &&
+	    (o->conflict == WRITE_OR_IGNORE || sql_has_token(target->sql, target->sql + strlen(target->sql), "IGNORE"));
+
+	if (clause_is_empty(assignments) || !(has_failed || ignores))
+		return 0;
+	return claim_table_columns_in(target->table, assignments) | target->table->generated;
+}
 
 static void put_write(struct buf *out, struct claim_finder *f, const struct probed_sql *sql,
 		      const struct sql_outline *o)
@@ -147,8 +197,9 @@ static void put_write(struct buf *out, struct claim_finder *f, const struct prob
 		put_insert(out, o, t, may_skip_rows, q);
 	else
 		put_change(out, o, t, may_skip_rows);
-	if (o->verb == VERB_UPDATE && t != NULL && (sql->has_failed || o->conflict == WRITE_OR_IGNORE))
-		q->skipped_columns = claim_table_columns_in(t, o->source);
+	if (t != NULL)
+		q->skipped_columns = skipped_columns(q->target, o, sql->has_failed);
+	q->shows_order = o->verb == VERB_INSERT || !clause_is_empty(o->returning);
 }
 
 static void put_trigger_text(struct buf *out, struct probe_query *q, const struct probed_sql *sql)
@@ -241,6 +292,18 @@ static bool prepare(struct claim_finder *f, struct sql_lexer select)
 	return rc == SQLITE_OK;
 }
 
+static bool checks_foreign_keys(struct sql_lexer text)
+{
+	return sql_has_token(text.p, text.end, "foreign_key_check pragma_foreign_key_check");
+}
+
+bool statement_has_claims(const struct query_statement *s, enum sql_kind kind)
+{
+	if (kind == SQL_PRAGMA)
+		return checks_foreign_keys((struct sql_lexer){s->sql, s->sql + s->sql_len});
+	return sql_is_read_or_dml(kind);
+}
+
 struct probe_query *probe_query_create(struct claim_finder *f, const struct probed_sql *sql)
 {
 	struct probe_query *q = f->query = calloc(1, sizeof(*q));
@@ -250,11 +313,12 @@ struct probe_query *probe_query_create(struct claim_finder *f, const struct prob
 	if (q == NULL)
 		return NULL;
 	q->form = sql_form_hash(sql->text.p, (size_t)(sql->text.end - sql->text.p), 0);
+	q->checks_foreign_keys = checks_foreign_keys(sql->text);
 	put_numbered(&numbered, f, sql);
 	if (sql_outline_write(&outline, text_of(&numbered).p, numbered.len)) {
 		put_write(&select, f, sql, &outline);
-	} else {
-		q->is_select = sql->row == NULL;
+	} else if (sql_kind_of(sql->text.p, sql->text.end) != SQL_PRAGMA) {
+		q->is_select = q->shows_order = sql->row == NULL;
 		put_span(&select, "", text_of(&numbered));
 	}
 	q->is_coarse |= numbered.failed || select.failed || select.len > SELECT_BYTES_MAX;

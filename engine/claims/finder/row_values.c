@@ -104,6 +104,36 @@ void claim_unique_key(struct claim_set *set, const struct claim_table *t, const 
 	claim_set_add(set, c);
 }
 
+/* Whether a text in the children's column refers to this parent if it spells its number in any way, such as '01'. */
+static bool converts_children(const struct table_reference *reference, const struct row_values *row, size_t i)
+{
+	const int own = reference->own_columns[i];
+
+	return !reference->is_to_parent && !claim_column_is_numeric(reference->other, reference->other_columns[i]) &&
+	       (row->known & COLUMN_BIT(own)) &&
+	       (row->at[own].type == QUERY_INTEGER || row->at[own].type == QUERY_REAL);
+}
+
+/* No range holds all spellings of a number, so a parent reads all texts in such a column. Narrows c to the number. */
+static void claim_converted_children(struct claim_set *set, struct row_claim *c,
+				     const struct table_reference *reference, const struct row_values *row)
+{
+	const struct query_value first_text = {.type = QUERY_TEXT, .data = {"", 0}};
+
+	for (size_t i = 0; i < reference->count; i++) {
+		const int other = reference->other_columns[i];
+		union claim_buffer buffer;
+		struct row_claim *texts;
+
+		if (!converts_children(reference, row, i))
+			continue;
+		texts = row_claim_copy(&buffer, c, ALL_COLUMNS);
+		claim_compare(texts, reference->other, other, COMPARE_AT_LEAST, first_text);
+		claim_set_add(set, texts);
+		claim_compare(c, reference->other, other, COMPARE_ALIKE, row->at[reference->own_columns[i]]);
+	}
+}
+
 void claim_foreign_key(struct claim_set *set, const struct table_reference *reference, const struct row_values *row,
 		       uint64_t changed)
 {
@@ -116,9 +146,11 @@ void claim_foreign_key(struct claim_set *set, const struct table_reference *refe
 
 		own_columns |= COLUMN_BIT(own);
 		c->shape.columns |= COLUMN_BIT(other);
-		if (row->known & COLUMN_BIT(own))
+		if ((row->known & COLUMN_BIT(own)) && !converts_children(reference, row, i))
 			claim_compare(c, reference->other, other, COMPARE_ALIKE, row->at[own]);
 	}
-	if ((own_columns & changed) != 0 && !has_null(row, own_columns))
-		claim_set_add(set, c);
+	if ((own_columns & changed) == 0 || has_null(row, own_columns))
+		return;
+	claim_converted_children(set, c, reference, row);
+	claim_set_add(set, c);
 }

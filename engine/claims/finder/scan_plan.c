@@ -43,12 +43,6 @@ static int ranged_column(const struct claim_table *t, int cid)
 	return column != COLUMN_OTHERS ? column : -1;
 }
 
-static bool is_numeric(const struct claim_table *t, int column)
-{
-	return column == t->rowid ||
-	       (t->types[column].affinity != SQL_AFFINITY_TEXT && t->types[column].affinity != SQL_AFFINITY_BLOB);
-}
-
 /* ---- choosing */
 
 /* SQLite also asks for an order that only serves DISTINCT or GROUP BY, and the real plan may have another. */
@@ -77,7 +71,7 @@ static void take_order(struct scan_plan *p, sqlite3_index_info *info)
  * with that value without the affinity of the subquery. */
 static bool needs_whole_list(const struct scan_plan *p, const struct probe_query *q, int column)
 {
-	return p->order_count > 0 || (!q->has_one_scan && !is_numeric(p->table, column));
+	return p->order_count > 0 || (!q->has_one_scan && !claim_column_is_numeric(p->table, column));
 }
 
 static void take_terms(struct scan_plan *p, const struct probe_query *q, sqlite3_index_info *info)
@@ -94,7 +88,7 @@ static void take_terms(struct scan_plan *p, const struct probe_query *q, sqlite3
 			continue;
 		/* SQLite reports the column's collation for an IN that has a subquery or replaces ORed comparisons. */
 		if (q->names_collation && term.collation == p->table->types[term.column].collation &&
-		    !is_numeric(p->table, term.column) && sqlite3_vtab_in(info, i, -1))
+		    !claim_column_is_numeric(p->table, term.column) && sqlite3_vtab_in(info, i, -1))
 			continue;
 		if (needs_whole_list(p, q, term.column) && p->list_term < 0 && sqlite3_vtab_in(info, i, 1))
 			p->list_term = p->term_count;
@@ -215,7 +209,7 @@ int scan_plan_choose(struct claim_finder *f, const struct claim_table *t, sqlite
 		take_order(&p, info);
 	take_terms(&p, q, info);
 	estimate(&p, info);
-	p.reads = p.used | (q->is_select || q->may_stop ? ordering_columns(&p) : 0);
+	p.reads = p.used | (q->shows_order || q->may_stop ? ordering_columns(&p) : 0);
 	if (has_ties_by_rowid(&p))
 		p.order[p.order_count++].column = t->rowid;
 	p.hash = hash_plan(&p, f->version);
@@ -251,7 +245,7 @@ bool scan_plan_may_convert(struct scan_plan *p, const struct probe_query *q, int
 {
 	const int column = p->terms[term].column;
 
-	if (is_numeric(p->table, column) || !scan_term_has_value(&p->terms[term]) ||
+	if (claim_column_is_numeric(p->table, column) || !scan_term_has_value(&p->terms[term]) ||
 	    !(term == p->list_term ? has_number(value) : is_number(value)))
 		return false;
 	if (q->row_parameters != NULL) /* In a trigger, a parameter may stand for a rowid. */

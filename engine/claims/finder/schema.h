@@ -39,11 +39,16 @@ struct claim_table {
 	int rowid; /* its column; -1: WITHOUT ROWID */
 
 	/* Sets of columns. */
-	uint64_t all, virtuals, key, indexed;
+	uint64_t all, generated, virtuals, key, indexed;
 	uint64_t defaulted;   /* with a default other than NULL */
+	uint64_t repeating;   /* with such a default that calls no function, so that several rows get the same */
+	uint64_t rejecting;   /* NOT NULL, or in a STRICT table */
 	uint64_t described;   /* those for which the claim of a row has the values */
-	uint64_t constrained; /* in a CHECK, a unique key or a foreign key */
+	uint64_t constrained; /* in a CHECK, a unique key, a foreign key or the expression of a generated column */
 	uint64_t triggered;   /* named in a trigger */
+
+	/* Whether an INSERT into it, in any table's trigger, gives the rowid or leaves it to SQLite. */
+	bool trigger_gives_rowid, trigger_omits_rowid;
 
 	bool is_complete;            /* the following have been read */
 	struct table_index *indexes; /* a rowid that is the key counts as one */
@@ -87,6 +92,7 @@ void claim_table_free(struct claim_table *t); /* NULL is fine */
 int claim_table_column(const struct claim_table *t, int cid);                           /* a cid of -1 is the rowid */
 int claim_table_find_column(const struct claim_table *t, const struct sql_token *name); /* -1: there is none */
 uint64_t claim_table_columns_in(const struct claim_table *t, struct sql_lexer text);    /* by their names alone */
+bool claim_column_is_numeric(const struct claim_table *t, int column);                  /* by its affinity */
 enum collation collation_named(const char *name);
 
 #endif

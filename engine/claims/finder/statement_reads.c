@@ -38,7 +38,7 @@ static int bind_truncated(sqlite3_stmt *stmt, int index, struct query_value v)
 	return bind_value(stmt, index, &v);
 }
 
-/* A key that the statement leaves to the defaults is assumed to be new. */
+/* A key that the statement leaves to the rowid, or to a default such as uuidv4(), is assumed to be new. */
 static void claim_inserted_keys(struct claim_finder *f)
 {
 	const struct probe_query *q = f->query;
@@ -48,7 +48,7 @@ static void claim_inserted_keys(struct claim_finder *f)
 	for (size_t i = 0; i < q->inserted_count; i++)
 		row_values_set(&row, q->inserted[i], sqlite3_column_value(q->select, (int)i));
 	for (const struct table_index *x = t->indexes; x < t->indexes + t->index_count; x++)
-		if (x->is_unique && (x->columns & (row.known | t->virtuals)) != 0)
+		if (x->is_unique && (x->columns & (row.known | t->generated | t->repeating)) != 0)
 			claim_unique_key(&f->set, t, x, &row, q->updates_existing ? ALL_COLUMNS : 0);
 	for (size_t i = 0; i < t->reference_count; i++)
 		if (t->references[i].is_to_parent)
@@ -129,6 +129,8 @@ void find_statement_reads(struct claim_finder *f, const struct probed_sql *sql)
 		claim_named_tables(f, sql->text);
 	else if (q->select != NULL)
 		run_or_widen(f, sql->row);
+	if (q->checks_foreign_keys)
+		claim_checked_foreign_keys(f, sql->text);
 	if (q->skipped_columns != 0)
 		claim_skipped_keys(f, q->target->table, q->skipped_columns);
 	if (q->target != NULL)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/base/array.h"
+#include "common/sql/insert_key.h"
 #include "engine/probe/probe_text.h"
 
 #define DESCRIBED_COLUMNS 16 /* more only if they are indexed */
@@ -55,6 +56,12 @@ uint64_t claim_table_columns_in(const struct claim_table *t, struct sql_lexer te
 	return columns;
 }
 
+bool claim_column_is_numeric(const struct claim_table *t, int column)
+{
+	return column == t->rowid ||
+	       (t->types[column].affinity != SQL_AFFINITY_TEXT && t->types[column].affinity != SQL_AFFINITY_BLOB);
+}
+
 static void describe_columns(struct claim_table *t, sqlite3 *db)
 {
 	const struct sql_table *sql = &t->sql;
@@ -76,7 +83,13 @@ static void describe_columns(struct claim_table *t, sqlite3 *db)
 			t->virtuals |= COLUMN_BIT(column);
 		if (c->key_position > 0)
 			t->key |= COLUMN_BIT(column);
+		if (c->is_not_null || sql->is_strict)
+			t->rejecting |= COLUMN_BIT(column);
 	}
+	t->generated = t->all;
+	for (size_t i = 0; i < sql->count; i++)
+		t->generated &= ~COLUMN_BIT(claim_table_column(t, sql->columns[i].cid));
+	t->generated |= t->virtuals; /* COLUMN_OTHERS may have both kinds. */
 	if (sql->rowid_name != NULL)
 		t->all |= COLUMN_BIT(t->rowid);
 	if (t->key == 0)
@@ -228,9 +241,16 @@ static int read_defaults(struct claim_table *t, sqlite3 *db)
 {
 	struct sql_cursor q = sql_open(db, "PRAGMA main.table_xinfo(%Q)", t->sql.name);
 
-	while (sql_next(&q))
-		if (*sql_text(&q, INFO_DEFAULT) != '\0' && sqlite3_stricmp(sql_text(&q, INFO_DEFAULT), "NULL") != 0)
-			t->defaulted |= COLUMN_BIT(claim_table_column(t, (int)sql_int(&q, INFO_CID)));
+	while (sql_next(&q)) {
+		const uint64_t column = COLUMN_BIT(claim_table_column(t, (int)sql_int(&q, INFO_CID)));
+		const char *value = sql_text(&q, INFO_DEFAULT);
+
+		if (*value == '\0' || sqlite3_stricmp(value, "NULL") == 0)
+			continue;
+		t->defaulted |= column;
+		if (strchr(value, '(') == NULL)
+			t->repeating |= column;
+	}
 	return sql_close(&q);
 }
 
@@ -240,7 +260,7 @@ static void read_checks(struct claim_table *t, const char *sql)
 	struct sql_token token;
 
 	while (sql_token_next(&l, &token))
-		if (sql_token_is_word(&token, "CHECK") && sql_take_inside(&l, &expression))
+		if (sql_token_is_any(&token, "CHECK AS") && sql_take_inside(&l, &expression))
 			t->constrained |= claim_table_columns_in(t, expression);
 }
 
@@ -255,6 +275,22 @@ static int add_trigger(struct claim_table *t, const char *sql)
 	return SQLITE_OK;
 }
 
+static void read_trigger_inserts(struct claim_table *t, const char *sql)
+{
+	struct sql_lexer body = sql_trigger_read(sql).body, statement;
+	struct sql_outline o;
+
+	while (sql_trigger_take_statement(&body, &statement)) {
+		if (!sql_outline_write(&o, statement.p, (size_t)(statement.end - statement.p)) ||
+		    o.verb != VERB_INSERT || !sql_token_is_named(&o.name, t->sql.name))
+			continue;
+		if (insert_key_position(&o, &t->sql) < 0 || sql_has_token(statement.p, statement.end, "NULL"))
+			t->trigger_omits_rowid = true;
+		else
+			t->trigger_gives_rowid = true;
+	}
+}
+
 static int complete(const struct claim_schema *s, struct claim_table *t, const char *sql, sqlite3 *db)
 {
 	int rc;
@@ -263,6 +299,8 @@ static int complete(const struct claim_schema *s, struct claim_table *t, const c
 	if ((rc = read_defaults(t, db)) == SQLITE_OK && (rc = read_indexes(s, t, db)) == SQLITE_OK)
 		rc = read_references(s, t, db, NULL);
 	for (struct schema_object *o = s->objects; o < s->objects + s->count && rc == SQLITE_OK; o++) {
+		if (o->type == OBJECT_TRIGGER && strcasestr(o->sql, t->sql.name) != NULL)
+			read_trigger_inserts(t, o->sql);
 		if (o->type == OBJECT_TRIGGER && o->id == t->id)
 			rc = add_trigger(t, o->sql);
 		else if (may_refer_to(o, t->sql.name))

@@ -94,11 +94,13 @@ static uint64_t changed_columns(const struct written_row *r)
 
 /* ---- writes */
 
-/* The client is not shown a nested INSERT's rowid, so a replay may give it another. */
+/* The client is not shown the rowid that a nested INSERT generates, so a replay may give it another. */
 static uint64_t unsettled_columns(const struct written_row *r)
 {
 	if (r->event == VERB_UPDATE)
 		return r->changed;
+	if (r->table->trigger_gives_rowid && !r->table->trigger_omits_rowid)
+		return 0;
 	return r->event == VERB_INSERT && r->is_nested && r->table->sql.key.count == 0 ? r->table->key : 0;
 }
 

@@ -69,6 +69,35 @@ static bool needs_read_by_key(const struct row_claim *write, const struct row_cl
 	       row_claims_overlap(write, read, ~write->unsettled);
 }
 
+/* In each replay, a trigger's new row gets the rowid after the table's largest. It may so move into any read that is not
+ * limited to smaller rowids, such as the check that a reserved rowid is free. */
+static bool meets_moving_rowid(const struct row_claim *write, const struct row_claim *read)
+{
+	uint64_t ranged_key = write->key & write->shape.ranged & read->shape.ranged;
+
+	if (write->shape.columns != ALL_COLUMNS || write->unsettled != write->key ||
+	    ((read->shape.ranged | read->shape.columns) & write->key) == 0)
+		return false;
+	if (ranged_key != 0) {
+		const int rowid = columns_take(&ranged_key);
+
+		if (value_range_precedes(row_claim_range(read, rowid), row_claim_range(write, rowid)))
+			return false;
+	}
+	return row_claims_overlap(write, read, ~write->key);
+}
+
+/* The rowid stays the same while nobody else inserts or deletes a row of the table. */
+static void settle_rowid(struct scheduler *s, struct claim_owner *o, const struct row_claim *write)
+{
+	union claim_buffer buffer;
+	const struct row_claim *all_rows = row_claim_init(&buffer, CLAIM_READ, write->shape.table, 0);
+
+	add(s, o, all_rows);
+	if (write->form != 0)
+		intents_learn(&s->intents, write, all_rows);
+}
+
 static void compare_with_earlier(struct scheduler *s, struct claim_owner *o, const struct row_claim *c)
 {
 	const enum row_claim_kind opposite = c->shape.kind == CLAIM_READ ? CLAIM_WRITE : CLAIM_READ;
@@ -80,7 +109,10 @@ static void compare_with_earlier(struct scheduler *s, struct claim_owner *o, con
 			continue;
 		if (earlier->form != 0 && row_claims_conflict(earlier, c))
 			intents_learn(&s->intents, earlier, c);
-		if (opposite == CLAIM_WRITE && needs_read_by_key(earlier, c) && o->reads_by_key++ < READS_BY_KEY_MAX)
+		if (opposite == CLAIM_WRITE && meets_moving_rowid(earlier, c) && o->reads_by_key++ < READS_BY_KEY_MAX)
+			settle_rowid(s, o, earlier);
+		else if (opposite == CLAIM_WRITE && needs_read_by_key(earlier, c) &&
+			 o->reads_by_key++ < READS_BY_KEY_MAX)
 			add_read_of(s, o, earlier, (struct intended_read){c->shape.columns, earlier->key});
 	}
 }

@@ -114,11 +114,16 @@ static bool is_below(const uint8_t *a, const uint8_t *b)
 	return memcmp(a, b, SORT_KEY_SIZE) < 0;
 }
 
+bool value_range_precedes(const struct value_range *a, const struct value_range *b)
+{
+	return is_below(a->high, b->low);
+}
+
 bool value_ranges_overlap(const struct value_range *a, const struct value_range *b)
 {
 	if (a->hash != 0 && b->hash != 0 && a->hash != b->hash)
 		return false;
-	return !is_below(a->high, b->low) && !is_below(b->high, a->low);
+	return !value_range_precedes(a, b) && !value_range_precedes(b, a);
 }
 
 bool value_range_intersect(struct value_range *r, const struct value_range *other)

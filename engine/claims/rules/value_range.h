@@ -30,6 +30,7 @@ struct value_range {
 /* The values of a column that compare so with v, which has the column's affinity. */
 struct value_range value_range_of(enum comparison comparison, const struct query_value *v, enum collation collation);
 
+bool value_range_precedes(const struct value_range *a, const struct value_range *b); /* with all its values */
 bool value_ranges_overlap(const struct value_range *a, const struct value_range *b);
 bool value_range_intersect(struct value_range *r, const struct value_range *other); /* false: they do not overlap */
 void value_range_widen(struct value_range *r, const struct value_range *other);

@@ -15,6 +15,12 @@ CREATE TABLE IF NOT EXISTS sale(id INTEGER PRIMARY KEY, twice AS (2 * id), item 
 CREATE UNIQUE INDEX IF NOT EXISTS by_code ON sale(lower(code));
 CREATE TABLE IF NOT EXISTS audit(id INTEGER PRIMARY KEY, item TEXT);
 CREATE TABLE IF NOT EXISTS code(id INTEGER PRIMARY KEY, text TEXT, untyped, owner INT);
+CREATE TABLE IF NOT EXISTS badge(text TEXT REFERENCES person, untyped REFERENCES person, seen INT);
+CREATE TABLE IF NOT EXISTS gauge(id INTEGER PRIMARY KEY, n INT NOT NULL, data TEXT, a INT, b INT,
+                                 area INT AS (a * b) STORED CHECK (area < 10)) STRICT;
+CREATE TABLE IF NOT EXISTS tag(name TEXT, slug AS (lower(name)) STORED UNIQUE, place DEFAULT 1 UNIQUE,
+                               rank UNIQUE ON CONFLICT IGNORE);
+CREATE TRIGGER IF NOT EXISTS enlist AFTER INSERT ON gauge WHEN NEW.a > 9 BEGIN INSERT INTO job(id) VALUES (NEW.a); END;
 CREATE VIRTUAL TABLE IF NOT EXISTS words USING fts5(body);
 CREATE VIEW IF NOT EXISTS signed AS SELECT post.id, title, email FROM post JOIN person ON person.id = author;
 CREATE TRIGGER IF NOT EXISTS retitle INSTEAD OF UPDATE ON signed BEGIN
@@ -25,6 +31,7 @@ CREATE TRIGGER IF NOT EXISTS sell AFTER INSERT ON sale BEGIN
     INSERT INTO audit(item) VALUES (NEW.item);
     INSERT INTO words VALUES (NEW.item);
 END;
+DELETE FROM badge; DELETE FROM gauge; DELETE FROM tag;
 DELETE FROM post; DELETE FROM person; DELETE FROM job; DELETE FROM stock; DELETE FROM sale; DELETE FROM audit;
 DELETE FROM words; DELETE FROM code;
 INSERT INTO code VALUES (1, 'z', 9, 1), (2, '01', 8, 3);
@@ -32,6 +39,8 @@ INSERT INTO person VALUES (1, 'a@x', '10', 0), (2, 'b@x', '20', 0), (3, 'c@x', '
 INSERT INTO post VALUES (1, 1, 'one', 1), (2, 2, 'two', 2), (3, 2, 'three', 3);
 INSERT INTO job VALUES (1, 'done', 5), (2, 'new', 5), (3, 'new', 5);
 INSERT INTO stock VALUES ('nut', 1, ''), ('bolt', 1, '');
+INSERT INTO gauge VALUES (1, 2, '[1]', 0, 0), (2, 2, '[1]', 0, 0);
+INSERT INTO tag VALUES ('a', 1, 1), ('b', 2, 2);
 """
 
 
@@ -54,6 +63,14 @@ def sell(item, code):
 
 def add_code(value):
     return "INSERT INTO code(text, untyped) VALUES (%s, %s)" % (value, value)
+
+
+def adjust(assignment, gauge=1):
+    return "UPDATE gauge SET %s WHERE id = %d" % (assignment, gauge)
+
+
+def award(column):
+    return "INSERT INTO badge(%s) SELECT '03' FROM person WHERE id = 3" % column
 
 
 PRODUCE, TAKE = "INSERT INTO job(state, rank) VALUES ('new', 5)", "DELETE FROM job WHERE id = 2"
@@ -155,6 +172,46 @@ CONSTRAINTS = [
      "INSERT INTO words(rowid, body) VALUES (8, 'b')", bump(1)),
     ("INSERT INTO words VALUES ('a')", bump(1), "INSERT INTO words VALUES ('b')"),
 ]
+UNTAG = "DELETE FROM tag WHERE name = 'a'"
+FAILURES = [
+    # Another old value would make the assignment fail.
+    (adjust("n = nullif(n - 1, 0)"), adjust("n = 1", 2), adjust("n = 1")),
+    (adjust("n = 10 / n"), adjust("n = 0", 2), adjust("n = 0")),
+    (adjust("n = CASE WHEN n > 0 THEN n - 1 END"), adjust("n = 0", 2), adjust("n = 0")),
+    (adjust("n = n * 1.5"), adjust("n = 1", 2), adjust("n = 1")),
+    (adjust("data = data ->> 0"), adjust("n = 1"), adjust("data = '{'")),
+    (adjust("n = abs(n)"), adjust("data = ''"), adjust("n = 1 << 63")),
+    (adjust("a = 5"), adjust("n = 1"), adjust("b = 5 - a")),
+    (adjust("n = CAST(coalesce(n, 0) + 1 AS INT)"), adjust("n = n - 1"), "DELETE FROM gauge"),
+    # Another row has the key.
+    (signup("a@x") + " ON CONFLICT DO UPDATE SET email = 'c@x'", bump(3), "DELETE FROM person WHERE id = 3"),
+    ("INSERT INTO tag(name, place) VALUES ('A', 3)", bump(1), UNTAG),
+    ("INSERT OR IGNORE INTO tag DEFAULT VALUES", bump(1), UNTAG),
+    ("INSERT INTO tag(name) VALUES ('c')", bump(1), "UPDATE tag SET place = 5 WHERE place = 1"),
+    ("UPDATE tag SET name = 'A' WHERE place = 2", bump(1), UNTAG),
+    ("UPDATE tag SET rank = 1 WHERE place = 2", bump(1), UNTAG),
+    ("INSERT INTO gauge(n, a) VALUES (0, 10)", "INSERT INTO gauge(n, a) VALUES (0, 11)",
+     "INSERT OR IGNORE INTO job(id) VALUES (10)"),
+    # Foreign keys.
+    ("DELETE FROM person WHERE id = 3", "INSERT INTO badge(untyped) VALUES (4)", award("text")),
+    ("UPDATE person SET id = 9 WHERE id = 3", "INSERT INTO badge(untyped) VALUES (4)", award("untyped")),
+    ("PRAGMA foreign_key_check", bump(1), "DELETE FROM post WHERE id = 1"),
+    ("PRAGMA main.foreign_key_check('post')", award("text"), signup("new@x")),
+    ("SELECT count(*) FROM pragma_foreign_key_check", PRODUCE, "UPDATE post SET author = 3"),
+]
+SELL_AS = "INSERT INTO sale AS %s(item) VALUES ('nut')"  # With its own alias, a case learns nothing from the others.
+REORDER = "UPDATE post SET seen = 9 WHERE id = %d"
+ORDERS = [
+    ("INSERT INTO job(state) SELECT title FROM post WHERE author = 2 RETURNING state", REORDER % 1, REORDER % 2),
+    (["INSERT INTO job(state) SELECT title FROM post WHERE author = 2", "SELECT state FROM job WHERE id = 4"],
+     REORDER % 1, REORDER % 2),
+    ("DELETE FROM post WHERE author = 2 RETURNING title", REORDER % 1, REORDER % 2),
+    # The rowid of a trigger's row depends on the other rows.
+    ([SELL_AS % "a", "INSERT INTO audit(item) VALUES ('mine')"], bump(1), sell("bolt", "b")),
+    ([SELL_AS % "b", "SELECT item FROM audit WHERE id = 2"], bump(1), sell("bolt", "b")),
+    ([SELL_AS % "c", "SELECT id FROM audit WHERE item = 'nut'"], bump(1), "INSERT INTO audit VALUES (7, '')"),
+    ([SELL_AS % "d", "SELECT * FROM audit WHERE id = 0"], sell("bolt", "b"), "INSERT INTO audit VALUES (0, '')"),
+]
 
 
 def check(c, write, statements, free, blocked):
@@ -173,7 +230,8 @@ def check(c, write, statements, free, blocked):
 
 
 @scenario(shared=True, quick=True, tsan=["constraints"], timeout_s=180,
-          cases={"reads": (READS,), "queues": (QUEUES,), "writes": (WRITES,), "constraints": (CONSTRAINTS,)})
+          cases={"reads": (READS,), "queues": (QUEUES,), "writes": (WRITES,), "constraints": (CONSTRAINTS,),
+                 "failures": (FAILURES,), "orders": (ORDERS,)})
 def only_conflicting_writes_wait_for(c, cases):
     def in_transaction(sql):
         s = parallel(c)

@@ -2,6 +2,7 @@
 import concurrent.futures
 import sqlite3
 
+from support.claims import waiting
 from support.harness import scenario
 from support.hrana import fails, open_stream
 
@@ -104,3 +105,30 @@ def transactions_beside_single_writes_get_different_keys(c):
     parallel(c).run("BEGIN", INSERT, "ROLLBACK")
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
         assert sorted(sum(pool.map(insert, range(4)), [])) == keys(c)
+
+
+@scenario(shared=True)
+def a_hidden_rowid_stays_hidden_after_an_upsert_or_a_failure(c):
+    fresh(c)
+    c.ok("DROP TABLE other; CREATE TABLE other(name TEXT PRIMARY KEY); INSERT INTO t VALUES (1, 0)")
+    upserted = parallel(c).run("BEGIN", "INSERT INTO other VALUES ('a')",
+                               "INSERT INTO t VALUES (1, 0) ON CONFLICT DO UPDATE SET v = v + 1")
+    failed = parallel(c).run("BEGIN")
+    with fails("SQLITE_CONSTRAINT"):
+        failed.run("INSERT OR FAIL INTO other VALUES ('b'), ('b')")
+    failed.run("SELECT 1")
+    c.ok("INSERT INTO other VALUES ('c')")
+    upserted.run("COMMIT")
+    failed.run("COMMIT")
+    assert c.query("SELECT name, v FROM other, t ORDER BY other.rowid").rows == [["c", 1], ["a", 1], ["b", 1]]
+
+
+@scenario(shared=True)
+def the_row_of_a_trigger_does_not_take_a_key_that_its_transaction_has_reserved(c):
+    fresh(c)
+    c.ok("CREATE TRIGGER audits AFTER INSERT ON other BEGIN INSERT INTO t(v) VALUES (new.v); END")
+    first, second = (parallel(c).run("BEGIN", "INSERT INTO other VALUES (1)") for _ in range(2))
+    insert = waiting(c, first.run, INSERT)
+    second.run(INSERT).run("COMMIT")
+    insert.result().run("COMMIT")
+    assert len(keys(c)) == 4
