@@ -62,6 +62,7 @@ struct writer_counters {
 	uint64_t queue_length;
 	uint64_t dry_runs_total; /* writes that took long while others waited */
 	uint64_t key_waiters;    /* writes that wait for locked keys of a partition */
+	uint64_t lock_waiters;   /* writes and transactions that wait for the write lock */
 	uint64_t lock_ends_total[LOCK_END_COUNT];
 	uint64_t lock_total_us;
 };

@@ -25,6 +25,7 @@
 #include "node/monitoring/facts.h"
 #include "node/monitoring/load_sample.h"
 #include "node/monitoring/metrics.h"
+#include "node/monitoring/wait_sample.h"
 
 #define EVENTS_PATH    "log/events.jsonl"
 #define LOAD_PATH      "log/load.jsonl"
@@ -73,6 +74,7 @@ struct reports {
 	/* The sampler's own. */
 	struct timings sampled;
 	struct http_counters sampled_http;
+	struct wait_sampler waits;
 	uint64_t sampled_cpu_us, recorded_us;
 	bool sampling_fails;
 
@@ -257,6 +259,7 @@ static uint64_t count_failures(const struct http_counters *http, int status_clas
 static void record_load(struct reports *r, uint64_t begun_wall_us)
 {
 	const struct http_counters before = r->sampled_http;
+	const struct wait_sample waits = wait_sampler_take(&r->waits);
 	const uint64_t cpu_us = (uint64_t)clock() - r->sampled_cpu_us; /* POSIX fixes its unit */
 	uint64_t client_errors, server_errors, overloaded;
 	struct timings now = {0};
@@ -274,7 +277,7 @@ static void record_load(struct reports *r, uint64_t begun_wall_us)
 	server_errors = count_failures(&r->sampled_http, 5) - count_failures(&before, 5);
 	overloaded = r->sampled_http.failures_by_code[QUERY_OVERLOADED] - before.failures_by_code[QUERY_OVERLOADED];
 	if (sample.reads + sample.writes + sample.forwarded + client_errors + server_errors == 0 &&
-	    cpu_us < IDLE_CPU_US && begun_wall_us - r->recorded_us < IDLE_SAMPLE_US)
+	    wait_sample_is_empty(&waits) && cpu_us < IDLE_CPU_US && begun_wall_us - r->recorded_us < IDLE_SAMPLE_US)
 		return;
 	r->recorded_us = begun_wall_us;
 	entry = json_log_entry(begun_wall_us, r->env->options.id);
@@ -289,6 +292,7 @@ static void record_load(struct reports *r, uint64_t begun_wall_us)
 	json_add_int(entry, "server_errors", server_errors);
 	if (overloaded > 0)
 		json_add_int(entry, "overloaded", overloaded);
+	wait_sample_add_to(entry, &waits);
 	json_add_int(entry, "cpu_us", cpu_us);
 	json_add_int(entry, "memory_bytes", metrics_resident_bytes());
 	if (json_log_append(LOAD_PATH, NULL, entry, &em) != DB_OK && !r->sampling_fails)
@@ -318,6 +322,7 @@ static void run_sampler(void *arg)
 
 	facts_init(&facts, r->env);
 	do {
+		wait_sampler_read(&r->waits, r->env);
 		if (clock_wall_us() / SAMPLE_US != interval) {
 			record_load(r, interval * SAMPLE_US);
 			interval = clock_wall_us() / SAMPLE_US;
