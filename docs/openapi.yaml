@@ -221,6 +221,42 @@ paths:
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/OtherError"}
 
+  /cancel:
+    post:
+      operationId: cancelStream
+      tags: [SQL]
+      summary: End your own Hrana requests and their transaction
+      description: >-
+        Stops the requests that this token has sent with the header `Grizzly-Cancel-Key`, and rolls back their
+        transaction. Repeat it until the state is `ended`.
+      x-role: read
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [cancel_key]
+              properties:
+                cancel_key: {type: string, minLength: 1, maxLength: 64}
+            example: {cancel_key: 5f0c9a7e41d2b386}
+      responses:
+        "200":
+          description: Whether a request with that key is still running.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [status, state]
+                properties:
+                  status: {type: string, enum: [ok]}
+                  state: {type: string, enum: [running, ended]}
+              example: {status: ok, state: ended}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/OtherError"}
+
   /changes:
     get:
       operationId: getChanges
@@ -757,6 +793,8 @@ x-other-protocols:
       - {path: /parallel/v2/pipeline, methods: [post], role: read}
       - {path: /parallel/v3/pipeline, methods: [post], role: read}
       - {path: /parallel/v3/cursor, methods: [post], role: read}
+      - {path: /concurrent/cancel, methods: [post], role: read}
+      - {path: /parallel/cancel, methods: [post], role: read}
       - {path: /parallel/revoke, methods: [post], role: write}
       - {path: /parallel/v2, methods: [get, head]}
       - {path: /parallel/v3, methods: [get, head]}
@@ -1495,6 +1533,16 @@ components:
         client_errors: {type: integer, description: Failed requests whose error code has a status of 4xx.}
         server_errors: {type: integer, description: Failed requests whose error code has a status of 5xx.}
         overloaded: {type: integer, description: The part of client_errors with the code OVERLOADED. Omitted if 0.}
+        waits: {type: integer, description: Statements that began to wait for claims or row locks. Omitted if 0.}
+        deadlocks: {type: integer, description: Deadlocks between claims or row locks. Omitted if 0.}
+        wait_timeouts: {type: integer, description: Waits for claims that reached their time limit. Omitted if 0.}
+        conflicts: {type: integer, description: Transactions that failed with SQLITE_BUSY. Omitted if 0.}
+        row_waiters:
+          type: integer
+          description: The most requests that waited at once for claims, row locks or keys. Omitted if 0.
+        write_lock_waiters:
+          type: integer
+          description: The most requests that waited at once in the writer for the write lock. Omitted if 0.
         cpu_us: {type: integer, format: int64}
         memory_bytes: {type: integer, format: int64}
     ArchiveRange:

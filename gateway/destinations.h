@@ -23,6 +23,9 @@ void write_here(struct front_request *req, bool alone);
 void fill_and_write(struct front_request *req);
 /* write_state.c: answers what became of a write. */
 void write_state_answer(struct front_request *req);
+/* cancel.c: ends the requests and the transaction that have the cancel key. */
+void cancel_by_key(struct front_request *req);
+
 /* revoke.c: revokes the request_id. */
 void revoke_here(struct front_request *req);
 void revoke_reply(struct front_request *req, struct buf *answer); /* also takes the answer of receipts_revoke() */

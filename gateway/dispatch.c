@@ -248,6 +248,9 @@ static void hand_over(struct front_request *req, enum route route, struct prepar
 	case ROUTE_REVOKE:
 		revoke_here(req);
 		break;
+	case ROUTE_CANCEL:
+		cancel_by_key(req);
+		break;
 	case ROUTE_SHOW:
 		show_here(req);
 		break;

@@ -67,7 +67,7 @@ static bool releases_claims(const struct hrana *h)
 
 enum urgency front_request_urgency(const struct front_request *req)
 {
-	if (req->kind == REQUEST_QUERIES)
+	if (req->kind == REQUEST_QUERIES || req->kind == REQUEST_CANCEL)
 		return URGENCY_ENDS_WAIT;
 	if (req->step != NULL)
 		return URGENCY_MAY_END_WAIT;

@@ -65,6 +65,7 @@ struct frontend {
 	struct mover *mover;
 	struct collector *collector;
 	struct streams *streams;
+	struct cancel_keys *cancel_keys;
 	struct claims *claims;
 	struct activities *activities;
 	struct conn_pool *conns; /* engine/transaction/conn_pool.h */

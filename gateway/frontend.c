@@ -14,6 +14,7 @@
 #include "gateway/admin.h"
 #include "gateway/destinations.h"
 #include "gateway/forward/front_fetch.h"
+#include "gateway/hrana/cancel_keys.h"
 #include "gateway/hrana/streams.h"
 
 #define TICK_MS 10
@@ -325,7 +326,8 @@ enum db_err frontend_create(struct frontend **out, const struct frontend_options
 	f->streams = f->conns != NULL && f->claims != NULL ? streams_create(&f->options, f->conns, f->claims) : NULL;
 	f->cuts = kept_cuts_create(options->store);
 	f->activities = activities_create(options->config->http.workers);
-	err = f->streams != NULL && f->cuts != NULL && f->activities != NULL
+	f->cancel_keys = cancel_keys_create();
+	err = f->streams != NULL && f->cuts != NULL && f->activities != NULL && f->cancel_keys != NULL
 		  ? start_threads(f, em)
 		  : errmsg_set(em, DB_NOMEM, "out of memory");
 	if (err != DB_OK) {
@@ -367,6 +369,7 @@ void frontend_free(struct frontend *f)
 	slow_pool_free(f->watch_pool);
 	federation_free(f->federation);
 	streams_free(f->streams);
+	cancel_keys_free(f->cancel_keys);
 	claims_free(f->claims);
 	conn_pool_free(f->conns);
 	kept_cuts_free(f->cuts);

@@ -78,6 +78,9 @@ void front_worker_free(struct front_worker *w);
 /* Handlers of POST /query and of GET /writes/REQUEST_ID; the worker's data is its front_worker. */
 void frontend_on_query(struct http_request *http);
 void frontend_on_writes(void *arg, struct http_request *http);
+/* POST /cancel */
+void frontend_on_cancel(void *arg, struct http_request *http);
+
 /* POST /revoke */
 void frontend_on_revoke(void *arg, struct http_request *http);
 /* The same for pipelines and cursors of libSQL's protocol. */

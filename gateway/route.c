@@ -107,6 +107,8 @@ enum route route_of(const struct route_facts *f)
 		return ROUTE_OTHER_CLUSTER;
 	if (f->kind == REQUEST_QUERIES)
 		return ROUTE_SHOW;
+	if (f->kind == REQUEST_CANCEL)
+		return f->is_master ? ROUTE_CANCEL : to_master(f);
 	if (f->kind == REQUEST_SHOW_REPLICAS || f->kind == REQUEST_CHANGE_REPLICAS)
 		return f->is_master ? ROUTE_SUPERVISOR : to_master(f);
 	/* Other partitions serve their keys whatever becomes of this one's master. A request is only passed on to a newer

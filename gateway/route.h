@@ -40,6 +40,7 @@ enum request_kind {
 	REQUEST_LOAD,            /* an uploaded script or SQLite file */
 	REQUEST_STEP,            /* POST /partition */
 	REQUEST_REVOKE,          /* POST /revoke */
+	REQUEST_CANCEL,          /* POST /cancel */
 };
 
 /* Where its rows are. */
@@ -85,6 +86,7 @@ enum route {
 	ROUTE_FILL,           /* to a slow-query thread for the other clusters' rows, then to the writer */
 	ROUTE_WRITE_STATE,    /* the master's answer to GET /writes/ID */
 	ROUTE_REVOKE,         /* this master revokes a request_id, in all partitions */
+	ROUTE_CANCEL,         /* this master ends the requests of a cancel key */
 	ROUTE_SHOW,           /* a SHOW statement or CANCEL QUERY, answered by this node */
 	ROUTE_STREAM,         /* runs on a stream of this master */
 	ROUTE_STEP,           /* this master executes the step */

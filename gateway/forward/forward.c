@@ -137,7 +137,8 @@ bool forward_is_read(struct front_request *req)
 /* Whether it may be sent anywhere again though it may have been executed. */
 static bool is_repeatable(struct front_request *req)
 {
-	return forward_is_read(req) || req->query->request_id != NULL || req->step != NULL;
+	return forward_is_read(req) || req->query->request_id != NULL || req->step != NULL ||
+	       req->kind == REQUEST_CANCEL;
 }
 
 void forward_relay(struct forward *f, enum db_err err, const struct errmsg *em)
@@ -331,6 +332,15 @@ static const char *put_key_header(const struct front_request *req, char out[KEY_
 	return out;
 }
 
+static const char *put_cancel_key_header(const struct front_request *req, char out[KEY_HEADER_SIZE])
+{
+	_Static_assert(sizeof(CANCEL_KEY_HEADER) <= sizeof(IDEMPOTENCY_KEY_HEADER), "the header must fit");
+	if (req->hrana == NULL || req->hrana->cancellable.key == 0)
+		return CANCEL_KEY_HEADER ":";
+	snprintf(out, KEY_HEADER_SIZE, CANCEL_KEY_HEADER ": %s", http_request_header(req->http, CANCEL_KEY_HEADER));
+	return out;
+}
+
 static const char *counters_header(const struct front_request *req)
 {
 	return req->query != NULL && req->query->reports_counters ? COUNTERS_HEADER ": 1" : COUNTERS_HEADER ":";
@@ -361,13 +371,13 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	char wait[LOCK_WAIT_HEADER_SIZE], path[SCRIPT_PATH_SIZE], activity_header[ACTIVITY_HEADER_SIZE];
 	struct activity *activity = front_request_activity(req);
 	const bool drops_baton = req->hrana != NULL && req->hrana->drops_baton;
-	char key[KEY_HEADER_SIZE];
-	const char *const headers[] = {wait, put_key_header(req, key), counters_header(req),
-				       drops_baton ? HRANA_DROPS_BATON_HEADER ": 1" : NULL, NULL};
+	char key[KEY_HEADER_SIZE], cancel_key[KEY_HEADER_SIZE];
+	const char *const headers[] = {wait, put_key_header(req, key), put_cancel_key_header(req, cancel_key),
+				       counters_header(req), drops_baton ? HRANA_DROPS_BATON_HEADER ": 1" : NULL, NULL};
 	struct remote_request request = {
 	    .address = f->to.address,
 	    .path = req->query != NULL && req->hrana == NULL && req->load == NULL && req->step == NULL &&
-			    req->kind != REQUEST_REVOKE
+			    req->kind != REQUEST_REVOKE && req->kind != REQUEST_CANCEL
 			? path
 			: http_request_path(req->http),
 	    .token = token,

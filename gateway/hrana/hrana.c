@@ -155,6 +155,16 @@ static enum query_code read_key(struct hrana *h, struct query_error *error)
 	return QUERY_OK;
 }
 
+static enum query_code read_cancel_key(struct hrana *h, struct query_error *error)
+{
+	const char *value = http_request_header(h->req->http, CANCEL_KEY_HEADER);
+
+	if (value == NULL || (h->cancellable.key = cancel_key_of(value, http_request_bearer(h->req->http))) != 0)
+		return QUERY_OK;
+	return query_error_set(error, QUERY_BAD_REQUEST,
+			       CANCEL_KEY_HEADER " must have 1 to %d printable ASCII characters", QUERY_REQUEST_ID_MAX);
+}
+
 void frontend_on_hrana(void *arg, struct http_request *http)
 {
 	const struct front_worker *w = http_worker_data(http_request_worker(http));
@@ -183,7 +193,7 @@ void frontend_on_hrana(void *arg, struct http_request *http)
 	if (h->req->query->role < baton_role_needed(&h->baton)) {
 		query_error_set_role(&error, "a PRAGMA of this stream", baton_role_needed(&h->baton),
 				     h->req->query->role);
-	} else if (read_key(h, &error) == QUERY_OK) {
+	} else if (read_key(h, &error) == QUERY_OK && read_cancel_key(h, &error) == QUERY_OK) {
 		front_request_dispatch(h->req);
 		return;
 	}
@@ -214,6 +224,7 @@ void hrana_free(struct hrana *h)
 	hrana_end_run(h);
 	if (!h->has_started && h->baton.id != NULL) /* its transaction must not go on without this request */
 		streams_roll_back(streams_of(h), h->baton.key, h->baton.id);
+	cancel_keys_leave(h->req->worker->frontend->cancel_keys, &h->cancellable);
 	pipeline_fini(&h->pipeline);
 	free(h);
 }
@@ -282,6 +293,7 @@ static void begin_run(struct hrana *h)
 		hrana_fail(h, QUERY_INTERNAL, "out of memory");
 		return;
 	}
+	h->stream->cancel_key = h->cancellable.key;
 	stream_run_init(&h->run, &h->stream->stream, &h->pipeline, &options);
 	refuse_accidental_close(h);
 	for (i = 0; i < h->pipeline.step_count && query->statement_count < HRANA_SAMPLES_MAX; i++)
@@ -384,6 +396,11 @@ void hrana_start(struct front_request *req, uint64_t term)
 	struct hrana *h = req->hrana;
 	const char *token = http_request_bearer(req->http);
 
+	if (!cancel_keys_enter(req->worker->frontend->cancel_keys, &h->cancellable, req->query->activity->id)) {
+		front_request_fail(req, QUERY_CANCELLED,
+				   "the request was not executed, because its " CANCEL_KEY_HEADER " was cancelled");
+		return;
+	}
 	if (!enter_gate(h)) {
 		hrana_park(h);
 		return;

@@ -10,6 +10,7 @@
 
 #include "engine/transaction/effects.h"
 #include "gateway/destinations.h"
+#include "gateway/hrana/cancel_keys.h"
 #include "gateway/hrana/streams.h"
 
 #define HRANA_SAMPLES_MAX    8
@@ -29,6 +30,7 @@ struct hrana {
 	struct baton baton;
 	bool has_key;       /* the request has the header IDEMPOTENCY_KEY_HEADER */
 	struct run_key key; /* its id is "" unless the request may also commit */
+	struct cancellable cancellable;
 	struct replay_signer signer;
 	uint64_t abandoned_key;  /* of a transaction that is reported as lost, but that the master may still have */
 	struct stream_loss loss; /* for run_options.loss */

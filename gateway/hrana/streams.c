@@ -255,6 +255,19 @@ void streams_put_queries(struct streams *t, struct node_place place, struct buf 
 	pthread_mutex_unlock(&t->mutex);
 }
 
+uint64_t streams_find_by_cancel_key(struct streams *t, uint64_t cancel_key)
+{
+	const struct client_stream *s;
+	uint64_t query_id = 0;
+
+	pthread_mutex_lock(&t->mutex);
+	for (s = TAILQ_FIRST(&t->idle); s != NULL && query_id == 0; s = TAILQ_NEXT(s, idle))
+		if (s->cancel_key == cancel_key && stream_has_transaction(&s->stream.state))
+			query_id = s->listing.id;
+	pthread_mutex_unlock(&t->mutex);
+	return query_id;
+}
+
 enum cancel_result streams_cancel(struct streams *t, uint64_t query_id, struct front_worker *w)
 {
 	enum cancel_result result;

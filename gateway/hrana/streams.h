@@ -21,6 +21,7 @@ struct client_stream {
 	struct stream_txn *in_group; /* its open transaction in a group of partitions; else NULL */
 	char id[STREAM_ID_LEN + 1];  /* "": it has none */
 	bool may_have_committed;     /* under its key; if so, streams_close() records no rollback */
+	uint64_t cancel_key;         /* of its last request; 0: none */
 	struct {
 		uint64_t id, attempt, began_us;
 		bool is_in_doubt;                     /* its COMMIT has failed with an unknown outcome */
@@ -77,6 +78,8 @@ void streams_sweep(struct streams *t, uint64_t keep_lsn);
 void streams_describe(struct client_stream *s, const struct activity *a, bool has_begun);
 /* As activities_put_queries(), for the idle transactions. */
 void streams_put_queries(struct streams *t, struct node_place place, struct buf *out);
+/* Returns the listed id of an idle transaction with this cancel key, or 0. */
+uint64_t streams_find_by_cancel_key(struct streams *t, uint64_t cancel_key);
 /* Undoes the idle transaction that is listed with this id, on w's thread. */
 enum cancel_result streams_cancel(struct streams *t, uint64_t query_id, struct front_worker *w);
 

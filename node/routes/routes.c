@@ -200,6 +200,9 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/parallel/v2", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/parallel/v3", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
 	    {"/version", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_version},
+	    {"/cancel", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_cancel},
+	    {"/concurrent/cancel", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_cancel},
+	    {"/parallel/cancel", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_cancel},
 	    {"/revoke", HTTP_POST, HTTP_TOKEN, AUTH_WRITE, frontend_on_revoke},
 	    {"/parallel/revoke", HTTP_POST, HTTP_TOKEN, AUTH_WRITE, frontend_on_revoke},
 	    {"/writes/*", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, frontend_on_writes},
@@ -246,7 +249,7 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	/* The gateway refuses the SQL on such a connection, unless it is urgent. */
 	static const char *const spare_paths[] = {"/health", "/ready",     "/master", "/status", "/metrics",     "/cluster",
 						  "/query",  "/partition", "/v2",     "/v3",     "/concurrent/", "/parallel/",
-						  NULL};
+						  "/cancel", NULL};
 	const struct http_uploads uploads = {.paths = upload_paths,
 					     .large_path = "/partition",
 					     .dir = env->options.id,

@@ -94,6 +94,7 @@ def document_is_valid_and_matches_the_routes_and_responses(c):
     call(200, "/query", "/query?timeout_ms=20000", bodies["application/sql"]["example"],
          headers={"Content-Type": "application/sql"})
     query(200, bodies["application/json"]["examples"]["write"]["value"], node=replica)  # it is repeated
+    call(200, "/cancel", body='{"cancel_key":"never sent"}', node=replica)
     call(200, "/revoke", body='{"request_id":"never sent"}', node=replica)
     values = "SELECT *, NULL, 9e999, 9007199254740993 FROM bear"
     for options in ({"integers": "text"}, {"format": "objects"}, {"format": "ndjson"}):
@@ -120,7 +121,7 @@ def document_is_valid_and_matches_the_routes_and_responses(c):
     call(400, "/partition", body="no step")
     refused = {"/tokens", "/tokens/group", "/partition", "/partitions/{partition}/{report}", "/watch"}
     for path in document["paths"]:
-        if path not in ("/query", "/changes", "/revoke", *refused):
+        if path not in ("/query", "/changes", "/revoke", "/cancel", *refused):
             call(200, path, path.format(request_id="order-1749", file="main.js", id="0"))
     call(200, "/ready", "/ready?version=true")
     call(200, "/status", node=replica)
