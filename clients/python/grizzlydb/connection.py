@@ -8,6 +8,7 @@ import threading
 from collections.abc import Callable, Iterable
 from typing import Any, Literal, TypeVar, overload
 
+from . import greenlets
 from .cursor import Cursor
 from .errors import Failure
 from .retries import Retries
@@ -163,8 +164,13 @@ class Connection:
 
     def __del__(self) -> None:
         """Others would wait for the rows of a forgotten transaction. A borrowed transport may be in use by now."""
-        if hasattr(self, "_is_closed") and self._owns_transport:
-            self.close()
+        if getattr(self, "_is_closed", True) or not self._owns_transport:
+            return
+        if greenlets.is_finalizing():  # Nothing can wait any more, not even for a lock.
+            if self.in_transaction:
+                self._transport.cancel_without_waiting()
+        else:
+            greenlets.call_outside_event_loop(self.close)
 
     def __enter__(self: _Self) -> _Self:
         self._check_open()

@@ -111,6 +111,7 @@ class Download:
             yield
         except BaseException:  # such as KeyboardInterrupt, which may have dropped rows
             self._cancel("the read was interrupted")
+            self._stream.interrupt()
             raise
 
     def _leave_to_parent(self) -> None:

@@ -15,9 +15,10 @@ from __future__ import annotations
 import contextlib
 import os
 import sqlite3
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import TypeVar
 
+from .cancellation import cancel
 from .errors import CERTIFICATE, CONNECTION, RESULT_CHANGED, Failure, OutcomeUnknown, TransactionLost
 from .hrana import CursorResponse, PipelineResponse, Response
 from .keys import Key
@@ -78,6 +79,26 @@ class Stream:
             self.transaction.has_started = False
             self.transaction.loss = Failure(CONNECTION, "the transaction belongs to the parent process")
 
+    # ---- interruptions: Ctrl-C, a signal handler, gevent and asyncio can raise their exceptions anywhere
+
+    def interrupt(self) -> None:
+        """Follows the interruption of a request that cannot commit."""
+        if self.transaction is None:
+            self.transport.close()  # That ends a read.
+        else:
+            self.transaction.find_loss()
+            cancel(self.transport, None)
+
+    @contextlib.contextmanager
+    def _cancelled_if_interrupted(self, key: Key | None) -> Iterator[None]:
+        try:
+            yield
+        except sqlite3.Error:
+            raise
+        except BaseException:
+            cancel(self.transport, key)
+            raise
+
     # ---- statements
 
     def take_queued(self, statements: Sequence[str]) -> list[str]:
@@ -106,7 +127,9 @@ class Stream:
     def execute(self, statements: Sequence[str], kind: Kind) -> PipelineResponse:
         transaction = self.transaction
         if transaction is None and kind is not Kind.REPEATABLE:
-            return self._write_alone(statements, self._new_key() if kind is Kind.WRITE else None)
+            key = self._new_key() if kind is Kind.WRITE else None
+            with self._cancelled_if_interrupted(key):
+                return self._write_alone(statements, key)
 
         def attempt() -> PipelineResponse:
             if transaction is not None and not transaction.has_written and self.transport.hosts.is_parallel:
@@ -155,12 +178,16 @@ class Stream:
     def _run(self, attempt: Callable[[], _R], failure: Failure | None = None) -> _R:
         """Repeats a request that cannot commit a write."""
         retries = Retries(self.transport)
-        while failure is None or self._may_retry(failure, retries):
-            try:
-                self._replay_if_needed()
-                return attempt()
-            except Failure as error:
-                failure = error
+        try:
+            while failure is None or self._may_retry(failure, retries):
+                try:
+                    self._replay_if_needed()
+                    return attempt()
+                except Failure as error:
+                    failure = error
+        except BaseException:
+            self.interrupt()
+            raise
         raise self._give_up(failure)
 
     def _may_retry(self, failure: Failure, retries: Retries, is_in_doubt: bool = False) -> bool:
@@ -255,6 +282,10 @@ class Stream:
         baton, self._baton, self._failed = self._baton, transaction.first_baton, None
         if transaction.loss is not None and transaction.loss.code == CONNECTION:
             return  # No host has responded for a whole timeout, and each further request could wait as long.
+        with self._cancelled_if_interrupted(None):
+            self._send_rollback(transaction, baton)
+
+    def _send_rollback(self, transaction: Transaction, baton: str | None) -> None:
         for _ in range(len(self.transport.hosts.addresses) + 1):
             try:
                 response = PipelineResponse(self.transport, baton, _ROLLBACK)
@@ -279,13 +310,14 @@ class Stream:
         if not transaction.has_started:
             self.transaction = None
             return
+        key = self._new_key()
         try:
-            response = self._commit(transaction)
+            response = self._commit(transaction, key)
         except sqlite3.Error:
             raise
         except BaseException:
-            self.transport.close()
             self.transaction, self._baton = None, transaction.first_baton
+            cancel(self.transport, key if transaction.has_written else None)
             raise
         transaction.log = None  # No replay could verify the error of a COMMIT (3).
         if response.is_autocommit:
@@ -293,8 +325,7 @@ class Stream:
         if response.error is not None:
             raise response.error.to_exception()
 
-    def _commit(self, transaction: Transaction) -> PipelineResponse:
-        key = self._new_key()
+    def _commit(self, transaction: Transaction, key: Key | None) -> PipelineResponse:
         retries = Retries(self.transport)
         in_doubt: set[str | None] = set()  # the batons whose COMMIT may have taken effect
         while True:

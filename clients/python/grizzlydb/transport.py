@@ -1,12 +1,14 @@
 """One keep-alive connection to whichever host of a cluster responds."""
 from __future__ import annotations
 
+import contextlib
 import functools
 import os
 import re
 import sqlite3
 import ssl
 import time
+from collections.abc import Iterator
 
 from .errors import CERTIFICATE, CONNECTION, MALFORMED, NOT_GRIZZLYS, Failure, ProxyFailure
 from .hosts import create_context, shared_hosts
@@ -18,6 +20,7 @@ from .secret import Secret, SecretBytes, conceal
 FilePath = str | os.PathLike[str]
 
 GRACE_S = 2.0  # The server's own TIMEOUT should arrive first, because it tells the outcome.
+CANCEL_GRACE_S = 0.1
 SLOW_FAILURE_S = 1.0
 TIMEOUT_S_MAX = 86400.0
 _ERROR_BYTES_MAX = 1 << 16
@@ -83,6 +86,8 @@ class Transport:
         self._response: HttpResponse | None = None  # The last one. None while a request awaits it.
         self._pid = 0
         self._sent_at = 0.0  # of the last request
+        self._cancel_keys: dict[int, str] = {}  # by process, because a child must not cancel its parent's requests
+        self.is_cancelling = False
 
     def __repr__(self) -> str:
         return f"<grizzlydb.Transport {','.join(map(str, self.hosts.addresses))}>"
@@ -101,6 +106,28 @@ class Transport:
         """Follows a failure. A host that is cut off from the others lets each request wait before it fails."""
         if time.monotonic() - self._sent_at >= SLOW_FAILURE_S:
             self.change_host()
+
+    @contextlib.contextmanager
+    def cancelling(self, timeout: float) -> Iterator[str]:
+        """Yields the cancel key of the requests so far, and replaces it. In the block, requests have this timeout."""
+        cancel_key, usual_timeout = self._cancel_key(), self.timeout
+        self._cancel_keys = {}
+        self.close()
+        try:
+            self.timeout, self.is_cancelling = min(timeout, usual_timeout), True
+            yield cancel_key
+        finally:
+            self.timeout, self.is_cancelling = usual_timeout, False
+            self.close()
+
+    def cancel_without_waiting(self) -> None:
+        """Ends the open transaction if that needs no new connection. Otherwise the master's time limit ends it."""
+        if self._socket is None or not self._is_idle():
+            return
+        body = f'{{"cancel_key":"{self._cancel_key()}"}}'.encode()
+        self._response = None
+        with contextlib.suppress(OSError):
+            self._write(self._socket, f"POST {self.hosts.path}/cancel", f"Content-Length: {len(body)}\r\n", body)
 
     def post(self, route: str, body: bytes, key: Key | None = None) -> None:
         """Sends a request. Raises Failure unless the response has status 200; read() then returns its body."""
@@ -152,7 +179,13 @@ class Transport:
         except MALFORMED:
             raise self.malformed() from None
 
+    def _cancel_key(self) -> str:
+        if (pid := os.getpid()) not in self._cancel_keys:
+            self._cancel_keys = {pid: os.urandom(16).hex()}
+        return self._cancel_keys[pid]
+
     def _post(self, route: str, headers: str, body: bytes) -> None:
+        headers += f"Grizzly-Cancel-Key: {self._cancel_key()}\r\n"
         self._send(f"POST {self.hosts.path}{route}", f"{headers}Content-Length: {len(body)}\r\n", body)
 
     def _refused(self, reason: str) -> Failure:
@@ -165,18 +198,21 @@ class Transport:
             return None
         return self._refused(f"it needs a client certificate that it trusts ({error.reason}); check cert_file")
 
+    def _is_idle(self) -> bool:
+        """An interrupted request may still get its response, and a forked process shares the parent's socket."""
+        return self._response is not None and self._response.keeps_connection and self._pid == os.getpid()
+
     def _open(self) -> Socket:
         if self._socket is not None:
-            # An interrupted request may still get its response, and a forked process shares the parent's socket.
-            is_idle = self._response is not None and self._response.keeps_connection and self._pid == os.getpid()
-            if is_idle and not self._socket.is_stale():
+            if self._is_idle() and not self._socket.is_stale():
                 return self._socket
             self.close()
         address = self._address = self.hosts.preferred
         self._pid = os.getpid()
+        grace_s = CANCEL_GRACE_S if self.is_cancelling else GRACE_S
         try:
             self._socket = self.network.connect(address.host, address.port,
-                                                self._context if address.uses_tls else None, self.timeout + GRACE_S)
+                                                self._context if address.uses_tls else None, self.timeout + grace_s)
         except ssl.SSLCertVerificationError as error:
             raise self._refused(f"its certificate is not trusted ({error.verify_message}); check the host's name and "
                                 "ca_file") from None
@@ -187,13 +223,16 @@ class Transport:
             raise self.broken(str(error) or "timed out", was_sent=False) from None
         return self._socket
 
+    def _write(self, sock: Socket, target: str, headers: str, body: bytes) -> None:
+        head = Secret(f"{target} HTTP/1.1\r\nHost: {self._address.authority}\r\n{self._headers}{headers}\r\n")
+        sock.sendall(SecretBytes(head.encode() + body))
+
     def _send(self, target: str, headers: str, body: bytes) -> None:
         sock = self._open()
         self._response, self._sent_at = None, time.monotonic()
-        head = Secret(f"{target} HTTP/1.1\r\nHost: {self._address.authority}\r\n{self._headers}{headers}\r\n")
         try:
             try:
-                sock.sendall(SecretBytes(head.encode() + body))
+                self._write(sock, target, headers, body)
             except (BrokenPipeError, ConnectionResetError, ssl.SSLEOFError):
                 pass  # A node that refuses a large body stops reading it, and its response says why.
             self._response = HttpResponse(functools.partial(_receive, sock, self.timeout))

@@ -89,6 +89,30 @@ async def a_cancelled_transaction_frees_its_rows(engine):
     assert await names(engine) == [] and engine.pool.checkedout() == 0
 
 
+async def a_cancelled_write_does_not_commit_later(engine):
+    async def listed():
+        async with alone.connect() as connection:
+            return (await connection.exec_driver_sql("SHOW QUERIES")).all()
+
+    async def insert(target):
+        async with target.begin() as connection:
+            await connection.execute(adding("a"))
+
+    alone = engine.execution_options(isolation_level="AUTOCOMMIT")
+    for target in alone, engine:
+        async with engine.connect() as holder:
+            await holder.execute(adding("a"))
+            task = asyncio.create_task(insert(target))
+            while not any(row.blocked_by for row in await listed()):
+                assert not task.done()
+            task.cancel()
+            with raises(asyncio.CancelledError):
+                await task
+        while any("INSERT" in row.sql for row in await listed()):
+            pass
+        assert await names(engine) == []
+
+
 async def a_cancelled_read_ends(engine):
     async with engine.connect() as connection:
         await connection.execute(NAMES)
@@ -121,4 +145,5 @@ def an_engine_serves_one_loop_after_another(_):
 
 main(objects_are_stored_and_loaded, a_large_result_outlives_its_connection, rows_arrive_before_the_result_ends,
      tasks_wait_for_each_others_rows, tasks_take_turns_on_one_connection, a_cancelled_transaction_frees_its_rows,
-     a_cancelled_read_ends, a_collected_connection_frees_its_rows, an_engine_serves_one_loop_after_another)
+     a_cancelled_write_does_not_commit_later, a_cancelled_read_ends, a_collected_connection_frees_its_rows,
+     an_engine_serves_one_loop_after_another)

@@ -1,8 +1,7 @@
 """The driver's connection and cursors, as SQLAlchemy's asyncio layer needs them.
 
-Each call of the driver runs in a task of its own, one at a time. A caller that is cancelled returns at once, but that
-task can still receive its response. Only the first response of a transaction has the baton that can roll it back, and
-other transactions would wait for the rows of a forgotten one.
+Each call of the driver runs in a task of its own, one at a time. So the driver can end a cancelled call's work on the
+server, even if the caller is cancelled again meanwhile, as anyio does at each await.
 """
 from __future__ import annotations
 
@@ -23,7 +22,9 @@ from .dialect import Connection
 _T = TypeVar("_T")
 _C = TypeVar("_C", bound="StreamingCursor")
 
-ORPHAN_GRACE_S = 1.0  # How long the statement of a cancelled transaction may go on.
+# The statement of a cancelled transaction may go on for so long. Its response has the baton, without which release 0.5.0
+# cannot roll back.
+GRACE_S = 0.05
 
 
 class StreamingCursor(Cursor):
@@ -123,8 +124,23 @@ class AsyncConnection(Connection):
         task: asyncio.Task[_T] = self._loop.create_task(greenlet_spawn(function, *arguments))
         self._task = task
         task.add_done_callback(self._end_turn)
-        await asyncio.wait([task])  # Unlike a plain await, this does not pass a cancellation on.
+        try:
+            await asyncio.wait([task])  # Unlike a plain await, this does not pass a cancellation on.
+        except asyncio.CancelledError:
+            await self._interrupt(task)
+            raise
         return task.result()
+
+    async def _interrupt(self, task: asyncio.Task[Any]) -> None:
+        """It cancels repeatedly, because wait_for() can lose a cancellation before Python 3.12."""
+        timeout = GRACE_S if self.in_transaction else 0
+        while not task.done():
+            try:
+                await asyncio.wait([task], timeout=timeout)
+            finally:
+                if not self._transport.is_cancelling:
+                    task.cancel()
+            timeout = GRACE_S
 
     def _end_turn(self, task: asyncio.Task[Any]) -> None:
         if not task.cancelled():
@@ -135,8 +151,7 @@ class AsyncConnection(Connection):
     async def _close_orphan(self) -> None:
         try:
             if (task := self._task) is not None:
-                await asyncio.wait([task], timeout=ORPHAN_GRACE_S if self.in_transaction else 0)
-                task.cancel()
+                await self._interrupt(task)
             await self._call(super().close)
         finally:
             self._transport.close()
