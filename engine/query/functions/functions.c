@@ -104,8 +104,8 @@ int functions_install_with(sqlite3 *db, const struct django_options *options, st
 	    "generate_series", "(value, start HIDDEN, stop HIDDEN, step HIDDEN)", 0xE, 0, "", complete_series};
 	static const struct sql_function formats[] = {
 	    {"printf", -1, format, .uses_builtins = true}, {"format", -1, format, .uses_builtins = true}, {0}};
-	const struct sql_function *lists[] = {formats, functions_json, functions_newer, functions_regexp,
-					      functions_vectors};
+	const struct sql_function *lists[] = {formats,         functions_json,   functions_like,
+					      functions_newer, functions_regexp, functions_vectors};
 	struct guard *guard = options->guard;
 	int rc = functions_install_text(db, guard);
 

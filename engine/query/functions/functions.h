@@ -34,7 +34,8 @@ struct sql_function {
 };
 
 /* Its parts, one for each file. */
-extern const struct sql_function functions_json[], functions_newer[], functions_regexp[], functions_vectors[];
+extern const struct sql_function functions_json[], functions_like[], functions_newer[], functions_regexp[],
+    functions_vectors[];
 int functions_install_list(sqlite3 *db, const struct sql_function *list, struct guard *guard);
 int functions_install_text(sqlite3 *db, struct guard *guard);
 int functions_install_string_agg(sqlite3 *db);

@@ -1,5 +1,5 @@
 /*
- * functions_patterns.c - LIKE and GLOB that can be interrupted: see functions.h.
+ * functions_patterns.c - LIKE and GLOB that can be interrupted, and like_to_glob(): see functions.h.
  *
  * Where pattern and text differ, matching goes on behind the last wildcard that stands for any number of characters,
  * which then takes one character more. No earlier wildcard needs another try. That is at most the length of the text
@@ -139,26 +139,33 @@ static bool is_answered(sqlite3_context *context, sqlite3_value **argv)
 	return true;
 }
 
+/* escape is NULL without an ESCAPE clause. After false, the function's result is NULL or an error. */
+static bool read_like_wildcards(sqlite3_context *context, sqlite3_value *escape, struct wildcards *w)
+{
+	const unsigned char *text;
+
+	*w = (struct wildcards){.any = '%', .one = '_', .no_case = true};
+	if (escape == NULL)
+		return true;
+	text = sqlite3_value_text(escape);
+	if (text == NULL)
+		return false;
+	w->escape = *text != '\0' ? functions_next_char(&text) : 0;
+	if (w->escape == 0 || *text != '\0') {
+		sqlite3_result_error(context, "ESCAPE expression must be a single character", -1);
+		return false;
+	}
+	w->any = w->escape == w->any ? 0 : w->any;
+	w->one = w->escape == w->one ? 0 : w->one;
+	return true;
+}
+
 static void like(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
-	struct wildcards w = {.any = '%', .one = '_', .no_case = true};
-	const unsigned char *escape;
+	struct wildcards w;
 
-	if (is_answered(context, argv))
-		return;
-	if (argc == 3) {
-		escape = sqlite3_value_text(argv[2]);
-		if (escape == NULL)
-			return;
-		w.escape = *escape != '\0' ? functions_next_char(&escape) : 0;
-		if (w.escape == 0 || *escape != '\0') {
-			sqlite3_result_error(context, "ESCAPE expression must be a single character", -1);
-			return;
-		}
-		w.any = w.escape == w.any ? 0 : w.any;
-		w.one = w.escape == w.one ? 0 : w.one;
-	}
-	compare(context, argv, &w);
+	if (!is_answered(context, argv) && read_like_wildcards(context, argc == 3 ? argv[2] : NULL, &w))
+		compare(context, argv, &w);
 }
 
 static void glob(sqlite3_context *context, int argc, sqlite3_value **argv)
@@ -177,3 +184,53 @@ int functions_install_patterns(sqlite3 *db, struct guard *guard)
 
 	return functions_install_list(db, list, guard);
 }
+
+static void append_as_glob(sqlite3_str *out, const struct wildcards *w, const unsigned char *pattern)
+{
+	bool is_escaped = false;
+
+	while (*pattern != '\0') {
+		const unsigned char *start = pattern;
+		uint32_t c = functions_next_char(&pattern);
+
+		if (!is_escaped && c == w->escape) {
+			is_escaped = true;
+			continue;
+		}
+		if (!is_escaped && (c == w->any || c == w->one))
+			sqlite3_str_appendchar(out, 1, c == w->any ? '*' : '?');
+		else if (c == '*' || c == '?' || c == '[')
+			sqlite3_str_appendf(out, "[%c]", (int)c);
+		else
+			sqlite3_str_append(out, (const char *)start, (int)(pattern - start));
+		is_escaped = false;
+	}
+	if (is_escaped) /* Like a final escape character, a set without an end matches nothing. */
+		sqlite3_str_appendchar(out, 1, '[');
+}
+
+/* `x GLOB like_to_glob(pattern, escape)` is a case-sensitive `x LIKE pattern ESCAPE escape`. */
+static void like_to_glob(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+	const unsigned char *pattern;
+	struct wildcards w;
+	sqlite3_str *out;
+
+	if (sqlite3_value_type(argv[0]) == SQLITE_BLOB && sqlite3_compileoption_used("LIKE_DOESNT_MATCH_BLOBS")) {
+		sqlite3_result_value(context, argv[0]);
+		return;
+	}
+	pattern = sqlite3_value_text(argv[0]);
+	if (!read_like_wildcards(context, argc == 2 ? argv[1] : NULL, &w) || pattern == NULL)
+		return;
+	if (sqlite3_value_bytes(argv[0]) > FUNCTIONS_PATTERN_BYTES_MAX) {
+		sqlite3_result_error(context, FUNCTIONS_PATTERN_ERROR, -1);
+		return;
+	}
+	out = sqlite3_str_new(sqlite3_context_db_handle(context));
+	append_as_glob(out, &w, pattern);
+	functions_result_str(context, out);
+}
+
+const struct sql_function functions_like[] = {
+    {"like_to_glob", 1, .call = like_to_glob}, {"like_to_glob", 2, .call = like_to_glob}, {0}};

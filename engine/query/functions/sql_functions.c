@@ -116,6 +116,7 @@ static const char *const allowed[] = {
     "length",
     "libsql_vector_idx",
     "like",
+    "like_to_glob",
     "likelihood",
     "likely",
     "ln",
