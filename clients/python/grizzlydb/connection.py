@@ -11,6 +11,7 @@ from typing import Any, Literal, TypeVar, overload
 from . import greenlets
 from .cursor import Cursor
 from .errors import Failure
+from .local_settings import LocalSettings
 from .retries import Retries
 from .secret import conceal
 from .session import Session
@@ -44,6 +45,7 @@ class Connection:
         self._transport = transport or Transport(url, token, timeout=timeout, ca_file=ca_file, cert_file=cert_file,
                                                  key_file=key_file, context=context)
         self._session = Session(self._transport)
+        self._local_settings = LocalSettings()
         self._lock = threading.RLock()
         self._is_closed = False
         self.detect_types = detect_types
@@ -120,6 +122,15 @@ class Connection:
         if category != 9:
             raise sqlite3.NotSupportedError("only SQLITE_LIMIT_VARIABLE_NUMBER is known to the driver")
         return 32766
+
+    def create_function(self, name: str, narg: int, func: Callable[..., Any] | None, *,
+                        deterministic: bool = False) -> None:
+        """Programs often register functions that they rarely use. Only a statement that uses one fails."""
+        self._check_open()
+        self._local_settings.register_function(name, narg, func)
+
+    def create_aggregate(self, name: str, n_arg: int, aggregate_class: Callable[[], Any] | None) -> None:
+        self.create_function(name, n_arg, aggregate_class)
 
     @overload
     def cursor(self, factory: None = None) -> Cursor: ...

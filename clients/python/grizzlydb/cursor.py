@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from .download import Download
 from .errors import explain_unknown_lock_clause
 from .hrana import PipelineResponse, decode_rows
-from .sql_text import Kind, Lock, Statement, parse, split_script
+from .sql_text import Kind, Lock, Statement, split_script
 from .values import Columns, Converter, Description, convert, describe
 
 if TYPE_CHECKING:
@@ -56,7 +56,7 @@ class Cursor:
         return self._last_rowid
 
     def execute(self: _C, sql: str, parameters: Any = (), /) -> _C:
-        statement = parse(sql)
+        statement = self.connection._local_settings.prepare(sql)
         bound = statement.bind(parameters)
         with self.connection._lock:
             self._start(statement)
@@ -69,7 +69,7 @@ class Cursor:
         return self
 
     def executemany(self: _C, sql: str, seq_of_parameters: Iterable[Any], /) -> _C:
-        statement = parse(sql)
+        statement = self.connection._local_settings.prepare(sql)
         if statement.kind is not Kind.WRITE or statement.verb == "PRAGMA":
             raise sqlite3.ProgrammingError("executemany() can only execute DML statements.")
         with self.connection._lock:
@@ -83,7 +83,8 @@ class Cursor:
         with self.connection._lock:
             self._start(None)
             session.commit()
-            for is_dml, statements in itertools.groupby(map(parse, split_script(sql_script)), lambda s: s.is_dml):
+            script = map(self.connection._local_settings.prepare, split_script(sql_script))
+            for is_dml, statements in itertools.groupby(script, lambda s: s.is_dml):
                 if is_dml and session.in_transaction:
                     session.execute_many(statement.bind() for statement in statements)
                     continue

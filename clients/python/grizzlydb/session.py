@@ -68,6 +68,8 @@ class Session:
             transaction.has_locks |= statement.lock is not Lock.NONE
             if transaction.is_postponed and not statement.needs_transaction:
                 self._stream.suspend()
+            elif transaction.is_implicit and not transaction.has_started and statement.prefers_autocommit:
+                self._stream.suspend()
         if statement.kind is Kind.READ:
             download = Download(self._stream, bound)
             if statement.lock is not Lock.NONE and transaction is not None:
@@ -95,6 +97,11 @@ class Session:
         statement = parse("BEGIN " + mode)
         self.execute(statement, statement.bind())
 
+    def mark_implicit(self, mode: str) -> None:
+        """A framework has just sent a BEGIN that it omits on a SQLite file, so the program may still send its own."""
+        assert self._stream.transaction is not None
+        self._stream.transaction.implicit_mode = mode
+
     def commit(self) -> None:
         if self.in_transaction:
             self.free_connection()
@@ -118,6 +125,8 @@ class Session:
         self._stream.resume()
 
     def _send(self, statements: list[str], kind: Kind) -> PipelineResponse:
+        if kind is Kind.WRITE and self._stream.transaction is not None:
+            self._stream.transaction.implicit_mode = None
         response = self._stream.execute(self._stream.take_queued(statements), kind)
         if response.error is not None:
             raise response.error.to_exception()
@@ -154,9 +163,9 @@ class Session:
 
     def _control(self, statement: Statement, bound: str) -> None:
         transaction = self._stream.transaction
-        if statement.kind is Kind.BEGIN:
-            if transaction is not None:
-                raise sqlite3.OperationalError("cannot start a transaction within a transaction")
+        if statement.kind is Kind.BEGIN and transaction is not None:
+            self._join(transaction, statement.argument, bound)
+        elif statement.kind is Kind.BEGIN:
             transaction = self._stream.begin(bound)
             transaction.begins_late = self.is_read_committed and statement.argument in ("", "DEFERRED")
             if statement.argument == "EXCLUSIVE":  # The program expects to hold the lock now.
@@ -176,6 +185,25 @@ class Session:
             self._stream.commit()
         else:
             self._stream.rollback()
+
+    def _join(self, transaction: Transaction, mode: str, bound: str) -> None:
+        """Applies the program's BEGIN to an implicit transaction. A new transaction would lack its claims."""
+        current = transaction.implicit_mode
+        keeps_mode = mode in ("", "DEFERRED", current)
+        can_change = current != "READONLY" and (mode in ("IMMEDIATE", "EXCLUSIVE") or not transaction.has_started)
+        if not transaction.is_implicit or not (keeps_mode or can_change):
+            raise sqlite3.OperationalError("cannot start a transaction within a transaction")
+        transaction.implicit_mode = None
+        if keeps_mode:
+            return
+        transaction.begins_late = False
+        if transaction.has_started:
+            if mode == "EXCLUSIVE" or current == "CONCURRENT" or not self._stream.transport.hosts.is_parallel:
+                self._send([parse("PRAGMA grizzly_write_lock").bind()], Kind.WRITE)
+            return
+        transaction.queued = [bound]
+        if mode == "EXCLUSIVE":
+            self._send([], Kind.WRITE)
 
     def _end_savepoint(self, transaction: Transaction | None, statement: Statement, bound: str) -> None:
         level = transaction.find_savepoint(statement.argument) if transaction is not None else None

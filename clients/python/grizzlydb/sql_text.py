@@ -34,6 +34,8 @@ _END = re.compile(rf"(?:COMMIT|END|ROLLBACK){_TRANSACTION}")
 _SAVEPOINT = re.compile(
     rf"(?:SAVEPOINT|RELEASE(?: SAVEPOINT)?|ROLLBACK{_TRANSACTION} TO(?: SAVEPOINT)?) (?![\d$]){_NAME}")
 _LOCK_CLAUSE = re.compile(r" FOR (?:NO KEY )?UPDATE(?: |$)")
+# The server ends foreign_keys = OFF and defer_foreign_keys with their transaction, so these belong inside it.
+_SESSION_PRAGMA = re.compile(r"PRAGMA (?:FOREIGN_KEYS = (?:ON|TRUE|YES|1)\b|(?!\w*FOREIGN_KEYS)\w+ =)")
 _CONTROL_TOKENS_MAX = 8
 _STORED_PRAGMAS = ("USER_VERSION", "APPLICATION_ID")
 
@@ -88,6 +90,13 @@ class Statement:
         if self.kind is Kind.REPEATABLE and self.verb == "PRAGMA":
             return "DEFER_FOREIGN_KEYS" in self.json.upper()
         return self.kind is not Kind.READ or self.lock is not Lock.NONE
+
+    @property
+    def prefers_autocommit(self) -> bool:
+        """In a transaction, VACUUM fails, and a PRAGMA with a setting makes the first write take the write lock."""
+        if self.kind is Kind.REPEATABLE and self.verb == "PRAGMA":
+            return bool(_SESSION_PRAGMA.match(" ".join(_tokens(json.loads(self.json + "}")["sql"]))))
+        return self.verb == "VACUUM"
 
     def bind(self, parameters: Any = ()) -> str:
         """Returns Hrana's object for the statement, without its closing brace."""

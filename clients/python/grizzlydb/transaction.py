@@ -33,6 +33,8 @@ class Transaction:
         self.began_by_savepoint = False
         self.is_managed = False  # A framework takes it for open until it ends it, even after INSERT OR ROLLBACK.
         self.begins_late = False  # READ COMMITTED: BEGIN stays queued until the first write or lock.
+        # The mode of a BEGIN that sqlite3 would not have sent yet. A write or the program's own BEGIN resets it.
+        self.implicit_mode: str | None = None
         self.has_started = False  # The server may know it.
         self.has_written = False
         self.has_locks = False  # It has asked for a lock, which the server may have refused or ignored.
@@ -52,6 +54,11 @@ class Transaction:
     def is_postponed(self) -> bool:
         """Its late BEGIN is still queued, and only the open savepoints follow it there."""
         return self.begins_late and not self.has_started and self.loss is None
+
+    @property
+    def is_implicit(self) -> bool:
+        """A program for a SQLite file assumes that no transaction is open."""
+        return self.implicit_mode is not None and not self.savepoints
 
     def keep_savepoints(self, count: int) -> None:
         """Before a late BEGIN there is nothing to undo, so the server need not learn of the other savepoints."""

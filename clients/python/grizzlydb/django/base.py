@@ -20,7 +20,7 @@ from django.utils.asyncio import async_unsafe
 
 import grizzlydb
 
-from . import settings, transports
+from . import project_names, settings, transports
 from .client import DatabaseClient
 from .creation import DatabaseCreation, is_test_command
 from .errors import DatabaseErrorWrapper
@@ -154,6 +154,10 @@ class DatabaseWrapper(base.DatabaseWrapper):
         super()._close()
         if borrowed is not None:
             transports.give_back(*borrowed)
+
+    def prepare_database(self) -> None:
+        """Only `migrate` calls this."""
+        project_names.check(self)
 
     def is_in_memory_db(self) -> bool:
         return self.uses_sqlite and bool(super().is_in_memory_db())

@@ -11,10 +11,21 @@ from ..sql_text import lock_hint
 
 class SQLCompiler(compiler.SQLCompiler):
     def as_sql(self, *args: Any, **kwargs: Any) -> tuple[str, Any]:
+        if self.query.select_for_update and self._follows_own_begin():
+            self.connection.autocommit = False
+            try:
+                return self.as_sql(*args, **kwargs)
+            finally:
+                self.connection.autocommit = True
         sql, params = super().as_sql(*args, **kwargs)
         if self.query.select_for_update and self._needs_hint():
             sql += lock_hint(self._locked_tables())
         return sql, params
+
+    def _follows_own_begin(self) -> bool:
+        """On SQLite, packages such as django-tasks send BEGIN themselves. Django does not know that transaction, and
+        would refuse or omit the lock."""
+        return bool(self.connection.autocommit and self.connection._is_in_transaction())
 
     def _needs_hint(self) -> bool:
         connection = self.connection

@@ -9,6 +9,7 @@ import ssl
 from collections.abc import Mapping
 from typing import Any
 
+from ..local_settings import FILE_ARGUMENTS
 from ..secret import Secret
 
 # Tests add this key to an entry, and nothing removes it. Its value replaces HOST, PORT, PASSWORD and OPTIONS; None
@@ -24,8 +25,6 @@ ISOLATION_LEVELS = (READ_COMMITTED, "SERIALIZABLE")
 _FILE_OPTIONS = ("ca_file", "cert_file", "key_file")
 _TLS_OPTIONS = (*_FILE_OPTIONS, "context")
 _OPTIONS = ("timeout", *_TLS_OPTIONS, "isolation_level", "transaction_mode", "init_command")
-# A project may have these from its time on SQLite. They have no meaning for a cluster.
-_IGNORED_OPTIONS = ("cached_statements", "check_same_thread", "uri")
 
 _URL = re.compile(r"(?P<scheme>\w+://)?(?P<host>[^/]*)(?P<path>.*)", re.DOTALL)
 _ENDS_WITH_PORT = re.compile(r":\d+$")
@@ -130,7 +129,7 @@ def _read_isolation_level(value: object) -> str | None:
 
 def _check_option_names(options: Mapping[str, Any]) -> None:
     for name in options:
-        if name not in _OPTIONS and name not in _IGNORED_OPTIONS:
+        if name not in _OPTIONS and name not in FILE_ARGUMENTS:
             raise SettingError(f"OPTIONS has the unknown key {name!r}. Grizzly's options are {', '.join(_OPTIONS)}.")
 
 

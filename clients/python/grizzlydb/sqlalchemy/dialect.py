@@ -82,7 +82,14 @@ class Dialect(SQLiteDialect_pysqlite):
         return url.set(drivername="grizzly+async").get_dialect()
 
     def create_connect_args(self, url: URL) -> tuple[list[Any], dict[str, Any]]:
-        return [], options_of(url)
+        """Some programs take only a URL, so it may have the level. The argument of create_engine() overrides it."""
+        options = options_of(url)
+        if "isolation_level" in options:
+            level = options.pop("isolation_level").upper().replace("_", " ")
+            if level not in _LEVELS:
+                raise exc.ArgumentError(f"the URL's option isolation_level must be one of {', '.join(_LEVELS)}")
+            self._on_connect_isolation_level: str | None = self._on_connect_isolation_level or level
+        return [], options
 
     def connect(self, **options: Any) -> Connection:
         return Connection(**driver_arguments(options))
@@ -119,6 +126,7 @@ class Dialect(SQLiteDialect_pysqlite):
         with the next statement. A program's handler of the event "begin" may have sent its own."""
         if dbapi_connection.isolation_level is not None and not dbapi_connection.in_transaction:
             dbapi_connection.execute("BEGIN " + dbapi_connection.isolation_level)
+            dbapi_connection._session.mark_implicit(dbapi_connection.isolation_level)
         dbapi_connection._session.manage_transaction()
 
     def do_commit(self, dbapi_connection: Connection) -> None:

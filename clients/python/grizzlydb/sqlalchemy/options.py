@@ -11,13 +11,15 @@ from sqlalchemy.engine import URL
 from sqlalchemy.exc import ArgumentError
 from sqlalchemy.util import asbool
 
+from ..local_settings import FILE_ARGUMENTS
 from ..secret import conceal
 
 DEFAULT_PORT = 8080
 
 _EXAMPLE = "grizzly://:TOKEN@a:8080?host=b:8080"
 _TLS_FILES = ("ca_file", "cert_file", "key_file")
-_URL_OPTIONS: dict[str, Any] = {"timeout": float, "tls": asbool, **dict.fromkeys(_TLS_FILES, str)}
+_URL_OPTIONS: dict[str, Any] = {"timeout": float, "tls": asbool, "isolation_level": str,
+                                **dict.fromkeys(_TLS_FILES, str)}
 _HOST = re.compile(r"(\[[^\]/,]+\]|[^:/,\[\]]+)(?::(\d{1,5}))?")
 
 
@@ -46,7 +48,7 @@ def options_of(url: URL) -> dict[str, Any]:
     if url.database and not options["hosts"]:
         raise ArgumentError(f"the URL has a path but no host; it must look like {_EXAMPLE}")
     for name, values in url.normalized_query.items():
-        if name == "host":
+        if name == "host" or name in FILE_ARGUMENTS:
             continue
         if name not in _URL_OPTIONS:
             raise ArgumentError(f"the URL has an unknown option; it may have host, {', '.join(_URL_OPTIONS)}")
@@ -60,9 +62,8 @@ def options_of(url: URL) -> dict[str, Any]:
 
 def driver_arguments(options: dict[str, Any]) -> dict[str, Any]:
     """Any option for TLS turns it on. Without hosts, the driver takes connect_args["url"] or GRIZZLY_URL."""
-    arguments = dict(options)
+    arguments = {name: value for name, value in options.items() if name not in FILE_ARGUMENTS}
     hosts, path, tls = arguments.pop("hosts", ()), arguments.pop("path", None), arguments.pop("tls", None)
-    arguments.pop("check_same_thread", None)  # Programs for SQLite often set it. Any thread may use a connection.
     if arguments.pop("autocommit", None) is True:
         arguments["isolation_level"] = None
     if not hosts:

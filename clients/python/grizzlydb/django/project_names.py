@@ -1,0 +1,50 @@
+"""Lets `migrate` warn if projects with different NAMEs use one cluster, where they share tables such as auth_user.
+
+Each NAME is a row of django_migrations. Django ignores the rows of unknown applications there, `flush` keeps them, and
+the role write may add them.
+"""
+from __future__ import annotations
+
+import sys
+from typing import Any
+
+from django.db import DatabaseError
+from django.db.migrations.recorder import MigrationRecorder
+from django.db.models.signals import post_migrate
+
+from .settings import TEST_TARGET
+
+_APP = "grizzlydb.NAME"  # No application's label has a dot.
+
+
+def check(connection: Any) -> None:
+    """Runs before the migrations. A new NAME is recorded after them, because --plan and --check must not write."""
+    name = str(connection.settings_dict["NAME"] or "")
+    if not name or TEST_TARGET in connection.settings_dict:
+        return
+    recorder = MigrationRecorder(connection)
+    recorded = {other for app, other in recorder.applied_migrations() if app == _APP}
+    if others := sorted(recorded - {name}):
+        print(f"Warning: settings.DATABASES[{connection.alias!r}] has the NAME {name!r}, but its cluster was also "
+              f"migrated with {', '.join(map(repr, others))}. A cluster has one database, so these projects share "
+              "tables such as auth_user, and `flush` in one deletes the other's rows. Give each project its own "
+              f"cluster. If you have only changed the NAME, run: DELETE FROM django_migrations WHERE app = '{_APP}'",
+              file=sys.stderr)
+    if name not in recorded:
+        _record_after_migrations(recorder, name)
+
+
+def _record_after_migrations(recorder: Any, name: str) -> None:
+    alias = recorder.connection.alias
+
+    def record(using: str, **_: object) -> None:
+        if using != alias:
+            return
+        post_migrate.disconnect(dispatch_uid=(_APP, alias))
+        try:
+            if recorder.has_table():
+                recorder.record_applied(_APP, name)
+        except DatabaseError as error:  # With nothing to apply, `migrate` also succeeds for the role read.
+            print(f"Warning: the NAME {name!r} was not recorded in the cluster: {error}", file=sys.stderr)
+
+    post_migrate.connect(record, weak=False, dispatch_uid=(_APP, alias))

@@ -1,0 +1,65 @@
+"""The settings of a sqlite3 connection that the server cannot have, because all sessions share its connections. Pure.
+
+The driver applies them to the text of the session's own statements, so they never affect the schema or other sessions.
+"""
+from __future__ import annotations
+
+import re
+import sqlite3
+
+from .expressions import Token, called_functions, fold, make_like_case_sensitive, tokenize
+from .sql_text import Statement, _unquote, parse
+
+# These arguments of sqlite3.connect() have no meaning for a cluster, so the frameworks ignore them.
+FILE_ARGUMENTS = ("cached_statements", "check_same_thread", "uri")
+
+# These match a statement's tokens, separated by one space.
+_LIKE_PRAGMA = re.compile(r"PRAGMA (?:MAIN \. )?CASE_SENSITIVE_LIKE (?:= ([\w.]+)|\( ([\w.]+) \))(?: ;)+")
+_CREATE_TABLE_AS = re.compile(r"CREATE (?:TEMP |TEMPORARY )?TABLE [^(]* AS ")
+_TRUE = re.compile(r"(?:ON|YES|TRUE)$|(?:0X0*[A-F]|(?:0X)?0*[1-9])")
+
+
+def _is_stored_in_schema(statement: Statement, tokens: list[Token]) -> bool:
+    return statement.verb in ("CREATE", "ALTER") and not _CREATE_TABLE_AS.match(
+        " ".join(token.text if token.text == _unquote(token.text) else "NAME" for token in tokens))
+
+
+class LocalSettings:
+    def __init__(self) -> None:
+        self._functions: set[tuple[str, int]] = set()  # names in upper case, with their numbers of arguments
+        self._is_like_case_sensitive = False
+
+    def register_function(self, name: str, argument_count: int, implementation: object) -> None:
+        """As in sqlite3, None removes the function."""
+        if implementation is None:
+            self._functions.discard((fold(name), argument_count))
+        else:
+            self._functions.add((fold(name), argument_count))
+
+    def prepare(self, sql: str) -> Statement:
+        """Returns the statement to send. It is empty for a PRAGMA that only changes these settings."""
+        statement = parse(sql)
+        if statement.verb == "PRAGMA":
+            return parse("") if self._take_pragma(sql) else statement
+        if self._functions:
+            self._refuse_functions(sql)
+        if self._is_like_case_sensitive and "LIKE" in sql.upper():
+            tokens = tokenize(sql)
+            if not _is_stored_in_schema(statement, tokens):
+                return parse(make_like_case_sensitive(sql, tokens))
+        return statement
+
+    def _take_pragma(self, sql: str) -> bool:
+        match = _LIKE_PRAGMA.fullmatch(" ".join(_unquote(token.text) for token in tokenize(sql)))
+        if match:
+            self._is_like_case_sensitive = bool(_TRUE.match(match[1] or match[2]))
+        return bool(match)
+
+    def _refuse_functions(self, sql: str) -> None:
+        """The server may have a function of the same name, but its results could differ from the program's."""
+        text = fold(sql)
+        names = {name for name, _ in self._functions if name in text}  # Most statements need no tokens.
+        for name in called_functions(tokenize(sql)) if names else ():
+            if name in names:
+                raise sqlite3.NotSupportedError(
+                    f"the program has registered {name.lower()}() as a Python function, which the server cannot call")
