@@ -33,6 +33,8 @@ static const struct pragma pragmas[] = {
     {.name = "freelist_count", .rule = PRAGMA_GET_ONLY},
     {.name = "fullfsync", .rule = PRAGMA_SETTLED},
     {.name = "function_list", .rule = PRAGMA_GET_ONLY},
+    /* It has an effect only in a cluster's streams: engine/transaction/turn.h. */
+    {.name = "grizzly_turn_ms", .rule = PRAGMA_SETTLED, .answer = "SELECT 0 AS grizzly_turn_ms", .answers_set = true},
     {.name = "ignore_check_constraints", .rule = PRAGMA_SWITCH, .which = SWITCH_IGNORE_CHECKS},
     {.name = "incremental_vacuum", .rule = PRAGMA_WRITES},
     {.name = "index_info", .rule = PRAGMA_READS},

@@ -1,6 +1,7 @@
 /*
  * baton.c - see baton.h. The format is hexadecimal: three counters, a byte with WAS_TOLD and the switches, and
  * optionally a byte of flags and the id. Release 0.3.0 reads and writes it too, without switches and optional parts.
+ * If the stream has set PRAGMA grizzly_turn_ms, four bytes with its value come first. Only the length shows that.
  */
 #include "engine/transaction/baton.h"
 
@@ -11,6 +12,7 @@
 #define SWITCHES_AT 24
 #define FLAGS_AT    25
 #define ID_AT       26
+#define TURN_BYTES  4
 
 enum {
 	FLAG_TRANSACTION = 1,
@@ -50,7 +52,7 @@ static const struct {
 #define HAS_ANALYSIS_LIMIT 0x80
 #define ANALYSIS_LIMIT     1000
 
-_Static_assert(SWITCH_COUNT < 7 && 2 * ID_AT + STREAM_ID_LEN < BATON_SIZE, "the baton's parts must fit");
+_Static_assert(SWITCH_COUNT < 7 && 2 * (TURN_BYTES + ID_AT) + STREAM_ID_LEN < BATON_SIZE, "the baton's parts must fit");
 
 /* The log's first entry is the BEGIN. A long cursor sends its baton before its statement is logged. */
 static bool may_have_claims(const struct stream_run *run)
@@ -94,6 +96,15 @@ static uint8_t flags_of_kept_stream(const struct stream_run *run)
 	return (uint8_t)flags;
 }
 
+/* Returns the end of the text. */
+static char *format_turn(char *out, uint32_t turn_ms)
+{
+	uint8_t bytes[TURN_BYTES];
+
+	store_u32le(bytes, turn_ms);
+	return turn_ms != 0 ? hex_format(out, bytes, sizeof(bytes)) : out;
+}
+
 bool baton_format(char out[BATON_SIZE], const struct stream_run *run, const char *id)
 {
 	const struct stream_state *state = &run->at.state;
@@ -111,7 +122,7 @@ bool baton_format(char out[BATON_SIZE], const struct stream_run *run, const char
 	for (int i = 0; i < SWITCH_COUNT; i++)
 		bytes[SWITCHES_AT] |= (uint8_t)(conn.switched[i] << (i + 1));
 	bytes[FLAGS_AT] = id[0] != '\0' ? flags_of_kept_stream(run) : health_codes[state->health].flags;
-	strcpy(hex_format(out, bytes, bytes[FLAGS_AT] != 0 ? ID_AT : FLAGS_AT), id);
+	strcpy(hex_format(format_turn(out, state->turn_ms), bytes, bytes[FLAGS_AT] != 0 ? ID_AT : FLAGS_AT), id);
 	return out[strspn(out, "0")] != '\0';
 }
 
@@ -125,21 +136,37 @@ static bool read_health(const uint8_t *bytes, enum health *out)
 	return false;
 }
 
+static bool is_size_without_turn(size_t size)
+{
+	return size == FLAGS_AT || size == ID_AT || size == ID_AT + STREAM_ID_LEN / 2;
+}
+
+static size_t turn_bytes_of(const char *text)
+{
+	const size_t size = strlen(text) / 2;
+
+	return size > TURN_BYTES && is_size_without_turn(size - TURN_BYTES) ? TURN_BYTES : 0;
+}
+
 struct baton baton_parse(const char *text)
 {
-	uint8_t bytes[ID_AT + STREAM_ID_LEN / 2] = {0};
+	uint8_t all[TURN_BYTES + ID_AT + STREAM_ID_LEN / 2] = {0};
+	const uint8_t *bytes;
 	struct baton b = {0};
-	size_t size;
+	size_t size, turn_bytes;
 
 	if (text == NULL)
 		return b;
-	size = strlen(text) / 2;
-	if ((size != FLAGS_AT && size != ID_AT && size != sizeof(bytes)) || !hex_parse(bytes, size, text) ||
+	turn_bytes = turn_bytes_of(text);
+	bytes = all + turn_bytes;
+	size = strlen(text) / 2 - turn_bytes;
+	if (!is_size_without_turn(size) || !hex_parse(all, turn_bytes + size, text) ||
 	    load_u64le(bytes + 8) > STREAM_COUNTER_MAX || load_u64le(bytes + 16) > STREAM_COUNTER_MAX ||
 	    !read_health(bytes, &b.state.health))
 		return (struct baton){
 		    .id = text, .state.health = HEALTH_UNSURE, .has_written = true, .hides_commit = true};
-	b.id = size > ID_AT ? text + 2 * ID_AT : NULL;
+	b.state.turn_ms = turn_bytes > 0 ? load_u32le(all) : 0;
+	b.id = size > ID_AT ? text + 2 * (turn_bytes + ID_AT) : NULL;
 	b.key = load_u64le(bytes + ID_AT);
 	b.nonce = load_u64le(bytes + ID_AT + 8);
 	b.state.conn.counters = (struct counter_values){.last_rowid = (int64_t)load_u64le(bytes),
@@ -160,7 +187,7 @@ void baton_invalidate(char *text)
 	const struct baton b = baton_parse(text);
 
 	if (b.key != 0)
-		stream_id_format(text + 2 * ID_AT, b.key, STREAM_NONCE_LOST);
+		stream_id_format(text + 2 * (turn_bytes_of(text) + ID_AT), b.key, STREAM_NONCE_LOST);
 }
 
 void baton_lose_begin(char text[BATON_SIZE])
@@ -169,6 +196,7 @@ void baton_lose_begin(char text[BATON_SIZE])
 	const uint8_t flags = health_codes[b.state.health].flags | FLAG_TRANSACTION | FLAG_UNSURE;
 
 	assert(!baton_has_transaction(&b)); /* So the text has this file's format. */
+	text += 2 * turn_bytes_of(text);
 	hex_format(text + 2 * FLAGS_AT, &flags, 1);
 	if (b.key != 0)
 		stream_id_format(text + 2 * ID_AT, b.key, STREAM_NONCE_LOST);
@@ -188,5 +216,5 @@ enum auth_role baton_role_needed(const struct baton *b)
 	for (enum pragma_switch which = 0; which < SWITCH_COUNT; which++)
 		if (b->state.conn.switched[which] && pragma_switch_needs_admin(which))
 			return AUTH_ADMIN;
-	return AUTH_READ;
+	return b->state.turn_ms != 0 ? AUTH_ADMIN : AUTH_READ;
 }

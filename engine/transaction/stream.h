@@ -45,6 +45,7 @@ struct stream_state {
 	enum txn_state txn;
 	enum health health; /* see run_apply() */
 	enum begin_kind begin;
+	uint32_t turn_ms; /* see turn.h; 0: the default */
 	bool is_parallel; /* the transaction waits for those that use the same rows, instead of failing at COMMIT */
 	bool is_closed;
 	bool is_in_group;                          /* the cluster is a partition, so all statements go to PLACE_GROUP */
@@ -101,6 +102,7 @@ struct run_options {
 	struct activity *activity; /* may be NULL */
 	enum auth_role role;
 	enum stream_url url;
+	uint64_t turn_ms, turn_max_ms;      /* query.turn_ms and query.timeout_max_ms */
 	struct query_read_limits limits;    /* ops_max: of an HTTP worker; bytes_max is not used */
 	const struct stream_loss *loss;     /* needed to run any step */
 	bool tracks_autocommit;             /* see pipeline_tracks_autocommit() */

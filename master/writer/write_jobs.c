@@ -238,6 +238,10 @@ static void expire(struct jobs *jobs, struct write_job *job, bool lacks_quorum)
 		query_error_set(error, QUERY_NO_QUORUM, "not enough replicas answer; the write was not executed");
 	} else if (job->state == JOB_AWAITS_KEYS) {
 		lock_wait_time_out(error, job->decider);
+	} else if (job->state == JOB_INDEXING || job->state == JOB_AWAITS_INDEX) {
+		query_error_set(error, QUERY_TIMEOUT,
+				"the time ran out before the index was ready, so the write was not executed; send it "
+				"again with a larger timeout_ms");
 	} else if (job->state == JOB_SEALED) { /* not its own error: the writes that caused that may still be lost */
 		query_error_set(error, QUERY_TIMEOUT,
 				"the write was undone; the time ran out while it waited for the commit of other "

@@ -2,6 +2,7 @@
 #include "master/writer/write_lock.h"
 
 #include <assert.h>
+#include <sys/param.h>
 
 #define DELAYED_PER_WAITING 3
 
@@ -15,6 +16,7 @@ void write_lock_grant(struct write_lock *l, uint64_t holder, uint64_t now_us)
 	assert(l->holder == 0 && holder != 0);
 	l->holder = holder;
 	l->began_us = now_us;
+	l->turn_us = 0;
 	l->silent_since_us = l->wanted_since_us = l->blocks_since_us = l->hurried_since_us = 0;
 }
 
@@ -42,6 +44,11 @@ static bool has_lasted(uint64_t since_us, uint64_t span_us, uint64_t now_us)
 	return since_us != 0 && now_us >= since_us + span_us;
 }
 
+static uint64_t limit_of(const struct write_lock *l)
+{
+	return MAX(l->limit_us, l->turn_us);
+}
+
 enum lock_end write_lock_check(struct write_lock *l, const struct lock_facts *f, uint64_t now_us)
 {
 	bool is_wanted = f->writes_wait || f->transactions_wait;
@@ -57,8 +64,8 @@ enum lock_end write_lock_check(struct write_lock *l, const struct lock_facts *f,
 		return LOCK_NO_QUORUM;
 	if (has_lasted(l->hurried_since_us, WRITE_LOCK_HURRY_US, now_us))
 		return LOCK_GAVE_WAY;
-	if (has_lasted(l->wanted_since_us, l->limit_us, now_us) ||
-	    (is_wanted && has_lasted(l->silent_since_us, l->limit_us, now_us)))
+	if (has_lasted(l->wanted_since_us, limit_of(l), now_us) ||
+	    (is_wanted && has_lasted(l->silent_since_us, limit_of(l), now_us)))
 		return LOCK_EXPIRED;
 	return LOCK_KEPT;
 }

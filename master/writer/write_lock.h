@@ -35,6 +35,7 @@ enum lock_end {
 struct write_lock {
 	uint64_t limit_us; /* query.turn_ms */
 	uint64_t holder;   /* a stream's number; 0: the lock is free */
+	uint64_t turn_us;  /* the holder's own limit, which counts if it is longer */
 	bool is_exclusive;
 	bool is_abandoned;
 	uint64_t began_us;

@@ -16,6 +16,11 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "engine/transaction/turn.h"
+
+#define EXPIRED                                                                                                        \
+	"it kept others from writing for too long (query.turn_ms). A migration can ask for more time with "            \
+	"PRAGMA grizzly_turn_ms = N, and CREATE INDEX outside a transaction builds the index online"
 
 /* Mutex held, as for the next five. */
 static struct lock_facts facts_of(const struct writer *w, uint64_t now_us)
@@ -114,8 +119,7 @@ static void refuse(struct writer *w, struct write_job *job)
 		query_error_set(&job->error, QUERY_NO_QUORUM, "not enough replicas answer; the transaction was undone");
 	else
 		query_error_set(&job->error, QUERY_STREAM_EXPIRED, "the transaction was undone: %s",
-				why == LOCK_GAVE_WAY ? "the master or the members of the cluster change"
-						     : "it kept others from writing for too long (query.turn_ms)");
+				why == LOCK_GAVE_WAY ? "the master or the members of the cluster change" : EXPIRED);
 	writer_fail(w, job);
 }
 
@@ -165,11 +169,21 @@ static void finish(struct writer *w, struct write_job *job, bool keeps)
 
 /* ---- the holder's jobs */
 
+/* A PRAGMA may change the holder's limit in the middle of a request. Mutex held. */
+static void update_turn(struct writer *w)
+{
+	const struct write_job *job = w->jobs.in[JOB_EXECUTING].head;
+
+	assert(job != NULL && job->lock_holder == w->txn.lock.holder);
+	w->txn.lock.turn_us = stream_run_turn_ms(job->stream) * 1000;
+}
+
 static void respond_at_once(struct writer *w, struct write_job *job, bool is_exclusive)
 {
 	w->txn.is_resumable = true;
 	pthread_mutex_lock(&w->mutex);
 	w->open = false; /* there is nothing to seal */
+	update_turn(w);
 	write_lock_on_response(&w->txn.lock, is_exclusive, clock_mono_us());
 	job_end(&w->jobs, job, WRITE_DONE);
 	writer_unlock(w);
@@ -220,6 +234,7 @@ void writer_run_txn(struct writer *w)
 bool writer_txn_must_stop(struct writer *w)
 {
 	pthread_mutex_lock(&w->mutex);
+	update_turn(w);
 	w->txn.stopped_by = w->stopping ? LOCK_GAVE_WAY : check_lock(w, clock_mono_us());
 	pthread_mutex_unlock(&w->mutex);
 	return w->txn.stopped_by != LOCK_KEPT;

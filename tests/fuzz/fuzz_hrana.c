@@ -238,6 +238,7 @@ static bool run_line(struct stream *stream, enum stream_url url, const char *p, 
 	struct run_options options = {
 	    .role = AUTH_ADMIN,
 	    .url = url,
+	    .turn_max_ms = DEADLINE_MS,
 	    .loss = &(const struct stream_loss){0},
 	    .limits = {.ops_max = 1000, .deadline_ms = clock_mono_ms() + DEADLINE_MS, .result_bytes_max = 1 << 20}};
 	struct query_error error;
