@@ -28,12 +28,12 @@ print_help() {
 	                   build that git revision, and compare it with this tree in alternating rounds (10, or --rounds):
 	                   memory, reads, writes, streams (Hrana statements and transactions, on a cluster and a group),
 	                   scans, failover, idle and archived (writes with the feed and a bucket),
-	                   or those of them that --only names; also hops and partitions, if --only names them
+	                   or those of them that --only names; also hops, partitions and workloads, if --only names them
 	  --rounds N       how many rounds --beside, partitions, hops, workloads, group-cost and django take
 	  --workload NAME  workloads: measure only this: order-entry, checkout, single-writes (checkout beside them),
-	                   whole-rows, job-queue, idle (checkout beside idle transactions), long, queries or abandoned;
-	                   may be repeated
-	  --parallel-only  workloads: only the cluster's /parallel/, unbatched, and PostgreSQL with --postgres
+	                   whole-rows, job-queue, idle (checkout beside idle transactions), pages, hot-rows, consumers,
+	                   report, one-row, to-sql (needs micromamba), long, queries or abandoned; may be repeated
+	  --parallel-only  workloads: only those up to idle, at the cluster's /parallel/ and unbatched
 	  --transactions N workloads: each case runs at least N transactions in a round, and one round unless --rounds
 	                   group-cost: a round has N transactions or actions
 	  --case NAME      group-cost: measure only this: migration, pages, ordinary or order-entry; may be repeated
@@ -65,6 +65,21 @@ build_revision() {
 	fi
 	top_dir=$source build "$source/build" ""
 	arguments+=(--beside "$source/build")
+}
+
+# fetch_pandas: into an environment of its own, because no test needs it.
+fetch_pandas() {
+	local prefix=$top_dir/build-tools/conda/pandas
+	if [ ! -x "$prefix/bin/python" ] && command -v micromamba >/dev/null 2>&1; then
+		say "fetching pandas"
+		micromamba create -y -q -p "$prefix" -c conda-forge python=3.12 pandas psycopg sqlalchemy=2 ||
+			say "could not fetch pandas: going on without it"
+	fi
+}
+
+# is_measured NAME: whether the options select that section.
+is_measured() {
+	[[ " ${arguments[*]} " == *" --only $1 "* || (" ${arguments[*]} " != *" --only "* && -z $revision) ]]
 }
 
 while [ $# -gt 0 ]; do
@@ -103,8 +118,11 @@ while [ $# -gt 0 ]; do
 done
 
 install_packages "${build_packages[@]}" "${yardstick_packages[@]}" git python3 sqlite3 chromium-driver iproute2 nftables
-if [[ " ${arguments[*]} " == *" --only django "* || (" ${arguments[*]} " != *" --only "* && -z $revision) ]]; then
+if is_measured django; then
 	fetch_python "$top_dir/build-tools"
+fi
+if is_measured workloads; then
+	fetch_pandas
 fi
 mkdir -p "$build_dir"
 build_dir=$(cd "$build_dir" && pwd)

@@ -647,8 +647,9 @@ class Bench:
         failed = []
         try:
             if self.args.beside:
-                self.run_one("beside", failed)
                 wanted = [name for name in self.args.only or () if name not in Beside.PARTS]
+                if wanted != self.args.only:
+                    self.run_one("beside", failed)
             for name in wanted:
                 if name in self.STANDALONE:
                     self.run_one(name, failed)

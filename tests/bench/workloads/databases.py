@@ -27,6 +27,7 @@ class Database(abc.ABC):
     BEGIN_READ: str
     ANALYZE: str
     parents: list[int]  # these processes and their children are the servers
+    port: int
     is_group = False
 
     @abc.abstractmethod
@@ -40,6 +41,10 @@ class Database(abc.ABC):
     @abc.abstractmethod
     def query_session(self) -> Session:
         """Returns a session for standalone statements in the database's own protocol."""
+
+    @abc.abstractmethod
+    def sqlalchemy_url(self, port: int) -> str:
+        """The port leads to the database's own."""
 
     def claim_counters(self) -> dict[str, float]:
         """Returns the numbers of "waits" and "deadlocks" so far, if the database has claims."""
@@ -70,11 +75,13 @@ class Database(abc.ABC):
 class Grizzly(Database):
     GENERATED_KEY, BEGIN_READ, ANALYZE = "INTEGER PRIMARY KEY AUTOINCREMENT", "BEGIN READONLY", "ANALYZE"
 
-    def __init__(self, stack: contextlib.ExitStack, bench: Any, port: int, partitions: int = 1, **query: Any) -> None:
+    def __init__(self, stack: contextlib.ExitStack, bench: Any, port: int, partitions: int = 1,
+                 build_dir: str | None = None, **query: Any) -> None:
         """`query` has the settings of that section."""
         settings = {"query": query, "heartbeat": {"misses": 100}}  # a busy machine must not cause a failover
-        self.is_group = partitions > 1
-        self.clusters = [Cluster(bench.args.build_dir, tempfile.mkdtemp(dir=bench.work_dir), port + 10 * i, 2, settings)
+        self.port, self.is_group = port, partitions > 1
+        build_dir = build_dir or bench.args.build_dir
+        self.clusters = [Cluster(build_dir, tempfile.mkdtemp(dir=bench.work_dir), port + 10 * i, 2, settings)
                          for i in range(partitions)]
         for cluster in self.clusters:
             stack.callback(cluster.stop)
@@ -104,6 +111,9 @@ class Grizzly(Database):
     def query_session(self) -> Session:
         return QuerySession(self.clusters[0].client())
 
+    def sqlalchemy_url(self, port: int) -> str:
+        return "grizzly://:%s@127.0.0.1:%d" % (self.clusters[0].token(), port)
+
     def claim_counters(self) -> dict[str, float]:
         if self.is_group:  # a group locks keys instead
             return {}
@@ -123,7 +133,8 @@ class PostgreSQL(Database):
 
     def __init__(self, stack: contextlib.ExitStack, port: int) -> None:
         postgres = stack.enter_context(Postgres())
-        postgres.replicate(port, ["shared_buffers = 256MB", "max_wal_size = 4GB", "wal_keep_size = 1GB", "jit = off"])
+        postgres.replicate(port, ["shared_buffers = 256MB", "max_wal_size = 4GB", "wal_keep_size = 1GB", "jit = off",
+                                  "max_connections = 520"])
         self.port, self.parents = port, [server.pid for server in postgres.servers]
 
     def query(self, sql: str) -> Rows:
@@ -135,3 +146,6 @@ class PostgreSQL(Database):
 
     def query_session(self) -> Session:
         return PostgresSession(self.port)
+
+    def sqlalchemy_url(self, port: int) -> str:
+        return "postgresql+psycopg://bench@127.0.0.1:%d/postgres" % port

@@ -33,7 +33,8 @@ def median(rounds: list[Figures], key: str, form: str = "%.2f") -> str:
 
 
 def ratio(ours: list[Figures], baseline: list[Figures] | None, key: str) -> str:
-    return "%.2f" % statistics.median(a[key] / b[key] for a, b in zip(ours, baseline)) if baseline else ""
+    ratios = [a[key] / b[key] for a, b in zip(ours, baseline or ()) if key in a and b.get(key)]
+    return "%.2f" % statistics.median(ratios) if ratios else ""
 
 
 def total(rounds: list[Figures], key: str) -> float:
@@ -57,10 +58,11 @@ def print_comparison(title: str, runs: Runs, baseline: str) -> None:
     """CPU times, waits and deadlocks are per transaction. The ratios are to the case `baseline`, if it has run."""
     base = runs.get(baseline)
     heading(title, "per s", "ratio", "CPU ms", "ratio", "driver ms", "completed", "errors", "per 1000", "waits",
-            "deadlocks", "others/s", width=10)
+            "deadlocks", "others/s", "ratio", width=10)
     for name, own in runs.items():
         line(name, median(own, "rate", "%.0f"), ratio(own, base, "rate"),
              median(own, "cpu_ms"), ratio(own, base, "cpu_ms"), median(own, "driver_ms"),
              "%d" % total(own, "transactions"), "%d" % total(own, "errors"),
              per_transaction(own, "errors", "%.2f", 1000), per_transaction(own, "waits", "%.3f"),
-             per_transaction(own, "deadlocks", "%.4f"), median(own, "others_rate", "%.0f"), width=10)
+             per_transaction(own, "deadlocks", "%.4f"), median(own, "others_rate", "%.0f"),
+             ratio(own, base, "others_rate"), width=10)

@@ -12,7 +12,7 @@ from workloads.sessions import Conflict, Mode, Session, Task, run_tasks
 
 Figures = dict[str, float]
 Action = Callable[[Session, int, int], Awaitable[None]]  # takes the numbers of the client and of the transaction
-CLIENTS, DELAY_S, WARM_UP_S = 16, 0.001, 0.3
+CLIENTS, DELAY_S, WARM_UP_S, WORK_S = 16, 0.001, 0.3, 0.02
 SINGLE_WRITERS, COMMITS_PER_SINGLE_WRITE = 8, 4
 
 
@@ -34,7 +34,8 @@ class Case(NamedTuple):
     mode: Mode
     clients: int = CLIENTS
     is_batched: bool = False
-    other_clients: Action | None = None  # as many further clients repeat this
+    other_clients: Action | None = None  # further clients repeat this
+    other_count: int = 0
     single_write: Action | None = None  # follows the commits at a fixed ratio, so that all databases do the same work
     background: Callable[[], contextlib.AbstractContextManager[None]] = contextlib.nullcontext
 
@@ -102,7 +103,7 @@ class Round:
 
         for client in range(case.clients):
             self.runnable.append(self.client(session(client), client))
-            if case.other_clients:
+            if case.other_clients and client < case.other_count:
                 self.runnable.append(self.other_client(case.other_clients, session(client), client))
         if case.single_write:
             for client in range(SINGLE_WRITERS // 2):

@@ -8,6 +8,7 @@ from __future__ import annotations
 import abc
 import collections
 import functools
+import heapq
 import json
 import select
 import socket
@@ -22,7 +23,7 @@ from bench_cluster import BenchError, Client
 T = TypeVar("T")
 Rows = list[list[Any]]
 Statement = tuple[str, tuple[int | str, ...], Rows]  # SQL, arguments, and the list that receives its rows
-Task = Coroutine["Session", None, None]
+Task = Coroutine["Session | float", None, None]  # yields a session with a request, or the seconds of a pause
 TIMEOUT_S = 120
 
 
@@ -32,14 +33,21 @@ class Mode(NamedTuple):
     path: str
     begin: str = "BEGIN"
     declares_read_only: bool = True
+    sends_locks: bool = False  # PostgreSQL receives FOR UPDATE in any mode
+    begins_late: bool = False  # with the first write or lock, as grizzlydb does at READ COMMITTED
 
 
 PARALLEL, CONCURRENT = Mode("/parallel/", "/parallel/"), Mode("/concurrent/", "/concurrent/")
 PLAIN = Mode("plain URL, IMMEDIATE", "/", "BEGIN IMMEDIATE")
+READ_COMMITTED = Mode("READ COMMITTED", "/parallel/", sends_locks=True, begins_late=True)
 
 
 class Conflict(BenchError):
     """The client must roll back, and may run the transaction again."""
+
+
+class Refusal(BenchError):
+    """A whole request has failed, for example at its time limit."""
 
 
 class Session(abc.ABC):
@@ -83,6 +91,12 @@ class Session(abc.ABC):
         await self.flush()
         return rows
 
+    @types.coroutine
+    def work(self, seconds: float) -> Generator[Session | float, None, None]:
+        """Sends the queued statements, and then pauses without using a processor."""
+        yield from self.flush()
+        yield seconds
+
     async def roll_back(self) -> None:
         await self.fetch("ROLLBACK")
 
@@ -100,21 +114,25 @@ class Session(abc.ABC):
 
 def run_tasks(runnable: collections.deque[Task], delay_s: float) -> None:
     """Runs the tasks until all have ended, and delays each of their requests. A task may append further ones."""
-    delayed: collections.deque[tuple[float, Session, Task]] = collections.deque()
+    delayed: list[tuple[float, int, Session | None, Task]] = []  # a heap
     sent: dict[int, Task] = {}
     while runnable or delayed or sent:
         now = time.monotonic()
         if delayed and delayed[0][0] <= now:
-            _, session, task = delayed.popleft()
+            _, _, session, task = heapq.heappop(delayed)
+            if session is None:
+                runnable.append(task)
+                continue
             session.sock.sendall(session.request)
             sent[session.sock.fileno()] = task
         elif runnable:
             task = runnable.popleft()
             try:
-                session = task.send(None)
+                awaited = task.send(None)
             except StopIteration:
                 continue
-            delayed.append((time.monotonic() + delay_s, session, task))
+            seconds, session = (awaited, None) if isinstance(awaited, float) else (delay_s, awaited)
+            heapq.heappush(delayed, (time.monotonic() + seconds, id(task), session, task))
         else:
             readable, _, _ = select.select(sent, (), (), delayed[0][0] - now if delayed else TIMEOUT_S)
             runnable.extend(map(sent.pop, readable))
@@ -134,7 +152,7 @@ def connect(port: int) -> socket.socket:
 
 @functools.cache
 def hrana_prefix(sql: str) -> str:
-    return '{"sql":%s,"args":[' % json.dumps(sql.partition(" FOR UPDATE")[0])
+    return '{"sql":%s,"args":[' % json.dumps(sql)
 
 
 def hrana_statement(sql: str, args: Iterable[int | str]) -> str:
@@ -154,6 +172,19 @@ class HranaSession(Session):
         self.client, self.baton = client, "null"  # as JSON
         self.sock = client.sock = connect(client.address[1])
         self.head = http_head(mode.path + "v2/pipeline", client)
+        self.is_begin_due = False
+
+    def add(self, sql: str, *args: int | str) -> Rows:
+        plain, lock, _ = sql.partition(" FOR UPDATE")
+        if self.mode.begins_late and sql == "BEGIN":
+            self.is_begin_due = True
+            return []
+        if self.is_begin_due and (lock or not sql.startswith("SELECT")):
+            self.is_begin_due = False
+            if sql == "COMMIT":
+                return []
+            super().add("BEGIN")
+        return super().add(sql if self.mode.sends_locks else plain, *args)
 
     def pipeline(self, requests: list[str]) -> bytes:
         body = f'{{"baton":{self.baton},"requests":[{",".join(requests)}]}}'
@@ -162,7 +193,8 @@ class HranaSession(Session):
     def results(self) -> Any:
         status, body = self.client.read_answer()
         if status != 200:
-            raise BenchError("%d: %s" % (status, body[:300].decode()))
+            self.baton = "null"
+            raise Refusal("%d: %s" % (status, body[:300].decode()))
         response = json.loads(body.decode())
         self.baton = '"%s"' % response["baton"] if response["baton"] else "null"
         return response["results"]

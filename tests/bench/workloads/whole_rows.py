@@ -1,6 +1,6 @@
 """An ORM loads a random row by its id, changes the object, and saves all its columns: three round trips.
 
-Only PostgreSQL receives FOR UPDATE, without which it would lose updates.
+READ COMMITTED would lose updates without FOR UPDATE. A serializable session leaves the clause out.
 """
 from __future__ import annotations
 
