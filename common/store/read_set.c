@@ -49,6 +49,7 @@ static uint64_t hash_page(struct store *s, struct snapshot at, uint32_t pgno)
 void read_set_restart(struct db_file *f)
 {
 	f->read_set->count = 0;
+	f->read_set->count_max = READ_SET_PAGES_MAX;
 	f->read_set->is_incomplete = false;
 	f->read_set->sum = hash_settings(f->store, f->snapshot);
 }
@@ -70,7 +71,8 @@ void read_set_add(struct db_file *f, uint32_t pgno)
 		else
 			high = middle;
 	}
-	if (set->count == READ_SET_PAGES_MAX || !ARRAY_RESERVE(set->pages, set->capacity, set->count + 1)) {
+	if (set->count == set->count_max || db_file_has_written(f, pgno) ||
+	    !ARRAY_RESERVE(set->pages, set->capacity, set->count + 1)) {
 		set->is_incomplete = true;
 		return;
 	}
@@ -95,4 +97,46 @@ bool read_set_has_changed(const struct read_set *set, sqlite3 *db)
 		sum += hash_page(f->store, now, set->pages[i]);
 	snapshots_unpin(f->pin);
 	return sum != set->sum;
+}
+
+/* ---- one statement */
+
+int read_set_begin_statement(struct read_set *empty, sqlite3 *db, int64_t schema_version)
+{
+	struct db_file *f = db_file_of(db);
+	int rc = sqlite3_db_cacheflush(db);
+
+	assert(f != NULL && (f->kind == DB_READER || f->kind == DB_TRIAL));
+	assert(f->read_set == NULL && empty->count == 0 && f->lock >= SQLITE_LOCK_SHARED);
+	empty->sum = (uint64_t)schema_version;
+	empty->count_max = READ_SET_STATEMENT_PAGES_MAX;
+	if (rc == SQLITE_OK)
+		rc = sqlite3_db_release_memory(db); /* The VFS does not see a read from the cache. */
+	if (rc == SQLITE_OK)
+		f->read_set = empty;
+	return rc;
+}
+
+void read_set_end_statement(sqlite3 *db)
+{
+	db_file_of(db)->read_set = NULL;
+}
+
+int read_set_check_statement(const struct read_set *set, sqlite3 *db, int64_t schema_version, bool *is_same)
+{
+	const struct db_file *f = db_file_of(db);
+	const int rc = sqlite3_db_cacheflush(db);
+	uint64_t sum = (uint64_t)schema_version;
+
+	*is_same = false;
+	if (rc != SQLITE_OK || set->is_incomplete)
+		return rc;
+	assert(f != NULL && f->lock >= SQLITE_LOCK_SHARED);
+	for (size_t i = 0; i < set->count; i++) {
+		if (db_file_has_written(f, set->pages[i]))
+			return SQLITE_OK;
+		sum += hash_page(f->store, db_file_snapshot(f), set->pages[i]);
+	}
+	*is_same = sum == set->sum;
+	return SQLITE_OK;
 }

@@ -15,14 +15,15 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define READ_SET_PAGES_MAX 1024
+#define READ_SET_PAGES_MAX           1024
+#define READ_SET_STATEMENT_PAGES_MAX (1 << 20)
 
 /* All zero at first. */
 struct read_set {
 	uint32_t *pages; /* ascending */
-	size_t count, capacity;
+	size_t count, capacity, count_max;
 	uint64_t sum;
-	bool is_incomplete; /* the transaction has read more pages than the set holds */
+	bool is_incomplete; /* the transaction has read more pages than the set holds, or one that it has written */
 };
 
 void read_set_fini(struct read_set *set);
@@ -33,6 +34,13 @@ void read_set_record(struct read_set *set, sqlite3 *db);
 /* Whether the same statements might now read something else. An incomplete set always counts as changed. So does an
  * empty one, whose statements may have read the counters in page 1. db is any reader, between transactions. */
 bool read_set_has_changed(const struct read_set *set, sqlite3 *db);
+
+/* The same for one statement in an open transaction that has read, on connections that may have written. Page 1 never
+ * leaves SQLite's cache, so the caller must ask SQLite for the schema's version. These functions move SQLite's changed
+ * pages to the overlay. They return an SQLite result code; after an error, roll back. */
+int read_set_begin_statement(struct read_set *empty, sqlite3 *db, int64_t schema_version);
+void read_set_end_statement(sqlite3 *db);
+int read_set_check_statement(const struct read_set *set, sqlite3 *db, int64_t schema_version, bool *is_same);
 
 /* The VFS calls these when a recording connection pins a snapshot, and for each page that it reads. */
 struct db_file;

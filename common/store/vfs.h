@@ -73,6 +73,9 @@ int vfs_file_sector_size(sqlite3_file *file);
 int db_file_open(struct db_file *f, struct store *s, enum db_kind kind);
 /* The file of a connection made by vfs_connect(); NULL for any other. */
 struct db_file *db_file_of(sqlite3 *db);
+/* Whether the page is in f's overlay; and the state that f sees below that. */
+bool db_file_has_written(const struct db_file *f, uint32_t pgno);
+struct snapshot db_file_snapshot(const struct db_file *f);
 /* The database that the journal called name belongs to; name is what SQLite handed to xOpen. */
 struct db_file *db_file_of_journal(const char *name);
 

@@ -69,6 +69,16 @@ static const uint8_t *own_page(const struct db_file *f, uint32_t pgno)
 	return page == NULL && pgno > f->overlay->low_size_pages ? checksum_zero_page() : page;
 }
 
+bool db_file_has_written(const struct db_file *f, uint32_t pgno)
+{
+	return own_page(f, pgno) != NULL;
+}
+
+struct snapshot db_file_snapshot(const struct db_file *f)
+{
+	return (struct snapshot){lsn_seen(f), size_below(f)};
+}
+
 /* Copies a page of the store. SQLITE_BUSY: store_yield_to_disk() asked for it. */
 static int read_stored(struct db_file *f, uint32_t pgno, uint8_t *out)
 {

@@ -4,6 +4,7 @@
 #include <assert.h>
 
 #include "common/base/array.h"
+#include "common/base/thread.h"
 #include "engine/query/ddl/rebuild_drop.h"
 #include "engine/query/partition_rules/group_priv.h"
 #include "engine/query/step.h"
@@ -259,6 +260,7 @@ enum execution_end executor_run(struct statement_run *r)
 {
 	struct query_conn *c = r->on->conn;
 	const int64_t total_before = counters_total(&c->counters);
+	const uint64_t began_cpu_us = r->on->cpu_us != NULL ? thread_cpu_us() : 0;
 	enum execution_end end;
 	int rc;
 
@@ -269,5 +271,7 @@ enum execution_end executor_run(struct statement_run *r)
 		return failed(r);
 	end = run_bound(r);
 	r->counters.total_changes = counters_total(&c->counters) - total_before;
+	if (r->on->cpu_us != NULL)
+		*r->on->cpu_us += thread_cpu_us() - began_cpu_us;
 	return end;
 }

@@ -34,6 +34,7 @@ struct executor {
 	bool may_spend;                         /* see query_conn_is_spent() */
 	const struct query_read_limits *limits; /* of the response */
 	const struct query_sink *sink;          /* NULL: nothing can be sent from this thread */
+	uint64_t *cpu_us;                       /* not NULL: executor_run() adds its CPU time */
 };
 
 enum execution_end {

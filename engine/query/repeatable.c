@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "common/sql/statement_kind.h"
+#include "engine/query/functions/sql_functions.h"
 
 bool pragma_ignores_data(const struct query_statement *text)
 {
@@ -24,18 +25,25 @@ bool statement_ignores_data(const struct statement *s, const struct query_statem
 	       !sql_has_token(text->sql, text->sql + text->sql_len, "FROM IN last_insert_rowid");
 }
 
+enum { OPCODE = 1, P4 = 5 }; /* columns of EXPLAIN */
+
+#define FUNCTION_NAME_SIZE 256
+
 /* q is at a row of EXPLAIN, which shows a function as "name(argument count)". */
+static const char *function_name(struct sql_cursor *q, char name[FUNCTION_NAME_SIZE])
+{
+	const char *function = sql_text(q, P4);
+
+	snprintf(name, FUNCTION_NAME_SIZE, "%.*s", (int)strcspn(function, "("), function);
+	return name;
+}
+
 static bool is_volatile_call(const struct extensions *extensions, struct sql_cursor *q)
 {
-	enum { OPCODE = 1, P4 = 5 }; /* columns */
-	const char *function;
-	char name[256];
+	char name[FUNCTION_NAME_SIZE];
 
-	if (strcmp(sql_text(q, OPCODE), "Function") != 0)
-		return false;
-	function = sql_text(q, P4);
-	snprintf(name, sizeof(name), "%.*s", (int)strcspn(function, "("), function);
-	return extensions_have_volatile(extensions, name);
+	return strcmp(sql_text(q, OPCODE), "Function") == 0 &&
+	       extensions_have_volatile(extensions, function_name(q, name));
 }
 
 /* It reads the program, because the authorizer is not asked about the functions of a default. */
@@ -67,4 +75,30 @@ bool statement_is_volatile(struct query_conn *c, struct statement *s)
 	s->volatility_checked = compilation;
 	s->is_volatile = found;
 	return found;
+}
+
+static bool uses_other_state(const struct extensions *extensions, struct sql_cursor *q)
+{
+	const char *opcode = sql_text(q, OPCODE);
+	char name[FUNCTION_NAME_SIZE];
+
+	if (strcmp(opcode, "Function") != 0 && strcmp(opcode, "AggStep") != 0)
+		return strcmp(opcode, "VOpen") == 0;
+	function_name(q, name);
+	return extensions_define(extensions, name) || !sql_function_allowed(name) ||
+	       sql_has_token(name, name + strlen(name), "last_insert_rowid changes total_changes");
+}
+
+bool sql_depends_only_on_pages(struct query_conn *c, const char *sql)
+{
+	const enum authorizer_phase phase = c->authorizer.phase;
+	bool found = c->scope.temporary;
+	struct sql_cursor q;
+
+	c->authorizer.phase = AUTHORIZER_TRUSTED;
+	q = sql_open(c->db, "EXPLAIN %s", sql);
+	while (!found && sql_next(&q))
+		found = uses_other_state(c->options.extensions, &q);
+	c->authorizer.phase = phase;
+	return sql_close(&q) == SQLITE_OK && !found;
 }

@@ -17,4 +17,8 @@ bool pragma_ignores_data(const struct query_statement *text); /* false for any o
  * answer is yes if the lookup fails, which costs the write lock at most. It replaces the connection's error message. */
 bool statement_is_volatile(struct query_conn *c, struct statement *s);
 
+/* Whether the result of a read follows from the pages that it uses, the clock and the random bytes. Virtual tables,
+ * extensions and the connection's counters have other state. The answer is no if the lookup fails. */
+bool sql_depends_only_on_pages(struct query_conn *c, const char *sql);
+
 #endif

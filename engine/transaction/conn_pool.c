@@ -28,6 +28,7 @@ struct conn_pool {
 	struct store *store;
 	struct query_conn_options options;
 	size_t kept_max, bytes_max;
+	atomic_size_t large_bytes;
 
 	pthread_mutex_t mutex;        /* guards what follows */
 	struct conn_list kept, spare; /* least recently used first */
@@ -237,6 +238,25 @@ void conn_pool_release(struct conn_pool *pool, struct pooled_conn *p)
 	pthread_mutex_lock(&pool->mutex);
 	TAILQ_INSERT_TAIL(&pool->spare, p, listed);
 	pthread_mutex_unlock(&pool->mutex);
+}
+
+size_t conn_pool_detach(struct pooled_conn *p)
+{
+	assert(!p->conn->guard.armed);
+	p->is_resumed = true;
+	p->used_ms = clock_mono_ms();
+	return measure(p);
+}
+
+void conn_pool_count_large(struct conn_pool *pool, size_t old_bytes, size_t new_bytes)
+{
+	assert(pool->large_bytes >= old_bytes);
+	pool->large_bytes += new_bytes - old_bytes;
+}
+
+size_t conn_pool_large_bytes(const struct conn_pool *pool)
+{
+	return pool->large_bytes;
 }
 
 void conn_pool_drop(struct conn_pool *pool, uint64_t owner)

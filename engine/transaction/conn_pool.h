@@ -50,6 +50,12 @@ struct pooled_conn *conn_pool_resume(struct conn_pool *pool, uint64_t owner, uin
 void conn_pool_keep(struct conn_pool *pool, struct pooled_conn *p, uint64_t position);
 void conn_pool_release(struct conn_pool *pool, struct pooled_conn *p);
 
+/* Instead of returning the connection, the owner keeps it, so that it is never evicted. Returns its memory. */
+size_t conn_pool_detach(struct pooled_conn *p);
+/* Such owners count their memory here, whenever it changes. */
+void conn_pool_count_large(struct conn_pool *pool, size_t old_bytes, size_t new_bytes);
+size_t conn_pool_large_bytes(const struct conn_pool *pool);
+
 void conn_pool_drop(struct conn_pool *pool, uint64_t owner); /* rolls back its transaction, if it is kept */
 
 /* Evicts transactions that were idle for CONN_POOL_IDLE_MS or began before keep_lsn, and closes unused connections. */

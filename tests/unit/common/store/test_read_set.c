@@ -82,10 +82,10 @@ static void write_randomly(sqlite3 *db, unsigned *seed)
 		break;
 	case 7:
 		SQL(db,
-		    n == 0   ? "VACUUM"
-		    : n == 1 ? "PRAGMA user_version = %d"
-		    : n == 2 ? "DROP VIEW one; CREATE VIEW one AS SELECT %d AS n"
-			     : "DELETE FROM other",
+		    n == 0 && sqlite3_get_autocommit(db) ? "VACUUM"
+		    : n == 1                             ? "PRAGMA user_version = %d"
+		    : n == 2                             ? "DROP VIEW one; CREATE VIEW one AS SELECT %d AS n"
+							 : "DELETE FROM other",
 		    id);
 		break;
 	default:
@@ -170,6 +170,62 @@ UNIT_TEST(a_read_set_has_the_pages_that_fts5_had_cached)
 	fixture_commit(&f);
 	CU_ASSERT(read_set_has_changed(&w.set, f.r));
 	forget(&w);
+	fixture_close(&f);
+}
+
+/* Begins a transaction, and makes a random write in it if that is wanted. Returns the schema's version. */
+static int64_t begin(sqlite3 *db, bool writes, unsigned *seed)
+{
+	char *text;
+	int64_t version;
+
+	SQL(db, "BEGIN");
+	if (writes)
+		write_randomly(db, seed);
+	text = result_of(db, "PRAGMA schema_version");
+	version = strtoll(text, NULL, 10);
+	sqlite3_free(text);
+	return version;
+}
+
+static void record_statement(sqlite3 *db, int64_t version, struct watched *w)
+{
+	sqlite3_free(result_of(db, w->sql)); /* fills the cache */
+	UNIT_EQ(read_set_begin_statement(&w->set, db, version), SQLITE_OK);
+	w->result = result_of(db, w->sql);
+	read_set_end_statement(db);
+}
+
+UNIT_TEST(the_set_of_a_statement_notices_uncommitted_writes_on_either_connection)
+{
+	unsigned seed = (unsigned)unit_env_number("UNIT_SEED", 1), same_count = 0;
+	const unsigned rounds = (unsigned)unit_env_number("UNIT_ROUNDS", 600);
+	struct fixture f;
+	sqlite3 *trial;
+
+	open_tables(&f);
+	CU_ASSERT_EQUAL_FATAL(store_open_trial(f.s, &trial, NULL), DB_OK);
+	for (unsigned i = 0; i < rounds; i++) {
+		struct watched w = {
+		    .sql = "SELECT n || group_concat(den || substr(note, -1) || length(note)) FROM bear, one"};
+		sqlite3 *db = i % 2 ? trial : f.r;
+		char *expected;
+		bool is_same;
+
+		record_statement(db, begin(db, db == trial, &seed), &w);
+		SQL(db, "ROLLBACK");
+		write_randomly(f.w, &seed);
+		UNIT_EQ(read_set_check_statement(&w.set, f.w, begin(f.w, true, &seed), &is_same), SQLITE_OK);
+		expected = result_of(f.w, w.sql);
+		CU_ASSERT(!is_same || strcmp(w.result, expected) == 0);
+		same_count += is_same;
+		SQL(f.w, "COMMIT");
+		fixture_commit(&f);
+		sqlite3_free(expected);
+		forget(&w);
+	}
+	UNIT_LT(rounds / 4, same_count);
+	sqlite3_close(trial);
 	fixture_close(&f);
 }
 
