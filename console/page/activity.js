@@ -1,8 +1,10 @@
 // activity.js - the page with SHOW QUERIES and SHOW STATEMENTS, and buttons to cancel a query and to see a plan.
 import {runSql, valueText} from './answer.js';
+import {ClampedList} from './clamp.js';
 import {banner, duration, grouped, html, note, numberCell, report, showDialog, update, visible} from './dom.js';
 import {explain, planSection} from './plan.js';
 import {DML, literal, statementsOf} from './sql.js';
+import {cancelButton, waitSection} from './waits.js';
 
 const ROWS_MAX = 200;
 const STATEMENTS_MS = 3000;
@@ -35,37 +37,45 @@ function listing(label, {warning, cut}, heads, rows, cells) {
     rows.length > ROWS_MAX && note(`The first ${ROWS_MAX} of ${grouped(rows.length)}${cut ? ' or more' : ''}.`)];
 }
 
-function queryList(answer) {
+function queryList(answer, list) {
   const blockers = new Set(answer.rows.map(row => row.blocked_by));
   return listing('Running queries and open transactions', answer, ['Statement', 'State', 'Elapsed', 'Node', 'Token'],
     answer.rows.filter(row => row.id), row => [
-      [html('code', {}, row.sql), note(row.id)],
+      [list.statement(row.sql, row.id), note(row.id)],
       [row.state, row.waiting_for && note(`waiting for its ${row.waiting_for}`),
-        blockers.has(row.id) && note(html('mark', {}, 'blocks others')), row.blocked_by && note(`blocked by ${row.blocked_by}`)],
+        blockers.has(row.id) && note(html('strong', {class: 'badge warn'}, 'blocks others')), row.blocked_by && note(`blocked by ${row.blocked_by}`)],
       numberCell(duration(row.elapsed_ms)), [row.node, row.partition && note(`partition ${row.partition}`)], row.token,
-      html('td', {class: 'actions'}, html('button', {'data-cancel': row.id, 'data-sql': row.sql ?? ''}, 'Cancel'), planButton(row.sql)),
+      html('td', {class: 'actions'}, cancelButton(row), planButton(row.sql)),
     ]);
 }
 
-function statementList(answer, order) {
+function statementList(answer, order, list) {
   const heads = Object.entries(FIGURES).map(([key, name]) => html('button', {'data-sort': key}, name, key === order && ' ▼'));
   const rows = answer.rows.filter(row => row.calls > 0).map(row => ({...row, mean_ms: row.total_ms / row.calls}));
   return listing('Statements', answer, ['Statement', ...heads], rows.sort((a, b) => b[order] - a[order]), row => [
-    html('code', {}, row.sql), ...Object.keys(FIGURES).map(key => numberCell((key.endsWith('_ms') ? duration : grouped)(row[key]))),
+    list.statement(row.sql), ...Object.keys(FIGURES).map(key => numberCell((key.endsWith('_ms') ? duration : grouped)(row[key]))),
     html('td', {class: 'actions'}, planButton(row.sql)),
   ]);
 }
 
 export function create() {
   const outcome = html('div', {role: 'status'});
-  const queries = html('div', {id: 'queries'});
-  const statements = html('div', {id: 'statements'});
+  const [waits, queries, statements] = ['waits', 'queries', 'statements'].map(id => new ClampedList({id}));
   let order = 'total_ms', totals, totalsDue = 0;
+
+  function showStatements() {
+    statements.show(() => [statementList(totals, order, statements),
+      note('Sums of all nodes since each one started, or since RESET STATEMENTS. “Rows scanned” counts full scans, which an index may avoid. ' +
+        '“VM steps” also shows the work in indexes.')]);
+  }
 
   // Rows move as queries end, so the question shows which one was hit.
   async function onclick({target: {dataset: {plan, sort, cancel, sql}}}) {
     if (plan) showPlan(plan);
-    if (sort) update(statements, statementList(totals, order = sort));
+    if (sort) {
+      order = sort;
+      showStatements();
+    }
     if (cancel && confirm(visible(`Cancel this query and undo its changes?\n\n${sql}`))) {
       update(outcome, await runSql({sql: `CANCEL QUERY ${literal(cancel)}`}, AS_ADMIN).then(
         ({message}) => banner('good', message), error => banner('bad', `${error.code}: ${error.message}`)));
@@ -74,20 +84,22 @@ export function create() {
 
   async function refresh() {
     try {
-      update(queries, queryList(await show('QUERIES')));
+      const answer = await show('QUERIES');
+      waits.show(() => waitSection(answer.rows, waits));
+      queries.show(() => queryList(answer, queries));
     } catch (error) {
       if (error.code !== 'FORBIDDEN') throw error;
-      update(queries, banner('warn', 'This page needs a token with the role admin.'));
+      update(queries.element, banner('warn', 'This page needs a token with the role admin.'));
       page.intervalMs = undefined;
       return;
     }
     if (performance.now() < totalsDue) return;
-    update(statements, statementList(totals = await show('STATEMENTS'), order),
-      note('Sums of all nodes since each one started, or since RESET STATEMENTS. “Rows scanned” counts full scans, which an index may avoid. ' +
-        '“VM steps” also shows the work in indexes.'));
+    totals = await show('STATEMENTS');
+    showStatements();
     totalsDue = performance.now() + STATEMENTS_MS;
   }
 
-  const page = {element: html('div', {onclick}, html('h1', {}, 'Activity'), outcome, queries, statements), refresh, intervalMs: 1000};
+  const element = html('div', {onclick}, html('h1', {}, 'Activity'), outcome, waits.element, queries.element, statements.element);
+  const page = {element, refresh, intervalMs: 1000};
   return page;
 }

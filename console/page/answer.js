@@ -1,4 +1,4 @@
-// answer.js - sends SQL, reads the answer with exact numbers and up to a bound, and shows its rows as a table or CSV.
+// answer.js - sends SQL, reads the answer with exact numbers and up to a bound, and shows its rows as a table.
 import {ApiError, get, request} from './api.js';
 import {button, counted, html, numberCell, showDialog, table} from './dom.js';
 
@@ -34,8 +34,10 @@ function closeAtLastRow(text) {
 
 // A number in a row becomes {$number: its text}, so that 1.0 stays 1.0. Browsers without context.source still show
 // integers exactly, since large ones are asked for as text.
+const exactNumber = (key, value, context) => typeof value === 'number' ? {$number: context?.source ?? String(value)} : value;
+
 function keepSource(key, value, context) {
-  return typeof value === 'number' && Array.isArray(this) ? {$number: context?.source ?? String(value)} : value;
+  return Array.isArray(this) ? exactNumber(key, value, context) : value;
 }
 
 async function readAnswer(response) {
@@ -61,6 +63,28 @@ export async function runSql(body, {allowWrites, byUser, signal, timeoutMs = TIM
   }));
   if (answer.status === 'error') throw new ApiError(answer);
   return {results: [answer], ...answer};
+}
+
+function rowOfLine(line) {
+  const row = JSON.parse(line, exactNumber);
+  if (row.status === 'error') throw new ApiError(row);
+  return Object.values(row);
+}
+
+// Yields the rows of a read in batches, without a bound. Its columns must have distinct names other than "status".
+export async function* streamRows(sql, signal) {
+  const body = JSON.stringify({sql, format: 'ndjson', integers: 'text', timeout_ms: TIMEOUT_MS});
+  const response = await request('/query', {method: 'POST', body, signal});
+  const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+  for (let rest = ''; ;) {
+    const {done, value} = await reader.read().catch(() => Promise.reject(new ApiError(BROKE_OFF)));
+    if (done && rest) throw new ApiError(BROKE_OFF);
+    if (done) return;
+    const lines = value.split('\n');
+    lines[0] = rest + lines[0];
+    rest = lines.pop();
+    yield lines.filter(Boolean).map(rowOfLine);
+  }
 }
 
 // A browser repeats a request by itself when a kept connection breaks, so each write needs an id.
@@ -158,17 +182,3 @@ function valueCell(value, type, href) {
 // link(value, column) may give an address for a cell.
 export const resultTable = (label, {columns, types, rows}, link) =>
   table(label, columns, rows.map(row => row.map((value, i) => valueCell(value, types?.[i], value !== null && link?.(value, i)))));
-
-// The file is for a spreadsheet, which would compute a text that begins like a formula.
-function csvField(value) {
-  if (value === null) return '';
-  const text = typeof value === 'string' ? value.replace(/^[=+\-@\t\r]/, "'$&") : valueText(value);
-  return /^$|^\s|\s$|[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
-}
-
-export function saveCsv({columns, rows}) {
-  const lines = [columns, ...rows].map(row => `${row.map(csvField).join(',')}\n`);
-  const url = URL.createObjectURL(new Blob(['\ufeff', ...lines], {type: 'text/csv'}));
-  html('a', {href: url, download: 'result.csv'}).click();
-  URL.revokeObjectURL(url);
-}

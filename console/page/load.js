@@ -1,4 +1,4 @@
-// load.js - the page with requests, errors, latencies, CPU and memory, from GET /history.
+// load.js - the page with requests, errors, latencies, waits, CPU and memory, from GET /history.
 import {get} from './api.js';
 import {chart} from './chart.js';
 import {html, note, update} from './dom.js';
@@ -35,6 +35,7 @@ function charts(history, events, spanMs, width) {
   const series = (name, combine) => ({name, values: times.map(time => gaps.has(time) ? null : combine(byTime.get(time)))});
   const sum = (all, key) => all.reduce((total, sample) => total + (sample[key] ?? 0), 0);
   const rate = (name, key = name) => series(name, all => sum(all, key) * 1000 / history.interval_ms);
+  const gauge = (name, key) => series(name, all => sum(all, key));
   const errors = [
     series('client', all => (sum(all, 'client_errors') - sum(all, 'overloaded')) * 1000 / history.interval_ms),
     rate('server', 'server_errors'),
@@ -54,6 +55,10 @@ function charts(history, events, spanMs, width) {
     chart('Errors a second', errors, frame),
     chart('Time to answer, ms', [latency('p50', 'p50_us'), latency('p99', 'p99_us')], frame),
     chart('Wait for the quorum, ms', [latency('p50', 'quorum_p50_us'), latency('p99', 'quorum_p99_us')], frame),
+    chart('Waits for rows a second', [rate('waits'), rate('timed out', 'wait_timeouts')], frame),
+    chart('Waiting requests', [gauge('for rows', 'row_waiters'), gauge('for the write lock', 'write_lock_waiters')], frame),
+    chart('Deadlocks a second', [rate('deadlocks')], frame),
+    chart('Conflicts (SQLITE_BUSY) a second', [rate('conflicts')], frame),
     chart('CPU, % of a core', usage([...byTime.values()], 'cpu_us', history.interval_ms * 10), frame),
     chart('Resident memory, MiB', usage(latestSamples(byTime), 'memory_bytes', 2 ** 20), frame),
   ];

@@ -1,5 +1,6 @@
 // query.js - the page with the SQL editor. Its text and history are kept in sessionStorage; "allow writes" is not.
-import {isInDoubt, newRequestId, outcomeOf, resultTable, runSql, saveCsv, watchSql} from './answer.js';
+import {isInDoubt, newRequestId, outcomeOf, resultTable, runSql, watchSql} from './answer.js';
+import {saveCsv} from './csv.js';
 import {banner, button, counted, duration, html, note, setText, visible} from './dom.js';
 import {PLAN_PREFIX, explain, planSection} from './plan.js';
 import {TABLES_SQL, dangerOf, statementsOf} from './sql.js';

@@ -1,8 +1,9 @@
-// rows.js - the rows of one table by page, with sorting, filters, foreign keys as links, and buttons to edit.
+// rows.js - the rows of one table by page, with sorting, filters, foreign keys as links, and buttons to edit and export.
 import {resultTable, runSql, valueText} from './answer.js';
-import {button, choice, grouped, html, note, setText} from './dom.js';
+import {exportCsv} from './csv.js';
+import {button, choice, counted, grouped, html, note, setText} from './dom.js';
 import {editRow, isIdentifiable} from './edit.js';
-import {literal, quoted} from './sql.js';
+import {containsSql, literal, quoted} from './sql.js';
 import {usualKind} from './values.js';
 
 const PAGE_ROWS = 50;
@@ -21,7 +22,7 @@ function condition({name, type}, operator, text) {
   const column = `t.${quoted(name)}`;
   const value = operand(text, type);
   const equals = `${column} IN (${literal(text)}, ${value})`;
-  return {contains: `instr(lower(${column}), lower(${literal(text)})) > 0`, equals, 'differs from': `(${equals}) IS NOT 1`}[operator] ??
+  return {contains: containsSql(column, text), equals, 'differs from': `(${equals}) IS NOT 1`}[operator] ??
     `${column} ${UNARY[operator] ?? `${operator} ${value}`}`;
 }
 
@@ -40,13 +41,15 @@ export class RowBrowser {
   end = 0;
   order = null;  // {column: its index, descending}
   where = '';
-  loading = null;  // the AbortControllers of the requests for the page and for the count
+  loading = null;  // the AbortControllers of the requests for the page, the count and the export
   counting = null;
+  exporting = null;
   content = html('div', {id: 'rows'});
   range = html('span');
   total = html('span');
   previous = button('Previous', () => this.turn(this.previous, () => this.starts.pop()));
   next = button('Next', () => this.turn(this.next, () => this.starts.push(this.end)));
+  save = button('Save as CSV', () => this.exporting ? this.exporting.abort() : this.export());
   filters = html('div');
   outcome = html('span', {role: 'status'});
 
@@ -59,7 +62,7 @@ export class RowBrowser {
       html('form', {class: 'toolbar', onsubmit: event => this.filter(event)}, this.filters, html('button', {}, 'Filter'),
         button('Add filter', () => this.addFilter()[0].focus())),
       html('div', {class: 'title'}, html('div', {class: 'toolbar'}, canAdd && button('Add row', () => this.edit(null)),
-        this.outcome, hint && note(hint)),
+        this.save, this.outcome, hint && note(hint)),
       html('div', {class: 'toolbar'}, html('span', {role: 'status'}, this.range, this.total), this.previous, this.next)), this.content);
     const [columns, operator, text] = this.addFilter();
     if (value !== undefined) {
@@ -125,8 +128,31 @@ export class RowBrowser {
     this.content.querySelectorAll('th button')[column]?.focus();
   }
 
+  selectSql(what, rest) {
+    return `SELECT ${what} FROM ${quoted(this.source.name)} t ${this.where} ${rest}`;
+  }
+
   select(what, rest, options) {
-    return runSql({sql: `SELECT ${what} FROM ${quoted(this.source.name)} t ${this.where} ${rest}`}, options);
+    return runSql({sql: this.selectSql(what, rest)}, options);
+  }
+
+  // Saves the filtered rows of all pages, in the order shown.
+  async export() {
+    const columns = this.source.columns.map(({name}) => name);
+    const sql = this.selectSql(columns.map((name, i) => `t.${quoted(name)} AS c${i}`), this.orderBy());
+    const {signal} = this.exporting = new AbortController();
+    const onProgress = count => setText(this.outcome, `${counted(count, 'row')} so far…`);
+    setText(this.save, 'Stop saving');
+    onProgress(0);
+    try {
+      const count = await exportCsv({name: this.source.name, columns, sql}, {signal, onProgress});
+      setText(this.outcome, `Saved ${counted(count, 'row')}.`);
+    } catch (error) {
+      setText(this.outcome, signal.aborted ? 'Nothing was saved.' : `Nothing was saved: ${error.message}`);
+      this.exporting.abort();
+    }
+    this.exporting = null;
+    setText(this.save, 'Save as CSV');
   }
 
   async count() {

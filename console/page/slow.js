@@ -1,17 +1,18 @@
 // slow.js - the page with slow statements and their plans, from GET /slow.
 import {get} from './api.js';
-import {duration, html, moment, note, numberCell, report, update, withCode} from './dom.js';
+import {ClampedList} from './clamp.js';
+import {duration, html, moment, note, numberCell, report, withCode} from './dom.js';
 import {prefixOf} from './group.js';
 
 // One row for each SQL text, the one with the most time first.
-function rowsOf(statements) {
+function rowsOf(statements, list) {
   const bySql = new Map();
   for (const last of statements) {
     const {count = 0, totalUs = 0, worstUs = 0} = bySql.get(last.sql) ?? {};
     bySql.set(last.sql, {last, count: count + 1, totalUs: totalUs + last.elapsed_us, worstUs: Math.max(worstUs, last.elapsed_us)});
   }
   return [...bySql.values()].sort((a, b) => b.totalUs - a.totalUs).map(({last, count, totalUs, worstUs}) => [
-    [html('code', {}, last.sql), note(last.plan.replaceAll('; ', '\n'))],
+    [list.statement(last.sql), note(last.plan.replaceAll('; ', '\n'))],
     ...[count, duration(totalUs / 1000), duration(worstUs / 1000)].map(numberCell),
     [moment(last.time), note(last.node)],
   ]);
@@ -28,13 +29,13 @@ function explanation(thresholdMs, count) {
 }
 
 export function create(partition) {
-  const content = html('div');
+  const list = new ClampedList();
 
   async function refresh() {
     const {statements, slow_query_ms: thresholdMs} = await get(`${prefixOf(partition)}/slow`);
-    update(content, html('p', {}, withCode(explanation(thresholdMs, statements.length))), statements.length > 0 &&
-      report('Slow statements', ['Statement and plan', 'Times', 'Total', 'Longest', 'Last'], rowsOf(statements)));
+    list.show(() => [html('p', {}, withCode(explanation(thresholdMs, statements.length))), statements.length > 0 &&
+      report('Slow statements', ['Statement and plan', 'Times', 'Total', 'Longest', 'Last'], rowsOf(statements, list))]);
   }
 
-  return {element: html('div', {}, html('h1', {}, 'Slow statements'), content), refresh, intervalMs: 2000, isPerPartition: true};
+  return {element: html('div', {}, html('h1', {}, 'Slow statements'), list.element), refresh, intervalMs: 2000, isPerPartition: true};
 }

@@ -20,6 +20,22 @@ export const TABLES_SQL = `SELECT name, type = 'table' AND rootpage > 0 FROM sql
 export const quoted = name => `"${name.replaceAll('"', '""')}"`;
 export const literal = text => `'${text.replaceAll("'", "''")}'`;
 
+// JavaScript's conversions do not lead from each of these letters to all others.
+const IRREGULAR_CASES = ['σςΣ', 'ßẞ', 'iIİı', 'µμΜ'];
+
+function globClass(letter) {
+  const forms = [letter, letter.toLowerCase(), letter.toUpperCase()].filter(form => [...form].length === 1);
+  const all = IRREGULAR_CASES.find(cases => cases.includes(letter)) ?? [...new Set(forms)].join('');
+  return all !== letter || '*?['.includes(letter) ? `[${all}]` : letter;
+}
+
+// The condition that a value contains the text, in any case. lower() knows only ASCII, and regexpi() fails for a value
+// that is not UTF-8.
+export function containsSql(value, text) {
+  if (/^\p{ASCII}*$/u.test(text)) return `instr(lower(${value}), lower(${literal(text)})) > 0`;
+  return `CAST(${value} AS TEXT) GLOB ${literal(`*${[...text].map(globClass).join('')}*`)}`;
+}
+
 const isInTrigger = tokens => /^(EXPLAIN (QUERY PLAN )?)?CREATE (TEMP\w* )?TRIGGER /.test(tokens.slice(0, 7).join(' ')) &&
   tokens.slice(-2).join(' ') !== '; END';
 

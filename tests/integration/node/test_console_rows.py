@@ -1,4 +1,6 @@
 """The console's page Tables in Chromium: which rows it shows, and what its editor writes."""
+import pathlib
+
 from support.browser import ENTER
 from support.console import (MARKUP, PHONE_WIDTH, check_page, delete_row, fill, open_table, question_before_delete,
                              save_row, start_browser, token_command)
@@ -262,6 +264,52 @@ def offer_edits_by_role(c, b):
 
 # ---- a group
 
+def filter_in_any_case(c, b):
+    c.ok("""CREATE TABLE cased(name); INSERT INTO cased VALUES ('Mesut Özil'), ('Ozil'), ('ΟΔΟΣ'), ('İzmir Ç'),
+            ('É[*?]^-x'), ('É[ab]^-x'), (x'ff00'), (CAST(x'ff' AS TEXT)), (NULL)""")
+    open_table(c, b, "cased")
+    for text, found in ("öZIL", "Mesut Özil"), ("οδος", "ΟΔΟΣ"), ("izmir ç", "İzmir Ç"), ("é[*?]^-X", "É[*?]^-x"):
+        fill(b, {"Value": text})
+        b.press("Filter")
+        c.wait(lambda: b.run("return [...document.querySelectorAll('#rows .value')].map(e => e.innerText)") == [found],
+               10, "the row with " + text)
+
+
+def save_table(c, b, name):
+    b.devtools("Browser.setDownloadBehavior", behavior="allow", downloadPath=c.ctx.directory)
+    b.press("Save as CSV")
+    b.wait_for("Saved ")
+    saved = pathlib.Path(c.ctx.directory, name + ".csv")
+    return c.wait(lambda: saved.exists() and saved.read_text("utf-8-sig"), 20, "the download").splitlines()
+
+
+def export_filtered_rows(c, b):
+    c.ok("""CREATE TABLE sales(id INTEGER PRIMARY KEY, status, "=sum", "0");
+            INSERT INTO sales SELECT value, iif(value % 2, 'error', 'ok'), '=1+1', -1.0 FROM generate_series(1, 9000);
+            INSERT INTO sales VALUES (9007199254740993, 'error', 'é,"', x'00');
+            CREATE VIEW failing AS SELECT *, abs(-9223372036854775807 - (id = 9000)) FROM sales""")
+    open_table(c, b, "sales")
+    fill(b, {"Value": "error"})
+    b.press("Filter")
+    for awaited in "▲", "▼":
+        b.wait_for("of 4,501")
+        b.run("document.querySelector('#rows th button').click()")
+        b.wait_for(awaited, "#rows th")
+    assert save_table(c, b, "sales") == ["id,status,'=sum,0", '9007199254740993,error,"é,""",' + "x'00'",
+                                         *("%d,error,'=1+1,-1.0" % n for n in range(8999, 0, -2))]
+    open_table(c, b, "failing")
+    b.press("Save as CSV")
+    b.wait_for("Nothing was saved: ")
+    c.ok("DROP VIEW failing; DROP TABLE sales")
+
+
+def export_partitioned_rows(g, b):
+    g[1].ok("CREATE TABLE spread(id INTEGER PRIMARY KEY); ALTER TABLE spread PARTITION BY (id)")
+    g[1].ok("INSERT INTO spread SELECT value FROM generate_series(1, 60)")
+    open_table(g[2], b, "spread")
+    assert save_table(g[2], b, "spread") == ["id", *map(str, range(1, 61))]
+
+
 def edit_before_the_second_partition(c, b):
     """A single cluster can have a partitioned table too. The gaps in the rowids must reach the second partition."""
     c.ok("""CREATE TABLE names(k TEXT PRIMARY KEY, v); ALTER TABLE names PARTITION BY (k);
@@ -335,10 +383,12 @@ def rows_are_edited_in_chromium(c):
         b.sign_in("127.0.0.1:%d" % c.port, c.token)
         for step in (edit_rows, edit_by_declared_type, read_each_declared_type, edit_a_strict_table, edit_by_rowid,
                      offer_no_edit_of_rows_without_identity, hide_shadow_tables, warn_of_child_rows, edit_on_a_phone,
-                     ask_before_a_time_changes_its_form, offer_edits_by_role, edit_before_the_second_partition):
+                     ask_before_a_time_changes_its_form, filter_in_any_case, export_filtered_rows,
+                     offer_edits_by_role, edit_before_the_second_partition):
             step(c, b)
         g = Group(c.ctx, settings=SETTINGS, first=c)
         b.sign_in("127.0.0.1:%d" % g[2].port, c.token)
-        for step in (order_rows_by_key, edit_partitioned_rows, edit_unpartitioned_rows_by_rowid):
+        for step in (order_rows_by_key, edit_partitioned_rows, edit_unpartitioned_rows_by_rowid,
+                     export_partitioned_rows):
             step(g, b)
         assert (errors := [e for e in b.errors() if e["source"] != "network"]) == [], errors
