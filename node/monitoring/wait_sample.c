@@ -5,7 +5,6 @@
 
 #include "common/json/json.h"
 #include "gateway/frontend.h"
-#include "master/writer/writer.h"
 #include "node/env.h"
 #include "node/roles.h"
 
