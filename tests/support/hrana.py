@@ -68,10 +68,11 @@ class Stream:
         self.client, self.prefix = client, prefix
         self.baton = None
         self.headers = {}
+        self.fields = {}  # further members of each body
 
     def post(self, path, **body):
         body["baton"] = self.baton
-        answer = self.client.request("POST", self.prefix + path, json.dumps(body), self.headers)
+        answer = self.client.request("POST", self.prefix + path, json.dumps(body | self.fields), self.headers)
         if answer.http != 200:
             assert answer.headers["Content-Type"] == "application/json", answer.headers
             raise HranaError(answer.http, answer.json)

@@ -32,6 +32,11 @@ def _batch(statements: Sequence[str], replay_values: Sequence[str | None] | None
     return f'"batch":{{"steps":[{",".join(steps)}]}}'
 
 
+def has_lock_receipt(replay_values: Sequence[str | None]) -> bool:
+    """Whether the server has run one of the statements with locks."""
+    return any(value.startswith("lock:") for value in replay_values if value)
+
+
 def _columns(columns: list[Any]) -> Columns:
     return tuple([(str(column["name"]), str(column.get("decltype") or "")) for column in columns])
 
@@ -95,9 +100,9 @@ class Response:
 
 class PipelineResponse(Response):
     def __init__(self, transport: Transport, baton: str | None, statements: Sequence[str],
-                 replay_values: Sequence[str | None] | None = None, key: Key | None = None) -> None:
+                 replay_values: Sequence[str | None] | None = None, key: Key | None = None, members: str = "") -> None:
         body = (f'{{"baton":{quote_json(baton)},"requests":[{{"type":"batch",{_batch(statements, replay_values)}}},'
-                '{"type":"get_autocommit"}]}')
+                f'{{"type":"get_autocommit"}}]{members}}}')
         transport.post("/v3/pipeline", body.encode(), key)
         try:
             self._read(_parse_json(transport.read_all().decode())[0], len(statements))
@@ -130,7 +135,7 @@ class CursorResponse(Response):
     """The rows of the last statement, as they arrive. The other statements must return none."""
 
     def __init__(self, transport: Transport, baton: str | None, statements: Sequence[str],
-                 replay_values: Sequence[str | None] | None = None) -> None:
+                 replay_values: Sequence[str | None] | None = None, members: str = "") -> None:
         self.replay_values = []
         self.columns: Columns = ()
         self.is_complete = False
@@ -141,7 +146,8 @@ class CursorResponse(Response):
         self._rows = b""  # complete lines that read_rows() has yet to return
         self._partial: list[bytes] = []  # the beginning of the next line
         self._has_baton = self._has_ended = False
-        transport.post("/v3/cursor", f'{{"baton":{quote_json(baton)},{_batch(statements, replay_values)}}}'.encode())
+        body = f'{{"baton":{quote_json(baton)},{_batch(statements, replay_values)}{members}}}'
+        transport.post("/v3/cursor", body.encode())
         while not self._rows and not self._has_ended:
             self._receive()
 

@@ -18,9 +18,10 @@ import sqlite3
 from collections.abc import Callable, Iterator, Sequence
 from typing import TypeVar
 
+from . import heartbeats
 from .cancellation import cancel
 from .errors import CERTIFICATE, CONNECTION, RESULT_CHANGED, Failure, OutcomeUnknown, TransactionLost
-from .hrana import CursorResponse, PipelineResponse, Response
+from .hrana import CursorResponse, PipelineResponse, Response, has_lock_receipt
 from .keys import Key
 from .retries import FAILOVER, Retries
 from .revocation import State, revoke
@@ -36,6 +37,7 @@ FRESH_KEY_S = 0.25  # With its default bounds, the cluster cannot store and disc
 _COMMIT = ('{"sql":"COMMIT"',)
 _ROLLBACK = ('{"sql":"ROLLBACK"',)
 _FENCE = ('{"sql":"END"',)  # commits too, but is another request than _COMMIT
+_IS_REPLAY = ',"is_replay":true'
 # Without an unknown outcome, these errors of a COMMIT prove that no earlier copy with its baton has committed.
 _SETTLING = ("STREAM_EXPIRED", "SQLITE_BUSY", "SQLITE_ABORT", "CANCELLED")
 # Any other failure ends the stream without a word about its temporary tables. The driver then keeps the old baton, so
@@ -55,6 +57,10 @@ class Stream:
         self._baton: str | None = None
         self._failed: Response | None = None  # Its baton counts only if the request is not sent again.
         self._pid = os.getpid()
+
+    @property
+    def baton(self) -> str | None:
+        return self._baton
 
     def begin(self, statement: str) -> Transaction:
         self.transaction = Transaction(statement, self._baton)
@@ -116,7 +122,7 @@ class Stream:
              cause: Failure | None = None) -> CursorResponse:
         """Sends a read, and has consume() take its first rows. After a cause, it repeats a read that broke off."""
         def attempt() -> CursorResponse:
-            response = CursorResponse(self.transport, self._baton, statements, self._replay_values())
+            response = CursorResponse(self.transport, self._baton, statements, self._replay_values(), self._lease())
             consume(response)
             return self._accept(response)
 
@@ -134,7 +140,8 @@ class Stream:
         def attempt() -> PipelineResponse:
             if transaction is not None and not transaction.has_written and self.transport.hosts.is_parallel:
                 self.transport.read_clock()  # for the key of COMMIT, before others wait for the changed rows
-            return self._accept(PipelineResponse(self.transport, self._baton, statements, self._replay_values()))
+            return self._accept(PipelineResponse(self.transport, self._baton, statements, self._replay_values(),
+                                                 members=self._lease()))
 
         response = self._run(attempt)
         if transaction is not None:
@@ -156,12 +163,21 @@ class Stream:
     def _replay_values(self) -> Sequence[str | None] | None:
         return () if self.transaction is not None and self.transaction.log is not None else None
 
+    def _lease(self) -> str:
+        """Returns the member of a request's body that asks for a lease, if the transaction needs one."""
+        has_locks = self.transaction is not None and self.transaction.has_locks
+        return f',"lease_ms":{heartbeats.LEASE_MS}' if has_locks else ""
+
     def _accept(self, response: _R) -> _R:
         """Continues the stream after the response, unless the request as a whole has failed."""
         if response.error is not None and not response.error.is_statement_error:
             self._failed = response
             raise response.error
         self._baton, self._failed = response.baton, None
+        transaction = self.transaction
+        if transaction is not None and transaction.has_locks and not transaction.has_heartbeats:
+            heartbeats.keep_alive(self, transaction)
+            transaction.has_heartbeats = True
         return response
 
     def _give_up(self, failure: Failure) -> sqlite3.Error:
@@ -254,20 +270,26 @@ class Stream:
             return
         assert transaction.log is not None
         transaction.replay_count += 1
+        members = _IS_REPLAY + self._lease()
         if self._baton != transaction.first_baton:  # The old stream may still hold claims on the same rows.
-            PipelineResponse(self.transport, self._baton, _ROLLBACK)
+            PipelineResponse(self.transport, self._baton, _ROLLBACK, members=members)
         self._baton = transaction.first_baton
         for entry in transaction.log:
             response: Response
             if entry.is_read:
-                response = cursor = CursorResponse(self.transport, self._baton, entry.statements, entry.replay_values)
+                response = cursor = CursorResponse(self.transport, self._baton, entry.statements, entry.replay_values,
+                                                   members)
                 while not cursor.is_complete:
                     cursor.read_rows()
             else:
-                response = PipelineResponse(self.transport, self._baton, entry.statements, entry.replay_values)
+                response = PipelineResponse(self.transport, self._baton, entry.statements, entry.replay_values,
+                                            members=members)
             if self._accept(response).digest() != entry.digest or response.is_autocommit:
                 raise Failure(RESULT_CHANGED, "the transaction was lost in a failover or a timeout, and a statement "
                               "had another result when it was replayed; roll it back and try again")
+            if has_lock_receipt(entry.replay_values) and not has_lock_receipt(response.replay_values):
+                raise Failure(RESULT_CHANGED, "the transaction has lost its locks, and the new master has an older "
+                              "release; roll it back and try again", reason="lock_lost")
             # A new value says that this master has reserved the keys.
             entry.replay_values = [new or old for new, old in zip(response.replay_values, entry.replay_values)]
         transaction.needs_replay = False
@@ -349,7 +371,7 @@ class Stream:
     def _send_commit(self, baton: str | None, key: Key | None, in_doubt: set[str | None],
                      has_written: bool) -> PipelineResponse:
         try:
-            response = self._accept(PipelineResponse(self.transport, baton, _COMMIT, key=key))
+            response = self._accept(PipelineResponse(self.transport, baton, _COMMIT, key=key, members=self._lease()))
         except Failure as failure:
             is_harmless = self._renews_key(failure, key, bool(in_doubt)) or (failure.is_unanswered and not has_written)
             if failure.outcome_unknown and not is_harmless:

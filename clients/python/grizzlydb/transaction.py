@@ -38,6 +38,7 @@ class Transaction:
         self.has_started = False  # The server may know it.
         self.has_written = False
         self.has_locks = False  # It has asked for a lock, which the server may have refused or ignored.
+        self.has_heartbeats = False
         self.first_change: str | None = None  # the first statement that has changed rows
         self.log: list[LogEntry] | None = []  # None: it cannot be replayed.
         self.has_unlogged_request = False  # It may have reached the server.

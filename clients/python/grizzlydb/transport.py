@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import contextlib
+import copy
 import functools
 import os
 import re
@@ -68,6 +69,7 @@ class Transport:
         token = Secret(_setting(token, "token", "GRIZZLY_TOKEN"))
         if not re.fullmatch(r"[!-~]+", token):
             raise sqlite3.OperationalError("the token is not valid: it has spaces or characters outside ASCII")
+        self.token = token
         self.timeout = float(timeout)
         if not 0 < self.timeout <= TIMEOUT_S_MAX:
             raise sqlite3.OperationalError(f"the timeout must be above 0 and at most {TIMEOUT_S_MAX:.0f} seconds")
@@ -91,6 +93,12 @@ class Transport:
 
     def __repr__(self) -> str:
         return f"<grizzlydb.Transport {','.join(map(str, self.hosts.addresses))}>"
+
+    def blocking_copy(self, timeout: float) -> Transport:
+        """Returns a transport for another thread. Its failures do not make other transports leave their host."""
+        other = Transport(",".join(map(str, self.hosts.addresses)), self.token, timeout=timeout, context=self._context)
+        other.hosts = copy.copy(self.hosts)
+        return other
 
     def close(self) -> None:
         """Closes the socket. The next request opens another."""
