@@ -17,10 +17,12 @@ static const char *const reason_names[] = {[QUERY_REASON_ROLE] = "role",
 					   [QUERY_REASON_REQUEST_ID] = "request_id",
 					   [QUERY_REASON_STALE_INDEX] = "stale_index",
 					   [QUERY_REASON_KEY_REUSED] = "key_reused",
+					   [QUERY_REASON_ROW_LOCKED] = "locked",
+					   [QUERY_REASON_DEADLOCK] = "deadlock",
 					   [QUERY_REASON_STALE_CATALOG] = "stale_catalog",
 					   [QUERY_REASON_LOCKED] = "locked",
 					   [QUERY_REASON_CUT_GONE] = "cut_gone"};
-_Static_assert(sizeof(reason_names) / sizeof(reason_names[0]) == QUERY_REASON_KEY_REUSED + 1,
+_Static_assert(sizeof(reason_names) / sizeof(reason_names[0]) == QUERY_REASON_DEADLOCK + 1,
 	       "each sent reason has a name");
 
 static const char *const constraint_names[] = {NULL,
@@ -139,7 +141,7 @@ void query_error_read_member(struct query_error *error, const char *key, const c
 				error->constraint = i;
 	} else if (strcmp(key, "reason") == 0) {
 		for (size_t i = QUERY_REASON_NONE + 1; i < sizeof(reason_names) / sizeof(reason_names[0]); i++)
-			if (equals(text, len, reason_names[i]))
+			if (i != QUERY_REASON_ROW_LOCKED && equals(text, len, reason_names[i]))
 				error->reason = (enum query_reason)i;
 	}
 	message_restore_old_keys(error);

@@ -63,6 +63,8 @@ enum query_reason {
 	/* Partitions exchange the values above as numbers, and release 0.3.0 rejects any other. */
 	QUERY_REASON_STALE_INDEX, /* OVERLOADED: an index must be rebuilt with this node's libraries */
 	QUERY_REASON_KEY_REUSED,  /* BAD_REQUEST: another request has committed with this idempotency key */
+	QUERY_REASON_ROW_LOCKED,  /* CONFLICT: NOWAIT has found a lock. Unlike QUERY_REASON_LOCKED, no node retries it */
+	QUERY_REASON_DEADLOCK,    /* CONFLICT: of row locks */
 	/* The rest are for decisions inside a node, and are never sent. A receiver restores them (known_messages.h). */
 	QUERY_REASON_NO_SUCH_PATH,  /* the node lacks the route, as an older release may */
 	QUERY_REASON_TOKEN_NEEDED,  /* the node has refused the token */
@@ -73,7 +75,7 @@ enum query_reason {
 /* Whether a response has the key "reason" for it. */
 static inline bool query_reason_is_sent(enum query_reason reason)
 {
-	return reason != QUERY_REASON_NONE && reason <= QUERY_REASON_KEY_REUSED;
+	return reason != QUERY_REASON_NONE && reason <= QUERY_REASON_DEADLOCK;
 }
 
 /* A client's error; caller-owned, nothing to free. */

@@ -22,10 +22,11 @@ struct claims {
 
 	pthread_mutex_t mutex; /* guards what follows, and each claimant's owner and wait */
 	struct scheduler *scheduler;
-	size_t transactions, counted;
+	size_t transactions, counted, write_lockers;
 	TAILQ_HEAD(, claimant) waiting;
-	uint64_t in_use_until_ms, next_check_ms, abandoned_ms;
-	struct claimant for_counted; /* claims everything in their place, from the first transaction on */
+	uint64_t in_use_until_ms, next_check_ms;
+	uint64_t write_lock_tried_ms; /* when NOWAIT last found it taken */
+	struct claimant for_counted;  /* claims everything in their place, from the first transaction on */
 	unsigned drop_seed;
 };
 
@@ -45,8 +46,10 @@ static void unlock(struct claims *all)
 	struct claim_owner *woken;
 
 	while ((woken = scheduler_take_woken(all->scheduler)) != NULL) {
-		const struct claim_wait wait = take_wait(CONTAINER_OF(woken, struct claimant, owner));
+		struct claimant *c = CONTAINER_OF(woken, struct claimant, owner);
+		const struct claim_wait wait = take_wait(c);
 
+		c->failure = woken->failure;
 		if (wait.wake != NULL)
 			wait.wake(wait.arg);
 	}
@@ -54,6 +57,12 @@ static void unlock(struct claims *all)
 }
 
 /* ---- requests */
+
+static void free_locks(struct claimant *c)
+{
+	buf_fini(&c->locks.bytes);
+	c->locks = (struct claim_set){0};
+}
 
 static void join_as_transaction(struct claims *all, struct claimant *c, uint64_t label)
 {
@@ -106,7 +115,24 @@ bool claimant_begin_write(struct claimant *c, uint64_t label)
 
 bool claimant_claim_everything(struct claimant *c, uint64_t label)
 {
-	return !claimant_begin_write(c, label) || claimant_request(c, STEP_CLAIMS_LOCK, NULL) == CLAIMS_GRANTED;
+	union claim_buffer buffer;
+
+	if (!claimant_begin_write(c, label))
+		return true;
+	claim_set_add(&c->locks, row_claim_init(&buffer, CLAIM_WRITE, ANY_TABLE, 0));
+	return claimant_request(c, STEP_CLAIMS_LOCK, NULL) == CLAIMS_GRANTED;
+}
+
+bool claimant_claim_write_lock(struct claimant *c, uint64_t label)
+{
+	claim_set_clear(&c->locks);
+	if (claimant_begin_write(c, label) && claimant_request(c, STEP_CLAIMS_LOCK, NULL) != CLAIMS_GRANTED)
+		return false;
+	pthread_mutex_lock(&c->all->mutex);
+	c->all->write_lockers += !c->has_write_lock;
+	c->has_write_lock = true;
+	pthread_mutex_unlock(&c->all->mutex);
+	return true;
 }
 
 void claimant_note_activity(struct claimant *c)
@@ -131,19 +157,32 @@ bool claimant_blocks_others(const struct claimant *c)
 	return blocks;
 }
 
+/* Mutex held. Locks and the commits that they exclude are never dropped. */
+static bool is_dropped(struct claims *all, enum claim_step step)
+{
+	return (uint64_t)rand_r(&all->drop_seed) % 100 < all->drop_percent &&
+	       (step == STEP_CLAIMS_STATEMENT || !scheduler_has_seen_locks(all->scheduler));
+}
+
 enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, const struct claim_set *set)
 {
 	const uint64_t now_ms = clock_mono_ms();
-	const struct claim_set none = {0};
+	const bool has_locks = c->locks.count > 0 || c->locks.polled_table != 0;
 	struct claims *all = c->all;
 	enum claim_verdict verdict;
 
-	assert(c->role >= CLAIMANT_WRITE);
+	assert(c->role != CLAIMANT_ABSENT);
+	if (c->role == CLAIMANT_COUNTED) /* So nobody else can have a lock. */
+		return CLAIMS_GRANTED;
+	if (has_locks && set != NULL)
+		claim_set_add_all(&c->locks, set);
 	pthread_mutex_lock(&all->mutex);
-	if (set != NULL && (uint64_t)rand_r(&all->drop_seed) % 100 < all->drop_percent)
-		set = &none;
+	if (has_locks || (set != NULL && is_dropped(all, step)))
+		set = &c->locks;
 	verdict = scheduler_request(all->scheduler, &c->owner, step, set, now_ms);
+	c->failure = c->owner.failure;
 	unlock(all);
+	free_locks(c);
 	return verdict;
 }
 
@@ -151,10 +190,13 @@ void claimant_release(struct claimant *c)
 {
 	struct claims *all = c->all;
 
+	free_locks(c);
 	if (c->role == CLAIMANT_ABSENT)
 		return;
 	pthread_mutex_lock(&all->mutex);
 	assert(c->wait.wake == NULL);
+	all->write_lockers -= c->has_write_lock;
+	c->has_write_lock = false;
 	if (c->role != CLAIMANT_COUNTED) {
 		scheduler_leave(all->scheduler, &c->owner);
 	} else if (--all->counted == 0 && all->for_counted.role != CLAIMANT_ABSENT) {
@@ -165,6 +207,81 @@ void claimant_release(struct claimant *c)
 		all->in_use_until_ms = clock_coarse_ms() + IN_USE_MS;
 	unlock(all);
 	c->role = CLAIMANT_ABSENT;
+	c->failure = FAILURE_NONE;
+}
+
+/* ---- locks */
+
+bool claims_have_seen_locks(struct claims *all)
+{
+	bool has_seen;
+
+	pthread_mutex_lock(&all->mutex);
+	has_seen = scheduler_has_seen_locks(all->scheduler);
+	pthread_mutex_unlock(&all->mutex);
+	return has_seen;
+}
+
+void claimant_explain_failure(const struct claimant *c, struct query_error *error)
+{
+	static const char *const causes[] = {
+	    [FAILURE_DEADLOCK] = "a deadlock with another transaction's row locks has aborted this one",
+	    [FAILURE_EXPIRED] =
+		"the transaction kept the write lock for too long (query.turn_ms) while it waited for a locked row",
+	    [FAILURE_MEMORY] = "the master has no memory left for row locks"};
+
+	assert(claimant_has_failed(c));
+	query_error_set(error, QUERY_CONFLICT, "database is locked: %s; roll back and try again", causes[c->failure]);
+	if (c->failure == FAILURE_DEADLOCK)
+		error->reason = QUERY_REASON_DEADLOCK;
+}
+
+bool claimant_finds_taken(const struct claimant *c, const struct row_claim *lock)
+{
+	const struct claim_owner nobody = {0};
+	bool is_taken;
+
+	pthread_mutex_lock(&c->all->mutex);
+	is_taken = scheduler_is_taken(c->all->scheduler, c->role >= CLAIMANT_WRITE ? &c->owner : &nobody, lock);
+	pthread_mutex_unlock(&c->all->mutex);
+	return is_taken;
+}
+
+bool claimant_finds_write_lock_taken(const struct claimant *c)
+{
+	bool is_taken;
+
+	pthread_mutex_lock(&c->all->mutex);
+	is_taken = !c->has_write_lock && c->all->write_lockers > 0;
+	if (is_taken)
+		c->all->write_lock_tried_ms = clock_mono_ms();
+	pthread_mutex_unlock(&c->all->mutex);
+	return is_taken;
+}
+
+bool claimant_finds_other_locker(const struct claimant *c)
+{
+	bool is_found;
+
+	pthread_mutex_lock(&c->all->mutex);
+	is_found = scheduler_has_other_locker(c->all->scheduler, &c->owner);
+	pthread_mutex_unlock(&c->all->mutex);
+	return is_found;
+}
+
+bool claimant_has_expired(const struct claimant *c, uint64_t idle_since_ms, uint64_t own_turn_ms)
+{
+	const uint64_t turn_ms = MAX(c->all->wait_ms, own_turn_ms);
+	const struct claimant *holder = c->role == CLAIMANT_COUNTED ? &c->all->for_counted : c;
+	uint64_t since_ms = UINT64_MAX;
+	bool has_expired;
+
+	pthread_mutex_lock(&c->all->mutex);
+	if (holder->role != CLAIMANT_ABSENT)
+		since_ms = scheduler_lockers_wait_since(&holder->owner);
+	has_expired = c->all->write_lock_tried_ms >= idle_since_ms + turn_ms;
+	pthread_mutex_unlock(&c->all->mutex);
+	return has_expired || (since_ms != UINT64_MAX && clock_mono_ms() >= MIN(since_ms, idle_since_ms) + turn_ms);
 }
 
 /* ---- waits */
@@ -200,17 +317,6 @@ bool claimant_cancel_wait(struct claimant *c)
 	return was_waiting;
 }
 
-/* Only a parallel transaction may miss its deadline because of claims. Other writes keep half of their time.
- * The transactions behind an abandoned holder get more time, or they would all go on at once and conflict. */
-static bool is_overdue(const struct claimant *c, uint64_t now_ms)
-{
-	const uint64_t since_ms = c->owner.asked_ms, wait_ms = c->all->wait_ms;
-
-	if (c->role != CLAIMANT_TRANSACTION)
-		return now_ms >= since_ms + wait_ms || now_ms >= (since_ms + c->wait.deadline_ms) / 2;
-	return now_ms >= since_ms + wait_ms + (c->all->abandoned_ms > since_ms ? wait_ms / 4 : 0);
-}
-
 void claims_check_waits(struct claims *all)
 {
 	const uint64_t now_ms = clock_mono_ms();
@@ -223,9 +329,10 @@ void claims_check_waits(struct claims *all)
 	}
 	all->next_check_ms = now_ms + CHECK_MS;
 	TAILQ_FOREACH(c, &all->waiting, listed) {
-		if (c->owner.verdict == CLAIMS_WAIT && is_overdue(c, now_ms) &&
-		    scheduler_time_out(all->scheduler, &c->owner, now_ms - MIN(all->wait_ms, now_ms)))
-			all->abandoned_ms = now_ms;
+		const struct wait_limits limits = {all->wait_ms, c->wait.deadline_ms, c->role == CLAIMANT_TRANSACTION};
+
+		if (c->owner.verdict == CLAIMS_WAIT)
+			scheduler_check_wait(all->scheduler, &c->owner, &limits, now_ms);
 		if (c->owner.verdict == CLAIMS_WAIT)
 			show_blocker(c);
 	}

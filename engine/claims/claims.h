@@ -24,29 +24,34 @@ struct claim_wait {
 /* A stream or a write request. All zero at first, except for `all`. */
 struct claimant {
 	struct claims *all;
+	struct claim_set locks; /* which its next claimant_request() adds to the given claims */
 
 	/* Private. */
 	enum { CLAIMANT_ABSENT, CLAIMANT_COUNTED, CLAIMANT_WRITE, CLAIMANT_TRANSACTION } role;
+	bool has_write_lock;                /* or its place in the writer's queue for it */
+	_Atomic enum claim_failure failure; /* the owner's, for reading without the mutex */
 	struct claim_owner owner;
 	struct claim_wait wait; /* without wake, it is not listed */
 	TAILQ_ENTRY(claimant) listed;
 };
 
-/* wait_ms limits each wait. NULL: out of memory. */
+/* wait_ms is query.turn_ms. NULL: out of memory. */
 struct claims *claims_create(uint64_t wait_ms);
 void claims_free(struct claims *all); /* every claimant is released; NULL is fine */
 struct claim_counters claims_get_counters(struct claims *all);
 struct intent claims_get_intent(struct claims *all, uint64_t form);
 
-/* A label is an id of SHOW QUERIES. After false or CLAIMS_WAIT, call claimant_await(), and then ask again. */
+/* A label is an id of SHOW QUERIES. Unless the claims are granted, call claimant_await(), and then ask again. */
 
 /* Before a parallel transaction takes a snapshot. */
 bool claimant_begin_snapshot(struct claimant *c, uint64_t label);
 /* Before a job goes to the writer. Returns whether the job must claim its writes. */
 bool claimant_begin_write(struct claimant *c, uint64_t label);
-/* Before writes that claim nothing themselves, such as those under the write lock. */
+/* Before a write that may change any row, and cannot be undone. */
 bool claimant_claim_everything(struct claimant *c, uint64_t label);
-void claimant_note_activity(struct claimant *c); /* before each further write of that kind */
+/* Before a transaction takes the write lock. It may pass the holders of locks; see engine/locks/write_check.h. */
+bool claimant_claim_write_lock(struct claimant *c, uint64_t label);
+void claimant_note_activity(struct claimant *c); /* before each further request under the write lock */
 enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, const struct claim_set *set);
 /* The transaction or write has ended, and its commit is visible. Does nothing if it has not begun. */
 void claimant_release(struct claimant *c);
@@ -55,6 +60,31 @@ static inline bool claimant_is_transaction(const struct claimant *c)
 {
 	return c->role == CLAIMANT_TRANSACTION;
 }
+
+/* ---- locks */
+
+bool claims_have_seen_locks(struct claims *all);
+
+static inline bool claimant_holds_locks(const struct claimant *c)
+{
+	return c->role >= CLAIMANT_WRITE && c->owner.holds_locks;
+}
+
+/* Whether a refusal must end its transaction or write. */
+static inline bool claimant_has_failed(const struct claimant *c)
+{
+	return c->failure != FAILURE_NONE;
+}
+
+void claimant_explain_failure(const struct claimant *c, struct query_error *error);
+
+/* For NOWAIT and SKIP LOCKED: whether somebody else has the lock's rows, or the write lock. */
+bool claimant_finds_taken(const struct claimant *c, const struct row_claim *lock);
+bool claimant_finds_write_lock_taken(const struct claimant *c);
+
+bool claimant_finds_other_locker(const struct claimant *c); /* whose lock excludes writers */
+/* Whether a holder of the write lock has kept lockers waiting for too long. The writer does not see those. */
+bool claimant_has_expired(const struct claimant *c, uint64_t idle_since_ms, uint64_t own_turn_ms);
 
 /* ---- waits */
 

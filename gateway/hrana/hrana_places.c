@@ -132,7 +132,7 @@ static void go_to_writer(struct hrana *h)
 		claimant_note_activity(&s->claimant);
 	if (h->run.next == PLACE_BATCH)
 		submit(h, claimant_begin_write(&s->claimant, label) ? &s->claimant : NULL);
-	else if (s->state.txn == TXN_LOCK || claimant_claim_everything(&s->claimant, label))
+	else if (s->state.txn == TXN_LOCK || claimant_claim_write_lock(&s->claimant, label))
 		submit(h, NULL);
 	else
 		go_to_claims(h);

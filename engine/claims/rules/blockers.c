@@ -6,6 +6,8 @@
  */
 #include "engine/claims/rules/scheduler_priv.h"
 
+#include <assert.h>
+
 #include "common/base/array.h"
 #include "common/base/container.h"
 
@@ -18,8 +20,14 @@
 struct blocker_search {
 	struct claim_search search;
 	const struct claim_owner *waiter;
+	bool is_for_lock; /* it finds either the conflicts that involve a lock, or the others */
 	unsigned visits;
 };
+
+static bool involves_lock(const struct row_claim *a, const struct row_claim *b)
+{
+	return claim_is_lock(&a->shape) || claim_is_lock(&b->shape);
+}
 
 static struct passed_owner *find_passed(const struct claim_owner *o, const struct claim_owner *other)
 {
@@ -46,8 +54,13 @@ bool blockers_pass(struct claim_owner *o, const struct claim_owner *blocker, enu
 
 static enum claim_harm harm_of(const struct claim_owner *o, const struct row_claim *c, const struct claim_entry *held)
 {
+	if (involves_lock(c, held->claim))
+		return claim_is_lock(&held->claim->shape) || owner_is_committing(held->owner) ? HARM_LOCK
+											      : HARM_WRITTEN;
 	if (o->step == STEP_CLAIMS_COMMIT || owner_is_committing(held->owner))
 		return HARM_COMMIT;
+	if (o->step == STEP_CLAIMS_LOCK)
+		return HARM_WRITE_LOCK;
 	if (c->shape.kind == CLAIM_GUESS || held->claim->shape.kind == CLAIM_GUESS)
 		return HARM_GUESS;
 	if (c->shape.kind == CLAIM_INTENT)
@@ -57,21 +70,30 @@ static enum claim_harm harm_of(const struct claim_owner *o, const struct row_cla
 
 static enum claim_visit visit_held(struct claim_search *search, const struct claim_entry *e)
 {
-	const struct claim_owner *o = CONTAINER_OF(search, struct blocker_search, search)->waiter;
+	const struct blocker_search *b = CONTAINER_OF(search, struct blocker_search, search);
+	const struct claim_owner *o = b->waiter;
 	const struct passed_owner *passed;
 
-	if (e->owner == o || e->owner->is_abandoned || !row_claims_conflict(search->claim, e->claim))
+	if (involves_lock(search->claim, e->claim) != b->is_for_lock)
+		return VISIT_NEXT_GROUP;
+	/* The writer could not commit that write before the holder of the write lock has ended. */
+	if (o->has_write_lock && !claim_is_lock(&e->claim->shape))
+		return VISIT_NEXT_GROUP;
+	if (e->owner == o || (e->owner->is_abandoned && !b->is_for_lock) ||
+	    !row_claims_conflict(search->claim, e->claim))
 		return VISIT_NEXT;
 	passed = find_passed(o, e->owner);
 	return passed == NULL || passed->harm < harm_of(o, search->claim, e) ? VISIT_FOUND : VISIT_NEXT;
 }
 
-struct wait_edge blockers_find_holder(const struct scheduler *s, const struct claim_owner *o, const struct row_claim *c)
+struct wait_edge blockers_find_holder(const struct scheduler *s, const struct claim_owner *o, const struct row_claim *c,
+				      bool is_for_lock)
 {
-	struct blocker_search b = {.search = {.claim = c, .visit = visit_held}, .waiter = o};
+	struct blocker_search b = {
+	    .search = {.claim = c, .visit = visit_held}, .waiter = o, .is_for_lock = is_for_lock};
 	const struct claim_entry *e = claim_index_find(&s->held, &b.search);
 
-	return e != NULL ? (struct wait_edge){e->owner, c, harm_of(o, c, e)} : (struct wait_edge){0};
+	return e != NULL ? (struct wait_edge){e->owner, c, harm_of(o, c, e), is_for_lock} : (struct wait_edge){0};
 }
 
 /* ---- earlier waiters */
@@ -87,36 +109,95 @@ static bool may_wait_for(const struct claim_owner *waiter, const struct claim_ow
 	return false;
 }
 
+/* A lock with no_wait may take a free row that a waiter wants together with others, but not again and again. */
+static bool is_ahead(const struct claim_entry *wanted, const struct claim_owner *o, const struct row_claim *c)
+{
+	if (c->no_wait)
+		return wanted->owner != o && wanted->owner->is_overtaken;
+	return wanted->owner->ticket < o->ticket && !(wanted->owner->yields && c->shape.table == SCHEMA_TABLE);
+}
+
 static enum claim_visit visit_wanted(struct claim_search *search, const struct claim_entry *e)
 {
 	struct blocker_search *b = CONTAINER_OF(search, struct blocker_search, search);
 
+	if (involves_lock(search->claim, e->claim) != b->is_for_lock)
+		return VISIT_NEXT_GROUP;
 	if (++b->visits > QUEUE_VISITS_MAX) {
 		b->visits = 0;
 		return VISIT_NEXT_GROUP;
 	}
-	if (e->owner->ticket >= b->waiter->ticket || !row_claims_conflict(search->claim, e->claim))
+	if (!is_ahead(e, b->waiter, search->claim) || !row_claims_conflict(search->claim, e->claim))
 		return VISIT_NEXT;
 	return find_passed(b->waiter, e->owner) != NULL || may_wait_for(e->owner, b->waiter) ? VISIT_NEXT : VISIT_FOUND;
 }
 
-static struct wait_edge find_waiter(const struct scheduler *s, const struct claim_owner *o, const struct row_claim *c)
+static struct wait_edge find_waiter(const struct scheduler *s, const struct claim_owner *o, const struct row_claim *c,
+				    bool is_for_lock)
 {
-	struct blocker_search b = {.search = {c, o->has_waited, visit_wanted}, .waiter = o};
-	const struct claim_entry *e = claim_index_find(&s->wanted, &b.search);
+	struct blocker_search b = {
+	    .search = {c, o->has_waited || c->no_wait, visit_wanted}, .waiter = o, .is_for_lock = is_for_lock};
+	const struct claim_entry *e = o->has_write_lock ? NULL : claim_index_find(&s->wanted, &b.search);
 
-	return e != NULL ? (struct wait_edge){e->owner, c, HARM_QUEUE} : (struct wait_edge){0};
+	return e != NULL ? (struct wait_edge){e->owner, c, HARM_QUEUE, is_for_lock} : (struct wait_edge){0};
+}
+
+/* ---- a request */
+
+static struct claim_owner *other_row_locker(const struct scheduler *s, const struct claim_owner *o)
+{
+	struct claim_owner *first = TAILQ_FIRST(&s->row_lockers);
+
+	return first == o ? TAILQ_NEXT(first, in_row_lockers) : first;
+}
+
+bool scheduler_has_other_locker(const struct scheduler *s, const struct claim_owner *o)
+{
+	return other_row_locker(s, o) != NULL;
+}
+
+bool scheduler_is_taken(const struct scheduler *s, const struct claim_owner *o, const struct row_claim *lock)
+{
+	assert(lock->no_wait);
+	return blockers_find_holder(s, o, lock, true).blocker != NULL || find_waiter(s, o, lock, true).blocker != NULL;
+}
+
+static bool is_impatient(const struct claim_owner *o)
+{
+	return o->request.no_wait && o->step == STEP_CLAIMS_STATEMENT;
+}
+
+static struct wait_edge find_for_rows(const struct scheduler *s, const struct claim_owner *o, bool is_for_lock)
+{
+	const bool queues = !o->skips_queue && !(is_for_lock && o->request.no_wait);
+	struct wait_edge found = {0};
+
+	for (const struct claim_entry *e = o->asked; e != NULL && found.blocker == NULL && queues; e = e->next)
+		found = find_waiter(s, o, e->claim, is_for_lock);
+	for (const struct claim_entry *e = o->asked; e != NULL && found.blocker == NULL; e = e->next)
+		found = blockers_find_holder(s, o, e->claim, is_for_lock);
+	return found;
+}
+
+static struct wait_edge find_for_locks(const struct scheduler *s, const struct claim_owner *o)
+{
+	struct wait_edge found = find_for_rows(s, o, true);
+
+	if (found.blocker != NULL)
+		return found;
+	found = (struct wait_edge){.harm = HARM_LOCK, .is_for_lock = true};
+	if (o->request.has_locks && o->step == STEP_CLAIMS_STATEMENT && !o->has_write_lock)
+		found.blocker = TAILQ_FIRST(&s->write_lockers); /* (5) */
+	if (found.blocker == NULL && o->request.writes_any_table)
+		found.blocker = other_row_locker(s, o);
+	return found;
 }
 
 struct wait_edge blockers_find(const struct scheduler *s, const struct claim_owner *o)
 {
-	struct wait_edge found = {0};
+	const struct wait_edge found = s->has_seen_locks ? find_for_locks(s, o) : (struct wait_edge){0};
 
-	if (o->has_timed_out)
+	if (found.blocker != NULL || o->has_timed_out || o->has_write_lock || is_impatient(o))
 		return found;
-	for (const struct claim_entry *e = o->asked; e != NULL && found.blocker == NULL; e = e->next)
-		found = find_waiter(s, o, e->claim);
-	for (const struct claim_entry *e = o->asked; e != NULL && found.blocker == NULL; e = e->next)
-		found = blockers_find_holder(s, o, e->claim);
-	return found;
+	return find_for_rows(s, o, false);
 }

@@ -84,16 +84,17 @@ static struct claim_group *group_for(struct claim_index *x, const struct claim_s
 	return g;
 }
 
-void claim_index_add(struct claim_index *x, struct claim_entry *e)
+bool claim_index_add(struct claim_index *x, struct claim_entry *e)
 {
 	struct claim_link *link = e->links;
 
 	assert(e->group == NULL);
 	if ((e->group = group_for(x, &e->claim->shape)) == NULL)
-		return;
+		return false;
 	append(&e->group->all, link, e);
 	for (uint64_t left = e->claim->shape.pinned; left != 0;)
 		append(&x->values[slot_of(e->group, e->claim, columns_take(&left))], ++link, e);
+	return true;
 }
 
 void claim_index_remove(struct claim_entry *e)

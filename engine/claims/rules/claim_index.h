@@ -46,8 +46,8 @@ struct claim_index {
 
 struct claim_entry *claim_entry_create(const struct row_claim *c); /* NULL: out of memory */
 
-/* If memory is short, the entry stays outside the index. Removing such an entry does nothing. */
-void claim_index_add(struct claim_index *x, struct claim_entry *e);
+/* False: memory is short, and the entry stays outside the index. Removing such an entry does nothing. */
+bool claim_index_add(struct claim_index *x, struct claim_entry *e);
 void claim_index_remove(struct claim_entry *e);
 
 enum claim_visit { VISIT_NEXT, VISIT_NEXT_GROUP, VISIT_FOUND };

@@ -31,11 +31,17 @@ void write_history_add(struct write_history *h, struct claim_entry *writes)
 	bool is_everything = false;
 
 	h->last_commit++;
-	*(h->oldest != NULL ? &h->newest->next : &h->oldest) = writes;
-	for (struct claim_entry *e = writes; e != NULL; e = e->next) {
+	for (struct claim_entry *e = writes, *next; e != NULL; e = next) {
+		next = e->next;
+		if (e->claim->shape.columns == 0) { /* A lock or a key claim outdates no read. */
+			free(e);
+			continue;
+		}
+		*(h->oldest != NULL ? &h->newest->next : &h->oldest) = e;
+		e->next = NULL;
 		e->owner = NULL;
 		e->commit = h->last_commit;
-		claim_index_add(&h->index, e);
+		is_everything |= !claim_index_add(&h->index, e);
 		h->newest = e;
 		h->bytes += e->bytes;
 		is_everything |= e->claim->shape.table == SCHEMA_TABLE;

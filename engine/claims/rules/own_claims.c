@@ -1,6 +1,8 @@
 /* own_claims.c - see scheduler_priv.h. */
 #include "engine/claims/rules/scheduler_priv.h"
 
+#include <sys/param.h>
+
 #include "common/base/array.h"
 
 /* These keep the time of a long transaction linear. */
@@ -12,32 +14,46 @@ static size_t first_compared(size_t count)
 	return count > COMPARED_MAX ? count - COMPARED_MAX : 0;
 }
 
-static bool has_claim(const struct claim_owner *o, uint64_t hash)
+static bool has_claim(const struct claim_owner *o, uint64_t hash, size_t first)
 {
 	const size_t count = o->held_count + o->asked_count;
 
-	for (size_t i = first_compared(count); i < count; i++)
+	for (size_t i = MAX(first, first_compared(count)); i < count; i++)
 		if (o->own[i].hash == hash)
 			return true;
 	return false;
 }
 
-/* A commit is checked even if the owner holds its claims, because it may have passed a reader to get them. */
-static void add(struct scheduler *s, struct claim_owner *o, const struct row_claim *c)
+static bool is_key_or_lock(const struct row_claim *c)
 {
-	const bool is_private = o->step < STEP_CLAIMS_COMMIT;
-	const size_t count = o->held_count + o->asked_count;
-	union claim_buffer whole_table;
-	struct claim_entry *e;
-	uint64_t hash = 0;
+	return c->shape.columns == 0;
+}
 
-	if (s->counters.bytes >= EXACT_CLAIM_BYTES_MAX || (is_private && count >= OWNER_EXACT_CLAIMS_MAX))
-		c = row_claim_init(&whole_table, c->shape.kind, c->shape.table, ALL_COLUMNS);
-	if (is_private && has_claim(o, hash = row_claim_hash(c)))
+static void describe_request(struct claim_request *r, const struct row_claim *c)
+{
+	r->has_locks |= claim_is_lock(&c->shape);
+	r->excludes_writers |= c->shape.kind == CLAIM_LOCK;
+	r->writes_schema |= c->shape.kind == CLAIM_WRITE && c->shape.table == SCHEMA_TABLE;
+	r->writes_any_table |= c->shape.table == ANY_TABLE;
+	r->key_count += is_key_or_lock(c);
+}
+
+/* A commit is checked even if the owner holds its claims, because it may have passed a reader to get them. Its claims
+ * may exceed the limit on memory, because they are few and short-lived, and (4) needs them. */
+static void add_entry(struct scheduler *s, struct claim_owner *o, const struct row_claim *c)
+{
+	const bool is_private = o->step < STEP_CLAIMS_COMMIT, is_full = s->counters.bytes >= CLAIM_BYTES_MAX;
+	const size_t count = o->held_count + o->asked_count;
+	const uint64_t hash = is_private || c->shape.ranged == 0 ? row_claim_hash(c) : 0;
+	struct claim_entry *e;
+
+	if (hash != 0 && has_claim(o, hash, is_private ? 0 : o->held_count))
 		return;
-	if (s->counters.bytes >= CLAIM_BYTES_MAX || !ARRAY_RESERVE(o->own, o->own_capacity, count + 1) ||
-	    (e = claim_entry_create(c)) == NULL)
+	if ((is_full && (is_private || c->no_wait)) || !ARRAY_RESERVE(o->own, o->own_capacity, count + 1) ||
+	    (e = claim_entry_create(c)) == NULL) {
+		o->request.is_incomplete |= !is_private || claim_is_lock(&c->shape);
 		return;
+	}
 	o->own[count] = (struct own_claim){hash, c->shape.table, e->claim};
 	e->bytes += 2 * sizeof(o->own[0]);
 	e->owner = o;
@@ -45,6 +61,39 @@ static void add(struct scheduler *s, struct claim_owner *o, const struct row_cla
 	o->asked = e;
 	o->asked_count++;
 	s->counters.bytes += e->bytes;
+	describe_request(&o->request, c);
+}
+
+/* A lock with no_wait stays exact, because its statement has checked only its own rows. */
+static bool may_stay_exact(const struct scheduler *s, const struct claim_owner *o, const struct row_claim *c)
+{
+	const size_t key_count = o->held_key_count + o->request.key_count;
+
+	if (c->no_wait || s->counters.bytes >= EXACT_CLAIM_BYTES_MAX)
+		return c->no_wait;
+	if (o->step >= STEP_CLAIMS_COMMIT)
+		return true;
+	if (is_key_or_lock(c))
+		return key_count < OWNER_KEYS_MAX;
+	return o->held_count + o->asked_count - key_count < OWNER_EXACT_CLAIMS_MAX;
+}
+
+static void add(struct scheduler *s, struct claim_owner *o, const struct row_claim *c)
+{
+	union claim_buffer table_buffer, key_buffer;
+	struct row_claim *whole_table;
+
+	if (may_stay_exact(s, o, c)) {
+		add_entry(s, o, c);
+		return;
+	}
+	whole_table = row_claim_init(&table_buffer, c->shape.kind, c->shape.table, is_key_or_lock(c) ? 0 : ALL_COLUMNS);
+	whole_table->shape.ignores_locks = c->shape.ignores_locks;
+	if (s->has_seen_locks && c->shape.kind == CLAIM_WRITE && !c->shape.ignores_locks && !is_key_or_lock(c)) {
+		add(s, o, row_claim_key_of(&key_buffer, c));
+		whole_table->shape.ignores_locks = true;
+	}
+	add_entry(s, o, whole_table);
 }
 
 /* Adds a read of the rows that have the written row's values in the pinned columns. */
@@ -56,6 +105,7 @@ static void add_read_of(struct scheduler *s, struct claim_owner *o, const struct
 
 	c->shape.kind = CLAIM_READ;
 	c->shape.columns = read.columns;
+	c->shape.ignores_locks = false;
 	c->form = 0;
 	add(s, o, c);
 }
@@ -130,7 +180,11 @@ void own_claims_ask(struct scheduler *s, struct claim_owner *o, const struct row
 	/* A commit repeats the private writes, and does not tell which reads came before them. */
 	const bool is_new = o->step == STEP_CLAIMS_STATEMENT || !o->has_written;
 
+	o->request.no_wait |= c->no_wait;
+	s->has_seen_locks |= claim_is_lock(&c->shape);
 	add(s, o, c);
+	if (is_key_or_lock(c))
+		return;
 	if (is_new && c->shape.kind <= CLAIM_WRITE)
 		compare_with_earlier(s, o, c);
 	if (o->step != STEP_CLAIMS_STATEMENT || c->shape.kind != CLAIM_WRITE)

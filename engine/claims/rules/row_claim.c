@@ -36,6 +36,15 @@ struct row_claim *row_claim_copy(union claim_buffer *b, const struct row_claim *
 	return &b->claim;
 }
 
+struct row_claim *row_claim_key_of(union claim_buffer *b, const struct row_claim *write)
+{
+	struct row_claim *c = row_claim_copy(b, write, write->key);
+
+	c->shape.columns = c->form = c->unsettled = 0;
+	c->shape.ignores_locks = false;
+	return c;
+}
+
 bool row_claim_narrow(struct row_claim *c, int column, const struct value_range *range)
 {
 	const size_t position = position_of(c, column);
@@ -58,7 +67,8 @@ uint64_t row_claim_hash(const struct row_claim *c)
 {
 	const struct claim_shape *s = &c->shape;
 	const uint64_t ranges = XXH3_64bits(c->ranges, range_count(c) * sizeof(c->ranges[0]));
-	const uint64_t fields[] = {s->table, s->columns, s->ranged, s->kind, s->is_phantom, c->form, ranges};
+	const uint64_t fields[] = {s->table,      s->columns,       s->ranged, s->kind,
+				   s->is_phantom, s->ignores_locks, c->form,   ranges};
 
 	return XXH3_64bits(fields, sizeof(fields));
 }
@@ -78,7 +88,8 @@ const struct value_range *row_claim_range(const struct row_claim *c, int column)
 
 static bool are_similar(const struct claim_shape *a, const struct claim_shape *b)
 {
-	return a->table == b->table && a->kind == b->kind && a->ranged == b->ranged && a->is_phantom == b->is_phantom;
+	return a->table == b->table && a->kind == b->kind && a->ranged == b->ranged && a->is_phantom == b->is_phantom &&
+	       a->ignores_locks == b->ignores_locks;
 }
 
 bool claim_shapes_equal(const struct claim_shape *a, const struct claim_shape *b)
@@ -86,11 +97,21 @@ bool claim_shapes_equal(const struct claim_shape *a, const struct claim_shape *b
 	return are_similar(a, b) && a->columns == b->columns && a->pinned == b->pinned;
 }
 
+static bool lock_excludes(const struct claim_shape *lock, const struct claim_shape *other)
+{
+	return claim_is_lock(other) ||
+	       (lock->kind == CLAIM_LOCK && other->kind == CLAIM_WRITE && !other->ignores_locks);
+}
+
 bool claim_shapes_conflict(const struct claim_shape *a, const struct claim_shape *b)
 {
 	const struct claim_shape *read = a->kind == CLAIM_READ ? a : b, *write = a->kind == CLAIM_READ ? b : a;
 
-	if (a->table != b->table || read->kind != CLAIM_READ || write->kind == CLAIM_READ)
+	if (a->table != b->table)
+		return false;
+	if (claim_is_lock(a) || claim_is_lock(b))
+		return claim_is_lock(a) ? lock_excludes(a, b) : lock_excludes(b, a);
+	if (read->kind != CLAIM_READ || write->kind == CLAIM_READ)
 		return false;
 	return (a->columns & b->columns) != 0 && !(write->is_phantom && (write->ranged & ~read->ranged) != 0);
 }
@@ -146,10 +167,25 @@ void claim_set_add(struct claim_set *set, const struct row_claim *c)
 		set->merged_from = set->bytes.len;
 }
 
+void claim_set_add_exact(struct claim_set *set, const struct row_claim *c)
+{
+	buf_put(&set->bytes, c, row_claim_size(c));
+	set->count++;
+	set->merged_from = set->bytes.len;
+}
+
+void claim_set_add_all(struct claim_set *set, const struct claim_set *other)
+{
+	for (const struct row_claim *c = NULL; (c = claim_set_next(other, c)) != NULL;)
+		claim_set_add_exact(set, c);
+	set->bytes.failed |= other->bytes.failed;
+}
+
 void claim_set_clear(struct claim_set *set)
 {
 	buf_clear(&set->bytes);
 	set->count = set->merged_from = 0;
+	set->polled_table = 0;
 }
 
 struct row_claim *claim_set_next(const struct claim_set *set, const struct row_claim *previous)

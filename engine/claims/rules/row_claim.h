@@ -2,6 +2,7 @@
  * row_claim.h - a claim: some columns of those rows of a table whose values lie in given ranges.
  *
  * A read conflicts with a write or an intent if they share a column, unless some column has disjoint ranges in them.
+ * A lock conflicts with the locks and writes of its rows, whatever their columns.
  * Every approximation here may add a conflict, but never hides one. Pure.
  */
 #ifndef GRIZZLY_ENGINE_CLAIMS_RULES_ROW_CLAIM_H
@@ -22,14 +23,18 @@ enum {
 
 /* Every transaction reads this table, so a write to it claims everything. */
 #define SCHEMA_TABLE 0
+/* A write to this table stands for unknown rows, so it waits for all locks. */
+#define ANY_TABLE 1
 
 #define CLAIM_SET_EXACT_MAX 512
 
 enum row_claim_kind {
 	CLAIM_READ,
 	CLAIM_WRITE,
-	CLAIM_INTENT, /* a write that has followed such a read before */
-	CLAIM_GUESS,  /* a write that may follow a read of which too little is known */
+	CLAIM_INTENT,        /* a write that has followed such a read before */
+	CLAIM_GUESS,         /* a write that may follow a read of which too little is known */
+	CLAIM_LOCK,          /* FOR UPDATE */
+	CLAIM_ADVISORY_LOCK, /* conflicts only with locks */
 };
 
 /* The part of a claim that does not depend on values. */
@@ -42,6 +47,7 @@ struct claim_shape {
 	/* An intent for rows that do not match yet. Their other values are unknown, so it would conflict with all reads
 	 * by another key. It is limited to the reads that have ranges for the same columns. */
 	bool is_phantom;
+	bool ignores_locks; /* a write of new rows, or of rows that have key claims too */
 };
 
 struct row_claim {
@@ -49,6 +55,7 @@ struct row_claim {
 	uint64_t form;               /* the key of intents.h; 0: nothing is learned about its statement */
 	uint64_t key;                /* of a write: the columns that identify its row */
 	uint64_t unsettled;          /* of a write: the columns to which a replay may give other values */
+	bool no_wait;                /* of a lock: its request is refused instead of waiting */
 	struct value_range ranges[]; /* in the order of their columns */
 };
 
@@ -67,9 +74,17 @@ static inline int columns_take(uint64_t *columns)
 	return column;
 }
 
+static inline bool claim_is_lock(const struct claim_shape *shape)
+{
+	return shape->kind >= CLAIM_LOCK;
+}
+
 struct row_claim *row_claim_init(union claim_buffer *b, enum row_claim_kind kind, uint64_t table, uint64_t columns);
 /* Copies a claim, with the ranges of the given columns only. */
 struct row_claim *row_claim_copy(union claim_buffer *b, const struct row_claim *from, uint64_t ranged);
+/* The key claim of a write has no columns, so it conflicts only with locks. It stays exact when the write is widened,
+ * because nobody can pass a lock after a false conflict. */
+struct row_claim *row_claim_key_of(union claim_buffer *b, const struct row_claim *write);
 /* c is in a buffer. False: no row can match any more. */
 bool row_claim_narrow(struct row_claim *c, int column, const struct value_range *range);
 
@@ -86,11 +101,15 @@ bool row_claims_conflict(const struct row_claim *a, const struct row_claim *b);
 struct claim_set {
 	struct buf bytes;
 	size_t count;
-	size_t merged_from; /* the offset behind the exact claims */
+	size_t merged_from;    /* the offset behind the exact claims */
+	uint64_t polled_table; /* SKIP LOCKED has found no row in it, which any newer write outdates; 0: none */
 };
 
 /* Beyond CLAIM_SET_EXACT_MAX claims, similar ones merge into one with wider ranges. If memory is short, c is dropped. */
 void claim_set_add(struct claim_set *set, const struct row_claim *c);
+/* These two never merge claims. */
+void claim_set_add_exact(struct claim_set *set, const struct row_claim *c);
+void claim_set_add_all(struct claim_set *set, const struct claim_set *other);
 void claim_set_clear(struct claim_set *set);
 /* Returns the claim after `previous`, or the first after NULL. NULL: there is none. */
 struct row_claim *claim_set_next(const struct claim_set *set, const struct row_claim *previous);

@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/base/container.h"
 
@@ -20,18 +21,27 @@ static void move_to(struct claim_owner *o, struct claim_owners *list)
 	o->blocker = NULL;
 }
 
-static void uncheck_dependents(struct scheduler *s, struct claim_owner *o)
+void scheduler_uncheck(struct scheduler *s, struct claim_owner *waiter)
+{
+	move_to(waiter, &s->unchecked);
+}
+
+void scheduler_uncheck_dependents(struct scheduler *s, struct claim_owner *o)
 {
 	while (!TAILQ_EMPTY(&o->dependents))
 		move_to(TAILQ_FIRST(&o->dependents), &s->unchecked);
 }
 
-static void index_chain(struct claim_entry *chain, struct claim_index *x)
+/* False: memory was short for an entry. */
+static bool index_chain(struct claim_entry *chain, struct claim_index *x)
 {
+	bool is_complete = true;
+
 	for (struct claim_entry *e = chain; e != NULL; e = e->next) {
 		claim_index_remove(e);
-		claim_index_add(x, e);
+		is_complete &= claim_index_add(x, e);
 	}
+	return is_complete;
 }
 
 static struct claim_entry *take_chain(struct scheduler *s, struct claim_entry **chain)
@@ -59,24 +69,73 @@ static void free_chain(struct scheduler *s, struct claim_entry **chain)
 
 static bool is_stale(const struct scheduler *s, const struct claim_owner *o)
 {
-	for (const struct claim_entry *e = o->asked; e != NULL && o->has_snapshot; e = e->next)
+	const uint64_t polled = o->request.polled_table;
+	union claim_buffer buffer;
+
+	if (!o->has_snapshot)
+		return false;
+	for (const struct claim_entry *e = o->asked; e != NULL; e = e->next)
 		if (e->claim->shape.kind == CLAIM_READ && write_history_outdates(&s->history, o->snapshot, e->claim))
 			return true;
-	return false;
+	return polled != 0 && write_history_outdates(&s->history, o->snapshot,
+						     row_claim_init(&buffer, CLAIM_READ, polled, ALL_COLUMNS));
+}
+
+static void end_wait(struct scheduler *s, struct claim_owner *o)
+{
+	if (o->verdict != CLAIMS_WAIT)
+		return;
+	s->counters.waiters--;
+	move_to(o, &s->woken);
+	scheduler_uncheck_dependents(s, o);
+}
+
+static void drop_request(struct scheduler *s, struct claim_owner *o)
+{
+	if (o->asked != NULL)
+		scheduler_uncheck_dependents(s, o);
+	free_chain(s, &o->asked);
+	o->asked_count = o->reads_by_key = 0;
+	o->request = (struct claim_request){0};
+}
+
+void scheduler_refuse(struct scheduler *s, struct claim_owner *o, enum claim_failure failure)
+{
+	end_wait(s, o);
+	drop_request(s, o);
+	o->verdict = CLAIMS_REFUSED;
+	o->ticket = 0;
+	if (failure != FAILURE_NONE)
+		o->failure = failure;
+}
+
+static void note_locks(struct scheduler *s, struct claim_owner *o)
+{
+	if (o->request.has_locks)
+		o->lock_ticket = o->ticket;
+	if (o->request.excludes_writers && !o->excludes_writers) {
+		o->excludes_writers = true;
+		TAILQ_INSERT_TAIL(&s->row_lockers, o, in_row_lockers);
+	}
+	if (o->step == STEP_CLAIMS_LOCK && !o->has_write_lock) {
+		o->has_write_lock = true;
+		o->write_lock_ms = s->now_ms;
+		TAILQ_INSERT_TAIL(&s->write_lockers, o, in_write_lockers);
+	}
 }
 
 static void grant(struct scheduler *s, struct claim_owner *o)
 {
-	if (o->verdict == CLAIMS_WAIT) {
-		s->counters.waiters--;
-		move_to(o, &s->woken);
-		uncheck_dependents(s, o);
+	if (!index_chain(o->asked, &s->held) && s->has_seen_locks) {
+		scheduler_refuse(s, o, FAILURE_MEMORY);
+		return;
 	}
-	index_chain(o->asked, &s->held);
+	end_wait(s, o);
+	note_locks(s, o);
 	o->verdict = is_stale(s, o) ? CLAIMS_STALE : CLAIMS_GRANTED;
 }
 
-/* Restores (2), if the owner's new blocker has closed a cycle. Of equal waiters, the owner itself passes. */
+/* Restores (2), if the owner's new blocker has closed a cycle. Of equal waiters, the owner itself passes or fails. */
 static void break_cycle(struct scheduler *s, struct claim_owner *o)
 {
 	struct claim_owner *least = o;
@@ -92,19 +151,51 @@ static void break_cycle(struct scheduler *s, struct claim_owner *o)
 		if (member->harm < least->harm)
 			least = member;
 	}
-	if (least->harm > HARM_QUEUE && !o->has_deadlocked) {
+	if (least->harm > HARM_WRITE_LOCK && !o->has_deadlocked) {
 		o->has_deadlocked = least->has_deadlocked = true;
 		s->counters.deadlocks++;
 	}
-	if (!blockers_pass(least, least->blocker, least->harm))
-		least->has_timed_out = true;
+	if (least->harm == HARM_LOCK || !blockers_pass(least, least->blocker, least->harm)) {
+		if (least->harm >= HARM_WRITTEN) {
+			scheduler_refuse(s, least, FAILURE_DEADLOCK);
+			return;
+		}
+		least->has_timed_out = least->skips_queue = true;
+	}
 	move_to(least, &s->unchecked);
+}
+
+static bool wants_taken_row(const struct scheduler *s, const struct claim_owner *o)
+{
+	for (const struct claim_entry *e = o->asked; e != NULL && o->request.no_wait; e = e->next)
+		if (e->claim->no_wait && scheduler_is_taken(s, o, e->claim))
+			return true;
+	return false;
+}
+
+static void set_blocker(const struct scheduler *s, struct claim_owner *o, const struct wait_edge *b)
+{
+	assert(b->blocker != o);
+	if (b->blocker->number != o->last_blocker || (o->harm == HARM_QUEUE && b->harm != HARM_QUEUE))
+		o->moved_ms = s->now_ms;
+	move_to(o, &b->blocker->dependents);
+	o->blocker = b->blocker;
+	o->last_blocker = b->blocker->number;
+	o->blocked_claim = b->claim;
+	o->harm = b->harm;
+	o->waits_for_lock = b->is_for_lock;
+	o->is_overtaken |= b->harm == HARM_LOCK && b->blocker->lock_ticket > o->ticket;
 }
 
 static void check(struct scheduler *s, struct claim_owner *o)
 {
-	const struct wait_edge b = blockers_find(s, o);
+	struct wait_edge b;
 
+	if (wants_taken_row(s, o)) {
+		scheduler_refuse(s, o, FAILURE_NONE);
+		return;
+	}
+	b = blockers_find(s, o);
 	if (b.blocker == NULL) {
 		grant(s, o);
 		return;
@@ -114,18 +205,14 @@ static void check(struct scheduler *s, struct claim_owner *o)
 		s->counters.waiters++;
 		s->counters.waits += !o->has_waited;
 		o->has_waited = true;
-		index_chain(o->asked, &s->wanted);
+		index_chain(o->asked, &s->wanted); /* Others may overtake a missing entry. */
 	}
-	assert(b.blocker != o);
-	move_to(o, &b.blocker->dependents);
-	o->blocker = b.blocker;
-	o->blocked_claim = b.claim;
-	o->harm = b.harm;
+	set_blocker(s, o, &b);
 	break_cycle(s, o);
 }
 
-/* This ends, because a waiter returns to the list only after a grant, or with a higher harm that it may do. */
-static void check_all(struct scheduler *s)
+/* This ends, because a waiter returns to the list only after a verdict, or with a higher harm that it may do. */
+void scheduler_check_all(struct scheduler *s)
 {
 	while (!TAILQ_EMPTY(&s->unchecked))
 		check(s, TAILQ_FIRST(&s->unchecked));
@@ -138,14 +225,15 @@ static void begin_step(struct scheduler *s, struct claim_owner *o, enum claim_st
 	/* The writer executes a commit again if its batch is rolled back, which does not renew its time to wait. */
 	const bool is_repeated = o->ticket != 0 || (o->step == STEP_CLAIMS_COMMIT && o->has_waited);
 
-	if (o->asked != NULL)
-		uncheck_dependents(s, o);
-	free_chain(s, &o->asked);
-	o->asked_count = o->reads_by_key = 0;
+	s->now_ms = MAX(s->now_ms, now_ms);
+	drop_request(s, o);
 	if (!is_repeated) {
 		o->asked_ms = now_ms;
 		o->has_waited = o->has_deadlocked = o->has_timed_out = false;
+		o->skips_queue = o->is_overtaken = o->yields = false;
 	}
+	if (step == STEP_CLAIMS_BEGIN)
+		o->began_ms = now_ms;
 	if (o->ticket == 0)
 		o->ticket = ++s->last_ticket;
 	o->step = step;
@@ -156,7 +244,11 @@ static void begin_step(struct scheduler *s, struct claim_owner *o, enum claim_st
 static void complete_step(struct claim_owner *o)
 {
 	o->ticket = 0;
-	while (o->step < STEP_CLAIMS_COMMIT && o->asked != NULL) {
+	o->holds_locks |= o->request.has_locks;
+	if (o->step >= STEP_CLAIMS_COMMIT)
+		return;
+	o->held_key_count += o->request.key_count;
+	while (o->asked != NULL) {
 		struct claim_entry *e = o->asked;
 
 		o->asked = e->next;
@@ -167,6 +259,14 @@ static void complete_step(struct claim_owner *o)
 	}
 }
 
+static void ask_for_set(struct scheduler *s, struct claim_owner *o, const struct claim_set *set)
+{
+	for (const struct row_claim *c = NULL; (c = claim_set_next(set, c)) != NULL;)
+		own_claims_ask(s, o, c);
+	o->request.is_incomplete |= set->bytes.failed;
+	o->request.polled_table = set->polled_table;
+}
+
 enum claim_verdict scheduler_request(struct scheduler *s, struct claim_owner *o, enum claim_step step,
 				     const struct claim_set *set, uint64_t now_ms)
 {
@@ -174,63 +274,23 @@ enum claim_verdict scheduler_request(struct scheduler *s, struct claim_owner *o,
 	union claim_buffer schema;
 
 	assert(o->verdict != CLAIMS_WAIT && o->list == NULL);
-	assert((set == NULL) == (step == STEP_CLAIMS_BEGIN || step == STEP_CLAIMS_LOCK));
+	assert(step == STEP_CLAIMS_LOCK || (set == NULL) == (step == STEP_CLAIMS_BEGIN));
 	begin_step(s, o, step, now_ms);
-	if (set == NULL)
+	if (step == STEP_CLAIMS_BEGIN || step == STEP_CLAIMS_LOCK)
 		own_claims_ask(s, o, row_claim_init(&schema, use_of_schema, SCHEMA_TABLE, ALL_COLUMNS));
+	if (set != NULL)
+		ask_for_set(s, o, set);
+	if (o->request.is_incomplete && s->has_seen_locks)
+		scheduler_refuse(s, o, FAILURE_MEMORY);
 	else
-		for (const struct row_claim *c = NULL; (c = claim_set_next(set, c)) != NULL;)
-			own_claims_ask(s, o, c);
-	check(s, o);
-	check_all(s);
+		check(s, o);
+	scheduler_check_all(s);
 	assert((o->verdict == CLAIMS_WAIT) == (o->blocker != NULL)); /* (1) */
 	if (o->verdict != CLAIMS_WAIT)
 		move_to(o, NULL);
 	if (o->verdict == CLAIMS_GRANTED)
 		complete_step(o);
 	return o->verdict;
-}
-
-struct timeout {
-	struct claim_search search;
-	struct scheduler *scheduler;
-	struct claim_owner *waiter;
-	uint64_t idle_since_ms;
-	bool has_abandoned;
-};
-
-/* The waiter will not wait for the same holder at its next step, as far as it can remember them. */
-static enum claim_visit pass_holder(struct claim_search *search, const struct claim_entry *e)
-{
-	struct timeout *t = CONTAINER_OF(search, struct timeout, search);
-	struct claim_owner *holder = e->owner;
-
-	if (holder == t->waiter || holder->is_abandoned || !row_claims_conflict(search->claim, e->claim))
-		return VISIT_NEXT;
-	if (holder->ticket == 0 && holder->active_ms <= t->idle_since_ms) {
-		holder->is_abandoned = t->has_abandoned = true;
-		uncheck_dependents(t->scheduler, holder);
-	} else {
-		blockers_pass(t->waiter, holder, HARM_COMMIT);
-	}
-	return VISIT_NEXT;
-}
-
-bool scheduler_time_out(struct scheduler *s, struct claim_owner *o, uint64_t idle_since_ms)
-{
-	struct timeout t = {.search.visit = pass_holder, .scheduler = s, .waiter = o, .idle_since_ms = idle_since_ms};
-
-	assert(o->verdict == CLAIMS_WAIT);
-	s->counters.timeouts++;
-	o->has_timed_out = true;
-	move_to(o, &s->unchecked);
-	for (const struct claim_entry *e = o->asked; e != NULL; e = e->next) {
-		t.search.claim = e->claim;
-		claim_index_find(&s->held, &t.search);
-	}
-	check_all(s);
-	assert(o->verdict != CLAIMS_WAIT);
-	return t.has_abandoned;
 }
 
 struct claim_owner *scheduler_take_woken(struct scheduler *s)
@@ -284,13 +344,17 @@ void scheduler_leave(struct scheduler *s, struct claim_owner *o)
 	for (const struct claim_entry *e = o->held; e != NULL; e = e->next)
 		if (e->claim->form != 0)
 			intents_count_use(&s->intents, e->claim->form, o->number);
+	if (o->has_write_lock)
+		TAILQ_REMOVE(&s->write_lockers, o, in_write_lockers);
+	if (o->excludes_writers)
+		TAILQ_REMOVE(&s->row_lockers, o, in_row_lockers);
 	update_history(s, o);
 	free_chain(s, &o->asked);
 	free_chain(s, &o->held);
 	free(o->own);
 	free(o->passed);
-	uncheck_dependents(s, o);
-	check_all(s);
+	scheduler_uncheck_dependents(s, o);
+	scheduler_check_all(s);
 	assert(TAILQ_EMPTY(&o->dependents));
 }
 
@@ -302,8 +366,13 @@ uint64_t scheduler_blocker_label(const struct scheduler *s, const struct claim_o
 
 	assert(o->verdict == CLAIMS_WAIT);
 	if (o->harm == HARM_QUEUE)
-		holder = blockers_find_holder(s, o, o->blocked_claim).blocker;
+		holder = blockers_find_holder(s, o, o->blocked_claim, o->waits_for_lock).blocker;
 	return holder != NULL ? holder->label : o->blocker->label;
+}
+
+bool scheduler_has_seen_locks(const struct scheduler *s)
+{
+	return s->has_seen_locks;
 }
 
 struct intent scheduler_intent(struct scheduler *s, uint64_t form)
@@ -328,6 +397,8 @@ struct scheduler *scheduler_create(void)
 	TAILQ_INIT(&s->unchecked);
 	TAILQ_INIT(&s->woken);
 	TAILQ_INIT(&s->by_snapshot);
+	TAILQ_INIT(&s->write_lockers);
+	TAILQ_INIT(&s->row_lockers);
 	return s;
 }
 

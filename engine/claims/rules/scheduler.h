@@ -5,13 +5,16 @@
  * none. It waits for owners that hold a conflicting claim, and behind earlier waiters that want one. After a wait the
  * owner repeats its step on newer data, so its next request replaces the claims, and keeps its place in the queue.
  *
- * Claims only schedule: the replay at COMMIT decides whether a transaction is valid. So a deadlock aborts nobody. The
- * waiter that does the least harm passes its blocker. If memory is short, claims are dropped.
+ * Ordinary claims only schedule: the replay at COMMIT decides whether a transaction is valid. So in a deadlock the
+ * waiter that does the least harm passes its blocker, and if memory is short, claims are dropped. Locks are never
+ * passed or dropped: their requests are refused instead. docs/internals/locking.md gives the reasons for the rules.
  *
  * Invariants between calls:
  * (1) A waiter has exactly one blocker, and is among that owner's dependents.
  * (2) The blockers form no cycle, so each chain ends at an owner that does not wait.
- * (3) Two owners hold conflicting claims only after a deadlock or a timeout.
+ * (3) Two owners hold conflicting claims only after a deadlock or a timeout, or if one asked with no_wait.
+ * (4) No lock and no write is granted while another owner holds a lock that conflicts with it.
+ * (5) No statement gets a lock while another owner has the write lock, whose earlier writes are unknown.
  */
 #ifndef GRIZZLY_ENGINE_CLAIMS_RULES_SCHEDULER_H
 #define GRIZZLY_ENGINE_CLAIMS_RULES_SCHEDULER_H
@@ -20,8 +23,9 @@
 
 #include "engine/claims/rules/intents.h"
 
-/* Beyond either of the first two limits, a new claim covers its whole table. Beyond the third, it is dropped. */
+/* Beyond the first three limits, a new claim covers its whole table. Beyond the last, it is dropped or refused. */
 #define OWNER_EXACT_CLAIMS_MAX 4096
+#define OWNER_KEYS_MAX         40000 /* locks and key claims, which the previous limit does not count */
 #define EXACT_CLAIM_BYTES_MAX  ((size_t)48 << 20)
 #define CLAIM_BYTES_MAX        ((size_t)56 << 20)
 
@@ -36,17 +40,29 @@ enum claim_verdict {
 	CLAIMS_GRANTED,
 	CLAIMS_STALE, /* granted, but the statement must run again on a new snapshot */
 	CLAIMS_WAIT,
+	CLAIMS_REFUSED, /* the owner has a failure, or else a lock with no_wait is taken */
+};
+
+/* Why an owner must end its transaction. */
+enum claim_failure {
+	FAILURE_NONE,
+	FAILURE_DEADLOCK,
+	FAILURE_EXPIRED, /* it has the write lock and waits for a row, while lockers wait for it */
+	FAILURE_MEMORY,
 };
 
 /* The risk if a waiter passes its blocker, in ascending order. */
 enum claim_harm {
 	HARM_NONE,
-	HARM_QUEUE,  /* the blocker has only waited longer */
-	HARM_GUESS,  /* one of the claims is a guess */
-	HARM_READ,   /* the waiter reads the old value, so it must commit first */
-	HARM_WRITE,  /* the waiter must commit last */
-	HARM_INTENT, /* both will probably rewrite what they read */
-	HARM_COMMIT, /* the blocker's result changes */
+	HARM_QUEUE,      /* the blocker has only waited longer */
+	HARM_WRITE_LOCK, /* the waiter wants the write lock, probably for other rows */
+	HARM_GUESS,      /* one of the claims is a guess */
+	HARM_READ,       /* the waiter reads the old value, so it must commit first */
+	HARM_WRITE,      /* the waiter must commit last */
+	HARM_INTENT,     /* both will probably rewrite what they read */
+	HARM_COMMIT,     /* the blocker's result changes */
+	HARM_WRITTEN,    /* the waiter locks a row that the blocker has written, whose commit must then wait */
+	HARM_LOCK,       /* it cannot pass */
 };
 
 TAILQ_HEAD(claim_owners, claim_owner);
@@ -55,18 +71,35 @@ struct claim_owner {
 	uint64_t label;             /* names it in SHOW QUERIES */
 	enum claim_verdict verdict; /* of its last request */
 	uint64_t asked_ms;          /* when its current step first asked */
+	enum claim_failure failure;
+	bool holds_locks; /* of complete statements */
 
 	/* Private. */
 	uint64_t number;
 	uint64_t ticket;   /* its place in the queue; 0: its last step is complete */
 	uint64_t snapshot; /* see history.h */
-	uint64_t active_ms;
+	uint64_t began_ms, active_ms;
+	uint64_t moved_ms;      /* when its queue last moved */
+	uint64_t lock_wait_ms;  /* when it last waited because of a lock */
+	uint64_t write_lock_ms; /* when it got the write lock */
+	uint64_t lock_ticket;   /* of its last step that got a lock */
 	enum claim_step step;
 	bool has_snapshot, has_written;
 	bool has_waited, has_deadlocked, has_timed_out; /* in its current step */
 	bool is_abandoned;                              /* nobody waits for it until it asks again */
-	struct claim_entry *held, *asked;               /* those of complete statements, and of the current step */
-	size_t held_count, asked_count, reads_by_key;
+	bool has_write_lock, excludes_writers;          /* it is in the scheduler's lists of those */
+	bool skips_queue;                               /* in its current step, even for locks */
+	bool is_overtaken;                              /* in its current step, by a lock with no_wait */
+	bool yields;                                    /* it waits for everything, but new transactions may begin */
+	struct claim_request {
+		bool has_locks, excludes_writers, no_wait;
+		bool writes_schema, writes_any_table;
+		bool is_incomplete; /* memory was short for a claim that (4) needs */
+		size_t key_count;
+		uint64_t polled_table;
+	} request;                        /* describes `asked` */
+	struct claim_entry *held, *asked; /* those of complete statements, and of the current step */
+	size_t held_count, held_key_count, asked_count, reads_by_key;
 	struct own_claim {
 		uint64_t hash, table;
 		const struct row_claim *claim;
@@ -75,9 +108,11 @@ struct claim_owner {
 	struct claim_owner *blocker;
 	const struct row_claim *blocked_claim;
 	enum claim_harm harm;
+	bool waits_for_lock;   /* so only its deadline ends the wait */
+	uint64_t last_blocker; /* its number */
 	struct claim_owners dependents;
 	struct claim_owners *list; /* that has it: its blocker's dependents, or one of the scheduler's; may be NULL */
-	TAILQ_ENTRY(claim_owner) listed, by_snapshot;
+	TAILQ_ENTRY(claim_owner) listed, by_snapshot, in_write_lockers, in_row_lockers;
 	struct passed_owner {
 		uint64_t number;
 		enum claim_harm harm; /* up to which it is passed */
@@ -108,17 +143,34 @@ void scheduler_note_activity(struct claim_owner *o, uint64_t now_ms);
 /* Call this before the owner takes a snapshot. */
 void scheduler_note_snapshot(struct scheduler *s, struct claim_owner *o);
 
-/* set is NULL for the steps BEGIN and LOCK. */
+/* set is NULL for the step BEGIN, and optional for LOCK. An owner that has the write lock repeats that step with the
+ * writes and locks of a statement, and then waits only for the locks of others. */
 enum claim_verdict scheduler_request(struct scheduler *s, struct claim_owner *o, enum claim_step step,
 				     const struct claim_set *set, uint64_t now_ms);
-/* Ends the owner's wait. Blockers that have not asked for anything after idle_since_ms are abandoned. Returns
- * whether there was such a blocker. */
+/* Whether a request for this lock with no_wait would be refused. */
+bool scheduler_is_taken(const struct scheduler *s, const struct claim_owner *o, const struct row_claim *lock);
+
+struct wait_limits {
+	uint64_t turn_ms, deadline_ms;
+	bool is_transaction;
+};
+
+/* Applies the rules of time to an owner that waits. Call it every few milliseconds, for the oldest waiter first. */
+void scheduler_check_wait(struct scheduler *s, struct claim_owner *o, const struct wait_limits *limits,
+			  uint64_t now_ms);
+/* Since when somebody waits for the write lock's holder because of a lock; UINT64_MAX: nobody does. */
+uint64_t scheduler_lockers_wait_since(const struct claim_owner *holder);
+/* Ends the owner's wait for ordinary claims.
+ * Blockers that have not asked for anything after idle_since_ms are abandoned. Returns whether there was one. */
 bool scheduler_time_out(struct scheduler *s, struct claim_owner *o, uint64_t idle_since_ms);
 /* Returns an owner whose wait has ended, or NULL. Take them all after each call that changes claims. */
 struct claim_owner *scheduler_take_woken(struct scheduler *s);
 
 /* The label of an owner for which o waits: a holder, if there is one. */
 uint64_t scheduler_blocker_label(const struct scheduler *s, const struct claim_owner *o);
+/* Whether another owner may hold a lock that excludes writers. */
+bool scheduler_has_other_locker(const struct scheduler *s, const struct claim_owner *o);
+bool scheduler_has_seen_locks(const struct scheduler *s);
 struct intent scheduler_intent(struct scheduler *s, uint64_t form);
 struct claim_counters scheduler_counters(const struct scheduler *s);
 

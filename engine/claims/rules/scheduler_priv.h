@@ -1,6 +1,6 @@
 /*
- * scheduler_priv.h - the parts of the scheduler. scheduler.c keeps the graph of waits, blockers.c finds its edges, and
- * own_claims.c compares a request with the earlier claims of the same owner.
+ * scheduler_priv.h - the parts of the scheduler. scheduler.c keeps the graph of waits, blockers.c finds its edges,
+ * timeouts.c ends waits, and own_claims.c compares a request with the earlier claims of the same owner.
  */
 #ifndef GRIZZLY_ENGINE_CLAIMS_RULES_SCHEDULER_PRIV_H
 #define GRIZZLY_ENGINE_CLAIMS_RULES_SCHEDULER_PRIV_H
@@ -12,12 +12,25 @@ struct scheduler {
 	uint64_t last_number, last_ticket;
 	struct claim_owners unchecked; /* waiters whose blocker has changed; empty between calls */
 	struct claim_owners woken;
-	struct claim_owners by_snapshot; /* oldest first */
+	struct claim_owners by_snapshot;   /* oldest first */
+	struct claim_owners write_lockers; /* the writer gives them the write lock, one at a time */
+	struct claim_owners row_lockers;   /* they have been granted a lock that excludes writers */
+	bool has_seen_locks;               /* until then, no request needs to look for any */
+	uint64_t now_ms, abandoned_ms; /* the latest time that a caller has given; when a holder was last abandoned */
 	struct claim_counters counters;
 	struct claim_index held, wanted;
 	struct write_history history;
 	struct intents intents;
 };
+
+/* ---- scheduler.c */
+
+/* These queue waiters for scheduler_check_all(), which gives each a blocker or its claims. */
+void scheduler_uncheck(struct scheduler *s, struct claim_owner *waiter);
+void scheduler_uncheck_dependents(struct scheduler *s, struct claim_owner *o);
+void scheduler_check_all(struct scheduler *s);
+/* Drops the owner's request, and ends its wait if it has one. */
+void scheduler_refuse(struct scheduler *s, struct claim_owner *o, enum claim_failure failure);
 
 /* ---- own_claims.c */
 
@@ -28,13 +41,14 @@ void own_claims_ask(struct scheduler *s, struct claim_owner *o, const struct row
 
 struct wait_edge {
 	struct claim_owner *blocker;   /* NULL: there is none */
-	const struct row_claim *claim; /* of the waiter */
+	const struct row_claim *claim; /* of the waiter; NULL for a wait that concerns no particular rows */
 	enum claim_harm harm;
+	bool is_for_lock;
 };
 
 struct wait_edge blockers_find(const struct scheduler *s, const struct claim_owner *o); /* for o->asked */
-struct wait_edge blockers_find_holder(const struct scheduler *s, const struct claim_owner *o,
-				      const struct row_claim *c);
+struct wait_edge blockers_find_holder(const struct scheduler *s, const struct claim_owner *o, const struct row_claim *c,
+				      bool is_for_lock);
 /* From now on, o does not wait for the blocker unless that would do more harm. False: it cannot pass any more. */
 bool blockers_pass(struct claim_owner *o, const struct claim_owner *blocker, enum claim_harm harm);
 

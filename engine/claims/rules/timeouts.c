@@ -1,0 +1,151 @@
+/* timeouts.c - see scheduler.h: the rules that depend on how long an owner has waited. */
+#include "engine/claims/rules/scheduler_priv.h"
+
+#include <assert.h>
+#include <sys/param.h>
+
+#include "common/base/container.h"
+
+/* A transaction is slow after either of these times. Both grow while the write lock is awaited, so that its waiter
+ * gets through a steady stream of such transactions. */
+#define SLOW_IDLE_MS 50
+#define SLOW_OPEN_MS 1000
+
+/* ---- passing the holders of ordinary claims */
+
+struct timeout {
+	struct claim_search search;
+	struct scheduler *scheduler;
+	struct claim_owner *waiter;
+	uint64_t idle_since_ms;
+	bool has_abandoned;
+};
+
+/* The waiter will not wait for the same holder at its next step, as far as it can remember them. */
+static enum claim_visit pass_holder(struct claim_search *search, const struct claim_entry *e)
+{
+	struct timeout *t = CONTAINER_OF(search, struct timeout, search);
+	struct claim_owner *holder = e->owner;
+
+	if (holder == t->waiter || holder->is_abandoned || !row_claims_conflict(search->claim, e->claim))
+		return VISIT_NEXT;
+	if (holder->ticket == 0 && holder->active_ms <= t->idle_since_ms) {
+		holder->is_abandoned = t->has_abandoned = true;
+		scheduler_uncheck_dependents(t->scheduler, holder);
+	} else {
+		blockers_pass(t->waiter, holder, HARM_COMMIT);
+	}
+	return VISIT_NEXT;
+}
+
+bool scheduler_time_out(struct scheduler *s, struct claim_owner *o, uint64_t idle_since_ms)
+{
+	struct timeout t = {.search.visit = pass_holder, .scheduler = s, .waiter = o, .idle_since_ms = idle_since_ms};
+
+	assert(o->verdict == CLAIMS_WAIT);
+	s->counters.timeouts++;
+	o->has_timed_out = true;
+	scheduler_uncheck(s, o);
+	for (const struct claim_entry *e = o->asked; e != NULL; e = e->next) {
+		t.search.claim = e->claim;
+		claim_index_find(&s->held, &t.search);
+	}
+	scheduler_check_all(s);
+	assert(o->verdict != CLAIMS_WAIT || o->waits_for_lock);
+	return t.has_abandoned;
+}
+
+/* A wait behind other waiters moves whenever theirs does. */
+static void follow_queue(struct claim_owner *o)
+{
+	if (o->harm == HARM_QUEUE)
+		o->moved_ms = MAX(o->moved_ms, o->blocker->moved_ms);
+}
+
+/* Only a parallel transaction may miss its deadline because of ordinary claims. Other writes keep half of their time.
+ * The transactions behind an abandoned holder get more time, or they would all go on at once and conflict. */
+static uint64_t end_of_wait(const struct scheduler *s, const struct claim_owner *o, const struct wait_limits *limits)
+{
+	const uint64_t since_ms = MAX(o->asked_ms, o->lock_wait_ms), half_ms = (since_ms + limits->deadline_ms) / 2;
+	const uint64_t turn_ms = limits->turn_ms;
+	const uint64_t earliest_ms = since_ms + turn_ms + (s->abandoned_ms > since_ms ? turn_ms / 4 : 0);
+
+	if (!limits->is_transaction)
+		return MIN(since_ms + turn_ms, half_ms);
+	return o->request.writes_schema ? earliest_ms : MAX(earliest_ms, MIN(o->moved_ms + turn_ms, half_ms));
+}
+
+/* ---- a waiter that claims everything */
+
+struct slow_search {
+	struct claim_search search;
+	const struct claim_owner *waiter;
+	uint64_t now_ms;
+};
+
+static enum claim_visit visit_transaction(struct claim_search *search, const struct claim_entry *e)
+{
+	const struct slow_search *slow = CONTAINER_OF(search, struct slow_search, search);
+	const uint64_t patient_ms = slow->now_ms - (slow->now_ms - slow->waiter->asked_ms) / 4;
+	const struct claim_owner *holder = e->owner;
+
+	if (holder == slow->waiter || (holder->is_abandoned && !slow->waiter->waits_for_lock))
+		return VISIT_NEXT;
+	if (holder->active_ms + SLOW_IDLE_MS <= patient_ms || holder->began_ms + SLOW_OPEN_MS <= patient_ms)
+		return VISIT_FOUND;
+	return VISIT_NEXT;
+}
+
+static bool has_slow_blocker(const struct scheduler *s, const struct claim_owner *o)
+{
+	union claim_buffer buffer;
+	struct slow_search slow = {
+	    {row_claim_init(&buffer, CLAIM_WRITE, SCHEMA_TABLE, ALL_COLUMNS), true, visit_transaction}, o, s->now_ms};
+
+	return claim_index_find(&s->held, &slow.search) != NULL;
+}
+
+/* Just before its timeout it stops new transactions again, so that it passes only the slow ones. */
+static void yield_if_blocked(struct scheduler *s, struct claim_owner *o, uint64_t end_ms)
+{
+	const bool had_yielded = o->yields;
+
+	o->yields = (o->waits_for_lock || s->now_ms + SLOW_IDLE_MS < end_ms) && has_slow_blocker(s, o);
+	if (o->yields && !had_yielded)
+		scheduler_uncheck_dependents(s, o);
+}
+
+uint64_t scheduler_lockers_wait_since(const struct claim_owner *holder)
+{
+	uint64_t since_ms = UINT64_MAX;
+	const struct claim_owner *waiter;
+
+	if (!holder->has_write_lock)
+		return since_ms;
+	TAILQ_FOREACH(waiter, &holder->dependents, listed)
+		if (waiter->waits_for_lock && waiter->harm != HARM_QUEUE)
+			since_ms = MIN(since_ms, waiter->asked_ms);
+	return MAX(since_ms, holder->write_lock_ms);
+}
+
+void scheduler_check_wait(struct scheduler *s, struct claim_owner *o, const struct wait_limits *limits, uint64_t now_ms)
+{
+	const uint64_t turn_ago_ms = now_ms - MIN(limits->turn_ms, now_ms);
+	uint64_t end_ms;
+
+	assert(o->verdict == CLAIMS_WAIT);
+	s->now_ms = MAX(s->now_ms, now_ms);
+	if (o->waits_for_lock)
+		o->lock_wait_ms = now_ms;
+	follow_queue(o);
+	end_ms = end_of_wait(s, o, limits);
+	if (scheduler_lockers_wait_since(o) <= turn_ago_ms) {
+		scheduler_refuse(s, o, FAILURE_EXPIRED);
+	} else if (!o->waits_for_lock && now_ms >= end_ms) {
+		if (scheduler_time_out(s, o, turn_ago_ms))
+			s->abandoned_ms = now_ms;
+	} else if (o->request.writes_schema) {
+		yield_if_blocked(s, o, end_ms);
+	}
+	scheduler_check_all(s);
+}
