@@ -75,6 +75,9 @@ static uint64_t read_lock_clock(const char *message)
 void message_restore_reason(struct query_error *error)
 {
 	apply(unsent_reasons, error);
+	/* Two reasons are sent as "locked". */
+	if (error->reason == QUERY_REASON_LOCKED && strncmp(error->message, NOWAIT_FAILED, strlen(NOWAIT_FAILED)) == 0)
+		error->reason = QUERY_REASON_ROW_LOCKED;
 	error->lock_clock = error->reason == QUERY_REASON_LOCKED ? read_lock_clock(error->message) : 0;
 }
 

@@ -9,6 +9,10 @@
 #define USE_CANCEL     "use CANCEL QUERY 'id', with an id from SHOW QUERIES"
 #define USE_RESET      "use RESET STATEMENTS, alone in its request"
 #define USE_ALTER      "create the table first, and then use ALTER TABLE t PARTITION BY (column)"
+#define USE_FOR_UPDATE "there are no shared row locks; use FOR UPDATE"
+#define NO_ROW_LOCKS                                                                                                   \
+	"FOR UPDATE [OF table] [NOWAIT | SKIP LOCKED] ends a SELECT, and cannot be used in the schema, "               \
+	"in a group of partitions, or with tables of other clusters"
 
 static const struct {
 	const char *message, *sql; /* LIKE patterns */
@@ -25,6 +29,10 @@ static const struct {
     {"near \"STOP\"%", "%", "use STOP FEED, STOP REBALANCE or CANCEL QUERY 'id', alone in its request"},
     {"near \"REBALANCE\"%", "%", "use REBALANCE PARTITIONS, alone in its request"},
     {"near \"REMOVE\"%", "%", "use REMOVE REPLICA, REMOVE PARTITION or REMOVE SINK, alone in its request"},
+    {"near \"FOR\"%", "%FOR UPDATE%", NO_ROW_LOCKS},
+    {"near \"UPDATE\"%", "%FOR UPDATE%", NO_ROW_LOCKS},
+    {"near \"FOR\"%", "%FOR SHARE%", USE_FOR_UPDATE},
+    {"near \"SHARE\"%", "%FOR SHARE%", USE_FOR_UPDATE},
     {"no such table: %pg_stat_activity", "%", USE_QUERIES},
     {"no such table: %pg_locks", "%", USE_QUERIES},
     {"no such table: %.processlist", "%", USE_QUERIES},

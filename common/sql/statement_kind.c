@@ -1,6 +1,8 @@
 /* statement_kind.c - see statement_kind.h. */
 #include "common/sql/statement_kind.h"
 
+#include "common/sql/lock_clause.h"
+
 #include <strings.h>
 
 /* The most frequent come first. */
@@ -115,7 +117,10 @@ struct statement_text statement_text_read(const char *sql, size_t len)
 	struct sql_lexer l = {sql_skip_blank(sql, sql + len), sql + len};
 	struct statement_text text = {.kind = l.p < l.end ? sql_kind_of(l.p, l.end) : SQL_READ,
 				      .is_federated = sql_has_ref(l.p, l.end)};
+	struct lock_clauses clauses;
 
+	text.locks = sql_find_lock_clauses(&clauses, l.p, l.end);
+	text.no_wait = lock_clauses_find(&clauses, LOCK_NOWAIT) != NULL;
 	if (text.kind == SQL_BEGIN && sql_take(&l, "BEGIN")) {
 		text.begin = read_begin(l);
 		text.is_exclusive = sql_take(&l, "EXCLUSIVE");

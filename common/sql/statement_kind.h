@@ -83,6 +83,7 @@ struct statement_text {
 	enum begin_kind begin; /* of SQL_BEGIN */
 	bool is_exclusive;     /* BEGIN EXCLUSIVE, which counts as BEGIN_IMMEDIATE */
 	bool is_federated;     /* it names a host:port@table */
+	bool locks, no_wait;   /* it has FOR UPDATE; with NOWAIT */
 };
 
 /* Like sql_kind_of(), but a blank text is SQL_READ. BEGIN CONCURRENT, BEGIN READONLY and ROLLBACK may never reach

@@ -254,6 +254,8 @@ static void read_statement(struct parser *p, struct pipeline_step *step)
 			step->omits_rows = expect(p, JSON_BOOLEAN) && p->json.value.integer == 0;
 		else if (is_key(p, "replay"))
 			read_replay(p, step);
+		else if (is_key(p, "lock") && p->json.value.type == JSON_STRING)
+			step->wants_advisory_lock = strcmp(p->json.value.text, "advisory") == 0;
 		else
 			read_common_member(p, step);
 	}

@@ -39,6 +39,7 @@ struct pipeline_step {
 	bool has_sql_id;
 	int32_t sql_id;
 	bool omits_rows;
+	bool wants_advisory_lock;
 	bool wants_replay_value;  /* see engine/transaction/replay_value.h */
 	const char *replay_value; /* from an earlier run of the statement; NULL: none */
 	size_t batch;             /* STEP_OF_BATCH, STEP_BATCH_END: the index of the STEP_BATCH */

@@ -48,6 +48,19 @@ const struct query_param *binder_find(const struct binder *b, const char *variab
 	return NULL;
 }
 
+const struct query_value *binder_peek(const struct binder *b, const struct statement *to, int index)
+{
+	const size_t position = b->taken + (size_t)index - 1;
+	const struct query_param *param;
+	const char *variable;
+
+	if (b->count == 0 || b->params[0].name == NULL)
+		return position < b->count ? &b->params[position].value : NULL;
+	variable = sqlite3_bind_parameter_name(to->stmt, index);
+	param = variable != NULL ? binder_find(b, variable) : NULL;
+	return param != NULL ? &param->value : NULL;
+}
+
 static enum query_code bind_variable(struct binder *b, struct query_conn *c, sqlite3_stmt *stmt, int index,
 				     struct query_error *error)
 {

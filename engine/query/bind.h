@@ -26,5 +26,7 @@ enum query_code binder_bind(struct binder *b, struct query_conn *c, const struct
 
 /* The named value for a variable such as ":a"; NULL: there is none. */
 const struct query_param *binder_find(const struct binder *b, const char *variable);
+/* The value that binder_bind() would give to a parameter, counted from 1; NULL: there is none. */
+const struct query_value *binder_peek(const struct binder *b, const struct statement *to, int index);
 
 #endif

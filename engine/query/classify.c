@@ -1,6 +1,7 @@
 /* classify.c - query_classify() of exec.h: what a request does, without running it. On a reader connection's thread. */
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
+#include "engine/query/locked_text.h"
 #include "engine/query/run.h"
 
 /* One pass over a request's statements. */
@@ -52,6 +53,15 @@ static bool writer_may_prepare(const struct classifier *k, const struct query_st
 	return sql_surely_writes(sql_main_kind_of(p, end));
 }
 
+/* Only the writer can make a request wait for the holders of row locks. */
+static enum query_code judge_locks(struct classifier *k)
+{
+	if (k->request->role < AUTH_WRITE)
+		return query_error_set_role(k->error, "FOR UPDATE", AUTH_WRITE, k->request->role);
+	k->kind = QUERY_KIND_WRITE;
+	return run_check_format(k->request, &(struct statement){.writes = true}, k->error);
+}
+
 static enum query_code classify_script(struct classifier *k, const struct query_statement *script)
 {
 	const size_t first_index = k->index;
@@ -69,6 +79,8 @@ static enum query_code classify_script(struct classifier *k, const struct query_
 	}
 	if (rc == SQLITE_ERROR && writer_may_prepare(k, script, k->index - first_index)) {
 		k->kind = QUERY_KIND_WRITE;
+	} else if (rc == SQLITE_ERROR && locked_text_is_needed(k->c, script)) {
+		code = judge_locks(k);
 	} else if (rc != SQLITE_OK) {
 		if (k->index == 0)
 			k->several = run_holds_several(k->request, NULL);

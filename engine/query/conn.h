@@ -74,8 +74,9 @@ struct query_conn {
 	bool has_capture_table;          /* the virtual table of capture.c is registered */
 	conn_row_hook *row_hook;         /* shares the preupdate hook with the capture; NULL: none */
 	void *row_hook_arg;
-	conn_row_hook *row_watch; /* likewise: capture_watch_rows() */
+	conn_row_hook *row_watch; /* likewise: capture_watch_rows(); see also step_report_changed_table() */
 	void *row_watch_arg;
+	const struct row_locker *locker; /* locked_text.h; NULL: none */
 	bool keeps_hook;                 /* capture_keep_hook() was called */
 	struct conn_group *group;        /* the catalog and the row check of a partition; NULL until it is needed */
 	struct planner *planner;         /* partition/plan/plan.h; NULL until it is needed */

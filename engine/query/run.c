@@ -7,6 +7,7 @@
 #include "common/base/container.h"
 #include "common/base/memory.h"
 #include "common/sql/splitter.h"
+#include "engine/query/locked_text.h"
 #include "engine/query/response_limits.h"
 #include "engine/query/run_encoding.h"
 
@@ -268,24 +269,61 @@ static enum query_outcome prepare_failed(struct run *r, const struct script_walk
 	return outcome;
 }
 
-static enum query_outcome run_script(struct run *r, const struct query_statement *script)
+static enum query_outcome run_text(struct run *r, const struct query_statement *text, struct binder *b, size_t count_max)
 {
 	enum query_outcome outcome = QUERY_ANSWERED;
 	struct script_walk walk;
 	struct statement *s;
-	struct binder binder;
 	int rc;
 
 	authorizer_enter(&r->c->authorizer, AUTHORIZER_STEP);
-	rc = script_walk_begin(&walk, r->c->cache, script->sql, script->sql_len);
+	rc = script_walk_begin(&walk, r->c->cache, text->sql, text->sql_len);
 	if (rc != SQLITE_OK)
 		return prepare_failed(r, &walk, rc);
-	binder_init(&binder, script);
-	while (outcome == QUERY_ANSWERED && (rc = script_walk_next(&walk, &s)) == SQLITE_OK && s != NULL)
-		outcome = run_next(r, script, &binder, s);
+	while (outcome == QUERY_ANSWERED && count_max-- > 0 && (rc = script_walk_next(&walk, &s)) == SQLITE_OK &&
+	       s != NULL)
+		outcome = run_next(r, text, b, s);
 	if (rc != SQLITE_OK)
 		outcome = prepare_failed(r, &walk, rc);
 	script_walk_end(&walk);
+	return outcome;
+}
+
+static enum query_outcome run_with_locks(struct run *r, struct query_statement statement, struct binder *b, bool is_last)
+{
+	const struct executor on = executor_of(r);
+	struct statement_run search = {.on = &on, .binder = b, .error = r->error};
+	enum query_outcome outcome;
+	struct buf text = {0};
+
+	if (r->index == 0)
+		r->several = run_holds_several(r->request, NULL);
+	outcome = outcome_of(r, &search, locked_text_make(&text, &search, &statement, is_last));
+	statement.sql = (const char *)text.data;
+	statement.sql_len = text.len;
+	if (outcome == QUERY_ANSWERED)
+		outcome = run_text(r, &statement, b, 1);
+	buf_fini(&text);
+	return outcome;
+}
+
+static enum query_outcome run_script(struct run *r, const struct query_statement *script)
+{
+	const char *end = script->sql + script->sql_len, *next = script->sql;
+	enum query_outcome outcome = QUERY_ANSWERED;
+	struct query_statement one = *script;
+	struct binder binder;
+
+	binder_init(&binder, script);
+	if (r->reading || !locked_text_is_needed(r->c, script))
+		return run_text(r, script, &binder, SIZE_MAX);
+	while (outcome == QUERY_ANSWERED && (one.sql = sql_skip_blank(next, end)) < end) {
+		next = sql_statement_end(one.sql, end);
+		one.sql_len = (size_t)(next - one.sql);
+		outcome = run_with_locks(r, one, &binder, sql_skip_blank(next, end) == end);
+	}
+	if (outcome == QUERY_FAILED && r->error->position > 0)
+		r->error->position += (unsigned)(one.sql - script->sql);
 	return outcome;
 }
 

@@ -235,8 +235,28 @@ static int require_existing(struct query_conn *c, const struct statement *s, enu
 	return c->refusal.code == QUERY_OK ? SQLITE_DONE : c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_REFUSED;
 }
 
+int step_report_changed_table(struct query_conn *c, const struct statement *s)
+{
+	const char *sql = s->alters != NULL ? s->alters : sqlite3_sql(s->stmt);
+	struct sql_lexer l = {sql, sql + strlen(sql)};
+	struct sql_token schema, table;
+	char *name;
+
+	if (c->row_watch == NULL || (!sql_take(&l, "DROP TABLE") && !sql_take(&l, "ALTER TABLE")))
+		return SQLITE_OK;
+	sql_take_keyword(&l, "IF EXISTS");
+	table = sql_take_qualified(&l, &schema);
+	if ((name = sql_token_name(&table)) == NULL)
+		return SQLITE_NOMEM;
+	c->row_watch(c->row_watch_arg, c->db, SQLITE_DROP_TABLE, "main", name, 0, 0);
+	sqlite3_free(name);
+	return SQLITE_OK;
+}
+
 int step_statement(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write)
 {
+	if (s->needs == AUTH_ADMIN && step_report_changed_table(c, s) != SQLITE_OK)
+		return SQLITE_NOMEM;
 	if (s->has_head && role < AUTH_ADMIN && !s->dml)
 		return require_existing(c, s, role);
 	if (s->has_head && role == AUTH_ADMIN && !sqlite3_stmt_busy(s->stmt))

@@ -36,4 +36,8 @@ int step_statement(struct query_conn *c, const struct statement *s, enum auth_ro
 /* Resets the statement, and adds its work to c->work. */
 void step_reset(struct query_conn *c, struct statement *s);
 
+/* If s drops or alters a table, tells c->row_watch with the operation SQLITE_DROP_TABLE, because the preupdate hook
+ * reports no rows then. step_statement() does so itself. An SQLite result code. */
+int step_report_changed_table(struct query_conn *c, const struct statement *s);
+
 #endif

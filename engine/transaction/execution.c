@@ -6,7 +6,9 @@
 #include <xxhash.h>
 
 #include "common/base/container.h"
+#include "common/sql/lock_clause.h"
 #include "common/store/store.h"
+#include "engine/locks/write_check.h"
 #include "engine/query/partition_rules/group_priv.h"
 #include "engine/query/repeatable.h"
 #include "engine/query/response_limits.h"
@@ -181,7 +183,9 @@ static enum execution_end end_result(struct statement_run *r, struct execution *
 	if (s->alters != NULL && group_warn_of_ids(c, x->statement, &x->answer->warning, x->error) != QUERY_OK)
 		return EXECUTION_FATAL;
 	if (x->signer != NULL && (store_stopped_clock_was_read() || x->random->read > 0 || x->random->first_rowid != 0))
-		replay_value_format(&x->answer->replay_value, x->signer, x->statement, x->time_us, x->random);
+		replay_value_format(&x->answer->replay_value, x->signer,
+				    x->locks != NULL ? x->locks->search.statement : x->statement, x->time_us,
+				    x->random);
 	step_answer_end_result(x->answer, x->step, changes, last_rowid);
 	return s->control == CONTROL_NONE ? check_answer(r, x->answer) : EXECUTION_DONE;
 }
@@ -238,6 +242,18 @@ static enum execution_end run_with_claims(struct statement_run *r, struct execut
 	return writes ? end : executor_run(r);
 }
 
+static enum execution_end run_when_granted(struct statement_run *r, struct execution *x)
+{
+	if (x->finder != NULL)
+		return run_with_claims(r, x);
+	if (x->has_write_lock)
+		return write_check_run(r, x->claimant);
+	if (x->locks != NULL && !x->locks->are_requested_at_commit &&
+	    claimant_request(x->claimant, STEP_CLAIMS_STATEMENT, &(struct claim_set){0}) != CLAIMS_GRANTED)
+		return EXECUTION_WAITS;
+	return executor_run(r);
+}
+
 /* ---- running */
 
 static enum execution_end run_admitted(struct statement_run *r, struct execution *x)
@@ -253,7 +269,7 @@ static enum execution_end run_admitted(struct statement_run *r, struct execution
 	x->has_effect = s->writes || s->control != CONTROL_NONE;
 	x->is_dml = s->dml;
 	pace_begin(&on->conn->pace, on->pace, &(struct query_request){.statements = &statement, .statement_count = 1});
-	end = x->finder != NULL ? run_with_claims(r, x) : executor_run(r);
+	end = run_when_granted(r, x);
 	pace_relax(&on->conn->pace);
 	x->has_effect |= r->has_nested_write;
 	x->ignores_data &= !r->has_nested_sql;
@@ -339,6 +355,49 @@ static bool runs_again(const struct executor *on)
 	return pace_runs_again(&c->pace, &c->guard);
 }
 
+/* The key queries are not replayed, so their random values stay off the tape. */
+static enum execution_end find_locks(struct statement_run *r, struct execution *x)
+{
+	struct query_conn *c = r->on->conn;
+	enum execution_end end = executor_admit(r);
+
+	if (end != EXECUTION_DONE)
+		return end;
+	c->random = NULL;
+	pace_begin(&c->pace, r->on->pace,
+		   &(struct query_request){.statements = &x->locks->statement, .statement_count = 1});
+	end = locked_rows_find(r, &x->locks->search);
+	pace_relax(&c->pace);
+	c->random = x->random;
+	executor_release(r);
+	return end;
+}
+
+static void use_text(struct execution *x, const struct buf *text)
+{
+	x->locks->statement = *x->locks->search.statement;
+	x->locks->statement.sql = (const char *)text->data;
+	x->locks->statement.sql_len = text->len;
+	x->statement = &x->locks->statement;
+}
+
+static enum execution_end lock_rows(const struct executor *on, struct execution *x)
+{
+	enum execution_end end;
+
+	if (x->locks->plain.failed) {
+		query_error_set(x->error, QUERY_INTERNAL, "out of memory");
+		return EXECUTION_FATAL;
+	}
+	use_text(x, &x->locks->plain);
+	do
+		end = with_statement(on, x, find_locks);
+	while (end == EXECUTION_FAILED && runs_again(on));
+	if (end == EXECUTION_DONE && x->locks->search.restricted.len > 0)
+		use_text(x, &x->locks->search.restricted);
+	return end;
+}
+
 enum execution_end execution_run(const struct executor *on, struct execution *x)
 {
 	const struct answer_mark mark = x->answer != NULL ? step_answer_mark(x->answer) : (struct answer_mark){0};
@@ -351,7 +410,8 @@ enum execution_end execution_run(const struct executor *on, struct execution *x)
 	c->random = x->random;
 	c->rowids.leaves_gap = x->leaves_key_gap;
 	store_stop_clock(x->is_logged ? x->time_us : 0);
-	do {
+	end = x->locks != NULL ? lock_rows(on, x) : EXECUTION_DONE;
+	for (bool runs = end == EXECUTION_DONE; runs; runs = end == EXECUTION_FAILED && runs_again(on)) {
 		if (x->answer != NULL)
 			step_answer_take_back(x->answer, mark);
 		if (x->rows != NULL)
@@ -361,7 +421,7 @@ enum execution_end execution_run(const struct executor *on, struct execution *x)
 		x->shown = 0;
 		call_tape_use(x->may_lock || x->calls.is_replayed ? &x->calls : NULL, c->db);
 		end = with_statement(on, x, run_prepared);
-	} while (end == EXECUTION_FAILED && runs_again(on));
+	}
 	call_tape_use(NULL, NULL);
 	store_stop_clock(0);
 	c->random = NULL;
@@ -409,5 +469,19 @@ static enum execution_end describe_prepared(struct statement_run *r, struct exec
 
 enum execution_end execution_describe(const struct executor *on, struct execution *x)
 {
-	return with_statement(on, x, describe_prepared);
+	const struct query_statement *given = x->statement;
+	enum execution_end end = EXECUTION_FATAL;
+	struct query_statement plain = *given;
+	struct buf text = {0};
+
+	sql_put_without_locks(&text, given->sql, given->sql + given->sql_len);
+	plain.sql = (const char *)text.data;
+	x->statement = &plain;
+	if (text.failed)
+		query_error_set(x->error, QUERY_INTERNAL, "out of memory");
+	else
+		end = with_statement(on, x, describe_prepared);
+	x->statement = given;
+	buf_fini(&text);
+	return end;
 }

@@ -7,12 +7,20 @@
 
 #include "engine/claims/finder/finder.h"
 #include "engine/hrana/step_answer.h"
+#include "engine/locks/locked_rows.h"
 #include "engine/query/call_tape.h"
 #include "engine/query/executor.h"
 #include "engine/transaction/replay_value.h"
 
 #define EXECUTION_NO_STATEMENT    "the SQL text holds no statement"
 #define EXECUTION_MANY_STATEMENTS "the SQL text holds more than one statement"
+
+struct statement_locks {
+	struct lock_search search;
+	bool are_requested_at_commit;     /* with the other claims of the writer's job */
+	struct buf plain;                 /* the client's text without its clauses */
+	struct query_statement statement; /* has that text, or the restricted one */
+};
 
 struct execution {
 	/* Given. */
@@ -30,6 +38,8 @@ struct execution {
 	bool may_lock;               /* its transaction can take the write lock, and so avoid a replay */
 	struct claim_finder *finder; /* not NULL: the claimant needs the statement's claims */
 	struct claimant *claimant;
+	struct statement_locks *locks; /* NULL: it takes none. Otherwise its `statement` replaces the one above */
+	bool has_write_lock;
 	bool leaves_key_gap; /* see rowid_counters.h */
 	const struct replay_signer
 	    *signer; /* not NULL: if it is logged, the result has a replay value if it needs one */

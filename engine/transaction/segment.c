@@ -11,6 +11,7 @@
 #include "engine/transaction/admission.h"
 #include "engine/transaction/as_query.h"
 #include "engine/transaction/keyed_run.h"
+#include "engine/transaction/row_locks.h"
 #include "engine/transaction/temporaries.h"
 
 #define READER_EFFECTS_MAX 1000 /* a reader replays them with each request */
@@ -142,6 +143,8 @@ static bool takes_claims(const struct segment *g)
 		return false;
 	if (g->place == PLACE_PRIVATE) /* After DDL the segment will run again, with the write lock. */
 		return !g->log->end.has_schema_sql;
+	if (claimant_holds_locks(&run->stream->claimant)) /* It must see all that the last holder has written. */
+		return true;
 	return run->at.step >= run->last_end || (!run->has_begun && run->at.step < run->last_write);
 }
 
@@ -182,6 +185,17 @@ static void conflict(struct segment *g, const struct query_statement *changed, b
 	g->run->met_conflict = true;
 	fail_transaction(g);
 	run_fail_step_with(g->run, "SQLITE_BUSY", &error);
+}
+
+/* The segment ends, so that the claimant is released before any further transaction. */
+static void abort_for_locks(struct segment *g)
+{
+	struct query_error error;
+
+	claimant_explain_failure(&g->run->stream->claimant, &error);
+	fail_transaction(g);
+	run_fail_step_with(g->run, "SQLITE_BUSY", &error);
+	end_segment(g, PLACE_READER);
 }
 
 /* The cluster has turned out to be a partition. A transaction that began earlier holds none of a partition's locks. */
@@ -251,6 +265,9 @@ static void log_statement(struct segment *g, const struct execution *x, enum sql
 	struct txn_log *log = g->log;
 
 	assert(g->place != PLACE_BATCH); /* (1) */
+	/* These results depend on the locks of others, and not on the data. */
+	if (x->locks != NULL && (!x->locks->search.is_complete || x->locks->search.is_empty_poll))
+		return;
 	if (log->first == NULL) {
 		log->before = g->run->at.state.conn;
 		log->role = g->on.role;
@@ -337,7 +354,9 @@ static void use_replay_value(const struct stream_run *run, struct execution *x)
 		replay_value_read(step->replay_value, x->signer, x->statement, &x->time_us, x->random);
 }
 
-static void execute(struct segment *g, const struct query_statement *statement, const struct statement_text *text)
+/* locks may be NULL. */
+static void execute(struct segment *g, const struct query_statement *statement, const struct statement_text *text,
+		    struct statement_locks *locks)
 {
 	struct stream_run *run = g->run;
 	const struct query_conn *c = g->on.conn;
@@ -352,6 +371,8 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 			      .leaves_key_gap = run->options.url == URL_PARALLEL,
 			      .finder = finder_for(g, statement, text->kind),
 			      .claimant = &run->stream->claimant,
+			      .locks = locks,
+			      .has_write_lock = g->place == PLACE_LOCK,
 			      .error = &run->error};
 	struct executor on = g->on;
 	const bool was_in_transaction = run->at.state.txn != TXN_NONE;
@@ -369,6 +390,8 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	x.may_lock = x.is_logged && run->options.role >= AUTH_WRITE && !is_readonly(&run->at.state);
 	on.may_write = on.may_write && !is_readonly(&run->at.state);
 	end = execution_run(&on, &x);
+	if (locks != NULL && end == EXECUTION_DONE)
+		row_locks_keep(locks, g);
 	run->work = sql_work_since(c->work, work_before);
 	if (!has_result && x.is_dml && end == EXECUTION_DONE)
 		run->answer.last_rows = (uint64_t)counters_get(&c->counters).changes;
@@ -393,6 +416,17 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 		run->last_write = run->at.step + 1;
 	if (!moves_on(g, text, true))
 		run_fail_step(run, "SQLITE_READONLY", "attempt to write in a READONLY transaction");
+}
+
+static void execute_with_locks(struct segment *g, const struct query_statement *statement,
+			       const struct statement_text *text)
+{
+	struct statement_locks locks;
+
+	if (!row_locks_begin(&locks, g, statement, text))
+		return;
+	execute(g, statement, text, &locks);
+	row_locks_end(&locks);
 }
 
 static void describe(struct segment *g, const struct query_statement *statement)
@@ -425,8 +459,14 @@ static void place_and_run(struct segment *g, struct query_statement statement, s
 		end_segment(g, PLACE_GROUP);
 		return;
 	}
-	if (moves_on(g, &text, sql_surely_writes(text.kind)))
+	if (!claimant_has_failed(&run->stream->claimant) && !row_locks_admit(run, &text))
 		return;
+	if (moves_on(g, &text, sql_surely_writes(text.kind) || row_locks_need_writer(run, &text)))
+		return;
+	if (claimant_has_failed(&run->stream->claimant)) {
+		abort_for_locks(g);
+		return;
+	}
 	/* A long replay could move to the write lock and meet a conflict there. */
 	if (text.kind == SQL_ROLLBACK && g->place == PLACE_PRIVATE && !g->has_entered && !txn_log_is_short(g->log)) {
 		end_transaction(g);
@@ -446,8 +486,10 @@ static void place_and_run(struct segment *g, struct query_statement statement, s
 		return;
 	if (describes)
 		describe(g, &statement);
+	else if (row_locks_are_wanted(run, &text))
+		execute_with_locks(g, &statement, &text);
 	else
-		execute(g, &statement, &text);
+		execute(g, &statement, &text, NULL);
 }
 
 static void run_sql(struct segment *g)

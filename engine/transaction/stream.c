@@ -55,7 +55,7 @@ static void look_ahead(struct stream_run *run)
 		enum sql_kind kind = step_executes(step) ? step->text.kind : SQL_READ;
 		bool is_script = step->kind == STEP_SEQUENCE;
 
-		if (is_script || sql_may_write(kind))
+		if (is_script || sql_may_write(kind) || (step_executes(step) && step->text.locks))
 			run->last_write = i + 1;
 		if ((is_script && script_may_end(run, &step->statement)) || kind == SQL_COMMIT ||
 		    step->kind == STEP_CLOSE)
@@ -286,6 +286,9 @@ void stream_run_end_wait(struct stream_run *run)
 
 	assert(run->next == PLACE_CLAIMS);
 	run->next = PLACE_READER;
+	run->last_wait = run->at.step + 1;
+	if (s->state.txn == TXN_LOCK) /* Its wait for a row has interrupted this claim, which is granted at once. */
+		claimant_claim_write_lock(&s->claimant, 0);
 	if (!claimant_is_stale(&s->claimant))
 		return;
 	if (txn_log_move(&s->log))

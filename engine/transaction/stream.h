@@ -143,6 +143,7 @@ struct stream_run {
 	bool has_begun;         /* the open transaction, if there is one, began in this request */
 	size_t last_write;      /* the last step that may write, plus 1 */
 	size_t last_end;        /* the last step that may end a transaction, plus 1 */
+	size_t last_wait;       /* the last step that has been in PLACE_CLAIMS, plus 1 */
 	struct run_point pause; /* a segment in PLACE_BATCH that comes here ends */
 	struct buf temporaries; /* what the stream has after this segment, if has_saved */
 	bool has_saved;

@@ -306,6 +306,9 @@ static bool is_over(struct streams *t, const struct client_stream *s, const stru
 	if (s->term < sweep->term || now_ms - s->idle_since_ms >= sweep->idle_max_ms ||
 	    (hold->is_held && hold->snapshot.lsn < sweep->keep_lsn))
 		return true;
+	if (s->stream.state.txn == TXN_LOCK &&
+	    claimant_has_expired(&s->stream.claimant, s->idle_since_ms, s->stream.state.turn_ms))
+		return true;
 	return (s->stream.state.txn == TXN_LOCK || s->stream.state.txn == TXN_GROUP) &&
 	       auth_check(t->options->auth, &memo, s->token, strlen(s->token), true, name) != AUTH_OK;
 }

@@ -12,6 +12,7 @@ struct claim_finder *writer_begin_claims(struct writer *w, const struct write_jo
 
 	if (job->claimant == NULL || w->stand_in != NULL) /* An index that is already built does not wait. */
 		return NULL;
+	claim_set_clear(&job->claimant->locks); /* of an earlier execution */
 	if ((finder = claim_finder_of(w->conn, job->claimant->all)) != NULL)
 		claim_finder_begin_commit(finder, w->conn);
 	return finder;
@@ -36,6 +37,11 @@ void writer_await_claims(struct writer *w, struct write_job *job)
 	const struct claim_wait wait = {wake, job, job->request->activity, job->deadline_ms};
 	bool waits;
 
+	if (job->stream == NULL && claimant_has_failed(job->claimant)) { /* A stream reports that when it runs again. */
+		claimant_explain_failure(job->claimant, &job->error);
+		writer_fail(w, job);
+		return;
+	}
 	job->claims_writer = w;
 	job->has_claims = false;
 	waits = claimant_await(job->claimant, &wait);

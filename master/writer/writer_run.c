@@ -8,6 +8,7 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/timings.h"
+#include "engine/locks/locked_rows.h"
 #include "engine/query/dump/load.h"
 
 /* A job that needs a page from the disk is restarted later, if it has run for at most YIELD_US. */
@@ -440,11 +441,14 @@ static void lose_batch(struct writer *w, struct write_job *job)
 /* Returns the claims of the job's writes, or NULL if it needs none. */
 static const struct claim_set *execute_with_claims(struct writer *w, struct write_job *job, bool *batch_lost)
 {
+	const struct row_locker locker = {locked_rows_hook, job->claimant};
 	struct claim_finder *finder = writer_begin_claims(w, job);
 
+	w->conn->locker = job->claimant != NULL ? &locker : NULL;
 	*batch_lost = !conn_in_transaction(w->conn); /* The finder has failed to read a page. */
 	if (!*batch_lost)
 		execute(w, job, batch_lost);
+	w->conn->locker = NULL;
 	return finder != NULL ? claim_finder_end_commit(finder) : NULL;
 }
 
@@ -463,7 +467,7 @@ static bool execute_checked(struct writer *w, struct write_job *job, bool *batch
 	if (job->error.code == QUERY_OK && w->txn.checks_each)
 		is_blocked = writer_batch_conflicts(w, batch_lost);
 	if (job->error.code == QUERY_OK && claims != NULL && !is_blocked)
-		is_claimed = claimant_request(job->claimant, STEP_CLAIMS_COMMIT, claims) == CLAIMS_WAIT;
+		is_claimed = claimant_request(job->claimant, STEP_CLAIMS_COMMIT, claims) >= CLAIMS_WAIT;
 	keeps = !is_blocked && !is_claimed;
 	*batch_lost = *batch_lost || query_savepoint_close(w->conn, keeps, &job->error) != QUERY_OK;
 	if (keeps)

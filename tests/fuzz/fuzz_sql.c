@@ -18,8 +18,10 @@
 #include "common/base/clock.h"
 #include "common/json/json.h"
 #include "common/sql/form.h"
+#include "common/sql/lock_clause.h"
 #include "common/sql/trigger.h"
 #include "common/store/store.h"
+#include "engine/locks/locked_rows.h"
 #include "engine/query/feed/capture.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -34,6 +36,8 @@ static int home_fd; /* where we were started; each input runs in an empty direct
 static char cwd[FUZZ_PATH_MAX];
 static int (*unix_open)(sqlite3_vfs *, const char *, sqlite3_file *, int, int *);
 static uint64_t tip_lsn; /* before the input */
+static struct claimant claimant;
+static const struct row_locker locker = {locked_rows_hook, &claimant};
 
 /* SQLite's own way to the file system: nothing here has a reason to take it. */
 static int no_open(sqlite3_vfs *vfs, const char *path, sqlite3_file *file, int flags, int *out_flags)
@@ -61,6 +65,7 @@ static void close_all(void)
 {
 	query_conn_free(reader);
 	query_conn_free(writer);
+	claims_free(claimant.all);
 	store_close(store);
 }
 
@@ -134,6 +139,9 @@ static void open_all(void)
 	store_set_term(store, 1);
 	FUZZ_CHECK(store_open_writer(store, &writer_db, &em) == DB_OK);
 	writer = open_conn(writer_db);
+	claimant.all = claims_create(DEADLINE_MS);
+	FUZZ_CHECK(claimant.all != NULL);
+	writer->locker = &locker;
 	fill_database();
 	FUZZ_CHECK(capture_start(writer, NULL, NULL, &(struct query_error){0}) == QUERY_OK); /* it parses DDL */
 	FUZZ_CHECK(store_sync(store, NULL, &em) == DB_OK);
@@ -299,6 +307,29 @@ static void check_trigger(const uint8_t *data, size_t size)
 	free(sql);
 }
 
+/* The clauses lie within the text, in order, and removing them moves nothing. */
+static void check_lock_clauses(const uint8_t *data, size_t size)
+{
+	char *sql = strndup((const char *)data, size);
+	struct lock_clauses clauses;
+	struct buf plain = {0};
+	const char *end;
+
+	FUZZ_CHECK(sql != NULL);
+	end = sql + strlen(sql);
+	sql_uncomment_locks(sql, end);
+	sql_find_lock_clauses(&clauses, sql, end);
+	sql_put_without_locks(&plain, sql, end);
+	FUZZ_CHECK(plain.len == strlen(sql));
+	for (const struct lock_clause *c = clauses.at; c < clauses.at + clauses.count; c++) {
+		FUZZ_CHECK(sql <= c->select && c->select < c->text.p && c->text.p < c->text.end && c->text.end <= end);
+		FUZZ_CHECK(c == clauses.at || c[-1].text.end <= c->text.p);
+		FUZZ_CHECK(plain.data[c->text.p - sql] == ' ');
+	}
+	buf_fini(&plain);
+	free(sql);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct query_request *r = parse(data, size);
@@ -309,6 +340,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	sql_form_with(&form, (const char *)data, size, (struct sql_form_options){.size = 64, .quoted_strings = 1});
 	FUZZ_CHECK(form.len < 64 && form.hash != 0);
 	check_trigger(data, size);
+	check_lock_clauses(data, size);
 	if (store == NULL)
 		open_all();
 	if (r == NULL)
@@ -318,6 +350,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	tip_lsn = store_tip_lsn(store);
 	FUZZ_CHECK(chdir(cwd) == 0);
 	run_request(r);
+	claimant_release(&claimant);
 	check_clean();
 	FUZZ_CHECK(fchdir(home_fd) == 0);
 	query_request_free(r);

@@ -295,6 +295,9 @@ update sqlite_schema set name = 'a'; delete from sqlite_sequence
 create trigger h before update of b on t when new.b is null begin select raise(ignore); end; update t set b = null""".split("\n")
     for i, statement in enumerate(statements):
         yield "sql%02d" % i, statement.encode()
+    yield "lock_join", b"select a, max(k, 1) from t x left join v on a = k where b > '' order by 1 limit 2 for no key update of x, v nowait"
+    yield "lock_skip", b"with n as (select k from v where w > 0 limit 3 for update skip locked) delete from t where a in n; select 1"
+    yield "lock_wide", b"select count(*) from z, (select distinct b from t for update) for update; select a from t /*grizzly FOR UPDATE*/"
     yield "params", b'{"sql": "select ?, ?2, :a, @b", "params": [1, "x", {"$blob": "AAA="}, null]}'
     yield "named", b'{"sql": "insert into t values (:a, $b, @c, null)", "params": {"a": 500, "b": "y", "c": 2.5}}'
     yield "batch", b'{"statements": [{"sql": "insert into v values (?, 1)", "params": [9]}, {"sql": "select * from v"}]}'

@@ -40,7 +40,8 @@ engine/claims/rules            common/api
 engine/claims                  common/api engine/claims/rules
 engine/claims/finder           common/sql common/api engine/probe engine/query/functions engine/query
 engine/claims/finder           engine/claims/rules engine/claims
-engine/transaction             engine/claims/finder engine/query/functions
+engine/locks                   common/sql engine/probe engine/query engine/claims engine/claims/finder
+engine/transaction             engine/claims/finder engine/locks engine/query/functions
 engine/transaction             common/sql common/api common/store engine/query engine/rows engine/hrana
 console                        common/http
 federation/plan                common/sql common/api
@@ -63,7 +64,7 @@ master/snapshot                common/wire
 master/replication             common/wal common/store common/wire master/snapshot
 master/index                   common/sql common/store engine/query
 master/writer                  common/sql common/api common/store engine/query engine/query/dump engine/rows
-master/writer                  common/feed engine/transaction master/index
+master/writer                  common/feed engine/locks engine/transaction master/index
 master/writer                  common/partition partition/participant
 replica/salvage                common/sql common/api common/wal common/store engine/query/functions engine/query
 replica                        common/api common/wal common/store engine/query common/wire replica/salvage

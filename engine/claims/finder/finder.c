@@ -22,7 +22,7 @@
 struct conn_claims {
 	sqlite3_stmt *schema_version;
 	struct lru statements;
-	struct claim_finder *finder; /* NULL unless it is a finder's home */
+	struct claim_finder *finder, *lock_finder; /* NULL unless it is a finder's home */
 };
 
 /* ---- life */
@@ -46,13 +46,19 @@ static void finalize(void *stmt)
 	sqlite3_finalize(stmt); /* repeats an old step's error */
 }
 
+static void free_finder(struct claim_finder *f)
+{
+	if (f == NULL)
+		return;
+	forget_schema(f);
+	buf_fini(&f->set.bytes);
+	free(f);
+}
+
 static void free_part(struct conn_claims *part)
 {
-	if (part->finder != NULL) {
-		forget_schema(part->finder);
-		buf_fini(&part->finder->set.bytes);
-		free(part->finder);
-	}
+	free_finder(part->finder);
+	free_finder(part->lock_finder);
 	finalize(part->schema_version);
 	lru_clear(&part->statements);
 	free(part);
@@ -68,19 +74,28 @@ static struct conn_claims *part_of(struct query_conn *c)
 	return c->claims;
 }
 
-struct claim_finder *claim_finder_of(struct query_conn *home, struct claims *claims)
+static struct claim_finder *get_finder(struct claim_finder **f, struct claims *claims, bool sees_uncommitted_ddl)
 {
-	struct conn_claims *part = part_of(home);
-
-	if (part != NULL && part->finder == NULL && (part->finder = malloc(sizeof(*part->finder))) != NULL)
-		*part->finder = (struct claim_finder){.claims = claims,
-						      .queries = {.max = QUERIES_MAX, .free_object = probe_query_free}};
-	return part != NULL ? part->finder : NULL;
+	if (*f == NULL && (*f = malloc(sizeof(**f))) != NULL)
+		**f = (struct claim_finder){.claims = claims,
+					    .sees_uncommitted_ddl = sees_uncommitted_ddl,
+					    .queries = {.max = QUERIES_MAX, .free_object = probe_query_free}};
+	return *f;
 }
 
-struct lru *finder_source_statements(const struct claim_finder *f)
+struct claim_finder *claim_finder_of(struct query_conn *home, struct claims *claims)
 {
-	return &f->source->claims->statements;
+	return part_of(home) != NULL ? get_finder(&home->claims->finder, claims, false) : NULL;
+}
+
+struct claim_finder *claim_finder_for_locks(struct query_conn *writer, struct claims *claims)
+{
+	return part_of(writer) != NULL ? get_finder(&writer->claims->lock_finder, claims, true) : NULL;
+}
+
+struct lru *claim_finder_statements(const struct query_conn *c)
+{
+	return &c->claims->statements;
 }
 
 /* ---- the schema and the probe */
@@ -103,17 +118,28 @@ bool finder_schema_is_current(const struct claim_finder *f)
 	return read_version(f->source, &version) == SQLITE_OK && version == f->version;
 }
 
-static int update_schema(struct claim_finder *f)
+static int update_schema(struct claim_finder *f, struct query_conn *c)
 {
 	int64_t version = 0;
-	int rc = read_version(f->source, &version);
+	int rc = read_version(c, &version), recompilations = 0;
 
-	if (rc != SQLITE_OK || (f->has_schema && version == f->version))
+	if (rc == SQLITE_OK && f->sees_uncommitted_ddl)
+		recompilations = sqlite3_stmt_status(c->claims->schema_version, SQLITE_STMTSTATUS_REPREPARE, false);
+	if (rc != SQLITE_OK || (f->has_schema && version == f->version && recompilations == f->recompilations))
 		return rc;
 	forget_schema(f);
 	f->version = version;
-	f->has_schema = true;
-	return claim_schema_read(&f->schema, f->source->db);
+	f->recompilations = recompilations;
+	rc = claim_schema_read(&f->schema, c->db);
+	f->has_schema = rc == SQLITE_OK;
+	return rc;
+}
+
+int claim_finder_get_schema(struct claim_finder *f, struct query_conn *c, const struct claim_schema **out)
+{
+	assert(f->source == NULL);
+	*out = &f->schema;
+	return update_schema(f, c);
 }
 
 static void last_insert_rowid(sqlite3_context *context, int argc, sqlite3_value **argv)
@@ -186,11 +212,17 @@ static int open_probe(struct claim_finder *f)
 	return rc == SQLITE_OK ? sqlite3_set_authorizer(f->probe, deny_pragmas, NULL) : rc;
 }
 
-static void claim_everything(struct claim_finder *f)
+static void claim_pseudo_table(struct claim_finder *f, uint64_t table)
 {
 	union claim_buffer buffer;
 
-	claim_set_add(&f->set, row_claim_init(&buffer, CLAIM_WRITE, SCHEMA_TABLE, ALL_COLUMNS));
+	claim_set_add(&f->set, row_claim_init(&buffer, CLAIM_WRITE, table, ALL_COLUMNS));
+}
+
+static void claim_everything(struct claim_finder *f)
+{
+	claim_pseudo_table(f, SCHEMA_TABLE);
+	claim_pseudo_table(f, ANY_TABLE);
 }
 
 /* The client's budget does not pay for reading the schema. */
@@ -204,10 +236,11 @@ static void begin(struct claim_finder *f, struct query_conn *c, const struct que
 	f->source = c;
 	f->statement = statement;
 	f->form = f->written_count = f->fired_count = 0;
+	f->keeps_keys = false;
 	claim_set_clear(&f->set);
 	c->guard.armed = false;
 	c->authorizer.phase = AUTHORIZER_TRUSTED;
-	if ((rc = update_schema(f)) == SQLITE_OK && statement != NULL && f->probe == NULL)
+	if ((rc = update_schema(f, c)) == SQLITE_OK && statement != NULL && f->probe == NULL)
 		rc = open_probe(f);
 	c->authorizer.phase = AUTHORIZER_STEP;
 	c->guard.armed = was_armed;
@@ -230,6 +263,9 @@ static const struct claim_set *end(struct claim_finder *f)
 {
 	capture_watch_rows(f->source, NULL, NULL);
 	f->source = NULL;
+	claim_set_add_all(&f->set, &f->keys);
+	buf_fini(&f->keys.bytes);
+	f->keys = (struct claim_set){0};
 	return &f->set;
 }
 
@@ -323,8 +359,7 @@ const struct claim_set *claim_finder_end_commit(struct claim_finder *f)
 	f->source->authorizer.phase = AUTHORIZER_TRUSTED;
 	if (!finder_schema_is_current(f)) {
 		forget_schema(f);
-		claim_set_clear(&f->set);
-		claim_everything(f);
+		claim_pseudo_table(f, SCHEMA_TABLE);
 	}
 	f->source->authorizer.phase = AUTHORIZER_STEP;
 	return end(f);

@@ -14,14 +14,23 @@
 #define GRIZZLY_ENGINE_CLAIMS_FINDER_FINDER_H
 
 #include "common/sql/statement_kind.h"
+#include "common/base/lru.h"
 #include "engine/claims/claims.h"
 #include "engine/query/conn.h"
 
 struct claim_finder;
+struct claim_schema;
 
 bool statement_has_claims(const struct query_statement *s, enum sql_kind kind); /* false: it needs no finder */
 
 struct claim_finder *claim_finder_of(struct query_conn *home, struct claims *claims); /* NULL: out of memory */
+/* A second one, for locks on the writer's connection, where the first may be busy and the schema uncommitted. */
+struct claim_finder *claim_finder_for_locks(struct query_conn *writer, struct claims *claims);
+
+/* The schema that c sees, until the finder's next use. An SQLite result code. c must allow our own SQL. */
+int claim_finder_get_schema(struct claim_finder *f, struct query_conn *c, const struct claim_schema **out);
+/* A cache for prepared statements, on a connection that a finder has used. */
+struct lru *claim_finder_statements(const struct query_conn *c);
 
 /* These enclose a transaction's write on c, whose guard is armed. A read may run after both. The result is valid
  * until the finder's next use. may_go_slow: the finder may stop the guard, to get more time on a slow-query thread. */

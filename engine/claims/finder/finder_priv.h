@@ -75,6 +75,8 @@ struct claim_finder {
 	/* For one version of the schema. */
 	bool has_schema;
 	int64_t version;
+	bool sees_uncommitted_ddl; /* so two schemas may have one version */
+	int recompilations;        /* of the statement that reads the version; each rollback of DDL causes one */
 	struct claim_schema schema;
 	sqlite3 *probe; /* NULL until it is needed */
 	struct lru queries;
@@ -86,6 +88,8 @@ struct claim_finder {
 	const struct statement *prepared;
 	uint64_t form;
 	struct claim_set set;
+	struct claim_set keys; /* of the written rows whose claims `set` has merged */
+	bool keeps_keys;
 	struct guard guard; /* of the probe, and of the source while it serves the probe */
 	size_t memory_before;
 	bool may_go_slow;
@@ -107,8 +111,7 @@ struct probed_sql {
 
 /* ---- finder.c */
 
-bool finder_schema_is_current(const struct claim_finder *f);        /* on the source */
-struct lru *finder_source_statements(const struct claim_finder *f); /* of the scans */
+bool finder_schema_is_current(const struct claim_finder *f); /* on the source */
 
 static inline uint64_t finder_intent_key(uint64_t form, uint64_t table)
 {

@@ -68,7 +68,7 @@ static void close_rows(struct scan *s)
 		return;
 	sqlite3_reset(s->rows); /* repeats the step's error */
 	sqlite3_clear_bindings(s->rows);
-	lru_put(finder_source_statements(s->finder), s->rows_hash, s->rows);
+	lru_put(claim_finder_statements(s->finder->source), s->rows_hash, s->rows);
 	s->rows = NULL;
 }
 
@@ -107,7 +107,7 @@ static int open_rows(struct scan *s, sqlite3_value **values, int list_length)
 	int rc = SQLITE_OK;
 
 	s->rows_hash = s->plan->hash + ((uint64_t)list_length << SCAN_TERMS_MAX) + s->converting;
-	s->rows = lru_take(finder_source_statements(s->finder), s->rows_hash);
+	s->rows = lru_take(claim_finder_statements(s->finder->source), s->rows_hash);
 	if (s->rows == NULL)
 		rc = sql_prepare(s->finder->source->db, &s->rows, scan_plan_sql(s->plan, list_length, s->converting));
 	if (rc == SQLITE_OK && (rc = bind_terms(s, values)) == SQLITE_OK)

@@ -64,10 +64,10 @@ enum object_type { OBJECT_TABLE, OBJECT_VIRTUAL, OBJECT_VIEW, OBJECT_INDEX, OBJE
 struct schema_object {
 	enum object_type type;
 	char *name, *sql;
-	uint64_t id;                      /* the hash of its table's name */
-	struct claim_table *table;        /* NULL until it is needed */
-	uint64_t read_in, written_in;     /* the last statements that have claimed all its rows */
-	struct schema_object *next_named; /* for named_tables.c */
+	uint64_t id;                               /* the hash of its table's name */
+	struct claim_table *table;                 /* NULL until it is needed */
+	uint64_t read_in, written_in, inserted_in; /* the last statements that have claimed all its rows */
+	struct schema_object *next_named;          /* for named_tables.c */
 };
 
 /* All zero: empty. */

@@ -14,8 +14,6 @@ static const struct query_value *parameter_value(const struct claim_finder *f, c
 						 size_t index)
 {
 	const struct query_statement *s = f->statement;
-	const struct query_param *param;
-	const char *name;
 
 	if (row != NULL) {
 		const struct row_parameter *p = &f->query->row_parameters[index];
@@ -23,11 +21,7 @@ static const struct query_value *parameter_value(const struct claim_finder *f, c
 
 		return p->column >= 0 && (values->known & COLUMN_BIT(p->column)) ? &values->at[p->column] : NULL;
 	}
-	if (s->param_count == 0 || s->params[0].name == NULL)
-		return index < s->param_count ? &s->params[index].value : NULL;
-	name = sqlite3_bind_parameter_name(f->prepared->stmt, (int)index + 1);
-	param = name != NULL ? binder_find(&(struct binder){.params = s->params, .count = s->param_count}, name) : NULL;
-	return param != NULL ? &param->value : NULL;
+	return binder_peek(&(struct binder){.params = s->params, .count = s->param_count}, f->prepared, (int)index + 1);
 }
 
 /* So large a value is no key, and usually belongs to a part of the statement that the probe omits. */

@@ -111,7 +111,28 @@ static void claim_version(struct claim_finder *f, const struct written_row *r, c
 	struct row_claim *c = row_claim_copy(&buffer, unchanged, ALL_COLUMNS);
 
 	claim_pin_row(c, r->table, values, r->changed);
+	c->shape.ignores_locks |= values == &r->new;
 	claim_set_add(&f->set, c);
+}
+
+/* Whether the row's claims may be merged into a range, which could contain rows that others have locked. */
+static bool needs_key_claim(struct claim_finder *f)
+{
+	if (f->set.count < CLAIM_SET_EXACT_MAX)
+		return false;
+	return f->keeps_keys || (f->keeps_keys = claims_have_seen_locks(f->claims));
+}
+
+static void claim_key(struct claim_finder *f, const struct written_row *r)
+{
+	union claim_buffer buffer;
+	struct row_claim *c = row_claim_init(&buffer, CLAIM_WRITE, r->table->id, 0);
+
+	claim_pin_row(c, r->table, &r->old, r->table->key);
+	if (needs_key_claim(f))
+		claim_set_add_exact(&f->keys, c);
+	else
+		claim_set_add(&f->set, c);
 }
 
 static void claim_write(struct claim_finder *f, const struct written_row *r)
@@ -123,20 +144,25 @@ static void claim_write(struct claim_finder *f, const struct written_row *r)
 	c->form = finder_intent_key(f->form, r->table->id);
 	c->key = r->table->key;
 	c->unsettled = unsettled_columns(r);
+	c->shape.ignores_locks = r->event != VERB_INSERT && needs_key_claim(f);
+	if (c->shape.ignores_locks)
+		claim_key(f, r);
 	if (r->event != VERB_INSERT)
 		claim_version(f, r, c, &r->old);
 	if (r->event != VERB_DELETE)
 		claim_version(f, r, c, &r->new);
 }
 
-static void claim_all_rows(struct claim_finder *f, struct schema_object *table)
+static void claim_all_rows(struct claim_finder *f, struct schema_object *table, bool is_insert)
 {
+	uint64_t *claimed_in = is_insert ? &table->inserted_in : &table->written_in;
 	union claim_buffer buffer;
 	struct row_claim *c = row_claim_init(&buffer, CLAIM_WRITE, table->id, ALL_COLUMNS);
 
-	if (table->written_in == f->serial)
+	if (*claimed_in == f->serial)
 		return;
-	table->written_in = f->serial;
+	*claimed_in = f->serial;
+	c->shape.ignores_locks = is_insert;
 	c->form = finder_intent_key(f->form, table->id);
 	claim_set_add(&f->set, c);
 }
@@ -264,8 +290,9 @@ void claim_written_row(void *arg, sqlite3 *db, int op, const char *schema, const
 
 	if (object == NULL)
 		return;
-	if (++f->written_count > WRITTEN_ROWS_MAX || (r.table = describe(f, object)) == NULL) {
-		claim_all_rows(f, object);
+	if (op == SQLITE_DROP_TABLE || ++f->written_count > WRITTEN_ROWS_MAX ||
+	    (r.table = describe(f, object)) == NULL) {
+		claim_all_rows(f, object, op == SQLITE_INSERT);
 		return;
 	}
 	r.event = op == SQLITE_INSERT ? VERB_INSERT : op == SQLITE_UPDATE ? VERB_UPDATE : VERB_DELETE;
@@ -278,6 +305,8 @@ void claim_written_row(void *arg, sqlite3 *db, int op, const char *schema, const
 	r.changed = changed_columns(&r);
 	if (r.changed != 0)
 		claim_write(f, &r);
+	else /* It may change the row once the holder of a lock has committed. */
+		claim_key(f, &r);
 	if (f->statement != NULL)
 		claim_implied_reads(f, &r);
 }

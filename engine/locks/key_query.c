@@ -1,0 +1,265 @@
+/* key_query.c - see key_query.h. */
+#include "engine/locks/key_query.h"
+
+#include <assert.h>
+
+#include "common/sql/literal.h"
+#include "common/sql/outline.h"
+#include "common/sql/statement_kind.h"
+
+#define RANDOM_FUNCTIONS "random rand randomblob uuidv4 uuidv7"
+#define STOP_AT_END      (STOP_AT(CLAUSE_UPSERT) | STOP_AT(CLAUSE_RETURNING))
+
+#define SPAN(l) (int)((l).end - (l).p), (l).p
+
+static bool has_token(struct sql_lexer span, const char *keywords)
+{
+	return sql_has_token(span.p, span.end, keywords);
+}
+
+static bool calls_random(struct sql_lexer span)
+{
+	for (struct sql_token t; sql_token_next(&span, &t);)
+		if (sql_token_is_any(&t, RANDOM_FUNCTIONS) && sql_take_mark(&span, '('))
+			return true;
+	return false;
+}
+
+void key_query_widen(struct key_query *q, enum key_query_form form, const char *cause)
+{
+	if (form > q->form)
+		q->form = form;
+	if (q->inexact == NULL)
+		q->inexact = cause;
+}
+
+/* ---- tables */
+
+static bool is_listed(struct sql_lexer names, const struct sql_token *name)
+{
+	for (struct sql_token t; sql_token_next_outer(&names, &t);)
+		if (sql_token_is_name(&t) && sql_token_same_name(&t, name))
+			return true;
+	return false;
+}
+
+struct from_item {
+	struct sql_token name, alias; /* SQL_TOKEN_END for a subquery */
+	bool has_arguments;
+};
+
+static struct from_item take_item(struct sql_lexer *from)
+{
+	struct from_item item = {0};
+	struct sql_token schema;
+
+	if (!sql_take_parentheses(from)) {
+		item.name = item.alias = sql_take_qualified(from, &schema);
+		item.has_arguments = sql_take_parentheses(from);
+	}
+	sql_take_alias(from, &item.alias);
+	return item;
+}
+
+static bool has_usable_key(const struct claim_table *t)
+{
+	return !(t->key & COLUMN_BIT(COLUMN_OTHERS)) && (!t->sql.has_rowid || sql_table_rowid(&t->sql) != NULL);
+}
+
+static void add_table(struct key_query *q, const struct from_item *item, const struct claim_schema *schema, sqlite3 *db)
+{
+	const bool is_named = sql_token_is_name(&item->name) && !is_listed(q->with, &item->name);
+	struct schema_object *object = is_named ? claim_schema_find_token(schema, &item->name) : NULL;
+	const struct claim_table *t = object != NULL ? claim_table_get(schema, object, db) : NULL;
+
+	if (object == NULL && item->has_arguments) /* A function such as json_each() has no rows to lock. */
+		return;
+	if (t == NULL || q->table_count == LOCKED_TABLES_MAX) {
+		key_query_widen(q, KEYS_UNKNOWN, "a view, a subquery, or a virtual or temporary table in FROM");
+	} else if (!has_usable_key(t)) {
+		key_query_widen(q, KEYS_UNKNOWN, "a table whose key is hidden, or lies beyond its 61st column");
+	} else {
+		q->tables[q->table_count++] = (struct locked_table){t, item->alias};
+		q->key_count += __builtin_popcountll(t->key);
+	}
+}
+
+static void read_tables(struct key_query *q, struct sql_lexer names, const struct claim_schema *schema, sqlite3 *db)
+{
+	unsigned join = 0;
+
+	for (struct sql_lexer from = q->from; !clause_is_empty(from); join = sql_take_join(&from)) {
+		const struct from_item item = take_item(&from);
+		const bool is_locked =
+		    clause_is_empty(names) || !sql_token_is_name(&item.alias) || is_listed(names, &item.alias);
+
+		q->has_outer_join |= (join & (JOIN_LEFT | JOIN_RIGHT)) != 0;
+		if (is_locked)
+			add_table(q, &item, schema, db);
+		if ((is_locked && (join & JOIN_LEFT)) || (join & JOIN_RIGHT))
+			key_query_widen(q, KEYS_OF_RESULT,
+					"the nullable side of an outer join; name the other tables after OF");
+	}
+}
+
+/* A join in parentheses may have any name. */
+static bool from_may_have(struct sql_lexer from, const struct sql_token *name)
+{
+	for (; !clause_is_empty(from); sql_take_join(&from)) {
+		const struct from_item item = take_item(&from);
+
+		if (!sql_token_is_name(&item.alias) || sql_token_same_name(&item.alias, name))
+			return true;
+	}
+	return false;
+}
+
+static void check_names(struct key_query *q, struct sql_lexer names)
+{
+	struct sql_token name;
+
+	for (size_t count = 0; !clause_is_empty(names) && sql_token_next(&names, &name); sql_take_mark(&names, ',')) {
+		if (++count > LOCKED_TABLES_MAX || !from_may_have(q->from, &name)) {
+			q->unknown_table = name;
+			return;
+		}
+	}
+}
+
+/* ---- clauses */
+
+static void take_head(struct key_query *q, struct sql_lexer *l)
+{
+	q->columns = sql_take_clause(l, "SELECT", STOP_AT_ANY_CLAUSE);
+	q->from = sql_take_clause(l, "FROM", STOP_AT_ANY_CLAUSE);
+	q->where = sql_take_clause(l, "WHERE", STOP_AT_ANY_CLAUSE);
+}
+
+static bool has_offset(struct sql_lexer limit)
+{
+	for (struct sql_token t; sql_token_next_outer(&limit, &t);)
+		if (sql_token_is_mark(&t, ',') || sql_token_is_word(&t, "OFFSET"))
+			return true;
+	return false;
+}
+
+/* SKIP LOCKED may sort at random, because it restricts its SELECT to the rows that the key query has found. */
+static void choose_form(struct key_query *q, enum lock_policy policy)
+{
+	if (sql_comes_next(q->columns, "DISTINCT") || sql_comes_next(q->order, "GROUP") ||
+	    sql_comes_next(q->order, "HAVING"))
+		key_query_widen(q, KEYS_OF_MATCHES, "DISTINCT or GROUP BY");
+	if (calls_random(q->from) || calls_random(q->where) || calls_random(q->with) || calls_random(q->limit))
+		key_query_widen(q, KEYS_UNKNOWN, "random values outside ORDER BY");
+	if (policy != LOCK_SKIP && (calls_random(q->columns) || calls_random(q->order)))
+		key_query_widen(q, KEYS_OF_MATCHES, NULL);
+	if (has_token(q->columns, "OVER") || has_token(q->order, "OVER"))
+		key_query_widen(q, KEYS_OF_RESULT, "a window function");
+	if (has_offset(q->limit))
+		key_query_widen(q, KEYS_OF_RESULT, "OFFSET");
+}
+
+void key_query_read(struct key_query *q, struct sql_lexer statement, const struct lock_clause *clause,
+		    const struct claim_schema *schema, sqlite3 *db)
+{
+	struct sql_lexer l = {clause->select, statement.end}, before = {sql_skip_blank(statement.p, l.p), l.p};
+
+	*q = (struct key_query){0};
+	statement.p = before.p;
+	sql_take_with(&statement);
+	q->with = (struct sql_lexer){before.p, statement.p};
+	sql_take_keyword(&before, "WITH");
+	if (has_token(before, "WITH"))
+		key_query_widen(q, KEYS_UNKNOWN, "a WITH that does not begin the statement");
+	take_head(q, &l);
+	q->order = sql_take_until(&l, STOP_AT(CLAUSE_LIMIT) | STOP_AT(CLAUSE_COMPOUND) | STOP_AT_END);
+	q->limit = sql_take_clause(&l, "LIMIT", STOP_AT_END);
+	if (!clause_is_empty(sql_take_until(&l, STOP_AT_END)))
+		key_query_widen(q, KEYS_UNKNOWN, "UNION, EXCEPT or INTERSECT");
+	choose_form(q, clause->policy);
+	check_names(q, clause->tables);
+	read_tables(q, q->unknown_table.start == NULL ? clause->tables : (struct sql_lexer){0}, schema, db);
+}
+
+/* ---- texts */
+
+static const char *name_of(const struct claim_table *t, int column)
+{
+	return column == COLUMN_ROWID ? t->sql.rowid_name : t->sql.all[column].name;
+}
+
+void key_query_put_columns(struct buf *out, const struct locked_table *t, uint64_t columns)
+{
+	while (columns != 0) {
+		buf_put(out, t->alias.start, (size_t)(t->alias.end - t->alias.start));
+		sql_put_name(out, ".", name_of(t->table, columns_take(&columns)));
+		buf_puts(out, columns != 0 ? ", " : "");
+	}
+}
+
+/* A subquery fetches any other key than the rowid, because an index that covers the SELECT may lack that key. */
+static void put_key_column(struct buf *out, const struct locked_table *locked, int column)
+{
+	const struct claim_table *t = locked->table;
+
+	buf_puts(out, ", ");
+	if (t->rowid < 0 || column == t->rowid) {
+		key_query_put_columns(out, locked, COLUMN_BIT(column));
+		return;
+	}
+	sql_put_name(out, "(SELECT ", name_of(t, column));
+	sql_put_name(out, " FROM main.", t->sql.name);
+	buf_printf(out, " _grizzly_row WHERE _grizzly_row.%s = ", t->sql.rowid_name);
+	key_query_put_columns(out, locked, COLUMN_BIT(t->rowid));
+	buf_puts(out, ")");
+}
+
+bool key_query_put_aggregate_test(struct buf *out, const struct key_query *q)
+{
+	if (memchr(q->columns.p, '(', (size_t)(q->columns.end - q->columns.p)) == NULL)
+		return false;
+	buf_printf(out, "%.*s SELECT %.*s FROM %.*s WHERE 0 %.*s", SPAN(q->with), SPAN(q->columns), SPAN(q->from),
+		   SPAN(q->order));
+	return true;
+}
+
+void key_query_put(struct buf *out, const struct key_query *q, int limit_parameter)
+{
+	assert(q->form != KEYS_UNKNOWN);
+	buf_printf(out, "%.*s SELECT ", SPAN(q->with));
+	if (q->form == KEYS_OF_RESULT)
+		buf_printf(out, "%.*s, ", SPAN(q->columns));
+	if (limit_parameter != 0 && !clause_is_empty(q->limit))
+		buf_printf(out, "%.*s", SPAN(q->limit));
+	else
+		buf_puts(out, "-1");
+	for (const struct locked_table *t = q->tables; t < q->tables + q->table_count; t++)
+		for (uint64_t left = t->table->key; left != 0;)
+			put_key_column(out, t, columns_take(&left));
+	buf_printf(out, " FROM %.*s", SPAN(q->from));
+	if (!clause_is_empty(q->where))
+		buf_printf(out, " WHERE %.*s", SPAN(q->where));
+	if (q->form != KEYS_OF_RESULT)
+		return;
+	buf_printf(out, " %.*s", SPAN(q->order));
+	if (limit_parameter != 0)
+		buf_printf(out, " LIMIT ?%d", limit_parameter);
+	else if (!clause_is_empty(q->limit))
+		buf_printf(out, " LIMIT %.*s", SPAN(q->limit));
+}
+
+void key_query_put_restricted(struct buf *out, struct sql_lexer statement, const char *select,
+			      const struct buf *condition)
+{
+	struct sql_lexer rest = {select, statement.end};
+	struct key_query q;
+
+	take_head(&q, &rest);
+	buf_put(out, statement.p, (size_t)(q.from.end - statement.p));
+	buf_puts(out, " WHERE ");
+	buf_put(out, condition->data, condition->len);
+	if (!clause_is_empty(q.where))
+		buf_printf(out, " AND (%.*s)", SPAN(q.where));
+	buf_printf(out, " %.*s", SPAN(rest));
+	out->failed |= condition->failed;
+}

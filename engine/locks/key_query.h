@@ -1,0 +1,55 @@
+/*
+ * key_query.h - turns a SELECT that locks its rows into one that also returns their primary keys.
+ *
+ * The keys follow the SELECT's own columns, so aliases and positions keep their meaning. They need nothing but the
+ * rowids, so SQLite chooses the same plan, and a LIMIT ends at the same row.
+ */
+#ifndef GRIZZLY_ENGINE_LOCKS_KEY_QUERY_H
+#define GRIZZLY_ENGINE_LOCKS_KEY_QUERY_H
+
+#include "common/sql/lock_clause.h"
+#include "engine/claims/finder/schema.h"
+
+#define LOCKED_TABLES_MAX 64 /* SQLite joins no more */
+
+enum key_query_form {
+	KEYS_OF_RESULT,  /* each row of the result has one row of each table */
+	KEYS_OF_MATCHES, /* rows are grouped or chosen at random, so all that match FROM and WHERE are locked */
+	KEYS_UNKNOWN,    /* all that the statement reads is locked */
+};
+
+struct key_query {
+	enum key_query_form form;
+	const char *inexact;                   /* names what SKIP LOCKED cannot do exactly; NULL: nothing */
+	struct sql_token unknown_table;        /* follows OF but not FROM; its start is NULL if there is none */
+	struct sql_lexer with;                 /* of the whole statement */
+	struct sql_lexer columns, from, where; /* without their keywords */
+	struct sql_lexer order;                /* all between WHERE and LIMIT */
+	struct sql_lexer limit;                /* without its keyword */
+	struct locked_table {
+		const struct claim_table *table;
+		struct sql_token alias;
+	} tables[LOCKED_TABLES_MAX];
+	size_t table_count;
+	bool has_outer_join;
+	int key_count; /* columns of all tables */
+};
+
+/* The statement has no lock clauses any more, and clause->select points into it. db describes the tables. */
+void key_query_read(struct key_query *q, struct sql_lexer statement, const struct lock_clause *clause,
+		    const struct claim_schema *schema, sqlite3 *db);
+void key_query_widen(struct key_query *q, enum key_query_form form, const char *cause);
+
+/* Appends a SELECT that returns a row if the columns have an aggregate. False: they cannot have one. */
+bool key_query_put_aggregate_test(struct buf *out, const struct key_query *q);
+/* The keys are the last columns, by table and then by column number. If limit_parameter is not 0, it replaces the
+ * LIMIT, whose value or -1 is returned just before the keys. */
+void key_query_put(struct buf *out, const struct key_query *q, int limit_parameter);
+
+/* Appends the name of a key's column, or of several with commas. */
+void key_query_put_columns(struct buf *out, const struct locked_table *t, uint64_t columns);
+/* Appends the statement, with a further condition for the SELECT that begins at `select`. */
+void key_query_put_restricted(struct buf *out, struct sql_lexer statement, const char *select,
+			      const struct buf *condition);
+
+#endif

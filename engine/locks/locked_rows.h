@@ -1,0 +1,41 @@
+/*
+ * locked_rows.h - finds the rows that a statement locks, before it runs.
+ *
+ * A key query (key_query.h) runs for each clause, on the statement's connection and snapshot. The locks go to the
+ * claimant, whose next request includes them. The statement then runs and is logged without its clauses, so replays
+ * know nothing of locks. For SKIP LOCKED it is restricted to the keys of the picked rows.
+ */
+#ifndef GRIZZLY_ENGINE_LOCKS_LOCKED_ROWS_H
+#define GRIZZLY_ENGINE_LOCKS_LOCKED_ROWS_H
+
+#include "engine/claims/finder/finder.h"
+#include "engine/query/locked_text.h"
+
+#define LOCKED_ROWS_MAX 10000 /* of a statement; beyond it whole tables are locked, and SKIP LOCKED fails */
+
+struct lock_search {
+	/* Given. */
+	const struct query_statement *statement; /* as the client has sent it */
+	struct claim_finder *finder;             /* NULL: memory was short */
+	struct claimant *claimant;
+	bool is_advisory;      /* its clauses are in comments; without any, its main SELECT locks */
+	bool has_old_snapshot; /* it may lack the rows that a poll is looking for, and can be renewed */
+
+	/* Found. */
+	bool is_complete;
+	bool is_empty_poll;    /* the whole statement is a SELECT that has picked no row */
+	struct buf picks;      /* the condition that selects the rows of SKIP LOCKED; else empty */
+	struct buf restricted; /* the text to run then, with a NUL outside its length */
+};
+
+/* r is admitted, and its statement is the client's without the clauses. */
+enum execution_end locked_rows_find(struct statement_run *r, struct lock_search *search);
+
+void lock_search_fini(struct lock_search *search);
+
+/* For a request to /query: see engine/query/locked_text.h. Its argument is the claimant. */
+row_lock_hook locked_rows_hook;
+
+void locked_rows_explain_nowait(struct query_error *error, const char *cause);
+
+#endif

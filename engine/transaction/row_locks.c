@@ -1,0 +1,110 @@
+/* row_locks.c - see row_locks.h. */
+#include "engine/transaction/row_locks.h"
+
+#include "common/sql/lock_clause.h"
+
+/* NULL: the transaction may lock rows. */
+static const char *refusal_of(const struct stream_state *state)
+{
+	if (state->txn != TXN_NONE && state->begin == BEGIN_READONLY)
+		return "FOR UPDATE cannot be used in a READONLY transaction";
+	if (state->txn != TXN_NONE && state->begin == BEGIN_CONCURRENT && !state->is_parallel)
+		return "FOR UPDATE cannot be used in a CONCURRENT transaction, which blocks nobody; use the URL "
+		       "/parallel/";
+	return NULL;
+}
+
+bool row_locks_are_wanted(const struct stream_run *run, const struct statement_text *text)
+{
+	const struct stream_state *state = &run->at.state;
+
+	if (text->locks)
+		return run_current(run)->kind != STEP_DESCRIBE;
+	return run_current(run)->wants_advisory_lock && sql_is_read_or_dml(text->kind) &&
+	       run->options.url == URL_PARALLEL && run->options.role >= AUTH_WRITE && state->txn != TXN_NONE &&
+	       refusal_of(state) == NULL;
+}
+
+bool row_locks_need_writer(const struct stream_run *run, const struct statement_text *text)
+{
+	const struct stream_state *state = &run->at.state;
+
+	return row_locks_are_wanted(run, text) &&
+	       (state->txn == TXN_NONE || !state->is_parallel || run->at.step < run->last_end);
+}
+
+/* NULL: only the statement's rows can make NOWAIT fail. */
+static const char *obstacle_of(const struct stream_run *run)
+{
+	const struct claimant *claimant = &run->stream->claimant;
+	const struct stream_state *state = &run->at.state;
+	const bool takes_write_lock = state->txn == TXN_OPEN && !state->is_parallel && run->at.step >= run->last_end;
+
+	if (claimant_finds_write_lock_taken(claimant))
+		return "another transaction has the write lock";
+	if (takes_write_lock && claimant_finds_other_locker(claimant))
+		return "it needs the write lock at this URL, and other transactions have locked rows";
+	return NULL;
+}
+
+bool row_locks_admit(struct stream_run *run, const struct statement_text *text)
+{
+	struct query_error error;
+	const char *cause;
+
+	if (!text->locks || !row_locks_are_wanted(run, text))
+		return true;
+	if (run->options.role < AUTH_WRITE) {
+		query_error_set_role(&error, "FOR UPDATE", AUTH_WRITE, run->options.role);
+		run_fail_step_with(run, "SQLITE_AUTH", &error);
+	} else if (text->is_federated) {
+		run_fail_step(run, "SQLITE_ERROR", "FOR UPDATE cannot be used with tables of other clusters");
+	} else if ((cause = refusal_of(&run->at.state)) != NULL) {
+		run_fail_step(run, "SQLITE_ERROR", cause);
+	} else if (text->no_wait && (cause = obstacle_of(run)) != NULL) {
+		locked_rows_explain_nowait(&error, cause);
+		run_fail_step_with(run, "SQLITE_BUSY", &error);
+	} else {
+		return true;
+	}
+	return false;
+}
+
+bool row_locks_begin(struct statement_locks *locks, const struct segment *g, const struct query_statement *statement,
+		     const struct statement_text *text)
+{
+	struct claimant *claimant = &g->run->stream->claimant;
+	const bool is_on_writer = g->reader == NULL;
+
+	/* Without claims and a complete log, it could not move on to a snapshot with the last holder's changes. */
+	if (!is_on_writer && (!claimant_is_transaction(claimant) || (text->locks && g->log->end.has_gap))) {
+		run_fail_step(g->run, "SQLITE_ERROR",
+			      "FOR UPDATE cannot follow a read that cannot be replayed, such as an unfinished cursor");
+		return false;
+	}
+	*locks = (struct statement_locks){
+	    .search = {.statement = statement,
+		       .claimant = claimant,
+		       .is_advisory = !text->locks,
+		       .has_old_snapshot = !is_on_writer && g->run->last_wait <= g->run->at.step},
+	    .are_requested_at_commit = g->place == PLACE_BATCH};
+	locks->search.finder = is_on_writer ? claim_finder_for_locks(g->on.conn, claimant->all)
+					    : claim_finder_of(g->reader, claimant->all);
+	sql_put_without_locks(&locks->plain, statement->sql, statement->sql + statement->sql_len);
+	return true;
+}
+
+/* The write lock stands for the locks that its holder takes. With a gap in its log, it lets no single write pass. */
+void row_locks_keep(const struct statement_locks *locks, const struct segment *g)
+{
+	if (g->place == PLACE_LOCK && !locks->search.is_advisory && !locks->search.is_empty_poll)
+		g->log->end.has_gap = true;
+}
+
+void row_locks_end(struct statement_locks *locks)
+{
+	if (!locks->are_requested_at_commit)
+		claim_set_clear(&locks->search.claimant->locks);
+	lock_search_fini(&locks->search);
+	buf_fini(&locks->plain);
+}

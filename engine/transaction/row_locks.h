@@ -1,0 +1,20 @@
+/* row_locks.h - what FOR UPDATE means in each kind of transaction. engine/locks finds the rows. */
+#ifndef GRIZZLY_ENGINE_TRANSACTION_ROW_LOCKS_H
+#define GRIZZLY_ENGINE_TRANSACTION_ROW_LOCKS_H
+
+#include "engine/transaction/segment.h"
+
+/* Whether the current statement takes locks, which are advisory unless its text has a clause. */
+bool row_locks_are_wanted(const struct stream_run *run, const struct statement_text *text);
+
+/* Whether it goes where a write would. Only a parallel transaction that outlasts its request can lock anywhere. */
+bool row_locks_need_writer(const struct stream_run *run, const struct statement_text *text);
+
+/* These are called before the statement is placed, and just before it runs. False: its step has failed. */
+bool row_locks_admit(struct stream_run *run, const struct statement_text *text);
+bool row_locks_begin(struct statement_locks *locks, const struct segment *g, const struct query_statement *statement,
+		     const struct statement_text *text);
+void row_locks_keep(const struct statement_locks *locks, const struct segment *g); /* the statement has succeeded */
+void row_locks_end(struct statement_locks *locks);
+
+#endif
