@@ -235,7 +235,7 @@ static void begin(struct claim_finder *f, struct query_conn *c, const struct que
 	f->serial++;
 	f->source = c;
 	f->statement = statement;
-	f->form = f->written_count = f->fired_count = 0;
+	f->form = f->assigned = f->written_count = f->fired_count = 0;
 	f->keeps_keys = false;
 	claim_set_clear(&f->set);
 	c->guard.armed = false;

@@ -51,6 +51,7 @@ struct probe_query {
 	int *inserted;
 	size_t inserted_count, inserted_capacity;
 	bool updates_existing;
+	uint64_t assigned;        /* see claim_table_assigned() */
 	uint64_t skipped_columns; /* it may have failed to update these, because another row has the key */
 
 	/* In a trigger, each parameter stands for NEW.column or OLD.column. */
@@ -87,6 +88,7 @@ struct claim_finder {
 	const struct query_statement *statement; /* NULL in a commit */
 	const struct statement *prepared;
 	uint64_t form;
+	uint64_t assigned; /* by the statement itself, in its target */
 	struct claim_set set;
 	struct claim_set keys; /* of the written rows whose claims `set` has merged */
 	bool keeps_keys;

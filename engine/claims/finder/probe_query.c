@@ -161,17 +161,10 @@ static bool inserts_given_rowids(const struct sql_outline *o)
 
 /* ---- any statement */
 
-/* Returns the columns that the statement may have failed to update, because of a row that nothing else claims. */
-static uint64_t skipped_columns(const struct schema_object *target, const struct sql_outline *o, bool has_failed)
+static bool is_update_that_ignores(const struct schema_object *target, const struct sql_outline *o)
 {
-	const struct sql_lexer assignments = o->verb == VERB_UPDATE ? o->source : o->upsert;
-	const bool ignores =
-	    o->verb == VERB_UPDATE &&
-	    (o->conflict == WRITE_OR_IGNORE || sql_has_token(target->sql, target->sql + strlen(target->sql), "IGNORE"));
-
-	if (clause_is_empty(assignments) || !(has_failed || ignores))
-		return 0;
-	return claim_table_columns_in(target->table, assignments) | target->table->generated;
+	return o->verb == VERB_UPDATE && (o->conflict == WRITE_OR_IGNORE ||
+					  sql_has_token(target->sql, target->sql + strlen(target->sql), "IGNORE"));
 }
 
 static void put_write(struct buf *out, struct claim_finder *f, const struct probed_sql *sql,
@@ -197,8 +190,9 @@ static void put_write(struct buf *out, struct claim_finder *f, const struct prob
 		put_insert(out, o, t, may_skip_rows, q);
 	else
 		put_change(out, o, t, may_skip_rows);
-	if (t != NULL)
-		q->skipped_columns = skipped_columns(q->target, o, sql->has_failed);
+	q->assigned = t != NULL ? claim_table_assigned(t, o) : 0;
+	if (sql->has_failed || is_update_that_ignores(q->target, o))
+		q->skipped_columns = q->assigned;
 	q->shows_order = o->verb == VERB_INSERT || !clause_is_empty(o->returning);
 }
 

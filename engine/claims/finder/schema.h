@@ -49,6 +49,7 @@ struct claim_table {
 
 	/* Whether an INSERT into it, in any table's trigger, gives the rowid or leaves it to SQLite. */
 	bool trigger_gives_rowid, trigger_omits_rowid;
+	uint64_t assigned_by_triggers; /* of any table */
 
 	bool is_complete;            /* the following have been read */
 	struct table_index *indexes; /* a rowid that is the key counts as one */
@@ -93,6 +94,8 @@ int claim_table_column(const struct claim_table *t, int cid);                   
 int claim_table_find_column(const struct claim_table *t, const struct sql_token *name); /* -1: there is none */
 uint64_t claim_table_columns_in(const struct claim_table *t, struct sql_lexer text);    /* by their names alone */
 bool claim_column_is_numeric(const struct claim_table *t, int column);                  /* by its affinity */
+/* The columns to which an UPDATE or an upsert may give new values. */
+uint64_t claim_table_assigned(const struct claim_table *t, const struct sql_outline *write);
 enum collation collation_named(const char *name);
 
 #endif

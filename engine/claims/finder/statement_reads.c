@@ -119,6 +119,7 @@ void find_statement_reads(struct claim_finder *f, const struct probed_sql *sql)
 		return;
 	f->query = q;
 	f->form = q->form;
+	f->assigned = q->assigned;
 	if (q->is_coarse)
 		claim_named_tables(f, sql->text);
 	else if (q->select != NULL)

@@ -56,6 +56,13 @@ uint64_t claim_table_columns_in(const struct claim_table *t, struct sql_lexer te
 	return columns;
 }
 
+uint64_t claim_table_assigned(const struct claim_table *t, const struct sql_outline *write)
+{
+	const struct sql_lexer assignments = write->verb == VERB_UPDATE ? write->source : write->upsert;
+
+	return clause_is_empty(assignments) ? 0 : claim_table_columns_in(t, assignments) | t->generated;
+}
+
 bool claim_column_is_numeric(const struct claim_table *t, int column)
 {
 	return column == t->rowid ||
@@ -275,14 +282,17 @@ static int add_trigger(struct claim_table *t, const char *sql)
 	return SQLITE_OK;
 }
 
-static void read_trigger_inserts(struct claim_table *t, const char *sql)
+static void read_trigger_writes(struct claim_table *t, const char *sql)
 {
 	struct sql_lexer body = sql_trigger_read(sql).body, statement;
 	struct sql_outline o;
 
 	while (sql_trigger_take_statement(&body, &statement)) {
 		if (!sql_outline_write(&o, statement.p, (size_t)(statement.end - statement.p)) ||
-		    o.verb != VERB_INSERT || !sql_token_is_named(&o.name, t->sql.name))
+		    !sql_token_is_named(&o.name, t->sql.name))
+			continue;
+		t->assigned_by_triggers |= claim_table_assigned(t, &o);
+		if (o.verb != VERB_INSERT)
 			continue;
 		if (insert_key_position(&o, &t->sql) < 0 || sql_has_token(statement.p, statement.end, "NULL"))
 			t->trigger_omits_rowid = true;
@@ -300,7 +310,7 @@ static int complete(const struct claim_schema *s, struct claim_table *t, const c
 		rc = read_references(s, t, db, NULL);
 	for (struct schema_object *o = s->objects; o < s->objects + s->count && rc == SQLITE_OK; o++) {
 		if (o->type == OBJECT_TRIGGER && strcasestr(o->sql, t->sql.name) != NULL)
-			read_trigger_inserts(t, o->sql);
+			read_trigger_writes(t, o->sql);
 		if (o->type == OBJECT_TRIGGER && o->id == t->id)
 			rc = add_trigger(t, o->sql);
 		else if (may_refer_to(o, t->sql.name))

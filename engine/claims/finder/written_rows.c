@@ -29,6 +29,7 @@ struct written_row {
 	bool is_nested; /* a trigger or a foreign key writes it */
 	struct row_values old, new;
 	uint64_t changed;
+	uint64_t assigned; /* a replay may change these too, if they have other values by then */
 };
 
 /* ---- values */
@@ -98,7 +99,7 @@ static uint64_t changed_columns(const struct written_row *r)
 static uint64_t unsettled_columns(const struct written_row *r)
 {
 	if (r->event == VERB_UPDATE)
-		return r->changed;
+		return r->changed | (r->assigned & ~r->table->key);
 	if (r->table->trigger_gives_rowid && !r->table->trigger_omits_rowid)
 		return 0;
 	return r->event == VERB_INSERT && r->is_nested && r->table->sql.key.count == 0 ? r->table->key : 0;
@@ -129,6 +130,8 @@ static void claim_key(struct claim_finder *f, const struct written_row *r)
 	struct row_claim *c = row_claim_init(&buffer, CLAIM_WRITE, r->table->id, 0);
 
 	claim_pin_row(c, r->table, &r->old, r->table->key);
+	c->key = r->table->key;
+	c->unsettled = r->changed == 0 ? unsettled_columns(r) : 0;
 	if (needs_key_claim(f))
 		claim_set_add_exact(&f->keys, c);
 	else
@@ -297,6 +300,7 @@ void claim_written_row(void *arg, sqlite3 *db, int op, const char *schema, const
 	}
 	r.event = op == SQLITE_INSERT ? VERB_INSERT : op == SQLITE_UPDATE ? VERB_UPDATE : VERB_DELETE;
 	r.is_nested = sqlite3_preupdate_depth(db) > 0;
+	r.assigned = r.is_nested ? r.table->assigned_by_triggers : f->assigned;
 	r.old.known = r.new.known = 0;
 	if (r.event != VERB_INSERT)
 		read_values(&r.old, r.table, db, true, old_rowid);

@@ -67,8 +67,8 @@ uint64_t row_claim_hash(const struct row_claim *c)
 {
 	const struct claim_shape *s = &c->shape;
 	const uint64_t ranges = XXH3_64bits(c->ranges, range_count(c) * sizeof(c->ranges[0]));
-	const uint64_t fields[] = {s->table,      s->columns,       s->ranged, s->kind,
-				   s->is_phantom, s->ignores_locks, c->form,   ranges};
+	const uint64_t fields[] = {s->table,         s->columns, s->ranged,    s->kind, s->is_phantom,
+				   s->ignores_locks, c->form,    c->unsettled, ranges};
 
 	return XXH3_64bits(fields, sizeof(fields));
 }

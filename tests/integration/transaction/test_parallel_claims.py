@@ -9,7 +9,7 @@ CREATE TABLE IF NOT EXISTS person(id INTEGER PRIMARY KEY, email TEXT COLLATE NOC
                                   n INT);
 CREATE TABLE IF NOT EXISTS post(id INTEGER PRIMARY KEY, author INT REFERENCES person, title TEXT, seen INT);
 CREATE INDEX IF NOT EXISTS by_author ON post(author, seen);
-CREATE TABLE IF NOT EXISTS job(id INTEGER PRIMARY KEY, state TEXT, rank INT);
+CREATE TABLE IF NOT EXISTS job(id INTEGER PRIMARY KEY, state TEXT, rank INT, note);
 CREATE TABLE IF NOT EXISTS stock(name TEXT PRIMARY KEY, n INT CHECK (n >= 0), note TEXT) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS sale(id INTEGER PRIMARY KEY, twice AS (2 * id), item TEXT, code TEXT);
 CREATE UNIQUE INDEX IF NOT EXISTS by_code ON sale(lower(code));
@@ -21,6 +21,7 @@ CREATE TABLE IF NOT EXISTS gauge(id INTEGER PRIMARY KEY, n INT NOT NULL, data TE
 CREATE TABLE IF NOT EXISTS tag(name TEXT, slug AS (lower(name)) STORED UNIQUE, place DEFAULT 1 UNIQUE,
                                rank UNIQUE ON CONFLICT IGNORE);
 CREATE TRIGGER IF NOT EXISTS enlist AFTER INSERT ON gauge WHEN NEW.a > 9 BEGIN INSERT INTO job(id) VALUES (NEW.a); END;
+CREATE TRIGGER IF NOT EXISTS reopen AFTER DELETE ON gauge BEGIN UPDATE job SET state = 'new' WHERE id = OLD.id; END;
 CREATE VIRTUAL TABLE IF NOT EXISTS words USING fts5(body);
 CREATE VIEW IF NOT EXISTS signed AS SELECT post.id, title, email FROM post JOIN person ON person.id = author;
 CREATE TRIGGER IF NOT EXISTS retitle INSTEAD OF UPDATE ON signed BEGIN
@@ -37,7 +38,7 @@ DELETE FROM words; DELETE FROM code;
 INSERT INTO code VALUES (1, 'z', 9, 1), (2, '01', 8, 3);
 INSERT INTO person VALUES (1, 'a@x', '10', 0), (2, 'b@x', '20', 0), (3, 'c@x', '30', 0), (4, 'd@x', '40', 0);
 INSERT INTO post VALUES (1, 1, 'one', 1), (2, 2, 'two', 2), (3, 2, 'three', 3);
-INSERT INTO job VALUES (1, 'done', 5), (2, 'new', 5), (3, 'new', 5);
+INSERT INTO job(id, state, rank) VALUES (1, 'done', 5), (2, 'new', 5), (3, 'new', 5);
 INSERT INTO stock VALUES ('nut', 1, ''), ('bolt', 1, '');
 INSERT INTO gauge VALUES (1, 2, '[1]', 0, 0), (2, 2, '[1]', 0, 0);
 INSERT INTO tag VALUES ('a', 1, 1), ('b', 2, 2);
@@ -210,7 +211,7 @@ ORDERS = [
     ([SELL_AS % "a", "INSERT INTO audit(item) VALUES ('mine')"], bump(1), sell("bolt", "b")),
     ([SELL_AS % "b", "SELECT item FROM audit WHERE id = 2"], bump(1), sell("bolt", "b")),
     ([SELL_AS % "c", "SELECT id FROM audit WHERE item = 'nut'"], bump(1), "INSERT INTO audit VALUES (7, '')"),
-    ([SELL_AS % "d", "SELECT * FROM audit WHERE id = 0"], sell("bolt", "b"), "INSERT INTO audit VALUES (0, '')"),
+    ([SELL_AS % "d", "SELECT * FROM audit WHERE id = 0"], SELL_AS % "e", "INSERT INTO audit VALUES (0, '')"),
 ]
 
 
@@ -250,6 +251,19 @@ def only_conflicting_writes_wait_for(c, cases):
                 c.wait(lambda: claim_metric(c, "bytes") == 0, 30, "the end of all transactions")
     assert not wrong, "\n".join(wrong)
     assert claim_metric(c, "bytes") == claim_metric(c, "deadlocks_total") == 0
+
+
+@scenario(shared=True, cases={"alone": ("UPDATE job SET state = 'new' WHERE id = 2",),
+                              "beside_another": ("UPDATE job SET state = 'new', note = 1 WHERE id = 2",),
+                              "in_a_trigger": ("DELETE FROM gauge WHERE id = 2",)})
+def an_assignment_that_changes_a_row_only_later_is_claimed(c, assignment):
+    c.ok(SCHEMA)
+    holder = parallel(c).run("BEGIN", assignment)
+    at_once(c, c.ok, "UPDATE job SET state = 'done' WHERE id = 2")
+    assert holder.value("SELECT sum(rank) FROM job WHERE state = 'new'") == 10
+    later = waiting(c, c.ok, "UPDATE job SET rank = 0 WHERE id = 2")
+    holder.run("COMMIT")
+    later.result()
 
 
 @scenario(shared=True)
