@@ -54,7 +54,7 @@ enum execution_end locked_text_make(struct buf *text, struct statement_run *r, c
 
 	buf_clear(text);
 	sql_put_without_locks(text, given->sql, given->sql + given->sql_len);
-	buf_puts(text, is_last ? "" : "VALUES (0)");
+	buf_puts(text, is_last ? "" : ";VALUES (0)");
 	buf_put_u8(text, '\0');
 	if (text->failed)
 		return executor_fail(r, SQLITE_NOMEM);

@@ -15,6 +15,7 @@
 #include "common/base/array.h"
 #include "common/base/memory.h"
 #include "common/sql/literal.h"
+#include "common/sql/lock_clause.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 
@@ -387,11 +388,25 @@ static enum query_code scan_all(struct scan *s)
 	return code;
 }
 
+static enum query_code refuse_locks(const struct scan *s)
+{
+	struct lock_clauses clauses;
+
+	for (size_t i = 0; i < s->f->statement_count && s->f->ref_count > 0; i++)
+		if (sql_find_lock_clauses(&clauses, s->sql + s->f->statements[i].start,
+					  s->sql + s->f->statements[i].end))
+			return query_error_set(s->error, QUERY_SQL_ERROR,
+					       "FOR UPDATE cannot be used with tables of other clusters");
+	return QUERY_OK;
+}
+
 enum query_code federated_text_scan(struct federated_text **out, const char *sql, size_t len, struct query_error *error)
 {
 	struct scan s = {.sql = sql, .walk.lexer = {sql, sql + len}, .error = error, .f = calloc(1, sizeof(**out))};
 	enum query_code code = s.f != NULL ? scan_all(&s) : out_of_memory(&s);
 
+	if (code == QUERY_OK)
+		code = refuse_locks(&s);
 	*out = code == QUERY_OK && s.f->ref_count > 0 ? s.f : NULL;
 	if (*out == NULL)
 		federated_text_free(s.f);

@@ -236,6 +236,10 @@ static void expire(struct jobs *jobs, struct write_job *job, bool lacks_quorum)
 			jobs->unknown_lsn = job->record_lsn;
 	} else if (lacks_quorum) {
 		query_error_set(error, QUERY_NO_QUORUM, "not enough replicas answer; the write was not executed");
+	} else if (job->state == JOB_AWAITS_CLAIMS) {
+		query_error_set(error, QUERY_TIMEOUT,
+				"the write waited too long for its turn and was not executed: another transaction has "
+				"locked its rows");
 	} else if (job->state == JOB_AWAITS_KEYS) {
 		lock_wait_time_out(error, job->decider);
 	} else if (job->state == JOB_INDEXING || job->state == JOB_AWAITS_INDEX) {
