@@ -200,7 +200,8 @@ FAILURES = [
     ("PRAGMA main.foreign_key_check('post')", award("text"), signup("new@x")),
     ("SELECT count(*) FROM pragma_foreign_key_check", PRODUCE, "UPDATE post SET author = 3"),
 ]
-SELL_AS = "INSERT INTO sale AS %s(item) VALUES ('nut')"  # With its own alias, a case learns nothing from the others.
+# With its own alias, a statement has none of the intents that the master has learned from other cases.
+SELL_AS = "INSERT INTO sale AS %s(item, code) VALUES ('nut', random())"
 REORDER = "UPDATE post SET seen = 9 WHERE id = %d"
 ORDERS = [
     ("INSERT INTO job(state) SELECT title FROM post WHERE author = 2 RETURNING state", REORDER % 1, REORDER % 2),
