@@ -63,6 +63,7 @@ enum query_reason {
 	/* Partitions exchange the values above as numbers, and release 0.3.0 rejects any other. */
 	QUERY_REASON_STALE_INDEX, /* OVERLOADED: an index must be rebuilt with this node's libraries */
 	QUERY_REASON_KEY_REUSED,  /* BAD_REQUEST: another request has committed with this idempotency key */
+	QUERY_REASON_TOO_LONG, /* STREAM_EXPIRED: a replay would keep the write lock for too long again */
 	QUERY_REASON_ROW_LOCKED,  /* CONFLICT: NOWAIT has found a lock. Unlike QUERY_REASON_LOCKED, no node retries it */
 	QUERY_REASON_DEADLOCK,    /* CONFLICT: of row locks */
 	/* The rest are for decisions inside a node, and are never sent. A receiver restores them (known_messages.h). */

@@ -186,6 +186,27 @@ enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, co
 	return verdict;
 }
 
+void claimant_claim_tables(struct claimant *c)
+{
+	pthread_mutex_lock(&c->all->mutex);
+	c->owner.claims_tables = true;
+	pthread_mutex_unlock(&c->all->mutex);
+}
+
+void claimant_release_write_lock(struct claimant *c)
+{
+	assert(c->has_write_lock);
+	if (!claimant_is_transaction(c)) {
+		claimant_release(c);
+		return;
+	}
+	pthread_mutex_lock(&c->all->mutex);
+	c->all->write_lockers--;
+	c->has_write_lock = false;
+	scheduler_release_write_lock(c->all->scheduler, &c->owner);
+	unlock(c->all);
+}
+
 void claimant_release(struct claimant *c)
 {
 	struct claims *all = c->all;

@@ -55,6 +55,10 @@ void claimant_note_activity(struct claimant *c); /* before each further request 
 enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, const struct claim_set *set);
 /* The transaction or write has ended, and its commit is visible. Does nothing if it has not begun. */
 void claimant_release(struct claimant *c);
+/* The transaction goes on without the write lock, under which it has committed nothing. Its earlier claims remain. */
+void claimant_release_write_lock(struct claimant *c);
+/* From now on its claims cover whole tables, so that it waits or needs a new snapshot only once for each. */
+void claimant_claim_tables(struct claimant *c);
 
 static inline bool claimant_is_transaction(const struct claimant *c)
 {

@@ -21,7 +21,7 @@ static enum place outside_transaction(const struct place_facts *f)
 /* A transaction that cannot end in this request. */
 static enum place for_lasting_write(const struct place_facts *f)
 {
-	return f->begin == BEGIN_CONCURRENT && f->may_stay_private ? PLACE_PRIVATE : PLACE_LOCK;
+	return f->begin == BEGIN_CONCURRENT && f->may_write_privately ? PLACE_PRIVATE : PLACE_LOCK;
 }
 
 enum place place_of(const struct place_facts *f)
@@ -33,6 +33,8 @@ enum place place_of(const struct place_facts *f)
 		return outside_transaction(f);
 	if (f->here == PLACE_BATCH)
 		return PLACE_BATCH;
+	if (f->txn == TXN_PRIVATE && f->writes)
+		return for_lasting_write(f);
 	if (f->txn == TXN_PRIVATE)
 		return f->kind == SQL_COMMIT ? PLACE_BATCH : PLACE_PRIVATE;
 	if (!f->writes)

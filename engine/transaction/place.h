@@ -10,16 +10,17 @@
 #include "common/sql/statement_kind.h"
 
 enum place {
-	PLACE_READER,      /* an HTTP worker's connection, under a budget */
-	PLACE_SLOW_READER, /* a slow-query thread's, which can send rows as they come */
-	PLACE_PRIVATE,     /* a connection of conn_pool.h, on an HTTP worker: nobody else sees its writes */
-	PLACE_BATCH,       /* the writer's, in the group commit: no transaction stays open */
-	PLACE_LOCK,        /* the writer's, with the write lock */
-	PLACE_QUERY,       /* as a request to /query (as_query.h) */
-	PLACE_GROUP,       /* in a group of partitions, where partition/transaction/stream.h decides */
-	PLACE_CLAIMS,      /* nowhere yet: a parallel transaction waits for claims, or needs a newer snapshot */
-	PLACE_DONE,        /* nowhere: the pipeline has run */
-	PLACE_FAILED,      /* nowhere: the request fails, and the stream is closed */
+	PLACE_READER,       /* an HTTP worker's connection, under a budget */
+	PLACE_SLOW_READER,  /* a slow-query thread's, which can send rows as they come */
+	PLACE_PRIVATE,      /* a connection of conn_pool.h, on an HTTP worker: nobody else sees its writes */
+	PLACE_SLOW_PRIVATE, /* the same on a slow-query thread; the segment itself is in PLACE_PRIVATE */
+	PLACE_BATCH,        /* the writer's, in the group commit: no transaction stays open */
+	PLACE_LOCK,         /* the writer's, with the write lock */
+	PLACE_QUERY,        /* as a request to /query (as_query.h) */
+	PLACE_GROUP,        /* in a group of partitions, where partition/transaction/stream.h decides */
+	PLACE_CLAIMS,       /* nowhere yet: a parallel transaction waits for claims, or needs a newer snapshot */
+	PLACE_DONE,         /* nowhere: the pipeline has run */
+	PLACE_FAILED,       /* nowhere: the request fails, and the stream is closed */
 };
 
 /* Where the open transaction is. One that is aborted or lost (health.h) is nowhere. */
@@ -36,7 +37,7 @@ struct place_facts {
 	enum txn_state txn;
 	enum begin_kind begin; /* of the open transaction, or of the statement that opens one */
 	bool has_temporaries;
-	bool may_stay_private; /* see txn_log.h */
+	bool may_write_privately; /* see private.h */
 
 	/* The statement, and what follows it in the request. */
 	enum sql_kind kind;

@@ -3,6 +3,7 @@
 
 #include <assert.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/sql/statement_kind.h"
@@ -11,8 +12,10 @@
 #include "engine/transaction/admission.h"
 #include "engine/transaction/as_query.h"
 #include "engine/transaction/keyed_run.h"
+#include "engine/transaction/private.h"
 #include "engine/transaction/row_locks.h"
 #include "engine/transaction/temporaries.h"
+#include "engine/transaction/turn.h"
 
 #define READER_EFFECTS_MAX 1000 /* a reader replays them with each request */
 
@@ -109,6 +112,14 @@ static bool is_readonly(const struct stream_state *state)
 	return state->txn != TXN_NONE && state->begin == BEGIN_READONLY;
 }
 
+/* DDL is tried privately, because it may fail without the write lock. Only a worker's budget keeps that try short. */
+static bool may_write_privately(const struct segment *g, enum sql_kind kind)
+{
+	if (g->is_slow && sql_may_change_schema(kind) && !g->log->has_left_lock)
+		return false;
+	return private_may_write(g->run, g->log);
+}
+
 /* Ends the segment if the statement belongs elsewhere. */
 static bool moves_on(struct segment *g, const struct statement_text *text, bool writes)
 {
@@ -119,7 +130,7 @@ static bool moves_on(struct segment *g, const struct statement_text *text, bool 
 					  .txn = state->txn,
 					  .begin = state->begin,
 					  .has_temporaries = has_temporaries,
-					  .may_stay_private = txn_log_may_stay_private(g->log),
+					  .may_write_privately = may_write_privately(g, text->kind),
 					  .kind = text->kind,
 					  .writes = writes && run->options.role >= AUTH_WRITE && !is_readonly(state),
 					  .is_for_query = state->txn == TXN_NONE &&
@@ -141,7 +152,7 @@ static bool takes_claims(const struct segment *g)
 
 	if (!run->at.state.is_parallel || run->at.state.txn == TXN_NONE || is_on_writer(g) || g->log->end.has_gap)
 		return false;
-	if (g->place == PLACE_PRIVATE) /* After DDL the segment will run again, with the write lock. */
+	if (g->place == PLACE_PRIVATE) /* After DDL it needs the write lock, or uses only new tables. */
 		return !g->log->end.has_schema_sql;
 	if (claimant_holds_locks(&run->stream->claimant)) /* It must see all that the last holder has written. */
 		return true;
@@ -255,13 +266,19 @@ static bool enter(struct segment *g)
 /* Whether the statement may have to be replayed. */
 static bool is_logged(const struct segment *g, const struct statement_text *text)
 {
-	if (g->place == PLACE_BATCH || (g->place == PLACE_LOCK && !txn_log_is_short(g->log)))
+	if (g->place == PLACE_BATCH)
+		return false;
+	if (g->place == PLACE_LOCK && !txn_log_is_short(g->log) && g->log->new_tables.needs_lock)
 		return false;
 	return g->run->at.state.txn != TXN_NONE || sql_is_control(text->kind);
 }
 
-static void log_statement(struct segment *g, const struct execution *x, enum sql_kind kind, uint64_t ops)
+/* Takes the proof. */
+static void log_statement(struct segment *g, const struct execution *x, enum sql_kind kind, struct txn_cost cost,
+			  struct read_set *proof)
 {
+	const bool may_be_large = g->on.may_write && g->run->at.state.is_parallel;
+	const size_t bytes_max = MAX(TXN_LOG_BYTES_MAX, may_be_large ? private_bytes_max() : 0);
 	struct txn_log *log = g->log;
 
 	assert(g->place != PLACE_BATCH); /* (1) */
@@ -276,7 +293,8 @@ static void log_statement(struct segment *g, const struct execution *x, enum sql
 		log->end.has_schema_sql = true;
 	if (x->is_volatile && g->on.may_write)
 		log->end.has_gap = true;
-	if ((!txn_log_add(log, x, ops) || log->end.effect_count > READER_EFFECTS_MAX) && !g->on.may_write)
+	if ((!txn_log_add(log, x, cost, proof, bytes_max) || log->end.effect_count > READER_EFFECTS_MAX) &&
+	    !g->on.may_write)
 		fail_request(g, QUERY_TOO_LARGE, "a transaction that only reads has too many savepoints and PRAGMAs");
 }
 
@@ -301,6 +319,7 @@ static void conclude(struct segment *g, const struct execution *x, enum executio
 {
 	struct stream_run *run = g->run;
 
+	g->can_resume = end == EXECUTION_OVER_BUDGET && !x->has_effect && conn_in_transaction(g->on.conn);
 	if (end == EXECUTION_DONE)
 		run_pass_statement(run);
 	else if (end == EXECUTION_WAITS && run_go_back(run, &run->at))
@@ -354,6 +373,36 @@ static void use_replay_value(const struct stream_run *run, struct execution *x)
 		replay_value_read(step->replay_value, x->signer, x->statement, &x->time_us, x->random);
 }
 
+static bool wants_proof(const struct segment *g, const struct execution *x, enum sql_kind kind)
+{
+	return g->is_slow && x->finder != NULL && x->locks == NULL && (kind == SQL_READ || kind == SQL_WITH);
+}
+
+/* Runs the statement, and logs it if its transaction stays open. */
+static enum execution_end run_and_log(struct segment *g, struct execution *x, enum sql_kind kind)
+{
+	const struct query_conn *c = g->on.conn;
+	const uint64_t ops_before = c->guard.ops;
+	struct read_set *proof = NULL;
+	struct executor on = g->on;
+	struct txn_cost cost = {0};
+	enum execution_end end;
+
+	on.may_write = on.may_write && !is_readonly(&g->run->at.state);
+	if (x->is_logged && (g->is_slow || !txn_log_is_short(g->log))) /* Reading that clock is a system call. */
+		on.cpu_us = &cost.cpu_us;
+	end = wants_proof(g, x, kind) ? read_proof_run(&on, x, &proof) : execution_run(&on, x);
+	cost.ops = c->guard.ops - ops_before;
+	if ((end == EXECUTION_DONE || end == EXECUTION_FAILED) && x->is_logged && c->scope.depth > 0)
+		log_statement(g, x, kind, cost, proof);
+	else
+		read_proof_free(proof);
+	/* A table that could not be created may be an old one. */
+	if (end == EXECUTION_FAILED && kind == SQL_DDL)
+		g->log->new_tables.needs_lock = true;
+	return end;
+}
+
 /* locks may be NULL. */
 static void execute(struct segment *g, const struct query_statement *statement, const struct statement_text *text,
 		    struct statement_locks *locks)
@@ -374,10 +423,8 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 			      .locks = locks,
 			      .has_write_lock = g->place == PLACE_LOCK,
 			      .error = &run->error};
-	struct executor on = g->on;
 	const bool was_in_transaction = run->at.state.txn != TXN_NONE;
 	const struct sql_work work_before = c->work;
-	uint64_t ops_before = c->guard.ops;
 	enum execution_end end;
 
 	assert(g->has_entered && !g->is_over && !g->is_lost);
@@ -386,23 +433,19 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	x.random = x.is_logged ? &random : NULL;
 	x.time_us = x.is_logged ? clock_wall_us() : 0;
 	use_replay_value(run, &x);
-	x.hides_rowids = x.is_logged && run->at.state.begin == BEGIN_CONCURRENT;
+	x.hides_rowids = x.is_logged && run->at.state.begin == BEGIN_CONCURRENT && !g->log->end.has_schema_sql;
 	x.may_lock = x.is_logged && run->options.role >= AUTH_WRITE && !is_readonly(&run->at.state);
-	on.may_write = on.may_write && !is_readonly(&run->at.state);
-	end = execution_run(&on, &x);
+	end = run_and_log(g, &x, text->kind);
 	if (locks != NULL && end == EXECUTION_DONE)
 		row_locks_keep(locks, g);
 	run->work = sql_work_since(c->work, work_before);
 	if (!has_result && x.is_dml && end == EXECUTION_DONE)
 		run->answer.last_rows = (uint64_t)counters_get(&c->counters).changes;
 	if (c->capture != NULL && c->scope.depth == 0 && (end == EXECUTION_DONE || end == EXECUTION_FAILED) &&
-	    capture_end_transaction(on.conn, NULL, &run->error) != QUERY_OK)
+	    capture_end_transaction(g->on.conn, NULL, &run->error) != QUERY_OK)
 		end = EXECUTION_FATAL;
-	if (end == EXECUTION_DONE || end == EXECUTION_FAILED) {
-		if (x.is_logged && c->scope.depth > 0)
-			log_statement(g, &x, text->kind, c->guard.ops - ops_before);
+	if (end == EXECUTION_DONE || end == EXECUTION_FAILED)
 		follow_connection(g);
-	}
 	buf_fini(&random.bytes);
 	buf_fini(&x.calls.bytes);
 	if (end != EXECUTION_WRITES) {
@@ -436,6 +479,17 @@ static void describe(struct segment *g, const struct query_statement *statement)
 	    .statement = statement, .answer = &run->answer, .step = run->at.step, .error = &run->error};
 
 	conclude(g, &x, execution_describe(&g->on, &x));
+}
+
+static void note_tables(struct segment *g, const struct query_statement *statement, const struct statement_text *text)
+{
+	const struct stream_state *state = &g->run->at.state;
+
+	if (g->place != PLACE_LOCK && !(g->place == PLACE_PRIVATE && g->log->has_left_lock))
+		return;
+	if (!state->is_parallel || state->begin != BEGIN_CONCURRENT || row_locks_are_wanted(g->run, text))
+		g->log->new_tables.needs_lock = true;
+	new_tables_note(&g->log->new_tables, statement, text->kind);
 }
 
 static void place_and_run(struct segment *g, struct query_statement statement, struct statement_text text)
@@ -473,6 +527,10 @@ static void place_and_run(struct segment *g, struct query_statement statement, s
 		run_pass_without_rows(run);
 		return;
 	}
+	if (g->place == PLACE_PRIVATE && g->log->has_left_lock && row_locks_are_wanted(run, &text)) {
+		end_segment(g, PLACE_LOCK);
+		return;
+	}
 	if (!use_snapshot(g, &text)) {
 		end_segment(g, PLACE_CLAIMS);
 		return;
@@ -484,6 +542,8 @@ static void place_and_run(struct segment *g, struct query_statement statement, s
 	}
 	if (!g->has_entered && !enter(g))
 		return;
+	if (!describes)
+		note_tables(g, &statement, &text);
 	if (describes)
 		describe(g, &statement);
 	else if (row_locks_are_wanted(run, &text))
@@ -494,7 +554,8 @@ static void place_and_run(struct segment *g, struct query_statement statement, s
 
 static void run_sql(struct segment *g)
 {
-	const struct query_statement statement = run_statement(g->run);
+	struct query_statement statement = run_statement(g->run);
+	char select[TURN_SELECT_SIZE];
 	struct statement_text text;
 
 	if (statement.sql == NULL) {
@@ -502,7 +563,9 @@ static void run_sql(struct segment *g)
 		return;
 	}
 	text = run_text_of(g->run, &statement);
-	if (admit_statement(g->run, &g->on, &statement, &text))
+	if (!admit_statement(g->run, &g->on, &statement, &text))
+		return;
+	if (text.kind != SQL_PRAGMA || turn_apply_pragma(g->run, &statement, select))
 		place_and_run(g, statement, text);
 }
 

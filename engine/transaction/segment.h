@@ -13,10 +13,12 @@ struct segment {
 	struct executor on;
 	struct query_conn *reader; /* the thread's own connection; NULL on the writer */
 	struct txn_log *log;
+	bool is_slow;     /* it runs on a slow-query thread */
 	bool has_entered; /* the connection has the stream's settings and transaction */
 	bool is_over;
 	bool is_lost;        /* SQLite has rolled back the connection's whole transaction */
 	bool is_over_budget; /* a statement was stopped; run->error says why */
+	bool can_resume;     /* after that, the connection still has exactly the statements of the log */
 };
 
 /* Runs steps until the segment is over, and sets run->next. */

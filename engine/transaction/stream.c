@@ -3,7 +3,9 @@
 
 #include <assert.h>
 #include <string.h>
+#include <sys/param.h>
 
+#include "common/base/clock.h"
 #include "common/base/known_texts.h"
 #include "common/base/memory.h"
 #include "common/sql/form.h"
@@ -11,19 +13,19 @@
 #include "engine/query/ddl/dumped_tables.h"
 #include "engine/transaction/commit_record.h"
 #include "engine/transaction/keyed_run.h"
+#include "engine/transaction/private.h"
 #include "engine/transaction/segment.h"
 #include "engine/transaction/temporaries.h"
 
 #define STREAM_CONFLICT                                                                                                \
 	"database is locked: another transaction has changed what this one has read; roll it back and try again"
 
-/* Times a reader's budget, because a private segment that exceeds it takes the write lock. */
+/* Times a reader's budget, because SQLite undoes the whole transaction when a write is interrupted. */
 #define PRIVATE_BUDGETS 5
 
 void stream_fini(struct stream *s)
 {
-	if (s->state.txn == TXN_PRIVATE)
-		conn_pool_drop(s->conns, s->number);
+	private_end(s);
 	claimant_release(&s->claimant);
 	stored_sql_fini(&s->stored);
 	rowid_holds_abandon(&s->log.rowids);
@@ -66,7 +68,10 @@ static void look_ahead(struct stream_run *run)
 void stream_run_init(struct stream_run *run, struct stream *stream, struct pipeline *pipeline,
 		     const struct run_options *options)
 {
+	const uint64_t now_ms = clock_coarse_ms();
+
 	*run = (struct stream_run){.stream = stream, .pipeline = pipeline, .options = *options, .next = PLACE_READER};
+	run->time_limit_ms = options->limits.deadline_ms - MIN(options->limits.deadline_ms, now_ms);
 	stored_sql_apply(&stream->stored, pipeline);
 	look_ahead(run);
 	step_answer_init(&run->answer, pipeline);
@@ -108,8 +113,10 @@ void stream_run_go_on(struct stream_run *run)
 	assert(run->at.state.txn != TXN_LOCK || stream->log.first == NULL); /* The writer has the log. */
 	if (run->at.state.txn == TXN_NONE)
 		claimant_release(&stream->claimant);
-	if (stream->state.txn == TXN_PRIVATE && run->at.state.txn != TXN_PRIVATE)
-		conn_pool_drop(stream->conns, stream->number);
+	if (stream->state.txn == TXN_LOCK && run->at.state.txn == TXN_PRIVATE)
+		claimant_release_write_lock(&stream->claimant);
+	if (run->at.state.txn != TXN_PRIVATE && run->next != PLACE_SLOW_PRIVATE)
+		private_end(stream);
 	stream->state = run->at.state;
 	if (stream->state.txn != TXN_OPEN && stream->state.txn != TXN_PRIVATE && stream->state.txn != TXN_GROUP) {
 		txn_log_clear(&stream->log);
@@ -201,23 +208,40 @@ static void run_guarded(struct segment *g, const struct query_read_limits *limit
 
 /* ---- beside the writer */
 
+/* After a private segment. */
+static bool needs_lock(const struct segment *g)
+{
+	const struct stream_run *run = g->run;
+
+	if (run->next == PLACE_FAILED && store_trial_error(g->on.conn->db, &(struct errmsg){0}) != DB_OK)
+		return true; /* The writer reports why the store refuses its pages. */
+	if (g->is_over_budget)
+		return !run->at.state.is_parallel || !private_may_stay(run, g->log);
+	return run->next != PLACE_FAILED && run->next != PLACE_CLAIMS && run->at.state.txn == TXN_PRIVATE &&
+	       !private_may_stay(run, g->log);
+}
+
+/* On a slow-query thread, a segment has either given way to other reads, or has too large a response. */
+static bool goes_on_slowly(const struct segment *g)
+{
+	return g->is_over_budget && !(g->is_slow && g->run->error.code == QUERY_TOO_LARGE && g->on.sink == NULL);
+}
+
 /* Decides what follows a segment that could not do all its statements. before: the log's end when it began. */
 static void redirect(struct segment *g, const struct txn_log_mark *before)
 {
 	struct stream_run *run = g->run;
-	bool is_long = run->next != PLACE_FAILED && run->next != PLACE_CLAIMS && run->at.state.txn == TXN_PRIVATE &&
-		       !txn_log_may_stay_private(g->log);
 
 	assert(!run->has_begun || run->begun.state.txn == TXN_NONE);
-	if (g->is_over_budget) /* the budget may have ended while the schema was read */
-		statement_cache_forget_old_schema(g->on.conn->cache);
-	if (g->place == PLACE_PRIVATE && (g->is_over_budget || is_long)) {
+	if (g->place == PLACE_PRIVATE && needs_lock(g)) {
 		txn_log_truncate(g->log, before);
 		run_go_back(run, &run->start);
 		run->next = PLACE_LOCK;
-	} else if (g->is_over_budget && run_go_back(run, &run->at)) {
-		run->next = PLACE_SLOW_READER;
+	} else if (goes_on_slowly(g) && run_go_back(run, &run->at)) {
+		run->next = g->place == PLACE_PRIVATE ? PLACE_SLOW_PRIVATE : PLACE_SLOW_READER;
 	}
+	if (g->is_over_budget) /* the budget may have ended while the schema was read */
+		statement_cache_forget_old_schema(g->on.conn->cache);
 	if ((run->next == PLACE_BATCH || run->next == PLACE_LOCK) && run->at.state.txn != TXN_LOCK && run->has_begun)
 		run_go_back(run, &run->begun); /* (2); if rows were sent, the log must do */
 }
@@ -232,6 +256,7 @@ void stream_run_read(struct stream_run *run, struct query_conn *c, const struct 
 				   .may_spend = sink != NULL,
 				   .sink = sink},
 			    .reader = c,
+			    .is_slow = sink != NULL,
 			    .log = &run->stream->log};
 	const struct txn_log_mark before = g.log->end;
 	struct query_read_limits limits = run->options.limits;
@@ -249,35 +274,57 @@ void stream_run_read(struct stream_run *run, struct query_conn *c, const struct 
 	redirect(&g, &before);
 }
 
-void stream_run_private(struct stream_run *run, struct query_conn *reader)
+/* The private connection gives way to other reads whenever the thread's own would. */
+static void run_privately(struct segment *g, struct query_conn *c, const atomic_bool *cancelled)
+{
+	struct query_read_limits limits = g->run->options.limits;
+
+	g->on = (struct executor){
+	    .conn = c, .pace = g->is_slow ? QUERY_PATIENT : QUERY_BRISK, .may_write = true, .may_spend = g->is_slow};
+	limits.ops_max = g->is_slow ? 0 : limits.ops_max * PRIVATE_BUDGETS;
+	limits.bytes_max = g->is_slow ? c->options.result_bytes_max : WORKER_ANSWER_BYTES_MAX;
+	limits.cancelled = g->is_slow ? cancelled : limits.cancelled;
+	c->guard.yields = g->reader->guard.yields;
+	c->guard.yields_arg = g->reader->guard.yields_arg;
+	run_guarded(g, &limits);
+	c->guard.yields = NULL;
+	g->on.limits = NULL;
+}
+
+void stream_run_private(struct stream_run *run, struct query_conn *reader, const atomic_bool *cancelled)
 {
 	struct stream *s = run->stream;
 	const struct txn_log_mark before = s->log.end;
-	struct pooled_conn *p =
-	    conn_pool_take(s->conns, s->number, s->state.txn == TXN_PRIVATE ? before.count : 0, &run->error);
-	struct segment g = {.run = run, .place = PLACE_PRIVATE, .reader = reader, .log = &s->log};
-	struct query_read_limits limits = run->options.limits;
+	struct segment g = {.run = run,
+			    .place = PLACE_PRIVATE,
+			    .reader = reader,
+			    .log = &s->log,
+			    .is_slow = run->next == PLACE_SLOW_PRIVATE};
+	struct pooled_conn *p;
 
 	assert(s->state.txn == TXN_OPEN || s->state.txn == TXN_PRIVATE);
 	assert(s->state.begin == BEGIN_CONCURRENT);
-	if (p == NULL) {
+	if (s->log.is_slow && !g.is_slow) {
+		run->next = PLACE_SLOW_PRIVATE;
+		return;
+	}
+	if ((p = private_take_conn(s, &run->error)) == NULL) {
 		run->next = PLACE_FAILED;
 		return;
 	}
-	g.on = (struct executor){.conn = p->conn, .pace = QUERY_BRISK, .may_write = true};
 	g.has_entered = p->is_resumed;
 	if (!p->is_resumed)
 		s->log.end.replayed += before.effect_count;
-	limits.ops_max *= PRIVATE_BUDGETS;
-	limits.bytes_max = WORKER_ANSWER_BYTES_MAX;
-	run_guarded(&g, &limits);
-	if (run->next == PLACE_FAILED && store_trial_error(p->conn->db, &(struct errmsg){0}) != DB_OK)
-		g.is_over_budget = true; /* The writer reports why the store refuses its pages. */
+	run_privately(&g, p->conn, cancelled);
 	redirect(&g, &before);
-	if (run->next == PLACE_DONE && run->at.state.txn == TXN_PRIVATE)
-		conn_pool_keep(s->conns, p, s->log.end.count);
-	else
-		conn_pool_release(s->conns, p);
+	if (run->next != PLACE_SLOW_PRIVATE) {
+		private_return_conn(run, p, run->next == PLACE_DONE && run->at.state.txn == TXN_PRIVATE);
+		return;
+	}
+	/* If each request lost the connection in this way, the time would be quadratic. */
+	s->log.is_slow |= p->is_resumed && !g.can_resume && !txn_log_is_short(&s->log);
+	private_return_conn(run, p, g.can_resume);
+	stream_run_go_on(run); /* A slow-query thread calls this function again by itself. */
 }
 
 void stream_run_end_wait(struct stream_run *run)
@@ -289,12 +336,12 @@ void stream_run_end_wait(struct stream_run *run)
 	run->last_wait = run->at.step + 1;
 	if (s->state.txn == TXN_LOCK) /* Its wait for a row has interrupted this claim, which is granted at once. */
 		claimant_claim_write_lock(&s->claimant, 0);
-	if (!claimant_is_stale(&s->claimant))
-		return;
-	if (txn_log_move(&s->log))
+	if (claimant_is_stale(&s->claimant)) {
+		txn_log_move(&s->log);
 		store_release(s->holds, &s->snapshot);
-	else
-		run->next = PLACE_LOCK;
+	}
+	if (txn_log_is_replayed_often(&s->log))
+		claimant_claim_tables(&s->claimant);
 }
 
 /* ---- on the writer's connection */
@@ -392,6 +439,23 @@ enum query_code stream_run_write(struct stream_run *run, struct query_conn *c, s
 	return error->code;
 }
 
+static void take_log(struct stream_run *run, struct txn_log *log)
+{
+	*log = run->stream->log;
+	run->stream->log = (struct txn_log){0};
+	log->locked_ms = clock_mono_ms();
+	log->new_tables.needs_lock |= log->has_left_lock;
+}
+
+/* The next private segment replays the log on a new snapshot. */
+static void give_log_back(struct stream_run *run, struct txn_log *log)
+{
+	log->has_left_lock = log->end.has_moved = true;
+	run->stream->log = *log;
+	*log = (struct txn_log){0};
+	run->at.state.txn = TXN_PRIVATE;
+}
+
 enum lock_need stream_run_locked(struct stream_run *run, struct query_conn *c, struct txn_log *log, bool is_resumed)
 {
 	struct segment g = {.run = run,
@@ -402,8 +466,7 @@ enum lock_need stream_run_locked(struct stream_run *run, struct query_conn *c, s
 
 	if (run->at.state.txn != TXN_LOCK) {
 		assert(log->first == NULL && !is_resumed); /* The previous holder has left nothing behind. */
-		*log = run->stream->log;
-		run->stream->log = (struct txn_log){0};
+		take_log(run, log);
 	}
 	if (run->at.state.txn != TXN_NONE)
 		run->at.state.txn = TXN_LOCK;
@@ -412,6 +475,10 @@ enum lock_need stream_run_locked(struct stream_run *run, struct query_conn *c, s
 	run_on_writer(&g);
 	if (run->next == PLACE_FAILED || g.is_lost)
 		return LOCK_NEEDS_ROLLBACK;
+	if (!c->scope.temporary && private_is_due(run, log, clock_mono_ms())) {
+		give_log_back(run, log);
+		return LOCK_NEEDS_RELEASE;
+	}
 	if (run->at.state.txn == TXN_LOCK)
 		return txn_log_is_short(log) && !c->scope.temporary ? LOCK_NEEDS_LOG : LOCK_NEEDS_CONNECTION;
 	assert(run->at.state.txn == TXN_NONE);

@@ -69,6 +69,10 @@ struct stream {
 	struct txn_log log;
 	struct store_hold snapshot; /* of the open transaction, from its first read on */
 	struct buf temporaries;     /* temporaries.h */
+
+	/* private.h */
+	struct pooled_conn *conn; /* of the open transaction; NULL: the pool may have it */
+	size_t conn_bytes, large_bytes;
 };
 
 void stream_fini(struct stream *s);
@@ -135,6 +139,7 @@ struct stream_run {
 	/* Private. */
 	struct buf receipt; /* of options.key; empty: none was found */
 	bool is_repeated;   /* the last segment has found the pipeline's record */
+	uint64_t time_limit_ms;
 	struct run_point at;
 	struct sql_work work;   /* of the current statement */
 	uint64_t changed_form;  /* likewise; see struct statement_cost */
@@ -182,9 +187,15 @@ void stream_run_end_early(struct stream_run *run);
 /* A segment in PLACE_READER, or with a sink and a flag in PLACE_SLOW_READER. */
 void stream_run_read(struct stream_run *run, struct query_conn *c, const struct query_sink *sink,
 		     const atomic_bool *cancelled);
-/* A segment in PLACE_PRIVATE. reader is the thread's own connection. */
-void stream_run_private(struct stream_run *run, struct query_conn *reader);
+/* A segment in PLACE_PRIVATE, or with a flag in PLACE_SLOW_PRIVATE. reader is the thread's own connection. */
+void stream_run_private(struct stream_run *run, struct query_conn *reader, const atomic_bool *cancelled);
 void stream_run_end_wait(struct stream_run *run); /* leaves PLACE_CLAIMS */
+
+/* The CPU time that the writer may need to replay the stream's private transaction. */
+static inline uint64_t stream_run_replay_us(const struct stream_run *run)
+{
+	return run->stream->log.end.of_all.cpu_us;
+}
 
 /* A segment in PLACE_BATCH; as query_write(). If run->next is not PLACE_FAILED the segment stands in spite of an error:
  * that is a statement's, which has rolled back the batch. */
@@ -197,6 +208,7 @@ enum lock_need {
 	LOCK_NEEDS_CONNECTION, /* to stay open, with nothing else on the connection */
 	LOCK_NEEDS_COMMIT,     /* the stream's transaction is over; what is left of it is to be committed */
 	LOCK_NEEDS_ROLLBACK,   /* the stream's transaction is over, and nothing of it is to stay */
+	LOCK_NEEDS_RELEASE,    /* after a rollback: the stream has its log back, and goes on privately */
 };
 
 /* A segment in PLACE_LOCK, in a batch that has nothing else. log: the writer's, which takes over the stream's when the

@@ -2,31 +2,15 @@
 #include "engine/transaction/txn_log.h"
 
 #include <assert.h>
-#include <stdlib.h>
 #include <string.h>
 
-#include "common/api/request_copy.h"
+#include "engine/transaction/txn_entry.h"
 
 /* A write that makes a short log take longer than this counts as one that changes what it shows. */
 #define CHECK_OPS_MAX (10 * TXN_LOG_SHORT_OPS)
 
-/* The replay at COMMIT should fit into the writer's time slice, and evictions must not make the time quadratic. */
-#define PRIVATE_OPS_MAX      500000
-#define PRIVATE_BYTES_MAX    ((size_t)2 << 20)
-#define PRIVATE_REPLAYED_MAX 10000
-#define OPS_OF_A_REPLAYED    5000 /* a long statement counts as several */
-
-/* One allocation: behind params lie the bytes that the pointers lead to. */
-struct txn_entry {
-	struct txn_entry *next, *next_effect;
-	struct query_statement statement;
-	bool wants_rows, hides_rowids;
-	uint64_t time_us, shown;
-	int64_t inserted_rowid;
-	struct random_tape random;
-	struct call_tape calls;
-	struct query_param params[];
-};
+#define OPS_OF_A_REPLAYED 5000 /* a long statement counts as several */
+#define FREE_REPLAYS      3
 
 struct conn_state conn_state_get(const struct query_conn *c)
 {
@@ -59,36 +43,40 @@ void conn_state_reset(struct query_conn *c)
 static size_t kept_call_bytes(const struct txn_log *log, const struct execution *x)
 {
 	const bool has_room =
-	    x->has_effect || log->end.bytes + x->calls.bytes.len <= CALL_TAPE_BYTES_MAX + PRIVATE_BYTES_MAX;
+	    x->has_effect || log->end.bytes + x->calls.bytes.len <= CALL_TAPE_BYTES_MAX + TXN_LOG_LARGE_BYTES;
 
 	return has_room && !x->ignores_data ? x->calls.bytes.len : 0;
 }
 
-static void fill_entry(struct txn_entry *e, const struct execution *x, size_t size, size_t call_bytes)
+static void add_cost(struct txn_cost *sum, struct txn_cost cost)
 {
-	char *room = (char *)e + size - x->random->bytes.len - call_bytes;
-
-	*e = (struct txn_entry){.wants_rows = x->wants_rows, .time_us = x->time_us, .shown = x->shown};
-	e->hides_rowids = x->hides_rowids;
-	e->inserted_rowid = x->inserted_rowid;
-	e->statement = statement_copy(e->params, x->statement);
-	e->random.is_replayed = true;
-	e->random.first_rowid = x->random->first_rowid;
-	e->random.bytes.len = x->random->bytes.len;
-	e->random.bytes.data = (uint8_t *)copy_and_advance(&room, x->random->bytes.data, x->random->bytes.len);
-	e->calls.is_replayed = true;
-	e->calls.bytes.len = call_bytes;
-	e->calls.bytes.data = (uint8_t *)copy_and_advance(&room, x->calls.bytes.data, call_bytes);
+	sum->ops += cost.ops;
+	sum->cpu_us += cost.cpu_us;
 }
 
-bool txn_log_add(struct txn_log *log, const struct execution *x, uint64_t ops)
+/* Takes the proof. NULL: there is no room. */
+static struct txn_entry *create_entry(const struct txn_log *log, const struct execution *x, struct read_set *proof,
+				      size_t bytes_max)
 {
+	struct txn_entry *e =
+	    x->random->ran_out ? NULL : txn_entry_create(x, kept_call_bytes(log, x), log->end.last_effect);
+
+	/* Proofs only save time, so they must not fill the log. */
+	if (e != NULL && log->end.bytes + read_proof_bytes(proof) <= bytes_max / 2)
+		e->proof = proof;
+	else
+		read_proof_free(proof);
+	if (e != NULL && log->end.bytes + txn_entry_bytes(e) <= bytes_max + (x->has_effect ? TXN_LOG_SHORT_BYTES : 0))
+		return e;
+	txn_entry_free(e);
+	return NULL;
+}
+
+bool txn_log_add(struct txn_log *log, const struct execution *x, struct txn_cost cost, struct read_set *proof,
+		 size_t bytes_max)
+{
+	struct txn_entry *e = create_entry(log, x, proof, bytes_max);
 	struct txn_log_mark *end = &log->end;
-	size_t call_bytes = kept_call_bytes(log, x);
-	size_t size = sizeof(struct txn_entry) + statement_copy_size(x->statement) + x->random->bytes.len + call_bytes;
-	size_t most = TXN_LOG_BYTES_MAX + (x->has_effect ? TXN_LOG_SHORT_BYTES : 0);
-	bool fits = !x->random->ran_out && end->bytes + size <= most;
-	struct txn_entry *e = fits ? malloc(size) : NULL;
 
 	assert((log->first == NULL) == (end->count == 0));
 	assert(end->last == NULL || end->last->next == NULL);
@@ -97,17 +85,18 @@ bool txn_log_add(struct txn_log *log, const struct execution *x, uint64_t ops)
 		end->has_gap = true;
 		return !x->has_effect;
 	}
-	fill_entry(e, x, size, call_bytes);
 	*(end->last != NULL ? &end->last->next : &log->first) = e;
 	end->last = e;
 	if (x->has_effect) {
 		*(end->last_effect != NULL ? &end->last_effect->next_effect : &log->first_effect) = e;
 		end->last_effect = e;
 		end->effect_count++;
+		end->changed_rows += (uint64_t)x->counters.changes;
+		add_cost(&end->of_effects, cost);
 	}
 	end->count++;
-	end->bytes += size;
-	end->ops += ops;
+	end->bytes += txn_entry_bytes(e);
+	add_cost(&end->of_all, cost);
 	return true;
 }
 
@@ -118,7 +107,7 @@ void txn_log_truncate(struct txn_log *log, const struct txn_log_mark *mark)
 	assert(mark->count <= log->end.count && mark->bytes <= log->end.bytes);
 	while ((e = *link) != NULL) {
 		*link = e->next;
-		free(e);
+		txn_entry_free(e);
 	}
 	*(mark->last_effect != NULL ? &mark->last_effect->next_effect : &log->first_effect) = NULL;
 	log->end = *mark;
@@ -128,6 +117,8 @@ void txn_log_clear(struct txn_log *log)
 {
 	txn_log_truncate(log, &(struct txn_log_mark){0});
 	rowid_holds_release(&log->rowids);
+	new_tables_clear(&log->new_tables);
+	log->is_slow = log->has_left_lock = false;
 }
 
 bool txn_log_is_short(const struct txn_log *log)
@@ -135,45 +126,37 @@ bool txn_log_is_short(const struct txn_log *log)
 	const struct txn_log_mark *end = &log->end;
 
 	return !end->has_gap && !end->has_schema_sql && end->count <= TXN_LOG_SHORT_COUNT &&
-	       end->ops <= TXN_LOG_SHORT_OPS && end->bytes <= TXN_LOG_SHORT_BYTES;
+	       end->of_all.ops <= TXN_LOG_SHORT_OPS && end->bytes <= TXN_LOG_SHORT_BYTES;
 }
 
-bool txn_log_may_stay_private(const struct txn_log *log)
+bool txn_log_is_large(const struct txn_log *log)
 {
 	const struct txn_log_mark *end = &log->end;
 
-	return !end->has_gap && !end->has_schema_sql && end->ops <= PRIVATE_OPS_MAX &&
-	       end->bytes <= PRIVATE_BYTES_MAX && end->replayed <= PRIVATE_REPLAYED_MAX;
+	return end->of_effects.ops > TXN_LOG_LARGE_OPS || end->bytes > TXN_LOG_LARGE_BYTES ||
+	       end->replayed > TXN_LOG_LARGE_REPLAYED;
 }
 
-bool txn_log_move(struct txn_log *log)
+void txn_log_move(struct txn_log *log)
 {
 	log->end.has_moved = true;
-	log->end.replayed += log->end.count - log->end.effect_count + log->end.ops / OPS_OF_A_REPLAYED;
-	return log->end.replayed <= PRIVATE_REPLAYED_MAX;
+	log->end.replayed += log->end.count - log->end.effect_count + log->end.of_all.ops / OPS_OF_A_REPLAYED;
+}
+
+bool txn_log_is_replayed_often(const struct txn_log *log)
+{
+	const size_t of_one = log->end.count + log->end.of_all.ops / OPS_OF_A_REPLAYED;
+
+	return log->end.replayed > TXN_LOG_LARGE_REPLAYED + FREE_REPLAYS * of_one;
 }
 
 /* ---- replays */
 
-static enum execution_end replay_entry(const struct txn_entry *e, const struct executor *on, struct query_error *error)
+/* The statements came in many requests, so together they may exceed the limits on memory of one. */
+static void renew_memory_limits(struct guard *guard)
 {
-	struct random_tape random = e->random;
-	struct execution x = {.statement = &e->statement,
-			      .wants_rows = e->wants_rows,
-			      .is_logged = true,
-			      .random = &random,
-			      .time_us = e->time_us,
-			      .calls = e->calls,
-			      .hides_rowids = e->hides_rowids,
-			      .error = error};
-	enum execution_end end = execution_run(on, &x);
-
-	if (end == EXECUTION_OVER_BUDGET || end == EXECUTION_FATAL)
-		return end;
-	if (x.inserted_rowid != e->inserted_rowid && x.inserted_rowid != 0 && e->inserted_rowid != 0)
-		query_error_set(error, QUERY_CONFLICT, "a generated key has changed");
-	return x.shown == e->shown && !random.ran_out && conn_in_transaction(on->conn) ? EXECUTION_DONE
-										       : EXECUTION_FAILED;
+	guard->allocations = 0;
+	guard_resume(guard_suspend());
 }
 
 enum execution_end txn_log_replay(const struct txn_log *log, const struct executor *on, enum replay_scope scope,
@@ -193,7 +176,9 @@ enum execution_end txn_log_replay(const struct txn_log *log, const struct execut
 	if (scope == REPLAY_ALL && log->end.has_gap)
 		return EXECUTION_FAILED;
 	for (; e != NULL && end == EXECUTION_DONE; e = scope == REPLAY_ALL ? e->next : e->next_effect) {
-		end = replay_entry(e, &as_before, error);
+		if (on->conn->guard.ops_max == 0 && txn_log_is_large(log))
+			renew_memory_limits(&on->conn->guard);
+		end = txn_entry_replay(e, &as_before, error);
 		if (end == EXECUTION_FAILED)
 			*changed = &e->statement;
 	}

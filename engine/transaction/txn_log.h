@@ -8,12 +8,18 @@
 #ifndef GRIZZLY_ENGINE_TRANSACTION_TXN_LOG_H
 #define GRIZZLY_ENGINE_TRANSACTION_TXN_LOG_H
 
-#include "engine/transaction/execution.h"
+#include "engine/transaction/new_tables.h"
+#include "engine/transaction/read_proof.h"
 
 /* Up to here a log is short: cheap enough to replay after each batch of other writes, in about a millisecond. */
 #define TXN_LOG_SHORT_COUNT 64
 #define TXN_LOG_SHORT_OPS   20000
 #define TXN_LOG_SHORT_BYTES ((size_t)256 << 10)
+
+/* Beyond these a log is large: its replay does not fit into the writer's time slice, or was repeated too often. */
+#define TXN_LOG_LARGE_OPS      500000
+#define TXN_LOG_LARGE_BYTES    ((size_t)2 << 20)
+#define TXN_LOG_LARGE_REPLAYED 10000
 
 #define TXN_LOG_BYTES_MAX ((size_t)16 << 20) /* beyond it reads are not logged, and the log has a gap */
 
@@ -30,11 +36,17 @@ void conn_state_reset(struct query_conn *c); /* for whoever uses the connection 
 
 struct txn_entry;
 
+/* The CPU time leaves out the first few statements, unless they are long. */
+struct txn_cost {
+	uint64_t ops, cpu_us;
+};
+
 /* How far a log goes. */
 struct txn_log_mark {
 	struct txn_entry *last, *last_effect;
 	size_t count, effect_count, bytes;
-	uint64_t ops;
+	struct txn_cost of_all, of_effects;
+	uint64_t changed_rows;
 	size_t replayed;     /* statements that were repeated beside the writer */
 	bool has_moved;      /* to a newer snapshot, on which no replay has checked the results yet */
 	bool has_gap;        /* something was shown that is not logged: no replay can prove it unchanged */
@@ -48,19 +60,27 @@ struct txn_log {
 	struct txn_entry *first, *first_effect;
 	struct txn_log_mark end;
 	struct rowid_holds rowids; /* until txn_log_clear() */
+	bool is_slow;              /* its private segments run on slow-query threads */
+
+	/* For a parallel transaction that has taken the write lock. */
+	uint64_t locked_ms;
+	struct new_tables new_tables;
+	bool has_left_lock;
 };
 
-/* Appends a copy of a statement that has run with x->random, at the cost of ops. False: there is no room for a
- * statement that has an effect, and the transaction cannot go on from this log. */
-bool txn_log_add(struct txn_log *log, const struct execution *x, uint64_t ops);
+/* Appends a copy of a statement that has run with x->random, and takes its proof, which may be NULL. False: there is no
+ * room for a statement that has an effect, and the transaction cannot go on from this log. */
+bool txn_log_add(struct txn_log *log, const struct execution *x, struct txn_cost cost, struct read_set *proof,
+		 size_t bytes_max);
 void txn_log_truncate(struct txn_log *log, const struct txn_log_mark *mark);
 void txn_log_clear(struct txn_log *log);
 bool txn_log_is_short(const struct txn_log *log);
-/* Whether a concurrent transaction may continue without the write lock. */
-bool txn_log_may_stay_private(const struct txn_log *log);
+bool txn_log_is_large(const struct txn_log *log); /* The cost of reads does not count. */
 
-/* Prepares the replay on a newer snapshot. False: replays have cost too much, so it should take the write lock. */
-bool txn_log_move(struct txn_log *log);
+/* Prepares the replay on a newer snapshot. */
+void txn_log_move(struct txn_log *log);
+/* Whether replays have cost several times as much as the statements, so that more could make the time quadratic. */
+bool txn_log_is_replayed_often(const struct txn_log *log);
 
 enum replay_scope {
 	REPLAY_EFFECTS, /* on the snapshot that the statements had: reads need not be repeated */

@@ -276,6 +276,8 @@ static void begin_run(struct hrana *h)
 	const struct run_options options = {.role = query->role,
 					    .activity = query->activity,
 					    .url = h->url,
+					    .turn_ms = config->query.turn_ms,
+					    .turn_max_ms = config->query.timeout_max_ms,
 					    .loss = &h->loss,
 					    .tracks_autocommit = h->drops_baton,
 					    .key = hrana_is_keyed(h) && !h->is_refused ? &h->key : NULL,

@@ -6,6 +6,10 @@
 #include "common/base/container.h"
 #include "common/base/log.h"
 
+/* The statements of a transaction have each had a time limit, so their replay gets this multiple of their CPU time in
+ * addition to that of its request. */
+#define REPLAY_TIME_FACTOR 4
+
 /* A segment on another thread. */
 struct trip {
 	struct hrana *hrana;
@@ -62,7 +66,8 @@ static void on_written(struct http_task *task)
 	struct trip *t = CONTAINER_OF(task, struct trip, task);
 	struct hrana *h = t->hrana;
 	const struct write_job *job = &t->job;
-	bool is_committed = job->outcome == WRITE_DONE && job->lsn != 0; /* else its transaction may still be open */
+	/* Otherwise its transaction may still be open. */
+	bool is_committed = job->outcome == WRITE_DONE && job->lsn != 0 && h->run.at.state.txn != TXN_PRIVATE;
 
 	log_set_request_id(job->trace_id);
 	if (job->outcome == WRITE_MOVED) {
@@ -106,7 +111,8 @@ static void submit(struct hrana *h, struct claimant *claimant)
 	t->job.lock_holder = h->run.next == PLACE_LOCK ? h->stream->stream.number : 0;
 	t->job.has_lock = h->stream->stream.state.txn == TXN_LOCK;
 	t->job.trace_id = h->req->query->trace_id;
-	t->job.deadline_ms = h->req->deadline_ms;
+	h->req->deadline_ms += REPLAY_TIME_FACTOR * stream_run_replay_us(&h->run) / 1000;
+	t->job.deadline_ms = h->run.options.limits.deadline_ms = h->req->deadline_ms;
 	t->job.done = on_job_done;
 	h->req->query->activity->is_continuation =
 	    h->has_written || claimant_is_transaction(&h->stream->stream.claimant);
@@ -130,7 +136,10 @@ static void go_to_writer(struct hrana *h)
 
 	if (s->state.txn == TXN_LOCK)
 		claimant_note_activity(&s->claimant);
-	if (h->run.next == PLACE_BATCH)
+	/* DDL waits for all open transactions. If it waited after its replay, it would need a second one. */
+	if (h->run.next == PLACE_BATCH && s->log.has_left_lock && !claimant_claim_write_lock(&s->claimant, label))
+		go_to_claims(h);
+	else if (h->run.next == PLACE_BATCH)
 		submit(h, claimant_begin_write(&s->claimant, label) ? &s->claimant : NULL);
 	else if (s->state.txn == TXN_LOCK || claimant_claim_write_lock(&s->claimant, label))
 		submit(h, NULL);
@@ -153,6 +162,10 @@ static bool read_on_thread(struct slow_fill *fill, struct query_conn *c, const s
 	struct stream_run *run = &t->hrana->run;
 	const struct query_sink with_baton = {send_piece, t, hrana_piece_bytes(t->hrana, sink->chunk_bytes)};
 
+	if (run->next == PLACE_SLOW_PRIVATE) {
+		stream_run_private(run, c, http_stream_gone(fill->stream));
+		return run->next != PLACE_SLOW_PRIVATE;
+	}
 	t->sink = sink;
 	stream_run_read(run, c, &with_baton, http_stream_gone(fill->stream));
 	return run->next != PLACE_SLOW_READER;
@@ -220,7 +233,7 @@ void hrana_go_on(struct hrana *h)
 		if (run->next == PLACE_READER)
 			stream_run_read(run, h->req->worker->conn, NULL, NULL);
 		else if (run->next == PLACE_PRIVATE)
-			stream_run_private(run, h->req->worker->conn);
+			stream_run_private(run, h->req->worker->conn, NULL);
 		else if (!hrana_run_in_group(h))
 			return;
 	}
@@ -231,7 +244,7 @@ void hrana_go_on(struct hrana *h)
 		hrana_finish(h);
 	else if (run->next == PLACE_FAILED)
 		hrana_fail_with(h, &run->error);
-	else if (run->next == PLACE_SLOW_READER)
+	else if (run->next == PLACE_SLOW_READER || run->next == PLACE_SLOW_PRIVATE)
 		go_to_slow_reader(h);
 	else if (run->next == PLACE_CLAIMS)
 		go_to_claims(h);

@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #define DELAYED_PER_WAITING 3
+#define MANY_REQUESTS       500
 
 bool write_lock_may_grant(const struct write_lock *l, const struct lock_facts *f, uint64_t now_us)
 {
@@ -16,13 +17,23 @@ void write_lock_grant(struct write_lock *l, uint64_t holder, uint64_t now_us)
 	assert(l->holder == 0 && holder != 0);
 	l->holder = holder;
 	l->began_us = now_us;
-	l->turn_us = 0;
+	l->turn_us = l->pause_count = l->paused_us = l->longest_pause_us = 0;
 	l->silent_since_us = l->wanted_since_us = l->blocks_since_us = l->hurried_since_us = 0;
 }
 
-void write_lock_on_request(struct write_lock *l)
+static void end_pause(struct write_lock *l, uint64_t now_us)
 {
+	if (l->silent_since_us == 0)
+		return;
+	l->pause_count++;
+	l->paused_us += now_us - l->silent_since_us;
+	l->longest_pause_us = MAX(l->longest_pause_us, now_us - l->silent_since_us);
 	l->silent_since_us = 0;
+}
+
+void write_lock_on_request(struct write_lock *l, uint64_t now_us)
+{
+	end_pause(l, now_us);
 }
 
 void write_lock_on_response(struct write_lock *l, bool is_exclusive, uint64_t now_us)
@@ -70,6 +81,17 @@ enum lock_end write_lock_check(struct write_lock *l, const struct lock_facts *f,
 	return LOCK_KEPT;
 }
 
+/* A driver's replay leaves out the program's pauses, but neither the statements nor their round trips. */
+static bool was_busy(const struct write_lock *l, uint64_t now_us)
+{
+	const uint64_t running_us = now_us - l->began_us - l->paused_us;
+
+	if (running_us >= limit_of(l))
+		return true;
+	return l->longest_pause_us < limit_of(l) / 5 &&
+	       (running_us >= limit_of(l) / 2 || l->pause_count >= MANY_REQUESTS);
+}
+
 void write_lock_release(struct write_lock *l, enum lock_end why, uint64_t now_us)
 {
 	uint64_t blocked_us = l->blocks_since_us != 0 ? now_us - l->blocks_since_us : 0;
@@ -77,6 +99,9 @@ void write_lock_release(struct write_lock *l, enum lock_end why, uint64_t now_us
 	assert(l->holder != 0 && why != LOCK_KEPT);
 	if (blocked_us > WRITE_LOCK_PAUSE_MIN_US)
 		l->next_us = now_us + (blocked_us < WRITE_LOCK_PAUSE_MAX_US ? blocked_us : WRITE_LOCK_PAUSE_MAX_US);
+	end_pause(l, now_us);
+	if (why == LOCK_EXPIRED && was_busy(l, now_us))
+		l->busy_holder = l->holder;
 	l->ends_total[why]++;
 	l->held_total_us += now_us - l->began_us;
 	l->last_holder = l->holder;

@@ -47,6 +47,10 @@ struct write_lock {
 	uint64_t blocks_since_us;  /* a single write waits */
 	uint64_t hurried_since_us; /* the cluster waits */
 
+	/* The holder's pauses between its requests. */
+	uint64_t pause_count, paused_us, longest_pause_us;
+	uint64_t busy_holder; /* the last one that has expired because of its work, and not of its pauses */
+
 	unsigned delayed_count; /* finished transactions whose sync is delayed */
 	uint64_t sync_due_us;   /* when that delay ends */
 
@@ -68,7 +72,7 @@ bool write_lock_may_grant(const struct write_lock *l, const struct lock_facts *f
 void write_lock_grant(struct write_lock *l, uint64_t holder, uint64_t now_us);
 
 /* A request of the holder has arrived; it has got its response, and the transaction continues. */
-void write_lock_on_request(struct write_lock *l);
+void write_lock_on_request(struct write_lock *l, uint64_t now_us);
 void write_lock_on_response(struct write_lock *l, bool is_exclusive, uint64_t now_us);
 
 /* Why the holder must lose the lock now, or LOCK_KEPT. Notes since when others wait: call it whenever that changes. */

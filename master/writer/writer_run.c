@@ -217,6 +217,20 @@ static bool check_vacuum(struct writer *w, struct write_job *job)
 	return false;
 }
 
+/* The private run of a transaction has measured it as a dry run would. The text COMMIT says nothing about its time. */
+static bool is_measured_replay(const struct write_job *job)
+{
+	return job->stream != NULL && job->dry_runs == 0 && stream_run_replay_us(job->stream) > SLICE_MIN_US;
+}
+
+static uint64_t allowed_us(struct writer *w, const struct write_job *job, uint64_t now_us)
+{
+	if (is_measured_replay(job))
+		return time_slice_measured_us(stream_run_replay_us(job->stream), 2);
+	return job->dry_runs > 0 ? time_slice_measured_us(job->measured_us, job->dry_runs)
+				 : time_slice_first_us(&w->history, job->sql_hash, now_us);
+}
+
 /* False: job does not run now, and has been moved to another state. */
 static bool begin_slice(struct writer *w, struct write_job *job)
 {
@@ -258,8 +272,10 @@ static bool begin_slice(struct writer *w, struct write_job *job)
 		writer_unlock(w);
 		return false;
 	}
-	w->slice.allowed_us = job->dry_runs > 0 ? time_slice_measured_us(job->measured_us, job->dry_runs)
-						: time_slice_first_us(&w->history, job->sql_hash, now_us);
+	w->slice.allowed_us = allowed_us(w, job, now_us);
+	/* No other job should wait for a large transaction in the same batch, or undo it. */
+	if (is_measured_replay(job) && txn_log_is_large(&job->stream->stream->log))
+		job->retry = RETRY_APART;
 	/* The next jobs run while the disk reads a page for this one, so the disk reads many pages at a time. */
 	w->slice.may_yield = job->yields < YIELDS_MAX && job->stream == NULL && job->step == NULL && !job->alone &&
 			     job->retry == RETRY_NONE && writer_has(w, JOB_QUEUED);
@@ -279,7 +295,7 @@ static void end_slice(struct writer *w, struct write_job *job)
 	struct slice_run run = {.elapsed_us = now_us - w->slice.began_us};
 	enum query_code code = job->error.code;
 
-	if (run.elapsed_us < SLICE_MIN_US || job->trusted_sql != NULL || job->load != NULL)
+	if (run.elapsed_us < SLICE_MIN_US || job->trusted_sql != NULL || job->load != NULL || is_measured_replay(job))
 		return;
 	run.cpu_us = thread_cpu_us() - w->slice.began_cpu_us;
 	if (w->slice.preempted || run.cpu_us > SLICE_FIRST_US) {

@@ -73,7 +73,7 @@ static struct write_job *take_job(struct writer *w, uint64_t now_us)
 		write_lock_grant(&w->txn.lock, job->lock_holder, now_us);
 	}
 	if (job != NULL && job->lock_holder == w->txn.lock.holder)
-		write_lock_on_request(&w->txn.lock);
+		write_lock_on_request(&w->txn.lock, now_us);
 	return job;
 }
 
@@ -120,6 +120,8 @@ static void refuse(struct writer *w, struct write_job *job)
 	else
 		query_error_set(&job->error, QUERY_STREAM_EXPIRED, "the transaction was undone: %s",
 				why == LOCK_GAVE_WAY ? "the master or the members of the cluster change" : EXPIRED);
+	if (job->lock_holder == w->txn.lock.busy_holder)
+		job->error.reason = QUERY_REASON_TOO_LONG;
 	writer_fail(w, job);
 }
 
@@ -150,16 +152,16 @@ static bool begin_batch(struct writer *w, struct write_job *job)
 	return false;
 }
 
-static void finish(struct writer *w, struct write_job *job, bool keeps)
+static void finish(struct writer *w, struct write_job *job, enum lock_need need)
 {
-	if (!keeps) {
+	if (need != LOCK_NEEDS_COMMIT) {
 		roll_back(w);
 		if (!begin_batch(w, job))
 			return;
 	}
 	conn_state_reset(w->conn);
 	writer_move(w, job, JOB_EXECUTED);
-	release_lock(w, keeps ? LOCK_FINISHED : LOCK_FAILED);
+	release_lock(w, need == LOCK_NEEDS_ROLLBACK ? LOCK_FAILED : LOCK_FINISHED);
 	pthread_mutex_lock(&w->mutex);
 	w->txn.delays_sync = write_lock_delays_sync(&w->txn.lock, writer_count(w, JOB_AWAITS_LOCK), clock_mono_us());
 	pthread_mutex_unlock(&w->mutex);
@@ -207,7 +209,7 @@ static void run_job(struct writer *w, struct write_job *job)
 	else if (need == LOCK_NEEDS_LOG || need == LOCK_NEEDS_CONNECTION)
 		respond_at_once(w, job, need == LOCK_NEEDS_CONNECTION);
 	else
-		finish(w, job, need == LOCK_NEEDS_COMMIT);
+		finish(w, job, need);
 }
 
 void writer_run_txn(struct writer *w)

@@ -150,8 +150,8 @@ static void run_to_end(struct stream_run *run)
 			run_as_query(run);
 		else if (run->next == PLACE_GROUP) /* It needs the gateway. */
 			run->next = PLACE_FAILED;
-		else if (run->next == PLACE_PRIVATE)
-			stream_run_private(run, reader);
+		else if (run->next == PLACE_PRIVATE || run->next == PLACE_SLOW_PRIVATE)
+			stream_run_private(run, reader, NULL);
 		else
 			stream_run_read(run, reader, run->next == PLACE_SLOW_READER ? &never_full : NULL, NULL);
 		check_clean(reader);

@@ -9,6 +9,9 @@
 #define COMPARED_MAX     256 /* of its latest claims */
 #define READS_BY_KEY_MAX 256 /* in one step */
 
+/* Beyond OWNER_EXACT_CLAIMS_MAX, a table with fewer of the latest claims still gets exact ones, up to twice as many. */
+#define BUSY_TABLE_CLAIMS 16
+
 static size_t first_compared(size_t count)
 {
 	return count > COMPARED_MAX ? count - COMPARED_MAX : 0;
@@ -64,10 +67,22 @@ static void add_entry(struct scheduler *s, struct claim_owner *o, const struct r
 	describe_request(&o->request, c);
 }
 
+/* An import should not claim the whole table of its rows' parent, or that of a row in which it notes its progress. */
+static bool is_busy_table(const struct claim_owner *o, uint64_t table)
+{
+	const size_t count = o->held_count + o->asked_count;
+	size_t found = 0;
+
+	for (size_t i = first_compared(count); i < count && found < BUSY_TABLE_CLAIMS; i++)
+		found += o->own[i].table == table;
+	return found == BUSY_TABLE_CLAIMS;
+}
+
 /* A lock with no_wait stays exact, because its statement has checked only its own rows. */
 static bool may_stay_exact(const struct scheduler *s, const struct claim_owner *o, const struct row_claim *c)
 {
 	const size_t key_count = o->held_key_count + o->request.key_count;
+	const size_t count = o->held_count + o->asked_count - key_count;
 
 	if (c->no_wait || s->counters.bytes >= EXACT_CLAIM_BYTES_MAX)
 		return c->no_wait;
@@ -75,7 +90,17 @@ static bool may_stay_exact(const struct scheduler *s, const struct claim_owner *
 		return true;
 	if (is_key_or_lock(c))
 		return key_count < OWNER_KEYS_MAX;
-	return o->held_count + o->asked_count - key_count < OWNER_EXACT_CLAIMS_MAX;
+	if (o->claims_tables || count >= 2 * OWNER_EXACT_CLAIMS_MAX)
+		return false;
+	return count < OWNER_EXACT_CLAIMS_MAX || !is_busy_table(o, c->shape.table);
+}
+
+/* Others may still change the columns that a read has not used, such as all but the key of a parent table. */
+static uint64_t widened_columns(const struct row_claim *c)
+{
+	if (is_key_or_lock(c))
+		return 0;
+	return c->shape.kind == CLAIM_READ ? c->shape.columns | c->shape.ranged : ALL_COLUMNS;
 }
 
 static void add(struct scheduler *s, struct claim_owner *o, const struct row_claim *c)
@@ -87,7 +112,7 @@ static void add(struct scheduler *s, struct claim_owner *o, const struct row_cla
 		add_entry(s, o, c);
 		return;
 	}
-	whole_table = row_claim_init(&table_buffer, c->shape.kind, c->shape.table, is_key_or_lock(c) ? 0 : ALL_COLUMNS);
+	whole_table = row_claim_init(&table_buffer, c->shape.kind, c->shape.table, widened_columns(c));
 	whole_table->shape.ignores_locks = c->shape.ignores_locks;
 	if (s->has_seen_locks && c->shape.kind == CLAIM_WRITE && !c->shape.ignores_locks && !is_key_or_lock(c)) {
 		add(s, o, row_claim_key_of(&key_buffer, c));

@@ -74,6 +74,9 @@ static bool is_stale(const struct scheduler *s, const struct claim_owner *o)
 
 	if (!o->has_snapshot)
 		return false;
+	/* It has held these tables since its snapshot. A long replay could outlast the history again and again. */
+	if (o->has_moved && !o->request.has_locks && o->snapshot < s->history.last_forgotten)
+		return false;
 	for (const struct claim_entry *e = o->asked; e != NULL; e = e->next)
 		if (e->claim->shape.kind == CLAIM_READ && write_history_outdates(&s->history, o->snapshot, e->claim))
 			return true;
@@ -133,6 +136,7 @@ static void grant(struct scheduler *s, struct claim_owner *o)
 	end_wait(s, o);
 	note_locks(s, o);
 	o->verdict = is_stale(s, o) ? CLAIMS_STALE : CLAIMS_GRANTED;
+	o->has_moved = o->claims_tables && o->verdict == CLAIMS_STALE;
 }
 
 /* Restores (2), if the owner's new blocker has closed a cycle. Of equal waiters, the owner itself passes or fails. */
@@ -323,6 +327,17 @@ void scheduler_note_snapshot(struct scheduler *s, struct claim_owner *o)
 	TAILQ_INSERT_TAIL(&s->by_snapshot, o, by_snapshot);
 	o->has_snapshot = true;
 	o->snapshot = s->history.last_commit;
+}
+
+void scheduler_release_write_lock(struct scheduler *s, struct claim_owner *o)
+{
+	assert(o->has_write_lock && o->verdict != CLAIMS_WAIT);
+	TAILQ_REMOVE(&s->write_lockers, o, in_write_lockers);
+	o->has_write_lock = false;
+	o->step = STEP_CLAIMS_STATEMENT;
+	drop_request(s, o);
+	scheduler_uncheck_dependents(s, o);
+	scheduler_check_all(s);
 }
 
 static void update_history(struct scheduler *s, struct claim_owner *leaving)

@@ -72,7 +72,8 @@ struct claim_owner {
 	enum claim_verdict verdict; /* of its last request */
 	uint64_t asked_ms;          /* when its current step first asked */
 	enum claim_failure failure;
-	bool holds_locks; /* of complete statements */
+	bool claims_tables; /* the caller sets it: all new claims but locks and keys cover whole tables */
+	bool holds_locks;   /* of complete statements */
 
 	/* Private. */
 	uint64_t number;
@@ -85,6 +86,7 @@ struct claim_owner {
 	uint64_t lock_ticket;   /* of its last step that got a lock */
 	enum claim_step step;
 	bool has_snapshot, has_written;
+	bool has_moved; /* with claims_tables: its current step has already had a new snapshot */
 	bool has_waited, has_deadlocked, has_timed_out; /* in its current step */
 	bool is_abandoned;                              /* nobody waits for it until it asks again */
 	bool has_write_lock, excludes_writers;          /* it is in the scheduler's lists of those */
@@ -138,6 +140,8 @@ void scheduler_free(struct scheduler *s); /* all owners have left; NULL is fine 
 void scheduler_join(struct scheduler *s, struct claim_owner *o, uint64_t label);
 /* The owner has ended, even if it waits. Its commit, if it had one, is visible. */
 void scheduler_leave(struct scheduler *s, struct claim_owner *o);
+/* The owner takes back its granted step LOCK. */
+void scheduler_release_write_lock(struct scheduler *s, struct claim_owner *o);
 /* The owner is not idle, although it asks for nothing. */
 void scheduler_note_activity(struct claim_owner *o, uint64_t now_ms);
 /* Call this before the owner takes a snapshot. */

@@ -30,11 +30,33 @@ static void test_a_busy_holder_has_the_limit_from_the_first_wait_on(void)
 {
 	struct write_lock t = held();
 
-	write_lock_on_request(&t);
+	write_lock_on_request(&t, 1);
 	CU_ASSERT_EQUAL(write_lock_check(&t, &a_write, 2 * LIMIT_US), LOCK_KEPT);
 	write_lock_on_response(&t, false, 3 * LIMIT_US - 2);
 	CU_ASSERT_EQUAL(write_lock_check(&t, &a_write, 3 * LIMIT_US - 1), LOCK_KEPT);
 	CU_ASSERT_EQUAL(write_lock_check(&t, &a_write, 3 * LIMIT_US), LOCK_EXPIRED);
+}
+
+static bool expires_as_busy(unsigned request_count, uint64_t pause_us, uint64_t run_us)
+{
+	struct write_lock t = held();
+	uint64_t now_us = 1;
+
+	for (unsigned i = 0; i < request_count; i++) {
+		write_lock_on_request(&t, now_us += pause_us);
+		write_lock_on_response(&t, true, now_us += run_us);
+	}
+	write_lock_release(&t, LOCK_EXPIRED, 1 + LIMIT_US);
+	return t.busy_holder == 7;
+}
+
+UNIT_TEST(a_holder_counts_as_busy_unless_its_pauses_have_used_up_its_time)
+{
+	CU_ASSERT(expires_as_busy(1, 0, LIMIT_US));
+	CU_ASSERT(expires_as_busy(100, 10000, 40000));
+	CU_ASSERT(expires_as_busy(5000, 950, 50));
+	CU_ASSERT(!expires_as_busy(1000, 950, 50));
+	CU_ASSERT(!expires_as_busy(100, 49950, 50));
 }
 
 static void test_the_cluster_comes_first(void)

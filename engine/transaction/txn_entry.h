@@ -1,0 +1,30 @@
+/*
+ * txn_entry.h - one statement of a transaction's log (txn_log.h), with all that its replay needs.
+ *
+ * An import logs millions of statements, so an entry packs its values, and may share its SQL with an earlier one.
+ */
+#ifndef GRIZZLY_ENGINE_TRANSACTION_TXN_ENTRY_H
+#define GRIZZLY_ENGINE_TRANSACTION_TXN_ENTRY_H
+
+#include "engine/transaction/read_proof.h"
+
+struct txn_entry {
+	struct txn_entry *next, *next_effect;
+	struct query_statement statement; /* without its parameters */
+	struct read_set *proof;           /* owned; may be NULL */
+	uint64_t shown;
+	uint32_t packed_len;
+	bool wants_rows, hides_rowids;
+	uint8_t packed[];
+};
+
+/* Copies a statement that has run, and call_bytes of its calls. `earlier` must outlive the entry, and may be NULL.
+ * NULL: out of memory. */
+struct txn_entry *txn_entry_create(const struct execution *x, size_t call_bytes, const struct txn_entry *earlier);
+void txn_entry_free(struct txn_entry *e); /* NULL is fine */
+size_t txn_entry_bytes(const struct txn_entry *e);
+
+/* EXECUTION_FAILED: its result differs. The error is then QUERY_CONFLICT if a generated key does. */
+enum execution_end txn_entry_replay(const struct txn_entry *e, const struct executor *on, struct query_error *error);
+
+#endif
