@@ -1,0 +1,63 @@
+"""FOR UPDATE and the late BEGIN in the Python driver itself."""
+import random
+
+from support.driver import connect, grizzlydb, raises, rows
+from support.harness import scenario
+
+TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, n); INSERT INTO t VALUES (1, 0), (2, 0), (3, 0)"
+NOWAIT = "SELECT id FROM t WHERE id = ? FOR UPDATE NOWAIT"
+
+
+@scenario()
+def a_replay_leaves_out_a_failed_nowait(c):
+    c.ok(TABLE)
+    db = connect(c)
+    with connect(c) as holder:
+        assert rows(holder, NOWAIT, 1) == [(1,)] and holder.in_transaction
+        for sql in NOWAIT, "UPDATE t SET n = 9 WHERE id IN (%s)" % NOWAIT, NOWAIT:
+            db.execute("SAVEPOINT attempt")
+            with raises(grizzlydb.OperationalError) as caught:
+                rows(db, sql, 1)
+            assert (caught[0].error_code, caught[0].error_reason) == ("SQLITE_BUSY", "locked")
+            db.execute("UPDATE t SET n = n + 1 WHERE id = 2")
+    c.kill(c.master())
+    db.execute("ROLLBACK TO attempt")
+    db.commit()
+    assert rows(db, "SELECT n FROM t") == [(0,), (2,), (0,)]
+
+
+@scenario()
+def a_replay_leaves_out_the_reads_before_a_late_begin(c):
+    c.ok(TABLE)
+    db = connect(c)
+    db._session.is_read_committed = True
+    db.execute("BEGIN")
+    db.execute("PRAGMA foreign_keys = OFF")
+    assert rows(db, "SELECT n FROM t WHERE id = 1") == [(0,)] and db.in_transaction
+    db.executemany("UPDATE t SET n = ? WHERE id = 2", (rows(db, "SELECT ?", n)[0] for n in (1, 2)))
+    c.ok("UPDATE t SET n = 7 WHERE id = 1")
+    assert c.query("SELECT n FROM t WHERE id = 2").rows == [[0]]
+    c.kill(c.master())
+    db.commit()
+    assert rows(db, "SELECT n FROM t") == [(7,), (2,), (0,)] and rows(db, "PRAGMA foreign_keys") == [(0,)]
+
+
+@scenario(start=False, no_asan="runs none of our programs")
+def a_lock_is_recognised_only_outside_strings_and_comments(_):
+    text, rng = grizzlydb.sql_text, random.Random(1)
+    hint = text.lock_hint(['"it\'s"'], nowait=True)
+    decoys = ("' FOR UPDATE '", '"FOR" UPDATE', "[ FOR UPDATE ]", "/* FOR UPDATE */", "--%s\n" % hint, "`%s`" % hint,
+              "before update", "for updates", "for_update", "éfor update", "(", ")", "''", "?")
+    clauses = [("", text.Lock.NONE), ("for/**/update", text.Lock.EXPLICIT), ("FOR NO\nKEY UPDATE", text.Lock.EXPLICIT),
+               (hint, text.Lock.ADVISORY), (text.lock_hint(['"*/"']), text.Lock.ADVISORY),
+               (text.lock_hint([], is_shared=True), text.Lock.NONE)]
+    for _ in range(2000):
+        clause, lock = rng.choice(clauses)
+        before, after = (" ".join(rng.choices(decoys, k=rng.randrange(4))) for _ in range(2))
+        sql = "SELECT %s %s %s" % (before, clause, after)
+        enforced = text.enforce_lock_hints(sql)
+        assert text.parse(sql).lock is lock, sql
+        assert text.parse(enforced).lock is (text.Lock.EXPLICIT if clause else text.Lock.NONE), sql
+        assert enforced.startswith("SELECT " + before) and enforced.endswith(after), sql
+    for piece in "FOR NO ", "/*grizzly FOR UPDATE ":  # Quadratic time would miss the deadline.
+        assert text.parse(text.enforce_lock_hints("SELECT " + piece * 50000)).lock is text.Lock.NONE
