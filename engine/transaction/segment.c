@@ -204,6 +204,7 @@ static void abort_for_locks(struct segment *g)
 	struct query_error error;
 
 	claimant_explain_failure(&g->run->stream->claimant, &error);
+	g->run->met_conflict = true;
 	fail_transaction(g);
 	run_fail_step_with(g->run, "SQLITE_BUSY", &error);
 	end_segment(g, PLACE_READER);

@@ -9,7 +9,7 @@ from support.harness import scenario
 
 SETTINGS = {"query": {"turn_ms": 600000}, "heartbeat": {"misses": 100, "stall_ms": 30000}}
 TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, n); INSERT INTO t VALUES (1, 0), (2, 0)"
-ADD = "UPDATE t SET n = n + 1 WHERE id = ? RETURNING n"
+LOCK = "SELECT n FROM t WHERE id = ? FOR UPDATE"
 LONG_READ = "SELECT '%s',\n%s 'end'" % (MARKUP, "'another line',\n" * 8)
 LINES = """const code = document.querySelector('.held code');
     return Math.round(code.clientHeight / parseFloat(getComputedStyle(code).lineHeight))"""
@@ -18,7 +18,7 @@ LINES = """const code = document.querySelector('.held code');
 def holding(c, *keys, path=""):
     db = connect(c, url_of(c) + path, timeout=280)
     for key in keys:
-        db.execute(ADD, [key])
+        db.execute(LOCK, [key])
     return db
 
 
@@ -38,7 +38,7 @@ def history(c, key):
 def cause_a_deadlock(c):
     def go_on(db, key):
         with contextlib.suppress(grizzlydb.TransactionLost), db:
-            db.execute(ADD, [key])
+            db.execute(LOCK, [key])
 
     with concurrent.futures.ThreadPoolExecutor() as pool:
         list(pool.map(go_on, [holding(c, 1), holding(c, 2)], [2, 1]))
@@ -98,7 +98,7 @@ def arrange_cycles_and_long_chains(_, b):
     edges += [(str(n + 1), str(n)) for n in range(5000)]
     assert b.run("""return import('/console/holders.js').then(({holdersOf}) =>
         holdersOf(arguments[0]).map(({holder, waiters}) => [holder.id, waiters.length]))""",
-                 [{"id": waiter, "blocked_by": blocker, "sql": ADD} for waiter, blocker in edges]) == [
+                 [{"id": waiter, "blocked_by": blocker, "sql": LOCK} for waiter, blocker in edges]) == [
         ["0", 5000], ["a", 2], ["ended", 1]]
 
 

@@ -93,6 +93,18 @@ def a_waiting_commit_does_not_take_effect_later(c):
     assert not db.in_transaction and rows(db, "SELECT sum(n) FROM t") == [(0,)]
 
 
+@scenario(settings=PATIENT)
+def a_waiter_for_a_lock_frees_its_other_locks(c):
+    c.ok(TABLE)
+    lock = "SELECT id FROM t WHERE id = ? FOR UPDATE"
+    holder, db = connect(c), connect(c, url_of(c, "node3"))
+    holder.execute(lock, [1])
+    db.execute(lock, [2])
+    interrupt_when(c, lambda row: row["blocked_by"], lambda: db.execute(lock, [1]))
+    c.wait(lambda: len(queries(c)) == 1, 5, "the end of the waiter")
+    assert rows(holder, lock + " NOWAIT", 2) == [(2,)]
+
+
 @scenario(start=False)
 def a_write_that_waits_in_any_partition_does_not_commit_later(ctx):
     c = Group(ctx, settings=PATIENT)[1]
@@ -108,11 +120,11 @@ def a_transaction_ends_wherever_it_is_interrupted(c):
     for node in None, "node3":
         transport = Interrupted(url_of(c, node), c.token)
         db = grizzlydb.connect(transport=transport)
-        for transport.word, transport.is_sent, end in (("BEGIN", True, db.commit), ("UPDATE", True, db.commit),
+        for transport.word, transport.is_sent, end in (("BEGIN", True, db.commit), ("SET", True, db.commit),
                                                        ("COMMIT", False, db.commit), ("ROLLBACK", False, db.rollback)):
             with raises(Interruption):
                 db.execute("BEGIN")
-                db.execute("SELECT n FROM t WHERE id = 1")
+                db.execute("SELECT n FROM t WHERE id = 1 FOR UPDATE")
                 db.execute(ADD, [1])
                 end()
             c.wait(lambda: not queries(c), 5, "the end of the transaction")
