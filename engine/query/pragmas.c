@@ -35,6 +35,7 @@ static const struct pragma pragmas[] = {
     {.name = "function_list", .rule = PRAGMA_GET_ONLY},
     /* It has an effect only in a cluster's streams: engine/transaction/turn.h. */
     {.name = "grizzly_turn_ms", .rule = PRAGMA_SETTLED, .answer = "SELECT 0 AS grizzly_turn_ms", .answers_set = true},
+    {.name = "grizzly_write_lock", .rule = PRAGMA_SETTLED, .answer = ""}, /* see pragma_takes_write_lock() */
     {.name = "ignore_check_constraints", .rule = PRAGMA_SWITCH, .which = SWITCH_IGNORE_CHECKS},
     {.name = "incremental_vacuum", .rule = PRAGMA_WRITES},
     {.name = "index_info", .rule = PRAGMA_READS},
@@ -107,6 +108,13 @@ const struct pragma *pragma_take(struct sql_lexer *l)
 	if (sql_token_is_name(&name) && (size_t)(name.end - name.start) < sizeof(text))
 		sql_unquote(text, name.start, name.end);
 	return pragma_find(text);
+}
+
+bool pragma_takes_write_lock(const char *sql, size_t len)
+{
+	struct sql_lexer l = {sql_skip_blank(sql, sql + len), sql + len};
+
+	return sql_take(&l, "PRAGMA") && pragma_take(&l) == pragma_find("grizzly_write_lock");
 }
 
 bool pragma_is_on(const char *argument)

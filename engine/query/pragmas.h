@@ -56,6 +56,9 @@ struct pragma {
 const struct pragma *pragma_find(const char *name);
 const struct pragma *pragma_take(struct sql_lexer *l); /* the same for the [schema.]name that comes next */
 
+/* Whether the statement is PRAGMA grizzly_write_lock, which gives an open transaction the lock of BEGIN EXCLUSIVE. */
+bool pragma_takes_write_lock(const char *sql, size_t len);
+
 /* Whether SQLite takes this argument for "on". */
 bool pragma_is_on(const char *argument);
 

@@ -266,6 +266,10 @@ static enum execution_end run_admitted(struct statement_run *r, struct execution
 	x->ignores_data = x->is_logged && statement_ignores_data(s, x->statement);
 	if (!on->may_write && s->calls_extension && needs_lock(on, x, s))
 		return EXECUTION_WRITES;
+	/* This PRAGMA is placed like a write. Since it has an effect, the transaction then cannot stay private. */
+	if (!on->may_write && x->may_lock && s->control == CONTROL_PRAGMA &&
+	    pragma_takes_write_lock(statement.sql, statement.sql_len))
+		return EXECUTION_WRITES;
 	x->has_effect = s->writes || s->control != CONTROL_NONE;
 	x->is_dml = s->dml;
 	pace_begin(&on->conn->pace, on->pace, &(struct query_request){.statements = &statement, .statement_count = 1});

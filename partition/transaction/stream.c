@@ -290,6 +290,9 @@ bool hrana_run_in_group(struct hrana *h)
 		return ask_query(h);
 	if (sql_is_control(text.kind))
 		return run_control(h, &statement, &text);
+	if (run->at.state.txn != TXN_NONE && run->at.state.is_parallel && h->stream->in_group->cut == NULL &&
+	    pragma_takes_write_lock(statement.sql, statement.sql_len) && is_one_statement(&statement))
+		return call(h, STREAM_LOCK_ALL);
 	if (need == NEEDS_NO_ROWS && !reveals_rowid && try_on_worker(h, &statement))
 		return true;
 	if (need == NEEDS_TO_READ && run->at.state.txn == TXN_NONE && stream_read_here(h, &statement))

@@ -1,0 +1,172 @@
+"""Programs that were written for a SQLite file: their functions, PRAGMAs, BEGIN and NAME."""
+import contextlib
+import json
+import os
+import random
+import sqlite3
+
+from support import tokens
+from support.driver import connect, grizzlydb, raises, rows, url_of
+from support.group import Group
+from support.harness import scenario
+from support.python_tools import run_python
+
+SEED = int(os.environ.get("GRIZZLY_DRIVER_SEED", 1))
+PATIENT = {"query": {"turn_ms": 600000}}
+SENSITIVE = "PRAGMA case_sensitive_like = true;"
+OPERANDS = ("'a'", "'A'", "'a%'", "'_'", "1", "0", "1.", ".1e+1", "NULL", "like", "t.like", '"like"', "end", "by", ":p",
+            "' LIKE '", "hex(x'0a')")
+FORMS = (*["# LIKE #"] * 6, "# not/* LIKE */like # -- )\n", "# LIKE # ESCAPE '_'", "(#)", "# || #", "# = #", "# <> #",
+         "# != #", "# <= #", "# * #", "- #", "(NOT #)", "# AND #", "# IS NOT #", "# NOT NULL", "# ISNULL", "# GLOB #",
+         "# IN (#, #)", "# BETWEEN # AND #", "# COLLATE nocase", "CASE # WHEN # THEN # ELSE # END", "upper(#)",
+         "CAST(# AS TEXT)", "(SELECT # x WHERE # LIMIT 1)", "max(#) FILTER (WHERE #) OVER w", "EXISTS (SELECT #)")
+
+
+def run_client(c, path, *words, **variables):
+    return run_python(c, "-B", os.path.join(c.ctx.source_dir, "tests/clients", path), *words, **variables)
+
+
+def expression(rng, depth):
+    first, *others = rng.choice(FORMS if depth > 0 else OPERANDS).split("#")
+    return first + "".join(expression(rng, depth - rng.randint(1, 2)) + text for text in others)
+
+
+@scenario(replicas=0)
+def case_sensitive_like_gives_the_results_of_sqlite(c):
+    rng = random.Random(SEED)
+    db, local = connect(c), sqlite3.connect(":memory:")
+    words = json.dumps([None, 1, *("".join(rng.choices("aAä%_*?[]^!1", k=rng.randrange(4))) for _ in range(200))])
+    for each in db, local:
+        each.execute(SENSITIVE)
+    for escape in "", "ESCAPE '!'", "ESCAPE '%'", "ESCAPE '_'", "ESCAPE '['", "ESCAPE 'ä'", "ESCAPE NULL":
+        sql = "SELECT p.value, sum((t.value LIKE p.value %s) * t.key) FROM json_each(?1) t, json_each(?1) p GROUP BY 1"
+        assert rows(db, sql % escape, words) == rows(local, sql % escape, words), (SEED, escape)
+    with raises(grizzlydb.OperationalError, "single character"):
+        db.execute("SELECT 'a' LIKE 'a' ESCAPE 'ab'")
+    for sql in "SELECT like('a', 'A')", "SELECT 1 LIKE NOT 0":
+        with raises(grizzlydb.NotSupportedError, "case_sensitive_like"):
+            db.execute(sql)
+
+    valid = 0
+    for _ in range(1500):
+        sql = "SELECT %s FROM (SELECT 'A' AS like, 'a' AS end, 'A%%' AS by) t WINDOW w AS ()" % expression(rng, 3)
+        try:
+            expected = local.execute(sql, {"p": "a"}).fetchall()
+        except sqlite3.OperationalError:
+            continue
+        valid += 1
+        assert db.execute(sql, {"p": "a"}).fetchall() == expected, (SEED, sql)
+    assert valid > 1000
+
+
+@scenario(start=False, no_asan="runs none of our programs")
+def damaged_sql_is_left_for_the_server_to_refuse(_):
+    rng = random.Random(SEED)
+    settings = grizzlydb.local_settings.LocalSettings()
+    settings.prepare(SENSITIVE)
+    settings.register_function("a", 1, len)
+    pieces = [*" ".join(FORMS + OPERANDS).split(), "ON CONFLICT (", "PRAGMA", "CREATE TABLE", ";", "[", "a("]
+    texts = [" ".join(rng.choices(pieces, k=rng.randrange(7))) for _ in range(5000)]
+    for sql in texts + [piece * 20000 for piece in ("a LIKE (", "a LIKE ", "CREATE TABLE like ")]:
+        with contextlib.suppress(grizzlydb.NotSupportedError):
+            assert settings.prepare(sql).parameter_count == grizzlydb.sql_text.parse(sql).parameter_count, (SEED, sql)
+
+
+@scenario(replicas=0)
+def case_sensitive_like_affects_neither_the_schema_nor_other_sessions(c):
+    db, matches = connect(c, isolation_level=None), "SELECT s FROM t WHERE s LIKE 'a%' ORDER BY s"
+    db.executescript(SENSITIVE + """
+        CREATE TABLE t(s CHECK (s LIKE '_b'));
+        CREATE UNIQUE INDEX i ON t(s) WHERE s LIKE 'a%';
+        INSERT INTO t VALUES ('ab'), ('AB'), ('AB') ON CONFLICT (s) WHERE s LIKE 'a%' DO NOTHING;
+        CREATE VIEW v AS {0}; CREATE TABLE copy AS {0}""".format(matches))
+    assert rows(db, matches) == rows(db, "SELECT * FROM copy") == [("ab",)]
+    assert rows(connect(c), matches) == rows(db, "SELECT * FROM v") == [("AB",), ("ab",)]
+    assert db.executemany("DELETE FROM t WHERE s LIKE ?", [["a%"]]).rowcount == 1
+    db.execute("pragma main.case_sensitive_like('off')")
+    assert rows(db, matches) == [("AB",)] and rows(db, "PRAGMA integrity_check") == [("ok",)]
+
+
+@scenario(replicas=0)
+def a_statement_that_uses_a_python_function_fails(c):
+    db = connect(c)
+    for name in "Lower", "regexp", "->>", "current_date":
+        db.create_function(name, -1, str, deterministic=True)
+    db.create_aggregate("total", 1, list)
+    db.executescript("CREATE TABLE total(lower, regexp); CREATE INDEX i ON total(lower)")
+    db.execute("INSERT INTO total(lower, regexp) VALUES ('lower(', 1) -- total()")
+    for use in "LOWER /**/ ('A')", "[lower]('A')", "total(1)", "'a' NOT REGEXP 'a'", "'[1]'->>0", "CURRENT_DATE":
+        with raises(grizzlydb.NotSupportedError, "Python function"):
+            db.execute("SELECT " + use)
+    with raises(grizzlydb.NotSupportedError, "lower()"):
+        db.executemany("UPDATE total SET lower = lower(?)", [["A"]])
+    with raises(grizzlydb.NotSupportedError, "lower()"):
+        db.executescript("CREATE INDEX j ON total(lower(regexp))")
+    assert rows(db, "SELECT lower, regexp FROM total WHERE regexp") == [("lower(", 1)]
+    db.create_function("lower", -1, None)
+    assert rows(db, "SELECT lower('A')") == [("a",)]
+
+
+@scenario(timeout_s=120, replicas=0, settings=PATIENT)
+def sqlalchemy_accepts_their_statements_and_options(c):
+    assert run_client(c, "sqlalchemy/sqlite_habits.py").stderr == ""
+
+
+def check_write_lock(c, db):
+    db.executescript("BEGIN; SELECT * FROM t WHERE id = 1; PRAGMA grizzly_write_lock")
+    with raises(grizzlydb.TransactionLost, "TIMEOUT"), connect(c, timeout=0.5) as other:
+        other.execute("INSERT INTO t VALUES (2, 'b')")
+    with db:
+        db.execute("REPLACE INTO t VALUES (1, 'a')")
+    assert c.ok("SELECT * FROM t")["rows"] == [[1, "a"]]
+
+
+@scenario(replicas=0, settings=PATIENT)
+def an_open_transaction_takes_the_write_lock_only_if_it_may_write(c):
+    c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, s)")
+    readers = connect(c, token=tokens.add(c, "reader", "read")), connect(c), connect(c)
+    for reader, begin in zip(readers, ("BEGIN;", "BEGIN READONLY;", "")):
+        reader.executescript(begin + "PRAGMA grizzly_write_lock")
+    token = tokens.add(c, "writer", "write")
+    for path in "/parallel/", "/":
+        check_write_lock(c, connect(c, url_of(c) + path, token))
+
+
+@scenario(start=False)
+def a_group_has_the_write_lock_and_case_sensitive_like(ctx):
+    c = Group(ctx)[2]
+    c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, s); ALTER TABLE t PARTITION BY (id)")
+    db = connect(c)
+    check_write_lock(c, db)
+    db.execute(SENSITIVE)
+    assert rows(db, "SELECT max(s) LIKE 'A', sum(s LIKE ?) FROM t WHERE s NOT LIKE 'A'", "a") == [(0, 1)]
+
+
+@scenario(timeout_s=120, replicas=0)
+def migrate_warns_if_another_project_uses_the_cluster(c):
+    def warnings(name, *words, **variables):
+        databases = json.dumps({"default": {"ENGINE": "grizzlydb.django", "NAME": name}})
+        return run_client(c, "django/manage.py", *words, SHOP_DATABASES=databases, **variables).stderr
+
+    assert warnings("shop", "migrate") == warnings("shop", "flush", "--no-input") == ""
+    warning = warnings("blog", "migrate", "--plan")
+    assert "'shop'" in warning and "'blog'" in warning
+    assert "not recorded" in warnings("blog", "migrate", GRIZZLY_TOKEN=tokens.add(c, "reader", "read"))
+    assert warnings("shop", "migrate") == ""
+    c.ok(warning.partition("run: ")[2])
+    assert warnings("blog", "migrate") == ""
+
+
+@scenario(replicas=0)
+def django_locks_rows_after_a_programs_own_begin(c):
+    """The worker of django-tasks does this."""
+    c.ok("CREATE TABLE shop_item(id INTEGER PRIMARY KEY); INSERT INTO shop_item VALUES (7)")
+    entry = {"ENGINE": "grizzlydb.django", "OPTIONS": {"isolation_level": "READ COMMITTED"}}
+    program = """if True:
+        from django.db import connection
+        from shop.models import Item
+        connection.cursor().execute("BEGIN EXCLUSIVE")
+        print(Item.objects.select_for_update(skip_locked=True).values_list("id").get(), connection.get_autocommit())
+        connection.cursor().execute("COMMIT")"""
+    done = run_client(c, "django/manage.py", "shell", "-c", program, SHOP_DATABASES=json.dumps({"default": entry}))
+    assert done.stdout.endswith("(7,) True\n")
