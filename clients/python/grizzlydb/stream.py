@@ -210,6 +210,8 @@ class Stream:
         """A request is sent again with its old baton, until the server says that the stream is gone."""
         transaction = self.transaction
         if transaction is not None:
+            if failure.reason == "too_long":  # A replay would block all other writers, and expire again.
+                return False
             transaction.needs_replay |= failure.code == "STREAM_EXPIRED"
             if transaction.needs_replay and not transaction.may_replay:
                 return False

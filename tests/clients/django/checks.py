@@ -12,6 +12,7 @@ from unittest import TestCase, mock
 import django
 from django.db import DatabaseError, IntegrityError, OperationalError, close_old_connections, connection, transaction
 from django.db.models import Count, F, StdDev
+from django.db.models.expressions import RawSQL
 from django.db.models.functions import MD5, TruncDay
 from django.test import Client
 from django.test.utils import CaptureQueriesContext
@@ -266,6 +267,27 @@ def reports_a_lost_transaction():
             Item.objects.update(stock=4)
     assert isinstance(caught.exception, OperationalError)
     assert (committed, Sale.objects.count(), Item.objects.get().stock) == ([], 0, 100)
+
+
+def reports_an_expired_migration():
+    """The scenario passes a short query.turn_ms."""
+    def write_until(is_over):
+        with contextlib.closing(connection):
+            while not is_over:
+                Item.objects.update(stock=1)
+
+    endless = RawSQL("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n", ())
+    Item.objects.create(name="honey")
+    is_over = []
+    with concurrent.futures.ThreadPoolExecutor(1) as thread, contextlib.ExitStack() as cleanup:
+        cleanup.callback(is_over.append, True)
+        with raises(grizzlydb.TransactionLost) as caught, connection.schema_editor() as editor:
+            editor.execute("ALTER TABLE shop_item ADD extra")
+            writes = thread.submit(write_until, is_over)
+            Item.objects.update(stock=endless)
+    writes.result()
+    assert "grizzly_turn_ms" in str(caught.exception) and not connection.in_atomic_block
+    assert connection.cursor().execute("PRAGMA foreign_keys").fetchall() == [(1,)]
 
 
 def reports_an_unknown_outcome():

@@ -9,6 +9,7 @@ from support import certs, tokens
 from support.documents import blocks, chapter, read_document
 from support.group import Group
 from support.harness import scenario
+from support.metrics import metrics
 from support.python_tools import need_python, python_environment, run_python
 
 ENGINE = {"ENGINE": "grizzlydb.django"}
@@ -356,3 +357,12 @@ def status_200_means_a_row_over_3_kills(c):
 @scenario(timeout_s=900, long=True)
 def status_200_means_a_row_over_50_kills(c):
     order_during_kills(c, 50)
+
+
+@scenario(replicas=0, settings={"query": {"turn_ms": 300}})
+def a_migration_that_works_for_too_long_reports_that_instead_of_being_replayed(c):
+    manage(c, "migrate", "shop")
+    before = sum(metrics(c)["grizzly_write_turns_total"].values())
+    check(c, "reports_an_expired_migration")
+    # A busy machine can make the first attempt look idle.
+    assert sum(metrics(c)["grizzly_write_turns_total"].values()) - before <= 3

@@ -21,5 +21,9 @@ class DatabaseSchemaEditor(schema.DatabaseSchemaEditor):
                  traceback: TracebackType | None) -> None:
         if self.collect_sql:
             BaseDatabaseSchemaEditor.__exit__(self, kind, error, traceback)
-        else:
+        elif error is None:
             super().__exit__(kind, error, traceback)
+        else:
+            # SQLite's editor would check the foreign keys in the failed transaction, which would hide this error.
+            BaseDatabaseSchemaEditor.__exit__(self, kind, error, traceback)
+            self.connection.enable_constraint_checking()
