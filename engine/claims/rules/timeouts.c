@@ -6,10 +6,10 @@
 
 #include "common/base/container.h"
 
-/* A transaction is slow after either of these times. Both grow while the write lock is awaited, so that its waiter
- * gets through a steady stream of such transactions. */
-#define SLOW_IDLE_MS 50
-#define SLOW_OPEN_MS 1000
+/* A transaction is slow after either of these parts of turn_ms. Both grow while the write lock is awaited, so that its
+ * waiter gets through a steady stream of such transactions. */
+#define IDLE_SHARE 100
+#define OPEN_SHARE 5
 
 /* ---- passing the holders of ordinary claims */
 
@@ -80,7 +80,7 @@ static uint64_t end_of_wait(const struct scheduler *s, const struct claim_owner 
 struct slow_search {
 	struct claim_search search;
 	const struct claim_owner *waiter;
-	uint64_t now_ms;
+	uint64_t now_ms, turn_ms;
 };
 
 static enum claim_visit visit_transaction(struct claim_search *search, const struct claim_entry *e)
@@ -91,26 +91,30 @@ static enum claim_visit visit_transaction(struct claim_search *search, const str
 
 	if (holder == slow->waiter || (holder->is_abandoned && !slow->waiter->waits_for_lock))
 		return VISIT_NEXT;
-	if (holder->active_ms + SLOW_IDLE_MS <= patient_ms || holder->began_ms + SLOW_OPEN_MS <= patient_ms)
+	if (holder->active_ms + slow->turn_ms / IDLE_SHARE <= patient_ms ||
+	    holder->began_ms + slow->turn_ms / OPEN_SHARE <= patient_ms)
 		return VISIT_FOUND;
 	return VISIT_NEXT;
 }
 
-static bool has_slow_blocker(const struct scheduler *s, const struct claim_owner *o)
+static bool has_slow_blocker(const struct scheduler *s, const struct claim_owner *o, uint64_t turn_ms)
 {
 	union claim_buffer buffer;
 	struct slow_search slow = {
-	    {row_claim_init(&buffer, CLAIM_WRITE, SCHEMA_TABLE, ALL_COLUMNS), true, visit_transaction}, o, s->now_ms};
+	    {row_claim_init(&buffer, CLAIM_WRITE, SCHEMA_TABLE, ALL_COLUMNS), true, visit_transaction},
+	    o,
+	    s->now_ms,
+	    turn_ms};
 
 	return claim_index_find(&s->held, &slow.search) != NULL;
 }
 
 /* Just before its timeout it stops new transactions again, so that it passes only the slow ones. */
-static void yield_if_blocked(struct scheduler *s, struct claim_owner *o, uint64_t end_ms)
+static void yield_if_blocked(struct scheduler *s, struct claim_owner *o, uint64_t turn_ms, uint64_t end_ms)
 {
 	const bool had_yielded = o->yields;
 
-	o->yields = (o->waits_for_lock || s->now_ms + SLOW_IDLE_MS < end_ms) && has_slow_blocker(s, o);
+	o->yields = (o->waits_for_lock || s->now_ms + turn_ms / IDLE_SHARE < end_ms) && has_slow_blocker(s, o, turn_ms);
 	if (o->yields && !had_yielded)
 		scheduler_uncheck_dependents(s, o);
 }
@@ -145,7 +149,7 @@ void scheduler_check_wait(struct scheduler *s, struct claim_owner *o, const stru
 		if (scheduler_time_out(s, o, turn_ago_ms))
 			s->abandoned_ms = now_ms;
 	} else if (o->request.writes_schema) {
-		yield_if_blocked(s, o, end_ms);
+		yield_if_blocked(s, o, limits->turn_ms, end_ms);
 	}
 	scheduler_check_all(s);
 }
