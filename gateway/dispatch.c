@@ -392,6 +392,8 @@ static bool is_late_read(struct front_request *req, enum route route)
 {
 	if (route != ROUTE_READ_HERE && (route != ROUTE_STREAM || req->hrana->baton.id != NULL))
 		return false;
+	if (route == ROUTE_STREAM && pipeline_is_heartbeat(&req->hrana->pipeline))
+		return false;
 	return http_request_is_late(req->http) && (route == ROUTE_READ_HERE || forward_is_read(req));
 }
 

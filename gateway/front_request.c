@@ -73,7 +73,7 @@ enum urgency front_request_urgency(const struct front_request *req)
 		return URGENCY_MAY_END_WAIT;
 	if (req->hrana == NULL)
 		return URGENCY_NONE;
-	if (releases_claims(req->hrana))
+	if (releases_claims(req->hrana) || pipeline_is_heartbeat(&req->hrana->pipeline))
 		return URGENCY_ENDS_WAIT;
 	if (!baton_is_live(&req->hrana->baton) || !(req->hrana->baton.has_written || req->hrana->baton.has_claims))
 		return URGENCY_NONE;

@@ -21,6 +21,7 @@
 #include "engine/query/exec.h"
 #include "federation/plan/federated_request.h"
 #include "gateway/frontend.h"
+#include "gateway/hrana/head_start.h"
 #include "gateway/route.h"
 #include "partition/plan/request_plan.h"
 
@@ -67,6 +68,8 @@ struct frontend {
 	struct streams *streams;
 	struct cancel_keys *cancel_keys;
 	struct claims *claims;
+	struct head_start head_start;           /* under the mutex */
+	_Atomic uint64_t term_after_head_start; /* the last term in which that is over */
 	struct activities *activities;
 	struct conn_pool *conns; /* engine/transaction/conn_pool.h */
 	struct kept_cuts *cuts; /* partition/router/kept_cuts.h */

@@ -116,6 +116,12 @@ void frontend_on_role_change(struct frontend *f)
 	collector_wake(f->collector);
 }
 
+/* A master commits a record before it serves, so the log ends in the last term that may have granted a lock. */
+void frontend_begin_term(struct frontend *f, uint64_t term)
+{
+	claims_begin_term(f->claims, term, wal_last(store_wal(f->options.store)).term);
+}
+
 void frontend_sweep_streams(struct frontend *f, uint64_t keep_lsn)
 {
 	streams_sweep(f->streams, keep_lsn);

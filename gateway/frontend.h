@@ -113,4 +113,7 @@ struct json *frontend_read_sinks(struct http_request *http, struct errmsg *em); 
 /* Adds what the workers have counted. */
 void frontend_collect_timings(struct frontend *f, struct timings *sum);
 
+/* Before this node serves as the master of that term. */
+void frontend_begin_term(struct frontend *f, uint64_t term);
+
 #endif

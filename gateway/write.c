@@ -175,6 +175,7 @@ static bool begin_claims(struct write *w)
 		return true;
 	if (w->job.alone)
 		return claimant_claim_everything(claimant, label);
+	w->job.locker = claimant;
 	w->job.claimant = claimant_begin_write(claimant, label) ? claimant : NULL;
 	return true;
 }

@@ -13,6 +13,7 @@
 #include "common/config/seats.h"
 #include "common/http/server.h"
 #include "common/store/integrity.h"
+#include "gateway/frontend.h"
 #include "node/health/disk_watch.h"
 #include "node/scrubber.h"
 #include "partition/plan/plan.h"
@@ -163,6 +164,7 @@ static enum db_err start_master(struct roles *r, uint64_t term, const struct mem
 	atomic_store(&r->env->gate.is_closed, false);
 	r->master_term = term;
 	rowid_counters_begin_gap(r->env->rowids, term, clock_mono_ms());
+	frontend_begin_term(r->env->frontend, term);
 	store_forget_checks(r->env->own.store);
 	err = master_create(&r->master, &options, em);
 	if (err != DB_OK)

@@ -66,6 +66,7 @@ enum query_reason {
 	QUERY_REASON_TOO_LONG, /* STREAM_EXPIRED: a replay would keep the write lock for too long again */
 	QUERY_REASON_ROW_LOCKED,  /* CONFLICT: NOWAIT has found a lock. Unlike QUERY_REASON_LOCKED, no node retries it */
 	QUERY_REASON_DEADLOCK,    /* CONFLICT: of row locks */
+	QUERY_REASON_LOCK_LOST,   /* CONFLICT: another client may have had a lock of the replayed transaction */
 	/* The rest are for decisions inside a node, and are never sent. A receiver restores them (known_messages.h). */
 	QUERY_REASON_NO_SUCH_PATH,  /* the node lacks the route, as an older release may */
 	QUERY_REASON_TOKEN_NEEDED,  /* the node has refused the token */
@@ -76,7 +77,7 @@ enum query_reason {
 /* Whether a response has the key "reason" for it. */
 static inline bool query_reason_is_sent(enum query_reason reason)
 {
-	return reason != QUERY_REASON_NONE && reason <= QUERY_REASON_DEADLOCK;
+	return reason != QUERY_REASON_NONE && reason <= QUERY_REASON_LOCK_LOST;
 }
 
 /* A client's error; caller-owned, nothing to free. */

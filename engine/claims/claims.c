@@ -22,6 +22,7 @@ struct claims {
 
 	pthread_mutex_t mutex; /* guards what follows, and each claimant's owner and wait */
 	struct scheduler *scheduler;
+	struct lock_grants *grants;
 	size_t transactions, counted, write_lockers;
 	TAILQ_HEAD(, claimant) waiting;
 	uint64_t in_use_until_ms, next_check_ms;
@@ -130,6 +131,8 @@ bool claimant_claim_write_lock(struct claimant *c, uint64_t label)
 		return false;
 	pthread_mutex_lock(&c->all->mutex);
 	c->all->write_lockers += !c->has_write_lock;
+	if (!c->has_write_lock) /* The writer expires its holders on its own. */
+		c->receipt.expiry_us = clock_wall_us() + c->all->wait_ms * 1000;
 	c->has_write_lock = true;
 	pthread_mutex_unlock(&c->all->mutex);
 	return true;
@@ -164,6 +167,23 @@ static bool is_dropped(struct claims *all, enum claim_step step)
 	       (step == STEP_CLAIMS_STATEMENT || !scheduler_has_seen_locks(all->scheduler));
 }
 
+/* Mutex held. */
+static bool check_replay(struct claimant *c)
+{
+	if (!c->is_replaying || !lock_grants_find_other(c->all->grants, &c->locks, &c->replayed))
+		return true;
+	c->failure = FAILURE_LOST;
+	claim_set_clear(&c->locks);
+	return false;
+}
+
+/* Mutex held. */
+static void note_grants(struct claimant *c)
+{
+	if (c->locks.count > 0)
+		lock_grants_add(c->all->grants, &c->locks, &c->receipt, clock_wall_us());
+}
+
 enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, const struct claim_set *set)
 {
 	const uint64_t now_ms = clock_mono_ms();
@@ -172,15 +192,21 @@ enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, co
 	enum claim_verdict verdict;
 
 	assert(c->role != CLAIMANT_ABSENT);
-	if (c->role == CLAIMANT_COUNTED) /* So nobody else can have a lock. */
-		return CLAIMS_GRANTED;
 	if (has_locks && set != NULL)
 		claim_set_add_all(&c->locks, set);
 	pthread_mutex_lock(&all->mutex);
 	if (has_locks || (set != NULL && is_dropped(all, step)))
 		set = &c->locks;
-	verdict = scheduler_request(all->scheduler, &c->owner, step, set, now_ms);
-	c->failure = c->owner.failure;
+	if (!check_replay(c)) {
+		verdict = CLAIMS_REFUSED;
+	} else if (c->role == CLAIMANT_COUNTED) { /* So nobody else can have a lock. */
+		verdict = CLAIMS_GRANTED;
+	} else {
+		verdict = scheduler_request(all->scheduler, &c->owner, step, set, now_ms);
+		c->failure = c->owner.failure;
+	}
+	if (verdict == CLAIMS_GRANTED)
+		note_grants(c);
 	unlock(all);
 	free_locks(c);
 	return verdict;
@@ -207,14 +233,13 @@ void claimant_release_write_lock(struct claimant *c)
 	unlock(c->all);
 }
 
-void claimant_release(struct claimant *c)
+static void leave(struct claimant *c)
 {
 	struct claims *all = c->all;
 
-	free_locks(c);
-	if (c->role == CLAIMANT_ABSENT)
-		return;
 	pthread_mutex_lock(&all->mutex);
+	if (c->role == CLAIMANT_COUNTED) /* Its commit has requested nothing. */
+		note_grants(c);
 	assert(c->wait.wake == NULL);
 	all->write_lockers -= c->has_write_lock;
 	c->has_write_lock = false;
@@ -229,6 +254,15 @@ void claimant_release(struct claimant *c)
 	unlock(all);
 	c->role = CLAIMANT_ABSENT;
 	c->failure = FAILURE_NONE;
+}
+
+void claimant_release(struct claimant *c)
+{
+	if (c->role != CLAIMANT_ABSENT)
+		leave(c);
+	free_locks(c);
+	c->receipt = (struct lock_receipt){0};
+	c->may_be_replayed = false;
 }
 
 /* ---- locks */
@@ -249,12 +283,16 @@ void claimant_explain_failure(const struct claimant *c, struct query_error *erro
 	    [FAILURE_DEADLOCK] = "a deadlock with another transaction's row locks has aborted this one",
 	    [FAILURE_EXPIRED] =
 		"the transaction kept the write lock for too long (query.turn_ms) while it waited for a locked row",
+	    [FAILURE_LOST] = "the transaction has lost its row locks in a failover or a timeout, and another client "
+			     "may have had them since",
 	    [FAILURE_MEMORY] = "the master has no memory left for row locks"};
 
 	assert(claimant_has_failed(c));
 	query_error_set(error, QUERY_CONFLICT, "database is locked: %s; roll back and try again", causes[c->failure]);
 	if (c->failure == FAILURE_DEADLOCK)
 		error->reason = QUERY_REASON_DEADLOCK;
+	if (c->failure == FAILURE_LOST)
+		error->reason = QUERY_REASON_LOCK_LOST;
 }
 
 bool claimant_finds_taken(const struct claimant *c, const struct row_claim *lock)
@@ -303,6 +341,48 @@ bool claimant_has_expired(const struct claimant *c, uint64_t idle_since_ms, uint
 	has_expired = c->all->write_lock_tried_ms >= idle_since_ms + turn_ms;
 	pthread_mutex_unlock(&c->all->mutex);
 	return has_expired || (since_ms != UINT64_MAX && clock_mono_ms() >= MIN(since_ms, idle_since_ms) + turn_ms);
+}
+
+/* ---- replays of locks */
+
+void claims_begin_term(struct claims *all, uint64_t term, uint64_t previous_term)
+{
+	pthread_mutex_lock(&all->mutex);
+	lock_grants_begin_term(all->grants, term, previous_term, clock_wall_us());
+	pthread_mutex_unlock(&all->mutex);
+}
+
+uint64_t claims_get_term(struct claims *all)
+{
+	uint64_t term;
+
+	pthread_mutex_lock(&all->mutex);
+	term = lock_grants_term(all->grants);
+	pthread_mutex_unlock(&all->mutex);
+	return term;
+}
+
+void claimant_begin_replay(struct claimant *c, const struct lock_receipt *old)
+{
+	c->is_replaying = true;
+	c->replayed = *old;
+	if (c->receipt.holder == 0)
+		c->receipt.holder = old->holder;
+}
+
+void claimant_end_replay(struct claimant *c)
+{
+	c->is_replaying = false;
+}
+
+bool claimant_check_replay(struct claimant *c)
+{
+	bool is_valid;
+
+	pthread_mutex_lock(&c->all->mutex);
+	is_valid = check_replay(c);
+	pthread_mutex_unlock(&c->all->mutex);
+	return is_valid;
 }
 
 /* ---- waits */
@@ -392,7 +472,10 @@ struct claims *claims_create(uint64_t wait_ms)
 {
 	struct claims *all = calloc(1, sizeof(*all));
 
-	if (all == NULL || (all->scheduler = scheduler_create()) == NULL) {
+	if (all == NULL)
+		return NULL;
+	if ((all->grants = lock_grants_create()) == NULL || (all->scheduler = scheduler_create()) == NULL) {
+		lock_grants_free(all->grants);
 		free(all);
 		return NULL;
 	}
@@ -409,6 +492,7 @@ void claims_free(struct claims *all)
 		return;
 	assert(all->transactions == 0 && all->counted == 0);
 	scheduler_free(all->scheduler);
+	lock_grants_free(all->grants);
 	pthread_mutex_destroy(&all->mutex);
 	free(all);
 }

@@ -10,6 +10,7 @@
 #define GRIZZLY_ENGINE_CLAIMS_CLAIMS_H
 
 #include "common/api/activity.h"
+#include "engine/claims/rules/lock_grants.h"
 #include "engine/claims/rules/scheduler.h"
 
 struct claims;
@@ -24,12 +25,16 @@ struct claim_wait {
 /* A stream or a write request. All zero at first, except for `all`. */
 struct claimant {
 	struct claims *all;
-	struct claim_set locks; /* which its next claimant_request() adds to the given claims */
+	struct claim_set locks;      /* which its next claimant_request() adds to the given claims */
+	struct lock_receipt receipt; /* of the locks that it has got */
+	bool may_be_replayed;        /* its client has got such a receipt */
 
 	/* Private. */
 	enum { CLAIMANT_ABSENT, CLAIMANT_COUNTED, CLAIMANT_WRITE, CLAIMANT_TRANSACTION } role;
 	bool has_write_lock;                /* or its place in the writer's queue for it */
 	_Atomic enum claim_failure failure; /* the owner's, for reading without the mutex */
+	bool is_replaying;
+	struct lock_receipt replayed; /* of the current statement, if so */
 	struct claim_owner owner;
 	struct claim_wait wait; /* without wake, it is not listed */
 	TAILQ_ENTRY(claimant) listed;
@@ -89,6 +94,27 @@ bool claimant_finds_write_lock_taken(const struct claimant *c);
 bool claimant_finds_other_locker(const struct claimant *c); /* whose lock excludes writers */
 /* Whether a holder of the write lock has kept lockers waiting for too long. The writer does not see those. */
 bool claimant_has_expired(const struct claimant *c, uint64_t idle_since_ms, uint64_t own_turn_ms);
+
+/* ---- replays of locks (rules/lock_grants.h) */
+
+void claims_begin_term(struct claims *all, uint64_t term, uint64_t previous_term);
+uint64_t claims_get_term(struct claims *all);
+
+/* Unlike claimant_holds_locks(), this also holds while writes are only counted. */
+static inline bool claimant_has_locked(const struct claimant *c)
+{
+	return c->receipt.attempt_us != 0;
+}
+
+/* Between these calls, the claimant fails if it requests a lock that others may have had since that receipt. */
+void claimant_begin_replay(struct claimant *c, const struct lock_receipt *old);
+void claimant_end_replay(struct claimant *c);
+bool claimant_check_replay(struct claimant *c); /* for locks that it requests only later; false: it has failed */
+
+static inline bool claimant_has_lost_locks(const struct claimant *c)
+{
+	return c->failure == FAILURE_LOST;
+}
 
 /* ---- waits */
 

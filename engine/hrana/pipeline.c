@@ -399,6 +399,26 @@ static void read_v1_body(struct parser *p)
 	add_step(p, &(struct pipeline_step){.kind = STEP_CLOSE});
 }
 
+static void read_lease(struct parser *p)
+{
+	const int32_t ms = read_int32(p);
+
+	if (ms <= 0)
+		refuse(p, "\"lease_ms\" must be positive");
+	p->pipeline->lease_ms = (uint32_t)ms;
+}
+
+static void read_heartbeats(struct parser *p)
+{
+	struct pipeline *pipeline = p->pipeline;
+
+	expect(p, JSON_ARRAY);
+	while (json_reader_next(&p->json) && expect(p, JSON_STRING))
+		if (append(p, &pipeline->heartbeat_array, &p->json.value.text, sizeof(*pipeline->heartbeats)))
+			pipeline->heartbeat_count++;
+	pipeline->heartbeats = (const void *)pipeline->heartbeat_array.data;
+}
+
 static void read_body(struct parser *p)
 {
 	bool is_cursor = pipeline_is_cursor(p->pipeline);
@@ -412,6 +432,12 @@ static void read_body(struct parser *p)
 		else if (!is_cursor && is_key(p, "requests") && expect(p, JSON_ARRAY))
 			while (json_reader_next(&p->json))
 				read_request(p);
+		else if (is_key(p, "is_replay"))
+			p->pipeline->is_replay = expect(p, JSON_BOOLEAN) && p->json.value.integer != 0;
+		else if (is_key(p, "lease_ms"))
+			read_lease(p);
+		else if (is_key(p, "heartbeats"))
+			read_heartbeats(p);
 		else if (is_key(p, "as_of"))
 			refuse(p, OPTIONS_NO_AS_OF);
 		else
@@ -473,6 +499,7 @@ void pipeline_fini(struct pipeline *p)
 	buf_fini(&p->step_array);
 	buf_fini(&p->params);
 	buf_fini(&p->conditions);
+	buf_fini(&p->heartbeat_array);
 }
 
 /* ---- questions */

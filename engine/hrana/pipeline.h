@@ -62,10 +62,14 @@ struct pipeline {
 	struct pipeline_step *steps;
 	size_t step_count;
 	bool wants_replay_values; /* one of its steps does */
+	bool is_replay;           /* it repeats a request of a transaction that its client has lost */
+	uint32_t lease_ms;        /* the open transaction ends after so long without a request or heartbeat; 0: none */
+	const char *const *heartbeats; /* the batons of other streams, whose leases it renews */
+	size_t heartbeat_count;
 
 	/* Private. */
 	char *body;
-	struct buf step_array, params, conditions;
+	struct buf step_array, params, conditions, heartbeat_array;
 };
 
 /* *p needs pipeline_fini() in any case. BAD_REQUEST, TOO_LARGE, INTERNAL. */
@@ -84,6 +88,11 @@ const char *step_kind_name(enum pipeline_step_kind kind); /* the "type" of a req
 static inline bool pipeline_is_cursor(const struct pipeline *p)
 {
 	return p->form == FORM_CURSOR;
+}
+
+static inline bool pipeline_is_heartbeat(const struct pipeline *p)
+{
+	return p->heartbeat_count > 0 && p->step_count == 0;
 }
 
 static inline bool pipeline_is_v1(const struct pipeline *p)

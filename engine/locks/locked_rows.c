@@ -112,6 +112,7 @@ static void read_row(const struct clause_search *s, struct locked_row *row, cons
 	}
 	make_lock(s, row_claim_init(&row->lock, CLAIM_LOCK, t->id, 0));
 	claim_pin_row(&row->lock.claim, t, &row->key, t->key);
+	row->lock.claim.key = t->key;
 }
 
 static bool has_too_many(const struct clause_search *s)
@@ -415,6 +416,25 @@ static const char *main_statement_of(struct sql_lexer l)
 	return sql_skip_space(l.p, l.end);
 }
 
+static enum execution_end search_old_picks(struct statement_run *r, struct lock_search *search,
+					   struct sql_lexer statement, struct lock_clause clause)
+{
+	struct buf restricted = {0};
+	enum execution_end end;
+
+	buf_put(&search->picks, search->old_picks.data, search->old_picks.len);
+	key_query_put_restricted(&restricted, statement, clause.select, &search->picks);
+	if (restricted.failed || search->picks.failed) {
+		end = executor_fail(r, SQLITE_NOMEM);
+	} else {
+		clause.select = text_of(&restricted).p + (clause.select - statement.p);
+		end = search_clause(r, search, text_of(&restricted), &clause);
+		search->is_empty_poll = search->claimant->locks.count == 0;
+	}
+	buf_fini(&restricted);
+	return end;
+}
+
 /* The parameters of the text have numbers, because the key queries omit and repeat parts of it. */
 static enum execution_end search_clauses(struct statement_run *r, struct lock_search *search, struct sql_lexer text)
 {
@@ -428,10 +448,15 @@ static enum execution_end search_clauses(struct statement_run *r, struct lock_se
 	if (plain.failed)
 		end = executor_fail(r, SQLITE_NOMEM);
 	for (struct lock_clause *c = clauses.at; c < clauses.at + clauses.count && end == EXECUTION_DONE; c++) {
+		const bool has_old_picks = c->policy == LOCK_SKIP && search->old_picks.len > 0;
+
 		c->select = text_of(&plain).p + (c->select - text.p);
-		if (search->is_advisory)
+		if (search->is_advisory || search->is_replay)
 			c->policy = LOCK_WAIT;
-		end = search_clause(r, search, text_of(&plain), c);
+		if (has_old_picks)
+			end = search_old_picks(r, search, text_of(&plain), *c);
+		else
+			end = search_clause(r, search, text_of(&plain), c);
 	}
 	buf_fini(&plain);
 	return end;
@@ -496,6 +521,7 @@ enum execution_end locked_rows_find(struct statement_run *r, struct lock_search 
 
 void lock_search_fini(struct lock_search *search)
 {
+	buf_fini(&search->old_picks);
 	buf_fini(&search->picks);
 	buf_fini(&search->restricted);
 }

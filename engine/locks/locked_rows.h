@@ -20,6 +20,8 @@ struct lock_search {
 	struct claimant *claimant;
 	bool is_advisory;      /* its clauses are in comments; without any, its main SELECT locks */
 	bool has_old_snapshot; /* it may lack the rows that a poll is looking for, and can be renewed */
+	bool is_replay;        /* it has had its rows before, so it waits for them whatever its clauses say */
+	struct buf old_picks;  /* `picks` of that time; owned */
 
 	/* Found. */
 	bool is_complete;

@@ -402,6 +402,11 @@ static int generate(struct query_conn *c, struct running_insert *in, int64_t *ro
 	*rowid = ++in->last;
 	if (tape != NULL && tape->first_rowid == 0)
 		tape->first_rowid = *rowid;
+	if (tape != NULL && tape->has_old_rowids && tape->is_under_lock && *rowid <= in->largest) {
+		query_error_set(&c->refusal, QUERY_SQL_ERROR,
+				"a higher key was committed while the transaction had lost its lock");
+		return STEP_REFUSED;
+	}
 	rc = *rowid <= in->largest ? probe(in->table, *rowid, &is_taken) : SQLITE_OK;
 	if (tape != NULL && tape->is_for_client && in->table->has_sequence && c->options.rowids != NULL) {
 		tape->term = rowid_counters_term(c->options.rowids);

@@ -82,7 +82,8 @@ static uint8_t flags_of_kept_stream(const struct stream_run *run)
 
 	if (flags == 0 || run->stream->temporaries.len > 0)
 		flags |= FLAG_OBJECTS;
-	if (may_have_written(run))
+	/* After a loss, every release lets the COMMIT of mere reads succeed, but one with locks needs a replay. */
+	if (may_have_written(run) || claimant_has_locked(&run->stream->claimant))
 		flags |= FLAG_HAS_WRITTEN;
 	if (state->txn == TXN_LOCK)
 		flags |= FLAG_HAS_LOCK;

@@ -21,7 +21,7 @@ struct baton {
 	const char *id;            /* NULL: the master keeps nothing */
 	uint64_t key, nonce;       /* of the id; key 0: it has another format */
 	struct stream_state state; /* of the stream that continues without the master's part */
-	bool has_written;          /* the open transaction may have something to commit */
+	bool has_written;          /* the open transaction may have something to commit, or has locked rows */
 	bool has_lock;             /* it is known to hold the write lock */
 	bool has_claims;           /* it is a parallel one that others may be waiting for */
 	bool hides_commit;         /* RELEASE or stored SQL may commit it */

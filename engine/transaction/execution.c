@@ -160,6 +160,15 @@ static void update_hidden_rowid(const struct statement_run *r)
 		c->counters.rowid_is_hidden = rowid_is_hidden(c, r->statement);
 }
 
+static void put_lock_receipt(const struct execution *x)
+{
+	const struct lock_search *search = &x->locks->search;
+
+	replay_value_format_locks(&x->answer->replay_value, x->locks->signer, search->statement, &x->claimant->receipt,
+				  &search->picks);
+	x->claimant->may_be_replayed = claimant_has_locked(x->claimant);
+}
+
 static enum execution_end end_result(struct statement_run *r, struct execution *x)
 {
 	struct query_conn *c = r->on->conn;
@@ -182,6 +191,8 @@ static enum execution_end end_result(struct statement_run *r, struct execution *
 		return EXECUTION_DONE;
 	if (s->alters != NULL && group_warn_of_ids(c, x->statement, &x->answer->warning, x->error) != QUERY_OK)
 		return EXECUTION_FATAL;
+	if (x->locks != NULL && x->locks->signer != NULL)
+		put_lock_receipt(x);
 	if (x->signer != NULL && (store_stopped_clock_was_read() || x->random->read > 0 || x->random->first_rowid != 0))
 		replay_value_format(&x->answer->replay_value, x->signer,
 				    x->locks != NULL ? x->locks->search.statement : x->statement, x->time_us,
@@ -248,6 +259,8 @@ static enum execution_end run_when_granted(struct statement_run *r, struct execu
 		return run_with_claims(r, x);
 	if (x->has_write_lock)
 		return write_check_run(r, x->claimant);
+	if (x->locks != NULL && x->locks->are_requested_at_commit && !claimant_check_replay(x->claimant))
+		return EXECUTION_WAITS;
 	if (x->locks != NULL && !x->locks->are_requested_at_commit &&
 	    claimant_request(x->claimant, STEP_CLAIMS_STATEMENT, &(struct claim_set){0}) != CLAIMS_GRANTED)
 		return EXECUTION_WAITS;

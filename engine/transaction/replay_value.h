@@ -8,12 +8,17 @@
  *   signature (16 bytes of HMAC-SHA256), u64 time_us, u64 first_rowid, the random bytes [, "rowterm\0", u64 term]
  *
  * The term is that in which an AUTOINCREMENT key was reserved. Release 0.5.0 takes it for random bytes that stay unused.
+ * If the statement locks rows, that part is optional, and follows a lock receipt, which has no age limit:
+ *
+ *   "lock:", the hex of: signature, struct lock_receipt as five u64, the picks of SKIP LOCKED; ":"
+ *
  * Pure, and the text is hostile.
  */
 #ifndef GRIZZLY_ENGINE_TRANSACTION_REPLAY_VALUE_H
 #define GRIZZLY_ENGINE_TRANSACTION_REPLAY_VALUE_H
 
 #include "common/api/request.h"
+#include "engine/claims/rules/lock_grants.h"
 #include "engine/query/functions/random_tape.h"
 
 #define REPLAY_VALUE_AGE_MAX_US ((uint64_t)300 * 1000000)
@@ -33,5 +38,11 @@ void replay_value_format(struct buf *out, const struct replay_signer *signer, co
  * expired. The statement then runs with new ones, and the driver compares the results in any case. */
 bool replay_value_read(const char *text, const struct replay_signer *signer, const struct query_statement *s,
 		       uint64_t *time_us, struct random_tape *tape);
+
+/* The same for the lock receipt. Reading also fails if memory is short. */
+void replay_value_format_locks(struct buf *out, const struct replay_signer *signer, const struct query_statement *s,
+			       const struct lock_receipt *receipt, const struct buf *picks);
+bool replay_value_read_locks(const char *text, const struct replay_signer *signer, const struct query_statement *s,
+			     struct lock_receipt *receipt, struct buf *picks);
 
 #endif

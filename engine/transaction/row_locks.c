@@ -61,7 +61,7 @@ bool row_locks_admit(struct stream_run *run, const struct statement_text *text)
 		run_fail_step(run, "SQLITE_ERROR", "FOR UPDATE cannot be used with tables of other clusters");
 	} else if ((cause = refusal_of(&run->at.state)) != NULL) {
 		run_fail_step(run, "SQLITE_ERROR", cause);
-	} else if (text->no_wait && (cause = obstacle_of(run)) != NULL) {
+	} else if (text->no_wait && run_current(run)->replay_value == NULL && (cause = obstacle_of(run)) != NULL) {
 		locked_rows_explain_nowait(&error, cause);
 		run_fail_step_with(run, "SQLITE_BUSY", &error);
 	} else {
@@ -105,6 +105,7 @@ void row_locks_end(struct statement_locks *locks)
 {
 	if (!locks->are_requested_at_commit)
 		claim_set_clear(&locks->search.claimant->locks);
+	claimant_end_replay(locks->search.claimant);
 	lock_search_fini(&locks->search);
 	buf_fini(&locks->plain);
 }

@@ -13,6 +13,7 @@
 #include "engine/transaction/as_query.h"
 #include "engine/transaction/keyed_run.h"
 #include "engine/transaction/private.h"
+#include "engine/transaction/lock_replay.h"
 #include "engine/transaction/row_locks.h"
 #include "engine/transaction/temporaries.h"
 #include "engine/transaction/turn.h"
@@ -323,6 +324,9 @@ static void conclude(struct segment *g, const struct execution *x, enum executio
 	g->can_resume = end == EXECUTION_OVER_BUDGET && !x->has_effect && conn_in_transaction(g->on.conn);
 	if (end == EXECUTION_DONE)
 		run_pass_statement(run);
+	else if (end == EXECUTION_WAITS && claimant_has_lost_locks(&run->stream->claimant) &&
+		 run_go_back(run, &run->at))
+		abort_for_locks(g);
 	else if (end == EXECUTION_WAITS && run_go_back(run, &run->at))
 		end_segment(g, PLACE_CLAIMS);
 	else if (end == EXECUTION_FATAL && x->error->reason == QUERY_REASON_STALE_CATALOG && run_go_back(run, &run->at))
@@ -366,10 +370,14 @@ static void use_replay_value(const struct stream_run *run, struct execution *x)
 {
 	const struct pipeline_step *step = run_current(run);
 
-	if (!x->is_logged || x->answer == NULL || run->options.signer == NULL || !step->wants_replay_value)
+	if (!x->is_logged || x->answer == NULL || run->options.signer == NULL || run->options.url != URL_PARALLEL ||
+	    !step->wants_replay_value)
 		return;
 	x->signer = run->options.signer;
 	x->random->is_for_client = true;
+	/* At this URL, only BEGIN EXCLUSIVE counts as BEGIN_IMMEDIATE. */
+	x->random->is_under_lock =
+	    x->locks != NULL || claimant_has_locked(x->claimant) || run->at.state.begin == BEGIN_IMMEDIATE;
 	if (step->replay_value != NULL)
 		replay_value_read(step->replay_value, x->signer, x->statement, &x->time_us, x->random);
 }
@@ -469,6 +477,7 @@ static void execute_with_locks(struct segment *g, const struct query_statement *
 
 	if (!row_locks_begin(&locks, g, statement, text))
 		return;
+	lock_replay_begin(&locks, g);
 	execute(g, statement, text, &locks);
 	row_locks_end(&locks);
 }

@@ -244,7 +244,7 @@ static void refuse_accidental_close(struct hrana *h)
 static const struct replay_signer *signer_of(struct hrana *h)
 {
 	_Static_assert(sizeof(h->signer.secret) == TOKEN_HASH_SIZE, "the secret must fit");
-	if (!h->pipeline.wants_replay_values || h->url != URL_PARALLEL)
+	if (!h->pipeline.wants_replay_values)
 		return NULL;
 	auth_get_secret(frontend_get_options(h->req->worker->frontend)->auth, h->signer.secret);
 	h->signer.token_name = h->req->query->activity->token;
@@ -403,7 +403,7 @@ void hrana_start(struct front_request *req, uint64_t term)
 				   "the request was not executed, because its " CANCEL_KEY_HEADER " was cancelled");
 		return;
 	}
-	if (!enter_gate(h)) {
+	if (!hrana_admit(h, term) || !enter_gate(h)) {
 		hrana_park(h);
 		return;
 	}
@@ -533,7 +533,7 @@ void hrana_finish(struct hrana *h)
 	/* A client that has left without its baton cannot come back for its transaction. */
 	if (h->stream->id[0] != '\0' &&
 	    (h->reply != NULL || !atomic_load(http_request_gone(req->http)) || req->query->activity->cancelled)) {
-		streams_keep(streams_of(h), h->stream);
+		streams_keep(streams_of(h), h->stream, h->pipeline.lease_ms);
 		h->stream = NULL;
 	}
 	if (h->reply != NULL && status != 200)

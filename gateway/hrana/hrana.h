@@ -78,6 +78,11 @@ void hrana_finish(struct hrana *h);            /* the run is at PLACE_DONE */
 void hrana_park(struct hrana *h);              /* it starts again later */
 void hrana_refuse_statements(struct hrana *h); /* with h->loss, on any node */
 
+/* ---- hrana_arrival.c */
+
+/* Renews the leases that the request names. False: it must be parked, because replays go first (head_start.h). */
+bool hrana_admit(struct hrana *h, uint64_t term);
+
 /* ---- hrana_failure.c */
 
 /* Whether an earlier copy of the request may have committed, as far as the request itself shows. */

@@ -37,7 +37,8 @@ bool hrana_may_repeat_commit(const struct hrana *h)
 
 bool hrana_may_be_shed(const struct hrana *h)
 {
-	return h->baton.id == NULL && !baton_has_transaction(&h->baton) && !h->has_written && !h->has_sent;
+	return h->baton.id == NULL && !baton_has_transaction(&h->baton) && !h->has_written && !h->has_sent &&
+	       !pipeline_is_heartbeat(&h->pipeline);
 }
 
 /* Whether an HTTP error would let the program's next statement run outside its transaction, or would cost a client of

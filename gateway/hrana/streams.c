@@ -10,6 +10,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "gateway/hrana/lost_locks.h"
 #include "partition/entry_points.h"
 
 #define BUCKETS    4096
@@ -24,6 +25,7 @@ struct streams {
 	struct conn_pool *conns;
 	struct claims *claims;
 	atomic_uint_fast64_t last_number;
+	atomic_size_t releasing;
 	atomic_size_t swept; /* since memory was given back */
 
 	pthread_mutex_t mutex; /* guards what follows */
@@ -80,6 +82,7 @@ struct client_stream *streams_open(struct streams *t, const char *token, uint64_
 		return NULL;
 	*s = (struct client_stream){
 	    .stream = {.holds = t->holds, .conns = t->conns, .number = ++t->last_number, .state = *state},
+	    .table = t,
 	    .term = term};
 	s->stream.claimant.all = t->claims;
 	memcpy(s->token, token, token_size);
@@ -166,17 +169,49 @@ bool streams_give_id(struct streams *t, struct client_stream *s, bool keeps_key)
 	return fits;
 }
 
-void streams_keep(struct streams *t, struct client_stream *s)
+bool streams_renew(struct streams *t, uint64_t key, const char *token, uint64_t term)
+{
+	struct client_stream *s;
+	bool is_found;
+
+	pthread_mutex_lock(&t->mutex);
+	s = find(t, key);
+	is_found = s != NULL && s->term == term && auth_same_token(s->token, token);
+	if (is_found && s->lease_ms != 0)
+		s->renewed_ms = clock_mono_ms();
+	pthread_mutex_unlock(&t->mutex);
+	return is_found;
+}
+
+void streams_keep(struct streams *t, struct client_stream *s, uint64_t lease_ms)
 {
 	stored_sql_free_closed(&s->stream.stored);
 	pthread_mutex_lock(&t->mutex);
 	s->is_idle = true;
 	s->may_have_committed = false; /* A request that has committed has changed the key. */
-	s->idle_since_ms = clock_mono_ms();
+	s->renewed_ms = s->idle_since_ms = clock_mono_ms();
+	s->lease_ms = s->stream.state.txn != TXN_NONE && !s->stream.state.is_in_group ? lease_ms : 0;
 	TAILQ_INSERT_TAIL(&t->idle, s, idle);
 	t->options->gate->open += stream_has_transaction(&s->stream.state);
 	t->idle_bytes += stream_bytes(&s->stream);
 	pthread_mutex_unlock(&t->mutex);
+}
+
+static void free_stream(struct client_stream *s)
+{
+	stream_fini(&s->stream);
+	free(s->listing.sql);
+	explicit_bzero(s->token, strlen(s->token));
+	free(s);
+}
+
+static void release_locks(void *arg)
+{
+	struct client_stream *s = arg;
+	struct streams *t = s->table;
+
+	free_stream(s);
+	t->releasing--;
 }
 
 void streams_close(struct streams *t, struct client_stream *s)
@@ -193,10 +228,17 @@ void streams_close(struct streams *t, struct client_stream *s)
 	if (s->stream.state.txn == TXN_LOCK)
 		role->abandon_lock(role->roles, s->stream.number);
 	stream_txn_free(s->in_group, NULL);
-	stream_fini(&s->stream);
-	free(s->listing.sql);
-	explicit_bzero(s->token, strlen(s->token));
-	free(s);
+	if (s->stream.claimant.may_be_replayed && s->term == role_view(role).term) {
+		t->releasing++;
+		lost_locks_record(role, &s->stream.claimant.receipt, release_locks, s);
+	} else {
+		free_stream(s);
+	}
+}
+
+bool streams_are_releasing(const struct streams *t)
+{
+	return t->releasing > 0;
 }
 
 void streams_add_response(struct streams *t, uint64_t key, uint64_t request_hash, const struct buf *response)
@@ -300,16 +342,18 @@ struct sweep {
 static bool is_over(struct streams *t, const struct client_stream *s, const struct sweep *sweep, uint64_t now_ms)
 {
 	const struct store_hold *hold = &s->stream.snapshot;
+	const uint64_t silent_ms = now_ms - s->renewed_ms;
 	struct auth_memo memo = {0};
 	char name[TOKEN_NAME_MAX + 1];
 
-	if (s->term < sweep->term || now_ms - s->idle_since_ms >= sweep->idle_max_ms ||
-	    (hold->is_held && hold->snapshot.lsn < sweep->keep_lsn))
+	if (s->term < sweep->term || silent_ms >= sweep->idle_max_ms ||
+	    (s->lease_ms != 0 && silent_ms >= s->lease_ms) || (hold->is_held && hold->snapshot.lsn < sweep->keep_lsn))
 		return true;
 	if (s->stream.state.txn == TXN_LOCK &&
 	    claimant_has_expired(&s->stream.claimant, s->idle_since_ms, s->stream.state.turn_ms))
 		return true;
-	return (s->stream.state.txn == TXN_LOCK || s->stream.state.txn == TXN_GROUP) &&
+	return (s->stream.state.txn == TXN_LOCK || s->stream.state.txn == TXN_GROUP ||
+		claimant_has_locked(&s->stream.claimant)) &&
 	       auth_check(t->options->auth, &memo, s->token, strlen(s->token), true, name) != AUTH_OK;
 }
 

@@ -31,9 +31,11 @@ struct client_stream {
 	/* Private. */
 	LIST_ENTRY(client_stream) chained; /* while it has a key */
 	TAILQ_ENTRY(client_stream) idle;   /* while is_idle */
+	struct streams *table;
 	bool is_idle;
 	uint64_t key; /* of its last id, also while a request has the stream; 0: none */
 	uint64_t term, idle_since_ms;
+	uint64_t lease_ms, renewed_ms; /* lease_ms 0: it has no lease */
 	char token[];
 };
 
@@ -59,7 +61,11 @@ enum baton_status streams_take(struct streams *t, const struct baton *b, const c
 /* Gives s its next id. False: there are too many streams, or they have too much memory. */
 bool streams_give_id(struct streams *t, struct client_stream *s, bool keeps_key);
 
-void streams_keep(struct streams *t, struct client_stream *s);  /* it has an id */
+/* Renews the stream's lease, if it has one. False: the token has no stream with this key in this term. */
+bool streams_renew(struct streams *t, uint64_t key, const char *token, uint64_t term);
+
+/* s has an id. Only an open transaction outside a group gets the lease. */
+void streams_keep(struct streams *t, struct client_stream *s, uint64_t lease_ms);
 void streams_close(struct streams *t, struct client_stream *s); /* undoes its transaction; NULL is fine */
 
 /* Closes the idle stream that has this key and this id. A caller that has checked the token may pass NULL for any id.
@@ -70,7 +76,7 @@ bool streams_roll_back(struct streams *t, uint64_t key, const char *id);
 void streams_add_response(struct streams *t, uint64_t key, uint64_t request_hash, const struct buf *response);
 enum outcome streams_find_outcome(struct streams *t, uint64_t key, uint64_t request_hash, struct buf *response);
 
-/* Closes the streams that were idle for too long, are of an earlier term, have the write lock by a token that was
+/* Closes the streams that were idle for too long, are of an earlier term, have a lock by a token that was
  * revoked, or hold a snapshot before keep_lsn. */
 void streams_sweep(struct streams *t, uint64_t keep_lsn);
 
@@ -83,6 +89,8 @@ uint64_t streams_find_by_cancel_key(struct streams *t, uint64_t cancel_key);
 /* Undoes the idle transaction that is listed with this id, on w's thread. */
 enum cancel_result streams_cancel(struct streams *t, uint64_t query_id, struct front_worker *w);
 
+/* Whether a closed stream still has its locks, because their loss is being recorded (lost_locks.h). */
+bool streams_are_releasing(const struct streams *t);
 size_t streams_count(struct streams *t); /* that have an id */
 
 #endif

@@ -77,6 +77,7 @@ struct write_job {
 	const struct step *step;             /* if set, it runs instead, and answer gets its encoded reply */
 	const struct feed_append *append;    /* if set, it is added to the group's feed; needs an empty trusted_sql */
 	struct claimant *claimant;           /* if set, it must get the claims for the rows that the job writes */
+	struct claimant *locker;             /* if set, it gets the request's row locks, even without claims */
 	uint64_t waited_ms;                  /* for locked keys, in earlier tries of the request */
 	bool waits_briefly;                  /* for locked keys; then it fails with QUERY_REASON_LOCKED */
 	struct query_load *load;             /* if set, it runs instead of the request; needs `alone` */

@@ -454,17 +454,23 @@ static void lose_batch(struct writer *w, struct write_job *job)
 		writer_fail(w, job);
 }
 
+static void execute_with_locker(struct writer *w, struct write_job *job, bool *batch_lost)
+{
+	const struct row_locker locker = {locked_rows_hook, job->locker};
+
+	w->conn->locker = job->locker != NULL ? &locker : NULL;
+	execute(w, job, batch_lost);
+	w->conn->locker = NULL;
+}
+
 /* Returns the claims of the job's writes, or NULL if it needs none. */
 static const struct claim_set *execute_with_claims(struct writer *w, struct write_job *job, bool *batch_lost)
 {
-	const struct row_locker locker = {locked_rows_hook, job->claimant};
 	struct claim_finder *finder = writer_begin_claims(w, job);
 
-	w->conn->locker = job->claimant != NULL ? &locker : NULL;
 	*batch_lost = !conn_in_transaction(w->conn); /* The finder has failed to read a page. */
 	if (!*batch_lost)
-		execute(w, job, batch_lost);
-	w->conn->locker = NULL;
+		execute_with_locker(w, job, batch_lost);
 	return finder != NULL ? claim_finder_end_commit(finder) : NULL;
 }
 
@@ -510,7 +516,7 @@ void writer_run_in_batch(struct writer *w, struct write_job *job)
 		return;
 	}
 	if (!w->txn.checks_each && job->claimant == NULL)
-		execute(w, job, &batch_lost);
+		execute_with_locker(w, job, &batch_lost);
 	else if (!execute_checked(w, job, &batch_lost))
 		return;
 	if (job->error.code == QUERY_CONFLICT && job->error.reason == QUERY_REASON_LOCKED && !batch_lost &&

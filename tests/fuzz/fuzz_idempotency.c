@@ -49,6 +49,30 @@ static void check_replay_value(const char *text, const uint8_t *data, size_t siz
 	buf_fini(&drawn.bytes);
 }
 
+static void check_lock_receipt(const char *text, const uint8_t *data, size_t size)
+{
+	const struct replay_signer signer = {.secret = "secret", .token_name = "token"};
+	const struct query_statement statement = {.sql = "SELECT 1", .sql_len = 8};
+	const struct lock_receipt given = {1, 2, 3, 4, 5};
+	struct buf forged = {0}, value = {0}, picks = {0};
+	struct lock_receipt found;
+
+	buf_printf(&forged, "lock:%s:", text);
+	buf_put_u8(&forged, '\0');
+	FUZZ_CHECK(!replay_value_read_locks(text, &signer, &statement, &found, &picks));
+	FUZZ_CHECK(!replay_value_read_locks((const char *)forged.data, &signer, &statement, &found, &picks));
+	buf_put(&picks, data, size);
+	replay_value_format_locks(&value, &signer, &statement, &given, &picks);
+	buf_put_u8(&value, '\0');
+	buf_clear(&picks);
+	FUZZ_CHECK(replay_value_read_locks((const char *)value.data, &signer, &statement, &found, &picks));
+	FUZZ_CHECK(memcmp(&found, &given, sizeof(given)) == 0 && picks.len == size);
+	FUZZ_CHECK(size == 0 || memcmp(picks.data, data, size) == 0);
+	buf_fini(&forged);
+	buf_fini(&value);
+	buf_fini(&picks);
+}
+
 static void check_record(const uint8_t *data, size_t size)
 {
 	struct buf record = {0}, again = {0};
@@ -87,6 +111,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	FUZZ_CHECK((text = strndup((const char *)data, size)) != NULL);
 	check_key(text);
 	check_replay_value(text, data, size);
+	check_lock_receipt(text, data, size);
 	check_record(data, size);
 	free(text);
 	return 0;

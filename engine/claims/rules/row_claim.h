@@ -53,7 +53,7 @@ struct claim_shape {
 struct row_claim {
 	struct claim_shape shape;
 	uint64_t form;               /* the key of intents.h; 0: nothing is learned about its statement */
-	uint64_t key;                /* of a write: the columns that identify its row */
+	uint64_t key;                /* of a write, or of a single row's lock: the columns that identify the row */
 	uint64_t unsettled;          /* of a write: the columns to which a replay may give other values */
 	bool no_wait;                /* of a lock: its request is refused instead of waiting */
 	struct value_range ranges[]; /* in the order of their columns */

@@ -49,6 +49,7 @@ enum claim_failure {
 	FAILURE_DEADLOCK,
 	FAILURE_EXPIRED, /* it has the write lock and waits for a row, while lockers wait for it */
 	FAILURE_MEMORY,
+	FAILURE_LOST, /* it is a replay, and another client may have had one of its locks; see claims.h */
 };
 
 /* The risk if a waiter passes its blocker, in ascending order. */

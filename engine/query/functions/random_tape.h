@@ -27,6 +27,7 @@ struct random_tape {
 	/* For the AUTOINCREMENT keys in a client's replay value. A term of 0 is unknown. */
 	bool is_for_client;  /* the statement gets such a value */
 	bool has_old_rowids; /* first_rowid comes from one */
+	bool is_under_lock;  /* so the program may rely on a new key of any kind being its table's largest */
 	uint64_t old_term;   /* in which that was reserved */
 	uint64_t term;       /* in which it is reserved now */
 };

@@ -64,6 +64,11 @@ void key_id_of_time(char out[KEY_ID_SIZE], uint64_t time_ms)
 	put_id(out, time_ms, (XXH128_hash_t){0});
 }
 
+void key_id_of_locks(char out[KEY_ID_SIZE], uint64_t term, uint64_t time_us)
+{
+	put_id(out, time_us / 1000, (XXH128_hash_t){.high64 = term, .low64 = time_us});
+}
+
 bool is_key_id(const char *request_id)
 {
 	return strncmp(request_id, RECEIPTS_PREFIX, PREFIX_LEN) == 0 && strlen(request_id) == KEY_ID_SIZE - 1 &&

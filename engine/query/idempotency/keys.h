@@ -17,6 +17,8 @@
 bool key_id_format(char out[KEY_ID_SIZE], const char *key, const char *token_name);
 /* An id with this time that belongs to no key. */
 void key_id_of_time(char out[KEY_ID_SIZE], uint64_t time_ms);
+/* Likewise, the id for the row locks that a transaction got at this time. */
+void key_id_of_locks(char out[KEY_ID_SIZE], uint64_t term, uint64_t time_us);
 bool is_key_id(const char *request_id);
 
 /* The time of a UUIDv7, in milliseconds since 1970; 0 for any other key. */

@@ -297,6 +297,15 @@ enum query_code receipts_find(struct query_conn *c, const struct query_request *
 	return state == ID_REVOKED ? refuse_if_decider(c, request, lookup, error) : code;
 }
 
+bool receipts_prove_unused(struct query_conn *c, const char *id)
+{
+	struct query_error error;
+	struct sql_cursor q;
+	const enum id_state state = seek_state(c, id, &q);
+
+	return end_seek(c, id, state, &q, &error) == QUERY_OK && state == ID_UNUSED;
+}
+
 enum query_code query_find_write(struct query_conn *c, const char *request_id, bool *found, uint64_t *lsn,
 				 struct query_error *error)
 {

@@ -104,6 +104,8 @@ enum receipt_lookup {
  * decides the write. GONE: the id is of a key whose receipt may have been discarded. */
 enum query_code receipts_find(struct query_conn *c, const struct query_request *request, enum receipt_lookup lookup,
 			      struct buf *out, bool *found, uint64_t *lsn, struct query_error *error);
+/* False: the id has a row or may have had one, or the lookup has failed. */
+bool receipts_prove_unused(struct query_conn *c, const char *id);
 /* Sets and returns BAD_REQUEST for an idempotency key with which another request has committed. */
 enum query_code receipts_refuse_reused_key(struct query_error *error);
 /* Stores a tombstone unless the id has a row, and appends the answer to out. GONE: as for receipts_find(). */

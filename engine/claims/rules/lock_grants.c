@@ -1,0 +1,155 @@
+/* lock_grants.c - see lock_grants.h. */
+#include "engine/claims/rules/lock_grants.h"
+
+#include <stdlib.h>
+#include <xxhash.h>
+
+#define BUCKETS     8192
+#define BUCKET_SIZE 8
+
+enum table_part { ANY_ROW, ALL_ROWS };
+
+struct grant {
+	uint64_t subject; /* the hash of a row, or of a table_part */
+	uint64_t holder, number;
+	uint64_t other_number; /* no other holder has had a later grant */
+};
+
+struct bucket {
+	uint64_t forgotten; /* the last number that has left it, which is the highest */
+	struct grant grants[BUCKET_SIZE];
+};
+
+struct lock_grants {
+	uint64_t term, previous_term, term_us;
+	uint64_t last, last_before_term; /* numbers of grants */
+	uint64_t last_attempt_us;
+	struct bucket buckets[BUCKETS];
+};
+
+static bool names_one_row(const struct row_claim *c)
+{
+	return c->key != 0 && c->shape.ranged == c->key;
+}
+
+static uint64_t hash_row(const struct row_claim *c)
+{
+	return XXH3_64bits_withSeed(c->ranges, row_claim_size(c) - sizeof(*c), c->shape.table);
+}
+
+static uint64_t hash_table(const struct row_claim *c, enum table_part part)
+{
+	return XXH3_64bits_withSeed(&part, sizeof(part), c->shape.table);
+}
+
+/* Returns the position of the subject's grant, or else that of the oldest one. */
+static size_t find(const struct bucket *b, uint64_t subject)
+{
+	size_t oldest = 0;
+
+	for (size_t i = 0; i < BUCKET_SIZE; i++) {
+		if (b->grants[i].subject == subject)
+			return i;
+		if (b->grants[i].number < b->grants[oldest].number)
+			oldest = i;
+	}
+	return oldest;
+}
+
+static void add(struct lock_grants *g, uint64_t subject, uint64_t holder)
+{
+	struct bucket *b = &g->buckets[subject % BUCKETS];
+	struct grant *grant = &b->grants[find(b, subject)];
+
+	if (grant->subject != subject) {
+		grant->subject = subject;
+		grant->other_number = b->forgotten;
+		b->forgotten = grant->number;
+	} else if (grant->holder != holder) {
+		grant->other_number = grant->number;
+	}
+	grant->holder = holder;
+	grant->number = g->last;
+}
+
+static uint64_t last_of_others(const struct lock_grants *g, uint64_t subject, uint64_t holder)
+{
+	const struct bucket *b = &g->buckets[subject % BUCKETS];
+	const struct grant *grant = &b->grants[find(b, subject)];
+
+	if (grant->subject != subject)
+		return b->forgotten;
+	return grant->holder == holder ? grant->other_number : grant->number;
+}
+
+static void renew(struct lock_grants *g, struct lock_receipt *receipt, uint64_t now_us)
+{
+	if (receipt->attempt_us == 0) {
+		g->last_attempt_us = now_us > g->last_attempt_us ? now_us : g->last_attempt_us + 1;
+		receipt->attempt_us = g->last_attempt_us;
+		receipt->term = g->term;
+	}
+	if (receipt->holder == 0)
+		receipt->holder = receipt->attempt_us;
+	receipt->grant = ++g->last;
+}
+
+void lock_grants_add(struct lock_grants *g, const struct claim_set *set, struct lock_receipt *receipt, uint64_t now_us)
+{
+	for (const struct row_claim *c = NULL; (c = claim_set_next(set, c)) != NULL;) {
+		if (claim_is_lock(&c->shape)) {
+			renew(g, receipt, now_us);
+			add(g, hash_table(c, ANY_ROW), receipt->holder);
+			add(g, names_one_row(c) ? hash_row(c) : hash_table(c, ALL_ROWS), receipt->holder);
+		}
+	}
+}
+
+static bool has_other(const struct lock_grants *g, const struct row_claim *c, uint64_t holder, uint64_t after)
+{
+	if (last_of_others(g, hash_table(c, ANY_ROW), holder) <= after)
+		return false;
+	return !names_one_row(c) || last_of_others(g, hash_row(c), holder) > after ||
+	       last_of_others(g, hash_table(c, ALL_ROWS), holder) > after;
+}
+
+static bool knows_grants_since(const struct lock_grants *g, const struct lock_receipt *r)
+{
+	if (r->holder == 0)
+		return false;
+	return r->term == g->term || (r->term == g->previous_term && (r->expiry_us == 0 || g->term_us < r->expiry_us));
+}
+
+bool lock_grants_find_other(const struct lock_grants *g, const struct claim_set *set, const struct lock_receipt *since)
+{
+	const uint64_t after = since->term == g->term ? since->grant : g->last_before_term;
+
+	for (const struct row_claim *c = NULL; (c = claim_set_next(set, c)) != NULL;)
+		if (claim_is_lock(&c->shape) &&
+		    (!knows_grants_since(g, since) || has_other(g, c, since->holder, after)))
+			return true;
+	return false;
+}
+
+void lock_grants_begin_term(struct lock_grants *g, uint64_t term, uint64_t previous_term, uint64_t now_us)
+{
+	g->term = term;
+	g->previous_term = previous_term;
+	g->term_us = now_us;
+	g->last_before_term = g->last;
+}
+
+uint64_t lock_grants_term(const struct lock_grants *g)
+{
+	return g->term;
+}
+
+struct lock_grants *lock_grants_create(void)
+{
+	return calloc(1, sizeof(struct lock_grants));
+}
+
+void lock_grants_free(struct lock_grants *g)
+{
+	free(g);
+}

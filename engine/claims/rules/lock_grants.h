@@ -1,0 +1,35 @@
+/*
+ * lock_grants.h - who has last locked which rows, so that a replay can tell whether others have had its locks.
+ *
+ * The table has a fixed size, and forgets its oldest grants. It may report another holder that there never was, but it
+ * misses none. A lock that names no single row counts for its whole table. Pure.
+ */
+#ifndef GRIZZLY_ENGINE_CLAIMS_RULES_LOCK_GRANTS_H
+#define GRIZZLY_ENGINE_CLAIMS_RULES_LOCK_GRANTS_H
+
+#include "engine/claims/rules/row_claim.h"
+
+/* The proof that a transaction has had a statement's locks. Its times are the wall clock's. All zero: it proves none. */
+struct lock_receipt {
+	uint64_t term, grant;
+	uint64_t holder;     /* names the transaction and all its replays */
+	uint64_t attempt_us; /* when this run of it got its first lock; unique in the term */
+	uint64_t expiry_us;  /* from then on its master may have ended the locks without a record; 0: never */
+};
+
+struct lock_grants;
+
+struct lock_grants *lock_grants_create(void); /* NULL: out of memory */
+void lock_grants_free(struct lock_grants *g);
+
+/* previous_term is the last one that has had a master. */
+void lock_grants_begin_term(struct lock_grants *g, uint64_t term, uint64_t previous_term, uint64_t now_us);
+uint64_t lock_grants_term(const struct lock_grants *g);
+
+/* Notes the locks among these claims, and updates the receipt of their transaction. */
+void lock_grants_add(struct lock_grants *g, const struct claim_set *set, struct lock_receipt *receipt, uint64_t now_us);
+/* Whether another holder may have had one of the locks since that receipt. If it is of the previous term, the caller
+ * must also know that its master has not ended them. */
+bool lock_grants_find_other(const struct lock_grants *g, const struct claim_set *set, const struct lock_receipt *since);
+
+#endif

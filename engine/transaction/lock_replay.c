@@ -1,0 +1,54 @@
+/* lock_replay.c - see lock_replay.h. */
+#include "engine/transaction/lock_replay.h"
+
+#include "common/base/clock.h"
+
+void lock_replay_format_id(char out[KEY_ID_SIZE], const struct lock_receipt *receipt)
+{
+	key_id_of_locks(out, receipt->term, receipt->attempt_us);
+}
+
+/* A discarded record and a failed lookup count too. The client's budget does not pay for it. */
+static bool may_be_revoked(struct query_conn *c, const struct lock_receipt *receipt)
+{
+	const bool was_armed = c->guard.armed;
+	char id[KEY_ID_SIZE];
+	bool is_unused;
+
+	lock_replay_format_id(id, receipt);
+	c->guard.armed = false;
+	is_unused = receipts_prove_unused(c, id);
+	c->guard.armed = was_armed;
+	return !is_unused;
+}
+
+/* Release 0.5.0 ignores an advisory lock, but may give the statement a value for other reasons. */
+static bool had_no_locks(const char *text, const struct statement_locks *locks)
+{
+	struct random_tape tape = {0};
+	uint64_t now_us = clock_wall_us();
+	const bool is_ordinary = replay_value_read(text, locks->signer, locks->search.statement, &now_us, &tape);
+
+	buf_fini(&tape.bytes);
+	return is_ordinary && locks->search.is_advisory;
+}
+
+void lock_replay_begin(struct statement_locks *locks, const struct segment *g)
+{
+	const struct pipeline_step *step = run_current(g->run);
+	struct lock_search *search = &locks->search;
+	struct lock_receipt old;
+	bool is_valid;
+
+	if (!step->wants_replay_value || g->run->options.signer == NULL || g->run->at.state.txn == TXN_NONE)
+		return;
+	locks->signer = g->run->options.signer;
+	if (step->replay_value == NULL || had_no_locks(step->replay_value, locks))
+		return;
+	search->is_replay = true;
+	is_valid =
+	    replay_value_read_locks(step->replay_value, locks->signer, search->statement, &old, &search->old_picks);
+	if (is_valid && old.term != claims_get_term(search->claimant->all))
+		is_valid = !may_be_revoked(g->on.conn, &old);
+	claimant_begin_replay(search->claimant, is_valid ? &old : &(struct lock_receipt){0});
+}

@@ -1,0 +1,13 @@
+/* lock_replay.h - applies the lock receipt (replay_value.h) with which a client replays a statement that locks rows. */
+#ifndef GRIZZLY_ENGINE_TRANSACTION_LOCK_REPLAY_H
+#define GRIZZLY_ENGINE_TRANSACTION_LOCK_REPLAY_H
+
+#include "engine/transaction/segment.h"
+
+/* Follows row_locks_begin(). The claimant will then refuse the locks if another client may have had them. */
+void lock_replay_begin(struct statement_locks *locks, const struct segment *g);
+
+/* The idempotency key that a master revokes before it takes the locks from that attempt of the transaction. */
+void lock_replay_format_id(char out[KEY_ID_SIZE], const struct lock_receipt *receipt);
+
+#endif

@@ -1,0 +1,179 @@
+"""A transaction that has lost its locks goes on exactly if nobody else has had them."""
+import concurrent.futures
+
+from support.driver import connect, grizzlydb, raises, rows, url_of
+from support.harness import scenario
+from support.hrana import execute, fails, open_stream
+from support.metrics import metrics
+
+TABLES = """CREATE TABLE job(id INTEGER PRIMARY KEY, n); INSERT INTO job SELECT value, 0 FROM generate_series(1, 9);
+    CREATE TABLE trial(id INTEGER PRIMARY KEY)"""
+LOCK = "SELECT n FROM job WHERE id = %d FOR UPDATE"
+ADVISORY = "SELECT n FROM job WHERE id = %d /*grizzly FOR UPDATE*/"
+NEXT_JOB = "SELECT id FROM job WHERE id <= ? ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED"
+ADD = "UPDATE job SET n = n + 1 WHERE id = 1 RETURNING n"
+LOST = "another client may have had"
+
+
+def kill_master(c):
+    c.wait_all_up()
+    c.kill(c.master())
+    c.wait(lambda: c.query("SELECT 1").ok, 20, "the next master")
+
+
+def restart(c):
+    c.kill_all()
+    c.start()
+
+
+def begin(c, *sqls, path=""):
+    db = connect(c, url_of(c) + path)
+    for sql in "BEGIN", *sqls:
+        db.execute(sql)
+    return db
+
+
+def open_transactions(c):
+    queries = c.query("SHOW QUERIES", format="objects").rows
+    return [row["id"] for row in queries if row["state"] == "idle in transaction"]
+
+
+def cancel_all(c):
+    for query in open_transactions(c):
+        c.ok("CANCEL QUERY %s" % query)
+
+
+def lock_briefly(c, key):
+    """No head start delays /query."""
+    c.ok(LOCK % key)
+
+
+def commit_fails(db):
+    with raises(grizzlydb.TransactionLost, LOST) as caught:
+        db.commit()
+    assert caught[0].error_reason == "lock_lost"
+
+
+def take(c, sql, value=True, lease_ms=None):
+    """Returns a stream that has run the statement in a transaction, and the statement's replay value."""
+    stream, request = open_stream(c, prefix="/parallel/v3"), execute(sql)
+    stream.fields.update(is_replay=True)
+    stream.run("BEGIN").fields.update(lease_ms=lease_ms)
+    request["stmt"]["replay"] = value
+    return stream, stream.ask(request)["result"]["replay"]
+
+
+@scenario(cases={"kill": (kill_master,), "restart": (restart,)})
+def a_replay_fails_only_if_another_client_has_had_the_lock(c, fault):
+    c.ok(TABLES)
+    kept = [begin(c, LOCK % 1, ADD), begin(c, ADVISORY % 2), begin(c, LOCK % 3 + " NOWAIT")]
+    lost = [begin(c, LOCK % 4), begin(c, ADVISORY % 5), begin(c, LOCK % 6, LOCK % 7, "INSERT INTO trial VALUES (1)")]
+    fault(c)
+    lock_briefly(c, 4)
+    open_stream(c).run("BEGIN", LOCK % 5, "COMMIT")
+    take(c, LOCK % 7)  # The replay must not wait for this holder.
+    for db in lost:
+        commit_fails(db)
+    for db in kept:
+        db.commit()
+    assert c.query("SELECT sum(n), (SELECT count(*) FROM trial) FROM job").rows == [[1, 0]]
+
+
+@scenario()
+def the_same_holds_after_an_expiry(c):
+    c.ok(TABLES)
+    values = {key: take(c, LOCK % key, lease_ms=1)[1] for key in (1, 2)}
+    c.wait(lambda: not open_transactions(c), 10, "the leases to end")
+    lock_briefly(c, 2)
+    with fails("SQLITE_BUSY", LOST):
+        take(c, LOCK % 2, values[2])
+    for invalid in values[2], values[1][:-1], values[1].replace(":", ":00", 1), "lock:", "00":
+        with fails("SQLITE_BUSY", LOST):
+            take(c, LOCK % 1, invalid)
+    _, renewed = take(c, LOCK % 1, values[1])
+    kill_master(c)
+    take(c, LOCK % 1, renewed)[0].run("COMMIT")
+
+
+@scenario()
+def a_new_master_knows_which_locks_the_old_one_has_ended(c):
+    c.ok(TABLES)
+    cancelled = begin(c, LOCK % 1)
+    cancel_all(c)
+    begin(c, LOCK % 1 + " NOWAIT").commit()
+    _, expired = take(c, LOCK % 2, lease_ms=1)
+    lock_briefly(c, 2)
+    kill_master(c)
+    commit_fails(cancelled)
+    with fails("SQLITE_BUSY", LOST):
+        take(c, LOCK % 2, expired)
+
+
+@scenario()
+def a_lock_must_be_replayed_on_each_master(c):
+    c.ok(TABLES)
+    active, idle = begin(c, LOCK % 1), begin(c, LOCK % 2)
+    kill_master(c)
+    active.execute("SELECT 1")
+    lock_briefly(c, 2)
+    kill_master(c)
+    active.commit()
+    commit_fails(idle)
+
+
+@scenario(settings={"query": {"turn_ms": 200}})
+def the_write_lock_is_checked_too(c):
+    c.ok(TABLES)
+    db = begin(c, LOCK % 1, path="/")
+    lock_briefly(c, 2)
+    db.execute("SELECT 1")
+    lock_briefly(c, 1)
+    with raises(grizzlydb.TransactionLost, LOST):
+        db.execute("SELECT 1")
+
+
+@scenario()
+def skip_locked_picks_the_same_rows_again(c):
+    c.ok(TABLES)
+    first, second, third = begin(c), begin(c), begin(c)
+    assert [rows(db, NEXT_JOB, 2) for db in (first, second, third)] == [[(1,)], [(2,)], []]
+    first.rollback()
+    kill_master(c)
+    third.execute("SELECT 1")
+    second.execute("SELECT 1")
+    assert c.query("SELECT id FROM job WHERE id <= 2 FOR UPDATE SKIP LOCKED").rows == [[1]]
+    second.commit()
+
+
+@scenario(cases={"advisory": ("BEGIN", ADVISORY % 1), "exclusive": ("BEGIN EXCLUSIVE", "SELECT 1")})
+def a_key_from_under_a_lock_is_refused_after_a_higher_one(c, *sqls):
+    c.ok(TABLES)
+    db = connect(c)
+    for sql in *sqls, "INSERT INTO trial DEFAULT VALUES":
+        db.execute(sql)
+    kill_master(c)
+    assert rows(db, "SELECT count(*) FROM trial WHERE id < 1") == [(0,)]
+    kill_master(c)
+    c.ok("INSERT INTO trial VALUES (5000)")
+    with raises(grizzlydb.TransactionLost):
+        db.commit()
+    assert c.query("SELECT id FROM trial").rows == [[5000]]
+
+
+def total(c, name):
+    return sum(metrics(c).get(name, {}).values())
+
+
+@scenario()
+def a_waiter_does_not_overtake_a_working_holder(c):
+    c.ok(TABLES)
+    begin(c, "INSERT INTO trial VALUES (0)").commit()  # The first idempotency key changes the schema.
+    holder = begin(c, LOCK % 1)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        waiter = pool.submit(rows, begin(c, "SELECT 1"), LOCK % 1)
+        c.wait(lambda: total(c, "grizzly_claim_waiters"), 10, "the wait for the lock")
+        kill_master(c)
+        begin(c, "INSERT INTO trial VALUES (1)").commit()  # It outlasts the head start for ordinary claims.
+        holder.execute(ADD)
+        holder.commit()
+        assert waiter.result() == [(1,)]
