@@ -57,8 +57,11 @@ static enum claim_harm harm_of(const struct claim_owner *o, const struct row_cla
 	if (involves_lock(c, held->claim))
 		return claim_is_lock(&held->claim->shape) || owner_is_committing(held->owner) ? HARM_LOCK
 											      : HARM_WRITTEN;
-	if (o->step == STEP_CLAIMS_COMMIT || owner_is_committing(held->owner))
+	if (owner_is_committing(held->owner))
 		return HARM_COMMIT;
+	/* A commit with DDL claims its rows separately. It may only have created the table of idempotency keys. */
+	if (o->step == STEP_CLAIMS_COMMIT)
+		return c->shape.table == SCHEMA_TABLE ? HARM_WRITE_LOCK : HARM_COMMIT;
 	if (o->step == STEP_CLAIMS_LOCK)
 		return HARM_WRITE_LOCK;
 	if (c->shape.kind == CLAIM_GUESS || held->claim->shape.kind == CLAIM_GUESS)

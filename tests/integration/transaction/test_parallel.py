@@ -5,6 +5,7 @@ import threading
 
 from support import certs, tokens
 from support.claims import PATIENT, at_once, attempt, claim_metric, parallel, teach, waiting
+from support.driver import connect
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream, transaction
 
@@ -320,3 +321,14 @@ def only_a_token_that_may_write_takes_claims_under_tls(ctx):
     holder.run("COMMIT")
     later.result()
     assert t.values() == [1, 1, 0, 0]
+
+
+@scenario(replicas=0, settings=SETTINGS)
+def a_waiter_does_not_pass_the_commit_that_stores_the_first_idempotency_key(c):
+    t, holder, waiter = Table(c), connect(c), parallel(c).run("BEGIN")
+    increment = t.write(1) + " RETURNING n"
+    holder.execute(increment)
+    later = waiting(c, lambda: waiter.run(increment).run("COMMIT"))
+    holder.commit()
+    later.result()
+    assert t.values()[0] == 2
