@@ -17,6 +17,7 @@ SIGKILL of everything stands for a power cut as far as processes go: the kernel 
 so what fdatasync is worth is tests/sim's and the log's own tests' to show.
 
 With --hosts each node is on a test host of its own, and hosts are cut off, paused and switched off (host_breaker.py).
+With --parallel some clients lock rows, and a lock must have one holder (locks.py).
 With --driver the clients use the Python driver (driver_clients.py).
 
 Ends with "N passed, N failed" (runs). findings.py has the kinds of failures.
@@ -46,6 +47,7 @@ import driver_clients  # noqa: E402
 import end_state  # noqa: E402
 import evidence  # noqa: E402
 import history  # noqa: E402
+import locks  # noqa: E402
 import schedule  # noqa: E402
 import transactions  # noqa: E402
 import workloads  # noqa: E402
@@ -148,7 +150,8 @@ class Run:
 
     def workloads_of_workers(self, chosen):
         """All kinds at once share the processors of a few clients of each."""
-        return [w for w in chosen for _ in range(w.workers if len(chosen) == 1 else max(2, w.workers // 2))]
+        alone = chosen[0] if len(self.options.workloads) == 1 else None
+        return [w for w in chosen for _ in range(w.workers if w is alone else max(2, w.workers // 2))]
 
     def mount(self):
         """A small file system for the data, so that a full disk hurts nobody else."""
@@ -165,6 +168,8 @@ class Run:
         chosen = [workloads.BY_NAME[n](self.seed) for n in self.options.workloads]
         if self.options.driver:
             chosen.append(driver_clients.ProgramWorkload(self.seed))
+        if self.options.parallel:
+            chosen.append(locks.Locks(self.seed))
         for w in chosen:
             c.ok("; ".join(w.tables()))
         self.followers = self.start_followers()

@@ -146,7 +146,7 @@ class Worker(workloads.Worker):
         if transaction.f == ProgramWorkload.name:
             return self.record(transaction, transaction.begin, transactions.PARALLEL,
                                lambda: transaction.steps(self.driver(transactions.PARALLEL)))
-        url = transactions.draw_url(self.dice, True)
+        url = transaction.url or transactions.draw_url(self.dice, True)
         client = self.driver(url)
         return self.record(transaction, transaction.begin, url,
                            lambda: client.transact(transaction.begin, lambda: transaction.steps(client.rows)))

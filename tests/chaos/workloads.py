@@ -15,7 +15,7 @@ import history
 import transactions
 from support.hrana import CLOSE, HranaError, Stream
 
-WRITES = ("write", "cas", "append", "transfer", "insert")
+WRITES = ("write", "cas", "append", "transfer", "insert", "bump")
 FAULTS = {"NO_MASTER", "OVERLOADED", "TOO_LARGE", "NO_QUORUM", "TIMEOUT", "INTERNAL", "REMOTE_ERROR"}
 # The codes with which a fault or another client may end a transaction.
 EXCUSED = FAULTS | {"STREAM_EXPIRED", "SQLITE_BUSY", "CANCELLED"}
@@ -29,10 +29,12 @@ class Request:
 
 
 class Transaction:
-    """A write that spans requests. f, value: as in the history; steps(execute) -> what was seen."""
+    """A write that spans requests. f, value: as in the history; steps(execute) -> what was seen. Without a
+    url, the worker draws one."""
 
-    def __init__(self, f, value, begin, steps):
+    def __init__(self, f, value, begin, steps, url=None, lease_ms=None):
         self.f, self.value, self.begin, self.steps = f, value, begin, steps
+        self.url, self.lease_ms = url, lease_ms
 
 
 def judge(answer, writes):
@@ -124,9 +126,10 @@ class Worker(threading.Thread):
     def transact(self, transaction):
         """As attempt(). Each statement may go to another node. Only a COMMIT can have an unknown outcome."""
         run = self.run_state
-        url = transactions.draw_url(self.dice, run.options.parallel)
+        url = transaction.url or transactions.draw_url(self.dice, run.options.parallel)
         stream, sent = Stream(None, url + "/v3"), []
         stream.headers["Grizzly-Timeout-Ms"] = str(4000 * run.slow)
+        stream.fields["lease_ms"] = transaction.lease_ms
 
         def execute(sql, *args):
             stream.client = self.client(run.choose_node(self.dice, "linearizable"))
