@@ -135,14 +135,6 @@ static void take_head(struct key_query *q, struct sql_lexer *l)
 	q->where = sql_take_clause(l, "WHERE", STOP_AT_ANY_CLAUSE);
 }
 
-static bool has_offset(struct sql_lexer limit)
-{
-	for (struct sql_token t; sql_token_next_outer(&limit, &t);)
-		if (sql_token_is_mark(&t, ',') || sql_token_is_word(&t, "OFFSET"))
-			return true;
-	return false;
-}
-
 /* SKIP LOCKED may sort at random, because it restricts its SELECT to the rows that the key query has found. */
 static void choose_form(struct key_query *q, enum lock_policy policy)
 {
@@ -155,8 +147,6 @@ static void choose_form(struct key_query *q, enum lock_policy policy)
 		key_query_widen(q, KEYS_OF_MATCHES, NULL);
 	if (has_token(q->columns, "OVER") || has_token(q->order, "OVER"))
 		key_query_widen(q, KEYS_OF_RESULT, "a window function");
-	if (has_offset(q->limit))
-		key_query_widen(q, KEYS_OF_RESULT, "OFFSET");
 }
 
 void key_query_read(struct key_query *q, struct sql_lexer statement, const struct lock_clause *clause,
@@ -223,6 +213,24 @@ bool key_query_put_aggregate_test(struct buf *out, const struct key_query *q)
 	return true;
 }
 
+/* Query builders send OFFSET 0 with every LIMIT. */
+static void put_limit_value(struct buf *out, struct sql_lexer limit)
+{
+	struct sql_lexer second = limit;
+
+	for (struct sql_token t; sql_token_next_outer(&second, &t);) {
+		const struct sql_lexer first = {limit.p, t.start};
+		const bool is_comma = sql_token_is_mark(&t, ',');
+
+		if (is_comma || sql_token_is_word(&t, "OFFSET")) {
+			buf_printf(out, "CASE WHEN CAST(%.*s AS INT) <= 0 THEN %.*s END",
+				   SPAN(is_comma ? first : second), SPAN(is_comma ? second : first));
+			return;
+		}
+	}
+	buf_printf(out, "%.*s", SPAN(limit));
+}
+
 void key_query_put(struct buf *out, const struct key_query *q, int limit_parameter)
 {
 	assert(q->form != KEYS_UNKNOWN);
@@ -230,7 +238,7 @@ void key_query_put(struct buf *out, const struct key_query *q, int limit_paramet
 	if (q->form == KEYS_OF_RESULT)
 		buf_printf(out, "%.*s, ", SPAN(q->columns));
 	if (limit_parameter != 0 && !clause_is_empty(q->limit))
-		buf_printf(out, "%.*s", SPAN(q->limit));
+		put_limit_value(out, q->limit);
 	else
 		buf_puts(out, "-1");
 	for (const struct locked_table *t = q->tables; t < q->tables + q->table_count; t++)

@@ -43,7 +43,7 @@ void key_query_widen(struct key_query *q, enum key_query_form form, const char *
 /* Appends a SELECT that returns a row if the columns have an aggregate. False: they cannot have one. */
 bool key_query_put_aggregate_test(struct buf *out, const struct key_query *q);
 /* The keys are the last columns, by table and then by column number. If limit_parameter is not 0, it replaces the
- * LIMIT, whose value or -1 is returned just before the keys. */
+ * LIMIT, whose value or -1 is returned just before the keys. That is NULL if there is an OFFSET above 0. */
 void key_query_put(struct buf *out, const struct key_query *q, int limit_parameter);
 
 /* Appends the name of a key's column, or of several with commas. */

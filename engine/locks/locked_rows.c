@@ -241,6 +241,8 @@ static int pick_among(struct clause_search *s, sqlite3_stmt *rows, int64_t candi
 	for (; (rc = sqlite3_step(rows)) == SQLITE_ROW; seen++) {
 		const int64_t limit = sqlite3_column_int64(rows, first_key_column(s, rows) - 1);
 
+		if (sqlite3_column_type(rows, first_key_column(s, rows) - 1) == SQLITE_NULL)
+			s->query.inexact = "an OFFSET above 0, or a LIMIT of NULL";
 		if (limit != 0 && is_free(s, rows)) {
 			pick_row(s, rows);
 			picked++;

@@ -537,7 +537,8 @@ static void place_and_run(struct segment *g, struct query_statement statement, s
 		run_pass_without_rows(run);
 		return;
 	}
-	if (g->place == PLACE_PRIVATE && g->log->has_left_lock && row_locks_are_wanted(run, &text)) {
+	/* The finder of a worker must never see an uncommitted schema. */
+	if (g->place == PLACE_PRIVATE && g->log->end.has_schema_sql && row_locks_are_wanted(run, &text)) {
 		end_segment(g, PLACE_LOCK);
 		return;
 	}

@@ -156,7 +156,7 @@ supervisor/main.c              supervisor/commands
 # The cores only decide and do no I/O, so they may include only these system headers.
 core='^(supervisor/cluster|engine/claims/rules)$'
 core_system='assert.h inttypes.h limits.h signal.h stdarg.h stdbool.h stddef.h stdint.h stdio.h stdlib.h string.h'
-core_system="$core_system sys/queue.h xxhash.h"
+core_system="$core_system sys/param.h sys/queue.h xxhash.h"
 
 sources=$(find common engine federation partition master replica gateway node supervisor shell sink console -name '*.[ch]')
 

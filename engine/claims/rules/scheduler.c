@@ -84,12 +84,21 @@ static bool is_stale(const struct scheduler *s, const struct claim_owner *o)
 						     row_claim_init(&buffer, CLAIM_READ, polled, ALL_COLUMNS));
 }
 
+static void move_queue(struct claim_owner *head, uint64_t moved_ms)
+{
+	struct claim_owner *waiter;
+
+	TAILQ_FOREACH(waiter, &head->dependents, listed)
+		waiter->moved_ms = MAX(waiter->moved_ms, moved_ms);
+}
+
 static void end_wait(struct scheduler *s, struct claim_owner *o)
 {
 	if (o->verdict != CLAIMS_WAIT)
 		return;
 	s->counters.waiters--;
 	move_to(o, &s->woken);
+	move_queue(o, o->moved_ms);
 	scheduler_uncheck_dependents(s, o);
 }
 
@@ -177,14 +186,11 @@ static bool wants_taken_row(const struct scheduler *s, const struct claim_owner 
 	return false;
 }
 
-static void set_blocker(const struct scheduler *s, struct claim_owner *o, const struct wait_edge *b)
+static void set_blocker(struct claim_owner *o, const struct wait_edge *b)
 {
 	assert(b->blocker != o);
-	if (b->blocker->number != o->last_blocker || (o->harm == HARM_QUEUE && b->harm != HARM_QUEUE))
-		o->moved_ms = s->now_ms;
 	move_to(o, &b->blocker->dependents);
 	o->blocker = b->blocker;
-	o->last_blocker = b->blocker->number;
 	o->blocked_claim = b->claim;
 	o->harm = b->harm;
 	o->waits_for_lock = b->is_for_lock;
@@ -211,7 +217,7 @@ static void check(struct scheduler *s, struct claim_owner *o)
 		o->has_waited = true;
 		index_chain(o->asked, &s->wanted); /* Others may overtake a missing entry. */
 	}
-	set_blocker(s, o, &b);
+	set_blocker(o, &b);
 	break_cycle(s, o);
 }
 
@@ -352,8 +358,21 @@ static void update_history(struct scheduler *s, struct claim_owner *leaving)
 	write_history_forget(&s->history, oldest != NULL ? oldest->snapshot : s->history.last_commit);
 }
 
+/* Such owners do not count as progress of a queue, or slow pages that only read one row would run strictly in turn. */
+static bool has_needless_intent(const struct claim_owner *o)
+{
+	if (o->has_written || o->holds_locks || o->step >= STEP_CLAIMS_COMMIT)
+		return false;
+	for (const struct claim_entry *e = o->held; e != NULL; e = e->next)
+		if (e->claim->shape.kind == CLAIM_INTENT || e->claim->shape.kind == CLAIM_GUESS)
+			return true;
+	return false;
+}
+
 void scheduler_leave(struct scheduler *s, struct claim_owner *o)
 {
+	if (scheduler_blocks_others(o) && o->verdict != CLAIMS_WAIT && !has_needless_intent(o))
+		move_queue(o, s->now_ms);
 	s->counters.waiters -= o->verdict == CLAIMS_WAIT;
 	move_to(o, NULL);
 	for (const struct claim_entry *e = o->held; e != NULL; e = e->next)

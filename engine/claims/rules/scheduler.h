@@ -111,8 +111,7 @@ struct claim_owner {
 	struct claim_owner *blocker;
 	const struct row_claim *blocked_claim;
 	enum claim_harm harm;
-	bool waits_for_lock;   /* so only its deadline ends the wait */
-	uint64_t last_blocker; /* its number */
+	bool waits_for_lock; /* so only its deadline ends the wait */
 	struct claim_owners dependents;
 	struct claim_owners *list; /* that has it: its blocker's dependents, or one of the scheduler's; may be NULL */
 	TAILQ_ENTRY(claim_owner) listed, by_snapshot, in_write_lockers, in_row_lockers;

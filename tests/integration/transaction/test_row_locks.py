@@ -65,6 +65,8 @@ def a_select_locks_the_rows_that_it_returns(c):
         ("select * from main.\"JOB\" where id % 2 = 1 for /* c */ no key update nowait; -- c", "job1 job3"),
         ("SELECT -id AS x FROM job WHERE x < 0 ORDER BY 1 LIMIT 1 OFFSET 1 FOR UPDATE", "job3"),
         ("SELECT id FROM job ORDER BY id FOR UPDATE SKIP LOCKED LIMIT 2", "job1 job2"),
+        (execute("SELECT id FROM job LIMIT ? OFFSET ? FOR UPDATE SKIP LOCKED", 1, 0), "job1"),
+        ("SELECT id FROM job LIMIT 0, 2 FOR UPDATE SKIP LOCKED", "job1 job2"),
         ("SELECT id FROM job LIMIT 0 FOR UPDATE SKIP LOCKED", ""),
         (execute("SELECT ?, id FROM job WHERE id > ? LIMIT ? FOR UPDATE SKIP LOCKED", 0, 1, 2), "job2 job3"),
         (execute("SELECT id FROM job WHERE id > ? FOR UPDATE SKIP LOCKED", 9), ""),

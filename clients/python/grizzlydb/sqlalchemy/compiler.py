@@ -18,13 +18,6 @@ class Compiler(SQLiteCompiler):
         tables = [self.process(table, **options) for item in lock.of or () for table in surface_selectables_only(item)]
         return lock_hint(dict.fromkeys(tables), is_shared=lock.read, nowait=lock.nowait, skip_locked=lock.skip_locked)
 
-    def limit_clause(self, select: Any, **options: Any) -> str:
-        """The base class adds OFFSET 0 to each LIMIT, but SKIP LOCKED refuses an offset."""
-        lock = select._for_update_arg
-        if lock is not None and lock.skip_locked and select._limit_clause is not None and select._offset_clause is None:
-            return f"\n LIMIT {self.process(select._limit_clause, **options)}"
-        return str(super().limit_clause(select, **options))
-
     def _wraps_limited_query(self) -> bool:
         """For joinedload() with a limit, the ORM puts the program's query into a subquery, and repeats its clause
         outside. The server would lock more rows for that one, and refuse SKIP LOCKED."""

@@ -333,6 +333,22 @@ UNIT_TEST(an_ordinary_wait_lasts_while_its_queue_moves_but_only_for_half_of_its_
 	close_world(&w);
 }
 
+UNIT_TEST(readers_with_needless_intents_do_not_prolong_a_wait)
+{
+	struct world w;
+	struct client *c = open_world(&w);
+
+	ask(&w, &c[0], CLAIM_INTENT, 1);
+	ask(&w, &c[1], CLAIM_INTENT, 1);
+	UNIT_EQ(ask(&w, &c[2], CLAIM_READ, 1), CLAIMS_WAIT);
+	pass_time(&w, TURN_MS - 1);
+	end(&w, &c[1]);
+	CU_ASSERT(waits(&c[2]));
+	pass_time(&w, 1);
+	CU_ASSERT_FALSE(waits(&c[2]));
+	close_world(&w);
+}
+
 UNIT_TEST(a_waiter_for_the_write_lock_lets_others_pass_only_while_its_blocker_is_idle)
 {
 	struct world w;
