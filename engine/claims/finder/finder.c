@@ -118,6 +118,11 @@ bool finder_schema_is_current(const struct claim_finder *f)
 	return read_version(f->source, &version) == SQLITE_OK && version == f->version;
 }
 
+static int count_receipt_tables(sqlite3 *db)
+{
+	return sql_table_exists(db, "main", RECEIPTS_TABLE) + sql_table_exists(db, "main", RECEIPTS_KEYS_TABLE);
+}
+
 static int update_schema(struct claim_finder *f, struct query_conn *c)
 {
 	int64_t version = 0;
@@ -131,6 +136,7 @@ static int update_schema(struct claim_finder *f, struct query_conn *c)
 	f->version = version;
 	f->recompilations = recompilations;
 	rc = claim_schema_read(&f->schema, c->db);
+	f->receipt_tables = count_receipt_tables(c->db);
 	f->has_schema = rc == SQLITE_OK;
 	return rc;
 }
@@ -353,13 +359,23 @@ void claim_finder_begin_commit(struct claim_finder *f, struct query_conn *c)
 	watch_rows(f);
 }
 
+/* The first write with an idempotency key should not wait for all open transactions. */
+static bool has_only_added_receipt_table(const struct claim_finder *f)
+{
+	int64_t version = 0;
+
+	return f->has_schema && read_version(f->source, &version) == SQLITE_OK && version == f->version + 1 &&
+	       count_receipt_tables(f->source->db) == f->receipt_tables + 1;
+}
+
 /* DDL may be rolled back, and other DDL then gets the same version. So the schema is forgotten after each. */
 const struct claim_set *claim_finder_end_commit(struct claim_finder *f)
 {
 	f->source->authorizer.phase = AUTHORIZER_TRUSTED;
 	if (!finder_schema_is_current(f)) {
+		if (!has_only_added_receipt_table(f))
+			claim_pseudo_table(f, SCHEMA_TABLE);
 		forget_schema(f);
-		claim_pseudo_table(f, SCHEMA_TABLE);
 	}
 	f->source->authorizer.phase = AUTHORIZER_STEP;
 	return end(f);

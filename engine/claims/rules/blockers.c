@@ -59,7 +59,7 @@ static enum claim_harm harm_of(const struct claim_owner *o, const struct row_cla
 											      : HARM_WRITTEN;
 	if (owner_is_committing(held->owner))
 		return HARM_COMMIT;
-	/* A commit with DDL claims its rows separately. It may only have created the table of idempotency keys. */
+	/* A commit with DDL claims its rows separately. */
 	if (o->step == STEP_CLAIMS_COMMIT)
 		return c->shape.table == SCHEMA_TABLE ? HARM_WRITE_LOCK : HARM_COMMIT;
 	if (o->step == STEP_CLAIMS_LOCK)

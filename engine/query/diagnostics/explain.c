@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "common/sql/lexer.h"
+#include "common/sql/lock_clause.h"
 #include "engine/query/conn.h"
 #include "engine/query/crash_list.h"
 
@@ -66,16 +66,19 @@ static bool put_plan_of(struct buf *out, struct query_conn *c, const char *sql, 
 	struct sql_cursor q = {.rc = SQLITE_NOMEM};
 	struct query_error refused;
 	struct crash_mark mark;
+	struct buf plain = {0};
 
+	sql_put_without_locks(&plain, sql, sql + strlen(sql));
 	authorizer_enter(&c->authorizer, AUTHORIZER_PREPARE);
-	if (crash_list_enter(&mark, CRASH_PREPARING, sql, NULL, &refused) == QUERY_OK) {
+	if (!plain.failed && crash_list_enter(&mark, CRASH_PREPARING, sql, NULL, &refused) == QUERY_OK) {
 		guard_arm(&c->guard, 0, 0, NULL); /* preparing may be what took long, and others wait for this thread */
 		c->guard.allocations_max = GUARD_BRIEF_ALLOCATIONS;
 		guard_set_preparing(true);
-		q = sql_open(c->db, PREFIX "%s", sql);
+		q = sql_open(c->db, PREFIX "%s", (const char *)plain.data);
 		guard_disarm(&c->guard);
 		crash_list_leave(&mark);
 	}
+	buf_fini(&plain);
 	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
 	*tail = q.stmt == NULL ? "" : sql + strlen(sqlite3_sql(q.stmt)) - strlen(PREFIX);
 	while (sql_next(&q))

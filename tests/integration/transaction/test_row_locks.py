@@ -220,6 +220,16 @@ def an_advisory_lock_excludes_only_lockers(c):
     assert rows_of(later.result()["result"]) == [(1,)]
 
 
+@scenario(replicas=0, settings={"query": PATIENT})
+def the_first_idempotency_key_waits_for_nobody(c):
+    c.ok(SCHEMA)
+    holder, keyed = begin(c, LOCK % 2), parallel(c)
+    keyed.headers["Grizzly-Idempotency-Key"] = "first"
+    at_once(c, keyed.run, NOTE)
+    at_once(c, lambda: c.ok(NOTE, request_id="first"))
+    holder.run("DELETE FROM job WHERE id = 2", "COMMIT")
+
+
 @scenario(shared=True)
 def nowait_fails_only_its_statement(c):
     c.ok(SCHEMA)
