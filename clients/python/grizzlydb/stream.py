@@ -201,10 +201,20 @@ class Stream:
                     return attempt()
                 except Failure as error:
                     failure = error
+                self._cancel_lost_lock_request(failure)
         except BaseException:
             self.interrupt()
             raise
         raise self._give_up(failure)
+
+    def _cancel_lost_lock_request(self, failure: Failure) -> None:
+        """Without the response to its first request, a transaction has no baton for ROLLBACK. The retry and all other
+        lockers would wait for the lease of that attempt."""
+        transaction = self.transaction
+        if transaction is None or not transaction.has_locks or transaction.log != []:
+            return
+        if failure.is_unanswered and failure.outcome_unknown and self._baton == transaction.first_baton:
+            cancel(self.transport, None)
 
     def _may_retry(self, failure: Failure, retries: Retries, is_in_doubt: bool = False) -> bool:
         """A request is sent again with its old baton, until the server says that the stream is gone."""

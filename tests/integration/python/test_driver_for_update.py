@@ -1,6 +1,8 @@
 """FOR UPDATE and the late BEGIN in the Python driver itself."""
 import random
+from unittest import mock
 
+from support.claims import claim_metric
 from support.driver import connect, grizzlydb, raises, rows
 from support.harness import scenario
 
@@ -40,6 +42,24 @@ def a_replay_leaves_out_the_reads_before_a_late_begin(c):
     c.kill(c.master())
     db.commit()
     assert rows(db, "SELECT n FROM t") == [(7,), (2,), (0,)] and rows(db, "PRAGMA foreign_keys") == [(0,)]
+
+
+@scenario(replicas=0)
+def a_retry_does_not_meet_the_lock_of_its_lost_attempt(c):
+    c.ok(TABLE)
+    db = connect(c)
+    transport = db._transport
+
+    def lose_response():
+        patch.stop()
+        transport.read_all()
+        raise transport.broken("lost on purpose")
+
+    patch = mock.patch.object(transport, "read", lose_response)
+    patch.start()
+    assert rows(db, "SELECT id FROM t WHERE id = 1 FOR UPDATE") == [(1,)] and claim_metric(c, "waits_total") == 0
+    with raises(grizzlydb.OperationalError, "NOWAIT"):
+        rows(connect(c), NOWAIT, 1)
 
 
 @scenario(start=False, no_asan="runs none of our programs")
