@@ -177,3 +177,26 @@ def a_waiter_does_not_overtake_a_working_holder(c):
         holder.execute(ADD)
         holder.commit()
         assert waiter.result() == [(1,)]
+
+
+@scenario()
+def a_new_master_delays_a_transaction_unless_it_is_a_replay(c):
+    c.ok(TABLES)
+    for is_replay, delayed in (True, 0), (False, 1):
+        kill_master(c)
+        stream = open_stream(c, prefix="/parallel/v3")
+        stream.fields["is_replay"] = is_replay
+        before = total(c, "grizzly_requests_parked_total")
+        stream.pipeline(execute("BEGIN"), execute(ADD))
+        assert total(c, "grizzly_requests_parked_total") - before == delayed
+
+
+@scenario()
+def an_empty_poll_commits_without_a_replay(c):
+    c.ok(TABLES)
+    polls = [begin(c, LOCK % 10), begin(c, ADVISORY % 10)]
+    kill_master(c)
+    c.ok("INSERT INTO job VALUES (10, 0)")
+    for db in polls:
+        db.commit()
+        assert not db.in_transaction
