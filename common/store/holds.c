@@ -59,6 +59,11 @@ void store_hold(struct store_holds *h, struct store_hold *hold)
 	pthread_mutex_unlock(&h->mutex);
 }
 
+bool store_hold_is_outdated(struct store_holds *h, const struct store_hold *hold)
+{
+	return hold->is_held && hold->snapshot.lsn < store_visible_lsn(h->store);
+}
+
 bool store_hold_at(struct store_holds *h, struct store_hold *hold, uint64_t lsn)
 {
 	struct store_hold *older;

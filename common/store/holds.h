@@ -24,8 +24,9 @@ struct store_hold {
 struct store_holds *store_holds_create(struct store *s); /* NULL: out of memory */
 void store_holds_free(struct store_holds *h);            /* all are released; NULL is fine */
 
-void store_hold(struct store_holds *h, struct store_hold *hold);    /* the visible snapshot */
-void store_release(struct store_holds *h, struct store_hold *hold); /* not held is fine */
+void store_hold(struct store_holds *h, struct store_hold *hold);                   /* the visible snapshot */
+void store_release(struct store_holds *h, struct store_hold *hold);                /* not held is fine */
+bool store_hold_is_outdated(struct store_holds *h, const struct store_hold *hold); /* false if it is not held */
 /* Holds the snapshot at lsn, which lies between one that h holds and the visible one. False: its first page is
  * damaged. */
 bool store_hold_at(struct store_holds *h, struct store_hold *hold, uint64_t lsn);

@@ -28,6 +28,7 @@ struct claims {
 	uint64_t in_use_until_ms, next_check_ms;
 	uint64_t write_lock_tried_ms; /* when NOWAIT last found it taken */
 	struct claimant for_counted;  /* claims everything in their place, from the first transaction on */
+	bool is_writer_busy;
 	unsigned drop_seed;
 };
 
@@ -210,6 +211,15 @@ enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, co
 	unlock(all);
 	free_locks(c);
 	return verdict;
+}
+
+void claimant_set_turn(struct claimant *c, uint64_t turn_ms)
+{
+	struct claimant *holder = c->role == CLAIMANT_COUNTED ? &c->all->for_counted : c;
+
+	pthread_mutex_lock(&c->all->mutex);
+	holder->owner.turn_ms = turn_ms;
+	pthread_mutex_unlock(&c->all->mutex);
 }
 
 void claimant_claim_tables(struct claimant *c)
@@ -418,6 +428,13 @@ bool claimant_cancel_wait(struct claimant *c)
 	return was_waiting;
 }
 
+void claims_set_writer_busy(struct claims *all, bool is_busy)
+{
+	pthread_mutex_lock(&all->mutex);
+	all->is_writer_busy = is_busy;
+	pthread_mutex_unlock(&all->mutex);
+}
+
 void claims_check_waits(struct claims *all)
 {
 	const uint64_t now_ms = clock_mono_ms();
@@ -430,7 +447,8 @@ void claims_check_waits(struct claims *all)
 	}
 	all->next_check_ms = now_ms + CHECK_MS;
 	TAILQ_FOREACH(c, &all->waiting, listed) {
-		const struct wait_limits limits = {all->wait_ms, c->wait.deadline_ms, c->role == CLAIMANT_TRANSACTION};
+		const struct wait_limits limits = {all->wait_ms, c->wait.deadline_ms, c->role == CLAIMANT_TRANSACTION,
+						   all->is_writer_busy};
 
 		if (c->owner.verdict == CLAIMS_WAIT)
 			scheduler_check_wait(all->scheduler, &c->owner, &limits, now_ms);

@@ -64,6 +64,8 @@ void claimant_release(struct claimant *c);
 void claimant_release_write_lock(struct claimant *c);
 /* From now on its claims cover whole tables, so that it waits or needs a new snapshot only once for each. */
 void claimant_claim_tables(struct claimant *c);
+/* Until its release, others wait so long for its claims, if that is longer than query.turn_ms. */
+void claimant_set_turn(struct claimant *c, uint64_t turn_ms);
 
 static inline bool claimant_is_transaction(const struct claimant *c)
 {
@@ -123,6 +125,8 @@ bool claimant_await(struct claimant *c, const struct claim_wait *wait); /* false
 bool claimant_cancel_wait(struct claimant *c);
 /* Ends the waits that have lasted too long. Call it every few milliseconds while anybody waits. */
 void claims_check_waits(struct claims *all);
+/* No holder can commit while the writer replays a large transaction, so waits count from the end of that. */
+void claims_set_writer_busy(struct claims *all, bool is_busy);
 /* Whether anybody waits for its claims. */
 bool claimant_blocks_others(const struct claimant *c);
 /* After the wait: whether the transaction needs a new snapshot. */

@@ -6,8 +6,7 @@
 #include "common/base/memory.h"
 #include "engine/transaction/turn.h"
 
-/* COMMIT repeats all writes in one request, so they may take only this part of a request's time limit. */
-#define TIME_LIMIT_SHARE 3
+#define TIME_LIMIT_SHARE 3 /* see fits_time_limit() */
 /* A transaction that ends within this part of its turn keeps the write lock, which saves it the replay. */
 #define TURN_SHARE 5
 
@@ -26,9 +25,13 @@ static bool fits_memory(const struct stream *s, const struct txn_log *log)
 	return of_others + s->conn_bytes + log->end.bytes <= private_bytes_max();
 }
 
+/* One request must repeat all the writes, at COMMIT or to take the lock. Only while nobody else writes is the lock
+ * sure not to expire, so the transaction then takes it early. */
 static bool fits_time_limit(const struct stream_run *run, const struct txn_log *log)
 {
-	return log->end.of_effects.cpu_us / 1000 <= run->time_limit_ms / TIME_LIMIT_SHARE;
+	const bool others_write = store_hold_is_outdated(run->stream->holds, &run->stream->snapshot);
+
+	return log->end.of_effects.cpu_us / 1000 <= run->time_limit_ms / (others_write ? 1 : TIME_LIMIT_SHARE);
 }
 
 bool private_may_stay(const struct stream_run *run, const struct txn_log *log)

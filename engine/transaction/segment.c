@@ -3,7 +3,6 @@
 
 #include <assert.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "common/base/clock.h"
 #include "common/sql/statement_kind.h"
@@ -12,13 +11,12 @@
 #include "engine/transaction/admission.h"
 #include "engine/transaction/as_query.h"
 #include "engine/transaction/keyed_run.h"
+#include "engine/transaction/logging.h"
 #include "engine/transaction/private.h"
 #include "engine/transaction/lock_replay.h"
 #include "engine/transaction/row_locks.h"
 #include "engine/transaction/temporaries.h"
 #include "engine/transaction/turn.h"
-
-#define READER_EFFECTS_MAX 1000 /* a reader replays them with each request */
 
 /* ---- ends of a segment, and of a transaction */
 
@@ -265,41 +263,6 @@ static bool enter(struct segment *g)
 	return end == EXECUTION_DONE;
 }
 
-/* Whether the statement may have to be replayed. */
-static bool is_logged(const struct segment *g, const struct statement_text *text)
-{
-	if (g->place == PLACE_BATCH)
-		return false;
-	if (g->place == PLACE_LOCK && !txn_log_is_short(g->log) && g->log->new_tables.needs_lock)
-		return false;
-	return g->run->at.state.txn != TXN_NONE || sql_is_control(text->kind);
-}
-
-/* Takes the proof. */
-static void log_statement(struct segment *g, const struct execution *x, enum sql_kind kind, struct txn_cost cost,
-			  struct read_set *proof)
-{
-	const bool may_be_large = g->on.may_write && g->run->at.state.is_parallel;
-	const size_t bytes_max = MAX(TXN_LOG_BYTES_MAX, may_be_large ? private_bytes_max() : 0);
-	struct txn_log *log = g->log;
-
-	assert(g->place != PLACE_BATCH); /* (1) */
-	/* These results depend on the locks of others, and not on the data. */
-	if (x->locks != NULL && (!x->locks->search.is_complete || x->locks->search.is_empty_poll))
-		return;
-	if (log->first == NULL) {
-		log->before = g->run->at.state.conn;
-		log->role = g->on.role;
-	}
-	if (x->has_effect && (kind == SQL_PRAGMA || sql_may_change_schema(kind)))
-		log->end.has_schema_sql = true;
-	if (x->is_volatile && g->on.may_write)
-		log->end.has_gap = true;
-	if ((!txn_log_add(log, x, cost, proof, bytes_max) || log->end.effect_count > READER_EFFECTS_MAX) &&
-	    !g->on.may_write)
-		fail_request(g, QUERY_TOO_LARGE, "a transaction that only reads has too many savepoints and PRAGMAs");
-}
-
 /* Copies the connection's counters and transaction state to the stream. */
 static void follow_connection(struct segment *g)
 {
@@ -382,36 +345,6 @@ static void use_replay_value(const struct stream_run *run, struct execution *x)
 		replay_value_read(step->replay_value, x->signer, x->statement, &x->time_us, x->random);
 }
 
-static bool wants_proof(const struct segment *g, const struct execution *x, enum sql_kind kind)
-{
-	return g->is_slow && x->finder != NULL && x->locks == NULL && (kind == SQL_READ || kind == SQL_WITH);
-}
-
-/* Runs the statement, and logs it if its transaction stays open. */
-static enum execution_end run_and_log(struct segment *g, struct execution *x, enum sql_kind kind)
-{
-	const struct query_conn *c = g->on.conn;
-	const uint64_t ops_before = c->guard.ops;
-	struct read_set *proof = NULL;
-	struct executor on = g->on;
-	struct txn_cost cost = {0};
-	enum execution_end end;
-
-	on.may_write = on.may_write && !is_readonly(&g->run->at.state);
-	if (x->is_logged && (g->is_slow || !txn_log_is_short(g->log))) /* Reading that clock is a system call. */
-		on.cpu_us = &cost.cpu_us;
-	end = wants_proof(g, x, kind) ? read_proof_run(&on, x, &proof) : execution_run(&on, x);
-	cost.ops = c->guard.ops - ops_before;
-	if ((end == EXECUTION_DONE || end == EXECUTION_FAILED) && x->is_logged && c->scope.depth > 0)
-		log_statement(g, x, kind, cost, proof);
-	else
-		read_proof_free(proof);
-	/* A table that could not be created may be an old one. */
-	if (end == EXECUTION_FAILED && kind == SQL_DDL)
-		g->log->new_tables.needs_lock = true;
-	return end;
-}
-
 /* locks may be NULL. */
 static void execute(struct segment *g, const struct query_statement *statement, const struct statement_text *text,
 		    struct statement_locks *locks)
@@ -425,13 +358,14 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 			      .wants_rows = has_result && !run_current(run)->omits_rows,
 			      .answer = has_result ? &run->answer : NULL,
 			      .step = run->at.step,
-			      .is_logged = is_logged(g, text),
+			      .is_logged = logging_is_needed(g, text),
 			      .leaves_key_gap = run->options.url == URL_PARALLEL,
 			      .finder = finder_for(g, statement, text->kind),
 			      .claimant = &run->stream->claimant,
 			      .locks = locks,
 			      .has_write_lock = g->place == PLACE_LOCK,
 			      .error = &run->error};
+	struct executor on = g->on;
 	const bool was_in_transaction = run->at.state.txn != TXN_NONE;
 	const struct sql_work work_before = c->work;
 	enum execution_end end;
@@ -444,7 +378,8 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	use_replay_value(run, &x);
 	x.hides_rowids = x.is_logged && run->at.state.begin == BEGIN_CONCURRENT && !g->log->end.has_schema_sql;
 	x.may_lock = x.is_logged && run->options.role >= AUTH_WRITE && !is_readonly(&run->at.state);
-	end = run_and_log(g, &x, text->kind);
+	on.may_write = on.may_write && !is_readonly(&run->at.state);
+	end = logging_run(g, on, &x, text->kind);
 	if (locks != NULL && end == EXECUTION_DONE)
 		row_locks_keep(locks, g);
 	run->work = sql_work_since(c->work, work_before);
@@ -489,17 +424,6 @@ static void describe(struct segment *g, const struct query_statement *statement)
 	    .statement = statement, .answer = &run->answer, .step = run->at.step, .error = &run->error};
 
 	conclude(g, &x, execution_describe(&g->on, &x));
-}
-
-static void note_tables(struct segment *g, const struct query_statement *statement, const struct statement_text *text)
-{
-	const struct stream_state *state = &g->run->at.state;
-
-	if (g->place != PLACE_LOCK && !(g->place == PLACE_PRIVATE && g->log->has_left_lock))
-		return;
-	if (!state->is_parallel || state->begin != BEGIN_CONCURRENT || row_locks_are_wanted(g->run, text))
-		g->log->new_tables.needs_lock = true;
-	new_tables_note(&g->log->new_tables, statement, text->kind);
 }
 
 static void place_and_run(struct segment *g, struct query_statement statement, struct statement_text text)
@@ -554,7 +478,7 @@ static void place_and_run(struct segment *g, struct query_statement statement, s
 	if (!g->has_entered && !enter(g))
 		return;
 	if (!describes)
-		note_tables(g, &statement, &text);
+		logging_note_tables(g, &statement, &text);
 	if (describes)
 		describe(g, &statement);
 	else if (row_locks_are_wanted(run, &text))

@@ -300,6 +300,7 @@ void stream_run_private(struct stream_run *run, struct query_conn *reader, const
 			    .reader = reader,
 			    .log = &s->log,
 			    .is_slow = run->next == PLACE_SLOW_PRIVATE};
+	const uint64_t began_ms = clock_coarse_ms();
 	struct pooled_conn *p;
 
 	assert(s->state.txn == TXN_OPEN || s->state.txn == TXN_PRIVATE);
@@ -317,6 +318,8 @@ void stream_run_private(struct stream_run *run, struct query_conn *reader, const
 		s->log.end.replayed += before.effect_count;
 	run_privately(&g, p->conn, cancelled);
 	redirect(&g, &before);
+	if (run->next == PLACE_LOCK) /* The writer begins the segment again. */
+		run->options.limits.deadline_ms += clock_coarse_ms() - began_ms;
 	if (run->next != PLACE_SLOW_PRIVATE) {
 		private_return_conn(run, p, run->next == PLACE_DONE && run->at.state.txn == TXN_PRIVATE);
 		return;

@@ -15,6 +15,12 @@ uint64_t stream_run_turn_ms(const struct stream_run *run)
 	return MAX(run->options.turn_ms, MIN(run->at.state.turn_ms, run->options.turn_max_ms));
 }
 
+void turn_announce(const struct stream_run *run)
+{
+	if (run->at.state.turn_ms != 0 || run->start.state.turn_ms != 0)
+		claimant_set_turn(&run->stream->claimant, stream_run_turn_ms(run));
+}
+
 static bool is_at_end(struct sql_lexer l)
 {
 	return sql_skip_blank(l.p, l.end) == l.end;

@@ -13,6 +13,9 @@
 /* How long the stream's transactions may keep others waiting. It is never less than query.turn_ms. */
 uint64_t stream_run_turn_ms(const struct stream_run *run);
 
+/* Tells that to those who wait for the claims which the stream has now. */
+void turn_announce(const struct stream_run *run);
+
 /* If the current statement is that PRAGMA, this applies it, and replaces it by a SELECT of the result, which borrows
  * `select`. False: the statement has failed, and the run has moved on. */
 bool turn_apply_pragma(struct stream_run *run, struct query_statement *statement, char select[TURN_SELECT_SIZE]);

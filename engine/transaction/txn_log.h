@@ -36,7 +36,7 @@ void conn_state_reset(struct query_conn *c); /* for whoever uses the connection 
 
 struct txn_entry;
 
-/* The CPU time leaves out the first few statements, unless they are long. */
+/* The CPU time is an estimate, which leaves out the first few short statements. */
 struct txn_cost {
 	uint64_t ops, cpu_us;
 };

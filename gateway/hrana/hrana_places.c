@@ -5,10 +5,11 @@
 
 #include "common/base/container.h"
 #include "common/base/log.h"
+#include "engine/transaction/turn.h"
 
 /* The statements of a transaction have each had a time limit, so their replay gets this multiple of their CPU time in
  * addition to that of its request. */
-#define REPLAY_TIME_FACTOR 4
+#define REPLAY_TIME_FACTOR 10
 
 /* A segment on another thread. */
 struct trip {
@@ -111,12 +112,13 @@ static void submit(struct hrana *h, struct claimant *claimant)
 	t->job.lock_holder = h->run.next == PLACE_LOCK ? h->stream->stream.number : 0;
 	t->job.has_lock = h->stream->stream.state.txn == TXN_LOCK;
 	t->job.trace_id = h->req->query->trace_id;
-	h->req->deadline_ms += REPLAY_TIME_FACTOR * stream_run_replay_us(&h->run) / 1000;
-	t->job.deadline_ms = h->run.options.limits.deadline_ms = h->req->deadline_ms;
+	h->run.options.limits.deadline_ms += REPLAY_TIME_FACTOR * stream_run_replay_us(&h->run) / 1000;
+	t->job.deadline_ms = h->req->deadline_ms = h->run.options.limits.deadline_ms;
 	t->job.done = on_job_done;
 	h->req->query->activity->is_continuation =
 	    h->has_written || claimant_is_transaction(&h->stream->stream.claimant);
 	h->timing = TIMING_WRITE_WHOLE;
+	turn_announce(&h->run);
 	err = role->submit(role->roles, &t->job, &em);
 	if (err == DB_OK)
 		return;
@@ -221,6 +223,7 @@ static void end_segment(struct hrana *h)
 		front_count(&h->req->worker->counts.conflicts);
 	h->run.met_conflict = false;
 	h->has_written |= h->run.is_repeated;
+	turn_announce(&h->run);
 	stream_run_go_on(&h->run);
 }
 

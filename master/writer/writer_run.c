@@ -15,6 +15,8 @@
 #define YIELD_US   1000
 #define YIELDS_MAX 8
 
+#define LONG_REPLAY_US 100000
+
 /* ---- the open batch */
 
 void writer_move(struct writer *w, struct write_job *job, enum job_state to)
@@ -223,6 +225,11 @@ static bool is_measured_replay(const struct write_job *job)
 	return job->stream != NULL && job->dry_runs == 0 && stream_run_replay_us(job->stream) > SLICE_MIN_US;
 }
 
+static bool is_long_replay(const struct write_job *job)
+{
+	return job->stream != NULL && stream_run_replay_us(job->stream) > LONG_REPLAY_US;
+}
+
 static uint64_t allowed_us(struct writer *w, const struct write_job *job, uint64_t now_us)
 {
 	if (is_measured_replay(job))
@@ -274,7 +281,7 @@ static bool begin_slice(struct writer *w, struct write_job *job)
 	}
 	w->slice.allowed_us = allowed_us(w, job, now_us);
 	/* No other job should wait for a large transaction in the same batch, or undo it. */
-	if (is_measured_replay(job) && txn_log_is_large(&job->stream->stream->log))
+	if (is_long_replay(job))
 		job->retry = RETRY_APART;
 	/* The next jobs run while the disk reads a page for this one, so the disk reads many pages at a time. */
 	w->slice.may_yield = job->yields < YIELDS_MAX && job->stream == NULL && job->step == NULL && !job->alone &&
@@ -334,6 +341,19 @@ static bool was_preempted(struct writer *w, const struct write_job *job)
 	return stopping;
 }
 
+static enum query_code execute_segment(struct writer *w, struct write_job *job, bool *batch_lost)
+{
+	const bool stops_commits = job->claimant != NULL && is_long_replay(job);
+	enum query_code code;
+
+	if (stops_commits)
+		claims_set_writer_busy(job->claimant->all, true);
+	code = stream_run_write(job->stream, w->conn, &job->error, batch_lost);
+	if (stops_commits)
+		claims_set_writer_busy(job->claimant->all, false);
+	return code;
+}
+
 /* Runs the SQL of job and sets its error; ending the job is up to the caller. */
 static void execute(struct writer *w, struct write_job *job, bool *batch_lost)
 {
@@ -367,7 +387,7 @@ static void execute(struct writer *w, struct write_job *job, bool *batch_lost)
 		if (job->step != NULL)
 			code = writer_execute_step(w, job, batch_lost);
 		else if (job->stream != NULL)
-			code = stream_run_write(job->stream, w->conn, &job->error, batch_lost);
+			code = execute_segment(w, job, batch_lost);
 		else
 			code = query_write(w->conn, request, job->deadline_ms, &job->answer, &job->error, batch_lost);
 		yielded_pgno = store_end_yielding(w->options.store);

@@ -113,6 +113,7 @@ static void run_on_writer(struct stream_run *run)
 		check_clean(writer);
 		return;
 	}
+	FUZZ_CHECK(run->stream->state.txn == TXN_LOCK || claimant_claim_write_lock(&run->stream->claimant, 0));
 	need = stream_run_locked(run, writer, &lock_log, is_exclusive);
 	is_exclusive = need == LOCK_NEEDS_CONNECTION;
 	if (!is_exclusive)
@@ -235,11 +236,12 @@ static void check_unparsed(const struct buf *body, const struct query_error *err
 static bool run_line(struct stream *stream, enum stream_url url, const char *p, const char *end)
 {
 	const struct query_request_limits limits = {.sql_length_max = 4096, .statements_max = 100};
+	const struct stream_loss no_loss = {0};
 	struct run_options options = {
 	    .role = AUTH_ADMIN,
 	    .url = url,
 	    .turn_max_ms = DEADLINE_MS,
-	    .loss = &(const struct stream_loss){0},
+	    .loss = &no_loss,
 	    .limits = {.ops_max = 1000, .deadline_ms = clock_mono_ms() + DEADLINE_MS, .result_bytes_max = 1 << 20}};
 	struct query_error error;
 	struct pipeline pipeline;
@@ -296,6 +298,7 @@ static void run_input(const uint8_t *data, size_t size, enum stream_url url)
 	}
 	leave_lock(false);
 	stream_fini(&stream);
+	FUZZ_CHECK(conn_pool_large_bytes(conns) == 0);
 	FUZZ_CHECK(conn_pool_get_counters(conns).kept == 0 && claims_get_counters(claims).bytes == 0);
 }
 

@@ -204,13 +204,14 @@ void own_claims_ask(struct scheduler *s, struct claim_owner *o, const struct row
 {
 	/* A commit repeats the private writes, and does not tell which reads came before them. */
 	const bool is_new = o->step == STEP_CLAIMS_STATEMENT || !o->has_written;
+	const bool is_exact = may_stay_exact(s, o, c);
 
 	o->request.no_wait |= c->no_wait;
 	s->has_seen_locks |= claim_is_lock(&c->shape);
 	add(s, o, c);
 	if (is_key_or_lock(c))
 		return;
-	if (is_new && c->shape.kind <= CLAIM_WRITE)
+	if (is_new && is_exact && c->shape.kind <= CLAIM_WRITE)
 		compare_with_earlier(s, o, c);
 	if (o->step != STEP_CLAIMS_STATEMENT || c->shape.kind != CLAIM_WRITE)
 		return;

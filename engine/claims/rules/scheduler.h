@@ -73,6 +73,7 @@ struct claim_owner {
 	enum claim_verdict verdict; /* of its last request */
 	uint64_t asked_ms;          /* when its current step first asked */
 	enum claim_failure failure;
+	uint64_t turn_ms;   /* the caller sets it: others wait so long for this owner, if their limit is shorter */
 	bool claims_tables; /* the caller sets it: all new claims but locks and keys cover whole tables */
 	bool holds_locks;   /* of complete statements */
 
@@ -81,10 +82,11 @@ struct claim_owner {
 	uint64_t ticket;   /* its place in the queue; 0: its last step is complete */
 	uint64_t snapshot; /* see history.h */
 	uint64_t began_ms, active_ms;
-	uint64_t moved_ms;      /* when its queue last moved */
-	uint64_t lock_wait_ms;  /* when it last waited because of a lock */
-	uint64_t write_lock_ms; /* when it got the write lock */
-	uint64_t lock_ticket;   /* of its last step that got a lock */
+	uint64_t awaited_turn_ms; /* the longest turn_ms in its chain of blockers */
+	uint64_t moved_ms;        /* when its queue last moved */
+	uint64_t lock_wait_ms;    /* when it last waited because of a lock, or of a busy writer */
+	uint64_t write_lock_ms;   /* when it got the write lock */
+	uint64_t lock_ticket;     /* of its last step that got a lock */
 	enum claim_step step;
 	bool has_snapshot, has_written;
 	bool has_moved; /* with claims_tables: its current step has already had a new snapshot */
@@ -157,6 +159,7 @@ bool scheduler_is_taken(const struct scheduler *s, const struct claim_owner *o, 
 struct wait_limits {
 	uint64_t turn_ms, deadline_ms;
 	bool is_transaction;
+	bool is_writer_busy; /* no blocker can commit now */
 };
 
 /* Applies the rules of time to an owner that waits. Call it every few milliseconds, for the oldest waiter first. */

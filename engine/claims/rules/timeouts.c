@@ -58,6 +58,7 @@ bool scheduler_time_out(struct scheduler *s, struct claim_owner *o, uint64_t idl
 /* A wait behind other waiters moves whenever theirs does. */
 static void follow_queue(struct claim_owner *o)
 {
+	o->awaited_turn_ms = MAX(o->blocker->turn_ms, o->blocker->blocker != NULL ? o->blocker->awaited_turn_ms : 0);
 	if (o->harm == HARM_QUEUE)
 		o->moved_ms = MAX(o->moved_ms, o->blocker->moved_ms);
 }
@@ -67,7 +68,7 @@ static void follow_queue(struct claim_owner *o)
 static uint64_t end_of_wait(const struct scheduler *s, const struct claim_owner *o, const struct wait_limits *limits)
 {
 	const uint64_t since_ms = MAX(o->asked_ms, o->lock_wait_ms), half_ms = (since_ms + limits->deadline_ms) / 2;
-	const uint64_t turn_ms = limits->turn_ms;
+	const uint64_t turn_ms = MAX(limits->turn_ms, o->awaited_turn_ms);
 	const uint64_t earliest_ms = since_ms + turn_ms + (s->abandoned_ms > since_ms ? turn_ms / 4 : 0);
 
 	if (!limits->is_transaction)
@@ -139,11 +140,11 @@ void scheduler_check_wait(struct scheduler *s, struct claim_owner *o, const stru
 
 	assert(o->verdict == CLAIMS_WAIT);
 	s->now_ms = MAX(s->now_ms, now_ms);
-	if (o->waits_for_lock)
+	if (o->waits_for_lock || (limits->is_writer_busy && limits->is_transaction))
 		o->lock_wait_ms = now_ms;
 	follow_queue(o);
 	end_ms = end_of_wait(s, o, limits);
-	if (scheduler_lockers_wait_since(o) <= turn_ago_ms) {
+	if (scheduler_lockers_wait_since(o) <= MIN(turn_ago_ms, now_ms - MIN(o->turn_ms, now_ms))) {
 		scheduler_refuse(s, o, FAILURE_EXPIRED);
 	} else if (!o->waits_for_lock && now_ms >= end_ms) {
 		if (scheduler_time_out(s, o, turn_ago_ms))

@@ -13,6 +13,7 @@ ROWS = 40000
 SUM, LOG = "SELECT sum(n) FROM big", "INSERT INTO log(n) VALUES (1)"
 SMALL = "UPDATE small SET n = n + 1 WHERE id = 1"
 FILL = "INSERT INTO log(n) SELECT value FROM generate_series(1, %d)" % ROWS
+SLOW_WRITE = "INSERT INTO log(n) SELECT sum(value) FROM generate_series(1, 200000)"
 ENDLESS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT max(i) FROM n"
 
 
@@ -70,7 +71,8 @@ def commit_repeats_a_long_read_only_if_its_pages_have_changed(c):
     """The read needs a longer value than the writer allows without a dry run, so a dry run shows the repetition."""
     fresh(c)
     report = "SELECT sum(n), length(hex(zeroblob(1000000 + max(n)))) FROM big WHERE id <= 30000"
-    for sqls, is_repeated in ((report, LOG), False), ((LOG, report), False), (("DELETE FROM big WHERE id = 9", report), True):
+    delete = "DELETE FROM big WHERE id = 9"
+    for sqls, is_repeated in ((report, LOG), False), ((LOG, report), False), ((delete, report), True):
         s = parallel(c).run("BEGIN", *sqls)
         at_once(c, c.ok, "UPDATE big SET n = 1 - n WHERE id = %d" % ROWS)
         before = total(c, "write_trials_total")
@@ -131,6 +133,15 @@ def a_transaction_beyond_the_memory_bound_takes_the_write_lock(c):
         s.run("INSERT INTO log(n) VALUES (length(randomblob(1040000)))")
     s.run("COMMIT")
     assert c.query("SELECT count(*) FROM log").value == 200 and total(c, "write_turns_total") == turns + 1
+
+
+@scenario(shared=True)
+def the_replay_does_not_count_against_the_time_limit_of_commit(c):
+    fresh(c)
+    s = parallel(c).run("BEGIN", *[SLOW_WRITE] * 3)
+    s.headers["Grizzly-Timeout-Ms"] = "300"
+    s.run("COMMIT")
+    assert c.query("SELECT count(*) FROM log").value == 3
 
 
 def fill_until_private(c, s, table):

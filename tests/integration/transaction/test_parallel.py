@@ -269,7 +269,7 @@ def long_transactions_get_through_a_stream_of_short_ones_with_the_feed_on(c):
 
 
 @scenario(shared=True, timeout_s=180)
-def a_transaction_that_keeps_meeting_new_data_takes_the_write_lock(c):
+def a_transaction_that_keeps_meeting_new_data_claims_whole_tables(c):
     t = Table(c, 40)
     s = parallel(c).run("BEGIN")
     s.pipeline(*[execute("SELECT 1")] * 900)

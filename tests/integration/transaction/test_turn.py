@@ -2,7 +2,7 @@
 from concurrent.futures import ThreadPoolExecutor
 
 from support import tokens
-from support.claims import parallel
+from support.claims import parallel, waiting
 from support.harness import scenario
 from support.hrana import fails
 
@@ -43,3 +43,26 @@ def a_migration_expires_unless_its_session_has_a_longer_turn(c):
         s.run("COMMIT")
         later.result()
     assert c.query("SELECT n, m FROM t").rows == [[1, None]] * 2
+
+
+@scenario(shared=True)
+def others_wait_for_the_claims_of_a_session_with_a_longer_turn(c):
+    c.ok("CREATE TABLE counter AS SELECT 0 AS n")
+    s = parallel(c).run(TURN + "= 200000", "BEGIN", "SELECT n FROM counter")
+    later = waiting(c, c.ok, "UPDATE counter SET n = n + 1")
+    hurried = parallel(c).run("BEGIN")
+    hurried.headers["Grizzly-Timeout-Ms"] = "500"
+    with fails("TIMEOUT"):
+        hurried.run("UPDATE counter SET n = 7")
+    s.run("UPDATE counter SET n = 10", "COMMIT")
+    later.result()
+    assert c.query("SELECT n FROM counter").value == 11
+
+
+@scenario(replicas=0, settings={"query": {"turn_ms": 300000}}, timeout_s=120)
+def an_online_index_build_that_times_out_names_timeout_ms(c):
+    """The build begins beside a small holder of the write lock, and then waits for it."""
+    c.ok("CREATE TABLE big AS SELECT hex(randomblob(8)) AS name FROM generate_series(1, 200000)")
+    parallel(c).run("BEGIN EXCLUSIVE")
+    c.wait(lambda: "larger timeout_ms" in c.query("CREATE INDEX i ON big(name)", timeout_ms=500).json["message"], 30,
+           "the error of a build")

@@ -26,6 +26,7 @@ struct client {
 struct world {
 	struct scheduler *s;
 	uint64_t now_ms;
+	bool is_writer_busy;
 	struct client clients[CLIENTS];
 
 	/* For the simulation. */
@@ -79,10 +80,10 @@ static void pass_time(struct world *w, uint64_t ms)
 	w->now_ms += ms;
 	for (struct client *c = w->clients; c < w->clients + CLIENTS; c++)
 		if (waits(c))
-			scheduler_check_wait(
-			    w->s, &c->owner,
-			    &(struct wait_limits){TURN_MS, c->owner.asked_ms + LIMIT_MS, c->kind == TRANSACTION},
-			    w->now_ms);
+			scheduler_check_wait(w->s, &c->owner,
+					     &(struct wait_limits){TURN_MS, c->owner.asked_ms + LIMIT_MS,
+								   c->kind == TRANSACTION, w->is_writer_busy},
+					     w->now_ms);
 }
 
 static struct client *open_world(struct world *w)
@@ -310,6 +311,39 @@ UNIT_TEST(a_waiter_for_many_rows_is_overtaken_only_once)
 	UNIT_EQ(try_lock(&w, &c[3], 3), CLAIMS_REFUSED);
 	end(&w, &c[2]);
 	CU_ASSERT_FALSE(waits(&c[1]));
+	close_world(&w);
+}
+
+UNIT_TEST(the_commit_of_a_large_transaction_does_not_count_as_waiting_time)
+{
+	struct world w;
+	struct client *c = open_world(&w);
+
+	ask(&w, &c[0], CLAIM_WRITE, 1);
+	ask(&w, &c[1], CLAIM_READ, 1);
+	w.is_writer_busy = true;
+	pass_time(&w, 2 * TURN_MS);
+	w.is_writer_busy = false;
+	pass_time(&w, TURN_MS - 1);
+	CU_ASSERT(waits(&c[1]));
+	pass_time(&w, 1);
+	CU_ASSERT(!waits(&c[1]));
+	close_world(&w);
+}
+
+UNIT_TEST(an_owner_that_claims_tables_moves_only_once_for_a_lost_history)
+{
+	struct world w;
+	struct client *c = open_world(&w);
+
+	c->owner.claims_tables = true;
+	for (int attempt = 0; attempt < 2; attempt++) {
+		scheduler_note_snapshot(w.s, &c->owner);
+		UNIT_EQ(request(&w, &c[1], STEP_CLAIMS_LOCK, NULL), CLAIMS_GRANTED);
+		end(&w, &c[1]);
+		UNIT_EQ(ask(&w, c, CLAIM_READ, 1), attempt == 0 ? CLAIMS_STALE : CLAIMS_GRANTED);
+	}
+	UNIT_EQ(ask(&w, &c[1], CLAIM_WRITE, 2), CLAIMS_WAIT);
 	close_world(&w);
 }
 

@@ -1,0 +1,100 @@
+/* logging.c - see logging.h. */
+#include "engine/transaction/logging.h"
+
+#include <assert.h>
+#include <sys/param.h>
+
+#include "engine/transaction/private.h"
+#include "engine/transaction/row_locks.h"
+
+#define READER_EFFECTS_MAX 1000 /* a reader replays them with each request */
+#define TIMED_EVERY        17   /* a prime, so that all statements of a program's loop get their turn */
+
+void logging_note_tables(struct segment *g, const struct query_statement *statement, const struct statement_text *text)
+{
+	const struct stream_state *state = &g->run->at.state;
+
+	if (g->place != PLACE_LOCK && !(g->place == PLACE_PRIVATE && g->log->has_left_lock))
+		return;
+	if (!state->is_parallel || state->begin != BEGIN_CONCURRENT || row_locks_are_wanted(g->run, text))
+		g->log->new_tables.needs_lock = true;
+	new_tables_note(&g->log->new_tables, statement, text->kind);
+}
+
+bool logging_is_needed(const struct segment *g, const struct statement_text *text)
+{
+	if (g->place == PLACE_BATCH)
+		return false;
+	if (g->place == PLACE_LOCK && !txn_log_is_short(g->log) && g->log->new_tables.needs_lock)
+		return false;
+	return g->run->at.state.txn != TXN_NONE || sql_is_control(text->kind);
+}
+
+/* Takes the proof. False: the transaction cannot go on. */
+static bool log_statement(struct segment *g, const struct execution *x, enum sql_kind kind, struct txn_cost cost,
+			  struct read_set *proof)
+{
+	const bool may_be_large = g->on.may_write && g->run->at.state.is_parallel;
+	const size_t bytes_max = MAX(TXN_LOG_BYTES_MAX, may_be_large ? private_bytes_max() : 0);
+	struct txn_log *log = g->log;
+
+	assert(g->place != PLACE_BATCH); /* stream.h (1) */
+	/* These results depend on the locks of others, and not on the data. */
+	if (x->locks != NULL && (!x->locks->search.is_complete || x->locks->search.is_empty_poll))
+		return true;
+	if (log->first == NULL) {
+		log->before = g->run->at.state.conn;
+		log->role = g->on.role;
+	}
+	if (x->has_effect && (kind == SQL_PRAGMA || sql_may_change_schema(kind)))
+		log->end.has_schema_sql = true;
+	if (x->is_volatile && g->on.may_write)
+		log->end.has_gap = true;
+	if (!txn_log_add(log, x, cost, proof, bytes_max))
+		return g->on.may_write; /* The write lock needs no log. */
+	return g->on.may_write || log->end.effect_count <= READER_EFFECTS_MAX;
+}
+
+static bool wants_proof(const struct segment *g, const struct execution *x, enum sql_kind kind)
+{
+	return g->is_slow && x->finder != NULL && x->locks == NULL && (kind == SQL_READ || kind == SQL_WITH);
+}
+
+/* Reading the CPU time is a system call, so a worker measures only a sample of its statements, which are all short.
+ * Returns for how many statements the current one stands. */
+static unsigned timing_weight(const struct segment *g)
+{
+	if (g->is_slow)
+		return 1;
+	if (txn_log_is_short(g->log))
+		return 0;
+	if (g->place == PLACE_LOCK)
+		return 1;
+	return g->log->end.count % TIMED_EVERY == 0 ? TIMED_EVERY : 0;
+}
+
+enum execution_end logging_run(struct segment *g, struct executor on, struct execution *x, enum sql_kind kind)
+{
+	const struct query_conn *c = g->on.conn;
+	const uint64_t ops_before = c->guard.ops;
+	const unsigned weight = x->is_logged ? timing_weight(g) : 0;
+	struct read_set *proof = NULL;
+	struct txn_cost cost = {0};
+	enum execution_end end;
+
+	on.cpu_us = weight > 0 ? &cost.cpu_us : NULL;
+	end = wants_proof(g, x, kind) ? read_proof_run(&on, x, &proof) : execution_run(&on, x);
+	cost.cpu_us *= weight;
+	cost.ops = c->guard.ops - ops_before;
+	/* A table that could not be created may be an old one. */
+	if (end == EXECUTION_FAILED && kind == SQL_DDL && x->is_logged)
+		g->log->new_tables.needs_lock = true;
+	if ((end != EXECUTION_DONE && end != EXECUTION_FAILED) || !x->is_logged || c->scope.depth == 0) {
+		read_proof_free(proof);
+		return end;
+	}
+	if (log_statement(g, x, kind, cost, proof))
+		return end;
+	query_error_set(x->error, QUERY_TOO_LARGE, "a transaction that only reads has too many savepoints and PRAGMAs");
+	return EXECUTION_FATAL;
+}
