@@ -203,6 +203,7 @@ enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, co
 	} else if (c->role == CLAIMANT_COUNTED) { /* So nobody else can have a lock. */
 		verdict = CLAIMS_GRANTED;
 	} else {
+		c->owner.is_replay = c->serves_replay;
 		verdict = scheduler_request(all->scheduler, &c->owner, step, set, now_ms);
 		c->failure = c->owner.failure;
 	}

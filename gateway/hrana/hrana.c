@@ -415,6 +415,8 @@ void hrana_start(struct front_request *req, uint64_t term)
 		h->baton.id = NULL;
 		h->stream = streams_open(streams_of(h), token, term, &h->baton.state);
 	}
+	if (h->stream != NULL)
+		h->stream->stream.claimant.serves_replay = h->pipeline.is_replay;
 	begin_run(h);
 }
 

@@ -71,6 +71,13 @@ static enum claim_harm harm_of(const struct claim_owner *o, const struct row_cla
 	return c->shape.kind == CLAIM_READ ? HARM_READ : HARM_WRITE;
 }
 
+/* A new master guesses a write for every read. Replays would miss their head start if they waited for such guesses. */
+static bool passes_guess(const struct claim_owner *o, const struct row_claim *c, const struct row_claim *other)
+{
+	return o->is_replay && !involves_lock(c, other) &&
+	       (c->shape.kind == CLAIM_GUESS || other->shape.kind == CLAIM_GUESS);
+}
+
 static enum claim_visit visit_held(struct claim_search *search, const struct claim_entry *e)
 {
 	const struct blocker_search *b = CONTAINER_OF(search, struct blocker_search, search);
@@ -84,6 +91,8 @@ static enum claim_visit visit_held(struct claim_search *search, const struct cla
 		return VISIT_NEXT_GROUP;
 	if (e->owner == o || (e->owner->is_abandoned && !b->is_for_lock) ||
 	    !row_claims_conflict(search->claim, e->claim))
+		return VISIT_NEXT;
+	if (passes_guess(o, search->claim, e->claim))
 		return VISIT_NEXT;
 	passed = find_passed(o, e->owner);
 	return passed == NULL || passed->harm < harm_of(o, search->claim, e) ? VISIT_FOUND : VISIT_NEXT;
@@ -125,6 +134,8 @@ static enum claim_visit visit_wanted(struct claim_search *search, const struct c
 	struct blocker_search *b = CONTAINER_OF(search, struct blocker_search, search);
 
 	if (involves_lock(search->claim, e->claim) != b->is_for_lock)
+		return VISIT_NEXT_GROUP;
+	if (passes_guess(b->waiter, search->claim, e->claim))
 		return VISIT_NEXT_GROUP;
 	if (++b->visits > QUEUE_VISITS_MAX) {
 		b->visits = 0;

@@ -75,6 +75,7 @@ struct claim_owner {
 	enum claim_failure failure;
 	uint64_t turn_ms;   /* the caller sets it: others wait so long for this owner, if their limit is shorter */
 	bool claims_tables; /* the caller sets it: all new claims but locks and keys cover whole tables */
+	bool is_replay;     /* the caller sets it: its client repeats a lost transaction in this step */
 	bool holds_locks;   /* of complete statements */
 
 	/* Private. */

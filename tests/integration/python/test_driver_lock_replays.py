@@ -200,3 +200,16 @@ def an_empty_poll_commits_without_a_replay(c):
     for db in polls:
         db.commit()
         assert not db.in_transaction
+
+
+@scenario(settings={"query": {"turn_ms": 600000}})
+def a_replay_does_not_wait_for_the_guesses_of_a_new_master(c):
+    """Each worker of Celery reads its queue's row before it locks a message."""
+    c.ok(TABLES)
+    read = "SELECT n FROM job WHERE id = 9"
+    holder = begin(c, read, LOCK % 1)
+    kill_master(c)
+    other = begin(c, read)
+    assert rows(holder, ADD) == [(1,)]
+    other.rollback()
+    holder.commit()
