@@ -449,7 +449,7 @@ void claims_check_waits(struct claims *all)
 	all->next_check_ms = now_ms + CHECK_MS;
 	TAILQ_FOREACH(c, &all->waiting, listed) {
 		const struct wait_limits limits = {all->wait_ms, c->wait.deadline_ms, c->role == CLAIMANT_TRANSACTION,
-						   all->is_writer_busy};
+						   c->runs_ddl, all->is_writer_busy};
 
 		if (c->owner.verdict == CLAIMS_WAIT)
 			scheduler_check_wait(all->scheduler, &c->owner, &limits, now_ms);

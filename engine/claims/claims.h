@@ -28,6 +28,7 @@ struct claimant {
 	struct claim_set locks;      /* which its next claimant_request() adds to the given claims */
 	struct lock_receipt receipt; /* of the locks that it has got */
 	bool serves_replay;          /* the caller sets it: the request repeats a part of a lost transaction */
+	bool runs_ddl;               /* the caller sets it before it claims the write lock */
 	bool may_be_replayed;        /* its client has got such a receipt */
 
 	/* Private. */

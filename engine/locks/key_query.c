@@ -96,7 +96,9 @@ static void read_tables(struct key_query *q, struct sql_lexer names, const struc
 		q->has_outer_join |= (join & (JOIN_LEFT | JOIN_RIGHT)) != 0;
 		if (is_locked)
 			add_table(q, &item, schema, db);
-		if ((is_locked && (join & JOIN_LEFT)) || (join & JOIN_RIGHT))
+		if (join & JOIN_RIGHT)
+			key_query_widen(q, KEYS_OF_RESULT, "a RIGHT or FULL JOIN");
+		if (is_locked && (join & JOIN_LEFT))
 			key_query_widen(q, KEYS_OF_RESULT,
 					"the nullable side of an outer join; name the other tables after OF");
 	}

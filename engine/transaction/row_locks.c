@@ -109,3 +109,23 @@ void row_locks_end(struct statement_locks *locks)
 	lock_search_fini(&locks->search);
 	buf_fini(&locks->plain);
 }
+
+/* An exclusive write lock stops all writes, including the COMMIT for which its holder would wait. */
+bool row_locks_may_wait(const struct segment *g)
+{
+	if (g->place == PLACE_LOCK && (!txn_log_is_short(g->log) || g->on.conn->scope.temporary))
+		return false;
+	return !claimant_has_lost_locks(&g->run->stream->claimant);
+}
+
+void row_locks_explain_abort(const struct segment *g, struct query_error *error)
+{
+	if (claimant_has_failed(&g->run->stream->claimant)) {
+		claimant_explain_failure(&g->run->stream->claimant, error);
+		return;
+	}
+	query_error_set(error, QUERY_CONFLICT,
+			"database is locked: another transaction has locked rows that this one needs, and cannot "
+			"commit while this one has the write lock; roll back and try again");
+	error->reason = QUERY_REASON_DEADLOCK;
+}

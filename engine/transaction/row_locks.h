@@ -17,4 +17,8 @@ bool row_locks_begin(struct statement_locks *locks, const struct segment *g, con
 void row_locks_keep(const struct statement_locks *locks, const struct segment *g); /* the statement has succeeded */
 void row_locks_end(struct statement_locks *locks);
 
+/* After EXECUTION_WAITS. False: the transaction must be aborted instead. */
+bool row_locks_may_wait(const struct segment *g);
+void row_locks_explain_abort(const struct segment *g, struct query_error *error);
+
 #endif

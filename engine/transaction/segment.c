@@ -202,7 +202,7 @@ static void abort_for_locks(struct segment *g)
 {
 	struct query_error error;
 
-	claimant_explain_failure(&g->run->stream->claimant, &error);
+	row_locks_explain_abort(g, &error);
 	g->run->met_conflict = true;
 	fail_transaction(g);
 	run_fail_step_with(g->run, "SQLITE_BUSY", &error);
@@ -287,8 +287,7 @@ static void conclude(struct segment *g, const struct execution *x, enum executio
 	g->can_resume = end == EXECUTION_OVER_BUDGET && !x->has_effect && conn_in_transaction(g->on.conn);
 	if (end == EXECUTION_DONE)
 		run_pass_statement(run);
-	else if (end == EXECUTION_WAITS && claimant_has_lost_locks(&run->stream->claimant) &&
-		 run_go_back(run, &run->at))
+	else if (end == EXECUTION_WAITS && !row_locks_may_wait(g) && run_go_back(run, &run->at))
 		abort_for_locks(g);
 	else if (end == EXECUTION_WAITS && run_go_back(run, &run->at))
 		end_segment(g, PLACE_CLAIMS);

@@ -131,6 +131,14 @@ static void submit(struct hrana *h, struct claimant *claimant)
 		hrana_fail(h, QUERY_STREAM_EXPIRED, HRANA_MASTER_CHANGED);
 }
 
+static bool has_ddl(const struct pipeline *p)
+{
+	for (const struct pipeline_step *step = p->steps; step < p->steps + p->step_count; step++)
+		if (step_executes(step) && sql_may_change_schema(step->text.kind))
+			return true;
+	return false;
+}
+
 static void go_to_writer(struct hrana *h)
 {
 	struct stream *s = &h->stream->stream;
@@ -138,6 +146,7 @@ static void go_to_writer(struct hrana *h)
 
 	if (s->state.txn == TXN_LOCK)
 		claimant_note_activity(&s->claimant);
+	s->claimant.runs_ddl = h->run.next == PLACE_LOCK && has_ddl(&h->pipeline);
 	/* DDL waits for all open transactions. If it waited after its replay, it would need a second one. */
 	if (h->run.next == PLACE_BATCH && s->log.has_left_lock && !claimant_claim_write_lock(&s->claimant, label))
 		go_to_claims(h);

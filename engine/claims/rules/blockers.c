@@ -176,9 +176,12 @@ bool scheduler_is_taken(const struct scheduler *s, const struct claim_owner *o, 
 	return blockers_find_holder(s, o, lock, true).blocker != NULL || find_waiter(s, o, lock, true).blocker != NULL;
 }
 
-static bool is_impatient(const struct claim_owner *o)
+/* A request with no_wait still waits in the tables that it only reads. Otherwise two workers would both read a parent
+ * row that they will rewrite, and one would fail after its job. */
+static bool passes_claims(const struct claim_owner *o, const struct row_claim *c)
 {
-	return o->request.no_wait && o->step == STEP_CLAIMS_STATEMENT;
+	return o->request.no_wait && o->step == STEP_CLAIMS_STATEMENT &&
+	       own_claims_lock_in(&o->request, c->shape.table);
 }
 
 static struct wait_edge find_for_rows(const struct scheduler *s, const struct claim_owner *o, bool is_for_lock)
@@ -187,9 +190,11 @@ static struct wait_edge find_for_rows(const struct scheduler *s, const struct cl
 	struct wait_edge found = {0};
 
 	for (const struct claim_entry *e = o->asked; e != NULL && found.blocker == NULL && queues; e = e->next)
-		found = find_waiter(s, o, e->claim, is_for_lock);
+		if (is_for_lock || !passes_claims(o, e->claim))
+			found = find_waiter(s, o, e->claim, is_for_lock);
 	for (const struct claim_entry *e = o->asked; e != NULL && found.blocker == NULL; e = e->next)
-		found = blockers_find_holder(s, o, e->claim, is_for_lock);
+		if (is_for_lock || !passes_claims(o, e->claim))
+			found = blockers_find_holder(s, o, e->claim, is_for_lock);
 	return found;
 }
 
@@ -211,7 +216,7 @@ struct wait_edge blockers_find(const struct scheduler *s, const struct claim_own
 {
 	const struct wait_edge found = s->has_seen_locks ? find_for_locks(s, o) : (struct wait_edge){0};
 
-	if (found.blocker != NULL || o->has_timed_out || o->has_write_lock || is_impatient(o))
+	if (found.blocker != NULL || o->has_timed_out || o->has_write_lock)
 		return found;
 	return find_for_rows(s, o, false);
 }

@@ -200,13 +200,44 @@ static void add_intended_reads(struct scheduler *s, struct claim_owner *o, const
 		add_read_of(s, o, write, intent.reads[i]);
 }
 
+bool own_claims_lock_in(const struct claim_request *r, uint64_t table)
+{
+	for (size_t i = 0; i < r->locked_table_count; i++)
+		if (r->locked_tables[i] == table)
+			return true;
+	return false;
+}
+
+static void note_lock(struct claim_request *r, const struct row_claim *lock)
+{
+	const size_t count_max = sizeof(r->locked_tables) / sizeof(r->locked_tables[0]);
+
+	r->no_wait |= lock->no_wait;
+	if (r->locked_table_count < count_max && !own_claims_lock_in(r, lock->shape.table))
+		r->locked_tables[r->locked_table_count++] = lock->shape.table;
+}
+
+/* A lock orders the writers of its rows already, so an intent would only hold up their readers. One for missing rows is
+ * still needed by those who lock a key and then insert it. */
+static bool is_needless_intent(const struct claim_request *r, const struct claim_shape *shape)
+{
+	if (shape->kind != CLAIM_INTENT && shape->kind != CLAIM_GUESS)
+		return false;
+	if (own_claims_lock_in(r, shape->table))
+		return r->no_wait || !shape->is_phantom;
+	return r->no_wait && shape->kind == CLAIM_GUESS;
+}
+
 void own_claims_ask(struct scheduler *s, struct claim_owner *o, const struct row_claim *c)
 {
 	/* A commit repeats the private writes, and does not tell which reads came before them. */
 	const bool is_new = o->step == STEP_CLAIMS_STATEMENT || !o->has_written;
 	const bool is_exact = may_stay_exact(s, o, c);
 
-	o->request.no_wait |= c->no_wait;
+	if (is_needless_intent(&o->request, &c->shape))
+		return;
+	if (c->shape.kind == CLAIM_LOCK)
+		note_lock(&o->request, c);
 	s->has_seen_locks |= claim_is_lock(&c->shape);
 	add(s, o, c);
 	if (is_key_or_lock(c))

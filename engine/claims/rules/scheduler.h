@@ -101,7 +101,8 @@ struct claim_owner {
 		bool has_locks, excludes_writers, no_wait;
 		bool writes_schema, writes_any_table;
 		bool is_incomplete; /* memory was short for a claim that (4) needs */
-		size_t key_count;
+		size_t key_count, locked_table_count;
+		uint64_t locked_tables[8]; /* the first in which it excludes writers; locks precede its other claims */
 		uint64_t polled_table;
 	} request;                        /* describes `asked` */
 	struct claim_entry *held, *asked; /* those of complete statements, and of the current step */
@@ -159,7 +160,7 @@ bool scheduler_is_taken(const struct scheduler *s, const struct claim_owner *o, 
 
 struct wait_limits {
 	uint64_t turn_ms, deadline_ms;
-	bool is_transaction;
+	bool is_transaction, is_migration;
 	bool is_writer_busy; /* no blocker can commit now */
 };
 

@@ -36,6 +36,7 @@ void scheduler_refuse(struct scheduler *s, struct claim_owner *o, enum claim_fai
 
 /* Adds c to o->asked unless the owner holds it, with the claims that follow from it. Learns intents. */
 void own_claims_ask(struct scheduler *s, struct claim_owner *o, const struct row_claim *c);
+bool own_claims_lock_in(const struct claim_request *r, uint64_t table);
 
 /* ---- blockers.c */
 

@@ -11,6 +11,8 @@
 #define IDLE_SHARE 100
 #define OPEN_SHARE 5
 
+#define MIGRATION_TURNS 3
+
 /* ---- passing the holders of ordinary claims */
 
 struct timeout {
@@ -71,6 +73,9 @@ static uint64_t end_of_wait(const struct scheduler *s, const struct claim_owner 
 	const uint64_t turn_ms = MAX(limits->turn_ms, o->awaited_turn_ms);
 	const uint64_t earliest_ms = since_ms + turn_ms + (s->abandoned_ms > since_ms ? turn_ms / 4 : 0);
 
+	/* If it passes the holder of a row lock and then needs that row, it fails. */
+	if (limits->is_migration && o->step == STEP_CLAIMS_LOCK && scheduler_has_other_locker(s, o))
+		return MIN(since_ms + MIGRATION_TURNS * MAX(turn_ms, o->turn_ms), half_ms);
 	if (!limits->is_transaction)
 		return MIN(since_ms + turn_ms, half_ms);
 	return o->request.writes_schema ? earliest_ms : MAX(earliest_ms, MIN(o->moved_ms + turn_ms, half_ms));

@@ -2,7 +2,7 @@
 import concurrent.futures
 
 from support import tokens
-from support.claims import PATIENT, at_once, claim_metric, parallel, waiting
+from support.claims import PATIENT, at_once, claim_metric, parallel, teach, waiting
 from support.harness import scenario
 from support.hrana import encode, execute, fails, open_stream, rows_of, transaction
 
@@ -209,6 +209,26 @@ def a_locker_makes_an_idle_holder_of_the_write_lock_expire(c):
 
 
 @scenario(**HASTY)
+def a_migration_that_would_block_the_holder_for_which_it_waits_is_aborted(c):
+    c.ok(SCHEMA)
+    holder, migration = begin(c, LOCK % 1), begin(c, "CREATE TABLE x(n)")
+    with fails("SQLITE_BUSY", "has the write lock"):
+        migration.run("ALTER TABLE job ADD more")
+    at_once(c, holder.run, NOTE, "COMMIT")
+    migration.run("ROLLBACK", "BEGIN", "CREATE TABLE x(n)", "ALTER TABLE job ADD more", "COMMIT")
+
+
+@scenario(**SHARED)
+def a_worker_that_counts_the_queue_does_not_wait_for_other_jobs(c):
+    finish, count = "UPDATE job SET state = 2 WHERE id = %d", "SELECT count(*) FROM job WHERE state = 0"
+    c.ok(SCHEMA)
+    teach(c, NEXT, finish % 1, count)
+    slow = begin(c, NEXT)
+    at_once(c, begin, c, NEXT, finish % 2, count, "COMMIT")
+    slow.run(finish % 1, count, "COMMIT")
+
+
+@scenario(**HASTY)
 def an_advisory_lock_excludes_only_lockers(c):
     c.ok(SCHEMA)
     lock, holder = advisory("SELECT note FROM job WHERE id = 1"), begin(c)
@@ -278,6 +298,27 @@ def an_empty_poll_blocks_nobody_and_the_next_one_sees_new_rows(c):
     assert s.rows(NEXT) == [(7,)]
     at_once(c, c.ok, "INSERT INTO job VALUES (6, 0, 1, 0)")
     s.run("DELETE FROM job WHERE id = 7", "COMMIT")
+
+
+@scenario(shared=True)
+def workers_wait_for_a_joined_parent_only_if_they_write_it(c):
+    take = "SELECT j.id, name FROM job j JOIN owner o ON o.id = owner ORDER BY j.id LIMIT 1 FOR UPDATE OF j SKIP LOCKED"
+    rename = "UPDATE owner SET name = name || '!' WHERE id = 1"
+    c.ok(SCHEMA)
+    first, second = begin(c, take), begin(c)
+    at_once(c, second.run, take, "COMMIT", "BEGIN")
+    first.run(rename, "COMMIT", "BEGIN", take)
+    later = waiting(c, second.run, take, rename, "COMMIT")
+    first.run(rename, "COMMIT")
+    later.result()
+
+
+@scenario(shared=True)
+def a_lock_on_a_parent_does_not_delay_a_new_child(c):
+    c.ok(SCHEMA)
+    holder = begin(c, "SELECT name, id FROM owner WHERE id = 2 FOR UPDATE")
+    at_once(c, begin, c, "INSERT INTO job(owner) VALUES (2)", "COMMIT")
+    holder.run("COMMIT")
 
 
 @scenario(shared=True)

@@ -82,7 +82,8 @@ static void pass_time(struct world *w, uint64_t ms)
 		if (waits(c))
 			scheduler_check_wait(w->s, &c->owner,
 					     &(struct wait_limits){TURN_MS, c->owner.asked_ms + LIMIT_MS,
-								   c->kind == TRANSACTION, w->is_writer_busy},
+								   c->kind == TRANSACTION, c->kind == WRITE_LOCKER,
+								   w->is_writer_busy},
 					     w->now_ms);
 }
 
@@ -124,6 +125,7 @@ static void begin_again(struct world *w, struct client *c)
 	}
 	end(w, c);
 	c->count = 1 + pick(w, STATEMENTS_MAX);
+	c->owner.is_replay = pick(w, 8) == 0;
 	if (pick(w, 4) == 0)
 		c->kind = !w->is_ordered && pick(w, 4) == 0 ? WRITE_LOCKER : SINGLE_WRITE;
 	c->phase = c->kind == SINGLE_WRITE ? COMMITS : BEGINS;
@@ -399,6 +401,22 @@ UNIT_TEST(a_waiter_for_the_write_lock_lets_others_pass_only_while_its_blocker_is
 	UNIT_EQ(request(&w, &c[3], STEP_CLAIMS_BEGIN, NULL), CLAIMS_WAIT);
 	end(&w, &c[2]);
 	CU_ASSERT(!waits(&c[1]) && waits(&c[3]));
+	close_world(&w);
+}
+
+UNIT_TEST(a_migration_waits_three_turns_for_the_holder_of_a_lock)
+{
+	struct world w;
+	struct client *c = open_world(&w);
+
+	request(&w, &c[0], STEP_CLAIMS_BEGIN, NULL);
+	ask(&w, &c[0], CLAIM_LOCK, 1);
+	c[1].kind = WRITE_LOCKER;
+	request(&w, &c[1], STEP_CLAIMS_LOCK, NULL);
+	for (int turn = 1; turn <= 3; turn++) {
+		pass_time(&w, TURN_MS);
+		UNIT_EQ(waits(&c[1]), turn < 3);
+	}
 	close_world(&w);
 }
 
