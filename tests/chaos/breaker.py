@@ -121,6 +121,7 @@ class Breaker(threading.Thread):
         self.log = []
         self.disk_full = 0
         self.wiped_pid = None
+        self.damaged_lsn = 0                  # the highest of a damaged log record
         self.disk_was_full = 0.0
         self.supervisor_held = 0              # undo actions that will start it
         self.number = 0
@@ -357,6 +358,8 @@ class Breaker(threading.Thread):
             raise Skipped("not all nodes are up")
         if self.wiped_pid in [n["pid"] for n in status["nodes"]]:
             raise Skipped("the supervisor has not noticed the last wipe yet")
+        if any((n["durable_lsn"] or 0) < self.damaged_lsn for n in status["nodes"]):
+            raise Skipped("a damaged record has not reached all nodes")
         (name, pid), = self.find("replica")
         self.wiped_pid = pid
         place = os.path.join(self.c.data_dir, name)
@@ -395,6 +398,7 @@ class Breaker(threading.Thread):
             lsn, path, at, data = self.dice.choice(own[-self.dice.choice((1, 30, len(own))):])
             offset = self.dice.randrange(len(data))
             flip_bit(path, at + offset, bit)
+            self.damaged_lsn = max(self.damaged_lsn, lsn)
             return "byte %d of record %d" % (offset, lsn)
         path = os.path.join(place, "main.sums" if kind == "sums" else "main.db")
         if kind == "sums":
