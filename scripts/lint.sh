@@ -6,11 +6,14 @@ set -euo pipefail
 # shellcheck source=scripts/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
+cppcheck_commits=
 case ${1:-} in
 '') ;;
+--gate) cppcheck_commits=100 ;;
 --help | -h)
-	say "Usage: scripts/lint.sh"
+	say "Usage: scripts/lint.sh [--gate]"
 	say "Runs clang-format, cppcheck, shellcheck, flake8 and mypy, and installs those that are missing."
+	say "With --gate, cppcheck omits the files that the last 100 commits have not changed."
 	exit 0
 	;;
 *) usage_error "unknown option: $1" ;;
@@ -28,6 +31,15 @@ checked_files() {
 		git diff --name-status --find-renames=30% HEAD
 	} | awk '$1 == "A" || ($1 ~ /^R/ && $2 in added) { added[$NF] } END { for (f in added) print f }' |
 		grep -Fxf - <(git ls-files -- "$@")
+}
+
+# cppcheck_pathspecs: in one line. cppcheck takes minutes for all files, and a changed header selects its own module.
+cppcheck_pathspecs() {
+	local changed=
+	if [ -n "$cppcheck_commits" ] && git cat-file -e "HEAD~$cppcheck_commits" 2>/dev/null; then
+		changed=$(git diff --name-only "HEAD~$cppcheck_commits" -- '*.[ch]' | sed 's/h$/c/' | tr '\n' ' ')
+	fi
+	say "${changed:-*.c}"
 }
 
 # start NAME COMMAND…: runs one check in the background, because most tools use only one core.
@@ -62,8 +74,8 @@ install_packages "${build_packages[@]}"
 if git cat-file -e "$last_unchecked" 2>/dev/null; then
 	if [[ $(cat /etc/debian_version 2>/dev/null) == 12* ]]; then
 		check '*.c *.h' clang-format --dry-run --Werror
-		check '*.c' cppcheck -j 2 --quiet --error-exitcode=1 --enable=warning,portability --inline-suppr -D__GNUC__ -I . \
-			--include="/usr/include/$(gcc -print-multiarch)/sys/queue.h"
+		check "$(cppcheck_pathspecs)" cppcheck -j 2 --quiet --error-exitcode=1 --enable=warning,portability \
+			--inline-suppr -D__GNUC__ -I . --include="/usr/include/$(gcc -print-multiarch)/sys/queue.h"
 	else
 		say "SKIP clang-format, cppcheck: the sources follow Debian 12's versions"
 	fi

@@ -213,7 +213,7 @@ def the_plan_depends_on_the_seed_and_omits_only_marked_scenarios(ctx):
     for found in plans:
         assert list(found.values()).count("asan") == plan.ASAN_BUDGET
         assert set(places(found, "ordinary")) == {"plain", "asan"} and len(places(found, "shared")) == 1
-        assert places(found, "long") == {"plain": 10, "omitted": 20}
+        assert places(found, "long") == {"plain": 6, "omitted": 24}
         assert places(found, "upgrade") == places(found, "no_asan") == places(found, "new_no_asan") == {"plain": 3}
         assert places(found, "new") == {"asan": 3} and places(found, "quick") == {"quick": 3}
         assert places(found, "new_full") == {"omitted": 3}

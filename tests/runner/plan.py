@@ -4,7 +4,7 @@ import hashlib
 from runner.discovery import split_batches
 
 ASAN_BUDGET = 150  # scenarios; the changed ones count, but may exceed it
-LONG_ROTATION = 3  # The gate runs one of this many long scenarios.
+LONG_ROTATION = 5  # The gate runs one of this many long scenarios.
 UPGRADE_FILES = ("upgrade", "partition_upgrade")  # Their long scenarios always run.
 QUICK, PLAIN, ASAN, OMITTED = "quick", "plain", "asan", "omitted"
 

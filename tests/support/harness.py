@@ -30,15 +30,17 @@ def scenario(timeout_s=60, shared=False, start=True, replicas=2, settings=None, 
 
     The marks choose the runs that have the scenario. quick: scripts/run-tests.sh --quick, which has no root and no
     package beyond Python. tsan: the run under ThreadSanitizer. long: it needs so much CPU time that the gate runs it
-    only if it has changed, or is in the commit's third. These three take True, or a list of the suffixes of cases.
+    only if it has changed, or is in the commit's fifth. These three take True, or a list of the suffixes of cases.
     no_asan: the reason why the run under AddressSanitizer omits it. Time is not a reason.
-    full_only: the reason why the gate omits it even if it has changed.
+    full_only: the reason why the gate omits it even if it has changed, or {suffix: reason} for some cases.
     """
+    omitted = full_only if isinstance(full_only, dict) else bool(full_only)
+
     def register(function):
         listing = function.__globals__.setdefault("SCENARIOS", [])
         variants = [("_" + suffix, arguments) for suffix, arguments in cases.items()] if cases else [("", ())]
         for suffix, arguments in variants:
-            marks = {mark for mark, value in zip(MARKS, (quick, tsan, long, bool(no_asan), bool(full_only)))
+            marks = {mark for mark, value in zip(MARKS, (quick, tsan, long, bool(no_asan), omitted))
                      if value is True or suffix[1:] in (value or ())}
             listing.append({"name": function.__name__ + suffix, "function": function, "arguments": arguments,
                             "timeout_s": timeout_s, "shared": shared, "start": start, "replicas": replicas,

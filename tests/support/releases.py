@@ -78,7 +78,8 @@ def release(ctx, revision):
             source = os.path.join(ctx.directory, "release")
             export_tree(ctx.source_dir, commit, source)
             run(["autoreconf", "-fi"], source)
-            run(["./configure", "--disable-dependency-tracking", "CFLAGS=-O0"], source)
+            # Without -MD, ccache preprocesses each file a second time.
+            run(["./configure", "--disable-dependency-tracking", "CFLAGS=-O0 -MD"], source)
             make(source)
             take(source, place)
     return str(place)

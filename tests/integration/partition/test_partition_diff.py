@@ -77,7 +77,8 @@ class Comparison:
             len(self.found), self.seed, "\n".join(self.found[:12]))
 
 
-@scenario(start=False, timeout_s=120, cases=SEEDS, long=True)
+@scenario(start=False, timeout_s=120, cases=SEEDS, long=True,
+          full_only=dict.fromkeys(SEEDS.keys() - {"1"}, "it only adds a seed"))
 def selects_give_what_one_sqlite_gives(ctx, seed):
     c, ways = Comparison(ctx, seed), collections.Counter()
     for i in c.rounds(max(500, 160 * ctx.slow)):  # fewer than 160 queries may miss a strategy
@@ -90,7 +91,8 @@ def selects_give_what_one_sqlite_gives(ctx, seed):
     assert min(ways[way] for way in ("one", "split", "general")) > sum(ways.values()) / 40, ways
 
 
-@scenario(start=False, timeout_s=120, cases=SEEDS, quick=["1"], long=True)
+@scenario(start=False, timeout_s=120, cases=SEEDS, quick=["1"], long=True,
+          full_only=dict.fromkeys(SEEDS.keys() - {"1"}, "it only adds a seed"))
 def writes_change_what_one_sqlite_changes(ctx, seed):
     c = Comparison(ctx, seed)
     for i in c.rounds(300):

@@ -75,7 +75,7 @@ def check_upgrade(ctx, old, order):
     c.wait(lambda: g.show(at=order[1])[order[0] - 1]["state"] == "outdated", 20, "the old disk to be recognised")
 
 
-@scenario(start=False, timeout_s=900, cases=ORDERS, long=True)
+@scenario(start=False, timeout_s=900, cases=ORDERS, long=True, full_only={"from_the_last": "only another order"})
 def a_group_is_upgraded_under_load(ctx, order):
     check_upgrade(ctx, last_release(ctx), order)
 
@@ -115,7 +115,7 @@ def check_table_comes_back(ctx, order, old_build, old_knows_copies):
                     assert g.query("SELECT count(*) FROM _grizzly_tables", at=n).value == comes_back
 
 
-@scenario(start=False, timeout_s=900, cases=ORDERS, long=True)
+@scenario(start=False, timeout_s=900, cases=ORDERS, long=True, full_only={"from_the_last": "only another order"})
 def a_table_comes_back_beside_the_last_release(ctx, order):
     check_table_comes_back(ctx, order, last_release(ctx), True)
 

@@ -73,7 +73,7 @@ def assert_production_row(c):
     assert tables(c) == ["shop_item"] and c.ok("SELECT * FROM shop_item")["rows"] == [["real", 7]]
 
 
-@scenario(replicas=0)
+@scenario(replicas=0, long=True)
 def the_manual_moves_a_project_from_its_file(c):
     python, place = need_python(c.ctx), shutil.copytree(project(c), os.path.join(c.ctx.directory, "project"))
     on_file = databases({"ENGINE": "django.db.backends.sqlite3", "NAME": os.path.join(place, "db.sqlite3")})
@@ -97,7 +97,7 @@ def the_manual_moves_a_project_from_its_file(c):
     assert c.ok("SELECT count(*) FROM shop_sale")["rows"] == [[1]]
 
 
-@scenario(replicas=0)
+@scenario(replicas=0, long=True)
 def an_application_needs_only_the_role_write(c):
     manage(c, "migrate")
     writer = tokens.add(c, "shop", "write")
@@ -126,7 +126,7 @@ def a_migration_rebuilds_a_parent_table_entirely_or_not_at_all(c):
     assert tables(c) == ["django_migrations"]
 
 
-@scenario(replicas=0)
+@scenario(replicas=0, long=True)
 def management_commands_work(c):
     manage(c, "migrate")
     check(c, "values")
@@ -214,7 +214,7 @@ def other_test_runners_leave_host_too(c):
     assert_production_row(c)
 
 
-@scenario(start=False)
+@scenario(start=False, long=True)
 def tests_empty_their_own_cluster(ctx):
     need_python(ctx)
     c = certs.serve(ctx)
@@ -261,7 +261,7 @@ def tests_refuse_to_empty_a_host(ctx):
     assert_production_row(other)
 
 
-@scenario(start=False)
+@scenario(start=False, long=True)
 def a_project_runs_on_a_group(ctx):
     need_python(ctx)
     group = Group(ctx)

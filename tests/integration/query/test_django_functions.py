@@ -241,7 +241,7 @@ def error_of(stream, sql):
     return ""
 
 
-@scenario(start=False, timeout_s=900, long=True)
+@scenario(start=False, timeout_s=900, long=True, full_only="builds a second old release")
 def a_schema_calls_them_only_after_every_node_is_upgraded(ctx):
     c = older_cluster(ctx, 1)
     c.ok("CREATE TABLE t(a); INSERT INTO t SELECT value FROM generate_series(1, 20000)")
@@ -265,7 +265,7 @@ def a_schema_calls_them_only_after_every_node_is_upgraded(ctx):
     c.check_integrity()
 
 
-@scenario(start=False, timeout_s=900, long=True)
+@scenario(start=False, timeout_s=900, long=True, full_only="builds a second old release")
 def a_read_of_an_older_cluster_calls_them_here(ctx):
     old = older_cluster(ctx, 0)
     old.ok("CREATE TABLE t(a); INSERT INTO t VALUES ('ab'), ('cd')")
@@ -278,7 +278,7 @@ def a_read_of_an_older_cluster_calls_them_here(ctx):
         refused(c, sql % t, "no such function")
 
 
-@scenario(start=False, timeout_s=900, long=True)
+@scenario(start=False, timeout_s=900, long=True, full_only="builds a second old release")
 def a_group_stores_a_call_only_after_every_partition_is_upgraded(ctx):
     g = Group(ctx, first=older_cluster(ctx, 0))
     changes = ("CREATE TABLE u(a DEFAULT (uuidv4()))", "CREATE VIEW v AS SELECT md5('a')")

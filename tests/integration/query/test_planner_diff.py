@@ -106,7 +106,7 @@ def run_round(c, seed, is_forced, counts):
                     seed, statement.sql, statement.params, expected, actual)
 
 
-@scenario(start=False, cases={"default": (False,), "forced": (True,)}, timeout_s=400 * ROUNDS)
+@scenario(start=False, cases={"default": (False,), "forced": (True,)}, timeout_s=400 * ROUNDS, long=["forced"])
 def generated_statements_are_right(ctx, is_forced):
     counts, failures = collections.Counter(), []
     for seed in range(SEED, SEED + ROUNDS):

@@ -152,7 +152,8 @@ class Clients:
 
 @scenario(start=False, timeout_s=900, long=True, cases={
     "cluster_with_the_write_lock": ((1,), URLS[:2]), "cluster_with_claims": ((1,), URLS[1:]),
-    "group_from_the_first": ((1, 2), URLS), "group_from_the_last": ((2, 1), URLS)})
+    "group_from_the_first": ((1, 2), URLS), "group_from_the_last": ((2, 1), URLS)},
+    full_only={"group_from_the_last": "only another order"})
 def open_transactions_commit_whole_or_not_at_all(ctx, order, urls):
     """A cluster needs two runs, because its write lock would wait for the claims of /parallel/."""
     g = start(ctx, order)
@@ -170,7 +171,8 @@ def open_transactions_commit_whole_or_not_at_all(ctx, order, urls):
             assert open_stream(c).rows("SELECT * FROM t ORDER BY k, half") == sorted(clients.committed)
 
 
-@scenario(start=False, timeout_s=900, cases=ORDERS, long=True)
+@scenario(start=False, timeout_s=900, cases=ORDERS, long=True,
+          full_only={"group_from_the_first": "only another order"})
 def the_python_driver_hides_the_upgrade(ctx, order):
     g = start(ctx, order)
     load = DriverLoad(g[len(order)], threads=4)
