@@ -33,6 +33,21 @@ void key_query_widen(struct key_query *q, enum key_query_form form, const char *
 		q->inexact = cause;
 }
 
+bool key_query_is_refused(const struct key_query *q, enum lock_policy policy, bool is_advisory,
+			  struct query_error *error)
+{
+	const struct sql_token *name = &q->unknown_table;
+
+	if (name->start != NULL && !is_advisory)
+		query_error_set(error, QUERY_SQL_ERROR, "FOR UPDATE OF names %.*s, which is not in FROM",
+				sql_shown_len(name->start, name->end), name->start);
+	else if (policy == LOCK_SKIP && q->inexact != NULL)
+		query_error_set(error, QUERY_SQL_ERROR, "SKIP LOCKED cannot be used with %s", q->inexact);
+	else
+		return false;
+	return true;
+}
+
 /* ---- tables */
 
 static bool is_listed(struct sql_lexer names, const struct sql_token *name)
@@ -79,7 +94,7 @@ static void add_table(struct key_query *q, const struct from_item *item, const s
 	} else if (!has_usable_key(t)) {
 		key_query_widen(q, KEYS_UNKNOWN, "a table whose key is hidden, or lies beyond its 61st column");
 	} else {
-		q->tables[q->table_count++] = (struct locked_table){t, item->alias};
+		q->tables[q->table_count++] = (struct locked_table){t, item->name, item->alias};
 		q->key_count += __builtin_popcountll(t->key);
 	}
 }
@@ -189,6 +204,19 @@ void key_query_put_columns(struct buf *out, const struct locked_table *t, uint64
 	}
 }
 
+/* SQLite searches no index for a row value that is compared with VALUES directly. */
+void key_query_put_in(struct buf *out, const struct locked_table *t, const struct buf *keys)
+{
+	const bool is_composite = __builtin_popcountll(t->table->key) > 1;
+
+	buf_puts(out, "(");
+	key_query_put_columns(out, t, t->table->key);
+	buf_puts(out, is_composite ? ") IN (SELECT * FROM (VALUES " : ") IN (");
+	buf_put(out, keys->data, keys->len);
+	buf_puts(out, is_composite ? "))" : ")");
+	out->failed |= keys->failed;
+}
+
 /* A subquery fetches any other key than the rowid, because an index that covers the SELECT may lack that key. */
 static void put_key_column(struct buf *out, const struct locked_table *locked, int column)
 {
@@ -216,10 +244,15 @@ bool key_query_put_aggregate_test(struct buf *out, const struct key_query *q)
 }
 
 /* Query builders send OFFSET 0 with every LIMIT. */
-static void put_limit_value(struct buf *out, struct sql_lexer limit)
+void key_query_put_limit(struct buf *out, const struct key_query *q)
 {
+	const struct sql_lexer limit = q->limit;
 	struct sql_lexer second = limit;
 
+	if (clause_is_empty(limit)) {
+		buf_puts(out, "-1");
+		return;
+	}
 	for (struct sql_token t; sql_token_next_outer(&second, &t);) {
 		const struct sql_lexer first = {limit.p, t.start};
 		const bool is_comma = sql_token_is_mark(&t, ',');
@@ -239,8 +272,8 @@ void key_query_put(struct buf *out, const struct key_query *q, int limit_paramet
 	buf_printf(out, "%.*s SELECT ", SPAN(q->with));
 	if (q->form == KEYS_OF_RESULT)
 		buf_printf(out, "%.*s, ", SPAN(q->columns));
-	if (limit_parameter != 0 && !clause_is_empty(q->limit))
-		put_limit_value(out, q->limit);
+	if (limit_parameter != 0)
+		key_query_put_limit(out, q);
 	else
 		buf_puts(out, "-1");
 	for (const struct locked_table *t = q->tables; t < q->tables + q->table_count; t++)

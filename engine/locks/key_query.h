@@ -7,10 +7,26 @@
 #ifndef GRIZZLY_ENGINE_LOCKS_KEY_QUERY_H
 #define GRIZZLY_ENGINE_LOCKS_KEY_QUERY_H
 
+#include "common/api/answer.h"
 #include "common/sql/lock_clause.h"
 #include "engine/claims/finder/schema.h"
 
 #define LOCKED_TABLES_MAX 64 /* SQLite joins no more */
+
+/* SKIP LOCKED first looks at so many rows, because SQLite sorts far less with a LIMIT than without. */
+#define FIRST_CANDIDATES  64
+#define CANDIDATES_GROWTH 16
+
+#define NO_PICKS "(0 = 1)" /* SQLite's parser would drop the parameters of `0 AND …`. */
+
+/* The causes in `inexact` that the text alone does not show. */
+#define INEXACT_AGGREGATE  "an aggregate"
+#define INEXACT_CORRELATED "a correlated subquery"
+#define INEXACT_VOLATILE   "an extension's function that is not deterministic"
+#define INEXACT_SECOND     "another SKIP LOCKED in its statement"
+#define INEXACT_OFFSET     "an OFFSET above 0, or a LIMIT of NULL"
+#define INEXACT_NULL       "a NULL in a primary key"
+#define INEXACT_TOO_MANY   "more than 10000 rows; add a LIMIT"
 
 enum key_query_form {
 	KEYS_OF_RESULT,  /* each row of the result has one row of each table */
@@ -28,7 +44,7 @@ struct key_query {
 	struct sql_lexer limit;                /* without its keyword */
 	struct locked_table {
 		const struct claim_table *table;
-		struct sql_token alias;
+		struct sql_token name, alias;
 	} tables[LOCKED_TABLES_MAX];
 	size_t table_count;
 	bool has_outer_join;
@@ -40,14 +56,22 @@ void key_query_read(struct key_query *q, struct sql_lexer statement, const struc
 		    const struct claim_schema *schema, sqlite3 *db);
 void key_query_widen(struct key_query *q, enum key_query_form form, const char *cause);
 
+/* Whether the clause is refused. If so, it sets *error. */
+bool key_query_is_refused(const struct key_query *q, enum lock_policy policy, bool is_advisory,
+			  struct query_error *error);
+
 /* Appends a SELECT that returns a row if the columns have an aggregate. False: they cannot have one. */
 bool key_query_put_aggregate_test(struct buf *out, const struct key_query *q);
 /* The keys are the last columns, by table and then by column number. If limit_parameter is not 0, it replaces the
  * LIMIT, whose value or -1 is returned just before the keys. That is NULL if there is an OFFSET above 0. */
 void key_query_put(struct buf *out, const struct key_query *q, int limit_parameter);
 
+void key_query_put_limit(struct buf *out, const struct key_query *q); /* appends that value alone */
+
 /* Appends the name of a key's column, or of several with commas. */
 void key_query_put_columns(struct buf *out, const struct locked_table *t, uint64_t columns);
+/* Appends the condition that the table's key is in a list of literals, such as (1, 'a'), (2, 'b'). */
+void key_query_put_in(struct buf *out, const struct locked_table *t, const struct buf *keys);
 /* Appends the statement, with a further condition for the SELECT that begins at `select`. */
 void key_query_put_restricted(struct buf *out, struct sql_lexer statement, const char *select,
 			      const struct buf *condition);

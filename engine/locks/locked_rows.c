@@ -13,10 +13,6 @@
 
 #define CACHED_SQL_BYTES_MAX 8192
 
-/* SKIP LOCKED first looks at so many rows, because SQLite sorts far less with a LIMIT than without. */
-#define FIRST_CANDIDATES  64
-#define CANDIDATES_GROWTH 16
-
 /* The search for the rows of one clause. */
 struct clause_search {
 	struct statement_run *run;
@@ -213,12 +209,12 @@ static void pick_row(struct clause_search *s, sqlite3_stmt *rows)
 	for (size_t i = 0; i < s->query.table_count; i++) {
 		read_row(s, &row, s->query.tables[i].table, rows, &position);
 		if (row.nulls != 0)
-			s->query.inexact = "a NULL in a primary key";
+			s->query.inexact = INEXACT_NULL;
 		claim_set_add_exact(&s->locks, &row.lock.claim);
 		put_key(&s->keys[i], &row.key, s->query.tables[i].table->key);
 	}
 	if (has_too_many(s))
-		s->query.inexact = "more than 10000 rows; add a LIMIT";
+		s->query.inexact = INEXACT_TOO_MANY;
 }
 
 static void forget_picks(struct clause_search *s)
@@ -242,7 +238,7 @@ static int pick_among(struct clause_search *s, sqlite3_stmt *rows, int64_t candi
 		const int64_t limit = sqlite3_column_int64(rows, first_key_column(s, rows) - 1);
 
 		if (sqlite3_column_type(rows, first_key_column(s, rows) - 1) == SQLITE_NULL)
-			s->query.inexact = "an OFFSET above 0, or a LIMIT of NULL";
+			s->query.inexact = INEXACT_OFFSET;
 		if (limit != 0 && is_free(s, rows)) {
 			pick_row(s, rows);
 			picked++;
@@ -253,21 +249,13 @@ static int pick_among(struct clause_search *s, sqlite3_stmt *rows, int64_t candi
 	return rc == SQLITE_DONE && seen == candidates ? SQLITE_ROW : rc;
 }
 
-/* SQLite searches no index for a row value that is compared with VALUES directly. */
 static void put_picks(struct buf *out, const struct clause_search *s)
 {
 	if (s->locks.count == 0)
-		buf_puts(out, "(0 = 1)"); /* SQLite's parser would drop the parameters of `0 AND …`. */
+		buf_puts(out, NO_PICKS);
 	for (size_t i = 0; i < s->query.table_count && s->locks.count > 0; i++) {
-		const struct locked_table *t = &s->query.tables[i];
-		const bool is_composite = __builtin_popcountll(t->table->key) > 1;
-
-		buf_puts(out, i > 0 ? " AND (" : "(");
-		key_query_put_columns(out, t, t->table->key);
-		buf_puts(out, is_composite ? ") IN (SELECT * FROM (VALUES " : ") IN (");
-		buf_put(out, s->keys[i].data, s->keys[i].len);
-		buf_puts(out, is_composite ? "))" : ")");
-		out->failed |= s->keys[i].failed;
+		buf_puts(out, i > 0 ? " AND " : "");
+		key_query_put_in(out, &s->query.tables[i], &s->keys[i]);
 	}
 }
 
@@ -293,7 +281,7 @@ static int look_for_aggregate(struct clause_search *s, sqlite3_stmt *test)
 	const int rc = sqlite3_step(test);
 
 	if (rc == SQLITE_ROW)
-		key_query_widen(&s->query, KEYS_OF_MATCHES, "an aggregate");
+		key_query_widen(&s->query, KEYS_OF_MATCHES, INEXACT_AGGREGATE);
 	return rc == SQLITE_ROW ? SQLITE_DONE : rc;
 }
 
@@ -306,7 +294,7 @@ static enum execution_end run_query(struct clause_search *s, struct buf *sql,
 	int rc = open_query(s, &q, sql);
 
 	if (rc == SQLITE_ERROR && s->run->on->conn->guard.stop == GUARD_GO)
-		key_query_widen(&s->query, KEYS_UNKNOWN, "a correlated subquery");
+		key_query_widen(&s->query, KEYS_UNKNOWN, INEXACT_CORRELATED);
 	else if (rc != SQLITE_OK || (rc = use(s, q.stmt)) != SQLITE_DONE)
 		end = executor_fail(s->run, rc);
 	close_query(s, &q);
@@ -346,33 +334,20 @@ static enum execution_end check_nowait(const struct clause_search *s)
 	return EXECUTION_DONE;
 }
 
-static enum execution_end refuse(const struct clause_search *s)
-{
-	const struct sql_token *name = &s->query.unknown_table;
-	char message[256];
-
-	if (name->start != NULL)
-		sqlite3_snprintf(sizeof(message), message, "FOR UPDATE OF names %.*s, which is not in FROM",
-				 sql_shown_len(name->start, name->end), name->start);
-	else
-		sqlite3_snprintf(sizeof(message), message, "SKIP LOCKED cannot be used with %s", s->query.inexact);
-	return executor_refuse(s->run, "SQLITE_ERROR", message);
-}
-
 static enum execution_end find_locks(struct clause_search *s)
 {
+	struct query_error refusal;
 	enum execution_end end;
 	int rc;
 
 	if (s->policy == LOCK_SKIP && s->search->picks.len > 0)
-		s->query.inexact = "another SKIP LOCKED in its statement";
+		s->query.inexact = INEXACT_SECOND;
 	if (statement_is_volatile(s->run->on->conn, s->run->statement))
-		key_query_widen(&s->query, KEYS_UNKNOWN, "an extension's function that is not deterministic");
+		key_query_widen(&s->query, KEYS_UNKNOWN, INEXACT_VOLATILE);
 	if (s->query.table_count > 0 && (end = run_key_query(s)) != EXECUTION_DONE)
 		return end;
-	if ((s->query.unknown_table.start != NULL && !s->search->is_advisory) ||
-	    (s->policy == LOCK_SKIP && s->query.inexact != NULL))
-		return refuse(s);
+	if (key_query_is_refused(&s->query, s->policy, s->search->is_advisory, &refusal))
+		return executor_refuse(s->run, "SQLITE_ERROR", refusal.message);
 	if (s->query.form == KEYS_UNKNOWN && (rc = lock_all_reads(s)) != SQLITE_DONE)
 		return executor_fail(s->run, rc);
 	return s->policy == LOCK_NOWAIT ? check_nowait(s) : EXECUTION_DONE;

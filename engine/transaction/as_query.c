@@ -13,7 +13,7 @@
 #include "common/sql/outline.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
-#include "engine/transaction/segment.h"
+#include "engine/transaction/row_locks.h"
 
 #define PRAGMAS_MAX (SWITCH_COUNT + 1)
 
@@ -64,6 +64,9 @@ static bool fits_query(const struct stream_run *run, const struct pipeline_step 
 {
 	const struct query_statement *s = &step->statement;
 
+	if (step->wants_advisory_lock ||
+	    (step->text.locks && run->at.state.begin == BEGIN_CONCURRENT && !run->at.state.is_parallel))
+		return false;
 	return step->refusal == NULL && s->sql != NULL && step->text.kind != SQL_PRAGMA &&
 	       !sql_runs_alone(step->text.kind) && is_one_statement(s) &&
 	       !as_query_needs_counters(run, s->sql, s->sql + s->sql_len);
@@ -263,6 +266,8 @@ static bool fits_batch(const struct stream_run *run, const struct query_statemen
 	    !pipeline_step_is_due(run->pipeline, run->at.step, false))
 		return false;
 	text = run_text_of(run, s);
+	if (row_locks_are_wanted(run, &text))
+		return false;
 	return sql_is_read_or_dml(text.kind) && !text.is_federated && statement_need_of(s) != NEEDS_NO_ROWS &&
 	       !sql_is_explain(s->sql, s->sql + s->sql_len);
 }
@@ -362,9 +367,14 @@ void as_query_begin(struct as_query *q, struct stream_run *run, struct query_con
 		begin_transaction(q);
 }
 
+static bool is_about_row_locks(const struct query_error *error)
+{
+	return error->reason == QUERY_REASON_ROW_LOCKED || error->reason == QUERY_REASON_DEADLOCK;
+}
+
 static const char *code_of(const struct stream_run *run, const struct query_error *error)
 {
-	if (error->code == QUERY_CONFLICT && run->at.state.txn == TXN_GROUP)
+	if (is_about_row_locks(error) || (error->code == QUERY_CONFLICT && run->at.state.txn == TXN_GROUP))
 		return "SQLITE_BUSY";
 	if (error->code == QUERY_SQL_ERROR && message_is(error->message, MESSAGE_DATATYPE_MISMATCH))
 		return "SQLITE_MISMATCH";
@@ -417,8 +427,9 @@ static void fail(struct as_query *q, const struct query_error *error)
 		as_query_explain_or_fail(run_statement(run).sql, run_statement(run).sql_len, &run->error);
 	if (!q->is_transaction && q->results.expected > 0 && has_failed_while_writing(q, error))
 		run->at.state.conn.counters.changes = 0; /* as in SQLite */
-	if (q->is_transaction && !q->is_federated && execution_code_of(error->code) != NULL &&
-	    !error->outcome_unknown && run_go_back(run, &run->begun)) {
+	if (q->is_transaction && !q->is_federated &&
+	    (execution_code_of(error->code) != NULL || is_about_row_locks(error)) && !error->outcome_unknown &&
+	    run_go_back(run, &run->begun)) {
 		run->splits_transactions = true;
 		return;
 	}

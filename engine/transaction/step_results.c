@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/json/json.h"
+#include "common/sql/lock_clause.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 #include "engine/rows/results.h"
@@ -20,18 +21,13 @@ bool step_is_select(const struct pipeline_step *step)
 
 /* ---- columns */
 
-bool step_results_prepare(struct step_results *r)
+static bool read_types(struct step_results *r, const char *sql, size_t len)
 {
-	const struct query_statement s = run_statement(r->run);
 	struct statement *prepared;
 	struct script_walk walk;
 	bool ok;
 
-	buf_clear(&r->types);
-	r->knows_types = true;
-	if (!r->run->at.state.is_in_group || s.sql == NULL || s.sql_len > SCRIPT_BYTES_KEPT ||
-	    !sql_is_read_or_dml(sql_kind_of(s.sql, s.sql + s.sql_len)) ||
-	    script_walk_begin(&walk, r->conn->cache, s.sql, s.sql_len) != SQLITE_OK)
+	if (script_walk_begin(&walk, r->conn->cache, sql, len) != SQLITE_OK)
 		return false;
 	guard_arm(&r->conn->guard, 0, 0, NULL);
 	r->conn->guard.allocations_max = GUARD_BRIEF_ALLOCATIONS;
@@ -44,6 +40,25 @@ bool step_results_prepare(struct step_results *r)
 	}
 	guard_disarm(&r->conn->guard);
 	script_walk_end(&walk);
+	return ok;
+}
+
+bool step_results_prepare(struct step_results *r)
+{
+	const struct query_statement s = run_statement(r->run);
+	struct buf plain = {0};
+	bool ok;
+
+	buf_clear(&r->types);
+	r->knows_types = true;
+	if (!r->run->at.state.is_in_group || s.sql == NULL || s.sql_len > SCRIPT_BYTES_KEPT ||
+	    !sql_is_read_or_dml(sql_kind_of(s.sql, s.sql + s.sql_len)))
+		return false;
+	if (!sql_may_have_lock_clause(s.sql, s.sql + s.sql_len))
+		return read_types(r, s.sql, s.sql_len);
+	sql_put_without_locks(&plain, s.sql, s.sql + s.sql_len);
+	ok = !plain.failed && read_types(r, (const char *)plain.data, plain.len);
+	buf_fini(&plain);
 	return ok;
 }
 
