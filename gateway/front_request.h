@@ -78,6 +78,7 @@ struct frontend {
 	LIST_HEAD(, group_txn) transactions[256]; /* by the lowest byte of their random id */
 	atomic_size_t transaction_bytes;          /* of their logs */
 	atomic_bool stopping;
+	atomic_bool group_claims; /* the setting, as last reloaded */
 	atomic_bool has_recovery; /* a worker runs partition/transaction/recovery.c */
 	atomic_uint in_doubt;     /* its count of prepared transactions whose decider does not answer */
 

@@ -16,6 +16,7 @@
 #include "common/http/server.h"
 #include "common/wire/mesh.h"
 #include "common/wire/tunnel.h"
+#include "gateway/frontend.h"
 #include "node/env.h"
 #include "node/sinks/sinks.h"
 #include "node/tokens.h"
@@ -195,6 +196,7 @@ void settings_reload(struct node_env *env)
 		slow_log_set(&env->slow_log, running.logging.slow_query_ms);
 		set_feed_retention(env, &fresh);
 		sinks_reload(env->sinks, &fresh);
+		frontend_reload(env->frontend, &fresh);
 		if (http_server_set_cors(env->server, &running.http.cors) != DB_OK)
 			log_error("\"cors_origins\" are unchanged: out of memory");
 	} else {

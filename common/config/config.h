@@ -162,6 +162,7 @@ struct cluster_config {
 		bool force_auto_analyze;
 		bool reserve_rowids;
 		bool spread_keys;
+		bool group_claims;
 	} query;
 	struct {
 		struct config_extensions extensions;

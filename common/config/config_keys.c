@@ -181,6 +181,10 @@ const struct config_key config_keys[] = {
     {"query", "spread_keys", 0, FLAG(query.spread_keys, true),
      "Spreads rows with a generated partition key over the partitions that are up. With false, they stay in the "
      "partition that receives the request, which saves a hop if clients use all endpoints."},
+    {"query", "group_claims", CONFIG_RELOAD, FLAG(query.group_claims, false),
+     "Lets a group's transactions at /parallel/ claim rows, as on one cluster, instead of locking whole keys and all "
+     "ordinary tables. Transactions on one key can then deadlock, and generated keys get gaps. Use the same value in "
+     "all partitions."},
     {"sql", "extensions", 0, OTHER(config_extension_files, sql.extensions),
      "The SQLite extensions that every node loads, such as `[\"mod_spatialite\", \"lib/vec0.so\"]`. Paths are "
      "relative to the data directory, and a bare name is also searched for in the system's libraries. A node does "
