@@ -15,7 +15,7 @@ print_help() {
 	Usage: scripts/bench.sh [--quick] [--only NAME]… [--json FILE] [--build-dir DIR] [--work-dir DIR] [--http-port PORT]
 	                        [--workers N] [--postgres] [--size-gb N] [--part NAME]… [--keep]
 	                        [--beside REVISION] [--rounds N] [--workload NAME]… [--parallel-only] [--transactions N]
-	                        [--case NAME]… [--match TEXT]
+	                        [--case NAME]… [--match TEXT] [--key-locks]
 
 	Prints a table: what was measured, the baseline measured in the same run, the ratio of both, p50 and p99.
 
@@ -23,21 +23,24 @@ print_help() {
 	  --only NAME      one of disk, store, pipeline, catchup, snapshot, memory, reads, writes, bulk, import, lag, tools,
 	                   failover, restart, add-replica, federation, flood, greedy, guarded, hosts, clients, large,
 	                   peers, bucket, feed, partitions, hops, workloads, overload, queries, vectors (needs npm),
-	                   group-cost, move-memory, planner, driver-failover, django (needs micromamba); may be repeated
+	                   group-cost, group-rates, move-memory, planner, driver-failover, django (needs micromamba);
+	                   may be repeated
 	  --beside REVISION
 	                   build that git revision, and compare it with this tree in alternating rounds (10, or --rounds):
 	                   memory, reads, writes, streams (Hrana statements and transactions, on a cluster and a group),
 	                   scans, failover, idle and archived (writes with the feed and a bucket),
-	                   or those of them that --only names; also hops, partitions and workloads, if --only names them
-	  --rounds N       how many rounds --beside, partitions, hops, workloads, group-cost and django take
+	                   or those of them that --only names; also hops, partitions, workloads and group-rates,
+	                   if --only names them
+	  --rounds N       how many rounds --beside, partitions, hops, workloads, group-cost, group-rates and django take
 	  --workload NAME  workloads: measure only this: order-entry, checkout, single-writes (checkout beside them),
 	                   whole-rows, job-queue, idle (checkout beside idle transactions), pages, hot-rows, consumers,
 	                   report, one-row, to-sql (needs micromamba), long, queries or abandoned; may be repeated
 	  --parallel-only  workloads: only those up to idle, at the cluster's /parallel/ and unbatched
-	  --transactions N workloads: each case runs at least N transactions in a round, and one round unless --rounds
+	  --transactions N workloads, group-rates: a round has at least N transactions; one round unless --rounds
 	                   group-cost: a round has N transactions or actions
 	  --case NAME      group-cost: measure only this: migration, pages, ordinary or order-entry; may be repeated
-	  --match TEXT     group-cost, streams: measure only the lines whose title contains TEXT
+	  --match TEXT     group-cost, group-rates, streams: measure only the lines whose title contains TEXT
+	  --key-locks      group-rates: also measure a group without query.group_claims
 	  --size-gb N      large, bucket: size of the database (1); needs four to seven times that on the disk
 	  --part NAME      large: measure only this: the rest of a name tests/bench/large_NAME.py; may be repeated
 	  --postgres       compare with scratch servers of PostgreSQL 15, which is installed for it: writes, workloads and
@@ -105,7 +108,7 @@ while [ $# -gt 0 ]; do
 		arguments+=("$1")
 		shift
 		;;
-	--quick | --keep | --parallel-only)
+	--quick | --keep | --parallel-only | --key-locks)
 		arguments+=("$1")
 		shift
 		;;

@@ -42,6 +42,7 @@ from overload import measure_overload  # noqa: E402
 from partitions import Partitions  # noqa: E402
 from postgres import Postgres  # noqa: E402
 from workloads.group_cost import GroupCost  # noqa: E402
+from workloads.group_rates import GroupRates  # noqa: E402
 from workloads.measure import Workloads  # noqa: E402
 
 ROWS = 100000
@@ -632,6 +633,9 @@ class Bench:
     def group_cost(self):
         GroupCost(self).run()
 
+    def group_rates(self):
+        GroupRates(self).run()
+
     def django(self):
         measure_django(self)
 
@@ -639,7 +643,8 @@ class Bench:
 
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood", "hops",
                   "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions",
-                  "workloads", "group-cost", "django", "driver-failover", "overload", "planner", "move-memory")
+                  "workloads", "group-cost", "group-rates", "django", "driver-failover", "overload", "planner",
+                  "move-memory")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "queries", "vectors")
 
     def run(self):
@@ -777,7 +782,7 @@ def main():
     parser.add_argument("--only", action="append",
                         choices=Bench.STANDALONE + Bench.CLUSTERED + ("streams", "scans", "idle", "archived"))
     parser.add_argument("--beside", metavar="BUILD", type=os.path.abspath, help="compare with this other build")
-    parser.add_argument("--rounds", type=int, help="of --beside, partitions, hops, workloads, group-cost and django")
+    parser.add_argument("--rounds", type=int, help="of --beside, partitions, hops, workloads, group-* and django")
     parser.add_argument("--postgres", action="store_true", help="compare with PostgreSQL where a section can")
     parser.add_argument("--json", metavar="FILE", help="write everything measured there")
     parser.add_argument("--http-port", type=int, default=18480)
@@ -789,9 +794,10 @@ def main():
     parser.add_argument("--parallel-only", action="store_true",
                         help="workloads: only the cluster's /parallel/, and PostgreSQL with --postgres")
     parser.add_argument("--transactions", type=int, default=0,
-                        help="workloads, group-cost: at least so many in each round")
+                        help="workloads, group-*: at least so many in each round")
     parser.add_argument("--case", action="append", choices=GroupCost.PARTS, help="group-cost: measure only this")
-    parser.add_argument("--match", default="", help="group-cost, streams: only the lines whose title has this text")
+    parser.add_argument("--match", default="", help="group-*, streams: only the lines whose title has this text")
+    parser.add_argument("--key-locks", action="store_true", help="group-rates: also a group without its claims")
     parser.add_argument("--keep", action="store_true", help="keep the databases and logs")
     args = parser.parse_args()
     if {"streams", "scans", "idle", "archived"} & set(args.only or ()) and not args.beside:

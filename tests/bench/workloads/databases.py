@@ -35,8 +35,11 @@ class Database(abc.ABC):
         """Runs one statement outside a measurement."""
 
     @abc.abstractmethod
-    def session(self, home: str, mode: Mode) -> Session:
-        """In a group, the session goes to the partition of `home`, which is a table's name and a WHERE clause."""
+    def session(self, home: str, mode: Mode, is_remote: bool = False) -> Session:
+        """In a group, the session goes to the partition of `home`, which is a table's name and a WHERE clause.
+
+        A remote session goes to the next partition instead.
+        """
 
     @abc.abstractmethod
     def query_session(self) -> Session:
@@ -104,8 +107,10 @@ class Grizzly(Database):
     def query(self, sql: str) -> Rows:
         return list(self.response(sql).get("rows", ()))
 
-    def session(self, home: str, mode: Mode) -> HranaSession:
+    def session(self, home: str, mode: Mode, is_remote: bool = False) -> HranaSession:
         partition = int(self.query("EXPLAIN PARTITIONS SELECT * FROM " + home)[0][1]) if self.is_group else 1
+        if is_remote:
+            partition = partition % len(self.clusters) + 1
         return HranaSession(self.clusters[partition - 1].client(), mode)
 
     def query_session(self) -> Session:
@@ -115,15 +120,14 @@ class Grizzly(Database):
         return "grizzly://:%s@127.0.0.1:%d" % (self.clusters[0].token(), port)
 
     def claim_counters(self) -> dict[str, float]:
-        if self.is_group:  # a group locks keys instead
-            return {}
-        with contextlib.closing(self.clusters[0].client()) as client:
-            status, body = client.request("GET", "/metrics")
-        if status != 200:
-            raise BenchError("/metrics: %d: %s" % (status, body[:300].decode()))
         counters: dict[str, float] = {}
-        for name, value in CLAIM_COUNTER.findall(body.decode()):
-            counters[name] = counters.get(name, 0) + float(value)
+        for cluster in self.clusters:
+            with contextlib.closing(cluster.client()) as client:
+                status, body = client.request("GET", "/metrics")
+            if status != 200:
+                raise BenchError("/metrics: %d: %s" % (status, body[:300].decode()))
+            for name, value in CLAIM_COUNTER.findall(body.decode()):
+                counters[name] = counters.get(name, 0) + float(value)
         return counters
 
 
@@ -141,7 +145,7 @@ class PostgreSQL(Database):
         with contextlib.closing(PostgresSession(self.port)) as session:
             return session.execute(sql)
 
-    def session(self, home: str, mode: Mode) -> Session:
+    def session(self, home: str, mode: Mode, is_remote: bool = False) -> Session:
         return PostgresSession(self.port)
 
     def query_session(self) -> Session:

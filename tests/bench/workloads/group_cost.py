@@ -40,7 +40,7 @@ class GroupCost:
         bench.results["group-cost"] = self.recorder.results
         with contextlib.ExitStack() as stack:
             self.cluster = Grizzly(stack, bench, self.args.http_port)
-            self.group = Grizzly(stack, bench, self.args.http_port + 10, 2)
+            self.group = Grizzly(stack, bench, self.args.http_port + 10, 2, group_claims=True)
             self.stack = stack.pop_all()
 
     def run(self) -> None:

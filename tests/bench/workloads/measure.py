@@ -56,7 +56,7 @@ class Workloads:
 
     @cached_property
     def group(self) -> Grizzly:
-        return Grizzly(self.stack, self.bench, self.port + 10, 2)
+        return Grizzly(self.stack, self.bench, self.port + 10, 2, group_claims=True)
 
     @cached_property
     def current_databases(self) -> dict[str, Database]:

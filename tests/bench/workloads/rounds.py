@@ -38,6 +38,10 @@ class Case(NamedTuple):
     other_count: int = 0
     single_write: Action | None = None  # follows the commits at a fixed ratio, so that all databases do the same work
     background: Callable[[], contextlib.AbstractContextManager[None]] = contextlib.nullcontext
+    action: Action | None = None  # replaces the workload's transact()
+    delay_s: float = DELAY_S  # of each request
+    retries: bool = True
+    is_remote: bool = False  # as in Database.session()
 
 
 class Round:
@@ -56,21 +60,24 @@ class Round:
         self.runnable: collections.deque[Task] = collections.deque()
         self.free_writers: collections.deque[Session] = collections.deque()
 
-    async def complete(self, action: Action, session: Session, client: int) -> None:
-        """Counts each failed attempt, and repeats it, so that errors do not change the mix of transactions."""
+    async def complete(self, action: Action, session: Session, client: int) -> bool:
+        """Counts each failed attempt. With retries, errors do not change the mix of transactions."""
         number = next(self.numbers)
         while True:
             try:
                 await action(session, client, number)
-                return
+                return True
             except Conflict as error:
                 self.errors += 1
                 self.first_error = self.first_error or str(error)
                 await session.roll_back()
+                if not self.case.retries:
+                    return False
 
     async def client(self, session: Session, client: int) -> None:
         while len(self.samples) < 2:
-            await self.complete(self.case.workload.transact, session, client)
+            if not await self.complete(self.case.action or self.case.workload.transact, session, client):
+                continue
             self.completed += 1
             if self.case.single_write and self.completed % COMMITS_PER_SINGLE_WRITE == 0:
                 self.single_writes_due += 1
@@ -83,8 +90,8 @@ class Round:
 
     async def other_client(self, action: Action, session: Session, client: int) -> None:
         while len(self.samples) < 2:
-            await self.complete(action, session, client)
-            self.others_completed += 1
+            if await self.complete(action, session, client):
+                self.others_completed += 1
 
     async def single_writer(self, action: Action, session: Session) -> None:
         while self.single_writes_due:
@@ -97,12 +104,14 @@ class Round:
         case = self.case
 
         def session(client: int) -> Session:
-            opened = stack.enter_context(contextlib.closing(self.db.session(case.workload.home(client), case.mode)))
+            opened = self.db.session(case.workload.home(client), case.mode, case.is_remote)
+            stack.callback(opened.close)
             opened.is_batched = case.is_batched
             return opened
 
-        for client in range(case.clients):
-            self.runnable.append(self.client(session(client), client))
+        for client in range(max(case.clients, case.other_count)):
+            if client < case.clients:
+                self.runnable.append(self.client(session(client), client))
             if case.other_clients and client < case.other_count:
                 self.runnable.append(self.other_client(case.other_clients, session(client), client))
         if case.single_write:
@@ -115,7 +124,7 @@ class Round:
             self.connect(stack)
             before = self.db.claim_counters()
             self.next_sample_time = time.monotonic() + WARM_UP_S
-            run_tasks(self.runnable, DELAY_S)
+            run_tasks(self.runnable, self.case.delay_s)
             counters = {name: value - before[name] for name, value in self.db.claim_counters().items()}
         seconds, count, others, driver_s, cpu_s = (end - start for start, end in zip(*self.samples[:2]))
         figures = {"rate": count / seconds, "cpu_ms": 1000 * cpu_s / count, "driver_ms": 1000 * driver_s / count,
