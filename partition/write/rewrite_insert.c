@@ -24,6 +24,7 @@
 
 /* Takes a number of rows; the result column and " FROM n" follow. */
 #define REPEAT_SQL "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %lld) SELECT "
+#define ID_SQL     GENERATED_ID_FUNCTION "(%Q, %lld)"
 #define ID_IS_CHOSEN                                                                                                   \
 	"%s.%s is not the partition key, so only generated values are unique: omit the column, or partition the "      \
 	"table by it"
@@ -226,8 +227,11 @@ static bool ask_for_ids(struct rewrite *r, const struct insert *in, struct id_st
 	}
 	if (partition_set_count(partitions) == 0)
 		return true;
-	remote_put_sql(&statements, REPEAT_SQL GENERATED_ID_FUNCTION "(%Q, %lld) FROM n", (long long)most,
-		       r->table->name, (long long)in->largest_id);
+	if (most == 1) /* The recursion would cost more than the id. */
+		remote_put_sql(&statements, "SELECT " ID_SQL, r->table->name, (long long)in->largest_id);
+	else
+		remote_put_sql(&statements, REPEAT_SQL ID_SQL " FROM n", (long long)most, r->table->name,
+			       (long long)in->largest_id);
 	ok = rewrite_check(r, statements.failed ? SQLITE_NOMEM : SQLITE_OK) &&
 	     remote_ask_partitions(ask, r->reader->asker, &group, partitions, &statements, (struct remote_taker){0},
 				   r->error) == QUERY_OK;
@@ -429,7 +433,10 @@ bool rewrite_insert_selected(struct rewrite *r)
 			r->key = append_column(r, r->table->key);
 		buf_puts(&r->write.sql, "\n)");
 	}
-	draft_put_select(r);
+	if (r->selected.count == 1 && r->plan->with_id != NULL && r->plan->rebuilds == NULL)
+		draft_put_values(r);
+	else
+		draft_put_select(r);
 	draft_put_tail(r);
 	return true;
 }

@@ -62,6 +62,7 @@ struct rewrite {
 	struct buf packed;   /* for each selected column a uint16_t: how many values it packs (typed_rows.h), or 0 */
 	struct draft write;  /* for the partitions */
 	size_t rows_param;   /* which of its parameters takes the rows */
+	bool has_values;     /* there is one row, and its values are the parameters from rows_param on */
 	size_t width;        /* of these rows; an INSERT may append the key and the id to the selected values */
 	int key, id;         /* their positions; -1: none */
 	size_t ordered_from; /* the results of the rows from here on are merged in the order of the selection */
@@ -84,6 +85,8 @@ void draft_put_param(struct draft *d, const char *sql, struct query_value value)
 /* These two append FROM grizzly_rows(), or a SELECT of all its columns, to r->write. */
 void draft_put_rows(struct rewrite *r);
 void draft_put_select(struct rewrite *r);
+/* Replaces draft_put_select() for a single row. SQLite then needs no virtual table, and no temporary one. */
+void draft_put_values(struct rewrite *r);
 /* Begins r->write with the statement's head, and ends it with its upsert and RETURNING. */
 void draft_put_head(struct rewrite *r);
 void draft_put_tail(struct rewrite *r);

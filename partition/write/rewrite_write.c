@@ -149,6 +149,16 @@ void draft_put_select(struct rewrite *r)
 		mention_sources(r);
 }
 
+void draft_put_values(struct rewrite *r)
+{
+	assert(r->selected.count == 1 && r->width > 0);
+	r->has_values = true;
+	r->rows_param = r->write.params.len / sizeof(struct query_param);
+	for (size_t i = 0; i < r->width; i++)
+		draft_put_param(&r->write, i > 0 ? ",?" : " VALUES (?", (struct query_value){0});
+	buf_puts(&r->write.sql, ")");
+}
+
 static bool may_read_table(struct sql_lexer clause)
 {
 	return !clause_is_empty(clause) && sql_has_token(clause.p, clause.end, "FROM IN");
@@ -415,6 +425,24 @@ static void put_row(struct buf *out, const struct rewrite *r, const struct selec
 	}
 }
 
+/* The parameters borrow from `rows`. */
+static void bind_rows(struct rewrite *r, const struct buf *rows)
+{
+	struct query_param *params = (struct query_param *)r->write.params.data + r->rows_param;
+	struct rd in = {rows->data, rows->len, false};
+
+	if (!r->has_values) {
+		params->value = (struct query_value){.type = QUERY_BLOB, .data = {(const char *)rows->data, rows->len}};
+		return;
+	}
+	rd_bytes(&in, TYPED_ROWS_MAGIC_LEN);
+	typed_rows_skip_columns(&in);
+	rd_u8(&in); /* TYPED_ROWS_ROW */
+	for (size_t i = 0; i < r->width; i++)
+		typed_value_read(&in, &params[i].value);
+	assert(!in.bad);
+}
+
 static bool send_share(struct rewrite *r, const struct query_statement *write, struct share *share, unsigned partition)
 {
 	struct step_statement s = {.statement = *write, .piece = (unsigned)share->last, .wants_result = !r->is_silent};
@@ -423,10 +451,11 @@ static bool send_share(struct rewrite *r, const struct query_statement *write, s
 	if (share->count == 0)
 		rewrite_begin_rows(&share->rows, r->width);
 	rewrite_end_rows(&share->rows, share->count);
-	((struct query_param *)r->write.params.data)[r->rows_param].value =
-	    (struct query_value){.type = QUERY_BLOB, .data = {(const char *)share->rows.data, share->rows.len}};
+	if (share->rows.failed)
+		return rewrite_check(r, SQLITE_NOMEM);
+	bind_rows(r, &share->rows);
 	share->claim.ordinary = is_ordinary(r);
-	ok = share->rows.failed ? rewrite_check(r, SQLITE_NOMEM) : emit_to(r, partition, &s, &share->claim);
+	ok = emit_to(r, partition, &s, &share->claim);
 	buf_clear(&share->rows);
 	claim_fini(&share->claim);
 	share->sent += share->count;

@@ -118,7 +118,8 @@ int generated_ids_store(struct query_conn *c)
 static int generate(struct query_conn *c, const struct catalog *catalog, const struct catalog_table *t, int64_t *id)
 {
 	struct generated_ids *ids = &c->ids;
-	int rc = sql_prepare(c->db, &ids->find, largest_sql(c, t, true));
+	sqlite3_stmt **find = &ids->finds[(t - catalog->tables) % GENERATED_IDS_FINDS];
+	int rc = sql_prepare(c->db, find, largest_sql(c, t, true));
 
 	while (rc == SQLITE_OK && ids->next < COUNTS_MAX) {
 		uint64_t hash = 0;
@@ -131,13 +132,13 @@ static int generate(struct query_conn *c, const struct catalog *catalog, const s
 			ids->last_key = hash;
 			ids->key_count++;
 		}
-		sqlite3_bind_int64(ids->find, 1, *id); /* neither can fail */
-		sqlite3_bind_int64(ids->find, 2, (int64_t)hash);
-		if ((rc = sqlite3_step(ids->find)) == SQLITE_ROW) {
-			skip_past(ids, sqlite3_column_int64(ids->find, 0));
+		sqlite3_bind_int64(*find, 1, *id); /* neither can fail */
+		sqlite3_bind_int64(*find, 2, (int64_t)hash);
+		if ((rc = sqlite3_step(*find)) == SQLITE_ROW) {
+			skip_past(ids, sqlite3_column_int64(*find, 0));
 			rc = SQLITE_OK;
 		}
-		sqlite3_reset(ids->find); /* repeats the step's error */
+		sqlite3_reset(*find); /* repeats the step's error */
 	}
 	return rc == SQLITE_OK ? SQLITE_FULL : rc;
 }
@@ -222,6 +223,7 @@ int generated_ids_install(struct query_conn *c)
 
 void generated_ids_fini(struct generated_ids *ids)
 {
-	sqlite3_finalize(ids->find); /* each repeats an old step's error */
+	for (size_t i = 0; i < GENERATED_IDS_FINDS; i++)
+		sqlite3_finalize(ids->finds[i]); /* each repeats an old step's error */
 	sqlite3_finalize(ids->store);
 }

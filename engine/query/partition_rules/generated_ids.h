@@ -22,6 +22,7 @@
 /* The count never jumps past larger ids that clients have chosen, so that one such id cannot exhaust it. */
 #define GENERATED_IDS_JUMP_MAX 4503599627370496 /* 2^52 */
 #define GENERATED_IDS_RESERVE  1024             /* counts that are stored ahead */
+#define GENERATED_IDS_FINDS    32
 
 struct query_conn;
 
@@ -33,7 +34,8 @@ struct generated_ids {
 	bool is_unstored;   /* the count has risen since the last commit */
 	uint64_t last_key;  /* if is_unstored: the hash of the last id that is a key. No claim could name it */
 	uint64_t key_count; /* of such ids, since the connection was opened */
-	sqlite3_stmt *find, *store;
+	sqlite3_stmt *finds[GENERATED_IDS_FINDS]; /* by the table's position in the catalog */
+	sqlite3_stmt *store;
 };
 
 /* These functions return an SQLite result code. */
