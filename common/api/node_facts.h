@@ -35,6 +35,7 @@
 	X(FACT_IN_DOUBT, "in_doubt")                                                                                   \
 	X(FACT_MOVE, "move")                                                                                           \
 	X(FACT_CA_EXPIRES_S, "ca_expires_s")                                                                           \
+	X(FACT_KEY_LOCK_WAITS, "key_lock_waits")                                                                       \
 	X(FACT_FACTS_MISSING, "facts_missing")
 
 enum node_fact {

@@ -347,6 +347,8 @@ void writer_get_counters(struct writer *w, struct writer_counters *out)
 	memcpy(out->lock_ends_total, w->txn.lock.ends_total, sizeof(out->lock_ends_total));
 	out->lock_total_us = w->txn.lock.held_total_us;
 	out->dry_runs_total = w->dry_runs_total;
+	out->key_holders_total = w->key_holders_total;
+	out->key_waits_total = w->key_waits_total;
 	out->key_waiters = writer_count(w, JOB_AWAITS_KEYS);
 	out->lock_waiters = writer_count(w, JOB_AWAITS_LOCK) + writer_count(w, JOB_BLOCKED);
 	pthread_mutex_unlock(&w->mutex);

@@ -65,6 +65,8 @@ struct writer_counters {
 	uint64_t lock_waiters;   /* writes and transactions that wait for the write lock */
 	uint64_t lock_ends_total[LOCK_END_COUNT];
 	uint64_t lock_total_us;
+	uint64_t key_holders_total; /* transactions that have released locked keys */
+	uint64_t key_waits_total;   /* times that an open transaction has got its keys only after a wait */
 };
 
 /* Opens the store's writer connection. Jobs may be submitted at once; they run after writer_start(). */

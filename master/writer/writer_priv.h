@@ -148,6 +148,7 @@ struct writer {
 	bool draining;
 	bool stopping;
 	uint64_t batches_total, jobs_total, dry_runs_total;
+	_Atomic uint64_t key_holders_total, key_waits_total;
 	/* The likely size of the next batch: the jobs just committed, whose clients will write again, and those that
 	 * wait already. A short wait for them pays, because a batch costs a sync and a dozen wake-ups on three nodes.
 	 * With one client it is 1, and nothing ever waits. */

@@ -121,6 +121,10 @@ enum query_code writer_execute_step(struct writer *w, struct write_job *job, boo
 		job->request->activity->step_work = sql_work_since(w->conn->work, before);
 	job->clock = run.clock;
 	job->keeps_nothing = job->step->kind == STEP_KIND_OPEN && !run.has_stored;
+	if (run.has_released)
+		w->key_holders_total++;
+	if (job->step->kind == STEP_KIND_OPEN && run.has_stored && job->recheck_ms != 0)
+		w->key_waits_total++;
 	if (job->step->kind == STEP_KIND_RESOLVE && run.has_stored) /* The aborted transaction may itself be waiting. */
 		wake(w, NULL);
 	else if (run.has_released)

@@ -111,6 +111,16 @@ static void add_group(struct json *to, struct frontend *frontend)
 		json_add_string(to, fact_key(FACT_MOVE), mover.progress);
 }
 
+static void add_key_contention(struct json *to, struct facts *f)
+{
+	struct writer_counters writer;
+
+	roles_get_write_counters(f->env->roles, &writer);
+	if (key_contention_update(&f->contention, writer.key_holders_total, writer.key_waits_total, clock_mono_ms()) &&
+	    !atomic_load(&f->env->frontend->group_claims))
+		json_add_bool(to, fact_key(FACT_KEY_LOCK_WAITS), true);
+}
+
 /* After an error the address counts as a stranger's, so its record stays. */
 static bool is_in_catalog(void *arg, const char *address)
 {
@@ -195,6 +205,7 @@ static char *gather(struct facts *f, struct errmsg *em)
 		if (f->db != NULL)
 			add_unpartitioned(facts, f->db, em);
 		add_group(facts, env->frontend);
+		add_key_contention(facts, f);
 	} else {
 		sqlite3_close(f->db);
 		f->db = NULL;

@@ -13,6 +13,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "node/monitoring/key_contention.h"
+
 struct node_env;
 
 struct facts {
@@ -23,6 +25,7 @@ struct facts {
 	char *written;       /* NULL: the file is not up to date */
 	uint64_t room_ms;    /* when the disk last had enough room */
 	bool is_failing;     /* which has been logged */
+	struct key_contention contention;
 };
 
 void facts_init(struct facts *f, const struct node_env *env);
