@@ -16,6 +16,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "engine/query/partition_rules/group_priv.h"
 #include "engine/transaction/turn.h"
 
 #define EXPIRED                                                                                                        \
@@ -250,6 +251,8 @@ bool writer_batch_conflicts(struct writer *w, bool *batch_lost)
 	bool holds;
 
 	*batch_lost = false;
+	if (w->txn.log.end.count > 0 && group_has_catalog(w->conn)) /* The holder could not go on in a partition. */
+		return true;
 	if (w->txn.log.end.count <= 1) /* BEGIN has no result */
 		return false;
 	w->slice = (struct time_slice){.allowed_us = SLICE_UNLIMITED};

@@ -210,7 +210,7 @@ static enum query_code take_in(struct change *c, struct copy *copy)
 	if (send_schema(c, copy) != QUERY_OK || check_way_back(c, copy->targets) != QUERY_OK)
 		return refuse_cluster(c);
 	if (c->is_plain)
-		return mover_send(m, c->catalog, partition_set_of(1), INTAKE_FOUND, NULL) != QUERY_OK
+		return found_group(m, c->catalog) != QUERY_OK
 			   ? m->io->error.code
 			   : query_error_set(&m->io->error, QUERY_CONFLICT,
 					     "the cluster has only just become a partition");
@@ -293,7 +293,7 @@ static enum query_code alter(struct change *c)
 
 	if (check_number(c) != QUERY_OK || set_addresses(c, c->number, c->addresses) != QUERY_OK ||
 	    rejoin_if_needed(m, c->catalog, c->number, c->is_confirmed) != QUERY_OK ||
-	    (c->is_plain && mover_send(m, c->catalog, c->catalog->members, INTAKE_FOUND, NULL) != QUERY_OK))
+	    (c->is_plain && found_group(m, c->catalog) != QUERY_OK))
 		return m->io->error.code;
 	snprintf(c->message, ERRMSG_TEXT_MAX, "partition %u is at %s", c->number, c->addresses);
 	if (membership_store_address(m, c->catalog, c->number, c->catalog->members) == QUERY_OK)

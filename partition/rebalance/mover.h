@@ -96,6 +96,11 @@ enum query_code membership_ask_id(struct mover *m, struct catalog *catalog, unsi
 enum query_code membership_store_address(struct mover *m, const struct catalog *catalog, unsigned number,
 					 struct partition_set in);
 
+/* ---- found.c */
+
+/* Gives a plain cluster its catalog, after its parallel transactions and row locks have ended. */
+enum query_code found_group(struct mover *m, const struct catalog *catalog);
+
 /* ---- rejoin.c */
 
 /* Checks the cluster at a partition's new address. A restored or outdated one is repaired, and entered in the catalog. */
