@@ -187,6 +187,7 @@ class Run:
         if not end_state.join([*workers, breaker], 40 * self.slow, self.findings):
             is_settled = False
         with self.findings.during("the last reads"):
+            c.wait_writable(end_state.recovery_s(self.findings))  # Otherwise each read waits for a master.
             for number, w in enumerate(chosen, len(workers)):
                 w.final(workloads.Worker(self, number, w))
         self.history.close()
@@ -215,7 +216,7 @@ class Run:
     def recover(self, workers):
         """With all faults undone the cluster serves again, and every client with it."""
         c = self.cluster
-        c.wait_writable(60)
+        c.wait_writable(end_state.recovery_s(self.findings))
         before = [w.oks for w in workers]
         c.wait(lambda: all(w.oks > n or not w.is_alive() for w, n in zip(workers, before)), 40,
                "every client to be served again")

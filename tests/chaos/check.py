@@ -16,7 +16,8 @@ sys.path.insert(0, os.path.dirname(HERE))
 
 from findings import EXIT_PASSED, EXIT_SKIPPED, HARNESS_ERROR, fail_line, settle  # noqa: E402
 
-UNIT_TESTS = "test_linear", "test_checks", "test_locks", "test_findings", "test_breaker", "test_soak_levels"
+UNIT_TESTS = ("test_linear", "test_checks", "test_locks", "test_findings", "test_breaker", "test_end_state",
+              "test_soak_levels")
 LIMIT = 1 << 31
 
 

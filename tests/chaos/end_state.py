@@ -6,6 +6,12 @@ from findings import DEADLINE_CODES, MISSED_DEADLINE
 from support.client import QueryFailed
 
 UNAVAILABLE = DEADLINE_CODES | {"OVERLOADED", "REMOTE_ERROR"}
+# The harness multiplies these by 3, or by 9 under ASan. A run that has failed does not wait as long again.
+RECOVERY_S, AFTER_FINDING_S = 20, 3
+
+
+def recovery_s(findings):
+    return AFTER_FINDING_S if findings.found else RECOVERY_S
 
 
 def join(threads, seconds, findings):
@@ -22,13 +28,16 @@ def join(threads, seconds, findings):
 def final_rows(c, what, queries, findings):
     """The rows of each query, or None. One request reads them, because a write in flight could commit between two."""
     def read():
+        # Without a master, the long request would only wait.
+        c.client(timeout_s=3).query("SELECT 1", timeout_ms=2000 * c.ctx.slow).must()
         response = c.client(timeout_s=120).query(statements=[{"sql": sql} for sql in queries], timeout_ms=120000)
         if response.code in UNAVAILABLE:
             raise QueryFailed(response)
         return response
 
     with findings.during("the final rows of " + what):
-        tables = [result["rows"] for result in c.wait(read, 2, "a response").must()["results"]]
+        response = c.wait(read, 0 if findings.lacks_final_rows else recovery_s(findings), "a response")
+        tables = [result["rows"] for result in response.must()["results"]]
         for sql, rows in zip(queries, tables):
             evidence.append_json(c.ctx, evidence.FINAL_ROWS, sql=sql, rows=rows)
         return tables

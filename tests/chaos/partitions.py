@@ -293,11 +293,17 @@ class Run:
                     c.kill(c.master())
             self.counts["fault: " + kind] += 1
             for c in clusters:
-                c.wait_all_up(60)
+                c.wait_all_up(end_state.RECOVERY_S)
+
+    def await_masters(self):
+        """A move may take minutes, but an election may not."""
+        for c in list(self.group.clusters.values()):
+            c.master()
 
     def until_done(self, sql, is_done):
         """An admin repeats a statement that a fault has interrupted."""
         def attempt():
+            self.await_masters()
             if not is_done(self.group.show()):
                 self.group.query(sql)
             return is_done(self.group.show())
@@ -422,8 +428,8 @@ class Run:
         while time.monotonic() < end and not self.findings.found and not self.follower.failure:
             time.sleep(0.1)
         with self.members:  # holds up further faults
-            self.group[1].wait(lambda: self.findings.found or all(self.counts[work] for work in required), 60,
-                               "clients to be served")
+            self.group[1].wait(lambda: self.findings.found or all(self.counts[work] for work in required),
+                               end_state.RECOVERY_S, "clients to be served")
             if not self.findings.found:
                 transactions.await_evictions(list(self.group.clusters.values()))
                 if self.options.parallel:
