@@ -68,6 +68,7 @@ struct frontend {
 	struct streams *streams;
 	struct cancel_keys *cancel_keys;
 	struct claims *claims;
+	struct group_claimants *claimants;      /* partition/claims/claimants.h */
 	struct head_start head_start;           /* under the mutex */
 	_Atomic uint64_t term_after_head_start; /* the last term in which that is over */
 	struct activities *activities;
@@ -82,7 +83,7 @@ struct frontend {
 	atomic_bool has_recovery; /* a worker runs partition/transaction/recovery.c */
 	atomic_uint in_doubt;     /* its count of prepared transactions whose decider does not answer */
 
-	atomic_uint_fast64_t deadlock_search_ms; /* when partition/transaction/deadlocks.c may search again */
+	atomic_uint_fast64_t deadlock_search_ms[2]; /* partition/transaction/deadlocks.c: for keys, and for claims */
 	struct partition_set partitions_away, partitions_outdated; /* at the last heartbeats; guarded by mutex */
 	struct partition_set partitions_unarchived, partitions_unmarked; /* likewise; the latter run release 0.3.0 */
 	struct partition_set partitions_unwritable; /* likewise: away, outdated, or with a full disk */

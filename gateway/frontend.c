@@ -336,10 +336,12 @@ enum db_err frontend_create(struct frontend **out, const struct frontend_options
 	f->conns = conn_pool_create(options->store, &conn_options, options->config->query.transaction_connections);
 	f->claims = claims_create(options->config->query.turn_ms);
 	f->streams = f->conns != NULL && f->claims != NULL ? streams_create(&f->options, f->conns, f->claims) : NULL;
+	f->claimants = group_claimants_create(f->claims);
 	f->cuts = kept_cuts_create(options->store);
 	f->activities = activities_create(options->config->http.workers);
 	f->cancel_keys = cancel_keys_create();
-	err = f->streams != NULL && f->cuts != NULL && f->activities != NULL && f->cancel_keys != NULL
+	err = f->streams != NULL && f->cuts != NULL && f->activities != NULL && f->cancel_keys != NULL &&
+		      f->claimants != NULL
 		  ? start_threads(f, em)
 		  : errmsg_set(em, DB_NOMEM, "out of memory");
 	if (err != DB_OK) {
@@ -382,6 +384,7 @@ void frontend_free(struct frontend *f)
 	federation_free(f->federation);
 	streams_free(f->streams);
 	cancel_keys_free(f->cancel_keys);
+	group_claimants_free(f->claimants);
 	claims_free(f->claims);
 	conn_pool_free(f->conns);
 	kept_cuts_free(f->cuts);

@@ -17,6 +17,11 @@ struct hrana;
 struct stream_run;
 struct stream_txn;
 
+/* ---- claims/claimants.c */
+
+struct group_claimants *group_claimants_create(struct claims *claims); /* NULL: memory is short */
+void group_claimants_free(struct group_claimants *all);                /* NULL is fine */
+
 /* ---- router/ */
 
 /* describe.c: answer SHOW PARTITIONS, and the step `describe`. */

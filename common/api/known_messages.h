@@ -30,6 +30,7 @@ enum known_message {
 	MESSAGE_CUT_UNRECORDED,   /* likewise: the group's last restore point was not recorded */
 	MESSAGE_FEED_UNSTORED,    /* in the state of the group's feed */
 	MESSAGE_MOVE_WAITING,     /* in the progress of a move */
+	MESSAGE_AWAITS_CLAIMS,    /* from a partition, for a transaction's read of several */
 	MESSAGE_REBUILD_REFUSED,  /* a rebuild would break a foreign key */
 	/* SQLite's. */
 	MESSAGE_ALREADY_EXISTS,

@@ -23,6 +23,7 @@
 #define REBUILD_NEEDS_UPGRADE "upgrade all partitions before this rebuild, or turn foreign_keys off"
 #define FEED_UNSTORED         "partition 1 cannot store the change feed: "
 #define MOVE_WAITING          "waiting:"
+#define QUERY_AWAITS_CLAIMS   "the query must wait for the claims of another transaction"
 
 /* Backups. */
 #define ARCHIVE_CONFLICT   "the archive holds another history"

@@ -6,7 +6,7 @@
  * steps, so a later format must keep the decoder for this one.
  *
  * Marks are where release 0.3.0 ignores them: in the parameter of a last, empty statement, and in the error message of
- * a reply without an error.
+ * a reply without an error. A claimant is likewise in a field that its kind of step did not use before.
  */
 #include "common/partition/step.h"
 
@@ -18,11 +18,12 @@
 #include "common/api/typed_value.h"
 #include "common/base/hex.h"
 
-#define STEP_MAGIC   "GzStep\0\1"
-#define REPLY_MAGIC  "GzDone\0\1"
-#define MAGIC_LEN    8
-#define STAMP_OFFSET MAGIC_LEN
-#define LSN_OFFSET   (STAMP_OFFSET + 8)
+#define STEP_MAGIC    "GzStep\0\1"
+#define REPLY_MAGIC   "GzDone\0\1"
+#define MAGIC_LEN     8
+#define STAMP_OFFSET  MAGIC_LEN
+#define LSN_OFFSET    (STAMP_OFFSET + 8)
+#define STATUS_OFFSET (LSN_OFFSET + 8)
 
 /* The fewest bytes that each of these takes, which bounds the memory for a message of a given size. */
 #define STATEMENT_BYTES_MIN 24
@@ -101,7 +102,8 @@ static void put_statement(struct buf *out, const struct step_statement *s, const
 	put_number(out, s->index);
 	put_number(out, s->piece);
 	buf_put_u8(out, (uint8_t)(s->is_everywhere | s->is_trusted << 1 | s->wants_result << 2 | s->must_fail << 3 |
-				  s->may_reserve << 4 | (s->first_rowid != 0) << 5));
+				  s->may_reserve << 4 | (s->first_rowid != 0) << 5 | s->locks << 6 |
+				  s->locks_advisory << 7));
 	if (s->first_rowid != 0)
 		put_number(out, (uint64_t)s->first_rowid);
 	buf_put_u64le(out, s->time_us);
@@ -139,6 +141,8 @@ static void read_statement(struct rd *in, struct step_statement *s, const struct
 	s->wants_result = flags & 4;
 	s->must_fail = flags & 8;
 	s->may_reserve = flags & 16;
+	s->locks = flags & 64;
+	s->locks_advisory = flags & 128;
 	s->first_rowid = flags & 32 ? (int64_t)read_number(in, INT64_MAX) : 0;
 	s->time_us = rd_u64le(in);
 	s->seed = rd_u64le(in);
@@ -164,13 +168,24 @@ struct shared_fields {
 	struct rd bytes;
 };
 
-static struct shared_fields pack(const struct step *step)
+static void unpack_claimant(struct step *step, uint64_t field)
 {
-	const struct rd none = {0};
+	step->claimant = field >> (64 - CLAIMANT_BITS);
+	step->claim_flags = step->claimant != 0 ? (uint8_t)field : 0;
+}
+
+/* The result may point into room. */
+static struct shared_fields pack(const struct step *step, uint8_t room[8])
+{
+	const uint64_t claimant = step->claimant << (64 - CLAIMANT_BITS) | step->claim_flags;
 
 	switch (step->kind) {
 	case STEP_KIND_EXECUTE:
-		return (struct shared_fields){step->starts_over, step->connection, step->position, step->flags, none};
+		store_u64le(room, claimant);
+		return (struct shared_fields){step->starts_over, step->connection, step->position, step->flags,
+					      .bytes = {.p = room, .left = claimant != 0 ? 8 : 0}};
+	case STEP_KIND_STATUS:
+		return (struct shared_fields){.op = step->status_op, .bytes = step->payload};
 	case STEP_KIND_CLOCK:
 	case STEP_KIND_CUT:
 	case STEP_KIND_READ:
@@ -186,7 +201,7 @@ static struct shared_fields pack(const struct step *step)
 	case STEP_KIND_FEED:
 		return (struct shared_fields){.second = step->keep_ms, .op = step->feed_op, .bytes = step->payload};
 	default:
-		return (struct shared_fields){step->is_rejoin, step->copied_hash, .op = step->flags,
+		return (struct shared_fields){step->is_rejoin, step->copied_hash, claimant, step->flags,
 					      .bytes = {step->other_results, step->other_results_len}};
 	}
 }
@@ -199,6 +214,11 @@ static void unpack(struct step *step, const struct shared_fields *shared)
 		step->connection = shared->first;
 		step->position = shared->second;
 		step->flags = shared->op;
+		unpack_claimant(step, shared->bytes.left >= 8 ? load_u64le(shared->bytes.p) : 0);
+		break;
+	case STEP_KIND_STATUS:
+		step->status_op = (enum status_op)shared->op;
+		step->payload = shared->bytes;
 		break;
 	case STEP_KIND_CLOCK:
 	case STEP_KIND_CUT:
@@ -232,6 +252,7 @@ static void unpack(struct step *step, const struct shared_fields *shared)
 	default:
 		step->is_rejoin = shared->bit;
 		step->copied_hash = shared->first;
+		unpack_claimant(step, shared->second);
 		step->flags = shared->op;
 		step->other_results = shared->bytes.p;
 		step->other_results_len = shared->bytes.left;
@@ -240,7 +261,8 @@ static void unpack(struct step *step, const struct shared_fields *shared)
 
 void step_encode(struct buf *out, const struct step *step)
 {
-	const struct shared_fields shared = pack(step);
+	uint8_t room[8];
+	const struct shared_fields shared = pack(step, room);
 	const bool has_marks = step->marks.left > 0;
 	size_t param_count = has_marks;
 
@@ -387,6 +409,14 @@ enum query_code step_decode(struct step **out, const void *bytes, size_t len, st
 	return QUERY_OK;
 }
 
+const struct step_statement *step_find_locking(const struct step *step)
+{
+	for (size_t i = step->statement_count; i > 0; i--)
+		if (step_statement_locks(&step->statements[i - 1]))
+			return &step->statements[i - 1];
+	return NULL;
+}
+
 unsigned step_level(enum step_kind kind)
 {
 	if (kind == STEP_KIND_FINISH || kind == STEP_KIND_RESOLVE || kind == STEP_KIND_STATUS)
@@ -449,6 +479,44 @@ static void step_result_decode(struct rd *in, struct step_result *result)
 
 _Static_assert(QUERY_REASON_CUT_GONE == 6 && QUERY_INTERNAL == 17, "older releases read these numbers");
 
+/* Older releases refuse these reasons in the error's own field. */
+static const enum query_reason lock_reasons[] = {QUERY_REASON_NONE, QUERY_REASON_ROW_LOCKED, QUERY_REASON_DEADLOCK,
+						 QUERY_REASON_LOCK_LOST};
+
+#define LOCK_REASON_COUNT (sizeof(lock_reasons) / sizeof(lock_reasons[0]))
+
+static void put_claims_reply(struct buf *out, const struct step_reply *reply)
+{
+	const struct claims_reply *claims = &reply->claims;
+	uint8_t reason = LOCK_REASON_COUNT - 1;
+
+	while (reason > 0 && lock_reasons[reason] != reply->error.reason)
+		reason--;
+	put_number(out, 2 + sizeof(claims->blocker) + claims->restricted.left);
+	buf_put_u8(out, claims->holds_locks);
+	buf_put_u8(out, reason);
+	buf_put_u64le(out, claims->blocker);
+	buf_put(out, claims->restricted.p, claims->restricted.left);
+}
+
+static bool take_claims_reply(struct step_reply *reply)
+{
+	struct claims_reply *claims = &reply->claims;
+	struct rd in;
+	uint64_t reason;
+
+	rd_init(&in, reply->answer, reply->answer_len);
+	reply->answer = NULL;
+	reply->answer_len = 0;
+	claims->is_present = true;
+	claims->holds_locks = rd_u8(&in) & 1;
+	if ((reason = read_number(&in, LOCK_REASON_COUNT - 1)) != 0)
+		reply->error.reason = lock_reasons[reason];
+	claims->blocker = rd_u64le(&in);
+	claims->restricted = in;
+	return !in.bad;
+}
+
 void step_reply_encode_head(struct buf *out, const struct step_reply *reply)
 {
 	char generation[17];
@@ -469,7 +537,10 @@ void step_reply_encode_head(struct buf *out, const struct step_reply *reply)
 	put_number(out, (uint64_t)reply->error.statement + 1);
 	put_number(out, reply->error.position);
 	put_text(out, reply->generation != 0 ? generation : reply->error.message);
-	put_bytes(out, reply->answer, reply->answer_len);
+	if (reply->claims.is_present)
+		put_claims_reply(out, reply);
+	else
+		put_bytes(out, reply->answer, reply->answer_len);
 }
 
 void step_reply_set_stamp(struct buf *encoded, uint64_t stamp)
@@ -481,6 +552,12 @@ void step_reply_set_lsn(struct buf *encoded, uint64_t lsn)
 {
 	if (load_u64le(encoded->data + LSN_OFFSET) == 0)
 		store_u64le(encoded->data + LSN_OFFSET, lsn);
+}
+
+enum step_status step_reply_get_status(const struct buf *encoded)
+{
+	assert(encoded->len > STATUS_OFFSET);
+	return (enum step_status)encoded->data[STATUS_OFFSET];
 }
 
 static void read_reply_head(struct rd *in, enum step_kind kind, struct step_reply *reply)
@@ -508,13 +585,16 @@ static void read_reply_head(struct rd *in, enum step_kind kind, struct step_repl
 	error->position = (unsigned)read_number(in, UINT_MAX);
 	message = read_text(in);
 	in->bad |= message == NULL || strlen(message) >= sizeof(error->message);
-	in->bad |= reply->status == STEP_STATUS_FAILED && error->code == QUERY_OK;
+	in->bad |=
+	    (reply->status == STEP_STATUS_FAILED || reply->status == STEP_STATUS_REFUSED) && error->code == QUERY_OK;
 	if (!in->bad && error->code == QUERY_OK && hex_parse(generation, sizeof(generation), message))
 		reply->generation = load_u64le(generation);
 	else if (!in->bad)
 		strcpy(error->message, message);
 	message_restore_reason(error);
 	reply->answer = read_bytes(in, &reply->answer_len);
+	if (reply->answer != NULL && (kind == STEP_KIND_EXECUTE || reply->status >= STEP_STATUS_BLOCKED))
+		in->bad |= !take_claims_reply(reply);
 }
 
 /* The memory has the results, and then the message. */

@@ -24,7 +24,7 @@ enum step_kind {
 	STEP_KIND_INTAKE,   /* outside a transaction: moves rows, or prepares a new partition
 			       (partition/participant/intake.h) */
 	STEP_KIND_RUN,      /* outside a transaction: runs and keeps the statements, and raises the clock to `stamp` */
-	STEP_KIND_STATUS,   /* at the router: OK if it still runs the transaction, and otherwise ABORTED */
+	STEP_KIND_STATUS,   /* concerns transactions in the master's memory; see enum status_op */
 	STEP_KIND_CLOCK,    /* begins the cut `id`, and returns the clock once these keys' prepared transactions end */
 	STEP_KIND_CUT,      /* moves that cut to the clock `stamp`, and learns the outcomes that these keys need */
 	STEP_KIND_READ,     /* runs `query` at that cut */
@@ -50,7 +50,16 @@ struct step_statement {
 	int64_t last_rowid, changes, total_changes; /* the counters before it */
 	bool may_reserve;    /* rowids (reserved_rowids.h): the router reads first_rowid in the result */
 	int64_t first_rowid; /* from that result; 0: none */
+	/* With wants_result, in `execute`: the text is the client's, and locks rows (engine/locks/locked_rows.h). */
+	bool locks, locks_advisory;
 };
+
+static inline bool step_statement_locks(const struct step_statement *s)
+{
+	return s->wants_result && (s->locks || s->locks_advisory);
+}
+
+#define CLAIMANT_BITS 56
 
 /* A step carries only the fields of its kind. The others are ignored by the encoder, and zero after decoding. */
 struct step {
@@ -73,6 +82,10 @@ struct step {
 	const struct step_statement *statements;
 	size_t statement_count;
 	struct rd marks; /* a list (marks.h), which the record of the step stores. step_send() fills it in */
+
+	/* Of the steps from `open` to `resolve`, and of `execute`. */
+	uint64_t claimant;    /* names the transaction in all its attempts; 0: the router is older */
+	unsigned claim_flags; /* of enum claim_flag */
 
 	/* If the request has an id: what the receipt needs. A `resolve` with an id of zeros only looks for the receipt. */
 	const char *request_id;
@@ -104,7 +117,8 @@ struct step {
 	struct rd sender_cluster_id; /* of DESCRIBE_HEARTBEAT */
 	struct rd admin_sql;         /* of DESCRIBE_QUERIES */
 
-	/* Of `intake` and `feed`. */
+	/* Of `status`, `intake` and `feed`. */
+	enum status_op status_op;
 	enum intake_op intake_op;
 	enum feed_step_op feed_op;
 	struct rd payload; /* the operation's arguments, as step_ops.h describes them */
@@ -165,6 +179,9 @@ static inline bool step_frees_waiters(const struct step *step)
 	return step->kind == STEP_KIND_RUN && step->run_op == RUN_WAITS;
 }
 
+/* The last statement that locks rows; NULL: none. */
+const struct step_statement *step_find_locking(const struct step *step);
+
 /* For remote_request.level, so that the steps which free locks never queue behind those that wait for locks. */
 unsigned step_level(enum step_kind kind);
 /* When the step's reply becomes useless, if the response to the client's request is due as given. */
@@ -198,7 +215,18 @@ enum step_status {
 	STEP_STATUS_REPEATED,  /* the request_id has a receipt, whose response is `answer` */
 	STEP_STATUS_EVICTED,   /* of `execute`: the connection is gone */
 	STEP_STATUS_TOO_LONG,  /* likewise, because the step needs STEP_FLAG_LONG */
+	/* Only a step with a claimant gets these two. Nothing was stored, not even by `decide`. */
+	STEP_STATUS_BLOCKED, /* the transaction waits for claims, until STATUS_WAKE */
+	STEP_STATUS_REFUSED, /* it must end because of row locks, as `error` says */
 	STEP_STATUS_COUNT
+};
+
+/* This takes the place of `answer` in the reply to `execute`, and with those two statuses. */
+struct claims_reply {
+	bool is_present;      /* false: the partition runs a release before 0.6.0 */
+	bool holds_locks;     /* the transaction has row locks there */
+	uint64_t blocker;     /* of BLOCKED: the holder's id for SHOW QUERIES; 0: unknown */
+	struct rd restricted; /* the text that SKIP LOCKED has run, without a NUL; else empty */
 };
 
 struct step_reply {
@@ -219,6 +247,7 @@ struct step_reply {
 	size_t result_count;
 	const void *answer;
 	size_t answer_len;
+	struct claims_reply claims;
 	void *memory; /* set by step_reply_decode() */
 };
 
@@ -227,6 +256,7 @@ void step_reply_encode_head(struct buf *out, const struct step_reply *reply);
 /* These two fill in what is known only when the record is sealed. The LSN of REPEATED stays that of the receipt. */
 void step_reply_set_stamp(struct buf *encoded, uint64_t stamp);
 void step_reply_set_lsn(struct buf *encoded, uint64_t lsn);
+enum step_status step_reply_get_status(const struct buf *encoded);
 /* Decodes the reply to a step of that kind, and copies the bytes. False: they are no reply, or memory is short. */
 bool step_reply_decode(struct step_reply *reply, enum step_kind kind, const void *bytes, size_t len);
 void step_reply_fini(struct step_reply *reply);

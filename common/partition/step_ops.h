@@ -1,6 +1,6 @@
 /*
- * step_ops.h - the flags of a transaction's steps, and the operations of the steps `run`, `describe`, `intake` and
- * `feed`. All these numbers are part of the protocol between partitions: add, never renumber.
+ * step_ops.h - the flags of a transaction's steps, and the operations of the steps `status`, `run`, `describe`,
+ * `intake` and `feed`. All these numbers are part of the protocol between partitions: add, never renumber.
  */
 #ifndef GRIZZLY_COMMON_PARTITION_STEP_OPS_H
 #define GRIZZLY_COMMON_PARTITION_STEP_OPS_H
@@ -16,6 +16,26 @@ enum step_flag {
 	/* Of a step whose transaction has locks. Release 0.4.0 ignores them. */
 	STEP_FLAG_GIVES_WAY = 64,    /* the transaction is a preferred victim in a deadlock */
 	STEP_FLAG_KEEPS_LOCKS = 128, /* see txn_commit.keeps_locks */
+};
+
+/* The flags that go with a step's claimant. Releases before 0.6.0 ignore both. */
+enum claim_flag {
+	CLAIM_FLAG_ENABLED = 1,    /* the router has query.group_claims */
+	CLAIM_FLAG_STATEMENTS = 2, /* `execute` takes ordinary claims; without it only row locks count */
+	CLAIM_FLAG_HAS_BEGUN = 4,  /* in some partition, where any DDL waits for it; so it must not wait for that DDL */
+	CLAIM_FLAG_HAS_LOCKS = 8,  /* the step is refused unless this partition still has the transaction's row locks */
+	CLAIM_FLAG_SCHEMA = 16,    /* the transaction first waits for all open ones */
+	CLAIM_FLAG_ALL_ROWS = 32,  /* and for all row locks */
+	CLAIM_FLAG_OWN_SCHEMA = 64, /* its connection may have run DDL */
+	CLAIM_FLAG_END = 128,       /* with STEP_FLAG_RELEASE: the transaction is over */
+};
+
+/* The operations of `status`. Releases before 0.6.0 take each for the first. */
+enum status_op {
+	STATUS_IS_RUNNING,  /* at a router: OK if it has the attempt or the claimant id.random, and otherwise ABORTED */
+	STATUS_WAKE,        /* at a router: the wait of the claimant id.random is over */
+	STATUS_CLAIM_WAITS, /* returns the claimants that wait for others (key_waits.h) */
+	STATUS_END_DEADLOCK, /* ends the wait in the payload, which has the same form */
 };
 
 /* The operations of `run`. Even an outdated or displaced partition sends and executes repairs and heartbeats. */

@@ -1,8 +1,7 @@
 /* claims.c - see claims.h. */
-#include "engine/claims/claims.h"
+#include "engine/claims/claims_priv.h"
 
 #include <assert.h>
-#include <pthread.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -17,21 +16,6 @@
 /* Tests set this variable to a percentage, to show that no result depends on claims. */
 #define DROP_VARIABLE "GRIZZLY_TEST_DROP_CLAIMS"
 
-struct claims {
-	uint64_t wait_ms, drop_percent;
-
-	pthread_mutex_t mutex; /* guards what follows, and each claimant's owner and wait */
-	struct scheduler *scheduler;
-	struct lock_grants *grants;
-	size_t transactions, counted, write_lockers;
-	TAILQ_HEAD(, claimant) waiting;
-	uint64_t in_use_until_ms, next_check_ms;
-	uint64_t write_lock_tried_ms; /* when NOWAIT last found it taken */
-	struct claimant for_counted;  /* claims everything in their place, from the first transaction on */
-	bool is_writer_busy;
-	unsigned drop_seed;
-};
-
 /* Mutex held. Returns the wait, whose wake is NULL if there was none. */
 static struct claim_wait take_wait(struct claimant *c)
 {
@@ -43,7 +27,7 @@ static struct claim_wait take_wait(struct claimant *c)
 	return wait;
 }
 
-static void unlock(struct claims *all)
+void claims_unlock(struct claims *all)
 {
 	struct claim_owner *woken;
 
@@ -66,17 +50,23 @@ static void free_locks(struct claimant *c)
 	c->locks = (struct claim_set){0};
 }
 
-static void join_as_transaction(struct claims *all, struct claimant *c, uint64_t label)
+void claims_join_as_transaction(struct claimant *c, uint64_t label)
 {
+	struct claims *all = c->all;
+
+	assert(c->role != CLAIMANT_COUNTED);
+	if (c->role == CLAIMANT_TRANSACTION)
+		return;
 	if (all->counted > 0 && all->for_counted.role == CLAIMANT_ABSENT) {
 		assert(all->transactions == 0); /* So the request is granted. */
 		all->for_counted.role = CLAIMANT_WRITE;
 		scheduler_join(all->scheduler, &all->for_counted.owner, 0);
 		scheduler_request(all->scheduler, &all->for_counted.owner, STEP_CLAIMS_LOCK, NULL, clock_mono_ms());
 	}
+	if (c->role == CLAIMANT_ABSENT)
+		scheduler_join(all->scheduler, &c->owner, label);
 	all->transactions++;
 	c->role = CLAIMANT_TRANSACTION;
-	scheduler_join(all->scheduler, &c->owner, label);
 }
 
 bool claimant_begin_snapshot(struct claimant *c, uint64_t label)
@@ -85,14 +75,13 @@ bool claimant_begin_snapshot(struct claimant *c, uint64_t label)
 	bool is_granted;
 
 	pthread_mutex_lock(&all->mutex);
-	if (c->role == CLAIMANT_ABSENT)
-		join_as_transaction(all, c, label);
-	assert(c->role == CLAIMANT_TRANSACTION);
+	claims_join_as_transaction(c, label);
+	c->owner.passes_claims = c->passes_claims;
 	is_granted = c->owner.has_snapshot || scheduler_request(all->scheduler, &c->owner, STEP_CLAIMS_BEGIN, NULL,
 								clock_mono_ms()) == CLAIMS_GRANTED;
 	if (is_granted)
 		scheduler_note_snapshot(all->scheduler, &c->owner);
-	unlock(all);
+	claims_unlock(all);
 	return is_granted;
 }
 
@@ -188,11 +177,14 @@ static void note_grants(struct claimant *c)
 enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, const struct claim_set *set)
 {
 	const uint64_t now_ms = clock_mono_ms();
-	const bool has_locks = c->locks.count > 0 || c->locks.polled_table != 0;
 	struct claims *all = c->all;
 	enum claim_verdict verdict;
+	bool has_locks;
 
 	assert(c->role != CLAIMANT_ABSENT);
+	if (step == STEP_CLAIMS_COMMIT)
+		claimant_add_scope(c);
+	has_locks = c->locks.count > 0 || c->locks.polled_table != 0;
 	if (has_locks && set != NULL)
 		claim_set_add_all(&c->locks, set);
 	pthread_mutex_lock(&all->mutex);
@@ -204,12 +196,13 @@ enum claim_verdict claimant_request(struct claimant *c, enum claim_step step, co
 		verdict = CLAIMS_GRANTED;
 	} else {
 		c->owner.is_replay = c->serves_replay;
+		c->owner.passes_claims = c->passes_claims;
 		verdict = scheduler_request(all->scheduler, &c->owner, step, set, now_ms);
 		c->failure = c->owner.failure;
 	}
 	if (verdict == CLAIMS_GRANTED)
 		note_grants(c);
-	unlock(all);
+	claims_unlock(all);
 	free_locks(c);
 	return verdict;
 }
@@ -241,7 +234,7 @@ void claimant_release_write_lock(struct claimant *c)
 	c->all->write_lockers--;
 	c->has_write_lock = false;
 	scheduler_release_write_lock(c->all->scheduler, &c->owner);
-	unlock(c->all);
+	claims_unlock(c->all);
 }
 
 static void leave(struct claimant *c)
@@ -261,8 +254,8 @@ static void leave(struct claimant *c)
 		all->for_counted.role = CLAIMANT_ABSENT;
 	}
 	if (c->role == CLAIMANT_TRANSACTION && --all->transactions == 0)
-		all->in_use_until_ms = clock_coarse_ms() + IN_USE_MS;
-	unlock(all);
+		all->in_use_until_ms = MAX(all->in_use_until_ms, clock_coarse_ms() + IN_USE_MS);
+	claims_unlock(all);
 	c->role = CLAIMANT_ABSENT;
 	c->failure = FAILURE_NONE;
 }
@@ -288,7 +281,7 @@ bool claims_have_seen_locks(struct claims *all)
 	return has_seen;
 }
 
-void claimant_explain_failure(const struct claimant *c, struct query_error *error)
+void claim_failure_explain(enum claim_failure failure, struct query_error *error)
 {
 	static const char *const causes[] = {
 	    [FAILURE_DEADLOCK] = "a deadlock with another transaction's row locks has aborted this one",
@@ -298,11 +291,11 @@ void claimant_explain_failure(const struct claimant *c, struct query_error *erro
 			     "may have had them since",
 	    [FAILURE_MEMORY] = "the master has no memory left for row locks"};
 
-	assert(claimant_has_failed(c));
-	query_error_set(error, QUERY_CONFLICT, "database is locked: %s; roll back and try again", causes[c->failure]);
-	if (c->failure == FAILURE_DEADLOCK)
+	assert(failure != FAILURE_NONE);
+	query_error_set(error, QUERY_CONFLICT, "database is locked: %s; roll back and try again", causes[failure]);
+	if (failure == FAILURE_DEADLOCK)
 		error->reason = QUERY_REASON_DEADLOCK;
-	if (c->failure == FAILURE_LOST)
+	if (failure == FAILURE_LOST)
 		error->reason = QUERY_REASON_LOCK_LOST;
 }
 
@@ -411,8 +404,9 @@ bool claimant_await(struct claimant *c, const struct claim_wait *wait)
 	pthread_mutex_lock(&c->all->mutex);
 	waits = c->owner.verdict == CLAIMS_WAIT;
 	if (waits) {
+		if (c->wait.wake == NULL)
+			TAILQ_INSERT_TAIL(&c->all->waiting, c, listed);
 		c->wait = *wait;
-		TAILQ_INSERT_TAIL(&c->all->waiting, c, listed);
 		show_blocker(c);
 	}
 	pthread_mutex_unlock(&c->all->mutex);
@@ -443,7 +437,7 @@ void claims_check_waits(struct claims *all)
 
 	pthread_mutex_lock(&all->mutex);
 	if (now_ms < all->next_check_ms) {
-		unlock(all);
+		claims_unlock(all);
 		return;
 	}
 	all->next_check_ms = now_ms + CHECK_MS;
@@ -456,7 +450,7 @@ void claims_check_waits(struct claims *all)
 		if (c->owner.verdict == CLAIMS_WAIT)
 			show_blocker(c);
 	}
-	unlock(all);
+	claims_unlock(all);
 }
 
 bool claimant_is_stale(const struct claimant *c)

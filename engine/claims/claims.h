@@ -22,6 +22,12 @@ struct claim_wait {
 	uint64_t deadline_ms;      /* of the request */
 };
 
+enum claim_scope {
+	SCOPE_ROWS,
+	SCOPE_SCHEMA,   /* its commit outdates all open transactions */
+	SCOPE_ALL_ROWS, /* and would end their locks, because rows may move to another partition */
+};
+
 /* A stream or a write request. All zero at first, except for `all`. */
 struct claimant {
 	struct claims *all;
@@ -30,6 +36,11 @@ struct claimant {
 	bool serves_replay;          /* the caller sets it: the request repeats a part of a lost transaction */
 	bool runs_ddl;               /* the caller sets it before it claims the write lock */
 	bool may_be_replayed;        /* its client has got such a receipt */
+
+	/* Of a transaction over partitions (group_claims.h). */
+	uint64_t group_id;  /* names it in all partitions; the caller sets it before the first request */
+	bool passes_claims; /* the caller sets it: its next request waits only because of locks */
+	enum claim_scope scope;
 
 	/* Private. */
 	enum { CLAIMANT_ABSENT, CLAIMANT_COUNTED, CLAIMANT_WRITE, CLAIMANT_TRANSACTION } role;
@@ -74,6 +85,11 @@ static inline bool claimant_is_transaction(const struct claimant *c)
 	return c->role == CLAIMANT_TRANSACTION;
 }
 
+static inline bool claimant_is_counted(const struct claimant *c)
+{
+	return c->role == CLAIMANT_COUNTED;
+}
+
 /* ---- locks */
 
 bool claims_have_seen_locks(struct claims *all);
@@ -89,7 +105,12 @@ static inline bool claimant_has_failed(const struct claimant *c)
 	return c->failure != FAILURE_NONE;
 }
 
-void claimant_explain_failure(const struct claimant *c, struct query_error *error);
+void claim_failure_explain(enum claim_failure failure, struct query_error *error);
+
+static inline void claimant_explain_failure(const struct claimant *c, struct query_error *error)
+{
+	claim_failure_explain(c->failure, error);
+}
 
 /* For NOWAIT and SKIP LOCKED: whether somebody else has the lock's rows, or the write lock. */
 bool claimant_finds_taken(const struct claimant *c, const struct row_claim *lock);

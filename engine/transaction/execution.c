@@ -235,11 +235,12 @@ static enum execution_end run_with_claims(struct statement_run *r, struct execut
 	const struct executor *on = r->on;
 	struct query_conn *c = on->conn;
 	const bool writes = r->statement->writes;
+	const bool may_go_slow = x->rows != NULL ? !writes : !on->may_write && on->sink == NULL;
 	const struct claim_set *claims;
 	enum execution_end end, check;
 	bool goes_on;
 
-	claim_finder_begin_statement(x->finder, c, x->statement, r->statement, !on->may_write && on->sink == NULL);
+	claim_finder_begin_statement(x->finder, c, x->statement, r->statement, may_go_slow);
 	if ((end = check_after_finder(r)) == EXECUTION_DONE && writes)
 		end = executor_run(r);
 	goes_on = (end == EXECUTION_DONE || end == EXECUTION_FAILED) && conn_in_transaction(c);

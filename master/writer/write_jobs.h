@@ -78,6 +78,9 @@ struct write_job {
 	const struct feed_append *append;    /* if set, it is added to the group's feed; needs an empty trusted_sql */
 	struct claimant *claimant;           /* if set, it must get the claims for the rows that the job writes */
 	struct claimant *locker;             /* if set, it gets the request's row locks, even without claims */
+	struct group_claimant *part;         /* the submitter's: see partition/claims/job_claims.h */
+	struct rowid_holds *rowids;          /* if set, the step's INSERTs reserve their rowids */
+	bool returns_if_blocked;             /* by claims; the submitter then waits for them */
 	uint64_t waited_ms;                  /* for locked keys, in earlier tries of the request */
 	bool waits_briefly;                  /* for locked keys; then it fails with QUERY_REASON_LOCKED */
 	struct query_load *load;             /* if set, it runs instead of the request; needs `alone` */
@@ -94,6 +97,7 @@ struct write_job {
 
 	/* The result. */
 	enum write_outcome outcome;
+	bool is_blocked; /* of WRITE_ERROR: see returns_if_blocked */
 	struct buf answer;
 	struct query_error error;
 	uint64_t lsn; /* of the write; for a repeated request_id, of the first execution */

@@ -37,6 +37,12 @@ void writer_await_claims(struct writer *w, struct write_job *job)
 	const struct claim_wait wait = {wake, job, job->request->activity, job->deadline_ms};
 	bool waits;
 
+	if (job->returns_if_blocked) {
+		job->is_blocked = true;
+		query_error_set(&job->error, QUERY_CONFLICT, "another transaction has claimed the rows");
+		writer_fail(w, job);
+		return;
+	}
 	if (job->stream == NULL && claimant_has_failed(job->claimant)) { /* A stream reports that when it runs again. */
 		claimant_explain_failure(job->claimant, &job->error);
 		writer_fail(w, job);

@@ -107,6 +107,7 @@ enum query_code writer_execute_step(struct writer *w, struct write_job *job, boo
 			       .is_wanted = is_wanted(w, job),
 			       .out = &job->answer,
 			       .changes = &w->changes,
+			       .rowids = job->rowids,
 			       .lsn = w->open_lsn};
 	const struct sql_work before = w->conn->work;
 	enum query_code code;

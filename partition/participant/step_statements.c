@@ -4,12 +4,13 @@
 #include <assert.h>
 
 #include "common/base/known_texts.h"
+#include "common/sql/lock_clause.h"
 #include "common/sql/statement_kind.h"
 #include "engine/query/bind.h"
 #include "engine/query/feed/capture.h"
 #include "engine/query/partition_rules/group.h"
 #include "engine/query/typed_rows.h"
-#include "engine/transaction/execution.h"
+#include "engine/transaction/row_locks.h"
 
 /* ---- the node's own statements */
 
@@ -73,9 +74,60 @@ static enum statements_end run_trusted(struct query_conn *c, const struct query_
 
 /* ---- the client's statements */
 
+static struct claim_finder *finder_for(const struct step_claims *claims, const struct query_statement *s)
+{
+	enum sql_kind kind;
+
+	if (claims->finder == NULL)
+		return NULL;
+	kind = sql_kind_of(s->sql, s->sql + s->sql_len);
+	if (!statement_has_claims(s, kind) || (claims->only_of_writes && (kind == SQL_READ || kind == SQL_PRAGMA)))
+		return NULL;
+	return claims->finder;
+}
+
+static enum execution_end run_with_locks(const struct executor *on, struct execution *x, const struct step *step,
+					 const struct step_statement *s, struct step_claims *claims)
+{
+	struct statement_locks locks = {.search = {.statement = &s->statement,
+						   .finder = claims->lock_finder,
+						   .claimant = claims->claimant,
+						   .is_advisory = s->locks_advisory,
+						   .has_old_snapshot = !step->starts_over}};
+	enum execution_end end;
+
+	sql_put_without_locks(&locks.plain, s->statement.sql, s->statement.sql + s->statement.sql_len);
+	x->locks = &locks;
+	end = execution_run(on, x);
+	x->locks = NULL;
+	x->statement = &s->statement;
+	buf_fini(&claims->restricted);
+	claims->restricted = locks.search.restricted;
+	locks.search.restricted = (struct buf){0};
+	row_locks_end(&locks);
+	return end;
+}
+
+static enum execution_end run_with_claims(const struct executor *on, struct execution *x, const struct step *step,
+					  const struct step_statement *s, struct step_claims *claims)
+{
+	x->claimant = claims->claimant;
+	if (s->wants_result || (s->index >= claims->next_index && !claims->only_of_writes))
+		x->finder = finder_for(claims, &s->statement);
+	if (x->finder != NULL) {
+		claims->count++;
+		claims->last_index = s->index;
+		claims->claimant->serves_replay = s->shown != 0;
+	}
+	if (claims->claimant != NULL && step_statement_locks(s))
+		return run_with_locks(on, x, step, s, claims);
+	return execution_run(on, x);
+}
+
 /* rows is NULL in a replay. */
 static enum statements_end run_clients(struct query_conn *c, const struct step *step, const struct step_statement *s,
-				       struct step_result *result, struct buf *rows, struct query_error *error)
+				       struct step_claims *claims, struct step_result *result, struct buf *rows,
+				       struct query_error *error)
 {
 	const struct executor on = {.conn = c,
 				    .role = step->role,
@@ -88,7 +140,9 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 				     .seed = {s->seed, s->time_us},
 				     .may_reserve =
 					 s->may_reserve && s->wants_result && step->kind != STEP_KIND_PREPARE,
-				     .first_rowid = s->first_rowid};
+				     .first_rowid = s->first_rowid,
+				     .holds = s->may_reserve ? claims->rowids : NULL,
+				     .must_reserve = claims->rowids != NULL};
 	struct execution x = {.statement = &s->statement,
 			      .wants_rows = rows != NULL,
 			      .rows = s->wants_result ? rows : NULL,
@@ -102,7 +156,7 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 	bool is_same;
 
 	counters_set(&c->counters, &(struct counter_values){s->last_rowid, s->changes, s->total_changes, true});
-	end = execution_run(&on, &x);
+	end = run_with_claims(&on, &x, step, s, claims);
 	result->writes = x.has_effect;
 	result->shown = x.shown;
 	result->first_rowid = random.first_rowid;
@@ -112,7 +166,7 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 	result->inserts_zero = x.counters.has_inserted && result->last_rowid == 0;
 	result->hides_rowid = result->last_rowid != 0 && c->counters.rowid_is_hidden;
 	if (end != EXECUTION_DONE && end != EXECUTION_FAILED)
-		return STATEMENTS_STOPPED;
+		return end == EXECUTION_WAITS ? STATEMENTS_WAIT : STATEMENTS_STOPPED;
 	if (end == EXECUTION_FAILED && rows != NULL)
 		buf_clear(rows);
 	if (!conn_in_transaction(c)) /* OR ROLLBACK */
@@ -146,8 +200,8 @@ static enum statements_end check_size(const struct query_conn *c, const struct b
 	return STATEMENTS_STOPPED;
 }
 
-enum statements_end step_statements_run(struct query_conn *c, const struct step *step, struct buf *results,
-					struct query_error *error)
+enum statements_end step_statements_run(struct query_conn *c, const struct step *step, struct step_claims *claims,
+					struct buf *results, struct query_error *error)
 {
 	enum statements_end end = STATEMENTS_DONE;
 	struct buf rows = {0};
@@ -163,7 +217,7 @@ enum statements_end step_statements_run(struct query_conn *c, const struct step 
 		if (s->is_trusted)
 			end = run_trusted(c, &s->statement, &rows, error);
 		else if (results != NULL || !only_reads(c, &s->statement))
-			end = run_clients(c, step, s, &result, results != NULL ? &rows : NULL, error);
+			end = run_clients(c, step, s, claims, &result, results != NULL ? &rows : NULL, error);
 		if (results != NULL && (end == STATEMENTS_FAILED || (end == STATEMENTS_DONE && s->wants_result))) {
 			result.rows = rows.data;
 			result.rows_len = rows.len;
@@ -179,24 +233,27 @@ enum statements_end step_statements_run(struct query_conn *c, const struct step 
 	return end;
 }
 
-enum query_code step_statements_query(struct query_conn *c, const struct query_request *query, struct buf *out,
-				      struct query_error *error)
+enum statements_end step_statements_query(struct query_conn *c, const struct query_request *query,
+					  struct step_claims *claims, struct buf *out, struct query_error *error)
 {
 	const struct executor on = {.conn = c, .role = AUTH_READ, .pace = c->write_pace, .may_spend = true};
 
 	typed_rows_put_magic(out);
 	for (size_t i = 0; i < query->statement_count; i++) {
-		struct execution x = {
-		    .statement = &query->statements[i], .wants_rows = true, .rows = out, .error = error};
+		struct execution x = {.statement = &query->statements[i],
+				      .wants_rows = true,
+				      .rows = out,
+				      .finder = finder_for(claims, &query->statements[i]),
+				      .claimant = claims->claimant,
+				      .error = error};
 		enum execution_end end = execution_run(&on, &x);
 
 		if (end == EXECUTION_WRITES)
-			return query_error_set(
-			    error, QUERY_FORBIDDEN,
-			    "a function of an extension cannot write in a read of several partitions");
+			query_error_set(error, QUERY_FORBIDDEN,
+					"a function of an extension cannot write in a read of several partitions");
 		if (end != EXECUTION_DONE)
-			return error->code;
+			return end == EXECUTION_WAITS ? STATEMENTS_WAIT : STATEMENTS_STOPPED;
 	}
 	typed_rows_put_end(out, query->statement_count, 0);
-	return check_size(c, out, error) == STATEMENTS_DONE ? QUERY_OK : error->code;
+	return check_size(c, out, error);
 }

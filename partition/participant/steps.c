@@ -71,7 +71,7 @@ static enum query_code replay_step(struct query_conn *c, struct step *body, stru
 	guard_arm(&c->guard, 0, 0, NULL);
 	memory_meter_stop();
 	if (group_begin(c, &body->claim, error) != QUERY_OK ||
-	    step_statements_run(c, body, NULL, error) != STATEMENTS_DONE)
+	    step_statements_run(c, body, &(struct step_claims){0}, NULL, error) != STATEMENTS_DONE)
 		code = error->code;
 	else
 		code = end_request(c, body, error);
@@ -148,14 +148,17 @@ static enum query_code run_checked(struct work *w, enum step_status *status, str
 {
 	const struct step *step = w->step;
 	struct query_conn *c = w->c;
-	enum statements_end end = step_statements_run(c, step, &w->results, error);
+	struct step_claims claims = {.rowids = w->run->rowids};
+	enum statements_end end = step_statements_run(c, step, &claims, &w->results, error);
 
 	*status = end == STATEMENTS_CHANGED ? STEP_STATUS_CHANGED : STEP_STATUS_FAILED;
 	w->reply.can_go_on = end == STATEMENTS_FAILED && step->kind == STEP_KIND_OPEN;
 	if (end != STATEMENTS_DONE)
 		return error->code;
+	if (step->query != NULL)
+		end = step_statements_query(c, w->run->query, &claims, w->run->out, error);
 	if (step->kind == STEP_KIND_OPEN)
-		return step->query != NULL ? step_statements_query(c, w->run->query, w->run->out, error) : QUERY_OK;
+		return end == STATEMENTS_DONE ? QUERY_OK : error->code;
 	if (end_request(c, step, error) != QUERY_OK)
 		return error->code;
 	w->reply.copied_hash = group_end(c);

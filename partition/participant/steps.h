@@ -19,6 +19,7 @@ struct step_run {
 	struct buf *out;               /* is empty, and gets the encoded reply, or the response to the query */
 	struct claim_changes *changes; /* gets the step's writes, with that LSN; NULL in a dry run */
 	uint64_t lsn;
+	struct rowid_holds *rowids; /* as in struct write_job */
 
 	/* Found. */
 	struct step_clock clock;

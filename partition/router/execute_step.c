@@ -8,10 +8,11 @@
 #include <stdlib.h>
 
 #include "common/base/container.h"
+#include "common/base/known_texts.h"
 #include "engine/query/partition_rules/group.h"
 #include "engine/transaction/conn_pool.h"
 #include "gateway/destinations.h"
-#include "partition/participant/step_statements.h"
+#include "partition/claims/execute_claims.h"
 #include "partition/router/kept_cuts.h"
 #include "partition/router/send.h"
 
@@ -24,12 +25,17 @@ struct execute {
 	struct step_reply reply;
 	struct buf results;
 	struct slow_fill fill;
+	struct step_claims claims;
+	struct txn_id holder; /* a prepared transaction for which the step must wait */
+	bool awaits_claims;
 };
 
 static bool note_holder(void *arg, const struct lock_holder *holder)
 {
-	struct step_reply *reply = arg;
+	struct execute *x = arg;
+	struct step_reply *reply = &x->reply;
 
+	x->holder = holder->id;
 	if (holder->prepared != 0 && holder->prepared <= reply->stamp)
 		reply->status = STEP_STATUS_LOCKED;
 	return reply->status == STEP_STATUS_OK;
@@ -37,17 +43,30 @@ static bool note_holder(void *arg, const struct lock_holder *holder)
 
 /* A prepared transaction may have been acknowledged, so a snapshot that lacks its changes is too old. Those that were
  * prepared after the first refusal do not count, or a busy key could never be read. Returns an SQLite code. */
-static int look_for_prepared(struct query_conn *c, const struct step *step, struct step_reply *reply)
+static int look_for_prepared(struct execute *x, struct query_conn *c)
 {
+	const struct step *step = x->job->step;
+	struct step_reply *reply = &x->reply;
 	struct txn_facts facts = {.clock = step->stamp};
 	int rc;
 
 	reply->stamp = step->stamp != 0 ? step->stamp : UINT64_MAX;
-	rc = locks_each_conflict(group_locks(c), &step->claim, note_holder, reply);
+	rc = locks_each_conflict(group_locks(c), &step->claim, note_holder, x);
 	if (rc == SQLITE_OK && reply->status == STEP_STATUS_LOCKED && step->stamp == 0)
 		rc = locks_read_facts(group_locks(c), step->id, &facts);
 	reply->stamp = facts.clock;
 	return rc;
+}
+
+/* A new master has no claims for the transactions that were prepared before it. */
+static bool must_look_for_prepared(const struct write_job *job)
+{
+	const struct step *step = job->step;
+
+	if (!(step->flags & STEP_FLAG_LOCKLESS))
+		return false;
+	return !(step->flags & STEP_FLAG_SAME_KEYS) ||
+	       (step->claim_flags & CLAIM_FLAG_STATEMENTS && !job->part->has_run);
 }
 
 static bool is_stopping(void *frontend)
@@ -68,35 +87,38 @@ static enum step_status run_statements(struct execute *x, struct query_conn *c)
 	c->guard.allocations_max = x->ops_max != 0 ? GUARD_BRIEF_ALLOCATIONS : GUARD_MOST_ALLOCATIONS;
 	c->guard.yields = is_stopping;
 	c->guard.yields_arg = x->frontend;
-	end = step_statements_run(c, job->step, &x->results, error);
-	if (end == STATEMENTS_DONE && job->step->query != NULL &&
-	    step_statements_query(c, job->request, &job->answer, error) != QUERY_OK)
-		end = STATEMENTS_STOPPED;
+	end = step_statements_run(c, job->step, &x->claims, &x->results, error);
+	if (end == STATEMENTS_DONE && job->step->query != NULL)
+		end = step_statements_query(c, job->request, &x->claims, &job->answer, error);
 	if (job->request->activity != NULL)
 		job->request->activity->step_work = sql_work_since(c->work, before);
 	is_too_long = c->guard.stop == GUARD_OVER_BUDGET || c->pace.outgrown;
 	c->guard.yields = NULL;
 	guard_disarm(&c->guard);
+	if ((x->awaits_claims = end == STATEMENTS_WAIT)) {
+		buf_clear(&x->results);
+		return execute_claims_await(job, &x->claims, &x->reply);
+	}
 	x->reply.can_go_on = end == STATEMENTS_FAILED && conn_in_transaction(c);
 	if (end == STATEMENTS_DONE || end == STATEMENTS_CHANGED)
 		return end == STATEMENTS_DONE ? STEP_STATUS_OK : STEP_STATUS_CHANGED;
 	return is_too_long && !x->reply.can_go_on ? STEP_STATUS_TOO_LONG : STEP_STATUS_FAILED;
 }
 
-static enum step_status run_checked(struct execute *x, struct query_conn *c)
+static enum step_status run_checked(struct execute *x, struct query_conn *own, struct query_conn *c)
 {
 	const struct step *step = x->job->step;
 	struct step_reply *reply = &x->reply;
 	int rc;
 
 	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
-	if (step->flags & STEP_FLAG_LOCKLESS && !(step->flags & STEP_FLAG_SAME_KEYS) &&
-	    (rc = look_for_prepared(c, step, reply)) != SQLITE_OK) {
+	if (must_look_for_prepared(x->job) && (rc = look_for_prepared(x, c)) != SQLITE_OK) {
 		conn_error(c, rc, &reply->error);
 		return STEP_STATUS_FAILED;
 	}
 	if (reply->status != STEP_STATUS_OK)
-		return reply->status;
+		return execute_claims_await_prepared(x->job, x->holder, reply);
+	x->claims = execute_claims_for(x->job, own, c);
 	group_set_hooks(c,
 			&(struct group_hooks){.is_async = x->frontend->options.config->durability == DURABILITY_ASYNC});
 	if (!step->starts_over)
@@ -118,7 +140,7 @@ static void pin_snapshot(struct frontend *f, const struct step *step, struct poo
 	}
 }
 
-static void run(struct execute *x)
+static void run_on_connection(struct execute *x, struct query_conn *own)
 {
 	const struct step *step = x->job->step;
 	struct conn_pool *pool = x->frontend->conns;
@@ -139,7 +161,7 @@ static void run(struct execute *x)
 	}
 	if (step->flags & STEP_FLAG_PINNED)
 		pin_snapshot(x->frontend, step, p);
-	reply->status = p->is_resumed || step->starts_over ? run_checked(x, p->conn) : STEP_STATUS_EVICTED;
+	reply->status = p->is_resumed || step->starts_over ? run_checked(x, own, p->conn) : STEP_STATUS_EVICTED;
 	group_end(p->conn);
 	if (reply->status == STEP_STATUS_OK || reply->can_go_on) {
 		reply->connection = name;
@@ -149,13 +171,34 @@ static void run(struct execute *x)
 	}
 }
 
-/* After any error of a query, the router sends it to the writer. */
+/* If the key locks were lost before a row lock was granted, the statement may have missed the last holder's changes. */
+static void confirm_key_locks(struct execute *x, struct query_conn *own)
+{
+	const struct step *step = x->job->step;
+	struct txn_facts facts;
+
+	if (x->reply.status != STEP_STATUS_OK || step->flags & STEP_FLAG_LOCKLESS || step_find_locking(step) == NULL)
+		return;
+	if (locks_read_facts(group_locks(own), step->id, &facts) != SQLITE_OK || facts.stored != STORED_OPEN)
+		x->reply.status = STEP_STATUS_ABORTED; /* The next attempt reports an error that lasts. */
+}
+
+/* own is the connection of the calling thread. */
+static void run(struct execute *x, struct query_conn *own)
+{
+	if (execute_claims_begin(x->frontend, x->job, &x->reply))
+		run_on_connection(x, own);
+	confirm_key_locks(x, own);
+	execute_claims_end(x->job, &x->claims, &x->reply);
+}
+
+/* After any error of a query but a wait for claims, the router sends it to the writer. */
 static void finish(struct slow_fill *fill)
 {
 	struct execute *x = CONTAINER_OF(fill, struct execute, fill);
 	struct write_job *job = x->job;
 
-	if (x->reply.status != STEP_STATUS_FAILED)
+	if (x->reply.status != STEP_STATUS_FAILED && x->reply.status != STEP_STATUS_REFUSED)
 		x->reply.error = (struct query_error){.statement = -1};
 	if (job->step->query == NULL) {
 		step_reply_encode_head(&job->answer, &x->reply);
@@ -165,19 +208,21 @@ static void finish(struct slow_fill *fill)
 		job->error = fill->error;
 	else if (job->answer.failed || x->results.failed)
 		query_error_set(&job->error, QUERY_INTERNAL, "out of memory");
+	else if (job->step->query != NULL && x->awaits_claims)
+		query_error_set(&job->error, QUERY_CONFLICT, QUERY_AWAITS_CLAIMS);
 	else if (job->step->query != NULL && x->reply.status != STEP_STATUS_OK)
 		query_error_set(&job->error, QUERY_CONFLICT, "the transaction's connection cannot run the query");
 	job->outcome = job->error.code == QUERY_OK ? WRITE_DONE : WRITE_ERROR;
 	buf_fini(&x->results);
+	buf_fini(&x->claims.restricted);
 	free(x);
 	job->done(job);
 }
 
 static bool run_on_thread(struct slow_fill *fill, struct query_conn *c, const struct query_sink *sink)
 {
-	(void)c;
 	(void)sink;
-	run(CONTAINER_OF(fill, struct execute, fill));
+	run(CONTAINER_OF(fill, struct execute, fill), c);
 	return true;
 }
 
@@ -191,6 +236,8 @@ enum query_code execute_step(struct front_worker *w, struct write_job *job, stru
 	assert(step->kind == STEP_KIND_EXECUTE);
 	if (step->connection != 0 && step->flags & STEP_FLAG_RELEASE)
 		conn_pool_drop(w->frontend->conns, step->connection | CONN_OWNER_GROUP);
+	if (step->claim_flags & CLAIM_FLAG_END)
+		group_claimants_release(w->frontend->claimants, step->claimant);
 	if (step->flags == (STEP_FLAG_RELEASE | STEP_FLAG_PINNED))
 		kept_cuts_release(w->frontend->cuts, step->id);
 	if (!(step->flags & (STEP_FLAG_LOCKLESS | STEP_FLAG_RELEASE)) &&
@@ -208,7 +255,7 @@ enum query_code execute_step(struct front_worker *w, struct write_job *job, stru
 		x->reply.status = STEP_STATUS_ABORTED;
 	} else if (!(step->flags & STEP_FLAG_LONG) && step->statement_count <= WORKER_STATEMENTS_MAX) {
 		x->ops_max = w->frontend->options.config->query.inline_ops;
-		run(x);
+		run(x, w->conn);
 	} else if (slow_step_submit(w, w->frontend->slow_pool, &x->fill)) {
 		return QUERY_OK;
 	}

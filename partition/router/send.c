@@ -17,6 +17,7 @@
 #include "common/client/retry.h"
 #include "gateway/destinations.h"
 #include "gateway/forward/front_fetch.h"
+#include "partition/claims/job_claims.h"
 #include "partition/participant/intake.h"
 #include "partition/router/describe.h"
 
@@ -174,9 +175,15 @@ enum query_code step_submit(struct front_worker *w, struct write_job *job, struc
 	if (job->step->kind == STEP_KIND_FINISH)
 		job->deadline_ms += DAY_MS; /* it must succeed, even if its sender stops waiting */
 	job->uses_reserve = may_use_reserve(job->step);
+	if (!job_claims_begin_write(w->frontend, job)) {
+		job->done(job);
+		return QUERY_OK;
+	}
 	err = role->submit(role->roles, job, &em);
 	if (err == DB_OK)
 		return QUERY_OK;
+	job->outcome = WRITE_ERROR;
+	job_claims_end_write(w->frontend, job);
 	if (err == DB_BUSY)
 		return query_error_set(error, QUERY_OVERLOADED, "too many writes are waiting; try again later");
 	return query_error_set(error, err == DB_FULL ? QUERY_INTERNAL : QUERY_NO_MASTER, "%s", em.text);
@@ -205,6 +212,7 @@ static void on_job_done(struct write_job *job)
 {
 	struct step_call *call = CONTAINER_OF(job, struct step_call, job);
 
+	job_claims_end_write(call->sending.worker->frontend, job);
 	http_worker_post(call->sending.worker->worker, &call->task);
 }
 
@@ -621,6 +629,15 @@ bool step_pause(const struct step_sending *sending, unsigned ms)
 	LIST_INSERT_HEAD(&sending->worker->steps, call, listed);
 	start_timer(call, ms);
 	return true;
+}
+
+void step_end_pause(struct front_worker *w, const void *arg)
+{
+	struct step_call *call;
+
+	LIST_FOREACH(call, &w->steps, listed)
+		if (call->sending.arg == arg && call->has_failed)
+			start_timer(call, 0);
 }
 
 void step_calls_stop(struct front_worker *w)

@@ -51,8 +51,10 @@ enum query_code step_send(const struct step_sending *sending, struct query_error
 
 /* Sends nothing, and calls done() after the pause, or when the worker stops. False: it will not be called. */
 bool step_pause(const struct step_sending *sending, unsigned ms);
+void step_end_pause(struct front_worker *w, const void *arg); /* of the sending with that arg, if there is one */
 
-/* Hands the job of a step to this node's writer, or to execute_step(). NO_MASTER: there is no writer now. */
+/* Hands the job of a step to this node's writer, or to execute_step(). NO_MASTER: there is no writer now.
+ * The job's done() must call job_claims_end_write(). */
 enum query_code step_submit(struct front_worker *w, struct write_job *job, struct query_error *error);
 enum query_code execute_step(struct front_worker *w, struct write_job *job, struct query_error *error);
 

@@ -45,7 +45,8 @@ static void finish(struct txn_commit *c, enum txn_outcome outcome)
 static void give_up(struct txn_commit *c)
 {
 	bool retries = c->cause == STEP_STATUS_LOCKED || c->cause == STEP_STATUS_ABORTED ||
-		       c->cause == STEP_STATUS_FORGOTTEN || (c->cause == STEP_STATUS_FAILED && c->in_doubt);
+		       c->cause == STEP_STATUS_BLOCKED || c->cause == STEP_STATUS_FORGOTTEN ||
+		       (c->cause == STEP_STATUS_FAILED && c->in_doubt);
 
 	c->is_ordered |= retries && !c->is_lockless;
 	finish(c, retries ? ATTEMPT_RETRY : ATTEMPT_ABORTED);
@@ -204,6 +205,7 @@ static void on_prepared(struct txn_commit *c, unsigned partition, const struct s
 static void on_locked(struct txn_commit *c, unsigned partition, const struct step_reply *reply)
 {
 	bool took_nothing = reply->status == STEP_STATUS_LOCKED || reply->status == STEP_STATUS_STALE ||
+			    reply->status == STEP_STATUS_BLOCKED ||
 			    (reply->status == STEP_STATUS_FAILED && reply->error.code == QUERY_REMOTE_ERROR);
 
 	if (!c->is_lockless && (!took_nothing || reply->error.outcome_unknown))
@@ -224,25 +226,26 @@ static void on_locked(struct txn_commit *c, unsigned partition, const struct ste
 		give_up(c);
 }
 
-/* The reply to `decide` or `resolve`. A decider stores "aborted" before it refuses, so its refusal is final. */
+/* The reply to `decide` or `resolve`. A decider stores "aborted" before most refusals, which are then final. */
 static void on_decided(struct txn_commit *c, const struct step_reply *reply)
 {
 	enum step_status status = reply->status;
 	bool is_decide = c->phase == ROUND_DECIDING;
+	bool is_final = status != STEP_STATUS_FAILED && status != STEP_STATUS_BLOCKED;
 
 	assert(is_decide || (c->phase == ROUND_RESOLVING && c->in_doubt));
 	if (is_decide && status != STEP_STATUS_COMMITTED) {
 		c->in_doubt = reply->error.outcome_unknown;
 		note_refusal(c, c->decider, status, &reply->error);
 	}
-	if (status != STEP_STATUS_FAILED)
+	if (is_final)
 		partition_set_remove(&c->held, c->decider);
 	if (status == STEP_STATUS_COMMITTED) {
 		c->stamp = reply->stamp;
 		finish(c, ATTEMPT_COMMITTED);
 	} else if (status == STEP_STATUS_FORGOTTEN && c->in_doubt) {
 		finish(c, ATTEMPT_UNKNOWN);
-	} else if (status != STEP_STATUS_FAILED || !c->in_doubt || PLANTED(BUG_TXN_TRUSTS_REFUSAL)) {
+	} else if (is_final || !c->in_doubt || PLANTED(BUG_TXN_TRUSTS_REFUSAL)) {
 		give_up(c);
 	} else if (is_decide) {
 		enter(c, ROUND_RESOLVING, partition_set_of(c->decider));

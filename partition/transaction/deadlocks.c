@@ -4,6 +4,9 @@
  * Every cycle has such a transaction, because others wait in the order of the partitions. While it waits, its router
  * asks all partitions for their waiting steps, and aborts the attempt of one victim on each cycle. The victim's router
  * then begins a new attempt. So a false alarm costs a replay, and a missed cycle lasts for query.turn_ms.
+ *
+ * The same search finds cycles of claims, whose victim passes its blocker or fails, as on one cluster. No cycle has both
+ * kinds of wait, because a transaction that waits for claims has no key locks.
  */
 #include <stdlib.h>
 #include <sys/param.h>
@@ -22,24 +25,32 @@ struct search {
 	struct round round;
 	struct front_worker *worker;
 	struct catalog *catalog;
+	bool is_for_claims;
 };
 
 /* The victim may be prepared in other partitions, but not where it waits. */
 static void abort_victim(const struct search *s, const struct key_wait *victim)
 {
-	const struct step step = {STEP_KIND_RESOLVE, .id = victim->id};
+	struct step step = {STEP_KIND_RESOLVE, .id = victim->id};
 	const struct step_sending sending = {s->worker, s->catalog, victim->partition, &step,
 					     .deadline_ms = clock_mono_ms() + STEP_MS};
 	struct query_error error;
+	struct buf wait = {0};
 
+	if (s->is_for_claims) {
+		key_waits_put_claim(&wait, victim->id.random, victim->holder, victim->flags);
+		step =
+		    (struct step){STEP_KIND_STATUS, .status_op = STATUS_END_DEADLOCK, .payload = {wait.data, wait.len}};
+	}
 	if (step_send(&sending, &error) != QUERY_OK)
 		log_debug("a deadlock was not ended in partition %u: %s", victim->partition, error.message);
+	buf_fini(&wait);
 }
 
 static void on_waits(struct round *round)
 {
 	struct search *s = round->arg;
-	struct key_waits waits = {0};
+	struct key_waits waits = {.are_for_claims = s->is_for_claims};
 
 	for (unsigned p = 0; (p = partition_set_next(round->to, p)) != 0;)
 		if (round->parts[p].error.code != QUERY_OK || !key_waits_read(&waits, p, round_rows(round, p)))
@@ -48,29 +59,32 @@ static void on_waits(struct round *round)
 	for (size_t i = 0; i < waits.count; i++)
 		if (waits.items[i].is_victim)
 			abort_victim(s, &waits.items[i]);
-	atomic_store(&s->worker->frontend->deadlock_search_ms, clock_mono_ms() + PAUSE_MS_MIN);
+	atomic_store(&s->worker->frontend->deadlock_search_ms[s->is_for_claims], clock_mono_ms() + PAUSE_MS_MIN);
 	free(waits.items);
 	round_clear(round);
 	catalog_unref(s->catalog);
 	free(s);
 }
 
-static void search(struct front_worker *w, const struct catalog *catalog)
+static void search(struct front_worker *w, const struct catalog *catalog, bool is_for_claims)
 {
-	uint_fast64_t due_ms = atomic_load(&w->frontend->deadlock_search_ms);
+	static const struct step for_keys = {STEP_KIND_RUN, .run_op = RUN_WAITS};
+	static const struct step for_claims = {STEP_KIND_STATUS, .status_op = STATUS_CLAIM_WAITS};
+	atomic_uint_fast64_t *next_ms = &w->frontend->deadlock_search_ms[is_for_claims];
+	uint_fast64_t due_ms = atomic_load(next_ms);
 	const uint64_t now_ms = clock_mono_ms();
 	struct search *s;
 
-	if (now_ms < due_ms ||
-	    !atomic_compare_exchange_strong(&w->frontend->deadlock_search_ms, &due_ms, now_ms + STEP_MS))
+	if (now_ms < due_ms || !atomic_compare_exchange_strong(next_ms, &due_ms, now_ms + STEP_MS))
 		return;
 	if ((s = malloc(sizeof(*s))) == NULL)
 		return; /* The timer tries again. */
 	s->worker = w;
+	s->is_for_claims = is_for_claims;
 	s->catalog = catalog_ref(catalog);
 	s->round = (struct round){.catalog = s->catalog,
 				  .to = catalog->members,
-				  .step = {STEP_KIND_RUN, .run_op = RUN_WAITS},
+				  .step = is_for_claims ? for_claims : for_keys,
 				  .deadline_ms = now_ms + STEP_MS,
 				  .done = on_waits,
 				  .arg = s};
@@ -93,7 +107,12 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	(void)fd;
 	(void)what;
 	schedule(t, PAUSE_MS_MIN + waited_ms / 4);
-	search(t->op.call->worker, t->catalog);
+	search(t->op.call->worker, t->catalog, false);
+}
+
+void txn_search_claim_waits(struct group_txn *t)
+{
+	search(t->op.call->worker, t->catalog, true);
 }
 
 void txn_watch_for_deadlock(struct group_txn *t)

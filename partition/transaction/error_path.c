@@ -32,6 +32,8 @@ enum error_path error_path_of(const struct error_facts *f)
 {
 	if (f->reason == QUERY_REASON_STALE_CATALOG)
 		return ERROR_PATH_NEW_CATALOG;
+	if (f->reason == QUERY_REASON_DEADLOCK || f->reason == QUERY_REASON_LOCK_LOST)
+		return ERROR_PATH_FAIL;
 	if (may_avoid_partition(f))
 		return ERROR_PATH_OWN_KEYS;
 	/* After a shortcut the error may come from two snapshots, or may have ended a commit that was not its own. */

@@ -10,8 +10,9 @@
 #include "common/http/upload.h"
 #include "engine/query/partition_rules/group.h"
 #include "gateway/destinations.h"
+#include "partition/claims/job_claims.h"
 #include "partition/router/heartbeat.h"
-#include "partition/transaction/transaction.h"
+#include "partition/transaction/claim_service.h"
 
 struct received {
 	struct write_job job;
@@ -50,6 +51,7 @@ static void on_job_done(struct write_job *job)
 {
 	struct received *r = CONTAINER_OF(job, struct received, job);
 
+	job_claims_end_write(r->req->worker->frontend, job);
 	http_worker_post(r->req->worker->worker, &r->task);
 }
 
@@ -163,11 +165,9 @@ static void write_bundle(struct front_request *req)
 
 static void answer_status(struct front_request *req)
 {
-	bool is_running = group_txn_is_running(req->worker->frontend, req->step->id);
 	struct buf body = {0};
 
-	step_reply_encode_head(&body, &(struct step_reply){.status = is_running ? STEP_STATUS_OK : STEP_STATUS_ABORTED,
-							   .error.statement = -1});
+	claim_service_answer(req->worker->frontend, req->step, &body);
 	send_response(req, &body);
 }
 

@@ -7,7 +7,7 @@
  *
  * An outcome is dropped after a minute, unless another partition still has the transaction prepared, or may have.
  *
- * Its timer also drives the heartbeats.
+ * Its timer also drives the heartbeats and claim_service.c.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -19,6 +19,7 @@
 #include "gateway/destinations.h"
 #include "partition/router/heartbeat.h"
 #include "partition/router/round.h"
+#include "partition/transaction/claim_service.h"
 #include "partition/transaction/transaction.h"
 
 #define TICK_MS    25
@@ -344,7 +345,7 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	struct recovery *r = arg;
 	uint64_t now_ms = clock_mono_ms();
 	unsigned pause_ms;
-	bool is_master;
+	bool is_master, has_claimants;
 
 	(void)fd;
 	(void)what;
@@ -352,12 +353,13 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	pause_ms = heartbeat_tick(&r->heartbeat);
 	is_master = is_in_charge(r);
 	look_at_holders(r, is_master, now_ms);
+	has_claimants = claim_service_tick(r->worker, is_master ? r->catalog : NULL);
 	if (is_master && r->dropping.round.pending == 0 && now_ms >= r->dropping.due_ms)
 		begin_dropping(r, now_ms);
 	if (is_master)
 		noted_index_look_after(r->worker);
 	/* An idle master is not late for a new transaction, because that must first reach OLD_MS. */
-	schedule(r, is_master ? MIN(pause_ms, r->is_idle ? OLD_MS : TICK_MS) : pause_ms);
+	schedule(r, is_master ? MIN(pause_ms, r->is_idle && !has_claimants ? OLD_MS : TICK_MS) : pause_ms);
 }
 
 bool recovery_start(struct front_worker *w)
@@ -370,6 +372,7 @@ bool recovery_start(struct front_worker *w)
 	}
 	r->worker = r->heartbeat.worker = w;
 	w->recovery = r;
+	claim_service_start(w);
 	schedule(r, TICK_MS);
 	return true;
 }
@@ -384,6 +387,7 @@ void recovery_free(struct recovery *r)
 {
 	if (r == NULL)
 		return;
+	claim_service_stop(r->worker);
 	r->cursor = &r->inquiries;
 	pass_inquiries(r, NULL);
 	event_free(r->timer);

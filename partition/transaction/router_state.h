@@ -15,7 +15,7 @@ enum router_state {
 
 	/* The operation waits, until txn_resume(). */
 	ROUTER_PLANNING_SLOWLY,      /* a slow-query thread plans; the worker must not touch the transaction */
-	ROUTER_PAUSED,               /* before a new attempt, or until the worker sees the transaction's catalog */
+	ROUTER_PAUSED,               /* before a new attempt, also for claims, or until the worker sees the catalog */
 	ROUTER_OPENING,              /* `open` steps take locks and run statements */
 	ROUTER_REPEATING_FAILURE,    /* an `open` step runs a statement that has failed under lost locks */
 	ROUTER_COMMITTING,           /* `prepare`, `decide`, perhaps `resolve`, and `finish` */

@@ -7,7 +7,7 @@
  * Until its first write, a deferred transaction reads one cut, and remembers a hash of each result. Then it repeats
  * these reads in a group_txn, under locks, and goes on there if no result has changed. A concurrent one begins in a
  * lockless group_txn, and takes a cut only if it reads a second partition before it writes. A parallel one locks
- * its keys from the first read on, and keeps them while it waits for more.
+ * its keys from the first read on, and keeps them while it waits for more; with query.group_claims it takes claims.
  */
 #ifndef GRIZZLY_PARTITION_TRANSACTION_STREAM_H
 #define GRIZZLY_PARTITION_TRANSACTION_STREAM_H

@@ -678,7 +678,7 @@ static void start_operation(struct stream_call *c)
 	    c->t != NULL) {
 		group_txn_set_mode(*txn, c->t->is_lockless ? GROUP_LOCKLESS : GROUP_PRIVATE);
 		if (h->run.at.state.is_parallel)
-			group_txn_keep_locks(*txn);
+			group_txn_set_parallel(*txn, h->run.repeat != REPEAT_NONE);
 	}
 	if (stream->log.end.has_gap) {
 		conflict(c, NULL);

@@ -7,6 +7,7 @@
  *   a statement   IDLE -> PLANNING -> OPENING -> PLANNING -> IDLE
  *   a commit      IDLE -> PLANNING -> COMMITTING -> COMMITTED
  *   a retry       ... -> ABORTING_TO_RETRY -> PAUSED -> PLANNING -> ...
+ *   a claim wait  the same, so that it holds no key lock meanwhile
  *   a failure     ... -> ABORTING_TO_FAIL -> FINDING_RECEIPT -> FAILED
  *
  * A retry plans the operation again, because its entries may depend on rows that were read under the lost locks. The
@@ -54,6 +55,8 @@ static void end_operation(struct group_txn *t, enum router_state state, enum gro
 	assert((state == ROUTER_IDLE) == (end < GROUP_CONFLICT) || state == ROUTER_COMMITTED);
 	assert(end != GROUP_NEEDS_CUT || call->may_read_cut);
 	txn_move(t, state);
+	if (state != ROUTER_IDLE && (t->op.kind == TXN_OP_WRITE || t->has_own_catalog)) /* It cannot be reopened. */
+		txn_release_all(t, call->worker);
 	call->end = end;
 	if (end == GROUP_DONE)
 		query_error_set(&t->op.error, QUERY_OK, "%s", "");
@@ -178,6 +181,14 @@ static void restart(struct group_txn *t)
 		conflict(t, -1);
 		return;
 	}
+	if (t->commit.cause == STEP_STATUS_BLOCKED) {
+		snprintf(t->op.call->refusal, sizeof(t->op.call->refusal),
+			 "another transaction was using the same rows in partition %u", t->commit.culprit);
+		txn_begin_attempt(t);
+		rewind_operation(t);
+		txn_await_claims(t);
+		return;
+	}
 	front_count(&t->op.call->worker->counts.group_retries);
 	if (t->commit.cause != STEP_STATUS_OK)
 		snprintf(t->op.call->refusal, sizeof(t->op.call->refusal), "partition %u answered \"%.100s\"",
@@ -276,7 +287,7 @@ static void keep_one_piece(struct group_txn *t)
 
 /* An error shows what the database holds, so it is a result. The commit verifies it if one partition has run the whole
  * statement. Any other statement must stay out of the commit, because its parts would succeed in some partitions. So
- * locks protect its error, and a new attempt repeats it (replay_sources() in transaction_plan.c). */
+ * locks or claims protect its error, and a new attempt repeats it (replay_sources() in transaction_plan.c). */
 static void on_statement_error(struct group_txn *t)
 {
 	const struct query_statement *s = t->op.call->batch.statements;
@@ -286,7 +297,7 @@ static void on_statement_error(struct group_txn *t)
 	if (has_run && is_one_piece(t) &&
 	    (t->op.error.code == QUERY_CONSTRAINT || t->op.error.code == QUERY_SQL_ERROR)) {
 		keep_one_piece(t);
-	} else if ((has_run || source_has_failed) && t->commit.is_lockless) {
+	} else if ((has_run || source_has_failed) && t->commit.is_lockless && !txn_relies_on_claims(t)) {
 		t->mode = MIN(t->mode, GROUP_PRIVATE);
 		txn_abort(t, ROUTER_ABORTING_TO_RETRY);
 		return;
@@ -429,21 +440,20 @@ static void commit(struct group_txn *t)
 	}
 }
 
-/* All statements are in the log. A commit needs no `open` steps, because its own steps lock and run what is left.
- * A lockless transaction that has only read has read one snapshot, and needs no commit. */
+/* All statements are in the log. A commit needs no `open` steps, because its own steps lock and run what is left. */
 static void run_log(struct group_txn *t)
 {
 	struct partition_set unopened = {0};
 
 	/* A statement that fails in the commit ends the attempt, which is harmless only without locks. */
 	t->op.call->commits &= t->commit.is_lockless && t->has_written && !t->has_savepoints;
+	t->op.call->commits = t->op.call->commits && !txn_has_unverified_sources(t);
 	t->op.is_planned = true;
 	if (!txn_commits(t) || txn_awaits_rowids(t))
 		unopened = txn_unopened(t);
 	if (partition_set_count(unopened) > 0)
 		txn_open(t, ROUTER_OPENING, unopened);
-	else if (txn_commits(t) && (t->count > 0 || partition_set_count(t->parts) > 0) &&
-		 (t->has_written || !t->commit.is_lockless))
+	else if (txn_commits(t) && (t->count > 0 || partition_set_count(t->parts) > 0) && txn_needs_commit(t))
 		commit(t);
 	else
 		succeed(t);
@@ -510,7 +520,7 @@ static void proceed(struct group_txn *t)
 	} else if (clock_mono_ms() >= call->deadline_ms) {
 		query_error_set(&t->op.error, QUERY_TIMEOUT, "the time ran out, and the write was not executed%s%s",
 				t->op.call->refusal[0] != '\0' ? ": " : "", t->op.call->refusal);
-	} else if (t->op.tries > 0 && !is_master(t)) {
+	} else if ((t->op.tries > 0 || t->op.blocked_ms != 0) && !is_master(t)) {
 		query_error_set(&t->op.error, QUERY_NO_MASTER,
 				"this node is not the master; the request was not executed");
 	} else {
@@ -640,7 +650,7 @@ static void start(struct group_txn *t, struct txn_operation op)
 	t->op = op;
 	t->asker.request = op.request != NULL ? op.request : &no_request;
 	t->asker.deadline_ms = op.call->deadline_ms;
-	if (op.call->activity != NULL && partition_set_count(t->commit.held) > 0)
+	if (op.call->activity != NULL && (partition_set_count(t->commit.held) > 0 || txn_has_claims(t)))
 		op.call->activity->is_continuation = true;
 	t->asker.cancelled = op.call->cancelled;
 	rewind_operation(t);
@@ -656,6 +666,7 @@ void group_txn_execute(struct group_txn *t, struct group_call *call, const struc
 void group_txn_lock_all(struct group_txn *t, struct group_call *call)
 {
 	t->locks_all = true;
+	t->mode = MIN(t->mode, GROUP_PRIVATE);
 	start(t, (struct txn_operation){.kind = TXN_OP_LOCK_ALL, .call = call});
 }
 

@@ -101,9 +101,10 @@ void group_txn_abort(struct group_txn *t, struct front_worker *worker);
 void group_txn_set_mode(struct group_txn *t, enum group_mode mode); /* before the first operation */
 size_t group_txn_batch_max(const struct group_txn *t);              /* the most statements for group_txn_execute() */
 
-/* Before the first operation: the transaction keeps its locks while it waits for others, so that its results stay valid
- * unless it is the victim of a deadlock. */
-void group_txn_keep_locks(struct group_txn *t);
+/* Before the first operation: the transaction is at /parallel/. It keeps its locks while it waits for others, so that
+ * its results stay valid unless it is the victim of a deadlock. With query.group_claims it takes claims instead,
+ * unless needs_locks is set. */
+void group_txn_set_parallel(struct group_txn *t, bool needs_locks);
 
 /* Appends SAVEPOINT, RELEASE or ROLLBACK TO for a level. Level 0 lasts until the commit, which also verifies the results
  * of the statements that were rolled back. False: no memory. */
@@ -143,7 +144,9 @@ const struct catalog *group_txn_catalog(const struct group_txn *t);
 /* Appends ,"remote":[…] with the other partitions that the transaction has asked. */
 void group_txn_put_remote(const struct group_txn *t, struct buf *out);
 
-/* Whether this node still runs the attempt with that id, even if it is idle. Any thread. */
+/* Whether this node still runs the attempt or the claimant with that id, even if it is idle. Any thread. */
 bool group_txn_is_running(struct frontend *f, struct txn_id id);
+/* Ends the transaction's wait for claims. False: this node does not run it. Any thread. */
+bool group_txn_wake(struct frontend *f, uint64_t claimant);
 
 #endif

@@ -12,6 +12,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "partition/claims/claimants.h"
 #include "partition/router/kept_cuts.h"
 #include "partition/router/send.h"
 #include "partition/transaction/transaction_priv.h"
@@ -34,9 +35,9 @@ bool txn_fill_execute(struct group_txn *t, unsigned partition, struct step *step
 				      .starts_over = !part->is_current,
 				      .flags = (is_lockless ? STEP_FLAG_LOCKLESS : 0) |
 					       (part->is_long ? STEP_FLAG_LONG : 0)};
-	if (part->is_current && partition_set_has(t->locked, partition))
+	if (txn_relies_on_claims(t) ? part->is_checked : part->is_current && partition_set_has(t->locked, partition))
 		step->flags |= STEP_FLAG_SAME_KEYS;
-	if (is_lockless && !t->has_written) {
+	if (is_lockless && !t->has_written && !t->claims.of_statements) {
 		part->pin = part->pin != 0 ? part->pin : txn_random(t);
 		step->id = (struct txn_id){.random = part->pin};
 		step->flags |= STEP_FLAG_PINNED;
@@ -63,6 +64,12 @@ static bool needs_writer(const struct group_txn *t, const struct txn_part *part,
 	       code == QUERY_OVERLOADED || code == QUERY_INTERNAL || (code == QUERY_BAD_REQUEST && !reply->can_go_on);
 }
 
+/* A partition before release 0.6.0 has run the statements without claims, so key locks must protect them. */
+static bool has_ignored_claims(const struct group_txn *t, const struct step_reply *reply)
+{
+	return txn_relies_on_claims(t) && !reply->claims.is_present && reply->connection != 0;
+}
+
 static bool on_executed(struct group_txn *t, unsigned partition, struct step_reply *reply)
 {
 	struct txn_part *part = &t->in[partition];
@@ -73,6 +80,10 @@ static bool on_executed(struct group_txn *t, unsigned partition, struct step_rep
 		part->stamp = reply->stamp;
 	if ((part->is_current = reply->connection != 0))
 		part->connection = reply->connection;
+	if (part->is_current && txn_relies_on_claims(t)) { /* The next new key waits for later transactions too. */
+		part->is_checked = true;
+		part->stamp = 0;
+	}
 	part->sent = t->count;
 	if (reply->status == STEP_STATUS_OK && t->op.plan == NULL) /* A plan that waits has made its claim already. */
 		claim_fini(&part->recent);
@@ -83,6 +94,10 @@ static bool on_executed(struct group_txn *t, unsigned partition, struct step_rep
 		t->mode = GROUP_ON_WRITERS;
 		reply->status = STEP_STATUS_ABORTED;
 		return !t->commit.is_lockless;
+	}
+	if (has_ignored_claims(t, reply)) {
+		t->mode = GROUP_PRIVATE;
+		reply->status = STEP_STATUS_ABORTED;
 	}
 	part->is_long |= reply->status == STEP_STATUS_TOO_LONG;
 	return reply->status == STEP_STATUS_EVICTED || reply->status == STEP_STATUS_TOO_LONG;
@@ -126,16 +141,22 @@ void txn_return_connection(struct group_txn *t, struct pooled_conn *p)
 }
 
 static void release(struct group_txn *t, struct front_worker *worker, unsigned partition, uint64_t connection,
-		    uint64_t pin)
+		    uint64_t pin, bool ends_claims)
 {
-	const struct step step = {STEP_KIND_EXECUTE, .id.random = pin, .connection = connection,
+	const struct step step = {STEP_KIND_EXECUTE,
+				  .id.random = pin,
+				  .connection = connection,
+				  .claimant = t->claims.id,
+				  .claim_flags = ends_claims ? CLAIM_FLAG_END : 0,
 				  .flags = STEP_FLAG_RELEASE | (pin != 0 ? STEP_FLAG_PINNED : 0)};
 	const struct step_sending sending = {worker, t->catalog, partition, &step,
 					     .deadline_ms = clock_coarse_ms() + CONN_POOL_IDLE_MS};
 	struct query_error error;
 
-	if (connection == 0 && pin == 0)
+	if (connection == 0 && pin == 0 && !ends_claims)
 		return;
+	if (partition == t->catalog->self && ends_claims)
+		group_claimants_release(t->frontend->claimants, t->claims.id);
 	if (partition == t->catalog->self && pin != 0)
 		kept_cuts_release(t->frontend->cuts, step.id);
 	if (partition == t->catalog->self)
@@ -144,15 +165,34 @@ static void release(struct group_txn *t, struct front_worker *worker, unsigned p
 		log_debug("a connection was not released in partition %u: %s", partition, error.message);
 }
 
+static void release_part(struct group_txn *t, struct front_worker *worker, unsigned partition, bool ends_claims)
+{
+	struct txn_part none = {0};
+	struct txn_part *part = t->in != NULL && partition_set_has(t->parts, partition) ? &t->in[partition] : &none;
+
+	release(t, worker, partition, part->connection, part->pin, ends_claims);
+	part->is_current = false;
+	part->connection = part->pin = 0;
+}
+
 void txn_release_connections(struct group_txn *t, struct front_worker *worker, struct partition_set partitions)
 {
-	for (unsigned p = 0; t->in != NULL && (p = partition_set_next(partitions, p)) != 0;) {
-		struct txn_part *part = &t->in[p];
+	for (unsigned p = 0; t->in != NULL && (p = partition_set_next(partitions, p)) != 0;)
+		release_part(t, worker, p, false);
+}
 
-		release(t, worker, p, part->connection, part->pin);
-		part->is_current = false;
-		part->connection = part->pin = 0;
+/* A partition releases the claims of a commit by itself. */
+void txn_release_all(struct group_txn *t, struct front_worker *worker)
+{
+	const struct partition_set all = partition_set_union(t->parts, t->claims.partitions);
+
+	for (unsigned p = 0; t->catalog != NULL && (p = partition_set_next(all, p)) != 0;) {
+		const bool has_committed =
+		    t->commit.outcome == ATTEMPT_COMMITTED && partition_set_has(t->commit.participants, p);
+
+		release_part(t, worker, p, !has_committed && partition_set_has(t->claims.partitions, p));
 	}
+	t->claims.partitions = (struct partition_set){0};
 }
 
 void txn_outdate_connections(struct group_txn *t, struct front_worker *worker)
@@ -162,7 +202,7 @@ void txn_outdate_connections(struct group_txn *t, struct front_worker *worker)
 
 		part->is_current = false;
 		if (!t->has_written) { /* After a write, no step reads the pinned snapshot. */
-			release(t, worker, p, 0, part->pin);
+			release(t, worker, p, 0, part->pin, false);
 			part->pin = 0;
 		}
 	}

@@ -141,7 +141,7 @@ void txn_keep_failure(struct group_txn *t, unsigned partition)
 {
 	const uint64_t hash = group_txn_hash_error(&t->op.error);
 
-	assert(t->mode != GROUP_LOCKLESS); /* No commit verifies these entries. */
+	assert(t->mode != GROUP_LOCKLESS || t->claims.of_statements); /* No commit verifies these entries. */
 	for (struct log_entry *e = t->entries + t->op.start; e < t->entries + t->count; e++) {
 		if (e->is_control || partition_set_has(e->partitions, partition)) {
 			e->failed_in = partition;
@@ -198,8 +198,10 @@ bool txn_claim(struct group_txn *t, struct partition_set partitions, const struc
 		if (!catalog_add_part(t->catalog, claim, p, part) ||
 		    (t->mode != GROUP_ON_WRITERS && !catalog_add_part(t->catalog, claim, p, &t->in[p].recent)))
 			return false;
-		if (part->count != before.count || part->all != before.all || part->ordinary != before.ordinary)
+		if (part->count != before.count || part->all != before.all || part->ordinary != before.ordinary) {
 			partition_set_remove(&t->locked, p);
+			t->in[p].is_checked = false;
+		}
 	}
 	return true;
 }

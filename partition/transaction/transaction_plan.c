@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/api/known_messages.h"
 #include "common/base/clock.h"
 #include "engine/query/conn.h"
 #include "engine/query/ddl/newer_functions.h"
@@ -120,7 +121,8 @@ static void put_step(void *arg, unsigned partition, struct buf *out)
 		txn_commit_add_holder(&t->commit, partition);
 	if (source->is_private && t->in[partition].is_current) {
 		step.kind = STEP_KIND_EXECUTE;
-		step.flags = STEP_FLAG_LONG;
+		step.flags |= STEP_FLAG_LONG | STEP_FLAG_SAME_KEYS;
+		txn_put_claimant(t, partition, &step);
 		step.connection = t->in[partition].connection;
 		step.position = t->in[partition].position;
 	}
@@ -337,15 +339,24 @@ static bool surely_reads(const struct statement_plan *plan)
 	return is_source(plan) && partition_set_count(plan->partitions) > 0 && plan->with_id == NULL;
 }
 
-/* A private connection may be gone, and generates no ids. So after any error the writers run the statement. */
+/* The `execute` steps of a new attempt wait for the query's claims, and restore a connection that is gone. */
+static bool needs_new_attempt(const struct group_txn *t)
+{
+	return t->op.error.code == QUERY_CONFLICT && (message_is(t->op.error.message, MESSAGE_AWAITS_CLAIMS) ||
+						      (txn_relies_on_claims(t) && t->op.tries == 0));
+}
+
+/* A private connection may be gone, and generates no ids. So after most errors the writers run the statement. */
 static enum query_code add_source(struct source *source, struct planner *planner, const struct statement_plan *plan)
 {
 	struct group_txn *t = source->t;
 
-	source->is_private = t->mode == GROUP_PRIVATE && surely_reads(plan);
+	source->is_private = (t->mode == GROUP_PRIVATE || txn_relies_on_claims(t)) && surely_reads(plan);
 	if (source->is_private) {
 		if (run_source(source, planner, plan) == QUERY_OK)
 			return QUERY_OK;
+		if (needs_new_attempt(t))
+			return t->op.error.code;
 		txn_truncate(t, source->at + 1);
 		t->locked = (struct partition_set){0}; /* so that the next round restores the connections */
 		source->is_private = false;
@@ -393,7 +404,7 @@ static bool may_reserve(const struct group_txn *t, const struct statement_plan *
 {
 	const struct query_statement *s = &plan->statement;
 
-	return t->frontend->options.config->query.reserve_rowids && plan->target != NULL &&
+	return (t->frontend->options.config->query.reserve_rowids || t->claims.is_enabled) && plan->target != NULL &&
 	       (plan->action == PLAN_EVERY || catalog_find_table(t->catalog, plan->target) == NULL) &&
 	       sql_outline_head(s->sql, s->sql + s->sql_len).verb == VERB_INSERT;
 }
@@ -489,7 +500,7 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 			return note_source_failure(&source, plan);
 		t->entries[source.at].read_hash = source.hash;
 		t->has_shown_rows |= source.hash != 0;
-		if (source.hash != 0)
+		if (source.hash != 0 && !t->claims.of_statements)
 			t->mode = MIN(t->mode, GROUP_PRIVATE);
 	} else if (plan->action == PLAN_EVERY) {
 		e->partitions = e->unrun = plan->partitions;
@@ -589,7 +600,7 @@ static bool needs_open(struct group_txn *t, const struct statement_plan *plan)
 	bool is_retry =
 	    t->commit.is_ordered && partition_set_count(partition_set_union(t->commit.held, t->replayed)) == 0;
 	bool reads = surely_reads(plan) || (is_source(plan) && is_retry);
-	bool needs_locks = reads || (is_source(plan) && t->commit.keeps_locks);
+	bool needs_locks = reads || (is_source(plan) && t->commit.keeps_locks && !t->commit.is_lockless);
 
 	return (needs_locks && partition_set_count(t->locked) < partition_set_count(t->parts)) ||
 	       (is_source(plan) && txn_awaits_rowids(t)) ||
@@ -618,27 +629,39 @@ static bool needs_cut(const struct group_txn *t)
 		(part->stamp != 0 && (part->claim.all || part->claim.count + part->claim.ordinary > 1)));
 }
 
-/* Whether a read may depend on the time or on random numbers, which a cut cannot repeat. */
+/* Whether a read may depend on the time or on random numbers, which a query in a partition cannot repeat. */
+static bool is_volatile_text(const struct query_statement *s)
+{
+	const struct sql_lexer l = {s->sql, s->sql + s->sql_len};
+
+	return sql_has_token(l.p, l.end, "random rand randomblob uuidv4 uuidv7") || text_may_read_clock(l);
+}
+
 static bool has_volatile_read(const struct group_txn *t)
 {
-	for (const struct log_entry *e = t->entries; e < t->entries + t->op.start; e++) {
-		const struct sql_lexer l = {e->s.statement.sql, e->s.statement.sql + e->s.statement.sql_len};
-
-		if (sql_has_word(l.p, l.end, "random") || text_may_read_clock(l))
+	for (const struct log_entry *e = t->entries; e < t->entries + t->op.start; e++)
+		if (is_volatile_text(&e->s.statement))
 			return true;
-	}
 	return false;
 }
 
-/* No commit verifies what the router reads, so that needs locks. Only a writer skips a dump's ids. */
-static enum group_mode mode_for(const struct statement_plan *plan)
+/* No commit verifies what the router reads. That needs locks, or else claims and a second read at COMMIT. */
+static bool read_needs_locks(const struct group_txn *t, const struct statement_plan *plan)
+{
+	if (!t->claims.of_statements)
+		return surely_reads(plan);
+	return plan->is_volatile || (surely_reads(plan) && is_volatile_text(&plan->statement));
+}
+
+/* Only a writer skips a dump's ids. */
+static enum group_mode mode_for(const struct group_txn *t, const struct statement_plan *plan)
 {
 	const char *sql = plan->statement.sql;
 
 	if (plan->kind == SQL_PRAGMA &&
 	    (strstr(sql, "ignore_check_constraints") != NULL || strstr(sql, "writable_schema") != NULL))
 		return GROUP_ON_WRITERS;
-	return surely_reads(plan) || plan->changes_schema || (plan->kind == SQL_PRAGMA && plan->writes)
+	return read_needs_locks(t, plan) || plan->changes_schema || (plan->kind == SQL_PRAGMA && plan->writes)
 		   ? GROUP_PRIVATE
 		   : GROUP_LOCKLESS;
 }
@@ -694,7 +717,8 @@ static enum txn_need plan_guarded(struct group_txn *t, struct planner *planner)
 		t->has_written = true;
 		t->mode = MIN(t->mode, GROUP_PRIVATE);
 	}
-	t->mode = MIN(t->mode, mode_for(t->op.plan));
+	t->mode = MIN(t->mode, mode_for(t, t->op.plan));
+	txn_note_plan(t, t->op.plan);
 	t->op.on_writers |= prefers_writer(planner, t->op.plan);
 	note_home(t, &t->op.plan->claim);
 	return lacks_locks(t) ? TXN_NEEDS_LOCKS : TXN_NEEDS_NOTHING;
@@ -821,6 +845,8 @@ enum txn_need txn_plan(struct group_txn *t, struct query_conn *c)
 		return fail_for_memory(t);
 	if (t->op.call->dump_error.code != QUERY_OK)
 		return plan_dump(t, own);
-	need = replay_sources(t, own);
+	if (lacks_locks(t))
+		return TXN_NEEDS_LOCKS;
+	need = txn_relies_on_claims(t) ? txn_verify_before_commit(t, c) : replay_sources(t, own);
 	return need == TXN_NEEDS_NOTHING && t->op.request != NULL ? plan_statements(t, own) : need;
 }

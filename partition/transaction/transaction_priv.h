@@ -61,9 +61,26 @@ struct txn_part {
 	uint64_t connection, position, snapshot_lsn, stamp;
 	uint64_t pin; /* the id of the snapshot that the partition keeps; 0: none */
 	bool is_long;
+	bool is_checked; /* with claims: it has waited for the prepared transactions of all its keys */
 	bool is_current; /* it has run the entries before `sent`, and its snapshot is new enough for their locks */
 	size_t sent;
 	struct partition_claim recent; /* what was claimed since then */
+};
+
+/* The transaction's claims and row locks, which outlast attempts. */
+struct txn_claims {
+	uint64_t id;        /* its claimant in all partitions. The ids of its attempts have the same lowest byte */
+	bool is_enabled;    /* query.group_claims, when it began */
+	bool of_statements; /* its statements take claims, and not only its commit */
+	bool has_begun;     /* a partition has executed one of them */
+	bool changes_schema, has_own_schema; /* the latter also by temporary tables */
+	bool holds_at_cut;                   /* it has only read, and a group snapshot has confirmed that */
+	struct partition_set partitions;     /* may have its claimant */
+	struct partition_set with_locks;     /* have granted it row locks */
+
+	/* The frontend's mutex guards these. */
+	struct front_worker *waits_on; /* NULL: it does not wait for claims */
+	bool is_woken;
 };
 
 /* One call of transaction.h, from its start until done(). The next operation overwrites it. */
@@ -110,6 +127,9 @@ struct txn_operation {
 	unsigned lookups;   /* ROUTER_FINDING_RECEIPT: the replies that are due */
 	enum txn_need need; /* ROUTER_PLANNING_SLOWLY: the thread's result */
 	struct event *deadlock_timer;
+	uint64_t blocker; /* as in struct claims_reply */
+	uint64_t blocked_ms,
+	    repeat_ms; /* when it first waited for claims; when it tries again even if it is not woken */
 };
 
 struct group_txn {
@@ -118,6 +138,7 @@ struct group_txn {
 	struct frontend *frontend;
 	enum auth_role role;
 	enum group_mode mode;
+	struct txn_claims claims;
 	size_t batch_max;
 	struct remote_asker asker;
 	uint64_t random; /* the state of the generator for seeds and ids */
@@ -164,6 +185,17 @@ struct group_txn {
 static inline bool txn_commits(const struct group_txn *t)
 {
 	return t->op.kind == TXN_OP_COMMIT || t->op.kind == TXN_OP_WRITE || (t->op.is_planned && t->op.call->commits);
+}
+
+/* Whether claims take the place of its key locks. */
+static inline bool txn_relies_on_claims(const struct group_txn *t)
+{
+	return t->claims.of_statements && t->mode == GROUP_LOCKLESS;
+}
+
+static inline bool txn_has_claims(const struct group_txn *t)
+{
+	return t->claims.has_begun && t->claims.of_statements;
 }
 
 static inline bool is_sql_error(const struct query_error *error)
@@ -213,11 +245,30 @@ struct pooled_conn *txn_borrow_connection(struct group_txn *t);
 void txn_return_connection(struct group_txn *t, struct pooled_conn *p);
 /* Without a worker, other partitions keep theirs until they expire. */
 void txn_release_connections(struct group_txn *t, struct front_worker *worker, struct partition_set partitions);
+void txn_release_all(struct group_txn *t, struct front_worker *worker); /* likewise, with its claims and row locks */
 /* The next step in each partition replaces the connection, and replays the log on a new snapshot. */
 void txn_outdate_connections(struct group_txn *t, struct front_worker *worker);
 
+/* ---- transaction_claims.c */
+
+void txn_note_plan(struct group_txn *t, const struct statement_plan *plan);
+void txn_put_claimant(struct group_txn *t, unsigned partition, struct step *step);
+void txn_take_claims_reply(struct group_txn *t, unsigned partition, struct step_reply *reply);
+/* Whether the log has results that only the router can verify, and only under key locks. */
+bool txn_has_unverified_sources(const struct group_txn *t);
+/* Whether COMMIT needs the commit protocol. */
+bool txn_needs_commit(const struct group_txn *t);
+/* Takes the place of the verification of sources, for a transaction that relies on claims. */
+enum txn_need txn_verify_before_commit(struct group_txn *t, struct query_conn *c);
+
+/* ---- claim_waits.c */
+
+void txn_await_claims(struct group_txn *t); /* moves to ROUTER_PAUSED */
+
 /* ---- transaction_state.c */
 
+/* With the frontend's mutex held. id is that of a claimant, or the random part of an attempt's. */
+struct group_txn *txn_find(struct frontend *f, uint64_t id);
 void txn_move(struct group_txn *t, enum router_state to);
 void txn_begin_attempt(struct group_txn *t);  /* with a new id, and without locks */
 void txn_forget_catalog(struct group_txn *t); /* and the claims that depend on it */
@@ -236,6 +287,7 @@ void txn_find_receipt(struct group_txn *t);
 
 void txn_watch_for_deadlock(struct group_txn *t);
 void txn_stop_watching(struct group_txn *t);
+void txn_search_claim_waits(struct group_txn *t); /* once, unless this node has just done so */
 
 /* ---- transaction.c */
 

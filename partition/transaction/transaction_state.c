@@ -27,7 +27,7 @@ void txn_verify_from(struct group_txn *t, size_t first)
 void txn_begin_attempt(struct group_txn *t)
 {
 	assert(t->commit.outcome != ATTEMPT_COMMITTED && t->commit.outcome != ATTEMPT_UNKNOWN); /* transaction.c (2) */
-	txn_commit_begin(&t->commit, clock_wall_us(), txn_random(t));
+	txn_commit_begin(&t->commit, clock_wall_us(), txn_random(t) << 8 | (uint8_t)t->claims.id);
 	t->commit.is_lockless = t->mode == GROUP_LOCKLESS;
 	txn_outdate_connections(t, t->op.call != NULL ? t->op.call->worker : NULL);
 	t->locked = t->replayed = t->behind = (struct partition_set){0};
@@ -55,6 +55,9 @@ struct group_txn *group_txn_create(struct frontend *f, enum auth_role role, cons
 	t->asker = (struct remote_asker){.pool = f->options.pool, .access = f->options.access};
 	remote_asker_init(&t->asker);
 	sqlite3_randomness(sizeof(t->random), &t->random);
+	while (t->claims.id == 0)
+		t->claims.id = txn_random(t) >> (64 - CLAIMANT_BITS);
+	t->claims.is_enabled = atomic_load(&f->group_claims);
 	txn_begin_attempt(t);
 	return t;
 }
@@ -64,12 +67,17 @@ void group_txn_set_mode(struct group_txn *t, enum group_mode mode)
 	assert(t->state == ROUTER_IDLE && t->count == 0);
 	t->mode = mode;
 	t->commit.is_lockless = mode == GROUP_LOCKLESS;
+	t->claims.of_statements = t->claims.is_enabled && mode == GROUP_PRIVATE;
 }
 
-void group_txn_keep_locks(struct group_txn *t)
+void group_txn_set_parallel(struct group_txn *t, bool needs_locks)
 {
 	assert(t->state == ROUTER_IDLE && t->count == 0 && t->mode != GROUP_LOCKLESS);
 	t->commit.keeps_locks = true;
+	if (t->claims.of_statements && !needs_locks) {
+		t->mode = GROUP_LOCKLESS;
+		t->commit.is_lockless = true;
+	}
 }
 
 size_t group_txn_batch_max(const struct group_txn *t)
@@ -132,6 +140,7 @@ void group_txn_free(struct group_txn *t)
 	pthread_mutex_lock(&t->frontend->mutex);
 	LIST_REMOVE(t, listed);
 	pthread_mutex_unlock(&t->frontend->mutex);
+	txn_release_all(t, NULL);
 	txn_truncate(t, 0);
 	assert(t->log_bytes == 0);
 	planner_free(t->fork);
@@ -152,13 +161,21 @@ void group_txn_put_remote(const struct group_txn *t, struct buf *out)
 	remote_asker_put(&t->asker, out);
 }
 
+struct group_txn *txn_find(struct frontend *f, uint64_t id)
+{
+	struct group_txn *t = LIST_FIRST(&f->transactions[(uint8_t)id]);
+
+	while (t != NULL && t->listed_id.random != id && t->claims.id != id)
+		t = LIST_NEXT(t, listed);
+	return t;
+}
+
 bool group_txn_is_running(struct frontend *f, struct txn_id id)
 {
-	const struct group_txn *t;
+	bool is_running;
 
 	pthread_mutex_lock(&f->mutex);
-	for (t = LIST_FIRST(&f->transactions[(uint8_t)id.random]); t != NULL && t->listed_id.random != id.random;)
-		t = LIST_NEXT(t, listed);
+	is_running = txn_find(f, id.random) != NULL;
 	pthread_mutex_unlock(&f->mutex);
-	return t != NULL;
+	return is_running;
 }

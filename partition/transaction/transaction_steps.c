@@ -34,6 +34,8 @@ static enum query_code send_step(struct group_txn *t, struct step_sending *sendi
 	step->request_id = step->kind != STEP_KIND_FINISH ? request_id_of(t) : NULL;
 	if (step->request_id != NULL)
 		query_request_fingerprint(receipt_request_of(t), step->fingerprint);
+	if (!is_ending)
+		txn_put_claimant(t, sending->partition, step);
 	sending->catalog = t->catalog;
 	sending->step = step;
 	sending->arg = t;
@@ -70,7 +72,7 @@ static void finish_in_background(struct group_txn *t, struct front_worker *worke
 void group_txn_abort(struct group_txn *t, struct front_worker *worker)
 {
 	if (t != NULL)
-		txn_release_connections(t, worker, t->parts);
+		txn_release_all(t, worker);
 	if (t != NULL && t->commit.outcome == ATTEMPT_OPEN) {
 		txn_commit_abort(&t->commit);
 		finish_in_background(t, worker);
@@ -107,6 +109,7 @@ static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 	txn_stop_watching(t);
 	t->op.call->has_waited = t->in[partition].state == PART_EXECUTING;
 	note_reply(t, partition, reply);
+	txn_take_claims_reply(t, partition, reply);
 	if (txn_take_execute(t, partition, reply)) {
 		step_reply_fini(reply);
 		send_next(t, partition, &(struct step){STEP_KIND_OPEN, .id = t->commit.id});

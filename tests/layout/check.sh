@@ -59,7 +59,7 @@ partition/read                 federation partition/plan engine/probe engine/que
 partition/write                common/sql common/api common/partition engine/query engine/rows federation/remote
 partition/write                partition/plan partition/read engine/probe
 partition/participant          common/sql common/api common/partition engine/query engine/query/dump engine/rows
-partition/participant          engine/transaction
+partition/participant          engine/transaction engine/claims engine/claims/finder
 master/snapshot                common/wire
 master/replication             common/wal common/store common/wire master/snapshot
 master/index                   common/sql common/store engine/query
@@ -74,6 +74,9 @@ gateway                        common/feed master/replication master/writer repl
 gateway                        common/partition partition/plan replica/salvage federation/remote common/sql
 gateway                        engine/query/functions engine/claims
 partition                      common/feed common/partition gateway
+partition/claims               common/partition engine/claims engine/query/functions engine/transaction gateway
+partition/claims               partition/participant
+partition/router               partition/claims
 partition/router               common/sql common/api common/partition engine/query partition/read gateway
 partition/router               common/client common/store engine/transaction federation/remote partition/participant
 partition/snapshot             common/sql common/api common/partition engine/query common/store engine/query/functions
@@ -81,7 +84,7 @@ partition/snapshot             engine/rows federation/remote partition/read part
 partition/snapshot             partition/router
 partition/transaction          common/sql common/api common/partition engine/query common/http engine/rows
 partition/transaction          engine/transaction federation/remote partition/plan partition/write gateway
-partition/transaction          partition/router partition/snapshot engine/probe
+partition/transaction          partition/router partition/snapshot engine/probe partition/claims
 partition/rebalance            common/sql common/api common/partition engine/query common/feed partition/participant
 partition/rebalance            gateway partition/router partition/transaction
 partition/feed                 common/sql common/api common/partition engine/query partition/router partition/transaction

@@ -62,7 +62,7 @@ static enum claim_harm harm_of(const struct claim_owner *o, const struct row_cla
 	/* A commit with DDL claims its rows separately. */
 	if (o->step == STEP_CLAIMS_COMMIT)
 		return c->shape.table == SCHEMA_TABLE ? HARM_WRITE_LOCK : HARM_COMMIT;
-	if (o->step == STEP_CLAIMS_LOCK)
+	if (o->step == STEP_CLAIMS_LOCK || o->request.writes_schema)
 		return HARM_WRITE_LOCK;
 	if (c->shape.kind == CLAIM_GUESS || held->claim->shape.kind == CLAIM_GUESS)
 		return HARM_GUESS;
@@ -74,8 +74,7 @@ static enum claim_harm harm_of(const struct claim_owner *o, const struct row_cla
 /* A new master guesses a write for every read. Replays would miss their head start if they waited for such guesses. */
 static bool passes_guess(const struct claim_owner *o, const struct row_claim *c, const struct row_claim *other)
 {
-	return o->is_replay && !involves_lock(c, other) &&
-	       (c->shape.kind == CLAIM_GUESS || other->shape.kind == CLAIM_GUESS);
+	return o->is_replay && (c->shape.kind == CLAIM_GUESS || other->shape.kind == CLAIM_GUESS);
 }
 
 static enum claim_visit visit_held(struct claim_search *search, const struct claim_entry *e)
@@ -198,6 +197,11 @@ static struct wait_edge find_for_rows(const struct scheduler *s, const struct cl
 	return found;
 }
 
+static bool needs_known_writes(const struct claim_owner *o)
+{
+	return o->passes_claims ? o->request.excludes_writers : o->request.has_locks;
+}
+
 static struct wait_edge find_for_locks(const struct scheduler *s, const struct claim_owner *o)
 {
 	struct wait_edge found = find_for_rows(s, o, true);
@@ -205,7 +209,7 @@ static struct wait_edge find_for_locks(const struct scheduler *s, const struct c
 	if (found.blocker != NULL)
 		return found;
 	found = (struct wait_edge){.harm = HARM_LOCK, .is_for_lock = true};
-	if (o->request.has_locks && o->step == STEP_CLAIMS_STATEMENT && !o->has_write_lock)
+	if (needs_known_writes(o) && o->step == STEP_CLAIMS_STATEMENT && !o->has_write_lock)
 		found.blocker = TAILQ_FIRST(&s->write_lockers); /* (5) */
 	if (found.blocker == NULL && o->request.writes_any_table)
 		found.blocker = other_row_locker(s, o);
@@ -216,7 +220,7 @@ struct wait_edge blockers_find(const struct scheduler *s, const struct claim_own
 {
 	const struct wait_edge found = s->has_seen_locks ? find_for_locks(s, o) : (struct wait_edge){0};
 
-	if (found.blocker != NULL || o->has_timed_out || o->has_write_lock)
+	if (found.blocker != NULL || o->has_timed_out || o->passes_claims || o->has_write_lock)
 		return found;
 	return find_for_rows(s, o, false);
 }

@@ -121,6 +121,11 @@ void scheduler_refuse(struct scheduler *s, struct claim_owner *o, enum claim_fai
 		o->failure = failure;
 }
 
+static bool writes_unknown_rows(const struct claim_owner *o)
+{
+	return o->step == STEP_CLAIMS_LOCK || (o->step == STEP_CLAIMS_COMMIT && o->request.writes_any_table);
+}
+
 static void note_locks(struct scheduler *s, struct claim_owner *o)
 {
 	if (o->request.has_locks)
@@ -129,7 +134,7 @@ static void note_locks(struct scheduler *s, struct claim_owner *o)
 		o->excludes_writers = true;
 		TAILQ_INSERT_TAIL(&s->row_lockers, o, in_row_lockers);
 	}
-	if (o->step == STEP_CLAIMS_LOCK && !o->has_write_lock) {
+	if (writes_unknown_rows(o) && !o->has_write_lock) {
 		o->has_write_lock = true;
 		o->write_lock_ms = s->now_ms;
 		TAILQ_INSERT_TAIL(&s->write_lockers, o, in_write_lockers);
@@ -146,6 +151,18 @@ static void grant(struct scheduler *s, struct claim_owner *o)
 	note_locks(s, o);
 	o->verdict = is_stale(s, o) ? CLAIMS_STALE : CLAIMS_GRANTED;
 	o->has_moved = o->claims_tables && o->verdict == CLAIMS_STALE;
+}
+
+static void pass_or_fail(struct scheduler *s, struct claim_owner *victim)
+{
+	if (victim->harm == HARM_LOCK || !blockers_pass(victim, victim->blocker, victim->harm)) {
+		if (victim->harm >= HARM_WRITTEN) {
+			scheduler_refuse(s, victim, FAILURE_DEADLOCK);
+			return;
+		}
+		victim->has_timed_out = victim->skips_queue = true;
+	}
+	move_to(victim, &s->unchecked);
 }
 
 /* Restores (2), if the owner's new blocker has closed a cycle. Of equal waiters, the owner itself passes or fails. */
@@ -168,14 +185,18 @@ static void break_cycle(struct scheduler *s, struct claim_owner *o)
 		o->has_deadlocked = least->has_deadlocked = true;
 		s->counters.deadlocks++;
 	}
-	if (least->harm == HARM_LOCK || !blockers_pass(least, least->blocker, least->harm)) {
-		if (least->harm >= HARM_WRITTEN) {
-			scheduler_refuse(s, least, FAILURE_DEADLOCK);
-			return;
-		}
-		least->has_timed_out = least->skips_queue = true;
+	pass_or_fail(s, least);
+}
+
+void scheduler_end_deadlock(struct scheduler *s, struct claim_owner *victim)
+{
+	assert(victim->verdict == CLAIMS_WAIT);
+	if (victim->harm > HARM_WRITE_LOCK && !victim->has_deadlocked) {
+		victim->has_deadlocked = true;
+		s->counters.deadlocks++;
 	}
-	move_to(least, &s->unchecked);
+	pass_or_fail(s, victim);
+	scheduler_check_all(s);
 }
 
 static bool wants_taken_row(const struct scheduler *s, const struct claim_owner *o)
@@ -344,6 +365,25 @@ void scheduler_release_write_lock(struct scheduler *s, struct claim_owner *o)
 	drop_request(s, o);
 	scheduler_uncheck_dependents(s, o);
 	scheduler_check_all(s);
+}
+
+void scheduler_undo_commit(struct scheduler *s, struct claim_owner *o)
+{
+	if (o->step != STEP_CLAIMS_COMMIT || o->verdict != CLAIMS_GRANTED)
+		return;
+	if (o->has_write_lock)
+		TAILQ_REMOVE(&s->write_lockers, o, in_write_lockers);
+	o->has_write_lock = false;
+	if (o->ticket == 0)
+		o->ticket = ++s->last_ticket;
+	scheduler_uncheck_dependents(s, o);
+	scheduler_check_all(s);
+}
+
+void scheduler_keep_request(struct claim_owner *o)
+{
+	if (o->step == STEP_CLAIMS_STATEMENT && o->ticket != 0 && o->verdict < CLAIMS_WAIT && !o->request.has_locks)
+		complete_step(o);
 }
 
 static void update_history(struct scheduler *s, struct claim_owner *leaving)

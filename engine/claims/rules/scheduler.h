@@ -14,7 +14,8 @@
  * (2) The blockers form no cycle, so each chain ends at an owner that does not wait.
  * (3) Two owners hold conflicting claims only after a deadlock or a timeout, or if one asked with no_wait.
  * (4) No lock and no write is granted while another owner holds a lock that conflicts with it.
- * (5) No statement gets a lock while another owner has the write lock, whose earlier writes are unknown.
+ * (5) No statement gets a lock while another owner has the write lock, whose earlier writes are unknown. A granted
+ *     commit that writes ANY_TABLE counts as such an owner.
  */
 #ifndef GRIZZLY_ENGINE_CLAIMS_RULES_SCHEDULER_H
 #define GRIZZLY_ENGINE_CLAIMS_RULES_SCHEDULER_H
@@ -76,7 +77,10 @@ struct claim_owner {
 	uint64_t turn_ms;   /* the caller sets it: others wait so long for this owner, if their limit is shorter */
 	bool claims_tables; /* the caller sets it: all new claims but locks and keys cover whole tables */
 	bool is_replay;     /* the caller sets it: its client repeats a lost transaction in this step */
+	bool passes_claims; /* the caller sets it: this step waits only because of locks */
 	bool holds_locks;   /* of complete statements */
+	struct claim_owner *blocker; /* NULL unless it waits */
+	enum claim_harm harm;        /* of passing that */
 
 	/* Private. */
 	uint64_t number;
@@ -112,9 +116,7 @@ struct claim_owner {
 		const struct row_claim *claim;
 	} * own; /* the held claims and then the asked ones, for searches that touch little memory */
 	size_t own_capacity;
-	struct claim_owner *blocker;
 	const struct row_claim *blocked_claim;
-	enum claim_harm harm;
 	bool waits_for_lock; /* so only its deadline ends the wait */
 	struct claim_owners dependents;
 	struct claim_owners *list; /* that has it: its blocker's dependents, or one of the scheduler's; may be NULL */
@@ -146,6 +148,10 @@ void scheduler_join(struct scheduler *s, struct claim_owner *o, uint64_t label);
 void scheduler_leave(struct scheduler *s, struct claim_owner *o);
 /* The owner takes back its granted step LOCK. */
 void scheduler_release_write_lock(struct scheduler *s, struct claim_owner *o);
+/* Nothing of the owner's granted commit is in the log. It keeps those claims, but others may pass them again. */
+void scheduler_undo_commit(struct scheduler *s, struct claim_owner *o);
+/* The owner keeps the claims that its statement has waited for, because its next request is for another statement. */
+void scheduler_keep_request(struct claim_owner *o);
 /* The owner is not idle, although it asks for nothing. */
 void scheduler_note_activity(struct claim_owner *o, uint64_t now_ms);
 /* Call this before the owner takes a snapshot. */
@@ -172,6 +178,8 @@ uint64_t scheduler_lockers_wait_since(const struct claim_owner *holder);
 /* Ends the owner's wait for ordinary claims.
  * Blockers that have not asked for anything after idle_since_ms are abandoned. Returns whether there was one. */
 bool scheduler_time_out(struct scheduler *s, struct claim_owner *o, uint64_t idle_since_ms);
+/* The waiter is the victim of a deadlock that involves other schedulers: it passes its blocker, or fails. */
+void scheduler_end_deadlock(struct scheduler *s, struct claim_owner *victim);
 /* Returns an owner whose wait has ended, or NULL. Take them all after each call that changes claims. */
 struct claim_owner *scheduler_take_woken(struct scheduler *s);
 

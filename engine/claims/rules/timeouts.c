@@ -74,7 +74,7 @@ static uint64_t end_of_wait(const struct scheduler *s, const struct claim_owner 
 	const uint64_t earliest_ms = since_ms + turn_ms + (s->abandoned_ms > since_ms ? turn_ms / 4 : 0);
 
 	/* If it passes the holder of a row lock and then needs that row, it fails. */
-	if (limits->is_migration && o->step == STEP_CLAIMS_LOCK && scheduler_has_other_locker(s, o))
+	if (limits->is_migration && o->request.writes_schema && scheduler_has_other_locker(s, o))
 		return MIN(since_ms + MIGRATION_TURNS * MAX(turn_ms, o->turn_ms), half_ms);
 	if (!limits->is_transaction)
 		return MIN(since_ms + turn_ms, half_ms);

@@ -133,6 +133,7 @@ UNIT_TEST(our_texts_are_recognised_only_in_their_place)
 	    {MESSAGE_CUT_UNRECORDED, "cannot record a cut of the group: x", "x: cannot record a cut of the group"},
 	    {MESSAGE_FEED_UNSTORED, "partition 1 cannot store the change feed: x", "partition 1: timed out"},
 	    {MESSAGE_REBUILD_REFUSED, "FOREIGN KEY constraint failed: x", "FOREIGN KEY constraint failed; x"},
+	    {MESSAGE_AWAITS_CLAIMS, "the query must wait for the claims of another transaction", "the query must wait"},
 	    {MESSAGE_MOVE_WAITING, "waiting: x", "copying the table waiting: 5 rows"},
 	};
 

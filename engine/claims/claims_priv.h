@@ -1,0 +1,28 @@
+/* claims_priv.h - the state that claims.c and group_claims.c share. */
+#ifndef GRIZZLY_ENGINE_CLAIMS_CLAIMS_PRIV_H
+#define GRIZZLY_ENGINE_CLAIMS_CLAIMS_PRIV_H
+
+#include <pthread.h>
+
+#include "engine/claims/claims.h"
+
+struct claims {
+	uint64_t wait_ms, drop_percent;
+
+	pthread_mutex_t mutex; /* guards what follows, and each claimant's owner and wait */
+	struct scheduler *scheduler;
+	struct lock_grants *grants;
+	size_t transactions, counted, write_lockers;
+	TAILQ_HEAD(, claimant) waiting;
+	uint64_t in_use_until_ms, next_check_ms;
+	uint64_t write_lock_tried_ms; /* when NOWAIT last found it taken */
+	struct claimant for_counted;  /* claims everything in their place, from the first transaction on */
+	bool is_writer_busy;
+	unsigned drop_seed;
+};
+
+void claims_unlock(struct claims *all); /* first wakes the claimants whose waits have ended */
+void claims_join_as_transaction(struct claimant *c, uint64_t label); /* mutex held; it may have joined before */
+void claimant_add_scope(struct claimant *c);                         /* to c->locks */
+
+#endif

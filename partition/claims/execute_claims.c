@@ -1,0 +1,126 @@
+/*
+ * execute_claims.c - see execute_claims.h.
+ *
+ * Key locks protect a transaction without CLAIM_FLAG_STATEMENTS. It needs a claimant only for its own row locks, or so
+ * that its writes wait for those of others.
+ */
+#include "partition/claims/execute_claims.h"
+
+#include <sys/param.h>
+
+#include "engine/transaction/conn_pool.h"
+
+static bool claims_statements(const struct step *step)
+{
+	return step->claim_flags & CLAIM_FLAG_STATEMENTS;
+}
+
+static enum claimant_need need_of(struct frontend *f, const struct step *step)
+{
+	const struct step_statement *locking = step_find_locking(step);
+
+	/* A locker under key locks would lose them while it waits for writes that were only counted. */
+	if (locking != NULL && locking->locks && !claims_statements(step))
+		claims_stay_in_use(f->claims);
+	if (locking != NULL || step->claim_flags & CLAIM_FLAG_ENABLED)
+		return CLAIMANT_ALWAYS;
+	if (!(step->flags & STEP_FLAG_LOCKLESS) && claimant_finds_other_locker(&(struct claimant){.all = f->claims}))
+		return CLAIMANT_ALWAYS;
+	return CLAIMANT_IF_KNOWN;
+}
+
+/* BEGIN CONCURRENT blocks nobody, and has a claimant only for its rowids and its commit. */
+static bool is_scheduled(const struct step *step)
+{
+	return claims_statements(step) || !(step->flags & STEP_FLAG_LOCKLESS);
+}
+
+static bool begin_snapshot(struct frontend *f, const struct write_job *job, struct step_reply *reply)
+{
+	struct group_claimant *g = job->part;
+
+	g->claimant.passes_claims = !claims_statements(job->step) || job->step->claim_flags & CLAIM_FLAG_HAS_BEGUN;
+	while (!claimant_begin_snapshot(&g->claimant, job_claims_label(job)))
+		if (!job_claims_are_granted(job, reply))
+			return false;
+	g->snapshot_finishes = group_claimants_count_finishes(f->claimants);
+	return true;
+}
+
+bool execute_claims_begin(struct frontend *f, struct write_job *job, struct step_reply *reply)
+{
+	const struct step *step = job->step;
+
+	if (step->claimant == 0 || (step->query != NULL && !claims_statements(step)))
+		return true;
+	if (!job_claims_take(f, job, need_of(f, step), reply))
+		return false;
+	if (job->part == NULL || !is_scheduled(step))
+		return true;
+	if (!job->part->has_run && !step->starts_over && claims_statements(step)) { /* Its claims have expired. */
+		conn_pool_drop(f->conns, step->connection | CONN_OWNER_GROUP);
+		reply->status = STEP_STATUS_EVICTED;
+		return false;
+	}
+	if ((step->starts_over || !job->part->has_run) && !begin_snapshot(f, job, reply))
+		return false;
+	job->part->claimant.passes_claims = !claims_statements(step);
+	return true;
+}
+
+/* The finder of a worker must never see an uncommitted schema. After DDL only the commit checks the writes. */
+struct step_claims execute_claims_for(const struct write_job *job, struct query_conn *own, struct query_conn *c)
+{
+	const struct step *step = job->step;
+	struct group_claimant *g = job->part;
+	struct step_claims claims = {0};
+
+	if (g != NULL && step->claim_flags & CLAIM_FLAG_ENABLED)
+		claims.rowids = &g->rowids;
+	if (g == NULL || !is_scheduled(step))
+		return claims;
+	claims.claimant = &g->claimant;
+	claims.next_index = g->next_index;
+	claims.only_of_writes = !claims_statements(step);
+	if (step->claim_flags & CLAIM_FLAG_OWN_SCHEMA) {
+		claims.lock_finder = claim_finder_for_locks(c, g->claimant.all);
+		return claims;
+	}
+	claims.lock_finder = claim_finder_of(own, g->claimant.all);
+	if (claims_statements(step) || claimant_finds_other_locker(&g->claimant))
+		claims.finder = claims.lock_finder;
+	return claims;
+}
+
+enum step_status execute_claims_await_prepared(const struct write_job *job, struct txn_id holder,
+					       struct step_reply *reply)
+{
+	if (!claims_statements(job->step))
+		return STEP_STATUS_LOCKED;
+	reply->claims.blocker = holder.random;
+	return group_claimant_await_finish(job->part, holder) ? STEP_STATUS_BLOCKED : STEP_STATUS_EVICTED;
+}
+
+/* The earlier statements or queries run again, and their requests would replace the one that has waited. */
+enum step_status execute_claims_await(const struct write_job *job, const struct step_claims *claims,
+				      struct step_reply *reply)
+{
+	job->part->keeps_request = claims->count > 1 || job->step->query != NULL;
+	return job_claims_are_granted(job, reply) ? STEP_STATUS_EVICTED : reply->status;
+}
+
+void execute_claims_end(struct write_job *job, const struct step_claims *claims, struct step_reply *reply)
+{
+	struct group_claimant *g = job->part;
+
+	reply->claims.is_present = job->step->claimant != 0;
+	if (g == NULL)
+		return;
+	g->has_run |= claims->claimant != NULL;
+	if (claims->count > 0)
+		g->next_index = MAX(g->next_index, claims->last_index + (reply->connection != 0));
+	reply->claims.holds_locks = claimant_holds_locks(&g->claimant);
+	rd_init(&reply->claims.restricted, claims->restricted.data, claims->restricted.len);
+	group_claimant_return(g, false);
+	job->part = NULL;
+}

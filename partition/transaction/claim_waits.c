@@ -1,0 +1,124 @@
+/*
+ * claim_waits.c - a group_txn waits for claims in some partition, without a connection or a thread.
+ *
+ * The partition wakes it. A failover may lose that message, so the transaction also tries again now and then.
+ */
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "common/base/clock.h"
+#include "common/base/container.h"
+#include "partition/router/send.h"
+#include "partition/transaction/transaction_priv.h"
+
+/* Both intervals grow with the wait. A check looks for a cancel, the deadline and deadlocks. */
+#define CHECK_MS_MIN  5
+#define CHECK_MS_MAX  50
+#define REPEAT_MS_MIN 100
+#define REPEAT_MS_MAX 1000
+
+/* ---- waking */
+
+struct waking {
+	struct http_task task;
+	struct frontend *frontend;
+	struct front_worker *worker;
+	uint64_t claimant;
+};
+
+static void end_pause(struct http_task *task)
+{
+	struct waking *waking = CONTAINER_OF(task, struct waking, task);
+	const struct group_txn *t;
+	bool waits_here;
+
+	pthread_mutex_lock(&waking->frontend->mutex);
+	t = txn_find(waking->frontend, waking->claimant);
+	waits_here = t != NULL && t->claims.waits_on == waking->worker;
+	pthread_mutex_unlock(&waking->frontend->mutex);
+	if (waits_here)
+		step_end_pause(waking->worker, t);
+	free(waking);
+}
+
+/* The wakeup may overtake the reply BLOCKED. Without memory, the next check ends the wait. */
+bool group_txn_wake(struct frontend *f, uint64_t claimant)
+{
+	struct waking *waking;
+	struct group_txn *t;
+
+	pthread_mutex_lock(&f->mutex);
+	if ((t = txn_find(f, claimant)) != NULL)
+		t->claims.is_woken = true;
+	if (t != NULL && t->claims.waits_on != NULL && (waking = malloc(sizeof(*waking))) != NULL) {
+		*waking = (struct waking){{.run = end_pause}, f, t->claims.waits_on, claimant};
+		http_worker_post(waking->worker->worker, &waking->task);
+	}
+	pthread_mutex_unlock(&f->mutex);
+	return t != NULL;
+}
+
+/* ---- waiting */
+
+/* Returns whether the transaction has been woken since the last call. */
+static bool set_waiting(struct group_txn *t, bool waits)
+{
+	bool is_woken;
+
+	pthread_mutex_lock(&t->frontend->mutex);
+	is_woken = t->claims.is_woken;
+	t->claims.is_woken = false;
+	t->claims.waits_on = waits ? t->op.call->worker : NULL;
+	pthread_mutex_unlock(&t->frontend->mutex);
+	return is_woken;
+}
+
+static bool must_stop(const struct group_txn *t, uint64_t now_ms)
+{
+	const struct group_call *call = t->op.call;
+
+	return now_ms >= MIN(t->op.repeat_ms, call->deadline_ms) || atomic_load(&t->frontend->stopping) ||
+	       (call->cancelled != NULL && atomic_load(call->cancelled));
+}
+
+static void on_check(void *arg, unsigned partition, struct step_reply *reply);
+
+/* False: the operation has gone on, and may have ended. */
+static bool keep_waiting(struct group_txn *t)
+{
+	const struct step_sending pause = {t->op.call->worker, .done = on_check, .arg = t};
+	const uint64_t now_ms = clock_mono_ms();
+	const unsigned pause_ms = (unsigned)MIN(CHECK_MS_MIN + (now_ms - t->op.blocked_ms) / 2, CHECK_MS_MAX);
+
+	if (!set_waiting(t, true) && !must_stop(t, now_ms) && step_pause(&pause, pause_ms))
+		return true;
+	set_waiting(t, false);
+	activity_enter(t->op.call->activity, ACTIVITY_RUNNING);
+	txn_resume(t);
+	return false;
+}
+
+/* Each cycle over partitions has a member with claims in several. */
+static void on_check(void *arg, unsigned partition, struct step_reply *reply)
+{
+	struct group_txn *t = arg;
+
+	(void)partition, (void)reply;
+	if (keep_waiting(t) && partition_set_count(t->claims.partitions) > 1)
+		txn_search_claim_waits(t);
+}
+
+void txn_await_claims(struct group_txn *t)
+{
+	struct activity *activity = t->op.call->activity;
+	const uint64_t now_ms = clock_mono_ms();
+
+	txn_move(t, ROUTER_PAUSED);
+	if (t->op.blocked_ms == 0)
+		t->op.blocked_ms = now_ms;
+	t->op.repeat_ms = now_ms + MIN(REPEAT_MS_MIN + (now_ms - t->op.blocked_ms), REPEAT_MS_MAX);
+	if (activity != NULL)
+		activity->awaited = t->op.blocker;
+	activity_enter(activity, ACTIVITY_AWAITS_KEYS);
+	keep_waiting(t);
+}
