@@ -34,7 +34,8 @@ print_help() {
 	  --data-dir DIR    the data directory (./data); the first start writes the settings to DIR/cluster.json
 	  --http-port PORT  the cluster's HTTP endpoint (8080); node N uses PORT+N, PORT+100+N and PORT+200+N
 	  --partitions N    a group of N clusters, 1..10 (docs/partitioning.md); partition K is in DIR/partitionK, at
-	                    PORT+10*(K-1). Later starts take them along, and a higher N adds partitions
+	                    PORT+10*(K-1). Later starts take them along, and a higher N adds partitions.
+	                    Give a new group --config examples/group.json, which sets query.group_claims
 	  --bind ADDRESS    the address that all sockets bind to (127.0.0.1)
 	  --foreground      the supervisor stays in this terminal; Ctrl-C stops the cluster
 	  --config FILE     the settings to begin with
