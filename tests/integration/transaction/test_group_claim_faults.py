@@ -1,0 +1,150 @@
+"""A group's claims end with their transactions, and losing them costs at most a conflict."""
+import os
+
+from support.claims import PATIENT, claim_metric, parallel
+from support.group import Group
+from support.group_claims import ADD, READ, TOTAL, blocked, fill, in_background, start, wait_until_released, waiting
+from support.harness import scenario
+from support.hrana import HranaError, fails
+from support.metrics import metrics
+from support.releases import release, start_build
+
+
+def partition_metric(c, name):
+    return sum(metrics(c)["grizzly_partition_" + name].values())
+
+
+def start_without_claims(ctx):
+    os.environ["GRIZZLY_TEST_DROP_CLAIMS"] = "100"
+    try:
+        return start(ctx)
+    finally:
+        del os.environ["GRIZZLY_TEST_DROP_CLAIMS"]
+
+
+@scenario(start=False)
+def a_cancel_or_a_time_limit_ends_a_wait_in_another_partition(ctx):
+    g, (near, _, far, _) = start(ctx)
+    holder = parallel(g[1]).run("BEGIN", ADD % far)
+    read = waiting(g, parallel(g[1]).run, "BEGIN", ADD % near, READ % far)
+    g.ok("CANCEL QUERY '%s'" % blocked(g)[0]["id"], at=2)
+    assert read.exception().code == "CANCELLED"
+    hasty = parallel(g[1]).run("BEGIN", READ % near)
+    hasty.headers["Grizzly-Timeout-Ms"] = "300"
+    assert in_background(hasty.run, READ % far).exception().code == "TIMEOUT"
+
+    read = waiting(g, parallel(g[2]).run, "BEGIN", READ % far, ADD % near, "COMMIT")
+    g.ok("CANCEL QUERY '%s'" % blocked(g)[0]["blocked_by"], at=2)
+    read.result()
+    assert isinstance(in_background(holder.run, "COMMIT").exception(), HranaError)
+    assert g.query(TOTAL).value == 1
+    wait_until_released(g)
+
+
+@scenario(start=False)
+def an_idle_holder_is_passed_and_cannot_commit(ctx):
+    g, (near, _, far, _) = start(ctx, turn_ms=100)
+    for write in (lambda: g.ok(ADD % near + ";" + ADD % far), lambda: parallel(g[1]).run("BEGIN", ADD % far, "COMMIT")):
+        holder = parallel(g[1]).run("BEGIN", READ % far)
+        write()
+        with fails("SQLITE_BUSY"):
+            holder.run(ADD % near, "COMMIT")
+    assert g.query(TOTAL).value == 3
+    wait_until_released(g)
+
+
+@scenario(start=False, timeout_s=120)
+def claims_end_with_their_router_and_return_after_a_failover(ctx):
+    g, (near, _, far, other) = start(ctx, replicas=2)
+    holder = parallel(g[1]).run("BEGIN", READ % far, ADD % near)
+    g[2].kill(g[2].master())
+    holder.run(READ % other)
+    write = waiting(g, lambda: g.ok(ADD % far, at=2))
+    g[1].kill(g[1].master())
+    write.result()
+    g[1].wait_all_up()
+    assert g.query(TOTAL).value == 1
+
+    parallel(g[1]).run("BEGIN", READ % far)
+    write = waiting(g, lambda: g.ok(ADD % far, at=2))
+    frozen = [g[1].freeze_pid(pid) for pid in (g[1].supervisor.pid, g[1].pid(g[1].master()))]
+    write.result()
+    for pid in frozen:
+        g[1].thaw(pid)
+    assert claim_metric(g[2], "bytes") == 0
+
+
+@scenario(start=False)
+def without_any_claim_no_outdated_read_commits(ctx):
+    g, (near, other, far, _) = start_without_claims(ctx)
+    both = ADD % near + ";" + ADD % far
+    for first, second in ((READ % near, READ % far), (READ % far, ADD % other), (TOTAL, ADD % other),
+                          (READ % near, TOTAL), (TOTAL, "INSERT INTO ordinary(item) VALUES (1)")):
+        s = parallel(g[2]).run("BEGIN", first)
+        g.ok(both)
+        with fails("SQLITE_BUSY"):
+            s.run(second, "COMMIT")
+
+    s = parallel(g[1]).run("BEGIN")
+    with fails("SQLITE_CONSTRAINT"):
+        s.run("UPDATE item SET n = nullif(n, 5)")
+    g.ok(both)
+    with fails("SQLITE_BUSY"):
+        s.run(ADD % other, "COMMIT")
+    assert g.query(TOTAL).value == 12
+
+
+@scenario(start=False)
+def without_any_claim_a_reader_waits_for_a_prepared_write(ctx):
+    g, (near, _, far, other) = start_without_claims(ctx)
+    frozen = [g[1].freeze_pid(pid) for pid in (g[1].supervisor.pid, g[1].pid("node1"))]
+    write = in_background(lambda: g.ok(ADD % near + ";" + ADD % far, at=2, request_id="once"))
+    g[2].wait(lambda: partition_metric(g[2], "prepared"), 20, "partition 2 to prepare")
+    hasty = parallel(g[2]).run("BEGIN", READ % other)
+    hasty.headers["Grizzly-Timeout-Ms"] = "200"
+    assert in_background(hasty.run, READ % far).exception().code == "TIMEOUT"
+    read = in_background(parallel(g[2]).run("BEGIN").value, READ % far)
+    for pid in frozen:
+        g[1].thaw(pid)
+    write.exception()  # The router may have given up meanwhile, so either outcome is possible.
+    assert read.result() == g.query(READ % near).value
+
+
+def takes_key_locks(g, at, key):
+    s = parallel(g[at]).run("BEGIN", ADD % key)
+    locks = partition_metric(g[1], "locks") + partition_metric(g[2], "locks")
+    s.run("COMMIT")
+    return locks > 0
+
+
+@scenario(start=False)
+def a_reload_applies_the_setting_to_the_new_transactions_of_one_router(ctx):
+    g, (near, _, far, _) = start(ctx)
+    old = parallel(g[2]).run("BEGIN", READ % near)
+    g[2].config["query"]["group_claims"] = False
+    g[2].write_config()
+    assert g[2].command("reload").returncode == 0
+    g[2].wait(lambda: takes_key_locks(g, 2, far), 20, "the reload")
+    assert not takes_key_locks(g, 1, far)
+    new = waiting(g, parallel(g[2]).run, "BEGIN", ADD % near, "COMMIT")
+    old.run(ADD % near, "COMMIT")
+    new.result()
+    assert g.query(READ % near).value == 2
+
+
+@scenario(start=False, timeout_s=600, long=True)
+def a_partition_of_release_0_5_gets_key_locks(ctx):
+    old = release(ctx, "c87a081c")
+    g = Group(ctx, 1, settings={"query": {**PATIENT, "group_claims": True}})
+    g.add(start_build(ctx, old, g[1], replicas=0))
+    g.rebalance()
+    near, _, far, _ = fill(g)
+    assert takes_key_locks(g, 1, far) and not takes_key_locks(g, 1, near)
+    holder = parallel(g[1]).run("BEGIN", READ % near)
+    write = waiting(g, lambda: g.ok(ADD % far + ";" + ADD % near, at=2))
+    holder.run(ADD % near, "INSERT INTO copied(item) VALUES (1)", "COMMIT")
+    write.result()
+    for at in (1, 2):
+        parallel(g[at]).run("BEGIN", TOTAL, ADD % near, ADD % far, "COMMIT")
+    assert g.query(TOTAL).value == 9
+    g[1].wait(lambda: claim_metric(g[1], "bytes") == 0, 30, "all claims to end")
