@@ -40,6 +40,7 @@ struct claimant {
 	/* Of a transaction over partitions (group_claims.h). */
 	uint64_t group_id;  /* names it in all partitions; the caller sets it before the first request */
 	bool passes_claims; /* the caller sets it: its next request waits only because of locks */
+	bool will_lock;     /* the caller sets it: its first statement locks rows */
 	enum claim_scope scope;
 
 	/* Private. */

@@ -143,11 +143,14 @@ void txn_log_move(struct txn_log *log)
 	log->end.replayed += log->end.count - log->end.effect_count + log->end.of_all.ops / OPS_OF_A_REPLAYED;
 }
 
+bool txn_replays_are_many(size_t replayed, size_t of_one)
+{
+	return replayed > TXN_LOG_LARGE_REPLAYED + FREE_REPLAYS * of_one;
+}
+
 bool txn_log_is_replayed_often(const struct txn_log *log)
 {
-	const size_t of_one = log->end.count + log->end.of_all.ops / OPS_OF_A_REPLAYED;
-
-	return log->end.replayed > TXN_LOG_LARGE_REPLAYED + FREE_REPLAYS * of_one;
+	return txn_replays_are_many(log->end.replayed, log->end.count + log->end.of_all.ops / OPS_OF_A_REPLAYED);
 }
 
 /* ---- replays */

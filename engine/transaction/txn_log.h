@@ -81,6 +81,7 @@ bool txn_log_is_large(const struct txn_log *log); /* The cost of reads does not 
 void txn_log_move(struct txn_log *log);
 /* Whether replays have cost several times as much as the statements, so that more could make the time quadratic. */
 bool txn_log_is_replayed_often(const struct txn_log *log);
+bool txn_replays_are_many(size_t replayed, size_t of_one); /* the same, for counts of statements */
 
 enum replay_scope {
 	REPLAY_EFFECTS, /* on the snapshot that the statements had: reads need not be repeated */

@@ -21,6 +21,7 @@ struct group_claimant {
 	struct claimant claimant; /* its group_id is the step's claimant, or 0 if it serves only that step */
 	struct rowid_holds rowids;
 	unsigned next_index;        /* as in struct step_claims */
+	size_t replayed;            /* statements that it has repeated on new snapshots */
 	bool has_run;               /* an `execute` has got past the prepared transactions */
 	bool was_blocked;           /* in its last step */
 	bool keeps_request;         /* see scheduler_keep_request() */

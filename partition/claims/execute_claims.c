@@ -9,6 +9,7 @@
 #include <sys/param.h>
 
 #include "engine/transaction/conn_pool.h"
+#include "engine/transaction/txn_log.h"
 
 static bool claims_statements(const struct step *step)
 {
@@ -35,14 +36,28 @@ static bool is_scheduled(const struct step *step)
 	return claims_statements(step) || !(step->flags & STEP_FLAG_LOCKLESS);
 }
 
+/* Otherwise a long transaction beside other writers would take quadratic time. */
+static void count_replay(struct group_claimant *g, const struct step *step)
+{
+	g->replayed += step->statement_count;
+	if (claims_statements(step) && txn_replays_are_many(g->replayed, step->statement_count))
+		claimant_claim_tables(&g->claimant);
+}
+
+/* A worker waits for DDL or a move before it takes its next job, or these would never find all rows unlocked. */
 static bool begin_snapshot(struct frontend *f, const struct write_job *job, struct step_reply *reply)
 {
+	const struct step *step = job->step;
+	const struct step_statement *locking = step_find_locking(step);
 	struct group_claimant *g = job->part;
 
-	g->claimant.passes_claims = !claims_statements(job->step) || job->step->claim_flags & CLAIM_FLAG_HAS_BEGUN;
+	g->claimant.will_lock = locking != NULL && locking->locks;
+	g->claimant.passes_claims =
+	    step->claim_flags & CLAIM_FLAG_HAS_BEGUN || (!claims_statements(step) && !g->claimant.will_lock);
 	while (!claimant_begin_snapshot(&g->claimant, job_claims_label(job)))
 		if (!job_claims_are_granted(job, reply))
 			return false;
+	count_replay(g, step);
 	g->snapshot_finishes = group_claimants_count_finishes(f->claimants);
 	return true;
 }

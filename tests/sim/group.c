@@ -262,6 +262,8 @@ static bool execute(struct group *g, size_t number)
 	}
 	if (v.runs && call->keys != 0 && g->writes[write].fails_at == call->partition)
 		v = step_refuse(&call->step, &facts, STEP_STATUS_FAILED);
+	if (call->step.kind <= STEP_KIND_DECIDE && fault(g, 30)) /* Claims may block any copy of a step. */
+		v = (struct step_verdict){.status = STEP_STATUS_BLOCKED};
 	if (g->tracing)
 		printf("%6" PRIu64 " partition %u: step %d of attempt %u (write %u) has status %d, stores %d\n", g->now,
 		       call->partition, call->step.kind, id, write, v.status, v.stores);

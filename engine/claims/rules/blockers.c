@@ -125,7 +125,9 @@ static bool is_ahead(const struct claim_entry *wanted, const struct claim_owner 
 {
 	if (c->no_wait)
 		return wanted->owner != o && wanted->owner->is_overtaken;
-	return wanted->owner->ticket < o->ticket && !(wanted->owner->yields && c->shape.table == SCHEMA_TABLE);
+	if (wanted->owner->yields && c->shape.table == SCHEMA_TABLE && !o->will_lock)
+		return false;
+	return wanted->owner->ticket < o->ticket;
 }
 
 static enum claim_visit visit_wanted(struct claim_search *search, const struct claim_entry *e)

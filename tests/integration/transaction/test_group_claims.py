@@ -2,7 +2,7 @@
 import concurrent.futures
 import random
 
-from support.claims import claim_metric, parallel, teach
+from support.claims import attempt, claim_metric, parallel, teach
 from support.group_claims import ADD, READ, TOTAL, blocked, in_background, start, wait_until_released, waiting
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream, rows_of
@@ -138,3 +138,19 @@ def sixteen_clients_need_no_retry_loop_even_during_a_move(ctx):
     assert g.query(TOTAL).value == 2 * count
     assert sum(g.query("SELECT count(*) FROM " + table).value for table in ("line", "ordinary", "copied")) == count
     wait_until_released(g)
+
+
+@scenario(start=False)
+def a_transaction_that_keeps_meeting_new_data_claims_whole_tables(ctx):
+    g, _ = start(ctx)
+    read = "SELECT count(*) FROM ordinary WHERE id = %d"
+    s = parallel(g[1]).run("BEGIN")
+    s.pipeline(*[execute(read % 0)] * 900)
+    for row in range(1, 41):
+        written = attempt(g[1], g.ok, "INSERT INTO ordinary(id) VALUES (%d)" % row)
+        if not written.done():
+            break
+        assert s.value(read % row) == 1
+    s.run("COMMIT")
+    written.result()
+    assert 5 < row < 40

@@ -56,3 +56,22 @@ UNIT_TEST(a_truncated_answer_is_refused)
 	UNIT_EQ(key_waits_read(&w, 1, (struct rd){.p = (const uint8_t *)"short", .left = 5}), false);
 	UNIT_EQ(w.count, 0);
 }
+
+UNIT_TEST(a_cycle_of_claims_has_only_the_wait_in_the_lowest_partition)
+{
+	static const unsigned waits[][4] = {
+	    {3, 1, 9, 1}, {2, 1, 2, 4}, {1, 2, 1, 9}}; /* partition, waiter, holder, harm */
+	struct key_waits w = {.are_for_claims = true};
+
+	for (size_t i = 0; i < 3; i++) {
+		struct buf answer = {0};
+
+		key_waits_put_claim(&answer, waits[i][1], waits[i][2], waits[i][3]);
+		UNIT_EQ(key_waits_read(&w, waits[i][0], (struct rd){.p = answer.data, .left = answer.len}), true);
+		buf_fini(&answer);
+	}
+	key_waits_choose_victims(&w);
+	CU_ASSERT_FATAL(w.count == 2);
+	CU_ASSERT(w.items[0].is_victim && w.items[0].partition == 2 && !w.items[1].is_victim);
+	free(w.items);
+}

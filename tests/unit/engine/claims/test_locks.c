@@ -462,3 +462,76 @@ UNIT_TEST(a_widened_write_waits_only_for_the_locks_of_its_own_rows)
 	UNIT_EQ(ask(&w, &c[1], CLAIM_WRITE, 0), CLAIMS_WAIT);
 	close_world(&w);
 }
+
+/* ---- transactions over partitions */
+
+static enum claim_verdict ask_for_all_rows(struct world *w, struct client *c, enum claim_step step)
+{
+	struct claim_set set = {0};
+	union claim_buffer buffer;
+
+	claim_set_add(&set, row_claim_init(&buffer, CLAIM_WRITE, SCHEMA_TABLE, ALL_COLUMNS));
+	claim_set_add(&set, row_claim_init(&buffer, CLAIM_WRITE, ANY_TABLE, 0));
+	return request(w, c, step, &set);
+}
+
+UNIT_TEST(a_waiting_move_holds_back_only_new_lockers)
+{
+	struct world w;
+	struct client *c = open_world(&w);
+
+	request(&w, &c[0], STEP_CLAIMS_BEGIN, NULL);
+	ask(&w, &c[0], CLAIM_LOCK, 1);
+	ask_for_all_rows(&w, &c[1], STEP_CLAIMS_STATEMENT);
+	pass_time(&w, LIMIT_MS);
+	CU_ASSERT(waits(&c[1]));
+	UNIT_EQ(request(&w, &c[2], STEP_CLAIMS_BEGIN, NULL), CLAIMS_GRANTED);
+	c[3].owner.will_lock = true;
+	UNIT_EQ(request(&w, &c[3], STEP_CLAIMS_BEGIN, NULL), CLAIMS_WAIT);
+	close_world(&w);
+}
+
+UNIT_TEST(nobody_gets_a_lock_while_a_move_is_prepared)
+{
+	struct world w;
+	struct client *c = open_world(&w);
+
+	UNIT_EQ(ask_for_all_rows(&w, &c[0], STEP_CLAIMS_COMMIT), CLAIMS_GRANTED);
+	UNIT_EQ(ask(&w, &c[1], CLAIM_LOCK, 1), CLAIMS_WAIT);
+	scheduler_undo_commit(w.s, &c[0].owner);
+	CU_ASSERT_FALSE(waits(&c[1]));
+	UNIT_EQ(ask_for_all_rows(&w, &c[0], STEP_CLAIMS_COMMIT), CLAIMS_WAIT);
+	close_world(&w);
+}
+
+UNIT_TEST(a_deadlocked_locker_passes_an_undone_commit_but_no_lock)
+{
+	const struct wish write = {.kind = CLAIM_WRITE, .row = 1};
+	struct world w;
+	struct client *c = open_world(&w);
+
+	ask_in(&w, &c[0], STEP_CLAIMS_COMMIT, write);
+	ask(&w, &c[1], CLAIM_LOCK, 1);
+	scheduler_undo_commit(w.s, &c[0].owner);
+	CU_ASSERT_FATAL(waits(&c[1]));
+	scheduler_end_deadlock(w.s, &c[1].owner);
+	UNIT_EQ(c[1].owner.verdict, CLAIMS_GRANTED);
+	CU_ASSERT_FATAL(ask_in(&w, &c[0], STEP_CLAIMS_COMMIT, write) == CLAIMS_WAIT);
+	scheduler_end_deadlock(w.s, &c[0].owner);
+	UNIT_EQ(c[0].owner.failure, FAILURE_DEADLOCK);
+	close_world(&w);
+}
+
+UNIT_TEST(a_kept_request_outlasts_the_next_one)
+{
+	struct world w;
+	struct client *c = open_world(&w);
+
+	ask(&w, &c[0], CLAIM_WRITE, 1);
+	ask(&w, &c[1], CLAIM_READ, 1);
+	end(&w, &c[0]);
+	scheduler_keep_request(&c[1].owner);
+	ask(&w, &c[1], CLAIM_READ, 2);
+	UNIT_EQ(ask(&w, &c[2], CLAIM_WRITE, 1), CLAIMS_WAIT);
+	close_world(&w);
+}
