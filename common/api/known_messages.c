@@ -42,6 +42,7 @@ static const struct reason_rule unsent_reasons[] = {
     {QUERY_UNAUTHORIZED, {AT_START, TOKEN_NEEDED}, QUERY_REASON_TOKEN_NEEDED},
     {QUERY_REMOTE_ERROR, {ANYWHERE, ": " TOKEN_NEEDED}, QUERY_REASON_TOKEN_NEEDED}, /* from a third node */
     {QUERY_CONFLICT, {WHOLE, RESULT_CHANGED RESERVED_ROWIDS_HINT}, QUERY_REASON_GENERATED_KEY},
+    {QUERY_CONFLICT, {AT_START, NOWAIT_FAILED}, QUERY_REASON_ROW_LOCKED}, /* from a bundle of steps */
     /* SQLite quotes it as an invalid JSON path, in words that depend on its version. */
     {QUERY_SQL_ERROR, {ANYWHERE, "'" REBUILD_NEEDS_UPGRADE "'"}, QUERY_REASON_REBUILD_NEEDS_UPGRADE},
     /* Clients get this reason, but partitions' replies and the responses of release 0.5.0 lack it. */

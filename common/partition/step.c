@@ -103,7 +103,7 @@ static void put_statement(struct buf *out, const struct step_statement *s, const
 	put_number(out, s->piece);
 	buf_put_u8(out, (uint8_t)(s->is_everywhere | s->is_trusted << 1 | s->wants_result << 2 | s->must_fail << 3 |
 				  s->may_reserve << 4 | (s->first_rowid != 0) << 5 | s->locks << 6 |
-				  s->locks_advisory << 7));
+				  (s->locks_advisory || s->only_probes) << 7));
 	if (s->first_rowid != 0)
 		put_number(out, (uint64_t)s->first_rowid);
 	buf_put_u64le(out, s->time_us);
@@ -142,7 +142,8 @@ static void read_statement(struct rd *in, struct step_statement *s, const struct
 	s->must_fail = flags & 8;
 	s->may_reserve = flags & 16;
 	s->locks = flags & 64;
-	s->locks_advisory = flags & 128;
+	s->locks_advisory = flags & 128 && !s->locks;
+	s->only_probes = flags & 128 && s->locks;
 	s->first_rowid = flags & 32 ? (int64_t)read_number(in, INT64_MAX) : 0;
 	s->time_us = rd_u64le(in);
 	s->seed = rd_u64le(in);
@@ -281,9 +282,9 @@ void step_encode(struct buf *out, const struct step *step)
 	put_number(out, step->participants.bits[0]);
 	put_number(out, step->participants.bits[1]);
 	put_number(out, step->role);
-	buf_put_u8(out,
-		   (uint8_t)(step->claim.all | step->claim.ordinary << 1 | step->may_wait << 2 | step->commits << 3 |
-			     step->qualifies_columns << 4 | step->has_copied_hash << 5 | shared.bit << 6));
+	buf_put_u8(out, (uint8_t)(step->claim.all | step->claim.ordinary << 1 | step->may_wait << 2 |
+				  step->commits << 3 | step->qualifies_columns << 4 | step->has_copied_hash << 5 |
+				  shared.bit << 6 | step->is_nowait << 7));
 	put_number(out, shared.first);
 	put_number(out, step->stamp);
 	put_number(out, step->timeout_ms);
@@ -326,6 +327,7 @@ static void read_head(struct rd *in, struct step *step)
 	step->claim.ordinary = flags & 2;
 	step->may_wait = flags & 4;
 	step->commits = flags & 8;
+	step->is_nowait = flags & 128;
 	step->qualifies_columns = flags & 16;
 	step->has_copied_hash = flags & 32;
 	shared.bit = flags & 64;

@@ -52,6 +52,7 @@ struct step_statement {
 	int64_t first_rowid; /* from that result; 0: none */
 	/* With wants_result, in `execute`: the text is the client's, and locks rows (engine/locks/locked_rows.h). */
 	bool locks, locks_advisory;
+	bool only_probes; /* with `locks`: SKIP LOCKED returns the free rows, but neither locks nor claims them */
 };
 
 static inline bool step_statement_locks(const struct step_statement *s)
@@ -73,6 +74,7 @@ struct step {
 	struct partition_claim claim;
 	enum auth_role role;    /* the client's */
 	bool may_wait;          /* for locks: the transaction holds none in this partition or a higher one */
+	bool is_nowait;         /* of `open`: it fails with QUERY_REASON_ROW_LOCKED instead of a long wait */
 	bool commits;           /* of `finish` */
 	bool qualifies_columns; /* as in struct query_request */
 	bool is_rejoin;         /* of a write or `describe`: it comes from partition/rebalance/rejoin.c */

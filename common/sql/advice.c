@@ -11,8 +11,8 @@
 #define USE_ALTER      "create the table first, and then use ALTER TABLE t PARTITION BY (column)"
 #define USE_FOR_UPDATE "there are no shared row locks; use FOR UPDATE"
 #define NO_ROW_LOCKS                                                                                                   \
-	"FOR UPDATE [OF table] [NOWAIT | SKIP LOCKED] ends a SELECT, and cannot be used in the schema, "               \
-	"in a group of partitions, or with tables of other clusters"
+	"FOR UPDATE [OF table] [NOWAIT | SKIP LOCKED] ends a SELECT, and cannot be used in the schema "                \
+	"or with tables of other clusters"
 
 static const struct {
 	const char *message, *sql; /* LIKE patterns */

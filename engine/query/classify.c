@@ -79,7 +79,7 @@ static enum query_code classify_script(struct classifier *k, const struct query_
 	}
 	if (rc == SQLITE_ERROR && writer_may_prepare(k, script, k->index - first_index)) {
 		k->kind = QUERY_KIND_WRITE;
-	} else if (rc == SQLITE_ERROR && locked_text_is_needed(k->c, script)) {
+	} else if (rc == SQLITE_ERROR && locked_text_is_needed(script)) {
 		code = judge_locks(k);
 	} else if (rc != SQLITE_OK) {
 		if (k->index == 0)

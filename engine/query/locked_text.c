@@ -3,20 +3,33 @@
 
 #include "common/sql/lock_clause.h"
 #include "common/sql/splitter.h"
-#include "engine/query/partition_rules/group.h"
 
-bool locked_text_is_needed(const struct query_conn *c, const struct query_statement *script)
+static bool has_clause(const struct query_statement *script, bool only_nowait)
 {
 	const char *end = script->sql + script->sql_len, *next = script->sql;
 	struct lock_clauses clauses;
 
-	if (!sql_may_have_lock_clause(script->sql, end) || group_last_catalog(c) != NULL)
+	if (!sql_may_have_lock_clause(script->sql, end))
 		return false;
 	for (const char *p; (p = sql_skip_blank(next, end)) < end;) {
 		next = sql_statement_end(p, end);
-		if (sql_find_lock_clauses(&clauses, p, next))
+		if (sql_find_lock_clauses(&clauses, p, next) &&
+		    (!only_nowait || lock_clauses_find(&clauses, LOCK_NOWAIT) != NULL))
 			return true;
 	}
+	return false;
+}
+
+bool locked_text_is_needed(const struct query_statement *script)
+{
+	return has_clause(script, false);
+}
+
+bool locked_text_has_nowait(const struct query_request *request)
+{
+	for (size_t i = 0; i < request->statement_count; i++)
+		if (has_clause(&request->statements[i], true))
+			return true;
 	return false;
 }
 

@@ -18,8 +18,9 @@ struct row_locker {
 	void *arg;
 };
 
-/* Whether a statement of the script has a lock clause that the connection can honour. */
-bool locked_text_is_needed(const struct query_conn *c, const struct query_statement *script);
+/* Whether a statement of the script has a lock clause. */
+bool locked_text_is_needed(const struct query_statement *script);
+bool locked_text_has_nowait(const struct query_request *request);
 
 /* Finds the locks of one statement, and sets `text` to what runs in its place. Unless it is the last of its script, a
  * stand-in for the others follows it there. r has only its executor, binder and error. */

@@ -315,7 +315,7 @@ static enum query_outcome run_script(struct run *r, const struct query_statement
 	struct binder binder;
 
 	binder_init(&binder, script);
-	if (r->reading || !locked_text_is_needed(r->c, script))
+	if (r->reading || !locked_text_is_needed(script))
 		return run_text(r, script, &binder, SIZE_MAX);
 	while (outcome == QUERY_ANSWERED && (one.sql = sql_skip_blank(next, end)) < end) {
 		next = sql_statement_end(one.sql, end);

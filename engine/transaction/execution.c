@@ -256,6 +256,8 @@ static enum execution_end run_with_claims(struct statement_run *r, struct execut
 
 static enum execution_end run_when_granted(struct statement_run *r, struct execution *x)
 {
+	if (x->locks != NULL && x->locks->only_probes)
+		return executor_run(r);
 	if (x->finder != NULL)
 		return run_with_claims(r, x);
 	if (x->has_write_lock)

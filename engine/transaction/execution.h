@@ -19,6 +19,7 @@ struct statement_locks {
 	struct lock_search search;
 	const struct replay_signer *signer; /* not NULL: the result gets a lock receipt */
 	bool are_requested_at_commit;       /* with the other claims of the writer's job */
+	bool only_probes;                   /* the statement requests neither these locks nor any claims */
 	struct buf plain;                   /* the client's text without its clauses */
 	struct query_statement statement;   /* has that text, or the restricted one */
 };

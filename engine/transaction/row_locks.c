@@ -40,6 +40,8 @@ static const char *obstacle_of(const struct stream_run *run)
 	const struct stream_state *state = &run->at.state;
 	const bool takes_write_lock = state->txn == TXN_OPEN && !state->is_parallel && run->at.step >= run->last_end;
 
+	if (state->is_in_group)
+		return NULL;
 	if (claimant_finds_write_lock_taken(claimant))
 		return "another transaction has the write lock";
 	if (takes_write_lock && claimant_finds_other_locker(claimant))

@@ -14,12 +14,16 @@
 #include "common/base/log.h"
 #include "common/partition/key_waits.h"
 #include "common/sql/table.h"
+#include "engine/locks/locked_rows.h"
 #include "engine/query/partition_rules/group.h"
 #include "partition/participant/steps.h"
 
 /* A waiting job keeps new transactions from its keys until the holder that it waits for is this old. So it keeps its
  * place in a queue that moves, but does not block others behind a transaction in doubt. */
 #define HOLD_BACK_MS 1000
+
+/* NOWAIT waits so long for a key, because commits over several partitions also lock keys for a moment. */
+#define NOWAIT_MS 50
 
 /* A request without a claim may touch anything. */
 static const struct partition_claim *claim_of(const struct write_job *job)
@@ -159,6 +163,11 @@ static enum query_code abort_holder(struct writer *w, struct txn_id id, struct q
 	return code;
 }
 
+static bool is_nowait(const struct write_job *job)
+{
+	return job->step != NULL ? job->step->is_nowait : locked_text_has_nowait(job->request);
+}
+
 bool writer_await_keys(struct writer *w, struct write_job *job, bool *batch_lost)
 {
 	struct lock_holder holder = {0};
@@ -175,6 +184,15 @@ bool writer_await_keys(struct writer *w, struct write_job *job, bool *batch_lost
 		held_ms = (clock_wall_us() - holder.began_us) / 1000;
 		left_ms = turn_ms - MIN(turn_ms, MIN(now_ms - job_waits_since_us(job) / 1000, held_ms));
 		left_ms = holder.prepared != 0 ? UINT32_MAX : left_ms;
+	}
+	if (is_held && holder.prepared == 0 && is_nowait(job)) {
+		const uint64_t end_ms = job_waits_since_us(job) / 1000 + NOWAIT_MS;
+
+		if (now_ms >= end_ms && held_ms >= NOWAIT_MS) {
+			locked_rows_explain_nowait(&job->error, "another transaction has locked the key of these rows");
+			return false;
+		}
+		left_ms = NOWAIT_MS;
 	}
 	if (is_held && left_ms == 0 && abort_holder(w, holder.id, &job->error, batch_lost) != QUERY_OK)
 		return false;

@@ -97,6 +97,7 @@ static enum execution_end run_with_locks(const struct executor *on, struct execu
 	enum execution_end end;
 
 	sql_put_without_locks(&locks.plain, s->statement.sql, s->statement.sql + s->statement.sql_len);
+	locks.only_probes = s->only_probes;
 	x->locks = &locks;
 	end = execution_run(on, x);
 	x->locks = NULL;

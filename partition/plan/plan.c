@@ -40,6 +40,9 @@ void statement_plan_free(struct statement_plan *plan)
 	sqlite3_free(plan->rebuilds);
 	free(o->params);
 	buf_fini(&o->owned);
+	buf_fini(&plan->locks.plain);
+	buf_fini(&plan->locks.spelled);
+	buf_fini(&plan->locks.numbered);
 	sqlite3_free((char *)plan->target);
 	free(o);
 }
@@ -264,13 +267,19 @@ static enum query_code prepare_and_plan(struct planner *p, struct plan_walk *wal
 					struct owned_plan *o, struct query_error *error)
 {
 	const struct query_statement *entry = &walk->request->statements[walk->entry];
-	const struct query_statement *text = walk->offset == 0 ? entry : &o->plan.statement;
+	const struct query_statement *text = &o->plan.statement;
 	struct query_conn *c = p->conn;
 	struct script_walk script;
 	enum query_code code;
 	struct statement *s;
 	int rc;
 
+	if (!plan_locks_read(&o->plan, walk->wants_advisory_lock))
+		return query_error_set_memory(error);
+	if (o->plan.locks.are_wanted && walk->request->role < AUTH_WRITE)
+		return query_error_set_role(error, "FOR UPDATE", AUTH_WRITE, walk->request->role);
+	if (walk->offset == 0 && !o->plan.locks.are_wanted)
+		text = entry;
 	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
 	if ((rc = script_walk_begin(&script, c->cache, text->sql, text->sql_len)) != SQLITE_OK)
 		return conn_error(c, rc, error);
@@ -283,6 +292,8 @@ static enum query_code prepare_and_plan(struct planner *p, struct plan_walk *wal
 		note_quoted_strings(walk->request, s);
 		code = plan_statement(p, o, s, walk, error);
 		o->plan.is_volatile = code == QUERY_OK && statement_is_volatile(c, s);
+		if (code == QUERY_OK && o->plan.locks.are_wanted)
+			code = plan_locks_place(p, &o->plan, s->stmt, error);
 	}
 	script_walk_end(&script);
 	return code;

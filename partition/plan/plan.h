@@ -21,6 +21,20 @@ enum plan_action {
 	PLAN_CONTROL,  /* BEGIN, COMMIT, a savepoint, or a PRAGMA that holds for the request */
 };
 
+/* A row needs one holder in the whole group, and every write to a reference table also runs in this partition. */
+#define REFERENCE_LOCK_PARTITION 1
+
+/* The row locks of a statement. The rest of its plan is that of its text without the lock clauses. */
+struct plan_locks {
+	bool are_wanted, are_advisory;
+	bool no_wait, skips; /* a clause has NOWAIT; SKIP LOCKED */
+	bool are_local;      /* the partition of PLAN_ONE takes them all; otherwise see partition/locks/row_search.h */
+	const char *sql;     /* the client's text */
+	struct buf plain;    /* the same without its clauses, if it has any */
+	struct buf spelled;  /* unless are_local: the text with all clauses, also those of advisory locks */
+	struct buf numbered; /* that text with numbered parameters */
+};
+
 struct statement_plan {
 	struct query_statement
 	    statement;  /* this statement alone, with its parameters by position; the text ends with a NUL */
@@ -48,6 +62,7 @@ struct statement_plan {
 	 * catalog, or is the copy of one that was (group_find_former()). */
 	char *rebuilds;
 	bool is_local_refill; /* of an INSERT from such a copy: partition 1 could run it alone */
+	struct plan_locks locks;
 };
 
 struct planner;
@@ -86,6 +101,7 @@ struct plan_walk {
 	unsigned index;
 	bool is_outside_migration; /* foreign keys are known to be on, and no interactive transaction has run DDL */
 	unsigned id_partition;     /* preferred for generated keys; 0: this one */
+	bool wants_advisory_lock;  /* for a statement without a lock clause */
 };
 
 /* Plans the next statement; *out is NULL after the last. It fails as the statement would on one cluster when it is

@@ -51,6 +51,12 @@ enum query_code plan_rebuild(struct planner *p, const struct plan_walk *walk, st
 enum query_code plan_alter(struct planner *p, const struct plan_walk *walk, struct statement_plan *plan,
 			   struct query_error *error);
 
+/* plan_locks.c. The first removes the lock clauses before the statement is prepared; false: memory is short. The second
+ * completes the plan of a statement that wants locks. */
+bool plan_locks_read(struct statement_plan *plan, bool wants_advisory);
+enum query_code plan_locks_place(struct planner *p, struct statement_plan *plan, sqlite3_stmt *stmt,
+				 struct query_error *error);
+
 /* planner.c. Planning must have looked at no value but `key`. */
 void known_plans_add(struct planner *p, const struct statement_plan *plan, struct key_param key);
 /* NULL: the statement must be planned. Sets *key_hash if the plan has a key. */

@@ -205,7 +205,7 @@ static void on_prepared(struct txn_commit *c, unsigned partition, const struct s
 static void on_locked(struct txn_commit *c, unsigned partition, const struct step_reply *reply)
 {
 	bool took_nothing = reply->status == STEP_STATUS_LOCKED || reply->status == STEP_STATUS_STALE ||
-			    reply->status == STEP_STATUS_BLOCKED ||
+			    reply->status == STEP_STATUS_BLOCKED || reply->error.reason == QUERY_REASON_ROW_LOCKED ||
 			    (reply->status == STEP_STATUS_FAILED && reply->error.code == QUERY_REMOTE_ERROR);
 
 	if (!c->is_lockless && (!took_nothing || reply->error.outcome_unknown))

@@ -34,6 +34,8 @@ enum error_path error_path_of(const struct error_facts *f)
 		return ERROR_PATH_NEW_CATALOG;
 	if (f->reason == QUERY_REASON_DEADLOCK || f->reason == QUERY_REASON_LOCK_LOST)
 		return ERROR_PATH_FAIL;
+	if (f->reason == QUERY_REASON_ROW_LOCKED)
+		return f->operation == TXN_OP_EXECUTE && f->can_go_on ? ERROR_PATH_FAIL_STATEMENT : ERROR_PATH_FAIL;
 	if (may_avoid_partition(f))
 		return ERROR_PATH_OWN_KEYS;
 	/* After a shortcut the error may come from two snapshots, or may have ended a commit that was not its own. */

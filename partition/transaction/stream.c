@@ -7,6 +7,7 @@
 #include "engine/query/partition_rules/group.h"
 #include "engine/transaction/as_query.h"
 #include "engine/transaction/progress.h"
+#include "engine/transaction/row_locks.h"
 
 #define NO_TEMPORARIES "a stream in a group of partitions keeps temporary tables only until its transaction ends"
 
@@ -174,6 +175,8 @@ static bool end(struct hrana *h, bool commits)
 				      " - no transaction is active");
 	if (commits && h->stream->in_group->txn != NULL && h->stream->in_group->cut == NULL)
 		return call(h, STREAM_COMMIT);
+	if (h->stream->in_group->txn != NULL && group_txn_has_row_locks(h->stream->in_group->txn))
+		return call(h, STREAM_ROLLBACK);
 	stream_end_txn(h);
 	return pass(&h->run);
 }
@@ -271,7 +274,8 @@ bool hrana_run_in_group(struct hrana *h)
 	const struct statement_text text = statement_text_read(statement.sql, statement.sql_len);
 	const struct sql_lexer l = {sql_skip_blank(statement.sql, statement.sql + statement.sql_len),
 				    statement.sql + statement.sql_len};
-	const enum statement_need need = statement_need_of(&statement);
+	const enum statement_need need =
+	    text.locks && is_one_statement(&statement) ? NEEDS_TO_WRITE : statement_need_of(&statement);
 	const bool explains = sql_take(&(struct sql_lexer){l.p, l.end}, "EXPLAIN PARTITIONS");
 	const bool reveals_rowid =
 	    run->at.state.conn.counters.rowid_is_hidden && sql_has_word(l.p, l.end, "last_insert_rowid");
@@ -281,6 +285,8 @@ bool hrana_run_in_group(struct hrana *h)
 		hrana_fail(h, QUERY_STREAM_EXPIRED, "this cluster has become a partition, and " NO_TEMPORARIES);
 		return false;
 	}
+	if (!explains && !row_locks_admit(run, &text))
+		return true;
 	if (run->at.state.txn == TXN_NONE && (text.is_federated || sql_runs_alone(text.kind)) &&
 	    as_query_is_needed(run, &text, false))
 		return ask_query(h);

@@ -48,6 +48,7 @@ enum stream_call_kind {
 	STREAM_EXECUTE,  /* in the group_txn, perhaps with the statements that follow */
 	STREAM_LOCK_ALL, /* BEGIN EXCLUSIVE */
 	STREAM_COMMIT,
+	STREAM_ROLLBACK, /* of a transaction with row locks */
 };
 
 /* stream_call.c: runs the current statement, and then calls hrana_go_on(). It takes the request. */

@@ -18,7 +18,7 @@
 #include "engine/transaction/as_query.h"
 #include "engine/transaction/commit_record.h"
 #include "engine/transaction/keyed_run.h"
-#include "engine/transaction/segment.h"
+#include "engine/transaction/row_locks.h"
 
 #define DEFERRED_READS_MIN 3  /* fewer reads are cheaper at a cut, one by one */
 #define READ_LOG_BYTES     32 /* a remembered read counts for this much beside its text and values */
@@ -566,15 +566,20 @@ static bool log_savepoints(struct stream_txn *t, const struct conn_state *state)
 static void execute_batch(struct stream_call *c)
 {
 	struct stream_run *run = &c->h->run;
+	const struct query_statement first = run_statement(run);
+	const struct statement_text text = run_text_of(run, &first);
+	const bool locks = row_locks_are_wanted(run, &text);
 
 	assert(c->t->verified_count == c->t->read_count); /* No write may depend on an unverified read. */
 	c->call.may_read_cut = c->t->is_lockless;
 	c->batch.reports_positions = true;
 	set_client(c, &c->batch);
-	if (!as_query_copy_batch(run, group_txn_batch_max(c->t->txn), &c->batch, &c->call.commits)) {
+	if (!as_query_copy_batch(run, locks ? 1 : group_txn_batch_max(c->t->txn), &c->batch, &c->call.commits)) {
 		fail(c, QUERY_INTERNAL, "out of memory");
 		return;
 	}
+	c->call.wants_advisory_lock = locks && !text.locks;
+	c->call.commits &= !locks;
 	c->call.commits &= run->options.key == NULL; /* The record needs the results first. */
 	execute(c, &c->batch, &run->at.state.conn.counters, on_executed);
 }
@@ -619,8 +624,8 @@ static void on_written(struct stream_call *c)
 
 static void on_control(struct stream_call *c)
 {
-	c->h->has_written |= c->kind != STREAM_LOCK_ALL;
-	finish(c, NULL, c->kind == STREAM_COMMIT);
+	c->h->has_written |= c->kind == STREAM_COMMIT;
+	finish(c, NULL, c->kind != STREAM_LOCK_ALL);
 }
 
 /* Another stream may have committed under the same key meanwhile. */
@@ -689,6 +694,8 @@ static void start_operation(struct stream_call *c)
 	} else if (c->kind == STREAM_WRITE) {
 		*group_txn_counters(*txn) = h->run.at.state.conn.counters;
 		group_txn_write(*txn, &c->call, c->request, &c->response);
+	} else if (c->kind == STREAM_ROLLBACK) {
+		group_txn_rollback(*txn, &c->call);
 	} else if (c->kind == STREAM_LOCK_ALL) {
 		group_txn_lock_all(*txn, &c->call);
 	} else if (h->run.options.key != NULL) {

@@ -63,6 +63,7 @@ static void end_operation(struct group_txn *t, enum router_state state, enum gro
 	call->error = t->op.error;
 	statement_plan_free(t->op.plan);
 	t->op.plan = NULL;
+	txn_locks_fini(&t->op.locks);
 	buf_fini(&t->op.results);
 	buf_fini(&t->op.rows);
 	free(t->scratch);
@@ -147,7 +148,9 @@ static void rewind_operation(struct group_txn *t)
 	txn_truncate(t, t->op.start);
 	statement_plan_free(t->op.plan);
 	t->op.plan = NULL;
-	t->op.walk = (struct plan_walk){.request = t->op.request};
+	txn_rewind_locks(&t->op.locks);
+	t->op.walk =
+	    (struct plan_walk){.request = t->op.request, .wants_advisory_lock = t->op.call->wants_advisory_lock};
 	t->op.index = t->next_index;
 	t->op.running = t->counters;
 	t->op.counted = t->op.start;
@@ -207,6 +210,7 @@ static void restart_with_new_catalog(struct group_txn *t)
 		return;
 	}
 	txn_release_connections(t, t->op.call->worker, t->parts);
+	txn_locks_fini(&t->op.locks);
 	txn_forget_catalog(t);
 	restart(t);
 }
@@ -294,8 +298,10 @@ static void on_statement_error(struct group_txn *t)
 	bool has_run = t->state == ROUTER_OPENING && t->count > t->op.start;
 	bool source_has_failed = t->count > t->op.start && t->entries[t->op.start].failure_hash != 0;
 
-	if (has_run && is_one_piece(t) &&
-	    (t->op.error.code == QUERY_CONSTRAINT || t->op.error.code == QUERY_SQL_ERROR)) {
+	if (txn_undo_lock_statement(t)) {
+		has_run = false;
+	} else if (has_run && is_one_piece(t) &&
+		   (t->op.error.code == QUERY_CONSTRAINT || t->op.error.code == QUERY_SQL_ERROR)) {
 		keep_one_piece(t);
 	} else if ((has_run || source_has_failed) && t->commit.is_lockless && !txn_relies_on_claims(t)) {
 		t->mode = MIN(t->mode, GROUP_PRIVATE);

@@ -42,9 +42,10 @@ struct group_call {
 	const atomic_bool *cancelled; /* by the client or an admin; NULL: never */
 	struct activity *activity;    /* may be NULL */
 	void (*done)(struct group_call *call);
-	bool may_read_cut;  /* before the first write, a read that needs a group snapshot is left to the caller */
-	bool may_defer_cut; /* such reads may run all the same, if the request has only plain reads */
-	bool commits;       /* group_txn_execute() may also commit; it clears this if it does not */
+	bool may_read_cut;        /* before the first write, a read that needs a group snapshot is left to the caller */
+	bool may_defer_cut;       /* such reads may run all the same, if the request has only plain reads */
+	bool wants_advisory_lock; /* for the only statement of group_txn_execute() */
+	bool commits;             /* group_txn_execute() may also commit; it clears this if it does not */
 
 	enum group_end end;
 	bool has_deferred_cut; /* the results count only after group_txn_holds_at() */
@@ -93,6 +94,8 @@ void group_txn_commit_once(struct group_txn *t, struct group_call *call, unsigne
  * to its trailer, or call->results has it if result_list_is_wanted(). */
 void group_txn_write(struct group_txn *t, struct group_call *call, const struct query_request *request,
 		     struct buf *response);
+/* Frees the locks, and waits until the partitions have released the row locks. Only group_txn_abort() may follow. */
+void group_txn_rollback(struct group_txn *t, struct group_call *call);
 /* Frees the locks without waiting for the partitions, and then the transaction. On the worker's thread. */
 void group_txn_abort(struct group_txn *t, struct front_worker *worker);
 
@@ -137,6 +140,8 @@ struct counter_values *group_txn_counters(struct group_txn *t);
 /* Appends a copy of one statement of the node's own, to run in these partitions at the commit. False: no memory. */
 bool group_txn_add_trusted(struct group_txn *t, struct partition_set partitions,
 			   const struct query_statement *statement);
+
+bool group_txn_has_row_locks(const struct group_txn *t);
 
 /* The catalog that the last operation has used. */
 const struct catalog *group_txn_catalog(const struct group_txn *t);

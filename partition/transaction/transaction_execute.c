@@ -17,6 +17,8 @@
 #include "partition/router/send.h"
 #include "partition/transaction/transaction_priv.h"
 
+#define ROLLBACK_MS 2000 /* the longest wait for a release */
+
 bool txn_fill_execute(struct group_txn *t, unsigned partition, struct step *step)
 {
 	struct txn_part *part = &t->in[partition];
@@ -89,6 +91,13 @@ static bool on_executed(struct group_txn *t, unsigned partition, struct step_rep
 		claim_fini(&part->recent);
 	if (reply->status == STEP_STATUS_EVICTED) /* The partition has counted this replay. */
 		part->position = 0;
+	if (needs_writer(t, part, reply) && txn_find_lock_entry(t, partition) != NULL) { /* A writer locks no rows. */
+		if (reply->status == STEP_STATUS_TOO_LONG) {
+			query_error_set(&reply->error, QUERY_TOO_LARGE, "the transaction is too large for FOR UPDATE");
+			reply->status = STEP_STATUS_FAILED;
+		}
+		return false;
+	}
 	if (needs_writer(t, part, reply)) {
 		txn_commit_add_holder(&t->commit, partition); /* It may have ignored STEP_FLAG_LOCKLESS. */
 		t->mode = GROUP_ON_WRITERS;
@@ -140,6 +149,21 @@ void txn_return_connection(struct group_txn *t, struct pooled_conn *p)
 		conn_pool_release(t->frontend->conns, p);
 }
 
+/* A partition that does not reply releases the locks when it next asks for the transaction. */
+static void on_released(void *arg, unsigned partition, struct step_reply *reply)
+{
+	struct group_txn *t = arg;
+	struct group_call *call = t->op.call;
+
+	(void)partition;
+	step_reply_fini(reply);
+	if (--t->op.releases > 0)
+		return;
+	t->op.call = NULL;
+	call->end = GROUP_DONE;
+	call->done(call);
+}
+
 static void release(struct group_txn *t, struct front_worker *worker, unsigned partition, uint64_t connection,
 		    uint64_t pin, bool ends_claims)
 {
@@ -149,8 +173,15 @@ static void release(struct group_txn *t, struct front_worker *worker, unsigned p
 				  .claimant = t->claims.id,
 				  .claim_flags = ends_claims ? CLAIM_FLAG_END : 0,
 				  .flags = STEP_FLAG_RELEASE | (pin != 0 ? STEP_FLAG_PINNED : 0)};
-	const struct step_sending sending = {worker, t->catalog, partition, &step,
-					     .deadline_ms = clock_coarse_ms() + CONN_POOL_IDLE_MS};
+	const bool waits = t->op.releases > 0 && partition_set_has(t->claims.with_locks, partition);
+	const struct step_sending sending = {worker,
+					     t->catalog,
+					     partition,
+					     &step,
+					     .deadline_ms =
+						 clock_coarse_ms() + (waits ? ROLLBACK_MS : CONN_POOL_IDLE_MS),
+					     .done = waits ? on_released : NULL,
+					     .arg = t};
 	struct query_error error;
 
 	if (connection == 0 && pin == 0 && !ends_claims)
@@ -163,6 +194,8 @@ static void release(struct group_txn *t, struct front_worker *worker, unsigned p
 		conn_pool_drop(t->frontend->conns, connection | CONN_OWNER_GROUP);
 	else if (worker != NULL && step_send(&sending, &error) != QUERY_OK)
 		log_debug("a connection was not released in partition %u: %s", partition, error.message);
+	else if (waits)
+		t->op.releases++;
 }
 
 static void release_part(struct group_txn *t, struct front_worker *worker, unsigned partition, bool ends_claims)
@@ -193,6 +226,16 @@ void txn_release_all(struct group_txn *t, struct front_worker *worker)
 		release_part(t, worker, p, !has_committed && partition_set_has(t->claims.partitions, p));
 	}
 	t->claims.partitions = (struct partition_set){0};
+}
+
+void group_txn_rollback(struct group_txn *t, struct group_call *call)
+{
+	assert(t->state == ROUTER_IDLE && t->op.call == NULL);
+	txn_abort_in_background(t, call->worker);
+	t->op.call = call;
+	t->op.releases = 1;
+	txn_release_all(t, call->worker);
+	on_released(t, 0, &(struct step_reply){0});
 }
 
 void txn_outdate_connections(struct group_txn *t, struct front_worker *worker)

@@ -10,6 +10,7 @@
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "engine/rows/results.h"
+#include "partition/locks/row_search.h"
 #include "partition/transaction/transaction_priv.h"
 
 /* SplitMix64. */
@@ -61,6 +62,24 @@ struct log_entry *txn_append(struct group_txn *t, const struct query_statement *
 	t->frontend->transaction_bytes += e->bytes;
 	t->count++;
 	return e;
+}
+
+bool txn_replace_text(struct group_txn *t, struct log_entry *e, const char *sql, size_t len)
+{
+	const struct query_statement statement = {sql, len, e->s.statement.params, e->s.statement.param_count};
+	const size_t size = statement_copy_size(&statement), bytes = MAX(e->bytes, sizeof(*e) + size);
+	void *memory = has_room(t, bytes - e->bytes) ? malloc(size) : NULL;
+
+	assert(e == &t->entries[t->count - 1]); /* No other entry shares its memory. */
+	if (memory == NULL)
+		return false;
+	e->s.statement = statement_copy(memory, &statement);
+	free(e->memory);
+	e->memory = memory;
+	t->log_bytes += bytes - e->bytes;
+	t->frontend->transaction_bytes += bytes - e->bytes;
+	e->bytes = bytes;
+	return true;
 }
 
 void txn_assign(struct log_entry *e, unsigned partition)
@@ -288,7 +307,8 @@ static bool runs_in(const struct group_txn *t, const struct log_entry *e, unsign
 bool txn_fill_step(struct group_txn *t, unsigned partition, size_t count, struct step *step)
 {
 	bool is_verified = step->kind == STEP_KIND_OPEN && partition_set_has(t->replayed, partition);
-	bool may_skip = is_verified && t->mode == GROUP_ON_WRITERS && count == t->count && t->op.plan == NULL;
+	bool may_skip = is_verified && t->mode == GROUP_ON_WRITERS && count == t->count && t->op.plan == NULL &&
+			t->op.locks.plan == NULL;
 	size_t first = step->kind == STEP_KIND_EXECUTE && !step->starts_over ? t->in[partition].sent : 0;
 	size_t from = 0;
 	uint64_t *key = may_skip ? find_only_key(t, partition, &from) : NULL;
@@ -339,6 +359,10 @@ static bool reads_schema(const struct query_statement *s)
 static void take_result(struct group_txn *t, struct log_entry *e, struct step_result r)
 {
 	e->s.wants_result = false;
+	if (e->search != NULL) {
+		row_search_take(e->search, e->reporter, r.rows, r.rows_len);
+		return;
+	}
 	e->s.shown = r.shown;
 	e->s.first_rowid = r.first_rowid;
 	r.first_rowid = 0; /* The results may go to a decider of release 0.3.0. */

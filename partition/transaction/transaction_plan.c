@@ -35,7 +35,7 @@ static bool is_slow(const struct group_txn *t)
 	return t->state == ROUTER_PLANNING_SLOWLY;
 }
 
-static enum txn_need fail_for_memory(struct group_txn *t)
+enum txn_need txn_fail_for_memory(struct group_txn *t)
 {
 	query_error_set(&t->op.error, QUERY_INTERNAL, "out of memory");
 	return TXN_NEEDS_TO_FAIL;
@@ -174,6 +174,22 @@ static bool emit(void *arg, unsigned partition, const struct step_statement *s, 
 	return true;
 }
 
+struct query_read_limits txn_read_limits(const struct group_txn *t)
+{
+	return (struct query_read_limits){.bytes_max = TXN_RESULTS_BYTES_MAX,
+					  .deadline_ms = t->op.call->deadline_ms,
+					  .cancelled = t->op.call->cancelled};
+}
+
+enum query_code txn_check_read(struct group_txn *t, enum query_outcome outcome)
+{
+	if (outcome == QUERY_OVER_BUDGET)
+		return query_error_set(&t->op.error, QUERY_TOO_LARGE, TXN_TOO_LARGE);
+	if (outcome == QUERY_ABANDONED)
+		return query_error_set(&t->op.error, QUERY_TIMEOUT, TXN_CLIENT_LEFT);
+	return outcome == QUERY_ANSWERED ? QUERY_OK : t->op.error.code;
+}
+
 static enum query_code read_rows(struct source *source, const struct group_reader *reader,
 				 const struct statement_plan *plan, const struct query_read_limits *limits)
 {
@@ -190,17 +206,13 @@ static enum query_code read_rows(struct source *source, const struct group_reade
 
 	buf_clear(&t->op.rows);
 	outcome = group_read(reader, &request, limits, NULL, 0, &t->op.rows, &t->op.error);
-	if (outcome == QUERY_OVER_BUDGET)
-		return query_error_set(&t->op.error, QUERY_TOO_LARGE, TXN_TOO_LARGE);
-	if (outcome == QUERY_ABANDONED)
-		return query_error_set(&t->op.error, QUERY_TIMEOUT, TXN_CLIENT_LEFT);
-	if (outcome != QUERY_ANSWERED)
+	if (txn_check_read(t, outcome) != QUERY_OK)
 		return t->op.error.code;
 	result.rows = t->op.rows.data + TYPED_ROWS_MAGIC_LEN;
 	result.rows_len = t->op.rows.len - TYPED_ROWS_MAGIC_LEN;
 	if (!txn_commits(t) || source->is_replay)
 		source->hash = txn_hash_rows(&statement, &result);
-	if (!source->is_replay)
+	if (!source->is_replay && t->op.locks.plan == NULL)
 		result_list_add(&t->op.results, &result);
 	return QUERY_OK;
 }
@@ -221,9 +233,7 @@ static enum query_code run_source(struct source *source, struct planner *planner
 {
 	struct group_txn *t = source->t;
 	const struct step_statement *s = &t->entries[source->at].s;
-	const struct query_read_limits limits = {.bytes_max = TXN_RESULTS_BYTES_MAX,
-						 .deadline_ms = t->op.call->deadline_ms,
-						 .cancelled = t->op.call->cancelled};
+	const struct query_read_limits limits = txn_read_limits(t);
 	struct group_reader reader = {.federation = t->frontend->federation,
 				      .planner = planner,
 				      .asker = &t->asker,
@@ -466,9 +476,12 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 {
 	struct source source = {.t = t, .at = t->count};
 	unsigned first = partition_set_next(plan->partitions, 0);
-	struct log_entry *e = txn_append(t, &plan->statement, false);
+	struct query_statement text = plan->statement;
+	struct log_entry *e;
 
-	if (e == NULL)
+	if (plan->locks.are_wanted)
+		text.sql = plan->locks.sql;
+	if ((e = txn_append(t, &text, false)) == NULL)
 		return query_error_set(&t->op.error, QUERY_INTERNAL, "out of memory");
 	e->is_dml = plan->target != NULL;
 	e->is_control = plan->action == PLAN_CONTROL || plan->limits_analysis;
@@ -510,6 +523,8 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 	} else if (plan->action == PLAN_ONE || plan->action == PLAN_EACH) {
 		e->key = plan->changes_schema ? 0 : only_key(&plan->claim);
 		txn_assign(e, first);
+		if (plan->locks.are_wanted)
+			txn_mark_lock_entry(t, e, &plan->locks);
 		return add_each(t, plan, first);
 	}
 	return QUERY_OK;
@@ -684,13 +699,13 @@ static bool lacks_locks(const struct group_txn *t)
 	return t->commit.is_lockless && t->mode != GROUP_LOCKLESS;
 }
 
-/* Sets t->op.plan. Even a short statement may take long to prepare. */
-static enum txn_need plan_guarded(struct group_txn *t, struct planner *planner)
+/* Even a short statement may take long to prepare. */
+enum txn_need txn_plan_next(struct group_txn *t, struct planner *planner, struct plan_walk *position)
 {
 	struct guard *guard = &planner_conn(planner)->guard;
-	struct plan_walk walk = t->op.walk;
+	struct plan_walk walk = *position;
 	enum query_code code;
-	bool is_over_budget, may_defer;
+	bool is_over_budget;
 
 	guard_arm(guard, 0, t->op.call->deadline_ms, t->op.call->cancelled);
 	guard->allocations_max = is_slow(t) ? GUARD_MOST_ALLOCATIONS : GUARD_BRIEF_ALLOCATIONS;
@@ -701,11 +716,17 @@ static enum txn_need plan_guarded(struct group_txn *t, struct planner *planner)
 	guard_disarm(guard);
 	if (code != QUERY_OK)
 		return is_over_budget && !is_slow(t) ? TXN_NEEDS_THREAD : TXN_NEEDS_TO_FAIL;
-	t->op.walk = walk;
-	if (t->op.plan == NULL)
-		return TXN_NEEDS_NOTHING;
+	*position = walk;
+	return TXN_NEEDS_NOTHING;
+}
+
+/* Claims the keys of t->op.plan, and chooses the mode for it. */
+static enum txn_need admit_plan(struct group_txn *t, struct planner *planner)
+{
+	bool may_defer;
+
 	if (!txn_claim(t, t->op.plan->partitions, &t->op.plan->claim))
-		return fail_for_memory(t);
+		return txn_fail_for_memory(t);
 	may_defer = t->op.call->may_defer_cut && t->mode == GROUP_LOCKLESS && !t->op.plan->writes &&
 		    t->op.plan->action <= PLAN_ONE;
 	t->has_written |= t->op.plan->writes && !t->op.call->has_deferred_cut;
@@ -724,11 +745,26 @@ static enum txn_need plan_guarded(struct group_txn *t, struct planner *planner)
 	return lacks_locks(t) ? TXN_NEEDS_LOCKS : TXN_NEEDS_NOTHING;
 }
 
+/* t->op.plan stays NULL while a statement's rows are being locked. */
+static enum txn_need choose_plan(struct group_txn *t, struct planner *planner)
+{
+	enum txn_need need;
+
+	if (t->op.locks.plan != NULL) {
+		need = txn_search_rows(t, planner);
+	} else {
+		need = txn_plan_next(t, planner, &t->op.walk);
+		if (t->op.plan != NULL && t->op.plan->locks.are_wanted)
+			need = txn_begin_locks(t);
+	}
+	return need == TXN_NEEDS_NOTHING && t->op.plan != NULL ? admit_plan(t, planner) : need;
+}
+
 /* Takes the next statement as far as the planner can. On a guest it stops after planning a source, because a source's
  * steps need the connection, and its reads need a planner of the router's own. */
 static enum txn_need plan_statement(struct group_txn *t, struct planner *planner)
 {
-	const enum txn_need need = t->op.plan == NULL ? plan_guarded(t, planner) : TXN_NEEDS_NOTHING;
+	const enum txn_need need = t->op.plan == NULL ? choose_plan(t, planner) : TXN_NEEDS_NOTHING;
 
 	t->op.error.statement = (int)t->op.index;
 	if (need != TXN_NEEDS_NOTHING || t->op.plan == NULL)
@@ -747,8 +783,13 @@ static enum txn_need plan_statement(struct group_txn *t, struct planner *planner
 	}
 	statement_plan_free(t->op.plan);
 	t->op.plan = NULL;
+	if (t->op.locks.plan != NULL) { /* It was a key query, which no commit needs. */
+		txn_take_keys(t);
+		txn_truncate(t, t->count - 1);
+		return TXN_NEEDS_NOTHING;
+	}
 	t->op.index++;
-	return TXN_NEEDS_NOTHING;
+	return txn_awaits_row_locks(t) ? TXN_NEEDS_OPEN : TXN_NEEDS_NOTHING;
 }
 
 static enum txn_need plan_as_guest(struct group_txn *t, struct pooled_conn *lent)
@@ -764,7 +805,7 @@ static enum txn_need plan_as_guest(struct group_txn *t, struct pooled_conn *lent
 /* A fork runs all DDL once more, on a thread. So the private connection, which has run it anyway, serves if it can. */
 static enum txn_need plan_with_schema(struct group_txn *t, struct planner *own)
 {
-	const bool may_visit = t->has_ddl && (t->op.plan == NULL || !is_source(t->op.plan));
+	const bool may_visit = t->has_ddl && t->op.locks.plan == NULL && (t->op.plan == NULL || !is_source(t->op.plan));
 	struct pooled_conn *lent = may_visit ? txn_borrow_connection(t) : NULL;
 	struct planner *planner = NULL;
 
@@ -779,7 +820,7 @@ static enum txn_need plan_with_schema(struct group_txn *t, struct planner *own)
 
 static enum txn_need plan_statements(struct group_txn *t, struct planner *own)
 {
-	while (t->op.plan != NULL || !is_at_end(&t->op.walk)) {
+	while (t->op.plan != NULL || t->op.locks.plan != NULL || !is_at_end(&t->op.walk)) {
 		const enum txn_need need =
 		    !is_slow(t) && is_long(t->op.request) ? TXN_NEEDS_THREAD : plan_with_schema(t, own);
 
@@ -800,13 +841,13 @@ static enum txn_need plan_dump(struct group_txn *t, struct planner *own)
 		struct log_entry *e = txn_append(t, &(struct query_statement){off, strlen(off), NULL, 0}, false);
 
 		if (e == NULL)
-			return fail_for_memory(t);
+			return txn_fail_for_memory(t);
 		e->is_control = e->needs_fork = true;
 	}
 	need = plan_statements(t, own);
 	if (need == TXN_NEEDS_NOTHING &&
 	    !group_txn_add_trusted(t, t->parts, &(struct query_statement){check, strlen(check), NULL, 0}))
-		return fail_for_memory(t);
+		return txn_fail_for_memory(t);
 	return need;
 }
 
@@ -835,14 +876,16 @@ enum txn_need txn_plan(struct group_txn *t, struct query_conn *c)
 	if (t->catalog == NULL)
 		t->catalog = catalog_ref(planner_catalog(own));
 	if (t->in == NULL && !create_parts(t))
-		return fail_for_memory(t);
+		return txn_fail_for_memory(t);
 	if (own != NULL && planner_catalog(own)->version != t->catalog->version)
 		return planner_catalog(own)->version < t->catalog->version ? TXN_NEEDS_TIME : TXN_NEEDS_CATALOG;
 	if (t->locks_all && !txn_claim(t, t->catalog->members, &(struct partition_claim){.all = true}))
-		return fail_for_memory(t);
+		return txn_fail_for_memory(t);
 	if (t->op.kind == TXN_OP_COMMIT && t->has_savepoints && t->count == t->op.start &&
 	    !group_txn_savepoint(t, "RELEASE", 0))
-		return fail_for_memory(t);
+		return txn_fail_for_memory(t);
+	if (txn_awaits_row_locks(t))
+		return TXN_NEEDS_OPEN;
 	if (t->op.call->dump_error.code != QUERY_OK)
 		return plan_dump(t, own);
 	if (lacks_locks(t))

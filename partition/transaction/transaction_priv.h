@@ -6,6 +6,7 @@
 #ifndef GRIZZLY_PARTITION_TRANSACTION_TRANSACTION_PRIV_H
 #define GRIZZLY_PARTITION_TRANSACTION_TRANSACTION_PRIV_H
 
+#include "common/sql/lock_clause.h"
 #include "engine/transaction/conn_pool.h"
 #include "engine/transaction/execution.h"
 #include "federation/remote/ask.h"
@@ -49,7 +50,8 @@ struct log_entry {
 	uint64_t failure_hash; /* group_txn_hash_error() of its statement; 0: that has not failed */
 	unsigned failed_in;    /* if not 0, the entry runs only in ROUTER_REPEATING_FAILURE, in this partition */
 	struct counter_values result;
-	size_t bytes; /* with its memory */
+	struct row_search *search; /* gets the result instead of the client; NULL: none */
+	size_t bytes;              /* with its memory */
 };
 
 /* The transaction in one partition. */
@@ -83,6 +85,16 @@ struct txn_claims {
 	bool is_woken;
 };
 
+/* The last statement of an operation that locks rows. */
+struct txn_locks {
+	unsigned index;
+	struct statement_plan *plan; /* while its rows are searched. The operation's plan is then that of a key query */
+	struct row_search *searches[LOCK_CLAUSES_MAX]; /* these outlast attempts */
+	size_t clause;                                 /* the one whose rows are searched */
+	struct partition_set earlier_parts;
+	struct saved_keys *before_nowait; /* not NULL: the operation does not wait for key locks */
+};
+
 /* One call of transaction.h, from its start until done(). The next operation overwrites it. */
 struct txn_operation {
 	enum txn_operation_kind kind;
@@ -107,6 +119,7 @@ struct txn_operation {
 	struct buf results, rows; /* a list of results.h; the rows of one statement */
 
 	/* The operation keeps these fields across attempts. */
+	struct txn_locks locks;
 	unsigned tries;
 	unsigned id_partition; /* chosen at random for generated keys; 0: none */
 	bool has_begin;        /* the request has a BEGIN, as a dump does */
@@ -126,6 +139,7 @@ struct txn_operation {
 	uint64_t round_us;  /* when the last step was sent */
 	unsigned lookups;   /* ROUTER_FINDING_RECEIPT: the replies that are due */
 	enum txn_need need; /* ROUTER_PLANNING_SLOWLY: the thread's result */
+	unsigned releases;  /* of group_txn_rollback(): the replies that are due, and 1 while it sends */
 	struct event *deadlock_timer;
 	uint64_t blocker; /* as in struct claims_reply */
 	uint64_t blocked_ms,
@@ -208,6 +222,7 @@ static inline bool is_sql_error(const struct query_error *error)
 uint64_t txn_random(struct group_txn *t);
 /* Appends an entry with a copy of the statement, or with that of the previous entry. It lasts until the next call. */
 struct log_entry *txn_append(struct group_txn *t, const struct query_statement *statement, bool shares);
+bool txn_replace_text(struct group_txn *t, struct log_entry *e, const char *sql, size_t len);
 void txn_truncate(struct group_txn *t, size_t count); /* removes the later entries, and keeps their locks */
 /* Undoes the operation, which has failed in that partition, but keeps what has run there for ROUTER_REPEATING_FAILURE. */
 void txn_keep_failure(struct group_txn *t, unsigned partition);
@@ -261,6 +276,32 @@ bool txn_needs_commit(const struct group_txn *t);
 /* Takes the place of the verification of sources, for a transaction that relies on claims. */
 enum txn_need txn_verify_before_commit(struct group_txn *t, struct query_conn *c);
 
+/* ---- transaction_locks.c */
+
+void txn_mark_lock_entry(struct group_txn *t, struct log_entry *e, const struct plan_locks *locks);
+size_t txn_first_lock_entry(const struct group_txn *t); /* `count` if there is none */
+struct log_entry *txn_find_lock_entry(const struct group_txn *t,
+				      unsigned partition); /* one without a result, or NULL */
+void txn_take_lock_reply(struct group_txn *t, unsigned partition, struct step_reply *reply);
+bool txn_begin_nowait(struct group_txn *t); /* false: memory is short */
+/* After a statement's error. True: it has failed while it locked rows, and has left the log. */
+bool txn_undo_lock_statement(struct group_txn *t);
+/* The other partitions no longer take part, unless they have keys or locks of the transaction. On the worker. */
+void txn_leave_unused(struct group_txn *t, struct partition_set needed);
+void txn_rewind_locks(struct txn_locks *locks);
+void txn_end_searches(struct txn_locks *locks);
+void txn_locks_fini(struct txn_locks *locks);
+
+/* ---- transaction_search.c */
+
+/* Moves op.plan, which wants row locks, to op.locks. */
+enum txn_need txn_begin_locks(struct group_txn *t);
+/* Does the next task for that plan. It may set op.plan: to a key query, or at last to the statement. */
+enum txn_need txn_search_rows(struct group_txn *t, struct planner *planner);
+void txn_take_keys(struct group_txn *t); /* from op.rows */
+/* Whether a round must precede further planning. After that round it removes the entries of the search. */
+bool txn_awaits_row_locks(struct group_txn *t);
+
 /* ---- claim_waits.c */
 
 void txn_await_claims(struct group_txn *t); /* moves to ROUTER_PAUSED */
@@ -282,6 +323,8 @@ void txn_open(struct group_txn *t, enum router_state state, struct partition_set
 void txn_decide(struct group_txn *t);
 void txn_abort(struct group_txn *t, enum router_state state);
 void txn_find_receipt(struct group_txn *t);
+/* Unlike these, it neither moves nor waits. */
+void txn_abort_in_background(struct group_txn *t, struct front_worker *worker);
 
 /* ---- deadlocks.c: searches again and again, from the first call until the second. */
 
@@ -297,5 +340,11 @@ void txn_resume(struct group_txn *t); /* the wait of the current state is over *
 
 /* Plans as far as it can, with the connection of the calling thread. */
 enum txn_need txn_plan(struct group_txn *t, struct query_conn *c);
+/* Sets op.plan to that of the walk's next statement. */
+enum txn_need txn_plan_next(struct group_txn *t, struct planner *planner, struct plan_walk *position);
+enum txn_need txn_fail_for_memory(struct group_txn *t);
+/* For a read by the router: its limits, and its outcome as op.error. */
+struct query_read_limits txn_read_limits(const struct group_txn *t);
+enum query_code txn_check_read(struct group_txn *t, enum query_outcome outcome);
 
 #endif

@@ -46,7 +46,8 @@ static enum query_code send_step(struct group_txn *t, struct step_sending *sendi
 		sending->activity->attempt = t->commit.id.random;
 	if (sending->cancelled != NULL && atomic_load(sending->cancelled))
 		return query_error_set(error, QUERY_TIMEOUT, TXN_CLIENT_LEFT);
-	if (step->kind == STEP_KIND_FINISH && (!step->commits || sending->done == NULL))
+	if (step->kind == STEP_KIND_FINISH &&
+	    (!step->commits || sending->done == NULL || !(t->has_ddl || t->has_own_catalog)))
 		sending->deadline_ms = least_ms;
 	else
 		sending->deadline_ms = MAX(t->op.call->deadline_ms, is_ending ? least_ms : 0);
@@ -69,14 +70,20 @@ static void finish_in_background(struct group_txn *t, struct front_worker *worke
 	}
 }
 
+void txn_abort_in_background(struct group_txn *t, struct front_worker *worker)
+{
+	if (t->commit.outcome != ATTEMPT_OPEN)
+		return;
+	txn_commit_abort(&t->commit);
+	finish_in_background(t, worker);
+}
+
 void group_txn_abort(struct group_txn *t, struct front_worker *worker)
 {
-	if (t != NULL)
-		txn_release_all(t, worker);
-	if (t != NULL && t->commit.outcome == ATTEMPT_OPEN) {
-		txn_commit_abort(&t->commit);
-		finish_in_background(t, worker);
-	}
+	if (t == NULL)
+		return;
+	txn_release_all(t, worker);
+	txn_abort_in_background(t, worker);
 	group_txn_free(t);
 }
 
@@ -117,6 +124,8 @@ static void on_reply(void *arg, unsigned partition, struct step_reply *reply)
 		return;
 	}
 	t->in[partition].state = PART_IDLE;
+	if (round == ROUND_OPENING)
+		txn_take_lock_reply(t, partition, reply);
 	if (round == ROUND_OPENING && reply->can_go_on) /* An unseen copy of the step does not change the error. */
 		reply->error.outcome_unknown = false;
 	if (t->state == ROUTER_REPEATING_FAILURE)
@@ -154,8 +163,8 @@ static bool fill_step(struct group_txn *t, unsigned partition, struct step *step
 
 	if (t->commit.phase == ROUND_OPENING && t->state == ROUTER_REPEATING_FAILURE)
 		return txn_fill_step(t, partition, txn_failure_end(t), step);
-	if (t->commit.phase == ROUND_OPENING &&
-	    ((t->mode != GROUP_ON_WRITERS && !t->op.on_writers) || t->commit.is_lockless))
+	if (t->commit.phase == ROUND_OPENING && ((t->mode != GROUP_ON_WRITERS && !t->op.on_writers) ||
+						 t->commit.is_lockless || txn_find_lock_entry(t, partition) != NULL))
 		return txn_fill_execute(t, partition, step);
 	t->in[partition].state = PART_IDLE;
 	t->in[partition].is_current = false;
@@ -190,6 +199,7 @@ static void send_next(struct group_txn *t, unsigned partition, struct step *step
 	struct step_reply unsent = {.status = STEP_STATUS_FAILED};
 
 	if (fill_step(t, partition, step)) {
+		step->is_nowait = t->state == ROUTER_OPENING && t->op.locks.before_nowait != NULL;
 		prepare_for_deadlock(t, step);
 		if (send_step(t, &sending, step, &unsent.error) == QUERY_OK)
 			return;
@@ -201,14 +211,24 @@ static void send_next(struct group_txn *t, unsigned partition, struct step *step
 	txn_commit_on_reply(&t->commit, partition, &unsent);
 }
 
+static bool has_unfinished_row_locks(const struct group_txn *t)
+{
+	struct partition_set prepared = t->claims.with_locks;
+
+	partition_set_remove(&prepared, t->commit.decider);
+	return partition_set_count(prepared) > 0;
+}
+
 static void run_round(struct group_txn *t)
 {
 	for (;;) {
 		struct step step = {0};
 		unsigned p;
 
-		/* After DDL the client's next request must find the new schema in every partition. */
-		if (t->commit.outcome == ATTEMPT_COMMITTED && !t->has_ddl && !t->has_own_catalog)
+		/* After DDL the client's next request must find the new schema in every partition. NOWAIT
+		 * must likewise find the rows free. */
+		if (t->commit.outcome == ATTEMPT_COMMITTED && !t->has_ddl && !t->has_own_catalog &&
+		    !has_unfinished_row_locks(t))
 			finish_in_background(t, t->op.call->worker);
 		p = txn_commit_next(&t->commit, &step);
 		if (p == 0)

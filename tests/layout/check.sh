@@ -40,7 +40,7 @@ engine/claims/rules            common/api
 engine/claims                  common/api engine/claims/rules
 engine/claims/finder           common/sql common/api engine/probe engine/query/functions engine/query
 engine/claims/finder           engine/claims/rules engine/claims
-engine/locks                   common/sql engine/probe engine/query engine/claims engine/claims/finder
+engine/locks                   common/api common/sql engine/probe engine/query engine/claims engine/claims/finder
 engine/transaction             engine/claims/finder engine/claims/rules engine/locks engine/query/functions
 engine/transaction             common/sql common/api common/store engine/query engine/rows engine/hrana
 console                        common/http
@@ -58,6 +58,8 @@ partition/read                 common/sql common/api common/partition engine/que
 partition/read                 federation partition/plan engine/probe engine/query/functions engine/rows
 partition/write                common/sql common/api common/partition engine/query engine/rows federation/remote
 partition/write                partition/plan partition/read engine/probe
+partition/locks                common/sql common/api common/partition engine/query engine/rows engine/locks
+partition/locks                engine/probe partition/plan
 partition/participant          common/sql common/api common/partition engine/query engine/query/dump engine/rows
 partition/participant          engine/transaction engine/claims engine/claims/finder
 master/snapshot                common/wire
@@ -85,6 +87,7 @@ partition/snapshot             partition/router
 partition/transaction          common/sql common/api common/partition engine/query common/http engine/rows
 partition/transaction          engine/transaction federation/remote partition/plan partition/write gateway
 partition/transaction          partition/router partition/snapshot engine/probe partition/claims
+partition/transaction          partition/locks partition/read
 partition/rebalance            common/sql common/api common/partition engine/query common/feed partition/participant
 partition/rebalance            gateway partition/router partition/transaction
 partition/feed                 common/sql common/api common/partition engine/query partition/router partition/transaction
