@@ -48,6 +48,9 @@ void wait_for_lsn(struct front_request *req);
 
 /* wait_for_claims.c: until the claimant has the claims that it has asked for. */
 void wait_for_claims(struct front_request *req, struct claimant *claimant, claim_wait_end *then);
+/* OVERLOADED: so many waiters, including the caller, would leave too few connections. */
+enum query_code wait_for_claims_check_room(const struct frontend *f, uint64_t waiters, bool has_claims,
+					   struct query_error *error);
 /* wait_for_locks.c: until the prepared transactions that a read meets first on these keys have ended. False: there is
  * none, or the claim is NULL or has no version, and the request is not taken. The claim must outlast the wait. */
 bool wait_for_locks(struct front_request *req, const struct partition_claim *claim);

@@ -78,6 +78,7 @@ struct frontend {
 	LIST_HEAD(, front_worker) workers;
 	LIST_HEAD(, group_txn) transactions[256]; /* by the lowest byte of their random id */
 	atomic_size_t transaction_bytes;          /* of their logs */
+	atomic_uint transaction_waiters;          /* those whose operation has had to wait for claims */
 	atomic_bool stopping;
 	atomic_bool group_claims; /* the setting, as last reloaded */
 	atomic_bool has_recovery; /* a worker runs partition/transaction/recovery.c */

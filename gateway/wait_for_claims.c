@@ -51,15 +51,21 @@ static void show_wait(struct activity *a)
 }
 
 /* The holders' next requests need connections. A waiter that others may be waiting for gets half of that reserve. */
-static enum query_code check_room(const struct front_request *req, struct claims *all, struct query_error *error)
+enum query_code wait_for_claims_check_room(const struct frontend *f, uint64_t waiters, bool has_claims,
+					   struct query_error *error)
 {
-	const unsigned max = req->worker->frontend->options.config->http.connections_max;
+	const unsigned max = f->options.config->http.connections_max;
 	const unsigned crowded = http_crowded_count(max);
-	const unsigned allowed = front_request_urgency(req) == URGENCY_NONE ? crowded : (crowded + max) / 2;
 
-	if (claims_get_counters(all).waiters <= allowed)
+	if (waiters <= (has_claims ? (crowded + max) / 2 : crowded))
 		return QUERY_OK;
 	return query_error_set(error, QUERY_OVERLOADED, "too many requests are waiting for rows; try again later");
+}
+
+static enum query_code check_room(const struct front_request *req, struct claims *all, struct query_error *error)
+{
+	return wait_for_claims_check_room(req->worker->frontend, claims_get_counters(all).waiters,
+					  front_request_urgency(req) != URGENCY_NONE, error);
 }
 
 void wait_for_claims(struct front_request *req, struct claimant *claimant, claim_wait_end *then)

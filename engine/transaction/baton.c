@@ -54,12 +54,18 @@ static const struct {
 
 _Static_assert(SWITCH_COUNT < 7 && 2 * (TURN_BYTES + ID_AT) + STREAM_ID_LEN < BATON_SIZE, "the baton's parts must fit");
 
+static bool is_empty_in_group(const struct stream_run *run)
+{
+	return run->at.state.txn == TXN_GROUP && run->at.state.is_parallel && !run->stream->has_used_partitions &&
+	       run->at.step == run->pipeline->step_count;
+}
+
 /* The log's first entry is the BEGIN. A long cursor sends its baton before its statement is logged. */
 static bool may_have_claims(const struct stream_run *run)
 {
 	const struct stream_state *state = &run->at.state;
 
-	if (!state->is_parallel || !stream_has_transaction(state))
+	if (!state->is_parallel || !stream_has_transaction(state) || is_empty_in_group(run))
 		return false;
 	return state->txn != TXN_OPEN || run->stream->log.end.count > 1 || run->at.step < run->pipeline->step_count;
 }
@@ -72,6 +78,8 @@ static bool may_have_written(const struct stream_run *run)
 
 	if (health_is_lost(state->health) && health_next(state->health, ON_COMMIT_OF_READS).action == DO_SUCCEED)
 		return true;
+	if (is_empty_in_group(run))
+		return false;
 	return (stream_has_transaction(state) && state->txn != TXN_OPEN) || run->at.step < run->last_write;
 }
 

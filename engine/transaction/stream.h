@@ -69,6 +69,7 @@ struct stream {
 	struct txn_log log;
 	struct store_hold snapshot; /* of the open transaction, from its first read on */
 	struct buf temporaries;     /* temporaries.h */
+	bool has_used_partitions;   /* in TXN_GROUP: a statement may have taken locks or claims */
 
 	/* private.h */
 	struct pooled_conn *conn; /* of the open transaction; NULL: the pool may have it */

@@ -111,6 +111,7 @@ static enum query_code restart(struct collector *c)
 	struct group_io *io = c->io;
 	uint64_t floor = 1;
 
+	io->spares_others = true;
 	partition_set_remove(&others, 1);
 	if (feed_step_send(io, c->catalog, others, (struct step){.feed_op = FEED_STEP_START}, NULL) != QUERY_OK ||
 	    group_io_lock(io, c->catalog, LOCK_MS) != QUERY_OK)

@@ -8,6 +8,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
+#include "gateway/destinations.h"
 #include "partition/router/send.h"
 #include "partition/transaction/transaction_priv.h"
 
@@ -108,14 +109,27 @@ static void on_check(void *arg, unsigned partition, struct step_reply *reply)
 		txn_search_claim_waits(t);
 }
 
+bool txn_join_waiters(struct group_txn *t)
+{
+	if (t->op.blocked_ms != 0)
+		return true;
+	t->op.blocked_ms = clock_mono_ms();
+	return wait_for_claims_check_room(t->frontend, ++t->frontend->transaction_waiters, t->claims.has_begun,
+					  &t->op.error) == QUERY_OK;
+}
+
+void txn_leave_waiters(struct group_txn *t)
+{
+	if (t->op.blocked_ms != 0)
+		t->frontend->transaction_waiters--;
+}
+
 void txn_await_claims(struct group_txn *t)
 {
 	struct activity *activity = t->op.call->activity;
 	const uint64_t now_ms = clock_mono_ms();
 
 	txn_move(t, ROUTER_PAUSED);
-	if (t->op.blocked_ms == 0)
-		t->op.blocked_ms = now_ms;
 	t->op.repeat_ms = now_ms + MIN(REPEAT_MS_MIN + (now_ms - t->op.blocked_ms), REPEAT_MS_MAX);
 	if (activity != NULL)
 		activity->awaited = t->op.blocker;

@@ -48,6 +48,8 @@ static void give_up(struct txn_commit *c)
 		       c->cause == STEP_STATUS_BLOCKED || c->cause == STEP_STATUS_FORGOTTEN ||
 		       (c->cause == STEP_STATUS_FAILED && c->in_doubt);
 
+	if (c->cause == STEP_STATUS_REFUSED)
+		c->cause = STEP_STATUS_FAILED;
 	c->is_ordered |= retries && !c->is_lockless;
 	finish(c, retries ? ATTEMPT_RETRY : ATTEMPT_ABORTED);
 }
@@ -226,16 +228,18 @@ static void on_locked(struct txn_commit *c, unsigned partition, const struct ste
 		give_up(c);
 }
 
-/* The reply to `decide` or `resolve`. A decider stores "aborted" before most refusals, which are then final. */
+/* The reply to `decide` or `resolve`. A decider stores "aborted" before it refuses, so its refusal is final. Only
+ * one because of claims stores nothing, and a duplicate of the step may get it although the other copy commits. */
 static void on_decided(struct txn_commit *c, const struct step_reply *reply)
 {
 	enum step_status status = reply->status;
 	bool is_decide = c->phase == ROUND_DECIDING;
-	bool is_final = status != STEP_STATUS_FAILED && status != STEP_STATUS_BLOCKED;
+	bool is_for_claims = status == STEP_STATUS_BLOCKED || status == STEP_STATUS_REFUSED;
+	bool is_final = status != STEP_STATUS_FAILED && !is_for_claims;
 
 	assert(is_decide || (c->phase == ROUND_RESOLVING && c->in_doubt));
 	if (is_decide && status != STEP_STATUS_COMMITTED) {
-		c->in_doubt = reply->error.outcome_unknown;
+		c->in_doubt = reply->error.outcome_unknown || is_for_claims;
 		note_refusal(c, c->decider, status, &reply->error);
 	}
 	if (is_final)

@@ -176,6 +176,8 @@ enum query_code group_io_lock(struct group_io *io, const struct catalog *catalog
 	io->txn = group_txn_create(io->f, AUTH_ADMIN, catalog);
 	if (io->txn == NULL)
 		return group_io_check(io, SQLITE_NOMEM);
+	if (io->spares_others)
+		group_txn_spare_others(io->txn);
 	if (call_txn(io, start_lock, wait_ms) == QUERY_OK)
 		return QUERY_OK;
 	group_txn_free(io->txn);

@@ -22,6 +22,7 @@ struct group_io {
 
 	/* The caller may set these for the next steps. */
 	bool repairs;             /* they may reach a partition that has yet to rejoin */
+	bool spares_others;       /* see group_txn_spare_others() */
 	struct stranger stranger; /* the addresses in a client's statement */
 
 	/* Private. */

@@ -42,6 +42,7 @@ void stream_end_txn(struct hrana *h)
 	state->conn.switched[SWITCH_DEFER_FOREIGN_KEYS] = false;
 	state->conn.counters.rowid_is_hidden = false;
 	state->txn = TXN_NONE;
+	h->run.stream->has_used_partitions = false;
 	stream_txn_free(t, h->req->worker);
 	h->stream->in_group = NULL;
 }

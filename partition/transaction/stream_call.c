@@ -675,6 +675,7 @@ static void start_operation(struct stream_call *c)
 	c->then = c->kind == STREAM_WRITE ? on_written : on_control;
 	h->timing = TIMING_WRITE_WHOLE;
 	if (c->t != NULL) {
+		stream->has_used_partitions = true;
 		c->left_cut = c->t->cut;
 		c->t->cut = NULL;
 		store_release(stream->holds, &stream->snapshot);

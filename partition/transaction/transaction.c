@@ -57,6 +57,7 @@ static void end_operation(struct group_txn *t, enum router_state state, enum gro
 	txn_move(t, state);
 	if (state != ROUTER_IDLE && (t->op.kind == TXN_OP_WRITE || t->has_own_catalog)) /* It cannot be reopened. */
 		txn_release_all(t, call->worker);
+	txn_leave_waiters(t);
 	call->end = end;
 	if (end == GROUP_DONE)
 		query_error_set(&t->op.error, QUERY_OK, "%s", "");
@@ -178,6 +179,19 @@ static void pause_and_proceed(struct group_txn *t)
 		txn_resume(t);
 }
 
+static void restart_after_claims(struct group_txn *t)
+{
+	if (!txn_join_waiters(t)) {
+		fail(t, GROUP_FAILED);
+		return;
+	}
+	snprintf(t->op.call->refusal, sizeof(t->op.call->refusal),
+		 "another transaction was using the same rows in partition %u", t->commit.culprit);
+	txn_begin_attempt(t);
+	rewind_operation(t);
+	txn_await_claims(t);
+}
+
 static void restart(struct group_txn *t)
 {
 	if (t->has_own_catalog && t->op.kind == TXN_OP_COMMIT) {
@@ -185,11 +199,7 @@ static void restart(struct group_txn *t)
 		return;
 	}
 	if (t->commit.cause == STEP_STATUS_BLOCKED) {
-		snprintf(t->op.call->refusal, sizeof(t->op.call->refusal),
-			 "another transaction was using the same rows in partition %u", t->commit.culprit);
-		txn_begin_attempt(t);
-		rewind_operation(t);
-		txn_await_claims(t);
+		restart_after_claims(t);
 		return;
 	}
 	front_count(&t->op.call->worker->counts.group_retries);

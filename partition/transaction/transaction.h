@@ -109,6 +109,9 @@ size_t group_txn_batch_max(const struct group_txn *t);              /* the most 
  * unless needs_locks is set. */
 void group_txn_set_parallel(struct group_txn *t, bool needs_locks);
 
+/* Before group_txn_lock_all(): it changes neither rows nor the catalog, so it need not wait for claims or row locks. */
+void group_txn_spare_others(struct group_txn *t);
+
 /* Appends SAVEPOINT, RELEASE or ROLLBACK TO for a level. Level 0 lasts until the commit, which also verifies the results
  * of the statements that were rolled back. False: no memory. */
 bool group_txn_savepoint(struct group_txn *t, const char *verb, size_t level);

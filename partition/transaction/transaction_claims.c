@@ -20,6 +20,11 @@ void txn_note_plan(struct group_txn *t, const struct statement_plan *plan)
 	t->claims.changes_schema |= runs_ddl && plan->action != PLAN_ONE;
 }
 
+void group_txn_spare_others(struct group_txn *t)
+{
+	t->claims.spares_others = true;
+}
+
 static unsigned flags_for(const struct group_txn *t, unsigned partition)
 {
 	const struct txn_claims *claims = &t->claims;
@@ -27,7 +32,7 @@ static unsigned flags_for(const struct group_txn *t, unsigned partition)
 
 	if (claims->is_enabled)
 		flags |= CLAIM_FLAG_ENABLED;
-	if (t->locks_all || t->takes_ids || claims->changes_schema)
+	if ((t->locks_all && !claims->spares_others) || t->takes_ids || claims->changes_schema)
 		flags |= CLAIM_FLAG_SCHEMA;
 	if (claims->of_statements && !t->locks_all && !claims->changes_schema)
 		flags |= CLAIM_FLAG_STATEMENTS;
@@ -35,7 +40,7 @@ static unsigned flags_for(const struct group_txn *t, unsigned partition)
 		flags |= CLAIM_FLAG_HAS_BEGUN;
 	if (partition_set_has(claims->with_locks, partition))
 		flags |= CLAIM_FLAG_HAS_LOCKS;
-	if (t->has_own_catalog)
+	if (t->has_own_catalog && !claims->spares_others)
 		flags |= CLAIM_FLAG_ALL_ROWS;
 	if (claims->has_own_schema)
 		flags |= CLAIM_FLAG_OWN_SCHEMA;
@@ -59,7 +64,7 @@ void txn_take_claims_reply(struct group_txn *t, unsigned partition, struct step_
 		partition_set_add(&t->claims.with_locks, partition);
 	if (reply->status == STEP_STATUS_BLOCKED)
 		t->op.blocker = reply->claims.blocker;
-	if (reply->status == STEP_STATUS_REFUSED)
+	if (reply->status == STEP_STATUS_REFUSED && t->commit.phase != ROUND_DECIDING) /* See on_decided(). */
 		reply->status = STEP_STATUS_FAILED;
 }
 

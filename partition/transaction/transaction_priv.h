@@ -75,6 +75,7 @@ struct txn_claims {
 	bool is_enabled;    /* query.group_claims, when it began */
 	bool of_statements; /* its statements take claims, and not only its commit */
 	bool has_begun;     /* a partition has executed one of them */
+	bool spares_others; /* see group_txn_spare_others() */
 	bool changes_schema, has_own_schema; /* the latter also by temporary tables */
 	bool holds_at_cut;                   /* it has only read, and a group snapshot has confirmed that */
 	struct partition_set partitions;     /* may have its claimant */
@@ -304,7 +305,9 @@ bool txn_awaits_row_locks(struct group_txn *t);
 
 /* ---- claim_waits.c */
 
-void txn_await_claims(struct group_txn *t); /* moves to ROUTER_PAUSED */
+bool txn_join_waiters(struct group_txn *t);  /* before each wait; false: there are too many, as op.error says */
+void txn_leave_waiters(struct group_txn *t); /* at the end of an operation */
+void txn_await_claims(struct group_txn *t);  /* moves to ROUTER_PAUSED */
 
 /* ---- transaction_state.c */
 

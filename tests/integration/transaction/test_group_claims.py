@@ -3,6 +3,7 @@ import concurrent.futures
 import random
 
 from support.claims import attempt, claim_metric, parallel, teach
+from support.feed import events
 from support.group_claims import ADD, READ, TOTAL, blocked, in_background, start, wait_until_released, waiting
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream, rows_of
@@ -83,7 +84,7 @@ def a_read_without_a_key_claims_only_its_rows(ctx):
     wait_until_released(g)
 
 
-@scenario(start=False)
+@scenario(start=False, tsan=True)
 def a_deadlock_over_partitions_ends_as_on_one_cluster(ctx):
     g, (near, _, far, _) = start(ctx)
     first, second = parallel(g[1]), parallel(g[2])
@@ -103,6 +104,15 @@ def a_deadlock_over_partitions_ends_as_on_one_cluster(ctx):
 
 
 @scenario(start=False)
+def the_feed_starts_beside_an_open_transaction(ctx):
+    g, (near, _, far, _) = start(ctx)
+    s = parallel(g[2]).run("BEGIN", ADD % near, ADD % far)
+    g.ok("START FEED ON ALL PARTITIONS")
+    s.run("COMMIT")
+    g[1].wait(lambda: [e["op"] for e in events(g[1].client(), after="oldest")].count("update") == 2, 20, "both events")
+
+
+@scenario(start=False)
 def ddl_and_exclusive_transactions_wait_for_open_ones(ctx):
     g, (near, _, far, _) = start(ctx)
     s = parallel(g[2])
@@ -117,7 +127,7 @@ def ddl_and_exclusive_transactions_wait_for_open_ones(ctx):
     wait_until_released(g)
 
 
-@scenario(start=False, timeout_s=180)
+@scenario(start=False, timeout_s=180, long=True, tsan=True)
 def sixteen_clients_need_no_retry_loop_even_during_a_move(ctx):
     g, keys = start(ctx)
     third, = g.start_empty()

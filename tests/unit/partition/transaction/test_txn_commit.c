@@ -36,6 +36,28 @@ static void begin(struct txn_commit *c, uint64_t partitions, unsigned decider)
 	txn_commit_decide(c, (struct partition_set){{partitions << 1}}, decider);
 }
 
+UNIT_TEST(a_refusal_because_of_claims_counts_only_once_it_is_stored)
+{
+	static const struct {
+		enum step_status refusal, stored;
+		enum txn_outcome outcome;
+	} cases[] = {{STEP_STATUS_BLOCKED, STEP_STATUS_ABORTED, ATTEMPT_RETRY},
+		     {STEP_STATUS_BLOCKED, STEP_STATUS_COMMITTED, ATTEMPT_COMMITTED},
+		     {STEP_STATUS_REFUSED, STEP_STATUS_ABORTED, ATTEMPT_ABORTED},
+		     {STEP_STATUS_REFUSED, STEP_STATUS_COMMITTED, ATTEMPT_COMMITTED}};
+
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct txn_commit c = {0};
+
+		begin(&c, 1, 1);
+		expect(&c, "decide1?");
+		reply(&c, 1, cases[i].refusal);
+		expect(&c, "resolve1");
+		reply(&c, 1, cases[i].stored);
+		UNIT_EQ(c.outcome, cases[i].outcome);
+	}
+}
+
 UNIT_TEST(after_a_lock_the_partitions_are_locked_in_order)
 {
 	struct txn_commit c = {0};
