@@ -29,6 +29,8 @@ struct group_reader {
 	size_t later_count;    /* likewise: the statements that follow in a stream's batch */
 	bool *takes_ids;       /* likewise: is set if a row gets an id that another partition may have generated */
 	unsigned id_partition; /* likewise: preferred for generated keys; 0: this one */
+	/* Likewise: replaces put_step() in a request for generated ids that are not partition keys. */
+	void (*put_id_step)(void *arg, unsigned partition, struct buf *out);
 };
 
 /* As query_read(), for a request whose statements only read. With request->typed, out gets typed rows. If a partition

@@ -104,9 +104,8 @@ struct source {
 	uint64_t hash;
 };
 
-static void put_step(void *arg, unsigned partition, struct buf *out)
+static void encode_step(const struct source *source, unsigned partition, bool needs_log, struct buf *out)
 {
-	struct source *source = arg;
 	struct group_txn *t = source->t;
 	uint64_t now_ms = clock_mono_ms();
 	struct step step = {.kind = STEP_KIND_OPEN,
@@ -126,10 +125,25 @@ static void put_step(void *arg, unsigned partition, struct buf *out)
 		step.connection = t->in[partition].connection;
 		step.position = t->in[partition].position;
 	}
-	if (txn_fill_step(t, partition, step.kind == STEP_KIND_OPEN ? source->at + 1 + source->alters : 0, &step))
+	needs_log &= step.kind == STEP_KIND_OPEN;
+	if (txn_fill_step(t, partition, needs_log ? source->at + 1 + source->alters : 0, &step))
 		step_encode(out, &step);
 	else
 		out->failed = true;
+}
+
+static void put_step(void *source, unsigned partition, struct buf *out)
+{
+	encode_step(source, partition, true, out);
+}
+
+/* Only DDL, a dump and an import affect these ids. The first two need locks, and an import claims all keys. */
+static void put_id_step(void *arg, unsigned partition, struct buf *out)
+{
+	const struct source *source = arg;
+	const struct group_txn *t = source->t;
+
+	encode_step(source, partition, !t->commit.is_lockless || t->in[partition].claim.all, out);
 }
 
 static bool emit(void *arg, unsigned partition, const struct step_statement *s, const struct partition_claim *claim,
@@ -239,6 +253,7 @@ static enum query_code run_source(struct source *source, struct planner *planner
 				      .asker = &t->asker,
 				      .partitions = plan->partitions,
 				      .put_step = put_step,
+				      .put_id_step = put_id_step,
 				      .arg = source,
 				      .ids = &t->ids,
 				      .takes_ids = &t->takes_ids};

@@ -206,8 +206,9 @@ static struct id_stock *find_stock(struct rewrite *r)
 
 static bool ask_for_ids(struct rewrite *r, const struct insert *in, struct id_stock *stock, struct remote_ask **ask)
 {
-	const struct remote_group group = {
-	    .catalog = r->catalog, .put_step = r->reader->put_step, .arg = r->reader->arg};
+	const struct remote_group group = {.catalog = r->catalog,
+					   .put_step = id_is_key(r) ? r->reader->put_step : r->reader->put_id_step,
+					   .arg = r->reader->arg};
 	struct buf statements = {0};
 	struct partition_set partitions = {0};
 	size_t most = 1;

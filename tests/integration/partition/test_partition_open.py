@@ -101,6 +101,27 @@ def a_transaction_on_ordinary_tables_leaves_the_clocks_alone(ctx):
     assert clocks()[0] > before[0]
 
 
+@scenario(start=False, timeout_s=180)
+def generated_ids_need_the_earlier_statements_only_after_an_import(ctx):
+    def sent():
+        counters = metrics(g[1])
+        return [sum(counters["grizzly_%s_total" % name].values())
+                for name in ("partition_statements", "transaction_evictions")]
+
+    g, key, _, far = start(ctx)
+    insert = "INSERT INTO generated(k) VALUES (%d) RETURNING id"
+    s = open_stream(g[1]).run("BEGIN CONCURRENT", *[ADD % key] * 10)
+    before = sent()
+    (first,), = s.rows(insert % key)
+    statements, evictions = (now - earlier for now, earlier in zip(sent(), before))
+    assert statements == 1 or evictions > 0  # A stalled machine may lose the connection.
+    imported = first + 128 * 5000
+    s.run("INSERT INTO generated AS grizzly_import VALUES (%d, %d)" % (imported, far))
+    (last,), = s.rows(insert % key)
+    s.run("COMMIT")
+    assert g.ok("SELECT id FROM generated ORDER BY id")["rows"] == [[first], [imported], [last]]
+
+
 def check_new_locks(g, key, other, far):
     """A key that is locked later shows the writes that are newer than the transaction's snapshot."""
     for write in (ADD % other, ADD % far + ";" + ADD % other, ADD % other + ";" + ADD % far):
