@@ -43,16 +43,19 @@ def batches(build_dir, seed, seconds, is_sample):
     soak = command("soak.py", seconds * 5)
     parallel_seconds = seconds // 2 if is_sample else seconds * 2
     serial = command("chaos.py", parallel_seconds, "--workload", "serial")
-    parallel = [serial + ["--parallel", "--pool", "tiny"], serial + ["--drop-claims", "30"],
-                command("chaos.py", parallel_seconds, "--driver", "--pause-ms", "10", "--pool", "default")]
-    parallel_group = group + ["--parallel"]
+    parallel = [serial + ["--parallel", "--pool", "tiny"], serial + ["--drop-claims", "30"]]
+    driver = command("chaos.py", parallel_seconds, "--driver", "--pause-ms", "10", "--pool", "default")
+    changing_claims = ["--group-claims", "changing", "--drop-claims", "30"]
+    groups = [group + options for options in ([], ["--parallel"], ["--group-claims", "on"], changing_claims,
+                                              ["--workload", "locks", *changing_claims])]
     if is_sample:  # Not by a remainder of the seed, from which the programs derive their settings.
         dice = random.Random(seed)
-        pairs = [[one_host, group_lifecycle], [three_hosts, group_lifecycle],
-                 [dice.choice([group, parallel_group]), lifecycle]]
-        return [dice.choice(pairs) + [soak], parallel]
-    return [[three_hosts, one_host], [group], [group_lifecycle, lifecycle, soak], parallel,
-            [three_hosts + ["--parallel"]], [parallel_group]]
+        pairs = [[one_host, group_lifecycle], [three_hosts, group_lifecycle], [dice.choice(groups), lifecycle]]
+        small_group = command("partitions.py", parallel_seconds, "--partitions", "2", "--workload", "serial",
+                              *changing_claims)
+        return [dice.choice(pairs) + [soak], [dice.choice(parallel), driver, small_group]]
+    return [[three_hosts, one_host], [group_lifecycle, lifecycle, soak], [*parallel, driver],
+            [three_hosts + ["--parallel"]], *([variant] for variant in groups)]
 
 
 def run_unit_tests(name, seed):

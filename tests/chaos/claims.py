@@ -4,6 +4,7 @@ import os
 from support.metrics import metrics
 
 COUNTERS = "waits", "deadlocks", "timeouts"
+GAUGES = "grizzly_claim_waiters", "grizzly_claim_bytes", "grizzly_partition_locks"
 
 
 def add_options(parser):
@@ -41,8 +42,18 @@ def await_waits(hosts):
 
 
 def await_lock_waits(partitions):
-    """A group locks keys instead of taking claims."""
+    """Without query.group_claims, a group locks keys instead."""
     partitions[0].wait(lambda: total(partitions, "grizzly_partition_lock_waiters"), 30, "a wait for a key's lock")
+
+
+def await_group_waits(partitions):
+    partitions[0].wait(lambda: total(partitions, "grizzly_claim_waits_total"), 30, "a wait for a claim", interval_s=0.1)
+
+
+def await_no_claims(partitions):
+    """Abandoned transactions, and those of dead routers, must lose their claims and locks too."""
+    for name in GAUGES:
+        partitions[0].wait(lambda: total(partitions, name) == 0, 10, name + " to reach 0", interval_s=0.1)
 
 
 def await_no_waiters(hosts):

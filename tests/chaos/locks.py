@@ -2,20 +2,27 @@
 
 A client has surely held a lock from the response that granted it until it sent a later statement that succeeded. Two
 such spans never overlap. That also holds across terms: a stream ends with its master, and a driver's replay must fail
-if another client has had the lock.
+if another client has had the lock. In a group, a stream outlasts the failover of another partition, so only the spans
+of committed transactions count.
 """
 import collections
+import itertools
 import time
 
 import transactions
 import workloads
 
 MUTEXES, OPEN_JOBS = 3, 4
+ORDINARY, PARTITIONED = "lock", "partitioned_lock"  # the prefixes of the tables
+QUEUE_IDS = 10 ** 9  # The ids of a queue's jobs follow its number.
+QUEUES = {ORDINARY: [0], PARTITIONED: [QUEUE_IDS, 2 * QUEUE_IDS, 3 * QUEUE_IDS]}
 LEASE_MS = 3 * transactions.TURN_MS  # ends a lock whose response was lost
 CLAUSES = "FOR UPDATE", "FOR UPDATE", "FOR UPDATE NOWAIT", "FOR UPDATE SKIP LOCKED"
-NEXT_JOB = "SELECT id, 0 FROM lock_job WHERE is_done = 0 ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED"
-WRITE = "UPDATE lock_mutex SET version = version + 1 WHERE id = ? RETURNING version"
+COMPARISONS = "=", "=", ">="  # In a group, a range needs all partitions.
+NEXT_JOB = "SELECT id, 0 FROM %s_job WHERE queue %s ? AND is_done = 0 ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED"
+WRITE = "UPDATE %s_mutex SET version = version + 1 WHERE id = ? RETURNING version"
 
+Use = collections.namedtuple("Use", "number prefix key")  # an operation, its tables and its mutex
 Hold = collections.namedtuple("Hold", "row start end version sql")
 Write = collections.namedtuple("Write", "row end version")  # committed
 
@@ -55,63 +62,82 @@ class Locks(workloads.Workload):
     name, workers = "locks", 8
     final_queries = ["SELECT job FROM lock_run"]
 
-    def __init__(self, seed):
+    def __init__(self, seed, is_group=False):
         super().__init__(seed)
-        self.holds = []
+        self.is_group, self.prefixes = is_group, [ORDINARY, PARTITIONED] if is_group else [ORDINARY]
+        self.numbers = itertools.count()
+        self.holds = {}  # by the transaction's number
 
     def tables(self):
-        return ["CREATE TABLE lock_mutex(id INTEGER PRIMARY KEY, version INTEGER NOT NULL)",
-                "CREATE TABLE lock_job(id INTEGER PRIMARY KEY, is_done INTEGER NOT NULL)",
-                "CREATE TABLE lock_run(job INTEGER NOT NULL)",
-                "INSERT INTO lock_mutex SELECT value, 0 FROM generate_series(1, %d)" % MUTEXES,
-                "INSERT INTO lock_job SELECT value, 0 FROM generate_series(1, %d)" % OPEN_JOBS]
+        yield "CREATE TABLE lock_run(job INTEGER NOT NULL)"
+        for prefix in self.prefixes:
+            yield "CREATE TABLE %s_mutex(id INTEGER PRIMARY KEY, version INTEGER NOT NULL)" % prefix
+            yield "CREATE TABLE %s_job(queue INT, id INT, is_done INT, PRIMARY KEY(queue, id)) WITHOUT ROWID" % prefix
+            if prefix == PARTITIONED:
+                yield "ALTER TABLE %s_mutex PARTITION BY (id)" % prefix
+                yield "ALTER TABLE %s_job PARTITION BY (queue)" % prefix
+            yield "INSERT INTO %s_mutex SELECT value, 0 FROM generate_series(1, %d)" % (prefix, MUTEXES)
+            for queue in QUEUES[prefix]:
+                yield "INSERT INTO %s_job SELECT %d, value, 0 FROM generate_series(%d, %d)" % (
+                    prefix, queue, queue + 1, queue + OPEN_JOBS)
 
     def make(self, worker):
         dice = worker.dice
-        key = dice.randint(1, MUTEXES)
+        use = Use(next(self.numbers), dice.choice(self.prefixes), dice.randint(1, MUTEXES))
         if dice.random() < 0.1:
-            return workloads.Request("bump", None, key, {"sql": WRITE, "params": [key]},
+            return workloads.Request("bump", None, use, {"sql": WRITE % use.prefix, "params": [use.key]},
                                      lambda _, result: result["rows"][0][0])
         f, steps = dice.choices([("bump", self.write), ("mutex", self.use_mutex), ("job", self.run_job)], (1, 5, 3))[0]
-        return workloads.Transaction(f, key, "BEGIN", lambda execute: steps(execute, dice, key),
+        return workloads.Transaction(f, use, "BEGIN", lambda execute: steps(execute, dice, use),
                                      url=transactions.PARALLEL, lease_ms=LEASE_MS * worker.run_state.slow)
 
-    def hold(self, execute, dice, table, sql, *args):
+    def hold(self, execute, dice, use, table, sql, *args):
         """Returns the ids of the locked rows. A few holders outlast the wait for an ordinary claim."""
         rows = execute(sql, *args)
         start = time.monotonic()
         time.sleep(1.5 * transactions.TURN_MS / 1000 if dice.random() < 0.02 else dice.uniform(0, 0.02))
         end = time.monotonic()
         execute("SELECT 1")
-        self.holds.extend([Hold((table, key), start, end, version, sql) for key, version in rows])
+        self.holds.setdefault(use.number, []).extend(
+            [Hold((use.prefix, table, key), start, end, version, sql) for key, version in rows])
         return [key for key, _ in rows]
 
-    def write(self, execute, _dice, key):
-        return execute(WRITE, key)[0][0]
+    def write(self, execute, _dice, use):
+        return execute(WRITE % use.prefix, use.key)[0][0]
 
-    def use_mutex(self, execute, dice, key):
-        """Returns the row's new version, if it writes."""
-        comparison = dice.choice(("=", "=", ">="))
-        sql = "SELECT id, version FROM lock_mutex WHERE id %s ? %s" % (comparison, dice.choice(CLAUSES))
-        is_locked = key in self.hold(execute, dice, "mutex", sql, key)
-        return self.write(execute, dice, key) if is_locked and dice.random() < 0.3 else None
+    def lock_mutexes(self, execute, dice, use):
+        comparison = dice.choice(COMPARISONS)
+        sql = "SELECT id, version FROM %s_mutex WHERE id %s ? %s" % (use.prefix, comparison, dice.choice(CLAUSES))
+        return self.hold(execute, dice, use, "mutex", sql, use.key)
 
-    def run_job(self, execute, dice, _key):
-        jobs = self.hold(execute, dice, "job", NEXT_JOB)
+    def use_mutex(self, execute, dice, use):
+        """Returns the row's new version, if it writes. Some lock another row first, which can deadlock."""
+        if dice.random() < 0.2:
+            self.lock_mutexes(execute, dice, Use(use.number, dice.choice(self.prefixes), dice.randint(1, MUTEXES)))
+        is_locked = use.key in self.lock_mutexes(execute, dice, use)
+        return self.write(execute, dice, use) if is_locked and dice.random() < 0.3 else None
+
+    def run_job(self, execute, dice, use):
+        sql = NEXT_JOB % (use.prefix, dice.choice(COMPARISONS))
+        jobs = self.hold(execute, dice, use, "job", sql, dice.choice(QUEUES[use.prefix]))
         for job in jobs:
+            queue = job - job % QUEUE_IDS
             execute("INSERT INTO lock_run VALUES (?)", job)
-            execute("UPDATE lock_job SET is_done = 1 WHERE id = ?", job)
-            execute("INSERT OR IGNORE INTO lock_job VALUES (?, 0)", job + OPEN_JOBS)
+            execute("UPDATE %s_job SET is_done = 1 WHERE queue = ? AND id = ?" % use.prefix, queue, job)
+            execute("INSERT OR IGNORE INTO %s_job VALUES (?, ?, 0)" % use.prefix, queue, job + OPEN_JOBS)
         return jobs
 
     def final(self, worker):
         """The final query reads all that the check needs."""
 
     def check_without_rows(self, ops):
-        writes = [Write(("mutex", op.value), op.end, op.seen) for op in ops
-                  if op.f in ("bump", "mutex") and op.outcome == "ok" and op.seen is not None]
-        print("\tlocks: %d held, beside %d writes" % (len(self.holds), len(writes)))
-        return check_holders(self.holds) + check_writers(self.holds, writes)
+        committed = {Use._make(op.value): op for op in ops if op.f in ("bump", "mutex", "job") and op.outcome == "ok"}
+        writes = [Write((use.prefix, "mutex", use.key), op.end, op.seen) for use, op in committed.items()
+                  if op.f != "job" and op.seen is not None]
+        numbers = [use.number for use in committed] if self.is_group else list(self.holds)
+        holds = [hold for number in numbers for hold in self.holds.get(number, [])]
+        print("\tlocks: %d held, beside %d writes" % (len(holds), len(writes)))
+        return check_holders(holds) + check_writers(holds, writes)
 
     def check(self, ops, rows):
         acknowledged = [job for op in ops if op.f == "job" and op.outcome == "ok" for job in op.seen]

@@ -7,6 +7,7 @@ acknowledged write must be visible at once at another endpoint. At the end, each
 each row must be in exactly one partition, the copies must be equal, and no transaction may be left prepared. Other
 clients run the random transactions of transactions.py, which must be serializable. A follower of the feed must end with
 the same rows, and a restore to a moment of each move must have exactly the transfers until then, each of them whole.
+With --parallel, some clients lock rows (locks.py), and no claim or lock may be left at the end.
 
 The seed determines the faults and the requests, but not the timing.
 Exit codes: 0 passed, 1 failed, 3 only deadlines were missed.
@@ -34,6 +35,7 @@ import claims  # noqa: E402
 import driver_clients  # noqa: E402
 import end_state  # noqa: E402
 import evidence  # noqa: E402
+import group_locks  # noqa: E402
 import history  # noqa: E402
 import programs  # noqa: E402
 import transactions  # noqa: E402
@@ -44,7 +46,7 @@ from support.cluster import alive, remove_directory  # noqa: E402
 from support.feed_copy import Follower  # noqa: E402
 from support.group import Group, address  # noqa: E402
 from support.harness import Context, build_sanitizer  # noqa: E402
-from support.hrana import CLOSE, HranaError, Stream  # noqa: E402
+from support.hrana import CLOSE, HranaError, Stream, rows_of  # noqa: E402
 from support.s3_mock import S3Mock  # noqa: E402
 
 ACCOUNTS, BALANCE = 200, 1000
@@ -103,7 +105,7 @@ class Run:
         self.outcomes, self.ids = {}, {}  # of each write's name: True, False or None for unknown; its generated ids
         self.transfers = []  # the name of each acknowledged one, and when it began and ended
         self.local, self.programs = threading.local(), programs.Programs()
-        self.source, self.history_path = transactions.Source(), os.path.join(directory, evidence.HISTORY)
+        self.source, self.history_path = transactions.Source(is_group=True), os.path.join(directory, evidence.HISTORY)
         self.history = history.History(self.history_path)
 
     # -- clients
@@ -114,10 +116,12 @@ class Run:
             self.local.clients[cluster] = cluster.client(timeout_s=15, keep_alive=True)
         return self.local.clients[cluster]
 
+    def draw_addresses(self, dice):
+        """A driver knows the endpoints of two partitions."""
+        return [(c.address, c.port) for c in dice.sample(list(self.group.clusters.values()), 2)]
+
     def driver(self, dice, prefix=transactions.PARALLEL):
-        """A driver that knows the endpoints of two partitions."""
-        addresses = [(c.address, c.port) for c in dice.sample(list(self.group.clusters.values()), 2)]
-        return contextlib.closing(driver_clients.Client(dice, self.group[1], addresses, prefix))
+        return contextlib.closing(driver_clients.Client(dice, self.group[1], self.draw_addresses(dice), prefix))
 
     def check_error(self, code, message):
         self.counts["error " + str(code)] += 1
@@ -157,15 +161,38 @@ class Run:
         source, target = dice.sample(range(1, ACCOUNTS + 1), 2)
         began = time.time()
         amount, change = dice.randrange(1, 50), "UPDATE accounts SET balance = balance + ? WHERE id = ?"
-        self.write(dice, [{"sql": change, "params": [-amount, source]}, {"sql": change, "params": [amount, target]},
-                          {"sql": RECORD, "params": [source, name, target, amount]}], name)
+        statements = [{"sql": change, "params": [-amount, source]}, {"sql": change, "params": [amount, target]},
+                      {"sql": RECORD, "params": [source, name, target, amount]}]
+        dice.shuffle(statements)  # The first key's partition decides, and the other commits after the response.
+        self.write(dice, statements, name)
         if self.outcomes[name]:
             self.counts["transfers"] += 1
             self.transfers.append((name, began, time.time()))
-            seen = self.ask(dice, "SELECT count(*) FROM ledger WHERE source IN (?, ?) AND name = ?",
-                            [source, dice.choice([source, target]), name])
-            if seen and seen.ok and seen.value != 1:
-                self.findings.add(VIOLATION, "the acknowledged transfer %s is seen %d times" % (name, seen.value))
+            self.check_visible(dice, name, source, target)
+
+    def check_visible(self, dice, name, source, target):
+        condition, last = dice.choice([("IN (?, ?)", source), ("IN (?, ?)", target), ("BETWEEN ? AND ?", source)])
+        sql, args = "SELECT count(*) FROM ledger WHERE source %s AND name = ?" % condition, [source, last, name]
+        if url := transactions.draw_url(dice, self.options.parallel):
+            rows = self.read_in_transaction(dice, sql, args)
+        else:
+            seen = self.ask(dice, sql, args)
+            rows = seen.rows if seen and seen.ok else None
+        if rows is not None and rows[0][0] != 1:
+            self.findings.add(VIOLATION, "after the acknowledged transfer %s, %s gave %s at %s/" % (
+                args, sql, rows, url))
+
+    def read_in_transaction(self, dice, sql, args):
+        """Returns the rows, or None. The transaction is not committed, so nothing verifies the read."""
+        stream, rows = Stream(self.client(dice), transactions.PARALLEL + "/v3"), None
+        with contextlib.suppress(HranaError, *BROKEN):
+            *_, result = transactions.send_batch(stream, [["BEGIN"], [sql, *args]])
+            if isinstance(result, HranaError):
+                self.check_error(result.code, result.message)
+            else:
+                rows = rows_of(result)
+            stream.pipeline(CLOSE)
+        return rows
 
     def interactive_transfer(self, dice, name):
         source, target = dice.sample(range(1, ACCOUNTS + 1), 2)
@@ -179,6 +206,7 @@ class Run:
                 stream.run("COMMIT")
                 self.outcomes[name] = True
                 self.counts["interactive transfers"] += 1
+                self.check_visible(dice, name, source, target)
             except HranaError as e:
                 self.check_error("SQLITE_BUSY" if e.code.startswith("SQLITE_BUSY") else e.code, e.message)
                 if e.outcome != "unknown":
@@ -252,7 +280,7 @@ class Run:
 
     def repeat(self, number, action, pause_s):
         dice, self.local.clients = random.Random(self.options.seed * 100 + number), {}
-        is_client = action not in (self.fault, self.move)
+        is_client = action not in (self.fault, self.move, self.change_setting)
         with self.findings.during(action.__name__, is_check=is_client), contextlib.suppress(history.Closed):
             while not self.stopping.wait(dice.random() * 2 * pause_s) and not self.findings.found:
                 name = "w%d" % next(self.names)
@@ -294,6 +322,17 @@ class Run:
             self.counts["fault: " + kind] += 1
             for c in clusters:
                 c.wait_all_up(end_state.RECOVERY_S)
+
+    def change_setting(self, dice, _):
+        """Each partition changes on its own, so they mostly disagree."""
+        with self.members:
+            c = dice.choice(list(self.group.clusters.values()))
+            is_on = not c.config["query"]["group_claims"]
+            self.log_fault("query.group_claims = %s at %s" % (is_on, address(c)))
+            c.config["query"] = c.config["query"] | {"group_claims": is_on}
+            c.write_config()
+            c.wait(lambda: c.command("reload").returncode == 0, end_state.recovery_s(self.findings), "the reload")
+            self.counts["changes of the setting"] += 1
 
     def await_masters(self):
         """A move may take minutes, but an election may not."""
@@ -371,8 +410,14 @@ class Run:
                 self.group.wait_balanced(5 if self.findings.found else 120)
                 self.group.wait_unlocked(60)
                 is_settled = True
+                if self.options.parallel:
+                    claims.await_no_claims(list(self.group.clusters.values()))
         self.history.close()
-        self.judge_transactions()
+        ops = history.load(self.history_path)
+        self.judge_transactions(ops)
+        if self.options.parallel:
+            with self.findings.during("judging the locks"):
+                self.lock_clients.judge(ops)
         if self.options.driver:
             self.judge_programs()
         ledger = self.judge_writes()
@@ -393,11 +438,13 @@ class Run:
         settings = {"commit_timeout_ms": 2000 * self.ctx.slow, "query": transactions.query_settings(o, o.seed),
                     "archive": self.archive.settings | {"interval_ms": 1000}}
         if o.parallel:
-            settings["query"]["turn_ms"] = transactions.TURN_MS
+            settings["query"] |= {"turn_ms": transactions.TURN_MS, "group_claims": o.group_claims != "off",
+                                  "stream_idle_ms": driver_clients.STREAM_IDLE_MS * self.ctx.slow}
         if o.driver:  # The bound also applies to the records of request_ids, which must outlast their retries.
             settings |= driver_clients.prepare(o.seed, 2 << 20)
         self.group = Group(self.ctx, o.partitions, replicas=2, settings=settings)
-        self.group.ok(";".join([SCHEMA, *transactions.TABLES, *transactions.PARTITIONING]))
+        self.group.ok(";".join([SCHEMA, *transactions.GROUP_TABLES]))
+        self.lock_clients = group_locks.LockClients(self) if o.parallel else None
         if o.driver:
             self.group.ok(";".join(programs.TABLES + programs.PARTITIONING))
         for c in self.group.clusters.values():
@@ -415,9 +462,15 @@ class Run:
         if o.driver:
             actions[:2] = [(self.driver_write, pause_s)] * 2 + [(self.driver_programs, pause_s)] * 3
         if o.workload == "serial":
-            actions = [(self.fault, 3 * self.ctx.slow)] + [(self.random_transaction, pause_s)] * 8
+            actions = [(self.fault, min(3 * self.ctx.slow, o.seconds / 4))] + [(self.random_transaction, pause_s)] * 8
+        if o.workload == "locks":
+            actions = [(self.fault, self.ctx.slow), (self.move, 1), (self.random_transaction, 0.5)]
+        if o.group_claims == "changing":
+            actions.append((self.change_setting, 0.5))
         threads = [threading.Thread(target=self.repeat, name=action.__name__, args=(i, action, pause), daemon=True)
                    for i, (action, pause) in enumerate(actions)]
+        if o.parallel:
+            threads += self.lock_clients.workers
         for thread in threads:
             thread.start()
         return threads
@@ -425,24 +478,30 @@ class Run:
     def attack(self):
         end = time.monotonic() + self.options.seconds
         required = ["random transactions"] + (["transfers", "sums"] if self.options.workload == "all" else [])
+        if self.options.parallel:
+            required.append(group_locks.COMMITTED)
         while time.monotonic() < end and not self.findings.found and not self.follower.failure:
             time.sleep(0.1)
         with self.members:  # holds up further faults
-            self.group[1].wait(lambda: self.findings.found or all(self.counts[work] for work in required),
-                               end_state.RECOVERY_S, "clients to be served")
+            for work in required:
+                before = self.counts[work]
+                self.group[1].wait(lambda: self.findings.found or self.counts[work] > before, end_state.RECOVERY_S,
+                                   "further " + work)
             if not self.findings.found:
                 transactions.await_evictions(list(self.group.clusters.values()))
-                if self.options.parallel:
+                if self.options.group_claims != "off":
+                    claims.await_group_waits(list(self.group.clusters.values()))
+                elif self.options.parallel:
                     claims.await_lock_waits(list(self.group.clusters.values()))
 
-    def judge_transactions(self):
-        tables = end_state.final_rows(self.group[1], "the transactions", transactions.FINAL_QUERIES, self.findings)
+    def judge_transactions(self, ops):
+        tables = end_state.final_rows(self.group[1], "the transactions", transactions.GROUP_FINAL_QUERIES,
+                                      self.findings)
         if tables:
             with self.findings.during("judging the transactions"):
-                ops = history.load(self.history_path)
                 if self.options.driver:
                     print(driver_clients.describe(ops))
-                self.findings.add(VIOLATION, *self.source.check(ops, *tables, is_group=True))
+                self.findings.add(VIOLATION, *self.source.check(ops, *tables))
 
     def judge_programs(self):
         tables = end_state.final_rows(self.group[1], "the programs", programs.FINAL_QUERIES, self.findings)
@@ -498,19 +557,24 @@ def main():
     parser.add_argument("--build-dir", type=os.path.abspath, default=os.environ.get("GRIZZLY_BUILD_DIR", "build"))
     parser.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 31))
     parser.add_argument("--seconds", type=float, default=20)
-    parser.add_argument("--partitions", type=int, default=4, help="at least 3 (4)")
+    parser.add_argument("--partitions", type=int, default=4, help="at least 3, or 2 without moves (4)")
     parser.add_argument("--pause-ms", type=float, default=5, help="of each client between two requests, on average (5)")
-    parser.add_argument("--workload", choices=("serial", "all"), default="all",
-                        help="serial: only random transactions, with fewer faults and no moves (all)")
+    parser.add_argument("--workload", choices=("serial", "locks", "all"), default="all",
+                        help="serial: random transactions, with fewer faults and no moves; locks: mostly row locks, "
+                        "which implies --parallel (all)")
+    parser.add_argument("--group-claims", choices=("on", "off", "changing"), default="off",
+                        help="query.group_claims; on and changing imply --parallel (off)")
     transactions.add_options(parser)
     claims.add_options(parser)
     driver_clients.add_options(parser)
     options = parser.parse_args()
+    options.parallel |= options.group_claims != "off" or options.workload == "locks"
     driver_clients.apply_options(options)
     claims.apply_options(options)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     run = Run(options, tempfile.mkdtemp(prefix="gz-chaos-"))
-    name = "partitions, group of %d%s, seed %d" % (options.partitions, claims.describe(options), options.seed)
+    name = "partitions, group of %d%s, claims %s, seed %d" % (
+        options.partitions, claims.describe(options), options.group_claims, options.seed)
     print("%s: %g s" % (name, options.seconds), flush=True)
     try:
         with run.findings.during("the run"):

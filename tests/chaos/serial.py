@@ -94,6 +94,16 @@ def check_order(effects, lists, is_group):
                   for cycle in itertools.islice(find_cycles(edges), CYCLES_MAX)]
 
 
+def check_uncommitted_reads(ops, lists):
+    """Even a transaction that does not commit sees each write that was acknowledged before it began."""
+    writer = {Step._make(step).element: op for op in ops for step in op.value}
+    reads = [(op, key, dict(rows).get(key, "").split()) for op in ops if op.outcome != "ok"
+             for step, rows in zip(map(Step._make, op.value), op.seen or []) if step.kind == "read" and rows != FAILED
+             for key in step.target]
+    return ["a stale read: %r has missed %r" % (op, writer[element]) for op, key, seen in reads
+            for element in lists.get(key, []) if element not in seen and writer[element].end < op.start]
+
+
 def find_cycles(edges):
     """Yields cycles that share no transaction."""
     reported = set()
@@ -115,4 +125,5 @@ def check(ops, lists, rows, is_group=False, cancelled=()):
     cancelled: the keys of the operations for which CANCEL QUERY has succeeded."""
     effects = {op: Effects(op) for op in ops if op.outcome != "fail"}
     return check_cancels([op for op in ops if op.key in cancelled], lists, rows) + (
-        check_writes(effects, lists, rows) or check_order(effects, lists, is_group))
+        check_writes(effects, lists, rows) or check_order(effects, lists, is_group) or
+        check_uncommitted_reads(ops, lists))

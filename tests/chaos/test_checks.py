@@ -203,6 +203,12 @@ class Serial(unittest.TestCase):
         self.assertIn("torn", self.violations([writer, [reads(1, "a"), reads(2)]], lists, is_group=True))
         self.assertIn("stale", self.violations([writer, [reads(1), reads(2)]], lists, apart_s=2))
 
+    def test_a_transaction_that_rolls_back_must_not_read_stale_rows(self):
+        for start, seen, count in (2, [[1, "a"]], 0), (0.5, [], 0), (2, serial.FAILED, 0), (2, [], 1):
+            made = Made().add(0, "transaction", value=[("append", 1, "a")], v=[[]])
+            made.add(start, "transaction", "fail", value=[("read", [1], None)], v=[seen])
+            self.assertEqual(count, len(serial.check(made.ops, {1: ["a"]}, {})))
+
     def test_savepoints_and_own_writes(self):
         steps = [appends(1, "a"), (("savepoint", None, None), []), appends(1, "b"), (("rollback", None, None), [])]
         self.assertEqual("", self.violations([steps + [reads(1, "a")]], {1: ["a"]}))

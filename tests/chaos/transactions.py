@@ -3,7 +3,8 @@
 They use every kind of BEGIN, savepoints, and generated and explicit ids. Their statements travel alone, in pipelines or
 in batches, or all in one request to /query. Some statements fail on a list, and show its length in their error. Clients
 go on after errors, and an admin cancels some transactions. In a parallel run, most of them use /parallel/. Some of
-those only read, and a few stall until the waits for their claims time out.
+those only read, and a few stall until the waits for their claims time out. In a group, the lists are in a
+partitioned, an ordinary and a reference table, and a few clients abandon their transactions.
 """
 import contextlib
 import http.client
@@ -21,6 +22,12 @@ TABLES = ["CREATE TABLE journal(k INTEGER PRIMARY KEY, elements TEXT NOT NULL)",
           "CREATE TABLE receipt(id INTEGER PRIMARY KEY AUTOINCREMENT, element TEXT NOT NULL)"]
 PARTITIONING = ["ALTER TABLE journal PARTITION BY (k)", "ALTER TABLE receipt PARTITION BY (id)"]
 FINAL_QUERIES = ["SELECT k, elements FROM journal", "SELECT id, element FROM ticket", "SELECT id, element FROM receipt"]
+# A group has lists in these tables, with these weights. Each table has its own range of keys.
+JOURNALS = {"journal": 6, "ordinary_journal": 3, "reference_journal": 1}
+FIRST_KEYS = {table: position * 10 ** 9 for position, table in enumerate(JOURNALS)}
+GROUP_TABLES = [*TABLES, *PARTITIONING, *(TABLES[0].replace("journal", table) for table in list(JOURNALS)[1:]),
+                "ALTER TABLE reference_journal COPY TO ALL PARTITIONS"]
+GROUP_FINAL_QUERIES = [" UNION ALL ".join("SELECT k, elements FROM " + table for table in JOURNALS), *FINAL_QUERIES[1:]]
 ONE_REQUEST, READONLY = "/query", "BEGIN READONLY"
 MODES = {ONE_REQUEST: 4, READONLY: 2, "BEGIN CONCURRENT": 8, "BEGIN IMMEDIATE": 3, "BEGIN": 2, "BEGIN EXCLUSIVE": 1}
 PARALLEL = "/parallel"
@@ -44,6 +51,7 @@ READING_PROBES = ["SELECT %s FROM journal WHERE k = ?1" % FAILURE,
                   "SELECT max(%s) IS 0 FROM journal WHERE k IN (?1, ?2)" % FAILURE]
 WRITING_PROBES = ["UPDATE journal SET elements = %s WHERE k = ?1" % FAILURE,
                   "UPDATE journal SET elements = %s WHERE k IN (?1, ?2)" % FAILURE,
+                  "UPDATE journal SET elements = %s WHERE k BETWEEN ?1 AND ?1 + 1" % FAILURE,
                   "INSERT INTO ticket(element) SELECT %s FROM journal WHERE k = ?1" % FAILURE,
                   "INSERT INTO journal VALUES (?1, ''), (?2, '') ON CONFLICT(k) DO UPDATE SET elements = " + FAILURE]
 # This one violates a constraint if the length is ?3.
@@ -79,6 +87,10 @@ def draw(dice, weights):
     return dice.choices(list(weights), list(weights.values()))[0]
 
 
+def is_guess(sql):
+    return "?3" in sql
+
+
 def draw_url(dice, is_parallel_run):
     return PARALLEL if is_parallel_run and dice.random() < 0.7 else ""
 
@@ -86,16 +98,18 @@ def draw_url(dice, is_parallel_run):
 class Source:
     """Makes the transactions of all clients. They move on to new lists, so that the lists stay short."""
 
-    def __init__(self):
+    def __init__(self, is_group=False):
+        self.is_group = is_group
         self.numbers = itertools.count()
         self.last_ids = {"ticket": 0, "receipt": 0}  # explicit ids aim at these, which may be only reserved
 
     def make(self, dice, is_parallel_run):
         if dice.random() < 0.15:
             return Cancel(dice)
-        return RandomTransaction(dice, next(self.numbers), self.last_ids, draw_url(dice, is_parallel_run))
+        return RandomTransaction(dice, next(self.numbers), self.last_ids, draw_url(dice, is_parallel_run),
+                                 self.is_group)
 
-    def check(self, ops, journal, tickets, receipts, is_group=False):
+    def check(self, ops, journal, tickets, receipts):
         """Takes the rows of FINAL_QUERIES."""
         lists = {key: elements.split() for key, elements in journal}
         rows = {("ticket", rowid): element for rowid, element in tickets}
@@ -111,7 +125,7 @@ class Source:
                 len(parallel), sum(op.outcome == "ok" for op in parallel),
                 sum(op.result.get("err") == "SQLITE_BUSY" for op in parallel),
                 sum(op.key in cancelled for op in parallel)))
-        return serial.check(ops, lists, rows, is_group, cancelled)
+        return serial.check(ops, lists, rows, self.is_group, cancelled)
 
 
 class Cancel:
@@ -141,11 +155,15 @@ class Cancel:
 class RandomTransaction:
     f = "transaction"
 
-    def __init__(self, dice, number, last_ids, url):
+    def __init__(self, dice, number, last_ids, url, is_group):
         self.dice, self.last_ids, self.url = dice, last_ids, url
         self.mode = draw(dice, PARALLEL_MODES if url == PARALLEL else MODES)
         self.only_reads = self.mode == READONLY or (url == PARALLEL and dice.random() < 0.25)
         self.stalls = url == PARALLEL and dice.random() < 0.02
+        self.is_abandoned = is_group and url == PARALLEL and dice.random() < 0.01
+        self.journals = JOURNALS if is_group else {"journal": 1}
+        if dice.random() < 0.5:  # A transaction on ordinary tables alone takes other paths.
+            self.journals = {draw(dice, self.journals): 1}
         self.keys = range(number // TRANSACTIONS_PER_LIST, number // TRANSACTIONS_PER_LIST + LISTS_IN_USE)
         self.steps, self.statements, self.results, self.may_have_committed = [], [], [], False
         self.number, self.error_count, self.first_error, self.has_committed = number, 0, None, False
@@ -160,20 +178,28 @@ class RandomTransaction:
             self.steps.append(serial.Step(kind, target, element))
             self.statements.append(statement)
 
+    def draw_lists(self):
+        """A table, and the keys of two lists in it."""
+        journal = draw(self.dice, self.journals)
+        return journal, *(FIRST_KEYS[journal] + key for key in self.dice.sample(self.keys, 2))
+
     def draw_statement(self, kind, element):
         """The step's target, its SQL, and the arguments."""
         dice = self.dice
-        (key, other), table = dice.sample(self.keys, 2), dice.choice(list(self.last_ids))
+        (journal, key, other), table = self.draw_lists(), dice.choice(list(self.last_ids))
         if kind == "read":
-            select = "SELECT k, elements FROM journal WHERE k "
+            second_journal, second_key, _ = self.draw_lists()
+            select, second = ("SELECT k, elements FROM %s WHERE k " % name for name in (journal, second_journal))
             return dice.choice([([key], select + "= ?", key)] * 3 + [
+                ([key, second_key], select + "= ? UNION " + second + "= ?", key, second_key),
                 ([key, other], select + "IN (?, ?)", key, other),
                 ([key, key + 1, key + 2], select + "BETWEEN ? AND ?", key, key + 2)])
         if kind == "probe":
             sql = dice.choice(READING_PROBES + ([] if self.only_reads else WRITING_PROBES + [GUESS] * 2))
+            sql = sql.replace("journal", journal)
             return key, sql, *[key, other, dice.randint(1, 4)][:1 + ("?2" in sql) + ("?3" in sql)]
         if kind == "append":
-            return key, APPEND, key, " " + element
+            return key, APPEND.replace("journal", journal), key, " " + element
         if kind == "insert":
             return table, dice.choice(INSERTS).format(table) + dice.choice(("", " RETURNING id")), element
         if kind == "insert or ignore":
@@ -203,7 +229,7 @@ class RandomTransaction:
             rows = rows or [[int(last_rowid)]]
             self.last_ids[step.target] = rows[0][0]
         if step.kind == "probe":
-            rows = None if self.statements[len(self.results)][0] == GUESS else 0
+            rows = None if is_guess(self.statements[len(self.results)][0]) else 0
         self.results.append(rows)
 
     def add_error(self, error):
@@ -212,7 +238,7 @@ class RandomTransaction:
         self.error_count += 1
         if error.code == "SQLITE_ERROR" and (shown := re.search(r"'length (\d+)'", error.message)):
             self.results.append(int(shown[1]))
-        elif error.code.startswith("SQLITE_CONSTRAINT") and sql == GUESS:
+        elif error.code.startswith("SQLITE_CONSTRAINT") and is_guess(sql):
             self.results.append(args[2])
         elif (self.may_have_committed and error.outcome == "unknown") or self.gives_up:
             raise error
@@ -241,7 +267,7 @@ class RandomTransaction:
     def on_stream(self, next_client, timeout_ms):
         stream, sent = hrana.Stream(None, self.url + "/v3"), 0
         stream.headers["Grizzly-Timeout-Ms"] = str(timeout_ms)
-        ending = self.dice.choice([[["COMMIT"]]] * 14 + [[["ROLLBACK"]], []])
+        ending = [] if self.is_abandoned else self.dice.choice([[["COMMIT"]]] * 14 + [[["ROLLBACK"]], []])
         statements = [[self.mode], *self.statements, *ending]
         try:
             while part := statements[sent:sent + self.dice.choice((1, 1, 1, 2, 4))]:
@@ -260,7 +286,7 @@ class RandomTransaction:
                     sent += 1
             self.has_committed = self.may_have_committed
         finally:
-            if stream.baton is not None:
+            if stream.baton is not None and not self.is_abandoned:
                 with contextlib.suppress(hrana.HranaError, *BROKEN):  # then the stream expires
                     stream.pipeline(hrana.CLOSE)
 
