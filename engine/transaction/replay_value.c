@@ -16,7 +16,7 @@
 #define TERM_TAG       "rowterm"
 #define TERM_SIZE      (sizeof(TERM_TAG) + 8)
 #define LOCK_PREFIX    "lock:"
-#define PICKS_AT       (SIGNATURE_SIZE + 5 * 8)
+#define GROUP_PREFIX   "lock:group:"
 
 /* Signs all of the value behind its signature. The prefix keeps one kind of value from passing for the other. */
 static bool sign(uint8_t out[EVP_MAX_MD_SIZE], const struct replay_signer *signer, const struct query_statement *s,
@@ -127,53 +127,101 @@ bool replay_value_read(const char *text, const struct replay_signer *signer, con
 
 /* ---- locks */
 
-void replay_value_format_locks(struct buf *out, const struct replay_signer *signer, const struct query_statement *s,
-			       const struct lock_receipt *receipt, const struct buf *picks)
+void replay_value_put_receipt(struct buf *out, const struct lock_receipt *receipt, const struct buf *picks)
+{
+	buf_put_u64le(out, receipt->term);
+	buf_put_u64le(out, receipt->grant);
+	buf_put_u64le(out, receipt->holder);
+	buf_put_u64le(out, receipt->attempt_us);
+	buf_put_u64le(out, receipt->expiry_us);
+	buf_put(out, picks->data, picks->len);
+}
+
+bool replay_value_read_receipt(struct rd in, struct lock_receipt *receipt, struct buf *picks)
+{
+	receipt->term = rd_u64le(&in);
+	receipt->grant = rd_u64le(&in);
+	receipt->holder = rd_u64le(&in);
+	receipt->attempt_us = rd_u64le(&in);
+	receipt->expiry_us = rd_u64le(&in);
+	if (!in.bad)
+		buf_put(picks, in.p, in.left);
+	return !in.bad && !picks->failed;
+}
+
+static void put_lock_part(struct buf *out, const struct replay_signer *signer, const struct query_statement *s,
+			  const char *prefix, const struct buf *contents)
 {
 	const uint8_t signature[SIGNATURE_SIZE] = {0};
-	struct buf value = {0};
+	struct buf value = {.failed = contents->failed};
 
 	buf_put(&value, signature, SIGNATURE_SIZE);
-	buf_put_u64le(&value, receipt->term);
-	buf_put_u64le(&value, receipt->grant);
-	buf_put_u64le(&value, receipt->holder);
-	buf_put_u64le(&value, receipt->attempt_us);
-	buf_put_u64le(&value, receipt->expiry_us);
-	buf_put(&value, picks->data, picks->len);
-	put_signed(out, signer, s, LOCK_PREFIX, &value);
+	buf_put(&value, contents->data, contents->len);
+	put_signed(out, signer, s, prefix, &value);
 	buf_puts(out, ":");
 	buf_fini(&value);
 }
 
-static bool parse_locks(const char *text, struct buf *value)
+static bool parse_locks(const char *text, const char *prefix, struct buf *value)
 {
-	const size_t start = strlen(LOCK_PREFIX);
-	const char *end = strncmp(text, LOCK_PREFIX, start) == 0 ? strchr(text + start, ':') : NULL;
+	const size_t start = strlen(prefix);
+	const char *end = strncmp(text, prefix, start) == 0 ? strchr(text + start, ':') : NULL;
 	char *hex = end != NULL ? strndup(text + start, (size_t)(end - text) - start) : NULL;
 	const size_t size = hex != NULL ? strlen(hex) / 2 : 0;
-	const bool is_parsed = size >= PICKS_AT && buf_reserve(value, size) && hex_parse(value->data, size, hex);
+	const bool is_parsed = size >= SIGNATURE_SIZE && buf_reserve(value, size) && hex_parse(value->data, size, hex);
 
 	value->len = is_parsed ? size : 0;
 	free(hex);
 	return is_parsed;
 }
 
+static bool read_lock_part(const char *text, const struct replay_signer *signer, const struct query_statement *s,
+			   const char *prefix, struct buf *contents)
+{
+	struct buf value = {0};
+	const bool is_taken = parse_locks(text, prefix, &value) && has_signature(signer, s, prefix, &value);
+
+	if (is_taken)
+		buf_put(contents, value.data + SIGNATURE_SIZE, value.len - SIGNATURE_SIZE);
+	buf_fini(&value);
+	return is_taken && !contents->failed;
+}
+
+void replay_value_format_locks(struct buf *out, const struct replay_signer *signer, const struct query_statement *s,
+			       const struct lock_receipt *receipt, const struct buf *picks)
+{
+	struct buf contents = {0};
+
+	replay_value_put_receipt(&contents, receipt, picks);
+	put_lock_part(out, signer, s, LOCK_PREFIX, &contents);
+	buf_fini(&contents);
+}
+
 bool replay_value_read_locks(const char *text, const struct replay_signer *signer, const struct query_statement *s,
 			     struct lock_receipt *receipt, struct buf *picks)
 {
-	struct buf value = {0};
-	const bool is_taken = parse_locks(text, &value) && has_signature(signer, s, LOCK_PREFIX, &value);
+	struct buf contents = {0};
+	const bool is_taken =
+	    read_lock_part(text, signer, s, LOCK_PREFIX, &contents) &&
+	    replay_value_read_receipt((struct rd){.p = contents.data, .left = contents.len}, receipt, picks);
 
-	if (is_taken) {
-		const uint8_t *fields = value.data + SIGNATURE_SIZE;
+	buf_fini(&contents);
+	return is_taken;
+}
 
-		*receipt = (struct lock_receipt){.term = load_u64le(fields),
-						 .grant = load_u64le(fields + 8),
-						 .holder = load_u64le(fields + 16),
-						 .attempt_us = load_u64le(fields + 24),
-						 .expiry_us = load_u64le(fields + 32)};
-		buf_put(picks, value.data + PICKS_AT, value.len - PICKS_AT);
-	}
-	buf_fini(&value);
-	return is_taken && !picks->failed;
+void replay_value_format_group_locks(struct buf *out, const struct replay_signer *signer,
+				     const struct query_statement *s, const struct buf *locks)
+{
+	put_lock_part(out, signer, s, GROUP_PREFIX, locks);
+}
+
+bool replay_value_read_group_locks(const char *text, const struct replay_signer *signer,
+				   const struct query_statement *s, struct buf *locks)
+{
+	return read_lock_part(text, signer, s, GROUP_PREFIX, locks);
+}
+
+bool replay_value_has_locks(const char *text)
+{
+	return strncmp(text, LOCK_PREFIX, strlen(LOCK_PREFIX)) == 0;
 }
