@@ -125,6 +125,8 @@ void frontend_begin_term(struct frontend *f, uint64_t term)
 void frontend_reload(struct frontend *f, const struct cluster_config *config)
 {
 	atomic_store(&f->group_claims, config->query.group_claims);
+	if (f->options.rowids != NULL)
+		rowid_counters_set_group_claims(f->options.rowids, config->query.group_claims);
 }
 
 void frontend_sweep_streams(struct frontend *f, uint64_t keep_lsn)
@@ -336,7 +338,7 @@ enum db_err frontend_create(struct frontend **out, const struct frontend_options
 	f->conns = conn_pool_create(options->store, &conn_options, options->config->query.transaction_connections);
 	f->claims = claims_create(options->config->query.turn_ms);
 	f->streams = f->conns != NULL && f->claims != NULL ? streams_create(&f->options, f->conns, f->claims) : NULL;
-	f->claimants = group_claimants_create(f->claims);
+	f->claimants = group_claimants_create(f->claims, &f->options.role);
 	f->cuts = kept_cuts_create(options->store);
 	f->activities = activities_create(options->config->http.workers);
 	f->cancel_keys = cancel_keys_create();

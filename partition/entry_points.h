@@ -19,8 +19,10 @@ struct stream_txn;
 
 /* ---- claims/claimants.c */
 
-struct group_claimants *group_claimants_create(struct claims *claims); /* NULL: memory is short */
-void group_claimants_free(struct group_claimants *all);                /* NULL is fine */
+struct group_claimants *group_claimants_create(struct claims *claims,
+					       const struct role_functions *role); /* NULL: memory is short */
+bool group_claimants_are_releasing(const struct group_claimants *all);             /* as streams_are_releasing() */
+void group_claimants_free(struct group_claimants *all);                            /* NULL is fine */
 
 /* ---- router/ */
 
@@ -98,6 +100,9 @@ bool hrana_run_in_group(struct hrana *h);
 void hrana_look_up_in_group(struct hrana *h, const struct catalog *catalog);
 /* stream.c: aborts the transaction. Without a worker, the partitions learn that later. NULL is fine. */
 void stream_txn_free(struct stream_txn *t, struct front_worker *worker);
+/* Adds an idle transaction, which may be NULL, to a list for group_forward_heartbeats(). */
+void stream_txn_list_locks(const struct stream_txn *t, struct buf *holders);
+void group_forward_heartbeats(const struct front_request *req, const struct buf *holders);
 /* id_advice.c: for the run_options of a struct hrana, on its worker. */
 bool bulk_insert_omits_rowid(struct stream_run *run, const struct query_statement *statement);
 void partition_by_warn_stream(struct stream_run *run, const struct query_statement *statement);

@@ -90,6 +90,28 @@ static void read_magic(struct rd *in, const char *magic)
 	in->bad |= bytes != NULL && memcmp(bytes, magic, MAGIC_LEN) != 0;
 }
 
+static size_t replay_size(const struct step_replay *replay)
+{
+	return 1 + sizeof(replay->rowid_term) + sizeof(uint32_t) + replay->receipt.left;
+}
+
+static void put_replay(struct buf *out, const struct step_replay *replay)
+{
+	buf_put_u8(out, (uint8_t)replay->flags);
+	buf_put_u64le(out, replay->rowid_term);
+	buf_put_blob(out, replay->receipt.p, replay->receipt.left);
+}
+
+/* All zero if it is missing or malformed. */
+static struct step_replay read_replay(struct rd *in)
+{
+	struct step_replay replay = {.flags = rd_u8(in)};
+
+	replay.rowid_term = rd_u64le(in);
+	replay.receipt.p = rd_blob(in, in->left, &replay.receipt.left);
+	return in->bad ? (struct step_replay){0} : replay;
+}
+
 /* ---- steps */
 
 /* The SQL is left out if it is that of the statement before, which may be NULL. */
@@ -175,6 +197,13 @@ static void unpack_claimant(struct step *step, uint64_t field)
 	step->claim_flags = step->claimant != 0 ? (uint8_t)field : 0;
 }
 
+static void unpack_execute(struct step *step, struct rd in)
+{
+	unpack_claimant(step, rd_u64le(&in));
+	if (step->claimant != 0)
+		step->replay = read_replay(&in);
+}
+
 /* The result may point into room. */
 static struct shared_fields pack(const struct step *step, uint8_t room[8])
 {
@@ -215,7 +244,7 @@ static void unpack(struct step *step, const struct shared_fields *shared)
 		step->connection = shared->first;
 		step->position = shared->second;
 		step->flags = shared->op;
-		unpack_claimant(step, shared->bytes.left >= 8 ? load_u64le(shared->bytes.p) : 0);
+		unpack_execute(step, shared->bytes);
 		break;
 	case STEP_KIND_STATUS:
 		step->status_op = (enum status_op)shared->op;
@@ -260,6 +289,17 @@ static void unpack(struct step *step, const struct shared_fields *shared)
 	}
 }
 
+/* In `execute`, the replay follows the claimant. */
+static void put_shared_bytes(struct buf *out, const struct step *step, struct rd bytes)
+{
+	const bool has_replay = step->kind == STEP_KIND_EXECUTE && step->claimant != 0;
+
+	put_number(out, bytes.left + (has_replay ? replay_size(&step->replay) : 0));
+	buf_put(out, bytes.p, bytes.left);
+	if (has_replay)
+		put_replay(out, &step->replay);
+}
+
 void step_encode(struct buf *out, const struct step *step)
 {
 	uint8_t room[8];
@@ -294,7 +334,7 @@ void step_encode(struct buf *out, const struct step *step)
 	put_text(out, step->request_id);
 	if (step->request_id != NULL)
 		buf_put(out, step->fingerprint, sizeof(step->fingerprint));
-	put_bytes(out, shared.bytes.p, shared.bytes.left);
+	put_shared_bytes(out, step, shared.bytes);
 	for (size_t i = 0; i < step->claim.count; i++)
 		buf_put_u64le(out, step->claim.keys[i]);
 	for (size_t i = 0; i < step->statement_count; i++)
@@ -494,10 +534,11 @@ static void put_claims_reply(struct buf *out, const struct step_reply *reply)
 
 	while (reason > 0 && lock_reasons[reason] != reply->error.reason)
 		reason--;
-	put_number(out, 2 + sizeof(claims->blocker) + claims->restricted.left);
+	put_number(out, 2 + sizeof(claims->blocker) + replay_size(&claims->replay) + claims->restricted.left);
 	buf_put_u8(out, claims->holds_locks);
 	buf_put_u8(out, reason);
 	buf_put_u64le(out, claims->blocker);
+	put_replay(out, &claims->replay);
 	buf_put(out, claims->restricted.p, claims->restricted.left);
 }
 
@@ -515,6 +556,7 @@ static bool take_claims_reply(struct step_reply *reply)
 	if ((reason = read_number(&in, LOCK_REASON_COUNT - 1)) != 0)
 		reply->error.reason = lock_reasons[reason];
 	claims->blocker = rd_u64le(&in);
+	claims->replay = read_replay(&in);
 	claims->restricted = in;
 	return !in.bad;
 }

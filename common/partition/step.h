@@ -60,6 +60,13 @@ static inline bool step_statement_locks(const struct step_statement *s)
 	return s->wants_result && (s->locks || s->locks_advisory);
 }
 
+/* For replays (docs/internals/lock-replays.md). A step has the old term and receipt, and its reply the new. */
+struct step_replay {
+	unsigned flags;      /* of enum replay_flag */
+	uint64_t rowid_term; /* in which AUTOINCREMENT keys were reserved; 0: unknown */
+	struct rd receipt;   /* of the statement that locks rows, from replay_value_put_receipt(); may be empty */
+};
+
 #define CLAIMANT_BITS 56
 
 /* A step carries only the fields of its kind. The others are ignored by the encoder, and zero after decoding. */
@@ -105,6 +112,7 @@ struct step {
 	uint64_t connection; /* from the last reply; 0: none */
 	uint64_t position;   /* the number of statements that the connection has run */
 	bool starts_over;    /* the transaction begins again, on a new snapshot */
+	struct step_replay replay;
 
 	/* Of `clock`, `cut` and `read`; keep_ms also of `feed`. */
 	uint64_t keep_ms; /* for how long the snapshot is kept; 0 releases it */
@@ -229,6 +237,7 @@ struct claims_reply {
 	bool holds_locks;     /* the transaction has row locks there */
 	uint64_t blocker;     /* of BLOCKED: the holder's id for SHOW QUERIES; 0: unknown */
 	struct rd restricted; /* the text that SKIP LOCKED has run, without a NUL; else empty */
+	struct step_replay replay;
 };
 
 struct step_reply {

@@ -30,12 +30,23 @@ enum claim_flag {
 	CLAIM_FLAG_END = 128,       /* with STEP_FLAG_RELEASE: the transaction is over */
 };
 
+/* The flags of struct step_replay. */
+enum replay_flag {
+	REPLAY_FLAG_WANTED = 1,       /* the client keeps replay values */
+	REPLAY_FLAG_IS_REPLAY = 2,    /* it is repeating a lost transaction */
+	REPLAY_FLAG_HAD_LOCKS = 4,    /* the statement may lock only rows for which the receipt is valid */
+	REPLAY_FLAG_UNDER_LOCK = 8,   /* the transaction has row locks in some partition */
+	REPLAY_FLAG_FINAL = 16,       /* with CLAIM_FLAG_END: the client has ended it, so no replay follows */
+	REPLAY_FLAG_USES_VALUES = 32, /* in a reply: a new statement has used its time, its seed or a reserved rowid */
+};
+
 /* The operations of `status`. Releases before 0.6.0 take each for the first. */
 enum status_op {
 	STATUS_IS_RUNNING,  /* at a router: OK if it has the attempt or the claimant id.random, and otherwise ABORTED */
 	STATUS_WAKE,        /* at a router: the wait of the claimant id.random is over */
 	STATUS_CLAIM_WAITS, /* returns the claimants that wait for others (key_waits.h) */
 	STATUS_END_DEADLOCK, /* ends the wait in the payload, which has the same form */
+	STATUS_HOLDERS_LIVE, /* the claimants in the payload, each a u64, have had row locks here, and are working */
 };
 
 /* The operations of `run`. Even an outdated or displaced partition sends and executes repairs and heartbeats. */

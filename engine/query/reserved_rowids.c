@@ -151,8 +151,12 @@ static int hold(struct query_conn *c, uint64_t table)
 
 static bool leaves_gap(const struct query_conn *c)
 {
-	return c->rowids.leaves_gap && c->options.rowids != NULL &&
-	       rowid_counters_have_gap(c->options.rowids, clock_mono_ms());
+	const struct rowid_counters *all = c->options.rowids;
+
+	if (all == NULL)
+		return false;
+	return (c->rowids.leaves_gap || (rowid_counters_have_group_claims(all) && group_last_catalog(c) != NULL)) &&
+	       rowid_counters_have_gap(all, clock_mono_ms());
 }
 
 /* A replay must get its rowids even where the setting is off. */

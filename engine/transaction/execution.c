@@ -187,13 +187,15 @@ static enum execution_end end_result(struct statement_run *r, struct execution *
 	x->inserted_rowid = last_rowid != NULL ? r->counters.last_rowid : 0;
 	if (x->rows != NULL && has_columns(s))
 		typed_rows_put_result_end(x->rows, r->row_count);
+	x->needs_replay_value =
+	    x->is_logged && (store_stopped_clock_was_read() || x->random->read > 0 || x->random->first_rowid != 0);
 	if (x->answer == NULL)
 		return EXECUTION_DONE;
 	if (s->alters != NULL && group_warn_of_ids(c, x->statement, &x->answer->warning, x->error) != QUERY_OK)
 		return EXECUTION_FATAL;
 	if (x->locks != NULL && x->locks->signer != NULL)
 		put_lock_receipt(x);
-	if (x->signer != NULL && (store_stopped_clock_was_read() || x->random->read > 0 || x->random->first_rowid != 0))
+	if (x->signer != NULL && x->needs_replay_value)
 		replay_value_format(&x->answer->replay_value, x->signer,
 				    x->locks != NULL ? x->locks->search.statement : x->statement, x->time_us,
 				    x->random);

@@ -47,14 +47,15 @@ struct execution {
 	    *signer; /* not NULL: if it is logged, the result has a replay value if it needs one */
 
 	/* Found. */
-	uint64_t shown;         /* if it is logged: the hash of all that the client learns of it */
-	bool has_effect;        /* later statements of the transaction may depend on it */
-	bool is_dml;            /* it is an INSERT, UPDATE or DELETE */
-	bool ignores_data;      /* its rows are not part of `shown`: repeatable.h */
-	bool is_volatile;       /* with may_lock: a replay would give other values */
-	bool is_conflict;       /* it failed, and its conflict clause decides what remains of it */
-	const char *code;       /* of EXECUTION_FAILED: "SQLITE_CONSTRAINT", … */
-	int64_t inserted_rowid; /* the last one, if the client is shown it; else 0 */
+	uint64_t shown;          /* if it is logged: the hash of all that the client learns of it */
+	bool has_effect;         /* later statements of the transaction may depend on it */
+	bool is_dml;             /* it is an INSERT, UPDATE or DELETE */
+	bool ignores_data;       /* its rows are not part of `shown`: repeatable.h */
+	bool is_volatile;        /* with may_lock: a replay would give other values */
+	bool is_conflict;        /* it failed, and its conflict clause decides what remains of it */
+	const char *code;        /* of EXECUTION_FAILED: "SQLITE_CONSTRAINT", … */
+	int64_t inserted_rowid;  /* the last one, if the client is shown it; else 0 */
+	bool needs_replay_value; /* it has used the clock, random values or a reserved rowid */
 	struct result_counters counters;
 	struct query_error *error;
 };

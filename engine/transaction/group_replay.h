@@ -16,7 +16,7 @@ struct group_replay {
 	uint64_t seed;
 	int64_t first_rowid;
 	uint64_t rowid_term;
-	struct buf ids;      /* of int64_t: those that a partitioned table's rows have got */
+	struct buf ids;      /* of u64: those that a partitioned table's rows have got */
 	struct buf receipts; /* only for the functions below */
 };
 

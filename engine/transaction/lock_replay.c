@@ -22,6 +22,15 @@ static bool may_be_revoked(struct query_conn *c, const struct lock_receipt *rece
 	return !is_unused;
 }
 
+void lock_replay_apply(struct lock_search *search, struct query_conn *c, const struct lock_receipt *old)
+{
+	const bool is_valid =
+	    old != NULL && (old->term == claims_get_term(search->claimant->all) || !may_be_revoked(c, old));
+
+	search->is_replay = true;
+	claimant_begin_replay(search->claimant, is_valid ? old : &(struct lock_receipt){0});
+}
+
 /* Release 0.5.0 ignores an advisory lock, but may give the statement a value for other reasons. */
 static bool had_no_locks(const char *text, const struct statement_locks *locks)
 {
@@ -45,10 +54,7 @@ void lock_replay_begin(struct statement_locks *locks, const struct segment *g)
 	locks->signer = g->run->options.signer;
 	if (step->replay_value == NULL || had_no_locks(step->replay_value, locks))
 		return;
-	search->is_replay = true;
 	is_valid =
 	    replay_value_read_locks(step->replay_value, locks->signer, search->statement, &old, &search->old_picks);
-	if (is_valid && old.term != claims_get_term(search->claimant->all))
-		is_valid = !may_be_revoked(g->on.conn, &old);
-	claimant_begin_replay(search->claimant, is_valid ? &old : &(struct lock_receipt){0});
+	lock_replay_apply(search, g->on.conn, is_valid ? &old : NULL);
 }

@@ -6,6 +6,8 @@
 
 /* Follows row_locks_begin(). The claimant will then refuse the locks if another client may have had them. */
 void lock_replay_begin(struct statement_locks *locks, const struct segment *g);
+/* The same for a receipt that has been read. NULL stands for an invalid one. */
+void lock_replay_apply(struct lock_search *search, struct query_conn *c, const struct lock_receipt *old);
 
 /* The idempotency key that a master revokes before it takes the locks from that attempt of the transaction. */
 void lock_replay_format_id(char out[KEY_ID_SIZE], const struct lock_receipt *receipt);

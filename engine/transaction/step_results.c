@@ -140,6 +140,14 @@ static void put_counters(struct stream_run *run, int64_t changes, bool hides_row
 			       hides_rowid ? NULL : &run->at.state.conn.counters.last_rowid);
 }
 
+static void put_replay_value(struct step_results *r)
+{
+	const struct buf *value = r->replay_values++;
+
+	buf_put(&r->run->answer.replay_value, value->data, value->len);
+	r->run->answer.out.failed |= value->failed;
+}
+
 static void end_result(struct step_results *r, const struct result_counters *result, bool hides_rowid)
 {
 	struct stream_run *run = r->run;
@@ -154,6 +162,8 @@ static void end_result(struct step_results *r, const struct result_counters *res
 		return;
 	s = run_statement(run);
 	run->answer.out.failed |= s.sql == NULL;
+	if (r->replay_values != NULL)
+		put_replay_value(r);
 	if (run_current(run)->kind != STEP_DESCRIBE) {
 		if (s.sql != NULL && sql_main_kind_of(s.sql, s.sql + s.sql_len) == SQL_DML)
 			counter_values_add(&run->at.state.conn.counters, result);

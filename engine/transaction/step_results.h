@@ -17,6 +17,8 @@ struct step_results {
 	sqlite3_stmt *params; /* owned; has the parameters of a STEP_DESCRIBE */
 	bool is_ordered;      /* for the hash */
 
+	const struct buf *replay_values; /* one for each expected result; NULL: none */
+
 	uint64_t hash, row_count; /* of typed rows, as results_hash() */
 
 	/* Private. */

@@ -82,6 +82,8 @@ void hrana_refuse_statements(struct hrana *h); /* with h->loss, on any node */
 
 /* Renews the leases that the request names. False: it must be parked, because replays go first (head_start.h). */
 bool hrana_admit(struct hrana *h, uint64_t term);
+/* head_start_admit() for this master, on any thread. A partition also calls it for the steps of routers. */
+bool hrana_note_arrival(struct frontend *f, uint64_t term, enum arrival arrival);
 
 /* ---- hrana_failure.c */
 

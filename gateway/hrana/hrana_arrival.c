@@ -8,14 +8,20 @@
 /* False: this master lacks one of the transactions. */
 static bool renew_leases(const struct hrana *h, uint64_t term)
 {
+	struct streams *streams = h->req->worker->frontend->streams;
+	struct buf holders = {0};
 	bool has_all = true;
 
 	for (size_t i = 0; i < h->pipeline.heartbeat_count; i++) {
 		const struct baton b = baton_parse(h->pipeline.heartbeats[i]);
 
-		if (!streams_renew(h->req->worker->frontend->streams, b.key, http_request_bearer(h->req->http), term))
+		if (streams_renew(streams, b.key, http_request_bearer(h->req->http), term))
+			streams_list_group_locks(streams, b.key, &holders);
+		else
 			has_all = false;
 	}
+	group_forward_heartbeats(h->req, &holders);
+	buf_fini(&holders);
 	return has_all;
 }
 
@@ -27,11 +33,18 @@ static bool asks_for_locks(const struct pipeline *p)
 	return false;
 }
 
+/* A parked request would keep them from the replays. The partitions delay its row locks instead. */
+static bool may_have_key_locks(const struct hrana *h)
+{
+	return (h->url != URL_PARALLEL || !atomic_load(&h->req->worker->frontend->group_claims)) &&
+	       frontend_get_catalog(h->req->http) != NULL;
+}
+
 static enum arrival arrival_of(const struct hrana *h, uint64_t term, bool has_lost_holder)
 {
 	const struct pipeline *p = &h->pipeline;
 
-	if (h->req->query->role < AUTH_WRITE || frontend_get_catalog(h->req->http) != NULL)
+	if (h->req->query->role < AUTH_WRITE)
 		return ARRIVAL_OTHER;
 	if (has_lost_holder)
 		return ARRIVAL_LOST_HOLDER;
@@ -48,6 +61,8 @@ static enum arrival arrival_of(const struct hrana *h, uint64_t term, bool has_lo
 	} else if (h->baton.has_lock || pipeline_only_ends(p)) { /* Replays may be waiting for it. */
 		return ARRIVAL_OTHER;
 	}
+	if (may_have_key_locks(h))
+		return ARRIVAL_OTHER;
 	return asks_for_locks(p) ? ARRIVAL_LOCKS : ARRIVAL_CLAIMS;
 }
 
@@ -60,8 +75,11 @@ static bool has_time_to_wait(const struct front_request *req, uint64_t now_ms)
 /* NOWAIT and SKIP LOCKED should not meet the locks of a transaction whose end has just been reported. */
 static bool awaits_release(const struct hrana *h)
 {
-	return streams_are_releasing(h->req->worker->frontend->streams) && !h->pipeline.is_replay &&
-	       !h->baton.has_lock && asks_for_locks(&h->pipeline) &&
+	const struct frontend *f = h->req->worker->frontend;
+
+	if (!streams_are_releasing(f->streams) && !group_claimants_are_releasing(f->claimants))
+		return false;
+	return !h->pipeline.is_replay && !h->baton.has_lock && asks_for_locks(&h->pipeline) &&
 	       clock_mono_us() < h->req->started_us + RELEASE_WAIT_US && has_time_to_wait(h->req, clock_mono_ms());
 }
 
@@ -72,13 +90,26 @@ static bool rolls_back_for_replay(const struct hrana *h)
 	       pipeline_only_ends(&h->pipeline);
 }
 
+bool hrana_note_arrival(struct frontend *f, uint64_t term, enum arrival arrival)
+{
+	uint64_t now_ms;
+	bool is_admitted;
+
+	if (term <= f->term_after_head_start)
+		return true;
+	pthread_mutex_lock(&f->mutex);
+	now_ms = clock_mono_ms();
+	is_admitted = head_start_admit(&f->head_start, term, arrival, now_ms);
+	if (head_start_is_over(&f->head_start, now_ms))
+		f->term_after_head_start = f->head_start.term;
+	pthread_mutex_unlock(&f->mutex);
+	return is_admitted;
+}
+
 bool hrana_admit(struct hrana *h, uint64_t term)
 {
 	struct frontend *f = h->req->worker->frontend;
 	const bool has_lost_holder = !renew_leases(h, term);
-	enum arrival arrival;
-	uint64_t now_ms;
-	bool is_admitted;
 
 	if (rolls_back_for_replay(h))
 		streams_roll_back(f->streams, h->baton.key, h->baton.id);
@@ -86,12 +117,6 @@ bool hrana_admit(struct hrana *h, uint64_t term)
 		return false;
 	if (term <= f->term_after_head_start)
 		return true;
-	arrival = arrival_of(h, term, has_lost_holder);
-	pthread_mutex_lock(&f->mutex);
-	now_ms = clock_mono_ms();
-	is_admitted = head_start_admit(&f->head_start, term, arrival, now_ms);
-	if (head_start_is_over(&f->head_start, now_ms))
-		f->term_after_head_start = f->head_start.term;
-	pthread_mutex_unlock(&f->mutex);
-	return is_admitted || !has_time_to_wait(h->req, now_ms);
+	return hrana_note_arrival(f, term, arrival_of(h, term, has_lost_holder)) ||
+	       !has_time_to_wait(h->req, clock_mono_ms());
 }

@@ -183,6 +183,16 @@ bool streams_renew(struct streams *t, uint64_t key, const char *token, uint64_t 
 	return is_found;
 }
 
+void streams_list_group_locks(struct streams *t, uint64_t key, struct buf *holders)
+{
+	const struct client_stream *s;
+
+	pthread_mutex_lock(&t->mutex);
+	if ((s = find(t, key)) != NULL && s->is_idle)
+		stream_txn_list_locks(s->in_group, holders);
+	pthread_mutex_unlock(&t->mutex);
+}
+
 void streams_keep(struct streams *t, struct client_stream *s, uint64_t lease_ms)
 {
 	stored_sql_free_closed(&s->stream.stored);
@@ -190,7 +200,7 @@ void streams_keep(struct streams *t, struct client_stream *s, uint64_t lease_ms)
 	s->is_idle = true;
 	s->may_have_committed = false; /* A request that has committed has changed the key. */
 	s->renewed_ms = s->idle_since_ms = clock_mono_ms();
-	s->lease_ms = s->stream.state.txn != TXN_NONE && !s->stream.state.is_in_group ? lease_ms : 0;
+	s->lease_ms = s->stream.state.txn != TXN_NONE ? lease_ms : 0;
 	TAILQ_INSERT_TAIL(&t->idle, s, idle);
 	t->options->gate->open += stream_has_transaction(&s->stream.state);
 	t->idle_bytes += stream_bytes(&s->stream);

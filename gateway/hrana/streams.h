@@ -63,8 +63,9 @@ bool streams_give_id(struct streams *t, struct client_stream *s, bool keeps_key)
 
 /* Renews the stream's lease, if it has one. False: the token has no stream with this key in this term. */
 bool streams_renew(struct streams *t, uint64_t key, const char *token, uint64_t term);
+void streams_list_group_locks(struct streams *t, uint64_t key, struct buf *holders); /* see stream_txn_list_locks() */
 
-/* s has an id. Only an open transaction outside a group gets the lease. */
+/* s has an id. Only an open transaction gets the lease. */
 void streams_keep(struct streams *t, struct client_stream *s, uint64_t lease_ms);
 void streams_close(struct streams *t, struct client_stream *s); /* undoes its transaction; NULL is fine */
 

@@ -7,6 +7,7 @@
 
 #include "common/base/clock.h"
 #include "gateway/destinations.h"
+#include "gateway/hrana/lost_locks.h"
 
 #define BUCKETS 256
 
@@ -23,11 +24,13 @@ LIST_HEAD(claimant_list, group_claimant);
 
 struct group_claimants {
 	struct claims *claims;
+	const struct role_functions *role;
 	struct wakeups wakeups;
 	pthread_mutex_t mutex; /* guards what follows, and the private fields of each claimant */
-	struct claimant_list by_id[BUCKETS], by_attempt[BUCKETS];
+	struct claimant_list by_id[BUCKETS], by_attempt[BUCKETS], lost;
 	size_t count;
 	_Atomic uint64_t finishes;
+	atomic_size_t recording; /* losses */
 };
 
 /* ---- with the mutex held */
@@ -65,6 +68,8 @@ static void destroy(struct group_claimant *g)
 	if (g->was_blocked)
 		claimant_cancel_wait(&g->claimant);
 	claimant_release(&g->claimant);
+	if (!g->is_final)
+		rowid_holds_abandon(&g->rowids);
 	rowid_holds_release(&g->rowids);
 	free(g);
 }
@@ -72,8 +77,15 @@ static void destroy(struct group_claimant *g)
 static void release(struct group_claimant *g)
 {
 	g->is_over = true;
-	if (!g->is_taken && g->tie != TIED_BY_PREPARE)
+	if (g->is_taken || g->tie == TIED_BY_PREPARE)
+		return;
+	if (g->is_final || !g->claimant.may_be_replayed) {
 		destroy(g);
+		return;
+	}
+	untie(g);
+	g->tie = TIED_BY_LOSS;
+	LIST_INSERT_HEAD(&g->all->lost, g, by_attempt);
 }
 
 static struct group_claimant *create(struct group_claimants *all, const struct step *step, enum claimant_need need,
@@ -104,7 +116,7 @@ static enum claimant_taking take(struct group_claimants *all, const struct step 
 	if (g == NULL && need == CLAIMANT_IF_KNOWN)
 		return TAKING_DONE;
 	term = claims_get_term(all->claims);
-	if (g != NULL && (g->is_taken || g->term != term))
+	if (g != NULL && (g->is_taken || g->term != term || g->tie == TIED_BY_LOSS))
 		return TAKING_BUSY;
 	if (g != NULL && g->tie == TIED_BY_PREPARE)
 		return g->attempt.random == step->id.random ? TAKING_PREPARED : TAKING_BUSY;
@@ -146,6 +158,7 @@ void group_claimant_return(struct group_claimant *g, bool is_over)
 	struct group_claimants *all = g->all;
 
 	pthread_mutex_lock(&all->mutex);
+	g->is_final |= is_over;
 	put_back(g, is_over);
 	pthread_mutex_unlock(&all->mutex);
 }
@@ -164,7 +177,7 @@ void group_claimant_wake(void *arg)
 {
 	const struct group_claimant *g = arg;
 
-	wakeups_add(&g->all->wakeups, (struct wakeup){g->claimant.group_id, g->router});
+	wakeups_add(&g->all->wakeups, (struct wakeup){.claimant = g->claimant.group_id, .partition = g->router});
 }
 
 bool group_claimant_await_finish(struct group_claimant *g, struct txn_id holder)
@@ -183,6 +196,50 @@ uint64_t group_claimants_count_finishes(struct group_claimants *all)
 	return all->finishes;
 }
 
+/* ---- the records of lost locks */
+
+static void on_loss_recorded(void *arg)
+{
+	struct group_claimant *g = arg;
+	struct group_claimants *all = g->all;
+
+	pthread_mutex_lock(&all->mutex);
+	g->is_taken = false;
+	destroy(g);
+	all->recording--;
+	pthread_mutex_unlock(&all->mutex);
+}
+
+static struct group_claimant *take_lost(struct group_claimants *all)
+{
+	struct group_claimant *g;
+
+	pthread_mutex_lock(&all->mutex);
+	if ((g = LIST_FIRST(&all->lost)) != NULL) {
+		untie(g);
+		g->is_taken = true;
+		all->recording++;
+	}
+	pthread_mutex_unlock(&all->mutex);
+	return g;
+}
+
+/* It submits jobs, so a loss on the writer's thread waits for the next sweep. */
+static void record_losses(struct group_claimants *all)
+{
+	for (struct group_claimant *g; (g = take_lost(all)) != NULL;) {
+		if (g->term == role_view(all->role).term)
+			lost_locks_record(all->role, &g->claimant.receipt, on_loss_recorded, g);
+		else
+			on_loss_recorded(g);
+	}
+}
+
+bool group_claimants_are_releasing(const struct group_claimants *all)
+{
+	return all->recording > 0;
+}
+
 /* ---- ends */
 
 void group_claimants_note_finish(struct group_claimants *all, struct txn_id attempt, bool commits)
@@ -198,6 +255,7 @@ void group_claimants_note_finish(struct group_claimants *all, struct txn_id atte
 		if (g->attempt.random != attempt.random)
 			continue;
 		untie(g);
+		g->is_final |= is_own && commits;
 		if (!is_own)
 			group_claimant_wake(g);
 		else if (commits || g->is_over)
@@ -208,14 +266,27 @@ void group_claimants_note_finish(struct group_claimants *all, struct txn_id atte
 	pthread_mutex_unlock(&all->mutex);
 }
 
-void group_claimants_release(struct group_claimants *all, uint64_t id)
+void group_claimants_release(struct group_claimants *all, uint64_t id, bool is_final)
 {
 	struct group_claimant *g;
 
 	pthread_mutex_lock(&all->mutex);
-	if ((g = find(all, id)) != NULL)
+	if ((g = find(all, id)) != NULL) {
+		g->is_final |= is_final;
 		release(g);
+	}
 	pthread_mutex_unlock(&all->mutex);
+	record_losses(all);
+}
+
+bool group_claimants_have(struct group_claimants *all, uint64_t id)
+{
+	bool is_found;
+
+	pthread_mutex_lock(&all->mutex);
+	is_found = find(all, id) != NULL;
+	pthread_mutex_unlock(&all->mutex);
+	return is_found;
 }
 
 static struct old_claimant schedule_question(struct group_claimant *g, uint64_t now_ms)
@@ -241,6 +312,9 @@ size_t group_claimants_sweep(struct group_claimants *all, uint64_t term, struct 
 			next = LIST_NEXT(g, by_id);
 			if (g->is_taken)
 				continue;
+			if (g->is_delayed)
+				group_claimant_wake(g);
+			g->is_delayed = false;
 			if (g->term != term)
 				destroy(g);
 			else if (now_ms >= g->due_ms && count < room)
@@ -249,6 +323,7 @@ size_t group_claimants_sweep(struct group_claimants *all, uint64_t term, struct 
 	}
 	*total = all->count;
 	pthread_mutex_unlock(&all->mutex);
+	record_losses(all);
 	return count;
 }
 
@@ -274,13 +349,14 @@ struct wakeups *group_claimants_wakeups(struct group_claimants *all)
 	return &all->wakeups;
 }
 
-struct group_claimants *group_claimants_create(struct claims *claims)
+struct group_claimants *group_claimants_create(struct claims *claims, const struct role_functions *role)
 {
 	struct group_claimants *all = calloc(1, sizeof(*all));
 
 	if (all == NULL)
 		return NULL;
 	all->claims = claims;
+	all->role = role;
 	wakeups_init(&all->wakeups);
 	pthread_mutex_init(&all->mutex, NULL);
 	return all;

@@ -26,14 +26,21 @@ struct group_claimant {
 	bool was_blocked;           /* in its last step */
 	bool keeps_request;         /* see scheduler_keep_request() */
 	uint64_t snapshot_finishes; /* group_claimants_count_finishes() before its snapshot */
+	bool is_delayed;            /* by the head start; the next sweep wakes its router */
+	uint64_t term;
 
 	/* Private. */
 	struct group_claimants *all;
 	LIST_ENTRY(group_claimant) by_id, by_attempt;
 	unsigned router;
-	uint64_t term;
 	bool is_taken, is_over;
-	enum { TIED_TO_NOTHING, TIED_BY_PREPARE, TIED_BY_WAIT } tie; /* to the `finish` of the next field */
+	bool is_final; /* the transaction has committed, or its client has ended it */
+	enum {
+		TIED_TO_NOTHING,
+		TIED_BY_PREPARE, /* to the `finish` of the next field */
+		TIED_BY_WAIT,    /* likewise */
+		TIED_BY_LOSS,    /* to the list of losses that have yet to be recorded */
+	} tie;
 	struct txn_id attempt;
 	uint64_t created_ms, heard_ms, due_ms; /* for the questions to its router */
 };
@@ -68,7 +75,9 @@ uint64_t group_claimants_count_finishes(struct group_claimants *all);
 /* ---- ends */
 
 void group_claimants_note_finish(struct group_claimants *all, struct txn_id attempt, bool commits); /* it is visible */
-void group_claimants_release(struct group_claimants *all, uint64_t id);
+/* Unless is_final, the client may replay the transaction, so its locks last until their loss is recorded. */
+void group_claimants_release(struct group_claimants *all, uint64_t id, bool is_final);
+bool group_claimants_have(struct group_claimants *all, uint64_t id);
 
 struct old_claimant {
 	uint64_t id;

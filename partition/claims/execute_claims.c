@@ -9,6 +9,7 @@
 #include <sys/param.h>
 
 #include "engine/transaction/conn_pool.h"
+#include "gateway/hrana/hrana.h"
 #include "engine/transaction/txn_log.h"
 
 static bool claims_statements(const struct step *step)
@@ -62,6 +63,25 @@ static bool begin_snapshot(struct frontend *f, const struct write_job *job, stru
 	return true;
 }
 
+/* A transaction that has had a connection here, but no claimant, has begun under the previous master. */
+static enum arrival arrival_of(const struct step *step, const struct group_claimant *g)
+{
+	if (step->replay.flags & REPLAY_FLAG_IS_REPLAY)
+		return ARRIVAL_REPLAY;
+	if (step_find_locking(step) != NULL)
+		return ARRIVAL_LOCKS;
+	if (g->has_run || !claims_statements(step))
+		return ARRIVAL_OTHER;
+	return step->connection != 0 ? ARRIVAL_REPLAY : ARRIVAL_CLAIMS;
+}
+
+/* The step keeps some of its time limit. */
+static bool awaits_head_start(struct frontend *f, const struct write_job *job)
+{
+	return !hrana_note_arrival(f, job->part->term, arrival_of(job->step, job->part)) &&
+	       job->step->timeout_ms > HEAD_START_LOCKS_MS;
+}
+
 bool execute_claims_begin(struct frontend *f, struct write_job *job, struct step_reply *reply)
 {
 	const struct step *step = job->step;
@@ -72,6 +92,11 @@ bool execute_claims_begin(struct frontend *f, struct write_job *job, struct step
 		return false;
 	if (job->part == NULL || !is_scheduled(step))
 		return true;
+	if (awaits_head_start(f, job)) {
+		job->part->is_delayed = true;
+		reply->status = STEP_STATUS_BLOCKED;
+		return false;
+	}
 	if (!job->part->has_run && !step->starts_over && claims_statements(step)) { /* Its claims have expired. */
 		conn_pool_drop(f->conns, step->connection | CONN_OWNER_GROUP);
 		reply->status = STEP_STATUS_EVICTED;
@@ -136,6 +161,9 @@ void execute_claims_end(struct write_job *job, const struct step_claims *claims,
 		g->next_index = MAX(g->next_index, claims->last_index + (reply->connection != 0));
 	reply->claims.holds_locks = claimant_holds_locks(&g->claimant);
 	rd_init(&reply->claims.restricted, claims->restricted.data, claims->restricted.len);
+	reply->claims.replay = (struct step_replay){.flags = claims->uses_values ? REPLAY_FLAG_USES_VALUES : 0,
+						    .rowid_term = claims->rowid_term,
+						    .receipt = {claims->receipt.data, claims->receipt.len}};
 	group_claimant_return(g, false);
 	job->part = NULL;
 }

@@ -11,7 +11,8 @@
 
 struct wakeup {
 	uint64_t claimant;
-	unsigned router;
+	unsigned partition; /* its router, unless is_end */
+	bool is_end;        /* a thread that is no worker has ended the transaction, which has row locks there */
 };
 
 typedef void wakeup_sender(struct front_worker *w, struct wakeup wakeup);

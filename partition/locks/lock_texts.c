@@ -57,7 +57,13 @@ static void put_key_query(struct buf *out, const struct row_search *s)
 	const struct key_query *q = &s->numbered.query;
 
 	put_select_from(out, s);
-	put_clause(out, " WHERE ", q->where, "");
+	if (s->old_picks.left > 0) {
+		buf_puts(out, " WHERE ");
+		buf_put(out, s->old_picks.p, s->old_picks.left);
+		put_clause(out, " AND (", q->where, ")");
+	} else {
+		put_clause(out, " WHERE ", q->where, "");
+	}
 	if (q->form == KEYS_OF_RESULT)
 		put_clause(out, " ", q->order, "");
 	if (s->policy == LOCK_SKIP) {
@@ -113,6 +119,18 @@ static void put_table_lock(struct buf *out, const struct row_search *s)
 	put_lock_clause(out, s);
 }
 
+void row_search_put_picks(struct buf *out, const struct row_search *s)
+{
+	if (s->policy == LOCK_SKIP && s->layout.count > 0)
+		found_keys_put_condition(out, &s->picks, &s->layout, 0);
+}
+
+void row_search_repeat_picks(struct row_search *s, struct rd condition)
+{
+	if (s->policy == LOCK_SKIP)
+		s->old_picks = condition;
+}
+
 static void put_statement(struct buf *out, const struct row_search *s)
 {
 	const struct sql_lexer text = span_of(&s->spelled.sql);
@@ -120,7 +138,7 @@ static void put_statement(struct buf *out, const struct row_search *s)
 	struct buf condition = {0};
 
 	if (s->policy == LOCK_SKIP && s->layout.count > 0) {
-		found_keys_put_condition(&condition, &s->picks, &s->layout, 0);
+		row_search_put_picks(&condition, s);
 		key_query_put_restricted(out, text, s->spelled.select, &condition);
 		buf_fini(&condition);
 	} else {

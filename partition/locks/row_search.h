@@ -41,4 +41,9 @@ void row_search_rewind(struct row_search *s);
 /* With ROW_TASK_RUN: the whole statement is a SELECT that has picked no row, so any partition can run it. */
 bool row_search_is_empty_poll(const struct row_search *s);
 
+/* With ROW_TASK_RUN: appends the condition for the rows that SKIP LOCKED has picked, or nothing for another clause. */
+void row_search_put_picks(struct buf *out, const struct row_search *s);
+/* Before the first task of a client's replay: SKIP LOCKED considers only those rows. It borrows the condition. */
+void row_search_repeat_picks(struct row_search *s, struct rd condition);
+
 #endif

@@ -55,6 +55,7 @@ struct row_search {
 
 	/* SKIP LOCKED. */
 	struct found_keys picks;
+	struct rd old_picks;               /* a condition for the candidates; may be empty */
 	size_t window;                     /* the most candidates to read */
 	bool is_window_full;               /* so there may be more */
 	size_t limit;                      /* the most rows to pick */

@@ -10,6 +10,7 @@
 #include "engine/query/feed/capture.h"
 #include "engine/query/partition_rules/group.h"
 #include "engine/query/typed_rows.h"
+#include "engine/transaction/lock_replay.h"
 #include "engine/transaction/row_locks.h"
 
 /* ---- the node's own statements */
@@ -86,6 +87,26 @@ static struct claim_finder *finder_for(const struct step_claims *claims, const s
 	return claims->finder;
 }
 
+static void apply_receipt(struct lock_search *search, struct query_conn *c, const struct step_replay *replay)
+{
+	struct lock_receipt old;
+	const bool is_valid = replay_value_read_receipt(replay->receipt, &old, &search->old_picks);
+
+	lock_replay_apply(search, c, is_valid ? &old : NULL);
+}
+
+static enum execution_end give_receipt(struct step_claims *claims, const struct lock_search *search,
+				       struct query_error *error)
+{
+	buf_clear(&claims->receipt);
+	replay_value_put_receipt(&claims->receipt, &claims->claimant->receipt, &search->picks);
+	claims->claimant->may_be_replayed = claimant_has_locked(claims->claimant);
+	if (!claims->receipt.failed)
+		return EXECUTION_DONE;
+	query_error_set_memory(error);
+	return EXECUTION_FATAL;
+}
+
 static enum execution_end run_with_locks(const struct executor *on, struct execution *x, const struct step *step,
 					 const struct step_statement *s, struct step_claims *claims)
 {
@@ -98,8 +119,12 @@ static enum execution_end run_with_locks(const struct executor *on, struct execu
 
 	sql_put_without_locks(&locks.plain, s->statement.sql, s->statement.sql + s->statement.sql_len);
 	locks.only_probes = s->only_probes;
+	if (step->replay.flags & REPLAY_FLAG_HAD_LOCKS)
+		apply_receipt(&locks.search, on->conn, &step->replay);
 	x->locks = &locks;
 	end = execution_run(on, x);
+	if (end == EXECUTION_DONE && step->replay.flags & REPLAY_FLAG_WANTED)
+		end = give_receipt(claims, &locks.search, x->error);
 	x->locks = NULL;
 	x->statement = &s->statement;
 	buf_fini(&claims->restricted);
@@ -118,11 +143,20 @@ static enum execution_end run_with_claims(const struct executor *on, struct exec
 	if (x->finder != NULL) {
 		claims->count++;
 		claims->last_index = s->index;
-		claims->claimant->serves_replay = s->shown != 0;
+		claims->claimant->serves_replay = s->shown != 0 || step->replay.flags & REPLAY_FLAG_IS_REPLAY;
 	}
 	if (claims->claimant != NULL && step_statement_locks(s))
 		return run_with_locks(on, x, step, s, claims);
 	return execution_run(on, x);
+}
+
+/* A statement that has yet to reserve its rowids can have them only from the client's replay value. */
+static void set_up_for_client(struct random_tape *random, const struct step_replay *replay)
+{
+	random->is_for_client = true;
+	random->has_old_rowids = random->first_rowid != 0;
+	random->is_under_lock = replay->flags & REPLAY_FLAG_UNDER_LOCK;
+	random->old_term = replay->rowid_term;
 }
 
 /* rows is NULL in a replay. */
@@ -157,7 +191,12 @@ static enum statements_end run_clients(struct query_conn *c, const struct step *
 	bool is_same;
 
 	counters_set(&c->counters, &(struct counter_values){s->last_rowid, s->changes, s->total_changes, true});
+	if (s->wants_result && step->replay.flags & REPLAY_FLAG_WANTED)
+		set_up_for_client(&random, &step->replay);
 	end = run_with_claims(&on, &x, step, s, claims);
+	claims->uses_values |= random.is_for_client && x.needs_replay_value;
+	if (random.term != 0)
+		claims->rowid_term = random.term;
 	result->writes = x.has_effect;
 	result->shown = x.shown;
 	result->first_rowid = random.first_rowid;

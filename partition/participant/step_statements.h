@@ -31,6 +31,9 @@ struct step_claims {
 	/* Found. */
 	unsigned count, last_index; /* of the statements that have asked for claims */
 	struct buf restricted;      /* as in struct lock_search; the caller frees it */
+	struct buf receipt;         /* as in struct step_replay; likewise */
+	uint64_t rowid_term;
+	bool uses_values;
 };
 
 /* Appends the encoded results. Without `results` it is a replay, which compares nothing and needs only the changes. */

@@ -29,6 +29,8 @@ struct group_reader {
 	size_t later_count;    /* likewise: the statements that follow in a stream's batch */
 	bool *takes_ids;       /* likewise: is set if a row gets an id that another partition may have generated */
 	unsigned id_partition; /* likewise: preferred for generated keys; 0: this one */
+	struct rd old_ids;     /* likewise: of u64, those that the rows had before the client's replay */
+	struct buf *new_ids;   /* likewise: gets the generated ones; may be NULL */
 	/* Likewise: replaces put_step() in a request for generated ids that are not partition keys. */
 	void (*put_id_step)(void *arg, unsigned partition, struct buf *out);
 };

@@ -215,6 +215,7 @@ static void finish(struct slow_fill *fill)
 	job->outcome = job->error.code == QUERY_OK ? WRITE_DONE : WRITE_ERROR;
 	buf_fini(&x->results);
 	buf_fini(&x->claims.restricted);
+	buf_fini(&x->claims.receipt);
 	free(x);
 	job->done(job);
 }
@@ -237,7 +238,7 @@ enum query_code execute_step(struct front_worker *w, struct write_job *job, stru
 	if (step->connection != 0 && step->flags & STEP_FLAG_RELEASE)
 		conn_pool_drop(w->frontend->conns, step->connection | CONN_OWNER_GROUP);
 	if (step->claim_flags & CLAIM_FLAG_END)
-		group_claimants_release(w->frontend->claimants, step->claimant);
+		group_claimants_release(w->frontend->claimants, step->claimant, step->replay.flags & REPLAY_FLAG_FINAL);
 	if (step->flags == (STEP_FLAG_RELEASE | STEP_FLAG_PINNED))
 		kept_cuts_release(w->frontend->cuts, step->id);
 	if (!(step->flags & (STEP_FLAG_LOCKLESS | STEP_FLAG_RELEASE)) &&

@@ -7,6 +7,7 @@
 #include "common/base/log.h"
 #include "common/partition/key_waits.h"
 #include "engine/query/partition_rules/group.h"
+#include "gateway/hrana/hrana.h"
 #include "partition/claims/claimants.h"
 #include "partition/router/send.h"
 #include "partition/transaction/transaction.h"
@@ -16,23 +17,26 @@
 
 /* ---- wakeups */
 
-static void wake_router(struct front_worker *w, struct wakeup wakeup)
+static void send_wakeup(struct front_worker *w, struct wakeup wakeup)
 {
-	const struct step step = {STEP_KIND_STATUS, .id.random = wakeup.claimant, .status_op = STATUS_WAKE};
-	struct step_sending sending = {w, NULL, wakeup.router, &step, .deadline_ms = clock_coarse_ms() + STEP_MS};
+	const struct step wake = {STEP_KIND_STATUS, .id.random = wakeup.claimant, .status_op = STATUS_WAKE};
+	const struct step end = {STEP_KIND_EXECUTE, .flags = STEP_FLAG_RELEASE, .claimant = wakeup.claimant,
+				 .claim_flags = CLAIM_FLAG_END};
+	struct step_sending sending = {w, NULL, wakeup.partition, wakeup.is_end ? &end : &wake,
+				       .deadline_ms = clock_coarse_ms() + STEP_MS};
 	struct query_error error;
 
-	if (group_txn_wake(w->frontend, wakeup.claimant))
+	if (!wakeup.is_end && group_txn_wake(w->frontend, wakeup.claimant))
 		return;
 	if (group_catalog(w->conn, &sending.catalog, &error) != QUERY_OK ||
-	    (sending.catalog != NULL && wakeup.router != sending.catalog->self &&
+	    (sending.catalog != NULL && wakeup.partition != sending.catalog->self &&
 	     step_send(&sending, &error) != QUERY_OK))
-		log_debug("a transaction was not woken in partition %u: %s", wakeup.router, error.message);
+		log_debug("a transaction was not woken or ended in partition %u: %s", wakeup.partition, error.message);
 }
 
 void claim_service_start(struct front_worker *w)
 {
-	wakeups_set_sender(group_claimants_wakeups(w->frontend->claimants), w, wake_router);
+	wakeups_set_sender(group_claimants_wakeups(w->frontend->claimants), w, send_wakeup);
 }
 
 void claim_service_stop(struct front_worker *w)
@@ -53,7 +57,7 @@ static void on_status(void *arg, unsigned partition, struct step_reply *reply)
 
 	(void)partition;
 	if (reply->status == STEP_STATUS_ABORTED)
-		group_claimants_release(q->all, q->id);
+		group_claimants_release(q->all, q->id, false);
 	else
 		group_claimants_note_router(q->all, q->id, reply->status == STEP_STATUS_OK);
 	step_reply_fini(reply);
@@ -128,6 +132,13 @@ static bool end_deadlock(struct claims *claims, struct rd payload)
 	return is_valid;
 }
 
+static void note_holders(struct frontend *f, struct rd ids)
+{
+	while (ids.left >= sizeof(uint64_t))
+		if (!group_claimants_have(f->claimants, rd_u64le(&ids)))
+			hrana_note_arrival(f, claims_get_term(f->claims), ARRIVAL_LOST_HOLDER);
+}
+
 void claim_service_answer(struct frontend *f, const struct step *step, struct buf *out)
 {
 	struct buf answer = {0};
@@ -139,6 +150,8 @@ void claim_service_answer(struct frontend *f, const struct step *step, struct bu
 		claims_each_group_wait(f->claims, put_wait, &answer);
 	else if (step->status_op == STATUS_END_DEADLOCK)
 		is_ok = end_deadlock(f->claims, step->payload);
+	else if (step->status_op == STATUS_HOLDERS_LIVE)
+		note_holders(f, step->payload);
 	else
 		is_ok = group_txn_is_running(f, step->id);
 	step_reply_encode_head(out, &(struct step_reply){.status = is_ok ? STEP_STATUS_OK : STEP_STATUS_ABORTED,

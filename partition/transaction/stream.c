@@ -176,6 +176,8 @@ static bool end(struct hrana *h, bool commits)
 				      " - no transaction is active");
 	if (commits && h->stream->in_group->txn != NULL && h->stream->in_group->cut == NULL)
 		return call(h, STREAM_COMMIT);
+	if (!h->pipeline.is_replay)
+		group_txn_forgo_replay(h->stream->in_group->txn);
 	if (h->stream->in_group->txn != NULL && group_txn_has_row_locks(h->stream->in_group->txn))
 		return call(h, STREAM_ROLLBACK);
 	stream_end_txn(h);

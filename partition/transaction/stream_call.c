@@ -19,6 +19,7 @@
 #include "engine/transaction/commit_record.h"
 #include "engine/transaction/keyed_run.h"
 #include "engine/transaction/row_locks.h"
+#include "partition/transaction/replays.h"
 
 #define DEFERRED_READS_MIN 3  /* fewer reads are cheaper at a cut, one by one */
 #define READ_LOG_BYTES     32 /* a remembered read counts for this much beside its text and values */
@@ -38,6 +39,7 @@ struct stream_call {
 	struct group_txn *own;               /* of STREAM_WRITE */
 	struct cut *left_cut;                /* keeps new statistics back while its reads are repeated */
 	struct query_request batch;          /* of STREAM_EXECUTE */
+	struct batch_replay replay;          /* likewise */
 	struct group_receipt receipt;        /* of STREAM_COMMIT with an idempotency key */
 	struct query_request *pragma;
 	enum pragma_switch which; /* that it sets */
@@ -58,6 +60,7 @@ static void free_call(struct stream_call *c)
 	for (size_t i = 0; i < c->batch.statement_count; i++)
 		free((void *)(uintptr_t)c->batch.statements[i].params);
 	free(c->batch.statements);
+	batch_replay_fini(&c->replay);
 	query_request_free(c->request);
 	query_request_free(c->pragma);
 	buf_fini(&c->call.results);
@@ -409,6 +412,15 @@ static void on_repeated_read_failed(struct stream_call *c)
 		conflict(c, read->request->statements);
 }
 
+/* Whether a partition has lost the row locks, and the client's receipts may get them back. */
+static bool needs_lock_replay(const struct stream_call *c)
+{
+	const bool has_tried_receipt = c->replay.count > 0 && c->replay.statements->had_locks;
+
+	return c->call.error.reason == QUERY_REASON_LOCK_LOST && !c->call.error.outcome_unknown && c->t != NULL &&
+	       group_txn_has_receipts(c->t->txn) && !has_tried_receipt;
+}
+
 static void on_operation(struct http_task *task)
 {
 	struct stream_call *c = CONTAINER_OF(task, struct stream_call, task);
@@ -429,6 +441,9 @@ static void on_operation(struct http_task *task)
 		conflict(c, group_txn_changed(c->t != NULL ? c->t->txn : c->own));
 	} else if (c->call.end == GROUP_NOT_MASTER && !error->outcome_unknown) {
 		fail(c, QUERY_STREAM_EXPIRED, HRANA_MASTER_CHANGED);
+	} else if (needs_lock_replay(c)) {
+		error->code = QUERY_STREAM_EXPIRED;
+		finish(c, error, true);
 	} else if (commits && error->outcome_unknown) { /* No later statement may say that it was undone. */
 		struct hrana *h = c->h;
 
@@ -511,6 +526,8 @@ static void on_executed(struct stream_call *c)
 	struct hrana *h = c->h;
 
 	step_results_init(&c->step.results, &h->run, schema_of(c), c->batch.statement_count);
+	batch_replay_format(&c->replay, &h->run);
+	c->step.results.replay_values = c->replay.texts;
 	step_results_feed_list(&c->step.results, c->call.results.data, c->call.results.len);
 	if (!end_results(c, !c->call.results.failed, &h->run.error)) {
 		h->run.error.outcome_unknown = c->call.commits;
@@ -574,12 +591,14 @@ static void execute_batch(struct stream_call *c)
 	c->call.may_read_cut = c->t->is_lockless;
 	c->batch.reports_positions = true;
 	set_client(c, &c->batch);
-	if (!as_query_copy_batch(run, locks ? 1 : group_txn_batch_max(c->t->txn), &c->batch, &c->call.commits)) {
+	if (!as_query_copy_batch(run, locks ? 1 : group_txn_batch_max(c->t->txn), &c->batch, &c->call.commits) ||
+	    !batch_replay_read(&c->replay, run, c->batch.statement_count)) {
 		fail(c, QUERY_INTERNAL, "out of memory");
 		return;
 	}
 	c->call.wants_advisory_lock = locks && !text.locks;
 	c->call.commits &= !locks;
+	c->call.replay = c->replay.count > 0 ? &c->replay : NULL;
 	c->call.commits &= run->options.key == NULL; /* The record needs the results first. */
 	execute(c, &c->batch, &run->at.state.conn.counters, on_executed);
 }

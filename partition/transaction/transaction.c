@@ -41,6 +41,7 @@
 #include "partition/router/send.h"
 #include "partition/transaction/error_path.h"
 #include "partition/transaction/transaction_priv.h"
+#include "partition/transaction/transaction_replay.h"
 
 #define PROMPT_TRIES 2
 #define PAUSE_MS_MAX 50
@@ -136,6 +137,7 @@ static void succeed(struct group_txn *t)
 	}
 	t->op.error.outcome_unknown = true; /* A client must not take a committed write for one that has failed. */
 	txn_count(t, t->count);
+	txn_replay_collect(t);
 	t->counters = t->op.running;
 	t->next_index = t->op.index;
 	t->verified = t->count;
@@ -221,6 +223,7 @@ static void restart_with_new_catalog(struct group_txn *t)
 	}
 	txn_release_connections(t, t->op.call->worker, t->parts);
 	txn_locks_fini(&t->op.locks);
+	txn_replay_forget_ids(t);
 	txn_forget_catalog(t);
 	restart(t);
 }

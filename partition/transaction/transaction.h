@@ -15,6 +15,7 @@
 #include "gateway/front_request.h"
 #include "gateway/slow_pool.h"
 
+struct batch_replay;
 struct cut;
 struct group_txn;
 
@@ -46,6 +47,7 @@ struct group_call {
 	bool may_defer_cut;       /* such reads may run all the same, if the request has only plain reads */
 	bool wants_advisory_lock; /* for the only statement of group_txn_execute() */
 	bool commits;             /* group_txn_execute() may also commit; it clears this if it does not */
+	struct batch_replay *replay; /* of group_txn_execute(), which completes it; NULL: none */
 
 	enum group_end end;
 	bool has_deferred_cut; /* the results count only after group_txn_holds_at() */
@@ -125,6 +127,10 @@ bool group_txn_holds_at(struct group_txn *t, struct cut *cut, struct query_conn 
 /* After a commit has failed for certain, lets the transaction go on. It takes its locks again when it is next used.
  * False: no memory. */
 bool group_txn_reopen(struct group_txn *t);
+
+bool group_txn_has_receipts(const struct group_txn *t); /* with which its client can replay its row locks */
+/* The client ends the transaction, so the end of its locks needs no record. NULL is fine. */
+void group_txn_forgo_replay(struct group_txn *t);
 
 /* The hash of what a client learns from a statement's error. It is never 0. */
 uint64_t group_txn_hash_error(const struct query_error *error);

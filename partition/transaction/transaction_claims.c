@@ -8,6 +8,7 @@
 #include "common/base/clock.h"
 #include "partition/snapshot/cut.h"
 #include "partition/transaction/transaction_priv.h"
+#include "partition/transaction/transaction_replay.h"
 
 /* ---- steps */
 
@@ -59,6 +60,7 @@ void txn_put_claimant(struct group_txn *t, unsigned partition, struct step *step
 
 void txn_take_claims_reply(struct group_txn *t, unsigned partition, struct step_reply *reply)
 {
+	txn_replay_take_reply(t, partition, reply);
 	t->claims.has_begun |= reply->connection != 0;
 	if (reply->claims.holds_locks)
 		partition_set_add(&t->claims.with_locks, partition);

@@ -16,6 +16,7 @@
 #include "partition/router/kept_cuts.h"
 #include "partition/router/send.h"
 #include "partition/transaction/transaction_priv.h"
+#include "partition/transaction/transaction_replay.h"
 
 #define ROLLBACK_MS 2000 /* the longest wait for a release */
 
@@ -44,6 +45,8 @@ bool txn_fill_execute(struct group_txn *t, unsigned partition, struct step *step
 		step->id = (struct txn_id){.random = part->pin};
 		step->flags |= STEP_FLAG_PINNED;
 	}
+	if (!locks)
+		txn_replay_fill_step(t, partition, step);
 	if (!txn_fill_step(t, partition, locks ? 0 : t->count, step))
 		return false;
 	if (part->is_current && !part->claim.all) {
@@ -172,6 +175,7 @@ static void release(struct group_txn *t, struct front_worker *worker, unsigned p
 				  .connection = connection,
 				  .claimant = t->claims.id,
 				  .claim_flags = ends_claims ? CLAIM_FLAG_END : 0,
+				  .replay.flags = t->claims.is_final ? REPLAY_FLAG_FINAL : 0,
 				  .flags = STEP_FLAG_RELEASE | (pin != 0 ? STEP_FLAG_PINNED : 0)};
 	const bool waits = t->op.releases > 0 && partition_set_has(t->claims.with_locks, partition);
 	const struct step_sending sending = {worker,
@@ -187,11 +191,14 @@ static void release(struct group_txn *t, struct front_worker *worker, unsigned p
 	if (connection == 0 && pin == 0 && !ends_claims)
 		return;
 	if (partition == t->catalog->self && ends_claims)
-		group_claimants_release(t->frontend->claimants, t->claims.id);
+		group_claimants_release(t->frontend->claimants, t->claims.id, t->claims.is_final);
 	if (partition == t->catalog->self && pin != 0)
 		kept_cuts_release(t->frontend->cuts, step.id);
 	if (partition == t->catalog->self)
 		conn_pool_drop(t->frontend->conns, connection | CONN_OWNER_GROUP);
+	else if (worker == NULL && ends_claims && partition_set_has(t->claims.with_locks, partition))
+		wakeups_add(group_claimants_wakeups(t->frontend->claimants),
+			    (struct wakeup){t->claims.id, partition, .is_end = true});
 	else if (worker != NULL && step_send(&sending, &error) != QUERY_OK)
 		log_debug("a connection was not released in partition %u: %s", partition, error.message);
 	else if (waits)

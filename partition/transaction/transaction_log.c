@@ -12,6 +12,7 @@
 #include "engine/rows/results.h"
 #include "partition/locks/row_search.h"
 #include "partition/transaction/transaction_priv.h"
+#include "partition/transaction/transaction_replay.h"
 
 /* SplitMix64. */
 uint64_t txn_random(struct group_txn *t)
@@ -48,6 +49,7 @@ struct log_entry *txn_append(struct group_txn *t, const struct query_statement *
 		return NULL;
 	e = &t->entries[t->count];
 	*e = (struct log_entry){.s = {.index = t->op.index, .time_us = clock_wall_us(), .seed = txn_random(t)}};
+	txn_replay_seed_entry(t, e);
 	if (shares) {
 		assert(t->count > t->op.start);
 		e->s.statement = e[-1].s.statement;

@@ -21,6 +21,7 @@
 #include "engine/probe/probe_text.h"
 #include "partition/snapshot/cut.h"
 #include "partition/transaction/transaction_priv.h"
+#include "partition/transaction/transaction_replay.h"
 #include "partition/write/rewrite_write.h"
 
 #define WORKER_SQL_BYTES_MAX 8192 /* a longer request is planned on a slow-query thread */
@@ -268,6 +269,8 @@ static enum query_code run_source(struct source *source, struct planner *planner
 		reader.later_count = t->op.call->batch.statement_count - t->op.walk.index;
 	if (partition_set_count(reader.partitions) == 0)
 		partition_set_add(&reader.partitions, txn_any_partition(t));
+	if (!source->is_replay)
+		txn_replay_begin_source(t, &reader);
 	c->random = &random;
 	counters_set(&c->counters, &(struct counter_values){s->last_rowid, s->changes, s->total_changes, false});
 	store_stop_clock(s->time_us);
@@ -276,6 +279,7 @@ static enum query_code run_source(struct source *source, struct planner *planner
 	else
 		code = rewrite_write(&reader, plan, t->role, &limits, source->is_replay ? NULL : emit, source,
 				     &source->hash, &t->op.error);
+	txn_replay_end_source(t, random.read > 0 || store_stopped_clock_was_read());
 	store_stop_clock(0);
 	counters_set(&c->counters, &(struct counter_values){0});
 	c->random = NULL;
@@ -506,6 +510,7 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 	e->s.wants_result = !e->is_source;
 	e->s.is_everywhere = plan->action == PLAN_EVERY;
 	e->s.may_reserve = may_reserve(t, plan);
+	e->s.first_rowid = e->s.may_reserve ? txn_replay_old_rowid(t) : 0;
 	t->op.reserves |= e->s.may_reserve;
 	t->has_ddl |= e->needs_fork;
 	if (e->needs_fork)

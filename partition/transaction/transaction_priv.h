@@ -80,6 +80,8 @@ struct txn_claims {
 	bool holds_at_cut;                   /* it has only read, and a group snapshot has confirmed that */
 	struct partition_set partitions;     /* may have its claimant */
 	struct partition_set with_locks;     /* have granted it row locks */
+	bool has_receipts;                   /* see group_txn_has_receipts() */
+	bool is_final;                       /* see group_txn_forgo_replay() */
 
 	/* The frontend's mutex guards these. */
 	struct front_worker *waits_on; /* NULL: it does not wait for claims */

@@ -14,6 +14,7 @@
 #include "partition/read/read.h"
 #include "partition/snapshot/cut.h"
 #include "partition/transaction/transaction_priv.h"
+#include "partition/transaction/transaction_replay.h"
 
 static struct row_search *current_search(const struct group_txn *t)
 {
@@ -208,6 +209,8 @@ static enum query_code create_search(struct group_txn *t, struct planner *planne
 	if (code != QUERY_OK) {
 		row_search_free(*search);
 		*search = NULL;
+	} else {
+		txn_replay_begin_search(t, *search);
 	}
 	return code;
 }
@@ -232,6 +235,7 @@ static enum txn_need do_task(struct group_txn *t, struct planner *planner)
 	case ROW_TASK_LOCK:
 		return ask(t, asked, task == ROW_TASK_PROBE);
 	case ROW_TASK_RUN:
+		txn_replay_end_search(t, current_search(t));
 		return plan_rest(t, planner);
 	case ROW_TASK_LOCAL:
 		t->op.locks.plan->locks.are_local = true;
@@ -251,7 +255,7 @@ enum txn_need txn_begin_locks(struct group_txn *t)
 				"query.group_claims");
 		return TXN_NEEDS_TO_FAIL;
 	}
-	if (wanted->no_wait && !txn_begin_nowait(t))
+	if (wanted->no_wait && !txn_replays_locks(t) && !txn_begin_nowait(t))
 		return txn_fail_for_memory(t);
 	if (locks->index != t->op.index)
 		txn_end_searches(locks);

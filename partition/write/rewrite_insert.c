@@ -268,6 +268,47 @@ static bool assign_ids(struct rewrite *r, const struct insert *in)
 	return event == REMOTE_DONE;
 }
 
+static unsigned generator_of(uint64_t id)
+{
+	return (unsigned)(id % (PARTITIONS_MAX + 1));
+}
+
+/* No partition generates these ids again. Each must return to its own partition, because only there does it collide
+ * with a row that an earlier replay has committed. False: the rows need new ids. */
+static bool reuse_ids(struct rewrite *r)
+{
+	struct rd old = r->reader->old_ids;
+
+	if (old.left == 0 || r->form.conflict == WRITE_OR_REPLACE)
+		return false;
+	for (struct selected_row *row = r->selected.rows; row < r->selected.rows + r->selected.count; row++) {
+		if (!row->needs_id)
+			continue;
+		row->id = (int64_t)rd_u64le(&old);
+		if (old.bad || generator_of((uint64_t)row->id) != row->partition)
+			return false;
+	}
+	return true;
+}
+
+static bool generate_ids(struct rewrite *r, const struct insert *in)
+{
+	if (!reuse_ids(r) && !assign_ids(r, in))
+		return false;
+	for (size_t i = 0; r->reader->new_ids != NULL && i < r->selected.count; i++)
+		if (r->selected.rows[i].needs_id)
+			buf_put_u64le(r->reader->new_ids, (uint64_t)r->selected.rows[i].id);
+	return true;
+}
+
+static unsigned choose_generator(const struct rewrite *r)
+{
+	struct rd old = r->reader->old_ids;
+
+	return generated_id_partition(r->catalog, NULL,
+				      old.left > 0 ? generator_of(rd_u64le(&old)) : r->reader->id_partition);
+}
+
 /* Makes every partition count beyond the chosen ids that are not keys. This needs no request of its own, so that the
  * many INSERTs of a dump take linear time. */
 static bool skip_chosen_ids(struct rewrite *r, const struct insert *in)
@@ -384,11 +425,11 @@ static void choose_order(struct rewrite *r, const struct insert *in)
 
 static bool complete_rows(struct rewrite *r)
 {
-	struct insert in = {.generator = generated_id_partition(r->catalog, NULL, r->reader->id_partition)};
+	struct insert in = {.generator = choose_generator(r)};
 	bool ok;
 
 	ok = describe_key(r, &in) && evaluate_defaults(r, &in) && place_rows(r, &in) &&
-	     (r->table->id == NULL || assign_ids(r, &in)) &&
+	     (r->table->id == NULL || generate_ids(r, &in)) &&
 	     (!id_is_key(r) || in.id_counts[in.generator] == 0 || guard_ids(r, GUARD_GENERATED)) &&
 	     (!in.needs_rows || guard_ids(r, GUARD_EXISTING)) &&
 	     (id_is_key(r) || in.largest_id == 0 || skip_chosen_ids(r, &in));

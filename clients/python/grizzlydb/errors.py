@@ -47,7 +47,7 @@ class OutcomeUnknown(sqlite3.OperationalError):
 def explain_unknown_lock_clause(error: sqlite3.Error) -> None:
     """Takes the error of a statement with FOR UPDATE. A server without locks may have only SQLite's message for it."""
     if str(error).lower() in (f'near "{word}": syntax error' for word in ("for", "no", "update")):
-        error.args = (f"{error}; FOR UPDATE needs Grizzly 0.6.0 or later, and a cluster that is not in a group",)
+        error.args = (f"{error}; FOR UPDATE needs Grizzly 0.6.0 or later",)
 
 
 class Failure(Exception):

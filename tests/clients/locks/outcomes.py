@@ -75,14 +75,9 @@ def a_lock_is_refused_only_with_a_level(db):
             assert lock(db, 1, alias, nowait=True) == 0
 
 
-def a_server_without_locks_is_refused_only_with_a_level(db):
-    if LEVEL:
-        with raises(db.OperationalError, "FOR UPDATE.*group"):
-            increment(db, 1)
-        with raises(grizzlydb.OperationalError, "FOR UPDATE.*group"):
-            outsider.execute("SELECT * FROM job FOR NO KEY UPDATE")
-    else:
-        assert increment(db, 1) == 1 and lock(db, 1, skip_locked=True) == 1
+def skip_locked_needs_group_claims(db):
+    with raises(db.OperationalError, "SKIP LOCKED.*group_claims"):
+        lock(db, 1, skip_locked=True)
 
 
 # ---- without a level

@@ -6,6 +6,7 @@ import sys
 
 from support import certs, tokens
 from support.driver import connect, grizzlydb, rows, url_of
+from support.group import Group
 from support.harness import scenario
 from support.hrana import HranaError, fails, open_stream
 from support.python_tools import need_python, python_environment, run_python
@@ -58,8 +59,7 @@ def outlast_a_lease(c, lease_ms):
     await_free(c, 9)
 
 
-@scenario(replicas=0, cases={"explicit": (LOCK,), "advisory": (ADVISORY,)})
-def only_a_killed_process_loses_its_lock(c, sql):
+def kill_a_holder(c, sql):
     c.ok(TABLE)
     lease_ms = LEASE_MS * c.ctx.slow
     environment = os.environ | {"GRIZZLY_URL": url_of(c), "GRIZZLY_TOKEN": c.token,
@@ -72,6 +72,16 @@ def only_a_killed_process_loses_its_lock(c, sql):
         parent.kill()
         await_free(c, 1)
         assert not is_free(c, 2)
+
+
+@scenario(replicas=0, cases={"explicit": (LOCK,), "advisory": (ADVISORY,)})
+def only_a_killed_process_loses_its_lock(c, sql):
+    kill_a_holder(c, sql)
+
+
+@scenario(start=False, cases={"claims": (True, 2, LOCK), "key_locks": (False, 1, ADVISORY)})
+def the_same_holds_in_a_group_with(ctx, has_claims, router, sql):
+    kill_a_holder(Group(ctx, settings={"query": {"group_claims": has_claims, "turn_ms": 100}})[router], sql)
 
 
 @scenario(replicas=0, cases={"gevent": ("gevent",), "asyncio": ("asyncio",)})

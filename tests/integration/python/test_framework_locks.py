@@ -2,7 +2,6 @@
 import os
 
 from support import tokens
-from support.claims import PATIENT
 from support.group import Group
 from support.harness import scenario
 from support.python_tools import need_python, run_python
@@ -21,6 +20,13 @@ LATE_BEGIN = ("readers_do_not_wait_for_readers", "a_program_does_not_wait_for_it
               "only_a_pragma_of_the_transaction_begins_it")
 DJANGO = ("a_lock_begins_a_manual_transaction", "update_or_create_makes_one_row")
 SQLALCHEMY = ("the_pool_and_the_cache_keep_levels_apart",)
+CASES = {
+    "django": ("django", ""),
+    "django_serializable": ("django", "serializable"),
+    "django_read_committed": ("django", READ_COMMITTED),
+    "sqlalchemy": ("sqlalchemy", ""),
+    "sqlalchemy_read_committed": ("sqlalchemy", READ_COMMITTED),
+    "asyncio_read_committed": ("asyncio", READ_COMMITTED)}
 
 
 def check(c, framework, level, *names, **variables):
@@ -28,14 +34,7 @@ def check(c, framework, level, *names, **variables):
                **variables)
 
 
-@scenario(timeout_s=120, replicas=0, settings=SHORT_TURN, cases={
-    "django": ("django", ""),
-    "django_serializable": ("django", "serializable"),
-    "django_read_committed": ("django", READ_COMMITTED),
-    "sqlalchemy": ("sqlalchemy", ""),
-    "sqlalchemy_read_committed": ("sqlalchemy", READ_COMMITTED),
-    "asyncio_read_committed": ("asyncio", READ_COMMITTED)})
-def a_lock_has_one_holder_in(c, framework, level):
+def check_all(c, framework, level):
     check(c, framework, level,
           *(LATE_BEGIN if level == READ_COMMITTED else ["plain_reads_are_serializable"]),
           *(FULL_LOCKS if level else ADVISORY_LOCKS),
@@ -43,9 +42,26 @@ def a_lock_has_one_holder_in(c, framework, level):
           *EVERY_LEVEL, READ_TOKEN=tokens.add(c, "reader", "read"))
 
 
-@scenario(timeout_s=120, start=False, cases={name: (name,) for name in ("django", "sqlalchemy")}, long=["sqlalchemy"])
-def a_group_has_read_committed_but_no_locks_in(ctx, framework):
+def all_cases_but(*names):
+    return [name for name in CASES if name not in names]
+
+
+@scenario(timeout_s=120, replicas=0, settings=SHORT_TURN, cases=CASES)
+def a_lock_has_one_holder_in(c, framework, level):
+    check_all(c, framework, level)
+
+
+@scenario(timeout_s=120, start=False, cases=CASES, long=all_cases_but("django_read_committed", "sqlalchemy"))
+def a_group_with_claims_does_the_same_in(ctx, framework, level):
     need_python(ctx)
-    c = Group(ctx, settings={"query": PATIENT})[2]
-    check(c, framework, READ_COMMITTED, *LATE_BEGIN, "a_server_without_locks_is_refused_only_with_a_level")
-    check(c, framework, "", "a_server_without_locks_is_refused_only_with_a_level")
+    check_all(Group(ctx, settings={"query": {**SHORT_TURN["query"], "group_claims": True}})[1], framework, level)
+
+
+@scenario(timeout_s=120, start=False, cases=CASES, long=all_cases_but("django"))
+def a_group_with_key_locks_has_one_holder_in(ctx, framework, level):
+    need_python(ctx)
+    names = ["an_order_is_charged_once", "a_row_is_a_mutex_without_a_write", "a_lock_is_refused_only_with_a_level"]
+    names += ["skip_locked_needs_group_claims", "a_writer_waits_for_the_lock"] if level else ADVISORY_LOCKS
+    names += LATE_BEGIN if level == READ_COMMITTED else ()
+    c = Group(ctx, settings=SHORT_TURN)[1]
+    check(c, framework, level, *names, READ_TOKEN=tokens.add(c, "reader", "read"))
