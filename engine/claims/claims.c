@@ -77,6 +77,7 @@ bool claimant_begin_snapshot(struct claimant *c, uint64_t label)
 	pthread_mutex_lock(&all->mutex);
 	claims_join_as_transaction(c, label);
 	c->owner.passes_claims = c->passes_claims;
+	c->owner.has_key_locks = c->has_key_locks;
 	c->owner.will_lock = c->will_lock;
 	is_granted = c->owner.has_snapshot || scheduler_request(all->scheduler, &c->owner, STEP_CLAIMS_BEGIN, NULL,
 								clock_mono_ms()) == CLAIMS_GRANTED;

@@ -41,6 +41,7 @@ struct claimant {
 	uint64_t group_id;  /* names it in all partitions; the caller sets it before the first request */
 	bool passes_claims; /* the caller sets it: its next request waits only because of locks */
 	bool will_lock;     /* the caller sets it: its first statement locks rows */
+	bool has_key_locks; /* the caller sets it before each snapshot */
 	enum claim_scope scope;
 
 	/* Private. */

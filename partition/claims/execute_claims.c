@@ -52,6 +52,7 @@ static bool begin_snapshot(struct frontend *f, const struct write_job *job, stru
 	const struct step_statement *locking = step_find_locking(step);
 	struct group_claimant *g = job->part;
 
+	g->claimant.has_key_locks = !(step->flags & STEP_FLAG_LOCKLESS);
 	g->claimant.will_lock = locking != NULL && locking->locks;
 	g->claimant.passes_claims =
 	    step->claim_flags & CLAIM_FLAG_HAS_BEGUN || (!claims_statements(step) && !g->claimant.will_lock);
@@ -104,6 +105,8 @@ bool execute_claims_begin(struct frontend *f, struct write_job *job, struct step
 	}
 	if ((step->starts_over || !job->part->has_run) && !begin_snapshot(f, job, reply))
 		return false;
+	if (!claims_statements(step)) /* It may make no request. */
+		claimant_note_activity(&job->part->claimant);
 	job->part->claimant.passes_claims = !claims_statements(step);
 	return true;
 }

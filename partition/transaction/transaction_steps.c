@@ -255,10 +255,16 @@ void txn_abort(struct group_txn *t, enum router_state state)
 	run_round(t);
 }
 
+/* Only a prepared part keeps its key locks beyond its record, and all ordinary tables share one. */
+static unsigned preferred_decider(const struct group_txn *t)
+{
+	return txn_relies_on_claims(t) && t->in[1].claim.ordinary ? 1 : t->home;
+}
+
 /* A repeat of the request must have the same decider, which keeps the receipt. */
 void txn_decide(struct group_txn *t)
 {
-	unsigned decider = t->op.decider != 0 ? t->op.decider : t->home;
+	unsigned decider = t->op.decider != 0 ? t->op.decider : preferred_decider(t);
 
 	txn_move(t, ROUTER_COMMITTING);
 	txn_release_connections(t, t->op.call->worker, t->commit.held); /* The others delay new statistics. */

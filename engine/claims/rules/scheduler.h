@@ -79,6 +79,7 @@ struct claim_owner {
 	bool is_replay;     /* the caller sets it: its client repeats a lost transaction in this step */
 	bool passes_claims; /* the caller sets it: this step waits only because of locks */
 	bool will_lock;     /* the caller sets it for the step BEGIN, if DDL or a move would end its locks */
+	bool has_key_locks; /* the caller sets it: others also wait for its locks in a group */
 	bool holds_locks;   /* of complete statements */
 	struct claim_owner *blocker; /* NULL unless it waits */
 	enum claim_harm harm;        /* of passing that */

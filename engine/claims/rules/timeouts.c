@@ -23,6 +23,19 @@ struct timeout {
 	bool has_abandoned;
 };
 
+static void abandon(struct scheduler *s, struct claim_owner *holder)
+{
+	holder->is_abandoned = true;
+	scheduler_uncheck_dependents(s, holder);
+}
+
+/* A write should not wait one turn for such a holder's key locks, and then another for its claims. */
+static bool has_expired_key_locks(const struct claim_owner *holder, uint64_t turn_ms, uint64_t now_ms)
+{
+	return holder->has_key_locks && holder->ticket == 0 && !owner_is_committing(holder) &&
+	       holder->active_ms + MAX(turn_ms, holder->turn_ms) <= now_ms;
+}
+
 /* The waiter will not wait for the same holder at its next step, as far as it can remember them. */
 static enum claim_visit pass_holder(struct claim_search *search, const struct claim_entry *e)
 {
@@ -32,8 +45,8 @@ static enum claim_visit pass_holder(struct claim_search *search, const struct cl
 	if (holder == t->waiter || holder->is_abandoned || !row_claims_conflict(search->claim, e->claim))
 		return VISIT_NEXT;
 	if (holder->ticket == 0 && holder->active_ms <= t->idle_since_ms) {
-		holder->is_abandoned = t->has_abandoned = true;
-		scheduler_uncheck_dependents(t->scheduler, holder);
+		t->has_abandoned = true;
+		abandon(t->scheduler, holder);
 	} else {
 		blockers_pass(t->waiter, holder, HARM_COMMIT);
 	}
@@ -151,6 +164,8 @@ void scheduler_check_wait(struct scheduler *s, struct claim_owner *o, const stru
 	end_ms = end_of_wait(s, o, limits);
 	if (scheduler_lockers_wait_since(o) <= MIN(turn_ago_ms, now_ms - MIN(o->turn_ms, now_ms))) {
 		scheduler_refuse(s, o, FAILURE_EXPIRED);
+	} else if (!o->waits_for_lock && has_expired_key_locks(o->blocker, limits->turn_ms, now_ms)) {
+		abandon(s, o->blocker);
 	} else if (!o->waits_for_lock && now_ms >= end_ms) {
 		if (scheduler_time_out(s, o, turn_ago_ms))
 			s->abandoned_ms = now_ms;

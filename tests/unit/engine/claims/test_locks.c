@@ -535,3 +535,20 @@ UNIT_TEST(a_kept_request_outlasts_the_next_one)
 	UNIT_EQ(ask(&w, &c[2], CLAIM_WRITE, 1), CLAIMS_WAIT);
 	close_world(&w);
 }
+
+UNIT_TEST(an_idle_holder_of_key_locks_gets_no_second_turn_for_its_claims)
+{
+	struct world w;
+	struct client *c = open_world(&w);
+
+	c[0].owner.has_key_locks = true;
+	ask(&w, &c[0], CLAIM_READ, 1);
+	ask(&w, &c[0], CLAIM_LOCK, 2);
+	ask(&w, &c[1], CLAIM_READ, 3);
+	pass_time(&w, TURN_MS);
+	for (int row = 1; row <= 3; row++)
+		ask(&w, &c[1 + row], CLAIM_WRITE, row);
+	pass_time(&w, 10);
+	CU_ASSERT(!waits(&c[2]) && waits(&c[3]) && waits(&c[4]));
+	close_world(&w);
+}
