@@ -81,7 +81,7 @@ struct step {
 	struct partition_claim claim;
 	enum auth_role role;    /* the client's */
 	bool may_wait;          /* for locks: the transaction holds none in this partition or a higher one */
-	bool is_nowait;         /* of `open`: it fails with QUERY_REASON_ROW_LOCKED instead of a long wait */
+	bool is_nowait;         /* `open` fails at a locked key; `execute` passes claims, and claims no reads */
 	bool commits;           /* of `finish` */
 	bool qualifies_columns; /* as in struct query_request */
 	bool is_rejoin;         /* of a write or `describe`: it comes from partition/rebalance/rejoin.c */

@@ -119,6 +119,8 @@ static enum step_status run_checked(struct execute *x, struct query_conn *own, s
 	if (reply->status != STEP_STATUS_OK)
 		return execute_claims_await_prepared(x->job, x->holder, reply);
 	x->claims = execute_claims_for(x->job, own, c);
+	if (step->is_nowait && x->claims.claimant != NULL)
+		x->claims.only_of_writes = x->claims.claimant->passes_claims = true;
 	group_set_hooks(c,
 			&(struct group_hooks){.is_async = x->frontend->options.config->durability == DURABILITY_ASYNC});
 	if (!step->starts_over)

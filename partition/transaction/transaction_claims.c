@@ -52,6 +52,8 @@ void txn_put_claimant(struct group_txn *t, unsigned partition, struct step *step
 {
 	const uint64_t now_ms = clock_coarse_ms();
 
+	if (step->kind == STEP_KIND_EXECUTE)
+		step->is_nowait = t->op.locks.passes_claims && txn_find_lock_entry(t, partition) == NULL;
 	step->claimant = t->claims.id;
 	step->claim_flags = flags_for(t, partition);
 	step->timeout_ms = MAX(t->op.call->deadline_ms, now_ms + 1) - now_ms;

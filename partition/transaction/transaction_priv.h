@@ -95,6 +95,7 @@ struct txn_locks {
 	struct row_search *searches[LOCK_CLAUSES_MAX]; /* these outlast attempts */
 	size_t clause;                                 /* the one whose rows are searched */
 	struct partition_set earlier_parts;
+	bool passes_claims; /* its key query and the statement itself, which no longer has NOWAIT or SKIP LOCKED */
 	struct saved_keys *before_nowait; /* not NULL: the operation does not wait for key locks */
 };
 

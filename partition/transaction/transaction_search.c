@@ -167,6 +167,11 @@ static enum txn_need plan_key_query(struct group_txn *t, struct planner *planner
 
 	if (need != TXN_NEEDS_NOTHING)
 		return need;
+	if (txn_relies_on_claims(t)) { /* The snapshots must be newer than the locks, whatever the claims say. */
+		for (unsigned p = 0; (p = partition_set_next(t->parts, p)) != 0;)
+			t->in[p].is_current = false;
+		t->locked = (struct partition_set){0};
+	}
 	t->op.plan->action = PLAN_READ; /* so that the router gets its rows */
 	if (partition_set_count(t->op.plan->partitions) == 0)
 		partition_set_add(&t->op.plan->partitions, REFERENCE_LOCK_PARTITION);
@@ -264,6 +269,7 @@ enum txn_need txn_begin_locks(struct group_txn *t)
 		locks->earlier_parts = t->parts;
 	locks->index = t->op.index;
 	locks->clause = 0;
+	locks->passes_claims = !wanted->are_local && (wanted->skips || wanted->no_wait);
 	locks->plan = t->op.plan;
 	t->op.plan = NULL;
 	return TXN_NEEDS_NOTHING;

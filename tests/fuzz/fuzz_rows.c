@@ -14,6 +14,7 @@
 #include "common/partition/lock_wait.h"
 #include "engine/rows/results.h"
 #include "engine/rows/shipped_answer.h"
+#include "partition/locks/found_keys.h"
 #include "tests/fuzz/fuzz.h"
 
 /* What was read: a typed answer of its own. */
@@ -242,6 +243,21 @@ static void fuzz_step(const uint8_t *data, size_t size)
 	step_reply_fini(&reply);
 }
 
+static void fuzz_keys(const uint8_t *data, size_t size)
+{
+	char name[] = "t";
+	struct catalog_table partitioned = {.name = name, .kind = TABLE_PARTITIONED};
+	const struct catalog catalog = {.tables = &partitioned, .table_count = size % 2};
+	const struct claim_table table = {.sql.name = name, .key = 1};
+	const struct key_layout layout = {&catalog, &(struct locked_table){.table = &table}, 1};
+	struct found_keys keys = {0};
+
+	if (found_keys_read(&keys, &layout, data, size))
+		for (size_t i = 0; i < keys.count; i++)
+			FUZZ_CHECK(keys.at[i].literal[0] == '(');
+	found_keys_fini(&keys);
+}
+
 static void fuzz_waits(const uint8_t *data, size_t size)
 {
 	struct key_waits waits = {0};
@@ -276,6 +292,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	fuzz_results(in.p, in.left);
 	fuzz_step(in.p, in.left);
 	fuzz_waits(in.p, in.left);
+	fuzz_keys(in.p, in.left);
 	fuzz_client(choice, in.p, in.left, step);
 	return 0;
 }

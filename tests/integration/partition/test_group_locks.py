@@ -35,7 +35,7 @@ SETTINGS = {"with_claims": (True,), "with_key_locks": (False,)}
 
 
 def start(ctx, claims=True, replicas=0, **more):
-    g = Group(ctx, replicas=replicas, settings={"query": dict(PATIENT, group_claims=claims, **more)})
+    g = Group(ctx, replicas=replicas, settings={"query": dict(PATIENT, timeout_ms=30000, group_claims=claims, **more)})
     g.ok(SCHEMA)
     assert g.explain(BY_KEY) == [("one", "2")]
     return g
@@ -206,7 +206,23 @@ def a_poll_without_a_key_hides_no_job_and_blocks_no_producer(ctx):
     assert numbers(second.rows(NEXT % 2)) == [101, 102]
 
 
-@scenario(start=False, tsan=True)
+@scenario(start=False)
+def workers_finish_in_any_order(ctx):
+    g = start(ctx)
+    g.ok("CREATE INDEX by_state ON job(state, n)")
+    g.ok("INSERT INTO job(tenant, n) SELECT value % 3, value FROM generate_series(5, 90)")
+    g.ok("INSERT INTO item SELECT value % 3, value, value FROM generate_series(5, 90)")
+    for poll, finish in [(NEXT, FINISH), ("SELECT n, tenant, name FROM item ORDER BY n LIMIT %d FOR UPDATE SKIP LOCKED",
+                                          "DELETE FROM item WHERE tenant = %d AND name = %r")]:
+        g.ok("DELETE FROM item WHERE n < 5")
+        workers = [begin(g[1 + i % 2]) for i in range(6)]
+        jobs = [s.rows(poll % (1 + i % 3)) for i, s in enumerate(workers)]
+        for i in 3, 0, 5, 1, 4, 2:
+            workers[i].run(*[finish % job[1:] for job in jobs[i]], "COMMIT")
+        assert len(set(sum(jobs, []))) == 12
+
+
+@scenario(start=False, tsan=True, long=True)
 def consumers_do_each_job_once_while_rows_move(ctx):
     def consume(number):
         s, done = parallel(g[1 + number % 2]), []
@@ -255,3 +271,23 @@ def a_partition_without_row_locks_refuses_them(ctx):
     for sql in BY_KEY, KEYLESS:
         assert len(s.ask(advisory(sql.replace(" FOR UPDATE", "")))["result"]["rows"]) == 1
     s.run("COMMIT")
+
+
+@scenario(start=False, cases=SETTINGS)
+def a_contended_row_has_one_holder_at_a_time(ctx, claims):
+    def work(number):
+        s = parallel(g[1 + number % 2])
+        for _ in range(5):
+            note = s.run("BEGIN").value(lock)
+            holders.append(number)
+            s.run("UPDATE %s SET note = %d WHERE n = 1" % (table, note + 1))
+            assert holders == [number], lock
+            holders.clear()
+            s.run("COMMIT")
+
+    g, holders = start(ctx, claims), []
+    for table, _, lock in ROWS:
+        before = g.query(lock).value
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            list(pool.map(work, range(4)))
+        assert g.query(lock).value == before + 20
