@@ -48,6 +48,14 @@
 
 /* ---- the end of an operation */
 
+/* A stream may go on after a failed COMMIT. If only that commit had claims, as at BEGIN CONCURRENT, they must not stay. */
+static bool may_need_claims_again(const struct group_txn *t)
+{
+	if (t->op.kind == TXN_OP_WRITE || t->has_own_catalog)
+		return false;
+	return t->claims.of_statements || group_txn_has_row_locks(t) || t->op.error.code != QUERY_CONSTRAINT;
+}
+
 static void end_operation(struct group_txn *t, enum router_state state, enum group_end end)
 {
 	struct group_call *call = t->op.call;
@@ -56,7 +64,7 @@ static void end_operation(struct group_txn *t, enum router_state state, enum gro
 	assert((state == ROUTER_IDLE) == (end < GROUP_CONFLICT) || state == ROUTER_COMMITTED);
 	assert(end != GROUP_NEEDS_CUT || call->may_read_cut);
 	txn_move(t, state);
-	if (state != ROUTER_IDLE && (t->op.kind == TXN_OP_WRITE || t->has_own_catalog)) /* It cannot be reopened. */
+	if (state != ROUTER_IDLE && !may_need_claims_again(t))
 		txn_release_all(t, call->worker);
 	txn_leave_waiters(t);
 	call->end = end;

@@ -164,3 +164,16 @@ def a_transaction_that_keeps_meeting_new_data_claims_whole_tables(ctx):
     s.run("COMMIT")
     written.result()
     assert 5 < row < 40
+
+
+@scenario(start=False)
+def only_a_parallel_transaction_keeps_claims_after_a_failed_commit(ctx):
+    g, (_, _, far, _) = start(ctx)
+    g.ok("CREATE TABLE child(parent REFERENCES ordinary DEFERRABLE INITIALLY DEFERRED)")
+    holder = parallel(g[1]).run("BEGIN")
+    for s in (parallel(g[1]).run("BEGIN CONCURRENT"), holder):
+        with fails("SQLITE_CONSTRAINT"):
+            s.run(READ % far, ADD % far, "INSERT INTO child VALUES (1)", "COMMIT")
+    read = waiting(g, parallel(g[2]).run("BEGIN").value, READ % far)
+    holder.run("DELETE FROM child", "COMMIT")
+    assert read.result() == 1
