@@ -48,7 +48,7 @@
 
 /* ---- the end of an operation */
 
-/* A stream may go on after a failed COMMIT. If only that commit had claims, as at BEGIN CONCURRENT, they must not stay. */
+/* A stream may go on after a failed COMMIT. BEGIN CONCURRENT must not keep the claims of that commit. */
 static bool may_need_claims_again(const struct group_txn *t)
 {
 	if (t->op.kind == TXN_OP_WRITE || t->has_own_catalog)
