@@ -4,8 +4,10 @@
 #include <assert.h>
 #include <sys/param.h>
 
+#include "engine/transaction/as_query.h"
 #include "engine/transaction/private.h"
 #include "engine/transaction/row_locks.h"
+#include "engine/transaction/txn_entry.h"
 
 #define READER_EFFECTS_MAX 1000 /* a reader replays them with each request */
 #define TIMED_EVERY        17   /* a prime, so that all statements of a program's loop get their turn */
@@ -28,6 +30,18 @@ bool logging_is_needed(const struct segment *g, const struct statement_text *tex
 	if (g->place == PLACE_LOCK && !txn_log_is_short(g->log) && g->log->new_tables.needs_lock)
 		return false;
 	return g->run->at.state.txn != TXN_NONE || sql_is_control(text->kind);
+}
+
+bool logging_has_used_no_rows(const struct txn_log *log)
+{
+	for (const struct txn_entry *e = log->first; e != NULL; e = e->next) {
+		const struct query_statement *s = &e->statement;
+
+		if (!sql_is_control(statement_text_read(s->sql, s->sql_len).kind) &&
+		    statement_need_of(s) != NEEDS_NO_ROWS)
+			return false;
+	}
+	return log->first != NULL && !log->end.has_gap;
 }
 
 /* Takes the proof. False: the transaction cannot go on. */

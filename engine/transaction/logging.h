@@ -13,4 +13,7 @@ bool logging_is_needed(const struct segment *g, const struct statement_text *tex
 /* Like execution_run(). With x->is_logged, it logs the statement if its transaction stays open. */
 enum execution_end logging_run(struct segment *g, struct executor on, struct execution *x, enum sql_kind kind);
 
+/* Whether the transaction consists of BEGIN, savepoints, and statements that a group runs without any partition. */
+bool logging_has_used_no_rows(const struct txn_log *log);
+
 #endif

@@ -209,14 +209,19 @@ static void abort_for_locks(struct segment *g)
 	end_segment(g, PLACE_READER);
 }
 
-/* The cluster has turned out to be a partition. A transaction that began earlier holds none of a partition's locks. */
+/* The cluster has turned out to be a partition. A transaction that began earlier holds none of a partition's locks,
+ * so it goes on there only if it has used no rows. The writer does not log all its statements. */
 static void join_group(struct segment *g)
 {
-	if (g->run->at.state.txn != TXN_NONE) {
+	struct stream_state *state = &g->run->at.state;
+
+	if (state->txn != TXN_NONE && ((is_on_writer(g) && g->has_entered) || !logging_has_used_no_rows(g->log))) {
 		conflict(g, NULL, false);
 		return;
 	}
-	g->run->at.state.is_in_group = true;
+	if (state->txn != TXN_NONE)
+		state->txn = TXN_GROUP;
+	state->is_in_group = true;
 	end_segment(g, PLACE_GROUP);
 }
 

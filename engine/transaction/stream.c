@@ -450,13 +450,14 @@ static void take_log(struct stream_run *run, struct txn_log *log)
 	log->new_tables.needs_lock |= log->has_left_lock;
 }
 
-/* The next private segment replays the log on a new snapshot. */
+/* The next private segment replays the log on a new snapshot, or the group adopts it. */
 static void give_log_back(struct stream_run *run, struct txn_log *log)
 {
 	log->has_left_lock = log->end.has_moved = true;
 	run->stream->log = *log;
 	*log = (struct txn_log){0};
-	run->at.state.txn = TXN_PRIVATE;
+	if (run->at.state.txn != TXN_GROUP)
+		run->at.state.txn = TXN_PRIVATE;
 }
 
 enum lock_need stream_run_locked(struct stream_run *run, struct query_conn *c, struct txn_log *log, bool is_resumed)
@@ -478,7 +479,7 @@ enum lock_need stream_run_locked(struct stream_run *run, struct query_conn *c, s
 	run_on_writer(&g);
 	if (run->next == PLACE_FAILED || g.is_lost)
 		return LOCK_NEEDS_ROLLBACK;
-	if (!c->scope.temporary && private_is_due(run, log, clock_mono_ms())) {
+	if (run->at.state.txn == TXN_GROUP || (!c->scope.temporary && private_is_due(run, log, clock_mono_ms()))) {
 		give_log_back(run, log);
 		return LOCK_NEEDS_RELEASE;
 	}

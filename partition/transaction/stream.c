@@ -1,12 +1,14 @@
 /* stream.c - see stream.h: where a statement runs, and the statements that run on the HTTP worker. */
 #include "partition/transaction/stream.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "common/base/array.h"
 #include "engine/query/partition_rules/group.h"
 #include "engine/transaction/as_query.h"
 #include "engine/transaction/progress.h"
+#include "engine/transaction/txn_entry.h"
 #include "engine/transaction/row_locks.h"
 
 #define NO_TEMPORARIES "a stream in a group of partitions keeps temporary tables only until its transaction ends"
@@ -184,13 +186,21 @@ static bool end(struct hrana *h, bool commits)
 	return pass(&h->run);
 }
 
-static bool end_savepoint(struct hrana *h, const char *name, bool keeps)
+/* Returns its depth, or 0 if there is none of that name. t may be NULL. */
+static size_t find_savepoint(const struct stream_txn *t, const char *name)
 {
-	struct stream_txn *t = h->stream->in_group;
 	size_t depth = t != NULL ? t->depth : 0;
 
 	while (depth > 0 && (t->levels[depth - 1].is_begin || sqlite3_stricmp(t->levels[depth - 1].name, name) != 0))
 		depth--;
+	return depth;
+}
+
+static bool end_savepoint(struct hrana *h, const char *name, bool keeps)
+{
+	struct stream_txn *t = h->stream->in_group;
+	const size_t depth = find_savepoint(t, name);
+
 	if (depth == 0)
 		return fail_statement(&h->run, "SQLITE_ERROR", "no such savepoint: ", name);
 	if (keeps && depth == 1)
@@ -238,6 +248,42 @@ static bool run_control(struct hrana *h, const struct query_statement *statement
 	if (control == CONTROL_RELEASE || control == CONTROL_ROLLBACK_TO)
 		return end_savepoint(h, name, control == CONTROL_RELEASE);
 	return try_on_worker(h, statement) || fail_statement(&h->run, "SQLITE_TOOBIG", "the statement is too long", "");
+}
+
+/* The statement may have failed, as a second BEGIN does. */
+static bool adopt_control(struct hrana *h, const struct query_statement *statement)
+{
+	struct stream_txn *t = h->stream->in_group;
+	char name[CONTROL_ARGUMENT_MAX];
+	const enum script_control control = read_control(h->req->worker->conn, statement, name);
+	size_t depth;
+
+	if (control == CONTROL_SAVEPOINT)
+		return open_level(h, name);
+	if (t == NULL)
+		return open_level(h, NULL);
+	if ((control == CONTROL_RELEASE || control == CONTROL_ROLLBACK_TO) && (depth = find_savepoint(t, name)) > 0)
+		t->depth = depth - (control == CONTROL_RELEASE);
+	return true;
+}
+
+/* Takes over a transaction that began before the cluster became a partition, and has used no rows. */
+static bool adopt_transaction(struct hrana *h)
+{
+	const struct stream_state *state = &h->run.at.state;
+	struct stream *s = h->run.stream;
+
+	for (const struct txn_entry *e = s->log.first; e != NULL; e = e->next)
+		if (sql_is_control(statement_text_read(e->statement.sql, e->statement.sql_len).kind) &&
+		    !adopt_control(h, &e->statement))
+			return false;
+	assert(h->stream->in_group != NULL); /* The log begins with BEGIN or SAVEPOINT. */
+	h->stream->in_group->before = s->log.before;
+	h->stream->in_group->is_lockless = state->begin == BEGIN_CONCURRENT && !state->is_parallel;
+	txn_log_clear(&s->log);
+	store_release(s->holds, &s->snapshot);
+	claimant_release(&s->claimant);
+	return true;
 }
 
 /* ---- other statements */
@@ -288,6 +334,8 @@ bool hrana_run_in_group(struct hrana *h)
 		hrana_fail(h, QUERY_STREAM_EXPIRED, "this cluster has become a partition, and " NO_TEMPORARIES);
 		return false;
 	}
+	if (run->at.state.txn == TXN_GROUP && h->stream->in_group == NULL && !adopt_transaction(h))
+		return false;
 	if (!explains && !row_locks_admit(run, &text))
 		return true;
 	if (run->at.state.txn == TXN_NONE && (text.is_federated || sql_runs_alone(text.kind)) &&

@@ -10,6 +10,7 @@
 #include "engine/query/feed/capture.h"
 #include "engine/query/functions/django/django_functions.h"
 #include "engine/query/functions/functions.h"
+#include "engine/query/partition_rules/group_priv.h"
 #include "engine/query/functions/sql_functions.h"
 
 #define QUERIES_MAX           200
@@ -137,6 +138,7 @@ static int update_schema(struct claim_finder *f, struct query_conn *c)
 	f->recompilations = recompilations;
 	rc = claim_schema_read(&f->schema, c->db);
 	f->receipt_tables = count_receipt_tables(c->db);
+	f->is_partition = group_has_catalog(c);
 	f->has_schema = rc == SQLITE_OK;
 	return rc;
 }
@@ -373,7 +375,9 @@ const struct claim_set *claim_finder_end_commit(struct claim_finder *f)
 {
 	f->source->authorizer.phase = AUTHORIZER_TRUSTED;
 	if (!finder_schema_is_current(f)) {
-		if (!has_only_added_receipt_table(f))
+		if (!f->is_partition && group_has_catalog(f->source)) /* No holder of a lock could commit afterwards. */
+			claim_everything(f);
+		else if (!has_only_added_receipt_table(f))
 			claim_pseudo_table(f, SCHEMA_TABLE);
 		forget_schema(f);
 	}
