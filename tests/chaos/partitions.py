@@ -455,16 +455,16 @@ class Run:
 
     def start_threads(self):
         o = self.options
-        pause_s = o.pause_ms / 1000
+        pause_s, move_pause_s = o.pause_ms / 1000, max(1, o.seconds / 60)
         actions = [(self.transfer, pause_s)] * 4 + [(self.read_sum, pause_s)] * 2 + [
             (self.interactive_transfer, pause_s), (self.other_write, pause_s), (self.fault, self.ctx.slow),
-            (self.move, max(1, o.seconds / 60))] + [(self.random_transaction, pause_s)] * 4
+            (self.move, move_pause_s)] + [(self.random_transaction, pause_s)] * 4
         if o.driver:
             actions[:2] = [(self.driver_write, pause_s)] * 2 + [(self.driver_programs, pause_s)] * 3
         if o.workload == "serial":
             actions = [(self.fault, min(3 * self.ctx.slow, o.seconds / 4))] + [(self.random_transaction, pause_s)] * 8
         if o.workload == "locks":
-            actions = [(self.fault, self.ctx.slow), (self.move, 1), (self.random_transaction, 0.5)]
+            actions = [(self.fault, self.ctx.slow), (self.move, move_pause_s), (self.random_transaction, 0.5)]
         if o.group_claims == "changing":
             actions.append((self.change_setting, 0.5))
         threads = [threading.Thread(target=self.repeat, name=action.__name__, args=(i, action, pause), daemon=True)
