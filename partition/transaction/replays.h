@@ -6,6 +6,7 @@
 #ifndef GRIZZLY_PARTITION_TRANSACTION_REPLAYS_H
 #define GRIZZLY_PARTITION_TRANSACTION_REPLAYS_H
 
+#include "engine/transaction/execution.h"
 #include "engine/transaction/group_replay.h"
 #include "engine/transaction/stream.h"
 
@@ -30,5 +31,8 @@ struct batch_replay {
 bool batch_replay_read(struct batch_replay *b, const struct stream_run *run, size_t count);
 void batch_replay_format(struct batch_replay *b, const struct stream_run *run);
 void batch_replay_fini(struct batch_replay *b);
+
+/* execution_run() with a replay value, for the current statement if it needs no rows and so no group_txn. */
+enum execution_end stream_replay_run(const struct stream_run *run, const struct executor *on, struct execution *x);
 
 #endif

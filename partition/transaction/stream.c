@@ -10,6 +10,7 @@
 #include "engine/transaction/progress.h"
 #include "engine/transaction/txn_entry.h"
 #include "engine/transaction/row_locks.h"
+#include "partition/transaction/replays.h"
 
 #define NO_TEMPORARIES "a stream in a group of partitions keeps temporary tables only until its transaction ends"
 
@@ -104,7 +105,7 @@ static bool try_on_worker(struct hrana *h, const struct query_statement *stateme
 		end = execution_describe(&on, &x);
 	} else if (group_begin(c, &group_unchecked, &run->error) == QUERY_OK &&
 		   conn_state_set(c, state, &run->error) == QUERY_OK &&
-		   (end = execution_run(&on, &x)) == EXECUTION_DONE) {
+		   (end = stream_replay_run(run, &on, &x)) == EXECUTION_DONE) {
 		*state = conn_state_get(c);
 		state->switched[SWITCH_FOREIGN_KEYS] |= t != NULL && t->before.switched[SWITCH_FOREIGN_KEYS];
 	}

@@ -65,3 +65,23 @@ void batch_replay_fini(struct batch_replay *b)
 	free(b->statements);
 	free(b->texts);
 }
+
+enum execution_end stream_replay_run(const struct stream_run *run, const struct executor *on, struct execution *x)
+{
+	const struct pipeline_step *step = run_current(run);
+	struct random_tape random = {0};
+	enum execution_end end;
+
+	if (!step->wants_replay_value || run->options.url != URL_PARALLEL || run->at.state.txn == TXN_NONE)
+		return execution_run(on, x);
+	x->is_logged = true;
+	x->signer = run->options.signer;
+	x->random = &random;
+	x->time_us = clock_wall_us();
+	if (step->replay_value != NULL)
+		replay_value_read(step->replay_value, x->signer, x->statement, &x->time_us, &random);
+	end = execution_run(on, x);
+	x->random = NULL;
+	buf_fini(&random.bytes);
+	return end;
+}

@@ -11,6 +11,7 @@ import grizzlydb
 
 FRAMEWORK, LEVEL = sys.argv[1], sys.argv[2] or None
 URL, TOKEN = os.environ["GRIZZLY_URL"], os.environ["GRIZZLY_TOKEN"]
+ROWS_URL = os.environ.get("ROWS_URL", URL)  # of the partition that has the tables
 # The connections of each framework: URL, token and timeout. The shortest timeout is above the cluster's turn_ms.
 ALIASES = {
     "default": (URL, TOKEN, 60),
@@ -53,7 +54,7 @@ def locked(table):
 
 
 def count_waits():
-    request = urllib.request.Request(URL + "/metrics", headers={"Authorization": "Bearer " + TOKEN})
+    request = urllib.request.Request(ROWS_URL + "/metrics", headers={"Authorization": "Bearer " + TOKEN})
     with urllib.request.urlopen(request) as response:
         counts = re.findall(r"^grizzly_claim_waits_total\S* (\d+)", response.read().decode(), re.M)
     assert counts

@@ -2,6 +2,7 @@
 import os
 
 from support import tokens
+from support.driver import url_of
 from support.group import Group
 from support.harness import scenario
 from support.python_tools import need_python, run_python
@@ -34,12 +35,12 @@ def check(c, framework, level, *names, **variables):
                **variables)
 
 
-def check_all(c, framework, level):
+def check_all(c, framework, level, **variables):
     check(c, framework, level,
           *(LATE_BEGIN if level == READ_COMMITTED else ["plain_reads_are_serializable"]),
           *(FULL_LOCKS if level else ADVISORY_LOCKS),
           *(DJANGO if framework == "django" else SQLALCHEMY),
-          *EVERY_LEVEL, READ_TOKEN=tokens.add(c, "reader", "read"))
+          *EVERY_LEVEL, READ_TOKEN=tokens.add(c, "reader", "read"), **variables)
 
 
 def all_cases_but(*names):
@@ -51,13 +52,14 @@ def a_lock_has_one_holder_in(c, framework, level):
     check_all(c, framework, level)
 
 
-@scenario(timeout_s=120, start=False, cases=CASES, long=all_cases_but("django_read_committed", "sqlalchemy"))
+@scenario(timeout_s=120, start=False, cases=CASES, long=all_cases_but("django_read_committed"))
 def a_group_with_claims_does_the_same_in(ctx, framework, level):
     need_python(ctx)
-    check_all(Group(ctx, settings={"query": {**SHORT_TURN["query"], "group_claims": True}})[1], framework, level)
+    g = Group(ctx, settings={"query": {**SHORT_TURN["query"], "group_claims": True}})
+    check_all(g[2 if level == READ_COMMITTED else 1], framework, level, ROWS_URL=url_of(g[1]))
 
 
-@scenario(timeout_s=120, start=False, cases=CASES, long=all_cases_but("django"))
+@scenario(timeout_s=120, start=False, cases=CASES, long=all_cases_but("sqlalchemy"))
 def a_group_with_key_locks_has_one_holder_in(ctx, framework, level):
     need_python(ctx)
     names = ["an_order_is_charged_once", "a_row_is_a_mutex_without_a_write", "a_lock_is_refused_only_with_a_level"]

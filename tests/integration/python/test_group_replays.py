@@ -25,6 +25,11 @@ def with_either_setting(cases):
             for suffix, has_claims in (("", True), ("_with_key_locks", False))}
 
 
+def switch_over(c):
+    c.wait_all_up()
+    c.command("switchover").check_returncode()
+
+
 def start(ctx, has_claims=True):
     """Without replicas, a failover is a restart of the only node, which begins a new term too."""
     g = Group(ctx, settings={"query": {"group_claims": has_claims, "turn_ms": 5000 if has_claims else 100}})
@@ -32,7 +37,8 @@ def start(ctx, has_claims=True):
     return g
 
 
-@scenario(start=False, cases=with_either_setting(FAULTS))
+@scenario(start=False, cases=with_either_setting(FAULTS),
+          long=["own_with_key_locks", "of_the_router", "of_the_router_with_key_locks"])
 def a_replay_fails_only_if_another_client_has_had_the_lock(ctx, router, victim, has_claims):
     g = start(ctx, has_claims)
     c = g[router]
@@ -54,7 +60,7 @@ def a_replay_fails_only_if_another_client_has_had_the_lock(ctx, router, victim, 
     assert c.query("SELECT sum(n), (SELECT count(*) FROM trial) FROM job").rows == [[1, 0]]
 
 
-@scenario(start=False, cases=with_either_setting({"own": (1,), "other": (2,)}))
+@scenario(start=False, cases=with_either_setting({"own": (1,), "other": (2,)}), long=["own", "other_with_key_locks"])
 def an_expiry_or_a_cancel_is_known_to_this_master_and_the_next(ctx, router, has_claims):
     g = start(ctx, has_claims)
     c = g[router]
@@ -74,6 +80,19 @@ def an_expiry_or_a_cancel_is_known_to_this_master_and_the_next(ctx, router, has_
         take(c, LOCK % 3, values[3])
 
 
+@scenario(start=False, cases=with_either_setting({"own": (1,), "other": (2,)}), long=True)
+def the_same_holds_at_the_plain_url_and_for_a_switchover(ctx, router, has_claims):
+    g = Group(ctx, replicas=2, settings={"query": {"group_claims": has_claims, "turn_ms": 100}})
+    g.ok(TABLES)
+    kept, lost = (begin(g[router], LOCK % key, path="/") for key in (1, 2))
+    switch_over(g[1])
+    lock_briefly(g[1], 2)
+    assert rows(kept, ADD) == [(1,)]
+    kept.commit()
+    with raises(grizzlydb.TransactionLost, LOST):
+        lost.execute(ADD)
+
+
 @scenario(start=False)
 def the_locks_of_a_failed_router_stay_lost_after_a_second_failover(ctx):
     g = start(ctx)
@@ -84,7 +103,7 @@ def the_locks_of_a_failed_router_stay_lost_after_a_second_failover(ctx):
     commit_fails(db)
 
 
-@scenario(start=False, cases=FAULTS)
+@scenario(start=False, cases=FAULTS, long=["of_the_router"])
 def a_waiter_does_not_overtake_a_working_holder(ctx, router, victim):
     g = start(ctx)
     c = g[router]
@@ -132,7 +151,7 @@ def each_partition_checks_its_own_locks(ctx):
     worker.commit()
 
 
-@scenario(start=False, cases=FAULTS)
+@scenario(start=False, cases=FAULTS, long=["of_the_router"])
 def keys_times_and_random_values_stay_the_same(ctx, router, victim):
     g = start(ctx)
     g.ok(ORDERS)
@@ -164,12 +183,12 @@ def a_replay_does_not_get_a_key_that_another_row_has_had(ctx):
             db.commit()
 
 
-@scenario(start=False, cases=FAULTS, long=["of_the_rows", "of_the_router"])
+@scenario(start=False, cases=FAULTS, long=True)
 def failovers_under_load_raise_no_exception(ctx, router, victim):
     g = Group(ctx, replicas=2, settings={"query": {"group_claims": True}})
     load = DriverLoad(g[router], threads=4, generates_keys=True)
-    for _ in range(2):
+    for fault in kill_master, switch_over:
         load.await_progress()
-        kill_master(g[victim])
+        fault(g[victim])
     load.await_progress()
     assert not count_errors(load.stop()), load.messages
