@@ -225,16 +225,20 @@ static void join_group(struct segment *g)
 	end_segment(g, PLACE_GROUP);
 }
 
-/* A worker relies on what it saw last, unless the statement begins a transaction. That is safe because execution_run()
- * checks again after each read, before a worker sends its rows. */
-static bool finds_group(struct segment *g, const struct statement_text *text)
+/* A worker relies on what it saw last, unless the statement begins a transaction or takes its snapshot. That is safe
+ * because execution_run() looks for other partitions after each read, before a worker sends its rows. */
+static bool finds_group(struct segment *g, const struct statement_text *text, bool has_new_snapshot)
 {
+	const bool begins = has_new_snapshot || (g->run->at.state.txn == TXN_NONE && sql_is_control(text->kind));
 	const struct catalog *catalog;
 	struct query_error error;
 
+	/* A transaction that has itself made the cluster a partition goes on; its COMMIT checks the schema's rules. */
+	if (g->has_entered && g->run->at.state.txn != TXN_NONE && !has_new_snapshot)
+		return false;
 	if (g->place == PLACE_READER && g->run->at.state.txn == TXN_NONE && group_last_catalog(g->on.conn) != NULL)
 		return true; /* A partition never becomes a plain cluster again. */
-	if (g->place == PLACE_READER && (g->run->at.state.txn != TXN_NONE || !sql_is_control(text->kind)))
+	if (g->place == PLACE_READER && !begins)
 		return group_confirm(g->on.conn, NULL, false, &error) != QUERY_OK &&
 		       error.reason == QUERY_REASON_STALE_CATALOG;
 	return group_catalog(g->on.conn, &catalog, &error) == QUERY_OK && catalog != NULL;
@@ -434,6 +438,7 @@ static void place_and_run(struct segment *g, struct query_statement statement, s
 {
 	struct stream_run *run = g->run;
 	bool describes = run_current(run)->kind == STEP_DESCRIBE;
+	const bool had_snapshot = run->stream->snapshot.is_held;
 
 	if (text.kind == SQL_BEGIN && text.begin >= BEGIN_CONCURRENT)
 		statement = (struct query_statement){.sql = "BEGIN", .sql_len = strlen("BEGIN")};
@@ -474,8 +479,7 @@ static void place_and_run(struct segment *g, struct query_statement statement, s
 		end_segment(g, PLACE_CLAIMS);
 		return;
 	}
-	/* A transaction that has itself made the cluster a partition goes on; its COMMIT checks the schema's rules. */
-	if ((!g->has_entered || run->at.state.txn == TXN_NONE) && finds_group(g, &text)) {
+	if (finds_group(g, &text, !had_snapshot && run->stream->snapshot.is_held)) {
 		join_group(g);
 		return;
 	}

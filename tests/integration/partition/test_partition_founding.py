@@ -22,7 +22,7 @@ def it_waits_for_a_parallel_transaction(c: Cluster, founder: str) -> None:
     c.ok(SCHEMA)
     holder = parallel(c).run("BEGIN", "UPDATE t SET n = n + 1 WHERE id = 1")
     founding = waiting(c, c.ok, founder.format(address(c)))
-    follower = waiting(c, parallel(c).run, "BEGIN", "UPDATE t SET n = n + 1 WHERE id = 2", "COMMIT")
+    follower = waiting(c, parallel(c).run, "BEGIN", "SELECT n FROM t", "UPDATE t SET n = 1 WHERE id = 2", "COMMIT")
     holder.run("COMMIT")
     founding.result()
     follower.result()
