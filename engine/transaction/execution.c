@@ -431,7 +431,7 @@ enum execution_end execution_run(const struct executor *on, struct execution *x)
 	assert(x->is_logged == (x->random != NULL));
 	c->random = x->random;
 	c->rowids.leaves_gap = x->leaves_key_gap;
-	store_stop_clock(x->is_logged ? x->time_us : 0);
+	store_stop_clock(x->time_us);
 	end = x->locks != NULL ? lock_rows(on, x) : EXECUTION_DONE;
 	for (bool runs = end == EXECUTION_DONE; runs; runs = end == EXECUTION_FAILED && runs_again(on)) {
 		if (x->answer != NULL)

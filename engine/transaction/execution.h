@@ -32,9 +32,9 @@ struct execution {
 	size_t step;                /* whose result it is */
 	struct buf *rows;           /* gets it as one `result` of typed_rows.h, if it has columns; may be NULL */
 	bool qualifies_columns;     /* of `rows`, as in struct query_request */
-	bool is_logged;             /* or replayed: it has `random`, and the clock stands at time_us */
+	bool is_logged;             /* or replayed: it has `random` */
 	struct random_tape *random;
-	uint64_t time_us;
+	uint64_t time_us;            /* the clock stands there; 0: it runs */
 	struct call_tape calls;      /* used with may_lock, or if it is replayed; the caller frees its bytes */
 	bool hides_rowids;           /* see rowid_is_hidden() in execution.c */
 	bool may_lock;               /* its transaction can take the write lock, and so avoid a replay */

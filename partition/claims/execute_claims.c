@@ -107,7 +107,7 @@ bool execute_claims_begin(struct frontend *f, struct write_job *job, struct step
 		return false;
 	if (!claims_statements(step)) /* It may make no request. */
 		claimant_note_activity(&job->part->claimant);
-	job->part->claimant.passes_claims = !claims_statements(step);
+	job->part->claimant.passes_claims = !claims_statements(step) || step->is_nowait;
 	return true;
 }
 
@@ -124,7 +124,7 @@ struct step_claims execute_claims_for(const struct write_job *job, struct query_
 		return claims;
 	claims.claimant = &g->claimant;
 	claims.next_index = g->next_index;
-	claims.only_of_writes = !claims_statements(step);
+	claims.only_of_writes = !claims_statements(step) || step->is_nowait;
 	if (step->claim_flags & CLAIM_FLAG_OWN_SCHEMA) {
 		claims.lock_finder = claim_finder_for_locks(c, g->claimant.all);
 		return claims;

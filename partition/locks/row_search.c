@@ -14,7 +14,6 @@
 #include "common/api/request_copy.h"
 #include "common/sql/table_walk.h"
 #include "engine/locks/locked_rows.h"
-#include "engine/probe/probe_text.h"
 #include "engine/rows/results.h"
 
 enum { OBJECT_UNUSED, OBJECT_NAMED, OBJECT_EXPANDED }; /* in `read_in` */
@@ -197,10 +196,6 @@ static enum query_code read_clause(struct row_search *s, struct query_conn *c, c
 		return conn_error(c, rc, error);
 	if (plan->is_volatile)
 		key_query_widen(q, KEYS_UNKNOWN, INEXACT_VOLATILE);
-	/* Each query of the router sees another time in the partitions, so the statement could find further rows. */
-	if (s->policy != LOCK_SKIP &&
-	    (text_may_read_clock(q->with) || text_may_read_clock((struct sql_lexer){q->from.p, q->limit.end})))
-		key_query_widen(q, KEYS_UNKNOWN, NULL);
 	s->layout = (struct key_layout){s->catalog, q->tables, q->table_count};
 	return key_query_is_refused(q, s->policy, s->is_advisory, error) ? error->code : QUERY_OK;
 }

@@ -273,7 +273,7 @@ enum statements_end step_statements_run(struct query_conn *c, const struct step 
 	return end;
 }
 
-enum statements_end step_statements_query(struct query_conn *c, const struct query_request *query,
+enum statements_end step_statements_query(struct query_conn *c, const struct query_request *query, uint64_t time_us,
 					  struct step_claims *claims, struct buf *out, struct query_error *error)
 {
 	const struct executor on = {.conn = c, .role = AUTH_READ, .pace = c->write_pace, .may_spend = true};
@@ -283,6 +283,7 @@ enum statements_end step_statements_query(struct query_conn *c, const struct que
 		struct execution x = {.statement = &query->statements[i],
 				      .wants_rows = true,
 				      .rows = out,
+				      .time_us = time_us,
 				      .finder = finder_for(claims, &query->statements[i]),
 				      .claimant = claims->claimant,
 				      .error = error};

@@ -41,7 +41,7 @@ enum statements_end step_statements_run(struct query_conn *c, const struct step 
 					struct buf *results, struct query_error *error);
 
 /* Runs the step's trailing query, and appends the response in typed rows. */
-enum statements_end step_statements_query(struct query_conn *c, const struct query_request *query,
+enum statements_end step_statements_query(struct query_conn *c, const struct query_request *query, uint64_t time_us,
 					  struct step_claims *claims, struct buf *out, struct query_error *error);
 
 #endif

@@ -156,7 +156,7 @@ static enum query_code run_checked(struct work *w, enum step_status *status, str
 	if (end != STATEMENTS_DONE)
 		return error->code;
 	if (step->query != NULL)
-		end = step_statements_query(c, w->run->query, &claims, w->run->out, error);
+		end = step_statements_query(c, w->run->query, step->stamp, &claims, w->run->out, error);
 	if (step->kind == STEP_KIND_OPEN)
 		return end == STATEMENTS_DONE ? QUERY_OK : error->code;
 	if (end_request(c, step, error) != QUERY_OK)

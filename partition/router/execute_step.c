@@ -89,7 +89,7 @@ static enum step_status run_statements(struct execute *x, struct query_conn *c)
 	c->guard.yields_arg = x->frontend;
 	end = step_statements_run(c, job->step, &x->claims, &x->results, error);
 	if (end == STATEMENTS_DONE && job->step->query != NULL)
-		end = step_statements_query(c, job->request, &x->claims, &job->answer, error);
+		end = step_statements_query(c, job->request, job->step->stamp, &x->claims, &job->answer, error);
 	if (job->request->activity != NULL)
 		job->request->activity->step_work = sql_work_since(c->work, before);
 	is_too_long = c->guard.stop == GUARD_OVER_BUDGET || c->pace.outgrown;
@@ -119,8 +119,6 @@ static enum step_status run_checked(struct execute *x, struct query_conn *own, s
 	if (reply->status != STEP_STATUS_OK)
 		return execute_claims_await_prepared(x->job, x->holder, reply);
 	x->claims = execute_claims_for(x->job, own, c);
-	if (step->is_nowait && x->claims.claimant != NULL)
-		x->claims.only_of_writes = x->claims.claimant->passes_claims = true;
 	group_set_hooks(c,
 			&(struct group_hooks){.is_async = x->frontend->options.config->durability == DURABILITY_ASYNC});
 	if (!step->starts_over)

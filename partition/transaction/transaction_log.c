@@ -49,6 +49,8 @@ struct log_entry *txn_append(struct group_txn *t, const struct query_statement *
 		return NULL;
 	e = &t->entries[t->count];
 	*e = (struct log_entry){.s = {.index = t->op.index, .time_us = clock_wall_us(), .seed = txn_random(t)}};
+	if (t->op.locks.time_us != 0 && t->op.locks.index == t->op.index)
+		e->s.time_us = t->op.locks.time_us;
 	txn_replay_seed_entry(t, e);
 	if (shares) {
 		assert(t->count > t->op.start);

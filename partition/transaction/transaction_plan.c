@@ -111,6 +111,7 @@ static void encode_step(const struct source *source, unsigned partition, bool ne
 	uint64_t now_ms = clock_mono_ms();
 	struct step step = {.kind = STEP_KIND_OPEN,
 			    .id = t->commit.id,
+			    .stamp = t->entries[source->at].s.time_us,
 			    .timeout_ms = t->op.call->deadline_ms > now_ms ? t->op.call->deadline_ms - now_ms : 1};
 
 	memcpy(step.cluster_id, t->catalog->partitions[partition].cluster_id, sizeof(step.cluster_id));
@@ -664,19 +665,20 @@ static bool needs_cut(const struct group_txn *t)
 		(part->stamp != 0 && (part->claim.all || part->claim.count + part->claim.ordinary > 1)));
 }
 
-/* Whether a read may depend on the time or on random numbers, which a query in a partition cannot repeat. */
-static bool is_volatile_text(const struct query_statement *s)
+static bool may_be_random(const struct query_statement *s)
 {
-	const struct sql_lexer l = {s->sql, s->sql + s->sql_len};
-
-	return sql_has_token(l.p, l.end, "random rand randomblob uuidv4 uuidv7") || text_may_read_clock(l);
+	return sql_has_token(s->sql, s->sql + s->sql_len, "random rand randomblob uuidv4 uuidv7");
 }
 
+/* Whether a read may depend on the time or on random numbers, which a cut cannot repeat. */
 static bool has_volatile_read(const struct group_txn *t)
 {
-	for (const struct log_entry *e = t->entries; e < t->entries + t->op.start; e++)
-		if (is_volatile_text(&e->s.statement))
+	for (const struct log_entry *e = t->entries; e < t->entries + t->op.start; e++) {
+		const struct query_statement *s = &e->s.statement;
+
+		if (may_be_random(s) || text_may_read_clock((struct sql_lexer){s->sql, s->sql + s->sql_len}))
 			return true;
+	}
 	return false;
 }
 
@@ -685,7 +687,7 @@ static bool read_needs_locks(const struct group_txn *t, const struct statement_p
 {
 	if (!t->claims.of_statements)
 		return surely_reads(plan);
-	return plan->is_volatile || (surely_reads(plan) && is_volatile_text(&plan->statement));
+	return plan->is_volatile || (surely_reads(plan) && may_be_random(&plan->statement));
 }
 
 /* Only a writer skips a dump's ids. */

@@ -91,6 +91,7 @@ struct txn_claims {
 /* The last statement of an operation that locks rows. */
 struct txn_locks {
 	unsigned index;
+	uint64_t time_us;            /* of all its queries, or the statement could find further rows */
 	struct statement_plan *plan; /* while its rows are searched. The operation's plan is then that of a key query */
 	struct row_search *searches[LOCK_CLAUSES_MAX]; /* these outlast attempts */
 	size_t clause;                                 /* the one whose rows are searched */

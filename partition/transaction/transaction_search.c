@@ -268,6 +268,7 @@ enum txn_need txn_begin_locks(struct group_txn *t)
 	if (locks->searches[0] == NULL || t->op.kind == TXN_OP_WRITE)
 		locks->earlier_parts = t->parts;
 	locks->index = t->op.index;
+	locks->time_us = clock_wall_us();
 	locks->clause = 0;
 	locks->passes_claims = !wanted->are_local && (wanted->skips || wanted->no_wait);
 	locks->plan = t->op.plan;

@@ -291,3 +291,18 @@ def a_contended_row_has_one_holder_at_a_time(ctx, claims):
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
             list(pool.map(work, range(4)))
         assert g.query(lock).value == before + 20
+
+
+@scenario(start=False)
+def a_poll_for_due_jobs_blocks_only_its_rows(ctx):
+    g = start(ctx)
+    due = "SELECT n, tenant, id FROM job WHERE state = 0 AND note < unixepoch() AND "
+    workers = [begin(g[at]) for at in (1, 2, 1)]
+    jobs = [workers[0].rows(due + "n = 1 FOR UPDATE")[0]]
+    jobs += [s.rows(due + "1 ORDER BY n LIMIT 1 FOR UPDATE SKIP LOCKED")[0] for s in workers[1:]]
+    assert numbers(jobs) == [1, 2, 3]
+    workers[0].run("SELECT max(n + julianday()) FROM item WHERE (n + strftime('%f') * 1000) % 3 = 0")
+    g.ok("UPDATE owner SET note = 1")
+    for s, job in zip(workers, jobs):
+        s.run(FINISH % job[1:], "COMMIT")
+    assert g.query("SELECT sum(state) FROM job").value == 3
