@@ -349,12 +349,20 @@ struct sweep {
 	uint64_t term, keep_lsn, idle_max_ms;
 };
 
-static bool is_over(struct streams *t, const struct client_stream *s, const struct sweep *sweep, uint64_t now_ms)
+/* Most streams have the same token, so the memo saves a cryptographic hash for each. */
+static bool is_token_valid(struct auth *auth, struct auth_memo *memo, const char *token)
+{
+	char name[TOKEN_NAME_MAX + 1];
+
+	return auth_remembered(auth, memo, token, strlen(token)) != AUTH_NONE ||
+	       auth_check(auth, memo, token, strlen(token), true, name) == AUTH_OK;
+}
+
+static bool is_over(struct streams *t, const struct client_stream *s, const struct sweep *sweep, struct auth_memo *memo,
+		    uint64_t now_ms)
 {
 	const struct store_hold *hold = &s->stream.snapshot;
 	const uint64_t silent_ms = now_ms - s->renewed_ms;
-	struct auth_memo memo = {0};
-	char name[TOKEN_NAME_MAX + 1];
 
 	if (s->term < sweep->term || silent_ms >= sweep->idle_max_ms ||
 	    (s->lease_ms != 0 && silent_ms >= s->lease_ms) || (hold->is_held && hold->snapshot.lsn < sweep->keep_lsn))
@@ -364,12 +372,13 @@ static bool is_over(struct streams *t, const struct client_stream *s, const stru
 		return true;
 	return (s->stream.state.txn == TXN_LOCK || s->stream.state.txn == TXN_GROUP ||
 		claimant_has_locked(&s->stream.claimant)) &&
-	       auth_check(t->options->auth, &memo, s->token, strlen(s->token), true, name) != AUTH_OK;
+	       !is_token_valid(t->options->auth, memo, s->token);
 }
 
 static void sweep_list(struct streams *t, const struct sweep *sweep)
 {
 	struct stream_list over = TAILQ_HEAD_INITIALIZER(over);
+	struct auth_memo memo = {0};
 	struct client_stream *s, *next;
 	uint64_t now_ms;
 
@@ -377,7 +386,7 @@ static void sweep_list(struct streams *t, const struct sweep *sweep)
 	now_ms = clock_mono_ms();
 	for (s = TAILQ_FIRST(&t->idle); s != NULL; s = next) {
 		next = TAILQ_NEXT(s, idle);
-		if (is_over(t, s, sweep, now_ms)) {
+		if (is_over(t, s, sweep, &memo, now_ms)) {
 			retire(t, s, false);
 			TAILQ_INSERT_TAIL(&over, s, idle);
 		}
