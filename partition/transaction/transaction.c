@@ -312,7 +312,7 @@ static void keep_one_piece(struct group_txn *t)
 
 /* An error shows what the database holds, so it is a result. The commit verifies it if one partition has run the whole
  * statement. Any other statement must stay out of the commit, because its parts would succeed in some partitions. So
- * locks or claims protect its error, and a new attempt repeats it (replay_sources() in transaction_plan.c). */
+ * locks or claims protect its error, and a new attempt repeats it (txn_verify_sources()). */
 static void on_statement_error(struct group_txn *t)
 {
 	const struct query_statement *s = t->op.call->batch.statements;

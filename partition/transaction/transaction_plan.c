@@ -9,17 +9,10 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "common/api/known_messages.h"
-#include "common/base/clock.h"
 #include "engine/query/conn.h"
 #include "engine/query/ddl/newer_functions.h"
 #include "engine/query/ddl/schema_edit.h"
-#include "engine/query/repeatable.h"
-#include "engine/query/typed_rows.h"
-#include "engine/rows/results.h"
-#include "gateway/destinations.h"
 #include "engine/probe/probe_text.h"
-#include "partition/snapshot/cut.h"
 #include "partition/transaction/transaction_priv.h"
 #include "partition/transaction/transaction_replay.h"
 #include "partition/write/rewrite_write.h"
@@ -42,8 +35,7 @@ enum txn_need txn_fail_for_memory(struct group_txn *t)
 	return TXN_NEEDS_TO_FAIL;
 }
 
-/* Sets *out to a planner that knows the DDL among the first `count` entries. Each entry is looked at once. */
-static enum query_code planner_at(struct group_txn *t, struct planner *own, size_t count, struct planner **out)
+enum query_code txn_planner_at(struct group_txn *t, struct planner *own, size_t count, struct planner **out)
 {
 	if (t->applied > count) {
 		planner_free(t->fork);
@@ -73,7 +65,7 @@ struct query_conn *group_txn_schema(struct group_txn *t, struct query_conn *c)
 	struct planner *p = NULL;
 
 	if (!t->has_ddl || planner_get(c, &p, &t->op.error) != QUERY_OK || p == NULL ||
-	    planner_at(t, p, t->count, &p) != QUERY_OK)
+	    txn_planner_at(t, p, t->count, &p) != QUERY_OK)
 		return c;
 	return planner_conn(p);
 }
@@ -83,278 +75,15 @@ struct query_conn *group_txn_fork(const struct group_txn *t)
 	return t->fork != NULL ? planner_conn(t->fork) : NULL;
 }
 
-static void note_home(struct group_txn *t, const struct partition_claim *claim)
+void txn_note_home(struct group_txn *t, const struct partition_claim *claim)
 {
 	if (t->home == 0 && (claim->count > 0 || claim->ordinary))
 		t->home = claim->count > 0 ? catalog_owner(t->catalog, claim->keys[0]) : 1;
 }
 
-static uint64_t only_key(const struct partition_claim *claim)
+uint64_t txn_only_key(const struct partition_claim *claim)
 {
 	return claim->count == 1 && !claim->ordinary ? claim->keys[0] : 0;
-}
-
-/* ---- statements that the router reads or rewrites */
-
-struct source {
-	struct group_txn *t;
-	size_t at;       /* its entry, which sees the entries before it */
-	size_t alters;   /* the ALTERs that it has added behind its entry, which it sees too */
-	bool is_replay;  /* only the hash is wanted */
-	bool is_private; /* it reads on the transaction's private connections */
-	uint64_t hash;
-};
-
-static void encode_step(const struct source *source, unsigned partition, bool needs_log, struct buf *out)
-{
-	struct group_txn *t = source->t;
-	uint64_t now_ms = clock_mono_ms();
-	struct step step = {.kind = STEP_KIND_OPEN,
-			    .id = t->commit.id,
-			    .stamp = t->entries[source->at].s.time_us,
-			    .timeout_ms = t->op.call->deadline_ms > now_ms ? t->op.call->deadline_ms - now_ms : 1};
-
-	memcpy(step.cluster_id, t->catalog->partitions[partition].cluster_id, sizeof(step.cluster_id));
-	partition_set_add(&t->parts, partition);
-	if (t->commit.is_lockless)
-		step.flags = STEP_FLAG_LOCKLESS;
-	else
-		txn_commit_add_holder(&t->commit, partition);
-	if (source->is_private && t->in[partition].is_current) {
-		step.kind = STEP_KIND_EXECUTE;
-		step.flags |= STEP_FLAG_LONG | STEP_FLAG_SAME_KEYS;
-		txn_put_claimant(t, partition, &step);
-		step.connection = t->in[partition].connection;
-		step.position = t->in[partition].position;
-	}
-	needs_log &= step.kind == STEP_KIND_OPEN;
-	if (txn_fill_step(t, partition, needs_log ? source->at + 1 + source->alters : 0, &step))
-		step_encode(out, &step);
-	else
-		out->failed = true;
-}
-
-static void put_step(void *source, unsigned partition, struct buf *out)
-{
-	encode_step(source, partition, true, out);
-}
-
-/* Only DDL, a dump and an import affect these ids. The first two need locks, and an import claims all keys. */
-static void put_id_step(void *arg, unsigned partition, struct buf *out)
-{
-	const struct source *source = arg;
-	const struct group_txn *t = source->t;
-
-	encode_step(source, partition, !t->commit.is_lockless || t->in[partition].claim.all, out);
-}
-
-static bool emit(void *arg, unsigned partition, const struct step_statement *s, const struct partition_claim *claim,
-		 bool keys_are_fixed)
-{
-	struct source *source = arg;
-	struct group_txn *t = source->t;
-	const char *sql = s->statement.sql;
-	const bool is_first = partition == partition_set_next(t->catalog->members, 0);
-	const struct log_entry *origin;
-	struct log_entry *e;
-
-	if (!txn_claim(t, partition_set_of(partition), claim) || (e = txn_append(t, &s->statement, false)) == NULL)
-		return false;
-	if (keys_are_fixed)
-		note_home(t, claim);
-	origin = &t->entries[source->at];
-	e->s = (struct step_statement){.statement = e->s.statement,
-				       .index = origin->s.index,
-				       .piece = s->piece,
-				       .is_everywhere = s->is_everywhere,
-				       .is_trusted = s->is_trusted,
-				       .wants_result = s->wants_result,
-				       .may_reserve = origin->s.may_reserve && !s->is_everywhere,
-				       .time_us = origin->s.time_us,
-				       .seed = s->is_everywhere ? origin->s.seed + s->piece : e->s.seed,
-				       .last_rowid = origin->s.last_rowid,
-				       .changes = origin->s.changes,
-				       .total_changes = origin->s.total_changes};
-	/* One partition's result stands for all, also in the counters. */
-	if (s->is_everywhere && !is_first)
-		e->s.wants_result = false;
-	if (s->is_everywhere && !origin->needs_fork &&
-	    sql_may_change_schema(sql_kind_of(sql, sql + s->statement.sql_len))) { /* in a rebuild */
-		e->needs_fork = is_first;
-		t->has_ddl = true;
-		t->schema_end = t->count;
-		source->alters++;
-	}
-	e->key = only_key(claim);
-	txn_assign(e, partition);
-	return true;
-}
-
-struct query_read_limits txn_read_limits(const struct group_txn *t)
-{
-	return (struct query_read_limits){.bytes_max = TXN_RESULTS_BYTES_MAX,
-					  .deadline_ms = t->op.call->deadline_ms,
-					  .cancelled = t->op.call->cancelled};
-}
-
-enum query_code txn_check_read(struct group_txn *t, enum query_outcome outcome)
-{
-	if (outcome == QUERY_OVER_BUDGET)
-		return query_error_set(&t->op.error, QUERY_TOO_LARGE, TXN_TOO_LARGE);
-	if (outcome == QUERY_ABANDONED)
-		return query_error_set(&t->op.error, QUERY_TIMEOUT, TXN_CLIENT_LEFT);
-	return outcome == QUERY_ANSWERED ? QUERY_OK : t->op.error.code;
-}
-
-static enum query_code read_rows(struct source *source, const struct group_reader *reader,
-				 const struct statement_plan *plan, const struct query_read_limits *limits)
-{
-	struct group_txn *t = source->t;
-	struct query_statement statement = plan->statement;
-	const struct query_request request = {.role = t->role,
-					      .statements = &statement,
-					      .statement_count = 1,
-					      .typed = true,
-					      .qualifies_columns =
-						  t->op.request != NULL && t->op.request->qualifies_columns};
-	struct step_result result = {.index = t->op.index - t->next_index};
-	enum query_outcome outcome;
-
-	buf_clear(&t->op.rows);
-	outcome = group_read(reader, &request, limits, NULL, 0, &t->op.rows, &t->op.error);
-	if (txn_check_read(t, outcome) != QUERY_OK)
-		return t->op.error.code;
-	result.rows = t->op.rows.data + TYPED_ROWS_MAGIC_LEN;
-	result.rows_len = t->op.rows.len - TYPED_ROWS_MAGIC_LEN;
-	if (!txn_commits(t) || source->is_replay)
-		source->hash = txn_hash_rows(&statement, &result);
-	if (!source->is_replay && t->op.locks.plan == NULL)
-		result_list_add(&t->op.results, &result);
-	return QUERY_OK;
-}
-
-static unsigned choose_id_partition(struct group_txn *t, const struct statement_plan *plan)
-{
-	const struct catalog_table *table = plan->target != NULL ? catalog_find_table(t->catalog, plan->target) : NULL;
-
-	if (partition_set_count(t->parts) > 0 || table == NULL || table->id_cid != table->key_cid)
-		return txn_any_partition(t);
-	if (t->op.id_partition == 0)
-		t->op.id_partition = pick_id_partition(t->frontend, t->catalog, txn_random(t));
-	return t->op.id_partition;
-}
-
-/* Runs the statement of a source entry with that entry's time, random numbers and counters. */
-static enum query_code run_source(struct source *source, struct planner *planner, const struct statement_plan *plan)
-{
-	struct group_txn *t = source->t;
-	const struct step_statement *s = &t->entries[source->at].s;
-	const struct query_read_limits limits = txn_read_limits(t);
-	struct group_reader reader = {.federation = t->frontend->federation,
-				      .planner = planner,
-				      .asker = &t->asker,
-				      .partitions = plan->partitions,
-				      .put_step = put_step,
-				      .put_id_step = put_id_step,
-				      .arg = source,
-				      .ids = &t->ids,
-				      .takes_ids = &t->takes_ids};
-	/* The statements that it emits may have the entry's own seed, and must not draw the same numbers. */
-	struct random_tape random = {.is_seeded = true, .seed = {~s->seed, s->time_us}};
-	struct query_conn *c = planner_conn(planner);
-	enum query_code code;
-
-	if (plan->action == PLAN_REWRITE && t->frontend->options.config->query.spread_keys)
-		reader.id_partition = choose_id_partition(t, plan);
-	if (t->op.kind == TXN_OP_EXECUTE)
-		reader.later_count = t->op.call->batch.statement_count - t->op.walk.index;
-	if (partition_set_count(reader.partitions) == 0)
-		partition_set_add(&reader.partitions, txn_any_partition(t));
-	if (!source->is_replay)
-		txn_replay_begin_source(t, &reader);
-	c->random = &random;
-	counters_set(&c->counters, &(struct counter_values){s->last_rowid, s->changes, s->total_changes, false});
-	store_stop_clock(s->time_us);
-	if (plan->action == PLAN_READ)
-		code = read_rows(source, &reader, plan, &limits);
-	else
-		code = rewrite_write(&reader, plan, t->role, &limits, source->is_replay ? NULL : emit, source,
-				     &source->hash, &t->op.error);
-	txn_replay_end_source(t, random.read > 0 || store_stopped_clock_was_read());
-	store_stop_clock(0);
-	counters_set(&c->counters, &(struct counter_values){0});
-	c->random = NULL;
-	return code;
-}
-
-/* After the locks were lost, partitions verify what they have returned, but only the router can verify what it has
- * computed from their rows, and the errors of statements that no commit runs. */
-static enum txn_need replay_sources(struct group_txn *t, struct planner *own)
-{
-	for (; t->verified < t->op.start; t->verified++) {
-		struct log_entry *e = &t->entries[t->verified];
-		const struct query_request request = {
-		    .role = t->role, .statements = &e->s.statement, .statement_count = 1};
-		struct source source = {.t = t, .at = t->verified, .is_replay = true};
-		struct statement_plan *plan = NULL;
-		struct planner *planner = NULL;
-		enum query_code code;
-
-		if (e->s.must_fail || (e->read_hash == 0 && e->failure_hash == 0))
-			continue;
-		if (partition_set_count(t->locked) < partition_set_count(t->parts))
-			return TXN_NEEDS_OPEN;
-		if (e->failed_in != 0)
-			return TXN_NEEDS_FAILURE;
-		if (!is_slow(t))
-			return TXN_NEEDS_THREAD;
-		code = planner_at(t, own, source.at, &planner);
-		if (code == QUERY_OK)
-			code = plan_next(planner, &(struct plan_walk){.request = &request}, &plan, &t->op.error);
-		if (code == QUERY_OK)
-			code = run_source(&source, planner, plan);
-		statement_plan_free(plan);
-		if (code != QUERY_OK && group_txn_hash_error(&t->op.error) == e->failure_hash)
-			continue;
-		if (code != QUERY_OK) {
-			t->op.error.statement = (int)e->s.index;
-			return TXN_NEEDS_TO_FAIL;
-		}
-		if (e->read_hash == 0 || source.hash != e->read_hash)
-			return TXN_NEEDS_CONFLICT;
-	}
-	return TXN_NEEDS_NOTHING;
-}
-
-bool group_txn_holds_at(struct group_txn *t, struct cut *cut, struct query_conn *c,
-			const struct query_read_limits *limits)
-{
-	struct buf *rows = &t->op.rows;
-	bool holds = !t->has_written;
-
-	t->op.changed = -1;
-	for (struct log_entry *e = t->entries; holds && e < t->entries + t->count; e++) {
-		const struct query_request request = {
-		    .role = t->role, .statements = &e->s.statement, .statement_count = 1, .typed = true};
-
-		if (e->is_control || pragma_ignores_data(&e->s.statement))
-			continue;
-		buf_clear(rows);
-		counters_set(&c->counters,
-			     &(struct counter_values){e->s.last_rowid, e->s.changes, e->s.total_changes, false});
-		if (cut_read(cut, c, &request, limits, NULL, 0, rows, &t->op.error) != QUERY_ANSWERED)
-			holds = group_txn_hash_error(&t->op.error) == e->failure_hash;
-		else
-			holds = (e->is_source ? e->read_hash : e->rows_hash) ==
-				txn_hash_rows(&e->s.statement,
-					      &(struct step_result){.rows = rows->data + TYPED_ROWS_MAGIC_LEN,
-								    .rows_len = rows->len - TYPED_ROWS_MAGIC_LEN});
-		if (!holds)
-			t->op.changed = (int)e->s.index;
-	}
-	counters_set(&c->counters, &(struct counter_values){0});
-	buf_fini(rows);
-	return holds;
 }
 
 /* ---- one statement */
@@ -364,51 +93,9 @@ static bool is_source(const struct statement_plan *plan)
 	return plan->action == PLAN_READ || plan->action == PLAN_REWRITE;
 }
 
-static bool surely_reads(const struct statement_plan *plan)
+bool txn_surely_reads(const struct statement_plan *plan)
 {
 	return is_source(plan) && partition_set_count(plan->partitions) > 0 && plan->with_id == NULL;
-}
-
-/* The `execute` steps of a new attempt wait for the query's claims, and restore a connection that is gone. */
-static bool needs_new_attempt(const struct group_txn *t)
-{
-	return t->op.error.code == QUERY_CONFLICT && (message_is(t->op.error.message, MESSAGE_AWAITS_CLAIMS) ||
-						      (txn_relies_on_claims(t) && t->op.tries == 0));
-}
-
-/* A private connection may be gone, and generates no ids. So after most errors the writers run the statement. */
-static enum query_code add_source(struct source *source, struct planner *planner, const struct statement_plan *plan)
-{
-	struct group_txn *t = source->t;
-
-	source->is_private = (t->mode == GROUP_PRIVATE || txn_relies_on_claims(t)) && surely_reads(plan);
-	if (source->is_private) {
-		if (run_source(source, planner, plan) == QUERY_OK)
-			return QUERY_OK;
-		if (needs_new_attempt(t))
-			return t->op.error.code;
-		txn_truncate(t, source->at + 1);
-		t->locked = (struct partition_set){0}; /* so that the next round restores the connections */
-		source->is_private = false;
-		source->alters = 0;
-	}
-	return run_source(source, planner, plan);
-}
-
-/* A replay only reads. So it must fail with the same error, or return the rows that have led to the error. */
-static enum query_code note_source_failure(const struct source *source, const struct statement_plan *plan)
-{
-	struct group_txn *t = source->t;
-	struct log_entry *e = &t->entries[source->at];
-
-	if (plan->action == PLAN_READ || source->hash != 0) {
-		e->failure_hash = group_txn_hash_error(&t->op.error);
-		e->read_hash = source->hash != REWRITE_HASH_OF_NO_ROWS ? source->hash : 0;
-		e->needs_fork = false;
-	}
-	if (surely_reads(plan)) /* Otherwise it may have failed without its locks. */
-		t->verified = t->count;
-	return t->op.error.code;
 }
 
 /* An UPDATE or DELETE has an entry for each partition, because each has its own result. */
@@ -494,7 +181,6 @@ static void end_postponement(struct group_txn *t)
 
 static enum query_code add_statement(struct group_txn *t, struct planner *planner, const struct statement_plan *plan)
 {
-	struct source source = {.t = t, .at = t->count};
 	unsigned first = partition_set_next(plan->partitions, 0);
 	struct query_statement text = plan->statement;
 	struct log_entry *e;
@@ -520,7 +206,7 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 		note_ddl(t, planner, plan);
 	t->op.has_begin |= plan->kind == SQL_BEGIN;
 	if (plan->uses_counters) {
-		txn_count(t, source.at);
+		txn_count(t, t->count - 1);
 		if (t->commit.is_lockless && strcasestr(plan->statement.sql, "last_insert_rowid") != NULL)
 			reveal_rowid(t);
 		e->s.last_rowid = t->op.running.last_rowid;
@@ -529,20 +215,15 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 	} else { /* A partition needs a statement of its own to reset changes(), which most writes leave at 1. */
 		e->s.changes = MIN(t->op.running.changes, 1);
 	}
-	if (e->is_source) {
-		if (add_source(&source, planner, plan) != QUERY_OK)
-			return note_source_failure(&source, plan);
-		t->entries[source.at].read_hash = source.hash;
-		t->has_shown_rows |= source.hash != 0;
-		if (source.hash != 0 && !t->claims.of_statements)
-			t->mode = MIN(t->mode, GROUP_PRIVATE);
-	} else if (plan->action == PLAN_EVERY) {
+	if (e->is_source)
+		return txn_add_source(t, planner, plan);
+	if (plan->action == PLAN_EVERY) {
 		e->partitions = e->unrun = plan->partitions;
 		e->reporter = first;
 		if (may_postpone(t, planner, plan))
 			postpone(t, e);
 	} else if (plan->action == PLAN_ONE || plan->action == PLAN_EACH) {
-		e->key = plan->changes_schema ? 0 : only_key(&plan->claim);
+		e->key = plan->changes_schema ? 0 : txn_only_key(&plan->claim);
 		txn_assign(e, first);
 		if (plan->locks.are_wanted)
 			txn_mark_lock_entry(t, e, &plan->locks);
@@ -635,7 +316,7 @@ static bool needs_open(struct group_txn *t, const struct statement_plan *plan)
 {
 	bool is_retry =
 	    t->commit.is_ordered && partition_set_count(partition_set_union(t->commit.held, t->replayed)) == 0;
-	bool reads = surely_reads(plan) || (is_source(plan) && is_retry);
+	bool reads = txn_surely_reads(plan) || (is_source(plan) && is_retry);
 	bool needs_locks = reads || (is_source(plan) && t->commit.keeps_locks && !t->commit.is_lockless);
 
 	return (needs_locks && partition_set_count(t->locked) < partition_set_count(t->parts)) ||
@@ -686,8 +367,8 @@ static bool has_volatile_read(const struct group_txn *t)
 static bool read_needs_locks(const struct group_txn *t, const struct statement_plan *plan)
 {
 	if (!t->claims.of_statements)
-		return surely_reads(plan);
-	return plan->is_volatile || (surely_reads(plan) && may_be_random(&plan->statement));
+		return txn_surely_reads(plan);
+	return plan->is_volatile || (txn_surely_reads(plan) && may_be_random(&plan->statement));
 }
 
 /* Only a writer skips a dump's ids. */
@@ -763,7 +444,7 @@ static enum txn_need admit_plan(struct group_txn *t, struct planner *planner)
 	t->mode = MIN(t->mode, mode_for(t, t->op.plan));
 	txn_note_plan(t, t->op.plan);
 	t->op.on_writers |= prefers_writer(planner, t->op.plan);
-	note_home(t, &t->op.plan->claim);
+	txn_note_home(t, &t->op.plan->claim);
 	return lacks_locks(t) ? TXN_NEEDS_LOCKS : TXN_NEEDS_NOTHING;
 }
 
@@ -791,7 +472,7 @@ static enum txn_need plan_statement(struct group_txn *t, struct planner *planner
 	t->op.error.statement = (int)t->op.index;
 	if (need != TXN_NEEDS_NOTHING || t->op.plan == NULL)
 		return need;
-	if (surely_reads(t->op.plan))
+	if (txn_surely_reads(t->op.plan))
 		end_postponement(t);
 	if (needs_open(t, t->op.plan))
 		return TXN_NEEDS_OPEN;
@@ -835,7 +516,7 @@ static enum txn_need plan_with_schema(struct group_txn *t, struct planner *own)
 		return plan_as_guest(t, lent);
 	if (t->has_ddl && !is_slow(t))
 		return TXN_NEEDS_THREAD;
-	if (planner_at(t, own, t->count, &planner) != QUERY_OK)
+	if (txn_planner_at(t, own, t->count, &planner) != QUERY_OK)
 		return TXN_NEEDS_TO_FAIL;
 	return plan_statement(t, planner);
 }
@@ -912,6 +593,6 @@ enum txn_need txn_plan(struct group_txn *t, struct query_conn *c)
 		return plan_dump(t, own);
 	if (lacks_locks(t))
 		return TXN_NEEDS_LOCKS;
-	need = txn_relies_on_claims(t) ? txn_verify_before_commit(t, c) : replay_sources(t, own);
+	need = txn_relies_on_claims(t) ? txn_verify_before_commit(t, c) : txn_verify_sources(t, own);
 	return need == TXN_NEEDS_NOTHING && t->op.request != NULL ? plan_statements(t, own) : need;
 }

@@ -350,6 +350,17 @@ enum txn_need txn_plan(struct group_txn *t, struct query_conn *c);
 /* Sets op.plan to that of the walk's next statement. */
 enum txn_need txn_plan_next(struct group_txn *t, struct planner *planner, struct plan_walk *position);
 enum txn_need txn_fail_for_memory(struct group_txn *t);
+/* Sets *out to a planner that knows the DDL among the first `count` entries. Each entry is looked at once. */
+enum query_code txn_planner_at(struct group_txn *t, struct planner *own, size_t count, struct planner **out);
+void txn_note_home(struct group_txn *t, const struct partition_claim *claim);
+uint64_t txn_only_key(const struct partition_claim *claim); /* for log_entry.key */
+bool txn_surely_reads(const struct statement_plan *plan);   /* the router needs rows for it */
+
+/* ---- transaction_sources.c */
+
+/* Runs the statement of the last entry, which may append further ones. */
+enum query_code txn_add_source(struct group_txn *t, struct planner *planner, const struct statement_plan *plan);
+enum txn_need txn_verify_sources(struct group_txn *t, struct planner *own);
 /* For a read by the router: its limits, and its outcome as op.error. */
 struct query_read_limits txn_read_limits(const struct group_txn *t);
 enum query_code txn_check_read(struct group_txn *t, enum query_outcome outcome);
