@@ -340,6 +340,12 @@ static void reserve(struct query_conn *c, struct running_insert *in)
 	rowid_counters_unlock(c->options.rowids);
 }
 
+/* A partition leaves no gap when only a router fails, so it keeps all keys free for that router's replays. */
+static bool promises_keys(const struct query_conn *c)
+{
+	return c->random->term != 0 || (c->random->is_for_client && group_last_catalog(c) != NULL);
+}
+
 /* Returns the unused rowids to the counter, and reserves a transaction's explicit keys, which only it can see. */
 static void settle_counter(struct query_conn *c, const struct running_insert *in)
 {
@@ -352,7 +358,7 @@ static void settle_counter(struct query_conn *c, const struct running_insert *in
 		n->reserved = MAX(n->reserved, in->last);
 		n->was_reserved = true;
 	}
-	if (may_hold(c) && c->random->term != 0 && in->last < GENERATED_IDS_JUMP_MAX)
+	if (may_hold(c) && promises_keys(c) && in->last < GENERATED_IDS_JUMP_MAX)
 		n->promised = MAX(n->promised, in->last);
 	if (is_writer(c))
 		n->announced = 0;

@@ -161,6 +161,8 @@ def keys_times_and_random_values_stay_the_same(ctx, router, victim):
     db.executemany("INSERT INTO trial VALUES (?)", [[None]] * 3)
     db.execute("SELECT random(), julianday('now')")
     kill_master(g[victim])
+    g[1].wait(lambda: not claim_metric(g[1], "bytes"), 10, "the end of the lost transaction")
+    g.ok("INSERT INTO trial DEFAULT VALUES")
     others = rows(connect(g[router], isolation_level=None), "INSERT INTO note DEFAULT VALUES RETURNING *")
     db.commit()
     told["note"] += others

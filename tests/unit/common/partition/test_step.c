@@ -194,3 +194,27 @@ UNIT_TEST(replies_keep_their_bytes)
 	UNIT_STR_EQ(decoded.error.message, "no");
 	step_reply_fini(&decoded);
 }
+
+UNIT_TEST(execute_carries_a_lock_receipt_and_its_decoder_accepts_any_byte)
+{
+	const struct step_replay replay = {REPLAY_FLAG_HAD_LOCKS, 7, {.p = (const uint8_t *)"receipt", .left = 7}};
+	struct query_error error;
+	struct buf message = {0};
+	struct step *step;
+
+	step_encode(&message, &(struct step){STEP_KIND_EXECUTE, .claimant = 1, .replay = replay});
+	UNIT_EQ(step_decode(&step, message.data, message.len, &error), QUERY_OK);
+	UNIT_EQ(step->replay.flags, replay.flags);
+	UNIT_EQ(step->replay.rowid_term, 7);
+	UNIT_EQ(step->replay.receipt.left, 7);
+	UNIT_EQ(memcmp(step->replay.receipt.p, "receipt", 7), 0);
+	free(step);
+	for (size_t i = 0; i < message.len; i++) {
+		message.data[i] ^= 0x40;
+		if (step_decode(&step, message.data, message.len, &error) == QUERY_OK)
+			UNIT_EQ(step->replay.receipt.left <= 7, true);
+		free(step);
+		message.data[i] ^= 0x40;
+	}
+	buf_fini(&message);
+}
