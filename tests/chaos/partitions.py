@@ -42,7 +42,7 @@ import transactions  # noqa: E402
 from findings import VIOLATION, Findings, command_line  # noqa: E402
 from lifecycle_group import restore_partition, start  # noqa: E402
 from support.buckets import Archive, await_backup  # noqa: E402
-from support.cluster import alive, remove_directory  # noqa: E402
+from support.cluster import MissedDeadline, alive, remove_directory  # noqa: E402
 from support.feed_copy import Follower  # noqa: E402
 from support.group import Group, address  # noqa: E402
 from support.harness import Context, build_sanitizer  # noqa: E402
@@ -340,14 +340,20 @@ class Run:
             c.master()
 
     def until_done(self, sql, is_done):
-        """An admin repeats a statement that a fault has interrupted."""
+        """An admin repeats a statement that a fault has interrupted. After each fault, the mover begins again with
+        brief waits for the locks. So the faults pause for a late move, which must then end beside the clients."""
         def attempt():
             self.await_masters()
             if not is_done(self.group.show()):
                 self.group.query(sql)
             return is_done(self.group.show())
         self.log_fault(sql)
-        self.group[1].wait(attempt, 200, sql, interval_s=0.3)
+        with contextlib.suppress(MissedDeadline):
+            self.group[1].wait(attempt, 8, sql, interval_s=0.3)
+            return
+        with self.members:
+            self.counts["pauses for a move"] += 1
+            self.group[1].wait(attempt, 100, sql, interval_s=0.3)
 
     def move(self, dice, _):
         """Removes a partition, and adds a new one in its place."""
