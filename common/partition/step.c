@@ -525,6 +525,7 @@ _Static_assert(QUERY_REASON_CUT_GONE == 6 && QUERY_INTERNAL == 17, "older releas
 static const enum query_reason lock_reasons[] = {QUERY_REASON_NONE, QUERY_REASON_ROW_LOCKED, QUERY_REASON_DEADLOCK,
 						 QUERY_REASON_LOCK_LOST};
 
+#define CLAIMS_HEAD_BYTES 10 /* the flags, the reason and the blocker; a shorter answer is no claims_reply */
 #define LOCK_REASON_COUNT (sizeof(lock_reasons) / sizeof(lock_reasons[0]))
 
 static void put_claims_reply(struct buf *out, const struct step_reply *reply)
@@ -534,7 +535,7 @@ static void put_claims_reply(struct buf *out, const struct step_reply *reply)
 
 	while (reason > 0 && lock_reasons[reason] != reply->error.reason)
 		reason--;
-	put_number(out, 2 + sizeof(claims->blocker) + replay_size(&claims->replay) + claims->restricted.left);
+	put_number(out, CLAIMS_HEAD_BYTES + replay_size(&claims->replay) + claims->restricted.left);
 	buf_put_u8(out, claims->holds_locks);
 	buf_put_u8(out, reason);
 	buf_put_u64le(out, claims->blocker);
@@ -637,7 +638,8 @@ static void read_reply_head(struct rd *in, enum step_kind kind, struct step_repl
 		strcpy(error->message, message);
 	message_restore_reason(error);
 	reply->answer = read_bytes(in, &reply->answer_len);
-	if (reply->answer != NULL && (kind == STEP_KIND_EXECUTE || reply->status >= STEP_STATUS_BLOCKED))
+	if (reply->answer_len >= CLAIMS_HEAD_BYTES &&
+	    (kind == STEP_KIND_EXECUTE || reply->status >= STEP_STATUS_BLOCKED))
 		in->bad |= !take_claims_reply(reply);
 }
 

@@ -45,7 +45,7 @@ void replay_value_format_locks(struct buf *out, const struct replay_signer *sign
 bool replay_value_read_locks(const char *text, const struct replay_signer *signer, const struct query_statement *s,
 			     struct lock_receipt *receipt, struct buf *picks);
 
-/* The same for the receipts of a group's partitions (group_replay.h), whose prefix is "lock:group:". */
+/* The same for the receipts of a group's partitions (group_value.h), whose prefix is "lock:group:". */
 void replay_value_format_group_locks(struct buf *out, const struct replay_signer *signer,
 				     const struct query_statement *s, const struct buf *locks);
 bool replay_value_read_group_locks(const char *text, const struct replay_signer *signer,

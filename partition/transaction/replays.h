@@ -1,5 +1,5 @@
 /*
- * replays.h - the replay values (engine/transaction/group_replay.h) of the statements in one group_txn_execute().
+ * replays.h - the replay values (engine/transaction/group_value.h) of the statements in one group_txn_execute().
  *
  * stream_replay.c converts them from and to the client's texts, and transaction_replay.c applies and collects them.
  */
@@ -7,13 +7,13 @@
 #define GRIZZLY_PARTITION_TRANSACTION_REPLAYS_H
 
 #include "engine/transaction/execution.h"
-#include "engine/transaction/group_replay.h"
+#include "engine/transaction/group_value.h"
 #include "engine/transaction/stream.h"
 
 struct statement_replay {
 	bool is_wanted;
 	bool had_locks; /* so it may lock only rows for which `old` has a valid receipt */
-	struct group_replay old, now;
+	struct group_value old, now;
 	size_t first_entry; /* in the log */
 };
 

@@ -11,7 +11,7 @@ static void read_statement(struct statement_replay *r, const struct pipeline_ste
 {
 	r->is_wanted = step->wants_replay_value;
 	if (step->replay_value != NULL) {
-		r->old = group_replay_read(step->replay_value, options->signer, &step->statement, clock_wall_us());
+		r->old = group_value_read(step->replay_value, options->signer, &step->statement, clock_wall_us());
 		/* Release 0.5.0 ignores an advisory lock, but may give the statement a value for other reasons. */
 		r->had_locks = step->text.locks || replay_value_has_locks(step->replay_value) ||
 			       (step->wants_advisory_lock && r->old.time_us == 0);
@@ -51,15 +51,15 @@ void batch_replay_format(struct batch_replay *b, const struct stream_run *run)
 			r->now.time_us = 0;
 		r->now.rowid_term = b->rowid_term;
 		if (r->is_wanted)
-			group_replay_format(&b->texts[i], run->options.signer, &run_current(run)[i].statement, &r->now);
+			group_value_format(&b->texts[i], run->options.signer, &run_current(run)[i].statement, &r->now);
 	}
 }
 
 void batch_replay_fini(struct batch_replay *b)
 {
 	for (size_t i = 0; i < b->count; i++) {
-		group_replay_fini(&b->statements[i].old);
-		group_replay_fini(&b->statements[i].now);
+		group_value_fini(&b->statements[i].old);
+		group_value_fini(&b->statements[i].now);
 		buf_fini(&b->texts[i]);
 	}
 	free(b->statements);

@@ -105,7 +105,7 @@ static struct rd old_receipt(const struct group_txn *t, unsigned partition)
 
 	if (r == NULL || r->old.catalog_version != t->catalog->version)
 		return (struct rd){0};
-	return group_replay_find_receipt(&r->old, partition);
+	return group_value_find_receipt(&r->old, partition);
 }
 
 static void add_receipt(struct group_txn *t, unsigned partition, struct rd receipt)
@@ -114,7 +114,7 @@ static void add_receipt(struct group_txn *t, unsigned partition, struct rd recei
 
 	if (r == NULL || receipt.left == 0)
 		return;
-	group_replay_add_receipt(&r->now, partition, receipt);
+	group_value_add_receipt(&r->now, partition, receipt);
 	t->claims.has_receipts = true;
 }
 

@@ -9,7 +9,7 @@
 #include <string.h>
 
 #include "engine/transaction/commit_record.h"
-#include "engine/transaction/group_replay.h"
+#include "engine/transaction/group_value.h"
 #include "tests/fuzz/fuzz.h"
 
 static const char body[] = "{\"requests\":[{\"type\":\"batch\",\"batch\":{\"steps\":[{\"stmt\":{\"sql\":\"BEGIN\"}},"
@@ -74,29 +74,29 @@ static void check_lock_receipt(const char *text, const uint8_t *data, size_t siz
 	buf_fini(&picks);
 }
 
-static void check_group_replay(const char *text, const uint8_t *data, size_t size)
+static void check_group_value(const char *text, const uint8_t *data, size_t size)
 {
 	const struct replay_signer signer = {.secret = "secret", .token_name = "token"};
 	const struct query_statement statement = {.sql = "SELECT 1", .sql_len = 8};
 	const struct rd receipt = {.p = data, .left = size};
-	struct group_replay given = {.catalog_version = 4, .time_us = 1, .seed = 9}, found;
+	struct group_value given = {.catalog_version = 4, .time_us = 1, .seed = 9}, found;
 	struct buf value = {0}, picks = {0};
 
 	buf_printf(&value, "lock:group:%s:", text);
 	buf_put_u8(&value, '\0');
-	found = group_replay_read((const char *)value.data, &signer, &statement, 2);
+	found = group_value_read((const char *)value.data, &signer, &statement, 2);
 	FUZZ_CHECK(found.time_us == 0 && found.receipts.len == 0);
 	FUZZ_CHECK(replay_value_read_receipt(receipt, &(struct lock_receipt){0}, &picks) ==
 		   (size >= sizeof(struct lock_receipt)));
-	group_replay_add_receipt(&given, 2, receipt);
+	group_value_add_receipt(&given, 2, receipt);
 	buf_clear(&value);
-	group_replay_format(&value, &signer, &statement, &given);
+	group_value_format(&value, &signer, &statement, &given);
 	buf_put_u8(&value, '\0');
-	found = group_replay_read((const char *)value.data, &signer, &statement, 2);
+	found = group_value_read((const char *)value.data, &signer, &statement, 2);
 	FUZZ_CHECK(found.catalog_version == 4 && found.time_us == 1 && found.seed == 9);
-	FUZZ_CHECK(group_replay_find_receipt(&found, 1).left == 0 && group_replay_find_receipt(&found, 2).left == size);
-	group_replay_fini(&given);
-	group_replay_fini(&found);
+	FUZZ_CHECK(group_value_find_receipt(&found, 1).left == 0 && group_value_find_receipt(&found, 2).left == size);
+	group_value_fini(&given);
+	group_value_fini(&found);
 	buf_fini(&value);
 	buf_fini(&picks);
 }
@@ -140,7 +140,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	check_key(text);
 	check_replay_value(text, data, size);
 	check_lock_receipt(text, data, size);
-	check_group_replay(text, data, size);
+	check_group_value(text, data, size);
 	check_record(data, size);
 	free(text);
 	return 0;

@@ -1,23 +1,23 @@
-/* group_replay.c - see group_replay.h. */
-#include "engine/transaction/group_replay.h"
+/* group_value.c - see group_value.h. */
+#include "engine/transaction/group_value.h"
 
 #include <string.h>
 
 #define TAG "grouped"
 
-void group_replay_fini(struct group_replay *r)
+void group_value_fini(struct group_value *r)
 {
 	buf_fini(&r->ids);
 	buf_fini(&r->receipts);
 }
 
-void group_replay_add_receipt(struct group_replay *r, unsigned partition, struct rd receipt)
+void group_value_add_receipt(struct group_value *r, unsigned partition, struct rd receipt)
 {
 	buf_put_u8(&r->receipts, (uint8_t)partition);
 	buf_put_blob(&r->receipts, receipt.p, receipt.left);
 }
 
-struct rd group_replay_find_receipt(const struct group_replay *r, unsigned partition)
+struct rd group_value_find_receipt(const struct group_value *r, unsigned partition)
 {
 	struct rd in, found = {0};
 
@@ -34,7 +34,7 @@ struct rd group_replay_find_receipt(const struct group_replay *r, unsigned parti
 }
 
 static void format_locks(struct buf *out, const struct replay_signer *signer, const struct query_statement *s,
-			 const struct group_replay *r)
+			 const struct group_value *r)
 {
 	struct buf locks = {.failed = r->receipts.failed};
 
@@ -44,8 +44,8 @@ static void format_locks(struct buf *out, const struct replay_signer *signer, co
 	buf_fini(&locks);
 }
 
-void group_replay_format(struct buf *out, const struct replay_signer *signer, const struct query_statement *s,
-			 const struct group_replay *r)
+void group_value_format(struct buf *out, const struct replay_signer *signer, const struct query_statement *s,
+			const struct group_value *r)
 {
 	struct random_tape tape = {.first_rowid = r->first_rowid, .term = r->rowid_term};
 
@@ -62,7 +62,7 @@ void group_replay_format(struct buf *out, const struct replay_signer *signer, co
 	buf_fini(&tape.bytes);
 }
 
-static void take_tape(struct group_replay *r, const struct random_tape *tape)
+static void take_tape(struct group_value *r, const struct random_tape *tape)
 {
 	const void *tag;
 	struct rd in;
@@ -79,7 +79,7 @@ static void take_tape(struct group_replay *r, const struct random_tape *tape)
 }
 
 /* The two parts are signed separately, so they may come from different runs. */
-static void take_locks(struct group_replay *r, const struct buf *locks)
+static void take_locks(struct group_value *r, const struct buf *locks)
 {
 	struct rd in;
 	uint64_t version;
@@ -92,10 +92,10 @@ static void take_locks(struct group_replay *r, const struct buf *locks)
 	buf_put(&r->receipts, in.p, in.left);
 }
 
-struct group_replay group_replay_read(const char *text, const struct replay_signer *signer,
-				      const struct query_statement *s, uint64_t now_us)
+struct group_value group_value_read(const char *text, const struct replay_signer *signer,
+				    const struct query_statement *s, uint64_t now_us)
 {
-	struct group_replay r = {.time_us = now_us};
+	struct group_value r = {.time_us = now_us};
 	struct random_tape tape = {0};
 	struct buf locks = {0};
 
