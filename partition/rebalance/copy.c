@@ -441,14 +441,17 @@ static enum query_code put_id_count(struct mover *m, struct buf *sql)
 static enum query_code lock_when_ready(struct mover *m, const struct catalog *catalog, struct copy *copy)
 {
 	for (uint64_t wait_ms = LOCK_FIRST_MS;; wait_ms *= 2) {
+		uint64_t began_ms;
+
 		/* No partition is locked in vain while another is away. */
 		if (mover_greet(m, catalog, catalog->members) != QUERY_OK ||
 		    (copy != NULL && catch_up(m, copy) != QUERY_OK))
 			return m->io->error.code;
+		began_ms = clock_mono_ms();
 		if (group_io_lock(m->io, catalog, wait_ms) == QUERY_OK)
 			return QUERY_OK;
 		if (m->io->error.code == QUERY_CONFLICT || wait_ms >= LOCK_LAST_MS ||
-		    mover_pause(m, wait_ms) != QUERY_OK)
+		    mover_pause(m, MAX(wait_ms, clock_mono_ms() - began_ms)) != QUERY_OK)
 			return m->io->error.code;
 	}
 }

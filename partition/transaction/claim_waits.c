@@ -18,6 +18,12 @@
 #define REPEAT_MS_MIN 100
 #define REPEAT_MS_MAX 1000
 
+#define YIELD_MS 250 /* DDL that has waited so long in one partition lets transactions begin in the others */
+
+/* A move has a short time limit, because its key locks stop all writes. Waits for claims extend it. */
+#define CHANGE_WAIT_MS 10000
+#define CHANGE_LOCK_MS 200
+
 /* ---- waking */
 
 struct waking {
@@ -78,25 +84,48 @@ static bool must_stop(const struct group_txn *t, uint64_t now_ms)
 {
 	const struct group_call *call = t->op.call;
 
-	return now_ms >= MIN(t->op.repeat_ms, call->deadline_ms) || atomic_load(&t->frontend->stopping) ||
+	return now_ms >= call->deadline_ms || atomic_load(&t->frontend->stopping) ||
 	       (call->cancelled != NULL && atomic_load(call->cancelled));
 }
 
+static void end_wait(struct group_txn *t)
+{
+	set_waiting(t, false);
+	activity_enter(t->op.call->activity, ACTIVITY_RUNNING);
+	txn_resume(t);
+}
+
 static void on_check(void *arg, unsigned partition, struct step_reply *reply);
+static bool probe(struct group_txn *t);
 
 /* False: the operation has gone on, and may have ended. */
 static bool keep_waiting(struct group_txn *t)
 {
-	const struct step_sending pause = {t->op.call->worker, .done = on_check, .arg = t};
-	const uint64_t now_ms = clock_mono_ms();
-	const unsigned pause_ms = (unsigned)MIN(CHECK_MS_MIN + (now_ms - t->op.blocked_ms) / 2, CHECK_MS_MAX);
+	struct group_call *call = t->op.call;
+	const struct step_sending pause = {call->worker, .done = on_check, .arg = t};
+	const uint64_t now_ms = clock_mono_ms(), waited_ms = now_ms - t->op.blocked_ms;
+	const unsigned pause_ms = (unsigned)MIN(CHECK_MS_MIN + waited_ms / 2, CHECK_MS_MAX);
+	bool waits;
 
-	if (!set_waiting(t, true) && !must_stop(t, now_ms) && step_pause(&pause, pause_ms))
+	if (t->has_own_catalog && waited_ms < CHANGE_WAIT_MS)
+		call->deadline_ms = MAX(call->deadline_ms, now_ms + CHANGE_LOCK_MS);
+	waits = !set_waiting(t, true) && !must_stop(t, now_ms);
+	if (waits && (now_ms < t->op.repeat_ms ? step_pause(&pause, pause_ms) : probe(t)))
 		return true;
-	set_waiting(t, false);
-	activity_enter(t->op.call->activity, ACTIVITY_RUNNING);
-	txn_resume(t);
+	end_wait(t);
 	return false;
+}
+
+static void wait_until_repeat(struct group_txn *t)
+{
+	struct activity *activity = t->op.call->activity;
+	const uint64_t now_ms = clock_mono_ms();
+
+	t->op.repeat_ms = now_ms + MIN(REPEAT_MS_MIN + (now_ms - t->op.blocked_ms), REPEAT_MS_MAX);
+	if (activity != NULL)
+		activity->awaited = t->op.blocker;
+	activity_enter(activity, ACTIVITY_AWAITS_KEYS);
+	keep_waiting(t);
 }
 
 /* Each cycle over partitions has a member with claims in several. */
@@ -108,6 +137,58 @@ static void on_check(void *arg, unsigned partition, struct step_reply *reply)
 	if (keep_waiting(t) && partition_set_count(t->claims.partitions) > 1)
 		txn_search_claim_waits(t);
 }
+
+/* ---- a waiter that claims the schema */
+
+/* It gives each partition up only once, or slow transactions in two of them could starve it. */
+static void yield_other_partitions(struct group_txn *t)
+{
+	for (unsigned p = 0; (p = partition_set_next(t->parts, p)) != 0;) {
+		if (p == t->op.blocked_in || partition_set_has(t->op.yielded, p) ||
+		    partition_set_has(t->op.earlier_claims, p) || partition_set_has(t->claims.with_locks, p))
+			continue;
+		if (partition_set_has(t->claims.partitions, p)) {
+			partition_set_add(&t->op.yielded, p);
+			txn_release_claims(t, p);
+		}
+	}
+}
+
+static void on_probed(void *arg, unsigned partition, struct step_reply *reply)
+{
+	struct group_txn *t = arg;
+
+	(void)partition;
+	step_reply_fini(reply);
+	if (reply->status != STEP_STATUS_BLOCKED) { /* The next attempt reports an error. */
+		end_wait(t);
+		return;
+	}
+	t->op.blocker = reply->claims.blocker;
+	if (clock_mono_ms() >= t->op.blocked_ms + YIELD_MS)
+		yield_other_partitions(t);
+	wait_until_repeat(t);
+}
+
+/* Asks whether the transaction still waits, because a new attempt would claim the other partitions again. */
+static bool probe(struct group_txn *t)
+{
+	struct step step = {STEP_KIND_OPEN,
+			    .id = t->commit.id,
+			    .router = t->catalog->self,
+			    .role = t->role,
+			    .claim.version = t->catalog->version,
+			    .flags = STEP_FLAG_LOCKLESS};
+	const struct step_sending sending = {
+	    t->op.call->worker, t->catalog, t->op.blocked_in, &step, .deadline_ms = clock_mono_ms() + REPEAT_MS_MAX,
+	    .done = on_probed,  .arg = t};
+	struct query_error error;
+
+	txn_put_claimant(t, t->op.blocked_in, &step);
+	return (step.claim_flags & CLAIM_FLAG_SCHEMA) && step_send(&sending, &error) == QUERY_OK;
+}
+
+/* ---- an operation */
 
 bool txn_join_waiters(struct group_txn *t)
 {
@@ -126,13 +207,6 @@ void txn_leave_waiters(struct group_txn *t)
 
 void txn_await_claims(struct group_txn *t)
 {
-	struct activity *activity = t->op.call->activity;
-	const uint64_t now_ms = clock_mono_ms();
-
 	txn_move(t, ROUTER_PAUSED);
-	t->op.repeat_ms = now_ms + MIN(REPEAT_MS_MIN + (now_ms - t->op.blocked_ms), REPEAT_MS_MAX);
-	if (activity != NULL)
-		activity->awaited = t->op.blocker;
-	activity_enter(activity, ACTIVITY_AWAITS_KEYS);
-	keep_waiting(t);
+	wait_until_repeat(t);
 }

@@ -197,6 +197,7 @@ static void restart_after_claims(struct group_txn *t)
 	}
 	snprintf(t->op.call->refusal, sizeof(t->op.call->refusal),
 		 "another transaction was using the same rows in partition %u", t->commit.culprit);
+	t->op.blocked_in = t->commit.culprit;
 	txn_begin_attempt(t);
 	rewind_operation(t);
 	txn_await_claims(t);
@@ -674,6 +675,7 @@ static void start(struct group_txn *t, struct txn_operation op)
 	op.call->refusal[0] = '\0';
 	op.call->dump_error.code = QUERY_OK;
 	op.start = t->count;
+	op.earlier_claims = t->claims.partitions;
 	t->op = op;
 	t->asker.request = op.request != NULL ? op.request : &no_request;
 	t->asker.deadline_ms = op.call->deadline_ms;

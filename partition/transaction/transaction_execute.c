@@ -221,6 +221,11 @@ void txn_release_connections(struct group_txn *t, struct front_worker *worker, s
 		release_part(t, worker, p, false);
 }
 
+void txn_release_claims(struct group_txn *t, unsigned partition)
+{
+	release_part(t, t->op.call->worker, partition, true);
+}
+
 /* A partition releases the claims of a commit by itself. */
 void txn_release_all(struct group_txn *t, struct front_worker *worker)
 {

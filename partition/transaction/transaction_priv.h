@@ -146,7 +146,9 @@ struct txn_operation {
 	enum txn_need need; /* ROUTER_PLANNING_SLOWLY: the thread's result */
 	unsigned releases;  /* of group_txn_rollback(): the replies that are due, and 1 while it sends */
 	struct event *deadlock_timer;
-	uint64_t blocker; /* as in struct claims_reply */
+	struct partition_set earlier_claims, yielded; /* see yield_other_partitions() in claim_waits.c */
+	unsigned blocked_in;                          /* the partition whose claims it waits for */
+	uint64_t blocker;                             /* as in struct claims_reply */
 	uint64_t blocked_ms,
 	    repeat_ms; /* when it first waited for claims; when it tries again even if it is not woken */
 };
@@ -266,6 +268,7 @@ void txn_return_connection(struct group_txn *t, struct pooled_conn *p);
 /* Without a worker, other partitions keep theirs until they expire. */
 void txn_release_connections(struct group_txn *t, struct front_worker *worker, struct partition_set partitions);
 void txn_release_all(struct group_txn *t, struct front_worker *worker); /* likewise, with its claims and row locks */
+void txn_release_claims(struct group_txn *t, unsigned partition);       /* and its connection, during an operation */
 /* The next step in each partition replaces the connection, and replays the log on a new snapshot. */
 void txn_outdate_connections(struct group_txn *t, struct front_worker *worker);
 

@@ -127,6 +127,19 @@ def ddl_and_exclusive_transactions_wait_for_open_ones(ctx):
     wait_until_released(g)
 
 
+@scenario(start=False)
+def ddl_that_waits_in_one_partition_lets_the_other_work(ctx):
+    g, (near, _, far, _) = start(ctx)
+    for held, free in ((far, near), (near, far)):
+        holder = parallel(g[1]).run("BEGIN", ADD % held)
+        ddl = waiting(g, g.ok, "CREATE TABLE t%d(n)" % held)
+        bystander = parallel(g[1]).run("BEGIN", ADD % free)
+        holder.run("COMMIT")
+        bystander.run(READ % held, "COMMIT")
+        ddl.result()
+    assert g.query(TOTAL).value == 4
+
+
 @scenario(start=False, timeout_s=180, long=True, tsan=True)
 def sixteen_clients_need_no_retry_loop_even_during_a_move(ctx):
     g, keys = start(ctx)
