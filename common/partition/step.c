@@ -109,7 +109,9 @@ static struct step_replay read_replay(struct rd *in)
 
 	replay.rowid_term = rd_u64le(in);
 	replay.receipt.p = rd_blob(in, in->left, &replay.receipt.left);
-	return in->bad ? (struct step_replay){0} : replay;
+	if (in->bad)
+		return (struct step_replay){0};
+	return replay;
 }
 
 /* ---- steps */
