@@ -70,6 +70,8 @@ static bool admit(const struct write_job *job, struct step_reply *reply)
 	while (!claimant_widen_scope(&g->claimant, scope_of(job->step), job_claims_label(job)))
 		if (!job_claims_are_granted(job, reply))
 			return false;
+	if (g->claimant.scope == SCOPE_ALL_ROWS)
+		claimant_set_turn(&g->claimant, CLAIM_ALL_ROWS_WAIT_MS);
 	return true;
 }
 

@@ -6,6 +6,9 @@
 
 #include "partition/claims/claimants.h"
 
+/* A change of the partitions waits so long for claims. Meanwhile no new transaction passes it where it has them. */
+#define CLAIM_ALL_ROWS_WAIT_MS 10000
+
 /* Both set the reply if they return false: the step cannot run now. job->part may be set in either case. */
 bool job_claims_take(struct frontend *f, struct write_job *job, enum claimant_need need, struct step_reply *reply);
 bool job_claims_are_granted(const struct write_job *job, struct step_reply *reply); /* after a request */

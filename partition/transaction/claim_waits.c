@@ -9,6 +9,7 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "gateway/destinations.h"
+#include "partition/claims/job_claims.h"
 #include "partition/router/send.h"
 #include "partition/transaction/transaction_priv.h"
 
@@ -20,9 +21,8 @@
 
 #define YIELD_MS 250 /* DDL that has waited so long in one partition lets transactions begin in the others */
 
-/* A move has a short time limit, because its key locks stop all writes. Waits for claims extend it. */
-#define CHANGE_WAIT_MS 10000
-#define CHANGE_LOCK_MS 200
+/* A move has a short time limit, because its key locks stop all writes. It begins anew after a wait for claims. */
+#define CHANGE_LOCK_MS_MIN 200
 
 /* ---- waking */
 
@@ -107,8 +107,8 @@ static bool keep_waiting(struct group_txn *t)
 	const unsigned pause_ms = (unsigned)MIN(CHECK_MS_MIN + waited_ms / 2, CHECK_MS_MAX);
 	bool waits;
 
-	if (t->has_own_catalog && waited_ms < CHANGE_WAIT_MS)
-		call->deadline_ms = MAX(call->deadline_ms, now_ms + CHANGE_LOCK_MS);
+	if (t->has_own_catalog && waited_ms < CLAIM_ALL_ROWS_WAIT_MS)
+		call->deadline_ms = MAX(call->deadline_ms, now_ms + MAX(t->op.allowed_ms, CHANGE_LOCK_MS_MIN));
 	waits = !set_waiting(t, true) && !must_stop(t, now_ms);
 	if (waits && (now_ms < t->op.repeat_ms ? step_pause(&pause, pause_ms) : probe(t)))
 		return true;

@@ -666,6 +666,7 @@ void txn_resume(struct group_txn *t)
 static void start(struct group_txn *t, struct txn_operation op)
 {
 	static const struct query_request no_request;
+	const uint64_t now_ms = clock_coarse_ms();
 
 	assert(t->state == ROUTER_IDLE && t->op.call == NULL);
 	assert(op.kind != TXN_OP_WRITE || t->count == 0);
@@ -675,6 +676,7 @@ static void start(struct group_txn *t, struct txn_operation op)
 	op.call->refusal[0] = '\0';
 	op.call->dump_error.code = QUERY_OK;
 	op.start = t->count;
+	op.allowed_ms = op.call->deadline_ms - MIN(op.call->deadline_ms, now_ms);
 	op.earlier_claims = t->claims.partitions;
 	t->op = op;
 	t->asker.request = op.request != NULL ? op.request : &no_request;

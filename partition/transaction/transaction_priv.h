@@ -146,6 +146,7 @@ struct txn_operation {
 	enum txn_need need; /* ROUTER_PLANNING_SLOWLY: the thread's result */
 	unsigned releases;  /* of group_txn_rollback(): the replies that are due, and 1 while it sends */
 	struct event *deadlock_timer;
+	uint64_t allowed_ms;                          /* from its start to its first deadline */
 	struct partition_set earlier_claims, yielded; /* see yield_other_partitions() in claim_waits.c */
 	unsigned blocked_in;                          /* the partition whose claims it waits for */
 	uint64_t blocker;                             /* as in struct claims_reply */

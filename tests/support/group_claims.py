@@ -32,6 +32,12 @@ def blocked(g):
     return [row for row in g.ok("SHOW QUERIES", format="objects")["rows"] if row["blocked_by"]]
 
 
+def only_waiter(g):
+    """A waiter is briefly listed as running whenever it tries again."""
+    row, = g[1].wait(lambda: blocked(g), 30, "a waiter")
+    return row
+
+
 def in_background(action, *arguments):
     pool = concurrent.futures.ThreadPoolExecutor(1)
     future = pool.submit(action, *arguments)

@@ -3,7 +3,7 @@ import os
 
 from support.claims import PATIENT, claim_metric, parallel
 from support.group import Group
-from support.group_claims import ADD, READ, TOTAL, blocked, fill, in_background, start, wait_until_released, waiting
+from support.group_claims import ADD, READ, TOTAL, fill, in_background, only_waiter, start, wait_until_released, waiting
 from support.harness import scenario
 from support.hrana import HranaError, fails
 from support.metrics import metrics
@@ -27,14 +27,14 @@ def a_cancel_or_a_time_limit_ends_a_wait_in_another_partition(ctx):
     g, (near, _, far, _) = start(ctx)
     holder = parallel(g[1]).run("BEGIN", ADD % far)
     read = waiting(g, parallel(g[1]).run, "BEGIN", ADD % near, READ % far)
-    g.ok("CANCEL QUERY '%s'" % blocked(g)[0]["id"], at=2)
+    g.ok("CANCEL QUERY '%s'" % only_waiter(g)["id"], at=2)
     assert read.exception().code == "CANCELLED"
     hasty = parallel(g[1]).run("BEGIN", READ % near)
     hasty.headers["Grizzly-Timeout-Ms"] = "300"
     assert in_background(hasty.run, READ % far).exception().code == "TIMEOUT"
 
     read = waiting(g, parallel(g[2]).run, "BEGIN", READ % far, ADD % near, "COMMIT")
-    g.ok("CANCEL QUERY '%s'" % blocked(g)[0]["blocked_by"], at=2)
+    g.ok("CANCEL QUERY '%s'" % only_waiter(g)["blocked_by"], at=2)
     read.result()
     assert isinstance(in_background(holder.run, "COMMIT").exception(), HranaError)
     assert g.query(TOTAL).value == 1

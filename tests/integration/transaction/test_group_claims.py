@@ -4,7 +4,7 @@ import random
 
 from support.claims import attempt, claim_metric, parallel, teach
 from support.feed import events
-from support.group_claims import ADD, READ, TOTAL, blocked, in_background, start, wait_until_released, waiting
+from support.group_claims import ADD, READ, TOTAL, in_background, only_waiter, start, wait_until_released, waiting
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream, rows_of
 
@@ -36,7 +36,7 @@ def readers_and_writers_of_a_row_wait_at_any_endpoint(ctx):
         waiter.run("BEGIN", ADD % other)
         read = waiting(g, waiter.pipeline, execute(ADD % near), execute(ADD % far), execute(READ % far))
         idle, = [row["id"] for row in g.ok("SHOW QUERIES", format="objects")["rows"] if "idle" in row["state"]]
-        assert [row["blocked_by"] for row in blocked(g)] == [idle]
+        assert only_waiter(g)["blocked_by"] == idle
         holder.run("COMMIT")
         assert rows_of(read.result()[2]["response"]["result"]) == [(before + 2,)]
         waiter.run("COMMIT")
