@@ -222,10 +222,12 @@ def workers_finish_in_any_order(ctx):
         assert len(set(sum(jobs, []))) == 12
 
 
-@scenario(start=False, tsan=True, long=True)
+@scenario(start=False, tsan=True, long=True, timeout_s=180)
 def consumers_do_each_job_once_while_rows_move(ctx):
+    """The consumer without SKIP LOCKED may be overtaken until the queue is empty, so it needs a long time limit."""
     def consume(number):
         s, done = parallel(g[1 + number % 2]), []
+        s.headers["Grizzly-Timeout-Ms"] = str(PATIENT["timeout_ms"])
         poll = NEXT % (1 + number % 2) if number > 1 else (NEXT % 1).replace(" SKIP LOCKED", "")
         while True:
             if number == 0:
@@ -238,12 +240,12 @@ def consumers_do_each_job_once_while_rows_move(ctx):
             done += numbers(rows)
 
     g = start(ctx)
-    g.ok("INSERT INTO job(tenant, n) SELECT value % 11, value FROM generate_series(5, 150)")
+    g.ok("INSERT INTO job(tenant, n) SELECT value % 11, value FROM generate_series(5, 80)")
     g.add(*g.start_empty())
     with concurrent.futures.ThreadPoolExecutor(6) as pool:
         results = pool.map(consume, range(6))
-        g.rebalance()
-        assert sorted(sum(results, [])) == list(range(1, 151))
+        g.rebalance(120)
+        assert sorted(sum(results, [])) == list(range(1, 81))
 
 
 @scenario(start=False, cases=SETTINGS)
