@@ -95,7 +95,7 @@ static bool has_read_one_key(const struct group_txn *t)
 /* The commit of a transaction with row locks shows that it still has them. */
 static bool has_only_read(const struct group_txn *t)
 {
-	return !t->has_written && partition_set_count(t->claims.with_locks) == 0;
+	return !t->has_written && !group_txn_has_row_locks(t);
 }
 
 /* A reader at BEGIN CONCURRENT has had one snapshot, because it moves to a cut for a second key. */

@@ -159,7 +159,7 @@ void txn_replay_fill_step(const struct group_txn *t, unsigned partition, struct 
 		replay->flags |= REPLAY_FLAG_IS_REPLAY;
 	if (txn_replays_locks(t))
 		replay->flags |= REPLAY_FLAG_HAD_LOCKS;
-	if (txn_replays_locks(t) || partition_set_count(t->claims.with_locks) > 0)
+	if (txn_replays_locks(t) || group_txn_has_row_locks(t))
 		replay->flags |= REPLAY_FLAG_UNDER_LOCK;
 }
 
