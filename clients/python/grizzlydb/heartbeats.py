@@ -5,15 +5,14 @@ state, and no connection ever waits for it. It ends when it has had no lease for
 """
 from __future__ import annotations
 
-import _thread
 import json
 import os
-import sys
 import time
 import weakref
 from collections.abc import Hashable
-from typing import Any, Protocol
+from typing import Protocol
 
+from . import native
 from .errors import CERTIFICATE, Failure
 from .transaction import Transaction
 from .transport import Transport
@@ -33,12 +32,6 @@ class Holder(Protocol):
     def baton(self) -> str | None: ...
 
 
-def _native(name: str) -> Any:
-    """Returns a function of _thread. Under gevent a thread would be a greenlet, which a computing program starves."""
-    monkey = sys.modules.get("gevent.monkey")
-    return getattr(_thread, name) if monkey is None else monkey.get_original("_thread", name)
-
-
 class _Lease:
     def __init__(self, holder: Holder, transaction: Transaction) -> None:
         self.due_at = time.monotonic() + AGE_S_MIN
@@ -56,7 +49,7 @@ class _Sender:
     def __init__(self, host_count: int) -> None:
         self._host_count = host_count
         self._leases: set[_Lease] = set()  # Each operation on it is atomic.
-        self._running = _native("allocate_lock")()  # held while there is a thread
+        self._running = native.allocate_lock()  # held while there is a thread
         self._transport: Transport | None = None
 
     def add(self, lease: _Lease) -> None:
@@ -64,25 +57,20 @@ class _Sender:
         self._start()
 
     def _start(self) -> None:
-        if self._running.acquire(blocking=False):
-            try:
-                _native("start_new_thread")(self._run, ())
-            except RuntimeError:  # Python is exiting, or has no thread left. An expired transaction is replayed.
-                self._running.release()
+        if self._running.acquire(blocking=False) and not native.start_thread(self._run):
+            self._running.release()  # A transaction that expires without heartbeats is replayed.
 
     def _run(self) -> None:
         try:
             needed_at = time.monotonic()
             while time.monotonic() - needed_at < IDLE_S_MAX:
-                time.sleep(INTERVAL_S)
+                native.sleep(INTERVAL_S)
                 if self._leases:
                     self._beat()
                     needed_at = time.monotonic()
         finally:
             self._disconnect()
             self._running.release()
-            if (gevent := sys.modules.get("gevent")) is not None:  # Its sockets have given this thread an event loop.
-                gevent.get_hub().destroy()
         if self._leases:  # One has come just before the release.
             self._start()
 

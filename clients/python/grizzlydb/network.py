@@ -1,11 +1,15 @@
 """All blocking calls of the driver. An asynchronous caller supplies its own Network."""
 from __future__ import annotations
 
+import _socket
 import select
 import socket
 import ssl
 import time
 from typing import Protocol
+
+from . import native
+from .tls import TlsSocket
 
 CONNECT_TIMEOUT_S = 2.0
 HANDSHAKE_TIMEOUT_S = 10.0  # While a cluster has no master, connections wait in the kernel's queue.
@@ -38,7 +42,7 @@ class Network(Protocol):
     def sleep(self, seconds: float) -> None: ...
 
 
-def set_tcp_options(sock: socket.socket) -> None:
+def set_tcp_options(sock: _socket.socket) -> None:
     """Sets the options that this system has."""
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     for name, value in _TCP_OPTIONS.items():
@@ -55,7 +59,7 @@ def is_readable(fileno: int) -> bool:
 
 
 class BlockingSocket:
-    def __init__(self, sock: socket.socket) -> None:
+    def __init__(self, sock: _socket.socket) -> None:
         self._sock = sock
 
     def sendall(self, data: bytes) -> None:
@@ -89,3 +93,62 @@ class BlockingNetwork:
 
     def sleep(self, seconds: float) -> None:
         time.sleep(seconds)
+
+
+class NativeSocket(BlockingSocket):
+    def is_stale(self) -> bool:
+        timeout = self._sock.gettimeout()
+        self._sock.settimeout(0)
+        try:
+            self._sock.recv(1, socket.MSG_PEEK)
+        except OSError as error:
+            return not isinstance(error, BlockingIOError)
+        finally:
+            self._sock.settimeout(timeout)
+        return True
+
+
+def _connect_natively(host: str, port: int) -> _socket.socket:
+    """Tries each address of the host."""
+    failure = OSError("the name has no address")
+    for family, kind, _, _, address in _socket.getaddrinfo(host, port, 0, socket.SOCK_STREAM):
+        sock = _socket.socket(family, kind)
+        try:
+            sock.settimeout(CONNECT_TIMEOUT_S)
+            sock.connect(address)
+            set_tcp_options(sock)
+            return sock
+        except OSError as error:
+            sock.close()
+            failure = error
+    raise failure
+
+
+class NativeNetwork:
+    """For the threads of native.py. It uses the module _socket, which gevent leaves as it is."""
+
+    def connect(self, host: str, port: int, context: ssl.SSLContext | None, timeout: float) -> Socket:
+        sock = _connect_natively(host, port)
+        plain = NativeSocket(sock)
+        try:
+            sock.settimeout(min(timeout, HANDSHAKE_TIMEOUT_S))
+            result: Socket = plain if context is None else TlsSocket(plain, context, host, native.inside_openssl)
+            sock.settimeout(timeout)
+        except BaseException:
+            plain.close()
+            raise
+        return result
+
+    def sleep(self, seconds: float) -> None:
+        native.sleep(seconds)
+
+
+def has_known_sockets() -> bool:
+    """False if a library other than gevent has replaced them, such as eventlet or a SOCKS client."""
+    return socket.socket.__module__.partition(".")[0] in ("socket", "gevent")
+
+
+def background_network() -> Network:
+    if has_known_sockets():
+        return NativeNetwork()
+    return BlockingNetwork()

@@ -15,7 +15,7 @@ from .errors import CERTIFICATE, CONNECTION, MALFORMED, NOT_GRIZZLYS, Failure, P
 from .hosts import create_context, shared_hosts
 from .http_response import HttpResponse
 from .keys import CLOCK_REQUEST, ClockReading, Key
-from .network import BlockingNetwork, Network, Socket
+from .network import BlockingNetwork, Network, Socket, background_network
 from .secret import Secret, SecretBytes, conceal
 
 FilePath = str | os.PathLike[str]
@@ -95,8 +95,9 @@ class Transport:
         return f"<grizzlydb.Transport {','.join(map(str, self.hosts.addresses))}>"
 
     def blocking_copy(self, timeout: float) -> Transport:
-        """Returns a transport for another thread. Its failures do not make other transports leave their host."""
-        other = Transport(",".join(map(str, self.hosts.addresses)), self.token, timeout=timeout, context=self._context)
+        """Returns a transport for a background thread. Its failures do not make other transports leave their host."""
+        other = Transport(",".join(map(str, self.hosts.addresses)), self.token, timeout=timeout, context=self._context,
+                          network=background_network())
         other.hosts = copy.copy(self.hosts)
         return other
 

@@ -1,4 +1,5 @@
 """Locks row 1 of the table job, and then blocks the loop of gevent or asyncio until its input ends."""
+import gc
 import sys
 
 if sys.argv[1] == "gevent":
@@ -16,6 +17,11 @@ def block():
     sys.stdin.read()
 
 
+def count_event_loops():
+    """One in the thread of the heartbeats would crash the program, but only if the exit finds the thread waiting."""
+    return sum(isinstance(thing, sys.modules["gevent.hub"].Hub) for thing in gc.get_objects())
+
+
 async def lock_asynchronously():
     from sqlalchemy.ext.asyncio import create_async_engine
 
@@ -30,6 +36,7 @@ if sys.argv[1] == "gevent":
         db.execute("BEGIN")
         db.execute(LOCK)
         block()
+    assert count_event_loops() == 1
 else:
     import asyncio
 

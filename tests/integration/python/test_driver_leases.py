@@ -96,7 +96,8 @@ def a_blocked_event_loop_keeps_its_lock(c, loop):
         assert program.stdout.readline() == b"locked\n", program.communicate()
         outlast_a_lease(c, lease_ms)
         assert not is_free(c, 1)
-        assert program.communicate()[0] == b"" and program.returncode == 0
+        output = program.communicate()[0].decode(errors="replace")
+        assert not output and program.returncode == 0, "exit code %d: %s" % (program.returncode, output)
 
 
 @scenario(start=False)

@@ -16,6 +16,7 @@ from typing import Any, TypeVar
 from sqlalchemy.util import await_only
 
 from ..network import CONNECT_TIMEOUT_S, HANDSHAKE_TIMEOUT_S, RECEIVE_BYTES, Socket, is_readable, set_tcp_options
+from ..tls import TlsSocket
 
 _T = TypeVar("_T")
 
@@ -76,48 +77,6 @@ class PlainSocket:
         if self._interruption is not None:
             raise self._interruption
         return result
-
-
-class TlsSocket:
-    def __init__(self, plain: PlainSocket, context: ssl.SSLContext, host: str) -> None:
-        self._plain = plain
-        self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
-        self._tls = context.wrap_bio(self._incoming, self._outgoing, server_hostname=host)
-        self._drive(self._tls.do_handshake)
-
-    def sendall(self, data: bytes) -> None:
-        self._drive(lambda: self._tls.write(data))
-
-    def recv(self) -> bytes:
-        try:
-            return self._drive(lambda: self._tls.read(RECEIVE_BYTES))
-        except (ssl.SSLEOFError, ssl.SSLZeroReturnError):  # HTTP's own framing shows whether the response is complete.
-            return b""
-
-    def is_stale(self) -> bool:
-        return self._incoming.pending > 0 or self._plain.is_stale()
-
-    def close(self) -> None:
-        self._plain.close()
-
-    def _drive(self, step: Callable[[], _T]) -> _T:
-        """Moves bytes between OpenSSL and the socket until the step succeeds."""
-        while True:
-            try:
-                result = step()
-            except ssl.SSLWantReadError:
-                self._flush()
-            else:
-                self._flush()
-                return result
-            if data := self._plain.recv():
-                self._incoming.write(data)
-            else:
-                self._incoming.write_eof()
-
-    def _flush(self) -> None:
-        if self._outgoing.pending:
-            self._plain.sendall(self._outgoing.read())
 
 
 async def _resolve(host: str, port: int) -> list[Any]:
