@@ -8,7 +8,7 @@ import threading
 from collections.abc import Callable, Iterable
 from typing import Any, Literal, TypeVar, overload
 
-from . import greenlets
+from . import greenlets, native
 from .cursor import Cursor
 from .errors import Failure
 from .local_settings import LocalSettings
@@ -177,7 +177,7 @@ class Connection:
         """Others would wait for the rows of a forgotten transaction. A borrowed transport may be in use by now."""
         if getattr(self, "_is_closed", True) or not self._owns_transport:
             return
-        if greenlets.is_finalizing():  # Nothing can wait any more, not even for a lock.
+        if greenlets.is_finalizing() or native.is_background_thread():  # Nothing may wait, not even for a lock.
             if self.in_transaction:
                 self._transport.cancel_without_waiting()
         else:

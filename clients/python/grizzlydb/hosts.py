@@ -55,6 +55,8 @@ class Hosts:
         self.addresses = [address for address, _ in parsed]
         self.path = paths.pop() if paths else DEFAULT_PATH
         self.is_parallel = self.path.endswith(DEFAULT_PATH)
+        self.root = re.sub(r"/(parallel|concurrent)$", "", self.path)  # of the routes that run no SQL
+        self.has_choice = len(set(self.addresses)) > 1
         self.preferred = self.addresses[0]
         self.has_responded = False  # Until then, a failure to connect probably means a wrong URL.
         self.clock: ClockReading | None = None

@@ -29,10 +29,22 @@ def sleep(seconds: float) -> None:
     original("time", "sleep")(seconds)
 
 
+_this_thread = original("_thread", "_local")()
+
+
+def is_background_thread() -> bool:
+    return hasattr(_this_thread, "is_background")
+
+
+def _run_in_background(run: Callable[[], None]) -> None:
+    _this_thread.is_background = True
+    run()
+
+
 def start_thread(run: Callable[[], None]) -> bool:
     """Returns False if Python is exiting, or has no thread left."""
     try:
-        original("_thread", "start_new_thread")(run, ())
+        original("_thread", "start_new_thread")(_run_in_background, (run,))
     except RuntimeError:
         return False
     return True

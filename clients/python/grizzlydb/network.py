@@ -2,23 +2,38 @@
 from __future__ import annotations
 
 import _socket
+import contextlib
+import errno
+import functools
+import os
 import select
 import socket
 import ssl
 import time
-from typing import Protocol
+from collections.abc import Callable, Sequence
+from typing import Any, Protocol, TypeVar
 
-from . import native
-from .tls import TlsSocket
+from .tls import Guard, TlsSocket
+
+_T = TypeVar("_T")
+
+# It gets the moment at which a wait began, and returns the seconds until its next call, or raises Abandoned.
+Check = Callable[[float], float]
 
 CONNECT_TIMEOUT_S = 2.0
 HANDSHAKE_TIMEOUT_S = 10.0  # While a cluster has no master, connections wait in the kernel's queue.
 RECEIVE_BYTES = 1 << 16
+FIRST_CHECK_S = 0.15  # A shorter wait causes no probe.
+POLL_S = 0.01
 
 # A host that has lost power sends no reset. Its silence ends a connection after about three seconds.
 # macOS has TCP_KEEPALIVE in place of TCP_KEEPIDLE.
 _TCP_OPTIONS = {"TCP_NODELAY": 1, "TCP_KEEPIDLE": 1, "TCP_KEEPALIVE": 1, "TCP_KEEPINTVL": 1, "TCP_KEEPCNT": 2,
                 "TCP_USER_TIMEOUT": 3000}
+
+
+class Abandoned(OSError):
+    """A Check has ended a wait."""
 
 
 class Socket(Protocol):
@@ -77,8 +92,119 @@ class BlockingSocket:
     __del__ = close  # Like sqlite3 before Python 3.13, a forgotten connection gives no ResourceWarning.
 
 
+def _is_own_timeout(sock: _socket.socket, error: TimeoutError) -> bool:
+    """A program's signal handler may raise TimeoutError too. The traceback then goes on below the catching function,
+    as it always does under gevent."""
+    assert error.__traceback__ is not None
+    if isinstance(sock, _socket.socket):
+        return error.errno is None and error.__traceback__.tb_next is None
+    return error.args == ("timed out",)
+
+
+class WatchedSocket(BlockingSocket):
+    """The socket's own timeout is the time until the next check, so a prompt response needs no further system call."""
+
+    def __init__(self, sock: _socket.socket, timeout: float, check: Check) -> None:
+        super().__init__(sock)
+        self.timeout = timeout
+        self._check = check
+        sock.settimeout(FIRST_CHECK_S)
+
+    def sendall(self, data: bytes) -> None:
+        deadline, rest = time.monotonic() + self.timeout, memoryview(data)
+        while rest:
+            rest = rest[self._wait(self._sock.send, rest, deadline):]
+
+    def recv(self) -> bytes:
+        return self._wait(self._sock.recv, RECEIVE_BYTES, time.monotonic() + self.timeout)
+
+    def _wait(self, operation: Callable[[Any], _T], argument: Any, deadline: float) -> _T:
+        began, delay = time.monotonic(), FIRST_CHECK_S
+        try:
+            while True:
+                try:
+                    return operation(argument)
+                except TimeoutError as error:
+                    if not _is_own_timeout(self._sock, error) or time.monotonic() >= deadline:
+                        raise
+                delay = min(self._check(began), max(deadline - time.monotonic(), POLL_S))
+                self._sock.settimeout(delay)
+        finally:
+            if delay != FIRST_CHECK_S and self._sock.fileno() >= 0:
+                self._sock.settimeout(FIRST_CHECK_S)
+
+
+def connect_to_any(places: Sequence[Any], create: Callable[[int, int], _socket.socket],
+                   connect: Callable[[_socket.socket, Any], None]) -> _socket.socket:
+    """Tries each result of getaddrinfo()."""
+    failure = OSError("the name has no address")
+    for family, kind, _, _, address in places:
+        with contextlib.ExitStack() as cleanup:
+            try:
+                sock = create(family, kind)
+                cleanup.callback(sock.close)
+                connect(sock, address)
+                set_tcp_options(sock)
+            except Abandoned:
+                raise
+            except OSError as error:
+                failure = error
+            else:
+                cleanup.pop_all()
+                return sock
+    raise failure
+
+
+def connect_watched(sock: _socket.socket, address: Any, check: Check, sleep: Callable[[float], None]) -> None:
+    """The attempt goes on after the socket's timeout. Then only polling works on all systems and under gevent."""
+    began = time.monotonic()
+    sock.settimeout(FIRST_CHECK_S)
+    try:
+        return sock.connect(address)
+    except TimeoutError as error:
+        if not _is_own_timeout(sock, error):
+            raise
+    sock.settimeout(0)
+    while code := sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) or sock.connect_ex(address):
+        if code == errno.EISCONN:
+            return
+        if code not in (errno.EALREADY, errno.EINPROGRESS, errno.EWOULDBLOCK):
+            raise OSError(code, os.strerror(code))
+        if time.monotonic() - began >= CONNECT_TIMEOUT_S:
+            raise TimeoutError("timed out")
+        check(began)
+        sleep(POLL_S)
+
+
+class _TimedSocket(Socket, Protocol):
+    timeout: float
+
+
+def start_tls(plain: _TimedSocket, host: str, context: ssl.SSLContext | None,
+              guard: Guard = contextlib.nullcontext) -> Socket:
+    """Does nothing without a context. It closes the socket if it fails."""
+    if context is None:
+        return plain
+    timeout = plain.timeout
+    try:
+        plain.timeout = min(timeout, HANDSHAKE_TIMEOUT_S)
+        sock = TlsSocket(plain, context, host, guard)
+        plain.timeout = timeout
+    except BaseException:
+        plain.close()
+        raise
+    return sock
+
+
 class BlockingNetwork:
-    def connect(self, host: str, port: int, context: ssl.SSLContext | None, timeout: float) -> Socket:
+    takes_check = True
+
+    def connect(self, host: str, port: int, context: ssl.SSLContext | None, timeout: float,
+                check: Check | None = None) -> Socket:
+        if check is not None:
+            raw = connect_to_any(socket.getaddrinfo(host, port, 0, socket.SOCK_STREAM), socket.socket,
+                                 functools.partial(connect_watched, check=check, sleep=time.sleep))
+            return start_tls(WatchedSocket(raw, timeout, check), host, context)
         sock = socket.create_connection((host, port), CONNECT_TIMEOUT_S)
         try:
             set_tcp_options(sock)
@@ -95,60 +221,11 @@ class BlockingNetwork:
         time.sleep(seconds)
 
 
-class NativeSocket(BlockingSocket):
-    def is_stale(self) -> bool:
-        timeout = self._sock.gettimeout()
-        self._sock.settimeout(0)
-        try:
-            self._sock.recv(1, socket.MSG_PEEK)
-        except OSError as error:
-            return not isinstance(error, BlockingIOError)
-        finally:
-            self._sock.settimeout(timeout)
-        return True
-
-
-def _connect_natively(host: str, port: int) -> _socket.socket:
-    """Tries each address of the host."""
-    failure = OSError("the name has no address")
-    for family, kind, _, _, address in _socket.getaddrinfo(host, port, 0, socket.SOCK_STREAM):
-        sock = _socket.socket(family, kind)
-        try:
-            sock.settimeout(CONNECT_TIMEOUT_S)
-            sock.connect(address)
-            set_tcp_options(sock)
-            return sock
-        except OSError as error:
-            sock.close()
-            failure = error
-    raise failure
-
-
-class NativeNetwork:
-    """For the threads of native.py. It uses the module _socket, which gevent leaves as it is."""
-
-    def connect(self, host: str, port: int, context: ssl.SSLContext | None, timeout: float) -> Socket:
-        sock = _connect_natively(host, port)
-        plain = NativeSocket(sock)
-        try:
-            sock.settimeout(min(timeout, HANDSHAKE_TIMEOUT_S))
-            result: Socket = plain if context is None else TlsSocket(plain, context, host, native.inside_openssl)
-            sock.settimeout(timeout)
-        except BaseException:
-            plain.close()
-            raise
-        return result
-
-    def sleep(self, seconds: float) -> None:
-        native.sleep(seconds)
-
-
 def has_known_sockets() -> bool:
     """False if a library other than gevent has replaced them, such as eventlet or a SOCKS client."""
     return socket.socket.__module__.partition(".")[0] in ("socket", "gevent")
 
 
-def background_network() -> Network:
-    if has_known_sockets():
-        return NativeNetwork()
-    return BlockingNetwork()
+def can_watch(network: Network) -> bool:
+    """Whether connect() takes a Check. A program's own network, even a subclass, may lead where probes cannot go."""
+    return "takes_check" in vars(type(network)) and has_known_sockets()

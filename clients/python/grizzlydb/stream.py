@@ -252,13 +252,22 @@ class Stream:
         retries = Retries(self.transport)
         while True:
             try:
-                return self._accept(PipelineResponse(self.transport, self._baton, statements, key=key)), is_in_doubt
+                return self._send_write(self._baton, statements, key), is_in_doubt
             except Failure as error:
                 failure = error
             if not self._renews_key(failure, key, is_in_doubt):
                 is_in_doubt |= failure.outcome_unknown
             if (is_in_doubt and key is None) or not retries.wait(failure, is_in_doubt=is_in_doubt):
                 return failure, is_in_doubt
+
+    def _send_write(self, baton: str | None, statements: Sequence[str], key: Key | None,
+                    members: str = "") -> PipelineResponse:
+        """Without a key, only the host that has the request can tell its outcome (2)."""
+        try:
+            self.transport.is_patient = key is None
+            return self._accept(PipelineResponse(self.transport, baton, statements, key=key, members=members))
+        finally:
+            self.transport.is_patient = False
 
     def _new_key(self) -> Key | None:
         return Key() if self.transport.hosts.is_parallel else None
@@ -383,7 +392,7 @@ class Stream:
     def _send_commit(self, baton: str | None, key: Key | None, in_doubt: set[str | None],
                      has_written: bool) -> PipelineResponse:
         try:
-            response = self._accept(PipelineResponse(self.transport, baton, _COMMIT, key=key, members=self._lease()))
+            response = self._send_write(baton, _COMMIT, key, self._lease())
         except Failure as failure:
             is_harmless = self._renews_key(failure, key, bool(in_doubt)) or (failure.is_unanswered and not has_written)
             if failure.outcome_unknown and not is_harmless:

@@ -11,14 +11,15 @@ if TYPE_CHECKING:
 
 _T = TypeVar("_T")
 
+Guard = Callable[[], contextlib.AbstractContextManager[None]]
+
 RECORD_BYTES_MAX = 1 << 14
 
 
 class TlsSocket:
     """The constructor performs the handshake. guard() surrounds each call of OpenSSL."""
 
-    def __init__(self, plain: Socket, context: ssl.SSLContext, host: str,
-                 guard: Callable[[], contextlib.AbstractContextManager[None]] = contextlib.nullcontext) -> None:
+    def __init__(self, plain: Socket, context: ssl.SSLContext, host: str, guard: Guard) -> None:
         self._plain, self._guard = plain, guard
         self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
         with guard():

@@ -12,10 +12,12 @@ import time
 from collections.abc import Iterator
 
 from .errors import CERTIFICATE, CONNECTION, MALFORMED, NOT_GRIZZLYS, Failure, ProxyFailure
-from .hosts import create_context, shared_hosts
+from .hosts import Address, create_context, shared_hosts
 from .http_response import HttpResponse
 from .keys import CLOCK_REQUEST, ClockReading, Key
-from .network import BlockingNetwork, Network, Socket, background_network
+from .native_network import background_network
+from .network import BlockingNetwork, Network, Socket, can_watch
+from .probes import Watch
 from .secret import Secret, SecretBytes, conceal
 
 FilePath = str | os.PathLike[str]
@@ -89,7 +91,9 @@ class Transport:
         self._pid = 0
         self._sent_at = 0.0  # of the last request
         self._cancel_keys: dict[int, str] = {}  # by process, because a child must not cancel its parent's requests
+        self._watch: Watch | None = None  # of the socket
         self.is_cancelling = False
+        self.is_patient = False  # A request that is sent stays with its host, whatever the other hosts say.
 
     def __repr__(self) -> str:
         return f"<grizzlydb.Transport {','.join(map(str, self.hosts.addresses))}>"
@@ -145,7 +149,7 @@ class Transport:
         self._post(route, f"Grizzly-Idempotency-Key: {key}\r\n" if key else "", body)
 
     def get(self, route: str) -> None:
-        self._send(f"GET {re.sub(r'/(parallel|concurrent)$', '', self.hosts.path)}{route}", "", b"")
+        self._send(f"GET {self.hosts.root}{route}", "", b"")
 
     def read(self) -> bytes:
         """Returns the next piece of the body, or nothing at its end."""
@@ -218,10 +222,8 @@ class Transport:
             self.close()
         address = self._address = self.hosts.preferred
         self._pid = os.getpid()
-        grace_s = CANCEL_GRACE_S if self.is_cancelling else GRACE_S
         try:
-            self._socket = self.network.connect(address.host, address.port,
-                                                self._context if address.uses_tls else None, self.timeout + grace_s)
+            self._socket = self._connect(address)
         except ssl.SSLCertVerificationError as error:
             raise self._refused(f"its certificate is not trusted ({error.verify_message}); check the host's name and "
                                 "ca_file") from None
@@ -232,12 +234,24 @@ class Transport:
             raise self.broken(str(error) or "timed out", was_sent=False) from None
         return self._socket
 
+    def _connect(self, address: Address) -> Socket:
+        timeout = self.timeout + (CANCEL_GRACE_S if self.is_cancelling else GRACE_S)
+        connect = functools.partial(self.network.connect, address.host, address.port,
+                                    self._context if address.uses_tls else None, timeout)
+        if not self.hosts.has_choice or not can_watch(self.network):
+            self._watch = None
+            return connect()
+        self._watch = Watch(self.hosts, address, self._context)
+        return connect(check=self._watch.check)
+
     def _write(self, sock: Socket, target: str, headers: str, body: bytes) -> None:
         head = Secret(f"{target} HTTP/1.1\r\nHost: {self._address.authority}\r\n{self._headers}{headers}\r\n")
         sock.sendall(SecretBytes(head.encode() + body))
 
     def _send(self, target: str, headers: str, body: bytes) -> None:
         sock = self._open()
+        if self._watch is not None:
+            self._watch.is_sent, self._watch.is_patient = True, self.is_patient
         self._response, self._sent_at = None, time.monotonic()
         try:
             try:

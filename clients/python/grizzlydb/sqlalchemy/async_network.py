@@ -10,13 +10,14 @@ import contextlib
 import ipaddress
 import socket
 import ssl
+import time
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
 from sqlalchemy.util import await_only
 
-from ..network import CONNECT_TIMEOUT_S, HANDSHAKE_TIMEOUT_S, RECEIVE_BYTES, Socket, is_readable, set_tcp_options
-from ..tls import TlsSocket
+from ..network import (CONNECT_TIMEOUT_S, FIRST_CHECK_S, RECEIVE_BYTES, Abandoned, Check, Socket, is_readable,
+                       set_tcp_options, start_tls)
 
 _T = TypeVar("_T")
 
@@ -28,10 +29,10 @@ def wait(coroutine: Coroutine[Any, Any, _T]) -> _T:
 
 
 class PlainSocket:
-    def __init__(self, sock: socket.socket, timeout: float) -> None:
+    def __init__(self, sock: socket.socket, timeout: float, check: Check | None = None) -> None:
         self.timeout = timeout
-        self._sock = sock
-        self._is_waiting = False
+        self._sock, self._check = sock, check
+        self._timer: asyncio.TimerHandle | None = None  # while it waits
         self._has_received = False  # since the last request
         self._interruption: OSError | None = None
 
@@ -49,7 +50,7 @@ class PlainSocket:
         return self._sock.fileno() < 0 or is_readable(self._sock.fileno())
 
     def close(self) -> None:
-        if self._is_waiting:
+        if self._timer is not None:
             self._interrupt(ConnectionAbortedError("the connection was closed"))
         else:
             self._sock.close()
@@ -63,17 +64,29 @@ class PlainSocket:
         with contextlib.suppress(OSError):  # The peer has reset the connection, which wakes the loop too.
             self._sock.shutdown(socket.SHUT_RDWR)
 
+    def _set_timer(self, delay: float, began: float) -> None:
+        self._timer = asyncio.get_running_loop().call_later(delay, self._on_timer, began)
+
+    def _on_timer(self, began: float) -> None:
+        if self._check is None or time.monotonic() - began >= self.timeout:
+            self._interrupt(TimeoutError("timed out"))
+            return
+        try:
+            self._set_timer(self._check(began), began)
+        except Abandoned as error:
+            self._interrupt(error)
+
     def _wait(self, operation: Callable[[socket.socket, Any], Coroutine[Any, Any, _T]], argument: Any) -> _T:
         """It does not use wait_for(), which can lose a cancellation before Python 3.12."""
-        timer = asyncio.get_running_loop().call_later(self.timeout, self._interrupt, TimeoutError("timed out"))
-        self._is_waiting = True
+        self._set_timer(self.timeout if self._check is None else FIRST_CHECK_S, time.monotonic())
         try:
             result = wait(operation(self._sock, argument))
         except OSError as error:
             raise self._interruption or error from None
         finally:
-            self._is_waiting = False
-            timer.cancel()
+            assert self._timer is not None
+            self._timer.cancel()
+            self._timer = None
         if self._interruption is not None:
             raise self._interruption
         return result
@@ -91,7 +104,7 @@ async def _connect_to(family: int, address: Any) -> socket.socket:
     sock = socket.socket(family, socket.SOCK_STREAM)
     try:
         sock.setblocking(False)
-        await asyncio.wait_for(asyncio.get_running_loop().sock_connect(sock, address), CONNECT_TIMEOUT_S)
+        await asyncio.get_running_loop().sock_connect(sock, address)
         set_tcp_options(sock)
     except BaseException:
         sock.close()
@@ -99,32 +112,46 @@ async def _connect_to(family: int, address: Any) -> socket.socket:
     return sock
 
 
-async def _connect(host: str, port: int) -> socket.socket:
+def _discard(attempt: asyncio.Task[socket.socket]) -> None:
+    if not attempt.cancelled() and attempt.exception() is None:
+        attempt.result().close()
+
+
+async def _await_connection(family: int, address: Any, check: Check | None) -> socket.socket:
+    began, attempt = time.monotonic(), asyncio.create_task(_connect_to(family, address))
+    delay = FIRST_CHECK_S
+    try:
+        while not (await asyncio.wait([attempt], timeout=delay))[0]:
+            if time.monotonic() - began >= CONNECT_TIMEOUT_S:
+                raise TimeoutError("timed out")
+            if check is not None:
+                delay = check(began)
+    except BaseException:
+        attempt.cancel()
+        attempt.add_done_callback(_discard)
+        raise
+    return attempt.result()
+
+
+async def _connect(host: str, port: int, check: Check | None) -> socket.socket:
     """Tries each address of the host."""
     failure = OSError("the name has no address")
     for family, _, _, _, address in await _resolve(host, port):
         try:
-            return await _connect_to(family, address)
-        except asyncio.TimeoutError:  # It is no OSError before Python 3.11.
-            failure = TimeoutError("timed out")
+            return await _await_connection(family, address, check)
+        except Abandoned:
+            raise
         except OSError as error:
             failure = error
     raise failure
 
 
 class AsyncNetwork:
-    def connect(self, host: str, port: int, context: ssl.SSLContext | None, timeout: float) -> Socket:
-        plain = PlainSocket(wait(_connect(host, port)), timeout)
-        if context is None:
-            return plain
-        plain.timeout = min(timeout, HANDSHAKE_TIMEOUT_S)
-        try:
-            return TlsSocket(plain, context, host)
-        except BaseException:
-            plain.close()
-            raise
-        finally:
-            plain.timeout = timeout
+    takes_check = True
+
+    def connect(self, host: str, port: int, context: ssl.SSLContext | None, timeout: float,
+                check: Check | None = None) -> Socket:
+        return start_tls(PlainSocket(wait(_connect(host, port, check)), timeout, check), host, context)
 
     def sleep(self, seconds: float) -> None:
         wait(asyncio.sleep(seconds))
