@@ -104,8 +104,10 @@ def choose_pace(own: Findings, began: float, now: float) -> Pace:
 def _is_replaced(own: Findings, other: Findings, began: float, is_sent: bool) -> bool:
     def has_lasted(since: float, until: float) -> bool:
         """A slow link or a starved process delays the other host's answers too."""
-        return until - max(since, began) >= PATIENCE_S + 2 * other.took_s
+        return until - (max(since, began) if is_sent else since) >= PATIENCE_S + 2 * other.took_s
 
+    if other.asked_at < began:
+        return False
     if other.state is not State.MASTER and (is_sent or other.state is not State.REPLICA):
         return False
     if has_lasted(own.unreachable_since, other.asked_at):
@@ -123,5 +125,6 @@ def _is_replaced(own: Findings, other: Findings, began: float, is_sent: bool) ->
 
 
 def should_leave(own: Findings, others: Sequence[Findings], began: float, is_sent: bool) -> bool:
-    """Trouble counts only from the moment `began`. Until its request is sent, a caller loses nothing by leaving."""
+    """The caller has wanted probes since `began`. Earlier trouble may be over, so it counts only for a caller that has
+    sent nothing, and loses nothing by leaving."""
     return any(_is_replaced(own, other, began, is_sent) for other in others)
