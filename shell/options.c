@@ -9,8 +9,6 @@
 #include "common/base/clock.h"
 #include "shell/session/hints.h"
 
-#define SECONDS_MAX 86400
-
 void options_print_help(void)
 {
 	puts("Usage: grizzly [OPTION]... [SQL]...\n"
@@ -187,17 +185,6 @@ enum shell_status options_parse(struct options *o, const struct subcommand *subc
 	return SHELL_OK;
 }
 
-static bool parse_seconds(const char *text, unsigned long *ms)
-{
-	char *end;
-	double seconds = strtod(text, &end);
-
-	if (end == text || *end != '\0' || !(seconds >= 0 && seconds <= SECONDS_MAX))
-		return false;
-	*ms = (unsigned long)(seconds * 1000);
-	return true;
-}
-
 const char *options_fix_position(const char *position, char time[TIME_TEXT_MAX])
 {
 	uint64_t us;
@@ -211,10 +198,10 @@ const char *options_fix_position(const char *position, char time[TIME_TEXT_MAX])
 
 enum shell_status options_apply(const struct options *o, struct client *client)
 {
-	if (o->timeout != NULL && (!parse_seconds(o->timeout, &client->timeout_ms) || client->timeout_ms == 0))
-		return shell_report(SHELL_USAGE, "--timeout takes seconds from 0.001 to %d", SECONDS_MAX);
-	if (o->retry != NULL && !parse_seconds(o->retry, &client->retry_ms))
-		return shell_report(SHELL_USAGE, "--retry-for takes seconds from 0 to %d", SECONDS_MAX);
+	if (o->timeout != NULL && (!time_text_parse_seconds(o->timeout, &client->timeout_ms) || client->timeout_ms == 0))
+		return shell_report(SHELL_USAGE, "--timeout takes seconds from 0.001 to %d", TIME_TEXT_SECONDS_MAX);
+	if (o->retry != NULL && !time_text_parse_seconds(o->retry, &client->retry_ms))
+		return shell_report(SHELL_USAGE, "--retry-for takes seconds from 0 to %d", TIME_TEXT_SECONDS_MAX);
 	if (o->consistency != NULL && !client_set_consistency(client, o->consistency))
 		return shell_report(SHELL_USAGE, "--consistency takes linearizable, session or stale");
 	if (o->as_of != NULL && o->subcommand != NULL)

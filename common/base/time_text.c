@@ -4,6 +4,7 @@
 #include <ctype.h>
 #include <stddef.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
@@ -177,4 +178,15 @@ void time_text_put(uint64_t time_us, char out[TIME_TEXT_MAX])
 const char *time_text_for_log(uint64_t time_us, char out[TIME_TEXT_MAX])
 {
 	return put_time(time_us, 3, (unsigned)(time_us / 1000 % 1000), out);
+}
+
+bool time_text_parse_seconds(const char *text, unsigned long *ms)
+{
+	char *end;
+	double seconds = strtod(text, &end);
+
+	if (end == text || *end != '\0' || !(seconds >= 0 && seconds <= TIME_TEXT_SECONDS_MAX))
+		return false;
+	*ms = (unsigned long)(seconds * 1000);
+	return true;
 }

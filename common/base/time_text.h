@@ -7,7 +7,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define TIME_TEXT_MAX 40
+#define TIME_TEXT_MAX         40
+#define TIME_TEXT_SECONDS_MAX 86400
 
 #define UNIX_EPOCH_JULIAN_MS 210866760000000LL /* 1970-01-01 as SQLite counts time */
 
@@ -18,6 +19,8 @@ enum time_direction { TIME_PAST, TIME_FUTURE };
 bool time_text_parse(const char *text, uint64_t *time_us);
 /* For times that users type: the same, or a duration in that direction, as in "90d", "-1h30m" or "5 minutes ago". */
 bool time_text_parse_near(const char *text, uint64_t now_us, enum time_direction direction, uint64_t *time_us);
+/* A number of seconds from 0 to TIME_TEXT_SECONDS_MAX, such as "0.5". */
+bool time_text_parse_seconds(const char *text, unsigned long *ms);
 /* "2026-11-23T08:00:00.123456Z"; "unknown" for 0. */
 void time_text_put(uint64_t time_us, char out[TIME_TEXT_MAX]);
 /* "2026-11-23T08:00:00.123Z": the time of a line in any of our logs. Returns out. */

@@ -97,6 +97,24 @@ static bool set_up(SSL_CTX *ctx, const struct client_tls *tls)
 	       (!tls->any_name || client_tls_expect_member(tls, ctx));
 }
 
+enum db_err client_tls_check_files(const struct client_tls *tls, struct errmsg *em)
+{
+	SSL_CTX *ctx = SSL_CTX_new(TLS_client_method());
+	enum db_err err = DB_OK;
+
+	if (ctx == NULL)
+		err = errmsg_set(em, DB_NOMEM, "TLS: out of memory");
+	else if (!load_trust(ctx, tls))
+		err = errmsg_set(em, DB_INVALID, "%s has no certificate in PEM format",
+				 tls->ca_file != NULL ? tls->ca_file : "the system's list of CAs");
+	else if (!set_up(ctx, tls))
+		err = errmsg_set(em, DB_INVALID, "%s and %s are not a certificate and its key in PEM format",
+				 tls->cert_file, tls->key_file);
+	SSL_CTX_free(ctx);
+	ERR_clear_error();
+	return err;
+}
+
 /* The texts are borrowed from the configuration, so their pointers identify them. */
 static bool is_same(const struct client_tls *a, const struct client_tls *b)
 {

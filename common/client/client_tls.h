@@ -43,6 +43,8 @@ bool client_tls_expect_member(const struct client_tls *tls, SSL_CTX *ctx);
 /* Prepares the handshake on a connected socket. The caller frees *out, also after an error. */
 enum db_err client_tls_start(SSL **out, struct client_contexts *contexts, const struct client_tls *tls, int fd,
 			     const char *host, struct errmsg *em);
+/* Loads the files once, so that a program can report a wrong one when it starts. DB_INVALID names it. */
+enum db_err client_tls_check_files(const struct client_tls *tls, struct errmsg *em);
 void client_contexts_fini(struct client_contexts *contexts);
 /* Whether an OpenSSL error is an alert with which a server refuses a handshake. In TLS 1.3 the client reads it only
  * after it has written its request, which the server has then not read. */

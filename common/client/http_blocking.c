@@ -277,3 +277,19 @@ bool http_url_is_valid(const char *url)
 	curl_url_cleanup(parsed);
 	return valid && strpbrk(url, "?#") == NULL && (strncmp(url, "http:", 5) == 0 || strncmp(url, "https:", 6) == 0);
 }
+
+size_t http_url_base_len(const char *url, size_t len)
+{
+	static const char *const paths[] = {"/parallel", "/concurrent"};
+
+	while (len > 0 && url[len - 1] == '/')
+		len--;
+	for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
+		const size_t path_len = strlen(paths[i]);
+
+		if (len > path_len && url[len - path_len - 1] != '/' &&
+		    memcmp(url + len - path_len, paths[i], path_len) == 0)
+			return len - path_len;
+	}
+	return len;
+}

@@ -69,5 +69,7 @@ void http_blocking_fini(struct http_blocking *c); /* closes the connections */
 const char *http_transfer_header(const struct http_transfer *t, const char *name);
 /* True for an http or https URL without a user, a query or a fragment. */
 bool http_url_is_valid(const char *url);
+/* The length of a cluster's URL without final slashes, and without a path that only the drivers' routes have. */
+size_t http_url_base_len(const char *url, size_t len);
 
 #endif

@@ -108,6 +108,8 @@ static void call_end(struct http_call *call, enum db_err err, const char *why)
 
 	assert(is_running(call) && (err != DB_UNAVAILABLE || !x->sent));
 	x->handler.on_end = NULL;
+	if (handler.is_tls_mismatch != NULL)
+		*handler.is_tls_mismatch = call->transport.is_tls_mismatch;
 	if (err != DB_OK)
 		errmsg_set(&em, err, "%s: %s", call->address, why);
 	if (err == DB_OK && x->written == call->out.len + x->body_len && x->start == x->end &&
@@ -250,6 +252,15 @@ static bool deliver(struct http_call *call)
 	return taken;
 }
 
+/* The status is 0 again after an interim response. */
+static void collect_head_line(struct exchange *x, const char *line, size_t len)
+{
+	if (x->response.status == 0)
+		buf_clear(x->handler.head);
+	else if (x->response.frame.state == FRAME_HEAD)
+		buf_put(x->handler.head, line, len);
+}
+
 /* Hands out what has been read. True: the call needs more bytes. */
 static bool parse(struct http_call *call)
 {
@@ -266,6 +277,8 @@ static bool parse(struct http_call *call)
 			call_end(call, part == RESPONSE_DONE ? DB_OK : DB_IO, "the answer is not valid HTTP");
 			break;
 		}
+		if (part == RESPONSE_LINE && x->handler.head != NULL)
+			collect_head_line(x, call->in + x->start, used);
 		if (part == RESPONSE_BODY)
 			x->piece = used;
 		else
@@ -357,6 +370,7 @@ static struct http_call *call_create(struct http_client *c, const char *address,
 	if (call == NULL)
 		return NULL;
 	*call = (struct http_call){.client = c, .transport = {.tls = *tls, .contexts = &c->contexts, .fd = -1}};
+	call->transport.keepalive_s = c->options.keepalive_s;
 	strcpy(call->address, address);
 	evtimer_assign(&call->input, c->base, on_input, call);
 	evtimer_assign(&call->resumed, c->base, on_input, call);

@@ -19,6 +19,7 @@ struct http_call;
 struct http_client_options {
 	uint64_t connect_timeout_ms;               /* 0: 1000 */
 	uint64_t idle_timeout_ms;                  /* an unused connection is closed; 0: 45000 */
+	unsigned keepalive_s;                      /* see struct transport */
 	uint64_t per_address_max, connections_max; /* limit the connections, unless the first is 0 */
 	/* Told of each connection that is opened (+1, made or not) and closed (-1), the last ones by
 	 * http_client_free(). May be NULL. */
@@ -56,6 +57,8 @@ struct http_call_handler {
 	int *status;      /* receives the status, unless it is NULL */
 	struct buf *body; /* without on_body, it collects the body, and fails beyond body_max; NULL: that is dropped */
 	size_t body_max;
+	struct buf *head;      /* collects the lines of the final head, unless it is NULL */
+	bool *is_tls_mismatch; /* is set before on_end, as in struct transport; may be NULL */
 };
 
 /* These two pass a part of a response to a handler. */

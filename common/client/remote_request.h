@@ -43,7 +43,7 @@ struct remote_request {
 	 * remote_fetch_free() has returned. May be NULL. */
 	void (*notify)(void *arg);
 	void *notify_arg;
-	/* Only the pool sets it, in place of the path and the headers. The body then lasts until the call has ended. */
+	/* The request line and headers, in place of the fields above. The body then lasts until the call has ended. */
 	const struct buf *head;
 };
 

@@ -14,7 +14,7 @@
 #define RENEWAL_WAIT_MS 100 /* a name server that takes longer delays no connection to a cached address */
 
 /* Explains the result of an OpenSSL call, and leaves this thread's error queue empty for its other connections. */
-static enum db_err tls_result(const struct transport *t, int rc, struct errmsg *em)
+static enum db_err tls_result(struct transport *t, int rc, struct errmsg *em)
 {
 	const int kind = SSL_get_error(t->ssl, rc);
 	unsigned long error;
@@ -27,6 +27,8 @@ static enum db_err tls_result(const struct transport *t, int rc, struct errmsg *
 	error = ERR_peek_error();
 	why = ERR_reason_error_string(error);
 	ERR_clear_error();
+	t->is_tls_mismatch = client_tls_is_refusal(error) || SSL_get_verify_result(t->ssl) != X509_V_OK ||
+			     ERR_GET_REASON(error) == SSL_R_WRONG_VERSION_NUMBER;
 	if (!t->has_received && client_tls_is_refusal(error))
 		return errmsg_set(em, DB_UNAVAILABLE, "TLS: %s", why != NULL ? why : "the handshake was refused");
 	if (SSL_get_verify_result(t->ssl) != X509_V_OK)
@@ -43,15 +45,24 @@ static void close_socket(struct transport *t)
 	t->fd = -1;
 }
 
+static bool set_keepalive(const struct transport *t)
+{
+	const int idle_s = t->keepalive_s != 0 ? (int)t->keepalive_s : 60;
+
+	if (setsockopt(t->fd, SOL_SOCKET, SO_KEEPALIVE, &(int){1}, sizeof(int)) != 0 ||
+	    setsockopt(t->fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, sizeof(int)) != 0)
+		return false;
+	return t->keepalive_s == 0 || (setsockopt(t->fd, IPPROTO_TCP, TCP_KEEPINTVL, &idle_s, sizeof(int)) == 0 &&
+				       setsockopt(t->fd, IPPROTO_TCP, TCP_KEEPCNT, &(int){5}, sizeof(int)) == 0);
+}
+
 /* Returns 0 or an errno value. */
 static int start_connecting(struct transport *t, const struct addrinfo *to)
 {
 	close_socket(t);
 	t->fd = socket(to->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	if (t->fd == -1 || setsockopt(t->fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int)) != 0 ||
-	    setsockopt(t->fd, SOL_SOCKET, SO_KEEPALIVE, &(int){1}, sizeof(int)) != 0 ||
-	    setsockopt(t->fd, IPPROTO_TCP, TCP_KEEPIDLE, &(int){60}, sizeof(int)) != 0 ||
-	    connect(t->fd, to->ai_addr, to->ai_addrlen) != 0)
+	    !set_keepalive(t) || connect(t->fd, to->ai_addr, to->ai_addrlen) != 0)
 		return errno;
 	return 0;
 }
@@ -128,8 +139,10 @@ static enum db_err connect_tls(struct transport *t, struct transport_wait *wait,
 	err = tls_result(t, SSL_connect(t->ssl), em);
 	if (err == DB_OK && t->tls.loaded != NULL)
 		tls_members_note_peer(t->tls.loaded, t->ssl);
-	if (err == DB_OK)
-		return t->tls.any_name ? DB_OK : client_tls_check_name(t->ssl, t->lookup->host, em);
+	if (err == DB_OK) {
+		t->is_tls_mismatch = !t->tls.any_name && client_tls_check_name(t->ssl, t->lookup->host, em) != DB_OK;
+		return t->is_tls_mismatch ? DB_IO : DB_OK;
+	}
 	*wait = (struct transport_wait){t->fd, SSL_want_write(t->ssl) ? EV_WRITE : EV_READ, wait->ms};
 	return err == DB_BUSY && wait->ms == 0 ? errmsg_set(em, DB_IO, "SSL connection timeout") : err;
 }
@@ -155,7 +168,7 @@ enum db_err transport_connect(struct transport *t, bool timed_out, struct transp
 	return err;
 }
 
-static enum db_err count_bytes(const struct transport *t, ssize_t n, size_t *count, struct errmsg *em)
+static enum db_err count_bytes(struct transport *t, ssize_t n, size_t *count, struct errmsg *em)
 {
 	if (n > 0) {
 		*count += (size_t)n;
@@ -200,5 +213,5 @@ void transport_close(struct transport *t)
 	lookup_release(t->renewal);
 	SSL_free(t->ssl);
 	close_socket(t);
-	*t = (struct transport){.tls = t->tls, .contexts = t->contexts, .fd = -1};
+	*t = (struct transport){.tls = t->tls, .contexts = t->contexts, .keepalive_s = t->keepalive_s, .fd = -1};
 }

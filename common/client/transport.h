@@ -18,10 +18,13 @@ struct transport {
 	struct lookup *lookup;            /* is released when the connection is made or closed */
 	struct lookup *renewal;           /* likewise; see lookup_start() */
 	uint64_t deadline_ms;             /* for the lookup, all addresses and the handshake together */
+	unsigned keepalive_s; /* the interval of TCP's keepalive probes, of which five may fail; 0: they begin after 60 s */
 	int fd;
 	SSL *ssl;
 	unsigned tried;    /* addresses */
 	bool has_received; /* a byte of a response has come over TLS */
+	/* After an error: one side has refused the other's certificate, or the server does not speak TLS. */
+	bool is_tls_mismatch;
 };
 
 struct transport_wait {

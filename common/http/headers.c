@@ -68,3 +68,9 @@ const char *http_request_header(const struct http_request *req, const char *name
 			return header->value;
 	return NULL;
 }
+
+const char *http_request_header_at(const struct http_request *req, size_t index, const char **name)
+{
+	*name = req->headers[index].name;
+	return *name != NULL ? req->headers[index].value : NULL;
+}

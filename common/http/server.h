@@ -54,6 +54,8 @@ struct http_refusal_hook {
 			   const struct query_error *error, struct buf *out);
 };
 
+#define LIBSQL_NO_WEBSOCKET "Grizzly has no WebSocket: use a URL that begins with http:// or https://"
+
 struct http_options {
 	unsigned worker_count;            /* 0: 2 */
 	size_t body_bytes_max;            /* 0: 16 MiB; more: TOO_LARGE 413 */
@@ -137,6 +139,8 @@ struct http_worker *http_request_worker(const struct http_request *req);
 const void *http_request_body(struct http_request *req, size_t *len); /* contiguous, borrowed until the reply */
 /* Borrowed until the reply. NULL: it is absent; always for Connection and Content-Length. */
 const char *http_request_header(const struct http_request *req, const char *name);
+/* The same headers in their order. Counting from 0, the first index without one returns NULL. */
+const char *http_request_header_at(const struct http_request *req, size_t index, const char **name);
 const char *http_request_path(const struct http_request *req);
 const char *http_request_options(const struct http_request *req); /* behind the path's "?", encoded; NULL: none */
 const char *http_request_method_name(const struct http_request *req);

@@ -501,6 +501,11 @@ void json_reader_skip(struct json_reader *r)
 		json_reader_next(r);
 }
 
+size_t json_reader_offset(const struct json_reader *r)
+{
+	return (size_t)(r->p - r->copy);
+}
+
 void json_reader_init(struct json_reader *r, const void *text, size_t len)
 {
 	r->key = NULL;

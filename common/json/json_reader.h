@@ -70,6 +70,8 @@ void *json_reader_take(struct json_reader *r);
 bool json_reader_next(struct json_reader *r);
 /* Passes over the values of the container that r has just come to; nothing to do for other values. */
 void json_reader_skip(struct json_reader *r);
+/* How much of the text has been read. After the end of a container, that is the position behind it. */
+size_t json_reader_offset(const struct json_reader *r);
 /* Whether text is an integer as JSON has it, and nothing else, that fits into 64 bits. A NUL stands behind it. */
 bool json_parse_int(const char *text, size_t len, int64_t *out);
 

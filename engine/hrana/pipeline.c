@@ -245,7 +245,11 @@ static void read_statement(struct parser *p, struct pipeline_step *step)
 {
 	expect(p, JSON_OBJECT);
 	p->statement_count++;
-	while (next_member(p)) {
+	step->stmt.from = (uint32_t)p->json.from;
+	while (json_reader_next(&p->json)) {
+		step->has_replay_member |= is_key(p, "replay");
+		if (p->json.value.type == JSON_NULL)
+			continue;
 		if (is_key(p, "args"))
 			read_arguments(p, step, false);
 		else if (is_key(p, "named_args"))
@@ -259,6 +263,7 @@ static void read_statement(struct parser *p, struct pipeline_step *step)
 		else
 			read_common_member(p, step);
 	}
+	step->stmt.to = (uint32_t)json_reader_offset(&p->json);
 }
 
 static void add_step(struct parser *p, const struct pipeline_step *step)
@@ -419,6 +424,17 @@ static void read_heartbeats(struct parser *p)
 	pipeline->heartbeats = (const void *)pipeline->heartbeat_array.data;
 }
 
+static void read_work(struct parser *p)
+{
+	p->pipeline->work.from = (uint32_t)p->json.from;
+	if (pipeline_is_cursor(p->pipeline))
+		read_batch(p);
+	else if (expect(p, JSON_ARRAY))
+		while (json_reader_next(&p->json))
+			read_request(p);
+	p->pipeline->work.to = (uint32_t)json_reader_offset(&p->json);
+}
+
 static void read_body(struct parser *p)
 {
 	bool is_cursor = pipeline_is_cursor(p->pipeline);
@@ -427,11 +443,8 @@ static void read_body(struct parser *p)
 		if (is_key(p, "baton"))
 			p->pipeline->baton =
 			    expect(p, JSON_STRING) && p->json.value.len > 0 ? p->json.value.text : NULL;
-		else if (is_cursor && is_key(p, "batch"))
-			read_batch(p);
-		else if (!is_cursor && is_key(p, "requests") && expect(p, JSON_ARRAY))
-			while (json_reader_next(&p->json))
-				read_request(p);
+		else if (is_cursor ? is_key(p, "batch") : is_key(p, "requests"))
+			read_work(p);
 		else if (is_key(p, "is_replay"))
 			p->pipeline->is_replay = expect(p, JSON_BOOLEAN) && p->json.value.integer != 0;
 		else if (is_key(p, "lease_ms"))
@@ -546,6 +559,30 @@ bool pipeline_step_asks_autocommit(const struct pipeline *p, size_t index)
 		if (conditions[first - 1 + i].kind == IF_AUTOCOMMIT)
 			return true;
 	return p->steps[index].kind == STEP_GET_AUTOCOMMIT;
+}
+
+/* Whether the condition certainly has this value in autocommit mode. */
+static bool is_certain(const struct condition *c, bool value)
+{
+	const bool needs_one = (c->kind == IF_ANY) == value;
+
+	if (c->kind == IF_AUTOCOMMIT)
+		return value;
+	if (c->kind == IF_NOT)
+		return is_certain(c + 1, !value);
+	if (c->kind != IF_ALL && c->kind != IF_ANY)
+		return false;
+	for (const struct condition *operand = c + 1; operand < c + c->size; operand += operand->size)
+		if (is_certain(operand, value) == needs_one)
+			return needs_one;
+	return !needs_one;
+}
+
+bool pipeline_step_needs_transaction(const struct pipeline *p, size_t index)
+{
+	const struct condition *conditions = (const void *)p->conditions.data;
+
+	return p->steps[index].condition != 0 && is_certain(&conditions[p->steps[index].condition - 1], false);
 }
 
 bool pipeline_tracks_autocommit(const struct pipeline *p)

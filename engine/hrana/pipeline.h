@@ -14,6 +14,8 @@
 
 #define PIPELINE_CONDITION_DEPTH_MAX 64
 
+#define CANCEL_KEY_HEADER "Grizzly-Cancel-Key"
+
 /* The form of a body and of its answer, which the path decides. */
 enum pipeline_form { FORM_V2_PIPELINE, FORM_V3_PIPELINE, FORM_CURSOR, FORM_V1_EXECUTE, FORM_V1_BATCH };
 
@@ -32,6 +34,11 @@ enum pipeline_step_kind {
 
 enum step_outcome { STEP_SKIPPED, STEP_OK, STEP_FAILED };
 
+/* Where a JSON value stands in the body. It is empty if the value is missing. */
+struct body_range {
+	uint32_t from, to;
+};
+
 struct pipeline_step {
 	enum pipeline_step_kind kind;
 	struct query_statement statement; /* sql NULL: it has none, or sql_id is not looked up yet */
@@ -40,11 +47,13 @@ struct pipeline_step {
 	int32_t sql_id;
 	bool omits_rows;
 	bool wants_advisory_lock;
+	bool has_replay_member;   /* with any value */
 	bool wants_replay_value;  /* see engine/transaction/replay_value.h */
 	const char *replay_value; /* from an earlier run of the statement; NULL: none */
 	size_t batch;             /* STEP_OF_BATCH, STEP_BATCH_END: the index of the STEP_BATCH */
 	size_t condition;         /* its index plus 1; 0: it has none */
 	const char *refusal;      /* why it cannot be executed; static; NULL: it can */
+	struct body_range stmt;
 
 	/* Set anew each time that the step runs. */
 	enum step_outcome outcome;
@@ -66,6 +75,7 @@ struct pipeline {
 	uint32_t lease_ms;        /* the open transaction ends after so long without a request or heartbeat; 0: none */
 	const char *const *heartbeats; /* the batons of other streams, whose leases it renews */
 	size_t heartbeat_count;
+	struct body_range work; /* "requests", or the "batch" of a cursor */
 
 	/* Private. */
 	char *body;
@@ -84,6 +94,11 @@ void pipeline_fingerprint(const struct pipeline *p, uint8_t out[QUERY_FINGERPRIN
 enum query_code pipeline_failure(const struct pipeline *p);
 
 const char *step_kind_name(enum pipeline_step_kind kind); /* the "type" of a request */
+
+static inline const char *content_type_of_form(enum pipeline_form form)
+{
+	return form == FORM_CURSOR ? "application/x-ndjson" : "application/json";
+}
 
 static inline bool pipeline_is_cursor(const struct pipeline *p)
 {
@@ -118,6 +133,9 @@ bool pipeline_step_is_due(const struct pipeline *p, size_t index, bool is_autoco
 
 /* Whether the step is get_autocommit, or has is_autocommit in its condition. */
 bool pipeline_step_asks_autocommit(const struct pipeline *p, size_t index);
+
+/* Whether the step's condition is false in autocommit mode, whatever the outcomes of other steps are. */
+bool pipeline_step_needs_transaction(const struct pipeline *p, size_t index);
 
 /* Whether it is a request to /v3 that ends by asking for autocommit mode, as those of Turso's serverless drivers do.
  * These drivers drop their baton at an HTTP error, and run the program's next statement outside its transaction. */

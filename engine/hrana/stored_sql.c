@@ -88,6 +88,17 @@ void stored_sql_apply(struct stored_sql *s, struct pipeline *p)
 	}
 }
 
+void stored_sql_put_pipeline(struct buf *out, const struct stored_sql *s)
+{
+	buf_puts(out, "{\"requests\":[");
+	for (const struct stored_text *t = s->open; t != NULL; t = t->next) {
+		buf_printf(out, "%s{\"type\":\"store_sql\",\"sql_id\":%d,\"sql\":", t != s->open ? "," : "", t->id);
+		json_put_string(out, t->sql, t->len);
+		buf_puts(out, "}");
+	}
+	buf_puts(out, "]}");
+}
+
 static void free_list(struct stored_text **list)
 {
 	struct stored_text *t;

@@ -25,6 +25,8 @@ struct stored_sql {
 /* Stores and closes as p says, and gives each step with an sql_id its text or a refusal. */
 void stored_sql_apply(struct stored_sql *s, struct pipeline *p);
 void stored_sql_free_closed(struct stored_sql *s); /* when the pipeline has run */
+/* Appends the body of a pipeline that stores the same texts on another stream. */
+void stored_sql_put_pipeline(struct buf *out, const struct stored_sql *s);
 void stored_sql_fini(struct stored_sql *s);
 
 #endif

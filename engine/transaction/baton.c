@@ -211,6 +211,14 @@ void baton_lose_begin(char text[BATON_SIZE])
 		stream_id_format(text + 2 * ID_AT, b.key, STREAM_NONCE_LOST);
 }
 
+void baton_drop_stream(char *text)
+{
+	const struct baton b = baton_parse(text);
+
+	assert(b.id != NULL && !baton_has_transaction(&b)); /* So the text has this file's format. */
+	text[2 * (turn_bytes_of(text) + FLAGS_AT)] = '\0';
+}
+
 void stream_id_format(char out[STREAM_ID_LEN + 1], uint64_t key, uint64_t nonce)
 {
 	uint8_t bytes[STREAM_ID_LEN / 2];

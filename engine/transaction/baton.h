@@ -38,6 +38,8 @@ struct baton baton_parse(const char *text);
 void baton_invalidate(char *text);
 /* Also marks a baton that has no transaction as having perhaps lost one. */
 void baton_lose_begin(char text[BATON_SIZE]);
+/* Leaves only the counters and PRAGMAs of a baton that has an id and no transaction. No loss is then reported. */
+void baton_drop_stream(char *text);
 
 void stream_id_format(char out[STREAM_ID_LEN + 1], uint64_t key, uint64_t nonce);
 

@@ -198,3 +198,22 @@ bool pipeline_only_ends(const struct pipeline *p)
 			return false;
 	return true;
 }
+
+enum script_effect script_effect_of(const char *sql, size_t len)
+{
+	enum script_effect effect = SCRIPT_READS;
+	struct sql_lexer l = {.end = sql};
+
+	while ((l.p = sql_skip_blank(l.end, sql + len)) < sql + len) {
+		enum sql_kind kind;
+
+		l.end = sql_statement_end(l.p, sql + len);
+		kind = sql_kind_of(l.p, l.end);
+		if (!may_write(l, kind))
+			continue;
+		if (sql_runs_alone(kind))
+			return SCRIPT_RUNS_ALONE;
+		effect = SCRIPT_WRITES;
+	}
+	return effect;
+}

@@ -28,4 +28,13 @@ bool pipeline_needs_one_master(const struct pipeline *p);
 /* Whether it does no more than roll back and close. */
 bool pipeline_only_ends(const struct pipeline *p);
 
+enum script_effect {
+	SCRIPT_READS,
+	SCRIPT_WRITES,
+	SCRIPT_RUNS_ALONE, /* like VACUUM or ADD REPLICA, which no idempotency key protects */
+};
+
+/* The greatest effect of the statements in a text for /query. */
+enum script_effect script_effect_of(const char *sql, size_t len);
+
 #endif

@@ -8,8 +8,6 @@
 
 #include "common/http/server.h"
 
-#define LIBSQL_NO_WEBSOCKET "Grizzly has no WebSocket: use a URL that begins with http:// or https://"
-
 void rqlite_on_execute(void *arg, struct http_request *http);
 void rqlite_on_query(void *arg, struct http_request *http);
 void rqlite_on_request(void *arg, struct http_request *http);

@@ -9,8 +9,6 @@
 
 #include "common/api/activity.h"
 
-#define CANCEL_KEY_HEADER "Grizzly-Cancel-Key"
-
 struct cancel_keys;
 
 /* It is a part of a request, and begins zeroed. */

@@ -26,11 +26,6 @@ static struct streams *streams_of(const struct hrana *h)
 	return h->req->worker->frontend->streams;
 }
 
-static const char *content_type_of(enum pipeline_form form)
-{
-	return form == FORM_CURSOR ? "application/x-ndjson" : "application/json";
-}
-
 static uint64_t hash_request(const struct hrana *h)
 {
 	const char *token = http_request_bearer(h->req->http);
@@ -110,8 +105,8 @@ static const char *put_unparsed(const struct http_request *http, const void *bod
 	enum pipeline_form form = form_of(http_request_path(http));
 
 	if (url_of(http_request_path(http)) == URL_PARALLEL)
-		return unparsed_put_results(out, form, body, len, error) ? content_type_of(form) : NULL;
-	return unparsed_put_failure(out, form, body, len, error) ? content_type_of(form) : NULL;
+		return unparsed_put_results(out, form, body, len, error) ? content_type_of_form(form) : NULL;
+	return unparsed_put_failure(out, form, body, len, error) ? content_type_of_form(form) : NULL;
 }
 
 struct http_refusal_hook frontend_hrana_refusal_hook(void)
@@ -329,7 +324,7 @@ void hrana_park(struct hrana *h)
 static void reply_again(struct hrana *h, struct buf *response)
 {
 	activity_end(h->req->query->activity, NULL);
-	http_reply(h->req->http, 200, content_type_of(h->pipeline.form), response);
+	http_reply(h->req->http, 200, content_type_of_form(h->pipeline.form), response);
 	front_request_free(h->req);
 }
 
@@ -436,7 +431,7 @@ void hrana_refuse_statements(struct hrana *h)
 bool hrana_open_reply(struct hrana *h)
 {
 	return h->reply != NULL ||
-	       http_stream_create(&h->reply, h->req->http, 200, content_type_of(h->pipeline.form)) == DB_OK;
+	       http_stream_create(&h->reply, h->req->http, 200, content_type_of_form(h->pipeline.form)) == DB_OK;
 }
 
 /* Whether the run is on the stream that the master has kept for the request's baton. */
@@ -543,6 +538,6 @@ void hrana_finish(struct hrana *h)
 	if (h->reply != NULL)
 		http_stream_end(h->reply, hrana_send_last(h, &h->run.answer.out));
 	else
-		http_reply(req->http, status, content_type_of(h->pipeline.form), &h->run.answer.out);
+		http_reply(req->http, status, content_type_of_form(h->pipeline.form), &h->run.answer.out);
 	front_request_free(req);
 }

@@ -18,28 +18,11 @@ static const char *option_or_variable(const char *option, const char *variable)
 	return option == NULL && value != NULL && value[0] != '\0' ? value : option;
 }
 
-/* GRIZZLY_URL may end with a path that only the drivers' routes have. */
-static size_t length_without_driver_path(const char *url, size_t len)
-{
-	static const char *const paths[] = {"/parallel", "/concurrent"};
-
-	while (len > 0 && url[len - 1] == '/')
-		len--;
-	for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++) {
-		const size_t path_len = strlen(paths[i]);
-
-		if (len > path_len && url[len - path_len - 1] != '/' &&
-		    memcmp(url + len - path_len, paths[i], path_len) == 0)
-			return len - path_len;
-	}
-	return len;
-}
-
 static enum shell_status add_url(struct target *t, const char *url, size_t len)
 {
 	bool has_scheme = memmem(url, len, "://", 3) != NULL;
 
-	len = length_without_driver_path(url, len);
+	len = http_url_base_len(url, len);
 	if (t->url_count == TARGET_URLS_MAX || len + sizeof("http://") > TARGET_URL_MAX)
 		return shell_report(SHELL_USAGE, "--url takes %d addresses of 500 bytes at most", TARGET_URLS_MAX);
 	snprintf(t->urls[t->url_count], TARGET_URL_MAX, "%s%.*s", has_scheme ? "" : "http://", (int)len, url);
