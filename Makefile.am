@@ -62,6 +62,7 @@ include node/sources.am
 include supervisor/sources.am
 include shell/sources.am
 include sink/sources.am
+include proxy/sources.am
 include clients/python/sources.am
 include tests/layout/sources.am
 include tests/unit/sources.am

@@ -124,6 +124,9 @@ shell/import                   common/sql shell/base shell/client shell/transfer
 shell/import                   engine/query/functions common/api shell/import/load
 shell/prompt                   common/sql shell/base shell/client shell/transfer shell/output shell/session
 sink                           common/api common/client common/wire
+proxy/rules                    common/auth common/api engine/hrana engine/transaction
+proxy                          common/api common/client common/http common/wire engine/hrana engine/transaction
+proxy                          proxy/rules
 supervisor/cluster             common/wal common/wire
 supervisor/process
 supervisor/datadir             common/auth common/wal common/wire supervisor/cluster supervisor/process common/archive
@@ -164,7 +167,7 @@ core='^(supervisor/cluster|engine/claims/rules)$'
 core_system='assert.h inttypes.h limits.h signal.h stdarg.h stdbool.h stddef.h stdint.h stdio.h stdlib.h string.h'
 core_system="$core_system sys/param.h sys/queue.h xxhash.h"
 
-sources=$(find common engine federation partition master replica gateway node supervisor shell sink console -name '*.[ch]')
+sources=$(find common engine federation partition master replica gateway node supervisor shell sink proxy console -name '*.[ch]')
 
 # shellcheck disable=SC2086 # words: names of files, without spaces
 grep '^#include' $sources | awk -F '["<>]' -v folders="$folders" -v core="$core" -v core_system="$core_system" '

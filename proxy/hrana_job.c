@@ -1,0 +1,403 @@
+/* hrana_job.c - see hrana_job.h. */
+#include "proxy/hrana_job.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <openssl/rand.h>
+#include <stdlib.h>
+
+#include "common/base/clock.h"
+#include "common/base/container.h"
+#include "common/json/json.h"
+#include "proxy/cleanup.h"
+#include "proxy/replay.h"
+#include "proxy/rules/relay_rules.h"
+
+#define KEY_FOR_READS "reads-only"
+
+/* Without a doubt, a revocation stops only copies that the proxy knows nothing of. A partition that is down must not
+ * delay each error for long. */
+#define BRIEF_REVOCATION_MS 2000
+
+static struct local_time local_time(void)
+{
+	return (struct local_time){clock_boot_us() / 1000, clock_wall_us() / 1000};
+}
+
+static struct span shared_headers(const struct hrana_job *h)
+{
+	const char *text = span_of(&h->job.headers).p;
+
+	return (struct span){text, text + h->job.shared_headers_len};
+}
+
+/* ---- after a failure */
+
+static void go_on(struct hrana_job *h, enum next_step next)
+{
+	h->next = next;
+	if (next == NEXT_RESPOND)
+		hrana_response_end(h);
+	else
+		job_wait(&h->job);
+}
+
+static void give_up(struct hrana_job *h)
+{
+	go_on(h, outcome_give_up(&h->outcome, &h->failure));
+}
+
+static void retry(struct hrana_job *h, uint64_t failed_since_ms)
+{
+	if (!job_retry(&h->job, &h->failure, failed_since_ms, h->outcome.is_in_doubt))
+		give_up(h);
+}
+
+/* For the failure of another request than the client's, which changes nothing about its outcome. */
+static void take_other_failure(struct hrana_job *h, const struct failure *f)
+{
+	h->failure = *f;
+	h->failure.error.outcome_unknown = false;
+	h->has_response = false;
+}
+
+static void expire(struct job *job, const struct failure *failure)
+{
+	struct hrana_job *h = CONTAINER_OF(job, struct hrana_job, job);
+
+	if (h->journal == NULL) /* The request that has the journal expires first. */
+		return;
+	if (h->next != NEXT_REVOKE || h->outcome.is_in_doubt)
+		take_other_failure(h, failure);
+	hrana_response_end(h);
+}
+
+/* ---- the client's request */
+
+/* A request without statements, such as `describe`, succeeds on a lost stream. Only its baton shows the loss. */
+static bool hides_loss(const struct hrana_job *h)
+{
+	const struct baton after = baton_parse(h->scan.baton[0] != '\0' ? h->scan.baton : NULL);
+
+	return !h->outcome.plan.has_statements && baton_is_live(&h->baton) && !baton_is_live(&after) &&
+	       health_has_loss(after.state.health);
+}
+
+static bool has_outdated_baton(const struct hrana_job *h)
+{
+	const struct baton after = baton_parse(h->scan.baton);
+
+	return after.key != 0 && !baton_is_live(&after);
+}
+
+static void on_attempt(struct upstream *u)
+{
+	struct hrana_job *h = CONTAINER_OF(u, struct hrana_job, job.upstream);
+	struct proxy *p = h->job.proxy;
+	struct attempt attempt = {.failure = &h->failure, .can_replay = h->journal->can_replay};
+
+	h->failure = u->failure;
+	response_scan_take_failure(&h->scan, &h->failure);
+	h->has_response = h->failure.kind == NO_FAILURE || h->failure.kind == FAILURE_REPORTED;
+	if (h->failure.kind == NO_FAILURE && hides_loss(h)) {
+		h->failure.kind = FAILURE_REPORTED;
+		query_error_set(&h->failure.error, QUERY_STREAM_EXPIRED, STREAM_GONE(""));
+	}
+	if (h->failure.kind == FAILURE_UNSENT && !h->outcome.has_sent_key)
+		h->key[0] = '\0';
+	attempt.has_statement_error = h->scan.has_statement_error;
+	attempt.has_effect = h->scan.has_effect;
+	attempt.exceeds_record = h->scan.exceeds_record || h->failure.error.reason == QUERY_REASON_REQUEST_ID;
+	attempt.has_outdated_baton = has_outdated_baton(h);
+	attempt.key_age_ms = clock_mono_ms() - h->key_ms;
+	if (h->failure.error.code == QUERY_GONE)
+		p->clock = (struct master_clock){0};
+	h->next = outcome_after_attempt(&h->outcome, &attempt);
+	if (h->outcome.is_in_doubt && !outcome_has_key(&h->outcome)) /* It must not commit on a second stream. */
+		journal_stop(&p->journals, h->journal);
+	if (h->next == NEXT_REPLAY_IF_MOVED && p->hosts.chosen != HOST_NONE)
+		hosts_suspect(&p->hosts, p->hosts.chosen);
+	if (h->next >= NEXT_REVOKE)
+		go_on(h, h->next);
+	else
+		retry(h, u->failed_since_ms);
+}
+
+static bool is_repeatable(struct upstream *u)
+{
+	const struct hrana_job *h = CONTAINER_OF(u, struct hrana_job, job.upstream);
+	const struct plan *plan = &h->outcome.plan;
+
+	/* Repeating helps only if the stream can move to the other host's master. */
+	return (!plan->may_commit || outcome_has_key(&h->outcome)) && (h->job.stream == NULL || u->status == 0);
+}
+
+static const char *key_of(const struct hrana_job *h)
+{
+	if (h->outcome.plan.key == KEY_OF_READS)
+		return KEY_FOR_READS;
+	return h->outcome.plan.key == KEY_OF_PROXY ? h->key : NULL;
+}
+
+static void send_attempt(struct hrana_job *h, int host)
+{
+	const struct plan *plan = &h->outcome.plan;
+	struct journal *j = h->journal;
+	struct proxy *p = h->job.proxy;
+	const struct request_body body = {.text = h->job.body.p,
+					  .pipeline = &h->pipeline,
+					  .baton = j->baton,
+					  .is_replay = p->recovery.is_running,
+					  .as_pipeline = plan->as_pipeline,
+					  .wants_values =
+					      plan->wants_values && j->can_replay &&
+					      span_len(h->job.body) < JOURNAL_BYTES_MAX - 32 * h->pipeline.step_count};
+	struct upstream_request request = {.host = host,
+					   .path =
+					       path_of_form(plan->as_pipeline ? FORM_V3_PIPELINE : h->pipeline.form),
+					   .headers = span_of(&h->job.headers),
+					   .idempotency_key = key_of(h),
+					   .may_begin = plan->may_begin && !plan->may_commit && !h->has_cancel_key};
+
+	h->outcome.doubts_older_stream |= h->outcome.is_in_doubt && j->replay_count != h->replay_count;
+	h->replay_count = j->replay_count;
+	if (h->baton.id == NULL)
+		j->generation = p->hosts.generation;
+	buf_clear(&h->body);
+	request_body_put(&h->body, &body);
+	request.body = span_of(&h->body);
+	hrana_response_begin(h);
+	if (h->body.failed)
+		failure_set(&h->job.upstream.failure, FAILURE_UNSENT, "grizzly-proxy is out of memory");
+	if (h->body.failed || !upstream_start(&h->job.upstream, p, &request))
+		on_attempt(&h->job.upstream);
+}
+
+/* ---- the idempotency key */
+
+static void send_side(struct hrana_job *h, int host, const char *path, void (*on_end)(struct upstream *u))
+{
+	const struct upstream_request request = {
+	    .host = host, .path = path, .headers = shared_headers(h), .body = span_of(&h->body)};
+
+	h->side.on_end = on_end;
+	if (!upstream_start(&h->side, h->job.proxy, &request))
+		on_end(&h->side);
+}
+
+static bool make_key(struct hrana_job *h)
+{
+	uint8_t random[UUID_RANDOM_BYTES];
+
+	if (RAND_bytes(random, sizeof(random)) != 1)
+		return false;
+	master_clock_make_key(&h->job.proxy->clock, local_time(), random, h->key);
+	h->key_ms = clock_mono_ms();
+	return true;
+}
+
+static void on_clock(struct upstream *u)
+{
+	struct hrana_job *h = CONTAINER_OF(u, struct hrana_job, side);
+
+	if (u->failure.kind == NO_FAILURE) {
+		if (master_clock_read(&h->job.proxy->clock, span_of(&u->body), clock_mono_ms() - u->started_ms,
+				      local_time()) &&
+		    make_key(h)) {
+			job_wait(&h->job);
+			return;
+		}
+		failure_set(&u->failure, FAILURE_TRUNCATED, "grizzly-proxy cannot date an idempotency key");
+	}
+	take_other_failure(h, &u->failure);
+	retry(h, u->failed_since_ms);
+}
+
+static void send_keyed(struct hrana_job *h, int host)
+{
+	const bool lacks_key = h->outcome.plan.key == KEY_OF_PROXY && h->key[0] == '\0';
+
+	if (!lacks_key || (master_clock_is_current(&h->job.proxy->clock, local_time()) && make_key(h))) {
+		send_attempt(h, host);
+		return;
+	}
+	buf_clear(&h->body);
+	buf_puts(&h->body, MASTER_CLOCK_REQUEST);
+	send_side(h, host, path_of_form(FORM_V3_PIPELINE), on_clock);
+}
+
+static enum revocation revocation_of(const struct upstream *u)
+{
+	struct json *body = u->status == 200 ? json_parse(span_of(&u->body).p, u->body.len, NULL) : NULL;
+	enum revocation state = json_string_is(body, "state", "revoked") ? REVOCATION_REVOKED : REVOCATION_UNKNOWN;
+
+	if (json_string_is(body, "state", "committed"))
+		state = REVOCATION_COMMITTED;
+	json_free(body);
+	return state;
+}
+
+static uint64_t revocation_ms(const struct hrana_job *h)
+{
+	const uint64_t retry_ms = h->job.proxy->options->retry_ms;
+
+	return h->outcome.is_in_doubt && retry_ms > BRIEF_REVOCATION_MS ? retry_ms : BRIEF_REVOCATION_MS;
+}
+
+static void on_revocation(struct upstream *u)
+{
+	struct hrana_job *h = CONTAINER_OF(u, struct hrana_job, side);
+	struct retries *retries = &h->revocation_retries;
+	const uint64_t now_ms = clock_mono_ms();
+
+	retries_begin(retries, u->started_ms);
+	if (u->failure.kind != NO_FAILURE && u->failure.error.code != QUERY_GONE &&
+	    retries_allow(retries, &u->failure, h->outcome.is_in_doubt) &&
+	    !retries_are_over(retries, revocation_ms(h), now_ms)) {
+		h->job.resume_ms = now_ms + retries_pause_ms(retries);
+		job_wait(&h->job);
+		return;
+	}
+	h->job.retries = (struct retries){0};
+	go_on(h, outcome_after_revocation(&h->outcome, revocation_of(u), h->journal->can_replay));
+}
+
+static void revoke_key(struct hrana_job *h, int host)
+{
+	buf_clear(&h->body);
+	buf_printf(&h->body, "{\"idempotency_key\":\"%s\",\"timeout_ms\":%" PRIu64 "}", h->key, revocation_ms(h));
+	send_side(h, host, "/parallel/revoke", on_revocation);
+}
+
+/* ---- the journal */
+
+/* False: the job must wait, or has ended. */
+static bool take_journal(struct hrana_job *h)
+{
+	struct journals *journals = &h->job.proxy->journals;
+	struct journal *j = h->baton.id != NULL ? journals_find(journals, h->token, h->pipeline.baton) : NULL;
+	const bool is_known = j != NULL || (h->baton.id == NULL && !health_has_loss(h->baton.state.health));
+
+	if (j != NULL && j->job != NULL) { /* The client has sent its baton again, perhaps after its own timeout. */
+		job_wait(&h->job);
+		return false;
+	}
+	if (j == NULL && (j = journal_create(h->token, h->pipeline.baton)) == NULL) {
+		job_drop(&h->job);
+		return false;
+	}
+	j->job = &h->job;
+	h->journal = j;
+	h->replay_count = j->replay_count;
+	h->outcome.plan = plan_request(&h->pipeline, &h->baton, j, is_known, h->has_clients_key);
+	h->job.is_pending_commit = h->outcome.plan.may_commit && outcome_has_key(&h->outcome) &&
+				   h->outcome.plan.is_in_transaction && j->can_replay;
+	return true;
+}
+
+/* Returns whether the stream is ready for another attempt. Otherwise the job waits, or has ended. */
+static bool restore_stream(struct hrana_job *h, int host)
+{
+	struct journal *j = h->journal;
+
+	if (j->replay_count != h->replay_count)
+		return true;
+	if (!j->can_replay || h->awaits_replay) {
+		h->awaits_replay = false;
+		if (j->replay_failure.kind != NO_FAILURE)
+			take_other_failure(h, &j->replay_failure);
+		if (j->can_replay)
+			retry(h, clock_mono_ms());
+		else
+			give_up(h);
+		return false;
+	}
+	if (h->next == NEXT_REPLAY_IF_MOVED && j->generation == h->job.proxy->hosts.generation) {
+		give_up(h);
+		return false;
+	}
+	if (h->baton.id == NULL)
+		return true;
+	h->next = NEXT_REPLAY;
+	h->awaits_replay = true;
+	replay_start(h->job.proxy, j, host, false);
+	job_wait(&h->job);
+	return false;
+}
+
+static void resume(struct job *job, int host)
+{
+	struct hrana_job *h = CONTAINER_OF(job, struct hrana_job, job);
+
+	if (h->journal == NULL && !take_journal(h))
+		return;
+	if (h->journal->replay != NULL) {
+		job_wait(job);
+		return;
+	}
+	if (h->next == NEXT_REVOKE) {
+		revoke_key(h, host);
+		return;
+	}
+	if (h->next == NEXT_SEND_NEW_KEY)
+		h->key[0] = '\0';
+	if ((h->next == NEXT_REPLAY || h->next == NEXT_REPLAY_IF_MOVED) && !restore_stream(h, host))
+		return;
+	h->next = NEXT_SEND;
+	h->awaits_replay = false;
+	send_keyed(h, host);
+}
+
+/* A client that has left without its baton cannot come back for its transaction. Only a cursor sends it first. */
+static void free_hrana_job(struct job *job)
+{
+	struct hrana_job *h = CONTAINER_OF(job, struct hrana_job, job);
+	struct journal *j = h->journal;
+
+	if (j != NULL) {
+		replay_cancel(j);
+		if (job->is_dropped && (!h->has_passed_baton || j->replay_count > 0))
+			cleanup_close(job->proxy, shared_headers(h), h->scan.has_baton ? h->scan.baton : j->baton);
+		journal_free(&job->proxy->journals, j);
+	}
+	upstream_fini(&h->side);
+	response_scan_fini(&h->scan);
+	pipeline_fini(&h->pipeline);
+	buf_fini(&h->body);
+	free(h);
+}
+
+static bool parse(struct hrana_job *h, struct http_request *http, enum pipeline_form form)
+{
+	struct query_error error;
+	size_t len;
+	const void *body = http_request_body(http, &len);
+
+	if (pipeline_parse(&h->pipeline, body, len, form, &(struct query_request_limits){0}, &error) != QUERY_OK)
+		return false;
+	h->baton = baton_parse(h->pipeline.baton);
+	h->token = http_request_bearer(http);
+	h->has_clients_key = http_request_header(http, IDEMPOTENCY_KEY_HEADER) != NULL;
+	h->has_cancel_key = http_request_header(http, CANCEL_KEY_HEADER) != NULL;
+	return h->token != NULL && (h->baton.id == NULL || h->baton.key != 0);
+}
+
+bool hrana_job_start(struct proxy *p, struct http_request *http, enum pipeline_form form)
+{
+	static const struct job_kind kind = {resume, expire, free_hrana_job, NULL};
+	struct hrana_job *h = calloc(1, sizeof(*h));
+
+	if (h == NULL || !parse(h, http, form)) {
+		if (h != NULL)
+			pipeline_fini(&h->pipeline);
+		free(h);
+		return false;
+	}
+	job_init(&h->job, &kind, p, http);
+	h->job.upstream.on_body = hrana_response_take;
+	h->job.upstream.on_end = on_attempt;
+	h->job.upstream.is_repeatable = is_repeatable;
+	if (take_journal(h))
+		job_start(&h->job);
+	return true;
+}

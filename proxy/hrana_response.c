@@ -1,0 +1,211 @@
+/*
+ * hrana_response.c - see hrana_job.h: passes the node's response on, or makes the proxy's own.
+ *
+ * A short response is held until it is whole. A long one is passed on while it has no failure. If it then breaks off,
+ * the next attempt continues it, provided that it begins with the same results.
+ */
+#include "proxy/hrana_job.h"
+
+#include "common/base/container.h"
+#include "engine/hrana/step_answer.h"
+#include "engine/transaction/effects.h"
+#include "proxy/cleanup.h"
+#include "proxy/replay.h"
+#include "proxy/rules/as_cursor.h"
+#include "proxy/rules/refusal.h"
+#include "proxy/rules/relay_rules.h"
+
+#define RESULT_DIFFERS "the response broke off in a failover, and its first rows had changed when it was repeated"
+
+#define PIECE_BYTES ((size_t)60 << 10)
+/* A pipeline has its baton at the end, and a driver that gets none may forget its transaction. */
+#define HELD_BYTES_OF_PIPELINE    ((size_t)1 << 20)
+#define HELD_BYTES_IN_TRANSACTION ((size_t)8 << 20)
+#define HELD_BYTES_MAX            ((size_t)128 << 20) /* of a converted cursor, or after a failure */
+
+void hrana_response_begin(struct hrana_job *h)
+{
+	response_scan_fini(&h->scan);
+	h->scan.pipeline = &h->pipeline;
+	h->scan.is_cursor = pipeline_is_cursor(&h->pipeline) && !h->outcome.plan.as_pipeline;
+	h->scan.skip = h->passed;
+	for (size_t i = 0; i < h->pipeline.step_count; i++)
+		h->pipeline.steps[i].outcome = STEP_SKIPPED;
+	buf_clear(&h->job.out);
+}
+
+static size_t held_bytes(const struct hrana_job *h)
+{
+	const struct plan *plan = &h->outcome.plan;
+
+	if (plan->as_pipeline || h->scan.error.code != QUERY_OK)
+		return SIZE_MAX;
+	if (h->scan.is_cursor || h->job.stream != NULL)
+		return PIECE_BYTES;
+	return plan->is_in_transaction || plan->may_begin ? HELD_BYTES_IN_TRANSACTION : HELD_BYTES_OF_PIPELINE;
+}
+
+/* The rest of the response is of no use. */
+static void break_off(struct hrana_job *h, const char *why)
+{
+	upstream_cancel(&h->job.upstream);
+	failure_set(&h->failure, FAILURE_TRUNCATED, why);
+	h->has_response = false;
+	h->outcome.is_in_doubt |= h->outcome.plan.may_commit;
+	hrana_response_end(h);
+}
+
+bool hrana_response_take(struct upstream *u, struct span piece)
+{
+	struct hrana_job *h = CONTAINER_OF(u, struct hrana_job, job.upstream);
+	struct buf *out = &h->job.out;
+
+	if (!job_has_room(&h->job))
+		return false;
+	response_scan_feed(&h->scan, piece, out);
+	if (out->failed || out->len > HELD_BYTES_MAX) {
+		break_off(h, "grizzly-proxy has no memory for the response");
+	} else if (h->scan.differs && h->scan.error.code == QUERY_OK) {
+		break_off(h, RESULT_DIFFERS);
+	} else if (out->len >= held_bytes(h) && !h->scan.is_invalid) {
+		h->passed = response_scan_mark(&h->scan);
+		h->has_passed_line = out->data[out->len - 1] == '\n';
+		if (h->scan.has_baton && !h->has_passed_baton)
+			strcpy(h->passed_baton, h->scan.baton);
+		h->has_passed_baton |= h->scan.has_baton;
+		job_flush(&h->job);
+	}
+	return true;
+}
+
+/* ---- the end */
+
+static void keep_journal(struct hrana_job *h)
+{
+	const struct plan *plan = &h->outcome.plan;
+	struct journal *j = h->journal;
+	const struct journal_update update = {.body = h->job.body.p,
+					      .len = span_len(h->job.body),
+					      .step_count = h->pipeline.step_count,
+					      .form = h->pipeline.form,
+					      .hash = response_scan_mark(&h->scan).hash,
+					      .hints = &h->scan.hints,
+					      .is_replayable =
+						  !plan->may_commit && !plan->as_pipeline && !h->scan.is_aborted,
+					      .changes_stored_sql = plan->changes_stored_sql,
+					      .baton = h->scan.baton,
+					      .clients_baton = h->has_passed_baton ? h->passed_baton : h->scan.baton};
+
+	if (!baton_names_stream(update.baton) || !baton_names_stream(update.clients_baton))
+		return;
+	if (!plan->is_in_transaction)
+		j->began_with_begin = plan_begins_with_begin(&h->pipeline);
+	else if (plan->may_commit || pipeline_ends_transaction(&h->pipeline))
+		j->began_with_begin = false;
+	if (plan->has_statements) /* Other requests also succeed on a lost stream. */
+		j->generation = h->job.upstream.generation;
+	buf_clear(&j->headers);
+	buf_put(&j->headers, h->job.headers.data, h->job.shared_headers_len);
+	j->replay_failure.kind = NO_FAILURE;
+	j->stale_baton[0] = '\0';
+	j->job = NULL;
+	journal_keep(&h->job.proxy->journals, j, &update, h->job.proxy->request_ms);
+	h->journal = NULL;
+}
+
+/* The node has refused the request before it looked at the stream, as for an expired token. The baton is still valid. */
+static bool has_left_stream(const struct hrana_job *h)
+{
+	return h->job.upstream.status != 200 && h->baton.id != NULL && h->outcome.plan.is_known &&
+	       !h->outcome.is_in_doubt && !h->outcome.plan.changes_stored_sql;
+}
+
+static void pass_response(struct hrana_job *h)
+{
+	struct job *job = &h->job;
+	const char *content_type = job->upstream.content_type;
+
+	if (h->failure.kind == NO_FAILURE) {
+		keep_journal(h);
+	} else if (has_left_stream(h)) {
+		h->journal->job = NULL;
+		h->journal = NULL;
+	}
+	if (h->outcome.plan.as_pipeline && job->upstream.status == 200) {
+		struct buf lines = {0};
+
+		as_cursor_put(&lines, span_of(&job->out));
+		buf_fini(&job->out);
+		job->out = lines;
+		content_type = content_type_of_form(FORM_CURSOR);
+	}
+	job_respond(job, content_type);
+}
+
+static void refuse(struct hrana_job *h, const struct query_error *error)
+{
+	struct job *job = &h->job;
+	struct query_error ignored;
+	struct pipeline fresh;
+	bool has_baton;
+
+	buf_clear(&job->out);
+	if (job->stream != NULL && h->scan.is_cursor && h->has_passed_line) {
+		step_answer_put_cursor_error(&job->out, error);
+		job_respond_own(job, "");
+		return;
+	}
+	if (job->stream != NULL || error->code == QUERY_UNAUTHORIZED) {
+		job_fail(job, error);
+		return;
+	}
+	if (pipeline_parse(&fresh, job->body.p, span_len(job->body), h->pipeline.form,
+			   &(struct query_request_limits){0}, &ignored) != QUERY_OK) {
+		pipeline_fini(&fresh);
+		job_drop(job);
+		return;
+	}
+	has_baton = refusal_put(&job->out, &fresh, h->journal->baton, error);
+	pipeline_fini(&fresh);
+	if (has_baton)
+		job_respond_own(job, content_type_of_form(h->pipeline.form));
+	else
+		job_fail(job, error);
+}
+
+static void count_outcome(const struct hrana_job *h)
+{
+	struct proxy_counters *counters = &h->job.proxy->counters;
+	const bool is_lost = h->failure.kind == FAILURE_TRUNCATED || failure_is_failover(&h->failure) ||
+			     (h->failure.kind != NO_FAILURE && h->failure.error.code == QUERY_STREAM_EXPIRED);
+
+	if (h->outcome.is_in_doubt)
+		counters->unknown_outcomes += h->outcome.plan.may_commit;
+	else if (is_lost && h->outcome.plan.is_in_transaction && !h->pipeline.wants_replay_values)
+		counters->lost_transactions++;
+}
+
+void hrana_response_end(struct hrana_job *h)
+{
+	struct query_error error;
+
+	replay_cancel(h->journal);
+	if (h->has_response && h->job.stream != NULL &&
+	    (h->job.upstream.status != 200 || !response_scan_has_resumed(&h->scan))) {
+		h->has_response = false;
+		if (h->failure.kind == NO_FAILURE) {
+			failure_set(&h->failure, FAILURE_TRUNCATED, RESULT_DIFFERS);
+			h->outcome.is_in_doubt = h->outcome.plan.may_commit;
+		}
+	}
+	count_outcome(h);
+	if (h->has_response && outcome_is_told_by(&h->outcome, &h->failure)) {
+		pass_response(h);
+		return;
+	}
+	error = outcome_error(&h->outcome, &h->failure);
+	/* The client has the baton of another stream, or will get none. */
+	if (h->job.stream != NULL && h->scan.has_baton && strcmp(h->scan.baton, h->passed_baton) != 0)
+		cleanup_close(h->job.proxy, span_of(&h->job.headers), h->scan.baton);
+	refuse(h, &error);
+}

@@ -1,0 +1,93 @@
+/* main.c - grizzly-proxy: hides a cluster's failovers from the applications on its machine. */
+#include <err.h>
+#include <errno.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/param.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "common/base/log.h"
+#include "common/config/bind.h"
+#include "common/wire/exit_code.h"
+#include "config.h"
+#include "proxy/routes.h"
+
+#define BACKLOG           4096
+#define CONNECTIONS_MAX   16384
+#define SPARE_DESCRIPTORS 512   /* for probes and replays */
+#define STOP_GRACE_MS     30000 /* the default of query.timeout_ms */
+
+/* Each client may need a connection to the cluster too. */
+static unsigned fit_connections(void)
+{
+	struct rlimit limit = {0};
+
+	if (getrlimit(RLIMIT_NOFILE, &limit) != 0)
+		err(EXIT_CODE_FAILED, "cannot read the limit of open files");
+	if (setrlimit(RLIMIT_NOFILE, &(struct rlimit){limit.rlim_max, limit.rlim_max}) == 0)
+		limit.rlim_cur = limit.rlim_max;
+	return (unsigned)MIN((limit.rlim_cur - MIN(limit.rlim_cur / 2, SPARE_DESCRIPTORS)) / 2, CONNECTIONS_MAX);
+}
+
+static int listen_at(const struct proxy_options *o)
+{
+	struct sockaddr_in6 bound = {0}; /* An IPv4 address has its port in the same place. */
+	char address[CONFIG_ADDRESS_MAX];
+	struct errmsg em = {0};
+	int fd;
+
+	config_host_address(o->listen_host, o->listen_port, address);
+	if (bind_listen(&fd, o->listen_host, o->listen_port, BACKLOG, &em) != DB_OK)
+		errx(EXIT_CODE_FAILED, "--listen %s: %s", address, em.err == DB_BUSY ? "the port is in use" : em.text);
+	if (getsockname(fd, (struct sockaddr *)&bound, &(socklen_t){sizeof(bound)}) != 0)
+		err(EXIT_CODE_FAILED, "--listen %s", address);
+	config_host_address(o->listen_host, ntohs(bound.sin6_port), address);
+	log_info("grizzly-proxy " PACKAGE_VERSION " listens at http://%s", address);
+	return fd;
+}
+
+/* A successor can take the port while the running requests end. A second signal ends the process at once. */
+static void stop(struct http_server *server, struct proxy *p, int fd, int listener, const sigset_t *signals)
+{
+	log_info("stopping after the running requests");
+	pthread_sigmask(SIG_UNBLOCK, signals, NULL);
+	p->is_stopping = true;
+	http_server_set_accepting(server, listener, false);
+	if (shutdown(fd, SHUT_RDWR) != 0)
+		log_warn("cannot release the port: %s", strerror(errno));
+	http_server_stop(server, p->options->retry_ms + STOP_GRACE_MS);
+	http_server_free(server);
+	close(fd);
+}
+
+int main(int argc, char **argv)
+{
+	struct proxy_options *options = calloc(1, sizeof(*options));
+	struct proxy *p = calloc(1, sizeof(*p));
+	struct http_server *server;
+	struct errmsg em = {0};
+	sigset_t signals;
+	int fd, listener, received;
+
+	if (options == NULL || p == NULL)
+		errx(EXIT_CODE_FAILED, "out of memory");
+	proxy_options_parse(options, argc, argv);
+	p->options = options;
+	log_init("grizzly-proxy", LOG_LEVEL_INFO);
+	signal(SIGPIPE, SIG_IGN);
+	sigemptyset(&signals);
+	sigaddset(&signals, SIGTERM);
+	sigaddset(&signals, SIGINT);
+	pthread_sigmask(SIG_BLOCK, &signals, NULL);
+	fd = listen_at(options);
+	if (proxy_create_server(&server, p, fit_connections(), &em) != DB_OK ||
+	    http_server_listen(server, fd, true, &listener, &em) != DB_OK)
+		errx(EXIT_CODE_FAILED, "%s", em.text);
+	sigwait(&signals, &received);
+	stop(server, p, fd, listener, &signals);
+	free(p);
+	free(options);
+	return EXIT_CODE_DONE;
+}

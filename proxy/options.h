@@ -1,0 +1,30 @@
+/* options.h - the command line of grizzly-proxy. No message quotes an argument, because it could be a token. */
+#ifndef GRIZZLY_PROXY_OPTIONS_H
+#define GRIZZLY_PROXY_OPTIONS_H
+
+#include "common/client/client_tls.h"
+#include "common/client/remote_request.h"
+#include "proxy/rules/hosts.h"
+
+#define PROXY_URL_MAX 512
+
+struct host_url {
+	char text[PROXY_URL_MAX];         /* for messages */
+	char address[REMOTE_ADDRESS_MAX]; /* host:port */
+	char prefix[PROXY_URL_MAX];       /* of all paths; usually "" */
+	bool uses_tls;
+};
+
+struct proxy_options {
+	struct host_url urls[HOSTS_MAX];
+	int url_count;
+	struct client_tls tls; /* borrows the arguments */
+	char listen_host[REMOTE_ADDRESS_MAX];
+	unsigned listen_port;
+	unsigned long retry_ms;
+};
+
+/* Ends the program after --help, --version, a wrong option or an unusable file. */
+void proxy_options_parse(struct proxy_options *o, int argc, char **argv);
+
+#endif

@@ -1,0 +1,109 @@
+/* proxy.c - see proxy.h. */
+#include "proxy/proxy.h"
+
+#include <inttypes.h>
+
+#include "common/base/clock.h"
+#include "common/base/log.h"
+#include "proxy/job.h"
+#include "proxy/replay.h"
+
+#define BUSY_TICK_MS       10
+#define IDLE_TICK_MS       50
+#define CONNECT_TIMEOUT_MS 2000
+#define TRAFFIC_MS         5000 /* So long after a request, a transaction may still be open. */
+
+static void tls_of(const void *arg, const char *address, bool member, struct client_tls *tls)
+{
+	const struct proxy_options *o = arg;
+
+	(void)member;
+	for (int i = 0; i < o->url_count; i++)
+		if (o->urls[i].uses_tls && strcmp(o->urls[i].address, address) == 0)
+			*tls = o->tls;
+}
+
+static void choose_host(struct proxy *p, uint64_t now_ms)
+{
+	const struct hosts *h = &p->hosts;
+
+	if (!hosts_choose(&p->hosts, now_ms))
+		return;
+	log_info("requests go to the %s at %s, term %" PRIu64,
+		 h->list[h->chosen].state == HOST_MASTER ? "master" : "replica", p->options->urls[h->chosen].text,
+		 h->term);
+	p->clock = (struct master_clock){0};
+	if (h->generation == 1)
+		return;
+	p->counters.master_changes++;
+	recovery_begin(&p->recovery, now_ms);
+}
+
+static enum traffic traffic_of(const struct proxy *p, uint64_t now_ms)
+{
+	if (upstreams_are_slow(p, now_ms))
+		return TRAFFIC_WAITS;
+	return now_ms - p->request_ms < TRAFFIC_MS || p->journals.count > 0 ? TRAFFIC_FLOWS : TRAFFIC_NONE;
+}
+
+static void on_timer(evutil_socket_t fd, short what, void *arg)
+{
+	struct proxy *p = arg;
+	const uint64_t now_ms = clock_mono_ms();
+	struct journal *j;
+	bool is_busy;
+
+	(void)fd, (void)what;
+	p->is_in_timer = true;
+	choose_host(p, now_ms);
+	probes_send(p, traffic_of(p, now_ms), now_ms);
+	upstreams_check(p, now_ms);
+	recovery_advance(p, now_ms);
+	is_busy = jobs_advance(p, now_ms) || p->recovery.is_running || p->hosts.chosen == HOST_NONE;
+	while ((j = journals_find_obsolete(&p->journals, now_ms)) != NULL)
+		journal_free(&p->journals, j);
+	p->is_in_timer = false;
+	if (event_add(&p->timer, &(struct timeval){0, 1000 * (is_busy ? BUSY_TICK_MS : IDLE_TICK_MS)}) != 0)
+		log_error("cannot add a timer: waiting requests are delayed");
+}
+
+void proxy_wake(struct proxy *p)
+{
+	if (!p->is_in_timer) /* A job that must wait again would keep the loop busy. */
+		event_active(&p->wakeup, EV_TIMEOUT, 0);
+}
+
+enum db_err proxy_init(struct proxy *p, struct event_base *base, struct errmsg *em)
+{
+	const struct http_client_options options = {.connect_timeout_ms = CONNECT_TIMEOUT_MS,
+						    .keepalive_s = 1,
+						    .tls_of = tls_of,
+						    .tls_arg = p->options,
+						    .has_fixed_tls = true};
+
+	if (http_client_create(&p->client, base, &options, em) != DB_OK)
+		return em->err;
+	hosts_init(&p->hosts, p->options->url_count, clock_mono_ms());
+	journals_init(&p->journals);
+	TAILQ_INIT(&p->jobs);
+	evtimer_assign(&p->timer, base, on_timer, p);
+	event_assign(&p->wakeup, base, -1, 0, on_timer, p);
+	proxy_wake(p);
+	return DB_OK;
+}
+
+void proxy_fini(struct proxy *p)
+{
+	struct journal *j;
+
+	while (!TAILQ_EMPTY(&p->jobs))
+		job_drop(TAILQ_FIRST(&p->jobs));
+	while ((j = TAILQ_FIRST(&p->journals.list)) != NULL) {
+		replay_cancel(j);
+		journal_free(&p->journals, j);
+	}
+	probes_fini(p);
+	http_client_free(p->client);
+	event_del(&p->timer);
+	event_del(&p->wakeup);
+}

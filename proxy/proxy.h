@@ -1,0 +1,48 @@
+/*
+ * proxy.h - the state of grizzly-proxy, and the timer that moves it on.
+ *
+ * Everything runs on the one worker of the HTTP server, so nothing needs a lock. A job that cannot go on waits, and
+ * only the timer resumes it. docs/internals/proxy.md has the design.
+ */
+#ifndef GRIZZLY_PROXY_PROXY_H
+#define GRIZZLY_PROXY_PROXY_H
+
+#include <event2/event_struct.h>
+
+#include "common/client/http_client.h"
+#include "proxy/options.h"
+#include "proxy/probes.h"
+#include "proxy/recovery.h"
+#include "proxy/rules/journal.h"
+#include "proxy/rules/master_clock.h"
+
+struct proxy_counters {
+	uint64_t requests, retries, master_changes;
+	uint64_t replays, failed_replays, lost_transactions, unknown_outcomes;
+};
+
+struct proxy {
+	const struct proxy_options *options;
+	struct http_client *client;
+	struct event timer, wakeup; /* They have the same callback. */
+	struct hosts hosts;
+	struct probe probes[HOSTS_MAX];
+	struct master_clock clock;
+	struct journals journals;
+	struct recovery recovery;
+	TAILQ_HEAD(, job) jobs; /* oldest first */
+	LIST_HEAD(, upstream) upstreams;
+	uint64_t request_ms; /* when the last one arrived */
+	bool is_in_timer;
+	atomic_bool is_stopping; /* The main thread sets it. */
+	struct proxy_counters counters;
+};
+
+/* The caller sets p->options, and zeroes the rest. */
+enum db_err proxy_init(struct proxy *p, struct event_base *base, struct errmsg *em);
+void proxy_fini(struct proxy *p); /* drops all jobs */
+
+/* Runs the timer in this turn of the event loop, because a waiting job may be able to go on. */
+void proxy_wake(struct proxy *p);
+
+#endif

@@ -1,0 +1,183 @@
+/* relay.c - see relay.h. */
+#include "proxy/relay.h"
+
+#include <stdlib.h>
+
+#include "common/base/container.h"
+#include "engine/transaction/unparsed.h"
+#include "proxy/job.h"
+#include "proxy/rules/relay_rules.h"
+
+#define HELD_BYTES ((size_t)1 << 20) /* A response up to this size is passed on whole, or not at all. */
+
+struct relay {
+	struct job job;
+	struct relayed request;
+	enum relayed_effect effect;
+	bool knows_effect, is_in_doubt;
+};
+
+static struct relay *relay_of(struct upstream *u)
+{
+	return CONTAINER_OF(u, struct relay, job.upstream);
+}
+
+/* The body is parsed only after a failure. */
+static enum relayed_effect effect_of(struct relay *r)
+{
+	if (!r->knows_effect)
+		r->effect = relayed_effect_of(&r->request);
+	r->knows_effect = true;
+	return r->effect;
+}
+
+static bool is_repeatable(struct upstream *u)
+{
+	struct relay *r = relay_of(u);
+
+	return r->job.stream == NULL && effect_of(r) != RELAYED_MAY_WRITE;
+}
+
+static bool is_hrana(const struct http_request *http)
+{
+	enum pipeline_form form;
+	bool is_protected;
+
+	return path_is_hrana(http_request_path(http), &form, &is_protected);
+}
+
+static const char *put_unparsed(const struct http_request *http, const void *body, size_t len,
+				const struct query_error *error, struct buf *out)
+{
+	enum pipeline_form form;
+	bool is_protected;
+
+	if (!path_is_hrana(http_request_path(http), &form, &is_protected) ||
+	    !unparsed_put_results(out, form, body, len, error))
+		return NULL;
+	return content_type_of_form(form);
+}
+
+struct http_refusal_hook relay_refusal_hook(void)
+{
+	return (struct http_refusal_hook){is_hrana, UNPARSED_PREFIX_BYTES, put_unparsed};
+}
+
+static void fail(struct job *job, const struct failure *failure)
+{
+	struct relay *r = CONTAINER_OF(job, struct relay, job);
+	const struct query_error error = r->is_in_doubt ? failure_in_doubt(failure) : failure->error;
+	const char *content_type = NULL;
+
+	job->proxy->counters.unknown_outcomes += r->is_in_doubt;
+	buf_clear(&job->out);
+	if (job->stream == NULL)
+		content_type = put_unparsed(job->http, job->body.p, span_len(job->body), &error, &job->out);
+	if (content_type != NULL)
+		job_respond_own(job, content_type);
+	else
+		job_fail(job, &error);
+}
+
+/* Health checks ask for the state that a retry would hide. */
+static bool asks_for_state(const struct relay *r)
+{
+	return strcmp(r->request.path, "/master") == 0 || strncmp(r->request.path, "/readyz", strlen("/readyz")) == 0;
+}
+
+static bool may_retry(struct relay *r, const struct failure *f)
+{
+	if (f->kind == FAILURE_UNSENT)
+		return true;
+	if (f->kind == FAILURE_REPORTED && (asks_for_state(r) || !(failure_is_failover(f) || r->is_in_doubt)))
+		return false;
+	return (f->kind != FAILURE_FOREIGN || r->is_in_doubt) && is_repeatable(&r->job.upstream);
+}
+
+static void on_end(struct upstream *u)
+{
+	struct relay *r = relay_of(u);
+	const struct failure *f = &u->failure;
+	const bool was_in_doubt = r->is_in_doubt;
+
+	if (f->kind == NO_FAILURE || u->status / 100 == 2 || u->status / 100 == 3) {
+		job_respond(&r->job, u->content_type);
+		return;
+	}
+	if (f->kind == FAILURE_BROKEN || f->kind == FAILURE_TRUNCATED || f->error.outcome_unknown)
+		r->is_in_doubt = effect_of(r) != RELAYED_READS;
+	if (may_retry(r, f) && job_retry(&r->job, f, u->failed_since_ms, r->is_in_doubt))
+		return;
+	/* An error describes only its own attempt. */
+	if (u->status == 0 || f->kind == FAILURE_BROKEN || (was_in_doubt && !f->error.outcome_unknown))
+		fail(&r->job, f);
+	else
+		job_respond(&r->job, u->content_type);
+}
+
+static bool on_body(struct upstream *u, struct span piece)
+{
+	struct job *job = &relay_of(u)->job;
+
+	if (!job_has_room(job))
+		return false;
+	span_put(&job->out, piece);
+	if (job->stream == NULL && !job->is_endless && job->out.len < HELD_BYTES)
+		return true;
+	if (strcmp(relay_of(u)->request.method, "HEAD") == 0)
+		job_respond(job, u->content_type);
+	else
+		job_flush(job);
+	return true;
+}
+
+static void resume(struct job *job, int host)
+{
+	struct relay *r = CONTAINER_OF(job, struct relay, job);
+	struct upstream_request request = {.host = host,
+					   .method = strcmp(r->request.method, "HEAD") == 0 ? "GET" : r->request.method,
+					   .path = r->request.path,
+					   .options = r->request.options,
+					   .headers = span_of(&job->headers),
+					   .body = job->body};
+	enum pipeline_form form;
+	bool is_protected;
+
+	if (path_is_hrana(request.path, &form, &is_protected) && is_protected) /* The node explains what is wrong. */
+		request.path = path_of_form(form);
+	buf_clear(&job->out);
+	if (!upstream_start(&job->upstream, job->proxy, &request))
+		on_end(&job->upstream);
+}
+
+static bool takes_unready_host(struct job *job)
+{
+	return effect_of(CONTAINER_OF(job, struct relay, job)) == RELAYED_READS;
+}
+
+static void free_relay(struct job *job)
+{
+	free(CONTAINER_OF(job, struct relay, job));
+}
+
+void relay_start(struct proxy *p, struct http_request *http)
+{
+	static const struct job_kind kind = {resume, fail, free_relay, takes_unready_host};
+	struct relay *r = calloc(1, sizeof(*r));
+
+	if (r == NULL) {
+		http_reply_errorf(http, QUERY_INTERNAL, "out of memory");
+		return;
+	}
+	job_init(&r->job, &kind, p, http);
+	r->request = (struct relayed){.method = http_request_method_name(http),
+				      .path = http_request_path(http),
+				      .options = http_request_options(http),
+				      .content_type = http_request_header(http, "Content-Type"),
+				      .body = r->job.body};
+	r->job.is_endless = path_is_live(r->request.path);
+	r->job.upstream.on_body = on_body;
+	r->job.upstream.on_end = on_end;
+	r->job.upstream.is_repeatable = is_repeatable;
+	job_start(&r->job);
+}

@@ -1,0 +1,35 @@
+/* plan.h - what a Hrana request may do, and so how the proxy can protect it. Pure. */
+#ifndef GRIZZLY_PROXY_RULES_PLAN_H
+#define GRIZZLY_PROXY_RULES_PLAN_H
+
+#include "proxy/rules/journal.h"
+
+enum key_source {
+	KEY_NONE,
+	KEY_OF_CLIENT,
+	KEY_OF_PROXY,
+	KEY_OF_READS, /* It is never stored, but lets the COMMIT of mere reads succeed on a new master. */
+};
+
+struct plan {
+	enum key_source key;
+	bool may_commit;
+	bool is_in_transaction; /* before the request; the client knows of no loss */
+	bool is_known;          /* The journal has seen each request with this baton. */
+	bool is_bound;          /* It can commit only with its baton, which is valid once. */
+	bool may_begin;         /* It may leave a new transaction open. */
+	bool has_statements, changes_stored_sql;
+	bool is_federated; /* No revocation reaches the other cluster. */
+	bool as_pipeline;  /* It is a cursor, which would refuse the key. */
+	bool wants_values; /* Its statements may be replayed. */
+};
+
+/* Applies the request's stored SQL and temporary tables to the journal. Afterwards the steps of p have the stored texts,
+ * as far as the journal knows them. is_known: the journal was found under the baton. */
+struct plan plan_request(struct pipeline *p, const struct baton *baton, struct journal *j, bool is_known,
+			 bool has_clients_key);
+
+/* Whether the first transaction control of a planned request is a BEGIN, so that no RELEASE commits. */
+bool plan_begins_with_begin(const struct pipeline *p);
+
+#endif

@@ -1,0 +1,95 @@
+/* relay_rules.c - see relay_rules.h. */
+#include "proxy/rules/relay_rules.h"
+
+#include <strings.h>
+#include <sys/param.h>
+
+#include "engine/transaction/effects.h"
+
+#define PARALLEL "/parallel"
+
+static const char *const paths[] = {
+    [FORM_V2_PIPELINE] = PARALLEL "/v2/pipeline",
+    [FORM_V3_PIPELINE] = PARALLEL "/v3/pipeline",
+    [FORM_CURSOR] = PARALLEL "/v3/cursor",
+};
+
+static bool take_prefix(const char **text, const char *prefix)
+{
+	const bool has_prefix = strncmp(*text, prefix, strlen(prefix)) == 0;
+
+	*text += has_prefix ? strlen(prefix) : 0;
+	return has_prefix;
+}
+
+bool path_is_hrana(const char *path, enum pipeline_form *form, bool *is_protected)
+{
+	*is_protected = take_prefix(&path, PARALLEL) || !take_prefix(&path, "/concurrent");
+	if (strncmp(path, "//", 2) == 0) /* libSQL's Rust driver appends its path to the URL's final slash. */
+		path++;
+	for (*form = FORM_V2_PIPELINE; *form <= FORM_CURSOR; (*form)++)
+		if (strcmp(path, paths[*form] + strlen(PARALLEL)) == 0)
+			return true;
+	return false;
+}
+
+const char *path_of_form(enum pipeline_form form)
+{
+	return paths[form];
+}
+
+bool path_is_live(const char *path)
+{
+	return strcmp(path, "/changes") == 0 || strcmp(path, "/watch") == 0;
+}
+
+static enum relayed_effect effect_with(enum script_effect effect, bool has_request_id)
+{
+	if (effect == SCRIPT_READS)
+		return RELAYED_READS;
+	return effect == SCRIPT_WRITES && has_request_id ? RELAYED_WRITES_ONCE : RELAYED_MAY_WRITE;
+}
+
+static enum relayed_effect effect_of_json(struct span body)
+{
+	enum script_effect effect = SCRIPT_READS;
+	enum relayed_effect result;
+	struct query_request *request;
+	struct query_error error;
+
+	if (query_request_parse(&request, body.p, span_len(body), &(struct query_request_limits){0}, &error) !=
+	    QUERY_OK)
+		return RELAYED_MAY_WRITE;
+	for (size_t i = 0; i < request->statement_count; i++) {
+		const enum script_effect own =
+		    script_effect_of(request->statements[i].sql, request->statements[i].sql_len);
+
+		effect = MAX(effect, own);
+	}
+	result = effect_with(effect, request->request_id != NULL);
+	query_request_free(request);
+	return result;
+}
+
+static bool has_request_id_option(const char *options)
+{
+	for (const char *p = options; p != NULL; p = strchr(p, '&')) {
+		p += *p == '&';
+		if (take_prefix(&p, "request_id=") && *p != '&' && *p != '\0')
+			return true;
+	}
+	return false;
+}
+
+enum relayed_effect relayed_effect_of(const struct relayed *r)
+{
+	static const char sql_type[] = "application/sql";
+
+	if (strcmp(r->method, "GET") == 0 || strcmp(r->method, "HEAD") == 0)
+		return RELAYED_READS;
+	if (strcmp(r->method, "POST") != 0 || strcmp(r->path, "/query") != 0)
+		return RELAYED_MAY_WRITE;
+	if (r->content_type != NULL && strncasecmp(r->content_type, sql_type, strlen(sql_type)) == 0)
+		return effect_with(script_effect_of(r->body.p, span_len(r->body)), has_request_id_option(r->options));
+	return effect_of_json(r->body);
+}
