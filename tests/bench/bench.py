@@ -578,18 +578,42 @@ class Bench:
             raise BenchError("acknowledged writes were lost or doubled")
 
     def driver_failover(self):
+        """Each part has a process of its own, so that its line appears at once, and a failure loses no other."""
         program = os.path.join(os.path.dirname(os.path.abspath(__file__)), "driver_failover.py")
-        results = self.results["driver-failover"] = self.run_json(
-            program, "--build-dir", self.args.build_dir, "--work-dir", self.work_dir,
-            "--rounds", 2 if self.args.quick else 50)
+        options = ("--build-dir", self.args.build_dir, "--work-dir", self.work_dir, "--match", self.args.match,
+                   "--rounds", self.args.rounds or (2 if self.args.quick else 50),
+                   *(("--requests", 6000, "--size-gb", 0.1) if self.args.quick else ("--size-gb", self.args.size_gb)))
+        results = self.results["driver-failover"] = {}
+        failures = []
         print()
-        self.line("the Python driver, 12 threads", "calls", "exceptions", "faults", "wait ms", "worst ms")
-        for name, r in results.items():
-            notes = ["%s %d" % count for count in r["exceptions"].items()]
-            if r["open"]:
-                notes.append("%(survived)d of %(open)d open transactions survived" % r)
-            self.line(name, sum(r["calls"].values()), sum(r["exceptions"].values()), r["faults"],
-                      "%.0f" % r["median_ms"], "%.0f" % r["worst_ms"], ", ".join(notes))
+        self.line("failovers with 12 workers", "calls", "exceptions", "faults", "wait ms", "worst ms")
+        for name in self.run_json(program, *options, "--list"):
+            try:
+                results.update(self.run_json(program, *options, "--part", name))
+            except BenchError as e:
+                print("%s: FAILED: %s" % (name, e), flush=True)
+                failures.append(name)
+            else:
+                self.print_driver_failover(name, results[name])
+        if failures:
+            raise BenchError("; ".join(failures))
+
+    def print_driver_failover(self, name, result):
+        if name.endswith("CPU time"):
+            self.line(name + " for a request", "us", "HAProxy us", "ratio")
+            for title, r in result.items():
+                self.line("  a small " + title, "%.1f" % r["us"], "%.1f" % r["haproxy_us"], "%.2f" % r["ratio"])
+        elif name.endswith("memory"):
+            self.line(name + " while a result passes", "peak MiB", "idle MiB", "GB", "seconds")
+            for route, r in result.items():
+                self.line("  " + route, "%.1f" % r["peak_mib"], "%.1f" % r["idle_mib"], "%.2f" % (r["bytes"] / 1e9),
+                          "%.1f" % r["seconds"])
+        else:
+            notes = ["%s %d" % count for count in (*result["exceptions"].items(), *result["wrong"].items())]
+            if result["open"]:
+                notes.append("%(survived)d of %(open)d open transactions survived" % result)
+            self.line(name, sum(result["calls"].values()), sum(result["exceptions"].values()), result["faults"],
+                      "%.0f" % result["median_ms"], "%.0f" % result["worst_ms"], ", ".join(notes))
 
     def peers(self):
         program = os.path.join(os.path.dirname(os.path.abspath(__file__)), "peers.py")
@@ -782,13 +806,15 @@ def main():
     parser.add_argument("--only", action="append",
                         choices=Bench.STANDALONE + Bench.CLUSTERED + ("streams", "scans", "idle", "archived"))
     parser.add_argument("--beside", metavar="BUILD", type=os.path.abspath, help="compare with this other build")
-    parser.add_argument("--rounds", type=int, help="of --beside, partitions, hops, workloads, group-* and django")
+    parser.add_argument("--rounds", type=int,
+                        help="of --beside, partitions, hops, workloads, group-*, django and driver-failover")
     parser.add_argument("--postgres", action="store_true", help="compare with PostgreSQL where a section can")
     parser.add_argument("--json", metavar="FILE", help="write everything measured there")
     parser.add_argument("--http-port", type=int, default=18480)
     parser.add_argument("--workers", type=int, default=2, help="threads of the bare evhttp server")
     parser.add_argument("--work-dir", help="where databases are written; must be on the disk to be measured")
-    parser.add_argument("--size-gb", type=float, default=1.0, help="large, bucket: of the database, on each node")
+    parser.add_argument("--size-gb", type=float, default=1.0,
+                        help="large, bucket: of the database, on each node; driver-failover: of the result")
     parser.add_argument("--part", action="append", choices=large.part_names(), help="large: measure only this")
     parser.add_argument("--workload", action="append", choices=Workloads.PARTS, help="workloads: measure only this")
     parser.add_argument("--parallel-only", action="store_true",
@@ -796,7 +822,8 @@ def main():
     parser.add_argument("--transactions", type=int, default=0,
                         help="workloads, group-*: at least so many in each round")
     parser.add_argument("--case", action="append", choices=GroupCost.PARTS, help="group-cost: measure only this")
-    parser.add_argument("--match", default="", help="group-*, streams: only the lines whose title has this text")
+    parser.add_argument("--match", default="",
+                        help="group-*, streams, driver-failover: only the lines whose title has this text")
     parser.add_argument("--key-locks", action="store_true", help="group-rates: also a group without its claims")
     parser.add_argument("--keep", action="store_true", help="keep the databases and logs")
     args = parser.parse_args()

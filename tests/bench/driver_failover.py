@@ -1,11 +1,14 @@
 #!/usr/bin/env python3
-"""What programs with the Python driver notice of failovers: exceptions, lost transactions, and their longest wait.
+"""What programs notice of failovers: exceptions, lost transactions, and their longest wait. They use the Python driver,
+or @libsql/client through grizzly-proxy or HAProxy. It also measures the CPU time and memory of grizzly-proxy.
 
-Run by bench.py in a process of its own, because it moves into the test hosts' network. Prints one JSON object. It fails
-if an acknowledged write is missing or doubled, or has other values than the program was told.
+Run by bench.py in a process of its own, because it moves into the test hosts' network. Prints one JSON object. Except
+behind HAProxy, it fails if an acknowledged write is missing or doubled, or has other values than the program was told,
+or if a failed write is stored.
 """
 import argparse
 import collections
+import contextlib
 import itertools
 import json
 import os
@@ -20,11 +23,14 @@ TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.dont_write_bytecode = True
 sys.path[0] = TESTS
 
+from bench import failover_proxies  # noqa: E402
+from bench.failover_loads import JavaScriptLoad, PythonLoad  # noqa: E402
+from support import npm  # noqa: E402
 from support.cluster import remove_directory  # noqa: E402
 from support.driver import url_of  # noqa: E402
-from support.driver_load import DriverLoad, count_errors  # noqa: E402
+from support.driver_load import count_errors  # noqa: E402
 from support.harness import Context  # noqa: E402
-from support.hosts import Hosts  # noqa: E402
+from support.hosts import Host, Hosts  # noqa: E402
 
 AFTER_GAP_S = 10.5  # A new master leaves the former one's keys free for 10 s.
 ROUNDS_PER_CLUSTER = 10  # The supervisor waits ever longer before it restarts a node that keeps dying.
@@ -32,7 +38,8 @@ ROUNDS_PER_CLUSTER = 10  # The supervisor waits ever longer before it restarts a
 
 def kill(c):
     """Like the other faults, it returns the moment at which it began."""
-    pid = c.pid(c.master())
+    host = c.hosts.master() if isinstance(c, Host) else c
+    pid = host.pid(host.master())
     began = time.monotonic()
     os.kill(pid, signal.SIGKILL)
     return began
@@ -84,42 +91,32 @@ def repair_hosts(hosts):
 
 
 # faults: of each round. share: of --rounds. pause_s: the least time between two faults.
-Case = collections.namedtuple("Case", "start faults generates_keys share pause_s")
+Case = collections.namedtuple("Case", "client start faults row_use share pause_s", defaults=[0.2])
+DRIVER = "grizzlydb"
+HOST_FAULTS = {"kill": (kill, 1), "power loss": (cut_power, 0.2), "isolation": (isolate, 0.2)}
 CASES = {
-    "own rows, endpoint": Case(endpoint, (kill, switch_over), False, 1, 0.2),
-    "own rows, nodes' ports": Case(node_ports, (kill, switch_over), False, 1, 0.2),
-    "generated keys, endpoint": Case(endpoint, (kill,), True, 1, 0.2),
-    "generated keys, nodes' ports": Case(node_ports, (kill,), True, 1, 0.2),
-    "generated keys, kills 10 s apart": Case(endpoint, (kill,), True, 0.2, AFTER_GAP_S),
-    "own rows, power loss": Case(three_hosts, (cut_power,), False, 0.2, 0.2),
-    "generated keys, power loss": Case(three_hosts, (cut_power,), True, 0.2, 0.2),
-    "own rows, isolated host": Case(three_hosts, (isolate,), False, 0.1, 0.2),
+    "grizzlydb: own rows, endpoint": Case(DRIVER, endpoint, (kill, switch_over), "own rows", 1),
+    "grizzlydb: own rows, nodes' ports": Case(DRIVER, node_ports, (kill, switch_over), "own rows", 1),
+    "grizzlydb: generated keys, endpoint": Case(DRIVER, endpoint, (kill,), "generated keys", 1),
+    "grizzlydb: generated keys, nodes' ports": Case(DRIVER, node_ports, (kill,), "generated keys", 1),
+    "grizzlydb: generated keys, 10 s apart": Case(DRIVER, endpoint, (kill,), "generated keys", 0.2, AFTER_GAP_S),
+    "grizzlydb: generated keys, power loss": Case(DRIVER, three_hosts, (cut_power,), "generated keys", 0.2),
+    **{"%s: %s, %s" % (client, row_use, name): Case(client, three_hosts, (fault,), row_use, share)
+       for client in (DRIVER, *failover_proxies.PROXIES) for row_use in ("own rows", "one row")
+       for name, (fault, share) in HOST_FAULTS.items()},
 }
+CPU, MEMORY = "grizzly-proxy: CPU time", "grizzly-proxy: memory"
+
+Outcome = collections.namedtuple("Outcome", "calls moments waits_ms messages wrong")
 
 
-def attack(ctx, case, rounds):
-    """Returns the calls, the moments of the faults, and the exceptions' messages."""
-    c, url = case.start(ctx)
-    try:
-        load, dice, moments = DriverLoad(c, url, generates_keys=case.generates_keys), random.Random(1), []
-        for fault in case.faults * rounds:
-            time.sleep(case.pause_s + dice.uniform(0, 0.2))
-            moments.append(fault(c))
-            load.await_progress()
-            if case.start is three_hosts:
-                repair_hosts(c.hosts)
-            c.wait_all_up()
-        return load.stop(), moments, load.messages
-    finally:
-        (c.hosts if case.start is three_hosts else c).close()
-
-
-def attack_new_cluster(options, case, rounds):
+@contextlib.contextmanager
+def new_context(options):
     directory = tempfile.mkdtemp(prefix="driver-", dir=options.work_dir)
     ctx = Context(os.path.abspath(options.build_dir), os.path.dirname(TESTS), directory, "")
     ctx.store_settings = {}  # the defaults
     try:
-        return attack(ctx, case, rounds)
+        yield ctx
     except AssertionError:
         print(ctx.log_tails(), file=sys.stderr)
         raise
@@ -127,30 +124,81 @@ def attack_new_cluster(options, case, rounds):
         remove_directory(directory)
 
 
-def measure(options, case):
+def longest_waits_ms(calls, moments):
+    """A call counts for the last fault before its end."""
+    return [1000 * max(call.ended - call.began for call in calls if at < call.ended <= until)
+            for at, until in zip(moments, [*moments[1:], time.monotonic()])]
+
+
+def run_faults(ctx, case, rounds):
+    with contextlib.ExitStack() as stack:
+        if case.client != DRIVER:
+            npm.provide_clients(ctx)  # The test hosts' network has no route to the registry.
+        c, url = case.start(ctx)
+        stack.callback((c.hosts if case.start is three_hosts else c).close)
+        if case.client == DRIVER:
+            load = PythonLoad(c, url, case.row_use)
+        else:
+            proxy = stack.enter_context(failover_proxies.PROXIES[case.client](c.hosts))
+            load = JavaScriptLoad(c, "http://127.0.0.1:%d" % proxy.port, case.row_use)
+        load.await_progress()
+        dice, moments = random.Random(1), []
+        for fault in case.faults * rounds:
+            time.sleep(case.pause_s + dice.uniform(0, 0.2))
+            moments.append(fault(c))
+            load.await_progress()
+            if case.start is three_hosts:
+                repair_hosts(c.hosts)
+            c.wait_all_up()
+        calls = load.stop()
+        wrong = +collections.Counter(load.wrong)
+        assert not wrong or case.client == "HAProxy", (wrong, load.messages)
+        return Outcome(calls, moments, longest_waits_ms(calls, moments), load.messages, list(wrong.elements()))
+
+
+def measure_faults(options, case):
     """A transaction counts as open at a fault if it had a generated key, and had not called commit() yet."""
-    rounds = max(1, round(options.rounds * case.share))
-    parts = [attack_new_cluster(options, case, min(ROUNDS_PER_CLUSTER, rounds - done))
-             for done in range(0, rounds, ROUNDS_PER_CLUSTER)]
-    calls, moments, messages = (list(itertools.chain(*lists)) for lists in zip(*parts))
+    rounds, parts = max(1, round(options.rounds * case.share)), []
+    for done in range(0, rounds, ROUNDS_PER_CLUSTER):
+        with new_context(options) as ctx:
+            parts.append(run_faults(ctx, case, min(ROUNDS_PER_CLUSTER, rounds - done)))
+    calls, moments, waits_ms, messages, wrong = (list(itertools.chain(*lists)) for lists in zip(*parts))
     was_open = [call for call in calls if call.keyed_at and any(call.keyed_at < at < call.commit_at for at in moments)]
-    waits_ms = [1000 * max(call.ended - call.began for call in calls if call.ended > at and call.began < until)
-                for at, until in zip(moments, [*moments[1:], time.monotonic()])]
     return {"faults": len(moments), "calls": collections.Counter(call.kind for call in calls),
-            "exceptions": count_errors(calls), "messages": sorted(set(messages)),
+            "exceptions": count_errors(calls), "messages": sorted(set(messages)), "wrong": collections.Counter(wrong),
             "open": len(was_open), "survived": sum(not call.error for call in was_open),
             "median_ms": statistics.median(waits_ms), "worst_ms": max(waits_ms)}
 
 
+def measure_cost(options, measure, *arguments):
+    with new_context(options) as ctx, contextlib.closing(three_hosts(ctx)[0].hosts) as hosts:
+        return measure(hosts, *arguments)
+
+
+def measure(options, name):
+    if name == CPU:
+        return measure_cost(options, failover_proxies.measure_cpu, max(1, options.rounds // 10), options.requests)
+    if name == MEMORY:
+        return measure_cost(options, failover_proxies.measure_memory, int(options.size_gb * 1e9))
+    return measure_faults(options, CASES[name])
+
+
 def main():
-    parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
+    parser = argparse.ArgumentParser(description=__doc__.split("\n\n")[0])
     parser.add_argument("--build-dir", required=True)
     parser.add_argument("--work-dir")
-    parser.add_argument("--rounds", type=int, default=50)
-    parser.add_argument("--case", action="append", choices=CASES)
+    parser.add_argument("--rounds", type=int, default=50, help="of kills; the other faults take a fifth")
+    parser.add_argument("--requests", type=int, default=24000, help="in each round for the CPU time")
+    parser.add_argument("--size-gb", type=float, default=1.0, help="of the result for the memory")
+    parser.add_argument("--match", default="", help="measure only the parts whose name contains this")
+    parser.add_argument("--part", help="measure only the part with this name")
+    parser.add_argument("--list", action="store_true", help="print only the names of the parts")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    print(json.dumps({name: measure(options, CASES[name]) for name in options.case or CASES}))
+    names = [name for name in (*CASES, CPU, MEMORY) if options.match in name and options.part in (None, name)]
+    if not names:
+        parser.error("no part has such a name")
+    print(json.dumps(names if options.list else {name: measure(options, name) for name in names}))
 
 
 if __name__ == "__main__":
