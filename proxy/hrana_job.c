@@ -128,7 +128,7 @@ static bool is_repeatable(struct upstream *u)
 	const struct hrana_job *h = CONTAINER_OF(u, struct hrana_job, job.upstream);
 	const struct plan *plan = &h->outcome.plan;
 
-	/* Repeating helps only if the stream can move to the other host's master. */
+	/* A response that has begun to pass can be continued only if its first rows stay the same. */
 	return (!plan->may_commit || outcome_has_key(&h->outcome)) && (h->job.stream == NULL || u->status == 0);
 }
 

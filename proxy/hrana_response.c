@@ -6,6 +6,7 @@
  */
 #include "proxy/hrana_job.h"
 
+#include "common/base/clock.h"
 #include "common/base/container.h"
 #include "engine/hrana/step_answer.h"
 #include "engine/transaction/effects.h"
@@ -109,7 +110,7 @@ static void keep_journal(struct hrana_job *h)
 	j->replay_failure.kind = NO_FAILURE;
 	j->stale_baton[0] = '\0';
 	j->job = NULL;
-	journal_keep(&h->job.proxy->journals, j, &update, h->job.proxy->request_ms);
+	journal_keep(&h->job.proxy->journals, j, &update, clock_mono_ms());
 	h->journal = NULL;
 }
 

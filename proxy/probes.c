@@ -76,8 +76,6 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 		text += strlen(url->address) + strlen(": ");
 	if (probe->is_tls_mismatch)
 		hint = "; check the URL's scheme and host, --ca-file and --cert-file";
-	else if (err == DB_IO && !url->uses_tls && !probe->proxy->hosts.has_responded)
-		hint = "; does the server need https://?";
 	snprintf(why, sizeof(why), "%.400s%s", text, hint);
 	finish(probe, probe->is_tls_mismatch ? HOST_MISMATCHED : HOST_UNREACHABLE, 0, why);
 }

@@ -108,8 +108,9 @@ static void on_end(struct upstream *u)
 		r->is_in_doubt = effect_of(r) != RELAYED_READS;
 	if (may_retry(r, f) && job_retry(&r->job, f, u->failed_since_ms, r->is_in_doubt))
 		return;
-	/* An error describes only its own attempt. */
-	if (u->status == 0 || f->kind == FAILURE_BROKEN || (was_in_doubt && !f->error.outcome_unknown))
+	/* A gateway's error must not pass for a node's, and any error describes only its own attempt. */
+	if (u->status == 0 || (f->kind == FAILURE_BROKEN && !u->has_request_id) ||
+	    (was_in_doubt && !f->error.outcome_unknown))
 		fail(&r->job, f);
 	else
 		job_respond(&r->job, u->content_type);

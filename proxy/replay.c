@@ -100,7 +100,7 @@ static void interrupt(struct replay *r, const struct failure *f)
 {
 	struct journal *j = r->journal;
 
-	if (f->error.reason == QUERY_REASON_TOO_LONG || !retries_allow(&(struct retries){0}, f, false)) {
+	if (f->error.reason == QUERY_REASON_TOO_LONG || !retries_allow(&(struct retries){0}, f, true)) {
 		give_up(r, QUERY_REASON_NONE, query_code_name(f->error.code));
 		return;
 	}

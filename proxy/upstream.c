@@ -65,13 +65,12 @@ static bool on_body(void *arg, const void *bytes, size_t len)
 static void set_failure(struct upstream *u, enum db_err err, const struct errmsg *em)
 {
 	char why[ERRMSG_TEXT_MAX];
-	bool has_request_id = false;
 
 	if (err == DB_OK && !u->body.failed) {
 		if (u->status == 200)
 			return;
-		upstream_walk_headers(u, find_request_id, &has_request_id);
-		failure_of_status(&u->failure, u->status, has_request_id, span_of(&u->body).p, u->body.len);
+		upstream_walk_headers(u, find_request_id, &u->has_request_id);
+		failure_of_status(&u->failure, u->status, u->has_request_id, span_of(&u->body).p, u->body.len);
 		return;
 	}
 	if (u->is_abandoned)
@@ -163,10 +162,10 @@ bool upstream_start(struct upstream *u, struct proxy *p, const struct upstream_r
 	u->host = r->host;
 	u->headers = r->headers;
 	u->status = 0;
-	u->failure = (struct failure){NO_FAILURE};
+	u->failure = (struct failure){.kind = NO_FAILURE};
 	u->generation = p->hosts.generation;
 	u->failed_since_ms = u->started_ms = clock_mono_ms();
-	u->is_abandoned = u->is_cancelled = false;
+	u->has_request_id = u->is_abandoned = u->is_cancelled = false;
 	u->cancel_key[0] = '\0';
 	if (r->may_begin)
 		draw_cancel_key(u->cancel_key);

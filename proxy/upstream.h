@@ -33,6 +33,7 @@ struct upstream {
 	/* The response. Only `failure` is valid if it has not come. */
 	int status;
 	char content_type[128];
+	bool has_request_id;   /* An error response has the header that every node sends. */
 	struct buf head, body; /* The latter has what on_body has not got. */
 	struct failure failure;
 	uint64_t generation;      /* of the hosts, when it was sent */

@@ -4,6 +4,8 @@
 #include <assert.h>
 #include <sys/param.h>
 
+#include "common/json/json.h"
+
 /* A failover causes these failures, but so do lasting faults, such as a remote cluster that is down. */
 #define EXPIRED_MAX   8
 #define DOUBTFUL_MAX  3
@@ -28,16 +30,24 @@ static enum query_code code_of_refusal(int status)
 	return status == 429 ? QUERY_OVERLOADED : QUERY_BAD_REQUEST;
 }
 
+/* Other servers send JSON with a code too. */
+static bool has_status_error(const void *body, size_t len)
+{
+	struct json *json = json_parse(body, len, NULL);
+	const bool has_it = json_string_is(json, "status", "error");
+
+	json_free(json);
+	return has_it;
+}
+
 void failure_of_status(struct failure *f, int status, bool has_request_id, const void *body, size_t len)
 {
 	const bool is_gateways_status = status == 502 || status == 504; /* Its body may look like a node's. */
 
 	query_error_read(&f->error, body, len);
-	if (has_request_id ||
-	    (f->error.code != QUERY_OK && query_code_http_status(f->error.code) == status && !is_gateways_status)) {
+	if (f->error.code != QUERY_OK && query_code_http_status(f->error.code) == status &&
+	    (has_request_id || !is_gateways_status) && has_status_error(body, len)) {
 		f->kind = FAILURE_REPORTED;
-		if (f->error.code == QUERY_OK)
-			query_error_set(&f->error, QUERY_BAD_REQUEST, "the node has responded with status %d", status);
 		return;
 	}
 	f->kind = status >= 500 || status == 408 ? FAILURE_BROKEN : FAILURE_FOREIGN;

@@ -46,7 +46,7 @@ struct journal *journals_find_obsolete(struct journals *t, uint64_t now_ms)
 	struct journal *j;
 
 	TAILQ_FOREACH(j, &t->list, listed) {
-		if (now_ms - j->used_ms < age_ms_max && t->bytes <= JOURNALS_BYTES_MAX)
+		if (now_ms < j->used_ms + age_ms_max && t->bytes <= JOURNALS_BYTES_MAX)
 			break;
 		if (j->job == NULL && j->replay == NULL)
 			return j;
@@ -235,5 +235,5 @@ bool journal_is_urgent(const struct journal *j, uint64_t generation, uint64_t no
 	if (!j->can_replay || !j->is_in_transaction || j->generation == generation ||
 	    j->checked_generation == generation || j->replay != NULL)
 		return false;
-	return j->job != NULL || now_ms - j->used_ms < (j->has_locks ? IDLE_MS : ACTIVE_MS);
+	return j->job != NULL || now_ms < j->used_ms + (j->has_locks ? IDLE_MS : ACTIVE_MS);
 }

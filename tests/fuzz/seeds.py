@@ -410,7 +410,32 @@ def zone():
         yield "text%d" % i, value
 
 
-TARGETS = {"cluster": cluster, "federation": federation, "files": files, "hrana": hrana, "idempotency": idempotency, "http": http, "json": json_texts, "pipeline": pipeline, "request": request, "rows": rows, "sql": sql,
+def proxy():
+    baton = "00" * 25 + "31" + "01" * 16
+    stmt = {"sql": "UPDATE t SET n = ? RETURNING n", "args": [{"type": "float", "value": 1.5}]}
+    probe = {"stmt": {"sql": "SELECT 1"}, "condition": {"type": "not", "cond": {"type": "is_autocommit"}}}
+    batch = {"steps": [{"stmt": stmt}, {"stmt": {"sql": "COMMIT", "replay": None}}, probe]}
+    requests = [{"type": "store_sql", "sql_id": 1, "sql": "SAVEPOINT a"}, {"type": "execute", "stmt": {"sql_id": 1}},
+                {"type": "batch", "batch": batch}, {"type": "sequence", "sql": "BEGIN; CREATE TEMP TABLE x(a)"}]
+    row, cols = [{"type": "integer", "value": "7"}], [{"name": "n", "decltype": None}]
+    end = {"affected_row_count": 1, "replay": "lock:00:", "query_duration_ms": 0.1, "last_insert_rowid": "3"}
+    error = {"message": "m", "code": "SQLITE_BUSY", "reason": "locked"}
+    steps = {"step_results": [{"cols": cols, "rows": [row], **end}, None], "step_errors": [None, error]}
+    results = [{"type": "ok", "response": {"type": "batch", "result": steps}},
+               {"type": "error", "error": {"message": "m", "code": "NO_QUORUM", "outcome": "unknown"}}]
+    lines = [{"baton": baton}, {"type": "step_begin", "step": 0, "cols": cols}, {"type": "row", "row": row},
+             {"type": "step_end", **end}, {"type": "step_error", "step": 1, "error": error},
+             {"type": "replication_index", "replication_index": None}]
+    as_lines = lambda *documents: "".join(json.dumps(d) + "\n" for d in documents).encode()
+    for name, first in ("new", None), ("open", baton):
+        yield "pipeline_" + name, as_lines({"baton": first, "requests": requests[2:] + requests[:2], "lease_ms": 5},
+                                           {"results": results, "baton": baton})
+        yield "cursor_" + name, b"!" + as_lines({"baton": first, "batch": batch, "heartbeats": ["a"]}, *lines)
+    yield "query", as_lines({"sql": "SELECT 1; VACUUM", "request_id": "a"}) + b"format=rows&request_id=a"
+    yield "path", b"PRAGMA user_version = 1\n/parallel//v3/cursor"
+
+
+TARGETS = {"proxy": proxy, "cluster": cluster, "federation": federation, "files": files, "hrana": hrana, "idempotency": idempotency, "http": http, "json": json_texts, "pipeline": pipeline, "request": request, "rows": rows, "sql": sql,
            "stream": stream, "wal": wal, "wire": wire, "zone": zone}
 
 

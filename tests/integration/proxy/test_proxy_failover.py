@@ -83,8 +83,6 @@ def each_drivers_kind_of_transaction_survives(c):
         for sql in "BEGIN", ADD % 2:
             assert not tracked(turso, sql)[1]
         rust.run("BEGIN", ADD % 3)
-        script.ask({"type": "sequence", "sql": "SAVEPOINT outer; SELECT 1"})
-        script.run(ADD % 4)
         reader.run("BEGIN READONLY", "SELECT count(*) FROM t")
         all_ok(idle.pipeline(execute("PRAGMA foreign_keys = OFF"), store(7, "PRAGMA foreign_keys")))
         kill_master(c)
@@ -93,9 +91,11 @@ def each_drivers_kind_of_transaction_survives(c):
         assert tracked(turso, "COMMIT")[1]
         rust.ask({"type": "describe", "sql": "COMMIT"})
         rust.run("COMMIT")
-        script.run("RELEASE outer")
         reader.run("COMMIT")
         assert rows_of(idle.ask(stored(7))["result"]) == [(0,)]
+        script.ask({"type": "sequence", "sql": "SAVEPOINT outer; " + ADD % 4})
+        kill_master(c)
+        script.run("RELEASE outer")
         assert values(c) == [2, 1, 1, 1] and proxy.count("lost_transactions_total") == 0
 
 

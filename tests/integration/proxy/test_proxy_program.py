@@ -61,15 +61,15 @@ def a_wrong_option_is_named_without_its_value(ctx):
 def a_wrong_url_or_certificate_fails_requests_with_its_cause(ctx):
     c = certs.prepare(ctx, tls=certs.CLIENTS | {"client_certificates": "required"})
     own = certs.certs_of(c)
-    c.tls = certs.trusting(own, os.path.join(own, "node"))
+    c.tls = certs.trusting(own, os.path.join(own, "client"))
     c.start()
     other = certs.make_certs(ctx, os.path.join(ctx.directory, "other"))
-    certificate = ["--cert-file", os.path.join(own, "node.pem"), "--key-file", os.path.join(own, "node.key")]
+    certificate = ["--cert-file", os.path.join(own, "client.pem"), "--key-file", os.path.join(own, "client.key")]
     web = Proxy((c.address, c.port), lambda _: response(404, b"<html>"))
     cases = [([], url_of(c), "certificate required"),
              (["--ca-file", os.path.join(other, "ca.pem")], url_of(c), "certificate problem"),
              ([], web.url, "not a Grizzly node"),
-             (["--retry-for", "0"], url_of(c).replace("https", "http"), "https")]
+             ([], url_of(c).replace("https", "http"), "speaks HTTPS")]
     for words, url, text in cases:
         with LocalProxy(c, "--retry-for", "86400", *words, urls=[url], ready=False) as proxy:
             with fails("NO_MASTER", text, http=503):
@@ -86,7 +86,7 @@ def other_requests_pass_with_their_headers(c):
         client = proxy.client(keep_alive=True)
         for method, path, body, headers in [
                 ("GET", "/version", None, {}), ("HEAD", "/v3", None, {}), ("GET", "/nowhere", None, {}),
-                ("GET", "/v3/pipeline", None, {}), ("GET", "/db/query?q=SELECT%201", None, {}),
+                ("GET", "/query", None, {}), ("GET", "/db/query?q=SELECT%201", None, {}),
                 ("GET", "/", None, {"Accept": "text/html"}), ("POST", "/parallel/v3/pipeline", "{", {}),
                 ("POST", "/query", '{"sql":"SELECT nothing"}', {"X-Request-Id": "mine"}),
                 ("POST", "/query?format=xml", "SELECT 1", {"Content-Type": "application/sql"}),
