@@ -5,7 +5,7 @@ import { eq, relations } from "drizzle-orm";
 import { drizzle } from "drizzle-orm/libsql";
 import { migrate } from "drizzle-orm/libsql/migrator";
 import { integer, sqliteTable } from "drizzle-orm/sqlite-core";
-import { authToken, MIGRATIONS, runBuyers, UNDO, url } from "./shop.mjs";
+import { addProducts, authToken, MIGRATIONS, runBuyers, UNDO, url } from "./shop.mjs";
 
 const table = (name, columns) => sqliteTable(name, { id: integer().primaryKey({ autoIncrement: true }), ...columns });
 const product = table("product", { stock: integer() });
@@ -33,3 +33,6 @@ await runBuyers((buyer, product_id, meet) =>
     return tx.query.sale.findFirst({ where: eq(sale.id, sale_id), with: { lines: true } });
   }),
 );
+
+const insert = (stock) => db.insert(product).values({ stock });
+await addProducts(insert, (stocks) => db.batch(stocks.map(insert)));

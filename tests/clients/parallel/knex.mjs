@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import client from "@libsql/knex-libsql";
 import knex from "knex";
-import { authToken, BUYERS, runBuyers, UNDO, url } from "./shop.mjs";
+import { addProducts, authToken, BUYERS, runBuyers, UNDO, url } from "./shop.mjs";
 
 const connection = { filename: `${url}?authToken=${authToken}` };
 const db = knex({ client, connection, useNullAsDefault: true, pool: { max: BUYERS } });
@@ -46,5 +46,10 @@ await runBuyers((buyer, product_id, meet) =>
     const lines = await tx("sale").join("line", "line.sale_id", "sale.id").where("sale.id", sale_id).select("buyer");
     return { buyer: lines[0].buyer, lines };
   }),
+);
+
+await addProducts(
+  (stock) => db("product").insert({ stock }),
+  (stocks) => db.batchInsert("product", stocks.map((stock) => ({ stock })), 1),
 );
 await db.destroy();

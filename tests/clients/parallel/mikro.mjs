@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { isMainThread, Worker, workerData } from "node:worker_threads";
 import { EntitySchema, MikroORM } from "@mikro-orm/libsql";
-import { authToken, BUYERS, newCounter, runBuyer, UNDO, url } from "./shop.mjs";
+import { addProducts, authToken, BUYERS, newCounter, runBuyer, UNDO, url } from "./shop.mjs";
 
 async function connect(stockIsOptional) {
   const id = { type: "integer", primary: true };
@@ -50,4 +50,11 @@ await runBuyer(number, arrivals, (buyer, productId, meet) =>
     return em.findOneOrFail(Sale, sale.id, { populate: ["lines"], refresh: true });
   }),
 );
+
+if (isMainThread) {
+  await addProducts(
+    (stock) => orm.em.fork().insert(Product, { stock }),
+    (stocks) => orm.em.fork().transactional((em) => stocks.forEach((stock) => em.create(Product, { stock }))),
+  );
+}
 await orm.close();

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { PrismaLibSql } from "@prisma/adapter-libsql";
 import { generateClient } from "../prisma_generate.mjs";
-import { authToken, BUYERS, MIGRATIONS, runBuyers, UNDO, url } from "./shop.mjs";
+import { addProducts, authToken, BUYERS, MIGRATIONS, runBuyers, UNDO, url } from "./shop.mjs";
 
 const PrismaClient = await generateClient(`
   model product {
@@ -44,3 +44,6 @@ await runBuyers((buyer, productId, meet) =>
     return tx.sale.findUnique({ where: { id }, include: { lines: true } });
   }),
 );
+
+const create = (stock) => clients[0].product.create({ data: { stock } });
+await addProducts(create, (stocks) => clients[0].$transaction(stocks.map(create)));

@@ -1,14 +1,12 @@
-// The workload that each ORM runs at /parallel/, without a retry loop. test_parallel_orms.py checks the totals.
+// The workload that each ORM and driver runs, without a retry loop. tests/support/shop.py checks the totals.
 //
 // A migration creates the tables and two products, and another rebuilds `product`, to which a line refers. Then each
 // transaction inserts a sale, reads and rewrites a product's stock, adds a line in a nested transaction, rolls back a
-// second nested transaction, and reads its sale with the lines.
+// second nested transaction, and reads its sale with the lines. At the end, a single write and a batch add products.
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { url as endpoint } from "../cluster.mjs";
 
-export { authToken } from "../cluster.mjs";
-export const url = `${endpoint}/parallel/`;
+export { authToken, url } from "../cluster.mjs";
 export const BUYERS = Number(process.env.BUYERS);
 export const UNDO = new Error("the nested transaction is rolled back");
 
@@ -32,6 +30,28 @@ export const MIGRATIONS = [
     "PRAGMA foreign_keys=ON",
   ],
 ];
+
+export const ADD_PRODUCT = "INSERT INTO product(stock) VALUES (?)";
+
+export async function addProducts(addOne, addMany) {
+  await addOne(70001);
+  await addMany([70002, 70003]);
+}
+
+// The transaction's statements, for a driver without an ORM. run(sql, ...args) returns the rows.
+export async function buyWithSql(run, buyer, productId, meet) {
+  const [{ id }] = await run("INSERT INTO sale(buyer) VALUES (?) RETURNING id", buyer);
+  await meet();
+  const [{ stock }] = await run("SELECT stock FROM product WHERE id = ?", productId);
+  await run("UPDATE product SET stock = ? WHERE id = ?", stock - 1, productId);
+  for (const end of ["RELEASE nested", "ROLLBACK TO nested"]) {
+    await run("SAVEPOINT nested");
+    await run("INSERT INTO line(sale_id, product_id, seen) VALUES (?, ?, ?)", id, productId, stock);
+    await run(end);
+  }
+  const lines = await run("SELECT buyer FROM sale JOIN line ON sale_id = sale.id WHERE sale.id = ?", id);
+  return { buyer: lines[0].buyer, lines };
+}
 
 export const newCounter = () => new Int32Array(new SharedArrayBuffer(4));
 
