@@ -355,9 +355,11 @@ static void free_hrana_job(struct job *job)
 	struct journal *j = h->journal;
 
 	if (j != NULL) {
+		const char *baton = h->scan.has_baton ? h->scan.baton : j->baton;
+
 		replay_cancel(j);
-		if (job->is_dropped && (!h->has_passed_baton || j->replay_count > 0))
-			cleanup_close(job->proxy, shared_headers(h), h->scan.has_baton ? h->scan.baton : j->baton);
+		if (job->is_dropped && strcmp(baton, h->passed_baton) != 0)
+			cleanup_close(job->proxy, shared_headers(h), baton);
 		journal_free(&job->proxy->journals, j);
 	}
 	upstream_fini(&h->side);

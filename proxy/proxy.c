@@ -11,6 +11,7 @@
 #define BUSY_TICK_MS       10
 #define IDLE_TICK_MS       50
 #define CONNECT_TIMEOUT_MS 2000
+#define CLOSED_MS          100  /* So long after a connection has ended, probes are frequent. */
 #define TRAFFIC_MS         5000 /* So long after a request, a transaction may still be open. */
 
 static void tls_of(const void *arg, const char *address, bool member, struct client_tls *tls)
@@ -21,6 +22,18 @@ static void tls_of(const void *arg, const char *address, bool member, struct cli
 	for (int i = 0; i < o->url_count; i++)
 		if (o->urls[i].uses_tls && strcmp(o->urls[i].address, address) == 0)
 			*tls = o->tls;
+}
+
+/* A master's death closes its idle connections. Open transactions must be replayed before others take their rows. */
+static void on_connection(void *arg, const char *address, int change)
+{
+	struct proxy *p = arg;
+
+	(void)address;
+	if (change > 0 || p->journals.count == 0)
+		return;
+	p->closed_ms = clock_mono_ms();
+	proxy_wake(p);
 }
 
 static void choose_host(struct proxy *p, uint64_t now_ms)
@@ -41,7 +54,7 @@ static void choose_host(struct proxy *p, uint64_t now_ms)
 
 static enum traffic traffic_of(const struct proxy *p, uint64_t now_ms)
 {
-	if (upstreams_are_slow(p, now_ms))
+	if (now_ms < p->closed_ms + CLOSED_MS || upstreams_are_slow(p, now_ms))
 		return TRAFFIC_WAITS;
 	return now_ms - p->request_ms < TRAFFIC_MS || p->journals.count > 0 ? TRAFFIC_FLOWS : TRAFFIC_NONE;
 }
@@ -50,16 +63,18 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 {
 	struct proxy *p = arg;
 	const uint64_t now_ms = clock_mono_ms();
+	const enum traffic traffic = traffic_of(p, now_ms);
 	struct journal *j;
 	bool is_busy;
 
 	(void)fd, (void)what;
 	p->is_in_timer = true;
 	choose_host(p, now_ms);
-	probes_send(p, traffic_of(p, now_ms), now_ms);
+	probes_send(p, traffic, now_ms);
 	upstreams_check(p, now_ms);
 	recovery_advance(p, now_ms);
-	is_busy = jobs_advance(p, now_ms) || p->recovery.is_running || p->hosts.chosen == HOST_NONE;
+	is_busy = jobs_advance(p, now_ms) || p->recovery.is_running || p->hosts.chosen == HOST_NONE ||
+		  traffic == TRAFFIC_WAITS;
 	while ((j = journals_find_obsolete(&p->journals, now_ms)) != NULL)
 		journal_free(&p->journals, j);
 	p->is_in_timer = false;
@@ -77,6 +92,8 @@ enum db_err proxy_init(struct proxy *p, struct event_base *base, struct errmsg *
 {
 	const struct http_client_options options = {.connect_timeout_ms = CONNECT_TIMEOUT_MS,
 						    .keepalive_s = 1,
+						    .on_connection = on_connection,
+						    .arg = p,
 						    .tls_of = tls_of,
 						    .tls_arg = p->options,
 						    .has_fixed_tls = true};

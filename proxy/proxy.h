@@ -33,6 +33,7 @@ struct proxy {
 	TAILQ_HEAD(, job) jobs; /* oldest first */
 	LIST_HEAD(, upstream) upstreams;
 	uint64_t request_ms; /* when the last one arrived */
+	uint64_t closed_ms;  /* when a connection to a host has last ended, beside an open stream */
 	bool is_in_timer;
 	atomic_bool is_stopping; /* The main thread sets it. */
 	struct proxy_counters counters;

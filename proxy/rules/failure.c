@@ -72,9 +72,7 @@ struct query_error failure_in_doubt(const struct failure *f)
 
 	if (f->kind == FAILURE_REPORTED && f->error.outcome_unknown)
 		return f->error;
-	if (f->kind == NO_FAILURE)
-		query_error_set(&error, QUERY_REMOTE_ERROR, IN_DOUBT "a statement has failed when it was repeated");
-	else if (f->error.code == QUERY_STREAM_EXPIRED)
+	if (f->error.code == QUERY_STREAM_EXPIRED)
 		query_error_set(&error, QUERY_STREAM_EXPIRED, IN_DOUBT "its stream has expired");
 	else
 		query_error_set(&error, QUERY_REMOTE_ERROR, IN_DOUBT "%.400s", f->error.message);

@@ -25,7 +25,7 @@ void failure_set(struct failure *f, enum failure_kind kind, const char *why);
 
 bool failure_is_unanswered(const struct failure *f); /* The request may have run, but no node has told its outcome. */
 bool failure_is_failover(const struct failure *f);
-/* Returns the error for a write that may have been committed. f may also be of the kind NO_FAILURE. */
+/* Returns the error for a write that may have been committed. NO_FAILURE has a statement's message. */
 struct query_error failure_in_doubt(const struct failure *f);
 
 /* The retries of one request. All zero at first. */

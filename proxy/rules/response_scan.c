@@ -179,6 +179,8 @@ static enum part take_statement_error(struct response_scan *s, const struct json
 	const bool is_busy = strcmp(code, "SQLITE_BUSY") == 0;
 	struct step_hint *hint;
 
+	if (!s->has_statement_error && s->error.code == QUERY_OK)
+		query_error_set(&s->error, QUERY_OK, "%s", json_get_string_or(error, "message", ""));
 	s->has_statement_error = true;
 	s->has_lost_lock |= json_string_is(error, "reason", "lock_lost");
 	if (is_busy && json_string_is(error, "reason", "locked")) {
@@ -377,8 +379,8 @@ void response_scan_take_failure(const struct response_scan *s, struct failure *f
 		return;
 	if (s->is_invalid || !s->has_ended || s->depth > 0 || !s->has_baton) {
 		failure_set(f, FAILURE_TRUNCATED, "the response is incomplete, or not Grizzly's");
-	} else if (s->error.code != QUERY_OK) {
-		f->kind = FAILURE_REPORTED;
+	} else {
+		f->kind = s->error.code != QUERY_OK ? FAILURE_REPORTED : NO_FAILURE;
 		f->error = s->error;
 	}
 }

@@ -31,13 +31,13 @@ struct response_scan {
 	bool has_baton;
 	struct step_hint *hints;  /* owned; for each step; NULL: all are empty */
 	struct query_error error; /* the first failure of the whole request; QUERY_OK: none */
-	bool has_statement_error;
-	bool has_effect;     /* A statement other than a read or ROLLBACK has succeeded. */
-	bool is_aborted;     /* by a conflict */
-	bool has_lost_lock;  /* A replayed statement could not get its lock back. */
-	bool exceeds_record; /* The response is too large for an idempotency record. */
-	bool differs;        /* from the bytes that were to be skipped */
-	bool is_invalid;     /* also if memory is short */
+	bool has_statement_error; /* Without such a failure, `error` has the message of the first. */
+	bool has_effect;          /* A statement other than a read or ROLLBACK has succeeded. */
+	bool is_aborted;          /* by a conflict */
+	bool has_lost_lock;       /* A replayed statement could not get its lock back. */
+	bool exceeds_record;      /* The response is too large for an idempotency record. */
+	bool differs;             /* from the bytes that were to be skipped */
+	bool is_invalid;          /* also if memory is short */
 
 	/* Private. */
 	void *hash;
