@@ -15,8 +15,9 @@ class LocalProxy:
 
     address, tls = "127.0.0.1", None
 
-    def __init__(self, c, *words, urls=None, ready=True):
+    def __init__(self, c, *words, urls=None, ready=True, environment=None):
         self.c, self.ctx, self.token = c, c.ctx, c.token
+        self.environment = environment or c.ctx.environment
         self.ports = Ports(0)
         self.port = self.ports.base
         self.url = "http://%s:%d" % (self.address, self.port)
@@ -31,8 +32,12 @@ class LocalProxy:
         with open(self.log_path, "ab") as out:
             self.process = subprocess.Popen([os.path.join(self.ctx.build_dir, "grizzly-proxy"), *self.words],
                                             stdin=subprocess.DEVNULL, stdout=out, stderr=out,
-                                            env=self.ctx.environment())
+                                            env=self.environment())
         self.await_status("/ready" if ready else "/health", 200)
+
+    def set_urls(self, urls):
+        """They apply from the next start."""
+        self.words[1] = ",".join(urls)
 
     def await_status(self, path, status):
         def has_status():

@@ -1,16 +1,12 @@
 """The Python driver hides a failover, applies nothing twice, and never goes on with a result that has changed."""
-import time
-
 from support import certs
 from support.driver import connect, grizzlydb, raises, rows, url_of
 from support.fakes import Relay
-from support.group import Group
 from support.harness import scenario
 from support.hosts import Hosts
 
 TABLES = """CREATE TABLE t(id INTEGER PRIMARY KEY, n UNIQUE, at DEFAULT (julianday('now')), r DEFAULT (random()));
     CREATE TABLE counter(id INTEGER PRIMARY KEY, n); INSERT INTO counter VALUES (1, 0), (2, 0);"""
-PARTITIONED_TABLES = TABLES.replace("INSERT", "ALTER TABLE counter PARTITION BY (id); INSERT")
 ADD = "UPDATE counter SET n = n + 1 WHERE id = 1 RETURNING n"
 READ = "SELECT n FROM counter WHERE id = 1"
 SERIES = "SELECT value, n FROM generate_series(1, 200000), counter WHERE id = 1"
@@ -87,39 +83,6 @@ def a_changed_result_loses_the_transaction(c, next_call):
     assert rows(db, "SELECT * FROM t") == []
 
 
-@scenario(start=False, cases={"lost": (False,), "committed": (True,)})
-def a_group_tells_the_outcome_of_a_commit_whose_replay_differs(ctx, has_committed):
-    c = Group(ctx, 2, replicas=2)[2]
-    c.ok(PARTITIONED_TABLES)
-    transport, db = interfering(c)
-    db.execute(ADD)
-
-    def fail_over():
-        kill_master(c)
-        connect(c, isolation_level=None).execute("UPDATE counter SET n = n + 10")
-
-    if has_committed:
-        transport.then = fail_over
-        db.commit()
-    else:
-        fail_over()
-        with raises(grizzlydb.TransactionLost, "another result"):
-            db.commit()
-    assert rows(db, "SELECT n FROM counter ORDER BY id") == [(10 + has_committed,), (10,)]
-
-
-@scenario()
-def a_key_from_the_gap_is_still_free_after_the_next_failover(c):
-    c.ok(TABLES)
-    kill_master(c)
-    db = connect(c)
-    inserted = rows(db, "INSERT INTO t(n) VALUES (1) RETURNING *")
-    kill_master(c)
-    connect(c, isolation_level=None).execute("INSERT INTO t(n) VALUES (2)")
-    db.commit()
-    assert rows(db, "SELECT * FROM t WHERE n = 1") == inserted
-
-
 class Counting(grizzlydb.Transport):
     """Lists the hosts that have got its requests."""
 
@@ -147,37 +110,6 @@ def a_host_that_is_cut_off_gets_no_second_request(ctx, rolls_back):
     assert rows(db, ADD) == [(1 if rolls_back else 2,)]
     db.commit()
     assert transport.asked.count(c.address) == 1, transport.asked
-
-
-@scenario()
-def the_commit_of_reads_needs_no_replay(c):
-    c.ok(TABLES)
-    db = connect(c)
-    db.execute("BEGIN")
-    db.execute(READ)
-    kill_master(c)
-    connect(c, isolation_level=None).execute(ADD)
-    db.commit()
-    assert rows(db, READ) == [(1,)]
-
-
-@scenario(start=False, cases={"cluster": (False,), "group": (True,)})
-def a_lost_response_applies_nothing_twice(ctx, is_group):
-    c = Group(ctx, 2, replicas=2)[2] if is_group else ctx.cluster().start()
-    c.ok(PARTITIONED_TABLES if is_group else TABLES)
-    transport, db = interfering(c, isolation_level=None)
-    total = 0
-    for then in (lambda: None), (lambda: kill_master(c)):
-        transport.then = then
-        assert rows(db, ADD) == [(total + 1,)]
-        db.execute("BEGIN")
-        assert rows(db, ADD) == [(total + 2,)]
-        transport.then = then
-        assert rows(db, ADD) == [(total + 3,)]
-        transport.then = then
-        db.commit()
-        total += 3
-        assert rows(db, READ) == [(total,)]
 
 
 @scenario()
@@ -257,21 +189,6 @@ def a_read_that_breaks_off_goes_on_with_the_same_rows(c, is_in_transaction):
             rest = cursor.fetchall()
             assert rest == [(value, 0) for value in range(200001 - len(rest), 200001)] and len(rest) > 150000
         db.rollback()
-
-
-@scenario(replicas=0, settings={"retries": {"count_max": 2}})
-def a_clock_that_is_behind_costs_one_retry(c):
-    c.ok(TABLES)
-    db = connect(c, isolation_level=None)
-    for _ in range(5):
-        db.execute(ADD)
-    real_time = time.time
-    for expected, begin in (6, ""), (7, "BEGIN"):
-        time.time = lambda: real_time() - 3600 * expected
-        db.execute(begin)
-        db.execute(ADD)
-        db.commit()
-        assert rows(db, READ) == [(expected,)]
 
 
 @scenario(replicas=0)

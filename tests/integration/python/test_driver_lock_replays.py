@@ -4,8 +4,8 @@ import concurrent.futures
 from support.driver import connect, grizzlydb, raises, rows
 from support.harness import scenario
 from support.hrana import execute, fails, open_stream
-from support.lock_replays import (ADD, ADVISORY, LOCK, LOST, NEXT_JOB, TABLES, begin, cancel_all, commit_fails,
-                                  kill_master, lock_briefly, open_transactions, take)
+from support.lock_replays import (ADD, ADVISORY, LOCK, LOST, TABLES, begin, cancel_all, commit_fails, kill_master,
+                                  lock_briefly, open_transactions, take)
 from support.metrics import metrics
 
 
@@ -81,19 +81,6 @@ def the_write_lock_is_checked_too(c):
     lock_briefly(c, 1)
     with raises(grizzlydb.TransactionLost, LOST):
         db.execute("SELECT 1")
-
-
-@scenario()
-def skip_locked_picks_the_same_rows_again(c):
-    c.ok(TABLES)
-    first, second, third = begin(c), begin(c), begin(c)
-    assert [rows(db, NEXT_JOB, 2) for db in (first, second, third)] == [[(1,)], [(2,)], []]
-    first.rollback()
-    kill_master(c)
-    third.execute("SELECT 1")
-    second.execute("SELECT 1")
-    assert c.query("SELECT id FROM job WHERE id <= 2 FOR UPDATE SKIP LOCKED").rows == [[1]]
-    second.commit()
 
 
 @scenario(cases={"advisory": ("BEGIN", ADVISORY % 1), "exclusive": ("BEGIN EXCLUSIVE", "SELECT 1")})

@@ -1,57 +1,24 @@
-"""What the driver reports is what happened, whatever a proxy or the client's clock does."""
+"""The driver's own errors and connections. test_outcome_rules.py has the cases that it shares with grizzly-proxy."""
 import os
 import socket
-import time
 import traceback
 from unittest import mock
 
 from support import certs
 from support.driver import connect, grizzlydb, raises, rows, url_of
-from support.group import Group
 from support.harness import scenario
-from support.proxy import INTERIM, OWN_ERRORS, Proxy, response, without_date
+from support.proxy import OWN_ERRORS, Proxy
 
-KINDS = {"cluster": (False,), "group": (True,)}
 ADD = "UPDATE account SET n = n + ? WHERE id = ?"
-IDS = range(1, 5)  # in both partitions
-NO_ROUTE = response(404, b'{"status":"error","code":"NOT_FOUND","message":"no such path"}')
 
 
-def start(ctx, is_group=False, **settings):
+def start(ctx):
     """Returns the cluster, its proxy, and a connection to that in autocommit mode."""
-    c = Group(ctx, 2, settings=settings)[2] if is_group else ctx.cluster(replicas=0, settings=settings).start()
+    c = ctx.cluster(replicas=0).start()
     c.ok("CREATE TABLE account(id INTEGER PRIMARY KEY, n CHECK (n >= 0))")
-    if is_group:
-        c.ok("ALTER TABLE account PARTITION BY (id)")
     c.ok("INSERT INTO account VALUES (1, 0), (2, 0), (3, 0), (4, 0)")
     proxy = Proxy((c.address, c.port))
     return c, proxy, connect(c, proxy.url, isolation_level=None)
-
-
-def balance(c, account=1):
-    return c.query("SELECT n FROM account WHERE id = %d" % account).value
-
-
-def hold_back(_):
-    return None
-
-
-def forward(request):
-    return request.forward()
-
-
-@scenario(start=False, cases=KINDS)
-def a_proxys_error_hides_no_commit(ctx, is_group):
-    c, proxy, db = start(ctx, is_group)
-    handlers = [lambda request: INTERIM + request.forward()]
-    for error in OWN_ERRORS.values():
-        handlers += [lambda _, error=error: error, lambda request, error=error: request.forward() and error]
-    for count, handle in enumerate(handlers, 1):
-        for text, sql in (b"UPDATE", ADD), (None, "BEGIN"), (None, ADD), (b"UPDATE", ADD), (b"COMMIT", "COMMIT"):
-            caught = text and proxy.intercept(text, handle)
-            db.execute(sql, [1, 1] if sql == ADD else [])
-            assert caught != []
-        assert balance(c) == 3 * count
 
 
 @scenario(start=False)
@@ -62,7 +29,7 @@ def without_keys_a_proxys_error_leaves_the_outcome_unknown(ctx):
         proxy.intercept(b"UPDATE", lambda request: request.forward() and error)
         with raises(grizzlydb.OutcomeUnknown, "HTTP status"):
             db.execute(ADD, [1, 1])
-    assert balance(c) == len(OWN_ERRORS)
+    assert c.query("SELECT n FROM account WHERE id = 1").value == len(OWN_ERRORS)
 
 
 @scenario(start=False)
@@ -77,93 +44,6 @@ def a_proxys_limits_are_kept_or_named(ctx):
     proxy.handle = lambda _: OWN_ERRORS["429"]
     with raises(grizzlydb.OperationalError, "too many requests (HTTP status 429)"):
         db.execute("SELECT 1")
-
-
-@scenario(start=False, cases=KINDS)
-def the_late_copy_of_a_failed_write_has_no_effect(ctx, is_group):
-    c, proxy, db = start(ctx, is_group)
-    writes = [(grizzlydb.IntegrityError, "UPDATE account SET n = n - 30 WHERE id = %d" % account) for account in IDS]
-    writes += [(grizzlydb.IntegrityError, "UPDATE account SET n = n - 1"),
-               (grizzlydb.IntegrityError, "UPDATE OR ROLLBACK account SET n = n - 1 WHERE id = 1"),
-               (grizzlydb.OperationalError, "UPDATE later SET n = 0")]
-    copies = []
-    for handle in hold_back, forward:  # The driver cannot see that the second keeps a copy.
-        for kind, sql in writes:
-            caught = proxy.intercept(b"UPDATE", handle)
-            with raises(kind):
-                db.execute(sql)
-            copies += caught
-    c.ok("UPDATE account SET n = 100; CREATE TABLE later(n); INSERT INTO later VALUES (100)")
-    assert [b"was revoked" in copy.forward() for copy in copies] == [True] * 2 * len(writes)
-    assert rows(db, "SELECT n FROM account UNION SELECT n FROM later") == [(100,)]
-
-
-@scenario(start=False, cases=KINDS)
-def a_copy_that_overtakes_the_revocation_is_a_success(ctx, is_group):
-    c, proxy, _ = start(ctx, is_group)
-
-    def deliver_copy_first(revocation):
-        c.ok("UPDATE account SET n = 100")
-        caught[0].forward()
-        return revocation.forward()
-
-    for _ in range(12):  # The random key chooses the partition that decides.
-        c.ok("UPDATE account SET n = 0")
-        db = connect(c, proxy.url, isolation_level=None)
-        proxy.intercept(b"idempotency_key", deliver_copy_first)
-        caught = proxy.intercept(b"UPDATE", hold_back)
-        assert rows(db, "UPDATE account SET n = n - 30 RETURNING n") == [(70,)] * len(IDS)
-        assert balance(c) == 70
-
-
-@scenario(start=False)
-def a_failure_that_cannot_be_made_final_has_an_unknown_outcome(ctx):
-    c, proxy, db = start(ctx)
-    proxy.intercept(b"UPDATE", hold_back)
-    with raises(grizzlydb.OutcomeUnknown, "CHECK"):
-        db.execute("UPDATE %s:%d@account SET n = -1" % (c.address, c.port))
-    proxy.handle = lambda request: NO_ROUTE if request.is_revocation else request.forward()  # like release 0.5.0
-    with raises(grizzlydb.IntegrityError):
-        db.execute(ADD, [-1, 1])
-    proxy.intercept(b"UPDATE", hold_back)
-    with raises(grizzlydb.OutcomeUnknown, "CHECK"):
-        db.execute(ADD, [-1, 1])
-
-
-@scenario(start=False, cases=KINDS)
-def the_late_copy_of_a_pragma_overwrites_nothing(ctx, is_group):
-    _, proxy, db = start(ctx, is_group)
-    for name, form in ("user_version", "PRAGMA %s = %d"), ("application_id", 'pragma main."%s"(%d);'):
-        caught = proxy.intercept(name.encode(), hold_back)
-        db.execute(form % (name, 1))
-        db.execute(form % (name, 2))
-        caught[0].forward()
-        assert rows(db, "PRAGMA " + name) == [(2,)]
-
-
-@scenario(start=False, cases=KINDS)
-def a_write_whose_record_is_gone_is_not_repeated_with_any_clock(ctx, is_group):
-    c, proxy, db = start(ctx, is_group, retries={"count_max": 3})
-    proxy.handle = lambda request: without_date(request.forward())
-    other, real_time = connect(c, isolation_level=None), time.time
-
-    def lose_response_and_record(request):
-        request.forward()
-        for _ in range(4):
-            other.execute(ADD, [0, 1])
-            other.executemany(ADD, [[0, 1]])
-
-    for count, offset_s in enumerate((60, -60, 86400, 0), 1):
-        with mock.patch("time.time", lambda: real_time() + offset_s):
-            for text, script in (b"UPDATE", "%s"), (b"COMMIT", "BEGIN; %s; COMMIT"):
-                caught = proxy.intercept(text, lose_response_and_record)
-                try:
-                    db.executescript(script % ADD.replace("?", "1"))
-                    assert text == b"COMMIT"  # The master remembers that response.
-                except grizzlydb.OutcomeUnknown as error:
-                    assert error.error_code == "GONE"
-                caught[0].forward()
-        assert balance(c) == 2 * count
 
 
 @scenario(start=False)

@@ -1,0 +1,339 @@
+"""What a client is told is what happened, whatever an intermediary or the client's clock does.
+
+grizzlydb and grizzly-proxy follow the same rules on retries, clocks, revocations and replays, so each case runs with
+both. A relay between them and the cluster disturbs the requests.
+"""
+import contextlib
+import time
+from unittest import mock
+
+from support.driver import connect, grizzlydb
+from support.faults import Faults
+from support.group import Group
+from support.harness import scenario
+from support.hrana import HranaError
+from support.local_proxy import LocalProxy
+from support.lock_replays import LOCK, LOST, NEXT_JOB, TABLES, cancel_all, kill_master
+from support.plain_client import PlainClient
+from support.proxy import INTERIM, OWN_ERRORS, Proxy, response, without_date
+
+ADD = "UPDATE account SET n = n + 1 WHERE id = 1 RETURNING n"
+IDS = range(1, 5)  # in both partitions
+NO_ROUTE = response(404, b'{"status":"error","code":"NOT_FOUND","message":"no such path"}')
+
+
+class Failed(AssertionError):
+    def __init__(self, code, message, is_unknown):
+        super().__init__("%s, %s: %s" % (code, "unknown" if is_unknown else "undone", message))
+        self.code, self.is_unknown = code, is_unknown
+
+
+class Driver:
+    """Like ThroughProxy, it makes connections: functions that run statements, and return the last one's rows."""
+
+    LOSS = "RESULT_CHANGED"
+
+    def __init__(self, c, relay, _cleanup):
+        self.c, self.relay = c, relay
+
+    def connect(self):
+        db = connect(self.c, self.relay.url, isolation_level=None)
+
+        def run(*sqls):
+            try:
+                return [db.execute(sql).fetchall() for sql in sqls][-1]
+            except grizzlydb.Error as e:
+                raise Failed(e.error_code, str(e), isinstance(e, grizzlydb.OutcomeUnknown)) from e
+        return run
+
+    def wrong_clock(self, offset_s):
+        real_time = time.time
+        return mock.patch("time.time", lambda: real_time() + offset_s)
+
+    def held_back(self):
+        """No replay starts in this block."""
+        return contextlib.nullcontext()
+
+
+class ThroughProxy:
+    LOSS = "STREAM_EXPIRED"
+    shape = "pipeline"
+
+    def __init__(self, c, relay, cleanup):
+        self.c, self.faults = c, None
+        self.proxy = cleanup.enter_context(LocalProxy(c, urls=[relay.url]))
+
+    def connect(self):
+        client = PlainClient(self.proxy.client(keep_alive=True), self.shape)
+
+        def run(*sqls):
+            try:
+                return [client.run(sql)["rows"] for sql in sqls][-1]
+            except HranaError as e:
+                raise Failed(e.code, e.message, e.outcome == "unknown") from e
+        return run
+
+    @contextlib.contextmanager
+    def wrong_clock(self, offset_s):
+        """The first use restarts the proxy. A sanitizer allows no preloaded library, so the clock stays right."""
+        if not self.c.ctx.sanitizer:
+            if self.faults is None:
+                self.faults = Faults(self.c.ctx)
+                self.proxy.stop()
+                self.faults.prepare(self.proxy).start()
+            self.faults.wall(offset_s)
+        yield
+
+    @contextlib.contextmanager
+    def held_back(self):
+        pid = self.c.freeze_pid(self.proxy.process.pid)
+        yield
+        self.c.thaw(pid)
+
+
+class CursorsThroughProxy(ThroughProxy):
+    shape = "cursor"
+
+
+CLIENTS = {"driver": Driver, "proxy": ThroughProxy, "proxy_cursors": CursorsThroughProxy}
+
+
+def case(places=("cluster", "group"), replicas=0, settings=None, **marks):
+    """Registers function(c, relay, client) as a scenario for each kind of client and each place."""
+    cases = {"%s_%s" % (name, place): (kind, place) for name, kind in CLIENTS.items() for place in places}
+
+    def register(function):
+        def run(ctx, kind, place):
+            c = start(ctx, place == "group", replicas, settings)
+            relay = Proxy((c.address, c.port))
+            with contextlib.ExitStack() as cleanup:
+                function(c, relay, kind(c, relay, cleanup))
+
+        run.__name__ = function.__name__
+        return scenario(start=False, cases=cases, **marks)(run)
+    return register
+
+
+def start(ctx, is_group, replicas, settings):
+    options = {"replicas": replicas, "settings": settings}
+    c = Group(ctx, 2, **options)[2] if is_group else ctx.cluster(**options).start()
+    c.ok("CREATE TABLE account(id INTEGER PRIMARY KEY, n CHECK (n >= 0))")
+    if is_group:
+        c.ok("ALTER TABLE account PARTITION BY (id)")
+    c.ok("INSERT INTO account VALUES (1, 0), (2, 0), (3, 0), (4, 0)")
+    return c
+
+
+@contextlib.contextmanager
+def fails(code="", text="", is_unknown=False):
+    try:
+        yield
+    except Failed as e:
+        assert e.code.startswith(code) and text in str(e) and e.is_unknown == is_unknown, e
+    else:
+        raise AssertionError("expected an error, got none")
+
+
+def balance(c, account=1):
+    return c.query("SELECT n FROM account WHERE id = %d" % account).value
+
+
+def hold_back(_):
+    return None
+
+
+def forward(request):
+    return request.forward()
+
+
+@case()
+def an_intermediarys_error_hides_no_commit(c, relay, client):
+    run = client.connect()
+    handlers = [lambda request: INTERIM + request.forward()]
+    for error in OWN_ERRORS.values():
+        handlers += [lambda _, error=error: error, lambda request, error=error: request.forward() and error]
+    for count, handle in enumerate(handlers, 1):
+        for text, sql in (b"UPDATE", ADD), (None, "BEGIN"), (None, ADD), (b"UPDATE", ADD), (b"COMMIT", "COMMIT"):
+            caught = text and relay.intercept(text, handle)
+            run(sql)
+            assert caught != []
+        assert balance(c) == 3 * count
+
+
+@case()
+def the_late_copy_of_a_failed_write_has_no_effect(c, relay, client):
+    run = client.connect()
+    writes = [("SQLITE_CONSTRAINT", "UPDATE account SET n = n - 30 WHERE id = %d" % account) for account in IDS]
+    writes += [("SQLITE_CONSTRAINT", "UPDATE account SET n = n - 1"),
+               ("SQLITE_CONSTRAINT", "UPDATE OR ROLLBACK account SET n = n - 1 WHERE id = 1"),
+               ("SQLITE_ERROR", "UPDATE later SET n = 0")]
+    copies = []
+    for handle in hold_back, forward:  # The client cannot see that the second keeps a copy.
+        for code, sql in writes:
+            caught = relay.intercept(b"UPDATE", handle)
+            with fails(code):
+                run(sql)
+            copies += caught
+    c.ok("UPDATE account SET n = 100; CREATE TABLE later(n); INSERT INTO later VALUES (100)")
+    assert [b"was revoked" in copy.forward() for copy in copies] == [True] * 2 * len(writes)
+    assert run("SELECT n FROM account UNION SELECT n FROM later") == [(100,)]
+
+
+@case()
+def a_copy_that_overtakes_the_revocation_is_a_success(c, relay, client):
+    def deliver_copy_first(revocation):
+        c.ok("UPDATE account SET n = 100")
+        caught[0].forward()
+        return revocation.forward()
+
+    for _ in range(12):  # The random key chooses the partition that decides.
+        c.ok("UPDATE account SET n = 0")
+        run = client.connect()
+        relay.intercept(b"idempotency_key", deliver_copy_first)
+        caught = relay.intercept(b"UPDATE", hold_back)
+        assert run("UPDATE account SET n = n - 30 RETURNING n") == [(70,)] * len(IDS)
+        assert balance(c) == 70
+
+
+@case(["cluster"])
+def a_failure_that_cannot_be_made_final_has_an_unknown_outcome(c, relay, client):
+    run = client.connect()
+    relay.intercept(b"UPDATE", hold_back)
+    with fails(text="CHECK", is_unknown=True):
+        run("UPDATE %s:%d@account SET n = -1" % (c.address, c.port))
+    relay.handle = lambda request: NO_ROUTE if request.is_revocation else request.forward()  # like release 0.5.0
+    with fails("SQLITE_CONSTRAINT"):
+        run("UPDATE account SET n = -1")
+    relay.intercept(b"UPDATE", hold_back)
+    with fails(text="CHECK", is_unknown=True):
+        run("UPDATE account SET n = -1")
+
+
+@case()
+def the_late_copy_of_a_pragma_overwrites_nothing(_, relay, client):
+    run = client.connect()
+    for name, form in ("user_version", "PRAGMA %s = %d"), ("application_id", 'pragma main."%s"(%d);'):
+        caught = relay.intercept(name.encode(), hold_back)
+        run(form % (name, 1), form % (name, 2))
+        caught[0].forward()
+        assert run("PRAGMA " + name) == [(2,)]
+
+
+@case(settings={"retries": {"count_max": 3}})
+def a_write_whose_record_is_gone_is_not_repeated_with_any_clock(c, relay, client):
+    relay.handle = lambda request: without_date(request.forward())
+    run, other = client.connect(), connect(c, isolation_level=None)
+
+    def lose_response_and_record(request):
+        request.forward()
+        for _ in range(4):
+            other.execute("UPDATE account SET n = n + ? WHERE id = 1", [0])
+            other.executemany("UPDATE account SET n = n + ? WHERE id = 1", [[0]])
+
+    for count, offset_s in enumerate((60, -60, 86400, 0), 1):
+        with client.wrong_clock(offset_s):
+            for text, sqls in (b"UPDATE", [ADD]), (b"COMMIT", ["BEGIN", ADD, "COMMIT"]):
+                caught = relay.intercept(text, lose_response_and_record)
+                try:
+                    run(*sqls)
+                    assert text == b"COMMIT"  # The master remembers that response.
+                except Failed as e:
+                    assert (e.code, e.is_unknown) == ("GONE", True)
+                    run = client.connect()
+                caught[0].forward()
+        assert balance(c) == 2 * count
+
+
+@case(["cluster"], settings={"retries": {"count_max": 2}})
+def a_clock_that_falls_behind_fails_no_write(c, _, client):
+    with client.wrong_clock(0):
+        run = client.connect()
+        run(*[ADD] * 5)
+    for expected, sqls in (6, [ADD]), (7, ["BEGIN", ADD, "COMMIT"]):
+        with client.wrong_clock(-3600 * expected):
+            run(*sqls)
+        assert balance(c) == expected
+
+
+@case(replicas=2)
+def a_lost_response_applies_nothing_twice(c, relay, client):
+    run, total = client.connect(), 0
+    for then in (lambda: None), (lambda: kill_master(c)):
+        def lose_response(request):
+            request.forward()
+            then()
+
+        relay.intercept(b"UPDATE", lose_response)
+        assert run(ADD) == [(total + 1,)]
+        assert run("BEGIN", ADD) == [(total + 2,)]
+        relay.intercept(b"UPDATE", lose_response)
+        assert run(ADD) == [(total + 3,)]
+        caught = relay.intercept(b"COMMIT", lose_response)
+        run("COMMIT")
+        total += 3
+        assert caught and balance(c) == total
+
+
+@case(replicas=2)
+def a_commit_in_doubt_whose_replay_differs_is_settled(c, relay, client):
+    for count, has_committed in enumerate((True, False), 1):
+        def fail_over(request):
+            if has_committed:
+                request.forward()
+            with client.held_back():
+                kill_master(c)
+                connect(c, isolation_level=None).execute("UPDATE account SET n = n + 10")
+
+        run = client.connect()
+        run("BEGIN", ADD)
+        caught = relay.intercept(b"COMMIT", fail_over)
+        with contextlib.nullcontext() if has_committed else fails(client.LOSS, "another result"):
+            run("COMMIT")
+        caught[0].forward()
+        assert (balance(c, 1), balance(c, 2)) == (10 * count + 1, 10 * count)
+
+
+@case(["cluster"], replicas=2)
+def the_commit_of_reads_needs_no_replay(c, _, client):
+    run = client.connect()
+    run("BEGIN", "SELECT n FROM account")
+    with client.held_back():
+        kill_master(c)
+        c.ok(ADD)
+    assert run("COMMIT", "SELECT n FROM account WHERE id = 1") == [(1,)]
+
+
+@case(["cluster"], replicas=2)
+def a_key_from_the_gap_is_still_free_after_the_next_failover(c, _, client):
+    kill_master(c)
+    run = client.connect()
+    inserted = run("BEGIN", "INSERT INTO account(n) VALUES (abs(random() / 2)) RETURNING *")
+    with client.held_back():
+        kill_master(c)
+        connect(c, isolation_level=None).execute("INSERT INTO account(n) VALUES (0)")
+    assert run("COMMIT", "SELECT * FROM account WHERE n > 0") == inserted
+
+
+@case(["cluster"], replicas=2)
+def a_replay_does_not_take_a_lock_that_was_cancelled_and_passed_on(c, _, client):
+    c.ok(TABLES)
+    run = client.connect()
+    run("BEGIN", LOCK % 1)
+    cancel_all(c)
+    client.connect()("BEGIN", LOCK % 1 + " NOWAIT", "COMMIT")
+    kill_master(c)
+    with fails(text=LOST):
+        run("COMMIT")
+
+
+@case(["cluster"], replicas=2)
+def skip_locked_picks_the_same_rows_again(c, _, client):
+    c.ok(TABLES)
+    first, second, third = runs = [client.connect() for _ in range(3)]
+    assert [run("BEGIN", NEXT_JOB.replace("?", "2")) for run in runs] == [[(1,)], [(2,)], []]
+    first("ROLLBACK")
+    kill_master(c)
+    third("SELECT 1")
+    second("SELECT 1")
+    assert c.query("SELECT id FROM job WHERE id <= 2 FOR UPDATE SKIP LOCKED").rows == [[1]]
+    second("COMMIT")
