@@ -3,7 +3,7 @@
 
     chaos.py --build-dir B [--seed N] [--seconds S] [--workload NAME|all] [--runs R] [--keep DIR]
              [--links FORM] [--hosts] [--lease-ms N] [--pause-ms N] [--pool tiny|default] [--reserve-rowids on|off]
-             [--parallel] [--drop-claims PERCENT] [--driver]
+             [--parallel] [--drop-claims PERCENT] [--driver] [--proxy]
     chaos.py --check HISTORY       judges a register's history once more
 
 A run: a cluster of three nodes, its data on a small file system of its own where mounting is permitted; clients that
@@ -19,6 +19,7 @@ so what fdatasync is worth is tests/sim's and the log's own tests' to show.
 With --hosts each node is on a test host of its own, and hosts are cut off, paused and switched off (host_breaker.py).
 With --parallel some clients lock rows, and a lock must have one holder (locks.py).
 With --driver the clients use the Python driver (driver_clients.py).
+With --proxy they use grizzly-proxy, which is killed too (proxy_clients.py).
 
 Ends with "N passed, N failed" (runs). findings.py has the kinds of failures.
 Exit codes: 0 passed, 1 failed, 2 usage, 3 only deadlines were missed, 77 no test hosts here.
@@ -48,6 +49,7 @@ import end_state  # noqa: E402
 import evidence  # noqa: E402
 import history  # noqa: E402
 import locks  # noqa: E402
+import proxy_clients  # noqa: E402
 import schedule  # noqa: E402
 import transactions  # noqa: E402
 import workloads  # noqa: E402
@@ -80,7 +82,7 @@ class Run:
         self.tallies = collections.Counter()
         self.errors = collections.Counter()
         self.findings = Findings()
-        self.failovers = None
+        self.failovers = self.proxies = None
         self.summary = {}
         self.history_path = os.path.join(directory, evidence.HISTORY)
 
@@ -108,6 +110,11 @@ class Run:
         ports = [c.port] if dice.random() < 0.5 else map(c.node_port, dice.sample(self.nodes, len(self.nodes)))
         return [(c.address, port) for port in ports]
 
+    def connect(self, dice, prefix):
+        if self.proxies:
+            return self.proxies.connect(dice)
+        return driver_clients.Client(dice, self.cluster, self.draw_addresses(dice), prefix)
+
     # -- one after the other
 
     def execute(self):
@@ -130,6 +137,8 @@ class Run:
                 self.attack(self.set_up(settings, links, faults))
         finally:
             self.stopping.set()
+            if self.proxies:
+                self.proxies.close()
             with self.findings.during("stopping the cluster"):
                 self.close()
 
@@ -174,6 +183,9 @@ class Run:
             c.ok("; ".join(w.tables()))
         self.followers = self.start_followers()
         self.history = history.History(self.history_path)
+        if self.options.proxy:
+            self.proxies = proxy_clients.Proxies(self, c, self.seed)
+            self.proxies.start()
         worker_class = driver_clients.Worker if self.options.driver else workloads.Worker
         workers = [worker_class(self, i, w) for i, w in enumerate(self.workloads_of_workers(chosen))]
         is_settled = False
@@ -216,11 +228,15 @@ class Run:
     def recover(self, workers):
         """With all faults undone the cluster serves again, and every client with it."""
         c = self.cluster
+        if self.proxies:
+            self.proxies.end_faults()
         c.wait_writable(end_state.recovery_s(self.findings))
         before = [w.oks for w in workers]
         c.wait(lambda: all(w.oks > n or not w.is_alive() for w, n in zip(workers, before)), 40,
                "every client to be served again")
         c.wait_all_up(60)
+        if self.proxies:
+            self.proxies.await_replays()
         if "serial" in self.options.workloads:
             with self.findings.during("the evictions"):
                 transactions.await_evictions(self.ctx.clusters)

@@ -44,7 +44,8 @@ def batches(build_dir, seed, seconds, is_sample):
     parallel_seconds = seconds // 2 if is_sample else seconds * 2
     serial = command("chaos.py", parallel_seconds, "--workload", "serial")
     parallel = [serial + ["--parallel", "--pool", "tiny"], serial + ["--drop-claims", "30"]]
-    driver = command("chaos.py", parallel_seconds, "--driver", "--pause-ms", "10", "--pool", "default")
+    driver, proxy = (command("chaos.py", parallel_seconds, client, "--pause-ms", "10", "--pool", "default")
+                     for client in ("--driver", "--proxy"))
     changing_claims = ["--group-claims", "changing", "--drop-claims", "30"]
     groups = [group + options for options in ([], ["--parallel"], ["--group-claims", "on"], changing_claims,
                                               ["--workload", "locks", *changing_claims])]
@@ -53,9 +54,9 @@ def batches(build_dir, seed, seconds, is_sample):
         pairs = [[one_host, group_lifecycle], [three_hosts, group_lifecycle], [dice.choice(groups), lifecycle]]
         small_group = command("partitions.py", parallel_seconds, "--partitions", "2", "--workload", "serial",
                               *changing_claims)
-        return [dice.choice(pairs) + [soak], [dice.choice(parallel), driver, small_group]]
+        return [dice.choice(pairs) + [soak], [dice.choice(parallel), dice.choice([driver, proxy]), small_group]]
     return [[three_hosts, one_host], [group_lifecycle, lifecycle, soak], [*parallel, driver],
-            [three_hosts + ["--parallel"]], *([variant] for variant in groups)]
+            [three_hosts + ["--parallel"], proxy], *([variant] for variant in groups)]
 
 
 def run_unit_tests(name, seed):

@@ -22,7 +22,7 @@ def apply_options(options):
 def describe(options):
     """Returns an addition to the run's name."""
     if options.driver:
-        return ", driver"
+        return ", proxy" if options.proxy else ", driver"
     if options.drop_claims:
         return ", dropped claims"
     return ", parallel" if options.parallel else ""

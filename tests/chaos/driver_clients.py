@@ -24,9 +24,12 @@ STREAM_IDLE_MS = 2000
 
 def add_options(parser):
     parser.add_argument("--driver", action="store_true", help="use the Python driver; implies --parallel")
+    parser.add_argument("--proxy", action="store_true",
+                        help="run the clients of --driver as plain Hrana clients through grizzly-proxy")
 
 
 def apply_options(options):
+    options.driver |= options.proxy
     options.parallel |= options.driver
 
 
@@ -51,8 +54,57 @@ class WatchedTransport(grizzlydb.Transport):
         return piece
 
 
-class Client:
-    """A connection in autocommit mode to several addresses of a cluster. It raises the tests' HranaError."""
+class Connection:
+    """What the workloads do with a connection in autocommit mode. A subclass has run(), rollback() and close(), and
+    raises the tests' HranaError. Its `watch` has the two members of WatchedTransport."""
+
+    def rows(self, sql, *args):
+        return self.run(sql, args)["rows"]
+
+    def transact(self, begin, steps):
+        """Returns the result of steps()."""
+        try:
+            self.run(begin)
+            seen = steps()
+            self.run("COMMIT")
+            return seen
+        finally:
+            self.rollback()
+
+    def run_together(self, statements):
+        return self.transact("BEGIN", lambda: [self.run(**statement) for statement in statements])
+
+    def run_random(self, transaction):
+        """Like RandomTransaction.run(). A cancel may have hit an attempt that the driver had lost, or lost afterwards,
+        so it need not stop a transaction that was begun again."""
+        watch = self.watch
+        watch.begins, watch.was_told_of_cancel = 0, False
+        outcome, what = transaction.outcome_of(lambda: self.send_random(transaction))
+        return outcome, what | {"began_again": watch.begins > 1 and not watch.was_told_of_cancel}
+
+    def send_random(self, transaction):
+        try:
+            self.run(transaction.mode)
+            for sql, *args in transaction.statements:
+                # A forwarding node may repeat the request with BEGIN, and no cancel should find the first copy.
+                tag = transaction.tag if self.watch.begins else ""
+                try:
+                    result = self.run(sql + tag, args)
+                    transaction.add_result(result["rows"], result["last_insert_id"])
+                except HranaError as e:
+                    transaction.add_error(e)
+            if transaction.stalls:
+                time.sleep(1.5 * transactions.TURN_MS / 1000)
+            if transaction.dice.random() < 0.9:
+                transaction.may_have_committed = True
+                self.run("COMMIT")
+                transaction.has_committed = True
+        finally:
+            self.rollback()
+
+
+class Client(Connection):
+    """The driver's connection to several addresses of a cluster."""
 
     def __init__(self, dice, c, addresses, prefix=transactions.PARALLEL):
         timeout_s, tls, self.relay = TIMEOUT_S * c.ctx.slow, c.tls, None
@@ -60,8 +112,8 @@ class Client:
         if dice.random() < RELAYED_SHARE:
             self.relay = relay.Relay(dice.random(), addresses, tls, timeout_s / 2)
             urls, tls = [proxy.url for proxy in self.relay.proxies], None
-        self.transport = WatchedTransport(",".join(url + (prefix or "/") for url in urls), c.token, timeout=timeout_s,
-                                          context=tls)
+        self.watch = self.transport = WatchedTransport(",".join(url + (prefix or "/") for url in urls), c.token,
+                                                       timeout=timeout_s, context=tls)
         self.db = grizzlydb.connect(transport=self.transport, isolation_level=None)
 
     def close(self):
@@ -80,50 +132,12 @@ class Client:
             raise HranaError(200, {"code": code, "message": str(e),
                                    "outcome": "unknown" if isinstance(e, grizzlydb.OutcomeUnknown) else None}) from e
 
-    def rows(self, sql, *args):
-        return self.run(sql, args)["rows"]
-
-    def transact(self, begin, steps):
-        """Returns the result of steps()."""
-        try:
-            self.run(begin)
-            seen = steps()
-            self.run("COMMIT")
-            return seen
-        finally:
-            self.db.rollback()
-
-    def run_random(self, transaction):
-        """Like RandomTransaction.run(). A cancel may have hit an attempt that the driver had lost, or lost afterwards,
-        so it need not stop a transaction that was begun again."""
-        transport = self.transport
-        transport.begins, transport.was_told_of_cancel = 0, False
-        outcome, what = transaction.outcome_of(lambda: self.send_random(transaction))
-        return outcome, what | {"began_again": transport.begins > 1 and not transport.was_told_of_cancel}
-
-    def send_random(self, transaction):
-        try:
-            self.run(transaction.mode)
-            for sql, *args in transaction.statements:
-                # A forwarding node may repeat the request with BEGIN, and no cancel should find the first copy.
-                tag = transaction.tag if self.transport.begins else ""
-                try:
-                    result = self.run(sql + tag, args)
-                    transaction.add_result(result["rows"], result["last_insert_id"])
-                except HranaError as e:
-                    transaction.add_error(e)
-            if transaction.stalls:
-                time.sleep(1.5 * transactions.TURN_MS / 1000)
-            if transaction.dice.random() < 0.9:
-                transaction.may_have_committed = True
-                self.run("COMMIT")
-                transaction.has_committed = True
-        finally:
-            self.db.rollback()
+    def rollback(self):
+        self.db.rollback()
 
 
 class Worker(workloads.Worker):
-    """Only cancels and the random transactions for /query go past the driver."""
+    """Only cancels and the random transactions that do not fit go past the driver."""
     excused = workloads.EXCUSED | OWN_CODES
 
     def driver(self, prefix):
@@ -131,7 +145,7 @@ class Worker(workloads.Worker):
         if self.dice.random() < 0.02:
             self.drop(key)
         if key not in self.clients:
-            self.clients[key] = Client(self.dice, run.cluster, run.draw_addresses(self.dice), prefix)
+            self.clients[key] = run.connect(self.dice, prefix)
         return self.clients[key]
 
     def attempt(self, request):
@@ -139,14 +153,16 @@ class Worker(workloads.Worker):
         if "statements" not in body:
             return self.record(request, "linearizable", transactions.PARALLEL,
                                lambda: request.result(self, client.run(body["sql"], body.get("params", ()))))
-        return self.record(request, "BEGIN", transactions.PARALLEL, lambda: request.result(self, client.transact(
-            "BEGIN", lambda: {"results": [client.run(**statement) for statement in body["statements"]]})))
+        return self.record(request, "BEGIN", transactions.PARALLEL, lambda: request.result(
+            self, {"results": client.run_together(body["statements"])}))
 
     def transact(self, transaction):
         if transaction.f == ProgramWorkload.name:
             return self.record(transaction, transaction.begin, transactions.PARALLEL,
                                lambda: transaction.steps(self.driver(transactions.PARALLEL)))
         url = transaction.url or transactions.draw_url(self.dice, True)
+        if self.run_state.options.proxy:
+            url = transactions.PARALLEL
         client = self.driver(url)
         return self.record(transaction, transaction.begin, url,
                            lambda: client.transact(transaction.begin, lambda: transaction.steps(client.rows)))
@@ -163,7 +179,7 @@ class Worker(workloads.Worker):
         return self.finish(n, request, "ok", v=seen)
 
     def send_random(self, transaction):
-        if not fits(transaction):
+        if not fits(transaction, self.run_state.options):
             return super().send_random(transaction)
         return self.driver(transaction.url).run_random(transaction)
 
@@ -191,7 +207,10 @@ class ProgramWorkload(workloads.Workload):
         return self.programs.check(rows)
 
 
-def fits(transaction):
+def fits(transaction, options):
+    """grizzly-proxy sends everything to /parallel/."""
+    if options.proxy and transaction.url != transactions.PARALLEL:
+        return False
     return transaction.mode not in (None, transactions.ONE_REQUEST)
 
 
@@ -206,7 +225,7 @@ def describe(ops):
     """Tells how much the driver has hidden, and why it could not learn an outcome."""
     again = [op for op in ops if op.result.get("began_again")]
     unknown = [op for op in ops if op.url == transactions.PARALLEL and op.outcome == "info"]
-    reasons = collections.Counter(op.result.get("message", "no response yet") for op in unknown)
+    reasons = collections.Counter(op.result.get("message", op.result.get("err", "no response yet")) for op in unknown)
     return ("\trelays: %s\n\tdriver: random transactions begun again %d, of these committed %d; "
             "OutcomeUnknown at /parallel/ %d%s") % (
         ", ".join("%s %d" % fault for fault in sorted(relay.done.items())),

@@ -42,8 +42,8 @@ class LockClients:
         clusters = list(self.run.group.clusters.values())
         return clusters[worker % len(clusters)].client(timeout_s=15, keep_alive=True)
 
-    def draw_addresses(self, dice: random.Random) -> Any:
-        return self.run.draw_addresses(dice)
+    def connect(self, dice: random.Random, prefix: str) -> Any:
+        return self.run.connect(dice, prefix)
 
     def judge(self, ops: list[history.Op]) -> None:
         for op in ops:

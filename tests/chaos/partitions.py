@@ -8,6 +8,7 @@ each row must be in exactly one partition, the copies must be equal, and no tran
 clients run the random transactions of transactions.py, which must be serializable. A follower of the feed must end with
 the same rows, and a restore to a moment of each move must have exactly the transfers until then, each of them whole.
 With --parallel, some clients lock rows (locks.py), and no claim or lock may be left at the end.
+With --driver or --proxy, some clients use the Python driver (driver_clients.py) or grizzly-proxy (proxy_clients.py).
 
 The seed determines the faults and the requests, but not the timing.
 Exit codes: 0 passed, 1 failed, 3 only deadlines were missed.
@@ -38,6 +39,7 @@ import evidence  # noqa: E402
 import group_locks  # noqa: E402
 import history  # noqa: E402
 import programs  # noqa: E402
+import proxy_clients  # noqa: E402
 import transactions  # noqa: E402
 from findings import VIOLATION, Findings, command_line  # noqa: E402
 from lifecycle_group import restore_partition, start  # noqa: E402
@@ -100,7 +102,7 @@ class Run:
                            build_sanitizer(options.build_dir))
         self.stopping, self.names = threading.Event(), itertools.count()
         self.counts, self.findings = collections.Counter(), Findings()
-        self.started = time.monotonic()
+        self.started, self.proxies = time.monotonic(), None
         self.finished = set()  # the names of the actions that are no longer in flight
         self.outcomes, self.ids = {}, {}  # of each write's name: True, False or None for unknown; its generated ids
         self.transfers = []  # the name of each acknowledged one, and when it began and ended
@@ -120,8 +122,13 @@ class Run:
         """A driver knows the endpoints of two partitions."""
         return [(c.address, c.port) for c in dice.sample(list(self.group.clusters.values()), 2)]
 
+    def connect(self, dice, prefix):
+        if self.proxies:
+            return self.proxies.connect(dice)
+        return driver_clients.Client(dice, self.group[1], self.draw_addresses(dice), prefix)
+
     def driver(self, dice, prefix=transactions.PARALLEL):
-        return contextlib.closing(driver_clients.Client(dice, self.group[1], self.draw_addresses(dice), prefix))
+        return contextlib.closing(self.connect(dice, prefix))
 
     def check_error(self, code, message):
         self.counts["error " + str(code)] += 1
@@ -246,7 +253,7 @@ class Run:
         transaction, client = self.source.make(dice, self.options.parallel), self.client(dice)
         n = self.history.invoke(0, f=transaction.f, k=transaction.number, v=transaction.steps, mode=transaction.mode,
                                 url=transaction.url)
-        if self.options.driver and driver_clients.fits(transaction):
+        if self.options.driver and driver_clients.fits(transaction, self.options):
             with self.driver(dice, transaction.url) as driver:
                 outcome, what = driver.run_random(transaction)
         else:
@@ -376,6 +383,8 @@ class Run:
         began = time.time()
         self.until_done("REBALANCE PARTITIONS", lambda shown: all(p["buckets"] and p["state"] == "up" for p in shown))
         self.counts["moves"] += 2
+        if self.proxies:
+            self.proxies.leave((removed.address, removed.port))
         removed.ports.release()  # only now, because a driver may still have tried them
         with self.findings.checking("the restore"):
             self.check_restore(dice.uniform(began, time.time()))
@@ -418,6 +427,8 @@ class Run:
                 is_settled = True
                 if self.options.parallel:
                     claims.await_no_claims(list(self.group.clusters.values()))
+        if self.proxies:
+            self.proxies.close()
         self.history.close()
         ops = history.load(self.history_path)
         self.judge_transactions(ops)
@@ -455,6 +466,8 @@ class Run:
             self.group.ok(";".join(programs.TABLES + programs.PARTITIONING))
         for c in self.group.clusters.values():
             await_backup(c, 1)
+        if o.proxy:
+            self.proxies = proxy_clients.Proxies(self, self.group[1], o.seed)
         self.group.ok("START FEED ON ALL PARTITIONS")
         self.follower = Follower(o.seed, lambda dice: dice.choice(list(self.group.clusters.values())).client(),
                                  snapshot=1)
@@ -477,6 +490,8 @@ class Run:
                    for i, (action, pause) in enumerate(actions)]
         if o.parallel:
             threads += self.lock_clients.workers
+        if o.proxy:
+            threads.append(self.proxies)
         for thread in threads:
             thread.start()
         return threads
@@ -488,12 +503,16 @@ class Run:
             required.append(group_locks.COMMITTED)
         while time.monotonic() < end and not self.findings.found and not self.follower.failure:
             time.sleep(0.1)
+        if self.proxies:
+            self.proxies.end_faults()
         with self.members:  # holds up further faults
             for work in required:
                 before = self.counts[work]
                 self.group[1].wait(lambda: self.findings.found or self.counts[work] > before, end_state.RECOVERY_S,
                                    "further " + work)
             if not self.findings.found:
+                if self.proxies:
+                    self.proxies.await_replays()
                 transactions.await_evictions(list(self.group.clusters.values()))
                 if self.options.group_claims != "off":
                     claims.await_group_waits(list(self.group.clusters.values()))

@@ -73,7 +73,7 @@ class Programs:
             with self.storing(outer, *kept):
                 client.rows("COMMIT")
         finally:
-            client.db.rollback()
+            client.rollback()
 
     def finish_job(self, dice: random.Random, client: Any, owner: int) -> None:
         def insert() -> int:

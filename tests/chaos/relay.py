@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import collections
 import random
+import re
 import ssl
 import sys
 import threading
@@ -18,6 +19,7 @@ FAULT_CHANCE, FAULT_CHANCE_WITH_KEY = 0.04, 0.2
 DELAYS_S = (0, 0, 0.002, 0.02, 0.2, 1.0)
 CLOCK_OFFSETS_S = (0, 1.5, -1.5, 60, -60, 3600, -3600, 86400 * 400, -86400 * 400)
 CLOCK_PERIOD_S = 3
+BEGIN = re.compile(rb'"sql": ?"BEGIN')
 
 done: collections.Counter[str] = collections.Counter()  # of all relays, for the report
 
@@ -78,7 +80,7 @@ class Relay:
     def draw_fault(self, request: Request) -> str | None:
         is_parallel = b" /parallel/" in request.head
         # The driver cannot end a transaction whose first response is lost, and all writes would wait for its lock.
-        if b'"sql":"BEGIN' in request.body and (b"BEGIN EXCLUSIVE" in request.body or not is_parallel):
+        if BEGIN.search(request.body) and (b"BEGIN EXCLUSIVE" in request.body or not is_parallel):
             return None
         if self.dice.random() >= (FAULT_CHANCE_WITH_KEY if request.has_key else FAULT_CHANCE):
             return None
