@@ -1,6 +1,7 @@
 # One host of a cluster. From the top of the sources:
 #   docker build -f packaging/Dockerfile -t grizzly .
 # The container's arguments are options of `grizzly-supervisor run`; compose.yaml has those of three hosts.
+# The image also runs the proxy, with `--entrypoint grizzly-proxy --no-healthcheck`, or as in proxy-sidecar.yaml.
 ARG RELEASE=trixie
 
 FROM debian:${RELEASE} AS build

@@ -144,7 +144,8 @@ def metrics_are_all_documented(c):
 @scenario(start=False, timeout_s=30)
 def command_line_options_are_all_in_the_manual_pages(ctx):
     c = ctx.cluster(replicas=0)
-    for program in ("grizzly", "grizzly-supervisor", "grizzly-master", "grizzly-replica", "grizzly-sink"):
+    for program in ("grizzly", "grizzly-supervisor", "grizzly-master", "grizzly-replica", "grizzly-sink",
+                    "grizzly-proxy"):
         usage = subprocess.run([os.path.join(ctx.build_dir, program), "--help"], capture_output=True, text=True,
                                env=c.environment(), check=True).stdout
         manual = read_document(c, "docs/man/%s.1" % program.replace("replica", "master")).replace("\\-", "-")

@@ -10,7 +10,7 @@ set -euo pipefail
 # shellcheck source=scripts/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../../scripts/lib.sh"
 
-all_steps=(upgrade rollback certificate eviction pods volume scale partitions recover bucket mutual_tls)
+all_steps=(upgrade rollback certificate eviction pods sidecar volume scale partitions recover bucket mutual_tls)
 steps=()
 failed=()
 image=
@@ -36,6 +36,7 @@ print_help() {
 	  certificate  a renewed Secret is used without a restart
 	  eviction     one pod can be evicted, but not a second one
 	  pods         all pods are deleted at once
+	  sidecar      a pod of proxy-sidecar.yaml keeps a transaction while a host's pod is replaced
 	  volume       a host loses its volume
 	  scale        3, 5, 1 and 3 hosts, with the volumes kept
 	  partitions   1, 3, 2 and 1 partitions, with a partitioned table
@@ -237,7 +238,8 @@ check_pods() {
 # ---- the steps
 
 renew_certificate() {
-	"$top_dir/scripts/make-certs.sh" --renew --host db --host store "$work/certs" >/dev/null
+	"$top_dir/scripts/make-certs.sh" --renew --host db --host store --host "*.db-hosts.$namespace.svc" \
+		"$work/certs" >/dev/null
 	put_secret db-tls --from-file "tls.crt=$work/certs/node.pem" --from-file "tls.key=$work/certs/node.key" \
 		--from-file "ca.crt=$work/certs/ca.pem"
 }
@@ -274,6 +276,35 @@ step_upgrade() {
 	await_hosts 3
 	stop_writes
 	! incarnations | grep -Fx "$before" || die "these pods were not restarted"
+}
+
+step_sidecar() {
+	local baton=null id pod
+	# in_transaction SQL: one request of a libSQL driver, from the application's container.
+	in_transaction() {
+		local response
+		response=$(kube exec deployment/shop -c shop -- bash -c 'exec 3<>/dev/tcp/127.0.0.1/8079 &&
+			printf "POST /v2/pipeline HTTP/1.0\r\nAuthorization: Bearer %s\r\nContent-Length: %d\r\n\r\n%s" \
+				"$GRIZZLY_TOKEN" "${#0}" "$0" >&3 && cat <&3' \
+			"{\"baton\":$baton,\"requests\":[{\"type\":\"execute\",\"stmt\":{\"sql\":\"$1\"}}]}")
+		[[ $response == *'"type":"ok"'* && $response =~ \"baton\":([^,}]+) ]] || die "$1 through the sidecar: $response"
+		baton=${BASH_REMATCH[1]}
+	}
+	put_secret shop-token --from-literal "token=$(cat "$work/token")"
+	sed -e "s|image: .*/shop:1|image: $image\n          command: [timeout, 1d, sleep, infinity]|" \
+		-e "s|image: .*/grizzly:1\$|image: $image|" -e 's|replicas: 2|replicas: 1|' \
+		"$top_dir/packaging/proxy-sidecar.yaml" | kube create -f - >/dev/null
+	kube rollout status deployment/shop --timeout "${wait_s}s" >/dev/null
+	for pod in db-0 db-1 db-2; do
+		id=$(openssl rand -hex 12)
+		in_transaction BEGIN
+		in_transaction "INSERT INTO t VALUES ('$id')"
+		kube delete pod "$pod" --grace-period 1 >/dev/null
+		in_transaction COMMIT
+		await_hosts 3
+		[ "$(sql "SELECT count(*) FROM t WHERE id = '$id'")" = 1 ] || die "the transaction is lost with $pod"
+	done
+	kube delete deployment shop --cascade=foreground >/dev/null
 }
 
 step_rollback() {
@@ -451,7 +482,7 @@ kube create namespace "$namespace" >/dev/null
 work=$(mktemp -d -t grizzly-kubernetes-XXXXXX)
 trap clean_up EXIT
 for step in install "${steps[@]}"; do
-	[[ $scheme == https || ($step != certificate && $step != mutual_tls) ]] || continue
+	[[ $scheme == https || ($step != certificate && $step != mutual_tls && $step != sidecar) ]] || continue
 	started=$SECONDS result='ok  '
 	"step_$step"
 	check_pods

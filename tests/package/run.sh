@@ -15,6 +15,7 @@ mirror=
 base=
 keep=no
 port=28470
+proxy_port=28469
 
 print_help() {
 	cat <<-END
@@ -109,19 +110,33 @@ start_service() {
 	local words
 	read -r -a words < <(service_command)
 	as_grizzly "${words[@]}" --daemon >"$work/start.log" 2>&1 || { cat "$work/start.log" >&2 && die "it does not start"; }
-	wait_ready
+	wait_ready "$port"
+}
+
+# As its service file says, with a user that owns nothing. The script's end kills it.
+start_proxy() {
+	# shellcheck disable=SC2016 # for the shell inside
+	in_root setpriv --reuid nobody --regid nogroup --clear-groups sh -ac '. /etc/default/grizzly-proxy
+		eval "exec $(sed -n "s|^ExecStart=||p" /lib/systemd/system/grizzly-proxy.service)"' >"$work/proxy.log" 2>&1 &
+	disown
+	wait_ready "$proxy_port"
+}
+
+enabled_services() {
+	find "$root/etc/systemd/system" -name 'grizzly*' -path '*.wants/*' -printf '%f\n' | sort | xargs
 }
 
 wait_ready() {
 	local give_up=$((SECONDS + 60))
-	until [ "$(curl -s -o /dev/null -w '%{http_code}' "http://127.0.0.1:$port/ready")" = 200 ]; do
-		[ "$SECONDS" -lt "$give_up" ] || die "the cluster is not ready within a minute"
+	until [ "$(curl -s -o /dev/null -w '%{http_code}' "http://127.0.0.1:$1/ready")" = 200 ]; do
+		[ "$SECONDS" -lt "$give_up" ] || die "port $1 is not ready within a minute"
 		sleep 0.1
 	done
 }
 
+# query BODY [PORT]
 query() {
-	curl -sS "http://127.0.0.1:$port/query" -H "Authorization: Bearer $(cat "$root/var/lib/grizzly/token")" -d "$1"
+	curl -sS "http://127.0.0.1:${2:-$port}/query" -H "Authorization: Bearer $(cat "$root/var/lib/grizzly/token")" -d "$1"
 }
 
 expect() {
@@ -163,7 +178,7 @@ say "ok   installs"
 expect "programs run" "$(in_root grizzly-supervisor --version)" "grizzly-supervisor"
 expect "has a user" "$(in_root id grizzly)" "(grizzly)"
 expect "the data directory is private" "$(in_root stat -c '%a %U' /var/lib/grizzly)" "700 grizzly"
-expect "manual pages" "$(find "$root/usr/share/man" -name 'grizzly*' | wc -l)" "6"
+expect "manual pages" "$(find "$root/usr/share/man" -name 'grizzly*' | wc -l)" "7"
 [ -z "$(manual_faults)" ] || die "the installed manual is incomplete: $(manual_faults)"
 say "ok   the manual is complete, and its links resolve"
 diff -r -x __pycache__ "$top_dir/clients/python/grizzlydb" "$root/usr/share/grizzly/clients/python/grizzlydb" ||
@@ -171,8 +186,10 @@ diff -r -x __pycache__ "$top_dir/clients/python/grizzlydb" "$root/usr/share/griz
 say "ok   has the Python package"
 expect "the sink's program runs" "$(in_root grizzly-sink --version)" "grizzly-sink"
 expect "make-certs.sh runs" "$(in_root /usr/share/grizzly/scripts/make-certs.sh --help)" "Usage"
-expect "the service file is clean" "$(in_root systemd-analyze verify --man=no grizzly.service 2>&1 | grep -i grizzly ||
-	echo clean)" "clean"
+expect "the service files are clean" "$(in_root systemd-analyze verify --man=no grizzly.service grizzly-proxy.service 2>&1 |
+	grep -i grizzly || echo clean)" "clean"
+expect "the proxy is not enabled" "[$(enabled_services)]" "[grizzly.service]"
+expect "has the sidecar example" "$(ls "$root/usr/share/grizzly/examples")" "proxy-sidecar.yaml"
 sed -i "s|^GRIZZLY_OPTIONS=.*|GRIZZLY_OPTIONS=\"--http-port $port --replicas 2\"|" "$root/etc/default/grizzly"
 start_service
 expect "writes" "$(query '{"statements":[{"sql":"CREATE TABLE t(a)"},{"sql":"INSERT INTO t VALUES(42)"}]}')" '"ok"'
@@ -183,6 +200,10 @@ expect "time zones" \
 	"$(in_root grizzly "SELECT django_datetime_cast_time('2026-07-01 12:30:00', 'Europe/Paris', 'UTC')")" "14:30"
 expect "logrotate" "$(in_root sh -c 'command -v logrotate >/dev/null || apt-get install -y -qq logrotate >/dev/null 2>&1;
 	logrotate --force /etc/logrotate.d/grizzly && ls /var/log/grizzly')" "node1.log.1"
+sed -i -e "s|^GRIZZLY_URL=.*|GRIZZLY_URL=http://127.0.0.1:$port|" \
+	-e "s|^GRIZZLY_PROXY_OPTIONS=.*|GRIZZLY_PROXY_OPTIONS=\"--listen 127.0.0.1:$proxy_port\"|" "$root/etc/default/grizzly-proxy"
+start_proxy
+expect "the proxy serves" "$(query '{"sql":"SELECT a FROM t"}' "$proxy_port")" "[[42]]"
 
 pids() {
 	as_grizzly grizzly-supervisor status --json --data-dir /var/lib/grizzly | sed -n 's/.*"pid": \([0-9]*\).*/\1/p'
@@ -196,6 +217,9 @@ expect "each node is restarted, one after the other" "$(cat "$work/install.log")
 # shellcheck disable=SC2016 # dpkg-query expands it
 expect "is upgraded" "$(in_root dpkg-query -W -f '${Version}' grizzly)" "-2"
 expect "keeps its defaults" "$(cat "$root/etc/default/grizzly")" "$port"
+expect "keeps the proxy's defaults" "$(cat "$root/etc/default/grizzly-proxy")" "$proxy_port"
+expect "an upgrade does not enable the proxy" "[$(enabled_services)]" "[grizzly.service]"
+expect "the proxy serves on" "$(query '{"sql":"SELECT a FROM t"}' "$proxy_port")" "[[42]]"
 expect "served on meanwhile" "$(query '{"sql":"SELECT a FROM t"}')" "[[42]]"
 stop_service
 start_service
@@ -215,13 +239,22 @@ in_root grizzly-supervisor restore --from /root/copy.db --http-port "$port" --da
 start_service
 expect "starts with what root restored" "$(query '{"sql":"SELECT a FROM t"}')" "[[42]]"
 
+in_root systemctl --quiet enable grizzly-proxy
 in_root apt-get remove -y -qq grizzly >"$work/remove.log" 2>&1 || die "it cannot be removed"
 expect "removing ends what runs" "$(curl -s -m 2 -o /dev/null -w '%{http_code}' "http://127.0.0.1:$port/ready" || true)" "000"
 expect "removing keeps the data" "$(ls "$root/var/lib/grizzly")" "cluster.json"
 install_package "$second"
 start_service
 expect "installed again, it has its data" "$(query '{"sql":"SELECT a FROM t"}')" "[[42]]"
+expect "the proxy stays enabled" "$(enabled_services)" "grizzly-proxy.service"
 in_root apt-get purge -y -qq grizzly >"$work/purge.log" 2>&1 || { cat "$work/purge.log" >&2 && die "it cannot be purged"; }
 [ -z "$(leftovers)" ] || die "left behind by purge: $(leftovers)"
 say "ok   purging leaves nothing"
+
+# An application's host, as docs/production.md sets it up.
+in_root systemctl --quiet mask grizzly
+install_package "$first"
+install_package "$second"
+expect "a masked cluster stays masked" "$(readlink "$root/etc/systemd/system/grizzly.service")" "/dev/null"
+expect "that host has no cluster" "[$(ls "$root/var/lib/grizzly")]" "[log]"
 say "the package is fine"

@@ -7,6 +7,7 @@ import subprocess
 
 from support.documents import read_document
 from support.harness import scenario
+from support.local_proxy import LocalProxy
 from support.npm import need
 
 REQUIRED = {"token": {"secret": "db-token"}, "tls": {"secret": "db-tls"}}
@@ -174,6 +175,43 @@ def each_partition_has_its_own_pods_and_services(ctx):
     assert [v["value"] for n in names for v in pod_of(objects, name=n)["spec"]["containers"][0]["env"][1:]] == [
         "s3://b/db/partition2", "s3://b/db/partition3"]
     assert ("Job", "db-add") not in render(ctx)
+
+
+def sidecar_pod(ctx):
+    (deployment,) = parse_yaml(ctx, pathlib.Path(ctx.source_dir, "packaging", "proxy-sidecar.yaml").read_text())
+    return deployment["spec"]["template"]["spec"]
+
+
+@scenario(start=False, no_asan="runs none of our programs")
+def the_sidecar_example_fits_the_chart(ctx):
+    objects, pod = render(ctx, tls={"issuer": "ca"}), sidecar_pod(ctx)
+    (sidecar,), (volume,), (mount,) = pod["initContainers"], pod["volumes"], pod["initContainers"][0]["volumeMounts"]
+    variables = {v["name"]: v.get("value") for v in sidecar["env"]}
+    peers, certificate = objects["ConfigMap", "db-hosts"]["data"]["peers"], objects["Certificate", "db"]["spec"]
+    urls = variables["GRIZZLY_URL"].replace("$(NAMESPACE)", "shop").split(", ")
+    assert urls == ["https://" + peer for peer in peers.split(",")]
+    assert {re.sub(r"https://[^.]+(.*):\d+", r"*\1", url) for url in urls} <= set(certificate["dnsNames"])
+    assert volume["secret"] == {"secretName": certificate["secretName"], "items": [{"key": "ca.crt", "path": "ca.crt"}]}
+    assert variables["GRIZZLY_CA_FILE"] == mount["mountPath"] + "/ca.crt"
+    assert sidecar["restartPolicy"] == "Always" and sidecar["command"] == ["grizzly-proxy"] and "args" not in sidecar
+    assert sidecar["securityContext"].items() >= container_of(objects)["securityContext"].items()
+
+
+@scenario(replicas=0)
+def the_sidecars_probes_tell_ready_from_alive(c):
+    def passed():
+        commands = ([word.replace("8079", str(proxy.port)) for word in sidecar[probe]["exec"]["command"]]
+                    for probe in ("startupProbe", "livenessProbe"))
+        return [subprocess.run(command, capture_output=True, check=False).returncode == 0 for command in commands]
+
+    (sidecar,) = sidecar_pod(c.ctx)["initContainers"]
+    with LocalProxy(c) as proxy:
+        assert passed() == [True, True]
+        c.stop()
+        proxy.await_status("/ready", 503)
+        assert passed() == [False, True]
+        proxy.stop()
+        assert passed() == [False, False]
 
 
 @scenario(start=False, no_asan="runs none of our programs")

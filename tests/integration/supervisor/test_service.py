@@ -3,6 +3,8 @@ import configparser
 import glob
 import json
 import os
+import re
+import shlex
 import shutil
 import signal
 import socket
@@ -145,11 +147,16 @@ def program(ctx, name):
 
 @scenario(start=False, timeout_s=60, no_asan="runs none of our programs")
 def service_file_is_clean(ctx):
+    for name in "grizzly.service", "grizzly-proxy.service":
+        check_service_file(ctx, name)
+
+
+def check_service_file(ctx, name):
     verify = program(ctx, "systemd-analyze")
-    with open(os.path.join(ctx.build_dir, "packaging", "grizzly.service")) as f:
+    with open(os.path.join(ctx.build_dir, "packaging", name)) as f:
         unit = f.read()
-    assert "@" not in unit.replace("@system-service", ""), "something was not filled in"
-    path = os.path.join(ctx.directory, "grizzly.service")
+    assert not re.search(r"@\w+@", unit), "something was not filled in"
+    path = os.path.join(ctx.directory, name)
     with open(path, "w") as f:
         for line in unit.splitlines():
             if line.startswith("Documentation="):  # the manual pages are not installed here
@@ -172,11 +179,31 @@ def service_is_restarted_for_as_long_as_its_port_is_busy(ctx):
     assert unit["Service"]["Restart"] == "on-failure" and unit["Unit"]["StartLimitIntervalSec"] == "0"
 
 
+@scenario(start=False)
+def proxy_service_is_restarted_unless_its_settings_are_wrong(ctx):
+    def run(settings):
+        script = '. "$0/packaging/proxy-default"; %s; exec %s' % (settings, command)
+        return subprocess.run(["sh", "-ac", script, ctx.source_dir], env=ctx.environment(), capture_output=True,
+                              text=True, check=False)
+
+    unit = configparser.ConfigParser(interpolation=None, strict=False)
+    unit.read(os.path.join(ctx.source_dir, "packaging", "grizzly-proxy.service.in"))
+    command = unit["Service"]["ExecStart"].replace("@bindir@", shlex.quote(ctx.build_dir))
+    final = unit["Service"]["RestartPreventExitStatus"].split()
+    assert unit["Service"]["Restart"] == "always" and unit["Unit"]["StartLimitIntervalSec"] == "0"
+
+    unconfigured = run("true")
+    assert str(unconfigured.returncode) in final and "GRIZZLY_URL" in unconfigured.stderr
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        busy = run("GRIZZLY_URL={0} GRIZZLY_PROXY_OPTIONS='--listen {0}'".format("%s:%d" % taken.getsockname()))
+    assert str(busy.returncode) not in final and "in use" in busy.stderr
+
+
 @scenario(start=False, timeout_s=60, no_asan="runs none of our programs")
 def manual_pages_are_clean(ctx):
     mandoc = program(ctx, "mandoc")
     pages = sorted(glob.glob(os.path.join(ctx.source_dir, "docs", "man", "*.[1-9]")))
-    assert len(pages) >= 4, pages
+    assert len(pages) >= 6, pages
     done = subprocess.run([mandoc, "-Tlint", "-Wwarning", *pages], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
 
