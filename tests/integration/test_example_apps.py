@@ -2,53 +2,24 @@
 import concurrent.futures
 import contextlib
 import html
-import http.client
 import json
 import os
 import re
 import shutil
 import signal
 import subprocess
-import urllib.parse
 
 from support.cluster import Ports
 from support.documents import blocks, checkout, read_document
 from support.harness import scenario
+from support.lock_replays import kill_master
 from support.npm import provide_clients
 from support.proxy import Proxy
 from support.python_tools import need_python, package_path, run_python
+from support.visitor import Visitor
 
 APPLICATIONS = {"django": ("django", "tickets_"), "node": ("node", "")}  # the folder, and the prefix of the tables
 NAME = "<b>\"Bø\" & O'Hara</b>"
-
-
-class Visitor:
-    """Keeps a cookie and follows redirects, as a browser does."""
-
-    def __init__(self, ctx, port):
-        self.port, self.timeout_s = port, 60 * ctx.slow
-        self.headers = {"Content-Type": "application/x-www-form-urlencoded"}
-
-    def open(self, path, body=None):
-        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", self.port, self.timeout_s)) as connection:
-            connection.request("POST" if body else "GET", path, body, self.headers)
-            response = connection.getresponse()
-            page = response.read().decode()
-        if cookie := response.getheader("Set-Cookie"):
-            self.headers["Cookie"] = cookie.split(";")[0]
-        location = response.getheader("Location")
-        return self.open(location) if location else (response.status, page)
-
-    def home(self):
-        status, page = self.open("/")
-        assert status == 200, page
-        return page
-
-    def submit(self, page, **typed):
-        """Sends the page's first form."""
-        action, form = re.search(r'action="(.*?)">(.*?)</form>', page, re.S).groups()
-        fields = {name: html.unescape(value) for name, value in re.findall(r'name="(\w+)" value="(.*?)"', form)}
-        return self.open(action, urllib.parse.urlencode(fields | typed))
 
 
 def install(c, name, directory):
@@ -64,11 +35,15 @@ def install(c, name, directory):
 
 
 @contextlib.contextmanager
-def application(c, name):
+def application(c, name, has_local_proxy=False):
     """Yields a visitor, and the proxy between the application and the cluster."""
     directory, ports, proxy = checkout(c), Ports(0), Proxy((c.address, c.port))
     environment, visitor = install(c, name, directory), Visitor(c.ctx, ports.base)
-    _, (_, _, commands) = blocks(read_document(c, "examples/%s/README.md" % name))
+    _, commands, *more = (body for _, _, body in blocks(read_document(c, "examples/%s/README.md" % name)))
+    if has_local_proxy:
+        address = "127.0.0.1:%d" % (ports.base + 1)
+        commands = re.sub(r".*server.js\n", "", commands) + more[0]
+        commands = commands.replace("127.0.0.1:8079", address).replace(" &\n", " --listen %s &\n" % address)
     commands = re.sub(r"\b[38]000\b", str(ports.base), commands).replace("http://127.0.0.1:8080", proxy.url)
     with open(os.path.join(c.ctx.directory, "application.out"), "wb") as log:
         shell = subprocess.Popen(["bash", "-ec", commands], cwd=directory, env=environment, stdin=subprocess.DEVNULL,
@@ -138,6 +113,21 @@ def a_form_can_be_sent_again_after_a_failure(ctx, name, prefix):
         status, page = visitor.submit(page)
         assert status == 409 and "Not enough seats" in page
         assert seats(c, prefix) == [0, 2]
+
+
+@scenario(start=False, timeout_s=120, long=True)
+def node_example_books_once_through_the_proxy(ctx):
+    def lose_response_and_master(request):
+        request.forward()
+        kill_master(c)
+
+    c = ctx.cluster(replicas=2)
+    with application(c, "node", has_local_proxy=True) as (visitor, relay):
+        c.wait(lambda: visitor.open("/")[0] == 200, 20, "the proxy to listen")
+        commits = relay.intercept(b"COMMIT", lose_response_and_master)
+        status, page = visitor.submit(visitor.home(), name="Bo", seats=2)
+        assert commits and status == 200 and "Booked for Bo: 2" in page
+        assert seats(c, "") == [8, 2]
 
 
 @scenario(replicas=0)

@@ -3,17 +3,28 @@
 The hosts share a file system and have no systemd. So the page's paths lead into the scenario's directory, the built
 programs stand for the package, and the scenario runs the service file's command itself, as root.
 """
+import concurrent.futures
+import contextlib
 import os
 import pathlib
 import re
 import shutil
 import subprocess
+import threading
+import uuid
 
 from support import certs, network, s3_mock
+from support.client import Client
 from support.documents import blocks, read_document
 from support.harness import scenario
+from support.hosts import Hosts
+from support.hrana import open_stream
+from support.npm import client_environment, provide_clients
 from support.peers import Peers
+from support.visitor import Visitor
 
+PROXY_PORT, APPLICATION_PORT = 8079, 3000
+EVENTS = (11, 12, 13, 14)  # one for each visitor, so that no replay depends on another
 WITHOUT_SYSTEM = 'sudo() { case $1 in systemctl | apt-get) ;; *) "$@" ;; esac; }\n'
 
 
@@ -88,7 +99,7 @@ def the_page_leads_to_a_cluster_that_survives_its_hosts(ctx):
     page = replaced(read_document(hosts[1], "docs/production.md"), {
         "https://s3.example.org": store.endpoint, "acme-backups": store.bucket, "YOUR_KEY_ID": s3_mock.KEY_ID,
         "YOUR_SECRET": s3_mock.SECRET, "--seconds 60": "--seconds 6"})
-    prepare, install, add_tokens, connect, write_again, verify = (body for _, _, body in blocks(page))
+    prepare, install, add_tokens, connect, _, write_again, verify = (body for _, _, body in blocks(page))
     assert store.endpoint in prepare
     exports = "".join(re.findall(r"(?m)^export .*\n", connect))
 
@@ -128,3 +139,90 @@ def the_page_leads_to_a_cluster_that_survives_its_hosts(ctx):
         await_health(hosts)
         assert lost.query("SELECT note FROM drill").rows == [["before"], ["after"]]
     assert lost.client().request("GET", "/metrics", token=token).http == 401, "the page says that tokens are lost"
+
+
+@contextlib.contextmanager
+def running(ctx, name, command, environment):
+    with open(os.path.join(ctx.directory, name + ".out"), "wb") as log:
+        process = subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+    try:
+        yield process
+    finally:
+        process.kill()
+        process.wait()
+
+
+def proxy_service(hosts):
+    """Follows the page on the clients' machine, which runs no node."""
+    ctx = hosts.ctx
+    places = {"/etc/default/grizzly-proxy": ctx.directory + "/default", "/etc/grizzly": ctx.directory + "/etc",
+              **{"db-%d.example.org" % host.number: host.address for host in hosts}}
+    (install,) = (body for _, _, body in blocks(read_document(hosts[1], "docs/production.md")) if "-proxy" in body)
+    type_in(replaced(install, places), certs.certs_of(hosts[1]), ctx.environment())
+    unit = read_document(hosts[1], "packaging/grizzly-proxy.service.in").replace("@sysconfdir@", "/etc")
+    settings, command = re.findall(r"(?m)^(?:EnvironmentFile|ExecStart)=(.*)", replaced(unit, places))
+    script = ". %s; exec %s" % (settings, command.replace("@bindir@", ctx.build_dir))
+    return running(ctx, "proxy", ["sh", "-ac", script], ctx.environment())
+
+
+def node_application(hosts):
+    ctx, node = hosts.ctx, os.path.join(hosts.ctx.directory, "node")
+    provide_clients(ctx)
+    shutil.copytree(os.path.join(ctx.source_dir, "examples", "node"), node,
+                    ignore=shutil.ignore_patterns("node_modules"))
+    environment = dict(client_environment(hosts[1]), GRIZZLY_URL="http://127.0.0.1:%d" % PROXY_PORT)
+    type_in("node migrate.js", node, environment)
+    return running(ctx, "application", ["node", os.path.join(node, "server.js")], environment)
+
+
+def book_until(stop, visitor, event, booked):
+    while not stop.is_set():
+        booking = str(uuid.uuid4())
+        visitor.home()
+        status, page = visitor.open("/events/%d/book" % event, "id=%s&name=Bo&seats=1" % booking)
+        assert status == 200 and "Booked for Bo: 1" in page
+        booked.append(booking)
+
+
+@scenario(start=False, timeout_s=180, long=True)
+def the_node_example_serves_every_page_through_a_power_loss(ctx):
+    def await_bookings():
+        goals = {event: len(booked[event]) + 5 for event in EVENTS}
+        hosts.wait(lambda: any(visit.done() for visit in visits) or all(len(booked[e]) >= goals[e] for e in EVENTS),
+                   60, "more bookings of every visitor")
+
+    hosts = Hosts(ctx, tls=True, settings={"query": {"turn_ms": 300000}}).start()
+    proxy = Client("127.0.0.1", PROXY_PORT, None, 10 * ctx.slow, keep_alive=False)
+    visitor, stop, booked = Visitor(ctx, APPLICATION_PORT), threading.Event(), {event: [] for event in EVENTS}
+    with contextlib.ExitStack() as stack:
+        service = stack.enter_context(proxy_service(hosts))
+        hosts[1].wait(lambda: proxy.request("GET", "/ready").http == 200, 20, "the proxy")
+        stack.enter_context(node_application(hosts))
+        hosts[1].wait(visitor.home, 30, "the application")
+        for event in EVENTS:
+            hosts[1].ok("INSERT INTO event VALUES (%d, 'Concert', 1000000)" % event)
+        pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor(len(EVENTS)))
+        stack.callback(stop.set)
+        visits = [pool.submit(book_until, stop, visitor, event, booked[event]) for event in EVENTS]
+        await_bookings()
+
+        # This transaction dies with the master. Until then, it keeps one booking in the middle of its own.
+        lost = hosts.master()
+        blocker = open_stream(lost, prefix="/parallel/v3")
+        blocker.run("BEGIN", "UPDATE event SET seats_left = 0 WHERE id = %d" % EVENTS[0])
+        lost.wait(lambda: any(row["blocked_by"] for row in lost.query("SHOW QUERIES", format="objects").rows), 20,
+                  "a booking to wait")
+        lost.power_off()
+        await_bookings()
+        stop.set()
+        for visit in visits:
+            visit.result()
+        assert re.search(r"(?m)^grizzly_proxy_replays_total\S* [1-9]", proxy.request("GET", "/metrics").text)
+        service.terminate()
+        assert service.wait(30 * ctx.patience) == 0
+
+    master = hosts.master()
+    for event, bookings in booked.items():
+        stored = master.query("SELECT id FROM booking WHERE event_id = %d ORDER BY id" % event).rows
+        assert stored == [[booking] for booking in sorted(bookings)]
+        assert master.query("SELECT 1000000 - seats_left FROM event WHERE id = %d" % event).value == len(bookings)
