@@ -3,7 +3,6 @@
 
 #include <assert.h>
 #include <inttypes.h>
-#include <openssl/rand.h>
 #include <stdlib.h>
 
 #include "common/base/clock.h"
@@ -187,9 +186,9 @@ static void send_side(struct hrana_job *h, int host, const char *path, void (*on
 
 static bool make_key(struct hrana_job *h)
 {
-	uint8_t random[UUID_RANDOM_BYTES];
+	const uint8_t *random = proxy_draw(h->job.proxy, UUID_RANDOM_BYTES);
 
-	if (RAND_bytes(random, sizeof(random)) != 1)
+	if (random == NULL)
 		return false;
 	master_clock_make_key(&h->job.proxy->clock, local_time(), random, h->key);
 	h->key_ms = clock_mono_ms();

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "common/base/clock.h"
+#include "common/base/log.h"
 
 #define STALL_MS_MAX 300000 /* for which a client may read nothing of its response */
 
@@ -188,10 +189,12 @@ static void pass_header(void *arg, const char *name, const char *value)
 					      "Keep-Alive",   "Transfer-Encoding", "Trailer", NULL};
 	struct http_request *http = arg;
 
-	if (strcasecmp(name, HTTP_REQUEST_ID_HEADER) == 0)
+	if (strcasecmp(name, HTTP_REQUEST_ID_HEADER) == 0) {
 		http_request_set_id(http, value);
-	else if (!is_among(name, dropped))
+		log_set_request_id(NULL); /* The next lines of the log are not about this request. */
+	} else if (!is_among(name, dropped)) {
 		http_reply_add_header(http, name, value);
+	}
 }
 
 static void on_room(void *arg)

@@ -2,7 +2,6 @@
 #include "proxy/upstream.h"
 
 #include <assert.h>
-#include <openssl/rand.h>
 #include <stdio.h>
 #include <strings.h>
 
@@ -136,12 +135,12 @@ static void put_head(struct buf *out, const struct upstream *u, const struct ups
 	buf_puts(out, "\r\n");
 }
 
-static void draw_cancel_key(char out[CANCEL_KEY_SIZE])
+static void draw_cancel_key(struct upstream *u)
 {
-	uint8_t bytes[CANCEL_KEY_SIZE / 2];
+	const uint8_t *bytes = proxy_draw(u->proxy, CANCEL_KEY_SIZE / 2);
 
-	if (RAND_bytes(bytes, sizeof(bytes)) == 1) /* Otherwise a timeout ends the transaction. */
-		hex_format(out, bytes, sizeof(bytes));
+	if (bytes != NULL) /* Otherwise a timeout ends the transaction. */
+		hex_format(u->cancel_key, bytes, CANCEL_KEY_SIZE / 2);
 }
 
 bool upstream_start(struct upstream *u, struct proxy *p, const struct upstream_request *r)
@@ -168,7 +167,7 @@ bool upstream_start(struct upstream *u, struct proxy *p, const struct upstream_r
 	u->has_request_id = u->is_abandoned = u->is_cancelled = false;
 	u->cancel_key[0] = '\0';
 	if (r->may_begin)
-		draw_cancel_key(u->cancel_key);
+		draw_cancel_key(u);
 	put_head(&head, u, r);
 	request.deadline_ms = u->started_ms + NO_DEADLINE_MS;
 	if (!head.failed && http_call_start(&u->call, p->client, &request, &handler, &em) == DB_OK)

@@ -23,8 +23,8 @@ print_help() {
 	  --only NAME      one of disk, store, pipeline, catchup, snapshot, memory, reads, writes, bulk, import, lag, tools,
 	                   failover, restart, add-replica, federation, flood, greedy, guarded, hosts, clients, large,
 	                   peers, bucket, feed, partitions, hops, workloads, overload, queries, vectors (needs npm),
-	                   group-cost, group-rates, move-memory, planner, driver-failover, django (needs micromamba);
-	                   may be repeated
+	                   group-cost, group-rates, move-memory, planner, driver-failover (needs npm),
+	                   django (needs micromamba); may be repeated
 	  --beside REVISION
 	                   build that git revision, and compare it with this tree in alternating rounds (10, or --rounds):
 	                   memory, reads, writes, streams (Hrana statements and transactions, on a cluster and a group),
@@ -32,6 +32,7 @@ print_help() {
 	                   or those of them that --only names; also hops, partitions, workloads and group-rates,
 	                   if --only names them
 	  --rounds N       how many rounds --beside, partitions, hops, workloads, group-cost, group-rates and django take
+	                   driver-failover: how many kills (50); the other faults take a fifth
 	  --workload NAME  workloads: measure only this: order-entry, checkout, single-writes (checkout beside them),
 	                   whole-rows, job-queue, idle (checkout beside idle transactions), pages, hot-rows, consumers,
 	                   report, one-row, to-sql (needs micromamba), long, queries or abandoned; may be repeated
@@ -39,9 +40,10 @@ print_help() {
 	  --transactions N workloads, group-rates: a round has at least N transactions; one round unless --rounds
 	                   group-cost: a round has N transactions or actions
 	  --case NAME      group-cost: measure only this: migration, pages, ordinary or order-entry; may be repeated
-	  --match TEXT     group-cost, group-rates, streams: measure only the lines whose title contains TEXT
+	  --match TEXT     group-cost, group-rates, streams, driver-failover: measure only the lines whose title contains TEXT
 	  --key-locks      group-rates: also measure a group without query.group_claims
 	  --size-gb N      large, bucket: size of the database (1); needs four to seven times that on the disk
+	                   driver-failover: size of the result that passes the proxy (1)
 	  --part NAME      large: measure only this: the rest of a name tests/bench/large_NAME.py; may be repeated
 	  --postgres       compare with scratch servers of PostgreSQL 15, which is installed for it: writes, workloads and
 	                   django with two standbys of which one must confirm, federation with postgres_fdw between two
@@ -123,6 +125,9 @@ done
 install_packages "${build_packages[@]}" "${yardstick_packages[@]}" git python3 sqlite3 chromium-driver iproute2 nftables
 if is_measured django; then
 	fetch_python "$top_dir/build-tools"
+fi
+if is_measured driver-failover; then
+	fetch_server haproxy "$top_dir/build-tools"
 fi
 if is_measured workloads; then
 	fetch_pandas

@@ -93,7 +93,8 @@ def each_drivers_kind_of_transaction_survives(c):
         rust.run("COMMIT")
         reader.run("COMMIT")
         assert rows_of(idle.ask(stored(7))["result"]) == [(0,)]
-        script.ask({"type": "sequence", "sql": "SAVEPOINT outer; " + ADD % 4})
+        script.ask({"type": "sequence", "sql": "SAVEPOINT outer; SELECT 1"})
+        script.run(ADD % 4)
         kill_master(c)
         script.run("RELEASE outer")
         assert values(c) == [2, 1, 1, 1] and proxy.count("lost_transactions_total") == 0
