@@ -12,12 +12,13 @@ FROM debian:${RELEASE}
 # Kubernetes can verify that a user is not root only by its number. The two standalone packages keep systemd out of the
 # image. The CA certificates are for object storage and webhooks, librdkafka is for sinks, and tzdata for time zones.
 # Debian 13 has names such as Asia/Calcutta in tzdata-legacy. The pattern matches nothing on Debian 12, which needs none.
+# There the name is virtual, because the package recommends it.
 RUN --mount=from=build,target=/build \
     groupadd --system --gid 999 grizzly && \
     useradd --system --uid 999 --gid 999 --home-dir /var/lib/grizzly --shell /usr/sbin/nologin grizzly && \
     /build/source/packaging/install-package.sh /build/package/grizzly_*.deb \
         systemd-standalone-sysusers systemd-standalone-tmpfiles ca-certificates librdkafka1 tzdata \
-        '?exact-name(tzdata-legacy)' && \
+        '?exact-name(tzdata-legacy) !?virtual' && \
     rm -r /var/lib/apt/lists/*
 USER 999:999
 VOLUME /var/lib/grizzly /var/log/grizzly
