@@ -342,6 +342,8 @@ bool hrana_run_in_group(struct hrana *h)
 	if (run->at.state.txn == TXN_NONE && (text.is_federated || sql_runs_alone(text.kind)) &&
 	    as_query_is_needed(run, &text, false))
 		return ask_query(h);
+	if (run_current(run)->kind == STEP_DESCRIBE && text.kind == SQL_BEGIN && text.begin >= BEGIN_CONCURRENT)
+		return try_on_worker(h, &(struct query_statement){.sql = "BEGIN", .sql_len = strlen("BEGIN")});
 	if (run_current(run)->kind == STEP_DESCRIBE)
 		return explains ? pass(run) : try_on_worker(h, &statement);
 	if (explains)

@@ -52,7 +52,7 @@ class PlainClient:
         """Returns the result as /query has it."""
         self.is_in_transaction |= sql.startswith("BEGIN")
         is_last = sql in ("COMMIT", "ROLLBACK") or not self.is_in_transaction
-        if self.shape == "describe" and not sql.startswith("BEGIN "):  # A group cannot describe BEGIN READONLY.
+        if self.shape == "describe":
             with self.sending(may_commit=False):
                 self.stream.ask({"type": "describe", "sql": sql})
         with self.sending(may_commit=is_last):

@@ -39,6 +39,7 @@ REQUESTS = [
     {"type": "execute", "stmt": {"sql": "SELECT n FROM a WHERE id = :id", "named_args": [
         {"name": "id", "value": encode(2)}, {"name": "d", "value": encode(0)}]}},
     describe("SELECT id, n FROM a WHERE id = :id"), describe("DELETE FROM a"),
+    describe("BEGIN READONLY"), describe("BEGIN CONCURRENT"),
     transaction("UPDATE a SET n = n + 1", SUM, begin="BEGIN IMMEDIATE"), COUNTERS,
     transaction("UPDATE a SET n = 0 WHERE id < 9", "UPDATE a SET n = -1 WHERE id = 9", SUM), SUM,
     transaction(SUM, "DELETE FROM a", begin="BEGIN READONLY"),
