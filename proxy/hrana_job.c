@@ -8,7 +8,6 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/json/json.h"
-#include "proxy/cleanup.h"
 #include "proxy/replay.h"
 #include "proxy/rules/relay_rules.h"
 
@@ -21,13 +20,6 @@
 static struct local_time local_time(void)
 {
 	return (struct local_time){clock_boot_us() / 1000, clock_wall_us() / 1000};
-}
-
-static struct span shared_headers(const struct hrana_job *h)
-{
-	const char *text = span_of(&h->job.headers).p;
-
-	return (struct span){text, text + h->job.shared_headers_len};
 }
 
 /* ---- after a failure */
@@ -82,6 +74,7 @@ static bool hides_loss(const struct hrana_job *h)
 	       health_has_loss(after.state.health);
 }
 
+/* Whether the response says that the master may still have the stream. */
 static bool has_outdated_baton(const struct hrana_job *h)
 {
 	const struct baton after = baton_parse(h->scan.baton);
@@ -89,13 +82,15 @@ static bool has_outdated_baton(const struct hrana_job *h)
 	return after.key != 0 && !baton_is_live(&after);
 }
 
-static void on_attempt(struct upstream *u)
+static bool has_failed_replay(const struct journal *j)
 {
-	struct hrana_job *h = CONTAINER_OF(u, struct hrana_job, job.upstream);
-	struct proxy *p = h->job.proxy;
-	struct attempt attempt = {.failure = &h->failure, .can_replay = h->journal->can_replay};
+	return !j->can_replay && j->replay_failure.kind != NO_FAILURE &&
+	       j->replay_failure.error.code == QUERY_STREAM_EXPIRED;
+}
 
-	h->failure = u->failure;
+static void take_failure(struct hrana_job *h)
+{
+	h->failure = h->job.upstream.failure;
 	response_scan_take_failure(&h->scan, &h->failure);
 	h->has_response = h->failure.kind == NO_FAILURE || h->failure.kind == FAILURE_REPORTED;
 	if (h->failure.kind == NO_FAILURE && hides_loss(h)) {
@@ -104,16 +99,39 @@ static void on_attempt(struct upstream *u)
 	}
 	if (h->failure.kind == FAILURE_UNSENT && !h->outcome.has_sent_key)
 		h->key[0] = '\0';
-	attempt.has_statement_error = h->scan.has_statement_error;
-	attempt.has_effect = h->scan.has_effect;
-	attempt.exceeds_record = h->scan.exceeds_record || h->failure.error.reason == QUERY_REASON_REQUEST_ID;
-	attempt.has_outdated_baton = has_outdated_baton(h);
-	attempt.key_age_ms = clock_mono_ms() - h->key_ms;
+	if (failure_is_unanswered(&h->failure))
+		h->journal->unanswered_ms = clock_mono_ms();
 	if (h->failure.error.code == QUERY_GONE)
-		p->clock = (struct master_clock){0};
-	h->next = outcome_after_attempt(&h->outcome, &attempt);
+		h->job.proxy->clock = (struct master_clock){0};
+}
+
+static enum next_step decide(struct hrana_job *h)
+{
+	const uint64_t now_ms = clock_mono_ms();
+	const struct attempt attempt = {
+	    .failure = &h->failure,
+	    .has_statement_error = h->scan.has_statement_error,
+	    .has_effect = h->scan.has_effect,
+	    .exceeds_record = h->scan.exceeds_record || h->failure.error.reason == QUERY_REASON_REQUEST_ID,
+	    .suggests_copy = h->failure.kind == FAILURE_REPORTED &&
+			     (has_outdated_baton(h) || journal_fears_late_copy(h->journal, now_ms)),
+	    .can_replay = h->journal->can_replay,
+	    .key_age_ms = now_ms - h->key_ms};
+
+	return outcome_after_attempt(&h->outcome, &attempt);
+}
+
+static void on_attempt(struct upstream *u)
+{
+	struct hrana_job *h = CONTAINER_OF(u, struct hrana_job, job.upstream);
+	struct proxy *p = h->job.proxy;
+
+	take_failure(h);
+	h->next = decide(h);
 	if (h->outcome.is_in_doubt && !outcome_has_key(&h->outcome)) /* It must not commit on a second stream. */
 		journal_stop(&p->journals, h->journal);
+	if (h->failure.error.code == QUERY_STREAM_EXPIRED && has_failed_replay(h->journal))
+		take_other_failure(h, &h->journal->replay_failure); /* It says more than the node can. */
 	if (h->next == NEXT_REPLAY_IF_MOVED && p->hosts.chosen != HOST_NONE)
 		hosts_suspect(&p->hosts, p->hosts.chosen);
 	if (h->next >= NEXT_REVOKE)
@@ -177,7 +195,7 @@ static void send_attempt(struct hrana_job *h, int host)
 static void send_side(struct hrana_job *h, int host, const char *path, void (*on_end)(struct upstream *u))
 {
 	const struct upstream_request request = {
-	    .host = host, .path = path, .headers = shared_headers(h), .body = span_of(&h->body)};
+	    .host = host, .path = path, .headers = job_shared_headers(&h->job), .body = span_of(&h->body)};
 
 	h->side.on_end = on_end;
 	if (!upstream_start(&h->side, h->job.proxy, &request))
@@ -347,19 +365,15 @@ static void resume(struct job *job, int host)
 	send_keyed(h, host);
 }
 
-/* A client that has left without its baton cannot come back for its transaction. Only a cursor sends it first. */
 static void free_hrana_job(struct job *job)
 {
 	struct hrana_job *h = CONTAINER_OF(job, struct hrana_job, job);
-	struct journal *j = h->journal;
 
-	if (j != NULL) {
-		const char *baton = h->scan.has_baton ? h->scan.baton : j->baton;
-
-		replay_cancel(j);
-		if (job->is_dropped && strcmp(baton, h->passed_baton) != 0)
-			cleanup_close(job->proxy, shared_headers(h), baton);
-		journal_free(&job->proxy->journals, j);
+	if (h->journal != NULL && job->is_dropped)
+		hrana_response_drop(h);
+	if (h->journal != NULL) {
+		replay_cancel(h->journal);
+		journal_free(&job->proxy->journals, h->journal);
 	}
 	upstream_fini(&h->side);
 	response_scan_fini(&h->scan);

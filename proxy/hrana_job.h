@@ -43,6 +43,7 @@ bool hrana_job_start(struct proxy *p, struct http_request *http, enum pipeline_f
 /* hrana_response.c */
 void hrana_response_begin(struct hrana_job *h); /* before each attempt */
 bool hrana_response_take(struct upstream *u, struct span piece);
-void hrana_response_end(struct hrana_job *h); /* ends the job, and keeps or frees its journal */
+void hrana_response_end(struct hrana_job *h);  /* ends the job, and keeps or frees its journal */
+void hrana_response_drop(struct hrana_job *h); /* when the job is dropped */
 
 #endif

@@ -81,8 +81,25 @@ bool hrana_response_take(struct upstream *u, struct span piece)
 
 /* ---- the end */
 
+/* A ROLLBACK succeeds on a lost stream, and so does a write whose record is found. The stored SQL is gone then. The client
+ * gets the baton of a lost stream, so that a replay stores it again. Returns whether that is needed. */
+static bool keeps_lost_sql(struct hrana_job *h)
+{
+	const uint8_t *random;
+	char baton[BATON_SIZE];
+
+	if (h->job.stream != NULL || !journal_can_restore_sql(h->journal, &h->pipeline, h->scan.baton) ||
+	    (random = proxy_draw(h->job.proxy, 2 * sizeof(uint64_t))) == NULL)
+		return false;
+	strcpy(baton, h->scan.baton);
+	baton_add_stream(baton, load_u64le(random) | 1, load_u64le(random + sizeof(uint64_t)) | 1);
+	response_scan_replace_baton(&h->scan, &h->job.out, baton);
+	return true;
+}
+
 static void keep_journal(struct hrana_job *h)
 {
+	const bool is_lost = keeps_lost_sql(h);
 	const struct plan *plan = &h->outcome.plan;
 	struct journal *j = h->journal;
 	const struct journal_update update = {.body = h->job.body.p,
@@ -91,8 +108,8 @@ static void keep_journal(struct hrana_job *h)
 					      .form = h->pipeline.form,
 					      .hash = response_scan_mark(&h->scan).hash,
 					      .hints = &h->scan.hints,
-					      .is_replayable =
-						  !plan->may_commit && !plan->as_pipeline && !h->scan.is_aborted,
+					      .is_replayable = !plan->may_commit && !plan->as_pipeline &&
+							       !h->scan.is_aborted && !h->job.is_dropped,
 					      .changes_stored_sql = plan->changes_stored_sql,
 					      .baton = h->scan.baton,
 					      .clients_baton = h->has_passed_baton ? h->passed_baton : h->scan.baton};
@@ -105,8 +122,13 @@ static void keep_journal(struct hrana_job *h)
 		j->began_with_begin = false;
 	if (plan->has_statements) /* Other requests also succeed on a lost stream. */
 		j->generation = h->job.upstream.generation;
+	if (is_lost) {
+		j->generation = j->checked_generation = 0;
+		h->job.proxy->recovery.has_backlog = true;
+		proxy_wake(h->job.proxy);
+	}
 	buf_clear(&j->headers);
-	buf_put(&j->headers, h->job.headers.data, h->job.shared_headers_len);
+	span_put(&j->headers, job_shared_headers(&h->job));
 	j->replay_failure.kind = NO_FAILURE;
 	j->stale_baton[0] = '\0';
 	j->job = NULL;
@@ -207,6 +229,18 @@ void hrana_response_end(struct hrana_job *h)
 	error = outcome_error(&h->outcome, &h->failure);
 	/* The client has the baton of another stream, or will get none. */
 	if (h->job.stream != NULL && h->scan.has_baton && strcmp(h->scan.baton, h->passed_baton) != 0)
-		cleanup_close(h->job.proxy, span_of(&h->job.headers), h->scan.baton);
+		cleanup_close(h->job.proxy, job_shared_headers(&h->job), h->scan.baton);
 	refuse(h, &error);
+}
+
+/* A client that has left without its baton cannot come back for its transaction. But a cursor sends its baton first. */
+void hrana_response_drop(struct hrana_job *h)
+{
+	const char *baton = h->scan.has_baton ? h->scan.baton : h->journal->baton;
+
+	replay_cancel(h->journal);
+	if (strcmp(baton, h->passed_baton) != 0)
+		cleanup_close(h->job.proxy, job_shared_headers(&h->job), baton);
+	else if (h->has_passed_baton && !h->outcome.plan.may_commit)
+		keep_journal(h);
 }

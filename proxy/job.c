@@ -72,6 +72,13 @@ void job_init(struct job *job, const struct job_kind *kind, struct proxy *p, str
 	p->counters.requests++;
 }
 
+struct span job_shared_headers(const struct job *job)
+{
+	const char *text = span_of(&job->headers).p;
+
+	return (struct span){text, text + job->shared_headers_len};
+}
+
 static void free_job(struct job *job)
 {
 	struct buf headers = job->headers, out = job->out;
@@ -153,7 +160,7 @@ static bool is_unwanted(const struct job *job)
 {
 	if (job->http == NULL)
 		return false;
-	return atomic_load(job->is_gone) || (job->is_endless && job->proxy->is_stopping) ||
+	return atomic_load(job->is_gone) || (job->is_endless && job->proxy->phase != PROXY_SERVING) ||
 	       (job->stream != NULL && http_stream_stalled_ms(job->stream) > STALL_MS_MAX);
 }
 

@@ -36,8 +36,8 @@ struct job {
 	struct http_request *http; /* NULL: there is no client */
 	const atomic_bool *is_gone;
 	struct span body;
-	struct buf headers;        /* the client's, as lines */
-	size_t shared_headers_len; /* So many bytes of them also suit other requests on its behalf. */
+	struct buf headers; /* the client's, as lines */
+	size_t shared_headers_len;
 
 	struct buf out;             /* the part of the response that has not been passed on */
 	struct http_stream *stream; /* NULL: no part has */
@@ -46,6 +46,9 @@ struct job {
 /* The job is all zero. It belongs to the proxy afterwards, and is freed by the functions that end it. */
 void job_init(struct job *job, const struct job_kind *kind, struct proxy *p, struct http_request *http);
 void job_start(struct job *job); /* resumes it now, or lets it wait */
+
+/* The headers that also suit other requests on the client's behalf. */
+struct span job_shared_headers(const struct job *job);
 
 /* The job is resumed when there is a host. */
 void job_wait(struct job *job);

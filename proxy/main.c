@@ -10,13 +10,16 @@
 
 #include "common/base/log.h"
 #include "common/config/bind.h"
+#include "common/file/notify_socket.h"
 #include "common/wire/exit_code.h"
 #include "config.h"
 #include "proxy/routes.h"
 
 #define BACKLOG           4096
 #define CONNECTIONS_MAX   16384
-#define SPARE_DESCRIPTORS 512   /* for probes and replays */
+#define SPARE_DESCRIPTORS 512 /* for probes and replays */
+#define CLOSE_MS          2000
+#define CLOSE_POLL_MS     10
 #define STOP_GRACE_MS     30000 /* the default of query.timeout_ms */
 
 /* Each client may need a connection to the cluster too. */
@@ -48,16 +51,32 @@ static int listen_at(const struct proxy_options *o)
 	return fd;
 }
 
+/* The service manager then starts the applications that need the port. */
+static void tell_ready(void)
+{
+	struct notify_socket manager;
+	struct errmsg em = {0};
+
+	if (notify_socket_open(&manager, &em) != DB_OK)
+		errx(EXIT_CODE_CONFIG, "%s", em.text);
+	if (manager.fd >= 0 && !notify_socket_send(&manager, "READY=1"))
+		err(EXIT_CODE_FAILED, "cannot notify the service manager");
+	notify_socket_close(&manager);
+}
+
 /* A successor can take the port while the running requests end. A second signal ends the process at once. */
 static void stop(struct http_server *server, struct proxy *p, int fd, int listener, const sigset_t *signals)
 {
 	log_info("stopping after the running requests");
 	pthread_sigmask(SIG_UNBLOCK, signals, NULL);
-	p->is_stopping = true;
+	p->phase = PROXY_DRAINING;
 	http_server_set_accepting(server, listener, false);
 	if (shutdown(fd, SHUT_RDWR) != 0)
 		log_warn("cannot release the port: %s", strerror(errno));
 	http_server_stop(server, p->options->retry_ms + STOP_GRACE_MS);
+	p->phase = PROXY_CLOSING;
+	for (int waited_ms = 0; waited_ms < CLOSE_MS && p->phase != PROXY_CLOSED; waited_ms += CLOSE_POLL_MS)
+		usleep(CLOSE_POLL_MS * 1000);
 	http_server_free(server);
 	close(fd);
 }
@@ -85,6 +104,7 @@ int main(int argc, char **argv)
 	if (proxy_create_server(&server, p, fit_connections(), &em) != DB_OK ||
 	    http_server_listen(server, fd, true, &listener, &em) != DB_OK)
 		errx(EXIT_CODE_FAILED, "%s", em.text);
+	tell_ready();
 	sigwait(&signals, &received);
 	stop(server, p, fd, listener, &signals);
 	free(p);

@@ -7,6 +7,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "proxy/cleanup.h"
 #include "proxy/job.h"
 #include "proxy/replay.h"
 
@@ -61,12 +62,25 @@ static enum traffic traffic_of(const struct proxy *p, uint64_t now_ms)
 	return now_ms - p->request_ms < TRAFFIC_MS || p->journals.count > 0 ? TRAFFIC_FLOWS : TRAFFIC_NONE;
 }
 
+static void forget_journals(struct proxy *p, uint64_t now_ms)
+{
+	const bool is_closing = p->phase == PROXY_CLOSING;
+	struct journal *j;
+
+	while ((j = journals_find_obsolete(&p->journals, is_closing ? UINT64_MAX : now_ms)) != NULL) {
+		if (journal_hides_stream(j))
+			cleanup_close(p, span_of(&j->headers), j->baton);
+		journal_free(&p->journals, j);
+	}
+	if (is_closing && p->journals.count == 0 && TAILQ_EMPTY(&p->jobs))
+		p->phase = PROXY_CLOSED;
+}
+
 static void on_timer(evutil_socket_t fd, short what, void *arg)
 {
 	struct proxy *p = arg;
 	const uint64_t now_ms = clock_mono_ms();
 	const enum traffic traffic = traffic_of(p, now_ms);
-	struct journal *j;
 	bool is_busy;
 
 	(void)fd, (void)what;
@@ -77,8 +91,7 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	recovery_advance(p, now_ms);
 	is_busy = jobs_advance(p, now_ms) || p->recovery.is_running || p->hosts.chosen == HOST_NONE ||
 		  traffic == TRAFFIC_WAITS;
-	while ((j = journals_find_obsolete(&p->journals, now_ms)) != NULL)
-		journal_free(&p->journals, j);
+	forget_journals(p, now_ms);
 	p->is_in_timer = false;
 	if (event_add(&p->timer, &(struct timeval){0, 1000 * (is_busy ? BUSY_TICK_MS : IDLE_TICK_MS)}) != 0)
 		log_error("cannot add a timer: waiting requests are delayed");

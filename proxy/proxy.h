@@ -21,6 +21,13 @@ struct proxy_counters {
 	uint64_t replays, failed_replays, lost_transactions, unknown_outcomes;
 };
 
+enum proxy_phase {
+	PROXY_SERVING,
+	PROXY_DRAINING, /* Running requests may end. */
+	PROXY_CLOSING,  /* It closes the replayed streams whose batons no client has. */
+	PROXY_CLOSED,
+};
+
 struct proxy {
 	const struct proxy_options *options;
 	struct http_client *client;
@@ -35,7 +42,7 @@ struct proxy {
 	uint64_t request_ms; /* when the last one arrived */
 	uint64_t closed_ms;  /* when a connection to a host has last ended, beside an open stream */
 	bool is_in_timer;
-	atomic_bool is_stopping; /* The main thread sets it. */
+	_Atomic enum proxy_phase phase; /* The main thread changes it too. */
 	struct proxy_counters counters;
 	uint8_t random[1024]; /* A call of RAND_bytes() costs microseconds. */
 	size_t random_left;

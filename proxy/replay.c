@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
 #include "proxy/cleanup.h"
@@ -87,7 +88,8 @@ static void give_up(struct replay *r, enum query_reason reason, const char *why)
 	close_partial_stream(r);
 	j->replay_failure.kind = FAILURE_REPORTED;
 	query_error_set(&j->replay_failure.error, QUERY_STREAM_EXPIRED,
-			"the transaction was lost in a failover and undone, because its replay has failed: %s; send "
+			"the transaction was undone after a failover or a broken connection, because its replay has "
+			"failed: %s; send "
 			"ROLLBACK to go on",
 			why);
 	j->replay_failure.error.reason = reason;
@@ -104,6 +106,8 @@ static void interrupt(struct replay *r, const struct failure *f)
 		give_up(r, QUERY_REASON_NONE, query_code_name(f->error.code));
 		return;
 	}
+	if (failure_is_unanswered(f))
+		j->unanswered_ms = clock_mono_ms();
 	if (r->stage == STAGE_ENTRIES)
 		strcpy(j->stale_baton, baton_parse(r->scan.baton).key != 0 ? r->scan.baton : r->baton);
 	j->replay_failure = *f;

@@ -11,9 +11,10 @@
 #include "proxy/cleanup.h"
 #include "proxy/proxy.h"
 
-#define SLOW_MS        200
-#define BODY_BYTES_MAX ((size_t)16 << 20)
-#define NO_DEADLINE_MS ((uint64_t)20 * 365 * 86400 * 1000) /* The node and the client have the time limits. */
+#define SLOW_MS            200
+#define BODY_BYTES_MAX     ((size_t)16 << 20)
+#define STREAMED_BYTES_MIN 16384 /* A node reports an error in a shorter response, instead of breaking off. */
+#define NO_DEADLINE_MS     ((uint64_t)20 * 365 * 86400 * 1000) /* The node and the client have the time limits. */
 
 void upstream_walk_headers(struct upstream *u, void (*each)(void *arg, const char *name, const char *value), void *arg)
 {
@@ -54,6 +55,7 @@ static bool on_body(void *arg, const void *bytes, size_t len)
 {
 	struct upstream *u = arg;
 
+	u->received_bytes += len;
 	if (u->status == 200 && u->on_body != NULL)
 		return u->on_body(u, (struct span){bytes, (const char *)bytes + len});
 	u->body.failed |= len > BODY_BYTES_MAX - u->body.len;
@@ -78,9 +80,10 @@ static void set_failure(struct upstream *u, enum db_err err, const struct errmsg
 		snprintf(why, sizeof(why), "%s", err != DB_OK ? em->text : "an error response is too large");
 	if (err == DB_UNAVAILABLE)
 		failure_set(&u->failure, FAILURE_UNSENT, why);
+	else if (u->status == 200 && u->received_bytes >= STREAMED_BYTES_MIN && !u->is_abandoned)
+		failure_set(&u->failure, FAILURE_TRUNCATED, why);
 	else
-		failure_set(&u->failure, u->status == 200 && !u->is_abandoned ? FAILURE_TRUNCATED : FAILURE_BROKEN,
-			    why);
+		failure_set(&u->failure, FAILURE_BROKEN, why);
 	u->status = 0;
 }
 
@@ -161,6 +164,7 @@ bool upstream_start(struct upstream *u, struct proxy *p, const struct upstream_r
 	u->host = r->host;
 	u->headers = r->headers;
 	u->status = 0;
+	u->received_bytes = 0;
 	u->failure = (struct failure){.kind = NO_FAILURE};
 	u->generation = p->hosts.generation;
 	u->failed_since_ms = u->started_ms = clock_mono_ms();

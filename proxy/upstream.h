@@ -45,6 +45,7 @@ struct upstream {
 	struct proxy *proxy;
 	struct http_call *call;
 	int host;
+	uint64_t received_bytes;
 	bool is_abandoned, is_cancelled;
 	struct span headers;
 	char cancel_key[CANCEL_KEY_SIZE];

@@ -219,6 +219,17 @@ void baton_drop_stream(char *text)
 	text[2 * (turn_bytes_of(text) + FLAGS_AT)] = '\0';
 }
 
+void baton_add_stream(char text[BATON_SIZE], uint64_t key, uint64_t nonce)
+{
+	const struct baton b = baton_parse(text[0] != '\0' ? text : NULL);
+
+	assert(b.id == NULL && !baton_has_transaction(&b));
+	if (text[0] == '\0')
+		hex_format(text, (const uint8_t[FLAGS_AT]){0}, FLAGS_AT);
+	text += 2 * turn_bytes_of(text);
+	stream_id_format(hex_format(text + 2 * FLAGS_AT, &(const uint8_t){FLAG_OBJECTS}, 1), key, nonce);
+}
+
 void stream_id_format(char out[STREAM_ID_LEN + 1], uint64_t key, uint64_t nonce)
 {
 	uint8_t bytes[STREAM_ID_LEN / 2];

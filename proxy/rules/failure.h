@@ -8,7 +8,7 @@ enum failure_kind {
 	NO_FAILURE,
 	FAILURE_UNSENT,
 	FAILURE_BROKEN,    /* no response of a node has arrived */
-	FAILURE_TRUNCATED, /* the response has broken off, which a statement's late error also causes */
+	FAILURE_TRUNCATED, /* a long response has broken off, which a statement's late error also causes */
 	FAILURE_FOREIGN,   /* another server has refused the request, and may have forwarded it first */
 	FAILURE_REPORTED,  /* by a node */
 };

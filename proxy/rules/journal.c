@@ -8,6 +8,7 @@
 #include "common/json/framer.h"
 #include "engine/transaction/replay_value.h"
 
+#define LATE_COPY_MS 3000
 #define ACTIVE_MS    5000   /* A transaction that was used so recently is probably still wanted. */
 #define IDLE_MS      60000  /* the default of query.stream_idle_ms */
 #define FORGOTTEN_MS 600000 /* Most clients of such a stream have died. */
@@ -215,6 +216,19 @@ void journal_keep(struct journals *t, struct journal *j, const struct journal_up
 	t->bytes += j->bytes = size_of(j);
 }
 
+bool journal_can_restore_sql(const struct journal *j, const struct pipeline *p, const char *baton)
+{
+	struct baton after;
+
+	if (j->stored.count == 0 || !j->knows_stored_sql || j->may_have_temporaries)
+		return false;
+	for (size_t i = 0; i < p->step_count; i++)
+		if (p->steps[i].kind == STEP_CLOSE)
+			return false;
+	after = baton_parse(baton[0] != '\0' ? baton : NULL);
+	return after.id == NULL && !baton_has_transaction(&after);
+}
+
 bool journal_renew_hints(struct journal_entry *e, struct step_hint *hints)
 {
 	for (size_t i = 0; e->hints != NULL && i < e->step_count; i++) {
@@ -230,10 +244,19 @@ bool journal_renew_hints(struct journal_entry *e, struct step_hint *hints)
 	return true;
 }
 
+bool journal_hides_stream(const struct journal *j)
+{
+	return baton_parse(j->baton).key != baton_parse(j->clients_baton).key;
+}
+
+bool journal_fears_late_copy(const struct journal *j, uint64_t now_ms)
+{
+	return j->unanswered_ms != 0 && now_ms < j->unanswered_ms + LATE_COPY_MS;
+}
+
 bool journal_is_urgent(const struct journal *j, uint64_t generation, uint64_t now_ms)
 {
-	if (!j->can_replay || !j->is_in_transaction || j->generation == generation ||
-	    j->checked_generation == generation || j->replay != NULL)
+	if (!j->can_replay || j->generation == generation || j->checked_generation == generation || j->replay != NULL)
 		return false;
 	return j->job != NULL || now_ms < j->used_ms + (j->has_locks ? IDLE_MS : ACTIVE_MS);
 }

@@ -44,6 +44,7 @@ struct journal {
 	uint64_t generation;         /* of the hosts, in which the stream was last seen alive */
 	uint64_t checked_generation; /* in which the proxy has last tried to recover it unasked */
 	uint64_t used_ms;
+	uint64_t unanswered_ms;        /* when one of its requests last got no response; 0: never */
 	unsigned replay_count;         /* of those that have succeeded */
 	struct failure replay_failure; /* of the last one */
 
@@ -95,8 +96,17 @@ struct journal_update {
 /* Records the request, and puts the journal into the table under the client's baton, which must be live. */
 void journal_keep(struct journals *t, struct journal *j, const struct journal_update *u, uint64_t now_ms);
 
+/* Whether a request that has succeeded with this baton has lost stored SQL which the journal can store again. */
+bool journal_can_restore_sql(const struct journal *j, const struct pipeline *p, const char *baton);
+
 /* Merges the values of a replayed entry into it. False: the master has ignored one of its locks. */
 bool journal_renew_hints(struct journal_entry *e, struct step_hint *hints);
+
+/* Whether only the journal has the baton of its stream, as after a replay that the client has not asked for. */
+bool journal_hides_stream(const struct journal *j);
+
+/* Whether the late copy of an unanswered request may have ended the stream. No default timeout is that short. */
+bool journal_fears_late_copy(const struct journal *j, uint64_t now_ms);
 
 /* Whether the stream should be rebuilt on a new master before its client asks for it. */
 bool journal_is_urgent(const struct journal *j, uint64_t generation, uint64_t now_ms);

@@ -44,8 +44,7 @@ static bool disturbs(const struct attempt *a)
 
 	if (f->kind != FAILURE_REPORTED)
 		return failure_is_unanswered(f);
-	return f->error.code != QUERY_STREAM_EXPIRED || f->error.reason == QUERY_REASON_LOCK_LOST ||
-	       a->has_outdated_baton;
+	return f->error.code != QUERY_STREAM_EXPIRED || f->error.reason == QUERY_REASON_LOCK_LOST || a->suggests_copy;
 }
 
 static bool may_repeat(const struct outcome *o, const struct attempt *a)

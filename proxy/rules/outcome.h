@@ -28,7 +28,7 @@ struct outcome {
 struct attempt {
 	const struct failure *failure;
 	bool has_statement_error, has_effect, exceeds_record; /* as in struct response_scan */
-	bool has_outdated_baton; /* The response says that the master may still have the stream. */
+	bool suggests_copy; /* Another copy of a request may have used the baton, or ended the stream. */
 	bool can_replay;
 	uint64_t key_age_ms;
 };

@@ -6,6 +6,7 @@
  */
 #include "proxy/rules/response_scan.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <xxhash.h>
@@ -339,6 +340,8 @@ static void end_token(struct response_scan *s, struct buf *out)
 	const struct span token = {span_of(&s->pending).p + s->token_at, span_of(&s->pending).end};
 
 	if (is_in_array(s) || s->has_key) {
+		if (s->key == KEY_BATON && out != NULL)
+			s->baton_at = out->len + s->token_at;
 		emit_pending(s, take_value(s, token), out);
 	} else {
 		s->key = key_of(token);
@@ -383,6 +386,21 @@ void response_scan_take_failure(const struct response_scan *s, struct failure *f
 		f->kind = s->error.code != QUERY_OK ? FAILURE_REPORTED : NO_FAILURE;
 		f->error = s->error;
 	}
+}
+
+void response_scan_replace_baton(struct response_scan *s, struct buf *out, const char *baton)
+{
+	struct span rest = {span_of(out).p + s->baton_at, span_of(out).end}, old;
+	struct buf text = {0};
+
+	assert(s->has_baton && s->skip.position == 0 && s->baton_at < out->len && strlen(baton) < sizeof(s->baton));
+	span_next(&rest, &old);
+	buf_put(&text, out->data, s->baton_at);
+	json_put_string(&text, baton, strlen(baton));
+	span_put(&text, rest);
+	buf_fini(out);
+	*out = text;
+	strcpy(s->baton, baton);
 }
 
 bool response_scan_has_resumed(const struct response_scan *s)

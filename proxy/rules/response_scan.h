@@ -29,6 +29,7 @@ struct response_scan {
 	/* What has been found. */
 	char baton[BATON_SIZE]; /* "": it is null */
 	bool has_baton;
+	size_t baton_at;          /* of its JSON value in `out`, unless something was skipped or taken out */
 	struct step_hint *hints;  /* owned; for each step; NULL: all are empty */
 	struct query_error error; /* the first failure of the whole request; QUERY_OK: none */
 	bool has_statement_error; /* Without such a failure, `error` has the message of the first. */
@@ -57,6 +58,8 @@ struct response_scan {
 void response_scan_feed(struct response_scan *s, struct span piece, struct buf *out);
 /* At the end of the response: unless *f has a failure already, it gets any that the response has. */
 void response_scan_take_failure(const struct response_scan *s, struct failure *f);
+/* Replaces the baton of a response that is in `out` as a whole. */
+void response_scan_replace_baton(struct response_scan *s, struct buf *out, const char *baton);
 /* Whether the output continues the bytes that were skipped. */
 bool response_scan_has_resumed(const struct response_scan *s);
 /* The end of the output so far. The hash of a complete response is that of its results. */

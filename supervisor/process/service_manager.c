@@ -3,18 +3,16 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <stddef.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
-#include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include "common/base/clock.h"
 #include "common/base/integer.h"
 #include "common/base/log.h"
+#include "common/file/notify_socket.h"
 #include "supervisor/process/loop_event.h"
 
 #define STATUS_EVERY_US  2000000u /* how often the status line is checked */
@@ -24,9 +22,7 @@
 
 struct service_manager {
 	struct service_manager_options options;
-	int fd;
-	struct sockaddr_un address;
-	socklen_t address_len;
+	struct notify_socket socket;
 	bool watchdog;
 	bool stuck;            /* the watchdog was not answered last time, which was logged */
 	bool failing;          /* the last datagram was not sent, which was logged */
@@ -46,8 +42,7 @@ static bool PRINTF_LIKE(2, 3) tell(struct service_manager *m, const char *fmt, .
 	va_start(ap, fmt);
 	vsnprintf(text, sizeof(text), fmt, ap);
 	va_end(ap);
-	failed = sendto(m->fd, text, strlen(text), MSG_NOSIGNAL | MSG_DONTWAIT, (const struct sockaddr *)&m->address,
-			m->address_len) < 0;
+	failed = !notify_socket_send(&m->socket, text);
 	if (failed && !m->failing)
 		log_warn("the service manager cannot be told \"%.40s\": %s", text, strerror(errno));
 	m->failing = failed;
@@ -92,45 +87,31 @@ static uint64_t watchdog_us(void)
 	return integer_or_zero(getenv("WATCHDOG_USEC"), UINT64_MAX);
 }
 
-/* "@name" is a socket without a file. */
-static enum db_err set_address(struct service_manager *m, const char *path, struct errmsg *em)
-{
-	size_t len = strlen(path);
-
-	if ((path[0] != '/' && path[0] != '@') || len < 2 || len >= sizeof(m->address.sun_path))
-		return errmsg_set(em, DB_INVALID, "NOTIFY_SOCKET: \"%s\" is no usable socket", path);
-	m->address.sun_family = AF_UNIX;
-	memcpy(m->address.sun_path, path, len);
-	if (path[0] == '@')
-		m->address.sun_path[0] = '\0';
-	m->address_len = (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len + (path[0] == '/'));
-	return DB_OK;
-}
-
 enum db_err service_manager_create(struct service_manager **out, const struct service_manager_options *options,
 				   struct errmsg *em)
 {
-	const char *path = getenv("NOTIFY_SOCKET");
 	const uint64_t period_us = watchdog_us();
 	const uint64_t every_us = period_us > 0 ? MIN(period_us / PINGS_PER_PERIOD, STATUS_EVERY_US) : STATUS_EVERY_US;
 	const struct timeval every = {(time_t)(every_us / 1000000), (suseconds_t)(every_us % 1000000)};
+	struct notify_socket socket;
+	const enum db_err err = notify_socket_open(&socket, em);
 	struct service_manager *m;
 
 	*out = NULL;
-	if (path == NULL || path[0] == '\0')
-		return DB_OK;
+	if (socket.fd < 0)
+		return err;
 	m = *out = calloc(1, sizeof(*m));
-	if (m == NULL)
+	if (m == NULL) {
+		notify_socket_close(&socket);
 		return errmsg_set(em, DB_NOMEM, "no memory for the service manager's socket");
+	}
+	m->socket = socket;
 	m->options = *options;
 	m->watchdog = period_us > 0;
-	m->fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-	if (m->fd < 0)
-		return errmsg_errno(em, errno, "cannot create a socket for the service manager");
 	loop_event_init(&m->timer, options->base, -1, EV_PERSIST, on_timer, m);
 	if (event_add(&m->timer.event, &every) != 0)
 		return errmsg_set(em, DB_NOMEM, "cannot set up the watchdog's timer");
-	return set_address(m, path, em);
+	return DB_OK;
 }
 
 void service_manager_ready(struct service_manager *m)
@@ -158,7 +139,6 @@ void service_manager_free(struct service_manager *m)
 	if (m == NULL)
 		return;
 	loop_event_cancel(&m->timer);
-	if (m->fd >= 0)
-		close(m->fd);
+	notify_socket_close(&m->socket);
 	free(m);
 }

@@ -107,6 +107,13 @@ static void check_response(struct pipeline *p, struct span text, struct span res
 	response_scan_feed(&scan, response, &out);
 	for (size_t i = 0; i < 4 && !scan.is_invalid; i++)
 		check_resumed(p, response, span_len(response) * i / 3, &out);
+	if (scan.has_baton && !scan.is_invalid && journal_can_restore_sql(j, p, scan.baton)) {
+		char baton[BATON_SIZE];
+
+		baton_add_stream(strcpy(baton, scan.baton), 1, 1);
+		response_scan_replace_baton(&scan, &out, baton);
+		FUZZ_CHECK(baton_names_stream(scan.baton));
+	}
 	as_cursor_put(&lines, span_of(&out));
 	plan_begins_with_begin(p);
 	if (baton_names_stream(scan.baton)) {

@@ -100,6 +100,48 @@ def each_drivers_kind_of_transaction_survives(c):
         assert values(c) == [2, 1, 1, 1] and proxy.count("lost_transactions_total") == 0
 
 
+@scenario()
+def stored_sql_survives_a_request_that_succeeds_on_a_lost_stream(c):
+    c.ok(TABLE)
+    relay = Proxy((c.address, c.port))
+
+    def commit_and_kill(request):
+        request.forward()
+        kill_master(c)
+
+    with LocalProxy(c, urls=[relay.url]) as proxy:
+        s = stream(proxy)
+        s.ask(store(1, ADD % 1))
+        relay.intercept(b"id = 2", commit_and_kill)
+        assert tracked(s, ADD % 2)[1]
+        s.ask(stored(1))
+        for end in "COMMIT", "ROLLBACK":
+            s.run("BEGIN").ask(stored(1))
+            relay.intercept(end.encode(), commit_and_kill)
+            s.run(end).ask(stored(1))
+        assert values(c) == [4, 1, 0, 0]
+
+
+@scenario(replicas=0)
+def short_responses_that_break_off_are_repeated_for_the_whole_retry_time(c):
+    c.ok(TABLE)
+    broken = []
+
+    def break_off(request):
+        if b"UPDATE" not in request.body or len(broken) == 5:
+            return request.forward()
+        broken.append(request)
+        return request.forward().replace(b"Content-Length: ", b"Content-Length: 1")
+
+    class Closing(Proxy):
+        def serve(self, near):
+            near.settimeout(0.05)  # This ends the connection after the incomplete response.
+            super().serve(near)
+
+    with LocalProxy(c, urls=[Closing((c.address, c.port), break_off).url]) as proxy:
+        assert stream(proxy).value(ADD % 1) == 1 and len(broken) == 5
+
+
 @scenario(replicas=0)
 def a_cursor_that_commits_gets_the_lines_that_a_node_sends(c):
     c.ok(TABLE)
@@ -164,6 +206,17 @@ def locks_are_taken_again_while_their_client_works(c):
         first.run(ADD % 1, "COMMIT")
         second.run(ADD % 2, "COMMIT")
         assert values(c) == [1, 1, 0, 0]
+
+
+@scenario(settings={"query": PATIENT})
+def a_proxy_that_stops_ends_the_replays_that_no_client_can_reach(c):
+    c.ok(TABLE)
+    with LocalProxy(c) as proxy:
+        stream(proxy).run("BEGIN", LOCK % 1)
+        kill_master(c)
+        await_replays(proxy, 1)
+        assert open_transactions(c)
+    c.wait(lambda: not open_transactions(c), 20, "the lock to end")
 
 
 @scenario()
@@ -246,6 +299,20 @@ def a_repeated_commit_is_never_told_that_it_was_undone(c):
             result, = s.pipeline(execute("COMMIT"))
             assert result["type"] == "ok" or result["error"]["outcome"] == "unknown", result
             assert values(c) == [count, count, 0, 0]
+
+
+@scenario(replicas=0)
+def the_late_copy_of_a_stored_statement_does_not_lose_its_transaction(c):
+    c.ok(TABLE)
+    relay = Proxy((c.address, c.port))
+    with LocalProxy(c, urls=[relay.url]) as proxy:
+        s = stream(proxy)
+        all_ok(s.pipeline(store(1, "SAVEPOINT a"), store(2, ADD % 1), execute("BEGIN"), execute(ADD % 2)))
+        late = relay.intercept(b"sql_id", lambda _: None)
+        s.ask(stored(2))
+        late[0].forward()  # The node cannot rule out that it is a COMMIT, and ends the transaction.
+        s.run("COMMIT")
+        assert values(c) == [1, 1, 0, 0] and proxy.count("replays_total") == 1
 
 
 @scenario(replicas=0, settings={"query": PATIENT})

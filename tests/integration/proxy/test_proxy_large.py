@@ -21,7 +21,7 @@ def begin_long_read(proxy, is_cursor, baton=None):
     connection = proxy.client().open_connection()
     body = {"batch": {"steps": [{"stmt": statement(LONG_READ)}]}} if is_cursor else {"requests": [execute(LONG_READ)]}
     connection.request("POST", "/v3/cursor" if is_cursor else "/v3/pipeline", json.dumps(body | {"baton": baton}),
-                       {"Authorization": "Bearer " + proxy.token})
+                       {"Authorization": "Bearer " + proxy.token, "Connection": "close"})
     response = connection.getresponse()
     return response, response.read(100000)
 
@@ -66,6 +66,21 @@ def a_long_cursor_is_not_continued_with_other_rows(c):
         except http.client.IncompleteRead as error:
             text = first + error.partial
         assert {json.loads(line)["row"][1]["value"] for line in text.splitlines()[2:-1]} == {"0"}
+
+
+@scenario()
+def a_transaction_with_an_unread_cursor_is_lost_but_not_in_doubt(c):
+    c.ok(TABLE)
+    with LocalProxy(c) as proxy:
+        s = open_stream(proxy, prefix="/v3").run("BEGIN", ADD)
+        size = proxy.count("journal_bytes")
+        response, first = begin_long_read(proxy, True, s.baton)
+        s.baton = json.loads(first.splitlines()[0])["baton"]
+        response.close()
+        proxy.wait(lambda: proxy.count("journal_bytes") < size, 20, "the proxy to notice")
+        kill_master(c)
+        result, = s.pipeline(execute("COMMIT"))
+        assert result["error"]["code"] == "STREAM_EXPIRED" and "outcome" not in result["error"], result
 
 
 @scenario(replicas=0)

@@ -8,13 +8,14 @@ import subprocess
 
 from support import certs, tokens
 from support.claims import PATIENT, waiting
-from support.client import raw_exchange
+from support.client import Client, raw_exchange
 from support.driver import connect, rows, url_of
 from support.harness import scenario
 from support.hrana import fails, open_stream
 from support.local_proxy import LocalProxy
 from support.lock_replays import kill_master, open_transactions
 from support.proxy import OWN_ERRORS, Proxy, response
+from support.service_manager import Manager
 
 TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, n); INSERT INTO t VALUES (1, 0)"
 ADD = "UPDATE t SET n = n + 1 WHERE id = 1 RETURNING n"
@@ -55,6 +56,22 @@ def a_wrong_option_is_named_without_its_value(ctx):
     with socket.create_server(("127.0.0.1", 0)) as taken:
         done = run(ctx, *url, "--listen", "127.0.0.1:%d" % taken.getsockname()[1])
     assert done.returncode == 1 and "in use" in done.stderr
+
+
+@scenario(start=False)
+def the_service_manager_is_told_once_the_port_is_open(ctx):
+    with Manager(ctx.directory) as manager, socket.socket() as nowhere:
+        nowhere.bind(("127.0.0.1", 0))
+        words = ["--url", "%s:%d" % nowhere.getsockname(), "--listen", "127.0.0.1:0"]
+        with subprocess.Popen([os.path.join(ctx.build_dir, "grizzly-proxy"), *words], stderr=subprocess.PIPE, text=True,
+                              env=ctx.environment() | {"NOTIFY_SOCKET": manager.path}) as process:
+            try:
+                manager.read("READY=1", 20 * ctx.patience)
+                port = int(process.stderr.readline().rsplit(":", 1)[1])
+                assert Client("127.0.0.1", port, None).request("GET", "/health").json == {"status": "ok"}
+            finally:
+                process.terminate()
+        assert process.returncode == 0
 
 
 @scenario(start=False)
