@@ -10,7 +10,7 @@
 #include "common/base/container.h"
 #include "engine/hrana/step_answer.h"
 #include "engine/transaction/effects.h"
-#include "proxy/cleanup.h"
+#include "proxy/background.h"
 #include "proxy/replay.h"
 #include "proxy/rules/as_cursor.h"
 #include "proxy/rules/refusal.h"
@@ -129,7 +129,8 @@ static void keep_journal(struct hrana_job *h)
 	}
 	buf_clear(&j->headers);
 	span_put(&j->headers, job_shared_headers(&h->job));
-	j->replay_failure.kind = NO_FAILURE;
+	if (j->can_replay)
+		j->replay_failure.kind = NO_FAILURE;
 	j->stale_baton[0] = '\0';
 	j->job = NULL;
 	journal_keep(&h->job.proxy->journals, j, &update, clock_mono_ms());
@@ -221,6 +222,7 @@ void hrana_response_end(struct hrana_job *h)
 			h->outcome.is_in_doubt = h->outcome.plan.may_commit;
 		}
 	}
+	outcome_close(&h->outcome, &h->failure);
 	count_outcome(h);
 	if (h->has_response && outcome_is_told_by(&h->outcome, &h->failure)) {
 		pass_response(h);
@@ -229,7 +231,7 @@ void hrana_response_end(struct hrana_job *h)
 	error = outcome_error(&h->outcome, &h->failure);
 	/* The client has the baton of another stream, or will get none. */
 	if (h->job.stream != NULL && h->scan.has_baton && strcmp(h->scan.baton, h->passed_baton) != 0)
-		cleanup_close(h->job.proxy, job_shared_headers(&h->job), h->scan.baton);
+		background_close(h->job.proxy, job_shared_headers(&h->job), h->scan.baton);
 	refuse(h, &error);
 }
 
@@ -240,7 +242,7 @@ void hrana_response_drop(struct hrana_job *h)
 
 	replay_cancel(h->journal);
 	if (strcmp(baton, h->passed_baton) != 0)
-		cleanup_close(h->job.proxy, job_shared_headers(&h->job), baton);
+		background_close(h->job.proxy, job_shared_headers(&h->job), baton);
 	else if (h->has_passed_baton && !h->outcome.plan.may_commit)
 		keep_journal(h);
 }

@@ -1,7 +1,7 @@
 /*
  * job.h - a client's request from its arrival to its response: waiting for a host, retries, and passing bytes on.
  *
- * hrana_job.c and relay.c embed it. cleanup.c has jobs without a client.
+ * hrana_job.c and relay.c embed it. background.c has jobs without a client.
  */
 #ifndef GRIZZLY_PROXY_JOB_H
 #define GRIZZLY_PROXY_JOB_H

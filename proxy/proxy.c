@@ -7,7 +7,7 @@
 
 #include "common/base/clock.h"
 #include "common/base/log.h"
-#include "proxy/cleanup.h"
+#include "proxy/background.h"
 #include "proxy/job.h"
 #include "proxy/replay.h"
 
@@ -69,7 +69,7 @@ static void forget_journals(struct proxy *p, uint64_t now_ms)
 
 	while ((j = journals_find_obsolete(&p->journals, is_closing ? UINT64_MAX : now_ms)) != NULL) {
 		if (journal_hides_stream(j))
-			cleanup_close(p, span_of(&j->headers), j->baton);
+			background_close(p, span_of(&j->headers), j->baton);
 		journal_free(&p->journals, j);
 	}
 	if (is_closing && p->journals.count == 0 && TAILQ_EMPTY(&p->jobs))
@@ -89,6 +89,8 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 	probes_send(p, traffic, now_ms);
 	upstreams_check(p, now_ms);
 	recovery_advance(p, now_ms);
+	if (p->phase <= PROXY_DRAINING && hosts_target(&p->hosts) != HOST_NONE)
+		background_send_heartbeats(p, now_ms);
 	is_busy = jobs_advance(p, now_ms) || p->recovery.is_running || p->hosts.chosen == HOST_NONE ||
 		  traffic == TRAFFIC_WAITS;
 	forget_journals(p, now_ms);

@@ -41,6 +41,8 @@ struct proxy {
 	LIST_HEAD(, upstream) upstreams;
 	uint64_t request_ms; /* when the last one arrived */
 	uint64_t closed_ms;  /* when a connection to a host has last ended, beside an open stream */
+	uint64_t heartbeat_ms;
+	size_t background_count; /* of the jobs */
 	bool is_in_timer;
 	_Atomic enum proxy_phase phase; /* The main thread changes it too. */
 	struct proxy_counters counters;

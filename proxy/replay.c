@@ -7,7 +7,7 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
-#include "proxy/cleanup.h"
+#include "proxy/background.h"
 #include "proxy/rules/relay_rules.h"
 #include "proxy/rules/response_scan.h"
 #include "proxy/upstream.h"
@@ -54,7 +54,7 @@ static void finish(struct replay *r)
 static void close_partial_stream(struct replay *r)
 {
 	if (r->stage == STAGE_ENTRIES)
-		cleanup_close(r->proxy, span_of(&r->journal->headers), r->scan.has_baton ? r->scan.baton : r->baton);
+		background_close(r->proxy, span_of(&r->journal->headers), r->scan.has_baton ? r->scan.baton : r->baton);
 }
 
 void replay_cancel(struct journal *j)

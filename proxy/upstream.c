@@ -8,7 +8,7 @@
 #include "common/base/clock.h"
 #include "common/base/hex.h"
 #include "common/http/server.h"
-#include "proxy/cleanup.h"
+#include "proxy/background.h"
 #include "proxy/proxy.h"
 
 #define SLOW_MS            200
@@ -102,7 +102,7 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 	if (u->failure.kind == FAILURE_TRUNCATED || failure_is_failover(&u->failure))
 		hosts_suspect(&p->hosts, u->host);
 	if (u->cancel_key[0] != '\0' && failure_is_unanswered(&u->failure))
-		cleanup_cancel(p, u->headers, u->cancel_key);
+		background_cancel(p, u->headers, u->cancel_key);
 	if (p->recovery.is_running) {
 		recovery_note_progress(&p->recovery, clock_mono_ms());
 		proxy_wake(p);

@@ -221,6 +221,11 @@ bool replay_value_read_group_locks(const char *text, const struct replay_signer 
 	return read_lock_part(text, signer, s, GROUP_PREFIX, locks);
 }
 
+bool replay_value_has_group_locks(const char *text)
+{
+	return strncmp(text, GROUP_PREFIX, strlen(GROUP_PREFIX)) == 0;
+}
+
 bool replay_value_has_locks(const char *text)
 {
 	return strncmp(text, LOCK_PREFIX, strlen(LOCK_PREFIX)) == 0;

@@ -51,6 +51,7 @@ void replay_value_format_group_locks(struct buf *out, const struct replay_signer
 bool replay_value_read_group_locks(const char *text, const struct replay_signer *signer,
 				   const struct query_statement *s, struct buf *locks);
 bool replay_value_has_locks(const char *text); /* of either kind, valid or not */
+bool replay_value_has_group_locks(const char *text);
 
 /* A receipt and its picks without a signature, as a partition and a router exchange them. */
 void replay_value_put_receipt(struct buf *out, const struct lock_receipt *receipt, const struct buf *picks);

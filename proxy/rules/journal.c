@@ -8,6 +8,7 @@
 #include "common/json/framer.h"
 #include "engine/transaction/replay_value.h"
 
+#define BRIEF_MS     100 /* A shorter pause causes no heartbeat. */
 #define LATE_COPY_MS 3000
 #define ACTIVE_MS    5000   /* A transaction that was used so recently is probably still wanted. */
 #define IDLE_MS      60000  /* the default of query.stream_idle_ms */
@@ -85,7 +86,7 @@ static void clear_entries(struct journal *j)
 		free(e);
 	}
 	j->entry_bytes = 0;
-	j->has_locks = false;
+	j->has_locks = j->has_group_locks = false;
 }
 
 static bool is_listed(const struct journal *j)
@@ -148,6 +149,11 @@ static struct journal_entry *add_entry(struct journals *t, struct journal *j, st
 		e = malloc(sizeof(*e) + span_len(body));
 	if (e == NULL) {
 		t->overflows++;
+		j->replay_failure.kind = FAILURE_REPORTED;
+		query_error_set(
+		    &j->replay_failure.error, QUERY_STREAM_EXPIRED,
+		    "the transaction has expired or has met a failover, and was undone; it exceeds the memory that "
+		    "grizzly-proxy has for replays. Send ROLLBACK to go on");
 		journal_stop(t, j);
 		return NULL;
 	}
@@ -171,8 +177,12 @@ static void add_request(struct journals *t, struct journal *j, const struct jour
 	e->step_count = u->step_count;
 	e->hints = *u->hints;
 	*u->hints = NULL;
-	for (size_t i = 0; e->hints != NULL && i < e->step_count; i++)
-		j->has_locks |= e->hints[i].value != NULL && replay_value_has_locks(e->hints[i].value);
+	for (size_t i = 0; e->hints != NULL && i < e->step_count; i++) {
+		const char *value = e->hints[i].value != NULL ? e->hints[i].value : "";
+
+		j->has_locks |= replay_value_has_locks(value);
+		j->has_group_locks |= replay_value_has_group_locks(value);
+	}
 }
 
 /* Outside a transaction, the stream has only its counters, PRAGMAs and stored SQL, so one entry can rebuild it. */
@@ -182,6 +192,7 @@ static void restart(struct journals *t, struct journal *j, bool has_same_entry)
 
 	strcpy(j->first_baton, j->baton);
 	baton_drop_stream(j->first_baton);
+	j->replay_failure.kind = NO_FAILURE;
 	if (has_same_entry)
 		return;
 	clear_entries(j);
@@ -242,6 +253,11 @@ bool journal_renew_hints(struct journal_entry *e, struct step_hint *hints)
 		}
 	}
 	return true;
+}
+
+bool journal_needs_heartbeat(const struct journal *j, uint64_t now_ms)
+{
+	return j->has_group_locks && now_ms >= j->used_ms + BRIEF_MS && now_ms < j->used_ms + IDLE_MS;
 }
 
 bool journal_hides_stream(const struct journal *j)

@@ -40,13 +40,13 @@ struct journal {
 
 	bool can_replay; /* The entries are complete. */
 	bool knows_stored_sql, may_have_temporaries;
-	bool is_in_transaction, began_with_begin, has_locks;
+	bool is_in_transaction, began_with_begin, has_locks, has_group_locks;
 	uint64_t generation;         /* of the hosts, in which the stream was last seen alive */
 	uint64_t checked_generation; /* in which the proxy has last tried to recover it unasked */
 	uint64_t used_ms;
 	uint64_t unanswered_ms;        /* when one of its requests last got no response; 0: never */
 	unsigned replay_count;         /* of those that have succeeded */
-	struct failure replay_failure; /* of the last one */
+	struct failure replay_failure; /* of the last one, or why none is possible */
 
 	struct job *job;       /* the client's running request; NULL: it is idle */
 	struct replay *replay; /* the running one */
@@ -101,6 +101,8 @@ bool journal_can_restore_sql(const struct journal *j, const struct pipeline *p, 
 
 /* Merges the values of a replayed entry into it. False: the master has ignored one of its locks. */
 bool journal_renew_hints(struct journal_entry *e, struct step_hint *hints);
+
+bool journal_needs_heartbeat(const struct journal *j, uint64_t now_ms);
 
 /* Whether only the journal has the baton of its stream, as after a replay that the client has not asked for. */
 bool journal_hides_stream(const struct journal *j);

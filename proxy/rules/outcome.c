@@ -21,6 +21,11 @@ static bool survives_lost_response(const struct outcome *o)
 	return !o->plan.may_commit || outcome_has_key(o) || o->plan.is_bound; /* (2) */
 }
 
+static bool may_repeat_commit(const struct outcome *o)
+{
+	return o->plan.may_commit && o->plan.is_in_transaction && !o->plan.is_known;
+}
+
 static void update_doubt(struct outcome *o, const struct failure *f)
 {
 	const struct plan *plan = &o->plan;
@@ -30,7 +35,7 @@ static void update_doubt(struct outcome *o, const struct failure *f)
 	} else if (f->kind == FAILURE_REPORTED && f->error.outcome_unknown) {
 		o->is_in_doubt |= plan->may_commit || !plan->is_known;
 	} else if (has_code(f, QUERY_STREAM_EXPIRED) && plan->may_commit) {
-		if (plan->is_in_transaction && !plan->is_known) /* (4) */
+		if (may_repeat_commit(o)) /* (4) */
 			o->is_in_doubt = true;
 		else if (outcome_has_key(o) && plan->is_bound &&
 			 !o->doubts_older_stream) /* The master has found no record. */
@@ -114,6 +119,11 @@ enum next_step outcome_after_revocation(struct outcome *o, enum revocation state
 	o->plan.as_pipeline = false;
 	*o = (struct outcome){.plan = o->plan};
 	return NEXT_REPLAY;
+}
+
+void outcome_close(struct outcome *o, const struct failure *f)
+{
+	o->is_in_doubt |= may_repeat_commit(o) && failure_is_failover(f); /* (4) */
 }
 
 bool outcome_is_told_by(const struct outcome *o, const struct failure *f)

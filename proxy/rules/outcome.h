@@ -51,6 +51,9 @@ enum revocation { REVOCATION_UNKNOWN, REVOCATION_REVOKED, REVOCATION_COMMITTED }
 
 enum next_step outcome_after_revocation(struct outcome *o, enum revocation state, bool can_replay);
 
+/* Call it before the response. f is the last failure, which need not be that of an attempt. */
+void outcome_close(struct outcome *o, const struct failure *f);
+
 bool outcome_has_key(const struct outcome *o);
 /* Whether the response with this failure says what the proxy knows about the outcome. */
 bool outcome_is_told_by(const struct outcome *o, const struct failure *f);

@@ -11,7 +11,7 @@ from support.harness import scenario
 from support.hrana import CLOSE, execute, fails, open_stream, rows_of, statement
 from support.local_proxy import LocalProxy
 from support.lock_replays import kill_master, open_transactions
-from support.proxy import Proxy
+from support.proxy import Proxy, Request
 
 TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, n); INSERT INTO t VALUES (1, 0), (2, 0), (3, 0), (4, 0)"
 ADD = "UPDATE t SET n = n + 1 WHERE id = %d RETURNING n"
@@ -341,8 +341,9 @@ def without_a_master_the_rest_of_a_transaction_cannot_commit(c):
             request.forward()
 
         relay.intercept(b"COMMIT", go_down)
-        with fails("REMOTE_ERROR", "may have been committed", outcome="unknown"):
-            committing.run("COMMIT")
+        for committing.baton in [committing.baton] * 2:
+            with fails("REMOTE_ERROR", "may have been committed", outcome="unknown"):
+                committing.run("COMMIT")
         with fails("NO_MASTER", relay.url):
             old.run(ADD % 1)
         assert [r["error"]["code"] for r in new.pipeline(execute("BEGIN"), execute(ADD % 2))] == ["NO_MASTER"] * 2
@@ -356,7 +357,7 @@ def without_a_master_the_rest_of_a_transaction_cannot_commit(c):
                 s.run(ADD % 2)
             s.run("ROLLBACK")
         assert values(c) == [0, 0, 1, 1] and not open_transactions(c)
-        assert (proxy.count("unknown_outcomes_total"), proxy.count("lost_transactions_total")) == (1, 1)
+        assert (proxy.count("unknown_outcomes_total"), proxy.count("lost_transactions_total")) == (2, 1)
 
 
 @scenario(start=False, cases={"router": (2,), "other": (1,)}, long=True)
@@ -366,8 +367,11 @@ def in_a_group_a_transaction_survives_the_master_of_the(ctx, failing):
     g.ok("ALTER TABLE t PARTITION BY (id)")
     g.ok("INSERT INTO t VALUES (1, 0), (2, 0), (3, 0), (4, 0), (5, 0), (6, 0)")
     keys = [g.keys_of(number, "t", "id")[0] for number in (1, 2)]
-    with LocalProxy(g[2]) as proxy:
+    relay = Proxy((g[2].address, g[2].port))
+    with LocalProxy(g[2], urls=[relay.url]) as proxy:
         s = stream(proxy).run("BEGIN", LOCK % keys[0], ADD % keys[1])
+        heartbeat = relay.intercept(b'"heartbeats":["%s"]' % s.baton.encode(), Request.forward)
+        proxy.wait(lambda: heartbeat, 20, "a heartbeat")
         kill_master(g[failing])
         s.run(ADD % keys[0])
         kill_master(g[failing])

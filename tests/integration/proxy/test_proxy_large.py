@@ -118,6 +118,7 @@ def beyond_its_limit_a_transaction_commits_but_is_not_replayed(c):
         kill_master(c)
         result, = s.pipeline(execute("COMMIT"))
         assert result["error"]["code"] == "STREAM_EXPIRED" and "outcome" not in result["error"], result
+        assert "exceeds the memory" in result["error"]["message"]
         assert c.query("SELECT n FROM t").value == 1 and proxy.count("lost_transactions_total") == 1
 
 
