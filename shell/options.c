@@ -198,7 +198,8 @@ const char *options_fix_position(const char *position, char time[TIME_TEXT_MAX])
 
 enum shell_status options_apply(const struct options *o, struct client *client)
 {
-	if (o->timeout != NULL && (!time_text_parse_seconds(o->timeout, &client->timeout_ms) || client->timeout_ms == 0))
+	if (o->timeout != NULL &&
+	    (!time_text_parse_seconds(o->timeout, &client->timeout_ms) || client->timeout_ms == 0))
 		return shell_report(SHELL_USAGE, "--timeout takes seconds from 0.001 to %d", TIME_TEXT_SECONDS_MAX);
 	if (o->retry != NULL && !time_text_parse_seconds(o->retry, &client->retry_ms))
 		return shell_report(SHELL_USAGE, "--retry-for takes seconds from 0 to %d", TIME_TEXT_SECONDS_MAX);

@@ -18,7 +18,7 @@ struct transport {
 	struct lookup *lookup;            /* is released when the connection is made or closed */
 	struct lookup *renewal;           /* likewise; see lookup_start() */
 	uint64_t deadline_ms;             /* for the lookup, all addresses and the handshake together */
-	unsigned keepalive_s; /* the interval of TCP's keepalive probes, of which five may fail; 0: they begin after 60 s */
+	unsigned keepalive_s;             /* between TCP keepalive probes, of which five may fail; 0: after 60 s */
 	int fd;
 	SSL *ssl;
 	unsigned tried;    /* addresses */

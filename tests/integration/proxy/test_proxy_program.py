@@ -108,7 +108,8 @@ def other_requests_pass_with_their_headers(c):
                 ("POST", "/query", '{"sql":"SELECT nothing"}', {"X-Request-Id": "mine"}),
                 ("POST", "/query?format=xml", "SELECT 1", {"Content-Type": "application/sql"}),
                 ("POST", "/v1/execute", gzip.compress(b'{"stmt":{"sql":"SELECT 1"}}'), {"Content-Encoding": "gzip"}),
-                ("OPTIONS", "/query", None, {"Origin": "https://shop.example", "Access-Control-Request-Method": "POST"}),
+                ("OPTIONS", "/query", None,
+                 {"Origin": "https://shop.example", "Access-Control-Request-Method": "POST"}),
                 ("POST", "/v2/pipeline", '{"requests":[]}', {"Origin": "https://shop.example"})]:
             for token in True, None, "wrong":
                 got, expected = (place.request(method, path, body, {"X-Request-Id": "same"} | headers, token)
