@@ -22,7 +22,7 @@ from support.metrics import await_supervisor_metrics
 
 EXAMPLE_PAGES = ("protocol", "consistency", "errors", "retries", "monitoring", "metrics")
 SOURCE_FOLDERS = ("common", "engine", "federation", "gateway", "master", "node", "replica", "supervisor", "shell",
-                  "sink", "console", "partition")
+                  "sink", "console", "partition", "proxy")
 VOLATILE = ("lsn", "time_ms", "node", "bytes", "ms")
 
 

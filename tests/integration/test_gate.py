@@ -202,25 +202,28 @@ def the_plan_depends_on_the_seed_and_omits_only_marked_scenarios(ctx):
     def places(found, file):
         return collections.Counter(place for name, place in found.items() if name.startswith(file + "/"))
 
-    files = {"ordinary": (2 * plan.ASAN_BUDGET, set()), "shared": (20, set()), "long": (30, {"long"}),
+    files = {"ordinary": (2 * plan.ASAN_BUDGET, set()), "shared": (20, set()), "long": (32, {"long"}),
              "upgrade": (3, {"long"}), "quick": (3, {"quick"}), "no_asan": (3, {"no_asan"}),
              "new": (3, {"long", "quick"}), "new_no_asan": (3, {"long", "no_asan"}), "new_full": (3, {"full_only"})}
     specs = [{"name": "%s/%d" % (file, n), "file": file, "marks": marks, "shared": file == "shared", "tables": None}
              for file, (count, marks) in files.items() for n in range(count)]
     changed = {spec["name"] for spec in specs if spec["file"].startswith("new")}
-    plans = [plan.plan_gate(specs, changed, seed) for seed in range(40)]
+    plans = [plan.plan_gate(specs, changed, seed) for seed in range(80)]
     assert plans[0] == plan.plan_gate(specs, changed, 0) != plans[1]
     for found in plans:
         assert list(found.values()).count("asan") == plan.ASAN_BUDGET
         assert set(places(found, "ordinary")) == {"plain", "asan"} and len(places(found, "shared")) == 1
-        assert places(found, "long") == {"plain": 6, "omitted": 24}
+        assert places(found, "long") == {"plain": 4, "omitted": 28}
         assert places(found, "upgrade") == places(found, "no_asan") == places(found, "new_no_asan") == {"plain": 3}
         assert places(found, "new") == {"asan": 3} and places(found, "quick") == {"quick": 3}
         assert places(found, "new_full") == {"omitted": 3}
     for spec in specs:
         if spec["file"] in ("ordinary", "shared", "long"):
             assert len({found[spec["name"]] for found in plans}) == 2
-    assert set(places(plan.plan_gate(specs, {spec["name"] for spec in specs}, 0), "ordinary")) == {"asan"}
+    changed = {spec["name"] for spec in specs if spec["file"] == "ordinary"}
+    found = plan.plan_gate(specs, changed, 0)
+    assert places(found, "ordinary") == {"asan": plan.ASAN_BUDGET, "plain": plan.ASAN_BUDGET}
+    assert places(found, "shared") == {"plain": 20}
 
 
 @scenario(start=False, no_asan=NO_PROGRAM, timeout_s=120, long=True)

@@ -3,8 +3,8 @@ import hashlib
 
 from runner.discovery import split_batches
 
-ASAN_BUDGET = 150  # scenarios; the changed ones count, but may exceed it
-LONG_ROTATION = 5  # The gate runs one of this many long scenarios.
+ASAN_BUDGET = 100  # scenarios, the changed ones first
+LONG_ROTATION = 8  # The gate runs one of this many long scenarios.
 UPGRADE_FILES = ("upgrade", "partition_upgrade")  # Their long scenarios always run.
 QUICK, PLAIN, ASAN, OMITTED = "quick", "plain", "asan", "omitted"
 
@@ -13,8 +13,15 @@ def rank(seed: int, spec: dict) -> bytes:
     return hashlib.sha256(b"%d %s" % (seed, spec["name"].encode())).digest()
 
 
+def sample_changed(specs: list[dict], changed: set[str], seed: int) -> set[str]:
+    """The scenarios that the gate treats as changed. Those beyond the budget take their usual place."""
+    eligible = [spec for spec in specs if spec["name"] in changed and not spec["marks"] & {"full_only", "no_asan"}]
+    return changed - {spec["name"] for spec in sorted(eligible, key=lambda spec: rank(seed, spec))[ASAN_BUDGET:]}
+
+
 def plan_gate(specs: list[dict], changed: set[str], seed: int) -> dict[str, str]:
     """The place of each scenario, by its name. QUICK means that run-tests.sh --quick has run it already."""
+    changed = sample_changed(specs, changed, seed)
     plan, rotating, ordinary = {}, [], []
     for spec in specs:
         name, marks = spec["name"], spec["marks"]

@@ -86,7 +86,7 @@ class Migration:
         assert self.count <= sent <= (RUNS_MAX + replays + evictions) * self.count, (sent, self.count, evictions)
 
 
-@scenario(start=False, timeout_s=120, cases={"partitioned": (True,), "ordinary": (False,)}, long=["ordinary"])
+@scenario(start=False, timeout_s=120, cases={"partitioned": (True,), "ordinary": (False,)}, long=True)
 def a_migration_takes_linear_work(ctx, partitioned):
     g = start(ctx, partitioned=partitioned)
     for i, (at, prefix, begin) in enumerate([(1, "/v2", "BEGIN"), (2, "/parallel/v2", "BEGIN"),

@@ -354,7 +354,7 @@ def status_200_means_a_row_over_3_kills(c):
     order_during_kills(c, 3)
 
 
-@scenario(timeout_s=900, long=True)
+@scenario(timeout_s=900, long=True, full_only="only more kills")
 def status_200_means_a_row_over_50_kills(c):
     order_during_kills(c, 50)
 

@@ -150,7 +150,7 @@ def compare(ctx, layout, step):
     assert not found, "".join("\n%s (%d times, first in %s)" % (text, len(at), at[0]) for text, at in found.items())
 
 
-@scenario(start=False, timeout_s=120, cases=EACH_LAYOUT, long=["ordinary", "reference"])
+@scenario(start=False, timeout_s=120, cases=EACH_LAYOUT, long=True)
 def sampled_results_are_those_of_sqlite(ctx, layout):
     compare(ctx, layout, SAMPLE_STEP)
 
