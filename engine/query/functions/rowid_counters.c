@@ -17,6 +17,7 @@
 struct rowid_counters {
 	bool are_permanent;
 	_Atomic uint64_t term;
+	_Atomic uint64_t former_term;
 	_Atomic uint64_t gap_until_ms;
 	_Atomic int64_t gap_size;
 	atomic_bool has_group_claims;
@@ -111,9 +112,10 @@ void rowid_counters_reset(struct rowid_counters *all, const char *table)
 	pthread_mutex_unlock(&all->mutex);
 }
 
-void rowid_counters_begin_gap(struct rowid_counters *all, uint64_t term, uint64_t now_ms)
+void rowid_counters_begin_gap(struct rowid_counters *all, uint64_t term, uint64_t former_term, uint64_t now_ms)
 {
 	all->term = term;
+	all->former_term = former_term != 0 ? former_term : term - 1;
 	if (term < 2)
 		return;
 	all->gap_size = ROWID_GAP + (int64_t)((term - 2) % ROWID_GAP_SIZES) * ROWID_GAP_STEP;
@@ -158,7 +160,7 @@ bool rowid_counters_miss_history(const struct rowid_counters *all, const struct 
 
 	if (knows_gap && rowid > n->gap_end - all->gap_size) /* The table had not reached it when this term began. */
 		return false;
-	return term == 0 || term + 1 < all->term;
+	return term == 0 || term < all->former_term;
 }
 
 bool rowid_holds_add(struct rowid_holds *holds, struct rowid_counters *all, uint64_t table)

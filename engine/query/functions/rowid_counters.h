@@ -10,7 +10,7 @@
  * depends on the term, because the former master may have given out the keys behind its own gap, and committed none.
  *
  * AUTOINCREMENT promises that no two committed rows ever have one key, so a replay must not get a key that a deleted row
- * has had. A master knows which keys it has inserted. It can also vouch for the master of the term before, because a
+ * has had. A master knows which keys it has inserted. It can also vouch for the master before it, because a
  * master does not generate a key again whose transaction may still be replayed.
  */
 #ifndef GRIZZLY_ENGINE_QUERY_FUNCTIONS_ROWID_COUNTERS_H
@@ -65,8 +65,9 @@ struct rowid_counter *rowid_counters_lock(struct rowid_counters *all, uint64_t t
 void rowid_counters_unlock(struct rowid_counters *all);
 void rowid_counters_reset(struct rowid_counters *all, const char *table); /* NULL: all tables */
 
-/* A master calls this when it starts. The first term has no gap. */
-void rowid_counters_begin_gap(struct rowid_counters *all, uint64_t term, uint64_t now_ms);
+/* A master calls this when it starts. The first term has no gap. former_term is that of the log's last record, or 0: on
+ * several hosts, an election skips terms. */
+void rowid_counters_begin_gap(struct rowid_counters *all, uint64_t term, uint64_t former_term, uint64_t now_ms);
 bool rowid_counters_have_gap(const struct rowid_counters *all, uint64_t now_ms);
 /* With query.group_claims, all writes of a partition leave the gap, because it does not know their URL. */
 void rowid_counters_set_group_claims(struct rowid_counters *all, bool is_on);

@@ -1,6 +1,9 @@
 """Replay values: a client gets a statement's clock, random bytes and generated keys again, but cannot choose them."""
+import contextlib
+
 from support import tokens
 from support.harness import scenario
+from support.hosts import Hosts
 from support.hrana import execute, fails, open_stream, rows_of
 
 TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, at DEFAULT (julianday('now')), secret DEFAULT (randomblob(16)), n)"
@@ -119,6 +122,25 @@ def a_replay_keeps_an_autoincrement_key_that_nobody_has_had(c):
         s = begin(c)
         assert run(s, ADD_JOB, replay=value)[0] == rows
         s.run("COMMIT")
+
+
+@scenario(start=False, timeout_s=120)
+def a_replay_keeps_its_autoincrement_key_if_the_election_skips_terms(ctx):
+    with contextlib.closing(Hosts(ctx).start()) as hosts:
+        hosts[1].ok(JOBS)
+        skipped_terms = 0
+        while skipped_terms == 0:
+            old = hosts.master()
+            term = old.status()["term"]
+            rows, value = run(begin(old), ADD_JOB)
+            old.ok(ADD_JOB)
+            old.kill(old.master())
+            old.wait(lambda: old.status()["term"] > term and old.query("SELECT 1").http == 200, 20, "a new master")
+            hosts.wait_all_up()
+            s = begin(hosts.master())
+            assert run(s, ADD_JOB, replay=value)[0] == rows
+            s.run("COMMIT")
+            skipped_terms = hosts.master().status()["term"] - term - 1
 
 
 @scenario(replicas=0)
