@@ -48,7 +48,7 @@ struct hosts {
 	bool has_responded;
 };
 
-/* What the proxy is doing, which decides how often it probes. */
+/* The proxy's traffic decides how often it probes the hosts. */
 enum traffic { TRAFFIC_NONE, TRAFFIC_FLOWS, TRAFFIC_WAITS };
 
 void hosts_init(struct hosts *h, int count, uint64_t now_ms);

@@ -4,7 +4,7 @@
 
 #include "engine/hrana/pipeline.h"
 
-/* What a replay needs to repeat one step of a pipeline. */
+/* A replay needs this hint to repeat one step of a pipeline. */
 struct step_hint {
 	char *value;     /* its replay value; owned; NULL: it has none */
 	bool was_locked; /* NOWAIT has failed, which a replay would hardly meet again */

@@ -26,7 +26,7 @@ struct response_scan {
 	const struct step_hint *expected; /* of the run that is being replayed; may be NULL */
 	struct scan_mark skip;            /* The output begins there. */
 
-	/* What has been found. */
+	/* The scan's results so far. */
 	char baton[BATON_SIZE]; /* "": it is null */
 	bool has_baton;
 	size_t baton_at;          /* of its JSON value in `out`, unless something was skipped or taken out */
