@@ -68,7 +68,7 @@ static void expire(struct job *job, const struct failure *failure)
 /* A request without statements, such as `describe`, succeeds on a lost stream. Only its baton shows the loss. */
 static bool hides_loss(const struct hrana_job *h)
 {
-	const struct baton after = baton_parse(h->scan.baton[0] != '\0' ? h->scan.baton : NULL);
+	const struct baton after = baton_parse_kept(h->scan.baton);
 
 	return !h->outcome.plan.has_statements && baton_is_live(&h->baton) && !baton_is_live(&after) &&
 	       health_has_loss(after.state.health);

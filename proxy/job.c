@@ -17,14 +17,6 @@ static bool is_among(const char *name, const char *const *names)
 	return false;
 }
 
-static void put_header(struct buf *out, const char *name, const char *value)
-{
-	buf_puts(out, name);
-	buf_puts(out, ": ");
-	buf_puts(out, value);
-	buf_puts(out, "\r\n");
-}
-
 /* The server has already unpacked the body. */
 static void copy_headers(struct job *job)
 {
@@ -46,12 +38,12 @@ static void copy_headers(struct job *job)
 
 	for (size_t i = 0; (value = http_request_header_at(job->http, i, &name)) != NULL; i++)
 		if (!is_among(name, dropped) && !is_among(name, unshared))
-			put_header(&job->headers, name, value);
+			upstream_put_header(&job->headers, name, value);
 	job->shared_headers_len = job->headers.len;
 	for (size_t i = 0; unshared[i] != NULL; i++)
 		if ((value = http_request_header(job->http, unshared[i])) != NULL)
-			put_header(&job->headers, unshared[i], value);
-	put_header(&job->headers, HTTP_REQUEST_ID_HEADER, http_request_id(job->http));
+			upstream_put_header(&job->headers, unshared[i], value);
+	upstream_put_header(&job->headers, HTTP_REQUEST_ID_HEADER, http_request_id(job->http));
 }
 
 void job_init(struct job *job, const struct job_kind *kind, struct proxy *p, struct http_request *http)

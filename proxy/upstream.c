@@ -110,11 +110,10 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 	u->on_end(u);
 }
 
-static void put_header(struct buf *out, const char *name, const char *value)
+void upstream_put_header(struct buf *out, const char *name, const char *value)
 {
-	if (value == NULL || value[0] == '\0')
-		return;
 	buf_puts(out, name);
+	buf_puts(out, ": ");
 	buf_puts(out, value);
 	buf_puts(out, "\r\n");
 }
@@ -129,10 +128,13 @@ static void put_head(struct buf *out, const struct upstream *u, const struct ups
 	buf_puts(out, r->path);
 	if (r->options != NULL)
 		buf_printf(out, "?%s", r->options);
-	put_header(out, " HTTP/1.1\r\nHost: ", url->address);
+	buf_puts(out, " HTTP/1.1\r\n");
+	upstream_put_header(out, "Host", url->address);
 	span_put(out, r->headers);
-	put_header(out, IDEMPOTENCY_KEY_HEADER ": ", r->idempotency_key);
-	put_header(out, CANCEL_KEY_HEADER ": ", u->cancel_key);
+	if (r->idempotency_key != NULL && r->idempotency_key[0] != '\0')
+		upstream_put_header(out, IDEMPOTENCY_KEY_HEADER, r->idempotency_key);
+	if (u->cancel_key[0] != '\0')
+		upstream_put_header(out, CANCEL_KEY_HEADER, u->cancel_key);
 	buf_puts(out, "Accept-Encoding: identity\r\nContent-Length: ");
 	json_put_int(out, (int64_t)span_len(r->body));
 	buf_puts(out, "\r\n");

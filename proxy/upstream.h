@@ -57,6 +57,9 @@ void upstream_resume(struct upstream *u);
 void upstream_cancel(struct upstream *u); /* without on_end; it need not be running */
 void upstream_fini(struct upstream *u);   /* cancels it */
 
+/* Appends one line for upstream_request.headers. */
+void upstream_put_header(struct buf *out, const char *name, const char *value);
+
 static inline bool upstream_is_running(const struct upstream *u)
 {
 	return u->call != NULL;

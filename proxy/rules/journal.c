@@ -14,6 +14,11 @@
 #define IDLE_MS      60000  /* the default of query.stream_idle_ms */
 #define FORGOTTEN_MS 600000 /* Most clients of such a stream have died. */
 
+struct baton baton_parse_kept(const char *text)
+{
+	return baton_parse(text[0] != '\0' ? text : NULL);
+}
+
 bool baton_names_stream(const char *text)
 {
 	const struct baton baton = baton_parse(text);
@@ -236,7 +241,7 @@ bool journal_can_restore_sql(const struct journal *j, const struct pipeline *p, 
 	for (size_t i = 0; i < p->step_count; i++)
 		if (p->steps[i].kind == STEP_CLOSE)
 			return false;
-	after = baton_parse(baton[0] != '\0' ? baton : NULL);
+	after = baton_parse_kept(baton);
 	return after.id == NULL && !baton_has_transaction(&after);
 }
 

@@ -66,6 +66,8 @@ struct journals {
 	uint64_t overflows; /* streams that have lost their protection to a limit */
 };
 
+/* Like baton_parse(), for the proxy's copies, in which "" stands for a null baton. */
+struct baton baton_parse_kept(const char *text);
 /* Whether the master keeps a stream for this baton, and has reported no loss. */
 bool baton_names_stream(const char *text);
 

@@ -3,6 +3,7 @@
 
 #include "engine/transaction/admission.h"
 #include "engine/transaction/effects.h"
+#include "proxy/rules/journal.h"
 
 static void put_baton(struct stream_run *run, const struct baton *old)
 {
@@ -18,7 +19,7 @@ static void put_baton(struct stream_run *run, const struct baton *old)
 
 bool refusal_put(struct buf *out, struct pipeline *p, const char *baton, const struct query_error *error)
 {
-	const struct baton old = baton_parse(baton[0] != '\0' ? baton : NULL);
+	const struct baton old = baton_parse_kept(baton);
 	const struct stream_loss loss = {.error = *error};
 	const struct run_options options = {
 	    .url = URL_PARALLEL, .loss = &loss, .tracks_autocommit = pipeline_tracks_autocommit(p)};
