@@ -1,10 +1,10 @@
 # bash completion for grizzly-supervisor: commands, their options, node ids.
 _grizzly_supervisor()
 {
-	local cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]} command=${COMP_WORDS[1]} i dir='' ids=''
+	local cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]} command=${COMP_WORDS[1]} i kind dir='' ids=''
 	local commands="run status switchover add-replica remove-replica replicas backup restore stop reload restart
 		check-config selftest events salvage scrub rebuild reinstate recover set-address token archive
-		--help --version"
+		temporary --help --version"
 	COMPREPLY=()
 	if [ "$COMP_CWORD" -eq 1 ]; then
 		mapfile -t COMPREPLY < <(compgen -W "$commands" -- "$cur")
@@ -12,13 +12,18 @@ _grizzly_supervisor()
 	fi
 	for ((i = 2; i < COMP_CWORD; i++)); do
 		[ "${COMP_WORDS[i]}" != --data-dir ] || dir=${COMP_WORDS[i + 1]}
+		if [ "$command:${COMP_WORDS[i]}" = temporary:-- ]; then # another program, and its arguments
+			[ $((i + 1)) -eq "$COMP_CWORD" ] && kind=-c || kind=-f
+			mapfile -t COMPREPLY < <(compgen "$kind" -- "$cur")
+			return
+		fi
 	done
 	case $command:$prev in
-	*:--data-dir | restore:--archive)
+	*:--data-dir | restore:--archive | temporary:--archive)
 		mapfile -t COMPREPLY < <(compgen -d -- "$cur")
 		return
 		;;
-	*:--config | *:--settings | *:--ca-file | *:--token-file | backup:--to | restore:--from)
+	*:--config | *:--settings | *:--ca-file | *:--token-file | backup:--to | restore:--from | temporary:--from | *:--from-*-file)
 		mapfile -t COMPREPLY < <(compgen -f -- "$cur")
 		return
 		;;
@@ -54,11 +59,12 @@ _grizzly_supervisor()
 	add-replica) options+=" --readonly" ;;
 	replicas | salvage) options+=" --json" ;;
 	backup) options+=" --to --all-partitions --settings --node --offline --force --progress" ;;
-	restore) options+=" --from --archive --to-lsn --to-time --to-end --partitions-at --partition --token-file --config --settings --replicas --http-port --name --bind --insecure --ca-file" ;;
+	restore) options+=" --from --from-token-file --from-ca-file --archive --to-lsn --to-time --to-end --partitions-at --partition --token-file --config --settings --replicas --http-port --name --bind --insecure --ca-file" ;;
 	archive) options+=" list verify backup cut --from --settings --json --if-needed" ;;
 	stop) options+=" --all" ;;
 	check-config) options+=" --config --settings" ;;
 	selftest) options+=" --seconds --replicas --json --keep" ;;
+	temporary) options="--replicas --settings --from --from-token-file --from-ca-file --archive --to-lsn --to-time --to-end --" ;;
 	events) options+=" --json --last --follow" ;;
 	rebuild) options+=" node1 node2 node3" ;;
 	reinstate) options+=" node1 node2 node3 --force" ;;

@@ -278,6 +278,25 @@ bool http_url_is_valid(const char *url)
 	return valid && strpbrk(url, "?#") == NULL && (strncmp(url, "http:", 5) == 0 || strncmp(url, "https:", 6) == 0);
 }
 
+bool http_url_address(const char *url, char out[CONFIG_ADDRESS_MAX])
+{
+	CURLU *parsed = curl_url();
+	char *base = strndup(url, http_url_base_len(url, strlen(url))), *host = NULL, *port = NULL, *path = NULL;
+	const bool valid = base != NULL && http_url_is_valid(base) &&
+			   curl_url_set(parsed, CURLUPART_URL, base, 0) == CURLUE_OK &&
+			   curl_url_get(parsed, CURLUPART_HOST, &host, 0) == CURLUE_OK &&
+			   curl_url_get(parsed, CURLUPART_PORT, &port, CURLU_DEFAULT_PORT) == CURLUE_OK &&
+			   curl_url_get(parsed, CURLUPART_PATH, &path, 0) == CURLUE_OK && strcmp(path, "/") == 0 &&
+			   snprintf(out, CONFIG_ADDRESS_MAX, "%s:%s", host, port) < CONFIG_ADDRESS_MAX;
+
+	curl_free(host);
+	curl_free(port);
+	curl_free(path);
+	curl_url_cleanup(parsed);
+	free(base);
+	return valid;
+}
+
 size_t http_url_base_len(const char *url, size_t len)
 {
 	static const char *const paths[] = {"/parallel", "/concurrent"};

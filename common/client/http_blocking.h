@@ -69,6 +69,9 @@ void http_blocking_fini(struct http_blocking *c); /* closes the connections */
 const char *http_transfer_header(const struct http_transfer *t, const char *name);
 /* True for an http or https URL without a user, a query or a fragment. */
 bool http_url_is_valid(const char *url);
+/* Writes the "host:port" of such a URL, with the scheme's port if it has none. False: the URL is not valid, or it has a
+ * path that http_url_base_len() does not remove. */
+bool http_url_address(const char *url, char out[CONFIG_ADDRESS_MAX]);
 /* The length of a cluster's URL without final slashes, and without a path that only the drivers' routes have. */
 size_t http_url_base_len(const char *url, size_t len);
 

@@ -6,6 +6,7 @@
 #include <ftw.h>
 #include <libgen.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -23,6 +24,15 @@ struct dirs_path dirs_path(const char *fmt, ...)
 	vsnprintf(path.text, sizeof(path.text), fmt, ap);
 	va_end(ap);
 	return path;
+}
+
+const char *dirs_temporary(void)
+{
+	const char *dir = getenv("TMPDIR");
+
+	if (dir != NULL && dir[0] != '\0')
+		return dir;
+	return access("/var/tmp", W_OK) == 0 ? "/var/tmp" : "/tmp"; /* /tmp is often in memory */
 }
 
 static int remove_entry(const char *path, const struct stat *st, int type, struct FTW *ftw)

@@ -17,6 +17,9 @@ struct dirs_path {
 };
 struct dirs_path dirs_path(const char *fmt, ...) PRINTF_LIKE(1, 2);
 
+/* The directory for large temporary files: TMPDIR, or else /var/tmp, or else /tmp. */
+const char *dirs_temporary(void);
+
 /* Creates a directory durably, for its owner alone; DB_OK also when it exists. */
 enum db_err dirs_create(const char *path, struct errmsg *em);
 /* Removes path with everything below it; DB_OK also when there is none. */

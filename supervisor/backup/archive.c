@@ -11,6 +11,7 @@
 #include "common/base/log.h"
 #include "common/base/time_text.h"
 #include "common/config/config_overrides.h"
+#include "common/file/dirs.h"
 #include "supervisor/backup/group_replay.h"
 #include "supervisor/backup/group_store.h"
 #include "supervisor/commands/commands.h"
@@ -136,13 +137,7 @@ static enum db_err list(struct bucket_source *s, const struct archive_options *o
 
 static const char *scratch_dir(const struct archive_options *o)
 {
-	const char *dir = getenv("TMPDIR");
-
-	if (o->data_dir != NULL)
-		return ".";
-	if (dir != NULL && dir[0] != '\0')
-		return dir;
-	return access("/var/tmp", W_OK) == 0 ? "/var/tmp" : "/tmp"; /* /tmp is often in memory */
+	return o->data_dir != NULL ? "." : dirs_temporary();
 }
 
 static enum db_err verify_part(const struct replayed *r, struct errmsg *em)

@@ -1,6 +1,7 @@
 /* online.c - see online.h. */
 #include "supervisor/backup/online.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +15,7 @@
 
 #define STATUS_TIMEOUT_MS 2000L
 #define STATUS_BYTES_MAX  ((size_t)1 << 20)
+#define CURRENT_TRIES_MAX 5 /* behind a load balancer, each try may reach another node */
 
 enum db_err online_look(const struct online *o, struct online_source *s, struct errmsg *em)
 {
@@ -125,6 +127,8 @@ void online_fini(struct online *o)
 struct download {
 	struct backup_info *info;
 	bool has_info;
+	uint64_t min_lsn; /* an older backup is refused */
+	bool refuses_partition;
 	online_bytes_fn *take;
 	void *arg;
 };
@@ -161,6 +165,12 @@ static enum db_err on_body(void *arg, const struct http_transfer *t, const void 
 	d->has_info = d->has_info || read_info(d->info, t);
 	if (!d->has_info)
 		return errmsg_set(em, DB_CLOSED, "its answer is not one of a node of this version");
+	if (d->refuses_partition && http_transfer_header(t, "Grizzly-Partition") != NULL)
+		return errmsg_set(em, DB_INVALID, ONLINE_GROUP_REFUSAL);
+	if (d->info->pos.lsn < d->min_lsn)
+		return errmsg_set(em, DB_GAP,
+				  "%s is at LSN %" PRIu64 ", so it lacks acknowledged writes up to LSN %" PRIu64,
+				  d->info->node, d->info->pos.lsn, d->min_lsn);
 	return d->take(d->arg, bytes, len, em);
 }
 
@@ -186,20 +196,67 @@ static void ask_for_damage(const struct online *o, struct online_source s, struc
 		errmsg_set(em, DB_CLOSED, "%s", why.text);
 }
 
-enum db_err online_fetch(const struct online *o, const struct online_source *s, struct backup_info *info,
-			 online_bytes_fn *take, void *arg, struct errmsg *em)
+static enum db_err download(const struct online *o, const struct online_source *s, struct download *d,
+			    struct errmsg *em)
 {
-	struct download d = {.info = info, .take = take, .arg = arg};
 	char path[sizeof("/backup?slow&cut=") + sizeof(s->cut)];
 	const struct fetch f = {
-	    .address = s->address, .path = path, .token = o->token, .tls = &o->tls, .on_body = on_body, .arg = &d};
+	    .address = s->address, .path = path, .token = o->token, .tls = &o->tls, .on_body = on_body, .arg = d};
 	enum db_err err;
 
-	memset(info, 0, sizeof(*info));
+	memset(d->info, 0, sizeof(*d->info));
+	d->has_info = false;
 	snprintf(path, sizeof(path), "/backup?%s%s%s", s->is_read_slowly ? "slow&" : "",
 		 s->cut[0] != '\0' ? "cut=" : "", s->cut);
 	err = fetch_get(&f, em);
-	if (err == DB_CLOSED && d.has_info)
+	if (err == DB_CLOSED && d->has_info)
 		ask_for_damage(o, *s, em);
+	return err;
+}
+
+enum db_err online_fetch(const struct online *o, const struct online_source *s, struct backup_info *info,
+			 online_bytes_fn *take, void *arg, struct errmsg *em)
+{
+	return download(o, s, &(struct download){.info = info, .take = take, .arg = arg}, em);
+}
+
+/* Sends a read to /query, and returns the LSN that it has seen. */
+static enum db_err read_lsn(const struct online *o, const struct online_source *s, const char *request, uint64_t *lsn,
+			    struct errmsg *em)
+{
+	const struct fetch f = {
+	    .address = s->address, .path = "/query", .body = request, .token = o->token, .tls = &o->tls};
+	struct buf text = {0};
+	enum db_err err = fetch_text(&f, STATUS_BYTES_MAX, &text, em);
+	struct json *json = err == DB_OK ? json_parse(text.data, text.len, NULL) : NULL;
+
+	if (err == DB_OK && json_type_of(json_get(json, "lsn")) != JSON_INTEGER)
+		err = errmsg_set(em, DB_INVALID, "the response of %s is not that of a Grizzly cluster", s->address);
+	*lsn = (uint64_t)json_get_int(json, "lsn");
+	json_free(json);
+	buf_fini(&text);
+	return err;
+}
+
+/* GET /backup sends what the node has, even if it lags. So a linearizable read first finds the LSN that is needed, and
+ * a session read waits until the node has reached it. */
+enum db_err online_fetch_current(const struct online *o, const struct online_source *s, struct backup_info *info,
+				 online_bytes_fn *take, void *arg, struct errmsg *em)
+{
+	struct download d = {.info = info, .refuses_partition = true, .take = take, .arg = arg};
+	enum db_err err = read_lsn(o, s, "{\"sql\":\"SELECT 1\",\"consistency\":\"linearizable\"}", &d.min_lsn, em);
+	unsigned tries = 0;
+	char catch_up[128];
+	uint64_t reached_lsn;
+
+	if (err != DB_OK)
+		return err;
+	snprintf(catch_up, sizeof(catch_up),
+		 "{\"sql\":\"SELECT 1\",\"consistency\":\"session\",\"min_lsn\":%" PRIu64 "}", d.min_lsn);
+	do {
+		err = read_lsn(o, s, catch_up, &reached_lsn, em);
+		if (err == DB_OK)
+			err = download(o, s, &d, em);
+	} while (err == DB_GAP && ++tries < CURRENT_TRIES_MAX);
 	return err;
 }

@@ -1,7 +1,8 @@
 /*
  * online.h - finds the running nodes of the cluster in the current data directory, and fetches a backup from one.
  *
- * It needs only the files of the data directory, and no supervisor. One thread calls these functions.
+ * It needs only the files of the data directory, and no supervisor. online_fetch_current() needs only an address.
+ * One thread calls these functions.
  */
 #ifndef GRIZZLY_SUPERVISOR_BACKUP_ONLINE_H
 #define GRIZZLY_SUPERVISOR_BACKUP_ONLINE_H
@@ -10,6 +11,10 @@
 #include "common/client/client_tls.h"
 #include "common/config/members.h"
 #include "common/partition/cut_record.h"
+
+#define ONLINE_GROUP_REFUSAL                                                                                           \
+	"the source is a group of partitions, or one of them, and only a single cluster can be copied in this way: "   \
+	"make a backup with `backup --all-partitions`, and give it to `restore`"
 
 struct online_source {
 	char id[BACKUP_NODE_MAX];
@@ -47,5 +52,10 @@ typedef enum db_err online_bytes_fn(void *arg, const void *bytes, size_t len, st
  * errors are those of take() and fetch_get(). */
 enum db_err online_fetch(const struct online *o, const struct online_source *s, struct backup_info *info,
 			 online_bytes_fn *take, void *arg, struct errmsg *em);
+/* Like online_fetch(), but the backup has every write that was acknowledged before the call. s->address may lead to any
+ * node, or to a load balancer. DB_INVALID, with ONLINE_GROUP_REFUSAL: the node is in a group of partitions. DB_GAP: the
+ * nodes there stay behind. take() is not called in these two cases. */
+enum db_err online_fetch_current(const struct online *o, const struct online_source *s, struct backup_info *info,
+				 online_bytes_fn *take, void *arg, struct errmsg *em);
 
 #endif

@@ -1,6 +1,6 @@
 /*
- * restore.c - `grizzly-supervisor restore`: a data directory for a new cluster, from a backup, any SQLite file or a
- * bucket, moved forward to a chosen point by archived log if that is wanted.
+ * restore.c - `grizzly-supervisor restore`: a data directory for a new cluster, from a backup, any SQLite file, a
+ * bucket or a running cluster, moved forward to a chosen point by archived log if that is wanted.
  *
  * Everything is made in "<D>.restoring" and renamed to D as the last step: D is a whole data directory or not there.
  * Where D cannot be replaced (a mount point, the service's own directory) everything is made in "D/restoring" and moved
@@ -27,6 +27,7 @@
 #include "common/file/reserve.h"
 #include "common/file/textfile.h"
 #include "supervisor/backup/group_restore.h"
+#include "supervisor/backup/online.h"
 #include "supervisor/backup/restore_nodes.h"
 #include "supervisor/commands/commands.h"
 #include "supervisor/process/procfs.h"
@@ -222,6 +223,25 @@ static enum db_err read_file(struct restore *r, struct errmsg *em)
 	return err;
 }
 
+/* Gives r->source the database of the only cluster that is restored. */
+static enum db_err read_source(struct restore *r, struct errmsg *em)
+{
+	const struct restore_options *o = r->options;
+	struct partition_file file;
+	enum db_err err;
+
+	if (o->from_bucket)
+		err = restore_source_take(&r->source, r->replay.parts[1], em);
+	else if (o->from_cluster)
+		err = restore_source_download(&r->source, o->from, o->from_token_file, o->from_ca_file, em);
+	else
+		err = read_file(r, em);
+	if (err != DB_OK || !o->refuses_groups)
+		return err;
+	err = partition_file_read(&file, r->source.fd, em);
+	return err == DB_OK && file.has_others ? errmsg_set(em, DB_INVALID, ONLINE_GROUP_REFUSAL) : err;
+}
+
 /* The current directory is a new one, so a relative path in the settings begins where the command was given. */
 static enum db_err resolve_setting(const struct restore *r, char path[CONFIG_PATH_MAX], struct errmsg *em)
 {
@@ -250,6 +270,7 @@ static enum db_err read_bucket(struct restore *r, struct errmsg *em)
 	r->replay =
 	    (struct group_replay){&from, o->goal, ".", .is_single = o->partition != 0 && o->partitions_at == NULL,
 				  .is_by_host = o->partitions_at != NULL};
+	r->replay.is_single |= o->refuses_groups;
 	if (err == DB_OK && r->replay.is_single && partition_set_has(from.folders, o->partition))
 		err = bucket_source_open_folder(r->replay.from = &folder, &from, o->partition, em);
 	if (err == DB_OK && (err = group_replay_run(&r->replay, &r->group.cut, em)) == DB_OK)
@@ -299,7 +320,7 @@ static enum db_err restore_whole(struct restore *r, struct errmsg *em)
 	if (r->group.cut.count > 0 && !o->from_bucket)
 		group_store_place(r->source.path, r->group.root,
 				  &(struct cut_part){.number = o->partition > 0 ? o->partition : 1});
-	err = o->from_bucket ? restore_source_take(&r->source, r->replay.parts[1], em) : read_file(r, em);
+	err = read_source(r, em);
 	if (err == DB_OK)
 		err = group_restore_adopt_whole(&r->source, &r->config, wants_group ? NULL : &number, em);
 	if (err == DB_OK && o->partitions_at != NULL)
@@ -426,9 +447,11 @@ static enum db_err make_datadir(struct restore *r, struct errmsg *em)
 		err = datadir_renew_token(&options, em);
 	owner_return(); /* what it is made from may be root's */
 	r->source.extensions = &r->config.sql.extensions;
-	if (err == DB_OK)
+	if (err == DB_OK && !r->options->from_cluster)
 		err = r->options->from_bucket ? read_bucket(r, em)
 					      : group_restore_find_files(&r->group, r->source.path, em);
+	if (err == DB_OK && r->options->refuses_groups && r->group.cut.count > 1)
+		err = errmsg_set(em, DB_INVALID, ONLINE_GROUP_REFUSAL);
 	if (err == DB_OK)
 		err = r->group.cut.count > 1 && (r->options->partition == 0 || r->options->partitions_at != NULL)
 			  ? restore_group(r, &options, em)

@@ -11,13 +11,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/auth/token.h"
+#include "common/client/http_blocking.h"
 #include "common/file/dirs.h"
 #include "common/file/owner.h"
 #include "common/file/write_all.h"
 #include "common/store/checksum.h"
+#include "supervisor/backup/online.h"
 #include "supervisor/backup/sqlite_check.h"
 
-#define WORK_FILE      "restoring.db" /* a copy that is converted or moved forward */
+#define WORK_FILE      "restoring.db" /* a download, or a copy that is converted or moved forward */
 #define WORK_DIR       "source"       /* the file with its journal, for SQLite to roll back */
 #define PIECE_PAGES    256u
 #define DB_HEADER_SIZE 100
@@ -202,9 +205,15 @@ enum db_err restore_source_measure(struct restore_source *s, struct errmsg *em)
 	return restore_source_pages(s, add_checksum, &s->db_checksum, em);
 }
 
+static bool matches_info(const struct restore_source *s)
+{
+	return (uint64_t)s->db_size_pages * WAL_PAGE_SIZE == s->info.size_bytes &&
+	       s->db_checksum == s->info.db_checksum;
+}
+
 static enum db_err check_backup(const struct restore_source *s, struct errmsg *em)
 {
-	if ((uint64_t)s->db_size_pages * WAL_PAGE_SIZE == s->info.size_bytes && s->db_checksum == s->info.db_checksum)
+	if (matches_info(s))
 		return DB_OK;
 	return errmsg_set(
 	    em, DB_CORRUPT,
@@ -231,6 +240,51 @@ enum db_err restore_source_open(struct restore_source *s, struct errmsg *em)
 		err = restore_source_measure(s, em);
 	if (err == DB_OK && s->is_backup)
 		err = check_backup(s, em);
+	return err;
+}
+
+/* ---- a running cluster */
+
+static enum db_err append_bytes(void *arg, const void *bytes, size_t len, struct errmsg *em)
+{
+	const int *fd = arg;
+
+	return write_all(*fd, bytes, len) ? DB_OK : errmsg_errno(em, errno, "cannot write the download");
+}
+
+static enum db_err download(struct restore_source *s, const struct online *cluster, const char *url, struct errmsg *em)
+{
+	struct online_source node = {.id = "the source"};
+
+	if (!http_url_address(url, node.address))
+		return errmsg_set(em, DB_INVALID, "the URL is not like https://HOST:PORT");
+	s->fd = open(WORK_FILE, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+	if (s->fd < 0)
+		return errmsg_errno(em, errno, "cannot create a file for the download");
+	return online_fetch_current(cluster, &node, &s->info, append_bytes, &s->fd, em);
+}
+
+enum db_err restore_source_download(struct restore_source *s, const char *url, const char *token_file,
+				    const char *ca_file, struct errmsg *em)
+{
+	struct online cluster = {
+	    .tls = {.on = strncmp(url, "https:", 6) == 0, .ca_file = ca_file[0] != '\0' ? ca_file : NULL}};
+	enum db_err err;
+
+	if (token_load(&cluster.token, token_file, em) != DB_OK) {
+		errmsg_context(em, "--from-token-file");
+		return DB_INVALID;
+	}
+	snprintf(s->path, sizeof(s->path), "%s", url);
+	s->is_backup = true;
+	err = download(s, &cluster, url, em);
+	online_fini(&cluster);
+	if (err == DB_OK)
+		err = restore_source_measure(s, em);
+	if (err == DB_OK && !matches_info(s))
+		err = errmsg_set(em, DB_CORRUPT, "the download is damaged: it does not have the announced checksum");
+	if (err != DB_OK)
+		errmsg_context(em, "cannot copy %s", url);
 	return err;
 }
 

@@ -1,5 +1,6 @@
 /*
- * restore_source.h - the database that a restore begins with: a backup, any SQLite file, or the content of a bucket.
+ * restore_source.h - the database that a restore begins with: a backup, any SQLite file, the content of a bucket, or a
+ * backup that a running cluster sends.
  *
  * A backup has FILE.json beside it (common/archive/backup_file.h), which it must match. Any other file is checked
  * by SQLite, and rewritten by it when its form is not the one that the store wants: another page size, WAL mode, a
@@ -15,7 +16,7 @@
 #include "supervisor/backup/group_replay.h"
 
 struct restore_source {
-	char path[PATH_MAX]; /* absolute */
+	char path[PATH_MAX]; /* absolute, or the URL of a running cluster */
 	int fd;              /* of the pages: the file, or a copy; -1: not open */
 	const struct config_extensions *extensions; /* of the new cluster */
 	bool is_backup;
@@ -32,7 +33,12 @@ enum db_err restore_source_open(struct restore_source *s, struct errmsg *em);
  * archive_replay(). */
 enum db_err restore_source_replay(struct restore_source *s, const char *archive, const struct replay_goal *goal,
 				  struct errmsg *em);
-/* Instead of both: takes the file of a download. */
+/* Instead of both: downloads and verifies a backup with every write that the cluster at url has acknowledged.
+ * ca_file "": the system's CAs. DB_CORRUPT: the download is damaged; others as
+ * online_fetch_current(). */
+enum db_err restore_source_download(struct restore_source *s, const char *url, const char *token_file,
+				    const char *ca_file, struct errmsg *em);
+/* Instead of both: takes the file that was read from a bucket. */
 enum db_err restore_source_take(struct restore_source *s, struct replayed *from, struct errmsg *em);
 
 /* Replaces the original file by a copy. After a change to s->fd, the second function updates the size and checksum. */

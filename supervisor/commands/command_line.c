@@ -13,6 +13,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/client/http_blocking.h"
 #include "common/config/local_cluster.h"
 #include "common/sql/optimizations.h"
 #include "common/store/store.h"
@@ -70,30 +71,74 @@ static enum exit_code backup_command(const struct arguments *a)
 	return a->to == NULL ? options_error("--to is missing", NULL) : command_backup(&o);
 }
 
-static enum exit_code restore_command(const struct arguments *a)
+static bool starts_with(const char *text, const char *prefix)
 {
-	struct restore_options o = {.data_dir = a->data_dir,
-				    .from = a->from,
-				    .archive = a->archive,
-				    .goal = a->goal,
-				    .config = a->config,
-				    .partitions_at = a->partitions_at,
-				    .partition = a->partition};
+	return strncmp(text, prefix, strlen(prefix)) == 0;
+}
 
+/* Returns why the options do not fit a running cluster as the source, or NULL. */
+static const char *refuse_cluster_source(const struct arguments *a)
+{
+	char address[CONFIG_ADDRESS_MAX];
+
+	if (!http_url_address(a->from, address)) /* The message does not quote it, because a token could be in it. */
+		return "--from takes a URL like https://HOST:PORT, without a user, a password, a path or a query";
+	if (a->archive != NULL || a->goals > 1 || (a->goals == 1 && a->goal.until != REPLAY_TO_END))
+		return "a running cluster is copied as it is now, without --archive, --to-lsn or --to-time; for an "
+		       "earlier moment, give its bucket: --from s3://BUCKET/PREFIX";
+	if (a->partition != 0)
+		return "a partition is not copied over HTTP: restore a backup of `backup --all-partitions`";
+	if (a->from_token_file[0] == '\0')
+		return "--from-token-file is missing: the source needs a token with the role backup or admin";
+	if (a->from_ca_file[0] != '\0' && !starts_with(a->from, "https://"))
+		return "--from-ca-file needs a URL that begins with https://";
+	return NULL;
+}
+
+/* Likewise for a file or a bucket. */
+static const char *refuse_stored_source(const struct arguments *a, bool is_bucket)
+{
+	if (a->from_token_file[0] != '\0' || a->from_ca_file[0] != '\0')
+		return "--from-token-file and --from-ca-file need --from with an http:// or https:// URL";
+	if (is_bucket && (a->archive != NULL || a->goals > 1))
+		return "a URL takes no --archive, and at most one of --to-lsn, --to-time and --to-end";
+	if (!is_bucket && ((a->archive != NULL) != (a->goals > 0) || a->goals > 1))
+		return "--archive needs one of --to-lsn, --to-time and --to-end, and these need --archive";
+	return NULL;
+}
+
+static enum exit_code read_restore_options(struct restore_options *o, const struct arguments *a)
+{
+	const char *refusal;
+
+	*o = (struct restore_options){.data_dir = a->data_dir,
+				      .from = a->from,
+				      .from_token_file = a->from_token_file,
+				      .from_ca_file = a->from_ca_file,
+				      .archive = a->archive,
+				      .goal = a->goal,
+				      .config = a->config,
+				      .partitions_at = a->partitions_at,
+				      .partition = a->partition};
 	if (a->from == NULL)
 		return options_error("--from is missing", NULL);
 	if (a->partitions_at != NULL && a->partition == 0)
 		return options_error("--partitions-at needs --partition", NULL);
-	o.from_bucket = strncmp(a->from, "s3://", 5) == 0;
+	o->from_bucket = starts_with(a->from, "s3://");
+	o->from_cluster = starts_with(a->from, "http://") || starts_with(a->from, "https://");
+	o->refuses_groups = o->from_cluster;
 	if (a->goals == 0)
-		o.goal.until = REPLAY_TO_END;
-	if (o.from_bucket && (a->archive != NULL || a->goals > 1))
-		return options_error("a URL takes no --archive, and at most one of --to-lsn, --to-time and --to-end",
-				     NULL);
-	if (!o.from_bucket && ((a->archive != NULL) != (a->goals > 0) || a->goals > 1))
-		return options_error(
-		    "--archive needs one of --to-lsn, --to-time and --to-end, and these need --archive", NULL);
-	return command_restore(&o);
+		o->goal.until = REPLAY_TO_END;
+	refusal = o->from_cluster ? refuse_cluster_source(a) : refuse_stored_source(a, o->from_bucket);
+	return refusal == NULL ? EXIT_OK : options_error(refusal, NULL);
+}
+
+static enum exit_code restore_command(const struct arguments *a)
+{
+	struct restore_options o;
+	const enum exit_code code = read_restore_options(&o, a);
+
+	return code == EXIT_OK ? command_restore(&o) : code;
 }
 
 static struct archive_options archive_options_of(const struct arguments *a)
@@ -152,11 +197,33 @@ static enum exit_code archive_cut_command(const struct arguments *a)
 	"      --ca-file C     TLS with this CA, and node.pem and node.key beside it (first start)\n"                  \
 	"      --token-file F  the cluster's token (first start; a random one)\n"
 
+#define SOURCE_HELP                                                                                                    \
+	"      --from URL      s3://BUCKET/PREFIX[/CLUSTER]; to the end, unless --to-lsn or --to-time is given\n"      \
+	"      --from URL      http(s)://HOST:PORT: a running cluster, with every acknowledged write\n"                \
+	"      --from-token-file F  a token of that cluster, with the role backup or admin\n"                          \
+	"      --from-ca-file C     the CA of its certificate (the system's CAs)\n"                                    \
+	"      --archive DIR   go on from FILE with the log archived in DIR, to\n"                                     \
+	"      --to-lsn N      exactly this LSN, or\n"                                                                 \
+	"      --to-time T     the last record not later than T (2026-01-31 12:00 in UTC, RFC 3339, Unix time, "       \
+	"-10m), or\n"                                                                                                  \
+	"      --to-end        the end of the archive\n"
+
+#define TEMPORARY_HELP                                                                                                 \
+	"  temporary [-- COMMAND [ARG]...]  run COMMAND with a cluster that is removed afterwards\n"                   \
+	"                      COMMAND gets GRIZZLY_URL, GRIZZLY_TOKEN and GRIZZLY_DATA_DIR; if it ignores them, it\n" \
+	"                      reaches its usual database. Without COMMAND: print them as JSON, run until stdin "      \
+	"ends\n"                                                                                                       \
+	"      --replicas N    replicas beside the master (0)\n"                                                       \
+	"      --settings F    settings, as GRIZZLY_SET_ variables; archive.* only reads the source, and sinks, "      \
+	"remote,\n"                                                                                                    \
+	"                      coordinator, tls, names and ports are dropped\n"                                        \
+	"      --from FILE     begin with a copy of a backup or of any SQLite file (an empty database)\n" SOURCE_HELP
+
 static const struct command {
 	const char *name;
-	enum exit_code (*run)(const struct arguments *a);
-	const char *missing; /* says that its argument is missing; NULL: it takes none */
-	const char *help;    /* also decides which options it accepts: see options_parse() */
+	enum exit_code (*run)(const struct arguments *a); /* NULL: see run_temporary() */
+	const char *missing;                              /* says that its argument is missing; NULL: it takes none */
+	const char *help; /* also decides which options it accepts: see options_parse() */
 } commands[] = {
     {"run", run_command, NULL,
      "  run         start the cluster in D, or take over one that runs there\n" SETTINGS_HELP
@@ -196,13 +263,9 @@ static const struct command {
      "      --force         replace FILE\n"
      "      --progress      print the progress every second\n"},
     {"restore", restore_command, NULL,
-     "  restore     make a new cluster's data directory from a backup, any SQLite file or a bucket\n"
+     "  restore     make a new cluster's data directory from a backup, any SQLite file, a bucket or a running cluster\n"
      "      --from FILE     what to restore; a directory of backup --all-partitions restores the whole group\n"
-     "      --from URL      s3://BUCKET/PREFIX[/CLUSTER]; to the end, unless --to-lsn or --to-time is given\n"
-     "      --archive DIR   go on from FILE with the log archived in DIR, to\n"
-     "      --to-lsn N      exactly this LSN, or\n"
-     "      --to-time T     the last record not later than T (2026-01-31 12:00 in UTC, RFC 3339, Unix time, -10m), or\n"
-     "      --to-end        the end of the archive\n"
+     SOURCE_HELP
      "      --partitions-at A,B,...  the new endpoints of all partitions; only the one of\n"
      "      --partition K   is restored. Without that list: one lost partition, which then rejoins its "
      "group\n" SETTINGS_HELP},
@@ -242,6 +305,7 @@ static const struct command {
      "      --replicas N    replicas beside the master (2)\n"
      "      --json          as JSON\n"
      "      --keep          leave the scratch directory behind\n"},
+    {"temporary", NULL, NULL, TEMPORARY_HELP},
     {"events", command_events, NULL,
      "  events      show what has happened; needs no running supervisor\n"
      "      --json          as JSON, one object a line\n"
@@ -305,6 +369,11 @@ static enum exit_code print_help(char **words)
 
 	for (const struct command *c = commands; c->name != NULL && words[0] != NULL; c++)
 		all = all && !has_first_word(c, words[0]);
+	if (named != NULL && named->run == NULL) {
+		puts("usage: grizzly-supervisor temporary [OPTION]... [-- COMMAND [ARG]...]\n\n" TEMPORARY_HELP "\n"
+		     "exit codes: that of COMMAND; 125 temporary failed, 126 COMMAND cannot run, 127 it is not found");
+		return EXIT_OK;
+	}
 	printf("usage: grizzly-supervisor %s %s [OPTION]...\n\n", named != NULL ? named->name : "COMMAND",
 	       named != NULL && named->run == restore_command ? "--data-dir D" : "[--data-dir D]");
 	for (const struct command *c = commands; c->name != NULL; c++)
@@ -353,6 +422,37 @@ static enum exit_code run_one(const struct command *c, int argc, char **argv)
 	return c->run(&a);
 }
 
+static enum exit_code read_temporary_options(struct restore_options *source, const struct arguments *a)
+{
+	*source = (struct restore_options){.config = a->config};
+	if (a->data_dir != NULL)
+		return options_error("temporary takes no --data-dir: it makes a directory below TMPDIR or /var/tmp",
+				     NULL);
+	if (a->from != NULL || a->archive != NULL || a->goals > 0 || a->from_token_file[0] != '\0' ||
+	    a->from_ca_file[0] != '\0')
+		return read_restore_options(source, a);
+	return EXIT_OK;
+}
+
+/* This command has no data directory and its own exit codes. The words after "--" are another program's. */
+static int run_temporary(int argc, char **argv)
+{
+	struct restore_options source;
+	struct arguments a = {0};
+	int own = 1;
+
+	while (own < argc && strcmp(argv[own], "--") != 0)
+		own++;
+	if (options_parse(&a, own - 1, argv + 1, TEMPORARY_HELP, false) != EXIT_OK ||
+	    read_temporary_options(&source, &a) != EXIT_OK)
+		return EXIT_TEMPORARY_FAILED;
+	if (own == argc - 1) {
+		options_error("a command is missing after", "--");
+		return EXIT_TEMPORARY_FAILED;
+	}
+	return command_temporary(&source, own < argc ? argv + own + 1 : NULL);
+}
+
 int command_line(int argc, char **argv)
 {
 	const struct command *c;
@@ -372,5 +472,7 @@ int command_line(int argc, char **argv)
 		return EXIT_FAILED;
 	}
 	c = find_command(argv + 1);
+	if (c != NULL && c->run == NULL)
+		return run_temporary(argc, argv);
 	return (int)(c != NULL ? run_one(c, argc, argv) : options_error("unknown command", argv[1]));
 }

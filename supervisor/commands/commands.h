@@ -1,7 +1,7 @@
 /*
  * commands.h - the command line: run, status, switchover, add-replica, remove-replica, replicas, backup, restore, stop,
- * events, salvage, rebuild, reinstate, recover, set-address, token, check-config, reload, restart, selftest. Each
- * returns the exit code of the program.
+ * events, salvage, rebuild, reinstate, recover, set-address, token, check-config, reload, restart, selftest,
+ * temporary. Each returns the exit code of the program.
  *
  * Messages for people go to stderr, results to stdout. Main thread.
  */
@@ -46,7 +46,11 @@ struct restore_options {
 	const char *data_dir;
 	const char *from;
 	bool from_bucket;    /* from is an s3:// URL */
+	bool from_cluster;   /* from is an http:// or https:// URL */
+	bool refuses_groups; /* and single partitions of them */
 	const char *archive; /* NULL: the backup as it is */
+	/* These two go with from_cluster; "": not given. */
+	const char *from_token_file, *from_ca_file;
 	struct replay_goal goal;
 	struct datadir_options config; /* of the new cluster */
 	const char *partitions_at;     /* NULL: a group is restored side by side */
@@ -72,6 +76,10 @@ enum exit_code command_backup(const struct backup_options *o);
 
 /* restore.c */
 enum exit_code command_restore(const struct restore_options *o);
+
+/* temporary.c. source has the settings and the number of replicas; its `from` is NULL for an empty cluster. words: the
+ * command and its arguments, or NULL. Returns the exit code. */
+int command_temporary(const struct restore_options *source, char **words);
 
 /* first_start.c. Call it in the data directory, with the supervisor's lock held. It does nothing if the directory
  * belongs to a cluster already. restore_from may be NULL. DB_INVALID: the start is refused. DB_CLOSED: the host was

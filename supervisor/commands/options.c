@@ -63,6 +63,8 @@ static const struct option_row {
     {"follow", FLAG, FIELD(follow), 0, NULL},
     {"force", FLAG, FIELD(force), 0, NULL},
     {"from", TEXT, FIELD(from), 0, A_TEXT},
+    {"from-ca-file", PATH, FIELD(from_ca_file), 0, "a path"},
+    {"from-token-file", PATH, FIELD(from_token_file), 0, "a path"},
     {"http-port", NUMBER, FIELD(config.http_port), PORT_MAX, "a port from 1 to " RANGE_TO(PORT_MAX)},
     {"if-needed", FLAG, FIELD(if_needed), 0, NULL},
     {"insecure", FLAG, FIELD(config.insecure), 0, NULL},

@@ -15,6 +15,8 @@
 
 enum exit_code { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_UNREACHABLE = 3 };
 
+#define EXIT_TEMPORARY_FAILED 125 /* of `temporary`, whose other codes are those of its command */
+
 /* What was given; zero, false or NULL: it was not. */
 struct arguments {
 	const char *data_dir;
@@ -27,6 +29,7 @@ struct arguments {
 	bool all_partitions;
 	const char *archive;
 	const char *from;
+	char from_ca_file[PATH_MAX], from_token_file[PATH_MAX];
 	const char *join;
 	const char *node;
 	const char *partitions_at;

@@ -22,11 +22,10 @@
 #include <unistd.h>
 
 #include "common/base/clock.h"
-#include "common/config/bind.h"
 #include "common/base/log.h"
 #include "common/auth/token.h"
 #include "common/file/dirs.h"
-#include "supervisor/process/launcher.h"
+#include "supervisor/commands/scratch_cluster.h"
 #include "supervisor/commands/selftest_load.h"
 #include "supervisor/datadir/timeline.h"
 
@@ -36,13 +35,9 @@
 #define SYNC_FILE_BYTES (256 * SYNC_BYTES)
 #define SYNC_MS_MAX     5000u
 #define UP_TIMEOUT_MS   60000u
-#define CALL_TIMEOUT_MS 2000u
 #define POLL_MS         20
 #define PAUSE_MS        1000u /* between the cluster's recovery and the next fault */
 #define OUTAGES_MAX     4096u
-#define PORT_FIRST      20000u
-#define PORT_STEP       310u
-#define PORT_TRIES      100u
 
 enum blow { BLOW_KILL_MASTER, BLOW_KILL_REPLICA, BLOW_KILL_SUPERVISOR, BLOW_STOP_MASTER, BLOW_COUNT };
 
@@ -51,25 +46,11 @@ static const char *const blow_names[BLOW_COUNT] = {"master killed", "replica kil
 
 enum verdict { VERDICT_GOOD, VERDICT_BAD, VERDICT_NONE };
 
-struct node_seen {
-	pid_t pid;
-	char place[64]; /* applied LSN and checksum */
-};
-
-struct seen {
-	unsigned count, up;
-	bool differ; /* in their places */
-	int master;  /* index; -1: none */
-	struct node_seen nodes[CONFIG_NODES_MAX];
-};
-
 struct selftest {
 	const struct arguments *options;
-	unsigned replicas, seconds;
+	unsigned seconds;
 	char scratch[PATH_MAX];
-	char program[PATH_MAX];
-	unsigned port;
-	struct process supervisor;
+	struct scratch_cluster cluster;
 	struct load *load;
 	unsigned blows[BLOW_COUNT];
 	uint64_t sync_us[SYNC_COUNT];
@@ -135,77 +116,15 @@ static enum db_err measure_syncs(struct selftest *t, struct errmsg *em)
 
 /* ---- the cluster */
 
-static bool port_is_free(unsigned port)
-{
-	int fd;
-
-	return bind_listen(&fd, "127.0.0.1", port, 1, NULL) == DB_OK && close(fd) == 0;
-}
-
-static enum db_err find_ports(struct selftest *t, struct errmsg *em)
-{
-	unsigned nodes = t->replicas + 1, i, n, offset;
-	bool good;
-
-	for (i = 0; i < PORT_TRIES; i++) {
-		t->port = PORT_FIRST + ((unsigned)getpid() + i) % PORT_TRIES * PORT_STEP / 3;
-		good = port_is_free(t->port);
-		for (offset = 0; offset <= 200; offset += 100)
-			for (n = 1; n <= nodes && good; n++)
-				good = port_is_free(t->port + offset + n);
-		if (good)
-			return DB_OK;
-	}
-	return errmsg_set(em, DB_BUSY, "no free ports were found from %u on", PORT_FIRST);
-}
-
-static enum db_err start_supervisor(struct selftest *t, struct errmsg *em)
-{
-	char port[16], replicas[16];
-	const struct launch launch = {.program = t->program,
-				      .args = {"grizzly-supervisor", "run", "--data-dir", t->scratch, "--http-port",
-					       port, "--replicas", replicas, NULL},
-				      .log_path = "selftest.log",
-				      .listen_fd = -1};
-
-	snprintf(port, sizeof(port), "%u", t->port);
-	snprintf(replicas, sizeof(replicas), "%u", t->replicas);
-	return launcher_spawn(&launch, &t->supervisor, em);
-}
-
-/* Asks the supervisor for its status; false: it does not answer. */
-static bool look(struct seen *seen)
-{
-	struct json *json;
-
-	*seen = (struct seen){.master = -1};
-	if (datadir_ask(0, STATUS_REQUEST, CALL_TIMEOUT_MS, &json, NULL) != DB_OK)
-		return false;
-	for (const struct json *node = json_first(json_get(json, "nodes"));
-	     node != NULL && seen->count < CONFIG_NODES_MAX; node = json_next(node), seen->count++) {
-		struct node_seen *n = &seen->nodes[seen->count];
-
-		n->pid = (pid_t)json_get_int(node, "pid");
-		seen->up += json_string_is(node, "state", "up");
-		snprintf(n->place, sizeof(n->place), "%" PRId64 " %s", json_get_int(node, "applied_lsn"),
-			 json_get_string_or(node, "db_checksum", ""));
-		seen->differ |= strcmp(n->place, seen->nodes[0].place) != 0;
-		if (strcmp(json_get_string_or(node, "id", ""), json_get_string_or(json, "master", "none")) == 0)
-			seen->master = (int)seen->count;
-	}
-	json_free(json);
-	return true;
-}
-
 /* Waits until every node is up and one is master; with agree: until all have the same database, too. */
-static enum db_err await_whole(struct selftest *t, bool agree, struct seen *seen, struct errmsg *em)
+static enum db_err await_whole(struct selftest *t, bool agree, struct scratch_view *seen, struct errmsg *em)
 {
 	uint64_t until_ms = clock_mono_ms() + UP_TIMEOUT_MS;
 
 	while (clock_mono_ms() < until_ms) {
-		if (process_gone(&t->supervisor))
+		if (process_gone(&t->cluster.supervisor))
 			return errmsg_set(em, DB_CLOSED, "the supervisor has ended, see %s/selftest.log", t->scratch);
-		if (look(seen) && seen->master >= 0 && seen->up == t->replicas + 1 && !(agree && seen->differ))
+		if (scratch_cluster_is_whole(&t->cluster, seen) && !(agree && seen->differ))
 			return DB_OK;
 		if (interrupted && !agree)
 			return errmsg_set(em, DB_CLOSED, "interrupted");
@@ -215,23 +134,9 @@ static enum db_err await_whole(struct selftest *t, bool agree, struct seen *seen
 			  agree ? " with the same database" : "", UP_TIMEOUT_MS / 1000);
 }
 
-static enum db_err end_supervisor(struct selftest *t, int sig, struct errmsg *em)
-{
-	enum db_err err = process_signal(&t->supervisor, sig, em);
-	int code, by;
-
-	if (err != DB_OK)
-		return err;
-	if (poll(&(struct pollfd){.fd = t->supervisor.pidfd, .events = POLLIN}, 1, (int)UP_TIMEOUT_MS) <= 0)
-		return errmsg_set(em, DB_TIMEOUT, "process %d does not end", (int)t->supervisor.pid);
-	process_collect(&t->supervisor, &code, &by);
-	process_close(&t->supervisor);
-	return DB_OK;
-}
-
 /* ---- faults */
 
-static enum db_err hit_node(const struct seen *seen, unsigned node, int sig, struct errmsg *em)
+static enum db_err hit_node(const struct scratch_view *seen, unsigned node, int sig, struct errmsg *em)
 {
 	struct process p;
 	enum db_err err = process_adopt(&p, seen->nodes[node].pid, 0, em);
@@ -244,7 +149,7 @@ static enum db_err hit_node(const struct seen *seen, unsigned node, int sig, str
 	return err;
 }
 
-static enum db_err strike(struct selftest *t, enum blow blow, const struct seen *seen, struct errmsg *em)
+static enum db_err strike(struct selftest *t, enum blow blow, const struct scratch_view *seen, struct errmsg *em)
 {
 	unsigned master = (unsigned)seen->master;
 	enum db_err err;
@@ -258,8 +163,8 @@ static enum db_err strike(struct selftest *t, enum blow blow, const struct seen 
 	case BLOW_KILL_REPLICA:
 		return hit_node(seen, (master + 1 + t->blows[blow] % (seen->count - 1)) % seen->count, SIGKILL, em);
 	default:
-		err = end_supervisor(t, SIGKILL, em);
-		return err == DB_OK ? start_supervisor(t, em) : err;
+		err = scratch_cluster_end(&t->cluster, SIGKILL, UP_TIMEOUT_MS, em);
+		return err == DB_OK ? scratch_cluster_start(&t->cluster, em) : err;
 	}
 }
 
@@ -274,13 +179,13 @@ static enum db_err torment(struct selftest *t, struct errmsg *em)
 {
 	uint64_t until_ms = clock_mono_ms() + t->seconds * 1000u;
 	unsigned next = 0;
-	struct seen seen;
+	struct scratch_view seen;
 	enum db_err err = await_whole(t, false, &seen, em);
 
 	while (err == DB_OK && !interrupted && clock_mono_ms() + PAUSE_MS < until_ms) {
 		poll(NULL, 0, (int)PAUSE_MS);
 		/* Without replicas no node takes over: the only one has to come back. */
-		if (t->replicas == 0 && next % BLOW_COUNT == BLOW_KILL_REPLICA)
+		if (t->cluster.replicas == 0 && next % BLOW_COUNT == BLOW_KILL_REPLICA)
 			next++;
 		err = await_whole(t, false, &seen, em);
 		if (err != DB_OK)
@@ -415,14 +320,14 @@ static bool print_json(const struct selftest *t, enum verdict verdict)
 
 static enum db_err run_load(struct selftest *t, struct errmsg *em)
 {
-	struct seen seen;
+	struct scratch_view seen;
 	char *token = NULL;
 	enum db_err err = await_whole(t, false, &seen, em);
 
 	if (err == DB_OK)
 		err = token_load(&token, DATADIR_TOKEN, em);
 	if (err == DB_OK)
-		err = load_start(&t->load, t->port, token, em);
+		err = load_start(&t->load, t->cluster.port, token, em);
 	free(token);
 	if (err == DB_OK)
 		err = torment(t, em);
@@ -456,17 +361,15 @@ static enum db_err run_in_scratch(struct selftest *t, struct errmsg *em)
 	enum db_err err = measure_syncs(t, em), end_err = DB_OK;
 
 	if (err == DB_OK)
-		err = find_ports(t, em);
+		err = scratch_cluster_reserve_ports(&t->cluster, em);
 	if (err == DB_OK)
-		err = program_find(t->program, "grizzly-supervisor", em);
-	if (err == DB_OK)
-		err = start_supervisor(t, em);
+		err = scratch_cluster_start(&t->cluster, em);
 	if (err != DB_OK)
 		return err;
 	err = run_load(t, em);
 	load_free(t->load);
-	if (!process_gone(&t->supervisor))
-		end_err = end_supervisor(t, SIGTERM, &end_em);
+	if (!process_gone(&t->cluster.supervisor))
+		end_err = scratch_cluster_end(&t->cluster, SIGTERM, UP_TIMEOUT_MS, &end_em);
 	if (err == DB_OK && end_err != DB_OK)
 		*em = end_em;
 	return err == DB_OK ? end_err : err;
@@ -500,13 +403,14 @@ enum exit_code command_selftest(const struct arguments *options)
 	sigaction(SIGINT, &action, NULL);
 	sigaction(SIGTERM, &action, NULL);
 	t->options = options;
-	t->replicas = options->config.has_replicas ? options->config.replicas : 2;
 	t->seconds = options->seconds > 0 ? options->seconds : DEFAULT_SECONDS;
-	t->supervisor = PROCESS_NONE;
+	scratch_cluster_init(&t->cluster, options->config.has_replicas ? options->config.replicas : 2);
+	t->cluster.data_dir = t->scratch;
+	t->cluster.log_path = "selftest.log";
 	err = make_scratch(t, &em);
 	if (err == DB_OK) {
 		if (!options->json)
-			printf("selftest in %s, %u nodes, %u s\n", t->scratch, t->replicas + 1, t->seconds);
+			printf("selftest in %s, %u nodes, %u s\n", t->scratch, t->cluster.replicas + 1, t->seconds);
 		fflush(stdout);
 		err = run_in_scratch(t, &em);
 		say(t, "");
@@ -520,6 +424,7 @@ enum exit_code command_selftest(const struct arguments *options)
 		verdict = VERDICT_BAD;
 	if (t->scratch[0] != '\0')
 		remove_scratch(t, verdict);
+	scratch_cluster_fini(&t->cluster);
 	free(t);
 	return verdict == VERDICT_GOOD ? EXIT_OK : EXIT_FAILED;
 }

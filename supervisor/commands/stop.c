@@ -5,7 +5,6 @@
  * supervisor are ended from here.
  */
 #include <errno.h>
-#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -24,20 +23,6 @@
 #define STOP_RETRY_MS   100u
 #define KILL_TIMEOUT_MS 5000u
 
-static bool await_end(const struct process *p, uint64_t deadline_ms)
-{
-	struct pollfd pfd = {.fd = p->pidfd, .events = POLLIN};
-
-	while (!process_gone(p)) {
-		uint64_t now_ms = clock_mono_ms();
-
-		if (now_ms >= deadline_ms)
-			return false;
-		poll(&pfd, 1, (int)(deadline_ms - now_ms));
-	}
-	return true;
-}
-
 /* Asks until the supervisor answers or the time is over. DB_OK: it is stopping, or gone. */
 static enum db_err ask_to_stop(const struct process *supervisor, bool all_hosts, struct errmsg *em)
 {
@@ -49,7 +34,7 @@ static enum db_err ask_to_stop(const struct process *supervisor, bool all_hosts,
 		err = command_ask_for_result(all_hosts ? STOP_ALL_REQUEST : "{\"command\":\"stop\"}", &r, em);
 		/* A supervisor that ends quickly may be gone before its answer was sent; one that has just been started
 		 * does not listen yet. */
-		if (err != DB_OK && await_end(supervisor, clock_mono_ms() + STOP_RETRY_MS))
+		if (err != DB_OK && process_await(supervisor, clock_mono_ms() + STOP_RETRY_MS))
 			err = DB_OK;
 	} while (err == DB_UNAVAILABLE && clock_mono_ms() < deadline_ms);
 	return err;
@@ -67,7 +52,7 @@ static enum exit_code stop_supervisor(pid_t pid, bool all_hosts)
 	if (process_adopt(&supervisor, pid, 0, &em) != DB_OK)
 		return EXIT_OK; /* it has just ended */
 	heard = ask_to_stop(&supervisor, all_hosts, &em) == DB_OK;
-	if (heard && await_end(&supervisor, clock_mono_ms() + drain_mark_left_ms() + STOP_TIMEOUT_MS))
+	if (heard && process_await(&supervisor, clock_mono_ms() + drain_mark_left_ms() + STOP_TIMEOUT_MS))
 		goto close_process;
 	fprintf(stderr,
 		"grizzly-supervisor: the supervisor (pid %d) does not %s: it is killed, its nodes are stopped\n",
@@ -75,7 +60,7 @@ static enum exit_code stop_supervisor(pid_t pid, bool all_hosts)
 	/* Only if it still has the lock: another process may have its pid by now. */
 	if (datadir_lock_holder() == pid && process_signal(&supervisor, SIGKILL, &em) != DB_OK)
 		code = command_error(EXIT_FAILED, "%s", em.text);
-	else if (!await_end(&supervisor, clock_mono_ms() + KILL_TIMEOUT_MS))
+	else if (!process_await(&supervisor, clock_mono_ms() + KILL_TIMEOUT_MS))
 		code = command_error(EXIT_FAILED, "the supervisor (pid %d) was killed and is not gone yet: try again",
 				     (int)pid);
 close_process:
@@ -106,7 +91,7 @@ static bool await_all(const struct process *processes, uint64_t timeout_ms)
 	unsigned n;
 
 	for (n = 0; n < CONFIG_NODES_MAX; n++)
-		all = await_end(&processes[n], deadline_ms) && all;
+		all = process_await(&processes[n], deadline_ms) && all;
 	return all;
 }
 
@@ -119,7 +104,7 @@ static void end_master(const struct process *processes, const struct roster *ros
 		if (!roster->nodes[n].master || processes[n].pidfd < 0)
 			continue;
 		signal_node(&processes[n], SIGTERM);
-		if (!await_end(&processes[n], clock_mono_ms() + CLUSTER_STOP_MS / 4))
+		if (!process_await(&processes[n], clock_mono_ms() + CLUSTER_STOP_MS / 4))
 			return;
 	}
 }

@@ -84,21 +84,28 @@ enum db_err datadir_prepare(struct errmsg *em)
 	return DB_OK;
 }
 
-enum db_err datadir_ask(unsigned node, const char *request, uint64_t timeout_ms, struct json **answer,
-			struct errmsg *em)
+enum db_err datadir_ask_at(const char *path, const char *request, uint64_t timeout_ms, struct json **answer,
+			   struct errmsg *em)
 {
-	char path[64], url[LINK_URL_MAX];
+	char url[LINK_URL_MAX];
 	struct wire_text text = {0};
 	struct buf reply = {0};
-	enum db_err err;
+	enum db_err err = link_ipc_url(url, path, em);
 
-	snprintf(path, sizeof(path), DATADIR_RUN "/node%u.ctl", node);
-	err = link_ipc_url(url, node == 0 ? DATADIR_CONTROL : path, em);
 	if (err == DB_OK)
 		err = link_cli_call(url, "command", request, timeout_ms, &reply, &text, em);
 	*answer = err == DB_OK ? json_parse(text.text, text.len, NULL) : NULL;
 	buf_fini(&reply);
 	return err;
+}
+
+enum db_err datadir_ask(unsigned node, const char *request, uint64_t timeout_ms, struct json **answer,
+			struct errmsg *em)
+{
+	char path[64];
+
+	snprintf(path, sizeof(path), DATADIR_RUN "/node%u.ctl", node);
+	return datadir_ask_at(node == 0 ? DATADIR_CONTROL : path, request, timeout_ms, answer, em);
 }
 
 /* ---- the directories of the nodes */

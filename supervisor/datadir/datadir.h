@@ -85,6 +85,9 @@ pid_t datadir_lock_holder(void);
  * json_free(); it is NULL after an error, and if the reply is no JSON. */
 enum db_err datadir_ask(unsigned node, const char *request, uint64_t timeout_ms, struct json **answer,
 			struct errmsg *em);
+/* The same for the control socket at path, which may be in another data directory. */
+enum db_err datadir_ask_at(const char *path, const char *request, uint64_t timeout_ms, struct json **answer,
+			   struct errmsg *em);
 
 /* datadir_lock() for a supervisor that starts: it waits for one that is ending. DB_EXISTS: a supervisor runs.
  * DB_BUSY: the holder neither answers nor ends; the message says what to do. DB_IO. */

@@ -15,9 +15,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/pidfd.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/base/clock.h"
 #include "common/base/integer.h"
 #include "common/file/textfile.h"
 #include "common/json/number.h"
@@ -26,12 +28,16 @@
 #define FIRST_SAFE_FD     10 /* descriptors below are rearranged in the child */
 #define EXEC_FAILED_CODE  127
 
+/* Passes ends_with_caller on to the supervisor's nodes, also across `restart supervisor`. */
+#define TIED_VARIABLE "GRIZZLY_ENDS_WITH_PARENT"
+
 /* ---- starting */
 
 struct child_plan {
 	const struct launch *launch;
 	char **envp;      /* owned */
 	char listen_pid[sizeof("LISTEN_PID=") + NUMBER_TEXT_MAX]; /* the child appends its pid */
+	pid_t tied_to; /* the process with which the child ends; 0: none */
 	int null_fd;
 	int log_fd;
 	int listen_fd; /* duplicate at a safe number; -1: none */
@@ -52,13 +58,14 @@ static enum db_err plan_environment(struct child_plan *plan, struct errmsg *em)
 	static char listen_fds[] = "LISTEN_FDS=1";
 	/* A node frees the blocks of many requests at once. By default a thread keeps only 7 of each size for reuse. */
 	static char tunables[] = "GLIBC_TUNABLES=glibc.malloc.tcache_count=256";
+	static char tied[] = TIED_VARIABLE "=1";
 	size_t count = 0;
 	size_t used = 0;
 	size_t i;
 
 	while (environ[count] != NULL)
 		count++;
-	plan->envp = calloc(count + 4, sizeof(char *));
+	plan->envp = calloc(count + 5, sizeof(char *));
 	if (plan->envp == NULL)
 		return errmsg_set(em, DB_NOMEM, "no memory for an environment");
 	for (i = 0; i < count; i++)
@@ -66,6 +73,8 @@ static enum db_err plan_environment(struct child_plan *plan, struct errmsg *em)
 			plan->envp[used++] = environ[i];
 	if (getenv("GLIBC_TUNABLES") == NULL)
 		plan->envp[used++] = tunables;
+	if (plan->launch->ends_with_caller)
+		plan->envp[used++] = tied;
 	if (plan->listen_fd < 0)
 		return DB_OK;
 	plan->envp[used++] = strcpy(plan->listen_pid, "LISTEN_PID=");
@@ -101,6 +110,8 @@ static int open_safely(const char *path, int flags)
 static enum db_err plan_init(struct child_plan *plan, const struct launch *l, struct errmsg *em)
 {
 	*plan = (struct child_plan){.launch = l, .null_fd = -1, .log_fd = -1, .listen_fd = -1};
+	if (l->ends_with_caller || getenv(TIED_VARIABLE) != NULL)
+		plan->tied_to = getpid();
 	if (!program_exists(l->program))
 		return errmsg_set(em, DB_NOTFOUND, "\"%s\" is not an executable file", l->program);
 	plan->null_fd = open_safely("/dev/null", O_RDONLY);
@@ -140,6 +151,11 @@ static _Noreturn void child_fail(const char *what)
 	_exit(EXEC_FAILED_CODE);
 }
 
+bool launcher_tie_to_parent(pid_t parent, int signal)
+{
+	return prctl(PR_SET_PDEATHSIG, (unsigned long)signal) == 0 && getppid() == parent;
+}
+
 static _Noreturn void child_run(struct child_plan *plan)
 {
 	int first_closed = plan->listen_fd >= 0 ? LISTEN_FD + 1 : LISTEN_FD;
@@ -147,6 +163,8 @@ static _Noreturn void child_run(struct child_plan *plan)
 	if (dup2(plan->log_fd, STDERR_FILENO) < 0 || dup2(plan->log_fd, STDOUT_FILENO) < 0 ||
 	    dup2(plan->null_fd, STDIN_FILENO) < 0)
 		child_fail("dup2");
+	if (plan->tied_to != 0 && !launcher_tie_to_parent(plan->tied_to, SIGKILL))
+		child_fail("the tie to its parent");
 	if (plan->listen_fd >= 0 && dup2(plan->listen_fd, LISTEN_FD) < 0)
 		child_fail("dup2 of the listening socket");
 	if (close_range((unsigned)first_closed, ~0u, 0) != 0)
@@ -268,6 +286,20 @@ bool process_gone(const struct process *p)
 	struct pollfd pfd = {.fd = p->pidfd, .events = POLLIN};
 
 	return p->pidfd < 0 || poll(&pfd, 1, 0) > 0;
+}
+
+bool process_await(const struct process *p, uint64_t deadline_ms)
+{
+	struct pollfd pfd = {.fd = p->pidfd, .events = POLLIN};
+
+	while (!process_gone(p)) {
+		uint64_t now_ms = clock_mono_ms();
+
+		if (now_ms >= deadline_ms)
+			return false;
+		poll(&pfd, 1, (int)(deadline_ms - now_ms));
+	}
+	return true;
 }
 
 void process_collect(const struct process *p, int *code, int *signal)

@@ -31,6 +31,9 @@ struct launch {
 	const char *args[LAUNCHER_ARGS_MAX]; /* args[0] is its name; NULL ends the list */
 	const char *log_path;                /* stdout and stderr are appended to it; NULL: to our stderr */
 	int listen_fd;                       /* becomes descriptor 3 (LISTEN_FDS=1); -1: none */
+	/* The kernel kills the process when the calling thread ends. The same then holds for the processes that it starts
+	 * with launcher_spawn(). */
+	bool ends_with_caller;
 };
 
 /* Starts a process in a session of its own, so that neither our end nor a Ctrl-C at our terminal reaches it, with no
@@ -39,6 +42,10 @@ struct launch {
  * DB_TOO_LARGE. */
 enum db_err launcher_spawn(const struct launch *l, struct process *out, struct errmsg *em);
 
+/* For a child after fork(): makes the kernel send it the signal when the thread that forked it ends. False: that has
+ * happened already. Async-signal-safe. */
+bool launcher_tie_to_parent(pid_t parent, int signal);
+
 /* Opens a running process. start_ticks 0: whichever has the pid. DB_NOTFOUND: there is none, it is a zombie, or it is
  * another one that got the same pid. */
 enum db_err process_adopt(struct process *out, pid_t pid, uint64_t start_ticks, struct errmsg *em);
@@ -46,6 +53,7 @@ enum db_err process_adopt(struct process *out, pid_t pid, uint64_t start_ticks, 
 /* DB_OK also when it is gone already. */
 enum db_err process_signal(const struct process *p, int signal, struct errmsg *em);
 bool process_gone(const struct process *p);
+bool process_await(const struct process *p, uint64_t deadline_ms); /* false: it still runs at that clock_mono_ms() */
 /* After process_gone(): reads how a child ended. *code is its exit code, or -1 if a signal ended it or it was not our
  * child; *signal is 0 or the signal. */
 void process_collect(const struct process *p, int *code, int *signal);

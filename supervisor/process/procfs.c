@@ -150,6 +150,17 @@ bool resident_any_node(void)
 	return n < CONFIG_NODES_MAX;
 }
 
+pid_t resident_find_in(const char *dir)
+{
+	struct resident r;
+	pid_t pid, found = 0;
+
+	for (DIR *proc = opendir("/proc"); next_process(proc, &pid);)
+		if (found == 0 && resident_look(pid, &r) && r.grizzly && strcmp(r.dir, dir) == 0)
+			found = pid;
+	return found;
+}
+
 bool resident_left_behind(const char *dir, struct resident *out)
 {
 	struct resident r;

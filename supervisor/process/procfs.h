@@ -43,6 +43,8 @@ struct resident_node {
 /* Finds the nodes that work in the current directory, and fills the CONFIG_NODES_MAX elements of out by seat. */
 void resident_nodes(struct resident_node *out);
 bool resident_any_node(void);
+/* Finds a supervisor or a node, other than this process, that works in dir: an absolute path without links. 0: none. */
+pid_t resident_find_in(const char *dir);
 /* Finds processes that the files of a data directory no longer lead to: supervisors of the current directory whose lock
  * file was removed and, unless dir is NULL, supervisors and nodes of a removed directory that had the path dir. False:
  * there are none. */

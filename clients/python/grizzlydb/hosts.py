@@ -12,6 +12,7 @@ from urllib.parse import urlsplit
 from .keys import ClockReading
 
 DEFAULT_PATH = "/parallel"
+TEMPORARY_URLS = "GRIZZLY_TEMPORARY_URLS"  # `grizzly-supervisor temporary` sets this variable for its command.
 _EXPECTED = "a URL must look like http://host:8080 or https://a:8080,https://b:8080"
 
 
@@ -71,6 +72,19 @@ class Hosts:
 def shared_hosts(urls: str) -> Hosts:
     """Frameworks connect for each page, and only the first connection should wait for a dead host."""
     return Hosts(urls)
+
+
+def check_is_allowed(hosts: Hosts) -> None:
+    """Keeps a command that runs on a temporary cluster from reaching production through a URL of its own."""
+    urls = os.environ.get(TEMPORARY_URLS)
+    if not urls:
+        return
+    allowed = {(address.host, address.port) for address, _ in map(_parse_url, urls.split(","))}
+    for address in hosts.addresses:
+        if (address.host, address.port) not in allowed:
+            raise sqlite3.OperationalError(
+                f"{address} is refused, because this program runs under `grizzly-supervisor temporary`: take the URL "
+                f"from GRIZZLY_URL, or unset {TEMPORARY_URLS} to allow other clusters")
 
 
 def create_context(ca_file: str | None, cert_file: str | None, key_file: str | None) -> ssl.SSLContext:

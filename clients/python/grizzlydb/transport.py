@@ -12,7 +12,7 @@ import time
 from collections.abc import Iterator
 
 from .errors import CERTIFICATE, CONNECTION, MALFORMED, NOT_GRIZZLYS, Failure, ProxyFailure
-from .hosts import Address, create_context, shared_hosts
+from .hosts import Address, check_is_allowed, create_context, shared_hosts
 from .http_response import HttpResponse
 from .keys import CLOCK_REQUEST, ClockReading, Key
 from .native_network import background_network
@@ -68,6 +68,7 @@ class Transport:
                  context: ssl.SSLContext | None = None, network: Network | None = None) -> None:
         token = conceal(token)
         self.hosts = shared_hosts(_setting(url, "URL", "GRIZZLY_URL"))
+        check_is_allowed(self.hosts)
         token = Secret(_setting(token, "token", "GRIZZLY_TOKEN"))
         if not re.fullmatch(r"[!-~]+", token):
             raise sqlite3.OperationalError("the token is not valid: it has spaces or characters outside ASCII")

@@ -1,7 +1,7 @@
 """Django's connection to a cluster.
 
 It extends Django's SQLite backend and keeps its vendor, so that the SQLite code of Django and of other packages
-applies. In tests without TEST["HOST"], it opens SQLite in memory as that backend does; see creation.py.
+applies. In tests it opens SQLite in memory as that backend does, unless TEST asks for a cluster; see creation.py.
 """
 from __future__ import annotations
 
@@ -94,6 +94,12 @@ class DatabaseWrapper(base.DatabaseWrapper):
     def _session(self) -> settings.Session:
         try:
             return settings.read_session(self.settings_dict)
+        except settings.SettingError as error:
+            raise self._improperly_configured(str(error)) from None
+
+    def has_temporary_tests(self) -> bool:
+        try:
+            return settings.is_temporary(self.settings_dict)
         except settings.SettingError as error:
             raise self._improperly_configured(str(error)) from None
 

@@ -1,11 +1,11 @@
-"""Gives Django's tests a database other than HOST: SQLite in memory, or the cluster in TEST["HOST"].
+"""Gives Django's tests a database other than HOST: SQLite in memory, the cluster in TEST["HOST"], or a temporary one.
 
 Django switches to a test database by changing NAME, but a cluster has only one database. So this module sets the key
 TEST_TARGET in the alias's settings instead.
 
 Invariants: (1) Once tests begin, every alias of this backend has a TEST_TARGET, even one that no test declares.
 (2) An alias keeps it until the process ends, so exit handlers and remaining threads do not reach HOST either.
-(3) An alias gets a cluster as its target only after the cluster was shown to be no alias's HOST.
+(3) An alias gets a cluster as its target only if the cluster is new, or was shown to be no alias's HOST.
 """
 from __future__ import annotations
 
@@ -22,7 +22,8 @@ from django.db.backends.sqlite3 import creation
 import grizzlydb
 
 from . import transports
-from .settings import TEST_TARGET, Endpoint, has_host, read_test_target
+from .settings import TEST_TARGET, WORKER_TARGETS, Endpoint, has_host, read_test_target, temporary_target
+from .temporary import StartError, TemporaryCluster
 
 _DJANGO_PROGRAMS = ("manage.py", "django-admin", os.path.join("django", "__main__.py"))
 
@@ -66,6 +67,10 @@ def _drop(db: grizzlydb.Connection, objects: Sequence[tuple[str, str]]) -> None:
 
 
 class DatabaseCreation(creation.DatabaseCreation):
+    def __init__(self, connection: Any) -> None:
+        super().__init__(connection)
+        self._clusters: dict[str | None, TemporaryCluster] = {}  # by worker; None has the one that they copy
+
     def leave_host(self) -> None:
         """Until Django creates this alias's test database, the alias is an empty database in memory."""
         if TEST_TARGET not in self.connection.settings_dict:
@@ -86,6 +91,8 @@ class DatabaseCreation(creation.DatabaseCreation):
         return read_test_target(self.connection.settings_dict)
 
     def _get_test_db_name(self) -> str:
+        if self.connection.has_temporary_tests():
+            return f"temporary cluster of {self.connection.alias}"
         target = self._test_target()
         return self._memory_name() if target is None else str(self.connection.endpoint(target).urls)
 
@@ -97,11 +104,15 @@ class DatabaseCreation(creation.DatabaseCreation):
     def set_as_test_mirror(self, primary_settings_dict: Mapping[str, Any]) -> None:
         self._leave_all_hosts()
         self.connection.use_test_target(primary_settings_dict.get(TEST_TARGET), primary_settings_dict["NAME"])
+        self.connection.settings_dict[WORKER_TARGETS] = primary_settings_dict.get(WORKER_TARGETS)
 
     def _create_test_db(self, verbosity: int, autoclobber: bool, keepdb: bool = False) -> str:
         self._leave_all_hosts()
         target, name = self._test_target(), self._get_test_db_name()
-        if target is not None:
+        if self.connection.has_temporary_tests():
+            target = self._start_cluster(None)
+            self.connection.settings_dict[WORKER_TARGETS] = {}
+        elif target is not None:
             if os.environ.get("PYTEST_XDIST_WORKER"):
                 raise self._parallel_error()
             endpoint = self.connection.endpoint(target)
@@ -110,6 +121,15 @@ class DatabaseCreation(creation.DatabaseCreation):
                 self._empty(endpoint, asks=not autoclobber)
         self.connection.use_test_target(target, name)
         return name
+
+    def _start_cluster(self, worker: str | None) -> dict[str, Any]:
+        """A worker's cluster is a copy of the migrated one."""
+        try:
+            cluster = self._clusters[worker] = TemporaryCluster(None if worker is None else self._clusters[None])
+        except StartError as error:
+            raise ImproperlyConfigured(f"settings.DATABASES[{self.connection.alias!r}]['TEST']['TEMPORARY'] is set, "
+                                       f"but {error}") from None
+        return temporary_target(self.connection.settings_dict, cluster.url, cluster.token)
 
     def _check_is_no_host(self, endpoint: Endpoint) -> None:
         with self.connection.wrap_database_errors:
@@ -132,7 +152,7 @@ class DatabaseCreation(creation.DatabaseCreation):
 
     def _parallel_error(self) -> Any:
         return self._refusal("parallel workers cannot share one cluster. Run the tests in one process, or remove it "
-                             "to test with SQLite in memory.")
+                             "to test with SQLite in memory, or replace it by 'TEMPORARY': True.")
 
     def _empty(self, endpoint: Endpoint, asks: bool) -> None:
         with self.connection.wrap_database_errors, _connect(endpoint) as db:
@@ -146,11 +166,18 @@ class DatabaseCreation(creation.DatabaseCreation):
             _drop(db, objects)
 
     def _clone_test_db(self, suffix: str, verbosity: int, keepdb: bool = False) -> None:
-        if not self.connection.uses_sqlite:
+        if self._clusters:
+            self.connection.settings_dict[WORKER_TARGETS][suffix] = self._start_cluster(suffix)
+        elif self.connection.uses_sqlite:
+            super()._clone_test_db(suffix, verbosity, keepdb)
+        else:
             raise self._parallel_error()
-        super()._clone_test_db(suffix, verbosity, keepdb)
 
     def setup_worker_connection(self, _worker_id: int) -> None:
+        settings_dict = self.connection.settings_dict
+        if settings_dict.get(WORKER_TARGETS):
+            self.connection.use_test_target(settings_dict[WORKER_TARGETS][str(_worker_id)], settings_dict["NAME"])
+            return
         self.connection.choose_features()  # A spawned worker has only now got the parent's settings.
         super().setup_worker_connection(_worker_id)
 
@@ -158,7 +185,19 @@ class DatabaseCreation(creation.DatabaseCreation):
                         suffix: str | None = None) -> None:
         # The old NAME is not restored (2). It may be the project's former SQLite file, which would then be opened.
         self.leave_host()
-        super().destroy_test_db(None, verbosity, keepdb, suffix)
+        if suffix in self._clusters:
+            self._stop_cluster(suffix, verbosity)
+        else:
+            super().destroy_test_db(None, verbosity, keepdb, suffix)
+
+    def _stop_cluster(self, worker: str | None, verbosity: int) -> None:
+        if verbosity >= 1:
+            self.log(f"Destroying test database for alias {self.connection.alias!r}...")
+        if worker is None:  # Otherwise exit handlers would wait for the cluster to come back.
+            for wrapper in self._all_aliases():
+                if wrapper.settings_dict["NAME"] == self._get_test_db_name():  # this alias, or its mirror
+                    wrapper.use_test_target(None, self._memory_name())
+        self._clusters.pop(worker).stop()
 
     def _destroy_test_db(self, test_database_name: str, verbosity: int) -> None:
         target = self.connection.settings_dict[TEST_TARGET]

@@ -15,6 +15,8 @@ from ..secret import Secret
 # Tests add this key to an entry, and nothing removes it. Its value replaces HOST, PORT, PASSWORD and OPTIONS; None
 # selects SQLite in memory. It is in the entry because Django shares that with other threads and with parallel workers.
 TEST_TARGET = "GRIZZLY_TEST_TARGET"
+# With TEST["TEMPORARY"], this key has the TEST_TARGET of each parallel worker, by its number as a string.
+WORKER_TARGETS = "GRIZZLY_WORKER_TARGETS"
 
 DEFAULT_PORT = 8080
 DEFAULT_TIMEOUT_S = 30.0
@@ -71,11 +73,26 @@ def has_host(entry: Mapping[str, Any]) -> bool:
     return bool(entry["HOST"] or os.environ.get("GRIZZLY_URL"))
 
 
+def is_temporary(entry: Mapping[str, Any]) -> bool:
+    value = entry["TEST"].get("TEMPORARY", False)
+    if not isinstance(value, bool):
+        raise SettingError("TEST['TEMPORARY'] must be True or False.")
+    if value and entry["TEST"].get("HOST"):
+        raise SettingError("TEST['TEMPORARY'] starts a cluster for the tests, so TEST must have no HOST.")
+    return value
+
+
 def read_test_target(entry: Mapping[str, Any]) -> dict[str, Any] | None:
-    """The value for TEST_TARGET. TEST inherits the other settings, but a plain URL gets no options for TLS."""
-    test = entry["TEST"]
-    if not test.get("HOST"):
-        return None
+    """The value for TEST_TARGET, unless the tests use a temporary cluster."""
+    return _test_target(entry, entry["TEST"]) if entry["TEST"].get("HOST") else None
+
+
+def temporary_target(entry: Mapping[str, Any], url: str, token: str) -> dict[str, Any]:
+    return _test_target(entry, {**entry["TEST"], "HOST": url, "PASSWORD": token})
+
+
+def _test_target(entry: Mapping[str, Any], test: Mapping[str, Any]) -> dict[str, Any]:
+    """TEST inherits the other settings, but a plain URL gets no options for TLS."""
     is_plain = "http://" in str(test["HOST"])
     inherited = {name: value for name, value in entry["OPTIONS"].items() if not (is_plain and name in _TLS_OPTIONS)}
     return {

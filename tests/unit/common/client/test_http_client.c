@@ -938,3 +938,28 @@ int main(void)
 
 	return unit_run("http_client", tests);
 }
+
+UNIT_TEST(a_clusters_url_gives_its_address)
+{
+	static const char *const good[][2] = {{"http://db:8080", "db:8080"},
+					      {"https://db", "db:443"},
+					      {"http://[::1]:9/", "[::1]:9"},
+					      {"http://10.0.0.1/parallel/", "10.0.0.1:80"}};
+	static const char *const bad[] = {"",
+					  "db:8080",
+					  "ftp://db",
+					  "http://",
+					  "http://u:p@db",
+					  "http://db/x",
+					  "http://db:99999",
+					  "http://db:1?x",
+					  "http://a:1,b:2"};
+	char address[CONFIG_ADDRESS_MAX];
+
+	for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
+		UNIT_EQ(http_url_address(good[i][0], address), true);
+		CU_ASSERT_STRING_EQUAL(address, good[i][1]);
+	}
+	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
+		UNIT_EQ(http_url_address(bad[i], address), false);
+}

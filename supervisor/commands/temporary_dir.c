@@ -1,0 +1,169 @@
+/* temporary_dir.c - see temporary_dir.h. */
+#include "supervisor/commands/temporary_dir.h"
+
+#include <assert.h>
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/random.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/base/clock.h"
+#include "common/base/hex.h"
+#include "common/file/dirs.h"
+#include "supervisor/process/launcher.h"
+#include "supervisor/process/procfs.h"
+
+#define PREFIX           "grizzly-temporary-"
+#define ID_BYTES         8
+#define CREATE_TRIES_MAX 100
+#define KILL_TIMEOUT_MS  10000u
+
+static bool is_own_name(const char *name)
+{
+	uint8_t id[ID_BYTES];
+
+	return strncmp(name, PREFIX, strlen(PREFIX)) == 0 && hex_parse(id, sizeof(id), name + strlen(PREFIX));
+}
+
+static enum db_err set_path(struct temporary_dir *dir, const char *parent, const char *name, struct errmsg *em)
+{
+	if (snprintf(dir->path, sizeof(dir->path), "%s/%s", strcmp(parent, "/") == 0 ? "" : parent, name) < PATH_MAX)
+		return DB_OK;
+	return errmsg_set(em, DB_INVALID, "\"%s\" is too long", parent);
+}
+
+/* DB_BUSY: another process has the lock. DB_NOTFOUND: another process has removed the directory. */
+static enum db_err lock(struct temporary_dir *dir, struct errmsg *em)
+{
+	const int fd = open(dir->path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+	struct stat locked, named;
+	enum db_err err = DB_OK;
+
+	if (fd < 0)
+		return errmsg_errno(em, errno, "cannot open \"%s\"", dir->path);
+	if (flock(fd, LOCK_EX | LOCK_NB) != 0)
+		err = errno == EWOULDBLOCK ? errmsg_set(em, DB_BUSY, "\"%s\" is in use", dir->path)
+					   : errmsg_errno(em, errno, "cannot lock \"%s\"", dir->path);
+	else if (fstat(fd, &locked) != 0 || lstat(dir->path, &named) != 0)
+		err = errmsg_errno(em, errno, "cannot stat \"%s\"", dir->path);
+	else if (locked.st_dev != named.st_dev || locked.st_ino != named.st_ino)
+		err = errmsg_set(em, DB_NOTFOUND, "\"%s\" was replaced", dir->path);
+	if (err == DB_OK)
+		dir->lock_fd = fd;
+	else
+		close(fd);
+	return err;
+}
+
+/* ---- removing */
+
+/* The run's own processes end with it, but its command may have started the cluster again. */
+static enum db_err kill_residents(const char *data_dir, struct errmsg *em)
+{
+	const uint64_t deadline_ms = clock_mono_ms() + KILL_TIMEOUT_MS;
+	enum db_err err = DB_OK;
+	struct process p;
+	pid_t pid;
+
+	while (err == DB_OK && (pid = resident_find_in(data_dir)) != 0) {
+		err = process_adopt(&p, pid, 0, em);
+		if (err == DB_OK)
+			err = process_signal(&p, SIGKILL, em);
+		if (err == DB_NOTFOUND)
+			err = DB_OK;
+		if (err == DB_OK && (!process_await(&p, deadline_ms) || clock_mono_ms() >= deadline_ms))
+			err = errmsg_set(em, DB_TIMEOUT, "process %d in \"%s\" does not end", (int)pid, data_dir);
+		process_close(&p);
+	}
+	return err;
+}
+
+enum db_err temporary_dir_remove(struct temporary_dir *dir, struct errmsg *em)
+{
+	enum db_err err;
+
+	assert(dir->lock_fd >= 0); /* (2) */
+	err = kill_residents(dirs_path("%s/" TEMPORARY_DIR_DATA, dir->path).text, em);
+	if (err == DB_OK)
+		err = dirs_remove(dir->path, em);
+	close(dir->lock_fd);
+	dir->lock_fd = -1;
+	return err;
+}
+
+static enum db_err remove_if_abandoned(const char *parent, const char *name, struct errmsg *em)
+{
+	struct temporary_dir dir = {.lock_fd = -1};
+	struct stat st;
+	enum db_err err = set_path(&dir, parent, name, em);
+
+	if (err != DB_OK)
+		return err;
+	if (lstat(dir.path, &st) != 0 || !S_ISDIR(st.st_mode) || st.st_uid != geteuid())
+		return DB_OK; /* (3) */
+	err = lock(&dir, em);
+	if (err == DB_BUSY || err == DB_NOTFOUND)
+		return DB_OK; /* Its run lives, or another run removes it. */
+	return err == DB_OK ? temporary_dir_remove(&dir, em) : err;
+}
+
+static void remove_abandoned(const char *parent)
+{
+	DIR *listing = opendir(parent);
+	const struct dirent *entry;
+	struct errmsg em = {0};
+
+	if (listing == NULL) {
+		fprintf(stderr, "grizzly-supervisor: warning: cannot look for abandoned clusters in \"%s\": %s\n",
+			parent, strerror(errno));
+		return;
+	}
+	while ((entry = readdir(listing)) != NULL)
+		if (is_own_name(entry->d_name) && remove_if_abandoned(parent, entry->d_name, &em) != DB_OK)
+			fprintf(stderr, "grizzly-supervisor: warning: an abandoned cluster stays: %s\n", em.text);
+	closedir(listing);
+}
+
+/* ---- creating */
+
+static enum db_err make_unlocked(struct temporary_dir *dir, const char *parent, struct errmsg *em)
+{
+	char name[sizeof(PREFIX) + 2 * ID_BYTES] = PREFIX;
+	uint8_t id[ID_BYTES];
+	enum db_err err;
+
+	if (getrandom(id, sizeof(id), 0) != sizeof(id))
+		return errmsg_errno(em, errno, "cannot choose a name for the directory");
+	hex_format(name + strlen(PREFIX), id, sizeof(id));
+	err = set_path(dir, parent, name, em);
+	if (err == DB_OK && mkdir(dir->path, 0700) != 0)
+		err = errmsg_errno(em, errno, "cannot create a directory in \"%s\" (see TMPDIR)", parent);
+	return err;
+}
+
+enum db_err temporary_dir_create(struct temporary_dir *dir, struct errmsg *em)
+{
+	char parent[PATH_MAX];
+	unsigned tries = 0;
+	enum db_err err;
+
+	dir->lock_fd = -1;
+	if (realpath(dirs_temporary(), parent) == NULL)
+		return errmsg_errno(em, errno, "cannot use \"%s\" (see TMPDIR)", dirs_temporary());
+	remove_abandoned(parent);
+	/* Until the new directory is locked, another run can take it for abandoned, and remove it. */
+	do {
+		err = make_unlocked(dir, parent, em);
+		if (err != DB_OK)
+			return err;
+		err = lock(dir, em);
+	} while ((err == DB_BUSY || err == DB_NOTFOUND) && ++tries < CREATE_TRIES_MAX);
+	return err;
+}
