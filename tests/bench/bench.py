@@ -31,6 +31,7 @@ import planner  # noqa: E402
 import queries  # noqa: E402
 import vectors  # noqa: E402
 import large  # noqa: E402
+import temporary  # noqa: E402
 import tools  # noqa: E402
 from beside import Beside  # noqa: E402
 from bench_cluster import BenchError, Client, Cluster, cpu_seconds, memory_kib  # noqa: E402
@@ -557,6 +558,9 @@ class Bench:
     def tools(self):
         tools.tools(self)
 
+    def temporary(self):
+        temporary.measure(self)
+
     def flood(self):
         flood.flood(self, {"point SELECT": POINT_READ, "durable INSERT": INSERT})
 
@@ -668,7 +672,7 @@ class Bench:
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood", "hops",
                   "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions",
                   "workloads", "group-cost", "group-rates", "django", "driver-failover", "overload", "planner",
-                  "move-memory")
+                  "move-memory", "temporary")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "queries", "vectors")
 
     def run(self):
