@@ -27,6 +27,7 @@
 	X(FACT_FEED_DIFFERS, "feed_differs")                                                                           \
 	X(FACT_PARTITIONS_UNARCHIVED, "partitions_unarchived")                                                         \
 	X(FACT_DOUBLE_QUOTED_STRING, "double_quoted_string")                                                           \
+	X(FACT_IGNORED_NAMESPACE, "ignored_namespace")                                                                 \
 	X(FACT_FAULTY_OPTIMIZATIONS, "faulty_optimizations")                                                           \
 	X(FACT_UNVERIFIED, "unverified")                                                                               \
 	X(FACT_DISK_USE, "disk_use")                                                                                   \

@@ -91,6 +91,9 @@ static const struct kind kinds[] = {
     {"bulk_insert_ids", NOTICE,
      "If the application counts back from `last_insert_rowid`, as Sequelize's `bulkCreate` and TypeORM's `insert` "
      "do, it gets wrong ids. Use RETURNING, or insert one row at a time."},
+    {"namespace_ignored", NOTICE,
+     "A cluster has one database, so give each namespace its own cluster. That node's log names the client. See "
+     "databases.md."},
     {"key_lock_waits", NOTICE,
      "Set `query.group_claims` in every partition, reload, and give drivers the URL /parallel/. Transactions then "
      "wait only for the same rows. See partitioning-transactions.md."},
@@ -418,6 +421,10 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 			       "an INSERT without RETURNING has generated several ids of the partitioned table \"%s\", "
 			       "and these are not consecutive",
 			       text_of(node, fact_key(FACT_BULK_INSERT_TABLE)));
+		if (json_get(node, fact_key(FACT_IGNORED_NAMESPACE)) != NULL)
+			report(p, "namespace_ignored",
+			       "%s has served a request for the namespace \"%s\" from the cluster's only database",
+			       text_of(node, "id"), text_of(node, fact_key(FACT_IGNORED_NAMESPACE)));
 		if (json_get(node, fact_key(FACT_KEY_LOCK_WAITS)) != NULL)
 			report(p, "key_lock_waits",
 			       "most transactions on %s have waited for key locks, and query.group_claims is off",

@@ -18,6 +18,9 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/text.h"
+#include "common/sql/advice.h"
+
+#define NAMESPACES_PATH "/v1/namespaces" /* libSQL's routes that create, fork and delete databases */
 
 static const char json_type[] = "application/json";
 
@@ -363,7 +366,10 @@ const struct http_route *http_find_route(const struct http_server *s, const char
 
 static void reply_not_found(struct http_request *req)
 {
-	http_reply_errorf(req, QUERY_NOT_FOUND, NO_SUCH_PATH ": \"%s\"", req->path);
+	if (strncmp(req->path, NAMESPACES_PATH, strlen(NAMESPACES_PATH)) == 0)
+		http_reply_errorf(req, QUERY_NOT_FOUND, NO_SUCH_PATH ": \"%.300s\"; " ADVICE_ONE_DATABASE, req->path);
+	else
+		http_reply_errorf(req, QUERY_NOT_FOUND, NO_SUCH_PATH ": \"%s\"", req->path);
 }
 
 /* Browsers and probes ask for a page at "/". */
@@ -474,6 +480,8 @@ static void dispatch(struct http_request *req)
 		return;
 	}
 	http_request_read_header(req);
+	if (req->role != AUTH_NONE) /* a stranger must not put words into the operator's status */
+		http_namespace_note(req);
 	if (!http_request_is_allowed(req, route) || req->conn->has_unread_body)
 		http_refuse_token(req, route->role);
 	else if (read_text(req))

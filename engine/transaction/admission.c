@@ -4,6 +4,7 @@
 #include <assert.h>
 
 #include "common/base/clock.h"
+#include "common/sql/advice.h"
 #include "engine/transaction/effects.h"
 #include "engine/transaction/progress.h"
 
@@ -189,15 +190,27 @@ static bool try_to_describe(struct stream_run *run, const struct executor *on, c
 	return execution_describe(on, &x) == EXECUTION_DONE;
 }
 
-static bool admit_to_transaction(struct stream_run *run, const struct statement_text *text)
+/* Every SHOW counts as Grizzly's own here, even SHOW DATABASES. */
+static void refuse_lone_statement(struct stream_run *run, const struct query_statement *statement)
+{
+	const char *advice = sql_statement_advice(statement->sql, statement->sql + statement->sql_len);
+	struct query_error error;
+
+	query_error_set(&error, QUERY_SQL_ERROR,
+			"cannot VACUUM or manage replicas or the feed from within a transaction%s%s",
+			advice != NULL ? "; " : "", advice != NULL ? advice : "");
+	run_fail_step_with(run, "SQLITE_ERROR", &error);
+}
+
+static bool admit_to_transaction(struct stream_run *run, const struct query_statement *statement,
+				 const struct statement_text *text)
 {
 	if (text->is_federated)
 		run_fail_step(run, "SQLITE_ERROR",
 			      "tables of other clusters cannot be used in an open transaction: send the statement by "
 			      "itself, or the whole transaction as one batch");
 	else if (sql_runs_alone(text->kind))
-		run_fail_step(run, "SQLITE_ERROR",
-			      "cannot VACUUM or manage replicas or the feed from within a transaction");
+		refuse_lone_statement(run, statement);
 	else
 		return true;
 	return false;
@@ -210,7 +223,7 @@ bool admit_statement(struct stream_run *run, const struct executor *on, const st
 
 	run->answer.started_us = clock_mono_us();
 	if (action == DO_RUN)
-		return run->at.state.txn == TXN_NONE || admit_to_transaction(run, text);
+		return run->at.state.txn == TXN_NONE || admit_to_transaction(run, statement, text);
 	if (action == DO_SUCCEED)
 		run_pass_without_rows(run);
 	else if (action == DO_ABORT)

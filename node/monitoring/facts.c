@@ -174,6 +174,7 @@ static void add_disk_use(struct json *to, struct facts *f)
 static char *gather(struct facts *f, struct errmsg *em)
 {
 	const struct node_env *env = f->env;
+	const char *ignored = http_server_ignored_namespace(env->server);
 	struct json *facts = json_new_object();
 	char wait[ERRMSG_TEXT_MAX];
 	struct roles_view view;
@@ -193,6 +194,8 @@ static char *gather(struct facts *f, struct errmsg *em)
 		json_add_bool(facts, fact_key(FACT_DOUBLE_QUOTED_STRING), true);
 	if (env->keeps_optimizations)
 		json_add_bool(facts, fact_key(FACT_FAULTY_OPTIMIZATIONS), true);
+	if (ignored != NULL)
+		json_add_string(facts, fact_key(FACT_IGNORED_NAMESPACE), ignored);
 	add_bulk_insert(facts, env->frontend);
 	add_disk_use(facts, f);
 	add_exposure(facts, f, em);

@@ -18,7 +18,7 @@ common/sql
 common/api                     common/auth common/sql
 common/wal
 common/store                   common/wal
-common/http                    common/auth common/api
+common/http                    common/auth common/sql common/api
 common/client                  common/auth common/http
 common/bucket                  common/client
 common/archive                 common/wal common/store common/bucket
