@@ -4,7 +4,7 @@ _grizzly_supervisor()
 	local cur=${COMP_WORDS[COMP_CWORD]} prev=${COMP_WORDS[COMP_CWORD-1]} command=${COMP_WORDS[1]} i kind dir='' ids=''
 	local commands="run status switchover add-replica remove-replica replicas backup restore stop reload restart
 		check-config selftest events salvage scrub rebuild reinstate recover set-address token archive
-		temporary --help --version"
+		list temporary --help --version"
 	COMPREPLY=()
 	if [ "$COMP_CWORD" -eq 1 ]; then
 		mapfile -t COMPREPLY < <(compgen -W "$commands" -- "$cur")
@@ -54,6 +54,7 @@ _grizzly_supervisor()
 	fi
 	case $command in
 	run) options+=" --config --settings --replicas --http-port --name --bind --insecure --ca-file --token-file --peers --join --bootstrap --standby --restore-from --daemon" ;;
+	list) options=--json ;;
 	status) options+=" --json --watch" ;;
 	switchover | set-address) options+=" --to" ;;
 	add-replica) options+=" --readonly" ;;

@@ -238,6 +238,9 @@ static const struct command {
      "  status      show master, nodes and their state\n"
      "      --json          as JSON\n"
      "      --watch         again every second\n"},
+    {"list", command_list, NULL,
+     "  list        show the clusters of this host's services, grizzly and grizzly@NAME; takes no --data-dir\n"
+     "      --json          as JSON\n"},
     {"switchover", command_switchover, NULL,
      "  switchover  make another node the master; requests wait meanwhile, and none fails\n"
      "      --to ID         to this node, e.g. node2 (the most advanced replica)\n"},
@@ -374,8 +377,11 @@ static enum exit_code print_help(char **words)
 		     "exit codes: that of COMMAND; 125 temporary failed, 126 COMMAND cannot run, 127 it is not found");
 		return EXIT_OK;
 	}
-	printf("usage: grizzly-supervisor %s %s [OPTION]...\n\n", named != NULL ? named->name : "COMMAND",
-	       named != NULL && named->run == restore_command ? "--data-dir D" : "[--data-dir D]");
+	if (named != NULL && named->run == command_list)
+		puts("usage: grizzly-supervisor list [OPTION]...\n");
+	else
+		printf("usage: grizzly-supervisor %s %s [OPTION]...\n\n", named != NULL ? named->name : "COMMAND",
+		       named != NULL && named->run == restore_command ? "--data-dir D" : "[--data-dir D]");
 	for (const struct command *c = commands; c->name != NULL; c++)
 		if (named != NULL ? c == named : all || has_first_word(c, words[0]))
 			fputs(c->help, stdout);
@@ -386,9 +392,11 @@ static enum exit_code print_help(char **words)
 	return EXIT_OK;
 }
 
-/* Whether the command is about a file or a bucket that was named, and so needs no cluster. */
+/* Whether the command is about all clusters, or a file or a bucket that was named, and so needs no data directory. */
 static bool has_own_subject(const struct command *c, const struct arguments *a)
 {
+	if (c->run == command_list)
+		return true;
 	if (c->run == archive_list_command || c->run == archive_verify_command)
 		return a->from != NULL || a->config.settings[0] != '\0' || getenv("GRIZZLY_SET_ARCHIVE_URL") != NULL;
 	return c->run == command_check_config && (a->config.config_path != NULL || a->config.settings[0] != '\0');

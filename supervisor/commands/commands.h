@@ -128,6 +128,7 @@ enum db_err command_read_result(const struct json *answer, struct command_result
 /* Each of these is in the file of its name. */
 enum exit_code command_check_config(const struct arguments *a);
 enum exit_code command_events(const struct arguments *a);
+enum exit_code command_list(const struct arguments *a);
 enum exit_code command_rebuild(const struct arguments *a);
 enum exit_code command_recover(const struct arguments *a);
 enum exit_code command_reinstate(const struct arguments *a);

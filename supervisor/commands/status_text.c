@@ -172,3 +172,14 @@ enum db_err status_text_put(struct buf *b, const struct json *json, struct errms
 	put_findings(b, json_get(json, "notices"));
 	return DB_OK;
 }
+
+void clusters_text_put(struct buf *b, const struct json *clusters)
+{
+	static const struct column columns[] = {{"NAME", "name", TEXT},
+						{"DATA DIRECTORY", "data_dir", TEXT},
+						{"ENDPOINT", "endpoint", TEXT},
+						{"STATE", "state", TEXT},
+						{"VERSION", "version", TEXT}};
+
+	put_table(b, clusters, columns, sizeof(columns) / sizeof(columns[0]));
+}

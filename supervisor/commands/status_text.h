@@ -14,5 +14,7 @@
 /* DB_INVALID: json is no such answer. */
 enum db_err status_text_put(struct buf *b, const struct json *json, struct errmsg *em);
 enum db_err replicas_text_put(struct buf *b, const struct json *json, struct errmsg *em);
+/* clusters: the array that `list --json` prints. */
+void clusters_text_put(struct buf *b, const struct json *clusters);
 
 #endif

@@ -15,6 +15,8 @@
 
 #define COMMAND_LINE_MAX 4096
 #define LISTENING        0x0a
+#define OTHER_PORT       "choose another port (keep clusters 400 ports apart)"
+#define ADVICE_ROOM      100 /* for that advice, and for the context that callers add */
 /* A removed lock file: only a running supervisor has it open, not the program's other commands. */
 #define LOST_LOCK "?*/run/supervisor.lock (deleted)"
 
@@ -294,9 +296,14 @@ enum db_err resident_blame(struct errmsg *em, unsigned port)
 	char said[ERRMSG_TEXT_MAX], who[ERRMSG_TEXT_MAX];
 	struct resident r;
 
-	if (err != DB_BUSY || !find_at_port(port, &r))
+	if (err != DB_BUSY)
 		return err;
 	snprintf(said, sizeof(said), "%s", em->text);
+	if (!find_at_port(port, &r))
+		return errmsg_set(em, err, "%s: " OTHER_PORT, said);
 	resident_explain(&r, port, who, sizeof(who));
+	/* Another port would not help against this cluster's own processes. A cut command would be worse than no advice. */
+	if (!(r.grizzly && (r.here || r.removed)) && strlen(said) + strlen(who) < ERRMSG_TEXT_MAX - ADVICE_ROOM)
+		return errmsg_set(em, err, "%s: " OTHER_PORT ", because %s", said, who);
 	return errmsg_set(em, err, "%s: %s", said, who);
 }

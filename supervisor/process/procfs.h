@@ -52,7 +52,8 @@ bool resident_left_behind(const char *dir, struct resident *out);
 
 /* A sentence about r, with the command that ends it; port: the port that r has, 0: it is not about a port. Pure. */
 void resident_explain(const struct resident *r, unsigned port, char *out, size_t size);
-/* If em is of DB_BUSY, adds which process has the port, as far as we may see. Returns em->err. */
+/* If em is of DB_BUSY, advises another port, and adds which process has this one, as far as we may see.
+ * Returns em->err. */
 enum db_err resident_blame(struct errmsg *em, unsigned port);
 
 /* The absolute path without links; the last part of path need not exist. "": there is no such path. */

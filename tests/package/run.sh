@@ -16,6 +16,7 @@ base=
 keep=no
 port=28470
 proxy_port=28469
+declare -A instance_ports=([blog]=28870 [shop-2]=29270 [wiki]=29670)
 
 print_help() {
 	cat <<-END
@@ -54,6 +55,7 @@ root=$work/root
 
 clean_up() {
 	local point pid
+	rm -f "$work/loading"
 	for pid in /proc/[0-9]*; do # what runs in the chroot, and nothing else
 		if [ "$(readlink "$pid/root" 2>/dev/null)" = "$root" ]; then
 			kill -9 "${pid#/proc/}" 2>/dev/null || true
@@ -122,6 +124,30 @@ start_proxy() {
 	wait_ready "$proxy_port"
 }
 
+# start_instance NAME. With the template's own commands, of which the first runs as root.
+start_instance() {
+	local script=". /etc/default/grizzly-$1;" unit
+	unit=$(sed "s|%i|$1|g" "$root/lib/systemd/system/grizzly@.service")
+	in_root sh -c "$script $(sed -n 's|^ExecStartPre=-+||p' <<<"$unit")"
+	as_grizzly sh -c "$script $(sed -n 's|^ExecStart=||p' <<<"$unit") --daemon" >"$work/start.log" 2>&1 ||
+		{ cat "$work/start.log" >&2 && die "the instance $1 does not start"; }
+	wait_ready "${instance_ports[$1]}"
+}
+
+# ask_instance NAME SQL
+ask_instance() {
+	curl -sS -m 30 "http://127.0.0.1:${instance_ports[$1]}/query" -d "{\"sql\":\"$2\"}" \
+		-H "Authorization: Bearer $(cat "$root/var/lib/grizzly-$1/token")" 2>&1
+}
+
+# load_instance NAME. Writes and reads without retries, with a line for each response.
+load_instance() {
+	while [ -e "$work/loading" ]; do
+		ask_instance "$1" "INSERT INTO t VALUES (1)" >>"$work/$1.writes" || true
+		ask_instance "$1" "SELECT count(*) FROM t" >>"$work/$1.reads" || true
+	done
+}
+
 enabled_services() {
 	find "$root/etc/systemd/system" -name 'grizzly*' -path '*.wants/*' -printf '%f\n' | sort | xargs
 }
@@ -152,7 +178,7 @@ stop_service() {
 
 # What the package must leave no trace of after a purge.
 leftovers() {
-	find "$root/etc" "$root/usr" "$root/lib" "$root/var/lib/grizzly" "$root/var/log/grizzly" -iname '*grizzly*' \
+	find "$root/etc" "$root/usr" "$root/lib" "$root"/var/{lib,log}/grizzly* -iname '*grizzly*' \
 		2>/dev/null || true
 	grep grizzly "$root/etc/passwd" "$root/etc/group" || true
 }
@@ -186,8 +212,8 @@ diff -r -x __pycache__ "$top_dir/clients/python/grizzlydb" "$root/usr/share/griz
 say "ok   has the Python package"
 expect "the sink's program runs" "$(in_root grizzly-sink --version)" "grizzly-sink"
 expect "make-certs.sh runs" "$(in_root /usr/share/grizzly/scripts/make-certs.sh --help)" "Usage"
-expect "the service files are clean" "$(in_root systemd-analyze verify --man=no grizzly.service grizzly-proxy.service 2>&1 |
-	grep -i grizzly || echo clean)" "clean"
+expect "the service files are clean" "$(in_root systemd-analyze verify --man=no grizzly.service grizzly@blog.service \
+	grizzly-proxy.service 2>&1 | grep -i grizzly || echo clean)" "clean"
 expect "the proxy is not enabled" "[$(enabled_services)]" "[grizzly.service]"
 expect "has the sidecar example" "$(ls "$root/usr/share/grizzly/examples")" "proxy-sidecar.yaml"
 sed -i "s|^GRIZZLY_OPTIONS=.*|GRIZZLY_OPTIONS=\"--http-port $port --replicas 2\"|" "$root/etc/default/grizzly"
@@ -198,20 +224,50 @@ expect "check-config" "$(as_grizzly grizzly-supervisor check-config --data-dir /
 expect "the shell finds the service" "$(in_root grizzly 'SELECT 6 * 7')" "42"
 expect "time zones" \
 	"$(in_root grizzly "SELECT django_datetime_cast_time('2026-07-01 12:30:00', 'Europe/Paris', 'UTC')")" "14:30"
+for name in "${!instance_ports[@]}"; do
+	echo "GRIZZLY_OPTIONS=\"--http-port ${instance_ports[$name]}\"" >"$root/etc/default/grizzly-$name"
+	start_instance "$name"
+	expect "the instance $name writes" "$(ask_instance "$name" 'CREATE TABLE t(a)')" '"ok"'
+done
+expect "an instance's directories are private" "$(in_root stat -c '%a %U' /var/{lib,log}/grizzly-blog | xargs)" \
+	"700 grizzly 700 grizzly"
+expect "list" "$(in_root grizzly-supervisor list | awk '$4 == "running" { print $1 }' | xargs)" \
+	"grizzly grizzly@blog grizzly@shop-2 grizzly@wiki"
 expect "logrotate" "$(in_root sh -c 'command -v logrotate >/dev/null || apt-get install -y -qq logrotate >/dev/null 2>&1;
 	logrotate --force /etc/logrotate.d/grizzly && ls /var/log/grizzly')" "node1.log.1"
+expect "logrotate covers the instances" "$(ls "$root/var/log/grizzly-blog")" "node1.log.1"
 sed -i -e "s|^GRIZZLY_URL=.*|GRIZZLY_URL=http://127.0.0.1:$port|" \
 	-e "s|^GRIZZLY_PROXY_OPTIONS=.*|GRIZZLY_PROXY_OPTIONS=\"--listen 127.0.0.1:$proxy_port\"|" "$root/etc/default/grizzly-proxy"
 start_proxy
 expect "the proxy serves" "$(query '{"sql":"SELECT a FROM t"}' "$proxy_port")" "[[42]]"
 
 pids() {
-	as_grizzly grizzly-supervisor status --json --data-dir /var/lib/grizzly | sed -n 's/.*"pid": \([0-9]*\).*/\1/p'
+	local data_dir
+	for data_dir in /var/lib/grizzly /var/lib/grizzly-{blog,shop-2,wiki}; do
+		as_grizzly grizzly-supervisor status --json --data-dir "$data_dir" | sed -n 's/.*"pid": \([0-9]*\).*/\1/p'
+	done
 }
 
 # An upgrade restarts process by process.
 before=$(pids)
+touch "$work/loading"
+loads=()
+for name in "${!instance_ports[@]}"; do
+	load_instance "$name" &
+	loads+=($!)
+done
 install_package "$second"
+rm "$work/loading"
+wait "${loads[@]}"
+for name in "${!instance_ports[@]}"; do
+	writes=$(wc -l <"$work/$name.writes")
+	expect "none of $((2 * writes)) requests to $name fails during the upgrade" \
+		"[$(cat "$work/$name".{writes,reads} | grep -v '"status":"ok"' || true)]" "[]"
+	expect "$name has each write once" "$(ask_instance "$name" 'SELECT count(*) FROM t')" "[[$writes]]"
+done
+expect "one cluster is restarted after the other" \
+	"$(grep -oE 'restarting grizzly\S*|the supervisor runs' "$work/install.log" | sed 's/.* //' | xargs)" \
+	"grizzly runs grizzly@blog runs grizzly@shop-2 runs grizzly@wiki runs"
 [ "$(pids | grep -cxF "$before" || true)" = 0 ] || die "an upgrade leaves old processes running"
 expect "each node is restarted, one after the other" "$(cat "$work/install.log")" "the supervisor runs"
 # shellcheck disable=SC2016 # dpkg-query expands it
@@ -239,15 +295,26 @@ in_root grizzly-supervisor restore --from /root/copy.db --http-port "$port" --da
 start_service
 expect "starts with what root restored" "$(query '{"sql":"SELECT a FROM t"}')" "[[42]]"
 
-in_root systemctl --quiet enable grizzly-proxy
+in_root systemctl --quiet enable grizzly-proxy grizzly@blog
 in_root apt-get remove -y -qq grizzly >"$work/remove.log" 2>&1 || die "it cannot be removed"
 expect "removing ends what runs" "$(curl -s -m 2 -o /dev/null -w '%{http_code}' "http://127.0.0.1:$port/ready" || true)" "000"
 expect "removing keeps the data" "$(ls "$root/var/lib/grizzly")" "cluster.json"
+for name in "${!instance_ports[@]}"; do
+	expect "removing ends the instance $name" "$(ask_instance "$name" 'SELECT 1' || true)" "Failed to connect"
+done
 install_package "$second"
+start_instance blog
+expect "installed again, an instance has its data" "$(ask_instance blog 'SELECT max(a) FROM t')" "[[1]]"
 start_service
 expect "installed again, it has its data" "$(query '{"sql":"SELECT a FROM t"}')" "[[42]]"
 expect "the proxy stays enabled" "$(enabled_services)" "grizzly-proxy.service"
+# An operator's copies look like instances, but no service has used them.
+in_root sh -ec 'cp -a /var/lib/grizzly-wiki /var/lib/grizzly-old; cp /etc/default/grizzly-wiki /etc/default/grizzly-old
+	install -d -o grizzly /var/lib/grizzly-backups'
 in_root apt-get purge -y -qq grizzly >"$work/purge.log" 2>&1 || { cat "$work/purge.log" >&2 && die "it cannot be purged"; }
+expect "purging keeps a copy" "$(ls "$root/var/lib/grizzly-old")" "node1"
+expect "purging names what it keeps" "$(cat "$work/purge.log")" "keeping /var/lib/grizzly-backups"
+in_root rm -r /var/lib/grizzly-old /var/lib/grizzly-backups /etc/default/grizzly-old
 [ -z "$(leftovers)" ] || die "left behind by purge: $(leftovers)"
 say "ok   purging leaves nothing"
 

@@ -147,7 +147,7 @@ def program(ctx, name):
 
 @scenario(start=False, timeout_s=60, no_asan="runs none of our programs")
 def service_file_is_clean(ctx):
-    for name in "grizzly.service", "grizzly-proxy.service":
+    for name in "grizzly.service", "grizzly@.service", "grizzly-proxy.service":
         check_service_file(ctx, name)
 
 
@@ -223,7 +223,7 @@ def completion_offers_every_command_and_option(ctx):
     for line in usage.splitlines():
         if line.startswith("  ") and line[2] not in " -":
             command = line.split()[0]
-            options[command] = {"--data-dir"}
+            options[command] = set() if command == "list" else {"--data-dir"}
         elif line.startswith("      --") and command:
             options[command].update(word.rstrip(",") for word in line.split("  ")[3].split() if word.startswith("--"))
     assert len(options) >= 14, options
