@@ -4,6 +4,7 @@ import os
 import pathlib
 import random
 import signal
+import subprocess
 import sys
 import time
 
@@ -88,6 +89,8 @@ def without_a_command_it_serves_until_its_input_or_its_cluster_ends(ctx):
     assert len(served.rows("SHOW REPLICAS")) == 3
     done = served.finish()
     assert (done.stdout, done.stderr) == ("", "")
+    subprocess.run(["sh", "-c", 'exec "$@" <&- >&-', "sh", *temporary.words_of(ctx)], env=temporary.environment(ctx),
+                   timeout=30 * ctx.slow, check=True)
     assert_nothing_remains(ctx)
 
     served = serve(ctx)
