@@ -50,7 +50,8 @@ def start_first_site(hosts: Peers, first_site: list[Host]) -> str:
     return (home(hosts[1]) / "shop.token").read_text().strip()
 
 
-@scenario(start=False, timeout_s=300, long=True)
+@scenario(start=False, timeout_s=300, long=True,
+          full_only="six hosts and a bucket; test_hosts_operators.py has the recovery of a READONLY replica")
 def the_page_leads_to_the_second_site_and_back(ctx: Context) -> None:
     def add_standby() -> None:
         type_on(standby, wait_on_standby)
@@ -138,7 +139,8 @@ def the_page_leads_to_the_second_site_and_back(ctx: Context) -> None:
         assert [note for note, in restored.execute("SELECT note FROM drill ORDER BY rowid")] == expected
 
 
-@scenario(start=False, timeout_s=180, long=True, cases={"current": (False,), "behind": (True,)})
+@scenario(start=False, timeout_s=180, long=True, cases={"current": (False,), "behind": (True,)},
+          full_only={"current": "the other case has the same steps"})
 def a_group_recovers_on_standbys_that_are(ctx: Context, is_behind: bool) -> None:
     def endpoint(host: Host) -> str:
         return "%s:%d" % (host.address, PORT)

@@ -223,7 +223,7 @@ def completion_offers_every_command_and_option(ctx):
     for line in usage.splitlines():
         if line.startswith("  ") and line[2] not in " -":
             command = line.split()[0]
-            options[command] = set() if command == "list" else {"--data-dir"}
+            options[command] = set() if command in ("list", "temporary") else {"--data-dir"}
         elif line.startswith("      --") and command:
             options[command].update(word.rstrip(",") for word in line.split("  ")[3].split() if word.startswith("--"))
     assert len(options) >= 14, options
