@@ -18,7 +18,6 @@
 
 #include "common/auth/token.h"
 #include "common/base/clock.h"
-#include "common/base/integer.h"
 #include "common/base/log.h"
 #include "common/file/dirs.h"
 #include "common/file/textfile.h"
@@ -29,13 +28,13 @@
 #include "supervisor/commands/temporary_dir.h"
 #include "supervisor/commands/temporary_settings.h"
 
-#define READY_TIMEOUT_MS   60000u
-#define READY_POLL_MS      10
-#define STOP_TIMEOUT_MS    2000u /* The data is thrown away, so a slow stop is not awaited. */
-#define KILL_TIMEOUT_MS    10000u
-#define METRICS_TIMEOUT_MS 2000u
-#define METRICS_BYTES_MAX  ((size_t)1 << 20)
-#define LOG_BYTES_MAX      4096
+#define READY_TIMEOUT_MS 60000u
+#define READY_POLL_MS    10
+#define STOP_TIMEOUT_MS  2000u /* The data is thrown away, so a slow stop is not awaited. */
+#define KILL_TIMEOUT_MS  10000u
+#define QUERY_TIMEOUT_MS 5000u
+#define LOG_BYTES_MAX    4096
+#define SCHEME           "http://"
 
 /* The URLs of the temporary clusters inside which a process runs, with commas. grizzlydb refuses all others. */
 #define URLS_VARIABLE "GRIZZLY_TEMPORARY_URLS"
@@ -92,7 +91,7 @@ static enum db_err prepare(struct temporary *t, struct errmsg *em)
 		err = scratch_cluster_reserve_ports(&t->cluster, em);
 	if (err == DB_OK)
 		err = token_random(t->token, em);
-	snprintf(t->url, sizeof(t->url), "http://" SCRATCH_HOST ":%u", t->cluster.port);
+	snprintf(t->url, sizeof(t->url), SCHEME SCRATCH_HOST ":%u", t->cluster.port);
 	return err == DB_OK ? set_variables(t, em) : err;
 }
 
@@ -169,41 +168,25 @@ static enum db_err start(struct temporary *t, struct errmsg *em)
 
 /* ---- with a command */
 
-/* True only if the node has answered, and has counted no request except this one. */
-static bool is_unused(const struct temporary *t, unsigned node)
-{
-	char address[CONFIG_ADDRESS_MAX];
-	const struct fetch f = {.address = address,
-				.path = "/metrics",
-				.token = t->token,
-				.tls = &(struct client_tls){0},
-				.timeout_ms = METRICS_TIMEOUT_MS};
-	const char *sample = NULL, *value;
-	struct buf text = {0};
-	uint64_t count;
-	bool unused;
-
-	config_host_address(SCRATCH_HOST, t->cluster.port + node, address);
-	if (fetch_text(&f, METRICS_BYTES_MAX, &text, NULL) == DB_OK) {
-		buf_put_u8(&text, '\0');
-		sample = text.failed ? NULL : strstr((const char *)text.data, "\ngrizzly_http_requests_total{");
-	}
-	value = sample != NULL ? strstr(sample, "} ") : NULL;
-	unused = value != NULL && integer_take(value + strlen("} "), 0, 1, &count) != NULL;
-	buf_fini(&text);
-	return unused;
-}
-
+/* The statistics of statements count only what clients have sent, whereas the metrics include the nodes' requests to
+ * each other. Without a response there is no warning, because a long list of statements is one reason for that. */
 static void warn_if_unused(const struct temporary *t, const char *program)
 {
-	for (unsigned node = 1; node <= t->cluster.replicas + 1; node++)
-		if (!is_unused(t, node))
-			return;
-	fprintf(
-	    stderr,
-	    "grizzly-supervisor: warning: the temporary cluster received no request; if \"%s\" ignores GRIZZLY_URL, "
-	    "it has used its usual database\n",
-	    program);
+	const struct fetch f = {.address = t->url + strlen(SCHEME),
+				.path = "/query",
+				.body = "{\"sql\":\"SHOW STATEMENTS\"}",
+				.token = t->token,
+				.tls = &(struct client_tls){0},
+				.timeout_ms = QUERY_TIMEOUT_MS};
+	struct json *response = fetch_json(&f, NULL);
+	const struct json *rows = json_get(response, "rows");
+
+	if (json_type_of(rows) == JSON_ARRAY && json_first(rows) == NULL)
+		fprintf(stderr,
+			"grizzly-supervisor: warning: the temporary cluster received no request with SQL; if \"%s\" "
+			"ignores GRIZZLY_URL, it has used its usual database\n",
+			program);
+	json_free(response);
 }
 
 static enum db_err run_command(struct temporary *t, char **words, struct errmsg *em)

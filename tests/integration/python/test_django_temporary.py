@@ -11,8 +11,9 @@ from support.python_tools import need_python, package_path
 from support.receivers import Webhook
 
 TEMPORARY = {"TEMPORARY": True}
-MANAGE = ["manage.py", "test", "shop.temporary_tests"]
-PYTEST = ["-m", "pytest", "-p", "no:cacheprovider", "--ds", "settings", "shop/temporary_tests.py"]
+PROJECT = pathlib.Path(__file__).resolve().parents[2] / "clients/django"
+MANAGE = [PROJECT / "manage.py", "test", "shop.temporary_tests"]
+PYTEST = ["-m", "pytest", "-p", "no:cacheprovider", "--ds", "settings", PROJECT / "shop/temporary_tests.py"]
 
 
 def run_tests(ctx, words, code=0, test=TEMPORARY, wrapper=(), **variables):
@@ -21,12 +22,12 @@ def run_tests(ctx, words, code=0, test=TEMPORARY, wrapper=(), **variables):
     report.write_text("")
     entry = {"ENGINE": "grizzlydb.django", "HOST": host.address, "PASSWORD": "production", "TEST": test}
     aliases = {"default": entry, "second": entry, "unused": entry, "mirror": {**entry, "TEST": {"MIRROR": "default"}}}
+    path = os.pathsep.join([str(PROJECT), package_path(ctx.source_dir, ctx.directory)])
     environment = temporary.environment(ctx, SHOP_DATABASES=json.dumps(aliases), SHOP_REPORT=str(report),
-                                        PYTHONPATH=package_path(ctx.source_dir, ctx.directory), PYTHONNOUSERSITE="1",
-                                        PYTHONDONTWRITEBYTECODE="1", **variables)
+                                        PYTHONPATH=path, PYTHONNOUSERSITE="1", PYTHONDONTWRITEBYTECODE="1", **variables)
     done = subprocess.run([*wrapper, need_python(ctx), *words], env=environment, stdin=subprocess.DEVNULL,
-                          cwd=os.path.join(ctx.source_dir, "tests/clients/django"), stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, text=True, timeout=100 * ctx.slow, check=False)
+                          cwd=ctx.directory, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                          timeout=100 * ctx.slow, check=False)
     assert done.returncode == code and "has ended with code" not in done.stdout, done.stdout[-6000:]
     wait_until(lambda: not temporary.own_pids(ctx), 10 * ctx.patience, "all processes to end")
     assert [name for name in os.listdir(temporary.tmpdir(ctx)) if name.startswith(temporary.PREFIX)] == []

@@ -52,7 +52,7 @@ def a_command_gets_a_new_cluster_and_gives_its_exit_code(ctx):
     assert (done.stdout, done.stderr) == ("42\n%s\ninput\n" % os.path.realpath(ctx.directory), "")
     assert_nothing_remains(ctx)
 
-    assert UNUSED in run(ctx, "--replicas", 1, "--", "true").stderr
+    assert UNUSED in run(ctx, "--", "true").stderr
     assert run(ctx, "--", "no-such-program", code=127).stderr.count("\n") == 1
     assert "Permission denied" in run(ctx, "--", write_file(ctx, "plain", ""), code=126).stderr
     assert_nothing_remains(ctx)
@@ -273,6 +273,8 @@ def a_copy_comes_from_a_running_cluster_or_from_a_backup_and_its_archive(c):
         assert copy.rows("SELECT n FROM t ORDER BY n") == rows
         copy.finish()
     assert c.ok("SELECT n FROM t ORDER BY n")["rows"] == [[1], [2]]
+    # With partitioned tables, the nodes send requests to each other.
+    assert UNUSED in run(ctx, *running, "--replicas", 1, "--", "true").stderr
     assert_nothing_remains(ctx, c)
 
 
@@ -308,5 +310,5 @@ for url, token in ((None, None), (os.environ["OUTER_URL"], os.environ["OUTER_TOK
     nest = 'OUTER_URL=$GRIZZLY_URL OUTER_TOKEN=$GRIZZLY_TOKEN exec grizzly-supervisor temporary -- "$@"'
     done = run(c.ctx, "--", "sh", "-c", nest, "sh", sys.executable, "-B", "-c", program, url, c.token,
                PYTHONPATH=os.path.join(c.ctx.source_dir, "clients/python"))
-    assert done.stdout.splitlines() == ["[]", "[]", url + " is refused", url + " is refused"]
+    assert done.stdout.splitlines() == ["[]", "[]", url + " is refused", url + " is refused"] and done.stderr == ""
     assert c.ok("SELECT name FROM sqlite_schema WHERE name = 't'")["rows"] == []
