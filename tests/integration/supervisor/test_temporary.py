@@ -4,6 +4,7 @@ import os
 import pathlib
 import random
 import signal
+import socket
 import subprocess
 import sys
 import time
@@ -33,6 +34,15 @@ sys.exit(9)
 
 def await_no_process(ctx):
     wait_until(lambda: not own_pids(ctx), 10 * ctx.patience, "all processes to end")
+
+
+def can_bind(port):
+    with socket.socket() as s:
+        try:
+            s.bind(("127.0.0.1", port))
+        except OSError:
+            return False
+    return True
 
 
 def write_file(ctx, name, text):
@@ -129,12 +139,15 @@ def signals_reach_the_command_once(ctx):
 
 
 @scenario(start=False)
-def a_signal_during_the_restore_removes_the_directory(ctx):
+def a_restore_keeps_the_ports_reserved_until_a_signal_ends_it(ctx):
     source = Webhook()
     source.response = None
     token_file = write_file(ctx, "token", "a-token-that-nobody-checks\n")
     process = start(ctx, "--from", "http://" + source.address, "--from-token-file", token_file, "--", "echo", "ran")
     wait_until(lambda: source.heads, 10 * ctx.patience, "the restore's request")
+    settings, = pathlib.Path(tmpdir(ctx)).glob("*/*/cluster.json")
+    port = json.loads(settings.read_text())["http_port"]
+    assert not any(map(can_bind, (port, port + 1, port + 101, port + 201)))
     process.terminate()
     assert finish(ctx, process, code=128 + signal.SIGTERM).stdout == ""
     assert_nothing_remains(ctx)
