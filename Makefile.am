@@ -48,6 +48,7 @@ include engine/probe/sources.am
 include engine/transaction/sources.am
 include engine/claims/sources.am
 include engine/locks/sources.am
+include engine/rights/sources.am
 include engine/hrana/sources.am
 include engine/rows/sources.am
 include federation/sources.am

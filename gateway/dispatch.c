@@ -58,10 +58,11 @@ static void get_facts(struct route_facts *f, const struct front_request *req, co
 	f->visible_lsn = front_visible_lsn(req->worker);
 	f->hops = front_request_hops(req);
 	if (query == NULL) {
-		f->role = http_request_role(req->http);
+		f->role = f->rank = http_request_role(req->http);
 		return;
 	}
 	f->role = query->role;
+	f->rank = front_request_rank(req);
 	f->consistency = consistency_of(req, view);
 	f->min_lsn = query->min_lsn;
 	f->max_lag_ms = query->max_lag_ms;
@@ -201,6 +202,20 @@ static void refuse_faulty(struct front_request *req, const struct query_error *e
 		front_request_fail_with(req, error);
 }
 
+static void refuse_role(struct front_request *req)
+{
+	const char *role = auth_role_name(req->query->role);
+	char name[CONFIG_ROLE_NAME_MAX];
+	struct query_error error;
+
+	if (http_request_grant(req->http).kind != ROLE_RANKED) {
+		http_request_put_role(req->http, name);
+		role = name;
+	}
+	query_error_set_named_role(&error, "this statement", route_role_needed(req->kind), role);
+	front_request_deny(req, &error);
+}
+
 static void refuse_hops(struct front_request *req)
 {
 	char name[FEDERATED_NAME_MAX] = "partitions", why[FEDERATED_NAME_MAX + 160];
@@ -289,8 +304,7 @@ static void hand_over(struct front_request *req, enum route route, struct prepar
 		wait_for_lsn(req);
 		break;
 	case ROUTE_REFUSE_ROLE:
-		query_error_set_role(&p->error, "this statement", route_role_needed(req->kind), req->query->role);
-		front_request_fail_with(req, &p->error);
+		refuse_role(req);
 		break;
 	case ROUTE_REFUSE_HOPS:
 		refuse_hops(req);

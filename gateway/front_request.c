@@ -152,6 +152,15 @@ void front_request_fail_with(struct front_request *req, const struct query_error
 		reply_error(req, error);
 }
 
+void front_request_deny(struct front_request *req, const struct query_error *error)
+{
+	if (req->query->activity == NULL)
+		front_request_begin_activity(req);
+	if (req->query->activity->statement_count == 0)
+		http_request_audit(req->http, NULL, error);
+	front_request_fail_with(req, error);
+}
+
 bool front_request_is_over(struct front_request *req)
 {
 	if (req->worker->stopping || atomic_load(&req->worker->frontend->stopping))

@@ -19,6 +19,7 @@
 #include "engine/claims/claims.h"
 #include "engine/query/dump/load.h"
 #include "engine/query/exec.h"
+#include "engine/rights/schema_names.h"
 #include "federation/plan/federated_request.h"
 #include "gateway/frontend.h"
 #include "gateway/hrana/head_start.h"
@@ -90,6 +91,7 @@ struct frontend {
 	struct partition_set partitions_unwritable; /* likewise: away, outdated, or with a full disk */
 	struct fence fence;
 	struct partition_set feed_differs; /* likewise: their feed is on while this one's is off, or the reverse */
+	struct partition_set roles_differ; /* likewise: they have another setting `roles` */
 	char bulk_insert_table[64]; /* likewise: the last one for the notice of partition/transaction/id_advice.c */
 	atomic_uint live_counts[FRONT_LIVE_KINDS]; /* live/live.c */
 };
@@ -119,6 +121,7 @@ struct front_worker {
 	struct frontend *frontend;
 	struct http_worker *worker;
 	struct query_conn *conn;
+	struct schema_names schema_names; /* of conn, for rights.c */
 	struct activity_shard *activities;
 	uint64_t catalog_read_us;        /* dispatch.c: when conn last looked for a catalog */
 	struct buf answer;               /* reused by every read that is answered at once */
@@ -227,6 +230,14 @@ static inline struct activity *front_request_activity(const struct front_request
 	return req->query != NULL ? req->query->activity : NULL;
 }
 
+/* The role for all but the statements that SQLite runs in this cluster or group. The request has a query. */
+static inline enum auth_role front_request_rank(const struct front_request *req)
+{
+	const enum auth_role rank = http_request_role(req->http);
+
+	return rank < req->query->role ? rank : req->query->role;
+}
+
 enum urgency {
 	URGENCY_NONE,
 	URGENCY_MAY_END_WAIT, /* its transaction may have locks or claims, but it may also have to wait itself */
@@ -248,6 +259,8 @@ void front_request_fail(struct front_request *req, enum query_code code, const c
 void front_request_fail_unknown(struct front_request *req, enum query_code code, const char *message);
 /* Answers with an error that preparing or running the request gave. */
 void front_request_fail_with(struct front_request *req, const struct query_error *error);
+/* The same for a role's refusal, which the audit log must get even if the request has no activity. */
+void front_request_deny(struct front_request *req, const struct query_error *error);
 
 /* ---- receive.c */
 

@@ -219,6 +219,7 @@ static void worker_free(struct front_worker *w)
 	if (w->tick != NULL)
 		event_free(w->tick);
 	recovery_free(w->recovery);
+	schema_names_fini(&w->schema_names);
 	query_conn_free(w->conn);
 	buf_fini(&w->answer);
 	free(w);

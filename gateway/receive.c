@@ -12,6 +12,7 @@
 #include "engine/query/typed_rows.h"
 #include "gateway/front_request.h"
 #include "gateway/parsed_size.h"
+#include "gateway/rights.h"
 #include "gateway/script_body.h"
 
 /* The token may come in the header, in the body, or in both and then equal. Another partition sends its own token with
@@ -110,6 +111,10 @@ static void start(struct http_request *http, struct query_request *query)
 	*req = (struct front_request){.query = query};
 	front_request_init(req, http, query->timeout_ms);
 	req->parsed_us = clock_mono_us();
+	if (rights_check_request(http, query, &error) != QUERY_OK) {
+		front_request_deny(req, &error);
+		return;
+	}
 	if (look_at_text(req, &error) != QUERY_OK ||
 	    (query->as_of[0] != '\0' && check_as_of(req, &error) != QUERY_OK)) {
 		front_request_fail_with(req, &error);
@@ -145,6 +150,6 @@ void frontend_on_query(struct http_request *http)
 		http_reply_unauthorized(http);
 		return;
 	}
-	query->role = http_request_limited_role(http);
+	query->role = auth_grant_sql_role(http_request_grant(http));
 	start(http, query);
 }

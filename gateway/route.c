@@ -101,7 +101,7 @@ enum route route_of(const struct route_facts *f)
 
 	if (f->hops >= HOPS_MAX)
 		return ROUTE_REFUSE_HOPS;
-	if (f->role < route_role_needed(f->kind))
+	if (f->rank < route_role_needed(f->kind))
 		return ROUTE_REFUSE_ROLE;
 	if (shipped)
 		return ROUTE_OTHER_CLUSTER;

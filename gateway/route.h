@@ -56,7 +56,8 @@ struct route_facts {
 	/* The request. */
 	enum request_kind kind;
 	enum rows_place place;
-	enum auth_role role;      /* what its token allows */
+	enum auth_role role;      /* with which SQLite runs its statements */
+	enum auth_role rank;      /* for all else; it is lower for the role migrate */
 	enum auth_role text_role; /* REQUEST_FAULTY: the least that its text needs if it writes */
 	enum query_code error;    /* REQUEST_FAULTY: why */
 	enum query_consistency consistency;

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -133,6 +134,14 @@ static void put_scrub_answer(struct control *c, bool begins, struct buf *out)
 	buf_puts(out, "}");
 }
 
+/* The order matters: a signal that is no longer pending was taken after the flag had been set. */
+static bool is_reloading(const struct control *c)
+{
+	sigset_t pending;
+
+	return (sigpending(&pending) == 0 && sigismember(&pending, SIGHUP) == 1) || atomic_load(&c->env->is_reloading);
+}
+
 static void put_command_answer(struct control *c, const char *text, size_t len, struct buf *out)
 {
 	struct json *json = json_parse(text, len, NULL);
@@ -142,11 +151,13 @@ static void put_command_answer(struct control *c, const char *text, size_t len, 
 
 	if (strcmp(command, "scrub") == 0 || strcmp(command, "scrub-status") == 0)
 		put_scrub_answer(c, strcmp(command, "scrub") == 0, out);
+	else if (strcmp(command, "reload-status") == 0)
+		buf_printf(out, "{\"status\":\"ok\",\"reloading\":%s}", is_reloading(c) ? "true" : "false");
 	else if (strcmp(command, "reload-tokens") != 0)
 		errmsg_set(&em, DB_INVALID, "a node has no such command");
 	else if (tokens_reload(c->env->tokens, &checksum, &em) == DB_OK)
-		buf_printf(out, "{\"status\":\"ok\",\"" TOKEN_SHORT_KEY "\":true,\"checksum\":\"%016" PRIx64 "\"}",
-			   checksum);
+		buf_printf(out, "{\"status\":\"ok\",\"%s\":true,\"%s\":true,\"checksum\":\"%016" PRIx64 "\"}",
+			   TOKEN_SHORT_KEY, TOKEN_ROLES_KEY, checksum);
 	json_free(json);
 	if (out->len > 0)
 		return;

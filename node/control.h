@@ -4,8 +4,9 @@
  * Every command is idempotent and names the supervisor's term; the answer is always the node's full status. Commands
  * run on the link's thread, one at a time: role switches take milliseconds, so heartbeats need no other path.
  *
- * The command line speaks to a node directly for one thing alone, {"command":"reload-tokens"}: whoever has changed
- * the tokens file learns which version of it is in force here when the answer comes, {"status":"ok","checksum":"…"}.
+ * The command line also speaks to a node directly. With {"command":"reload-tokens"}, whoever has changed the tokens file
+ * learns which version of it is in force here when the answer comes, {"status":"ok","checksum":"…"}. "reload-status"
+ * tells whether a SIGHUP still has to take effect.
  */
 #ifndef GRIZZLY_NODE_CONTROL_H
 #define GRIZZLY_NODE_CONTROL_H

@@ -10,6 +10,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
+#include "common/api/statement_audit.h"
 #include "common/config/config.h"
 #include "common/config/members.h"
 #include "common/base/timings.h"
@@ -29,6 +30,7 @@ struct node_env {
 	uint64_t started_ms;
 	struct feed_settings feed; /* as last reloaded */
 	struct txn_gate gate;
+	atomic_bool is_reloading; /* the main thread sets it before it takes a SIGHUP, and clears it afterwards */
 	atomic_bool host_drains; /* the main thread keeps it equal to drain_mark_exists() */
 
 	/* Descriptors; -1: none. */
@@ -43,6 +45,7 @@ struct node_env {
 	/* Figures. */
 	struct timings timings; /* of all threads but the HTTP workers, who have their own */
 	struct slow_log slow_log;
+	struct statement_audit audit;
 	atomic_uint_fast64_t archived_lsn; /* the end of the archive, from the archiver or from COMMIT; 0: unknown */
 
 	/* Parts, in the order in which they are started; NULL: not yet. One that fails to start may be set too. */

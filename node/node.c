@@ -131,12 +131,14 @@ static bool take_signals(struct node_env *env)
 {
 	struct signalfd_siginfo info;
 
+	atomic_store(&env->is_reloading, true);
 	while (read(env->signal_fd, &info, sizeof(info)) == (ssize_t)sizeof(info)) {
 		if (info.ssi_signo == SIGHUP)
 			settings_reload(env);
 		else if (info.ssi_signo != DRAIN_MARK_SIGNAL)
 			return false;
 	}
+	atomic_store(&env->is_reloading, false);
 	return true;
 }
 
@@ -157,6 +159,7 @@ static enum db_err run_loop(struct node_env *env, struct snapshot_target **snaps
 			return errmsg_errno(em, errno, "poll");
 		}
 		tokens_look(env->tokens);
+		statement_audit_flush(&env->audit, clock_mono_ms());
 		if (fds[1].revents != 0 && !take_signals(env)) {
 			log_info("stopping");
 			return DB_OK;

@@ -307,6 +307,7 @@ void parts_stop(struct node_env *env, bool failed, bool checkpoints, uint64_t gr
 	reports_free(env->reports);
 	backups_free(env->backups);
 	frontend_free(env->frontend);
+	statement_audit_flush(&env->audit, UINT64_MAX);
 	token_group_free(env->token_group);
 	piece_cache_free(env->feed_pieces);
 	remote_pool_free(env->pool);

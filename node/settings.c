@@ -40,6 +40,16 @@ static void set_feed_retention(struct node_env *env, const struct cluster_config
 	atomic_store(&env->feed.has_kafka_sink, config_has_kafka_sink(config));
 }
 
+static enum db_err set_roles(struct node_env *env, const struct cluster_config *config, struct errmsg *em)
+{
+	struct table_roles *roles = table_roles_create(config);
+
+	if (roles == NULL)
+		return errmsg_set(em, DB_NOMEM, "out of memory for the roles");
+	auth_set_roles(tokens_auth(env->tokens), roles);
+	return DB_OK;
+}
+
 static void log_certificate(const struct node_env *env)
 {
 	char text[TLS_TEXT_MAX];
@@ -74,6 +84,8 @@ static enum db_err load_secrets(struct node_env *env, struct errmsg *em)
 {
 	enum db_err err = tokens_create(&env->tokens, env->config.cluster_id, env->options.token_path, em);
 
+	if (err == DB_OK)
+		err = set_roles(env, &env->config, em);
 	if (err == DB_OK && config_has_tls(&env->config) &&
 	    (err = tls_server_create(&env->tls, &env->config, em)) == DB_OK)
 		log_certificate(env);
@@ -93,6 +105,8 @@ enum db_err settings_load(struct node_env *env, struct errmsg *em)
 	log_set(config->logging.level, config->logging.format);
 	env->slow_log.node_id = env->options.id;
 	slow_log_set(&env->slow_log, config->logging.slow_query_ms);
+	statement_audit_init(&env->audit, env->options.id);
+	atomic_store(&env->audit.classes, config->logging.audit);
 	set_feed_retention(env, config);
 	err = config_check_exposure(config, env->options.config_path, em);
 	if (err == DB_OK)
@@ -188,6 +202,9 @@ void settings_reload(struct node_env *env)
 
 	if (config_load(&fresh, env->options.config_path, &em) == DB_OK) {
 		config_apply(&running, &fresh);
+		atomic_store(&env->audit.classes, fresh.logging.audit);
+		if (set_roles(env, &fresh, &em) != DB_OK)
+			log_error("\"roles\" are unchanged: %s", em.text);
 		memcpy(env->config.tls.member_name, fresh.tls.member_name,
 		       CONFIG_NAME_MAX); /* no other thread reads it */
 		env->config.tls.member_name_exact = fresh.tls.member_name_exact;

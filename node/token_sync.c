@@ -325,8 +325,8 @@ static void reply_state(struct http_request *req, const char *state)
 {
 	struct buf body = {0};
 
-	buf_printf(&body, "{\"status\":\"ok\",\"state\":\"%s\",\"%s\":true,\"%s\":true}\n", state, TOKEN_SHORT_KEY,
-		   TOKEN_GROUP_KEY);
+	buf_printf(&body, "{\"status\":\"ok\",\"state\":\"%s\",\"%s\":true,\"%s\":true,\"%s\":true}\n", state,
+		   TOKEN_SHORT_KEY, TOKEN_GROUP_KEY, TOKEN_ROLES_KEY);
 	http_reply(req, 200, "application/json", &body);
 }
 

@@ -49,7 +49,7 @@ _grizzly_supervisor()
 			mapfile -t COMPREPLY < <(compgen -W "add list revoke --data-dir --role --expires --json" -- "$cur")
 			return
 		fi
-		[ "$prev" != --role ] || options="read write admin"
+		[ "$prev" != --role ] || options="read write admin monitor backup migrate"
 		[ "$prev" = --role ] || options+=" --role --expires --json"
 	fi
 	case $command in

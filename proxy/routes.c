@@ -109,11 +109,11 @@ static void stop_worker(void *arg, struct http_worker *worker, void *data)
 enum db_err proxy_create_server(struct http_server **out, struct proxy *p, unsigned connections_max, struct errmsg *em)
 {
 	static const struct http_route routes[] = {
-	    {"/health", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health},
-	    {"/ready", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_ready},
-	    {"/metrics", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_metrics},
-	    {"/*", HTTP_GET | HTTP_HEAD | HTTP_POST | HTTP_OPTIONS, HTTP_OPEN, AUTH_NONE, on_request},
-	    {NULL, 0, HTTP_OPEN, AUTH_NONE, NULL},
+	    {"/health", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health, 0},
+	    {"/ready", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_ready, 0},
+	    {"/metrics", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_metrics, 0},
+	    {"/*", HTTP_GET | HTTP_HEAD | HTTP_POST | HTTP_OPTIONS, HTTP_OPEN, AUTH_NONE, on_request, 0},
+	    {NULL, 0, HTTP_OPEN, AUTH_NONE, NULL, 0},
 	};
 	const struct http_options options = {.worker_count = 1,
 					     .body_bytes_max = BODY_BYTES_MAX,

@@ -304,6 +304,20 @@ static bool is_sent_again(const struct activity *a, const struct query_error *er
 	       (a->is_tentative && query_code_http_status(error->code) <= query_code_http_status(QUERY_TOO_LARGE));
 }
 
+/* No header keeps a statement out of the audit log. A stream may have committed some before the rest is sent again. */
+static void audit_statements(struct activity *a, const struct query_error *error, bool is_retried)
+{
+	struct audit_subject subject = {a->audit, a->client, a->request_id, a->quoted_strings};
+
+	for (size_t i = 0; i < a->cost_count; i++)
+		subject.quoted_strings = MAX(subject.quoted_strings, cost_at(a, i)->work.quoted_strings);
+	if (!a->is_stream && (!is_retried || error->outcome_unknown))
+		statement_audit_request(&subject, a->statements, a->statement_count, error);
+	for (size_t i = 0; a->is_stream && i < a->cost_count; i++)
+		if (cost_at(a, i)->sql != NULL)
+			statement_audit_sql(&subject, cost_at(a, i)->sql, cost_at(a, i)->sql_len, cost_at(a, i)->code);
+}
+
 void activity_end(struct activity *a, const struct query_error *error)
 {
 	bool is_retried, is_counted;
@@ -312,6 +326,8 @@ void activity_end(struct activity *a, const struct query_error *error)
 		return;
 	is_retried = error != NULL && is_sent_again(a, error);
 	is_counted = !is_retried && !a->is_uncounted && a->state != ACTIVITY_FORWARDED;
+	if (a->audit != NULL && !a->is_step && a->state != ACTIVITY_FORWARDED)
+		audit_statements(a, error, is_retried);
 	if (is_counted && !a->is_stream) {
 		const int failed = error != NULL ? error->statement : -1;
 

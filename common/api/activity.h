@@ -17,9 +17,11 @@
 
 #include "common/api/activity_rows.h"
 #include "common/api/request.h"
+#include "common/api/statement_audit.h"
 #include "common/api/work.h"
 #include "common/auth/token_file.h"
 #include "common/base/backlog.h"
+#include "common/file/audit.h"
 
 #define ACTIVITY_HEADER_SIZE (96 + TOKEN_NAME_MAX)
 #define ACTIVITY_SQL_MAX     2048 /* bytes that SHOW QUERIES shows */
@@ -73,6 +75,8 @@ struct activity {
 	uint64_t form;      /* the hash of that statement's form, which gets the work of the steps; 0: unknown */
 	char token[TOKEN_NAME_MAX + 1];
 	const char *request_id;
+	struct statement_audit *audit;            /* NULL: logging.audit was empty when it began */
+	char client[AUDIT_BY_MAX];                /* for that; unlike `token`, no client can choose it */
 	const struct query_statement *statements; /* see activity_set_sql() */
 	size_t statement_count;
 	bool is_stream;          /* only the statements with a cost are counted */

@@ -4,6 +4,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "common/base/known_texts.h"
 #include "common/api/known_messages.h"
 #include "common/base/memory.h"
 #include "common/json/json_reader.h"
@@ -111,8 +112,24 @@ enum query_code query_error_set_constraint(struct query_error *error, int rc, co
 enum query_code query_error_set_role(struct query_error *error, const char *subject, enum auth_role needed,
 				     enum auth_role role)
 {
-	query_error_set(error, QUERY_FORBIDDEN, "%s needs a token with the role %s; this one's is %s", subject,
-			auth_role_name(needed), auth_role_name(role));
+	return query_error_set_named_role(error, subject, needed, auth_role_name(role));
+}
+
+enum query_code query_error_set_named_role(struct query_error *error, const char *subject, enum auth_role needed,
+					   const char *role)
+{
+	return query_error_deny(error, "%s " ROLE_NEEDED " %s; this one's is %s", subject, auth_role_name(needed), role);
+}
+
+enum query_code query_error_deny(struct query_error *error, const char *fmt, ...)
+{
+	char message[sizeof(error->message)];
+	va_list ap;
+
+	va_start(ap, fmt);
+	vsnprintf(message, sizeof(message), fmt, ap);
+	va_end(ap);
+	query_error_set(error, QUERY_FORBIDDEN, "%s", message);
 	error->reason = QUERY_REASON_ROLE;
 	return error->code;
 }

@@ -100,9 +100,20 @@ enum query_code query_error_set(struct query_error *error, enum query_code code,
 enum query_code query_error_set_memory(struct query_error *error);
 /* Sets CONSTRAINT. rc is SQLite's extended result code. */
 enum query_code query_error_set_constraint(struct query_error *error, int rc, const char *message);
+
+static inline bool query_code_is_denial(enum query_code code)
+{
+	return code == QUERY_FORBIDDEN || code == QUERY_UNAUTHORIZED;
+}
+
 /* Sets FORBIDDEN with QUERY_REASON_ROLE. The message begins with subject, such as "this statement". */
 enum query_code query_error_set_role(struct query_error *error, const char *subject, enum auth_role needed,
 				     enum auth_role role);
+/* The same code and reason with any message. */
+enum query_code query_error_deny(struct query_error *error, const char *fmt, ...) PRINTF_LIKE(2, 3);
+/* The first of these two for a role that need not be ranked. */
+enum query_code query_error_set_named_role(struct query_error *error, const char *subject, enum auth_role needed,
+					   const char *role);
 
 /* Reads one string member of a node's error response into *error, in any order, and ignores unknown keys. An unknown
  * code leaves a code that is already set, and is INTERNAL otherwise. It also derives from the message what the node

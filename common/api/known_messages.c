@@ -52,7 +52,7 @@ static const struct reason_rule unsent_reasons[] = {
 };
 
 static const struct reason_rule old_reasons[] = {
-    {QUERY_FORBIDDEN, {ANYWHERE, "needs a token with the role"}, QUERY_REASON_ROLE},
+    {QUERY_FORBIDDEN, {ANYWHERE, ROLE_NEEDED}, QUERY_REASON_ROLE},
     {QUERY_CONFLICT, {ANYWHERE, "another change of the members is under way"}, QUERY_REASON_CHANGE_IN_PROGRESS},
     {QUERY_TOO_LARGE, {ANYWHERE, "leave out the request_id"}, QUERY_REASON_REQUEST_ID},
     {QUERY_OK},
@@ -107,6 +107,7 @@ static const struct pattern patterns[MESSAGE_COUNT] = {
     [MESSAGE_FEED_UNSTORED] = {AT_START, FEED_UNSTORED},
     [MESSAGE_MOVE_WAITING] = {AT_START, MOVE_WAITING},
     [MESSAGE_AWAITS_CLAIMS] = {AT_END, QUERY_AWAITS_CLAIMS},
+    [MESSAGE_RIGHT_MISSING] = {AT_START, ROLE_NAMED},
     [MESSAGE_REBUILD_REFUSED] = {AT_START, "FOREIGN KEY constraint failed:"},
     [MESSAGE_ALREADY_EXISTS] = {AT_END, " already exists"},
     [MESSAGE_DATATYPE_MISMATCH] = {WHOLE, "datatype mismatch"},

@@ -61,6 +61,8 @@ static const struct kind kinds[] = {
      "Renew it in `tls.cert_file` or `tls.ca_file`, then run `grizzly-supervisor reload`."},
     {"token_exposed", CRITICAL,
      "Unless you trust that address and add it now, rotate the first token. See \"Tokens\" in security.md."},
+    {"roles_differ", WARNING,
+     "Give all hosts and partitions the same setting `roles`, and run `grizzly-supervisor reload` on each host."},
     {"archive_failing", CRITICAL, "Fix the cause of the error. Until then, new writes cannot be restored."},
     {"archive_gap", CRITICAL, "Take a new backup. With a bucket, the supervisor does that by itself."},
     {"backup_failing", CRITICAL, "Fix the cause, then run `grizzly-supervisor archive backup` on the master's host."},
@@ -313,6 +315,24 @@ static void check_trust(struct pass *p, const struct json *node)
 		       text_of(node, fact_key(FACT_TOKEN_SENT_TO)));
 }
 
+/* Each host is compared with the first that reports its roles. The nodes of one host reload together. */
+static void check_roles(struct pass *p, const struct json *node)
+{
+	const char *key = fact_key(FACT_ROLES_HASH), *host = text_of(node, "host");
+	const struct json *first = NULL;
+
+	for (const struct json *other = json_first(p->nodes); other != node; other = json_next(other)) {
+		if (is(other, key, ""))
+			continue;
+		if (is(other, "host", host))
+			return;
+		first = first != NULL ? first : other;
+	}
+	if (first != NULL && !is(node, key, "") && !is(first, key, text_of(node, key)))
+		report(p, "roles_differ", "the setting \"roles\" differs between the hosts %s and %s",
+		       text_of(first, "host"), host);
+}
+
 static void check_sink_location(struct pass *p, const struct json *node)
 {
 	if (is_first_with(p, node, fact_key(FACT_SINKS_MOVED_FROM)))
@@ -386,6 +406,10 @@ static void check_group(struct pass *p, const struct json *master)
 		report(p, "partition_unarchived",
 		       "partitions 1 and %" PRId64 " do not archive to one place, so the group cannot be restored",
 		       json_as_int(v));
+	for (const struct json *v = json_first(json_get(master, fact_key(FACT_ROLES_DIFFER))); v != NULL;
+	     v = json_next(v))
+		report(p, "roles_differ", "the setting \"roles\" differs between this partition and partition %" PRId64,
+		       json_as_int(v));
 	if (json_get(master, fact_key(FACT_PARTITION_DISPLACED)) != NULL)
 		report(p, "partition_displaced",
 		       "partition %" PRId64 " is not at its recorded address, so it sends nothing to the others",
@@ -434,6 +458,7 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 			       "the SQLite of %s cannot turn off the optimizations that give wrong results",
 			       text_of(node, "id"));
 		check_trust(p, node);
+		check_roles(p, node);
 		check_sink_location(p, node);
 		check_archive(p, node);
 		if (is(p->status, "master", text_of(node, "id"))) {

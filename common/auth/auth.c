@@ -23,14 +23,14 @@ struct auth {
 	uint8_t cluster_id[16];
 	uint8_t secret[SECRET_SIZE]; /* of the memos' hash */
 	atomic_uint_fast64_t generation;
-	_Atomic uint64_t node_proof;
+	_Atomic uint64_t node_proof, roles_hash;
 	pthread_mutex_t mutex;  /* guards what follows */
 	struct token_file file; /* entries sorted by id */
 	struct buf members;
+	struct table_roles *roles;
 	bool has_first;
 	bool first_well_known;
-	uint8_t first_salt[TOKEN_SALT_SIZE];
-	uint8_t first_hash[TOKEN_HASH_SIZE];
+	struct token_entry first; /* only its salt and hash */
 	uint8_t shared_secret[TOKEN_HASH_SIZE];
 };
 
@@ -59,6 +59,7 @@ void auth_free(struct auth *a)
 	pthread_mutex_destroy(&a->mutex);
 	token_file_fini(&a->file);
 	buf_fini(&a->members);
+	table_roles_release(a->roles);
 	explicit_bzero(a, sizeof(*a));
 	free(a);
 }
@@ -76,8 +77,8 @@ enum db_err auth_set_first(struct auth *a, const char *token, struct errmsg *em)
 	    token_hash((uint8_t *)proof, proof_salt, a->cluster_id, token, strlen(token)) != DB_OK)
 		return errmsg_set(em, DB_NOMEM, "the token cannot be hashed");
 	pthread_mutex_lock(&a->mutex);
-	memcpy(a->first_salt, salt, sizeof(salt));
-	memcpy(a->first_hash, hash, sizeof(hash));
+	memcpy(a->first.salt, salt, sizeof(salt));
+	memcpy(a->first.hash, hash, sizeof(hash));
 	memcpy(a->shared_secret, secret, sizeof(secret));
 	a->has_first = true;
 	a->node_proof = le64toh(proof[0]);
@@ -114,6 +115,34 @@ void auth_set_members(struct auth *a, struct buf *ids)
 	a->members = *ids;
 	atomic_fetch_add(&a->generation, 1);
 	pthread_mutex_unlock(&a->mutex);
+}
+
+void auth_set_roles(struct auth *a, struct table_roles *roles)
+{
+	struct table_roles *old;
+
+	pthread_mutex_lock(&a->mutex);
+	old = a->roles;
+	a->roles = roles;
+	atomic_fetch_add(&a->generation, 1);
+	a->roles_hash = table_roles_hash(roles);
+	pthread_mutex_unlock(&a->mutex);
+	table_roles_release(old);
+}
+
+struct table_roles *auth_hold_roles(struct auth *a)
+{
+	struct table_roles *roles;
+
+	pthread_mutex_lock(&a->mutex);
+	roles = table_roles_hold(a->roles);
+	pthread_mutex_unlock(&a->mutex);
+	return roles;
+}
+
+uint64_t auth_roles_hash(const struct auth *a)
+{
+	return a->roles_hash;
 }
 
 uint64_t auth_file_checksum(struct auth *a)
@@ -169,16 +198,15 @@ enum auth_role auth_remembered(struct auth *a, const struct auth_memo *memo, con
 		return AUTH_NONE;
 	digest = digest_of(a, token, len);
 	differs = (memo->digest[0] ^ digest.low64) | (memo->digest[1] ^ digest.high64);
-	return differs != 0 || is_over(memo->expires_us) ? AUTH_NONE : memo->role;
+	return differs != 0 || is_over(memo->expires_us) ? AUTH_NONE : memo->grant.role;
 }
 
-static bool fits(const uint8_t issuer[16], const uint8_t salt[TOKEN_SALT_SIZE], const uint8_t hash[TOKEN_HASH_SIZE],
-		 const char *token, size_t len)
+static bool fits(const uint8_t issuer[16], const struct token_entry *e, const char *token, size_t len)
 {
 	uint8_t theirs[TOKEN_HASH_SIZE];
 
-	return token_hash(theirs, salt, issuer, token, len) == DB_OK &&
-	       CRYPTO_memcmp(theirs, hash, sizeof(theirs)) == 0;
+	return token_entry_hash(theirs, e, issuer, token, len) == DB_OK &&
+	       CRYPTO_memcmp(theirs, e->hash, sizeof(theirs)) == 0;
 }
 
 /* The line of a token that the cluster with this id has issued, or NULL. */
@@ -188,7 +216,7 @@ static const struct token_entry *find(const struct auth *a, const uint8_t issuer
 
 	if (a->file.count > 0 && token_id(key.id, issuer, token, len))
 		e = bsearch(&key, a->file.entries, a->file.count, sizeof(key), by_id);
-	if (e == NULL || !fits(issuer, e->salt, e->hash, token, len))
+	if (e == NULL || !fits(issuer, e, token, len))
 		return NULL;
 	for (size_t at = 0; at < a->members.len; at += sizeof(a->cluster_id))
 		if (memcmp(a->members.data + at, issuer, sizeof(a->cluster_id)) == 0)
@@ -201,7 +229,7 @@ static enum auth_verdict judge(const struct auth *a, struct auth_memo *memo, con
 			       bool from_loopback, char name[TOKEN_NAME_MAX + 1])
 {
 	const struct token_entry *e = find(a, a->cluster_id, token, len);
-	bool is_first = e == NULL && a->has_first && fits(a->cluster_id, a->first_salt, a->first_hash, token, len);
+	bool is_first = e == NULL && a->has_first && fits(a->cluster_id, &a->first, token, len);
 
 	for (size_t i = 0; e == NULL && !is_first && i < a->file.count; i++)
 		if (token_is_partition(&a->file.entries[i]))
@@ -211,7 +239,9 @@ static enum auth_verdict judge(const struct auth *a, struct auth_memo *memo, con
 			memcpy(name, e->name, sizeof(e->name));
 			return AUTH_EXPIRED;
 		}
-		memo->role = e->role;
+		memo->grant.role = e->role;
+		if (e->role_id != 0)
+			memo->grant = table_roles_grant(a->roles, e->role_id);
 		memo->expires_us = e->expires_us;
 		strcpy(memo->name, token_is_partition(e) ? "" : e->name);
 		return AUTH_OK;
@@ -220,7 +250,7 @@ static enum auth_verdict judge(const struct auth *a, struct auth_memo *memo, con
 		return AUTH_UNKNOWN;
 	if (a->first_well_known && !from_loopback)
 		return AUTH_NOT_HERE;
-	memo->role = AUTH_ADMIN;
+	memo->grant.role = AUTH_ADMIN;
 	memo->expires_us = 0;
 	return AUTH_OK;
 }

@@ -21,6 +21,7 @@
 #include <stdint.h>
 
 #include "common/auth/role.h"
+#include "common/auth/table_roles.h"
 #include "common/auth/token_file.h"
 #include "common/base/err.h"
 
@@ -33,7 +34,7 @@ struct auth_memo {
 	uint64_t digest[2];
 	uint64_t generation; /* of the tokens it was checked against; 0: none */
 	uint64_t expires_us; /* 0: never */
-	enum auth_role role;
+	struct auth_grant grant;
 	char name[TOKEN_NAME_MAX + 1]; /* "": the first token's, or a partition token's */
 };
 
@@ -55,6 +56,11 @@ enum db_err auth_set_first(struct auth *a, const char *token, struct errmsg *em)
 void auth_set_file(struct auth *a, struct token_file *f);
 /* Takes the cluster ids of the group's members, one after the other. No other partition token is accepted. */
 void auth_set_members(struct auth *a, struct buf *ids);
+/* Takes the caller's reference. */
+void auth_set_roles(struct auth *a, struct table_roles *roles);
+/* The current setting `roles`, for table_roles_release(); NULL if it was never set. Any thread. */
+struct table_roles *auth_hold_roles(struct auth *a);
+uint64_t auth_roles_hash(const struct auth *a); /* its table_roles_hash(). Any thread. */
 /* The checksum of the tokens file that was set last; 0: none, or an empty one that never was a file. */
 uint64_t auth_file_checksum(struct auth *a);
 size_t auth_token_count(struct auth *a); /* of the tokens file, without partition tokens */

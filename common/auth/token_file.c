@@ -28,6 +28,11 @@
 #define ISSUER_SIZE    4
 #define CLUSTER_SIZE   16
 
+/* Of a line with a role_id. The first has the length of HASHED_PREFIX. */
+#define ROLE_HASHED_PREFIX "grizzly token 2"
+#define ROLE_MARK          "role"
+#define ROLE_ID_OFFSET     (ISSUER_SIZE + sizeof(ROLE_MARK) - 1)
+
 static bool parse_u64(const char *text, uint64_t *out)
 {
 	return integer_parse(text, 0, UINT64_MAX, out) && (text[0] != '0' || text[1] == '\0');
@@ -58,8 +63,9 @@ bool token_id(char id[TOKEN_ID_LEN + 1], const uint8_t cluster_id[16], const cha
 	return true;
 }
 
-enum db_err token_hash(uint8_t out[TOKEN_HASH_SIZE], const uint8_t salt[TOKEN_SALT_SIZE], const uint8_t cluster_id[16],
-		       const char *token, size_t len)
+static enum db_err hash_after(const char prefix[sizeof(HASHED_PREFIX)], uint8_t out[TOKEN_HASH_SIZE],
+			      const uint8_t salt[TOKEN_SALT_SIZE], const uint8_t cluster_id[16], const char *token,
+			      size_t len)
 {
 	uint8_t text[sizeof(HASHED_PREFIX) - 1 + CLUSTER_SIZE + TOKEN_LEN_MAX];
 	size_t at = sizeof(HASHED_PREFIX) - 1;
@@ -68,13 +74,25 @@ enum db_err token_hash(uint8_t out[TOKEN_HASH_SIZE], const uint8_t salt[TOKEN_SA
 
 	if (len > TOKEN_LEN_MAX)
 		return DB_INVALID;
-	memcpy(text, HASHED_PREFIX, at);
+	memcpy(text, prefix, at);
 	memcpy(text + at, cluster_id, CLUSTER_SIZE);
 	memcpy(text + at + CLUSTER_SIZE, token, len);
 	at += CLUSTER_SIZE + len;
 	done = HMAC(EVP_sha256(), salt, TOKEN_SALT_SIZE, text, at, out, &size) != NULL && size == TOKEN_HASH_SIZE;
 	explicit_bzero(text, at);
 	return done ? DB_OK : DB_NOMEM;
+}
+
+enum db_err token_hash(uint8_t out[TOKEN_HASH_SIZE], const uint8_t salt[TOKEN_SALT_SIZE], const uint8_t cluster_id[16],
+		       const char *token, size_t len)
+{
+	return hash_after(HASHED_PREFIX, out, salt, cluster_id, token, len);
+}
+
+enum db_err token_entry_hash(uint8_t out[TOKEN_HASH_SIZE], const struct token_entry *e, const uint8_t cluster_id[16],
+			     const char *token, size_t len)
+{
+	return hash_after(e->role_id != 0 ? ROLE_HASHED_PREFIX : HASHED_PREFIX, out, e->salt, cluster_id, token, len);
 }
 
 struct token_entry *token_file_find(const struct token_file *f, const char *name)
@@ -168,8 +186,13 @@ static enum db_err make_token(struct token_entry *e, enum token_form form, const
 	if (getentropy(e->salt, sizeof(e->salt)) != 0)
 		return errmsg_errno(em, errno, "cannot get random bytes");
 	memcpy(e->salt, cluster_id, ISSUER_SIZE);
+	if (e->role_id != 0) {
+		e->role = AUTH_READ;
+		memcpy(e->salt + ISSUER_SIZE, ROLE_MARK, strlen(ROLE_MARK));
+		store_u64le(e->salt + ROLE_ID_OFFSET, e->role_id);
+	}
 	if (!token_id(e->id, cluster_id, token, strlen(token)) ||
-	    token_hash(e->hash, e->salt, cluster_id, token, strlen(token)) != DB_OK)
+	    token_entry_hash(e->hash, e, cluster_id, token, strlen(token)) != DB_OK)
 		return errmsg_set(em, DB_NOMEM, "the token cannot be hashed");
 	return DB_OK;
 }
@@ -343,6 +366,8 @@ static enum db_err parse_entry(struct parser *p, struct token_file *f, char **at
 	    !parse_u64(words[3], &e.expires_us) || !hex_parse(e.salt, sizeof(e.salt), words[4]) ||
 	    !hex_parse(e.hash, sizeof(e.hash), words[5]) || !name_ok(words[6]))
 		return damaged(p, "bad line");
+	if (e.role == AUTH_READ && memcmp(e.salt + ISSUER_SIZE, ROLE_MARK, strlen(ROLE_MARK)) == 0)
+		e.role_id = load_u64le(e.salt + ROLE_ID_OFFSET);
 	memcpy(e.id, words[0], TOKEN_ID_LEN + 1);
 	snprintf(e.name, sizeof(e.name), "%s", words[6]);
 	is_reference = strncmp(e.name, e.id, TOKEN_ID_LEN) == 0 && e.name[TOKEN_ID_LEN] == '.';

@@ -19,6 +19,10 @@
  * 0.3.0 reads and keeps all these lines, but accepts only its own cluster's. Since that release, a SALT begins with
  * the first bytes of the issuing cluster's id.
  *
+ * Releases before 0.6.0 take a file with another ROLE than read, write or admin for damaged, and then go on accepting
+ * revoked tokens. So a token with any other role has `read` there, and a mark and the role's id in the rest of its SALT.
+ * Its HASH begins with another text, so those releases keep and revoke its line, but never accept the token.
+ *
  * A token has 256 secret random bits, in one of two forms. The short form is that of common/auth/token.h; its ID is the
  * beginning of its hash with a salt of zeros. The long form, which alone nodes up to release 0.2.0 accept, is
  * gz_ID_SECRET with 12 and 64 hex digits.
@@ -54,6 +58,7 @@
 /* A node that accepts the short form says so with this member in its answers to `grizzly-supervisor token`. */
 #define TOKEN_SHORT_KEY "short_tokens"
 #define TOKEN_GROUP_KEY "group_tokens" /* likewise, if it accepts the tokens of other partitions */
+#define TOKEN_ROLES_KEY "named_roles"  /* likewise, if it accepts roles that are not ranked */
 
 enum token_form { TOKEN_SHORT, TOKEN_LONG };
 
@@ -61,6 +66,7 @@ struct token_entry {
 	char id[TOKEN_ID_LEN + 1];
 	char name[TOKEN_NAME_MAX + 1];
 	enum auth_role role;
+	uint64_t role_id; /* of a role that is not ranked (role.h); else 0 */
 	uint64_t created_us;
 	uint64_t expires_us; /* 0: never */
 	uint8_t salt[TOKEN_SALT_SIZE];
@@ -115,5 +121,8 @@ bool token_id(char id[TOKEN_ID_LEN + 1], const uint8_t cluster_id[16], const cha
  * failed. */
 enum db_err token_hash(uint8_t out[TOKEN_HASH_SIZE], const uint8_t salt[TOKEN_SALT_SIZE], const uint8_t cluster_id[16],
 		       const char *token, size_t len);
+/* The same for the HASH of a line. */
+enum db_err token_entry_hash(uint8_t out[TOKEN_HASH_SIZE], const struct token_entry *e, const uint8_t cluster_id[16],
+			     const char *token, size_t len);
 
 #endif

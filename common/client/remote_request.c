@@ -81,6 +81,7 @@ void remote_request_put_head(struct buf *out, const struct remote_request *r)
 	put_text(out, ROLE_MAX_HEADER ": ", r->role_max);
 	put_text(out, REQUEST_ID_HEADER ": ", r->trace_id);
 	put_text(out, ACTIVITY_HEADER ": ", r->activity);
+	put_text(out, CLIENT_HEADER ": ", r->client);
 	put_cluster(out, r->cluster_id);
 	put_number(out, HOPS_HEADER ": ", r->hops);
 	put_number(out, FORWARDED_TIMEOUT_HEADER ": ", r->timeout_ms);

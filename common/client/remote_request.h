@@ -22,7 +22,7 @@ struct remote_request {
 	/* The headers, of which between_nodes.h explains most. One that is NULL, "" or 0 is not sent. */
 	const char *token;        /* never logged */
 	const char *content_type; /* NULL: JSON */
-	const char *accept, *role_max, *trace_id, *activity;
+	const char *accept, *role_max, *trace_id, *activity, *client;
 	const uint8_t *cluster_id;
 	uint64_t hops, timeout_ms, patience_ms, catalog_version, node_proof;
 	bool is_forwarded, cancels_on_close;

@@ -97,6 +97,11 @@ struct config_extensions {
 #define CONFIG_SINKS_MAX     32
 #define CONFIG_SINK_NAME_MAX 64
 
+#define CONFIG_ROLE_NAME_MAX 64
+
+/* Bits of "logging.audit". */
+enum audit_class { AUDIT_SCHEMA = 1, AUDIT_DENIED = 2, AUDIT_WRITE = 4, AUDIT_READ = 8 };
+
 #define CONFIG_KEYS_MAX 128
 
 /* Where a setting's value comes from. Each source overrides the earlier ones: see config_overrides.h. */
@@ -118,6 +123,7 @@ struct cluster_config {
 	bool has_bind; /* not a key: bind was given, so a name does not change it */
 	bool insecure;
 	bool mcp;
+	char roles[65536]; /* validated JSON, see common/auth/table_roles.h; "": none */
 	unsigned http_port;
 	unsigned http_read_port; /* 0: none */
 	enum durability durability;
@@ -227,6 +233,7 @@ struct cluster_config {
 		enum log_format format;
 		uint64_t slow_query_ms;
 		bool to_stderr; /* "stderr" */
+		unsigned audit; /* of enum audit_class */
 	} logging;
 	/* These two are not settings. */
 	uint8_t sources[CONFIG_KEYS_MAX]; /* an enum config_source for each row of config_keys */
@@ -265,6 +272,7 @@ enum db_err config_parse(struct cluster_config *c, const char *text, size_t len,
 bool config_parse_bucket_url(struct config_bucket_url *out, const char *url);
 /* As the file says it: "optional". */
 const char *config_client_certificates_name(enum client_certificates which);
+const char *config_audit_class_name(enum audit_class which); /* likewise: "schema" */
 /* Appends the files of sql.extensions for a comparison between hosts: without directory and ending, ", " in between. */
 void config_put_extensions(struct buf *out, const struct cluster_config *c);
 bool config_has_tls(const struct cluster_config *c);

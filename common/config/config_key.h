@@ -50,6 +50,8 @@ extern const struct config_type config_nodes, config_allowed_nodes; /* config_re
 extern const struct config_type config_etcd_urls;                   /* config_etcd.c */
 extern const struct config_type config_extension_files;              /* config_extensions.c */
 extern const struct config_type config_sink_list;                    /* config_sinks.c */
+extern const struct config_type config_role_list;                    /* config_roles.c */
+extern const struct config_type config_audit_classes;                /* config_audit.c */
 extern const struct config_type config_bucket, config_endpoint, config_region; /* config_archive.c */
 
 /* `read` and `add` of the types whose field is a string. */

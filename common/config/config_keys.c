@@ -101,6 +101,10 @@ const struct config_key config_keys[] = {
      "durability, salvage files can hold acknowledged writes. Use the same value on all hosts."},
     {"", "mcp", CONFIG_MAY_DIFFER, FLAG(mcp, false),
      "Enables `POST /mcp`, through which Model Context Protocol clients can read the database."},
+    {"", "roles", CONFIG_RELOAD, OTHER(config_role_list, roles),
+     "Roles with rights on tables and views, such as `{\"reports\": {\"select\": [\"orders\", \"report_*\"], "
+     "\"insert\": [\"visits\"]}}`. Each may have the lists `select`, `insert`, `update` and `delete`; roles.md "
+     "describes them. Use the same roles on all hosts and in all partitions."},
     {"", "commit_pipeline_depth", CONFIG_MAY_DIFFER, NUMBER(commit_pipeline_depth, 0, 64, 2),
      "How many commits can be syncing and replicating while the master executes the next one. 0 disables pipelining."},
     {"tls", "client_certificates", CONFIG_MAY_DIFFER,
@@ -294,6 +298,9 @@ const struct config_key config_keys[] = {
     {"logging", "slow_query_ms", CONFIG_RELOAD, NUMBER(logging.slow_query_ms, 0, DAY_MS, 1000),
      "Requests that take longer than this are logged with their query plan, and with literals replaced by `?`. 0 "
      "disables the slow query log."},
+    {"logging", "audit", CONFIG_RELOAD, OTHER(config_audit_classes, logging.audit),
+     "The statements that add a line to `log/audit.jsonl`: any of `schema`, `denied`, `write` and `read`. Use the "
+     "same list on all hosts and in all partitions."},
     {"logging", "stderr", 0, FLAG(logging.to_stderr, false),
      "Sends the nodes' log messages to the supervisor's standard error instead of `nodeN.log`, as container platforms "
      "expect."},

@@ -42,6 +42,10 @@ void feed_lines_start(struct feed_lines *l, const struct feed_position *position
 
 bool feed_lines_selects(const struct feed_lines *l, const struct query_value *table)
 {
+	/* System tables make no events, so any wildcard will do. */
+	if (l->role != NULL &&
+	    table_role_match(l->role, RIGHT_SELECT, table->data.bytes, table->data.len) == TABLE_UNLISTED)
+		return false;
 	for (size_t i = 0; i < l->table_count; i++)
 		if (feed_name_is(table, l->tables[i]))
 			return true;
@@ -219,14 +223,19 @@ static void handle_omitted_rows(struct output *o, const struct feed_position *p)
 	const char *sql = o->event.sql.data.bytes;
 	const struct sql_outline head = sql_outline_head(sql, sql + o->event.sql.data.len);
 	const struct feed_lines *l = o->lines;
-	bool selects_new = l->table_count == 0;
+	bool selects_new;
+	char *name;
 
 	if (l->has_topics && o->is_selected)
 		put_member(o, ",\"truncate\":", &o->event.table.name);
 	if (head.verb != VERB_RENAME_TABLE)
 		return;
-	for (size_t i = 0; i < l->table_count; i++)
-		selects_new |= sql_token_is_named(&head.new_name, l->tables[i]);
+	if ((name = sql_token_name(&head.new_name)) == NULL) {
+		o->out->failed = true;
+		return;
+	}
+	selects_new = feed_lines_selects(l, &(struct query_value){QUERY_TEXT, .data = {name, strlen(name)}});
+	sqlite3_free(name);
 	if (l->has_topics ? selects_new : selects_new != o->is_selected)
 		feed_id_format(p, o->gap_id);
 }
@@ -288,6 +297,7 @@ static bool put_stored_row(struct output *o, struct feed_lines *l, const struct 
 {
 	struct feed_position p = {row->seq, row->tag, row->lsn, row->partition, row->origin_lsn};
 	const bool continues = row->origin_lsn != 0 ? row->continues : row->lsn == l->position.lsn;
+	const bool has_filter = l->table_count > 0 || l->role != NULL;
 
 	for (feed_decoder_start(&o->event, row->data, row->len); next_event(o); p.seq++) {
 		enum feed_op op = o->event.op;
@@ -301,8 +311,7 @@ static bool put_stored_row(struct output *o, struct feed_lines *l, const struct 
 								  : l->owes_commit;
 		if (p.seq <= l->position.seq)
 			continue;
-		is_wanted =
-		    op == FEED_COMMIT ? l->owes_commit || l->table_count == 0 : op == FEED_SCHEMA || o->is_selected;
+		is_wanted = op == FEED_COMMIT ? l->owes_commit || !has_filter : op == FEED_SCHEMA || o->is_selected;
 		if (is_wanted)
 			put_event(o, &p, row->time_us);
 		if (o->out->failed || o->event.in.bad || o->gap_id[0] != '\0' || (len > 0 && o->out->len > len_max)) {

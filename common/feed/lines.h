@@ -6,13 +6,16 @@
 #ifndef GRIZZLY_COMMON_FEED_LINES_H
 #define GRIZZLY_COMMON_FEED_LINES_H
 
+#include "common/auth/table_roles.h"
 #include "common/feed/event.h"
 #include "common/feed/reader.h"
 
 /* Zero-initialise it, set the options, and call feed_lines_start(). It owns no memory, so a copy can repeat a read. */
 struct feed_lines {
-	const char *const *tables; /* borrowed; the rows of other tables are skipped */
-	size_t table_count;        /* 0 selects all tables */
+	const char *const *tables;     /* borrowed; the rows of other tables are skipped */
+	size_t table_count;            /* 0 selects all tables */
+	const struct table_role *role; /* borrowed; so are the rows on which it lacks select. NULL: all are allowed */
+	uint64_t role_hash;            /* of that right, for comparing copies that outlive the role */
 	bool integer_texts;
 	bool is_event_stream;
 	bool has_topics;    /* for Kafka, which executes no DDL: the member "truncate" names a table to empty */

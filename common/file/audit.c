@@ -11,6 +11,12 @@
 
 void audit_write(const char *process, const char *action, const char *detail, const char *by, const char *outcome)
 {
+	audit_write_request(process, action, detail, by, outcome, log_request_id());
+}
+
+void audit_write_request(const char *process, const char *action, const char *detail, const char *by,
+			 const char *outcome, const char *request_id)
+{
 	struct json *json = json_log_entry(clock_wall_us(), NULL);
 	struct errmsg em = {0};
 
@@ -19,8 +25,8 @@ void audit_write(const char *process, const char *action, const char *detail, co
 	json_add_string(json, "detail", detail);
 	json_add_string(json, "by", by);
 	json_add_string(json, "outcome", outcome);
-	if (log_request_id()[0] != '\0')
-		json_add_string(json, "request_id", log_request_id());
+	if (request_id[0] != '\0')
+		json_add_string(json, "request_id", request_id);
 	if (json_log_append_unrotated(AUDIT_PATH, ".", json, &em) != DB_OK)
 		log_error("not in \"" AUDIT_PATH "\" (%s): %s %s by %s: %s", em.text, action, detail, by, outcome);
 }

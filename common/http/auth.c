@@ -24,19 +24,13 @@
 
 #define RETRY_AFTER_S "2"
 
-union peer {
-	struct sockaddr any; /* AF_UNSPEC: the client has gone */
-	struct sockaddr_in four;
-	struct sockaddr_in6 six;
-};
-
-static union peer peer_of(const struct http_request *req)
+union http_peer http_peer_of(int fd)
 {
-	union peer p = {.six = {0}};
+	union http_peer p = {.six = {0}};
 
-	if (req->conn != NULL && getpeername(bufferevent_getfd(req->conn->bev), &p.any, &(socklen_t){sizeof(p)}) == 0 &&
-	    p.any.sa_family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(&p.six.sin6_addr)) /* "bind" is "::" */
-		return (union peer){.four = {AF_INET, .sin_addr = {p.six.sin6_addr.s6_addr32[3]}}};
+	if (getpeername(fd, &p.any, &(socklen_t){sizeof(p)}) == 0 && p.any.sa_family == AF_INET6 &&
+	    IN6_IS_ADDR_V4MAPPED(&p.six.sin6_addr)) /* "bind" is "::" */
+		return (union http_peer){.four = {AF_INET, .sin_addr = {p.six.sin6_addr.s6_addr32[3]}}};
 	return p;
 }
 
@@ -53,7 +47,7 @@ uint16_t http_request_local_port(const struct http_request *req)
 	return req->conn->local_port;
 }
 
-static void peer_text(char out[INET6_ADDRSTRLEN], const union peer *p)
+void http_peer_text(char out[INET6_ADDRSTRLEN], const union http_peer *p)
 {
 	const void *bytes = p->any.sa_family == AF_INET ? (const void *)&p->four.sin_addr : &p->six.sin6_addr;
 
@@ -61,7 +55,7 @@ static void peer_text(char out[INET6_ADDRSTRLEN], const union peer *p)
 		snprintf(out, INET6_ADDRSTRLEN, "an unknown address");
 }
 
-static bool is_loopback(const union peer *p)
+static bool is_loopback(const union http_peer *p)
 {
 	if (p->any.sa_family == AF_INET)
 		return ntohl(p->four.sin_addr.s_addr) >> 24 == 127;
@@ -74,19 +68,19 @@ bool http_request_authenticate(struct http_request *req, const char *token)
 {
 	struct auth *auth = req->worker->server->options.auth;
 	size_t len = strlen(token);
-	union peer peer;
 
-	req->role = AUTH_NONE;
+	req->grant = (struct auth_grant){0};
 	if (auth == NULL || req->conn == NULL)
 		return false; /* the client has gone: nobody reads what this is answered */
-	req->role = auth_remembered(auth, &req->conn->memo, token, len);
-	if (req->role != AUTH_NONE)
-		return true;
-	peer = peer_of(req);
-	req->verdict = auth_check(auth, &req->conn->memo, token, len, is_loopback(&peer), req->token_name);
-	if (req->verdict == AUTH_OK)
-		req->role = req->conn->memo.role;
-	return req->role != AUTH_NONE;
+	if (auth_remembered(auth, &req->conn->memo, token, len) == AUTH_NONE) {
+		req->verdict =
+		    auth_check(auth, &req->conn->memo, token, len, is_loopback(&req->conn->peer), req->token_name);
+		if (req->verdict != AUTH_OK)
+			return false;
+	}
+	req->grant = req->conn->memo.grant;
+	memcpy(req->token_name, req->conn->memo.name, sizeof(req->token_name));
+	return true;
 }
 
 /* The text behind the scheme; NULL: the header has another scheme. */
@@ -135,33 +129,68 @@ void http_request_read_header(struct http_request *req)
 
 enum auth_role http_request_role(const struct http_request *req)
 {
-	return req->role;
+	return req->grant.role;
+}
+
+enum role_kind http_request_token_kind(const struct http_request *req)
+{
+	return req->grant.kind;
+}
+
+static enum auth_role role_max_of(const struct http_request *req)
+{
+	const char *text = http_request_header(req, ROLE_MAX_HEADER);
+	enum auth_role role_max = text != NULL ? AUTH_READ : AUTH_ADMIN;
+
+	if (text != NULL)
+		auth_role_parse(text, &role_max); /* what it does not know takes all but reading */
+	return role_max;
+}
+
+struct auth_grant http_request_grant(const struct http_request *req)
+{
+	return auth_grant_limit(req->grant, role_max_of(req));
 }
 
 enum auth_role http_request_limited_role(const struct http_request *req)
 {
-	const char *text = http_request_header(req, ROLE_MAX_HEADER);
-	enum auth_role role_max = AUTH_READ;
+	return http_request_grant(req).role;
+}
 
-	if (text == NULL)
-		return req->role;
-	auth_role_parse(text, &role_max); /* what it does not know takes all but reading */
-	return req->role < role_max ? req->role : role_max;
+bool http_request_may(const struct http_request *req, enum auth_role needed, unsigned kinds)
+{
+	if (req->grant.role == AUTH_NONE || (needed > AUTH_READ && role_max_of(req) < needed))
+		return false;
+	return (kinds & req->grant.kind) != 0 || (!auth_grant_is_restricted(req->grant) && req->grant.role >= needed);
+}
+
+static void put_role(const struct http_request *req, struct auth_grant grant, char out[CONFIG_ROLE_NAME_MAX])
+{
+	struct table_roles *roles = grant.id != 0 ? auth_hold_roles(req->worker->server->options.auth) : NULL;
+	const char *name = grant.id != 0 ? table_roles_name(roles, grant.id) : auth_role_name(grant.role);
+
+	snprintf(out, CONFIG_ROLE_NAME_MAX, "%s", name != NULL ? name : "(undefined)");
+	table_roles_release(roles);
+}
+
+void http_request_put_role(const struct http_request *req, char out[CONFIG_ROLE_NAME_MAX])
+{
+	put_role(req, req->grant, out);
 }
 
 uint64_t http_request_node_proof(const struct http_request *req)
 {
-	return req->role == AUTH_ADMIN ? 0 : auth_node_proof(req->worker->server->options.auth);
+	return auth_node_proof(req->worker->server->options.auth);
 }
 
 bool http_request_has_first_token(const struct http_request *req)
 {
-	return req->role == AUTH_ADMIN && req->conn != NULL && req->conn->memo.name[0] == '\0';
+	return req->grant.role == AUTH_ADMIN && req->token_name[0] == '\0';
 }
 
 bool http_request_authorized(const struct http_request *req)
 {
-	return req->role != AUTH_NONE;
+	return req->grant.role != AUTH_NONE;
 }
 
 const char *http_request_bearer(const struct http_request *req)
@@ -188,39 +217,32 @@ static void reply_too_many(struct http_request *req)
 	http_reply_errorf(req, QUERY_OVERLOADED, "too many requests without a valid token from this address");
 }
 
-void http_refuse_token(struct http_request *req, enum auth_role needed)
+void http_refuse_token(struct http_request *req, enum auth_role needed, unsigned kinds)
 {
-	struct query_error error = {.statement = -1};
-	const enum auth_role role = http_request_limited_role(req);
+	const struct auth_grant grant = http_request_grant(req);
+	char role[CONFIG_ROLE_NAME_MAX];
+	struct query_error error;
 
-	if (role == AUTH_NONE || role >= needed) {
+	if (grant.role == AUTH_NONE || http_request_may(req, needed, kinds)) {
 		http_reply_unauthorized(req);
 		return;
 	}
-	query_error_set_role(&error, "this", needed, role);
+	put_role(req, grant, role);
+	if (grant.kind == ROLE_UNDEFINED)
+		query_error_deny(&error, ROLE_IS_UNDEFINED);
+	else if (auth_grant_is_restricted(grant))
+		query_error_deny(&error, ROLE_NAMED "\"%s\" does not allow this route", role);
+	else
+		query_error_set_named_role(&error, "this", needed, role);
+	http_request_audit(req, NULL, &error);
 	http_reply_error(req, &error);
 }
 
-void http_request_put_client(const struct http_request *req, char *out, size_t size)
-{
-	union peer peer = peer_of(req);
-	char from[INET6_ADDRSTRLEN];
-	const char *name = req->conn != NULL ? req->conn->memo.name : "";
-
-	peer_text(from, &peer);
-	if (req->role == AUTH_NONE || req->conn == NULL)
-		snprintf(out, size, "a client from %s", from);
-	else if (name[0] == '\0')
-		snprintf(out, size, "the first token from %s", from);
-	else
-		snprintf(out, size, "token \"%s\" from %s", name, from);
-}
-
-static void log_failure(const struct http_request *req, const union peer *peer, const struct throttle_verdict *v)
+static void log_failure(const struct http_request *req, const struct throttle_verdict *v)
 {
 	char from[INET6_ADDRSTRLEN], what[TOKEN_NAME_MAX + 64], left_out[64] = "";
 
-	peer_text(from, peer);
+	http_peer_text(from, &req->peer);
 	if (req->verdict == AUTH_EXPIRED)
 		snprintf(what, sizeof(what), "with the token \"%s\", which has expired,", req->token_name);
 	else if (req->verdict == AUTH_NOT_HERE)
@@ -267,18 +289,18 @@ static void http_delayed_answer(struct http_request *req)
 
 void http_reply_unauthorized(struct http_request *req)
 {
-	union peer peer = peer_of(req);
 	struct http_server *s = req->worker->server;
 	struct throttle_verdict v = {0};
 
-	if (throttle_address_of(&req->delayed_address, &peer.any)) { /* else the client has gone */
+	if (throttle_address_of(&req->delayed_address, &req->peer.any)) { /* else it is not known */
 		pthread_mutex_lock(&s->throttle_lock);
 		v = throttle_failed(s->throttle, &req->delayed_address, clock_mono_ms());
 		pthread_mutex_unlock(&s->throttle_lock);
 	}
 	http_count(&req->worker->counts.auth_failures_total);
+	http_request_audit(req, NULL, &(struct query_error){.code = QUERY_UNAUTHORIZED});
 	if (v.log)
-		log_failure(req, &peer, &v);
+		log_failure(req, &v);
 	if (v.refuse)
 		reply_too_many(req);
 	else if (v.delay_ms > 0 && !req->worker->draining)

@@ -486,12 +486,10 @@ static void check_address(struct http_conn *c)
 {
 	struct http_worker *w = c->worker;
 	unsigned max = w->server->options.address_connections_max;
-	struct sockaddr_storage address = {0};
-	socklen_t len = sizeof(address);
 	unsigned count;
 
-	if (getpeername(bufferevent_getfd(c->bev), (struct sockaddr *)&address, &len) == 0)
-		c->address = http_addresses_enter(&w->server->addresses, (struct sockaddr *)&address);
+	c->peer = http_peer_of(bufferevent_getfd(c->bev));
+	c->address = http_addresses_enter(&w->server->addresses, &c->peer.any);
 	count = http_address_connections(c->address);
 	if (max != 0 && count > max && !http_conn_evict(w, c->address))
 		http_spare_add(c);

@@ -12,6 +12,7 @@
 #include <event2/event_struct.h>
 #include <event2/http.h>
 #include <event2/listener.h>
+#include <netinet/in.h>
 #include <pthread.h>
 #include <event2/keyvalq_struct.h>
 #include <stdatomic.h>
@@ -54,6 +55,12 @@ struct http_header {
 };
 
 /* One connection; freed from evhttp's close callback and nowhere else. */
+union http_peer {
+	struct sockaddr any; /* AF_UNSPEC: it is not known */
+	struct sockaddr_in four;
+	struct sockaddr_in6 six;
+};
+
 struct http_conn {
 	struct http_worker *worker;
 	struct bufferevent *bev;         /* evhttp's; ours is a reference while fresh */
@@ -64,6 +71,7 @@ struct http_conn {
 	struct evbuffer_cb_entry *output_cb; /* while a stream is being written */
 	TAILQ_ENTRY(http_conn) entry;        /* of the worker's conns */
 	struct http_address *address;        /* NULL: not known */
+	union http_peer peer;
 	SLIST_ENTRY(http_conn) in_fresh;
 	TAILQ_ENTRY(http_conn) in_held, in_ready, in_flush, in_spare;
 	bool is_held, is_ready, is_flush; /* whether it is on that list of the worker's */
@@ -214,9 +222,10 @@ struct http_request {
 	const char *bearer;               /* borrowed from headers, or from password */
 	char password[TOKEN_LEN_MAX + 1]; /* of Basic authentication */
 	bool has_authorization;
-	enum auth_role role;                 /* AUTH_NONE: no valid token so far */
+	struct auth_grant grant;             /* AUTH_NONE: no valid token so far */
+	union http_peer peer;                /* the connection's, which may end first */
 	enum auth_verdict verdict;           /* on the token that was looked at last */
-	char token_name[TOKEN_NAME_MAX + 1]; /* of one that has expired */
+	char token_name[TOKEN_NAME_MAX + 1]; /* also of one that has expired; "": it has none */
 	struct http_request *next_delayed;   /* worker's list of those whose 401 waits */
 	uint64_t due_ms;
 	struct throttle_address delayed_address;
@@ -398,7 +407,12 @@ void http_refuse_early(struct http_conn *c, struct evbuffer *input);
  * which the caller frees. NULL: out of memory. */
 char *http_peek_request(struct http_conn *c, struct evbuffer *input, struct http_request *probe);
 
+/* client_audit.c */
+void http_request_audit_activity(struct http_request *req); /* which has just begun */
+
 /* auth.c */
+union http_peer http_peer_of(int fd);
+void http_peer_text(char out[INET6_ADDRSTRLEN], const union http_peer *p);
 void http_request_read_header(struct http_request *req); /* sets bearer, role, has_authorization */
 void http_delayed_answer_until(struct http_worker *w, uint64_t until_ms);
 void http_delayed_due(evutil_socket_t fd, short what, void *worker);

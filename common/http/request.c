@@ -311,7 +311,7 @@ struct activity *http_request_activity(struct http_request *req)
 
 static bool is_from_admin_or_node(const struct http_request *req)
 {
-	return req->parent != NULL || req->role == AUTH_ADMIN ||
+	return req->parent != NULL || req->grant.role == AUTH_ADMIN ||
 	       integer_or_zero(http_request_header(req, NODE_PROOF_HEADER), UINT64_MAX) == http_request_node_proof(req);
 }
 
@@ -319,7 +319,7 @@ static bool is_uncounted(const struct http_request *req)
 {
 	while (req->parent != NULL) /* A subrequest may have a lower role than its token. */
 		req = req->parent;
-	return req->role == AUTH_ADMIN && http_request_header(req, UNCOUNTED_HEADER) != NULL;
+	return req->grant.role == AUTH_ADMIN && http_request_header(req, UNCOUNTED_HEADER) != NULL;
 }
 
 struct activity *http_request_begin_activity(struct http_request *req, struct activity_shard *shard, const char *header)
@@ -332,11 +332,11 @@ struct activity *http_request_begin_activity(struct http_request *req, struct ac
 	a->is_uncounted = is_uncounted(req);
 	a->started_us = req->parent != NULL ? clock_mono_us() : req->started_us;
 	a->leaves_ms = http_client_wait_begins(req, header != NULL);
-	if (req->conn != NULL)
-		memcpy(a->token, req->conn->memo.name, sizeof(a->token));
+	memcpy(a->token, req->token_name, sizeof(a->token));
 	if (req->parent != NULL)
 		header = activity_put_header(&req->parent->activity, false, inherited);
 	activity_begin(a, shard, header, header != NULL && is_from_admin_or_node(req));
+	http_request_audit_activity(req);
 	return a;
 }
 
@@ -446,11 +446,11 @@ static bool is_for_other_cluster(const struct http_request *req)
 
 bool http_request_is_allowed(const struct http_request *req, const struct http_route *route)
 {
-	if (route->access == HTTP_TOKEN && route->role > AUTH_READ)
-		return http_request_limited_role(req) >= route->role;
-	if (route->access == HTTP_TOKEN || route->access == HTTP_TOKEN_ALONE)
-		return req->role != AUTH_NONE && req->role >= route->role;
-	return route->access == HTTP_OPEN || req->role != AUTH_NONE || !req->has_authorization;
+	if (route->access == HTTP_TOKEN)
+		return http_request_may(req, route->role, route->kinds);
+	if (route->access == HTTP_TOKEN_ALONE)
+		return req->grant.role != AUTH_NONE && req->grant.role >= route->role;
+	return route->access == HTTP_OPEN || req->grant.role != AUTH_NONE || !req->has_authorization;
 }
 
 static void dispatch(struct http_request *req)
@@ -483,7 +483,7 @@ static void dispatch(struct http_request *req)
 	if (req->role != AUTH_NONE) /* a stranger must not put words into the operator's status */
 		http_namespace_note(req);
 	if (!http_request_is_allowed(req, route) || req->conn->has_unread_body)
-		http_refuse_token(req, route->role);
+		http_refuse_token(req, route->role, route->kinds);
 	else if (read_text(req))
 		route->handle(s->options.arg, req);
 }
@@ -504,6 +504,7 @@ void http_request_arrived(struct evhttp_request *ereq, void *worker)
 	*req = (struct http_request){.worker = w, .conn = c, .ereq = ereq, .headers = c->headers, .upload = c->upload};
 	c->headers = NULL;
 	c->upload = NULL;
+	req->peer = c->peer;
 	req->path = evhttp_uri_get_path(evhttp_request_get_evhttp_uri(ereq));
 	req->method = c->frame.method;
 	memcpy(req->method_name, c->frame.method_name, sizeof(req->method_name));

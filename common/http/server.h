@@ -42,6 +42,9 @@ struct http_route {
 	enum http_access access;
 	enum auth_role role;                                 /* with HTTP_TOKEN: the least that the token must allow */
 	void (*handle)(void *arg, struct http_request *req); /* arg: http_options.arg */
+	/* With HTTP_TOKEN: the values of enum role_kind that may use it whatever their rank. A restricted role has only
+	 * the routes that list it. */
+	unsigned kinds;
 };
 
 /* Replaces the refusal of a body that is too large, finds no memory or arrives too slowly. The request has only its
@@ -79,6 +82,7 @@ struct http_options {
 	const uint8_t
 	    *cluster_id;   /* a request with another one in CLUSTER_HEADER is refused; borrowed; NULL: none is */
 	struct auth *auth; /* borrowed, outlives the server; NULL: no token is valid */
+	struct statement_audit *audit;   /* likewise; NULL: no request is audited */
 	const struct http_route *routes; /* borrowed; ends with path NULL */
 	const char *home_path;           /* where a browser that asks for "/" is sent; borrowed; NULL: nowhere */
 	void *arg;                       /* handed to handlers and hooks */
@@ -150,6 +154,7 @@ const char *http_request_options(const struct http_request *req); /* behind the 
 const char *http_request_method_name(const struct http_request *req);
 bool http_request_authorized(const struct http_request *req);     /* its token is valid: the header's, or see below */
 enum auth_role http_request_role(const struct http_request *req); /* what it allows; AUTH_NONE: not authorized */
+enum role_kind http_request_token_kind(const struct http_request *req);
 const char *http_request_bearer(const struct http_request *req);  /* the header's token, also of Basic; NULL: none */
 /*
  * The most that a request may do, for a node that sends it on: "read", "write", "admin". It is obeyed from anybody,
@@ -158,13 +163,18 @@ const char *http_request_bearer(const struct http_request *req);  /* the header'
  * node's, and this header is what keeps the client's role.
  */
 #define ROLE_MAX_HEADER "Grizzly-Role-Max"
-enum auth_role http_request_limited_role(const struct http_request *req); /* the token's, limited by that header */
-/* Responds with FORBIDDEN if that role is lower than `needed`, and otherwise with UNAUTHORIZED. */
-void http_refuse_token(struct http_request *req, enum auth_role needed);
+struct auth_grant http_request_grant(const struct http_request *req);     /* the token's, limited by that header */
+enum auth_role http_request_limited_role(const struct http_request *req); /* its rank */
+/* Whether that grant may use a route with this `role` and these `kinds`. */
+bool http_request_may(const struct http_request *req, enum auth_role needed, unsigned kinds);
+/* Responds with FORBIDDEN if the token is valid but may not, and otherwise with UNAUTHORIZED. */
+void http_refuse_token(struct http_request *req, enum auth_role needed, unsigned kinds);
+/* The name of the token's role, as `token add` took it; "(undefined)" if the setting `roles` lacks it. */
+void http_request_put_role(const struct http_request *req, char out[CONFIG_ROLE_NAME_MAX]);
 /* A replica forwards a request with the client's token, so the master needs this header to tell it from a client. */
 #define NODE_PROOF_HEADER "Grizzly-Node-Proof"
-uint64_t http_request_node_proof(const struct http_request *req); /* its value; 0: an admin's token needs none */
-bool http_request_has_first_token(const struct http_request *req); /* false once the client has gone */
+uint64_t http_request_node_proof(const struct http_request *req); /* its value */
+bool http_request_has_first_token(const struct http_request *req); /* or a partition token */
 /* Checks a token that came in the body instead; false: it is not valid, and the request is not authorized. */
 bool http_request_authenticate(struct http_request *req, const char *token);
 uint64_t http_request_started_us(const struct http_request *req); /* clock_mono_us() when it was complete */
@@ -175,8 +185,13 @@ const char *http_request_id(const struct http_request *req);
 /* The name that its body gives it; one that is not as above is ignored. */
 void http_request_set_id(struct http_request *req, const char *id);
 uint16_t http_request_local_port(const struct http_request *req); /* at which it came; 0: the client has gone */
-/* For the audit log: 'token "shop" from 127.0.0.1', 'the first token from ::1'. Cut at size. */
+/* For the audit log: 'token "shop" from 127.0.0.1', 'the first token from ::1'. Cut at size. A node that passes a
+ * request on sends that text in this header, which counts only from a node of the cluster or of its group. */
+#define CLIENT_HEADER "Grizzly-Client"
 void http_request_put_client(const struct http_request *req, char *out, size_t size);
+/* Applies logging.audit to a request that has no activity. query NULL: it has no SQL. error NULL: it has succeeded. */
+void http_request_audit(const struct http_request *req, const struct query_request *query,
+			const struct query_error *error);
 /* False: it comes from a web page whose origin is not in http_options.cors. */
 bool http_request_origin_allowed(const struct http_request *req);
 /* True if the worker is so far behind that it should refuse this read instead of running it, because clients like this

@@ -26,8 +26,7 @@ struct http_request *http_subrequest_create(struct http_request *parent, const v
 	sub->handler = *handler;
 	sub->stream = NULL;
 	sub->has_begun = false;
-	if (sub->role > role_max)
-		sub->role = role_max;
+	sub->grant = auth_grant_limit(sub->grant, role_max);
 	sub->has_had_child = false;
 	sub->activity.is_continuation = parent->has_had_child;
 	parent->has_had_child = true;

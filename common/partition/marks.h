@@ -51,6 +51,8 @@ bool mark_is_lost(struct mark mark, struct mark start);
 /* The partitions on whose logs the effect of a step depends. */
 struct partition_set marks_needed(const struct step *step, struct partition_set members);
 
+#define MARK_SIZE 17 /* bytes of one in a list */
+
 /* Appends a mark to a list, unless there is none. */
 void mark_put(struct buf *out, unsigned partition, struct mark mark);
 /* Returns the partition of the list's next mark; 0 at its end, and for bad input. */

@@ -135,3 +135,17 @@ void sql_uncomment_locks(char *sql, const char *end)
 		l.p = after;
 	}
 }
+
+bool sql_spell_advisory_locks(struct buf *text, bool is_dml)
+{
+	struct sql_lexer l = {(char *)text->data, (char *)text->data + text->len};
+	struct lock_clauses clauses;
+
+	sql_uncomment_locks((char *)text->data, l.end);
+	if (sql_find_lock_clauses(&clauses, l.p, l.end) || is_dml)
+		return clauses.count > 0;
+	for (struct sql_token t; sql_token_next(&l, &t) && !sql_token_is_mark(&t, ';');)
+		text->len = (size_t)(t.end - (char *)text->data);
+	buf_puts(text, " FOR UPDATE");
+	return sql_find_lock_clauses(&clauses, (char *)text->data, (char *)text->data + text->len);
+}

@@ -39,5 +39,8 @@ void sql_put_without_locks(struct buf *out, const char *sql, const char *end);
 /* Removes the marks of each comment that has the word `grizzly` and then FOR. A client that asks for advisory locks
  * sends its clauses so, because older nodes would refuse them. */
 void sql_uncomment_locks(char *sql, const char *end);
+/* The same for such a statement in a buffer. If it has no clause and is no DML, its main SELECT gets one. False: nothing
+ * locks, and the text is of no use. */
+bool sql_spell_advisory_locks(struct buf *text, bool is_dml);
 
 #endif

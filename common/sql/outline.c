@@ -124,6 +124,14 @@ bool sql_take_item(struct sql_lexer *list, struct sql_lexer *item)
 	return !clause_is_empty(*item);
 }
 
+bool sql_list_has_name(struct sql_lexer list, const struct sql_token *name)
+{
+	for (struct sql_token t; sql_token_next_outer(&list, &t);)
+		if (sql_token_is_name(&t) && sql_token_same_name(&t, name))
+			return true;
+	return false;
+}
+
 bool sql_take_row(struct sql_lexer *source, struct sql_lexer *row)
 {
 	return (sql_take_mark(source, ',') || sql_take_keyword(source, "VALUES")) && sql_take_inside(source, row);
@@ -162,6 +170,21 @@ struct sql_lexer sql_table_definitions(const char *sql, const char *end)
 	for (struct sql_token t; sql_token_next(&l, &t) && !sql_token_is_mark(&t, '(');)
 		continue;
 	return l;
+}
+
+/* ---- FROM */
+
+struct from_item sql_take_from_item(struct sql_lexer *from)
+{
+	struct from_item item = {0};
+	struct sql_token schema;
+
+	if (!sql_take_parentheses(from)) {
+		item.name = item.alias = sql_take_qualified(from, &schema);
+		item.has_arguments = sql_take_parentheses(from);
+	}
+	sql_take_alias(from, &item.alias);
+	return item;
 }
 
 /* ---- what follows a table's name */

@@ -61,6 +61,8 @@ static inline bool clause_is_empty(struct sql_lexer span)
 bool sql_take_inside(struct sql_lexer *l, struct sql_lexer *inside);
 /* Takes the next item of a list, and its comma. False: the list has ended. */
 bool sql_take_item(struct sql_lexer *list, struct sql_lexer *item);
+/* Whether the list has this name outside parentheses. */
+bool sql_list_has_name(struct sql_lexer list, const struct sql_token *name);
 /* Takes the next row of `VALUES (…), (…)`, and sets *row to the list of its values. False: no row follows; *source is
  * then empty unless it is more than a list of rows. */
 bool sql_take_row(struct sql_lexer *source, struct sql_lexer *row);
@@ -70,6 +72,17 @@ bool sql_inserts_one_row(struct sql_lexer rest);
 struct sql_lexer sql_take_assigned(struct sql_lexer *assignment);
 /* The text of a CREATE TABLE from its first column on, for sql_take_item(). */
 struct sql_lexer sql_table_definitions(const char *sql, const char *end);
+
+/* ---- FROM */
+
+#define SQL_JOIN_TABLES_MAX 64 /* SQLite's limit */
+
+struct from_item {
+	struct sql_token name, alias; /* SQL_TOKEN_END for a subquery */
+	bool has_arguments;
+};
+
+struct from_item sql_take_from_item(struct sql_lexer *from); /* with its alias */
 
 /* ---- what follows a table's name, in this order */
 

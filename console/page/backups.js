@@ -92,8 +92,8 @@ export function create() {
   async function refresh() {
     update(content, note('Reading the archive…'));
     const status = await getStatus().catch(error => ({error}));
-    if (!status.error && status.tokenRole !== 'admin')
-      return update(content, banner('warn', 'This page needs a token with the role admin.'));
+    if (!status.error && !['admin', 'backup'].includes(status.tokenRole))
+      return update(content, banner('warn', 'This page needs a token with the role admin or backup.'));
     const parts = status.error ? [status] : await askAll(status, read);
     update(content, summary(parts), parts.map(section));
   }

@@ -50,7 +50,7 @@ async function describe(name, wanted, onWrite) {
   sizeText(table, status).then(text => setText(bytes, text));
   return html('div', {},
     html('div', {class: 'toolbar'}, html('h2', {}, name), placement && html('span', {}, placement), bytes),
-    new RowBrowser(table, {wanted, mayWrite: status.tokenRole !== 'read', onWrite}).element,
+    new RowBrowser(table, {wanted, mayWrite: !['read', 'backup'].includes(status.tokenRole), onWrite}).element,
     html('h3', {}, 'Columns'), resultTable('Columns', table.columnList),
     html('h3', {}, 'Indexes'), table.indexList.rows.length > 0 ? resultTable('Indexes', table.indexList) : note('None.'),
     html('h3', {}, 'Definition'), html('pre', {class: 'card'}, table.definition));

@@ -506,13 +506,23 @@ void pipeline_fini(struct pipeline *p)
 {
 	size_t i;
 
-	for (i = 0; i < p->step_count; i++)
+	for (i = 0; i < p->step_count; i++) {
 		free(p->steps[i].error_message);
+		free(p->steps[i].denial);
+	}
 	free(p->body);
 	buf_fini(&p->step_array);
 	buf_fini(&p->params);
 	buf_fini(&p->conditions);
 	buf_fini(&p->heartbeat_array);
+}
+
+bool pipeline_step_deny(struct pipeline_step *step, const char *message, size_t offset)
+{
+	free(step->denial);
+	step->refusal = step->denial = strdup(message);
+	step->denied_offset = offset;
+	return step->denial != NULL;
 }
 
 /* ---- questions */
@@ -627,7 +637,7 @@ void pipeline_fingerprint(const struct pipeline *p, uint8_t out[QUERY_FINGERPRIN
 		add_to_hash(out, (uint64_t)conditions[i].kind << 32 | conditions[i].step, conditions[i].size);
 }
 
-static enum query_code code_of_step(const struct pipeline_step *step)
+enum query_code pipeline_step_failure(const struct pipeline_step *step)
 {
 	static const struct {
 		const char *name;
@@ -653,6 +663,6 @@ enum query_code pipeline_failure(const struct pipeline *p)
 
 	for (size_t i = 0; i < p->step_count; i++)
 		if (p->steps[i].outcome == STEP_FAILED)
-			code = query_code_graver(code, code_of_step(&p->steps[i]));
+			code = query_code_graver(code, pipeline_step_failure(&p->steps[i]));
 	return code;
 }

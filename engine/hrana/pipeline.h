@@ -52,7 +52,9 @@ struct pipeline_step {
 	const char *replay_value; /* from an earlier run of the statement; NULL: none */
 	size_t batch;             /* STEP_OF_BATCH, STEP_BATCH_END: the index of the STEP_BATCH */
 	size_t condition;         /* its index plus 1; 0: it has none */
-	const char *refusal;      /* why it cannot be executed; static; NULL: it can */
+	const char *refusal;      /* why it cannot be executed; static, or `denial`; NULL: it can */
+	char *denial;             /* owned; see pipeline_step_deny() */
+	size_t denied_offset;     /* of the statement at fault */
 	struct body_range stmt;
 
 	/* Set anew each time that the step runs. */
@@ -90,6 +92,11 @@ void pipeline_fini(struct pipeline *p);
 /* A hash of the steps, without the baton and replay values. Call it before stored SQL is filled in. */
 void pipeline_fingerprint(const struct pipeline *p, uint8_t out[QUERY_FINGERPRINT_SIZE]);
 
+/* Refuses the step because the client's role does not allow its statement at this offset. False: out of memory. */
+bool pipeline_step_deny(struct pipeline_step *step, const char *message, size_t offset);
+
+/* The code of /query that stands for the error of a step that has failed. */
+enum query_code pipeline_step_failure(const struct pipeline_step *step);
 /* The code of /query that stands for the errors of the steps; QUERY_OK: none has failed. */
 enum query_code pipeline_failure(const struct pipeline *p);
 

@@ -50,32 +50,6 @@ bool key_query_is_refused(const struct key_query *q, enum lock_policy policy, bo
 
 /* ---- tables */
 
-static bool is_listed(struct sql_lexer names, const struct sql_token *name)
-{
-	for (struct sql_token t; sql_token_next_outer(&names, &t);)
-		if (sql_token_is_name(&t) && sql_token_same_name(&t, name))
-			return true;
-	return false;
-}
-
-struct from_item {
-	struct sql_token name, alias; /* SQL_TOKEN_END for a subquery */
-	bool has_arguments;
-};
-
-static struct from_item take_item(struct sql_lexer *from)
-{
-	struct from_item item = {0};
-	struct sql_token schema;
-
-	if (!sql_take_parentheses(from)) {
-		item.name = item.alias = sql_take_qualified(from, &schema);
-		item.has_arguments = sql_take_parentheses(from);
-	}
-	sql_take_alias(from, &item.alias);
-	return item;
-}
-
 static bool has_usable_key(const struct claim_table *t)
 {
 	return !(t->key & COLUMN_BIT(COLUMN_OTHERS)) && (!t->sql.has_rowid || sql_table_rowid(&t->sql) != NULL);
@@ -83,7 +57,7 @@ static bool has_usable_key(const struct claim_table *t)
 
 static void add_table(struct key_query *q, const struct from_item *item, const struct claim_schema *schema, sqlite3 *db)
 {
-	const bool is_named = sql_token_is_name(&item->name) && !is_listed(q->with, &item->name);
+	const bool is_named = sql_token_is_name(&item->name) && !sql_list_has_name(q->with, &item->name);
 	struct schema_object *object = is_named ? claim_schema_find_token(schema, &item->name) : NULL;
 	const struct claim_table *t = object != NULL ? claim_table_get(schema, object, db) : NULL;
 
@@ -104,9 +78,9 @@ static void read_tables(struct key_query *q, struct sql_lexer names, const struc
 	unsigned join = 0;
 
 	for (struct sql_lexer from = q->from; !clause_is_empty(from); join = sql_take_join(&from)) {
-		const struct from_item item = take_item(&from);
+		const struct from_item item = sql_take_from_item(&from);
 		const bool is_locked =
-		    clause_is_empty(names) || !sql_token_is_name(&item.alias) || is_listed(names, &item.alias);
+		    clause_is_empty(names) || !sql_token_is_name(&item.alias) || sql_list_has_name(names, &item.alias);
 
 		q->has_outer_join |= (join & (JOIN_LEFT | JOIN_RIGHT)) != 0;
 		if (is_locked)
@@ -123,7 +97,7 @@ static void read_tables(struct key_query *q, struct sql_lexer names, const struc
 static bool from_may_have(struct sql_lexer from, const struct sql_token *name)
 {
 	for (; !clause_is_empty(from); sql_take_join(&from)) {
-		const struct from_item item = take_item(&from);
+		const struct from_item item = sql_take_from_item(&from);
 
 		if (!sql_token_is_name(&item.alias) || sql_token_same_name(&item.alias, name))
 			return true;

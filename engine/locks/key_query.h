@@ -9,9 +9,10 @@
 
 #include "common/api/answer.h"
 #include "common/sql/lock_clause.h"
+#include "common/sql/outline.h"
 #include "engine/claims/finder/schema.h"
 
-#define LOCKED_TABLES_MAX 64 /* SQLite joins no more */
+#define LOCKED_TABLES_MAX SQL_JOIN_TABLES_MAX
 
 /* SKIP LOCKED first looks at so many rows, because SQLite sorts far less with a LIMIT than without. */
 #define FIRST_CANDIDATES  64

@@ -49,6 +49,7 @@ struct pragma {
 	const char *instead; /* of PRAGMA_FIXED: values, each between spaces, that are taken though its own stays */
 	const char *why;     /* of PRAGMA_OFF: why it cannot be turned on */
 	enum pragma_switch which; /* of PRAGMA_SWITCH */
+	bool describes_schema;    /* of the first three rules that allow it: its result depends on no table's rows */
 	bool limits_analysis;     /* of PRAGMA_SETTLED: it does have an effect, see scope_limit_analysis() */
 };
 

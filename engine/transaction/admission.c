@@ -56,6 +56,21 @@ static bool closes_after_failure(const struct pipeline *p)
 	return pipeline_is_closing_statement(p) && p->steps[1].outcome == STEP_FAILED;
 }
 
+/* No statement of a script runs if one is denied. */
+static void fail_refused_step(struct stream_run *run)
+{
+	const struct pipeline_step *step = run_current(run);
+	struct query_error error;
+
+	if (step->refusal != step->denial) {
+		run_fail_step(run, "SQLITE_MISUSE", step->refusal);
+		return;
+	}
+	run->at.offset = step->denied_offset;
+	query_error_deny(&error, "%s", step->denial);
+	run_fail_step_with(run, "SQLITE_AUTH", &error);
+}
+
 static enum step_work find_work(struct stream_run *run, bool has_loss)
 {
 	const struct pipeline_step *step = run_current(run);
@@ -68,7 +83,7 @@ static enum step_work find_work(struct stream_run *run, bool has_loss)
 	else if (has_loss && step->kind == STEP_CLOSE && closes_after_failure(run->pipeline))
 		report_loss(run);
 	else if (step->refusal != NULL)
-		run_fail_step(run, "SQLITE_MISUSE", step->refusal);
+		fail_refused_step(run);
 	else if (step->kind == STEP_CLOSE)
 		return WORK_CLOSE;
 	else if (!has_sql)

@@ -71,7 +71,7 @@ void run_fail_step_with(struct stream_run *run, const char *code, const struct q
 	step->reason = error->reason;
 	step->constraint = error->constraint;
 	run_apply(run, keeps_open ? ON_ERROR_KEEPS_OPEN : ON_ERROR);
-	stream_run_note(run, strcmp(code, "SQLITE_BUSY") == 0 ? QUERY_CONFLICT : QUERY_SQL_ERROR);
+	stream_run_note(run, pipeline_step_failure(step));
 	run_pass_step(run, STEP_FAILED);
 }
 

@@ -139,7 +139,7 @@ void stream_run_note(struct stream_run *run, enum query_code code)
 
 	run->answer.last_rows = run->changed_form = 0;
 	run->work = (struct sql_work){0};
-	if (step == NULL || step->statement.sql == NULL || !step_executes(step))
+	if (step == NULL || step->statement.sql == NULL || (!step_executes(step) && code != QUERY_FORBIDDEN))
 		return;
 	if (!run->is_in_subrequest || sql_is_control(step->text.kind)) {
 		const char *end = step->statement.sql + step->statement.sql_len;
@@ -189,6 +189,7 @@ void stream_run_end_early(struct stream_run *run)
 	if (run->next != PLACE_FAILED || run->at.step + 2 != run->pipeline->step_count ||
 	    activity_is_cancelled(run->options.activity))
 		return;
+	stream_run_note(run, QUERY_OK);
 	run->stream->log.end.has_gap = true;
 	run->next = PLACE_DONE;
 }

@@ -1,6 +1,7 @@
 /* mcp_tools.c - see mcp_tools.h. */
 #include "gateway/dialects/mcp_tools.h"
 
+#include "common/api/known_messages.h"
 #include "common/api/request_options.h"
 
 #define STEPS_MAX 4
@@ -187,7 +188,7 @@ static bool put_failure(struct mcp_call *call, const struct query_error *error)
 	buf_clear(&call->output);
 	if (!has_error)
 		buf_printf(&call->output, "no such table: %.200s", json_get_string(call->arguments, "table"));
-	else if (error->reason == QUERY_REASON_ROLE)
+	else if (error->reason == QUERY_REASON_ROLE && !message_is(error->message, MESSAGE_RIGHT_MISSING))
 		buf_puts(&call->output, "this tool is read-only; the statement would change the database");
 	else
 		buf_puts(&call->output, error->message);

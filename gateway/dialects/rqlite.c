@@ -16,6 +16,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "common/api/known_messages.h"
 #include "gateway/dialects/rqlite_answer.h"
 
 struct rqlite {
@@ -53,7 +54,8 @@ static void fail_until(struct rqlite *r, size_t end, const struct query_error *e
 {
 	struct query_error shown = *error;
 
-	if (r->request.endpoint == RQLITE_QUERY && error->reason == QUERY_REASON_ROLE)
+	if (r->request.endpoint == RQLITE_QUERY && error->reason == QUERY_REASON_ROLE &&
+	    !message_is(error->message, MESSAGE_RIGHT_MISSING))
 		query_error_set(&shown, error->code, "attempt to change database via query operation");
 	for (; r->next < end; r->next++) {
 		if (is_db_timeout(r, error))

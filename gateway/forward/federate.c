@@ -111,7 +111,7 @@ static enum db_err start_fetch(struct ship *s, const char *token, struct errmsg 
 					 .path = "/query",
 					 .token = token,
 					 .accept = s->writes ? "application/json" : ROWS_ACCEPT,
-					 .role_max = auth_role_name(req->query->role),
+					 .role_max = auth_role_name(front_request_rank(req)),
 					 .trace_id = req->query->trace_id,
 					 .hops = req->federated->hops + 1,
 					 .deadline_ms = req->deadline_ms,

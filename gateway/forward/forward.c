@@ -371,7 +371,7 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	char wait[LOCK_WAIT_HEADER_SIZE], path[SCRIPT_PATH_SIZE], activity_header[ACTIVITY_HEADER_SIZE];
 	struct activity *activity = front_request_activity(req);
 	const bool drops_baton = req->hrana != NULL && req->hrana->drops_baton;
-	char key[KEY_HEADER_SIZE], cancel_key[KEY_HEADER_SIZE];
+	char key[KEY_HEADER_SIZE], cancel_key[KEY_HEADER_SIZE], client[AUDIT_BY_MAX];
 	const char *const headers[] = {wait, put_key_header(req, key), put_cancel_key_header(req, cancel_key),
 				       counters_header(req), drops_baton ? HRANA_DROPS_BATON_HEADER ": 1" : NULL, NULL};
 	struct remote_request request = {
@@ -385,6 +385,7 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	    .accept = req->query != NULL && req->query->typed && !req->query->is_of_stream ? TYPED_ROWS_TYPE : NULL,
 	    .role_max = auth_role_name(req->query != NULL ? req->query->role : http_request_role(req->http)),
 	    .trace_id = http_request_id(req->http),
+	    .client = client,
 	    .cluster_id = to_master ? NULL : req->plan->catalog->partitions[f->to.partition].cluster_id,
 	    .hops = front_request_hops(req) + !to_master,
 	    .timeout_ms = remote_request_timeout_ms(req->deadline_ms, now_ms),
@@ -412,6 +413,7 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	front_request_is_passed_on(req);
 	lock_wait_put_header(&req->lock_wait, now_ms + 1, wait);
 	query_body_path(req->http, path);
+	http_request_put_client(req->http, client, sizeof(client));
 	if (!find_body(req, &request))
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	strcpy(f->content_type, "application/json");

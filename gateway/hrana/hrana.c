@@ -12,6 +12,7 @@
 #include "engine/transaction/keyed_run.h"
 #include "engine/transaction/unparsed.h"
 #include "gateway/parsed_size.h"
+#include "gateway/rights.h"
 
 #define CONCURRENT_PREFIX "/concurrent/"
 #define PARALLEL_PREFIX   "/parallel/"
@@ -55,7 +56,7 @@ static struct hrana *hrana_create(struct http_request *http)
 	req->kind = REQUEST_STREAM;
 	req->query = query;
 	req->hrana = h;
-	query->role = http_request_limited_role(http);
+	query->role = auth_grant_sql_role(http_request_grant(http));
 	front_request_begin_activity(req);
 	query->statements = h->samples;
 	snprintf(query->trace_id, sizeof(query->trace_id), "%s", http_request_id(http));
@@ -188,11 +189,12 @@ void frontend_on_hrana(void *arg, struct http_request *http)
 	if (h->req->query->role < baton_role_needed(&h->baton)) {
 		query_error_set_role(&error, "a PRAGMA of this stream", baton_role_needed(&h->baton),
 				     h->req->query->role);
+		front_request_deny(h->req, &error);
 	} else if (read_key(h, &error) == QUERY_OK && read_cancel_key(h, &error) == QUERY_OK) {
 		front_request_dispatch(h->req);
-		return;
+	} else {
+		front_request_fail_with(h->req, &error);
 	}
-	front_request_fail_with(h->req, &error);
 }
 
 /* ---- the stream */
@@ -284,6 +286,7 @@ static void begin_run(struct hrana *h)
 						       .cancelled = query->cancelled,
 						       .result_rows_max = config->query.result_rows_max,
 						       .result_bytes_max = config->query.result_bytes_max}};
+	struct query_error error;
 	size_t i;
 
 	if (h->stream == NULL) {
@@ -292,6 +295,10 @@ static void begin_run(struct hrana *h)
 	}
 	h->stream->cancel_key = h->cancellable.key;
 	stream_run_init(&h->run, &h->stream->stream, &h->pipeline, &options);
+	if (!h->is_refused && rights_check_pipeline(h->req->http, &h->pipeline, &error) != QUERY_OK) {
+		hrana_fail_with(h, &error);
+		return;
+	}
 	refuse_accidental_close(h);
 	for (i = 0; i < h->pipeline.step_count && query->statement_count < HRANA_SAMPLES_MAX; i++)
 		if (step_executes(&h->pipeline.steps[i]))

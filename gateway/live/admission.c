@@ -14,14 +14,9 @@ const char *admission_authorize(struct http_request *http, const struct live_opt
 		are_equal = are_equal && (token == NULL || given[i] == NULL || auth_same_token(token, given[i]));
 		token = token != NULL ? token : given[i];
 	}
-	if (token == NULL || !are_equal || !http_request_authenticate(http, token))
-		http_reply_unauthorized(http);
-	else if (o->url_token != NULL && http_request_role(http) != AUTH_READ)
-		http_reply_errorf(
-		    http, QUERY_FORBIDDEN,
-		    "a token in a URL must have the role read; send other tokens in the header Authorization");
-	else
+	if (token != NULL && are_equal && http_request_authenticate(http, token))
 		return token;
+	http_reply_unauthorized(http);
 	return NULL;
 }
 
@@ -59,6 +54,29 @@ static enum query_code refuse_token(const struct http_request *http, struct quer
 		return query_error_set(error, QUERY_UNAUTHORIZED, "the token was revoked or has expired");
 	return query_error_set(error, QUERY_REMOTE_ERROR,
 			       "this partition was removed, or the first token has changed; connect again");
+}
+
+/* URLs are logged and shared, so such a token must only read, and must not be able to take a backup. */
+static bool may_be_in_url(const struct http_request *http)
+{
+	return http_request_role(http) == AUTH_READ && http_request_token_kind(http) != ROLE_BACKUP;
+}
+
+enum query_code admission_check_rights(struct live *l, struct query_error *error)
+{
+	l->roles_hash = auth_roles_hash(frontend_get_options(l->worker->frontend)->auth);
+	if (!http_request_authenticate(l->http, l->token))
+		return refuse_token(l->http, error);
+	if (l->has_url_token && !may_be_in_url(l->http))
+		return query_error_set(error, QUERY_FORBIDDEN,
+				       "a token in a URL must have the role read; send other tokens in the header "
+				       "Authorization. A role of the setting \"roles\" will do if it cannot write");
+	return l->kind->check_rights(l, error);
+}
+
+bool admission_roles_have_changed(const struct live *l)
+{
+	return l->roles_hash != auth_roles_hash(frontend_get_options(l->worker->frontend)->auth);
 }
 
 enum query_code admission_check(const struct live *l, const struct admission_readiness *r, uint64_t now_ms,

@@ -13,6 +13,9 @@ void admission_update_readiness(struct admission_readiness *r, const struct fron
 
 /* Returns the valid token, or NULL after it has refused the request. All tokens of one request must be equal. */
 const char *admission_authorize(struct http_request *http, const struct live_options *o);
+/* Checks the token again, and its role as last reloaded. */
+enum query_code admission_check_rights(struct live *l, struct query_error *error);
+bool admission_roles_have_changed(const struct live *l); /* since that check */
 /* Returns OVERLOADED if the node has too many live responses. The new one has been counted already. */
 enum query_code admission_check_count(struct frontend *f, struct query_error *error);
 /* Checks the token, the node's readiness, the client's progress and the deadline. QUERY_OK: l may stay open. */

@@ -19,12 +19,14 @@
 #include "common/feed/snapshot.h"
 #include "engine/query/conn.h"
 #include "engine/query/feed/feed_state.h"
+#include "engine/rights/check.h"
 #include "gateway/destinations.h"
 #include "gateway/forward/front_fetch.h"
 #include "gateway/live/follow_options.h"
 #include "gateway/live/live.h"
 #include "gateway/live/pieces.h"
 #include "gateway/live/relay.h"
+#include "gateway/rights.h"
 
 #define RETRY_MS_MAX   250
 #define OFF_GRACE_MS   200  /* A replica may be about to learn of a START FEED that has been acknowledged. */
@@ -36,6 +38,7 @@ struct follower {
 	struct follow_options options;
 	struct piece_cache *cache;
 	struct feed_lines lines;
+	struct table_roles *roles; /* has the role of those lines */
 	struct errmsg note;        /* about the option `tables`, for the first `position` line */
 	struct feed_reader reader; /* on the worker's connection */
 	enum { FINDING, COPYING, STREAMING, RELAYING } phase;
@@ -436,6 +439,43 @@ static void poll_follower(struct live *l)
 		live_end(l, &f->error);
 }
 
+static enum query_code check_tables(const struct follower *f, const struct table_role *role, struct query_error *error)
+{
+	for (size_t i = 0; i < f->options.table_count; i++) {
+		const char *name = f->options.tables[i];
+
+		if (table_role_match(role, RIGHT_SELECT, name, strlen(name)) == TABLE_UNLISTED)
+			return rights_refuse_table(error, role, RIGHT_SELECT, name);
+	}
+	if (table_role_hash(role, RIGHT_SELECT) == 0)
+		return rights_refuse_table(error, role, RIGHT_SELECT, "*");
+	return QUERY_OK;
+}
+
+/* A snapshot must be whole, so it cannot go on with other tables. */
+static enum query_code check_rights(struct live *l, struct query_error *error)
+{
+	struct follower *f = follower_of(l);
+	const uint64_t former_hash = f->lines.role_hash;
+
+	table_roles_release(f->roles);
+	if (rights_find_role(l->http, &f->roles, &f->lines.role, error) != QUERY_OK)
+		return error->code;
+	if (f->lines.role == NULL)
+		return QUERY_OK;
+	if (check_tables(f, f->lines.role, error) != QUERY_OK)
+		return error->code;
+	f->lines.role_hash = table_role_hash(f->lines.role, RIGHT_SELECT);
+	if (f->lines.role_hash == former_hash)
+		return QUERY_OK;
+	piece_release(NULL, 0, f->large_piece);
+	f->large_piece = NULL;
+	if (f->phase == COPYING && f->options.table_count == 0)
+		return query_error_set(error, QUERY_NO_MASTER,
+				       "the role's tables have changed during the snapshot; try again");
+	return QUERY_OK;
+}
+
 static void follower_free(struct live *l)
 {
 	struct follower *f = follower_of(l);
@@ -448,12 +488,14 @@ static void follower_free(struct live *l)
 	piece_release(NULL, 0, f->large_piece);
 	feed_reader_fini(&f->reader);
 	follow_options_fini(&f->options);
+	table_roles_release(f->roles);
 	free(f);
 }
 
 void follow_start(struct piece_cache *cache, struct http_request *http)
 {
-	static const struct live_kind kind = {FRONT_FOLLOWERS, poll_follower, send_position, run_slowly, follower_free};
+	static const struct live_kind kind = {FRONT_FOLLOWERS, poll_follower, send_position,
+					      run_slowly,      check_rights,  follower_free};
 	const struct front_worker *w = http_worker_data(http_request_worker(http));
 	struct follower *f = calloc(1, sizeof(*f));
 	struct feed_state feed;

@@ -91,12 +91,22 @@ static void submit(struct live *l)
 	l->is_on_thread = slow_pool_submit_fill(l->pool, &l->fill) == DB_OK;
 }
 
+/* False: the response has ended. */
+static bool keeps_rights(struct live *l)
+{
+	struct query_error error;
+
+	if (admission_roles_have_changed(l) && admission_check_rights(l, &error) != QUERY_OK)
+		live_end(l, &error);
+	return l->stream != NULL;
+}
+
 static void run_queue(struct live_group *g, uint64_t until_us)
 {
 	struct live *l;
 
 	while ((l = TAILQ_FIRST(&g->queue)) != NULL && clock_mono_us() < until_us) {
-		if (l->stream != NULL && is_due(l)) {
+		if (l->stream != NULL && is_due(l) && keeps_rights(l)) {
 			l->wants_poll = false;
 			l->kind->poll(l);
 			submit(l);
@@ -199,6 +209,7 @@ static void begin_response(struct live *l)
 
 	l->has_begun = true;
 	l->deadline_ms = 0;
+	http_request_audit(l->http, l->query, NULL);
 	if (l->is_event_source) {
 		buf_puts(&field, "retry: 1000\n");
 		live_send(l, &field);
@@ -248,6 +259,9 @@ static void end_stream(struct live *l, const struct query_error *error)
 {
 	struct buf line = {0};
 
+	/* The token of a client that has gone cannot be checked again, which is no denial. */
+	if (error != NULL && query_code_is_denial(error->code) && !atomic_load(http_stream_gone(l->stream)))
+		http_request_audit(l->http, l->query, error);
 	if (error != NULL && !is_error_an_event(l, error)) {
 		http_stream_error(l->stream, error);
 		return;
@@ -317,6 +331,7 @@ static void on_tick(evutil_socket_t fd, short what, void *arg)
 			live_end(l, &error);
 		else if (l->has_begun && !l->is_blocked && now_ms >= l->sent_ms + KEEP_ALIVE_MS)
 			keep_alive(l);
+		l->wants_poll |= admission_roles_have_changed(l);
 		submit(l);
 		enqueue_if_due(l);
 	}
@@ -387,7 +402,7 @@ static void join_group(struct live *l)
 	}
 	TAILQ_INSERT_TAIL(&g->all, l, listed);
 	atomic_fetch_add(&f->live_counts[l->kind->counted_as], 1);
-	if (admission_check_count(f, &error) != QUERY_OK) {
+	if (admission_check_rights(l, &error) != QUERY_OK || admission_check_count(f, &error) != QUERY_OK) {
 		live_end(l, &error);
 		return;
 	}
@@ -415,10 +430,11 @@ void live_start(struct live *l, const struct live_kind *kind, struct http_reques
 		return;
 	}
 	l->http = http;
-	l->role = http_request_limited_role(http);
+	l->role = auth_grant_sql_role(http_request_grant(http));
 	l->pool = l->worker->frontend->slow_pool;
 	l->is_sse = accept != NULL && strcasestr(accept, "text/event-stream") != NULL;
-	l->is_event_source = l->is_sse && options->url_token != NULL;
+	l->has_url_token = options->url_token != NULL;
+	l->is_event_source = l->is_sse && l->has_url_token;
 	l->min_lsn = options->min_lsn;
 	l->deadline_ms = timing.deadline_ms;
 	l->timeout_ms = timing.deadline_ms - timing.started_us / 1000;

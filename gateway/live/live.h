@@ -28,6 +28,9 @@ struct live_kind {
 	/* Called on a slow-query thread after live_run_slowly(), and must not call the functions below. It returns
 	 * false if it gave way to other reads (QUERY_OVER_BUDGET), and is then called again. */
 	bool (*run_slowly)(struct live *l, struct query_conn *c);
+	/* Called before the first poll, and before the next one after the setting `roles` has changed. An error ends the
+	 * response. */
+	enum query_code (*check_rights)(struct live *l, struct query_error *error);
 	void (*free)(struct live *l); /* never from inside one of the functions below, except live_start() */
 };
 
@@ -43,8 +46,9 @@ struct live {
 	uint64_t timeout_ms;  /* the client's, or the default; at most query.timeout_max_ms */
 	atomic_bool is_ended; /* for query_read_limits.cancelled */
 	/* The owner may set these. */
-	uint64_t not_before_ms; /* no poll happens before this clock_mono_ms() */
-	uint64_t deadline_ms;   /* the response then fails with `overdue`; the first output resets it to 0, for none */
+	const struct query_request *query; /* for the audit log; borrowed; NULL: it has no SQL */
+	uint64_t not_before_ms;            /* no poll happens before this clock_mono_ms() */
+	uint64_t deadline_ms; /* the response then fails with `overdue`; the first output resets it to 0, for none */
 	const struct query_error *overdue; /* borrowed; NULL: TIMEOUT, because the node is not ready or is behind */
 	struct slow_pool *pool;            /* for live_run_slowly(); at first the pool of all long reads */
 
@@ -56,6 +60,8 @@ struct live {
 	struct event timer;
 	struct slow_fill fill;
 	uint64_t min_lsn, sent_ms;
+	uint64_t roles_hash; /* at the last check of its rights */
+	bool has_url_token;
 	bool is_event_source; /* is_sse with a token in the URL, as a browser's EventSource sends it */
 	bool is_admitted;     /* the node has been ready, and has reached min_lsn */
 	bool is_blocked;      /* some output still waits for the socket */

@@ -49,7 +49,7 @@ static bool fits(const struct piece *p, const struct feed_lines *l)
 	const struct feed_lines *from = &p->from;
 
 	return from->position.seq == l->position.seq && from->position.tag == l->position.tag &&
-	       from->owes_commit == l->owes_commit && from->is_new == l->is_new &&
+	       from->owes_commit == l->owes_commit && from->is_new == l->is_new && from->role_hash == l->role_hash &&
 	       from->integer_texts == l->integer_texts && from->is_event_stream == l->is_event_stream &&
 	       p->to.position.lsn <= l->last_lsn && (!p->to.is_at_end || from->last_lsn >= l->last_lsn);
 }

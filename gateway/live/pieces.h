@@ -18,7 +18,7 @@ struct piece_cache;
 
 /* The result of one feed_lines_read(). It does not change once it is in the cache. */
 struct piece {
-	struct feed_lines from, to; /* before and after the read; their `tables` are not valid */
+	struct feed_lines from, to; /* before and after the read; their `tables` and `role` are not valid */
 	struct buf text;
 
 	/* Private. */

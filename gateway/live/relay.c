@@ -44,7 +44,7 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 		live_again(r->live);
 }
 
-/* The client's token stays here. */
+/* The client's token stays out of the URL. */
 static void put_path(struct buf *out, const char *options)
 {
 	buf_puts(out, "/changes?");
@@ -55,6 +55,12 @@ static void put_path(struct buf *out, const char *options)
 	}
 	out->len -= !out->failed;
 	buf_put_u8(out, '\0');
+}
+
+/* Partition 1 must see a role that hides tables, which it can only do by the client's token. */
+static bool sends_client_token(const struct relay *r)
+{
+	return r->catalog->self == 1 || http_request_token_kind(r->live->http) == ROLE_TABLES;
 }
 
 static enum db_err start_call(struct relay *r, struct errmsg *em)
@@ -69,7 +75,7 @@ static enum db_err start_call(struct relay *r, struct errmsg *em)
 	struct buf path = {0};
 	const struct roles_view view = role_view(&node->role);
 	struct remote_request request = {.address = is_own ? view.master_http : r->tries.address,
-					 .token = is_own ? l->token : token,
+					 .token = sends_client_token(r) ? l->token : token,
 					 .accept = l->is_sse ? "text/event-stream" : NULL,
 					 .headers = (const char *const[]){id != NULL ? resume : NULL, NULL},
 					 .cluster_id = r->catalog->partitions[1].cluster_id,
@@ -109,7 +115,7 @@ static enum query_code end_call(struct relay *r, struct query_error *error)
 				r->failure.err != DB_OK ? r->failure.text : "bad response");
 	if (why.code != QUERY_NO_MASTER && why.code != QUERY_NOT_FOUND && why.code != QUERY_UNAUTHORIZED)
 		return (*error = why).code;
-	if (why.code == QUERY_UNAUTHORIZED && r->catalog->self != 1)
+	if (why.code == QUERY_UNAUTHORIZED && !sends_client_token(r))
 		partition_contacts_refused(remote_access_contacts(access), &r->tries);
 	if (!partition_contacts_failed(remote_access_contacts(access), &r->tries, clock_mono_ms()) ||
 	    r->live->has_begun)

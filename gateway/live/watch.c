@@ -22,6 +22,7 @@
 #include "gateway/live/live.h"
 #include "gateway/live/watch_request.h"
 #include "gateway/parsed_size.h"
+#include "gateway/rights.h"
 
 #define INLINE_BYTES_MAX ((size_t)256 << 10)
 #define DELAY_FACTOR     4 /* the delay after a run, as a multiple of its duration */
@@ -214,6 +215,11 @@ static void poll_watch(struct live *l)
 	}
 }
 
+static enum query_code check_rights(struct live *l, struct query_error *error)
+{
+	return rights_check_request(l->http, l->query, error);
+}
+
 static void watch_free(struct live *l)
 {
 	struct watch *w = watch_of(l);
@@ -226,8 +232,11 @@ static void watch_free(struct live *l)
 
 void watch_on_request(void *arg, struct http_request *http)
 {
-	static const struct live_kind kind = {
-	    .counted_as = FRONT_WATCHES, .poll = poll_watch, .run_slowly = run_slowly, .free = watch_free};
+	static const struct live_kind kind = {.counted_as = FRONT_WATCHES,
+					      .poll = poll_watch,
+					      .run_slowly = run_slowly,
+					      .check_rights = check_rights,
+					      .free = watch_free};
 	const struct front_worker *worker = http_worker_data(http_request_worker(http));
 	const struct cluster_config *config = worker->frontend->options.config;
 	const struct query_request_limits limits = {config->query.sql_length_max, config->query.statements_max};
@@ -250,6 +259,7 @@ void watch_on_request(void *arg, struct http_request *http)
 			w->lsn = options.min_lsn; /* It may be another partition's, which this node never reaches. */
 			options.min_lsn = 0;
 		}
+		w->live.query = w->query;
 		live_start(&w->live, &kind, http, &options);
 	} else {
 		http_reply_error(http, &w->error);

@@ -2,6 +2,7 @@
 #include "node/monitoring/facts.h"
 
 #include <fcntl.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <unistd.h>
@@ -78,6 +79,14 @@ static void add_unpartitioned(struct json *to, sqlite3 *db, struct errmsg *em)
 	sqlite3_free(names);
 }
 
+static void add_roles_hash(struct json *to, const struct frontend *frontend)
+{
+	char text[2 * sizeof(uint64_t) + 1];
+
+	snprintf(text, sizeof(text), "%016" PRIx64, auth_roles_hash(frontend->options.auth));
+	json_add_string(to, fact_key(FACT_ROLES_HASH), text);
+}
+
 static void add_bulk_insert(struct json *to, struct frontend *frontend)
 {
 	pthread_mutex_lock(&frontend->mutex);
@@ -96,6 +105,7 @@ static void add_group(struct json *to, struct frontend *frontend)
 	away = frontend->partitions_away;
 	outdated = frontend->partitions_outdated;
 	add_partitions(to, fact_key(FACT_FEED_DIFFERS), frontend->feed_differs);
+	add_partitions(to, fact_key(FACT_ROLES_DIFFER), frontend->roles_differ);
 	add_partitions(to, fact_key(FACT_PARTITIONS_UNARCHIVED), frontend->partitions_unarchived);
 	pthread_mutex_unlock(&frontend->mutex);
 	if (frontend->fence.witness != 0)
@@ -196,6 +206,7 @@ static char *gather(struct facts *f, struct errmsg *em)
 		json_add_bool(facts, fact_key(FACT_FAULTY_OPTIMIZATIONS), true);
 	if (ignored != NULL)
 		json_add_string(facts, fact_key(FACT_IGNORED_NAMESPACE), ignored);
+	add_roles_hash(facts, env->frontend);
 	add_bulk_insert(facts, env->frontend);
 	add_disk_use(facts, f);
 	add_exposure(facts, f, em);

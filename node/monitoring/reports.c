@@ -424,8 +424,8 @@ void reports_on_request(void *env, struct http_request *req)
 	*job = (struct job){r, .task.run = on_done, .worker = http_request_worker(req), .req = req};
 	if (!find_report(job, http_request_path(req)))
 		http_reply_errorf(req, QUERY_NOT_FOUND, "no such partition or report");
-	else if (job->report->put == put_archive && http_request_limited_role(req) < AUTH_ADMIN)
-		http_refuse_token(req, AUTH_ADMIN);
+	else if (job->report->put == put_archive && !http_request_may(req, AUTH_ADMIN, ROLE_BACKUP))
+		http_refuse_token(req, AUTH_ADMIN, ROLE_BACKUP);
 	else if (!parse_options(job, http_request_options(req)))
 		http_reply_errorf(req, QUERY_BAD_REQUEST, "the only option is last=N, with N from 1 to 10000");
 	else if (!start_job(r, job))

@@ -40,21 +40,6 @@ static bool is_local(const struct planner *p, const struct statement_plan *plan,
 	       group_find_kinds(p->conn, plan->statement.sql, error).named[TABLE_COPIED][0] == '\0';
 }
 
-/* The clauses of an advisory lock are in comments. Without any, the main SELECT locks. False: nothing locks. */
-static bool spell_advisory(struct buf *text, bool is_dml)
-{
-	struct sql_lexer l = {(char *)text->data, (char *)text->data + text->len};
-	struct lock_clauses clauses;
-
-	sql_uncomment_locks((char *)text->data, l.end);
-	if (sql_find_lock_clauses(&clauses, l.p, l.end) || is_dml)
-		return clauses.count > 0;
-	for (struct sql_token t; sql_token_next(&l, &t) && !sql_token_is_mark(&t, ';');)
-		text->len = (size_t)(t.end - (char *)text->data);
-	buf_puts(text, " FOR UPDATE");
-	return sql_find_lock_clauses(&clauses, (char *)text->data, (char *)text->data + text->len);
-}
-
 enum query_code plan_locks_place(struct planner *p, struct statement_plan *plan, sqlite3_stmt *stmt,
 				 struct query_error *error)
 {
@@ -74,7 +59,7 @@ enum query_code plan_locks_place(struct planner *p, struct statement_plan *plan,
 		return error->code;
 	buf_puts(&locks->spelled, locks->sql);
 	if (locks->are_advisory && !locks->spelled.failed)
-		locks->are_wanted = spell_advisory(&locks->spelled, plan->target != NULL);
+		locks->are_wanted = sql_spell_advisory_locks(&locks->spelled, plan->target != NULL);
 	if (locks->spelled.failed)
 		return query_error_set_memory(error);
 	parameters_number(&locks->numbered, stmt, (const char *)locks->spelled.data, locks->spelled.len);

@@ -26,7 +26,8 @@ struct peer {
 	uint8_t flags;
 	uint64_t process, revision; /* as in its struct fence; 0: no answer, or release 0.3.0 */
 	uint32_t archive_hash;
-	struct rd marks; /* that it has for the sender */
+	struct rd marks;     /* that it has for the sender */
+	uint64_t roles_hash; /* after the marks, where releases before 0.6.0 ignore it; 0: it has no roles */
 };
 
 static struct peer read_peer(const struct step_reply *reply)
@@ -39,6 +40,8 @@ static struct peer read_peer(const struct step_reply *reply)
 	peer.archive_hash = rd_u32le(&peer.marks);
 	if (peer.marks.bad || peer.flags == '{')
 		return (struct peer){0};
+	if (peer.marks.left % MARK_SIZE == sizeof(uint64_t))
+		peer.roles_hash = load_u64le(peer.marks.p + peer.marks.left - sizeof(uint64_t));
 	return peer;
 }
 
@@ -162,6 +165,7 @@ void heartbeat_answer(struct front_request *req)
 		reply.generation = has_started && fence->witness == 0 ? c->generation : 0;
 		reply.lsn = MAX(reply.lsn, MAX(highest, stored));
 	}
+	buf_put_u64le(&answer, auth_roles_hash(w->frontend->options.auth));
 	reply.answer = answer.data;
 	reply.answer_len = answer.len;
 	step_reply_encode_head(&body, &reply);
@@ -251,6 +255,7 @@ static void on_other(struct heartbeat *h, const struct catalog *c, unsigned p, c
 	bool is_away = reply->error.code != QUERY_OK && reply->error.code != QUERY_OVERLOADED;
 	bool is_unwritable = is_away || peer.flags & (IS_OUTDATED | IS_FULL);
 	bool differs = peer.process != 0 && has_feed(h->worker) != ((peer.flags & HAS_FEED) != 0);
+	bool has_other_roles = peer.process != 0 && peer.roles_hash != auth_roles_hash(f->options.auth);
 
 	verify(h->worker, c, p, peer.marks);
 	note_report(h, p, (struct mark){reply->generation, reply->lsn});
@@ -262,6 +267,7 @@ static void on_other(struct heartbeat *h, const struct catalog *c, unsigned p, c
 	(peer.flags & IS_OUTDATED ? partition_set_add : partition_set_remove)(&f->partitions_outdated, p);
 	(is_unwritable ? partition_set_add : partition_set_remove)(&f->partitions_unwritable, p);
 	(differs ? partition_set_add : partition_set_remove)(&f->feed_differs, p);
+	(has_other_roles ? partition_set_add : partition_set_remove)(&f->roles_differ, p);
 	if (reply->status == STEP_STATUS_OK)
 		(peer.process == 0 ? partition_set_add : partition_set_remove)(&f->partitions_unmarked, p);
 	if (peer.process != 0 && MIN(p, c->self) == 1)
@@ -408,6 +414,7 @@ static void ask_others(struct heartbeat *h, const struct catalog *c, bool is_due
 	pthread_mutex_lock(&f->mutex);
 	for (unsigned i = 0; i < 2; i++) {
 		f->feed_differs.bits[i] &= c->members.bits[i];
+		f->roles_differ.bits[i] &= c->members.bits[i];
 		f->partitions_away.bits[i] &= c->members.bits[i];
 		f->partitions_unarchived.bits[i] &= c->members.bits[i];
 		f->partitions_unmarked.bits[i] &= c->members.bits[i];

@@ -327,7 +327,7 @@ static const struct command {
      "      --accept-loss   start again with the best surviving node's database\n"},
     {"token add", command_token_add, NO_NAME,
      "  token add NAME --role R    make a token and print it, once\n"
-     "      --role R        read, write or admin\n"
+     "      --role R        read, write, admin, monitor, backup, migrate, or a key of the setting roles\n"
      "      --expires T     until T: RFC 3339, seconds since 1970, or 90d, 12h, 30m from now (never)\n"},
     {"token list", command_token_list, NULL,
      "  token list      show names, roles and ends of the tokens\n"

@@ -22,8 +22,11 @@
 #include "engine/query/extensions.h"
 #include "supervisor/commands/status_partitions.h"
 #include "supervisor/commands/status_text.h"
+#include "supervisor/datadir/adopt.h"
 #include "supervisor/process/procfs.h"
 
+#define RELOAD_TIMEOUT_MS 2000u
+#define RELOAD_POLL_MS    5
 #define CALL_TIMEOUT_MS       5000u
 #define SWITCHOVER_POLL_MS    10
 #define SWITCHOVER_TIMEOUT_MS 60000u
@@ -283,9 +286,44 @@ enum exit_code command_replicas(const struct arguments *a)
 
 /* ---- reload */
 
+/* An older node answers with an error, which counts as done. */
+static bool has_reloaded(unsigned node)
+{
+	struct json *answer;
+	const enum db_err err = datadir_ask(node, "{\"command\":\"reload-status\"}", RELOAD_TIMEOUT_MS, &answer, NULL);
+	const bool is_done = err == DB_OK && !json_get_bool(answer, "reloading");
+
+	json_free(answer);
+	return is_done;
+}
+
+/* The supervisor only signals the nodes, but a right that was taken away must be gone when the command returns. */
+static void await_reloaded_nodes(void)
+{
+	const uint64_t deadline_ms = clock_mono_ms() + RELOAD_TIMEOUT_MS;
+	struct process processes[CONFIG_NODES_MAX];
+	struct roster roster;
+
+	adopt_running(processes, &roster);
+	for (unsigned i = 0; i < CONFIG_NODES_MAX; i++) {
+		const unsigned node = roster.nodes[i].number;
+
+		while (processes[i].pidfd >= 0 && !process_gone(&processes[i]) && !has_reloaded(node)) {
+			if (clock_mono_ms() >= deadline_ms) {
+				fprintf(stderr, "warning: node%u has not confirmed the reload yet\n", node);
+				break;
+			}
+			poll(NULL, 0, RELOAD_POLL_MS);
+		}
+		process_close(&processes[i]);
+	}
+}
+
 enum exit_code command_reload(const struct arguments *a)
 {
 	enum exit_code code = command_enter(a->data_dir);
 
-	return code == EXIT_OK ? have_done(a->data_dir, "reload", json_new_object(), "change", 0) : code;
+	if (code == EXIT_OK && (code = have_done(a->data_dir, "reload", json_new_object(), "change", 0)) == EXIT_OK)
+		await_reloaded_nodes();
+	return code;
 }

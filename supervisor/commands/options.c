@@ -40,7 +40,6 @@ static const struct option_row {
 		EXPIRY,
 		NAME,
 		REPLICAS,
-		ROLE,
 		TO_END,
 		TO_LSN,
 		TO_TIME
@@ -82,7 +81,7 @@ static const struct option_row {
     {"readonly", FLAG, FIELD(readonly), 0, NULL},
     {"replicas", REPLICAS, FIELD(config.replicas), REPLICAS_MAX, "a number from 0 to " RANGE_TO(REPLICAS_MAX)},
     {"restore-from", BUCKET, FIELD(restore_from), 0, "a URL like s3://BUCKET/PREFIX"},
-    {"role", ROLE, FIELD(role), 0, "read, write or admin"},
+    {"role", TEXT, FIELD(role), 0, A_TEXT},
     {"seconds", NUMBER, FIELD(seconds), SECONDS_MAX, "a number from 1 to " RANGE_TO(SECONDS_MAX)},
     {"settings", PATH, FIELD(config.settings), 0, "a path"},
     {"standby", FLAG, FIELD(config.joins), 0, NULL},
@@ -160,8 +159,6 @@ static bool take_value(struct arguments *a, const struct option_row *o, const ch
 	case REPLICAS:
 		a->config.has_replicas = true;
 		return parse_number(value, 0, o->max, field);
-	case ROLE:
-		return auth_role_parse(value, field);
 	case TO_END:
 		return take_goal(a, REPLAY_TO_END);
 	case TO_LSN:

@@ -10,7 +10,6 @@
 #include <stdint.h>
 
 #include "common/archive/replay.h"
-#include "common/auth/role.h"
 #include "supervisor/datadir/datadir.h"
 
 enum exit_code { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2, EXIT_UNREACHABLE = 3 };
@@ -35,13 +34,13 @@ struct arguments {
 	const char *partitions_at;
 	const char *peers;
 	const char *restore_from;
+	const char *role;
 	const char *to;
 	unsigned last;
 	unsigned partition;
 	unsigned seconds;
 	struct replay_goal goal;
 	unsigned goals; /* how many of --to-lsn, --to-time, --to-end */
-	enum auth_role role;
 	uint64_t expires_us;
 };
 

@@ -10,9 +10,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "common/auth/token_share.h"
+#include "common/auth/table_roles.h"
 #include "common/file/audit.h"
 #include "common/base/clock.h"
 #include "common/json/json.h"
@@ -27,6 +29,8 @@
 
 #define NODE_TIMEOUT_MS 2000u
 #define RETRY_MS        10
+
+#define ROLE_CHOICES "read, write or admin; monitor, backup or migrate; or a key of the setting \"roles\""
 
 /* Enters the data directory and loads its tokens. lock NULL: only to read. */
 static enum db_err open_tokens(const char *data_dir, struct cluster_config *config, struct token_file *f, int *lock,
@@ -57,6 +61,7 @@ struct told {
 	struct thread thread;
 	struct errmsg em; /* the outcome */
 	bool accepts_short;
+	bool is_older;  /* it has answered, and knows only the ranked roles */
 	bool has_ended; /* then the outcome does not matter: the next process reads the file */
 };
 
@@ -84,6 +89,7 @@ static void tell(void *arg)
 	else if (strtoull(checksum, NULL, 16) != n->checksum)
 		errmsg_set(&n->em, DB_INVALID, "it has another version of the tokens file");
 	n->accepts_short = json_get(answer, TOKEN_SHORT_KEY) != NULL;
+	n->is_older = checksum != NULL && json_get(answer, TOKEN_ROLES_KEY) == NULL;
 	json_free(answer);
 }
 
@@ -162,6 +168,51 @@ static enum token_form choose_form(const struct token_file *f, const struct clus
 	return TOKEN_LONG;
 }
 
+/* As token_hosts_find_older(), on a single host. */
+static unsigned find_older(uint64_t checksum)
+{
+	struct told nodes[CONFIG_NODES_MAX];
+	unsigned running = tell_all(nodes, checksum);
+
+	for (const struct told *n = nodes; n < nodes + running; n++)
+		if (n->is_older && !n->has_ended)
+			return n->number;
+	return 0;
+}
+
+/* An older node would refuse the token, so its client would fail whenever it met one. */
+static enum db_err check_nodes_know_roles(const struct token_file *f, const struct cluster_config *config,
+					  struct errmsg *em)
+{
+	struct members members;
+	unsigned number =
+	    token_hosts_load(&members) ? token_hosts_find_older(&members, config) : find_older(f->checksum);
+	const char *older = number != 0 ? "node" : "partition ";
+
+	if (number == 0 && (number = other_partitions_find_older()) == 0)
+		return DB_OK;
+	return errmsg_set(em, DB_BUSY,
+			  "%s%u runs an older release, which knows only the roles read, write and admin: finish the "
+			  "upgrade first",
+			  older, number);
+}
+
+static enum db_err find_role(struct token_entry *e, const char *name, const struct cluster_config *config,
+			     struct errmsg *em)
+{
+	struct table_roles *roles;
+	bool is_defined;
+
+	if (auth_role_parse(name, &e->role))
+		return DB_OK;
+	if ((roles = table_roles_create(config)) == NULL)
+		return errmsg_set(em, DB_NOMEM, "out of memory");
+	e->role_id = role_id(name);
+	is_defined = table_roles_name(roles, e->role_id) != NULL;
+	table_roles_release(roles);
+	return is_defined ? DB_OK : errmsg_set(em, DB_INVALID, "--role takes " ROLE_CHOICES ", not \"%.80s\"", name);
+}
+
 /* Returns when the nodes have f, in which the token with this id was added or removed. False: see what is printed. */
 static bool put_in_force(const struct token_file *f, const struct cluster_config *config, const char *id, int *lock)
 {
@@ -210,7 +261,7 @@ static void audit(const char *action, const char *name, const char *detail, cons
 enum exit_code command_token_add(const struct arguments *a)
 {
 	const char *name = a->address;
-	struct token_entry entry = {.role = a->role, .created_us = clock_wall_us(), .expires_us = a->expires_us};
+	struct token_entry entry = {.created_us = clock_wall_us(), .expires_us = a->expires_us};
 	char token[TOKEN_TEXT_LEN + 1], until[TIME_TEXT_MAX] = "never", detail[128];
 	struct cluster_config config;
 	struct errmsg em = {0};
@@ -220,28 +271,31 @@ enum exit_code command_token_add(const struct arguments *a)
 	bool inside;
 	int lock = -1;
 
-	if (a->role == AUTH_NONE)
-		return options_error("--role is missing: read, write or admin", NULL);
+	if (a->role == NULL)
+		return options_error("--role is missing: " ROLE_CHOICES, NULL);
 	if (a->expires_us != 0)
 		time_text_put(a->expires_us, until);
 	err = open_tokens(a->data_dir, &config, &f, &lock, &em);
+	if (err == DB_OK)
+		err = find_role(&entry, a->role, &config, &em);
 	inside = err == DB_OK;
 	if (err == DB_OK && a->expires_us != 0 && a->expires_us <= entry.created_us)
 		err = errmsg_set(&em, DB_INVALID, "--expires is a time that has passed");
 	if (err == DB_OK && strlen(name) >= sizeof(entry.name))
 		err = errmsg_set(&em, DB_INVALID, "a token's name has at most %d characters", TOKEN_NAME_MAX);
+	if (err == DB_OK && entry.role_id != 0)
+		err = check_nodes_know_roles(&f, &config, &em);
 	if (err == DB_OK) {
 		snprintf(entry.name, sizeof(entry.name), "%s", name);
 		err = token_file_add(&f, &entry, choose_form(&f, &config), config.cluster_id, token, &em);
 	}
 	if (err == DB_OK)
 		err = token_file_store(&f, DATADIR_TOKENS, config.cluster_id, &em);
-	snprintf(detail, sizeof(detail), ", role %s, expires %s", auth_role_name(a->role), until);
+	snprintf(detail, sizeof(detail), ", role %s, expires %s", a->role, until);
 	if (inside)
 		audit("token-add", name, detail, err == DB_OK ? NULL : &em);
 	if (err == DB_OK) {
-		fprintf(stderr, "token \"%s\", role %s, expires %s; it is shown this once\n", name,
-			auth_role_name(a->role), until);
+		fprintf(stderr, "token \"%s\", role %s, expires %s; it is shown this once\n", name, a->role, until);
 		code = print_token(token, put_in_force(&f, &config, f.entries[f.count - 1].id, &lock));
 	} else {
 		code = command_report(err, &em);
@@ -292,18 +346,37 @@ enum exit_code command_token_revoke(const struct arguments *a)
 
 /* ---- list */
 
-static void print_line(const struct token_entry *e, uint64_t now_us)
+/* The file has only the id of a role that is not ranked. */
+static const char *role_of(const struct token_entry *e, const struct table_roles *roles)
+{
+	const char *name = e->role_id != 0 ? table_roles_name(roles, e->role_id) : auth_role_name(e->role);
+
+	return name != NULL ? name : "(undefined)";
+}
+
+static void print_line(const struct token_entry *e, const char *role, int role_width, uint64_t now_us)
 {
 	char created[TIME_TEXT_MAX], expires[TIME_TEXT_MAX];
 
 	time_text_put(e->created_us, created);
 	time_text_put(e->expires_us, expires);
-	printf("%-24s  %-5s  %s  %-27s  %s%s\n", e->name, auth_role_name(e->role), e->id, created,
+	printf("%-24s  %-*s  %s  %-27s  %s%s\n", e->name, role_width, role, e->id, created,
 	       e->expires_us == 0 ? "never" : expires,
 	       e->expires_us != 0 && e->expires_us <= now_us ? "  expired" : "");
 }
 
-static struct json *entry_json(const struct token_entry *e, uint64_t now_us)
+static void print_lines(const struct token_file *f, const struct table_roles *roles, uint64_t now_us)
+{
+	int width = (int)strlen("admin");
+
+	for (size_t i = 0; i < f->count; i++)
+		width = MAX(width, (int)strlen(role_of(&f->entries[i], roles)));
+	printf("%-24s  %-*s  %-12s  %-27s  %s\n", "NAME", width, "ROLE", "ID", "CREATED", "EXPIRES");
+	for (size_t i = 0; i < f->count; i++)
+		print_line(&f->entries[i], role_of(&f->entries[i], roles), width, now_us);
+}
+
+static struct json *entry_json(const struct token_entry *e, const char *role, uint64_t now_us)
 {
 	struct json *to = json_new_object();
 	char created[TIME_TEXT_MAX], expires[TIME_TEXT_MAX];
@@ -311,7 +384,7 @@ static struct json *entry_json(const struct token_entry *e, uint64_t now_us)
 	time_text_put(e->created_us, created);
 	time_text_put(e->expires_us, expires);
 	json_add_string(to, "name", e->name);
-	json_add_string(to, "role", auth_role_name(e->role));
+	json_add_string(to, "role", role);
 	json_add_string(to, "id", e->id);
 	json_add_string(to, "created", created);
 	json_add_string(to, "expires", e->expires_us == 0 ? NULL : expires);
@@ -319,14 +392,15 @@ static struct json *entry_json(const struct token_entry *e, uint64_t now_us)
 	return to;
 }
 
-static enum db_err print_json(const struct token_file *f, uint64_t now_us, struct errmsg *em)
+static enum db_err print_json(const struct token_file *f, const struct table_roles *roles, uint64_t now_us,
+			      struct errmsg *em)
 {
 	struct json *list = json_new_array();
 	size_t i;
 	bool ok;
 
 	for (i = 0; i < f->count; i++)
-		json_add(list, NULL, entry_json(&f->entries[i], now_us));
+		json_add(list, NULL, entry_json(&f->entries[i], role_of(&f->entries[i], roles), now_us));
 	ok = json_print(list);
 	json_free(list);
 	return ok ? DB_OK : errmsg_set(em, DB_NOMEM, "out of memory");
@@ -339,19 +413,21 @@ enum exit_code command_token_list(const struct arguments *a)
 	struct errmsg em = {0};
 	struct token_file f;
 	enum db_err err = open_tokens(a->data_dir, &config, &f, NULL, &em);
+	struct table_roles *roles = err == DB_OK ? table_roles_create(&config) : NULL;
 	size_t i, count = f.count;
 
+	if (err == DB_OK && roles == NULL)
+		err = errmsg_set(&em, DB_NOMEM, "out of memory");
 	for (i = f.count = 0; i < count; i++)
 		if (!token_is_partition(&f.entries[i]))
 			f.entries[f.count++] = f.entries[i];
 	if (err == DB_OK && a->json)
-		err = print_json(&f, now_us, &em);
+		err = print_json(&f, roles, now_us, &em);
 	else if (err == DB_OK && f.count == 0)
 		printf("there are no tokens besides the first, in the file \"token\"\n");
 	else if (err == DB_OK)
-		printf("%-24s  %-5s  %-12s  %-27s  %s\n", "NAME", "ROLE", "ID", "CREATED", "EXPIRES");
-	for (i = 0; err == DB_OK && !a->json && i < f.count; i++)
-		print_line(&f.entries[i], now_us);
+		print_lines(&f, roles, now_us);
+	table_roles_release(roles);
 	token_file_fini(&f);
 	if (err == DB_OK && fflush(stdout) != 0)
 		err = errmsg_set(&em, DB_IO, "cannot write the list");

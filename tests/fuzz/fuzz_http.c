@@ -152,14 +152,14 @@ static void close_server(void)
 static void open_server(void)
 {
 	static const struct http_route routes[] = {
-	    {"/echo", HTTP_POST, HTTP_OPEN, AUTH_NONE, handle_echo},
-	    {"/get", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, handle_get},
-	    {"/later*", HTTP_GET | HTTP_POST | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, handle_later},
-	    {"/stream", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, handle_stream},
-	    {"/secret", HTTP_GET | HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, handle_get},
-	    {"/upload", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, handle_upload},
-	    {"/mixed", HTTP_POST, HTTP_TOKEN_OR_BODY, AUTH_NONE, handle_body_token},
-	    {NULL, 0, HTTP_OPEN, AUTH_NONE, NULL},
+	    {"/echo", HTTP_POST, HTTP_OPEN, AUTH_NONE, handle_echo, 0},
+	    {"/get", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, handle_get, 0},
+	    {"/later*", HTTP_GET | HTTP_POST | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, handle_later, 0},
+	    {"/stream", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, handle_stream, 0},
+	    {"/secret", HTTP_GET | HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, handle_get, 0},
+	    {"/upload", HTTP_POST, HTTP_TOKEN, AUTH_ADMIN, handle_upload, 0},
+	    {"/mixed", HTTP_POST, HTTP_TOKEN_OR_BODY, AUTH_NONE, handle_body_token, 0},
+	    {NULL, 0, HTTP_OPEN, AUTH_NONE, NULL, 0},
 	};
 	static const uint8_t no_cluster[16];
 	struct http_options options = {

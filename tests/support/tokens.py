@@ -49,3 +49,25 @@ def get(c, token, path, node=None):
 def metric(c, node, name):
     text = get(c, c.token, "/metrics", node).text
     return int(re.search(r"^grizzly_%s\{[^}]*\} (\d+)$" % name, text, re.M).group(1))
+
+
+def client_with(c, token, node=None):
+    client = c.client(node, keep_alive=True)
+    client.token = token
+    return client
+
+
+def reload_with(c, **settings):
+    """Returns when this host's nodes have these outermost settings."""
+    c.config.update(settings)
+    c.write_config()
+    done = c.command("reload")
+    if "has not confirmed" in done.stderr:
+        raise MissedDeadline(done.stderr)
+    assert done.returncode == 0, done
+
+
+def assert_denied(answer, *words):
+    """The role has refused the request, with all these words in its message."""
+    error = answer.must_fail(403, "FORBIDDEN")
+    assert error["reason"] == "role" and all(word in error["message"] for word in words), answer.text

@@ -24,6 +24,8 @@ static void check(const struct route_case *c)
 
 		if (facts.role == AUTH_NONE)
 			facts.role = AUTH_ADMIN;
+		if (facts.rank == AUTH_NONE)
+			facts.rank = facts.role;
 		if (facts.max_lag_ms == 0)
 			facts.max_lag_ms = UINT64_MAX;
 		route = route_of(&facts);

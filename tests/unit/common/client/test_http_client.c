@@ -117,11 +117,11 @@ static void handle_stream(void *arg, struct http_request *req)
 }
 
 static const struct http_route routes[] = {
-    {"/echo", HTTP_POST, HTTP_OPEN, AUTH_NONE, handle_echo},
-    {"/secret", HTTP_GET, HTTP_TOKEN, AUTH_READ, handle_secret},
-    {"/never", HTTP_POST, HTTP_OPEN, AUTH_NONE, handle_never},
-    {"/stream", HTTP_GET, HTTP_OPEN, AUTH_NONE, handle_stream},
-    {NULL, 0, HTTP_OPEN, AUTH_NONE, NULL},
+    {"/echo", HTTP_POST, HTTP_OPEN, AUTH_NONE, handle_echo, 0},
+    {"/secret", HTTP_GET, HTTP_TOKEN, AUTH_READ, handle_secret, 0},
+    {"/never", HTTP_POST, HTTP_OPEN, AUTH_NONE, handle_never, 0},
+    {"/stream", HTTP_GET, HTTP_OPEN, AUTH_NONE, handle_stream, 0},
+    {NULL, 0, HTTP_OPEN, AUTH_NONE, NULL, 0},
 };
 
 static void site_open(struct site *site)

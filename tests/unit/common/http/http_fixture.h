@@ -260,15 +260,15 @@ static inline void on_worker_stop(void *arg, struct http_worker *worker, void *d
 }
 
 static const struct http_route routes[] = {
-    {"/echo", HTTP_POST, HTTP_OPEN, AUTH_NONE, handle_echo},
-    {"/get", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, handle_get},
-    {"/secret", HTTP_GET | HTTP_POST, HTTP_TOKEN, AUTH_READ, handle_get},
-    {"/mixed", HTTP_POST, HTTP_TOKEN_OR_BODY, AUTH_NONE, handle_mixed},
-    {"/later", HTTP_GET | HTTP_POST, HTTP_OPEN, AUTH_NONE, handle_later},
-    {"/stream", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, handle_stream},
-    {"/loop", HTTP_GET, HTTP_OPEN, AUTH_NONE, handle_loop},
-    {"/body-token", HTTP_POST, HTTP_TOKEN_OR_BODY, AUTH_NONE, handle_body_token},
-    {NULL, 0, HTTP_OPEN, AUTH_NONE, NULL},
+    {"/echo", HTTP_POST, HTTP_OPEN, AUTH_NONE, handle_echo, 0},
+    {"/get", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, handle_get, 0},
+    {"/secret", HTTP_GET | HTTP_POST, HTTP_TOKEN, AUTH_READ, handle_get, 0},
+    {"/mixed", HTTP_POST, HTTP_TOKEN_OR_BODY, AUTH_NONE, handle_mixed, 0},
+    {"/later", HTTP_GET | HTTP_POST, HTTP_OPEN, AUTH_NONE, handle_later, 0},
+    {"/stream", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, handle_stream, 0},
+    {"/loop", HTTP_GET, HTTP_OPEN, AUTH_NONE, handle_loop, 0},
+    {"/body-token", HTTP_POST, HTTP_TOKEN_OR_BODY, AUTH_NONE, handle_body_token, 0},
+    {NULL, 0, HTTP_OPEN, AUTH_NONE, NULL, 0},
 };
 
 static inline void site_open(struct site *site, struct http_options options)

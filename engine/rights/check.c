@@ -1,0 +1,260 @@
+/* check.c - see check.h. */
+#include "engine/rights/check.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/base/known_texts.h"
+#include "common/sql/lock_clause.h"
+#include "common/sql/statement_kind.h"
+#include "common/sql/table.h"
+#include "engine/query/functions/django/django_functions.h"
+#include "engine/query/functions/sql_functions.h"
+#include "engine/query/pragmas.h"
+#include "engine/rights/needs.h"
+
+#define PRAGMA_PREFIX "pragma_"
+#define OWN_PREFIX    "grizzly_" /* of the functions and modules that the node's own SQL uses */
+
+enum query_code rights_refuse_table(struct query_error *error, const struct table_role *role, enum table_right right,
+				    const char *table)
+{
+	return query_error_deny(error, ROLE_NAMED "\"%s\" lacks the right %s on \"%.200s\"", table_role_name(role),
+				table_right_name(right), table);
+}
+
+static bool refuse(struct rights_check *c, const char *before, const char *name, const char *after)
+{
+	query_error_deny(c->error, ROLE_NAMED "\"%s\" does not allow %s%.200s%s", table_role_name(c->role), before,
+			 name, after);
+	return false;
+}
+
+/* ---- names */
+
+static bool has_prefix(const char *name, const char *prefix)
+{
+	return strncasecmp(name, prefix, strlen(prefix)) == 0;
+}
+
+static bool is_any(const char *name, const char *names)
+{
+	return sql_token_is_any(&(struct sql_token){.kind = SQL_TOKEN_WORD, name, name + strlen(name)}, names);
+}
+
+/* Valid until the next call. */
+static const char *unquote(struct rights_check *c, const struct sql_token *t)
+{
+	if (!buf_reserve(&c->name, (size_t)(t->end - t->start) + 1)) {
+		query_error_set_memory(&c->failure);
+		return "";
+	}
+	sql_unquote((char *)c->name.data, t->start, t->end);
+	return (const char *)c->name.data;
+}
+
+static const struct schema_names *schema_of(struct rights_check *c)
+{
+	if (!c->is_schema_fresh)
+		schema_names_refresh(c->schema, c->conn, &c->failure);
+	c->is_schema_fresh = true;
+	return c->schema;
+}
+
+static enum table_type type_of(struct rights_check *c, const char *name)
+{
+	return schema_names_find_table(schema_of(c), name);
+}
+
+/* A table hides the module of its name. SQLite and the node register those with a prefix only when they need them. */
+static bool is_module(struct rights_check *c, const char *name)
+{
+	return type_of(c, name) == TYPE_MISSING && (has_prefix(name, PRAGMA_PREFIX) || has_prefix(name, OWN_PREFIX) ||
+						    schema_names_has_module(schema_of(c), name));
+}
+
+/* These have other tables' rows or statistics, so no wildcard matches them. */
+static bool is_system_name(struct rights_check *c, const char *name)
+{
+	return sql_name_is_internal(name) || type_of(c, name) == TYPE_SHADOW || is_module(c, name);
+}
+
+static bool has_right(struct rights_check *c, enum table_right right, const char *name)
+{
+	const enum table_match match = table_role_match(c->role, right, name, strlen(name));
+
+	return match == TABLE_BY_NAME || (match == TABLE_BY_WILDCARD && !is_system_name(c, name));
+}
+
+static bool require_right(struct rights_check *c, enum table_right right, const char *name)
+{
+	return has_right(c, right, name) || rights_refuse_table(c->error, c->role, right, name) == QUERY_OK;
+}
+
+/* ---- tables */
+
+/* The node answers the PRAGMAs from PRAGMA_SETTLED on itself, and refuses the switches that need an admin. */
+static bool is_harmless(const struct pragma *pragma)
+{
+	return pragma != NULL && (pragma->describes_schema || pragma->rule >= PRAGMA_SETTLED);
+}
+
+static bool is_public_module(struct rights_check *c, const char *name)
+{
+	if (has_prefix(name, PRAGMA_PREFIX) ? !is_harmless(pragma_find(name + strlen(PRAGMA_PREFIX)))
+					    : !is_any(name, "json_each json_tree"))
+		return false;
+	return type_of(c, name) == TYPE_MISSING;
+}
+
+/* Any other argument than a string could name any index. */
+static bool allows_vector_search(struct rights_check *c, const struct need *need)
+{
+	struct sql_lexer l = {need->name.end, need->end};
+	const struct sql_token argument = sql_take_mark(&l, '(') ? sql_token_take(&l) : (struct sql_token){0};
+	const char *index, *table;
+
+	if (argument.kind != SQL_TOKEN_QUOTED || *argument.start != '\'' || !sql_take_mark(&l, ','))
+		return refuse(c, "vector_top_k()", "", ", unless its first argument is a string literal");
+	index = unquote(c, &argument);
+	table = schema_names_find_index(schema_of(c), index);
+	if (has_prefix(index, "main.")) { /* The search takes whichever of the two names it finds first. */
+		if (table != NULL && !require_right(c, RIGHT_SELECT, table))
+			return false;
+		table = schema_names_find_index(schema_of(c), index + strlen("main.")) ?: table;
+	}
+	return table != NULL ? require_right(c, RIGHT_SELECT, table)
+			     : refuse(c, "vector_top_k() on \"", index, "\", which is no index");
+}
+
+/* FOR UPDATE locks no rows of a table-valued function. */
+static bool allows_table(struct rights_check *c, const struct need *need, const char *name)
+{
+	const bool may_read = need->right == RIGHT_SELECT || need->right == RIGHT_UPDATE;
+
+	if (may_read && is_any(name, "vector_top_k") && is_module(c, name))
+		return allows_vector_search(c, need);
+	if (need->right == RIGHT_SELECT &&
+	    is_any(name, "sqlite_schema sqlite_master sqlite_temp_schema sqlite_temp_master"))
+		return true;
+	return (may_read && is_public_module(c, name)) || require_right(c, need->right, name);
+}
+
+/* SQLite might find the table where the walk has seen the CTE, so the two must not have one name. */
+static bool allows_cte(struct rights_check *c, const char *name)
+{
+	if (has_right(c, RIGHT_SELECT, name) || (type_of(c, name) == TYPE_MISSING && !is_system_name(c, name)) ||
+	    is_public_module(c, name))
+		return true;
+	rights_refuse_table(c->error, c->role, RIGHT_SELECT, name);
+	snprintf(strchr(c->error->message, '\0'), sizeof(c->error->message) - strlen(c->error->message),
+		 "; give the common table expression another name");
+	return false;
+}
+
+/* ---- functions and PRAGMAs */
+
+/* An extension may also define functions after it was loaded. One that replaces a built-in function counts as that. */
+static bool is_of_extension(const struct extensions *extensions, const char *name)
+{
+	if (extensions_define(extensions, name))
+		return !sql_function_allowed(name) || django_function_find(name) != NULL;
+	return extensions != NULL && !sql_function_allowed(name) && !sqlite3_keyword_check(name, (int)strlen(name));
+}
+
+/* rtreecheck() and the functions of extensions and of the node read tables by name; optimize() writes its table. */
+static bool allows_function(struct rights_check *c, const char *name)
+{
+	if (is_of_extension(c->conn->options.extensions, name) || has_prefix(name, OWN_PREFIX) ||
+	    is_any(name, "rtreecheck optimize"))
+		return refuse(c, "the function ", name, "()");
+	return true;
+}
+
+static bool allows_pragma(struct rights_check *c, const struct need *need)
+{
+	struct sql_lexer l = {need->name.end, need->end}, before_name = l;
+	const struct pragma *pragma = pragma_take(&l);
+	struct sql_token schema, name;
+
+	if (is_harmless(pragma) && (pragma->rule != PRAGMA_GET_SET || sql_skip_space(l.p, l.end) == l.end))
+		return true;
+	name = sql_take_qualified(&before_name, &schema);
+	return refuse(c, is_harmless(pragma) ? "setting PRAGMA " : "PRAGMA ", unquote(c, &name), "");
+}
+
+/* ---- statements */
+
+static bool allows(void *arg, const struct need *need)
+{
+	struct rights_check *c = arg;
+	const char *name = unquote(c, &need->name);
+
+	switch (need->kind) {
+	case NEED_TABLE:
+		return allows_table(c, need, name);
+	case NEED_CTE:
+		return allows_cte(c, name);
+	case NEED_COMMAND:
+		return has_right(c, RIGHT_DELETE, name) || type_of(c, name) == TYPE_ORDINARY ||
+		       require_right(c, RIGHT_DELETE, name);
+	case NEED_FUNCTION:
+		return allows_function(c, name);
+	case NEED_PRAGMA:
+		return allows_pragma(c, need);
+	case NEED_STATEMENT:
+		return refuse(c, "a statement that begins with ", name, "");
+	case NEED_REMOTE:
+		return refuse(c, "tables of other clusters", "", "");
+	case NEED_UNKNOWN:
+		break;
+	}
+	return refuse(c, "a statement whose rights cannot be checked, near \"", name, "\"");
+}
+
+enum query_code rights_check_sql(struct rights_check *c, const char *sql, size_t len, struct query_error *error)
+{
+	const struct need_handler handler = {allows, c};
+	struct sql_lexer text = {sql_skip_blank(sql, sql + len), sql + len};
+	struct query_error refusal;
+	bool is_allowed = true;
+
+	c->error = &refusal;
+	while (is_allowed && text.p < text.end) {
+		c->offset = (size_t)(text.p - sql);
+		is_allowed = needs_take_statement(&text, &handler);
+		c->statement += is_allowed;
+	}
+	c->error = NULL;
+	if (is_allowed && c->failure.code == QUERY_OK)
+		return QUERY_OK;
+	*error = c->failure.code != QUERY_OK ? c->failure : refusal;
+	error->statement = c->statement;
+	return error->code;
+}
+
+enum query_code rights_check_advisory_sql(struct rights_check *c, const char *sql, size_t len,
+					  struct query_error *error)
+{
+	const bool is_dml = sql_main_kind_of(sql, sql + len) == SQL_DML;
+	enum query_code code = rights_check_sql(c, sql, len, error);
+	struct buf text = {0};
+
+	buf_put(&text, sql, len);
+	if (code == QUERY_OK && text.len > 0) {
+		sql_uncomment_locks((char *)text.data, (char *)text.data + len);
+		code = rights_check_sql(c, (char *)text.data, len, error);
+		if (code == QUERY_OK && sql_spell_advisory_locks(&text, is_dml))
+			code = rights_check_sql(c, (char *)text.data, text.len, error);
+	}
+	if (code == QUERY_OK && text.failed)
+		code = query_error_set_memory(error);
+	buf_fini(&text);
+	return code;
+}
+
+void rights_check_fini(struct rights_check *c)
+{
+	buf_fini(&c->name);
+}

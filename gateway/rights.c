@@ -1,0 +1,95 @@
+/* rights.c - see rights.h. */
+#include "gateway/rights.h"
+
+#include "common/base/known_texts.h"
+#include "engine/rights/check.h"
+#include "gateway/front_request.h"
+
+static struct front_worker *worker_of(const struct http_request *http)
+{
+	return http_worker_data(http_request_worker(http));
+}
+
+enum query_code rights_find_role(struct http_request *http, struct table_roles **roles, const struct table_role **role,
+				 struct query_error *error)
+{
+	const struct auth_grant grant = http_request_grant(http);
+
+	*roles = NULL;
+	*role = NULL;
+	if (!auth_grant_is_restricted(grant))
+		return QUERY_OK;
+	if (grant.kind == ROLE_MONITOR)
+		return query_error_deny(error, ROLE_NAMED "\"%s\" allows no SQL and no rows",
+					role_built_in_name(grant.id));
+	*roles = auth_hold_roles(worker_of(http)->frontend->options.auth);
+	*role = table_roles_find(*roles, grant.id);
+	return *role != NULL ? QUERY_OK : query_error_deny(error, ROLE_IS_UNDEFINED);
+}
+
+static struct rights_check check_of(const struct http_request *http, const struct table_role *role)
+{
+	struct front_worker *w = worker_of(http);
+
+	return (struct rights_check){.role = role, .conn = w->conn, .schema = &w->schema_names};
+}
+
+static enum query_code check_texts(struct rights_check check, const struct query_request *query,
+				   struct query_error *error)
+{
+	enum query_code code = QUERY_OK;
+
+	for (size_t i = 0; code == QUERY_OK && i < query->statement_count; i++)
+		code = rights_check_sql(&check, query->statements[i].sql, query->statements[i].sql_len, error);
+	rights_check_fini(&check);
+	return code;
+}
+
+enum query_code rights_check_request(struct http_request *http, const struct query_request *query,
+				     struct query_error *error)
+{
+	const struct table_role *role;
+	struct table_roles *roles;
+	enum query_code code = rights_find_role(http, &roles, &role, error);
+
+	if (role != NULL)
+		code = check_texts(check_of(http, role), query, error);
+	table_roles_release(roles);
+	return code;
+}
+
+static enum query_code check_step(struct rights_check *check, struct pipeline_step *step, struct query_error *error)
+{
+	const struct query_statement *s = &step->statement;
+	enum query_code code;
+
+	if (step->refusal != NULL || !(step_executes(step) || step->kind == STEP_DESCRIBE))
+		return QUERY_OK;
+	code = (step->wants_advisory_lock ? rights_check_advisory_sql : rights_check_sql)(check, s->sql, s->sql_len,
+											  error);
+	if (code != QUERY_FORBIDDEN)
+		return code;
+	return pipeline_step_deny(step, error->message, check->offset) ? QUERY_OK : query_error_set_memory(error);
+}
+
+static enum query_code check_steps(struct rights_check check, struct pipeline *p, struct query_error *error)
+{
+	enum query_code code = QUERY_OK;
+
+	for (size_t i = 0; code == QUERY_OK && i < p->step_count; i++)
+		code = check_step(&check, &p->steps[i], error);
+	rights_check_fini(&check);
+	return code;
+}
+
+enum query_code rights_check_pipeline(struct http_request *http, struct pipeline *p, struct query_error *error)
+{
+	const struct table_role *role;
+	struct table_roles *roles;
+	enum query_code code = rights_find_role(http, &roles, &role, error);
+
+	if (role != NULL)
+		code = check_steps(check_of(http, role), p, error);
+	table_roles_release(roles);
+	return code;
+}

@@ -1,0 +1,26 @@
+/*
+ * rights.h - checks a client's SQL against a role that is not ranked (common/auth/role.h), for every protocol.
+ *
+ * The dialects and POST /query arrive in receive.c, pipelines in hrana/, and live queries in live/. Each node that gets
+ * the client's token checks again, whatever the headers say. A role of the setting `roles` counts as last reloaded.
+ * On the request's worker.
+ */
+#ifndef GRIZZLY_GATEWAY_RIGHTS_H
+#define GRIZZLY_GATEWAY_RIGHTS_H
+
+#include "common/http/server.h"
+#include "engine/hrana/pipeline.h"
+
+/* Allows all statements of the request, or none. */
+enum query_code rights_check_request(struct http_request *http, const struct query_request *query,
+				     struct query_error *error);
+/* Gives each step that is not allowed a refusal. Its stored SQL must have been looked up. Returns an error only if the
+ * check itself has failed. */
+enum query_code rights_check_pipeline(struct http_request *http, struct pipeline *p, struct query_error *error);
+
+/* For reading rows without SQL. *role is NULL if the token may read all tables. The caller releases *roles in any
+ * case, which keeps *role valid. */
+enum query_code rights_find_role(struct http_request *http, struct table_roles **roles, const struct table_role **role,
+				 struct query_error *error);
+
+#endif
