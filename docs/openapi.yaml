@@ -8,7 +8,8 @@ info:
     writes and linearizable reads to the master. The other routes report the state of a node or of the cluster.
 
     Most routes need a token. A token has the role `read`, `write` or `admin`, and each role includes the ones before
-    it. The field `x-role` of an operation names the lowest role that may call it.
+    it. The field `x-role` of an operation names the lowest of these that may call it. The page `roles.md` lists the
+    routes of the narrower roles: `monitor`, `backup`, `migrate`, and those with rights on tables.
 
     Every error has the schema `Error`. If an error contains `"outcome": "unknown"`, a write may have been committed.
     Retry such a write only with the same `request_id`. The page `errors.md` explains the codes, `retries.md` retries, and
@@ -42,8 +43,8 @@ paths:
       summary: Execute SQL
       description: |
         Executes one statement, or several statements as one transaction. Reads need the role `read`, changes to rows
-        need `write`, and changes to the schema or the members need `admin`. The token may be in the JSON body instead
-        of the header `Authorization`.
+        need `write`, changes to the schema need `migrate`, and changes to the members need `admin`. The token may be in
+        the JSON body instead of the header `Authorization`.
 
         With `Content-Type: application/sql` the body is the SQL text itself, and the options are query parameters.
         With any other content type the body is JSON, and the options are its keys. The body may be compressed with
@@ -439,8 +440,8 @@ paths:
           description: The node's role, its positions in the log, and the state of its disk and connections.
           headers:
             Grizzly-Role:
-              description: The role that the request has.
-              schema: {type: string, enum: [read, write, admin]}
+              description: The name of the token's role.
+              schema: {type: string}
           content:
             application/json:
               schema: {$ref: "#/components/schemas/NodeStatus"}
@@ -585,7 +586,7 @@ paths:
       tags: [Monitoring]
       summary: Get a report from a partition of the group
       description: Relays `/cluster`, `/status`, `/events`, `/history`, `/slow`, `/archive` or `/size?HEX`.
-        `/archive` needs the role admin.
+        `/archive` needs the role backup or admin.
       x-role: read
       responses:
         "200":
@@ -1469,6 +1470,8 @@ components:
         certificate_expires_s: {type: integer, format: int64}
         ca_expires_s: {type: integer, format: int64, description: "When the first of the node's CAs expires, or 0."}
         token_sent_to: {type: string, description: Addresses outside the group that were sent the first token.}
+        roles_hash: {type: string, description: It is equal on nodes that have the same setting `roles`.}
+        roles_differ: {type: array, items: {type: integer}, description: Partitions with another setting `roles`.}
         disk_use: {type: string, description: What uses the disk. It is present while the disk is nearly full.}
         sinks_moved_from: {type: string, description: The former host and path of a data directory with sinks.}
         wildcard_member: {type: string, description: A wildcard name that was accepted for `tls.member_name`.}

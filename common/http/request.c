@@ -480,7 +480,7 @@ static void dispatch(struct http_request *req)
 		return;
 	}
 	http_request_read_header(req);
-	if (req->role != AUTH_NONE) /* a stranger must not put words into the operator's status */
+	if (req->grant.role != AUTH_NONE) /* a stranger must not put words into the operator's status */
 		http_namespace_note(req);
 	if (!http_request_is_allowed(req, route) || req->conn->has_unread_body)
 		http_refuse_token(req, route->role, route->kinds);

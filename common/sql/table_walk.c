@@ -19,6 +19,18 @@ static bool is_outside_select(const struct table_walk *w, enum sql_clause next)
 	return next == CLAUSE_UPSERT || next == CLAUSE_RETURNING;
 }
 
+/* If its ORDER BY has a COLLATE, SQLite turns a compound SELECT into a subquery, which takes the WITH along. The clauses
+ * from the last GROUP BY on stay outside. */
+static bool may_leave_compound(struct table_walk *w, enum sql_clause next)
+{
+	if (next < CLAUSE_GROUP || next > CLAUSE_LIMIT)
+		return false;
+	if (!w->knows_collate)
+		w->has_collate = sql_has_token(w->lexer.p, w->lexer.end, "COLLATE");
+	w->knows_collate = true;
+	return w->has_collate;
+}
+
 static void update_scopes(struct table_walk *w, enum sql_clause next)
 {
 	if (is_outside_select(w, next))
@@ -27,7 +39,7 @@ static void update_scopes(struct table_walk *w, enum sql_clause next)
 		struct sql_cte *cte = &w->ctes[i - 1];
 
 		cte->is_of_compound |= next == CLAUSE_COMPOUND;
-		cte->may_be_hidden = cte->is_of_compound && next == CLAUSE_LIMIT;
+		cte->may_be_hidden = cte->is_of_compound && may_leave_compound(w, next);
 	}
 }
 

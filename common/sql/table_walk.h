@@ -27,7 +27,7 @@ struct sql_cte {
 	struct sql_token name;
 	unsigned depth; /* of its WITH */
 	bool is_of_compound;
-	bool may_be_hidden; /* in some compound SELECTs, SQLite does not look for it in the LIMIT clause */
+	bool may_be_hidden; /* SQLite may not find it in the current clause of its compound SELECT */
 };
 
 /* Set lexer and zero the rest. The caller frees `outer`, and checks outer.failed at the end. */
@@ -42,6 +42,7 @@ struct table_walk {
 	bool has_target;      /* the statement has named the table that it writes */
 	size_t leading_ctes;  /* those before the target, which all clauses see */
 	size_t cte_count;
+	bool knows_collate, has_collate;          /* whether that keyword occurs from some earlier token on */
 	struct sql_cte ctes[TABLE_WALK_CTES_MAX]; /* those in scope */
 };
 

@@ -1,4 +1,4 @@
-// Creates the tables and two events, in one transaction. It needs an admin's token, and can be repeated.
+// Creates the tables and two events, in one transaction. It needs the role migrate, and can be repeated.
 import { db } from "./database.js";
 
 await db.batch(

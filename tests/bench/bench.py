@@ -29,6 +29,7 @@ import guarded  # noqa: E402
 import imports  # noqa: E402
 import planner  # noqa: E402
 import queries  # noqa: E402
+import roles  # noqa: E402
 import vectors  # noqa: E402
 import large  # noqa: E402
 import temporary  # noqa: E402
@@ -558,6 +559,9 @@ class Bench:
     def tools(self):
         tools.tools(self)
 
+    def roles(self):
+        roles.measure(self, POINT_READ, INSERT)
+
     def temporary(self):
         temporary.measure(self)
 
@@ -673,7 +677,8 @@ class Bench:
                   "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions",
                   "workloads", "group-cost", "group-rates", "django", "driver-failover", "overload", "planner",
                   "move-memory", "temporary")
-    CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "queries", "vectors")
+    CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "queries", "vectors",
+                 "roles")
 
     def run(self):
         wanted = self.args.only or list(self.STANDALONE + self.CLUSTERED)

@@ -41,6 +41,7 @@ engine/claims                  common/api engine/claims/rules
 engine/claims/finder           common/sql common/api engine/probe engine/query/functions engine/query
 engine/claims/finder           engine/claims/rules engine/claims
 engine/locks                   common/api common/sql engine/probe engine/query engine/claims engine/claims/finder
+engine/rights                  common/sql common/api engine/query engine/query/functions
 engine/transaction             engine/claims/finder engine/claims/rules engine/locks engine/query/functions
 engine/transaction             common/sql common/api common/store engine/query engine/rows engine/hrana
 console                        common/http
@@ -74,7 +75,7 @@ gateway                        common/api common/store common/client common/http
 gateway                        engine/query/dump engine/rows engine/transaction common/wire federation/plan federation
 gateway                        common/feed master/replication master/writer replica
 gateway                        common/partition partition/plan replica/salvage federation/remote common/sql
-gateway                        engine/query/functions engine/claims
+gateway                        engine/query/functions engine/claims engine/rights
 partition                      common/feed common/partition gateway
 partition/claims               common/partition engine/claims engine/query/functions engine/transaction gateway
 partition/claims               partition/participant

@@ -107,5 +107,5 @@ podMonitor:
   # Needs the Prometheus operator.
   enabled: false
   labels: {}
-  # A Secret whose key `token` holds a token with the role read. The default is token.secret.
+  # A Secret whose key `token` holds a token with the role monitor. The default is token.secret, which allows everything.
   tokenSecret: ""

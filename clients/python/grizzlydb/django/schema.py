@@ -10,7 +10,7 @@ from django.db.backends.sqlite3 import schema
 
 class DatabaseSchemaEditor(schema.DatabaseSchemaEditor):
     """SQLite's editor turns foreign keys off and checks every table, even if it only prints SQL for sqlmigrate. The
-    first needs the role admin, and the second reads the whole database."""
+    first needs the role migrate, and the second reads the whole database."""
 
     def __enter__(self) -> Any:
         if self.collect_sql:

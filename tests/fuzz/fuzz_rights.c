@@ -1,0 +1,58 @@
+/*
+ * fuzz_rights.c - the check of rights on tables, and the classes of the audit log.
+ *
+ * The input is SQL. If the check allows it, SQLite's program for it uses no table beyond the role (rights_oracle.h). An
+ * input that begins with a brace is the setting `roles` instead; every valid one can be searched.
+ */
+#include <string.h>
+
+#include "common/api/statement_audit.h"
+#include "tests/fuzz/fuzz.h"
+#include "tests/unit/engine/rights/rights_oracle.h"
+
+#define SQL_BYTES_MAX 600 /* CTEs that use each other twice take exponential time to prepare */
+
+static struct oracle oracle;
+
+static void close_oracle(void)
+{
+	oracle_fini(&oracle);
+}
+
+static void check_setting(const char *text)
+{
+	static struct cluster_config config;
+	struct table_roles *roles;
+	struct buf document = {0};
+
+	config_init(&config);
+	buf_printf(&document, "{\"roles\":%s}", text);
+	if (config_parse(&config, (const char *)document.data, document.len, "cluster.json", NULL) == DB_OK) {
+		const struct table_role *role;
+
+		FUZZ_CHECK((roles = table_roles_create(&config)) != NULL);
+		FUZZ_CHECK(table_roles_grant(roles, role_id("migrate")).kind == ROLE_MIGRATE);
+		if ((role = table_roles_find(roles, role_id("r"))) != NULL && table_role_hash(role, RIGHT_SELECT) == 0)
+			FUZZ_CHECK(table_role_match(role, RIGHT_SELECT, text, strlen(text)) == TABLE_UNLISTED);
+		table_roles_release(roles);
+	}
+	buf_fini(&document);
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+	char *text = strndup((const char *)data, size);
+	struct query_error error;
+
+	if (oracle.db == NULL) {
+		oracle_init(&oracle);
+		FUZZ_CHECK(atexit(close_oracle) == 0);
+	}
+	FUZZ_CHECK(text != NULL && statement_audit_class(text, strlen(text)) != AUDIT_DENIED);
+	if (text[0] == '{')
+		check_setting(text);
+	else if (oracle_check_allows(&oracle, text, &error) && strlen(text) <= SQL_BYTES_MAX)
+		FUZZ_CHECK(oracle_judge(&oracle, text) != ORACLE_EXCEEDS_ROLE);
+	free(text);
+	return 0;
+}

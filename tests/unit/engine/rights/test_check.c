@@ -1,0 +1,214 @@
+/*
+ * test_check.c - the check of rights against SQLite itself, with generated statements.
+ *
+ * UNIT_SEED chooses other statements, and UNIT_ROUNDS sets how many valid ones are judged.
+ */
+#include "engine/rights/check.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "tests/unit/engine/rights/rights_oracle.h"
+#include "tests/unit/unit.h"
+
+#define DEPTH_MAX 9
+
+/* %X stands for one alternative of the rule X. Beyond DEPTH_MAX that is the first, which must lead to an end. */
+static const char *const *const rules[128] = {
+    ['S'] = (const char *const[]){"%Q", "%Q", "%W%D", "%W%D", "EXPLAIN %Q", "%Q;%S", NULL},
+    ['D'] = (const char *const[]){"%I INTO %M %Q%U%R", "%I INTO %M(a) %WVALUES (%E)%U%R",
+				  "%I INTO %M AS t(a) %WVALUES (%E), (%E)%U%R", "%I INTO %M DEFAULT VALUES%R",
+				  "%I INTO %M %WSELECT %E FROM %F WHERE 1%U%R", "UPDATE %O%M SET a = %E%H%R",
+				  "UPDATE %O%M AS t SET (a) = (%Q) FROM %F%H%R", "DELETE FROM %M%H%R",
+				  "DELETE FROM %M%R ORDER BY %E LIMIT %L", NULL},
+    ['I'] = (const char *const[]){"INSERT", "INSERT", "INSERT OR IGNORE", "INSERT OR REPLACE", "REPLACE", NULL},
+    ['O'] = (const char *const[]){"", "OR REPLACE ", "OR ROLLBACK ", NULL},
+    ['U'] = (const char *const[]){"", "", " ON CONFLICT DO NOTHING", " ON CONFLICT(a) DO UPDATE SET a = %E%H", NULL},
+    ['R'] = (const char *const[]){"", "", " RETURNING %E", " RETURNING *", NULL},
+    ['Q'] = (const char *const[]){"SELECT 1 a", "%W%C", "%W%C", "%W%C ORDER BY 1 LIMIT %L", "%W%C %P %C",
+				  "%W%C %P %C LIMIT %L OFFSET %L", "%W%C %P %C ORDER BY 1 COLLATE NOCASE LIMIT %L",
+				  "%WVALUES (%E)", NULL},
+    ['C'] = (const char *const[]){"SELECT 1 a", "SELECT %E a", "SELECT * FROM %T", "SELECT 1 a FROM %F%H",
+				  "SELECT DISTINCT %E a FROM %F", "SELECT count(*) a FROM %F GROUP BY %E HAVING %E",
+				  "SELECT sum(1) OVER w a FROM %F WINDOW w AS (ORDER BY %E), v AS (w)",
+				  "SELECT count(*) FILTER (WHERE %E) a FROM %F", NULL},
+    ['P'] = (const char *const[]){"UNION", "UNION ALL", "EXCEPT", "INTERSECT", NULL},
+    ['W'] = (const char *const[]){"", "", "", "WITH %K ", "WITH %K ", "WITH RECURSIVE %K, %K ", "WITH %K,%K,%K", NULL},
+    ['K'] = (const char *const[]){"%N AS (%Q)", "%N(a) AS (%Q)", "%N AS MATERIALIZED (%Q)",
+				  "%N AS NOT MATERIALIZED(%Q)", NULL},
+    ['F'] = (const char *const[]){"%T", "%T", "%T %A", "%T NOT INDEXED", "%F,%F", "%F NATURAL JOIN %T",
+				  "%F LEFT JOIN %T %A ON %E", "%F JOIN %T USING (a)", "(%F)", "(%Q) %A",
+				  "%F CROSS JOIN json_each(%L)", NULL},
+    ['A'] = (const char *const[]){"x", "AS y", "window", "AS with", "with", "conflict", "AS left", "'from'", NULL},
+    ['H'] = (const char *const[]){"", " WHERE %E", NULL},
+    ['L'] = (const char *const[]){"1", "(%Q)", "(SELECT a FROM %T)", NULL},
+    ['E'] = (const char *const[]){"1", "%V", "%V", "(%Q)", "(SELECT a FROM %T)", "EXISTS (%Q)", "%E IN %T",
+				  "%E NOT IN (%Q)", "%E IS NOT DISTINCT FROM %E", "%E OR %E", "coalesce(%E, %E)",
+				  "CASE WHEN %E THEN %E END", "CAST(%E AS materialized(1))", NULL},
+    ['V'] = (const char *const[]){"'FROM secret'", "x'3b'", "0x1f", "1.e+5", "$a(')", ":b::c", "1/*'*/", "2 --\"\n",
+				  "'''; --'", NULL},
+    ['T'] = (const char *const[]){"%N", "%N", "%N", "main.%N", "\"main\" . %N", NULL},
+    ['M'] = (const char *const[]){"mine", "mine", "mine", "main.mine", "inbox", "inbox", "%T", NULL},
+    ['N'] = (const char *const[]){"mine", "shown", "SHOWN", "[mine]", "'shown'", "c", "c", "%X", "%X", NULL},
+    /* A statement has one forbidden name, so that its CTEs and tables meet. */
+    ['X'] = (const char *const[]){"secret", "`Secret`", "'secret'", "window", "with", "left", "\"or\"", "conflict",
+				  "replace", "recursive", "of", "[a b]", "inbox", NULL},
+};
+
+struct generator {
+	uint64_t state;
+	const char *forbidden; /* for %X */
+	struct buf text;
+};
+
+static unsigned draw(struct generator *g, unsigned count)
+{
+	g->state = g->state * 6364136223846793005u + 1442695040888963407u;
+	return (unsigned)(g->state >> 33) % count;
+}
+
+static const char *choose(struct generator *g, char rule)
+{
+	const char *const *alternatives = rules[(int)rule];
+	unsigned count = 0;
+
+	while (alternatives[count] != NULL)
+		count++;
+	return alternatives[draw(g, count)];
+}
+
+static void expand(struct generator *g, const char *pattern, unsigned depth)
+{
+	for (const char *p = pattern; *p != '\0'; p++) {
+		if (*p != '%')
+			buf_put_u8(&g->text, (uint8_t)*p);
+		else if (*++p == 'X')
+			buf_puts(&g->text, g->forbidden);
+		else if (depth > draw(g, DEPTH_MAX) + 2 && strchr("NTMV", *p) == NULL)
+			expand(g, rules[(int)*p][0], depth + 1);
+		else
+			expand(g, choose(g, *p), depth + 1);
+	}
+}
+
+static const char *generate(struct generator *g, const char *pattern, const char *forbidden)
+{
+	g->forbidden = forbidden;
+	buf_clear(&g->text);
+	expand(g, pattern, 0);
+	buf_put_u8(&g->text, '\0');
+	return (const char *)g->text.data;
+}
+
+UNIT_TEST(no_statement_that_exceeds_the_role_is_allowed)
+{
+	const uint64_t rounds = unit_env_number("UNIT_ROUNDS", UNIT_MANY(5000));
+	struct generator g = {.state = unit_env_number("UNIT_SEED", 1)};
+	uint64_t valid = 0, exceeding = 0, missed = 0, allowed = 0;
+	struct query_error error;
+	struct oracle o;
+
+	oracle_init(&o);
+	while (valid < rounds) {
+		const char *sql = generate(&g, "%S", choose(&g, 'X'));
+		const bool is_allowed = oracle_check_allows(&o, sql, &error);
+		const enum oracle_verdict verdict = oracle_judge(&o, sql);
+
+		valid += verdict != ORACLE_INVALID;
+		allowed += verdict != ORACLE_INVALID && is_allowed;
+		exceeding += verdict == ORACLE_EXCEEDS_ROLE;
+		if (is_allowed && verdict == ORACLE_EXCEEDS_ROLE && missed++ < 10)
+			printf("\nmissed: %s\n", sql);
+	}
+	printf("SQLite %s: %" PRIu64 " valid statements, %" PRIu64 " allowed, %" PRIu64 " beyond the role, %" PRIu64
+	       " missed ",
+	       sqlite3_libversion(), valid, allowed, exceeding, missed);
+	UNIT_EQ(missed, 0);
+	UNIT_LT(valid / 10, exceeding);
+	UNIT_LT(valid / 10, allowed);
+	buf_fini(&g.text);
+	oracle_fini(&o);
+}
+
+/* Only `mine` and `shown` are named, and `c` where SQLite has found a CTE for it. */
+UNIT_TEST(a_valid_read_of_listed_tables_is_allowed)
+{
+	struct generator g = {.state = unit_env_number("UNIT_SEED", 1)};
+	unsigned valid = 0, refused = 0;
+	struct query_error error;
+	struct oracle o;
+
+	oracle_init(&o);
+	while (valid < UNIT_MANY(1000)) {
+		const char *sql = generate(&g, "%Q", "shown");
+
+		/* SQLite does not resolve the names in an unused CTE, and the splitter does not know "$a(')". */
+		if (oracle_judge(&o, sql) != ORACLE_HARMLESS || sql_has_token(sql, strchr(sql, '\0'), "c") ||
+		    strstr(sql, "$a(')") != NULL)
+			continue;
+		valid++;
+		if (!oracle_check_allows(&o, sql, &error) && refused++ < 10)
+			printf("\n%s: %s\n", error.message, sql);
+	}
+	UNIT_EQ(refused, 0);
+	buf_fini(&g.text);
+	oracle_fini(&o);
+}
+
+UNIT_TEST(a_cte_counts_only_where_sqlite_finds_it)
+{
+	static const struct {
+		const char *sql;
+		bool is_allowed;
+	} cases[] = {
+	    {"WITH c AS (SELECT 1) SELECT * FROM c, (SELECT 1 IN c)", true},
+	    {"WITH c AS (SELECT * FROM d), d AS (SELECT 1) SELECT * FROM c", true},
+	    {"WITH c AS (SELECT 1) UPDATE mine SET a = (SELECT * FROM c) RETURNING 1 IN c", true},
+	    {"INSERT INTO mine WITH c AS (SELECT 1) SELECT * FROM c", true},
+	    {"WITH secret AS (SELECT 1) SELECT * FROM main.secret", false},
+	    {"SELECT * FROM (WITH secret AS (SELECT 1) SELECT 1), secret", false},
+	    {"WITH secret AS (SELECT 1) SELECT 1; SELECT * FROM secret", false},
+	    {"WITH c AS (SELECT * FROM secret) INSERT INTO mine WITH secret AS (SELECT 1) SELECT * FROM c", false},
+	    {"INSERT INTO mine WITH secret AS (SELECT 1) VALUES ((SELECT * FROM secret))", false},
+	    {"INSERT INTO mine WITH secret AS (SELECT 1) SELECT 1 RETURNING 1 IN secret", false},
+	    {"WITH c AS (SELECT 1) SELECT 1 UNION SELECT 1 GROUP BY 1 HAVING 1 IN c LIMIT (SELECT * FROM c)", true},
+	    {"WITH secret AS (SELECT 1) SELECT 1 UNION SELECT 1 GROUP BY 1 IN secret ORDER BY 1 COLLATE NOCASE", false},
+	    {"SELECT $a(') , ';SELECT 1 --' FROM secret", false},
+	};
+	struct query_error error;
+	struct oracle o;
+
+	oracle_init(&o);
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+		UNIT_STR_EQ(oracle_check_allows(&o, cases[i].sql, &error) == cases[i].is_allowed ? "" : cases[i].sql,
+			    "");
+	oracle_fini(&o);
+}
+
+/* Quadratic time would take hours here. */
+UNIT_TEST(large_texts_are_checked_in_linear_time)
+{
+	static const char *const repeated[][3] = {
+	    {"", "SELECT 1 FROM mine FOR UPDATE;", ""},
+	    {"SELECT 1 FROM mine", ", mine", " FOR UPDATE OF mine"},
+	    {"SELECT 1 FROM mine FOR UPDATE OF mine", ", mine", ""},
+	    {"SELECT ", "(WITH c AS (SELECT ", "1"},
+	    {"INSERT INTO mine ", "WITH c AS (SELECT 1) VALUES (1) ", ""},
+	    {"", "EXPLAIN ", "SELECT 1"},
+	};
+	struct query_error error;
+	struct oracle o;
+
+	oracle_init(&o);
+	for (size_t i = 0; i < sizeof(repeated) / sizeof(repeated[0]); i++) {
+		struct buf text = {0};
+
+		buf_puts(&text, repeated[i][0]);
+		while (text.len < UNIT_MANY((size_t)1 << 20))
+			buf_puts(&text, repeated[i][1]);
+		buf_put(&text, repeated[i][2], strlen(repeated[i][2]) + 1);
+		UNIT_STR_EQ(oracle_check_allows(&o, (const char *)text.data, &error) ? "" : error.message, "");
+		buf_fini(&text);
+	}
+	oracle_fini(&o);
+}
