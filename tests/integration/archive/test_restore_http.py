@@ -71,7 +71,7 @@ def a_copy_from_any_node_has_every_acknowledged_write(c):
     assert restore(c.ctx, url_of(c.port), *token_file(c)).exists()  # The source is still empty.
     backups.open_bank(c)
     c.ok("CREATE TABLE marks(n)")
-    source_token = token_file(c, tokens.add(c, "copier", "admin"))
+    source_token = token_file(c, tokens.add(c, "copier", "backup"))
     transfers = backups.Transfers(c, clients=1)
     try:
         for count, port in enumerate([c.port, *map(c.node_port, c.replicas())], 1):

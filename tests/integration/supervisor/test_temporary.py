@@ -3,14 +3,17 @@ import json
 import os
 import pathlib
 import random
+import shutil
 import signal
 import socket
 import subprocess
 import sys
+import textwrap
 import time
 
 from support import backups, buckets, certs, temporary
 from support.cluster import alive, wait_until
+from support.documents import blocks, chapter, read_document
 from support.group import Group
 from support.harness import scenario
 from support.receivers import Webhook, events_of
@@ -289,6 +292,24 @@ def a_copy_comes_from_a_running_cluster_or_from_a_backup_and_its_archive(c):
     # With partitioned tables, the nodes send requests to each other.
     assert UNUSED in run(ctx, *running, "--replicas", 1, "--", "true").stderr
     assert_nothing_remains(ctx, c)
+
+
+@scenario(start=False)
+def the_manuals_rehearsal_changes_only_the_copy(ctx):
+    c = certs.serve(ctx)
+    c.ok("CREATE TABLE orders(n); INSERT INTO orders VALUES (1), (2)")
+    write_file(ctx, "migration.sql", "DELETE FROM orders WHERE n = 1;")
+    for path in (os.path.join(c.data_dir, "cluster.json"), os.path.join(certs.certs_of(c), "ca.pem")):
+        shutil.copy(path, ctx.directory)
+    steps = textwrap.dedent("\n".join(line for line in chapter(
+        read_document(c, "docs/temporary.md"), "Rehearsing a migration").splitlines() if line.startswith(" ")))
+    script = "".join(text for _, _, text in blocks(steps + "\n"))
+    script = script.replace("sudo ", "").replace("db:8080", "127.0.0.1:%d" % c.port)
+    done = subprocess.run(["bash", "-ec", script.replace("token add", "token add --data-dir " + c.data_dir)],
+                          cwd=ctx.directory, env=temporary.environment(ctx), stdin=subprocess.DEVNULL, text=True,
+                          capture_output=True, timeout=60 * ctx.slow, check=False)
+    assert (done.returncode, done.stdout) == (0, "1\n"), done.stderr
+    assert c.ok("SELECT count(*) FROM orders")["rows"] == [[2]]
 
 
 @scenario(start=False, timeout_s=120)
