@@ -861,6 +861,7 @@ components:
               status: {type: string, const: ok}
               state: {type: string, enum: [valid, none, pending]}
               group_tokens: {type: boolean, description: The node accepts the tokens of other partitions.}
+              named_roles: {type: boolean, description: "The node knows other roles than read, write and admin."}
               short_tokens: {type: boolean, description: The node accepts the short form of tokens.}
     BadRequest:
       description: The request is malformed (BAD_REQUEST), or a statement failed (SQL_ERROR).

@@ -17,6 +17,9 @@
 #define PRAGMA_PREFIX "pragma_"
 #define OWN_PREFIX    "grizzly_" /* of the functions and modules that the node's own SQL uses */
 
+/* Of the modules of SQLite that engine/query/authorizer.c allows: full-text tables and R*Trees. */
+#define SHADOW_SUFFIXES "config content data docsize idx node parent rowid segdir segments stat"
+
 enum query_code rights_refuse_table(struct query_error *error, const struct table_role *role, enum table_right right,
 				    const char *table)
 {
@@ -67,17 +70,30 @@ static enum table_type type_of(struct rights_check *c, const char *name)
 	return schema_names_find_table(schema_of(c), name);
 }
 
-/* A table hides the module of its name. SQLite and the node register those with a prefix only when they need them. */
+/* A table hides the module of its name. SQLite and the node register those with a prefix only when they need them. The
+ * others never change, so an old list will do. */
 static bool is_module(struct rights_check *c, const char *name)
 {
-	return type_of(c, name) == TYPE_MISSING && (has_prefix(name, PRAGMA_PREFIX) || has_prefix(name, OWN_PREFIX) ||
-						    schema_names_has_module(schema_of(c), name));
+	if (!has_prefix(name, PRAGMA_PREFIX) && !has_prefix(name, OWN_PREFIX) &&
+	    !schema_names_has_module(c->schema->is_loaded ? c->schema : schema_of(c), name))
+		return false;
+	return type_of(c, name) == TYPE_MISSING;
+}
+
+/* Looking at the schema would cost a short read a sixth of its speed, so the end of the name is tested first. */
+static bool is_shadow(struct rights_check *c, const char *name)
+{
+	const char *underscore = strrchr(name, '_');
+
+	if (underscore == NULL || (c->conn->options.extensions == NULL && !is_any(underscore + 1, SHADOW_SUFFIXES)))
+		return false;
+	return type_of(c, name) == TYPE_SHADOW;
 }
 
 /* These have other tables' rows or statistics, so no wildcard matches them. */
 static bool is_system_name(struct rights_check *c, const char *name)
 {
-	return sql_name_is_internal(name) || type_of(c, name) == TYPE_SHADOW || is_module(c, name);
+	return sql_name_is_internal(name) || is_shadow(c, name) || is_module(c, name);
 }
 
 static bool has_right(struct rights_check *c, enum table_right right, const char *name)

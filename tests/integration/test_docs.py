@@ -428,7 +428,7 @@ def page_on_connecting_stores_each_visit_once(ctx):
 
 def test_is_there(c, room, name):
     """room: "failover" for a scenario of test_failover.py, "test_wal.c" for a test of that program."""
-    folder, file, form = ("unit", room, r"^static void %s\(void\)$") if room.endswith(".c") else (
+    folder, file, form = ("unit", room, r"^(static void |UNIT_TEST\()%s(\(void)?\)$") if room.endswith(".c") else (
         "integration", "test_%s.py" % room, r"^def %s\(")
     paths = glob.glob(os.path.join(c.ctx.source_dir, "tests", folder, "**", file), recursive=True)
     return any(re.search(form % name, read_document(c, path), re.M) for path in paths)

@@ -1,4 +1,4 @@
-"""Uses the tables of ../sqlalchemy/migrations.py with a role that may change `team` and read `player`."""
+"""Reflects the schema, with a role that may change `team` and read `player`, but not `fan`."""
 import os
 
 import sqlalchemy as sa

@@ -96,7 +96,7 @@ REFUSED = {
 # Not even a role with every right on "*" may run these.
 NEVER = """
     SELECT * FROM _grizzly_receipts; SELECT * FROM _grizzly_changes; SELECT * FROM sqlite_sequence; SELECT * FROM dbstat
-    SELECT * FROM sqlite_stat1; SELECT * FROM docs_content; SELECT * FROM places_node; DELETE FROM sqlite_sequence
+    SELECT * FROM sqlite_stat1; DELETE FROM sqlite_sequence
     SELECT * FROM pragma_integrity_check; SELECT * FROM pragma_foreign_key_check('secret'); SELECT * FROM fts4aux
     SELECT * FROM grizzly_listed_dbstat; SELECT * FROM generate_series(1, 2)
     WITH dbstat AS (SELECT 1) SELECT * FROM dbstat
@@ -122,6 +122,10 @@ def a_statement_needs_rights_on_the_names_in_its_text(c):
                 assert_denied(ask(c, app, sql, node, consistency="stale"), words, 'the role "app"')
         for sql in NEVER:
             assert_denied(ask(c, everything, sql.format(own=address(c)), node))
+    shadows = c.query("SELECT name FROM pragma_table_list WHERE type = 'shadow'").rows
+    assert len(shadows) == 13
+    for name, in shadows:
+        assert_denied(ask(c, everything, "SELECT * FROM " + name), name)
     assert ask(c, everything, "SELECT v FROM secret").value == "hidden"
     assert ask(c, app, "INSERT INTO visits(v) VALUES ('none'); SELECT 1; DELETE FROM secret").json["statement"] == 2
     assert c.query("SELECT count(*) FROM visits WHERE v = 'none'").value == 0

@@ -28,6 +28,9 @@ def django(c):
 @scenario(replicas=0, settings=with_role(["team"], ["player"]))
 def alembic(c):
     run(c, "migrate", "sqlalchemy/migrations.py", "generic")
+    c.ok("CREATE TABLE team(id INTEGER PRIMARY KEY, name TEXT); CREATE TABLE fan(id INTEGER PRIMARY KEY);"
+         "CREATE TABLE player(id INTEGER PRIMARY KEY, team_id INTEGER);"
+         "INSERT INTO player(team_id) VALUES (1), (1), (2)")
     run(c, "app", "roles/sqlalchemy_site.py")
     assert c.query("SELECT name FROM team WHERE id = 20").value == "gold"
 
