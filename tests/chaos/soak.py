@@ -19,24 +19,28 @@ sys.path.insert(0, os.path.dirname(HERE))
 
 import evidence  # noqa: E402
 import soak_levels  # noqa: E402
+import soak_transactions  # noqa: E402
 from findings import VIOLATION, Findings, command_line  # noqa: E402
 from soak_clients import (NODES, SCHEMA, TENANTS, TIMEOUT_MS, Migrator, Reporter, SlowReader, Traffic,  # noqa: E402
                           Writer)
 from soak_samples import HEADINGS, Sampler, print_row  # noqa: E402
+from support import tokens  # noqa: E402
 from support.cluster import Skip, remove_directory  # noqa: E402
 from support.disk_space import mount_volume  # noqa: E402
 from support.harness import Context, build_sanitizer  # noqa: E402
 
-# These are the only settings that differ from the defaults: a busy machine must not count as a failed node.
-PATIENCE = {"commit_timeout_ms": 60000, "heartbeat": {"misses": 100, "stall_ms": 60000}}
+# These are the only settings that differ from the defaults. A busy machine must not count as a failed node.
+SETTINGS = {"commit_timeout_ms": 60000, "heartbeat": {"misses": 100, "stall_ms": 60000},
+            "roles": {"teller": soak_transactions.ROLE}, "logging": {"audit": ["schema", "denied"]}}
 KILLS, SWITCHOVERS, CALM = "kills", "switchovers", "calm"
 SLOW_READERS = 6  # more than query.slow_threads
 WRITE_PERIOD_S, REPORT_PERIOD_S, DOWNLOAD_PERIOD_S, MIGRATION_PERIOD_S = 0.35, 1, 17, 23
+TRANSFER_PERIOD_S = 0.1
 FAILOVER_PERIOD_MAX_S = 15  # Each node has a term in every quarter of a long series.
 
 
 def start_cluster(ctx, volume_mb):
-    place, settings = os.path.join(ctx.directory, "volume"), dict(PATIENCE)
+    place, settings = os.path.join(ctx.directory, "volume"), dict(SETTINGS)
     try:
         mount_volume(ctx, place, volume_mb)
     except Skip as reason:
@@ -54,6 +58,10 @@ class Soak:
         self.sampler = Sampler(self.traffic)
         c.ok(SCHEMA, timeout_ms=TIMEOUT_MS)
         self.writers = [Writer(self.traffic, self.new_dice(), tenant) for tenant in range(TENANTS)]
+        c.ok(soak_transactions.SCHEMA, timeout_ms=TIMEOUT_MS)
+        token = tokens.add(c, "teller", "teller")
+        self.tellers = [soak_transactions.Teller(self.traffic, self.new_dice(), number, token)
+                        for number in range(soak_transactions.TELLERS)]
         self.pids = self.await_pids()
         self.ended = threading.Event()
         self.started = time.monotonic()
@@ -97,10 +105,11 @@ class Soak:
         if phase == CALM:
             return
         evidence.append(self.c.ctx, evidence.FAULTS, "%8.1f %s: %s" % (self.elapsed_s(), phase, master))
-        if phase == KILLS:
-            self.kill(master)
-        else:
-            self.switch_over(master)
+        with self.traffic.master_change():
+            if phase == KILLS:
+                self.kill(master)
+            else:
+                self.switch_over(master)
         self.sampler.counts[phase] += 1
 
     def repeat(self, what, step, period_s, pause_s):
@@ -113,6 +122,7 @@ class Soak:
 
     def threads(self):
         groups = [("a writer", [writer.step for writer in self.writers], WRITE_PERIOD_S),
+                  ("a teller", [teller.step for teller in self.tellers], TRANSFER_PERIOD_S),
                   ("the reports", [Reporter(self.traffic, self.writers).step], REPORT_PERIOD_S),
                   ("a slow reader", [SlowReader(self.traffic, self.new_dice()).step for _ in range(SLOW_READERS)],
                    DOWNLOAD_PERIOD_S),

@@ -60,6 +60,7 @@ class Traffic:
     def __init__(self, c):
         self.c = c
         self.outage_end = 0  # infinite while a killed node is not back
+        self.master_change_end = 0  # infinite during a kill or a switchover
         self.completed = collections.deque()  # (kind, ms); the kind of an excused failure is "retry"
 
     @contextlib.contextmanager
@@ -67,6 +68,12 @@ class Traffic:
         self.outage_end = float("inf")
         yield
         self.outage_end = time.monotonic()
+
+    @contextlib.contextmanager
+    def master_change(self):
+        self.master_change_end = float("inf")
+        yield
+        self.master_change_end = time.monotonic()
 
 
 class Session:

@@ -19,7 +19,7 @@ MEMORY = Measure("memory MiB", 48, 3)
 DESCRIPTORS = Measure("descriptors", 24, 3)
 THREADS = Measure("threads", 12, 3)  # Each slow reader may add one.
 LOAD = Measure("load", None, None)  # the machine's load average
-LATENCIES = {kind: Measure(kind + " ms", None, 1, 0.25) for kind in ("write", "read", "report")}
+LATENCIES = {kind: Measure(kind + " ms", None, 1, 0.25) for kind in ("write", "read", "report", "transaction")}
 
 # values: {(measure, owner): number}. The owner of a process's values has its pid, so a restart begins a new series.
 Sample = collections.namedtuple("Sample", "phase values")
