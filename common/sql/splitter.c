@@ -2,6 +2,7 @@
 #include "common/sql/splitter.h"
 
 #include <assert.h>
+#include <ctype.h>
 #include <string.h>
 
 #define KEYWORD_BYTES_MAX 9 /* TEMPORARY */
@@ -28,26 +29,54 @@ enum split_stage splitter_advance(enum split_stage stage, const struct sql_token
 	}
 }
 
-/* Skips the bytes that can neither change the stage nor open a quote or comment. */
-static const char *skip_irrelevant(enum split_stage stage, const char *p, const char *end)
+/* In SQLite, the name of a parameter may end with any bytes in parentheses, as in ":a([)". This looks back from p, and
+ * is exact for valid SQL. There an @ follows a digit only in host:port@table. */
+static bool opens_parameter_suffix(const char *text, const char *p)
+{
+	const char *name = p;
+
+	if (*p != '(')
+		return false;
+	while (name > text && sql_skip_word(name - 1, name) == name)
+		name--;
+	if (name < p && *sql_skip_white(name, p) == '$')
+		return true;
+	if (name > text && name[-1] == '@')
+		return name - 1 == text || !isdigit((unsigned char)name[-2]);
+	return name > text && (name[-1] == ':' || name[-1] == '#');
+}
+
+/* Skips the bytes that can neither change the stage nor open a quote, a comment or a parameter's suffix. */
+static const char *skip_irrelevant(enum split_stage stage, const char *text, const char *p, const char *end)
 {
 	if (stage != SPLIT_PLAIN && stage != SPLIT_TRIGGER)
 		return sql_skip_white(p, end);
-	while (p + 1 < end && *p != ';' && sql_closer(p, end) == NULL)
+	while (p + 1 < end && *p != ';' && sql_closer(p, end) == NULL && !opens_parameter_suffix(text, p))
 		p++;
 	return p;
 }
 
+/* The closer of the quote, comment or parameter's suffix that opens at p; NULL: none does. */
+static const char *closer_at(const char *text, const char *p, const char *end)
+{
+	return opens_parameter_suffix(text, p) ? ")" : sql_closer(p, end);
+}
+
+static const char *skip_opener(const char *p)
+{
+	return p + (*p == '-' || *p == '/' ? 2 : 1);
+}
+
 /* Reads a word, a mark, or the opening of a quote or comment. Returns NULL if its meaning depends on the bytes that
  * have not arrived yet. */
-static const char *scan_token(struct splitter *s, const char *p, const char *end)
+static const char *scan_token(struct splitter *s, const char *text, const char *p, const char *end)
 {
 	struct sql_token t = {.kind = SQL_TOKEN_MARK, .start = p, .end = p + 1};
 	const char *word_end;
 
-	s->closer = sql_closer(p, end);
+	s->closer = closer_at(text, p, end);
 	if (s->closer != NULL && !sql_is_quote(*p))
-		return p + 2;
+		return skip_opener(p);
 	if (s->closer == NULL && *p != ';') {
 		if ((word_end = sql_skip_word(p, end)) > p)
 			t = (struct sql_token){.kind = SQL_TOKEN_WORD, .start = p, .end = word_end};
@@ -70,7 +99,8 @@ size_t splitter_scan(struct splitter *s, const char *text, size_t len)
 				break;
 			}
 			s->closer = NULL;
-		} else if ((p = skip_irrelevant(s->stage, p, end)) == end || (next = scan_token(s, p, end)) == NULL) {
+		} else if ((p = skip_irrelevant(s->stage, text, p, end)) == end ||
+			   (next = scan_token(s, text, p, end)) == NULL) {
 			break;
 		} else if (*p == ';' && s->stage == SPLIT_BLANK) {
 			s->scanned = 0;
@@ -105,11 +135,12 @@ bool sql_looks_several(const char *sql, const char *end)
 
 enum sql_hidden sql_find_hidden(const char **at, const char *end)
 {
+	const char *const text = *at;
 	enum sql_hidden found = SQL_HIDDEN_NOTHING;
 
-	for (const char *p = *at, *next; end - (p = skip_irrelevant(SPLIT_PLAIN, p, end)) > 1; p = next) {
-		const char *closer = sql_closer(p, end), *line = p;
-		const char *closed = closer != NULL ? sql_find_closer(p + 2 - sql_is_quote(*p), end, closer) : p + 1;
+	for (const char *p = text, *next; end - (p = skip_irrelevant(SPLIT_PLAIN, text, p, end)) > 1; p = next) {
+		const char *closer = closer_at(text, p, end), *line = p;
+		const char *closed = closer != NULL ? sql_find_closer(skip_opener(p), end, closer) : p + 1;
 
 		next = closed != NULL ? closed : end;
 		if (*p == '/' && closed == NULL && memchr(p, ';', end - p) != NULL) {

@@ -7,6 +7,8 @@
 #include <string.h>
 
 #include "common/api/statement_audit.h"
+#include "common/sql/splitter.h"
+#include "common/sql/statement_kind.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/engine/rights/rights_oracle.h"
 
@@ -39,6 +41,19 @@ static void check_setting(const char *text)
 	buf_fini(&document);
 }
 
+/* The audit log would miss a statement that only SQLite takes for one. Preparing a PRAGMA can execute it. */
+static void check_statement_end(const char *text)
+{
+	const char *end = strchr(text, '\0'), *start = sql_skip_blank(text, end), *tail;
+	sqlite3_stmt *statement;
+
+	if (sql_kind_of(start, end) != SQL_PRAGMA && !sql_comes_next((struct sql_lexer){start, end}, "EXPLAIN") &&
+	    sqlite3_prepare_v2(oracle.db, start, -1, &statement, &tail) == SQLITE_OK) {
+		FUZZ_CHECK(sql_skip_blank(sql_statement_end(start, end), end) == sql_skip_blank(tail, end));
+		sqlite3_finalize(statement);
+	}
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	char *text = strndup((const char *)data, size);
@@ -49,6 +64,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		FUZZ_CHECK(atexit(close_oracle) == 0);
 	}
 	FUZZ_CHECK(text != NULL && statement_audit_class(text, strlen(text)) != AUDIT_DENIED);
+	if (strlen(text) <= SQL_BYTES_MAX)
+		check_statement_end(text);
 	if (text[0] == '{')
 		check_setting(text);
 	else if (oracle_check_allows(&oracle, text, &error) && strlen(text) <= SQL_BYTES_MAX)

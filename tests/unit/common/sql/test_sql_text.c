@@ -85,6 +85,35 @@ UNIT_TEST(statements_end_where_sqlite_ends_them_however_the_text_is_divided)
 	UNIT_LT(1000, triggers);
 }
 
+/* sqlite3_complete() does not know these parameters, so the parser decides. */
+UNIT_TEST(a_parameter_with_parentheses_opens_no_quote)
+{
+	static const char *const names[] = {":a", "@a", "#a", "$a", "$a::b", ":a::", "\xEF\xBB\xBF$a", ":1", "@$"};
+	static const char *const suffixes[] = {"([)", "(')", "(\")", "(`)", "(--)", "(/*)", "(;)", "(()", "()", ""};
+	static const char *const calls[] = {"SELECT a$b(');')", "SELECT :a, f(');')", "INSERT INTO h:80@t([);])"};
+	unsigned seed = 1;
+	char text[TEXT_SIZE];
+	sqlite3 *db;
+
+	UNIT_EQ(sqlite3_open(":memory:", &db), SQLITE_OK);
+	for (size_t i = 0; i < COUNT(names) * COUNT(suffixes); i++) {
+		sqlite3_stmt *statement;
+		const char *tail;
+
+		snprintf(text, sizeof(text), "SELECT %s%s; SELECT ']';", names[i / COUNT(suffixes)],
+			 suffixes[i % COUNT(suffixes)]);
+		UNIT_EQ(sqlite3_prepare_v2(db, text, -1, &statement, &tail), SQLITE_OK);
+		UNIT_EQ(scan_in_pieces(&(struct splitter){0}, text, &seed), (size_t)(tail - text));
+		UNIT_EQ(sql_statement_end(text, strchr(text, '\0')) + 1 - text, tail - text);
+		sqlite3_finalize(statement);
+	}
+	sqlite3_close(db);
+	for (size_t i = 0; i < COUNT(calls); i++) {
+		snprintf(text, sizeof(text), "%s; SELECT ']';", calls[i]);
+		UNIT_EQ(scan_in_pieces(&(struct splitter){0}, text, &seed), strlen(calls[i]) + 1);
+	}
+}
+
 UNIT_TEST(the_splitter_does_not_read_a_long_token_again)
 {
 	static const char *const beginnings[] = {"SELECT '", "/*", "--", "x", "CREATE TRIGGER t; "};

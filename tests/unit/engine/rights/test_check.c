@@ -142,9 +142,8 @@ UNIT_TEST(a_valid_read_of_listed_tables_is_allowed)
 	while (valid < UNIT_MANY(1000)) {
 		const char *sql = generate(&g, "%Q", "shown");
 
-		/* SQLite does not resolve the names in an unused CTE, and the splitter does not know "$a(')". */
-		if (oracle_judge(&o, sql) != ORACLE_HARMLESS || sql_has_token(sql, strchr(sql, '\0'), "c") ||
-		    strstr(sql, "$a(')") != NULL)
+		/* SQLite does not resolve the names in an unused CTE. */
+		if (oracle_judge(&o, sql) != ORACLE_HARMLESS || sql_has_token(sql, strchr(sql, '\0'), "c"))
 			continue;
 		valid++;
 		if (!oracle_check_allows(&o, sql, &error) && refused++ < 10)
