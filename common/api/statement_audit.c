@@ -112,11 +112,12 @@ static void write_line(const struct audit_subject *s, enum audit_class class, co
 void statement_audit_sql(const struct audit_subject *s, const char *sql, size_t len, enum query_code code)
 {
 	const enum audit_class class = query_code_is_denial(code) ? AUDIT_DENIED : statement_audit_class(sql, len);
+	const struct sql_form_options options = {SQL_FORM_SIZE, s->quoted_strings, .keeps_quoted_names = true};
 	struct sql_form form;
 
 	if (!wants_line(s->audit, class))
 		return;
-	sql_form_with(&form, sql, len, (struct sql_form_options){SQL_FORM_SIZE, s->quoted_strings});
+	sql_form_with(&form, sql, len, options);
 	write_line(s, class, form.text, code);
 }
 

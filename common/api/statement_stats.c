@@ -110,7 +110,7 @@ static struct form_totals *slot_of_text(struct stats_cache *c, const char *sql, 
 	slot = take_slot(c, c->texts[i].form);
 	if (slot->sql != NULL)
 		return slot;
-	sql_form_with(&form, sql, len, (struct sql_form_options){SQL_FORM_SIZE, quoted_strings});
+	sql_form_with(&form, sql, len, (struct sql_form_options){SQL_FORM_SIZE, .quoted_strings = quoted_strings});
 	if ((slot->sql = strdup(form.text)) != NULL) /* else the next call tries again */
 		slot->sql_len = form.len;
 	return slot;

@@ -4,7 +4,7 @@
 #include <assert.h>
 #include <sys/param.h>
 
-#include "common/sql/lexer.h"
+#include "common/sql/table_walk.h"
 
 #define FNV_PRIME  0x100000001b3u
 #define LEVELS     16 /* of parentheses, in which lists are shortened */
@@ -12,7 +12,8 @@
 #define NAMES_KEPT 32
 #define NO_DEPTH   (-1)
 
-#define CLAUSES "SELECT FROM WHERE GROUP HAVING WINDOW ORDER LIMIT UNION INTERSECT EXCEPT SET RETURNING ON WITH"
+#define BEFORE_DDL_NAME "TABLE INDEX VIEW TRIGGER EXISTS COLUMN ADD DROP RENAME TO REFERENCES ANALYZE REINDEX"
+#define CLAUSES         "SELECT FROM WHERE GROUP HAVING WINDOW ORDER LIMIT UNION INTERSECT EXCEPT SET RETURNING ON WITH"
 
 /* One pass over a statement. */
 struct pass {
@@ -28,6 +29,7 @@ struct pass {
 	bool is_in_between, follows_distinct_from;
 	struct sql_token names[NAMES_KEPT]; /* the last tokens in double quotes that were kept */
 	size_t name_count;
+	struct table_walk *walk; /* follows the pass to each token in single quotes; NULL: all of them are values */
 };
 
 /* ---- the text */
@@ -127,6 +129,18 @@ static bool is_quoted_string(const struct pass *p, struct sql_lexer after, const
 	return true;
 }
 
+static bool is_quoted_name(struct table_walk *walk, struct sql_lexer after, const struct sql_token *t,
+			   const struct sql_token *before)
+{
+	if (sql_token_is_mark(before, '.') || sql_take_mark(&after, '.') || sql_take_mark(&after, '(') ||
+	    sql_token_is_any(before, BEFORE_DDL_NAME))
+		return true;
+	while (walk->lexer.p < t->end)
+		if (!table_walk_step(walk))
+			return false;
+	return walk->token.start == t->start && walk->use != USE_NONE;
+}
+
 /* Whether t is a value. If t is the sign of a number, this takes the number too. */
 static bool take_value(const struct pass *p, struct sql_lexer *l, const struct sql_token *t,
 		       const struct sql_token *before)
@@ -135,6 +149,8 @@ static bool take_value(const struct pass *p, struct sql_lexer *l, const struct s
 
 	if (*t->start == '"')
 		return is_quoted_string(p, *l, t, before);
+	if (*t->start == '\'' && p->walk != NULL && is_quoted_name(p->walk, *l, t, before))
+		return false;
 	if (t->kind == SQL_TOKEN_WORD)
 		return (begins_item(before) || sql_token_is_mark(before, '=')) &&
 		       sql_token_is_any(t, "NULL TRUE FALSE");
@@ -185,8 +201,12 @@ static bool is_savepoint_name(const struct sql_token *t)
 	return sql_token_is_name(t) && !sql_token_is_any(t, "SAVEPOINT RELEASE ROLLBACK TRANSACTION TO");
 }
 
-static void begin_pass(struct pass *p)
+static void begin_pass(struct pass *p, struct sql_lexer l)
 {
+	if (p->walk != NULL) {
+		buf_fini(&p->walk->outer);
+		*p->walk = (struct table_walk){.lexer = l};
+	}
 	p->form->hash = p->form->len = 0;
 	p->form->is_cut = p->size == 0;
 	p->depth = 0;
@@ -202,7 +222,7 @@ static void run_pass(struct pass *p, struct sql_lexer l)
 	int rows_depth = NO_DEPTH, by_depth = NO_DEPTH; /* the levels of parentheses that VALUES and BY are in */
 	bool begins_list = false, names_savepoint = false;
 
-	for (begin_pass(p); sql_token_next(&l, &t); before = t) {
+	for (begin_pass(p, l); sql_token_next(&l, &t); before = t) {
 		bool is_column = t.kind == SQL_TOKEN_NUMBER && t.end - t.start <= 2 && p->depth == by_depth &&
 				 (begins_item(&before) || sql_token_is_word(&before, "BY"));
 		bool is_value =
@@ -253,8 +273,13 @@ void sql_form_with(struct sql_form *form, const char *sql, size_t len, struct sq
 {
 	const struct sql_lexer l = {sql_skip_blank(sql, sql + len), sql + len};
 	struct pass p = {.form = form, .size = options.size};
+	struct table_walk walk;
 
 	assert(p.size == 0 || (p.size >= LIST_SHARE && p.size <= SQL_FORM_SIZE));
+	if (options.keeps_quoted_names && memchr(sql, '\'', len) != NULL) {
+		walk.outer = (struct buf){0};
+		p.walk = &walk;
+	}
 	run_pass(&p, l);
 	if (options.quoted_strings > 0 && count_double_quoted(l) - p.name_count < options.quoted_strings) {
 		p.hides_all_quotes = true;
@@ -264,6 +289,8 @@ void sql_form_with(struct sql_form *form, const char *sql, size_t len, struct sq
 		p.shortens_lists = true;
 		run_pass(&p, l);
 	}
+	if (p.walk != NULL)
+		buf_fini(&walk.outer);
 	form->text[form->len] = '\0';
 	form->hash = (form->hash ^ form->hash >> 32) | (uint64_t)1 << 63;
 }

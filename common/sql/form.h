@@ -18,6 +18,7 @@ struct sql_form {
 struct sql_form_options {
 	size_t size;             /* of the text with its NUL, from 16 to SQL_FORM_SIZE; 0: only the hash is needed */
 	uint64_t quoted_strings; /* how many names in double quotes SQLite has taken for strings, if that is known */
+	bool keeps_quoted_names; /* SQLite accepts names in single quotes; finding them takes longer */
 };
 
 /*

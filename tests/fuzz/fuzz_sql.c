@@ -337,7 +337,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	sql_form_of(&form, (const char *)data, size);
 	FUZZ_CHECK(form.len < SQL_FORM_SIZE && form.hash == sql_form_hash((const char *)data, size, 0));
-	sql_form_with(&form, (const char *)data, size, (struct sql_form_options){.size = 64, .quoted_strings = 1});
+	sql_form_with(&form, (const char *)data, size, (struct sql_form_options){64, 1, .keeps_quoted_names = true});
 	FUZZ_CHECK(form.len < 64 && form.hash != 0);
 	check_trigger(data, size);
 	check_lock_clauses(data, size);

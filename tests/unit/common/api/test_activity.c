@@ -40,6 +40,27 @@ UNIT_TEST(a_form_has_no_values)
 	UNIT_EQ(form.hash, other.hash);
 }
 
+UNIT_TEST(a_form_can_keep_names_in_single_quotes)
+{
+	static const char *const cases[][2] = {
+	    {"DROP TABLE IF EXISTS 'main'.'t'", "DROP TABLE IF EXISTS 'main'.'t'"},
+	    {"ALTER TABLE 't' ADD 'c' DEFAULT 'v'", "ALTER TABLE 't' ADD 'c' DEFAULT ?"},
+	    {"CREATE INDEX 'i' ON 't'(a) WHERE a = 'v'", "CREATE INDEX 'i' ON 't'(a) WHERE a = ?"},
+	    {"SELECT 'v', 'v' FROM 't', ('u') JOIN f('v') ON 'v'", "SELECT ?, ? FROM 't', ('u') JOIN f(?) ON ?"},
+	    {"UPDATE OR FAIL 't' SET a = 'v' IN 'u'", "UPDATE OR FAIL 't' SET a = ? IN 'u'"},
+	    {"INSERT INTO 't' VALUES ('v', 'v'), ('v', 'v')", "INSERT INTO 't' VALUES (?, ?)"},
+	    {"DELETE FROM 't' WHERE a IS DISTINCT FROM 'v'", "DELETE FROM 't' WHERE a IS DISTINCT FROM ?"},
+	    {"SELECT a IN ('v', 'v') FROM t ORDER BY a, 'v'", "SELECT a IN (?) FROM t ORDER BY a, ?"},
+	};
+	const struct sql_form_options options = {.size = SQL_FORM_SIZE, .keeps_quoted_names = true};
+	struct sql_form form;
+
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		sql_form_with(&form, cases[i][0], strlen(cases[i][0]), options);
+		UNIT_STR_EQ(form.text, cases[i][1]);
+	}
+}
+
 UNIT_TEST(long_forms_are_cut_but_stay_distinct)
 {
 	struct sql_form form, other;
