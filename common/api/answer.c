@@ -112,7 +112,10 @@ enum query_code query_error_set_constraint(struct query_error *error, int rc, co
 enum query_code query_error_set_role(struct query_error *error, const char *subject, enum auth_role needed,
 				     enum auth_role role)
 {
-	return query_error_set_named_role(error, subject, needed, auth_role_name(role));
+	query_error_set_named_role(error, subject, needed, auth_role_name(role));
+	if (needed == AUTH_ADMIN)
+		query_error_deny(error, "%s. The role migrate is enough", error->message);
+	return error->code;
 }
 
 enum query_code query_error_set_named_role(struct query_error *error, const char *subject, enum auth_role needed,

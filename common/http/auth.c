@@ -234,6 +234,8 @@ void http_refuse_token(struct http_request *req, enum auth_role needed, unsigned
 		query_error_deny(&error, ROLE_NAMED "\"%s\" does not allow this route", role);
 	else
 		query_error_set_named_role(&error, "this", needed, role);
+	if (needed == AUTH_ADMIN && (kinds & ROLE_BACKUP) != 0)
+		query_error_deny(&error, "%s. The role backup is enough", error.message);
 	http_request_audit(req, NULL, &error);
 	http_reply_error(req, &error);
 }

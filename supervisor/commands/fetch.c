@@ -15,6 +15,23 @@ struct download {
 	enum db_err err;
 };
 
+/* Quotes the code and message of an error in the API's format, and the start of any other body. */
+static enum db_err quote_refusal(const struct fetch *f, long status, const struct buf *refusal, struct errmsg *em)
+{
+	const char *body = refusal->len > 0 ? (const char *)refusal->data : "";
+	struct json *json = json_parse(body, refusal->len, NULL);
+	const struct json *error = json_get(json, "error");
+	const char *code = json_get_string(error, "code"), *message = json_get_string(error, "message");
+
+	if (code != NULL && message != NULL)
+		errmsg_set(em, DB_INVALID, "%s answers %ld: %s: %s", f->address, status, code, message);
+	else
+		errmsg_set(em, DB_INVALID, "%s answers %ld: %.*s", f->address, status,
+			   (int)MIN(refusal->len, QUOTE_BYTES_MAX), body);
+	json_free(json);
+	return DB_INVALID;
+}
+
 /* refusal: where t puts the body if the status is not 200. */
 static enum db_err run(const struct fetch *f, struct http_transfer *t, const struct buf *refusal, struct errmsg *em)
 {
@@ -38,8 +55,7 @@ static enum db_err run(const struct fetch *f, struct http_transfer *t, const str
 		return errmsg_set(em, DB_CLOSED, "the connection to %s broke: %s", f->address, t->cause);
 	if (t->status == 0 || t->status == 200)
 		return err;
-	return errmsg_set(em, DB_INVALID, "%s answers %ld: %.*s", f->address, t->status,
-			  (int)MIN(refusal->len, QUOTE_BYTES_MAX), refusal->len > 0 ? (const char *)refusal->data : "");
+	return quote_refusal(f, t->status, refusal, em);
 }
 
 static bool on_body(struct http_transfer *t, const void *bytes, size_t len)

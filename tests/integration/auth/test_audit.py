@@ -10,7 +10,7 @@ from support.feed import Stream
 from support.group import Group
 from support.harness import scenario
 from support.protocols import PATHS
-from support.tokens import add, ask, client_with, get, reload_with
+from support.tokens import add, ask, assert_denied, client_with, get, reload_with
 
 CLASSES = ["schema", "denied", "write", "read"]
 SETTINGS = {"roles": {"app": {"select": ["t"], "insert": ["t"]}}, "logging": {"audit": CLASSES}, "mcp": True}
@@ -86,7 +86,11 @@ def the_setting_chooses_the_classes(c):
         ("schema", "DROP TABLE u", "ok"), ("schema", "CREATE INDEX i ON t(a)", "ok"), ("schema", "VACUUM", "ok"),
         ("schema", "DROP TABLE u", "error: SQL_ERROR")]
 
-    ask(c, writer, "INSERT INTO t VALUES (1); DROP TABLE t", replica)
+    c.ok("CREATE TABLE u(a)")
+    ask(c, deploy, "SELECT :a([); DROP TABLE 'u'", params=[1]).must()
+    assert log.take_briefly() == [("schema", "CREATE TABLE u(a)", "ok"), ("schema", "DROP TABLE 'u'", "ok")]
+
+    assert_denied(ask(c, writer, "INSERT INTO t VALUES (1); DROP TABLE t", replica), "The role migrate is enough")
     ask(c, writer, "STOP FEED", replica)
     hrana.open_stream(c, token=writer).pipeline(hrana.execute("STOP FEED"), hrana.execute("DROP TABLE t"))
     hrana.open_stream(c, token=app).pipeline({"type": "sequence", "sql": "SELECT 1; DELETE FROM t; SELECT 2"})
