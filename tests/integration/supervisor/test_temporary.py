@@ -234,7 +234,9 @@ def a_copy_with_productions_settings_reaches_neither_its_bucket_nor_its_sinks(ct
     store, hook, others = S3Mock(ctx), Webhook(), Webhook()
     archive = buckets.Archive(ctx, store)
     sinks = [{"name": "hook", "url": "http://" + hook.address}]
-    c = archive.started(feed={"sinks": sinks}, sql={"double_quoted_strings": False})
+    kept = {"sql": {"double_quoted_strings": False}, "logging": {"audit": ["schema"]},
+            "roles": {"app": {"select": ["t"]}}}
+    c = archive.started(feed={"sinks": sinks}, **kept)
     c.ok("START FEED")
     first_lsn = buckets.insert(c, 1)
     buckets.insert(c, 2)
@@ -248,7 +250,8 @@ def a_copy_with_productions_settings_reaches_neither_its_bucket_nor_its_sinks(ct
     connections = hook.connections
 
     variables = {**archive.variables(), "GRIZZLY_SET_FEED_SINKS": json.dumps(sinks), "GRIZZLY_SET_BIND": "0.0.0.0",
-                 "GRIZZLY_SET_SQL_DOUBLE_QUOTED_STRINGS": "false", "GRIZZLY_TOKEN": c.token}
+                 "GRIZZLY_SET_SQL_DOUBLE_QUOTED_STRINGS": "false", "GRIZZLY_TOKEN": c.token,
+                 "GRIZZLY_SET_LOGGING_AUDIT": '["schema"]', "GRIZZLY_SET_ROLES": json.dumps(kept["roles"])}
     from_file = ["--settings", os.path.join(c.data_dir, "cluster.json")]
     script = """grizzly 'INSERT INTO t(n) VALUES (9)' >&2 && grizzly 'SELECT group_concat(n) FROM t' &&
         ! grizzly-supervisor archive backup --data-dir "$GRIZZLY_DATA_DIR" >&2 && ! env | grep GRIZZLY_SET_ &&
@@ -257,9 +260,10 @@ def a_copy_with_productions_settings_reaches_neither_its_bucket_nor_its_sinks(ct
                                (["--from", archive.url, "--to-lsn", first_lsn], variables, "1,9")):
         found, settings = run(ctx, *words, "--", "sh", "-c", script, c.token, **given).stdout.split("\n", 1)
         settings = json.loads(settings)
-        assert found == rows and settings["sql"] == {"double_quoted_strings": False}
-        assert set(settings) <= {"cluster", "replicas", "http_port", "commit_timeout_ms", "heartbeat", "query", "sql",
-                                 "store"} and settings["replicas"] == 0
+        assert found == rows and settings["sql"] == kept["sql"] and settings["logging"] == kept["logging"]
+        assert settings["roles"]["app"]["select"] == ["t"]
+        assert set(settings) <= {"cluster", "replicas", "http_port", "commit_timeout_ms", "heartbeat", "query", "store",
+                                 *kept} and settings["replicas"] == 0
         assert settings["cluster"] != c.config["cluster"] and settings["http_port"] != c.port
     assert {kind for kind, _ in store.requests} == {"GET", "LIST"}
 
