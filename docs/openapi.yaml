@@ -768,6 +768,8 @@ paths:
       tags: [Internal]
       summary: Check whether a change to a token has reached this node
       x-role: admin
+      parameters:
+        - {name: named_roles, in: query, description: Adds that field to the response., schema: {type: string}}
       responses:
         "200": {$ref: "#/components/responses/TokenState"}
         "401": {$ref: "#/components/responses/Unauthorized"}
@@ -1471,7 +1473,7 @@ components:
         certificate_expires_s: {type: integer, format: int64}
         ca_expires_s: {type: integer, format: int64, description: "When the first of the node's CAs expires, or 0."}
         token_sent_to: {type: string, description: Addresses outside the group that were sent the first token.}
-        roles_hash: {type: string, description: It is equal on nodes that have the same setting `roles`.}
+        roles_hash: {type: string, description: Equal on nodes with the same setting `roles`. Omitted if no host has it.}
         roles_differ: {type: array, items: {type: integer}, description: Partitions with another setting `roles`.}
         disk_use: {type: string, description: What uses the disk. It is present while the disk is nearly full.}
         sinks_moved_from: {type: string, description: The former host and path of a data directory with sinks.}

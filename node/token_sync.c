@@ -323,10 +323,12 @@ void token_sync_free(struct token_sync *t)
 
 static void reply_state(struct http_request *req, const char *state)
 {
+	const char *options = http_request_options(req);
+	const bool asks_for_roles = options != NULL && strcmp(options, TOKEN_ROLES_KEY) == 0;
 	struct buf body = {0};
 
-	buf_printf(&body, "{\"status\":\"ok\",\"state\":\"%s\",\"%s\":true,\"%s\":true,\"%s\":true}\n", state,
-		   TOKEN_SHORT_KEY, TOKEN_GROUP_KEY, TOKEN_ROLES_KEY);
+	buf_printf(&body, "{\"status\":\"ok\",\"state\":\"%s\",\"%s\":true,\"%s\":true%s}\n", state, TOKEN_SHORT_KEY,
+		   TOKEN_GROUP_KEY, asks_for_roles ? ",\"" TOKEN_ROLES_KEY "\":true" : "");
 	http_reply(req, 200, "application/json", &body);
 }
 

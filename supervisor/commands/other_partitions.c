@@ -126,7 +126,7 @@ unsigned other_partitions_find_older(void)
 	if (is_partition())
 		open_group(&g);
 	for (const struct json *p = json_first(g.others); p != NULL && number == 0; p = json_next(p))
-		if (ask_partition(&g, json_get_string(p, "address"), "/tokens/0", false) == DB_INVALID)
+		if (ask_partition(&g, json_get_string(p, "address"), "/tokens/0?" TOKEN_ROLES_KEY, false) == DB_INVALID)
 			number = (unsigned)json_get_int(p, "partition");
 	json_free(g.others);
 	online_fini(&g.nodes);

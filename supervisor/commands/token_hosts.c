@@ -58,7 +58,7 @@ static struct json *fetch_state(struct waiting *w, unsigned n)
 static unsigned find_without(const struct members *members, const struct cluster_config *config, const char *key,
 			     bool counts_silent)
 {
-	struct waiting w = {.members = members, .config = config, .path = "/tokens/0"};
+	struct waiting w = {.members = members, .config = config, .path = "/tokens/0?" TOKEN_ROLES_KEY};
 
 	for (unsigned n = 0; n < MEMBERS_MAX; n++) {
 		const bool is_present = members_present(members->entries[n].state);
