@@ -31,7 +31,7 @@ print_help() {
 	  build-tsan   ThreadSanitizer; unit tests, a few scenarios, chaos
 
 	  --quick           a few minutes: the first build, its unit tests and a selection of scenarios
-	  --gate            what .ci/run adds to --quick: each ordinary scenario in one of the first two builds,
+	  --gate            what .ci/run adds to --quick: most scenarios, in one of the first two builds,
 	                    and unit tests and chaos under AddressSanitizer
 	  --rest            everything that --quick leaves out
 	  --PART            a part of the whole: --plain, --compatibility (the last release's scenarios), --asan,

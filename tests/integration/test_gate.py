@@ -198,14 +198,16 @@ def a_scenario_changes_with_what_it_uses(ctx):
 
 
 @scenario(start=False, no_asan=NO_PROGRAM)
-def the_plan_depends_on_the_seed_and_omits_only_marked_scenarios(ctx):
+def the_plan_depends_on_the_seed_and_omits_only_marked_scenarios_and_variants(ctx):
     def places(found, file):
         return collections.Counter(place for name, place in found.items() if name.startswith(file + "/"))
 
     files = {"ordinary": (2 * plan.ASAN_BUDGET, set()), "shared": (20, set()), "long": (32, {"long"}),
              "upgrade": (3, {"long"}), "quick": (3, {"quick"}), "no_asan": (3, {"no_asan"}),
-             "new": (3, {"long", "quick"}), "new_no_asan": (3, {"long", "no_asan"}), "new_full": (3, {"full_only"})}
-    specs = [{"name": "%s/%d" % (file, n), "file": file, "marks": marks, "shared": file == "shared", "tables": None}
+             "new": (3, {"long", "quick"}), "new_no_asan": (3, {"long", "no_asan"}), "new_full": (3, {"full_only"}),
+             "cases": (9, set()), "released": (9, set())}
+    specs = [{"name": "%s/%d" % (file, n), "file": file, "marks": marks, "shared": file == "shared", "tables": None,
+              "function": file if file in ("cases", "released", "shared") else (file, n)}
              for file, (count, marks) in files.items() for n in range(count)]
     changed = {spec["name"] for spec in specs if spec["file"].startswith("new")}
     plans = [plan.plan_gate(specs, changed, seed) for seed in range(80)]
@@ -216,10 +218,14 @@ def the_plan_depends_on_the_seed_and_omits_only_marked_scenarios(ctx):
         assert places(found, "long") == {"plain": 4, "omitted": 28}
         assert places(found, "upgrade") == places(found, "no_asan") == places(found, "new_no_asan") == {"plain": 3}
         assert places(found, "new") == {"asan": 3} and places(found, "quick") == {"quick": 3}
-        assert places(found, "new_full") == {"omitted": 3}
+        assert places(found, "new_full") == {"omitted": 3} and "omitted" not in places(found, "released")
+        cases = places(found, "cases")
+        assert cases["plain"] == -((cases["asan"] - 9) // plan.VARIANT_ROTATION)
     for spec in specs:
         if spec["file"] in ("ordinary", "shared", "long"):
             assert len({found[spec["name"]] for found in plans}) == 2
+        if spec["file"] == "cases":
+            assert {found[spec["name"]] for found in plans} == {"plain", "asan", "omitted"}
     changed = {spec["name"] for spec in specs if spec["file"] == "ordinary"}
     found = plan.plan_gate(specs, changed, 0)
     assert places(found, "ordinary") == {"asan": plan.ASAN_BUDGET, "plain": plan.ASAN_BUDGET}

@@ -1,11 +1,14 @@
 """Decides in which build the gate runs each scenario. The result depends only on the arguments."""
+import collections
 import hashlib
 
 from runner.discovery import split_batches
 
 ASAN_BUDGET = 100  # scenarios, the changed ones first
 LONG_ROTATION = 8  # The gate runs one of this many long scenarios.
+VARIANT_ROTATION = 3  # It runs one of this many variants of a function: its cases, and those against a group.
 UPGRADE_FILES = ("upgrade", "partition_upgrade")  # Their long scenarios always run.
+ALL_VARIANTS_FILES = (*UPGRADE_FILES, "released")
 QUICK, PLAIN, ASAN, OMITTED = "quick", "plain", "asan", "omitted"
 
 
@@ -17,6 +20,21 @@ def sample_changed(specs: list[dict], changed: set[str], seed: int) -> set[str]:
     """The scenarios that the gate treats as changed. Those beyond the budget take their usual place."""
     eligible = [spec for spec in specs if spec["name"] in changed and not spec["marks"] & {"full_only", "no_asan"}]
     return changed - {spec["name"] for spec in sorted(eligible, key=lambda spec: rank(seed, spec))[ASAN_BUDGET:]}
+
+
+def left_out(specs: list[dict], rotation: int, seed: int) -> dict[str, str]:
+    """Omits all but every so many of the scenarios, in the seed's order."""
+    ranked = sorted(specs, key=lambda spec: rank(seed, spec))
+    return {spec["name"]: OMITTED for position, spec in enumerate(ranked) if position % rotation != 0}
+
+
+def split_variants(specs: list[dict]) -> list[list[dict]]:
+    """The scenarios of each function, except those that share a cluster, which are cheap."""
+    variants = collections.defaultdict(list)
+    for spec in specs:
+        if not spec["shared"] and spec["file"] not in ALL_VARIANTS_FILES:
+            variants[spec["function"]].append(spec)
+    return list(variants.values())
 
 
 def plan_gate(specs: list[dict], changed: set[str], seed: int) -> dict[str, str]:
@@ -37,13 +55,14 @@ def plan_gate(specs: list[dict], changed: set[str], seed: int) -> dict[str, str]
         elif not marks & {"quick", "no_asan"}:
             ordinary.append(spec)
 
-    for position, spec in enumerate(sorted(rotating, key=lambda spec: rank(seed, spec))):
-        if position % LONG_ROTATION != 0:
-            plan[spec["name"]] = OMITTED
+    plan.update(left_out(rotating, LONG_ROTATION, seed))
 
     room = ASAN_BUDGET - list(plan.values()).count(ASAN)
     for batch in sorted(split_batches(ordinary), key=lambda batch: rank(seed, batch[0])):
         if len(batch) <= room:
             plan.update((spec["name"], ASAN) for spec in batch)
             room -= len(batch)
+
+    for variants in split_variants([spec for spec in ordinary if plan[spec["name"]] == PLAIN]):
+        plan.update(left_out(variants, VARIANT_ROTATION, seed))
     return plan
