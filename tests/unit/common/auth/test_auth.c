@@ -206,7 +206,7 @@ static enum auth_role check(struct auth *a, struct auth_memo *memo, const char *
 		return remembered;
 	CU_ASSERT_EQUAL(auth_check(a, memo, token, strlen(token), loopback, name), expected);
 	CU_ASSERT_EQUAL(name[0] != '\0', expected == AUTH_EXPIRED);
-	return memo->role;
+	return memo->grant.role;
 }
 
 static void test_roles_of_tokens(void)
