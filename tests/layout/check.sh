@@ -22,7 +22,7 @@ common/http                    common/auth common/sql common/api
 common/client                  common/auth common/http
 common/bucket                  common/client
 common/archive                 common/wal common/store common/bucket
-common/feed                    common/sql common/api
+common/feed                    common/auth common/sql common/api
 common/partition               common/auth common/sql common/api common/feed
 common/zone
 common/wire                    common/auth common/wal
@@ -41,7 +41,7 @@ engine/claims                  common/api engine/claims/rules
 engine/claims/finder           common/sql common/api engine/probe engine/query/functions engine/query
 engine/claims/finder           engine/claims/rules engine/claims
 engine/locks                   common/api common/sql engine/probe engine/query engine/claims engine/claims/finder
-engine/rights                  common/sql common/api engine/query engine/query/functions
+engine/rights                  common/auth common/sql common/api engine/query engine/query/functions
 engine/transaction             engine/claims/finder engine/claims/rules engine/locks engine/query/functions
 engine/transaction             common/sql common/api common/store engine/query engine/rows engine/hrana
 console                        common/http
@@ -75,7 +75,7 @@ gateway                        common/api common/store common/client common/http
 gateway                        engine/query/dump engine/rows engine/transaction common/wire federation/plan federation
 gateway                        common/feed master/replication master/writer replica
 gateway                        common/partition partition/plan replica/salvage federation/remote common/sql
-gateway                        engine/query/functions engine/claims engine/rights
+gateway                        engine/query/functions engine/claims engine/hrana engine/rights
 partition                      common/feed common/partition gateway
 partition/claims               common/partition engine/claims engine/query/functions engine/transaction gateway
 partition/claims               partition/participant
@@ -95,7 +95,7 @@ partition/feed                 common/sql common/api common/partition engine/que
 master                         common/sql common/store engine/query common/wire master/replication master/writer
 gateway/dialects               common/auth common/sql common/api common/http engine/rows gateway master
 gateway/live                   common/auth common/api common/store common/http engine/query common/feed gateway
-gateway/live                   common/client gateway/dialects federation/plan
+gateway/live                   common/client engine/rights gateway/dialects federation/plan
 node/health                    common/store engine/query common/wire
 node/sinks                     common/sql common/api common/store common/feed engine/query master/writer
 node                           common/auth common/api common/wal common/store common/client common/http

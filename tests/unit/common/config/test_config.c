@@ -428,11 +428,11 @@ static void a_reload_takes_up_what_processes_can_change(void)
 	buf_put_u8(&names, '\0');
 	CU_ASSERT_FATAL(!names.failed);
 	CU_ASSERT_STRING_EQUAL((char *)names.data,
-			       "http.cors_origins logging.level drain_ms salvage_notice "
+			       "http.cors_origins logging.level drain_ms salvage_notice roles "
 			       "tls.member_name tls.member_name_exact query.group_claims "
 			       "archive.backup_interval_ms "
 			       "archive.keep_ms archive.verify feed.keep_bytes feed.keep_s feed.sinks logging.format "
-			       "logging.slow_query_ms ");
+			       "logging.slow_query_ms logging.audit ");
 	buf_fini(&names);
 }
 
