@@ -104,6 +104,9 @@ bool table_walk_step(struct table_walk *w)
 		w->expected = after_mark(w, *t->start);
 	} else if (!sql_token_is_name(t) && t->kind != SQL_TOKEN_REF) {
 		w->expected = USE_NONE;
+	} else if (w->expected == USE_IN) { /* No clause begins here, even in "x IN with END AS materialized(1)". */
+		w->use = USE_IN;
+		w->expected = USE_NONE;
 	} else if ((clause = sql_clause_at(&w->before, t, w->lexer.end)) != CLAUSE_NONE) {
 		w->expected = after_clause(w, clause);
 	} else if (w->expected == USE_NONE) {

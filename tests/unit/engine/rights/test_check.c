@@ -172,6 +172,7 @@ UNIT_TEST(a_cte_counts_only_where_sqlite_finds_it)
 	    {"INSERT INTO mine WITH secret AS (SELECT 1) SELECT 1 RETURNING 1 IN secret", false},
 	    {"WITH c AS (SELECT 1) SELECT 1 UNION SELECT 1 GROUP BY 1 HAVING 1 IN c LIMIT (SELECT * FROM c)", true},
 	    {"WITH secret AS (SELECT 1) SELECT 1 UNION SELECT 1 GROUP BY 1 IN secret ORDER BY 1 COLLATE NOCASE", false},
+	    {"SELECT CAST(CASE WHEN 1 THEN 1 IN with END AS materialized(1))", false},
 	    {"SELECT $a(') , ';SELECT 1 --' FROM secret", false},
 	};
 	struct query_error error;
