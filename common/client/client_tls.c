@@ -83,14 +83,19 @@ static bool load_trust(SSL_CTX *ctx, const struct client_tls *tls)
 	       SSL_CTX_load_verify_locations(ctx, trust.file, trust.directory) == 1;
 }
 
+static bool load_certificate(SSL_CTX *ctx, const struct client_tls *tls)
+{
+	return tls->cert_file == NULL || tls->loaded != NULL ||
+	       (SSL_CTX_use_certificate_chain_file(ctx, tls->cert_file) == 1 &&
+		SSL_CTX_use_PrivateKey_file(ctx, tls->key_file, SSL_FILETYPE_PEM) == 1);
+}
+
 static bool set_up(SSL_CTX *ctx, const struct client_tls *tls)
 {
 	SSL_CTX_set_verify(ctx, SSL_VERIFY_PEER, NULL);
 	SSL_CTX_set_mode(ctx, SSL_MODE_ENABLE_PARTIAL_WRITE);
 	SSL_CTX_set_read_ahead(ctx, 1); /* one system call for a record instead of two */
-	if (tls->cert_file != NULL && tls->loaded == NULL &&
-	    (SSL_CTX_use_certificate_chain_file(ctx, tls->cert_file) != 1 ||
-	     SSL_CTX_use_PrivateKey_file(ctx, tls->key_file, SSL_FILETYPE_PEM) != 1))
+	if (!load_certificate(ctx, tls))
 		return false;
 	return SSL_CTX_set_min_proto_version(ctx, TLS1_2_VERSION) == 1 && load_trust(ctx, tls) &&
 	       X509_STORE_set_flags(SSL_CTX_get_cert_store(ctx), X509_V_FLAG_PARTIAL_CHAIN) == 1 &&
@@ -104,12 +109,13 @@ enum db_err client_tls_check_files(const struct client_tls *tls, struct errmsg *
 
 	if (ctx == NULL)
 		err = errmsg_set(em, DB_NOMEM, "TLS: out of memory");
-	else if (!load_trust(ctx, tls))
-		err = errmsg_set(em, DB_INVALID, "%s has no certificate in PEM format",
-				 tls->ca_file != NULL ? tls->ca_file : "the system's list of CAs");
-	else if (!set_up(ctx, tls))
+	else if (!load_certificate(ctx, tls))
 		err = errmsg_set(em, DB_INVALID, "%s and %s are not a certificate and its key in PEM format",
 				 tls->cert_file, tls->key_file);
+	else if (!load_trust(ctx, tls))
+		err = tls->ca_file != NULL
+			  ? errmsg_set(em, DB_INVALID, "%s has no certificate in PEM format", tls->ca_file)
+			  : errmsg_set(em, DB_INVALID, "the system has no CAs: install ca-certificates");
 	SSL_CTX_free(ctx);
 	ERR_clear_error();
 	return err;
