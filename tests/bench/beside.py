@@ -29,6 +29,7 @@ TRANSACTION = [["BEGIN", SELECT], [UPDATE], ["COMMIT"]]
 STREAMS = {"SELECT": ("/", [[SELECT]]),  # the URL, and the statements of each request
            "UPDATE": ("/", [[UPDATE]]),
            "transaction in one request": ("/", [sum(TRANSACTION, [])]),
+           "BEGIN IMMEDIATE": ("/", [["BEGIN IMMEDIATE", SELECT], *TRANSACTION[1:]]),
            **{"transaction at " + url: (url, TRANSACTION) for url in ("/", "/concurrent/", "/parallel/")}}
 OURS, OTHER = "this build", "other build"
 

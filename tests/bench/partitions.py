@@ -3,7 +3,7 @@
 One plain cluster and a group run side by side, each cluster with three nodes. The measure is the CPU time of all nodes
 for one request, because two cores cannot show the rate of several machines. The time that the nodes use when idle is
 subtracted. Each pair is measured in alternating rounds, and a ratio is the median of the rounds' ratios. The group then
-grows to 4 and 8 partitions. With --beside, it is also compared with a group of the other build.
+grows to 4 and 8 partitions. With --beside, a group of the other build takes the place of the plain cluster.
 """
 from __future__ import annotations
 
@@ -61,6 +61,9 @@ class Partitions:
         self.idle: dict[Cluster, float] = {}  # CPU seconds per second
 
     def run(self) -> None:
+        if self.args.beside:
+            self.beside()
+            return
         try:
             self.plain.start()
             self.add_cluster()
@@ -79,13 +82,11 @@ class Partitions:
                 self.bench.heading("%d partitions: CPU of all nodes" % count, "one cluster")
                 self.by_key()
                 if count == 4:
-                    self.feed()
+                    self.feed("one cluster")
         finally:
             for cluster in (self.plain, *self.group):
                 cluster.stop()
         group_archive.measure(self)
-        if self.args.beside:
-            self.beside()
 
     def move_memory(self) -> None:
         """bench.py --only move-memory: the memory of a move must level off as the table grows."""
@@ -108,21 +109,28 @@ class Partitions:
 
     def beside(self) -> None:
         groups: list[list[Cluster]] = []
-        self.results = self.bench.results["partitions beside"] = {}
+        builds = (("other build", self.args.beside, 800), ("this build", self.args.build_dir, 1200))
         try:
-            for build, offset in (self.args.beside, 800), (self.args.build_dir, 1200):
+            for name, build, offset in builds:
+                self.results = self.bench.results["a move with " + name] = {}
                 self.build, self.port, self.group = build, self.args.http_port + offset, []
                 groups.append(self.group)
-                self.add_cluster()
-                self.grow(2)
-                self.await_moves()
-                self.fill(self.group[0], SCHEMA + ";" + PARTITIONING, 0)
+                self.fill(self.add_cluster(), SCHEMA + ";" + PARTITIONING, self.rows)
+                self.bench.heading("a move with " + name, "before")
+                self.move()
+            self.results = self.bench.results["partitions beside"] = {}
             self.baseline = groups[0]
             self.bench.heading("2 partitions: CPU of all nodes", "other build")
             self.by_key()
             self.transfers()
             self.show("kill -9 to the next write", "%.1f ms", self.alternate(
                 lambda clusters: self.bench.break_master(clusters[0], signal.SIGKILL, 1)["median_ms"]))
+            for (_, build, offset), group in zip(builds, groups):
+                self.build, self.port, self.group = build, self.args.http_port + offset, group
+                self.grow(4)
+                self.await_moves()
+            self.measure_idle()
+            self.feed("other build")
         finally:
             for cluster in sum(groups, []):
                 cluster.stop()
@@ -131,7 +139,7 @@ class Partitions:
         self.compare("a transfer between two partitions", TRANSFER,
                      ["%d %d" % pair for pair in zip(self.keys_of(1), self.keys_of(2))])
 
-    def feed(self) -> None:
+    def feed(self, baseline: str) -> None:
         """The writer and the follower use the last partition, which is the longest way for an event."""
         def latency(clusters: list[Cluster]) -> float:
             client, took = clusters[-1].client(), []
@@ -149,11 +157,11 @@ class Partitions:
             time.sleep(IDLE_S)
             return sum(c.master()["committed_lsn"] for c in self.group)
 
-        self.bench.heading("the feed of %d partitions" % len(self.group), "one cluster")
+        self.bench.heading("the feed of %d partitions" % len(self.group), baseline)
         keys, count = self.keys_of(len(self.group)), self.rows // 4
-        for cluster, sql in (self.plain, "START FEED"), (self.group[0], "START FEED ON ALL PARTITIONS"):
-            client = cluster.client()
-            client.query(sql)
+        for clusters in self.baseline, self.group:
+            client = clusters[0].client()
+            client.query("START FEED ON ALL PARTITIONS" if len(clusters) > 1 else "START FEED")
             for first in range(0, count, 1000):
                 client.query("INSERT INTO events " + NUMBERS + "SELECT i, -1, ? FROM n", [first, first + 999, "x" * 80])
         for place, index in ("first", 0), ("last", -1):
@@ -164,7 +172,7 @@ class Partitions:
         with open_stream(self.group[-1], "/changes"):
             self.results["idle records"] = idle = -records() + records()
         self.bench.line("log records in %d idle seconds" % IDLE_S, str(idle))
-        for cluster in self.plain, self.group[0]:
+        for cluster in self.baseline[0], self.group[0]:
             cluster.client().query("STOP FEED")
 
     def add_cluster(self, replicas: int = 2) -> Cluster:
