@@ -136,9 +136,12 @@ static bool allows_vector_search(struct rights_check *c, const struct need *need
 	index = unquote(c, &argument);
 	table = schema_names_find_index(schema_of(c), index);
 	if (has_prefix(index, "main.")) { /* The search takes whichever of the two names it finds first. */
-		if (table != NULL && !require_right(c, RIGHT_SELECT, table))
+		const char *other = schema_names_find_index(schema_of(c), index + strlen("main."));
+
+		if (table == NULL)
+			table = other;
+		else if (other != NULL && !require_right(c, RIGHT_SELECT, other))
 			return false;
-		table = schema_names_find_index(schema_of(c), index + strlen("main.")) ?: table;
 	}
 	return table != NULL ? require_right(c, RIGHT_SELECT, table)
 			     : refuse(c, "vector_top_k() on \"", index, "\", which is no index");
@@ -233,7 +236,7 @@ enum query_code rights_check_sql(struct rights_check *c, const char *sql, size_t
 {
 	const struct need_handler handler = {allows, c};
 	struct sql_lexer text = {sql_skip_blank(sql, sql + len), sql + len};
-	struct query_error refusal;
+	struct query_error refusal = {0};
 	bool is_allowed = true;
 
 	c->error = &refusal;

@@ -45,8 +45,9 @@ static int add_row(struct schema_names *names, struct sql_cursor *q)
 		return SQLITE_NOMEM;
 	}
 	strcpy(stpcpy(texts, name) + 1, table);
-	names->at[names->count++] =
-	    (struct schema_name){(enum name_space)sql_int(q, 0), (enum table_type)sql_int(q, 1), texts};
+	names->at[names->count] =
+	    (struct schema_name){.space = (enum name_space)sql_int(q, 0), .type = (enum table_type)sql_int(q, 1)};
+	names->at[names->count++].name = texts;
 	return SQLITE_OK;
 }
 
