@@ -99,7 +99,9 @@ class Host(Cluster):
         """Returns when this host's node votes. through: the value of --join, if not the member's endpoint."""
         def votes():
             self.check_supervisor()
-            return any(self.is_own(n) and n["member"] == "voter" and n["state"] == "up" for n in self.status()["nodes"])
+            status = self.status()
+            return not status.get("change") and any(
+                self.is_own(n) and n["member"] == "voter" and n["state"] == "up" for n in status["nodes"])
         self.start_supervisor(*self.join_options(member, through))
         self.wait(votes, 30, "host %d to vote" % self.number)
 
@@ -207,7 +209,11 @@ class Hosts:
         self.wait(moved, 20, "the master to move to host %d" % host.number)
 
     def wait_all_up(self, deadline_s=20):
-        self.wait(lambda: all(host.are_all_up() for host in self.running()), deadline_s, "all nodes up, on every host")
+        """A new voter is shown before every host has seen its change commit. Until then a host refuses the next."""
+        def is_settled(host):
+            status = host.are_all_up()
+            return status and not status.get("change")
+        self.wait(lambda: all(map(is_settled, self.running())), deadline_s, "all nodes up, on every host")
 
     def set_round_trip(self, ms):
         """Between any two hosts; once. Clients are half as far from each."""
