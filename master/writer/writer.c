@@ -286,7 +286,8 @@ enum db_err writer_submit(struct writer *w, struct write_job *job)
 
 	assert(job->state == JOB_IDLE && job->record_lsn == 0 && job->dry_runs == 0);
 	job->submitted_us = now_us;
-	job->sql_hash = job_hash_sql(job, now_us < w->forms_until_us);
+	if (job->lock_holder == 0) /* The holder of the write lock gets no time slice. */
+		job->sql_hash = job_hash_sql(job, now_us < w->forms_until_us);
 	job->in_one_piece = job->stream != NULL || job->step != NULL;
 	pthread_mutex_lock(&w->mutex);
 	if (w->stopping)

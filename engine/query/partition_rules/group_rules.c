@@ -304,7 +304,7 @@ enum query_code group_check_schema(struct query_conn *c, struct query_error *err
 	struct conn_group *g = c->group;
 	int rc;
 
-	group_note_refusal(c, "", NULL);
+	g->refused.table[0] = g->refused.other[0] = '\0';
 	if (g->has_spoiled_copies &&
 	    (rc = conn_run(c, "UPDATE _grizzly_intake SET filled = -abs(filled)")) != SQLITE_OK)
 		return conn_error(c, rc, error);
