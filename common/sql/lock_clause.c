@@ -1,6 +1,7 @@
 /* lock_clause.c - see lock_clause.h. */
 #include "common/sql/lock_clause.h"
 
+#include "common/sql/outline.h"
 #include "common/sql/statement_kind.h"
 
 #define DEPTH_MAX 100 /* of parentheses around a clause */
@@ -101,6 +102,27 @@ const struct lock_clause *lock_clauses_find(const struct lock_clauses *all, enum
 		if (all->at[i].policy == policy)
 			return &all->at[i];
 	return NULL;
+}
+
+static bool from_has_alias(struct sql_lexer from, const struct sql_token *name)
+{
+	for (; !clause_is_empty(from); sql_take_join(&from)) {
+		const struct from_item item = sql_take_from_item(&from);
+
+		if (sql_token_is_name(&item.alias) && sql_token_same_name(&item.alias, name))
+			return true;
+	}
+	return false;
+}
+
+bool lock_tables_are_outermost(struct sql_lexer tables, struct sql_lexer from)
+{
+	size_t count = 0;
+
+	for (struct sql_token t; !clause_is_empty(tables) && sql_token_next(&tables, &t); sql_take_mark(&tables, ','))
+		if (++count > SQL_JOIN_TABLES_MAX || !from_has_alias(from, &t))
+			return false;
+	return count > 0;
 }
 
 void sql_put_without_locks(struct buf *out, const char *sql, const char *end)

@@ -64,7 +64,8 @@ static void add_table(struct key_query *q, const struct from_item *item, const s
 	if (object == NULL && item->has_arguments) /* A function such as json_each() has no rows to lock. */
 		return;
 	if (t == NULL || q->table_count == LOCKED_TABLES_MAX) {
-		key_query_widen(q, KEYS_UNKNOWN, "a view, a subquery, or a virtual or temporary table in FROM");
+		key_query_widen(q, KEYS_UNKNOWN,
+				"a view, a subquery, a join in parentheses, or a virtual or temporary table in FROM");
 	} else if (!has_usable_key(t)) {
 		key_query_widen(q, KEYS_UNKNOWN, "a table whose key is hidden, or lies beyond its 61st column");
 	} else {
@@ -75,12 +76,14 @@ static void add_table(struct key_query *q, const struct from_item *item, const s
 
 static void read_tables(struct key_query *q, struct sql_lexer names, const struct claim_schema *schema, sqlite3 *db)
 {
+	const bool locks_nested = !lock_tables_are_outermost(names, q->from);
 	unsigned join = 0;
 
 	for (struct sql_lexer from = q->from; !clause_is_empty(from); join = sql_take_join(&from)) {
 		const struct from_item item = sql_take_from_item(&from);
 		const bool is_locked =
-		    clause_is_empty(names) || !sql_token_is_name(&item.alias) || sql_list_has_name(names, &item.alias);
+		    clause_is_empty(names) ||
+		    (sql_token_is_name(&item.alias) ? sql_list_has_name(names, &item.alias) : locks_nested);
 
 		q->has_outer_join |= (join & (JOIN_LEFT | JOIN_RIGHT)) != 0;
 		if (is_locked)

@@ -70,38 +70,27 @@ static bool is_cte_in_scope(const struct table_walk *w, const struct sql_token *
 	return false;
 }
 
-static size_t count_names(struct sql_lexer list)
-{
-	size_t count = 0;
-
-	for (struct sql_lexer name; sql_take_item(&list, &name);)
-		count++;
-	return count;
-}
-
 /* The walk is at the clause's SELECT. An advisory lock takes all tables if OF has a name that FROM lacks. */
 static bool scan_locked_tables(struct scan *s, const struct lock_clause *clause)
 {
 	struct sql_lexer l = {clause->select, clause->text.p}, from;
-	const size_t listed = count_names(clause->tables);
-	size_t locked = 0;
+	const bool has_list = !clause_is_empty(clause->tables);
 
 	sql_take_clause(&l, "SELECT", STOP_AT_ANY_CLAUSE);
 	from = sql_take_clause(&l, "FROM", STOP_AT_ANY_CLAUSE);
 	sql_take_until(&l, STOP_AT(CLAUSE_COMPOUND));
-	s->locks_all |= sql_skip_space(l.p, l.end) != l.end || listed > SQL_JOIN_TABLES_MAX;
+	s->locks_all |= sql_skip_space(l.p, l.end) != l.end;
+	s->locks_all |= has_list && !lock_tables_are_outermost(clause->tables, from);
 	for (; !s->locks_all && !clause_is_empty(from); sql_take_join(&from)) {
 		const struct from_item item = sql_take_from_item(&from);
 
-		if (listed > 0 && sql_token_is_name(&item.alias) && !sql_list_has_name(clause->tables, &item.alias))
+		if (has_list && !(sql_token_is_name(&item.alias) && sql_list_has_name(clause->tables, &item.alias)))
 			continue;
-		locked++;
 		if (!sql_token_is_name(&item.name) || is_cte_in_scope(&s->walk, &item.name))
 			s->locks_all = true;
 		else if (!need_right(s, RIGHT_UPDATE, &item.name))
 			return false;
 	}
-	s->locks_all |= locked < listed;
 	return true;
 }
 

@@ -46,6 +46,7 @@ ALLOWED = """
     INSERT INTO jobs VALUES (2, 1) ON CONFLICT (id) DO UPDATE SET v = 2; REPLACE INTO jobs VALUES (2, 3)
     UPDATE OR REPLACE jobs SET v = orders.v FROM orders WHERE jobs.id = 2; DELETE FROM jobs WHERE id = 2
     SELECT * FROM jobs FOR UPDATE NOWAIT; SELECT * FROM jobs j JOIN orders USING (id) FOR UPDATE OF j
+    SELECT 1 FROM jobs j LEFT JOIN (orders a JOIN orders b ON a.id = b.id) ON a.id = j.id FOR UPDATE OF j
     SELECT * FROM jobs WHERE id IN (SELECT id FROM orders) FOR UPDATE SKIP LOCKED
     WITH j AS (SELECT id FROM jobs LIMIT 1 FOR UPDATE SKIP LOCKED) UPDATE jobs SET v = 1 FROM j WHERE j.id = jobs.id
     SELECT * FROM docs WHERE docs MATCH 'a'; SELECT * FROM vector_top_k('near_orders', '[1]', 1)
@@ -77,6 +78,7 @@ REFUSED = {
         SELECT * FROM orders FOR UPDATE
         SELECT * FROM jobs, orders FOR NO KEY UPDATE
         SELECT * FROM orders jobs FOR UPDATE OF jobs
+        SELECT 1 FROM jobs j JOIN (orders a JOIN jobs b ON a.id = b.id) ON a.id = j.id FOR UPDATE OF j, a
         SELECT * FROM (SELECT * FROM orders) FOR UPDATE
         WITH jobs AS (SELECT * FROM orders) SELECT * FROM jobs FOR UPDATE
         SELECT id FROM jobs UNION SELECT id FROM orders FOR UPDATE""",

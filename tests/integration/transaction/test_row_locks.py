@@ -27,6 +27,7 @@ LOCK = "SELECT id FROM job WHERE id = %d FOR UPDATE"
 NEXT = "SELECT id FROM job WHERE state = 0 ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED"
 NOTE = "UPDATE job SET note = note + 1 WHERE id = 1"
 JOINED = "SELECT j.id FROM job j JOIN owner ON owner.id = owner "
+NESTED = "SELECT j.id FROM job j LEFT JOIN (owner o JOIN heap h ON h.id = o.id) ON o.id = owner WHERE j.id = 3 "
 
 
 def begin(c, *sqls):
@@ -77,6 +78,11 @@ def a_select_locks_the_rows_that_it_returns(c):
         (JOINED + "WHERE name = 'b' FOR UPDATE", "job3 owner2"),
         (JOINED + "WHERE name = 'a' FOR UPDATE OF \"j\" SKIP LOCKED", "job1 job2"),
         ("SELECT * FROM job LEFT JOIN owner o ON o.id = owner WHERE job.id > 2 FOR UPDATE", "job3 job4 owner2"),
+        (NESTED + "FOR UPDATE OF j", "job3"),
+        (NESTED + "FOR UPDATE OF j SKIP LOCKED", "job3"),
+        (advisory(NESTED + "/*grizzly FOR UPDATE OF j*/"), "job3"),
+        ("SELECT 1 FROM job, (SELECT max(name) FROM owner) WHERE id = 2 FOR UPDATE OF job", "job2"),
+        ("SELECT 1 FROM (job j JOIN owner o ON o.id = 2) WHERE j.id = 3 FOR UPDATE OF o", "job3 owner2"),
         ("SELECT state FROM json_each('[2]') JOIN job ON job.id = value FOR UPDATE SKIP LOCKED", "job2"),
         ("SELECT id FROM job WHERE owner IN (SELECT id FROM owner WHERE name = 'b') FOR UPDATE", "job3"),
         ("SELECT (SELECT count(*) FROM owner), max(id, 0) FROM job LIMIT 1 FOR UPDATE", "job1"),
