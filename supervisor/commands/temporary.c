@@ -184,7 +184,7 @@ static void warn_if_unused(const struct temporary *t, const char *program)
 	if (json_type_of(rows) == JSON_ARRAY && json_first(rows) == NULL)
 		fprintf(stderr,
 			"grizzly-supervisor: warning: the temporary cluster received no request with SQL; if \"%s\" "
-			"ignores GRIZZLY_URL, it has used its usual database\n",
+			"ignores GRIZZLY_URL, it may have used its usual database\n",
 			program);
 	json_free(response);
 }
