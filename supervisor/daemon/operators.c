@@ -121,6 +121,7 @@ static bool reload_config(struct cluster_config *config, struct buf *said, struc
 	struct buf waiting = {0};
 	struct cluster_config fresh;
 	enum db_err err = load_anew(&fresh, config, em);
+	const bool changes_roles = err == DB_OK && strcmp(fresh.roles, config->roles) != 0;
 
 	if (err == DB_OK)
 		err = check_member_name(&fresh, config, em);
@@ -137,6 +138,8 @@ static bool reload_config(struct cluster_config *config, struct buf *said, struc
 	else
 		buf_printf(said, "reloaded \"logging\" (level %s), \"cors_origins\" and \"feed\"",
 			   log_level_name(config->logging.level));
+	if (err == DB_OK && changes_roles)
+		buf_puts(said, "; the changed \"roles\" are in force");
 	if (err == DB_OK && waiting.len > 0)
 		buf_printf(said, "; takes effect when the cluster is stopped and started: %.*s", (int)waiting.len,
 			   (const char *)waiting.data);

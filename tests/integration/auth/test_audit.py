@@ -144,3 +144,13 @@ def one_line_counts_the_denials_beyond_100_a_second(c):
         return sum(int(line["detail"].split()[0]) if line["outcome"] == "omitted" else 1 for line in lines)
     c.wait(lambda: counted() == 1000, 20, "all denials to be counted")
     assert [line["outcome"] for line in lines[:101]] == ["error: FORBIDDEN"] * 100 + ["omitted"]
+
+
+@scenario(replicas=0, settings={"roles": SETTINGS["roles"]})
+def a_reload_records_that_roles_have_changed(c):
+    log = AuditLog(c)
+    reload_with(c, roles=SETTINGS["roles"])
+    reload_with(c, roles={"app": {"select": ["*"]}})
+    reload_with(c, roles={})
+    lines = log.paths[0].read_text().splitlines()
+    assert ["roles" in line for line in lines if json.loads(line)["action"] == "reload"] == [False, True, True]
