@@ -20,6 +20,7 @@
 #include "supervisor/process/loop_event.h"
 
 #define ANSWER_TIMEOUT_S 3
+#define YIELD_MS_MAX     100 /* On an overloaded host, a heartbeat is due in every turn of the loop. */
 
 enum slot_state { SLOT_IDLE, SLOT_WAITING, SLOT_TAKEN, SLOT_ANSWERED, SLOT_ABANDONED };
 
@@ -29,7 +30,7 @@ struct control {
 	control_answer_fn answer;
 	void *arg;
 	int fd;
-	struct loop_event wake_event, serve_event;
+	struct loop_event wake_event, serve_event, overdue_event;
 	pthread_mutex_t lock;
 	pthread_cond_t changed;
 	bool closing;
@@ -100,6 +101,8 @@ static void serve(void *arg)
 	struct control *c = arg;
 	bool mine;
 
+	loop_event_cancel(&c->serve_event);
+	loop_event_cancel(&c->overdue_event);
 	wake_clear(c->fd);
 	pthread_mutex_lock(&c->lock);
 	mine = c->state == SLOT_WAITING;
@@ -122,12 +125,15 @@ static void serve_later(void *arg)
 
 	wake_clear(c->fd);
 	event_active(&c->serve_event.event, EV_TIMEOUT, 0);
+	if (loop_event_add(&c->overdue_event, YIELD_MS_MAX, NULL) != DB_OK)
+		serve(c);
 }
 
 enum db_err control_watch(struct control *c, struct event_base *base, bool yields, struct errmsg *em)
 {
 	loop_event_init(&c->serve_event, base, -1, 0, serve, c);
 	event_priority_set(&c->serve_event.event, event_base_get_npriorities(base) - 1);
+	loop_event_init(&c->overdue_event, base, -1, 0, serve, c);
 	loop_event_init(&c->wake_event, base, c->fd, EV_READ | EV_PERSIST, yields ? serve_later : serve, c);
 	return loop_event_add(&c->wake_event, 0, em);
 }
@@ -142,6 +148,7 @@ void control_free(struct control *c)
 	pthread_mutex_unlock(&c->lock);
 	loop_event_cancel(&c->wake_event);
 	loop_event_cancel(&c->serve_event);
+	loop_event_cancel(&c->overdue_event);
 	rpc_server_free(c->rep);
 	if (c->fd >= 0)
 		close(c->fd);

@@ -20,7 +20,7 @@ typedef void (*control_answer_fn)(void *arg, const char *text, size_t len, struc
 /* Listens at url; cluster_id is put on answers. DB_BUSY: somebody listens there. Free *out also after an error. */
 enum db_err control_create(struct control **out, const char *url, const uint8_t cluster_id[16],
 			   control_answer_fn answer, void *arg, struct errmsg *em);
-/* Lets the loop answer. yields: it first polls once more, and handles all other events. DB_NOMEM. */
+/* Lets the loop answer. yields: it first polls once more, and handles other events for a short time. DB_NOMEM. */
 enum db_err control_watch(struct control *c, struct event_base *base, bool yields, struct errmsg *em);
 void control_free(struct control *c); /* loop thread; NULL is fine */
 
