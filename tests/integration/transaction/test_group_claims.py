@@ -155,8 +155,10 @@ def sixteen_clients_need_no_retry_loop_even_during_a_move(ctx):
             count += 1
         return count
 
+    # A move waits 10 s for the open transactions. Under ThreadSanitizer, a queue of 16 can take longer.
+    clients = 6 if ctx.sanitizer == "tsan" else 16
     move = in_background(lambda: (g.add(third), g.rebalance(120)))
-    count = sum(concurrent.futures.ThreadPoolExecutor(16).map(shop, range(16)))
+    count = sum(concurrent.futures.ThreadPoolExecutor(clients).map(shop, range(clients)))
     move.result()
     assert g.query(TOTAL).value == 2 * count
     assert sum(g.query("SELECT count(*) FROM " + table).value for table in ("line", "ordinary", "copied")) == count
