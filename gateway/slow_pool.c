@@ -130,6 +130,7 @@ static void run_thread(void *arg)
 	p->live_threads--;
 	pthread_mutex_unlock(&p->mutex);
 	query_conn_free(conn);
+	memory_shrink_own_heap(); /* The next thread may get another one. */
 }
 
 static unsigned threads_max(const struct slow_pool *p)

@@ -10,6 +10,7 @@
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/base/log.h"
+#include "common/base/memory.h"
 #include "common/base/thread.h"
 #include "common/file/space.h"
 #include "common/wal/retention.h"
@@ -29,6 +30,8 @@
 #define DEMAND_MS      60000 /* for how long space is demanded after a quota has refused a write */
 #define TIDY_MS        2000 /* how often to look for files that are larger than necessary */
 
+#define TRIM_MEMORY_MS 10000
+
 #define AT_STOP_BYTES_MAX ((uint64_t)16 << 20) /* a larger checkpoint would delay the stop */
 
 struct checkpointer {
@@ -43,6 +46,7 @@ struct checkpointer {
 	bool lacked_space;           /* that was the cause, and update_demand() has yet to see it */
 	int demand_fd;               /* of space_demand(); -1: none */
 	uint64_t demand_until_ms;
+	uint64_t memory_trimmed_ms;
 	struct write_job job;        /* of end_large_segment() */
 	atomic_bool job_runs;
 	struct thread thread;
@@ -298,6 +302,15 @@ static void prepare_segment(struct checkpointer *c)
 	c->prepare_free_bytes = space_free_bytes(dir);
 }
 
+/* Otherwise each of glibc's heaps would keep the pages of the largest requests that it has ever served. */
+static void trim_memory(struct checkpointer *c)
+{
+	if (clock_mono_ms() - c->memory_trimmed_ms < TRIM_MEMORY_MS)
+		return;
+	memory_trim();
+	c->memory_trimmed_ms = clock_mono_ms();
+}
+
 static void do_what_is_due(struct checkpointer *c)
 {
 	struct retention_plan plan;
@@ -307,6 +320,7 @@ static void do_what_is_due(struct checkpointer *c)
 	prepare_segment(c);
 	spare_disk(c);
 	trim_damage(c);
+	trim_memory(c);
 	over = decide(c, &plan);
 	frontend_sweep_streams(c->env->frontend, over ? plan.keep_lsn : 0);
 	tidy(c, plan.keep_lsn);

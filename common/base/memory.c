@@ -53,13 +53,18 @@ void memory_set_limits(struct memory_limits new_limits)
 	mallopt(M_TRIM_THRESHOLD, kept_bytes());
 }
 
-void memory_trim(void)
+void memory_shrink_own_heap(void)
 {
 	void *volatile block = malloc(64 << 10); /* glibc shrinks a thread's heap only when it frees this much */
 
 	mallopt(M_TRIM_THRESHOLD, 0);
 	free(block);
 	mallopt(M_TRIM_THRESHOLD, kept_bytes());
+}
+
+void memory_trim(void)
+{
+	memory_shrink_own_heap();
 	malloc_trim(0);
 }
 

@@ -30,6 +30,8 @@ void memory_set_limits(struct memory_limits limits);
 const struct memory_limits *memory_get_limits(void);
 /* Returns free memory to the system, including what the calling thread keeps for its next requests. */
 void memory_trim(void);
+/* Returns only the latter, which is quick, and which no other thread can do. */
+void memory_shrink_own_heap(void);
 
 enum memory_excess { MEMORY_WITHIN_LIMITS, MEMORY_OVER_REQUEST, MEMORY_OVER_TOTAL };
 
