@@ -68,7 +68,7 @@ def each_statement_has_one_line_on_every_protocol(c, partitions):
             assert lines[0]["request_id"]
 
 
-@scenario(replicas=1, settings={"roles": SETTINGS["roles"]}, quick=True)
+@scenario(replicas=1, settings={"roles": SETTINGS["roles"]}, quick=True, tsan=True)
 def the_setting_chooses_the_classes(c):
     log, replica = AuditLog(c), c.replicas()[0]
     app, writer, deploy = add(c, "shop", "app"), add(c, "w", "write"), add(c, "deploy", "migrate")

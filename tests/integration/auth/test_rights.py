@@ -184,7 +184,7 @@ def every_protocol_refuses_a_table_and_serves_its_view(c, partitions):
     assert_denied(ask(c, token, "INSERT INTO visits(v) VALUES (1)", headers={"Grizzly-Role-Max": "read"}))
 
 
-@scenario(replicas=1, settings={"roles": ROLES}, cases={"plain": ("/v3",), "parallel": ("/parallel/v3",)})
+@scenario(replicas=1, settings={"roles": ROLES}, cases={"plain": ("/v3",), "parallel": ("/parallel/v3",)}, tsan=True)
 def a_reload_applies_to_open_transactions(c, prefix):
     c.ok(SCHEMA)
     token = add(c, "app", "app")

@@ -29,7 +29,7 @@ def tables_in(lines):
     return [line["table"] for line in lines if "table" in line]
 
 
-@scenario(replicas=1, settings={"roles": ROLES}, cases={"cluster": (1,), "group": (2,)})
+@scenario(replicas=1, settings={"roles": ROLES}, cases={"cluster": (1,), "group": (2,)}, tsan=True)
 def the_feed_has_only_the_tables_with_select(c, partitions):
     tokens = {role: add(c, role, role) for role in ROLES}
     g = Group(c.ctx, partitions, settings={"roles": ROLES}, first=c)
@@ -63,7 +63,7 @@ def the_feed_has_only_the_tables_with_select(c, partitions):
         assert [line["code"] for line in everything if line.get("op") != "position"] == ["FORBIDDEN"]
 
 
-@scenario(replicas=0, settings={"roles": ROLES})
+@scenario(replicas=0, settings={"roles": ROLES}, tsan=True)
 def live_queries_and_the_past_need_select(c):
     c.ok(";".join("CREATE TABLE %s(id INTEGER PRIMARY KEY)" % table for table in TABLES))
     c.ok("START FEED")
