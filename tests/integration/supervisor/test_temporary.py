@@ -116,6 +116,7 @@ def without_a_command_it_serves_until_its_input_or_its_cluster_ends(ctx):
 
 @scenario(start=False)
 def signals_reach_the_command_once(ctx):
+    signal.signal(signal.SIGHUP, signal.SIG_DFL)  # Under nohup it is ignored, and `temporary` leaves it so.
     process = start(ctx, "--", sys.executable, "-c", REPORTS_SIGNALS)
     assert process.stdout.readline() == "ready\n"
     for number in (signal.SIGHUP, signal.SIGINT, signal.SIGUSR1):
