@@ -56,8 +56,9 @@ static bool is_replaced_variable(const char *entry)
 static enum db_err plan_environment(struct child_plan *plan, struct errmsg *em)
 {
 	static char listen_fds[] = "LISTEN_FDS=1";
-	/* A node frees the blocks of many requests at once. By default a thread keeps only 7 of each size for reuse. */
-	static char tunables[] = "GLIBC_TUNABLES=glibc.malloc.tcache_count=256";
+	/* A node frees the blocks of many requests at once. By default a thread keeps only 7 of each size for reuse.
+	 * A larger cache costs memory: a thread that frees the blocks of others fills it, and each one pins a page. */
+	static char tunables[] = "GLIBC_TUNABLES=glibc.malloc.tcache_count=16";
 	static char tied[] = TIED_VARIABLE "=1";
 	size_t count = 0;
 	size_t used = 0;
