@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 struct rollback {
 	uint64_t key;
@@ -12,16 +13,17 @@ struct rollback {
 
 struct response {
 	uint64_t key, request_hash;
-	void *body; /* NULL: it was not kept */
-	size_t len;
+	uint64_t first_byte;
+	size_t len; /* 0: its body was not kept */
 };
 
 struct outcomes {
 	uint64_t rollback_count;               /* ever added */
 	uint64_t first_response, end_response; /* positions that do not wrap around */
-	size_t response_bytes;
+	uint64_t first_byte, end_byte;         /* likewise, in bodies */
 	struct rollback rollbacks[OUTCOMES_KEPT];
 	struct response responses[OUTCOMES_KEPT];
+	uint8_t bodies[OUTCOMES_BYTES_MAX]; /* a ring, because long-lived small blocks would fragment the heap */
 };
 
 struct outcomes *outcomes_create(void)
@@ -35,14 +37,32 @@ static void forget_oldest_response(struct outcomes *o)
 
 	assert(o->first_response < o->end_response);
 	o->first_response++;
-	o->response_bytes -= r->len;
-	free(r->body);
+	o->first_byte = r->first_byte + r->len;
+}
+
+static size_t len_before_wrap(const struct response *r)
+{
+	return MIN(r->len, OUTCOMES_BYTES_MAX - r->first_byte % OUTCOMES_BYTES_MAX);
+}
+
+static void write_body(struct outcomes *o, const struct response *r, const uint8_t *body)
+{
+	const size_t head = len_before_wrap(r);
+
+	memcpy(o->bodies + r->first_byte % OUTCOMES_BYTES_MAX, body, head);
+	memcpy(o->bodies, body + head, r->len - head);
+}
+
+static void read_body(const struct outcomes *o, const struct response *r, struct buf *out)
+{
+	const size_t head = len_before_wrap(r);
+
+	buf_put(out, o->bodies + r->first_byte % OUTCOMES_BYTES_MAX, head);
+	buf_put(out, o->bodies, r->len - head);
 }
 
 void outcomes_free(struct outcomes *o)
 {
-	while (o != NULL && o->first_response < o->end_response)
-		forget_oldest_response(o);
 	free(o);
 }
 
@@ -53,16 +73,15 @@ void outcomes_add_rollback(struct outcomes *o, uint64_t key, bool is_cancelled)
 
 void outcomes_add_response(struct outcomes *o, uint64_t key, uint64_t request_hash, const struct buf *response)
 {
-	struct response r = {.key = key, .request_hash = request_hash};
+	struct response r = {.key = key, .request_hash = request_hash, .first_byte = o->end_byte};
 
-	if (response != NULL && !response->failed && response->len <= OUTCOMES_RESPONSE_BYTES_MAX &&
-	    (r.body = malloc(response->len)) != NULL) {
+	if (response != NULL && !response->failed && response->len <= OUTCOMES_RESPONSE_BYTES_MAX)
 		r.len = response->len;
-		memcpy(r.body, response->data, r.len);
-	}
-	while (o->end_response - o->first_response == OUTCOMES_KEPT || o->response_bytes + r.len > OUTCOMES_BYTES_MAX)
+	o->end_byte += r.len;
+	while (o->end_response - o->first_response == OUTCOMES_KEPT || o->end_byte - o->first_byte > OUTCOMES_BYTES_MAX)
 		forget_oldest_response(o);
-	o->response_bytes += r.len;
+	if (r.len > 0)
+		write_body(o, &r, response->data);
 	o->responses[o->end_response++ % OUTCOMES_KEPT] = r;
 }
 
@@ -73,9 +92,9 @@ enum outcome outcomes_find(const struct outcomes *o, uint64_t key, uint64_t requ
 
 		if (r->key != key)
 			continue;
-		if (r->request_hash != request_hash || r->body == NULL)
+		if (r->request_hash != request_hash || r->len == 0)
 			return OUTCOME_IN_DOUBT;
-		buf_put(response, r->body, r->len);
+		read_body(o, r, response);
 		return response->failed ? OUTCOME_IN_DOUBT : OUTCOME_REPEATED;
 	}
 	for (size_t i = 0; i < o->rollback_count && i < OUTCOMES_KEPT; i++)

@@ -29,7 +29,7 @@ void outcomes_free(struct outcomes *o);
 
 void outcomes_add_rollback(struct outcomes *o, uint64_t key, bool is_cancelled);
 
-/* Copies the response, unless it is NULL or too large, or memory runs out. */
+/* Copies the response, unless it is NULL or too large. */
 void outcomes_add_response(struct outcomes *o, uint64_t key, uint64_t request_hash, const struct buf *response);
 
 /* Appends to response if it returns OUTCOME_REPEATED. */

@@ -67,3 +67,31 @@ UNIT_TEST(large_responses_are_forgotten_sooner)
 	UNIT_EQ(find(o, 2, HASH), OUTCOME_REPEATED);
 	outcomes_free(o);
 }
+
+static void put_pattern(struct buf *out, uint64_t key, size_t len)
+{
+	for (size_t i = 0; i < len; i++)
+		buf_put_u8(out, (uint8_t)((key + i) % 251));
+}
+
+UNIT_TEST(the_oldest_response_stays_whole_while_the_ring_wraps_around)
+{
+	const size_t len = 60001, kept = OUTCOMES_BYTES_MAX / len;
+	struct outcomes *o = outcomes_create();
+
+	for (uint64_t key = 1; key <= 3 * kept + 1; key++) {
+		const uint64_t oldest = key < kept ? 1 : key - kept + 1;
+		struct buf added = {0}, expected = {0}, found = {0};
+
+		put_pattern(&added, key, len);
+		outcomes_add_response(o, key, HASH, &added);
+		put_pattern(&expected, oldest, len);
+		UNIT_EQ(outcomes_find(o, oldest, HASH, &found), OUTCOME_REPEATED);
+		CU_ASSERT(found.len == len && memcmp(found.data, expected.data, len) == 0);
+		UNIT_EQ(find(o, oldest - 1, HASH), OUTCOME_NOT_RECORDED);
+		buf_fini(&added);
+		buf_fini(&expected);
+		buf_fini(&found);
+	}
+	outcomes_free(o);
+}
