@@ -230,6 +230,8 @@ def the_plan_depends_on_the_seed_and_omits_only_marked_scenarios_and_variants(ct
     found = plan.plan_gate(specs, changed, 0)
     assert places(found, "ordinary") == {"asan": plan.ASAN_BUDGET, "plain": plan.ASAN_BUDGET}
     assert places(found, "shared") == {"plain": 20}
+    changed = {spec["name"] for spec in specs if spec["file"] == "long"}
+    assert places(plan.plan_gate(specs, changed, 0), "long") == {"asan": 3, "plain": 4, "omitted": 25}
 
 
 @scenario(start=False, no_asan=NO_PROGRAM, timeout_s=120, long=True)

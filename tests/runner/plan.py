@@ -5,6 +5,7 @@ import hashlib
 from runner.discovery import split_batches
 
 ASAN_BUDGET = 100  # scenarios, the changed ones first
+LONG_ASAN_BUDGET = 3  # of those, because a long one costs as much as ten others
 LONG_ROTATION = 8  # The gate runs one of this many long scenarios.
 VARIANT_ROTATION = 3  # It runs one of this many variants of a function: its cases, and those against a group.
 UPGRADE_FILES = ("upgrade", "partition_upgrade")  # Their long scenarios always run.
@@ -17,9 +18,12 @@ def rank(seed: int, spec: dict) -> bytes:
 
 
 def sample_changed(specs: list[dict], changed: set[str], seed: int) -> set[str]:
-    """The scenarios that the gate treats as changed. Those beyond the budget take their usual place."""
+    """The scenarios that the gate treats as changed. Those beyond a budget take their usual place."""
     eligible = [spec for spec in specs if spec["name"] in changed and not spec["marks"] & {"full_only", "no_asan"}]
-    return changed - {spec["name"] for spec in sorted(eligible, key=lambda spec: rank(seed, spec))[ASAN_BUDGET:]}
+    eligible.sort(key=lambda spec: rank(seed, spec))
+    long_excess = [spec["name"] for spec in eligible if "long" in spec["marks"]][LONG_ASAN_BUDGET:]
+    excess = [spec["name"] for spec in eligible if spec["name"] not in long_excess][ASAN_BUDGET:]
+    return changed.difference(long_excess, excess)
 
 
 def left_out(specs: list[dict], rotation: int, seed: int) -> dict[str, str]:
