@@ -17,6 +17,8 @@
 #define STATUS_BYTES_MAX  ((size_t)1 << 20)
 #define CURRENT_TRIES_MAX 5 /* behind a load balancer, each try may reach another node */
 
+#define COPY_CONNECT_TIMEOUT_MS 15000u /* the source may be far away, or this machine busy */
+
 enum db_err online_look(const struct online *o, struct online_source *s, struct errmsg *em)
 {
 	const struct fetch f = {.address = s->address,
@@ -200,8 +202,13 @@ static enum db_err download(const struct online *o, const struct online_source *
 			    struct errmsg *em)
 {
 	char path[sizeof("/backup?slow&cut=") + sizeof(s->cut)];
-	const struct fetch f = {
-	    .address = s->address, .path = path, .token = o->token, .tls = &o->tls, .on_body = on_body, .arg = d};
+	const struct fetch f = {.address = s->address,
+				.path = path,
+				.token = o->token,
+				.tls = &o->tls,
+				.connect_timeout_ms = COPY_CONNECT_TIMEOUT_MS,
+				.on_body = on_body,
+				.arg = d};
 	enum db_err err;
 
 	memset(d->info, 0, sizeof(*d->info));
@@ -224,8 +231,12 @@ enum db_err online_fetch(const struct online *o, const struct online_source *s, 
 static enum db_err read_lsn(const struct online *o, const struct online_source *s, const char *request, uint64_t *lsn,
 			    struct errmsg *em)
 {
-	const struct fetch f = {
-	    .address = s->address, .path = "/query", .body = request, .token = o->token, .tls = &o->tls};
+	const struct fetch f = {.address = s->address,
+				.path = "/query",
+				.body = request,
+				.token = o->token,
+				.tls = &o->tls,
+				.connect_timeout_ms = COPY_CONNECT_TIMEOUT_MS};
 	struct buf text = {0};
 	enum db_err err = fetch_text(&f, STATUS_BYTES_MAX, &text, em);
 	struct json *json = err == DB_OK ? json_parse(text.data, text.len, NULL) : NULL;

@@ -44,7 +44,7 @@ static enum db_err run(const struct fetch *f, struct http_transfer *t, const str
 	t->body_len = f->body != NULL ? strlen(f->body) : 0;
 	t->bearer_token = f->token;
 	t->tls = *f->tls;
-	t->connect_timeout_ms = CONNECT_TIMEOUT_MS;
+	t->connect_timeout_ms = f->connect_timeout_ms != 0 ? f->connect_timeout_ms : CONNECT_TIMEOUT_MS;
 	t->timeout_ms = f->timeout_ms;
 	t->stall_timeout_s = STALL_TIMEOUT_S;
 	err = http_blocking_run(&client, t, em);

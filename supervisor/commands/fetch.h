@@ -14,6 +14,8 @@ struct fetch {
 	const char *token;
 	const struct client_tls *tls;
 	uint64_t timeout_ms; /* for the entire transfer; 0: it fails only if the node stalls */
+	/* Includes resolving the name, loading the CAs and the TLS handshake. 0: a short default. */
+	uint64_t connect_timeout_ms;
 	/* Receives the body of a response with status 200. An error ends the transfer, and fetch_get() returns it. */
 	enum db_err (*on_body)(void *arg, const struct http_transfer *t, const void *bytes, size_t len,
 			       struct errmsg *em);

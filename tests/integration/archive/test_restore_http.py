@@ -1,4 +1,5 @@
 """restore --from http(s)://HOST:PORT: a verified copy of a running cluster, or nothing."""
+import contextlib
 import http.client
 import os
 import pathlib
@@ -7,7 +8,7 @@ import socket
 import subprocess
 
 from support import backups, certs, tokens
-from support.fakes import Listener
+from support.fakes import Listener, Relay
 from support.group import Group
 from support.harness import scenario
 from support.releases import last_release, start_build
@@ -29,6 +30,12 @@ class Intermediary(Listener):
                 self.downloads += 1
                 head, body = self.change(head, body)
             s.sendall(head + body)
+
+
+class SlowToConnect(Relay):
+    def serve(self, near):
+        self.closed.wait(2.5)
+        super().serve(near)
 
 
 def exchange(port, method, path, body, headers):
@@ -114,6 +121,16 @@ def a_short_damaged_or_outdated_download_gives_no_copy(c):
     between.change = lambda head, body: old if between.downloads == 1 else (head, body)
     copy = restore(c.ctx, url_of(between.port), *token_file(c))
     assert backups.look_into(copy, "SELECT count(*) FROM bank") == [(7,)]
+
+
+@scenario(start=False)
+def a_slow_tls_handshake_does_not_fail_the_copy(ctx):
+    c = certs.serve(ctx)
+    c.ok("CREATE TABLE t AS SELECT 5")
+    with contextlib.closing(SlowToConnect(c.port)) as relay:
+        copy = restore(ctx, "https://127.0.0.1:%d" % relay.port, *token_file(c),
+                       "--from-ca-file", os.path.join(certs.certs_of(c), "ca.pem"))
+    assert backups.look_into(copy, "SELECT * FROM t") == [(5,)]
 
 
 @scenario(start=False)
