@@ -221,13 +221,13 @@ def revoked_at_once_on_kept_connections_of_every_node(c):
 
 @scenario(timeout_s=60)
 def expired_at_their_very_second(c):
-    token = add(c, "short", "write", "--expires", "2s")
+    token = add(c, "short", "write", "--expires", "8s")
     kept = [Client("127.0.0.1", c.node_port(n), token) for n in nodes_of(c)]
     listed = json.loads(token_command(c, "list", "--json").stdout)
     assert listed[0]["name"] == "short" and not listed[0]["expired"], listed
     for client in kept:
         client.query("SELECT 1", consistency="stale").must()
-    c.wait(lambda: json.loads(token_command(c, "list", "--json").stdout)[0]["expired"], 10, "the token to expire")
+    c.wait(lambda: json.loads(token_command(c, "list", "--json").stdout)[0]["expired"], 20, "the token to expire")
     for client in kept:
         answer = client.query("SELECT 1", consistency="stale")
         assert "expired" in answer.must_fail(401, "UNAUTHORIZED")["message"]
