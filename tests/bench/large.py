@@ -14,6 +14,7 @@ end.
 
 from __future__ import annotations
 
+import contextlib
 import glob
 import importlib
 import json
@@ -31,6 +32,7 @@ if TYPE_CHECKING:
 ROW_BYTES = 4096 // 10  # ten of them and their page's header fill a page
 PAD_BYTES = 350
 ROWS_AT_A_TIME = 500000
+TIMEOUT_MS = 3600000  # statements over 10 GB can exceed the default limits
 
 
 class Large:
@@ -70,6 +72,10 @@ class Large:
             raise BenchError("restore: exit %d: %s" % (done.returncode, done.stderr.decode()))
         cluster.start(whole_s=3600)
         return time.monotonic() - began
+
+    def long_query(self, sql: str) -> None:
+        with contextlib.closing(self.cluster.client(TIMEOUT_MS / 1000 + 10)) as client:
+            client.query(sql, timeout_ms=TIMEOUT_MS)
 
     # -- beyond the cache
 
@@ -118,7 +124,7 @@ def large(bench: Bench) -> None:
     try:
         run.make_sqlite_file()
         results["sqlite_bytes"] = os.path.getsize(run.sqlite_path)
-        results["restore_s"] = run.restore(run.cluster, {})
+        results["restore_s"] = run.restore(run.cluster, {"query": {"timeout_max_ms": TIMEOUT_MS}})
         print("\n%d rows, %.2f GB; restored to three nodes in %.1f s" % (
             run.rows, results["sqlite_bytes"] / 1e9, results["restore_s"]))
         for name in bench.args.part or part_names():

@@ -29,10 +29,8 @@ def measure(large: Large) -> dict[str, Any]:
     """Bytes count when a page of the page cache becomes dirty, so what is written later is in them, too."""
     writes = 2000 if large.bench.args.quick else 20000
     tables = [sql.format(rows=large.rows) for sql in TABLES]
-    client = large.cluster.client()
     for sql in tables:
-        client.query(sql)
-    client.close()
+        large.long_query(sql)
     large.cluster.wait_whole()
     out = {}
     large.bench.heading("KB written for one write, one client, 3 nodes", "SQLite alone")

@@ -15,7 +15,6 @@ if TYPE_CHECKING:
 
 WRITERS = 4
 ALONE_S = 3.0
-TIMEOUT_MS = 300000
 REMOVAL_S = 3600
 CREATE = "CREATE INDEX big_name ON big(name)"
 DROP = "DROP INDEX big_name"
@@ -60,11 +59,11 @@ def beside_writers(large: Large, sql: str) -> dict[str, Any]:
 
     The inserts go on until the entries of a dropped index are removed, which happens after the answer.
     """
-    client = large.cluster.client(TIMEOUT_MS / 1000 + 10)
+    client = large.cluster.client()
     writers = Writers(large)
     began = time.monotonic()
     try:
-        client.query(sql, timeout_ms=TIMEOUT_MS)
+        large.long_query(sql)
         took_s = time.monotonic() - began
         while client.query(UNFINISHED)["rows"]:
             if time.monotonic() - began > REMOVAL_S:
