@@ -45,7 +45,7 @@ class Greedy:
             request = {"sql": self.text(self.sent * GREEDY + n), "timeout_ms": TIMEOUT_MS}
             status, body = client.request("POST", "/query", json.dumps(request).encode())
             self.took_ms.append((time.monotonic() - began) * 1000)
-            if status != 504:
+            if status != 504 and json.loads(body).get("code") != "OVERLOADED":
                 self.wrong.append(body[:200])
         client.close()
 
@@ -84,7 +84,7 @@ def greedy(bench, bodies):
                            bench.ms(theirs["p99_us"]) + " ms", "%.1f" % (ours["p99_us"] / theirs["p99_us"]),
                            bench.ms(ours["p50_us"]), bench.ms(ours["p99_us"]),
                            "%.0f/s, alone %.0f/s" % (ours["rate"], theirs["rate"]))
-            print("    their TIMEOUT came after %.0f ms at most, timeout_ms is %d" % (max(crowd.took_ms), TIMEOUT_MS))
+            print("    they failed after %.0f ms at most, timeout_ms is %d" % (max(crowd.took_ms), TIMEOUT_MS))
             results[kind] = {"alone": alone, "beside": beside, "longest_timeout_ms": max(crowd.took_ms)}
     finally:
         cluster.stop()
