@@ -136,11 +136,13 @@ def increment(s, n):
 
 
 def await_waiters(c, count):
+    """Counts only those that wait for an idle holder: a request in the writer's queue has `blocked_by` too."""
     def waiting():
         with c.open_query("SHOW QUERIES") as sock:  # The server has closed this connection before the next one opens.
             queries = json.loads(read_to_end(sock).partition(b"\r\n\r\n")[2])
-        column = queries["columns"].index("blocked_by")
-        return sum(row[column] is not None for row in queries["rows"])
+        rows = [dict(zip(queries["columns"], row)) for row in queries["rows"]]
+        holders = {row["id"] for row in rows if row["state"] == "idle in transaction"}
+        return sum(row["blocked_by"] in holders for row in rows)
 
     c.wait(lambda: waiting() >= count, 60, "%d waiting transactions" % count)
 
