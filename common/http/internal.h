@@ -32,7 +32,7 @@
 #define HTTP_STREAM_PENDING_MAX (256u * 1024u)
 #define HTTP_COPY_MAX           2048u       /* replies up to this are copied, longer ones referenced */
 #define HTTP_LINGER_MS          2000u       /* a refused client's time for each HTTP_TAKE_MIN that it still sends */
-#define HTTP_LINGER_BYTES_MAX   (64u << 20) /* the most that is discarded of such input */
+#define HTTP_LINGER_BYTES_MAX   (64u << 20) /* the most that is discarded, beyond body_bytes_max */
 #define HTTP_SMALL_BODY_MAX     65536u      /* smaller bodies are not counted: connections_max bounds them */
 #define HTTP_EVICT_MS           1000u       /* who has been idle or sending for less is not closed to make room */
 #define HTTP_SPARE_MS           1000u       /* a spare connection's time to send its request */

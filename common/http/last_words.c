@@ -32,7 +32,7 @@ static void on_last_read(struct bufferevent *bev, void *arg)
 		c->since_ms = c->worker->now_ms; /* many clients read nothing until they have sent the whole body */
 	c->lingered += len;
 	evbuffer_drain(input, len);
-	if (c->lingered > HTTP_LINGER_BYTES_MAX)
+	if (c->lingered > c->worker->server->options.body_bytes_max + HTTP_LINGER_BYTES_MAX)
 		http_conn_close(c);
 }
 

@@ -336,6 +336,26 @@ static void test_refused_client_cannot_send_for_ever(void)
 	site_close(&site);
 }
 
+static void test_refusal_arrives_although_the_body_limit_is_high(void)
+{
+	const size_t size = 1u << 20;
+	char *bytes = calloc(1, size);
+	struct site site;
+	struct client c;
+	unsigned sent_mib = 0;
+
+	site_open(&site, (struct http_options){.body_bytes_max = 127 * size});
+	client_open(&c, &site);
+	client_say(&c, "POST /echo HTTP/1.1\r\nHost: x\r\nContent-Length: 134217728\r\n\r\n");
+	while (sent_mib < 128 && client_send(&c, bytes, size))
+		sent_mib++;
+	CU_ASSERT(sent_mib == 128);
+	expect(&c, 413, "TOO_LARGE");
+	client_close(&c);
+	free(bytes);
+	site_close(&site);
+}
+
 /* Every mutation of a good request gets an answer of ours or none, and the server lives on. */
 static void test_mutated_requests_never_reach_evhttps_own_answers(void)
 {
@@ -553,6 +573,7 @@ int main(void)
 	    {"body over the limit is told so", test_body_over_the_limit_is_told_so},
 	    {"slow request is ended by its deadline", test_slow_request_is_ended_by_its_deadline},
 	    {"refused client cannot send for ever", test_refused_client_cannot_send_for_ever},
+	    {"refusal arrives although the body limit is high", test_refusal_arrives_although_the_body_limit_is_high},
 	    {"mutations never reach evhttp's own answers", test_mutated_requests_never_reach_evhttps_own_answers},
 	    {"tokens open only what they should", test_tokens_open_only_what_they_should},
 	    {"wrong tokens wait, and nobody else does", test_wrong_tokens_wait},
