@@ -54,8 +54,8 @@ def a_wrong_option_is_named_without_its_value(ctx):
     assert "no certificate" in run(ctx, GRIZZLY_URL=url[1], GRIZZLY_CA_FILE=junk).stderr
     assert "--retry-for" in run(ctx, "--help").stdout
     with socket.create_server(("127.0.0.1", 0)) as taken:
-        done = run(ctx, *url, "--listen", "127.0.0.1:%d" % taken.getsockname()[1])
-    assert done.returncode == 1 and "in use" in done.stderr
+        done = run(ctx, "--url", "http://127.0.0.1:1", "--listen", "127.0.0.1:%d" % taken.getsockname()[1])
+    assert done.returncode == 1 and "in use" in done.stderr, done.stderr
 
 
 @scenario(start=False)
