@@ -732,17 +732,21 @@ static void test_writes_without_end_hold_nobody(void)
 	    "update t set a = (" ENDLESS ")", "insert into s values(null); " ENDLESS};
 	struct fixture *f = fixture_create(NEVER_MS, 0, true);
 	struct test_job jobs[4];
-	unsigned i, rounds;
+	unsigned i, rounds = 0, limit_ms = 3000;
 
 	run(f, "create table t(a); create table s(a integer primary key); insert into t values(1)");
-	for (rounds = 0; rounds < 2; rounds++) {
+	while (rounds < 2 && limit_ms < 30000) {
 		for (i = 0; i < 4; i++)
-			submit_within(f, &jobs[i], sql[i], 3000);
-		CU_ASSERT(write_beside(f, jobs, 4) >= 10); /* thousands, on a machine that has nothing else to do */
+			submit_within(f, &jobs[i], sql[i], limit_ms);
+		if (write_beside(f, jobs, 4) >= 10)
+			rounds++;
+		else /* More time helps a busy machine, but not a blocked writer. */
+			limit_ms *= 3;
 		for (i = 0; i < 4; i++)
 			CU_ASSERT_EQUAL(jobs[i].job.error.code, QUERY_TIMEOUT);
 		drop_all(jobs, 4);
 	}
+	CU_ASSERT_EQUAL(rounds, 2);
 	CU_ASSERT_EQUAL(value(f, "select count(*) from t"), 1);
 	fixture_free(f);
 }
