@@ -33,8 +33,9 @@ print_help() {
 	  --replicas N      replicas beside the master, 0..30 (2)
 	  --data-dir DIR    the data directory (./data); the first start writes the settings to DIR/cluster.json
 	  --http-port PORT  the cluster's HTTP endpoint (8080); node N uses PORT+N, PORT+100+N and PORT+200+N
-	  --partitions N    a group of N clusters, 1..10 (docs/partitioning.md); partition K is in DIR/partitionK, at
-	                    PORT+10*(K-1). Later starts take them along, and a higher N adds partitions.
+	  --partitions N    a group of N clusters, 1..10 (docs/shard/partitioning.md); partition K is in
+	                    DIR/partitionK, at PORT+10*(K-1). Later starts take them along, and a higher N adds
+	                    partitions.
 	                    Give a new group --config examples/group.json, which sets query.group_claims
 	  --bind ADDRESS    the address that all sockets bind to (127.0.0.1)
 	  --foreground      the supervisor stays in this terminal; Ctrl-C stops the cluster
@@ -44,7 +45,7 @@ print_help() {
 	  --with-sqlite PREFIX  build with the SQLite in PREFIX/include and PREFIX/lib, not the system's; later starts keep it
 	  --help            this text
 
-	Several hosts (docs/hosts.md): give all of them the same --peers and token, and start them in any order.
+	Several hosts (docs/operate/hosts.md): give all of them the same --peers and token, and start them in any order.
 	  --peers LIST      all hosts, as NAME or NAME:PORT with commas; returns while other hosts are still missing
 	  --name NAME       this host's name, so that its address may change; it then binds all addresses
 	  --insecure        allow other machines without TLS, on a trusted network

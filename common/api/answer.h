@@ -1,7 +1,7 @@
 /*
  * answer.h - what a client is told: error codes with their HTTP status, and the fixed parts of a JSON answer.
  *
- * The codes and shapes are the public contract (docs/errors.md): add, never rename. Pure.
+ * The codes and shapes are the public contract (docs/reference/errors.md): add, never rename. Pure.
  */
 #ifndef GRIZZLY_COMMON_API_ANSWER_H
 #define GRIZZLY_COMMON_API_ANSWER_H

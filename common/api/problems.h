@@ -1,8 +1,8 @@
 /*
  * problems.h - decides what is wrong with a cluster, from the document of `status --json`. Pure.
  *
- * `status`, the console and the metric grizzly_problems all show this list, and docs/problems.md has its codes. A
- * `read` token may see it, so no message quotes a client's SQL. Messages have no control characters.
+ * `status`, the console and the metric grizzly_problems all show this list, and docs/reference/problems.md has its
+ * codes. A `read` token may see it, so no message quotes a client's SQL. Messages have no control characters.
  *
  * A notice is advice about a cluster that works. It has the fields of a problem, but is listed apart and not counted.
  */

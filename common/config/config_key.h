@@ -2,9 +2,9 @@
  * config_key.h - the table of settings: one row says everything about one key of cluster.json.
  *
  * Reading and checking the file go by it, and so do the file of a new cluster, `check-config`, what a reload takes up,
- * the comparison of two configurations, docs/settings.md and grizzly-cluster.json(5). For a new setting add a field to
- * struct cluster_config and a row to config_keys.c, and run `make settings`, which writes the two pages. Pure. For
- * common/config/config*.c and the tests.
+ * the comparison of two configurations, docs/reference/settings.md and grizzly-cluster.json(5). For a new setting add a
+ * field to struct cluster_config and a row to config_keys.c, and run `make settings`, which writes the two pages. Pure.
+ * For common/config/config*.c and the tests.
  */
 #ifndef GRIZZLY_COMMON_CONFIG_CONFIG_KEY_H
 #define GRIZZLY_COMMON_CONFIG_CONFIG_KEY_H

@@ -1,5 +1,5 @@
 /*
- * lines.h - writes the change feed as JSON lines or as server-sent events (docs/change-events.md).
+ * lines.h - writes the change feed as JSON lines or as server-sent events (docs/reference/change-events.md).
  *
  * A feed_lines is one consumer's position, filter and format. It holds no snapshot and no connection between calls.
  */

@@ -2,7 +2,7 @@
  * optimizations.h - turns off the optimizations of SQLite's query planner that are known to give wrong results.
  *
  * SQLite offers this only through sqlite3_test_control(). That interface may change, and a library that is built with
- * SQLITE_UNTESTABLE ignores it. docs/sqlite-faults.md lists the faults.
+ * SQLITE_UNTESTABLE ignores it. docs/reference/sqlite-faults.md lists the faults.
  */
 #ifndef GRIZZLY_COMMON_SQL_OPTIMIZATIONS_H
 #define GRIZZLY_COMMON_SQL_OPTIMIZATIONS_H

@@ -5,7 +5,7 @@ const REPORT_TIMEOUT_MS = 8000;  // the endpoint holds a request for 5 s before 
 export const hasToken = () => Boolean(sessionStorage.getItem('token'));
 export const setToken = token => sessionStorage.setItem('token', token);
 
-// The keys are those of docs/errors.md; code may also be UNREACHABLE.
+// The keys are those of docs/reference/errors.md; code may also be UNREACHABLE.
 export class ApiError extends Error {
   constructor({code, message, statement, offset, outcome, reason}) {
     super(message);

@@ -22,7 +22,7 @@
 #include "common/api/request.h"
 
 #define CRASH_LIST_PATH       "run/crashed-statements"
-#define CRASH_LIST_REFUSED_MS 600000u /* docs/troubleshooting.md names it */
+#define CRASH_LIST_REFUSED_MS 600000u /* docs/recover/troubleshooting.md names it */
 #define CRASH_LIST_MAX        64u     /* newest entries kept */
 #define CRASH_LIST_SQL_MAX    512u    /* bytes of a statement that are kept for people */
 

@@ -2,8 +2,8 @@
  * exec.h - runs requests on one SQLite connection and writes their answers.
  *
  * A query_conn owns a sqlite3 connection, a statement cache keyed by SQL text, and the authorizer that decides what SQL
- * may do (docs/sql.md, "Denied SQL"). One thread at a time. It knows nothing of HTTP, roles or the log: the caller
- * hands it connections (reader or writer) and says which LSN a snapshot has.
+ * may do (docs/reference/sql.md, "Denied SQL"). One thread at a time. It knows nothing of HTTP, roles or the log: the
+ * caller hands it connections (reader or writer) and says which LSN a snapshot has.
  */
 #ifndef GRIZZLY_ENGINE_QUERY_EXEC_H
 #define GRIZZLY_ENGINE_QUERY_EXEC_H

@@ -1,5 +1,5 @@
 /*
- * check.h - decides whether a role of the setting `roles` may run SQL (docs/roles.md).
+ * check.h - decides whether a role of the setting `roles` may run SQL (docs/operate/roles.md).
  *
  * Only the statement's own text counts. The schema is asked about a name only if the role does not list it exactly.
  * Anything that is not known to be harmless is refused. For the connection's thread.

@@ -2,9 +2,9 @@
  * shipped_answer.h - another node's answer to a request that was sent there whole, as the answer of our client.
  *
  * Takes the bytes as they come and writes the JSON that the client asked for, as if the statements had run here
- * (docs/protocol.md, "Response"): from typed rows for a read, from the other node's JSON for a write. What is written
- * ends at whole rows, so that an answer that breaks off can be closed with an error. Memory is that of a piece of the
- * answer and a row, of a write all of its answer, which is bounded (rows_json.c).
+ * (docs/develop/protocol.md, "Response"): from typed rows for a read, from the other node's JSON for a write. What is
+ * written ends at whole rows, so that an answer that breaks off can be closed with an error. Memory is that of a piece
+ * of the answer and a row, of a write all of its answer, which is bounded (rows_json.c).
  *
  * Used by gateway/forward/federate.c. Pure; the bytes are hostile.
  */

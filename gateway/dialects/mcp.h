@@ -1,5 +1,5 @@
 /*
- * mcp.h - the dialect of POST /mcp: the Model Context Protocol over streamable HTTP (docs/mcp.md). Pure.
+ * mcp.h - the dialect of POST /mcp: the Model Context Protocol over streamable HTTP (docs/develop/mcp.md). Pure.
  *
  * The server keeps no session and sends no events: each JSON-RPC request gets one JSON answer, from any node. It speaks
  * revision 2026-07-28, whose requests name their version, and the older ones, whose clients begin with "initialize".

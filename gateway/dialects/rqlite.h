@@ -1,4 +1,4 @@
-/* rqlite.h - the dialect of rqlite's /db/execute, /db/query and /db/request (docs/rqlite.md). Pure. */
+/* rqlite.h - the dialect of rqlite's /db/execute, /db/query and /db/request (docs/develop/rqlite.md). Pure. */
 #ifndef GRIZZLY_GATEWAY_DIALECTS_RQLITE_H
 #define GRIZZLY_GATEWAY_DIALECTS_RQLITE_H
 

@@ -1,4 +1,4 @@
-/* follow.h - GET /changes: sends the change feed to a client, the "follower" (docs/changes.md). */
+/* follow.h - GET /changes: sends the change feed to a client, the "follower" (docs/data/changes.md). */
 #ifndef GRIZZLY_GATEWAY_LIVE_FOLLOW_H
 #define GRIZZLY_GATEWAY_LIVE_FOLLOW_H
 

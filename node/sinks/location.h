@@ -1,5 +1,5 @@
 /*
- * location.h - notices that a data directory with sinks was copied or moved (docs/recovery-copies.md).
+ * location.h - notices that a data directory with sinks was copied or moved (docs/recover/recovery-copies.md).
  *
  * A file in the directory records the host and the path at which it first had sinks. The file is not replicated, so
  * failovers and new hosts do not affect it. All nodes of a host share it, and recreate it when the operator deletes it.

@@ -1,5 +1,5 @@
 /*
- * sinks.h - the master's thread that delivers the change feed to the sinks of "feed.sinks" (docs/sinks.md).
+ * sinks.h - the master's thread that delivers the change feed to the sinks of "feed.sinks" (docs/data/sinks.md).
  *
  * The thread polls the pipes of all programs. It compares _grizzly_sinks with the sinks' states, and stores the
  * differences at most once a second, with a write that waits for clients' transactions. There is no thread without

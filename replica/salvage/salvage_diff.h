@@ -5,7 +5,8 @@
  * compared (replica/salvage/changed_rows.h), by their rowid or primary key. A line is one of
  *   {"op":"create"|"drop"|"alter","type":"table"|"index"|…,"name":"…","sql":"…","old_sql":"…"}
  *   {"op":"insert"|"update"|"delete","table":"…","rowid":n,"old":{…},"new":{…}}
- * with values as in the answers of docs/protocol.md. Contents of virtual tables show as those of their shadow tables.
+ * with values as in the answers of docs/develop/protocol.md. Contents of virtual tables show as those of their shadow
+ * tables.
  *
  * Takes time in proportion to what changed, and for one read of every hundredth page of the database. Three things take
  * longer, which is what the deadline is for: all rows of a table that only one state has are listed, all rows of one

@@ -85,7 +85,7 @@ static enum reply_end attempt(struct client *c, struct call *call, struct query_
 	end = reply_fetch(&reply, &c->connection, &x, error);
 	call->file_written = call->file != NULL && x.http_status == 200;
 	c->reached |= end != REPLY_NOT_SENT && end != REPLY_FOREIGN;
-	/* docs/retries.md, "When the outcome is unknown". */
+	/* docs/develop/retries.md, "When the outcome is unknown". */
 	c->outcome_unknown |= end == REPLY_REFUSED ? error->outcome_unknown : end != REPLY_OK && end != REPLY_NOT_SENT;
 	c->outcome_unknown |= reply.may_be_from_proxy;
 	call->is_in_doubt = reply.may_be_from_proxy;

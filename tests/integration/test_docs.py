@@ -20,10 +20,17 @@ from support.documents import FENCE, blocks, chapter, checkout, commands_in_pros
 from support.harness import scenario
 from support.metrics import await_supervisor_metrics
 
-EXAMPLE_PAGES = ("protocol", "consistency", "errors", "retries", "monitoring", "metrics")
+EXAMPLE_PAGES = ("develop/protocol", "develop/consistency", "reference/errors", "develop/retries",
+                 "operate/monitoring", "reference/metrics")
 SOURCE_FOLDERS = ("common", "engine", "federation", "gateway", "master", "node", "replica", "supervisor", "shell",
                   "sink", "console", "partition", "proxy")
 VOLATILE = ("lsn", "time_ms", "node", "bytes", "ms")
+# Released programs print these paths, page names and headings, so the manual must keep them.
+PRINTED_PATHS = {"docs/group-backup.md", "docs/groups.md", "docs/hosts.md", "docs/migrating.md", "docs/partitioning.md"}
+PRINTED_NAMES = ("databases", "host-addresses", "hosts", "partitioning-transactions", "recovery-data", "roles",
+                 "running", "security", "sinks", "sqlite-faults", "statistics", "troubleshooting")
+PRINTED_HEADINGS = {"host-addresses": "Changing addresses", "recovery-data": "A replica is refused",
+                    "security": "Tokens", "troubleshooting": "No master"}
 
 
 def differs(printed, got, path="answer"):
@@ -116,7 +123,7 @@ def protocol_examples_are_answered_as_printed(c):
 
 @scenario(timeout_s=60)
 def federation_examples_are_answered_as_printed(c):
-    text = read_document(c, "docs/federation.md") + read_document(c, "docs/federation-joins.md")
+    text = read_document(c, "docs/develop/federation.md") + read_document(c, "docs/develop/federation-joins.md")
     pairs, _ = run_examples(c, text.replace("127.0.0.1:8080", "127.0.0.1:%d" % c.port))
     assert pairs >= 7, pairs
     c.ctx.note("%d examples" % pairs)
@@ -124,7 +131,7 @@ def federation_examples_are_answered_as_printed(c):
 
 @scenario(timeout_s=30)
 def error_codes_are_all_documented_with_their_status(c):
-    text = read_document(c, "docs/errors.md")
+    text = read_document(c, "docs/reference/errors.md")
     with open(os.path.join(c.ctx.source_dir, "common", "api", "answer.h"), encoding="utf-8") as f:
         codes = re.findall(r"X\((\w+), (\d+)\)", f.read())
     assert len(codes) > 10, codes
@@ -135,7 +142,7 @@ def error_codes_are_all_documented_with_their_status(c):
 @scenario(timeout_s=30)
 def metrics_are_all_documented(c):
     await_supervisor_metrics(c)
-    text = read_document(c, "docs/metrics.md")
+    text = read_document(c, "docs/reference/metrics.md")
     for line in c.client().request("GET", "/metrics").text.splitlines():
         if line.startswith("# TYPE "):
             assert line.split()[2] in text, line
@@ -186,7 +193,8 @@ def links_between_pages_lead_somewhere(ctx):
 def every_page_is_in_the_index_and_is_installed(ctx):
     c, pages = ctx.cluster(), set(manual_pages(ctx))  # never started
     indexed = {"docs/" + page for page in re.findall(r"\]\(([\w/-]+\.md)\)", read_document(c, "docs/README.md"))}
-    assert pages - indexed == {"docs/README.md"}, "docs/README.md omits pages: %s" % (pages - indexed)
+    omitted = pages - indexed - PRINTED_PATHS - {"docs/README.md"}
+    assert not omitted, "docs/README.md omits pages: %s" % omitted
     installed = set(re.findall(r"docs/\S+\.md", read_document(c, "docs/sources.am")))
     assert installed == pages, "docs/sources.am and the tree differ in %s" % (installed ^ pages)
 
@@ -222,6 +230,19 @@ def pages_named_in_the_sources_exist(ctx):
                     if not there or (heading and "# %s\n" % heading not in read_document(c, page)):
                         missing.append("%s: %s %s" % (name, page, heading))
     assert named > 10 and not missing, (named, missing)
+
+
+@scenario(start=False, no_asan="runs none of our programs")
+def pages_that_released_programs_name_exist(ctx):
+    c = ctx.cluster()  # never started
+    for path in PRINTED_PATHS:
+        target, = re.findall(r"\]\((.+)\)", read_document(c, path))
+        assert os.path.basename(target) == os.path.basename(path) and "docs/" + target in manual_pages(ctx), path
+    for name in PRINTED_NAMES:
+        pages = glob.glob("docs/*/%s.md" % name, root_dir=ctx.source_dir)
+        assert len(pages) == 1, (name, pages)
+        if name in PRINTED_HEADINGS:
+            assert "# %s\n" % PRINTED_HEADINGS[name] in read_document(c, pages[0]), name
 
 
 @scenario(start=False, no_asan="runs none of our programs")
@@ -329,7 +350,7 @@ def check_session(c, directory, name, before_step=lambda command: None):
 def tour_shows_what_is_printed(ctx):
     c = ctx.cluster(replicas=2)
     directory, watches = checkout(c), []
-    watch = next(body for _, _, body in blocks(read_document(c, "docs/tour.md")) if " watch " in body)
+    watch = next(body for _, _, body in blocks(read_document(c, "docs/start/tour.md")) if " watch " in body)
 
     def second_terminal(command):
         if command.startswith("kill -9"):
@@ -340,7 +361,7 @@ def tour_shows_what_is_printed(ctx):
             assert "3|Cy\n" in watches[0].stdout
 
     try:
-        check_session(c, directory, "docs/tour.md", second_terminal)
+        check_session(c, directory, "docs/start/tour.md", second_terminal)
         assert len(watches) == 1
     finally:
         for process in watches:
@@ -353,8 +374,9 @@ def page_for_people_from_sqlite_shows_what_is_printed(ctx):
     c = ctx.cluster(replicas=2)
     directory = checkout(c)
     c.start()
-    check_session(c, directory, "docs/migrating.md")
-    start, = (call for call in commands_in_prose(read_document(c, "docs/migrating.md")) if "start-cluster.sh" in call)
+    check_session(c, directory, "docs/data/migrating.md")
+    page = read_document(c, "docs/data/migrating.md")
+    start, = (call for call in commands_in_prose(page) if "start-cluster.sh" in call)
     assert "the cluster is ready" in run_step(start, c, directory)
     assert run_step("grizzly --data-dir shop 'SELECT count(*) FROM item'", c, directory) == "2\n"
     assert "is stopped" in run_step("scripts/stop-cluster.sh --data-dir shop", c, directory)
@@ -418,7 +440,7 @@ def page_on_connecting_stores_each_visit_once(ctx):
     c = ctx.cluster(replicas=0)
     directory = checkout(c)
     c.start()
-    token, request, program = (place(body, c) for _, _, body in blocks(read_document(c, "docs/connect.md")))
+    token, request, program = (place(body, c) for _, _, body in blocks(read_document(c, "docs/start/connect.md")))
     python = shlex.join(["env", "PYTHONPATH=" + os.path.join(ctx.source_dir, "clients", "python"), sys.executable,
                          "-B", "-c", program])
     printed = run_step(token + request + request + python, c, directory)
@@ -459,7 +481,8 @@ def backup_page_shows_what_is_printed(ctx):
     c.write_config()
     c.start()
     c.wait_converged()
-    steps = session("".join(read_document(c, "docs/%s.md" % page) for page in ("backup-files", "restore", "dumps")))
+    pages = ("operate/backup-files", "operate/restore", "data/dumps")
+    steps = session("".join(read_document(c, "docs/%s.md" % page) for page in pages))
     assert len(steps) >= 8, steps
     functions = ""
     for command, printed in steps:
@@ -492,7 +515,7 @@ def following_a_request_in_the_logs_shows_what_is_printed(ctx):
     c.write_config()
     c.start()
     c.wait_converged()
-    (curl, answer), *greps = session(read_document(c, "docs/logs.md"))
+    (curl, answer), *greps = session(read_document(c, "docs/operate/logs.md"))
     got = json.loads(run_step(place(curl, c), c, directory))
     assert differs(json.loads(answer), got) is None, (answer, got)
     assert len(greps) == 2, greps
@@ -507,7 +530,7 @@ def tokens_chapter_of_the_security_page_shows_what_is_printed(ctx):
     c = ctx.cluster(replicas=2)
     directory = checkout(c)
     c.start()
-    steps = session(chapter(read_document(c, "docs/security.md"), "Tokens"))
+    steps = session(chapter(read_document(c, "docs/operate/security.md"), "Tokens"))
     assert len(steps) >= 4, steps
     for command, printed in steps:
         got = [re.sub(r"\d{4}-[\dT:.-]+Z", "TIME", re.sub(r"\b[0-9a-f]{12}\b", "ID", t))
@@ -520,9 +543,9 @@ def tokens_chapter_of_the_security_page_shows_what_is_printed(ctx):
 
 @scenario(start=False)
 def certificates_of_the_manual(ctx):
-    """docs/tls.md: the script makes what it says, and the line that it prints serves HTTPS."""
+    """docs/operate/tls.md: the script makes what it says, and the line that it prints serves HTTPS."""
     c = ctx.cluster(replicas=0)
-    text = read_document(c, "docs/tls.md")
+    text = read_document(c, "docs/operate/tls.md")
     language, words, body = blocks(text)[0]
     assert language == "console"
     commands = [line[2:] for line in body.splitlines() if line.startswith("$ ")]

@@ -43,16 +43,16 @@ def every_page_is_rendered(ctx):
     top = pathlib.Path(ctx.source_dir)
     site, done = build_site(ctx, top)
     assert done.returncode == 0, done.stderr
-    for source in [top / "README.md", top / "CHANGELOG.md", *top.glob("docs/**/*.md")]:
+    for source in [top / "README.md", top / "CHANGELOG.md", top / "docs/README.md", *top.glob("docs/*/*.md")]:
         path = site / str(source.relative_to(top).with_suffix(".html")).replace("README", "index")
         text, page = source.read_text(), path.read_text()
         assert "```" not in page and not re.search(r'(src=|<link [^>]*href=)"(https?:)?//', page), source
         assert page.count("<table>") == text.count("\n|---"), source
         assert page.count('class="diagram"') == text.count("```mermaid"), source
         assert page.count('class="filename">Request') == text.count("```json request"), source
-    line_breaks = (top / "docs/settings.md").read_text().count("\\\n")
-    assert (site / "docs/settings.html").read_text().count("<br") == line_breaks > 0
-    menu = re.findall(r'href="docs/(\w+)\.html" class="md-nav__link"', (site / "index.html").read_text())
+    line_breaks = (top / "docs/reference/settings.md").read_text().count("\\\n")
+    assert (site / "docs/reference/settings.html").read_text().count("<br") == line_breaks > 0
+    menu = re.findall(r'href="docs/start/(\w+)\.html" class="md-nav__link"', (site / "index.html").read_text())
     assert menu[:3] == ["tour", "connect", "production"]
 
 

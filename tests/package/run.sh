@@ -318,7 +318,7 @@ in_root rm -r /var/lib/grizzly-old /var/lib/grizzly-backups /etc/default/grizzly
 [ -z "$(leftovers)" ] || die "left behind by purge: $(leftovers)"
 say "ok   purging leaves nothing"
 
-# An application's host, as docs/production.md sets it up.
+# An application's host, as docs/start/production.md sets it up.
 in_root systemctl --quiet mask grizzly
 install_package "$first"
 install_package "$second"

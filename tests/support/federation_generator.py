@@ -359,7 +359,7 @@ class Generator:
         return "SELECT %s, %s OVER (%s) AS w FROM %s%s" % (self.outputs(sources, False), call, over, clause, where)
 
     def arm_column(self, source):
-        """Of a rowid a value, for the collation of one column with it differs remotely (docs/federation-joins.md)."""
+        """Turns a rowid into a value, because its collation differs remotely (docs/develop/federation-joins.md)."""
         ref, column = self.column([source])
         return ref + " + 0" if column.kind == "key" and not column.collated else ref
 

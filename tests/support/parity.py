@@ -29,7 +29,8 @@ SELECTED = """
     -import_export/*cut_short -typed_rows/long_reads -typed_rows/*fail_late
 """
 
-# docs/partitioning.md explains each. A scenario that meets one uses the given kind of table; with None it is omitted.
+# docs/shard/partitioning.md explains each. A scenario that meets one uses the given kind of table; with None it is
+# omitted.
 DIFFERENCES = {
     "Refusals": {
         None: """dump_and_load/ vectors/the_nearest rowid_names/ transactions/*temporary watch/random capture/*2000

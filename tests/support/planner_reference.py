@@ -1,4 +1,4 @@
-"""Plain SQLite without its faulty optimizations, and the faults that remain in it (docs/sqlite-faults.md)."""
+"""Plain SQLite without its faulty optimizations, and the faults that remain in it (docs/reference/sqlite-faults.md)."""
 import _sqlite3
 import ctypes
 import re

@@ -43,8 +43,8 @@ def type_on(host, commands):
 
 
 def production_page(host, store):
-    """docs/production.md, with store (s3_mock.py) as its bucket."""
-    return replaced(read_document(host, "docs/production.md"), {
+    """docs/start/production.md, with store (s3_mock.py) as its bucket."""
+    return replaced(read_document(host, "docs/start/production.md"), {
         "https://s3.example.org": store.endpoint, "acme-backups": store.bucket, "YOUR_KEY_ID": s3_mock.KEY_ID,
         "YOUR_SECRET": s3_mock.SECRET, "--seconds 60": "--seconds 6"})
 

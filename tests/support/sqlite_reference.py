@@ -10,7 +10,7 @@ import sqlite3
 
 
 def as_json(value):
-    """A value as the cluster's JSON has it, docs/protocol.md."""
+    """A value as the cluster's JSON has it, docs/develop/protocol.md."""
     if isinstance(value, bytes):
         return {"$blob": base64.b64encode(value).decode()}
     if isinstance(value, float) and math.isinf(value):

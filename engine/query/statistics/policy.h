@@ -1,9 +1,9 @@
 /*
  * policy.h - decides whether the master gathers statistics by itself. Pure.
  *
- * Some plans of SQLite give wrong results, and no switch prevents them (docs/sqlite-faults.md). Statistics change
- * plans, so they could turn a right result into a wrong one. Where that is known to happen, the master gathers none,
- * and removes those that it has gathered before.
+ * Some plans of SQLite give wrong results, and no switch prevents them (docs/reference/sqlite-faults.md). Statistics
+ * change plans, so they could turn a right result into a wrong one. Where that is known to happen, the master gathers
+ * none, and removes those that it has gathered before.
  */
 #ifndef GRIZZLY_ENGINE_QUERY_STATISTICS_POLICY_H
 #define GRIZZLY_ENGINE_QUERY_STATISTICS_POLICY_H

@@ -1,10 +1,11 @@
-# The values of Grizzly's chart. docs/kubernetes.md explains how to install and operate it.
+# The values of Grizzly's chart. docs/operate/kubernetes.md explains how to install and operate it.
 
 # The number of pods, each with one node and one volume. Change it with `helm upgrade`, not with `kubectl scale`.
 hosts: 3
 
-# The number of clusters, each with that many hosts, over which partitioned tables are spread (docs/partitioning.md).
-# For a new group, also set settings.query.group_claims to true (docs/partitioning-transactions.md).
+# The number of clusters, each with that many hosts, over which partitioned tables are spread
+# (docs/shard/partitioning.md).
+# For a new group, also set settings.query.group_claims to true (docs/shard/partitioning-transactions.md).
 partitions: 1
 
 # Lets an upgrade go ahead although hosts are down and restarting another pod would stop writes.
@@ -42,7 +43,7 @@ insecure: false
 # Only the issuer's certificate needs the domain.
 clusterDomain: cluster.local
 
-# Grizzly's settings, as in docs/settings.md. A change restarts the pods, one at a time.
+# Grizzly's settings, as in docs/reference/settings.md. A change restarts the pods, one at a time.
 settings:
   drain_ms: 5000
   logging:

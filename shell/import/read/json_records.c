@@ -70,7 +70,7 @@ static bool is_base64(const char *text, size_t len)
 	return len == 0;
 }
 
-/* A valid array or object becomes its JSON, unless it is a value in the notation of docs/protocol.md. out has room. */
+/* A valid array or object becomes its JSON, unless it is a value as in docs/develop/protocol.md. out has room. */
 static struct cell nested_cell(struct buf *out, const char *p, const char *end)
 {
 	struct cell inner, cell = {.text = (const char *)out->data + out->len, .kind = CELL_STRING};

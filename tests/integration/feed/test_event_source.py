@@ -1,4 +1,4 @@
-"""Chromium's EventSource on /watch and /changes, from the web page that docs/live-queries.md prints."""
+"""Chromium's EventSource on /watch and /changes, from the web page that docs/data/live-queries.md prints."""
 import contextlib
 
 from support import browser, tokens
@@ -53,7 +53,7 @@ def browser_goes_on_after_a_failover_and_a_broken_snapshot(c):
     c.ok("CREATE TABLE bear(name, kg); INSERT INTO bear VALUES ('Ursa', 310); CREATE TABLE berry AS "
          "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT %d) SELECT i FROM n" % ROWS)
     token, endpoint = tokens.add(c, "page", "read"), "127.0.0.1:%d" % c.port
-    page = next(body for language, _, body in blocks(read_document(c, "docs/live-queries.md"))
+    page = next(body for language, _, body in blocks(read_document(c, "docs/data/live-queries.md"))
                 if language == "html")
     with contextlib.closing(WebServer()) as server, contextlib.closing(Relay(c.port)) as relay, \
             contextlib.closing(Proxy(c.port)) as proxy, Browser(c.environment(), 30 * c.ctx.patience) as b:

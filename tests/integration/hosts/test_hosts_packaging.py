@@ -76,7 +76,8 @@ def shrink(hosts, count, *variables):
 
 @scenario(start=False, timeout_s=120)
 def container_of_the_manual_serves_the_shell_and_other_machines(ctx):
-    command, options = re.search(r"(docker run .* grizzly (--.*))", packaged(ctx, "../docs/containers.md")).groups()
+    page = packaged(ctx, "../docs/operate/containers.md")
+    command, options = re.search(r"(docker run .* grizzly (--.*))", page).groups()
     assert command in packaged(ctx, "../scripts/container.txt")
     container, outside = Peers(ctx, 2)
     directory = os.path.join(ctx.directory, "volume")

@@ -1,4 +1,4 @@
-"""Follows docs/production.md on three test hosts."""
+"""Follows docs/start/production.md on three test hosts."""
 import concurrent.futures
 import contextlib
 import os
@@ -87,7 +87,8 @@ def proxy_service(hosts):
     ctx = hosts.ctx
     places = {"/etc/default/grizzly-proxy": ctx.directory + "/default", "/etc/grizzly": ctx.directory + "/etc",
               **{"db-%d.example.org" % host.number: host.address for host in hosts}}
-    (install,) = (body for _, _, body in blocks(read_document(hosts[1], "docs/production.md")) if "-proxy" in body)
+    page = read_document(hosts[1], "docs/start/production.md")
+    (install,) = (body for _, _, body in blocks(page) if "-proxy" in body)
     type_in(replaced(install, places), certs.certs_of(hosts[1]), ctx.environment())
     unit = read_document(hosts[1], "packaging/grizzly-proxy.service.in").replace("@sysconfdir@", "/etc")
     settings, command = re.findall(r"(?m)^(?:EnvironmentFile|ExecStart)=(.*)", replaced(unit, places))

@@ -1,4 +1,4 @@
-"""A READONLY replica at a second site takes over from a lost one, as docs/second-site.md describes."""
+"""A READONLY replica at a second site takes over from a lost one, as docs/operate/second-site.md describes."""
 import contextlib
 import os
 import secrets
@@ -32,7 +32,7 @@ def stop_service(host: Host) -> None:
 
 
 def start_first_site(hosts: Peers, first_site: list[Host]) -> str:
-    """Gives all hosts the files of docs/production.md. Returns an application's token."""
+    """Gives all hosts the files of docs/start/production.md. Returns an application's token."""
     ctx = hosts.ctx
     store = s3_mock.S3Mock(ctx, network.address(network.CLIENTS))
     prepare, install, add_tokens, *_ = (body for _, _, body in blocks(production_page(hosts[1], store)))
@@ -68,7 +68,7 @@ def the_page_leads_to_the_second_site_and_back(ctx: Context) -> None:
     first_site, second_site = hosts.all[:3], hosts.all[3:]
     first, standby = first_site[0], second_site[0]
     (wait_on_standby, add_replica, look, recover, grow, _, save_and_empty, rejoin, remove_second_site,
-     *_) = (body for _, _, body in blocks(read_document(first, "docs/second-site.md")))
+     *_) = (body for _, _, body in blocks(read_document(first, "docs/operate/second-site.md")))
     token = start_first_site(hosts, first_site)
     add_standby()
     first.ok("CREATE TABLE drill(note TEXT)")

@@ -201,7 +201,7 @@ def a_table_loads_its_csv_export(ctx):
 @scenario(start=False, timeout_s=120)
 def the_manual_partitions_an_existing_database(ctx):
     g = Group(ctx, 1)
-    page = read_document(g[1], "docs/partitioning-existing.md")
+    page = read_document(g[1], "docs/shard/partitioning-existing.md")
     schema, *steps, order, report = [body for kind, _, body in blocks(page) if kind == "sql"]
     g.ok(schema + """INSERT INTO products VALUES (1, 5);
         INSERT INTO customers SELECT value, 'c' || value FROM generate_series(1, 20);

@@ -84,7 +84,7 @@ def the_manual_moves_a_project_from_its_file(c):
     environment = python_environment(c)
     environment["PATH"] = os.path.dirname(python) + os.pathsep + environment["PATH"]
     # The harness has done the first step.
-    steps = blocks(chapter(read_document(c, "docs/python.md"), "Move a Django project from SQLite"))[1:]
+    steps = blocks(chapter(read_document(c, "docs/develop/python.md"), "Move a Django project from SQLite"))[1:]
     for language, _, text in steps:
         if language == "python":
             with open(os.path.join(place, "settings.py"), "a") as f:

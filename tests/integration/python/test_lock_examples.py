@@ -1,4 +1,4 @@
-"""Runs the examples of docs/locks.md."""
+"""Runs the examples of docs/develop/locks.md."""
 import subprocess
 
 from support.documents import blocks, read_document
@@ -48,7 +48,7 @@ def node_worker(c, _, example):
     "django": ("Django", python_worker, DJANGO_MODEL),
     "sqlalchemy": ("SQLAlchemy", python_worker, SQLALCHEMY_MODEL)})
 def a_worker_skips_a_locked_job_in(c, heading, worker, model):
-    page = read_document(c, "docs/locks.md")
+    page = read_document(c, "docs/develop/locks.md")
     schema, cancel, take_long_job = (body for language, _, body in blocks(page) if language == "sql")
     _, _, example = blocks(page.split("\n### %s\n" % heading)[1])[0]
     db = connect(c, isolation_level=None)

@@ -1,4 +1,4 @@
-"""How `grizzly import` reads CSV and JSON as people save them: docs/import-formats.md."""
+"""How `grizzly import` reads CSV and JSON as people save them: docs/reference/import-formats.md."""
 import base64
 import gzip
 import re

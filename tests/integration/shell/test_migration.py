@@ -1,4 +1,4 @@
-"""After docs/migrating-servers.md, queries return the rows that a real PostgreSQL returns."""
+"""After docs/data/migrating-servers.md, queries return the rows that a real PostgreSQL returns."""
 import json
 import pathlib
 import re
@@ -142,7 +142,7 @@ def export_with_few_rights(terminal, export):
 
 @scenario(replicas=0, timeout_s=120, long=True)
 def queries_return_what_postgresql_returned(c):
-    page = read_document(c, "docs/migrating-servers.md")
+    page = read_document(c, "docs/data/migrating-servers.md")
     export, load = (body for _, _, body in blocks(page.split("## Export from PostgreSQL")[1]))
     with postgresql(c) as env:
         terminal = Terminal(c, env)

@@ -1,6 +1,6 @@
 """Faults from below: disks that hang, fail or fill up, clocks that jump, descriptors that run out.
 
-What each of them does, and what an operator sees, is in docs/recovery-disks.md and docs/disk-space.md.
+What each of them does, and what an operator sees, is in docs/recover/recovery-disks.md and docs/operate/disk-space.md.
 """
 import errno
 import http.client

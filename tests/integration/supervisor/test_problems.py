@@ -122,7 +122,7 @@ def the_list_survives_a_hung_or_full_disk(ctx):
 @scenario(start=False, no_asan="runs none of our programs")
 def every_code_is_documented(ctx):
     source, page = (pathlib.Path(ctx.source_dir, name).read_text(encoding="utf-8").lower()
-                    for name in ("common/api/problems.c", "docs/problems.md"))
+                    for name in ("common/api/problems.c", "docs/reference/problems.md"))
     kinds = re.findall(r'{"(\w+)", (critical|warning|notice),', source)
     assert kinds and kinds == re.findall(r"^\| `(\w+)` \| (critical|warning|notice) ", page, re.M)
 

@@ -307,7 +307,7 @@ def the_manuals_rehearsal_changes_only_the_copy(ctx):
     for path in (os.path.join(c.data_dir, "cluster.json"), os.path.join(certs.certs_of(c), "ca.pem")):
         shutil.copy(path, ctx.directory)
     steps = textwrap.dedent("\n".join(line for line in chapter(
-        read_document(c, "docs/temporary.md"), "Rehearsing a migration").splitlines() if line.startswith(" ")))
+        read_document(c, "docs/develop/temporary.md"), "Rehearsing a migration").splitlines() if line.startswith(" ")))
     script = "".join(text for _, _, text in blocks(steps + "\n"))
     script = script.replace("sudo ", "").replace("db:8080", "127.0.0.1:%d" % c.port)
     done = subprocess.run(["bash", "-ec", script.replace("token add", "token add --data-dir " + c.data_dir)],

@@ -1,5 +1,5 @@
 /*
- * test_settings.c - docs/settings.md and grizzly-cluster.json(5) say what the table of settings says.
+ * test_settings.c - docs/reference/settings.md and grizzly-cluster.json(5) say what the table of settings says.
  *
  * Each page has a part between two marks that is made from common/config/config_keys.c. `make settings` runs this
  * program with --write, which regenerates that part. Without --write, the program fails if a page is out of date. It
@@ -70,7 +70,7 @@ static void put_default(struct buf *out, const struct config_key *k)
 	buf_fini(&value);
 }
 
-/* ---- docs/settings.md */
+/* ---- docs/reference/settings.md */
 
 /* A list item: the name, default and range on its first line, then the description, wrapped at PAGE_COLUMNS. */
 static void put_markdown_key(struct buf *out, const struct config_key *k)
@@ -158,8 +158,8 @@ static const struct page {
 	void (*put_head)(struct buf *out, bool common);
 	void (*put_key)(struct buf *out, const struct config_key *k);
 } pages[] = {
-    {"docs/settings.md", "<!-- from common/config/config_keys.c, by make settings: -->\n", "<!-- up to here -->\n",
-     put_markdown_head, put_markdown_key},
+    {"docs/reference/settings.md", "<!-- from common/config/config_keys.c, by make settings: -->\n",
+     "<!-- up to here -->\n", put_markdown_head, put_markdown_key},
     {"docs/man/grizzly-cluster.json.5", ".\\\" from common/config/config_keys.c, by make settings:\n",
      ".El\n.\\\" up to here\n", put_manual_head, put_manual_key},
 };
