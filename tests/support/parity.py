@@ -29,7 +29,7 @@ SELECTED = """
     -import_export/*cut_short -typed_rows/long_reads -typed_rows/*fail_late
 """
 
-# docs/shard/partitioning.md explains each. A scenario that meets one uses the given kind of table; with None it is
+# docs/shard/group-differences.md explains each. A scenario that meets one uses the given kind of table; with None it is
 # omitted.
 DIFFERENCES = {
     "Refusals": {

@@ -23,7 +23,7 @@ def start_group(ctx, replicas=0):
 
 @scenario(start=False)
 def the_manual_lists_the_same_differences(ctx):
-    with open(os.path.join(ctx.source_dir, "docs", "shard", "partitioning.md"), encoding="utf-8") as f:
+    with open(os.path.join(ctx.source_dir, "docs", "shard", "group-differences.md"), encoding="utf-8") as f:
         section = chapter(f.read(), "Differences from one cluster")
     assert re.findall(r"^- (?:\*\*(.*?)\.\*\*)?", section, re.M) == list(parity.DIFFERENCES)
 

@@ -1,7 +1,7 @@
 """What ORMs and their migration tools expect of partitioned tables: pages, rebuilds, saved rows and generated keys."""
 import os
 
-from support.documents import blocks, read_document
+from support.documents import blocks, chapter, read_document
 from support.group import Group
 from support.harness import scenario
 from support.hrana import fails, open_stream
@@ -201,7 +201,7 @@ def a_table_loads_its_csv_export(ctx):
 @scenario(start=False, timeout_s=120)
 def the_manual_partitions_an_existing_database(ctx):
     g = Group(ctx, 1)
-    page = read_document(g[1], "docs/shard/partitioning-existing.md")
+    page = chapter(read_document(g[1], "docs/shard/partitioning.md"), "Partitioning an existing database")
     schema, *steps, order, report = [body for kind, _, body in blocks(page) if kind == "sql"]
     g.ok(schema + """INSERT INTO products VALUES (1, 5);
         INSERT INTO customers SELECT value, 'c' || value FROM generate_series(1, 20);

@@ -1,4 +1,4 @@
-"""A Django site gets its second partition while it serves, as in docs/shard/partitioning-existing.md."""
+"""A Django site gets its second partition while it serves, as in docs/shard/partitioning.md."""
 import json
 import os
 import subprocess
