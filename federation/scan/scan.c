@@ -101,7 +101,7 @@ static void weigh(struct choice *c, const struct remote_condition *condition, co
 
 /*
  * Whether pushing constraint i to the remote node could lose rows. That holds for:
- * - LIKE and GLOB in an outer join's ON clause, which SQLite 3.40 also offers for the left table.
+ * - LIKE, GLOB and IS NOT NULL in an outer join's ON clause, which SQLite 3.40 also offers for the left table.
  * - An upper bound for texts that is not a constant. A bound from a numeric column converts the texts to numbers,
  *   which sort below any text.
  * - An = that may be part of (a, b) IN (SELECT …). SQLite leaves it to the virtual table, and then compares without
@@ -111,7 +111,8 @@ static bool is_misleading(const struct choice *c, int i, const struct remote_col
 {
 	unsigned char op = c->info->aConstraint[i].op;
 
-	if (op == SQLITE_INDEX_CONSTRAINT_LIKE || op == SQLITE_INDEX_CONSTRAINT_GLOB)
+	if (op == SQLITE_INDEX_CONSTRAINT_LIKE || op == SQLITE_INDEX_CONSTRAINT_GLOB ||
+	    op == SQLITE_INDEX_CONSTRAINT_ISNOTNULL)
 		return c->q->traits.outer_joins || c->q->traits.left_joins;
 	if (op == SQLITE_INDEX_CONSTRAINT_EQ && c->q->traits.row_lists && sqlite3_vtab_in(c->info, i, -1) == 0)
 		return column != NULL && column->affinity != REMOTE_NUMERIC;
