@@ -389,7 +389,7 @@ step_scale() {
 	[ "$(incarnations | grep '^db-0 ')" = "$before" ] || die "db-0 was restarted"
 }
 
-# This step follows docs/operate/kubernetes-scaling.md.
+# This step follows docs/reference/helm-chart.md.
 # has_partitions N: that many partitions are up and own buckets, and the table p is whole.
 has_partitions() {
 	local shown

@@ -67,7 +67,7 @@ def lints_and_refuses_wrong_values(ctx):
                            ({"fullnameOverride": "1db"}, "letter")):
         done = helm(ctx, "template", "db", chart(ctx), values={**REQUIRED, **wrong})
         assert done.returncode != 0 and message in done.stderr, (wrong, done.stderr)
-    page = read_document(ctx.cluster(), "docs/operate/kubernetes.md")
+    page = read_document(ctx.cluster(), "docs/reference/helm-chart.md")
     (defaults,) = parse_yaml(ctx, pathlib.Path(chart(ctx), "values.yaml").read_text())
     assert [name for name in defaults if not re.search("`%s[`.]" % name, page)] == []
 
@@ -128,7 +128,7 @@ def values_reach_the_objects_unchanged(ctx):
     assert container_of(objects)["args"][-2:] == ["--restore-from", "s3://bucket/db"]
     assert container_of(objects)["readinessProbe"]["httpGet"]["scheme"] == "HTTPS"
 
-    page = read_document(ctx.cluster(), "docs/operate/kubernetes.md")
+    page = read_document(ctx.cluster(), "docs/reference/helm-chart.md")
     example = re.search(r"```yaml\n(settings:\n  feed:.*?)```", page, re.S)
     (values,) = parse_yaml(ctx, example[1])
     objects = render(ctx, **values)
