@@ -554,7 +554,8 @@ def gauge(c, name):
     return sum(float(line.split()[-1]) for line in text.splitlines() if line.startswith((name + " ", name + "{")))
 
 
-# A stream is cut when its query's time is over, a whole answer after http.idle_timeout_ms (docs/operate/overload.md).
+# A stream is cut when its query's time is over, a whole answer after http.idle_timeout_ms
+# (docs/reference/resource-rules.md).
 STALLS = {"stream": ("WITH RECURSIVE i(x) AS (VALUES(1) UNION ALL SELECT x+1 FROM i LIMIT 3000000) "
                      "SELECT x, 'some text that makes it long' FROM i", {"timeout_ms": 1000}),
           "whole": ("SELECT hex(zeroblob(120000))", {})}

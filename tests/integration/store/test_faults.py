@@ -1,6 +1,6 @@
 """Faults from below: disks that hang, fail or fill up, clocks that jump, descriptors that run out.
 
-What each of them does, and what an operator sees, is in docs/recover/recovery-disks.md and docs/operate/disk-space.md.
+What each of them does, and what an operator sees, is in docs/recover/recovery-disks.md and docs/operate/resources.md.
 """
 import errno
 import http.client
