@@ -1,4 +1,4 @@
-/* envelope.h - turns a batch into messages in Debezium's envelope, without schemas (docs/data/kafka.md). Pure. */
+/* envelope.h - turns a batch into messages in Debezium's envelope, without schemas (docs/data/sinks.md). Pure. */
 #ifndef GRIZZLY_SINK_ENVELOPE_H
 #define GRIZZLY_SINK_ENVELOPE_H
 

@@ -481,7 +481,7 @@ def backup_page_shows_what_is_printed(ctx):
     c.write_config()
     c.start()
     c.wait_converged()
-    pages = ("operate/backup", "operate/restore", "data/dumps")
+    pages = ("operate/backup", "operate/restore", "data/export")
     steps = session("".join(read_document(c, "docs/%s.md" % page) for page in pages))
     assert len(steps) >= 8, steps
     functions = ""
