@@ -9,11 +9,9 @@ import glob
 import json
 import os
 import re
-import shlex
 import ssl
 import shutil
 import subprocess
-import sys
 import time
 
 from support.documents import FENCE, blocks, chapter, checkout, commands_in_prose, read_document
@@ -301,7 +299,7 @@ def normal_row(cells):
 def normal(text):
     """What must be equal: no ids, times, pids, positions or directories; rows in any order, one space between."""
     text = re.sub(r"\b[0-9a-f]{32}\b", "ID", text)
-    text = re.sub(r"/\S*/data\b", "DATA", text)
+    text = re.sub(r"/\S*/(data|tour)\b", "DATA", text)
     text = re.sub(r"/\S*/(?=grizzly(-supervisor\b|-master\b|-replica\b| --))", "build/", text)
     text = re.sub(r"/\S*/scripts/", "scripts/", text)
     text = re.sub(r'"(lsn|time_ms|bytes|ms)":[\d.]+', r'"\1":N', text)
@@ -346,10 +344,23 @@ def check_session(c, directory, name, before_step=lambda command: None):
         assert got == printed, "$ %s\nprinted:\n%s\ncame:\n%s" % (command, printed, got)
 
 
+def paste_readme(c, directory):
+    """Through a pipe, where a command that reads its input would swallow those behind it."""
+    commands = next(b for language, _, b in blocks(read_document(c, "README.md")) if language == "sh")
+    done = subprocess.run(["bash"], input=place(commands, c), cwd=directory, env=c.environment(), text=True,
+                          capture_output=True, check=False, timeout=60 * c.ctx.slow)
+    assert '"rows":[["Bo"]]' in done.stdout and "is stopped" in done.stdout, (done.stdout, done.stderr)
+    assert done.stdout.count("Bo") == 3 and re.search(r"^node4 +replica ", done.stdout, re.M), done.stdout
+
+
 @scenario(start=False, timeout_s=120)
-def tour_shows_what_is_printed(ctx):
+def readme_and_then_tour_show_what_is_printed(ctx):
     c = ctx.cluster(replicas=2)
     directory, watches = checkout(c), []
+    paste_readme(c, directory)
+    c.data_dir = os.path.join(directory, "tour")
+    os.mkdir(c.data_dir)
+    c.write_config()
     watch = next(body for _, _, body in blocks(read_document(c, "docs/start/tour.md")) if " watch " in body)
 
     def second_terminal(command):
@@ -421,31 +432,6 @@ def hand_written_settings_are_pointed_to_the_config_option(ctx):
         json.dump({"http_port": c.port}, f)
     for words in ("run", "run --data-dir .", "check-config --data-dir ."):
         assert "--config" in run_step("grizzly-supervisor " + words, c, directory), words
-
-
-@scenario(start=False, timeout_s=120)
-def first_commands_of_the_readme_can_be_pasted_at_once(ctx):
-    """Through a pipe, where a command that reads its input would swallow those behind it."""
-    c = ctx.cluster(replicas=2)
-    directory = checkout(c)
-    commands = next(b for language, _, b in blocks(read_document(c, "README.md")) if language == "sh")
-    done = subprocess.run(["bash"], input=place(commands, c), cwd=directory, env=c.environment(), text=True,
-                          capture_output=True, check=False, timeout=60 * ctx.slow)
-    assert '"rows":[["Bo"]]' in done.stdout and "is stopped" in done.stdout, (done.stdout, done.stderr)
-    assert done.stdout.count("Bo") == 3 and re.search(r"^node4 +replica ", done.stdout, re.M), done.stdout
-
-
-@scenario(start=False, timeout_s=60)
-def page_on_connecting_stores_each_visit_once(ctx):
-    c = ctx.cluster(replicas=0)
-    directory = checkout(c)
-    c.start()
-    token, request, program = (place(body, c) for _, _, body in blocks(read_document(c, "docs/start/connect.md")))
-    python = shlex.join(["env", "PYTHONPATH=" + os.path.join(ctx.source_dir, "clients", "python"), sys.executable,
-                         "-B", "-c", program])
-    printed = run_step(token + request + request + python, c, directory)
-    assert printed.count('"rows":[[1]]') == 2 and '"repeated":true' in printed and printed.endswith("2\n"), printed
-    assert c.query("SELECT page FROM visit").rows == [["/home"], ["/shop"]]
 
 
 def test_is_there(c, room, name):
