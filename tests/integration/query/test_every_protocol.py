@@ -87,7 +87,8 @@ WRITES = {
 
 # Where a stream may differ from SQLite: regular expressions for the target and path, the case, and the field.
 DOCUMENTED = [
-    ("cluster Hrana /(concurrent|parallel)/.* BEGIN", "without rowid", "last_rowid"),  # docs/develop/write-lock.md
+    # docs/reference/transaction-rules.md
+    ("cluster Hrana /(concurrent|parallel)/.* BEGIN", "without rowid", "last_rowid"),
     ("group Hrana", "failure (in|of a deferred)", "last_"),  # docs/shard/group-differences.md: undone rows do not count
     ("group Hrana", "failure in a trigger", "total_changes"),
     ("group Hrana .* (pipeline|batch|cursor) after BEGIN", "ddl", "types"),  # likewise: the request drops the table
