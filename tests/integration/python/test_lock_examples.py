@@ -1,8 +1,8 @@
-"""Runs the examples of docs/develop/locks.md."""
+"""Runs the job queues of the manual."""
 import subprocess
 
 from support.documents import blocks, read_document
-from support.driver import connect, rows
+from support.driver import connect
 from support.harness import scenario
 from support.npm import client_environment, provide_clients
 from support.python_tools import run_python
@@ -32,30 +32,49 @@ class Job(orm.declarative_base()):
 """
 
 
+def example_with(c, page, text):
+    example, = (body for _, _, body in blocks(read_document(c, "docs/develop/%s.md" % page)) if text in body)
+    return example
+
+
+def create_queue(c):
+    c.ok(example_with(c, "locks", "CREATE TABLE job") + "INSERT INTO job(recipient) VALUES ('ann'), ('bob'), ('cem')")
+
+
+def run_node(c, program):
+    provide_clients(c.ctx)
+    return subprocess.check_output(["node", "--input-type=module"], text=True, cwd=c.ctx.directory,
+                                   input=program.replace(":8080", ":%d" % c.port), env=client_environment(c))
+
+
 def python_worker(c, model, example):
     return run_python(c, "-c", model + example + "send = print\nwhile work_once(): pass").stdout
 
 
 def node_worker(c, _, example):
-    provide_clients(c.ctx)
-    program = example + "const send = console.log; while (await workOnce());"
-    return subprocess.check_output(["node", "--input-type=module"], input=program, text=True, cwd=c.ctx.directory,
-                                   env=client_environment(c))
+    client = example_with(c, "transactions", "createClient").split("\n\n")[0]
+    return run_node(c, client + example + "const send = console.log; while (await workOnce());")
 
 
 @scenario(timeout_s=120, replicas=0, cases={
-    "javascript": ("JavaScript", node_worker, None),
-    "django": ("Django", python_worker, DJANGO_MODEL),
-    "sqlalchemy": ("SQLAlchemy", python_worker, SQLALCHEMY_MODEL)})
-def a_worker_skips_a_locked_job_in(c, heading, worker, model):
-    page = read_document(c, "docs/develop/locks.md")
-    schema, cancel, take_long_job = (body for language, _, body in blocks(page) if language == "sql")
-    _, _, example = blocks(page.split("\n### %s\n" % heading)[1])[0]
-    db = connect(c, isolation_level=None)
-    db.executescript(schema + cancel)
+    "javascript": ("locks", node_worker, None),
+    "django": ("python", python_worker, DJANGO_MODEL),
+    "sqlalchemy": ("sqlalchemy", python_worker, SQLALCHEMY_MODEL)})
+def a_worker_skips_a_locked_job_in(c, page, worker, model):
+    create_queue(c)
     with connect(c) as other_worker:
         other_worker.execute("SELECT * FROM job WHERE id = 1 FOR UPDATE")
-        assert worker(c, model, example).split() == ["bob", "cem"]
-        assert rows(db, take_long_job) == []
-    assert rows(db, take_long_job) == [(1, "ann")]
-    assert rows(db, "SELECT state FROM job ORDER BY id") == [("running",), ("done",), ("done",), ("cancelled",)]
+        assert worker(c, model, example_with(c, page, "send(job.recipient)")).split() == ["bob", "cem"]
+    assert c.query("SELECT state FROM job ORDER BY id").rows == [["new"], ["done"], ["done"]]
+
+
+@scenario(timeout_s=120, replicas=0)
+def the_queue_without_locks_works_with_the_rust_driver(c):
+    create_queue(c)
+    printed = run_node(c, """
+        import Database from "libsql";
+        const db = new Database(process.env.GRIZZLY_URL + "/parallel/", { authToken: process.env.GRIZZLY_TOKEN });
+        for (let job; [job] = db.prepare(`%s`).all(), job;) console.log(job.recipient);
+        """ % example_with(c, "locks", "RETURNING"))
+    assert printed.split() == ["ann", "bob", "cem"]
+    assert c.query("SELECT DISTINCT state FROM job").rows == [["running"]]
