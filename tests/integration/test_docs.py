@@ -19,7 +19,7 @@ from support.harness import scenario
 from support.metrics import await_supervisor_metrics
 
 EXAMPLE_PAGES = ("develop/protocol", "develop/consistency", "reference/errors", "develop/retries",
-                 "operate/monitoring", "reference/metrics")
+                 "reference/idempotency-keys", "operate/monitoring", "reference/metrics")
 SOURCE_FOLDERS = ("common", "engine", "federation", "gateway", "master", "node", "replica", "supervisor", "shell",
                   "sink", "console", "partition", "proxy")
 VOLATILE = ("lsn", "time_ms", "node", "bytes", "ms")
