@@ -1,4 +1,4 @@
-// Connects a Node.js application that accepts only a SQLite file name to Grizzly. See docs/develop/clients.md.
+// Connects a Node.js application that accepts only a SQLite file name to Grizzly. See docs/reference/libsql.md.
 //
 //   GRIZZLY_URL=http://host:8080/parallel/ GRIZZLY_TOKEN=... node --require ./sqlite-preload.cjs application.js
 //

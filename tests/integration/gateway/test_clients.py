@@ -1,4 +1,4 @@
-"""The real clients of libSQL, rqlite and MCP: the programs in tests/clients, and those of docs/develop/examples.md.
+"""The real clients of libSQL, rqlite and MCP: the programs in tests/clients, and those of docs/develop/clients.md.
 
 npm installs the clients once, at the versions of tests/clients/package-lock.json. Without
 Node.js or the network their scenarios are skipped.
@@ -16,7 +16,7 @@ from support.npm import client_environment, need, provide_clients
 # A busy machine must not make a client's transaction expire.
 SHARED = {"settings": {"mcp": True, "query": {"turn_ms": 60000}}}
 PROGRAMS = ("libsql_client", "libsql_driver", "serverless", "drizzle", "kysely", "rqlite", "mcp", "large_values")
-# By the heading of docs/develop/examples.md: the example's file and the program that runs it.
+# By the heading of docs/develop/clients.md: the example's file and the program that runs it.
 EXAMPLES = {"JavaScript": ("example.mjs", "node"), "Python": ("example.py", sys.executable),
             "PHP": ("example.php", "php"), "Java": ("Example.java", "java"), "curl": ("example.sh", "sh")}
 
@@ -91,7 +91,7 @@ def documented_example_in(c, language):
     need(c.ctx, "javac" if program == "java" else program)
     if program == "node":
         provide_clients(c.ctx)
-    page = read_document(c, "docs/develop/examples.md").replace("127.0.0.1:8080", "127.0.0.1:%d" % c.port)
+    page = read_document(c, "docs/develop/clients.md").replace("127.0.0.1:8080", "127.0.0.1:%d" % c.port)
     c.ok("DROP TABLE IF EXISTS jar; " + next(body for kind, _, body in blocks(page) if kind == "sql"))
     with open(os.path.join(c.ctx.directory, name), "w") as f:
         f.write(blocks(chapter(page, language))[-1][2])
