@@ -121,7 +121,7 @@ def protocol_examples_are_answered_as_printed(c):
 
 @scenario(timeout_s=60)
 def federation_examples_are_answered_as_printed(c):
-    text = read_document(c, "docs/develop/federation.md") + read_document(c, "docs/develop/federation-joins.md")
+    text = read_document(c, "docs/develop/federation.md") + read_document(c, "docs/reference/federation-rules.md")
     pairs, _ = run_examples(c, text.replace("127.0.0.1:8080", "127.0.0.1:%d" % c.port))
     assert pairs >= 7, pairs
     c.ctx.note("%d examples" % pairs)

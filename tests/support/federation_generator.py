@@ -359,7 +359,7 @@ class Generator:
         return "SELECT %s, %s OVER (%s) AS w FROM %s%s" % (self.outputs(sources, False), call, over, clause, where)
 
     def arm_column(self, source):
-        """Turns a rowid into a value, because its collation differs remotely (docs/develop/federation-joins.md)."""
+        """Turns a rowid into a value, because its collation differs remotely (docs/reference/federation-rules.md)."""
         ref, column = self.column([source])
         return ref + " + 0" if column.kind == "key" and not column.collated else ref
 
