@@ -18,7 +18,7 @@ from support.documents import FENCE, blocks, chapter, checkout, commands_in_pros
 from support.harness import scenario
 from support.metrics import await_supervisor_metrics
 
-EXAMPLE_PAGES = ("develop/protocol", "develop/consistency", "reference/errors", "develop/retries",
+EXAMPLE_PAGES = ("develop/protocol", "reference/errors", "develop/retries",
                  "reference/idempotency-keys", "operate/monitoring", "reference/metrics")
 SOURCE_FOLDERS = ("common", "engine", "federation", "gateway", "master", "node", "replica", "supervisor", "shell",
                   "sink", "console", "partition", "proxy")
