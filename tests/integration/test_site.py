@@ -52,8 +52,8 @@ def every_page_is_rendered(ctx):
         assert page.count('class="filename">Request') == text.count("```json request"), source
     line_breaks = (top / "docs/reference/settings.md").read_text().count("\\\n")
     assert (site / "docs/reference/settings.html").read_text().count("<br") == line_breaks > 0
-    menu = re.findall(r'href="docs/start/(\w+)\.html" class="md-nav__link"', (site / "index.html").read_text())
-    assert menu[:3] == ["tour", "connect", "production"]
+    menu = re.findall(r'href="docs/\w+/(\w+)\.html" class="md-nav__link"', (site / "index.html").read_text())
+    assert menu[:5] == ["tour", "connect", "transactions", "locks", "production"]
 
 
 @scenario(start=False, timeout_s=60, no_asan=NO_ASAN)
