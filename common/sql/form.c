@@ -60,6 +60,15 @@ static void put(struct pass *p, bool after_space, const char *token, size_t len)
 	put_text(p, after_space, token, len);
 }
 
+/* Each byte of an operator is hashed alone, so that a form has the same hash in all releases. */
+static void put_token(struct pass *p, bool after_space, const struct sql_token *t)
+{
+	const size_t len = t->kind == SQL_TOKEN_MARK ? 1 : (size_t)(t->end - t->start);
+
+	for (const char *part = t->start; part < t->end; part += len)
+		put(p, after_space && part == t->start, part, len);
+}
+
 /* Decides whether the text has t and what follows. Lists of tables stay whole, because they identify a statement. */
 static void shorten_list(struct pass *p, const struct sql_token *t, const struct sql_token *before)
 {
@@ -90,7 +99,7 @@ static bool begins_item(const struct sql_token *before)
 static bool is_operator(const struct pass *p, const struct sql_token *t)
 {
 	if (t->kind == SQL_TOKEN_MARK)
-		return *t->start == '=' || *t->start == '<' || *t->start == '>' || *t->start == '|';
+		return t->end[-1] == '=' || t->end[-1] == '<' || t->end[-1] == '>' || t->end[-1] == '|';
 	return sql_token_is_any(t, "LIKE GLOB MATCH REGEXP IS IN BETWEEN THEN ELSE DEFAULT VALUES") ||
 	       p->follows_distinct_from || (p->is_in_between && sql_token_is_word(t, "AND"));
 }
@@ -152,7 +161,7 @@ static bool take_value(const struct pass *p, struct sql_lexer *l, const struct s
 	if (*t->start == '\'' && p->walk != NULL && is_quoted_name(p->walk, *l, t, before))
 		return false;
 	if (t->kind == SQL_TOKEN_WORD)
-		return (begins_item(before) || sql_token_is_mark(before, '=')) &&
+		return (begins_item(before) || sql_token_is_operator(before, "= == != <= >=")) &&
 		       sql_token_is_any(t, "NULL TRUE FALSE");
 	if (!sql_token_is_mark(t, '-'))
 		return t->kind == SQL_TOKEN_VARIABLE || (sql_token_is_literal(t) && !sql_token_is_word(before, "AS"));
@@ -239,7 +248,10 @@ static void run_pass(struct pass *p, struct sql_lexer l)
 			p->names[p->name_count++ % NAMES_KEPT] = t;
 		if (p->shortens_lists)
 			shorten_list(p, &t, &before);
-		put(p, t.start > before.end, is_value ? "?" : t.start, is_value ? 1 : (size_t)(t.end - t.start));
+		if (is_value)
+			put(p, t.start > before.end, "?", 1);
+		else
+			put_token(p, t.start > before.end, &t);
 		p->depth += sql_token_is_mark(&t, '(') - sql_token_is_mark(&t, ')');
 		if (is_value && begins_list) {
 			skip_items(p, &l, false);

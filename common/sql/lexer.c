@@ -75,14 +75,59 @@ const char *sql_skip_blank(const char *p, const char *end)
 
 /* ---- literals, quotes and parameters */
 
-/* p is after the first byte. As in SQLite, letters after a number belong to it, and make it invalid. */
-static const char *skip_decimal(const char *p, const char *end)
+static bool begins_number(const char *p, const char *end)
 {
-	while (p < end && (is_name_byte(*p) || *p == '.'))
+	return is_digit(*p) || (*p == '.' && p + 1 < end && is_digit(p[1]));
+}
+
+static const char *skip_digits(const char *p, const char *end, bool allows_underscores)
+{
+	while (p < end && (is_digit(*p) || (*p == '_' && allows_underscores)))
 		p++;
-	if ((p[-1] | 0x20) == 'e' && end - p > 1 && (*p == '-' || *p == '+') && is_digit(p[1]))
-		return sql_skip_word(p + 1, end);
 	return p;
+}
+
+static const char *skip_exponent(const char *p, const char *end, bool allows_underscores)
+{
+	const char *digits;
+
+	if (end - p < 2 || (*p | 0x20) != 'e')
+		return p;
+	digits = p + 1 + (p[1] == '+' || p[1] == '-');
+	return digits < end && is_digit(*digits) ? skip_digits(digits, end, allows_underscores) : p;
+}
+
+/* Returns p if no hexadecimal number begins there. */
+static const char *skip_hexadecimal(const char *p, const char *end)
+{
+	if (end - p < 3 || *p != '0' || (p[1] | 0x20) != 'x' || !isxdigit((unsigned char)p[2]))
+		return p;
+	for (p += 2; p < end && isxdigit((unsigned char)*p);)
+		p++;
+	return p;
+}
+
+/* Letters after a number belong to it, and make it invalid. Before SQLite 3.46, they begin the next token if the number
+ * is hexadecimal. That version also introduced underscores between digits. */
+static const char *skip_number(const char *p, const char *end)
+{
+	const bool is_modern = sqlite3_libversion_number() >= 3046000;
+	const char *hex_end = skip_hexadecimal(p, end);
+
+	if (hex_end > p)
+		return is_modern ? sql_skip_word(hex_end, end) : hex_end;
+	p = skip_digits(p, end, is_modern);
+	if (p < end && *p == '.')
+		p = skip_digits(p + 1, end, is_modern);
+	return sql_skip_word(skip_exponent(p, end, is_modern), end);
+}
+
+/* A name that begins with an underscore is no keyword, so after a number it can only be an alias. */
+bool sql_token_may_hide_keyword(const struct sql_token *t)
+{
+	const char *rest = t->kind == SQL_TOKEN_NUMBER ? skip_hexadecimal(t->start, t->end) : t->start;
+
+	return rest != t->start && rest < t->end && *rest != '_';
 }
 
 /* The position after the closing quote; NULL if there is none. A doubled quote is content, except in […]. */
@@ -208,6 +253,27 @@ static enum db_err lex_variable(struct sql_token *t, const char *end, struct err
 
 /* ---- tokens */
 
+static const char *skip_mark(const char *p, const char *end)
+{
+	const char second = p + 1 < end ? p[1] : '\0';
+
+	switch (*p) {
+	case '-':
+		return second == '>' ? p + 2 + (p + 2 < end && p[2] == '>') : p + 1;
+	case '<':
+		return p + 1 + (second == '=' || second == '>' || second == '<');
+	case '>':
+		return p + 1 + (second == '=' || second == '>');
+	case '=':
+	case '!':
+		return p + 1 + (second == '=');
+	case '|':
+		return p + 1 + (second == '|');
+	default:
+		return p + 1;
+	}
+}
+
 enum db_err sql_token_read(struct sql_lexer *l, struct sql_token *t, struct errmsg *em)
 {
 	const char *p = sql_skip_space(l->p, l->end), *end = l->end;
@@ -230,19 +296,16 @@ enum db_err sql_token_read(struct sql_lexer *l, struct sql_token *t, struct errm
 	} else if (is_alpha(*p)) {
 		t->kind = SQL_TOKEN_WORD;
 		t->end = sql_skip_word(p, end);
-	} else if (end - p > 2 && *p == '0' && (p[1] | 0x20) == 'x' && isxdigit((unsigned char)p[2])) {
-		t->kind = SQL_TOKEN_NUMBER; /* for SQLite 3.40, a word may follow without a space */
-		for (t->end = p + 2; t->end < end && (isxdigit((unsigned char)*t->end) || *t->end == '_');)
-			t->end++;
-	} else if (is_digit(*p) || (*p == '.' && p + 1 < end && is_digit(p[1]))) {
+	} else if (begins_number(p, end)) {
 		t->kind = SQL_TOKEN_NUMBER;
-		t->end = skip_decimal(t->end, end);
+		t->end = skip_number(p, end);
 	} else if (*p == '?') {
 		t->kind = SQL_TOKEN_VARIABLE;
-		while (t->end < end && is_digit(*t->end))
-			t->end++;
+		t->end = skip_digits(t->end, end, false);
 	} else if (*p == ':' || *p == '@' || *p == '$' || *p == '#') {
 		err = lex_variable(t, end, em);
+	} else {
+		t->end = skip_mark(p, end);
 	}
 	if (err != DB_OK)
 		*t = (struct sql_token){.kind = SQL_TOKEN_REF, .start = p, .end = end};
@@ -276,16 +339,26 @@ struct sql_token sql_token_take(struct sql_lexer *l)
 
 /* ---- comparing */
 
-bool sql_token_is_any(const struct sql_token *t, const char *keywords)
+static bool is_listed(const struct sql_token *t, const char *list)
 {
 	size_t len = (size_t)(t->end - t->start);
 
-	for (const char *p = keywords, *end; t->kind == SQL_TOKEN_WORD && *p != '\0'; p = end + (*end == ' ')) {
+	for (const char *p = list, *end; *p != '\0'; p = end + (*end == ' ')) {
 		end = strchrnul(p, ' ');
 		if ((size_t)(end - p) == len && strncasecmp(t->start, p, len) == 0)
 			return true;
 	}
 	return false;
+}
+
+bool sql_token_is_any(const struct sql_token *t, const char *keywords)
+{
+	return t->kind == SQL_TOKEN_WORD && is_listed(t, keywords);
+}
+
+bool sql_token_is_operator(const struct sql_token *t, const char *operators)
+{
+	return t->kind == SQL_TOKEN_MARK && is_listed(t, operators);
 }
 
 bool sql_token_is_literal(const struct sql_token *t)
@@ -416,11 +489,14 @@ bool sql_comes_next(struct sql_lexer l, const char *words)
 
 bool sql_take_mark(struct sql_lexer *l, char mark)
 {
-	const char *p = sql_skip_space(l->p, l->end);
+	struct sql_token t = {.kind = SQL_TOKEN_MARK, .start = sql_skip_space(l->p, l->end)};
 
-	if (p == l->end || *p != mark)
+	if (t.start == l->end || *t.start != mark)
 		return false;
-	l->p = p + 1;
+	t.end = skip_mark(t.start, l->end);
+	if (!sql_token_is_mark(&t, mark) || begins_number(t.start, l->end))
+		return false;
+	l->p = t.end;
 	return true;
 }
 

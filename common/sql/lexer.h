@@ -1,9 +1,9 @@
 /*
  * lexer.h - reads SQL text as tokens, for code that must understand a statement without preparing it.
  *
- * White space, comments, literals, quoted names and parameters begin and end exactly where they do for SQLite. Kinds of
- * numbers and operators are not distinguished. One token is Grizzly's own: host:port@table, a reference to a table of
- * another cluster. A malformed reference is the only error.
+ * Tokens begin and end exactly where they do for the SQLite that the process has loaded. Kinds of numbers and operators
+ * are not distinguished. One token is Grizzly's own: host:port@table, a reference to a table of another cluster. A
+ * malformed reference is the only error.
  *
  * A lexer is a cursor over borrowed text; copy it to look ahead. All functions are pure and never read at or after end.
  */
@@ -27,7 +27,7 @@ enum sql_token_kind {
 	SQL_TOKEN_BLOB,     /* x'…' */
 	SQL_TOKEN_VARIABLE, /* a bind parameter */
 	SQL_TOKEN_REF,      /* host:port@table */
-	SQL_TOKEN_MARK,     /* one byte of anything else: ( ) , ; . and operators */
+	SQL_TOKEN_MARK,     /* anything else: ( ) , ; . and operators */
 };
 
 struct sql_token {
@@ -99,13 +99,18 @@ static inline bool sql_token_is_word(const struct sql_token *t, const char *keyw
 	       strncasecmp(t->start, keyword, len) == 0;
 }
 
+/* For the marks of one byte. As in SQLite, == is another spelling of =. */
 static inline bool sql_token_is_mark(const struct sql_token *t, char mark)
 {
-	return t->kind == SQL_TOKEN_MARK && *t->start == mark;
+	return t->kind == SQL_TOKEN_MARK && *t->start == mark && (t->end - t->start == 1 || mark == '=');
 }
 
 /* Whether it is one of the keywords, which are separated by single spaces. */
 bool sql_token_is_any(const struct sql_token *t, const char *keywords);
+/* The same for marks of any length, as in "-> ->>". */
+bool sql_token_is_operator(const struct sql_token *t, const char *operators);
+/* Whether it is an invalid number that an older SQLite reads as two tokens, such as 0x1IN. */
+bool sql_token_may_hide_keyword(const struct sql_token *t);
 bool sql_token_is_literal(const struct sql_token *t); /* a number, a string or a blob */
 bool sql_token_is_name(const struct sql_token *t);    /* SQL_TOKEN_WORD or SQL_TOKEN_QUOTED */
 /* These two ignore quotes and case, as SQL does when it compares names. */

@@ -158,8 +158,7 @@ struct sql_lexer sql_take_assigned(struct sql_lexer *assignment)
 
 	if (!sql_take_inside(assignment, &columns))
 		columns.end = sql_token_take(assignment).end;
-	while (sql_take_mark(assignment, '=')) /* SQLite also accepts == */
-		continue;
+	sql_take_mark(assignment, '=');
 	return columns;
 }
 

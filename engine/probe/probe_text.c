@@ -13,7 +13,7 @@
 
 static bool is_sign(const struct sql_token *t)
 {
-	return t->kind == SQL_TOKEN_MARK && (*t->start == '-' || *t->start == '+');
+	return sql_token_is_mark(t, '-') || sql_token_is_mark(t, '+');
 }
 
 bool probe_slot_take(struct probe_slot *slot, sqlite3_stmt *stmt, int *param, struct sql_lexer *literal)
@@ -139,7 +139,7 @@ static enum role role_of(const struct sql_token *t, enum role before)
 		return ROLE_DOT;
 	if (*t->start == '(')
 		return before == ROLE_TOP_K || before == ROLE_OPERATOR ? ROLE_OPERATOR : ROLE_OTHER;
-	return memchr("=<>*/%|", *t->start, 7) != NULL ? ROLE_OPERATOR : ROLE_OTHER;
+	return memchr("=<>*/%|", t->end[-1], 7) != NULL ? ROLE_OPERATOR : ROLE_OTHER;
 }
 
 struct rewriter {

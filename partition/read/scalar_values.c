@@ -38,14 +38,6 @@ static bool ends_condition(const struct select_form *f, size_t i)
 	       sql_token_is_any(select_token(f, i), "AND OR");
 }
 
-/* Returns the token after the comparison operator at token i, or 0 if there is none. */
-static size_t skip_comparison(const struct select_form *f, size_t i)
-{
-	if (!select_is_mark(f, i, '<') && !select_is_mark(f, i, '>') && !select_is_mark(f, i, '='))
-		return 0;
-	return i + 1 + select_is_mark(f, i + 1, '=');
-}
-
 /* Whether the condition at token i is `(subquery) IS [NOT] NULL`. */
 static bool is_null_test(const struct search *s, size_t i)
 {
@@ -67,8 +59,9 @@ static size_t find_compared(const struct search *s, size_t i)
 
 	if (!scope_column_at(&s->scope, i, &ref) || f->tables[ref.table].subquery.p != NULL)
 		return 0;
-	subquery = skip_comparison(f, ref.to);
-	if (subquery == 0 || !select_subquery_at(f, subquery) || !ends_condition(f, f->tokens[subquery].next))
+	subquery = ref.to + 1;
+	if (!sql_token_is_operator(select_token(f, ref.to), "= == < <= > >=") || !select_subquery_at(f, subquery) ||
+	    !ends_condition(f, f->tokens[subquery].next))
 		return 0;
 	return returns_column(s, subquery, &affinity) && affinity == ref.column->affinity ? subquery : 0;
 }

@@ -295,7 +295,8 @@ static size_t put_token(struct splitting *s, struct buf *out, size_t i, bool in_
 	}
 	/* Outside a comparison it might be a result column of the subquery, whose name must not change. */
 	if (in_subquery && strcmp(name, ref.column->name) != 0)
-		s->ok = s->ok && (select_is_mark(f, i - 1, '=') || select_is_mark(f, ref.to, '='));
+		s->ok = s->ok && (sql_token_is_operator(select_token(f, i - 1), "= == != <= >=") ||
+				  select_is_mark(f, ref.to, '='));
 	sql_put_name(out, " " GATHERED ".", name);
 	buf_put_u8(out, ' ');
 	return ref.to;

@@ -249,8 +249,7 @@ static bool is_harmless_index(struct query_conn *c, const struct query_statement
 		table = calls == 0 ? previous : table;
 		calls += sql_token_is_mark(&token, '(') && sql_token_is_name(&previous) &&
 			 !sql_token_is_any(&previous, "IN WHERE AND OR");
-		calls += sql_token_is_mark(&token, '>') && sql_token_is_mark(&previous, '-');
-		calls += sql_token_is_mark(&token, '|');
+		calls += sql_token_is_operator(&token, "-> ->> ||");
 		calls += sql_token_is_any(&token, "LIKE GLOB REGEXP MATCH");
 	}
 	name = calls == 1 ? sql_token_name(&table) : NULL; /* The table's name and its columns look like a call. */

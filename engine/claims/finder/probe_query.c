@@ -45,8 +45,7 @@ static bool may_raise(struct sql_lexer value)
 	while (sql_token_next(&value, &token)) {
 		struct sql_lexer ahead = value;
 
-		if (sql_token_is_any(&token, "LIKE GLOB REGEXP MATCH") ||
-		    (sql_token_is_mark(&token, '-') && sql_take_mark(&ahead, '>')))
+		if (sql_token_is_any(&token, "LIKE GLOB REGEXP MATCH") || sql_token_is_operator(&token, "-> ->>"))
 			return true;
 		if (sql_token_is_name(&token) && sql_take_mark(&ahead, '(') &&
 		    !sql_token_is_any(&token, "CAST coalesce ifnull max min round NOT AND OR IN WHEN THEN ELSE"))

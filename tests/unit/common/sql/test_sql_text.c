@@ -248,7 +248,7 @@ UNIT_TEST(every_name_of_a_table_is_found)
 	    {"SELECT (SELECT x, y FROM a), z FROM ((b, c) JOIN (SELECT x, y FROM d), e), f(x, y), g", "a b c d e f g "},
 	    {"SELECT x IS DISTINCT FROM y, x IN (y, z), x IN main.a; VALUES (x, y), (1, 2)", "a "},
 	    {"SELECT 1 FROM a JOIN b ON window IN (x, y), window UNION SELECT x, y FROM/**/c", "a b window c "},
-	    {"SELECT 0x1IN a FROM \v b WINDOW x AS (), y AS ()", "a b "},
+	    {"SELECT ?1IN a FROM \v b WINDOW x AS (), y AS ()", "a b "},
 	    {"WITH RECURSIVE x(n, m) AS (SELECT * FROM x), a AS NOT MATERIALIZED (SELECT 1) SELECT * FROM x, a, "
 	     "main.a; "
 	     "SELECT * FROM x",
