@@ -2,6 +2,8 @@
 #include "common/sql/optimizations.h"
 
 #include <limits.h>
+#include <string.h>
+#include <xxhash.h>
 
 #include "common/sql/cursor.h"
 
@@ -25,6 +27,7 @@ static const struct fault {
     {OPTIMIZATION_ORDERED_JOIN, 0, 3054001, "SELECT 1 FROM t x LEFT JOIN t y ON y.a = x.id ORDER BY x.id, y.b"},
     {OPTIMIZATION_COUNT_OF_VIEW, 3042000, 3054001, "SELECT count(*) FROM (SELECT a FROM t UNION ALL SELECT b FROM t)"},
     {OPTIMIZATION_INDEXED_EXPR, 0, INT_MAX, "SELECT lower(c) FROM t WHERE lower(c) = 'a'"},
+    {OPTIMIZATION_EXISTS_TO_JOIN, 3051000, 3054001, "SELECT 1 FROM t x WHERE EXISTS (SELECT 1 FROM t WHERE a = x.id)"},
 };
 
 #define FAULT_COUNT (sizeof(faults) / sizeof(faults[0]))
@@ -68,23 +71,26 @@ int optimizations_install(void)
 	return sqlite3_auto_extension((void (*)(void))on_open);
 }
 
-/* Returns 0 after an error. */
-static unsigned count_instructions(sqlite3 *db, const char *sql, unsigned off)
+/* Two different programs may have the same length. Returns 0 after an error. */
+static uint64_t hash_opcodes(sqlite3 *db, const char *sql, unsigned off)
 {
 	struct sql_cursor q;
-	unsigned count = 0;
+	uint64_t hash = 0;
 
 	optimizations_set_off(db, off);
 	q = sql_open(db, "EXPLAIN %s", sql);
-	while (sql_next(&q))
-		count++;
-	return sql_close(&q) == SQLITE_OK ? count : 0;
+	while (sql_next(&q)) {
+		const char *opcode = sql_text(&q, 1);
+
+		hash = XXH3_64bits_withSeed(opcode, strlen(opcode), hash);
+	}
+	return sql_close(&q) == SQLITE_OK ? hash : 0;
 }
 
 static bool has_effect(sqlite3 *db, const struct fault *fault)
 {
-	const unsigned with = count_instructions(db, fault->probe, 0);
-	const unsigned without = count_instructions(db, fault->probe, fault->bit);
+	const uint64_t with = hash_opcodes(db, fault->probe, 0);
+	const uint64_t without = hash_opcodes(db, fault->probe, fault->bit);
 
 	return with != 0 && without != 0 && with != without;
 }

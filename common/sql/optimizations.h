@@ -19,6 +19,7 @@ enum {
 	OPTIMIZATION_SEEK_SCAN = 0x20000,
 	OPTIMIZATION_BLOOM_FILTER = 0x80000,
 	OPTIMIZATION_INDEXED_EXPR = 0x1000000,
+	OPTIMIZATION_EXISTS_TO_JOIN = 0x40000000,
 };
 
 unsigned optimizations_faulty_in(int version); /* pure; version is as sqlite3_libversion_number() */

@@ -34,6 +34,9 @@ RESULTS = {
     "WHERE o.id = 1 ORDER BY 1 DESC": [[2], [1]],
     "SELECT json_array(json_extract(j, '$.tags')) FROM texts WHERE json_extract(j, '$.tags') > ''": [["[[1]]"]],
     "SELECT count(*) FROM (SELECT DISTINCT ordered FROM items UNION ALL SELECT id FROM orders)": [[3]],
+    "SELECT id FROM items i WHERE EXISTS (SELECT 1 FROM few WHERE d = i.id) ORDER BY id LIMIT 2 OFFSET 1": [[2]],
+    "SELECT id FROM orders o WHERE EXISTS (SELECT 1 FROM items WHERE ordered = o.id "
+    "UNION SELECT 1 FROM items WHERE ordered = -o.id)": [[1]],
     NULLS_LAST: ALL_VALUES,
     "SELECT DISTINCT d FROM few ORDER BY d DESC NULLS FIRST": ALL_VALUES[::-1],
     "SELECT count(*) FROM (SELECT DISTINCT o.id, f.e FROM orders o LEFT JOIN few f ON f.d = o.id)": [[2]],

@@ -7,6 +7,8 @@ UNIT_TEST(a_version_keeps_the_optimizations_without_a_known_fault)
 {
 	UNIT_EQ(optimizations_faulty_in(3040001), 0x10a0150);
 	UNIT_EQ(optimizations_faulty_in(3046001), 0x1020350);
+	UNIT_EQ(optimizations_faulty_in(3050004), 0x1020350);
+	UNIT_EQ(optimizations_faulty_in(3051000), 0x41020350);
 	UNIT_EQ(optimizations_faulty_in(3054001), 0x1000000);
 }
 
@@ -27,6 +29,23 @@ UNIT_TEST(a_new_connection_sorts_downwards_beside_an_unused_join)
 	UNIT_EQ(sql_query_int(db, NULL,
 			      "SELECT i.rowid FROM o LEFT JOIN o u ON u.id = o.id LEFT JOIN i ON i.o = o.id "
 			      "WHERE o.id = 1 ORDER BY 1 DESC"),
+		2);
+	sqlite3_close(db);
+	sqlite3_reset_auto_extension();
+}
+
+UNIT_TEST(an_offset_counts_each_row_once_beside_exists)
+{
+	sqlite3 *db;
+
+	UNIT_EQ(optimizations_install(), SQLITE_OK);
+	UNIT_EQ(sqlite3_open(":memory:", &db), SQLITE_OK);
+	UNIT_EQ(sql_exec(db, "CREATE TABLE o(id INTEGER PRIMARY KEY); CREATE TABLE i(o INT); CREATE INDEX io ON i(o);"
+			     "INSERT INTO o VALUES (1), (2); INSERT INTO i VALUES (1), (1), (2)"),
+		SQLITE_OK);
+	UNIT_EQ(sql_query_int(db, NULL,
+			      "SELECT id FROM o WHERE EXISTS (SELECT 1 FROM i WHERE i.o = o.id) "
+			      "ORDER BY id LIMIT 1 OFFSET 1"),
 		2);
 	sqlite3_close(db);
 	sqlite3_reset_auto_extension();
