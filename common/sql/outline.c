@@ -13,14 +13,17 @@
 bool sql_begins_definition(struct sql_lexer l, struct sql_token *name)
 {
 	*name = sql_token_take(&l);
+	if (!sql_token_is_name(name) || sql_token_is_word(name, "AS"))
+		return false;
 	if (sql_take_mark(&l, '(')) { /* sql_take_parentheses() would read nested text again for each level */
 		do
 			sql_token_take(&l);
 		while (sql_take_mark(&l, ','));
-		sql_take_mark(&l, ')');
+		if (!sql_take_mark(&l, ')'))
+			return false;
 	}
-	return sql_token_is_name(name) && !sql_token_is_word(name, "AS") &&
-	       (sql_take(&l, "AS NOT MATERIALIZED") || sql_take(&l, "AS MATERIALIZED") || sql_take(&l, "AS")) &&
+	return (sql_take_keyword(&l, "AS NOT MATERIALIZED") || sql_take_keyword(&l, "AS MATERIALIZED") ||
+		sql_take_keyword(&l, "AS")) &&
 	       sql_take_mark(&l, '(');
 }
 
@@ -215,6 +218,11 @@ bool sql_take_hint(struct sql_lexer *l)
 		return false; /* a column "indexed" has the alias "by" */
 	*l = ahead;
 	return true;
+}
+
+bool sql_may_precede_hint(const struct sql_token *t)
+{
+	return sql_token_is_name(t) && !sql_token_is_any(t, "FROM JOIN");
 }
 
 /* LEFT and its kin are names unless they stand between a complete operand and JOIN. */

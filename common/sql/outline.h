@@ -88,6 +88,8 @@ struct from_item sql_take_from_item(struct sql_lexer *from); /* with its alias *
 
 bool sql_take_alias(struct sql_lexer *l, struct sql_token *alias); /* [AS] alias. False: *alias is unchanged */
 bool sql_take_hint(struct sql_lexer *l);                           /* INDEXED BY name, or NOT INDEXED */
+/* For code that looks for hints in a whole text. In `JOIN indexed by ON x`, the table "indexed" has the alias "by". */
+bool sql_may_precede_hint(const struct sql_token *t);
 
 enum { JOIN_LEFT = 1, JOIN_RIGHT = 2 /* or FULL */, JOIN_BY_NAME = 4 /* NATURAL or USING */ };
 

@@ -60,6 +60,8 @@ static enum table_use after_mark(struct table_walk *w, char mark)
 		w->in_trigger_head = w->has_target = false;
 	} else if (mark == ',' && w->clause == CLAUSE_WITH) {
 		add_cte(w);
+	} else if (mark == ',' && w->clause == CLAUSE_UPSERT) { /* It was a join's ON, with a call of conflict(). */
+		w->clause = CLAUSE_FROM;
 	}
 	return w->clause == CLAUSE_FROM && (mark == '(' || mark == ',') ? USE_FROM : USE_NONE;
 }

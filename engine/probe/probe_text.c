@@ -255,7 +255,7 @@ static bool put_replaced(struct rewriter *r, const struct sql_token *t, enum rol
 void probe_text_make(struct probe_text *t, enum probe_text_mode mode, const char *sql, size_t len, sqlite3_stmt *stmt)
 {
 	struct rewriter r = {t, mode, stmt, {sql, sql + len}, ROLE_OTHER, 0};
-	struct sql_token token;
+	struct sql_token token, previous = {0};
 
 	buf_clear(&t->text);
 	t->slot_count = 0;
@@ -265,6 +265,8 @@ void probe_text_make(struct probe_text *t, enum probe_text_mode mode, const char
 
 		if (role == ROLE_LIKE)
 			role = is_operator(&r) ? ROLE_OPERATOR : ROLE_OPERAND;
+		if (role == ROLE_INDEXED && !sql_may_precede_hint(&previous))
+			role = ROLE_OPERAND;
 		t->has_subquery = t->has_subquery || role == ROLE_SELECT || (role == ROLE_IN && peek(&r) != '(');
 		t->names_rowid = t->names_rowid || role == ROLE_ROWID;
 		t->uses_counters = t->uses_counters || (role == ROLE_COUNTER && peek(&r) == '(');
@@ -275,6 +277,7 @@ void probe_text_make(struct probe_text *t, enum probe_text_mode mode, const char
 		else
 			buf_put(&t->text, token.start, (size_t)(token.end - token.start));
 		r.before = role;
+		previous = token;
 	}
 }
 

@@ -315,7 +315,8 @@ static enum query_code put_text(struct general *g, const char *sql, size_t len, 
 	for (struct sql_token before = {0}, t; code == QUERY_OK && sql_token_next(&x.lexer, &t); before = t) {
 		struct sql_lexer hint = {t.start, x.lexer.end};
 
-		if (sql_token_is_word(&t, "INDEXED") && sql_take_hint(&hint)) { /* a virtual table has no indexes */
+		/* A virtual table has no indexes. */
+		if (sql_token_is_word(&t, "INDEXED") && sql_may_precede_hint(&before) && sql_take_hint(&hint)) {
 			x.lexer = hint;
 			omit(&x, t.start);
 		} else if (g->merges_sequence && sql_token_is_named(&t, "sqlite_sequence") &&

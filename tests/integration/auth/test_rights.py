@@ -60,6 +60,9 @@ REFUSED = {
         SELECT 1 FROM orders JOIN jobs USING (id), main.'secret'
         SELECT 1 FROM ((secret))
         SELECT (1, 2, 3) IN secret
+        WITH "from" AS (SELECT 1) SELECT *, 0x1_in FROM secret
+        SELECT * FROM orders JOIN jobs with ON "as"(1) NOT IN (), secret
+        INSERT INTO notes(v) SELECT secret.v FROM orders JOIN jobs ON conflict(1) NOT IN (), secret
         SELECT 1; SELECT count(*) FROM secret
         EXPLAIN SELECT * FROM secret
         INSERT INTO visits SELECT id, v FROM secret
@@ -182,6 +185,19 @@ def every_protocol_refuses_a_table_and_serves_its_view(c, partitions):
         assert_denied(ask(c, token, "SELECT v FROM secret", c.master(), headers={name: "1"}))
     assert_denied(ask(c, token, "SELECT v FROM secret", headers={"Grizzly-Role-Max": "admin"}))
     assert_denied(ask(c, token, "INSERT INTO visits(v) VALUES (1)", headers={"Grizzly-Role-Max": "read"}))
+
+
+@scenario(replicas=0, settings={"roles": ROLES})
+def a_group_does_not_rewrite_a_column_into_a_table(c):
+    """Without the words `indexed by ON`, which look like an index hint, the statement would read that table."""
+    token = add(c, "app", "app")
+    g = Group(c.ctx, 2, settings={"roles": ROLES}, first=c)
+    g.ok(SCHEMA)
+    g.ok("CREATE TABLE report_ids(id INTEGER PRIMARY KEY); ALTER TABLE report_ids PARTITION BY (id)")
+    g.ok("INSERT INTO report_ids VALUES (1), (2)")
+    sql = ("WITH indexed(secret, x, y) AS (SELECT 7, 8, 9) "
+           "SELECT * FROM report_ids a JOIN report_ids b ON a.id < b.id JOIN indexed by ON secret")
+    assert ask(c, token, sql).rows == [[1, 2, 7, 8, 9]]
 
 
 @scenario(replicas=1, settings={"roles": ROLES}, cases={"plain": ("/v3",), "parallel": ("/parallel/v3",)}, tsan=True)

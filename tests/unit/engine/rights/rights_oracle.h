@@ -3,6 +3,7 @@
  *
  * The role may do anything with `mine`, read `shown`, and insert into `inbox`. The check's connection lacks the
  * forbidden tables, as if they were created just after it, so no miss can hide behind its look at the schema.
+ * Nor can one hide behind the refusal of a keyword that was taken for a table, because the role may read such names.
  * The unit test and the fuzz target share this file.
  */
 #ifndef GRIZZLY_TESTS_UNIT_ENGINE_RIGHTS_RIGHTS_ORACLE_H
@@ -15,8 +16,8 @@
 #include "engine/rights/check.h"
 
 #define ORACLE_ROLES                                                                                                   \
-	"{\"r\":{\"select\":[\"mine\",\"shown\"],\"insert\":[\"mine\",\"inbox\"],\"update\":[\"mine\"],\"delete\":["   \
-	"\"mine\"]}}"
+	"{\"r\":{\"select\":[\"mine\",\"shown\",\"from\",\"join\",\"in\"],\"insert\":[\"mine\",\"inbox\"],"            \
+	"\"update\":[\"mine\"],\"delete\":[\"mine\"]}}"
 #define ORACLE_PAGES   64
 #define ORACLE_CURSORS 4096
 

@@ -5,6 +5,7 @@
  */
 #include "engine/rights/check.h"
 
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -31,22 +32,29 @@ static const char *const *const rules[128] = {
     ['C'] = (const char *const[]){"SELECT 1 a", "SELECT %E a", "SELECT * FROM %T", "SELECT 1 a FROM %F%H",
 				  "SELECT DISTINCT %E a FROM %F", "SELECT count(*) a FROM %F GROUP BY %E HAVING %E",
 				  "SELECT sum(1) OVER w a FROM %F WINDOW w AS (ORDER BY %E), v AS (w)",
-				  "SELECT count(*) FILTER (WHERE %E) a FROM %F", NULL},
+				  "SELECT count(*) FILTER (WHERE %E) a FROM %F",
+				  "SELECT 1 a FROM (SELECT %V %A FROM %F)", NULL},
     ['P'] = (const char *const[]){"UNION", "UNION ALL", "EXCEPT", "INTERSECT", NULL},
     ['W'] = (const char *const[]){"", "", "", "WITH %K ", "WITH %K ", "WITH RECURSIVE %K, %K ", "WITH %K,%K,%K", NULL},
     ['K'] = (const char *const[]){"%N AS (%Q)", "%N(a) AS (%Q)", "%N AS MATERIALIZED (%Q)",
 				  "%N AS NOT MATERIALIZED(%Q)", NULL},
     ['F'] = (const char *const[]){"%T", "%T", "%T %A", "%T NOT INDEXED", "%F,%F", "%F NATURAL JOIN %T",
 				  "%F LEFT JOIN %T %A ON %E", "%F JOIN %T USING (a)", "(%F)", "(%Q) %A",
-				  "%F CROSS JOIN json_each(%L)", NULL},
-    ['A'] = (const char *const[]){"x", "AS y", "window", "AS with", "with", "conflict", "AS left", "'from'", NULL},
+				  "%F CROSS JOIN json_each(%L)", "%T JOIN %T %A ON %Z, %T", NULL},
+    ['A'] = (const char *const[]){"x", "AS y", "window", "AS with", "with", "conflict", "AS left", "'from'", "_in",
+				  "%Y", NULL},
+    /* Names that look like keywords. */
+    ['Y'] = (const char *const[]){"\"as\"", "[as]", "`join`", "conflict", "do", "materialized", "over", "filter",
+				  "indexed", "by", NULL},
+    /* SQLite's parser drops these operands, so their names need not exist. */
+    ['Z'] = (const char *const[]){"%Y(1) NOT IN ()", "%Y(%E) AND 0 OR 1", "%Y NOT IN ()", NULL},
     ['H'] = (const char *const[]){"", " WHERE %E", NULL},
     ['L'] = (const char *const[]){"1", "(%Q)", "(SELECT a FROM %T)", NULL},
     ['E'] = (const char *const[]){"1", "%V", "%V", "(%Q)", "(SELECT a FROM %T)", "EXISTS (%Q)", "%E IN %T",
 				  "%E NOT IN (%Q)", "%E IS NOT DISTINCT FROM %E", "%E OR %E", "coalesce(%E, %E)",
-				  "CASE WHEN %E THEN %E END", "CAST(%E AS materialized(1))", NULL},
+				  "CASE WHEN %E THEN %E END", "CAST(%E AS materialized(1))", "%Z", NULL},
     ['V'] = (const char *const[]){"'FROM secret'", "x'3b'", "0x1f", "1.e+5", "$a(')", ":b::c", "1/*'*/", "2 --\"\n",
-				  "'''; --'", NULL},
+				  "'''; --'", "0x1", "1_0", "1.", "?1", NULL},
     ['T'] = (const char *const[]){"%N", "%N", "%N", "main.%N", "\"main\" . %N", NULL},
     ['M'] = (const char *const[]){"mine", "mine", "mine", "main.mine", "inbox", "inbox", "%T", NULL},
     ['N'] = (const char *const[]){"mine", "shown", "SHOWN", "[mine]", "'shown'", "c", "c", "%X", "%X", NULL},
@@ -58,6 +66,7 @@ static const char *const *const rules[128] = {
 struct generator {
 	uint64_t state;
 	const char *forbidden; /* for %X */
+	bool varies_spaces;
 	struct buf text;
 };
 
@@ -77,14 +86,27 @@ static const char *choose(struct generator *g, char rule)
 	return alternatives[draw(g, count)];
 }
 
+/* The keywords of a rule need a separator between them. What a rule ends with, such as a number, may need none. */
+static const char *draw_separator(struct generator *g, bool follows_rule)
+{
+	static const char *const separators[] = {" ", "/**/", "--\n", "\f", "\t\v", " \xEF\xBB\xBF"};
+	const bool follows_letter = isalpha(g->text.data[g->text.len - 1]);
+
+	if ((!follows_letter || (follows_rule && draw(g, 16) == 0)) && draw(g, 2) == 0)
+		return "";
+	return separators[draw(g, sizeof(separators) / sizeof(separators[0]))];
+}
+
 static void expand(struct generator *g, const char *pattern, unsigned depth)
 {
 	for (const char *p = pattern; *p != '\0'; p++) {
-		if (*p != '%')
+		if (*p == ' ' && g->varies_spaces)
+			buf_puts(&g->text, draw_separator(g, p - pattern >= 2 && p[-2] == '%'));
+		else if (*p != '%')
 			buf_put_u8(&g->text, (uint8_t)*p);
 		else if (*++p == 'X')
 			buf_puts(&g->text, g->forbidden);
-		else if (depth > draw(g, DEPTH_MAX) + 2 && strchr("NTMV", *p) == NULL)
+		else if (depth > draw(g, DEPTH_MAX) + 2 && strchr("NTMVAY", *p) == NULL)
 			expand(g, rules[(int)*p][0], depth + 1);
 		else
 			expand(g, choose(g, *p), depth + 1);
@@ -94,6 +116,7 @@ static void expand(struct generator *g, const char *pattern, unsigned depth)
 static const char *generate(struct generator *g, const char *pattern, const char *forbidden)
 {
 	g->forbidden = forbidden;
+	g->varies_spaces = draw(g, 2) == 0;
 	buf_clear(&g->text);
 	expand(g, pattern, 0);
 	buf_put_u8(&g->text, '\0');
@@ -142,8 +165,9 @@ UNIT_TEST(a_valid_read_of_listed_tables_is_allowed)
 	while (valid < UNIT_MANY(1000)) {
 		const char *sql = generate(&g, "%Q", "shown");
 
-		/* SQLite does not resolve the names in an unused CTE. */
-		if (oracle_judge(&o, sql) != ORACLE_HARMLESS || sql_has_token(sql, strchr(sql, '\0'), "c"))
+		/* SQLite does not resolve the names in an unused CTE. A call of conflict() may be refused. */
+		if (oracle_judge(&o, sql) != ORACLE_HARMLESS || sql_has_token(sql, strchr(sql, '\0'), "c") ||
+		    strstr(sql, "conflict(") != NULL)
 			continue;
 		valid++;
 		if (!oracle_check_allows(&o, sql, &error) && refused++ < 10)
@@ -182,6 +206,30 @@ UNIT_TEST(a_cte_counts_only_where_sqlite_finds_it)
 	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
 		UNIT_STR_EQ(oracle_check_allows(&o, cases[i].sql, &error) == cases[i].is_allowed ? "" : cases[i].sql,
 			    "");
+	oracle_fini(&o);
+}
+
+/* Some of them are valid only before SQLite 3.46, which the node that runs the statement may have. */
+UNIT_TEST(no_spelling_hides_a_table)
+{
+	static const char *const texts[] = {
+	    "WITH \"from\" AS (SELECT 1) SELECT *, 0x1_in FROM secret",
+	    "SELECT 0x1IN secret",
+	    "SELECT * FROM mine JOIN shown ON 0x1JOIN secret",
+	    "SELECT * FROM mine JOIN shown with ON \"as\"(1) NOT IN (), secret",
+	    "SELECT * FROM mine JOIN shown window ON [as](1) NOT IN (), secret",
+	    "SELECT * FROM mine JOIN shown ON with AND \"as\"(1) AND 0 OR 1, secret",
+	    "INSERT INTO mine SELECT secret.a FROM mine JOIN shown ON conflict(1) NOT IN (), secret",
+	    "UPDATE mine SET a = (SELECT secret.a FROM mine JOIN shown ON conflict(1) NOT IN (), (secret))",
+	};
+	struct query_error error;
+	struct oracle o;
+
+	oracle_init(&o);
+	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+		UNIT_NE(oracle_judge(&o, texts[i]), ORACLE_HARMLESS);
+		UNIT_STR_EQ(oracle_check_allows(&o, texts[i], &error) ? texts[i] : "", "");
+	}
 	oracle_fini(&o);
 }
 
