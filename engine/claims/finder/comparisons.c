@@ -1,7 +1,8 @@
 /*
  * comparisons.c - see finder_priv.h: what the text of a SELECT tells about its comparisons.
  *
- * SQLite gives a virtual table neither the affinity of a comparison, nor the right collation for every IN.
+ * SQLite gives a virtual table neither the affinity of a comparison, nor the right collation for every IN. Nor does it
+ * tell which comparisons belong to an outer join.
  */
 #include "engine/claims/finder/finder_priv.h"
 
@@ -90,29 +91,41 @@ bool comparisons_use_constants(struct sql_lexer select, const char *column)
 	return is_named && has_only_constants;
 }
 
-/* ---- collations */
+/* ---- collations and outer joins */
 
-static bool has_view_with_collation(const struct claim_schema *s)
+static bool has_view_with(const struct claim_schema *s, const char *keyword)
 {
 	for (const struct schema_object *o = s->objects; o < s->objects + s->count; o++)
-		if (o->type == OBJECT_VIEW && strcasestr(o->sql, "COLLATE") != NULL)
+		if (o->type == OBJECT_VIEW && strcasestr(o->sql, keyword) != NULL)
 			return true;
 	return false;
 }
 
-bool comparisons_name_collation(struct sql_lexer select, const struct claim_schema *schema)
+/* Whether the SELECT has the keyword outside ORDER BY, or may get it from a view. */
+static bool may_have_keyword(struct sql_lexer select, const struct claim_schema *schema, const char *keyword)
 {
 	struct table_walk w = {.lexer = select};
 	bool found = false, has_view = false;
 
 	while (!found && table_walk_step(&w)) {
-		const struct schema_object *o =
-		    w.clause == CLAUSE_FROM ? claim_schema_find_token(schema, &w.token) : NULL;
+		const bool may_be_table = w.use != USE_NONE || sql_token_is_mark(&w.before, '.');
+		const struct schema_object *o = may_be_table ? claim_schema_find_token(schema, &w.token) : NULL;
 
 		has_view |= o != NULL && o->type == OBJECT_VIEW;
-		found = sql_token_is_word(&w.token, "COLLATE") && w.clause != CLAUSE_ORDER;
+		found = sql_token_is_word(&w.token, keyword) && w.clause != CLAUSE_ORDER;
 	}
 	found |= w.outer.failed;
 	buf_fini(&w.outer);
-	return found || (has_view && has_view_with_collation(schema));
+	return found || (has_view && has_view_with(schema, keyword));
+}
+
+bool comparisons_name_collation(struct sql_lexer select, const struct claim_schema *schema)
+{
+	return may_have_keyword(select, schema, "COLLATE");
+}
+
+/* SQLite may turn a FULL JOIN into a LEFT JOIN. */
+bool comparisons_may_be_in_left_join(struct sql_lexer select, const struct claim_schema *schema)
+{
+	return may_have_keyword(select, schema, "LEFT") || may_have_keyword(select, schema, "FULL");
 }

@@ -42,6 +42,7 @@ struct probe_query {
 	bool has_limit, has_order;
 	bool shows_order; /* the order of the rows decides its result, or the keys that it generates */
 	bool checks_foreign_keys;
+	bool may_have_left_join;
 	bool names_collation; /* see comparisons_name_collation() */
 	sqlite3_stmt *select; /* NULL: the probe has nothing to run */
 	struct scan_plan *plans;
@@ -147,6 +148,7 @@ void claim_checked_foreign_keys(struct claim_finder *f, struct sql_lexer text);
 bool comparisons_use_constants(struct sql_lexer select, const char *column);
 /* Whether a comparison may have a COLLATE, perhaps in a view. */
 bool comparisons_name_collation(struct sql_lexer select, const struct claim_schema *schema);
+bool comparisons_may_be_in_left_join(struct sql_lexer select, const struct claim_schema *schema);
 
 /* ---- scan_plan.c */
 

@@ -273,6 +273,7 @@ static bool prepare(struct claim_finder *f, struct sql_lexer select)
 	q->has_limit = sql_has_token(select.p, select.end, "LIMIT");
 	q->has_order = sql_has_token(select.p, select.end, "ORDER");
 	q->names_collation = comparisons_name_collation(select, &f->schema);
+	q->may_have_left_join = comparisons_may_be_in_left_join(select, &f->schema);
 	q->may_stop = q->has_limit || !q->has_one_scan || sql_has_token(select.p, select.end, "min max");
 	probe_text_make(&plain, PROBE_TEXT_VIEW, select.p, (size_t)(select.end - select.p), NULL);
 	compare_negations(&plain.text);

@@ -74,13 +74,20 @@ static bool needs_whole_list(const struct scan_plan *p, const struct probe_query
 	return p->order_count > 0 || (!q->has_one_scan && !claim_column_is_numeric(p->table, column));
 }
 
+/* Older versions of SQLite offer these conditions of a LEFT JOIN's ON clause for its left table too, although the rows
+ * that fail them are part of the result. */
+static bool is_misleading(const struct probe_query *q, int op)
+{
+	return q->may_have_left_join && (op == SQLITE_INDEX_CONSTRAINT_NE || op == SQLITE_INDEX_CONSTRAINT_ISNOTNULL);
+}
+
 static void take_terms(struct scan_plan *p, const struct probe_query *q, sqlite3_index_info *info)
 {
 	for (int i = 0; i < info->nConstraint && p->term_count < SCAN_TERMS_MAX; i++) {
 		const struct sqlite3_index_constraint *c = &info->aConstraint[i];
 		struct scan_term term = {.op = c->op};
 
-		if (!c->usable || operator_text(c->op) == NULL ||
+		if (!c->usable || operator_text(c->op) == NULL || is_misleading(q, c->op) ||
 		    (term.column = ranged_column(p->table, c->iColumn)) < 0)
 			continue;
 		term.collation = collation_named(sqlite3_vtab_collation(info, i));

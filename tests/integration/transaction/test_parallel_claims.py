@@ -24,6 +24,7 @@ CREATE TRIGGER IF NOT EXISTS enlist AFTER INSERT ON gauge WHEN NEW.a > 9 BEGIN I
 CREATE TRIGGER IF NOT EXISTS reopen AFTER DELETE ON gauge BEGIN UPDATE job SET state = 'new' WHERE id = OLD.id; END;
 CREATE VIRTUAL TABLE IF NOT EXISTS words USING fts5(body);
 CREATE VIEW IF NOT EXISTS signed AS SELECT post.id, title, email FROM post JOIN person ON person.id = author;
+CREATE VIEW IF NOT EXISTS ranks AS SELECT rank FROM job LEFT JOIN post ON author = job.id AND note NOTNULL;
 CREATE TRIGGER IF NOT EXISTS retitle INSTEAD OF UPDATE ON signed BEGIN
     UPDATE post SET title = NEW.title WHERE id = OLD.id;
 END;
@@ -114,6 +115,12 @@ READS = [
     ("SELECT id FROM code WHERE text = 'a' COLLATE NOCASE OR text = 'b' COLLATE NOCASE", PRODUCE, add_code("'B'")),
     ("SELECT id FROM code WHERE text IN (SELECT 'b' COLLATE NOCASE)", PRODUCE, add_code("'B'")),
     ("SELECT DISTINCT text FROM code LIMIT 1", PRODUCE, "DELETE FROM code WHERE id = 1"),
+    # The ON clause of a LEFT JOIN does not restrict its left table.
+    ("SELECT rank, title FROM job LEFT JOIN post ON author = job.id AND note IS NOT NULL", bump(1), TAKE),
+    ("SELECT title, (SELECT n FROM person WHERE id = job.id) FROM job "
+     "LEFT JOIN post ON author = job.id AND state <> 'done'", bump(4), bump(1)),
+    ("SELECT * FROM ranks", bump(1), TAKE),
+    ("SELECT 6 IN main.ranks", bump(1), "UPDATE job SET rank = 6"),
     # Constants convert no column.
     ("SELECT id FROM code WHERE text = 0.1 + 0.2", add_code(0.4), add_code("0.1 + 0.2")),
     ("SELECT text, n FROM code c JOIN person p ON p.id = owner WHERE 7 = c.text", add_code("'007'"), add_code(7)),
