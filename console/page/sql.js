@@ -1,7 +1,12 @@
 // sql.js - the little that the pages must know of SQL text: names, where statements begin, and which ones destroy data.
 
-// Comments, quoted texts and names, words, marks. What is left open reaches to the end of the text.
-export const TOKEN = /--.*|\/\*[^]*?(?:\*\/|$)|'[^']*'?|"[^"]*"?|`[^`]*`?|\[[^\]]*\]?|[\w$\u0080-\ufefe\uff00-\uffff]+|\S/g;
+const COMMENT = /--[^\n]*|\/\*[^]*?(?:\*\/|$)/;
+const QUOTED = /'[^']*'?|"[^"]*"?|`[^`]*`?|\[[^\]]*\]?/;
+const PARAMETER = /(?:[$:#]|(?<!\d)@)(?:[\w$\u0080-\uffff]|::)+(?:\([^)\t-\r ]*\)?)?/; // not the @ of host:port@table
+const WORD = /(?!\ufeff)[\w$\u0080-\uffff]+/;
+
+// One of those, or a mark. What is left open reaches to the end of the text.
+export const TOKEN = new RegExp([COMMENT, QUOTED, PARAMETER, WORD, /\S/].map(part => part.source).join('|'), 'g');
 export const DML = ['SELECT', 'VALUES', 'INSERT', 'REPLACE', 'UPDATE', 'DELETE'];
 
 // The tables in which virtual tables keep their data, each with its owner. SQLite takes the name up to the last

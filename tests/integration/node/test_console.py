@@ -172,6 +172,7 @@ def confirm_what_destroys(c, b):
     b.wait_for("Done")
     cases = {"delete from t -- where": True, "DELETE FROM t WHERE a": False, "SELECT ';drop', [;drop] /*;drop": False,
              "WITH a(b) AS (SELECT 1 WHERE 1) UPDATE t SET a = (SELECT 1 WHERE 1)": True, "ALTER TABLE t DROP a": True,
+             "DELETE FROM t -- \u2028 WHERE a": True, "SELECT :a('); DROP TABLE t": True,
              "CREATE TRIGGER g AFTER DELETE ON t BEGIN SELECT 1; DELETE FROM u; END": False,
              "CREATE TRIGGER g AFTER DELETE ON t BEGIN SELECT 1; END; DROP VIEW v": True}
     assert b.run("return import('/console/sql.js')"
