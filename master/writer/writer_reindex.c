@@ -37,17 +37,17 @@ void writer_take_over(struct writer *w)
 	w->reindex.due_us = w->conn->libraries.has_stale ? 0 : UINT64_MAX;
 	if (!writer_resume_feed(w))
 		w->feed.ready_lsn = 0;
-	if (w->conn->libraries.is_invalid)
+	if (w->conn->libraries.needs_commit)
 		writer_reindex(w);
 	if (was_invalid) /* readers must not see the invalid rows */
 		w->feed.ready_lsn = store_tip_lsn(w->options.store);
 }
 
-/* While the table is invalid, the commit alone does the work. */
+/* While the table is invalid or incomplete, the commit alone does the work. */
 static enum query_code rebuild(struct writer *w, struct query_error *error)
 {
 	w->reindex.is_done = false;
-	if (!w->conn->libraries.is_invalid &&
+	if (!w->conn->libraries.needs_commit &&
 	    index_libraries_rebuild(w->conn, w->reindex.failure.code != QUERY_OK ? w->reindex.failure.message : NULL,
 				    &w->reindex.is_done, error) != QUERY_OK)
 		return error->code;
@@ -57,7 +57,7 @@ static enum query_code rebuild(struct writer *w, struct query_error *error)
 void writer_reindex(struct writer *w)
 {
 	struct writer_reindex *r = &w->reindex;
-	const bool may_verify = r->failure.code == QUERY_OK && !w->conn->libraries.is_invalid;
+	const bool may_verify = r->failure.code == QUERY_OK && !w->conn->libraries.needs_commit;
 	struct query_error error;
 	enum query_code code;
 

@@ -290,6 +290,9 @@ void status_hosts_add(struct json *status, struct json *codes, const struct supe
 		if (peer.libraries != NULL && strcmp(peer.libraries, functions_libraries().text) != 0)
 			buf_printf(&text, "libraries differ: host %s has %.100s, and this host has %s", host,
 				   peer.libraries, functions_libraries().text);
+		else if (peer.architecture != NULL && strcmp(peer.architecture, functions_architecture().text) != 0)
+			buf_printf(&text, "architectures differ: host %s has %.60s, and this host has %s", host,
+				   peer.architecture, functions_architecture().text);
 		add_warning(warnings, codes, "versions_differ", &text);
 		if (!own && peer.up)
 			put_other_extensions(&text, &env->config, host, peer.extensions != NULL ? peer.extensions : "");

@@ -127,6 +127,7 @@ static struct json *own_report(const struct peers *ps, const struct json *reques
 	buf_fini(&extensions);
 	json_add_string(report, "version", PACKAGE_VERSION);
 	json_add_string(report, "libraries", functions_libraries().text);
+	json_add_string(report, "architecture", functions_architecture().text);
 	json_add_int(report, "time_ms", wall_ms());
 	json_add(report, "settings", config_agreed(&ps->env->config));
 	json_add(report, "floors", own_floors(ps));
@@ -457,6 +458,7 @@ struct peer_view peers_view(const struct peers *ps, const char *host)
 				  .minor = json_get_int(p->report, "minor"),
 				  .version = json_get_string(p->report, "version"),
 				  .libraries = json_get_string(p->report, "libraries"),
+				  .architecture = json_get_string(p->report, "architecture"),
 				  .extensions = json_get_string(p->report, "extensions"),
 				  .nodes = json_get(p->report, "nodes"),
 				  .differences = p->differences[0] == '\0' ? NULL : p->differences};

@@ -57,6 +57,7 @@ struct peer_view {
 	const struct json *nodes; /* its own_nodes() */
 	const char *extensions;   /* config_put_extensions(); NULL: it is down, or too old to have any */
 	const char *libraries;    /* functions_libraries(); NULL: it is down, or too old to report them */
+	const char *architecture; /* functions_architecture(); NULL in the same cases */
 	const char *differences;  /* of the settings that must agree, for people; NULL: none */
 	bool has_clock;           /* it is up, and new enough to report its time */
 	int64_t clock_offset_ms;  /* its wall clock is at least so far ahead of ours; negative: behind */

@@ -2,10 +2,12 @@
 #include "engine/query/functions/functions.h"
 
 #define PCRE2_CODE_UNIT_WIDTH 8
+#include <assert.h>
 #include <gnu/libc-version.h>
 #include <pcre2.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/utsname.h>
 
 #include "common/zone/tzdata.h"
 #include "engine/query/functions/builtins.h"
@@ -91,6 +93,17 @@ struct library_versions functions_libraries_with_zones(void)
 
 	snprintf(versions.text + len, sizeof(versions.text) - len, ", tzdata %s", tzdata_version());
 	return versions;
+}
+
+struct library_versions functions_architecture(void)
+{
+	struct library_versions architecture;
+	struct utsname system;
+	const int rc = uname(&system);
+
+	assert(rc == 0);
+	snprintf(architecture.text, sizeof(architecture.text), "%s", system.machine);
+	return architecture;
 }
 
 int functions_install(sqlite3 *db, struct guard *guard, struct vector_check *vectors)

@@ -49,6 +49,8 @@ struct library_versions {
 struct library_versions functions_libraries(void);
 /* The same with the version of tzdata, for an index that uses a time zone. */
 struct library_versions functions_libraries_with_zones(void);
+/* The processor's architecture, such as x86_64. The same libraries round some numbers differently on another one. */
+struct library_versions functions_architecture(void);
 
 /* Makes text the result, or its error, and frees it. */
 void functions_result_str(sqlite3_context *context, sqlite3_str *text);

@@ -89,7 +89,7 @@ static int add(sqlite3 *db, struct computed_indexes *list, const char *name, sql
 	if (sql_next(&q)) {
 		error = sql_text(&q, 1);
 		x.state = error[0] != '\0' ? COMPUTED_FAILED : COMPUTED_USABLE;
-		if (strcmp(sql_text(&q, 0), x.libraries.text) != 0)
+		if (strcmp(sql_text(&q, 0), x.libraries.text) != 0 || list->architecture == ARCHITECTURE_OTHER)
 			x.state = COMPUTED_FOREIGN;
 	}
 	x.name = strdup(name);
@@ -97,6 +97,16 @@ static int add(sqlite3 *db, struct computed_indexes *list, const char *name, sql
 	list->items[list->count++] = x;
 	list->stale_count += x.state != COMPUTED_USABLE;
 	return sql_close(&q) == SQLITE_OK && (x.name == NULL || x.error == NULL) ? SQLITE_NOMEM : q.rc;
+}
+
+static int read_architecture(struct computed_indexes *list, sqlite3 *db)
+{
+	struct sql_cursor q = sql_open(db, "SELECT libraries = %Q FROM main._grizzly_libraries WHERE name = %Q",
+				       functions_architecture().text, ARCHITECTURE_ROW);
+
+	if (sql_next(&q))
+		list->architecture = sql_int(&q, 0) ? ARCHITECTURE_SAME : ARCHITECTURE_OTHER;
+	return sql_close(&q);
 }
 
 int computed_indexes_read(struct computed_indexes *list, sqlite3 *db)
@@ -109,6 +119,8 @@ int computed_indexes_read(struct computed_indexes *list, sqlite3 *db)
 	computed_indexes_fini(list);
 	list->has_table =
 	    sql_query_int(db, &q.rc, "SELECT 1 FROM main.sqlite_schema WHERE name = '_grizzly_libraries'");
+	if (list->has_table)
+		sql_check(&q, read_architecture(list, db));
 	while (sql_next(&q)) {
 		const char *sql = sql_text(&q, 2);
 

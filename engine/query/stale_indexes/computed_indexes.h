@@ -8,10 +8,14 @@
 
 #include "engine/query/functions/functions.h"
 
+#define ARCHITECTURE_ROW "_grizzly_architecture" /* no index can have this name */
+
+enum recorded_architecture { ARCHITECTURE_UNRECORDED, ARCHITECTURE_SAME, ARCHITECTURE_OTHER };
+
 enum computed_state {
 	COMPUTED_USABLE,
 	COMPUTED_UNRECORDED, /* it has no row */
-	COMPUTED_FOREIGN,    /* it has other or unknown libraries */
+	COMPUTED_FOREIGN,    /* it has other or unknown libraries, or another architecture */
 	COMPUTED_FAILED,     /* it could not be rebuilt with this process's libraries */
 };
 
@@ -28,6 +32,7 @@ struct computed_indexes {
 	size_t count, capacity;
 	size_t stale_count; /* of the items that are not usable */
 	bool has_table;
+	enum recorded_architecture architecture; /* compared with that of this process */
 };
 
 /* Replaces the content of list, which starts zeroed. Returns an SQLite result code. */

@@ -23,11 +23,12 @@ void index_libraries_take_over(struct query_conn *c, const char *former, const c
 	struct query_error error;
 	const struct computed_indexes *list = read_list(c, &error);
 	bool is_valid =
-	    list->count == 0 ||
-	    (list->has_table && schema_has(c, &error, "SELECT 1 FROM _grizzly_libraries WHERE master = %Q", former));
+	    list->count == 0 || (list->has_table && list->architecture != ARCHITECTURE_OTHER &&
+				 schema_has(c, &error, "SELECT 1 FROM _grizzly_libraries WHERE master = %Q", former));
 
 	snprintf(l->master, sizeof(l->master), "%s", master);
 	l->is_invalid = !is_valid || error.code != QUERY_OK; /* the next commit reports an error that persists */
+	l->needs_commit = l->is_invalid || (list->count > 0 && list->architecture == ARCHITECTURE_UNRECORDED);
 	l->has_stale = l->is_invalid || list->stale_count > 0;
 }
 
@@ -89,9 +90,15 @@ enum query_code index_libraries_record(struct query_conn *c, struct query_error 
 	schema_run(c, error,
 		   "CREATE TABLE IF NOT EXISTS _grizzly_libraries(name TEXT PRIMARY KEY, libraries TEXT, error TEXT, "
 		   "master TEXT) WITHOUT ROWID");
-	schema_run(
-	    c, error,
-	    "DELETE FROM _grizzly_libraries WHERE name NOT IN (SELECT name FROM sqlite_schema WHERE type = 'index')");
+	schema_run(c, error,
+		   "DELETE FROM _grizzly_libraries WHERE name <> %Q "
+		   "AND name NOT IN (SELECT name FROM sqlite_schema WHERE type = 'index')",
+		   ARCHITECTURE_ROW);
+	if (list->architecture != ARCHITECTURE_SAME) {
+		schema_run(c, error, "REPLACE INTO _grizzly_libraries VALUES (%Q, %Q, NULL, %Q)", ARCHITECTURE_ROW,
+			   functions_architecture().text, c->libraries.master);
+		has_changed = list->has_table; /* Creating the table changes the schema version too. */
+	}
 	schema_run(c, error, "UPDATE _grizzly_libraries SET master = %Q WHERE master <> %Q", c->libraries.master,
 		   c->libraries.master);
 	for (size_t i = 0; i < list->count && error->code == QUERY_OK; i++)
@@ -104,7 +111,7 @@ void index_libraries_on_commit(struct query_conn *c)
 	struct index_libraries *l = &c->libraries;
 
 	l->is_recorded = stale_indexes_refresh(c) == SQLITE_OK;
-	l->is_invalid = c->indexes.has_run_ddl = false;
+	l->is_invalid = l->needs_commit = c->indexes.has_run_ddl = false;
 	l->has_stale = l->has_stale && (!l->is_recorded || c->indexes.list.stale_count > 0);
 }
 
@@ -122,7 +129,8 @@ enum query_code index_libraries_rebuild(struct query_conn *c, const char *failur
 	if (x == NULL)
 		return error->code;
 	if (failure == NULL) {
-		log_info("rebuilding index \"%s\" for %s", x->name, x->libraries.text);
+		log_info("rebuilding index \"%s\" for %s on %s", x->name, x->libraries.text,
+			 functions_architecture().text);
 		schema_run(c, error, "REINDEX main.\"%w\"", x->name);
 	} else {
 		log_warn("cannot rebuild index \"%s\", verifying it instead: %s", x->name, failure);

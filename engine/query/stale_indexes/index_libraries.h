@@ -11,6 +11,10 @@
  *   master     the cluster and term of the last master that wrote anything. Releases up to 0.3.0 do not maintain the
  *              table, so it is valid only if this value matches the last write in the log.
  *
+ * One more row, ARCHITECTURE_ROW, has the master's functions_architecture() as its libraries. All indexes are stale for
+ * a node with another architecture. Without the row none is, so an upgrade rebuilds nothing. It is no column because
+ * masters up to 0.6.0 insert four values. They delete the row, so it never describes their writes.
+ *
  * The schema version changes whenever an index becomes stale or usable, so readers can cache the list.
  */
 #ifndef GRIZZLY_ENGINE_QUERY_STALE_INDEXES_INDEX_LIBRARIES_H
@@ -27,6 +31,7 @@ struct index_libraries {
 	char master[INDEX_MASTER_MAX]; /* empty on all other connections */
 	bool is_recorded;              /* the table has this master */
 	bool is_invalid;               /* the next commit marks all libraries as unknown */
+	bool needs_commit;             /* the table is invalid or lacks the architecture, so do not wait for a write */
 	bool has_stale;                /* false: no index is stale */
 };
 

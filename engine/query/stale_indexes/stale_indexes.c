@@ -44,8 +44,8 @@ static void describe(const struct computed_index *x, struct query_error *error)
 		return;
 	}
 	query_error_set(error, QUERY_OVERLOADED,
-			"index \"%.100s\" is unusable on this node until a master has rebuilt it with %s", x->name,
-			x->libraries.text);
+			"index \"%.100s\" is unusable on this node until a master has rebuilt it with %s on %s",
+			x->name, x->libraries.text, functions_architecture().text);
 	error->reason = QUERY_REASON_STALE_INDEX;
 }
 

@@ -1,8 +1,9 @@
-"""Indexes whose entries depend on SQLite's version, when that version changes.
+"""Indexes whose entries depend on SQLite's version and the processor's architecture, when these change.
 
 The second SQLite is the one that scripts/run-tests.sh fetches. It rounds 2.675 differently from SQLite 3.40, and
 prints more digits of a REAL than 3.46.
 """
+import os
 import pathlib
 import subprocess
 
@@ -10,7 +11,7 @@ from support import feed
 from support.backups import back_up, restore
 from support.buckets import Archive
 from support.group import Group
-from support.harness import scenario
+from support.harness import build_preloaded, scenario
 from support.hosts import Hosts
 from support.hrana import open_stream
 from support.other_sqlite import other_sqlite, restart
@@ -174,3 +175,52 @@ def a_unique_index_that_cannot_be_rebuilt_fails_only_its_users(ctx):
     c.ok("DROP INDEX texts; DELETE FROM u WHERE x > 0.3; CREATE UNIQUE INDEX texts ON u(x || '') WHERE n = 1")
     assert c.query(read, [1]).value == 1
     c.check_integrity()
+
+
+def other_architecture(ctx):
+    library = os.path.join(ctx.directory, "architecture.so")
+    build_preloaded(os.path.join(ctx.source_dir, "tests/support/other_architecture.c"), library)
+    return {"LD_PRELOAD": library}
+
+
+def rebuilds_after_a_write(c):
+    c.ok("INSERT INTO t(x) VALUES (0)")
+    return rebuilds(c)
+
+
+@scenario(replicas=0, no_asan="it preloads a library")
+def each_change_of_the_architecture_costs_one_rebuild(c):
+    other = other_architecture(c.ctx)
+    filled(c, 10)
+    assert [rebuilds_after_a_write(restart(c, variables)) for variables in ({}, other, other, {})] == [0, 3, 3, 6]
+    check_reads(c)
+
+
+@scenario(start=False, timeout_s=900, long=True, no_asan="it preloads a library")
+def an_upgrade_records_the_architecture_and_rebuilds_nothing(ctx):
+    old = last_release(ctx)
+    c = filled(restart(ctx.cluster(replicas=0), {}, old), 10)
+    assert rebuilds_after_a_write(restart(c, {})) == 0
+    assert rebuilds_after_a_write(restart(c, {}, old)) == 0
+    restart(c, {}).ok("SELECT 1")
+    assert rebuilds(c) == 0
+    assert rebuilds_after_a_write(restart(c, other_architecture(ctx))) == 3
+
+
+@scenario(start=False, long=True, no_asan="it preloads a library")
+def a_replica_of_another_architecture_is_named_and_forwards(ctx):
+    hosts = Hosts(ctx, tls=True)
+    hosts[2].variables = other_architecture(ctx)
+    hosts.start()
+
+    def readers():
+        return [host.ok(READS["by_expression"] % "", consistency="stale")["node"] for host in hosts]
+
+    hosts.move_master(hosts[1])
+    filled(hosts[1], 10).wait_converged()
+    hosts.wait(lambda: "architectures differ: host 10.77.0.2" in hosts[1].command("status").stdout, 10, "the warning")
+    assert readers() == ["node1", "node1", "node3"]
+    hosts.move_master(hosts[2])
+    assert rebuilds_after_a_write(hosts[2]) == 3
+    hosts[2].wait_converged()
+    assert readers() == ["node2"] * 3
