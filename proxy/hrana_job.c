@@ -5,9 +5,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "common/auth/auth.h"
 #include "common/base/clock.h"
 #include "common/base/container.h"
 #include "common/json/json.h"
+#include "engine/transaction/effects.h"
+#include "proxy/background.h"
 #include "proxy/replay.h"
 #include "proxy/rules/relay_rules.h"
 
@@ -288,17 +291,71 @@ static void revoke_key(struct hrana_job *h, int host)
 
 /* ---- the journal */
 
+struct journal *hrana_job_release_journal(struct hrana_job *h)
+{
+	struct journal *j = h->journal;
+
+	if (h->has_passed_baton)
+		LIST_REMOVE(h, open_cursor);
+	if (h->is_awaited)
+		proxy_wake(h->job.proxy);
+	h->is_awaited = false;
+	h->journal = NULL;
+	j->job = NULL;
+	return j;
+}
+
+/* A cursor sends its baton first, so a client can use it before the journal is listed under it. */
+static struct journal *find_journal(const struct hrana_job *h)
+{
+	struct journal *j = journals_find(&h->job.proxy->journals, h->token, h->pipeline.baton);
+	const struct hrana_job *cursor;
+
+	if (j != NULL)
+		return j;
+	LIST_FOREACH(cursor, &h->job.proxy->open_cursors, open_cursor)
+		if (strcmp(cursor->passed_baton, h->pipeline.baton) == 0 && auth_same_token(cursor->token, h->token))
+			return cursor->journal;
+	return NULL;
+}
+
+/* The owner is an open cursor, or an earlier copy of the request. The client may read no further row of a cursor until
+ * this request has ended, so the proxy reads ahead. */
+static void await_journal(struct hrana_job *h, struct hrana_job *owner)
+{
+	if (owner->has_passed_baton && !owner->is_awaited) {
+		owner->is_awaited = true;
+		upstream_resume(&owner->job.upstream);
+	}
+	job_wait(&h->job);
+}
+
+/* An outdated or invalidated baton can still roll its transaction back. No replay may bring that transaction back. */
+static void stop_rolled_back_journal(const struct hrana_job *h)
+{
+	struct proxy *p = h->job.proxy;
+	struct journal *j = journals_find_by_key(&p->journals, h->token, h->baton.key);
+
+	if (j == NULL || (baton_is_live(&h->baton) && !pipeline_ends_transaction(&h->pipeline)))
+		return;
+	replay_cancel(j);
+	if (journal_hides_stream(j))
+		background_close(p, span_of(&j->headers), j->baton);
+	journal_stop(&p->journals, j);
+}
+
 /* False: the job must wait, or has ended. */
 static bool take_journal(struct hrana_job *h)
 {
-	struct journals *journals = &h->job.proxy->journals;
-	struct journal *j = h->baton.id != NULL ? journals_find(journals, h->token, h->pipeline.baton) : NULL;
+	struct journal *j = h->baton.id != NULL ? find_journal(h) : NULL;
 	const bool is_known = j != NULL || (h->baton.id == NULL && !health_has_loss(h->baton.state.health));
 
-	if (j != NULL && j->job != NULL) { /* The client has sent its baton again, perhaps after its own timeout. */
-		job_wait(&h->job);
+	if (j != NULL && j->job != NULL) {
+		await_journal(h, CONTAINER_OF(j->job, struct hrana_job, job));
 		return false;
 	}
+	if (j == NULL && h->baton.id != NULL)
+		stop_rolled_back_journal(h);
 	if (j == NULL && (j = journal_create(h->token, h->pipeline.baton)) == NULL) {
 		job_drop(&h->job);
 		return false;
@@ -373,7 +430,7 @@ static void free_hrana_job(struct job *job)
 		hrana_response_drop(h);
 	if (h->journal != NULL) {
 		replay_cancel(h->journal);
-		journal_free(&job->proxy->journals, h->journal);
+		journal_free(&job->proxy->journals, hrana_job_release_journal(h));
 	}
 	upstream_fini(&h->side);
 	response_scan_fini(&h->scan);

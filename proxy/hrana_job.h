@@ -16,7 +16,7 @@ struct hrana_job {
 	struct baton baton; /* the client's */
 	const char *token;
 	bool has_clients_key, has_cancel_key;
-	struct journal *journal; /* NULL: another request still has it */
+	struct journal *journal; /* NULL: another request has it */
 
 	struct outcome outcome;
 	enum next_step next;
@@ -35,10 +35,17 @@ struct hrana_job {
 	bool has_passed_line;          /* That is the end of a line. */
 	char passed_baton[BATON_SIZE]; /* in that part */
 	bool has_passed_baton;
+
+	LIST_ENTRY(hrana_job) open_cursor; /* while it has passed its baton on, and still has its journal */
+	bool is_awaited;                   /* The stream's next request waits for the journal. */
+	size_t read_ahead_bytes;           /* received since then */
 };
 
 /* False: the body is not valid, or is no work for a journal. The request was not taken then. */
 bool hrana_job_start(struct proxy *p, struct http_request *http, enum pipeline_form form);
+
+/* Returns the job's journal, which the stream's next request may then take. */
+struct journal *hrana_job_release_journal(struct hrana_job *h);
 
 /* hrana_response.c */
 void hrana_response_begin(struct hrana_job *h); /* before each attempt */

@@ -3,11 +3,15 @@
  *
  * A short response is held until it is whole. A long one is passed on while it has no failure. If it then breaks off,
  * the next attempt continues it, provided that it begins with the same results.
+ *
+ * A response arrives no faster than its client reads, unless the stream's next request waits for the journal. If the rest
+ * of such a cursor is too long to buffer, the cursor is detached: it gives up the journal, and is never repeated.
  */
 #include "proxy/hrana_job.h"
 
 #include "common/base/clock.h"
 #include "common/base/container.h"
+#include "common/base/memory.h"
 #include "engine/hrana/step_answer.h"
 #include "engine/transaction/effects.h"
 #include "proxy/background.h"
@@ -23,63 +27,9 @@
 #define HELD_BYTES_OF_PIPELINE    ((size_t)1 << 20)
 #define HELD_BYTES_IN_TRANSACTION ((size_t)8 << 20)
 #define HELD_BYTES_MAX            ((size_t)128 << 20) /* of a converted cursor, or after a failure */
+#define READ_AHEAD_BYTES_MAX      ((size_t)64 << 20)  /* the longest result in a transaction that writes */
 
-void hrana_response_begin(struct hrana_job *h)
-{
-	response_scan_fini(&h->scan);
-	h->scan.pipeline = &h->pipeline;
-	h->scan.is_cursor = pipeline_is_cursor(&h->pipeline) && !h->outcome.plan.as_pipeline;
-	h->scan.skip = h->passed;
-	for (size_t i = 0; i < h->pipeline.step_count; i++)
-		h->pipeline.steps[i].outcome = STEP_SKIPPED;
-	buf_clear(&h->job.out);
-}
-
-static size_t held_bytes(const struct hrana_job *h)
-{
-	const struct plan *plan = &h->outcome.plan;
-
-	if (plan->as_pipeline || h->scan.error.code != QUERY_OK)
-		return SIZE_MAX;
-	if (h->scan.is_cursor || h->job.stream != NULL)
-		return PIECE_BYTES;
-	return plan->is_in_transaction || plan->may_begin ? HELD_BYTES_IN_TRANSACTION : HELD_BYTES_OF_PIPELINE;
-}
-
-/* The rest of the response is of no use. */
-static void break_off(struct hrana_job *h, const char *why)
-{
-	upstream_cancel(&h->job.upstream);
-	failure_set(&h->failure, FAILURE_TRUNCATED, why);
-	h->has_response = false;
-	h->outcome.is_in_doubt |= h->outcome.plan.may_commit;
-	hrana_response_end(h);
-}
-
-bool hrana_response_take(struct upstream *u, struct span piece)
-{
-	struct hrana_job *h = CONTAINER_OF(u, struct hrana_job, job.upstream);
-	struct buf *out = &h->job.out;
-
-	if (!job_has_room(&h->job))
-		return false;
-	response_scan_feed(&h->scan, piece, out);
-	if (out->failed || out->len > HELD_BYTES_MAX) {
-		break_off(h, "grizzly-proxy has no memory for the response");
-	} else if (h->scan.differs && h->scan.error.code == QUERY_OK) {
-		break_off(h, RESULT_DIFFERS);
-	} else if (out->len >= held_bytes(h) && !h->scan.is_invalid) {
-		h->passed = response_scan_mark(&h->scan);
-		h->has_passed_line = out->data[out->len - 1] == '\n';
-		if (h->scan.has_baton && !h->has_passed_baton)
-			strcpy(h->passed_baton, h->scan.baton);
-		h->has_passed_baton |= h->scan.has_baton;
-		job_flush(&h->job);
-	}
-	return true;
-}
-
-/* ---- the end */
+/* ---- the journal */
 
 /* A ROLLBACK succeeds on a lost stream, and so does a write whose record is found. The stored SQL is gone then. The client
  * gets the baton of a lost stream, so that a replay stores it again. Returns whether that is needed. */
@@ -97,7 +47,8 @@ static bool keeps_lost_sql(struct hrana_job *h)
 	return true;
 }
 
-static void keep_journal(struct hrana_job *h)
+/* is_whole: the scan has seen the entire response, so a replay can be compared with it. */
+static void keep_journal(struct hrana_job *h, bool is_whole)
 {
 	const bool is_lost = keeps_lost_sql(h);
 	const struct plan *plan = &h->outcome.plan;
@@ -109,7 +60,7 @@ static void keep_journal(struct hrana_job *h)
 					      .hash = response_scan_mark(&h->scan).hash,
 					      .hints = &h->scan.hints,
 					      .is_replayable = !plan->may_commit && !plan->as_pipeline &&
-							       !h->scan.is_aborted && !h->job.is_dropped,
+							       !h->scan.is_aborted && is_whole,
 					      .changes_stored_sql = plan->changes_stored_sql,
 					      .baton = h->scan.baton,
 					      .clients_baton = h->has_passed_baton ? h->passed_baton : h->scan.baton};
@@ -132,10 +83,106 @@ static void keep_journal(struct hrana_job *h)
 	if (j->can_replay)
 		j->replay_failure.kind = NO_FAILURE;
 	j->stale_baton[0] = '\0';
-	j->job = NULL;
-	journal_keep(&h->job.proxy->journals, j, &update, clock_mono_ms());
-	h->journal = NULL;
+	journal_keep(&h->job.proxy->journals, hrana_job_release_journal(h), &update, clock_mono_ms());
 }
+
+/* ---- while the response arrives */
+
+void hrana_response_begin(struct hrana_job *h)
+{
+	response_scan_fini(&h->scan);
+	h->scan.pipeline = &h->pipeline;
+	h->scan.is_cursor = pipeline_is_cursor(&h->pipeline) && !h->outcome.plan.as_pipeline;
+	h->scan.skip = h->passed;
+	for (size_t i = 0; i < h->pipeline.step_count; i++)
+		h->pipeline.steps[i].outcome = STEP_SKIPPED;
+	buf_clear(&h->job.out);
+}
+
+static size_t held_bytes(const struct hrana_job *h)
+{
+	const struct plan *plan = &h->outcome.plan;
+
+	if (plan->as_pipeline || h->scan.error.code != QUERY_OK)
+		return SIZE_MAX;
+	if (h->is_awaited) /* Smaller pieces would not count for memory_responses_are_full(). */
+		return MEMORY_SMALL_BYTES + 1;
+	if (h->scan.is_cursor || h->job.stream != NULL)
+		return PIECE_BYTES;
+	return plan->is_in_transaction || plan->may_begin ? HELD_BYTES_IN_TRANSACTION : HELD_BYTES_OF_PIPELINE;
+}
+
+/* The rest of the response is of no use. */
+static void break_off(struct hrana_job *h, const char *why)
+{
+	upstream_cancel(&h->job.upstream);
+	failure_set(&h->failure, FAILURE_TRUNCATED, why);
+	h->has_response = false;
+	h->outcome.is_in_doubt |= h->outcome.plan.may_commit;
+	hrana_response_end(h);
+}
+
+static void on_detached_end(struct upstream *u)
+{
+	struct hrana_job *h = CONTAINER_OF(u, struct hrana_job, job.upstream);
+
+	h->failure = u->failure;
+	response_scan_take_failure(&h->scan, &h->failure);
+	h->has_response = h->failure.kind == NO_FAILURE || h->failure.kind == FAILURE_REPORTED;
+	h->outcome.is_in_doubt = h->outcome.plan.may_commit && (!h->has_response || h->failure.error.outcome_unknown);
+	hrana_response_end(h);
+}
+
+static void detach(struct hrana_job *h)
+{
+	struct journals *journals = &h->job.proxy->journals;
+
+	if (h->journal->can_replay && h->outcome.plan.wants_values)
+		journal_overflow(journals, h->journal);
+	keep_journal(h, false);
+	if (h->journal != NULL) /* The master keeps no stream. */
+		journal_free(journals, hrana_job_release_journal(h));
+	h->job.upstream.on_end = on_detached_end;
+}
+
+static void pass_piece(struct hrana_job *h)
+{
+	const struct buf *out = &h->job.out;
+
+	h->passed = response_scan_mark(&h->scan);
+	h->has_passed_line = out->data[out->len - 1] == '\n';
+	if (h->scan.has_baton && !h->has_passed_baton) {
+		strcpy(h->passed_baton, h->scan.baton);
+		h->has_passed_baton = true;
+		LIST_INSERT_HEAD(&h->job.proxy->open_cursors, h, open_cursor);
+	}
+	if (h->is_awaited) {
+		h->read_ahead_bytes += out->len;
+		if (h->read_ahead_bytes > READ_AHEAD_BYTES_MAX || memory_responses_are_full())
+			detach(h);
+	}
+	job_flush(&h->job);
+}
+
+bool hrana_response_take(struct upstream *u, struct span piece)
+{
+	struct hrana_job *h = CONTAINER_OF(u, struct hrana_job, job.upstream);
+	struct buf *out = &h->job.out;
+
+	if (!h->is_awaited && !job_has_room(&h->job))
+		return false;
+	response_scan_feed(&h->scan, piece, out);
+	if (out->failed || out->len > HELD_BYTES_MAX) {
+		break_off(h, "grizzly-proxy has no memory for the response");
+	} else if (h->scan.differs && h->scan.error.code == QUERY_OK) {
+		break_off(h, RESULT_DIFFERS);
+	} else if (out->len >= held_bytes(h) && !h->scan.is_invalid) {
+		pass_piece(h);
+	}
+	return true;
+}
+
+/* ---- the end */
 
 /* The node has refused the request before it looked at the stream, as for an expired token. The baton is still valid. */
 static bool has_left_stream(const struct hrana_job *h)
@@ -149,12 +196,10 @@ static void pass_response(struct hrana_job *h)
 	struct job *job = &h->job;
 	const char *content_type = job->upstream.content_type;
 
-	if (h->failure.kind == NO_FAILURE) {
-		keep_journal(h);
-	} else if (has_left_stream(h)) {
-		h->journal->job = NULL;
-		h->journal = NULL;
-	}
+	if (h->failure.kind == NO_FAILURE)
+		keep_journal(h, true);
+	else if (has_left_stream(h))
+		hrana_job_release_journal(h);
 	if (h->outcome.plan.as_pipeline && job->upstream.status == 200) {
 		struct buf lines = {0};
 
@@ -209,10 +254,26 @@ static void count_outcome(const struct hrana_job *h)
 		counters->lost_transactions++;
 }
 
+/* The stream belongs to later requests by now, so the cursor must neither close it nor count it as lost. */
+static void end_detached(struct hrana_job *h)
+{
+	const struct query_error error = outcome_error(&h->outcome, &h->failure);
+
+	h->job.proxy->counters.unknown_outcomes += h->outcome.is_in_doubt;
+	if (h->has_response)
+		job_respond(&h->job, h->job.upstream.content_type);
+	else
+		refuse(h, &error);
+}
+
 void hrana_response_end(struct hrana_job *h)
 {
 	struct query_error error;
 
+	if (h->journal == NULL) {
+		end_detached(h);
+		return;
+	}
 	replay_cancel(h->journal);
 	if (h->has_response && h->job.stream != NULL &&
 	    (h->job.upstream.status != 200 || !response_scan_has_resumed(&h->scan))) {
@@ -238,11 +299,13 @@ void hrana_response_end(struct hrana_job *h)
 /* A client that has left without its baton cannot come back for its transaction. But a cursor sends its baton first. */
 void hrana_response_drop(struct hrana_job *h)
 {
-	const char *baton = h->scan.has_baton ? h->scan.baton : h->journal->baton;
+	const bool is_scan_current = h->scan.has_baton && h->replay_count == h->journal->replay_count;
+	const char *baton = is_scan_current ? h->scan.baton : h->journal->baton;
 
 	replay_cancel(h->journal);
-	if (strcmp(baton, h->passed_baton) != 0)
+	if (h->has_passed_baton && is_scan_current && response_scan_has_resumed(&h->scan) &&
+	    !h->outcome.plan.may_commit)
+		keep_journal(h, false);
+	else if (strcmp(baton, h->passed_baton) != 0)
 		background_close(h->job.proxy, job_shared_headers(&h->job), baton);
-	else if (h->has_passed_baton && !h->outcome.plan.may_commit)
-		keep_journal(h);
 }

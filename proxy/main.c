@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/base/log.h"
+#include "common/base/memory.h"
 #include "common/config/bind.h"
 #include "common/file/notify_socket.h"
 #include "common/wire/exit_code.h"
@@ -21,6 +22,16 @@
 #define CLOSE_MS          2000
 #define CLOSE_POLL_MS     10
 #define STOP_GRACE_MS     30000 /* the default of query.timeout_ms */
+
+#define UNREAD_BYTES_MAX ((size_t)256 << 20) /* of all responses; beyond it, no cursor is read ahead */
+
+static void limit_unread_responses(void)
+{
+	struct memory_limits limits = *memory_get_limits();
+
+	limits.held_bytes = UNREAD_BYTES_MAX;
+	memory_set_limits(limits);
+}
 
 /* Each client may need a connection to the cluster too. */
 static unsigned fit_connections(void)
@@ -95,6 +106,7 @@ int main(int argc, char **argv)
 	proxy_options_parse(options, argc, argv);
 	p->options = options;
 	log_init("grizzly-proxy", LOG_LEVEL_INFO);
+	limit_unread_responses();
 	signal(SIGPIPE, SIG_IGN);
 	sigemptyset(&signals);
 	sigaddset(&signals, SIGTERM);

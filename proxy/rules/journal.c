@@ -47,6 +47,16 @@ struct journal *journals_find(struct journals *t, const char *token, const char 
 	return NULL;
 }
 
+struct journal *journals_find_by_key(struct journals *t, const char *token, uint64_t key)
+{
+	struct journal *j;
+
+	LIST_FOREACH(j, &t->buckets[key % JOURNAL_BUCKETS], chained)
+		if (baton_parse(j->clients_baton).key == key && auth_same_token(j->token, token))
+			return j;
+	return NULL;
+}
+
 struct journal *journals_find_obsolete(struct journals *t, uint64_t now_ms)
 {
 	const uint64_t age_ms_max = t->bytes > JOURNALS_BYTES_MAX / 2 ? IDLE_MS : FORGOTTEN_MS;
@@ -135,6 +145,16 @@ void journal_stop(struct journals *t, struct journal *j)
 	}
 }
 
+void journal_overflow(struct journals *t, struct journal *j)
+{
+	t->overflows++;
+	j->replay_failure.kind = FAILURE_REPORTED;
+	query_error_set(&j->replay_failure.error, QUERY_STREAM_EXPIRED,
+			"the transaction has expired or has met a failover, and was undone; it exceeds the memory that "
+			"grizzly-proxy has for replays. Send ROLLBACK to go on");
+	journal_stop(t, j);
+}
+
 static size_t bytes_of_hints(const struct step_hint *hints, size_t count)
 {
 	size_t bytes = hints != NULL ? count * sizeof(*hints) : 0;
@@ -153,13 +173,7 @@ static struct journal_entry *add_entry(struct journals *t, struct journal *j, st
 	if (j->entry_bytes + bytes <= JOURNAL_BYTES_MAX && t->bytes + size_of(j) + bytes <= JOURNALS_BYTES_MAX)
 		e = malloc(sizeof(*e) + span_len(body));
 	if (e == NULL) {
-		t->overflows++;
-		j->replay_failure.kind = FAILURE_REPORTED;
-		query_error_set(
-		    &j->replay_failure.error, QUERY_STREAM_EXPIRED,
-		    "the transaction has expired or has met a failover, and was undone; it exceeds the memory that "
-		    "grizzly-proxy has for replays. Send ROLLBACK to go on");
-		journal_stop(t, j);
+		journal_overflow(t, j);
 		return NULL;
 	}
 	*e = (struct journal_entry){.form = FORM_V3_PIPELINE, .len = span_len(body)};

@@ -73,6 +73,8 @@ bool baton_names_stream(const char *text);
 
 void journals_init(struct journals *t);
 struct journal *journals_find(struct journals *t, const char *token, const char *baton);
+/* Finds it by any baton of the same transaction. */
+struct journal *journals_find_by_key(struct journals *t, const char *token, uint64_t key);
 /* Returns an idle journal that should be freed, because of its age or the limit on memory, or NULL. */
 struct journal *journals_find_obsolete(struct journals *t, uint64_t now_ms);
 
@@ -82,6 +84,9 @@ void journal_free(struct journals *t, struct journal *j); /* It has no running r
 
 /* Gives up the entries, until the stream's next transaction. */
 void journal_stop(struct journals *t, struct journal *j);
+
+/* The same because of a limit on memory, which the client is told if it loses the transaction. */
+void journal_overflow(struct journals *t, struct journal *j);
 
 /* A request that has been executed. */
 struct journal_update {

@@ -8,6 +8,7 @@
 
 #include <string.h>
 
+#include "common/sql/lexer.h"
 #include "engine/transaction/effects.h"
 
 static bool has_kind(const struct pipeline_step *step, enum sql_kind kind)
@@ -70,13 +71,27 @@ static bool runs_without_stream(const struct pipeline *p, const struct baton *ba
 	return false;
 }
 
-/* Every way to create one has the word TEMP or TEMPORARY, or the schema temp. */
+/* Every way to create a temporary object has CREATE TEMP, CREATE TEMPORARY or the schema temp, or needs an earlier one. */
+static bool names_temporary(const char *sql)
+{
+	struct sql_lexer l = {sql, sql + strlen(sql)};
+	struct sql_token t;
+
+	while (sql_token_next(&l, &t)) {
+		if (sql_token_is_word(&t, "CREATE") && (sql_comes_next(l, "TEMP") || sql_comes_next(l, "TEMPORARY")))
+			return true;
+		if (sql_token_is_named(&t, "temp") && sql_take_mark(&l, '.'))
+			return true;
+	}
+	return false;
+}
+
 static bool may_create_temporary(const struct pipeline_step *step)
 {
 	if (step->has_sql_id)
 		return true;
 	return (step->kind == STEP_SEQUENCE || sql_may_change_schema(step->text.kind)) &&
-	       strcasestr(step->statement.sql, "temp") != NULL;
+	       names_temporary(step->statement.sql);
 }
 
 /* Whether the step is a read whose rows the program wants, unlike a driver's test for autocommit mode. */

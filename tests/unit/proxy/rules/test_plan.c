@@ -142,3 +142,33 @@ UNIT_TEST(a_cursor_becomes_a_pipeline_only_for_its_key)
 
 	CHECK_ALL(examples);
 }
+
+static bool may_leave_temporaries(const char *body)
+{
+	struct journal *j = journal_create("token", NULL);
+	struct journals journals;
+	struct query_error error;
+	struct pipeline p;
+	bool result;
+
+	journals_init(&journals);
+	UNIT_EQ(pipeline_parse(&p, body, strlen(body), FORM_V3_PIPELINE, &(struct query_request_limits){0}, &error),
+		QUERY_OK);
+	plan_request(&p, &(struct baton){0}, j, true, false);
+	result = j->may_have_temporaries;
+	pipeline_fini(&p);
+	journal_free(&journals, j);
+	return result;
+}
+
+UNIT_TEST(temporary_objects_are_recognised_by_their_tokens)
+{
+	CU_ASSERT(may_leave_temporaries(PIPELINE(RUN("create/**/temp table x(n)"))));
+	CU_ASSERT(may_leave_temporaries(PIPELINE(RUN("CREATE TEMPORARY VIEW v AS SELECT 1"))));
+	CU_ASSERT(may_leave_temporaries(PIPELINE(RUN("CREATE TABLE[Temp] . x(n)"))));
+	CU_ASSERT(may_leave_temporaries(PIPELINE(RUN("CREATE TABLE IF NOT EXISTS'temp'.x(n)"))));
+	CU_ASSERT(
+	    may_leave_temporaries(PIPELINE("{\"type\":\"sequence\",\"sql\":\"SELECT 1;CREATE TABLE temp.x(n)\"}")));
+	CU_ASSERT(!may_leave_temporaries(PIPELINE(RUN("CREATE TABLE x(attempts)"))));
+	CU_ASSERT(!may_leave_temporaries(PIPELINE(RUN("CREATE TABLE temp(temp DEFAULT 'temp.x') -- CREATE TEMP"))));
+}
