@@ -76,7 +76,7 @@ class Repository:
         directory.mkdir(exist_ok=True)
         (directory / "main.c").write_text(PROGRAM)
         run(["cc", "-w", "-DSTATUS=%d" % status, *flags, "-o", "grizzly", "main.c"], directory)
-        for program in (*PROGRAMS, "grizzly-sink"):
+        for program in (*PROGRAMS, "grizzly-proxy", "grizzly-sink"):
             shutil.copy(directory / "grizzly", directory / program)
 
     def commit(self):

@@ -35,9 +35,6 @@ OMITTED = {
         hosts/hosts_names/ hosts/hosts_regions/ hosts/hosts_renewal/ supervisor/accidents/ supervisor/failover/
         supervisor/numbers/ gateway/full_sockets/ gateway/applications/work_ query/crashes/ query/greedy/""",
     "random tests, whose expected results come from SQLite": "*/*_diff/ feed/feed_random/ transaction/parallel_random/",
-    "they wait for the automatic statistics that gave wrong results in 0.5.0, and that now need a setting": """
-        query/statistics/the_master_gathers query/statistics/statistics_ query/statistics/new_statistics
-        query/statistics/each_partition""",
     "any new option or metric would fail them": "./docs/*_are_all_ supervisor/service/completion_offers",
 }
 
@@ -86,7 +83,7 @@ def prepare(commit: str, build_dir: str, place: pathlib.Path) -> None:
     if tree.exists():
         shutil.rmtree(tree)
     export_tree(SOURCE_DIR, commit, str(tree))
-    take(build_dir, place, (*PROGRAMS, "grizzly", "grizzly-sink"))
+    take(build_dir, place, (*PROGRAMS, "grizzly", "grizzly-proxy", "grizzly-sink"))
     if os.path.isdir(os.path.join(build_dir, "packaging")):
         shutil.copytree(os.path.join(build_dir, "packaging"), place / "packaging", dirs_exist_ok=True)
     # The scripts are commands too, so ours are the ones to test.

@@ -183,7 +183,7 @@ def a_host_takes_over_the_roles_and_one_with_other_roles_is_a_problem(ctx):
                             for m in messages_about_roles(host)] == [True], 20, "roles_differ")
 
 
-@scenario(start=False, timeout_s=900, long=True)
+@scenario(start=False, timeout_s=900, long=True, full_only="builds a second old release")
 def release_0_5_refuses_the_new_tokens_and_still_revokes_others(ctx):
     old = release(ctx, "c87a081c")
     c = start_build(ctx, ctx.build_dir, replicas=1)

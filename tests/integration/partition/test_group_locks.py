@@ -261,7 +261,7 @@ def a_lock_follows_ddl_and_statements_on_the_writers(ctx, claims):
             later.result()
 
 
-@scenario(start=False, long=True)
+@scenario(start=False, timeout_s=900, long=True, full_only="builds a second old release")
 def a_partition_without_row_locks_refuses_them(ctx):
     g = Group(ctx, 1, settings={"query": {"group_claims": True}})
     g.add(start_build(ctx, release(ctx, "c87a081c"), g[1]))  # 0.5.0

@@ -123,7 +123,8 @@ def start_release_5(ctx, replicas):
     return c
 
 
-@scenario(start=False, cases={"replaced": (True,), "removed": (False,)}, timeout_s=900, long=True)
+@scenario(start=False, cases={"replaced": (True,), "removed": (False,)}, timeout_s=900, long=True,
+          full_only="builds a second old release")
 def padded_statistics_of_an_idle_cluster_are(ctx, is_forced):
     c = start_release_5(ctx, replicas=0)
     c.ok("CREATE TABLE names(name COLLATE NOCASE UNIQUE)")  # No SQLite gets statistics by default now.
@@ -136,7 +137,7 @@ def padded_statistics_of_an_idle_cluster_are(ctx, is_forced):
     assert stats(c, "analyzed") == own and c.query("PRAGMA schema_version").value == version
 
 
-@scenario(start=False, timeout_s=900, long=True)
+@scenario(start=False, timeout_s=900, long=True, full_only="builds a second old release")
 def an_older_member_gets_no_statistics(ctx):
     c = start_release_5(ctx, replicas=2)
     c.wait_all_up()

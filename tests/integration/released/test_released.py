@@ -22,6 +22,7 @@ BEARS = ("SELECT count(*), sum(length(photo)), sum(kg), (SELECT count(*) FROM si
          "(SELECT count(*) FROM bear WHERE json_extract(tags,'$.den') = 4) FROM bear")
 ORDERS = "SELECT count(*), sum(id), sum(amount) FROM orders"
 INSERT_ORDERS = "INSERT INTO orders(customer,amount) VALUES (2,7),(1,7) RETURNING id"
+INSERT_TICKET = "INSERT INTO ticket(n) VALUES (random() % 1000) RETURNING id, n"
 NOTES = "SELECT t FROM note ORDER BY rowid"
 
 
@@ -329,8 +330,8 @@ def group_of_0_4_0_is_restored_from(ctx, arguments, orders):
     assert restore_group(ctx, *arguments).query(ORDERS).rows == [orders]
 
 
-def keyed(c, key, baton=None):
-    s = open_stream(c, prefix="/parallel/v3")
+def keyed(c, key, baton=None, token=None):
+    s = open_stream(c, prefix="/parallel/v3", token=token)
     s.headers, s.baton = {"Grizzly-Idempotency-Key": key}, baton
     return s
 
@@ -344,7 +345,7 @@ def cluster_and_idempotency_keys_of_0_5_0(ctx):
     c = cluster_in(ctx, enter(ctx, "0.5.0") / "data").start()
     assert c.query(BEARS).rows == [[301, 5672, 75860.5, 80, 180, 42, 33]]
     key = "01a2cb3e122770008000000000000001"
-    assert keyed(c, key).rows("INSERT INTO ticket(n) VALUES (random() % 1000) RETURNING id, n") == [(1, -866)]
+    assert keyed(c, key).rows(INSERT_TICKET) == [(1, -866)]
     with fails("BAD_REQUEST", http=400):
         keyed(c, key).run("INSERT INTO ticket(n) VALUES (1)")
     assert c.query("SELECT id FROM ticket ORDER BY id").rows == [[1], [1002], [1003]]
@@ -421,3 +422,60 @@ def group_of_0_5_0_ends_its_migration_and_keeps_its_tokens(ctx):
     assert "id" in entry and c.query("SELECT count(*) FROM visit").value == 20
     assert {("boss", "admin"), ("app", "read"), ("app", "write")} <= listed_tokens(c)
     wait_reported(c, "problems", "token_exposed")
+
+
+@scenario(start=False)
+def roles_and_revoked_writes_of_0_6_0(ctx):
+    data = enter(ctx, "0.6.0") / "data"
+    c = cluster_in(ctx, data).start()
+    ranger = "gz_gc1B7BDftZuEzMXOLSAQbXSWzwToscOnL6kTSZRwkiQ"
+    assert {("deploy", "migrate"), ("watch", "monitor"), ("copy", "backup"), ("ranger", "Rangers"),
+            ("orphan", "(undefined)")} <= listed_tokens(c)
+    statuses = [tokens.ask(c, ranger, "SELECT * FROM " + table).http for table in ("sight", "heavy", "bear")]
+    assert statuses == [200, 200, 403]
+    audit = data / "log" / "audit.jsonl"
+    c.wait(lambda: audit.exists() and '"denied"' in audit.read_text(), 20, "the refusal in the audit log")
+
+    assert keyed(c, "released-2", token=ranger).rows(INSERT_TICKET) == [(1101, 177)]
+    with fails("BAD_REQUEST", http=400):
+        keyed(c, "released-7", token=ranger).run(INSERT_TICKET)
+    c.query(INSERT_TICKET, request_id="released-6").must_fail(400, "BAD_REQUEST")
+    assert c.query("SELECT count(*) FROM ticket").value == 1
+    with fails("GONE", http=410):
+        keyed(c, "01a2d3b1bb3170008000000000000002").run("UPDATE job SET state=state+1 WHERE id=1")
+    check_receipt_and_tokens(c, 4, ("reader", "read"))
+
+
+@scenario(start=False)
+def rows_statistics_feed_and_archive_of_0_6_0(ctx):
+    top = enter(ctx, "0.6.0")
+    for name, goal, sights in ("early", ["--to-lsn", "16"], 40), ("late", ["--to-end"], 80):
+        assert count(restore(ctx, name, "backup.db", "--archive", "data/archive", *goal), "sight") == sights
+    c = cluster_in(ctx, top / "data").start()
+    assert c.query(BEARS).rows == [[301, 5672, 75060.5, 80, 188, 42, 33]]
+    assert "track_spot" in c.query("EXPLAIN QUERY PLAN SELECT * FROM track WHERE kind = 1 AND spot = 5").text
+    assert c.query("SELECT stat FROM sqlite_stat1 WHERE idx = 'bear_den'").value == "301 31"
+    for access in "INDEXED BY rule_glob", "NOT INDEXED":
+        assert c.query("SELECT pattern FROM rule %s WHERE like_to_glob(pattern) = 'a?[*][[][?]'"
+                       % access).rows == [["a_*[?"]]
+    events = events_in(top / "events.jsonl")
+    assert events and feed.events(c.client(), after="oldest") == events
+
+
+@scenario(start=False)
+def group_of_0_6_0_with_locks_roles_and_revoked_writes(ctx):
+    baton = "8200040000000000020000000000000005000000000000000091d65e8adae95192533ab74113fb3467bf"
+    teller = "gz_ni6vYNL7hmtR4LwQY0mKaojCZr5M0zuvLoAaqoovi7s"
+    changed = "SELECT id, balance FROM customer WHERE balance <> 100 ORDER BY id"
+    for c in start_group(ctx, enter(ctx, "0.6.0") / "group", 19510):
+        keyed(c, "released-5", baton).run("COMMIT")
+        assert c.query(changed).rows == [[1, 110], [2, 90]]
+        wait_nothing_prepared(c)
+        s = open_stream(c, prefix="/parallel/v3").run("BEGIN")
+        assert s.rows(changed + " FOR UPDATE NOWAIT") == [(1, 110), (2, 90)]
+        s.run("ROLLBACK")
+        for request_id in "released-8", "released-6":
+            c.query(INSERT_ORDERS, request_id=request_id).must_fail(400, "BAD_REQUEST")
+        assert c.query(ORDERS).rows == [[2, 524547, 14]] and c.query(NOTES).rows == [["paid"]]
+        assert tokens.ask(c, teller, "UPDATE customer SET balance = balance").http == 200
+        assert tokens.ask(c, teller, ORDERS).http == 403

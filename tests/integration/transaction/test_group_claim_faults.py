@@ -132,7 +132,7 @@ def a_reload_applies_the_setting_to_the_new_transactions_of_one_router(ctx):
     assert g.query(READ % near).value == 2
 
 
-@scenario(start=False, timeout_s=600, long=True)
+@scenario(start=False, timeout_s=600, long=True, full_only="builds a second old release")
 def a_partition_of_release_0_5_gets_key_locks(ctx):
     old = release(ctx, "c87a081c")
     g = Group(ctx, 1, settings={"query": {**PATIENT, "group_claims": True}})
