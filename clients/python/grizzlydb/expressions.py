@@ -1,18 +1,11 @@
 """Finds the operators and function calls in a statement's text, and rewrites LIKE. Pure."""
 from __future__ import annotations
 
-import re
 import sqlite3
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from .sql_text import _COMMENT, _NAME, _QUOTED, _unquote
-
-_NUMBER = r"(?:\d[\d_]*\.?|\.\d)\w*"  # The sign of an exponent counts as an operator, which does no harm.
-_SYMBOL = r"->>|->|<>|<=|>=|<<|>>|\|\||[^\s\ufeff]"
-_TOKEN = re.compile(
-    rf"{_COMMENT}|(?P<word>[xX]'\w*'|{_QUOTED}|{_NUMBER}|\?\d*|(?!\ufeff)[:@]?{_NAME})|(?P<symbol>{_SYMBOL})",
-    re.S | re.A)
+from .sql_tokens import TOKEN, fold, unquote
 
 # An operand or a name follows each of these reserved words.
 _RESERVED = frozenset("""ALL AND AS BETWEEN CASE COLLATE DEFAULT DISTINCT ELSE ESCAPE EXISTS FROM HAVING IN INTO IS JOIN
@@ -34,16 +27,11 @@ class Token(NamedTuple):
     follows_operand: bool  # A NOT between them does not count.
 
 
-def fold(name: str) -> str:
-    """As in SQLite, only ASCII has a case."""
-    return name.encode().upper().decode()
-
-
 def tokenize(sql: str) -> list[Token]:
     """Leaves out comments and leading semicolons, and adds a semicolon of no length at the end."""
     tokens: list[Token] = []
     follows_operand = False
-    for match in _TOKEN.finditer(sql):
+    for match in TOKEN.finditer(sql):
         text = fold(match[0])
         if match.lastgroup is None or (text == ";" and not tokens):
             continue
@@ -70,7 +58,7 @@ def called_functions(tokens: list[Token]) -> Iterator[str]:
     for i, token in enumerate(tokens[:-1]):
         is_operator = token.follows_operand and token.text in _CALLING_OPERATORS
         if is_operator or token.text in _CALLING_KEYWORDS or _is_call(tokens, i):
-            yield _unquote(token.text)
+            yield unquote(token.text)
 
 
 def _refusal(form: str, remedy: str) -> sqlite3.Error:
@@ -98,7 +86,7 @@ def _like_edits(tokens: list[Token]) -> Iterator[tuple[int, int, str]]:
         if text == "LIKE" and token.follows_operand:
             nesting.append(text)
             yield token.start, token.end, "GLOB like_to_glob("
-        elif _unquote(text) == "LIKE" and _is_call(tokens, i):
+        elif unquote(text) == "LIKE" and _is_call(tokens, i):
             raise _refusal("the function like()", "use the operator")
         elif text in ("(", "CASE") or (text == "CONFLICT" and previous.text == "ON" and tokens[i + 1].text == "("):
             nesting.append(text)

@@ -7,21 +7,20 @@ from __future__ import annotations
 import re
 import sqlite3
 
-from .expressions import Token, called_functions, fold, make_like_case_sensitive, tokenize
-from .sql_text import Statement, _unquote, parse
+from .expressions import Token, called_functions, make_like_case_sensitive, tokenize
+from .sql_text import Statement, parse
+from .sql_tokens import fold, unquote
 
 # These arguments of sqlite3.connect() have no meaning for a cluster, so the frameworks ignore them.
 FILE_ARGUMENTS = ("cached_statements", "check_same_thread", "uri")
 
-# These match a statement's tokens, separated by one space.
-_LIKE_PRAGMA = re.compile(r"PRAGMA (?:MAIN \. )?CASE_SENSITIVE_LIKE (?:= ([\w.]+)|\( ([\w.]+) \))(?: ;)+")
+# This matches a statement's tokens, separated by one space.
 _CREATE_TABLE_AS = re.compile(r"CREATE (?:TEMP |TEMPORARY )?TABLE [^(]* AS ")
-_TRUE = re.compile(r"(?:ON|YES|TRUE)$|(?:0X0*[A-F]|(?:0X)?0*[1-9])")
 
 
 def _is_stored_in_schema(statement: Statement, tokens: list[Token]) -> bool:
     return statement.verb in ("CREATE", "ALTER") and not _CREATE_TABLE_AS.match(
-        " ".join(token.text if token.text == _unquote(token.text) else "NAME" for token in tokens))
+        " ".join(token.text if token.text == unquote(token.text) else "NAME" for token in tokens))
 
 
 class LocalSettings:
@@ -40,7 +39,10 @@ class LocalSettings:
         """Returns the statement to send. It is empty for a PRAGMA that only changes these settings."""
         statement = parse(sql)
         if statement.verb == "PRAGMA":
-            return parse("") if self._take_pragma(sql) else statement
+            if statement.argument != "CASE_SENSITIVE_LIKE" or statement.switch is None:
+                return statement
+            self._is_like_case_sensitive = statement.switch
+            return parse("")
         if self._functions:
             self._refuse_functions(sql)
         if self._is_like_case_sensitive and "LIKE" in sql.upper():
@@ -48,12 +50,6 @@ class LocalSettings:
             if not _is_stored_in_schema(statement, tokens):
                 return parse(make_like_case_sensitive(sql, tokens))
         return statement
-
-    def _take_pragma(self, sql: str) -> bool:
-        match = _LIKE_PRAGMA.fullmatch(" ".join(_unquote(token.text) for token in tokenize(sql)))
-        if match:
-            self._is_like_case_sensitive = bool(_TRUE.match(match[1] or match[2]))
-        return bool(match)
 
     def _refuse_functions(self, sql: str) -> None:
         """The server may have a function of the same name, but its results could differ from the program's."""

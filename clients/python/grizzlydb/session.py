@@ -43,6 +43,8 @@ class Session:
         self._download: Download | None = None  # may still occupy the connection
         self.insert_count = 0  # of statements that may have changed last_insert_rowid()
         self.is_read_committed = False  # If so, a plain BEGIN is a late one.
+        self.foreign_keys = True  # as on a SQLite connection; the server gets a change before the next transaction
+        self.default_foreign_keys = True  # the same without the changes in a framework's implicit transactions
 
     @property
     def in_transaction(self) -> bool:
@@ -64,6 +66,11 @@ class Session:
     def execute(self, statement: Statement, bound: str) -> Download | PipelineResponse | None:
         """bound is the result of statement.bind(). Returns None if the statement can have no result."""
         self.free_connection(will_roll_back=statement.kind is Kind.ROLLBACK)
+        if statement.switch is not None and statement.argument == "FOREIGN_KEYS":
+            self._set_foreign_keys(statement.switch)
+            return None
+        if statement.is_dml:
+            self._note_dml()
         if (transaction := self._stream.transaction) is not None:
             transaction.has_locks |= statement.lock is not Lock.NONE
             if transaction.is_postponed and not statement.needs_transaction:
@@ -71,6 +78,7 @@ class Session:
             elif transaction.is_implicit and not transaction.has_started and statement.prefers_autocommit:
                 self._stream.suspend()
         if statement.kind is Kind.READ:
+            self._sync_foreign_keys()
             download = Download(self._stream, bound)
             if statement.lock is not Lock.NONE and transaction is not None:
                 download.finish()  # A slow program would let the read time out, and lose its locks.
@@ -90,6 +98,7 @@ class Session:
         with self._own_transaction():
             for batch in _batches(statements):
                 self.free_connection()  # The program's iterator may have begun a read.
+                self._note_dml()
                 changes += sum(result.changes for result in self._send(batch, Kind.WRITE).results)
         return changes
 
@@ -101,6 +110,7 @@ class Session:
         """A framework has just sent a BEGIN that it omits on a SQLite file, so the program may still send its own."""
         assert self._stream.transaction is not None
         self._stream.transaction.implicit_mode = mode
+        self._stream.transaction.is_open_in_sqlite = False
 
     def commit(self) -> None:
         if self.in_transaction:
@@ -125,6 +135,7 @@ class Session:
         self._stream.resume()
 
     def _send(self, statements: list[str], kind: Kind) -> PipelineResponse:
+        self._sync_foreign_keys()
         if kind is Kind.WRITE and self._stream.transaction is not None:
             self._stream.transaction.implicit_mode = None
         response = self._stream.execute(self._stream.take_queued(statements), kind)
@@ -158,6 +169,32 @@ class Session:
             self.commit()
         finally:
             self.rollback()
+
+    # ---- PRAGMA foreign_keys
+
+    def _note_dml(self) -> None:
+        """Inside a savepoint sqlite3 sends no BEGIN, so RELEASE would end its transaction."""
+        if (transaction := self._stream.transaction) is not None and not transaction.savepoints:
+            transaction.is_open_in_sqlite = True
+
+    def _set_foreign_keys(self, is_on: bool) -> None:
+        """The setting lasts wherever SQLite would obey it. Elsewhere OFF applies until the end of the transaction."""
+        transaction = self._stream.transaction
+        if transaction is None:
+            self._stream.set_foreign_keys(is_on)
+            self.foreign_keys = self.default_foreign_keys = is_on
+        elif not transaction.is_open_in_sqlite and not transaction.savepoints:
+            if is_on and not self._stream.foreign_keys and transaction.may_restart:
+                self._stream.restart_with_foreign_keys()
+            self._stream.set_foreign_keys(is_on)
+            self.foreign_keys = is_on
+        elif self.foreign_keys and (transaction.has_started or not is_on):
+            self._send([parse(f"PRAGMA foreign_keys={int(is_on)}").bind()], Kind.REPEATABLE)
+
+    def _sync_foreign_keys(self) -> None:
+        transaction = self._stream.transaction
+        if self.foreign_keys != self._stream.foreign_keys and (transaction is None or not transaction.has_started):
+            self._stream.set_foreign_keys(self.foreign_keys)
 
     # ---- BEGIN, COMMIT and savepoints
 
@@ -193,7 +230,7 @@ class Session:
         can_change = current != "READONLY" and (mode in ("IMMEDIATE", "EXCLUSIVE") or not transaction.has_started)
         if not transaction.is_implicit or not (keeps_mode or can_change):
             raise sqlite3.OperationalError("cannot start a transaction within a transaction")
-        transaction.implicit_mode = None
+        transaction.implicit_mode, transaction.is_open_in_sqlite = None, True
         if keeps_mode:
             return
         transaction.begins_late = False

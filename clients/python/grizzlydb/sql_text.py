@@ -1,6 +1,7 @@
 """What the driver needs to know of SQL: a statement's kind, its parameters, and where it ends. Pure."""
 from __future__ import annotations
 
+import contextlib
 import enum
 import functools
 import itertools
@@ -11,33 +12,33 @@ from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from .sql_tokens import COMMENT, FLAGS, NAME, PARAMETER, PORT, QUOTED, QUOTES, TOKEN, fold, unquote
 from .values import encode, quote_json
 
 CACHED_LENGTH_MAX = 8192
 
-_COMMENT = r"--[^\n]*|/\*.*?(?:\*/|\Z)"
-_QUOTES = "'\"`["
-_QUOTED = r"""(?:'[^']*'?)+|(?:"[^"]*"?)+|(?:`[^`]*`?)+|\[[^\]]*\]?"""
-_NAME = r"[\w$\x80-\U0010ffff]+"
-_TOKEN = re.compile(rf"{_COMMENT}|({_QUOTED}|{_NAME}|[^\s\ufeff])", re.S | re.A)
-_SEMICOLON = re.compile(rf"{_COMMENT}|{_QUOTED}|(;)", re.S)
-# The port of host:port@table is no parameter.
-_PARAMETER = re.compile(rf"{_COMMENT}|{_QUOTED}|:\d+@|(\?\d*|(?:[:@]|(?<![\w$])\$){_NAME})", re.S | re.A)
-_REMOTE_TABLE = re.compile(rf"{_COMMENT}|{_QUOTED}|(:\d+@)", re.S | re.A)
-_LOCK_HINT = re.compile(rf"/\*grizzly FOR (?P<mode>UPDATE|SHARE)(?P<options>[^*]*)\*/|{_COMMENT}|{_QUOTED}", re.S)
-_FOR = re.compile(r"\bFOR\b", re.I | re.A)
+_SEMICOLON = re.compile(rf"{COMMENT}|{QUOTED}|{NAME}|{PORT}|{PARAMETER}|(;)", FLAGS)
+_PARAMETER = re.compile(rf"{COMMENT}|{QUOTED}|{NAME}|{PORT}|({PARAMETER})", FLAGS)
+_REMOTE_TABLE = re.compile(rf"{COMMENT}|{QUOTED}|{NAME}|({PORT})|{PARAMETER}", FLAGS)
+_LOCK_HINT = re.compile(rf"/\*grizzly FOR (?P<mode>UPDATE|SHARE)(?P<options>[^*]*)\*/|{COMMENT}|{QUOTED}", FLAGS)
+_FOR = re.compile(r"FOR\b", re.I | re.A)
+# No keyword has a digit. The frameworks' names for savepoints match, so they need no call of SQLite.
+_SURE_NAME = re.compile(r'[A-Z_]+\d\w*|"\w+"', FLAGS)
 
 # These match a statement's tokens, in upper case and separated by one space. NAME stands for a quoted token.
-_TRANSACTION = rf"(?: TRANSACTION(?: (?!TO ){_NAME})?)?"
+_ANY_NAME = rf"(?!(?:TO|TRANSACTION)(?: |$)){NAME}"
+_TRANSACTION = rf"(?: TRANSACTION(?: {_ANY_NAME})?)?"
 _BEGIN = re.compile(rf"BEGIN(?: (DEFERRED|IMMEDIATE|EXCLUSIVE|CONCURRENT|READONLY))?{_TRANSACTION}")
 _END = re.compile(rf"(?:COMMIT|END|ROLLBACK){_TRANSACTION}")
 _SAVEPOINT = re.compile(
-    rf"(?:SAVEPOINT|RELEASE(?: SAVEPOINT)?|ROLLBACK{_TRANSACTION} TO(?: SAVEPOINT)?) (?![\d$]){_NAME}")
+    rf"(?:SAVEPOINT|RELEASE(?: SAVEPOINT)?|ROLLBACK{_TRANSACTION} TO(?: SAVEPOINT)?) {_ANY_NAME}")
 _LOCK_CLAUSE = re.compile(r" FOR (?:NO KEY )?UPDATE(?: |$)")
-# The server ends foreign_keys = OFF and defer_foreign_keys with their transaction, so these belong inside it.
-_SESSION_PRAGMA = re.compile(r"PRAGMA (?:FOREIGN_KEYS = (?:ON|TRUE|YES|1)\b|(?!\w*FOREIGN_KEYS)\w+ =)")
 _CONTROL_TOKENS_MAX = 8
 _STORED_PRAGMAS = ("USER_VERSION", "APPLICATION_ID")
+# The driver follows these settings. Each query returns whether its setting is on.
+_SWITCHES = {"FOREIGN_KEYS": "PRAGMA foreign_keys", "CASE_SENSITIVE_LIKE": "SELECT 'a' NOT LIKE 'A'"}
+# A PRAGMA whose name ends like this only reads, so its argument is no new value.
+_QUERY_PRAGMAS = ("_CHECK", "_INFO", "_LIST", "_XINFO")
 
 
 class Kind(enum.Enum):
@@ -61,6 +62,7 @@ class Lock(enum.Enum):
 
 
 _DML = ("INSERT", "REPLACE", "UPDATE", "DELETE")
+_QUERIES = ("SELECT", "VALUES", *_DML)
 _KINDS = {
     "": Kind.EMPTY,
     **dict.fromkeys(("SELECT", "VALUES", "EXPLAIN", "SHOW"), Kind.READ),
@@ -74,11 +76,13 @@ _SAVEPOINT_KINDS = {"SAVEPOINT": Kind.SAVEPOINT, "RELEASE": Kind.RELEASE, "ROLLB
 class Statement:
     kind: Kind
     verb: str  # in upper case; after WITH, that of the main statement
-    argument: str  # the mode of BEGIN, or the name of a savepoint; in upper case and without quotes
+    argument: str  # the mode of BEGIN, or the name of a savepoint or a PRAGMA; in upper case and without quotes
     parameter_count: int
     parameter_names: tuple[str, ...] | None  # with their prefix; None: a parameter has no name
     json: str  # the beginning of Hrana's object for it
     lock: Lock
+    sets_pragma: bool
+    switch: bool | None  # the value that it gives to one of _SWITCHES
 
     @property
     def is_dml(self) -> bool:
@@ -88,14 +92,14 @@ class Statement:
     def needs_transaction(self) -> bool:
         """It may write or lock, or its effect ends with the transaction."""
         if self.kind is Kind.REPEATABLE and self.verb == "PRAGMA":
-            return "DEFER_FOREIGN_KEYS" in self.json.upper()
+            return self.argument == "DEFER_FOREIGN_KEYS"
         return self.kind is not Kind.READ or self.lock is not Lock.NONE
 
     @property
     def prefers_autocommit(self) -> bool:
         """In a transaction, VACUUM fails, and a PRAGMA with a setting makes the first write take the write lock."""
         if self.kind is Kind.REPEATABLE and self.verb == "PRAGMA":
-            return bool(_SESSION_PRAGMA.match(" ".join(_tokens(json.loads(self.json + "}")["sql"]))))
+            return self.sets_pragma and not self.needs_transaction
         return self.verb == "VACUUM"
 
     def bind(self, parameters: Any = ()) -> str:
@@ -124,8 +128,8 @@ class Statement:
 
 
 def _tokens(sql: str) -> Iterator[str]:
-    """Yields them in upper case, without comments and leading semicolons. As in SQLite, only ASCII has a case."""
-    tokens = (match[1].encode().upper().decode() for match in _TOKEN.finditer(sql) if match[1])
+    """Yields them in upper case, without comments and leading semicolons."""
+    tokens = (fold(match[0]) for match in TOKEN.finditer(sql) if match.lastgroup)
     return itertools.dropwhile(";".__eq__, tokens)
 
 
@@ -133,16 +137,23 @@ def _verb_after_with(tokens: Iterator[str]) -> str:
     depth, previous = 0, ""
     for token in tokens:
         if depth == 0 and previous == ")" and token not in ("AS", ","):
-            return token
+            return token if token in _QUERIES else "WITH"
         depth += (token == "(") - (token == ")")
         previous = token
     return "WITH"
 
 
-def _unquote(name: str) -> str:
-    if name[0] == "[":
-        return name[1:-1]
-    return name[1:-1].replace(name[0] * 2, name[0]) if name[0] in _QUOTES else name
+def _ask_sqlite(*sqls: str) -> list[Any] | None:
+    """Runs them on an empty database. Returns the rows of the last, or None if one is invalid."""
+    with contextlib.closing(sqlite3.connect(":memory:")) as local:
+        try:
+            return [local.execute(sql).fetchall() for sql in sqls][-1]
+        except (sqlite3.Error, sqlite3.Warning):
+            return None
+
+
+def _is_name(token: str) -> bool:
+    return bool(_SURE_NAME.fullmatch(token)) or _ask_sqlite("SAVEPOINT " + token) is not None
 
 
 def _classify_control(verb: str, tokens: Iterator[str]) -> tuple[Kind, str]:
@@ -151,22 +162,32 @@ def _classify_control(verb: str, tokens: Iterator[str]) -> tuple[Kind, str]:
         words.pop()
     if any(token != ";" for token in tokens):
         return Kind.OTHER, ""
-    text = " ".join("NAME" if word[0] in _QUOTES else word for word in words)
+    if not all(word in ("TRANSACTION", "TO", "SAVEPOINT") or _is_name(word) for word in words[1:]):
+        return Kind.OTHER, ""
+    text = " ".join("NAME" if word[0] in QUOTES else word for word in words)
     if match := _BEGIN.fullmatch(text):
         return Kind.BEGIN, match[1] or ""
     if _END.fullmatch(text):
         return Kind.ROLLBACK if verb == "ROLLBACK" else Kind.COMMIT, ""
-    if _SAVEPOINT.fullmatch(text):
-        return _SAVEPOINT_KINDS[verb], _unquote(words[-1])
+    if _SAVEPOINT.fullmatch(text) and not text.endswith(("RELEASE SAVEPOINT", " TO SAVEPOINT")):
+        return _SAVEPOINT_KINDS[verb], unquote(words[-1])
     return Kind.OTHER, ""  # The server reports the syntax error.
 
 
-def _stores_value(tokens: Iterator[str]) -> bool:
-    """The tokens follow PRAGMA."""
+def _read_pragma(tokens: Iterator[str]) -> tuple[str, bool]:
+    """The tokens follow PRAGMA. Returns its name, and whether it gets a new value."""
     words = list(itertools.islice(tokens, 4))
     if words[1:2] == ["."]:
         del words[:2]
-    return len(words) > 1 and _unquote(words[0]) in _STORED_PRAGMAS and words[1] in ("=", "(")
+    name = unquote(words[0]) if words else ""
+    return name, words[1:2] in (["="], ["=="], ["("]) and not name.endswith(_QUERY_PRAGMAS)
+
+
+def _read_switch(sql: str, name: str) -> bool | None:
+    """None: the statement is invalid, which the server reports."""
+    statements = [text for text in split_script(sql) if any(_tokens(text))]
+    rows = _ask_sqlite(statements[0], _SWITCHES[name]) if len(statements) == 1 else None
+    return bool(rows[0][0]) if rows else None
 
 
 def may_name_remote_table(bound: str) -> bool:
@@ -215,7 +236,7 @@ def enforce_lock_hints(sql: str) -> str:
 def _find_lock(sql: str) -> Lock:
     if not _FOR.search(sql):
         return Lock.NONE
-    if _LOCK_CLAUSE.search(" ".join("NAME" if token[0] in _QUOTES else token for token in _tokens(sql))):
+    if _LOCK_CLAUSE.search(" ".join("NAME" if token[0] in QUOTES else token for token in _tokens(sql))):
         return Lock.EXPLICIT
     return Lock.ADVISORY if any(match["mode"] == "UPDATE" for match in _LOCK_HINT.finditer(sql)) else Lock.NONE
 
@@ -227,16 +248,19 @@ def _parse(sql: str) -> Statement:
     verb = next(tokens, "")
     if verb == "WITH":
         verb = _verb_after_with(tokens)
-    kind, argument = _KINDS.get(verb, Kind.OTHER), ""
+    kind, argument, sets_pragma = _KINDS.get(verb, Kind.OTHER), "", False
     if verb in ("BEGIN", "COMMIT", "END", *_SAVEPOINT_KINDS):
         kind, argument = _classify_control(verb, tokens)
     elif verb == "ALTER" and next(tokens, "") != "TABLE":
         kind = Kind.OTHER
-    elif verb == "PRAGMA" and _stores_value(tokens):
-        kind = Kind.WRITE
-    lock = _find_lock(sql) if verb in ("SELECT", "VALUES", *_DML) else Lock.NONE
+    elif verb == "PRAGMA":
+        argument, sets_pragma = _read_pragma(tokens)
+        if sets_pragma and argument in _STORED_PRAGMAS:
+            kind = Kind.WRITE
+    switch = _read_switch(sql, argument) if sets_pragma and argument in _SWITCHES else None
+    lock = _find_lock(sql) if verb in _QUERIES else Lock.NONE
     fields = '{"sql":' + quote_json(sql) + (',"lock":"advisory"' if lock is Lock.ADVISORY else "")
-    return Statement(kind, verb, argument, *_find_parameters(sql), fields, lock)
+    return Statement(kind, verb, argument, *_find_parameters(sql), fields, lock, sets_pragma, switch)
 
 
 _parse_cached = functools.lru_cache(maxsize=512)(_parse)

@@ -37,6 +37,7 @@ FRESH_KEY_S = 0.25  # With its default bounds, the cluster cannot store and disc
 _COMMIT = ('{"sql":"COMMIT"',)
 _ROLLBACK = ('{"sql":"ROLLBACK"',)
 _FENCE = ('{"sql":"END"',)  # commits too, but is another request than _COMMIT
+_FOREIGN_KEYS = {True: '{"sql":"PRAGMA foreign_keys=ON"', False: '{"sql":"PRAGMA foreign_keys=OFF"'}
 _IS_REPLAY = ',"is_replay":true'
 # Without an unknown outcome, these errors of a COMMIT prove that no earlier copy with its baton has committed.
 _SETTLING = ("STREAM_EXPIRED", "SQLITE_BUSY", "SQLITE_ABORT", "CANCELLED")
@@ -54,6 +55,7 @@ class Stream:
         self.transport = transport
         self.transaction: Transaction | None = None
         self.suspended: Transaction | None = None  # A statement runs outside it.
+        self.foreign_keys = True  # the server's setting between transactions
         self._baton: str | None = None
         self._failed: Response | None = None  # Its baton counts only if the request is not sent again.
         self._pid = os.getpid()
@@ -80,7 +82,7 @@ class Stream:
         """After fork(), the child must neither continue nor end the parent's transaction."""
         if self._pid == os.getpid():
             return
-        self._pid, self._baton = os.getpid(), None
+        self._pid, self._baton, self.foreign_keys = os.getpid(), None, True
         if self.transaction is not None and self.transaction.has_started:
             self.transaction.has_started = False
             self.transaction.loss = Failure(CONNECTION, "the transaction belongs to the parent process")
@@ -227,6 +229,37 @@ class Stream:
                 return False
         return retries.wait(failure, is_in_doubt=is_in_doubt)
 
+    # ---- PRAGMA foreign_keys
+
+    def set_foreign_keys(self, is_on: bool) -> None:
+        """In a transaction that the server knows, the setting ends with that transaction."""
+        precedes_transaction = self.transaction is not None and not self.transaction.has_started
+        if precedes_transaction:
+            self.suspend()
+        try:
+            response = self.execute(self.take_queued([_FOREIGN_KEYS[is_on]]), Kind.REPEATABLE)
+            if response.error is not None:
+                raise response.error.to_exception()
+            if self.transaction is None:
+                self.foreign_keys = is_on
+        finally:
+            if precedes_transaction:
+                self.resume()
+
+    def restart_with_foreign_keys(self) -> None:
+        """The server ignores ON in a transaction that began with OFF. So this has the transaction replayed as one that
+        began with ON, and whose first statement was OFF."""
+        transaction = self.transaction
+        assert transaction is not None and not self.foreign_keys
+        transaction.has_unlogged_request = True  # An exception from here on loses the transaction.
+        try:
+            self.rollback()
+            self.set_foreign_keys(True)
+        finally:
+            self.transaction, transaction.first_baton = transaction, self._baton
+        transaction.insert_after_begin(_FOREIGN_KEYS[False])
+        transaction.needs_replay, transaction.has_unlogged_request = True, False
+
     # ---- writes outside a transaction
 
     def _write_alone(self, statements: Sequence[str], key: Key | None) -> PipelineResponse:
@@ -305,7 +338,7 @@ class Stream:
             else:
                 response = PipelineResponse(self.transport, self._baton, entry.statements, entry.replay_values,
                                             members=members)
-            if self._accept(response).digest() != entry.digest or response.is_autocommit:
+            if entry.digest not in (None, self._accept(response).digest()) or response.is_autocommit:
                 raise Failure(RESULT_CHANGED, "the transaction was lost in a failover or a timeout, and a statement "
                               "had another result when it was replayed; roll it back and try again")
             if has_lock_receipt(entry.replay_values) and not has_lock_receipt(response.replay_values):

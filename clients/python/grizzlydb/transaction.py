@@ -22,7 +22,7 @@ class LogEntry:
     statements: Sequence[str]
     is_read: bool
     replay_values: Sequence[str | None]
-    digest: bytes
+    digest: bytes | None  # None: the program has seen nothing of it.
 
 
 class Transaction:
@@ -35,6 +35,7 @@ class Transaction:
         self.begins_late = False  # READ COMMITTED: BEGIN stays queued until the first write or lock.
         # The mode of a BEGIN that sqlite3 would not have sent yet. A write or the program's own BEGIN resets it.
         self.implicit_mode: str | None = None
+        self.is_open_in_sqlite = True  # False: sqlite3 would not have sent the BEGIN yet, even after DDL.
         self.has_started = False  # The server may know it.
         self.has_written = False
         self.has_locks = False  # It has asked for a lock, which the server may have refused or ignored.
@@ -50,6 +51,11 @@ class Transaction:
     @property
     def may_replay(self) -> bool:
         return self.log is not None and (self._log_bytes <= LARGE_LOG_BYTES or self.replay_count < LARGE_REPLAYS_MAX)
+
+    @property
+    def may_restart(self) -> bool:
+        """It has run statements, and a replay with other settings would risk neither a lock nor a generated key."""
+        return bool(self.log) and not self.has_locks and self.first_change is None and self.find_loss() is None
 
     @property
     def is_postponed(self) -> bool:
@@ -86,6 +92,13 @@ class Transaction:
             is_read = isinstance(response, CursorResponse)
             self.log.append(LogEntry(statements, is_read, response.replay_values, response.digest()))
         self.has_unlogged_request = False
+
+    def insert_after_begin(self, statement: str) -> None:
+        """Adds a statement without a result to the log. It takes the place of BEGIN, so that the digest stays valid."""
+        assert self.log
+        begin, *rest = self.log[0].statements
+        self.log[0].statements = [statement, *rest]
+        self.log.insert(0, LogEntry([begin], False, (), None))
 
     def find_savepoint(self, name: str) -> int | None:
         """Returns the level of the innermost savepoint with that name."""

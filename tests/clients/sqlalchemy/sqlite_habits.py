@@ -86,10 +86,6 @@ def leading_pragmas_take_no_write_lock(engine):
             connection.exec_driver_sql("PRAGMA foreign_keys = ON;")
             connection.exec_driver_sql("PRAGMA busy_timeout = 20000;")
             connection.execute(ADD.values(name=str(number)))
-    with engine.connect() as connection:
-        connection.exec_driver_sql("PRAGMA foreign_keys = OFF")
-        connection.commit()
-        assert connection.exec_driver_sql("PRAGMA foreign_keys").scalar() == 1
 
 
 def a_url_can_have_the_scheme_of_sqlite_and_a_level(engine):

@@ -203,3 +203,20 @@ def a_silent_host_is_not_awaited_again_for_the_rollback(c):
     with raises(grizzlydb.OutcomeUnknown):
         db.commit()
     assert relay.total == 1 and not db.in_transaction
+
+
+@scenario(long=True)
+def foreign_keys_of_an_implicit_transaction_outlive_the_master(c):
+    c.ok("CREATE TABLE parent(id INTEGER PRIMARY KEY); CREATE TABLE child(id REFERENCES parent ON DELETE CASCADE);"
+         "INSERT INTO parent VALUES (1); INSERT INTO child VALUES (1)")
+    db = connect(c)
+    for sql, children in ("PRAGMA foreign_keys = OFF", 1), ("SELECT 1", 1), ("PRAGMA foreign_keys = ON", 0):
+        db.execute("BEGIN")
+        db._session.mark_implicit("")
+        assert rows(db, "SELECT * FROM child") == [(1,)]
+        db.execute(sql)
+        c.wait_all_up()
+        c.kill(c.master())
+        db.execute("REPLACE INTO parent VALUES (1)")
+        db.commit()
+        assert c.query("SELECT count(*) FROM child").value == children

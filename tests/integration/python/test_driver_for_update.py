@@ -34,14 +34,14 @@ def a_replay_leaves_out_the_reads_before_a_late_begin(c):
     db = connect(c)
     db._session.is_read_committed = True
     db.execute("BEGIN")
-    db.execute("PRAGMA foreign_keys = OFF")
+    db.execute("PRAGMA recursive_triggers = ON")
     assert rows(db, "SELECT n FROM t WHERE id = 1") == [(0,)] and db.in_transaction
     db.executemany("UPDATE t SET n = ? WHERE id = 2", (rows(db, "SELECT ?", n)[0] for n in (1, 2)))
     c.ok("UPDATE t SET n = 7 WHERE id = 1")
     assert c.query("SELECT n FROM t WHERE id = 2").rows == [[0]]
     c.kill(c.master())
     db.commit()
-    assert rows(db, "SELECT n FROM t") == [(7,), (2,), (0,)] and rows(db, "PRAGMA foreign_keys") == [(0,)]
+    assert rows(db, "SELECT n FROM t") == [(7,), (2,), (0,)] and rows(db, "PRAGMA recursive_triggers") == [(1,)]
 
 
 @scenario(replicas=0)

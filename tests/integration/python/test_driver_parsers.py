@@ -1,4 +1,5 @@
 """Seeded fuzzing of the Python driver's parsers. GRIZZLY_DRIVER_SEED chooses other inputs."""
+import contextlib
 import json
 import os
 import random
@@ -12,7 +13,8 @@ NO_PROGRAMS = "runs none of our programs"
 ROWS = [(1, "a\nb"), (2, '\n{"type":"row",'), (3, "é" * 50)]
 SQL_PIECES = ("SELECT", "1", ",", "?", "?3", ":a", "@b", "$c", "a$b", "'?;'", "''''", '"?"', "[;?]", "`?`", "-- ?;\n",
               "/* ?; */", "/*", "'", ";", " ", " ", " ", "AS", "(", ")", "é", "CREATE TRIGGER t", "BEGIN", "END",
-              "TEMP", "CREATE", "TRIGGER", "EXPLAIN", "WITH", "RELEASE", "ROLLBACK TO", "\ufeff")
+              "TEMP", "CREATE", "TRIGGER", "EXPLAIN", "WITH", "RELEASE", "ROLLBACK TO", "\ufeff", "#d", "::e",
+              "$f(?;)", "1.", "x'3f'")
 
 
 class CannedNetwork:
@@ -105,8 +107,55 @@ def sql_is_split_and_its_parameters_are_counted_as_in_sqlite(_):
             assert "number of bindings" not in str(error), (SEED, sql)
         else:
             assert all(map(sqlite3.complete_statement, parts[:-1])), (SEED, sql)
-    assert valid > 1000
+    assert valid > 700
     for piece in "'", "''", "(", "/*", ";", "[", "END;", ":1":  # Quadratic time would miss the deadline.
         for start in "RELEASE ", "WITH ", "CREATE TRIGGER ":
             assert grizzlydb.sql_text.parse(start + piece * 50000).verb
             assert list(grizzlydb.sql_text.split_script(start + piece * 50000))
+
+
+def first_action(sql):
+    """What SQLite's authorizer learns first, or None for a syntax error."""
+    actions = []
+    with contextlib.closing(sqlite3.connect(":memory:")) as local:
+        local.set_authorizer(lambda *action: actions.append(action[:3]) or sqlite3.SQLITE_IGNORE)
+        try:
+            local.execute(sql)
+        except sqlite3.Error:
+            return None
+    return actions[0] if actions else None
+
+
+@scenario(start=False, no_asan=NO_PROGRAMS)
+def transaction_control_is_recognised_as_in_sqlite(_):
+    """The driver queues or replaces these statements, so the server would not report their syntax errors."""
+    rng = random.Random(SEED)
+    starts = ("BEGIN", "commit", "END", "ROLLBACK", "ROLLBACK TO", "SAVEPOINT", "RELEASE", "WITH a AS(SELECT 1)END")
+    words = ("TRANSACTION", "TO", "SAVEPOINT", "IMMEDIATE", "select", "s1", "to_do", "é", "1", "$a", "a$", "'a''b'",
+             '"TO"', "[;]", "'a", "x''")
+    gaps = ("", " ", " ", " ", "/*;*/", "--'\n", "\ufeff", "\v", "\xa0")
+    savepoint_kinds = {"BEGIN": "SAVEPOINT", "RELEASE": "RELEASE", "ROLLBACK": "ROLLBACK_TO"}
+    seen = set()
+    for _ in range(6000):
+        sql = "".join(rng.choice(gaps) + word for word in (rng.choice(starts), *rng.choices(words, k=rng.randrange(4))))
+        statement = grizzlydb.sql_text.parse(sql)
+        _, kind, name = first_action(sql) or (None, "OTHER", None)
+        assert statement.kind.name == (kind if name is None else savepoint_kinds[kind]), (SEED, sql)
+        assert name is None or statement.argument == name.encode().upper().decode(), (SEED, sql)
+        seen.add(statement.kind)
+    assert len(seen) == 7
+
+
+@scenario(start=False, no_asan=NO_PROGRAMS)
+def spelling_does_not_change_what_the_driver_knows(_):
+    text = grizzlydb.sql_text
+    assert text.parse("\ufeffINSERT INTO t VALUES (1)").is_dml
+    assert text.parse("SELECT * FROM t WHERE id=?1FOR UPDATE").lock is text.Lock.EXPLICIT
+    assert text.parse("SELECT é$a, :b::c FROM host:80@t").parameter_names == (":b::c",)
+    assert text.parse("PRAGMA main.user_version==1").kind is text.Kind.WRITE
+    assert text.parse("PRAGMA main.[busy_timeout](1)").prefers_autocommit
+    assert not text.parse("PRAGMA table_info=t").prefers_autocommit
+    assert not text.parse("PRAGMA table_info(defer_foreign_keys)").needs_transaction
+    for value, is_on in ("+1", True), ("0x10", True), ("-1", False), ("'true';;", True), ("on; END", None), ("", None):
+        for name in "foreign_keys", "case_sensitive_like":
+            assert text.parse("PRAGMA %s=%s" % (name, value)).switch is is_on, value

@@ -71,3 +71,10 @@ def an_open_session_outlives_its_master(c, check):
 @scenario(timeout_s=120, replicas=0)
 def a_caught_error_does_not_hide_a_lost_transaction(c):
     run(c, "lost.py")
+
+
+@scenario(timeout_s=120, start=False, cases={"cluster": (False,), "group": (True,)}, long=True,
+          full_only={"group": "only another server for the same driver"})
+def pragma_foreign_keys_works_as_on_a_file_in_a(ctx, is_group):
+    need_python(ctx)
+    run(Group(ctx)[2] if is_group else ctx.cluster(replicas=0).start(), "foreign_keys.py")

@@ -8,13 +8,14 @@ from typing import Any
 from sqlalchemy import exc, pool, util
 from sqlalchemy.dialects.sqlite.base import SQLiteExecutionContext
 from sqlalchemy.dialects.sqlite.pysqlite import SQLiteDialect_pysqlite
-from sqlalchemy.engine import URL
+from sqlalchemy.engine import URL, Engine
 
 import grizzlydb
 from grizzlydb.errors import CONNECTION
 from grizzlydb.sql_text import enforce_lock_hints
 
 from .compiler import Compiler
+from .foreign_keys import restore_at_checkin
 from .options import driver_arguments, options_of
 
 _READ_COMMITTED = "READ COMMITTED"
@@ -80,6 +81,10 @@ class Dialect(SQLiteDialect_pysqlite):
     def get_async_dialect_cls(cls, url: URL) -> Any:
         """So one grizzly:// URL can serve an asynchronous program and its synchronous migrations."""
         return url.set(drivername="grizzly+async").get_dialect()
+
+    @classmethod
+    def engine_created(cls, engine: Engine) -> None:
+        restore_at_checkin(engine)
 
     def create_connect_args(self, url: URL) -> tuple[list[Any], dict[str, Any]]:
         """Some programs take only a URL, so it may have the level. The argument of create_engine() overrides it."""
