@@ -171,8 +171,9 @@ static bool is_worth_sending(const struct remote_query *q, const struct federate
  * bytes. */
 static bool depends_on_encoding(const char *text, size_t len)
 {
-	return has_word(text, len, "ORDER MIN MAX BETWEEN OVER CAST HEX OCTET_LENGTH") ||
-	       memchr(text, '<', len) != NULL || memchr(text, '>', len) != NULL;
+	return sql_has_token(text, text + len, "ORDER BETWEEN OVER CAST") ||
+	       has_word(text, len, "MIN MAX HEX OCTET_LENGTH") || memchr(text, '<', len) != NULL ||
+	       memchr(text, '>', len) != NULL;
 }
 
 /* False: it is to be taken apart (or w->code is an error). */
@@ -235,10 +236,10 @@ static bool has_row_list(const char *sql, size_t len)
 void remote_note_traits(struct remote_traits *traits, const char *sql, size_t len)
 {
 	traits->row_lists = traits->row_lists || has_row_list(sql, len);
-	traits->collates = traits->collates || has_word(sql, len, "COLLATE");
-	traits->left_joins = traits->left_joins || has_word(sql, len, "LEFT");
-	traits->where = traits->where || has_word(sql, len, "WHERE");
-	traits->outer_joins = traits->outer_joins || has_word(sql, len, "RIGHT FULL");
+	traits->collates = traits->collates || sql_has_token(sql, sql + len, "COLLATE");
+	traits->left_joins = traits->left_joins || sql_has_token(sql, sql + len, "LEFT");
+	traits->where = traits->where || sql_has_token(sql, sql + len, "WHERE");
+	traits->outer_joins = traits->outer_joins || sql_has_token(sql, sql + len, "RIGHT FULL");
 }
 
 static enum query_code rewrite_text(struct rewrite *w, size_t len)

@@ -23,6 +23,11 @@ static bool is_name_byte(char c)
 	return is_alpha(c) || is_digit(c) || c == '$';
 }
 
+static bool begins_byte_order_mark(const char *p, const char *end)
+{
+	return *p == '\xEF' && end - p >= 3 && memcmp(p, "\xEF\xBB\xBF", 3) == 0;
+}
+
 const char *sql_skip_word(const char *p, const char *end)
 {
 	while (p < end && is_name_byte(*p))
@@ -45,7 +50,7 @@ inline const char *sql_skip_white(const char *p, const char *end)
 	while (p < end) {
 		if (*p == ' ' || (*p >= '\t' && *p <= '\r'))
 			p++;
-		else if (*p == '\xEF' && end - p >= 3 && memcmp(p, "\xEF\xBB\xBF", 3) == 0)
+		else if (begins_byte_order_mark(p, end))
 			p += 3;
 		else
 			break;
@@ -530,14 +535,25 @@ bool sql_has_token(const char *sql, const char *end, const char *keywords)
 	return false;
 }
 
+/* A word may directly follow a byte order mark, and the digits of ?1 or 0x1. */
 bool sql_has_word(const char *sql, const char *end, const char *prefix)
 {
-	size_t len = strlen(prefix);
-	const char *p;
+	const size_t len = strlen(prefix);
 
-	for (p = sql; (size_t)(end - p) >= len; p++)
-		if ((p == sql || !is_name_byte(p[-1])) && strncasecmp(p, prefix, len) == 0)
+	for (const char *p = sql; (size_t)(end - p) >= len;) {
+		const char *hex_end = skip_hexadecimal(p, end);
+
+		if (strncasecmp(p, prefix, len) == 0)
 			return true;
+		if (hex_end > p)
+			p = hex_end;
+		else if (begins_byte_order_mark(p, end))
+			p += 3;
+		else if (*p == '?')
+			p = skip_digits(p + 1, end, false);
+		else
+			p = is_name_byte(*p) ? sql_skip_word(p, end) : p + 1;
+	}
 	return false;
 }
 

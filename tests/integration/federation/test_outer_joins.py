@@ -32,6 +32,8 @@ def check_joins(c, prefix):
     for join, condition in itertools.product(JOINS, CONDITIONS):
         sql = "SELECT a.id, b.id FROM %s ORDER BY 1, 2" % join.format("b.y = a.id AND " + condition)
         assert c.query(sql.replace("~", prefix)).rows == list(map(list, db.execute(sql.replace("~", "")))), sql
+    without_space = "SELECT count(*) FROM ~a JOIN b c ON c.id = ?1LEFT JOIN b ON b.y = a.id AND x NOTNULL"
+    assert c.query(without_space.replace("~", prefix), [1]).value == 4
     assert c.ok("DELETE FROM b WHERE id NOT IN (%s)" % ALL_IDS.replace("~", prefix))["rows_affected"] == 0
 
 

@@ -115,3 +115,24 @@ UNIT_TEST(a_mark_is_not_taken_from_a_longer_token)
 	CU_ASSERT(sql_take_mark(&l, '='));
 	UNIT_STR_EQ(l.p, " 1");
 }
+
+UNIT_TEST(no_word_hides_from_the_search)
+{
+	unsigned seed = (unsigned)unit_env_number("UNIT_SEED", 1), hidden = 0;
+	const char *inside = "preorder _order a1order 1order $order";
+	char text[TEXT_SIZE], word[TEXT_SIZE];
+
+	for (int round = 0; round < UNIT_MANY(50000); round++) {
+		struct sql_lexer l;
+
+		draw_text(text, &seed);
+		l = (struct sql_lexer){text, text + strlen(text)};
+		for (struct sql_token t; sql_token_next(&l, &t);) {
+			sql_unquote(word, t.start, t.end);
+			if (t.kind == SQL_TOKEN_WORD && !sql_has_word(text, l.end, word) && hidden++ < 10)
+				printf("\n%s is not found in: %s\n", word, text);
+		}
+	}
+	UNIT_EQ(hidden, 0);
+	CU_ASSERT(!sql_has_word(inside, inside + strlen(inside), "ORDER"));
+}
