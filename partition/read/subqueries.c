@@ -41,15 +41,30 @@ static const struct cte *find_cte(const struct pushdown *p, const struct sql_tok
 	return NULL;
 }
 
+/* Moves to the next definition of a CTE, at any depth. */
+static bool find_definition(struct sql_lexer *l, struct sql_token *name)
+{
+	for (struct sql_token t; sql_token_next(l, &t);)
+		if ((sql_token_is_mark(&t, ',') || sql_token_is_any(&t, "WITH RECURSIVE")) &&
+		    sql_begins_definition(*l, name))
+			return true;
+	return false;
+}
+
+static bool defines_cte(struct sql_lexer l, const struct sql_token *name)
+{
+	for (struct sql_token defined; find_definition(&l, &defined);)
+		if (sql_token_same_name(&defined, name))
+			return true;
+	return false;
+}
+
 /* False: a CTE has the name of a table or of another CTE, so moving a text could change what it reads. */
 static bool read_ctes(struct pushdown *p, struct sql_lexer l)
 {
-	for (struct sql_token t, name; sql_token_next(&l, &t);) {
+	for (struct sql_token name; find_definition(&l, &name);) {
 		struct sql_cursor table;
 
-		if (!(sql_token_is_mark(&t, ',') || sql_token_is_any(&t, "WITH RECURSIVE")) ||
-		    !sql_begins_definition(l, &name))
-			continue;
 		table = sql_open(p->context.db, "SELECT 1 FROM %.*s", (int)(name.end - name.start), name.start);
 		if (sql_close(&table) != SQLITE_ERROR ||
 		    !message_is(sqlite3_errmsg(p->context.db), MESSAGE_NO_SUCH_TABLE) || find_cte(p, &name) != NULL ||
@@ -86,9 +101,11 @@ static bool find_body(const struct pushdown *p, const struct sql_token *name, st
 	return sql_take(body, "AS");
 }
 
-/* False: the text grows too much, as that of a recursive CTE does. */
+/* False: the text grows too much, as that of a recursive CTE does. Or a name may mean a CTE of the text itself, which
+ * the walk does not recognize before its definition. */
 static bool put_inlined(struct buf *out, struct pushdown *p, struct sql_lexer select, unsigned depth)
 {
+	const struct sql_lexer whole = select;
 	struct table_walk w = {.lexer = select};
 	bool ok = depth <= SCOPE_DEPTH_MAX;
 	struct sql_token name;
@@ -100,6 +117,7 @@ static bool put_inlined(struct buf *out, struct pushdown *p, struct sql_lexer se
 		if (find_body(p, &name, &body, &view)) {
 			buf_printf(out, "%.*s(", (int)(w.token.start - select.p), select.p);
 			ok = ++p->inlined <= INLINED_MAX && out->len < TRIED_BYTES_MAX &&
+			     (w.cte_count == 0 || !defines_cte(whole, &name)) &&
 			     put_inlined(out, p, sql_take_until(&body, 0), depth + 1);
 			sql_take_alias(&w.lexer, &name);
 			buf_puts(out, ") AS ");

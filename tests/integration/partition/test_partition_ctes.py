@@ -42,6 +42,18 @@ def a_group_stores_what_sqlite_stores(ctx):
         assert g.query("CREATE TRIGGER t AFTER DELETE ON ordinary BEGIN %s; END" % insert).code == "FORBIDDEN"
 
 
+@scenario(start=False)
+def a_statement_does_not_replace_the_cte_of_a_view(ctx):
+    """Such a view may be what limits the rows of a role."""
+    g = Group(ctx, 2)
+    g.ok("CREATE TABLE s(k INTEGER PRIMARY KEY); ALTER TABLE s PARTITION BY (k);" + FILL)
+    g.ok("CREATE VIEW v AS SELECT k FROM s "
+         "WHERE k <= (WITH a AS (SELECT n FROM later), later AS (SELECT 2 n) SELECT n FROM a)")
+    assert g.query("WITH later AS (SELECT 20 n) SELECT max(k) FROM v").value == 2
+    g.ok("CREATE VIEW later AS SELECT 10 n")
+    assert g.query("SELECT max(k) FROM v").value == 2
+
+
 @scenario(replicas=0)
 def reserved_keys_change_no_value(c):
     c.ok(create("t") + "CREATE TABLE s(k);" + FILL)
