@@ -103,8 +103,6 @@ def foreign_keys():
         Item.objects.create(pk=77, name="late")
     with raises(IntegrityError), transaction.atomic(), connection.constraint_checks_disabled():
         Sale.objects.create(item_id=78)
-    with transaction.atomic():
-        connection.cursor().execute("PRAGMA foreign_keys = OFF")
     with raises(IntegrityError):
         Sale.objects.create(item_id=78)
     assert Sale.objects.count() == 1

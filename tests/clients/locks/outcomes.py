@@ -220,3 +220,8 @@ def only_a_pragma_of_the_transaction_begins_it(db):
         t.execute("INSERT INTO job VALUES (9, 3, 1)")
         t.execute("INSERT INTO team VALUES (3, 'c')")
     assert committed(9) == 1
+    with db.atomic() as t:
+        t.execute("PRAGMA foreign_keys = OFF")
+    with db.atomic() as t:
+        t.execute("UPDATE job SET n = 10 + (SELECT * FROM pragma_foreign_keys) WHERE id = 9")
+    assert committed(9) == 11
