@@ -25,13 +25,6 @@
 	"LEFT JOIN pragma_table_xinfo(t.name, 'main') k ON k.name = t.key COLLATE NOCASE "                             \
 	"LEFT JOIN pragma_table_xinfo(t.name, 'main') i ON t.kind = 'partitioned' AND i.pk = 1 AND NOT EXISTS "        \
 	"(SELECT 1 FROM pragma_index_list(t.name, 'main') WHERE origin = 'pk') ORDER BY t.name"
-/* The tables and views that call a counter, and those whose definitions, triggers or cascades may reach these. */
-#define COUNTER_USERS_SQL                                                                                              \
-	"WITH RECURSIVE u(t) AS (SELECT lower(tbl_name) FROM main.sqlite_schema "                                      \
-	"WHERE instr(lower(sql), 'last_insert_rowid') OR instr(replace(lower(sql), ' ', ''), 'changes()') "            \
-	"UNION SELECT lower(tbl_name) FROM u, main.sqlite_schema WHERE type IN ('view', 'trigger') "                   \
-	"AND instr(lower(sql), t) UNION SELECT lower(\"table\") FROM u, pragma_foreign_key_list(t, 'main')) "          \
-	"SELECT iif(t IN (SELECT lower(name) FROM main.sqlite_schema WHERE type = 'view'), 'v', 't') || t FROM u"
 
 /* False: memory is short. */
 static bool copy_text(char **out, sqlite3_stmt *row, int column)
@@ -104,25 +97,6 @@ static int take_table(struct catalog *c, sqlite3_stmt *row)
 	return t->kind == TABLE_COPIED || t->key != NULL ? SQLITE_OK : SQLITE_CORRUPT;
 }
 
-static int take_counter_user(struct catalog *c, sqlite3_stmt *row)
-{
-	const char *user = (const char *)sqlite3_column_text(row, 0);
-
-	if (user != NULL)
-		buf_put(&c->counter_users, user, strlen(user) + 1);
-	return user == NULL || c->counter_users.failed ? SQLITE_NOMEM : SQLITE_OK;
-}
-
-bool catalog_uses_counters(const struct catalog *c, const char *sql, const char *end, bool writes)
-{
-	const char *users = (const char *)c->counter_users.data;
-
-	for (size_t i = 0; i < c->counter_users.len; i += strlen(users + i) + 1)
-		if ((writes || users[i] == 'v') && sql_has_word(sql, end, users + i + 1))
-			return true;
-	return false;
-}
-
 /* Does nothing after an error. */
 static void read_rows(struct catalog *c, sqlite3 *db, int *rc, const char *sql,
 		      int (*take)(struct catalog *, sqlite3_stmt *))
@@ -160,7 +134,6 @@ int catalog_read(sqlite3 *db, struct catalog **out)
 	read_rows(c, db, &rc, GROUP_SQL, take_group);
 	read_rows(c, db, &rc, PARTITIONS_SQL, take_partition);
 	read_rows(c, db, &rc, TABLES_SQL, take_table);
-	read_rows(c, db, &rc, COUNTER_USERS_SQL, take_counter_user);
 	if (sql_query_int(db, &rc, "SELECT 1 FROM main.sqlite_schema WHERE name = '_grizzly_starts'"))
 		read_rows(c, db, &rc, STARTS_SQL, take_starts);
 	if (rc == SQLITE_OK && !is_consistent(c))
@@ -206,9 +179,7 @@ struct catalog *catalog_copy_next(const struct catalog *c)
 	}
 	for (unsigned p = 0; (p = partition_set_next(c->members, p)) != 0;)
 		own_text(&next->partitions[p].addresses, &failed);
-	next->counter_users = (struct buf){0};
-	buf_put(&next->counter_users, c->counter_users.data, c->counter_users.len);
-	if (!failed && !next->counter_users.failed)
+	if (!failed)
 		return next;
 	catalog_unref(next);
 	return NULL;
@@ -234,7 +205,6 @@ void catalog_unref(struct catalog *c)
 		free(c->tables[i].id);
 	}
 	free(c->tables);
-	buf_fini(&c->counter_users);
 	free(c);
 }
 

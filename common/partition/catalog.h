@@ -105,11 +105,7 @@ struct catalog {
 	uint8_t targets[PARTITION_BUCKETS]; /* the owners after the move; without one, the same */
 	unsigned leaving;                   /* the partition that is removed after the move; 0: none */
 	unsigned last_number;               /* the highest that a partition has ever had; numbers are not reused */
-	struct buf counter_users;           /* for each: 'v' if it is a view or else 't', its name, and a NUL */
 };
-
-/* Whether a statement may call last_insert_rowid(), changes() or total_changes() in a view, trigger or default. */
-bool catalog_uses_counters(const struct catalog *c, const char *sql, const char *end, bool writes);
 
 /* Reads the catalog that db sees; *out is NULL for a plain cluster. db must be in a transaction, and its authorizer
  * must allow PRAGMAs. Returns an SQLite result code, SQLITE_CORRUPT for rows that contradict each other. */

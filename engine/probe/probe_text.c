@@ -91,8 +91,7 @@ enum role {
 	ROLE_INDEXED,
 	ROLE_SELECT,
 	ROLE_ROWID, /* this one and the following may be columns */
-	ROLE_COUNTER,
-	ROLE_ROW, /* NEW or OLD */
+	ROLE_ROW,   /* NEW or OLD */
 	ROLE_RAISE,
 	ROLE_TOP_K,
 };
@@ -102,16 +101,15 @@ static enum role role_of_word(const char *word, size_t len)
 	static const struct {
 		char text[20];
 		enum role role;
-	} words[] = {{"select", ROLE_SELECT},    {"in", ROLE_IN},
-		     {"and", ROLE_OPERATOR},     {"limit", ROLE_OPERATOR},
-		     {"offset", ROLE_LIKE},      {"like", ROLE_LIKE},
-		     {"between", ROLE_OPERATOR}, {"match", ROLE_LIKE},
-		     {"by", ROLE_OTHER},         {"indexed", ROLE_INDEXED},
-		     {"rowid", ROLE_ROWID},      {"oid", ROLE_ROWID},
-		     {"_rowid_", ROLE_ROWID},    {"last_insert_rowid", ROLE_COUNTER},
-		     {"changes", ROLE_COUNTER},  {"total_changes", ROLE_COUNTER},
-		     {"new", ROLE_ROW},          {"old", ROLE_ROW},
-		     {"raise", ROLE_RAISE},      {"vector_top_k", ROLE_TOP_K}};
+	} words[] = {{"select", ROLE_SELECT},     {"in", ROLE_IN},
+		     {"and", ROLE_OPERATOR},      {"limit", ROLE_OPERATOR},
+		     {"offset", ROLE_LIKE},       {"like", ROLE_LIKE},
+		     {"between", ROLE_OPERATOR},  {"match", ROLE_LIKE},
+		     {"by", ROLE_OTHER},          {"indexed", ROLE_INDEXED},
+		     {"rowid", ROLE_ROWID},       {"oid", ROLE_ROWID},
+		     {"_rowid_", ROLE_ROWID},     {"new", ROLE_ROW},
+		     {"old", ROLE_ROW},           {"raise", ROLE_RAISE},
+		     {"vector_top_k", ROLE_TOP_K}};
 
 	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]) && len < sizeof(words[0].text); i++)
 		if ((words[i].text[0] | 0x20) == (*word | 0x20) && words[i].text[len] == '\0' &&
@@ -129,7 +127,7 @@ static enum role role_of(const struct sql_token *t, enum role before)
 		return role_of_word(t->start, len);
 	if (t->kind == SQL_TOKEN_QUOTED && len > 2) {
 		role = role_of_word(t->start + 1, len - 2);
-		return role == ROLE_ROWID || role == ROLE_COUNTER || role == ROLE_ROW ? role : ROLE_OPERAND;
+		return role == ROLE_ROWID || role == ROLE_ROW ? role : ROLE_OPERAND;
 	}
 	if (t->kind != SQL_TOKEN_MARK || *t->start == ')')
 		return ROLE_OPERAND;
@@ -259,7 +257,7 @@ void probe_text_make(struct probe_text *t, enum probe_text_mode mode, const char
 
 	buf_clear(&t->text);
 	t->slot_count = 0;
-	t->has_subquery = t->names_rowid = t->uses_counters = false;
+	t->has_subquery = t->names_rowid = false;
 	for (const char *end = sql; sql_token_next(&r.l, &token) && !sql_token_is_mark(&token, ';'); end = r.l.p) {
 		enum role role = role_of(&token, r.before);
 
@@ -269,7 +267,6 @@ void probe_text_make(struct probe_text *t, enum probe_text_mode mode, const char
 			role = ROLE_OPERAND;
 		t->has_subquery = t->has_subquery || role == ROLE_SELECT || (role == ROLE_IN && peek(&r) != '(');
 		t->names_rowid = t->names_rowid || role == ROLE_ROWID;
-		t->uses_counters = t->uses_counters || (role == ROLE_COUNTER && peek(&r) == '(');
 		if (token.start != end)
 			buf_put_u8(&t->text, ' ');
 		if (put_replaced(&r, &token, role))

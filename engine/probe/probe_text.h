@@ -34,7 +34,7 @@ struct probe_text {
 	struct buf text;
 	struct probe_slot *slots; /* the slot of ?N is at N - 1 */
 	size_t slot_count, slot_capacity;
-	bool has_subquery, names_rowid, uses_counters;
+	bool has_subquery, names_rowid;
 };
 
 /* sql is one statement. stmt is that statement prepared, for the numbers of named parameters; it may be NULL. */

@@ -109,6 +109,7 @@ static int check_function(struct authorizer *a, const char *name)
 		a->patterns = true;
 	if (strcasecmp(name, "snippet") == 0)
 		a->snippets = true;
+	a->calls |= sql_function_kind(name);
 	/* An extension may have taken the name of one of Django's functions. */
 	if (sql_function_allowed(name) && !(extensions_define(a->extensions, name) && django_function_find(name)))
 		return SQLITE_OK;
@@ -278,7 +279,7 @@ void authorizer_enter(struct authorizer *a, enum authorizer_phase phase)
 	a->patterns = false;
 	a->snippets = false;
 	a->reads = a->calls_extension = false;
-	a->lists = 0;
+	a->calls = a->lists = 0;
 	a->checks_integrity = false;
 	a->nested_role = AUTH_NONE;
 	a->started_statements = 0;

@@ -49,6 +49,7 @@ struct authorizer {
 	/* Seen while preparing: the statement has LIKE or GLOB in it; snippet(). */
 	bool patterns, snippets;
 	bool reads, calls_extension;         /* likewise: it reads a table; it calls a function of an extension */
+	unsigned calls;                      /* likewise: the kinds of its functions, see sql_function_kind() */
 	unsigned lists;                      /* likewise: the listings that it reads, see listings_named() */
 	bool checks_integrity;               /* likewise: it has integrity_check or quick_check, in either form */
 	const struct extensions *extensions; /* whose functions and modules are allowed */

@@ -7,11 +7,19 @@
 #define GRIZZLY_ENGINE_QUERY_REPEATABLE_H
 
 #include "engine/query/conn.h"
+#include "engine/query/functions/sql_functions.h"
 
 /* Whether the statement describes the connection or the file, or only calls functions of extensions. Unless these run
  * SQL of their own, its rows say nothing about the data, and a replay need not give them again. */
 bool statement_ignores_data(const struct statement *s, const struct query_statement *text);
 bool pragma_ignores_data(const struct query_statement *text); /* false for any other kind of statement */
+
+#define CALLS_UNKNOWN (~0u) /* all kinds, because the lookup has failed */
+
+/* These find the kinds of calls in a program. That needs a second compilation, but includes the defaults and CHECKs,
+ * which the authorizer does not see. The first returns an SQLite result code, and its extensions may be NULL. */
+int sql_program_calls(sqlite3 *db, const struct extensions *extensions, const char *sql, unsigned *calls);
+unsigned statement_program_calls(struct query_conn *c, struct statement *s);
 
 /* Whether it calls an extension's function that is not deterministic, perhaps in a view, a trigger or a default. The
  * answer is yes if the lookup fails, which costs the write lock at most. It replaces the connection's error message. */

@@ -115,7 +115,7 @@ int statement_rewrite(struct statement_cache *c, struct statement *s, const char
 		return sql == NULL ? SQLITE_OK : SQLITE_NOMEM;
 	*r = *s; /* It borrows the texts. */
 	r->shape = (struct result_shape){0};
-	r->rowid_checked = r->volatility_checked = 0;
+	r->rowid_checked = r->program_checked = 0;
 	r->counted_steps = 0;
 	r->original_sql = sqlite3_sql(s->stmt);
 	s->rewritten = r;
@@ -337,6 +337,7 @@ static int examine(struct statement_cache *c, struct statement *s, const char *s
 	s->snippets = c->authorizer->snippets;
 	s->pragma_writes = c->authorizer->pragma_writes;
 	s->calls_extension = c->authorizer->calls_extension;
+	s->calls = c->authorizer->calls;
 	s->reads = c->authorizer->reads;
 	s->lists = c->authorizer->lists;
 	s->checks_integrity = c->authorizer->checks_integrity;

@@ -42,6 +42,7 @@ struct statement {
 	bool makes_temporary;        /* a table, view or trigger */
 	bool calls_extension;        /* which may write, though SQLite sees none of that: step.h */
 	bool reads;                  /* a table */
+	unsigned calls;              /* CALLS_… of its first compilation, with views and triggers, without defaults */
 	unsigned lists;              /* see listings_named() */
 	unsigned distinct_risks;     /* see distinct_switch.h */
 	bool checks_integrity;       /* see full_text_refresh() */
@@ -52,8 +53,8 @@ struct statement {
 	char *inserts_into;          /* the table of an INSERT; else NULL */
 	int rowid_checked;           /* execution.c: for which compilation of stmt, from 1, the next is known */
 	bool rowid_is_hidden;
-	int volatility_checked; /* likewise, for repeatable.c */
-	bool is_volatile;
+	int program_checked; /* likewise, for statement_program_calls() */
+	unsigned program_calls;
 	char *alters;                /* the text of an ALTER COLUMN, which stmt does not execute; else NULL */
 	struct result_shape shape;
 	uint32_t counted_steps;  /* SQLITE_STMTSTATUS_VM_STEP at the last step_reset() */

@@ -13,6 +13,7 @@
 #include "common/sql/outline.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
+#include "engine/query/functions/sql_functions.h"
 #include "engine/transaction/row_locks.h"
 
 #define PRAGMAS_MAX (SWITCH_COUNT + 1)
@@ -55,8 +56,7 @@ bool as_query_needs_counters(const struct stream_run *run, const char *sql, cons
 	const struct counter_values *c = &run->at.state.conn.counters;
 
 	return (c->last_rowid != 0 || c->total_changes != 0) &&
-	       (sql_has_word(sql, end, "last_insert_rowid") || sql_has_word(sql, end, "changes") ||
-		sql_has_word(sql, end, "total_changes"));
+	       sql_text_calls((struct sql_lexer){sql, end}, CALLS_COUNTER);
 }
 
 /* Whether the step has the same effect in a transaction at /query as in one of the stream. */

@@ -149,10 +149,6 @@ static enum query_code plan_rows(struct planner *p, struct owned_plan *o, const 
 		return error->code;
 	o->plan.target = f->target;
 	f->target = NULL;
-	o->plan.uses_counters =
-	    f->text.uses_counters ||
-	    catalog_uses_counters(p->catalog, o->plan.statement.sql, o->plan.statement.sql + o->plan.statement.sql_len,
-				  o->plan.target != NULL);
 	/* A function of an extension may use that extension's own tables. */
 	o->plan.claim.ordinary = s->calls_extension && f->table == NULL && !f->scans->reads_partitioned;
 	table = f->table;
@@ -290,6 +286,7 @@ static enum query_code prepare_and_plan(struct planner *p, struct plan_walk *wal
 	} else if ((code = check_place(walk, s, is_last, error)) == QUERY_OK &&
 		   (code = take_params(c, &walk->binder, s, is_last, o, error)) == QUERY_OK) {
 		note_quoted_strings(walk->request, s);
+		o->plan.calls = planner_find_calls(p, s);
 		code = plan_statement(p, o, s, walk, error);
 		o->plan.is_volatile = code == QUERY_OK && statement_is_volatile(c, s);
 		if (code == QUERY_OK && o->plan.locks.are_wanted)

@@ -10,6 +10,7 @@
 #include "common/partition/catalog.h"
 #include "common/sql/statement_kind.h"
 #include "engine/query/bind.h"
+#include "engine/query/functions/sql_functions.h"
 
 enum plan_action {
 	PLAN_ANYWHERE, /* a read of copied tables, of the schema or of nothing: any partition runs it as it is */
@@ -42,7 +43,7 @@ struct statement_plan {
 	enum sql_kind kind;
 	enum plan_action action;
 	bool writes;
-	bool uses_counters;   /* it calls last_insert_rowid(), changes() or total_changes() */
+	unsigned calls;       /* CALLS_…, also in views and triggers; of the calls in defaults, only the counters */
 	bool is_volatile;     /* it calls an extension's function that is not deterministic */
 	bool limits_analysis; /* it sets PRAGMA analysis_limit */
 	bool merges_sequence; /* it reads sqlite_sequence of all partitions */
@@ -79,6 +80,9 @@ const struct catalog *planner_catalog(const struct planner *p);
 
 /* The connection that has the planner's schema. */
 struct query_conn *planner_conn(const struct planner *p);
+
+/* Whether a view, a trigger or a table's definition calls a counter. The answer is yes if the lookup fails. */
+bool planner_schema_calls_counter(struct planner *p);
 
 /* Makes a planner with its own connection in memory, which has the schema and the catalog but no rows. It serves the
  * statements that follow DDL in a transaction, on any thread, and planner_apply() executes that DDL on it. It also

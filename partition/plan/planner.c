@@ -7,9 +7,11 @@
 #include "common/sql/outline.h"
 #include "common/sql/splitter.h"
 #include "engine/query/partition_rules/group.h"
+#include "engine/query/repeatable.h"
 #include "engine/query/step.h"
 
-/* A cached statement may name a table that is gone, and would fail only when it runs. */
+/* A cached statement may name a table that is gone, and would fail only when it runs. Its `calls` may be
+ * those of a view or trigger that has changed. */
 static void take_catalog(struct planner *p, const struct catalog *catalog)
 {
 	struct catalog *earlier = p->catalog;
@@ -19,13 +21,14 @@ static void take_catalog(struct planner *p, const struct catalog *catalog)
 	if (p->reads != NULL)
 		p->free_reads(p->reads);
 	p->reads = NULL;
+	p->callers.are_known = false;
 	for (size_t i = 0; i < KNOWN_PLANS; i++) {
 		buf_fini(&p->known[i].text);
 		p->known[i].sql_len = 0;
 	}
 	p->footprint.catalog = p->catalog = catalog != NULL ? catalog_ref(catalog) : NULL;
 	catalog_unref(earlier);
-	if (earlier != NULL && catalog != NULL)
+	if (catalog != NULL)
 		statement_cache_clear(p->conn->cache);
 }
 
@@ -92,6 +95,49 @@ enum query_code planner_need_probe(struct planner *p, struct query_error *error)
 		   : query_error_set(error, QUERY_INTERNAL, "cannot plan for partitions: %s", sqlite3_errstr(rc));
 }
 
+/* ---- calls */
+
+#define DEFINITIONS_OF(schema) "SELECT sql, type = 'table' FROM " schema ".sqlite_schema"
+
+/* This search of the schema's text only spares most schemas an exact test. The client's budget does not pay for it. */
+static struct counter_callers find_counter_callers(struct query_conn *c)
+{
+	const enum authorizer_phase phase = c->authorizer.phase;
+	const bool is_armed = c->guard.armed;
+	struct counter_callers found = {.are_known = true};
+	struct sql_cursor q;
+
+	c->authorizer.phase = AUTHORIZER_TRUSTED;
+	c->guard.armed = false;
+	q = sql_open(c->db, "%s%s", DEFINITIONS_OF("main"),
+		     c->scope.temporary ? " UNION ALL " DEFINITIONS_OF("temp") : "");
+	while (sql_next(&q)) {
+		const char *sql = sql_text(&q, 0);
+
+		if (sql_text_calls((struct sql_lexer){sql, sql + strlen(sql)}, CALLS_COUNTER)) {
+			found.has_any = true;
+			found.has_table |= sql_int(&q, 1) != 0;
+		}
+	}
+	c->guard.armed = is_armed;
+	c->authorizer.phase = phase;
+	return sql_close(&q) == SQLITE_OK ? found : (struct counter_callers){.has_any = true, .has_table = true};
+}
+
+bool planner_schema_calls_counter(struct planner *p)
+{
+	if (!p->callers.are_known)
+		p->callers = find_counter_callers(p->conn);
+	return p->callers.has_any;
+}
+
+unsigned planner_find_calls(struct planner *p, struct statement *s)
+{
+	if (s->dml && planner_schema_calls_counter(p) && p->callers.has_table)
+		return s->calls | (statement_program_calls(p->conn, s) & CALLS_COUNTER);
+	return s->calls;
+}
+
 /* ---- the cache of plans that depend on no value, or only on the parameter that is the key */
 
 #define TEXT_BYTES_MAX 4096
@@ -109,7 +155,7 @@ void known_plans_add(struct planner *p, const struct statement_plan *plan, struc
 	const struct query_statement *s = &plan->statement;
 	struct known_plan *known = slot_of(p, s);
 
-	if (known == NULL || plan->action > PLAN_ONE || plan->uses_counters || plan->claim.all ||
+	if (known == NULL || plan->action > PLAN_ONE || (plan->calls & CALLS_COUNTER) || plan->claim.all ||
 	    plan->claim.count != (key.number != 0) || (key.number != 0 && plan->claim.ordinary))
 		return;
 	buf_fini(&known->text);
@@ -151,11 +197,8 @@ enum query_code planner_visit(struct planner **guest, struct query_conn *c, stru
 		return query_error_set_memory(error);
 	(*guest)->conn = c;
 	(*guest)->version = catalog->version;
-	if ((*guest)->catalog == catalog)
-		return QUERY_OK;
-	if ((*guest)->catalog == NULL) /* Its statements are from before the DDL too. */
-		statement_cache_clear(c->cache);
-	take_catalog(*guest, catalog);
+	if ((*guest)->catalog != catalog)
+		take_catalog(*guest, catalog);
 	return QUERY_OK;
 }
 

@@ -20,6 +20,12 @@ struct known_plan {
 	bool is_ordinary;
 };
 
+/* The objects of a schema that call a counter. */
+struct counter_callers {
+	bool are_known;
+	bool has_any, has_table;
+};
+
 struct planner {
 	struct query_conn *conn; /* a fork owns it, and a guest borrows it; any other planner is owned by it */
 	struct catalog *catalog;
@@ -33,7 +39,11 @@ struct planner {
 	uint64_t program_ms;                  /* when partition/read/program.c last made a program */
 	struct known_plan known[KNOWN_PLANS]; /* by the hash of the text */
 	uint64_t checked_ms;                  /* when request_plan.c last brought the planner up to date */
+	struct counter_callers callers;       /* for this catalog */
 };
+
+/* Returns `calls` for the plan of a statement of the planner's connection. */
+unsigned planner_find_calls(struct planner *p, struct statement *s);
 
 /* Sets p->footprint.probe if it is NULL. */
 enum query_code planner_need_probe(struct planner *p, struct query_error *error);

@@ -6,6 +6,7 @@
 #include "common/sql/literal.h"
 #include "engine/probe/parameters.h"
 #include "engine/probe/probe_text.h"
+#include "partition/read/part_calls.h"
 #include "partition/read/split.h"
 
 #define KEY_COLUMNS_MAX 63 /* for a guess */
@@ -350,8 +351,8 @@ static bool read_join(struct join *j, struct sql_lexer select)
 	j->is_guess = !has_only_left_joins(f);
 	if (j->is_guess && (range_is_empty(find_limit(f)) || !joins_to_one(j)))
 		return false;
-	return !split_may_be_random(j->context, f) && !text_may_read_clock(select_span(f, f->clauses[CLAUSE_ORDER])) &&
-	       has_no_aggregate(j);
+	return !part_calls(j->context, select, CALLS_RANDOM) &&
+	       !text_may_read_clock(select_span(f, f->clauses[CLAUSE_ORDER])) && has_no_aggregate(j);
 }
 
 /* TRUE and FALSE are constants only if no alias or column has their name. The subquery may lack that one, and SQLite

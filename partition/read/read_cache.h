@@ -22,6 +22,7 @@
 enum read_cache_kind {
 	CACHED_ROWS,          /* read_cache_put_rows() */
 	CACHED_TABLE,         /* table_schema.c */
+	CACHED_CALLS,         /* part_calls.c */
 	CACHED_SIZE,          /* table_size.c */
 	CACHED_SPLIT,         /* subqueries.c */
 	CACHED_PARSER_FIT,    /* likewise */

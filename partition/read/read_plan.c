@@ -209,7 +209,7 @@ static enum query_code try_split(struct reading *r, struct read_statement *s, st
 	sql.len -= !sql.failed; /* its NUL */
 	if (!remote_statement_take(&s->numbered, &sql))
 		return query_error_set_memory(error);
-	if (s->plan->action != PLAN_READ || s->plan->uses_counters || split_whole(r, s))
+	if (s->plan->action != PLAN_READ || (s->plan->calls & CALLS_COUNTER) || split_whole(r, s))
 		return QUERY_OK;
 	if (s->plan->is_volatile || !sql_has_word(s->numbered.sql, s->numbered.sql + s->numbered.sql_len, "LIMIT"))
 		return QUERY_OK;
@@ -225,7 +225,8 @@ static enum way way_of(const struct statement_plan *plan, const struct statement
 
 	if (s->control != CONTROL_NONE || sqlite3_column_count(s->stmt) == 0)
 		return WAY_CONTROL;
-	return is_select && (plan->action == PLAN_READ || plan->uses_counters || (!s->reads && !s->calls_extension))
+	return is_select && (plan->action == PLAN_READ || (plan->calls & CALLS_COUNTER) ||
+			     (!s->reads && !s->calls_extension))
 		   ? WAY_GENERAL
 		   : WAY_ONE;
 }

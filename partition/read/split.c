@@ -9,19 +9,18 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "engine/query/functions/django/calls.h"
 #include "common/sql/cursor.h"
 #include "common/sql/literal.h"
 #include "engine/probe/parameters.h"
 #include "partition/plan/probe.h"
 #include "engine/probe/probe_text.h"
 #include "partition/plan/write_form.h"
+#include "partition/read/part_calls.h"
 
 #define GATHERED    "gathered" /* its alias in the final SELECT */
 #define OWN_PREFIX  "_grizzly_"
 #define COLUMNS_MAX 2000 /* SQLite's limit for a result */
 #define SPECIAL_SQL "SELECT DISTINCT name FROM pragma_function_list WHERE type <> 's' OR flags & 2048 = 0"
-#define VIEWS_SQL   "SELECT sql FROM sqlite_schema WHERE type = 'view' AND (sql LIKE '%rand%' OR sql LIKE '%uuid%')"
 
 enum mode {
 	MODE_PLAIN,  /* there are no groups */
@@ -563,31 +562,6 @@ static void choose(struct splitting *s)
 		    !scope_is_column(&s->scope, select_without_alias(f, term), &(struct column_ref){0});
 }
 
-/* If the schema cannot be read, the answer is yes. */
-static bool has_random_view(const struct select_context *context)
-{
-	struct buf views = {0};
-	bool found = read_cache_put_rows(context->cache, context->db, VIEWS_SQL, &views) != SQLITE_OK;
-
-	for (size_t at = 0; !found && at < views.len; at += strlen((const char *)views.data + at) + 1) {
-		const char *sql = (const char *)views.data + at;
-
-		found = strcasestr(sql, "random") != NULL ||
-			django_calls_random((struct sql_lexer){sql, sql + strlen(sql)});
-	}
-	buf_fini(&views);
-	return found;
-}
-
-bool split_may_be_random(const struct select_context *context, const struct select_form *f)
-{
-	for (size_t i = 0; i < f->count; i++)
-		if (sql_token_is_named(select_token(f, i), "random") ||
-		    sql_token_is_named(select_token(f, i), "randomblob"))
-			return true;
-	return django_calls_random(select_span(f, (struct token_range){1, f->count})) || has_random_view(context);
-}
-
 /* A subquery runs once in each partition, so it must give the same rows in all of them. */
 static bool has_random_subquery(const struct splitting *s)
 {
@@ -595,7 +569,7 @@ static bool has_random_subquery(const struct splitting *s)
 
 	if (s->scope.context.depth == 0 && !select_has_subquery(f, (struct token_range){1, f->count}))
 		return false;
-	return split_may_be_random(&s->scope.context, f);
+	return part_calls(&s->scope.context, select_span(f, (struct token_range){0, f->count}), CALLS_RANDOM);
 }
 
 /* Whether each subquery outside FROM and WHERE depends only on one row. A partition would compute it for all rows, even

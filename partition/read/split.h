@@ -34,7 +34,4 @@ bool split_select(struct split *out, const struct select_context *context, struc
 bool split_copy(struct split *out, const struct split *from);
 void split_fini(struct split *split);
 
-/* Whether the SELECT, or any view of the schema, may call a function that returns random values. */
-bool split_may_be_random(const struct select_context *context, const struct select_form *f);
-
 #endif

@@ -11,6 +11,7 @@
 #include "common/sql/table_walk.h"
 #include "engine/probe/parameters.h"
 #include "partition/plan/planner.h"
+#include "partition/read/part_calls.h"
 
 #define SELECTS_MAX     100    /* that are tried in one text */
 #define INLINED_MAX     64     /* views and CTEs, in one SELECT */
@@ -196,7 +197,8 @@ static bool split_and_prove(struct split *out, struct pushdown *p, const struct 
 	struct footprint *f = &p->planner->footprint;
 
 	return split_select(out, &p->context, offer->select, offer->gathered_name, offer->subqueries) &&
-	       footprint_follows_root(f, (const char *)out->probed.data, out->probed.len) && !f->text.uses_counters;
+	       footprint_follows_root(f, (const char *)out->probed.data, out->probed.len) &&
+	       !part_calls(&p->context, select_span_of(&out->probed), CALLS_COUNTER);
 }
 
 static bool split_or_recall(struct split *out, struct pushdown *p, const struct offer *offer)

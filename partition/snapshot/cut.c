@@ -403,7 +403,7 @@ enum query_code cut_plan(struct planner *planner, const struct query_request *re
 		const bool ok = claim_add(claim, &plan->claim);
 
 		*needed = partition_set_union(*needed, plan->partitions);
-		*needs_router |= plan->action > PLAN_ONE || plan->writes || plan->uses_counters;
+		*needs_router |= plan->action > PLAN_ONE || plan->writes || (plan->calls & CALLS_COUNTER);
 		statement_plan_free(plan);
 		if (!ok)
 			return query_error_set(error, QUERY_INTERNAL, "out of memory");

@@ -5,11 +5,13 @@
 #include <stdlib.h>
 
 #include "common/base/array.h"
+#include "common/sql/outline.h"
 #include "engine/query/partition_rules/group.h"
 #include "engine/transaction/as_query.h"
 #include "engine/transaction/progress.h"
 #include "engine/transaction/txn_entry.h"
 #include "engine/transaction/row_locks.h"
+#include "partition/plan/plan.h"
 #include "partition/transaction/replays.h"
 
 #define NO_TEMPORARIES "a stream in a group of partitions keeps temporary tables only until its transaction ends"
@@ -143,13 +145,18 @@ static bool open_level(struct hrana *h, const char *name)
 	return true;
 }
 
-/* Returns the catalog if its views, triggers or defaults may need the stream's counters, which /query lacks. */
-static const struct catalog *catalog_with_counters(struct hrana *h)
+/* Returns the worker's planner if views, triggers or defaults may need the stream's counters. If there is no planner,
+ * the statement fails with the same error when it is planned. */
+static struct planner *planner_with_counters(struct hrana *h)
 {
-	const struct catalog *catalog =
-	    h->run.at.state.conn.counters.total_changes != 0 ? frontend_get_catalog(h->req->http) : NULL;
+	const struct counter_values *counters = &h->run.at.state.conn.counters;
+	struct query_error error;
+	struct planner *planner;
 
-	return catalog != NULL && catalog->counter_users.len > 0 ? catalog : NULL;
+	if ((counters->last_rowid == 0 && counters->total_changes == 0) ||
+	    planner_get(h->req->worker->conn, &planner, &error) != QUERY_OK)
+		return NULL;
+	return planner != NULL && planner_schema_calls_counter(planner) ? planner : NULL;
 }
 
 static bool begin(struct hrana *h, struct sql_lexer text)
@@ -158,7 +165,7 @@ static bool begin(struct hrana *h, struct sql_lexer text)
 
 	if (h->stream->in_group != NULL)
 		return fail_statement(run, "SQLITE_ERROR", "cannot start a transaction within a transaction", "");
-	run->splits_transactions |= catalog_with_counters(h) != NULL;
+	run->splits_transactions |= planner_with_counters(h) != NULL;
 	if (as_query_takes_transaction(run))
 		return ask_query(h);
 	if (!open_level(h, NULL))
@@ -289,14 +296,44 @@ static bool adopt_transaction(struct hrana *h)
 
 /* ---- other statements */
 
+/* The answer is yes if the worker cannot plan the statement quickly. The router then finds out. */
+static bool plan_calls_counter(struct planner *planner, struct query_statement statement, enum auth_role role)
+{
+	const struct query_request request = {.role = role, .statements = &statement, .statement_count = 1};
+	struct guard *guard = &planner_conn(planner)->guard;
+	struct statement_plan *plan;
+	struct query_error error;
+	bool calls;
+
+	guard_arm(guard, 0, 0, NULL);
+	guard->allocations_max = GUARD_BRIEF_ALLOCATIONS;
+	calls = plan_next(planner, &(struct plan_walk){.request = &request}, &plan, &error) != QUERY_OK ||
+		(plan != NULL && (plan->calls & CALLS_COUNTER));
+	guard_disarm(guard);
+	statement_plan_free(plan);
+	return calls;
+}
+
+static bool needs_counters(struct hrana *h, struct sql_lexer text)
+{
+	struct stream_run *run = &h->run;
+	struct planner *planner;
+
+	if (as_query_needs_counters(run, text.p, text.end))
+		return true;
+	if ((planner = planner_with_counters(h)) == NULL ||
+	    !(sql_is_read_or_dml(sql_kind_of(text.p, text.end)) || sql_outline_head(text.p, text.end).selects))
+		return false;
+	/* With this PRAGMA, a REPLACE fires triggers that the worker's connection does not compile. */
+	return run->at.state.conn.switched[SWITCH_RECURSIVE_TRIGGERS] ||
+	       plan_calls_counter(planner, run_statement(run), run->options.role);
+}
+
 static bool run_alone(struct hrana *h, struct sql_lexer text, bool writes)
 {
-	const struct catalog *catalog = catalog_with_counters(h);
-
 	if (sql_take(&text, "CREATE TEMP") || sql_take(&text, "CREATE TEMPORARY"))
 		return fail_statement(&h->run, "SQLITE_AUTH", NO_TEMPORARIES, ": send BEGIN first");
-	if (!as_query_needs_counters(&h->run, text.p, text.end) &&
-	    (catalog == NULL || !catalog_uses_counters(catalog, text.p, text.end, writes)))
+	if (!needs_counters(h, text))
 		return ask_query(h);
 	return call(h, writes ? STREAM_WRITE : STREAM_READ);
 }
@@ -328,7 +365,7 @@ bool hrana_run_in_group(struct hrana *h)
 	    text.locks && is_one_statement(&statement) ? NEEDS_TO_WRITE : statement_need_of(&statement);
 	const bool explains = sql_take(&(struct sql_lexer){l.p, l.end}, "EXPLAIN PARTITIONS");
 	const bool reveals_rowid =
-	    run->at.state.conn.counters.rowid_is_hidden && sql_has_word(l.p, l.end, "last_insert_rowid");
+	    run->at.state.conn.counters.rowid_is_hidden && sql_text_calls(l, CALLS_LAST_ROWID);
 
 	run->next = PLACE_READER;
 	if (run->stream->temporaries.len > 0) {

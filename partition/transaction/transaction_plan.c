@@ -193,6 +193,7 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 	e->is_control = plan->action == PLAN_CONTROL || plan->limits_analysis;
 	e->is_source = is_source(plan);
 	e->is_volatile = plan->is_volatile;
+	e->is_random = plan->calls & CALLS_RANDOM;
 	e->needs_fork = plan->changes_schema || (plan->action == PLAN_CONTROL && plan->kind == SQL_PRAGMA);
 	e->s.wants_result = !e->is_source;
 	e->s.is_everywhere = plan->action == PLAN_EVERY;
@@ -205,9 +206,9 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 	if (plan->changes_schema)
 		note_ddl(t, planner, plan);
 	t->op.has_begin |= plan->kind == SQL_BEGIN;
-	if (plan->uses_counters) {
+	if (plan->calls & CALLS_COUNTER) {
 		txn_count(t, t->count - 1);
-		if (t->commit.is_lockless && strcasestr(plan->statement.sql, "last_insert_rowid") != NULL)
+		if (t->commit.is_lockless && (plan->calls & CALLS_LAST_ROWID))
 			reveal_rowid(t);
 		e->s.last_rowid = t->op.running.last_rowid;
 		e->s.changes = t->op.running.changes;
@@ -320,7 +321,8 @@ static bool needs_open(struct group_txn *t, const struct statement_plan *plan)
 
 	return (needs_locks && partition_set_count(t->locked) < partition_set_count(t->parts)) ||
 	       (is_source(plan) && txn_awaits_rowids(t)) ||
-	       ((reads || plan->uses_counters) && partition_set_count(txn_pending(t, txn_any_partition(t))) > 0);
+	       ((reads || (plan->calls & CALLS_COUNTER)) &&
+		partition_set_count(txn_pending(t, txn_any_partition(t))) > 0);
 }
 
 /* ---- a request */
@@ -345,18 +347,13 @@ static bool needs_cut(const struct group_txn *t)
 		(part->stamp != 0 && (part->claim.all || part->claim.count + part->claim.ordinary > 1)));
 }
 
-static bool may_be_random(const struct query_statement *s)
-{
-	return sql_has_token(s->sql, s->sql + s->sql_len, "random rand randomblob uuidv4 uuidv7");
-}
-
 /* Whether a read may depend on the time or on random numbers, which a cut cannot repeat. */
 static bool has_volatile_read(const struct group_txn *t)
 {
 	for (const struct log_entry *e = t->entries; e < t->entries + t->op.start; e++) {
 		const struct query_statement *s = &e->s.statement;
 
-		if (may_be_random(s) || text_may_read_clock((struct sql_lexer){s->sql, s->sql + s->sql_len}))
+		if (e->is_random || text_may_read_clock((struct sql_lexer){s->sql, s->sql + s->sql_len}))
 			return true;
 	}
 	return false;
@@ -367,7 +364,7 @@ static bool read_needs_locks(const struct group_txn *t, const struct statement_p
 {
 	if (!t->claims.of_statements)
 		return txn_surely_reads(plan);
-	return plan->is_volatile || (txn_surely_reads(plan) && may_be_random(&plan->statement));
+	return plan->is_volatile || (txn_surely_reads(plan) && (plan->calls & CALLS_RANDOM));
 }
 
 /* Only a writer skips a dump's ids. */

@@ -37,7 +37,7 @@ static void check_text(const char *text)
 {
 	const struct sql_lexer sql = {text, text + strlen(text)};
 	char printed[MOMENT_TEXT_MAX], name[TZDATA_NAME_MAX];
-	struct django_calls calls = django_calls_of(sql);
+	struct call_walk calls = call_walk_of(sql);
 	struct zone zone = {.has_rule = true};
 	int64_t time_us, again_us, offset_us;
 	const enum moment_form form = moment_parse(text, &time_us);
@@ -53,7 +53,7 @@ static void check_text(const char *text)
 	if (tzdata_is_name(text))
 		FUZZ_CHECK(text[0] != '/' && strchr(text, '.') == NULL);
 	if (django_calls_next(&calls) == NULL)
-		FUZZ_CHECK(!django_calls_random(sql) && !django_calls_use_zone(sql));
+		FUZZ_CHECK(!django_calls_use_zone(sql));
 	else
 		FUZZ_CHECK(!django_calls_use_zone(sql) || strcasestr(text, "django_") != NULL);
 }

@@ -19,7 +19,7 @@ static bool stores_expressions(const char *sql, size_t len)
 
 const char *newer_functions_find(const struct query_conn *c, const char *sql, size_t len)
 {
-	struct django_calls calls = django_calls_of((struct sql_lexer){sql_skip_blank(sql, sql + len), sql + len});
+	struct call_walk calls = call_walk_of((struct sql_lexer){sql_skip_blank(sql, sql + len), sql + len});
 	const struct django_function *f;
 
 	if (!stores_expressions(sql, len))

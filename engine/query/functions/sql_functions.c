@@ -7,6 +7,7 @@
 #include <strings.h>
 
 #include "common/base/buf.h"
+#include "common/sql/call_walk.h"
 #include "common/sql/cursor.h"
 #include "engine/query/functions/django/django_functions.h"
 
@@ -195,6 +196,57 @@ static const char *const allowed[] = {
     "vector_extract",
     "zeroblob",
 };
+
+const struct marked_function sql_marked_functions[] = {
+    {"changes", 0, CALLS_CHANGES},
+    {"last_insert_rowid", 0, CALLS_LAST_ROWID},
+    {"rand", 0, CALLS_RANDOM},
+    {"random", 0, CALLS_RANDOM},
+    {"randomblob", 1, CALLS_RANDOM},
+    {"total_changes", 0, CALLS_CHANGES},
+    {"uuidv4", 0, CALLS_RANDOM},
+    {"uuidv7", 0, CALLS_RANDOM},
+    {0},
+};
+
+unsigned sql_function_kind(const char *name)
+{
+	for (const struct marked_function *f = sql_marked_functions; f->name != NULL; f++)
+		if ((*name | 0x20) == *f->name && strcasecmp(name, f->name) == 0)
+			return f->kind;
+	return 0;
+}
+
+static bool has_call(struct sql_lexer text, const char *function)
+{
+	struct call_walk calls = call_walk_of(text);
+
+	for (struct sql_token name; call_walk_next(&calls, &name);)
+		if (sql_token_is_named(&name, function))
+			return true;
+	return false;
+}
+
+/* This is much faster than reading the tokens. The name is in lower case. */
+static bool has_name(struct sql_lexer text, const char *name)
+{
+	const char initials[] = {*name, (char)(*name & ~0x20)};
+	const size_t len = strlen(name);
+
+	for (size_t i = 0; i < sizeof(initials) && text.p != text.end; i++)
+		for (const char *p = text.p; (p = memchr(p, initials[i], (size_t)(text.end - p))) != NULL; p++)
+			if ((size_t)(text.end - p) >= len && strncasecmp(p, name, len) == 0)
+				return true;
+	return false;
+}
+
+bool sql_text_calls(struct sql_lexer text, unsigned kinds)
+{
+	for (const struct marked_function *f = sql_marked_functions; f->name != NULL; f++)
+		if ((f->kind & kinds) && has_name(text, f->name) && has_call(text, f->name))
+			return true;
+	return false;
+}
 
 static int compare(const void *name, const void *entry)
 {

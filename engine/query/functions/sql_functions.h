@@ -16,7 +16,34 @@
 #include <sqlite3.h>
 #include <stdbool.h>
 
+#include "common/sql/lexer.h"
+
 bool sql_function_allowed(const char *name); /* pure */
+
+/* The kinds of calls whose results follow neither from their arguments nor from the clock. */
+enum {
+	CALLS_RANDOM = 1,
+	CALLS_LAST_ROWID = 2,
+	CALLS_CHANGES = 4, /* or total_changes() */
+	CALLS_COUNTER = CALLS_LAST_ROWID | CALLS_CHANGES,
+	/* Only sql_program_calls() finds these two. */
+	CALLS_VOLATILE = 8,     /* an extension's function that is not deterministic */
+	CALLS_OTHER_STATE = 16, /* any function of an extension, or a virtual table */
+};
+
+struct marked_function {
+	const char *name;
+	int argc;
+	unsigned kind;
+};
+
+extern const struct marked_function sql_marked_functions[]; /* ends with a NULL name */
+
+unsigned sql_function_kind(const char *name); /* 0: it is not marked */
+
+/* Whether the text itself has a call of one of these kinds. It sees no views, triggers or defaults, so use it only if
+ * the place of a call matters, or if there is no schema. Otherwise see `calls` in struct statement. */
+bool sql_text_calls(struct sql_lexer text, unsigned kinds);
 
 /* Replaces all functions of the connection that are not allowed. An SQLite result code. */
 int sql_functions_restrict(sqlite3 *db);

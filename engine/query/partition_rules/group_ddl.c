@@ -232,9 +232,7 @@ static void follow_tables(struct query_conn *c, const char *sql, struct query_er
 /* Reading the catalog again costs more than most DDL, and a migration would do it after each statement. */
 static bool changes_only_version(const struct conn_group *g, const char *sql)
 {
-	return g->is_known && catalog_is_ordinary_ddl(g->catalog, sql, sql + strlen(sql)) &&
-	       g->catalog->counter_users.len == 0 && strcasestr(sql, "last_insert_rowid") == NULL &&
-	       strcasestr(sql, "changes") == NULL;
+	return g->is_known && catalog_is_ordinary_ddl(g->catalog, sql, sql + strlen(sql));
 }
 
 enum query_code group_follow_ddl(struct query_conn *c, const char *sql, struct query_error *error)

@@ -7,6 +7,7 @@
 
 #include "engine/query/functions/django/django_priv.h"
 #include "engine/query/functions/functions.h"
+#include "engine/query/functions/sql_functions.h"
 
 static const struct django_function *const lists[] = {django_aggregates, django_dates,     django_durations,
 						      django_hashes,     django_numbers,   django_random,
@@ -72,7 +73,7 @@ static void call_scalar(sqlite3_context *context, int argc, sqlite3_value **argv
 
 static int install(sqlite3 *db, const struct django_function *f, const struct django_options *options)
 {
-	const int flags = f->is_random ? FUNCTIONS_FLAGS & ~SQLITE_DETERMINISTIC : FUNCTIONS_FLAGS;
+	const int flags = sql_function_kind(f->name) != 0 ? FUNCTIONS_FLAGS & ~SQLITE_DETERMINISTIC : FUNCTIONS_FLAGS;
 	struct django_state *state = sqlite3_malloc(sizeof(*state));
 
 	if (state == NULL)

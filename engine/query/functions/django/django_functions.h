@@ -21,7 +21,6 @@ struct django_function {
 	void (*call)(sqlite3_context *context, int argc, sqlite3_value **argv); /* of an aggregate: adds a row */
 	int variant; /* tells apart the functions that share their code */
 	int zones;   /* how many of the last arguments name time zones; only those may be NULL in a scalar call */
-	bool is_random;
 	/* Only an aggregate has these. */
 	void (*remove)(sqlite3_context *context, int argc, sqlite3_value **argv);
 	void (*value)(sqlite3_context *context);

@@ -62,7 +62,5 @@ static void uuid(sqlite3_context *context, int argc, sqlite3_value **argv)
 	sqlite3_result_text(context, text, -1, SQLITE_TRANSIENT);
 }
 
-const struct django_function django_random[] = {{"rand", 0, fraction, .is_random = true},
-						{"uuidv4", 0, uuid, 4, .is_random = true},
-						{"uuidv7", 0, uuid, 7, .is_random = true},
-						{0}};
+const struct django_function django_random[] = {
+    {"rand", 0, .call = fraction}, {"uuidv4", 0, uuid, .variant = 4}, {"uuidv7", 0, uuid, .variant = 7}, {0}};

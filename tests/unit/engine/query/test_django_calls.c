@@ -1,5 +1,6 @@
 /* test_django_calls.c - calls of Django's functions are told from tables, columns and types of the same names. */
 #include "engine/query/functions/django/calls.h"
+#include "engine/query/functions/sql_functions.h"
 #include "tests/unit/unit.h"
 
 static struct sql_lexer text_of(const char *sql)
@@ -9,7 +10,7 @@ static struct sql_lexer text_of(const char *sql)
 
 static int count_calls(const char *sql)
 {
-	struct django_calls calls = django_calls_of(text_of(sql));
+	struct call_walk calls = call_walk_of(text_of(sql));
 	int count = 0;
 
 	while (django_calls_next(&calls) != NULL)
@@ -40,8 +41,10 @@ UNIT_TEST(other_uses_of_the_names_are_no_calls)
 
 UNIT_TEST(random_calls_are_recognized)
 {
-	CU_ASSERT(django_calls_random(text_of("SELECT md5(a) FROM t WHERE uuidv7() > a")));
-	CU_ASSERT(!django_calls_random(text_of("SELECT md5(rand), brand(1), uuidv4 FROM t")));
+	CU_ASSERT(sql_text_calls(text_of("SELECT md5(a) FROM t WHERE uuidv7() > a"), CALLS_RANDOM));
+	CU_ASSERT(sql_text_calls(text_of("[RANDOM] /* c */ (\n)"), CALLS_RANDOM));
+	CU_ASSERT(!sql_text_calls(text_of("SELECT md5(rand), brand(1), uuidv4, changes() FROM t"), CALLS_RANDOM));
+	CU_ASSERT(!sql_text_calls(text_of("INSERT INTO random(a) VALUES ('random()')"), CALLS_RANDOM));
 }
 
 UNIT_TEST(only_a_named_or_computed_zone_needs_tzdata)
