@@ -5,6 +5,7 @@
 #include <xxhash.h>
 
 #include "common/base/array.h"
+#include "common/sql/lexer.h"
 #include "engine/query/result_shape.h"
 #include "engine/rows/rows_reader.h"
 
@@ -232,4 +233,11 @@ enum query_code results_put_response(struct buf *out, const void *list, size_t l
 	buf_fini(&rows);
 	free(s.items);
 	return code == QUERY_OK && out->failed ? out_of_memory(error) : code;
+}
+
+bool results_are_ordered(const struct query_statement *s)
+{
+	const char *end = s->sql + s->sql_len;
+
+	return sql_has_word(s->sql, end, "ORDER") && sql_has_token(s->sql, end, "ORDER");
 }

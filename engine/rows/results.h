@@ -33,6 +33,8 @@ uint64_t results_count_rows(const struct step_result *result);
 
 /* A hash of a result's rows, which is never 0. Their order counts only if is_ordered. */
 uint64_t results_hash(const struct step_result *result, bool is_ordered);
+/* Without ORDER BY, the order of rows depends on which partition responds first. */
+bool results_are_ordered(const struct query_statement *s);
 /* The same row by row, for a result that arrives in pieces. row is one of typed_rows.h. */
 #define RESULTS_HASH_OF_NO_ROWS 1
 uint64_t results_hash_row(uint64_t hash, const void *row, size_t len, bool is_ordered);

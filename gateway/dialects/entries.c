@@ -6,9 +6,11 @@
  */
 #include "gateway/dialects/entries.h"
 
+#include "common/sql/lock_clause.h"
 #include "common/sql/outline.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
+#include "engine/query/functions/sql_functions.h"
 
 #define BLANK_STAND_IN "SELECT 1 WHERE 0"
 
@@ -32,12 +34,15 @@ void entries_fini(struct entries *e)
 
 /* ---- the SQL text */
 
+/* The two words count even as names, because programs may rely on such a request being atomic. */
 static bool shares_state(enum sql_kind kind, const char *sql, const char *end)
 {
 	if (kind == SQL_PRAGMA)
 		return memchr(sql, '=', (size_t)(end - sql)) != NULL || sql_has_word(sql, end, "foreign_keys");
-	return sql_is_control(kind) || sql_has_word(sql, end, "last_insert_rowid") ||
-	       sql_has_word(sql, end, "changes(");
+	if (sql_is_control(kind) || sql_has_word(sql, end, "last_insert_rowid"))
+		return true;
+	return sql_has_word(sql, end, "changes") &&
+	       (sql_has_word(sql, end, "changes(") || sql_text_calls((struct sql_lexer){sql, end}, CALLS_CHANGES));
 }
 
 static bool may_write(enum sql_kind kind, const char *sql, const char *end)
@@ -45,8 +50,8 @@ static bool may_write(enum sql_kind kind, const char *sql, const char *end)
 	if (kind == SQL_PRAGMA)
 		return memchr(sql, '=', (size_t)(end - sql)) != NULL;
 	if (kind == SQL_WITH)
-		return sql_has_word(sql, end, "INTO") || sql_has_word(sql, end, "UPDATE") ||
-		       sql_has_word(sql, end, "DELETE");
+		return sql_main_kind_of(sql, end) != SQL_READ ||
+		       sql_find_lock_clauses(&(struct lock_clauses){0}, sql, end);
 	return kind != SQL_READ;
 }
 

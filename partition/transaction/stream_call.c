@@ -121,14 +121,6 @@ static void fail(struct stream_call *c, enum query_code code, const char *messag
 
 /* ---- requests */
 
-/* Without ORDER BY, the order of rows depends on which partition answers first. */
-static bool is_ordered(const struct query_request *read)
-{
-	const struct query_statement *s = read->statements;
-
-	return sql_has_token(s->sql, s->sql + s->sql_len, "ORDER");
-}
-
 static void set_client(const struct stream_call *c, struct query_request *request)
 {
 	request->stream_activity = c->h->run.options.activity;
@@ -327,7 +319,7 @@ static void start_read(struct stream_call *c)
 	const struct front_request *req = c->h->req;
 	const struct cut_beginning beginning = {req->worker, c->request, req->deadline_ms, on_clocks, c};
 
-	c->step.results.is_ordered = is_ordered(c->request);
+	c->step.results.is_ordered = results_are_ordered(c->request->statements);
 	step_results_prepare(&c->step.results); /* while this thread has the call */
 	if (c->t != NULL && c->t->cut == NULL && c->t->txn == NULL)
 		c->new_cut = cut_create(req->worker->frontend, CUT_ON_MASTER);
@@ -481,7 +473,7 @@ static bool take_repeated(void *arg, const struct step_result *result)
 	struct repeated_read *repeated = arg;
 
 	if (repeated->first->code == QUERY_OK)
-		repeated->hash = results_hash(result, is_ordered(repeated->first->request));
+		repeated->hash = results_hash(result, results_are_ordered(repeated->first->request->statements));
 	else
 		repeated->size.rows = results_count_rows(result);
 	return true;

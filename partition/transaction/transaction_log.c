@@ -385,7 +385,7 @@ static void take_result(struct group_txn *t, struct log_entry *e, struct step_re
 
 uint64_t txn_hash_rows(const struct query_statement *s, const struct step_result *r)
 {
-	return results_hash(r, sql_has_word(s->sql, s->sql + s->sql_len, "ORDER"));
+	return results_hash(r, results_are_ordered(s));
 }
 
 bool txn_take_reply(struct group_txn *t, unsigned partition, const struct step_reply *reply)

@@ -34,7 +34,7 @@ engine/query                   common/auth common/sql common/api common/feed eng
 engine/query                   common/partition
 engine/query/diagnostics       common/sql common/api engine/query
 engine/query/dump              common/sql common/api common/partition engine/query
-engine/rows                    common/api common/partition engine/query
+engine/rows                    common/sql common/api common/partition engine/query
 engine/hrana                   common/sql common/api engine/query
 engine/claims/rules            common/api
 engine/claims                  common/api engine/claims/rules
@@ -94,6 +94,7 @@ partition/rebalance            gateway partition/router partition/transaction
 partition/feed                 common/sql common/api common/partition engine/query partition/router partition/transaction
 master                         common/sql common/store engine/query common/wire master/replication master/writer
 gateway/dialects               common/auth common/sql common/api common/http engine/rows gateway master
+gateway/dialects               engine/query/functions
 gateway/live                   common/auth common/api common/store common/http engine/query common/feed gateway
 gateway/live                   common/client engine/rights gateway/dialects federation/plan
 node/health                    common/store engine/query common/wire
