@@ -8,6 +8,7 @@
 
 #include "common/sql/lexer.h"
 #include "common/sql/literal.h"
+#include "engine/query/functions/sql_functions.h"
 
 /* Rewriting one text. */
 struct rewrite {
@@ -160,9 +161,10 @@ static bool is_worth_sending(const struct remote_query *q, const struct federate
 	}
 	if (memchr(sql + at, '"', query->end - at) != NULL)
 		return false;
-	if (q->for_writer) /* fewer rows come than of its tables; but only this node knows what the request has written
-			    */
-		return !has_word(body, len, "LAST_INSERT_ROWID CHANGES");
+	if (sql_text_calls((struct sql_lexer){body, body + len}, CALLS_COUNTER)) /* Only this node has their values. */
+		return false;
+	if (q->for_writer) /* fewer rows come than of its tables */
+		return true;
 	return has_word(body, len, "GROUP DISTINCT LIMIT UNION EXCEPT INTERSECT HAVING") || query->ref_count > 1 ||
 	       memchr(body, '(', len) != NULL;
 }

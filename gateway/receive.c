@@ -97,6 +97,15 @@ static enum query_code check_as_of(struct front_request *req, struct query_error
 	return past_check(req->query->as_of, error);
 }
 
+static enum query_code read_counters(struct front_request *req, struct query_error *error)
+{
+	const char *values = http_request_header(req->http, COUNTER_VALUES_HEADER);
+
+	if (values == NULL || counter_values_parse(&req->query->counters, values))
+		return QUERY_OK;
+	return query_error_set(error, QUERY_BAD_REQUEST, COUNTER_VALUES_HEADER " must have three numbers");
+}
+
 /* Takes query. */
 static void start(struct http_request *http, struct query_request *query)
 {
@@ -115,7 +124,7 @@ static void start(struct http_request *http, struct query_request *query)
 		front_request_deny(req, &error);
 		return;
 	}
-	if (look_at_text(req, &error) != QUERY_OK ||
+	if (look_at_text(req, &error) != QUERY_OK || read_counters(req, &error) != QUERY_OK ||
 	    (query->as_of[0] != '\0' && check_as_of(req, &error) != QUERY_OK)) {
 		front_request_fail_with(req, &error);
 		return;

@@ -17,6 +17,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/api/counter_values.h"
 #include "common/auth/role.h"
 #include "common/api/answer.h"
 
@@ -80,6 +81,8 @@ struct query_request {
 	bool reports_counters;  /* its results have all that a stream needs: see result_put_counters() */
 	bool reports_positions; /* its SQL is not rewritten, so an error's position is one in the client's text */
 	const char *request_id; /* NUL-terminated, as query_request_id_ok() has it; NULL: not given */
+	/* The values with which it begins. Only a stream's request with remote tables has others than 0. */
+	struct counter_values counters;
 	/* Its name in logs: its request_id, or the name that the frontend found or made; "": none. */
 	char trace_id[QUERY_REQUEST_ID_MAX + 1];
 	char as_of[QUERY_AS_OF_MAX + 1]; /* an LSN in digits, an event's id or a time; "": the present */

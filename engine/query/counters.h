@@ -15,6 +15,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "common/api/counter_values.h"
+
 struct counters {
 	sqlite3 *db;
 	int64_t unset;
@@ -51,12 +53,6 @@ void counters_end_statement(struct counters *c, struct result_counters *result);
 /* A deferred foreign key has failed the statement after its end. Only its triggers count then, as in SQLite. */
 void counters_undo_statement(struct counters *c, struct result_counters *result);
 int64_t counters_total(const struct counters *c); /* total_changes() */
-
-/* For a stream, which takes them from one connection to the next. */
-struct counter_values {
-	int64_t last_rowid, changes, total_changes;
-	bool rowid_is_hidden;
-};
 
 /* Counts an INSERT, UPDATE or DELETE that has run on another connection. Pure. */
 void counter_values_add(struct counter_values *values, const struct result_counters *result);

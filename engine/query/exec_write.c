@@ -141,6 +141,8 @@ static enum query_code begin_request(struct run *r, uint64_t deadline_ms)
 		return code;
 	authorizer_enter(&r->c->authorizer, AUTHORIZER_TRUSTED);
 	rc = counters_begin_request(&r->c->counters);
+	if (!counter_values_are_zero(&r->request->counters))
+		counters_set(&r->c->counters, &r->request->counters);
 	r->c->authorizer.phase = AUTHORIZER_STEP;
 	return rc == SQLITE_OK ? QUERY_OK : conn_error(r->c, rc, r->error);
 }

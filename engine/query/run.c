@@ -327,7 +327,7 @@ static enum query_outcome run_script(struct run *r, const struct query_statement
 	return outcome;
 }
 
-enum query_outcome run_request(struct run *r)
+static enum query_outcome run_scripts(struct run *r)
 {
 	enum query_outcome outcome = QUERY_ANSWERED;
 	size_t i;
@@ -346,6 +346,19 @@ enum query_outcome run_request(struct run *r)
 	run_encode(r, &(struct response_part){.kind = PART_END});
 	mark_whole(r, RUN_OPEN_ANSWER);
 	return r->out->failed ? run_out_of_memory(r) : QUERY_ANSWERED;
+}
+
+/* A write gets its counters in exec_write.c. Those of a connection that only reads are 0 between requests. */
+enum query_outcome run_request(struct run *r)
+{
+	enum query_outcome outcome;
+
+	if (!r->reading || counter_values_are_zero(&r->request->counters))
+		return run_scripts(r);
+	counters_set(&r->c->counters, &r->request->counters);
+	outcome = run_scripts(r);
+	counters_set(&r->c->counters, &(struct counter_values){0});
+	return outcome;
 }
 
 enum query_outcome run_break_off(struct run *r, enum query_outcome outcome)

@@ -55,8 +55,7 @@ bool as_query_needs_counters(const struct stream_run *run, const char *sql, cons
 {
 	const struct counter_values *c = &run->at.state.conn.counters;
 
-	return (c->last_rowid != 0 || c->total_changes != 0) &&
-	       sql_text_calls((struct sql_lexer){sql, end}, CALLS_COUNTER);
+	return !counter_values_are_zero(c) && sql_text_calls((struct sql_lexer){sql, end}, CALLS_COUNTER);
 }
 
 /* Whether the step has the same effect in a transaction at /query as in one of the stream. */
@@ -201,6 +200,7 @@ static bool list_statements(struct as_query *q, struct query_request *draft, str
 		return false;
 	for (size_t i = 0; i < draft->statement_count; i++) {
 		struct query_statement *s = &draft->statements[i];
+		struct statement_text text;
 
 		if (i < skipped)
 			*s = statement_of(&pragmas[i]);
@@ -208,7 +208,10 @@ static bool list_statements(struct as_query *q, struct query_request *draft, str
 			*s = q->is_transaction ? steps[i].statement : first;
 		if (s->sql == NULL)
 			return false;
-		q->may_write = q->may_write || sql_may_write(statement_text_read(s->sql, s->sql_len).kind);
+		text = statement_text_read(s->sql, s->sql_len);
+		q->may_write = q->may_write || sql_may_write(text.kind);
+		if (text.is_federated)
+			draft->counters = q->run->at.state.conn.counters;
 	}
 	return true;
 }

@@ -107,12 +107,15 @@ static enum db_err start_fetch(struct ship *s, const char *token, struct errmsg 
 {
 	struct front_request *req = s->req;
 	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = s};
+	char counters[COUNTER_VALUES_HEADER_SIZE];
+	const char *const headers[] = {counter_values_format_header(counters, &req->query->counters), NULL};
 	struct remote_request request = {.address = s->ref->address,
 					 .path = "/query",
 					 .token = token,
 					 .accept = s->writes ? "application/json" : ROWS_ACCEPT,
 					 .role_max = auth_role_name(front_request_rank(req)),
 					 .trace_id = req->query->trace_id,
+					 .headers = headers,
 					 .hops = req->federated->hops + 1,
 					 .deadline_ms = req->deadline_ms,
 					 .is_read = !s->writes || req->query->request_id != NULL,

@@ -346,6 +346,13 @@ static const char *counters_header(const struct front_request *req)
 	return req->query != NULL && req->query->reports_counters ? COUNTERS_HEADER ": 1" : COUNTERS_HEADER ":";
 }
 
+static const char *put_counter_values_header(const struct front_request *req, char out[COUNTER_VALUES_HEADER_SIZE])
+{
+	if (req->query == NULL)
+		return COUNTER_VALUES_HEADER ":";
+	return counter_values_format_header(out, &req->query->counters);
+}
+
 /* False: memory is short. */
 static bool find_body(struct front_request *req, struct remote_request *request)
 {
@@ -372,8 +379,10 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	struct activity *activity = front_request_activity(req);
 	const bool drops_baton = req->hrana != NULL && req->hrana->drops_baton;
 	char key[KEY_HEADER_SIZE], cancel_key[KEY_HEADER_SIZE], client[AUDIT_BY_MAX];
+	char counters[COUNTER_VALUES_HEADER_SIZE];
 	const char *const headers[] = {wait, put_key_header(req, key), put_cancel_key_header(req, cancel_key),
-				       counters_header(req), drops_baton ? HRANA_DROPS_BATON_HEADER ": 1" : NULL, NULL};
+				       counters_header(req), put_counter_values_header(req, counters),
+				       drops_baton ? HRANA_DROPS_BATON_HEADER ": 1" : NULL, NULL};
 	struct remote_request request = {
 	    .address = f->to.address,
 	    .path = req->query != NULL && req->hrana == NULL && req->load == NULL && req->step == NULL &&

@@ -131,5 +131,6 @@ void group_write(struct front_request *req)
 	w->call.cancelled = req->query->cancelled;
 	w->call.activity = req->query->activity;
 	w->call.done = on_done;
+	*group_txn_counters(txn) = req->query->counters;
 	group_txn_write(txn, &w->call, req->query, &w->response);
 }

@@ -153,8 +153,7 @@ static struct planner *planner_with_counters(struct hrana *h)
 	struct query_error error;
 	struct planner *planner;
 
-	if ((counters->last_rowid == 0 && counters->total_changes == 0) ||
-	    planner_get(h->req->worker->conn, &planner, &error) != QUERY_OK)
+	if (counter_values_are_zero(counters) || planner_get(h->req->worker->conn, &planner, &error) != QUERY_OK)
 		return NULL;
 	return planner != NULL && planner_schema_calls_counter(planner) ? planner : NULL;
 }
@@ -364,8 +363,7 @@ bool hrana_run_in_group(struct hrana *h)
 	const enum statement_need need =
 	    text.locks && is_one_statement(&statement) ? NEEDS_TO_WRITE : statement_need_of(&statement);
 	const bool explains = sql_take(&(struct sql_lexer){l.p, l.end}, "EXPLAIN PARTITIONS");
-	const bool reveals_rowid =
-	    run->at.state.conn.counters.rowid_is_hidden && sql_text_calls(l, CALLS_LAST_ROWID);
+	const bool reveals_rowid = run->at.state.conn.counters.rowid_is_hidden && sql_text_calls(l, CALLS_LAST_ROWID);
 
 	run->next = PLACE_READER;
 	if (run->stream->temporaries.len > 0) {

@@ -52,7 +52,7 @@ federation/schema              common/partition federation/plan federation/remot
 federation/scan                common/sql common/api common/partition engine/query engine/rows federation/remote
 federation/scan                federation/schema
 federation                     common/sql common/api common/client engine/query engine/rows federation/plan
-federation                     federation/remote federation/schema federation/scan
+federation                     federation/remote federation/schema federation/scan engine/query/functions
 partition/plan                 common/sql common/api common/partition engine/query engine/query/functions
 partition/plan                 engine/probe
 partition/read                 common/sql common/api common/partition engine/query federation/schema federation/scan
