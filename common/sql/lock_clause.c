@@ -1,6 +1,8 @@
 /* lock_clause.c - see lock_clause.h. */
 #include "common/sql/lock_clause.h"
 
+#include <assert.h>
+
 #include "common/sql/outline.h"
 #include "common/sql/statement_kind.h"
 
@@ -102,6 +104,14 @@ const struct lock_clause *lock_clauses_find(const struct lock_clauses *all, enum
 		if (all->at[i].policy == policy)
 			return &all->at[i];
 	return NULL;
+}
+
+struct lock_clause lock_clauses_next(const struct lock_clauses *all)
+{
+	const struct lock_clause *skips = lock_clauses_find(all, LOCK_SKIP);
+
+	assert(all->count > 0);
+	return skips != NULL ? *skips : all->at[0];
 }
 
 static bool from_has_alias(struct sql_lexer from, const struct sql_token *name)

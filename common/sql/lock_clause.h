@@ -31,6 +31,8 @@ bool sql_may_have_lock_clause(const char *sql, const char *end);
 /* Reads the first statement of the text, and returns whether it has a clause. */
 bool sql_find_lock_clauses(struct lock_clauses *out, const char *sql, const char *end);
 const struct lock_clause *lock_clauses_find(const struct lock_clauses *all, enum lock_policy policy); /* or NULL */
+/* The clause to search next. SKIP LOCKED comes first, because the rows of others may depend on its picks. */
+struct lock_clause lock_clauses_next(const struct lock_clauses *all);
 /* Whether there is a list after OF, and FROM has all its names outside parentheses. Only then is it certain that the
  * clause locks nothing in a nested join. */
 bool lock_tables_are_outermost(struct sql_lexer tables, struct sql_lexer from);

@@ -6,9 +6,9 @@
 #include "common/sql/literal.h"
 #include "common/sql/outline.h"
 #include "common/sql/statement_kind.h"
+#include "engine/query/functions/sql_functions.h"
 
-#define RANDOM_FUNCTIONS "random rand randomblob uuidv4 uuidv7"
-#define STOP_AT_END      (STOP_AT(CLAUSE_UPSERT) | STOP_AT(CLAUSE_RETURNING))
+#define STOP_AT_END (STOP_AT(CLAUSE_UPSERT) | STOP_AT(CLAUSE_RETURNING))
 
 #define SPAN(l) (int)((l).end - (l).p), (l).p
 
@@ -17,20 +17,23 @@ static bool has_token(struct sql_lexer span, const char *keywords)
 	return sql_has_token(span.p, span.end, keywords);
 }
 
-static bool calls_random(struct sql_lexer span)
-{
-	for (struct sql_token t; sql_token_next(&span, &t);)
-		if (sql_token_is_any(&t, RANDOM_FUNCTIONS) && sql_take_mark(&span, '('))
-			return true;
-	return false;
-}
-
 void key_query_widen(struct key_query *q, enum key_query_form form, const char *cause)
 {
 	if (form > q->form)
 		q->form = form;
 	if (q->inexact == NULL)
 		q->inexact = cause;
+}
+
+void key_query_widen_for_random(struct key_query *q)
+{
+	key_query_widen(q, q->form == KEYS_OF_RESULT ? KEYS_OF_MATCHES : KEYS_UNKNOWN, NULL);
+}
+
+/* In doubt, SKIP LOCKED is not refused, because it returns only rows that it has locked. */
+bool key_query_may_lack_name(const struct key_query *q, enum lock_policy policy, bool statement_has_strings)
+{
+	return !statement_has_strings || (policy != LOCK_SKIP && (!q->is_main || q->form != KEYS_OF_RESULT));
 }
 
 bool key_query_is_refused(const struct key_query *q, enum lock_policy policy, bool is_advisory,
@@ -130,15 +133,19 @@ static void take_head(struct key_query *q, struct sql_lexer *l)
 }
 
 /* SKIP LOCKED may sort at random, because it restricts its SELECT to the rows that the key query has found. */
+static bool is_random_outside_order(const struct key_query *q)
+{
+	return sql_text_calls(q->with, CALLS_RANDOM) || sql_text_calls(q->from, CALLS_RANDOM) ||
+	       sql_text_calls(q->where, CALLS_RANDOM) || sql_text_calls(q->limit, CALLS_RANDOM);
+}
+
 static void choose_form(struct key_query *q, enum lock_policy policy)
 {
 	if (sql_comes_next(q->columns, "DISTINCT") || sql_comes_next(q->order, "GROUP") ||
 	    sql_comes_next(q->order, "HAVING"))
 		key_query_widen(q, KEYS_OF_MATCHES, "DISTINCT or GROUP BY");
-	if (calls_random(q->from) || calls_random(q->where) || calls_random(q->with) || calls_random(q->limit))
+	if (policy == LOCK_SKIP && is_random_outside_order(q))
 		key_query_widen(q, KEYS_UNKNOWN, "random values outside ORDER BY");
-	if (policy != LOCK_SKIP && (calls_random(q->columns) || calls_random(q->order)))
-		key_query_widen(q, KEYS_OF_MATCHES, NULL);
 	if (has_token(q->columns, "OVER") || has_token(q->order, "OVER"))
 		key_query_widen(q, KEYS_OF_RESULT, "a window function");
 }
@@ -152,6 +159,8 @@ void key_query_read(struct key_query *q, struct sql_lexer statement, const struc
 	statement.p = before.p;
 	sql_take_with(&statement);
 	q->with = (struct sql_lexer){before.p, statement.p};
+	q->is_main = sql_skip_space(statement.p, statement.end) == clause->select;
+	q->follows_write = has_token(before, "RETURNING");
 	sql_take_keyword(&before, "WITH");
 	if (has_token(before, "WITH"))
 		key_query_widen(q, KEYS_UNKNOWN, "a WITH that does not begin the statement");

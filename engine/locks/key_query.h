@@ -2,7 +2,7 @@
  * key_query.h - turns a SELECT that locks its rows into one that also returns their primary keys.
  *
  * The keys follow the SELECT's own columns, so aliases and positions keep their meaning. They need nothing but the
- * rowids, so SQLite chooses the same plan, and a LIMIT ends at the same row.
+ * rowids, so SQLite chooses the same plan for a main SELECT over tables. For any other, see tie_breakers.h.
  */
 #ifndef GRIZZLY_ENGINE_LOCKS_KEY_QUERY_H
 #define GRIZZLY_ENGINE_LOCKS_KEY_QUERY_H
@@ -49,13 +49,21 @@ struct key_query {
 	} tables[LOCKED_TABLES_MAX];
 	size_t table_count;
 	bool has_outer_join;
-	int key_count; /* columns of all tables */
+	bool is_main;       /* it is no subquery, CTE or part of a write */
+	bool follows_write; /* it is in RETURNING, and so sees changes that no key query can */
+	int key_count;      /* columns of all tables */
 };
 
 /* The statement has no lock clauses any more, and clause->select points into it. db describes the tables. */
 void key_query_read(struct key_query *q, struct sql_lexer statement, const struct lock_clause *clause,
 		    const struct claim_schema *schema, sqlite3 *db);
 void key_query_widen(struct key_query *q, enum key_query_form form, const char *cause);
+/* The key query of this form has random values, so the statement would find other rows. Chooses the next form. */
+void key_query_widen_for_random(struct key_query *q);
+
+/* SQLite has taken a name in double quotes for a string in the key query. Returns whether that may be a column of an
+ * outer query or an omitted alias, given whether the whole statement has such strings too. */
+bool key_query_may_lack_name(const struct key_query *q, enum lock_policy policy, bool statement_has_strings);
 
 /* Whether the clause is refused. If so, it sets *error. */
 bool key_query_is_refused(const struct key_query *q, enum lock_policy policy, bool is_advisory,

@@ -4,11 +4,13 @@
 #include <assert.h>
 #include <xxhash.h>
 
+#include "common/base/clock.h"
 #include "common/base/known_texts.h"
-#include "common/sql/statement_kind.h"
+#include "common/store/store.h"
 #include "engine/claims/finder/row_values.h"
-#include "engine/locks/key_query.h"
+#include "engine/locks/tie_breakers.h"
 #include "engine/probe/parameters.h"
+#include "engine/query/double_quotes.h"
 #include "engine/query/repeatable.h"
 
 #define CACHED_SQL_BYTES_MAX 8192
@@ -17,6 +19,7 @@
 struct clause_search {
 	struct statement_run *run;
 	struct lock_search *search;
+	struct sql_lexer statement; /* without clauses, and with numbered parameters */
 	enum lock_policy policy;
 	struct key_query query;
 	struct claim_set locks;
@@ -33,23 +36,30 @@ static struct sql_lexer text_of(const struct buf *b)
 struct own_query {
 	sqlite3_stmt *stmt;
 	uint64_t hash; /* 0: it is not cached */
+	bool has_quoted_strings;
 };
 
-/* The query has parts of the client's text, so the rules for clients hold. Frees sql. */
+/* The query has parts of the client's text, so the rules for clients hold. It also needs the statement's
+ * optimizations, which decide the order of unsorted rows. Frees sql. */
 static int open_query(const struct clause_search *s, struct own_query *q, struct buf *sql)
 {
 	struct query_conn *c = s->run->on->conn;
+	const unsigned risks = s->run->statement->distinct_risks;
+	const uint64_t warnings = double_quotes_warnings();
 	int rc = SQLITE_NOMEM;
 
 	*q = (struct own_query){0};
 	parameters_finish(sql);
 	if (!sql->failed) {
-		q->hash = sql->len <= CACHED_SQL_BYTES_MAX ? XXH3_64bits(sql->data, sql->len) : 0;
+		q->hash = sql->len <= CACHED_SQL_BYTES_MAX ? XXH3_64bits_withSeed(sql->data, sql->len, risks) : 0;
 		q->stmt = q->hash != 0 ? lru_take(claim_finder_statements(c), q->hash) : NULL;
 		authorizer_enter(&c->authorizer, AUTHORIZER_PREPARE);
 		guard_set_preparing(true);
+		distinct_switch_begin(&c->authorizer.distinct, s->statement.p, s->statement.end);
 		rc = sql_open_cached(c->db, &q->stmt, text_of(sql).p).rc;
+		distinct_switch_end(&c->authorizer.distinct);
 		guard_set_preparing(false);
+		q->has_quoted_strings = double_quotes_count_own(text_of(sql).p, warnings) > 0;
 		authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
 	}
 	buf_fini(sql);
@@ -61,10 +71,17 @@ static int open_query(const struct clause_search *s, struct own_query *q, struct
 	return rc;
 }
 
-/* Both calls repeat the last step's error. */
+static int step_query(const struct clause_search *s, sqlite3_stmt *stmt)
+{
+	const struct statement query = {.stmt = stmt, .distinct_risks = s->run->statement->distinct_risks};
+
+	return distinct_switch_step(s->run->on->conn, &query, s->run->on->may_write);
+}
+
+/* Both calls repeat the last step's error. Only a compilation reveals quoted strings, so such a query is not kept. */
 static void close_query(const struct clause_search *s, const struct own_query *q)
 {
-	if (q->hash == 0 || q->stmt == NULL) {
+	if (q->hash == 0 || q->stmt == NULL || q->has_quoted_strings) {
 		sqlite3_finalize(q->stmt);
 		return;
 	}
@@ -133,7 +150,7 @@ static int lock_rows(struct clause_search *s, sqlite3_stmt *rows)
 	struct locked_row row;
 	int rc;
 
-	while ((rc = sqlite3_step(rows)) == SQLITE_ROW) {
+	while ((rc = step_query(s, rows)) == SQLITE_ROW) {
 		int position = first_key_column(s, rows);
 
 		for (size_t i = 0; i < s->query.table_count; i++) {
@@ -152,17 +169,16 @@ static int lock_rows(struct clause_search *s, sqlite3_stmt *rows)
 static int lock_all_reads(struct clause_search *s)
 {
 	const struct statement_run *r = s->run;
-	struct query_statement text = {.sql = sqlite3_sql(r->statement->stmt),
+	struct query_statement text = {.sql = s->statement.p,
+				       .sql_len = (size_t)(s->statement.end - s->statement.p),
 				       .params = r->binder->params,
 				       .param_count = r->binder->count - r->binder->taken};
 	const struct claim_set *reads;
 	union claim_buffer buffer;
 
-	text.sql_len = strlen(text.sql);
 	if (r->binder->taken > 0)
 		text.params += r->binder->taken;
-	claim_finder_begin_statement(s->search->finder, r->on->conn, &text, r->statement, false);
-	reads = claim_finder_end_statement(s->search->finder, false);
+	reads = claim_finder_find_locked_reads(s->search->finder, r->on->conn, &text, r->statement);
 	for (const struct row_claim *c = NULL; (c = claim_set_next(reads, c)) != NULL;) {
 		if (c->shape.table == ANY_TABLE)
 			return SQLITE_NOMEM;
@@ -234,7 +250,7 @@ static int pick_among(struct clause_search *s, sqlite3_stmt *rows, int64_t candi
 	sqlite3_reset(rows); /* An earlier round has had no error. */
 	if ((rc = sqlite3_bind_int64(rows, sqlite3_bind_parameter_count(rows), candidates)) != SQLITE_OK)
 		return rc;
-	for (; (rc = sqlite3_step(rows)) == SQLITE_ROW; seen++) {
+	for (; (rc = step_query(s, rows)) == SQLITE_ROW; seen++) {
 		const int64_t limit = sqlite3_column_int64(rows, first_key_column(s, rows) - 1);
 
 		if (sqlite3_column_type(rows, first_key_column(s, rows) - 1) == SQLITE_NULL)
@@ -268,8 +284,7 @@ static int pick_rows(struct clause_search *s, sqlite3_stmt *rows)
 	if (rc != SQLITE_DONE || s->query.inexact != NULL)
 		return rc;
 	put_picks(&s->search->picks, s);
-	s->search->is_empty_poll = s->locks.count == 0;
-	if (s->search->is_empty_poll && s->search->has_old_snapshot)
+	if (s->locks.count == 0 && s->search->has_old_snapshot)
 		s->search->claimant->locks.polled_table = s->query.tables[0].table->id;
 	return s->search->picks.failed ? SQLITE_NOMEM : rc;
 }
@@ -278,7 +293,7 @@ static int pick_rows(struct clause_search *s, sqlite3_stmt *rows)
 
 static int look_for_aggregate(struct clause_search *s, sqlite3_stmt *test)
 {
-	const int rc = sqlite3_step(test);
+	const int rc = step_query(s, test);
 
 	if (rc == SQLITE_ROW)
 		key_query_widen(&s->query, KEYS_OF_MATCHES, INEXACT_AGGREGATE);
@@ -293,11 +308,36 @@ static enum execution_end run_query(struct clause_search *s, struct buf *sql,
 	struct own_query q;
 	int rc = open_query(s, &q, sql);
 
-	if (rc == SQLITE_ERROR && s->run->on->conn->guard.stop == GUARD_GO)
+	if ((rc == SQLITE_ERROR && s->run->on->conn->guard.stop == GUARD_GO) ||
+	    (q.has_quoted_strings &&
+	     key_query_may_lack_name(&s->query, s->policy, s->run->statement->quoted_strings > 0)))
 		key_query_widen(&s->query, KEYS_UNKNOWN, INEXACT_CORRELATED);
 	else if (rc != SQLITE_OK || (rc = use(s, q.stmt)) != SQLITE_DONE)
 		end = executor_fail(s->run, rc);
 	close_query(s, &q);
+	return end;
+}
+
+/* The tape shows whether a key query has drawn a random value, wherever the call is. */
+static enum execution_end lock_found_rows(struct clause_search *s)
+{
+	struct query_conn *c = s->run->on->conn;
+	enum execution_end end = EXECUTION_DONE;
+
+	assert(c->random == NULL);
+	while (end == EXECUTION_DONE && s->query.form != KEYS_UNKNOWN) {
+		struct random_tape tape = {.is_replayed = true}; /* so it records nothing */
+		struct buf sql = {0};
+
+		key_query_put(&sql, &s->query, 0);
+		c->random = &tape;
+		end = run_query(s, &sql, lock_rows);
+		c->random = NULL;
+		if (tape.read == 0)
+			break;
+		claim_set_clear(&s->locks);
+		key_query_widen_for_random(&s->query);
+	}
 	return end;
 }
 
@@ -311,8 +351,10 @@ static enum execution_end run_key_query(struct clause_search *s)
 		end = run_query(s, &sql, look_for_aggregate);
 	if (end != EXECUTION_DONE || s->query.form == KEYS_UNKNOWN || (skips && s->query.inexact != NULL))
 		return end;
-	key_query_put(&sql, &s->query, skips ? sqlite3_bind_parameter_count(s->run->statement->stmt) + 1 : 0);
-	return run_query(s, &sql, skips ? pick_rows : lock_rows);
+	if (!skips)
+		return lock_found_rows(s);
+	key_query_put(&sql, &s->query, sqlite3_bind_parameter_count(s->run->statement->stmt) + 1);
+	return run_query(s, &sql, pick_rows);
 }
 
 void locked_rows_explain_nowait(struct query_error *error, const char *cause)
@@ -348,35 +390,93 @@ static enum execution_end find_locks(struct clause_search *s)
 		return end;
 	if (key_query_is_refused(&s->query, s->policy, s->search->is_advisory, &refusal))
 		return executor_refuse(s->run, "SQLITE_ERROR", refusal.message);
+	if (s->query.follows_write && s->policy != LOCK_SKIP)
+		lock_whole_tables(s);
 	if (s->query.form == KEYS_UNKNOWN && (rc = lock_all_reads(s)) != SQLITE_DONE)
 		return executor_fail(s->run, rc);
 	return s->policy == LOCK_NOWAIT ? check_nowait(s) : EXECUTION_DONE;
 }
 
-/* The client's budget does not pay for reading the schema. */
-static int read_query(struct clause_search *s, struct sql_lexer statement, const struct lock_clause *clause)
+/* ---- a statement */
+
+/* The client's statement while its clauses are searched. */
+struct statement_search {
+	struct statement_run *run;
+	struct lock_search *search;
+	struct buf text; /* with the clauses that are left */
+	bool is_rewritten, has_ties;
+};
+
+/* The client's budget does not pay for reading the schema. Returns the argument for leave_schema(). */
+static bool enter_schema(struct query_conn *c)
 {
-	struct query_conn *c = s->run->on->conn;
 	const bool was_armed = c->guard.armed;
-	const struct claim_schema *schema;
-	int rc;
 
 	c->guard.armed = false;
 	c->authorizer.phase = AUTHORIZER_TRUSTED;
-	if ((rc = claim_finder_get_schema(s->search->finder, c, &schema)) == SQLITE_OK)
-		key_query_read(&s->query, statement, clause, schema, c->db);
+	return was_armed;
+}
+
+static void leave_schema(struct query_conn *c, bool was_armed)
+{
 	c->authorizer.phase = AUTHORIZER_STEP;
 	c->guard.armed = was_armed;
+}
+
+/* A temporary table may hide one whose key the tie breakers would name. */
+static int add_tie_breakers(struct statement_search *all)
+{
+	struct query_conn *c = all->run->on->conn;
+	struct tie_context context = {.db = c->db, .is_advisory = all->search->is_advisory};
+	const bool was_armed = enter_schema(c);
+	const int rc = claim_finder_get_schema(all->search->finder, c, &context.schema);
+	struct buf ordered = {0};
+
+	if (rc == SQLITE_OK)
+		all->has_ties = !tie_breakers_add(&ordered, text_of(&all->text), &context);
+	leave_schema(c, was_armed);
+	if (c->scope.temporary) {
+		all->has_ties |= ordered.len != all->text.len;
+		buf_fini(&ordered);
+	} else {
+		all->is_rewritten = ordered.len != all->text.len;
+		buf_fini(&all->text);
+		all->text = ordered;
+	}
+	return all->text.failed ? SQLITE_NOMEM : rc;
+}
+
+static int read_query(struct clause_search *s, const struct lock_clause *clause)
+{
+	struct query_conn *c = s->run->on->conn;
+	const bool was_armed = enter_schema(c);
+	const struct claim_schema *schema;
+	const int rc = claim_finder_get_schema(s->search->finder, c, &schema);
+
+	if (rc == SQLITE_OK)
+		key_query_read(&s->query, s->statement, clause, schema, c->db);
+	leave_schema(c, was_armed);
 	return rc;
 }
 
-static enum execution_end search_clause(struct statement_run *r, struct lock_search *search, struct sql_lexer statement,
-					const struct lock_clause *clause)
+static enum execution_end search_clause(const struct statement_search *all, struct sql_lexer statement,
+					struct lock_clause clause)
 {
-	struct clause_search s = {.run = r, .search = search, .policy = clause->policy};
-	const int rc = read_query(&s, statement, clause);
-	const enum execution_end end = rc == SQLITE_OK ? find_locks(&s) : executor_fail(r, rc);
+	struct lock_search *search = all->search;
+	struct clause_search s = {.run = all->run, .search = search, .statement = statement};
+	const bool skips = clause.policy == LOCK_SKIP && !search->is_advisory;
+	enum execution_end end;
+	int rc;
 
+	if (search->is_advisory || search->is_replay)
+		clause.policy = LOCK_WAIT;
+	s.policy = clause.policy;
+	rc = read_query(&s, &clause);
+	if (all->has_ties && !skips)
+		key_query_widen(&s.query, KEYS_UNKNOWN, NULL);
+	end = rc == SQLITE_OK ? find_locks(&s) : executor_fail(s.run, rc);
+	if (skips)
+		search->is_empty_poll = s.query.is_main && search->picks.len > 0 && s.locks.count == 0;
 	if (end == EXECUTION_DONE)
 		claim_set_add_all(&search->claimant->locks, &s.locks);
 	forget_picks(&s);
@@ -384,92 +484,114 @@ static enum execution_end search_clause(struct statement_run *r, struct lock_sea
 	return end;
 }
 
-/* ---- a statement */
-
-static const char *main_statement_of(struct sql_lexer l)
+static enum execution_end search_old_picks(const struct statement_search *all, struct sql_lexer statement,
+					   struct lock_clause clause)
 {
-	l.p = sql_skip_blank(l.p, l.end);
-	sql_take_with(&l);
-	return sql_skip_space(l.p, l.end);
-}
-
-static enum execution_end search_old_picks(struct statement_run *r, struct lock_search *search,
-					   struct sql_lexer statement, struct lock_clause clause)
-{
+	struct lock_search *search = all->search;
 	struct buf restricted = {0};
 	enum execution_end end;
 
 	buf_put(&search->picks, search->old_picks.data, search->old_picks.len);
 	key_query_put_restricted(&restricted, statement, clause.select, &search->picks);
-	if (restricted.failed || search->picks.failed) {
-		end = executor_fail(r, SQLITE_NOMEM);
+	if (restricted.failed) {
+		end = executor_fail(all->run, SQLITE_NOMEM);
 	} else {
 		clause.select = text_of(&restricted).p + (clause.select - statement.p);
-		end = search_clause(r, search, text_of(&restricted), &clause);
-		search->is_empty_poll = search->claimant->locks.count == 0;
+		end = search_clause(all, text_of(&restricted), clause);
 	}
 	buf_fini(&restricted);
 	return end;
 }
 
-/* The parameters of the text have numbers, because the key queries omit and repeat parts of it. */
-static enum execution_end search_clauses(struct statement_run *r, struct lock_search *search, struct sql_lexer text)
+/* The parameters get numbers, because the key queries omit and repeat parts of the text. */
+static enum execution_end search_next_clause(const struct statement_search *all)
 {
+	struct buf numbered = {0}, plain = {0};
 	struct lock_clauses clauses;
-	enum execution_end end = EXECUTION_DONE;
-	struct buf plain = {0};
+	enum execution_end end;
 
-	if (!sql_find_lock_clauses(&clauses, text.p, text.end) && !r->statement->dml)
-		clauses.at[clauses.count++] = (struct lock_clause){.select = main_statement_of(text)};
-	sql_put_without_locks(&plain, text.p, text.end);
-	if (plain.failed)
-		end = executor_fail(r, SQLITE_NOMEM);
-	for (struct lock_clause *c = clauses.at; c < clauses.at + clauses.count && end == EXECUTION_DONE; c++) {
-		const bool has_old_picks = c->policy == LOCK_SKIP && search->old_picks.len > 0;
+	parameters_number(&numbered, all->run->statement->stmt, text_of(&all->text).p, all->text.len);
+	numbered.len -= !numbered.failed; /* the NUL */
+	if (!numbered.failed)
+		sql_put_without_locks(&plain, text_of(&numbered).p, text_of(&numbered).end);
+	if (numbered.failed || plain.failed) {
+		end = executor_fail(all->run, SQLITE_NOMEM);
+	} else {
+		struct lock_clause clause;
 
-		c->select = text_of(&plain).p + (c->select - text.p);
-		if (search->is_advisory || search->is_replay)
-			c->policy = LOCK_WAIT;
-		if (has_old_picks)
-			end = search_old_picks(r, search, text_of(&plain), *c);
+		sql_find_lock_clauses(&clauses, text_of(&numbered).p, text_of(&numbered).end);
+		clause = lock_clauses_next(&clauses);
+		clause.select = text_of(&plain).p + (clause.select - text_of(&numbered).p);
+		if (clause.policy == LOCK_SKIP && all->search->old_picks.len > 0)
+			end = search_old_picks(all, text_of(&plain), clause);
 		else
-			end = search_clause(r, search, text_of(&plain), c);
+			end = search_clause(all, text_of(&plain), clause);
 	}
+	buf_fini(&numbered);
 	buf_fini(&plain);
 	return end;
 }
 
-static void restrict_to_picks(struct lock_search *search, const struct query_statement *plain)
+static void remove_clause(struct statement_search *all, struct lock_clause clause, bool has_picked)
 {
-	const struct sql_lexer text = {plain->sql, plain->sql + plain->sql_len};
-	const struct query_statement *given = search->statement;
-	struct lock_clauses clauses;
-	const char *select;
+	struct buf restricted = {0};
 
-	sql_find_lock_clauses(&clauses, given->sql, given->sql + given->sql_len);
-	select = text.p + (lock_clauses_find(&clauses, LOCK_SKIP)->select - given->sql);
-	search->is_empty_poll &= select == main_statement_of(text);
-	key_query_put_restricted(&search->restricted, text, select, &search->picks);
-	buf_put_u8(&search->restricted, '\0');
-	search->restricted.len -= !search->restricted.failed;
+	memset(all->text.data + (clause.text.p - text_of(&all->text).p), ' ',
+	       (size_t)(clause.text.end - clause.text.p));
+	if (!has_picked)
+		return;
+	key_query_put_restricted(&restricted, text_of(&all->text), clause.select, &all->search->picks);
+	buf_fini(&all->text);
+	all->text = restricted;
+	all->is_rewritten = true;
+}
+
+static enum execution_end search_clauses(struct statement_search *all)
+{
+	const int rc = add_tie_breakers(all);
+	struct lock_clauses clauses;
+
+	if (rc != SQLITE_OK)
+		return executor_fail(all->run, rc);
+	while (!all->text.failed && sql_find_lock_clauses(&clauses, text_of(&all->text).p, text_of(&all->text).end)) {
+		const size_t picks_len = all->search->picks.len;
+		const enum execution_end end = search_next_clause(all);
+
+		if (end != EXECUTION_DONE)
+			return end;
+		remove_clause(all, lock_clauses_next(&clauses), all->search->picks.len > picks_len);
+	}
+	return EXECUTION_DONE;
+}
+
+/* The prepared text may go on after the statement: see locked_text_make(). */
+static void put_rewritten(struct buf *out, const struct statement_search *all)
+{
+	const struct query_statement *prepared = all->run->text;
+	const size_t given_len = all->search->statement->sql_len;
+
+	buf_put(out, all->text.data, all->text.len);
+	buf_put(out, prepared->sql + given_len, prepared->sql_len - given_len);
+	buf_put_u8(out, '\0');
+	out->len -= !out->failed;
 }
 
 static enum execution_end search_statement(struct statement_run *r, struct lock_search *search)
 {
-	enum execution_end end;
-	struct buf numbered = {0};
+	struct statement_search all = {.run = r, .search = search};
+	enum execution_end end = EXECUTION_DONE;
+	bool lacks_memory;
 
-	parameters_number(&numbered, r->statement->stmt, search->statement->sql, search->statement->sql_len);
-	numbered.len -= !numbered.failed; /* the NUL */
-	if (search->is_advisory && !numbered.failed)
-		sql_uncomment_locks((char *)numbered.data, text_of(&numbered).end);
-	end = numbered.failed ? executor_fail(r, SQLITE_NOMEM) : search_clauses(r, search, text_of(&numbered));
-	buf_fini(&numbered);
+	buf_put(&all.text, search->statement->sql, search->statement->sql_len);
+	if (!all.text.failed && (!search->is_advisory || sql_spell_advisory_locks(&all.text, r->statement->dml)))
+		end = search_clauses(&all);
+	if (end == EXECUTION_DONE && all.is_rewritten)
+		put_rewritten(&search->restricted, &all);
+	lacks_memory = all.text.failed || search->restricted.failed || search->claimant->locks.bytes.failed;
+	buf_fini(&all.text);
 	if (end != EXECUTION_DONE)
 		return end;
-	if (search->picks.len > 0)
-		restrict_to_picks(search, r->text);
-	search->is_complete = !search->restricted.failed && !search->claimant->locks.bytes.failed;
+	search->is_complete = !lacks_memory;
 	return search->is_complete ? EXECUTION_DONE : executor_fail(r, SQLITE_NOMEM);
 }
 
@@ -509,9 +631,16 @@ enum execution_end locked_rows_hook(void *arg, struct statement_run *r, const st
 	struct claimant *claimant = arg;
 	struct lock_search search = {
 	    .statement = given, .finder = claim_finder_for_locks(r->on->conn, claimant->all), .claimant = claimant};
-	const enum execution_end end = locked_rows_find(r, &search);
+	enum execution_end end;
 
+	store_stop_clock(clock_wall_us()); /* The key queries and the statement must see the same time. */
+	end = locked_rows_find(r, &search);
 	*restricted = search.restricted;
 	buf_fini(&search.picks);
 	return end;
+}
+
+void locked_rows_end_hook(void)
+{
+	store_stop_clock(0);
 }

@@ -3,7 +3,8 @@
  *
  * A key query (key_query.h) runs for each clause, on the statement's connection and snapshot. The locks go to the
  * claimant, whose next request includes them. The statement then runs and is logged without its clauses, so replays
- * know nothing of locks. For SKIP LOCKED it is restricted to the keys of the picked rows.
+ * know nothing of locks. For SKIP LOCKED it is restricted to the keys of the picked rows, and otherwise it may get
+ * tie breakers (tie_breakers.h).
  */
 #ifndef GRIZZLY_ENGINE_LOCKS_LOCKED_ROWS_H
 #define GRIZZLY_ENGINE_LOCKS_LOCKED_ROWS_H
@@ -27,7 +28,7 @@ struct lock_search {
 	bool is_complete;
 	bool is_empty_poll;    /* the whole statement is a SELECT that has picked no row */
 	struct buf picks;      /* the condition that selects the rows of SKIP LOCKED; else empty */
-	struct buf restricted; /* the text to run then, with a NUL outside its length */
+	struct buf restricted; /* the text to run, if it has picks or tie breakers; a NUL is outside its length */
 };
 
 /* r is admitted, and its statement is the client's without the clauses. */
@@ -37,6 +38,7 @@ void lock_search_fini(struct lock_search *search);
 
 /* For a request to /query: see engine/query/locked_text.h. Its argument is the claimant. */
 row_lock_hook locked_rows_hook;
+void locked_rows_end_hook(void);
 
 void locked_rows_explain_nowait(struct query_error *error, const char *cause);
 

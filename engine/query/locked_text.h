@@ -16,6 +16,7 @@ typedef enum execution_end row_lock_hook(void *arg, struct statement_run *r, con
 struct row_locker {
 	row_lock_hook *find;
 	void *arg;
+	void (*end)(void); /* after each statement of a script with a clause */
 };
 
 /* Whether a statement of the script has a lock clause. */

@@ -303,6 +303,8 @@ static enum query_outcome run_with_locks(struct run *r, struct query_statement s
 	statement.sql_len = text.len;
 	if (outcome == QUERY_ANSWERED)
 		outcome = run_text(r, &statement, b, 1);
+	if (r->c->locker != NULL)
+		r->c->locker->end();
 	buf_fini(&text);
 	return outcome;
 }

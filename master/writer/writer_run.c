@@ -476,7 +476,7 @@ static void lose_batch(struct writer *w, struct write_job *job)
 
 static void execute_with_locker(struct writer *w, struct write_job *job, bool *batch_lost)
 {
-	const struct row_locker locker = {locked_rows_hook, job->locker};
+	const struct row_locker locker = {locked_rows_hook, job->locker, locked_rows_end_hook};
 
 	w->conn->locker = job->locker != NULL ? &locker : NULL;
 	execute(w, job, batch_lost);

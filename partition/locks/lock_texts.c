@@ -37,21 +37,6 @@ static void put_select_from(struct buf *out, const struct row_search *s)
 	put_clause(out, " FROM ", q->from, "");
 }
 
-/* The key query and the statement may get different plans. With a total order, their LIMITs end at the same row. */
-static void put_tie_breakers(struct buf *out, const struct key_query *q)
-{
-	struct sql_lexer order = q->order;
-
-	if (q->form != KEYS_OF_RESULT || clause_is_empty(q->limit))
-		return;
-	sql_take_until(&order, STOP_AT(CLAUSE_ORDER));
-	for (size_t i = 0; i < q->table_count; i++) {
-		buf_puts(out, i > 0 || sql_comes_next(order, "ORDER") ? ", " : " ORDER BY ");
-		key_query_put_columns(out, &q->tables[i], q->tables[i].table->key);
-	}
-	buf_puts(out, " ");
-}
-
 static void put_key_query(struct buf *out, const struct row_search *s)
 {
 	const struct key_query *q = &s->numbered.query;
@@ -71,8 +56,7 @@ static void put_key_query(struct buf *out, const struct row_search *s)
 	} else if (q->form != KEYS_OF_RESULT || clause_is_empty(q->limit)) {
 		buf_printf(out, " LIMIT %d", LOCKED_ROWS_MAX + 1);
 	} else {
-		put_tie_breakers(out, q);
-		put_clause(out, "LIMIT ", q->limit, "");
+		put_clause(out, " LIMIT ", q->limit, "");
 	}
 }
 
@@ -134,7 +118,6 @@ void row_search_repeat_picks(struct row_search *s, struct rd condition)
 static void put_statement(struct buf *out, const struct row_search *s)
 {
 	const struct sql_lexer text = span_of(&s->spelled.sql);
-	const char *order_end = s->spelled.query.order.end;
 	struct buf condition = {0};
 
 	if (s->policy == LOCK_SKIP && s->layout.count > 0) {
@@ -142,9 +125,7 @@ static void put_statement(struct buf *out, const struct row_search *s)
 		key_query_put_restricted(out, text, s->spelled.select, &condition);
 		buf_fini(&condition);
 	} else {
-		buf_put(out, text.p, (size_t)(order_end - text.p));
-		put_tie_breakers(out, &s->numbered.query);
-		buf_put(out, order_end, (size_t)(text.end - order_end));
+		buf_put(out, text.p, s->spelled.sql.len);
 	}
 	buf_put_u8(out, '\0');
 	out->len -= !out->failed;

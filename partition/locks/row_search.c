@@ -14,6 +14,7 @@
 #include "common/api/request_copy.h"
 #include "common/sql/table_walk.h"
 #include "engine/locks/locked_rows.h"
+#include "engine/locks/tie_breakers.h"
 #include "engine/rows/results.h"
 
 enum { OBJECT_UNUSED, OBJECT_NAMED, OBJECT_EXPANDED }; /* in `read_in` */
@@ -156,41 +157,54 @@ static void on_rows_locked(struct row_search *s)
 
 /* ---- the beginning */
 
-/* Returns the number of clauses with SKIP LOCKED. text->sql is a copy of `given` whose first clause may be left. */
-static size_t read_text(struct row_search *s, struct clause_text *text, struct sql_lexer given, sqlite3 *db)
+/* text->sql is a copy of `given`, in which the clauses may be left. */
+static void take_clause(struct row_search *s, struct clause_text *text, struct sql_lexer given, sqlite3 *db)
 {
 	struct lock_clauses clauses;
-	struct lock_clause *first = clauses.at;
+	struct lock_clause next;
 	size_t skips = 0;
 
 	sql_find_lock_clauses(&clauses, given.p, given.end);
-	assert(clauses.count > 0);
+	next = lock_clauses_next(&clauses);
+	memset(text->sql.data + (next.text.p - given.p), ' ', (size_t)(next.text.end - next.text.p));
+	text->select = next.select = span_of(&text->sql).p + (next.select - given.p);
+	s->policy = next.policy = s->is_advisory ? LOCK_WAIT : next.policy;
+	key_query_read(&text->query, span_of(&text->sql), &next, &s->schema, db);
 	for (size_t i = 0; i < clauses.count; i++)
 		skips += clauses.at[i].policy == LOCK_SKIP;
-	memset(text->sql.data + (first->text.p - given.p), ' ', (size_t)(first->text.end - first->text.p));
-	text->select = first->select = span_of(&text->sql).p + (first->select - given.p);
-	s->policy = first->policy = s->is_advisory ? LOCK_WAIT : first->policy;
-	key_query_read(&text->query, span_of(&text->sql), first, &s->schema, db);
-	return skips;
+	if (skips > 1)
+		text->query.inexact = INEXACT_SECOND;
+}
+
+static int read_text(struct row_search *s, struct clause_text *text, const struct buf *given, sqlite3 *db)
+{
+	const struct tie_context context = {&s->schema, db, s->catalog, s->is_advisory};
+
+	s->has_ties = !tie_breakers_add(&text->ordered, span_of(given), &context);
+	if (text->ordered.failed)
+		return SQLITE_NOMEM;
+	if (text == &s->numbered)
+		sql_put_without_locks(&text->sql, span_of(&text->ordered).p, span_of(&text->ordered).end);
+	else
+		buf_put(&text->sql, text->ordered.data, text->ordered.len);
+	if (text->sql.failed)
+		return SQLITE_NOMEM;
+	take_clause(s, text, span_of(&text->ordered), db);
+	return SQLITE_OK;
 }
 
 static enum query_code read_clause(struct row_search *s, struct query_conn *c, const struct statement_plan *plan,
 				   struct query_error *error)
 {
-	const struct sql_lexer spelled = span_of(&plan->locks.spelled), numbered = span_of(&plan->locks.numbered);
 	struct key_query *q = &s->numbered.query;
 	int rc;
 
-	buf_put(&s->spelled.sql, spelled.p, plan->locks.spelled.len);
-	sql_put_without_locks(&s->numbered.sql, numbered.p, numbered.end);
-	if (s->spelled.sql.failed || s->numbered.sql.failed)
-		return query_error_set_memory(error);
 	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
-	if ((rc = claim_schema_read(&s->schema, c->db)) == SQLITE_OK) {
-		read_text(s, &s->spelled, spelled, c->db);
-		if (read_text(s, &s->numbered, numbered, c->db) > 1)
-			q->inexact = INEXACT_SECOND;
-	}
+	rc = claim_schema_read(&s->schema, c->db);
+	if (rc == SQLITE_OK)
+		rc = read_text(s, &s->spelled, &plan->locks.spelled, c->db);
+	if (rc == SQLITE_OK)
+		rc = read_text(s, &s->numbered, &plan->locks.numbered, c->db);
 	c->authorizer.phase = AUTHORIZER_STEP;
 	if (rc != SQLITE_OK)
 		return conn_error(c, rc, error);
@@ -218,9 +232,11 @@ static enum search_phase first_read(const struct row_search *s)
 }
 
 /* The statement is valid, so its key query is invalid only if it needs names from a part that it lacks. */
-static enum query_code check_key_query(struct row_search *s, struct planner *planner, struct query_error *error)
+static enum query_code check_key_query(struct row_search *s, struct planner *planner,
+				       const struct statement_plan *whole, struct query_error *error)
 {
 	struct query_request request = {.role = AUTH_WRITE, .statement_count = 1};
+	struct key_query *q = &s->numbered.query;
 	struct statement_plan *plan;
 	enum query_code code;
 
@@ -229,13 +245,34 @@ static enum query_code check_key_query(struct row_search *s, struct planner *pla
 		return query_error_set_memory(error);
 	code = plan_next(planner, &(struct plan_walk){.request = &request}, &plan, error);
 	if (code == QUERY_SQL_ERROR) {
-		key_query_widen(&s->numbered.query, KEYS_UNKNOWN, INEXACT_CORRELATED);
+		key_query_widen(q, KEYS_UNKNOWN, INEXACT_CORRELATED);
 		return error->code = QUERY_OK;
 	}
-	if (code == QUERY_OK && s->policy == LOCK_SKIP)
+	if (code != QUERY_OK)
+		return code;
+	if (plan->has_strings && key_query_may_lack_name(q, s->policy, whole->has_strings))
+		key_query_widen(q, KEYS_UNKNOWN, INEXACT_CORRELATED);
+	else if (s->policy == LOCK_SKIP)
 		code = skip_locked_check(s, planner, plan, error);
+	else if (plan->calls & CALLS_RANDOM)
+		key_query_widen_for_random(q);
 	statement_plan_free(plan);
 	return code;
+}
+
+/* A wider form has another key query, which needs its own check. */
+static enum query_code choose_form(struct row_search *s, struct planner *planner, const struct statement_plan *whole,
+				   struct query_error *error)
+{
+	const struct key_query *q = &s->numbered.query;
+	enum key_query_form checked = KEYS_UNKNOWN;
+
+	while (q->table_count > 0 && q->form != KEYS_UNKNOWN && q->form != checked) {
+		checked = q->form;
+		if (check_key_query(s, planner, whole, error) != QUERY_OK)
+			return error->code;
+	}
+	return QUERY_OK;
 }
 
 enum query_code row_search_create(struct row_search **out, struct planner *planner, const struct statement_plan *plan,
@@ -253,11 +290,12 @@ enum query_code row_search_create(struct row_search **out, struct planner *plann
 	s->window = FIRST_CANDIDATES;
 	q = &s->numbered.query;
 	if (read_clause(s, planner_conn(planner), plan, error) != QUERY_OK ||
-	    (q->form != KEYS_UNKNOWN && q->table_count > 0 && check_key_query(s, planner, error) != QUERY_OK))
+	    choose_form(s, planner, plan, error) != QUERY_OK)
 		return error->code;
 	if (is_local(s, plan))
 		s->phase = SEARCH_LOCAL;
-	else if (q->form == KEYS_UNKNOWN || q->table_count == 0)
+	else if (q->form == KEYS_UNKNOWN || q->table_count == 0 ||
+		 ((s->has_ties || q->follows_write) && s->policy != LOCK_SKIP))
 		lock_whole_tables(s);
 	else if (q->form == KEYS_OF_RESULT && key_query_put_aggregate_test(&s->sql, q))
 		s->phase = SEARCH_AGGREGATE;
@@ -274,7 +312,9 @@ void row_search_free(struct row_search *s)
 	free(s->locked.at);
 	claim_schema_fini(&s->schema);
 	catalog_unref(s->catalog);
+	buf_fini(&s->spelled.ordered);
 	buf_fini(&s->spelled.sql);
+	buf_fini(&s->numbered.ordered);
 	buf_fini(&s->numbered.sql);
 	buf_fini(&s->sql);
 	free(s->memory);
@@ -357,8 +397,5 @@ void row_search_rewind(struct row_search *s)
 
 bool row_search_is_empty_poll(const struct row_search *s)
 {
-	const struct clause_text *text = &s->numbered;
-
-	return s->policy == LOCK_SKIP && s->layout.count > 0 && s->picks.count == 0 &&
-	       sql_skip_space(text->query.with.end, span_of(&text->sql).end) == text->select;
+	return s->policy == LOCK_SKIP && s->layout.count > 0 && s->picks.count == 0 && s->numbered.query.is_main;
 }

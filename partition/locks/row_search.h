@@ -22,7 +22,7 @@ enum row_task {
 
 struct row_search;
 
-/* For the first clause of a plan whose locks are not local. *out borrows nothing, and is set even after an error. */
+/* For lock_clauses_next() of a plan whose locks are not local. *out borrows nothing, and is set even after an error. */
 enum query_code row_search_create(struct row_search **out, struct planner *planner, const struct statement_plan *plan,
 				  struct query_error *error);
 void row_search_free(struct row_search *s); /* NULL is fine */

@@ -22,6 +22,7 @@ enum search_phase {
 
 /* The statement without a clause, and the parts of that clause's SELECT. */
 struct clause_text {
+	struct buf ordered; /* with tie breakers and all clauses */
 	struct buf sql;
 	const char *select;
 	struct key_query query;
@@ -36,6 +37,7 @@ struct row_search {
 	/* The statement. */
 	enum lock_policy policy;
 	bool is_advisory;
+	bool has_ties;                   /* in spite of tie_breakers_add() */
 	struct partition_set partitions; /* of its plan */
 	struct query_statement given;    /* for its parameters */
 	void *memory;                    /* of `given` */

@@ -189,6 +189,7 @@ static enum query_code plan_statement(struct planner *p, struct owned_plan *o, c
 
 	plan->kind = sql_kind_of(plan->statement.sql, plan->statement.sql + plan->statement.sql_len);
 	plan->writes = s->writes;
+	plan->has_strings = s->quoted_strings > 0;
 	plan->limits_analysis = s->pragma != NULL && s->pragma->limits_analysis;
 	plan->claim.version = p->version;
 	if (s->control != CONTROL_NONE && s->control != CONTROL_DUMPED_TABLE)

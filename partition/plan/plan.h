@@ -45,6 +45,7 @@ struct statement_plan {
 	bool writes;
 	unsigned calls;       /* CALLS_…, also in views and triggers; of the calls in defaults, only the counters */
 	bool is_volatile;     /* it calls an extension's function that is not deterministic */
+	bool has_strings;     /* SQLite has taken a name in double quotes for a string */
 	bool limits_analysis; /* it sets PRAGMA analysis_limit */
 	bool merges_sequence; /* it reads sqlite_sequence of all partitions */
 	bool changes_schema;  /* later statements need planner_apply(); also for a temporary table, with PLAN_ONE */

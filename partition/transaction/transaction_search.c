@@ -129,6 +129,8 @@ static enum txn_need ask(struct group_txn *t, struct partition_set asked, bool o
 		e->s.wants_result = true;
 		e->s.only_probes = only_probes;
 		e->s.last_rowid = t->op.running.last_rowid;
+		e->s.changes = t->op.locks.plan->calls & CALLS_CHANGES ? t->op.running.changes : 0;
+		e->s.total_changes = t->op.running.total_changes;
 		txn_assign(e, p);
 		txn_mark_lock_entry(t, e, locks);
 		if (locks->skips) /* Its snapshot may lack the candidates. */

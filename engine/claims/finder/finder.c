@@ -158,6 +158,22 @@ static void last_insert_rowid(sqlite3_context *context, int argc, sqlite3_value 
 	sqlite3_result_int64(context, counters_get(&f->source->counters).last_rowid);
 }
 
+static void changes(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+	const struct claim_finder *f = sqlite3_user_data(context);
+
+	(void)argc, (void)argv;
+	sqlite3_result_int64(context, counters_get(&f->source->counters).changes);
+}
+
+static void total_changes(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+	const struct claim_finder *f = sqlite3_user_data(context);
+
+	(void)argc, (void)argv;
+	sqlite3_result_int64(context, counters_total(&f->source->counters));
+}
+
 /* A random key of an INSERT is new, so any value will do. Elsewhere the probe would read other rows than the source. */
 static void random_value(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
@@ -171,7 +187,6 @@ static void random_value(sqlite3_context *context, int argc, sqlite3_value **arg
 /* The functions of extensions are only stand-ins. */
 static int add_functions(struct claim_finder *f)
 {
-	static const char *const randoms[] = {"random", "rand", "uuidv4", "uuidv7"};
 	const struct django_options options = {
 	    .guard = &f->guard, .is_taken = extensions_define, .is_taken_arg = f->source->options.extensions};
 	int rc = sql_functions_restrict(f->probe);
@@ -185,10 +200,14 @@ static int add_functions(struct claim_finder *f)
 	if (rc == SQLITE_OK)
 		rc = sqlite3_create_function(f->probe, "last_insert_rowid", 0, SQLITE_UTF8, f, last_insert_rowid, NULL,
 					     NULL);
-	for (size_t i = 0; i < sizeof(randoms) / sizeof(randoms[0]) && rc == SQLITE_OK; i++)
-		rc = sqlite3_create_function(f->probe, randoms[i], 0, SQLITE_UTF8, f, random_value, NULL, NULL);
 	if (rc == SQLITE_OK)
-		rc = sqlite3_create_function(f->probe, "randomblob", 1, SQLITE_UTF8, f, random_value, NULL, NULL);
+		rc = sqlite3_create_function(f->probe, "changes", 0, SQLITE_UTF8, f, changes, NULL, NULL);
+	if (rc == SQLITE_OK)
+		rc = sqlite3_create_function(f->probe, "total_changes", 0, SQLITE_UTF8, f, total_changes, NULL, NULL);
+	for (const struct marked_function *m = sql_marked_functions; m->name != NULL && rc == SQLITE_OK; m++)
+		if (m->kind == CALLS_RANDOM)
+			rc = sqlite3_create_function(f->probe, m->name, m->argc, SQLITE_UTF8, f, random_value, NULL,
+						     NULL);
 	return rc == SQLITE_OK ? stand_ins_add_functions(f->probe, f->source->db) : rc;
 }
 
@@ -200,10 +219,14 @@ static int deny_pragmas(void *arg, int action, const char *name, const char *val
 	return action == SQLITE_PRAGMA ? SQLITE_DENY : SQLITE_OK;
 }
 
+/* With the source's VFS, the probe sees the time that the statement sees. */
 static int open_probe(struct claim_finder *f)
 {
-	int rc = sqlite3_open(":memory:", &f->probe);
+	sqlite3_vfs *vfs = NULL;
+	int rc = sqlite3_file_control(f->source->db, "main", SQLITE_FCNTL_VFS_POINTER, &vfs);
 
+	if (rc == SQLITE_OK)
+		rc = sqlite3_open_v2(":memory:", &f->probe, SQLITE_OPEN_READWRITE, vfs->zName);
 	if (rc != SQLITE_OK || (rc = sql_exec(f->probe, "PRAGMA temp_store=memory")) != SQLITE_OK)
 		return rc;
 	guard_install(&f->guard, f->probe);
@@ -244,7 +267,7 @@ static void begin(struct claim_finder *f, struct query_conn *c, const struct que
 	f->source = c;
 	f->statement = statement;
 	f->form = f->assigned = f->written_count = f->fired_count = 0;
-	f->keeps_keys = false;
+	f->keeps_keys = f->has_met_ties = f->has_stopped_in_ties = false;
 	claim_set_clear(&f->set);
 	c->guard.armed = false;
 	c->authorizer.phase = AUTHORIZER_TRUSTED;
@@ -351,6 +374,16 @@ const struct claim_set *claim_finder_end_statement(struct claim_finder *f, bool 
 	}
 	leave_probe(f, &before);
 	return end(f);
+}
+
+const struct claim_set *claim_finder_find_locked_reads(struct claim_finder *f, struct query_conn *c,
+						       const struct query_statement *statement,
+						       const struct statement *prepared)
+{
+	f->covers_ties = true;
+	claim_finder_begin_statement(f, c, statement, prepared, false);
+	f->covers_ties = false;
+	return claim_finder_end_statement(f, false);
 }
 
 /* ---- a commit */

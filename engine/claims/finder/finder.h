@@ -37,6 +37,11 @@ struct lru *claim_finder_statements(const struct query_conn *c);
 void claim_finder_begin_statement(struct claim_finder *f, struct query_conn *c, const struct query_statement *statement,
 				  const struct statement *prepared, bool may_go_slow);
 const struct claim_set *claim_finder_end_statement(struct claim_finder *f, bool has_failed);
+/* Does both for a statement that locks all that it reads. The probe may choose another of several tied rows than the
+ * real plan, and then reads the wrong rows of other tables. A lock must miss no row, so this claims whole tables. */
+const struct claim_set *claim_finder_find_locked_reads(struct claim_finder *f, struct query_conn *c,
+						       const struct query_statement *statement,
+						       const struct statement *prepared);
 
 /* These enclose any SQL on the writer's connection, and find only its writes. DDL claims everything. */
 void claim_finder_begin_commit(struct claim_finder *f, struct query_conn *c);

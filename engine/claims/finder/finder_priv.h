@@ -26,6 +26,7 @@ struct scan_plan {
 	int term_count, order_count;
 	int list_term;  /* the term that gets a whole IN list; -1: none does */
 	bool is_unique; /* it finds at most one row */
+	bool has_ties;  /* the real plan may find its rows in another order */
 
 	/* Sets of columns, which scan_plan_may_convert() fills as it needs them. */
 	uint64_t examined, compared_with_constants;
@@ -98,6 +99,9 @@ struct claim_finder {
 	struct guard guard; /* of the probe, and of the source while it serves the probe */
 	size_t memory_before;
 	bool may_go_slow;
+	bool covers_ties; /* see claim_finder_find_locked_reads() */
+	/* A scan with ties, on which others may depend, has found several rows; has stopped before its end. */
+	bool has_met_ties, has_stopped_in_ties;
 	struct fired_row *fired;
 	size_t written_count, fired_count;
 

@@ -199,7 +199,7 @@ static uint64_t used_columns(const struct claim_table *t, uint64_t by_cid)
 /* Finders share a connection's statements, so the hash has the table's id instead of its address. */
 static uint64_t hash_plan(const struct scan_plan *p, int64_t version)
 {
-	const uint64_t fields[] = {p->table->id, p->used, (uint64_t)p->list_term, (uint64_t)version};
+	const uint64_t fields[] = {p->table->id, p->used, (uint64_t)p->list_term, p->has_ties, (uint64_t)version};
 	uint64_t hash = XXH3_64bits(fields, sizeof(fields));
 
 	hash = XXH3_64bits_withSeed(p->terms, (size_t)p->term_count * sizeof(p->terms[0]), hash);
@@ -217,6 +217,7 @@ int scan_plan_choose(struct claim_finder *f, const struct claim_table *t, sqlite
 	take_terms(&p, q, info);
 	estimate(&p, info);
 	p.reads = p.used | (q->shows_order || q->may_stop ? ordering_columns(&p) : 0);
+	p.has_ties = ordering_columns(&p) != 0;
 	if (has_ties_by_rowid(&p))
 		p.order[p.order_count++].column = t->rowid;
 	p.hash = hash_plan(&p, f->version);

@@ -118,12 +118,23 @@ static int open_rows(struct scan *s, sqlite3_value **values, int list_length)
 
 /* ---- a scan */
 
+static void note_ties(const struct scan *s)
+{
+	struct claim_finder *f = s->finder;
+
+	if (s->row_count == 0 || !s->plan->has_ties || f->query->has_one_scan || f->query->plan_count == 1)
+		return;
+	f->has_met_ties |= s->row_count > 1;
+	f->has_stopped_in_ties |= s->rows != NULL;
+}
+
 static void end_scan(struct scan *s)
 {
 	const bool has_stopped = s->rows != NULL && s->plan->order_count > 0;
 	struct claim_shape intent = s->intent;
 	struct row_values last;
 
+	note_ties(s);
 	if (has_stopped)
 		read_row(s, &last);
 	intent.is_phantom = s->finder->fetches_rows && s->row_count <= INTENT_ROWS_MAX;

@@ -109,3 +109,36 @@ struct schema_object *claim_schema_find_token(const struct claim_schema *s, cons
 	sqlite3_free(text);
 	return o;
 }
+
+/* Appends those that the list lacks. */
+static void list_named_views(const struct claim_schema *s, struct sql_lexer text, const struct schema_object **views,
+			     size_t *count)
+{
+	for (struct sql_token t; sql_token_next(&text, &t);) {
+		const struct schema_object *o = claim_schema_find_token(s, &t);
+		bool is_new = o != NULL && o->type == OBJECT_VIEW;
+
+		for (size_t i = 0; is_new && i < *count; i++)
+			is_new = views[i] != o;
+		if (is_new)
+			views[(*count)++] = o;
+	}
+}
+
+bool claim_schema_views_have(const struct claim_schema *s, struct sql_lexer text, const char *keywords)
+{
+	const struct schema_object **views = calloc(s->count + 1, sizeof(*views));
+	bool found = false;
+	size_t count = 0;
+
+	if (views == NULL)
+		return true;
+	list_named_views(s, text, views, &count);
+	for (size_t i = 0; i < count && !found; i++) {
+		text = (struct sql_lexer){views[i]->sql, views[i]->sql + strlen(views[i]->sql)};
+		found = sql_has_token(text.p, text.end, keywords);
+		list_named_views(s, text, views, &count);
+	}
+	free(views);
+	return found;
+}

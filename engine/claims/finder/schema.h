@@ -84,6 +84,9 @@ void claim_schema_fini(struct claim_schema *s);
 struct schema_object *claim_schema_find(const struct claim_schema *s, const char *name);
 struct schema_object *claim_schema_find_token(const struct claim_schema *s, const struct sql_token *name);
 
+/* Whether one of the keywords is in a view that the text may read, at any depth. Without memory the answer is yes. */
+bool claim_schema_views_have(const struct claim_schema *s, struct sql_lexer text, const char *keywords);
+
 /* ---- table_description.c */
 
 /* NULL: the object is no ordinary table, or cannot be read now. */

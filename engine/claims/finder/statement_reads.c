@@ -108,6 +108,17 @@ static void claim_skipped_keys(struct claim_finder *f, const struct claim_table 
 			scan_claim_whole_table(f, t->id, x->columns | x->filter);
 }
 
+/* The order of a complete scan matters only if the statement then chooses among its rows. */
+static bool may_depend_on_ties(const struct claim_finder *f, struct sql_lexer text)
+{
+	static const char choosing[] = "LIMIT GROUP OVER min max";
+
+	if (f->has_stopped_in_ties)
+		return true;
+	return f->has_met_ties &&
+	       (sql_has_token(text.p, text.end, choosing) || claim_schema_views_have(&f->schema, text, choosing));
+}
+
 void find_statement_reads(struct claim_finder *f, const struct probed_sql *sql)
 {
 	const size_t len = (size_t)(sql->text.end - sql->text.p);
@@ -124,6 +135,8 @@ void find_statement_reads(struct claim_finder *f, const struct probed_sql *sql)
 		claim_named_tables(f, sql->text);
 	else if (q->select != NULL)
 		run_or_widen(f, sql->row);
+	if (f->covers_ties && may_depend_on_ties(f, sql->text))
+		claim_named_tables(f, sql->text);
 	if (q->checks_foreign_keys)
 		claim_checked_foreign_keys(f, sql->text);
 	if (q->skipped_columns != 0)
