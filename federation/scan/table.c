@@ -176,8 +176,7 @@ static enum query_code take_head(struct remote_table *table, const struct rows_r
 			atomic_store(&table->schema->rows, (uint64_t)v[0].integer);
 		return QUERY_OK;
 	}
-	if (remote_table_note_version(table, v[0].type == QUERY_INTEGER ? v[0].integer : REMOTE_ANY_VERSION, &error) !=
-	    QUERY_OK)
+	if (remote_table_note_version(table, remote_version_of(v), &error) != QUERY_OK)
 		return remote_query_fail(table->query, &error);
 	return QUERY_OK;
 }

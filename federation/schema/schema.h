@@ -67,11 +67,22 @@ struct remote_schema {
 };
 
 /* SQLite counts the changes of a schema. Another database at the same address may have the same count: so the size of
- * all that was declared is a part of the version. */
+ * all that was declared is a part of the version.
+ *
+ * In a group, any partition may serve the statement, and each has its own count, statistics and shadow tables. So a
+ * group returns the declarations themselves. Its catalog has a version too, but not every role may read that.
+ * ADD PARTITION closes a comment at the end of a declaration, which rtrim() undoes. */
 #define REMOTE_VERSION_SQL                                                                                             \
-	"SELECT v.schema_version + 4294967296 * (SELECT count(*) + ifnull(sum(length(sql)), 0) FROM sqlite_schema) "   \
-	"FROM pragma_schema_version AS v"
+	"SELECT CASE WHEN EXISTS (SELECT 1 FROM sqlite_schema WHERE name = '_grizzly_group') THEN "                    \
+	"(SELECT ifnull(group_concat(sql, ';'), '') FROM (SELECT rtrim(sql, char(9, 10, 13) || ' */') AS sql "         \
+	"FROM sqlite_schema WHERE type <> 'trigger' AND name NOT GLOB 'sqlite_*' "                                     \
+	"AND name NOT IN (SELECT name FROM pragma_table_list WHERE type = 'shadow') ORDER BY name)) "                  \
+	"ELSE v.schema_version + 4294967296 * (SELECT count(*) + ifnull(sum(length(sql)), 0) FROM sqlite_schema) "     \
+	"END FROM pragma_schema_version AS v"
 #define REMOTE_ANY_VERSION INT64_MIN /* no node has it */
+
+/* The version for a result of REMOTE_VERSION_SQL. An invalid result gives REMOTE_ANY_VERSION. */
+int64_t remote_version_of(const struct query_value *result);
 
 /* With one reference. source: how the other node finds it. NULL: no memory. */
 struct remote_schema *remote_schema_create(const char *address, const char *source);

@@ -102,10 +102,10 @@ static bool take_row(struct remote_schema *schema, struct remote_draft *draft, c
 	if (result > 0)
 		return draft != NULL ? remote_draft_take(draft, result, v, columns)
 				     : remote_schema_take_size(schema, result, v, columns);
-	if (columns != 1 || v[0].type != QUERY_INTEGER)
+	if (columns != 1)
 		return false;
-	*version = v[0].integer;
-	return true;
+	*version = remote_version_of(v);
+	return *version != REMOTE_ANY_VERSION;
 }
 
 static enum query_code fail_damaged(const struct remote_lookup *l, const char *why)
