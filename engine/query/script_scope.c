@@ -320,6 +320,14 @@ enum query_code scope_run(struct query_conn *c, enum auth_role role, struct stat
 	return QUERY_OK;
 }
 
+enum query_code scope_refuse_unused_temporary(struct query_error *error)
+{
+	return query_error_set(
+	    error, QUERY_FORBIDDEN,
+	    "temporary tables, views and triggers last only until their request ends, and this request does "
+	    "nothing else: send them together with the statements that need them");
+}
+
 enum query_code scope_finish(struct query_conn *c, bool wrote, struct query_error *error)
 {
 	if (c->scope.depth > 0)
@@ -330,10 +338,7 @@ enum query_code scope_finish(struct query_conn *c, bool wrote, struct query_erro
 				       "else: send it together with the statements that need it",
 				       c->scope.last_switched);
 	if (c->scope.temporary_last)
-		return query_error_set(
-		    error, QUERY_FORBIDDEN,
-		    "temporary tables, views and triggers last only until their request ends, and this request does "
-		    "nothing else: send them together with the statements that need them");
+		return scope_refuse_unused_temporary(error);
 	return dumped_tables_open(c, error) == QUERY_OK ? rebuild_finish(c, error) : error->code;
 }
 

@@ -46,6 +46,8 @@ void scope_note(struct query_conn *c, const struct statement *s);
 /* At the end of a request whose statements all succeeded, before its own savepoint is released: refuses one that leaves
  * a transaction open, or that only sets up things for a next request. wrote: some statement wrote. */
 enum query_code scope_finish(struct query_conn *c, bool wrote, struct query_error *error);
+/* Sets the error for a request whose last statement creates a temporary object. */
+enum query_code scope_refuse_unused_temporary(struct query_error *error);
 
 /* Drops the temporary tables, views and triggers that the request has made; before its savepoint is released. On an
  * error the request must be undone: what stayed would hide the database's own tables from the next request on this

@@ -38,11 +38,12 @@ static enum query_code check(struct query_conn *c, int rc, struct query_error *e
 
 /* ---- statements */
 
-/* What query_write() does at the end of a request. */
+/* What query_write() does at the end of a request. Temporary tables would hide stored ones from the schema's check. */
 static enum query_code end_request(struct query_conn *c, const struct step *step, struct query_error *error)
 {
+	c->scope.temporary_last = false; /* Only the router knows what the client has sent after that statement. */
 	if (scope_finish(c, true, error) != QUERY_OK || scope_check_deferred(c, error) != QUERY_OK ||
-	    group_check_schema(c, error) != QUERY_OK || scope_drop_temporary(c, error) != QUERY_OK)
+	    scope_drop_temporary(c, error) != QUERY_OK || group_check_schema(c, error) != QUERY_OK)
 		return error->code;
 	return c->capture != NULL ? capture_end_part(c, step, error) : QUERY_OK;
 }

@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "common/sql/table.h"
+#include "common/sql/table_walk.h"
 
 #define ROWID_NAME SQL_ROWID_NAME("g.name")
 
@@ -12,6 +13,23 @@ enum check checks_of_function(const char *name)
 	if (strcasecmp(name, "pragma_integrity_check") == 0 || strcasecmp(name, "pragma_quick_check") == 0)
 		return CHECK_INTEGRITY;
 	return strcasecmp(name, "pragma_foreign_key_check") == 0 ? CHECK_FOREIGN_KEYS : CHECK_NONE;
+}
+
+bool checks_are_read(const struct query_statement *s)
+{
+	struct table_walk walk = {.lexer = {s->sql, s->sql + s->sql_len}};
+	struct sql_token token;
+	bool found = false;
+
+	while (!found && table_walk_next(&walk, USE_READ, &token)) {
+		char *name = sql_token_name(&token);
+
+		found = name == NULL || checks_of_function(name) != CHECK_NONE;
+		sqlite3_free(name);
+	}
+	found = found || walk.outer.failed;
+	buf_fini(&walk.outer);
+	return found;
 }
 
 enum check checks_of_pragma(const struct query_statement *pragma, struct sql_token *argument)

@@ -9,11 +9,11 @@
 #include "common/sql/lexer.h"
 #include "engine/query/conn.h"
 
-#define CHECKS_FUNCTIONS "PRAGMA_INTEGRITY_CHECK PRAGMA_QUICK_CHECK PRAGMA_FOREIGN_KEY_CHECK"
-
 enum check { CHECK_NONE, CHECK_INTEGRITY, CHECK_FOREIGN_KEYS };
 
 enum check checks_of_function(const char *name);
+/* Whether the statement reads one of these functions. Without memory, the answer is yes. */
+bool checks_are_read(const struct query_statement *s);
 /* Sets *argument to the PRAGMA's, or to a token that is no name or number. */
 enum check checks_of_pragma(const struct query_statement *pragma, struct sql_token *argument);
 

@@ -3,6 +3,7 @@
 
 #include "common/sql/cursor.h"
 #include "common/sql/statement_kind.h"
+#include "partition/plan/temporaries.h"
 
 static bool is_partitioned(const struct footprint *f)
 {
@@ -39,6 +40,13 @@ static void begin_select(struct footprint *f)
 }
 
 /* In a SELECT, a common table expression would hide a target of the same name. */
+static const char *target_prefix(const struct footprint *f)
+{
+	if (f->writes_temporary)
+		return "temp.";
+	return f->table != NULL || f->form.schema != NULL ? "main." : "";
+}
+
 static void put_target(struct footprint *f, bool as_root, const struct sql_token *alias)
 {
 	const struct sql_token *name = &f->form.name;
@@ -46,7 +54,7 @@ static void put_target(struct footprint *f, bool as_root, const struct sql_token
 	if (as_root && is_partitioned(f))
 		probe_put_root(&f->select, f->table);
 	else
-		put_clause(f, f->table != NULL ? "main." : "", (struct sql_lexer){name->start, name->end}, "");
+		put_clause(f, target_prefix(f), (struct sql_lexer){name->start, name->end}, "");
 	put_clause(f, " AS ", (struct sql_lexer){alias->start, alias->end}, "");
 }
 
@@ -151,12 +159,26 @@ static enum query_code check_assignments(const struct footprint *f, sqlite3 *db,
 }
 
 /* Probes f->select, which has the expressions of RETURNING or ON CONFLICT. Such a clause runs where the row is. */
-static enum query_code check_late_clause(struct footprint *f, const char *clause, struct query_error *error)
+static enum query_code check_late_clause(struct footprint *f, sqlite3 *db, const char *clause,
+					 struct query_error *error)
 {
 	const struct probe_result *r = probe_select(f->probe, &f->select);
+	const char *select = (const char *)f->select.data;
+	const ptrdiff_t with_len = f->form.with.end - f->form.with.p; /* Only other clauses may need the WITH. */
+	bool reads_temporary = false;
 
 	if (r == NULL)
 		return query_error_set_memory(error);
+	if (f->reads_temporary && f->table != NULL && catalog_has_others(f->catalog) &&
+	    temporaries_find_read(db, (struct sql_lexer){select + with_len, select + f->select.len},
+				  &reads_temporary) != SQLITE_OK)
+		return query_error_set_memory(error);
+	if (reads_temporary)
+		return query_error_set(
+		    error, QUERY_FORBIDDEN,
+		    "a subquery of %s cannot read a temporary table here, because that exists only in "
+		    "partition 1; use a separate SELECT",
+		    clause);
 	if (r->reads_rowid)
 		return refuse_rowid(error);
 	if (f->text.has_subquery && (r->reads_partitioned || (r->reads_ordinary && f->table != NULL)))
@@ -187,7 +209,7 @@ static enum query_code check_upserts(struct footprint *f, sqlite3 *db, bool prob
 		put_target(f, true, &f->form.alias);
 		buf_puts(&f->select, " NATURAL JOIN ");
 		put_target(f, true, &excluded);
-		if (check_late_clause(f, "ON CONFLICT", error) != QUERY_OK)
+		if (check_late_clause(f, db, "ON CONFLICT", error) != QUERY_OK)
 			return error->code;
 	}
 	return QUERY_OK;
@@ -212,7 +234,7 @@ static enum query_code check_write(struct footprint *f, sqlite3 *db, struct quer
 	begin_select(f);
 	put_clause(f, ",", returning, " FROM ");
 	put_target(f, true, &f->form.name);
-	return check_late_clause(f, "RETURNING", error);
+	return check_late_clause(f, db, "RETURNING", error);
 }
 
 /* ---- a statement */
@@ -224,7 +246,8 @@ static enum query_code read_write(struct footprint *f, sqlite3 *db, struct query
 
 	if ((f->target = sql_token_name(&f->form.name)) == NULL)
 		return query_error_set_memory(error);
-	f->table = f->form.verb != VERB_CREATE_TABLE ? catalog_find_table(f->catalog, f->target) : NULL;
+	if (f->form.verb != VERB_CREATE_TABLE && !f->writes_temporary)
+		f->table = catalog_find_table(f->catalog, f->target);
 	if (check_write(f, db, error) != QUERY_OK)
 		return error->code;
 	if (inserts && is_partitioned(f)) {
@@ -247,6 +270,15 @@ static bool make_text(struct footprint *f, enum probe_text_mode mode, const char
 	return !text->failed;
 }
 
+static bool find_temporaries(struct footprint *f, sqlite3 *db, struct sql_lexer text)
+{
+	f->reads_temporary = f->writes_temporary = false;
+	if (f->is_trigger) /* A stored trigger sees only stored tables. */
+		return true;
+	return temporaries_find_read(db, text, &f->reads_temporary) == SQLITE_OK &&
+	       (!f->is_write || temporaries_find_target(db, &f->form, &f->writes_temporary) == SQLITE_OK);
+}
+
 enum query_code footprint_read(struct footprint *f, sqlite3 *db, enum probe_text_mode mode, const char *sql, size_t len,
 			       sqlite3_stmt *stmt, struct query_error *error)
 {
@@ -254,7 +286,7 @@ enum query_code footprint_read(struct footprint *f, sqlite3 *db, enum probe_text
 	f->target = NULL;
 	f->table = NULL;
 	f->is_trigger = mode == PROBE_TEXT_TRIGGER;
-	if (!make_text(f, mode, sql, len, stmt))
+	if (!make_text(f, mode, sql, len, stmt) || !find_temporaries(f, db, (struct sql_lexer){sql, sql + len}))
 		return query_error_set_memory(error);
 	if (!f->is_write)
 		f->scans = probe_select(f->probe, &f->text.text);

@@ -22,8 +22,10 @@ struct footprint {
 	struct sql_outline form;           /* of `text` */
 	char *target;                      /* the name of the table that it writes, for sqlite3_free() */
 	const struct catalog_table *table; /* the same; NULL for an ordinary table or a view */
-	int key_position, id_position;     /* in the rows of an INSERT into a partitioned table */
-	const struct probe_result *scans;  /* those of an UPDATE or DELETE include its target's */
+	bool writes_temporary;             /* the target is temporary, and so counts as ordinary */
+	bool reads_temporary;
+	int key_position, id_position;    /* in the rows of an INSERT into a partitioned table */
+	const struct probe_result *scans; /* those of an UPDATE or DELETE include its target's */
 
 	/* Private. */
 	struct buf select;

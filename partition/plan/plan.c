@@ -85,8 +85,7 @@ static enum query_code plan_ddl(struct planner *p, struct statement_plan *plan, 
 	plan->action = is_temporary ? PLAN_ONE : PLAN_EVERY;
 	plan->claim.ordinary = is_temporary;
 	plan->claim.all = !is_temporary;
-	if (is_temporary && catalog_has_others(p->catalog) &&
-	    sql_has_token(plan->statement.sql, plan->statement.sql + plan->statement.sql_len, CHECKS_FUNCTIONS))
+	if (is_temporary && catalog_has_others(p->catalog) && checks_are_read(&plan->statement))
 		return refuse_temporary(error);
 	if (is_temporary)
 		return group_find_kinds(p->conn, plan->statement.sql, error).named[TABLE_PARTITIONED][0] != '\0'
@@ -96,7 +95,13 @@ static enum query_code plan_ddl(struct planner *p, struct statement_plan *plan, 
 		return QUERY_OK;
 	if (partition_set_count(p->catalog->members) > 1)
 		plan->action = PLAN_REWRITE;
-	return read_footprint(p, plan, s->stmt, error);
+	if (read_footprint(p, plan, s->stmt, error) != QUERY_OK)
+		return error->code;
+	if (plan->action == PLAN_REWRITE && p->footprint.reads_temporary)
+		return query_error_set(error, QUERY_FORBIDDEN,
+				       "CREATE TABLE ... AS cannot read a temporary table, because that exists only in "
+				       "partition 1; declare the columns, and use INSERT ... SELECT");
+	return QUERY_OK;
 }
 
 /* Without the role admin, CREATE … IF NOT EXISTS only looks for its object, which one partition can do. */
@@ -181,6 +186,15 @@ static void plan_pragma(const struct planner *p, struct statement_plan *plan)
 	plan->action = plan->claim.all ? PLAN_READ : PLAN_ANYWHERE;
 }
 
+/* Only partition 1 has the temporary objects, which a read may name without scanning them. */
+static void keep_with_temporaries(struct statement_plan *plan)
+{
+	if (plan->action != PLAN_ANYWHERE || plan->limits_analysis || plan->locks.are_wanted)
+		return;
+	plan->action = PLAN_ONE;
+	plan->claim.ordinary = true;
+}
+
 static enum query_code plan_statement(struct planner *p, struct owned_plan *o, const struct statement *s,
 				      const struct plan_walk *walk, struct query_error *error)
 {
@@ -190,6 +204,7 @@ static enum query_code plan_statement(struct planner *p, struct owned_plan *o, c
 	plan->kind = sql_kind_of(plan->statement.sql, plan->statement.sql + plan->statement.sql_len);
 	plan->writes = s->writes;
 	plan->has_strings = s->quoted_strings > 0;
+	plan->makes_temporary = s->makes_temporary;
 	plan->limits_analysis = s->pragma != NULL && s->pragma->limits_analysis;
 	plan->claim.version = p->version;
 	if (s->control != CONTROL_NONE && s->control != CONTROL_DUMPED_TABLE)
@@ -206,6 +221,8 @@ static enum query_code plan_statement(struct planner *p, struct owned_plan *o, c
 		plan_lookup(plan);
 	else
 		code = plan_ddl(p, plan, s, error);
+	if (code == QUERY_OK && p->conn->scope.temporary)
+		keep_with_temporaries(plan);
 	plan->partitions = catalog_partitions_of(p->catalog, &plan->claim);
 	if (code != QUERY_OK || walk->request->role != AUTH_ADMIN || p->conn->scope.temporary)
 		return code;

@@ -48,6 +48,7 @@ struct statement_plan {
 	bool has_strings;     /* SQLite has taken a name in double quotes for a string */
 	bool limits_analysis; /* it sets PRAGMA analysis_limit */
 	bool merges_sequence; /* it reads sqlite_sequence of all partitions */
+	bool makes_temporary; /* it creates a temporary table, view or trigger */
 	bool changes_schema;  /* later statements need planner_apply(); also for a temporary table, with PLAN_ONE */
 	/* What it reads and writes, in all partitions. For an INSERT with PLAN_REWRITE this omits the new rows' keys. */
 	struct partition_claim claim;

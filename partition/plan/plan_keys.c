@@ -271,9 +271,9 @@ static enum plan_action plan_write(struct keying *k)
 {
 	const struct footprint *f = k->f;
 	struct statement_plan *plan = k->plan;
-	bool is_sqlites = sqlite3_strnicmp(plan->target, "sqlite_", 7) == 0;
-	bool reads_others =
-	    f->scans->reads_partitioned || (f->scans->reads_ordinary && (!is_sqlites || f->text.has_subquery));
+	bool is_sqlites = !f->writes_temporary && sqlite3_strnicmp(plan->target, "sqlite_", 7) == 0;
+	bool reads_others = f->reads_temporary || f->scans->reads_partitioned ||
+			    (f->scans->reads_ordinary && (!is_sqlites || f->text.has_subquery));
 
 	if (f->table != NULL && f->table->kind == TABLE_PARTITIONED)
 		return f->form.verb == VERB_INSERT ? plan_insert(k) : plan_change(k);

@@ -231,10 +231,12 @@ static int authorize(void *arg, int action, const char *name, const char *column
 	struct probe *p = arg;
 	const struct catalog_table *table;
 
-	(void)schema, (void)view;
+	(void)view;
 	p->reads_check |= action == SQLITE_READ && name != NULL && checks_of_function(name) != CHECK_NONE;
 	p->reads_sequence |= action == SQLITE_READ && sqlite3_stricmp(name, "sqlite_sequence") == 0;
 	if (action != SQLITE_READ || name == NULL || column == NULL || strcmp(column, "ROWID") != 0)
+		return SQLITE_OK;
+	if (sqlite3_stricmp(schema, "temp") == 0) /* It may have the name of a partitioned table. */
 		return SQLITE_OK;
 	p->reads_sequence_rowid |= sqlite3_stricmp(name, "sqlite_sequence") == 0;
 	table = catalog_find_table(

@@ -14,6 +14,7 @@
 #include "partition/plan/checks.h"
 #include "engine/probe/parameters.h"
 #include "partition/plan/planner.h"
+#include "partition/plan/temporaries.h"
 #include "partition/plan/write_form.h"
 #include "partition/read/subqueries.h"
 #include "partition/read/table_size.h"
@@ -374,10 +375,29 @@ static enum query_code create_view(struct general *g, struct general_view *view)
 	return code;
 }
 
+/* g->here gets only stored tables and views, so it would take a temporary one for the stored one of its name. */
+static enum query_code check_temporaries(struct general *g, const struct query_statement *select)
+{
+	const struct sql_lexer text = {select->sql, select->sql + select->sql_len};
+	bool is_read;
+	const int rc = temporaries_find_read(g->schema->db, text, &is_read);
+
+	if (rc != SQLITE_OK)
+		return conn_error(g->schema, rc, g->error);
+	if (is_read)
+		return query_error_set(g->error, QUERY_FORBIDDEN,
+				       "this statement cannot read a temporary table, because that exists only in "
+				       "partition 1; use a separate SELECT");
+	g->keeps_text |= g->schema->scope.temporary; /* Once a view is inlined, its names may mean temporary tables. */
+	return QUERY_OK;
+}
+
 enum query_code general_add(struct general *g, const struct query_statement *select, struct buf *out)
 {
 	enum query_code code = g->has_views ? QUERY_OK : read_views(g);
 
+	if (code == QUERY_OK)
+		code = check_temporaries(g, select);
 	if (code == QUERY_OK)
 		code = put_select(g, select, false, out);
 	for (size_t i = 0; i < g->view_count && code == QUERY_OK;) {

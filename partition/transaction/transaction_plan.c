@@ -206,6 +206,8 @@ static enum query_code add_statement(struct group_txn *t, struct planner *planne
 	if (plan->changes_schema)
 		note_ddl(t, planner, plan);
 	t->op.has_begin |= plan->kind == SQL_BEGIN;
+	if (plan->action != PLAN_CONTROL)
+		t->op.temporary_last = plan->makes_temporary;
 	if (plan->calls & CALLS_COUNTER) {
 		txn_count(t, t->count - 1);
 		if (t->commit.is_lockless && (plan->calls & CALLS_LAST_ROWID))
@@ -525,6 +527,11 @@ static enum txn_need plan_statements(struct group_txn *t, struct planner *own)
 
 		if (need != TXN_NEEDS_NOTHING)
 			return need;
+	}
+	if (t->op.kind == TXN_OP_WRITE && t->op.temporary_last) {
+		scope_refuse_unused_temporary(&t->op.error);
+		t->op.error.statement = -1;
+		return TXN_NEEDS_TO_FAIL;
 	}
 	return lacks_locks(t) ? TXN_NEEDS_LOCKS : TXN_NEEDS_NOTHING;
 }

@@ -128,6 +128,7 @@ struct txn_operation {
 	unsigned tries;
 	unsigned id_partition; /* chosen at random for generated keys; 0: none */
 	bool has_begin;        /* the request has a BEGIN, as a dump does */
+	bool temporary_last;   /* the statement that was planned last creates a temporary object */
 	bool on_writers;       /* it runs as in GROUP_ON_WRITERS, whatever the mode */
 
 	/* Its result. */

@@ -192,7 +192,7 @@ enum query_code group_warn_of_ids(struct query_conn *c, const struct query_state
 
 #define IS_GONE "name NOT IN (SELECT name FROM pragma_table_list WHERE schema = 'main' AND type = 'table')"
 #define KEY_IS_GONE                                                                                                    \
-	"kind = 'partitioned' AND key COLLATE NOCASE NOT IN (SELECT c.name FROM pragma_table_info(t.name) c)"
+	"kind = 'partitioned' AND key COLLATE NOCASE NOT IN (SELECT c.name FROM pragma_table_info(t.name, 'main') c)"
 
 /* l is after RENAME. The new name is the statement's last token. */
 static void follow_rename(struct query_conn *c, struct sql_lexer l, struct query_error *error)
