@@ -136,6 +136,13 @@ const struct sql_cte *table_walk_cte(const struct table_walk *w)
 	return NULL;
 }
 
+enum table_use table_walk_to(struct table_walk *w, const struct sql_token *t)
+{
+	while (w->lexer.p < t->end && table_walk_step(w))
+		continue;
+	return w->token.start == t->start ? w->use : USE_NONE;
+}
+
 bool table_walk_next(struct table_walk *w, unsigned uses, struct sql_token *name)
 {
 	while (table_walk_step(w)) {

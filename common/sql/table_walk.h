@@ -48,6 +48,8 @@ struct table_walk {
 
 /* Moves to the next token. Returns false at the end of the text. */
 bool table_walk_step(struct table_walk *w);
+/* Moves on to a token that the caller has read from the same text, and returns its use. */
+enum table_use table_walk_to(struct table_walk *w, const struct sql_token *t);
 /* The CTE that the current token surely names, or NULL. */
 const struct sql_cte *table_walk_cte(const struct table_walk *w);
 /* Moves to the next local table that has one of the uses. *name lacks the schema. False: the text has ended. */

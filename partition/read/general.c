@@ -161,7 +161,7 @@ struct text {
 	const char *copied;               /* the text before it is in out */
 	const struct query_param *params; /* by index */
 	struct buf *out;
-	bool expects_table; /* the previous token is FROM or JOIN */
+	bool expects_table; /* the current token begins a table of a FROM clause */
 	const char *start;
 };
 
@@ -171,6 +171,18 @@ static void omit(struct text *x, const char *start)
 	buf_put(x->out, x->copied, (size_t)(start - x->copied));
 	buf_put_u8(x->out, ' ');
 	x->copied = x->lexer.p;
+}
+
+/* Whether the text may name a hidden column of a check's function, or qualifies a column with the function's name. */
+static bool needs_function(struct sql_lexer text, const char *function)
+{
+	for (struct sql_token t; sql_token_next(&text, &t);) {
+		if (!sql_token_is_literal(&t) && (sql_token_is_named(&t, "arg") || sql_token_is_named(&t, "schema")))
+			return true;
+		if (sql_token_is_named(&t, function) && sql_take_mark(&text, '.'))
+			return true;
+	}
+	return false;
 }
 
 /* Replaces an integrity check by a subquery that drops partition 1's "ok" if there are findings. A subquery has no
@@ -184,8 +196,7 @@ static void take_check(struct text *x, const struct sql_token *t, const char *na
 	while (sql_token_next(&arguments, &argument))
 		if (sql_token_is_name(&argument) && !sql_token_is_literal(&argument))
 			return;
-	if (sql_has_token(x->start, x->lexer.end, "ARG SCHEMA") ||
-	    memmem(x->start, (size_t)(x->lexer.end - x->start), "_check.", strlen("_check.")) != NULL)
+	if (needs_function((struct sql_lexer){x->start, x->lexer.end}, name))
 		return;
 	x->lexer.p = arguments.end;
 	omit(x, t->start);
@@ -309,6 +320,7 @@ static enum query_code put_text(struct general *g, const char *sql, size_t len, 
 				struct buf *out)
 {
 	struct text x = {{sql, sql + len}, sql, params, out, false, sql};
+	struct table_walk tables = {.lexer = x.lexer};
 	enum query_code code = QUERY_OK;
 	struct remote_table *table;
 
@@ -316,6 +328,7 @@ static enum query_code put_text(struct general *g, const char *sql, size_t len, 
 	for (struct sql_token before = {0}, t; code == QUERY_OK && sql_token_next(&x.lexer, &t); before = t) {
 		struct sql_lexer hint = {t.start, x.lexer.end};
 
+		x.expects_table = table_walk_to(&tables, &t) == USE_FROM;
 		/* A virtual table has no indexes. */
 		if (sql_token_is_word(&t, "INDEXED") && sql_may_precede_hint(&before) && sql_take_hint(&hint)) {
 			x.lexer = hint;
@@ -328,9 +341,9 @@ static enum query_code put_text(struct general *g, const char *sql, size_t len, 
 			if (code == QUERY_OK && is_search_function(&t))
 				code = take_search_call(g, &x, &t);
 		}
-		x.expects_table =
-		    sql_clause_at(&before, &t, x.lexer.end) == CLAUSE_FROM || sql_token_is_word(&t, "JOIN");
 	}
+	out->failed |= tables.outer.failed;
+	buf_fini(&tables.outer);
 	buf_put(out, x.copied, (size_t)(sql + len - x.copied));
 	return code;
 }

@@ -572,6 +572,21 @@ static bool has_random_subquery(const struct splitting *s)
 	return part_calls(&s->scope.context, select_span(f, (struct token_range){0, f->count}), CALLS_RANDOM);
 }
 
+/* Since SQLite 3.48, if() is another name of iif(). */
+static bool calls_iif(struct sql_lexer text)
+{
+	for (struct sql_token t; sql_token_next(&text, &t);)
+		if ((sql_token_is_named(&t, "iif") || sql_token_is_named(&t, "if")) && sql_take_mark(&text, '('))
+			return true;
+	return false;
+}
+
+/* Whether what follows token i is computed only under a condition. */
+static bool is_branch(const struct select_form *f, size_t i)
+{
+	return select_is_word(f, i, "THEN") || calls_iif(select_span(f, (struct token_range){i, i + 2}));
+}
+
 /* Whether each subquery outside FROM and WHERE depends only on one row. A partition would compute it for all rows, even
  * for those where CASE or iif() avoids its error. */
 static bool has_movable_subqueries(const struct splitting *s)
@@ -583,7 +598,7 @@ static bool has_movable_subqueries(const struct splitting *s)
 
 	for (enum sql_clause c = CLAUSE_SELECT; c < SELECT_CLAUSES; c = c == CLAUSE_SELECT ? CLAUSE_GROUP : c + 1) {
 		for (size_t i = f->clauses[c].from; i < f->clauses[c].to; i++) {
-			is_conditional = is_conditional || sql_token_is_any(select_token(f, i), "THEN iif");
+			is_conditional = is_conditional || is_branch(f, i);
 			if (!select_subquery_at(f, i))
 				continue;
 			ok = !is_conditional || s->subqueries == SPLIT_KEEP_SUBQUERIES;
@@ -607,9 +622,9 @@ static bool is_lossy(const struct splitting *s)
 	return (s->scope.has_order && (s->mode != MODE_GROUPS || s->has_columns)) ||
 	       (s->scope.has_group_order && s->mode != MODE_GROUPS &&
 		(s->mode == MODE_ROWS || range_is_empty(s->scope.f.clauses[CLAUSE_ORDER]))) ||
-	       (s->scope.has_json && (s->scope.context.depth > 0 || select_may_use_json(final) ||
-				      sql_has_token(final.p, final.end, "THEN") ||
-				      (s->mode != MODE_GROUPS && sql_has_token(final.p, final.end, "iif"))));
+	       (s->scope.has_json &&
+		(s->scope.context.depth > 0 || select_may_use_json(final) ||
+		 sql_has_token(final.p, final.end, "THEN") || (s->mode != MODE_GROUPS && calls_iif(final))));
 }
 
 static bool compose(struct splitting *s)

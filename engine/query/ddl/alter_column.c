@@ -54,14 +54,16 @@ static char *edit_text(const char *old, const struct parsed *p)
 	struct sql_lexer list = sql_table_definitions(old, old + strlen(old)), given = {p->new_name.start, p->end},
 			 item;
 	const char *start = p->new_name.end, *end = sql_take_until(&given, STOP_AT_COMMA).end;
+	/* The old name may have other quotes than the given one, and must not merge with the type. */
+	const char *gap = start < end && sql_skip_space(start, end) == start ? " " : "";
 	struct sql_token name;
 
 	if (sql_skip_space(given.p, given.end) != given.end)
 		return NULL;
 	while (sql_take_item(&list, &item) && sql_token_next(&item, &name)) /* columns precede the constraints */
 		if (sql_token_same_name(&name, &p->column))
-			return sqlite3_mprintf("%.*s%.*s%s", (int)(name.end - old), old, (int)(end - start), start,
-					       item.end);
+			return sqlite3_mprintf("%.*s%s%.*s%s", (int)(name.end - old), old, gap, (int)(end - start),
+					       start, item.end);
 	return NULL;
 }
 

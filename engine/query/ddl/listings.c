@@ -9,6 +9,7 @@
 #include "common/sql/outline.h"
 #include "common/sql/statement_kind.h"
 #include "common/sql/table.h"
+#include "common/sql/table_walk.h"
 #include "engine/query/ddl/built_index.h"
 #include "engine/query/functions/table_function.h"
 #include "engine/query/statistics/statistics.h"
@@ -156,30 +157,38 @@ static const char *function_for(sqlite3 *db, unsigned read, const struct sql_tok
 }
 
 /* In single quotes it is mostly a string. temp.sqlite_schema has nothing of ours. */
-static bool may_be_table(const struct sql_token *t, const struct sql_token before[2], const struct sql_token *next)
+static bool may_be_table(struct table_walk *tables, const struct sql_token *t, const struct sql_token before[2],
+			 const struct sql_token *next)
 {
 	if (sql_token_is_mark(&before[0], '.'))
 		return !sql_token_is_named(&before[1], "temp") || !sql_has_word(t->start, t->end, "sqlite_");
-	return *t->start != '\'' || sql_clause_at(&before[1], &before[0], t->end) == CLAUSE_FROM ||
-	       sql_token_is_any(&before[0], "JOIN AS") || sql_token_is_mark(next, '.');
+	return *t->start != '\'' || table_walk_to(tables, t) == USE_FROM || sql_token_is_word(&before[0], "AS") ||
+	       sql_token_is_mark(next, '.');
 }
 
 /* False: the statement names no listing itself. */
 static bool put_replaced(sqlite3_str *out, sqlite3 *db, unsigned read, struct sql_lexer l)
 {
+	struct table_walk tables = {.lexer = l};
 	struct sql_token before[2] = {0}, t = sql_token_take(&l), next;
 	const char *copied = t.start, *function;
 	bool replaced = false;
 
 	for (; t.kind != SQL_TOKEN_END && !sql_token_is_mark(&t, ';'); before[1] = before[0], before[0] = t, t = next) {
 		next = sql_token_take(&l);
-		if ((function = function_for(db, read, &t)) != NULL && may_be_table(&t, before, &next)) {
+		if ((function = function_for(db, read, &t)) != NULL && may_be_table(&tables, &t, before, &next)) {
 			sqlite3_str_appendf(out, "%.*s\"%s\"", (int)(t.start - copied), copied, function);
+			if (next.start == t.end && *t.end == '"') /* Two quotes in a row would join the two names. */
+				sqlite3_str_appendall(out, " ");
 			copied = t.end;
 			replaced = true;
 		}
 	}
 	sqlite3_str_appendf(out, "%.*s", (int)(t.start - copied), copied);
+	if (tables.outer.failed)
+		sqlite3_str_reset(out); /* filter() reports a missing text as a lack of memory. */
+	replaced |= tables.outer.failed;
+	buf_fini(&tables.outer);
 	return replaced;
 }
 

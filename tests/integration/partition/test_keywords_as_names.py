@@ -82,3 +82,23 @@ def in_the_schema_of_a_group(ctx):
     g.ok("INSERT INTO t VALUES (1, 1), (2, 2)")
     assert g.query("SELECT * FROM log ORDER BY k").rows == [[0, 1, 4], [1, 2, 4]]
     assert g.query("SELECT min('sqlite_master' IS DISTINCT FROM 'sqlite_master') FROM sqlite_master").rows == [[0]]
+
+
+@scenario(start=False)
+def quoted_names_in_a_group(ctx):
+    g, db = Group(ctx, 2), sqlite3.connect(":memory:")
+    schema = 'CREATE TABLE t(id INTEGER PRIMARY KEY, j); CREATE TABLE u(a, "b");'
+    rows = "INSERT INTO t VALUES (1, '[1]'), (2, 'malformed'), (3, '[3]'), (4, '[4]')"
+    g.ok(schema + "ALTER TABLE t PARTITION BY (id);" + rows)
+    db.executescript(schema + rows)
+    for sql in ('SELECT name FROM sqlite_schema"s"ORDER BY 1',
+                "SELECT count(*) FROM t, 'sqlite_master'",
+                "SELECT count(*) FROM (SELECT 1), 'sqlite_master'",
+                'SELECT "iif"(id <> 2, (SELECT abs(-9223372036854775807 - (id = 2))), 0) FROM t ORDER BY id',
+                'SELECT "iif"(id <> 2, x, 0) FROM (SELECT id, j ->> 0 AS x FROM t) ORDER BY id',
+                'SELECT "arg" FROM pragma_quick_check(\'t\')',
+                'SELECT "pragma_quick_check".quick_check FROM "pragma_quick_check"'):
+        assert g.ok(sql)["rows"] == [list(row) for row in db.execute(sql)], sql
+    g.query('CREATE TEMP TABLE x AS SELECT * FROM "pragma_quick_check"; SELECT * FROM x').must_fail(403, "FORBIDDEN")
+    g.ok('ALTER TABLE u ALTER COLUMN a TO"a"TEXT; ALTER TABLE u ALTER COLUMN b TO b"INT"')
+    assert g.query("SELECT name, type FROM pragma_table_info('u')").rows == [["a", "TEXT"], ["b", "INT"]]
