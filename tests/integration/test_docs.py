@@ -368,7 +368,7 @@ def readme_and_then_tour_show_what_is_printed(ctx):
             watches.append(subprocess.Popen(["bash", "-c", "exec " + watch], cwd=directory, env=c.environment(),
                                             stdout=subprocess.PIPE, text=True))
             assert "2|Bo\n" in watches[0].stdout
-        elif " switchover " in command:
+        elif "ADD REPLICA" in command:
             assert "3|Cy\n" in watches[0].stdout
 
     try:

@@ -52,7 +52,8 @@ def python_worker(c, model, example):
 
 
 def node_worker(c, _, example):
-    client = example_with(c, "transactions", "createClient").split("\n\n")[0]
+    recipe = example_with(c, "../start/connect", "createClient")
+    client = recipe.split("async function")[0].replace(":8079", ":8080/parallel/")
     return run_node(c, client + example + "const send = console.log; while (await workOnce());")
 
 
