@@ -38,8 +38,8 @@ struct proxy {
 	struct journals journals;
 	struct recovery recovery;
 	TAILQ_HEAD(, job) jobs; /* oldest first */
-	LIST_HEAD(, hrana_job)
-	open_cursors; /* Their clients have the next baton, but their journals are not complete. */
+	/* Their clients have the next baton, but their journals are not complete. */
+	LIST_HEAD(, hrana_job) open_cursors;
 	LIST_HEAD(, upstream) upstreams;
 	uint64_t request_ms; /* when the last one arrived */
 	uint64_t closed_ms;  /* when a connection to a host has last ended, beside an open stream */

@@ -127,9 +127,9 @@ shell/import                   common/sql shell/base shell/client shell/transfer
 shell/import                   engine/query/functions common/api shell/import/load
 shell/prompt                   common/sql shell/base shell/client shell/transfer shell/output shell/session
 sink                           common/api common/client common/wire
-proxy/rules                    common/auth common/api engine/hrana engine/transaction
+proxy/rules                    common/auth common/sql common/api engine/hrana engine/transaction
 proxy                          common/api common/client common/http common/wire engine/hrana engine/transaction
-proxy                          proxy/rules
+proxy                          common/auth proxy/rules
 supervisor/cluster             common/wal common/wire
 supervisor/process
 supervisor/datadir             common/auth common/wal common/wire supervisor/cluster supervisor/process common/archive
