@@ -528,6 +528,12 @@ static bool keeps_subquery(const struct splitting *s, enum sql_clause c)
 	return s->subqueries == SPLIT_KEEP_SUBQUERIES && select_has_subquery(&s->scope.f, s->scope.f.clauses[c]);
 }
 
+/* The token after FROM and WHERE. */
+static size_t source_end(const struct select_form *f)
+{
+	return f->clauses[range_is_empty(f->clauses[CLAUSE_WHERE]) ? CLAUSE_FROM : CLAUSE_WHERE].to;
+}
+
 static void choose(struct splitting *s)
 {
 	const struct select_form *f = &s->scope.f;
@@ -542,7 +548,7 @@ static void choose(struct splitting *s)
 	}
 	for (size_t i = 0; s->mode == MODE_GROUPS && i < f->count; i++) {
 		if (i == f->clauses[CLAUSE_FROM].from)
-			i = f->clauses[range_is_empty(f->clauses[CLAUSE_WHERE]) ? CLAUSE_FROM : CLAUSE_WHERE].to;
+			i = source_end(f);
 		if (select_subquery_at(f, i))
 			i = f->tokens[i].next - 1;
 		if (call_at(f, i, &call) && call.aggregate != NO_AGGREGATE && call.is_distinct) {
@@ -587,8 +593,33 @@ static bool is_branch(const struct select_form *f, size_t i)
 	return select_is_word(f, i, "THEN") || calls_iif(select_span(f, (struct token_range){i, i + 2}));
 }
 
+/* The arguments of a coalesce() or ifnull() at token i that are computed only if the first one is NULL. */
+static struct token_range fallbacks_at(const struct select_form *f, size_t i)
+{
+	const struct sql_token *name = select_token(f, i);
+	struct token_range first;
+	struct call call;
+
+	if (!(sql_token_is_named(name, "coalesce") || sql_token_is_named(name, "ifnull")) || !call_at(f, i, &call))
+		return (struct token_range){0};
+	select_take_term(f, &call.arguments, &first);
+	return call.arguments;
+}
+
+static bool has_fallback_column(const struct select_form *f)
+{
+	for (size_t i = 0; i < f->count; i++) {
+		if (i == f->clauses[CLAUSE_FROM].from)
+			i = source_end(f);
+		for (struct token_range r = fallbacks_at(f, i); r.from < r.to; r.from++)
+			if (select_may_be_column(select_token(f, r.from)))
+				return true;
+	}
+	return false;
+}
+
 /* Whether each subquery outside FROM and WHERE depends only on one row. A partition would compute it for all rows, even
- * for those where CASE or iif() avoids its error. */
+ * for those where CASE, iif() or coalesce() avoids its error. */
 static bool has_movable_subqueries(const struct splitting *s)
 {
 	const struct select_form *f = &s->scope.f;
@@ -598,7 +629,8 @@ static bool has_movable_subqueries(const struct splitting *s)
 
 	for (enum sql_clause c = CLAUSE_SELECT; c < SELECT_CLAUSES; c = c == CLAUSE_SELECT ? CLAUSE_GROUP : c + 1) {
 		for (size_t i = f->clauses[c].from; i < f->clauses[c].to; i++) {
-			is_conditional = is_conditional || is_branch(f, i);
+			is_conditional =
+			    is_conditional || is_branch(f, i) || select_has_subquery(f, fallbacks_at(f, i));
 			if (!select_subquery_at(f, i))
 				continue;
 			ok = !is_conditional || s->subqueries == SPLIT_KEEP_SUBQUERIES;
@@ -624,7 +656,8 @@ static bool is_lossy(const struct splitting *s)
 		(s->mode == MODE_ROWS || range_is_empty(s->scope.f.clauses[CLAUSE_ORDER]))) ||
 	       (s->scope.has_json &&
 		(s->scope.context.depth > 0 || select_may_use_json(final) ||
-		 sql_has_token(final.p, final.end, "THEN") || (s->mode != MODE_GROUPS && calls_iif(final))));
+		 sql_has_token(final.p, final.end, "THEN") ||
+		 (s->mode != MODE_GROUPS && (calls_iif(final) || has_fallback_column(&s->scope.f)))));
 }
 
 static bool compose(struct splitting *s)

@@ -96,6 +96,9 @@ def quoted_names_in_a_group(ctx):
                 "SELECT count(*) FROM (SELECT 1), 'sqlite_master'",
                 'SELECT "iif"(id <> 2, (SELECT abs(-9223372036854775807 - (id = 2))), 0) FROM t ORDER BY id',
                 'SELECT "iif"(id <> 2, x, 0) FROM (SELECT id, j ->> 0 AS x FROM t) ORDER BY id',
+                "SELECT coalesce(nullif(id = 2, 0), (SELECT length(j -> 0))) FROM t ORDER BY id",
+                'SELECT "ifnull"(nullif(id = 2, 0), 1 + (SELECT j ->> 0)), (SELECT id) FROM t ORDER BY id',
+                "SELECT coalesce(NULL, nullif(id = 2, 0), x) FROM (SELECT id, j ->> 0 AS x FROM t) ORDER BY id",
                 'SELECT "arg" FROM pragma_quick_check(\'t\')',
                 'SELECT "pragma_quick_check".quick_check FROM "pragma_quick_check"'):
         assert g.ok(sql)["rows"] == [list(row) for row in db.execute(sql)], sql
