@@ -80,6 +80,20 @@ def a_temporary_table_hides_the_stored_one(ctx):
 
 
 @scenario(start=False)
+def temporary_objects_cannot_make_copies_differ(ctx):
+    g = Group(ctx, 2)
+    g.ok(SCHEMA + KINDS + ROWS)
+    for script in ("CREATE TEMP TRIGGER t AFTER DELETE ON r BEGIN UPDATE r SET v = 9; END; DELETE FROM r WHERE id = 1",
+                   "CREATE TEMP TRIGGER t BEFORE DELETE ON r BEGIN SELECT RAISE(IGNORE); END; DELETE FROM r",
+                   VIEW + "WITH c AS (SELECT v FROM r) INSERT INTO main.r SELECT n, n FROM o WHERE 1 "
+                          "ON CONFLICT DO UPDATE SET v = (SELECT max(v) FROM c)"):
+        g.query(script).must_fail(403, "FORBIDDEN")
+    unplanned = "CREATE TEMP TRIGGER t AFTER DELETE ON o BEGIN DELETE FROM r; END; DELETE FROM o"
+    g[2].query(unplanned).must_fail(502, "REMOTE_ERROR")
+    assert g[1].query("SELECT * FROM r").rows == g[2].query("SELECT * FROM r").rows == [[1, 1], [2, 2]]
+
+
+@scenario(start=False)
 def a_transaction_may_end_with_create_temp_table(ctx):
     g = Group(ctx, 2)
     g.ok(SCHEMA + KINDS)
