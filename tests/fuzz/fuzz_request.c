@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "common/api/admin_sql.h"
+#include "common/api/counter_values.h"
 #include "common/http/frame.h"
 #include "common/json/number.h"
 #include "common/api/request.h"
@@ -215,12 +216,32 @@ static void fuzz_number(struct fuzz_in *in)
 	FUZZ_CHECK(memcmp(text, expected, len) == 0);
 }
 
+/* The values of an accepted Grizzly-Counter-Values stay the same when a node forwards them. */
+static void fuzz_counter_values(const struct fuzz_in *in)
+{
+	char *text = strndup(in->left > 0 ? (const char *)in->p : "", in->left);
+	struct counter_values values, forwarded;
+	char buffer[COUNTER_VALUES_HEADER_SIZE];
+
+	FUZZ_CHECK(text != NULL);
+	if (counter_values_parse(&values, text) && !counter_values_are_zero(&values)) {
+		const char *header = counter_values_format_header(buffer, &values);
+
+		FUZZ_CHECK(values.changes >= 0 && values.total_changes >= 0);
+		FUZZ_CHECK(counter_values_parse(&forwarded, header + strlen(COUNTER_VALUES_HEADER ": ")));
+		FUZZ_CHECK(forwarded.last_rowid == values.last_rowid && forwarded.changes == values.changes &&
+			   forwarded.total_changes == values.total_changes);
+	}
+	free(text);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct fuzz_in in = {data, size};
 
 	switch (in_u8(&in) % 4u) {
 	case 0:
+		fuzz_counter_values(&in);
 		fuzz_number(&in);
 		break;
 	case 1:

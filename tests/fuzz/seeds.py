@@ -65,6 +65,7 @@ def pipeline():
 def request():
     for i, bits in enumerate((0, 1, 1 << 63, 0x3FF0000000000000, 0x7FEFFFFFFFFFFFFF, 0x3FB999999999999A, 0x4340000000000001)):
         yield "number%d" % i, bytes([0]) + struct.pack("<Q", bits)
+    yield "counters", bytes([0]) + b"%d,%d,%d" % (2**64 - 1, 2**62 - 1, 2**62 - 1)
     frames = (
         b"GET /health HTTP/1.1\r\nHost: a\r\n\r\n",
         b"POST /query HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer 0123\r\nContent-Length: 4\r\n\r\nabcd",
