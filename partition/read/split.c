@@ -606,13 +606,17 @@ static struct token_range fallbacks_at(const struct select_form *f, size_t i)
 	return call.arguments;
 }
 
-static bool has_fallback_column(const struct select_form *f)
+/* Whether such an argument has a column that a subquery in FROM computes. */
+static bool has_fallback_column(const struct select_scope *scope)
 {
+	const struct select_form *f = &scope->f;
+	struct column_ref ref;
+
 	for (size_t i = 0; i < f->count; i++) {
 		if (i == f->clauses[CLAUSE_FROM].from)
 			i = source_end(f);
 		for (struct token_range r = fallbacks_at(f, i); r.from < r.to; r.from++)
-			if (select_may_be_column(select_token(f, r.from)))
+			if (scope_column_at(scope, r.from, &ref) && f->tables[ref.table].subquery.p != NULL)
 				return true;
 	}
 	return false;
@@ -657,7 +661,7 @@ static bool is_lossy(const struct splitting *s)
 	       (s->scope.has_json &&
 		(s->scope.context.depth > 0 || select_may_use_json(final) ||
 		 sql_has_token(final.p, final.end, "THEN") ||
-		 (s->mode != MODE_GROUPS && (calls_iif(final) || has_fallback_column(&s->scope.f)))));
+		 (s->mode != MODE_GROUPS && (calls_iif(final) || has_fallback_column(&s->scope)))));
 }
 
 static bool compose(struct splitting *s)
