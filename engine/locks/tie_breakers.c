@@ -5,6 +5,7 @@
 
 #include "common/sql/literal.h"
 #include "common/sql/table_walk.h"
+#include "engine/locks/scan_order.h"
 
 #define SELECTS_MAX 64 /* that are examined, because each needs a pass over the statement */
 
@@ -37,24 +38,32 @@ static void put_table_terms(struct buf *out, const struct locked_table *t, const
 	}
 }
 
-static void put_terms(struct buf *out, const struct key_query *q, const struct catalog *catalog)
+/* A router merges several scans, so it has no order to follow. */
+static void put_terms(struct buf *out, const struct key_query *q, const struct tie_context *context)
 {
 	struct sql_lexer order = q->order;
 
 	sql_take_until(&order, STOP_AT(CLAUSE_ORDER));
 	for (size_t i = 0; i < q->table_count; i++) {
+		bool is_backward;
+
 		buf_puts(out, i > 0 || sql_comes_next(order, "ORDER") ? ", " : " ORDER BY ");
-		put_table_terms(out, &q->tables[i], catalog);
+		is_backward = context->catalog == NULL && scan_order_put(out, q, context->db);
+		put_table_terms(out, &q->tables[i], context->catalog);
+		buf_puts(out, is_backward ? " DESC" : "");
 	}
 	buf_puts(out, " ");
 }
 
 static bool has_ambiguous_alias(const struct key_query *q)
 {
-	for (size_t i = 0; i < q->table_count; i++)
-		for (size_t j = 0; j < i; j++)
-			if (sql_token_same_name(&q->tables[i].alias, &q->tables[j].alias))
+	for (struct sql_lexer from = q->from; !clause_is_empty(from); sql_take_join(&from)) {
+		const struct sql_token alias = sql_take_from_item(&from).alias;
+
+		for (size_t i = 0; sql_token_is_name(&alias) && i < q->table_count; i++)
+			if (q->tables[i].alias.start != alias.start && sql_token_same_name(&q->tables[i].alias, &alias))
 				return true;
+	}
 	return false;
 }
 
@@ -103,7 +112,7 @@ static void break_ties(struct tie_search *s, const char *select)
 		return;
 	}
 	insertion->at = clause.text.p < q.order.end ? clause.text.p : q.order.end; /* A clause may precede LIMIT. */
-	put_terms(&insertion->terms, &q, s->context->catalog);
+	put_terms(&insertion->terms, &q, s->context);
 }
 
 /* ---- the SELECTs on which a clause depends */

@@ -124,3 +124,21 @@ def tie_breakers_keep_parameters_and_scripts(ctx):
     results = c.ok(sql + "; SELECT ?", params=[100, 2, 1, 7])["results"]
     assert [result["rows"] for result in results] == [[[103]], [[7]]]
     holder.run("UPDATE job SET prio = 1 WHERE id = 2", "COMMIT")
+
+
+@scenario(start=False)
+def tie_breakers_follow_the_scanned_index(ctx):
+    """Any other order would return other rows than the plain SELECT, and would have to sort all that match."""
+    c = start(ctx, None)
+    c.ok("""CREATE INDEX job_prio ON job(prio); CREATE INDEX job_body ON job(body COLLATE NOCASE, acct DESC);
+            CREATE TABLE tag(id PRIMARY KEY, prio) WITHOUT ROWID; CREATE INDEX tag_prio ON tag(prio);
+            INSERT INTO tag SELECT id, prio FROM job""")
+    holder, other = parallel(c), parallel(c)
+    for source in ("job WHERE acct > 10", "job j ORDER BY j.prio DESC", "job ORDER BY +prio DESC",
+                   "job ORDER BY body COLLATE NOCASE DESC", "job WHERE body = '' COLLATE NOCASE",
+                   "job WHERE prio IN (0, 1) ORDER BY prio DESC", "tag ORDER BY prio DESC", "tag ORDER BY id DESC"):
+        select = f"SELECT id FROM {source} LIMIT 1"
+        returned, locked = returned_and_locked(holder, other, source.split()[0], f"SELECT ({select} FOR UPDATE)")
+        assert returned == locked == set(holder.rows(select)[0]), select
+    same_alias = "SELECT * FROM (SELECT acct FROM job j, json_each('[1]') j WHERE acct = 10 LIMIT 1 FOR UPDATE)"
+    assert holder.run("BEGIN").rows(same_alias) == [(10,)]
