@@ -442,8 +442,13 @@ void federated_text_rewrite(struct buf *out, const struct federated_text *f, con
 		if (ref->start < start || ref->end > end)
 			continue;
 		buf_put(out, sql + at, ref->start - at);
+		/* The replacement must not merge with its neighbours, as in FROM[::1]:80@t"alias". */
+		if (ref->start > at && isalpha((unsigned char)sql[ref->start - 1]))
+			buf_put_u8(out, ' ');
 		put(arg, out, ref);
 		at = ref->end;
+		if (at < end && sql[at] == '"')
+			buf_put_u8(out, ' ');
 	}
 	buf_put(out, sql + at, end - at);
 }

@@ -284,3 +284,10 @@ filter first following for generated glob groups if ignore immediate initially i
 materialized no nulls of offset others over partition plan pragma preceding query raise range recursive regexp reindex
 release rename replace restrict rollback row rows savepoint temp temporary ties trigger unbounded vacuum view virtual
 window with without"""
+
+
+@scenario(start=False)
+def a_quoted_alias_follows_a_table_without_a_space(ctx):
+    p = Pair(ctx)
+    p.b_has('CREATE TABLE t(n); INSERT INTO t VALUES (1); CREATE TABLE "t""a"(n); INSERT INTO "t""a" VALUES (2)')
+    p.same('SELECT n FROM B@t"a"', 'SELECT a.n FROM one, B@[t]"a"', 'SELECT (SELECT max(n) FROM B@t"a") AS m FROM one')
