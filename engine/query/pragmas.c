@@ -119,8 +119,9 @@ bool pragma_takes_write_lock(const char *sql, size_t len)
 
 bool pragma_is_on(const char *argument)
 {
-	return strcasecmp(argument, "on") == 0 || strcasecmp(argument, "yes") == 0 ||
-	       strcasecmp(argument, "true") == 0 || (argument[0] >= '0' && argument[0] <= '9' && atoi(argument) != 0);
+	if (argument[0] >= '0' && argument[0] <= '9')
+		return strtol(argument, NULL, (argument[1] | 0x20) == 'x' ? 16 : 10) != 0;
+	return strcasecmp(argument, "on") == 0 || strcasecmp(argument, "yes") == 0 || strcasecmp(argument, "true") == 0;
 }
 
 bool pragma_accepts(const struct pragma *pragma, const char *value, const char *argument)

@@ -122,6 +122,11 @@ static void test_rebuilding_a_parent_keeps_its_children(void)
 		assert_same((const char *const[]){FAMILY, migrations[i], "DELETE FROM home", NULL});
 }
 
+UNIT_TEST(a_hexadecimal_value_turns_a_pragma_on)
+{
+	assert_same((const char *const[]){FAMILY, "PRAGMA foreign_keys=0x1; DELETE FROM owner", NULL});
+}
+
 static void test_transactions_in_a_request_are_as_in_sqlite(void)
 {
 	static const char *const scripts[] = {
