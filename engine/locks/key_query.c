@@ -6,6 +6,7 @@
 #include "common/sql/literal.h"
 #include "common/sql/outline.h"
 #include "common/sql/statement_kind.h"
+#include "common/sql/table_walk.h"
 #include "engine/query/functions/sql_functions.h"
 
 #define STOP_AT_END (STOP_AT(CLAUSE_UPSERT) | STOP_AT(CLAUSE_RETURNING))
@@ -132,11 +133,34 @@ static void take_head(struct key_query *q, struct sql_lexer *l)
 	q->where = sql_take_clause(l, "WHERE", STOP_AT_ANY_CLAUSE);
 }
 
+static bool reads_cte(const struct key_query *q)
+{
+	struct table_walk w = {.lexer = {q->with.p, q->limit.end}};
+	bool found = false;
+
+	while (!found && table_walk_step(&w))
+		found = w.outer.failed || (w.token.start >= q->columns.p && table_walk_cte(&w) != NULL);
+	buf_fini(&w.outer);
+	return found;
+}
+
 /* SKIP LOCKED may sort at random, because it restricts its SELECT to the rows that the key query has found. */
 static bool is_random_outside_order(const struct key_query *q)
 {
-	return sql_text_calls(q->with, CALLS_RANDOM) || sql_text_calls(q->from, CALLS_RANDOM) ||
+	return (sql_text_calls(q->with, CALLS_RANDOM) && reads_cte(q)) || sql_text_calls(q->from, CALLS_RANDOM) ||
 	       sql_text_calls(q->where, CALLS_RANDOM) || sql_text_calls(q->limit, CALLS_RANDOM);
+}
+
+/* SQLite takes OVER for a name, except between a closing parenthesis and a window. */
+static bool has_window(struct sql_lexer span)
+{
+	for (struct sql_token t; sql_token_next(&span, &t);) {
+		if (!sql_token_is_mark(&t, ')') || !sql_take_keyword(&span, "OVER"))
+			continue;
+		if (sql_take_mark(&span, '(') || (sql_token_next(&span, &t) && sql_token_is_name(&t)))
+			return true;
+	}
+	return false;
 }
 
 static void choose_form(struct key_query *q, enum lock_policy policy)
@@ -146,7 +170,7 @@ static void choose_form(struct key_query *q, enum lock_policy policy)
 		key_query_widen(q, KEYS_OF_MATCHES, "DISTINCT or GROUP BY");
 	if (policy == LOCK_SKIP && is_random_outside_order(q))
 		key_query_widen(q, KEYS_UNKNOWN, "random values outside ORDER BY");
-	if (has_token(q->columns, "OVER") || has_token(q->order, "OVER"))
+	if (has_window(q->columns) || has_window(q->order))
 		key_query_widen(q, KEYS_OF_RESULT, "a window function");
 }
 

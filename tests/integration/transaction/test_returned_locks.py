@@ -40,6 +40,8 @@ EXACT = [
     ("account", f"SELECT id FROM (SELECT a.id, j.body FROM account a JOIN ({TIED}) j ON acct = a.id FOR UPDATE OF a)"),
     ("account", "SELECT id FROM account WHERE id IN (SELECT acct FROM job LIMIT 1) FOR UPDATE"),
     ("account", "SELECT id FROM account WHERE rand = 0 ORDER BY id LIMIT 1 FOR UPDATE"),
+    ("job", "SELECT over.id, abs(prio) over FROM job over ORDER BY over.id LIMIT 1 FOR UPDATE SKIP LOCKED"),
+    ("job", 'WITH c AS (SELECT id FROM job ORDER BY "random"() LIMIT 1 FOR UPDATE SKIP LOCKED) SELECT id FROM c'),
 ]
 # These may lock more.
 WIDE = [
