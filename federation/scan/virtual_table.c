@@ -214,13 +214,9 @@ static int step_result(sqlite3_vtab_cursor *base, enum query_code code)
 /* A text that is compared with a numeric column is compared as the number it looks like: SQLite itself says which. */
 static void make_numeric(sqlite3_value *from, struct query_value *to)
 {
-	sqlite3_value *copy = sqlite3_value_dup(from);
-
-	if (copy == NULL)
-		return;
-	if (sqlite3_value_numeric_type(copy) != SQLITE_TEXT)
-		query_value_from_sqlite(to, copy); /* a number needs no memory */
-	sqlite3_value_free(copy);
+	/* This converts in place, because SQLite 3.53 crashes on a copy from sqlite3_value_dup(). */
+	if (sqlite3_value_numeric_type(from) != SQLITE_TEXT)
+		query_value_from_sqlite(to, from); /* a number needs no memory */
 }
 
 /* Copies the values of an IN, for each is gone when the next is asked for. */
