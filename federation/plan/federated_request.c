@@ -4,6 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/sql/lexer.h"
+#include "common/sql/splitter.h"
+#include "common/sql/statement_kind.h"
+
 enum query_code federated_request_scan(struct federated_request **out, struct query_request *request,
 				       struct query_error *error)
 {
@@ -93,6 +97,16 @@ static void note_statement(struct traits *t, const struct federated_request *fr,
 	}
 }
 
+static bool changes_rows(const struct query_statement *s)
+{
+	const char *end = s->sql + s->sql_len;
+
+	for (const char *p = s->sql; (p = sql_skip_blank(p, end)) < end; p = sql_statement_end(p, end))
+		if (sql_main_kind_of(p, end) == SQL_DML)
+			return true;
+	return false;
+}
+
 static enum query_code refuse(struct query_error *error, const struct federated_ref *ref, const char *why)
 {
 	char name[FEDERATED_NAME_MAX];
@@ -110,6 +124,7 @@ enum query_code federated_request_plan(const struct federated_request *fr, enum 
 
 	for (i = 0; i < fr->request->statement_count; i++) {
 		t.local = t.local || fr->texts[i] == NULL;
+		t.fills = t.fills || (fr->texts[i] == NULL && changes_rows(&fr->request->statements[i]));
 		t.statements += fr->texts[i] == NULL;
 		for (j = 0; fr->texts[i] != NULL && j < fr->texts[i]->statement_count; j++)
 			note_statement(&t, fr, fr->texts[i], &fr->texts[i]->statements[j]);

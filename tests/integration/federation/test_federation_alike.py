@@ -12,6 +12,7 @@ import sqlite3
 from support.backups import file_in, restore
 from support.federation import address, exact, from_json, knows
 from support.harness import scenario
+from support.other_sqlite import other_sqlite
 
 
 RANDOM = re.compile(r":\d{4,}$")  # what SQLite calls the sixth column of one name, and those behind it
@@ -291,3 +292,22 @@ def a_quoted_alias_follows_a_table_without_a_space(ctx):
     p = Pair(ctx)
     p.b_has('CREATE TABLE t(n); INSERT INTO t VALUES (1); CREATE TABLE "t""a"(n); INSERT INTO "t""a" VALUES (2)')
     p.same('SELECT n FROM B@t"a"', 'SELECT a.n FROM one, B@[t]"a"', 'SELECT (SELECT max(n) FROM B@t"a") AS m FROM one')
+
+
+@scenario(start=False)
+def a_recent_sqlite_compares_texts_with_remote_numbers(ctx):
+    os.environ.update(other_sqlite(ctx))
+    p = Pair(ctx)
+    p.a_has("CREATE TABLE texts(s TEXT); INSERT INTO texts VALUES ('01'), ('a')")
+    p.b_has("CREATE TABLE t(n INT); INSERT INTO t VALUES (1), ('a')")
+    p.same("SELECT s, typeof(s), n FROM texts LEFT JOIN B@t ON n = s",
+           "SELECT t.n FROM one, B@t WHERE t.n IN ('1', 'a')")
+
+
+@scenario(start=False)
+def a_request_reads_a_remote_table_beside_a_local_write(ctx):
+    p = Pair(ctx)
+    p.b_has("CREATE TABLE t(n); INSERT INTO t VALUES (1)")
+    read = {"sql": "SELECT x FROM one JOIN %s@t USING (n)" % address(p.b)}
+    before, _, after = p.a.ok(statements=[read, {"sql": "UPDATE one SET x = 2"}, read])["results"]
+    assert (before["rows"], after["rows"]) == ([[1]], [[2]])
