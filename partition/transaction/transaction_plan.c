@@ -361,12 +361,19 @@ static bool has_volatile_read(const struct group_txn *t)
 	return false;
 }
 
+/* Any one partition reads the sources that all have, such as a reference table. */
+static bool partition_may_read(const struct statement_plan *plan)
+{
+	return txn_surely_reads(plan) ||
+	       (is_source(plan) && plan->with_id == NULL && !rewrite_is_plain(&plan->statement));
+}
+
 /* No commit verifies what the router reads. That needs locks, or else claims and a second read at COMMIT. */
 static bool read_needs_locks(const struct group_txn *t, const struct statement_plan *plan)
 {
 	if (!t->claims.of_statements)
 		return txn_surely_reads(plan);
-	return plan->is_volatile || (txn_surely_reads(plan) && (plan->calls & CALLS_RANDOM));
+	return plan->is_volatile || ((plan->calls & CALLS_RANDOM) && partition_may_read(plan));
 }
 
 /* Only a writer skips a dump's ids. */

@@ -224,8 +224,8 @@ static bool find_rows(struct selection *s, struct rewrite *r)
 	return !in.bad || rewrite_check(r, SQLITE_INTERNAL);
 }
 
-/* Whether the SELECT can read no table, and has no LIKE or GLOB, which need the limits of pace.h. */
-static bool is_plain(const struct query_statement *select)
+/* LIKE and GLOB need the limits of pace.h. */
+bool rewrite_is_plain(const struct query_statement *select)
 {
 	return !sql_has_token(select->sql, select->sql + select->sql_len, "FROM IN LIKE GLOB");
 }
@@ -277,8 +277,9 @@ bool selection_read(struct selection *s, struct rewrite *r, struct draft *select
 	reader.put_step = put_step;
 	reader.arg = r;
 	if (draft_end(r, select, &statement))
-		outcome = is_plain(&statement) ? read_plain(r, &statement, &s->answer)
-					       : group_read(&reader, &request, &limits, NULL, 0, &s->answer, r->error);
+		outcome = rewrite_is_plain(&statement)
+			      ? read_plain(r, &statement, &s->answer)
+			      : group_read(&reader, &request, &limits, NULL, 0, &s->answer, r->error);
 	draft_fini(select);
 	if (outcome == QUERY_OVER_BUDGET)
 		refuse_size(r);

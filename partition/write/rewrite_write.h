@@ -36,4 +36,7 @@ enum query_code rewrite_write(const struct group_reader *reader, const struct st
  * replace a table. */
 void id_stock_free(struct id_stock **ids);
 
+/* Whether a SELECT, or a write with its SELECT, can read no table. The router then computes the rows by itself. */
+bool rewrite_is_plain(const struct query_statement *select);
+
 #endif

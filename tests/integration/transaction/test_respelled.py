@@ -55,6 +55,18 @@ def reads_over_partitions_know_their_calls(ctx):
 
 
 @scenario(start=False)
+def random_values_from_a_source_that_all_partitions_have_commit(ctx):
+    g = Group(ctx, settings=CLAIMS)
+    g.ok("""CREATE TABLE t(id INTEGER PRIMARY KEY, n); ALTER TABLE t PARTITION BY (id);
+            CREATE TABLE copied(id INTEGER PRIMARY KEY); ALTER TABLE copied COPY TO ALL PARTITIONS;
+            INSERT INTO copied VALUES (1); CREATE VIEW dice(n) AS SELECT random()""")
+    for key, source in enumerate(["n FROM dice", "random() FROM copied", "random() FROM json_each('[1]')"]):
+        s = parallel(g[2]).run("BEGIN")
+        drawn = s.value("INSERT INTO t SELECT %d, %s RETURNING n" % (key, source))
+        assert s.run("COMMIT").value("SELECT n FROM t WHERE id = ?", key) == drawn
+
+
+@scenario(start=False)
 def only_order_by_makes_the_order_of_rows_matter(ctx):
     g = Group(ctx)
     g.ok("""CREATE TABLE orders(id INTEGER PRIMARY KEY, k INT, n INT); ALTER TABLE orders PARTITION BY (k);
