@@ -8,6 +8,7 @@
 #include "common/base/array.h"
 #include "common/base/log.h"
 #include "common/sql/cursor.h"
+#include "engine/probe/probe_text.h"
 #include "engine/probe/stand_ins.h"
 #include "engine/query/functions/guard.h"
 #include "partition/plan/probe_tables.h"
@@ -26,7 +27,7 @@ struct probe {
 	sqlite3 *db, *source;
 	const struct catalog *catalog;
 	bool is_trusted, has_functions;
-	bool reads_rowid, reads_check, reads_sequence, reads_sequence_rowid; /* set by the authorizer */
+	bool reads_rowid, reads_view, reads_check, reads_sequence, reads_sequence_rowid; /* set by the authorizer */
 	struct entry *cache[CACHE_SETS][2];
 };
 
@@ -199,13 +200,39 @@ static int add_functions(struct probe *probe)
 	return rc;
 }
 
+static bool names_rowid(const char *sql, size_t len)
+{
+	struct sql_lexer l = {sql, sql + len};
+	struct sql_token t;
+
+	while (sql_token_next(&l, &t))
+		if (token_names_rowid(&t))
+			return true;
+	return false;
+}
+
+/* SQLite 3.44 and later report the rowids of all tables in a parenthesized join. Only a text that names one uses it. */
+static bool may_use_rowid(const struct probe *probe, const struct buf *select)
+{
+	bool is_named = names_rowid((const char *)select->data, select->len);
+	struct sql_cursor q;
+
+	if (is_named || !probe->reads_view)
+		return is_named;
+	q = sql_open(probe->source, "SELECT sql FROM main.sqlite_schema WHERE type = 'view'");
+	while (!is_named && sql_next(&q))
+		is_named = names_rowid(sql_text(&q, 0), strlen(sql_text(&q, 0)));
+	return sql_close(&q) != SQLITE_OK || is_named;
+}
+
 /* Returns SQLITE_OK also for a SELECT that the probe cannot prepare, unless a later try might succeed. */
 static int prove(struct probe *probe, const struct buf *select, struct probe_result *r)
 {
 	struct program p = {0};
 	int rc;
 
-	probe->reads_rowid = probe->reads_check = probe->reads_sequence = probe->reads_sequence_rowid = false;
+	probe->reads_rowid = probe->reads_view = false;
+	probe->reads_check = probe->reads_sequence = probe->reads_sequence_rowid = false;
 	rc = read_program(probe, select, &p);
 	if (rc == SQLITE_ERROR && !probe->has_functions) {
 		p.count = 0;
@@ -217,7 +244,7 @@ static int prove(struct probe *probe, const struct buf *select, struct probe_res
 		if (p.at[i].op == OP_FILTER)
 			rc = add_scan(probe->catalog, &p, &p.at[i], r);
 	free(p.at);
-	r->reads_rowid = probe->reads_rowid;
+	r->reads_rowid = probe->reads_rowid && may_use_rowid(probe, select);
 	r->reads_sequence = probe->reads_sequence && !probe->reads_sequence_rowid; /* rowids differ by partition */
 	if (rc != SQLITE_OK || !probe->is_trusted || (probe->reads_check && catalog_has_others(probe->catalog)))
 		r->reads_ordinary = r->reads_partitioned = r->reads_all_keys = true;
@@ -231,7 +258,7 @@ static int authorize(void *arg, int action, const char *name, const char *column
 	struct probe *p = arg;
 	const struct catalog_table *table;
 
-	(void)view;
+	p->reads_view |= view != NULL;
 	p->reads_check |= action == SQLITE_READ && name != NULL && checks_of_function(name) != CHECK_NONE;
 	p->reads_sequence |= action == SQLITE_READ && sqlite3_stricmp(name, "sqlite_sequence") == 0;
 	if (action != SQLITE_READ || name == NULL || column == NULL || strcmp(column, "ROWID") != 0)
