@@ -34,7 +34,8 @@ OMITTED = {
         hosts/clocks/ hosts/resolver/ hosts/hosts_failover/ hosts/hosts_first_host/ hosts/hosts_lease/
         hosts/hosts_names/ hosts/hosts_regions/ hosts/hosts_renewal/ supervisor/accidents/ supervisor/failover/
         supervisor/numbers/ gateway/full_sockets/ gateway/applications/work_ query/crashes/ query/greedy/""",
-    "random tests, whose expected results come from SQLite": "*/*_diff/ feed/feed_random/ transaction/parallel_random/",
+    "random tests, whose expected results come from SQLite": """
+        */*_diff/ query/generated feed/feed_random/ transaction/parallel_random/""",
     "any new option or metric would fail them": "./docs/*_are_all_ supervisor/service/completion_offers",
 }
 

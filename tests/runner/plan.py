@@ -8,7 +8,8 @@ ASAN_BUDGET = 100  # scenarios, the changed ones first
 LONG_ASAN_BUDGET = 3  # of those, because a long one costs as much as ten others
 LONG_ROTATION = 8  # The gate runs one of this many long scenarios.
 VARIANT_ROTATION = 3  # It runs one of this many variants of a function: its cases, and those against a group.
-UPGRADE_FILES = ("upgrade", "partition_upgrade")  # Their long scenarios always run.
+UPGRADE_FILES = ("upgrade", "partition_upgrade")
+UNROTATED_FILES = (*UPGRADE_FILES, "generated")  # Their long scenarios always run.
 ALL_VARIANTS_FILES = (*UPGRADE_FILES, "released")
 QUICK, PLAIN, ASAN, OMITTED = "quick", "plain", "asan", "omitted"
 
@@ -54,7 +55,7 @@ def plan_gate(specs: list[dict], changed: set[str], seed: int) -> dict[str, str]
             if "no_asan" not in marks:
                 plan[name] = ASAN
         elif "long" in marks:
-            if "quick" not in marks and spec["file"] not in UPGRADE_FILES:
+            if "quick" not in marks and spec["file"] not in UNROTATED_FILES:
                 rotating.append(spec)
         elif not marks & {"quick", "no_asan"}:
             ordinary.append(spec)

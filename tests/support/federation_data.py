@@ -1,26 +1,14 @@
 """The data of the differential test of federation: tables that are hard to carry from node to node, as SQL text.
 
 One list of tables, each with a home: node 0, 1 or 2. Rows are SQL literals, so that every database that is compared is
-filled by the same text. Columns tell the generator of queries (federation_queries.py) what to expect of them.
+filled by the same text.
 """
 import sqlite3
 
 
-class Column:
-    """kind: int (small whole numbers), num (sums are exact in any order), wild (anything at all), text, key (of the
-    table's unique key). collated: values that differ may be equal (NOCASE, RTRIM, or 1 and 1.0)."""
-
-    def __init__(self, name, kind, collated=False):
-        self.name, self.kind, self.collated = name, kind, collated
-
-
 class Table:
-    """key: columns that tell rows apart, none: rows may be the same. select: how to read it all, if not *."""
-
-    def __init__(self, name, home, ddl, columns, rows, key, after=""):
+    def __init__(self, name, home, ddl, rows, after=""):
         self.name, self.home, self.ddl, self.rows, self.after = name, home, ddl, rows, after
-        self.columns = [c if isinstance(c, Column) else Column(*c) for c in columns]
-        self.key = key
 
     @property
     def quoted(self):
@@ -69,10 +57,7 @@ def affinities(shift):
 def affinity_table(name, home, shift, ddl="", after=""):
     return Table(name, home, ddl or (
         "CREATE TABLE %s(id INTEGER PRIMARY KEY, i INTEGER, t TEXT, r REAL, n NUMERIC, b BLOB, x, "
-        "tc VARCHAR(20) COLLATE NOCASE)" % name),
-        [("id", "key"), ("i", "wild", True), ("t", "wild"), ("r", "wild", True), ("n", "wild", True),
-         ("b", "wild", True),
-         ("x", "wild", True), ("tc", "wild", True)], affinities(shift), ["id"], after)
+        "tc VARCHAR(20) COLLATE NOCASE)" % name), affinities(shift), after)
 
 
 NAMES = ["Anna", "anna", "ANNA ", "Bob", "bob  ", "Çelik", "çelik", "O'Hara", "\"quoted\"", "", " ", "Zoë", "zoë",
@@ -88,9 +73,7 @@ def people():
                      text(CITIES[i * 5 % 6]) if i % 7 else "NULL",
                      str(i // 2) if i > 1 and i % 5 else "NULL", str(i * 3 % 17 * 0.25) if i % 4 else "NULL"])
     return Table("people", 0, "CREATE TABLE people(id INTEGER PRIMARY KEY, name TEXT COLLATE NOCASE, city TEXT, "
-                 "boss INTEGER REFERENCES people, score REAL)",
-                 [("id", "key"), ("name", "text", True), ("city", "text"), ("boss", "int"), ("score", "num")], rows,
-                 ["id"],
+                 "boss INTEGER REFERENCES people, score REAL)", rows,
                  "CREATE INDEX people_city ON people(city, name)")
 
 
@@ -103,9 +86,7 @@ def orders():
                      "'2024-%02d-%02d'" % (i % 12 + 1, i % 28 + 1)])
     return Table("orders", 1, "CREATE TABLE orders(id INTEGER PRIMARY KEY, person INT, item TEXT, qty INTEGER, "
                  "amount REAL, day DATE)",
-                 [("id", "key"), ("person", "int"), ("item", "text"), ("qty", "int"), ("amount", "num"),
-                  ("day", "text")],
-                 rows, ["id"], "CREATE INDEX orders_person ON orders(person); CREATE UNIQUE INDEX orders_day ON "
+                 rows, "CREATE INDEX orders_person ON orders(person); CREATE UNIQUE INDEX orders_day ON "
                  "orders(day, id DESC); CREATE INDEX orders_part ON orders(item) WHERE qty > 2; "
                  "CREATE INDEX orders_expr ON orders(lower(item))")
 
@@ -117,9 +98,7 @@ def order_items():
                      NASTY[i % len(NASTY)]])
     rows = list({(r[0], r[1]): r for r in rows}.values())
     return Table("order items", 1, 'CREATE TABLE "order items"(order_id INTEGER, "select" INTEGER, '
-                 '"the ""note""" TEXT, "value 100%", PRIMARY KEY(order_id, "select" DESC)) WITHOUT ROWID',
-                 [("order_id", "key"), ("select", "key"), ('the "note"', "text"), ("value 100%", "wild", True)], rows,
-                 ["order_id", "select"], 'CREATE INDEX "index of" ON "order items"("the ""note""" COLLATE NOCASE)')
+                 '"the ""note""" TEXT, "value 100%", PRIMARY KEY(order_id, "select" DESC)) WITHOUT ROWID', rows, 'CREATE INDEX "index of" ON "order items"("the ""note""" COLLATE NOCASE)')
 
 
 def tags():
@@ -128,27 +107,25 @@ def tags():
          ("Ünicode", "  "),
          ("ünicode", "Anna"), ("Anna", "Anna  "), ("bob", "bob"), ("9", "10"), ("10", "10 "), ("10.0", "10.0")])]
     return Table("tags", 2, "CREATE TABLE tags(tag TEXT COLLATE NOCASE PRIMARY KEY, weight INTEGER, "
-                 "padded TEXT COLLATE RTRIM) WITHOUT ROWID",
-                 [("tag", "key", True), ("weight", "int"), ("padded", "text", True)], rows, ["tag"],
+                 "padded TEXT COLLATE RTRIM) WITHOUT ROWID", rows,
                  "CREATE INDEX tags_padded ON tags(padded)")
 
 
 def dup():
     rows = [[str(i % 7) if i % 6 else "NULL", text(ITEMS[i % 4]) if i % 5 else "NULL",
              str(i % 3 * 0.5)] for i in range(60)]
-    return Table("dup", 2, "CREATE TABLE dup(k INTEGER, v TEXT, w REAL)", [("k", "int"), ("v", "text"), ("w", "num")],
-                 rows + rows[:20], [], "CREATE INDEX dup_k ON dup(k)")
+    return Table("dup", 2, "CREATE TABLE dup(k INTEGER, v TEXT, w REAL)",
+                 rows + rows[:20], "CREATE INDEX dup_k ON dup(k)")
 
 
 def edges():
     rows = [[str(i), str(i * i % 29)] for i in range(1, 29)] + [["5", "5"], ["1", "2"], ["NULL", "3"], ["3", "NULL"]]
-    return Table("edges", 2, "CREATE TABLE edges(src INTEGER, dst INTEGER)", [("src", "int"), ("dst", "int")], rows, [])
+    return Table("edges", 2, "CREATE TABLE edges(src INTEGER, dst INTEGER)", rows)
 
 
 def strict_any():
     rows = [[str(i + 1), v, "CAST(%s AS TEXT)" % v if v != "NULL" else v] for i, v in enumerate(NASTY)]
-    return Table("strictly", 1, "CREATE TABLE strictly(id INTEGER PRIMARY KEY, a ANY, t TEXT) STRICT",
-                 [("id", "key"), ("a", "wild", True), ("t", "wild")], rows, ["id"],
+    return Table("strictly", 1, "CREATE TABLE strictly(id INTEGER PRIMARY KEY, a ANY, t TEXT) STRICT", rows,
                  "CREATE INDEX strictly_a ON strictly(a)")
 
 
@@ -156,16 +133,14 @@ def declared():
     """Declared types whose affinity surprises: FLOATING POINT is INTEGER, STRING is NUMERIC."""
     rows = [[str(i + 1)] + [v] * 7 for i, v in enumerate(NASTY)]
     return Table("declared", 2, 'CREATE TABLE declared(id INT PRIMARY KEY NOT NULL, f FLOATING POINT, s STRING, a ANY, '
-                 'd DECIMAL(5,2), c NATIVE CHARACTER(70), "double" DOUBLE PRECISION, dt "date time")',
-                 [("id", "key")] + [(n, "wild", True) for n in ("f", "s", "a", "d", "c", "double", "dt")], rows, ["id"],
+                 'd DECIMAL(5,2), c NATIVE CHARACTER(70), "double" DOUBLE PRECISION, dt "date time")', rows,
                  "CREATE INDEX declared_f ON declared(f); CREATE INDEX declared_s ON declared(s)")
 
 
 def generated():
     rows = [[str(i), str(i * 7 % 10) if i % 4 else "NULL", text(ITEMS[i % len(ITEMS)])] for i in range(1, 25)]
     return Table("generated", 1, "CREATE TABLE generated(id INTEGER PRIMARY KEY, a INTEGER, t TEXT, "
-                 "g INTEGER GENERATED ALWAYS AS (a * 2) VIRTUAL, h TEXT AS (upper(t)) STORED)",
-                 [("id", "key"), ("a", "int"), ("t", "text"), ("g", "int"), ("h", "text")], rows, ["id"],
+                 "g INTEGER GENERATED ALWAYS AS (a * 2) VIRTUAL, h TEXT AS (upper(t)) STORED)", rows,
                  "CREATE INDEX generated_g ON generated(g)")
 
 
@@ -174,44 +149,38 @@ def big():
     ids = [-9223372036854775807, -9007199254740993, -1, 0, 1, 9007199254740992, 9007199254740993,
            4611686018427387904, 9223372036854775806, 9223372036854775807]
     rows = [[str(v), str(-v) if v else "-9223372036854775808", repr(float(v))] for v in ids]
-    return Table("big", 1, "CREATE TABLE big(id INTEGER PRIMARY KEY, u BIGINT UNIQUE, approx REAL)",
-                 [("id", "wild"), ("u", "wild"), ("approx", "wild", True)], rows, ["id"])
+    return Table("big", 1, "CREATE TABLE big(id INTEGER PRIMARY KEY, u BIGINT UNIQUE, approx REAL)", rows)
 
 
 def hidden():
     """HIDDEN means something in the declaration of a virtual table, which the table is on other nodes."""
     rows = [[str(i + 1), v, v, v] for i, v in enumerate(NASTY)]
     return Table("concealed", 2, 'CREATE TABLE concealed(id INTEGER PRIMARY KEY, hidden, n "INT  HIDDEN", '
-                 't "strange type" COLLATE "nocase")',
-                 [("id", "key"), ("hidden", "wild", True), ("n", "wild", True), ("t", "wild", True)], rows, ["id"],
+                 't "strange type" COLLATE "nocase")', rows,
                  "CREATE INDEX concealed_n ON concealed(n)")
 
 
 def full_text():
     rows = [[text(n), text(ITEMS[i % len(ITEMS)])] for i, n in enumerate(NAMES)]
-    return Table("pages", 1, "CREATE VIRTUAL TABLE pages USING fts5(title, body)",
-                 [("title", "text"), ("body", "text"), ("rowid", "key")], rows, ["rowid"])
+    return Table("pages", 1, "CREATE VIRTUAL TABLE pages USING fts5(title, body)", rows)
 
 
 def boxes():
     rows = [[str(i * 3), str(i % 7), str(i % 7 + i % 3), str(i % 5)] for i in range(1, 40)]
-    return Table("boxes", 2, "CREATE VIRTUAL TABLE boxes USING rtree(id, low, high, +note)",
-                 [("id", "key"), ("low", "num"), ("high", "num"), ("note", "wild")], rows, ["id"])
+    return Table("boxes", 2, "CREATE VIRTUAL TABLE boxes USING rtree(id, low, high, +note)", rows)
 
 
 def twin(home):
     """A table of this name is on every node, each with rows of its own."""
     rows = [[str(i), text("%s of %d" % ("abc"[i % 3], home)), str(i * (home + 2) % 7)] for i in range(1, 13)]
-    t = Table("twin", home, "CREATE TABLE twin(id INTEGER PRIMARY KEY, t TEXT, v INT)",
-              [("id", "key"), ("t", "text"), ("v", "int")], rows, ["id"])
+    t = Table("twin", home, "CREATE TABLE twin(id INTEGER PRIMARY KEY, t TEXT, v INT)", rows)
     t.label = "twin%d" % home
     return t
 
 
 def odd_rowid():
     rows = [[str(i), str(20 - i), text("r%d" % i)] for i in range(1, 9)]
-    return Table("odd", 1, "CREATE TABLE odd(rowid TEXT, oid INTEGER, _rowid_ TEXT)",
-                 [("rowid", "wild"), ("oid", "int"), ("_rowid_", "text")], rows, ["oid"])
+    return Table("odd", 1, "CREATE TABLE odd(rowid TEXT, oid INTEGER, _rowid_ TEXT)", rows)
 
 
 def tables():
@@ -227,22 +196,18 @@ def tables():
         orders(), order_items(), tags(), dup(), edges(), strict_any(), declared(), generated(), big(), odd_rowid(),
         hidden(), full_text(), boxes(),
         twin(0), twin(1), twin(2),
-        Table("empty_b", 1, "CREATE TABLE empty_b(id INTEGER PRIMARY KEY, t TEXT)", [("id", "key"), ("t", "text")],
-              [], ["id"]),
-        Table("empty_c", 2, "CREATE TABLE empty_c(id INTEGER, k, v TEXT)",
-              [("id", "int"), ("k", "int"), ("v", "text")], [], []),
+        Table("empty_b", 1, "CREATE TABLE empty_b(id INTEGER PRIMARY KEY, t TEXT)",
+              []),
+        Table("empty_c", 2, "CREATE TABLE empty_c(id INTEGER, k, v TEXT)", []),
         Table("v_orders", 1, "CREATE VIEW v_orders AS SELECT id, person, item, qty + 0 AS qty, amount * 2 AS twice, "
               "CAST(qty AS TEXT) AS words FROM orders WHERE qty > 0",
-              [("id", "key"), ("person", "int"), ("item", "text"), ("qty", "int"), ("twice", "num"), ("words", "wild")],
-              [], ["id"]),
-        Table("ids", 2, "CREATE TABLE ids(v INTEGER)", [("v", "int")],
-              [[str(v)] for v in (1, 2, 3, 3, 5, 8, 13, 21, 34)], []),
-        Table("words", 1, "CREATE TABLE words(w)", [("w", "wild", True)],
-              [["'honey'"], ["NULL"], ["3"], ["'10'"], ["x'3130'"]],
               []),
+        Table("ids", 2, "CREATE TABLE ids(v INTEGER)",
+              [[str(v)] for v in (1, 2, 3, 3, 5, 8, 13, 21, 34)]),
+        Table("words", 1, "CREATE TABLE words(w)",
+              [["'honey'"], ["NULL"], ["3"], ["'10'"], ["x'3130'"]]),
         Table("items", 0, "CREATE TABLE items(item TEXT, id INTEGER, price NUMERIC(6,2), PRIMARY KEY(item, id))",
-              [("item", "key"), ("id", "key"), ("price", "num")],
-              [[text(v), str(i), str(i * 0.5)] for i, v in enumerate(ITEMS)], ["item", "id"]),
+              [[text(v), str(i), str(i * 0.5)] for i, v in enumerate(ITEMS)]),
     ]
     return {getattr(t, "label", t.name): t for t in found}
 

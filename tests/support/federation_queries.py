@@ -1,4 +1,4 @@
-"""Queries of the differential test of federation, written by hand (federation_generator.py makes others).
+"""Queries of the differential test of federation.
 
 A table stands as {label} in the text; the test puts there what the database that is asked calls it.
 """

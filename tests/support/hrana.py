@@ -85,7 +85,9 @@ class Stream:
         return answer["results"]
 
     def cursor(self, *sqls):
-        answer = self.post("/cursor", batch={"steps": [{"stmt": statement(sql)} for sql in sqls]})
+        """Each is a text, or what statement() returns."""
+        steps = [{"stmt": statement(sql) if isinstance(sql, str) else sql} for sql in sqls]
+        answer = self.post("/cursor", batch={"steps": steps})
         lines = [json.loads(line) for line in answer.body.splitlines()]
         self.baton = lines[0]["baton"]
         if lines[-1]["type"] != "error":

@@ -2,7 +2,7 @@
 
 Every query runs three times: in SQLite in this process, on a cluster that has all tables, and on one of three clusters
 that have a part each, the other parts named host:port@table. Columns, types, values with their kinds, order where it is
-fixed, and errors in kind must be the same. GRIZZLY_DIFF_SEED and GRIZZLY_DIFF_COUNT: other queries, more of them.
+fixed, and errors in kind must be the same. These queries are fixed; tests/generated has the random ones.
 """
 import os
 import random
@@ -11,7 +11,6 @@ import re
 from support.backups import file_in, restore
 from support.differential import Asked, Refused, Sqlite, difference, outcome
 from support.federation_data import quote, script_for_one_place, tables
-from support.federation_generator import Generator
 from support.federation_queries import hand_written
 from support.harness import scenario
 
@@ -114,61 +113,42 @@ def outcome_of(federated, query):
     return text, outcome(federated, again)
 
 
-def second_seed():
-    return int(os.environ.get("GRIZZLY_DIFF_SEED", "0")) or 326525900
-
-
-def queries_wanted(ctx, plain, sanitizer):
-    count = int(os.environ.get("GRIZZLY_DIFF_COUNT", "0"))
-    return count or (plain if not ctx.sanitizer else sanitizer)
-
-
-def must_agree(ctx, count, found, seed):
-    ctx.note("%d queries, second seed %d" % (count, seed))
-    assert not found, "%d of %d differ (GRIZZLY_DIFF_SEED=%d):\n%s" % (len(found), count, seed, "\n".join(found[:20]))
+def must_agree(ctx, count, found):
+    ctx.note("%d queries" % count)
+    assert count and not found, "%d of %d differ:\n%s" % (len(found), count, "\n".join(found[:20]))
 
 
 @scenario(start=False, timeout_s=120, long=True)
 def tables_of_one_node_are_asked_whole(ctx):
     clusters = Clusters(ctx)
-    seed, total, found = second_seed(), 0, []
+    total, found = 0, []
     for home in range(3):
         labels = [label for label in clusters.tables if clusters.home(label) == home]
         queries = [q for q in hand_written() if q.labels() and q.labels() <= set(labels)]
-        for s in (SEED + home, seed + home):
-            generator = Generator(s, clusters.tables, labels)
-            queries += [generator.query() for _ in range(queries_wanted(ctx, 80, 20))]
         askers = [clusters.asked(node, 100) for node in range(3)]
         picks = random.Random(SEED)
         count, differing = compare(clusters, lambda q: askers[picks.randrange(3)], queries)
         total, found = total + count, found + differing
-    must_agree(ctx, total, found, seed)
+    must_agree(ctx, total, found)
 
 
 @scenario(start=False, timeout_s=120, long=True)
 def tables_of_three_nodes_are_joined(ctx):
     clusters = Clusters(ctx)
-    seed = second_seed()
     queries = hand_written()
     if ctx.sanitizer:
         queries = queries[::5]
-    for s in (SEED, seed):
-        generator = Generator(s, clusters.tables, clusters.tables)
-        queries += [generator.query() for _ in range(queries_wanted(ctx, 150, 25))]
     askers = [clusters.asked(node, 15) for node in range(3)]
     picks = random.Random(SEED)
-    must_agree(ctx, *compare(clusters, lambda q: askers[picks.randrange(3)], queries), seed)
+    must_agree(ctx, *compare(clusters, lambda q: askers[picks.randrange(3)], queries))
 
 
 @scenario(start=False, timeout_s=120, long=True)
 def tables_of_a_utf16_database_are_joined(ctx):
     clusters = Clusters(ctx, "UTF-16le")
-    seed, queries = second_seed(), hand_written()[::3]
-    for s in (SEED + 9, seed):
-        generator = Generator(s, clusters.tables, clusters.tables)
-        queries += [generator.query() for _ in range(queries_wanted(ctx, 100, 20))]
+    queries = hand_written()[::3]
     # A query of that database alone is answered in its own order.
     queries = [q for q in queries if {clusters.home(label) for label in q.labels()} != {2}]
     askers = [clusters.asked(node) for node in range(2)]
     picks = random.Random(SEED)
-    must_agree(ctx, *compare(clusters, lambda q: askers[picks.randrange(2)], queries), seed)
+    must_agree(ctx, *compare(clusters, lambda q: askers[picks.randrange(2)], queries))

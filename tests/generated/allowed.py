@@ -1,0 +1,53 @@
+"""The refusals and differences that the manual states. Each is allowed only under the manual's conditions."""
+import re
+
+from generated.application import SECRET_TABLE
+from generated.case import REMOTE_PLACES, TRANSACTION
+from generated.schema import GROUP, PARTITIONED, REFERENCE
+
+
+def first_match(error, rules):
+    return next((name for name, (pattern, applies) in rules.items() if applies and re.search(pattern, error)), None)
+
+
+def refusal(case, script, statements, error):
+    """The rule by which these statements of one request may fail with this error, or None."""
+    schema = case.schema
+    tables = set().union(*(statement.tables for statement in statements))
+    places = schema.places_of(tables)
+    is_federated = places & REMOTE_PLACES
+    written = {statement.written_table for statement in statements} - {None}
+    written_places = schema.places_of(written)
+    text = " ".join(statement.template for statement in statements)
+    is_single_table = not re.search(r"JOIN|\(SELECT.*FOR", text.partition("SELECT a")[2])
+    return first_match(error, {
+        # roles.md
+        "a role without the right": ('the role "app"', script.has_role and SECRET_TABLE in tables),
+        "a role with a remote table": ('the role "app"', script.has_role and is_federated),
+        # federation.md
+        "a remote table in a transaction": ("in an open transaction", is_federated and script.form == TRANSACTION),
+        "a remote write that reads another cluster": ("may name tables of that node only", len(places) > 1 and
+                                                      written_places & REMOTE_PLACES),
+        # the rules for partitioned tables
+        "a remote table in a group": ("with host:port@table runs in one partition", is_federated and (
+            PARTITIONED in places or REFERENCE in written_places or "CREATE" in text)),
+        "a temporary and a partitioned table": ("temporary tables cannot use partitioned", script.temporary_tables and
+                                                PARTITIONED in schema.places_of(script.tables)),
+        # locks.md
+        "NOWAIT": (r"\(locked\)", "NOWAIT" in text and script is not case.scripts[0]),
+        "SKIP LOCKED with key locks": ("locks whole keys", not schema.has_group_claims),
+        "SKIP LOCKED with a join or subquery": ("SKIP LOCKED cannot be used with", not is_single_table),
+    })
+
+
+def abort(case, script, error):
+    """The reason for which the whole transaction may fail with this error, or None."""
+    return first_match(error, {
+        "a conflict": ("SQLITE_BUSY", script.form == TRANSACTION and len(case.scripts) > 1 and not script.locks),
+    })
+
+
+def is_listed_difference(difference, script, statement, expected, actual):
+    if difference == "error":  # The check of rights comes first, and refuses what it cannot read.
+        return expected.error and script.has_role and "rights cannot be checked" in (actual.error or "")
+    return False

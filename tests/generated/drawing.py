@@ -1,0 +1,189 @@
+"""Draws the cases for an application: the way in, the spelling, the surroundings and the statements. Pure."""
+import dataclasses
+
+from generated import calls, locking_reads, reference, token_edges, writes
+from generated.application import SECRET_TABLE, TEMPORARY_TABLE
+from generated.case import (AUTOCOMMIT, CURSOR, DRIVER, FORMS, PARALLEL, PLAIN_URL, PROXY, REMOTE_PLACES, REPLICA,
+                            REQUEST, TRANSACTION, WAYS, Script)
+from generated.queries import Queries
+from generated.schema import GROUP, LOCAL, PARTITIONED, PLACES, REFERENCE
+from generated.spelling import COMMENTS, KEYWORD_NAMES, LITERALS, NO_SPACES, PARAMETERS, QUOTES, Speller
+from generated.statement import Statement
+
+PARTITIONS = 3
+DEFIANT = 0.04  # the share of scripts that ignore what the manual says is refused
+INVALID = ("SELECT missing FROM %s", "SELECT abs(id, n) FROM %s", "SELECT id FROM %s WHERE",
+           "SELECT id FROM %s ORDER BY 2", "SELECT json('{' || count(*)) FROM %s", "SELECT 1 FROM %s WHERE count(*)")
+
+
+class Drawing:
+    def __init__(self, rng, application):
+        self.rng, self.application, self.schema = rng, application, application.schema
+
+    def chance(self, probability):
+        return self.rng.random() < probability
+
+    # ---- choices
+
+    def empty_script(self, ways=WAYS, forms=(REQUEST, TRANSACTION, AUTOCOMMIT)):
+        rng = self.rng
+        way = rng.choice([way for way in ways if set(forms) & set(FORMS[way])])
+        spelling = [*rng.choice(([LITERALS], [PARAMETERS], [LITERALS, PARAMETERS])),
+                    *(style for style in (QUOTES, COMMENTS, NO_SPACES) if self.chance(0.25))]
+        if self.application.has_keyword_names or self.chance(0.2):
+            spelling.append(KEYWORD_NAMES)
+        has_choice = self.schema.home == GROUP and way not in (REPLICA, PROXY)
+        return Script(way, rng.choice([form for form in FORMS[way] if form in forms]),
+                      begin=rng.choice(("BEGIN", "BEGIN IMMEDIATE")), end="ROLLBACK" if self.chance(0.1) else "COMMIT",
+                      partition=rng.randint(1, PARTITIONS) if has_choice else 1, has_role=self.chance(0.15),
+                      is_pipelined=self.chance(0.3), spelling=tuple(spelling))
+
+    def places_for(self, script):
+        """Places that such a script may use together."""
+        if script.has_role or script.form == TRANSACTION:
+            return set(PLACES) - REMOTE_PLACES
+        place = self.rng.choice(self.schema.tables).place
+        if place in REMOTE_PLACES and self.chance(0.3):
+            return {place}
+        return set(PLACES) - (REMOTE_PLACES if place == PARTITIONED else {PARTITIONED})
+
+    def queries(self, script, without=()):
+        places = set(PLACES) if self.chance(DEFIANT) else self.places_for(script).difference(without)
+        hidden = SECRET_TABLE if script.has_role and self.chance(0.6) else None
+        tables, views = ([r for r in relations if self.schema.places_of([r.name]) <= places and r.name != hidden]
+                         for relations in (self.application.tables, self.application.views))
+        return Queries(self.rng, tables or self.application.tables[:1], views)
+
+    def home_tables(self, queries):
+        return self.application.at([self.schema.home], queries.tables)
+
+    def targets(self, queries):
+        """The tables of the home site that a write can change while it reads the others."""
+        tables = self.home_tables(queries)
+        return tables if tables == queries.tables else [table for table in tables
+                                                        if REFERENCE not in self.schema.places_of([table.name])]
+
+    def speller(self, script):
+        return Speller(self.rng, script.spelling, self.schema.names,
+                       {table.name for table in self.schema.tables if table.place not in REMOTE_PLACES})
+
+    def filled(self, script, statements):
+        return dataclasses.replace(script, statements=tuple(map(self.speller(script).spell, statements)))
+
+    def statements(self, queries, count, write_share):
+        targets = self.targets(queries) or queries.tables
+        return [writes.write(queries, self.rng.choice(targets)) if self.chance(write_share) else queries.read()
+                for _ in range(count)]
+
+    # ---- the kinds of cases; each returns its scripts
+
+    def reads(self):
+        script = self.empty_script()
+        queries = self.queries(script)
+        statements = self.statements(queries, self.rng.choice((1, 5, 15, 25)), 0)
+        script = dataclasses.replace(script, is_pipelined=len(statements) > 5)
+        if len(statements) <= 5 and self.chance(0.1):
+            statements.append(Statement(self.rng.choice(INVALID) % self.rng.choice(queries.tables).name))
+        script = self.filled(script, statements)
+        if self.chance(0.03):  # A node keeps a frequent SELECT prepared.
+            script = dataclasses.replace(script, statements=script.statements[:1] * 6)
+        return [script]
+
+    def reads_and_writes(self):
+        script = self.empty_script()
+        statements = self.statements(self.queries(script), self.rng.choice((1, 2, 3, 5)), 0.7)
+        if script.form == TRANSACTION and self.chance(0.2):
+            first, last = sorted(self.rng.sample(range(len(statements) + 1), 2))
+            statements.insert(last, Statement(self.rng.choice(("ROLLBACK TO point", "RELEASE point"))))
+            statements.insert(first, Statement("SAVEPOINT point"))
+        return [self.filled(script, statements)]
+
+    def hidden_call(self, script=None):
+        script = script or self.empty_script()
+        queries = self.queries(script, REMOTE_PLACES if self.schema.table(calls.LOG).place != LOCAL else ())
+        place = self.rng.choice((None, *calls.HIDING_PLACES))
+        call = self.application.call if place else self.rng.choice(calls.CALLS)
+        script = dataclasses.replace(script, spelling=script.spelling + (place,) * bool(place))
+        return [self.filled(script, calls.script(queries, self.targets(queries), call, place))]
+
+    def with_temporary_table(self, script):
+        """Begins the script with a temporary table, which may hide a stored one."""
+        queries = self.queries(script, [PARTITIONED])
+        queries.tables = [t for t in queries.tables if self.schema.table(t.name).place != PARTITIONED]
+        model = self.application.tables[0]
+        table = model._replace(name=model.name if self.chance(0.3) else TEMPORARY_TABLE)
+        declarations = self.schema.table(model.name).columns
+        create = "CREATE %s TABLE %s(%s, PRIMARY KEY(%s))" % (
+            self.rng.choice(("TEMP", "TEMPORARY")), table.name,
+            ", ".join("g AS (q * 2)" if name == "g" else "%s %s" % (name, text.partition(" CHECK")[0])
+                      for name, text in declarations.items()), ", ".join(table.key))
+        fill = "INSERT OR IGNORE INTO %s %s" % (table.name, writes.new_rows(queries, table, 5))
+        queries.tables = [table] + [other for other in queries.tables if other.name != table.name]
+        speller = Speller(self.rng, script.spelling, self.schema.names)
+        first = [speller.spell(Statement(create)), speller.spell(Statement(fill, written_table=table.name))]
+        uses = self.filled(script, self.statements(queries, 3, 0.5)).statements
+        return dataclasses.replace(script, statements=(*first, *uses, *script.statements), has_role=False)
+
+    def temporary_table(self):
+        script = self.empty_script(forms=(REQUEST, TRANSACTION) + (AUTOCOMMIT,) * (self.schema.home != GROUP))
+        script = dataclasses.replace(script, has_role=False)
+        return [self.with_temporary_table(self.hidden_call(script)[0] if self.chance(0.3) else script)]
+
+    def edges_of_tokens(self):
+        script = self.empty_script(forms=[AUTOCOMMIT])
+        script = dataclasses.replace(script, has_role=self.chance(0.7), is_pipelined=True,
+                                     spelling=(LITERALS, NO_SPACES, KEYWORD_NAMES))
+        tables = self.application.tables
+        tables = self.application.at([self.schema.home], tables) if script.has_role else tables
+        secret = [table for table in tables if table.name == SECRET_TABLE and script.has_role and self.chance(0.7)]
+        return [dataclasses.replace(script, statements=tuple(
+            token_edges.draw(self.rng, self.speller(script), self.rng.choice(secret or tables), reference.is_valid)
+            for _ in range(25)))]
+
+    def row_locks(self):
+        has_holder = self.chance(0.4) and self.schema.has_group_claims
+        ways = (PARALLEL, PARALLEL, CURSOR, REPLICA, PROXY, DRIVER) + (PLAIN_URL,) * (not has_holder)
+        scripts = []
+        for _ in range(1 + has_holder):
+            script = dataclasses.replace(self.empty_script(ways, [TRANSACTION]), end="ROLLBACK")
+            queries = self.queries(script)
+            scripts.append(self.filled(script, [locking_reads.draw(queries, self.rng.choice(queries.tables),
+                                                                   may_wait=not scripts)]))
+        return scripts
+
+    def concurrent_writes(self):
+        """Most clients send the same statements, because those meet in every row."""
+        scripts = []
+        for _ in range(3):
+            script = self.empty_script(forms=(REQUEST, TRANSACTION) if self.chance(0.5) else [REQUEST])
+            script = dataclasses.replace(script, end="COMMIT")
+            queries = self.queries(script)
+            target = self.rng.choice(self.targets(queries)[:2] or self.application.tables[:1])
+            if self.chance(0.1) and self.application.call != "random()":
+                script, = self.hidden_call(script)
+                if script.statements[-1].shows_random:
+                    continue
+            else:
+                script = self.filled(script, [queries.read()] * self.chance(0.3) + [writes.write(queries, target)])
+            if self.chance(0.04) and self.home_tables(queries) == queries.tables and script.form == TRANSACTION:
+                script = self.with_temporary_table(script)
+            scripts += [script] * self.rng.choice((1, 2, 3))
+        return scripts[:3] or self.concurrent_writes()
+
+    def scripts(self):
+        kinds = {self.reads: 42, self.reads_and_writes: 24, self.hidden_call: 6, self.temporary_table: 4,
+                 self.edges_of_tokens: 3, self.row_locks: 12, self.concurrent_writes: 9}
+        return self.rng.choices(list(kinds), kinds.values())[0]()
+
+    def scripts_with_kill(self):
+        """The proxy and the driver hide a kill at any moment. Other clients meet it after their last response."""
+        kind = self.rng.choice((self.reads_and_writes, self.reads_and_writes, self.hidden_call, self.hidden_call,
+                                self.temporary_table, self.concurrent_writes))
+        scripts = kind()
+        for _ in range(3):
+            scripts = scripts if scripts[0].way in (PROXY, DRIVER) else kind()
+        script, *others = scripts
+        hides_it = script.way in (PROXY, DRIVER) and not others and (
+            script.form == TRANSACTION or script.form == AUTOCOMMIT and not script.temporary_tables)
+        before = self.rng.randint(1, len(script.statements)) if hides_it else 0
+        return [dataclasses.replace(script, kill_before=before, is_pipelined=False), *others]

@@ -1,0 +1,82 @@
+"""A round is one seed: a schema, and the cases that run on it one after the other."""
+import collections
+import random
+import sqlite3
+from dataclasses import replace
+
+from generated import reference
+from generated.application import LAYOUTS, Application
+from generated.case import Case, Finding
+from generated.checks import Checker
+from generated.coverage import Coverage
+from generated.drawing import Drawing
+from generated.schema import GROUP
+from generated.shrinking import Shrinker, signature
+from generated.verdict import excuse
+
+
+def draw_application(seed):
+    rng, layout = random.Random(seed), LAYOUTS[seed % len(LAYOUTS)]
+    cycle = seed // len(LAYOUTS) % 4  # Each layout soon meets the statistics and the feed.
+    return Application(rng, layout, has_nocase=seed % 3 > 0, has_statistics=cycle == 0 or rng.random() < 0.1,
+                       has_feed=cycle == 1 or rng.random() < 0.15,
+                       has_group_claims=layout.home != GROUP or rng.random() < 0.7)
+
+
+class Rounds:
+    def __init__(self, sites, shrunk_max, is_strict=False):
+        """shrunk_max: for each kind of finding. is_strict: known failures are findings too."""
+        self.checker, self.shrunk_max, self.is_strict = Checker(sites), shrunk_max, is_strict
+        self.coverage, self.counts = Coverage(), collections.Counter()
+        self.seeds_of_findings = collections.defaultdict(list)
+        self.schema = None  # with the rows after the last case that passed
+
+    def run(self, seed, application):
+        """Yields the shrunk script of each new finding."""
+        drawing, self.schema = Drawing(application.rng, application), application.schema
+        for draw in [drawing.scripts] * application.cases + [drawing.scripts_with_kill]:
+            case, finding = self.check(Case(self.schema, tuple(draw())))
+            if not finding:
+                continue
+            seeds = self.seeds_of_findings[signature(finding)]
+            seeds.append(seed)
+            if len(seeds) <= self.shrunk_max and seeds.count(seed) == 1:
+                yield "-- seed %d\n%s" % (seed, Shrinker(self.checker, case, finding).run())
+
+    def check(self, case):
+        """Returns the case without the statements that are too expensive, and its finding or None."""
+        try:
+            return case, self.finding_of(case)
+        except reference.TooExpensive as error:
+            self.counts["skipped: too many rows or steps"] += 1
+            scripts = [replace(script, statements=tuple(s for s in script.statements if s not in error.args))
+                       for script in case.scripts]
+            return self.check(Case(case.schema, tuple(scripts))) if all(s.statements for s in scripts) else (case, None)
+        except Exception as error:  # Such as a node's crash. The nodes then refuse that statement, so it cannot shrink.
+            error.add_note(case.describe())
+            raise
+
+    def finding_of(self, case):
+        try:
+            self.checker.check(case)
+        except Finding as finding:
+            reason = excuse(self.checker, case, finding)
+            if not reason or self.is_strict and reason.startswith("known"):
+                return finding
+            self.counts[reason] += 1
+            return None
+        self.schema = self.checker.schema
+        self.counts.update("refused: " + rule for rule in self.checker.refusals)
+        for executed in self.checker.executed:
+            self.coverage.add(case, executed)
+            self.counts["statements"] += len(executed.outcomes)
+            self.counts["statements with rows or changes"] += sum(bool(o.rows or o.changes) for o in executed.outcomes)
+            self.counts["statements with SQLite's error"] += sum(bool(o.error) for o in executed.outcomes)
+        return None
+
+    def summary(self):
+        return "\n".join(["SQLite " + sqlite3.sqlite_version,
+                          *("%8d %s" % (count, name) for name, count in sorted(self.counts.items())),
+                          *("%8d FOUND: %s %s, seeds %s" % (len(seeds), kind, text, sorted(set(seeds))[:8])
+                            for (kind, _, text), seeds in self.seeds_of_findings.items()),
+                          "pairs that never ran: " + "; ".join(map(" + ".join, self.coverage.missing()))])

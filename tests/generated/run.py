@@ -1,0 +1,56 @@
+#!/usr/bin/env python3
+"""Runs generated statements on real clusters and in plain SQLite, and prints a short script for each difference.
+
+LD_LIBRARY_PATH chooses another SQLite for both. The exit code is 1 after a finding.
+"""
+import argparse
+import os
+import sys
+import tempfile
+
+sys.path[0] = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+sys.dont_write_bytecode = True
+
+from generated.rounds import Rounds, draw_application  # noqa: E402
+from generated.sites import Sites  # noqa: E402
+from support.cluster import remove_directory  # noqa: E402
+from support.harness import Context, build_sanitizer  # noqa: E402
+
+
+def run(ctx, options):
+    rounds = Rounds(Sites(ctx), options.shrink, options.strict)
+    for seed in range(options.seed, options.seed + options.rounds):
+        try:
+            for script in rounds.run(seed, draw_application(seed)):
+                print(script + "\n", flush=True)
+        except BaseException:
+            print("%s\nstopped in the round of seed %d" % (rounds.summary(), seed))
+            raise
+    if options.pairs:
+        print("\n".join("%8d %s + %s" % (count, *pair) for pair, count in rounds.coverage.pairs().items()))
+    print(rounds.summary())
+    return 1 if rounds.seeds_of_findings else 0
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--build-dir", default=os.environ.get("GRIZZLY_BUILD_DIR", "build"))
+    parser.add_argument("--seed", type=int, default=1, help="of the first round (1)")
+    parser.add_argument("--rounds", type=int, default=1, help="each has one schema and about 800 statements (1)")
+    parser.add_argument("--shrink", type=int, default=2, help="the findings of each kind to shrink and print (2)")
+    parser.add_argument("--strict", action="store_true", help="treat the known failures as findings")
+    parser.add_argument("--pairs", action="store_true", help="print the count of each pair of choices")
+    options = parser.parse_args()
+    build_dir = os.path.abspath(options.build_dir)
+    ctx = Context(build_dir, os.path.dirname(sys.path[0]), tempfile.mkdtemp(prefix="grizzly-generated-"),
+                  build_sanitizer(build_dir))
+    try:
+        return run(ctx, options)
+    finally:
+        crash = ctx.find_crash()
+        remove_directory(ctx.directory)
+        assert not crash, crash
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,116 @@
+"""A database as data: its tables with their places and rows, and the SQL that creates it at each site."""
+import collections
+import dataclasses
+
+from generated.spelling import plain
+from generated.values import literal
+
+LOCAL, REMOTE, REMOTE_GROUP, PARTITIONED, REFERENCE = PLACES = (
+    "local", "remote", "remote group", "partitioned", "reference")
+CLUSTER, GROUP = "cluster", "group"  # The sites are these two, which receive statements, and the remote places.
+FILLER_ID = 100000
+
+# An index, a view or a trigger. tables: those that it uses, also through views.
+Definition = collections.namedtuple("Definition", "name tables statement")
+
+
+@dataclasses.dataclass(frozen=True)
+class Table:
+    name: str
+    place: str
+    columns: dict  # the declaration of each
+    key: tuple = ("id",)  # The first column is the partition key.
+    options: str = ""
+    rows: tuple = ()  # dictionaries, without the generated columns
+    # Filler rows shape the statistics, and are then deleted. So the plans are those of large tables, but run quickly.
+    filler_count: int = 0
+    filler: dict = None  # the expression for each column
+
+    @property
+    def stored_columns(self):
+        return [name for name, declaration in self.columns.items() if " AS " not in declaration]
+
+
+@dataclasses.dataclass(frozen=True)
+class Schema:
+    home: str  # the site that receives the statements
+    names: dict  # the spelling of the grammar's names
+    tables: tuple
+    definitions: tuple = ()
+    has_statistics: bool = False
+    has_feed: bool = False
+    has_group_claims: bool = True
+
+    def table(self, name):
+        return next((table for table in self.tables if table.name == name), None)
+
+    def tables_behind(self, names):
+        names = set(names).union(*(d.tables for d in self.definitions if d.name in names))
+        return [table for table in self.tables if table.name in names]
+
+    def places_of(self, names):
+        return {table.place for table in self.tables_behind(names)}
+
+    def site_of(self, name):
+        return next(iter(self.places_of([name]) & {REMOTE, REMOTE_GROUP}), self.home)
+
+    def prefixes(self, addresses):
+        """The "host:port@" of each remote table and view."""
+        names = [table.name for table in self.tables] + [d.name for d in self.definitions if d.name[0] == "v"]
+        return {name: addresses[site] + "@" for name in names if (site := self.site_of(name)) != self.home}
+
+    def at(self, site):
+        """The part that a site stores."""
+        return dataclasses.replace(self, tables=tuple(t for t in self.tables if self.site_of(t.name) == site),
+                                   definitions=tuple(d for d in self.definitions if self.site_of(d.name) == site))
+
+    def parts(self):
+        return {site: self.at(site) for site in dict.fromkeys(self.site_of(table.name) for table in self.tables)}
+
+    def with_rows(self, contents):
+        return dataclasses.replace(self, tables=tuple(dataclasses.replace(table, rows=tuple(
+            dict(zip(table.stored_columns, row)) for row in contents[table.name])) for table in self.tables))
+
+    def spelled(self, *names):
+        return ", ".join(plain(self.names[name]) for name in names)
+
+    # ---- SQL
+
+    def create_table(self, table):
+        parts = [("%s %s" % (self.spelled(name), declaration)).strip() for name, declaration in table.columns.items()]
+        return "CREATE TABLE %s(%s, PRIMARY KEY(%s))%s" % (
+            self.spelled(table.name), ", ".join(parts), self.spelled(*table.key), table.options)
+
+    def placement(self, table):
+        return "ALTER TABLE %s %s" % (self.spelled(table.name), "COPY TO ALL PARTITIONS" if table.place == REFERENCE
+                                      else "PARTITION BY (%s)" % self.spelled(table.key[0]))
+
+    def insert_rows(self, table):
+        rows = ("(%s)" % ", ".join(literal(row[name]) for name in table.stored_columns) for row in table.rows)
+        return "INSERT INTO %s VALUES %s" % (self.spelled(table.name), ", ".join(rows))
+
+    def select_rows(self, table):
+        return "SELECT %s FROM %s" % (self.spelled(*table.stored_columns), self.spelled(table.name))
+
+    def create(self, has_places=True, has_indexes=True):
+        placed = [table for table in self.tables if has_places and table.place not in (LOCAL, REMOTE)]
+        return [*map(self.create_table, self.tables), *map(self.placement, placed),
+                *(self.insert_rows(table) for table in self.tables if table.rows),
+                *(d.statement.for_sqlite[0] for d in self.definitions if has_indexes or d.name[0] != "i")]
+
+    def fill(self):
+        return ["WITH RECURSIVE series(value) AS (SELECT 1 UNION ALL SELECT value + 1 FROM series LIMIT %d) "
+                "INSERT INTO %s SELECT %s FROM series" % (table.filler_count, self.spelled(table.name),
+                                                          ", ".join(map(table.filler.get, table.stored_columns)))
+                for table in self.tables if table.filler_count]
+
+    def trim(self):
+        return ["DELETE FROM %s WHERE %s > %d" % (self.spelled(table.name), self.spelled("id"), FILLER_ID)
+                for table in self.tables if table.filler_count]
+
+    def analyze(self):
+        return [*self.fill(), "ANALYZE", *self.trim()] if self.has_statistics else []
+
+    def drop(self):
+        return [*("DROP VIEW " + self.spelled(d.name) for d in reversed(self.definitions) if d.name[0] == "v"),
+                *("DROP TABLE " + self.spelled(table.name) for table in reversed(self.tables))]

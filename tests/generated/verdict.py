@@ -1,0 +1,54 @@
+"""Tells Grizzly's new faults from known ones, and from those of SQLite."""
+from generated import reference, sqlite_faults
+from generated.case import Finding
+from generated.known_failures import known_failure
+
+UNDEFINED = "undefined: the result depends on the order of a scan"
+
+
+def results(executed, schema, image, planner):
+    """All that SQLite gives for these scripts, in a comparable form."""
+    found = []
+    for script, _ in executed:
+        outcomes, image = reference.run(image, script, planner)
+        found += [(bool(o.error), s.normalized(o.rows), o.changes) for s, o in zip(script.statements, outcomes)]
+    return found, [sorted(map(repr, rows)) for rows in reference.contents(image, schema).values()]
+
+
+def listed_fault(checker, case, finding, image, planner):
+    for script, _ in checker.executed:
+        with reference.connect(image, planner) as db:
+            for statement in script.statements:
+                is_suspect = finding.statement in (None, statement) or statement.written_table
+                if is_suspect and (fault := sqlite_faults.listed_fault(db, case.schema, statement)):
+                    return fault
+                if statement.template.startswith("CREATE TEMP"):
+                    reference.outcome_of(db, statement)
+    return None
+
+
+def fault_of_sqlite(checker, case, finding):
+    """A listed fault by which plain SQLite, with some plan, gives the same results as Grizzly."""
+    for image, planner in sqlite_faults.other_plans(case.schema, checker.sites.statistics(case.schema)):
+        try:
+            checker.serial_result(case.schema, image, planner)
+        except Finding:
+            continue
+        fault = listed_fault(checker, case, finding, image, planner) or listed_fault(
+            checker, case, finding, checker.image, reference.SIMPLE)
+        if fault:
+            return "a listed fault of SQLite: " + fault
+        finding.kind = "a fault of SQLite that the manual does not list"
+    return None
+
+
+def excuse(checker, case, finding):
+    """Why the checker's last finding does not fail the test, or None."""
+    if known := known_failure(case, finding):
+        return "known failure: " + known
+    if not finding.kind.startswith(("wrong", "no serial")):
+        return None
+    arguments = checker.executed, case.schema, checker.image
+    if results(*arguments, reference.SIMPLE) != results(*arguments, sqlite_faults.REVERSED):
+        return UNDEFINED
+    return fault_of_sqlite(checker, case, finding)

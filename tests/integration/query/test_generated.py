@@ -1,0 +1,19 @@
+"""The generated test of tests/generated, with fixed seeds. Its run.py takes other seeds, and repeats a finding."""
+from generated.application import LAYOUTS
+from generated.coverage import PAIRS, REFUSED
+from generated.rounds import Rounds, draw_application
+from generated.sites import Sites
+from support.harness import scenario
+
+
+@scenario(start=False, timeout_s=600, long=True, tsan=True)
+def all_features_agree_with_sqlite(ctx):
+    rounds, scripts = Rounds(Sites(ctx), shrunk_max=1), []
+    for seed in range(len(LAYOUTS) * (1 if ctx.sanitizer else 2)):
+        application = draw_application(seed)
+        application.cases //= ctx.slow
+        scripts += rounds.run(seed, application)
+    ctx.note(rounds.summary())
+    assert not scripts, "\n\n".join(["repeat a round with tests/generated/run.py --seed N", *scripts])
+    assert rounds.counts["statements with rows or changes"] > rounds.counts["statements"] / 2
+    assert ctx.sanitizer or len(set(rounds.coverage.missing()) - REFUSED) < len(PAIRS) / 10
