@@ -54,6 +54,35 @@ bool key_query_is_refused(const struct key_query *q, enum lock_policy policy, bo
 
 /* ---- tables */
 
+bool key_query_has_cte(const struct key_query *q, const struct sql_token *name)
+{
+	struct sql_lexer list = q->with, definition;
+
+	if (!sql_take_keyword(&list, "WITH"))
+		return false;
+	sql_take_keyword(&list, "RECURSIVE");
+	while (sql_take_item(&list, &definition)) {
+		const struct sql_token defined = sql_token_take(&definition);
+
+		if (sql_token_same_name(&defined, name))
+			return true;
+	}
+	return false;
+}
+
+/* With the statement's WITH out of its sight, the walk takes a CTE for a table. */
+bool key_query_reads_cte(const struct key_query *q)
+{
+	struct table_walk walk = {.lexer = {q->columns.p, q->limit.end}};
+	bool found = false;
+
+	for (struct sql_token name; !found && table_walk_next(&walk, USE_READ, &name);)
+		found = key_query_has_cte(q, &name);
+	found |= walk.outer.failed;
+	buf_fini(&walk.outer);
+	return found;
+}
+
 static bool has_usable_key(const struct claim_table *t)
 {
 	return !(t->key & COLUMN_BIT(COLUMN_OTHERS)) && (!t->sql.has_rowid || sql_table_rowid(&t->sql) != NULL);
@@ -61,7 +90,7 @@ static bool has_usable_key(const struct claim_table *t)
 
 static void add_table(struct key_query *q, const struct from_item *item, const struct claim_schema *schema, sqlite3 *db)
 {
-	const bool is_named = sql_token_is_name(&item->name) && !sql_list_has_name(q->with, &item->name);
+	const bool is_named = sql_token_is_name(&item->name) && !key_query_has_cte(q, &item->name);
 	struct schema_object *object = is_named ? claim_schema_find_token(schema, &item->name) : NULL;
 	const struct claim_table *t = object != NULL ? claim_table_get(schema, object, db) : NULL;
 
@@ -133,22 +162,12 @@ static void take_head(struct key_query *q, struct sql_lexer *l)
 	q->where = sql_take_clause(l, "WHERE", STOP_AT_ANY_CLAUSE);
 }
 
-static bool reads_cte(const struct key_query *q)
-{
-	struct table_walk w = {.lexer = {q->with.p, q->limit.end}};
-	bool found = false;
-
-	while (!found && table_walk_step(&w))
-		found = w.outer.failed || (w.token.start >= q->columns.p && table_walk_cte(&w) != NULL);
-	buf_fini(&w.outer);
-	return found;
-}
-
 /* SKIP LOCKED may sort at random, because it restricts its SELECT to the rows that the key query has found. */
 static bool is_random_outside_order(const struct key_query *q)
 {
-	return (sql_text_calls(q->with, CALLS_RANDOM) && reads_cte(q)) || sql_text_calls(q->from, CALLS_RANDOM) ||
-	       sql_text_calls(q->where, CALLS_RANDOM) || sql_text_calls(q->limit, CALLS_RANDOM);
+	return (sql_text_calls(q->with, CALLS_RANDOM) && key_query_reads_cte(q)) ||
+	       sql_text_calls(q->from, CALLS_RANDOM) || sql_text_calls(q->where, CALLS_RANDOM) ||
+	       sql_text_calls(q->limit, CALLS_RANDOM);
 }
 
 /* SQLite takes OVER for a name, except between a closing parenthesis and a window. */

@@ -85,4 +85,8 @@ void key_query_put_in(struct buf *out, const struct locked_table *t, const struc
 void key_query_put_restricted(struct buf *out, struct sql_lexer statement, const char *select,
 			      const struct buf *condition);
 
+/* Whether the statement's leading WITH defines the name; whether the SELECT reads one of those CTEs. */
+bool key_query_has_cte(const struct key_query *q, const struct sql_token *name);
+bool key_query_reads_cte(const struct key_query *q);
+
 #endif

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "common/sql/literal.h"
-#include "common/sql/table_walk.h"
 #include "engine/locks/scan_order.h"
 
 #define SELECTS_MAX 64 /* that are examined, because each needs a pass over the statement */
@@ -145,24 +144,10 @@ static bool reads_only_tables(const struct tie_search *s, const struct key_query
 		const struct from_item item = sql_take_from_item(&from);
 		const struct schema_object *o = claim_schema_find_token(s->context->schema, &item.name);
 
-		if (!item.has_arguments &&
-		    (o == NULL || o->type == OBJECT_VIEW || sql_list_has_name(q->with, &item.name)))
+		if (!item.has_arguments && (o == NULL || o->type == OBJECT_VIEW || key_query_has_cte(q, &item.name)))
 			return false;
 	}
 	return true;
-}
-
-/* With the statement's WITH out of its sight, the walk takes a CTE for a table. */
-static bool reads_cte(const struct key_query *q, const char *select)
-{
-	struct table_walk walk = {.lexer = {select, q->order.end}};
-	bool found = false;
-
-	for (struct sql_token name; !found && table_walk_next(&walk, USE_READ, &name);)
-		found = sql_list_has_name(q->with, &name);
-	found |= walk.outer.failed;
-	buf_fini(&walk.outer);
-	return found;
 }
 
 /* SQLite plans a subquery in an expression without regard to the SELECT around it, but a router does not. */
@@ -180,7 +165,7 @@ static void break_ties_of_clause(struct tie_search *s, const struct lock_clause 
 		break_ties(s, clause->select);
 	if (has_other_plan)
 		break_inner_ties(s, (struct sql_lexer){q.from.p, is_routed ? q.order.end : q.from.end});
-	if (!clause_is_empty(q.with) && reads_cte(&q, clause->select))
+	if (!clause_is_empty(q.with) && key_query_reads_cte(&q))
 		break_inner_ties(s, q.with);
 }
 

@@ -116,6 +116,13 @@ def each_returned_row_is_locked(ctx, placing):
     assert not wrong, "\n".join(map(str, wrong))
 
 
+@scenario(replicas=0)
+def the_keywords_of_with_are_no_ctes(c):
+    c.ok("CREATE TABLE materialized(id INTEGER PRIMARY KEY); INSERT INTO materialized VALUES (1), (2)")
+    sql = "WITH c AS MATERIALIZED (SELECT id FROM materialized LIMIT 1 FOR UPDATE SKIP LOCKED) SELECT id FROM c"
+    assert returned_and_locked(parallel(c), parallel(c), "materialized", sql) == ({1}, {1})
+
+
 @scenario(start=False)
 def tie_breakers_keep_parameters_and_scripts(ctx):
     c = start(ctx, None)
