@@ -34,6 +34,8 @@ void txn_replay_seed_entry(struct group_txn *t, struct log_entry *e)
 		r->first_entry = t->count;
 		r->now.time_us = r->old.time_us != 0 ? r->old.time_us : e->s.time_us;
 	}
+	/* Only a reply with claims says whether the partition has used these values. */
+	batch_of(t)->uses_values |= !txn_relies_on_claims(t);
 	e->s.time_us = r->now.time_us;
 	e->s.seed = r->now.seed + (t->count - r->first_entry) * SEED_STEP;
 }

@@ -67,6 +67,21 @@ def random_values_from_a_source_that_all_partitions_have_commit(ctx):
 
 
 @scenario(start=False)
+def a_replay_under_key_locks_gets_the_values_of_a_default_and_a_view(ctx):
+    def run(sql, value):
+        result = s.run("BEGIN").ask({"type": "execute", "stmt": {"sql": sql, "replay": value}})["result"]
+        s.run("ROLLBACK")
+        return result
+
+    g = Group(ctx)
+    g.ok("CREATE TABLE t(n DEFAULT (random())); CREATE VIEW dice AS SELECT random(), julianday('now')")
+    s = parallel(g[2])
+    for sql in "INSERT INTO t DEFAULT VALUES RETURNING n", "SELECT * FROM dice":
+        first = run(sql, True)
+        assert run(sql, first["replay"])["rows"] == first["rows"]
+
+
+@scenario(start=False)
 def only_order_by_makes_the_order_of_rows_matter(ctx):
     g = Group(ctx)
     g.ok("""CREATE TABLE orders(id INTEGER PRIMARY KEY, k INT, n INT); ALTER TABLE orders PARTITION BY (k);
