@@ -234,7 +234,8 @@ static void take_name(struct scan *s)
 	struct sql_lexer ahead = w->lexer;
 
 	/* These see their arguments alone. Others (full-text tables, pragma functions) read the database. */
-	if (w->use != USE_WRITE && sql_take_mark(&ahead, '(') && sql_token_is_any(&w->token, "json_each json_tree"))
+	if (w->use != USE_WRITE && sql_take_mark(&ahead, '(') &&
+	    (sql_token_is_named(&w->token, "json_each") || sql_token_is_named(&w->token, "json_tree")))
 		return;
 	scope->outermost = cte != NULL ? MIN(scope->outermost, cte->depth) : 0;
 	s->statement->names_local |= cte == NULL;
@@ -358,7 +359,7 @@ static enum query_code step(struct scan *s, size_t depth)
 	if (w->token.kind == SQL_TOKEN_REF)
 		return take_ref(s);
 	if (sql_token_is_mark(&w->token, '(')) {
-		s->statement->optimizes |= sql_token_is_word(&w->before, "optimize");
+		s->statement->optimizes |= sql_token_is_named(&w->before, "optimize");
 		return w->outer.failed ? out_of_memory(s) : open_scope(s, depth + 1);
 	}
 	if (sql_token_is_mark(&w->token, ')') && depth > 0) /* SQLite reports one too many */

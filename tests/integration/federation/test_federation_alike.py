@@ -311,3 +311,10 @@ def a_request_reads_a_remote_table_beside_a_local_write(ctx):
     read = {"sql": "SELECT x FROM one JOIN %s@t USING (n)" % address(p.b)}
     before, _, after = p.a.ok(statements=[read, {"sql": "UPDATE one SET x = 2"}, read])["results"]
     assert (before["rows"], after["rows"]) == ([[1]], [[2]])
+
+
+@scenario(start=False)
+def a_remote_write_may_quote_json_each(ctx):
+    p = Pair(ctx)
+    p.b_has("CREATE TABLE t(n)")
+    p.same("INSERT INTO B@t SELECT value FROM [JSON_EACH]('[1, 2]') RETURNING n")
