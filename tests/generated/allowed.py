@@ -2,6 +2,7 @@
 import re
 
 from generated.application import SECRET_TABLE
+from generated.calls import LOG
 from generated.case import REMOTE_PLACES, TRANSACTION
 from generated.schema import GROUP, PARTITIONED, REFERENCE
 
@@ -19,7 +20,7 @@ def refusal(case, script, statements, error):
     written = {statement.written_table for statement in statements} - {None}
     written_places = schema.places_of(written)
     text = " ".join(statement.template for statement in statements)
-    is_single_table = not re.search(r"JOIN|\(SELECT.*FOR", text.partition("SELECT a")[2])
+    is_single_table = not re.search(r"JOIN|, [tv]\d|\(SELECT.*FOR", text.partition("SELECT a")[2])
     return first_match(error, {
         # roles.md
         "a role without the right": ('the role "app"', script.has_role and SECRET_TABLE in tables),
@@ -28,12 +29,14 @@ def refusal(case, script, statements, error):
         "a remote table in a transaction": ("in an open transaction", is_federated and script.form == TRANSACTION),
         "a remote write that reads another cluster": ("may name tables of that node only", len(places) > 1 and
                                                       written_places & REMOTE_PLACES),
-        # the rules for partitioned tables
+        # partitioning-rules.md
         "a remote table in a group": ("with host:port@table runs in one partition", is_federated and (
             PARTITIONED in places or REFERENCE in written_places or "CREATE" in text)),
         "a temporary and a partitioned table": ("temporary tables cannot use partitioned", script.temporary_tables and
                                                 PARTITIONED in schema.places_of(script.tables)),
-        # locks.md
+        "a temporary table and a counter in a write to a reference table": (
+            "cannot read a temporary table", LOG in written and schema.table(LOG).place == REFERENCE),
+        # lock-rules.md
         "NOWAIT": (r"\(locked\)", "NOWAIT" in text and script is not case.scripts[0]),
         "SKIP LOCKED with key locks": ("locks whole keys", not schema.has_group_claims),
         "SKIP LOCKED with a join or subquery": ("SKIP LOCKED cannot be used with", not is_single_table),
@@ -42,7 +45,11 @@ def refusal(case, script, statements, error):
 
 def abort(case, script, error):
     """The reason for which the whole transaction may fail with this error, or None."""
+    # The write lock gives no replay values, and neither does a partition that evaluates the source of an INSERT.
+    lacks_replay_value = script.statements[-1].shows_random and (
+        script.temporary_tables or case.schema.home == GROUP and any(" SELECT " in s.template for s in script.statements))
     return first_match(error, {
+        "a replay with other random values": ("another result", script.kill_before and lacks_replay_value),
         "a conflict": ("SQLITE_BUSY", script.form == TRANSACTION and len(case.scripts) > 1 and not script.locks),
     })
 

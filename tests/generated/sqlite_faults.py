@@ -27,6 +27,14 @@ def text_with_views(schema, statement):
     return text
 
 
+def listed_error(schema, statements, finding):
+    """A fault by which SQLite refuses a valid statement with some plans."""
+    if finding.kind == "wrong error" and "references tables to its right" in str(finding) and any(
+            re.search("(RIGHT|FULL) JOIN", text_with_views(schema, s)) for s in statements):
+        return "a false error with RIGHT and FULL JOIN"
+    return None
+
+
 def listed_fault(db, schema, statement):
     """The first fault in the manual whose conditions the statement and its plan meet, or None."""
     sql, values = statement.for_sqlite

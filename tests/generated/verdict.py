@@ -48,6 +48,8 @@ def excuse(checker, case, finding):
         return "known failure: " + known
     if not finding.kind.startswith(("wrong", "no serial")):
         return None
+    if fault := sqlite_faults.listed_error(case.schema, [s for c in case.scripts for s in c.statements], finding):
+        return "a listed fault of SQLite: " + fault
     arguments = checker.executed, case.schema, checker.image
     if results(*arguments, reference.SIMPLE) != results(*arguments, sqlite_faults.REVERSED):
         return UNDEFINED

@@ -98,7 +98,8 @@ def order_items():
                      NASTY[i % len(NASTY)]])
     rows = list({(r[0], r[1]): r for r in rows}.values())
     return Table("order items", 1, 'CREATE TABLE "order items"(order_id INTEGER, "select" INTEGER, '
-                 '"the ""note""" TEXT, "value 100%", PRIMARY KEY(order_id, "select" DESC)) WITHOUT ROWID', rows, 'CREATE INDEX "index of" ON "order items"("the ""note""" COLLATE NOCASE)')
+                 '"the ""note""" TEXT, "value 100%", PRIMARY KEY(order_id, "select" DESC)) WITHOUT ROWID', rows,
+                 'CREATE INDEX "index of" ON "order items"("the ""note""" COLLATE NOCASE)')
 
 
 def tags():
