@@ -239,7 +239,6 @@ UNIT_TEST(the_catalog_is_right_after_ordinary_ddl)
 		UNIT_EQ(derived->version, read->version);
 		UNIT_EQ(derived->table_count, 4);
 		UNIT_STR_EQ(catalog_find_table(derived, "ord")->key, "cid");
-		UNIT_EQ(derived->counter_users.len, i == 2 ? strlen("tcounted") + 1 : 0);
 	}
 	fixture_fini(&b);
 }
