@@ -46,8 +46,8 @@ def refusal(case, script, statements, error):
 def abort(case, script, error):
     """The reason for which the whole transaction may fail with this error, or None."""
     # The write lock gives no replay values, and neither does a partition that evaluates the source of an INSERT.
-    lacks_replay_value = script.statements[-1].shows_random and (
-        script.temporary_tables or case.schema.home == GROUP and any(" SELECT " in s.template for s in script.statements))
+    selects_in_group = case.schema.home == GROUP and any(" SELECT " in s.template for s in script.statements)
+    lacks_replay_value = script.statements[-1].shows_random and (script.temporary_tables or selects_in_group)
     return first_match(error, {
         "a replay with other random values": ("another result", script.kill_before and lacks_replay_value),
         "a conflict": ("SQLITE_BUSY", script.form == TRANSACTION and len(case.scripts) > 1 and not script.locks),

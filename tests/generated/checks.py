@@ -8,6 +8,7 @@ import itertools
 from generated import allowed, reference
 from generated.application import SECRET_TABLE
 from generated.case import PARALLEL, REQUEST, TRANSACTION, Finding, Script
+from generated.drawing import CLIENTS
 from generated.sessions import open_session, run_script
 from generated.statement import Outcome, exact
 
@@ -42,7 +43,7 @@ class Checker:
 
     def __init__(self, sites):
         self.sites = sites
-        self.pool = concurrent.futures.ThreadPoolExecutor(3)
+        self.pool = concurrent.futures.ThreadPoolExecutor(CLIENTS)
         self.schema = self.image = self.home = self.prefixes = None
         self.executed, self.refusals, self.stored = [], [], {}  # of the last case
 

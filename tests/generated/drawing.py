@@ -10,7 +10,7 @@ from generated.schema import GROUP, LOCAL, PARTITIONED, PLACES, REFERENCE
 from generated.spelling import COMMENTS, KEYWORD_NAMES, LITERALS, NO_SPACES, PARAMETERS, QUOTES, Speller
 from generated.statement import Statement
 
-PARTITIONS = 3
+PARTITIONS = CLIENTS = 3
 DEFIANT = 0.04  # the share of scripts that ignore what the manual says is refused
 INVALID = ("SELECT missing FROM %s", "SELECT abs(id, n) FROM %s", "SELECT id FROM %s WHERE",
            "SELECT id FROM %s ORDER BY 2", "SELECT json('{' || count(*)) FROM %s", "SELECT 1 FROM %s WHERE count(*)")
@@ -151,24 +151,24 @@ class Drawing:
                                                                    may_wait=not scripts)]))
         return scripts
 
+    def concurrent_script(self):
+        script = self.empty_script(forms=(REQUEST, TRANSACTION) if self.chance(0.5) else [REQUEST])
+        script = dataclasses.replace(script, end="COMMIT")
+        if self.chance(0.1):
+            script, = self.hidden_call(script)
+            return self.concurrent_script() if script.statements[-1].shows_random else script
+        queries = self.queries(script)
+        target = self.rng.choice(self.targets(queries)[:2] or self.application.tables[:1])
+        write = self.rng.choice((writes.write, writes.overwrite))
+        script = self.filled(script, [queries.read()] * self.chance(0.3) + [write(queries, target)])
+        return self.with_temporary_table(script) if script.form == TRANSACTION and self.chance(0.1) else script
+
     def concurrent_writes(self):
         """Most clients send the same statements, because those meet in every row."""
         scripts = []
-        for _ in range(3):
-            script = self.empty_script(forms=(REQUEST, TRANSACTION) if self.chance(0.5) else [REQUEST])
-            script = dataclasses.replace(script, end="COMMIT")
-            queries = self.queries(script)
-            target = self.rng.choice(self.targets(queries)[:2] or self.application.tables[:1])
-            if self.chance(0.1) and self.application.call != "random()":
-                script, = self.hidden_call(script)
-                if script.statements[-1].shows_random:
-                    continue
-            else:
-                script = self.filled(script, [queries.read()] * self.chance(0.3) + [writes.write(queries, target)])
-            if self.chance(0.04) and self.home_tables(queries) == queries.tables and script.form == TRANSACTION:
-                script = self.with_temporary_table(script)
-            scripts += [script] * self.rng.choice((1, 2, 3))
-        return scripts[:3] or self.concurrent_writes()
+        while len(scripts) < CLIENTS:
+            scripts += [self.concurrent_script()] * self.rng.randint(1, CLIENTS)
+        return scripts[:CLIENTS]
 
     def scripts(self):
         kinds = {self.reads: 42, self.reads_and_writes: 24, self.hidden_call: 6, self.temporary_table: 4,

@@ -13,8 +13,8 @@ def known_failure(case, finding):
     failures = {
         "INSERT … SELECT with a remote table reads local tables in an older snapshot":
             finding.kind.startswith("no serial order") and any(
-                re.search(r"INTO .* SELECT", s.template) and schema.places_of(s.tables) - REMOTE_PLACES
-                for _, s in federated),
+                len(script.statements) == 1 and re.match(r"(INSERT|REPLACE) .* SELECT", s.template)
+                for script, s in federated),
         "a subquery that is sent to a remote cluster loses the JSON subtype": not error and any(
             finding.statement in (s, None) and "(SELECT json_array" in s.template for _, s in federated),
         "a stream's statement with a remote table does not see temporary tables": any(

@@ -29,9 +29,8 @@ def new_rows(queries, table, count):
                                  for _ in range(count))
 
 
-def selected_rows(queries, table):
-    """Copies of the first table's rows, with a new n. Rows with the same key come in a defined order."""
-    origin = table if queries.chance(0.6) else queries.rng.choice(queries.tables)
+def selected_rows(queries, table, origin):
+    """Copies of the origin's rows, with a new n. Rows with the same key come in a defined order."""
     first = queries.aliased(origin)
     rows, sources = queries.rows(0, first=first, required=[first.alias + ".id IS NOT NULL"])
     values = {name: "%s.%s" % (first.alias, name) for name in stored_columns(table)}
@@ -47,10 +46,18 @@ def selected_rows(queries, table):
 def insert(queries, table):
     verb = queries.rng.choice(VERBS)
     names = "(%s)" % ", ".join(stored_columns(table)) if queries.chance(0.5) else ""
-    rows = selected_rows(queries, table) if queries.chance(0.5) else new_rows(queries, table,
-                                                                              queries.rng.choice((1, 1, 2, 5)))
+    if queries.chance(0.5):
+        rows = selected_rows(queries, table, queries.rng.choice((table, *queries.tables)))
+    else:
+        rows = new_rows(queries, table, queries.rng.choice((1, 1, 2, 5)))
     upsert = " ON CONFLICT " + queries.rng.choice(UPSERTS) if verb == "INSERT" and queries.chance(0.6) else ""
     return finished(queries, "%s INTO %s%s %s%s" % (verb, table.name, names, rows, upsert), table)
+
+
+def overwrite(queries, table):
+    """It stores what it computes from the same rows, so concurrent ones show a lost update."""
+    form = queries.rng.choice(("REPLACE INTO %s %s", "INSERT INTO %s %s ON CONFLICT DO UPDATE SET n = excluded.n"))
+    return finished(queries, form % (table.name, selected_rows(queries, table, table)), table)
 
 
 def target_and_condition(queries, table):
@@ -87,4 +94,4 @@ def delete(queries, table):
 
 
 def write(queries, table):
-    return queries.rng.choice((insert, insert, update, update, delete))(queries, table)
+    return queries.rng.choice((insert, insert, overwrite, update, update, update, delete, delete))(queries, table)
