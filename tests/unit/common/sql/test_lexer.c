@@ -57,7 +57,8 @@ static struct sql_token ask_sqlite(sqlite3 *db, const char *text)
 		/* A final semicolon may belong to a comment. If it does not, it is an error after a lone DROP. */
 		strcpy(stpcpy(sql, "DROP/**/"), text);
 		UNIT_EQ(sqlite3_prepare_v2(db, sql, -1, &stmt, NULL), SQLITE_ERROR);
-		return (struct sql_token){.start = end - (strchr(sqlite3_errmsg(db), ';') != NULL), .end = end};
+		start = end - (strchr(sqlite3_errmsg(db), ';') != NULL);
+		return (struct sql_token){.start = start, .end = end};
 	}
 	message = sqlite3_errmsg(db);
 	CU_ASSERT_FATAL(strchr(message, '"') != NULL && sqlite3_error_offset(db) >= (int)strlen(COMPLETE));
