@@ -1,4 +1,6 @@
 """Random SELECTs with FOR UPDATE that return the keys of locked rows. Ties and random() may decide which rows."""
+import re
+
 from generated.application import RANDOM_VIEW
 from generated.queries import DIRECTIONS
 from generated.statement import Statement
@@ -17,6 +19,8 @@ def locking_select(queries, table, columns, modes, may_nest):
     rows, sources = "FROM " + source.sql, [source]
     if form == "rows":
         rows, sources = queries.rows(1, first=source)
+        if re.search("USING|NATURAL", rows):  # The key of an unmatched row would be the other table's.
+            rows = re.sub("RIGHT|FULL", "LEFT", rows)
     elif form != "all":
         inner = "SELECT c0 FROM " + RANDOM_VIEW if form == "random view" else locking_select(
             queries, rng.choice(queries.tables), [rng.choice(("id", "p"))], modes, False)
