@@ -124,7 +124,7 @@ static void test_rebuilding_a_parent_keeps_its_children(void)
 
 UNIT_TEST(a_hexadecimal_value_turns_a_pragma_on)
 {
-	assert_same((const char *const[]){FAMILY, "PRAGMA foreign_keys=0x1; DELETE FROM owner", NULL});
+	assert_same((const char *const[]){FAMILY, "PRAGMA foreign_keys=0x1; DELETE FROM home; DELETE FROM owner", NULL});
 }
 
 static void test_transactions_in_a_request_are_as_in_sqlite(void)
