@@ -3,7 +3,7 @@ import re
 
 from generated.application import SECRET_TABLE
 from generated.calls import LOG
-from generated.case import REMOTE_PLACES, TRANSACTION
+from generated.case import AUTOCOMMIT, REMOTE_PLACES, TRANSACTION
 from generated.schema import GROUP, PARTITIONED, REFERENCE
 
 
@@ -48,11 +48,12 @@ def abort(case, script, error):
     # The write lock gives no replay values, and neither does a partition that evaluates the source of an INSERT.
     selects_in_group = case.schema.home == GROUP and any(" SELECT " in s.template for s in script.statements)
     lacks_replay_value = script.statements[-1].shows_random and (script.temporary_tables or selects_in_group)
-    has_partial_index = any(d.name[0] == "i" and " WHERE " in d.statement.template and d.tables <= script.written_tables
+    tables = {table.name for table in case.schema.tables_behind(script.tables)}
+    has_partial_index = any(d.name[0] == "i" and " WHERE " in d.statement.template and d.tables <= tables
                             for d in case.schema.definitions)
     return first_match(error, {
         "SQLite's error for OR with a partial index": ("query planner error", has_partial_index and
-                                                       script.form == TRANSACTION),
+                                                       script.form != AUTOCOMMIT),
         "a replay with other random values": ("another result", script.kill_before and lacks_replay_value),
         "a conflict": ("SQLITE_BUSY", script.form == TRANSACTION and len(case.scripts) > 1 and not script.locks),
     })
