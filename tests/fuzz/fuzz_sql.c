@@ -37,7 +37,7 @@ static char cwd[FUZZ_PATH_MAX];
 static int (*unix_open)(sqlite3_vfs *, const char *, sqlite3_file *, int, int *);
 static uint64_t tip_lsn; /* before the input */
 static struct claimant claimant;
-static const struct row_locker locker = {locked_rows_hook, &claimant};
+static const struct row_locker locker = {locked_rows_hook, &claimant, locked_rows_end_hook};
 
 /* SQLite's own way to the file system: nothing here has a reason to take it. */
 static int no_open(sqlite3_vfs *vfs, const char *path, sqlite3_file *file, int flags, int *out_flags)
