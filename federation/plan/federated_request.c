@@ -8,6 +8,29 @@
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 
+static bool writes_remote_table(const struct federated_request *fr)
+{
+	for (size_t i = 0; i < fr->request->statement_count; i++)
+		for (size_t j = 0; fr->texts[i] != NULL && j < fr->texts[i]->ref_count; j++)
+			if (fr->texts[i]->refs[j].written)
+				return true;
+	return false;
+}
+
+/* Statements without tables, such as SELECT last_insert_rowid(), are sent along with a remote write. */
+static enum query_code scan_other_texts(struct federated_request *fr, struct query_error *error)
+{
+	for (size_t i = 0; i < fr->request->statement_count; i++) {
+		const struct query_statement *s = &fr->request->statements[i];
+
+		if (fr->texts[i] != NULL)
+			continue;
+		if (federated_text_scan_any(&fr->texts[i], s->sql, s->sql_len, error) != QUERY_OK)
+			return error->code;
+	}
+	return QUERY_OK;
+}
+
 enum query_code federated_request_scan(struct federated_request **out, struct query_request *request,
 				       struct query_error *error)
 {
@@ -28,6 +51,8 @@ enum query_code federated_request_scan(struct federated_request **out, struct qu
 			error->statement = (int)i;
 		found = found || fr->texts[i] != NULL;
 	}
+	if (code == QUERY_OK && writes_remote_table(fr))
+		code = scan_other_texts(fr, error);
 	if (code == QUERY_OK && found)
 		*out = fr;
 	else
@@ -49,7 +74,7 @@ const struct federated_ref *federated_request_first_ref(const struct federated_r
 {
 	size_t i = 0;
 
-	while (fr->texts[i] == NULL)
+	while (fr->texts[i] == NULL || fr->texts[i]->ref_count == 0)
 		i++;
 	return &fr->texts[i]->refs[0];
 }

@@ -14,7 +14,7 @@
 struct federated_request {
 	struct query_request *request;  /* as the client wrote it; borrowed or owned as the holder says */
 	unsigned hops;                  /* nodes that have passed the request on before this one */
-	struct federated_text *texts[]; /* of each of request->statements; an entry is NULL when it has no reference */
+	struct federated_text *texts[]; /* of each of request->statements; one without a reference may be NULL */
 };
 
 /* What becomes of a request with references. */

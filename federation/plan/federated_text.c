@@ -401,18 +401,30 @@ static enum query_code refuse_locks(const struct scan *s)
 	return QUERY_OK;
 }
 
-enum query_code federated_text_scan(struct federated_text **out, const char *sql, size_t len, struct query_error *error)
+enum query_code federated_text_scan_any(struct federated_text **out, const char *sql, size_t len,
+					struct query_error *error)
 {
 	struct scan s = {.sql = sql, .walk.lexer = {sql, sql + len}, .error = error, .f = calloc(1, sizeof(**out))};
 	enum query_code code = s.f != NULL ? scan_all(&s) : out_of_memory(&s);
 
 	if (code == QUERY_OK)
 		code = refuse_locks(&s);
-	*out = code == QUERY_OK && s.f->ref_count > 0 ? s.f : NULL;
+	*out = code == QUERY_OK && s.f->statement_count > 0 ? s.f : NULL;
 	if (*out == NULL)
 		federated_text_free(s.f);
 	buf_fini(&s.walk.outer);
 	free(s.scopes);
+	return code;
+}
+
+enum query_code federated_text_scan(struct federated_text **out, const char *sql, size_t len, struct query_error *error)
+{
+	const enum query_code code = federated_text_scan_any(out, sql, len, error);
+
+	if (*out != NULL && (*out)->ref_count == 0) {
+		federated_text_free(*out);
+		*out = NULL;
+	}
 	return code;
 }
 

@@ -95,6 +95,9 @@ static inline bool federated_text_possible(const char *sql, size_t len)
  * where none may; *error says where. INTERNAL: out of memory. */
 enum query_code federated_text_scan(struct federated_text **out, const char *sql, size_t len,
 				    struct query_error *error);
+/* The same, but *out is NULL only if the text has no statement. */
+enum query_code federated_text_scan_any(struct federated_text **out, const char *sql, size_t len,
+					struct query_error *error);
 void federated_text_free(struct federated_text *f); /* NULL is fine */
 
 /* Appends bytes start to end of the text, each reference within replaced by what put() writes for it. */

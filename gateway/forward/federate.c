@@ -62,7 +62,7 @@ static void fail(struct ship *s, enum query_code code, const char *what, const c
 
 /* ---- a request comes */
 
-/* Every text of such a request names a table of the other node, so each was scanned. */
+/* A request is shipped only if each of its texts was scanned. */
 static size_t count_statements(const struct federated_request *fr)
 {
 	size_t i, count = 0;

@@ -314,6 +314,17 @@ def a_request_reads_a_remote_table_beside_a_local_write(ctx):
 
 
 @scenario(start=False)
+def a_statement_without_tables_goes_along_with_a_remote_write(ctx):
+    p = Pair(ctx)
+    p.b_has("CREATE TABLE t(n INTEGER PRIMARY KEY)")
+    write, rowid = {"sql": "REPLACE INTO %s@t VALUES (7)" % address(p.b)}, {"sql": "SELECT last_insert_rowid()"}
+    before, _, after = p.a.ok(statements=[rowid, write, rowid])["results"]
+    assert (before["rows"], after["rows"]) == ([[0]], [[7]])
+    for local in "SELECT * FROM one", "DELETE FROM one", "DROP TABLE t", "PRAGMA user_version":
+        assert "that node only" in p.a.query(statements=[{"sql": local}, write]).message
+
+
+@scenario(start=False)
 def a_remote_write_may_quote_json_each(ctx):
     p = Pair(ctx)
     p.b_has("CREATE TABLE t(n)")
