@@ -9,7 +9,7 @@ from generated.case import REQUEST, TRANSACTION
 from generated.statement import Outcome
 
 SQLITE_TESTCTRL_OPTIMIZATIONS = 15
-FAULTY_OPTIMIZATIONS = 0x410a0350
+FAULTY_OPTIMIZATIONS = 0x510a0350
 STEPS_MAX = 100000
 ROWS_MAX = 500
 LIBRARY = ctypes.CDLL(getattr(_sqlite3, "__file__", None))

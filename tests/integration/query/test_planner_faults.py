@@ -37,6 +37,7 @@ RESULTS = {
     "SELECT id FROM items i WHERE EXISTS (SELECT 1 FROM few WHERE d = i.id) ORDER BY id LIMIT 2 OFFSET 1": [[2]],
     "SELECT id FROM orders o WHERE EXISTS (SELECT 1 FROM items WHERE ordered = o.id "
     "UNION SELECT 1 FROM items WHERE ordered = -o.id)": [[1]],
+    "SELECT id FROM (SELECT id FROM items WHERE id < 3 ORDER BY id DESC LIMIT 9) GROUP BY id ORDER BY id": [[1], [2]],
     NULLS_LAST: ALL_VALUES,
     "SELECT DISTINCT d FROM few ORDER BY d DESC NULLS FIRST": ALL_VALUES[::-1],
     "SELECT count(*) FROM (SELECT DISTINCT o.id, f.e FROM orders o LEFT JOIN few f ON f.d = o.id)": [[2]],

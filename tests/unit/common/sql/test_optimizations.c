@@ -7,8 +7,8 @@ UNIT_TEST(a_version_keeps_the_optimizations_without_a_known_fault)
 {
 	UNIT_EQ(optimizations_faulty_in(3040001), 0x10a0150);
 	UNIT_EQ(optimizations_faulty_in(3046001), 0x1020350);
-	UNIT_EQ(optimizations_faulty_in(3050004), 0x1020350);
-	UNIT_EQ(optimizations_faulty_in(3051000), 0x41020350);
+	UNIT_EQ(optimizations_faulty_in(3050004), 0x11020350);
+	UNIT_EQ(optimizations_faulty_in(3051000), 0x51020350);
 	UNIT_EQ(optimizations_faulty_in(3054001), 0x1000000);
 }
 
