@@ -94,7 +94,9 @@ class Schema:
 
     def create(self, has_places=True, has_indexes=True):
         placed = [table for table in self.tables if has_places and table.place not in (LOCAL, REMOTE)]
-        return [*map(self.create_table, self.tables), *map(self.placement, placed),
+        # With id first, SQLite rarely searches the other column of a composite key, which could expose its faults.
+        tables = self.tables if has_indexes else [dataclasses.replace(t, key=t.key[::-1]) for t in self.tables]
+        return [*map(self.create_table, tables), *map(self.placement, placed),
                 *(self.insert_rows(table) for table in self.tables if table.rows),
                 *(d.statement.for_sqlite[0] for d in self.definitions if has_indexes or d.name[0] != "i")]
 
