@@ -112,10 +112,10 @@ class Drawing:
         queries.tables = [t for t in queries.tables if self.schema.table(t.name).place != PARTITIONED]
         model = self.application.tables[0]
         table = model._replace(name=model.name if self.chance(0.3) else TEMPORARY_TABLE)
-        declarations = self.schema.table(model.name).columns
+        declarations = self.schema.table(model.name).columns | {"n": "INTEGER"}  # Its CHECK is already spelled.
         create = "CREATE %s TABLE %s(%s, PRIMARY KEY(%s))" % (
             self.rng.choice(("TEMP", "TEMPORARY")), table.name,
-            ", ".join("g AS (q * 2)" if name == "g" else "%s %s" % (name, text.partition(" CHECK")[0])
+            ", ".join("g AS (q * 2)" if name == "g" else "%s %s" % (name, text)
                       for name, text in declarations.items()), ", ".join(table.key))
         fill = "INSERT OR IGNORE INTO %s %s" % (table.name, writes.new_rows(queries, table, 5))
         queries.tables = [table] + [other for other in queries.tables if other.name != table.name]
