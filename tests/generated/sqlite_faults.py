@@ -1,9 +1,12 @@
 """Decides whether plain SQLite has the same wrong result, and whether the manual's sqlite-faults.md lists it."""
+import itertools
 import re
 import sqlite3
 
 from generated import reference
 from generated.reference import FAULTY_OPTIMIZATIONS, Planner
+from generated.schema import LOCAL
+from generated.values import literal
 
 DISTINCT_OPTIMIZATIONS = 0x50  # They are safe without statistics, and Grizzly then uses them.
 ORDINARY = Planner(FAULTY_OPTIMIZATIONS, "")
@@ -17,6 +20,11 @@ def other_plans(schema, statistics):
     yield indexed, Planner(FAULTY_OPTIMIZATIONS - DISTINCT_OPTIMIZATIONS, "")
     if statistics:
         yield reference.image_of(schema.create(has_places=False) + statistics), ORDINARY
+    if any(table.place != LOCAL for table in schema.tables):  # Such a table has other costs, and so other join orders.
+        for table, rows in itertools.product(schema.tables, (1, 100, 10 ** 9)):
+            size = "INSERT INTO sqlite_stat1 VALUES (%s, NULL, '%d')" % (literal(schema.names[table.name]), rows)
+            create = schema.create(has_places=False, has_indexes=False)
+            yield reference.image_of([*create, "ANALYZE sqlite_schema", size]), ORDINARY
 
 
 def text_with_views(schema, statement):
@@ -56,6 +64,8 @@ def listed_fault(db, schema, statement):
         "NOT IN with a descending index": version < (3, 54) and "NOT " in text and any(
             db.execute("SELECT desc FROM pragma_index_xinfo(?)", [index]).fetchone()[0]
             for index in re.findall(r"USING INDEX (i\d+) FOR IN-OPERATOR", plan)),
+        "a row value with NOT IN": version < (3, 54) and "NOT " in text and "FOR IN-OPERATOR" in plan and re.search(
+            r"\) (NOT )?IN \(SELECT", text),
         "IN in a LEFT JOIN": (3, 41) <= version < (3, 54) and " IN (" in text and re.search(
             r"=\? AND .+=\?.*" + ("" if has_right_join else "LEFT-JOIN"), plan),
         "a row value with IN": (3, 41) <= version < (3, 54) and ") IN (" in text and "=? AND rowid=?" in plan,
