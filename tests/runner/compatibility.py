@@ -36,6 +36,7 @@ OMITTED = {
         supervisor/numbers/ gateway/full_sockets/ gateway/applications/work_ query/crashes/ query/greedy/""",
     "random tests, whose expected results come from SQLite": """
         */*_diff/ query/generated feed/feed_random/ transaction/parallel_random/""",
+    "it would look for the pages that today's scripts name in the release's manual": "./docs/pages_named_in",
     "any new option or metric would fail them": "./docs/*_are_all_ supervisor/service/completion_offers",
 }
 
