@@ -38,7 +38,7 @@ static enum query_code check(struct query_conn *c, int rc, struct query_error *e
 
 /* ---- statements */
 
-/* What query_write() does at the end of a request. Temporary tables would hide stored ones from the schema's check. */
+/* Ends the request as query_write() does. Temporary tables would hide stored ones from the schema's check. */
 static enum query_code end_request(struct query_conn *c, const struct step *step, struct query_error *error)
 {
 	c->scope.temporary_last = false; /* Only the router knows what the client has sent after that statement. */
