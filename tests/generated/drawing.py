@@ -1,10 +1,12 @@
 """Draws the cases for an application: the way in, the spelling, the surroundings and the statements. Pure."""
 import dataclasses
+import re
 
 from generated import calls, locking_reads, reference, token_edges, writes
 from generated.application import SECRET_TABLE, TEMPORARY_TABLE
 from generated.case import (AUTOCOMMIT, CURSOR, DRIVER, FORMS, PARALLEL, PLAIN_URL, PROXY, REMOTE_PLACES, REPLICA,
                             REQUEST, TRANSACTION, WAYS, Script)
+from generated.federated_queries import FederatedQueries
 from generated.queries import Queries
 from generated.schema import GROUP, LOCAL, PARTITIONED, PLACES, REFERENCE
 from generated.spelling import COMMENTS, KEYWORD_NAMES, LITERALS, NO_SPACES, PARAMETERS, QUOTES, Speller
@@ -19,6 +21,7 @@ INVALID = ("SELECT missing FROM %s", "SELECT abs(id, n) FROM %s", "SELECT id FRO
 class Drawing:
     def __init__(self, rng, application):
         self.rng, self.application, self.schema = rng, application, application.schema
+        self.remote_sites = self.schema.remote_sites()
 
     def chance(self, probability):
         return self.rng.random() < probability
@@ -52,6 +55,8 @@ class Drawing:
         hidden = SECRET_TABLE if script.has_role and self.chance(0.6) else None
         tables, views = ([r for r in relations if self.schema.places_of([r.name]) <= places and r.name != hidden]
                          for relations in (self.application.tables, self.application.views))
+        if any(table.name in self.remote_sites for table in tables):
+            return FederatedQueries(self.rng, tables, views, self.remote_sites)
         return Queries(self.rng, tables or self.application.tables[:1], views)
 
     def home_tables(self, queries):
@@ -70,10 +75,16 @@ class Drawing:
     def filled(self, script, statements):
         return dataclasses.replace(script, statements=tuple(map(self.speller(script).spell, statements)))
 
+    def chosen(self, queries, draw):
+        return draw()
+
     def statements(self, queries, count, write_share):
         targets = self.targets(queries) or queries.tables
-        return [writes.write(queries, self.rng.choice(targets)) if self.chance(write_share) else queries.read()
-                for _ in range(count)]
+
+        def write():
+            return writes.write(queries, self.rng.choice(targets))
+
+        return [self.chosen(queries, write if self.chance(write_share) else queries.read) for _ in range(count)]
 
     # ---- the kinds of cases; each returns its scripts
 
@@ -160,7 +171,8 @@ class Drawing:
         queries = self.queries(script)
         target = self.rng.choice(self.targets(queries)[:2] or self.application.tables[:1])
         write = self.rng.choice((writes.write, writes.overwrite))
-        script = self.filled(script, [queries.read()] * self.chance(0.3) + [write(queries, target)])
+        reads = self.statements(queries, self.chance(0.3), 0)
+        script = self.filled(script, [*reads, self.chosen(queries, lambda: write(queries, target))])
         return self.with_temporary_table(script) if script.form == TRANSACTION and self.chance(0.1) else script
 
     def concurrent_writes(self):
@@ -187,3 +199,31 @@ class Drawing:
             script.form == TRANSACTION or script.form == AUTOCOMMIT and not script.temporary_tables)
         before = self.rng.randint(1, len(script.statements)) if hides_it else 0
         return [dataclasses.replace(script, kill_before=before, is_pipelined=False), *others]
+
+
+class FederatedDrawing(Drawing):
+    """Draws reads and writes that name a remote table. Only those that prepare or check them may lack one."""
+
+    def empty_script(self, *arguments, **options):
+        script = super().empty_script(*arguments, **options)
+        return dataclasses.replace(script, has_role=self.chance(DEFIANT / 2))
+
+    def places_for(self, script):
+        if script.form == TRANSACTION:
+            return set(PLACES) - REMOTE_PLACES
+        place = self.rng.choice(list(self.remote_sites.values()))
+        return {place} if self.chance(0.05) else set(PLACES) - {PARTITIONED}
+
+    def chosen(self, queries, draw):
+        """It prefers statements with several sites, because the others are only forwarded."""
+        while True:
+            statement = draw()
+            sites = {self.remote_sites.get(name) for name in re.findall(r"\b[tv]\d\b", statement.template)}
+            if not isinstance(queries, FederatedQueries) or len(sites) > 1 or any(sites) and self.chance(0.2):
+                return statement
+
+    def scripts(self):
+        while True:
+            scripts = super().scripts()
+            if any(script.tables & self.remote_sites.keys() for script in scripts):
+                return scripts

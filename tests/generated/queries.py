@@ -4,6 +4,7 @@ SQL defines each result, whatever the plan, except for the order of unsorted row
 is shown. Statement.normalized() removes these two differences.
 """
 import collections
+import contextlib
 
 from generated.statement import Statement
 from generated.values import VALUES, Column, computed, constant
@@ -47,6 +48,14 @@ class Queries:
 
     def chance(self, probability):
         return self.rng.random() < probability
+
+    @contextlib.contextmanager
+    def limited_to(self, is_usable):
+        """Hides the other tables and views."""
+        tables, views = self.tables, self.views
+        self.tables, self.views = list(filter(is_usable, tables)), list(filter(is_usable, views))
+        yield
+        self.tables, self.views = tables, views
 
     # ---- expressions
 
@@ -241,6 +250,9 @@ class Queries:
             conditions.append(self.condition([source, source, *others], 1 + self.chance(0.8)))
         return " AND ".join(conditions)
 
+    def correlation(self, source, outer):
+        return self.link(source, outer)
+
     def join(self, source, others):
         kind = self.rng.choice(JOINS)
         if len(others) == 1 and source.primary_key and others[0].primary_key and self.chance(0.1):
@@ -255,7 +267,7 @@ class Queries:
         outer: the sources to which a correlated subquery refers. first: the first source. required: conditions."""
         sources = [first or self.source(depth)]
         sql = "FROM " + sources[0].sql
-        conditions = [*required, self.link(sources[0], outer)] if outer else [*required]
+        conditions = [*required, self.correlation(sources[0], outer)] if outer else [*required]
         for _ in range(self.rng.choice((0, 0, 0, 1) if depth else (0, 0, 0, 1, 1, 1, 2, 2, 3))):
             joined = [self.source(depth)]
             if self.chance(0.08):
@@ -272,6 +284,14 @@ class Queries:
         if self.chance(0.4 if depth else 0.7):
             conditions.append(self.condition(sources, depth))
         return sql + " WHERE " * bool(conditions) + " AND ".join(conditions), sources
+
+    def copied_rows(self, first):
+        """Returns the clauses of an INSERT's SELECT, and an integer. Rows with the same key come in a defined order."""
+        rows, sources = self.rows(0, first=first, required=[first.alias + ".id IS NOT NULL"])
+        if self.chance(0.5):
+            return "%s ORDER BY %s" % (rows, listed(first.primary_key)), first.alias + ".q"
+        value = self.term_of(sources, "int")
+        return "%s ORDER BY %s" % (rows, listed([*first.primary_key, value])), value.sql
 
     # ---- SELECT
 

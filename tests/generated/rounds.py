@@ -14,10 +14,12 @@ from generated.schema import GROUP
 from generated.shrinking import Shrinker, signature
 from generated.verdict import excuse
 
+FEDERATED = "statements with a remote table"
 
-def draw_application(seed):
-    rng, layout = random.Random(seed), LAYOUTS[seed % len(LAYOUTS)]
-    cycle = seed // len(LAYOUTS) % 4  # Each layout soon meets the statistics and the feed.
+
+def draw_application(seed, layouts=LAYOUTS):
+    rng, layout = random.Random(seed), layouts[seed % len(layouts)]
+    cycle = seed // len(layouts) % 4  # Each layout soon meets the statistics and the feed.
     return Application(rng, layout, has_nocase=seed % 3 > 0, has_statistics=cycle == 0 or rng.random() < 0.1,
                        has_feed=cycle == 1 or rng.random() < 0.15,
                        has_group_claims=layout.home != GROUP or rng.random() < 0.7)
@@ -31,9 +33,9 @@ class Rounds:
         self.seeds_of_findings = collections.defaultdict(list)
         self.schema = None  # with the rows after the last case that passed
 
-    def run(self, seed, application):
+    def run(self, seed, application, drawing_class=Drawing):
         """Yields the shrunk script of each new finding."""
-        drawing, self.schema = Drawing(application.rng, application), application.schema
+        drawing, self.schema = drawing_class(application.rng, application), application.schema
         for draw in [drawing.scripts] * application.cases + [drawing.scripts_with_kill]:
             case, finding = self.check(Case(self.schema, tuple(draw())))
             if not finding:
@@ -70,6 +72,8 @@ class Rounds:
         for executed in self.checker.executed:
             self.coverage.add(case, executed)
             self.counts["statements"] += len(executed.outcomes)
+            self.counts[FEDERATED] += sum(not statement.tables.isdisjoint(self.checker.prefixes)
+                                          for statement in executed.script.statements)
             self.counts["statements with rows or changes"] += sum(bool(o.rows or o.changes) for o in executed.outcomes)
             self.counts["statements with SQLite's error"] += sum(bool(o.error) for o in executed.outcomes)
         return None

@@ -4,6 +4,7 @@
 LD_LIBRARY_PATH chooses another SQLite for both. The exit code is 1 after a finding.
 """
 import argparse
+import itertools
 import os
 import sys
 import tempfile
@@ -11,7 +12,9 @@ import tempfile
 sys.path[0] = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.dont_write_bytecode = True
 
-from generated.rounds import Rounds, draw_application  # noqa: E402
+from generated.application import FEDERATED_LAYOUTS, LAYOUTS  # noqa: E402
+from generated.drawing import Drawing, FederatedDrawing  # noqa: E402
+from generated.rounds import FEDERATED, Rounds, draw_application  # noqa: E402
 from generated.sites import Sites  # noqa: E402
 from support.cluster import remove_directory  # noqa: E402
 from support.harness import Context, build_sanitizer  # noqa: E402
@@ -19,9 +22,14 @@ from support.harness import Context, build_sanitizer  # noqa: E402
 
 def run(ctx, options):
     rounds = Rounds(Sites(ctx), options.shrink, options.strict)
-    for seed in range(options.seed, options.seed + options.rounds):
+    layouts, drawing, seeds = LAYOUTS, Drawing, range(options.seed, options.seed + options.rounds)
+    if options.federated:
+        layouts, drawing = FEDERATED_LAYOUTS, FederatedDrawing
+        seeds = itertools.takewhile(lambda _: rounds.counts[FEDERATED] < options.federated,
+                                    itertools.count(options.seed))
+    for seed in seeds:
         try:
-            for script in rounds.run(seed, draw_application(seed)):
+            for script in rounds.run(seed, draw_application(seed, layouts), drawing):
                 print(script + "\n", flush=True)
         except BaseException:
             print("%s\nstopped in the round of seed %d" % (rounds.summary(), seed))
@@ -36,7 +44,10 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--build-dir", default=os.environ.get("GRIZZLY_BUILD_DIR", "build"))
     parser.add_argument("--seed", type=int, default=1, help="of the first round (1)")
-    parser.add_argument("--rounds", type=int, default=1, help="each has one schema and about 800 statements (1)")
+    length = parser.add_mutually_exclusive_group()
+    length.add_argument("--rounds", type=int, default=1, help="each has one schema and about 800 statements (1)")
+    length.add_argument("--federated", type=int, metavar="COUNT",
+                        help="draw statements with remote tables, and run rounds until so many have been compared")
     parser.add_argument("--shrink", type=int, default=2, help="the findings of each kind to shrink and print (2)")
     parser.add_argument("--strict", action="store_true", help="treat the known failures as findings")
     parser.add_argument("--pairs", action="store_true", help="print the count of each pair of choices")

@@ -54,10 +54,13 @@ class Schema:
     def site_of(self, name):
         return next(iter(self.places_of([name]) & {REMOTE, REMOTE_GROUP}), self.home)
 
-    def prefixes(self, addresses):
-        """The "host:port@" of each remote table and view."""
+    def remote_sites(self):
+        """The site of each remote table and view."""
         names = [table.name for table in self.tables] + [d.name for d in self.definitions if d.name[0] == "v"]
-        return {name: addresses[site] + "@" for name in names if (site := self.site_of(name)) != self.home}
+        return {name: site for name in names if (site := self.site_of(name)) != self.home}
+
+    def prefixes(self, addresses):
+        return {name: addresses[site] + "@" for name, site in self.remote_sites().items()}
 
     def at(self, site):
         """The part that a site stores."""

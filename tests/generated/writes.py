@@ -1,5 +1,5 @@
 """Random INSERT, UPDATE and DELETE statements whose results do not depend on the order of rows."""
-from generated.queries import Queries, Source
+from generated.queries import Source
 from generated.statement import Statement
 from generated.values import VALUES, constant
 
@@ -30,17 +30,13 @@ def new_rows(queries, table, count):
 
 
 def selected_rows(queries, table, origin):
-    """Copies of the origin's rows, with a new n. Rows with the same key come in a defined order."""
+    """Copies of the origin's rows, with a new n."""
     first = queries.aliased(origin)
-    rows, sources = queries.rows(0, first=first, required=[first.alias + ".id IS NOT NULL"])
     values = {name: "%s.%s" % (first.alias, name) for name in stored_columns(table)}
     values["id"] += queries.rng.choice(("", "", " % 20 + 20"))
     values["n"] = "coalesce(%s, 0) + 1" % values["n"]
-    order = ["%s.%s" % (first.alias, name) for name in origin.key]
-    if queries.chance(0.5):
-        values["q"] = queries.term_of(sources, "int").sql
-        order.append(values["q"])
-    return "SELECT %s %s ORDER BY %s" % (", ".join(values.values()), rows, ", ".join(order))
+    rows, values["q"] = queries.copied_rows(first)
+    return "SELECT %s %s" % (", ".join(values.values()), rows)
 
 
 def insert(queries, table):
@@ -73,8 +69,9 @@ def update(queries, table):
     assignment = rng.choice(assignments).replace("@", target.alias + ".")
     others = [other for other in queries.tables if other is not table]
     if others and queries.chance(0.15):  # SQLite would show such a subquery the rows that are already changed.
-        rows, _ = Queries(rng, others, []).rows(1, [target])
-        assignment = "n = (SELECT count(*) %s)" % rows
+        with queries.limited_to(others.__contains__):
+            assignment = ("n = (SELECT count(*) %s)" % queries.rows(1, [target])[0] if queries.chance(0.5) else
+                          "x = " + queries.scalar([target], 1).sql)
     elif queries.chance(0.2):
         other = queries.source(1)
         if other.relation.key == ("id",) and queries.chance(0.5):
