@@ -59,6 +59,14 @@ paths:
           in: header
           description: Rolls back a write that is still executing when the client closes the connection.
           schema: {type: string, const: "1"}
+        - name: Grizzly-Snapshot
+          in: header
+          description: >-
+            Other clusters send it so that several reads see one snapshot, which belongs to the token and lasts until
+            the requests' timeout. `+ID` reads that snapshot or creates it, `=ID` reads it, and up to 16 items `-ID`
+            release snapshots. The response's Content-Type then has the parameter `snapshot`, whose value is equal for
+            reads of one snapshot. Without that parameter, the request has read the present state.
+          schema: {type: string, pattern: "^([-+=][0-9a-fA-F]{16} *)*$"}
         - name: Grizzly-Uncounted
           in: header
           description: Keeps the request out of SHOW STATEMENTS. It is ignored without an admin's token.
@@ -1172,6 +1180,10 @@ components:
               rows: {type: integer, format: int64}
               bytes: {type: integer, format: int64}
               ms: {type: number}
+              snapshot:
+                type: boolean
+                const: false
+                description: It is present only if the rows may come from several snapshots of that cluster.
     InterruptedResponse:
       description: A streamed read that failed after some of its rows were sent. The rows are incomplete.
       type: object

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "federation/remote/releases.h"
 #include "federation/schema/schema_cache.h"
 
 enum db_err federation_create(struct federation **out, struct remote_pool *pool, struct remote_access *access,
@@ -13,8 +14,9 @@ enum db_err federation_create(struct federation **out, struct remote_pool *pool,
 
 	*out = NULL;
 	if (f != NULL)
-		*f = (struct federation){pool, access, remote_schemas_create(), strdup(dir)};
-	if (f == NULL || f->schemas == NULL || f->dir == NULL) {
+		*f = (struct federation){pool, access, remote_schemas_create(), strdup(dir),
+					 .releases = remote_releases_create(pool, access)};
+	if (f == NULL || f->schemas == NULL || f->dir == NULL || f->releases == NULL) {
 		federation_free(f);
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	}
@@ -27,6 +29,7 @@ void federation_free(struct federation *f)
 	if (f == NULL)
 		return;
 	remote_schemas_free(f->schemas);
+	remote_releases_free(f->releases);
 	free(f->dir);
 	free(f);
 }

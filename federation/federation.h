@@ -2,19 +2,22 @@
  * federation.h - what a process has for requests that run here and name tables of other nodes.
  *
  * One per process, made by gateway/frontend.c; the threads of gateway/slow_pool.c hand it to run_here() and
- * fill_here(). Immutable but for the schemas, which have a lock of their own. What may fail: memory.
+ * fill_here(). Immutable but for the schemas and the releases, which have their own locks. What may fail: memory.
  */
 #ifndef GRIZZLY_FEDERATION_FEDERATION_H
 #define GRIZZLY_FEDERATION_FEDERATION_H
 
 #include "common/client/remote_access.h"
 #include "common/client/remote_pool.h"
+#include "federation/remote/waiter.h"
 
 struct federation {
 	struct remote_pool *pool;
 	struct remote_access *access;   /* both borrowed */
 	struct remote_schemas *schemas; /* what is known of other nodes' tables */
 	char *dir;                      /* where rows go that outgrow memory */
+	struct remote_releases *releases;
+	struct remote_waiter waiter; /* its creator may set it before the first request */
 };
 
 /* dir is copied. */

@@ -136,6 +136,7 @@ static enum query_outcome begin(struct remote_prepared *p, struct run *r, const 
 	if (outcome != QUERY_ANSWERED) {
 		if (r->error->code == QUERY_SQL_ERROR)
 			doubt_schemas(q);
+		q->stale |= q->asker->must_restart;
 		*again =
 		    !q->sent && outcome == QUERY_FAILED && (q->stale || pace_runs_again(&r->c->pace, &r->c->guard));
 		if (*again)
@@ -157,6 +158,8 @@ void remote_job_init(struct remote_job *job, const struct federation *f, const s
 	job->asker = &job->own_asker;
 	job->own_asker = (struct remote_asker){.pool = f->pool,
 					       .access = f->access,
+					       .releases = f->releases,
+					       .waiter = f->waiter,
 					       .deadline_ms = limits->deadline_ms,
 					       .cancelled = limits->cancelled,
 					       .hops = fr->hops};
@@ -195,7 +198,7 @@ enum query_outcome remote_job_run(struct remote_job *job, const struct run *fres
 		if (mention_all(job->asker, job->request, fresh->error) != QUERY_OK)
 			return QUERY_FAILED;
 	}
-	for (i = 0; again && i < BEGINNINGS_MAX; i++) {
+	for (i = 0; again && i < BEGINNINGS_MAX;) {
 		struct run r = *fresh;
 
 		q->asker = job->asker;
@@ -211,6 +214,8 @@ enum query_outcome remote_job_run(struct remote_job *job, const struct run *fres
 			keep(q);
 		else
 			remote_prepared_clear(p, fresh->c);
+		if (again && !remote_asker_restart(job->asker))
+			i++;
 	}
 	return outcome;
 }

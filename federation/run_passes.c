@@ -46,7 +46,7 @@ static bool may_miss_more(const struct remote_query *q, bool whole_pass)
 
 	for (i = 0; i < q->scan_count; i++)
 		open += remote_keys_may_be_missed(q->scans[i]);
-	return open > 1 || (open == 1 && !whole_pass);
+	return open > 1 || (open == 1 && (!whole_pass || remote_asker_expects_no_more(q->asker)));
 }
 
 /* The remote side's error is the reason of whatever SQLite made of it; the statement's number stays. */

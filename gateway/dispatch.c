@@ -18,6 +18,7 @@
 #include "gateway/destinations.h"
 #include "gateway/forward/forward.h"
 #include "gateway/hrana/hrana.h"
+#include "gateway/read_kept.h"
 #include "master/replication/lease.h"
 
 #define CATALOG_READ_US 1000000 /* how often a replica of a plain cluster looks for a catalog */
@@ -66,6 +67,7 @@ static void get_facts(struct route_facts *f, const struct front_request *req, co
 	f->consistency = consistency_of(req, view);
 	f->min_lsn = query->min_lsn;
 	f->max_lag_ms = query->max_lag_ms;
+	f->names_snapshot = req->snapshot_header != NULL;
 	f->has_request_id = query->request_id != NULL;
 }
 
@@ -242,6 +244,9 @@ static void hand_over(struct front_request *req, enum route route, struct prepar
 	if (route != ROUTE_READ_HERE && route != ROUTE_PARK && route != ROUTE_WAIT_FOR_LEASE)
 		activity_enter(front_request_activity(req),
 			       route == ROUTE_WAIT_FOR_LSN ? ACTIVITY_WAITING : ACTIVITY_RUNNING);
+	if (req->snapshot_header != NULL && p->is_known && p->error.code == QUERY_OK && p->kind == QUERY_KIND_READ &&
+	    read_kept_takes(req, route))
+		return;
 	switch (route) {
 	case ROUTE_READ_HERE:
 		if (!wait_for_locks(req, req->query->claim))

@@ -8,6 +8,7 @@
 #include "common/base/log.h"
 #include "engine/query/typed_rows.h"
 #include "gateway/hrana/hrana.h"
+#include "gateway/kept_snapshots.h"
 
 void front_request_speaks(const struct front_request *req)
 {
@@ -84,6 +85,7 @@ void front_request_free(struct front_request *req)
 {
 	claimant_release(&req->claimant);
 	hrana_free(req->hrana);
+	kept_snapshot_return(req->snapshot);
 	request_plan_free(req->plan);
 	federated_request_free(req->federated);
 	query_request_free(req->query);

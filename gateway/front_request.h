@@ -75,6 +75,7 @@ struct frontend {
 	struct activities *activities;
 	struct conn_pool *conns; /* engine/transaction/conn_pool.h */
 	struct kept_cuts *cuts; /* partition/router/kept_cuts.h */
+	struct kept_snapshots *snapshots;
 	pthread_mutex_t mutex;  /* guards the lists */
 	LIST_HEAD(, front_worker) workers;
 	LIST_HEAD(, group_txn) transactions[256]; /* by the lowest byte of their random id */
@@ -206,6 +207,9 @@ struct front_request {
 	unsigned forward_breaks; /* how often the connection broke while the master had it */
 	/* partition/router/ship.c */
 	unsigned ship_tries, ship_failures;
+	/* read_kept.c */
+	const char *snapshot_header;    /* its valid value; NULL: it has none */
+	struct kept_snapshot *snapshot; /* borrowed while the worker reads it; NULL: it reads the present state */
 	/* dispatch.c */
 	bool has_awaited_ddl;
 };

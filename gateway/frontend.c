@@ -11,11 +11,13 @@
 #include "common/base/log.h"
 #include "common/store/integrity.h"
 #include "federation/federation.h"
+#include "federation/remote/releases.h"
 #include "gateway/admin.h"
 #include "gateway/destinations.h"
 #include "gateway/forward/front_fetch.h"
 #include "gateway/hrana/cancel_keys.h"
 #include "gateway/hrana/streams.h"
+#include "gateway/kept_snapshots.h"
 
 #define TICK_MS 10
 
@@ -134,6 +136,8 @@ void frontend_sweep_streams(struct frontend *f, uint64_t keep_lsn)
 	streams_sweep(f->streams, keep_lsn);
 	conn_pool_sweep(f->conns, keep_lsn, clock_mono_ms());
 	kept_cuts_sweep(f->cuts, keep_lsn);
+	kept_snapshots_sweep(f->snapshots, keep_lsn, clock_mono_ms());
+	remote_releases_send_overdue(f->federation->releases);
 }
 
 void frontend_disconnect_slow_clients(struct frontend *f, uint64_t keep_lsn)
@@ -157,12 +161,15 @@ void frontend_collect_timings(struct frontend *f, struct timings *sum)
 void frontend_get_counters(struct frontend *f, struct frontend_counters *out)
 {
 	const struct conn_pool_counters conns = conn_pool_get_counters(f->conns);
+	const struct kept_snapshot_counters snapshots = kept_snapshots_get_counters(f->snapshots);
 	struct mover_status mover;
 	struct front_worker *w;
 
 	mover_get_status(f->mover, &mover);
 	*out = (struct frontend_counters){.streams = streams_count(f->streams),
 					  .kept_conns = conns.kept,
+					  .kept_snapshots = snapshots.kept,
+					  .refused_snapshots = snapshots.refused,
 					  .replays = conns.replays,
 					  .evictions = conns.evictions,
 					  .claims = claims_get_counters(f->claims),
@@ -316,6 +323,8 @@ static enum db_err start_threads(struct frontend *f, struct errmsg *em)
 		err = slow_pool_create(&f->federated_pool, f, config->query.slow_threads, config->query.slow_queue_max,
 				       em);
 	if (err == DB_OK)
+		f->federation->waiter = (struct remote_waiter){slow_pool_set_waiting, f->federated_pool};
+	if (err == DB_OK)
 		err = mover_create(&f->mover, f, em);
 	if (err == DB_OK)
 		err = collector_create(&f->collector, f, em);
@@ -341,10 +350,11 @@ enum db_err frontend_create(struct frontend **out, const struct frontend_options
 	f->streams = f->conns != NULL && f->claims != NULL ? streams_create(&f->options, f->conns, f->claims) : NULL;
 	f->claimants = group_claimants_create(f->claims, &f->options.role);
 	f->cuts = kept_cuts_create(options->store);
+	f->snapshots = kept_snapshots_create(options->store, shared_cut_free);
 	f->activities = activities_create(options->config->http.workers);
 	f->cancel_keys = cancel_keys_create();
 	err = f->streams != NULL && f->cuts != NULL && f->activities != NULL && f->cancel_keys != NULL &&
-		      f->claimants != NULL
+		      f->claimants != NULL && f->snapshots != NULL
 		  ? start_threads(f, em)
 		  : errmsg_set(em, DB_NOMEM, "out of memory");
 	if (err != DB_OK) {
@@ -359,6 +369,7 @@ void frontend_stop(struct frontend *f)
 {
 	if (f == NULL)
 		return;
+	kept_snapshots_sweep(f->snapshots, 0, UINT64_MAX); /* while the other partitions can still be told */
 	atomic_store(&f->stopping, true);
 	frontend_on_role_change(f);
 }
@@ -390,6 +401,7 @@ void frontend_free(struct frontend *f)
 	group_claimants_free(f->claimants);
 	claims_free(f->claims);
 	conn_pool_free(f->conns);
+	kept_snapshots_free(f->snapshots);
 	kept_cuts_free(f->cuts);
 	mover_free(f->mover);
 	collector_free(f->collector);

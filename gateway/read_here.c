@@ -5,9 +5,27 @@
  * yet, and begins anew on a slow-query thread.
  */
 #include "common/base/clock.h"
+#include "engine/query/conn.h"
 #include "gateway/destinations.h"
+#include "gateway/read_kept.h"
 
 #define ANSWER_BYTES_MAX ((size_t)256 << 10)
+
+static enum query_outcome run_read(const struct front_request *req, const struct query_read_limits *limits,
+				   struct query_error *error)
+{
+	struct front_worker *w = req->worker;
+	enum query_outcome outcome;
+
+	if (req->snapshot == NULL)
+		return query_read(w->conn, req->query, limits, NULL, req->started_us, &w->answer, error);
+	store_read_at(w->conn->db, &req->snapshot->hold);
+	outcome = query_read(w->conn, req->query, limits, NULL, req->started_us, &w->answer, error);
+	store_read_at(w->conn->db, NULL);
+	if (outcome == QUERY_FAILED)
+		read_kept_explain(error);
+	return outcome;
+}
 
 void read_here(struct front_request *req)
 {
@@ -20,22 +38,29 @@ void read_here(struct front_request *req)
 						 .result_bytes_max = config->query.result_bytes_max};
 	struct query_error error = {.statement = -1};
 	uint64_t began_us = clock_mono_us();
+	const uint32_t tag = req->snapshot != NULL ? req->snapshot->tag : 0;
+	char type[SNAPSHOT_TYPE_SIZE];
 
 	buf_clear(&w->answer);
-	switch (query_read(w->conn, req->query, &limits, NULL, req->started_us, &w->answer, &error)) {
+	switch (run_read(req, &limits, &error)) {
 	case QUERY_ANSWERED:
 		front_count(&w->counts.reads_here);
 		req->query->activity->ended_us = clock_mono_us();
 		timings_add(&w->timings, TIMING_READ_EXECUTE, req->query->activity->ended_us - began_us);
-		http_reply(req->http, 200, front_content_type(req->query), &w->answer);
+		http_reply(req->http, 200, snapshot_tag_format(type, front_content_type(req->query), tag), &w->answer);
 		timings_add(&w->timings, TIMING_READ_PARSE, req->parsed_us - req->started_us);
 		front_request_note(req, TIMING_READ_WHOLE);
 		front_request_free(req);
 		break;
 	case QUERY_OVER_BUDGET:
-		read_slowly(req);
+		if (req->snapshot != NULL)
+			read_kept_slowly(req);
+		else
+			read_slowly(req);
 		break;
 	case QUERY_WRITES:
+		kept_snapshot_return(req->snapshot);
+		req->snapshot = NULL;
 		front_request_dispatch_write(req);
 		break;
 	default:

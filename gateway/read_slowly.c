@@ -2,6 +2,7 @@
  * read_slowly.c - reads that would hold up an HTTP worker: long ones, and those that ask other clusters. A slow-query
  * thread takes over request and client (slow_pool.h), and the request is no longer the gateway's.
  */
+#include "federation/remote/snapshot_header.h"
 #include "gateway/destinations.h"
 
 /* The pool has freed the request, so it is parsed again. Its deadline still counts from its arrival. */
@@ -21,8 +22,11 @@ void read_slowly_with(struct front_request *req, struct slow_reader *reader)
 	struct slow_pool *pool = asks_others ? w->frontend->federated_pool : w->frontend->slow_pool;
 	struct query_error error = {.statement = -1};
 	struct http_stream *stream;
+	char tagged[SNAPSHOT_TYPE_SIZE];
+	const char *type =
+	    snapshot_tag_format(tagged, front_content_type(req->query), reader != NULL ? reader->snapshot_tag : 0);
 
-	if (http_stream_create(&stream, req->http, 200, front_content_type(req->query)) != DB_OK) {
+	if (http_stream_create(&stream, req->http, 200, type) != DB_OK) {
 		front_request_fail(req, QUERY_INTERNAL, "out of memory");
 		goto free_reader;
 	}

@@ -12,6 +12,7 @@
 #include "engine/query/typed_rows.h"
 #include "gateway/front_request.h"
 #include "gateway/parsed_size.h"
+#include "gateway/read_kept.h"
 #include "gateway/rights.h"
 #include "gateway/script_body.h"
 
@@ -125,6 +126,7 @@ static void start(struct http_request *http, struct query_request *query)
 		return;
 	}
 	if (look_at_text(req, &error) != QUERY_OK || read_counters(req, &error) != QUERY_OK ||
+	    read_kept_receive(req, &error) != QUERY_OK ||
 	    (query->as_of[0] != '\0' && check_as_of(req, &error) != QUERY_OK)) {
 		front_request_fail_with(req, &error);
 		return;

@@ -111,6 +111,9 @@ enum route route_of(const struct route_facts *f)
 		return f->is_master ? ROUTE_CANCEL : to_master(f);
 	if (f->kind == REQUEST_SHOW_REPLICAS || f->kind == REQUEST_CHANGE_REPLICAS)
 		return f->is_master ? ROUTE_SUPERVISOR : to_master(f);
+	/* Any node could keep a group snapshot, but behind a balancer only the master sees all of its requests. */
+	if (f->names_snapshot && !f->is_master && !f->is_forwarded && f->knows_master && !may_read_on_replica(f))
+		return ROUTE_MASTER;
 	/* Other partitions serve their keys whatever becomes of this one's master. A request is only passed on to a newer
 	 * catalog, so it cannot circle. */
 	if (f->lacks_catalog)

@@ -64,6 +64,7 @@ struct route_facts {
 	uint64_t min_lsn;
 	uint64_t max_lag_ms;
 	unsigned hops;       /* clusters that have passed it on */
+	bool names_snapshot; /* it reads or releases a kept one */
 	bool has_request_id; /* a write that was done before has a receipt */
 	bool is_forwarded;   /* by a node of this cluster that took this one for the master */
 	/* This node. */

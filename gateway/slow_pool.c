@@ -135,7 +135,7 @@ static void run_thread(void *arg)
 
 static unsigned threads_max(const struct slow_pool *p)
 {
-	return p->slots.long_max + SLOTS_SHORT + SLOTS_PAUSED_MAX + SLOTS_BLOCKED_MAX;
+	return p->slots.long_max + SLOTS_SHORT + SLOTS_PAUSED_MAX + SLOTS_BLOCKED_MAX + SLOTS_WAITING_MAX;
 }
 
 /* Mutex held. */

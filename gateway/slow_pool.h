@@ -46,6 +46,7 @@ struct slow_reader {
 	enum query_outcome (*read)(struct slow_reader *r, const struct slow_read *job);
 	void (*free)(struct slow_reader *r); /* any thread, after the response; also if read() was never called */
 	bool asks_others;                    /* so it is never broken off and begun again */
+	uint32_t snapshot_tag;               /* of the kept snapshot that it reads; 0: none */
 };
 
 /* Runs request (of kind READ) and answers through stream. federated: its references to other nodes' tables, NULL: it
@@ -88,6 +89,9 @@ void slow_pool_stop_fills(struct slow_pool *p);
 bool slow_pool_has_jobs(struct slow_pool *p);
 void slow_pool_expire(struct slow_pool *p);
 unsigned slow_pool_count_jobs(struct slow_pool *p); /* that wait or run; any thread */
+/* For struct remote_waiter: the calling thread has no slot while it waits for another cluster. It does nothing on a
+ * thread of another pool. */
+void slow_pool_set_waiting(void *pool, bool is_waiting);
 /* Disconnects the clients for which a read waits with a snapshot before keep_lsn. Any thread. */
 void slow_pool_disconnect_before(struct slow_pool *p, uint64_t keep_lsn);
 

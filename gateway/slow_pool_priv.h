@@ -37,7 +37,7 @@ struct slow_job {
 
 STAILQ_HEAD(job_queue, slow_job);
 
-enum slow_state { SLOW_ABSENT, SLOW_IDLE, SLOW_RUNNING, SLOW_PAUSED, SLOW_BLOCKED };
+enum slow_state { SLOW_ABSENT, SLOW_IDLE, SLOW_RUNNING, SLOW_PAUSED, SLOW_BLOCKED, SLOW_WAITING };
 
 struct slow_thread {
 	struct slow_pool *pool;

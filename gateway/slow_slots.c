@@ -39,10 +39,15 @@ bool slots_admit_blocked(const struct slow_slots *s, size_t bytes)
 	return s->blocked < SLOTS_BLOCKED_MAX && has_memory_for(s, bytes);
 }
 
+bool slots_admit_waiting(const struct slow_slots *s, size_t bytes)
+{
+	return s->waiting < SLOTS_WAITING_MAX && has_memory_for(s, bytes);
+}
+
 unsigned slots_threads_needed(const struct slow_slots *s)
 {
 	/* Reads whose clients have caught up can exceed the long slots. */
-	return MAX(s->long_max, s->long_running) + SLOTS_SHORT + s->paused + s->blocked;
+	return MAX(s->long_max, s->long_running) + SLOTS_SHORT + s->paused + s->blocked + s->waiting;
 }
 
 bool slots_client_is_slow(uint64_t sent_bytes, uint64_t blocked_us)

@@ -22,6 +22,8 @@ static unsigned *counter_of(struct slow_thread *t)
 
 	if (t->state == SLOW_RUNNING)
 		return t->is_long ? &s->long_running : &s->short_running;
+	if (t->state == SLOW_WAITING)
+		return &s->waiting;
 	assert(t->state == SLOW_PAUSED || t->state == SLOW_BLOCKED);
 	return t->state == SLOW_PAUSED ? &s->paused : &s->blocked;
 }
@@ -147,6 +149,32 @@ bool slow_turns_must_break_off(void *thread)
 		end_turn(t);
 	}
 	return t->is_broken_off;
+}
+
+/* ---- other clusters */
+
+/* Mutex held. */
+static struct slow_thread *find_own_thread(struct slow_pool *p)
+{
+	for (struct slow_thread *t = p->threads; t < p->threads + p->thread_count; t++)
+		if (t->state != SLOW_ABSENT && pthread_equal(t->thread.id, pthread_self()))
+			return t;
+	return NULL;
+}
+
+/* The read continues even if no slot is free, because the reads in the slots may need its connections. */
+void slow_pool_set_waiting(void *pool, bool is_waiting)
+{
+	struct slow_pool *p = pool;
+	struct slow_thread *t;
+
+	pthread_mutex_lock(&p->mutex);
+	t = find_own_thread(p);
+	if (t != NULL && !is_waiting)
+		slow_turns_enter(t, SLOW_RUNNING, t->is_long);
+	else if (t != NULL && slots_admit_waiting(&p->slots, memory_meter_reserved()) && slow_pool_reserve_thread(p))
+		suspend(t, SLOW_WAITING);
+	pthread_mutex_unlock(&p->mutex);
 }
 
 /* ---- clients */

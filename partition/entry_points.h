@@ -13,7 +13,9 @@
 #include "gateway/admin.h"
 #include "gateway/front_request.h"
 
+struct cut;
 struct hrana;
+struct slow_read;
 struct stream_run;
 struct stream_txn;
 
@@ -82,6 +84,9 @@ void read_at_cut(struct front_request *req);
 void frontend_on_backup_cut(void *arg, struct http_request *http);
 /* cut_step.c: this master answers a step `clock`, `cut` or `read`. */
 void cut_step(struct front_request *req);
+/* shared_cut.c: reads at *shared, which it takes first if it is NULL. Several federated threads may do so at once. */
+enum query_outcome shared_cut_read(struct frontend *f, struct cut *_Atomic *shared, const struct slow_read *job);
+void shared_cut_free(struct cut *cut); /* any thread, after the last read */
 
 /* ---- transaction/ */
 

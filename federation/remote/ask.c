@@ -17,11 +17,15 @@
 #include "common/base/clock.h"
 #include "common/client/retry.h"
 #include "federation/plan/ship_request.h"
+#include "federation/remote/releases.h"
 
 #define RETRY_MS       10 /* before a partition is asked again */
 #define CANCEL_LOOK_US 20000
 #define IN_ORDER_MS    20000 /* a node gives up on a reader that takes nothing for 30 s */
 #define PIECE_BYTES    ((size_t)32 << 10)
+#define BRIEF_WAIT_US  3000 /* A statement that waits no longer in all is not worth another thread. */
+#define FAILOVER_MS    50   /* between the tries that wait for another cluster's failover */
+#define BREAKS_MAX     4    /* The statement itself may be the reason why the responses break off. */
 
 /* The request to one node. */
 struct source {
@@ -36,6 +40,8 @@ struct source {
 	bool handed_out; /* an event was */
 	bool under_way;
 	unsigned tries;
+	bool names_snapshot;
+	uint32_t snapshot_tag; /* of the response */
 	char name[FEDERATED_NAME_MAX];
 };
 
@@ -44,6 +50,7 @@ struct remote_ask {
 	struct remote_taker taker;
 	struct remote_asker *asker;
 	struct remote_group group;
+	const bool *is_sent; /* of remote_rows_use; NULL: it does not read the statement's snapshot */
 	struct buf statements;
 	size_t count, under_way; /* of sources */
 	size_t current;          /* the only source whose reader may have bytes left to read */
@@ -94,10 +101,37 @@ void remote_asker_init(struct remote_asker *a)
 	pthread_cond_init(&a->changed, NULL);
 }
 
+bool remote_asker_restart(struct remote_asker *a)
+{
+	const bool was_needed = a->must_restart;
+	struct remote_tally *t;
+
+	STAILQ_FOREACH(t, &a->tallies, link) {
+		if (t->snapshot.needs_release)
+			remote_releases_add(a->releases, (struct release_route){t->address, t->is_stale},
+					    a->snapshot_id);
+		snapshot_use_restart(&t->snapshot);
+	}
+	a->snapshot_id = 0;
+	a->must_restart = false;
+	return was_needed;
+}
+
+bool remote_asker_expects_no_more(const struct remote_asker *a)
+{
+	const struct remote_tally *t;
+
+	STAILQ_FOREACH(t, &a->tallies, link)
+		if (t->snapshot.mode == SNAPSHOT_SINGLE)
+			return true;
+	return false;
+}
+
 void remote_asker_fini(struct remote_asker *a)
 {
 	struct remote_tally *t;
 
+	remote_asker_restart(a);
 	pthread_cond_destroy(&a->changed);
 	pthread_mutex_destroy(&a->mutex);
 	while ((t = STAILQ_FIRST(&a->tallies)) != NULL) {
@@ -121,6 +155,8 @@ void remote_tally_put(const struct remote_tally *t, const char *address, struct 
 	put_number(out, ",\"bytes\":", t->bytes);
 	put_number(out, ",\"ms\":", t->us / 1000);
 	put_number(out, t->us % 1000 < 10 ? ".00" : t->us % 1000 < 100 ? ".0" : ".", t->us % 1000);
+	if (t->snapshot.is_mixed)
+		buf_puts(out, ",\"snapshot\":false");
 	buf_puts(out, "}");
 }
 
@@ -203,6 +239,50 @@ static void fail_refused(struct source *s, struct query_error *error, const stru
 	}
 }
 
+/* ---- the snapshot */
+
+/* A statement that would run out of time after a restart had better go on with several snapshots. */
+static bool may_restart(const struct remote_asker *a, const bool *is_sent)
+{
+	const uint64_t now_ms = clock_mono_ms();
+
+	return !*is_sent && now_ms + (now_ms - a->began_ms) < a->deadline_ms;
+}
+
+static enum query_code fail_for_restart(struct remote_asker *a, const char *name, struct query_error *error)
+{
+	a->must_restart = true;
+	return query_error_set(error, QUERY_REMOTE_ERROR, "%s: that node does not have the statement's snapshot", name);
+}
+
+static void put_snapshot_header(struct source *s, char line[SNAPSHOT_HEADER_SIZE])
+{
+	const struct remote_asker *a = s->ask->asker;
+	struct remote_tally *t = s->tally;
+	struct snapshot_header header = {0};
+
+	t->is_stale = a->request->consistency == QUERY_STALE;
+	s->names_snapshot = s->ask->is_sent != NULL && snapshot_use_is_named(&t->snapshot);
+	if (s->names_snapshot) {
+		header.id = a->snapshot_id;
+		header.creates = t->snapshot.mode == SNAPSHOT_CREATING;
+	}
+	remote_releases_take(a->releases, (struct release_route){t->address, t->is_stale}, &header);
+	snapshot_header_format(line, &header);
+}
+
+/* Before the first result of a response is handed out. */
+static enum query_code check_snapshot(struct source *s, struct query_error *error)
+{
+	const struct remote_ask *ask = s->ask;
+	const uint32_t tag = s->names_snapshot ? s->snapshot_tag : 0;
+
+	if (ask->is_sent == NULL ||
+	    snapshot_use_response(&s->tally->snapshot, tag, may_restart(ask->asker, ask->is_sent)))
+		return QUERY_OK;
+	return fail_for_restart(ask->asker, s->name, error);
+}
+
 /* ---- asking */
 
 void remote_put_statement(struct buf *out, const struct query_statement *s)
@@ -270,12 +350,17 @@ static enum db_err start_fetch(struct source *s, const char *token, struct errms
 					 .level = a->hops,
 					 .notify = on_change,
 					 .notify_arg = a};
-	char activity[ACTIVITY_HEADER_SIZE];
+	char activity[ACTIVITY_HEADER_SIZE], snapshot[SNAPSHOT_HEADER_SIZE];
+	const char *const headers[] = {snapshot, NULL};
 	struct buf body = {0};
 	enum db_err err;
 
 	if (s->at.partition != 0 && a->request != NULL)
 		request.activity = activity_put_header(a->request->activity, true, activity);
+	if (s->at.partition == 0) {
+		put_snapshot_header(s, snapshot);
+		request.headers = headers;
+	}
 	put_body(&body, s, remote_request_timeout_ms(a->deadline_ms, clock_mono_ms()));
 	request.body = body.data;
 	request.body_len = body.len;
@@ -389,16 +474,41 @@ static enum query_code start_all(struct remote_ask **out, struct remote_ask *ask
 	return code;
 }
 
-enum query_code remote_ask_start(struct remote_ask **out, struct remote_asker *a, const char *address, const char *name,
-				 const struct buf *statements, struct remote_taker taker, struct query_error *error)
+static enum query_code ask_cluster(struct remote_ask **out, struct remote_asker *a, const char *address,
+				   const char *name, const struct buf *statements, struct remote_rows_use use,
+				   struct query_error *error)
 {
-	struct remote_ask *ask = create_ask(a, 1, statements, taker);
+	struct remote_ask *ask = create_ask(a, 1, statements, use.taker);
 
 	if (ask != NULL) {
+		ask->is_sent = use.is_sent;
 		snprintf(ask->sources[0].at.address, sizeof(ask->sources[0].at.address), "%s", address);
 		snprintf(ask->sources[0].name, sizeof(ask->sources[0].name), "%s", name);
 	}
 	return start_all(out, ask, error);
+}
+
+enum query_code remote_ask_start(struct remote_ask **out, struct remote_asker *a, const char *address, const char *name,
+				 const struct buf *statements, struct remote_taker taker, struct query_error *error)
+{
+	return ask_cluster(out, a, address, name, statements, (struct remote_rows_use){.taker = taker}, error);
+}
+
+enum query_code remote_ask_rows(struct remote_ask **out, struct remote_asker *a, const char *address, const char *name,
+				const struct buf *statements, struct remote_rows_use use, struct query_error *error)
+{
+	struct remote_tally *t = find_tally(a, address, 0);
+
+	*out = NULL;
+	if (t == NULL)
+		return query_error_set(error, QUERY_INTERNAL, "out of memory");
+	while (a->snapshot_id == 0) {
+		sqlite3_randomness(sizeof(a->snapshot_id), &a->snapshot_id);
+		a->began_ms = clock_mono_ms();
+	}
+	if (!snapshot_use_request(&t->snapshot, use.is_single, may_restart(a, use.is_sent)))
+		return fail_for_restart(a, name, error);
+	return ask_cluster(out, a, address, name, statements, use, error);
 }
 
 enum query_code remote_ask_partitions(struct remote_ask **out, struct remote_asker *a, const struct remote_group *group,
@@ -472,17 +582,61 @@ static bool may_try_again(struct source *s, enum db_err err)
 	return retry_is_due(&try);
 }
 
-/* The fetch broke. QUERY_OK: it is asked again. */
-static enum query_code broken(struct source *s, enum db_err err, const struct errmsg *em, struct query_error *error)
+static void retry_after(struct source *s, uint64_t pause_ms)
 {
-	if (!may_try_again(s, err))
-		return fail_transport(s, error, err, em);
+	assert(!s->handed_out);
 	remote_fetch_free(s->fetch);
 	s->fetch = NULL;
 	rows_reader_free(s->reader);
 	s->reader = NULL;
-	s->retry_ms = clock_mono_ms() + RETRY_MS;
-	return s->at.partition != 0 ? QUERY_OK : start(s, error);
+	s->retry_ms = clock_mono_ms() + pause_ms;
+}
+
+/* Another cluster may have lost its master. If its response breaks off, the statement restarts, and its requests are
+ * then repeated until the deadline. True: this one is. */
+static bool follow_failover(struct source *s)
+{
+	struct remote_asker *a = s->ask->asker;
+
+	if (s->at.partition != 0 || clock_mono_ms() + 2 * FAILOVER_MS >= a->deadline_ms)
+		return false;
+	if (s->handed_out) {
+		a->must_restart |= ++s->tally->breaks <= BREAKS_MAX;
+		return false;
+	}
+	if (s->tally->breaks == 0)
+		return false;
+	retry_after(s, FAILOVER_MS);
+	return true;
+}
+
+/* The fetch broke. QUERY_OK: it is asked again. */
+static enum query_code broken(struct source *s, enum db_err err, const struct errmsg *em, struct query_error *error)
+{
+	if (may_try_again(s, err)) {
+		retry_after(s, RETRY_MS);
+		return s->at.partition != 0 ? QUERY_OK : start(s, error);
+	}
+	if (err != DB_TIMEOUT && err != DB_NOMEM && follow_failover(s))
+		return QUERY_OK;
+	return fail_transport(s, error, err, em);
+}
+
+/* The node has responded with an error. True: it is asked again. */
+static bool retries_refusal(struct source *s, const struct query_error *theirs)
+{
+	struct remote_asker *a = s->ask->asker;
+
+	if (s->names_snapshot && theirs->reason == QUERY_REASON_CUT_GONE && !s->handed_out) {
+		if (!snapshot_use_loss(&s->tally->snapshot, may_restart(a, s->ask->is_sent))) {
+			a->must_restart = true;
+			return false;
+		}
+		retry_after(s, 0);
+		return true;
+	}
+	/* A replica or a group reports the loss of a master so. */
+	return (theirs->code == QUERY_NO_MASTER || theirs->code == QUERY_REMOTE_ERROR) && follow_failover(s);
 }
 
 /* The answer's head. DB_BUSY: it is not there. Any other error is the fetch's. */
@@ -510,6 +664,7 @@ static enum db_err take_head(struct source *s, struct errmsg *em, enum query_cod
 		s->fetch = NULL;
 		return DB_OK;
 	}
+	s->snapshot_tag = snapshot_tag_parse(content_type);
 	err = rows_reader_create(&s->reader, status, content_type, NULL, em);
 	if (err == DB_OK || err == DB_NOMEM)
 		return err;
@@ -541,13 +696,20 @@ static enum db_err take_piece(struct source *s, struct errmsg *em)
 /* Until something comes for any request, or a moment has passed. */
 static void wait_a_moment(struct remote_asker *a)
 {
-	uint64_t until_us = clock_mono_us() + CANCEL_LOOK_US;
+	const bool is_brief = a->waiter.set_waiting != NULL && a->waited_us < BRIEF_WAIT_US;
+	const bool gives_way = a->waiter.set_waiting != NULL && !is_brief;
+	const uint64_t began_us = clock_mono_us(), until_us = began_us + (is_brief ? BRIEF_WAIT_US : CANCEL_LOOK_US);
 
+	if (gives_way)
+		a->waiter.set_waiting(a->waiter.arg, true);
 	pthread_mutex_lock(&a->mutex);
 	while (!a->woken && clock_wait(&a->changed, &a->mutex, until_us))
 		;
 	a->woken = false;
 	pthread_mutex_unlock(&a->mutex);
+	if (gives_way)
+		a->waiter.set_waiting(a->waiter.arg, false);
+	a->waited_us += clock_mono_us() - began_us;
 }
 
 /* Has what came for the other requests taken. Returns what remote_taker.take() does. */
@@ -646,11 +808,15 @@ enum remote_event remote_ask_next(struct remote_ask *ask, bool wait, struct quer
 				return REMOTE_BUSY;
 			break;
 		case ROWS_RESULT:
+			if (!s->handed_out && check_snapshot(s, error) != QUERY_OK)
+				return failed(ask);
 			s->handed_out = true;
 			return REMOTE_RESULT;
 		case ROWS_ROW:
 			return REMOTE_ROW;
 		case ROWS_REFUSED:
+			if (retries_refusal(s, &theirs))
+				break;
 			fail_refused(s, error, &theirs);
 			if (refused != NULL)
 				*refused = theirs.code;

@@ -6,6 +6,9 @@
  * node was asked. On the query's thread, which blocks for the answers; several requests may be under way meanwhile. A
  * read whose connection breaks before a first row came is asked again a few times.
  *
+ * The rows of another cluster come from one snapshot (snapshot_use.h). If that is lost, or a response breaks off, the
+ * request fails and sets must_restart. An asker may move between threads while no request is under way.
+ *
  * Every failure is a query error whose message begins with "host:port@table: ": REMOTE_ERROR for all that is wrong with
  * the other node, FORBIDDEN for an address that may not be asked, TIMEOUT when the client has gone, INTERNAL for
  * memory. For a partition it begins with "partition N: ". But a partition's SQL_ERROR, TOO_LARGE and CONFLICT are
@@ -23,6 +26,8 @@
 #include "common/partition/catalog.h"
 #include "engine/rows/rows_reader.h"
 #include "federation/plan/federated_text.h"
+#include "federation/remote/snapshot_use.h"
+#include "federation/remote/waiter.h"
 
 /* What one node was asked in the course of a query. */
 struct remote_tally {
@@ -33,6 +38,10 @@ struct remote_tally {
 	unsigned partition; /* 0: the node is not asked as a partition */
 	bool is_own;        /* this node's partition, which "remote" omits */
 	char address[FEDERATED_ADDRESS_MAX];
+	/* The rest is for another cluster. */
+	struct snapshot_use snapshot;
+	bool is_stale;   /* the consistency of its requests */
+	unsigned breaks; /* responses that broke off */
 };
 
 /* Appends one element of "remote". */
@@ -57,12 +66,24 @@ struct remote_asker {
 	pthread_mutex_t mutex; /* guards woken */
 	pthread_cond_t changed;
 	bool woken; /* something came for one of the requests */
+	/* The caller sets these two only if it asks other clusters. */
+	struct remote_releases *releases;
+	struct remote_waiter waiter;
+	uint64_t waited_us;
+	uint64_t snapshot_id; /* for all addresses, so that two names of a cluster share a snapshot; 0: none yet */
+	uint64_t began_ms;    /* of the first request for rows since the last restart */
+	bool must_restart;    /* a request has failed, but the statement may succeed after remote_asker_restart() */
 };
 
 /* The rest of *a is set by the caller. */
 void remote_asker_init(struct remote_asker *a);
-/* Frees the tallies; no request is under way any more. */
+/* Frees the tallies and releases the snapshots, without blocking. No request is under way any more. Any thread. */
 void remote_asker_fini(struct remote_asker *a);
+/* Releases the snapshots likewise, when the statement has dropped all its remote rows to begin again. Returns and clears
+ * must_restart. The asker limits such restarts itself, so the caller does not count them. */
+bool remote_asker_restart(struct remote_asker *a);
+/* Whether another request for rows would need a restart, because no snapshot was kept for the first. */
+bool remote_asker_expects_no_more(const struct remote_asker *a);
 /* Appends ,"remote":[…]. */
 void remote_asker_put(const struct remote_asker *a, struct buf *out);
 /* Makes room for the address, so that it is listed in this place. False: no memory. */
@@ -86,6 +107,16 @@ void remote_put_sql(struct buf *out, const char *format, ...); /* the format is 
  * QUERY_OK: *out is the caller's; nothing has come yet. */
 enum query_code remote_ask_start(struct remote_ask **out, struct remote_asker *a, const char *address, const char *name,
 				 const struct buf *statements, struct remote_taker taker, struct query_error *error);
+
+struct remote_rows_use {
+	struct remote_taker taker;
+	bool is_single;      /* the statement will probably need no other request for rows */
+	const bool *is_sent; /* the client has a part of the result, so the statement cannot restart */
+};
+
+/* The same for rows that the statement uses, which must come from its snapshot of that cluster. */
+enum query_code remote_ask_rows(struct remote_ask **out, struct remote_asker *a, const char *address, const char *name,
+				const struct buf *statements, struct remote_rows_use use, struct query_error *error);
 
 /* How the partitions of a group are asked. */
 struct remote_group {

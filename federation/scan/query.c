@@ -7,6 +7,7 @@ enum query_code remote_query_fail(struct remote_query *q, const struct query_err
 		q->error = *error;
 		q->error.statement = -1;
 	}
+	q->stale |= q->asker != NULL && q->asker->must_restart;
 	return q->error.code;
 }
 

@@ -49,6 +49,7 @@ struct remote_query {
 	bool has_keyed; /* a statement has a keyed scan: everything is kept, for there may be more passes */
 	int roots[64];  /* the root pages of this node's tables and indexes that the statements read */
 	size_t root_count;
+	size_t scan_uses; /* the places in the statements that begin a scan */
 	/* scan_keys.c, in a pass: */
 	bool missed; /* it is a collecting one */
 	bool abort;  /* it need not go on: it would only collect what is fetched anyway */

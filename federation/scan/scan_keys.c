@@ -245,8 +245,8 @@ static enum query_code start_request(struct key_request *r)
 			remote_table_add_owners(scan->table, &scan->shape, arguments, &owners);
 		}
 		remote_sql_put_keys(&statements, &scan->shape, values, r->count);
-		code = remote_table_ask(scan->table, owners, &statements, (struct remote_taker){take_meanwhile, r},
-					&r->ask);
+		code = remote_table_ask(scan->table, owners, &statements, r->count == scan->keys->count,
+					(struct remote_taker){take_meanwhile, r}, &r->ask);
 	}
 	free(values);
 	free(arguments);

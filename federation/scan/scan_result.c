@@ -144,6 +144,7 @@ struct remote_result *remote_result_start(struct remote_scan *scan, const struct
 		remote_query_no_memory(scan->query);
 	else
 		remote_table_ask(table, owners, table->statement.len > 0 ? &table->statement : &statements,
+				 !scan->in_loop || scan->shape.condition_count == 0,
 				 (struct remote_taker){take_meanwhile, r}, &r->ask);
 	buf_fini(&statements);
 	if (r->ask == NULL) {

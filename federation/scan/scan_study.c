@@ -102,6 +102,7 @@ static void judge(struct remote_query *q, const struct program *p)
 		in_loop = is_in_loop(p, i);
 		scan->in_loop = scan->chosen ? scan->in_loop || in_loop : in_loop;
 		scan->chosen = true;
+		q->scan_uses++;
 		q->has_keyed = q->has_keyed || (scan->in_loop && scan->keyed);
 	}
 }
@@ -194,6 +195,7 @@ enum query_code remote_study(struct remote_query *q, struct query_conn *c, const
 		q->scans[i]->in_loop = true;
 	}
 	q->has_keyed = false;
+	q->scan_uses = 0;
 	statement_cache_clear(c->cache); /* so that SQLite asks again how to scan each table */
 	for (i = 0; i < request->statement_count && code == QUERY_OK; i++) {
 		if (script_walk_begin(&walk, c->cache, request->statements[i].sql, request->statements[i].sql_len) !=

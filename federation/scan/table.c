@@ -139,14 +139,17 @@ void remote_table_add_owners(const struct remote_table *table, const struct remo
 }
 
 enum query_code remote_table_ask(struct remote_table *table, struct partition_set owners, const struct buf *statements,
-				 struct remote_taker taker, struct remote_ask **ask)
+				 bool is_single, struct remote_taker taker, struct remote_ask **ask)
 {
 	struct query_error error = {.statement = -1};
 	struct remote_query *q = table->query;
 	enum query_code code;
 
 	if (q->group == NULL) {
-		code = remote_ask_start(ask, q->asker, table->address, table->name, statements, taker, &error);
+		/* Scans of other addresses count too, because those may be names of the same cluster. */
+		const struct remote_rows_use use = {taker, is_single && q->scan_uses == 1, &q->sent};
+
+		code = remote_ask_rows(ask, q->asker, table->address, table->name, statements, use, &error);
 	} else {
 		if (partition_set_count(owners) == 0) /* no row matters, so any partition may answer */
 			owners = partition_set_of(partition_set_next(table->partitions, 0));

@@ -50,9 +50,10 @@ enum query_code remote_tables_confirm(struct remote_query *q);
  * Outside a group it adds none. */
 void remote_table_add_owners(const struct remote_table *table, const struct remote_shape *shape,
 			     const struct remote_argument *arguments, struct partition_set *owners);
-/* Sends the statements of a scan (scan_sql.h); in a group, to the owners. */
+/* Sends the statements of a scan (scan_sql.h); in a group, to the owners. is_single: the scan will probably need no
+ * other request. */
 enum query_code remote_table_ask(struct remote_table *table, struct partition_set owners, const struct buf *statements,
-				 struct remote_taker taker, struct remote_ask **ask);
+				 bool is_single, struct remote_taker taker, struct remote_ask **ask);
 /* The next row of the answer, whose rows have so many columns; what stands before them is checked on the way. wait:
  * blocks. QUERY_OK with *values NULL: nothing has come, or all has, and then *ask is freed and NULL. */
 enum query_code remote_table_next_row(struct remote_table *table, struct remote_ask **ask, size_t columns, bool wait,

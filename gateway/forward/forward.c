@@ -30,6 +30,7 @@
 #include "gateway/forward/forward.h"
 #include "gateway/forward/front_fetch.h"
 #include "gateway/hrana/hrana.h"
+#include "gateway/read_kept.h"
 #include "gateway/script_body.h"
 
 #define WHOLE_BYTES_MAX ((size_t)64 << 10) /* an answer up to this goes back in one piece */
@@ -379,9 +380,10 @@ enum db_err forward_send(struct forward *f, const char *token, struct errmsg *em
 	struct activity *activity = front_request_activity(req);
 	const bool drops_baton = req->hrana != NULL && req->hrana->drops_baton;
 	char key[KEY_HEADER_SIZE], cancel_key[KEY_HEADER_SIZE], client[AUDIT_BY_MAX];
-	char counters[COUNTER_VALUES_HEADER_SIZE];
+	char counters[COUNTER_VALUES_HEADER_SIZE], snapshot[SNAPSHOT_HEADER_SIZE];
 	const char *const headers[] = {wait, put_key_header(req, key), put_cancel_key_header(req, cancel_key),
 				       counters_header(req), put_counter_values_header(req, counters),
+				       to_master ? read_kept_format_header(req, snapshot) : SNAPSHOT_HEADER ":",
 				       drops_baton ? HRANA_DROPS_BATON_HEADER ": 1" : NULL, NULL};
 	struct remote_request request = {
 	    .address = f->to.address,

@@ -95,6 +95,10 @@ static void put_transactions(struct metrics_text *m, const struct frontend_count
 		    front->rows_deleted);
 	metrics_one(m, "transaction_conflicts_total", "counter", "Transactions refused with SQLITE_BUSY.",
 		    front->conflicts);
+	metrics_one(m, "kept_snapshots", "gauge", "Snapshots that are kept for the statements of other clusters.",
+		    front->kept_snapshots);
+	metrics_one(m, "kept_snapshot_refusals_total", "counter", "Reads that found no room for such a snapshot.",
+		    front->refused_snapshots);
 	metrics_one(m, "transaction_connections", "gauge", "Connections that are kept for open transactions.",
 		    front->kept_conns);
 	metrics_one(m, "transaction_evictions_total", "counter", "Times that an open transaction lost its connection.",

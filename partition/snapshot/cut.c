@@ -234,9 +234,15 @@ void cut_open(struct cut *cut, const struct catalog *catalog, struct partition_s
 	cut->id.time_us = clock_wall_us();
 	cut->keep_ms = cut->is_single ? MAX(deadline_ms, now_ms + 1) - now_ms
 				      : frontend_get_options(cut->frontend)->config->query.timeout_max_ms;
+	if (cut->terms.keep_ms != 0)
+		cut->keep_ms = cut->terms.keep_ms;
 	cut->renewed_ms = now_ms;
 	sqlite3_randomness(sizeof(cut->id.random), &cut->id.random);
-	cut->holders = cut->members = cut->is_single ? needed : catalog->members;
+	cut->members = cut->is_single ? needed : catalog->members;
+	for (unsigned p = 0; (p = partition_set_next(cut->terms.left_out, p)) != 0;)
+		if (!partition_set_has(needed, p))
+			partition_set_remove(&cut->members, p);
+	cut->holders = cut->members;
 }
 
 /* Takes over the clocks of cut_begin(), and returns the members that have not sent theirs. */
@@ -363,7 +369,8 @@ static void give_up(struct cut *cut)
 		if (slow_pool_submit_fill(f->federated_pool, &copy->release) != DB_OK)
 			on_released(&copy->release);
 	}
-	*cut = (struct cut){.frontend = f, .is_single = cut->is_single, .is_on_master = cut->is_on_master};
+	*cut = (struct cut){
+	    .frontend = f, .is_single = cut->is_single, .is_on_master = cut->is_on_master, .terms = cut->terms};
 }
 
 /* Returns whether to take another cut after an error. This node may first have to learn of a new catalog. A partition
@@ -449,6 +456,23 @@ static enum query_code prepare_read(struct reading *r, struct query_conn *c, str
 	reader->lowest_lsn = r->rows[partition_set_next(r->needed, 0)][CUT_LSN];
 	if (code != QUERY_OK || r->cut->is_single || !claim_add(&r->cut->resolved, &r->claim) || r->cut->resolved.all)
 		claim_fini(&r->cut->resolved);
+	return code;
+}
+
+enum query_code cut_take(struct cut *cut, struct query_conn *c, const struct query_request *request,
+			 const struct query_read_limits *limits, struct query_error *error)
+{
+	struct group_reader reader = {0};
+	enum query_code code;
+	struct reading r;
+
+	assert(!cut->is_single && !cut->was_read);
+	reading_init(&r, cut, request, limits, error);
+	do
+		code = prepare_read(&r, c, &reader);
+	while (code != QUERY_OK && pause_for_retry(&r, limits->deadline_ms));
+	cut->was_read = code == QUERY_OK;
+	reading_fini(&r);
 	return code;
 }
 

@@ -16,9 +16,16 @@ struct early_clocks {
 	void *arg;
 };
 
+/* These are all zero unless the cut is shared (shared_cut.c). */
+struct cut_terms {
+	uint64_t keep_ms;
+	struct partition_set left_out; /* unless the first read needs them */
+};
+
 struct cut {
 	struct frontend *frontend;
 	bool is_single, is_on_master;
+	struct cut_terms terms;
 	struct catalog *catalog; /* NULL: the cut is not taken */
 	struct txn_id id;
 	uint64_t stamp, keep_ms, renewed_ms;
@@ -35,6 +42,9 @@ struct cut {
 
 /* Gives the cut its id, its catalog and its members. needed: the partitions of its first read. */
 void cut_open(struct cut *cut, const struct catalog *catalog, struct partition_set needed, uint64_t deadline_ms);
+/* Fixes the snapshots of a new cut as the first cut_read() of that request would, but reads nothing. */
+enum query_code cut_take(struct cut *cut, struct query_conn *c, const struct query_request *request,
+			 const struct query_read_limits *limits, struct query_error *error);
 /* Adds the keys and the partitions of all statements. Sets *needs_router if no partition can run them as they are. */
 enum query_code cut_plan(struct planner *planner, const struct query_request *request, struct partition_claim *claim,
 			 struct partition_set *needed, bool *needs_router, struct query_error *error);

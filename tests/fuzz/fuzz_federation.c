@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "federation/plan/federated_text.h"
+#include "federation/remote/snapshot_header.h"
 #include "partition/plan/footprint.h"
 #include "partition/plan/write_form.h"
 #include "engine/probe/parameters.h"
@@ -223,6 +224,20 @@ static void check_write_form(const char *sql, size_t size)
 	buf_fini(&out);
 }
 
+static void check_snapshot_header(const char *text)
+{
+	char line[SNAPSHOT_HEADER_SIZE], type[SNAPSHOT_TYPE_SIZE];
+	const uint32_t tag = snapshot_tag_parse(text);
+	struct snapshot_header h, again;
+
+	FUZZ_CHECK(snapshot_tag_parse(snapshot_tag_format(type, "application/json", tag)) == tag);
+	if (!snapshot_header_parse(&h, text))
+		return;
+	FUZZ_CHECK(snapshot_header_parse(&again, snapshot_header_format(line, &h) + strlen(SNAPSHOT_HEADER ":")));
+	FUZZ_CHECK(again.id == h.id && again.creates == h.creates);
+	FUZZ_CHECK(memcmp(again.releases, h.releases, sizeof(h.releases)) == 0);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	char *sql = malloc(size + 1); /* behind its end nothing may be read: the sanitizer sees */
@@ -235,6 +250,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	sql[size] = '\0';
 	if (memchr(sql, '\0', size) != NULL)
 		goto done; /* query_request_parse() lets none through */
+	check_snapshot_header(sql);
 	check_split(sql, size);
 	check_write_form(sql, size);
 	if (federated_text_scan(&f, sql, size, &error) != QUERY_OK) {

@@ -46,6 +46,18 @@ UNIT_TEST(suspended_reads_have_bounded_threads_and_memory)
 	UNIT_EQ(slots_end_turn(&s, read), TURN_CONTINUE);
 }
 
+UNIT_TEST(waits_for_clusters_and_for_clients_have_separate_limits)
+{
+	struct slow_slots s = {.long_max = 1, .waiting = SLOTS_WAITING_MAX - 1, .suspended_bytes_max = 100};
+
+	CU_ASSERT_TRUE(slots_admit_waiting(&s, 100));
+	CU_ASSERT_FALSE(slots_admit_waiting(&s, 101));
+	s.waiting++;
+	CU_ASSERT_FALSE(slots_admit_waiting(&s, 0));
+	CU_ASSERT_TRUE(slots_admit_blocked(&s, 0));
+	UNIT_EQ(slots_threads_needed(&s), 1 + SLOTS_SHORT + SLOTS_WAITING_MAX);
+}
+
 UNIT_TEST(a_client_is_slow_only_after_a_while)
 {
 	CU_ASSERT_FALSE(slots_client_is_slow(0, 1000000));
