@@ -205,6 +205,7 @@ enum query_outcome remote_job_run(struct remote_job *job, const struct run *fres
 		q->schemas = job->federation->schemas;
 		q->budget = (struct row_budget){MEMORY_MAX, DISK_MAX, job->federation->dir};
 		q->beginnings = i;
+		q->local = fresh->c;
 		q->for_writer = job->copied != NULL;
 		q->number_rows |= number_rows;
 		outcome = begin(p, &r, job, &again);

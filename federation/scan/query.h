@@ -39,6 +39,7 @@ struct remote_query {
 	unsigned beginnings; /* how often it has begun before */
 	bool for_writer;     /* all rows of the tables are fetched, for a statement that writes here */
 	bool is_prepared;    /* an earlier run has left its tables, scans and statements: struct remote_prepared */
+	struct query_conn *local; /* has the local schema; NULL: the statements may see another one */
 	/* rewrite.c, or partition/read.c: */
 	const struct remote_group *group; /* NULL: the tables are those of other clusters */
 	struct remote_traits traits;

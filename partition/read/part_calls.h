@@ -3,7 +3,7 @@
 #define GRIZZLY_PARTITION_READ_PART_CALLS_H
 
 #include "engine/query/functions/sql_functions.h"
-#include "partition/read/select_scope.h"
+#include "partition/read/rooted_select.h"
 
 /* Whether the part or one of its views has a call of these kinds. The answer is yes if a lookup fails. */
 bool part_calls(const struct select_context *context, struct sql_lexer part, unsigned kinds);

@@ -35,8 +35,8 @@ static void put_key(struct buf *out, const struct reading *r, const struct read_
 	buf_put_u8(out, s->values_sql.len > 0);
 	buf_put_u8(out, r->rows_needed > 0);
 	buf_put(out, text->sql, text->sql_len + 1);
-	scope_put_limit_values(out, &context,
-			       (struct sql_lexer){s->numbered.sql, s->numbered.sql + s->numbered.sql_len});
+	rooted_put_limit_values(out, &context,
+				(struct sql_lexer){s->numbered.sql, s->numbered.sql + s->numbered.sql_len});
 }
 
 void program_take(struct reading *r)

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 struct search {
-	struct select_scope scope;
+	struct rooted_select rooted;
 	struct scalar_values *out;
 	size_t param_count, value_count;
 	size_t copied; /* the tokens before this one are in out->select */
@@ -13,21 +13,22 @@ struct search {
 /* Sets *affinity if the subquery at token i is uncorrelated, and returns one column of a table as it is. */
 static bool returns_column(const struct search *s, size_t i, enum remote_affinity *affinity)
 {
-	const struct select_form *f = &s->scope.f;
-	struct select_scope *inner = malloc(sizeof(*inner));
-	struct select_context context = s->scope.context;
+	const struct select_form *f = &s->rooted.scope.f;
+	struct rooted_select *inner = malloc(sizeof(*inner));
+	struct select_context context = s->rooted.context;
 	struct column_ref ref;
 	bool ok;
 
 	if (inner == NULL)
 		return false;
 	context.depth++;
-	ok = scope_read(inner, &context, select_span(f, (struct token_range){i + 1, f->tokens[i].next - 1})) &&
-	     scope_is_column(inner, select_without_alias(&inner->f, inner->f.clauses[CLAUSE_SELECT]), &ref) &&
-	     inner->f.tables[ref.table].subquery.p == NULL && !ref.column->lacks_affinity;
+	ok = rooted_read(inner, &context, select_span(f, (struct token_range){i + 1, f->tokens[i].next - 1})) &&
+	     scope_is_column(&inner->scope,
+			     select_without_alias(&inner->scope.f, inner->scope.f.clauses[CLAUSE_SELECT]), &ref) &&
+	     inner->scope.f.tables[ref.table].subquery.p == NULL && !ref.column->lacks_affinity;
 	if (ok)
 		*affinity = ref.column->affinity;
-	scope_fini(inner);
+	rooted_fini(inner);
 	free(inner);
 	return ok && *affinity != REMOTE_NONE;
 }
@@ -41,7 +42,7 @@ static bool ends_condition(const struct select_form *f, size_t i)
 /* Whether the condition at token i is `(subquery) IS [NOT] NULL`. */
 static bool is_null_test(const struct search *s, size_t i)
 {
-	const struct select_form *f = &s->scope.f;
+	const struct select_form *f = &s->rooted.scope.f;
 	const size_t is = f->tokens[i].next, null = is + 1 + select_is_word(f, is + 1, "NOT");
 	enum remote_affinity affinity;
 
@@ -52,12 +53,12 @@ static bool is_null_test(const struct search *s, size_t i)
 /* Returns the first token of the subquery if the condition at token i is `column >= (subquery)`, and otherwise 0. */
 static size_t find_compared(const struct search *s, size_t i)
 {
-	const struct select_form *f = &s->scope.f;
+	const struct select_form *f = &s->rooted.scope.f;
 	enum remote_affinity affinity;
 	struct column_ref ref;
 	size_t subquery;
 
-	if (!scope_column_at(&s->scope, i, &ref) || f->tables[ref.table].subquery.p != NULL)
+	if (!scope_column_at(&s->rooted.scope, i, &ref) || f->tables[ref.table].subquery.p != NULL)
 		return 0;
 	subquery = ref.to + 1;
 	if (!sql_token_is_operator(select_token(f, ref.to), "= == < <= > >=") || !select_subquery_at(f, subquery) ||
@@ -68,7 +69,7 @@ static size_t find_compared(const struct search *s, size_t i)
 
 static void replace(struct search *s, size_t i)
 {
-	const struct select_form *f = &s->scope.f;
+	const struct select_form *f = &s->rooted.scope.f;
 
 	select_put(&s->out->select, f, (struct token_range){s->copied, i});
 	s->copied = f->tokens[i].next;
@@ -79,7 +80,7 @@ static void replace(struct search *s, size_t i)
 
 static void replace_all(struct search *s)
 {
-	const struct select_form *f = &s->scope.f;
+	const struct select_form *f = &s->rooted.scope.f;
 	const struct token_range where = f->clauses[CLAUSE_WHERE];
 
 	/* The loop would take the AND of a BETWEEN for the start of a condition. */
@@ -106,9 +107,9 @@ static void search(struct scalar_values *out, const struct select_context *conte
 {
 	struct search s = {.out = out, .param_count = param_count};
 
-	if (scope_read(&s.scope, context, select))
+	if (rooted_read(&s.rooted, context, select))
 		replace_all(&s);
-	scope_fini(&s.scope);
+	rooted_fini(&s.rooted);
 }
 
 bool scalar_values_find(struct scalar_values *out, const struct select_context *context, struct sql_lexer select,

@@ -14,7 +14,7 @@
 #ifndef GRIZZLY_PARTITION_READ_SCALAR_VALUES_H
 #define GRIZZLY_PARTITION_READ_SCALAR_VALUES_H
 
-#include "partition/read/select_scope.h"
+#include "partition/read/rooted_select.h"
 
 #define SCALAR_VALUES_MAX 64
 

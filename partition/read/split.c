@@ -30,7 +30,7 @@ enum mode {
 
 struct splitting {
 	struct split *out;
-	struct select_scope scope;
+	struct rooted_select rooted;
 	enum split_subqueries subqueries;
 	enum mode mode;
 	bool ok;
@@ -84,7 +84,7 @@ static bool is_special(struct splitting *s, const struct sql_token *name)
 	if (sql_token_is_named(name, "min") || sql_token_is_named(name, "max"))
 		return false;
 	if (s->special.len == 0)
-		s->ok &= read_cache_put_rows(s->scope.context.cache, s->scope.context.db, SPECIAL_SQL, &s->special) ==
+		s->ok &= read_cache_put_rows(s->rooted.context.cache, s->rooted.context.db, SPECIAL_SQL, &s->special) ==
 			 SQLITE_OK;
 	for (size_t at = 0; s->ok && at < s->special.len; at += strlen((const char *)s->special.data + at) + 1)
 		if (sql_token_is_named(name, (const char *)s->special.data + at))
@@ -106,13 +106,13 @@ static bool passes_json(const struct select_form *f, const struct call *call)
 
 static bool has_partial_form(const struct splitting *s, const struct call *call)
 {
-	const struct select_form *f = &s->scope.f;
+	const struct select_form *f = &s->rooted.scope.f;
 	size_t first = call->arguments.from;
 	bool has_column = false;
 	struct column_ref ref;
 
 	for (size_t i = first; i < call->rest.to; i++) {
-		if (scope_column_at(&s->scope, i, &ref)) {
+		if (scope_column_at(&s->rooted.scope, i, &ref)) {
 			has_column = true;
 			i = ref.to - 1;
 		} else if (*select_token(f, i)->start == '"' || select_is_word(f, i, "COLLATE") ||
@@ -137,12 +137,12 @@ static enum mode mode_of(struct splitting *s, struct token_range r)
 	struct call call;
 
 	for (size_t i = r.from; i < r.to; i++) {
-		if (select_subquery_at(&s->scope.f, i))
-			i = s->scope.f.tokens[i].next - 1;
-		if (!call_at(&s->scope.f, i, &call))
+		if (select_subquery_at(&s->rooted.scope.f, i))
+			i = s->rooted.scope.f.tokens[i].next - 1;
+		if (!call_at(&s->rooted.scope.f, i, &call))
 			continue;
-		if (select_is_word(&s->scope.f, call.rest.to, "OVER") ||
-		    (call.aggregate == NO_AGGREGATE ? is_special(s, select_token(&s->scope.f, i))
+		if (select_is_word(&s->rooted.scope.f, call.rest.to, "OVER") ||
+		    (call.aggregate == NO_AGGREGATE ? is_special(s, select_token(&s->rooted.scope.f, i))
 						    : !has_partial_form(s, &call)))
 			return MODE_ROWS;
 		if (call.aggregate != NO_AGGREGATE)
@@ -190,13 +190,13 @@ static const char *ship_column(struct splitting *s, const struct column_ref *ref
 	size_t start = s->list.len;
 	struct column_ref first;
 
-	scope_find_column(&s->scope, NULL, select_token(&s->scope.f, ref->to - 1), &first);
+	scope_find_column(&s->rooted.scope, NULL, select_token(&s->rooted.scope.f, ref->to - 1), &first);
 	/* Beside an aggregate of no rows, a subquery's expression need not be NULL. */
 	if (ref->column->lacks_affinity && s->mode == MODE_GROUPS && s->groups.len == 0)
-		s->ok = s->ok && !range_is_empty(s->scope.f.clauses[CLAUSE_GROUP]);
+		s->ok = s->ok && !range_is_empty(s->rooted.scope.f.clauses[CLAUSE_GROUP]);
 	s->has_columns = true;
 	buf_puts(&s->list, ", ");
-	scope_put_column(&s->list, &s->scope, ref);
+	scope_put_column(&s->list, &s->rooted.scope, ref);
 	return ship(s, start, first.column == ref->column ? ref->column->name : NULL, ref->column);
 }
 
@@ -209,15 +209,16 @@ static const char *ship_aggregate(struct splitting *s, const struct call *call, 
 	struct column_ref ref;
 
 	buf_printf(&s->list, ", %s", aggregate_names[aggregate]);
-	if (scope_is_column(&s->scope, call->arguments, &ref)) {
+	if (scope_is_column(&s->rooted.scope, call->arguments, &ref)) {
 		buf_put_u8(&s->list, '(');
-		scope_put_column(&s->list, &s->scope, &ref);
+		scope_put_column(&s->list, &s->rooted.scope, &ref);
 		rest.from = ref.to;
 		like.collation = ref.column->collation;
 	}
-	if (aggregate >= MIN && s->scope.context.depth > 0 && select_may_use_json(select_span(&s->scope.f, rest)))
-		s->scope.has_json = true;
-	select_put(&s->list, &s->scope.f, rest);
+	if (aggregate >= MIN && s->rooted.context.depth > 0 &&
+	    select_may_use_json(select_span(&s->rooted.scope.f, rest)))
+		s->rooted.has_json = true;
+	select_put(&s->list, &s->rooted.scope.f, rest);
 	return ship(s, start, NULL, &like);
 }
 
@@ -255,11 +256,11 @@ static void put_sent_subquery(struct splitting *s, struct buf *out, struct token
 {
 	size_t start = s->list.len;
 
-	s->ok = select_is_computed(&s->scope.f, r) && !select_is_word(&s->scope.f, r.from - 1, "IN") &&
-		(s->mode == MODE_PLAIN || !range_is_empty(s->scope.f.clauses[CLAUSE_GROUP]));
-	s->scope.has_json = s->scope.has_json || select_may_use_json(select_span(&s->scope.f, r));
+	s->ok = select_is_computed(&s->rooted.scope.f, r) && !select_is_word(&s->rooted.scope.f, r.from - 1, "IN") &&
+		(s->mode == MODE_PLAIN || !range_is_empty(s->rooted.scope.f.clauses[CLAUSE_GROUP]));
+	s->rooted.has_json = s->rooted.has_json || select_may_use_json(select_span(&s->rooted.scope.f, r));
 	buf_puts(&s->list, ", ");
-	select_put(&s->list, &s->scope.f, r);
+	select_put(&s->list, &s->rooted.scope.f, r);
 	buf_printf(out, " coalesce(%s, NULL)", ship(s, start, NULL, NULL));
 }
 
@@ -281,9 +282,9 @@ static bool may_shadow(const struct select_form *f, size_t i)
  * means something else, this only ships a column that nobody reads. */
 static size_t put_token(struct splitting *s, struct buf *out, size_t i, bool in_subquery)
 {
-	const struct select_form *f = &s->scope.f;
+	const struct select_form *f = &s->rooted.scope.f;
 	struct column_ref ref;
-	const char *name = scope_column_at(&s->scope, i, &ref) ? ship_column(s, &ref) : NULL;
+	const char *name = scope_column_at(&s->rooted.scope, i, &ref) ? ship_column(s, &ref) : NULL;
 
 	if ((name == NULL && is_unknown_name(f, i) && !(in_subquery && select_is_mark(f, i, '.'))) ||
 	    (!in_subquery && select_is_word(f, i, "IN") && !select_is_mark(f, i + 1, '(')))
@@ -304,7 +305,7 @@ static size_t put_token(struct splitting *s, struct buf *out, size_t i, bool in_
 /* Appends a clause as it reads the gathered table, and ships what it needs. */
 static void put_gathered(struct splitting *s, struct buf *out, struct token_range r)
 {
-	const struct select_form *f = &s->scope.f;
+	const struct select_form *f = &s->rooted.scope.f;
 	const char *copied = select_token(f, r.from)->start;
 	bool follows_from = false; /* within a subquery */
 	struct call call;
@@ -319,7 +320,7 @@ static void put_gathered(struct splitting *s, struct buf *out, struct token_rang
 		if (begins_subquery && s->subqueries == SPLIT_SEND_SUBQUERIES) {
 			put_sent_subquery(s, out, (struct token_range){i, next = subquery_to});
 		} else if (begins_subquery &&
-			   select_is_uncorrelated(&s->scope.context,
+			   select_is_uncorrelated(s->rooted.context.db,
 						  select_span(f, (struct token_range){open + 1, subquery_to - 1}))) {
 			select_put(out, f, (struct token_range){i, next = subquery_to});
 		} else if (i >= subquery_to && s->mode == MODE_GROUPS && call_at(f, i, &call) &&
@@ -357,7 +358,7 @@ static const char *const keywords[SELECT_CLAUSES] = {
 
 static void put_final(struct splitting *s)
 {
-	const struct token_range *clauses = s->scope.f.clauses;
+	const struct token_range *clauses = s->rooted.scope.f.clauses;
 	struct buf *out = &s->out->final;
 
 	/* The last min() or max() chooses the row of the other columns. SQLite visits ORDER BY before HAVING, and the
@@ -367,7 +368,7 @@ static void put_final(struct splitting *s)
 	for (enum sql_clause c = CLAUSE_GROUP; c < CLAUSE_ORDER; c++)
 		put_gathered(s, out, clauses[c]);
 	out->len = 0;
-	buf_puts(out, s->scope.f.is_distinct ? "SELECT DISTINCT " : "SELECT ");
+	buf_puts(out, s->rooted.scope.f.is_distinct ? "SELECT DISTINCT " : "SELECT ");
 	put_gathered(s, out, clauses[CLAUSE_SELECT]);
 	put_gathered_table(out, s->out->gathered);
 	for (enum sql_clause c = CLAUSE_GROUP; c < SELECT_CLAUSES; c++) {
@@ -380,7 +381,7 @@ static void put_final(struct splitting *s)
 
 static bool is_sent(const struct splitting *s, enum sql_clause c)
 {
-	return !range_is_empty(s->scope.f.clauses[c]) &&
+	return !range_is_empty(s->rooted.scope.f.clauses[c]) &&
 	       (c == CLAUSE_FROM || c == CLAUSE_WHERE || (c == CLAUSE_GROUP && s->mode == MODE_GROUPS) ||
 		(c == CLAUSE_HAVING && s->sends_having) || (c == CLAUSE_ORDER && s->sends_limit));
 }
@@ -388,7 +389,7 @@ static bool is_sent(const struct splitting *s, enum sql_clause c)
 /* The number of the result column that a term of GROUP BY or ORDER BY may mean, or 0. It errs towards a number. */
 static size_t ordinal_of(struct splitting *s, struct token_range term)
 {
-	const struct select_form *f = &s->scope.f;
+	const struct select_form *f = &s->rooted.scope.f;
 	const struct sql_token *t;
 	size_t i = term.from;
 
@@ -406,10 +407,10 @@ static size_t ordinal_of(struct splitting *s, struct token_range term)
  * alias, except in ORDER BY. */
 static bool is_named(struct splitting *s, struct token_range term, size_t number)
 {
-	const struct select_form *f = &s->scope.f;
+	const struct select_form *f = &s->rooted.scope.f;
 	const struct sql_token *alias =
 	    select_without_alias(f, term).to < term.to ? select_token(f, term.to - 1) : NULL;
-	bool is_hidden = alias != NULL && scope_find_column(&s->scope, NULL, alias, &(struct column_ref){0});
+	bool is_hidden = alias != NULL && scope_find_column(&s->rooted.scope, NULL, alias, &(struct column_ref){0});
 	struct token_range list, item;
 
 	for (enum sql_clause c = CLAUSE_FROM; c <= CLAUSE_ORDER; c++) {
@@ -428,9 +429,9 @@ static bool is_named(struct splitting *s, struct token_range term, size_t number
 
 static void put_named_results(struct splitting *s)
 {
-	struct token_range list = s->scope.f.clauses[CLAUSE_SELECT], term;
+	struct token_range list = s->rooted.scope.f.clauses[CLAUSE_SELECT], term;
 
-	for (size_t number = 1; s->ok && select_take_term(&s->scope.f, &list, &term); number++) {
+	for (size_t number = 1; s->ok && select_take_term(&s->rooted.scope.f, &list, &term); number++) {
 		if (!s->groups_for_distinct && !is_named(s, term, number))
 			continue;
 		s->ok = s->ok && (s->mode != MODE_ROWS || mode_of(s, term) == MODE_PLAIN);
@@ -438,7 +439,7 @@ static void put_named_results(struct splitting *s)
 			add_gathered(s, NULL, NULL);
 			buf_puts(&s->list, s->out->gathered->column_count < number ? ", NULL" : ", ");
 		}
-		select_put(&s->list, &s->scope.f, term);
+		select_put(&s->list, &s->rooted.scope.f, term);
 		if (s->groups_for_distinct)
 			buf_printf(&s->groups, ", %zu", number);
 	}
@@ -452,31 +453,31 @@ static void put_clause(const struct splitting *s, struct buf *out, enum sql_clau
 		return;
 	buf_puts(out, keywords[c]);
 	/* To save a sort, SQLite would filter the whole table in the order of an index, with a lookup for each row. */
-	if (c == CLAUSE_GROUP && s->scope.context.depth > 0 && !s->sends_having && is_sent(s, CLAUSE_WHERE) &&
-	    scope_column_at(&s->scope, s->scope.f.clauses[c].from, &ref) && ref.column->indexed &&
-	    ref.to == s->scope.f.clauses[c].to) {
+	if (c == CLAUSE_GROUP && s->rooted.context.depth > 0 && !s->sends_having && is_sent(s, CLAUSE_WHERE) &&
+	    scope_column_at(&s->rooted.scope, s->rooted.scope.f.clauses[c].from, &ref) && ref.column->indexed &&
+	    ref.to == s->rooted.scope.f.clauses[c].to) {
 		buf_put_u8(out, '+');
-		select_put(out, &s->scope.f, s->scope.f.clauses[c]);
+		select_put(out, &s->rooted.scope.f, s->rooted.scope.f.clauses[c]);
 		buf_puts(out, ", ");
 	}
-	select_put(out, &s->scope.f, s->scope.f.clauses[c]);
+	select_put(out, &s->rooted.scope.f, s->rooted.scope.f.clauses[c]);
 }
 
 /* Appends FROM and WHERE. The probe gets its names for the roots. During a move, the root's own WHERE excludes the rows
  * that the partition does not own. */
-static void put_source(const struct select_scope *scope, struct buf *out, bool for_probe)
+static void put_source(const struct rooted_select *rooted, struct buf *out, bool for_probe)
 {
-	const struct select_root *root = scope->roots;
-	const char *copied = scope->source.p;
+	const struct select_root *root = rooted->roots;
+	const char *copied = rooted->source.p;
 
 	buf_puts(out, keywords[CLAUSE_FROM]);
-	for (; for_probe && root < scope->roots + scope->root_count; root++) {
+	for (; for_probe && root < rooted->roots + rooted->root_count; root++) {
 		buf_put(out, copied, (size_t)(root->at.start - copied));
 		probe_put_root(out, root->table);
 		buf_puts(out, "AS ");
 		copied = root->at.alias.start;
 	}
-	if (!for_probe && scope->root_count > 0 && catalog_is_moving(scope->context.catalog)) {
+	if (!for_probe && rooted->root_count > 0 && catalog_is_moving(rooted->context.catalog)) {
 		buf_printf(out, "%.*s %s", (int)(root->where.p - copied), copied,
 			   clause_is_empty(root->where) ? "WHERE " : "");
 		write_form_put_owns(out, root->table, root->at.alias.start,
@@ -485,15 +486,16 @@ static void put_source(const struct select_scope *scope, struct buf *out, bool f
 			buf_printf(out, " AND (%.*s)", (int)(root->where.end - root->where.p), root->where.p);
 		copied = root->where.end;
 	}
-	buf_put(out, copied, (size_t)(scope->source.end - copied));
+	buf_put(out, copied, (size_t)(rooted->source.end - copied));
 }
 
 static void put_partial(const struct splitting *s, struct buf *out, bool for_probe)
 {
-	buf_puts(out, s->scope.f.is_distinct && s->mode == MODE_PLAIN && !s->groups_for_distinct ? "SELECT DISTINCT"
-												 : "SELECT");
+	buf_puts(out, s->rooted.scope.f.is_distinct && s->mode == MODE_PLAIN && !s->groups_for_distinct
+			  ? "SELECT DISTINCT"
+			  : "SELECT");
 	buf_put(out, s->list.data + 1, s->list.len - 1);
-	put_source(&s->scope, out, for_probe);
+	put_source(&s->rooted, out, for_probe);
 	put_clause(s, out, CLAUSE_GROUP);
 	if (is_sent(s, CLAUSE_GROUP)) {
 		buf_put(out, s->groups.data, s->groups.len);
@@ -506,7 +508,7 @@ static void put_partial(const struct splitting *s, struct buf *out, bool for_pro
 	put_clause(s, out, CLAUSE_HAVING);
 	put_clause(s, out, CLAUSE_ORDER);
 	if (s->sends_limit)
-		select_put_total_limit(out, &s->scope.f);
+		select_put_total_limit(out, &s->rooted.scope.f);
 }
 
 /* ---- choosing what the partitions do */
@@ -514,18 +516,19 @@ static void put_partial(const struct splitting *s, struct buf *out, bool for_pro
 /* The router computes each group's terms again, at a later time. That must not move a partition's group to another. */
 static bool may_group_by_time(struct splitting *s)
 {
-	struct token_range list = s->scope.f.clauses[CLAUSE_SELECT], term;
+	struct token_range list = s->rooted.scope.f.clauses[CLAUSE_SELECT], term;
 
-	while ((s->scope.f.is_distinct || !range_is_empty(s->scope.f.clauses[CLAUSE_GROUP])) &&
-	       select_take_term(&s->scope.f, &list, &term))
-		if (text_may_read_clock(select_span(&s->scope.f, term)) && mode_of(s, term) == MODE_PLAIN)
+	while ((s->rooted.scope.f.is_distinct || !range_is_empty(s->rooted.scope.f.clauses[CLAUSE_GROUP])) &&
+	       select_take_term(&s->rooted.scope.f, &list, &term))
+		if (text_may_read_clock(select_span(&s->rooted.scope.f, term)) && mode_of(s, term) == MODE_PLAIN)
 			return true;
-	return text_may_read_clock(select_span(&s->scope.f, s->scope.f.clauses[CLAUSE_GROUP]));
+	return text_may_read_clock(select_span(&s->rooted.scope.f, s->rooted.scope.f.clauses[CLAUSE_GROUP]));
 }
 
 static bool keeps_subquery(const struct splitting *s, enum sql_clause c)
 {
-	return s->subqueries == SPLIT_KEEP_SUBQUERIES && select_has_subquery(&s->scope.f, s->scope.f.clauses[c]);
+	return s->subqueries == SPLIT_KEEP_SUBQUERIES &&
+	       select_has_subquery(&s->rooted.scope.f, s->rooted.scope.f.clauses[c]);
 }
 
 /* The token after FROM and WHERE. */
@@ -536,7 +539,7 @@ static size_t source_end(const struct select_form *f)
 
 static void choose(struct splitting *s)
 {
-	const struct select_form *f = &s->scope.f;
+	const struct select_form *f = &s->rooted.scope.f;
 	struct token_range list = f->clauses[CLAUSE_GROUP], term;
 	struct call call;
 
@@ -556,26 +559,26 @@ static void choose(struct splitting *s)
 			select_put(&s->groups, f, call.arguments);
 		}
 	}
-	s->sends_having = s->mode == MODE_GROUPS && s->groups.len == 0 && scope_groups_by_key(&s->scope) &&
+	s->sends_having = s->mode == MODE_GROUPS && s->groups.len == 0 && rooted_groups_by_key(&s->rooted) &&
 			  !keeps_subquery(s, CLAUSE_HAVING);
-	s->sends_limit = scope_has_limit(&s->scope) && !f->is_distinct && (s->mode == MODE_PLAIN || s->sends_having) &&
-			 !keeps_subquery(s, CLAUSE_ORDER);
+	s->sends_limit = rooted_has_limit(&s->rooted) && !f->is_distinct &&
+			 (s->mode == MODE_PLAIN || s->sends_having) && !keeps_subquery(s, CLAUSE_ORDER);
 	/* DISTINCT over the base columns would lose a row that only an expression tells apart, such as hex(name). */
 	list = f->clauses[CLAUSE_SELECT];
 	while (f->is_distinct && s->mode == MODE_PLAIN && select_take_term(f, &list, &term))
 		s->groups_for_distinct =
 		    s->groups_for_distinct ||
-		    !scope_is_column(&s->scope, select_without_alias(f, term), &(struct column_ref){0});
+		    !scope_is_column(&s->rooted.scope, select_without_alias(f, term), &(struct column_ref){0});
 }
 
 /* A subquery runs once in each partition, so it must give the same rows in all of them. */
 static bool has_random_subquery(const struct splitting *s)
 {
-	const struct select_form *f = &s->scope.f;
+	const struct select_form *f = &s->rooted.scope.f;
 
-	if (s->scope.context.depth == 0 && !select_has_subquery(f, (struct token_range){1, f->count}))
+	if (s->rooted.context.depth == 0 && !select_has_subquery(f, (struct token_range){1, f->count}))
 		return false;
-	return part_calls(&s->scope.context, select_span(f, (struct token_range){0, f->count}), CALLS_RANDOM);
+	return part_calls(&s->rooted.context, select_span(f, (struct token_range){0, f->count}), CALLS_RANDOM);
 }
 
 /* Since SQLite 3.48, if() is another name of iif(). */
@@ -607,16 +610,16 @@ static struct token_range fallbacks_at(const struct select_form *f, size_t i)
 }
 
 /* Whether such an argument has a column that a subquery in FROM computes. */
-static bool has_fallback_column(const struct select_scope *scope)
+static bool has_fallback_column(const struct rooted_select *rooted)
 {
-	const struct select_form *f = &scope->f;
+	const struct select_form *f = &rooted->scope.f;
 	struct column_ref ref;
 
 	for (size_t i = 0; i < f->count; i++) {
 		if (i == f->clauses[CLAUSE_FROM].from)
 			i = source_end(f);
 		for (struct token_range r = fallbacks_at(f, i); r.from < r.to; r.from++)
-			if (scope_column_at(scope, r.from, &ref) && f->tables[ref.table].subquery.p != NULL)
+			if (scope_column_at(&rooted->scope, r.from, &ref) && f->tables[ref.table].subquery.p != NULL)
 				return true;
 	}
 	return false;
@@ -626,7 +629,7 @@ static bool has_fallback_column(const struct select_scope *scope)
  * for those where CASE, iif() or coalesce() avoids its error. */
 static bool has_movable_subqueries(const struct splitting *s)
 {
-	const struct select_form *f = &s->scope.f;
+	const struct select_form *f = &s->rooted.scope.f;
 	bool ok = true, is_conditional = false;
 	struct buf list = {0};
 	size_t count = 0;
@@ -643,8 +646,8 @@ static bool has_movable_subqueries(const struct splitting *s)
 			i = f->tokens[i].next - 1;
 		}
 	}
-	ok =
-	    ok && !list.failed && (count == 0 || select_is_per_row(&s->scope.context, f, select_span_of(&list), count));
+	ok = ok && !list.failed &&
+	     (count == 0 || select_is_per_row(s->rooted.context.db, f, select_span_of(&list), count));
 	buf_fini(&list);
 	return ok;
 }
@@ -655,13 +658,13 @@ static bool is_lossy(const struct splitting *s)
 {
 	const struct sql_lexer final = select_span_of(&s->out->final);
 
-	return (s->scope.has_order && (s->mode != MODE_GROUPS || s->has_columns)) ||
-	       (s->scope.has_group_order && s->mode != MODE_GROUPS &&
-		(s->mode == MODE_ROWS || range_is_empty(s->scope.f.clauses[CLAUSE_ORDER]))) ||
-	       (s->scope.has_json &&
-		(s->scope.context.depth > 0 || select_may_use_json(final) ||
+	return (s->rooted.has_order && (s->mode != MODE_GROUPS || s->has_columns)) ||
+	       (s->rooted.has_group_order && s->mode != MODE_GROUPS &&
+		(s->mode == MODE_ROWS || range_is_empty(s->rooted.scope.f.clauses[CLAUSE_ORDER]))) ||
+	       (s->rooted.has_json &&
+		(s->rooted.context.depth > 0 || select_may_use_json(final) ||
 		 sql_has_token(final.p, final.end, "THEN") ||
-		 (s->mode != MODE_GROUPS && (calls_iif(final) || has_fallback_column(&s->scope)))));
+		 (s->mode != MODE_GROUPS && (calls_iif(final) || has_fallback_column(&s->rooted)))));
 }
 
 static bool compose(struct splitting *s)
@@ -681,12 +684,13 @@ static bool compose(struct splitting *s)
 	put_partial(s, &out->partial, false);
 	put_partial(s, &out->probed, true);
 	out->partial_params = parameters_finish(&out->partial);
-	out->has_root = s->scope.root_count > 0;
-	out->reduces = s->mode == MODE_GROUPS || s->sends_limit || (s->mode == MODE_PLAIN && s->scope.f.is_distinct);
+	out->has_root = s->rooted.root_count > 0;
+	out->reduces =
+	    s->mode == MODE_GROUPS || s->sends_limit || (s->mode == MODE_PLAIN && s->rooted.scope.f.is_distinct);
 	if (out->partial.failed || out->probed.failed)
 		return false;
 	/* This fails if an aggregate names an alias, or if there are too many columns. */
-	partial = sql_open(s->scope.context.db, "%s", out->partial.data);
+	partial = sql_open(s->rooted.context.db, "%s", out->partial.data);
 	return sql_close(&partial) == SQLITE_OK;
 }
 
@@ -697,10 +701,10 @@ bool split_select(struct split *out, const struct select_context *context, struc
 	bool is_split;
 
 	*out = (struct split){.gathered = remote_schema_create("", gathered_name)};
-	is_split = out->gathered != NULL && scope_read(&s.scope, context, select) &&
-		   strcasestr((const char *)s.scope.text.data, OWN_PREFIX) == NULL && !has_random_subquery(&s) &&
+	is_split = out->gathered != NULL && rooted_read(&s.rooted, context, select) &&
+		   strcasestr((const char *)s.rooted.text.data, OWN_PREFIX) == NULL && !has_random_subquery(&s) &&
 		   has_movable_subqueries(&s) && compose(&s);
-	scope_fini(&s.scope);
+	rooted_fini(&s.rooted);
 	buf_fini(&s.special);
 	buf_fini(&s.groups);
 	buf_fini(&s.list);

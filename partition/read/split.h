@@ -11,7 +11,7 @@
 #ifndef GRIZZLY_PARTITION_READ_SPLIT_H
 #define GRIZZLY_PARTITION_READ_SPLIT_H
 
-#include "partition/read/select_scope.h"
+#include "partition/read/rooted_select.h"
 
 /* Subqueries outside FROM and WHERE run either in the partitions or in the router's final SELECT. */
 enum split_subqueries { SPLIT_SEND_SUBQUERIES, SPLIT_KEEP_SUBQUERIES };

@@ -209,7 +209,7 @@ static bool split_or_recall(struct split *out, struct pushdown *p, const struct 
 	bool is_split;
 
 	buf_printf(&text, "%u %d %s ", p->context.depth, (int)offer->subqueries, offer->gathered_name);
-	scope_put_limit_values(&text, &p->context, offer->select);
+	rooted_put_limit_values(&text, &p->context, offer->select);
 	buf_put(&text, offer->select.p, (size_t)(offer->select.end - offer->select.p));
 	key.text = select_span_of(&text);
 	kept = text.failed ? NULL : read_cache_find(p->context.cache, key);

@@ -50,6 +50,7 @@ federation/plan                common/sql common/api
 federation/remote              common/api common/client common/partition engine/rows federation/plan
 federation/schema              common/sql common/api common/client engine/query/functions engine/query engine/rows
 federation/schema              common/partition federation/plan federation/remote
+federation/select              common/sql engine/probe federation/schema
 federation/scan                common/sql common/api common/partition engine/query engine/rows federation/remote
 federation/scan                federation/schema
 federation                     common/sql common/api common/client engine/query engine/rows federation/plan
@@ -58,6 +59,7 @@ partition/plan                 common/sql common/api common/partition engine/que
 partition/plan                 engine/probe
 partition/read                 common/sql common/api common/partition engine/query federation/schema federation/scan
 partition/read                 federation partition/plan engine/probe engine/query/functions engine/rows
+partition/read                 federation/select
 partition/write                common/sql common/api common/partition engine/query engine/rows federation/remote
 partition/write                partition/plan partition/read engine/probe
 partition/locks                common/sql common/api common/partition engine/query engine/rows engine/locks

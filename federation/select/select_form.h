@@ -1,10 +1,10 @@
 /*
- * select_form.h - the clauses and tables of one simple SELECT, as tokens, for split.c.
+ * select_form.h - the clauses and tables of one simple SELECT, as tokens.
  *
  * The text is one that SQLite has prepared, but any bytes are safe. Pure.
  */
-#ifndef GRIZZLY_PARTITION_READ_SELECT_FORM_H
-#define GRIZZLY_PARTITION_READ_SELECT_FORM_H
+#ifndef GRIZZLY_FEDERATION_SELECT_SELECT_FORM_H
+#define GRIZZLY_FEDERATION_SELECT_SELECT_FORM_H
 
 #include "common/base/buf.h"
 #include "common/sql/outline.h"
@@ -62,7 +62,8 @@ bool select_is_mark(const struct select_form *f, size_t i, char mark);
 /* Whether the word occurs in the range, at any depth. */
 bool select_has_word(const struct select_form *f, struct token_range r, const char *word);
 bool select_has_subquery(const struct select_form *f, struct token_range r);
-bool select_subquery_at(const struct select_form *f, size_t i); /* i is its parenthesis */
+bool select_subquery_at(const struct select_form *f, size_t i);   /* i is its parenthesis */
+size_t select_name_length(const struct select_form *f, size_t i); /* in tokens, of a name such as main.t.x */
 bool select_may_be_column(const struct sql_token *t);
 bool select_may_use_json(struct sql_lexer text);
 /* Whether an expression certainly has no affinity and no collation, unlike a column, a CAST or a COLLATE. */

@@ -1,5 +1,5 @@
 /* select_form.c - see select_form.h. */
-#include "partition/read/select_form.h"
+#include "federation/select/select_form.h"
 
 #include "common/base/array.h"
 #include "engine/probe/probe_text.h"
@@ -94,6 +94,15 @@ void select_put_total_limit(struct buf *out, const struct select_form *f)
 bool select_subquery_at(const struct select_form *f, size_t i)
 {
 	return select_is_mark(f, i, '(') && sql_begins_select(select_span(f, (struct token_range){i + 1, f->count}));
+}
+
+size_t select_name_length(const struct select_form *f, size_t i)
+{
+	size_t last = i;
+
+	while (select_is_mark(f, last + 1, '.'))
+		last += 2;
+	return last + 1 - i;
 }
 
 bool select_may_use_json(struct sql_lexer l)

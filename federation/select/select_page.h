@@ -1,0 +1,34 @@
+/*
+ * select_page.h - applies the LIMIT of a page to the first table of its joins.
+ *
+ * Each row of that table gives at least one row of a LEFT JOIN. If WHERE and ORDER BY need no other table, the page
+ * thus comes from its first LIMIT + OFFSET rows:
+ *
+ *	SELECT p.title, a.name FROM post p LEFT JOIN author a ON a.id = p.author WHERE p.likes > 3 ORDER BY p.id LIMIT 20
+ *	SELECT p.title, a.name FROM (SELECT id, author, likes, title FROM post p WHERE p.likes > 3 ORDER BY p.id LIMIT 20)
+ *	    AS p LEFT JOIN author a ON a.id = p.author ORDER BY p.id LIMIT 20
+ *
+ * An inner join may drop rows. The new text then takes twice as many, and is only a guess: it is right if it fills the
+ * page, and otherwise the original must run. Both must agree on the order of all rows, or two pages could overlap. So a
+ * guess needs ORDER BY with the table's primary key, and joins that find at most one partner.
+ */
+#ifndef GRIZZLY_FEDERATION_SELECT_SELECT_PAGE_H
+#define GRIZZLY_FEDERATION_SELECT_SELECT_PAGE_H
+
+#include "federation/select/select_scope.h"
+
+#define GUESSED_ROWS_MAX 1000
+
+/* Whether it is a join with a LIMIT, and has no DISTINCT, groups or windows. The other functions need such a form. */
+bool page_has_form(const struct select_form *f);
+bool page_is_guess(const struct select_form *f);
+/* Fills an empty buffer with the subquery. The first table is known, and the caller rules out random functions.
+ * False: the LIMIT cannot be applied, or memory is short. */
+bool page_put_subquery(struct buf *out, sqlite3 *db, const struct select_scope *scope);
+
+/* The LIMIT if that is one token, and otherwise an empty range. */
+struct token_range page_find_limit(const struct select_form *f);
+/* The value of that token. params may be NULL. 0: it is not a plain number, or is too large for a guess. */
+uint64_t page_read_limit(struct sql_lexer text, const struct query_param *params);
+
+#endif
