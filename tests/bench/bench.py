@@ -38,6 +38,7 @@ from beside import Beside  # noqa: E402
 from bench_cluster import BenchError, Client, Cluster, cpu_seconds, memory_kib  # noqa: E402
 from cleanup import guarded_work_dir  # noqa: E402
 from django_bench import measure_django  # noqa: E402
+from federated.measure import measure_federated_queries  # noqa: E402
 from feed import Feed  # noqa: E402
 from hops import measure_hops  # noqa: E402
 from overload import measure_overload  # noqa: E402
@@ -553,6 +554,9 @@ class Bench:
     def clients(self):
         clients.clients(self, ROWS)
 
+    def federated_queries(self):
+        measure_federated_queries(self)
+
     def federation(self):
         federation.federation(self)
 
@@ -676,7 +680,7 @@ class Bench:
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood", "hops",
                   "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions",
                   "workloads", "group-cost", "group-rates", "django", "driver-failover", "overload", "planner",
-                  "move-memory", "temporary")
+                  "move-memory", "temporary", "federated-queries")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "queries", "vectors",
                  "roles")
 

@@ -22,6 +22,17 @@ COPIED = "COPY TO ALL PARTITIONS"
 CLAIM_COUNTER = re.compile(r"^grizzly_claim_(waits|deadlocks)_total(?:\{.*\})? (\S+)$", re.MULTILINE)
 
 
+def cpu_seconds_of(parents: list[int]) -> float:
+    """Includes processes that have ended, such as PostgreSQL's autovacuum workers."""
+    total = 0.0
+    for pid in (*parents, *children_of(parents)):
+        with contextlib.suppress(OSError), open("/proc/%d/stat" % pid) as f:  # it may have ended
+            fields = f.read().rsplit(")", 1)[1].split()
+            total += (int(fields[13]) + int(fields[14])) / os.sysconf("SC_CLK_TCK")
+            total += time.clock_gettime(~pid << 3 | 2)  # the clock that clock_getcpuclockid(3) returns
+    return total
+
+
 class Database(abc.ABC):
     GENERATED_KEY: str
     BEGIN_READ: str
@@ -65,14 +76,7 @@ class Database(abc.ABC):
             self.query("INSERT INTO %s VALUES %s" % (table, some))
 
     def cpu_seconds(self) -> float:
-        """Includes processes that have ended, such as PostgreSQL's autovacuum workers."""
-        total = 0.0
-        for pid in (*self.parents, *children_of(self.parents)):
-            with contextlib.suppress(OSError), open("/proc/%d/stat" % pid) as f:  # it may have ended
-                fields = f.read().rsplit(")", 1)[1].split()
-                total += (int(fields[13]) + int(fields[14])) / os.sysconf("SC_CLK_TCK")
-                total += time.clock_gettime(~pid << 3 | 2)  # the clock that clock_getcpuclockid(3) returns
-        return total
+        return cpu_seconds_of(self.parents)
 
 
 class Grizzly(Database):

@@ -1,4 +1,4 @@
-"""Latency for drivers that are not the benchmark's own: a TCP relay that delays what the clients send."""
+"""A TCP relay that delays what the clients send, and counts bytes and round trips."""
 from __future__ import annotations
 
 import collections
@@ -23,6 +23,9 @@ class Relay:
         self.clients: set[socket.socket] = set()
         self.delayed: collections.deque[tuple[float, socket.socket, bytes]] = collections.deque()
         self.is_stopped = False
+        self.port: int = listener.getsockname()[1]
+        self.bytes = self.round_trips = 0
+        self.waiting: set[socket.socket] = set()  # clients whose server has not responded yet
 
     def accept(self) -> None:
         client, server = self.listener.accept()[0], connect(self.server_port)
@@ -41,6 +44,7 @@ class Relay:
         for sock in source, self.peers[source]:
             del self.peers[sock]
             self.clients.discard(sock)
+            self.waiting.discard(sock)
             sock.close()
 
     def receive(self, source: socket.socket) -> None:
@@ -48,7 +52,11 @@ class Relay:
             data = source.recv(1 << 16)
         except ConnectionError:
             data = b""
+        self.bytes += len(data)
+        self.waiting.discard(self.peers[source])
         if data and source in self.clients:
+            self.round_trips += source not in self.waiting
+            self.waiting.add(source)
             self.delayed.append((time.monotonic() + self.delay_s, source, data))
         else:
             self.deliver(source, data)
@@ -68,14 +76,20 @@ class Relay:
 
 
 @contextlib.contextmanager
-def delayed_port(server_port: int, delay_s: float) -> Iterator[int]:
-    """Yields a port that leads to the server's."""
+def running_relay(server_port: int, delay_s: float) -> Iterator[Relay]:
     with socket.create_server(("127.0.0.1", 0)) as listener:
         relay = Relay(listener, server_port, delay_s)
         thread = threading.Thread(target=relay.run)
         thread.start()
         try:
-            yield listener.getsockname()[1]
+            yield relay
         finally:
             relay.is_stopped = True
             thread.join()
+
+
+@contextlib.contextmanager
+def delayed_port(server_port: int, delay_s: float) -> Iterator[int]:
+    """Yields a port that leads to the server's."""
+    with running_relay(server_port, delay_s) as relay:
+        yield relay.port
