@@ -8,6 +8,7 @@
 
 #include "common/sql/lexer.h"
 #include "common/sql/literal.h"
+#include "engine/probe/probe_text.h"
 #include "engine/query/functions/sql_functions.h"
 
 /* Rewriting one text. */
@@ -235,10 +236,22 @@ static bool has_row_list(const char *sql, size_t len)
 	return false;
 }
 
+static bool may_use_rowids(const char *sql, size_t len)
+{
+	struct sql_lexer lexer = {sql, sql + len};
+	struct sql_token t;
+
+	while (sql_token_next(&lexer, &t))
+		if (sql_token_is_word(&t, "OR") || token_names_rowid(&t))
+			return true;
+	return false;
+}
+
 void remote_note_traits(struct remote_traits *traits, const char *sql, size_t len)
 {
 	traits->row_lists = traits->row_lists || has_row_list(sql, len);
 	traits->collates = traits->collates || sql_has_token(sql, sql + len, "COLLATE");
+	traits->rowids = traits->rowids || may_use_rowids(sql, len);
 	traits->left_joins = traits->left_joins || sql_has_token(sql, sql + len, "LEFT");
 	traits->where = traits->where || sql_has_token(sql, sql + len, "WHERE");
 	traits->outer_joins = traits->outer_joins || sql_has_token(sql, sql + len, "RIGHT FULL");

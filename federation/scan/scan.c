@@ -304,6 +304,12 @@ static bool wants_column(const struct choice *c, size_t column)
 	return orders_distinct(&c->shape, (int)column);
 }
 
+/* SQLite does not say whether it needs them. If it does after all, the statement restarts with number_rows. */
+static bool may_need_rowids(const struct remote_query *q)
+{
+	return q->traits.rowids || q->traits.outer_joins || q->number_rows || q->for_writer || q->group != NULL;
+}
+
 static void add_columns(struct choice *c)
 {
 	struct remote_shape *shape = &c->shape;
@@ -312,8 +318,7 @@ static void add_columns(struct choice *c)
 	for (i = 0; i < c->schema->column_count; i++)
 		if (wants_column(c, i))
 			shape->columns[shape->column_count++] = (int)i;
-	/* SQLite does not say whether it needs the rowid. */
-	if (c->schema->rowid_name != NULL && c->schema->rowid_column < 0 &&
+	if (c->schema->rowid_name != NULL && c->schema->rowid_column < 0 && may_need_rowids(c->q) &&
 	    (!shape->distinct || orders_distinct(shape, REMOTE_ROWID)))
 		shape->columns[shape->column_count++] = REMOTE_ROWID;
 	if (shape->column_count == 0)

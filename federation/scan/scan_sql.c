@@ -62,31 +62,37 @@ static bool fits_json(const struct query_value *v)
 	return v->type == QUERY_TEXT && memchr(v->data.bytes, 0, v->data.len) == NULL && !remote_text_is_odd(v);
 }
 
-/* Appends `count` values, which are `stride` apart, as one parameter: a JSON array. False: one of them does not fit. */
-static bool put_array(struct buf *params, const struct query_value *values, size_t count, size_t stride)
+/* Closes and frees a JSON array, and appends it as one parameter. */
+static void finish_array(struct buf *params, struct buf *array)
+{
+	buf_put_u8(array, ']');
+	if (params->len > 0)
+		buf_put_u8(params, ',');
+	json_put_string(params, (const char *)array->data, array->len);
+	params->failed = params->failed || array->failed;
+	buf_fini(array);
+}
+
+/* Appends the values as one parameter: a JSON array. False: one of them does not fit. */
+static bool put_array(struct buf *params, const struct query_value *values, size_t count)
 {
 	struct buf array = {0};
 
 	assert(count > 0);
 	for (size_t i = 0; i < count; i++)
-		if (!fits_json(&values[i * stride]))
+		if (!fits_json(&values[i]))
 			return false;
 	for (size_t i = 0; i < count; i++) {
 		buf_put_u8(&array, i == 0 ? '[' : ',');
-		json_put_value(&array, &values[i * stride]);
+		json_put_value(&array, &values[i]);
 	}
-	buf_put_u8(&array, ']');
-	if (params->len > 0)
-		buf_put_u8(params, ',');
-	json_put_string(params, (const char *)array.data, array.len);
-	params->failed = params->failed || array.failed;
-	buf_fini(&array);
+	finish_array(params, &array);
 	return true;
 }
 
 static void put_list(struct buf *sql, struct buf *params, const struct remote_argument *a)
 {
-	if (a->list_len > 16 && put_array(params, a->list, a->list_len, 1)) {
+	if (a->list_len > 16 && put_array(params, a->list, a->list_len)) {
 		buf_puts(sql, "(SELECT value FROM json_each(?))");
 		return;
 	}
@@ -119,12 +125,10 @@ static const char *put_filter(struct buf *sql, const struct remote_schema *schem
 	return " AND ";
 }
 
-static void put_orders(struct buf *sql, const struct remote_shape *shape, const char *before)
+static void put_orders(struct buf *sql, const struct remote_shape *shape)
 {
-	if (before != NULL)
-		buf_printf(sql, " ORDER BY %s", before);
 	for (size_t i = 0; i < shape->order_count; i++) {
-		buf_puts(sql, i > 0 || before != NULL ? "," : " ORDER BY ");
+		buf_puts(sql, i > 0 ? "," : " ORDER BY ");
 		put_column(sql, shape, shape->orders[i].column);
 		if (shape->orders[i].descending)
 			buf_puts(sql, " DESC");
@@ -156,22 +160,10 @@ static void put_select(struct buf *sql, struct buf *params, const struct remote_
 		else if (!remote_condition_is_unary(c))
 			put_parameter(sql, params, &arguments[i].value);
 	}
-	put_orders(sql, shape, NULL);
+	put_orders(sql, shape);
 }
 
 /* ---- requests */
-
-/* The version and, of a table with rowids, the size. */
-static void put_heads(struct buf *out, const struct remote_schema *schema)
-{
-	if (schema->in_group)
-		return;
-	remote_put_sql(out, REMOTE_VERSION_SQL);
-	if (schema->rowid_name != NULL && !schema->has_stat && !schema->is_virtual)
-		remote_put_sql(out, "SELECT max(%s) FROM %s", schema->rowid_name, schema->source);
-	else
-		remote_put_sql(out, "SELECT NULL");
-}
 
 static void put_with_params(struct buf *out, struct buf *sql, struct buf *params)
 {
@@ -193,7 +185,6 @@ void remote_sql_put_scan(struct buf *out, const struct remote_shape *shape, cons
 {
 	struct buf sql = {0}, params = {0};
 
-	put_heads(out, shape->schema);
 	buf_put(&params, shape->schema->params.data, shape->schema->params.len);
 	put_select(&sql, &params, shape, arguments);
 	if (limit != UINT64_MAX)
@@ -210,99 +201,162 @@ size_t remote_sql_keys_max(const struct remote_shape *shape)
 	return VARIABLES_MAX / valued < KEYS_MAX ? VARIABLES_MAX / valued : KEYS_MAX;
 }
 
-/* Whether SQLite there can find a key's rows by an index; else it had better choose the order of the join itself. */
-static bool has_indexed(const struct remote_shape *shape)
+/* ---- many keys */
+
+/* A request for keys. They are a table k, except for the values that all keys share, which are plain parameters. */
+struct key_batch {
+	const struct remote_shape *shape;
+	const struct query_value *keys; /* NULL: the SQL is for people */
+	size_t count;
+	uint64_t shared; /* a bit for each of the first conditions */
+	size_t width;    /* of k, without the key's number */
+	bool is_json;    /* k is json_each(?), with an array for each key if width > 1; else it is a VALUES list */
+	struct buf sql, params;
+};
+
+static const struct query_value *value_of(const struct key_batch *b, size_t key, size_t condition)
 {
-	size_t i;
+	return &b->keys[key * b->shape->condition_count + condition];
+}
 
-	for (i = 0; i < shape->condition_count; i++) {
-		const struct remote_condition *c = &shape->conditions[i];
+static bool varies(const struct key_batch *b, size_t condition)
+{
+	const struct remote_condition *c = &b->shape->conditions[condition];
 
-		if (!c->is_in && c->collation == NULL &&
-		    (c->column < 0 || shape->schema->columns[c->column].indexed ||
+	return !c->is_in && !remote_condition_is_unary(c) && (condition >= 64 || (b->shared >> condition & 1) == 0);
+}
+
+static void choose_form(struct key_batch *b)
+{
+	b->is_json = true;
+	for (size_t i = 0; i < b->shape->condition_count; i++) {
+		bool is_shared = i < 64, fits = true;
+
+		if (!varies(b, i))
+			continue;
+		for (size_t key = 0; key < b->count; key++) {
+			is_shared = is_shared && remote_values_are_same(value_of(b, 0, i), value_of(b, key, i));
+			fits = fits && fits_json(value_of(b, key, i));
+		}
+		if (is_shared) {
+			b->shared |= (uint64_t)1 << i;
+		} else {
+			b->width++;
+			b->is_json = b->is_json && fits;
+		}
+	}
+	assert(b->width > 0 || b->count == 1);
+}
+
+/* Whether SQLite there can find a key's rows by an index; else it had better choose the order of the join itself. */
+static bool has_indexed(const struct key_batch *b)
+{
+	for (size_t i = 0; i < b->shape->condition_count; i++) {
+		const struct remote_condition *c = &b->shape->conditions[i];
+
+		if (varies(b, i) && c->collation == NULL &&
+		    (c->column < 0 || b->shape->schema->columns[c->column].indexed ||
 		     c->op == SQLITE_INDEX_CONSTRAINT_MATCH))
 			return true;
 	}
 	return false;
 }
 
-/* Appends the SQL after SELECT. The keys are the table k in `from`: k(key, value) if single, else k(i, a0, …). */
-static void put_join(struct buf *sql, const struct remote_shape *shape, const char *from, bool cross, bool single)
+static void put_keys_as_json(struct key_batch *b)
 {
-	const char *before;
-	size_t i, n = 0;
+	struct buf array = {0};
 
-	buf_puts(sql, single ? "k.key," : "k.i,");
-	put_columns(sql, shape);
-	buf_printf(sql, " FROM %s %sJOIN %s AS t", from, cross ? "CROSS " : "", shape->schema->from);
-	before = put_filter(sql, shape->schema);
-	for (i = 0; i < shape->condition_count; i++) {
-		const struct remote_condition *c = &shape->conditions[i];
+	for (size_t key = 0; key < b->count; key++) {
+		buf_put_u8(&array, key == 0 ? '[' : ',');
+		for (size_t i = 0, n = 0; i < b->shape->condition_count; i++) {
+			if (!varies(b, i))
+				continue;
+			if (b->width > 1)
+				buf_put_u8(&array, n++ == 0 ? '[' : ',');
+			json_put_value(&array, value_of(b, key, i));
+		}
+		if (b->width > 1)
+			buf_put_u8(&array, ']');
+	}
+	finish_array(&b->params, &array);
+}
+
+static void put_keys_as_values(struct key_batch *b)
+{
+	buf_puts(&b->sql, "k(key");
+	for (size_t i = 0; i < b->width; i++)
+		buf_printf(&b->sql, ",a%zu", i);
+	buf_puts(&b->sql, ") AS (VALUES ");
+	for (size_t key = 0; key < b->count; key++) {
+		buf_printf(&b->sql, "%s(%zu", key > 0 ? "," : "", key);
+		for (size_t i = 0; i < b->shape->condition_count; i++) {
+			if (!varies(b, i))
+				continue;
+			buf_put_u8(&b->sql, ',');
+			put_parameter(&b->sql, &b->params, value_of(b, key, i));
+		}
+		buf_put_u8(&b->sql, ')');
+	}
+	buf_puts(&b->sql, ") ");
+}
+
+static void put_key_conditions(struct key_batch *b)
+{
+	const char *before = put_filter(&b->sql, b->shape->schema);
+
+	for (size_t i = 0, n = 0; i < b->shape->condition_count; i++) {
+		const struct remote_condition *c = &b->shape->conditions[i];
 
 		if (c->is_in)
 			continue;
-		buf_puts(sql, before);
+		buf_puts(&b->sql, before);
 		before = " AND ";
-		put_left(sql, shape, c);
+		put_left(&b->sql, b->shape, c);
 		if (remote_condition_is_unary(c))
 			continue;
-		if (single)
-			buf_puts(sql, "k.value");
+		if (!varies(b, i))
+			put_parameter(&b->sql, &b->params, value_of(b, 0, i));
+		else if (b->is_json && b->width == 1)
+			buf_puts(&b->sql, "k.value");
 		else
-			buf_printf(sql, "k.a%zu", n++);
+			buf_printf(&b->sql, b->is_json ? "k.value->>%zu" : "k.a%zu", n++);
 	}
-	put_orders(sql, shape, single ? "k.key" : "k.i");
 }
 
-/* As one parameter, [key, …]: when all keys are of one value that JSON carries. */
-static bool put_keys_as_json(struct buf *params, const struct remote_shape *shape, const struct query_value *keys,
-			     size_t count)
+static void put_join(struct key_batch *b)
 {
-	size_t at = 0;
+	const struct remote_schema *schema = b->shape->schema;
 
-	if (remote_shape_key_width(shape) != 1)
-		return false;
-	while (shape->conditions[at].is_in || remote_condition_is_unary(&shape->conditions[at]))
-		at++;
-	return put_array(params, keys + at, count, shape->condition_count);
-}
-
-static void put_keys_as_values(struct buf *sql, struct buf *params, const struct remote_shape *shape,
-			       const struct query_value *keys, size_t count)
-{
-	size_t i, j, n = 0;
-
-	buf_puts(sql, "WITH k(i");
-	for (i = 0; i < remote_shape_key_width(shape); i++)
-		buf_printf(sql, ",a%zu", n++);
-	buf_puts(sql, ") AS (VALUES ");
-	for (i = 0; i < count; i++) {
-		buf_printf(sql, "%s(%zu", i > 0 ? "," : "", i);
-		for (j = 0; j < shape->condition_count; j++) {
-			const struct remote_condition *c = &shape->conditions[j];
-
-			if (c->is_in || remote_condition_is_unary(c))
-				continue;
-			buf_put_u8(sql, ',');
-			put_parameter(sql, params, &keys[i * shape->condition_count + j]);
-		}
-		buf_put_u8(sql, ')');
+	buf_puts(&b->sql, b->width > 0 ? "SELECT k.key," : "SELECT 0,");
+	put_columns(&b->sql, b->shape);
+	buf_puts(&b->sql, " FROM ");
+	if (b->width > 0) {
+		if (b->is_json)
+			buf_printf(&b->sql, "json_each(?%zu) AS ", schema->param_count + 1);
+		buf_puts(&b->sql, has_indexed(b) ? "k CROSS JOIN " : "k JOIN ");
 	}
-	buf_puts(sql, ") ");
+	buf_printf(&b->sql, "%s AS t", schema->from);
+	put_key_conditions(b);
+	put_orders(&b->sql, b->shape);
 }
 
 void remote_sql_put_keys(struct buf *out, const struct remote_shape *shape, const struct query_value *keys,
 			 size_t count)
 {
-	struct buf sql = {0}, params = {0};
-	const bool single = put_keys_as_json(&params, shape, keys, count);
+	struct key_batch b = {.shape = shape, .keys = keys, .count = count};
 
-	put_heads(out, shape->schema);
-	if (!single)
-		put_keys_as_values(&sql, &params, shape, keys, count);
-	buf_puts(&sql, "SELECT ");
-	put_join(&sql, shape, single ? "json_each(?) AS k" : "k", has_indexed(shape), single);
-	put_with_params(out, &sql, &params);
+	choose_form(&b);
+	buf_put(&b.params, shape->schema->params.data, shape->schema->params.len);
+	if (!b.is_json) {
+		buf_puts(&b.sql, "WITH ");
+		if (shape->schema->param_count > 0) /* SQLite numbers each ? after the highest number so far. */
+			buf_printf(&b.sql, "unused AS (SELECT ?%zu),", shape->schema->param_count);
+		put_keys_as_values(&b);
+	} else if (b.width > 0) {
+		put_keys_as_json(&b);
+	}
+	put_join(&b);
+	put_with_params(out, &b.sql, &b.params);
 }
 
 /* ---- for people */
@@ -310,8 +364,11 @@ void remote_sql_put_keys(struct buf *out, const struct remote_shape *shape, cons
 void remote_sql_put_text(struct buf *out, const struct remote_shape *shape, bool keys)
 {
 	if (keys) {
-		buf_puts(out, shape->distinct ? "SELECT DISTINCT " : "SELECT ");
-		put_join(out, shape, "keys AS k", false, true);
+		struct key_batch b = {
+		    .shape = shape, .width = remote_shape_key_width(shape), .is_json = true, .sql = *out};
+
+		put_join(&b);
+		*out = b.sql;
 	} else {
 		put_select(out, NULL, shape, NULL);
 		buf_puts(out, shape->limit >= 0 ? " LIMIT ?" : "");

@@ -2,8 +2,7 @@
  * scan_sql.h - the SELECT that a scan of another node's table is, and the statements that ask for it.
  *
  * Used by scan_result.c and scan_keys.c for their requests. A shape is written with its values as one SELECT or, when
- * the conditions' values come from an outer loop, as one SELECT for many keys: a key is one set of values. Every
- * request to another cluster reads the schema's version first, and the table's size, in the same remote transaction.
+ * the conditions' values come from an outer loop, as one SELECT for many keys: a key is one set of values.
  * Pure. What may fail: memory (out->failed).
  */
 #ifndef GRIZZLY_FEDERATION_SCAN_SCAN_SQL_H
@@ -16,7 +15,7 @@ void remote_sql_put_scan(struct buf *out, const struct remote_shape *shape, cons
 			 uint64_t limit);
 
 /* Appends the statements that ask for count keys at once: rows are those of a scan with the key's number, from 0,
- * before them, and come in the keys' order. A key has a value for each condition; those with a list are left out. */
+ * before them. The keys differ. A key has a value for each condition; those with a list are left out. */
 void remote_sql_put_keys(struct buf *out, const struct remote_shape *shape, const struct query_value *keys,
 			 size_t count);
 /* How many keys one request may ask for. */

@@ -138,6 +138,34 @@ void remote_table_add_owners(const struct remote_table *table, const struct remo
 	*owners = partition_set_union(*owners, found);
 }
 
+/* Whether a scan also reads the table's size. In a remote group, that would involve all partitions. */
+static bool asks_size(const struct remote_schema *schema)
+{
+	return schema->version_form == REMOTE_VERSION_CLUSTER && schema->rowid_name != NULL && !schema->has_stat &&
+	       !schema->is_virtual;
+}
+
+/* Puts the version and the size before the scan, so that all are read in one remote transaction. */
+static enum query_code ask_cluster(struct remote_table *table, const struct buf *scan, struct remote_rows_use use,
+				   struct remote_ask **ask, struct query_error *error)
+{
+	const struct remote_schema *schema = table->schema;
+	/* The statement may have restarted because one node of the remote is too old for the shorter form. */
+	const enum remote_version_form form =
+	    table->query->beginnings > 0 ? REMOTE_VERSION_GENERAL : schema->version_form;
+	struct buf statements = {.failed = scan->failed};
+	enum query_code code;
+
+	remote_put_sql(&statements, "%s", remote_version_sql(form));
+	if (asks_size(schema))
+		remote_put_sql(&statements, "SELECT max(%s) n FROM %s", schema->rowid_name, schema->source);
+	buf_put_u8(&statements, ',');
+	buf_put(&statements, scan->data, scan->len);
+	code = remote_ask_rows(ask, table->query->asker, table->address, table->name, &statements, use, error);
+	buf_fini(&statements);
+	return code;
+}
+
 enum query_code remote_table_ask(struct remote_table *table, struct partition_set owners, const struct buf *statements,
 				 bool is_single, struct remote_taker taker, struct remote_ask **ask)
 {
@@ -149,7 +177,7 @@ enum query_code remote_table_ask(struct remote_table *table, struct partition_se
 		/* Scans of other addresses count too, because those may be names of the same cluster. */
 		const struct remote_rows_use use = {taker, is_single && q->scan_uses == 1, &q->sent};
 
-		code = remote_ask_rows(ask, q->asker, table->address, table->name, statements, use, &error);
+		code = ask_cluster(table, statements, use, ask, &error);
 	} else {
 		if (partition_set_count(owners) == 0) /* no row matters, so any partition may answer */
 			owners = partition_set_of(partition_set_next(table->partitions, 0));
@@ -187,7 +215,10 @@ static enum query_code take_head(struct remote_table *table, const struct rows_r
 /* The other node does not know what we took for granted: what we know of it may be old. */
 static void note_refusal(struct remote_table *table, enum query_code refused)
 {
-	if (refused != QUERY_SQL_ERROR || table->schema->in_group)
+	/* The table may have been partitioned since, and its rowids are then refused. */
+	const bool may_be_partitioned = refused == QUERY_FORBIDDEN && table->cached;
+
+	if ((refused != QUERY_SQL_ERROR && !may_be_partitioned) || table->schema->in_group)
 		return;
 	table->query->stale = table->cached || table->query->beginnings < REFUSALS_MAX;
 	remote_schemas_forget(table->query->schemas, table->address, REMOTE_ANY_VERSION);
@@ -198,7 +229,7 @@ enum query_code remote_table_next_row(struct remote_table *table, struct remote_
 {
 	struct query_error error = {.statement = -1};
 	enum query_code refused = QUERY_OK;
-	size_t results = table->schema->in_group ? 1 : 3; /* the last one has the rows */
+	size_t results = table->schema->in_group ? 1 : 2 + asks_size(table->schema); /* the last one has the rows */
 
 	*values = NULL;
 	while (*ask != NULL) {

@@ -6,19 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <xxhash.h>
 
 #include "common/base/array.h"
 #include "common/sql/literal.h"
 
 #define COLUMNS_MAX 32767 /* of a table that SQLite can be built for */
-
-int64_t remote_version_of(const struct query_value *result)
-{
-	if (result->type == QUERY_TEXT)
-		return (int64_t)(XXH3_64bits(result->data.bytes, result->data.len) >> 1);
-	return result->type == QUERY_INTEGER ? result->integer : REMOTE_ANY_VERSION;
-}
 
 struct remote_schema *remote_schema_create(const char *address, const char *source)
 {

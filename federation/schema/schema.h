@@ -15,7 +15,9 @@
 
 #include "common/base/buf.h"
 #include "federation/schema/schema_types.h"
-#include "common/api/request.h"
+#include "federation/schema/schema_version.h"
+
+#define REMOTE_SAMPLE_ROWS 2000 /* are read from the start of an index */
 
 struct remote_column {
 	char *name;
@@ -28,6 +30,8 @@ struct remote_column {
 	bool lacks_affinity;       /* in a group: a subquery's expression, which is read as +column */
 	bool indexed;              /* an index over all rows begins with it, in its collation; or it is the rowid */
 	bool unique;               /* no two rows have the same */
+	bool is_sampled;           /* the remote can read its values in order from an index */
+	atomic_uint rows_per_value; /* on average, in that sample; 0: unknown */
 	uint64_t key_place;        /* in the primary key, from 1; 0: it is not in it */
 	const char *key_collation; /* there, of a table WITHOUT ROWID; NULL: unknown */
 	char *expression;          /* what is selected in its place from the table, which is called t; NULL: itself */
@@ -42,6 +46,7 @@ struct remote_schema {
 	char *address;     /* "host:port" */
 	char encoding[12]; /* of texts there: "UTF-8", "UTF-16le", "UTF-16be"; they are ordered by their bytes */
 	int64_t version;
+	enum remote_version_form version_form;
 	struct remote_column *columns; /* hidden ones are last */
 	size_t column_count, column_room;
 	const char *rowid_name; /* "rowid", "_rowid_", "oid"; NULL: its rows have no id that could be told */
@@ -65,24 +70,6 @@ struct remote_schema {
 	atomic_uint_fast64_t looked_ms; /* clock_mono_ms() when rows was */
 	struct buf index_names;         /* each with a NUL behind it */
 };
-
-/* SQLite counts the changes of a schema. Another database at the same address may have the same count: so the size of
- * all that was declared is a part of the version.
- *
- * In a group, any partition may serve the statement, and each has its own count, statistics and shadow tables. So a
- * group returns the declarations themselves. Its catalog has a version too, but not every role may read that.
- * ADD PARTITION closes a comment at the end of a declaration, which rtrim() undoes. */
-#define REMOTE_VERSION_SQL                                                                                             \
-	"SELECT CASE WHEN EXISTS (SELECT 1 FROM sqlite_schema WHERE name = '_grizzly_group') THEN "                    \
-	"(SELECT ifnull(group_concat(sql, ';'), '') FROM (SELECT rtrim(sql, char(9, 10, 13) || ' */') AS sql "         \
-	"FROM sqlite_schema WHERE type <> 'trigger' AND name NOT GLOB 'sqlite_*' "                                     \
-	"AND name NOT IN (SELECT name FROM pragma_table_list WHERE type = 'shadow') ORDER BY name)) "                  \
-	"ELSE v.schema_version + 4294967296 * (SELECT count(*) + ifnull(sum(length(sql)), 0) FROM sqlite_schema) "     \
-	"END FROM pragma_schema_version AS v"
-#define REMOTE_ANY_VERSION INT64_MIN /* no node has it */
-
-/* The version for a result of REMOTE_VERSION_SQL. An invalid result gives REMOTE_ANY_VERSION. */
-int64_t remote_version_of(const struct query_value *result);
 
 /* With one reference. source: how the other node finds it. NULL: no memory. */
 struct remote_schema *remote_schema_create(const char *address, const char *source);

@@ -1,8 +1,6 @@
 /* schema_answer.c - see schema_answer.h. */
 #include "federation/schema/schema_answer.h"
 
-#include <ctype.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -12,10 +10,6 @@
 #include "federation/remote/ask.h"
 #include "federation/schema/schema_shadow.h"
 #include "federation/schema/schema_types.h"
-
-#define ROWS_GUESS_QUERY 1000   /* nothing is known of what a subquery or view yields */
-#define COUNT_MAX        20000  /* rows counted one by one */
-#define ROWS_GUESS_MANY  200000 /* more than that, but how many */
 
 enum first_result {
 	FIRST_VERSION,
@@ -27,7 +21,6 @@ enum first_result {
 	FIRST_INDEXES,
 	FIRST_STAT,
 };
-enum second_result { SECOND_VERSION, SECOND_SIZE, SECOND_STAT };
 
 /* ---- writing */
 
@@ -41,7 +34,7 @@ static void put_about(struct buf *out, const char *sql, const char *what)
 
 void remote_draft_put_questions(struct buf *out, const struct remote_schema *schema, const char *table)
 {
-	remote_put_sql(out, REMOTE_VERSION_SQL);
+	remote_put_sql(out, "%s", remote_version_sql(REMOTE_VERSION_GENERAL));
 	remote_put_sql(out, "SELECT * FROM %s LIMIT 0", schema->source);
 	remote_put_sql(out, "PRAGMA encoding");
 	put_about(out, remote_shadow_question(table == NULL), table != NULL ? table : schema->source);
@@ -58,19 +51,6 @@ void remote_draft_put_questions(struct buf *out, const struct remote_schema *sch
 	    "pragma_index_xinfo(l.name) AS i WHERE i.\"key\" ORDER BY l.seq, i.seqno",
 	    table);
 	remote_put_sql(out, "SELECT count(*) FROM sqlite_schema WHERE name = 'sqlite_stat1'");
-}
-
-void remote_schema_put_size(struct buf *out, const struct remote_schema *schema, const char *table)
-{
-	remote_put_sql(out, REMOTE_VERSION_SQL);
-	if (schema->without_rowid || schema->is_virtual)
-		remote_put_sql(out, "SELECT count(*) FROM (SELECT 1 FROM %s LIMIT %d)", schema->source, COUNT_MAX + 1);
-	else if (schema->rowid_name == NULL)
-		remote_put_sql(out, "SELECT NULL");
-	else
-		remote_put_sql(out, "SELECT max(%s) FROM %s", schema->rowid_name, schema->source);
-	if (schema->has_stat && table != NULL)
-		put_about(out, "SELECT stat FROM sqlite_stat1 WHERE tbl = ? COLLATE NOCASE", table);
 }
 
 /* ---- columns */
@@ -178,6 +158,7 @@ static const char *find_collation(const struct query_value *name)
 /* An index's column: index, unique, origin, partial, position, column, collation. */
 static bool take_index(struct remote_schema *schema, const struct query_value *v, size_t columns)
 {
+	struct remote_column *column;
 	int at;
 
 	if (columns != 7 || v[1].type != QUERY_INTEGER || v[3].type != QUERY_INTEGER || v[4].type != QUERY_INTEGER)
@@ -191,8 +172,11 @@ static bool take_index(struct remote_schema *schema, const struct query_value *v
 	at = remote_schema_find_column(schema, &v[5]);
 	if (text_is(&v[2], "pk") && at >= 0)
 		schema->columns[at].key_collation = find_collation(&v[6]);
-	if (v[3].integer == 0 && v[4].integer == 0 && at >= 0)
-		schema->columns[at].indexed = true;
+	if (v[3].integer != 0 || v[4].integer != 0 || at < 0)
+		return true;
+	column = &schema->columns[at];
+	column->indexed = true;
+	column->is_sampled |= text_is(&v[6], column->collation);
 	return true;
 }
 
@@ -321,43 +305,4 @@ void remote_draft_fini(struct remote_draft *d)
 {
 	remote_shadow_free(d->shadow);
 	free(d->collations);
-}
-
-/* ---- the size */
-
-static bool take_size(struct remote_schema *schema, const struct query_value *v)
-{
-	uint64_t rows = ROWS_GUESS_QUERY;
-
-	if (v[0].type != QUERY_INTEGER && v[0].type != QUERY_NULL)
-		return false;
-	if (v[0].type == QUERY_INTEGER)
-		rows = v[0].integer > 0 ? (uint64_t)v[0].integer : 0;
-	else if (schema->rowid_name != NULL)
-		rows = 0;
-	if ((schema->rowid_name == NULL || schema->is_virtual) && rows > COUNT_MAX)
-		rows = ROWS_GUESS_MANY;
-	atomic_store(&schema->rows, rows);
-	return true;
-}
-
-/* "rows …" of sqlite_stat1. Larger than the largest rowid it can only be out of date. */
-static bool take_stat(struct remote_schema *schema, const struct query_value *v)
-{
-	char text[24];
-	uint64_t rows;
-
-	if (v[0].type != QUERY_TEXT || v[0].data.len == 0 || !isdigit((unsigned char)v[0].data.bytes[0]))
-		return true;
-	snprintf(text, sizeof(text), "%.*s", (int)(v[0].data.len < 20 ? v[0].data.len : 20), v[0].data.bytes);
-	rows = strtoull(text, NULL, 10);
-	if (schema->rowid_name == NULL ? atomic_load(&schema->rows) > COUNT_MAX : rows < atomic_load(&schema->rows) / 4)
-		atomic_store(&schema->rows, rows > 0 ? rows : 1);
-	return true;
-}
-
-bool remote_schema_take_size(struct remote_schema *schema, size_t result, const struct query_value *v, size_t columns)
-{
-	return columns == 1 &&
-	       (result == SECOND_SIZE ? take_size(schema, v) : result == SECOND_STAT && take_stat(schema, v));
 }

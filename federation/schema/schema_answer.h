@@ -28,9 +28,4 @@ bool remote_draft_take(struct remote_draft *d, size_t result, const struct query
 bool remote_draft_settle(struct remote_draft *d);
 void remote_draft_fini(struct remote_draft *d); /* the schema stays */
 
-/* Appends the second request's statements, which need the schema: the version and the size. */
-void remote_schema_put_size(struct buf *out, const struct remote_schema *schema, const char *table);
-/* A row of its answer. False: it is nothing that was asked for. */
-bool remote_schema_take_size(struct remote_schema *schema, size_t result, const struct query_value *v, size_t columns);
-
 #endif

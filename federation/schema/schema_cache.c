@@ -7,10 +7,15 @@
 
 #include "common/base/clock.h"
 #include "federation/schema/schema_answer.h"
+#include "federation/schema/schema_size.h"
 
 #define CACHED_MAX  256
 #define TRIES_MAX   4
-#define LOOK_AGE_MS 5000 /* a size older than this is looked up again */
+
+/* A size is looked up again at this age. That is urgent only for a small table, which a plan may fetch whole. */
+#define SMALL_AGE_MS 5000
+#define LARGE_AGE_MS 300000
+#define SMALL_ROWS   2000
 
 TAILQ_HEAD(schema_list, remote_schema);
 
@@ -104,6 +109,8 @@ static bool take_row(struct remote_schema *schema, struct remote_draft *draft, c
 				     : remote_schema_take_size(schema, result, v, columns);
 	if (columns != 1)
 		return false;
+	if (draft != NULL)
+		schema->version_form = v->type == QUERY_TEXT ? REMOTE_VERSION_GROUP : REMOTE_VERSION_CLUSTER;
 	*version = remote_version_of(v);
 	return *version != REMOTE_ANY_VERSION;
 }
@@ -153,11 +160,22 @@ enum query_code remote_schemas_look(struct remote_schemas *s, struct remote_sche
 	int64_t version = REMOTE_ANY_VERSION;
 	enum query_code code = ask(&l, schema, NULL, &version);
 
-	*changed = l.refused == QUERY_SQL_ERROR || (code == QUERY_OK && version != schema->version);
+	*changed = l.refused == QUERY_SQL_ERROR || l.refused == QUERY_FORBIDDEN ||
+		   (code == QUERY_OK && version != schema->version);
 	if (!*changed)
 		return code;
 	remote_schemas_forget(s, schema->address, version);
 	return QUERY_OK;
+}
+
+static enum query_code ask_first_size(struct remote_lookup *l, struct remote_schema *schema)
+{
+	enum query_code code;
+
+	while ((code = ask(l, schema, NULL, &schema->version)) != QUERY_OK &&
+	       remote_schema_ask_less(schema, l->refused))
+		l->refused = l->error->code = QUERY_OK;
+	return code;
 }
 
 /* Until the other node's schema stands still. */
@@ -178,8 +196,10 @@ static enum query_code fetch(struct remote_schemas *s, struct remote_schema **ou
 		if (code == QUERY_OK && !remote_draft_settle(&draft))
 			code = fail_damaged(l, "it contradicts itself about the table");
 		remote_draft_fini(&draft);
-		if (code == QUERY_OK)
-			code = ask(l, schema, NULL, &schema->version);
+		if (code == QUERY_OK && schema->is_query && schema->version_form == REMOTE_VERSION_CLUSTER)
+			schema->version = first_version; /* A subquery has no size to ask for. */
+		else if (code == QUERY_OK)
+			code = ask_first_size(l, schema);
 		if (code == QUERY_OK && schema->version == first_version) {
 			remote_schemas_forget(s, l->address, schema->version);
 			add(s, schema);
@@ -193,6 +213,13 @@ static enum query_code fetch(struct remote_schemas *s, struct remote_schema **ou
 	return query_error_set(l->error, QUERY_REMOTE_ERROR, "%s: its schema changes again and again", l->name);
 }
 
+static bool has_old_size(const struct remote_schema *schema)
+{
+	const uint64_t age_ms = clock_mono_ms() - atomic_load(&schema->looked_ms);
+
+	return age_ms > (atomic_load(&schema->rows) <= SMALL_ROWS ? SMALL_AGE_MS : LARGE_AGE_MS);
+}
+
 enum query_code remote_schemas_get(struct remote_schemas *s, struct remote_schema **out, struct remote_lookup *l,
 				   const char *source, bool *cached)
 {
@@ -200,7 +227,7 @@ enum query_code remote_schemas_get(struct remote_schemas *s, struct remote_schem
 	enum query_code code = QUERY_OK;
 	bool changed = false;
 
-	if (schema != NULL && l->table != NULL && clock_mono_ms() - atomic_load(&schema->looked_ms) > LOOK_AGE_MS)
+	if (schema != NULL && l->table != NULL && has_old_size(schema))
 		code = remote_schemas_look(s, schema, *l, &changed);
 	*cached = schema != NULL && !changed;
 	if (*cached && code == QUERY_OK) {

@@ -2,7 +2,7 @@
  * schema_cache.h - fetches the schemas of other nodes' tables, and remembers them for all queries.
  *
  * One per process; rewrite.c takes the schemas of a statement from it. A schema is as good as its version: whoever uses
- * one reads REMOTE_VERSION_SQL in the same remote transaction as the rows, and calls remote_schemas_forget() with what
+ * one reads the version in the same remote transaction as the rows, and calls remote_schemas_forget() with what
  * it was told.
  *
  * Any thread; getting a schema that is not there, or whose size is old, asks the other node and blocks. What may fail:

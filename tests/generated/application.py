@@ -82,8 +82,6 @@ class Application:
         key = (rng.choice("ppsu"), "id") if rng.random() < (0.35 if place == PARTITIONED else 0.1) else ("id",)
         required = {column for column in KINDS if column in key or rng.random() < 0.2}
         declarations = {"id": rng.choice(("INTEGER",) * 4 + ("INT",)) + " NOT NULL"}
-        if place == REMOTE_GROUP and rng.random() < 0.85:  # Joins with other keys are a known failure.
-            key, declarations = ("id",), {"id": "INTEGER NOT NULL"}
         columns = [Column("@id", "int")]
         for column, kind in KINDS.items():
             collation = rng.choice(("", "", "", self.collation, " COLLATE RTRIM")) if kind == "text" else ""

@@ -2,7 +2,6 @@
 import re
 
 from generated.case import REMOTE_PLACES
-from generated.schema import REMOTE_GROUP
 
 
 def known_failure(case, finding):
@@ -19,7 +18,5 @@ def known_failure(case, finding):
             finding.statement in (s, None) and "(SELECT json_array" in s.template for _, s in federated),
         "a stream's statement with a remote table does not see temporary tables": any(
             script.is_on_stream and s.tables & script.temporary_tables for script, s in federated),
-        "a join asks a remote group for rowids": "rowid" in error and any(
-            REMOTE_GROUP in schema.places_of(s.tables) for _, s in federated),
     }
     return next((name for name, applies in failures.items() if applies), None)

@@ -54,7 +54,7 @@ federation/select              common/sql engine/probe federation/schema
 federation/scan                common/sql common/api common/partition engine/query engine/rows federation/remote
 federation/scan                federation/schema
 federation                     common/sql common/api common/client engine/query engine/rows federation/plan
-federation                     federation/remote federation/schema federation/scan engine/query/functions
+federation                     federation/remote federation/schema federation/scan engine/query/functions engine/probe
 partition/plan                 common/sql common/api common/partition engine/query engine/query/functions
 partition/plan                 engine/probe
 partition/read                 common/sql common/api common/partition engine/query federation/schema federation/scan

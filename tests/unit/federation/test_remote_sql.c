@@ -51,7 +51,7 @@ static sqlite3 *open_db(void)
 	return db;
 }
 
-/* Runs the last of the statements in array as another node would, and puts all values, rows apart by ';'. */
+/* Runs the statement as another node would, and puts all values, rows apart by ';'. */
 static void run(sqlite3 *db, const struct buf *statements, char *out, size_t size)
 {
 	char *json = NULL;
@@ -65,8 +65,8 @@ static void run(sqlite3 *db, const struct buf *statements, char *out, size_t siz
 	CU_ASSERT_FATAL(asprintf(&json, "[%.*s]", (int)statements->len, (const char *)statements->data) > 0);
 	array = json_parse(json, strlen(json), NULL);
 	CU_ASSERT_PTR_NOT_NULL_FATAL(array);
-	CU_ASSERT_EQUAL(json_count(array), 3);
-	s = json_next(json_next(json_first(array)));
+	CU_ASSERT_EQUAL(json_count(array), 1);
+	s = json_first(array);
 	CU_ASSERT_EQUAL_FATAL(sqlite3_prepare_v2(db, json_get_string(s, "sql"), -1, &stmt, NULL), SQLITE_OK);
 	params = json_get(s, "params");
 	CU_ASSERT_EQUAL(sqlite3_bind_parameter_count(stmt), (int)json_count(params));

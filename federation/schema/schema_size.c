@@ -1,0 +1,116 @@
+/* schema_size.c - see schema_size.h. */
+#include "federation/schema/schema_size.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "federation/remote/ask.h"
+
+#define ROWS_GUESS_QUERY 1000   /* nothing is known of what a subquery or view yields */
+#define COUNT_MAX        20000  /* rows counted one by one */
+#define ROWS_GUESS_MANY  200000 /* more than that, but how many */
+
+/* The samples follow these. RESULT_STAT is left out without statistics. */
+enum size_result { RESULT_VERSION, RESULT_SIZE, RESULT_STAT };
+
+/* A group would have to merge the samples of its partitions. */
+static void put_samples(struct buf *out, const struct remote_schema *schema)
+{
+	if (schema->version_form != REMOTE_VERSION_CLUSTER)
+		return;
+	for (size_t i = 0; i < schema->column_count; i++) {
+		const struct remote_column *c = &schema->columns[i];
+
+		if (c->is_sampled && !c->unique)
+			remote_put_sql(out,
+				       "SELECT %d,count(*)/count(DISTINCT c) n FROM "
+				       "(SELECT t.\"%w\" c FROM %s t WHERE t.\"%w\" NOTNULL ORDER BY 1 LIMIT %d)",
+				       (int)i, c->name, schema->source, c->name, REMOTE_SAMPLE_ROWS);
+	}
+}
+
+void remote_schema_put_size(struct buf *out, const struct remote_schema *schema, const char *table)
+{
+	remote_put_sql(out, "%s", remote_version_sql(schema->version_form));
+	if (schema->without_rowid || schema->is_virtual)
+		remote_put_sql(out, "SELECT count(*) FROM (SELECT 1 FROM %s LIMIT %d)", schema->source, COUNT_MAX + 1);
+	else if (schema->rowid_name == NULL)
+		remote_put_sql(out, "SELECT NULL");
+	else
+		remote_put_sql(out, "SELECT max(%s) FROM %s", schema->rowid_name, schema->source);
+	if (schema->has_stat && table != NULL)
+		remote_put_sql(out, "SELECT stat FROM sqlite_stat1 WHERE tbl = %Q COLLATE NOCASE", table);
+	put_samples(out, schema);
+}
+
+static bool take_size(struct remote_schema *schema, const struct query_value *v)
+{
+	uint64_t rows = ROWS_GUESS_QUERY;
+
+	if (v[0].type != QUERY_INTEGER && v[0].type != QUERY_NULL)
+		return false;
+	if (v[0].type == QUERY_INTEGER)
+		rows = v[0].integer > 0 ? (uint64_t)v[0].integer : 0;
+	else if (schema->rowid_name != NULL)
+		rows = 0;
+	if ((schema->rowid_name == NULL || schema->is_virtual) && rows > COUNT_MAX)
+		rows = ROWS_GUESS_MANY;
+	atomic_store(&schema->rows, rows);
+	return true;
+}
+
+/* "rows …" of sqlite_stat1. Larger than the largest rowid it can only be out of date. */
+static bool take_stat(struct remote_schema *schema, const struct query_value *v)
+{
+	char text[24];
+	uint64_t rows;
+
+	if (v[0].type != QUERY_TEXT || v[0].data.len == 0 || !isdigit((unsigned char)v[0].data.bytes[0]))
+		return true;
+	snprintf(text, sizeof(text), "%.*s", (int)(v[0].data.len < 20 ? v[0].data.len : 20), v[0].data.bytes);
+	rows = strtoull(text, NULL, 10);
+	if (schema->rowid_name == NULL ? atomic_load(&schema->rows) > COUNT_MAX : rows < atomic_load(&schema->rows) / 4)
+		atomic_store(&schema->rows, rows > 0 ? rows : 1);
+	return true;
+}
+
+/* The row has a column's number and its rows per value, which is NULL if it has no values. */
+static bool take_sample(struct remote_schema *schema, const struct query_value *v)
+{
+	if (v[0].type != QUERY_INTEGER || (uint64_t)v[0].integer >= schema->column_count)
+		return false;
+	if (v[1].type == QUERY_INTEGER && (uint64_t)v[1].integer <= REMOTE_SAMPLE_ROWS)
+		atomic_store(&schema->columns[v[0].integer].rows_per_value, (unsigned)v[1].integer);
+	return true;
+}
+
+bool remote_schema_take_size(struct remote_schema *schema, size_t result, const struct query_value *v, size_t columns)
+{
+	if (result == RESULT_SIZE)
+		return columns == 1 && take_size(schema, v);
+	if (result == RESULT_STAT && schema->has_stat)
+		return columns == 1 && take_stat(schema, v);
+	return columns == 2 && take_sample(schema, v);
+}
+
+bool remote_schema_ask_less(struct remote_schema *schema, enum query_code refusal)
+{
+	if (refusal == QUERY_SQL_ERROR && schema->version_form == REMOTE_VERSION_GROUP) {
+		schema->version_form = REMOTE_VERSION_GENERAL;
+		return true;
+	}
+	if (refusal != QUERY_FORBIDDEN)
+		return false;
+	if (schema->has_stat) { /* A role with rights on tables may not read sqlite_stat1. */
+		schema->has_stat = false;
+		return true;
+	}
+	if (schema->version_form == REMOTE_VERSION_CLUSTER || schema->rowid_name == NULL || schema->rowid_column >= 0 ||
+	    schema->key_count == 0)
+		return false;
+	/* A group refuses the rowids of a partitioned table. Its primary key has no NULL, so it identifies the rows. */
+	schema->rowid_name = NULL;
+	schema->without_rowid = true;
+	return true;
+}
