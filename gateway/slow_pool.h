@@ -91,7 +91,7 @@ void slow_pool_expire(struct slow_pool *p);
 unsigned slow_pool_count_jobs(struct slow_pool *p); /* that wait or run; any thread */
 /* For struct remote_waiter: the calling thread has no slot while it waits for another cluster. It does nothing on a
  * thread of another pool. */
-void slow_pool_set_waiting(void *pool, bool is_waiting);
+void slow_pool_set_waiting(void *pool, bool is_waiting, size_t row_bytes);
 /* Disconnects the clients for which a read waits with a snapshot before keep_lsn. Any thread. */
 void slow_pool_disconnect_before(struct slow_pool *p, uint64_t keep_lsn);
 

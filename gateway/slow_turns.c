@@ -66,10 +66,10 @@ void slow_turns_schedule(struct slow_pool *p)
 }
 
 /* The thread itself calls it, with the mutex. */
-static void suspend(struct slow_thread *t, enum slow_state state)
+static void suspend(struct slow_thread *t, enum slow_state state, size_t bytes)
 {
 	slow_turns_enter(t, state, t->is_long);
-	t->suspended_bytes = memory_meter_reserved();
+	t->suspended_bytes = bytes;
 	t->pool->slots.suspended_bytes += t->suspended_bytes;
 	slow_turns_schedule(t->pool);
 }
@@ -94,7 +94,7 @@ static void pause_until_resumed(struct slow_thread *t)
 	t->job->paused_on = t;
 	STAILQ_INSERT_TAIL(&p->preempted, t->job, queued);
 	p->queued++;
-	suspend(t, SLOW_PAUSED);
+	suspend(t, SLOW_PAUSED, memory_meter_reserved());
 	while (t->state == SLOW_PAUSED)
 		pthread_cond_wait(&t->resumed, &p->mutex);
 	activity_enter(slow_job_activity(t->job), ACTIVITY_RUNNING);
@@ -163,8 +163,9 @@ static struct slow_thread *find_own_thread(struct slow_pool *p)
 }
 
 /* The read continues even if no slot is free, because the reads in the slots may need its connections. */
-void slow_pool_set_waiting(void *pool, bool is_waiting)
+void slow_pool_set_waiting(void *pool, bool is_waiting, size_t row_bytes)
 {
+	const size_t bytes = memory_meter_reserved() + row_bytes;
 	struct slow_pool *p = pool;
 	struct slow_thread *t;
 
@@ -172,8 +173,8 @@ void slow_pool_set_waiting(void *pool, bool is_waiting)
 	t = find_own_thread(p);
 	if (t != NULL && !is_waiting)
 		slow_turns_enter(t, SLOW_RUNNING, t->is_long);
-	else if (t != NULL && slots_admit_waiting(&p->slots, memory_meter_reserved()) && slow_pool_reserve_thread(p))
-		suspend(t, SLOW_WAITING);
+	else if (t != NULL && slots_admit_waiting(&p->slots, bytes) && slow_pool_reserve_thread(p))
+		suspend(t, SLOW_WAITING, bytes);
 	pthread_mutex_unlock(&p->mutex);
 }
 
@@ -188,7 +189,7 @@ static void begin_blocking(struct slow_thread *t)
 	pthread_mutex_lock(&p->mutex);
 	t->awaits_client = true;
 	if (slots_admit_blocked(&p->slots, memory_meter_reserved()) && slow_pool_reserve_thread(p))
-		suspend(t, SLOW_BLOCKED);
+		suspend(t, SLOW_BLOCKED, memory_meter_reserved());
 	pthread_mutex_unlock(&p->mutex);
 }
 

@@ -50,7 +50,8 @@ struct remote_ask {
 	struct remote_taker taker;
 	struct remote_asker *asker;
 	struct remote_group group;
-	const bool *is_sent; /* of remote_rows_use; NULL: it does not read the statement's snapshot */
+	const bool *is_sent;             /* of remote_rows_use; NULL: it does not read the statement's snapshot */
+	const struct row_budget *budget; /* likewise */
 	struct buf statements;
 	size_t count, under_way; /* of sources */
 	size_t current;          /* the only source whose reader may have bytes left to read */
@@ -482,6 +483,7 @@ static enum query_code ask_cluster(struct remote_ask **out, struct remote_asker 
 
 	if (ask != NULL) {
 		ask->is_sent = use.is_sent;
+		ask->budget = use.budget;
 		snprintf(ask->sources[0].at.address, sizeof(ask->sources[0].at.address), "%s", address);
 		snprintf(ask->sources[0].name, sizeof(ask->sources[0].name), "%s", name);
 	}
@@ -505,6 +507,7 @@ enum query_code remote_ask_rows(struct remote_ask **out, struct remote_asker *a,
 	while (a->snapshot_id == 0) {
 		sqlite3_randomness(sizeof(a->snapshot_id), &a->snapshot_id);
 		a->began_ms = clock_mono_ms();
+		a->row_memory = use.budget->memory_left;
 	}
 	if (!snapshot_use_request(&t->snapshot, use.is_single, may_restart(a, use.is_sent)))
 		return fail_for_restart(a, name, error);
@@ -635,6 +638,11 @@ static bool retries_refusal(struct source *s, const struct query_error *theirs)
 		retry_after(s, 0);
 		return true;
 	}
+	/* A node takes the requests that restarts have cancelled for impatient clients, and refuses reads early. */
+	if (s->names_snapshot && theirs->code == QUERY_OVERLOADED && !s->handed_out && s->tries < RETRY_TRIES_MAX) {
+		retry_after(s, FAILOVER_MS);
+		return true;
+	}
 	/* A replica or a group reports the loss of a master so. */
 	return (theirs->code == QUERY_NO_MASTER || theirs->code == QUERY_REMOTE_ERROR) && follow_failover(s);
 }
@@ -693,22 +701,29 @@ static enum db_err take_piece(struct source *s, struct errmsg *em)
 	return DB_OK;
 }
 
+static size_t count_row_bytes(const struct remote_ask *ask)
+{
+	const size_t before = ask->asker->row_memory;
+
+	return ask->budget != NULL && ask->budget->memory_left < before ? before - ask->budget->memory_left : 0;
+}
+
 /* Until something comes for any request, or a moment has passed. */
-static void wait_a_moment(struct remote_asker *a)
+static void wait_a_moment(struct remote_asker *a, size_t row_bytes)
 {
 	const bool is_brief = a->waiter.set_waiting != NULL && a->waited_us < BRIEF_WAIT_US;
 	const bool gives_way = a->waiter.set_waiting != NULL && !is_brief;
 	const uint64_t began_us = clock_mono_us(), until_us = began_us + (is_brief ? BRIEF_WAIT_US : CANCEL_LOOK_US);
 
 	if (gives_way)
-		a->waiter.set_waiting(a->waiter.arg, true);
+		a->waiter.set_waiting(a->waiter.arg, true, row_bytes);
 	pthread_mutex_lock(&a->mutex);
 	while (!a->woken && clock_wait(&a->changed, &a->mutex, until_us))
 		;
 	a->woken = false;
 	pthread_mutex_unlock(&a->mutex);
 	if (gives_way)
-		a->waiter.set_waiting(a->waiter.arg, false);
+		a->waiter.set_waiting(a->waiter.arg, false, row_bytes);
 	a->waited_us += clock_mono_us() - began_us;
 }
 
@@ -774,7 +789,7 @@ static enum query_code get_more(struct remote_ask *ask, bool wait, bool *busy, s
 		if (ask->asker->cancelled != NULL && atomic_load(ask->asker->cancelled))
 			return fail(s, error, QUERY_TIMEOUT, "the client has gone", "");
 		if (taken == 0)
-			wait_a_moment(ask->asker);
+			wait_a_moment(ask->asker, count_row_bytes(ask));
 	}
 	return code;
 }

@@ -24,6 +24,7 @@
 #include "common/client/remote_access.h"
 #include "common/client/remote_pool.h"
 #include "common/partition/catalog.h"
+#include "engine/rows/row_store.h"
 #include "engine/rows/rows_reader.h"
 #include "federation/plan/federated_text.h"
 #include "federation/remote/snapshot_use.h"
@@ -70,6 +71,7 @@ struct remote_asker {
 	struct remote_releases *releases;
 	struct remote_waiter waiter;
 	uint64_t waited_us;
+	size_t row_memory;    /* that the statement's budget had left before the first request for rows */
 	uint64_t snapshot_id; /* for all addresses, so that two names of a cluster share a snapshot; 0: none yet */
 	uint64_t began_ms;    /* of the first request for rows since the last restart */
 	bool must_restart;    /* a request has failed, but the statement may succeed after remote_asker_restart() */
@@ -79,8 +81,8 @@ struct remote_asker {
 void remote_asker_init(struct remote_asker *a);
 /* Frees the tallies and releases the snapshots, without blocking. No request is under way any more. Any thread. */
 void remote_asker_fini(struct remote_asker *a);
-/* Releases the snapshots likewise, when the statement has dropped all its remote rows to begin again. Returns and clears
- * must_restart. The asker limits such restarts itself, so the caller does not count them. */
+/* Releases the snapshots likewise, when the statement has dropped all its remote rows to begin again. Returns and
+ * clears must_restart. The asker limits such restarts itself, so the caller does not count them. */
 bool remote_asker_restart(struct remote_asker *a);
 /* Whether another request for rows would need a restart, because no snapshot was kept for the first. */
 bool remote_asker_expects_no_more(const struct remote_asker *a);
@@ -112,6 +114,7 @@ struct remote_rows_use {
 	struct remote_taker taker;
 	bool is_single;      /* the statement will probably need no other request for rows */
 	const bool *is_sent; /* the client has a part of the result, so the statement cannot restart */
+	const struct row_budget *budget;
 };
 
 /* The same for rows that the statement uses, which must come from its snapshot of that cluster. */

@@ -3,9 +3,11 @@
 #define GRIZZLY_FEDERATION_REMOTE_WAITER_H
 
 #include <stdbool.h>
+#include <stddef.h>
 
 struct remote_waiter {
-	void (*set_waiting)(void *arg, bool is_waiting); /* on that thread, before and after a wait; may be NULL */
+	/* That thread calls it before and after a wait, with the memory of its fetched rows. It may be NULL. */
+	void (*set_waiting)(void *arg, bool is_waiting, size_t row_bytes);
 	void *arg;
 };
 

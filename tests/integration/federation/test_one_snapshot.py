@@ -8,6 +8,7 @@ from support.group import Group
 from support.harness import scenario
 from support.local_proxy import LocalProxy
 from support.metrics import metrics
+from support.proxy import response
 from support.remote_bank import JOIN, SUBQUERIES, Bank
 
 TWO_KEYS = ("SELECT (SELECT balance FROM R@account WHERE id = mine.id) + "
@@ -17,6 +18,8 @@ RECURSIVE = ("WITH RECURSIVE walk(next, total) AS (SELECT min(id), 0 FROM mine U
              "SELECT next + 1499, total + balance FROM walk CROSS JOIN R@account ON id = next) "
              "SELECT total FROM walk WHERE next > 1500")
 SUMS = JOIN, SUBQUERIES, TWO_KEYS % "R", TWO_KEYS % "S", RECURSIVE
+OVERLOADED = response(429, b'{"status":"error","code":"OVERLOADED","message":"too many reads are waiting"}',
+                      "Content-Type: application/json\r\n")
 LATER_REQUEST = b"Grizzly-Snapshot: ="
 
 
@@ -91,17 +94,17 @@ def a_lost_snapshot_restarts_the_statement(ctx, partitions):
     bank.await_releases()
 
 
-@scenario(replicas=0)
-def a_repeated_request_reads_the_same_snapshot(c):
+@scenario(replicas=0, cases={"lost": (None,), "refused": (OVERLOADED,)})
+def a_repeated_request_reads_the_same_snapshot(c, failure):
     bank = Bank(c)
     seen = set()
 
     def lose_first_response(request):
-        response = bank.forward_and_transfer(request)
+        whole = bank.forward_and_transfer(request)
         statements = request.body.split(b'"timeout_ms"')[0]
         is_repeated = statements in seen
         seen.add(statements)
-        return response if is_repeated else None
+        return whole if is_repeated else failure
     bank.check_sum(JOIN)
     bank.proxy.handle = lose_first_response
     bank.check_sum(JOIN)

@@ -35,6 +35,20 @@ static void check(const struct route_case *c)
 	}
 }
 
+UNIT_TEST(a_master_keeps_the_group_snapshot_if_it_can)
+{
+#define KEPT_READ .kind = REQUEST_READ, .place = ROWS_IN_SEVERAL, .names_snapshot = true
+	static const struct route_case cases[] = {
+	    {"on a master", ROUTE_READ_AT_CUT, {MASTER, KEPT_READ}},
+	    {"on a replica", ROUTE_MASTER, {REPLICA, KEPT_READ}},
+	    {"a stale read", ROUTE_READ_AT_CUT, {REPLICA, KEPT_READ, .consistency = QUERY_STALE}},
+	    {"no master is known", ROUTE_READ_AT_CUT, {KEPT_READ}},
+	    {NULL},
+	};
+
+	check(cases);
+}
+
 static void test_on_a_master(void)
 {
 	static const struct route_case cases[] = {
