@@ -75,8 +75,10 @@ bool http_request_authenticate(struct http_request *req, const char *token)
 	if (auth_remembered(auth, &req->conn->memo, token, len) == AUTH_NONE) {
 		req->verdict =
 		    auth_check(auth, &req->conn->memo, token, len, is_loopback(&req->conn->peer), req->token_name);
-		if (req->verdict != AUTH_OK)
+		if (req->verdict != AUTH_OK) {
+			req->has_well_known_token = strcmp(token, AUTH_WELL_KNOWN) == 0;
 			return false;
+		}
 	}
 	req->grant = req->conn->memo.grant;
 	memcpy(req->token_name, req->conn->memo.name, sizeof(req->token_name));
@@ -200,13 +202,19 @@ const char *http_request_bearer(const struct http_request *req)
 
 /* ---- refusing */
 
+/* It is the same whether or not that is this cluster's token, so that it tells other machines nothing. */
+#define WELL_KNOWN_ADVICE                                                                                              \
+	". Use the token in the data directory (data/token by default). This example token works only from loopback "  \
+	"addresses, and only if GRIZZLY_TOKEN set it at the cluster's first start"
+
 static void reply_unauthorized(struct http_request *req)
 {
 	http_reply_add_header(req, "WWW-Authenticate", "Bearer");
 	if (req->verdict == AUTH_EXPIRED)
 		http_reply_errorf(req, QUERY_UNAUTHORIZED, "the token has expired");
 	else
-		http_reply_errorf(req, QUERY_UNAUTHORIZED, TOKEN_NEEDED ": Authorization: Bearer <token>");
+		http_reply_errorf(req, QUERY_UNAUTHORIZED, TOKEN_NEEDED ": Authorization: Bearer <token>%s",
+				  req->has_well_known_token ? WELL_KNOWN_ADVICE : "");
 }
 
 static void reply_too_many(struct http_request *req)

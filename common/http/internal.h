@@ -222,6 +222,7 @@ struct http_request {
 	const char *bearer;               /* borrowed from headers, or from password */
 	char password[TOKEN_LEN_MAX + 1]; /* of Basic authentication */
 	bool has_authorization;
+	bool has_well_known_token; /* and it was refused */
 	struct auth_grant grant;             /* AUTH_NONE: no valid token so far */
 	union http_peer peer;                /* the connection's, which may end first */
 	enum auth_verdict verdict;           /* on the token that was looked at last */
