@@ -175,8 +175,11 @@ static enum db_err start_gateway(struct node_env *env, struct errmsg *em)
 	struct remote_pool_options pool = {.max_connections = env->config.remote.max_connections,
 					   .slow_readers_max = settings_slow_client_descriptors(),
 					   .own_connections_max = settings_transaction_forwards(env)};
-	enum db_err err = remote_access_create(&env->access, &env->config, env->options.token_path, em);
+	struct own_listeners listeners;
+	enum db_err err = sockets_describe(env, &listeners, em);
 
+	if (err == DB_OK)
+		err = remote_access_create(&env->access, &env->config, &listeners, env->options.token_path, em);
 	pool.access = env->access;
 	if (env->config.lease_ms >
 	    1000) /* between regions: TCP and TLS take two round trips, and those fit into a lease */

@@ -10,6 +10,7 @@
 
 #include "common/auth/tls_members.h"
 #include "common/base/memory.h"
+#include "common/client/remote_access.h"
 #include "common/config/config_show.h"
 #include "common/base/log.h"
 #include "common/file/host_memory.h"
@@ -205,6 +206,8 @@ void settings_reload(struct node_env *env)
 		atomic_store(&env->audit.classes, fresh.logging.audit);
 		if (set_roles(env, &fresh, &em) != DB_OK)
 			log_error("\"roles\" are unchanged: %s", em.text);
+		if (remote_access_reload(env->access, &fresh, &em) != DB_OK)
+			log_error("remote.nodes and remote.allow are unchanged: %s", em.text);
 		memcpy(env->config.tls.member_name, fresh.tls.member_name,
 		       CONFIG_NAME_MAX); /* no other thread reads it */
 		env->config.tls.member_name_exact = fresh.tls.member_name_exact;

@@ -1,12 +1,14 @@
 /* sockets.c - see sockets.h. */
 #include "node/sockets.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "common/base/integer.h"
 #include "common/base/log.h"
+#include "common/client/own_addresses.h"
 #include "common/config/bind.h"
 #include "common/file/dirs.h"
 #include "common/http/server.h"
@@ -42,6 +44,20 @@ enum db_err sockets_bind_http(struct node_env *env, struct errmsg *em)
 	members_address(&env->entry, &env->config, CONFIG_HTTP, name);
 	return errmsg_set(em, DB_BUSY, "HTTP port %s is in use; it follows from http_port in %s", name,
 			  env->options.config_path);
+}
+
+enum db_err sockets_describe(const struct node_env *env, struct own_listeners *out, struct errmsg *em)
+{
+	struct sockaddr_storage bound;
+	socklen_t len = sizeof(bound);
+	int rc;
+
+	*out = (struct own_listeners){
+	    .node = env->options.node, .http_port = env->entry.http_port, .has_endpoint = env->endpoint_fd >= 0};
+	if (getsockname(env->http_fd, (struct sockaddr *)&bound, &len) != 0)
+		return errmsg_errno(em, errno, "the address of the HTTP port");
+	rc = getnameinfo((struct sockaddr *)&bound, len, out->ip, sizeof(out->ip), NULL, 0, NI_NUMERICHOST);
+	return rc == 0 ? DB_OK : errmsg_set(em, DB_IO, "the address of the HTTP port: %s", gai_strerror(rc));
 }
 
 enum db_err sockets_join_read_port(struct node_env *env, struct errmsg *em)

@@ -10,11 +10,13 @@
 #include "common/base/err.h"
 
 struct node_env;
+struct own_listeners;
 
 /* Sets endpoint_fd (-1: this node was started by hand). */
 void sockets_inherit(struct node_env *env);
 /* Binds our own HTTP port. DB_BUSY: it is in use. */
 enum db_err sockets_bind_http(struct node_env *env, struct errmsg *em);
+enum db_err sockets_describe(const struct node_env *env, struct own_listeners *out, struct errmsg *em); /* after that */
 /* Starts the receivers of replication and acks, whose messages go to the roles. DB_BUSY: a port is in use. */
 enum db_err sockets_start_receivers(struct node_env *env, struct errmsg *em);
 /* From now on a supervisor may ask for the endpoint's socket: the main thread answers on fdpass_fd. */

@@ -206,6 +206,20 @@ bool tls_members_lend(struct tls_members *t, SSL_CTX *to, bool trust, bool certi
 	return ok;
 }
 
+bool tls_members_present(struct tls_members *t, SSL *to)
+{
+	STACK_OF(X509) *chain = NULL;
+	SSL_CTX *from;
+	bool ok;
+
+	pthread_mutex_lock(&t->mutex);
+	from = t->pair.connect;
+	SSL_CTX_get0_chain_certs(from, &chain);
+	ok = SSL_use_cert_and_key(to, SSL_CTX_get0_certificate(from), SSL_CTX_get0_privatekey(from), chain, 1) == 1;
+	pthread_mutex_unlock(&t->mutex);
+	return ok;
+}
+
 uint64_t tls_members_generation(const struct tls_members *t)
 {
 	return t->generation;

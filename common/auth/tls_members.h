@@ -31,6 +31,8 @@ SSL *tls_members_new_connection(struct tls_members *t, bool accepted);
 /* Gives an HTTPS client's context the rules for a member's certificate, and optionally the trusted CAs and our own
  * certificate, as they were last loaded. False: out of memory. */
 bool tls_members_lend(struct tls_members *t, SSL_CTX *to, bool trust, bool certificate);
+/* Gives only our own certificate to a connection to another cluster. False: out of memory. */
+bool tls_members_present(struct tls_members *t, SSL *to);
 uint64_t tls_members_generation(const struct tls_members *t); /* counts how often the files were read */
 /* Makes ctx require this name of its peers, unless it is NULL or "". False: out of memory. */
 bool tls_members_expect_name(SSL_CTX *ctx, const char *name, bool is_exact);

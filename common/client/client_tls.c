@@ -202,6 +202,8 @@ enum db_err client_tls_start(SSL **out, struct client_contexts *contexts, const 
 	snprintf(name, sizeof(name), "%.*s", name_len(host), host);
 	ok = ctx != NULL && (*out = SSL_new(ctx)) != NULL && SSL_set_fd(*out, fd) == 1 &&
 	     (bind_is_address(host) || SSL_set_tlsext_host_name(*out, name) == 1);
+	if (ok && tls->identity != NULL && *tls->needs_identity)
+		ok = tls_members_present(tls->identity, *out);
 	if (!ok)
 		errmsg_set(em, DB_IO, "error setting certificate file: %s: %s",
 			   tls->ca_file != NULL ? tls->ca_file : "the system's CAs",
@@ -228,6 +230,14 @@ bool client_tls_is_refusal(unsigned long error)
 	default:
 		return false;
 	}
+}
+
+bool client_tls_note_refusal(const struct client_tls *tls, const SSL *ssl)
+{
+	if (tls->identity == NULL)
+		return false;
+	*tls->needs_identity = SSL_get_certificate(ssl) == NULL;
+	return true;
 }
 
 /* As with libcurl, the common name counts only in a certificate without any alternative DNS name or IP address. */

@@ -29,6 +29,10 @@ struct client_tls {
 	bool member_name_exact;           /* a wildcard does not match it */
 	/* Replaces member_name and the files, except holder_file, which may be unusable during a renewal. May be NULL. */
 	struct tls_members *loaded;
+	/* Another cluster gets the certificate of `identity` only after it has refused a connection without one, because
+	 * a server with optional certificates refuses one that it does not trust. Both are NULL without a certificate. */
+	struct tls_members *identity;
+	_Atomic bool *needs_identity;
 };
 
 /* One thread's OpenSSL contexts. They are kept because loading the system's CAs takes tens of milliseconds. */
@@ -49,6 +53,8 @@ void client_contexts_fini(struct client_contexts *contexts);
 /* Whether an OpenSSL error is an alert with which a server refuses a handshake. In TLS 1.3 the client reads it only
  * after it has written its request, which the server has then not read. */
 bool client_tls_is_refusal(unsigned long error);
+/* Notes such a refusal. True: the next connection differs in whether it presents `identity`. */
+bool client_tls_note_refusal(const struct client_tls *tls, const SSL *ssl);
 /* Without any_name, this must follow the handshake. */
 enum db_err client_tls_check_name(const SSL *ssl, const char *host, struct errmsg *em);
 

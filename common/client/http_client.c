@@ -15,6 +15,7 @@
 #include <stdlib.h>
 
 #include "common/base/clock.h"
+#include "common/client/remote_route.h"
 #include "common/client/transport.h"
 #include "common/http/response.h"
 
@@ -26,6 +27,7 @@ struct exchange {
 	const char *body;                 /* follows `out`; borrowed */
 	size_t body_len, written;         /* `written` counts both */
 	bool member, sent, resent, is_withdrawn;
+	bool was_refused; /* a server has refused a TLS handshake */
 	bool may_resend; /* it is repeatable, its connection was a kept one, and no byte has come */
 	struct http_response response;
 	size_t start, end; /* of the unread bytes in `in` */
@@ -58,6 +60,7 @@ struct http_client {
 };
 
 static void on_input(evutil_socket_t fd, short what, void *arg);
+static void connect_soon(struct http_call *call);
 
 static bool arm(struct event *e, uint64_t ms)
 {
@@ -170,6 +173,23 @@ static void on_writable(evutil_socket_t fd, short what, void *arg)
 		shutdown(fd, SHUT_RD);
 }
 
+/* The server has refused the handshake. Connects once more, with our certificate if it was missing, or else without. */
+static void on_refusal(struct http_call *call, const char *why)
+{
+	const struct transport *t = &call->transport;
+	struct exchange *x = &call->x;
+
+	x->sent = x->resent; /* (2) */
+	if (!client_tls_note_refusal(&t->tls, t->ssl) || x->was_refused) {
+		call_fail(call, DB_IO, why);
+		return;
+	}
+	x->was_refused = true;
+	x->written = 0;
+	disconnect(call);
+	connect_soon(call);
+}
+
 static void on_connecting(evutil_socket_t fd, short what, void *arg)
 {
 	struct http_call *call = arg;
@@ -184,6 +204,9 @@ static void on_connecting(evutil_socket_t fd, short what, void *arg)
 		event_assign(&call->output, base, wait.fd, wait.what, on_connecting, call);
 		if (arm(&call->output, wait.ms))
 			return;
+	} else if (err == DB_UNAVAILABLE) {
+		on_refusal(call, em.text);
+		return;
 	} else if (err == DB_OK) {
 		call->client->counters.connections_opened_total++;
 		event_assign(&call->output, base, t->fd, EV_WRITE, on_writable, call);
@@ -306,8 +329,7 @@ static bool receive(struct http_call *call)
 	} else if (err == DB_CLOSED && x->response.ends_at_close) {
 		call_end(call, DB_OK, "");
 	} else if (err == DB_UNAVAILABLE) {
-		x->sent = x->resent; /* (2) */
-		call_fail(call, DB_IO, em.text);
+		on_refusal(call, em.text);
 	} else if (x->may_resend) {
 		x->may_resend = false;
 		x->resent = true;
@@ -389,7 +411,9 @@ static struct http_call *take_connection(struct http_client *c, const struct rem
 
 	if (*is_full || (call != NULL && c->options.has_fixed_tls))
 		return call;
-	if (c->options.tls_of != NULL)
+	if (r->route != NULL)
+		tls = r->route->tls;
+	else if (c->options.tls_of != NULL)
 		c->options.tls_of(c->options.tls_arg, r->address, r->member, &tls);
 	if (call != NULL && tls.on == call->transport.tls.on && tls.ca_file == call->transport.tls.ca_file) {
 		call->transport.tls.cluster_id = tls.cluster_id;

@@ -5,13 +5,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 
 #include "common/base/array.h"
+#include "common/client/address_rotation.h"
 
 struct known_partition {
 	char *addresses; /* NULL: it has not been asked */
-	size_t count, current;
+	struct address_rotation rotation;
 	uint64_t first_failure_ms, last_failure_ms; /* since it last answered; 0: none */
 	bool takes_partition_token;
 };
@@ -26,15 +26,6 @@ struct partition_contacts {
 
 /* ---- with the mutex held */
 
-static void get_address(const struct known_partition *p, size_t index, char out[REMOTE_ADDRESS_MAX])
-{
-	const char *at = p->addresses;
-
-	while (index-- > 0)
-		at = strchr(at, ',') + 1;
-	*(char *)mempcpy(out, at, MIN(strcspn(at, ","), REMOTE_ADDRESS_MAX - 1)) = '\0';
-}
-
 /* NULL: memory is short. */
 static struct known_partition *note_partition(struct partition_contacts *c, const struct partition_tries *tries)
 {
@@ -48,22 +39,11 @@ static struct known_partition *note_partition(struct partition_contacts *c, cons
 	if (p->addresses != NULL && strcmp(p->addresses, tries->addresses) == 0)
 		return p;
 	free(p->addresses);
-	*p = (struct known_partition){.addresses = strdup(tries->addresses), .count = 1};
-	for (const char *at = tries->addresses; *at != '\0'; at++)
-		p->count += *at == ',';
-	return p->addresses != NULL ? p : NULL;
-}
-
-static bool has_address(const struct known_partition *p, const char *address)
-{
-	char one[REMOTE_ADDRESS_MAX];
-
-	for (size_t i = 0; p->addresses != NULL && i < p->count; i++) {
-		get_address(p, i, one);
-		if (strcmp(one, address) == 0)
-			return true;
-	}
-	return false;
+	*p = (struct known_partition){.addresses = strdup(tries->addresses)};
+	if (p->addresses == NULL)
+		return NULL;
+	address_rotation_init(&p->rotation, p->addresses);
+	return p;
 }
 
 /* ---- with the mutex free */
@@ -74,7 +54,7 @@ bool partition_contacts_has_address(struct partition_contacts *c, const char *ad
 
 	pthread_mutex_lock(&c->mutex);
 	for (size_t i = 0; i < c->partition_count && !found; i++)
-		found = has_address(&c->partitions[i], address);
+		found = address_rotation_has(&c->partitions[i].rotation, address);
 	pthread_mutex_unlock(&c->mutex);
 	return found;
 }
@@ -94,7 +74,7 @@ enum db_err partition_contacts_choose(struct partition_contacts *c, struct parti
 	pthread_mutex_lock(&c->mutex);
 	p = note_partition(c, tries);
 	if (p != NULL) {
-		get_address(p, p->current, tries->address);
+		address_rotation_get(&p->rotation, p->rotation.current, tries->address);
 		tries->may_skip_pool = p->first_failure_ms == 0;
 		tries->has_partition_token = p->takes_partition_token;
 		if (tries->has_partition_token)
@@ -146,19 +126,16 @@ bool partition_contacts_is_failing(struct partition_contacts *c, unsigned partit
 bool partition_contacts_failed(struct partition_contacts *c, struct partition_tries *tries, uint64_t now_ms)
 {
 	enum { MEMORY_MS = 5 * REMOTE_PATIENCE_MS }; /* after so long, the partition may have been back unnoticed */
-	char current[REMOTE_ADDRESS_MAX];
 	struct known_partition *p;
 	bool goes_on = false;
 
 	pthread_mutex_lock(&c->mutex);
 	if ((p = note_partition(c, tries)) != NULL) {
-		get_address(p, p->current, current);
-		if (strcmp(current, tries->address) == 0) /* otherwise another request has moved on already */
-			p->current = (p->current + 1) % p->count;
+		address_rotation_advance(&p->rotation, tries->address);
 		if (p->first_failure_ms == 0 || now_ms > p->last_failure_ms + MEMORY_MS)
 			p->first_failure_ms = now_ms;
 		p->last_failure_ms = now_ms;
-		goes_on = ++tries->failures < p->count || now_ms < p->first_failure_ms + REMOTE_PATIENCE_MS;
+		goes_on = ++tries->failures < p->rotation.count || now_ms < p->first_failure_ms + REMOTE_PATIENCE_MS;
 	}
 	pthread_mutex_unlock(&c->mutex);
 	return goes_on;

@@ -43,6 +43,10 @@ static bool copy_request(struct remote_fetch *f, const struct remote_request *r)
 	f->request.address = strcpy(f->address, r->address);
 	f->request.level = r->level < REMOTE_LEVEL_MAX ? r->level : REMOTE_LEVEL_MAX;
 	f->request.head = &f->head;
+	if (r->route != NULL) {
+		f->route = *r->route;
+		f->request.route = &f->route;
+	}
 	f->client_leaves_ms = r->patience_ms != 0 ? clock_mono_ms() + r->patience_ms : 0;
 	f->request.patience_ms = 0; /* That header is added when the fetch leaves the queue. */
 	remote_request_put_head(&f->head, &f->request);

@@ -16,9 +16,11 @@
 #include "common/base/buf.h"
 #include "common/base/thread.h"
 #include "common/file/spill.h"
+#include "common/client/address_health.h"
 #include "common/client/backoff.h"
 #include "common/client/http_client.h"
 #include "common/client/remote_pool.h"
+#include "common/client/remote_route.h"
 #include "common/http/response.h"
 
 /* What a reader asks of the pool; or-ed when several wait. */
@@ -33,7 +35,8 @@ struct remote_fetch {
 	atomic_uint refs;
 
 	/* The request; not changed after the start. */
-	struct remote_request request; /* its address, head and body point to these copies */
+	struct remote_request request; /* its address, route, head and body point to these copies */
+	struct remote_route route;
 	char address[REMOTE_ADDRESS_MAX];
 	struct buf head;           /* the pool's thread completes it */
 	uint64_t client_leaves_ms; /* 0: unknown */
@@ -59,6 +62,10 @@ struct remote_fetch {
 	bool was_resent; /* set before head_known, after which the reader may read it */
 	atomic_bool has_begun; /* a call was started for it; any thread */
 	bool withdrawn_unsent;
+	struct event check;  /* for remote_failover.c, like the next three */
+	uint64_t heard_ms;   /* about when it began, or last received a byte */
+	bool has_progressed; /* since the last check */
+	bool is_abandoned;   /* its call is being cancelled in favour of another address */
 
 	/* Under mutex: from the pool's thread to the reader. */
 	pthread_mutex_t mutex;
@@ -87,6 +94,8 @@ struct remote_address {
 	struct fetch_list queue;
 	unsigned slow_readers; /* of in_flight */
 	struct backoff backoff;
+	struct address_health health;
+	int probe_status;
 	struct event timer;  /* the queue may go on: the next look, or at once */
 	/* Changed on the pool's thread, read by any. */
 	atomic_uint_fast64_t connections, in_flight, queued, requests, failures;
@@ -142,6 +151,17 @@ void remote_pool_mark_dirty(struct remote_fetch *f); /* its reader is told at th
 void remote_fetch_begin(struct remote_fetch *f); /* it goes, or waits for its turn */
 void remote_fetch_cancel(struct remote_fetch *f);
 void remote_on_connection(void *pool, const char *address, int change); /* http_client_options.on_connection */
+struct remote_address *remote_address_get(struct remote_pool *p, const char *name); /* NULL: out of memory */
 void remote_address_free(struct remote_pool *p, struct remote_address *a);
+void remote_fetch_abandon(struct remote_fetch *f); /* it ends with DB_UNAVAILABLE if it was not sent, else DB_IO */
+
+/* ---- remote_failover.c, for the pool's thread. These ignore a fetch without spare addresses. */
+
+bool remote_failover_begin(struct remote_fetch *f); /* false: out of memory */
+/* Notes the status of a response. True: drop the response, because another address may serve the request. */
+bool remote_failover_rejects(struct remote_fetch *f, int status);
+/* Whether another try of a queued fetch would go to another address. */
+bool remote_failover_has_left(const struct remote_fetch *f);
+void remote_failover_end(struct remote_fetch *f, enum db_err err);
 
 #endif

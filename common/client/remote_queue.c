@@ -21,6 +21,7 @@
 #include "common/http/server.h"
 
 #define SLOW_READER_MS 100
+#define ABANDONED      "it does not respond, or is not ready"
 
 static void arm(struct event *timer, uint64_t now_ms, uint64_t at_ms)
 {
@@ -67,7 +68,7 @@ static void forget_oldest(struct remote_pool *p)
 		remote_address_free(p, oldest);
 }
 
-static struct remote_address *address_get(struct remote_pool *p, const char *name)
+struct remote_address *remote_address_get(struct remote_pool *p, const char *name)
 {
 	struct remote_address *a = address_find(p, name);
 
@@ -141,6 +142,7 @@ static void fetch_end(struct remote_fetch *f, enum db_err err, const struct errm
 
 	assert(f->place != FETCH_ENDED);
 	f->place = FETCH_ENDED;
+	remote_failover_end(f, err);
 	if (err != DB_OK && err != DB_CLOSED) {
 		p->failures++;
 		if (f->at != NULL)
@@ -175,6 +177,12 @@ static void on_head(void *arg, int status, const char *content_type)
 {
 	struct remote_fetch *f = arg;
 
+	if (remote_failover_rejects(f, status)) {
+		f->is_abandoned = true;
+		http_call_cancel(f->call);
+		return;
+	}
+	f->has_progressed = true;
 	f->was_resent = http_call_was_resent(f->call);
 	note_answered(f->at);
 	remote_fetch_on_head(f, status, content_type);
@@ -207,6 +215,7 @@ static bool on_body(void *arg, const void *bytes, size_t len)
 	struct remote_fetch *f = arg;
 	const bool is_taken = remote_fetch_on_body(f, bytes, len);
 
+	f->has_progressed = true;
 	if (!is_taken && f->request.at_once && !f->is_exempt && !evtimer_pending(&f->timer, NULL))
 		arm(&f->timer, 0, SLOW_READER_MS);
 	return is_taken;
@@ -216,7 +225,12 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 {
 	struct remote_fetch *f = arg;
 	struct remote_address *a = f->at;
+	struct errmsg abandoned;
 
+	if (f->is_abandoned && (err == DB_CLOSED || err == DB_UNAVAILABLE)) {
+		err = errmsg_set(&abandoned, err == DB_CLOSED ? DB_IO : err, "%s: " ABANDONED, f->address);
+		em = &abandoned;
+	}
 	f->call = NULL;
 	event_del(&f->timer);
 	a->slow_readers -= f->is_exempt;
@@ -305,7 +319,8 @@ static void refuse_impatient(struct remote_address *a, uint64_t now_ms)
 			continue;
 		if (f->patient_till_ms == 0)
 			f->patient_till_ms = now_ms + REMOTE_PATIENCE_MS;
-		if (!a->backoff.probing && (next_ms > f->patient_till_ms || next_ms >= f->request.deadline_ms))
+		if (remote_failover_has_left(f) ||
+		    (!a->backoff.probing && (next_ms > f->patient_till_ms || next_ms >= f->request.deadline_ms)))
 			fetch_refuse(f);
 	}
 }
@@ -425,12 +440,12 @@ bool remote_pool_admits(struct remote_pool *p, const char *address, struct respo
 void remote_fetch_begin(struct remote_fetch *f)
 {
 	struct remote_pool *p = f->pool;
-	struct remote_address *a = address_get(p, f->address);
+	struct remote_address *a = remote_address_get(p, f->address);
 	const struct remote_fetch *first;
 
 	p->requests++;
 	f->at = a;
-	if (a == NULL) {
+	if (a == NULL || !remote_failover_begin(f)) {
 		fetch_end_with(f, DB_NOMEM, "request: out of memory");
 		return;
 	}
@@ -445,6 +460,18 @@ void remote_fetch_begin(struct remote_fetch *f)
 		fetch_go(f);
 	else
 		enqueue(f);
+}
+
+void remote_fetch_abandon(struct remote_fetch *f)
+{
+	if (f->place == FETCH_RUNNING) {
+		f->is_abandoned = true;
+		http_call_withdraw(f->call);
+		return;
+	}
+	leave_queue(f);
+	advance_soon(f->at);
+	fetch_end_with(f, DB_UNAVAILABLE, ABANDONED);
 }
 
 void remote_fetch_cancel(struct remote_fetch *f)

@@ -7,6 +7,8 @@
 #define REMOTE_ADDRESS_MAX 272 /* "host:port" and the NUL; a longer one is DB_INVALID */
 #define REMOTE_LEVEL_MAX   3u  /* higher ones count as this */
 
+struct remote_route;
+
 /* Everything is copied when the request starts. */
 struct remote_request {
 	const char *address; /* "host:port" */
@@ -18,6 +20,7 @@ struct remote_request {
 	uint64_t deadline_ms; /* clock_mono_ms(); covers waiting, too */
 	bool member;          /* address is one of this cluster's own, whatever remote.nodes says */
 	bool is_read;         /* may be sent again when a kept connection turns out to have been closed, like any GET */
+	const struct remote_route *route; /* for a federated request: where `address` comes from (remote_route.h) */
 
 	/* The headers, of which between_nodes.h explains most. One that is NULL, "" or 0 is not sent. */
 	const char *token;        /* never logged */

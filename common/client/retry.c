@@ -17,6 +17,7 @@ bool retry_is_due(const struct failed_try *t)
 	if (t->target == RETRY_MASTER)
 		return is_unsent || t->err == DB_CLOSED || (t->err != DB_TIMEOUT && t->tries < RETRY_TRIES_MAX);
 	if (t->target == RETRY_CLUSTER)
-		return (t->err == DB_IO || (is_unsent && t->tries > 1)) && t->tries < RETRY_TRIES_MAX;
+		return (t->err == DB_IO || (is_unsent && (t->tries > 1 || t->spare_addresses > 0))) &&
+		       t->tries < RETRY_TRIES_MAX + t->spare_addresses;
 	return t->may_recover && !(t->is_gone && strchr(t->addresses, ',') == NULL);
 }

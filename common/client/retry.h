@@ -10,6 +10,7 @@
  *   master     timed out                                                no
  *   master     broke                                                    up to RETRY_TRIES_MAX tries
  *   cluster    broke, or was not sent after an earlier try had broken   up to RETRY_TRIES_MAX tries
+ *   cluster    was not sent, and there are spare addresses              likewise
  *   cluster    failed otherwise                                         no
  *   partition  found the host of its only address gone                  no
  *   partition  failed otherwise                                         while the partition may recover
@@ -32,6 +33,7 @@ struct failed_try {
 	bool may_recover;      /* the result of partition_contacts_failed() */
 	bool is_gone;          /* the host is silent, or waiting for its failover is useless */
 	const char *addresses; /* of the partition, with is_gone */
+	unsigned spare_addresses; /* of the cluster; each allows one more try */
 };
 
 bool retry_may_have_run(enum db_err err);

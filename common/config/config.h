@@ -61,6 +61,7 @@ struct config_cors {
 /* An entry of "remote.nodes". */
 struct config_remote_node {
 	char address[CONFIG_REMOTE_ADDRESS_MAX]; /* host:port, either with stars; in lower case */
+	char addresses[1024];                    /* with commas between them; "": the key is the address */
 	char token_file[CONFIG_PATH_MAX];
 	bool tls;                      /* asked with https */
 	char ca_file[CONFIG_PATH_MAX]; /* "": whom the system trusts */

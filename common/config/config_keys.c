@@ -76,11 +76,12 @@ const struct config_key config_keys[] = {
      "A directory in which the master archives the write-ahead log if you have no bucket. You must then make the "
      "backups yourself. All nodes should share it. The path is relative to the data directory. It cannot be combined "
      "with `archive.url`."},
-    {"remote", "nodes", CONFIG_COMMON | CONFIG_MAY_DIFFER | CONFIG_OWN, LIST(config_nodes, remote.nodes),
+    {"remote", "nodes", CONFIG_COMMON | CONFIG_RELOAD | CONFIG_MAY_DIFFER | CONFIG_OWN, LIST(config_nodes, remote.nodes),
      "The nodes of other clusters that federated queries may access, each with its token file: `{\"host:port\": "
      "{\"token_file\": \"path\", \"tls\": {\"ca_file\": \"path\"}}}`. Host and port may contain `*`. `tls` enables "
      "HTTPS and verifies the name in the certificate, and `\"tls\": {}` uses the system's CAs. Paths are relative to "
-     "the data directory."},
+     "the data directory. With `\"addresses\": [\"host:port\", \"host:port\"]`, the key is only the name in SQL, and "
+     "requests go to one of these addresses that serves."},
     {"logging", "level", CONFIG_COMMON | CONFIG_RELOAD, WORD(logging.level, level_words, LOG_LEVEL_INFO),
      "The lowest level of messages that are logged."},
 
@@ -273,7 +274,7 @@ const struct config_key config_keys[] = {
     {"replication", "local", CONFIG_MAY_DIFFER, WORD(replication.local, local_words, REPLICATION_IPC),
      "How nodes with the same `bind` address replicate: over Unix sockets in the data directory (`ipc`), or over "
      "their ports (`tcp`), with TLS if it is configured."},
-    {"remote", "allow", CONFIG_MAY_DIFFER, LIST(config_allowed_nodes, remote.allow),
+    {"remote", "allow", CONFIG_RELOAD | CONFIG_MAY_DIFFER, LIST(config_allowed_nodes, remote.allow),
      "The nodes of other clusters that federated queries may access without a token, as `[\"host:port\"]`. Host and "
      "port may contain `*`. Loopback addresses are always allowed. `ADD PARTITION` may also send the first token to "
      "these addresses."},

@@ -5,6 +5,7 @@
  * Here the shape of the entries is checked, so that a mistake shows when a process starts;
  * common/client/remote_access.h uses them.
  */
+#include <stdio.h>
 #include <string.h>
 
 #include "common/base/integer.h"
@@ -24,7 +25,7 @@ bool config_is_address(const char *text)
 }
 
 /* Addresses are compared in lower case. */
-static void put_address(char out[CONFIG_REMOTE_ADDRESS_MAX], const char *text)
+static void put_address(char *out, const char *text)
 {
 	size_t i;
 
@@ -57,6 +58,30 @@ static void read_tls(struct config_remote_node *node, const struct config_key *k
 		config_refuse(r, k, "tls: expected {\"ca_file\": \"path\"}, or {} to trust whom the system trusts");
 }
 
+static void read_addresses(struct config_remote_node *node, const struct config_key *k, struct json_reader *r)
+{
+	bool good = r->value.type == JSON_ARRAY;
+	size_t len = 0;
+
+	while (good && json_reader_next(r)) {
+		const char *address = config_string(r);
+
+		good = address != NULL && config_is_address(address) && strpbrk(address, "*,") == NULL &&
+		       len + 1 + strlen(address) < sizeof(node->addresses);
+		if (!good)
+			break;
+		if (len > 0)
+			node->addresses[len++] = ',';
+		put_address(node->addresses + len, address);
+		len += strlen(address);
+	}
+	if (!good || len == 0)
+		config_refuse(r, k, "addresses: expected a list of host:port without *, of less than %zu bytes in all",
+			      sizeof(node->addresses));
+	else if (strchr(node->address, '*') != NULL)
+		config_refuse(r, k, "addresses: the key of such an entry cannot contain *");
+}
+
 static void read_node(struct config_remote_node *node, const struct config_key *k, struct json_reader *r)
 {
 	bool good = r->value.type == JSON_OBJECT;
@@ -66,11 +91,13 @@ static void read_node(struct config_remote_node *node, const struct config_key *
 			read_file(node->token_file, k, r);
 		else if (strcmp(r->key, "tls") == 0)
 			read_tls(node, k, r);
+		else if (strcmp(r->key, "addresses") == 0)
+			read_addresses(node, k, r);
 		else
 			good = false;
 	}
 	if (!good || node->token_file[0] == '\0')
-		config_refuse(r, k, "expected {\"token_file\": \"path\"}, and perhaps \"tls\"");
+		config_refuse(r, k, "expected {\"token_file\": \"path\"}, and perhaps \"tls\" and \"addresses\"");
 }
 
 static void read_nodes(struct cluster_config *c, const struct config_key *k, struct json_reader *r)
@@ -93,6 +120,18 @@ static void read_nodes(struct cluster_config *c, const struct config_key *k, str
 	}
 }
 
+static struct json *list_addresses(const struct config_remote_node *node)
+{
+	struct json *list = json_new_array();
+	char address[CONFIG_REMOTE_ADDRESS_MAX];
+
+	for (const char *p = node->addresses; *p != '\0'; p += *p == ',') {
+		p += snprintf(address, sizeof(address), "%.*s", (int)strcspn(p, ","), p);
+		json_add_string(list, NULL, address);
+	}
+	return list;
+}
+
 static void add_nodes(struct json *object, const struct cluster_config *c, const struct config_key *k)
 {
 	struct json *nodes = json_new_object(), *entry, *tls;
@@ -103,6 +142,8 @@ static void add_nodes(struct json *object, const struct cluster_config *c, const
 			continue; /* the file has it in capitals, too: the first one counts */
 		entry = json_new_object();
 		json_add_string(entry, "token_file", node->token_file);
+		if (node->addresses[0] != '\0')
+			json_add(entry, "addresses", list_addresses(node));
 		if (node->tls) {
 			tls = json_new_object();
 			if (node->ca_file[0] != '\0')

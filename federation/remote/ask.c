@@ -31,6 +31,7 @@
 struct source {
 	struct remote_ask *ask;
 	struct partition_tries at; /* with partition 0, the node is no partition and only the address counts */
+	struct remote_route route; /* with partition 0 */
 	uint64_t retry_ms;         /* without a fetch: when the partition is asked again */
 	struct remote_tally *tally;
 	struct remote_fetch *fetch;
@@ -337,7 +338,8 @@ static void on_change(void *arg)
 static enum db_err start_fetch(struct source *s, const char *token, struct errmsg *em)
 {
 	struct remote_asker *a = s->ask->asker;
-	struct remote_request request = {.address = s->at.address,
+	struct remote_request request = {.address = s->at.partition != 0 ? s->at.address : s->route.address,
+					 .route = s->at.partition != 0 ? NULL : &s->route,
 					 .path = s->at.partition != 0 ? "/partition" : "/query",
 					 .token = token,
 					 .content_type = s->at.partition != 0 ? "application/octet-stream" : NULL,
@@ -383,7 +385,7 @@ static enum query_code start(struct source *s, struct query_error *error)
 		err = remote_access_partition(s->ask->asker->access, &s->at, token, &em);
 		memcpy(s->tally->address, s->at.address, sizeof(s->at.address));
 	} else {
-		err = remote_access_token(s->ask->asker->access, s->at.address, token, &em);
+		err = remote_access_route(s->ask->asker->access, s->at.address, &s->route, token, &em);
 	}
 	if (err == DB_INVALID)
 		return fail(s, error, QUERY_FORBIDDEN, "that node may not be asked", em.text);
@@ -565,6 +567,11 @@ const struct rows_reader *remote_ask_reader(const struct remote_ask *ask)
 	return ask->sources[ask->current].reader;
 }
 
+uint32_t remote_ask_entry_id(const struct remote_ask *ask)
+{
+	return ask->sources[ask->current].route.entry_id;
+}
+
 unsigned remote_ask_partition(const struct remote_ask *ask)
 {
 	return ask->sources[ask->current].at.partition;
@@ -576,7 +583,7 @@ static bool may_try_again(struct source *s, enum db_err err)
 {
 	uint64_t now_ms = clock_mono_ms();
 	struct failed_try try = {s->at.partition != 0 ? RETRY_PARTITION : RETRY_CLUSTER, err, .is_repeatable = true,
-				 .tries = s->tries};
+				 .tries = s->tries, .spare_addresses = s->route.spare_addresses};
 
 	try.is_final = s->handed_out || now_ms >= s->ask->asker->deadline_ms || err == DB_TIMEOUT || err == DB_NOMEM;
 	if (s->at.partition != 0 && (!try.is_final || err == DB_TIMEOUT)) /* The next request goes to another host. */

@@ -158,5 +158,6 @@ void remote_ask_count_row(struct remote_ask *ask);
 const struct rows_reader *remote_ask_reader(const struct remote_ask *ask);
 /* The partition that the last event came from. */
 unsigned remote_ask_partition(const struct remote_ask *ask);
+uint32_t remote_ask_entry_id(const struct remote_ask *ask); /* see struct remote_route */
 
 #endif

@@ -94,7 +94,9 @@ static void send_release(struct remote_releases *r, struct release *release)
 					     : "{\"sql\":\"SELECT 1\",\"consistency\":\"linearizable\"}";
 	struct snapshot_header header = {.releases = {release->id}, .release_count = 1};
 	char token[REMOTE_TOKEN_MAX], line[SNAPSHOT_HEADER_SIZE];
-	const struct remote_request request = {.address = release->name,
+	struct remote_route route = {0};
+	const struct remote_request request = {.address = route.address,
+					       .route = &route,
 					       .path = "/query",
 					       .body = body,
 					       .body_len = strlen(body),
@@ -106,7 +108,7 @@ static void send_release(struct remote_releases *r, struct release *release)
 
 	remote_releases_take(r, (struct release_route){release->name, release->is_stale}, &header);
 	snapshot_header_format(line, &header);
-	if (remote_access_token(r->access, release->name, token, &em) != DB_OK ||
+	if (remote_access_route(r->access, release->name, &route, token, &em) != DB_OK ||
 	    remote_fetch_start(&release->fetch, r->pool, &request, &em) != DB_OK)
 		log_debug("remote: cannot release a snapshot of %s: %s", release->name, em.text);
 	explicit_bzero(token, sizeof(token));

@@ -195,8 +195,9 @@ enum query_code remote_table_fail(const struct remote_table *table, enum query_c
 }
 
 /* A statement before the rows: the first tells the version, the second the size. */
-static enum query_code take_head(struct remote_table *table, const struct rows_reader *r)
+static enum query_code take_head(struct remote_table *table, const struct remote_ask *ask)
 {
+	const struct rows_reader *r = remote_ask_reader(ask);
 	const struct query_value *v = rows_reader_values(r);
 	struct query_error error = {.statement = -1};
 
@@ -207,7 +208,7 @@ static enum query_code take_head(struct remote_table *table, const struct rows_r
 			atomic_store(&table->schema->rows, (uint64_t)v[0].integer);
 		return QUERY_OK;
 	}
-	if (remote_table_note_version(table, remote_version_of(v), &error) != QUERY_OK)
+	if (remote_table_note_version(table, remote_version_of(v, remote_ask_entry_id(ask)), &error) != QUERY_OK)
 		return remote_query_fail(table->query, &error);
 	return QUERY_OK;
 }
@@ -243,7 +244,7 @@ enum query_code remote_table_next_row(struct remote_table *table, struct remote_
 				*values = rows_reader_values(r);
 				return QUERY_OK;
 			}
-			if (take_head(table, r) != QUERY_OK)
+			if (take_head(table, *ask) != QUERY_OK)
 				return table->query->error.code;
 			break;
 		case REMOTE_RESULT:

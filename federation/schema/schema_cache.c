@@ -98,9 +98,10 @@ void remote_schemas_forget(struct remote_schemas *s, const char *address, int64_
 /* ---- fetching: one request asks for columns, keys and indexes, and a second for the size. Both read the version. */
 
 /* Without a draft, only the size was asked for. False: the row is nothing that was asked for. */
-static bool take_row(struct remote_schema *schema, struct remote_draft *draft, const struct rows_reader *r,
+static bool take_row(struct remote_schema *schema, struct remote_draft *draft, const struct remote_ask *from,
 		     int64_t *version)
 {
+	const struct rows_reader *r = remote_ask_reader(from);
 	size_t result = rows_reader_result_count(r) - 1, columns = rows_reader_column_count(r);
 	const struct query_value *v = rows_reader_values(r);
 
@@ -111,7 +112,7 @@ static bool take_row(struct remote_schema *schema, struct remote_draft *draft, c
 		return false;
 	if (draft != NULL)
 		schema->version_form = v->type == QUERY_TEXT ? REMOTE_VERSION_GROUP : REMOTE_VERSION_CLUSTER;
-	*version = remote_version_of(v);
+	*version = remote_version_of(v, remote_ask_entry_id(from));
 	return *version != REMOTE_ANY_VERSION;
 }
 
@@ -140,7 +141,7 @@ static enum query_code ask(struct remote_lookup *l, struct remote_schema *schema
 
 		if (event == REMOTE_FAILED)
 			code = l->error->code;
-		else if ((event == REMOTE_ROW && !take_row(schema, draft, r, version)) ||
+		else if ((event == REMOTE_ROW && !take_row(schema, draft, ask, version)) ||
 			 (has_columns && rows_reader_column_count(r) == 0))
 			code = fail_damaged(l, "its answer does not describe the table");
 		for (size_t i = 0; has_columns && code == QUERY_OK && i < rows_reader_column_count(r); i++)

@@ -2,6 +2,7 @@
 #include "federation/schema/schema_version.h"
 
 #include <openssl/sha.h>
+#include <xxhash.h>
 
 #include "common/base/hex.h"
 
@@ -23,17 +24,24 @@ const char *remote_version_sql(enum remote_version_form form)
 	       " ELSE " COUNTER " END v FROM pragma_schema_version";
 }
 
-int64_t remote_version_of(const struct query_value *result)
+static int64_t with_entry(uint64_t value, uint32_t entry_id)
+{
+	return (int64_t)(XXH3_64bits_withSeed(&value, sizeof(value), entry_id) >> 1);
+}
+
+int64_t remote_version_of(const struct query_value *result, uint32_t entry_id)
 {
 	uint8_t hash[SHA256_DIGEST_LENGTH];
 
+	if (result->type == QUERY_INTEGER)
+		return with_entry((uint64_t)result->integer, entry_id);
 	if (result->type != QUERY_TEXT)
-		return result->type == QUERY_INTEGER ? result->integer : REMOTE_ANY_VERSION;
+		return REMOTE_ANY_VERSION;
 	if (result->data.len == 2 * sizeof(hash) && hex_is_digits(result->data.bytes, result->data.len)) {
 		for (size_t i = 0; i < sizeof(hash); i++)
 			hash[i] = (uint8_t)hex_byte(result->data.bytes + 2 * i);
 	} else if (SHA256((const uint8_t *)result->data.bytes, result->data.len, hash) == NULL) {
 		return REMOTE_ANY_VERSION;
 	}
-	return (int64_t)(load_u64le(hash) >> 1);
+	return with_entry(load_u64le(hash), entry_id);
 }

@@ -23,7 +23,8 @@ enum remote_version_form {
 
 /* A SELECT of one value. */
 const char *remote_version_sql(enum remote_version_form form);
-/* The version for that value. An invalid one gives REMOTE_ANY_VERSION. */
-int64_t remote_version_of(const struct query_value *result);
+/* The version for that value. An invalid one gives REMOTE_ANY_VERSION. The entry of remote.nodes is a part of the
+ * version, because a reload can point a name at another cluster with the same value. */
+int64_t remote_version_of(const struct query_value *result, uint32_t entry_id);
 
 #endif

@@ -40,7 +40,7 @@ struct ship {
 	bool writes;
 	size_t statements; /* of the request: each has a result */
 	bool has_token;
-	unsigned tries;
+	struct remote_route route;
 	bool is_repeat; /* an earlier copy of the request was sent before the one that the response is for */
 	bool in_doubt;  /* a try of a write may have reached the other node, and no response has settled its outcome */
 	uint64_t bytes; /* that came */
@@ -109,7 +109,8 @@ static enum db_err start_fetch(struct ship *s, const char *token, struct errmsg 
 	const struct http_call_handler handler = {.on_head = on_head, .on_body = on_body, .on_end = on_end, .arg = s};
 	char counters[COUNTER_VALUES_HEADER_SIZE];
 	const char *const headers[] = {counter_values_format_header(counters, &req->query->counters), NULL};
-	struct remote_request request = {.address = s->ref->address,
+	struct remote_request request = {.address = s->route.address,
+					 .route = &s->route,
 					 .path = "/query",
 					 .token = token,
 					 .accept = s->writes ? "application/json" : ROWS_ACCEPT,
@@ -145,8 +146,7 @@ static void ask(struct ship *s)
 
 	shipped_answer_fini(&s->answer); /* of the try before */
 	shipped_answer_init(&s->answer, s->req->query, s->statements, s->writes);
-	s->tries++;
-	err = remote_access_token(access, s->ref->address, token, &em);
+	err = remote_access_route(access, s->ref->address, &s->route, token, &em);
 	if (err == DB_INVALID) {
 		fail(s, QUERY_FORBIDDEN, "that node may not be asked", em.text);
 		return;
@@ -170,7 +170,7 @@ static void on_head(void *arg, int status, const char *content_type)
 {
 	struct ship *s = arg;
 
-	s->is_repeat = s->tries > 1 || front_fetch_was_resent(s->fetch);
+	s->is_repeat = s->in_doubt || front_fetch_was_resent(s->fetch);
 	shipped_answer_begin(&s->answer, status, content_type);
 	if (s->answer.end != ROWS_MORE)
 		front_fetch_cancel(s->fetch); /* that was on_end() */
@@ -265,7 +265,7 @@ static void close_stream(struct ship *s)
 
 static void put_remote(struct buf *out, const struct ship *s)
 {
-	const struct remote_tally tally = {.requests = s->tries,
+	const struct remote_tally tally = {.requests = s->route.tries,
 					   .rows = rows_reader_rows(s->answer.reader),
 					   .bytes = s->bytes,
 					   .us = clock_mono_us() - s->req->started_us};
@@ -411,7 +411,7 @@ static void end_unanswered(struct ship *s)
 	const struct failed_try try = {RETRY_CLUSTER, s->fetched.err,
 				       .is_final = s->stream != NULL || clock_mono_ms() >= s->req->deadline_ms,
 				       .is_repeatable = !s->writes || s->req->query->request_id != NULL,
-				       .tries = s->tries};
+				       .tries = s->route.tries, .spare_addresses = s->route.spare_addresses};
 
 	if (s->req->worker->stopping)
 		fail(s, s->in_doubt ? QUERY_REMOTE_ERROR : QUERY_NO_MASTER, "the node is stopping", "");

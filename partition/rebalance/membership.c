@@ -89,15 +89,14 @@ static enum query_code check_number(struct change *c)
 /* The group's token is sent to these addresses. */
 static enum query_code check_allowed(struct change *c)
 {
-	char address[ADMIN_ARGUMENT_MAX], token[REMOTE_TOKEN_MAX];
+	char address[ADMIN_ARGUMENT_MAX];
 	struct errmsg em = {0};
 
 	for (const char *p = c->addresses; *p != '\0'; p += *p == ',') {
 		enum db_err err;
 
 		p += snprintf(address, sizeof(address), "%.*s", (int)strcspn(p, ","), p);
-		err = remote_access_token(c->m->io->f->options.access, address, token, &em);
-		explicit_bzero(token, sizeof(token));
+		err = remote_access_check_partition(c->m->io->f->options.access, address, &em);
 		if (err != DB_OK)
 			return query_error_set(&c->m->io->error, QUERY_FORBIDDEN,
 					       "a partition cannot have the address %s", em.text);

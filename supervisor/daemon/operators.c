@@ -115,6 +115,13 @@ static enum db_err check_member_name(const struct cluster_config *fresh, const s
 	return config_has_tls(fresh) && has_changed ? tls_check(fresh, em) : DB_OK;
 }
 
+static bool has_same_remotes(const struct cluster_config *a, const struct cluster_config *b)
+{
+	return a->remote.node_count == b->remote.node_count && a->remote.allow_count == b->remote.allow_count &&
+	       memcmp(a->remote.nodes, b->remote.nodes, a->remote.node_count * sizeof(a->remote.nodes[0])) == 0 &&
+	       memcmp(a->remote.allow, b->remote.allow, a->remote.allow_count * sizeof(a->remote.allow[0])) == 0;
+}
+
 /* Says what was reloaded. False: nothing was, and why. */
 static bool reload_config(struct cluster_config *config, struct buf *said, struct errmsg *em)
 {
@@ -122,6 +129,7 @@ static bool reload_config(struct cluster_config *config, struct buf *said, struc
 	struct cluster_config fresh;
 	enum db_err err = load_anew(&fresh, config, em);
 	const bool changes_roles = err == DB_OK && strcmp(fresh.roles, config->roles) != 0;
+	const bool changes_remotes = err == DB_OK && !has_same_remotes(&fresh, config);
 
 	if (err == DB_OK)
 		err = check_member_name(&fresh, config, em);
@@ -140,6 +148,8 @@ static bool reload_config(struct cluster_config *config, struct buf *said, struc
 			   log_level_name(config->logging.level));
 	if (err == DB_OK && changes_roles)
 		buf_puts(said, "; the changed \"roles\" are in force");
+	if (err == DB_OK && changes_remotes)
+		buf_puts(said, "; the changed remote clusters are in force");
 	if (err == DB_OK && waiting.len > 0)
 		buf_printf(said, "; takes effect when the cluster is stopped and started: %.*s", (int)waiting.len,
 			   (const char *)waiting.data);

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/client/address_pattern.h"
 #include "tests/unit/unit.h"
 
 #define OWN_TOKEN "the-clusters-own-token"
@@ -26,12 +27,26 @@ static void configure(struct cluster_config *c, const char *text)
 	UNIT_OK(config_parse(c, text, strlen(text), "test", &em), &em);
 }
 
+static enum db_err create(struct remote_access **out, const struct cluster_config *c, const char *token_path,
+			  struct errmsg *em)
+{
+	struct own_listeners listeners = {.node = 1, .http_port = c->http_port + 1, .has_endpoint = true};
+
+	strcpy(listeners.ip, c->bind);
+	return remote_access_create(out, c, &listeners, token_path, em);
+}
+
+static enum db_err get_token(struct remote_access *a, const char *name, char token[REMOTE_TOKEN_MAX], struct errmsg *em)
+{
+	return remote_access_route(a, name, &(struct remote_route){0}, token, em);
+}
+
 /* expected: the token, "" for an address that is asked without, NULL for one that is not allowed. */
 static void assert_token(struct remote_access *a, const char *address, const char *expected)
 {
 	char token[REMOTE_TOKEN_MAX] = "before";
 	struct errmsg em = {0};
-	enum db_err err = remote_access_token(a, address, token, &em);
+	enum db_err err = get_token(a, address, token, &em);
 
 	CU_ASSERT_EQUAL(err, expected == NULL ? DB_INVALID : DB_OK);
 	CU_ASSERT_STRING_EQUAL(token, expected == NULL ? "" : expected);
@@ -78,8 +93,8 @@ static void test_patterns(void)
 	size_t i;
 
 	for (i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		CU_ASSERT_EQUAL(remote_access_matches(cases[i].pattern, cases[i].address), cases[i].fits);
-		if (remote_access_matches(cases[i].pattern, cases[i].address) != cases[i].fits)
+		CU_ASSERT_EQUAL(address_matches(cases[i].pattern, cases[i].address), cases[i].fits);
+		if (address_matches(cases[i].pattern, cases[i].address) != cases[i].fits)
 			fprintf(stderr, "%s %s\n", cases[i].pattern, cases[i].address);
 	}
 }
@@ -95,11 +110,11 @@ static void test_own_token_for_own_addresses_only(void)
 	snprintf(own_path, sizeof(own_path), "%s/token", dir);
 	write_token(own_path, OWN_TOKEN);
 	configure(&c, "{\"http_port\": 8080, \"replicas\": 2}");
-	UNIT_OK(remote_access_create(&a, &c, own_path, &em), &em);
+	UNIT_OK(create(&a, &c, own_path, &em), &em);
 	assert_token(a, "127.0.0.1:8080", OWN_TOKEN);
 	assert_token(a, "127.0.0.1:8083", OWN_TOKEN);
 	assert_token(a, "127.0.0.1:8084", "");
-	assert_token(a, "localhost:8080", "");
+	assert_token(a, "localhost:8080", OWN_TOKEN);
 	assert_token(a, "[::1]:8080", "");
 	assert_token(a, "127.9.9.9:8080", "");
 	assert_token(a, "10.0.0.1:8080", NULL);
@@ -110,15 +125,15 @@ static void test_own_token_for_own_addresses_only(void)
 	assert_token(a, "0.0.0.0:8080", NULL);
 	remote_access_free(a);
 	configure(&c, "{\"http_port\": 8080, \"replicas\": 0, \"bind\": \"0.0.0.0\"}");
-	UNIT_OK(remote_access_create(&a, &c, own_path, &em), &em);
+	UNIT_OK(create(&a, &c, own_path, &em), &em);
 	assert_token(a, "127.0.0.1:8081", OWN_TOKEN);
 	assert_token(a, "127.0.0.1:8082", "");
 	remote_access_free(a);
 	configure(&c, "{\"http_port\": 8080, \"bind\": \"::\"}");
-	UNIT_OK(remote_access_create(&a, &c, own_path, &em), &em);
+	UNIT_OK(create(&a, &c, own_path, &em), &em);
 	assert_token(a, "[::1]:8080", OWN_TOKEN);
 	unlink(own_path);
-	CU_ASSERT_EQUAL(remote_access_token(a, "[::1]:8080", token, &em), DB_NOTFOUND);
+	CU_ASSERT_EQUAL(get_token(a, "[::1]:8080", token, &em), DB_NOTFOUND);
 	CU_ASSERT_STRING_EQUAL(token, "");
 	remote_access_free(a);
 }
@@ -141,7 +156,7 @@ static void test_configured_tokens(void)
 	write_token(path, "token-of-the-many");
 	snprintf(path, sizeof(path), "%s/one", dir);
 	write_token(path, "token-of-the-one1");
-	UNIT_OK(remote_access_create(&a, &c, "own_token", &em), &em);
+	UNIT_OK(create(&a, &c, "own_token", &em), &em);
 	assert_token(a, "x.example.org:80", "token-of-the-many");
 	assert_token(a, "db.example.org:80", "token-of-the-one1");
 	assert_token(a, "127.0.0.1:8080", "token-of-the-many"); /* what is said goes before the default */
@@ -151,13 +166,40 @@ static void test_configured_tokens(void)
 	write_token(path, "a-newer-token-of-one");
 	assert_token(a, "db.example.org:80", "a-newer-token-of-one");
 	unlink(path);
-	CU_ASSERT_EQUAL(remote_access_token(a, "db.example.org:80", token, &em), DB_NOTFOUND);
+	CU_ASSERT_EQUAL(get_token(a, "db.example.org:80", token, &em), DB_NOTFOUND);
 	CU_ASSERT_STRING_EQUAL(token, "");
 	CU_ASSERT_PTR_NOT_NULL(strstr(em.text, "db.example.org:80"));
-	CU_ASSERT_EQUAL(remote_access_token(a, "gone:80", token, &em), DB_NOTFOUND);
+	CU_ASSERT_EQUAL(get_token(a, "gone:80", token, &em), DB_NOTFOUND);
 	write_token(path, "short");
-	CU_ASSERT_EQUAL(remote_access_token(a, "db.example.org:80", token, &em), DB_IO);
+	CU_ASSERT_EQUAL(get_token(a, "db.example.org:80", token, &em), DB_IO);
 	CU_ASSERT_STRING_EQUAL(token, "");
+	remote_access_free(a);
+}
+
+UNIT_TEST(a_reload_does_not_move_a_repeated_request_to_another_cluster)
+{
+	static const char text[] = "{\"remote\":{\"nodes\":{\"crm:1\":{\"token_file\":\"%s\",\"addresses\":[%s]}}}}";
+	char dir[UNIT_PATH_MAX], path[UNIT_PATH_MAX + 8], json[2 * UNIT_PATH_MAX], token[REMOTE_TOKEN_MAX];
+	struct remote_route before = {0}, after = {0};
+	struct remote_access *a;
+	struct cluster_config c;
+	struct errmsg em = {0};
+
+	unit_tmpdir(dir);
+	snprintf(path, sizeof(path), "%s/token", dir);
+	write_token(path, OWN_TOKEN);
+	snprintf(json, sizeof(json), text, path, "\"Old:1\",\"old:2\"");
+	configure(&c, json);
+	UNIT_OK(create(&a, &c, "own_token", &em), &em);
+	UNIT_OK(remote_access_route(a, "crm:1", &before, token, &em), &em);
+	snprintf(json, sizeof(json), text, path, "\"new:1\"");
+	configure(&c, json);
+	UNIT_OK(remote_access_reload(a, &c, &em), &em);
+	UNIT_OK(remote_access_route(a, "crm:1", &before, token, &em), &em);
+	UNIT_OK(remote_access_route(a, "crm:1", &after, token, &em), &em);
+	CU_ASSERT_STRING_EQUAL(before.address, "old:1");
+	CU_ASSERT_STRING_EQUAL(after.address, "new:1");
+	CU_ASSERT(before.entry_id != after.entry_id);
 	remote_access_free(a);
 }
 
@@ -196,7 +238,7 @@ static void test_how_a_cluster_without_tls_asks(void)
 	struct errmsg em = {0};
 
 	configure(&c, "{\"http_port\": 8080, " NODES "}");
-	UNIT_OK(remote_access_create(&a, &c, "own_token", &em), &em);
+	UNIT_OK(create(&a, &c, "own_token", &em), &em);
 	assert_tls(a, "127.0.0.1:8080", false, off);
 	assert_tls(a, "127.0.0.1:8081", true, off);
 	assert_tls(a, "plain:80", false, off);
@@ -223,7 +265,7 @@ static void test_how_a_cluster_with_tls_asks(void)
 			 "\"ca.pem\",\"client_certificates\":\"%s\",\"client_ca_file\":\"%s\"}," NODES "}",
 			 wanted[i], i > 0 ? "clients.pem" : "");
 		configure(&c, text);
-		UNIT_OK(remote_access_create(&a, &c, "own_token", &em), &em);
+		UNIT_OK(create(&a, &c, "own_token", &em), &em);
 		own.cert_file = i > 0 ? "n.pem" : NULL;
 		own.key_file = i > 0 ? "n.key" : NULL;
 		assert_tls(a, "127.0.0.1:8080", false, own);
@@ -240,7 +282,7 @@ static void test_how_a_cluster_with_tls_asks(void)
 		remote_access_free(a);
 	}
 	configure(&c, "{\"http_port\":8080,\"tls\":{\"cert_file\":\"n.pem\",\"key_file\":\"n.key\"}}");
-	UNIT_OK(remote_access_create(&a, &c, "own_token", &em), &em);
+	UNIT_OK(create(&a, &c, "own_token", &em), &em);
 	own = (struct client_tls){.on = true, .any_name = true, .ca_file = "n.pem"};
 	assert_tls(a, "127.0.0.1:8083", true, own); /* without a CA: exactly this certificate */
 	remote_access_free(a);

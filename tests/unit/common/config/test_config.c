@@ -369,6 +369,12 @@ static void remote_nodes_are_checked_for_their_shape(void)
 	expect_refusal("{\"remote\": {\"nodes\": {\"h:0\": {\"token_file\": \"x\"}}}}", "host:port");
 	expect_refusal("{\"remote\": {\"nodes\": {\"::1:80\": {\"token_file\": \"x\"}}}}", "host:port");
 	expect_refusal("{\"remote\": {\"nodes\": {\"h/x:80\": {\"token_file\": \"x\"}}}}", "host:port");
+	expect_refusal("{\"remote\": {\"nodes\": {\"h:1\": {\"addresses\": []}}}}", "addresses: expected");
+	expect_refusal("{\"remote\": {\"nodes\": {\"h:1\": {\"addresses\": \"a:1\"}}}}", "addresses: expected");
+	expect_refusal("{\"remote\": {\"nodes\": {\"h:1\": {\"addresses\": [\"a:1\", \"b\"]}}}}", "addresses: expected");
+	expect_refusal("{\"remote\": {\"nodes\": {\"h:1\": {\"addresses\": [\"a:*\"]}}}}", "addresses: expected");
+	expect_refusal("{\"remote\": {\"nodes\": {\"h:1\": {\"addresses\": [\"a,b:1\"]}}}}", "addresses: expected");
+	expect_refusal("{\"remote\": {\"nodes\": {\"h:*\": {\"addresses\": [\"a:1\"]}}}}", "addresses: the key");
 	expect_refusal("{\"remote\": {\"allow\": {}}}", "remote.allow");
 	expect_refusal("{\"remote\": {\"allow\": [\"h:1\", \"h\"]}}", "remote.allow: expected host:port");
 	UNIT_OK(parse(&c,
@@ -428,11 +434,11 @@ static void a_reload_takes_up_what_processes_can_change(void)
 	buf_put_u8(&names, '\0');
 	CU_ASSERT_FATAL(!names.failed);
 	CU_ASSERT_STRING_EQUAL((char *)names.data,
-			       "http.cors_origins logging.level drain_ms salvage_notice roles "
+			       "http.cors_origins remote.nodes logging.level drain_ms salvage_notice roles "
 			       "tls.member_name tls.member_name_exact query.group_claims "
 			       "archive.backup_interval_ms "
-			       "archive.keep_ms archive.verify feed.keep_bytes feed.keep_s feed.sinks logging.format "
-			       "logging.slow_query_ms logging.audit ");
+			       "archive.keep_ms archive.verify feed.keep_bytes feed.keep_s feed.sinks remote.allow "
+			       "logging.format logging.slow_query_ms logging.audit ");
 	buf_fini(&names);
 }
 
