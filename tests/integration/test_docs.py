@@ -287,7 +287,7 @@ def place(text, c):
     """A document's ports and directory as this run has them."""
     text = re.sub(r"\b8(0|1|2)(\d\d)\b", lambda m: str(c.port + int(m.group(0)) - 8080), text)
     text = text.replace("--http-port 9080", "--http-port %d" % (c.port + 10))
-    return text.replace("scripts/start-cluster.sh", "scripts/start-cluster.sh --http-port %d" % c.port)
+    return re.sub(r"scripts/start-cluster\.sh(?! --http-port)", r"\g<0> --http-port %d" % c.port, text)
 
 
 def normal_row(cells):
