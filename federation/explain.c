@@ -9,6 +9,10 @@
 
 static const char *strategy_of(const struct remote_scan *scan)
 {
+	if (scan->shape.schema->outer_count > 0)
+		return "keys, many in a request, and one value for each; its tables when there are too many";
+	if (scan->table->guess.needed > 0)
+		return "its first rows; the whole join if those do not fill the page";
 	if (scan->in_loop && scan->keyed && remote_scan_is_indexed(scan))
 		return "keys, many in a request; the table once and found by hash when there are too many";
 	if (scan->in_loop && scan->keyed)

@@ -1,71 +1,49 @@
 /* rewrite.c - see rewrite.h. */
 #include "federation/rewrite.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
-#include "common/sql/lexer.h"
 #include "common/sql/literal.h"
 #include "engine/probe/probe_text.h"
-#include "engine/query/functions/sql_functions.h"
+#include "federation/pushdown/pushdown.h"
+#include "federation/pushdown/subquery.h"
 
 /* Rewriting one text. */
 struct rewrite {
 	struct remote_query *q;
+	struct named_tables *named;
 	const struct federated_text *text;
-	const char *sql;
+	const struct query_statement *from;
+	char *plain;  /* its SQL without the remote tables' hints */
+	size_t taken; /* of its positional values */
+	bool is_only_text;
 	struct query_error *error;
 	struct buf out;
 	enum query_code code;
 };
 
-/* ---- tables */
+/* ---- from references to quoted names */
 
-/* Whether one of the words, which are separated by spaces, occurs anywhere, even in quotes. */
-static bool has_word(const char *text, size_t len, const char *words)
+static enum query_code fetch_schema(const struct rewrite *w, struct named_table *table)
 {
-	for (size_t n; (n = strcspn(words, " ")) > 0; words += n + (words[n] == ' '))
-		for (size_t i = 0; i + n <= len; i++)
-			if (strncasecmp(text + i, words, n) == 0 && (i == 0 || !isalnum((unsigned char)text[i - 1])) &&
-			    (i + n == len || !isalnum((unsigned char)text[i + n])))
-				return true;
-	return false;
-}
-
-/* Adds the table with its schema, or finds it. Frees module and source, which are NULL if memory ran out. */
-static enum query_code get_table(struct remote_query *q, struct remote_table **out, char *module, char *source,
-				 struct remote_lookup *l)
-{
-	struct remote_table *t =
-	    module != NULL && source != NULL ? remote_table_add(q, module, l->address, l->name, l->table) : NULL;
-	enum query_code code = t != NULL ? QUERY_OK : query_error_set(l->error, QUERY_INTERNAL, "out of memory");
-
-	if (t != NULL && t->schema == NULL) {
-		code = remote_schemas_get(q->schemas, &t->schema, l, source, &t->cached);
-		if (code == QUERY_OK && !t->cached)
-			code = remote_table_note_version(t, t->schema->version, l->error);
-	}
-	/* RIGHT and FULL JOIN remember by their rowids which rows have found another. */
-	if (t != NULL && code == QUERY_OK && (q->traits.outer_joins || q->number_rows))
-		t->numbered = t->schema->rowid_name == NULL && !t->schema->without_rowid;
-	sqlite3_free(module);
-	sqlite3_free(source);
-	*out = t;
-	return code;
+	if (named_table_fetch(table, w->q) != QUERY_OK)
+		*w->error = table->error;
+	return table->error.code;
 }
 
 /* SQLite refuses INDEXED BY when there is no such index. */
-static enum query_code check_hint(const struct rewrite *w, const struct remote_table *table,
-				  const struct federated_ref *ref)
+static enum query_code check_hint(const struct rewrite *w, struct named_table *table, const struct federated_ref *ref)
 {
-	const struct buf *names = &table->schema->index_names;
-	struct sql_lexer lexer = {w->sql + ref->hint, w->sql + ref->hint_end};
+	struct sql_lexer lexer = {w->from->sql + ref->hint, w->from->sql + ref->hint_end};
+	const struct buf *names;
 	struct sql_token t;
 
 	if (ref->hint_end == 0 || !sql_take(&lexer, "INDEXED BY"))
 		return QUERY_OK;
+	if (fetch_schema(w, table) != QUERY_OK)
+		return w->error->code;
+	names = &table->schema->index_names;
 	t = sql_token_take(&lexer);
 	for (size_t at = 0; at < names->len; at += strlen((const char *)names->data + at) + 1)
 		if (sql_token_is_named(&t, (const char *)names->data + at))
@@ -74,39 +52,65 @@ static enum query_code check_hint(const struct rewrite *w, const struct remote_t
 			       sql_shown_len(t.start, t.end), t.start);
 }
 
-static enum query_code add_table(struct rewrite *w, const struct federated_ref *ref, struct remote_table **table)
+static void put_name(void *arg, struct buf *out, const struct federated_ref *ref)
 {
-	char name[FEDERATED_NAME_MAX];
-	struct remote_lookup l = {w->q->asker, ref->address, name, ref->table, w->error, QUERY_OK};
-	enum query_code code;
+	struct rewrite *w = arg;
+	struct named_table *table = named_tables_add(w->named, ref);
 
-	federated_ref_name(name, sizeof(name), ref);
-	if (ref->has_arguments && !ref->has_alias)
-		return query_error_set(w->error, QUERY_SQL_ERROR,
-				       "%s: with arguments it needs an alias here: %s(…) AS x", name, name);
-	code = get_table(w->q, table, sqlite3_mprintf("%s@%s", ref->address, ref->table),
-			 sqlite3_mprintf("main.\"%w\"", ref->table), &l);
-	return code == QUERY_OK ? check_hint(w, *table, ref) : code;
+	out->failed |= table == NULL;
+	if (table == NULL || w->code != QUERY_OK || (w->code = check_hint(w, table, ref)) != QUERY_OK)
+		return;
+	if (ref->has_arguments) /* No alias may precede them. */
+		sql_put_name(out, "", table->module);
+	else
+		federated_ref_put_local(NULL, out, ref);
 }
 
-/* Columns that are expressions are so here, too: a plus takes the affinity that a column would have. */
-static void put_select(struct buf *out, const struct remote_table *table)
+static bool may_end_with_alias(struct sql_lexer result)
 {
-	size_t i;
+	struct sql_token before = {0}, last = {0};
+	ptrdiff_t open_cases = 0;
 
-	buf_puts(out, "SELECT ");
-	for (i = 0; i < table->schema->column_count; i++) {
-		const struct remote_column *c = &table->schema->columns[i];
+	for (struct sql_token t; sql_token_next_outer(&result, &t); before = last, last = t)
+		open_cases += sql_token_is_word(&t, "CASE") - sql_token_is_word(&t, "END");
+	if (!sql_token_is_name(&last) || sql_token_is_any(&last, "NULL ISNULL NOTNULL"))
+		return false;
+	if (sql_token_is_word(&last, "END"))
+		return open_cases < 0;
+	return before.kind == SQL_TOKEN_MARK ? sql_token_is_mark(&before, '(')
+					     : !sql_token_is_any(&before, "AND OR IS IN COLLATE ESCAPE");
+}
 
-		buf_puts(out, i > 0 ? ", " : "");
-		if (c->affinity == REMOTE_NONE)
-			buf_puts(out, "+");
-		sql_put_name(out, "", c->name);
-		if (c->affinity == REMOTE_NONE)
-			sql_put_name(out, " AS ", c->name);
+/* SQLite names a result column by its text, so one that is going to change gets the client's text as its alias. */
+static void put_with_names(struct buf *out, struct rewrite *w, const struct federated_statement *s)
+{
+	const struct federated_ref *ref = w->text->refs + s->first_ref, *refs_end = ref + s->ref_count;
+	struct sql_lexer l = {w->plain + s->body, w->plain + s->end};
+	size_t copied = s->body;
+
+	for (struct sql_token t; sql_token_next_outer(&l, &t);) {
+		if (!sql_token_is_any(&t, "SELECT RETURNING"))
+			continue;
+		if (!sql_take_keyword(&l, "DISTINCT"))
+			sql_take_keyword(&l, "ALL");
+		for (struct sql_lexer list = sql_take_until(&l, STOP_AT_ANY_CLAUSE), item;
+		     sql_take_item(&list, &item);) {
+			const size_t start = (size_t)(item.p - w->plain), end = (size_t)(item.end - w->plain);
+
+			while (ref < refs_end && ref->start < start)
+				ref++;
+			if (ref == refs_end || ref->end > end || may_end_with_alias(item))
+				continue;
+			federated_text_rewrite(out, w->text, w->plain, copied, end, put_name, w);
+			buf_puts(out, " AS ");
+			sql_put_identifier(out, w->from->sql + start, end - start);
+			copied = end;
+		}
 	}
-	sql_put_name(out, " FROM ", table->module);
+	federated_text_rewrite(out, w->text, w->plain, copied, s->end, put_name, w);
 }
+
+/* ---- from the remaining names to virtual tables */
 
 static bool has_expression(const struct remote_table *table)
 {
@@ -118,96 +122,91 @@ static bool has_expression(const struct remote_table *table)
 	return false;
 }
 
-/* A reference becomes the name of its virtual table; one to a view, some of whose columns are expressions, a subquery
- * that keeps them so. */
-static void put_table(void *arg, struct buf *out, const struct federated_ref *ref)
+/* `after` follows the name. NULL: it names a local table, or w->code is an error. */
+static const struct remote_table *get_table(struct rewrite *w, const struct sql_token *name, struct sql_lexer after)
 {
-	struct rewrite *w = arg;
-	struct remote_table *table = NULL;
+	struct named_table *named = named_tables_find(w->named, name);
+	const struct remote_table *table = NULL;
 
-	if (w->code != QUERY_OK || (w->code = add_table(w, ref, &table)) != QUERY_OK)
-		return;
-	if (!has_expression(table)) {
-		federated_ref_put_local(NULL, out, ref);
-		return;
-	}
-	buf_puts(out, "(");
-	put_select(out, table);
-	buf_puts(out, ref->has_bare_alias ? ") AS " : ")"); /* directly after a parenthesis, "over" is a keyword */
-	if (ref->has_alias || ref->is_operand)
-		return;
-	buf_puts(out, " AS ");
-	sql_put_identifier(out, ref->table, ref->table_len);
+	for (size_t i = 0; named == NULL && i < w->q->table_count; i++)
+		if (sql_token_is_named(name, w->q->tables[i]->module))
+			return w->q->tables[i];
+	if (named == NULL)
+		return NULL;
+	if (sql_take_parentheses(&after) && !sql_take_alias(&after, &(struct sql_token){0}))
+		query_error_set(w->error, QUERY_SQL_ERROR, "%s: with arguments it needs an alias here: %s(…) AS x",
+				named->name, named->name);
+	else if (fetch_schema(w, named) == QUERY_OK)
+		table = named_table_register(named, w->q, named->module, named->schema, w->error);
+	if (table == NULL)
+		w->code = w->error->code;
+	return table;
 }
 
-/* ---- subqueries */
-
-/*
- * Whether a subquery had better be sent as a whole. Not with parameters, whose numbers would change here; nor with
- * names in double quotes, which the other node would take for texts when it does not know them. A plain selection is
- * left to SQLite, which pushes the outer query's conditions into it.
- */
-static bool is_worth_sending(const struct remote_query *q, const struct federated_text *text,
-			     const struct federated_query *query, const char *sql)
+/* A view, some of whose columns are expressions, becomes a subquery that keeps them so. */
+static void put_with_tables(struct rewrite *w, const struct numbered_text *statement, struct sql_lexer text)
 {
-	const char *body = sql + query->start;
-	size_t len = query->end - query->start, i, at = query->start;
+	struct table_walk walk = {.lexer = text};
 
-	if (query->has_params)
-		return false;
-	for (i = query->first_ref; i < query->first_ref + query->ref_count; i++) {
-		if (memchr(sql + at, '"', text->refs[i].start - at) != NULL)
-			return false;
-		at = text->refs[i].end;
+	for (struct sql_token name; w->code == QUERY_OK && table_walk_next(&walk, USE_READ | USE_WRITE, &name);) {
+		const struct remote_table *table = get_table(w, &name, walk.lexer);
+		struct sql_lexer after = walk.lexer;
+
+		if (table == NULL || table->schema->is_query || !has_expression(table))
+			continue;
+		numbered_text_restore(&w->out, statement, (struct sql_lexer){text.p, name.start});
+		text.p = name.end;
+		buf_puts(&w->out, "(");
+		subquery_put_select(&w->out, table);
+		buf_puts(&w->out, ")");
+		/* Directly after a parenthesis, the alias "over" would be a keyword. */
+		if (walk.use == USE_FROM && !sql_comes_next(after, "AS") && sql_take_alias(&after, &name))
+			buf_puts(&w->out, " AS ");
 	}
-	if (memchr(sql + at, '"', query->end - at) != NULL)
-		return false;
-	if (sql_text_calls((struct sql_lexer){body, body + len}, CALLS_COUNTER)) /* Only this node has their values. */
-		return false;
-	if (q->for_writer) /* fewer rows come than of its tables */
-		return true;
-	return has_word(body, len, "GROUP DISTINCT LIMIT UNION EXCEPT INTERSECT HAVING") || query->ref_count > 1 ||
-	       memchr(body, '(', len) != NULL;
+	numbered_text_restore(&w->out, statement, text);
+	w->out.failed |= walk.outer.failed;
+	buf_fini(&walk.outer);
 }
 
-/* Whether the result may depend on the database's encoding: on which of two texts is the smaller one, or on their
- * bytes. */
-static bool depends_on_encoding(const char *text, size_t len)
+static void push_down(struct rewrite *w, const struct federated_statement *s, const struct numbered_text *statement)
 {
-	return sql_has_token(text, text + len, "ORDER BETWEEN OVER CAST") ||
-	       has_word(text, len, "MIN MAX HEX OCTET_LENGTH") || memchr(text, '<', len) != NULL ||
-	       memchr(text, '>', len) != NULL;
+	struct pushdown p = {.q = w->q,
+			     .named = w->named,
+			     .statement = statement,
+			     .is_explained = s->verb == FEDERATED_PLAN,
+			     .may_guess = w->q->may_guess && w->is_only_text && w->text->statement_count == 1 &&
+					  (s->verb == FEDERATED_READ || s->verb == FEDERATED_PLAN),
+			     .error.statement = -1};
+	struct buf pushed = {0};
+
+	if ((w->code = pushdown_run(&p, &pushed)) != QUERY_OK)
+		*w->error = p.error;
+	else if (pushed.failed)
+		w->code = query_error_set_memory(w->error);
+	else
+		put_with_tables(w, statement, select_span_of(&pushed));
+	buf_fini(&pushed);
 }
 
-/* False: it is to be taken apart (or w->code is an error). */
-static bool add_query(struct rewrite *w, const struct federated_query *query)
+/* A statement without references is read too, because it takes positional values. */
+static void rewrite_statement(struct rewrite *w, const struct federated_statement *s)
 {
-	const struct federated_ref *ref = &w->text->refs[query->first_ref];
-	char name[FEDERATED_NAME_MAX];
-	struct query_error error = {.statement = -1};
-	struct remote_lookup l = {w->q->asker, ref->address, name, NULL, &error, QUERY_OK};
-	struct remote_table *table;
-	struct buf source = {0};
-	enum query_code code;
+	struct numbered_text statement = {0};
+	struct buf named = {0};
 
-	federated_ref_name(name, sizeof(name), ref);
-	federated_text_rewrite(&source, w->text, w->sql, query->start, query->end, federated_ref_put_shipped, NULL);
-	buf_put_u8(&source, '\n'); /* it may end in a comment */
-	code = get_table(w->q, &table, sqlite3_mprintf("%s@(subquery %d)", ref->address, (int)w->q->table_count + 1),
-			 source.failed ? NULL : sqlite3_mprintf("(%.*s)", (int)source.len, source.data), &l);
-	buf_fini(&source);
-	if (code == QUERY_OK && (strcmp(table->schema->encoding, w->q->encoding) == 0 ||
-				 !depends_on_encoding(w->sql + query->start, query->end - query->start))) {
-		put_select(&w->out, table);
-		return true;
-	}
-	if (table != NULL)
-		remote_table_drop(w->q, table);
-	if (l.refused != QUERY_SQL_ERROR && code != QUERY_OK) {
-		*w->error = error;
-		w->code = code;
-	}
-	return false;
+	if (s->ref_count > 0)
+		put_with_names(&named, w, s);
+	else
+		buf_put(&named, w->plain + s->body, s->end - s->body);
+	if (w->code == QUERY_OK &&
+	    (named.failed || !numbered_text_read(&statement, select_span_of(&named), w->from, &w->taken)))
+		w->code = query_error_set_memory(w->error);
+	if (w->code == QUERY_OK && s->ref_count > 0)
+		push_down(w, s, &statement);
+	else
+		buf_put(&w->out, named.data, named.len);
+	numbered_text_fini(&statement);
+	buf_fini(&named);
 }
 
 /* ---- the text */
@@ -267,21 +266,17 @@ static enum query_code rewrite_text(struct rewrite *w, size_t len)
 	if (plain == NULL)
 		return query_error_set(w->error, QUERY_INTERNAL, "out of memory");
 	/* INDEXED BY and NOT INDEXED are dropped, because a table's own node chooses how to search it. */
-	memcpy(plain, w->sql, len);
+	memcpy(plain, w->from->sql, len);
 	for (i = 0; i < text->ref_count; i++)
 		memset(plain + text->refs[i].hint, ' ', text->refs[i].hint_end - text->refs[i].hint);
-	remote_note_traits(&w->q->traits, w->sql, len);
-	for (i = 0; i < text->query_count && w->code == QUERY_OK; i++) {
-		const struct federated_query *query = &text->queries[i];
-
-		if (!is_worth_sending(w->q, text, query, w->sql))
-			continue;
-		federated_text_rewrite(&w->out, text, plain, at, query->start, put_table, w);
-		at = query->start;
-		if (w->code == QUERY_OK && add_query(w, query))
-			at = query->end;
+	remote_note_traits(&w->q->traits, w->from->sql, len);
+	w->plain = plain;
+	for (i = 0; i < text->statement_count && w->code == QUERY_OK; i++) {
+		buf_put(&w->out, plain + at, text->statements[i].body - at);
+		rewrite_statement(w, &text->statements[i]);
+		at = text->statements[i].end;
 	}
-	federated_text_rewrite(&w->out, text, plain, at, len, put_table, w);
+	buf_put(&w->out, plain + at, len - at);
 	free(plain);
 	return w->code;
 }
@@ -299,6 +294,7 @@ enum query_code remote_rewrite(struct remote_query *q, const struct federated_re
 			       struct query_error *error)
 {
 	const struct query_request *from = fr->request;
+	struct named_tables named = {0};
 	enum query_code code = QUERY_OK;
 	size_t i;
 
@@ -308,18 +304,24 @@ enum query_code remote_rewrite(struct remote_query *q, const struct federated_re
 	if (out->statements == NULL)
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");
 	for (i = 0; i < from->statement_count && code == QUERY_OK; i++) {
-		struct rewrite w = {.q = q, .text = fr->texts[i], .sql = from->statements[i].sql, .error = error};
+		struct rewrite w = {.q = q,
+				    .named = &named,
+				    .text = fr->texts[i],
+				    .from = &from->statements[i],
+				    .is_only_text = from->statement_count == 1,
+				    .error = error};
 
 		out->statements[i] = from->statements[i];
 		if (w.text != NULL)
 			code = rewrite_text(&w, from->statements[i].sql_len);
 		else
-			buf_put(&w.out, w.sql, from->statements[i].sql_len);
+			buf_put(&w.out, w.from->sql, from->statements[i].sql_len);
 		if (!remote_statement_take(&out->statements[i], &w.out) && code == QUERY_OK)
 			code = query_error_set(error, QUERY_INTERNAL, "out of memory");
 		if (code != QUERY_OK && from->statement_count > 1)
 			error->statement = (int)i;
 	}
+	named_tables_free(&named);
 	return code;
 }
 

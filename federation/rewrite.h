@@ -1,10 +1,9 @@
 /*
  * rewrite.h - the SQL that runs here in place of the client's, and the tables of other nodes that it names.
  *
- * Called by run_here.c at each beginning. Each host:port@table becomes the name of a virtual table. A subquery that
- * concerns one other node alone, and is more than a plain selection, becomes one virtual table as a whole, so that
- * joins and aggregates are done there; when that node does not understand it (it refers to an outer query's columns),
- * its tables are read one by one. What may fail: another node that is asked for a schema, a table it does not have, and
+ * Called by run_here.c at each beginning. Each host:port@table becomes the name of a virtual table. So does each part
+ * that a remote cluster can evaluate (pushdown/pushdown.h). The number of statements, and the numbers and names of their
+ * parameters, stay the same. What may fail: another node that is asked for a schema, a table it does not have, and
  * memory.
  */
 #ifndef GRIZZLY_FEDERATION_REWRITE_H

@@ -136,6 +136,8 @@ static enum query_outcome begin(struct remote_prepared *p, struct run *r, const 
 	if (outcome != QUERY_ANSWERED) {
 		if (r->error->code == QUERY_SQL_ERROR)
 			doubt_schemas(q);
+		if (!q->stale && (r->error->code == QUERY_SQL_ERROR || q->error.code == QUERY_TOO_LARGE))
+			remote_tables_doubt_parts(q);
 		q->stale |= q->asker->must_restart;
 		*again =
 		    !q->sent && outcome == QUERY_FAILED && (q->stale || pace_runs_again(&r->c->pace, &r->c->guard));
@@ -206,6 +208,7 @@ enum query_outcome remote_job_run(struct remote_job *job, const struct run *fres
 		q->budget = (struct row_budget){MEMORY_MAX, DISK_MAX, job->federation->dir};
 		q->beginnings = i;
 		q->local = fresh->c;
+		q->may_guess = job->copied == NULL;
 		q->for_writer = job->copied != NULL;
 		q->number_rows |= number_rows;
 		outcome = begin(p, &r, job, &again);

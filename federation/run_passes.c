@@ -84,8 +84,10 @@ static enum query_outcome run_pass(struct remote_query *q, struct run *r, struct
 			return fail_remote(q, r->error);
 		if (q->replan)
 			return outcome;
-		gate->may_miss = may_miss_more(q, whole_pass);
+		gate->may_miss = q->holds_output || may_miss_more(q, whole_pass);
 		*again = true;
+	} else if (outcome == QUERY_ANSWERED && remote_tables_check_guess(q, r->rows) != QUERY_OK) {
+		return fail_remote(q, r->error);
 	} else if (outcome == QUERY_ANSWERED && gate->dropped) {
 		gate->may_miss = false;
 		*again = true;

@@ -31,14 +31,16 @@ enum known_message {
 	MESSAGE_FEED_UNSTORED,    /* in the state of the group's feed */
 	MESSAGE_MOVE_WAITING,     /* in the progress of a move */
 	MESSAGE_AWAITS_CLAIMS,    /* from a partition, for a transaction's read of several */
-	MESSAGE_RIGHT_MISSING,    /* a role refuses for another cause than its rank */
-	MESSAGE_REBUILD_REFUSED,  /* a rebuild would break a foreign key */
+	MESSAGE_REMOTE_LACKS_FUNCTION,
+	MESSAGE_RIGHT_MISSING,   /* a role refuses for another cause than its rank */
+	MESSAGE_REBUILD_REFUSED, /* a rebuild would break a foreign key */
 	/* SQLite's. */
 	MESSAGE_ALREADY_EXISTS,
 	MESSAGE_DATATYPE_MISMATCH,
 	MESSAGE_FOREIGN_KEY_FAILED, /* our advice may follow; MESSAGE_REBUILD_REFUSED is one too */
 	MESSAGE_FOREIGN_KEY_MISMATCH,
-	MESSAGE_NO_SUCH_FUNCTION,   /* its name follows */
+	MESSAGE_NO_SUCH_COLUMN,     /* its name follows */
+	MESSAGE_NO_SUCH_FUNCTION,   /* likewise */
 	MESSAGE_NO_SUCH_TABLE,      /* likewise */
 	MESSAGE_NO_SUCH_MAIN_TABLE, /* likewise; the statement or a foreign key has named it with the schema `main` */
 	MESSAGE_PARSER_OVERFLOW,

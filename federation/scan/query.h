@@ -41,9 +41,11 @@ struct remote_query {
 	bool for_writer;     /* all rows of the tables are fetched, for a statement that writes here */
 	bool is_prepared;    /* an earlier run has left its tables, scans and statements: struct remote_prepared */
 	struct query_conn *local; /* has the local schema; NULL: the statements may see another one */
+	bool may_guess;           /* the result of the passes is the response, so a page can be checked */
 	/* rewrite.c, or partition/read.c: */
 	const struct remote_group *group; /* NULL: the tables are those of other clusters */
 	struct remote_traits traits;
+	bool holds_output; /* a part may be given up late, so no row is sent before a pass has succeeded */
 	/* run_passes.c: */
 	bool prefer_keys; /* SQLite shall scan by keys: a table of this node is small, which SQLite does not know */
 	bool sent;        /* the client has got a piece of the answer */

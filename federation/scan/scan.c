@@ -206,6 +206,24 @@ static bool add_matches(struct choice *c)
 	return true;
 }
 
+/* A correlated subquery has one scan, whose key is its outer values. They follow its only visible column. */
+static bool add_outer_values(struct choice *c)
+{
+	for (int i = 0; i < c->info->nConstraint; i++) {
+		const struct sqlite3_index_constraint *from = &c->info->aConstraint[i];
+
+		if (!from->usable || from->op != SQLITE_INDEX_CONSTRAINT_EQ ||
+		    from->iColumn != (int)c->shape.condition_count + 1)
+			continue;
+		c->shape.conditions[c->shape.condition_count++] = (struct remote_condition){
+		    .column = from->iColumn, .op = SQLITE_INDEX_CONSTRAINT_MATCH, .takes_null = true};
+		c->info->aConstraintUsage[i].argvIndex = from->iColumn;
+		c->info->aConstraintUsage[i].omit = 1;
+	}
+	c->by_key = c->by_index = true;
+	return c->shape.condition_count == c->schema->outer_count;
+}
+
 static void add_conditions(struct choice *c)
 {
 	int i;
@@ -290,6 +308,8 @@ static bool wants_column(const struct choice *c, size_t column)
 	const struct remote_schema *schema = c->schema;
 	size_t i;
 
+	if (schema->outer_count > 0)
+		return column == 0;
 	if ((c->numbered && !schema->columns[column].hidden) ||
 	    (c->info->colUsed & ((sqlite3_uint64)1 << (column < 63 ? column : 63))) != 0 ||
 	    (int)column == schema->rowid_column)
@@ -342,7 +362,7 @@ static void set_cost(struct choice *c)
 		cost += COST_LOOK * (all / COST_ROW);
 	if (plain || cost > all)
 		cost = all;
-	if (!plain && c->schema->rowid_name == NULL && !c->schema->without_rowid && cost < 0.6 * all)
+	if (!plain && !c->by_index && c->schema->rowid_name == NULL && !c->schema->without_rowid && cost < 0.6 * all)
 		cost = 0.6 * all;
 	if (c->q->prefer_keys && rows > PREFER_ROWS)
 		cost *= PREFER_FACTOR;
@@ -463,12 +483,14 @@ int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 	c.shape.schema = table->schema;
 	c.shape.other_encoding = strcmp(table->schema->encoding, table->query->encoding) != 0;
 	c.shape.limit = c.shape.offset = -1;
-	rc = !make_room(&c) ? SQLITE_NOMEM : add_matches(&c) ? SQLITE_OK : SQLITE_CONSTRAINT;
+	rc = make_room(&c) ? SQLITE_OK : SQLITE_NOMEM;
+	if (rc == SQLITE_OK && !(c.schema->outer_count > 0 ? add_outer_values(&c) : add_matches(&c)))
+		rc = SQLITE_CONSTRAINT;
 	if (rc != SQLITE_OK) {
 		free_shape(&c.shape);
 		return rc;
 	}
-	if (c.shape.condition_count == 0)
+	if (c.shape.condition_count == 0 && table->part != REMOTE_PART_PAGE) /* Its rows are counted. */
 		add_conditions(&c);
 	else
 		c.exact = false;

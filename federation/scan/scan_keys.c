@@ -152,10 +152,12 @@ static bool are_too_many(const struct remote_scan *scan)
 	const struct remote_schema *schema = scan->shape.schema;
 	uint64_t rows = atomic_load(&schema->rows), few = KEYS_FEW, share = rows == UINT64_MAX ? 0 : rows / 5;
 
+	if (schema->outer_count > 0)
+		return scan->keys->count > schema->keys_max || scan->keys->rounds >= ROUNDS_MAX;
 	if (!remote_scan_has_hashed(scan)) /* every key would have to look at every row */
 		return schema->in_group && scan->shape.conditions[0].op != SQLITE_INDEX_CONSTRAINT_MATCH &&
 		       (scan->keys->rounds >= RANGE_ROUNDS_MAX || repeats_rows(scan));
-	if (schema->rowid_name == NULL && !schema->without_rowid)
+	if (schema->rowid_name == NULL && !schema->without_rowid && !remote_scan_is_indexed(scan))
 		return scan->keys->count > KEYS_FEW_QUERY;
 	if (!remote_scan_is_indexed(scan)) {
 		few = KEYS_FEW_SLOW;
@@ -298,9 +300,13 @@ static enum query_code start_whole(struct remote_scan *scan)
 	const struct remote_condition *conditions = scan->shape.conditions;
 	const struct remote_keys *keys = scan->keys;
 	size_t count = scan->shape.condition_count, i, k;
-	struct query_value *values = calloc(count, sizeof(*values));
-	struct remote_argument *fixed = calloc(count, sizeof(*fixed));
+	struct remote_argument *fixed;
+	struct query_value *values;
 
+	if (scan->shape.schema->outer_count > 0)
+		return remote_table_give_up(scan->table, "a subquery has too many outer values");
+	values = calloc(count, sizeof(*values));
+	fixed = calloc(count, sizeof(*fixed));
 	if (values == NULL || fixed == NULL) {
 		free(values);
 		free(fixed);

@@ -47,7 +47,7 @@ bool remote_condition_is_unary(const struct remote_condition *c)
 
 bool remote_condition_needs_value(const struct remote_condition *c)
 {
-	return !remote_condition_is_unary(c) && c->op != SQLITE_INDEX_CONSTRAINT_IS;
+	return !remote_condition_is_unary(c) && c->op != SQLITE_INDEX_CONSTRAINT_IS && !c->takes_null;
 }
 
 /* An operator that is a function: the column's affinity and collation do not matter to it. */

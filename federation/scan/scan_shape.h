@@ -18,6 +18,7 @@ struct remote_condition {
 	const char *collation; /* static; NULL: the column's own */
 	bool is_in;            /* its value is a list */
 	bool is_argument;      /* of MATCH: it is written as =, and gives a value to a virtual table's hidden column */
+	bool takes_null;       /* that value is a correlated subquery's, which may have a result for NULL too */
 };
 
 struct remote_order {

@@ -230,7 +230,7 @@ static void choose_form(struct key_batch *b)
 {
 	b->is_json = true;
 	for (size_t i = 0; i < b->shape->condition_count; i++) {
-		bool is_shared = i < 64, fits = true;
+		bool is_shared = i < 64 && b->shape->schema->outer_count == 0, fits = true;
 
 		if (!varies(b, i))
 			continue;
@@ -323,10 +323,30 @@ static void put_key_conditions(struct key_batch *b)
 	}
 }
 
+/* A correlated subquery has its own SELECT, which expects the keys as k(key, a0, …). */
+static void put_correlated(struct key_batch *b)
+{
+	if (b->is_json) {
+		buf_puts(&b->sql, "WITH k AS (SELECT key");
+		for (size_t i = 0; i < b->width; i++) {
+			buf_puts(&b->sql, ",value");
+			if (b->width > 1)
+				buf_printf(&b->sql, "->>%zu", i);
+			buf_printf(&b->sql, " a%zu", i);
+		}
+		buf_printf(&b->sql, " FROM json_each(?%zu)) ", b->shape->schema->param_count + 1);
+	}
+	buf_puts(&b->sql, b->shape->schema->from);
+}
+
 static void put_join(struct key_batch *b)
 {
 	const struct remote_schema *schema = b->shape->schema;
 
+	if (schema->outer_count > 0) {
+		put_correlated(b);
+		return;
+	}
 	buf_puts(&b->sql, b->width > 0 ? "SELECT k.key," : "SELECT 0,");
 	put_columns(&b->sql, b->shape);
 	buf_puts(&b->sql, " FROM ");

@@ -99,7 +99,7 @@ static void judge(struct remote_query *q, const struct program *p)
 		if (p->steps[i].kind != STEP_SCAN || p->steps[i].scan >= q->scan_count)
 			continue;
 		scan = q->scans[p->steps[i].scan];
-		in_loop = is_in_loop(p, i);
+		in_loop = is_in_loop(p, i) || scan->shape.schema->outer_count > 0;
 		scan->in_loop = scan->chosen ? scan->in_loop || in_loop : in_loop;
 		scan->chosen = true;
 		q->scan_uses++;
@@ -194,7 +194,7 @@ enum query_code remote_study(struct remote_query *q, struct query_conn *c, const
 		q->scans[i]->chosen = false;
 		q->scans[i]->in_loop = true;
 	}
-	q->has_keyed = false;
+	q->has_keyed = q->holds_output;
 	q->scan_uses = 0;
 	statement_cache_clear(c->cache); /* so that SQLite asks again how to scan each table */
 	for (i = 0; i < request->statement_count && code == QUERY_OK; i++) {

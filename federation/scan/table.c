@@ -7,6 +7,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/api/known_messages.h"
 #include "common/base/array.h"
 
 #define DAMAGED      "its answer is damaged: not what was asked for"
@@ -54,11 +55,38 @@ struct remote_table *remote_table_add(struct remote_query *q, const char *module
 	return q->tables[q->table_count++] = t;
 }
 
-void remote_table_drop(struct remote_query *q, struct remote_table *table)
+/* ---- giving up a pushdown */
+
+static void avoid(const struct remote_table *table)
 {
-	assert(q->table_count > 0 && q->tables[q->table_count - 1] == table);
-	q->table_count--;
-	free_table(table);
+	assert(table->part != REMOTE_PART_NONE);
+	remote_schemas_avoid(table->query->schemas, table->use_hash, REMOTE_AVOID_USE_MS);
+	table->query->stale = true;
+}
+
+enum query_code remote_table_give_up(const struct remote_table *table, const char *why)
+{
+	avoid(table);
+	return remote_table_fail(table, QUERY_REMOTE_ERROR, why);
+}
+
+/* Subqueries stay, because their tables may be far too large to fetch only to see the same error. */
+void remote_tables_doubt_parts(struct remote_query *q)
+{
+	for (size_t i = 0; i < q->table_count; i++)
+		if (q->tables[i]->part != REMOTE_PART_NONE && q->tables[i]->part != REMOTE_PART_SUBQUERY)
+			avoid(q->tables[i]);
+}
+
+enum query_code remote_tables_check_guess(struct remote_query *q, uint64_t rows)
+{
+	for (size_t i = 0; i < q->table_count; i++) {
+		const struct remote_guess *guess = &q->tables[i]->guess;
+
+		if (rows < guess->needed && guess->fetched >= guess->asked)
+			return remote_table_give_up(q->tables[i], "its first rows do not fill the page");
+	}
+	return QUERY_OK;
 }
 
 /* ---- versions */
@@ -214,11 +242,17 @@ static enum query_code take_head(struct remote_table *table, const struct remote
 }
 
 /* The other node does not know what we took for granted: what we know of it may be old. */
-static void note_refusal(struct remote_table *table, enum query_code refused)
+static void note_refusal(struct remote_table *table, enum query_code refused, const struct query_error *error)
 {
 	/* The table may have been partitioned since, and its rowids are then refused. */
 	const bool may_be_partitioned = refused == QUERY_FORBIDDEN && table->cached;
 
+	if (table->part != REMOTE_PART_NONE && remote_is_refusal(refused)) {
+		if (refused == QUERY_FORBIDDEN || message_is(error->message, MESSAGE_REMOTE_LACKS_FUNCTION))
+			remote_schemas_avoid(table->query->schemas, table->form_hash, REMOTE_AVOID_FORM_MS);
+		avoid(table);
+		return;
+	}
 	if ((refused != QUERY_SQL_ERROR && !may_be_partitioned) || table->schema->in_group)
 		return;
 	table->query->stale = table->cached || table->query->beginnings < REFUSALS_MAX;
@@ -241,6 +275,7 @@ enum query_code remote_table_next_row(struct remote_table *table, struct remote_
 		case REMOTE_ROW:
 			if (rows_reader_result_count(r) == results) {
 				remote_ask_count_row(*ask);
+				table->guess.fetched++;
 				*values = rows_reader_values(r);
 				return QUERY_OK;
 			}
@@ -261,7 +296,7 @@ enum query_code remote_table_next_row(struct remote_table *table, struct remote_
 		case REMOTE_BUSY:
 			return QUERY_OK;
 		case REMOTE_FAILED:
-			note_refusal(table, refused);
+			note_refusal(table, refused, &error);
 			return remote_query_fail(table->query, &error);
 		}
 	}

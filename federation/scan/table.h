@@ -12,6 +12,22 @@
 #include "federation/scan/query.h"
 #include "federation/scan/scan_shape.h"
 
+/* The kinds of pushdown that a query can do without. */
+enum remote_part {
+	REMOTE_PART_NONE,
+	REMOTE_PART_SUBQUERY,
+	REMOTE_PART_FILTER,
+	REMOTE_PART_CORRELATED,
+	REMOTE_PART_PAGE,
+};
+
+/* Of a page's first table (select_page.h). */
+struct remote_guess {
+	uint64_t needed; /* the rows that fill the page; 0: it is no guess */
+	uint64_t asked;  /* its subquery's LIMIT, or less */
+	uint64_t fetched;
+};
+
 struct remote_table {
 	struct remote_query *query;
 	const char *bare_name; /* borrowed from the request; NULL: a subquery */
@@ -22,6 +38,9 @@ struct remote_table {
 	bool cached;     /* its schema was not fetched for this query */
 	bool confirmed;  /* the other node has told in the course of this query that it is the present one */
 	bool registered; /* virtual_table.c: SQLite knows it */
+	enum remote_part part;
+	uint64_t form_hash, use_hash; /* of the part's SQL; and also of the whole statement with its values */
+	struct remote_guess guess;
 	/* In a group of partitions: */
 	struct partition_set partitions; /* those that are asked for its rows; not empty */
 	int key_column;                  /* that spreads the rows; it counts only if there are several partitions */
@@ -35,9 +54,14 @@ struct remote_table *remote_table_add(struct remote_query *q, const char *module
 				      const char *bare_name);
 /* The table of that name; NULL: there is none. */
 struct remote_table *remote_table_find(struct remote_query *q, const char *module);
-/* Takes back a table that was just added. */
-void remote_table_drop(struct remote_query *q, struct remote_table *table);
 void remote_tables_free(struct remote_query *q); /* all; nothing names one any more */
+
+/* Fails the query with query->stale, so that it restarts without this part. */
+enum query_code remote_table_give_up(const struct remote_table *table, const char *why);
+/* The local statement has failed, perhaps at a limit that only the rewritten one meets. May set query->stale. */
+void remote_tables_doubt_parts(struct remote_query *q);
+/* Gives up a guessed page, unless the response's rows fill it or its table has no more. */
+enum query_code remote_tables_check_guess(struct remote_query *q, uint64_t rows);
 
 /* The table's node has told its schema's version. REMOTE_ERROR and query->stale: a table of that node was made for
  * another one. */

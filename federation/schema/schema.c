@@ -147,7 +147,7 @@ int remote_schema_column(const struct remote_schema *schema, const char *name)
 
 /* The column's own type when SQLite may be shown it and makes the same of it here; else one with its affinity. The
  * other node may have sent any text as a type, and the result becomes SQL that this node runs. */
-static const char *declared_type(const struct remote_column *c, bool strict)
+const char *remote_column_declared_type(const struct remote_column *c, bool strict)
 {
 	if (remote_type_is_plain(c->type) && strcmp(remote_plain_type(c->type, strict), c->plain_type) == 0)
 		return c->type;
@@ -164,7 +164,7 @@ void remote_schema_put_create(struct buf *out, const struct remote_schema *schem
 		const struct remote_column *c = &schema->columns[i];
 
 		sql_put_name(out, i > 0 ? "," : "", c->name);
-		buf_printf(out, " %s%s", declared_type(c, strict), c->hidden ? " HIDDEN" : "");
+		buf_printf(out, " %s%s", remote_column_declared_type(c, strict), c->hidden ? " HIDDEN" : "");
 		if (strcmp(c->collation, "BINARY") != 0)
 			buf_printf(out, " COLLATE %s", c->collation);
 	}

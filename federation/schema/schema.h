@@ -58,10 +58,13 @@ struct remote_schema {
 	/* It is a table of this node's group of partitions. The partitions check the schema's version themselves. */
 	bool in_group;
 	char *filter; /* a condition on t that every scan has; NULL: none */
+	/* Of a correlated subquery, whose outer values are its hidden columns. `from` is then a whole SELECT over the keys. */
+	size_t outer_count;
+	uint64_t keys_max;
 	/* In a group, `from` may be the partial SELECT of a subquery. It is sent only when needed, and never with keys. */
 	bool is_partial;
 	bool keeps_rows;   /* so that each use adds the partial sums in the same order */
-	struct buf params; /* the JSON values of the parameters in `from`, with commas between them */
+	struct buf params; /* the JSON values of the parameters in `from` or `filter`, with commas between them */
 	size_t param_count;
 	size_t *key_columns;
 	size_t key_count;
@@ -85,6 +88,8 @@ struct remote_column *remote_schema_add_column(struct remote_schema *schema, con
 int remote_schema_find_column(const struct remote_schema *schema, const struct query_value *name);
 int remote_schema_column(const struct remote_schema *schema, const char *name);
 
+/* A type that is safe in SQL, and gives the column its affinity. */
+const char *remote_column_declared_type(const struct remote_column *c, bool strict);
 /* Appends CREATE TABLE x with the first columns of the schema. */
 void remote_schema_put_create(struct buf *out, const struct remote_schema *schema, size_t columns);
 

@@ -10,6 +10,7 @@
 #include "federation/schema/schema_size.h"
 
 #define CACHED_MAX  256
+#define AVOIDED_MAX 256
 #define TRIES_MAX   4
 
 /* A size is looked up again at this age. That is urgent only for a small table, which a plan may fetch whole. */
@@ -20,9 +21,13 @@
 TAILQ_HEAD(schema_list, remote_schema);
 
 struct remote_schemas {
-	pthread_mutex_t mutex;   /* guards the list */
+	pthread_mutex_t mutex;   /* guards all */
 	struct schema_list list; /* last used first */
 	size_t count;
+	struct avoided {
+		uint64_t hash, until_ms;
+	} avoided[AVOIDED_MAX]; /* a ring */
+	size_t next_avoided;
 };
 
 struct remote_schemas *remote_schemas_create(void)
@@ -93,6 +98,27 @@ void remote_schemas_forget(struct remote_schemas *s, const char *address, int64_
 			drop(s, schema);
 	}
 	pthread_mutex_unlock(&s->mutex);
+}
+
+/* ---- parts that were given up */
+
+void remote_schemas_avoid(struct remote_schemas *s, uint64_t hash, uint64_t for_ms)
+{
+	pthread_mutex_lock(&s->mutex);
+	s->avoided[s->next_avoided++ % AVOIDED_MAX] = (struct avoided){hash, clock_mono_ms() + for_ms};
+	pthread_mutex_unlock(&s->mutex);
+}
+
+bool remote_schemas_avoids(struct remote_schemas *s, uint64_t hash)
+{
+	const uint64_t now_ms = clock_mono_ms();
+	bool found = false;
+
+	pthread_mutex_lock(&s->mutex);
+	for (size_t i = 0; i < AVOIDED_MAX && !found; i++)
+		found = s->avoided[i].hash == hash && s->avoided[i].until_ms > now_ms;
+	pthread_mutex_unlock(&s->mutex);
+	return found;
 }
 
 /* ---- fetching: one request asks for columns, keys and indexes, and a second for the size. Both read the version. */

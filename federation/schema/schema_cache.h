@@ -37,4 +37,18 @@ enum query_code remote_schemas_look(struct remote_schemas *s, struct remote_sche
 /* The node has that version: what is remembered of another one goes. REMOTE_ANY_VERSION: all of that node goes. */
 void remote_schemas_forget(struct remote_schemas *s, const char *address, int64_t version);
 
+/* ---- parts of statements that are not pushed down for a while, by a hash */
+
+#define REMOTE_AVOID_USE_MS  60000  /* it has failed with these values or rows */
+#define REMOTE_AVOID_FORM_MS 600000 /* it fails with any */
+
+void remote_schemas_avoid(struct remote_schemas *s, uint64_t hash, uint64_t for_ms);
+bool remote_schemas_avoids(struct remote_schemas *s, uint64_t hash);
+
+/* Whether a remote cluster's error is about the SQL that it got, so that other SQL may succeed. */
+static inline bool remote_is_refusal(enum query_code code)
+{
+	return code == QUERY_SQL_ERROR || code == QUERY_FORBIDDEN || code == QUERY_TOO_LARGE;
+}
+
 #endif

@@ -6,6 +6,7 @@
 #include "common/sql/cursor.h"
 #include "common/sql/lexer.h"
 #include "common/sql/literal.h"
+#include "common/sql/table.h"
 #include "engine/query/authorizer.h"
 #include "engine/query/functions/functions.h"
 #include "federation/schema/schema_types.h"
@@ -15,7 +16,10 @@
 #define VALUE_BYTES_MAX     1000000 /* a schema's text may be as long */
 #define ROWS_MAX            50000   /* columns of all tables that are read: a node that tells more lies */
 #define COLUMNS_MAX         2000    /* SQLite's own limit */
-#define RESULT              "\"the columns in question\""
+#define RESULT_NAME         "the columns in question"
+#define RESULT              "\"" RESULT_NAME "\""
+#define UNTYPED             "UNTYPED BLOB" /* SQLite reports no type for an untyped column, as for an expression */
+#define ROWS_UNKNOWN        1000
 #define NAMED               "\"the columns by number\""
 
 /* Rows come in this order: what makes tables of its own first, then by name, then by column. */
@@ -271,4 +275,85 @@ void remote_shadow_judge(struct remote_shadow *s, struct remote_schema *schema)
 		guess_types(schema);
 	else if (s->collates)
 		judge_collations(s, schema);
+}
+
+/* ---- from schemas that are known already */
+
+static void put_table(struct buf *sql, const char *name, const struct remote_schema *schema)
+{
+	sql_put_name(sql, "CREATE TABLE ", name);
+	for (size_t i = 0; i < schema->column_count; i++) {
+		const struct remote_column *c = &schema->columns[i];
+		const char *type = remote_column_declared_type(c, false);
+
+		sql_put_name(sql, i > 0 ? "," : "(", c->name);
+		buf_printf(sql, " %s COLLATE %s%s", *type != '\0' ? type : UNTYPED, c->collation,
+			   (int)i == schema->rowid_column ? " PRIMARY KEY" : "");
+	}
+	buf_puts(sql, ")");
+}
+
+static void put_view(struct buf *sql, const char *name, const char *table, const struct remote_schema *schema)
+{
+	sql_put_name(sql, "CREATE VIEW ", name);
+	for (size_t i = 0; i < schema->column_count; i++) {
+		buf_puts(sql, i > 0 ? "," : " AS SELECT ");
+		sql_put_name(sql, schema->columns[i].affinity == REMOTE_NONE ? "+" : "", schema->columns[i].name);
+		sql_put_name(sql, " AS ", schema->columns[i].name);
+	}
+	sql_put_name(sql, " FROM ", table);
+}
+
+/* A view's expressions need a view here too, so that they have no affinity. */
+bool remote_shadow_add(struct remote_shadow *s, const char *name, const struct remote_schema *schema)
+{
+	const bool is_view = schema->rowid_name == NULL && !schema->without_rowid;
+	char *table = sqlite3_mprintf(is_view ? "rows of %s" : "%s", name);
+	struct buf sql = {0};
+	bool ok = table != NULL;
+
+	s->looks = 0;
+	for (size_t i = 0; i < schema->column_count; i++)
+		s->collates |= strcmp(schema->columns[i].collation, "BINARY") != 0;
+	if (ok && !sql_table_exists(s->db, "main", table)) {
+		put_table(&sql, table, schema);
+		ok = !sql.failed && run(s, sql.data, sql.len);
+		if (ok && is_view) {
+			buf_clear(&sql);
+			put_view(&sql, name, table, schema);
+			ok = !sql.failed && run(s, sql.data, sql.len);
+		}
+	}
+	buf_fini(&sql);
+	sqlite3_free(table);
+	return ok;
+}
+
+sqlite3 *remote_shadow_db(struct remote_shadow *s)
+{
+	return s->db;
+}
+
+bool remote_shadow_describe(struct remote_shadow *s, struct remote_schema *schema, const char *select)
+{
+	struct sql_cursor q;
+	bool ok = true;
+
+	s->looks = 0;
+	if (sql_table_exists(s->db, "main", RESULT_NAME) &&
+	    sql_exec(s->db, "DROP TABLE " RESULT "; DROP VIEW IF EXISTS " NAMED) != SQLITE_OK)
+		return false;
+	q = prepare(s, "SELECT * FROM (%s)", select);
+	for (int i = 0; ok && i < sqlite3_column_count(q.stmt); i++) {
+		const char *name = sqlite3_column_name(q.stmt, i), *type = sqlite3_column_decltype(q.stmt, i);
+
+		if (type == NULL || strcmp(type, UNTYPED) == 0)
+			type = "";
+		ok = name != NULL && remote_schema_add_column(schema, name, type) != NULL;
+	}
+	if (sql_close(&q) != SQLITE_OK || !ok)
+		return false;
+	remote_shadow_judge(s, schema);
+	atomic_store(&schema->rows, ROWS_UNKNOWN);
+	return true;
 }

@@ -14,6 +14,8 @@
 #ifndef GRIZZLY_FEDERATION_SCHEMA_SCHEMA_SHADOW_H
 #define GRIZZLY_FEDERATION_SCHEMA_SCHEMA_SHADOW_H
 
+#include <sqlite3.h>
+
 #include "federation/schema/schema.h"
 
 #define REMOTE_SHADOW_COLUMNS 6 /* of a row that answers remote_shadow_question() */
@@ -32,5 +34,14 @@ bool remote_shadow_take(struct remote_shadow *s, const struct query_value *value
 /* Sets affinity, type and collation of the schema's columns. What cannot be made here (a function that this SQLite does
  * not have) is judged by the types that the other node told. */
 void remote_shadow_judge(struct remote_shadow *s, struct remote_schema *schema);
+
+/* ---- for the pushdown, which has the schemas of the tables already */
+
+/* Creates a table or view of that name, unless it exists. False: that has failed. */
+bool remote_shadow_add(struct remote_shadow *s, const char *name, const struct remote_schema *schema);
+sqlite3 *remote_shadow_db(struct remote_shadow *s); /* for preparing SELECTs */
+/* Adds the result columns of a SELECT to an empty schema, and judges them. The schema's source is the same SELECT in
+ * parentheses, without parameters. False: SQLite refuses it. */
+bool remote_shadow_describe(struct remote_shadow *s, struct remote_schema *schema, const char *select);
 
 #endif

@@ -157,10 +157,11 @@ bool select_is_computed(const struct select_form *f, struct token_range r)
 }
 
 /* While a parenthesis is open, its `next` is the one that encloses it. The first token is none. */
-static bool read_tokens(struct select_form *f, struct sql_lexer l)
+bool select_form_read_tokens(struct select_form *f, struct sql_lexer l)
 {
 	size_t open = 0, enclosing;
 
+	*f = (struct select_form){0};
 	for (;; f->count++) {
 		struct sql_token t = sql_token_take(&l);
 
@@ -169,7 +170,7 @@ static bool read_tokens(struct select_form *f, struct sql_lexer l)
 		if (sql_token_is_mark(&t, ';'))
 			t.kind = SQL_TOKEN_END;
 		f->tokens[f->count] = (struct select_token){t, f->count + 1};
-		if (f->count == 0 && !sql_token_is_word(&t, "SELECT"))
+		if (f->count == 0 && t.kind != SQL_TOKEN_WORD)
 			return false;
 		if (t.kind == SQL_TOKEN_END)
 			return open == 0;
@@ -206,7 +207,7 @@ static bool read_clauses(struct select_form *f)
 	return !range_is_empty(f->clauses[CLAUSE_SELECT]) && !select_has_subquery(f, f->clauses[CLAUSE_LIMIT]);
 }
 
-/* Takes [main.]name or (subquery), and any alias, index and USING. */
+/* Takes [main.]name[(arguments)] or (subquery), and any alias, index and USING. */
 static bool take_table(struct sql_lexer *l, struct select_table *table)
 {
 	struct sql_token schema = {0};
@@ -214,8 +215,9 @@ static bool take_table(struct sql_lexer *l, struct select_table *table)
 	table->start = table->alias.start = table->alias.end = sql_skip_space(l->p, l->end);
 	if (!sql_take_inside(l, &table->subquery)) {
 		table->alias = table->name = sql_take_qualified(l, &schema);
-		if (!sql_token_is_name(&table->name) || sql_take_mark(l, '('))
+		if (!sql_token_is_name(&table->name))
 			return false;
+		table->has_arguments = sql_take_parentheses(l);
 	}
 	sql_take_alias(l, &table->alias);
 	sql_take_hint(l);
@@ -243,7 +245,73 @@ static bool read_tables(struct select_form *f)
 
 bool select_form_read(struct select_form *f, const char *sql, size_t len)
 {
+	const struct sql_lexer text = {sql_skip_blank(sql, sql + len), sql + len};
+	bool ok;
+
 	*f = (struct select_form){0};
-	return read_tokens(f, (struct sql_lexer){sql_skip_blank(sql, sql + len), sql + len}) && read_clauses(f) &&
-	       read_tables(f);
+	ok = sql_comes_next(text, "SELECT") && select_form_read_tokens(f, text) && read_clauses(f) && read_tables(f);
+	for (size_t i = 0; ok && i < f->table_count; i++)
+		ok = !f->tables[i].has_arguments;
+	return ok;
+}
+
+size_t select_token_at(const struct select_form *f, const char *position)
+{
+	size_t low = 0, high = f->count;
+
+	while (low < high) {
+		const size_t middle = low + (high - low) / 2;
+
+		if (f->tokens[middle].t.start < position)
+			low = middle + 1;
+		else
+			high = middle;
+	}
+	return low;
+}
+
+static bool read_write(struct select_form *f, struct sql_lexer text)
+{
+	struct sql_outline o;
+
+	if (!sql_outline_write(&o, text.p, (size_t)(text.end - text.p)) ||
+	    (o.verb != VERB_UPDATE && o.verb != VERB_DELETE))
+		return false;
+	f->tables[f->table_count++] =
+	    (struct select_table){.start = o.name.start, .end = o.alias.end, .name = o.name, .alias = o.alias};
+	f->clauses[CLAUSE_FROM] = (struct token_range){select_token_at(f, o.from.p), select_token_at(f, o.from.end)};
+	f->clauses[CLAUSE_WHERE] = (struct token_range){select_token_at(f, o.where.p), select_token_at(f, o.where.end)};
+	return o.schema == NULL || strcmp(o.schema, "main") == 0;
+}
+
+bool select_form_read_any(struct select_form *f, struct sql_lexer text)
+{
+	bool ok = select_form_read_tokens(f, text) &&
+		  (select_is_word(f, 0, "SELECT") ? read_clauses(f) : read_write(f, text)) && read_tables(f);
+
+	for (size_t i = 0; ok && i < f->table_count; i++)
+		ok = f->tables[i].subquery.p == NULL || sql_begins_select(f->tables[i].subquery);
+	return ok;
+}
+
+bool select_take_operand(struct sql_lexer *compound, struct sql_lexer *operand)
+{
+	struct sql_lexer ahead = *compound;
+	const struct sql_token t = sql_token_take(&ahead);
+
+	if (sql_clause_at(NULL, &t, ahead.end) == CLAUSE_COMPOUND) {
+		sql_take_keyword(&ahead, "ALL");
+		*compound = ahead;
+	}
+	*operand = sql_take_until(compound, STOP_AT(CLAUSE_COMPOUND) | STOP_AT(CLAUSE_ORDER) | STOP_AT(CLAUSE_LIMIT));
+	return !clause_is_empty(*operand);
+}
+
+bool select_find_definition(struct sql_lexer *l, struct sql_token *name)
+{
+	for (struct sql_token t; sql_token_next(l, &t);)
+		if ((sql_token_is_mark(&t, ',') || sql_token_is_any(&t, "WITH RECURSIVE")) &&
+		    sql_begins_definition(*l, name))
+			return true;
+	return false;
 }

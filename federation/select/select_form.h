@@ -34,6 +34,7 @@ struct select_table {
 	struct sql_token name;
 	struct sql_token alias;           /* its name, if it has no alias; else SQL_TOKEN_END */
 	struct sql_lexer subquery, using; /* without their parentheses; empty: there is none */
+	bool has_arguments;
 	bool is_natural;
 	bool is_left_joined; /* it is the right side of a LEFT JOIN */
 	bool is_outer;       /* it is such a table, or comes after one */
@@ -54,7 +55,19 @@ struct select_form {
 /* False: memory is short, or the text has another form: a compound, WITH, no FROM, a table-valued function, RIGHT or
  * FULL JOIN, or a subquery in LIMIT. f borrows the text; free f->tokens in any case. */
 bool select_form_read(struct select_form *f, const char *sql, size_t len);
+/* The same, but it accepts table-valued functions, and no join in parentheses. It also reads FROM and WHERE of an UPDATE
+ * or a DELETE, whose target is the first table. */
+bool select_form_read_any(struct select_form *f, struct sql_lexer text);
+/* Reads only the tokens, of any statement whose parentheses match. */
+bool select_form_read_tokens(struct select_form *f, struct sql_lexer l);
 
+/* Takes the next operand of a compound, and the operator before it. False: ORDER BY, LIMIT or the end comes next. */
+bool select_take_operand(struct sql_lexer *compound, struct sql_lexer *operand);
+/* Moves to the next definition of a CTE, at any depth. */
+bool select_find_definition(struct sql_lexer *l, struct sql_token *name);
+
+/* The index of the first token that begins at or after a position in the text. */
+size_t select_token_at(const struct select_form *f, const char *position);
 /* SQL_TOKEN_END for any index after the last token. */
 const struct sql_token *select_token(const struct select_form *f, size_t i);
 bool select_is_word(const struct select_form *f, size_t i, const char *word);

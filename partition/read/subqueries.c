@@ -42,19 +42,9 @@ static const struct cte *find_cte(const struct pushdown *p, const struct sql_tok
 	return NULL;
 }
 
-/* Moves to the next definition of a CTE, at any depth. */
-static bool find_definition(struct sql_lexer *l, struct sql_token *name)
-{
-	for (struct sql_token t; sql_token_next(l, &t);)
-		if ((sql_token_is_mark(&t, ',') || sql_token_is_any(&t, "WITH RECURSIVE")) &&
-		    sql_begins_definition(*l, name))
-			return true;
-	return false;
-}
-
 static bool defines_cte(struct sql_lexer l, const struct sql_token *name)
 {
-	for (struct sql_token defined; find_definition(&l, &defined);)
+	for (struct sql_token defined; select_find_definition(&l, &defined);)
 		if (sql_token_same_name(&defined, name))
 			return true;
 	return false;
@@ -63,7 +53,7 @@ static bool defines_cte(struct sql_lexer l, const struct sql_token *name)
 /* False: a CTE has the name of a table or of another CTE, so moving a text could change what it reads. */
 static bool read_ctes(struct pushdown *p, struct sql_lexer l)
 {
-	for (struct sql_token name; find_definition(&l, &name);) {
+	for (struct sql_token name; select_find_definition(&l, &name);) {
 		struct sql_cursor table;
 
 		table = sql_open(p->context.db, "SELECT 1 FROM %.*s", (int)(name.end - name.start), name.start);

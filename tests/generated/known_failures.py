@@ -14,8 +14,6 @@ def known_failure(case, finding):
             finding.kind.startswith("no serial order") and any(
                 len(script.statements) == 1 and re.match(r"(INSERT|REPLACE) .* SELECT", s.template)
                 for script, s in federated),
-        "a subquery that is sent to a remote cluster loses the JSON subtype": not error and any(
-            finding.statement in (s, None) and "(SELECT json_array" in s.template for _, s in federated),
         "a stream's statement with a remote table does not see temporary tables": any(
             script.is_on_stream and s.tables & script.temporary_tables for script, s in federated),
     }

@@ -53,6 +53,9 @@ federation/schema              common/partition federation/plan federation/remot
 federation/select              common/sql engine/probe federation/schema
 federation/scan                common/sql common/api common/partition engine/query engine/rows federation/remote
 federation/scan                federation/schema
+federation/pushdown            common/sql common/api engine/probe engine/query engine/query/functions
+federation/pushdown            federation/schema federation/select federation/scan
+federation                     federation/pushdown
 federation                     common/sql common/api common/client engine/query engine/rows federation/plan
 federation                     federation/remote federation/schema federation/scan engine/query/functions engine/probe
 partition/plan                 common/sql common/api common/partition engine/query engine/query/functions

@@ -169,6 +169,7 @@ UNIT_TEST(the_texts_of_this_sqlite_are_recognised)
 	UNIT_STR_EQ(rest_of(db, "SELECT 1 LIMIT 'x'", MESSAGE_DATATYPE_MISMATCH), "");
 	UNIT_STR_EQ(rest_of(db, "INSERT INTO child VALUES (1)", MESSAGE_FOREIGN_KEY_FAILED), "");
 	UNIT_CONTAINS(rest_of(db, "INSERT INTO odd VALUES (1)", MESSAGE_FOREIGN_KEY_MISMATCH), "odd");
+	UNIT_STR_EQ(rest_of(db, "SELECT c", MESSAGE_NO_SUCH_COLUMN), "c");
 	UNIT_STR_EQ(rest_of(db, "SELECT f()", MESSAGE_NO_SUCH_FUNCTION), "f");
 	UNIT_STR_EQ(rest_of(db, "SELECT * FROM t", MESSAGE_NO_SUCH_TABLE), "t");
 	UNIT_STR_EQ(rest_of(db, "INSERT INTO orphan VALUES (1)", MESSAGE_NO_SUCH_MAIN_TABLE), "q");

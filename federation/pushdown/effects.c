@@ -1,0 +1,106 @@
+/* effects.c - see effects.h. */
+#include "federation/pushdown/effects.h"
+
+#include <sys/param.h>
+
+#include "common/sql/call_walk.h"
+#include "engine/probe/probe_text.h"
+#include "engine/query/functions/sql_functions.h"
+
+#define TIME_FUNCTIONS "date time datetime julianday unixepoch strftime timediff"
+#define TIME_WORDS     "now subsec subsecond localtime utc"
+#define INFALLIBLE_FUNCTIONS                                                                                           \
+	TIME_FUNCTIONS " coalesce ifnull iif instr length likely lower ltrim max min nullif round rtrim sign substr "  \
+		       "substring trim typeof unicode unlikely upper"
+#define SUBTYPE_READERS                                                                                                \
+	"json_array json_array_insert json_group_array json_group_object json_insert json_object json_quote "          \
+	"json_replace json_set jsonb_array jsonb_array_insert jsonb_group_array jsonb_group_object jsonb_insert "      \
+	"jsonb_object jsonb_replace jsonb_set subtype"
+#define NAME_BYTES_MAX      63
+#define TIME_CALL_BYTES_MAX 1000 /* a longer call counts as volatile, so that nested ones need linear time */
+
+static struct sql_token unquoted(struct sql_token t)
+{
+	if (t.kind == SQL_TOKEN_QUOTED && t.end - t.start > 2)
+		return (struct sql_token){.kind = SQL_TOKEN_WORD, .start = t.start + 1, .end = t.end - 1};
+	return t;
+}
+
+static bool may_read_clock(const struct numbered_text *n, const struct sql_token *function, struct sql_lexer rest)
+{
+	struct sql_lexer arguments = {rest.p, rest.p + MIN(rest.end - rest.p, TIME_CALL_BYTES_MAX)};
+
+	sql_take_parentheses(&arguments);
+	rest.end = arguments.p;
+	if (rest.end - rest.p == TIME_CALL_BYTES_MAX ||
+	    text_may_read_clock((struct sql_lexer){function->start, rest.end}))
+		return true;
+	for (struct sql_token t; sql_token_next(&rest, &t);) {
+		const struct query_value *v = t.kind == SQL_TOKEN_VARIABLE ? numbered_text_value(n, &t) : NULL;
+		struct sql_token word = unquoted(t);
+
+		if (v != NULL && v->type == QUERY_TEXT && v->data.len > 0)
+			word = (struct sql_token){
+			    .kind = SQL_TOKEN_WORD, .start = v->data.bytes, .end = v->data.bytes + v->data.len};
+		if (sql_token_is_any(&word, TIME_WORDS))
+			return true;
+	}
+	return false;
+}
+
+static unsigned effects_of_call(const struct numbered_text *n, const struct sql_token *function, struct sql_lexer rest)
+{
+	const struct sql_token word = unquoted(*function);
+	char name[NAME_BYTES_MAX + 1] = "";
+	unsigned effects = EFFECT_CALL;
+	bool is_known;
+
+	if (function->end - function->start <= NAME_BYTES_MAX)
+		sql_unquote(name, function->start, function->end);
+	is_known = sql_function_allowed(name);
+	if (!is_known && sqlite3_keyword_check(function->start, (int)(function->end - function->start)))
+		return 0;
+	if (sql_function_kind(name) & CALLS_COUNTER)
+		effects |= EFFECT_SESSION;
+	if (!is_known || sql_function_kind(name) != 0 || sqlite3_strlike("sqlite_%", name, 0) == 0 ||
+	    sqlite3_strlike("grizzly_%", name, 0) == 0)
+		effects |= EFFECT_VOLATILE;
+	if (sql_token_is_any(&word, TIME_FUNCTIONS) && may_read_clock(n, function, rest))
+		effects |= EFFECT_VOLATILE;
+	if (!sql_token_is_any(&word, INFALLIBLE_FUNCTIONS))
+		effects |= EFFECT_ERROR;
+	if (sql_token_is_any(&word, "min max hex octet_length"))
+		effects |= EFFECT_ENCODING;
+	return effects;
+}
+
+unsigned effects_of(const struct numbered_text *n, struct sql_lexer text)
+{
+	struct call_walk calls = call_walk_of(text);
+	unsigned effects = 0;
+	struct sql_token t;
+
+	while (call_walk_next(&calls, &t))
+		effects |= effects_of_call(n, &t, calls.rest);
+	while (sql_token_next(&text, &t)) {
+		if (token_is_current_time(&t))
+			effects |= EFFECT_VOLATILE;
+		else if (sql_token_is_operator(&t, "-> ->>") || sql_token_is_word(&t, "REGEXP"))
+			effects |= EFFECT_CALL | EFFECT_ERROR;
+		else if (sql_token_is_operator(&t, "< <= > >=") || sql_token_is_any(&t, "ORDER BETWEEN OVER CAST"))
+			effects |= EFFECT_ENCODING;
+	}
+	return effects;
+}
+
+size_t effects_count_subtype_readers(struct sql_lexer text)
+{
+	struct call_walk calls = call_walk_of(text);
+	size_t count = 0;
+
+	for (struct sql_token name; call_walk_next(&calls, &name);) {
+		name = unquoted(name);
+		count += sql_token_is_any(&name, SUBTYPE_READERS);
+	}
+	return count;
+}

@@ -1,0 +1,222 @@
+/* pushdown.c - see pushdown.h. */
+#include "federation/pushdown/pushdown.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <xxhash.h>
+
+#include "common/base/array.h"
+#include "common/sql/statement_kind.h"
+#include "federation/pushdown/correlated.h"
+#include "federation/pushdown/effects.h"
+#include "federation/pushdown/filter.h"
+#include "federation/pushdown/page.h"
+
+#define DEPTH_MAX 20 /* each level reads its text again */
+
+static void visit_query(struct pushdown *p, struct subquery s, struct outer_scope *outer);
+
+/* `before` precedes the subquery's parentheses, of which there may be several. */
+static enum subquery_place place_after(const struct sql_token *before, enum sql_clause clause)
+{
+	if (sql_token_is_word(before, "EXISTS"))
+		return PLACE_EXISTS;
+	if (sql_token_is_word(before, "IN"))
+		return PLACE_LIST;
+	if (sql_token_is_any(before, "FROM JOIN AS MATERIALIZED") ||
+	    (clause == CLAUSE_FROM && sql_token_is_mark(before, ',')))
+		return PLACE_TABLE;
+	return PLACE_SCALAR;
+}
+
+/* Visits the outermost subqueries in a text. One in FROM or WITH does not see the tables beside it. */
+static void visit_text(struct pushdown *p, struct sql_lexer text, struct outer_scope *outer)
+{
+	enum sql_clause clause = CLAUSE_NONE, next;
+	struct sql_token before = {0}, t;
+	ptrdiff_t depth = 0;
+
+	while (sql_token_next(&text, &t)) {
+		if (!sql_token_is_mark(&t, '(')) {
+			depth -= sql_token_is_mark(&t, ')');
+			if (depth == 0 && (next = sql_clause_at(&before, &t, text.end)) != CLAUSE_NONE)
+				clause = next;
+			before = t;
+			continue;
+		}
+		if (sql_begins_select(text)) {
+			const struct subquery s = {.text = sql_take_until(&text, 0),
+						   .place = place_after(&before, clause),
+						   .is_outermost = p->depth == 0 && depth == 0};
+
+			p->depth++;
+			visit_query(p, s, s.place != PLACE_TABLE ? outer : NULL);
+			p->depth--;
+		}
+		depth++;
+	}
+}
+
+/* Visits a simple SELECT, an UPDATE or a DELETE that runs locally. */
+static void visit_local(struct pushdown *p, struct sql_lexer text, struct outer_scope *parent, bool may_guess)
+{
+	struct outer_scope *own = calloc(1, sizeof(*own));
+	const struct select_form *f;
+	bool is_page;
+
+	if (own == NULL) {
+		query_error_set_memory(&p->error);
+		return;
+	}
+	f = &own->scope.f;
+	own->parent = parent;
+	if (part_may_try(p) && !p->q->for_writer && select_form_read_any(&own->scope.f, text)) {
+		const struct sql_lexer where = select_span(f, f->clauses[CLAUSE_WHERE]);
+
+		part_read_remote_tables(p, &own->scope);
+		is_page = page_push(p, own, may_guess);
+		for (size_t i = 0; i < f->table_count && !is_page; i++)
+			filter_push(p, own, i);
+		if (is_page && !clause_is_empty(where)) {
+			visit_text(p, (struct sql_lexer){text.p, where.p}, own);
+			text.p = where.end;
+		}
+		visit_text(p, text, own);
+	} else {
+		visit_text(p, text, NULL);
+	}
+	scope_fini(&own->scope);
+	free(own);
+}
+
+/* Whether it has been sent, or has nothing to send. */
+static bool send_whole(struct pushdown *p, struct subquery *s, struct outer_scope *outer)
+{
+	s->sources = part_find_sources(p, s->text);
+	if (s->sources.count == 0 || p->error.code != QUERY_OK)
+		return true;
+	if (s->sources.is_mixed)
+		return false;
+	if (outer != NULL && !s->is_operand && (s->place == PLACE_SCALAR || s->place == PLACE_EXISTS) &&
+	    correlated_push(p, s, outer))
+		return true;
+	return subquery_push(p, s);
+}
+
+static void visit_compound(struct pushdown *p, struct subquery s, struct outer_scope *outer)
+{
+	struct sql_lexer all = s.text, rest = all, operand;
+
+	s.is_operand = true;
+	while (select_take_operand(&rest, &operand))
+		s.is_compared |=
+		    !clause_is_empty(rest) && !sql_comes_next(rest, "UNION ALL") && !sql_comes_next(rest, "LIMIT");
+	s.order = sql_take_clause(&rest, "ORDER BY", STOP_AT(CLAUSE_LIMIT));
+	while (select_take_operand(&all, &s.text))
+		if (!send_whole(p, &s, outer))
+			visit_local(p, s.text, outer, false);
+	visit_text(p, rest, NULL);
+}
+
+static void visit_query(struct pushdown *p, struct subquery s, struct outer_scope *outer)
+{
+	struct sql_lexer with = s.text, rest;
+
+	if (p->depth > DEPTH_MAX || send_whole(p, &s, outer))
+		return;
+	if (sql_comes_next(s.text, "WITH"))
+		sql_take_with(&s.text);
+	with.end = s.text.p = sql_skip_space(s.text.p, s.text.end);
+	visit_text(p, with, NULL);
+	rest = s.text;
+	sql_take_until(&rest, STOP_AT(CLAUSE_COMPOUND));
+	if (clause_is_empty(rest))
+		visit_local(p, s.text, outer, p->may_guess && s.place == PLACE_STATEMENT);
+	else
+		visit_compound(p, s, outer);
+}
+
+static void visit_statement(struct pushdown *p, struct sql_lexer text)
+{
+	struct sql_outline o;
+
+	if (sql_take_keyword(&text, "EXPLAIN"))
+		sql_take_keyword(&text, "QUERY PLAN");
+	text = sql_take_until(&text, 0);
+	if (sql_outline_write(&o, text.p, (size_t)(text.end - text.p))) {
+		const bool has_source = o.verb != VERB_UPDATE && o.verb != VERB_DELETE;
+		const struct sql_lexer body = has_source ? o.source : (struct sql_lexer){o.head.p, o.where.end};
+
+		visit_text(p, (struct sql_lexer){text.p, body.p}, NULL);
+		if (!has_source)
+			visit_local(p, body, NULL, false);
+		else if (sql_comes_next(body, "SELECT") || sql_comes_next(body, "WITH"))
+			visit_query(p, (struct subquery){.text = body, .place = PLACE_STATEMENT}, NULL);
+		else
+			visit_text(p, body, NULL);
+		visit_text(p, (struct sql_lexer){body.end, text.end}, NULL);
+	} else if (o.verb == VERB_OTHER && sql_begins_select(text)) {
+		visit_query(p, (struct subquery){.text = text, .place = PLACE_STATEMENT}, NULL);
+	} else {
+		visit_text(p, text, NULL);
+	}
+}
+
+static void read_ctes(struct pushdown *p, struct sql_lexer text)
+{
+	for (struct sql_token name; select_find_definition(&text, &name);) {
+		if (!ARRAY_RESERVE(p->ctes, p->cte_room, p->cte_count + 1)) {
+			query_error_set_memory(&p->error);
+			return;
+		}
+		p->ctes[p->cte_count++] = name;
+	}
+}
+
+static uint64_t hash_statement(const struct numbered_text *n)
+{
+	uint64_t hash = XXH3_64bits(n->text.data, n->text.len);
+
+	for (size_t i = 0; i < n->count; i++) {
+		const struct query_value *v = &n->values[i].value;
+
+		if (v->type == QUERY_TEXT || v->type == QUERY_BLOB)
+			hash = XXH3_64bits_withSeed(v->data.bytes, v->data.len, hash);
+		else if (v->type != QUERY_NULL) /* A real has the same bits in the union. */
+			hash = XXH3_64bits_withSeed(&v->integer, sizeof(v->integer), hash);
+	}
+	return hash;
+}
+
+static int compare_edits(const void *a, const void *b)
+{
+	const struct edit *x = a, *y = b;
+
+	return (x->replaced.p > y->replaced.p) - (x->replaced.p < y->replaced.p);
+}
+
+enum query_code pushdown_run(struct pushdown *p, struct buf *out)
+{
+	struct sql_lexer text = select_span_of(&p->statement->text);
+
+	p->hash = hash_statement(p->statement);
+	p->subtype_readers = effects_count_subtype_readers(text);
+	read_ctes(p, text);
+	visit_statement(p, text);
+	if (p->edit_count > 0)
+		qsort(p->edits, p->edit_count, sizeof(*p->edits), compare_edits);
+	for (size_t i = 0; i < p->edit_count; i++) {
+		struct edit *e = &p->edits[i];
+
+		assert(e->replaced.p >= text.p);
+		buf_put(out, text.p, (size_t)(e->replaced.p - text.p));
+		buf_put(out, e->text.data, e->text.len);
+		buf_fini(&e->text);
+		text.p = e->replaced.end;
+	}
+	buf_put(out, text.p, (size_t)(text.end - text.p));
+	free(p->edits);
+	free(p->ctes);
+	remote_shadow_free(p->shadow);
+	return p->error.code;
+}

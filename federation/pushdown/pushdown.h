@@ -1,0 +1,16 @@
+/*
+ * pushdown.h - finds the parts of a statement that remote clusters can evaluate.
+ *
+ * It visits the SELECTs from the outside in. One that needs a single remote cluster is sent (subquery.h, correlated.h).
+ * Any other gives its conditions and its LIMIT to its remote tables (filter.h, page.h). The result depends on schemas
+ * and parameters, but never on rows. If a part fails later, the query restarts without it: see remote_table_give_up().
+ */
+#ifndef GRIZZLY_FEDERATION_PUSHDOWN_PUSHDOWN_H
+#define GRIZZLY_FEDERATION_PUSHDOWN_PUSHDOWN_H
+
+#include "federation/pushdown/part.h"
+
+/* Appends the statement with its parts replaced. The text may be invalid SQL. Returns the code of p->error. */
+enum query_code pushdown_run(struct pushdown *p, struct buf *out);
+
+#endif

@@ -1,0 +1,404 @@
+/* subquery.c - see subquery.h. */
+#include "federation/pushdown/subquery.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+#include <xxhash.h>
+
+#include "common/api/known_messages.h"
+#include "common/sql/literal.h"
+#include "common/sql/statement_kind.h"
+#include "federation/pushdown/effects.h"
+
+/* A subquery while it is examined. */
+struct candidate {
+	struct pushdown *p;
+	const struct subquery *s;
+	struct select_scope scope;
+	bool is_simple; /* the scope has its form */
+	bool has_terms; /* also, each result column has its own term: there is no star */
+	bool reduces;   /* by a clause; an aggregate alone is not seen */
+	unsigned effects;
+	struct remote_schema *schema;
+	sqlite3 *shadow; /* NULL: the remote cluster has described it */
+};
+
+/* ---- whether to send it */
+
+static bool has_reducing_clause(struct sql_lexer text)
+{
+	for (struct sql_token before = {0}, t; sql_token_next(&text, &t); before = t) {
+		const enum sql_clause clause = sql_clause_at(&before, &t, text.end);
+
+		if (clause == CLAUSE_GROUP || clause == CLAUSE_HAVING || clause == CLAUSE_LIMIT ||
+		    clause == CLAUSE_COMPOUND ||
+		    (sql_token_is_word(&before, "SELECT") && sql_token_is_word(&t, "DISTINCT")))
+			return true;
+	}
+	return false;
+}
+
+/* A function in the results may be an aggregate, or shorten a large value. filter.c sends most others. */
+static bool is_plain_selection(const struct candidate *c)
+{
+	const struct select_form *f = &c->scope.f;
+
+	if ((c->s->place == PLACE_STATEMENT && !c->s->is_operand) || c->p->q->for_writer)
+		return false;
+	if (c->reduces || !c->is_simple || f->table_count > 1 ||
+	    select_has_subquery(f, (struct token_range){1, f->count}))
+		return false;
+	if (c->scope.tables[0] == NULL || f->tables[0].has_arguments || (c->effects & EFFECT_VOLATILE))
+		return false;
+	if (c->scope.tables[0]->is_virtual || !part_has_local_encoding(c->p, c->scope.tables[0]))
+		return range_is_empty(f->clauses[CLAUSE_WHERE]) && !(c->effects & EFFECT_CALL);
+	return !(effects_of(c->p->statement, select_span(f, f->clauses[CLAUSE_SELECT])) & EFFECT_CALL);
+}
+
+bool subquery_needs_subtype(const struct pushdown *p, const struct subquery *s)
+{
+	struct sql_lexer rest = s->text;
+
+	if (s->place != PLACE_TABLE && (s->place != PLACE_SCALAR || s->is_outermost))
+		return false;
+	if (p->subtype_readers == effects_count_subtype_readers(s->text))
+		return false;
+	do {
+		if (select_may_use_json(sql_take_until(&rest, STOP_AT(CLAUSE_WHERE))))
+			return true;
+		sql_take_until(&rest, STOP_AT(CLAUSE_COMPOUND));
+	} while (sql_token_take(&rest).kind != SQL_TOKEN_END);
+	return false;
+}
+
+/* A virtual table's column can stand for a column, or for an expression without a collation. But COLLATE takes
+ * precedence over the other side of a comparison, and a CAST may leave the choice to that side. */
+static bool keeps_collations(const struct candidate *c)
+{
+	const struct select_form *f = &c->scope.f;
+	struct token_range list = f->clauses[CLAUSE_SELECT], term;
+	struct sql_lexer rest = c->s->text;
+
+	while (c->s->place == PLACE_LIST && sql_token_take(&rest).kind != SQL_TOKEN_END) {
+		const struct sql_lexer results = sql_take_until(&rest, STOP_AT(CLAUSE_FROM));
+
+		if (sql_has_token(results.p, results.end, "COLLATE"))
+			return false;
+		sql_take_until(&rest, STOP_AT(CLAUSE_COMPOUND));
+	}
+	if (!c->s->is_compared)
+		return true;
+	while (c->is_simple && select_take_term(f, &list, &term)) {
+		term = select_without_alias(f, term);
+		if (term.from + select_name_length(f, term.from) != term.to &&
+		    !(c->has_terms && select_is_computed(f, term)))
+			return false;
+	}
+	return c->is_simple;
+}
+
+static bool mentions(struct sql_lexer text, const struct sql_token *name)
+{
+	for (struct sql_token t; sql_token_next(&text, &t);)
+		if (sql_token_is_name(&t) && sql_token_same_name(&t, name))
+			return true;
+	return false;
+}
+
+/* The ORDER BY of a compound may repeat an expression of any operand, but the replacement keeps only the names. */
+static bool keeps_order(const struct candidate *c)
+{
+	struct sql_lexer text = c->s->text;
+	const struct sql_lexer results = sql_take_until(&text, STOP_AT(CLAUSE_FROM));
+
+	for (struct sql_lexer list = c->s->order, term; sql_take_item(&list, &term);) {
+		const struct sql_token first = sql_token_take(&term), second = sql_token_take(&term);
+		bool is_kept =
+		    first.kind == SQL_TOKEN_NUMBER || (select_may_be_column(&first) && !mentions(results, &first));
+
+		for (size_t i = 0; i < c->schema->column_count; i++)
+			is_kept |= sql_token_is_named(&first, c->schema->columns[i].name);
+		if (!is_kept || (second.kind != SQL_TOKEN_END && !sql_token_is_any(&second, "ASC DESC NULLS COLLATE")))
+			return false;
+	}
+	return true;
+}
+
+/* A compound is sent as a subquery in FROM, where one operand's affinity may convert the values of the others. In any
+ * other place, the values stay as they are, and the last operand gives the affinity. */
+static bool keeps_affinities(const struct candidate *c)
+{
+	struct sql_lexer rest = c->s->text, operand;
+	struct buf select = {0};
+	size_t with_len;
+	bool ok = true;
+
+	if (c->is_simple || c->shadow == NULL || c->s->place == PLACE_TABLE || c->s->place == PLACE_EXISTS)
+		return true;
+	sql_take_with(&rest);
+	with_len = (size_t)(rest.p - c->s->text.p);
+	while (ok && select_take_operand(&rest, &operand)) {
+		struct remote_schema *own;
+
+		buf_clear(&select);
+		buf_printf(&select, "%.*s %.*s", (int)with_len, c->s->text.p, (int)(operand.end - operand.p),
+			   operand.p);
+		own = select.failed ? NULL : part_describe(c->p, c->s->sources.first, select_span_of(&select));
+		ok = own != NULL && own->column_count == c->schema->column_count;
+		for (size_t i = 0; ok && i < own->column_count; i++)
+			ok = own->columns[i].affinity == c->schema->columns[i].affinity &&
+			     strcmp(own->columns[i].plain_type, c->schema->columns[i].plain_type) == 0 &&
+			     strcmp(own->columns[i].collation, c->schema->columns[i].collation) == 0;
+		remote_schema_release(own);
+	}
+	buf_fini(&select);
+	return ok;
+}
+
+/* ---- its description */
+
+/* The name of an expression is its text, which is spelled differently in a request. */
+static bool has_plain_names(const struct remote_schema *schema)
+{
+	for (size_t i = 0; i < schema->column_count; i++) {
+		const char *name = schema->columns[i].name, *end = name + strlen(name);
+
+		if (*name == '$' || sql_skip_word(name, end) != end)
+			return false;
+	}
+	return true;
+}
+
+static struct remote_schema *fetch_description(struct pushdown *p, const struct named_table *at, const char *source)
+{
+	const uint64_t version = at->schema != NULL ? (uint64_t)at->schema->version : 0;
+	const uint64_t hash =
+	    XXH3_64bits_withSeed(source, strlen(source), version) ^ XXH3_64bits(at->module, strlen(at->module));
+	struct query_error error = {.statement = -1};
+	struct remote_lookup l = {p->q->asker, at->ref->address, at->name, NULL, &error, QUERY_OK};
+	struct remote_schema *shared = NULL, *copy = NULL;
+
+	if (remote_schemas_avoids(p->q->schemas, hash))
+		return NULL;
+	if (remote_schemas_get(p->q->schemas, &shared, &l, source, &(bool){false}) == QUERY_OK)
+		copy = remote_schema_copy(shared);
+	else if (!remote_is_refusal(l.refused))
+		p->error = error;
+	else if (at->schema != NULL)
+		remote_schemas_avoid(p->q->schemas, hash, REMOTE_AVOID_USE_MS);
+	remote_schema_release(shared);
+	return copy;
+}
+
+static void describe_remotely(struct candidate *c)
+{
+	struct buf unbound = {0}, renamed = {0}, source = {0};
+
+	numbered_text_put_unbound(&unbound, c->s->text);
+	if (!unbound.failed)
+		part_put_remote(&renamed, c->p, select_span_of(&unbound));
+	if (!unbound.failed && !renamed.failed) {
+		buf_put_u8(&source, '(');
+		select_put_strict(&source, select_span_of(&renamed));
+		buf_printf(&source, ")%c", '\0');
+		if (!source.failed)
+			c->schema = fetch_description(c->p, c->s->sources.first, (const char *)source.data);
+	}
+	buf_fini(&unbound);
+	buf_fini(&renamed);
+	buf_fini(&source);
+}
+
+/* Whether the remote cluster has named the columns after the client's own text. */
+static bool keeps_names(const struct candidate *c)
+{
+	struct sql_lexer rest = c->s->text, results = sql_take_until(&rest, STOP_AT(CLAUSE_FROM));
+
+	if (c->shadow != NULL || has_plain_names(c->schema) ||
+	    (c->s->place != PLACE_STATEMENT && c->s->place != PLACE_TABLE))
+		return true;
+	for (struct sql_token t; sql_token_next(&results, &t);)
+		if (t.kind == SQL_TOKEN_VARIABLE || *t.start == '"')
+			return false;
+	return true;
+}
+
+static bool describe(struct candidate *c)
+{
+	sqlite3 *db = part_may_try(c->p) ? part_shadow(c->p, c->s->text) : NULL;
+
+	if (db != NULL && select_is_uncorrelated(db, c->s->text)) {
+		c->shadow = db;
+		c->schema = part_describe(c->p, c->s->sources.first, c->s->text);
+	} else if (c->p->error.code == QUERY_OK &&
+		   (db == NULL || !message_is(sqlite3_errmsg(db), MESSAGE_NO_SUCH_COLUMN))) {
+		describe_remotely(c);
+	}
+	return c->schema != NULL;
+}
+
+/* The remote cluster can look up the keys of a local join in a subquery's tables, unless that has a LIMIT or one group.
+ * So such a subquery gets their size and indexes. With an OR, SQLite might combine two scans, which needs rowids. */
+static void inherit_indexes(struct candidate *c)
+{
+	const struct sql_lexer all = select_span_of(&c->p->statement->text);
+	const struct select_form *f = &c->scope.f;
+	struct token_range list = f->clauses[CLAUSE_SELECT], term;
+	uint64_t rows = 0;
+
+	if (c->s->place != PLACE_TABLE || !c->is_simple || c->reduces || c->shadow == NULL ||
+	    (c->effects & EFFECT_VOLATILE))
+		return;
+	if (sql_has_token(all.p, c->s->text.p, "OR") || sql_has_token(c->s->text.end, all.end, "OR") ||
+	    !select_is_per_row(c->shadow, f, select_span(f, list), c->schema->column_count))
+		return;
+	for (size_t i = 0; i < c->schema->column_count; i++) {
+		struct remote_column *column = &c->schema->columns[i];
+		const struct sql_token name = {
+		    .kind = SQL_TOKEN_WORD, .start = column->name, .end = strchr(column->name, '\0')};
+		struct column_ref ref;
+
+		if (c->has_terms ? select_take_term(f, &list, &term) &&
+				       scope_is_column(&c->scope, select_without_alias(f, term), &ref)
+				 : scope_find_column(&c->scope, NULL, &name, &ref)) {
+			const uint64_t of_table = atomic_load(&c->scope.tables[ref.table]->rows);
+
+			column->indexed = ref.column->indexed;
+			column->unique = ref.column->unique;
+			atomic_store(&column->rows_per_value, atomic_load(&ref.column->rows_per_value));
+			rows = MAX(rows, of_table);
+		}
+	}
+	if (rows > 0)
+		atomic_store(&c->schema->rows, rows);
+}
+
+bool subquery_bind(const struct pushdown *p, struct remote_schema *schema, struct sql_lexer select)
+{
+	const bool renames = !has_plain_names(schema);
+	struct buf from = {0};
+	bool ok;
+
+	for (size_t i = 0; renames && i < schema->column_count; i++)
+		sql_put_name(&from, i > 0 ? "," : "(WITH named(", schema->columns[i].name);
+	buf_printf(&from, renames ? ") AS (%.*s) SELECT * FROM named)" : "(%.*s)", (int)(select.end - select.p),
+		   select.p);
+	ok = part_bind(p, schema, &schema->from, &from);
+	buf_fini(&from);
+	return ok;
+}
+
+/* ---- its replacement */
+
+static void put_column(struct buf *out, const struct remote_column *column)
+{
+	sql_put_name(out, column->affinity == REMOTE_NONE ? "+" : "", column->name);
+}
+
+void subquery_put_select(struct buf *out, const struct remote_table *table)
+{
+	for (size_t i = 0; i < table->schema->column_count; i++) {
+		buf_puts(out, i > 0 ? ", " : "SELECT ");
+		put_column(out, &table->schema->columns[i]);
+		sql_put_name(out, " AS ", table->schema->columns[i].name);
+	}
+	sql_put_name(out, " FROM ", table->module);
+}
+
+/* A function takes away the column's collation, and a CAST its declared type. */
+static void put_like_term(struct buf *out, const struct remote_column *column, const struct select_form *f,
+			  struct token_range term)
+{
+	if (column->affinity == REMOTE_NONE && select_is_computed(f, term)) {
+		sql_put_name(out, "ifnull(", column->name);
+		buf_puts(out, ", NULL)");
+	} else if (select_is_word(f, term.from, "CAST") && select_is_mark(f, term.from + 1, '(') &&
+		   f->tokens[term.from + 1].next == term.to && column->affinity != REMOTE_NONE) {
+		sql_put_name(out, "CAST(", column->name);
+		buf_printf(out, " AS %s)", column->plain_type);
+	} else {
+		put_column(out, column);
+	}
+}
+
+/* A statement names its columns by other rules than a subquery does. For example, its names may repeat. */
+static struct sql_cursor prepare_names(const struct candidate *c)
+{
+	struct sql_cursor names = {.rc = SQLITE_NOMEM};
+	struct buf sql = {0};
+
+	if (c->s->place != PLACE_STATEMENT || c->shadow == NULL)
+		return (struct sql_cursor){0};
+	numbered_text_restore(&sql, c->p->statement, c->s->text);
+	if (!sql.failed)
+		names = sql_open(c->shadow, "%.*s", (int)sql.len, sql.data);
+	buf_fini(&sql);
+	return names;
+}
+
+static void replace(const struct candidate *c, const struct remote_table *table)
+{
+	const struct select_form *f = &c->scope.f;
+	struct token_range list = f->clauses[CLAUSE_SELECT], term;
+	struct sql_cursor names = prepare_names(c);
+	struct buf out = {0};
+
+	for (size_t i = 0; i < c->schema->column_count; i++) {
+		const struct remote_column *column = &c->schema->columns[i];
+		const char *name = names.stmt != NULL ? sqlite3_column_name(names.stmt, (int)i) : NULL;
+
+		buf_puts(&out, i > 0 ? ", " : "SELECT ");
+		if (c->has_terms && select_take_term(f, &list, &term))
+			put_like_term(&out, column, f, select_without_alias(f, term));
+		else
+			put_column(&out, column);
+		sql_put_name(&out, " AS ", name != NULL ? name : column->name);
+	}
+	sql_put_name(&out, " FROM ", table->module);
+	if (!numbered_text_put_placeholder(&out, " WHERE", c->s->text) && c->s->place == PLACE_STATEMENT)
+		buf_puts(&out, " WHERE 1 "); /* An ON CONFLICT needs a WHERE before it. */
+	out.failed |= sql_close(&names) != SQLITE_OK;
+	part_replace(c->p, c->s->text, &out);
+}
+
+static bool push(struct candidate *c)
+{
+	const struct subquery *s = c->s;
+	const struct remote_table *table;
+
+	if ((c->effects & EFFECT_SESSION) || (s->is_operand && (c->effects & EFFECT_VOLATILE)))
+		return false;
+	if (is_plain_selection(c) || subquery_needs_subtype(c->p, s) || !keeps_collations(c) ||
+	    !part_can_bind(c->p, s->text))
+		return false;
+	if (!describe(c) || !keeps_names(c) || !keeps_order(c) || !keeps_affinities(c))
+		return false;
+	if ((c->effects & EFFECT_ENCODING) && !part_has_local_encoding(c->p, c->schema))
+		return false;
+	if (!subquery_bind(c->p, c->schema, s->text))
+		return false;
+	inherit_indexes(c);
+	table = part_add_table(c->p, s->sources.first, c->schema,
+			       c->shadow != NULL ? REMOTE_PART_SUBQUERY : REMOTE_PART_NONE);
+	if (table != NULL)
+		replace(c, table);
+	return table != NULL;
+}
+
+bool subquery_push(struct pushdown *p, const struct subquery *s)
+{
+	struct candidate c = {
+	    .p = p, .s = s, .reduces = has_reducing_clause(s->text), .effects = effects_of(p->statement, s->text)};
+	struct token_range list, term;
+	bool is_pushed;
+
+	c.is_simple = c.has_terms = select_form_read_any(&c.scope.f, s->text);
+	if (c.is_simple)
+		part_read_remote_tables(p, &c.scope);
+	for (list = c.scope.f.clauses[CLAUSE_SELECT]; c.has_terms && select_take_term(&c.scope.f, &list, &term);)
+		c.has_terms = !select_is_mark(&c.scope.f, term.to - 1, '*');
+	is_pushed = push(&c);
+	remote_schema_release(c.schema);
+	scope_fini(&c.scope);
+	return is_pushed;
+}
