@@ -46,7 +46,9 @@ bool address_health_is_worse(const struct address_health *h, const struct addres
 	return address_health_is_suspect(h, tries, other->ready_ms);
 }
 
-bool address_health_is_silent(const struct address_health *h, uint64_t heard_ms, uint64_t now_ms)
+bool address_health_is_lost(const struct address_health *h, bool has_head, uint64_t heard_ms, uint64_t now_ms)
 {
-	return h->silent_ms != 0 && now_ms >= MAX(h->silent_ms, heard_ms) + HEALTH_SILENT_MS;
+	const uint64_t since_ms = has_head ? h->unready_ms : h->silent_ms;
+
+	return since_ms != 0 && now_ms >= MAX(since_ms, heard_ms) + HEALTH_SILENT_MS;
 }

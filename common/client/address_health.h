@@ -33,7 +33,8 @@ void address_health_end_probe(struct address_health *h, int status, uint64_t now
 /* Whether the other addresses should be probed for a request in that try, which counts from 1. */
 bool address_health_is_suspect(const struct address_health *h, unsigned tries, uint64_t now_ms);
 bool address_health_is_worse(const struct address_health *h, const struct address_health *other, unsigned tries);
-/* Whether the host seems to be gone. heard_ms: when the request began, or last received a byte. */
-bool address_health_is_silent(const struct address_health *h, uint64_t heard_ms, uint64_t now_ms);
+/* Whether to give up a request that cannot simply be repeated. heard_ms: when it began, or last received a byte.
+ * A node that is cut off still reports an error by itself, unless it was in the middle of passing on a response. */
+bool address_health_is_lost(const struct address_health *h, bool has_head, uint64_t heard_ms, uint64_t now_ms);
 
 #endif

@@ -88,7 +88,7 @@ static void on_check(evutil_socket_t fd, short what, void *arg)
 	probe(f->at, &f->route, now_ms);
 	if (!address_health_is_suspect(health, f->route.tries, now_ms) || !move_to_better_address(f, now_ms))
 		return;
-	if (would_be_repeated(f) || address_health_is_silent(health, f->heard_ms, now_ms))
+	if (would_be_repeated(f) || address_health_is_lost(health, f->head_known, f->heard_ms, now_ms))
 		remote_fetch_abandon(f);
 }
 

@@ -80,11 +80,11 @@ def a_read_leaves_addresses_that_do_not_serve(ctx, sql):
     assert waiting.probes and not any(b"authorization" in headers for headers in waiting.probes)
 
 
-@scenario(start=False)
-def a_read_leaves_a_host_that_falls_silent_within_a_response(ctx):
+@scenario(start=False, cases={"power": [no_response], "cut_off": [NO_MASTER]})
+def a_read_leaves_a_host_that_falls_silent_within_a_response(ctx, on_probe):
     b = ctx.cluster(replicas=0).start()
     head = b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: 99\r\n\r\n"
-    silent = ProbedNode(no_response, lambda _, s: s.sendall(head))
+    silent = ProbedNode(on_probe, lambda _, s: s.sendall(head))
     assert reader_of(b, [silent.address, address(b)]).ok(WHOLE)["rows"] == [[30]]
     assert len(silent.queries) == 1
 

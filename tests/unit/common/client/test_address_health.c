@@ -28,16 +28,17 @@ UNIT_TEST(an_address_is_left_only_for_one_that_overtakes_it)
 	CU_ASSERT_FALSE(address_health_is_worse(&own, &ready, 1));
 }
 
-UNIT_TEST(a_host_that_sends_anything_is_not_silent)
+UNIT_TEST(a_host_that_may_still_respond_is_waited_for)
 {
 	const uint64_t now_ms = START_MS + HEALTH_SILENT_MS;
 	struct address_health gone = {0}, cut_off = {0};
 
 	probe(&gone, START_MS, 1000, 0);
 	probe(&cut_off, START_MS, 1000, 503);
-	CU_ASSERT(address_health_is_silent(&gone, START_MS, now_ms));
-	CU_ASSERT_FALSE(address_health_is_silent(&gone, START_MS + 1, now_ms));
-	CU_ASSERT_FALSE(address_health_is_silent(&cut_off, START_MS, now_ms));
+	CU_ASSERT(address_health_is_lost(&gone, false, START_MS, now_ms));
+	CU_ASSERT_FALSE(address_health_is_lost(&gone, false, START_MS + 1, now_ms));
+	CU_ASSERT_FALSE(address_health_is_lost(&cut_off, false, START_MS, now_ms));
+	CU_ASSERT(address_health_is_lost(&cut_off, true, START_MS, now_ms));
 	CU_ASSERT(address_health_is_suspect(&cut_off, 1, now_ms));
 }
 
@@ -49,7 +50,7 @@ UNIT_TEST(an_old_failure_is_forgotten)
 	probe(&h, START_MS, 1, 0);
 	CU_ASSERT(address_health_begin_probe(&h, now_ms));
 	CU_ASSERT_FALSE(address_health_is_suspect(&h, 1, now_ms));
-	CU_ASSERT_FALSE(address_health_is_silent(&h, START_MS, now_ms));
+	CU_ASSERT_FALSE(address_health_is_lost(&h, false, START_MS, now_ms));
 }
 
 UNIT_TEST(many_failures_of_one_address_move_the_rotation_once)
