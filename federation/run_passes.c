@@ -4,6 +4,7 @@
 #include "common/base/memory.h"
 #include "engine/query/ddl/schema_edit.h"
 #include "federation/explain.h"
+#include "federation/scan/join_order.h"
 #include "federation/scan/scan_keys.h"
 #include "federation/scan/scan_result.h"
 #include "federation/scan/scan_study.h"
@@ -71,7 +72,9 @@ static enum query_outcome run_pass(struct remote_query *q, struct run *r, struct
 	*again = false;
 	q->missed = q->abort = gate->dropped = false;
 	r->error->code = QUERY_OK;
+	q->ops = &r->c->guard.ops;
 	outcome = run_request(r);
+	q->ops = NULL;
 	scope_reset(r->c); /* the next pass, or request, begins without this one's BEGIN and PRAGMAs */
 	if (q->error.code != QUERY_OK)
 		return fail_remote(q, r->error);
@@ -140,17 +143,6 @@ static enum query_code check_names(struct remote_query *q, struct query_conn *c,
 	return error->code;
 }
 
-/* How SQLite scans the tables; asked twice when its first idea was made without knowing that a table is small. */
-static enum query_code study(struct remote_query *q, struct run *r)
-{
-	enum query_code code = remote_study(q, r->c, r->request, r->error);
-
-	if (code != QUERY_OK || !remote_study_small_tables(q, r->c))
-		return code;
-	q->prefer_keys = true;
-	return remote_study(q, r->c, r->request, r->error);
-}
-
 /* The connection of a group's read has no tables that could hide ours. */
 static enum query_code prepare(struct remote_query *q, struct run *r)
 {
@@ -159,7 +151,8 @@ static enum query_code prepare(struct remote_query *q, struct run *r)
 	if (q->group == NULL && check_names(q, r->c, r->error) != QUERY_OK)
 		return r->error->code;
 	rc = remote_vtab_register(q, r->c->db);
-	return rc == SQLITE_OK ? study(q, r) : conn_error(r->c, rc, r->error);
+	return rc == SQLITE_OK ? remote_choose_join_order(q, r->c, r->request, r->error)
+			       : conn_error(r->c, rc, r->error);
 }
 
 enum query_outcome remote_run(struct remote_query *q, struct run *r, bool explain, const struct query_sink *sink)

@@ -24,6 +24,20 @@ struct remote_traits {
 	bool outer_joins; /* RIGHT or FULL JOIN, which needs every row's rowid */
 };
 
+/* A table or index of the main database that a statement reads. */
+struct local_root {
+	int page;
+	bool is_scanned; /* from end to end */
+};
+
+/* The largest scan of SQLite's own plan, which query->prefer_keys tries to avoid. */
+struct remote_trial {
+	uint64_t rows;                    /* that it is expected to fetch */
+	const struct remote_table *table; /* NULL: it was not avoided */
+	uint64_t keys_max;
+	bool may_hash; /* with too many keys, a hash join is still better than SQLite's plan */
+};
+
 struct remote_query {
 	struct remote_asker *asker;     /* borrowed */
 	struct remote_schemas *schemas; /* borrowed */
@@ -46,17 +60,22 @@ struct remote_query {
 	const struct remote_group *group; /* NULL: the tables are those of other clusters */
 	struct remote_traits traits;
 	bool holds_output; /* a part may be given up late, so no row is sent before a pass has succeeded */
+	/* join_order.c: */
+	bool prefer_keys; /* large scans have a penalty, so that SQLite looks rows up by keys */
+	struct remote_trial trial;
 	/* run_passes.c: */
-	bool prefer_keys; /* SQLite shall scan by keys: a table of this node is small, which SQLite does not know */
+	const uint64_t *ops; /* that SQLite has run so far; NULL: no pass runs that may wait for the network */
 	bool sent;        /* the client has got a piece of the answer */
 	/* scan_study.c: */
 	bool has_keyed; /* a statement has a keyed scan: everything is kept, for there may be more passes */
-	int roots[64];  /* the root pages of this node's tables and indexes that the statements read */
+	bool reads_local_rows;
+	struct local_root roots[64];
 	size_t root_count;
 	size_t scan_uses; /* the places in the statements that begin a scan */
 	/* scan_keys.c, in a pass: */
 	bool missed; /* it is a collecting one */
 	bool abort;  /* it need not go on: it would only collect what is fetched anyway */
+	bool repeats_pass; /* it was aborted because it has fetched a table after a miss */
 	bool replan; /* prefer_keys was wrong: there are too many keys */
 	/* virtual_table.c: */
 	bool number_rows; /* SQLite asked for a rowid: fetched with each row, and made here where there is none */

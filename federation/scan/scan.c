@@ -22,10 +22,15 @@
 #define COST_REQUEST  1000.0
 #define COST_ROW      3.0  /* one that comes over */
 #define COST_LOOK     0.3  /* one that the other node looks at, for a condition without an index */
+#define COST_SEARCH   2.0  /* one that it finds by an index */
 #define COST_KEY      40.0 /* one of many keys */
 #define ROWS_UNKNOWN  1000
-#define PREFER_ROWS   2000   /* query.prefer_keys: a scan of more rows than this … */
-#define PREFER_FACTOR 1000.0 /* … is made so much dearer */
+#define ROWS_MAX      ((uint64_t)1 << 48)
+#define LIST_VALUES   25  /* of an IN, as SQLite assumes for a subquery */
+#define FILTER_SHARE  0.1 /* of the rows that pass a pushed filter */
+#define LARGE_ROWS    200 /* fewer cost less than planning again */
+#define PREFER_ROWS   2000
+#define PREFER_FACTOR 1048576.0 /* the penalty of query.prefer_keys: the rows that SQLite assumes in a local table */
 
 /* A candidate plan for scanning the remote table. */
 struct choice {
@@ -34,7 +39,9 @@ struct choice {
 	struct remote_shape shape;
 	bool exact;      /* all that SQLite offered is pushed, and the other node decides as SQLite would */
 	double selected; /* share of the rows that remain */
+	double searched; /* share of the rows that the best sampled index finds; 0: unknown */
 	bool by_index;
+	bool by_equality;
 	bool by_key; /* at most one row */
 	const struct remote_query *q;
 	bool numbered;           /* all rows and columns are fetched */
@@ -71,6 +78,42 @@ static bool is_exact(const struct choice *c, int i, const struct remote_column *
 	return sqlite3_value_type(value) == SQLITE_TEXT || sqlite3_value_type(value) == SQLITE_BLOB;
 }
 
+static double rows_of(const struct remote_schema *schema)
+{
+	const uint64_t known = atomic_load(&schema->rows);
+
+	return known == UINT64_MAX ? ROWS_UNKNOWN : (double)MIN(MAX(known, 1), ROWS_MAX);
+}
+
+/* The share of the rows that = or IN finds. A value that fills half of the sample may have any number of rows. */
+static double share_of_equality(const struct choice *c, const struct remote_condition *condition, bool indexed)
+{
+	const unsigned per_value = remote_rows_per_value(&c->shape, condition);
+	double share;
+
+	if (per_value == 0)
+		return condition->is_in || (!indexed && !c->schema->in_group) ? 0.05 : 0.01;
+	share = MAX(per_value / rows_of(c->schema), per_value >= REMOTE_SAMPLE_ROWS / 2 ? 0.1 : 0);
+	return MIN(condition->is_in ? LIST_VALUES * share : share, 0.5);
+}
+
+/* Columns often depend on each other, so only the most selective of the sampled ones counts in full. */
+static void weigh_equality(struct choice *c, const struct remote_condition *condition, bool indexed)
+{
+	const double share = share_of_equality(c, condition, indexed);
+
+	c->by_equality |= !condition->is_in;
+	if (remote_rows_per_value(&c->shape, condition) == 0) {
+		c->selected *= share;
+	} else if (c->searched == 0) {
+		c->selected *= share;
+		c->searched = share;
+	} else {
+		c->selected *= 0.5 * MIN(share / c->searched, 1);
+		c->searched = MIN(share, c->searched);
+	}
+}
+
 /* How far a condition narrows things down. */
 static void weigh(struct choice *c, const struct remote_condition *condition, const struct remote_column *column)
 {
@@ -81,7 +124,7 @@ static void weigh(struct choice *c, const struct remote_condition *condition, co
 	case SQLITE_INDEX_CONSTRAINT_IS:
 		if (condition->collation == NULL && (column == NULL || column->unique) && !condition->is_in)
 			c->by_key = true;
-		c->selected *= condition->is_in ? 0.05 : 0.01;
+		weigh_equality(c, condition, indexed);
 		break;
 	case SQLITE_INDEX_CONSTRAINT_ISNULL:
 		c->selected *= 0.1;
@@ -345,26 +388,45 @@ static void add_columns(struct choice *c)
 		shape->columns[shape->column_count++] = -2;
 }
 
+/* Without an index, the remote would compute a whole subquery for each batch of keys. */
+static bool may_be_large(const struct choice *c)
+{
+	bool suits_keys = !c->schema->is_query;
+
+	for (size_t i = 0; i < c->schema->column_count && !suits_keys; i++)
+		suits_keys = c->schema->columns[i].indexed;
+	return suits_keys && !c->by_key && c->shape.limit < 0 &&
+	       rows_of(c->schema) * (c->searched > 0 ? c->searched : 1) >= LARGE_ROWS;
+}
+
+/* An equality may be the lookup by keys, so it is spared if it finds fewer rows than the scan that is to be avoided. */
+static bool has_penalty(const struct choice *c, uint64_t rows)
+{
+	return c->q->prefer_keys && (rows >= c->q->trial.rows || (rows > PREFER_ROWS && !c->by_equality)) &&
+	       may_be_large(c);
+}
+
 /*
  * A view's or subquery's rows cannot be told apart, and SQLite may take two scans of them together (OR) only if it can:
  * so there two scans with conditions must look dearer than one without.
  */
 static void set_cost(struct choice *c)
 {
-	uint64_t known = atomic_load(&c->schema->rows);
-	double rows = known == UINT64_MAX ? ROWS_UNKNOWN : (double)MAX(known, 1), all = COST_REQUEST + COST_ROW * rows,
-	       cost;
-	bool plain = c->shape.condition_count == 0;
+	const struct remote_schema *schema = c->schema;
+	const double table = rows_of(schema);
+	const double filtered = schema->filter != NULL && !schema->in_group ? FILTER_SHARE * table : table;
+	const double all = COST_REQUEST + COST_ROW * filtered + COST_LOOK * (table - filtered);
+	const double rows = c->by_key ? 1 : MAX(filtered * c->selected, 1);
+	const bool plain = c->shape.condition_count == 0;
+	double cost = COST_KEY + COST_ROW * rows + COST_SEARCH * table * c->searched;
 
-	rows = c->by_key ? 1 : MAX(rows * c->selected, 1);
-	cost = COST_KEY + COST_ROW * rows;
 	if (!c->by_index)
-		cost += COST_LOOK * (all / COST_ROW);
+		cost += COST_LOOK * (table + COST_REQUEST / COST_ROW);
 	if (plain || cost > all)
 		cost = all;
-	if (!plain && !c->by_index && c->schema->rowid_name == NULL && !c->schema->without_rowid && cost < 0.6 * all)
+	if (!plain && !c->by_index && schema->rowid_name == NULL && !schema->without_rowid && cost < 0.6 * all)
 		cost = 0.6 * all;
-	if (c->q->prefer_keys && rows > PREFER_ROWS)
+	if (has_penalty(c, (uint64_t)rows))
 		cost *= PREFER_FACTOR;
 	c->info->estimatedCost = cost;
 	c->info->estimatedRows = (sqlite3_int64)rows;
@@ -478,6 +540,7 @@ int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 			   .limit_at = -1,
 			   .offset_at = -1};
 	struct remote_scan *scan;
+	bool is_large;
 	int rc;
 
 	c.shape.schema = table->schema;
@@ -500,10 +563,13 @@ int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 		interleave(&c);
 	add_columns(&c);
 	set_cost(&c);
+	is_large = may_be_large(&c);
 	scan = get_scan(table, &c.shape);
 	free_shape(&c.shape);
 	if (scan == NULL)
 		return SQLITE_NOMEM;
+	scan->rows = (uint64_t)info->estimatedRows;
+	scan->may_be_large = is_large;
 	info->idxNum = (int)scan->id;
 	info->idxStr = scan->label;
 	return SQLITE_OK;

@@ -20,16 +20,20 @@ struct remote_scan {
 	char label[16]; /* SQLite's idxStr: "#id" */
 	struct remote_shape shape;
 	bool keyed; /* it has keys, if it stands in a loop: conditions with a value, but for lists */
+	uint64_t rows;     /* that one set of values is expected to find */
+	bool may_be_large; /* if its filters are not selective; and a lookup by keys could avoid that */
 
 	/* scan_study.c: */
 	bool chosen;  /* a prepared statement has it */
 	bool in_loop; /* and may scan more than once in a pass */
+	uint64_t page_rows; /* a LIMIT ends its loops after so many result rows; 0: none does */
 
 	TAILQ_HEAD(remote_results, remote_result) results; /* scan_result.c */
 	struct remote_whole {                              /* scan_whole.c */
 		struct remote_result *rows;                /* one of the results; NULL: not asked for */
 		struct row_index *index;                   /* NULL: no condition can be found by hash */
 		struct remote_argument *fixed;             /* what rows were fetched with */
+		bool has_inexact_numbers;                  /* a text may equal an integer that has another hash */
 	} whole;
 	struct remote_keys *keys; /* scan_keys.c; NULL: none so far */
 

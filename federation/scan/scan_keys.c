@@ -23,6 +23,14 @@
 #define ROUNDS_MAX       8    /* of collecting: a recursive query finds its keys one level at a time */
 #define STRANGE_MAX      1000 /* keys that no collecting pass has seen */
 #define RANGE_ROUNDS_MAX 100  /* the same for ranges in a group, where a query must not run out of passes */
+#define ROWS_PER_KEY_MAX 30   /* a larger estimate may come from one frequent value */
+#define PAGE_KEYS_MIN    30   /* of the first round for a page; each further round takes eight times as many */
+
+/* A small table is fetched instead of repeating a pass that has run this many of SQLite's operations. */
+#define PASS_OPS_MIN     30000
+#define PASS_OPS_PER_ROW 150 /* more for each row that is fetched in vain */
+#define SMALL_ROWS_MAX   50000
+#define SMALL_ROW_BYTES  200 /* on average */
 
 /* One set of values that a scan in a loop looks for. */
 struct remote_key {
@@ -44,6 +52,8 @@ struct remote_keys {
 	uint64_t fetched;         /* rows, for all keys together */
 	uint64_t strange;         /* keys fetched one by one, because they differ from pass to pass */
 	bool want_whole;          /* the table is to be fetched instead */
+	bool is_postponed;        /* its new keys are not fetched after this pass */
+	bool tried_whole;         /* by try_small_table() */
 };
 
 /* ---- keys */
@@ -146,6 +156,15 @@ static bool repeats_rows(const struct remote_scan *scan)
 	       !remote_scan_has_hashed(scan) && shape->conditions[0].op != SQLITE_INDEX_CONSTRAINT_MATCH;
 }
 
+/* The rows that the keys so far are expected to find. */
+static uint64_t expected_rows(const struct remote_scan *scan)
+{
+	for (size_t i = 0; i < scan->shape.condition_count; i++)
+		if (remote_rows_per_value(&scan->shape, &scan->shape.conditions[i]) > 0)
+			return scan->keys->count * MIN(scan->rows, ROWS_PER_KEY_MAX);
+	return scan->keys->count;
+}
+
 /* Whether the table had better be fetched once. */
 static bool are_too_many(const struct remote_scan *scan)
 {
@@ -165,7 +184,43 @@ static bool are_too_many(const struct remote_scan *scan)
 	}
 	if (scan->keys->rounds >= ROUNDS_MAX)
 		return true;
-	return scan->keys->count > (few > share ? few : share);
+	return scan->keys->count > few && (scan->keys->count > share || expected_rows(scan) > rows / 2);
+}
+
+/* Whether the keys cost about as much as the scan that they were to avoid. */
+static bool fails_trial(const struct remote_scan *scan)
+{
+	const struct remote_query *q = scan->query;
+
+	return q->prefer_keys && scan->table == q->trial.table && scan->keys->count > KEYS_FEW_SLOW &&
+	       (expected_rows(scan) > q->trial.rows / 2 || scan->keys->count > q->trial.keys_max);
+}
+
+static bool has_pending(const struct remote_scan *scan)
+{
+	return scan->keys != NULL && scan->keys->asked < scan->keys->count;
+}
+
+/* A missed key gives an inner join no row, so its LIMIT never ends a collecting pass. Returns whether the keys may
+ * already fill the page. */
+static bool may_fill_page(const struct remote_scan *scan)
+{
+	const uint64_t first_round = MAX(scan->page_rows + scan->page_rows / 4, PAGE_KEYS_MIN);
+
+	return scan->page_rows > 0 && scan->keys->rounds < ROUNDS_MAX &&
+	       scan->keys->count >= first_round << 3 * scan->keys->rounds;
+}
+
+/* Whether the rows of its last round may fill the page, once another table has caught up. */
+static bool is_ahead_in_page(const struct remote_scan *scan)
+{
+	for (size_t i = 0; scan->page_rows > 0 && i < scan->query->scan_count; i++) {
+		const struct remote_scan *other = scan->query->scans[i];
+
+		if (has_pending(other) && !other->keys->is_postponed && other->keys->rounds < scan->keys->rounds)
+			return true;
+	}
+	return false;
 }
 
 /* ---- asking for keys */
@@ -225,6 +280,15 @@ static int take_meanwhile(void *arg)
 	return read_request(arg, false);
 }
 
+/* A page is likely to need more keys if the remote filters their rows. */
+static bool is_only_request(const struct key_request *r)
+{
+	const struct remote_scan *scan = r->scan;
+	const bool filters = scan->shape.condition_count > 1 || scan->shape.schema->filter != NULL;
+
+	return r->count == scan->keys->count && !(filters && scan->page_rows > 0 && scan->query->abort);
+}
+
 static enum query_code start_request(struct key_request *r)
 {
 	const struct remote_scan *scan = r->scan;
@@ -247,7 +311,7 @@ static enum query_code start_request(struct key_request *r)
 			remote_table_add_owners(scan->table, &scan->shape, arguments, &owners);
 		}
 		remote_sql_put_keys(&statements, &scan->shape, values, r->count);
-		code = remote_table_ask(scan->table, owners, &statements, r->count == scan->keys->count,
+		code = remote_table_ask(scan->table, owners, &statements, is_only_request(r),
 					(struct remote_taker){take_meanwhile, r}, &r->ask);
 	}
 	free(values);
@@ -329,16 +393,50 @@ static enum query_code start_whole(struct remote_scan *scan)
 	return remote_whole_start(scan, fixed);
 }
 
-/* ---- between passes */
-
-static bool has_pending(const struct remote_scan *scan)
+/* Whether fetching the table in the middle of this pass may cost less than collecting its keys and running again. */
+static bool is_cheaper_whole(const struct remote_scan *scan)
 {
-	return scan->keys != NULL && scan->keys->asked < scan->keys->count;
+	const struct remote_query *q = scan->query;
+	const struct remote_schema *schema = scan->shape.schema;
+	const uint64_t rows = atomic_load(&schema->rows);
+
+	if (q->ops == NULL || q->group != NULL || rows > SMALL_ROWS_MAX || scan->keys->tried_whole ||
+	    (schema->rowid_name == NULL && !schema->without_rowid) || schema->is_virtual ||
+	    !remote_scan_has_hashed(scan))
+		return false;
+	if (q->prefer_keys && q->trial.table == scan->table && (!q->trial.may_hash || scan->rows > 1))
+		return false;
+	if (q->prefer_keys && q->trial.table != NULL && (fails_trial(scan) || are_too_many(scan)))
+		return q->trial.may_hash;
+	/* As in are_too_many(), a row that is looked up by its key counts as five. */
+	return *q->ops > PASS_OPS_MIN + PASS_OPS_PER_ROW * (rows - MIN(rows, 5 * expected_rows(scan)));
 }
+
+/* Sets scan->whole.rows, unless the table is larger than expected. */
+static enum query_code try_small_table(struct remote_scan *scan)
+{
+	const enum query_code code =
+	    remote_whole_try(scan, SMALL_ROW_BYTES * MAX(atomic_load(&scan->shape.schema->rows), KEYS_FEW));
+
+	scan->keys->tried_whole = true;
+	if (scan->whole.rows != NULL)
+		scan->keys->asked = scan->keys->count;
+	return code;
+}
+
+/* ---- between passes */
 
 static bool needs_whole(const struct remote_scan *scan)
 {
 	return scan->keys != NULL && (scan->keys->want_whole || (has_pending(scan) && are_too_many(scan)));
+}
+
+/* The next plan may need none of these keys. */
+static void drop_pending(struct remote_query *q)
+{
+	for (size_t i = 0; i < q->scan_count; i++)
+		if (q->scans[i]->whole.rows == NULL && (has_pending(q->scans[i]) || needs_whole(q->scans[i])))
+			remote_keys_free(q->scans[i]);
 }
 
 enum query_code remote_keys_fetch(struct remote_query *q)
@@ -346,9 +444,14 @@ enum query_code remote_keys_fetch(struct remote_query *q)
 	enum query_code code = QUERY_OK;
 	size_t i;
 
+	if (q->repeats_pass) { /* The other scans get their keys when a pass has seen them all. */
+		q->repeats_pass = false;
+		return QUERY_OK;
+	}
 	for (i = 0; i < q->scan_count && q->prefer_keys; i++)
-		if (needs_whole(q->scans[i])) {
+		if (needs_whole(q->scans[i]) || (has_pending(q->scans[i]) && fails_trial(q->scans[i]))) {
 			q->replan = true; /* it may be better to begin with the other node's table */
+			drop_pending(q);
 			return QUERY_OK;
 		}
 	for (i = 0; i < q->scan_count && code == QUERY_OK; i++)
@@ -358,7 +461,7 @@ enum query_code remote_keys_fetch(struct remote_query *q)
 			code = start_whole(q->scans[i]);
 		}
 	for (i = 0; i < q->scan_count && code == QUERY_OK; i++)
-		if (has_pending(q->scans[i]))
+		if (has_pending(q->scans[i]) && !q->scans[i]->keys->is_postponed)
 			code = fetch_keys(q->scans[i]);
 	for (i = 0; i < q->scan_count && code == QUERY_OK; i++)
 		if (q->scans[i]->keys != NULL && q->scans[i]->keys->want_whole) {
@@ -424,6 +527,14 @@ enum query_code remote_keys_look_up(struct remote_scan *scan, const struct remot
 			*first = key->first;
 			return QUERY_OK;
 		}
+		if (scan->whole.rows == NULL && is_cheaper_whole(scan)) {
+			if (try_small_table(scan) != QUERY_OK)
+				return q->error.code;
+			if (scan->whole.rows != NULL) {
+				q->abort = q->repeats_pass = q->missed;
+				return QUERY_OK;
+			}
+		}
 		keys->want_whole = are_too_many(scan);
 	}
 	if (q->sent) { /* rows have gone to the client, so the table is fetched now */
@@ -432,7 +543,8 @@ enum query_code remote_keys_look_up(struct remote_scan *scan, const struct remot
 	}
 	*state = REMOTE_KEY_MISSED;
 	q->missed = true;
-	q->abort = keys->want_whole;
+	keys->is_postponed = is_ahead_in_page(scan);
+	q->abort = keys->want_whole || keys->is_postponed || fails_trial(scan) || may_fill_page(scan);
 	return QUERY_OK;
 }
 

@@ -30,14 +30,18 @@ static void remote_result_free(struct remote_result *r)
 	free(r);
 }
 
+void remote_result_discard(struct remote_result *r)
+{
+	TAILQ_REMOVE(&r->scan->results, r, link);
+	remote_result_free(r);
+}
+
 void remote_results_free(struct remote_scan *scan)
 {
 	struct remote_result *r;
 
-	while ((r = TAILQ_FIRST(&scan->results)) != NULL) {
-		TAILQ_REMOVE(&scan->results, r, link);
-		remote_result_free(r);
-	}
+	while ((r = TAILQ_FIRST(&scan->results)) != NULL)
+		remote_result_discard(r);
 }
 
 /* ---- rows */
@@ -120,6 +124,14 @@ void remote_result_leave(struct remote_result *r)
 
 /* ---- asking */
 
+static bool skips_all(const struct remote_shape *shape, const struct remote_argument *arguments)
+{
+	for (size_t i = 0; i < shape->condition_count; i++)
+		if (!arguments[i].skip && !remote_condition_is_unary(&shape->conditions[i]))
+			return false;
+	return true;
+}
+
 struct remote_result *remote_result_start(struct remote_scan *scan, const struct remote_argument *arguments,
 					  uint64_t limit, bool keep)
 {
@@ -144,7 +156,7 @@ struct remote_result *remote_result_start(struct remote_scan *scan, const struct
 		remote_query_no_memory(scan->query);
 	else
 		remote_table_ask(table, owners, table->statement.len > 0 ? &table->statement : &statements,
-				 !scan->in_loop || scan->shape.condition_count == 0,
+				 !scan->in_loop || skips_all(&scan->shape, arguments),
 				 (struct remote_taker){take_meanwhile, r}, &r->ask);
 	buf_fini(&statements);
 	if (r->ask == NULL) {

@@ -15,6 +15,7 @@ struct remote_result;
 /* Asks for the rows; the scan owns the result. keep: all of them go into the store. NULL: it failed. */
 struct remote_result *remote_result_start(struct remote_scan *scan, const struct remote_argument *arguments,
 					  uint64_t limit, bool keep);
+void remote_result_discard(struct remote_result *r); /* no cursor reads it */
 void remote_results_free(struct remote_scan *scan);
 
 /* The result of a scan with these values, that may be read from the start; asked for when there is none. NULL: it

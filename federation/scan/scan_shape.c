@@ -40,6 +40,16 @@ size_t remote_shape_key_width(const struct remote_shape *shape)
 	return count;
 }
 
+unsigned remote_rows_per_value(const struct remote_shape *shape, const struct remote_condition *c)
+{
+	if (shape->schema->in_group || c->collation != NULL ||
+	    (c->op != SQLITE_INDEX_CONSTRAINT_EQ && c->op != SQLITE_INDEX_CONSTRAINT_IS))
+		return 0;
+	if (c->column == REMOTE_ROWID || shape->schema->columns[c->column].unique)
+		return 1;
+	return atomic_load(&shape->schema->columns[c->column].rows_per_value);
+}
+
 bool remote_condition_is_unary(const struct remote_condition *c)
 {
 	return c->op == SQLITE_INDEX_CONSTRAINT_ISNULL || c->op == SQLITE_INDEX_CONSTRAINT_ISNOTNULL;

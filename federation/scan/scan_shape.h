@@ -59,6 +59,8 @@ bool remote_text_is_odd(const struct query_value *v);
 const char *remote_operator(unsigned char op);
 /* How many values a key has: one for each condition that takes a single value. */
 size_t remote_shape_key_width(const struct remote_shape *shape);
+/* The rows that another cluster finds by an index for one value of =, IS or IN; 0: unknown, or another operator. */
+unsigned remote_rows_per_value(const struct remote_shape *shape, const struct remote_condition *c);
 /* An operator that takes no value. */
 bool remote_condition_is_unary(const struct remote_condition *c);
 /* Whether the condition can come true only for a value that is not NULL. */

@@ -300,16 +300,30 @@ static void put_keys_as_values(struct key_batch *b)
 	buf_puts(&b->sql, ") ");
 }
 
+/* Without statistics, the remote may search the worse of two indexes for every key. likely() keeps it from that. */
+static bool has_better_index(const struct key_batch *b, const struct remote_condition *c)
+{
+	for (size_t i = 0; i < b->shape->condition_count; i++) {
+		const unsigned rows = remote_rows_per_value(b->shape, &b->shape->conditions[i]);
+
+		if (!b->shape->conditions[i].is_in && rows > 0 && rows < remote_rows_per_value(b->shape, c) / 10)
+			return true;
+	}
+	return false;
+}
+
 static void put_key_conditions(struct key_batch *b)
 {
 	const char *before = put_filter(&b->sql, b->shape->schema);
 
 	for (size_t i = 0, n = 0; i < b->shape->condition_count; i++) {
 		const struct remote_condition *c = &b->shape->conditions[i];
+		const bool is_likely = has_better_index(b, c);
 
 		if (c->is_in)
 			continue;
 		buf_puts(&b->sql, before);
+		buf_puts(&b->sql, is_likely ? "likely(" : "");
 		before = " AND ";
 		put_left(&b->sql, b->shape, c);
 		if (remote_condition_is_unary(c))
@@ -320,6 +334,7 @@ static void put_key_conditions(struct key_batch *b)
 			buf_puts(&b->sql, "k.value");
 		else
 			buf_printf(&b->sql, b->is_json ? "k.value->>%zu" : "k.a%zu", n++);
+		buf_puts(&b->sql, is_likely ? ")" : "");
 	}
 }
 

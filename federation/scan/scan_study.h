@@ -16,8 +16,4 @@
 enum query_code remote_study(struct remote_query *q, struct query_conn *c, const struct query_request *request,
 			     struct query_error *error);
 
-/* Whether q->prefer_keys is worth a try: a scan would bring a whole table over, though a table of this node that it is
- * joined with is a small part of it. SQLite takes tables without statistics for large ones. */
-bool remote_study_small_tables(const struct remote_query *q, struct query_conn *c);
-
 #endif

@@ -2,11 +2,12 @@
  * scan_whole.c - see scan_whole.h.
  *
  * Rows are found by the hash of what the conditions with = compare; SQLite then compares exactly. Equal values have an
- * equal hash whatever their type (1 = 1.0) and collation; a value for which that cannot be promised is looked for in
- * all rows.
+ * equal hash whatever their type (1 = 1.0 = '01') and collation; a value for which that cannot be promised is looked
+ * for in all rows.
  */
 #include "federation/scan/scan_whole.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>
@@ -41,8 +42,40 @@ static uint64_t hash_nocase(const char *bytes, size_t len)
 	return hash;
 }
 
+enum text_number { TEXT_NO_NUMBER, TEXT_INTEGER, TEXT_INEXACT_NUMBER };
+
+/* The number that numeric affinity may make of a text. Only SQLite knows how it rounds an inexact one. */
+static enum text_number number_in(const struct query_value *text, int64_t *integer)
+{
+	const unsigned char *bytes = (const unsigned char *)text->data.bytes;
+	size_t at = 0, end = text->data.len > 0 ? strnlen(text->data.bytes, text->data.len) : 0;
+	bool is_exact = end == text->data.len, has_digit = false;
+	int sign = 1;
+
+	while (at < end && isspace(bytes[at]))
+		at++;
+	while (at < end && isspace(bytes[end - 1]))
+		end--;
+	if (at < end && (bytes[at] == '-' || bytes[at] == '+'))
+		sign = bytes[at++] == '-' ? -1 : 1;
+	for (*integer = 0; at < end; at++) {
+		if (isdigit(bytes[at])) {
+			has_digit = true;
+			is_exact = is_exact && !__builtin_mul_overflow(*integer, 10, integer) &&
+				   !__builtin_add_overflow(*integer, sign * (bytes[at] - '0'), integer);
+		} else if (bytes[at] == '.' ||
+			   (has_digit && (tolower(bytes[at]) == 'e' || tolower(bytes[at - 1]) == 'e'))) {
+			is_exact = false;
+		} else {
+			return TEXT_NO_NUMBER;
+		}
+	}
+	return !has_digit ? TEXT_NO_NUMBER : is_exact ? TEXT_INTEGER : TEXT_INEXACT_NUMBER;
+}
+
 static uint64_t hash_value(const struct query_value *v, const char *collation)
 {
+	int64_t integer;
 	size_t len;
 
 	switch (v->type) {
@@ -51,6 +84,8 @@ static uint64_t hash_value(const struct query_value *v, const char *collation)
 	case QUERY_REAL:
 		return hash_real(v->real);
 	case QUERY_TEXT:
+		if (number_in(v, &integer) == TEXT_INTEGER)
+			return XXH3_64bits_withSeed(&integer, sizeof(integer), QUERY_INTEGER);
 		len = v->data.len;
 		if (collation[0] == 'N')
 			return hash_nocase(v->data.bytes, len);
@@ -80,17 +115,8 @@ static uint32_t mix(uint32_t hash, const struct remote_scan *scan, const struct 
 			  32);
 }
 
-static bool looks_numeric(const struct query_value *v)
-{
-	size_t i = 0;
-
-	while (i < v->data.len && strchr(" \t\n\v\f\r+-.", v->data.bytes[i]) != NULL && v->data.bytes[i] != '\0')
-		i++;
-	return i < v->data.len && v->data.bytes[i] >= '0' && v->data.bytes[i] <= '9';
-}
-
 /* Of a row. False: a text that would be compared as a number stands where texts are none. */
-static bool hash_row(const struct remote_scan *scan, const struct query_value *values, uint32_t *hash)
+static bool hash_row(struct remote_scan *scan, const struct query_value *values, uint32_t *hash)
 {
 	size_t i;
 
@@ -103,9 +129,11 @@ static bool hash_row(const struct remote_scan *scan, const struct query_value *v
 		if (!is_hashed(c))
 			continue;
 		v = &values[scan->position[column]];
-		if (v->type == QUERY_TEXT && c->column >= 0 &&
-		    scan->shape.schema->columns[c->column].affinity == REMOTE_NUMERIC && looks_numeric(v))
-			return false;
+		if (v->type == QUERY_TEXT && number_in(v, &(int64_t){0}) == TEXT_INEXACT_NUMBER) {
+			scan->whole.has_inexact_numbers = true;
+			if (c->column >= 0 && scan->shape.schema->columns[c->column].affinity == REMOTE_NUMERIC)
+				return false;
+		}
 		*hash = mix(*hash, scan, c, v);
 	}
 	return true;
@@ -170,6 +198,42 @@ enum query_code remote_whole_finish(struct remote_scan *scan)
 	return QUERY_OK;
 }
 
+static size_t bytes_of(const struct query_value *values, size_t count)
+{
+	size_t bytes = 0;
+
+	for (const struct query_value *v = values; v < values + count; v++)
+		bytes += v->type == QUERY_TEXT || v->type == QUERY_BLOB ? 1 + v->data.len : sizeof(v->integer);
+	return bytes;
+}
+
+enum query_code remote_whole_try(struct remote_scan *scan, size_t bytes_max)
+{
+	struct remote_argument *fixed = calloc(scan->shape.condition_count, sizeof(*fixed));
+	enum query_code code;
+	size_t bytes = 0;
+
+	if (fixed == NULL)
+		return remote_query_no_memory(scan->query);
+	for (size_t i = 0; i < scan->shape.condition_count; i++)
+		fixed[i].skip = !remote_condition_is_unary(&scan->shape.conditions[i]);
+	code = remote_whole_start(scan, fixed);
+	while (code == QUERY_OK && bytes <= bytes_max && !remote_result_has_ended(scan->whole.rows)) {
+		const struct query_value *row;
+
+		code = remote_result_next(scan->whole.rows, &row);
+		bytes += row != NULL ? bytes_of(row, scan->shape.column_count) : 0;
+	}
+	if (code == QUERY_OK && bytes <= bytes_max)
+		code = remote_whole_finish(scan);
+	if (code == QUERY_OK && scan->whole.index == NULL) {
+		remote_result_discard(scan->whole.rows);
+		free(scan->whole.fixed);
+		scan->whole = (struct remote_whole){0};
+	}
+	return code;
+}
+
 /* ---- finding */
 
 bool remote_whole_has(const struct remote_scan *scan, const struct remote_argument *arguments)
@@ -194,7 +258,7 @@ bool remote_whole_find(const struct remote_scan *scan, const struct remote_argum
 	for (size_t i = 0; i < scan->shape.condition_count; i++) {
 		if (!is_hashed(&scan->shape.conditions[i]))
 			continue;
-		if (arguments[i].skip)
+		if (arguments[i].skip && (arguments[i].value.type != QUERY_INTEGER || scan->whole.has_inexact_numbers))
 			return false;
 		hash = mix(hash, scan, &scan->shape.conditions[i], &arguments[i].value);
 	}

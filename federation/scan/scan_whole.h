@@ -18,6 +18,9 @@ bool remote_scan_is_indexed(const struct remote_scan *scan);
 enum query_code remote_whole_start(struct remote_scan *scan, struct remote_argument *fixed);
 /* Reads it, and makes the index. */
 enum query_code remote_whole_finish(struct remote_scan *scan);
+/* Does both for the table without conditions, which has not been asked for. If it exceeds bytes_max or cannot be
+ * searched by hash, it is dropped, and scan->whole.rows stays NULL. */
+enum query_code remote_whole_try(struct remote_scan *scan, size_t bytes_max);
 
 /* Whether it has the rows of this key. */
 bool remote_whole_has(const struct remote_scan *scan, const struct remote_argument *arguments);

@@ -28,7 +28,12 @@ class Relay:
         self.waiting: set[socket.socket] = set()  # clients whose server has not responded yet
 
     def accept(self) -> None:
-        client, server = self.listener.accept()[0], connect(self.server_port)
+        client = self.listener.accept()[0]
+        try:
+            server = connect(self.server_port)
+        except ConnectionRefusedError:  # The client sees that the server has gone.
+            client.close()
+            return
         client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.peers |= {client: server, server: client}
         self.clients.add(client)

@@ -83,6 +83,68 @@ def requests_and_responses_are_small(ctx):
 
 
 @scenario(start=False)
+def few_keys_fetch_few_rows(ctx):
+    with pair(ctx) as p:
+        many = "SELECT name FROM many m JOIN R@account a ON a.id = m.account WHERE "
+        for sql, rows in (("SELECT name FROM few l JOIN R@account r ON l.id = r.id ORDER BY l.t", 3),
+                          ("SELECT t, max(name) FROM R@account JOIN few USING (id) GROUP BY t", 3),
+                          ("SELECT name FROM few JOIN R@account USING (id) WHERE state = 1", 3),
+                          ("SELECT name FROM few JOIN R@named USING (id)", 3),
+                          (many + "m.note LIKE 'note 299_'", 10),
+                          (many + "m.id > 29990", 10),
+                          (many + "a.name = 'name 8'", 1),
+                          (many + "a.code GLOB '0001?'", 10)):
+            cost = p.cost(sql)
+            assert (cost["rows"], cost["requests"]) == (rows, 1) and cost["sent"] < 600, sql
+        for table in "account", "named":  # There are too many keys, so none is sent.
+            cost = p.cost("SELECT count(name) FROM many m JOIN R@%s a ON a.id = m.account" % table)
+            assert (cost["rows"], cost["requests"]) == (20000, 1) and cost["sent"] < 600, table
+
+
+@scenario(start=False)
+def a_page_collects_only_the_keys_that_fill_it(ctx):
+    with pair(ctx) as p:
+        page = "SELECT m.id, a.name FROM many m JOIN R@account a ON a.id = m.account %s ORDER BY m.id DESC LIMIT %s"
+        for more, limit, params, rows, requests in (
+                ("", "20", (), 30, 1),
+                ("", "? OFFSET ?", [20, 180], 250, 1),
+                ("", ":n", {"n": 100}, 125, 1),
+                ("JOIN R@account b ON b.id = m.id / 2", "20", (), 60, 2),
+                ("WHERE a.id % 5 = m.id * 0", "20", (), 300, 3),
+                ("WHERE a.id + m.id < 50", "20", (), 25000, 8)):
+            cost = p.cost(page % (more, limit), params)
+            assert cost["rows"] <= rows and cost["requests"] <= requests, (more, limit, cost)
+
+
+@scenario(start=False)
+def a_small_table_is_fetched_instead_of_repeating_a_long_pass(ctx):
+    with pair(ctx) as p:
+        p.change(p.far, "CREATE TABLE kind(id INTEGER PRIMARY KEY, name, picture);"
+                        "INSERT INTO kind SELECT id, name, zeroblob(20000) FROM account WHERE id <= 100")
+        join = "SELECT sum(length(k.%s)) FROM many m LEFT JOIN R@kind k ON k.id = m.id %% 3 + 1 + (m.id > 9000)"
+        narrow = p.cost(join % "name")
+        assert (narrow["rows"], narrow["requests"]) == (100, 1)
+        assert p.cost(join % "picture")["rows"] < 50  # The table is given up when it turns out to be large.
+
+
+@scenario(start=False)
+def integers_find_their_texts_by_hash(ctx):
+    """Without the hash, each of the first two joins takes 400 million comparisons or more, and times out."""
+    with pair(ctx) as p:
+        p.change(p.far, "CREATE TABLE days(day DATE); INSERT INTO days SELECT date(2450000 + id) FROM account")
+        for table, condition in ("account", "r.code = m.id"), ("days", "r.day = date(2450000 + m.id)"):
+            response = p.ask("SELECT count(*) FROM many m CROSS JOIN R@%s r ON %s" % (table, condition))
+            assert response["rows"] == [[20000]]
+        p.change(p.far, "CREATE TABLE odd(a TEXT, b TEXT COLLATE RTRIM, c)")
+        p.change(p.near, "INSERT INTO few(id) VALUES (0), (-7), (9223372036854775807)")
+        for values in ("'5'", "' +05 '", "'-7'", "'-0'", "'5 '", "'5x'", "''", "'9223372036854775807'", "9"), \
+                      ("'5.0'",), ("'.9e+1'",), ("'70E-1'",), ("'5.'",), ("5.0",), ("'5' || char(0)",):
+            p.change(p.far, "DELETE FROM odd; INSERT INTO odd VALUES " + ",".join(map("({0},{0},{0})".format, values)))
+            for condition in "a = id", "a = +id", "b = id", "b = +id", "c = id", "c = +id":
+                p.cost("SELECT id, a FROM few CROSS JOIN R@odd ON " + condition)
+
+
+@scenario(start=False)
 def a_role_with_rights_on_tables_joins_after_analyze(ctx):
     far = ctx.cluster(replicas=0, settings={"roles": {"app": {"select": ["account"]}}}).start()
     far.ok(REMOTE)

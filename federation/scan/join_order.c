@@ -1,0 +1,96 @@
+/* join_order.c - see join_order.h. */
+#include "federation/scan/join_order.h"
+
+#include <sys/param.h>
+
+#include "federation/scan/scan.h"
+#include "federation/scan/scan_study.h"
+
+#define SMALL_ROWS_MAX   20000 /* of a small local table; no more are counted */
+#define LOCAL_PER_REMOTE 64    /* so many local rows are read in the time that one remote row is fetched and joined */
+
+/* ---- local tables */
+
+/* The rows of a table, or `limit` if it has more or cannot be read. */
+static uint64_t count_rows(sqlite3 *db, const char *table, uint64_t limit)
+{
+	int rc = table != NULL ? SQLITE_OK : SQLITE_NOTFOUND;
+	const int64_t rows = sql_query_int(db, &rc, "SELECT count(*) FROM (SELECT 1 FROM main.\"%w\" LIMIT %lld)",
+					   table, (long long)limit);
+
+	return rc == SQLITE_OK ? (uint64_t)rows : limit;
+}
+
+/* Whether the table of that b-tree has fewer rows than `limit`. If that would take long to find out, it has not. */
+static bool has_fewer_rows(struct query_conn *c, int root, uint64_t limit)
+{
+	const uint64_t counted = MIN(limit, SMALL_ROWS_MAX);
+	int rc = SQLITE_OK;
+	uint64_t last_rowid;
+	bool has_fewer;
+	char *table;
+
+	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
+	table = sql_query_text(c->db, &rc, "SELECT tbl_name FROM sqlite_schema WHERE rootpage = %d", root);
+	last_rowid = (uint64_t)sql_query_int(c->db, &rc, "SELECT max(_rowid_) FROM main.\"%w\"", table);
+	has_fewer = (rc == SQLITE_OK && last_rowid < limit) || count_rows(c->db, table, counted) < counted;
+	c->authorizer.phase = AUTHORIZER_STEP;
+	sqlite3_free(table);
+	return has_fewer;
+}
+
+/* ---- plans */
+
+/* The scan that is expected to fetch the most rows at once; NULL: there is none. */
+static const struct remote_scan *largest_scan(const struct remote_query *q)
+{
+	const struct remote_scan *largest = NULL;
+
+	for (size_t i = 0; i < q->scan_count; i++) {
+		const struct remote_scan *scan = q->scans[i];
+
+		if (scan->chosen && scan->may_be_large && !(scan->in_loop && scan->keyed) &&
+		    (largest == NULL || scan->rows > largest->rows))
+			largest = scan;
+	}
+	return largest;
+}
+
+/* Completes q->trial. False: the new plan reads so many local rows that the avoided scan is cheaper. */
+static bool judge_trial(struct remote_query *q, struct query_conn *c, const struct remote_scan *avoided)
+{
+	/* A filter may leave far fewer rows than expected, so little is risked against it. */
+	const bool is_filtered = avoided->shape.condition_count > 0 || avoided->shape.schema->filter != NULL;
+	const uint64_t affordable = is_filtered ? SMALL_ROWS_MAX : avoided->rows * LOCAL_PER_REMOTE;
+
+	if (avoided->chosen)
+		return true;
+	q->trial.table = avoided->table;
+	q->trial.keys_max = is_filtered ? SMALL_ROWS_MAX : UINT64_MAX;
+	q->trial.may_hash = !is_filtered && avoided->shape.order_count == 0 && avoided->page_rows == 0;
+	for (const struct local_root *root = q->roots; root < q->roots + q->root_count; root++) {
+		if ((!root->is_scanned && !q->trial.may_hash) || has_fewer_rows(c, root->page, affordable))
+			continue;
+		if (root->is_scanned)
+			return false;
+		q->trial.may_hash = false;
+	}
+	return true;
+}
+
+enum query_code remote_choose_join_order(struct remote_query *q, struct query_conn *c,
+					 const struct query_request *request, struct query_error *error)
+{
+	enum query_code code = remote_study(q, c, request, error);
+	const struct remote_scan *largest = largest_scan(q);
+
+	if (code != QUERY_OK || q->group != NULL || !q->reads_local_rows || largest == NULL)
+		return code;
+	q->prefer_keys = true;
+	q->trial = (struct remote_trial){.rows = largest->rows};
+	code = remote_study(q, c, request, error);
+	if (code != QUERY_OK || judge_trial(q, c, largest))
+		return code;
+	q->prefer_keys = false;
+	return remote_study(q, c, request, error);
+}
