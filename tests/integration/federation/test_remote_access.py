@@ -9,6 +9,7 @@ from support import certs
 from support.fakes import FakeNode
 from support.federation import address, rows_answer
 from support.harness import scenario
+from support.hosts import PORT, Hosts
 
 NODES = ("node1", "node2", "node3")
 JOIN = "SELECT t.* FROM mine JOIN %s@t USING (id)"
@@ -144,3 +145,14 @@ def the_refusal_of_the_example_token_says_where_the_real_one_is(c):
     for body, header in (('{"sql":"SELECT 1","token":"secure_token_2026"}', None), ("{}", "secure_token_2026")):
         message = c.client().request("POST", "/query", body, token=header).must_fail(401, "UNAUTHORIZED")["message"]
         assert message.startswith("a valid token is needed") and "data/token" in message and "GRIZZLY_TOKEN" in message
+
+
+@scenario(start=False, long=True)
+def each_hosts_addresses_name_the_cluster(ctx):
+    hosts = Hosts(ctx, count=2, names=True, tls=True).start()
+    hosts[1].ok(MINE + ";" + TABLE % "a, b")
+    names = ["%s:%d" % (host.name, port) for host in hosts for port in (PORT, host.node_port(host.own_node()))]
+    for host in hosts:
+        for name in names + ["localhost:%d" % PORT]:
+            assert host.ok("SELECT * FROM %s@t" % name)["rows"] == ROWS
+            assert host.ok(JOIN % name)["rows"] == ROWS
