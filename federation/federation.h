@@ -2,7 +2,7 @@
  * federation.h - what a process has for requests that run here and name tables of other nodes.
  *
  * One per process, made by gateway/frontend.c; the threads of gateway/slow_pool.c hand it to run_here() and
- * fill_here(). Immutable but for the schemas and the releases, which have their own locks. What may fail: memory.
+ * reads/reads.h. Immutable but for the schemas and the releases, which have their own locks. What may fail: memory.
  */
 #ifndef GRIZZLY_FEDERATION_FEDERATION_H
 #define GRIZZLY_FEDERATION_FEDERATION_H

@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 
-#include "federation/fill_copies.h"
 #include "federation/rewrite.h"
 #include "federation/run_passes.h"
 #include "federation/scan/scan.h"
@@ -11,7 +10,6 @@
 #include "engine/query/run_encoding.h"
 
 #define STATEMENTS_MAX 64
-#define BEGINNINGS_MAX 8                  /* when other nodes' schemas change */
 #define MEMORY_MAX     ((size_t)24 << 20) /* of rows that one query keeps; more go to disk */
 #define DISK_MAX       ((size_t)2 << 30)
 
@@ -71,11 +69,13 @@ static void put_end(struct run *r, const struct remote_asker *asker, uint64_t ls
 }
 
 /* The nodes in the order of their first mention. */
-static enum query_code mention_all(struct remote_asker *asker, const struct federated_request *fr,
-				   struct query_error *error)
+enum query_code remote_job_list_clusters(struct remote_job *job, struct query_error *error)
 {
+	const struct federated_request *fr = job->request;
+	struct remote_asker *asker = job->asker;
 	size_t i, j;
 
+	asker->request = fr->request;
 	for (i = 0; i < fr->request->statement_count; i++)
 		for (j = 0; fr->texts[i] != NULL && j < fr->texts[i]->ref_count; j++)
 			if (!remote_asker_mention(asker, fr->texts[i]->refs[j].address))
@@ -96,8 +96,17 @@ static void doubt_schemas(struct remote_query *q)
 	}
 }
 
+void remote_consider_restart(struct remote_query *q, const struct query_error *error)
+{
+	if (error->code == QUERY_SQL_ERROR)
+		doubt_schemas(q);
+	if (!q->stale && (error->code == QUERY_SQL_ERROR || q->error.code == QUERY_TOO_LARGE))
+		remote_tables_doubt_parts(q);
+	q->stale |= q->asker->must_restart;
+}
+
 /* How this node's database keeps its texts, which is how it orders them. */
-static enum query_code find_encoding(struct remote_query *q, struct query_conn *c, struct query_error *error)
+enum query_code remote_find_encoding(struct remote_query *q, struct query_conn *c, struct query_error *error)
 {
 	struct sql_cursor row = conn_open_cursor(c, "PRAGMA encoding");
 
@@ -111,34 +120,25 @@ static enum query_code find_encoding(struct remote_query *q, struct query_conn *
 static enum query_outcome begin(struct remote_prepared *p, struct run *r, const struct remote_job *job, bool *again)
 {
 	struct remote_query *q = &p->query;
-	const struct query_request *asked = q->asker->request;
-	struct query_request rewritten = {0}, selects = {0};
+	struct query_request rewritten = {0};
 	enum query_outcome outcome = QUERY_FAILED;
 	size_t start = r->out->len;
 	uint64_t lsn = 0;
 
 	*again = false;
-	r->request = job->copied != NULL ? &selects : &rewritten;
-	if ((job->rewrite != NULL || find_encoding(q, r->c, r->error) == QUERY_OK) &&
+	r->request = &rewritten;
+	if ((job->rewrite != NULL || remote_find_encoding(q, r->c, r->error) == QUERY_OK) &&
 	    (job->rewrite != NULL ? job->rewrite(job->arg, q, &rewritten, r->error)
-				  : remote_rewrite(q, job->request, &rewritten, r->error)) == QUERY_OK &&
-	    (job->copied == NULL || remote_copy_select(q, asked, &selects, r->error) == QUERY_OK))
+				  : remote_rewrite(q, job->request, &rewritten, r->error)) == QUERY_OK)
 		outcome = run_in_snapshot(p, r, job, &lsn);
 	if (outcome == QUERY_ANSWERED) {
 		r->sink = job->sink;
 		put_end(r, q->asker, job->rewrite != NULL ? job->lsn : lsn, job->started_us);
 		if (r->out->failed)
 			outcome = run_out_of_memory(r);
-		else if (job->copied != NULL &&
-			 remote_copy_build(job->copied, q, asked, &rewritten, r->out, r->error) != QUERY_OK)
-			outcome = QUERY_FAILED;
 	}
 	if (outcome != QUERY_ANSWERED) {
-		if (r->error->code == QUERY_SQL_ERROR)
-			doubt_schemas(q);
-		if (!q->stale && (r->error->code == QUERY_SQL_ERROR || q->error.code == QUERY_TOO_LARGE))
-			remote_tables_doubt_parts(q);
-		q->stale |= q->asker->must_restart;
+		remote_consider_restart(q, r->error);
 		*again =
 		    !q->sent && outcome == QUERY_FAILED && (q->stale || pace_runs_again(&r->c->pace, &r->c->guard));
 		if (*again)
@@ -147,7 +147,6 @@ static enum query_outcome begin(struct remote_prepared *p, struct run *r, const 
 			outcome = run_break_off(r, outcome);
 	}
 	remote_rewrite_fini(&rewritten);
-	remote_rewrite_fini(&selects);
 	return outcome;
 }
 
@@ -166,6 +165,11 @@ void remote_job_init(struct remote_job *job, const struct federation *f, const s
 					       .cancelled = limits->cancelled,
 					       .hops = fr->hops};
 	remote_asker_init(job->asker);
+}
+
+struct row_budget remote_job_budget(const struct remote_job *job)
+{
+	return (struct row_budget){MEMORY_MAX, DISK_MAX, job->federation->dir};
 }
 
 void remote_prepared_clear(struct remote_prepared *p, struct query_conn *c)
@@ -195,21 +199,17 @@ enum query_outcome remote_job_run(struct remote_job *job, const struct run *fres
 	bool again = true, number_rows = false;
 	unsigned i;
 
-	if (job->rewrite == NULL) {
-		job->asker->request = job->request->request;
-		if (mention_all(job->asker, job->request, fresh->error) != QUERY_OK)
-			return QUERY_FAILED;
-	}
-	for (i = 0; again && i < BEGINNINGS_MAX;) {
+	if (job->rewrite == NULL && remote_job_list_clusters(job, fresh->error) != QUERY_OK)
+		return QUERY_FAILED;
+	for (i = 0; again && i < REMOTE_BEGINNINGS_MAX;) {
 		struct run r = *fresh;
 
 		q->asker = job->asker;
 		q->schemas = job->federation->schemas;
-		q->budget = (struct row_budget){MEMORY_MAX, DISK_MAX, job->federation->dir};
+		q->budget = remote_job_budget(job);
 		q->beginnings = i;
 		q->local = fresh->c;
-		q->may_guess = job->copied == NULL;
-		q->for_writer = job->copied != NULL;
+		q->may_guess = true;
 		q->number_rows |= number_rows;
 		outcome = begin(p, &r, job, &again);
 		job->rows = r.rows;

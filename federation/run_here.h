@@ -22,7 +22,9 @@ enum query_outcome run_here(const struct federation *f, struct query_conn *c, co
 			    const struct query_read_limits *limits, const struct query_sink *sink, uint64_t started_us,
 			    struct buf *out, struct query_error *error);
 
-/* ---- for fill_here.c, which runs reads on behalf of a write, and for partition/read.c */
+/* ---- for reads/ and partition/read/ */
+
+#define REMOTE_BEGINNINGS_MAX 8 /* when other nodes' schemas change */
 
 /* The virtual tables of a query, its scans and its prepared statements, which another run on the same connection can
  * use again. Zero-initialise it. */
@@ -41,9 +43,6 @@ struct remote_job {
 	const struct query_read_limits *limits;
 	const struct query_sink *sink; /* NULL: the answer stays in the run's buffer */
 	uint64_t started_us;
-	/* Not NULL: the rows of all tables are read instead, and *copied is the request for the writer
-	 * (fill_copies.h). */
-	struct query_request **copied;
 	/* Not NULL: it takes the place of `request` and remote_rewrite(), and sets q->encoding. The response then
 	 * reports `lsn`. */
 	enum query_code (*rewrite)(void *arg, struct remote_query *q, struct query_request *out,
@@ -60,5 +59,11 @@ void remote_job_init(struct remote_job *job, const struct federation *f, const s
 		     const struct query_read_limits *limits);
 /* fresh: how each beginning's run starts. */
 enum query_outcome remote_job_run(struct remote_job *job, const struct run *fresh);
+
+/* Its parts. */
+enum query_code remote_job_list_clusters(struct remote_job *job, struct query_error *error); /* for "remote" */
+struct row_budget remote_job_budget(const struct remote_job *job);
+enum query_code remote_find_encoding(struct remote_query *q, struct query_conn *c, struct query_error *error);
+void remote_consider_restart(struct remote_query *q, const struct query_error *error); /* may set q->stale */
 
 #endif

@@ -2,15 +2,13 @@
 #include "federation/run_passes.h"
 
 #include "common/base/memory.h"
-#include "engine/query/ddl/schema_edit.h"
+#include "engine/query/local_tables.h"
 #include "federation/explain.h"
 #include "federation/scan/join_order.h"
 #include "federation/scan/scan_keys.h"
 #include "federation/scan/scan_result.h"
 #include "federation/scan/scan_study.h"
 #include "federation/scan/virtual_table.h"
-
-#define PASSES_MAX 1000
 
 /* ---- what goes to the client */
 
@@ -100,6 +98,13 @@ static enum query_outcome run_pass(struct remote_query *q, struct run *r, struct
 	return outcome;
 }
 
+enum query_code remote_refuse_passes(struct query_error *error)
+{
+	return query_error_set(error, QUERY_SQL_ERROR,
+			       "the query was started %d times and needed more rows of other nodes each time",
+			       REMOTE_PASSES_MAX);
+}
+
 static enum query_outcome run_passes(struct remote_query *q, struct run *r, const struct query_sink *sink)
 {
 	struct gate gate = {.q = q, .sink = sink, .may_miss = q->has_keyed};
@@ -109,16 +114,14 @@ static enum query_outcome run_passes(struct remote_query *q, struct run *r, cons
 	bool again = true;
 	int pass;
 
-	for (pass = 0; again && pass < PASSES_MAX && !q->replan; pass++) {
+	for (pass = 0; again && pass < REMOTE_PASSES_MAX && !q->replan; pass++) {
 		*r = fresh;
 		r->out->len = fresh.start;
 		r->sink = sink != NULL ? &through : NULL;
 		outcome = run_pass(q, r, &gate, &again);
 	}
 	if (again && !q->replan) {
-		query_error_set(r->error, QUERY_SQL_ERROR,
-				"the query was started %d times and needed more rows of other nodes each time",
-				PASSES_MAX);
+		remote_refuse_passes(r->error);
 		outcome = QUERY_FAILED;
 	}
 	if (!q->sent) { /* what a pass flushed went nowhere */
@@ -131,12 +134,12 @@ static enum query_outcome run_passes(struct remote_query *q, struct run *r, cons
 
 /* ---- before the first pass */
 
-/* A table or view of that very name would hide ours. */
-static enum query_code check_names(struct remote_query *q, struct query_conn *c, struct query_error *error)
+enum query_code remote_check_names(struct remote_query *q, struct query_conn *c, struct query_error *error)
 {
-	for (size_t i = 0; i < q->table_count; i++)
-		if (schema_has(c, error, "SELECT 1 FROM sqlite_schema WHERE name = %Q COLLATE NOCASE",
-			       q->tables[i]->module))
+	bool is_hidden;
+
+	for (size_t i = 0; i < q->table_count && error->code == QUERY_OK; i++)
+		if (local_tables_look_up(c, q->tables[i]->module, &is_hidden, error) == QUERY_OK && is_hidden)
 			query_error_set(error, QUERY_SQL_ERROR,
 					"%s: this node has a table of the same name, which hides the other node's",
 					q->tables[i]->module);
@@ -144,11 +147,11 @@ static enum query_code check_names(struct remote_query *q, struct query_conn *c,
 }
 
 /* The connection of a group's read has no tables that could hide ours. */
-static enum query_code prepare(struct remote_query *q, struct run *r)
+enum query_code remote_prepare(struct remote_query *q, struct run *r)
 {
 	int rc;
 
-	if (q->group == NULL && check_names(q, r->c, r->error) != QUERY_OK)
+	if (q->group == NULL && remote_check_names(q, r->c, r->error) != QUERY_OK)
 		return r->error->code;
 	rc = remote_vtab_register(q, r->c->db);
 	return rc == SQLITE_OK ? remote_choose_join_order(q, r->c, r->request, r->error)
@@ -162,7 +165,7 @@ enum query_outcome remote_run(struct remote_query *q, struct run *r, bool explai
 	enum query_outcome outcome;
 
 	r->error->code = QUERY_OK;
-	if (!q->is_prepared && prepare(q, r) != QUERY_OK)
+	if (!q->is_prepared && remote_prepare(q, r) != QUERY_OK)
 		return QUERY_FAILED;
 	if (explain)
 		return remote_explain(q, r);

@@ -27,4 +27,14 @@
  * is EXPLAIN FEDERATED, and tells of its scans. sink: where the answer goes; NULL: it stays in r->out. */
 enum query_outcome remote_run(struct remote_query *q, struct run *r, bool explain, const struct query_sink *sink);
 
+/* ---- for reads/, which has its own passes */
+
+#define REMOTE_PASSES_MAX 1000
+
+enum query_code remote_refuse_passes(struct query_error *error); /* there were that many */
+/* Makes the tables known to r->c, and studies r->request. In these two, the error's code must be QUERY_OK before. */
+enum query_code remote_prepare(struct remote_query *q, struct run *r);
+/* SQL_ERROR: a local table or view would hide one of the virtual tables. */
+enum query_code remote_check_names(struct remote_query *q, struct query_conn *c, struct query_error *error);
+
 #endif

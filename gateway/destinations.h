@@ -89,9 +89,8 @@ void show_message(struct front_request *req, const char *message); /* answers li
  * refused it, and done() is not called. */
 bool slow_step_submit(struct front_worker *w, struct slow_pool *pool, struct slow_fill *fill);
 /* slow_step.c: a slow-query thread does the part of the request that takes long, then the worker calls then(), which
- * takes the request. federated NULL: finds out what the request does; otherwise it reads the other clusters' rows for a
- * write. */
-void slow_step(struct front_request *req, const struct federated_request *federated,
+ * takes the request. It fetches `reads` or, if that is NULL, finds out what the request does. */
+void slow_step(struct front_request *req, struct remote_reads *reads,
 	       void (*then)(struct front_request *req, struct slow_fill *result));
 
 /* dispatch.c: whether this node may answer a linearizable read from its own snapshot now. */

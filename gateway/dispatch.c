@@ -19,6 +19,7 @@
 #include "gateway/forward/forward.h"
 #include "gateway/hrana/hrana.h"
 #include "gateway/read_kept.h"
+#include "gateway/remote_names.h"
 #include "master/replication/lease.h"
 
 #define CATALOG_READ_US 1000000 /* how often a replica of a plain cluster looks for a catalog */
@@ -248,6 +249,9 @@ static void hand_over(struct front_request *req, enum route route, struct prepar
 	    read_kept_takes(req, route))
 		return;
 	switch (route) {
+	case ROUTE_RESOLVE_NAMES:
+		remote_names_resolve(req);
+		break;
 	case ROUTE_READ_HERE:
 		if (!wait_for_locks(req, req->query->claim))
 			read_here(req);

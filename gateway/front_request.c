@@ -87,6 +87,8 @@ void front_request_free(struct front_request *req)
 	hrana_free(req->hrana);
 	kept_snapshot_return(req->snapshot);
 	request_plan_free(req->plan);
+	if (req->reads != NULL)
+		req->reads->ops->close(req->reads);
 	federated_request_free(req->federated);
 	query_request_free(req->query);
 	buf_fini(&req->body);

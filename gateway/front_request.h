@@ -173,6 +173,7 @@ struct front_request {
 	enum request_kind kind;              /* REQUEST_SQL: what it is shows when it is prepared */
 	struct query_request *query;         /* NULL: REQUEST_WRITE_STATE */
 	struct federated_request *federated; /* NULL: names no tables of other clusters */
+	struct remote_reads *reads;          /* their rows, for a write; else NULL */
 	struct hrana *hrana;                 /* of REQUEST_STREAM, whose query has only role, name and samples */
 	struct query_load *load;             /* of REQUEST_LOAD, whose query has only role and name */
 	struct step *step;                   /* of REQUEST_STEP, whose query is the step's own, or has no statements */

@@ -13,6 +13,7 @@
 #include "gateway/front_request.h"
 #include "gateway/parsed_size.h"
 #include "gateway/read_kept.h"
+#include "gateway/remote_names.h"
 #include "gateway/rights.h"
 #include "gateway/script_body.h"
 
@@ -54,12 +55,7 @@ static enum query_code look_at_text(struct front_request *req, struct query_erro
 	    [ADMIN_SHOW_PARTITIONS] = REQUEST_SHOW_PARTITIONS, [ADMIN_ABANDON_PARTITION] = REQUEST_ABANDON,
 	    [ADMIN_SHOW_QUERIES] = REQUEST_QUERIES, [ADMIN_SHOW_STATEMENTS] = REQUEST_QUERIES,
 	    [ADMIN_CANCEL_QUERY] = REQUEST_QUERIES, [ADMIN_RESET_STATEMENTS] = REQUEST_QUERIES};
-	static const enum request_kind federated_kinds[] = {[FEDERATED_SHIP_READ] = REQUEST_SHIP_READ,
-							    [FEDERATED_SHIP_WRITE] = REQUEST_SHIP_WRITE,
-							    [FEDERATED_RUN_HERE] = REQUEST_JOIN,
-							    [FEDERATED_FILL_HERE] = REQUEST_FILL};
 	struct admin_statement admin;
-	enum federated_plan plan;
 	enum query_code code = admin_sql_parse(req->query, &admin, error);
 
 	if (req->query->interval_ms != UINT64_MAX)
@@ -72,21 +68,7 @@ static enum query_code look_at_text(struct front_request *req, struct query_erro
 		return QUERY_OK;
 	}
 	front_request_begin_activity(req);
-	if (code == QUERY_OK && federated_request_possible(req->query)) {
-		parsed_size_begin();
-		code = federated_request_scan(&req->federated, req->query, error);
-		code = parsed_size_end(req->http, false, code, error);
-	}
-	if (code != QUERY_OK || req->federated == NULL)
-		return code;
-	if (req->query->qualifies_columns)
-		return query_error_set(error, QUERY_BAD_REQUEST,
-				       "\"column_names\": \"qualified\" does not go with tables of other clusters");
-	req->federated->hops = hops_of(req->http);
-	code = federated_request_plan(req->federated, &plan, error);
-	if (code == QUERY_OK)
-		req->kind = federated_kinds[plan];
-	return code;
+	return code == QUERY_OK && federated_request_possible(req->query) ? remote_names_find(req, error) : code;
 }
 
 /* Its statements are not prepared here, because they may name a table that no longer exists. */

@@ -78,6 +78,10 @@ static enum route route_here(const struct route_facts *f)
 		return to_writer(f);
 	case REQUEST_FILL:
 		return f->is_master ? ROUTE_FILL : to_master(f);
+	case REQUEST_QUOTED_READ: /* min_lsn may be one of the other cluster, so no node waits for it yet. */
+		return f->is_master || !behind ? ROUTE_RESOLVE_NAMES : to_master(f);
+	case REQUEST_QUOTED_WRITE:
+		return f->is_master ? ROUTE_RESOLVE_NAMES : to_master(f);
 	default:
 		return ROUTE_PREPARE;
 	}
@@ -90,7 +94,7 @@ static enum route route_here(const struct route_facts *f)
 static bool needs_lease(const struct route_facts *f)
 {
 	bool may_read = f->kind == REQUEST_SQL || f->kind == REQUEST_READ || f->kind == REQUEST_LONG_READ ||
-			f->kind == REQUEST_JOIN || f->kind == REQUEST_SHOW_FEED;
+			f->kind == REQUEST_JOIN || f->kind == REQUEST_QUOTED_READ || f->kind == REQUEST_SHOW_FEED;
 
 	return !may_read || !may_read_on_replica(f);
 }

@@ -23,6 +23,8 @@ enum request_kind {
 	REQUEST_SHIP_WRITE,      /* changes tables of one other cluster */
 	REQUEST_JOIN,            /* reads tables of several clusters */
 	REQUEST_FILL,            /* changes tables of this cluster by what it reads of others */
+	REQUEST_QUOTED_READ,     /* has a "host:port@table", which a newer snapshot may show to be local */
+	REQUEST_QUOTED_WRITE,    /* the same, and it may write */
 	REQUEST_SHOW_REPLICAS,   /* SHOW REPLICAS */
 	REQUEST_CHANGE_REPLICAS, /* ADD REPLICA, REMOVE REPLICA */
 	REQUEST_START_FEED,      /* START FEED */
@@ -82,6 +84,7 @@ struct route_facts {
 
 enum route {
 	ROUTE_PREPARE,        /* nowhere yet: prepare the statements, and ask again with what they are */
+	ROUTE_RESOLVE_NAMES,  /* nowhere yet: this node's snapshot decides which quoted names are remote */
 	ROUTE_READ_HERE,      /* answered at once, on the HTTP worker */
 	ROUTE_READ_SLOWLY,    /* to a slow-query thread */
 	ROUTE_WRITE,          /* to the writer */

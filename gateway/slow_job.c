@@ -5,7 +5,7 @@
 #include "common/base/container.h"
 #include "common/base/log.h"
 #include "common/base/timings.h"
-#include "federation/fill_here.h"
+#include "federation/reads/reads.h"
 #include "federation/run_here.h"
 #include "gateway/slow_pool_priv.h"
 
@@ -166,8 +166,8 @@ static void run_fill(struct slow_thread *t, struct slow_job *job)
 
 	watch_fill(t, slow_job_activity(job), NULL);
 	f->error.statement = -1;
-	if (f->federated != NULL)
-		fill_here(t->pool->federation, t->conn, f->federated, &limits, &f->filled, &f->remote, &f->error);
+	if (f->reads != NULL)
+		remote_reads_fetch(f->reads, t->conn, &limits);
 	else if (query_classify_within(t->conn, f->request, &limits, &f->kind, &f->error) == QUERY_OK)
 		request_plan_within(t->conn, f->request, &limits, &f->plan, &f->error);
 	watch_fill(t, NULL, NULL);

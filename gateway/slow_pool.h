@@ -55,11 +55,11 @@ struct slow_reader {
 enum db_err slow_pool_submit(struct slow_pool *p, struct query_request *request, struct federated_request *federated,
 			     struct slow_reader *reader, struct http_stream *stream, uint64_t started_us,
 			     uint64_t deadline_ms);
-/* Of a request that goes on elsewhere, the part that takes long: the SELECT of an INSERT that names tables of other
- * nodes, finding out what the request does (query_classify_within()), or a stream's reads. In its owner's hands but
+/* Of a request that goes on elsewhere, the part that takes long: fetching the remote rows of a write or a
+ * transaction, finding out what the request does (query_classify_within()), or a stream's reads. In its owner's hands but
  * between slow_pool_submit_fill() and done(). */
 struct slow_fill {
-	const struct federated_request *federated; /* borrowed; NULL: `request` is classified */
+	struct remote_reads *reads;                /* borrowed; NULL: `request` is classified */
 	const struct query_request *request;       /* borrowed; may be NULL with `read` */
 	enum query_kind kind;                      /* what it is, unless error.code says why that is not known */
 	struct request_plan *plan;                 /* likewise, in a group; the owner's to free */
@@ -73,8 +73,6 @@ struct slow_fill {
 	bool must_stay; /* `read` asks other nodes, so it never has to give way */
 	bool may_be_shed; /* if it would end after its client has left; it then fails with OVERLOADED */
 	struct http_stream *stream;
-	struct query_request *filled; /* the request for the writer, the owner's to free; NULL: error */
-	struct buf remote;            /* ,"remote":[…], the owner's */
 	struct query_error error;
 };
 

@@ -20,9 +20,7 @@ static void on_done(struct slow_fill *fill)
 
 	front_request_speaks(s->req);
 	s->then(s->req, &s->fill);
-	query_request_free(s->fill.filled);
 	request_plan_free(s->fill.plan);
-	buf_fini(&s->fill.remote);
 	free(s);
 }
 
@@ -39,11 +37,11 @@ bool slow_step_submit(struct front_worker *w, struct slow_pool *pool, struct slo
 	return err == DB_OK;
 }
 
-void slow_step(struct front_request *req, const struct federated_request *federated,
+void slow_step(struct front_request *req, struct remote_reads *reads,
 	       void (*then)(struct front_request *req, struct slow_fill *result))
 {
 	struct frontend *f = req->worker->frontend;
-	struct slow_pool *pool = federated != NULL ? f->federated_pool : f->slow_pool;
+	struct slow_pool *pool = reads != NULL ? f->federated_pool : f->slow_pool;
 	struct slow_step *s = malloc(sizeof(*s));
 
 	if (s == NULL) {
@@ -51,7 +49,7 @@ void slow_step(struct front_request *req, const struct federated_request *federa
 		return;
 	}
 	*s = (struct slow_step){.req = req, .then = then};
-	s->fill = (struct slow_fill){.federated = federated,
+	s->fill = (struct slow_fill){.reads = reads,
 				     .request = req->query,
 				     .deadline_ms = req->deadline_ms,
 				     .worker = req->worker->worker,

@@ -13,23 +13,19 @@
 #include "common/feed/sink_table.h"
 #include "common/file/audit.h"
 #include "engine/query/result_list.h"
+#include "federation/reads/reads.h"
 #include "gateway/destinations.h"
 
 struct write {
 	struct write_job job;
 	struct front_request *req;
 	struct http_task task;
-	/* Stands in for the client's request, with rows of other clusters; NULL: none does. */
-	struct query_request *filled;
-	struct buf remote; /* ,"remote":[…] for the answer */
 	struct buf sql;    /* job.trusted_sql, for REMOVE SINK */
 	char *sink;        /* its name */
 };
 
 static void write_free(struct write *w)
 {
-	query_request_free(w->filled);
-	buf_fini(&w->remote);
 	buf_fini(&w->sql);
 	free(w->sink);
 	buf_fini(&w->job.answer);
@@ -59,7 +55,8 @@ static void end_json(const struct front_request *req, struct write *w)
 	partition_by_put_warning(req, body);
 	answer_put_trailer_fields(body, w->job.lsn, frontend_get_options(req->worker->frontend)->node_id,
 				  clock_mono_us() - req->started_us);
-	buf_put(body, w->remote.data, w->remote.len);
+	if (req->reads != NULL)
+		remote_reads_put_costs(req->reads, body);
 	buf_puts(body, "}\n");
 }
 
@@ -95,6 +92,8 @@ bool write_outlasted_lease(const struct front_request *req)
 	       options->role.is_cut_off(options->role.roles);
 }
 
+static void write_fetched(struct front_request *req, struct slow_fill *fill);
+
 /* Back on the worker's thread with the writer's verdict. */
 static void on_written(struct http_task *task)
 {
@@ -116,7 +115,10 @@ static void on_written(struct http_task *task)
 			answer(req, w);
 		break;
 	case WRITE_ERROR:
-		front_request_retry_or_fail(req, &w->job.error);
+		if (w->job.error.reason == QUERY_REASON_REMOTE_MISS)
+			slow_step(req, req->reads, write_fetched);
+		else
+			front_request_retry_or_fail(req, &w->job.error);
 		break;
 	case WRITE_MOVED:
 		req->in_doubt = req->in_doubt || w->job.error.code != QUERY_OK;
@@ -255,27 +257,39 @@ void write_here(struct front_request *req, bool alone)
 	submit(w);
 }
 
-/* Takes the rows of other clusters out of *rows. */
-static void write_filled(struct front_request *req, struct slow_fill *rows)
+static void write_fetched(struct front_request *req, struct slow_fill *fill)
 {
+	const struct query_error error = fill->error.code != QUERY_OK ? fill->error : req->reads->error;
 	struct write *w;
 
-	if (rows->filled == NULL) {
-		front_request_fail_with(req, &rows->error);
-		return;
+	if (error.code != QUERY_OK) {
+		front_request_fail_with(req, &error);
+	} else if ((w = write_create(req)) != NULL) {
+		w->job.request = &req->reads->request;
+		submit(w);
 	}
-	w = write_create(req);
-	if (w == NULL)
-		return;
-	w->filled = rows->filled;
-	w->remote = rows->remote;
-	w->job.request = w->filled;
-	rows->filled = NULL;
-	rows->remote = (struct buf){0};
-	submit(w);
+}
+
+/* The writer answers such a request from its idempotency record, and never executes it. */
+static bool was_committed(const struct front_request *req)
+{
+	const char *id = req->query->request_id;
+	struct query_error ignored; /* The writer looks again. */
+	bool found = false;
+	uint64_t lsn;
+
+	return id != NULL && query_find_write(req->worker->conn, id, &found, &lsn, &ignored) == QUERY_OK && found;
 }
 
 void fill_and_write(struct front_request *req)
 {
-	slow_step(req, req->federated, write_filled);
+	if (req->reads != NULL) /* The request has been planned again. */
+		req->reads->ops->close(req->reads);
+	req->reads = remote_reads_of_request(req->worker->frontend->federation, req->federated);
+	if (req->reads == NULL)
+		front_request_fail(req, QUERY_INTERNAL, "out of memory");
+	else if (was_committed(req))
+		write_here(req, false);
+	else
+		slow_step(req, req->reads, write_fetched);
 }

@@ -72,6 +72,7 @@ enum query_reason {
 	QUERY_REASON_TOKEN_NEEDED,  /* the node has refused the token */
 	QUERY_REASON_GENERATED_KEY, /* CONFLICT: a replayed INSERT, which has generated a rowid, has another result */
 	QUERY_REASON_REBUILD_NEEDS_UPGRADE, /* SQL_ERROR: a partition of release 0.3.0 cannot take part in the rebuild */
+	QUERY_REASON_REMOTE_MISS,           /* OVERLOADED: the statement needs remote rows that are not fetched yet */
 };
 
 /* Whether a response has the key "reason" for it. */

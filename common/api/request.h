@@ -89,7 +89,7 @@ struct query_request {
 	const struct query_request
 	    *asked; /* the client's, for which this one stands in: its fingerprint counts; NULL: none */
 	const uint8_t *fingerprint;        /* that of the client's request, if only this is known of it; else NULL */
-	const struct query_copies *copies; /* rows of other nodes that the writer needs (exec.h); NULL: none */
+	struct remote_reads *remote;       /* the remote tables that this write reads; NULL: none */
 	const struct partition_claim *claim; /* what it was planned to touch in a group of partitions; NULL: no plan */
 	unsigned id_partition;             /* the partition that should generate its keys; 0: this one */
 	const atomic_bool *cancelled;      /* stops and undoes a write that is executing; NULL: nothing does */

@@ -17,6 +17,7 @@
 #define NO_ROW_LOCKS                                                                                                   \
 	"FOR UPDATE [OF table] [NOWAIT | SKIP LOCKED] ends a SELECT, and cannot be used in the schema "                \
 	"or with tables of other clusters"
+#define NO_REMOTE_TABLES "views, triggers, live queries and a group's transactions cannot use tables of other clusters"
 
 static const struct {
 	const char *message, *sql; /* LIKE patterns */
@@ -43,6 +44,7 @@ static const struct {
     {"no such table: %pg_stat_statements", "%", USE_STATEMENTS},
     {"no such table: performance_schema.%statement%", "%", USE_STATEMENTS},
     {"no such table: crdb_internal.%statement%", "%", USE_STATEMENTS},
+    {"no such table: %:%@%", "%", NO_REMOTE_TABLES},
     {"no such function: pg_%_backend", "%", USE_CANCEL},
     {"no such function: pg_stat_statements_reset", "%", USE_RESET},
     {"near \"BY\"%", "CREATE%TABLE%PARTITION%", USE_ALTER},

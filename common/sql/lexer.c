@@ -239,6 +239,19 @@ static bool looks_like_ref(struct sql_token *t, const char *end)
 	return t->table_start != NULL;
 }
 
+bool sql_token_open_quoted_ref(const struct sql_token *t, struct sql_token *ref)
+{
+	if (t->kind != SQL_TOKEN_QUOTED || find_closed(t->start, t->end) == NULL)
+		return false;
+	*ref = (struct sql_token){.kind = SQL_TOKEN_REF, .start = t->start + 1, .end = t->end - 1};
+	return looks_like_ref(ref, ref->end) && ref->table_start < ref->end;
+}
+
+bool sql_token_is_quoted_ref(const struct sql_token *t)
+{
+	return sql_token_open_quoted_ref(t, &(struct sql_token){0});
+}
+
 /* A parameter of digits with an @ behind it is no SQL: somebody meant a reference. */
 static enum db_err lex_variable(struct sql_token *t, const char *end, struct errmsg *em)
 {

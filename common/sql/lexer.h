@@ -113,6 +113,9 @@ bool sql_token_is_operator(const struct sql_token *t, const char *operators);
 bool sql_token_may_hide_keyword(const struct sql_token *t);
 bool sql_token_is_literal(const struct sql_token *t); /* a number, a string or a blob */
 bool sql_token_is_name(const struct sql_token *t);    /* SQL_TOKEN_WORD or SQL_TOKEN_QUOTED */
+/* Whether it is "host:port@table", in any quotes. The second sets *ref to the text between the quotes. */
+bool sql_token_is_quoted_ref(const struct sql_token *t);
+bool sql_token_open_quoted_ref(const struct sql_token *t, struct sql_token *ref);
 /* These two ignore quotes and case, as SQL does when it compares names. */
 bool sql_token_is_named(const struct sql_token *t, const char *name);
 bool sql_token_same_name(const struct sql_token *a, const struct sql_token *b);

@@ -34,6 +34,12 @@ void sql_put_name(struct buf *out, const char *before, const char *name)
 	sql_put_identifier(out, name, strlen(name));
 }
 
+void sql_put_span(struct buf *out, const char *before, struct sql_lexer span)
+{
+	if (span.p != span.end)
+		buf_printf(out, "%s %.*s ", before, (int)(span.end - span.p), span.p);
+}
+
 void sql_put_blob(struct buf *out, const void *bytes, size_t len, char prefix)
 {
 	buf_put(out, (char[]){prefix, '\''}, 2);

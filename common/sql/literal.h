@@ -9,6 +9,7 @@
 #include <sqlite3.h>
 
 #include "common/base/buf.h"
+#include "common/sql/lexer.h"
 
 #define SQL_READ_REAL "SELECT CAST(? AS REAL)"
 
@@ -16,6 +17,8 @@
 void sql_put_quoted(struct buf *out, const char *text, size_t len, char quote);
 void sql_put_identifier(struct buf *out, const char *name, size_t len);
 void sql_put_name(struct buf *out, const char *before, const char *name); /* plain SQL, then an identifier */
+/* Plain SQL, then the span between spaces. Nothing if the span is empty. */
+void sql_put_span(struct buf *out, const char *before, struct sql_lexer span);
 
 /* prefix is the letter before the hexadecimal digits: 'X' in the server's dumps, 'x' in the shell's output. */
 void sql_put_blob(struct buf *out, const void *bytes, size_t len, char prefix);

@@ -2,6 +2,7 @@
 #include "common/sql/statement_kind.h"
 
 #include "common/sql/lock_clause.h"
+#include "common/sql/table_refs.h"
 
 #include <strings.h>
 
@@ -116,7 +117,8 @@ struct statement_text statement_text_read(const char *sql, size_t len)
 {
 	struct sql_lexer l = {sql_skip_blank(sql, sql + len), sql + len};
 	struct statement_text text = {.kind = l.p < l.end ? sql_kind_of(l.p, l.end) : SQL_READ,
-				      .is_federated = sql_has_ref(l.p, l.end)};
+				      .is_federated = sql_has_ref(l.p, l.end),
+				      .has_quoted_ref = sql_has_quoted_ref(l.p, l.end)};
 	struct lock_clauses clauses;
 
 	text.locks = sql_find_lock_clauses(&clauses, l.p, l.end);

@@ -83,6 +83,7 @@ struct statement_text {
 	enum begin_kind begin; /* of SQL_BEGIN */
 	bool is_exclusive;     /* BEGIN EXCLUSIVE, which counts as BEGIN_IMMEDIATE */
 	bool is_federated;     /* it names a host:port@table */
+	bool has_quoted_ref;   /* or a "host:port@table", which may be local (table_refs.h) */
 	bool locks, no_wait;   /* it has FOR UPDATE; with NOWAIT */
 };
 

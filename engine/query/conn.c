@@ -136,6 +136,7 @@ enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct
 		return errmsg_set(em, DB_NOMEM, "out of memory");
 	c->db = db;
 	c->pace.db = db;
+	c->randomness.tape = &c->random;
 	c->options = *options;
 	if (c->options.statement_cache_max == 0)
 		c->options.statement_cache_max = STATEMENT_CACHE_MAX_DEFAULT;
@@ -166,7 +167,7 @@ enum db_err query_conn_create(struct query_conn **out, sqlite3 *db, const struct
 	if (rc == SQLITE_OK)
 		rc = counters_init(&c->counters, db);
 	if (rc == SQLITE_OK)
-		rc = random_tape_install(db, &c->random);
+		rc = random_tape_install(db, &c->randomness);
 	for (i = 0; i < CONN_CONTROL_COUNT && rc == SQLITE_OK; i++)
 		rc = sql_open_cached(db, &c->control[i], control_sql[i]).rc;
 	if (rc == SQLITE_OK)

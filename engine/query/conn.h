@@ -56,6 +56,8 @@ struct query_conn {
 	struct generated_ids ids;
 	struct reserved_rowids rowids;
 	struct random_tape *random; /* of the running statement; NULL: it has none */
+	struct randomness randomness;
+	struct remote_reads *remote; /* the attached rows of other clusters; NULL: none */
 	struct statement_cache *cache;
 	struct query_value *row; /* the current one of executor.c */
 	size_t row_capacity;

@@ -122,14 +122,6 @@ enum query_outcome query_read(struct query_conn *c, const struct query_request *
 			      const struct query_read_limits *limits, const struct query_sink *sink,
 			      uint64_t started_us, struct buf *out, struct query_error *error);
 
-/* Temporary tables with rows of other nodes (federation/fill_copies.h). A write makes them inside its savepoint, so
- * that a failure takes them back, and drops them when it has run. */
-struct query_copies {
-	const char *make, *drop; /* the node's own SQL; ?1 in it is rows */
-	const void *rows;        /* an answer in typed rows, for grizzly_rows() */
-	size_t rows_len;
-};
-
 /* The writer's shared transaction. Begin, any number of query_write(), then commit or roll back. */
 enum db_err query_batch_begin(struct query_conn *c, struct errmsg *em);
 enum db_err query_batch_commit(struct query_conn *c, struct errmsg *em); /* on error it has been rolled back */

@@ -7,6 +7,7 @@
 #include "engine/query/ddl/built_index.h"
 #include "engine/query/feed/capture.h"
 #include "engine/query/partition_rules/group_priv.h"
+#include "engine/query/remote_reads.h"
 #include "engine/query/result_list.h"
 #include "engine/query/run.h"
 
@@ -98,13 +99,24 @@ static bool undo(struct query_conn *c)
 	return false;
 }
 
+static enum query_outcome run_with_remote_rows(struct run *r, struct remote_reads *remote)
+{
+	enum query_outcome outcome;
+
+	if (remote->ops->attach(remote, r->c, REMOTE_USE_REQUEST, r->error) != QUERY_OK)
+		return QUERY_FAILED;
+	outcome = run_request(r);
+	remote->ops->detach(remote, r->c);
+	return outcome;
+}
+
 static enum query_code run_guarded(struct run *r, uint64_t deadline_ms)
 {
 	enum query_outcome outcome;
 
 	guard_arm(&r->c->guard, 0, deadline_ms, r->request->cancelled);
 	pace_begin(&r->c->pace, r->c->write_pace, r->request);
-	outcome = run_request(r);
+	outcome = r->request->remote == NULL ? run_request(r) : run_with_remote_rows(r, r->request->remote);
 	pace_relax(&r->c->pace);
 	guard_disarm(&r->c->guard);
 	if (outcome == QUERY_ABANDONED)
@@ -112,33 +124,10 @@ static enum query_code run_guarded(struct run *r, uint64_t deadline_ms)
 	return outcome == QUERY_ANSWERED ? QUERY_OK : r->error->code;
 }
 
-/* Makes or drops the request's copies. */
-static enum query_code run_copies_sql(struct run *r, const char *sql)
+static enum query_code begin_request(struct run *r)
 {
-	enum query_code code = QUERY_OK;
-
-	while (code == QUERY_OK && *sql != '\0') {
-		struct sql_cursor q = conn_open_cursor(r->c, "%s", sql);
-
-		sql += strlen(q.stmt != NULL ? sqlite3_sql(q.stmt) : sql);
-		if (sqlite3_bind_parameter_count(q.stmt) > 0)
-			sql_bind_blob(&q, r->request->copies->rows, r->request->copies->rows_len);
-		sql_next(&q);
-		code = conn_close_cursor(r->c, &q, r->error);
-	}
-	return code;
-}
-
-static enum query_code begin_request(struct run *r, uint64_t deadline_ms)
-{
-	enum query_code code;
 	int rc;
 
-	guard_arm(&r->c->guard, 0, deadline_ms, r->request->cancelled); /* there may be many rows to copy */
-	code = r->request->copies != NULL ? run_copies_sql(r, r->request->copies->make) : QUERY_OK;
-	guard_disarm(&r->c->guard);
-	if (code != QUERY_OK)
-		return code;
 	authorizer_enter(&r->c->authorizer, AUTHORIZER_TRUSTED);
 	rc = counters_begin_request(&r->c->counters);
 	if (!counter_values_are_zero(&r->request->counters))
@@ -188,15 +177,13 @@ static enum query_code run_and_check(struct run *r, uint64_t deadline_ms)
 	enum query_code code = group_begin_write(r->c, r->request->claim, false, r->error);
 
 	if (code == QUERY_OK)
-		code = begin_request(r, deadline_ms);
+		code = begin_request(r);
 	if (code == QUERY_OK)
 		code = built_index_finish(r->c, r->error);
 	if (code == QUERY_OK)
 		code = r->unenforced ? run_unenforced(r, deadline_ms) : run_guarded(r, deadline_ms);
 	if (code == QUERY_OK)
 		code = scope_check_deferred(r->c, r->error);
-	if (code == QUERY_OK && r->request->copies != NULL)
-		code = run_copies_sql(r, r->request->copies->drop);
 	if (code == QUERY_OK)
 		code = scope_drop_temporary(r->c, r->error);
 	if (code == QUERY_OK)

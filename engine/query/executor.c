@@ -7,6 +7,7 @@
 #include "common/base/thread.h"
 #include "engine/query/ddl/rebuild_drop.h"
 #include "engine/query/partition_rules/group_priv.h"
+#include "engine/query/remote_reads.h"
 #include "engine/query/step.h"
 
 /* ---- errors */
@@ -261,6 +262,7 @@ enum execution_end executor_run(struct statement_run *r)
 	struct query_conn *c = r->on->conn;
 	const int64_t total_before = counters_total(&c->counters);
 	const uint64_t began_cpu_us = r->on->cpu_us != NULL ? thread_cpu_us() : 0;
+	const size_t first_param = r->binder->taken;
 	enum execution_end end;
 	int rc;
 
@@ -269,7 +271,7 @@ enum execution_end executor_run(struct statement_run *r)
 		return executor_fail(r, rc);
 	if (binder_bind(r->binder, c, r->statement, r->error) != QUERY_OK)
 		return failed(r);
-	end = run_bound(r);
+	end = c->remote == NULL ? run_bound(r) : c->remote->ops->run(c->remote, r, first_param, run_bound);
 	r->counters.total_changes = counters_total(&c->counters) - total_before;
 	if (r->on->cpu_us != NULL)
 		*r->on->cpu_us += thread_cpu_us() - began_cpu_us;

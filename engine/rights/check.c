@@ -15,6 +15,7 @@
 #include "engine/rights/needs.h"
 
 #define PRAGMA_PREFIX "pragma_"
+#define REMOTE_TABLES "tables of other clusters"
 #define OWN_PREFIX    "grizzly_" /* of the functions and modules that the node's own SQL uses */
 
 /* Of the modules of SQLite that engine/query/authorizer.c allows: full-text tables and R*Trees. */
@@ -152,6 +153,8 @@ static bool allows_table(struct rights_check *c, const struct need *need, const 
 {
 	const bool may_read = need->right == RIGHT_SELECT || need->right == RIGHT_UPDATE;
 
+	if (sql_token_is_quoted_ref(&need->name) && type_of(c, name) == TYPE_MISSING)
+		return refuse(c, REMOTE_TABLES, "", "");
 	if (may_read && is_any(name, "vector_top_k") && is_module(c, name))
 		return allows_vector_search(c, need);
 	if (need->right == RIGHT_SELECT &&
@@ -225,7 +228,7 @@ static bool allows(void *arg, const struct need *need)
 	case NEED_STATEMENT:
 		return refuse(c, "a statement that begins with ", name, "");
 	case NEED_REMOTE:
-		return refuse(c, "tables of other clusters", "", "");
+		return refuse(c, REMOTE_TABLES, "", "");
 	case NEED_UNKNOWN:
 		break;
 	}

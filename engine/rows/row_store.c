@@ -8,7 +8,7 @@
 #include "common/base/array.h"
 #include "common/file/spill.h"
 
-#define CHUNK_FIRST ((size_t)16 << 10)
+#define CHUNK_FIRST ((size_t)512) /* A transaction may keep thousands of stores with one row. */
 #define CHUNK_MAX   ((size_t)1 << 20)
 #define CHUNK_SPILL ((size_t)16 << 20)
 
@@ -133,7 +133,7 @@ static enum db_err add_chunk(struct row_store *s, size_t size, struct errmsg *em
 {
 	struct row_budget *b = s->budget;
 	struct chunk *c;
-	size_t want = s->count < 6 ? CHUNK_FIRST << s->count : CHUNK_MAX;
+	size_t want = s->count < 11 ? CHUNK_FIRST << s->count : CHUNK_MAX;
 	enum db_err err;
 
 	if (!ARRAY_RESERVE(s->chunks, s->room, s->count + 1))

@@ -220,10 +220,10 @@ static void refuse_lone_statement(struct stream_run *run, const struct query_sta
 static bool admit_to_transaction(struct stream_run *run, const struct query_statement *statement,
 				 const struct statement_text *text)
 {
-	if (text->is_federated)
+	if (text->is_federated && run->at.state.txn == TXN_GROUP)
 		run_fail_step(run, "SQLITE_ERROR",
-			      "tables of other clusters cannot be used in an open transaction: send the statement by "
-			      "itself, or the whole transaction as one batch");
+			      "tables of other clusters cannot be used in an open transaction of a group: send the "
+			      "statement by itself, or the whole transaction as one batch");
 	else if (sql_runs_alone(text->kind))
 		refuse_lone_statement(run, statement);
 	else

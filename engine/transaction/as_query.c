@@ -14,6 +14,7 @@
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 #include "engine/query/functions/sql_functions.h"
+#include "engine/query/local_tables.h"
 #include "engine/transaction/row_locks.h"
 
 #define PRAGMAS_MAX (SWITCH_COUNT + 1)
@@ -71,42 +72,87 @@ static bool fits_query(const struct stream_run *run, const struct pipeline_step 
 	       !as_query_needs_counters(run, s->sql, s->sql + s->sql_len);
 }
 
-/* The statements between the BEGIN at run->at and its COMMIT, if all would run after successes, and if one of them
- * names a table of another cluster or a group lets them run together; else 0. */
-static size_t transaction_size(struct stream_run *run, bool *is_federated)
-{
-	const bool *switched = run->at.state.conn.switched;
-	bool fits = run->at.state.is_in_group && !run->splits_transactions && memchr(switched, 1, SWITCH_COUNT) == NULL;
-	struct pipeline *p = run->pipeline;
-	size_t i;
+/* The statements between a BEGIN and its COMMIT. */
+struct batch_facts {
+	size_t size; /* 0: not all of them would run after successes */
+	bool is_federated;
+	bool fits_group;
+	bool writes_remote, has_quoted_ref, has_local, has_ddl, makes_temporary;
+};
 
-	*is_federated = false;
-	for (i = run->at.step + 1; i < p->step_count && p->steps[i].kind == run_current(run)->kind; i++) {
+/* After DDL, only running the batch shows whether a quoted name is local. */
+static void note_tables(struct batch_facts *b, struct query_conn *c, const struct pipeline_step *step)
+{
+	const struct query_statement *s = &step->statement;
+	struct table_refs refs = {.has_local = true};
+
+	if (s->sql != NULL && (step->text.is_federated || (step->text.has_quoted_ref && !b->has_ddl)))
+		refs = local_tables_find_refs(c, s);
+	b->is_federated |= refs.has_remote;
+	b->writes_remote |= refs.writes_remote;
+	b->has_quoted_ref |= step->text.has_quoted_ref;
+	b->has_local |= refs.has_local;
+	if (s->sql != NULL && sql_may_change_schema(step->text.kind)) {
+		b->has_ddl = true;
+		b->makes_temporary |=
+		    sqlite3_stricmp(sql_outline_head(s->sql, s->sql + s->sql_len).schema, "temp") == 0;
+	}
+}
+
+static bool has_switched(const struct stream_run *run)
+{
+	return memchr(run->at.state.conn.switched, 1, SWITCH_COUNT) != NULL;
+}
+
+/* The BEGIN is at run->at. */
+static struct batch_facts examine_batch(struct stream_run *run, struct query_conn *c)
+{
+	struct batch_facts b = {.fits_group =
+				    run->at.state.is_in_group && !run->splits_transactions && !has_switched(run)};
+	struct pipeline *p = run->pipeline;
+
+	for (size_t i = run->at.step + 1; i < p->step_count && p->steps[i].kind == run_current(run)->kind; i++) {
 		p->steps[i - 1].outcome = STEP_OK;
 		if (!pipeline_step_is_due(p, i, false))
-			return 0;
-		if (sql_is_control(p->steps[i].text.kind))
-			return p->steps[i].text.kind == SQL_COMMIT && (*is_federated || fits) ? i - run->at.step - 1
-											      : 0;
-		*is_federated = *is_federated || p->steps[i].text.is_federated;
-		fits = fits && fits_query(run, &p->steps[i]);
+			break;
+		if (sql_is_control(p->steps[i].text.kind)) {
+			b.size = p->steps[i].text.kind == SQL_COMMIT ? i - run->at.step - 1 : 0;
+			break;
+		}
+		note_tables(&b, c, &p->steps[i]);
+		b.fits_group = b.fits_group && fits_query(run, &p->steps[i]);
 	}
-	return 0;
+	return b;
 }
 
-bool as_query_takes_transaction(struct stream_run *run)
+/* /query knows neither the stream's PRAGMAs nor its temporary tables, which may also hide a quoted name. */
+static bool takes_transaction(struct stream_run *run, struct query_conn *c, bool has_temporaries)
 {
-	return run_current(run)->kind != STEP_SEQUENCE && transaction_size(run, &(bool){false}) > 0;
+	struct batch_facts b;
+
+	if (run_current(run)->kind == STEP_SEQUENCE || (b = examine_batch(run, c)).size == 0)
+		return false;
+	if (!b.is_federated || run->at.state.is_in_group)
+		return b.is_federated || b.fits_group;
+	if (has_temporaries && b.has_quoted_ref && !c->scope.temporary)
+		return false;
+	return b.writes_remote || !b.has_local || !(has_temporaries || b.makes_temporary || has_switched(run));
 }
 
-bool as_query_is_needed(struct stream_run *run, const struct statement_text *text, bool has_temporaries)
+bool as_query_takes_transaction(struct stream_run *run, struct query_conn *c)
+{
+	return takes_transaction(run, c, false);
+}
+
+bool as_query_is_needed(struct stream_run *run, struct query_conn *c, const struct statement_text *text,
+			bool has_temporaries)
 {
 	const struct pipeline_step *step = run_current(run);
 
 	assert(run->at.state.txn == TXN_NONE);
 	if (text->kind == SQL_BEGIN)
-		return as_query_takes_transaction(run);
-	return (text->is_federated || sql_runs_alone(text->kind) || (text->kind == SQL_INDEX && !has_temporaries)) &&
+		return takes_transaction(run, c, has_temporaries);
+	return (sql_runs_alone(text->kind) || (text->kind == SQL_INDEX && !has_temporaries)) &&
 	       (step->kind == STEP_SEQUENCE || is_one_statement(&step->statement));
 }
 
@@ -210,7 +256,7 @@ static bool list_statements(struct as_query *q, struct query_request *draft, str
 			return false;
 		text = statement_text_read(s->sql, s->sql_len);
 		q->may_write = q->may_write || sql_may_write(text.kind);
-		if (text.is_federated)
+		if (text.is_federated || text.has_quoted_ref)
 			draft->counters = q->run->at.state.conn.counters;
 	}
 	return true;
@@ -346,11 +392,14 @@ static void put_probe(struct as_query *q, struct query_conn *c, const struct que
 	buf_fini(&list);
 }
 
-static void begin_transaction(struct as_query *q)
+static void begin_transaction(struct as_query *q, struct query_conn *c)
 {
+	const struct batch_facts batch = examine_batch(q->run, c);
+
 	assert(q->run->has_begun && q->run->begun.step == q->run->at.step); /* fail() returns there. */
 	q->is_transaction = true;
-	q->results.expected = transaction_size(q->run, &q->is_federated);
+	q->results.expected = batch.size;
+	q->is_federated = batch.is_federated;
 	if (run_current(q->run)->text.begin == BEGIN_READONLY)
 		q->role = AUTH_READ;
 	run_pass_without_rows(q->run);
@@ -367,7 +416,7 @@ void as_query_begin(struct as_query *q, struct stream_run *run, struct query_con
 	if (step->kind == STEP_DESCRIBE)
 		put_probe(q, c, &statement);
 	else if (step->kind != STEP_SEQUENCE && step->text.kind == SQL_BEGIN && run->at.state.txn == TXN_NONE)
-		begin_transaction(q);
+		begin_transaction(q, c);
 }
 
 static bool is_about_row_locks(const struct query_error *error)
@@ -375,12 +424,15 @@ static bool is_about_row_locks(const struct query_error *error)
 	return error->reason == QUERY_REASON_ROW_LOCKED || error->reason == QUERY_REASON_DEADLOCK;
 }
 
-static const char *code_of(const struct stream_run *run, const struct query_error *error)
+const char *as_query_code_of(const struct stream_run *run, const struct query_error *error)
 {
 	if (is_about_row_locks(error) || (error->code == QUERY_CONFLICT && run->at.state.txn == TXN_GROUP))
 		return "SQLITE_BUSY";
 	if (error->code == QUERY_SQL_ERROR && message_is(error->message, MESSAGE_DATATYPE_MISMATCH))
 		return "SQLITE_MISMATCH";
+	/* Drivers would take REMOTE_ERROR for the loss of the transaction, which goes on. */
+	if (error->code == QUERY_REMOTE_ERROR && run->at.state.txn != TXN_NONE && run->at.state.txn != TXN_GROUP)
+		return "SQLITE_ERROR";
 	return error->code == QUERY_REMOTE_ERROR ? "REMOTE_ERROR" : execution_code_of(error->code);
 }
 
@@ -421,7 +473,7 @@ static bool has_failed_while_writing(struct as_query *q, const struct query_erro
 static void fail(struct as_query *q, const struct query_error *error)
 {
 	struct stream_run *run = q->run;
-	const char *code = code_of(run, error);
+	const char *code = as_query_code_of(run, error);
 
 	run->error = *error;
 	if (error->outcome_unknown && run->options.activity != NULL) /* for CANCEL QUERY */

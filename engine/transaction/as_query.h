@@ -1,6 +1,6 @@
 /*
- * as_query.h - steps of a pipeline that are run as a request to /query: statements with tables of other clusters, a
- * whole BEGIN … COMMIT that has one, VACUUM, statements about replicas, and indexes, which are built in slices there.
+ * as_query.h - steps of a pipeline that are run as a request to /query: some statements with tables of other clusters,
+ * a whole BEGIN … COMMIT that has one, VACUUM, statements about replicas, and indexes, which are built in slices there.
  * In a group of partitions most statements outside a transaction run so, and any BEGIN … COMMIT that can.
  *
  * It makes the request, and decides what an error does to the stream. step_results.h takes the response.
@@ -21,14 +21,16 @@ struct as_query {
 	struct buf probe; /* the SQL that runs for a STEP_DESCRIBE */
 };
 
-/* Whether the statement at run->at, outside any transaction, begins such steps. */
-bool as_query_is_needed(struct stream_run *run, const struct statement_text *text, bool has_temporaries);
+/* Whether the statement at run->at, outside any transaction, begins such steps. remote_steps.h decides for a single
+ * statement with remote tables. c has the local tables. */
+bool as_query_is_needed(struct stream_run *run, struct query_conn *c, const struct statement_text *text,
+			bool has_temporaries);
 
 /* ---- in a group of partitions */
 
 /* Whether the BEGIN at run->at does. If one of its statements fails, the run returns to the BEGIN with
  * splits_transactions set, because /query reports no results of the statements before. */
-bool as_query_takes_transaction(struct stream_run *run);
+bool as_query_takes_transaction(struct stream_run *run, struct query_conn *c);
 
 /* Extends the error of a statement that was undone entirely, if SQLite might have kept some of its rows. */
 void as_query_explain_or_fail(const char *sql, size_t len, struct query_error *error);
@@ -57,6 +59,9 @@ void as_query_begin(struct as_query *q, struct stream_run *run, struct query_con
 /* Makes the request, which the caller frees. It has no role yet. */
 enum query_code as_query_request(struct as_query *q, struct query_request **out, uint64_t timeout_ms,
 				 const struct query_request_limits *limits, struct query_error *error);
+
+/* libSQL's code for a statement that has failed with an error of /query. NULL: the whole request fails. */
+const char *as_query_code_of(const struct stream_run *run, const struct query_error *error);
 
 /* Sets run->next, and frees what q has. Without an error, the statements that have no result yet get an empty one. */
 void as_query_end(struct as_query *q, const struct query_error *error);

@@ -242,7 +242,7 @@ static enum execution_end run_with_claims(struct statement_run *r, struct execut
 	enum execution_end end, check;
 	bool goes_on;
 
-	claim_finder_begin_statement(x->finder, c, x->statement, r->statement, may_go_slow);
+	claim_finder_begin_statement(x->finder, c, r->text, r->statement, may_go_slow);
 	if ((end = check_after_finder(r)) == EXECUTION_DONE && writes)
 		end = executor_run(r);
 	goes_on = (end == EXECUTION_DONE || end == EXECUTION_FAILED) && conn_in_transaction(c);
@@ -332,7 +332,7 @@ static enum execution_end prepare_and_use(struct statement_run *r, struct execut
 	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
 	if (!guard_spend(&c->guard, OPS_OF_A_STATEMENT + x->statement->sql_len / SQL_BYTES_OF_AN_OP))
 		return executor_fail(r, SQLITE_INTERRUPT);
-	rc = script_walk_begin(&walk, c->cache, x->statement->sql, x->statement->sql_len);
+	rc = script_walk_begin(&walk, c->cache, r->text->sql, r->text->sql_len);
 	if (rc != SQLITE_OK)
 		return executor_fail(r, rc);
 	rc = script_walk_next(&walk, &r->statement);
@@ -344,7 +344,7 @@ static enum execution_end prepare_and_use(struct statement_run *r, struct execut
 		end = executor_refuse(r, "SQL_MANY_STATEMENTS", EXECUTION_MANY_STATEMENTS);
 	else
 		end = use(r, x);
-	if (end == EXECUTION_FAILED)
+	if (end == EXECUTION_FAILED && x->remote == NULL)
 		x->error->position = walk.error_position;
 	script_walk_end(&walk);
 	return end;
@@ -352,9 +352,9 @@ static enum execution_end prepare_and_use(struct statement_run *r, struct execut
 
 static enum execution_end with_statement(const struct executor *on, struct execution *x, statement_use *use)
 {
+	const struct query_statement *text = x->remote != NULL ? x->remote->request.statements : x->statement;
 	struct binder binder;
-	struct attempt attempt = {.run = {.on = on, .text = x->statement, .binder = &binder, .error = x->error},
-				  .x = x};
+	struct attempt attempt = {.run = {.on = on, .text = text, .binder = &binder, .error = x->error}, .x = x};
 	enum execution_end end;
 
 	attempt.run.encoder = (struct result_encoder){begin_result, x->wants_rows ? put_row : NULL};
@@ -420,6 +420,33 @@ static enum execution_end lock_rows(const struct executor *on, struct execution 
 	return end;
 }
 
+/* ---- remote rows */
+
+static enum execution_end attach_remote(const struct executor *on, struct execution *x, enum remote_use use)
+{
+	if (x->remote == NULL || x->remote->ops->attach(x->remote, on->conn, use, x->error) == QUERY_OK)
+		return EXECUTION_DONE;
+	if (on->conn->guard.stop == GUARD_OVER_BUDGET)
+		return EXECUTION_OVER_BUDGET;
+	x->code = execution_code_of(x->error->code);
+	return x->code != NULL ? EXECUTION_FAILED : EXECUTION_FATAL;
+}
+
+static void detach_remote(struct query_conn *c)
+{
+	if (c->remote != NULL)
+		c->remote->ops->detach(c->remote, c);
+}
+
+static enum remote_use remote_use_of(const struct executor *on, const struct execution *x)
+{
+	if (x->calls.is_replayed)
+		return REMOTE_USE_REPLAY;
+	return on->sink != NULL ? REMOTE_USE_STREAM : REMOTE_USE_RUN;
+}
+
+/* ---- the whole execution */
+
 enum execution_end execution_run(const struct executor *on, struct execution *x)
 {
 	const struct answer_mark mark = x->answer != NULL ? step_answer_mark(x->answer) : (struct answer_mark){0};
@@ -429,10 +456,11 @@ enum execution_end execution_run(const struct executor *on, struct execution *x)
 
 	assert(c->random == NULL); /* Executions do not nest. */
 	assert(x->is_logged == (x->random != NULL));
+	assert(x->locks == NULL || x->remote == NULL);
 	c->random = x->random;
 	c->rowids.leaves_gap = x->leaves_key_gap;
 	store_stop_clock(x->time_us);
-	end = x->locks != NULL ? lock_rows(on, x) : EXECUTION_DONE;
+	end = x->locks != NULL ? lock_rows(on, x) : attach_remote(on, x, remote_use_of(on, x));
 	for (bool runs = end == EXECUTION_DONE; runs; runs = end == EXECUTION_FAILED && runs_again(on)) {
 		if (x->answer != NULL)
 			step_answer_take_back(x->answer, mark);
@@ -445,6 +473,7 @@ enum execution_end execution_run(const struct executor *on, struct execution *x)
 		end = with_statement(on, x, run_prepared);
 	}
 	call_tape_use(NULL, NULL);
+	detach_remote(c);
 	store_stop_clock(0);
 	c->random = NULL;
 	c->rowids.leaves_gap = false;
@@ -501,8 +530,9 @@ enum execution_end execution_describe(const struct executor *on, struct executio
 	x->statement = &plain;
 	if (text.failed)
 		query_error_set(x->error, QUERY_INTERNAL, "out of memory");
-	else
+	else if ((end = attach_remote(on, x, REMOTE_USE_RUN)) == EXECUTION_DONE)
 		end = with_statement(on, x, describe_prepared);
+	detach_remote(on->conn);
 	x->statement = given;
 	buf_fini(&text);
 	return end;

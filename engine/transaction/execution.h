@@ -10,6 +10,7 @@
 #include "engine/locks/locked_rows.h"
 #include "engine/query/call_tape.h"
 #include "engine/query/executor.h"
+#include "engine/query/remote_reads.h"
 #include "engine/transaction/replay_value.h"
 
 #define EXECUTION_NO_STATEMENT    "the SQL text holds no statement"
@@ -27,6 +28,7 @@ struct statement_locks {
 struct execution {
 	/* Given. */
 	const struct query_statement *statement;
+	struct remote_reads *remote; /* the rows of its remote tables; NULL: it has none */
 	bool wants_rows;
 	struct step_answer *answer; /* gets the result; NULL: nobody does */
 	size_t step;                /* whose result it is */

@@ -71,7 +71,8 @@ static bool log_statement(struct segment *g, const struct execution *x, enum sql
 
 static bool wants_proof(const struct segment *g, const struct execution *x, enum sql_kind kind)
 {
-	return g->is_slow && x->finder != NULL && x->locks == NULL && (kind == SQL_READ || kind == SQL_WITH);
+	return g->is_slow && x->finder != NULL && x->locks == NULL && x->remote == NULL &&
+	       (kind == SQL_READ || kind == SQL_WITH);
 }
 
 /* Reading the CPU time is a system call, so a worker measures only a sample of its statements, which are all short.

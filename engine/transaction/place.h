@@ -19,6 +19,7 @@ enum place {
 	PLACE_QUERY,        /* as a request to /query (as_query.h) */
 	PLACE_GROUP,        /* in a group of partitions, where partition/transaction/stream.h decides */
 	PLACE_CLAIMS,       /* nowhere yet: a parallel transaction waits for claims, or needs a newer snapshot */
+	PLACE_FETCH,        /* nowhere yet: another thread fetches the statement's remote rows (remote_steps.h) */
 	PLACE_DONE,         /* nowhere: the pipeline has run */
 	PLACE_FAILED,       /* nowhere: the request fails, and the stream is closed */
 };

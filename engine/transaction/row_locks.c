@@ -60,7 +60,7 @@ bool row_locks_admit(struct stream_run *run, const struct statement_text *text)
 		query_error_set_role(&error, "FOR UPDATE", AUTH_WRITE, run->options.role);
 		run_fail_step_with(run, "SQLITE_AUTH", &error);
 	} else if (text->is_federated) {
-		run_fail_step(run, "SQLITE_ERROR", "FOR UPDATE cannot be used with tables of other clusters");
+		run_fail_step(run, "SQLITE_ERROR", ROW_LOCKS_ARE_LOCAL);
 	} else if ((cause = refusal_of(&run->at.state)) != NULL) {
 		run_fail_step(run, "SQLITE_ERROR", cause);
 	} else if (text->no_wait && run_current(run)->replay_value == NULL && (cause = obstacle_of(run)) != NULL) {

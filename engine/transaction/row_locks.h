@@ -4,6 +4,8 @@
 
 #include "engine/transaction/segment.h"
 
+#define ROW_LOCKS_ARE_LOCAL "FOR UPDATE cannot be used with tables of other clusters"
+
 /* Whether the current statement takes locks, which are advisory unless its text has a clause. */
 bool row_locks_are_wanted(const struct stream_run *run, const struct statement_text *text);
 

@@ -14,6 +14,7 @@
 #include "engine/transaction/logging.h"
 #include "engine/transaction/private.h"
 #include "engine/transaction/lock_replay.h"
+#include "engine/transaction/remote_steps.h"
 #include "engine/transaction/row_locks.h"
 #include "engine/transaction/temporaries.h"
 #include "engine/transaction/turn.h"
@@ -124,7 +125,7 @@ static bool moves_on(struct segment *g, const struct statement_text *text, bool 
 {
 	const struct stream_run *run = g->run;
 	const struct stream_state *state = &run->at.state;
-	bool has_temporaries = run->stream->temporaries.len > 0 || g->on.conn->scope.temporary;
+	bool has_temporaries = segment_has_temporaries(g);
 	const struct place_facts facts = {.here = g->place,
 					  .txn = state->txn,
 					  .begin = state->begin,
@@ -133,7 +134,7 @@ static bool moves_on(struct segment *g, const struct statement_text *text, bool 
 					  .kind = text->kind,
 					  .writes = writes && run->options.role >= AUTH_WRITE && !is_readonly(state),
 					  .is_for_query = state->txn == TXN_NONE &&
-							  as_query_is_needed(g->run, text, has_temporaries),
+							  as_query_is_needed(g->run, g->on.conn, text, has_temporaries),
 					  .write_follows = run->at.step < run->last_write,
 					  .end_follows = run->at.step < run->last_end};
 	enum place place = place_of(&facts);
@@ -302,6 +303,8 @@ static void conclude(struct segment *g, const struct execution *x, enum executio
 		end_segment(g, PLACE_CLAIMS);
 	else if (end == EXECUTION_FATAL && x->error->reason == QUERY_REASON_STALE_CATALOG && run_go_back(run, &run->at))
 		join_group(g);
+	else if (end == EXECUTION_FATAL && x->error->reason == QUERY_REASON_REMOTE_MISS && run_go_back(run, &run->at))
+		end_segment(g, PLACE_FETCH);
 	else if (end != EXECUTION_FAILED)
 		break_off(g, end);
 	else if (!run_fail_statement(run, x->code, x->error))
@@ -363,6 +366,7 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	struct random_tape random = {
 	    .may_reserve = true, .holds = &g->log->rowids, .must_reserve = run->options.url == URL_PARALLEL};
 	struct execution x = {.statement = statement,
+			      .remote = remote_step_reads(run),
 			      .wants_rows = has_result && !run_current(run)->omits_rows,
 			      .answer = has_result ? &run->answer : NULL,
 			      .step = run->at.step,
@@ -383,6 +387,8 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	assert(run->at.state.txn != TXN_PRIVATE || g->place == PLACE_PRIVATE || g->place == PLACE_BATCH);
 	x.random = x.is_logged ? &random : NULL;
 	x.time_us = x.is_logged ? clock_wall_us() : 0;
+	if (x.remote != NULL)
+		x.time_us = remote_reads_time(x.remote);
 	use_replay_value(run, &x);
 	x.hides_rowids = x.is_logged && run->at.state.begin == BEGIN_CONCURRENT && !g->log->end.has_schema_sql;
 	x.may_lock = x.is_logged && run->options.role >= AUTH_WRITE && !is_readonly(&run->at.state);
@@ -428,16 +434,41 @@ static void execute_with_locks(struct segment *g, const struct query_statement *
 static void describe(struct segment *g, const struct query_statement *statement)
 {
 	struct stream_run *run = g->run;
-	struct execution x = {
-	    .statement = statement, .answer = &run->answer, .step = run->at.step, .error = &run->error};
+	struct execution x = {.statement = statement,
+			      .remote = remote_step_reads(run),
+			      .answer = &run->answer,
+			      .step = run->at.step,
+			      .error = &run->error};
 
 	conclude(g, &x, execution_describe(&g->on, &x));
+}
+
+/* False: the statement's remote tables have ended the segment, or have failed the step. */
+static bool has_remote_rows(struct segment *g, const struct query_statement *statement,
+			    const struct statement_text *text)
+{
+	struct stream_run *run = g->run;
+	enum remote_step step;
+	const char *code;
+
+	if (run->stream->snapshot.is_held) /* Its schema decides whether a name is local. */
+		use_snapshot(g, text);
+	if ((step = remote_step_of(g, statement, text)) == REMOTE_STEP_RUNS)
+		return true;
+	if (step != REMOTE_STEP_FAILED)
+		end_segment(g, step == REMOTE_STEP_QUERY ? PLACE_QUERY : PLACE_FETCH);
+	else if ((code = as_query_code_of(run, &run->error)) != NULL)
+		run_fail_step_with(run, code, &run->error);
+	else
+		end_segment(g, PLACE_FAILED);
+	return false;
 }
 
 static void place_and_run(struct segment *g, struct query_statement statement, struct statement_text text)
 {
 	struct stream_run *run = g->run;
 	bool describes = run_current(run)->kind == STEP_DESCRIBE;
+	const bool may_be_remote = text.is_federated || text.has_quoted_ref;
 	const bool had_snapshot = run->stream->snapshot.is_held;
 
 	if (text.kind == SQL_BEGIN && text.begin >= BEGIN_CONCURRENT)
@@ -457,6 +488,8 @@ static void place_and_run(struct segment *g, struct query_statement statement, s
 		return;
 	}
 	if (!claimant_has_failed(&run->stream->claimant) && !row_locks_admit(run, &text))
+		return;
+	if (may_be_remote && remote_step_is_known_early(g, &text) && !has_remote_rows(g, &statement, &text))
 		return;
 	if (moves_on(g, &text, sql_surely_writes(text.kind) || row_locks_need_writer(run, &text)))
 		return;
@@ -484,6 +517,8 @@ static void place_and_run(struct segment *g, struct query_statement statement, s
 		return;
 	}
 	if (!g->has_entered && !enter(g))
+		return;
+	if (may_be_remote && !has_remote_rows(g, &statement, &text))
 		return;
 	if (!describes)
 		logging_note_tables(g, &statement, &text);

@@ -21,6 +21,11 @@ struct segment {
 	bool can_resume;     /* after that, the connection still has exactly the statements of the log */
 };
 
+static inline bool segment_has_temporaries(const struct segment *g)
+{
+	return g->run->stream->temporaries.len > 0 || g->on.conn->scope.temporary;
+}
+
 /* Runs steps until the segment is over, and sets run->next. */
 void segment_run(struct segment *g);
 

@@ -132,6 +132,7 @@ static void put_counters(struct stream_run *run, int64_t changes, bool hides_row
 {
 	const struct query_statement *s = &run_current(run)->statement;
 
+	hides_rowid |= run->at.state.txn == TXN_PRIVATE && run->at.state.conn.counters.rowid_is_hidden;
 	if (changes > 1 && run->at.state.is_in_group && run->options.omits_bulk_rowid != NULL)
 		hides_rowid |= run->options.omits_bulk_rowid(run, s);
 	if (run_current(run)->text.kind == SQL_ALTER && run->at.state.is_in_group && run->options.warn_of_alter != NULL)

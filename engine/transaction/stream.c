@@ -2,6 +2,7 @@
 #include "engine/transaction/stream.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -14,6 +15,7 @@
 #include "engine/transaction/commit_record.h"
 #include "engine/transaction/keyed_run.h"
 #include "engine/transaction/private.h"
+#include "engine/transaction/remote_steps.h"
 #include "engine/transaction/segment.h"
 #include "engine/transaction/temporaries.h"
 
@@ -22,6 +24,9 @@
 
 /* Times a reader's budget, because SQLite undoes the whole transaction when a write is interrupted. */
 #define PRIVATE_BUDGETS 5
+
+/* In a batch, each fetch undoes the transaction. With more remote statements it takes the write lock instead. */
+#define BATCH_FETCHES_MAX 16
 
 void stream_fini(struct stream *s)
 {
@@ -86,6 +91,10 @@ void stream_run_fini(struct stream_run *run)
 	buf_fini(&run->receipt);
 	buf_fini(&run->temporaries);
 	buf_fini(&run->sql);
+	remote_steps_close(run, NULL);
+	free(run->remotes);
+	run->remotes = NULL;
+	run->remote_capacity = 0;
 }
 
 void stream_run_repeat(struct stream_run *run)
@@ -128,6 +137,7 @@ void stream_run_go_on(struct stream_run *run)
 		run->temporaries = (struct buf){0};
 		run->has_saved = false;
 	}
+	remote_steps_close(run, &run->at);
 	run->start = run->at;
 }
 
@@ -322,7 +332,9 @@ void stream_run_private(struct stream_run *run, struct query_conn *reader, const
 	if (run->next == PLACE_LOCK) /* The writer begins the segment again. */
 		run->options.limits.deadline_ms += clock_coarse_ms() - began_ms;
 	if (run->next != PLACE_SLOW_PRIVATE) {
-		private_return_conn(run, p, run->next == PLACE_DONE && run->at.state.txn == TXN_PRIVATE);
+		const bool pauses = run->next == PLACE_DONE || run->next == PLACE_FETCH || run->next == PLACE_QUERY;
+
+		private_return_conn(run, p, pauses && run->at.state.txn == TXN_PRIVATE);
 		return;
 	}
 	/* If each request lost the connection in this way, the time would be quadratic. */
@@ -425,7 +437,8 @@ enum query_code stream_run_write(struct stream_run *run, struct query_conn *c, s
 		return error->code;
 	run_on_writer(&g);
 	if (run->next != PLACE_FAILED && run->at.state.txn == TXN_OPEN) { /* it did not end after all */
-		run->next = PLACE_LOCK;
+		if (run->next != PLACE_FETCH || run->remote_count > BATCH_FETCHES_MAX)
+			run->next = PLACE_LOCK;
 		segment_undo(&g);
 		run_go_back(run, run->has_begun ? &run->begun : &run->start);
 	}

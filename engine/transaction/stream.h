@@ -118,6 +118,10 @@ struct run_options {
 	bool (*omits_bulk_rowid)(struct stream_run *run, const struct query_statement *statement);
 	/* In a group, after an ALTER: it may set run->answer.warning. May be NULL. */
 	void (*warn_of_alter)(struct stream_run *run, const struct query_statement *statement);
+	/* Creates a statement's remote rows, without fetching them. If it returns NULL, run->error is set.
+	 * NULL: the role allows no remote tables. */
+	struct remote_reads *(*create_reads)(struct stream_run *run, const struct query_statement *statement,
+					     struct query_conn *c, struct remote_reads_options options);
 };
 
 /* How a transaction in a group runs again after a conflict; see stream_run_repeat(). */
@@ -133,9 +137,10 @@ struct stream_run {
 	struct run_options options;
 	struct step_answer answer;
 	enum place next;
-	struct query_error error; /* of PLACE_FAILED */
-	bool met_conflict;        /* in the last segment */
-	bool is_in_subrequest;    /* which counts the current statement itself */
+	struct query_error error;      /* of PLACE_FAILED */
+	struct remote_reads *fetching; /* of PLACE_FETCH, after which the run goes on in PLACE_READER */
+	bool met_conflict;             /* in the last segment */
+	bool is_in_subrequest;         /* which counts the current statement itself */
 
 	/* Private. */
 	struct buf receipt; /* of options.key; empty: none was found */
@@ -153,9 +158,11 @@ struct stream_run {
 	struct run_point pause; /* a segment in PLACE_BATCH that comes here ends */
 	struct buf temporaries; /* what the stream has after this segment, if has_saved */
 	bool has_saved;
-	bool splits_transactions; /* in a group, one has failed as a whole (as_query.h) */
-	enum repeat_mode repeat;  /* of the open transaction in a group */
-	struct buf sql;           /* the current statement of a STEP_SEQUENCE */
+	bool splits_transactions;   /* in a group, one has failed as a whole (as_query.h) */
+	enum repeat_mode repeat;    /* of the open transaction in a group */
+	struct buf sql;             /* the current statement of a STEP_SEQUENCE */
+	struct step_reads *remotes; /* remote_steps.h */
+	size_t remote_count, remote_capacity;
 };
 
 /* Borrows stream and pipeline until stream_run_fini(). */

@@ -54,12 +54,15 @@ struct txn_entry *txn_entry_create(const struct execution *x, size_t call_bytes,
 		e = malloc(sizeof(*e) + packed.len);
 	if (e != NULL) {
 		*e = (struct txn_entry){.shown = x->shown,
+					.remote = x->remote,
 					.packed_len = (uint32_t)packed.len,
 					.wants_rows = x->wants_rows,
 					.hides_rowids = x->hides_rowids};
 		memcpy(e->packed, packed.data, packed.len);
 		e->statement.sql = shares_sql ? earlier->statement.sql : (const char *)e->packed + sql_at;
 		e->statement.sql_len = s->sql_len;
+		if (e->remote != NULL)
+			e->remote->ops->hold(e->remote);
 	}
 	buf_fini(&packed);
 	return e;
@@ -67,14 +70,19 @@ struct txn_entry *txn_entry_create(const struct execution *x, size_t call_bytes,
 
 void txn_entry_free(struct txn_entry *e)
 {
-	if (e != NULL)
-		read_proof_free(e->proof);
+	if (e == NULL)
+		return;
+	if (e->remote != NULL)
+		e->remote->ops->release(e->remote);
+	read_proof_free(e->proof);
 	free(e);
 }
 
 size_t txn_entry_bytes(const struct txn_entry *e)
 {
-	return BLOCK_HEADER_BYTES + sizeof(*e) + e->packed_len + read_proof_bytes(e->proof);
+	const size_t remote_bytes = e->remote != NULL ? e->remote->bytes : 0;
+
+	return BLOCK_HEADER_BYTES + sizeof(*e) + e->packed_len + read_proof_bytes(e->proof) + remote_bytes;
 }
 
 /* ---- replays */
@@ -106,6 +114,7 @@ static enum execution_end run_again(const struct txn_entry *e, const struct exec
 	struct query_statement statement = e->statement;
 	struct random_tape random = {.is_replayed = true};
 	struct execution x = {.statement = &statement,
+			      .remote = e->remote,
 			      .wants_rows = e->wants_rows,
 			      .is_logged = true,
 			      .random = &random,

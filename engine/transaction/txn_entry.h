@@ -12,6 +12,7 @@ struct txn_entry {
 	struct txn_entry *next, *next_effect;
 	struct query_statement statement; /* without its parameters */
 	struct read_set *proof;           /* owned; may be NULL */
+	struct remote_reads *remote;      /* held; may be NULL */
 	uint64_t shown;
 	uint32_t packed_len;
 	bool wants_rows, hides_rowids;

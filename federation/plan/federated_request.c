@@ -25,14 +25,33 @@ static enum query_code scan_other_texts(struct federated_request *fr, struct que
 
 		if (fr->texts[i] != NULL)
 			continue;
-		if (federated_text_scan_any(&fr->texts[i], s->sql, s->sql_len, error) != QUERY_OK)
+		if (federated_text_scan_any(&fr->texts[i], s->sql, s->sql_len, NULL, error) != QUERY_OK)
 			return error->code;
 	}
 	return QUERY_OK;
 }
 
+/* Returns NULL if no table has a quoted name that may be remote. */
+static struct local_names *declare_names(struct local_names *names, const struct query_request *request)
+{
+	const struct query_statement *first = request->statements, *end = first + request->statement_count;
+	bool has_quoted = false;
+
+	for (const struct query_statement *s = first; names != NULL && s < end && !has_quoted; s++)
+		has_quoted = sql_has_quoted_ref(s->sql, s->sql + s->sql_len);
+	for (const struct query_statement *s = first; has_quoted && s < end; s++)
+		local_names_declare(names, s->sql, s->sql + s->sql_len);
+	return has_quoted ? names : NULL;
+}
+
 enum query_code federated_request_scan(struct federated_request **out, struct query_request *request,
 				       struct query_error *error)
+{
+	return federated_request_scan_with(out, request, NULL, error);
+}
+
+enum query_code federated_request_scan_with(struct federated_request **out, struct query_request *request,
+					    struct local_names *names, struct query_error *error)
 {
 	struct federated_request *fr = calloc(1, sizeof(*fr) + request->statement_count * sizeof(fr->texts[0]));
 	enum query_code code = QUERY_OK;
@@ -42,11 +61,13 @@ enum query_code federated_request_scan(struct federated_request **out, struct qu
 	if (fr == NULL)
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");
 	fr->request = request;
+	names = declare_names(names, request);
 	for (size_t i = 0; i < request->statement_count && code == QUERY_OK; i++) {
 		const struct query_statement *s = &request->statements[i];
 
 		if (federated_text_possible(s->sql, s->sql_len))
-			code = federated_text_scan(&fr->texts[i], s->sql, s->sql_len, error);
+			code = federated_text_scan_any(&fr->texts[i], s->sql, s->sql_len, names, error);
+		federated_text_drop_if_local(&fr->texts[i]);
 		if (code != QUERY_OK && request->statement_count > 1)
 			error->statement = (int)i;
 		found = found || fr->texts[i] != NULL;
@@ -58,6 +79,15 @@ enum query_code federated_request_scan(struct federated_request **out, struct qu
 	else
 		federated_request_free(fr);
 	return code;
+}
+
+bool federated_request_has_quoted(const struct federated_request *fr)
+{
+	for (size_t i = 0; i < fr->request->statement_count; i++)
+		for (size_t j = 0; fr->texts[i] != NULL && j < fr->texts[i]->ref_count; j++)
+			if (fr->texts[i]->refs[j].quoted.kind == SQL_TOKEN_QUOTED)
+				return true;
+	return false;
 }
 
 bool federated_request_possible(const struct query_request *request)

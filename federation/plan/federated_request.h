@@ -2,8 +2,8 @@
  * federated_request.h - a client's request that names tables of other nodes, and where it runs.
  *
  * Made by the gateway for each request whose SQL holds a host:port@table. Its plan says who takes it next:
- * gateway/forward/federate.c sends it whole to the one node that has its tables, run_here() and fill_here() run it on
- * this one. Pure. What may fail: a misplaced reference, a request that no plan is for, and memory.
+ * gateway/forward/federate.c sends it whole to the one node that has its tables, run_here.h and reads/reads.h run it
+ * on this one. Pure. What may fail: a misplaced reference, a request that no plan is for, and memory.
  */
 #ifndef GRIZZLY_FEDERATION_PLAN_FEDERATED_REQUEST_H
 #define GRIZZLY_FEDERATION_PLAN_FEDERATED_REQUEST_H
@@ -28,6 +28,11 @@ enum federated_plan {
 /* Looks through all texts of request. QUERY_OK with *out NULL: no reference anywhere. *out borrows request. */
 enum query_code federated_request_scan(struct federated_request **out, struct query_request *request,
 				       struct query_error *error);
+/* The same, and quoted names count unless `names` or the request itself make them local. */
+enum query_code federated_request_scan_with(struct federated_request **out, struct query_request *request,
+					    struct local_names *names, struct query_error *error);
+/* Whether a reference has the quoted spelling. */
+bool federated_request_has_quoted(const struct federated_request *fr);
 /* QUERY_OK, or SQL_ERROR: it is something that no plan is for. */
 enum query_code federated_request_plan(const struct federated_request *fr, enum federated_plan *plan,
 				       struct query_error *error);

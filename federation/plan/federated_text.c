@@ -93,7 +93,17 @@ static void read_suffix(struct federated_ref *ref, struct sql_lexer l, const cha
 	}
 }
 
-/* Reads the SQL_TOKEN_REF at which the walk stands; sql is the text's beginning. QUERY_OK: ref->table is to be freed.
+/* The host and the port have no quotes to be doubled, so the table's name keeps its offset. */
+static size_t unquote_table(char *out, const struct sql_token *quoted, const struct sql_token *inside)
+{
+	const size_t offset = (size_t)(inside->table_start - inside->start);
+	const size_t len = sql_unquote(out, quoted->start, quoted->end) - offset;
+
+	memmove(out, out + offset, len + 1);
+	return len;
+}
+
+/* Reads the reference at which the walk stands; sql is the text's beginning. QUERY_OK: ref->table is to be freed.
  * SQL_ERROR: it is malformed, or no such host or port can be. INTERNAL: out of memory. */
 static enum query_code federated_ref_create(struct federated_ref *ref, const struct table_walk *w, const char *sql,
 					    struct query_error *error)
@@ -108,12 +118,15 @@ static enum query_code federated_ref_create(struct federated_ref *ref, const str
 				      .end = (size_t)(t.end - sql),
 				      .is_operand = w->use == USE_IN,
 				      .written = w->use == USE_WRITE};
+	if (sql_token_open_quoted_ref(&w->token, &t))
+		ref->quoted = w->token;
 	if (put_host(ref->address, &t, error) != QUERY_OK || put_port(ref->address, &t, error) != QUERY_OK)
 		return error->code;
-	ref->table = malloc((size_t)(t.end - t.table_start) + 1);
+	ref->table = malloc(ref->end - ref->start + 1);
 	if (ref->table == NULL)
 		return query_error_set(error, QUERY_INTERNAL, "out of memory");
-	ref->table_len = sql_unquote(ref->table, t.table_start, t.end);
+	ref->table_len = ref->quoted.kind == SQL_TOKEN_QUOTED ? unquote_table(ref->table, &ref->quoted, &t)
+							      : sql_unquote(ref->table, t.table_start, t.end);
 	if (!ref->is_operand)
 		read_suffix(ref, l, sql);
 	return QUERY_OK;
@@ -121,11 +134,24 @@ static enum query_code federated_ref_create(struct federated_ref *ref, const str
 
 /* ---- written again */
 
+void federated_ref_put_alias(struct buf *out, const struct federated_ref *ref)
+{
+	if (ref->has_alias || ref->is_operand)
+		return;
+	buf_puts(out, " AS ");
+	if (ref->quoted.kind == SQL_TOKEN_QUOTED)
+		buf_put(out, ref->quoted.start, (size_t)(ref->quoted.end - ref->quoted.start));
+	else
+		sql_put_identifier(out, ref->table, ref->table_len);
+}
+
 void federated_ref_put_shipped(void *arg, struct buf *out, const struct federated_ref *ref)
 {
 	(void)arg;
 	buf_puts(out, "main.");
 	sql_put_identifier(out, ref->table, ref->table_len);
+	if (ref->quoted.kind == SQL_TOKEN_QUOTED && !ref->has_arguments)
+		federated_ref_put_alias(out, ref);
 }
 
 void federated_ref_put_local(void *arg, struct buf *out, const struct federated_ref *ref)
@@ -139,10 +165,7 @@ void federated_ref_put_local(void *arg, struct buf *out, const struct federated_
 	sql_put_identifier(out, (const char *)name.data, name.len);
 	out->failed = out->failed || name.failed;
 	buf_fini(&name);
-	if (ref->has_alias || ref->is_operand)
-		return;
-	buf_puts(out, " AS ");
-	sql_put_identifier(out, ref->table, ref->table_len);
+	federated_ref_put_alias(out, ref);
 }
 
 void federated_ref_name(char *out, size_t size, const struct federated_ref *ref)
@@ -162,6 +185,9 @@ struct scope {
 struct scan {
 	const char *sql;
 	struct table_walk walk;
+	struct local_names *names; /* NULL: quoted names are local */
+	size_t target;             /* the quoted reference that the present statement writes, plus 1 */
+	size_t qualifier_room;
 	struct query_error *error;
 	struct federated_text *f;
 	size_t ref_room, query_room, statement_room, scope_room;
@@ -231,11 +257,8 @@ static void take_name(struct scan *s)
 	const struct table_walk *w = &s->walk;
 	const struct sql_cte *cte = table_walk_cte(w);
 	struct scope *scope = &s->scopes[w->outer.len];
-	struct sql_lexer ahead = w->lexer;
 
-	/* These see their arguments alone. Others (full-text tables, pragma functions) read the database. */
-	if (w->use != USE_WRITE && sql_take_mark(&ahead, '(') &&
-	    (sql_token_is_named(&w->token, "json_each") || sql_token_is_named(&w->token, "json_tree")))
+	if (table_walk_is_at_pure_function(w))
 		return;
 	scope->outermost = cte != NULL ? MIN(scope->outermost, cte->depth) : 0;
 	s->statement->names_local |= cte == NULL;
@@ -303,7 +326,55 @@ static enum query_code take_ref(struct scan *s)
 	ref.statement = f->statement_count - 1;
 	f->refs[f->ref_count++] = ref;
 	s->statement->ref_count++;
+	if (ref.written && ref.quoted.kind == SQL_TOKEN_QUOTED)
+		s->target = f->ref_count;
 	return QUERY_OK;
+}
+
+/* ---- quoted names */
+
+/* Views and triggers may name a local table that does not exist yet. */
+static bool is_at_quoted_ref(struct scan *s)
+{
+	return s->names != NULL && s->statement->verb != FEDERATED_OTHER && s->stage < SPLIT_TRIGGER &&
+	       local_names_lack(s->names, &s->walk);
+}
+
+static bool is_in_returning(const struct table_walk *w)
+{
+	return (w->outer.len > 0 ? w->outer.data[0] : w->clause) == CLAUSE_RETURNING;
+}
+
+static bool is_at_qualifier(const struct scan *s)
+{
+	const struct table_walk *w = &s->walk;
+	struct sql_lexer ahead = w->lexer;
+
+	return s->target != 0 && is_in_returning(w) &&
+	       sql_token_same_name(&w->token, &s->f->refs[s->target - 1].quoted) && sql_take_mark(&ahead, '.');
+}
+
+static enum query_code take_qualifier(struct scan *s)
+{
+	struct federated_text *f = s->f;
+
+	if (!memory_charge(sizeof(*f->qualifiers)) ||
+	    !ARRAY_RESERVE(f->qualifiers, s->qualifier_room, f->qualifier_count + 1))
+		return out_of_memory(s);
+	f->qualifiers[f->qualifier_count++] = (struct federated_qualifier){
+	    (size_t)(s->walk.token.start - s->sql), (size_t)(s->walk.token.end - s->sql), s->target - 1};
+	return QUERY_OK;
+}
+
+/* A subquery in RETURNING that reads the written table again gets the same name as the qualifiers. */
+static enum query_code take_quoted_ref(struct scan *s)
+{
+	const enum query_code code = take_ref(s);
+
+	if (code == QUERY_OK && s->target != 0 && is_in_returning(&s->walk) &&
+	    sql_token_same_name(&s->walk.token, &s->f->refs[s->target - 1].quoted))
+		s->f->refs[s->f->ref_count - 1].quoted.kind = SQL_TOKEN_END;
+	return code;
 }
 
 /* ---- statements */
@@ -347,6 +418,7 @@ static void end_statement(struct scan *s)
 	st->end = (size_t)(s->walk.token.start - s->sql);
 	st->one_address = same_address(s->f, st->first_ref, st->ref_count);
 	s->statement = NULL;
+	s->target = 0;
 }
 
 /* depth is that before the present token. */
@@ -358,6 +430,10 @@ static enum query_code step(struct scan *s, size_t depth)
 		s->statement->verb = FEDERATED_WRITE;
 	if (w->token.kind == SQL_TOKEN_REF)
 		return take_ref(s);
+	if (is_at_quoted_ref(s))
+		return take_quoted_ref(s);
+	if (is_at_qualifier(s))
+		return take_qualifier(s);
 	if (sql_token_is_mark(&w->token, '(')) {
 		s->statement->optimizes |= sql_token_is_named(&w->before, "optimize");
 		return w->outer.failed ? out_of_memory(s) : open_scope(s, depth + 1);
@@ -402,9 +478,10 @@ static enum query_code refuse_locks(const struct scan *s)
 }
 
 enum query_code federated_text_scan_any(struct federated_text **out, const char *sql, size_t len,
-					struct query_error *error)
+					struct local_names *names, struct query_error *error)
 {
-	struct scan s = {.sql = sql, .walk.lexer = {sql, sql + len}, .error = error, .f = calloc(1, sizeof(**out))};
+	struct scan s = {
+	    .sql = sql, .walk.lexer = {sql, sql + len}, .names = names, .error = error, .f = calloc(1, sizeof(**out))};
 	enum query_code code = s.f != NULL ? scan_all(&s) : out_of_memory(&s);
 
 	if (code == QUERY_OK)
@@ -419,13 +496,18 @@ enum query_code federated_text_scan_any(struct federated_text **out, const char 
 
 enum query_code federated_text_scan(struct federated_text **out, const char *sql, size_t len, struct query_error *error)
 {
-	const enum query_code code = federated_text_scan_any(out, sql, len, error);
+	const enum query_code code = federated_text_scan_any(out, sql, len, NULL, error);
 
-	if (*out != NULL && (*out)->ref_count == 0) {
-		federated_text_free(*out);
-		*out = NULL;
-	}
+	federated_text_drop_if_local(out);
 	return code;
+}
+
+void federated_text_drop_if_local(struct federated_text **f)
+{
+	if (*f != NULL && (*f)->ref_count == 0) {
+		federated_text_free(*f);
+		*f = NULL;
+	}
 }
 
 void federated_text_free(struct federated_text *f)
@@ -439,22 +521,39 @@ void federated_text_free(struct federated_text *f)
 	free(f->refs);
 	free(f->queries);
 	free(f->statements);
+	free(f->qualifiers);
 	free(f);
 }
 
 /* ---- rewriting */
 
+/* Appends text without references. *next is the first qualifier that has not been passed. */
+static void put_between(struct buf *out, const struct federated_text *f, const char *sql, size_t at, size_t end,
+			size_t *next)
+{
+	for (; *next < f->qualifier_count && f->qualifiers[*next].end <= end; ++*next) {
+		const struct federated_qualifier *q = &f->qualifiers[*next];
+
+		if (q->start < at)
+			continue;
+		buf_put(out, sql + at, q->start - at);
+		sql_put_identifier(out, f->refs[q->ref].table, f->refs[q->ref].table_len);
+		at = q->end;
+	}
+	buf_put(out, sql + at, end - at);
+}
+
 void federated_text_rewrite(struct buf *out, const struct federated_text *f, const char *sql, size_t start, size_t end,
 			    federated_ref_put_fn put, void *arg)
 {
-	size_t at = start, i;
+	size_t at = start, qualifier = 0, i;
 
 	for (i = 0; i < f->ref_count; i++) {
 		const struct federated_ref *ref = &f->refs[i];
 
 		if (ref->start < start || ref->end > end)
 			continue;
-		buf_put(out, sql + at, ref->start - at);
+		put_between(out, f, sql, at, ref->start, &qualifier);
 		/* The replacement must not merge with its neighbours, as in FROM[::1]:80@t"alias". */
 		if (ref->start > at && isalpha((unsigned char)sql[ref->start - 1]))
 			buf_put_u8(out, ' ');
@@ -463,5 +562,5 @@ void federated_text_rewrite(struct buf *out, const struct federated_text *f, con
 		if (at < end && sql[at] == '"')
 			buf_put_u8(out, ' ');
 	}
-	buf_put(out, sql + at, end - at);
+	put_between(out, f, sql, at, end, &qualifier);
 }

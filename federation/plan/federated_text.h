@@ -15,7 +15,7 @@
 #include <string.h>
 
 #include "common/api/answer.h"
-#include "common/sql/table_walk.h"
+#include "common/sql/table_refs.h"
 
 #define FEDERATED_REFS_MAX 4096 /* of one text; more: SQL_ERROR */
 
@@ -28,6 +28,7 @@ struct federated_ref {
 	char address[FEDERATED_ADDRESS_MAX]; /* "host:port", lower case, an IPv6 address in its shortest form */
 	char *table;                         /* without quotes; never empty; owned */
 	size_t table_len;
+	struct sql_token quoted; /* the whole "host:port@table", which is its default alias; else SQL_TOKEN_END */
 	size_t statement;      /* which of federated_text.statements it stands in */
 	bool has_alias;        /* one follows: AS x or x */
 	bool has_bare_alias;   /* x without AS */
@@ -44,6 +45,8 @@ typedef void (*federated_ref_put_fn)(void *arg, struct buf *out, const struct fe
 void federated_ref_put_shipped(void *arg, struct buf *out, const struct federated_ref *ref);
 /* For a statement that runs here: "host:port@table", with AS "table" unless an alias follows. */
 void federated_ref_put_local(void *arg, struct buf *out, const struct federated_ref *ref);
+/* Appends that AS alone. */
+void federated_ref_put_alias(struct buf *out, const struct federated_ref *ref);
 /* "host:port@table" as a person wrote it, for messages; cut when too long. */
 void federated_ref_name(char *out, size_t size, const struct federated_ref *ref);
 
@@ -83,6 +86,11 @@ struct federated_text {
 	size_t query_count;
 	struct federated_statement *statements; /* blank ones are left out */
 	size_t statement_count;
+	/* RETURNING cannot use an alias, so "host:port@table".column needs the table's own name there. */
+	struct federated_qualifier {
+		size_t start, end, ref;
+	} *qualifiers;
+	size_t qualifier_count;
 };
 
 /* Whether the text is worth a scan. */
@@ -95,9 +103,11 @@ static inline bool federated_text_possible(const char *sql, size_t len)
  * where none may; *error says where. INTERNAL: out of memory. */
 enum query_code federated_text_scan(struct federated_text **out, const char *sql, size_t len,
 				    struct query_error *error);
-/* The same, but *out is NULL only if the text has no statement. */
+/* The same, but *out is NULL only if the text has no statement. Quoted names count too, unless names is NULL. The result
+ * borrows sql. */
 enum query_code federated_text_scan_any(struct federated_text **out, const char *sql, size_t len,
-					struct query_error *error);
+					struct local_names *names, struct query_error *error);
+void federated_text_drop_if_local(struct federated_text **f); /* frees it if it has no reference */
 void federated_text_free(struct federated_text *f); /* NULL is fine */
 
 /* Appends bytes start to end of the text, each reference within replaced by what put() writes for it. */

@@ -43,7 +43,7 @@ static bool is_plain_selection(const struct candidate *c)
 {
 	const struct select_form *f = &c->scope.f;
 
-	if ((c->s->place == PLACE_STATEMENT && !c->s->is_operand) || c->p->q->for_writer)
+	if (c->s->place == PLACE_STATEMENT && !c->s->is_operand)
 		return false;
 	if (c->reduces || !c->is_simple || f->table_count > 1 ||
 	    select_has_subquery(f, (struct token_range){1, f->count}))

@@ -38,7 +38,16 @@ struct remote_trial {
 	bool may_hash; /* with too many keys, a hash join is still better than SQLite's plan */
 };
 
+/* The effect of a scan whose rows are not here. Only the first mode uses the network; see reads/reads.h for the others. */
+enum remote_mode {
+	REMOTE_FETCHING,   /* a key is noted, and the pass goes on; other rows are waited for */
+	REMOTE_COLLECTING, /* likewise, but other rows are noted, and stop the pass */
+	REMOTE_STRICT,     /* keys and other rows are noted, and stop the pass */
+	REMOTE_REPLAYING,  /* the pass stops, and nothing is noted */
+};
+
 struct remote_query {
+	enum remote_mode mode;
 	struct remote_asker *asker;     /* borrowed */
 	struct remote_schemas *schemas; /* borrowed */
 	struct row_budget budget;
@@ -52,7 +61,8 @@ struct remote_query {
 	/* run_here.c, before each beginning: */
 	char encoding[12];   /* of this node's database: PRAGMA encoding */
 	unsigned beginnings; /* how often it has begun before */
-	bool for_writer;     /* all rows of the tables are fetched, for a statement that writes here */
+	bool keeps_rows;     /* all fetched rows stay, for statements that run elsewhere and may write */
+	bool expects_misses; /* those see other local rows than this thread does */
 	bool is_prepared;    /* an earlier run has left its tables, scans and statements: struct remote_prepared */
 	struct query_conn *local; /* has the local schema; NULL: the statements may see another one */
 	bool may_guess;           /* the result of the passes is the response, so a page can be checked */

@@ -370,7 +370,7 @@ static bool wants_column(const struct choice *c, size_t column)
 /* SQLite does not say whether it needs them. If it does after all, the statement restarts with number_rows. */
 static bool may_need_rowids(const struct remote_query *q)
 {
-	return q->traits.rowids || q->traits.outer_joins || q->number_rows || q->for_writer || q->group != NULL;
+	return q->traits.rowids || q->traits.outer_joins || q->number_rows || q->group != NULL;
 }
 
 static void add_columns(struct choice *c)

@@ -13,6 +13,9 @@
 #include "federation/scan/scan_shape.h"
 #include "federation/scan/table.h"
 
+/* If local rows keep changing, a scan might miss for ever. After so many misses it gets all rows of its table. */
+#define REMOTE_MISSES_MAX 8
+
 struct remote_scan {
 	struct remote_query *query;
 	struct remote_table *table;
@@ -22,6 +25,8 @@ struct remote_scan {
 	bool keyed; /* it has keys, if it stands in a loop: conditions with a value, but for lists */
 	uint64_t rows;     /* that one set of values is expected to find */
 	bool may_be_large; /* if its filters are not selective; and a lookup by keys could avoid that */
+
+	unsigned misses; /* in REMOTE_STRICT */
 
 	/* scan_study.c: */
 	bool chosen;  /* a prepared statement has it */
@@ -39,6 +44,12 @@ struct remote_scan {
 
 	int position[]; /* of each column of the table in the scan's rows, the rowid's last; -1: not asked for */
 };
+
+static inline void remote_scan_stop_at_miss(struct remote_scan *scan)
+{
+	scan->misses += scan->query->mode == REMOTE_STRICT;
+	scan->query->missed = scan->query->abort = true;
+}
 
 /* xBestIndex: makes SQLite's offer a remote_scan, whose id is idxNum. An SQLite result code. */
 int remote_choose(struct remote_table *table, sqlite3_index_info *info);

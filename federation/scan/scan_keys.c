@@ -113,7 +113,7 @@ static bool grow_slots(struct remote_keys *keys)
 	return true;
 }
 
-/* The key with these values, added when it is new. NULL: it failed. */
+/* The key with these values, added when it is new. NULL: it failed, or a replay has met a new one. */
 static struct remote_key *find_key(struct remote_scan *scan, const struct remote_argument *arguments,
 				   struct query_value *values)
 {
@@ -141,6 +141,10 @@ static struct remote_key *find_key(struct remote_scan *scan, const struct remote
 			row_store_drop_last(keys->values, row);
 			return key;
 		}
+	}
+	if (scan->query->mode == REMOTE_REPLAYING) {
+		row_store_drop_last(keys->values, row);
+		return NULL;
 	}
 	keys->all[keys->count] = (struct remote_key){.hash = hash, .values = row};
 	keys->slots[at] = (uint32_t)++keys->count;
@@ -173,6 +177,8 @@ static bool are_too_many(const struct remote_scan *scan)
 
 	if (schema->outer_count > 0)
 		return scan->keys->count > schema->keys_max || scan->keys->rounds >= ROUNDS_MAX;
+	if (scan->misses >= REMOTE_MISSES_MAX && scan->shape.conditions[0].op != SQLITE_INDEX_CONSTRAINT_MATCH)
+		return true;
 	if (!remote_scan_has_hashed(scan)) /* every key would have to look at every row */
 		return schema->in_group && scan->shape.conditions[0].op != SQLITE_INDEX_CONSTRAINT_MATCH &&
 		       (scan->keys->rounds >= RANGE_ROUNDS_MAX || repeats_rows(scan));
@@ -501,6 +507,23 @@ static bool is_pushable(const struct remote_scan *scan, const struct remote_argu
 	return true;
 }
 
+/* Leaves the keys as they are, because a later replay must find the same rows. */
+static enum remote_key_state look_up_again(struct remote_scan *scan, const struct remote_argument *arguments,
+					   struct query_value *room, const struct stored_row **first)
+{
+	const struct remote_key *key;
+
+	if (scan->whole.rows != NULL && remote_whole_has(scan, arguments))
+		return REMOTE_KEY_IN_WHOLE;
+	key = is_pushable(scan, arguments) ? find_key(scan, arguments, room) : NULL;
+	if (key == NULL || !key->known) {
+		remote_scan_stop_at_miss(scan);
+		return REMOTE_KEY_MISSED;
+	}
+	*first = key->first;
+	return REMOTE_KEY_KNOWN;
+}
+
 enum query_code remote_keys_look_up(struct remote_scan *scan, const struct remote_argument *arguments,
 				    struct query_value *room, enum remote_key_state *state,
 				    const struct stored_row **first)
@@ -512,6 +535,10 @@ enum query_code remote_keys_look_up(struct remote_scan *scan, const struct remot
 	*state = REMOTE_KEY_IN_WHOLE;
 	if (keys == NULL)
 		return q->error.code;
+	if (q->mode == REMOTE_REPLAYING) {
+		*state = look_up_again(scan, arguments, room, first);
+		return q->error.code;
+	}
 	if (scan->whole.rows != NULL && remote_result_has_ended(scan->whole.rows) && !keys->want_whole) {
 		if (remote_whole_has(scan, arguments))
 			return QUERY_OK;
@@ -544,7 +571,8 @@ enum query_code remote_keys_look_up(struct remote_scan *scan, const struct remot
 	*state = REMOTE_KEY_MISSED;
 	q->missed = true;
 	keys->is_postponed = is_ahead_in_page(scan);
-	q->abort = keys->want_whole || keys->is_postponed || fails_trial(scan) || may_fill_page(scan);
+	if (q->mode == REMOTE_STRICT || keys->want_whole || keys->is_postponed || fails_trial(scan) || may_fill_page(scan))
+		remote_scan_stop_at_miss(scan);
 	return QUERY_OK;
 }
 

@@ -18,6 +18,11 @@ struct remote_result {
 	bool keep;                         /* all rows are in the store, from the first */
 	bool taken;                        /* somebody has begun to read it */
 	const struct query_value *passing; /* the row that was read last, while rows go by; the reader's */
+
+	/* With query->keeps_rows, the request may be sent later, or again. */
+	struct buf statements;
+	bool is_partial; /* the store lacks the last rows, or all, and no request is under way */
+	bool is_missed;  /* a pass has needed those */
 };
 
 /* ---- life */
@@ -27,6 +32,7 @@ static void remote_result_free(struct remote_result *r)
 	remote_ask_free(r->ask);
 	row_store_free(r->store);
 	buf_fini(&r->arguments);
+	buf_fini(&r->statements);
 	free(r);
 }
 
@@ -78,6 +84,10 @@ enum query_code remote_result_next(struct remote_result *r, const struct query_v
 {
 	enum query_code code;
 
+	if (r->is_partial) {
+		r->is_missed |= r->scan->query->mode != REMOTE_REPLAYING;
+		remote_scan_stop_at_miss(r->scan);
+	}
 	r->passing = NULL;
 	code = pull(r, true, values);
 	if (r->store == NULL)
@@ -106,7 +116,7 @@ static int take_meanwhile(void *arg)
 
 bool remote_result_has_ended(const struct remote_result *r)
 {
-	return r->ask == NULL;
+	return r->ask == NULL && !r->is_partial;
 }
 
 struct row_store *remote_result_store(const struct remote_result *r)
@@ -132,13 +142,20 @@ static bool skips_all(const struct remote_shape *shape, const struct remote_argu
 	return true;
 }
 
+static enum query_code send_request(struct remote_result *r, struct partition_set owners, bool is_single)
+{
+	struct remote_table *table = r->scan->table;
+
+	return remote_table_ask(table, owners, table->statement.len > 0 ? &table->statement : &r->statements, is_single,
+				(struct remote_taker){take_meanwhile, r}, &r->ask);
+}
+
 struct remote_result *remote_result_start(struct remote_scan *scan, const struct remote_argument *arguments,
 					  uint64_t limit, bool keep)
 {
 	struct remote_result *r = calloc(1, sizeof(*r));
 	struct remote_table *table = scan->table;
 	struct partition_set owners = {0};
-	struct buf statements = {0};
 
 	if (r == NULL) {
 		remote_query_no_memory(scan->query);
@@ -150,16 +167,17 @@ struct remote_result *remote_result_start(struct remote_scan *scan, const struct
 		r->store = row_store_create(&scan->query->budget, scan->shape.column_count);
 	remote_arguments_put(&r->arguments, arguments, scan->shape.condition_count, limit);
 	if (table->statement.len == 0)
-		remote_sql_put_scan(&statements, &scan->shape, arguments, limit);
+		remote_sql_put_scan(&r->statements, &scan->shape, arguments, limit);
 	remote_table_add_owners(table, &scan->shape, arguments, &owners);
 	if (r->arguments.failed || (keep && r->store == NULL))
 		remote_query_no_memory(scan->query);
+	else if (scan->query->mode == REMOTE_FETCHING)
+		send_request(r, owners, !scan->in_loop || skips_all(&scan->shape, arguments));
 	else
-		remote_table_ask(table, owners, table->statement.len > 0 ? &table->statement : &statements,
-				 !scan->in_loop || skips_all(&scan->shape, arguments),
-				 (struct remote_taker){take_meanwhile, r}, &r->ask);
-	buf_fini(&statements);
-	if (r->ask == NULL) {
+		r->is_partial = true;
+	if (!scan->query->keeps_rows)
+		buf_fini(&r->statements);
+	if (r->ask == NULL && !r->is_partial) {
 		remote_result_free(r);
 		return NULL;
 	}
@@ -170,11 +188,12 @@ struct remote_result *remote_result_start(struct remote_scan *scan, const struct
 /* Whether its rows may be needed again. */
 static bool must_keep(const struct remote_scan *scan)
 {
-	return scan->query->has_keyed || scan->in_loop || scan->table->numbered || scan->table->schema->keeps_rows;
+	return scan->query->has_keyed || scan->query->keeps_rows || scan->in_loop || scan->table->numbered ||
+	       scan->table->schema->keeps_rows;
 }
 
-struct remote_result *remote_result_get(struct remote_scan *scan, const struct remote_argument *arguments,
-					uint64_t limit)
+static struct remote_result *get_result(struct remote_scan *scan, const struct remote_argument *arguments,
+					uint64_t limit, bool may_start)
 {
 	struct remote_result *r;
 	struct buf bytes = {0};
@@ -194,12 +213,86 @@ struct remote_result *remote_result_get(struct remote_scan *scan, const struct r
 		again = true; /* it went by; this time it is kept */
 	}
 	buf_fini(&bytes);
-	if (r == NULL)
+	if (r == NULL && may_start)
 		r = remote_result_start(scan, arguments, limit, again || must_keep(scan));
 	if (r != NULL)
 		r->taken = true;
 	return r;
 }
+
+/* SQLite checks the conditions again, except for MATCH and those beside a LIMIT. */
+static struct remote_result *get_all_rows(struct remote_scan *scan, const struct remote_argument *arguments,
+					  bool may_start)
+{
+	const struct remote_shape *shape = &scan->shape;
+	struct remote_argument *needed = calloc(shape->condition_count + 1, sizeof(*needed));
+	struct remote_result *r = NULL;
+
+	for (size_t i = 0; needed != NULL && i < shape->condition_count; i++) {
+		const bool is_checked = shape->conditions[i].op != SQLITE_INDEX_CONSTRAINT_MATCH && shape->limit < 0;
+
+		needed[i] = is_checked ? (struct remote_argument){.skip = true} : arguments[i];
+	}
+	if (needed != NULL)
+		r = get_result(scan, needed, UINT64_MAX, may_start);
+	else
+		remote_query_no_memory(scan->query);
+	free(needed);
+	return r;
+}
+
+struct remote_result *remote_result_get(struct remote_scan *scan, const struct remote_argument *arguments,
+					uint64_t limit)
+{
+	const bool may_start = scan->query->mode != REMOTE_REPLAYING, gives_up = scan->misses >= REMOTE_MISSES_MAX;
+	struct remote_result *r = get_result(scan, arguments, limit, may_start && !gives_up);
+
+	if (r == NULL && gives_up)
+		r = get_all_rows(scan, arguments, may_start);
+	if (r == NULL && !may_start)
+		remote_scan_stop_at_miss(scan);
+	return r;
+}
+
+/* ---- between the passes of statements that run elsewhere */
+
+/* A statement with a LIMIT may have left most of a large table unread. */
+static enum query_code cut_off(struct remote_result *r)
+{
+	if (r->ask != NULL && take_meanwhile(r) < 0)
+		return r->scan->query->error.code;
+	r->is_partial |= r->ask != NULL;
+	remote_ask_free(r->ask);
+	r->ask = NULL;
+	return QUERY_OK;
+}
+
+static enum query_code fetch_missed(struct remote_result *r)
+{
+	const struct query_value *values;
+	enum query_code code;
+
+	r->is_partial = r->is_missed = false;
+	row_store_free(r->store);
+	if ((code = begin_store(r)) == QUERY_OK)
+		code = send_request(r, (struct partition_set){0}, false);
+	while (code == QUERY_OK && r->ask != NULL)
+		code = pull(r, true, &values);
+	return code;
+}
+
+enum query_code remote_results_settle(struct remote_query *q)
+{
+	struct remote_result *r;
+
+	for (size_t i = 0; i < q->scan_count; i++)
+		TAILQ_FOREACH(r, &q->scans[i]->results, link)
+			if ((r->is_missed ? fetch_missed(r) : cut_off(r)) != QUERY_OK)
+				return q->error.code;
+	return QUERY_OK;
+}
+
+/* ---- before the first pass */
 
 static bool has_values(const struct remote_shape *shape)
 {

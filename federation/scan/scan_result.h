@@ -19,11 +19,13 @@ void remote_result_discard(struct remote_result *r); /* no cursor reads it */
 void remote_results_free(struct remote_scan *scan);
 
 /* The result of a scan with these values, that may be read from the start; asked for when there is none. NULL: it
- * failed. */
+ * failed, or a replay has missed it. */
 struct remote_result *remote_result_get(struct remote_scan *scan, const struct remote_argument *arguments,
 					uint64_t limit);
 /* Asks for what will be needed for certain, a few scans at once: those without values. */
 enum query_code remote_results_prefetch(struct remote_query *q);
+/* Before the thread leaves the query: fetches the results that were missed, and cuts off those that were left unread. */
+enum query_code remote_results_settle(struct remote_query *q);
 
 /* The next row that has not been read, NULL behind the last. Blocks. With a store it is there, too. */
 enum query_code remote_result_next(struct remote_result *r, const struct query_value **values);

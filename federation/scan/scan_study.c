@@ -43,7 +43,7 @@ static enum query_code study_statement(struct remote_query *q, struct query_conn
 	struct sql_cursor explain;
 	bool ok = true;
 
-	if (s->writes)
+	if (s->writes && !q->keeps_rows)
 		return query_error_set(error, QUERY_SQL_ERROR,
 				       "a request that reads tables of other nodes cannot have other statements that "
 				       "change this node's tables: send those as another request");
@@ -59,6 +59,22 @@ static enum query_code study_statement(struct remote_query *q, struct query_conn
 	sql_close(&explain); /* what is wrong with it the statement itself will say */
 	free(program.all);
 	return ok ? QUERY_OK : query_error_set(error, QUERY_INTERNAL, "out of memory");
+}
+
+bool remote_study_statement(struct remote_query *q, struct query_conn *c, const struct statement *s,
+			    const struct query_statement *text)
+{
+	const struct counter_values counters = counters_get(&c->counters);
+	const size_t uses = q->scan_uses;
+	struct query_error error;
+	bool has_scans;
+
+	if (s->control != CONTROL_NONE || s->is_pragma || s->alters != NULL)
+		return false;
+	has_scans = study_statement(q, c, s, text, &error) != QUERY_OK || q->scan_uses > uses;
+	counters_set(&c->counters, &counters); /* Explaining a write sets changes() to 0. */
+	q->scan_uses = uses;
+	return has_scans;
 }
 
 enum query_code remote_study(struct remote_query *q, struct query_conn *c, const struct query_request *request,

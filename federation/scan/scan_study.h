@@ -12,8 +12,11 @@
 #include "engine/query/run.h"
 
 /* Prepares the statements of request anew on c, and sets scan->chosen, in_loop, q->has_keyed and q->roots.
- * It skips a statement that cannot be prepared; the run reports that error. SQL_ERROR: a statement writes. */
+ * It skips a statement that cannot be prepared; the run reports that error. SQL_ERROR: a read writes. */
 enum query_code remote_study(struct remote_query *q, struct query_conn *c, const struct query_request *request,
 			     struct query_error *error);
+/* Adds the scans of one statement of that text. Returns whether it may have any. */
+bool remote_study_statement(struct remote_query *q, struct query_conn *c, const struct statement *s,
+			    const struct query_statement *text);
 
 #endif

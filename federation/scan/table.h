@@ -37,7 +37,6 @@ struct remote_table {
 	bool numbered;   /* fetched whole and numbered here: its rows have no rowid, and SQLite needs one */
 	bool cached;     /* its schema was not fetched for this query */
 	bool confirmed;  /* the other node has told in the course of this query that it is the present one */
-	bool registered; /* virtual_table.c: SQLite knows it */
 	enum remote_part part;
 	uint64_t form_hash, use_hash; /* of the part's SQL; and also of the whole statement with its values */
 	struct remote_guess guess;

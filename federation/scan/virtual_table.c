@@ -410,20 +410,13 @@ int remote_vtab_register(struct remote_query *q, sqlite3 *db)
 	int rc = SQLITE_OK;
 	size_t i;
 
-	for (i = 0; i < q->table_count && rc == SQLITE_OK; i++) {
+	for (i = 0; i < q->table_count && rc == SQLITE_OK; i++)
 		rc = sqlite3_create_module_v2(db, q->tables[i]->module, &remote_module, q->tables[i], NULL);
-		q->tables[i]->registered = rc == SQLITE_OK;
-	}
 	return rc;
 }
 
 void remote_vtab_unregister(struct remote_query *q, sqlite3 *db)
 {
-	size_t i;
-
-	for (i = 0; i < q->table_count; i++) {
-		if (q->tables[i]->registered)
-			sqlite3_create_module_v2(db, q->tables[i]->module, NULL, NULL, NULL);
-		q->tables[i]->registered = false;
-	}
+	for (size_t i = 0; i < q->table_count; i++)
+		sqlite3_create_module_v2(db, q->tables[i]->module, NULL, NULL, NULL);
 }

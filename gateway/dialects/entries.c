@@ -10,6 +10,7 @@
 #include "common/sql/outline.h"
 #include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
+#include "common/sql/table_refs.h"
 #include "engine/query/functions/sql_functions.h"
 
 #define BLANK_STAND_IN "SELECT 1 WHERE 0"
@@ -100,6 +101,7 @@ void entries_add(struct entries *e, const char *sql, size_t len, const struct bu
 	if (whole != NULL)
 		put_element(&e->text, sql, end, whole, NULL);
 	e->name_other_clusters = e->name_other_clusters || sql_has_ref(sql, end);
+	e->has_quoted_ref = e->has_quoted_ref || sql_has_quoted_ref(sql, end);
 	e->may_write = e->may_write || entry.kind == ENTRY_MAY_WRITE;
 	entry.text_to = e->text.len - 1;
 	entry.is_split = whole == NULL && entry.last_statement > entry.first_statement;

@@ -20,6 +20,7 @@ struct entries {
 	/* Some entry may depend on the connection's state or set it: BEGIN, a PRAGMA with a value, last_insert_rowid(). */
 	bool share_state;
 	bool name_other_clusters; /* some entry has a host:port@table */
+	bool has_quoted_ref;      /* or a "host:port@table", which may be local */
 	/* The rest is private. */
 	size_t statement_count;
 	struct buf text;  /* {"sql":…,"params":…} and a comma, for each element of "statements" */

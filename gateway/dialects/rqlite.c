@@ -75,7 +75,8 @@ static void go_on(struct rqlite *r, size_t size)
 	if (r->asks_lsn)
 		r->overtime_ms = r->t.elapsed_us / 1000;
 	/* When another cluster fails, /query does not tell which statement needed it. */
-	if (r->request.entries.name_other_clusters && !r->request.transaction && !is_all_or_nothing(r))
+	if ((r->request.entries.name_other_clusters || r->request.entries.has_quoted_ref) && !r->request.transaction &&
+	    !is_all_or_nothing(r))
 		size = 1;
 	r->first = r->next;
 	r->end = r->next + (size < left ? size : left);

@@ -132,7 +132,8 @@ bool forward_is_read(struct front_request *req)
 		return query_classify_briefly(req->worker->conn, req->query, &kind, &error) == QUERY_ANSWERED &&
 		       kind == QUERY_KIND_READ;
 	return req->kind == REQUEST_LONG_READ || req->kind == REQUEST_JOIN || req->kind == REQUEST_SHOW_REPLICAS ||
-	       req->kind == REQUEST_SHOW_FEED || req->kind == REQUEST_SHOW_SINKS || req->kind == REQUEST_WRITE_STATE;
+	       req->kind == REQUEST_SHOW_FEED || req->kind == REQUEST_SHOW_SINKS || req->kind == REQUEST_WRITE_STATE ||
+	       req->kind == REQUEST_QUOTED_READ;
 }
 
 /* Whether it may be sent anywhere again though it may have been executed. */

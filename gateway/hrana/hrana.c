@@ -270,6 +270,7 @@ static void begin_run(struct hrana *h)
 {
 	const struct cluster_config *config = frontend_get_options(h->req->worker->frontend)->config;
 	struct query_request *query = h->req->query;
+	const bool is_restricted = auth_grant_is_restricted(http_request_grant(h->req->http));
 	const struct run_options options = {.role = query->role,
 					    .activity = query->activity,
 					    .url = h->url,
@@ -281,6 +282,7 @@ static void begin_run(struct hrana *h)
 					    .signer = signer_of(h),
 					    .omits_bulk_rowid = bulk_insert_omits_rowid,
 					    .warn_of_alter = partition_by_warn_stream,
+					    .create_reads = is_restricted ? NULL : hrana_create_reads,
 					    .limits = {.ops_max = config->query.inline_ops,
 						       .deadline_ms = h->req->deadline_ms,
 						       .cancelled = query->cancelled,

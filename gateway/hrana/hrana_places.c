@@ -6,6 +6,7 @@
 #include "common/base/container.h"
 #include "common/base/log.h"
 #include "engine/transaction/turn.h"
+#include "federation/reads/reads.h"
 
 /* The statements of a transaction have each had a time limit, so their replay gets this multiple of their CPU time in
  * addition to that of its request. */
@@ -224,6 +225,51 @@ static void go_to_slow_reader(struct hrana *h)
 	free(t);
 }
 
+/* ---- other clusters */
+
+struct remote_reads *hrana_create_reads(struct stream_run *run, const struct query_statement *statement,
+					struct query_conn *c, struct remote_reads_options options)
+{
+	const struct front_request *req = CONTAINER_OF(run, struct hrana, run)->req;
+	struct query_statement only = *statement;
+	struct query_request request = {QUERY_REQUEST_DEFAULTS, .role = run->options.role, .statements = &only,
+					.statement_count = 1, .counters = run->at.state.conn.counters};
+
+	memcpy(request.trace_id, req->query->trace_id, sizeof(request.trace_id));
+	return remote_reads_of_statement(req->worker->frontend->federation, &request, c, options, &run->error);
+}
+
+/* The statement itself reports an error of the other cluster. */
+static void on_fetched(struct slow_fill *fill)
+{
+	struct trip *t = CONTAINER_OF(fill, struct trip, fill);
+	struct hrana *h = t->hrana;
+
+	log_set_request_id(h->req->query->trace_id);
+	h->run.next = PLACE_READER;
+	if (fill->error.code == QUERY_OK)
+		hrana_go_on(h);
+	else
+		hrana_fail_with(h, &fill->error);
+	free(t);
+}
+
+static void go_to_fetch(struct hrana *h)
+{
+	struct front_worker *w = h->req->worker;
+	struct trip *t = trip_create(h);
+
+	if (t == NULL)
+		return;
+	t->fill = (struct slow_fill){.reads = h->run.fetching,
+				     .request = h->req->query,
+				     .deadline_ms = h->req->deadline_ms,
+				     .worker = w->worker,
+				     .done = on_fetched};
+	if (!slow_step_submit(w, w->frontend->federated_pool, &t->fill))
+		on_fetched(&t->fill);
+}
+
 /* ---- the worker */
 
 static void end_segment(struct hrana *h)
@@ -260,6 +306,8 @@ void hrana_go_on(struct hrana *h)
 		go_to_slow_reader(h);
 	else if (run->next == PLACE_CLAIMS)
 		go_to_claims(h);
+	else if (run->next == PLACE_FETCH)
+		go_to_fetch(h);
 	else if (run->next == PLACE_QUERY)
 		hrana_ask_query(h);
 	else

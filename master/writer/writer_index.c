@@ -33,7 +33,7 @@ static bool looks_like(const struct query_request *request, const char *verb)
 	const struct query_statement *s = request->statements;
 	const char *end;
 
-	if (request->statement_count != 1 || s->param_count != 0 || request->copies != NULL ||
+	if (request->statement_count != 1 || s->param_count != 0 || request->remote != NULL ||
 	    request->role < AUTH_ADMIN)
 		return false;
 	end = s->sql + s->sql_len;

@@ -6,6 +6,7 @@
 
 #include "common/base/array.h"
 #include "common/sql/outline.h"
+#include "engine/query/local_tables.h"
 #include "engine/query/partition_rules/group.h"
 #include "engine/transaction/as_query.h"
 #include "engine/transaction/progress.h"
@@ -165,7 +166,7 @@ static bool begin(struct hrana *h, struct sql_lexer text)
 	if (h->stream->in_group != NULL)
 		return fail_statement(run, "SQLITE_ERROR", "cannot start a transaction within a transaction", "");
 	run->splits_transactions |= planner_with_counters(h) != NULL;
-	if (as_query_takes_transaction(run))
+	if (as_query_takes_transaction(run, h->req->worker->conn))
 		return ask_query(h);
 	if (!open_level(h, NULL))
 		return false;
@@ -353,6 +354,12 @@ static bool run_in_transaction(struct hrana *h, bool writes)
 	return call(h, writes || (reads_in_txn && t->cut == NULL) ? STREAM_EXECUTE : STREAM_READ);
 }
 
+static bool has_remote_table(const struct hrana *h, const struct query_statement *s, const struct statement_text *text)
+{
+	return text->is_federated ||
+	       (text->has_quoted_ref && local_tables_find_refs(h->req->worker->conn, s).has_remote);
+}
+
 bool hrana_run_in_group(struct hrana *h)
 {
 	struct stream_run *run = &h->run;
@@ -374,8 +381,8 @@ bool hrana_run_in_group(struct hrana *h)
 		return false;
 	if (!explains && !row_locks_admit(run, &text))
 		return true;
-	if (run->at.state.txn == TXN_NONE && (text.is_federated || sql_runs_alone(text.kind)) &&
-	    as_query_is_needed(run, &text, false))
+	if (run->at.state.txn == TXN_NONE && (sql_runs_alone(text.kind) || has_remote_table(h, &statement, &text)) &&
+	    is_one_statement(&statement))
 		return ask_query(h);
 	if (run_current(run)->kind == STEP_DESCRIBE && text.kind == SQL_BEGIN && text.begin >= BEGIN_CONCURRENT)
 		return try_on_worker(h, &(struct query_statement){.sql = "BEGIN", .sql_len = strlen("BEGIN")});

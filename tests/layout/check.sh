@@ -58,6 +58,8 @@ federation/pushdown            federation/schema federation/select federation/sc
 federation                     federation/pushdown
 federation                     common/sql common/api common/client engine/query engine/rows federation/plan
 federation                     federation/remote federation/schema federation/scan engine/query/functions engine/probe
+federation/reads               common/sql common/api common/store engine/query engine/probe federation/plan
+federation/reads               federation/scan federation
 partition/plan                 common/sql common/api common/partition engine/query engine/query/functions
 partition/plan                 engine/probe
 partition/read                 common/sql common/api common/partition engine/query federation/schema federation/scan
@@ -80,7 +82,7 @@ replica                        common/api common/wal common/store engine/query c
 gateway                        common/api common/store common/client common/http engine/query engine/query/diagnostics
 gateway                        engine/query/dump engine/rows engine/transaction common/wire federation/plan federation
 gateway                        common/feed master/replication master/writer replica
-gateway                        common/partition partition/plan replica/salvage federation/remote common/sql
+gateway                        common/partition partition/plan replica/salvage federation/remote common/sql federation/reads
 gateway                        engine/query/functions engine/claims engine/hrana engine/rights
 partition                      common/feed common/partition gateway
 partition/claims               common/partition engine/claims engine/query/functions engine/transaction gateway

@@ -12,6 +12,7 @@
 #include "engine/query/functions/functions.h"
 #include "engine/query/partition_rules/group_priv.h"
 #include "engine/query/functions/sql_functions.h"
+#include "engine/query/remote_reads.h"
 
 #define QUERIES_MAX           200
 #define SOURCE_STATEMENTS_MAX 32
@@ -339,9 +340,15 @@ static void leave_probe(struct claim_finder *f, const struct guard *before)
 static void probe_statement(struct claim_finder *f, bool has_failed)
 {
 	const struct query_statement *s = f->statement;
+	struct remote_reads *remote = f->source->remote;
 
-	if (f->has_schema)
-		find_statement_reads(f, &(struct probed_sql){{s->sql, s->sql + s->sql_len}, .has_failed = has_failed});
+	if (!f->has_schema)
+		return;
+	if (remote != NULL && remote->ops->lend(remote, f->probe) != SQLITE_OK)
+		claim_everything(f);
+	find_statement_reads(f, &(struct probed_sql){{s->sql, s->sql + s->sql_len}, .has_failed = has_failed});
+	if (remote != NULL)
+		remote->ops->take_back(remote, f->probe);
 }
 
 void claim_finder_begin_statement(struct claim_finder *f, struct query_conn *c, const struct query_statement *statement,

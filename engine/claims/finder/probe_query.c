@@ -5,6 +5,7 @@
 
 #include "common/base/array.h"
 #include "common/sql/form.h"
+#include "common/sql/literal.h"
 #include "common/sql/table_walk.h"
 #include "engine/probe/parameters.h"
 #include "engine/probe/probe_text.h"
@@ -18,16 +19,9 @@ static struct sql_lexer text_of(const struct buf *b)
 	return (struct sql_lexer){start, start + b->len};
 }
 
-/* Appends nothing for an empty span. */
-static void put_span(struct buf *out, const char *before, struct sql_lexer span)
-{
-	if (!clause_is_empty(span))
-		buf_printf(out, "%s %.*s ", before, (int)(span.end - span.p), span.p);
-}
-
 static void put_token(struct buf *out, const char *before, const struct sql_token *t)
 {
-	put_span(out, before, (struct sql_lexer){t->start, t->end});
+	sql_put_span(out, before, (struct sql_lexer){t->start, t->end});
 }
 
 static bool has_subquery(struct sql_lexer span)
@@ -82,14 +76,14 @@ static void put_assignment(struct buf *out, const struct sql_outline *o, const s
 
 	if (t != NULL && (columns & t->constrained) != 0 && __builtin_popcountll(columns) == 1) {
 		put_token(out, ",", &o->alias);
-		put_span(out, ".", assigned);
+		sql_put_span(out, ".", assigned);
 	}
 	if (__builtin_popcountll(columns) == 1 && (claim_table_columns_in(t, value) & ~columns) == 0 &&
 	    clause_is_empty(o->from) && !has_subquery(value) && !may_fail(t, columns, value))
 		return;
-	put_span(out, ", (", value);
+	sql_put_span(out, ", (", value);
 	if (__builtin_popcountll(columns) > 1) /* A row value is no result column. */
-		put_span(out, "IS", value);
+		sql_put_span(out, "IS", value);
 	buf_puts(out, ")");
 }
 
@@ -97,7 +91,7 @@ static void put_change(struct buf *out, const struct sql_outline *o, const struc
 {
 	struct sql_lexer assignments = o->source, returning = o->returning, assignment;
 
-	put_span(out, "", o->with);
+	sql_put_span(out, "", o->with);
 	buf_puts(out, "SELECT 1");
 	if (reads_whole_rows || t == NULL) {
 		put_token(out, ",", &o->alias);
@@ -106,12 +100,12 @@ static void put_change(struct buf *out, const struct sql_outline *o, const struc
 	while (o->verb == VERB_UPDATE && sql_take_item(&assignments, &assignment))
 		put_assignment(out, o, t, assignment);
 	if (!clause_is_empty(returning) && sql_take(&returning, "RETURNING"))
-		put_span(out, ",", returning);
+		sql_put_span(out, ",", returning);
 	put_token(out, " FROM main.", &o->name);
 	put_token(out, "AS", &o->alias);
-	put_span(out, ",", o->from);
-	put_span(out, "WHERE", o->where);
-	put_span(out, "", o->limit);
+	sql_put_span(out, ",", o->from);
+	sql_put_span(out, "WHERE", o->where);
+	sql_put_span(out, "", o->limit);
 }
 
 /* ---- INSERT */
@@ -147,8 +141,8 @@ static void put_insert(struct buf *out, const struct sql_outline *o, const struc
 	q->is_coarse |= clause_is_empty(o->source) && q->inserted_count > 0; /* DEFAULT VALUES */
 	if (clause_is_empty(o->source) || (q->inserted_count == 0 && !has_subquery(o->source)))
 		return;
-	put_span(out, "", o->with);
-	put_span(out, "SELECT * FROM (", o->source);
+	sql_put_span(out, "", o->with);
+	sql_put_span(out, "SELECT * FROM (", o->source);
 	buf_puts(out, ")");
 }
 
@@ -200,7 +194,7 @@ static void put_trigger_text(struct buf *out, struct probe_query *q, const struc
 	struct probe_text t = {0};
 
 	probe_text_make(&t, PROBE_TEXT_ROW, sql->text.p, (size_t)(sql->text.end - sql->text.p), NULL);
-	put_span(out, sql->is_condition ? "SELECT" : "", text_of(&t.text));
+	sql_put_span(out, sql->is_condition ? "SELECT" : "", text_of(&t.text));
 	q->row_parameters = calloc(t.slot_count + 1, sizeof(*q->row_parameters));
 	out->failed |= t.text.failed || q->row_parameters == NULL;
 	for (size_t i = 0; i < t.slot_count && !out->failed; i++) {
@@ -313,7 +307,7 @@ struct probe_query *probe_query_create(struct claim_finder *f, const struct prob
 		put_write(&select, f, sql, &outline);
 	} else if (sql_kind_of(sql->text.p, sql->text.end) != SQL_PRAGMA) {
 		q->is_select = q->shows_order = sql->row == NULL;
-		put_span(&select, "", text_of(&numbered));
+		sql_put_span(&select, "", text_of(&numbered));
 	}
 	q->is_coarse |= numbered.failed || select.failed || select.len > SELECT_BYTES_MAX;
 	if (!q->is_coarse && select.len > 0)

@@ -144,8 +144,8 @@ void find_statement_reads(struct claim_finder *f, const struct probed_sql *sql)
 	if (q->target != NULL)
 		claim_silent_triggers(f, q->target, sql->has_failed);
 	f->query = NULL;
-	/* A guard may have stopped the compilation. */
-	if (len > CACHED_SQL_BYTES_MAX ||
+	/* Remote tables last for one statement. A guard may have stopped the compilation. */
+	if (len > CACHED_SQL_BYTES_MAX || f->source->remote != NULL ||
 	    (q->is_coarse && (f->guard.stop != GUARD_GO || f->source->guard.stop != GUARD_GO)))
 		probe_query_free(q);
 	else

@@ -18,7 +18,7 @@ static void compute(struct random_tape *tape, uint8_t *out, size_t len)
 	}
 }
 
-void random_tape_draw(struct random_tape *tape, void *out, size_t len)
+static void draw_from(struct random_tape *tape, struct random_tape *source, void *out, size_t len)
 {
 	if (tape != NULL && tape->is_seeded) {
 		compute(tape, out, len);
@@ -29,7 +29,10 @@ void random_tape_draw(struct random_tape *tape, void *out, size_t len)
 		tape->read += len;
 		return;
 	}
-	sqlite3_randomness((int)len, out);
+	if (source != NULL)
+		random_tape_draw(source, out, len);
+	else
+		sqlite3_randomness((int)len, out);
 	if (tape == NULL)
 		return;
 	if (!tape->is_replayed && tape->read + len <= RANDOM_TAPE_BYTES_MAX)
@@ -38,9 +41,16 @@ void random_tape_draw(struct random_tape *tape, void *out, size_t len)
 	tape->ran_out = tape->read != tape->bytes.len;
 }
 
+void random_tape_draw(struct random_tape *tape, void *out, size_t len)
+{
+	draw_from(tape, NULL, out, len);
+}
+
 static void draw(sqlite3_context *context, void *out, size_t len)
 {
-	random_tape_draw(*(struct random_tape **)sqlite3_user_data(context), out, len);
+	const struct randomness *r = sqlite3_user_data(context);
+
+	draw_from(*r->tape, r->source, out, len);
 }
 
 static void random_integer(sqlite3_context *context, int argc, sqlite3_value **argv)
@@ -69,11 +79,10 @@ static void random_blob(sqlite3_context *context, int argc, sqlite3_value **argv
 	}
 }
 
-int random_tape_install(sqlite3 *db, struct random_tape **tape)
+int random_tape_install(sqlite3 *db, struct randomness *r)
 {
 	const int flags = SQLITE_UTF8 | SQLITE_INNOCUOUS;
-	int rc = sqlite3_create_function(db, "random", 0, flags, tape, random_integer, NULL, NULL);
+	int rc = sqlite3_create_function(db, "random", 0, flags, r, random_integer, NULL, NULL);
 
-	return rc == SQLITE_OK ? sqlite3_create_function(db, "randomblob", 1, flags, tape, random_blob, NULL, NULL)
-			       : rc;
+	return rc == SQLITE_OK ? sqlite3_create_function(db, "randomblob", 1, flags, r, random_blob, NULL, NULL) : rc;
 }

@@ -34,7 +34,12 @@ struct random_tape {
 
 void random_tape_draw(struct random_tape *tape, void *out, size_t len); /* tape may be NULL */
 
-/* *tape is looked at with each call, and may be NULL. An SQLite result code. */
-int random_tape_install(sqlite3 *db, struct random_tape **tape);
+/* Each call looks at both tapes, which may be NULL. */
+struct randomness {
+	struct random_tape **tape;
+	struct random_tape *source; /* gives the bytes that *tape does not have yet */
+};
+
+int random_tape_install(sqlite3 *db, struct randomness *randomness); /* an SQLite result code */
 
 #endif

@@ -280,7 +280,7 @@ def tables_of_other_clusters_work_outside_open_transactions(ctx):
     b.ok("DELETE FROM orders; " + ROWS % (8000, "orders"))
     assert len(s.cursor("SELECT * FROM " + at(b))) == 8002
     with fails("SQLITE_ERROR", "other clusters"):
-        s.run("BEGIN", copy)
+        s.run("BEGIN", "DELETE FROM " + at(b))
 
 
 @scenario(replicas=0, settings={"query": {"streams_max": 3, "result_rows_max": 5}})

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "common/json/json.h"
-#include "federation/fill_here.h"
+#include "federation/reads/key_query.h"
 #include "tests/unit/unit.h"
 
 static struct remote_column columns[] = {
@@ -214,39 +214,36 @@ static void test_numbers_are_compared_with_texts_here_only(void)
 	CU_ASSERT(!remote_condition_needs_value(&c));
 }
 
-static void test_parts_of_an_insert(void)
+static void test_key_queries(void)
 {
-	static const struct {
-		const char *sql;
-		const char *select; /* NULL: it needs more than its SELECT */
-	} cases[] = {
-	    {"INSERT INTO l SELECT * FROM h:1@t", "SELECT * FROM h:1@t"},
-	    {" replace into l(a, \"select\") with q AS (SELECT 1 FROM h:1@t) select * from q returning a",
-	     "with q AS (SELECT 1 FROM h:1@t) select * from q "},
-	    {"INSERT OR IGNORE INTO l AS x VALUES ((SELECT 1 FROM h:1@t ON CONFLICT)) ON CONFLICT(a) DO NOTHING",
-	     "VALUES ((SELECT 1 FROM h:1@t ON CONFLICT)) "},
-	    {"INSERT INTO l SELECT * FROM h:1@t ON CONFLICT DO UPDATE SET a = ?", NULL},
-	    {"INSERT INTO l SELECT 1 ON CONFLICT DO UPDATE SET a = (SELECT 1 FROM h:1@t)", NULL},
-	    {"WITH q AS (SELECT 1 FROM h:1@t) INSERT INTO l SELECT * FROM q", NULL},
-	    {"DELETE FROM l WHERE a IN (SELECT 1 FROM h:1@t)", NULL},
+	static const char *const cases[][2] = {
+	    {"SELECT a FROM r", "SELECT a FROM r"},
+	    {"REPLACE INTO l(a) SELECT a FROM r RETURNING a", " SELECT a FROM r "},
+	    {"INSERT INTO l VALUES ((SELECT 1 FROM r)) ON CONFLICT DO NOTHING", " VALUES ((SELECT 1 FROM r)) "},
+	    {"WITH p AS (SELECT 1) INSERT INTO l WITH q AS (SELECT 2) SELECT * FROM p, q",
+	     " WITH p AS (SELECT 1) SELECT * FROM ( WITH q AS (SELECT 2) SELECT * FROM p, q )"},
+	    {"CREATE TEMP TABLE c AS SELECT a FROM r", "  SELECT a FROM r "},
+	    {"DELETE FROM temp.l WHERE a IN r -- why", "SELECT 1 FROM temp. l AS l WHERE a IN r "},
+	    {"UPDATE OR ROLLBACK l AS x SET a = ?1, (b, c) = (r.b, 2) FROM r WHERE r.a = x.a",
+	     "SELECT 1, ( ?1 ) IS (NULL), ( (r.b, 2) ) IS (NULL,NULL) FROM  l AS x , r WHERE r.a = x.a "},
+	    {"DROP TABLE l", ""},
 	};
-	size_t i;
 
-	for (i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-		const char *sql = cases[i].sql, *expected = cases[i].select;
-		struct query_error error = {.statement = -1};
-		struct remote_fill_parts parts;
-		struct federated_text *f;
-		bool plain;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		struct sql_lexer got, expected = {cases[i][1], strchr(cases[i][1], '\0')};
+		struct buf out = {0};
+		struct sql_token t;
 
-		CU_ASSERT_EQUAL_FATAL(federated_text_scan(&f, sql, strlen(sql), &error), QUERY_OK);
-		plain = remote_fill_split(f, sql, &parts);
-		CU_ASSERT_EQUAL(plain, expected != NULL);
-		if (plain && expected != NULL) {
-			CU_ASSERT_EQUAL(parts.select_end - parts.select, strlen(expected));
-			CU_ASSERT_EQUAL(memcmp(sql + parts.select, expected, strlen(expected)), 0);
+		buf_puts(&out, " ");
+		remote_key_query_put(&out, cases[i][0], strlen(cases[i][0]));
+		got = (struct sql_lexer){(const char *)out.data, (const char *)out.data + out.len};
+		while (sql_token_next(&expected, &t)) {
+			const struct sql_token other = sql_token_take(&got);
+
+			CU_ASSERT(sql_token_same_name(&t, &other));
 		}
-		federated_text_free(f);
+		CU_ASSERT_FALSE(sql_token_next(&got, &t));
+		buf_fini(&out);
 	}
 }
 
@@ -256,7 +253,7 @@ int main(void)
 	    {"scans", test_scans},
 	    {"many keys in one request", test_many_keys_in_one_request},
 	    {"numbers are compared with texts here only", test_numbers_are_compared_with_texts_here_only},
-	    {"parts of an INSERT", test_parts_of_an_insert},
+	    {"key queries", test_key_queries},
 	    {NULL, NULL},
 	};
 

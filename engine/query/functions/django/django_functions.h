@@ -30,7 +30,7 @@ struct django_function {
 /* Each field may be NULL. The guard and the tape outlive the connection's use of them. */
 struct django_options {
 	struct guard *guard;
-	struct random_tape **tape; /* as for random_tape_install() */
+	struct random_tape **tape; /* as in struct randomness */
 	/* True: an extension will define this name. SQLite would prefer our function to one with any number of
 	 * arguments, so ours is left out. */
 	bool (*is_taken)(const void *arg, const char *name);
