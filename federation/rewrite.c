@@ -173,6 +173,7 @@ static void push_down(struct rewrite *w, const struct federated_statement *s, co
 	struct pushdown p = {.q = w->q,
 			     .named = w->named,
 			     .statement = statement,
+			     .describe_query = named_table_describe_query,
 			     .is_explained = s->verb == FEDERATED_PLAN,
 			     .may_guess = w->q->may_guess && w->is_only_text && w->text->statement_count == 1 &&
 					  (s->verb == FEDERATED_READ || s->verb == FEDERATED_PLAN),

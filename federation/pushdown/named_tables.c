@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <xxhash.h>
 
 struct named_table *named_tables_add(struct named_tables *all, const struct federated_ref *ref)
 {
@@ -60,6 +61,28 @@ enum query_code named_table_fetch(struct named_table *t, struct remote_query *q)
 	t->is_refused = remote_is_refusal(l.refused);
 	sqlite3_free(source);
 	return t->error.code;
+}
+
+struct remote_schema *named_table_describe_query(const struct named_table *t, struct remote_query *q,
+						 const char *source, struct query_error *failure)
+{
+	const uint64_t version = t->schema != NULL ? (uint64_t)t->schema->version : 0;
+	const uint64_t hash =
+	    XXH3_64bits_withSeed(source, strlen(source), version) ^ XXH3_64bits(t->module, strlen(t->module));
+	struct query_error error = {.statement = -1};
+	struct remote_lookup l = {q->asker, t->ref->address, t->name, NULL, &error, QUERY_OK};
+	struct remote_schema *shared = NULL, *copy = NULL;
+
+	if (remote_schemas_avoids(q->schemas, hash))
+		return NULL;
+	if (remote_schemas_get(q->schemas, &shared, &l, source, &(bool){false}) == QUERY_OK)
+		copy = remote_schema_copy(shared);
+	else if (!remote_is_refusal(l.refused))
+		*failure = error;
+	else if (t->schema != NULL)
+		remote_schemas_avoid(q->schemas, hash, REMOTE_AVOID_USE_MS);
+	remote_schema_release(shared);
+	return copy;
 }
 
 struct remote_table *named_table_register(const struct named_table *t, struct remote_query *q, const char *module,

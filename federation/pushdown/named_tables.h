@@ -29,6 +29,10 @@ void named_tables_free(struct named_tables *all);
 
 /* Sets t->schema, or returns the code of t->error. The remote cluster is asked at most once. */
 enum query_code named_table_fetch(struct named_table *t, struct remote_query *q);
+/* Asks the cluster of t to describe a SELECT in parentheses. The caller may change the result. NULL: that cluster
+ * refuses it, or *failure is set. */
+struct remote_schema *named_table_describe_query(const struct named_table *t, struct remote_query *q,
+						 const char *source, struct query_error *failure);
 /* Gives q a virtual table at the address of t, or finds the one of that name. It holds a reference to the schema.
  * NULL: *error says why. */
 struct remote_table *named_table_register(const struct named_table *t, struct remote_query *q, const char *module,

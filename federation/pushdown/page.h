@@ -1,4 +1,4 @@
-/* page.h - sends the WHERE, ORDER BY and LIMIT of a join with its first table, if that is remote. See select_page.h. */
+/* page.h - sends the WHERE, ORDER BY and LIMIT of a SELECT with its first table, if that is remote. See select_page.h. */
 #ifndef GRIZZLY_FEDERATION_PUSHDOWN_PAGE_H
 #define GRIZZLY_FEDERATION_PUSHDOWN_PAGE_H
 

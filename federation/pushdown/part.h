@@ -20,6 +20,9 @@ struct pushdown {
 	const struct numbered_text *statement;
 	bool is_explained; /* so its parameters need no values */
 	bool may_guess;    /* see select_page.h */
+	/* named_table_describe_query(), except in tests */
+	struct remote_schema *(*describe_query)(const struct named_table *t, struct remote_query *q, const char *source,
+						struct query_error *failure);
 
 	/* These begin as zero. */
 	struct query_error error;

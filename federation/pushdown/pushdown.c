@@ -162,6 +162,22 @@ static void visit_statement(struct pushdown *p, struct sql_lexer text)
 	}
 }
 
+/* An unterminated quote would turn the quoted text that is appended to it into SQL. It can only be the last token. */
+static bool has_open_quote(struct sql_lexer text)
+{
+	struct sql_token last = {0};
+	size_t closers = 0;
+
+	for (struct sql_token t; sql_token_next(&text, &t);)
+		last = t;
+	if (last.kind != SQL_TOKEN_QUOTED && last.kind != SQL_TOKEN_BLOB)
+		return false;
+	last.start += last.kind == SQL_TOKEN_BLOB;
+	for (const char *at = last.start + 1; at < last.end; at++)
+		closers += *at == *sql_closer(last.start, last.end);
+	return closers % 2 == 0;
+}
+
 static void read_ctes(struct pushdown *p, struct sql_lexer text)
 {
 	for (struct sql_token name; select_find_definition(&text, &name);) {
@@ -202,7 +218,8 @@ enum query_code pushdown_run(struct pushdown *p, struct buf *out)
 	p->hash = hash_statement(p->statement);
 	p->subtype_readers = effects_count_subtype_readers(text);
 	read_ctes(p, text);
-	visit_statement(p, text);
+	if (!has_open_quote(text))
+		visit_statement(p, text);
 	if (p->edit_count > 0)
 		qsort(p->edits, p->edit_count, sizeof(*p->edits), compare_edits);
 	for (size_t i = 0; i < p->edit_count; i++) {

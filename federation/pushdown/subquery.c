@@ -3,7 +3,6 @@
 
 #include <stdlib.h>
 #include <sys/param.h>
-#include <xxhash.h>
 
 #include "common/api/known_messages.h"
 #include "common/sql/literal.h"
@@ -38,12 +37,14 @@ static bool has_reducing_clause(struct sql_lexer text)
 	return false;
 }
 
-/* A function in the results may be an aggregate, or shorten a large value. filter.c sends most others. */
+/* SQLite merges only a subquery in FROM with the outer query. A function in the results may be an aggregate, or shorten a large value. filter.c sends most others. */
 static bool is_plain_selection(const struct candidate *c)
 {
 	const struct select_form *f = &c->scope.f;
 
 	if (c->s->place == PLACE_STATEMENT && !c->s->is_operand)
+		return false;
+	if (c->s->place != PLACE_TABLE && !c->s->is_operand && !range_is_empty(f->clauses[CLAUSE_WHERE]))
 		return false;
 	if (c->reduces || !c->is_simple || f->table_count > 1 ||
 	    select_has_subquery(f, (struct token_range){1, f->count}))
@@ -169,27 +170,6 @@ static bool has_plain_names(const struct remote_schema *schema)
 	return true;
 }
 
-static struct remote_schema *fetch_description(struct pushdown *p, const struct named_table *at, const char *source)
-{
-	const uint64_t version = at->schema != NULL ? (uint64_t)at->schema->version : 0;
-	const uint64_t hash =
-	    XXH3_64bits_withSeed(source, strlen(source), version) ^ XXH3_64bits(at->module, strlen(at->module));
-	struct query_error error = {.statement = -1};
-	struct remote_lookup l = {p->q->asker, at->ref->address, at->name, NULL, &error, QUERY_OK};
-	struct remote_schema *shared = NULL, *copy = NULL;
-
-	if (remote_schemas_avoids(p->q->schemas, hash))
-		return NULL;
-	if (remote_schemas_get(p->q->schemas, &shared, &l, source, &(bool){false}) == QUERY_OK)
-		copy = remote_schema_copy(shared);
-	else if (!remote_is_refusal(l.refused))
-		p->error = error;
-	else if (at->schema != NULL)
-		remote_schemas_avoid(p->q->schemas, hash, REMOTE_AVOID_USE_MS);
-	remote_schema_release(shared);
-	return copy;
-}
-
 static void describe_remotely(struct candidate *c)
 {
 	struct buf unbound = {0}, renamed = {0}, source = {0};
@@ -202,7 +182,8 @@ static void describe_remotely(struct candidate *c)
 		select_put_strict(&source, select_span_of(&renamed));
 		buf_printf(&source, ")%c", '\0');
 		if (!source.failed)
-			c->schema = fetch_description(c->p, c->s->sources.first, (const char *)source.data);
+			c->schema =
+			    c->p->describe_query(c->s->sources.first, c->p->q, (const char *)source.data, &c->p->error);
 	}
 	buf_fini(&unbound);
 	buf_fini(&renamed);

@@ -20,6 +20,7 @@
 #define KEYS_FEW         2000 /* up to so many are always asked for by key */
 #define KEYS_FEW_SLOW    100  /* the same when each request makes the other node read the whole table */
 #define KEYS_FEW_QUERY   500  /* the same of a subquery or view */
+#define WIDE_SHARE       20   /* a range is wide if it has more than one in so many rows */
 #define ROUNDS_MAX       8    /* of collecting: a recursive query finds its keys one level at a time */
 #define STRANGE_MAX      1000 /* keys that no collecting pass has seen */
 #define RANGE_ROUNDS_MAX 100  /* the same for ranges in a group, where a query must not run out of passes */
@@ -49,6 +50,7 @@ struct remote_keys {
 	struct row_store *rows;
 	struct row_store *values; /* a row for each key */
 	unsigned rounds;          /* how often keys were asked for */
+	uint64_t found;           /* keys that have rows */
 	uint64_t fetched;         /* rows, for all keys together */
 	uint64_t strange;         /* keys fetched one by one, because they differ from pass to pass */
 	bool want_whole;          /* the table is to be fetched instead */
@@ -151,12 +153,23 @@ static struct remote_key *find_key(struct remote_scan *scan, const struct remote
 	return &keys->all[keys->count - 1];
 }
 
-/* Whether the scan looks for overlapping ranges in a group, and has already fetched more rows than its table has. */
+/* Whether a local search of all rows for each key is faster than fetching that key's rows. A view's size is unknown. */
+static bool has_wide_ranges(const struct remote_scan *scan)
+{
+	const struct remote_schema *schema = scan->shape.schema;
+	const uint64_t rows_per_key = scan->keys->fetched / MAX(scan->keys->found, 1);
+
+	return schema->in_group || ((schema->rowid_name != NULL || schema->without_rowid) &&
+				    rows_per_key > atomic_load(&schema->rows) / WIDE_SHARE &&
+				    scan->keys->fetched > KEYS_FEW);
+}
+
+/* Whether the scan looks for overlapping ranges, and has already fetched more rows than its table has. */
 static bool repeats_rows(const struct remote_scan *scan)
 {
 	const struct remote_shape *shape = &scan->shape;
 
-	return shape->schema->in_group && scan->keys->fetched > atomic_load(&shape->schema->rows) &&
+	return scan->keys->fetched > atomic_load(&shape->schema->rows) && has_wide_ranges(scan) &&
 	       !remote_scan_has_hashed(scan) && shape->conditions[0].op != SQLITE_INDEX_CONSTRAINT_MATCH;
 }
 
@@ -180,8 +193,8 @@ static bool are_too_many(const struct remote_scan *scan)
 	if (scan->misses >= REMOTE_MISSES_MAX && scan->shape.conditions[0].op != SQLITE_INDEX_CONSTRAINT_MATCH)
 		return true;
 	if (!remote_scan_has_hashed(scan)) /* every key would have to look at every row */
-		return schema->in_group && scan->shape.conditions[0].op != SQLITE_INDEX_CONSTRAINT_MATCH &&
-		       (scan->keys->rounds >= RANGE_ROUNDS_MAX || repeats_rows(scan));
+		return scan->shape.conditions[0].op != SQLITE_INDEX_CONSTRAINT_MATCH &&
+		       ((schema->in_group && scan->keys->rounds >= RANGE_ROUNDS_MAX) || repeats_rows(scan));
 	if (schema->rowid_name == NULL && !schema->without_rowid && !remote_scan_is_indexed(scan))
 		return scan->keys->count > KEYS_FEW_QUERY;
 	if (!remote_scan_is_indexed(scan)) {
@@ -256,6 +269,7 @@ static enum query_code take_row(const struct key_request *r, const struct query_
 		key->last->next = row;
 	else
 		key->first = row;
+	keys->found += key->last == NULL;
 	key->last = row;
 	keys->fetched++;
 	return QUERY_OK;

@@ -23,8 +23,7 @@ struct join {
 
 bool page_has_form(const struct select_form *f)
 {
-	if (f->table_count < 2 || f->tables[0].subquery.p != NULL || f->is_distinct ||
-	    range_is_empty(f->clauses[CLAUSE_LIMIT]))
+	if (f->tables[0].subquery.p != NULL || f->is_distinct || range_is_empty(f->clauses[CLAUSE_LIMIT]))
 		return false;
 	for (enum sql_clause c = CLAUSE_GROUP; c < CLAUSE_ORDER; c++)
 		if (!range_is_empty(f->clauses[c]))

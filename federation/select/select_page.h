@@ -19,7 +19,7 @@
 
 #define GUESSED_ROWS_MAX 1000
 
-/* Whether it is a join with a LIMIT, and has no DISTINCT, groups or windows. The other functions need such a form. */
+/* Whether it has a LIMIT, and no DISTINCT, groups or windows. The other functions need such a form. */
 bool page_has_form(const struct select_form *f);
 bool page_is_guess(const struct select_form *f);
 /* Fills an empty buffer with the subquery. The first table is known, and the caller rules out random functions.

@@ -141,6 +141,8 @@ def correlated_subqueries_fetch_one_value_for_each_key(ctx):
             "ORDER BY id LIMIT ?) l) AS lines, json_array(x) FROM few", [2], 3, 1)
     latest = "SELECT id, (SELECT n FROM ~line WHERE day <= p.since ORDER BY day DESC LIMIT 1) FROM %s p"
     d.check(latest % "part", None, 300, 1)
+    d.check(latest % "(SELECT id, part.since AS since FROM part ORDER BY id LIMIT 100)", None, 100, 1)
+    d.check(latest % "(SELECT id, trim(since) AS since FROM part WHERE id > 250)", None, 3 * 6000)
     d.check("SELECT sum((SELECT count(*) FROM ~there WHERE id = many.id)) FROM many", None, 9, 1)
 
 
@@ -164,6 +166,7 @@ def pages_fetch_their_first_rows(ctx):
     d.check(page % ("INNER JOIN part", "l.id < ?"), [0, 15, 20, 10], 14, 1)
     d.check(page % ("INNER JOIN few", "l.n > ?"), [0, 0, 20, 10])  # The first 60 rows do not fill this page.
     d.check(page % ("LEFT JOIN part", "p.id = ?"), [0, 3, 5, 0])
+    d.check("SELECT l.id, (SELECT name FROM part WHERE id = l.part) FROM ~line l ORDER BY day LIMIT 20", None, 20, 1)
     d.check("SELECT count(*) FROM ~there t LEFT JOIN few USING (id) LIMIT 2")
 
 
