@@ -70,7 +70,7 @@ static void visit_local(struct pushdown *p, struct sql_lexer text, struct outer_
 	}
 	f = &own->scope.f;
 	own->parent = parent;
-	if (part_may_try(p) && select_form_read_any(&own->scope.f, text)) {
+	if (part_may_try(p) && !p->q->is_batch && select_form_read_any(&own->scope.f, text)) {
 		const struct sql_lexer where = select_span(f, f->clauses[CLAUSE_WHERE]);
 
 		part_read_remote_tables(p, &own->scope);

@@ -37,11 +37,21 @@ static bool has_reducing_clause(struct sql_lexer text)
 	return false;
 }
 
+static bool has_parameter(struct sql_lexer text)
+{
+	for (struct sql_token t; sql_token_next(&text, &t);)
+		if (t.kind == SQL_TOKEN_VARIABLE)
+			return true;
+	return false;
+}
+
 /* SQLite merges only a subquery in FROM with the outer query. A function in the results may be an aggregate, or shorten a large value. filter.c sends most others. */
 static bool is_plain_selection(const struct candidate *c)
 {
 	const struct select_form *f = &c->scope.f;
 
+	if (c->p->q->is_batch && (has_parameter(c->s->text) || c->s->place == PLACE_STATEMENT))
+		return true;
 	if (c->s->place == PLACE_STATEMENT && !c->s->is_operand)
 		return false;
 	if (c->s->place != PLACE_TABLE && !c->s->is_operand && !range_is_empty(f->clauses[CLAUSE_WHERE]))

@@ -90,6 +90,16 @@ static enum query_code find_rows(struct fetched_rows *f, struct query_conn *c, s
 	return code;
 }
 
+static size_t count_remote_statements(const struct federated_request *fr)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i < fr->request->statement_count; i++)
+		for (size_t j = 0; fr->texts[i] != NULL && j < fr->texts[i]->statement_count; j++)
+			count += fr->texts[i]->statements[j].ref_count > 0;
+	return count;
+}
+
 static enum query_code rewrite(struct fetched_rows *f, struct query_conn *c, struct query_error *error)
 {
 	struct query_request *rewritten = &f->reads.request;
@@ -101,6 +111,8 @@ static enum query_code rewrite(struct fetched_rows *f, struct query_conn *c, str
 	q->keeps_rows = true;
 	q->expects_misses = f->options.has_own_schema || f->options.has_own_rows || f->reads.has_missed;
 	q->prefer_keys = f->options.has_own_schema; /* The tables that cannot be counted here are usually small. */
+	q->trial.rows = UINT64_MAX;
+	q->is_batch = count_remote_statements(f->job.request) > REMOTE_BATCH_MIN;
 	if (conn_ask(c, "PRAGMA main.schema_version", NULL, &f->schema_version, error) != QUERY_OK ||
 	    remote_find_encoding(q, c, error) != QUERY_OK ||
 	    remote_rewrite(q, f->job.request, rewritten, error) != QUERY_OK)

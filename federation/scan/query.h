@@ -14,6 +14,8 @@
 #include "federation/remote/ask.h"
 #include "federation/schema/schema_cache.h"
 
+#define REMOTE_BATCH_MIN 32 /* A write with more federated statements lets them share their scans and requests. */
+
 /* Clauses that the statements may have and that SQLite does not tell a virtual table about. In doubt true. */
 struct remote_traits {
 	bool where; /* so no LIMIT is pushed: SQLite 3.40 offers it beside terms that it does not show (t.a = t.b) */
@@ -63,6 +65,7 @@ struct remote_query {
 	unsigned beginnings; /* how often it has begun before */
 	bool keeps_rows;     /* all fetched rows stay, for statements that run elsewhere and may write */
 	bool expects_misses; /* those see other local rows than this thread does */
+	bool is_batch;       /* see REMOTE_BATCH_MIN */
 	bool is_prepared;    /* an earlier run has left its tables, scans and statements: struct remote_prepared */
 	struct query_conn *local; /* has the local schema; NULL: the statements may see another one */
 	bool may_guess;           /* the result of the passes is the response, so a page can be checked */

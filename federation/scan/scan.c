@@ -400,10 +400,10 @@ static bool may_be_large(const struct choice *c)
 }
 
 /* An equality may be the lookup by keys, so it is spared if it finds fewer rows than the scan that is to be avoided. */
-static bool has_penalty(const struct choice *c, uint64_t rows)
+static bool has_penalty(const struct choice *c, const struct remote_scan *scan)
 {
-	return c->q->prefer_keys && (rows >= c->q->trial.rows || (rows > PREFER_ROWS && !c->by_equality)) &&
-	       may_be_large(c);
+	return c->q->prefer_keys && scan->may_be_large &&
+	       (scan->rows >= c->q->trial.rows || (scan->rows > PREFER_ROWS && !c->by_equality));
 }
 
 /*
@@ -426,8 +426,6 @@ static void set_cost(struct choice *c)
 		cost = all;
 	if (!plain && !c->by_index && schema->rowid_name == NULL && !schema->without_rowid && cost < 0.6 * all)
 		cost = 0.6 * all;
-	if (has_penalty(c, (uint64_t)rows))
-		cost *= PREFER_FACTOR;
 	c->info->estimatedCost = cost;
 	c->info->estimatedRows = (sqlite3_int64)rows;
 }
@@ -568,8 +566,14 @@ int remote_choose(struct remote_table *table, sqlite3_index_info *info)
 	free_shape(&c.shape);
 	if (scan == NULL)
 		return SQLITE_NOMEM;
-	scan->rows = (uint64_t)info->estimatedRows;
-	scan->may_be_large = is_large;
+	/* Other queries update the table's size, but only the first plan finds the rows that were fetched for it. */
+	if (scan->cost == 0 || !c.q->keeps_rows) {
+		scan->cost = info->estimatedCost;
+		scan->rows = (uint64_t)info->estimatedRows;
+		scan->may_be_large = is_large;
+	}
+	info->estimatedCost = scan->cost * (has_penalty(&c, scan) ? PREFER_FACTOR : 1);
+	info->estimatedRows = (sqlite3_int64)scan->rows;
 	info->idxNum = (int)scan->id;
 	info->idxStr = scan->label;
 	return SQLITE_OK;

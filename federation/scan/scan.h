@@ -23,12 +23,14 @@ struct remote_scan {
 	char label[16]; /* SQLite's idxStr: "#id" */
 	struct remote_shape shape;
 	bool keyed; /* it has keys, if it stands in a loop: conditions with a value, but for lists */
+	double cost;       /* without a penalty; 0: not estimated yet */
 	uint64_t rows;     /* that one set of values is expected to find */
 	bool may_be_large; /* if its filters are not selective; and a lookup by keys could avoid that */
 
 	unsigned misses; /* in REMOTE_STRICT */
 
 	/* scan_study.c: */
+	unsigned uses; /* the places in the statements that begin it */
 	bool chosen;  /* a prepared statement has it */
 	bool in_loop; /* and may scan more than once in a pass */
 	uint64_t page_rows; /* a LIMIT ends its loops after so many result rows; 0: none does */

@@ -13,30 +13,44 @@ static void note_root(struct remote_query *q, const struct bytecode *p, size_t a
 		q->roots[q->root_count++] = (struct local_root){p->all[at].p2, bytecode_scans_all(p, at)};
 }
 
-static void judge(struct remote_query *q, const struct bytecode *p)
+/* A request for each of many statements would take long, so their values are collected as keys. */
+static bool is_used_often(const struct remote_scan *scan)
 {
-	size_t i;
+	return scan->query->keeps_rows && scan->uses > REMOTE_BATCH_MIN &&
+	       remote_shape_key_width(&scan->shape) == scan->shape.condition_count;
+}
 
-	for (i = 0; i < p->count; i++) {
+static void note_use(struct remote_scan *scan, const struct bytecode *p, size_t at)
+{
+	struct remote_query *q = scan->query;
+	const bool in_loop = bytecode_repeats(p, at) || scan->shape.schema->outer_count > 0 || is_used_often(scan);
+
+	scan->page_rows = scan->chosen || q->group != NULL ? 0 : bytecode_page_rows(p, at + 1);
+	scan->in_loop = scan->chosen ? scan->in_loop || in_loop : in_loop;
+	scan->chosen = true;
+	scan->uses++;
+	q->has_keyed = q->has_keyed || (scan->in_loop && scan->keyed);
+}
+
+/* is_repeated: the statement may have been studied before, and a use must not count twice. */
+static void judge(struct remote_query *q, const struct bytecode *p, bool is_repeated)
+{
+	for (size_t i = 0; i < p->count; i++) {
 		struct remote_scan *scan;
-		bool in_loop;
 
 		if (p->all[i].kind == INSTRUCTION_OPEN)
 			note_root(q, p, i);
 		if (p->all[i].kind != INSTRUCTION_SCAN || p->all[i].scan >= q->scan_count)
 			continue;
 		scan = q->scans[p->all[i].scan];
-		in_loop = bytecode_repeats(p, i) || scan->shape.schema->outer_count > 0;
-		scan->page_rows = scan->chosen || q->group != NULL ? 0 : bytecode_page_rows(p, i + 1);
-		scan->in_loop = scan->chosen ? scan->in_loop || in_loop : in_loop;
-		scan->chosen = true;
 		q->scan_uses++;
-		q->has_keyed = q->has_keyed || (scan->in_loop && scan->keyed);
+		if (!is_repeated || !scan->chosen || (!scan->in_loop && bytecode_repeats(p, i)))
+			note_use(scan, p, i);
 	}
 }
 
 static enum query_code study_statement(struct remote_query *q, struct query_conn *c, const struct statement *s,
-				       const struct query_statement *text, struct query_error *error)
+				       const struct query_statement *text, bool is_repeated, struct query_error *error)
 {
 	const char *sql = sqlite3_sql(s->stmt);
 	struct bytecode program = {.stmt = s->stmt, .statement = text};
@@ -55,7 +69,7 @@ static enum query_code study_statement(struct remote_query *q, struct query_conn
 		ok = bytecode_add(&program, explain.stmt);
 	c->authorizer.phase = AUTHORIZER_STEP;
 	if (ok)
-		judge(q, &program);
+		judge(q, &program, is_repeated);
 	sql_close(&explain); /* what is wrong with it the statement itself will say */
 	free(program.all);
 	return ok ? QUERY_OK : query_error_set(error, QUERY_INTERNAL, "out of memory");
@@ -71,7 +85,7 @@ bool remote_study_statement(struct remote_query *q, struct query_conn *c, const 
 
 	if (s->control != CONTROL_NONE || s->is_pragma || s->alters != NULL)
 		return false;
-	has_scans = study_statement(q, c, s, text, &error) != QUERY_OK || q->scan_uses > uses;
+	has_scans = study_statement(q, c, s, text, true, &error) != QUERY_OK || q->scan_uses > uses;
 	counters_set(&c->counters, &counters); /* Explaining a write sets changes() to 0. */
 	q->scan_uses = uses;
 	return has_scans;
@@ -87,6 +101,7 @@ enum query_code remote_study(struct remote_query *q, struct query_conn *c, const
 
 	for (i = 0; i < q->scan_count; i++) { /* those of an earlier study */
 		q->scans[i]->chosen = false;
+		q->scans[i]->uses = 0;
 		q->scans[i]->in_loop = true;
 	}
 	q->has_keyed = q->holds_output;
@@ -98,7 +113,7 @@ enum query_code remote_study(struct remote_query *q, struct query_conn *c, const
 		    SQLITE_OK)
 			return query_error_set(error, QUERY_INTERNAL, "out of memory");
 		while (code == QUERY_OK && script_walk_next(&walk, &s) == SQLITE_OK && s != NULL) {
-			code = study_statement(q, c, s, &request->statements[i], error);
+			code = study_statement(q, c, s, &request->statements[i], false, error);
 			if (code != QUERY_OK && (request->from_statements || !s->last || index > 0))
 				error->statement = (int)index;
 			index++;

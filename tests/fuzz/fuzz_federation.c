@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "federation/plan/federated_text.h"
+#include "federation/reads/key_query.h"
 #include "federation/remote/snapshot_header.h"
 #include "partition/plan/footprint.h"
 #include "partition/plan/write_form.h"
@@ -238,6 +239,33 @@ static void check_snapshot_header(const char *text)
 	FUZZ_CHECK(memcmp(again.releases, h.releases, sizeof(h.releases)) == 0);
 }
 
+static bool has_odd_length(void *arg, const struct sql_token *name)
+{
+	(void)arg;
+	return (name->end - name->start) % 2 == 1;
+}
+
+/* Whatever the scan takes for a remote table, a node without a schema must suspect too. */
+static void check_quoted_names(const char *sql, size_t size)
+{
+	struct local_names names = {.exists = has_odd_length};
+	const struct table_refs refs = sql_find_refs(&names, sql, sql + size);
+	struct query_error error = {0};
+	struct federated_text *f;
+	struct buf out = {0};
+
+	FUZZ_CHECK(!refs.has_remote || sql_may_have_ref(sql, sql + size));
+	if (federated_text_scan_any(&f, sql, size, &names, &error) == QUERY_OK && f != NULL) {
+		FUZZ_CHECK(f->ref_count == 0 || sql_may_have_ref(sql, sql + size));
+		check_refs(f, size);
+		federated_text_rewrite(&out, f, sql, 0, size, federated_ref_put_shipped, NULL);
+		federated_text_free(f);
+	}
+	remote_key_query_put(&out, sql, size);
+	FUZZ_CHECK(!out.failed && out.len < 32 * size + 256);
+	buf_fini(&out);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	char *sql = malloc(size + 1); /* behind its end nothing may be read: the sanitizer sees */
@@ -253,6 +281,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	check_snapshot_header(sql);
 	check_split(sql, size);
 	check_write_form(sql, size);
+	check_quoted_names(sql, size);
 	if (federated_text_scan(&f, sql, size, &error) != QUERY_OK) {
 		FUZZ_CHECK(f == NULL && error.code == QUERY_SQL_ERROR && error.message[0] != '\0');
 		goto done;

@@ -50,6 +50,20 @@ def a_commit_stores_the_remote_rows_that_were_read(ctx):
 
 
 @scenario(start=False)
+def a_replay_keeps_its_plan_when_the_remote_table_grows(ctx):
+    e = Events(ctx)
+    e.far.ok("CREATE TABLE growing(id INTEGER PRIMARY KEY, k); INSERT INTO growing VALUES (1, 7)")
+    e.ok(numbers(900) + "REPLACE INTO few(id) SELECT i FROM n; ANALYZE")
+    join = e.sql("SELECT sum(k) FROM few JOIN R@growing USING (id)")
+    s = open_stream(e.near).run("BEGIN")
+    assert s.value(join) == 7
+    e.far.ok("REPLACE INTO growing SELECT 50 * id, 0 FROM event")
+    e.near.wait(lambda: e.ok(join)["remote"][0]["rows"] < 100, 30, "a plan with keys")
+    s.run("DELETE FROM few", "COMMIT")
+    assert e.query("SELECT count(*) FROM few").value == 0
+
+
+@scenario(start=False)
 def local_rows_stay_serializable(ctx):
     e = Events(ctx)
     s = open_stream(e.near, prefix="/concurrent/v2").run("BEGIN", e.sql(SUM), "UPDATE few SET x = 1 WHERE id = 1")

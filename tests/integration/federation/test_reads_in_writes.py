@@ -56,6 +56,15 @@ def a_write_fetches_only_its_rows(ctx):
 
 
 @scenario(start=False)
+def many_statements_share_their_requests(ctx):
+    e = Events(ctx)
+    ids = list(range(4, 304))
+    answer = e.ok("INSERT INTO few SELECT id, k FROM R@event WHERE id = ?;" * len(ids), ids)
+    assert (answer["remote"][0]["requests"], answer["remote"][0]["rows"]) == (1, len(ids))
+    assert e.query("SELECT sum(x) FROM few").value == 10 * sum(ids)
+
+
+@scenario(start=False)
 def a_miss_leaves_no_trace(ctx):
     e = Events(ctx)
     e.ok("CREATE TABLE log(n INTEGER PRIMARY KEY AUTOINCREMENT);"
