@@ -8,6 +8,7 @@ To run the scenarios with other versions, set GRIZZLY_TESTS_PYTHON to the interp
 
     GRIZZLY_TESTS_PYTHON=$HOME/venv/bin/python tests/integration/run.py --filter sqlalchemy/
 """
+import json
 import os
 import pathlib
 import subprocess
@@ -60,3 +61,20 @@ def run_python(c, *words, cwd=None, check=True, timeout_s=120, **variables):
                           timeout=timeout_s * c.ctx.slow, check=False)
     assert not check or done.returncode == 0, done.stdout[-3000:] + done.stderr[-6000:]
     return done
+
+
+def visit_site(c, program, options, changes):
+    """Calls each change while a program with tests/clients/django/visitors.py serves pages, none of which may fail.
+    It returns the numbers of the visits."""
+    with subprocess.Popen([need_python(c.ctx), "-B", program, json.dumps(options)], stdin=subprocess.PIPE,
+                          stdout=subprocess.PIPE, text=True, env=python_environment(c), cwd=c.ctx.directory) as site:
+        try:
+            for change in changes:
+                print(file=site.stdin, flush=True)
+                assert site.stdout.readline() == "served\n"
+                change()
+            report = json.loads(site.communicate("\n", timeout=60 * c.ctx.slow)[0].splitlines()[-1])
+        finally:
+            site.kill()
+    assert not report["errors"], "\n".join(report["errors"])
+    return report["visits"]

@@ -1,23 +1,16 @@
-"""A shop that serves requests in several threads, and never retries one. Its argument is the database's OPTIONS.
-
-For each line of input, it prints a line once more requests have ended. At the end it prints its orders and errors.
-"""
-import concurrent.futures
-import datetime
-import itertools
+"""A shop whose pages lock and change several rows. Its argument is the database's OPTIONS."""
 import json
 import sys
-import threading
-import traceback
 
 import django
+import visitors
 from django.conf import settings
-from django.db import Error, connection, models, transaction
+from django.db import connection, models, transaction
 from django.http import HttpRequest, HttpResponse
 from django.test import Client
 from django.urls import path
 
-THREADS, CUSTOMERS, PRODUCTS = 4, 11, 3
+CUSTOMERS, PRODUCTS = 11, 3
 OPTIONS = json.loads(sys.argv[1])
 
 settings.configure(
@@ -78,35 +71,10 @@ def create_tables() -> None:
     Customer.objects.bulk_create(Customer() for _ in range(CUSTOMERS))
 
 
-def main() -> None:
-    orders: list[int] = []
-    errors: list[str] = []
-    numbers, stopping, served = itertools.count(), threading.Event(), threading.Event()
-
-    def visit() -> None:
-        client = Client()
-        while not stopping.is_set():
-            number = next(numbers)
-            try:
-                client.post(f"/order/{number}")
-                orders.append(number)
-                client.get(f"/receipt/{number}")
-            except (Error, Order.DoesNotExist):
-                errors.append(f"{datetime.datetime.now(datetime.timezone.utc):%T.%f} {traceback.format_exc()}")
-            served.set()
-
-    create_tables()
-    with concurrent.futures.ThreadPoolExecutor(THREADS) as pool:
-        visitors = [pool.submit(visit) for _ in range(THREADS)]
-        for _ in sys.stdin:
-            for _ in range(3 * THREADS):
-                served.clear()
-                served.wait()
-            print("served", flush=True)
-        stopping.set()
-    for visitor in visitors:
-        visitor.result()
-    print(json.dumps({"orders": sorted(orders), "errors": errors}))
+def visit(client: Client, number: int) -> None:
+    client.post(f"/order/{number}")
+    client.get(f"/receipt/{number}")
 
 
-main()
+create_tables()
+visitors.run(visit)
