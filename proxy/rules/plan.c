@@ -147,7 +147,7 @@ static void read_steps(struct plan *plan, const struct pipeline *p, struct journ
 		if (!step_executes(step))
 			continue;
 		plan->has_statements = true;
-		plan->is_federated |= step->text.is_federated || step->has_sql_id;
+		plan->is_federated |= step->text.is_federated || step->text.has_quoted_ref || step->has_sql_id;
 		plan->may_begin |=
 		    step->kind == STEP_SEQUENCE || step->text.kind == SQL_BEGIN || step->text.kind == SQL_SAVEPOINT;
 		j->may_have_temporaries |= may_create_temporary(step);

@@ -6,6 +6,7 @@
 #include "common/base/clock.h"
 #include "common/sql/lexer.h"
 #include "common/sql/partition_alter.h"
+#include "common/sql/table_refs.h"
 #include "shell/base/screen_text.h"
 #include "shell/session/hints.h"
 
@@ -102,7 +103,8 @@ static void tell_outcome(struct client *client, const struct submission *what, e
 	const char *outcome = NULL;
 
 	/* Another cluster has the record of a write to its table. */
-	if (client->request_id[0] == '\0' || client->may_lack_record || sql_has_ref(what->sql, what->sql + what->len)) {
+	if (client->request_id[0] == '\0' || client->may_lack_record ||
+	    sql_may_have_ref(what->sql, what->sql + what->len)) {
 		shell_report(status,
 			     "it is not known whether the write was done: look at the data before you repeat it");
 		return;

@@ -19,7 +19,7 @@ CACHED_LENGTH_MAX = 8192
 
 _SEMICOLON = re.compile(rf"{COMMENT}|{QUOTED}|{NAME}|{PORT}|{PARAMETER}|(;)", FLAGS)
 _PARAMETER = re.compile(rf"{COMMENT}|{QUOTED}|{NAME}|{PORT}|({PARAMETER})", FLAGS)
-_REMOTE_TABLE = re.compile(rf"{COMMENT}|{QUOTED}|{NAME}|({PORT})|{PARAMETER}", FLAGS)
+_PORT = re.compile(PORT, FLAGS)
 _LOCK_HINT = re.compile(rf"/\*grizzly FOR (?P<mode>UPDATE|SHARE)(?P<options>[^*]*)\*/|{COMMENT}|{QUOTED}", FLAGS)
 _FOR = re.compile(r"FOR\b", re.I | re.A)
 # No keyword has a digit. The frameworks' names for savepoints match, so they need no call of SQLite.
@@ -62,6 +62,7 @@ class Lock(enum.Enum):
 
 
 _DML = ("INSERT", "REPLACE", "UPDATE", "DELETE")
+_BEFORE_WRITTEN_TABLE = ("INTO", "FROM", "UPDATE", "ABORT", "FAIL", "IGNORE", "REPLACE", "ROLLBACK")
 _QUERIES = ("SELECT", "VALUES", *_DML)
 _KINDS = {
     "": Kind.EMPTY,
@@ -190,9 +191,13 @@ def _read_switch(sql: str, name: str) -> bool | None:
     return bool(rows[0][0]) if rows else None
 
 
-def may_name_remote_table(bound: str) -> bool:
-    """Takes the result of Statement.bind(). Another cluster may execute such a statement, and keep its record."""
-    return any(_REMOTE_TABLE.findall(json.loads(bound + "}")["sql"]))
+def may_write_remote_table(bound: str) -> bool:
+    """Takes the result of Statement.bind(). Another cluster may execute such a statement, and keep its record.
+
+    Only the server knows whether a local table has the quoted name "host:port@table", so that counts as remote."""
+    tokens = list(_tokens(json.loads(bound + "}")["sql"]))
+    return any(_PORT.search(token) and (token[0] not in QUOTES or previous in _BEFORE_WRITTEN_TABLE)
+               for previous, token in zip(tokens, tokens[1:]))
 
 
 def _find_parameters(sql: str) -> tuple[int, tuple[str, ...] | None]:

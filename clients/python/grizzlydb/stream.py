@@ -25,7 +25,7 @@ from .hrana import CursorResponse, PipelineResponse, Response, has_lock_receipt
 from .keys import Key
 from .retries import FAILOVER, Retries
 from .revocation import State, revoke
-from .sql_text import Kind, may_name_remote_table
+from .sql_text import Kind, may_write_remote_table
 from .transaction import Transaction
 from .transport import Transport
 
@@ -271,7 +271,7 @@ class Stream:
                 result, _ = self._repeat_write(statements, key, True)
                 is_in_doubt = isinstance(result, Failure)
             elif state is State.REVOKED:
-                is_in_doubt = is_in_doubt and any(map(may_name_remote_table, statements))
+                is_in_doubt = is_in_doubt and any(map(may_write_remote_table, statements))
         if isinstance(result, Failure):
             exception = self._give_up(result)
             raise result.to_exception(OutcomeUnknown) if is_in_doubt else exception

@@ -9,6 +9,7 @@ from unittest import mock
 
 from support.driver import connect, grizzlydb
 from support.faults import Faults
+from support.federation import at
 from support.group import Group
 from support.harness import scenario
 from support.hrana import HranaError
@@ -198,9 +199,13 @@ def a_copy_that_overtakes_the_revocation_is_a_success(c, relay, client):
 @case(["cluster"])
 def a_failure_that_cannot_be_made_final_has_an_unknown_outcome(c, relay, client):
     run = client.connect()
+    for spelling in "%s", '"%s"', "`%s`", "[%s]":
+        relay.intercept(b"UPDATE", hold_back)
+        with fails(text="CHECK", is_unknown=True):
+            run("UPDATE %s SET n = -1" % (spelling % at(c, "account")))
     relay.intercept(b"UPDATE", hold_back)
-    with fails(text="CHECK", is_unknown=True):
-        run("UPDATE %s:%d@account SET n = -1" % (c.address, c.port))
+    with fails("SQLITE_CONSTRAINT"):
+        run("""UPDATE account AS "a@b" SET n = -length('h:1@t') -- "h:1@t" """)
     relay.handle = lambda request: NO_ROUTE if request.is_revocation else request.forward()  # like release 0.5.0
     with fails("SQLITE_CONSTRAINT"):
         run("UPDATE account SET n = -1")
@@ -291,6 +296,52 @@ def a_commit_in_doubt_whose_replay_differs_is_settled(c, relay, client):
             run("COMMIT")
         caught[0].forward()
         assert (balance(c, 1), balance(c, 2)) == (10 * count + 1, 10 * count)
+
+
+@case(["cluster"], replicas=2)
+def a_write_to_a_quoted_name_is_applied_once(c, relay, client):
+    remote, local = ('"%s"' % at(c, table) for table in ("account", "local"))
+    c.ok("CREATE TABLE %s AS SELECT * FROM account" % local)
+    run = client.connect()
+    for table in remote, local:
+        caught = relay.intercept(b"UPDATE", lambda request: request.forward() and None)
+        assert run(ADD.replace("account", table)) == [(1,)]
+        caught[0].forward()
+    run("BEGIN", ADD.replace("account", local))
+    with fails("SQLITE_ERROR", "other cluster"):
+        run(ADD.replace("account", remote))
+    kill_master(c)
+    assert run("COMMIT", "SELECT n FROM %s WHERE id = 1" % local) == [(2,)]
+    assert balance(c) == 1
+
+
+@case(["cluster"], replicas=2)
+def a_replay_fetches_remote_rows_again(c, _, client):
+    """A new remote value ends only the transactions that have shown the old one to the program."""
+    c.ok("CREATE TABLE rate(id INTEGER PRIMARY KEY, n); INSERT INTO rate SELECT id, 10 FROM account")
+    copy = 'UPDATE account SET n = r.n FROM "%s" r WHERE r.id = account.id AND account.id = ' % at(c, "rate")
+    same, unseen, returned, selected = (client.connect() for _ in IDS)
+    assert same("BEGIN", copy + "1 RETURNING n") == returned("BEGIN", copy + "3 RETURNING n") == [(10,)]
+    unseen("BEGIN", copy + "2")
+    selected("BEGIN", "SELECT n FROM %s WHERE id = 4" % at(c, "rate"), "UPDATE account SET n = 10 WHERE id = 4")
+    c.ok("UPDATE rate SET n = 20 WHERE id > 1")
+    kill_master(c)
+    same("COMMIT")
+    unseen("COMMIT")
+    for run in returned, selected:
+        with fails(client.LOSS, "another result"):
+            run("COMMIT")
+    assert [balance(c, account) for account in IDS] == [10, 20, 0, 0]
+
+
+@case(["cluster"])
+def a_transaction_goes_on_after_a_remote_error(c, _, client):
+    run = client.connect()
+    run("BEGIN", ADD)
+    with fails(text="no such table"):
+        run('SELECT * FROM "%s"' % at(c, "missing"))
+    run(ADD, "COMMIT")
+    assert balance(c) == 2
 
 
 @case(["cluster"], replicas=2)
