@@ -6,6 +6,8 @@ from generated.calls import LOG
 from generated.case import AUTOCOMMIT, REMOTE_PLACES, TRANSACTION
 from generated.schema import GROUP, PARTITIONED, REFERENCE
 
+GROUP_REFUSAL = "%s|no such table: .* a group's transactions"  # The second message is for a quoted name.
+
 
 def first_match(error, rules):
     return next((name for name, (pattern, applies) in rules.items() if applies and re.search(pattern, error)), None)
@@ -26,17 +28,21 @@ def refusal(case, script, statements, error):
         "a role without the right": ('the role "app"', script.has_role and SECRET_TABLE in tables),
         "a role with a remote table": ('the role "app"', script.has_role and is_federated),
         # federation.md
-        "a remote table in a transaction": ("in an open transaction", is_federated and script.form == TRANSACTION),
+        "a remote write in a transaction": ("changed in an open transaction", script.form == TRANSACTION and
+                                            written_places & REMOTE_PLACES),
         "a remote write that reads another cluster": ("may name tables of that node only", len(places) > 1 and
                                                       written_places & REMOTE_PLACES),
         # partitioning-rules.md
-        "a remote table in a group": ("with host:port@table runs in one partition", is_federated and (
+        "a remote table in a group": (GROUP_REFUSAL % "with host:port@table runs in one partition", is_federated and (
             PARTITIONED in places or REFERENCE in written_places or "CREATE" in text)),
+        "a remote table in a group's transaction": (GROUP_REFUSAL % "transaction of a group", is_federated and
+                                                    script.form == TRANSACTION and schema.home == GROUP),
         "a temporary and a partitioned table": ("temporary tables cannot use partitioned", script.temporary_tables and
                                                 PARTITIONED in schema.places_of(script.tables)),
         "a temporary table and a counter in a write to a reference table": (
             "cannot read a temporary table", LOG in written and schema.table(LOG).place == REFERENCE),
         # lock-rules.md
+        "FOR UPDATE with a remote table": ("FOR UPDATE cannot be used", is_federated and script.locks),
         "NOWAIT": (r"\(locked\)", "NOWAIT" in text and script is not case.scripts[0]),
         "SKIP LOCKED with key locks": ("locks whole keys", not schema.has_group_claims),
         "SKIP LOCKED with a join or subquery": ("SKIP LOCKED cannot be used with", not is_single_table),
@@ -57,6 +63,10 @@ def abort(case, script, error):
         "a replay with other random values": ("another result", script.kill_before and lacks_replay_value),
         "a conflict": ("SQLITE_BUSY", script.form == TRANSACTION and len(case.scripts) > 1 and not script.locks),
     })
+
+
+def ends_transaction(statement, outcome):
+    return " OR ROLLBACK " in statement.template and "constraint failed" in (outcome.error or "")
 
 
 def is_listed_difference(difference, script, statement, expected, actual):

@@ -79,7 +79,7 @@ class Checker:
                 self.refusals.append(refusal)
             else:
                 kept.append((statement, outcome))
-        if end_error:
+        if end_error and not allowed.ends_transaction(script.statements[-1], outcomes[-1]):
             raise Finding("a failed transaction", "success", Outcome(error=end_error))
         if kept:
             statements, outcomes = zip(*kept)

@@ -9,7 +9,8 @@ from generated.case import (AUTOCOMMIT, CURSOR, DRIVER, FORMS, PARALLEL, PLAIN_U
 from generated.federated_queries import FederatedQueries
 from generated.queries import Queries
 from generated.schema import GROUP, LOCAL, PARTITIONED, PLACES, REFERENCE
-from generated.spelling import COMMENTS, KEYWORD_NAMES, LITERALS, NO_SPACES, PARAMETERS, QUOTES, Speller
+from generated.spelling import (COMMENTS, KEYWORD_NAMES, LITERALS, NO_SPACES, PARAMETERS, QUOTED_ADDRESSES, QUOTES,
+                                Speller)
 from generated.statement import Statement
 
 PARTITIONS = CLIENTS = 3
@@ -35,15 +36,20 @@ class Drawing:
                     *(style for style in (QUOTES, COMMENTS, NO_SPACES) if self.chance(0.25))]
         if self.application.has_keyword_names or self.chance(0.2):
             spelling.append(KEYWORD_NAMES)
+        if self.remote_sites and self.chance(0.5):
+            spelling.append(QUOTED_ADDRESSES)
         has_choice = self.schema.home == GROUP and way not in (REPLICA, PROXY)
         return Script(way, rng.choice([form for form in FORMS[way] if form in forms]),
                       begin=rng.choice(("BEGIN", "BEGIN IMMEDIATE")), end="ROLLBACK" if self.chance(0.1) else "COMMIT",
                       partition=rng.randint(1, PARTITIONS) if has_choice else 1, has_role=self.chance(0.15),
                       is_pipelined=self.chance(0.3), spelling=tuple(spelling))
 
+    def may_use_remote_tables(self, script):
+        return not script.has_role and (script.form != TRANSACTION or self.schema.home != GROUP)
+
     def places_for(self, script):
         """Places that such a script may use together."""
-        if script.has_role or script.form == TRANSACTION:
+        if not self.may_use_remote_tables(script):
             return set(PLACES) - REMOTE_PLACES
         place = self.rng.choice(self.schema.tables).place
         if place in REMOTE_PLACES and self.chance(0.3):
@@ -69,8 +75,8 @@ class Drawing:
                                                         if REFERENCE not in self.schema.places_of([table.name])]
 
     def speller(self, script):
-        return Speller(self.rng, script.spelling, self.schema.names,
-                       {table.name for table in self.schema.tables if table.place not in REMOTE_PLACES})
+        local = {table.name for table in self.schema.tables if table.place not in REMOTE_PLACES}
+        return Speller(self.rng, script.spelling, self.schema.names, local, self.remote_sites)
 
     def filled(self, script, statements):
         return dataclasses.replace(script, statements=tuple(map(self.speller(script).spell, statements)))
@@ -102,12 +108,24 @@ class Drawing:
 
     def reads_and_writes(self):
         script = self.empty_script()
-        statements = self.statements(self.queries(script), self.rng.choice((1, 2, 3, 5)), 0.7)
-        if script.form == TRANSACTION and self.chance(0.2):
+        queries = self.queries(script)
+        statements = self.statements(queries, self.rng.choice((1, 2, 3, 5)), 0.7)
+        if script.form == TRANSACTION and self.chance(0.3):
             first, last = sorted(self.rng.sample(range(len(statements) + 1), 2))
             statements.insert(last, Statement(self.rng.choice(("ROLLBACK TO point", "RELEASE point"))))
             statements.insert(first, Statement("SAVEPOINT point"))
+        if self.schema.home != GROUP and self.targets(queries) and self.chance(0.3):
+            statements.append(self.chosen(queries, lambda: self.write_with_conflict_clause(queries)))
         return [self.filled(script, statements)]
+
+    def write_with_conflict_clause(self, queries):
+        """It must be the last of its script, because the ways in differ in how they go on after a rollback."""
+        target = self.rng.choice(self.targets(queries))
+        others = [table for table in queries.tables if table is not target]
+        required = [name for name, text in self.schema.table(target.name).columns.items() if "NOT NULL" in text]
+        if others and required[-1] != "id" and self.chance(0.4):  # A NULL rowid violates no constraint.
+            return writes.update_or_rollback(queries, target, required[-1], self.rng.choice(others))
+        return writes.insert_or_stop(queries, target)
 
     def hidden_call(self, script=None):
         script = script or self.empty_script()
@@ -157,7 +175,7 @@ class Drawing:
         scripts = []
         for _ in range(1 + has_holder):
             script = dataclasses.replace(self.empty_script(ways, [TRANSACTION]), end="ROLLBACK")
-            queries = self.queries(script)
+            queries = self.queries(script, REMOTE_PLACES)
             scripts.append(self.filled(script, [locking_reads.draw(queries, self.rng.choice(queries.tables),
                                                                    may_wait=not scripts)]))
         return scripts
@@ -209,7 +227,7 @@ class FederatedDrawing(Drawing):
         return dataclasses.replace(script, has_role=self.chance(DEFIANT / 2))
 
     def places_for(self, script):
-        if script.form == TRANSACTION:
+        if not self.may_use_remote_tables(script) and not script.has_role:
             return set(PLACES) - REMOTE_PLACES
         place = self.rng.choice(list(self.remote_sites.values()))
         return {place} if self.chance(0.05) else set(PLACES) - {PARTITIONED}

@@ -26,9 +26,9 @@ def draw_application(seed, layouts=LAYOUTS):
 
 
 class Rounds:
-    def __init__(self, sites, shrunk_max, is_strict=False):
-        """shrunk_max: for each kind of finding. is_strict: known failures are findings too."""
-        self.checker, self.shrunk_max, self.is_strict = Checker(sites), shrunk_max, is_strict
+    def __init__(self, sites, shrunk_max):
+        """shrunk_max: for each kind of finding."""
+        self.checker, self.shrunk_max = Checker(sites), shrunk_max
         self.coverage, self.counts = Coverage(), collections.Counter()
         self.seeds_of_findings = collections.defaultdict(list)
         self.schema = None  # with the rows after the last case that passed
@@ -63,7 +63,7 @@ class Rounds:
             self.checker.check(case)
         except Finding as finding:
             reason = excuse(self.checker, case, finding)
-            if not reason or self.is_strict and reason.startswith("known"):
+            if not reason:
                 return finding
             self.counts[reason] += 1
             return None

@@ -21,7 +21,7 @@ from support.harness import Context, build_sanitizer  # noqa: E402
 
 
 def run(ctx, options):
-    rounds = Rounds(Sites(ctx), options.shrink, options.strict)
+    rounds = Rounds(Sites(ctx), options.shrink)
     layouts, drawing, seeds = LAYOUTS, Drawing, range(options.seed, options.seed + options.rounds)
     if options.federated:
         layouts, drawing = FEDERATED_LAYOUTS, FederatedDrawing
@@ -49,7 +49,6 @@ def main():
     length.add_argument("--federated", type=int, metavar="COUNT",
                         help="draw statements with remote tables, and run rounds until so many have been compared")
     parser.add_argument("--shrink", type=int, default=2, help="the findings of each kind to shrink and print (2)")
-    parser.add_argument("--strict", action="store_true", help="treat the known failures as findings")
     parser.add_argument("--pairs", action="store_true", help="print the count of each pair of choices")
     options = parser.parse_args()
     build_dir = os.path.abspath(options.build_dir)

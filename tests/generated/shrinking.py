@@ -150,7 +150,6 @@ class Shrinker:
         self.attempts = 0
         self.images = None, None  # the last schema, and its image
         self.errors = self.errors_of(case)
-        self.excuse = excuse(checker, case, finding)
 
     def errors_of(self, case):
         if self.images[0] is not case.schema:
@@ -166,7 +165,7 @@ class Shrinker:
             for _ in range(RACE_ATTEMPTS if case.scripts[1:] or case.scripts[0].locks else 1):
                 self.checker.check(case)
         except Finding as finding:
-            if excuse(self.checker, case, finding) == self.excuse and signature(finding) == signature(self.finding):
+            if not excuse(self.checker, case, finding) and signature(finding) == signature(self.finding):
                 return finding
         return None
 

@@ -11,11 +11,11 @@ import functools
 import re
 import sqlite3
 
-from generated.statement import LOCK, PARAMETER, TABLE, WORD, Token
+from generated.statement import LOCK, PARAMETER, QUALIFIER, TABLE, WORD, Token
 from generated.values import literal
 
-LITERALS, PARAMETERS, QUOTES, COMMENTS, NO_SPACES, KEYWORD_NAMES = STYLES = (
-    "literals", "parameters", "quotes", "comments", "no spaces", "keywords in names")
+LITERALS, PARAMETERS, QUOTES, COMMENTS, NO_SPACES, KEYWORD_NAMES, QUOTED_ADDRESSES = STYLES = (
+    "literals", "parameters", "quotes", "comments", "no spaces", "keywords in names", "quoted addresses")
 
 TOKEN = re.compile(r"(?:«.*?»|'(?:[^']|'')*'|\d+\.\d+|\w+|->>|[<>]=|<>|\|\||\S) *")
 CLAUSE_WORDS = """select from where join on in with as into update delete insert replace set values union order group
@@ -28,6 +28,7 @@ ORDINARY_NAMES = ("orders", "rand", "updated_at", "full_name", "attempts", "exch
 AFFIXES = ("%s", "%s", "_%s", "_%s", "%s_", "%s1", "x%s", "%s$", "é%s")
 GAPS = ("/**/", "/* ' FROM ( */", "/* ; COMMIT; */", '-- random() " )\n', "/* h:1@t ? */", "--\n", "\n", "\t", "\r\n",
         "\f", "/*/ LIMIT 1 **/")
+QUOTE_MARKS = ('""', '""', "``", "[]")
 PARAMETER_STYLES = ("?", "?", "?", "?{}", ":from{}", "@p{}", "$p{}")
 
 
@@ -80,21 +81,24 @@ def plain_token(template):
 class Speller:
     """names: the spelling of the schema's names. qualified: the tables that may get "main."."""
 
-    def __init__(self, rng, styles, names, qualified=()):
+    def __init__(self, rng, styles, names, qualified=(), remote=()):
         self.rng, self.styles, self.names, self.qualified = rng, styles, names, qualified
+        self.quoted_addresses = frozenset(name for name in remote if self.chance(QUOTED_ADDRESSES, 0.8))
 
     def chance(self, style, probability):
         return style in self.styles and self.rng.random() < probability
 
     def name(self, name):
         if self.chance(QUOTES, 0.6):
-            return quoted(name, self.rng.choice(('""', '""', "``", "[]")))
+            return quoted(name, self.rng.choice(QUOTE_MARKS))
         return plain(name)
 
     def table(self, word):
         name = self.names[word]
         if self.chance(QUOTES, 0.15) and name.isascii():
             name = name.upper()
+        if word in self.quoted_addresses:
+            return quoted(name, self.rng.choice(QUOTE_MARKS))
         text = quoted(name, "''") if self.chance(QUOTES, 0.05) else self.name(name)
         return self.name("main") + "." + text if word in self.qualified and self.chance(QUOTES, 0.15) else text
 
@@ -113,6 +117,8 @@ class Speller:
         if word in self.names:
             if token.kind is None and following != ".":
                 return self.table(word), TABLE, word
+            if word in self.quoted_addresses:
+                return self.table(word), QUALIFIER, word
             return self.name(self.names[word]), WORD, None
         if token.kind is None:
             if word not in local_names:
@@ -148,4 +154,5 @@ class Speller:
             for i in rng.sample(range(len(tokens) - 1), min(len(tokens) // 5, 12)):
                 tokens[i] = tokens[i]._replace(gap=" " * tokens[i].text.endswith("-") + rng.choice(GAPS))
             tokens[:0] = [Token("", rng.choice(GAPS), "", WORD, None)] * (rng.random() < 0.3)
-        return dataclasses.replace(statement, tokens=tuple(tokens), parameter_style=rng.choice(PARAMETER_STYLES))
+        return dataclasses.replace(statement, tokens=tuple(tokens), parameter_style=rng.choice(PARAMETER_STYLES),
+                                   quoted_addresses=self.quoted_addresses)

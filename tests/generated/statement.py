@@ -4,7 +4,8 @@ import dataclasses
 import functools
 import re
 
-WORD, TABLE, PARAMETER, LOCK = "word", "table", "parameter", "lock"
+WORD, TABLE, QUALIFIER, PARAMETER, LOCK = "word", "table", "qualifier", "parameter", "lock"
+ADDRESS = re.compile(r"127[.\d]+:\d+@")
 
 # template: as the grammar wrote it, with the space after it. text and gap: as it is sent.
 # value: a parameter's value, or the grammar's name of a table.
@@ -35,6 +36,7 @@ class Statement:
     template: str
     tokens: tuple = ()
     parameter_style: str = "?"
+    quoted_addresses: frozenset = frozenset()  # the remote tables that are spelled "host:port@table"
     sorted_columns: int = 0  # ORDER BY has so many of the first columns.
     is_limited: bool = False  # SQL does not define which of the rows that sort equally are returned.
     is_collated: bool = False
@@ -66,6 +68,8 @@ class Statement:
             if kind == PARAMETER:
                 values.append(value)
                 text = self.parameter_style.format(len(values))
+            elif kind in (TABLE, QUALIFIER) and value in prefixes and value in self.quoted_addresses:
+                text = text[0] + prefixes[value] + text[1:]
             elif kind == TABLE and value in prefixes:
                 text = " " * bool(re.match(r"\w", parts[-1][-1])) + prefixes[value] + text
             elif kind == LOCK and not has_locks:
@@ -86,7 +90,8 @@ class Statement:
             return None if is_same_error(expected.error, actual.error) else "error"
         if self.normalized(expected.rows) != self.normalized(actual.rows):
             return "rows"
-        if list(expected.columns) != list(actual.columns):
+        names = [ADDRESS.sub("", name) if self.quoted_addresses else name for name in actual.columns]
+        if list(expected.columns) != names:
             return "column names"
         if self.written_table and actual.changes not in (None, expected.changes):
             return "count of changes"

@@ -1,7 +1,6 @@
-"""Tells Grizzly's new faults from known ones, and from those of SQLite."""
+"""Tells Grizzly's faults from those of SQLite."""
 from generated import reference, sqlite_faults
 from generated.case import Finding
-from generated.known_failures import known_failure
 
 UNDEFINED = "undefined: the result depends on the order of a scan"
 
@@ -44,8 +43,6 @@ def fault_of_sqlite(checker, case, finding):
 
 def excuse(checker, case, finding):
     """Why the checker's last finding does not fail the test, or None."""
-    if known := known_failure(case, finding):
-        return "known failure: " + known
     if not finding.kind.startswith(("wrong", "no serial")):
         return None
     if fault := sqlite_faults.listed_error(case.schema, [s for c in case.scripts for s in c.statements], finding):

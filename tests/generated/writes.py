@@ -50,6 +50,12 @@ def insert(queries, table):
     return finished(queries, "%s INTO %s%s %s%s" % (verb, table.name, names, rows, upsert), table)
 
 
+def insert_or_stop(queries, table):
+    rows = selected_rows(queries, table, queries.rng.choice(queries.tables))
+    action = queries.rng.choice(("FAIL", "ROLLBACK"))
+    return finished(queries, "INSERT OR %s INTO %s %s" % (action, table.name, rows), table)
+
+
 def overwrite(queries, table):
     """It stores what it computes from the same rows, so concurrent ones show a lost update."""
     form = queries.rng.choice(("REPLACE INTO %s %s", "INSERT INTO %s %s ON CONFLICT DO UPDATE SET n = excluded.n"))
@@ -81,6 +87,15 @@ def update(queries, table):
             where += " AND " + queries.link(other, [target])
         assignment += " FROM " + other.sql
     return finished(queries, "UPDATE %s SET %s WHERE %s" % (target.sql, assignment, where), table)
+
+
+def update_or_rollback(queries, table, required_column, other):
+    """It violates NOT NULL if the subquery finds no row, which also holds while remote rows are not fetched yet."""
+    source = queries.aliased(other)
+    value = "(SELECT b1.%s FROM %s WHERE %s.id %s b1.id %% «2» + «1»)" % (
+        required_column, source.sql, source.alias, queries.rng.choice("==>"))
+    return finished(queries, "UPDATE OR ROLLBACK %s AS b1 SET q = «3», %s = %s" % (table.name, required_column, value),
+                    table)
 
 
 def delete(queries, table):
