@@ -87,7 +87,7 @@ everywhere("transactions that raise one counter all commit", async (db) => {
   assert.equal((await db.execute("SELECT kg FROM cub WHERE id = 2")).rows[0].kg, 10n);
 });
 
-everywhere("tables of another cluster work outside transactions", async (db) => {
+everywhere("tables of another cluster are joined, and written only outside transactions", async (db) => {
   const far = `127.0.0.1:${new URL(url).port}@bear`;
   const written = await db.execute({ sql: `INSERT INTO ${far}(id, name) VALUES (?, ?)`, args: [BIG, "Bo"] });
   assert.equal(written.lastInsertRowid, BIG);
@@ -95,7 +95,7 @@ everywhere("tables of another cluster work outside transactions", async (db) => 
   assert.equal((await db.execute(join)).rows[0].id, BIG);
   assert.equal((await db.batch([join, join], "read"))[1].rows[0].id, BIG);
   const tx = await db.transaction("write");
-  await assert.rejects(tx.execute(join), /cluster/);
+  await assert.rejects(tx.execute(`DELETE FROM ${far}`), /cluster/);
   tx.close();
 });
 
