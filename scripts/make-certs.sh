@@ -1,5 +1,5 @@
 #!/bin/bash
-# make-certs.sh - makes a private CA and certificates to try TLS. Not for production: the CA's key lies beside them.
+# make-certs.sh - makes a private CA and certificates. Keep ca.key off the hosts: its holder can join the cluster.
 #
 # Writes to DIR (mode 0700, keys 0600): ca.pem and ca.key, made once and used again; node.pem and node.key for the
 # cluster's nodes; client.pem and client.key for clients that must show a certificate; cluster-tls.json, the line for
@@ -13,15 +13,16 @@ set -euo pipefail
 usage() {
 	cat <<-END
 		Usage: make-certs.sh [--host NAME]... [--for ADDRESS]... [--days N] [--renew] DIR
-		Makes a private CA and certificates in DIR, to try Grizzly with TLS.
+		Makes a private CA and certificates in DIR. Keep DIR/ca.key secret, and copy it to no host.
 		  --host NAME  a name or an IP address that clients use for the nodes, besides localhost, 127.0.0.1 and ::1
 		  --for ADDRESS  a host of the cluster: DIR/ADDRESS gets ca.pem, and a node.pem and node.key of its own
 		  --days N     how long the certificates are valid (365)
-		  --renew      replace certificates and keys, with the same CA
+		  --renew      replace certificates and keys, with the same CA. Without --host, each keeps its names;
+		               without --for too, those in every DIR/ADDRESS are also replaced
 	END
 }
 
-hosts=(localhost 127.0.0.1 ::1)
+hosts=()
 members=()
 days=365
 renew=0
@@ -77,10 +78,14 @@ new_key() {
 	quietly openssl ecparam -name prime256v1 -genkey -noout -out "$1"
 }
 
-# names [NAME]: the names of --host, and NAME.
+warn() {
+	say "make-certs.sh: warning: $*" >&2
+}
+
+# names NAME…: the names as the value of subjectAltName.
 names() {
 	local host list=
-	for host in "${hosts[@]}" "$@"; do
+	for host in "$@"; do
 		case $host in
 		*[!0-9a-zA-Z.:*-]* | '') die "--host \"$host\" is neither a name nor an address" ;;
 		*:* | *[0-9].[0-9]*.[0-9]*.[0-9]*) list+=,IP:$host ;;
@@ -88,6 +93,18 @@ names() {
 		esac
 	done
 	printf '%s' "${list#,}"
+}
+
+# names_in FILE: the names and addresses of a certificate, one per line.
+names_in() {
+	quietly openssl x509 -in "$1" -noout -ext subjectAltName | tr , '\n' | sed -nE 's/^ *(DNS|IP Address)://p'
+}
+
+# is_valid_for FILE NAME
+is_valid_for() {
+	local check=-checkhost
+	[[ $(names "$2") != IP:* ]] || check=-checkip
+	[[ $(openssl x509 -in "$1" -noout "$check" "$2") == *"does match"* ]]
 }
 
 # sign NAME COMMON-NAME EXTENSION…
@@ -109,20 +126,51 @@ sign() {
 	say "made $dir/$name.pem and $dir/$name.key"
 }
 
+# sign_server NAME COMMON-NAME [ADDRESS]: clients refuse a certificate without their name, so none is missing silently.
+sign_server() {
+	local file=$dir/$1.pem wanted=(localhost 127.0.0.1 ::1 "${hosts[@]}" "${@:3}") previous=() list host
+	if [ -e "$file" ] && [ "$renew" -eq 1 ]; then
+		if list=$(names_in "$file") && [ -n "$list" ]; then
+			mapfile -t previous <<<"$list"
+		fi
+		if [ ${#hosts[@]} -eq 0 ]; then
+			[ ${#previous[@]} -gt 0 ] || die "cannot read the names of $file; give each with --host"
+			wanted=("${previous[@]}")
+		fi
+	fi
+	list=$(names "${wanted[@]}")
+	sign "$1" "$2" "extendedKeyUsage=serverAuth,clientAuth" "subjectAltName=$list"
+	for host in "${hosts[@]}"; do
+		is_valid_for "$file" "$host" || warn "$file is not valid for $host; give --renew, and every name with --host"
+	done
+	for host in "${previous[@]}"; do
+		is_valid_for "$file" "$host" || warn "$file is no longer valid for $host; repeat with --host $host to keep it"
+	done
+}
+
+if [ "$renew" -eq 1 ] && [ ${#hosts[@]} -eq 0 ] && [ ${#members[@]} -eq 0 ]; then
+	for file in "$dir"/*/node.pem; do
+		# Other directories, such as one with a CA of its own, are not from --for.
+		if [ ! -e "${file%/*}/ca.key" ] && cmp -s "${file%/*}/ca.pem" "$dir/ca.pem"; then
+			members+=("$(basename "${file%/*}")")
+		fi
+	done
+fi
 if [ ! -e "$dir/ca.pem" ]; then
+	[ "$renew" -eq 0 ] || warn "$dir has no CA to renew with; no existing host or client trusts the new one"
 	new_key "$work/ca.key"
-	quietly openssl req -x509 -new -key "$work/ca.key" -sha256 -days 3650 -subj "/CN=Grizzly trial CA" \
+	quietly openssl req -x509 -new -key "$work/ca.key" -sha256 -days 3650 -subj "/CN=Grizzly CA" \
 		-addext "basicConstraints=critical,CA:TRUE,pathlen:0" -addext "keyUsage=critical,keyCertSign,cRLSign" \
 		-out "$work/ca.pem"
 	mv "$work/ca.key" "$dir/ca.key"
 	mv "$work/ca.pem" "$dir/ca.pem"
 	say "made $dir/ca.pem and $dir/ca.key"
 fi
-sign node "Grizzly nodes" "extendedKeyUsage=serverAuth,clientAuth" "subjectAltName=$(names)"
+sign_server node "Grizzly nodes"
 sign client "Grizzly client" "extendedKeyUsage=clientAuth"
 for member in "${members[@]}"; do
 	mkdir -p "$work/$member" "$dir/$member"
-	sign "$member/node" "Grizzly host" "extendedKeyUsage=serverAuth,clientAuth" "subjectAltName=$(names "$member")"
+	sign_server "$member/node" "Grizzly host" "$member"
 	cp "$dir/ca.pem" "$dir/$member/ca.pem"
 done
 name=$(basename "$dir")
