@@ -6,11 +6,12 @@ import re
 import shutil
 import subprocess
 import threading
+import time
 import uuid
 
 from support import certs, network, s3_mock
 from support.client import Client
-from support.documents import blocks, read_document
+from support.documents import blocks, chapter, read_document
 from support.harness import scenario
 from support.hosts import Hosts
 from support.hrana import open_stream
@@ -22,6 +23,16 @@ from support.visitor import Visitor
 
 PROXY_PORT, APPLICATION_PORT = 8079, 3000
 EVENTS = (11, 12, 13, 14)  # one for each visitor, so that no replay depends on another
+
+
+def undo_a_delete(hosts, host, store):
+    steps = chapter(read_document(host, "docs/operate/restore.md"), "Undoing a DELETE")
+    moment = int(time.time()) + 1
+    hosts.wait(lambda: time.time() > moment, 10, "the next second")
+    host.ok("DELETE FROM drill")
+    await_bucket(hosts)
+    for _, _, commands in blocks(steps.replace("acme-backups", store.bucket)):
+        type_on(host, "T=%d\n%s" % (moment, commands))
 
 
 @scenario(start=False, timeout_s=180, long=True)
@@ -59,6 +70,9 @@ def the_page_leads_to_a_cluster_that_survives_its_hosts(ctx):
     await_health(hosts)
     hosts.wait(lambda: any(name.endswith(".json") for name in store.names("/backups/")), 30, "the first backup")
     type_on(survivor, verify)
+
+    undo_a_delete(hosts, survivor, store)
+    assert type_on(survivor, exports + "grizzly --token-file shop.token 'SELECT note FROM drill'") == "before\nafter\n"
 
     for emptied in ([lost], hosts.all):
         await_bucket(hosts)
