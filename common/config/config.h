@@ -67,6 +67,13 @@ struct config_remote_node {
 	char ca_file[CONFIG_PATH_MAX]; /* "": whom the system trusts */
 };
 
+#define CONFIG_PREFERRED_MAX 16
+
+struct config_preferred {
+	size_t count;
+	char hosts[CONFIG_PREFERRED_MAX][CONFIG_NAME_MAX];
+};
+
 #define CONFIG_ETCD_MAX 9
 
 struct config_etcd_url {
@@ -131,6 +138,7 @@ struct cluster_config {
 	uint64_t commit_timeout_ms;
 	uint64_t lease_ms;
 	uint64_t drain_ms;
+	struct config_preferred preferred;
 	bool salvage_notice;
 	unsigned commit_pipeline_depth;
 	struct {
