@@ -1,11 +1,13 @@
 /* join_order.c - see join_order.h. */
 #include "federation/scan/join_order.h"
 
+#include <math.h>
 #include <sys/param.h>
 
 #include "federation/scan/scan.h"
 #include "federation/scan/scan_study.h"
 
+#define LOOKED_UP_MIN    100   /* so many rows are always looked up */
 #define SMALL_ROWS_MAX   20000 /* of a small local table; no more are counted */
 #define LOCAL_PER_REMOTE 64    /* so many local rows are read in the time that one remote row is fetched and joined */
 
@@ -49,11 +51,18 @@ static const struct remote_scan *largest_scan(const struct remote_query *q)
 	for (size_t i = 0; i < q->scan_count; i++) {
 		const struct remote_scan *scan = q->scans[i];
 
-		if (scan->chosen && scan->may_be_large && !(scan->in_loop && scan->keyed) &&
-		    (largest == NULL || scan->rows > largest->rows))
+		if (scan->chosen && scan->may_be_large && (largest == NULL || scan->rows > largest->rows))
 			largest = scan;
 	}
 	return largest;
+}
+
+/* If a LIMIT ends the scan and n of its rows have a partner, it reads only page_rows * rows / n of them. */
+static uint64_t rows_worth_looking_up(const struct remote_scan *avoided)
+{
+	const uint64_t break_even = (uint64_t)sqrt((double)avoided->page_rows * (double)avoided->rows);
+
+	return avoided->page_rows > 0 ? MIN(2 * break_even, avoided->rows / 2) : avoided->rows / 2;
 }
 
 /* Completes q->trial. False: the new plan reads so many local rows that the avoided scan is cheaper. */
@@ -66,6 +75,7 @@ static bool judge_trial(struct remote_query *q, struct query_conn *c, const stru
 	if (avoided->chosen)
 		return true;
 	q->trial.table = avoided->table;
+	q->trial.rows_max = MAX(rows_worth_looking_up(avoided), LOOKED_UP_MIN);
 	q->trial.keys_max = is_filtered ? SMALL_ROWS_MAX : UINT64_MAX;
 	q->trial.may_hash = !is_filtered && avoided->shape.order_count == 0 && avoided->page_rows == 0;
 	for (const struct local_root *root = q->roots; root < q->roots + q->root_count; root++) {

@@ -36,7 +36,7 @@ struct local_root {
 struct remote_trial {
 	uint64_t rows;                    /* that it is expected to fetch */
 	const struct remote_table *table; /* NULL: it was not avoided */
-	uint64_t keys_max;
+	uint64_t keys_max, rows_max;      /* of a lookup in that table; with more, the trial has failed */
 	bool may_hash; /* with too many keys, a hash join is still better than SQLite's plan */
 };
 

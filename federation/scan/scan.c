@@ -402,8 +402,11 @@ static bool may_be_large(const struct choice *c)
 /* An equality may be the lookup by keys, so it is spared if it finds fewer rows than the scan that is to be avoided. */
 static bool has_penalty(const struct choice *c, const struct remote_scan *scan)
 {
-	return c->q->prefer_keys && scan->may_be_large &&
-	       (scan->rows >= c->q->trial.rows || (scan->rows > PREFER_ROWS && !c->by_equality));
+	const uint64_t avoided = c->q->trial.rows; /* 0: no first plan was made */
+
+	if (!c->q->prefer_keys || !scan->may_be_large)
+		return false;
+	return c->by_equality ? avoided > 0 && scan->rows >= avoided : scan->rows >= MIN(avoided, PREFER_ROWS);
 }
 
 /*

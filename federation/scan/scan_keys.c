@@ -25,7 +25,7 @@
 #define STRANGE_MAX      1000 /* keys that no collecting pass has seen */
 #define RANGE_ROUNDS_MAX 100  /* the same for ranges in a group, where a query must not run out of passes */
 #define ROWS_PER_KEY_MAX 30   /* a larger estimate may come from one frequent value */
-#define PAGE_KEYS_MIN    30   /* of the first round for a page; each further round takes eight times as many */
+#define PAGE_KEYS_MIN    30   /* of the first round for a page; each further round takes 16 times as many */
 
 /* A small table is fetched instead of repeating a pass that has run this many of SQLite's operations. */
 #define PASS_OPS_MIN     30000
@@ -174,11 +174,11 @@ static bool repeats_rows(const struct remote_scan *scan)
 }
 
 /* The rows that the keys so far are expected to find. */
-static uint64_t expected_rows(const struct remote_scan *scan)
+static uint64_t expected_rows(const struct remote_scan *scan, uint64_t per_key_max)
 {
 	for (size_t i = 0; i < scan->shape.condition_count; i++)
 		if (remote_rows_per_value(&scan->shape, &scan->shape.conditions[i]) > 0)
-			return scan->keys->count * MIN(scan->rows, ROWS_PER_KEY_MAX);
+			return scan->keys->count * MIN(scan->rows, per_key_max);
 	return scan->keys->count;
 }
 
@@ -203,7 +203,8 @@ static bool are_too_many(const struct remote_scan *scan)
 	}
 	if (scan->keys->rounds >= ROUNDS_MAX)
 		return true;
-	return scan->keys->count > few && (scan->keys->count > share || expected_rows(scan) > rows / 2);
+	return scan->keys->count > few &&
+	       (scan->keys->count > share || expected_rows(scan, ROWS_PER_KEY_MAX) > rows / 2);
 }
 
 /* Whether the keys cost about as much as the scan that they were to avoid. */
@@ -211,8 +212,8 @@ static bool fails_trial(const struct remote_scan *scan)
 {
 	const struct remote_query *q = scan->query;
 
-	return q->prefer_keys && scan->table == q->trial.table && scan->keys->count > KEYS_FEW_SLOW &&
-	       (expected_rows(scan) > q->trial.rows / 2 || scan->keys->count > q->trial.keys_max);
+	return q->prefer_keys && scan->table == q->trial.table &&
+	       (expected_rows(scan, REMOTE_SAMPLE_ROWS) > q->trial.rows_max || scan->keys->count > q->trial.keys_max);
 }
 
 static bool has_pending(const struct remote_scan *scan)
@@ -227,7 +228,7 @@ static bool may_fill_page(const struct remote_scan *scan)
 	const uint64_t first_round = MAX(scan->page_rows + scan->page_rows / 4, PAGE_KEYS_MIN);
 
 	return scan->page_rows > 0 && scan->keys->rounds < ROUNDS_MAX &&
-	       scan->keys->count >= first_round << 3 * scan->keys->rounds;
+	       scan->keys->count >= first_round << 4 * scan->keys->rounds;
 }
 
 /* Whether the rows of its last round may fill the page, once another table has caught up. */
@@ -421,15 +422,16 @@ static bool is_cheaper_whole(const struct remote_scan *scan)
 	const uint64_t rows = atomic_load(&schema->rows);
 
 	if (q->ops == NULL || q->group != NULL || rows > SMALL_ROWS_MAX || scan->keys->tried_whole ||
-	    (schema->rowid_name == NULL && !schema->without_rowid) || schema->is_virtual ||
-	    !remote_scan_has_hashed(scan))
+	    scan->keys->fetched > rows / 4 || (schema->rowid_name == NULL && !schema->without_rowid) ||
+	    schema->is_virtual || !remote_scan_has_hashed(scan))
 		return false;
 	if (q->prefer_keys && q->trial.table == scan->table && (!q->trial.may_hash || scan->rows > 1))
 		return false;
 	if (q->prefer_keys && q->trial.table != NULL && (fails_trial(scan) || are_too_many(scan)))
 		return q->trial.may_hash;
 	/* As in are_too_many(), a row that is looked up by its key counts as five. */
-	return *q->ops > PASS_OPS_MIN + PASS_OPS_PER_ROW * (rows - MIN(rows, 5 * expected_rows(scan)));
+	return *q->ops >
+	       PASS_OPS_MIN + PASS_OPS_PER_ROW * (rows - MIN(rows, 5 * expected_rows(scan, ROWS_PER_KEY_MAX)));
 }
 
 /* Sets scan->whole.rows, unless the table is larger than expected. */

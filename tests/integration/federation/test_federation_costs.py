@@ -110,10 +110,14 @@ def a_page_collects_only_the_keys_that_fill_it(ctx):
                 ("", "? OFFSET ?", [20, 180], 250, 1),
                 ("", ":n", {"n": 100}, 125, 1),
                 ("JOIN R@account b ON b.id = m.id / 2", "20", (), 60, 2),
-                ("WHERE a.id % 5 = m.id * 0", "20", (), 300, 3),
+                ("WHERE a.id % 5 = m.id * 0", "20", (), 510, 3),
                 ("WHERE a.id + m.id < 50", "20", (), 25000, 8)):
             cost = p.cost(page % (more, limit), params)
             assert cost["rows"] <= rows and cost["requests"] <= requests, (more, limit, cost)
+        # The two keys would find all rows, but the remote table's first rows fill the page.
+        p.change(p.near, "CREATE TABLE state(id, name); INSERT INTO state VALUES (0, 'off'), (1, 'on')")
+        cost = p.cost("SELECT s.name FROM R@account a JOIN state s ON s.id = a.state ORDER BY a.name LIMIT 9")
+        assert cost["rows"] < 50
 
 
 @scenario(start=False)
