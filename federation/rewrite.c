@@ -175,8 +175,9 @@ static void push_down(struct rewrite *w, const struct federated_statement *s, co
 			     .statement = statement,
 			     .describe_query = named_table_describe_query,
 			     .is_explained = s->verb == FEDERATED_PLAN,
-			     .may_guess = w->q->may_guess && w->is_only_text && w->text->statement_count == 1 &&
-					  (s->verb == FEDERATED_READ || s->verb == FEDERATED_PLAN),
+			     .may_guess =
+				 w->q->may_guess && w->is_only_text && w->text->statement_count == 1 &&
+				 (s->verb == FEDERATED_READ || (s->verb == FEDERATED_PLAN && !s->writes_local)),
 			     .error.statement = -1};
 	struct buf pushed = {0};
 

@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "federation/explain.h"
 #include "federation/rewrite.h"
 #include "federation/run_passes.h"
 #include "federation/scan/scan.h"
@@ -14,11 +15,6 @@
 #define DISK_MAX       ((size_t)2 << 30)
 
 /* ---- in a snapshot */
-
-static bool is_explained(const struct federated_request *fr)
-{
-	return fr != NULL && fr->texts[0] != NULL && fr->texts[0]->statements[0].verb == FEDERATED_PLAN;
-}
 
 /* The connection lends its sqlite3 handle, its guard and its authorizer; statements are prepared in a cache of their
  * own, because they hold the request's virtual tables. */
@@ -42,7 +38,8 @@ static enum query_outcome run_in_snapshot(struct remote_prepared *p, struct run 
 	guard_arm(&c->guard, 0, job->limits->deadline_ms, job->limits->cancelled);
 	pace_begin(&c->pace, QUERY_PATIENT, r->request);
 	if (c->cache != NULL)
-		outcome = remote_run(q, r, is_explained(job->request), job->sink);
+		outcome = remote_is_explained(job->request) ? remote_explain(q, r, job->request)
+							    : remote_run(q, r, job->sink);
 	else
 		query_error_set(r->error, QUERY_INTERNAL, "out of memory");
 	pace_relax(&c->pace);
@@ -115,6 +112,22 @@ enum query_code remote_find_encoding(struct remote_query *q, struct query_conn *
 	return conn_close_cursor(c, &row, error);
 }
 
+/* Sets r->request to the request that runs here. */
+static enum query_code rewrite(struct remote_query *q, struct run *r, const struct remote_job *job,
+			       struct query_request *rewritten)
+{
+	if (remote_explains_whole(job->request)) {
+		r->request = job->request->request;
+		return QUERY_OK;
+	}
+	r->request = rewritten;
+	if (job->rewrite != NULL)
+		return job->rewrite(job->arg, q, rewritten, r->error);
+	if (remote_find_encoding(q, r->c, r->error) != QUERY_OK)
+		return r->error->code;
+	return remote_rewrite(q, job->request, rewritten, r->error);
+}
+
 /* From the schemas to the end of the answer. *again: another node's schema turned out to have changed, or LIKE and GLOB
  * must be ours (pace.h), and nothing was sent. */
 static enum query_outcome begin(struct remote_prepared *p, struct run *r, const struct remote_job *job, bool *again)
@@ -126,10 +139,7 @@ static enum query_outcome begin(struct remote_prepared *p, struct run *r, const 
 	uint64_t lsn = 0;
 
 	*again = false;
-	r->request = &rewritten;
-	if ((job->rewrite != NULL || remote_find_encoding(q, r->c, r->error) == QUERY_OK) &&
-	    (job->rewrite != NULL ? job->rewrite(job->arg, q, &rewritten, r->error)
-				  : remote_rewrite(q, job->request, &rewritten, r->error)) == QUERY_OK)
+	if (rewrite(q, r, job, &rewritten) == QUERY_OK)
 		outcome = run_in_snapshot(p, r, job, &lsn);
 	if (outcome == QUERY_ANSWERED) {
 		r->sink = job->sink;

@@ -3,7 +3,6 @@
 
 #include "common/base/memory.h"
 #include "engine/query/local_tables.h"
-#include "federation/explain.h"
 #include "federation/scan/join_order.h"
 #include "federation/scan/scan_keys.h"
 #include "federation/scan/scan_result.h"
@@ -158,7 +157,7 @@ enum query_code remote_prepare(struct remote_query *q, struct run *r)
 			       : conn_error(r->c, rc, r->error);
 }
 
-enum query_outcome remote_run(struct remote_query *q, struct run *r, bool explain, const struct query_sink *sink)
+enum query_outcome remote_run(struct remote_query *q, struct run *r, const struct query_sink *sink)
 {
 	struct query_conn *c = r->c;
 	const struct run fresh = *r;
@@ -167,8 +166,6 @@ enum query_outcome remote_run(struct remote_query *q, struct run *r, bool explai
 	r->error->code = QUERY_OK;
 	if (!q->is_prepared && remote_prepare(q, r) != QUERY_OK)
 		return QUERY_FAILED;
-	if (explain)
-		return remote_explain(q, r);
 	if (remote_results_prefetch(q) != QUERY_OK)
 		return fail_remote(q, r->error);
 	outcome = run_passes(q, r, sink);

@@ -23,9 +23,9 @@
 #include "federation/scan/query.h"
 #include "engine/query/run.h"
 
-/* As run_request(). r->request names the tables of q, which are made known to SQLite and stay so. explain: the request
- * is EXPLAIN FEDERATED, and tells of its scans. sink: where the answer goes; NULL: it stays in r->out. */
-enum query_outcome remote_run(struct remote_query *q, struct run *r, bool explain, const struct query_sink *sink);
+/* As run_request(). r->request names the tables of q, which are made known to SQLite and stay so.
+ * sink: where the answer goes; NULL: it stays in r->out. */
+enum query_outcome remote_run(struct remote_query *q, struct run *r, const struct query_sink *sink);
 
 /* ---- for reads/, which has its own passes */
 

@@ -147,7 +147,7 @@ static void note_statement(struct traits *t, const struct federated_request *fr,
 		t->several = t->several || strcmp(ref->address, first->address) != 0;
 		if (s->verb == FEDERATED_EXPLAIN)
 			t->explain = ref;
-		if (s->verb == FEDERATED_WRITE && ref->written && t->written == NULL)
+		if ((s->verb == FEDERATED_WRITE || s->verb == FEDERATED_PLAN) && ref->written && t->written == NULL)
 			t->written = ref;
 	}
 }
@@ -185,7 +185,7 @@ enum query_code federated_request_plan(const struct federated_request *fr, enum 
 			note_statement(&t, fr, fr->texts[i], &fr->texts[i]->statements[j]);
 	}
 	whole = !t.local && !t.several && !t.plan;
-	if (t.written != NULL && !whole)
+	if (t.written != NULL && (t.local || t.several))
 		return refuse(error, t.written,
 			      "a request that changes a table of another node may name tables of that node only: "
 			      "there are no transactions over several nodes");

@@ -386,7 +386,11 @@ static void read_verb(struct scan *s, struct federated_statement *st)
 	const enum sql_kind kind = sql_kind_of(l.p, s->walk.token.end);
 
 	if (sql_take_keyword(&l, "EXPLAIN FEDERATED")) {
+		const enum sql_kind explained = sql_kind_of(l.p, l.end);
+
 		st->verb = FEDERATED_PLAN;
+		st->names_local = explained != SQL_READ && explained != SQL_WITH && explained != SQL_DML;
+		st->writes_local = explained == SQL_DDL && sql_outline_head(l.p, l.end).selects;
 		st->body = (size_t)(l.p - s->sql);
 	} else if (kind == SQL_READ || kind == SQL_WITH) {
 		st->verb = sql_comes_next(l, "EXPLAIN") ? FEDERATED_EXPLAIN : FEDERATED_READ;

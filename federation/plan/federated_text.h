@@ -64,7 +64,7 @@ enum federated_verb {
 	FEDERATED_READ,    /* SELECT, VALUES, WITH … SELECT */
 	FEDERATED_WRITE,   /* INSERT, REPLACE, UPDATE, DELETE, CREATE TABLE … AS */
 	FEDERATED_EXPLAIN, /* EXPLAIN and EXPLAIN QUERY PLAN of whatever */
-	FEDERATED_PLAN,    /* EXPLAIN FEDERATED of a read */
+	FEDERATED_PLAN,    /* EXPLAIN FEDERATED */
 	FEDERATED_OTHER,   /* anything else; it has no references, or the scan failed */
 };
 
@@ -74,7 +74,7 @@ struct federated_statement {
 	size_t body; /* FEDERATED_PLAN: where the statement that is explained begins; else start */
 	size_t first_ref, ref_count;
 	bool names_local;  /* a table that is no reference, as far as tokens tell */
-	bool writes_local; /* of a FEDERATED_WRITE: its target is no reference */
+	bool writes_local; /* of a write, explained or not: its target is no reference */
 	bool optimizes;    /* it calls optimize(), by which a SELECT changes an FTS3 or FTS4 table */
 	bool one_address;  /* its references, at least one, are all of the same node */
 };

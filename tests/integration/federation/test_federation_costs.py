@@ -1,5 +1,6 @@
 """The rows, requests and bytes that a join needs. No test runs ANALYZE locally, because most users never do."""
 import contextlib
+import json
 import os
 import sqlite3
 
@@ -146,6 +147,30 @@ def integers_find_their_texts_by_hash(ctx):
             p.change(p.far, "DELETE FROM odd; INSERT INTO odd VALUES " + ",".join(map("({0},{0},{0})".format, values)))
             for condition in "a = id", "a = +id", "b = id", "b = +id", "c = id", "c = +id":
                 p.cost("SELECT id, a FROM few CROSS JOIN R@odd ON " + condition)
+
+
+@scenario(start=False)
+def explain_shows_the_sql_that_is_sent(ctx):
+    with pair(ctx) as p:
+        for sql in ("SELECT count(*) FROM R@account a JOIN R@entry ON account = a.id WHERE n < 9",
+                    'SELECT "R@account".name FROM "R@account" WHERE id = 1',
+                    "UPDATE R@account SET state = 2 WHERE id = 1",
+                    "SELECT name FROM few JOIN R@account USING (id)",
+                    "SELECT id, (SELECT max(n) FROM R@entry WHERE account = few.id) FROM few",
+                    "UPDATE few SET t = a.name FROM R@account a WHERE a.id = few.id",
+                    "INSERT INTO few SELECT id, name FROM R@account WHERE id > 19998",
+                    "WITH e AS (SELECT max(n) FROM R@entry) DELETE FROM few WHERE id IN e",
+                    "CREATE TABLE copy AS SELECT name FROM R@account WHERE id < 3"):
+            lsns = [c.ok("SELECT 1")["lsn"] for c in (p.near, p.far)]
+            (_, node, shown, _, _), = p.ask("EXPLAIN FEDERATED " + sql)["rows"]
+            assert node == p.proxy.address and lsns == [c.ok("SELECT 1")["lsn"] for c in (p.near, p.far)]
+            p.bodies.clear()
+            p.ask(sql)
+            bodies = [json.loads(body) for body in p.bodies if b'"sql"' in body]
+            assert shown in [body.get("statements", [body])[-1]["sql"] for body in bodies], sql
+        for sql, message in (("SELECT missing FROM few, %s@account", "no such column"),
+                             ("DELETE FROM %s@account WHERE id IN (SELECT id FROM few)", "of that node only")):
+            assert message in p.near.query("EXPLAIN FEDERATED " + sql % p.proxy.address).message
 
 
 @scenario(start=False)
