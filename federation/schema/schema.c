@@ -32,39 +32,56 @@ struct remote_schema *remote_schema_create(const char *address, const char *sour
 static bool copy_column(struct remote_schema *schema, const struct remote_column *from)
 {
 	struct remote_column *c = remote_schema_add_column(schema, from->name, from->type);
-	struct remote_column copy = *from;
 
 	assert(from->expression == NULL);
 	if (c == NULL)
 		return false;
-	copy.name = c->name;
-	copy.type = c->type;
+	c->affinity = from->affinity;
+	c->plain_type = from->plain_type;
+	c->collation = from->collation;
+	c->hidden = from->hidden;
+	c->lacks_affinity = from->lacks_affinity;
+	c->indexed = from->indexed;
+	c->unique = from->unique;
+	c->is_sampled = from->is_sampled;
+	c->key_place = from->key_place;
+	c->key_collation = from->key_collation;
+	atomic_store(&c->rows_per_value, atomic_load(&from->rows_per_value));
 	if (from->other_collation != NULL)
-		copy.collation = copy.other_collation = sqlite3_mprintf("%s", from->other_collation);
-	*c = copy;
+		c->collation = c->other_collation = sqlite3_mprintf("%s", from->other_collation);
 	return c->collation != NULL;
 }
 
+/* Other threads change the links, references and estimates of a cached schema, so it cannot be copied as bytes. */
 struct remote_schema *remote_schema_copy(const struct remote_schema *from)
 {
-	struct remote_schema *schema = malloc(sizeof(*schema));
+	struct remote_schema *schema = remote_schema_create(from->address, from->source);
 	bool ok;
 
-	assert(from->filter == NULL && from->params.cap == 0);
+	assert(from->filter == NULL && from->params.cap == 0 && from->outer_count == 0);
 	if (schema == NULL)
 		return NULL;
-	memcpy(schema, from, sizeof(*schema));
-	atomic_init(&schema->refs, 1);
-	schema->address = strdup(from->address);
-	schema->source = strdup(from->source);
+	memcpy(schema->encoding, from->encoding, sizeof(schema->encoding));
+	schema->is_query = from->is_query;
+	schema->version = from->version;
+	schema->version_form = from->version_form;
+	schema->rowid_name = from->rowid_name;
+	schema->rowid_column = from->rowid_column;
+	schema->without_rowid = from->without_rowid;
+	schema->is_virtual = from->is_virtual;
+	schema->is_fts5 = from->is_fts5;
+	schema->is_strict = from->is_strict;
+	schema->in_group = from->in_group;
+	schema->is_partial = from->is_partial;
+	schema->keeps_rows = from->keeps_rows;
+	schema->key_count = from->key_count;
+	schema->has_stat = from->has_stat;
+	atomic_store(&schema->rows, atomic_load(&from->rows));
 	schema->from = from->from != NULL ? strdup(from->from) : NULL;
 	schema->key_columns = calloc(from->key_count + 1, sizeof(*schema->key_columns));
-	schema->columns = NULL;
-	schema->column_count = schema->column_room = 0;
-	schema->index_names = (struct buf){0};
 	buf_put(&schema->index_names, from->index_names.data, from->index_names.len);
-	ok = schema->address != NULL && schema->source != NULL && (schema->from != NULL) == (from->from != NULL) &&
-	     schema->key_columns != NULL && !schema->index_names.failed;
+	ok = (schema->from != NULL) == (from->from != NULL) && schema->key_columns != NULL &&
+	     !schema->index_names.failed;
 	for (size_t i = 0; ok && i < from->key_count; i++)
 		schema->key_columns[i] = from->key_columns[i];
 	for (size_t i = 0; ok && i < from->column_count; i++)
