@@ -175,13 +175,6 @@ void federated_ref_name(char *out, size_t size, const struct federated_ref *ref)
 
 /* ---- a text */
 
-/* An open parenthesis, or the statement itself at depth 0. */
-struct scope {
-	size_t start; /* after the parenthesis */
-	size_t first_ref;
-	size_t outermost; /* the smallest depth whose common table expressions it uses; 0 also for a local table */
-};
-
 struct scan {
 	const char *sql;
 	struct table_walk walk;
@@ -190,10 +183,8 @@ struct scan {
 	size_t qualifier_room;
 	struct query_error *error;
 	struct federated_text *f;
-	size_t ref_room, query_room, statement_room, scope_room;
-	struct scope *scopes;                  /* by depth */
+	size_t ref_room, statement_room;
 	struct federated_statement *statement; /* the present one; NULL between statements */
-	size_t param_end;                      /* of the last bind parameter */
 	enum split_stage stage;                /* with the present token */
 };
 
@@ -201,8 +192,6 @@ static enum query_code out_of_memory(struct scan *s)
 {
 	return query_error_set(s->error, QUERY_INTERNAL, "out of memory");
 }
-
-/* ---- parentheses */
 
 static bool same_address(const struct federated_text *f, size_t first, size_t count)
 {
@@ -214,39 +203,11 @@ static bool same_address(const struct federated_text *f, size_t first, size_t co
 	return count > 0;
 }
 
-static enum query_code open_scope(struct scan *s, size_t depth)
+static enum query_code check_depth(struct scan *s, size_t depth)
 {
 	if (depth >= FEDERATED_DEPTH_MAX)
 		return query_error_set(s->error, QUERY_SQL_ERROR, "parentheses are nested too deeply (at most %d)",
 				       FEDERATED_DEPTH_MAX);
-	if (!ARRAY_RESERVE(s->scopes, s->scope_room, depth + 1))
-		return out_of_memory(s);
-	s->scopes[depth] = (struct scope){(size_t)(s->walk.token.end - s->sql), s->f->ref_count, depth};
-	return QUERY_OK;
-}
-
-/* The parentheses that close may hold a query to ship. It takes the place of those within it. */
-static enum query_code close_scope(struct scan *s, size_t depth)
-{
-	const struct scope *scope = &s->scopes[depth];
-	struct federated_text *f = s->f;
-	size_t count = f->ref_count - scope->first_ref, end = (size_t)(s->walk.token.start - s->sql);
-
-	s->scopes[depth - 1].outermost = MIN(s->scopes[depth - 1].outermost, scope->outermost);
-	if (count == 0 || scope->outermost < depth ||
-	    !sql_begins_select((struct sql_lexer){s->sql + scope->start, s->sql + end}) ||
-	    !same_address(f, scope->first_ref, count))
-		return QUERY_OK;
-	while (f->query_count > 0 && f->queries[f->query_count - 1].start >= scope->start)
-		f->query_count--;
-	if (!memory_charge(sizeof(*f->queries)) || !ARRAY_RESERVE(f->queries, s->query_room, f->query_count + 1))
-		return out_of_memory(s);
-	f->queries[f->query_count++] = (struct federated_query){.start = scope->start,
-								.end = end,
-								.first_ref = scope->first_ref,
-								.ref_count = count,
-								.statement = f->statement_count - 1,
-								.has_params = s->param_end > scope->start};
 	return QUERY_OK;
 }
 
@@ -256,11 +217,9 @@ static void take_name(struct scan *s)
 {
 	const struct table_walk *w = &s->walk;
 	const struct sql_cte *cte = table_walk_cte(w);
-	struct scope *scope = &s->scopes[w->outer.len];
 
 	if (table_walk_is_at_pure_function(w))
 		return;
-	scope->outermost = cte != NULL ? MIN(scope->outermost, cte->depth) : 0;
 	s->statement->names_local |= cte == NULL;
 	s->statement->writes_local |= w->use == USE_WRITE;
 }
@@ -412,7 +371,7 @@ static enum query_code begin_statement(struct scan *s)
 	*s->statement =
 	    (struct federated_statement){.start = at, .body = at, .verb = FEDERATED_OTHER, .first_ref = f->ref_count};
 	read_verb(s, s->statement);
-	return open_scope(s, 0);
+	return QUERY_OK;
 }
 
 static void end_statement(struct scan *s)
@@ -440,12 +399,8 @@ static enum query_code step(struct scan *s, size_t depth)
 		return take_qualifier(s);
 	if (sql_token_is_mark(&w->token, '(')) {
 		s->statement->optimizes |= sql_token_is_named(&w->before, "optimize");
-		return w->outer.failed ? out_of_memory(s) : open_scope(s, depth + 1);
+		return w->outer.failed ? out_of_memory(s) : check_depth(s, depth + 1);
 	}
-	if (sql_token_is_mark(&w->token, ')') && depth > 0) /* SQLite reports one too many */
-		return close_scope(s, depth);
-	if (w->token.kind == SQL_TOKEN_VARIABLE)
-		s->param_end = (size_t)(w->token.end - s->sql);
 	if (w->use != USE_NONE)
 		take_name(s);
 	return QUERY_OK;
@@ -494,7 +449,6 @@ enum query_code federated_text_scan_any(struct federated_text **out, const char 
 	if (*out == NULL)
 		federated_text_free(s.f);
 	buf_fini(&s.walk.outer);
-	free(s.scopes);
 	return code;
 }
 
@@ -523,7 +477,6 @@ void federated_text_free(struct federated_text *f)
 	for (i = 0; i < f->ref_count; i++)
 		free(f->refs[i].table);
 	free(f->refs);
-	free(f->queries);
 	free(f->statements);
 	free(f->qualifiers);
 	free(f);

@@ -50,16 +50,6 @@ void federated_ref_put_alias(struct buf *out, const struct federated_ref *ref);
 /* "host:port@table" as a person wrote it, for messages; cut when too long. */
 void federated_ref_name(char *out, size_t size, const struct federated_ref *ref);
 
-/* A parenthesised SELECT (subquery or body of a common table expression) that names tables of one other node only, and
- * no common table expression from outside of it. The largest such ones: none lies within another. It may still be
- * correlated: tokens do not tell where a column comes from. */
-struct federated_query {
-	size_t start, end; /* what stands between the parentheses */
-	size_t first_ref, ref_count;
-	size_t statement;
-	bool has_params; /* it has bind parameters */
-};
-
 enum federated_verb {
 	FEDERATED_READ,    /* SELECT, VALUES, WITH … SELECT */
 	FEDERATED_WRITE,   /* INSERT, REPLACE, UPDATE, DELETE, CREATE TABLE … AS */
@@ -82,8 +72,6 @@ struct federated_statement {
 struct federated_text {
 	struct federated_ref *refs; /* at least one; in the order of the text */
 	size_t ref_count;
-	struct federated_query *queries; /* in the order of the text */
-	size_t query_count;
 	struct federated_statement *statements; /* blank ones are left out */
 	size_t statement_count;
 	/* RETURNING cannot use an alias, so "host:port@table".column needs the table's own name there. */

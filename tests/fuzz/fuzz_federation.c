@@ -47,13 +47,6 @@ static void check_statements(const struct federated_text *f, size_t size)
 		last = s->end;
 	}
 	FUZZ_CHECK(refs == f->ref_count);
-	for (i = 0, last = 0; i < f->query_count; i++) {
-		const struct federated_query *q = &f->queries[i];
-
-		FUZZ_CHECK(q->start >= last && q->end >= q->start && q->end <= size && q->ref_count > 0);
-		FUZZ_CHECK(q->first_ref + q->ref_count <= f->ref_count && q->statement < f->statement_count);
-		last = q->end;
-	}
 }
 
 static void check_final(sqlite3 *db, struct split *split, int columns)

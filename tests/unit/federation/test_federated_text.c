@@ -381,59 +381,6 @@ static void test_which_names_are_local(void)
 	}
 }
 
-/* Each expected query's text, in order, "|" between. */
-static void assert_queries(const char *sql, const char *expected)
-{
-	struct federated_text *f = scan(sql);
-	struct buf found = {0};
-	size_t i;
-
-	CU_ASSERT_PTR_NOT_NULL_FATAL(f);
-	for (i = 0; i < f->query_count; i++) {
-		if (i > 0)
-			buf_put_u8(&found, '|');
-		buf_put(&found, sql + f->queries[i].start, f->queries[i].end - f->queries[i].start);
-		CU_ASSERT_TRUE(f->queries[i].ref_count > 0);
-	}
-	buf_put_u8(&found, '\0');
-	CU_ASSERT_STRING_EQUAL((const char *)found.data, expected);
-	if (strcmp((const char *)found.data, expected) != 0)
-		fprintf(stderr, "%s: %s\n", sql, (const char *)found.data);
-	buf_fini(&found);
-	federated_text_free(f);
-}
-
-static void test_queries_that_can_be_shipped(void)
-{
-	assert_queries("SELECT * FROM a, (SELECT count(*) FROM h:1@b GROUP BY x) c",
-		       "SELECT count(*) FROM h:1@b GROUP BY x");
-	assert_queries("WITH c AS (SELECT 1 FROM h:1@b) SELECT * FROM c, a", "SELECT 1 FROM h:1@b");
-	assert_queries("SELECT * FROM a WHERE x IN (SELECT 1 FROM h:1@b WHERE y IN (SELECT 2 FROM h:1@c))",
-		       "SELECT 1 FROM h:1@b WHERE y IN (SELECT 2 FROM h:1@c)");
-	assert_queries("SELECT * FROM a WHERE x IN (SELECT 1 FROM h:1@b WHERE y IN (SELECT 2 FROM g:1@c))",
-		       "SELECT 2 FROM g:1@c");
-	assert_queries("SELECT * FROM (SELECT 1 FROM h:1@b), (SELECT 1 FROM h:1@b, a), (SELECT 2 FROM g:1@d)",
-		       "SELECT 1 FROM h:1@b|SELECT 2 FROM g:1@d");
-	assert_queries("SELECT * FROM a, (h:1@b JOIN h:1@c)", "");
-	assert_queries("WITH c AS (SELECT 1) SELECT * FROM (SELECT * FROM h:1@b, c)", "");
-	assert_queries("SELECT * FROM (WITH c AS (SELECT 1) SELECT * FROM h:1@b, c)",
-		       "WITH c AS (SELECT 1) SELECT * FROM h:1@b, c");
-	assert_queries("WITH RECURSIVE c AS (SELECT 1 FROM h:1@b UNION SELECT x FROM c) SELECT * FROM c", "");
-	assert_queries("WITH c AS (SELECT 1 FROM h:1@b), d AS (SELECT 1 FROM c, h:1@e) SELECT * FROM d",
-		       "SELECT 1 FROM h:1@b");
-}
-
-static void test_parameters_in_queries_are_seen(void)
-{
-	struct federated_text *f =
-	    scan_refs("SELECT ? FROM (SELECT 1 FROM h:1@a), (SELECT 1 FROM h:1@b WHERE x = (:y))", 2);
-
-	CU_ASSERT_EQUAL_FATAL(f->query_count, 2);
-	CU_ASSERT_FALSE(f->queries[0].has_params);
-	CU_ASSERT_TRUE(f->queries[1].has_params);
-	federated_text_free(f);
-}
-
 /* The names that a text rewritten for here needs exist: then SQLite takes it. */
 static void test_sqlite_takes_what_was_rewritten(void)
 {
@@ -539,8 +486,6 @@ int main(void)
 	    {"triggers end where they end", test_triggers_end_where_they_end},
 	    {"statements are told apart", test_statements_are_told_apart},
 	    {"which names are local", test_which_names_are_local},
-	    {"queries that can be shipped", test_queries_that_can_be_shipped},
-	    {"parameters in queries are seen", test_parameters_in_queries_are_seen},
 	    {"SQLite takes what was rewritten", test_sqlite_takes_what_was_rewritten},
 	    {"limits hold", test_limits_hold},
 	    {"requests are looked through", test_requests_are_looked_through},
