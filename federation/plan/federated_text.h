@@ -1,5 +1,5 @@
 /*
- * federated_text.h - all host:port@table of an SQL text, with the statements and subqueries in which they stand.
+ * federated_text.h - all host:port@table of an SQL text, with the statements in which they stand.
  *
  * The first step of a federated request: federated_request.c scans each of its texts, and decides by what was found
  * where the request runs. Whoever sends the text on, or runs it here, has the references in it replaced.

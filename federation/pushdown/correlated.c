@@ -14,6 +14,7 @@
 #define INNER_MAX        256
 #define KEYS_FEW         2000
 #define KEYS_FEW_SLOW    4
+#define VIEW_ROWS        50000   /* its size is unknown */
 #define SCANNED_ROWS_MAX 2000000 /* for all keys together, if no index finds their rows */
 
 /* The names that the subquery defines at any depth. An outer column that has one of them is not recognized, and SQLite
@@ -113,6 +114,11 @@ static const struct select_table *find_alias(const struct select_form *f, const 
 	return NULL;
 }
 
+static bool is_table(const struct remote_schema *schema)
+{
+	return schema->rowid_name != NULL || schema->without_rowid;
+}
+
 /* Only the values of a stored table are sure to have their column's affinity already. */
 static bool take_stored(struct outer_column *found, const struct select_scope *scope, const struct column_ref *ref)
 {
@@ -121,7 +127,7 @@ static bool take_stored(struct outer_column *found, const struct select_scope *s
 	found->affinity = ref->column->affinity;
 	found->type = ref->column->plain_type;
 	found->collation = remote_known_collation(ref->column->collation);
-	return !schema->is_virtual && (schema->rowid_name != NULL || schema->without_rowid) && found->collation != NULL;
+	return !schema->is_virtual && is_table(schema) && found->collation != NULL;
 }
 
 /* Finds the column that a SELECT returns unchanged under that name. */
@@ -194,9 +200,9 @@ static enum search search_by(const struct sql_token *op, const struct remote_col
 	if (!sql_token_is_mark(op, '=') && !sql_token_is_word(op, "IS"))
 		return sql_token_is_operator(op, "< <= > >=") || sql_token_is_word(op, "BETWEEN") ? SEARCH_RANGE
 												  : SEARCH_ALL;
-	return inner->indexed && (inner->affinity == REMOTE_NUMERIC || outer->affinity != REMOTE_NUMERIC)
-		   ? SEARCH_INDEX
-		   : SEARCH_EQUAL;
+	if (!inner->indexed || strcmp(inner->collation, outer->collation) != 0)
+		return SEARCH_EQUAL;
+	return inner->affinity == REMOTE_NUMERIC || outer->affinity != REMOTE_NUMERIC ? SEARCH_INDEX : SEARCH_EQUAL;
 }
 
 /* Looks for a comparison with an inner column on both sides of the outer one, and of any function around it. */
@@ -225,15 +231,17 @@ static uint64_t find_keys_max(const struct correlation *c)
 	uint64_t rows = 1, most;
 
 	for (size_t i = 0; i < c->inner.count; i++) {
-		const uint64_t of_table =
-		    c->inner.all[i].schema != NULL ? atomic_load(&c->inner.all[i].schema->rows) : 0;
+		const struct remote_schema *schema = c->inner.all[i].schema;
+		uint64_t of_table = 0;
 
+		if (schema != NULL)
+			of_table = is_table(schema) ? atomic_load(&schema->rows) : VIEW_ROWS;
 		rows = MAX(rows, of_table);
 	}
 	most = MAX(KEYS_FEW, rows / 2);
 	if (c->search == SEARCH_RANGE)
 		return UINT64_MAX;
-	return c->search == SEARCH_EQUAL ? MIN(most, MAX(KEYS_FEW_SLOW, SCANNED_ROWS_MAX / rows)) : most;
+	return c->search != SEARCH_INDEX ? MIN(most, MAX(KEYS_FEW_SLOW, SCANNED_ROWS_MAX / rows)) : most;
 }
 
 /* ---- the remote SELECT */

@@ -30,7 +30,7 @@ static bool has_reducing_clause(struct sql_lexer text)
 		const enum sql_clause clause = sql_clause_at(&before, &t, text.end);
 
 		if (clause == CLAUSE_GROUP || clause == CLAUSE_HAVING || clause == CLAUSE_LIMIT ||
-		    clause == CLAUSE_COMPOUND ||
+		    (clause == CLAUSE_COMPOUND && !sql_comes_next(text, "ALL")) ||
 		    (sql_token_is_word(&before, "SELECT") && sql_token_is_word(&t, "DISTINCT")))
 			return true;
 	}
@@ -45,6 +45,13 @@ static bool has_parameter(struct sql_lexer text)
 	return false;
 }
 
+static bool is_union_all(struct sql_lexer text)
+{
+	const struct sql_lexer first = sql_take_until(&text, STOP_AT(CLAUSE_COMPOUND));
+
+	return sql_comes_next(first, "SELECT") && sql_comes_next(text, "UNION ALL");
+}
+
 /* SQLite merges only a subquery in FROM with the outer query. A function in the results may be an aggregate, or shorten a large value. filter.c sends most others. */
 static bool is_plain_selection(const struct candidate *c)
 {
@@ -52,12 +59,13 @@ static bool is_plain_selection(const struct candidate *c)
 
 	if (c->p->q->is_batch && (has_parameter(c->s->text) || c->s->place == PLACE_STATEMENT))
 		return true;
-	if (c->s->place == PLACE_STATEMENT && !c->s->is_operand)
+	if (c->reduces || (c->s->place != PLACE_TABLE && !c->s->is_operand))
 		return false;
-	if (c->s->place != PLACE_TABLE && !c->s->is_operand && !range_is_empty(f->clauses[CLAUSE_WHERE]))
-		return false;
-	if (c->reduces || !c->is_simple || f->table_count > 1 ||
-	    select_has_subquery(f, (struct token_range){1, f->count}))
+	if (!c->is_simple)
+		return is_union_all(c->s->text) && !(c->effects & EFFECT_CALL); /* Its operands are examined next. */
+	if (f->table_count == 1 && f->tables[0].subquery.p != NULL)
+		return c->s->sources.count == 1 && !(c->effects & EFFECT_CALL);
+	if (f->table_count > 1 || select_has_subquery(f, (struct token_range){1, f->count}))
 		return false;
 	if (c->scope.tables[0] == NULL || f->tables[0].has_arguments || (c->effects & EFFECT_VOLATILE))
 		return false;
@@ -229,7 +237,7 @@ static bool describe(struct candidate *c)
 }
 
 /* The remote cluster can look up the keys of a local join in a subquery's tables, unless that has a LIMIT or one group.
- * So such a subquery gets their size and indexes. With an OR, SQLite might combine two scans, which needs rowids. */
+ * So such a subquery gets their size and indexes. */
 static void inherit_indexes(struct candidate *c)
 {
 	const struct sql_lexer all = select_span_of(&c->p->statement->text);
@@ -240,9 +248,11 @@ static void inherit_indexes(struct candidate *c)
 	if (c->s->place != PLACE_TABLE || !c->is_simple || c->reduces || c->shadow == NULL ||
 	    (c->effects & EFFECT_VOLATILE))
 		return;
-	if (sql_has_token(all.p, c->s->text.p, "OR") || sql_has_token(c->s->text.end, all.end, "OR") ||
-	    !select_is_per_row(c->shadow, f, select_span(f, list), c->schema->column_count))
+	if (!select_is_per_row(c->shadow, f, select_span(f, list), c->schema->column_count))
 		return;
+	/* SQLite may combine two scans for an OR. That needs rowids, so the query would restart. */
+	c->p->q->holds_output |=
+	    sql_has_token(all.p, c->s->text.p, "OR") || sql_has_token(c->s->text.end, all.end, "OR");
 	for (size_t i = 0; i < c->schema->column_count; i++) {
 		struct remote_column *column = &c->schema->columns[i];
 		const struct sql_token name = {
@@ -276,6 +286,22 @@ bool subquery_bind(const struct pushdown *p, struct remote_schema *schema, struc
 		   select.p);
 	ok = part_bind(p, schema, &schema->from, &from);
 	buf_fini(&from);
+	return ok;
+}
+
+static bool bind_needed_rows(const struct candidate *c)
+{
+	const struct subquery *s = c->s;
+	struct buf first = {0};
+	bool ok;
+
+	if (s->is_operand || (s->place != PLACE_SCALAR && s->place != PLACE_EXISTS))
+		return subquery_bind(c->p, c->schema, s->text);
+	buf_put(&first, s->text.p, (size_t)(s->text.end - s->text.p));
+	if (c->is_simple && range_is_empty(c->scope.f.clauses[CLAUSE_LIMIT]))
+		buf_puts(&first, " LIMIT 1");
+	ok = !first.failed && subquery_bind(c->p, c->schema, select_span_of(&first));
+	buf_fini(&first);
 	return ok;
 }
 
@@ -366,7 +392,7 @@ static bool push(struct candidate *c)
 		return false;
 	if ((c->effects & EFFECT_ENCODING) && !part_has_local_encoding(c->p, c->schema))
 		return false;
-	if (!subquery_bind(c->p, c->schema, s->text))
+	if (!bind_needed_rows(c))
 		return false;
 	inherit_indexes(c);
 	table = part_add_table(c->p, s->sources.first, c->schema,

@@ -28,7 +28,7 @@ struct subquery {
 	struct sql_lexer order; /* the compound's ORDER BY, without those words */
 };
 
-/* Replaces the SELECT, unless it is a plain selection. SQLite merges that with the outer query. */
+/* Replaces the SELECT, unless it is a plain selection in FROM. SQLite merges that with the outer query. */
 bool subquery_push(struct pushdown *p, const struct subquery *s);
 /* Whether a local function could notice that the results have lost their JSON subtype. */
 bool subquery_needs_subtype(const struct pushdown *p, const struct subquery *s);

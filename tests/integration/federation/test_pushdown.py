@@ -2,7 +2,8 @@
 import itertools
 import sqlite3
 
-from support.federation import address, exact, from_json, two
+from support.federation import address, exact, from_json, knows, two
+from support.group import Group
 from support.harness import scenario
 
 NUMBERS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < %d) "
@@ -61,6 +62,7 @@ def subqueries_are_sent_with_parameters_and_quoted_names(ctx):
     d.check("SELECT max(n) AS a, min(n) AS a FROM ~line UNION SELECT id, x FROM few ORDER BY 1 LIMIT ?", [3], 1, 1)
     d.check("SELECT id FROM part WHERE id IN (SELECT part FROM ~line ORDER BY day DESC LIMIT ?)", [5], 5, 1)
     d.check("SELECT (SELECT sum(m) FROM ~computed WHERE m = ?) FROM few", ["1"], 1, 1)
+    d.check("SELECT (SELECT id FROM ~line ORDER BY full_name DESC), EXISTS (SELECT * FROM ~line) FROM few", None, 2)
     script = d.run("SELECT ?, ?; SELECT (SELECT count(*) FROM ~line WHERE id <= ?), ? FROM few LIMIT 1", [1, 2, 3, 4])
     assert script["results"][1]["rows"] == [[3, 4]]
     types = d.run("SELECT t, b, max(n), CAST(r AS TEXT) FROM ~there UNION ALL SELECT 1, 2, 3, id FROM few")["types"]
@@ -86,10 +88,14 @@ def subqueries_keep_their_meaning(ctx):
 def a_small_table_still_joins_by_keys(ctx):
     d = Databases(ctx)
     d.check("SELECT full_name FROM few LEFT JOIN ~named USING (id)", None, 3, 1)
-    d.check("SELECT * FROM few JOIN (SELECT id, n FROM ~line WHERE (n <> 0)) USING (id)", None, 3, 1)
+    d.check("SELECT * FROM few JOIN (SELECT id, n FROM ~line WHERE (n > 0)) USING (id)", None, 3, 1)
     d.check("SELECT * FROM few JOIN (SELECT id, upper(day) FROM ~line WHERE n > ?) USING (id)", [0], 3, 1)
     d.check('SELECT * FROM few JOIN (SELECT a."id", b.day FROM ~line a JOIN ~line b ON b.id = a.part) USING (id)',
             None, 3, 1)
+    d.check("SELECT * FROM few JOIN (SELECT id, upper(day) FROM ~line) USING (id) WHERE x = 1 OR x IS NULL", None, 2, 1)
+    d.check("SELECT * FROM few JOIN (SELECT * FROM (SELECT id FROM ~line WHERE n > ?)) USING (id)", [0], 3, 1)
+    d.check("SELECT * FROM few CROSS JOIN (SELECT id FROM ~line WHERE n > ? UNION ALL SELECT id FROM ~there) USING (id)",
+            [0], 12)
     d.check("SELECT day FROM few JOIN ~line l USING (id) WHERE length(l.day) <> ?", [0], 3, 1)
     d.check("SELECT name FROM ~line l JOIN part p ON p.id = l.part WHERE l.id = ? ORDER BY l.id LIMIT 21", [9], 1, 1)
 
@@ -177,8 +183,44 @@ def writes_send_their_parts(ctx):
             ("INSERT INTO few SELECT n, count(*) FROM ~line WHERE id > ? GROUP BY n "
              "ON CONFLICT DO UPDATE SET x = excluded.x + ?", [10, 5], 7),
             ("UPDATE few SET x = (SELECT max(id) FROM ~line WHERE n = ?) WHERE id = ?", [1, 2], 1),
+            ("UPDATE few SET x = (SELECT count(*) FROM ~line WHERE part = few.id AND n > ?)", [2], 8),
+            ("UPDATE few SET x = l.id FROM ~line l WHERE l.n = few.id AND substr(day, 1, 9) = ? AND l.id < 8",
+             ["2000-01-0"], 7),
+            ("DELETE FROM few AS f WHERE NOT EXISTS (SELECT 1 FROM ~line WHERE part = f.x AND id > ?)", [5703], 8),
+            ("INSERT INTO few SELECT l.id, name FROM ~line l JOIN part p ON p.id = part WHERE full_name LIKE ?",
+             ["% 123_"], 10),
+            ("INSERT INTO few SELECT l.id, 0 FROM ~line l JOIN here h ON h.id = l.part ORDER BY l.id DESC LIMIT 5",
+             None, None),
+            ("UPDATE few SET x = (SELECT sum((SELECT count(*) FROM ~there WHERE id = many.id)) FROM many)", None, 9),
+            ("UPDATE few SET x = (SELECT count(*) FROM many CROSS JOIN ~line USING (id) WHERE doc ->> 'a')", None, None),
             ("CREATE TABLE copy AS SELECT day, sum(n) FROM ~line WHERE id < ? GROUP BY day", [4], 3)):
         d.check(sql, params, rows)
         d.check("SELECT * FROM few")
     d.check("SELECT * FROM copy")
     d.check("SELECT sql FROM sqlite_schema WHERE name = 'copy'")
+
+
+@scenario(start=False)
+def quoted_table_names_are_pushed_down_alike(ctx):
+    d = Databases(ctx)
+    join = 'SELECT "~line"."id" FROM "~line" INNER JOIN "part" ON ("~line"."part" = "part"."id") '
+    d.check(join + 'WHERE "~line"."full_name" LIKE ?', ["% 123_"], 10, 1)
+    d.check(join + 'ORDER BY "~line"."id" DESC LIMIT 5', None, 10, 1)
+    d.check('SELECT (SELECT count(*) FROM "~line" WHERE "~line"."part" = few.id) AS n FROM few', None, 3, 1)
+    d.check(join + 'WHERE ("~line"."id" < 4 AND EXISTS(SELECT 1 FROM "~line" U0 WHERE U0."part" = ("~line"."n")))',
+            None, 6, 2)
+
+
+@scenario(start=False)
+def a_remote_group_evaluates_parts(ctx):
+    g = Group(ctx, 2)
+    g.ok("CREATE TABLE t(id INTEGER PRIMARY KEY, k TEXT); ALTER TABLE t PARTITION BY (id)")
+    g.ok(NUMBERS % 100 + "INSERT INTO t SELECT i, '0' || (i % 2) FROM n")
+    near = ctx.cluster(replicas=0, settings=knows(g[1])).start()
+    near.ok("CREATE TABLE one(k INT); INSERT INTO one VALUES (1)")
+    for sql, value in (("SELECT (SELECT count(*) FROM ~t WHERE id > ?) FROM one", 90),
+                       ("SELECT (SELECT count(*) FROM ~t WHERE k = one.k AND id > ?) FROM one", 45),
+                       ("SELECT id FROM one, ~t WHERE 2 * id = ?", 5),
+                       ("SELECT id FROM ~t LEFT JOIN one USING (k) WHERE id > ? ORDER BY id LIMIT 1", 11)):
+        response = near.ok(sql.replace("~", address(g[1]) + "@"), [10])
+        assert (response["rows"], response["remote"][0]["rows"]) == ([[value]], 1), sql
