@@ -43,6 +43,8 @@ for (const path of ["/", "/parallel/", "/concurrent/"]) {
 
     assert.throws(db.transaction(() => db.prepare(write).run("Bo")), /other cluster/);
     assert.equal(db.prepare(write).run("Bo").changes, 1);
+    assert.deepEqual(db.prepare(`${write} RETURNING id`).all("Bo"), [{ id: 1 }]);
+    assert.equal(db.prepare(`${write} RETURNING id`).get("Bo").id, 1);
     db.close();
   });
 }

@@ -85,6 +85,8 @@ class ReadsOfUncommittedOrders(Reads):
 
     def test_locked_rows_prefetch_remote_ones(self):
         self.assertEqual(orders.select_for_update().prefetch_related("customer").first().customer.name, "Bo")
+        join = orders.select_for_update().select_related("customer")
+        self.assertRaisesRegex(OperationalError, "other cluster", join.first)
 
 
 class RemoteWrites(WithOrders):

@@ -199,7 +199,7 @@ def a_copy_that_overtakes_the_revocation_is_a_success(c, relay, client):
 @case(["cluster"])
 def a_failure_that_cannot_be_made_final_has_an_unknown_outcome(c, relay, client):
     run = client.connect()
-    for spelling in "%s", '"%s"', "`%s`", "[%s]":
+    for spelling in "%s", '"%s"', "OR ABORT `%s`", "[%s]", "'%s'":
         relay.intercept(b"UPDATE", hold_back)
         with fails(text="CHECK", is_unknown=True):
             run("UPDATE %s SET n = -1" % (spelling % at(c, "account")))
@@ -319,7 +319,7 @@ def a_write_to_a_quoted_name_is_applied_once(c, relay, client):
 def a_replay_fetches_remote_rows_again(c, _, client):
     """A new remote value ends only the transactions that have shown the old one to the program."""
     c.ok("CREATE TABLE rate(id INTEGER PRIMARY KEY, n); INSERT INTO rate SELECT id, 10 FROM account")
-    copy = 'UPDATE account SET n = r.n FROM "%s" r WHERE r.id = account.id AND account.id = ' % at(c, "rate")
+    copy = 'UPDATE account SET n = (SELECT n FROM "%s" r WHERE r.id = account.id) WHERE id = ' % at(c, "rate")
     same, unseen, returned, selected = (client.connect() for _ in IDS)
     assert same("BEGIN", copy + "1 RETURNING n") == returned("BEGIN", copy + "3 RETURNING n") == [(10,)]
     unseen("BEGIN", copy + "2")
