@@ -1427,6 +1427,17 @@ components:
               host: {type: string}
               clock_offset_ms: {type: integer, format: int64, description: How far its clock is ahead of this host's.}
         warnings: {type: array, items: {type: string}, description: Warnings about the hosts.}
+        setup:
+          description: The problems and notices about the hosts' settings and files. Omitted if there are none.
+          type: array
+          items:
+            type: object
+            required: [code, subject, hosts, message]
+            properties:
+              code: {type: string}
+              subject: {type: string, description: The name of the setting or file.}
+              hosts: {type: array, items: {type: string}}
+              message: {type: string}
         refused_statements: {type: integer, description: The number of statements refused after they crashed a node.}
         salvage_notice: {type: boolean, description: Present if that setting is true on this host.}
         supervisor_pid: {type: integer}

@@ -25,6 +25,7 @@ struct node_env {
 	/* Settings. The working directory is the cluster's directory. */
 	struct node_options options; /* options.id is also the directory of the node's own files */
 	struct cluster_config config;
+	_Atomic int64_t setting_hashes[CONFIG_KEYS_MAX]; /* config_private_hashes() of the settings in force */
 	struct members_entry entry; /* our ports */
 	unsigned members;           /* of the cluster, when we were started */
 	uint64_t started_ms;

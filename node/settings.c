@@ -11,6 +11,7 @@
 #include "common/auth/tls_members.h"
 #include "common/base/memory.h"
 #include "common/client/remote_access.h"
+#include "common/config/config_digest.h"
 #include "common/config/config_show.h"
 #include "common/base/log.h"
 #include "common/file/host_memory.h"
@@ -39,6 +40,16 @@ static void set_feed_retention(struct node_env *env, const struct cluster_config
 	atomic_store(&env->feed.keep_bytes, config->feed.keep_bytes);
 	atomic_store(&env->feed.keep_s, config->feed.keep_s);
 	atomic_store(&env->feed.has_kafka_sink, config_has_kafka_sink(config));
+}
+
+static void note_in_force(struct node_env *env, const struct cluster_config *config, bool is_reload)
+{
+	int64_t hashes[CONFIG_KEYS_MAX];
+
+	config_private_hashes(hashes, config);
+	for (size_t i = 0; config_keys[i].name != NULL; i++)
+		if (!is_reload || (config_keys[i].use & CONFIG_RELOAD) != 0)
+			atomic_store(&env->setting_hashes[i], hashes[i]);
 }
 
 static enum db_err set_roles(struct node_env *env, const struct cluster_config *config, struct errmsg *em)
@@ -109,6 +120,7 @@ enum db_err settings_load(struct node_env *env, struct errmsg *em)
 	statement_audit_init(&env->audit, env->options.id);
 	atomic_store(&env->audit.classes, config->logging.audit);
 	set_feed_retention(env, config);
+	note_in_force(env, config, false);
 	err = config_check_exposure(config, env->options.config_path, em);
 	if (err == DB_OK)
 		err = find_place(env, em);
@@ -215,6 +227,7 @@ void settings_reload(struct node_env *env)
 			 log_level_name(running.logging.level));
 		slow_log_set(&env->slow_log, running.logging.slow_query_ms);
 		set_feed_retention(env, &fresh);
+		note_in_force(env, &fresh, true);
 		sinks_reload(env->sinks, &fresh);
 		frontend_reload(env->frontend, &fresh);
 		if (http_server_set_cors(env->server, &running.http.cors) != DB_OK)

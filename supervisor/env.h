@@ -18,12 +18,14 @@ struct supervisor_env {
 	char host[MEMBERS_HOST_MAX];  /* as the members name this host */
 	char data_dir[PATH_MAX];      /* see datadir_follow() */
 	const char *peer_list;        /* the value of --peers, or NULL */
+	const char *token_file;       /* the value of --token-file, or "" */
 	uint64_t started_ms;          /* of this program: clock_mono_ms() */
 	int endpoint_fd;              /* the nodes inherit it */
 	struct timeline timeline;
 	struct process processes[CLUSTER_NODES_MAX]; /* of this host's nodes, by seat */
 	struct nodes *nodes;
 	struct peers *peers;
+	struct inspector *inspector;
 	/* Gives the core an event, and carries out what follows. */
 	void (*tell)(struct supervisor_env *env, const struct cluster_event *ev);
 };

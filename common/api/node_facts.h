@@ -9,6 +9,8 @@
 #define GRIZZLY_COMMON_API_NODE_FACTS_H
 
 #define NODE_FACTS_PATH "run/%s.facts" /* of the node with that id */
+/* In that file only: config_private_hashes() of the settings in force, by name. It must not be passed on. */
+#define NODE_FACTS_SETTINGS "settings"
 
 #define NODE_FACT_LIST(X)                                                                                              \
 	X(FACT_GROUP_BACKUP_US, "group_backup_us")                                                                     \

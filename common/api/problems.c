@@ -63,6 +63,20 @@ static const struct kind kinds[] = {
      "Unless you trust that address and add it now, rotate the first token. See \"Tokens\" in security.md."},
     {"roles_differ", WARNING,
      "Give all hosts and partitions the same setting `roles`, and run `grizzly-supervisor reload` on each host."},
+    {"file_invalid", WARNING,
+     "Correct the file, and let the cluster's user read it. Until then, its old contents may stay in force, and a "
+     "restart may fail."},
+    {"certificate_name_lost", CRITICAL,
+     "Issue a certificate with that name. If no client uses it, delete `run/certificate.names` in that host's data "
+     "directory."},
+    {"certificate_untrusted", CRITICAL,
+     "Put every CA that is in use into `tls.ca_file` on every host. Until then, these hosts cannot make new "
+     "connections to each other."},
+    {"archive_differs", CRITICAL,
+     "Give all hosts the same `archive` settings and keys. Keep every key that has encrypted objects, then run "
+     "`grizzly-supervisor archive verify`."},
+    {"bucket_unusable", WARNING,
+     "Correct that host's credentials or its access to the store. Until then, it may archive nothing as master."},
     {"archive_failing", CRITICAL, "Fix the cause of the error. Until then, new writes cannot be restored."},
     {"archive_gap", CRITICAL, "Take a new backup. With a bucket, the supervisor does that by itself."},
     {"backup_failing", CRITICAL, "Fix the cause, then run `grizzly-supervisor archive backup` on the master's host."},
@@ -106,6 +120,13 @@ static const struct kind kinds[] = {
      "Install a SQLite that is built without SQLITE_UNTESTABLE, such as Debian's. See sqlite-faults.md."},
     {"member_wildcard", NOTICE,
      "Put `tls.member_name` itself into every member's certificate, then set `tls.member_name_exact`."},
+    {"settings_differ", NOTICE,
+     "Unless this is intended, give all hosts the same value. Otherwise the behaviour changes with the master."},
+    {"reload_pending", NOTICE, "Run `grizzly-supervisor reload` on that host, or undo the change."},
+    {"restart_pending", NOTICE, "Run `grizzly-supervisor restart all` on that host, or undo the change."},
+    {"token_file_outdated", NOTICE,
+     "Put the cluster's first token there. Otherwise this host cannot rejoin after it loses its disk."},
+    {"path_unusable", NOTICE, "Create it, or correct its permissions, before that host becomes master."},
 };
 
 /* The rules run once for each severity, which sorts the list. */
@@ -145,17 +166,22 @@ static enum severity severity_of(const struct pass *p, const struct kind *kind)
 	return kind->severity;
 }
 
+static const struct kind *find_kind(const char *code)
+{
+	for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++)
+		if (strcmp(kinds[i].code, code) == 0)
+			return &kinds[i];
+	return NULL;
+}
+
 static void PRINTF_LIKE(3, 4) report(struct pass *p, const char *code, const char *format, ...)
 {
-	const struct kind *kind = kinds;
+	const struct kind *kind = find_kind(code);
 	struct json *problem = NULL;
 	va_list arguments;
 	char *message;
 
-	while (strcmp(kind->code, code) != 0) {
-		kind++;
-		assert(kind < kinds + sizeof(kinds) / sizeof(kinds[0]));
-	}
+	assert(kind != NULL);
 	if (severity_of(p, kind) != p->severity)
 		return;
 	va_start(arguments, format);
@@ -232,6 +258,14 @@ static void check_cluster(struct pass *p, const struct json *warning_codes)
 		report(p, "statement_refused",
 		       "%s crashed on a statement, which every node refuses for another %" PRId64 " s",
 		       text_of(v, "crashed"), json_get_int(v, "left_ms") / 1000 + 1);
+}
+
+/* host_misconfigured is among the warnings too. An unknown code is from a newer host, which lists it itself. */
+static void check_setup(struct pass *p)
+{
+	for (const struct json *v = json_first(json_get(p->status, "setup")); v != NULL; v = json_next(v))
+		if (find_kind(text_of(v, "code")) != NULL && !is(v, "code", "host_misconfigured"))
+			report(p, text_of(v, "code"), "%s", text_of(v, "message"));
 }
 
 /* ---- a node */
@@ -313,24 +347,6 @@ static void check_trust(struct pass *p, const struct json *node)
 	if (is_first_with(p, node, fact_key(FACT_TOKEN_SENT_TO)))
 		report(p, "token_exposed", "the first token was sent to %s, which has not joined the group",
 		       text_of(node, fact_key(FACT_TOKEN_SENT_TO)));
-}
-
-/* Each host is compared with the first that reports its roles. The nodes of one host reload together. */
-static void check_roles(struct pass *p, const struct json *node)
-{
-	const char *key = fact_key(FACT_ROLES_HASH), *host = text_of(node, "host");
-	const struct json *first = NULL;
-
-	for (const struct json *other = json_first(p->nodes); other != node; other = json_next(other)) {
-		if (is(other, key, ""))
-			continue;
-		if (is(other, "host", host))
-			return;
-		first = first != NULL ? first : other;
-	}
-	if (first != NULL && !is(node, key, "") && !is(first, key, text_of(node, key)))
-		report(p, "roles_differ", "the setting \"roles\" differs between the hosts %s and %s",
-		       text_of(first, "host"), host);
 }
 
 static void check_sink_location(struct pass *p, const struct json *node)
@@ -458,7 +474,6 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 			       "the SQLite of %s cannot turn off the optimizations that give wrong results",
 			       text_of(node, "id"));
 		check_trust(p, node);
-		check_roles(p, node);
 		check_sink_location(p, node);
 		check_archive(p, node);
 		if (is(p->status, "master", text_of(node, "id"))) {
@@ -466,6 +481,7 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 			check_group(p, node);
 		}
 	}
+	check_setup(p);
 	check_versions(p);
 	if (largest_of_nodes(p, fact_key(FACT_PARTIAL_BACKUP_US)) > largest_of_nodes(p, fact_key(FACT_GROUP_BACKUP_US)))
 		report(p, "backup_partial", "the newest backup has only this partition's rows");

@@ -86,6 +86,14 @@ static void put_key_id(uint8_t out[NONCE_AT], const uint8_t key[KEY_SIZE])
 	memcpy(out + MAGIC_SIZE, digest, KEY_ID_SIZE);
 }
 
+uint64_t object_key_id(const struct object_keys *keys, size_t i)
+{
+	uint8_t start[NONCE_AT];
+
+	put_key_id(start, keys->keys[i]);
+	return load_u64le(start + MAGIC_SIZE);
+}
+
 static const uint8_t *find_key(const struct object_keys *keys, const uint8_t header[HEADER_SIZE])
 {
 	uint8_t id[NONCE_AT];

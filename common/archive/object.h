@@ -32,6 +32,8 @@ struct object_keys {
 enum db_err object_keys_parse(struct object_keys *keys, const char *text, size_t len, struct errmsg *em) MUST_CHECK;
 /* An empty path gives no keys. DB_INVALID: the file cannot be read or parsed. */
 enum db_err object_keys_load(struct object_keys *keys, const char *path, struct errmsg *em) MUST_CHECK;
+/* The id of key i, which is no secret. */
+uint64_t object_key_id(const struct object_keys *keys, size_t i);
 
 /* Writes the object that holds these bytes. name is relative to PREFIX. */
 enum db_err object_pack(const struct object_keys *keys, const char *name, const void *bytes, size_t len,

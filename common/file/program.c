@@ -45,3 +45,19 @@ enum db_err program_find(char out[PATH_MAX], const char *name, struct errmsg *em
 	out[0] = '\0';
 	return errmsg_set(em, DB_NOTFOUND, "program \"%s\" is neither beside \"%s\" nor in PATH", name, self);
 }
+
+bool program_is_on_path(const char *name)
+{
+	const char *dirs = getenv("PATH");
+	char path[PATH_MAX];
+
+	for (dirs = dirs != NULL ? dirs : "/bin:/usr/bin"; *dirs != '\0'; dirs += *dirs == ':') {
+		int len = (int)strcspn(dirs, ":");
+
+		snprintf(path, sizeof(path), "%.*s%s%s", len, dirs, len > 0 ? "/" : "", name);
+		if (program_exists(path))
+			return true;
+		dirs += len;
+	}
+	return false;
+}

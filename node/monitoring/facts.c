@@ -13,6 +13,7 @@
 #include "common/auth/token_exposure.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/config/config_digest.h"
 #include "common/file/textfile.h"
 #include "common/sql/cursor.h"
 #include "common/wire/mesh.h"
@@ -180,6 +181,19 @@ static void add_disk_use(struct json *to, struct facts *f)
 	}
 }
 
+static void add_settings(struct json *to, const struct node_env *env)
+{
+	struct json *hashes = json_new_object();
+
+	for (size_t i = 0; config_keys[i].name != NULL; i++) {
+		const int64_t hash = atomic_load(&env->setting_hashes[i]);
+
+		if (hash != 0)
+			json_add_int(hashes, config_full_name(&config_keys[i]).text, hash);
+	}
+	json_add(to, NODE_FACTS_SETTINGS, hashes);
+}
+
 /* Returns the file's text, or NULL if memory is short. If some facts are missing, em says why. */
 static char *gather(struct facts *f, struct errmsg *em)
 {
@@ -206,6 +220,7 @@ static char *gather(struct facts *f, struct errmsg *em)
 		json_add_bool(facts, fact_key(FACT_FAULTY_OPTIMIZATIONS), true);
 	if (ignored != NULL)
 		json_add_string(facts, fact_key(FACT_IGNORED_NAMESPACE), ignored);
+	add_settings(facts, env);
 	add_roles_hash(facts, env->frontend);
 	add_bulk_insert(facts, env->frontend);
 	add_disk_use(facts, f);

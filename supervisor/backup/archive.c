@@ -14,6 +14,7 @@
 #include "common/file/dirs.h"
 #include "supervisor/backup/group_replay.h"
 #include "supervisor/backup/group_store.h"
+#include "supervisor/backup/online.h"
 #include "supervisor/commands/commands.h"
 
 #define UPLOAD_MS 5000 /* an archive may lag by this time, and three intervals */
@@ -155,6 +156,42 @@ static enum db_err verify_part(const struct replayed *r, struct errmsg *em)
 	return DB_OK;
 }
 
+/* Returns all zero if no master responds, because a stopped cluster's archive can be verified too. */
+static struct online_source ask_master(const struct cluster_config *config)
+{
+	struct online_source master = {0};
+	struct online nodes = {0};
+
+	if (online_find(&nodes, config, NULL, &(struct errmsg){0}) == DB_OK)
+		for (unsigned i = 0; i < nodes.count; i++)
+			if (nodes.sources[i].whole && !nodes.sources[i].replica)
+				master = nodes.sources[i];
+	online_fini(&nodes);
+	return master;
+}
+
+/* DB_GAP: the master, which was asked before the replay, has writes that are not on their way to this archive. */
+static enum db_err check_current(const struct replayed *r, const struct online_source *master, struct errmsg *em)
+{
+	const char *cause;
+
+	if (master->committed_lsn <= r->state.pos.lsn)
+		return DB_OK;
+	if (!master->has_archive)
+		cause = "runs without archive.url";
+	else if (master->archive_error[0] != '\0')
+		cause = "cannot archive: ";
+	else if (master->archived_lsn > r->state.pos.lsn && !r->file.has_others) /* A group's replay may end early. */
+		cause = "archives to another place, or objects were deleted";
+	else
+		return DB_OK;
+	return errmsg_set(em, DB_GAP,
+			  "the archive ends at lsn=%" PRIu64 ", but the cluster is at lsn=%" PRIu64
+			  ", so a restore loses writes. The master %s%s%s %s%s",
+			  r->state.pos.lsn, master->committed_lsn, master->id, master->host[0] != '\0' ? " on " : "",
+			  master->host, cause, master->archive_error);
+}
+
 /* The archives of a running or crashed group end at slightly different moments, which is not an error. */
 static enum db_err verify(struct bucket_source *s, const struct archive_options *o, struct errmsg *em)
 {
@@ -163,15 +200,25 @@ static enum db_err verify(struct bucket_source *s, const struct archive_options 
 	char url[PATH_MAX];
 	struct bucket_source group = {.config = s->config};
 	struct cut_record cut = {0};
+	const bool is_own = o->data_dir != NULL && strcmp(s->url, s->config->archive.url) == 0;
+	const struct online_source master = o->data_dir != NULL ? ask_master(s->config) : (struct online_source){0};
 	bool wants_group;
 	enum db_err err;
 
 	s->strict = true;
-	if (o->data_dir != NULL && strcmp(s->url, s->config->archive.url) == 0)
+	if (is_own)
 		bucket_source_select(s, s->config->cluster_id);
 	err = group_replay_run(&g, &cut, em);
-	for (unsigned i = 0; i < cut.count && err == DB_OK; i++)
-		err = verify_part(g.parts[cut.parts[i].number], em);
+	for (unsigned i = 0; i < cut.count && err == DB_OK; i++) {
+		const struct replayed *part = g.parts[cut.parts[i].number];
+
+		if (memcmp(part->origin.cluster_id, s->config->cluster_id, sizeof(s->config->cluster_id)) == 0)
+			err = check_current(part, &master, em);
+		if (err != DB_OK && !is_own) /* --from may name a former archive or a copy. */
+			fprintf(stderr, "warning: %s\n", em->text);
+		if (err == DB_OK || !is_own)
+			err = verify_part(part, em);
+	}
 	wants_group = err == DB_OK && o->from == NULL && g.parts[1]->file.self > 1 && cut_folder_of(s->url) != 0;
 	if (err == DB_OK && cut.count == 1 && !wants_group)
 		partition_file_warn(g.parts[1]->state.fd, "verify the group with --from the URL of partition 1");

@@ -90,7 +90,7 @@ static enum db_err open_object(const struct bucket_check *k, const struct archiv
 	return err;
 }
 
-/* Opens the first and the last object after pos, because they may have other keys than the backup. */
+/* Opens the first object after pos and the last of each term, because each master may have had another key. */
 static enum db_err check_continues(const struct bucket_check *k, const struct archive_list *log, struct wal_pos pos,
 				   uint64_t goal_lsn, struct errmsg *em)
 {
@@ -102,10 +102,9 @@ static enum db_err check_continues(const struct bucket_check *k, const struct ar
 		return errmsg_set(em, DB_GAP, "the log does not continue the backup at LSN %" PRIu64, pos.lsn);
 	if (!log_plan_make(&plan, log, pos, end.lsn))
 		err = errmsg_set(em, DB_NOMEM, "out of memory");
-	if (err == DB_OK && plan.count > 0)
-		err = open_object(k, plan.steps[0].entry, em);
-	if (err == DB_OK && plan.count > 1)
-		err = open_object(k, plan.steps[plan.count - 1].entry, em);
+	for (size_t i = 0; i < plan.count && err == DB_OK; i++)
+		if (i == 0 || i + 1 == plan.count || plan.steps[i].entry->term != plan.steps[i + 1].entry->term)
+			err = open_object(k, plan.steps[i].entry, em);
 	free(plan.steps);
 	return err;
 }

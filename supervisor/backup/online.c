@@ -41,6 +41,7 @@ enum db_err online_look(const struct online *o, struct online_source *s, struct 
 		s->committed_lsn = (uint64_t)json_get_int(json, "committed_lsn");
 		s->first_lsn = (uint64_t)json_get_int(json, "first_lsn");
 		s->term_start_lsn = (uint64_t)json_get_int(json_get(json, "archive"), "term_start_lsn");
+		s->has_archive = json_get(json_get(json, "archive"), "archived_lsn") != NULL;
 		s->archived_lsn = (uint64_t)json_get_int(json_get(json, "archive"), "archived_lsn");
 		s->hole_lsn = (uint64_t)json_get_int(json_get(json, "archive"), "hole_before_lsn");
 		snprintf(s->archive_error, sizeof(s->archive_error), "%s", error != NULL ? error : "");

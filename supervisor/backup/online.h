@@ -28,6 +28,7 @@ struct online_source {
 	unsigned partition; /* 0: the cluster has no catalog of partitions */
 	bool whole;         /* the master, or a replica with every record of its master */
 	uint64_t term, first_lsn, committed_lsn, archived_lsn, hole_lsn, term_start_lsn; /* from its /status */
+	bool has_archive;
 	char archive_error[ERRMSG_TEXT_MAX];
 	bool archive_conflicts, archive_is_fenced; /* two reasons for that error, which waiting does not end */
 };

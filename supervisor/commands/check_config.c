@@ -96,22 +96,6 @@ static void check_archive(unsigned *errors, const struct cluster_config *c, bool
 		check_archive_dir(dir, in_data_dir);
 }
 
-static bool is_on_path(const char *name)
-{
-	const char *dirs = getenv("PATH");
-	char path[PATH_MAX];
-
-	for (dirs = dirs != NULL ? dirs : "/bin:/usr/bin"; *dirs != '\0'; dirs += *dirs == ':') {
-		int len = (int)strcspn(dirs, ":");
-
-		snprintf(path, sizeof(path), "%.*s%s%s", len, dirs, len > 0 ? "/" : "", name);
-		if (program_exists(path))
-			return true;
-		dirs += len;
-	}
-	return false;
-}
-
 static void check_sink(const struct json *sink)
 {
 	static const char *const files[] = {"token_file", "ca_file", "options_file"};
@@ -119,7 +103,7 @@ static void check_sink(const struct json *sink)
 	char subject[CONFIG_SINK_NAME_MAX + 8];
 
 	snprintf(subject, sizeof(subject), "sink %s:", json_get_string(sink, "name"));
-	if (program != NULL && strchr(program, '/') == NULL && !is_on_path(program))
+	if (program != NULL && strchr(program, '/') == NULL && !program_is_on_path(program))
 		warn_of("%s \"%s\" is not found in PATH", subject, program);
 	else if (program != NULL && strchr(program, '/') != NULL && !program_exists(program))
 		warn_of_path(subject, program, "cannot be run by this user");

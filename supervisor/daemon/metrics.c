@@ -18,6 +18,8 @@
 #define COUNT_MS 1000 /* how often the problems are counted while no event happens */
 #define WRITE_MS 5000 /* how often it is written at least */
 
+#define FINDINGS_BYTES_MAX 16384 /* The nodes read the file only up to a limit. */
+
 /* Outages: a failover takes tens of milliseconds, one that somebody should look at takes seconds. */
 static const struct histogram_scale outage_us = {.count = 14,
 						 .bounds = {5000, 10000, 20000, 50000, 100000, 200000, 500000, 1000000,
@@ -30,7 +32,8 @@ struct metrics {
 	bool failing; /* it could not be written, which was logged */
 	bool switching;
 	uint64_t written_ms, counted_ms;
-	size_t problems;
+	size_t problems, notices;
+	struct buf findings; /* the text of the metric setup_finding */
 	struct histogram failover_outages, switchover_outages;
 	uint64_t kinds[TIMELINE_KIND_COUNT]; /* how often each event was noted */
 };
@@ -106,6 +109,8 @@ static void put_text(struct buf *out, const struct metrics *m, uint64_t now_ms)
 	metrics_one(&t, "supervisor_seen_timestamp_seconds", "gauge",
 		    "When the supervisor last wrote these figures, in seconds since 1970.", clock_wall_us() / 1000000);
 	metrics_one(&t, "problems", "gauge", "Problems that grizzly-supervisor status lists.", m->problems);
+	metrics_one(&t, "notices", "gauge", "Notices that grizzly-supervisor status lists.", m->notices);
+	buf_put(out, m->findings.data, m->findings.len);
 	metrics_one(&t, "supervisor_has_master", "gauge", "1 while a master serves.", view.master != CLUSTER_NOBODY);
 	metrics_one(&t, "supervisor_term", "gauge", "The newest term that the supervisor has stored.", view.term);
 	metrics_one(&t, "supervisor_failovers_total", "counter", "Outages by the loss of a master, ever.",
@@ -119,6 +124,53 @@ static void put_text(struct buf *out, const struct metrics *m, uint64_t now_ms)
 	put_events(&t, m);
 }
 
+/* The text may come from another host. */
+static void put_label_text(struct buf *out, const char *text)
+{
+	for (; text != NULL && *text != '\0'; text++)
+		buf_put_u8(out, strchr("\"\\\n", *text) != NULL ? '?' : (uint8_t)*text);
+}
+
+static void put_findings(struct buf *out, const struct json *findings)
+{
+	struct metrics_text t = {.out = out, .labels = ""};
+	struct buf labels = {0};
+
+	metrics_family(&t, "setup_finding", "gauge",
+		       "1 for each setting or file that differs between hosts, is invalid, or is not yet in force.");
+	for (const struct json *v = json_first(findings); v != NULL && out->len < FINDINGS_BYTES_MAX; v = json_next(v)) {
+		buf_clear(&labels);
+		buf_puts(&labels, "code=\"");
+		put_label_text(&labels, json_get_string(v, "code"));
+		buf_puts(&labels, "\",subject=\"");
+		put_label_text(&labels, json_get_string(v, "subject"));
+		buf_puts(&labels, "\",hosts=\"");
+		for (const struct json *host = json_first(json_get(v, "hosts")); host != NULL; host = json_next(host)) {
+			put_label_text(&labels, json_as_string(host));
+			buf_puts(&labels, json_next(host) != NULL ? "," : "");
+		}
+		buf_put(&labels, "\"", 2);
+		if (!labels.failed)
+			metrics_sample(&t, (const char *)labels.data, 1);
+	}
+	buf_fini(&labels);
+}
+
+static void count_problems(struct metrics *m, uint64_t now_ms)
+{
+	struct json *status = status_json_create(m->env, now_ms);
+	const size_t problems = json_count(json_get(status, "problems"));
+	const size_t notices = json_count(json_get(status, "notices"));
+
+	m->changed |= problems != m->problems || notices != m->notices;
+	m->problems = problems;
+	m->notices = notices;
+	buf_clear(&m->findings);
+	if (json_get(status, "setup") != NULL)
+		put_findings(&m->findings, json_get(status, "setup"));
+	json_free(status);
+}
+
 /* ---- the file */
 
 static void on_timer(void *arg)
@@ -130,12 +182,7 @@ static void on_timer(void *arg)
 	enum db_err err;
 
 	if (m->changed || now_ms - m->counted_ms >= COUNT_MS) {
-		struct json *status = status_json_create(m->env, now_ms);
-		size_t problems = json_count(json_get(status, "problems"));
-
-		json_free(status);
-		m->changed |= problems != m->problems;
-		m->problems = problems;
+		count_problems(m, now_ms);
 		m->counted_ms = now_ms;
 	}
 	if (!m->changed && m->written_ms != 0 && now_ms - m->written_ms < WRITE_MS)
@@ -168,5 +215,6 @@ void metrics_free(struct metrics *m)
 	loop_event_cancel(&m->timer);
 	if (unlink(METRICS_PATH) != 0 && errno != ENOENT)
 		log_warn("\"%s\" cannot be removed: %s", METRICS_PATH, strerror(errno));
+	buf_fini(&m->findings);
 	free(m);
 }

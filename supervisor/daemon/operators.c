@@ -22,6 +22,7 @@
 #include "supervisor/process/loop_event.h"
 #include "supervisor/process/reexec.h"
 #include "supervisor/process/service_manager.h"
+#include "supervisor/setup/inspector.h"
 
 #define OVERDUE_MS       2000 /* if the core's timer is later than that, the loop is stuck */
 #define REPLACE_DELAY_MS 100  /* the answer has been sent by then */
@@ -94,17 +95,6 @@ static void on_stop_signal(void *arg)
 	stop(o, false);
 }
 
-/* Reads the settings as a new start would. */
-static enum db_err load_anew(struct cluster_config *fresh, const struct cluster_config *running, struct errmsg *em)
-{
-	config_init(fresh);
-	if (config_load_overridden(fresh, DATADIR_CONFIG, running->settings_path, em) != DB_OK)
-		return em->err;
-	if (memcmp(fresh->cluster_id, running->cluster_id, sizeof(fresh->cluster_id)) == 0)
-		return DB_OK;
-	return errmsg_set(em, DB_INVALID, DATADIR_ID_CHANGED);
-}
-
 /* A node that restarts would not come up with a new tls.member_name for which its own certificate is not valid. */
 static enum db_err check_member_name(const struct cluster_config *fresh, const struct cluster_config *running,
 				     struct errmsg *em)
@@ -127,7 +117,7 @@ static bool reload_config(struct cluster_config *config, struct buf *said, struc
 {
 	struct buf waiting = {0};
 	struct cluster_config fresh;
-	enum db_err err = load_anew(&fresh, config, em);
+	enum db_err err = datadir_reread_config(&fresh, config, em);
 	const bool changes_roles = err == DB_OK && strcmp(fresh.roles, config->roles) != 0;
 	const bool changes_remotes = err == DB_OK && !has_same_remotes(&fresh, config);
 
@@ -190,6 +180,7 @@ static bool reload(void *arg, struct buf *said)
 
 	service_manager_reloading(o->service_manager);
 	ok = reload_config(&o->env->config, said, &em);
+	inspector_set_config(o->env->inspector, &o->env->config);
 	tls_ok = !ok || try_tls(&o->env->config, said);
 	if (ok)
 		reload_links_and_nodes(o, tls_ok);
@@ -259,7 +250,7 @@ static void on_replace_due(void *arg)
 	nodes_record(o->env->nodes);
 	log_info("is replaced by \"%s\"", o->successor);
 	if (datadir_follow(o->env->data_dir, &em) == DB_OK)
-		replace_run(o->successor, o->env->data_dir, &o->env->config, o->env->peer_list, &em);
+		replace_run(o->successor, o->env->data_dir, &o->env->config, o->env->peer_list, o->env->token_file, &em);
 	log_error("the supervisor is not replaced: %s", em.text);
 }
 
@@ -270,7 +261,7 @@ static enum db_err replace(void *arg, const char *program, struct errmsg *em)
 	enum db_err err = o->stops ? errmsg_set(em, DB_BUSY, "this host is stopping") : replace_check(program, em);
 
 	if (err == DB_OK)
-		err = load_anew(&fresh, &o->env->config, em);
+		err = datadir_reread_config(&fresh, &o->env->config, em);
 	if (err != DB_OK)
 		return err;
 	snprintf(o->successor, sizeof(o->successor), "%s", program);
@@ -307,6 +298,8 @@ enum db_err operators_listen(struct operators *o, struct answers *answers, struc
 
 	*answers = (struct answers){.env = env, .stop = stop, .reload = reload, .replace = replace, .arg = o};
 	if (err == DB_OK)
+		err = inspector_create(&env->inspector, env, em);
+	if (err == DB_OK)
 		err = peers_create(&env->peers, env, &peers, em);
 	if (err == DB_OK)
 		err = control_create(&o->control, DATADIR_CONTROL_URL, env->config.cluster_id, answers_command, answers,
@@ -323,6 +316,7 @@ void operators_free(struct operators *o)
 	control_free(o->control);
 	config_watch_free(o->watch);
 	peers_free(o->env->peers);
+	inspector_free(o->env->inspector);
 	service_manager_free(o->service_manager);
 	loop_event_cancel(&o->replace_event);
 	loop_event_cancel(&o->drain_event);

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
+#include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
 
@@ -15,6 +16,7 @@
 #define RETRY_MIN_MS ((uint64_t)1000)
 #define RETRY_MAX_MS ((uint64_t)3600000)
 #define KILL_WAIT_MS 1000
+#define REKEY_MS     3000 /* lets an operator finish editing the keys */
 #define CUT_EVERY_MS 3600000
 #define CUT_SOON_MS  60000 /* after a failure, and after a backup, which may have come just before ADD PARTITION */
 
@@ -67,6 +69,33 @@ static void start(struct rounds *r, const struct cluster_config *config, bool if
 		fail(r, config, em.text, now_ms);
 }
 
+static bool has_key(const struct object_keys *keys, uint64_t id)
+{
+	for (size_t i = 0; i < keys->count; i++)
+		if (object_key_id(keys, i) == id)
+			return true;
+	return false;
+}
+
+/* Any object since the last backup may need a key that was removed. The inspector reports an invalid file. */
+static void watch_keys(struct rounds *r, const char *path, uint64_t now_ms)
+{
+	struct object_keys keys;
+
+	if (r->last.backup_us != r->rekey_backup_us)
+		r->rekey_ms = 0;
+	if (path[0] == '\0' || !file_stamp_update(&r->keys_stamp, path) || object_keys_load(&keys, path, NULL) != DB_OK)
+		return;
+	for (size_t i = 0; i < r->key_count; i++)
+		if (!has_key(&keys, r->key_ids[i]))
+			r->rekey_ms = now_ms + REKEY_MS;
+	r->rekey_backup_us = r->last.backup_us;
+	r->key_count = keys.count;
+	for (size_t i = 0; i < keys.count; i++)
+		r->key_ids[i] = object_key_id(&keys, i);
+	explicit_bzero(&keys, sizeof(keys));
+}
+
 static void start_if_due(struct rounds *r, const struct cluster_config *config, const struct wire_node_status *master,
 			 uint64_t term, uint64_t now_ms)
 {
@@ -79,10 +108,13 @@ static void start_if_due(struct rounds *r, const struct cluster_config *config, 
 	}
 	facts.log_bytes = master->archive.bytes - r->base_bytes;
 	due = known && plan_backup_is_due(&r->last, &facts, config->archive.backup_interval_ms, clock_wall_us());
+	due |= r->rekey_ms != 0 && now_ms >= r->rekey_ms;
 	r->child_only_cuts = known && !due && r->last.done && r->checked_term == term &&
 			     now_ms - r->checked_ms < config->archive.backup_interval_ms;
 	if (now_ms < r->retry_ms || (r->child_only_cuts && now_ms < r->cut_ms))
 		return;
+	if (due)
+		r->rekey_ms = 0;
 	r->child_term = term;
 	if (!r->child_only_cuts)
 		r->checked_ms = now_ms;
@@ -110,6 +142,7 @@ void rounds_tick(struct rounds *r, const struct cluster *cluster, const struct c
 	if (r->archiver_failed && master.status.archive.error[0] == '\0') /* the store is back */
 		r->retry_ms = r->failures = 0;
 	r->archiver_failed = master.status.archive.error[0] != '\0';
+	watch_keys(r, config->archive.key_file, now_ms);
 	start_if_due(r, config, &master.status, view.term, now_ms);
 }
 

@@ -8,6 +8,7 @@
 #ifndef GRIZZLY_SUPERVISOR_DAEMON_ROUNDS_H
 #define GRIZZLY_SUPERVISOR_DAEMON_ROUNDS_H
 
+#include "common/archive/object.h"
 #include "common/archive/round_state.h"
 #include "common/file/stamp.h"
 #include "supervisor/cluster/cluster.h"
@@ -27,6 +28,11 @@ struct rounds {
 	uint64_t base_lsn, base_bytes; /* the archiver's byte count when the backup at base_lsn became known */
 	struct round_state last;       /* the contents of ROUND_STATE_PATH */
 	struct file_stamp last_stamp;
+	struct file_stamp keys_stamp; /* of archive.key_file */
+	uint64_t key_ids[OBJECT_KEYS_MAX];
+	size_t key_count;
+	uint64_t rekey_ms;        /* a key was removed, so a backup is due at this time; 0: none was */
+	uint64_t rekey_backup_us; /* last.backup_us at that removal */
 };
 
 #define ROUNDS_NONE ((struct rounds){.child = PROCESS_NONE})

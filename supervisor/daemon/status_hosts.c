@@ -95,12 +95,7 @@ static const char *put_peer_trouble(struct buf *out, const struct members *m, co
 {
 	uint32_t there = members_on_host(m, host);
 
-	if (peer->differences != NULL) {
-		buf_printf(out,
-			   "host %s has other settings: %s. They must agree; the host that was changed starts no voter "
-			   "until they do",
-			   host, peer->differences);
-	} else if (peer->refuses) {
+	if (peer->refuses) {
 		buf_printf(
 		    out,
 		    "host %s lacks the cluster's hosts.key. If its data directory was emptied or is an older copy: ",
@@ -179,21 +174,6 @@ static struct json *host_to_json(const char *host, const struct peer_view *peer)
 	json_add_string(to, "host", host);
 	json_add_string(to, "supervisor", peer->up ? "up" : "away");
 	return to;
-}
-
-static void put_other_extensions(struct buf *out, const struct cluster_config *config, const char *host,
-				 const char *theirs)
-{
-	struct buf own = {0};
-
-	config_put_extensions(&own, config);
-	buf_put_u8(&own, '\0');
-	if (!own.failed && strcmp((const char *)own.data, theirs) != 0)
-		buf_printf(out,
-			   "host %s has other sql.extensions: [%.500s] there and [%s] here. SQL that needs one fails "
-			   "on a host that lacks it",
-			   host, theirs, (const char *)own.data);
-	buf_fini(&own);
 }
 
 static void add_measurement(struct json *list, const char *host, const char *key, int64_t ms)
@@ -294,9 +274,6 @@ void status_hosts_add(struct json *status, struct json *codes, const struct supe
 			buf_printf(&text, "architectures differ: host %s has %.60s, and this host has %s", host,
 				   peer.architecture, functions_architecture().text);
 		add_warning(warnings, codes, "versions_differ", &text);
-		if (!own && peer.up)
-			put_other_extensions(&text, &env->config, host, peer.extensions != NULL ? peer.extensions : "");
-		add_warning(warnings, codes, "host_misconfigured", &text);
 	}
 	warn_of_clocks(warnings, clocks, env->host);
 	add_warning(warnings, codes, "clock_skew", &text);

@@ -23,6 +23,7 @@
 #include "common/wire/drain_mark.h"
 #include "supervisor/datadir/salvage_list.h"
 #include "supervisor/daemon/status_hosts.h"
+#include "supervisor/daemon/status_setup.h"
 #include "supervisor/net/peers.h"
 
 static void add_number(struct json *to, const char *key, uint64_t v)
@@ -379,6 +380,7 @@ struct json *status_json_create(const struct supervisor_env *env, uint64_t now_m
 	add_cluster(v, env->cluster, &env->config, now_ms);
 	add_nodes(v, env, now_ms);
 	status_hosts_add(v, warning_codes, env, now_ms);
+	status_setup_add(v, warning_codes, env);
 	json_add_string(v, "version", PACKAGE_VERSION);
 	add_number(v, "uptime_ms", now_ms - env->started_ms);
 	add_refused(v);

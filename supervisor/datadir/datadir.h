@@ -120,6 +120,8 @@ void datadir_remove_refused_config(const struct datadir_options *options);
 /* Loads cluster.json with its overrides, after writing it from the options at the first start. DB_INVALID: wrong, or an
  * option contradicts it; the message names the key. */
 enum db_err datadir_config(struct cluster_config *config, const struct datadir_options *o, struct errmsg *em);
+/* Reads the settings as a new start would. */
+enum db_err datadir_reread_config(struct cluster_config *fresh, const struct cluster_config *running, struct errmsg *em);
 /* Appends a line end and a warning for each option that would change the running cluster. */
 void datadir_put_ignored(struct buf *out, const struct datadir_options *o);
 /* The settings of a host that is about to join: cluster.json or else config_path, the options and the overrides. Writes

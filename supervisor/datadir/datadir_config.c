@@ -428,6 +428,16 @@ enum db_err datadir_config(struct cluster_config *config, const struct datadir_o
 	return err == DB_OK && is_new_name ? store_name(o->name, em) : err;
 }
 
+enum db_err datadir_reread_config(struct cluster_config *fresh, const struct cluster_config *running, struct errmsg *em)
+{
+	config_init(fresh);
+	if (config_load_overridden(fresh, DATADIR_CONFIG, running->settings_path, em) != DB_OK)
+		return em->err;
+	if (memcmp(fresh->cluster_id, running->cluster_id, sizeof(fresh->cluster_id)) == 0)
+		return DB_OK;
+	return errmsg_set(em, DB_INVALID, DATADIR_ID_CHANGED);
+}
+
 enum db_err datadir_own_config(struct cluster_config *config, const struct datadir_options *o, struct errmsg *em)
 {
 	struct buf text = {0};

@@ -20,6 +20,7 @@
 #include "supervisor/net/outdated.h"
 #include "supervisor/net/peers_priv.h"
 #include "supervisor/net/state_message.h"
+#include "supervisor/setup/inspector.h"
 
 #define ROUND_MS          200
 #define NEW_HOST_ROUND_MS 40 /* until a host that is being added has sent its first report */
@@ -119,8 +120,14 @@ static bool has_forgetful_node(const struct peers *ps)
 static struct json *own_report(const struct peers *ps, const struct json *request)
 {
 	struct json *report = json_new_object();
+	struct json *setup = NULL;
 	struct buf extensions = {0};
 
+	if (json_get(request, "setup_id") != NULL)
+		setup = inspector_report(ps->env->inspector, json_get_int(request, "setup_id"));
+	if (setup != NULL)
+		json_add(report, "setup", setup);
+	json_add_bool(report, "has_setup", true);
 	config_put_extensions(&extensions, &ps->env->config);
 	buf_put_u8(&extensions, '\0');
 	json_add_string(report, "extensions", extensions.failed ? "?" : (const char *)extensions.data);
@@ -208,6 +215,7 @@ enum db_err peers_open_port(struct peers *ps, struct errmsg *em)
 	err = host_links_listen(&ps->links, ps->env->host, ps->key, answer, em);
 	if (err != DB_OK)
 		ps->key[0] = '\0';
+	inspector_set_hosts_key(ps->env->inspector, ps->key);
 	return err;
 }
 
@@ -250,6 +258,7 @@ static void note_address(struct peer *p)
 static void take_report(struct peer *p, const struct json *report)
 {
 	uint32_t there = members_on_host(cluster_members(p->owner->env->cluster), p->at.host);
+	const struct json *setup = json_get(report, "setup");
 	bool agreed = p->differences[0] == '\0';
 
 	note_address(p);
@@ -257,6 +266,10 @@ static void take_report(struct peer *p, const struct json *report)
 		note(p, TIMELINE_HOST_UP, "its supervisor answers");
 	json_free(p->report);
 	p->report = json_copy(report);
+	if (setup != NULL || !json_get_bool(report, "has_setup")) {
+		json_free(p->setup);
+		p->setup = setup != NULL ? json_copy(setup) : NULL;
+	}
 	p->heard_ms = clock_mono_ms();
 	p->clock_offset_ms = clock_offset_ms(p->asked_wall_ms, json_get_int(report, "time_ms"), wall_ms());
 	config_compare_agreed(&p->owner->env->config, json_get(report, "settings"), p->differences,
@@ -373,6 +386,7 @@ static void forget(struct peer *p)
 {
 	host_link_free(p->link);
 	json_free(p->report);
+	json_free(p->setup);
 	memset(p, 0, sizeof(*p));
 }
 
@@ -428,6 +442,7 @@ static void on_round(void *arg)
 		request = host_message_new("report");
 		json_add(request, "floors", own_floors(ps));
 		add_members(request, ps, p->report);
+		json_add_int(request, "setup_id", json_get_int(p->setup, "id"));
 		p->asking = true;
 		p->asked_wall_ms = wall_ms();
 		host_link_ask(p->link, ps->key, request, REPORT_TIMEOUT_MS, on_report, p);
@@ -461,7 +476,8 @@ struct peer_view peers_view(const struct peers *ps, const char *host)
 				  .architecture = json_get_string(p->report, "architecture"),
 				  .extensions = json_get_string(p->report, "extensions"),
 				  .nodes = json_get(p->report, "nodes"),
-				  .differences = p->differences[0] == '\0' ? NULL : p->differences};
+				  .agreed = json_get(p->report, "settings"),
+				  .setup = p->report != NULL ? p->setup : NULL};
 }
 
 /* ---- life */

@@ -49,18 +49,19 @@ enum db_err peers_check_versions(const struct peers *ps, const struct members_en
 /* Everything is borrowed until the loop's next turn. */
 struct peer_view {
 	bool up;
-	bool refuses;             /* a supervisor answers there, but has another key */
-	const char *search;       /* why its address is not known, for people; may be NULL */
-	bool forgot;              /* it has left out a node whose files are empty or old */
-	int64_t minor;            /* its WIRE_MINOR; 0: it is down, or too old to report it */
-	const char *version;      /* NULL unless up, like nodes */
-	const struct json *nodes; /* its own_nodes() */
-	const char *extensions;   /* config_put_extensions(); NULL: it is down, or too old to have any */
-	const char *libraries;    /* functions_libraries(); NULL: it is down, or too old to report them */
-	const char *architecture; /* functions_architecture(); NULL in the same cases */
-	const char *differences;  /* of the settings that must agree, for people; NULL: none */
-	bool has_clock;           /* it is up, and new enough to report its time */
-	int64_t clock_offset_ms;  /* its wall clock is at least so far ahead of ours; negative: behind */
+	bool refuses;              /* a supervisor answers there, but has another key */
+	const char *search;        /* why its address is not known, for people; may be NULL */
+	bool forgot;               /* it has left out a node whose files are empty or old */
+	int64_t minor;             /* its WIRE_MINOR; 0: it is down, or too old to report it */
+	const char *version;       /* NULL unless up, like nodes */
+	const struct json *nodes;  /* its own_nodes() */
+	const char *extensions;    /* config_put_extensions(); NULL: it is down, or too old to have any */
+	const char *libraries;     /* functions_libraries(); NULL: it is down, or too old to report them */
+	const char *architecture;  /* functions_architecture(); NULL in the same cases */
+	const struct json *agreed; /* config_agreed() */
+	const struct json *setup;  /* supervisor/setup/report.h; NULL: it is down, or too old to send one */
+	bool has_clock;            /* it is up, and new enough to report its time */
+	int64_t clock_offset_ms;   /* its wall clock is at least so far ahead of ours; negative: behind */
 };
 
 struct peer_view peers_view(const struct peers *ps, const char *host);

@@ -20,6 +20,7 @@ struct peer {
 	uint64_t heard_ms;
 	int64_t asked_wall_ms, clock_offset_ms;
 	struct json *report; /* NULL: it is away */
+	struct json *setup;  /* its last setup report, which it sends only after a change */
 	char differences[CLUSTER_TEXT_MAX];
 };
 

@@ -24,14 +24,18 @@ enum db_err replace_check(const char *program, struct errmsg *em)
 }
 
 enum db_err replace_run(const char *program, const char *data_dir, const struct cluster_config *config,
-			const char *peers, struct errmsg *em)
+			const char *peers, const char *token_file, struct errmsg *em)
 {
-	const char *args[11] = {"grizzly-supervisor", "run", "--data-dir", data_dir}, **next = args + 4;
+	const char *args[13] = {"grizzly-supervisor", "run", "--data-dir", data_dir}, **next = args + 4;
 	sigset_t none, before;
 
 	if (config->settings_path[0] != '\0') {
 		*next++ = "--settings";
 		*next++ = config->settings_path;
+	}
+	if (token_file[0] != '\0') {
+		*next++ = "--token-file";
+		*next++ = token_file;
 	}
 	if (peers != NULL) {
 		*next++ = "--peers";

@@ -15,6 +15,6 @@ enum db_err replace_check(const char *program, struct errmsg *em);
 /* Runs `program run --data-dir data_dir` in this process, with the --settings of config, and with --peers unless
  * peers is NULL. Returns only if that failed; then nothing has changed. */
 enum db_err replace_run(const char *program, const char *data_dir, const struct cluster_config *config,
-			const char *peers, struct errmsg *em);
+			const char *peers, const char *token_file, struct errmsg *em);
 
 #endif

@@ -142,13 +142,14 @@ supervisor/process
 supervisor/datadir             common/auth common/wal common/wire supervisor/cluster supervisor/process common/archive
 supervisor/datadir             common/store
 supervisor                     supervisor/cluster supervisor/process supervisor/datadir
+supervisor/setup               common/api common/auth common/archive common/bucket supervisor/datadir supervisor
 supervisor/etcd                common/client supervisor/process supervisor
 supervisor/net                 common/auth common/wire supervisor/cluster supervisor/process supervisor/datadir
-supervisor/net                 engine/query/functions supervisor
+supervisor/net                 engine/query/functions supervisor/setup supervisor
 supervisor/daemon              engine/query/functions supervisor
 supervisor/daemon              common/auth common/api common/http engine/query engine/query/diagnostics common/wire
 supervisor/daemon              console supervisor/cluster supervisor/process supervisor/datadir supervisor/etcd
-supervisor/daemon              common/archive supervisor/net
+supervisor/daemon              common/archive supervisor/net supervisor/setup
 supervisor/join                common/api common/client supervisor/process supervisor/datadir supervisor/net
 supervisor/join                supervisor/daemon
 supervisor/commands            common/auth common/wal common/store common/archive common/client engine/query common/wire

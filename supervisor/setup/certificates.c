@@ -1,0 +1,210 @@
+/* certificates.c - see certificates.h. */
+#include "supervisor/setup/certificates.h"
+
+#include <arpa/inet.h>
+#include <ifaddrs.h>
+#include <net/if.h>
+#include <netdb.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+#include <string.h>
+#include <unistd.h>
+#include <xxhash.h>
+
+#include "common/config/config_digest.h"
+#include "common/file/textfile.h"
+
+/* ---- trust */
+
+static uint64_t hash_string(const ASN1_STRING *s)
+{
+	return XXH3_64bits(ASN1_STRING_get0_data(s), (size_t)ASN1_STRING_length(s));
+}
+
+static uint64_t hash_certificate(const X509 *cert)
+{
+	const ASN1_BIT_STRING *signature;
+
+	X509_get0_signature(&signature, NULL, cert);
+	return hash_string(signature);
+}
+
+/* A CA's successor often has the same name, so the key's id identifies the issuer if the certificate has one. */
+static void add_issuer(struct json *ids, X509 *cert)
+{
+	const ASN1_OCTET_STRING *key_id = X509_get0_authority_key_id(cert);
+
+	config_digest_add_hash(ids, NULL, key_id != NULL ? hash_string(key_id) : X509_issuer_name_hash(cert));
+}
+
+static void add_subject(struct json *ids, X509 *cert)
+{
+	const ASN1_OCTET_STRING *key_id = X509_get0_subject_key_id(cert);
+
+	config_digest_add_hash(ids, NULL, X509_subject_name_hash(cert));
+	if (key_id != NULL)
+		config_digest_add_hash(ids, NULL, hash_string(key_id));
+}
+
+/* Adds the ids of each certificate in the file. Returns a hash of the certificates that ignores their order. */
+static uint64_t add_ids(struct json *ids, const char *path, void (*add)(struct json *ids, X509 *cert))
+{
+	FILE *file = fopen(path, "re");
+	uint64_t sum = 0;
+	X509 *cert;
+
+	if (file == NULL)
+		return 0;
+	while ((cert = PEM_read_X509_AUX(file, NULL, NULL, NULL)) != NULL) {
+		sum += hash_certificate(cert);
+		config_digest_add_hash(ids, NULL, hash_certificate(cert));
+		add(ids, cert);
+		X509_free(cert);
+	}
+	fclose(file);
+	return sum;
+}
+
+static void describe_trust(struct json *report, const struct cluster_config *config, const X509 *own)
+{
+	struct json *values = json_get(report, SETUP_VALUES);
+	struct json *issuers = json_new_array(), *trusted = json_new_array(), *clients = json_new_array();
+
+	add_ids(issuers, config->tls.cert_file, add_issuer);
+	if (config->tls.ca_file[0] != '\0')
+		config_digest_add_hash(values, "tls.ca_file", add_ids(trusted, config->tls.ca_file, add_subject));
+	else
+		config_digest_add_hash(trusted, NULL, hash_certificate(own));
+	if (config->tls.client_certificates != CLIENT_CERTIFICATES_NONE)
+		config_digest_add_hash(values, "tls.client_ca_file",
+				       add_ids(clients, config->tls.client_ca_file, add_subject));
+	json_free(clients);
+	/* OpenSSL has accepted the host's own certificate. If the ids do not show that, they prove nothing. */
+	if (setup_lists_overlap(issuers, trusted)) {
+		json_add(report, SETUP_ISSUERS, issuers);
+		json_add(report, SETUP_TRUSTED, trusted);
+	} else {
+		json_free(issuers);
+		json_free(trusted);
+	}
+}
+
+/* ---- names */
+
+static bool covers(X509 *cert, const char *name)
+{
+	return X509_check_ip_asc(cert, name, 0) == 1 || X509_check_host(cert, name, 0, 0, NULL) == 1;
+}
+
+static void add_once(struct json *names, const char *name)
+{
+	if (!setup_list_has(names, name))
+		json_add_string(names, NULL, name);
+}
+
+static void add_interfaces(struct json *names)
+{
+	char address[INET6_ADDRSTRLEN];
+	struct ifaddrs *all;
+
+	if (getifaddrs(&all) != 0) /* A sandbox may forbid it. The other names are still checked. */
+		return;
+	for (const struct ifaddrs *i = all; i != NULL; i = i->ifa_next)
+		if (i->ifa_addr != NULL && (i->ifa_flags & IFF_LOOPBACK) == 0 &&
+		    getnameinfo(i->ifa_addr,
+				i->ifa_addr->sa_family == AF_INET ? sizeof(struct sockaddr_in)
+								  : sizeof(struct sockaddr_in6),
+				address, sizeof(address), NULL, 0, NI_NUMERICHOST) == 0)
+			add_once(names, address);
+	freeifaddrs(all);
+}
+
+/* The machine db-1 takes db-1.example.org for its own name. */
+static void add_if_machine(struct json *names, const char *name)
+{
+	char machine[HOST_NAME_MAX + 1];
+	const size_t len = name != NULL ? strcspn(name, ".") : 0;
+
+	if (len > 0 && gethostname(machine, sizeof(machine)) == 0 && strcspn(machine, ".") == len &&
+	    strncasecmp(machine, name, len) == 0)
+		add_once(names, name);
+}
+
+static struct json *list_own_names(const struct cluster_config *config, const char *host, const X509 *cert,
+				   const struct json *known)
+{
+	GENERAL_NAMES *alternatives = X509_get_ext_d2i(cert, NID_subject_alt_name, NULL, NULL);
+	struct json *names = json_new_array();
+
+	add_once(names, host);
+	add_once(names, config->bind);
+	add_interfaces(names);
+	for (int i = 0; i < sk_GENERAL_NAME_num(alternatives); i++) {
+		const GENERAL_NAME *name = sk_GENERAL_NAME_value(alternatives, i);
+
+		if (name->type == GEN_DNS)
+			add_if_machine(names, (const char *)ASN1_STRING_get0_data(name->d.dNSName));
+	}
+	for (const struct json *name = json_first(known); name != NULL; name = json_next(name))
+		add_if_machine(names, json_as_string(name));
+	GENERAL_NAMES_free(alternatives);
+	return names;
+}
+
+static void store_names(const struct json *names)
+{
+	struct errmsg em = {0};
+	struct buf text = {0};
+
+	json_write(&text, names);
+	if (textfile_write(SETUP_NAMES_PATH, &text, NULL, &em) != DB_OK)
+		log_warn("a certificate that loses this host's name will not be reported: %s", em.text);
+	buf_fini(&text);
+}
+
+static void check_names(struct json *faults, const struct cluster_config *config, const char *host, X509 *cert)
+{
+	struct json *known = NULL, *own;
+	size_t count;
+
+	if (json_load(&known, SETUP_NAMES_PATH, NULL) != DB_OK || json_type_of(known) != JSON_ARRAY) {
+		json_free(known);
+		known = json_new_array();
+	}
+	count = json_count(known);
+	own = list_own_names(config, host, cert, known);
+	for (const struct json *v = json_first(own); v != NULL; v = json_next(v)) {
+		const char *name = json_as_string(v);
+
+		if (covers(cert, name))
+			add_once(known, name);
+		else if (setup_list_has(known, name))
+			setup_add_fault(
+			    faults, "certificate_name_lost", "tls.cert_file",
+			    "the certificate in tls.cert_file is no longer valid for %s, so clients that use "
+			    "this name cannot connect",
+			    name);
+	}
+	if (json_count(known) > count)
+		store_names(known);
+	json_free(own);
+	json_free(known);
+}
+
+void setup_describe_certificates(struct json *report, const struct cluster_config *config, const char *host)
+{
+	FILE *file = fopen(config->tls.cert_file, "re");
+	X509 *cert;
+
+	if (file == NULL) /* It has just changed, so another inspection follows. */
+		return;
+	cert = PEM_read_X509_AUX(file, NULL, NULL, NULL);
+	fclose(file);
+	if (cert != NULL) {
+		describe_trust(report, config, cert);
+		check_names(json_get(report, SETUP_FAULTS), config, host, cert);
+	}
+	X509_free(cert);
+	ERR_clear_error();
+}

@@ -1,0 +1,21 @@
+/*
+ * inspector.h - the thread that keeps this host's setup report (report.h) current.
+ *
+ * It only reports, and applies nothing. The thread of the event loop calls these functions.
+ */
+#ifndef GRIZZLY_SUPERVISOR_SETUP_INSPECTOR_H
+#define GRIZZLY_SUPERVISOR_SETUP_INSPECTOR_H
+
+#include "supervisor/env.h"
+#include "supervisor/setup/report.h"
+
+enum db_err inspector_create(struct inspector **out, const struct supervisor_env *env, struct errmsg *em);
+void inspector_free(struct inspector *in); /* NULL is fine */
+
+void inspector_set_config(struct inspector *in, const struct cluster_config *config); /* after a reload */
+void inspector_set_hosts_key(struct inspector *in, const char *key);
+
+/* Returns a copy of the report for json_free(), or NULL if its "id" is known_id. No report has the id 0. */
+struct json *inspector_report(struct inspector *in, int64_t known_id);
+
+#endif

@@ -1,0 +1,25 @@
+/*
+ * report.h - the JSON object in which a host describes its setup: its settings, and the files that they name.
+ *
+ * inspector.h makes the report, the supervisors exchange it, and compare.h turns all reports into findings. It contains
+ * no secret. A missing member means "unknown", and causes no finding. Other releases read it: add, never rename.
+ */
+#ifndef GRIZZLY_SUPERVISOR_SETUP_REPORT_H
+#define GRIZZLY_SUPERVISOR_SETUP_REPORT_H
+
+#include "common/json/json.h"
+
+#define SETUP_VALUES       "values"       /* config_digest(), and hashes of the public parts of files */
+#define SETUP_FAULTS       "faults"       /* the host's own findings, each with "code", "subject" and "text" */
+#define SETUP_ARCHIVE_KEYS "archive_keys" /* the ids that objects have in their headers; the first key encrypts */
+#define SETUP_ISSUERS      "issuers"      /* ids of the host's certificate and of the CAs above it */
+#define SETUP_TRUSTED      "trusted"      /* the host accepts a member that has one of these among its issuers */
+
+/* Adds a fault to that array, unless it has one with the same code and subject. The code is one of
+ * common/api/problems.c, and the subject is the name of a setting or file. */
+void setup_add_fault(struct json *faults, const char *code, const char *subject, const char *format, ...)
+    PRINTF_LIKE(4, 5);
+bool setup_list_has(const struct json *strings, const char *text); /* false if either is NULL */
+bool setup_lists_overlap(const struct json *ids, const struct json *others);
+
+#endif

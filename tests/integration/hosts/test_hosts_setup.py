@@ -1,0 +1,171 @@
+"""A mistake in one host's settings or files shows on every host, until it is corrected."""
+import contextlib
+import functools
+import json
+import os
+import secrets
+import shutil
+from pathlib import Path
+
+from support import certs, network, tokens
+from support.harness import scenario
+from support.host_checks import fails, succeeds
+from support.hosts import Hosts
+from support.metrics import metrics
+from support.releases import last_release
+from support.s3_mock import SECRET, S3Mock
+
+
+def await_findings(hosts, **expected):
+    """Waits until every host lists exactly these codes about the setup, with these texts in their messages."""
+    def matches(host):
+        status = host.status()
+        listed = status["problems"] + status["notices"]
+        return {finding["code"] for finding in status.get("setup", [])} == set(expected) and all(
+            any(p["code"] == code and text in p["message"] for p in listed) for code, text in expected.items())
+
+    for host in hosts:
+        host.wait(functools.partial(matches, host), 20, "the findings %s" % expected)
+
+
+def write(host, name, text):
+    draft = Path(host.data_dir, "draft")
+    draft.write_text(text)
+    draft.replace(Path(host.data_dir, name))
+
+
+@contextlib.contextmanager
+def replaced(host, files):
+    before = {name: Path(host.data_dir, name).read_text() for name in files}
+    for name, text in files.items():
+        write(host, name, text)
+    yield
+    for name, text in before.items():
+        write(host, name, text)
+
+
+def verify(host):
+    return host.run(host.supervisor_bin, "archive", "verify", "--data-dir", host.data_dir)
+
+
+@scenario(start=False, timeout_s=90, tsan=True)
+def an_edit_is_listed_until_every_process_has_it(ctx):
+    c = ctx.cluster(replicas=0).start()
+    c.config.update({"feed.keep_s": 77, "query.turn_ms": 777})
+    c.write_config()
+    await_findings([c], reload_pending="feed.keep_s", restart_pending="query.turn_ms")
+    succeeds(c.command("reload"))
+    await_findings([c], restart_pending="query.turn_ms")
+    c.wait(lambda: 'code="restart_pending",subject="query.turn_ms"' in str(metrics(c).get("grizzly_setup_finding")),
+           20, "the metric")
+    c.supervisor.kill()
+    c.supervisor.wait()
+    c.start_supervisor()
+    await_findings([c], restart_pending="query.turn_ms")  # The new supervisor has adopted the old node.
+    with replaced(c, {"cluster.json": "{oops"}):
+        await_findings([c], file_invalid="cluster.json:1:2")
+    succeeds(c.command("restart", "all"))
+    await_findings([c])
+
+
+@scenario(start=False, timeout_s=180, long=True)
+def a_host_that_would_not_archive_is_named(ctx):
+    hosts = Hosts(ctx)
+    first, third = hosts[1], hosts[3]
+    store = S3Mock(ctx, network.address(network.CLIENTS))
+    old, new = (secrets.token_hex(32) + "\n" for _ in range(2))
+    credentials = Path(store.credentials_file).read_text()
+    settings = json.dumps({"archive": store.settings("shop", key_file="key", credentials_file="s3", interval_ms=100)})
+    for host in hosts:
+        write(host, "key", old)
+        write(host, "s3", credentials)
+        write(host, "settings.json", "{}" if host is third else settings)
+        host.start_supervisor = functools.partial(host.start_supervisor, "--settings", host.data_dir + "/settings.json")
+    hosts.start()
+    await_findings(hosts, archive_differs="not set on " + third.address)
+    first.wait(lambda: verify(first).returncode == 0, 20, "the first backup")
+    hosts.move_master(third)
+    first.ok("CREATE TABLE t(n)")
+    fails(verify(first), 1, "a restore loses writes", third.address)
+
+    write(third, "settings.json", settings)
+    await_findings(hosts, archive_differs="archive.url", restart_pending=third.address + ": archive.url")
+    succeeds(third.command("restart", "all"))
+    await_findings(hosts)
+    hosts.move_master(first)
+
+    with replaced(third, {"key": new, "s3": credentials.replace(SECRET, "mistyped")}):
+        await_findings(hosts, archive_differs="archive.key_file of host " + third.address,
+                       settings_differ="archive.key_file", bucket_unusable=third.address)
+        shown = tokens.get(first, tokens.add(first, "viewer", "read"), "/cluster").text
+        assert not any(secret in shown for secret in (old[:16], new[:16], SECRET, "mistyped"))
+    write(third, "key", old + new)
+    await_findings(hosts, settings_differ="archive.key_file")
+    third.power_off()
+    await_findings(hosts.running())
+
+    # All hosts agree on dropping the old key, but the earlier objects need it.
+    first.ok("INSERT INTO t VALUES (1)")
+    for host in hosts:
+        write(host, "key", new)
+    first.wait(lambda: "wrong key" in str(first.status()["problems"]), 30, "the loss of the history")
+    succeeds(verify(first))
+
+
+@scenario(start=False, timeout_s=120, long=True)
+def token_files_are_checked_before_a_start_needs_them(ctx):
+    hosts = Hosts(ctx, count=2).start()
+    first, second = hosts
+    write(second, "start.token", Path(first.data_dir, "token").read_text())
+    second.kill_all()
+    second.start_supervisor("--token-file", second.data_dir + "/start.token")
+    hosts.wait_all_up()
+    succeeds(second.command("restart", "all"))  # The new program must get the option too.
+    for name, text in ("token", "short"), ("hosts.key", secrets.token_hex(20)), ("tokens.shared", "damaged"):
+        with replaced(second, {name: text}):
+            await_findings(hosts, file_invalid="%s: invalid %s:" % (second.address, name))
+    token = secrets.token_hex(24)
+    write(first, "token", token)
+    await_findings(hosts, token_file_outdated=second.address + ": --token-file")
+    write(second, "start.token", token)
+    await_findings(hosts)
+
+
+@scenario(start=False, timeout_s=120, long=True)
+def a_wrong_renewal_of_certificates_is_named(ctx):
+    def issue(name, *options):
+        directory = certs.make_certs(ctx, os.path.join(ctx.directory, name), *options)
+        return {"certs/" + file: Path(directory, file).read_text() for file in ("ca.pem", "node.pem", "node.key")}
+
+    hosts = Hosts(ctx, count=2, tls=True).start()
+    first, second = hosts
+    await_findings(hosts)
+    other_ca = issue("other-ca", "--host", second.address)
+    other_ca["certs/ca.pem"] += Path(certs.certs_of(first), "ca.pem").read_text()
+    with replaced(second, {"certs/node.key": other_ca["certs/node.key"]}):
+        await_findings(hosts, file_invalid="tls.key_file")
+    with replaced(second, other_ca):
+        await_findings(hosts, certificate_untrusted="tls.ca_file of host " + first.address, settings_differ="ca_file")
+
+    shutil.copytree(os.path.join(ctx.directory, "certs"), os.path.join(ctx.directory, "same-ca"))
+    second.kill_all()
+    with replaced(second, issue("same-ca", "--renew", "--host", "balancer.example.org")):
+        second.start_supervisor()
+        await_findings(hosts, certificate_name_lost="no longer valid for " + second.address)
+        Path(second.data_dir, "run", "certificate.names").unlink()
+        await_findings(hosts)
+
+
+@scenario(start=False, timeout_s=900, long=True)
+def a_host_of_the_last_release_is_compared_as_far_as_it_reports(ctx):
+    hosts = Hosts(ctx, count=2, settings={"archive": {"dir": ctx.directory + "/archive"}}, tls=True)
+    new, old = hosts
+    old.supervisor_bin = os.path.join(last_release(ctx), "grizzly-supervisor")
+    hosts.start()
+    await_findings([new])
+    new.config["roles"] = {"app": {"select": ["t"]}}
+    new.write_config()
+    succeeds(new.command("reload"))
+    await_findings([new], roles_differ=old.address)
+    old.wait(lambda: "roles_differ" in str(old.status()["problems"]), 20, "the problem on the old host")
+    assert "host_misconfigured" not in str(old.status()["problems"])
