@@ -73,6 +73,7 @@ bool page_push(struct pushdown *p, struct outer_scope *outer, bool may_guess)
 	const struct named_table *first = part_find_table(p, &f->tables[0].name);
 	struct remote_table *table = NULL;
 	struct buf subquery = {0};
+	enum page_ties ties;
 	uint64_t limit;
 	sqlite3 *db;
 
@@ -82,9 +83,10 @@ bool page_push(struct pushdown *p, struct outer_scope *outer, bool may_guess)
 	limit = read_number(p, f, page_find_limit(f));
 	if (page_is_guess(f) && (!may_guess || limit == 0))
 		return false;
+	ties = first->schema->version_form == REMOTE_VERSION_CLUSTER ? PAGE_TIES_STABLE : PAGE_TIES_VARY;
 	part_read_local_tables(p, outer);
 	db = part_shadow(p, select);
-	if (db != NULL && select_is_uncorrelated(db, select) && page_put_subquery(&subquery, db, &outer->scope))
+	if (db != NULL && select_is_uncorrelated(db, select) && page_put_subquery(&subquery, db, &outer->scope, ties))
 		table = add_table(p, first, select_span_of(&subquery));
 	buf_fini(&subquery);
 	if (table == NULL)

@@ -143,37 +143,6 @@ static bool keeps_order(const struct candidate *c)
 	return true;
 }
 
-/* A compound is sent as a subquery in FROM, where one operand's affinity may convert the values of the others. In any
- * other place, the values stay as they are, and the last operand gives the affinity. */
-static bool keeps_affinities(const struct candidate *c)
-{
-	struct sql_lexer rest = c->s->text, operand;
-	struct buf select = {0};
-	size_t with_len;
-	bool ok = true;
-
-	if (c->is_simple || c->shadow == NULL || c->s->place == PLACE_TABLE || c->s->place == PLACE_EXISTS)
-		return true;
-	sql_take_with(&rest);
-	with_len = (size_t)(rest.p - c->s->text.p);
-	while (ok && select_take_operand(&rest, &operand)) {
-		struct remote_schema *own;
-
-		buf_clear(&select);
-		buf_printf(&select, "%.*s %.*s", (int)with_len, c->s->text.p, (int)(operand.end - operand.p),
-			   operand.p);
-		own = select.failed ? NULL : part_describe(c->p, c->s->sources.first, select_span_of(&select));
-		ok = own != NULL && own->column_count == c->schema->column_count;
-		for (size_t i = 0; ok && i < own->column_count; i++)
-			ok = own->columns[i].affinity == c->schema->columns[i].affinity &&
-			     strcmp(own->columns[i].plain_type, c->schema->columns[i].plain_type) == 0 &&
-			     strcmp(own->columns[i].collation, c->schema->columns[i].collation) == 0;
-		remote_schema_release(own);
-	}
-	buf_fini(&select);
-	return ok;
-}
-
 /* ---- its description */
 
 /* The name of an expression is its text, which is spelled differently in a request. */
@@ -274,9 +243,8 @@ static void inherit_indexes(struct candidate *c)
 		atomic_store(&c->schema->rows, rows);
 }
 
-bool subquery_bind(const struct pushdown *p, struct remote_schema *schema, struct sql_lexer select)
+static bool bind_source(const struct pushdown *p, struct remote_schema *schema, struct sql_lexer select, bool renames)
 {
-	const bool renames = !has_plain_names(schema);
 	struct buf from = {0};
 	bool ok;
 
@@ -289,19 +257,66 @@ bool subquery_bind(const struct pushdown *p, struct remote_schema *schema, struc
 	return ok;
 }
 
-static bool bind_needed_rows(const struct candidate *c)
+bool subquery_bind(const struct pushdown *p, struct remote_schema *schema, struct sql_lexer select)
 {
-	const struct subquery *s = c->s;
-	struct buf first = {0};
+	return bind_source(p, schema, select, !has_plain_names(schema));
+}
+
+/* As a list or a value, a compound compares as its last operand does. `with` is the text before its operands. */
+static bool compare_like_last(const struct candidate *c, struct sql_lexer with, struct sql_lexer operands)
+{
+	struct sql_lexer last = operands;
+	struct remote_schema *own;
+	struct buf select = {0};
 	bool ok;
 
-	if (s->is_operand || (s->place != PLACE_SCALAR && s->place != PLACE_EXISTS))
-		return subquery_bind(c->p, c->schema, s->text);
-	buf_put(&first, s->text.p, (size_t)(s->text.end - s->text.p));
-	if (c->is_simple && range_is_empty(c->scope.f.clauses[CLAUSE_LIMIT]))
-		buf_puts(&first, " LIMIT 1");
-	ok = !first.failed && subquery_bind(c->p, c->schema, select_span_of(&first));
-	buf_fini(&first);
+	for (struct sql_lexer operand; select_take_operand(&operands, &operand);)
+		last = operand;
+	buf_printf(&select, "%.*s %.*s", (int)(with.end - with.p), with.p, (int)(last.end - last.p), last.p);
+	own = select.failed ? NULL : part_describe(c->p, c->s->sources.first, select_span_of(&select));
+	ok = own != NULL && own->column_count == c->schema->column_count;
+	for (size_t i = 0; ok && i < own->column_count; i++) {
+		c->schema->columns[i].affinity = own->columns[i].affinity;
+		c->schema->columns[i].plain_type = own->columns[i].plain_type;
+		c->schema->columns[i].collation = own->columns[i].collation;
+	}
+	remote_schema_release(own);
+	buf_fini(&select);
+	return ok;
+}
+
+/* A compound is sent as a subquery in FROM, where its first operand's affinity would convert the values of the others.
+ * So it gets an empty first operand that converts nothing. */
+static void put_neutral_operand(struct buf *out, const struct remote_schema *schema)
+{
+	for (size_t i = 0; i < schema->column_count; i++)
+		buf_puts(out, i > 0 ? ", CAST(NULL AS BLOB)" : " SELECT CAST(NULL AS BLOB)");
+	buf_puts(out, " WHERE 0 UNION ALL ");
+}
+
+static bool bind_for_place(const struct candidate *c)
+{
+	const enum subquery_place place = c->s->place;
+	struct sql_lexer with = c->s->text, body = with, rest;
+	struct buf sent = {0};
+	bool ok = true, renames = !has_plain_names(c->schema);
+
+	sql_take_with(&body);
+	with.end = body.p;
+	rest = body;
+	sql_take_until(&rest, STOP_AT(CLAUSE_COMPOUND));
+	buf_put(&sent, with.p, (size_t)(with.end - with.p));
+	if (!clause_is_empty(rest) && place != PLACE_TABLE && place != PLACE_EXISTS) {
+		ok = place == PLACE_STATEMENT || c->shadow == NULL || compare_like_last(c, with, body);
+		put_neutral_operand(&sent, c->schema);
+		renames = true;
+	}
+	buf_put(&sent, body.p, (size_t)(body.end - body.p));
+	if ((place == PLACE_SCALAR || place == PLACE_EXISTS) && !c->s->is_operand && c->is_simple &&
+	    range_is_empty(c->scope.f.clauses[CLAUSE_LIMIT]))
+		buf_puts(&sent, " LIMIT 1");
+	ok = ok && !sent.failed && bind_source(c->p, c->schema, select_span_of(&sent), renames);
+	buf_fini(&sent);
 	return ok;
 }
 
@@ -388,11 +403,11 @@ static bool push(struct candidate *c)
 	if (is_plain_selection(c) || subquery_needs_subtype(c->p, s) || !keeps_collations(c) ||
 	    !part_can_bind(c->p, s->text))
 		return false;
-	if (!describe(c) || !keeps_names(c) || !keeps_order(c) || !keeps_affinities(c))
+	if (!describe(c) || !keeps_names(c) || !keeps_order(c))
 		return false;
 	if ((c->effects & EFFECT_ENCODING) && !part_has_local_encoding(c->p, c->schema))
 		return false;
-	if (!bind_needed_rows(c))
+	if (!bind_for_place(c))
 		return false;
 	inherit_indexes(c);
 	table = part_add_table(c->p, s->sources.first, c->schema,

@@ -206,13 +206,15 @@ static bool put_order_term(struct buf *out, struct join *j, struct token_range t
 	const struct sql_token *first = select_token(f, term.from);
 	const size_t after = term.from + (select_is_word(f, term.from + 1, "COLLATE") ? 3 : 1);
 	const bool is_alone = after == term.to || sql_token_is_any(select_token(f, after), "ASC DESC NULLS");
+	const struct token_range results = f->clauses[CLAUSE_SELECT];
 	struct token_range result;
 
 	if (first->kind == SQL_TOKEN_MARK || sql_token_is_any(first, "likely unlikely likelihood"))
 		return false;
 	if (select_is_word(f, after, "COLLATE"))
 		return false;
-	if (is_alone && j->has_star) /* A star changes the numbers, and its names count as aliases. */
+	/* A star changes the numbers, and its names count as aliases. A lone one begins with the first table's. */
+	if (is_alone && j->has_star && (first->kind == SQL_TOKEN_NUMBER || results.to > results.from + 1))
 		return false;
 	if (is_alone && first->kind == SQL_TOKEN_NUMBER &&
 	    first->start + strspn(first->start, "0123456789") < first->end)
@@ -254,7 +256,7 @@ static bool put_subquery(struct buf *out, struct join *j)
 	}
 	select_put_total_limit(out, f);
 	buf_puts(out, j->is_guess ? " * 2" : "");
-	return !out->failed && (!j->is_guess || is_ordered_by_key(j));
+	return !out->failed;
 }
 
 /* TRUE and FALSE are constants only if no alias or column has their name. The subquery may lack that one, and SQLite
@@ -276,7 +278,7 @@ static bool is_shadowed(const struct join *j, const char *constant)
 }
 
 /* SQLite prepares the subquery alone only if that needs no other table. */
-bool page_put_subquery(struct buf *out, sqlite3 *db, const struct select_scope *scope)
+bool page_put_subquery(struct buf *out, sqlite3 *db, const struct select_scope *scope, enum page_ties ties)
 {
 	const struct select_form *f = &scope->f;
 	struct join j = {.db = db, .scope = scope, .f = f, .first = scope->tables[0], .is_guess = page_is_guess(f)};
@@ -285,5 +287,6 @@ bool page_put_subquery(struct buf *out, sqlite3 *db, const struct select_scope *
 		return false;
 	return !text_may_read_clock(select_span(f, f->clauses[CLAUSE_ORDER])) && has_no_aggregate(&j) &&
 	       !is_shadowed(&j, "TRUE") && !is_shadowed(&j, "FALSE") && put_subquery(out, &j) &&
+	       (!j.is_guess || ties == PAGE_TIES_STABLE || is_ordered_by_key(&j)) &&
 	       select_is_uncorrelated(db, select_span_of(out));
 }

@@ -10,7 +10,7 @@
  *
  * An inner join may drop rows. The new text then takes twice as many, and is only a guess: it is right if it fills the
  * page, and otherwise the original must run. Both must agree on the order of all rows, or two pages could overlap. So a
- * guess needs ORDER BY with the table's primary key, and joins that find at most one partner.
+ * guess needs joins that find at most one partner, and ORDER BY with the table's primary key unless ties are stable.
  */
 #ifndef GRIZZLY_FEDERATION_SELECT_SELECT_PAGE_H
 #define GRIZZLY_FEDERATION_SELECT_SELECT_PAGE_H
@@ -19,12 +19,17 @@
 
 #define GUESSED_ROWS_MAX 1000
 
+enum page_ties {
+	PAGE_TIES_VARY,   /* the first table's rows come from several partitions */
+	PAGE_TIES_STABLE, /* one database sorts them, and breaks ties alike for any LIMIT */
+};
+
 /* Whether it has a LIMIT, and no DISTINCT, groups or windows. The other functions need such a form. */
 bool page_has_form(const struct select_form *f);
 bool page_is_guess(const struct select_form *f);
 /* Fills an empty buffer with the subquery. The first table is known, and the caller rules out random functions.
  * False: the LIMIT cannot be applied, or memory is short. */
-bool page_put_subquery(struct buf *out, sqlite3 *db, const struct select_scope *scope);
+bool page_put_subquery(struct buf *out, sqlite3 *db, const struct select_scope *scope, enum page_ties ties);
 
 /* The LIMIT if that is one token, and otherwise an empty range. */
 struct token_range page_find_limit(const struct select_form *f);

@@ -63,6 +63,9 @@ def subqueries_are_sent_with_parameters_and_quoted_names(ctx):
     d.check("SELECT id FROM part WHERE id IN (SELECT part FROM ~line ORDER BY day DESC LIMIT ?)", [5], 5, 1)
     d.check("SELECT (SELECT sum(m) FROM ~computed WHERE m = ?) FROM few", ["1"], 1, 1)
     d.check("SELECT (SELECT id FROM ~line ORDER BY full_name DESC), EXISTS (SELECT * FROM ~line) FROM few", None, 2)
+    for first, last in itertools.permutations(("r", "t", "c", "+b"), 2):
+        compound = "SELECT %s FROM ~there WHERE id = 1 UNION SELECT %s FROM ~there WHERE id IN (3, 5)" % (first, last)
+        d.check("SELECT id FROM here WHERE ifnull(b, 0) IN (%s)" % compound, None, 3, 1)
     script = d.run("SELECT ?, ?; SELECT (SELECT count(*) FROM ~line WHERE id <= ?), ? FROM few LIMIT 1", [1, 2, 3, 4])
     assert script["results"][1]["rows"] == [[3, 4]]
     types = d.run("SELECT t, b, max(n), CAST(r AS TEXT) FROM ~there UNION ALL SELECT 1, 2, 3, id FROM few")["types"]
@@ -94,8 +97,8 @@ def a_small_table_still_joins_by_keys(ctx):
             None, 3, 1)
     d.check("SELECT * FROM few JOIN (SELECT id, upper(day) FROM ~line) USING (id) WHERE x = 1 OR x IS NULL", None, 2, 1)
     d.check("SELECT * FROM few JOIN (SELECT * FROM (SELECT id FROM ~line WHERE n > ?)) USING (id)", [0], 3, 1)
-    d.check("SELECT * FROM few CROSS JOIN (SELECT id FROM ~line WHERE n > ? UNION ALL SELECT id FROM ~there) USING (id)",
-            [0], 12)
+    d.check("SELECT * FROM few CROSS JOIN (SELECT id FROM ~line WHERE n > ? UNION ALL "
+            "SELECT id FROM ~there) USING (id)", [0], 12)
     d.check("SELECT day FROM few JOIN ~line l USING (id) WHERE length(l.day) <> ?", [0], 3, 1)
     d.check("SELECT name FROM ~line l JOIN part p ON p.id = l.part WHERE l.id = ? ORDER BY l.id LIMIT 21", [9], 1, 1)
 
@@ -141,7 +144,8 @@ def correlated_subqueries_fetch_one_value_for_each_key(ctx):
     d.check('SELECT id FROM part WHERE EXISTS(SELECT ? AS "a" FROM ~line U0 WHERE (U0."part" = ("part"."id") AND '
             'U0."n" > ?) LIMIT 1) AND id > ?', [1, 2, 0], 300, 1)
     d.check("SELECT (SELECT count(*) FROM ~line WHERE part = x) FROM few", None, 3, 1)
-    d.check("SELECT (SELECT count(*) FROM ~line WHERE part = p.id AND day > since) FROM part p WHERE id = 5", None, 1, 1)
+    d.check("SELECT (SELECT count(*) FROM ~line WHERE part = p.id AND day > since) FROM part p WHERE id = 5",
+            None, 1, 1)
     d.check("SELECT x, (SELECT max(id) FROM ~line WHERE part = x) FROM few GROUP BY x", None, 3, 1)
     d.check("SELECT (SELECT json_group_array(json_array(id)) FROM (SELECT * FROM ~line WHERE part = few.id "
             "ORDER BY id LIMIT ?) l) AS lines, json_array(x) FROM few", [2], 3, 1)
@@ -173,6 +177,9 @@ def pages_fetch_their_first_rows(ctx):
     d.check(page % ("INNER JOIN few", "l.n > ?"), [0, 0, 20, 10])  # The first 60 rows do not fill this page.
     d.check(page % ("LEFT JOIN part", "p.id = ?"), [0, 3, 5, 0])
     d.check("SELECT l.id, (SELECT name FROM part WHERE id = l.part) FROM ~line l ORDER BY day LIMIT 20", None, 20, 1)
+    tied = "SELECT * FROM ~line l JOIN part p ON p.id = l.part ORDER BY n DESC LIMIT 10 OFFSET ?"
+    for offset in 0, 10:
+        assert d.check(tied, [offset], 40, 1)["remote"][0]["bytes"] < 4000
     d.check("SELECT count(*) FROM ~there t LEFT JOIN few USING (id) LIMIT 2")
 
 
@@ -192,7 +199,8 @@ def writes_send_their_parts(ctx):
             ("INSERT INTO few SELECT l.id, 0 FROM ~line l JOIN here h ON h.id = l.part ORDER BY l.id DESC LIMIT 5",
              None, None),
             ("UPDATE few SET x = (SELECT sum((SELECT count(*) FROM ~there WHERE id = many.id)) FROM many)", None, 9),
-            ("UPDATE few SET x = (SELECT count(*) FROM many CROSS JOIN ~line USING (id) WHERE doc ->> 'a')", None, None),
+            ("UPDATE few SET x = (SELECT count(*) FROM many CROSS JOIN ~line USING (id) WHERE doc ->> 'a')",
+             None, None),
             ("CREATE TABLE copy AS SELECT day, sum(n) FROM ~line WHERE id < ? GROUP BY day", [4], 3)):
         d.check(sql, params, rows)
         d.check("SELECT * FROM few")
