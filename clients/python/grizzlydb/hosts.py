@@ -87,11 +87,24 @@ def check_is_allowed(hosts: Hosts) -> None:
                 f"from GRIZZLY_URL, or unset {TEMPORARY_URLS} to allow other clusters")
 
 
+def trust_environments_ca(context: ssl.SSLContext) -> str:
+    """Adds GRIZZLY_CA_FILE to the system's CAs, and returns the advice for a certificate that is not trusted.
+
+    The variable may be meant for another cluster or directory, so a file that cannot be read is no error yet.
+    """
+    path = os.environ.get("GRIZZLY_CA_FILE")
+    if not path:
+        return ""
+    try:
+        context.load_verify_locations(path)
+    except OSError as error:
+        return f"; cannot read the CA certificates in {path}, which GRIZZLY_CA_FILE names: {error}"
+    return f", or {path}, which GRIZZLY_CA_FILE names"
+
+
 def create_context(ca_file: str | None, cert_file: str | None, key_file: str | None) -> ssl.SSLContext:
     try:
         context = ssl.create_default_context(cafile=ca_file)
-        if ca_file is None and (ca_file := os.environ.get("GRIZZLY_CA_FILE")):
-            context.load_verify_locations(ca_file)  # beside the system's, because it may be meant for another cluster
     except OSError as error:
         raise sqlite3.OperationalError(f"cannot read the CA certificates in {ca_file}: {error}") from None
     if cert_file is not None:

@@ -12,7 +12,7 @@ import time
 from collections.abc import Iterator
 
 from .errors import CERTIFICATE, CONNECTION, MALFORMED, NOT_GRIZZLYS, Failure, ProxyFailure
-from .hosts import Address, check_is_allowed, create_context, shared_hosts
+from .hosts import Address, check_is_allowed, create_context, shared_hosts, trust_environments_ca
 from .http_response import HttpResponse
 from .keys import CLOCK_REQUEST, ClockReading, Key
 from .native_network import background_network
@@ -78,11 +78,14 @@ class Transport:
             raise sqlite3.OperationalError(f"the timeout must be above 0 and at most {TIMEOUT_S_MAX:.0f} seconds")
         self.network = network or BlockingNetwork()
         self._context = context
+        self._ca_advice = ""
         if not any(address.uses_tls for address in self.hosts.addresses):
             if context or ca_file or cert_file:
                 raise sqlite3.OperationalError("options for TLS are set, but no URL begins with https://")
         elif context is None:
             self._context = create_context(_path(ca_file), _path(cert_file), _path(key_file))
+            if ca_file is None:
+                self._ca_advice = trust_environments_ca(self._context)
         self._headers = Secret(f"Authorization: Bearer {token}\r\nUser-Agent: grizzlydb\r\n"
                                "Content-Type: application/json\r\n"
                                f"Grizzly-Timeout-Ms: {max(1, round(self.timeout * 1000))}\r\n")
@@ -227,7 +230,7 @@ class Transport:
             self._socket = self._connect(address)
         except ssl.SSLCertVerificationError as error:
             raise self._refused(f"its certificate is not trusted ({error.verify_message}); check the host's name and "
-                                "ca_file") from None
+                                f"ca_file{self._ca_advice}") from None
         except ssl.SSLError as error:
             raise (self._refused_certificate(error) or
                    self.broken(f"TLS has failed ({error}); does the server need http://?", was_sent=False)) from None

@@ -81,6 +81,12 @@ def the_driver_trusts_the_shells_authority(ctx):
     with mock.patch.dict(os.environ, GRIZZLY_CA_FILE=os.path.join(certs.certs_of(c), "ca.pem")):
         assert rows(grizzlydb.connect(url_of(c), c.token), "SELECT 1") == [(1,)]
         grizzlydb.connect(url_of(c).replace("https", "http"), c.token).close()
+    with mock.patch.dict(os.environ, GRIZZLY_CA_FILE="missing/ca.pem"):
+        with raises(grizzlydb.OperationalError) as caught:
+            grizzlydb.connect(url_of(c), c.token).execute("SELECT 1")
+        assert "is not trusted" in str(caught[0]) and "missing/ca.pem" in str(caught[0])
+        with mock.patch.dict(os.environ, SSL_CERT_FILE=os.path.join(certs.certs_of(c), "ca.pem")):
+            assert rows(grizzlydb.connect(url_of(c), c.token), "SELECT 1") == [(1,)]
 
 
 @scenario(start=False, no_asan="it starts no program")
