@@ -437,6 +437,7 @@ void activity_put_query(const struct activity *a, struct node_place place, struc
 				.awaits_client = a->awaits_client,
 				.token = a->token[0] != '\0' ? a->token : "(first)",
 				.request_id = a->request_id,
+				.client_addr = a->client_addr[0] != '\0' ? a->client_addr : NULL,
 				.sql = a->is_step ? NULL : join_sql(a, sql)};
 
 	if (state == ACTIVITY_AWAITS_KEYS || state == ACTIVITY_AWAITS_LOCK)

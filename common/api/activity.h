@@ -13,6 +13,7 @@
 #ifndef GRIZZLY_COMMON_API_ACTIVITY_H
 #define GRIZZLY_COMMON_API_ACTIVITY_H
 
+#include <netinet/in.h>
 #include <sys/queue.h>
 
 #include "common/api/activity_rows.h"
@@ -74,6 +75,7 @@ struct activity {
 	bool is_step;       /* of a statement over several partitions */
 	uint64_t form;      /* the hash of that statement's form, which gets the work of the steps; 0: unknown */
 	char token[TOKEN_NAME_MAX + 1];
+	char client_addr[INET6_ADDRSTRLEN]; /* "": unknown */
 	const char *request_id;
 	struct statement_audit *audit;            /* NULL: logging.audit was empty when it began */
 	char client[AUDIT_BY_MAX];                /* for that; unlike `token`, no client can choose it */

@@ -14,17 +14,18 @@ const char activity_rows_select_queries[] =
     "WITH parts AS MATERIALIZED (SELECT value AS v, value->>'id' AS id FROM json_each(?1)), "
     "last AS (SELECT id, v, max(v->>'depth') FROM parts WHERE v->>'sql' NOT NULL GROUP BY id), "
     "whole AS MATERIALIZED (SELECT id, coalesce(max(v->>'txn'), id) AS shown, max(v->>'ms') AS ms, "
-    "  max(v->>'attempt') AS attempt, max(v->>'holder') AS holder, max(v->>'writer') AS writer "
-    "  FROM parts GROUP BY id), "
+    "  max(v->>'attempt') AS attempt, max(v->>'holder') AS holder, max(v->>'writer') AS writer, "
+    "  max(v->>'client_addr') AS client_addr FROM parts GROUP BY id), "
     "names(name, shown) AS MATERIALIZED (SELECT id, shown FROM whole UNION SELECT shown, shown FROM whole "
     "  UNION SELECT attempt, shown FROM whole) "
     "SELECT q.shown AS id, v->>'node' AS node, v->>'token' AS token, "
     "  iif(v->>'state' = 'running' AND coalesce(holder, writer) NOT NULL, 'waiting', v->>'state') AS state, "
     "  ms AS elapsed_ms, nullif(coalesce(h.shown, w.shown), q.shown) AS blocked_by, v->>'sql' AS sql, "
-    "  nullif(v->>'partition', 0) AS partition, v->>'request_id' AS request_id, v->>'waiting_for' AS waiting_for "
+    "  nullif(v->>'partition', 0) AS partition, v->>'request_id' AS request_id, v->>'waiting_for' AS waiting_for, "
+    "  client_addr "
     "FROM last JOIN whole q USING (id) LEFT JOIN names h ON h.name = holder LEFT JOIN names w ON w.name = writer "
     "UNION ALL SELECT NULL, nullif(v->>'node', ''), NULL, 'not responding', NULL, NULL, NULL, "
-    "  nullif(v->>'partition', 0), NULL, NULL FROM parts WHERE id IS NULL ORDER BY elapsed_ms DESC";
+    "  nullif(v->>'partition', 0), NULL, NULL, NULL FROM parts WHERE id IS NULL ORDER BY elapsed_ms DESC";
 
 static void begin_row(struct buf *out, struct node_place place)
 {
@@ -52,6 +53,7 @@ void activity_rows_put_query(struct buf *out, const struct query_row *row)
 	json_put_member(out, "waiting_for", row->awaits_client ? "client" : NULL);
 	json_put_member(out, "token", row->token);
 	json_put_member(out, "request_id", row->request_id);
+	json_put_member(out, "client_addr", row->client_addr);
 	json_put_member(out, "sql", row->sql);
 	buf_puts(out, "},");
 }

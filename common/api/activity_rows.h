@@ -26,7 +26,7 @@ struct query_row {
 	uint64_t id, transaction, attempt; /* as in struct activity */
 	uint64_t holder, writer;           /* the ids of those that it waits for */
 	bool awaits_client;
-	const char *token, *request_id;
+	const char *token, *request_id, *client_addr;
 	const char *sql; /* NULL for a step */
 };
 

@@ -1,4 +1,4 @@
-/* client_audit.c - see server.h: names a request's client for the audit log, and logs requests without an activity. */
+/* client_audit.c - see server.h: names a request's client, and audits requests without an activity. */
 #include "common/http/internal.h"
 
 #include <stdio.h>
@@ -30,6 +30,24 @@ void http_request_put_client(const struct http_request *req, char *out, size_t s
 		snprintf(out, size, "token \"%s\" from %s", req->token_name, from);
 	else
 		snprintf(out, size, "%s from %s", req->grant.role != AUTH_NONE ? "the first token" : "a client", from);
+}
+
+void http_request_find_client_addr(struct http_request *req, bool is_passed_on)
+{
+	char *out = req->activity.client_addr;
+
+	out[0] = '\0';
+	if (is_passed_on && is_from_node(req)) { /* The text of http_request_put_client() ends with the address. */
+		const char *client = http_request_header(req, CLIENT_HEADER);
+		const char *space = client != NULL ? strrchr(client, ' ') : NULL;
+
+		if (space != NULL && space[strspn(space, " 0123456789abcdef.:")] == '\0')
+			*stpncpy(out, space + 1, INET6_ADDRSTRLEN - 1) = '\0';
+	} else if (req->conn != NULL && (req->peer.any.sa_family == AF_INET || req->peer.any.sa_family == AF_INET6)) {
+		if (req->conn->peer_text[0] == '\0')
+			http_peer_text(req->conn->peer_text, &req->peer);
+		memcpy(out, req->conn->peer_text, INET6_ADDRSTRLEN);
+	}
 }
 
 void http_request_audit_activity(struct http_request *req)

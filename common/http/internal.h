@@ -72,6 +72,7 @@ struct http_conn {
 	TAILQ_ENTRY(http_conn) entry;        /* of the worker's conns */
 	struct http_address *address;        /* NULL: not known */
 	union http_peer peer;
+	char peer_text[INET6_ADDRSTRLEN]; /* "": no request has needed it yet */
 	SLIST_ENTRY(http_conn) in_fresh;
 	TAILQ_ENTRY(http_conn) in_held, in_ready, in_flush, in_spare;
 	bool is_held, is_ready, is_flush; /* whether it is on that list of the worker's */
@@ -409,6 +410,7 @@ void http_refuse_early(struct http_conn *c, struct evbuffer *input);
 char *http_peek_request(struct http_conn *c, struct evbuffer *input, struct http_request *probe);
 
 /* client_audit.c */
+void http_request_find_client_addr(struct http_request *req, bool is_passed_on); /* for its activity */
 void http_request_audit_activity(struct http_request *req); /* which has just begun */
 
 /* auth.c */

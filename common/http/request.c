@@ -333,6 +333,7 @@ struct activity *http_request_begin_activity(struct http_request *req, struct ac
 	a->started_us = req->parent != NULL ? clock_mono_us() : req->started_us;
 	a->leaves_ms = http_client_wait_begins(req, header != NULL);
 	memcpy(a->token, req->token_name, sizeof(a->token));
+	http_request_find_client_addr(req, header != NULL);
 	if (req->parent != NULL)
 		header = activity_put_header(&req->parent->activity, false, inherited);
 	activity_begin(a, shard, header, header != NULL && is_from_admin_or_node(req));

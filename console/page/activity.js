@@ -44,7 +44,8 @@ function queryList(answer, list) {
       [list.statement(row.sql, row.id), note(row.id)],
       [row.state, row.waiting_for && note(`waiting for its ${row.waiting_for}`),
         blockers.has(row.id) && note(html('strong', {class: 'badge warn'}, 'blocks others')), row.blocked_by && note(`blocked by ${row.blocked_by}`)],
-      numberCell(duration(row.elapsed_ms)), [row.node, row.partition && note(`partition ${row.partition}`)], row.token,
+      numberCell(duration(row.elapsed_ms)), [row.node, row.partition && note(`partition ${row.partition}`)],
+      [row.token, row.client_addr && note(`from ${row.client_addr}`)],
       html('td', {class: 'actions'}, cancelButton(row), planButton(row.sql)),
     ]);
 }

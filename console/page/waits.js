@@ -27,7 +27,8 @@ function holderFacts(holder, list) {
   const place = holder.partition ? `${holder.node} of partition ${holder.partition}` : holder.node;
   const isIdle = holder.state === 'idle in transaction';
   return [
-    note(html('strong', {class: 'badge warn'}, holder.state), ` ${holder.id} · began ${duration(holder.elapsed_ms)} ago · ${place} · token ${holder.token}`),
+    note(html('strong', {class: 'badge warn'}, holder.state), ` ${holder.id} · began ${duration(holder.elapsed_ms)} ago · ${place} · token ${holder.token}`,
+      holder.client_addr && ` · from ${holder.client_addr}`),
     holder.blocked_by && note(`This is a deadlock: the holder itself waits for ${holder.blocked_by}.`),
     html('div', {class: 'held'}, note(isIdle ? 'Last statement' : 'Current statement'), list.statement(holder.sql, holder.id)),
   ];

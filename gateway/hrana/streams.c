@@ -280,6 +280,7 @@ void streams_describe(struct client_stream *s, const struct activity *a, bool ha
 	s->listing.is_in_doubt =
 	    health_is_aborted(s->stream.state.health) && (a->may_have_committed || s->listing.is_in_doubt);
 	strcpy(s->listing.token, a->token);
+	strcpy(s->listing.client_addr, a->client_addr);
 	if (a->statement_count > 0 && a->statements[a->statement_count - 1].sql != NULL) {
 		free(s->listing.sql);
 		s->listing.sql = strndup(a->statements[a->statement_count - 1].sql, ACTIVITY_SQL_MAX);
@@ -301,6 +302,7 @@ void streams_put_queries(struct streams *t, struct node_place place, struct buf 
 				     .attempt = s->listing.attempt};
 
 		strcpy(a.token, s->listing.token);
+		strcpy(a.client_addr, s->listing.client_addr);
 		if (stream_has_transaction(&s->stream.state))
 			activity_put_query(&a, place, out);
 	}

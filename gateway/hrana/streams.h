@@ -24,6 +24,7 @@ struct client_stream {
 	uint64_t cancel_key;         /* of its last request; 0: none */
 	struct {
 		uint64_t id, attempt, began_us;
+		char client_addr[INET6_ADDRSTRLEN];   /* of its last request */
 		bool is_in_doubt;                     /* its COMMIT has failed with an unknown outcome */
 		char token[TOKEN_NAME_MAX + 1], *sql; /* its name, and the last statement; NULL: unknown */
 	} listing;                                    /* of its open transaction, for SHOW QUERIES */

@@ -1,6 +1,7 @@
 """SHOW QUERIES, CANCEL QUERY and SHOW STATEMENTS."""
 import concurrent.futures
 import json
+import socket
 
 from support import hrana, members, memory, tokens
 from support.group import Group, address
@@ -71,6 +72,27 @@ def a_request_is_listed_once_and_undone_in_every_protocol(c):
         cancel(c, listed(c, ""))
         assert "cancelled by an administrator" in victim.result().text, path
     assert c.query("SELECT count(*) FROM a").value == 0
+
+
+@scenario(shared=True)
+def holders_and_waiters_have_their_clients_addresses(c):
+    def stream_from(source, node):
+        stream = hrana.open_stream(c, node, token=token)
+        client = stream.client
+        client.open_socket = lambda: socket.create_connection((client.host, client.port), client.timeout_s, (source, 0))
+        stream.headers["Grizzly-Client"] = "a client from 127.0.0.99"  # It counts only from a node.
+        return stream
+
+    c.ok("CREATE TABLE located(n)")
+    token, nodes = tokens.add(c, "worker", "write"), [c.master(), c.replicas()[0]]
+    c.wait(lambda: all(tokens.ask(c, token, "SELECT 1", node).ok for node in nodes), 20, "the token")
+    for holders_node, waiters_node in nodes, nodes[::-1]:
+        holder = stream_from("127.0.0.7", holders_node).run("BEGIN IMMEDIATE", "INSERT INTO located VALUES (1)")
+        waiter = start(stream_from("127.0.0.8", waiters_node).run, "INSERT INTO located SELECT 2")
+        assert listed(c, "INTO located", "idle in transaction").popitem() == ("client_addr", "127.0.0.7")
+        assert listed(c, "located SELECT", "waiting")["client_addr"] == "127.0.0.8"
+        holder.run("COMMIT")
+        waiter.result()
 
 
 @scenario(shared=True)

@@ -74,6 +74,7 @@ def show_a_chain(c, b):
         waiters += [pool.submit(take_turn, c, 2) for _ in range(20)]
         shown = b.wait_for("blocks 21 requests", "#waits")
         assert MARKUP in shown and "idle in transaction" in shown and "blocks others" in shown, shown
+        assert "· from 127." in shown
         assert b.run("return [...document.querySelectorAll('[data-label=Requests]')].map(e => e.innerText)") == [
             "1", "20"]
         assert b.run(LINES) == 3
