@@ -1487,6 +1487,7 @@ components:
           type: [integer, "null"]
           format: int64
           description: The LSN of the newest backup in the bucket or, without a bucket, of the last one from this node.
+        statistics_missing: {type: string, description: A large table with several indexes and no statistics.}
         faulty_optimizations: {type: boolean, description: The node's SQLite cannot turn off its faulty optimizations.}
         double_quoted_string: {type: boolean, description: The node has taken a name in double quotes for a string.}
         group_backup_us: {type: integer, format: int64, description: When the node last served a backup of the group.}
@@ -1598,3 +1599,4 @@ components:
         elapsed_us: {type: integer, format: int64}
         sql: {type: string, description: The statement without its literal values.}
         plan: {type: [string, "null"], description: The query plan.}
+        hint: {type: string, description: "Advice, if its tables have several indexes and no statistics."}

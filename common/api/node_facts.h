@@ -31,6 +31,7 @@
 	X(FACT_DOUBLE_QUOTED_STRING, "double_quoted_string")                                                           \
 	X(FACT_IGNORED_NAMESPACE, "ignored_namespace")                                                                 \
 	X(FACT_FAULTY_OPTIMIZATIONS, "faulty_optimizations")                                                           \
+	X(FACT_STATISTICS_MISSING, "statistics_missing")                                                               \
 	X(FACT_UNVERIFIED, "unverified")                                                                               \
 	X(FACT_DISK_USE, "disk_use")                                                                                   \
 	X(FACT_BULK_INSERT_TABLE, "bulk_insert_table")                                                                 \

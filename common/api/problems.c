@@ -116,6 +116,9 @@ static const struct kind kinds[] = {
     {"sink_moved", NOTICE,
      "If this cluster is a copy, remove `feed.sinks` and reload. If it has only moved, or has its own receivers, "
      "delete the file `sinks.location` in that host's data directory."},
+    {"statistics_missing", NOTICE,
+     "Queries may use the wrong index, for example because an upgrade has removed the automatic statistics. Read "
+     "statistics.md, and run `PRAGMA optimize`."},
     {"faulty_optimizations", NOTICE,
      "Install a SQLite that is built without SQLITE_UNTESTABLE, such as Debian's. See sqlite-faults.md."},
     {"member_wildcard", NOTICE,
@@ -469,6 +472,9 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 			report(p, "key_lock_waits",
 			       "most transactions on %s have waited for key locks, and query.group_claims is off",
 			       text_of(node, "id"));
+		if (json_get(node, fact_key(FACT_STATISTICS_MISSING)) != NULL)
+			report(p, "statistics_missing", "the table \"%s\" has several indexes and no statistics",
+			       text_of(node, fact_key(FACT_STATISTICS_MISSING)));
 		if (json_get(node, fact_key(FACT_FAULTY_OPTIMIZATIONS)) != NULL)
 			report(p, "faulty_optimizations",
 			       "the SQLite of %s cannot turn off the optimizations that give wrong results",

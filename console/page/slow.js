@@ -12,7 +12,7 @@ function rowsOf(statements, list) {
     bySql.set(last.sql, {last, count: count + 1, totalUs: totalUs + last.elapsed_us, worstUs: Math.max(worstUs, last.elapsed_us)});
   }
   return [...bySql.values()].sort((a, b) => b.totalUs - a.totalUs).map(({last, count, totalUs, worstUs}) => [
-    [list.statement(last.sql), note(last.plan.replaceAll('; ', '\n'))],
+    [list.statement(last.sql), note(last.plan.replaceAll('; ', '\n')), last.hint && note(withCode(last.hint))],
     ...[count, duration(totalUs / 1000), duration(worstUs / 1000)].map(numberCell),
     [moment(last.time), note(last.node)],
   ]);

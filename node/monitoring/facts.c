@@ -17,6 +17,7 @@
 #include "common/file/textfile.h"
 #include "common/sql/cursor.h"
 #include "common/wire/mesh.h"
+#include "engine/query/statistics/missing.h"
 #include "node/backup/backup.h"
 #include "node/disk_use.h"
 #include "node/env.h"
@@ -78,6 +79,18 @@ static void add_unpartitioned(struct json *to, sqlite3 *db, struct errmsg *em)
 	if (rc != SQLITE_OK)
 		errmsg_set(em, DB_IO, "cannot read the catalog: %s", sqlite3_errstr(rc));
 	sqlite3_free(names);
+}
+
+static void add_missing_statistics(struct json *to, struct facts *f, struct errmsg *em)
+{
+	char *table;
+	const int rc = statistics_find_missing(f->db, &f->statistics_position, &table);
+
+	if (table != NULL)
+		json_add_string(to, fact_key(FACT_STATISTICS_MISSING), table);
+	if (rc != SQLITE_OK)
+		errmsg_set(em, DB_IO, "cannot check the statistics: %s", sqlite3_errstr(rc));
+	sqlite3_free(table);
 }
 
 static void add_roles_hash(struct json *to, const struct frontend *frontend)
@@ -231,8 +244,10 @@ static char *gather(struct facts *f, struct errmsg *em)
 	roles_get_view(env->roles, &view);
 	if (view.role == WIRE_ROLE_MASTER && view.ready) {
 		add_sinks(facts, f, em);
-		if (f->db != NULL)
+		if (f->db != NULL) {
 			add_unpartitioned(facts, f->db, em);
+			add_missing_statistics(facts, f, em);
+		}
 		add_group(facts, env->frontend);
 		add_key_contention(facts, f);
 	} else {

@@ -26,6 +26,7 @@ struct facts {
 	uint64_t room_ms;    /* when the disk last had enough room */
 	bool is_failing;     /* which has been logged */
 	struct key_contention contention;
+	int64_t statistics_position; /* of statistics_find_missing() */
 };
 
 void facts_init(struct facts *f, const struct node_env *env);

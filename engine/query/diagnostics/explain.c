@@ -60,8 +60,7 @@ static void put_step(struct buf *out, sqlite3_stmt *stmt, bool *first)
 	*first = false;
 }
 
-/* One statement; *tail is set behind it. False: it cannot be explained, which has been put. */
-static bool put_plan_of(struct buf *out, struct query_conn *c, const char *sql, const char **tail, bool *first)
+static struct sql_cursor open_explained(struct query_conn *c, const char *prefix, const char *sql)
 {
 	struct sql_cursor q = {.rc = SQLITE_NOMEM};
 	struct query_error refused;
@@ -74,22 +73,51 @@ static bool put_plan_of(struct buf *out, struct query_conn *c, const char *sql, 
 		guard_arm(&c->guard, 0, 0, NULL); /* preparing may be what took long, and others wait for this thread */
 		c->guard.allocations_max = GUARD_BRIEF_ALLOCATIONS;
 		guard_set_preparing(true);
-		q = sql_open(c->db, PREFIX "%s", (const char *)plain.data);
+		q = sql_open(c->db, "%s%s", prefix, (const char *)plain.data);
 		guard_disarm(&c->guard);
 		crash_list_leave(&mark);
 	}
 	buf_fini(&plain);
 	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
+	return q;
+}
+
+/* A plan shows aliases, but the bytecode has the tables themselves, also those behind views. */
+static int put_root_pages(struct buf *out, struct query_conn *c, const char *sql)
+{
+	enum { OPCODE = 1, ROOT_PAGE = 3, DATABASE = 4, FLAGS = 6, ROOT_IS_REGISTER = 0x10 };
+	struct sql_cursor q = open_explained(c, "EXPLAIN ", sql);
+
+	while (sql_next(&q)) {
+		const char *opcode = sql_text(&q, OPCODE);
+		const bool opens = strcmp(opcode, "OpenRead") == 0 || strcmp(opcode, "OpenWrite") == 0 ||
+				   strcmp(opcode, "ReopenIdx") == 0;
+
+		if (opens && sql_int(&q, DATABASE) == 0 && (sql_int(&q, FLAGS) & ROOT_IS_REGISTER) == 0)
+			buf_printf(out, "%s%u", out->len > 0 ? "," : "", (unsigned)sql_int(&q, ROOT_PAGE));
+	}
+	return sql_close(&q);
+}
+
+/* One statement; *tail is set behind it. False: it cannot be explained, which has been put. */
+static bool put_plan_of(struct buf *out, struct buf *root_pages, struct query_conn *c, const char *sql,
+			const char **tail, bool *first)
+{
+	struct sql_cursor q = open_explained(c, PREFIX, sql);
+	const size_t len_before = out->len;
+
 	*tail = q.stmt == NULL ? "" : sql + strlen(sqlite3_sql(q.stmt)) - strlen(PREFIX);
 	while (sql_next(&q))
 		put_step(out, q.stmt, first);
-	if (sql_close(&q) != SQLITE_OK)
+	if (sql_close(&q) == SQLITE_OK && root_pages != NULL && out->len > len_before)
+		q.rc = put_root_pages(root_pages, c, sql);
+	if (q.rc != SQLITE_OK)
 		buf_printf(out, "%sno plan: %s", *first ? "" : "; ",
 			   q.rc == SQLITE_NOMEM ? "the statement is too complex" : sqlite3_errstr(q.rc));
 	return q.rc == SQLITE_OK;
 }
 
-void query_put_plan(struct buf *out, struct query_conn *c, const struct query_request *request)
+void query_put_plan(struct buf *out, struct buf *root_pages, struct query_conn *c, const struct query_request *request)
 {
 	const char *sql;
 	unsigned count = 0;
@@ -100,6 +128,6 @@ void query_put_plan(struct buf *out, struct query_conn *c, const struct query_re
 	for (i = 0; i < request->statement_count; i++) {
 		sql = request->statements[i].sql;
 		while (good && *(sql = sql_skip_blank(sql, sql + strlen(sql))) != '\0' && count++ < EXPLAINED_MAX)
-			good = put_plan_of(out, c, sql, &sql, &first);
+			good = put_plan_of(out, root_pages, c, sql, &sql, &first);
 	}
 }

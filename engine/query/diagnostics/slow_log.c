@@ -8,7 +8,9 @@
 #include "common/base/clock.h"
 #include "common/file/json_log.h"
 #include "common/base/log.h"
+#include "engine/query/conn.h"
 #include "engine/query/diagnostics/explain.h"
+#include "engine/query/statistics/missing.h"
 
 #define SQL_BYTES_MAX 1500
 
@@ -23,7 +25,31 @@ static const char *text_of(struct buf *b)
 	return b->failed ? "(out of memory)" : (const char *)b->data;
 }
 
-static void keep(const char *node_id, const char *kind, uint64_t elapsed_us, const char *sql, const char *plan)
+/* Returns the advice for a request that uses these root pages, for sqlite3_free(). NULL: there is none. */
+static char *find_hint(struct query_conn *c, struct buf *root_pages)
+{
+	struct buf tables = {0};
+	char *hint = NULL;
+	int rc;
+
+	if (root_pages->len == 0)
+		return NULL;
+	buf_put(root_pages, "", 1);
+	authorizer_enter(&c->authorizer, AUTHORIZER_TRUSTED);
+	rc = root_pages->failed ? SQLITE_NOMEM : statistics_put_missing(&tables, c->db, (const char *)root_pages->data);
+	authorizer_enter(&c->authorizer, AUTHORIZER_STEP);
+	if (rc != SQLITE_OK)
+		log_warn("cannot check the statistics of a slow statement's tables: %s", sqlite3_errstr(rc));
+	else if (tables.len > 0)
+		hint = sqlite3_mprintf("SQLite has no statistics to choose among the indexes of %!.200s. "
+				       "`PRAGMA optimize` gathers them; see statistics.md.",
+				       text_of(&tables));
+	buf_fini(&tables);
+	return hint;
+}
+
+static void keep(const char *node_id, const char *kind, uint64_t elapsed_us, const char *sql, const char *plan,
+		 const char *hint)
 {
 	struct json *entry = json_log_entry(clock_wall_us(), node_id);
 	struct errmsg em = {0};
@@ -32,6 +58,8 @@ static void keep(const char *node_id, const char *kind, uint64_t elapsed_us, con
 	json_add_int(entry, "elapsed_us", (int64_t)elapsed_us);
 	json_add_string(entry, "sql", sql);
 	json_add_string(entry, "plan", plan);
+	if (hint != NULL)
+		json_add_string(entry, "hint", hint);
 	if (json_log_append(SLOW_LOG_PATH, NULL, entry, &em) != DB_OK)
 		log_warn("%s", em.text);
 }
@@ -41,18 +69,23 @@ void slow_log_write(struct slow_log *l, struct query_conn *c, const struct query
 {
 	struct buf sql = {0};
 	struct buf plan = {0};
-	char ms[32];
+	struct buf root_pages = {0};
+	char ms[32], *hint;
 
 	atomic_fetch_add_explicit(&l->slow_total, 1, memory_order_relaxed);
 	snprintf(ms, sizeof(ms), "%" PRIu64 ".%03u", elapsed_us / 1000, (unsigned)(elapsed_us % 1000));
 	query_put_shape(&sql, request, SQL_BYTES_MAX);
-	query_put_plan(&plan, c, request);
+	query_put_plan(&plan, &root_pages, c, request);
+	hint = find_hint(c, &root_pages);
 	log_event(
 	    LOG_LEVEL_WARN, "slow query",
-	    (const struct log_field[]){{"kind", kind}, {"ms", ms}, {"sql", text_of(&sql)}, {"plan", text_of(&plan)}},
-	    4);
+	    (const struct log_field[]){
+		{"kind", kind}, {"ms", ms}, {"sql", text_of(&sql)}, {"plan", text_of(&plan)}, {"hint", hint}},
+	    hint != NULL ? 5 : 4);
 	if (l->node_id != NULL)
-		keep(l->node_id, kind, elapsed_us, text_of(&sql), text_of(&plan));
+		keep(l->node_id, kind, elapsed_us, text_of(&sql), text_of(&plan), hint);
+	sqlite3_free(hint);
+	buf_fini(&root_pages);
 	buf_fini(&sql);
 	buf_fini(&plan);
 }

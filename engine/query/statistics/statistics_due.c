@@ -5,8 +5,6 @@
 #include "engine/query/statistics/statistics_priv.h"
 #include "engine/query/statistics/tree_size.h"
 
-#define LARGE_ROWS 2000 /* no plan for a smaller table is slow */
-
 /* Release 0.5.0 did not record its runs. Its automatic ones padded a table to SQLite's assumption, and they kept
  * sqlite_stat1 hidden, which a client's ANALYZE does not. This is a condition on the row `s`. */
 #define IS_PADDED                                                                                                      \

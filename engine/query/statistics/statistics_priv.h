@@ -1,4 +1,4 @@
-/* statistics_priv.h - the tables and queries that statistics.c and statistics_due.c share. */
+/* statistics_priv.h - the tables and queries that this folder's files share. */
 #ifndef GRIZZLY_ENGINE_QUERY_STATISTICS_STATISTICS_PRIV_H
 #define GRIZZLY_ENGINE_QUERY_STATISTICS_STATISTICS_PRIV_H
 
@@ -22,6 +22,8 @@
  * look like the larger, so automatic runs cover all tables. They record at least so many rows, because the plans for a
  * tiny table are very slow once it has grown. */
 #define ROWS_MIN 300
+
+#define LARGE_ROWS 2000 /* no plan for a smaller table is slow */
 
 static inline bool has_table(sqlite3 *db, const char *name)
 {

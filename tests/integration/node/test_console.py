@@ -234,7 +234,8 @@ def cancel_a_write(c, b):
 
 
 def watch_a_failover(c, b):
-    c.ok(SLOW)
+    c.ok("CREATE TABLE guessed(a UNIQUE, b UNIQUE); INSERT INTO guessed VALUES (1, 1)")
+    c.ok(SLOW + ", guessed")
     b.press("Cluster")
     b.wait_for("is the master")
     term = c.wait_all_up()["term"]
@@ -247,7 +248,7 @@ def watch_a_failover(c, b):
     c.ctx.note("failover shown after %.1f s" % (time.monotonic() - began))
     check_page(c, b)
     for page, text in (("Timeline", "Failover to %(node)s: %(outage_ms)d ms"), ("Load", "%(node)s took over"),
-                       ("Slow", "SCAN")):
+                       ("Slow", "SCAN"), ("Slow", "statistics.md")):
         b.press(page)
         b.wait_for(text % ready)
         check_page(c, b)

@@ -152,6 +152,45 @@ def an_older_member_gets_no_statistics(ctx):
     wait_for_plan(c)
 
 
+@scenario(replicas=0, settings=FORCED)
+def removed_statistics_raise_a_notice(c):
+    def notices():
+        return [notice for notice in c.status()["notices"] if notice["code"] == "statistics_missing"]
+
+    c.ok("".join(filled("small%d" % n, 20) for n in range(9)) + filled("t") +
+         "CREATE TABLE names(name COLLATE NOCASE UNIQUE)")  # No SQLite gets statistics by default now.
+    wait_for_plan(c)
+    c.config["query"] = dict(c.config["query"], force_auto_analyze=False)
+    c.write_config()
+    restart(c, {})
+    c.wait(lambda: uses(c, "t_account"), 40, "the removal")
+    notice, = c.wait(notices, 30, "the notice")
+    assert '"t"' in notice["message"] and "PRAGMA optimize" in notice["remedy"]
+    c.ok("PRAGMA optimize")
+    c.wait(lambda: not notices(), 30, "the notice to end")
+
+
+@scenario(replicas=0, settings=dict(MANUAL, logging={"slow_query_ms": 1}))
+def the_slow_log_names_tables_without_statistics(c):
+    def hint_of(sql):
+        c.ok(sql + " WHERE (SELECT sum(value) FROM generate_series(1, 100000)) < 0")
+        entry, *_ = c.wait(lambda: [entry for entry in c.client().request("GET", "/slow").json["statements"]
+                                    if entry["sql"].startswith(sql + " WHERE")], 20, "the slow statement")
+        return entry.get("hint", "")
+
+    c.ok(filled("t", 20) + filled("u", 20) + "CREATE VIEW v AS SELECT * FROM t;"
+         "CREATE TABLE plain(n UNIQUE); INSERT INTO plain VALUES (1)")
+    for sql in "SELECT * FROM t AS u", "SELECT ref FROM v, plain", "UPDATE t SET shop = id", "DELETE FROM T":
+        assert "indexes of t. " in hint_of(sql)
+    assert "indexes of t, u. " in hint_of("SELECT * FROM t, u")
+    assert "gathers them; see statistics.md" in log_of(c, "node1")
+    assert hint_of("SELECT * FROM plain AS t") == ""
+    c.ok("ANALYZE t")
+    assert "indexes of u. " in hint_of("SELECT * FROM u, t")
+    c.ok("PRAGMA optimize")
+    assert hint_of("SELECT * FROM u") == ""
+
+
 @scenario(replicas=0, settings=MANUAL)
 def dropped_statistics_leave_the_writer_too(c):
     c.ok(filled("t") + "ANALYZE")
