@@ -13,20 +13,25 @@
 
 #include "common/archive/log_objects.h"
 #include "common/archive/target.h"
+#include "common/base/clock.h"
 #include "common/file/dirs.h"
 #include "common/store/base_file.h"
 #include "common/store/meta.h"
 
 #define RECORD_ALIGNMENT 8
 #define READ_BYTES       65536
+#define LISTING_MS       30000 /* the archive may have been lost with the other hosts */
 
 struct chain {
 	const struct cluster_config *config;
 	char wal_dir[32];
 	struct meta meta;
 	struct log_rescue found;
-	uint64_t checksum; /* of found.last */
-	struct wal *out;   /* NULL: the records are only counted */
+	uint64_t checksum;  /* of found.last */
+	struct wal *out;    /* NULL: the records are only counted */
+	uint64_t goal_lsn;  /* no later record is taken */
+	struct wal_pos own; /* of struct log_catch_up */
+	bool has_own;       /* the chain includes that record */
 };
 
 static enum db_err chain_init(struct chain *c, const char *dir, const struct cluster_config *config, struct errmsg *em)
@@ -34,7 +39,7 @@ static enum db_err chain_init(struct chain *c, const char *dir, const struct clu
 	struct slotfile file = {.fd = -1};
 	enum db_err err;
 
-	*c = (struct chain){.config = config};
+	*c = (struct chain){.config = config, .goal_lsn = UINT64_MAX};
 	snprintf(c->wal_dir, sizeof(c->wal_dir), "%s/wal", dir);
 	err = meta_open(&file, dirs_path("%s/store.meta", dir).text, &c->meta, &(bool){false}, em);
 	slotfile_close(&file);
@@ -69,17 +74,19 @@ static enum db_err take_records(struct chain *c, const struct buf *b, uint64_t l
 				c->found.highest_lsn = MAX(c->found.highest_lsn, c->found.last.lsn + 1);
 			continue;
 		}
-		if (r.lsn > last_lsn)
+		if (r.lsn > MIN(last_lsn, c->goal_lsn))
 			break;
 		len = WAL_RECORD_HEADER_SIZE + r.payload_len;
 		c->found.highest_lsn = MAX(c->found.highest_lsn, r.lsn);
 		if (r.lsn != c->found.last.lsn + 1 || r.prev_checksum != c->checksum || r.term < c->found.last.term)
 			continue;
+		if (c->out != NULL &&
+		    (err = wal_append(c->out, &(struct iovec){b->data + at, len}, 1, &r, em)) != DB_OK)
+			break;
 		c->found.last = (struct wal_pos){.term = r.term, .lsn = r.lsn};
 		c->found.time_us = r.time_us;
 		c->checksum = r.checksum;
-		if (c->out != NULL)
-			err = wal_append(c->out, &(struct iovec){b->data + at, len}, 1, &r, em);
+		c->has_own |= wal_pos_cmp(c->found.last, c->own) == 0;
 	}
 	return err;
 }
@@ -176,24 +183,44 @@ static enum db_err take_step(struct chain *c, const struct archive_target *t, co
 	return err;
 }
 
+static bool has_archive(const struct cluster_config *config)
+{
+	return config->archive.url[0] != '\0' || config->archive.dir[0] != '\0';
+}
+
+/* Stops at a gap, and at a file of another history. */
+static enum db_err take_listed(struct chain *c, const struct archive_target *t, const struct archive_list *list,
+			       struct errmsg *em)
+{
+	struct log_plan plan = {0};
+	enum db_err err = DB_OK;
+
+	if (list->count > 0 && !log_plan_make(&plan, list, (struct wal_pos){.lsn = c->found.last.lsn}, c->goal_lsn))
+		err = errmsg_set(em, DB_NOMEM, "out of memory");
+	for (size_t i = 0; i < plan.count && err == DB_OK; i++) {
+		if (plan.steps[i].entry->first_lsn <= c->found.last.lsn + 1)
+			err = take_step(c, t, &plan.steps[i], em);
+		else
+			c->found.highest_lsn = MAX(c->found.highest_lsn, plan.steps[i].last_lsn);
+	}
+	free(plan.steps);
+	return err;
+}
+
 /* Continues with the archive, and then with the records that had not been archived yet. */
 static enum db_err take_archive(struct chain *c, struct errmsg *em)
 {
 	struct archive_target t = {.config = c->config};
 	struct archive_list list = {0};
-	struct log_plan plan = {0};
 	enum db_err err;
 
-	if (c->config->archive.url[0] == '\0' && c->config->archive.dir[0] == '\0')
+	if (!has_archive(c->config))
 		return DB_OK;
 	err = archive_target_open(&t, false, em);
 	if (err == DB_OK)
 		err = archive_target_list(&t, c->found.last.lsn, &list, em);
-	if (list.count > 0 && !log_plan_make(&plan, &list, (struct wal_pos){.lsn = c->found.last.lsn}, UINT64_MAX))
-		err = errmsg_set(em, DB_NOMEM, "out of memory");
-	for (size_t i = 0; i < plan.count && err == DB_OK; i++)
-		err = take_step(c, &t, &plan.steps[i], em);
-	free(plan.steps);
+	if (err == DB_OK)
+		err = take_listed(c, &t, &list, em);
 	archive_list_fini(&list);
 	archive_target_close(&t);
 	if (err != DB_OK)
@@ -249,26 +276,127 @@ enum db_err log_rescue_plan(struct log_rescue *out, const char *dir, const struc
 	return err;
 }
 
+static enum db_err begin_new_log(struct chain *c, const char *aside, struct errmsg *em)
+{
+	if (mkdir(aside, 0700) != 0)
+		return errmsg_errno(em, errno, "cannot create \"%s\"", aside);
+	return open_log(&c->out, c, aside, em);
+}
+
+/* Unless err is an error, the new log changes places with the node's. */
+static enum db_err end_new_log(struct chain *c, const char *aside, enum db_err err, struct errmsg *em)
+{
+	if (err == DB_OK)
+		err = wal_sync(c->out, NULL, em);
+	wal_close(c->out);
+	if (err == DB_OK)
+		err = dirs_exchange(aside, c->wal_dir, em);
+	return err == DB_OK ? dirs_sync(".", em) : err;
+}
+
 enum db_err log_rescue_run(const struct log_rescue *plan, const char *dir, const struct cluster_config *config,
 			   const char *aside, struct errmsg *em)
 {
 	struct chain c;
 	enum db_err err = chain_init(&c, dir, config, em);
 
-	if (err == DB_OK && mkdir(aside, 0700) != 0)
-		err = errmsg_errno(em, errno, "cannot create \"%s\"", aside);
 	if (err == DB_OK)
-		err = open_log(&c.out, &c, aside, em);
+		err = begin_new_log(&c, aside, em);
 	if (err == DB_OK)
 		err = take_segments(&c, em);
 	if (err == DB_OK && plan->from_archive > 0)
 		err = take_archive(&c, em);
 	if (err == DB_OK && c.found.last.lsn < plan->last.lsn)
 		err = errmsg_set(em, DB_IO, "record %" PRIu64 " cannot be read a second time", c.found.last.lsn + 1);
+	return end_new_log(&c, aside, err, em);
+}
+
+/* ---- continuing an intact log */
+
+static bool is_overdue(void *deadline_ms)
+{
+	return clock_mono_ms() > *(const uint64_t *)deadline_ms;
+}
+
+/* A later master may have replaced the node's uncommitted records, so the archive's have priority over those. They can
+ * still bridge a gap or an unreadable file. The caller frees the list. */
+static enum db_err catch_up(struct chain *c, uint64_t committed_lsn, struct archive_list *list, struct errmsg *em)
+{
+	const uint64_t goal_lsn = c->goal_lsn;
+	uint64_t deadline_ms, reached_lsn;
+	struct archive_target t = {.config = c->config, .cancelled = is_overdue, .arg = &deadline_ms};
+	enum db_err err;
+
+	c->goal_lsn = MAX(committed_lsn, c->meta.intent_lsn);
+	err = take_segments(c, em);
+	c->goal_lsn = goal_lsn;
+	deadline_ms = clock_mono_ms() + LISTING_MS;
 	if (err == DB_OK)
-		err = wal_sync(c.out, NULL, em);
-	wal_close(c.out);
+		err = archive_target_open(&t, false, em);
 	if (err == DB_OK)
-		err = dirs_exchange(aside, c.wal_dir, em);
-	return err == DB_OK ? dirs_sync(".", em) : err;
+		err = archive_target_list(&t, c->found.last.lsn, list, em);
+	if (err == DB_CLOSED)
+		err = errmsg_set(em, DB_UNAVAILABLE, "the bucket has sent no listing within %d s", LISTING_MS / 1000);
+	deadline_ms = UINT64_MAX;
+	if (err == DB_OK) {
+		err = take_listed(c, &t, list, em);
+		reached_lsn = c->found.last.lsn;
+		if (take_segments(c, em) != DB_OK)
+			err = em->err;
+		else if (c->found.last.lsn > reached_lsn)
+			err = take_listed(c, &t, list, em);
+	}
+	archive_target_close(&t);
+	return err;
+}
+
+/* The listing of a directory has no terms. */
+static bool is_newer(const struct archive_entry *e, struct wal_pos last, uint64_t checksum)
+{
+	if (e->term == 0 || e->term == last.term)
+		return e->last_lsn > last.lsn;
+	return e->term > last.term && e->checksum != checksum;
+}
+
+void log_catch_up_plan(struct log_catch_up *plan, const char *dir, const struct cluster_config *config)
+{
+	struct archive_list list = {0};
+	struct errmsg em = {0};
+	struct chain c;
+
+	plan->last = plan->own;
+	if (!has_archive(config) || chain_init(&c, dir, config, &plan->error) != DB_OK)
+		return;
+	c.own = plan->own;
+	c.has_own = wal_pos_cmp(c.found.last, c.own) == 0;
+	if (catch_up(&c, plan->committed_lsn, &list, &em) != DB_OK)
+		plan->error = em;
+	plan->is_needed = c.found.from_archive > 0 && wal_pos_cmp(c.found.last, plan->own) > 0;
+	if (plan->is_needed) {
+		plan->last = c.found.last;
+		plan->replaces_end = !c.has_own;
+	}
+	for (size_t i = 0; i < list.count; i++)
+		if (is_newer(&list.entries[i], plan->last, c.checksum))
+			plan->unused_lsn = MAX(plan->unused_lsn, list.entries[i].last_lsn);
+	archive_list_fini(&list);
+}
+
+enum db_err log_catch_up_run(const struct log_catch_up *plan, const char *dir, const struct cluster_config *config,
+			     const char *aside, struct errmsg *em)
+{
+	struct archive_list list = {0};
+	struct chain c;
+	enum db_err err = chain_init(&c, dir, config, em);
+
+	c.goal_lsn = plan->last.lsn;
+	if (err == DB_OK)
+		err = begin_new_log(&c, aside, em);
+	if (err == DB_OK)
+		err = catch_up(&c, plan->committed_lsn, &list, em);
+	archive_list_fini(&list);
+	if (err == DB_OK && wal_pos_cmp(c.found.last, plan->last) != 0)
+		err = errmsg_set(em, DB_IO, "the archive has changed");
+	err = end_new_log(&c, aside, err, em);
+	return err == DB_OK ? DB_OK : errmsg_context(em, "cannot replay the archive, so repeat the command");
 }

@@ -79,9 +79,12 @@ static enum db_err replace_log(const struct survey *s, const char *dir, const st
 
 	clock_format(stamp, sizeof(stamp), clock_wall_us(), "%Y%m%dT%H%M%SZ");
 	snprintf(aside, sizeof(aside), "%s.lost-%s", dir, stamp);
-	err = log_rescue_run(&s->rescue, dir, config, aside, em);
+	if (s->rescue.is_needed)
+		err = log_rescue_run(&s->rescue, dir, config, aside, em);
+	else
+		err = log_catch_up_run(&s->catch_up, dir, config, aside, em);
 	if (err == DB_OK)
-		printf("the damaged log \"%s/wal\" is now \"%s\"\n", dir, aside);
+		printf("the %s log \"%s/wal\" is now \"%s\"\n", s->rescue.is_needed ? "damaged" : "former", dir, aside);
 	return err;
 }
 
@@ -180,7 +183,10 @@ static enum db_err accept_loss(const struct survey *s, const struct cluster_conf
 	char dir[16];
 
 	snprintf(dir, sizeof(dir), "node%u", members_number(&s->members, s->best));
-	err = raise_term(s, &term, em);
+	/* This comes first, so that a failure of the archive leaves the cluster as it was. */
+	err = s->catch_up.is_needed ? replace_log(s, dir, config, em) : DB_OK;
+	if (err == DB_OK)
+		err = raise_term(s, &term, em);
 	if (err == DB_OK)
 		err = set_others_aside(s, em);
 	if (err == DB_OK)

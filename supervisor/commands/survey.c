@@ -202,6 +202,28 @@ static enum db_err plan_best_rescue(struct survey *s, const struct cluster_confi
 	return DB_OK;
 }
 
+static bool has_other_hosts(const struct survey *s)
+{
+	for (unsigned n = 0; n < s->node_count; n++)
+		if (s->nodes[n].state == SURVEY_ELSEWHERE)
+			return true;
+	return false;
+}
+
+/* The lost hosts may have archived records that never reached this one. */
+static void plan_catch_up(struct survey *s, const struct cluster_config *config)
+{
+	const unsigned number = members_number(&s->members, s->best);
+	const struct known_commits known = ledger_committed(number);
+	struct survey_node *best = &s->nodes[s->best];
+
+	s->catch_up.own = best->last;
+	s->catch_up.committed_lsn = MIN(best->last.lsn, MAX(known.marked.lsn, known.reported.lsn));
+	log_catch_up_plan(&s->catch_up, dirs_path("node%u", number).text, config);
+	best->last = s->catch_up.last;
+	s->term = MAX(s->term, best->last.term);
+}
+
 enum db_err survey_take(struct survey *s, const struct cluster_config *config, struct errmsg *em)
 {
 	enum db_err err;
@@ -240,6 +262,8 @@ enum db_err survey_take(struct survey *s, const struct cluster_config *config, s
 	s->lacked_lsn = ledger_lacked_lsn(s->best < s->node_count ? s->nodes[s->best].last : (struct wal_pos){0});
 	if (s->lacked_lsn > 0 && !s->rescue.is_needed)
 		err = plan_best_rescue(s, config, em);
+	if (err == DB_OK && s->best < s->node_count && !s->rescue.is_needed && has_other_hosts(s))
+		plan_catch_up(s, config);
 	s->rescue.highest_lsn = MAX(s->rescue.highest_lsn, s->lacked_lsn);
 	return err;
 }
@@ -309,6 +333,22 @@ static void print_rescue(const struct log_rescue *r)
 		printf("If there were later records, they are lost: a deleted end of the log leaves no trace.\n");
 }
 
+static void print_catch_up(const struct log_catch_up *c)
+{
+	if (c->is_needed)
+		printf("The node's own log ends at LSN %" PRIu64 ". The archive supplies the records up to LSN %" PRIu64 ".\n",
+		       c->own.lsn, c->last.lsn);
+	if (c->replaces_end)
+		printf("They replace the node's last records, which a later master has discarded.\n");
+	fflush(stdout);
+	if (c->error.err != DB_OK)
+		fprintf(stderr, "grizzly-supervisor: warning: the archive may have further records, but cannot be read: %s\n",
+			c->error.text);
+	if (c->unused_lsn > 0)
+		fprintf(stderr, "grizzly-supervisor: warning: a recovery loses the archive's newer records, up to LSN %" PRIu64 "%s\n",
+			c->unused_lsn, c->error.err != DB_OK ? "" : ". They follow a gap or another history; to keep them, restore the archive instead");
+}
+
 void survey_print(const struct survey *s)
 {
 	unsigned n;
@@ -323,4 +363,5 @@ void survey_print(const struct survey *s)
 		print_missing(s);
 	else
 		printf("\nNo node survives: restore a backup.\n");
+	print_catch_up(&s->catch_up);
 }

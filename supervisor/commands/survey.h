@@ -41,6 +41,7 @@ struct survey {
 	unsigned seen_best;      /* the node with the highest of them; node_count: none */
 	struct log_rescue rescue; /* of a node that is then `best` although it is damaged */
 	uint64_t lacked_lsn;      /* the highest committed LSN that the best log lacks, or 0 */
+	struct log_catch_up catch_up; /* of `best`, whose `last` includes it */
 };
 
 /* DB_BUSY: a node still has its store open. DB_IO, DB_NOMEM, DB_CORRUPT (of the supervisor's own files). */

@@ -76,9 +76,9 @@ def the_page_leads_to_the_second_site_and_back(ctx: Context) -> None:
     await_note(standby, "replicated")
     hosts.wait(lambda: not any(host.status()["problems"] for host in hosts.running()), 30, "no problem")
 
-    # The last write reaches the bucket, but not the standby.
+    # The last write reaches the standby only through the bucket.
     hosts.isolate(standby)
-    write(first, "lost")
+    write(first, "archived")
     await_bucket(hosts, first_site)
     for host in first_site:
         host.power_off()
@@ -88,7 +88,7 @@ def the_page_leads_to_the_second_site_and_back(ctx: Context) -> None:
     type_on(standby, recover)
     start_service(standby)
     write(standby, "recovered")
-    assert notes(standby) == ["replicated", "recovered"]
+    assert notes(standby) == ["replicated", "archived", "recovered"]
 
     for host in second_site[1:]:
         type_on(host, grow)
@@ -104,8 +104,8 @@ def the_page_leads_to_the_second_site_and_back(ctx: Context) -> None:
         start_service(host)
     write(first, "split")
     write(standby, "grown")
-    assert notes(first) == ["replicated", "lost", "split"]
-    assert (notes(standby), standby.status()["term"]) == (["replicated", "recovered", "grown"], term)
+    assert notes(first) == ["replicated", "archived", "split"]
+    assert (notes(standby), standby.status()["term"]) == (["replicated", "archived", "recovered", "grown"], term)
     hosts.wait(lambda: "another history" in str(first.status()["problems"]), 30, "the old hosts to leave the bucket")
     await_note(first, "split")
     hosts.net.heal()
@@ -114,7 +114,7 @@ def the_page_leads_to_the_second_site_and_back(ctx: Context) -> None:
         stop_service(host)
         type_on(host, save_and_empty)
     with contextlib.closing(sqlite3.connect(home(first) / "before-recovery.db")) as saved:
-        assert ("lost",) in saved.execute("SELECT note FROM drill").fetchall()
+        assert ("split",) in saved.execute("SELECT note FROM drill").fetchall()
 
     for host in first_site:
         type_on(host, rejoin)
@@ -128,7 +128,7 @@ def the_page_leads_to_the_second_site_and_back(ctx: Context) -> None:
     add_standby()
     write(first, "back")
     await_note(standby, "back")
-    expected = ["replicated", "recovered", "grown", "back"]
+    expected = ["replicated", "archived", "recovered", "grown", "back"]
     assert notes(first) == expected
 
     await_bucket(hosts, first_site)

@@ -1,0 +1,106 @@
+"""`recover` on the last host first replays the records that the lost hosts have archived."""
+import pathlib
+import secrets
+
+from support import network
+from support.buckets import Archive, await_backup
+from support.harness import scenario
+from support.host_checks import fails, succeeds
+from support.hosts import Hosts
+from support.s3_mock import S3Mock
+
+
+def start(ctx):
+    hosts = Hosts(ctx, settings={"lease_ms": 2000 * ctx.slow})
+    store = S3Mock(ctx, network.address(network.CLIENTS))
+    key = pathlib.Path(ctx.directory, "archive.key")
+    key.touch(0o600)
+    key.write_text(secrets.token_hex(32))
+    archive = Archive(ctx, store, key_file=str(key))
+    for host in hosts:
+        host.variables.update(archive.variables())
+    master = hosts.start().master()
+    await_backup(master, 1)
+    master.ok("CREATE TABLE t(n)")
+    insert(master, 1)
+    master.wait_converged()
+    return hosts, store, archive, key
+
+
+def insert(master, n):
+    """Returns the LSN of the row, once it is archived."""
+    lsn = master.wait(lambda: master.ok("INSERT INTO t VALUES (?)", [n], request_id=str(n)), 30, "the write")["lsn"]
+    master.wait(lambda: master.node_status(master.own_node())["archive"]["archived_lsn"] >= lsn, 30, "the archive")
+    return lsn
+
+
+def lose_all_but(hosts, last):
+    for host in hosts.others(last):
+        host.power_off()
+    last.stop()
+
+
+def check_recovered(last, archive, rows):
+    last.wait_writable()
+    insert(last, 9)
+    assert [n for n, in last.query("SELECT n FROM t ORDER BY n").rows] == archive.rows() == rows + [9]
+
+
+def files_of(directory):
+    return {path: path.read_bytes() for path in pathlib.Path(directory).glob("node*/**/*") if path.is_file()}
+
+
+@scenario(start=False, timeout_s=120, long=True, cases={"whole": (None,), "damaged": ("GET",), "away": ("LIST",)},
+          full_only={"damaged": "the first case has its dry run", "away": "the first case has its dry run"})
+def a_replica_catches_up_from_a_bucket_that_is(ctx, failing):
+    def look(lsn, *warnings):
+        done = last.command("recover")
+        fails(done, 1, "--accept-loss", *warnings)
+        assert ", at LSN %d of" % lsn in done.stdout and ("warning" in done.stderr) == bool(warnings)
+
+    hosts, store, archive, key = start(ctx)
+    master = hosts.master()
+    last = hosts.others(master)[0]
+    hosts.isolate(last)
+    lsns = {n: insert(master, n) for n in (2, 3, 4)}
+    lose_all_but(hosts, last)
+    middle, = store.names("/log/%020d-" % lsns[3])
+
+    before = files_of(last.data_dir), dict(store.objects)
+    look(lsns[4])
+    assert (files_of(last.data_dir), store.objects) == before
+    content = store.objects.pop(middle)
+    look(lsns[2], "up to LSN %d. They follow a gap" % lsns[4])
+    store.objects[middle] = content[:-1]
+    look(lsns[2], "cannot be read", "up to LSN %d" % lsns[4])
+    store.objects[middle] = content
+    right_key = key.read_text()
+    key.write_text(secrets.token_hex(32))
+    look(lsns[2] - 1, "wrong key", "up to LSN %d" % lsns[4])
+    key.write_text(right_key)
+    store.fail("drop")
+    look(lsns[2] - 1, "cannot be read")
+    store.heal()
+    store.fail(403, kind="GET", key=middle, skip=1)
+    fails(last.command("recover", "--accept-loss"), 1, "repeat the command")
+    store.heal()
+
+    if failing:
+        store.fail("drop", kind=failing, key=middle if failing == "GET" else "")
+    succeeds(last.command("recover", "--accept-loss"), "is removed")
+    store.heal()
+    check_recovered(last, archive, {None: [1, 2, 3, 4], "GET": [1, 2], "LIST": [1]}[failing])
+
+
+@scenario(start=False, timeout_s=120, long=True)
+def the_bucket_replaces_a_deposed_masters_uncommitted_records(ctx):
+    hosts, _, archive, _ = start(ctx)
+    last = hosts.master()
+    hosts.isolate(last)
+    assert last.query("INSERT INTO t VALUES (7)", timeout_ms=1000).json["outcome"] == "unknown"
+    insert(hosts.master(hosts.others(last)), 2)
+    lose_all_but(hosts, last)
+    done = last.command("recover", "--accept-loss")
+    succeeds(done, "They replace the node's last records")
+    assert "archive" not in done.stderr
+    check_recovered(last, archive, [1, 2])
