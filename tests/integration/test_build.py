@@ -82,3 +82,22 @@ def a_build_shows_progress_and_keeps_its_objects(ctx):
     assert "compiling" not in call("build $PWD/build ''; copy_objects $PWD/build $PWD/plain; build $PWD/plain ''")
     (top / "scripts/cub.h").write_text("#error the header has changed\n")
     assert "the header has changed" in call("build $PWD/plain ''", code=1)
+
+
+@scenario(start=False, no_asan="runs none of our programs")
+def the_tarball_has_every_tracked_file(ctx):
+    """Asks make for the list, because `make dist` takes long. A listed directory is distributed whole."""
+    if not os.path.exists(os.path.join(ctx.source_dir, ".git")):
+        ctx.skip("needs a git checkout")
+    tracked = set(subprocess.check_output(["git", "-c", "safe.directory=*", "ls-files"], cwd=ctx.source_dir,
+                                          text=True).splitlines())
+    rule = "list: ; @: $(info $(patsubst $(srcdir)/%,%,$(DISTFILES)))"
+    listed = subprocess.check_output(["make", "-s", "--no-print-directory", "-o", "Makefile", "--eval", rule, "list"],
+                                     cwd=ctx.build_dir, text=True).split()
+    directories = tuple(path + "/" for path in listed if os.path.isdir(os.path.join(ctx.source_dir, path)))
+    only_for_checkouts = (".ci/", ".git", "GNUmakefile")
+    omitted = sorted(path for path in tracked - set(listed) if not path.startswith(directories + only_for_checkouts))
+    assert not omitted, "no sources.am lists %s" % omitted
+    generated = ("Makefile.in", "aclocal.m4", "build-aux/", "config.h.in", "configure")
+    untracked = sorted(path for path in set(listed) - tracked if not (path + "/").startswith(directories + generated))
+    assert not untracked, "git does not track %s" % untracked
