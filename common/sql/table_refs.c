@@ -1,6 +1,7 @@
 /* table_refs.c - see table_refs.h. */
 #include "common/sql/table_refs.h"
 
+#include "common/sql/json_tables.h"
 #include "common/sql/statement_kind.h"
 
 static void declare(struct local_names *names, const struct sql_token *name, struct sql_lexer scope)
@@ -71,8 +72,7 @@ bool table_walk_is_at_pure_function(const struct table_walk *w)
 {
 	struct sql_lexer ahead = w->lexer;
 
-	return w->use != USE_WRITE && sql_take_mark(&ahead, '(') &&
-	       (sql_token_is_named(&w->token, "json_each") || sql_token_is_named(&w->token, "json_tree"));
+	return w->use != USE_WRITE && sql_take_mark(&ahead, '(') && sql_is_portable_json_table(&w->token);
 }
 
 struct table_refs sql_find_refs(struct local_names *names, const char *sql, const char *end)

@@ -11,6 +11,7 @@
 #include "common/api/known_messages.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
+#include "common/sql/json_tables.h"
 #include "engine/query/ddl/listings.h"
 #include "engine/query/feed/capture.h"
 #include "engine/query/full_text.h"
@@ -44,7 +45,7 @@ static const char *const control_sql[CONN_CONTROL_COUNT] = {
 
 /* What stays of the virtual tables that SQLite has built in: some are tables without being created, and would read
  * files. The pragma_... ones come by themselves, and the authorizer is asked about them. */
-static const char *modules[] = {"json_each", "json_tree", "jsonb_each", "jsonb_tree", "dbstat",    "sqlite_stmt",
+static const char *modules[] = {JSON_TABLES, "dbstat",    "sqlite_stmt",
 				"fts3",      "fts4",      "fts5",       "fts4aux",    "fts5vocab", "fts3tokenize",
 				"rtree",     "rtree_i32", "geopoly",    NULL};
 

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "common/base/known_texts.h"
+#include "common/sql/json_tables.h"
 #include "common/sql/lock_clause.h"
 #include "common/sql/statement_kind.h"
 #include "common/sql/table.h"
@@ -120,7 +121,7 @@ static bool is_harmless(const struct pragma *pragma)
 static bool is_public_module(struct rights_check *c, const char *name)
 {
 	if (has_prefix(name, PRAGMA_PREFIX) ? !is_harmless(pragma_find(name + strlen(PRAGMA_PREFIX)))
-					    : !is_any(name, "json_each json_tree"))
+					    : !sql_name_is_json_table(name))
 		return false;
 	return type_of(c, name) == TYPE_MISSING;
 }

@@ -14,6 +14,7 @@
 
 #include "common/base/array.h"
 #include "common/base/memory.h"
+#include "common/sql/json_tables.h"
 #include "common/sql/literal.h"
 #include "common/sql/lock_clause.h"
 #include "common/sql/splitter.h"
@@ -186,6 +187,7 @@ struct scan {
 	size_t ref_room, statement_room;
 	struct federated_statement *statement; /* the present one; NULL between statements */
 	enum split_stage stage;                /* with the present token */
+	bool needs_recent_sqlite; /* the statement has a JSON table that is not portable */
 };
 
 static enum query_code out_of_memory(struct scan *s)
@@ -217,10 +219,14 @@ static void take_name(struct scan *s)
 {
 	const struct table_walk *w = &s->walk;
 	const struct sql_cte *cte = table_walk_cte(w);
+	struct sql_lexer ahead = w->lexer;
 
 	if (table_walk_is_at_pure_function(w))
 		return;
-	s->statement->names_local |= cte == NULL;
+	if (w->use != USE_WRITE && sql_is_json_table(&w->token) && sql_take_mark(&ahead, '('))
+		s->needs_recent_sqlite = true;
+	else
+		s->statement->names_local |= cte == NULL;
 	s->statement->writes_local |= w->use == USE_WRITE;
 }
 
@@ -377,7 +383,13 @@ static enum query_code begin_statement(struct scan *s)
 static void end_statement(struct scan *s)
 {
 	struct federated_statement *st = s->statement;
+	bool writes_remote = false;
 
+	/* The other cluster's SQLite may be older, so it gets such a statement only if that cannot run here. */
+	for (size_t i = 0; i < st->ref_count; i++)
+		writes_remote |= s->f->refs[st->first_ref + i].written;
+	st->names_local |= s->needs_recent_sqlite && !writes_remote;
+	s->needs_recent_sqlite = false;
 	st->end = (size_t)(s->walk.token.start - s->sql);
 	st->one_address = same_address(s->f, st->first_ref, st->ref_count);
 	s->statement = NULL;

@@ -6,6 +6,7 @@
 #include <xxhash.h>
 
 #include "common/base/array.h"
+#include "common/sql/json_tables.h"
 #include "common/sql/literal.h"
 #include "common/sql/table.h"
 #include "engine/query/conn.h"
@@ -43,8 +44,7 @@ static bool next_table(struct table_walk *w, struct sql_token *name)
 	while (table_walk_next(w, USE_READ, name)) {
 		struct sql_lexer ahead = w->lexer;
 
-		if (!sql_take_mark(&ahead, '(') ||
-		    (!sql_token_is_named(name, "json_each") && !sql_token_is_named(name, "json_tree")))
+		if (!sql_take_mark(&ahead, '(') || !sql_is_portable_json_table(name))
 			return true;
 	}
 	return false;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/sql/cursor.h"
+#include "common/sql/json_tables.h"
 #include "common/sql/lexer.h"
 #include "common/sql/literal.h"
 #include "common/sql/table.h"
@@ -57,7 +58,7 @@ static int look(void *arg)
 
 struct remote_shadow *remote_shadow_create(void)
 {
-	static const char *modules[] = {"json_each", "json_tree", "fts3",      "fts4",    "fts5",
+	static const char *modules[] = {JSON_TABLES, "fts3",      "fts4",    "fts5",
 					"rtree",     "rtree_i32", "fts5vocab", "geopoly", NULL};
 	struct remote_shadow *s = calloc(1, sizeof(*s));
 

@@ -1,0 +1,15 @@
+/* json_tables.h - SQLite's table-valued JSON functions, which read only their arguments. Pure. */
+#ifndef GRIZZLY_COMMON_SQL_JSON_TABLES_H
+#define GRIZZLY_COMMON_SQL_JSON_TABLES_H
+
+#include "common/sql/lexer.h"
+
+/* Every supported SQLite has the portable ones. The others need 3.51, which another cluster may lack. */
+#define JSON_TABLES_PORTABLE "json_each", "json_tree"
+#define JSON_TABLES          JSON_TABLES_PORTABLE, "jsonb_each", "jsonb_tree"
+
+bool sql_name_is_json_table(const char *name); /* without quotes */
+bool sql_is_json_table(const struct sql_token *name);
+bool sql_is_portable_json_table(const struct sql_token *name);
+
+#endif
