@@ -968,6 +968,7 @@ components:
         status: {type: string, const: error}
         code: {$ref: "#/components/schemas/ErrorCode"}
         message: {type: string, description: An explanation for people. Programs should read the other keys.}
+        error: {type: string, description: The message again. Only libSQL's routes have this key.}
         statement:
           type: integer
           description: The index of the statement that failed, from 0, if the request has several.

@@ -10,9 +10,11 @@
 #include <openssl/evp.h>
 #include <openssl/sha.h>
 #include <stdio.h>
+#include <sys/param.h>
 #include <sys/socket.h>
 
 #include "common/http/cors.h"
+#include "common/http/libsql_errors.h"
 
 /* RFC 6455. */
 #define WEBSOCKET_GUID        "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
@@ -111,8 +113,11 @@ void http_conn_refuse(struct http_conn *c, const struct query_error *error)
 	if (content_type != NULL) {
 		status = 200;
 	} else {
+		const size_t len = MIN(evbuffer_get_length(input), c->frame.head_bytes_max);
+
 		content_type = "application/json";
 		answer_put_error(&body, error);
+		libsql_error_complete_unparsed(&body, (const char *)evbuffer_pullup(input, (ev_ssize_t)len), len);
 	}
 	http_trace_refused(c->worker, error, id);
 	atomic_fetch_sub(&c->worker->server->body_bytes, c->body_bytes);

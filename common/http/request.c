@@ -18,6 +18,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/text.h"
+#include "common/http/libsql_errors.h"
 #include "common/sql/advice.h"
 
 #define NAMESPACES_PATH "/v1/namespaces" /* libSQL's routes that create, fork and delete databases */
@@ -185,6 +186,8 @@ void http_reply(struct http_request *req, int status, const char *content_type, 
 		http_request_drop(req);
 		goto done;
 	}
+	if (status >= 400 && req->path != NULL)
+		libsql_error_complete(body, req->path, strlen(req->path));
 	if (body->failed) {
 		buf_fini(body);
 		answer_put_error(body, &(struct query_error){.code = QUERY_INTERNAL,

@@ -53,6 +53,7 @@ static const struct {
 #define ANALYSIS_LIMIT     1000
 
 _Static_assert(SWITCH_COUNT < 7 && 2 * (TURN_BYTES + ID_AT) + STREAM_ID_LEN < BATON_SIZE, "the baton's parts must fit");
+_Static_assert(sizeof(BATON_WITHOUT_STATE) == 2 * FLAGS_AT + 1, "it has no optional part");
 
 static bool is_empty_in_group(const struct stream_run *run)
 {
@@ -225,7 +226,7 @@ void baton_add_stream(char text[BATON_SIZE], uint64_t key, uint64_t nonce)
 
 	assert(b.id == NULL && !baton_has_transaction(&b));
 	if (text[0] == '\0')
-		hex_format(text, (const uint8_t[FLAGS_AT]){0}, FLAGS_AT);
+		strcpy(text, BATON_WITHOUT_STATE);
 	text += 2 * turn_bytes_of(text);
 	stream_id_format(hex_format(text + 2 * FLAGS_AT, &(const uint8_t){FLAG_OBJECTS}, 1), key, nonce);
 }

@@ -17,6 +17,9 @@
 #define BATON_SIZE        96
 #define STREAM_NONCE_LOST 0 /* the client was told of a loss, but the master may still have the transaction */
 
+/* It means the same as a null baton. */
+#define BATON_WITHOUT_STATE "00000000000000000000000000000000000000000000000000"
+
 struct baton {
 	const char *id;            /* NULL: the master keeps nothing */
 	uint64_t key, nonce;       /* of the id; key 0: it has another format */

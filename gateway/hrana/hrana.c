@@ -464,7 +464,8 @@ static bool must_keep_stream(const struct hrana *h)
 	return stream_run_needs_stream(&h->run) && !(h->is_refused && h->url == URL_PARALLEL);
 }
 
-/* False: the master would have to keep the stream, and cannot. Clients of /v2 take a null baton for a closed stream. */
+/* False: the master would have to keep the stream, and cannot. Clients of /v2 and of cursors take a null baton for a
+ * closed stream, so they get one without an id, for which the master keeps nothing. */
 static bool put_baton(struct hrana *h)
 {
 	char text[BATON_SIZE], id[STREAM_ID_LEN + 1];
@@ -477,7 +478,7 @@ static bool put_baton(struct hrana *h)
 	else
 		strcpy(id, h->stream->id);
 	has_baton =
-	    !h->run.at.state.is_closed && (baton_format(text, &h->run, id) || h->pipeline.form == FORM_V2_PIPELINE);
+	    !h->run.at.state.is_closed && (baton_format(text, &h->run, id) || h->pipeline.form != FORM_V3_PIPELINE);
 	step_answer_put_baton(&h->run.answer, has_baton ? text : NULL);
 	return true;
 }

@@ -1,6 +1,8 @@
 /* as_cursor.c - see as_cursor.h. */
 #include "proxy/rules/as_cursor.h"
 
+#include "engine/transaction/baton.h"
+
 /* Returns an empty span if the object lacks the member. */
 static struct span member_of(struct span object, const char *name)
 {
@@ -65,6 +67,17 @@ static void put_steps(struct buf *out, struct span batch)
 	buf_puts(out, "{\"type\":\"replication_index\",\"replication_index\":null}\n");
 }
 
+/* A pipeline's baton is null if its stream has no state, but a cursor always has one. */
+static void put_baton(struct buf *out, struct span baton)
+{
+	buf_puts(out, "{\"baton\":");
+	if (span_is(baton, "null"))
+		buf_puts(out, "\"" BATON_WITHOUT_STATE "\"");
+	else
+		span_put(out, baton);
+	buf_puts(out, ",\"base_url\":null}\n");
+}
+
 void as_cursor_put(struct buf *out, struct span text)
 {
 	struct span response = text, results, first;
@@ -72,9 +85,7 @@ void as_cursor_put(struct buf *out, struct span text)
 	span_next(&text, &response); /* without the line feed at its end */
 	first = results = span_inside(member_of(response, "results"));
 	span_next(&results, &first);
-	buf_puts(out, "{\"baton\":");
-	span_put(out, member_of(response, "baton"));
-	buf_puts(out, ",\"base_url\":null}\n");
+	put_baton(out, member_of(response, "baton"));
 	if (is_object(member_of(first, "error")))
 		put_line(out, "{\"type\":\"error\",\"error\":", member_of(first, "error"));
 	else

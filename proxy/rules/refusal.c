@@ -13,7 +13,7 @@ static void put_baton(struct stream_run *run, const struct baton *old)
 	if (old->key != 0 && health_is_lost(run->at.state.health))
 		stream_id_format(id, old->key, STREAM_NONCE_LOST);
 	has_baton =
-	    !run->at.state.is_closed && (baton_format(text, run, id) || run->pipeline->form == FORM_V2_PIPELINE);
+	    !run->at.state.is_closed && (baton_format(text, run, id) || run->pipeline->form != FORM_V3_PIPELINE);
 	step_answer_put_baton(&run->answer, has_baton ? text : NULL);
 }
 

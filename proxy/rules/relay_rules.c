@@ -6,7 +6,8 @@
 
 #include "engine/transaction/effects.h"
 
-#define PARALLEL "/parallel"
+#define PARALLEL     "/parallel"
+#define RQLITE_QUERY "/db/query" /* A node refuses writes at all paths with this prefix. */
 
 static const char *const paths[] = {
     [FORM_V2_PIPELINE] = PARALLEL "/v2/pipeline",
@@ -71,6 +72,18 @@ static enum relayed_effect effect_of_json(struct span body)
 	return result;
 }
 
+static enum relayed_effect effect_of_v1(struct span body, enum pipeline_form form)
+{
+	struct query_error error;
+	struct pipeline p;
+	const bool only_reads =
+	    pipeline_parse(&p, body.p, span_len(body), form, &(struct query_request_limits){0}, &error) == QUERY_OK &&
+	    !pipeline_may_commit(&p, &(struct baton){0});
+
+	pipeline_fini(&p);
+	return only_reads ? RELAYED_READS : RELAYED_MAY_WRITE;
+}
+
 static bool has_request_id_option(const char *options)
 {
 	for (const char *p = options; p != NULL; p = strchr(p, '&')) {
@@ -87,7 +100,15 @@ enum relayed_effect relayed_effect_of(const struct relayed *r)
 
 	if (strcmp(r->method, "GET") == 0 || strcmp(r->method, "HEAD") == 0)
 		return RELAYED_READS;
-	if (strcmp(r->method, "POST") != 0 || strcmp(r->path, "/query") != 0)
+	if (strcmp(r->method, "POST") != 0)
+		return RELAYED_MAY_WRITE;
+	if (strncmp(r->path, RQLITE_QUERY, strlen(RQLITE_QUERY)) == 0)
+		return RELAYED_READS;
+	if (strcmp(r->path, "/v1/execute") == 0)
+		return effect_of_v1(r->body, FORM_V1_EXECUTE);
+	if (strcmp(r->path, "/v1/batch") == 0)
+		return effect_of_v1(r->body, FORM_V1_BATCH);
+	if (strcmp(r->path, "/query") != 0)
 		return RELAYED_MAY_WRITE;
 	if (r->content_type != NULL && strncasecmp(r->content_type, sql_type, strlen(sql_type)) == 0)
 		return effect_with(script_effect_of(r->body.p, span_len(r->body)), has_request_id_option(r->options));

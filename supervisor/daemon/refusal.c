@@ -21,6 +21,7 @@
 #include "common/base/log.h"
 #include "common/http/cors.h"
 #include "common/api/answer.h"
+#include "common/http/libsql_errors.h"
 #include "console/assets.h"
 #include "supervisor/cluster/cluster.h"
 #include "supervisor/process/loop_event.h"
@@ -80,6 +81,7 @@ static void answer(struct client *c, size_t head_len)
 	buf_puts(&body, "{\"status\":\"error\",\"code\":\"NO_MASTER\",\"message\":");
 	json_put_string(&body, message, strlen(message));
 	buf_puts(&body, is_event ? "}\n\n" : "}\n");
+	libsql_error_complete_unparsed(&body, head, head_len);
 	if (head == NULL || !(http_cors_put_preflight(&out, cors, head, head_len) ||
 			      console_put_asset_response(&out, head, head_len))) {
 		buf_puts(&out, is_event

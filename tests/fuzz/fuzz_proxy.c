@@ -160,6 +160,8 @@ static void check_others(struct span text, struct span response)
 	span_put(&path, response);
 	buf_put_u8(&path, '\0');
 	relayed_effect_of(&relayed);
+	relayed_effect_of(&(struct relayed){.method = "POST", .path = "/v1/execute", .body = text});
+	relayed_effect_of(&(struct relayed){.method = "POST", .path = "/v1/batch", .body = text});
 	relayed.content_type = "application/sql";
 	relayed.options = span_of(&path).p;
 	relayed_effect_of(&relayed);

@@ -271,6 +271,7 @@ def a_slow_sender_learns_from_the_supervisor_that_there_is_no_master(ctx, tls):
         shutil.rmtree(os.path.join(c.data_dir, node))
     c.start_supervisor()
     c.wait(lambda: "no master at the moment" in c.query("SELECT 1").message, 30, "the supervisor to answer")
+    assert "no master at the moment" in c.client().request("POST", "/v2/pipeline", "{}").json["error"]
     check_refusal(c.client(), 503, b"NO_MASTER")
 
 
