@@ -76,6 +76,7 @@ include tests/clients/sources.am
 include tests/bench/sources.am
 include tests/chaos/sources.am
 include tests/sim/sources.am
+include tests/arm64/sources.am
 include tests/package/sources.am
 include scripts/sources.am
 include packaging/sources.am

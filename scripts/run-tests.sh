@@ -285,6 +285,7 @@ scenarios() {
 		jobs=2
 		;;
 	esac
+	[ "$suite" = gate ] || words+=(--exclude arm64/) # tests/arm64/run.sh builds their programs, and runs them.
 	run_counted "$dir/integration.log" python3 "${words[@]}" --jobs "$jobs" ${filter:+--filter "$filter"}
 }
 
