@@ -24,7 +24,7 @@ jobs:
       # Scenarios create network namespaces, mount small disks, and leave orphaned processes for init to reap.
       options: --privileged --init --shm-size 2g
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # The linters, the choice of scenarios and the upgrade tests read the history.
           persist-credentials: false
@@ -37,7 +37,7 @@ jobs:
       - run: .ci/run
       - name: Keep the logs of failed tests
         if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v6
         with:
           name: logs
           path: |
