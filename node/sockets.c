@@ -2,15 +2,14 @@
 #include "node/sockets.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "common/base/integer.h"
 #include "common/base/log.h"
 #include "common/client/own_addresses.h"
 #include "common/config/bind.h"
 #include "common/file/dirs.h"
+#include "common/file/inherited_socket.h"
 #include "common/http/server.h"
 #include "common/wire/fdpass.h"
 #include "common/wire/link.h"
@@ -18,20 +17,12 @@
 #include "node/env.h"
 #include "node/roles.h"
 
-#define LISTEN_FD_FIRST 3 /* sd_listen_fds(3) */
-
 /* ---- HTTP */
 
 void sockets_inherit(struct node_env *env)
 {
-	if ((pid_t)integer_or_zero(getenv("LISTEN_PID"), INT32_MAX) != getpid() ||
-	    !integer_parse(getenv("LISTEN_FDS"), 1, INT32_MAX, NULL))
-		return;
-	unsetenv("LISTEN_PID");
-	unsetenv("LISTEN_FDS");
-	fcntl(LISTEN_FD_FIRST, F_SETFD, FD_CLOEXEC);
-	fcntl(LISTEN_FD_FIRST, F_SETFL, fcntl(LISTEN_FD_FIRST, F_GETFL) | O_NONBLOCK);
-	env->endpoint_fd = LISTEN_FD_FIRST;
+	if (inherited_socket_take() > 0)
+		env->endpoint_fd = INHERITED_SOCKET_FD;
 }
 
 enum db_err sockets_bind_http(struct node_env *env, struct errmsg *em)

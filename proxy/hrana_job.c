@@ -466,6 +466,8 @@ bool hrana_job_start(struct proxy *p, struct http_request *http, enum pipeline_f
 		return false;
 	}
 	job_init(&h->job, &kind, p, http);
+	h->job.began_in_transaction = baton_has_transaction(&h->baton);
+	h->job.may_leave_locks = pipeline_is_heartbeat(&h->pipeline);
 	h->job.upstream.on_body = hrana_response_take;
 	h->job.upstream.on_end = on_attempt;
 	h->job.upstream.is_repeatable = is_repeatable;

@@ -84,6 +84,7 @@ static void keep_journal(struct hrana_job *h, bool is_whole)
 		j->replay_failure.kind = NO_FAILURE;
 	j->stale_baton[0] = '\0';
 	journal_keep(&h->job.proxy->journals, hrana_job_release_journal(h), &update, clock_mono_ms());
+	h->job.may_leave_locks = j->is_in_transaction;
 }
 
 /* ---- while the response arrives */

@@ -60,7 +60,7 @@ void job_init(struct job *job, const struct job_kind *kind, struct proxy *p, str
 	job->body.p = http_request_body(http, &len);
 	job->body.end = job->body.p + len;
 	copy_headers(job);
-	p->request_ms = clock_coarse_ms();
+	p->request_ms = job->began_ms = clock_coarse_ms();
 	p->counters.requests++;
 }
 
@@ -148,12 +148,16 @@ static void expire_if_due(struct job *job, uint64_t now_ms)
 	job->kind->expire(job, &failure);
 }
 
-static bool is_unwanted(const struct job *job)
+static bool is_unwanted(const struct job *job, uint64_t now_ms)
 {
+	const struct proxy *p = job->proxy;
+
 	if (job->http == NULL)
 		return false;
-	return atomic_load(job->is_gone) || (job->is_endless && job->proxy->phase != PROXY_SERVING) ||
-	       (job->stream != NULL && http_stream_stalled_ms(job->stream) > STALL_MS_MAX);
+	if (job->is_endless &&
+	    (p->phase >= PROXY_DRAINING || handover_ends_live_request(&p->handover, job->began_ms, now_ms)))
+		return true;
+	return atomic_load(job->is_gone) || (job->stream != NULL && http_stream_stalled_ms(job->stream) > STALL_MS_MAX);
 }
 
 /* A job frees no other, so the next one stays valid. */
@@ -166,7 +170,7 @@ bool jobs_advance(struct proxy *p, uint64_t now_ms)
 
 		next = TAILQ_NEXT(job, listed);
 		has_waited |= job->is_waiting;
-		if (is_unwanted(job)) {
+		if (is_unwanted(job, now_ms)) {
 			job_drop(job);
 		} else if (!job->is_waiting || now_ms < job->resume_ms) {
 			continue;
@@ -237,6 +241,9 @@ static void finish(struct job *job, int status, const char *content_type, bool i
 {
 	struct http_request *http = job->http;
 	struct http_stream *stream = job->stream;
+	struct handover *handover = &job->proxy->handover;
+	const bool may_delay = !job->may_leave_locks && drain_delays(&handover->drain, job->began_in_transaction,
+								     clock_coarse_ms() - job->began_ms);
 	struct buf out = job->out;
 	char type[sizeof(job->upstream.content_type)];
 
@@ -247,7 +254,7 @@ static void finish(struct job *job, int status, const char *content_type, bool i
 		const enum db_err err = is_whole ? http_stream_put(stream, &out) : DB_CLOSED;
 
 		http_stream_end(stream, err == DB_OK || err == DB_BUSY);
-	} else if (http != NULL) {
+	} else if (http != NULL && !(may_delay && handover_delay(handover, http, status, type, &out))) {
 		http_reply(http, status, type[0] != '\0' ? type : NULL, &out);
 	}
 	buf_fini(&out);

@@ -31,7 +31,10 @@ struct job {
 	uint64_t resume_ms;     /* It waits at least until then. */
 	bool is_pending_commit; /* of a transaction that can be replayed */
 	bool is_endless;        /* It is dropped when the proxy stops. */
+	bool may_leave_locks;   /* Other requests may wait for its client, so a handover does not delay its response. */
+	bool began_in_transaction;
 	bool is_dropped;
+	uint64_t began_ms;
 
 	struct http_request *http; /* NULL: there is no client */
 	const atomic_bool *is_gone;

@@ -15,19 +15,20 @@
 #include "common/wire/exit_code.h"
 #include "config.h"
 
-static const char usage[] = "Usage: grizzly-proxy --url URL[,URL]... [OPTION]...\n"
-			    "Runs beside an application, and hides a cluster's failovers from libSQL's drivers.\n"
-			    "Give the application the URL http://127.0.0.1:8079 and its usual token.\n"
-			    "\n"
-			    "  --url URL[,URL]...   the cluster's hosts (or GRIZZLY_URL)\n"
-			    "  --ca-file FILE       the authority to trust for https (or GRIZZLY_CA_FILE)\n"
-			    "  --cert-file FILE, --key-file FILE   a client certificate\n"
-			    "  --retry-for SECONDS  how long to try again after a failure (30)\n"
-			    "  --listen HOST:PORT   where to serve plain HTTP (127.0.0.1:8079)\n"
-			    "  --insecure           allow an address that other machines can reach\n"
-			    "  --help, --version\n"
-			    "\n"
-			    "Exit code: 0 stopped by a signal, 1 failed, 2 wrong usage.\n";
+static const char usage[] =
+    "Usage: grizzly-proxy --url URL[,URL]... [OPTION]...\n"
+    "Runs beside an application, and hides a cluster's failovers from libSQL's drivers.\n"
+    "Give the application the URL http://127.0.0.1:8079 and its usual token.\n"
+    "\n"
+    "  --url URL[,URL]...   the cluster's hosts (or GRIZZLY_URL)\n"
+    "  --ca-file FILE       the authority to trust for https (or GRIZZLY_CA_FILE)\n"
+    "  --cert-file FILE, --key-file FILE   a client certificate\n"
+    "  --retry-for SECONDS  how long to try again after a failure (30)\n"
+    "  --listen HOST:PORT   where to serve plain HTTP (127.0.0.1:8079), unless a socket is inherited\n"
+    "  --insecure           allow an address that other machines can reach\n"
+    "  --help, --version\n"
+    "\n"
+    "Exit code: 0 stopped by a signal, 1 failed, 2 wrong usage.\n";
 
 struct arguments {
 	const char *urls, *listen, *retry;
@@ -146,6 +147,7 @@ static void set_listener(struct proxy_options *o, const struct arguments *a)
 	    !bind_take(o->listen_host, sizeof(o->listen_host), host))
 		errx(EXIT_CODE_CONFIG, "--listen takes HOST:PORT, such as 127.0.0.1:8079");
 	o->listen_port = (unsigned)port;
+	o->is_insecure = a->is_insecure;
 	if (!a->is_insecure && !bind_is_loopback(o->listen_host))
 		errx(EXIT_CODE_CONFIG,
 		     "--listen: %s is not a loopback address, so tokens and data would cross the network "

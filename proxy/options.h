@@ -21,6 +21,7 @@ struct proxy_options {
 	struct client_tls tls; /* borrows the arguments */
 	char listen_host[REMOTE_ADDRESS_MAX];
 	unsigned listen_port;
+	bool is_insecure;
 	unsigned long retry_ms;
 };
 

@@ -93,6 +93,9 @@ static void on_timer(evutil_socket_t fd, short what, void *arg)
 		background_send_heartbeats(p, now_ms);
 	is_busy = jobs_advance(p, now_ms) || p->recovery.is_running || p->hosts.chosen == HOST_NONE ||
 		  traffic == TRAFFIC_WAITS;
+	if (p->phase == PROXY_HANDING_OVER)
+		handover_advance(p, now_ms);
+	is_busy |= p->phase != PROXY_SERVING;
 	forget_journals(p, now_ms);
 	p->is_in_timer = false;
 	if (event_add(&p->timer, &(struct timeval){0, 1000 * (is_busy ? BUSY_TICK_MS : IDLE_TICK_MS)}) != 0)

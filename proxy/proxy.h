@@ -10,6 +10,7 @@
 #include <event2/event_struct.h>
 
 #include "common/client/http_client.h"
+#include "proxy/handover.h"
 #include "proxy/options.h"
 #include "proxy/probes.h"
 #include "proxy/recovery.h"
@@ -23,8 +24,9 @@ struct proxy_counters {
 
 enum proxy_phase {
 	PROXY_SERVING,
-	PROXY_DRAINING, /* Running requests may end. */
-	PROXY_CLOSING,  /* It closes the replayed streams whose batons no client has. */
+	PROXY_HANDING_OVER, /* only with an inherited socket */
+	PROXY_DRAINING,     /* Running requests may end. */
+	PROXY_CLOSING,      /* It closes the replayed streams whose batons no client has. */
 	PROXY_CLOSED,
 };
 
@@ -37,6 +39,7 @@ struct proxy {
 	struct master_clock clock;
 	struct journals journals;
 	struct recovery recovery;
+	struct handover handover;
 	TAILQ_HEAD(, job) jobs; /* oldest first */
 	/* Their clients have the next baton, but their journals are not complete. */
 	LIST_HEAD(, hrana_job) open_cursors;

@@ -177,6 +177,7 @@ void relay_start(struct proxy *p, struct http_request *http)
 				      .content_type = http_request_header(http, "Content-Type"),
 				      .body = r->job.body};
 	r->job.is_endless = path_is_live(r->request.path);
+	r->job.may_leave_locks = is_hrana(http);
 	r->job.upstream.on_body = on_body;
 	r->job.upstream.on_end = on_end;
 	r->job.upstream.is_repeatable = is_repeatable;

@@ -97,6 +97,7 @@ static enum db_err start_worker(void *arg, struct http_worker *worker, void **da
 	struct proxy *p = arg;
 
 	*data = p;
+	p->handover.worker = worker;
 	return proxy_init(p, http_worker_base(worker), em);
 }
 
@@ -122,6 +123,7 @@ enum db_err proxy_create_server(struct http_server **out, struct proxy *p, unsig
 					     .connections_max = connections_max,
 					     .idle_timeout_ms = IDLE_TIMEOUT_MS,
 					     .refusal = relay_refusal_hook(),
+					     .closes = &p->handover.closes_connections,
 					     .name = "proxy",
 					     .routes = routes,
 					     .arg = p,

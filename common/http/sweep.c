@@ -7,6 +7,8 @@
 
 #include <linux/tcp.h>
 
+#include "common/http/sweep.h"
+
 #define EVICT_LOOKS 64    /* connections looked at to find one to close */
 #define TLS_REST_MS 1000u /* idle for longer, a connection keeps no buffers of TLS */
 
@@ -55,6 +57,18 @@ bool http_conn_evict(struct http_worker *w, const struct http_address *address)
 	http_count(&w->counts.connections_evicted_total);
 	http_conn_close(c);
 	return true;
+}
+
+void http_worker_close_idle(struct http_worker *w, uint64_t idle_ms)
+{
+	for (struct http_conn *c = TAILQ_FIRST(&w->conns), *next; c != NULL; c = next) {
+		char byte;
+
+		next = TAILQ_NEXT(c, entry);
+		if (http_conn_is_idle(c) && w->now_ms >= c->since_ms + idle_ms &&
+		    recv(bufferevent_getfd(c->bev), &byte, 1, MSG_PEEK | MSG_DONTWAIT) <= 0)
+			http_conn_close(c);
+	}
 }
 
 /* --- Deadlines. --- */

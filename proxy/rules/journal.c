@@ -231,6 +231,8 @@ void journal_keep(struct journals *t, struct journal *j, const struct journal_up
 	unlist(t, j);
 	stored_sql_free_closed(&j->stored);
 	strcpy(j->baton, u->baton);
+	if (!j->is_in_transaction)
+		j->transaction_began_ms = now_ms;
 	j->is_in_transaction = baton_has_transaction(&baton);
 	if (!j->is_in_transaction && j->knows_stored_sql && !j->may_have_temporaries)
 		restart(t, j, was_restarted && !u->changes_stored_sql);
@@ -294,4 +296,13 @@ bool journal_is_urgent(const struct journal *j, uint64_t generation, uint64_t no
 	if (!j->can_replay || j->generation == generation || j->checked_generation == generation || j->replay != NULL)
 		return false;
 	return j->job != NULL || now_ms < j->used_ms + (j->has_locks ? IDLE_MS : ACTIVE_MS);
+}
+
+bool journal_delays_exit(const struct journal *j, uint64_t signal_ms, uint64_t now_ms)
+{
+	const bool is_active = j->job != NULL || now_ms < j->used_ms + ACTIVE_MS;
+
+	if (j->replay != NULL || journal_hides_stream(j)) /* It would end with this process. */
+		return is_active || (j->is_in_transaction && now_ms < j->used_ms + IDLE_MS);
+	return is_active && j->is_in_transaction && j->transaction_began_ms <= signal_ms;
 }

@@ -43,7 +43,7 @@ struct journal {
 	bool is_in_transaction, began_with_begin, has_locks, has_group_locks;
 	uint64_t generation;         /* of the hosts, in which the stream was last seen alive */
 	uint64_t checked_generation; /* in which the proxy has last tried to recover it unasked */
-	uint64_t used_ms;
+	uint64_t used_ms, transaction_began_ms;
 	uint64_t unanswered_ms;        /* when one of its requests last got no response; 0: never */
 	unsigned replay_count;         /* of those that have succeeded */
 	struct failure replay_failure; /* of the last one, or why none is possible */
@@ -119,5 +119,8 @@ bool journal_fears_late_copy(const struct journal *j, uint64_t now_ms);
 
 /* Whether the stream should be rebuilt on a new master before its client asks for it. */
 bool journal_is_urgent(const struct journal *j, uint64_t generation, uint64_t now_ms);
+
+/* Whether a proxy that was told to stop at signal_ms should wait for the stream's next request. */
+bool journal_delays_exit(const struct journal *j, uint64_t signal_ms, uint64_t now_ms);
 
 #endif

@@ -213,8 +213,9 @@ say "ok   has the Python package"
 expect "the sink's program runs" "$(in_root grizzly-sink --version)" "grizzly-sink"
 expect "make-certs.sh runs" "$(in_root /usr/share/grizzly/scripts/make-certs.sh --help)" "Usage"
 expect "the service files are clean" "$(in_root systemd-analyze verify --man=no grizzly.service grizzly@blog.service \
-	grizzly-proxy.service 2>&1 | grep -i grizzly || echo clean)" "clean"
-expect "the proxy is not enabled" "[$(enabled_services)]" "[grizzly.service]"
+	grizzly-proxy.service grizzly-proxy.socket 2>&1 | grep -i grizzly || echo clean)" "clean"
+expect "has the exception for needrestart" "$(ls "$root/etc/needrestart/conf.d")" "grizzly.conf"
+expect "the proxy and its socket are not enabled" "[$(enabled_services)]" "[grizzly.service]"
 expect "has the sidecar example" "$(ls "$root/usr/share/grizzly/examples")" "proxy-sidecar.yaml"
 sed -i "s|^GRIZZLY_OPTIONS=.*|GRIZZLY_OPTIONS=\"--http-port $port --replicas 2\"|" "$root/etc/default/grizzly"
 start_service
@@ -274,7 +275,7 @@ expect "each node is restarted, one after the other" "$(cat "$work/install.log")
 expect "is upgraded" "$(in_root dpkg-query -W -f '${Version}' grizzly)" "-2"
 expect "keeps its defaults" "$(cat "$root/etc/default/grizzly")" "$port"
 expect "keeps the proxy's defaults" "$(cat "$root/etc/default/grizzly-proxy")" "$proxy_port"
-expect "an upgrade does not enable the proxy" "[$(enabled_services)]" "[grizzly.service]"
+expect "an upgrade enables neither the proxy nor its socket" "[$(enabled_services)]" "[grizzly.service]"
 expect "the proxy serves on" "$(query '{"sql":"SELECT a FROM t"}' "$proxy_port")" "[[42]]"
 expect "served on meanwhile" "$(query '{"sql":"SELECT a FROM t"}')" "[[42]]"
 stop_service

@@ -1,6 +1,7 @@
 """Runs grizzly-proxy. Helpers such as open_stream() and metrics() take it in place of a cluster."""
 import os
 import signal
+import socket
 import subprocess
 
 from support.certs import certs_of
@@ -10,12 +11,19 @@ from support.driver import url_of
 from support.metrics import metrics
 
 
+def spawn(ctx, words, listener, **options):
+    """Passes a listener on as systemd does for a socket unit."""
+    activate = ["sh", "-c", 'LISTEN_PID=$$ LISTEN_FDS=${LISTEN_FDS:-1} exec "$@" 3<&0 </dev/null', "sh"]
+    return subprocess.Popen([*(activate if listener else []), os.path.join(ctx.build_dir, "grizzly-proxy"), *words],
+                            stdin=listener or subprocess.DEVNULL, **options)
+
+
 class LocalProxy:
     """c gives the token and the CA, and by default the URL. Its port stays the same after a restart."""
 
     address, tls = "127.0.0.1", None
 
-    def __init__(self, c, *words, urls=None, ready=True, environment=None):
+    def __init__(self, c, *words, urls=None, ready=True, environment=None, inherits_socket=False):
         self.c, self.ctx, self.token = c, c.ctx, c.token
         self.environment = environment or c.ctx.environment
         self.ports = Ports(0)
@@ -25,14 +33,13 @@ class LocalProxy:
         trust = ["--ca-file", os.path.join(certs_of(c), "ca.pem")] if c.tls else []
         self.words = ["--url", ",".join(urls or [url_of(c)]), "--listen", "%s:%d" % (self.address, self.port), *trust,
                       *words]
+        self.listener = socket.create_server((self.address, self.port), backlog=4096) if inherits_socket else None
         self.process = None
         self.start(ready)
 
     def start(self, ready=True):
         with open(self.log_path, "ab") as out:
-            self.process = subprocess.Popen([os.path.join(self.ctx.build_dir, "grizzly-proxy"), *self.words],
-                                            stdin=subprocess.DEVNULL, stdout=out, stderr=out,
-                                            env=self.environment())
+            self.process = spawn(self.ctx, self.words, self.listener, stdout=out, stderr=out, env=self.environment())
         self.await_status("/ready" if ready else "/health", 200)
 
     def set_urls(self, urls):
@@ -65,6 +72,8 @@ class LocalProxy:
         if kind is None and self.process.returncode is None:
             self.stop()
         self.kill()
+        if self.listener:
+            self.listener.close()
         self.ports.release()
 
     def wait(self, condition, deadline_s, what, interval_s=None):
