@@ -89,8 +89,16 @@ static enum db_err write_body(struct forward *f, size_t kept)
 	return DB_OK;
 }
 
+/* A client that knows several hosts can then look for the master. */
+static void mark_as_forwarded(const struct forward *f)
+{
+	if (f->on_end == NULL) /* otherwise the response is another partition's */
+		http_reply_add_header(f->req->http, FORWARDED_HEADER, "1");
+}
+
 static enum db_err start_stream(struct forward *f)
 {
+	mark_as_forwarded(f);
 	if (f->body.failed || http_stream_create(&f->stream, f->req->http, f->status, f->content_type) != DB_OK)
 		return DB_NOMEM;
 	http_stream_set_wakeup(f->stream, on_wakeup, f);
@@ -154,6 +162,7 @@ void forward_relay(struct forward *f, enum db_err err, const struct errmsg *em)
 			http_request_note_failure(f->req->http, error.code);
 	}
 	if (f->stream == NULL) {
+		mark_as_forwarded(f);
 		http_reply(f->req->http, f->status, f->content_type, &f->body);
 	} else {
 		if (err == DB_IO || err == DB_TIMEOUT)

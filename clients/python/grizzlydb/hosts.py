@@ -59,6 +59,8 @@ class Hosts:
         self.root = re.sub(r"/(parallel|concurrent)$", "", self.path)  # of the routes that run no SQL
         self.has_choice = len(set(self.addresses)) > 1
         self.preferred = self.addresses[0]
+        self.master: Address | None = None  # that the last search has found
+        self.searched_at = float("-inf")
         self.has_responded = False  # Until then, a failure to connect probably means a wrong URL.
         self.clock: ClockReading | None = None
         self.sqlite_version: tuple[int, ...] | None = None

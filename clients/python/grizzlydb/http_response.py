@@ -43,6 +43,10 @@ class HttpResponse:
         """A gateway's body may look like Grizzly's, but a node sends this header with each response."""
         return self.status in (502, 504) and b"\r\nx-request-id:" not in self._head
 
+    @property
+    def is_forwarded(self) -> bool:
+        return b"\r\ngrizzly-forwarded:" in self._head
+
     def read(self) -> bytes:
         """Returns the next piece of the body, or nothing at its end."""
         if self._is_chunked and self._left == 0 and not self.is_complete:

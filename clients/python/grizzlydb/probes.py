@@ -2,6 +2,8 @@
 
 One background thread for each host serves all connections of the process. It sends a probe only if a waiting request
 wants one, and ends when none has for a while.
+
+The same probes find the master for a process whose host forwards its requests.
 """
 from __future__ import annotations
 
@@ -25,6 +27,7 @@ FIRST_TIMEOUT_S = 0.2  # Then a new connection tells a dead host from a busy one
 CONNECT_TIMEOUT_S = 1.0
 TIMEOUT_S = 2.0
 IDLE_S_MAX = 2.0
+SEARCH_INTERVAL_S = 3.0
 BODY_BYTES_MAX = 1 << 14
 
 _NO_ROUTE = (errno.EHOSTUNREACH, errno.EHOSTDOWN, errno.ENETUNREACH)
@@ -60,6 +63,15 @@ class _Prober:
         finally:
             _probers.pop(self._key, None)
             self._disconnect()
+
+    def probe_once(self, context: ssl.SSLContext | None) -> Answer | None:
+        """Takes the place of run(), and blocks."""
+        self._context = context if self._address.uses_tls else None
+        try:
+            self._probe()
+        finally:
+            self._disconnect()
+        return self.findings.answer
 
     def _probe(self) -> None:
         self.findings = self.findings.with_probe(self._asked_at)
@@ -126,6 +138,28 @@ def _prober_of(address: Address, route: str) -> _Prober:
         if native.start_thread(prober.run):  # Otherwise it finds nothing, and the request waits for its timeouts.
             _probers[key] = prober
     return prober
+
+
+def _search_master(hosts: Hosts, own: Address, context: ssl.SSLContext | None) -> None:
+    """A master of another term has been replaced, or belongs to another partition."""
+    def ask(address: Address) -> Answer | None:
+        return _Prober(None, address, hosts.root + "/ready").probe_once(context)
+
+    answer = ask(own)
+    if answer is None or answer.state is not State.REPLICA:
+        return
+    for address in hosts.addresses:
+        if address != own and ask(address) == Answer(State.MASTER, answer.term):
+            hosts.master = hosts.preferred = address
+            return
+
+
+def start_master_search(hosts: Hosts, own: Address, context: ssl.SSLContext | None) -> None:
+    """Makes the master the preferred host, if it is listed and `own` is its replica. It does not block."""
+    now = time.monotonic()
+    if now - hosts.searched_at >= SEARCH_INTERVAL_S and not native.is_background_thread():
+        hosts.searched_at = now
+        native.start_thread(lambda: _search_master(hosts, own, context))
 
 
 class Watch:

@@ -112,6 +112,8 @@ class Stream:
     def take_queued(self, statements: Sequence[str]) -> list[str]:
         """Returns the statements of the next request."""
         transaction = self.transaction
+        if transaction is None or not transaction.has_started:
+            self.transport.follow_master()
         if transaction is None:
             return list(statements)
         if (loss := transaction.find_loss()) is not None:

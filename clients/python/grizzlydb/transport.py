@@ -17,7 +17,7 @@ from .http_response import HttpResponse
 from .keys import CLOCK_REQUEST, ClockReading, Key
 from .native_network import background_network
 from .network import BlockingNetwork, Network, Socket, can_watch
-from .probes import Watch
+from .probes import Watch, start_master_search
 from .secret import Secret, SecretBytes, conceal
 
 FilePath = str | os.PathLike[str]
@@ -118,6 +118,11 @@ class Transport:
     def change_host(self) -> None:
         self.close()
         self.hosts.avoid(self._address)
+
+    def follow_master(self) -> None:
+        """Leaves a host that only forwards. The caller has no open transaction."""
+        if self.hosts.master is self.hosts.preferred and self._address != self.hosts.master and self._is_idle():
+            self.close()
 
     def leave_slow_host(self) -> None:
         """Follows a failure. A host that is cut off from the others lets each request wait before it fails."""
@@ -253,6 +258,7 @@ class Transport:
         sock.sendall(SecretBytes(head.encode() + body))
 
     def _send(self, target: str, headers: str, body: bytes) -> None:
+        last_address = self._address
         sock = self._open()
         if self._watch is not None:
             self._watch.is_sent, self._watch.is_patient = True, self.is_patient
@@ -272,6 +278,9 @@ class Transport:
         if self._response.status != 200:
             raise self._failure_of(self._response.status)
         self.hosts.has_responded = True
+        # Releases up to 0.6.0 do not mark forwarded responses, so a change of host starts a search too.
+        if self._watch is not None and (self._response.is_forwarded or self._address is not last_address):
+            start_master_search(self.hosts, self._address, self._context)
 
     def _foreign_failure(self, status: int) -> Failure:
         if status >= 500 or status == 408:
