@@ -1440,6 +1440,21 @@ components:
               hosts: {type: array, items: {type: string}}
               message: {type: string}
         refused_statements: {type: integer, description: The number of statements refused after they crashed a node.}
+        preferred_hosts:
+          type: object
+          description: Present if that setting is in use.
+          properties:
+            state: {type: string, enum: [settled, suspended, restarting, versions-differ, lists-differ, waiting]}
+            wait_ms: {type: integer, description: How long a listed voter must be fit before the next move.}
+            unknown: {type: array, items: {type: string}, description: The entries that name no host with a voter.}
+        nearer_voter:
+          type: object
+          description: Present if this voter's round trip to a majority is much shorter than the master's.
+          properties:
+            id: {type: string}
+            host: {type: string}
+            round_trip_ms: {type: integer}
+            master_round_trip_ms: {type: integer}
         salvage_notice: {type: boolean, description: Present if that setting is true on this host.}
         supervisor_pid: {type: integer}
         version: {type: string, description: The version of the supervisor.}

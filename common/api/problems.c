@@ -110,6 +110,14 @@ static const struct kind kinds[] = {
     {"namespace_ignored", NOTICE,
      "A cluster has one database, so give each namespace its own cluster. That node's log names the client. See "
      "databases.md."},
+    {"master_distant", NOTICE,
+     "If the application is near that voter, run `grizzly-supervisor switchover --to` with it, and set "
+     "`preferred_hosts`."},
+    {"master_not_preferred", NOTICE,
+     "Wait for the move. If it does not come, check the listed hosts, and give all hosts the same `preferred_hosts`."},
+    {"preferred_hosts_suspended", NOTICE,
+     "If the master should run elsewhere, move it with `grizzly-supervisor switchover --to`."},
+    {"preferred_host_unknown", NOTICE, "List hosts with voters as `grizzly-supervisor status` names them, and reload."},
     {"key_lock_waits", NOTICE,
      "Set `query.group_claims` in every partition, reload, and give drivers the URL /parallel/. Transactions then "
      "wait only for the same rows. See partitioning-transactions.md."},
@@ -242,6 +250,41 @@ static void check_versions(struct pass *p)
 		report(p, "versions_differ", "versions differ: supervisor %s%s", ours,
 		       versions.failed ? "" : (const char *)versions.data);
 	buf_fini(&versions);
+}
+
+static void check_preferred_hosts(struct pass *p)
+{
+	static const char code[] = "master_not_preferred", elsewhere[] = "the master is on none of the preferred_hosts";
+	const struct json *preferred = json_get(p->status, "preferred_hosts");
+
+	for (const struct json *v = json_first(json_get(preferred, "unknown")); v != NULL; v = json_next(v))
+		if (json_as_string(v) != NULL)
+			report(p, "preferred_host_unknown",
+			       "preferred_hosts lists \"%s\", which is no host with a voter", json_as_string(v));
+	if (is(preferred, "state", "suspended"))
+		report(p, "preferred_hosts_suspended",
+		       "a switchover command has suspended preferred_hosts until the master changes again");
+	else if (is(preferred, "state", "restarting"))
+		report(p, code, "%s, and stays there during a restart", elsewhere);
+	else if (is(preferred, "state", "versions-differ"))
+		report(p, code, "%s, and stays there until all hosts run one version", elsewhere);
+	else if (is(preferred, "state", "lists-differ"))
+		report(p, code, "%s, and its host does not report the same list", elsewhere);
+	else if (is(preferred, "state", "waiting"))
+		report(p, code, "%s; it moves once a listed voter with the same list has been fit for %" PRId64 " s",
+		       elsewhere, json_get_int(preferred, "wait_ms") / 1000);
+}
+
+static void check_distance(struct pass *p)
+{
+	const struct json *nearer = json_get(p->status, "nearer_voter");
+
+	if (nearer != NULL)
+		report(p, "master_distant",
+		       "the master is %" PRId64 " ms from a majority of the voters, but %s on host %s only %" PRId64
+		       " ms",
+		       json_get_int(nearer, "master_round_trip_ms"), text_of(nearer, "id"), text_of(nearer, "host"),
+		       json_get_int(nearer, "round_trip_ms"));
 }
 
 static void check_cluster(struct pass *p, const struct json *warning_codes)
@@ -451,6 +494,8 @@ static void check_all(struct pass *p, enum severity severity, const struct json 
 {
 	p->severity = severity;
 	check_master(p);
+	check_preferred_hosts(p);
+	check_distance(p);
 	check_cluster(p, warning_codes);
 	for (const struct json *node = json_first(p->nodes); node != NULL; node = json_next(node)) {
 		check_node(p, node);

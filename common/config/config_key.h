@@ -49,6 +49,7 @@ extern const struct config_type config_origins;                     /* config_co
 extern const struct config_type config_nodes, config_allowed_nodes; /* config_remote.c */
 extern const struct config_type config_etcd_urls;                   /* config_etcd.c */
 extern const struct config_type config_extension_files;              /* config_extensions.c */
+extern const struct config_type config_preferred_hosts;              /* config_preferred.c */
 extern const struct config_type config_sink_list;                    /* config_sinks.c */
 extern const struct config_type config_role_list;                    /* config_roles.c */
 extern const struct config_type config_audit_classes;                /* config_audit.c */

@@ -97,6 +97,9 @@ const struct config_key config_keys[] = {
      "How long a host keeps serving after SIGTERM or `stop`, so that a load balancer can take it out of service. "
      "During this time, `/ready` returns 503, responses close their connections, and the master moves to another "
      "host."},
+    {"", "preferred_hosts", CONFIG_RELOAD, OTHER(config_preferred_hosts, preferred),
+     "The hosts on which the master should run, as `status` names them, in any order. A master elsewhere hands over "
+     "to a listed voter that has been fit for 30 s. Use the same list on all hosts."},
     {"", "salvage_notice", CONFIG_RELOAD, FLAG(salvage_notice, false),
      "Reports `changes_salvaged` as a notice instead of a problem, so that it fires no alert. With `async` "
      "durability, salvage files can hold acknowledged writes. Use the same value on all hosts."},

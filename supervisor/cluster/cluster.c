@@ -99,6 +99,7 @@ enum db_err cluster_create(struct cluster **out, const struct cluster_options *o
 	if (c->opt.lease_ms == 0)
 		c->opt.lease_ms = CONFIG_LEASE_MS;
 	memcpy(c->floors, o->floors, sizeof(c->floors));
+	placement_merge(c, &o->placement);
 	c->store_ms = UINT64_MAX;
 	c->first_witness_ms = UINT64_MAX;
 	c->watch.stranded_ms = UINT64_MAX;
@@ -325,6 +326,8 @@ static void settle(struct cluster *c, uint64_t now_ms)
 	handover_progress(c, now_ms);
 	election_progress(c, now_ms);
 	switchover_progress(c, now_ms);
+	if (c->hosts)
+		placement_progress(c, now_ms);
 	if (c->hands_over && c->switchover.stage == SWITCHOVER_NONE) {
 		stop_begin(c, now_ms);
 		stop_progress(c, now_ms);
@@ -406,6 +409,8 @@ static void handle(struct cluster *c, const struct cluster_event *ev, uint64_t n
 		change_persist_failed(c, now_ms);
 		return;
 	case CLUSTER_SWITCHOVER:
+		if (!ev->u.for_restart)
+			placement_on_command(c);
 		switchover_begin(c, ev->node, SWITCHOVER_FOR_OPERATOR, now_ms);
 		return;
 	case CLUSTER_ADD:
@@ -435,6 +440,12 @@ static void handle(struct cluster *c, const struct cluster_event *ev, uint64_t n
 		return;
 	case CLUSTER_AGREED:
 		hosts_on_agreed(c, ev->u.agreed, now_ms);
+		return;
+	case CLUSTER_PLACEMENT:
+		placement_merge(c, ev->u.placement);
+		return;
+	case CLUSTER_SURVEY:
+		placement_on_survey(c, ev->u.survey, now_ms);
 		return;
 	case CLUSTER_TICK:
 		return;

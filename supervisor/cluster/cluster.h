@@ -42,6 +42,7 @@
 #include "common/config/members.h"
 #include "common/wal/commit_mark.h"
 #include "common/wire/wire.h"
+#include "supervisor/cluster/placement.h"
 #include "supervisor/cluster/timeline_note.h"
 
 #define CLUSTER_NODES_MAX   CONFIG_NODES_MAX
@@ -91,6 +92,7 @@ struct cluster_options {
 	bool has_peers;                         /* it was started with --peers, and so can join anew */
 	bool claims;                            /* each term must be claimed from a coordinator: CLUSTER_CLAIM */
 	struct floor floors[CLUSTER_NODES_MAX]; /* cluster_floors() of an earlier run */
+	struct placement_record placement;      /* cluster_placement_record() of an earlier run */
 };
 
 enum cluster_event_type {
@@ -111,6 +113,8 @@ enum cluster_event_type {
 	CLUSTER_OUTDATED, /* the members name no hosts, but a cluster over several hosts has this host as a member */
 	CLUSTER_INVITED,  /* this host has agreed to run a new node */
 	CLUSTER_AGREED,   /* another supervisor has told its cluster_agreed_members() */
+	CLUSTER_PLACEMENT, /* another supervisor has sent its cluster_placement_record() */
+	CLUSTER_SURVEY,    /* a few times a second while the members name hosts */
 };
 
 struct cluster_event {
@@ -145,6 +149,9 @@ struct cluster_event {
 		const char *outdated;       /* OUTDATED: the reason, for the operator; borrowed during the call */
 		const struct floor *floors; /* WITNESS: CLUSTER_NODES_MAX of them; borrowed during the call */
 		const struct members *agreed; /* AGREED; borrowed during the call */
+		const struct placement_record *placement; /* PLACEMENT; borrowed during the call */
+		const struct placement_survey *survey;    /* SURVEY; borrowed during the call */
+		bool for_restart; /* SWITCHOVER: it is a part of `restart`, and does not suspend `preferred_hosts` */
 		struct {
 			uint64_t term;
 			uint64_t taken_term; /* 0: term is ours; else the coordinator's term, which is not lower */
@@ -232,6 +239,9 @@ unsigned cluster_number(const struct cluster *c, unsigned node);
 const struct members_entry *cluster_entry(const struct cluster *c, unsigned node);
 /* What each of the CLUSTER_NODES_MAX nodes was seen to hold. The caller keeps it, and tells the other supervisors. */
 const struct floor *cluster_floors(const struct cluster *c);
+/* The caller stores it after a step that has changed it, and sends it to the other supervisors. */
+const struct placement_record *cluster_placement_record(const struct cluster *c);
+struct placement_view cluster_placement_view(const struct cluster *c, uint64_t now_ms);
 /* Call it at CLUSTER_SPAWN, with the newest commit that the node has seen. No later master may lack that record. */
 void cluster_set_committed(struct cluster *c, unsigned node, struct known_commits committed);
 

@@ -6,7 +6,7 @@
  * planned handover. change.c: adding and removing members. stop.c: the end. cluster_view.c: what others may see.
  * handover.c: replacing an unfit master. distance.c: round trips to other hosts.
  * With several hosts: hosts.c learns the members from the log; watch.c follows masters and decides when to elect;
- * removed.c notices that this host was removed.
+ * removed.c notices that this host was removed; placement.c moves the master to a preferred host.
  */
 #ifndef GRIZZLY_SUPERVISOR_CLUSTER_CLUSTER_INTERNAL_H
 #define GRIZZLY_SUPERVISOR_CLUSTER_CLUSTER_INTERNAL_H
@@ -70,6 +70,11 @@ struct member {
 	uint64_t last_trip_ms; /* of another host: how long its last answer took, */
 	uint64_t trips_ms[DISTANCE_SAMPLES]; /* and the last few */
 	uint64_t trip_count;
+	struct {
+		uint64_t since_ms; /* since then placement.c could have moved the master to it */
+		uint64_t seen_ms;  /* when it last kept up */
+		uint64_t pid;
+	} fit;
 	struct wire_node_status status; /* last answer of this process; all zero before */
 	char reason[CLUSTER_TEXT_MAX];  /* of phase */
 	char ended[CLUSTER_TEXT_MAX];   /* how its last process ended */
@@ -94,6 +99,7 @@ enum switchover_cause {
 	SWITCHOVER_FOR_REMOVAL,  /* of the master */
 	SWITCHOVER_FOR_STOP,     /* of the master's host: the target must be on another one */
 	SWITCHOVER_FOR_UNFIT,    /* the master is unfit: the target must be fit */
+	SWITCHOVER_FOR_PLACEMENT, /* the target is on a preferred host, and must be fit */
 };
 
 enum watch_stage {
@@ -108,6 +114,15 @@ struct handover {
 	uint64_t progress_ms; /* when that record was last not held up */
 	bool blocked;         /* that was too long ago */
 	uint64_t content_ms;  /* when there was last no reason or no way to replace the master */
+};
+
+struct placement {
+	struct placement_record record;
+	struct placement_survey survey; /* the last one */
+	bool has_survey;
+	bool follows_command;     /* the suspension follows the master until the operator's switchover is over */
+	uint64_t term;            /* in the last step */
+	uint64_t steady_since_ms; /* since then a master of this host has served that term */
 };
 
 struct cluster {
@@ -159,6 +174,7 @@ struct cluster {
 		uint64_t deadline_ms;
 	} switchover;
 	struct handover handover;
+	struct placement placement;
 	struct {
 		bool asked;                /* an operator waits for CLUSTER_CHANGE_DONE */
 		unsigned node;             /* the node that it is about, when asked */
@@ -284,6 +300,19 @@ uint64_t health_wake_ms(const struct cluster *c, unsigned n, uint64_t now_ms);
 void distance_on_reply(struct member *m, uint64_t now_ms);
 uint64_t distance_to(const struct member *m); /* its round trip in ms; UINT64_MAX: on this host, or not known yet */
 uint64_t distance_of(const struct cluster *c, unsigned round_trips); /* ms for so many to the farthest member */
+/* These two return a round trip in ms, or UINT64_MAX if it is not known. */
+uint64_t distance_between(const struct cluster *c, unsigned a, unsigned b);
+uint64_t distance_to_majority(const struct cluster *c, unsigned from, uint64_t now_ms); /* of the voters that respond */
+/* Both are known, and the first is shorter by a third and by the margin. */
+bool distance_is_much_shorter(uint64_t ms, uint64_t other_ms, uint64_t margin_ms);
+
+/* placement.c */
+bool placement_is_listed(const struct cluster *c, unsigned n);
+void placement_merge(struct cluster *c, const struct placement_record *record);
+void placement_on_survey(struct cluster *c, const struct placement_survey *survey, uint64_t now_ms);
+void placement_on_command(struct cluster *c);   /* an operator has asked for a switchover */
+void placement_on_hand_over(struct cluster *c); /* a switchover has drained the master, and its election follows */
+void placement_progress(struct cluster *c, uint64_t now_ms);
 
 /* handover.c */
 bool member_fit(const struct cluster *c, const struct member *m); /* usable, and nothing speaks against it as master */

@@ -20,13 +20,15 @@
 
 #include "supervisor/cluster/cluster_internal.h"
 
+#define NEARER_MS 5u /* Round trips within one site differ by less. */
+
 /* Answers the operator, or change.c, whichever began it. */
 static void tell(struct cluster *c, bool ok, const char *text)
 {
 	struct cluster_action *a;
 
-	if (c->switchover.cause == SWITCHOVER_FOR_UNFIT)
-		return; /* handover.c tries again */
+	if (c->switchover.cause == SWITCHOVER_FOR_UNFIT || c->switchover.cause == SWITCHOVER_FOR_PLACEMENT)
+		return; /* handover.c or placement.c tries again */
 	if (c->switchover.cause != SWITCHOVER_FOR_OPERATOR) {
 		change_on_switchover(c, ok, text);
 		return;
@@ -65,8 +67,9 @@ void switchover_cancel(struct cluster *c, uint64_t now_ms, const char *why)
 
 static bool is_candidate(const struct cluster *c, unsigned n)
 {
-	bool must_be_fit =
-	    c->switchover.cause == SWITCHOVER_FOR_UNFIT || (c->switchover.cause == SWITCHOVER_FOR_STOP && c->drains);
+	bool must_be_fit = c->switchover.cause == SWITCHOVER_FOR_UNFIT ||
+			   c->switchover.cause == SWITCHOVER_FOR_PLACEMENT ||
+			   (c->switchover.cause == SWITCHOVER_FOR_STOP && c->drains);
 
 	return n != c->master && c->membership.entries[n].state == MEMBERS_VOTER &&
 	       (c->switchover.target == CLUSTER_NOBODY || n == c->switchover.target) &&
@@ -89,11 +92,22 @@ static bool still_can_take_over(const struct cluster *c, uint64_t now_ms)
 	return can_take_over(c, c->switchover.target, now_ms - heard_ms > grace_ms ? now_ms - grace_ms : heard_ms);
 }
 
-static bool is_better_target(const struct cluster *c, const struct member *a, const struct member *b)
+static bool is_nearer_to_master(const struct cluster *c, unsigned a, unsigned b)
 {
-	if (member_fit(c, a) != member_fit(c, b))
-		return member_fit(c, a);
-	return wal_pos_cmp(a->status.last, b->status.last) > 0;
+	return c->master != CLUSTER_NOBODY && distance_is_much_shorter(distance_between(c, c->master, a),
+								       distance_between(c, c->master, b), NEARER_MS);
+}
+
+/* Unless the operator has listed hosts, the application is probably near the old master. */
+static bool is_better_target(const struct cluster *c, unsigned a, unsigned b)
+{
+	if (member_fit(c, &c->members[a]) != member_fit(c, &c->members[b]))
+		return member_fit(c, &c->members[a]);
+	if (placement_is_listed(c, a) != placement_is_listed(c, b))
+		return placement_is_listed(c, a);
+	if (is_nearer_to_master(c, a, b) || is_nearer_to_master(c, b, a))
+		return is_nearer_to_master(c, a, b);
+	return wal_pos_cmp(c->members[a].status.last, c->members[b].status.last) > 0;
 }
 
 static unsigned best_target(const struct cluster *c, uint64_t now_ms)
@@ -102,8 +116,7 @@ static unsigned best_target(const struct cluster *c, uint64_t now_ms)
 	unsigned n;
 
 	for (n = 0; n < c->count; n++)
-		if (can_take_over(c, n, now_ms) &&
-		    (best == CLUSTER_NOBODY || is_better_target(c, &c->members[n], &c->members[best])))
+		if (can_take_over(c, n, now_ms) && (best == CLUSTER_NOBODY || is_better_target(c, n, best)))
 			best = n;
 	return best;
 }
@@ -143,12 +156,13 @@ static void refuse(struct cluster *c)
 
 static void begin_drain(struct cluster *c, unsigned target, uint64_t now_ms)
 {
-	const char *unfit = c->members[c->master].status.unfit;
+	const char *why = c->switchover.cause == SWITCHOVER_FOR_PLACEMENT ? "its host is in preferred_hosts"
+									  : c->members[c->master].status.unfit;
 
 	cluster_log(c, LOG_LEVEL_INFO, "switchover " NODE_NAME_FMT "->" NODE_NAME_FMT " begins", NODE_NAME(c->master),
 		    NODE_NAME(target));
 	cluster_note(c, TIMELINE_SWITCHOVER_BEGIN, target, "from " NODE_NAME_FMT " to " NODE_NAME_FMT "%s%.180s",
-		     NODE_NAME(c->master), NODE_NAME(target), unfit[0] == '\0' ? "" : ": ", unfit);
+		     NODE_NAME(c->master), NODE_NAME(target), why[0] == '\0' ? "" : ": ", why);
 	c->switchover.stage = SWITCHOVER_DRAIN;
 	c->switchover.begun_ms = now_ms;
 	c->switchover.target = target;
@@ -249,6 +263,7 @@ static void catch_up_progress(struct cluster *c, uint64_t now_ms)
 
 	if (wal_pos_cmp(target->status.last, c->switchover.goal) != 0)
 		return;
+	placement_on_hand_over(c);
 	c->switchover.stage = SWITCHOVER_ELECT;
 	c->switchover.deadline_ms = now_ms + CLUSTER_SWITCHOVER_MS + distance_of(c, DISTANCE_FIRST_COMMIT);
 	c->preferred = c->switchover.target;

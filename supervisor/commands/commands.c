@@ -228,20 +228,26 @@ static enum exit_code have_done(const char *data_dir, const char *command, struc
 	return err == DB_OK ? tell_result(&r) : command_unreachable(data_dir, err, &em);
 }
 
-enum exit_code command_hand_over(const char *data_dir, const char *to)
+static enum exit_code switch_over(const char *data_dir, const char *to, bool for_restart)
 {
 	struct json *json = json_new_object();
 
 	if (to != NULL)
 		json_add_string(json, "to", to);
+	json_add_bool(json, "for_restart", for_restart);
 	return have_done(data_dir, "switchover", json, "switchover", SWITCHOVER_TIMEOUT_MS);
+}
+
+enum exit_code command_hand_over(const char *data_dir)
+{
+	return switch_over(data_dir, NULL, true);
 }
 
 enum exit_code command_switchover(const struct arguments *a)
 {
 	enum exit_code code = command_enter(a->data_dir);
 
-	return code == EXIT_OK ? command_hand_over(a->data_dir, a->to) : code;
+	return code == EXIT_OK ? switch_over(a->data_dir, a->to, false) : code;
 }
 
 /* ---- members */

@@ -101,8 +101,8 @@ enum exit_code command_add_replica(const struct arguments *a);
 enum exit_code command_remove_replica(const struct arguments *a);
 enum exit_code command_replicas(const struct arguments *a);
 enum exit_code command_reload(const struct arguments *a);
-/* A switchover from inside the data directory; data_dir is for messages only. to NULL: the best replica. */
-enum exit_code command_hand_over(const char *data_dir, const char *to);
+/* The switchover of a restart, from inside the data directory; data_dir is for messages only. */
+enum exit_code command_hand_over(const char *data_dir);
 
 /* Requests to the supervisor, also in commands.c. Enters the data directory; an error has been printed. */
 enum exit_code command_enter(const char *data_dir);

@@ -19,6 +19,7 @@
 #include "common/json/json.h"
 #include "supervisor/commands/commands.h"
 #include "supervisor/commands/other_hosts.h"
+#include "supervisor/datadir/restart_lock.h"
 
 #define POLL_MS      50
 #define PATIENCE_MS  10000u /* for an obstacle to pass */
@@ -196,7 +197,7 @@ static enum exit_code order_restart(const char *data_dir, const struct node_stat
 	snprintf(request, sizeof(request), "{\"command\":\"restart\",\"address\":\"%s\"}", n->id);
 	for (;;) {
 		if (strcmp(c->master, n->id) == 0 && !is_alone(c)) {
-			code = command_hand_over(data_dir, NULL);
+			code = command_hand_over(data_dir);
 			fflush(stdout);
 			if (code != EXIT_OK)
 				return code;
@@ -321,6 +322,7 @@ enum exit_code command_restart(const struct arguments *a)
 	struct errmsg em = {0};
 	char self[PATH_MAX] = "";
 	enum db_err err;
+	int lock_fd;
 
 	if (code != EXIT_OK)
 		return code;
@@ -335,9 +337,14 @@ enum exit_code command_restart(const struct arguments *a)
 		return fail("nothing is restarted", DATADIR_ID_CHANGED);
 	if (err == DB_OK && command_check_extensions(&config, &em) != DB_OK)
 		return fail("nothing is restarted", em.text);
+	if (restart_lock_take(&lock_fd, &em) != DB_OK)
+		return fail("nothing is restarted", em.text);
 	if (strcmp(a->address, "all") == 0)
-		return restart_all(a->data_dir, self, &c);
-	if (strcmp(a->address, "supervisor") == 0)
-		return replace_supervisor(a->data_dir, self, &c);
-	return restart_node(a->data_dir, a->address, false, &c);
+		code = restart_all(a->data_dir, self, &c);
+	else if (strcmp(a->address, "supervisor") == 0)
+		code = replace_supervisor(a->data_dir, self, &c);
+	else
+		code = restart_node(a->data_dir, a->address, false, &c);
+	close(lock_fd);
+	return code;
 }

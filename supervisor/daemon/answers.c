@@ -76,10 +76,10 @@ static struct addresses addresses_of(const struct answers *a, const char *resolv
 	return (struct addresses){cluster_members(a->env->cluster), &a->env->config, a->env->host, resolved};
 }
 
-static struct json *answer_switchover(struct answers *a, const char *to)
+static struct json *answer_switchover(struct answers *a, const char *to, bool for_restart)
 {
 	const struct addresses addresses = addresses_of(a, NULL);
-	struct cluster_event ev = {.type = CLUSTER_SWITCHOVER, .node = CLUSTER_NOBODY};
+	struct cluster_event ev = {.type = CLUSTER_SWITCHOVER, .node = CLUSTER_NOBODY, .u.for_restart = for_restart};
 	struct errmsg em = {0};
 
 	if (to != NULL && (strncmp(to, "node", 4) != 0 || addresses_find(&ev.node, to, &addresses, &em) != DB_OK)) {
@@ -288,7 +288,7 @@ static struct json *dispatch(struct answers *a, const struct json *request)
 	if (strcmp(command, "status") == 0)
 		return status_json_create(a->env, clock_mono_ms());
 	if (strcmp(command, "switchover") == 0)
-		return answer_switchover(a, json_get_string(request, "to"));
+		return answer_switchover(a, json_get_string(request, "to"), json_get_bool(request, "for_restart"));
 	if (strcmp(command, "switchover-result") == 0)
 		return answer_pending(&a->switchover, "switchover", id);
 	if (strcmp(command, "replicas") == 0)

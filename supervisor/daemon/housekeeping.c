@@ -15,6 +15,7 @@
 #include "common/file/textfile.h"
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/datadir/positions_file.h"
+#include "supervisor/daemon/placement_io.h"
 #include "supervisor/daemon/refusal.h"
 #include "supervisor/daemon/rounds.h"
 #include "supervisor/datadir/salvage_list.h"
@@ -175,6 +176,7 @@ static void on_round(void *arg)
 	watch_salvage(h);
 	rounds_tick(&h->rounds, h->env->cluster, &h->env->config, now_ms);
 	housekeeping_note_positions(h, now_ms);
+	placement_tell_survey(h->env);
 	if (getpid() == 1)
 		launcher_collect_orphans(&h->spared);
 }

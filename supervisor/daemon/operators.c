@@ -14,6 +14,7 @@
 #include "common/base/log.h"
 #include "common/wire/drain_mark.h"
 #include "supervisor/daemon/nodes.h"
+#include "supervisor/daemon/placement_io.h"
 #include "supervisor/daemon/status_json.h"
 #include "supervisor/net/control.h"
 #include "supervisor/datadir/config_watch.h"
@@ -169,6 +170,7 @@ static void reload_links_and_nodes(struct operators *o, bool tls_ok)
 	if (tls_ok && (nodes_reload(o->env->nodes, &em) != DB_OK || peers_reload(o->env->peers, &em) != DB_OK))
 		log_error("the links to other hosts keep the old certificate: %s", em.text);
 	signal_nodes(o, SIGHUP, "reload");
+	placement_tell_survey(o->env);
 }
 
 /* Applies the settings that can change while running, here and in the nodes; said: what was done. */

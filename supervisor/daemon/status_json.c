@@ -22,6 +22,7 @@
 #include "common/wire/link.h"
 #include "common/wire/drain_mark.h"
 #include "supervisor/datadir/salvage_list.h"
+#include "supervisor/daemon/placement_io.h"
 #include "supervisor/daemon/status_hosts.h"
 #include "supervisor/daemon/status_setup.h"
 #include "supervisor/net/peers.h"
@@ -384,6 +385,7 @@ struct json *status_json_create(const struct supervisor_env *env, uint64_t now_m
 	json_add_string(v, "version", PACKAGE_VERSION);
 	add_number(v, "uptime_ms", now_ms - env->started_ms);
 	add_refused(v);
+	placement_add_status(v, env, now_ms);
 	if (env->config.salvage_notice)
 		json_add_bool(v, "salvage_notice", true);
 	problems_add(v, warning_codes, clock_wall_us());

@@ -35,6 +35,7 @@
 #include "supervisor/daemon/metrics.h"
 #include "supervisor/daemon/nodes.h"
 #include "supervisor/daemon/operators.h"
+#include "supervisor/daemon/placement_io.h"
 #include "supervisor/net/outdated.h"
 #include "supervisor/datadir/recovery_mark.h"
 #include "supervisor/datadir/timeline.h"
@@ -48,6 +49,7 @@ struct supervisor {
 	struct supervisor_env env;
 	struct coordinator coordinator;
 	struct coordinator_state stored;
+	struct placement_record placement; /* as last stored */
 	struct recovery_mark recovery;
 	char outdated[CLUSTER_TEXT_MAX]; /* outdated_read() at the start */
 	struct cluster *cluster;
@@ -135,7 +137,7 @@ static bool persist(struct supervisor *s, const struct cluster_action *a)
 
 		s->stored = state;
 		if (changed) {
-			peers_members_changed(s->env.peers);
+			peers_ask_now(s->env.peers);
 			retire_former_nodes(s);
 		}
 		name_host(s);
@@ -264,6 +266,7 @@ static void feed(struct supervisor_env *env, const struct cluster_event *ev)
 		carry_out(s);
 	}
 	s->stepping = false;
+	placement_publish(env, &s->placement);
 	etcd_follow(s->etcd);
 	arm_tick(s);
 }
@@ -318,6 +321,7 @@ static enum db_err create_cluster(struct supervisor *s, struct errmsg *em)
 	memcpy(o.host, s->env.host, sizeof(o.host));
 	o.term = s->stored.term;
 	o.failovers = s->stored.failovers;
+	o.placement = s->placement = placement_load(&s->env.config);
 	return cluster_create(&s->cluster, &o, em);
 }
 
@@ -439,6 +443,7 @@ enum db_err supervisor_create(struct supervisor **out, const struct cluster_conf
 			begin.u.begin.adopted != 0 ? "took over running nodes" : "started");
 	retire_former_nodes(s);
 	feed(&s->env, &begin);
+	placement_tell_survey(&s->env);
 	nodes_record(s->env.nodes);
 	operators_ready(s->operators);
 	*out = s;

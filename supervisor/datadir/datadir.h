@@ -33,6 +33,7 @@
 #define DATADIR_FOUNDED   "founded"
 #define DATADIR_OUTDATED  "outdated"
 #define DATADIR_LOG_LOST  "log-lost" /* the text of that event, which is a problem until the file is deleted */
+#define DATADIR_PLACEMENT "placement.json" /* the suspension and the wait of `preferred_hosts` */
 #define DATADIR_ORIGIN     "origin"             /* the cluster in a bucket from which this one was restored */
 #define DATADIR_UNFINISHED "restore.unfinished" /* `run --restore-from` is writing the nodes, or was interrupted */
 #define DATADIR_RUN       "run"

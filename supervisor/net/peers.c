@@ -19,6 +19,7 @@
 #include "supervisor/datadir/datadir.h"
 #include "supervisor/net/outdated.h"
 #include "supervisor/net/peers_priv.h"
+#include "supervisor/net/placement_report.h"
 #include "supervisor/net/state_message.h"
 #include "supervisor/setup/inspector.h"
 
@@ -87,6 +88,13 @@ static void tell_members(const struct peers *ps, const struct json *message)
 		ps->env->tell(ps->env, &(struct cluster_event){.type = CLUSTER_AGREED, .u.agreed = &agreed});
 }
 
+static void tell_placement(const struct peers *ps, const struct json *message)
+{
+	const struct placement_record record = placement_record_get(message);
+
+	ps->env->tell(ps->env, &(struct cluster_event){.type = CLUSTER_PLACEMENT, .u.placement = &record});
+}
+
 /* After all hosts have moved, DNS may lead two of them to a third long before it leads them to each other. The cluster
  * would serve, but not survive the loss of that third host. So each report says where its sender reaches the others. */
 static struct json *own_addresses(const struct peers *ps)
@@ -141,6 +149,8 @@ static struct json *own_report(const struct peers *ps, const struct json *reques
 	add_members(report, ps, request);
 	json_add(report, "addresses", own_addresses(ps));
 	json_add_bool(report, "forgot", has_forgetful_node(ps));
+	json_add(report, "placement", placement_report_create(ps->env, clock_mono_ms()));
+	placement_record_add(report, cluster_placement_record(ps->env->cluster));
 	json_add(report, "nodes", ps->options.own_nodes(ps->env, clock_mono_ms()));
 	return report;
 }
@@ -152,6 +162,7 @@ static struct json *answer(void *arg, const struct json *request)
 
 	if (host_message_is(request, "report")) {
 		tell_members(ps, request);
+		tell_placement(ps, request);
 		tell_floors(ps, request, CLUSTER_NOBODY);
 		return own_report(ps, request);
 	}
@@ -276,6 +287,7 @@ static void take_report(struct peer *p, const struct json *report)
 			      sizeof(p->differences));
 	take_addresses(p->owner, report);
 	tell_members(p->owner, report);
+	tell_placement(p->owner, report);
 	if (p->differences[0] == '\0' && there != 0)
 		tell_floors(p->owner, report, (unsigned)__builtin_ctz(there));
 	else if (p->differences[0] != '\0' && agreed)
@@ -443,6 +455,7 @@ static void on_round(void *arg)
 		json_add(request, "floors", own_floors(ps));
 		add_members(request, ps, p->report);
 		json_add_int(request, "setup_id", json_get_int(p->setup, "id"));
+		placement_record_add(request, cluster_placement_record(ps->env->cluster));
 		p->asking = true;
 		p->asked_wall_ms = wall_ms();
 		host_link_ask(p->link, ps->key, request, REPORT_TIMEOUT_MS, on_report, p);
@@ -451,7 +464,7 @@ static void on_round(void *arg)
 		log_error("cannot arm the timer for the other hosts");
 }
 
-void peers_members_changed(struct peers *ps)
+void peers_ask_now(struct peers *ps)
 {
 	if (members_name_hosts(cluster_members(ps->env->cluster)))
 		event_active(&ps->round_event.event, EV_TIMEOUT, 0);
@@ -468,6 +481,7 @@ struct peer_view peers_view(const struct peers *ps, const char *host)
 				  .refuses = p->refuses,
 				  .search = p->search.err == DB_OK ? NULL : p->search.text,
 				  .forgot = json_get_bool(p->report, "forgot"),
+				  .placement = json_get(p->report, "placement"),
 				  .has_clock = json_get(p->report, "time_ms") != NULL,
 				  .clock_offset_ms = p->clock_offset_ms,
 				  .minor = json_get_int(p->report, "minor"),
@@ -504,7 +518,7 @@ enum db_err peers_create(struct peers **out, struct supervisor_env *env, const s
 	ps->options = *options;
 	loop_event_init(&ps->round_event, env->base, -1, 0, on_round, ps);
 	host_links_init(&ps->links, env->base, &env->config, answer_outsider, ps);
-	peers_members_changed(ps);
+	peers_ask_now(ps);
 	if (members_name_hosts(cluster_members(env->cluster)))
 		return peers_open_port(ps, em);
 	/* A cluster on one host listens only for claims, and runs without this port, too. */

@@ -29,8 +29,8 @@ struct peers_options {
 /* DB_BUSY: the port is in use. DB_INVALID: the members name hosts, and D/hosts.key cannot be used. */
 enum db_err peers_create(struct peers **out, struct supervisor_env *env, const struct peers_options *options,
 			 struct errmsg *em);
-void peers_free(struct peers *ps); /* NULL is fine */
-void peers_members_changed(struct peers *ps);
+void peers_free(struct peers *ps);    /* NULL is fine */
+void peers_ask_now(struct peers *ps); /* after a change of the members or of the placement record */
 enum db_err peers_reload(struct peers *ps, struct errmsg *em); /* the files of "tls" */
 struct tls_members *peers_tls(const struct peers *ps);         /* NULL until a link has needed TLS */
 
@@ -62,6 +62,8 @@ struct peer_view {
 	const struct json *setup;  /* supervisor/setup/report.h; NULL: it is down, or too old to send one */
 	bool has_clock;            /* it is up, and new enough to report its time */
 	int64_t clock_offset_ms;   /* its wall clock is at least so far ahead of ours; negative: behind */
+	/* placement_report_create(); NULL: it is down, or too old to have one */
+	const struct json *placement;
 };
 
 struct peer_view peers_view(const struct peers *ps, const char *host);

@@ -54,6 +54,9 @@ static const struct {
     [BUG_SEAT_FORMER_ELECTS] = {"former-elects", "a supervisor promotes a log in which its own node is removed"},
     [BUG_SEAT_SAME_TERM] = {"seat-same-term", "a supervisor promotes a log that ends in the election's term"},
     [BUG_SEAT_HEIR_VOTES] = {"heir-votes", "the promise of a seat's new node counts for its former node"},
+    [BUG_ANY_LIST] = {"any-list", "the master moves to a preferred host that has another list"},
+    [BUG_NO_BACKOFF] = {"no-backoff", "the wait for a preferred host never doubles"},
+    [BUG_SUSPENSION_LOST] = {"suspension-lost", "only the process that ran a switchover knows of the suspension"},
     [BUG_TXN_WAITS_OUT_OF_ORDER] = {"waits-out-of-order", "a step waits for locks in any partition"},
     [BUG_TXN_IGNORES_STAMPS] = {"ignores-stamps", "decide does not carry the clocks of the prepared partitions"},
     [BUG_TXN_TRUSTS_REFUSAL] = {"trusts-refusal", "a router aborts when the reply to decide is lost"},
@@ -107,6 +110,8 @@ uint64_t bug_seed_range(enum bug bug)
 		return SIM_DAMAGE_SEEDS;
 	if (bug >= BUG_TXN_WAITS_OUT_OF_ORDER)
 		return SIM_GROUP_SEEDS;
+	if (bug >= BUG_ANY_LIST)
+		return SIM_PREFERRED_SEEDS;
 	if (bug >= BUG_FOUNDS_EARLY)
 		return SIM_PEERS_SEEDS;
 	return bug == BUG_UNGUARDED_TURN || bug == BUG_STREAM_OUTLIVES_TERM ? SIM_TRANSFER_SEEDS : 0;

@@ -55,6 +55,10 @@ enum bug {
 	BUG_SEAT_FORMER_ELECTS,
 	BUG_SEAT_SAME_TERM,
 	BUG_SEAT_HEIR_VOTES,
+	/* from here on: with preferred_hosts */
+	BUG_ANY_LIST,
+	BUG_NO_BACKOFF,
+	BUG_SUSPENSION_LOST,
 	/* from here on: in a group of partitions */
 	BUG_TXN_WAITS_OUT_OF_ORDER,
 	BUG_TXN_IGNORES_STAMPS,

@@ -17,6 +17,7 @@ void host_reset(struct world *w, uint32_t index)
 	h->off = h->is_absent = false;
 	h->clock_us = h->clock_since_us = h->boots_us = h->cached_us = h->empty_us = 0;
 	h->clock_per_mille = 1000;
+	h->preferred = (struct preferred_host){0};
 	super_reset(h);
 }
 

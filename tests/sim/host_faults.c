@@ -40,7 +40,8 @@ void host_faults_plan(struct world *w)
 	w->faults.aimed = rng_once_in(&w->rng, 2);
 	while (kinds-- > 0)
 		w->faults.host_kinds |= 1u << rng_below(&w->rng, HOST_FAULT_COUNT);
-	if (w->peers.count > 0 && (w->faults.host_kinds & DISK_FAULTS) != 0) /* peers.c replaces their disks */
+	/* peers.c replaces disks itself, and the invariants of preferred.h need disks that remember. */
+	if ((w->peers.count > 0 || w->preferred.is_used) && (w->faults.host_kinds & DISK_FAULTS) != 0)
 		w->faults.host_kinds = (w->faults.host_kinds & ~DISK_FAULTS) | 1u << HOST_STRAGGLERS;
 }
 

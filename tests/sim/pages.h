@@ -1,7 +1,8 @@
 /*
  * pages.h - damaged pages of the base file, and their repair: a model of common/store's page checksums.
  *
- * In schedules from SIM_DAMAGE_SEEDS on, pages are damaged on stopped and running nodes. A page is a register. A node
+ * In schedules from SIM_DAMAGE_SEEDS to SIM_PREFERRED_SEEDS, pages are damaged on stopped and running nodes.
+ * A page is a register. A node
  * verifies it at each use, and asks the nodes that it reaches for a copy with the same checksum.
  */
 #ifndef GRIZZLY_TESTS_SIM_PAGES_H

@@ -209,6 +209,8 @@ static const char *any_trouble(const struct world *w, const struct node *master)
 		trouble = node_trouble(&w->nodes[i], master);
 	for (i = 0; i < w->host_count && trouble == NULL; i++)
 		trouble = supervisor_trouble(&w->hosts[i].supervisor, master);
+	if (trouble == NULL)
+		trouble = preferred_trouble(master);
 	if (trouble != NULL)
 		return trouble;
 	if (check_members_of(w, &master->disk.applied)->version != master->master.versions.force.version)

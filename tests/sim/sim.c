@@ -65,6 +65,8 @@ static void print_totals(const struct sim_totals *t, double cpu_s)
 		printf("%" PRIu64 " foundings (%" PRIu64 " given up), %" PRIu64 " moves, %" PRIu64
 		       " replaced disks, %" PRIu64 " inherited seats, %" PRIu64 " schedules with %u replacements\n",
 		       t->foundings, t->given_up, t->moves, t->replaced, t->heirs, t->marathons, SIM_MARATHON_DISKS);
+	if (t->placements > 0)
+		printf("%" PRIu64 " moves to a preferred host\n", t->placements);
 	if (t->repairs + t->unrepaired > 0)
 		printf("%" PRIu64 " pages repaired, %" PRIu64 " requests found no copy\n", t->repairs, t->unrepaired);
 }
@@ -211,7 +213,8 @@ static int run_many(struct world *w, const struct options *o)
 #define CHECK_DAMAGE    (CHECK_HOSTS / 4)
 
 /* What the test suite runs: the seeds that once failed, fresh ones on one host, and from seeds that do not change
- * schedules over hosts, with --peers, with transfers, with damaged pages and with partitions, and the planted bugs. */
+ * schedules over hosts, with --peers, transfers, damaged pages, preferred hosts and partitions, and the planted
+ * bugs. */
 static int check(struct world *w, const struct options *o)
 {
 	const struct options fresh = {.seed_base = o->seed_base, .schedules = CHECK_FRESH};
@@ -220,9 +223,11 @@ static int check(struct world *w, const struct options *o)
 	const struct options damage = {.seed_base = SIM_DAMAGE_SEEDS, .schedules = CHECK_DAMAGE};
 	const struct options far_damage = {.seed_base = SIM_DAMAGE_SEEDS, .schedules = CHECK_DAMAGE, .hosts = true};
 	const struct options peers = {.seed_base = SIM_PEERS_SEEDS, .schedules = CHECK_HOSTS / 2, .hosts = true};
+	const struct options preferred = {
+	    .seed_base = SIM_PREFERRED_SEEDS, .schedules = CHECK_HOSTS / 20, .hosts = true};
 	const struct options group = {.seed_base = SIM_GROUP_SEEDS, .schedules = CHECK_HOSTS};
 	const struct options plants = {.check = o->check, .seconds = 60};
-	int total = CHECK_PLANTS ? 9 : 8, failed = run_regressions(w, o->check);
+	int total = CHECK_PLANTS ? 10 : 9, failed = run_regressions(w, o->check);
 
 	fflush(stdout);
 	failed += run_many(w, &fresh);
@@ -231,6 +236,7 @@ static int check(struct world *w, const struct options *o)
 	failed += run_many(w, &transfers);
 	failed += run_many(w, &damage);
 	failed += run_many(w, &far_damage);
+	failed += run_many(w, &preferred);
 	failed += run_many(w, &group);
 	fflush(stdout);
 	if (CHECK_PLANTS)

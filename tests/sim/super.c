@@ -254,6 +254,7 @@ static void carry_out(struct sim_supervisor *s)
 	for (i = 0; i < w->actions->count && s->alive; i++) {
 		const struct cluster_action *a = &w->actions->items[i];
 
+		preferred_on_action(s, a);
 		switch (a->type) {
 		case CLUSTER_SPAWN:
 			if (stored || !a->u.spawn.as_master)
@@ -316,6 +317,7 @@ static void arm_tick(struct sim_supervisor *s)
 static void step(struct sim_supervisor *s, const struct cluster_event *ev)
 {
 	cluster_step(s->cluster, ev, host_now_ms(s->host), s->world->actions);
+	s->files.placement = *cluster_placement_record(s->cluster);
 	carry_out(s);
 }
 
@@ -334,6 +336,11 @@ static void feed(struct sim_supervisor *s, const struct cluster_event *ev)
 	s->stepping = false;
 	if (s->alive)
 		arm_tick(s);
+}
+
+void super_feed(struct sim_supervisor *s, const struct cluster_event *ev)
+{
+	feed(s, ev);
 }
 
 /* ---- events */
@@ -464,6 +471,8 @@ static void ask_witness(struct sim_supervisor *s, struct host *h)
 	if (h->supervisor.alive)
 		feed(&h->supervisor, &call);
 	tell_agreed(&h->supervisor, s);
+	preferred_on_report(s, &h->supervisor);
+	preferred_on_report(&h->supervisor, s);
 	if (!h->supervisor.alive || !s->alive)
 		return;
 	event.node = (unsigned)__builtin_ctz(nodes);
@@ -502,6 +511,7 @@ static void on_round(struct sim_supervisor *s)
 			call_by_name(s, h);
 		else if (s->world->peers.count == 0 && h != s->host->index)
 			ask_witness(s, &s->world->hosts[h]);
+	preferred_on_round(s);
 }
 
 void super_handle(struct sim_supervisor *s, struct event *ev)
@@ -549,6 +559,7 @@ void super_handle(struct sim_supervisor *s, struct event *ev)
 	case EV_SWITCHOVER:
 		event.type = CLUSTER_SWITCHOVER;
 		event.node = ev->a == NOBODY ? CLUSTER_NOBODY : (unsigned)ev->a;
+		event.u.for_restart = preferred_on_command(s);
 		feed(s, &event);
 		return;
 	case EV_CHANGE:
@@ -608,6 +619,7 @@ static enum db_err create_core(struct sim_supervisor *s, struct errmsg *em)
 				    .misses = 3,
 				    .term = s->files.term,
 				    .failovers = s->files.failovers,
+				    .placement = s->files.placement,
 				    .endpoint_port = SIM_ENDPOINT_PORT,
 				    .lease_ms = CONFIG_LEASE_MS,
 				    .has_peers = w->peers.count > 0,

@@ -197,7 +197,10 @@ static void draw_hosts(struct world *w, uint64_t seed)
 	if (seed >= SIM_PEERS_SEEDS && seed < SIM_TRANSFER_SEEDS && seed % 2 == 1)
 		peers_plan(w, seed);
 	operator_plan(w);
+	w->preferred.is_used = seed >= SIM_PREFERRED_SEEDS;
 	host_faults_plan(w);
+	if (w->preferred.is_used)
+		preferred_plan(w);
 	w->think_max_us *= 3 * w->client_count;
 	w->lease_ms =
 	    rng_once_in(&w->rng, w->peers.succession.stage == SUCCESSION_PLANNED ? 2 : 5) ? 0 : CONFIG_LEASE_MS;
@@ -225,8 +228,8 @@ static void reset(struct world *w, uint64_t seed, bool tracing)
 	event_clear(w);
 	w->now_us = MS(1000);
 	w->rng.state = seed;
-	w->has_damage = seed >= SIM_DAMAGE_SEEDS;
-	w->has_transfers = seed >= SIM_TRANSFER_SEEDS && !w->has_damage;
+	w->has_damage = seed >= SIM_DAMAGE_SEEDS && seed < SIM_PREFERRED_SEEDS;
+	w->has_transfers = seed >= SIM_TRANSFER_SEEDS && seed < SIM_DAMAGE_SEEDS;
 	w->tells_agreed = seed >= SIM_PEERS_SEEDS;
 	w->trace = tracing;
 	w->failed = w->over = w->clients_stop = false;
@@ -238,6 +241,7 @@ static void reset(struct world *w, uint64_t seed, bool tracing)
 	w->lease_ms = CONFIG_LEASE_MS;
 	w->image.host = w->astray = w->updated = NULL;
 	memset(&w->peers, 0, sizeof(w->peers));
+	memset(&w->preferred, 0, sizeof(w->preferred));
 	memset(&w->coordinator, 0, sizeof(w->coordinator));
 	memset(w->clients, 0, sizeof(w->clients));
 	memset(w->wall_us, 0, sizeof(w->wall_us));

@@ -33,6 +33,7 @@
 #include "supervisor/cluster/gather.h"
 #include "tests/sim/disk.h"
 #include "tests/sim/pages.h"
+#include "tests/sim/preferred.h"
 #include "tests/sim/rng.h"
 #include "tests/sim/transfers.h"
 
@@ -282,6 +283,7 @@ struct supervisor_files {
 	bool outdated;          /* it has yielded to a claim */
 	struct members members; /* none: the host stands by */
 	struct floor floors[CLUSTER_NODES_MAX];
+	struct placement_record placement;
 	uint64_t roster_process[SIM_NODES_MAX]; /* written down as running; 0: none */
 	bool roster_answered[SIM_NODES_MAX];
 	uint64_t roster_restarts[SIM_NODES_MAX];
@@ -333,6 +335,7 @@ struct host {
 	/* Its monotonic clock shows clock_us until clock_since_us, and then runs at its own rate. */
 	uint64_t clock_us, clock_since_us;
 	uint64_t clock_per_mille;
+	struct preferred_host preferred;
 	struct sim_supervisor supervisor;
 };
 
@@ -445,7 +448,7 @@ struct fault_plan {
 struct sim_totals {
 	uint64_t schedules, faults, elections, promotions, acked, reads, switchovers, snapshots, cuts, crashes, events,
 	    changes, losses, lasting, forgotten, hopeless, repairs, unrepaired, foundings, given_up, moves, replaced,
-	    heirs, marathons;
+	    heirs, marathons, placements;
 	uint64_t simulated_us;
 };
 
@@ -467,6 +470,7 @@ struct world {
 	struct host *astray;  /* its old or empty disk lets it run as a cluster of its own; NULL: none */
 	struct host *updated; /* was astray until the real master updated its nodes; a claim may still stop it */
 	struct peers peers;
+	struct preferred preferred;
 	struct coordinator coordinator;
 	struct cluster_actions *actions; /* of the supervisor's step under way: large */
 	struct client clients[SIM_CLIENTS_MAX];
@@ -632,6 +636,7 @@ void replica_on_connected(struct node *n, bool connected);
 void super_reset(struct host *h);
 void super_start(struct sim_supervisor *s);
 void super_die(struct sim_supervisor *s);
+void super_feed(struct sim_supervisor *s, const struct cluster_event *ev);
 void super_handle(struct sim_supervisor *s, struct event *ev);
 /* What each schedule begins with: voters, version 0. */
 void super_first_members(struct world *w, struct members *out);

@@ -223,5 +223,12 @@ class Hosts:
         except network.Unavailable as e:
             raise Skip(str(e))
 
+    def set_distance(self, host, round_trip_ms):
+        """From the other hosts and the clients; once."""
+        try:
+            self.net.delay(host.number, round_trip_ms // 2, self.ctx.directory)
+        except network.Unavailable as e:
+            raise Skip(str(e))
+
     def isolate(self, host):
         self.net.cut([host.number], [other.number for other in self.all if other is not host])

@@ -434,7 +434,8 @@ static void a_reload_takes_up_what_processes_can_change(void)
 	buf_put_u8(&names, '\0');
 	CU_ASSERT_FATAL(!names.failed);
 	CU_ASSERT_STRING_EQUAL((char *)names.data,
-			       "http.cors_origins remote.nodes logging.level drain_ms salvage_notice roles "
+			       "http.cors_origins remote.nodes logging.level drain_ms preferred_hosts "
+			       "salvage_notice roles "
 			       "tls.member_name tls.member_name_exact query.group_claims "
 			       "archive.backup_interval_ms "
 			       "archive.keep_ms archive.verify feed.keep_bytes feed.keep_s feed.sinks remote.allow "

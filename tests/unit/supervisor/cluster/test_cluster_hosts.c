@@ -847,6 +847,77 @@ static void a_new_node_under_our_name_is_ours_only_after_an_invitation(void)
 #name, name                                                                                            \
 	}
 
+/* ---- where the master runs */
+
+static const struct placement_survey prefers_c = {.list_hash = 1, .listed = 4, .agreeing = 7, .is_used = true};
+
+static void run_with(const struct placement_survey *survey, unsigned seconds)
+{
+	for (unsigned i = 0; i < 4 * seconds; i++) {
+		step((struct cluster_event){.type = CLUSTER_SURVEY, .u.survey = survey});
+		run(250);
+	}
+}
+
+static void expect_move_after(unsigned seconds)
+{
+	run_with(&prefers_c, seconds - 1);
+	UNIT_EQ(master(), 0);
+	run_with(&prefers_c, 2);
+	UNIT_EQ(master(), 2);
+}
+
+static void a_preferred_voter_must_be_fit_for_30_s_without_a_break(void)
+{
+	serve("abc", 'a');
+	run_with(&prefers_c, 25);
+	s.nodes[2].status.low_space = true;
+	run_with(&prefers_c, 1);
+	s.nodes[2].status.low_space = false;
+	run_with(&prefers_c, 25);
+	s.nodes[2].status.pid++;
+	run_with(&prefers_c, 25);
+	s.nodes[2].silent = true;
+	run_with(&prefers_c, 2);
+	s.nodes[2].silent = false;
+	expect_move_after(30);
+}
+
+static void a_failed_move_doubles_the_wait(void)
+{
+	serve("abc", 'a');
+	s.nodes[2].status.last.lsn++; /* so it never reaches the master's position */
+	run_with(&prefers_c, 30 + CLUSTER_SWITCHOVER_MS / 1000 + 1);
+	s.nodes[2].status.last.lsn--;
+	expect_move_after(59);
+}
+
+static void a_preferred_master_that_lasts_resets_the_wait(void)
+{
+	const struct placement_survey prefers_a = {.listed = 1, .agreeing = 7, .is_used = true};
+	const struct placement_record record = {.backoff = {.version = 2, .doublings = 2}};
+
+	serve("abc", 'a');
+	step((struct cluster_event){.type = CLUSTER_PLACEMENT, .u.placement = &record});
+	run_with(&prefers_a, 295);
+	UNIT_EQ(cluster_placement_view(s.c, s.now_ms).wait_ms, 120000);
+	run_with(&prefers_a, 5);
+	UNIT_EQ(cluster_placement_view(s.c, s.now_ms).wait_ms, 30000);
+}
+
+static void a_switchover_goes_to_the_voter_nearest_to_the_master(void)
+{
+	const struct placement_survey survey = {.trips_ms = {{0, 40, 1}}};
+
+	prepare("abcd", 'd');
+	s.members.entries[3].state = MEMBERS_READONLY;
+	begin(8);
+	run_with(&survey, 1);
+	step((struct cluster_event){.type = CLUSTER_SWITCHOVER, .node = CLUSTER_NOBODY});
+	run(500);
+	UNIT_EQ(master(), 2);
+}
+
 static const struct unit_test tests[] = {
     TEST(a_silent_master_is_replaced_only_after_its_lease),
     TEST(each_host_takes_its_own_terms),
@@ -881,6 +952,10 @@ static const struct unit_test tests[] = {
     TEST(a_name_is_free_when_its_node_has_been_silent_for_a_while),
     TEST(only_a_host_that_was_removed_before_its_start_joins_anew),
     TEST(a_new_node_under_our_name_is_ours_only_after_an_invitation),
+    TEST(a_preferred_voter_must_be_fit_for_30_s_without_a_break),
+    TEST(a_failed_move_doubles_the_wait),
+    TEST(a_preferred_master_that_lasts_resets_the_wait),
+    TEST(a_switchover_goes_to_the_voter_nearest_to_the_master),
     {NULL, NULL},
 };
 
