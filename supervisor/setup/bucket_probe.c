@@ -6,7 +6,7 @@
 #include "common/archive/target.h"
 #include "common/base/clock.h"
 
-#define INTERVAL_MS  3600000u
+#define INTERVAL_MS  86400000u
 #define RETRY_MS     1000u /* is added to the pause with each failure */
 #define RETRY_MAX_MS 30000u
 #define TIMEOUT_MS   5000u

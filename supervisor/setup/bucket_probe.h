@@ -2,7 +2,7 @@
  * bucket_probe.h - tests whether the store accepts this host, before the host needs it as master or after a restart.
  *
  * Requests cost money. A probe lists one name, after the credentials have changed, and with several hosts also at the
- * start and every hour. It is repeated while it fails.
+ * start and every day. It is repeated while it fails.
  */
 #ifndef GRIZZLY_SUPERVISOR_SETUP_BUCKET_PROBE_H
 #define GRIZZLY_SUPERVISOR_SETUP_BUCKET_PROBE_H

@@ -219,6 +219,25 @@ static void check_sinks(struct setup_files *f, const struct cluster_config *c)
 	json_free(sinks);
 }
 
+/* Only generated tokens have an id. One that a person has chosen could be guessed from a hash. */
+static void check_remotes(struct setup_files *f, const struct cluster_config *c, bool is_in_force)
+{
+	struct json *values = json_get(f->report, SETUP_VALUES);
+
+	for (size_t i = 0; i < c->remote.node_count; i++) {
+		const struct config_remote_node *node = &c->remote.nodes[i];
+		char *token = load_token(f, "remote.nodes", node->token_file);
+		char id[TOKEN_ID_LEN + 1], name[CONFIG_REMOTE_ADDRESS_MAX + 32];
+
+		snprintf(name, sizeof(name), "remote.nodes.%s.token_file", node->address);
+		if (is_in_force && token != NULL && json_get(values, name) == NULL &&
+		    token_id(id, c->cluster_id, token, strlen(token)))
+			config_digest_add_hash(values, name, XXH3_64bits(id, TOKEN_ID_LEN));
+		free_token(token);
+		check_readable(f, "remote.nodes", node->ca_file);
+	}
+}
+
 /* Loading an extension would run its code, so this only looks for the files that are given with a directory. */
 static void check_extensions(struct setup_files *f, const struct config_extensions *extensions)
 {
@@ -262,10 +281,7 @@ static void check_named_files(struct setup_files *f, const struct cluster_config
 		check_archive_dir(f, c->archive.dir);
 	check_sinks(f, c);
 	check_extensions(f, &c->sql.extensions);
-	for (size_t i = 0; i < c->remote.node_count; i++) {
-		free_token(load_token(f, "remote.nodes", c->remote.nodes[i].token_file));
-		check_readable(f, "remote.nodes", c->remote.nodes[i].ca_file);
-	}
+	check_remotes(f, c, is_in_force);
 	if (c->coordinator.etcd.count > 0) {
 		check_readable(f, "coordinator.ca_file", c->coordinator.ca_file);
 		check_readable(f, "coordinator.cert_file", c->coordinator.cert_file);

@@ -58,8 +58,7 @@ def an_edit_is_listed_until_every_process_has_it(ctx):
     await_findings([c], restart_pending="query.turn_ms")
     c.wait(lambda: 'code="restart_pending",subject="query.turn_ms"' in str(metrics(c).get("grizzly_setup_finding")),
            20, "the metric")
-    c.supervisor.kill()
-    c.supervisor.wait()
+    c.kill("supervisor")
     c.start_supervisor()
     await_findings([c], restart_pending="query.turn_ms")  # The new supervisor has adopted the old node.
     with replaced(c, {"cluster.json": "{oops"}):
@@ -97,7 +96,8 @@ def a_host_that_would_not_archive_is_named(ctx):
     with replaced(third, {"key": new, "s3": credentials.replace(SECRET, "mistyped")}):
         await_findings(hosts, archive_differs="archive.key_file of host " + third.address,
                        settings_differ="archive.key_file", bucket_unusable=third.address)
-        shown = tokens.get(first, tokens.add(first, "viewer", "read"), "/cluster").text
+        shown = first.client().request("GET", "/cluster").text
+        assert "bucket_unusable" in shown
         assert not any(secret in shown for secret in (old[:16], new[:16], SECRET, "mistyped"))
     write(third, "key", old + new)
     await_findings(hosts, settings_differ="archive.key_file")
@@ -114,8 +114,13 @@ def a_host_that_would_not_archive_is_named(ctx):
 
 @scenario(start=False, timeout_s=120, long=True)
 def token_files_are_checked_before_a_start_needs_them(ctx):
-    hosts = Hosts(ctx, count=2).start()
+    hosts = Hosts(ctx, count=2, settings={"remote.nodes": {"127.0.0.1:1": {"token_file": "remote.token"}}}).start()
     first, second = hosts
+    write(first, "remote.token", tokens.add(first, "one", "read"))
+    await_findings(hosts, file_invalid=second.address + ": invalid remote.nodes")
+    write(second, "remote.token", tokens.add(first, "two", "read"))
+    await_findings(hosts, settings_differ="remote.nodes.127.0.0.1:1.token_file")
+    write(second, "remote.token", "a-weak-token-is-not-compared")
     write(second, "start.token", Path(first.data_dir, "token").read_text())
     second.kill_all()
     second.start_supervisor("--token-file", second.data_dir + "/start.token")
