@@ -68,14 +68,14 @@ static enum remote_step create_reads(struct segment *g, const struct query_state
 
 /* ---- the decision */
 
-/* In a transaction that is on the connection but has not read yet, the lookup would begin its snapshot. Only the
- * writer has the log of the lock's holder. */
+/* In a transaction that is on the connection but has not read yet, the lookup would begin its snapshot. The
+ * lock's holder must be replayed in any case. */
 bool remote_step_is_known_early(const struct segment *g, const struct statement_text *text)
 {
 	const enum txn_state txn = g->run->at.state.txn;
 
 	if (!text->has_quoted_ref)
-		return txn != TXN_LOCK || g->place == PLACE_LOCK;
+		return txn != TXN_LOCK;
 	return !segment_has_temporaries(g) &&
 	       (txn == TXN_NONE || (txn == TXN_OPEN && !g->has_entered && !g->on.may_write));
 }

@@ -334,7 +334,7 @@ void stream_run_private(struct stream_run *run, struct query_conn *reader, const
 	if (run->next != PLACE_SLOW_PRIVATE) {
 		const bool pauses = run->next == PLACE_DONE || run->next == PLACE_FETCH || run->next == PLACE_QUERY;
 
-		private_return_conn(run, p, pauses && run->at.state.txn == TXN_PRIVATE);
+		private_return_conn(run, p, pauses && g.has_entered && run->at.state.txn == TXN_PRIVATE);
 		return;
 	}
 	/* If each request lost the connection in this way, the time would be quadratic. */

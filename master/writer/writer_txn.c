@@ -184,6 +184,8 @@ static void update_turn(struct writer *w)
 static void respond_at_once(struct writer *w, struct write_job *job, bool is_exclusive)
 {
 	w->txn.is_resumable = true;
+	if (w->conn->scope.depth == 0) /* Its steps were refused before the transaction was replayed. */
+		roll_back(w);
 	pthread_mutex_lock(&w->mutex);
 	w->open = false; /* there is nothing to seal */
 	update_turn(w);

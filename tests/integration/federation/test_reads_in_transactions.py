@@ -50,6 +50,20 @@ def a_commit_stores_the_remote_rows_that_were_read(ctx):
 
 
 @scenario(start=False)
+def the_write_locks_holder_survives_other_writes_before_a_remote_read(ctx):
+    e = Events(ctx)
+    e.ok("CREATE TABLE other(n)")
+    s = open_stream(e.near).run("BEGIN IMMEDIATE")
+    for sql in ("SELECT min(k) FROM R@event", SUM, 'SELECT min(k) FROM "R@event"'):
+        s.run("UPDATE few SET x = x + 1")
+        e.ok("INSERT INTO other VALUES (1)")
+        s.run(e.sql(sql))
+    assert e.query("SELECT sum(x) FROM few").value == 0
+    s.run("COMMIT")
+    assert e.query("SELECT sum(x) FROM few").value == 9
+
+
+@scenario(start=False)
 def a_replay_keeps_its_plan_when_the_remote_table_grows(ctx):
     e = Events(ctx)
     e.far.ok("CREATE TABLE growing(id INTEGER PRIMARY KEY, k); INSERT INTO growing VALUES (1, 7)")
