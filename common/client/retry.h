@@ -26,13 +26,13 @@
 
 struct failed_try {
 	enum { RETRY_MASTER, RETRY_CLUSTER, RETRY_PARTITION } target;
-	enum db_err err;       /* as in http_call_handler.on_end */
-	bool is_final;         /* the time is up, the client has gone, or a part of the response has been used */
-	bool is_repeatable;    /* a read, a write with a request_id, or a step at its sender */
-	unsigned tries;        /* that count towards the limit, including this one */
-	bool may_recover;      /* the result of partition_contacts_failed() */
-	bool is_gone;          /* the host is silent, or waiting for its failover is useless */
-	const char *addresses; /* of the partition, with is_gone */
+	enum db_err err;          /* as in http_call_handler.on_end */
+	bool is_final;            /* the time is up, the client has gone, or a part of the response has been used */
+	bool is_repeatable;       /* a read, a write with a request_id, or a step at its sender */
+	unsigned tries;           /* that count towards the limit, including this one */
+	bool may_recover;         /* the result of partition_contacts_failed() */
+	bool is_gone;             /* the host is silent, or waiting for its failover is useless */
+	const char *addresses;    /* of the partition, with is_gone */
 	unsigned spare_addresses; /* of the cluster; each allows one more try */
 };
 

@@ -77,8 +77,8 @@ static bool compose(struct buf *out, const struct select_context *context, struc
 {
 	struct buf subquery = {0}, text = {0};
 	struct select_scope s = {0};
-	bool ok = select_form_read(&s.f, select.p, (size_t)(select.end - select.p)) && s.f.table_count > 1 && page_has_form(&s.f) &&
-		  read_tables(&s, context) && !part_calls(context, select, CALLS_RANDOM) &&
+	bool ok = select_form_read(&s.f, select.p, (size_t)(select.end - select.p)) && s.f.table_count > 1 &&
+		  page_has_form(&s.f) && read_tables(&s, context) && !part_calls(context, select, CALLS_RANDOM) &&
 		  page_put_subquery(&subquery, context->db, &s, PAGE_TIES_VARY);
 
 	if (ok)

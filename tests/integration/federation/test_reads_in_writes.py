@@ -114,7 +114,8 @@ def a_stream_keeps_its_temporary_tables_and_pragmas(ctx):
     s = open_stream(e.near).run(e.sql("CREATE TEMP TABLE log AS SELECT id FROM R@event WHERE id < 4"))
     assert s.value("SELECT count(*) FROM log") == 3 and e.query("SELECT count(*) FROM log").value == 0
 
-    s = open_stream(e.near).run("PRAGMA foreign_keys=OFF", e.sql("INSERT INTO child SELECT k FROM R@event WHERE id = 2"))
+    s = open_stream(e.near).run("PRAGMA foreign_keys=OFF")
+    s.run(e.sql("INSERT INTO child SELECT k FROM R@event WHERE id = 2"))
     with fails("SQLITE_CONSTRAINT"):
         s.run(e.sql("INSERT OR FAIL INTO child SELECT k FROM R@event WHERE id < 4 ORDER BY id"))
     assert s.rows("SELECT id FROM child ORDER BY id") == [(10,), (20,)]
