@@ -1,0 +1,55 @@
+"""An operator's year on the hosts of docs/start/production.md. tests/README.md describes it."""
+import os
+import random
+
+from support import releases
+from support.harness import scenario
+from support.year_application import Application
+from support.year_checks import await_no_problem, check_every_host
+from support.year_site import Site
+from support.year_steps import MISTAKES, upgrade
+
+SEEDS = os.environ.get("GRIZZLY_YEAR_SEEDS", os.environ.get("GRIZZLY_TESTS_SEED", "1")).split()
+MISTAKE_SHARE = 0.6
+FULL_ONLY = "it combines steps that other scenarios test one by one"
+
+
+def draw_year(rng):
+    """Returns [(step, mistake)]. Every step follows the upgrade once. Those before it have no mistake, because they
+    would judge the last release's `status`."""
+    routine = [step for step in MISTAKES if step is not upgrade]
+    plan = [(step, None) for step in rng.sample(routine, rng.randrange(3))]
+    for step in [upgrade] + rng.sample(routine, len(routine)):
+        is_forgetful = MISTAKES[step] and rng.random() < MISTAKE_SHARE
+        plan.append((step, rng.choice(MISTAKES[step]) if is_forgetful else None))
+    return plan
+
+
+def follow(ctx, plan, rng):
+    site, history = Site(ctx), []
+    site.go_to_production(releases.last_release(ctx) if upgrade in dict(plan) else ctx.build_dir)
+    await_no_problem(site)
+    try:
+        with Application(site) as site.application:
+            for step, mistake in plan:
+                host = rng.choice(site.hosts.all)
+                history.append("%s on %s: %s" % (step.__name__, host.name, mistake or "no mistake"))
+                step(site, host, mistake)
+                check_every_host(site, rng)
+    except Exception as error:
+        error.add_note("The steps so far:\n    " + "\n    ".join(history))
+        raise
+    ctx.note("%d steps, %d mistakes, %d writes" % (
+        len(plan), sum(bool(mistake) for _, mistake in plan), site.application.write_count))
+
+
+@scenario(start=False, timeout_s=300, long=True, full_only=FULL_ONLY, cases={seed: (int(seed),) for seed in SEEDS})
+def passes_with_seed(ctx, seed):
+    rng = random.Random(seed)
+    follow(ctx, draw_year(rng), rng)
+
+
+@scenario(start=False, timeout_s=120, long=True, full_only=FULL_ONLY, cases={
+    "%s_%s" % (step.__name__, mistake): (step, mistake) for step in MISTAKES for mistake in MISTAKES[step]})
+def mistake_in(ctx, step, mistake):
+    follow(ctx, [(step, mistake)], random.Random(int(SEEDS[0])))
