@@ -3,6 +3,8 @@
 
 #include <errno.h>
 #include <libgen.h>
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -97,10 +99,29 @@ static bool is_stream(const char *path)
 	       (stat(path, &st) == 0 && !S_ISREG(st.st_mode) && !S_ISDIR(st.st_mode));
 }
 
+/*
+ * A supervisor of release 0.6.0 or older drops --token-file when it runs its successor, but the packaged service's
+ * options are still in the environment. Returns "" unless they have an absolute path without quotes.
+ */
+static const char *service_token_file(char path[PATH_MAX])
+{
+	const char *options = getenv("GRIZZLY_OPTIONS");
+	const char *value = options != NULL ? strstr(options, "--token-file") : NULL;
+
+	if (value == NULL)
+		return "";
+	value += strlen("--token-file");
+	value += strspn(value, "= \t\n");
+	snprintf(path, PATH_MAX, "%.*s", (int)strcspn(value, " \t\n"), value);
+	return path[0] == '/' && strpbrk(path, "\"'\\") == NULL ? path : "";
+}
+
 /* The host uses this token only when its data directory is empty. */
 static void check_start_token(struct setup_files *f, const struct setup_running *running, const char *first)
 {
-	const char *path = running->token_file, *variable = getenv("GRIZZLY_TOKEN");
+	char service_path[PATH_MAX];
+	const char *path = running->token_file[0] != '\0' ? running->token_file : service_token_file(service_path);
+	const char *variable = getenv("GRIZZLY_TOKEN");
 	struct errmsg em = {0};
 	char *token = NULL;
 

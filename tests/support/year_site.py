@@ -102,6 +102,7 @@ class Site:
 
     def start_service(self, host):
         type_on(host, "chown -RHh --from=root %s: /var/lib/grizzly log" % SERVICE_USER)  # as ExecStartPre does
+        host.variables["GRIZZLY_OPTIONS"] = type_on(host, '. /etc/default/grizzly; printf %s "$GRIZZLY_OPTIONS"')
         start_service(host)
 
     def stop_service(self, host):

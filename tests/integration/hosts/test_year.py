@@ -7,7 +7,7 @@ from support.harness import scenario
 from support.year_application import Application
 from support.year_checks import await_no_problem, check_every_host
 from support.year_site import Site
-from support.year_steps import MISTAKES, upgrade
+from support.year_steps import MISTAKES, rotate_first_token, upgrade
 
 SEEDS = os.environ.get("GRIZZLY_YEAR_SEEDS", os.environ.get("GRIZZLY_TESTS_SEED", "1")).split()
 MISTAKE_SHARE = 0.6
@@ -53,3 +53,8 @@ def passes_with_seed(ctx, seed):
     "%s_%s" % (step.__name__, mistake): (step, mistake) for step in MISTAKES for mistake in MISTAKES[step]})
 def mistake_in(ctx, step, mistake):
     follow(ctx, [(step, mistake)], random.Random(int(SEEDS[0])))
+
+
+@scenario(start=False, timeout_s=120, long=True, full_only=FULL_ONLY)
+def an_upgraded_supervisor_still_knows_its_token_file(ctx):
+    follow(ctx, [(upgrade, None), (rotate_first_token, "token_file_skipped")], random.Random(1))
