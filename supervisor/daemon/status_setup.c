@@ -25,6 +25,12 @@ static struct json *report_of_older_host(const struct peer_view *peer)
 	return report;
 }
 
+/* Returns NULL if no inspector runs. */
+static struct json *own_report(const struct supervisor_env *env)
+{
+	return env->inspector != NULL ? inspector_report(env->inspector, 0) : NULL;
+}
+
 /* Returns NULL if the host is away. */
 static struct json *report_of_peer(const struct peers *peers, const char *host)
 {
@@ -53,8 +59,7 @@ void status_setup_add(struct json *status, struct json *warning_codes, const str
 
 	for (const struct json *v = json_first(json_get(status, "hosts")); v != NULL; v = json_next(v)) {
 		const char *host = json_get_string_or(v, "host", "");
-		struct json *report = strcmp(host, env->host) == 0 ? inspector_report(env->inspector, 0)
-								   : report_of_peer(env->peers, host);
+		struct json *report = strcmp(host, env->host) == 0 ? own_report(env) : report_of_peer(env->peers, host);
 
 		if (report != NULL)
 			json_add(reports, host, report);

@@ -23,7 +23,9 @@
 #include "supervisor/commands/status_text.h"
 #include "supervisor/net/admission.h"
 #include "supervisor/net/peer_list.h"
+#include "supervisor/net/placement_report.h"
 #include "supervisor/net/state_message.h"
+#include "supervisor/setup/compare.h"
 #include "tests/fuzz/fuzz.h"
 
 #define OUR_HOST    "192.0.2.1"
@@ -475,6 +477,25 @@ static void fuzz_peers(const struct fuzz_in *in)
 	free(text);
 }
 
+/* Reads the input as the hosts' setup reports by name, and as a placement record. */
+static void fuzz_reports(struct world *w, const struct fuzz_in *in)
+{
+	struct json *reports = json_parse(in->p, in->left, NULL), *status = json_new_object();
+	const struct placement_record record = placement_record_get(reports);
+	struct buf text = {0};
+
+	step(w, &(struct cluster_event){.type = CLUSTER_PLACEMENT, .u.placement = &record});
+	FUZZ_CHECK(cluster_placement_view(w->c, w->now_ms).wait_ms >= PLACEMENT_WAIT_MS);
+	if (json_type_of(reports) == JSON_OBJECT)
+		json_add(status, "setup", setup_compare(reports, OUR_HOST));
+	problems_add(status, NULL, 0);
+	json_write(&text, status);
+	check_json(&text);
+	buf_fini(&text);
+	json_free(status);
+	json_free(reports);
+}
+
 static void fuzz_texts(struct fuzz_in *in)
 {
 	static const uint8_t three[] = {0x22, 0xe, 0};
@@ -485,6 +506,7 @@ static void fuzz_texts(struct fuzz_in *in)
 
 	fuzz_peers(in);
 	begin(&w, &how, false);
+	fuzz_reports(&w, in);
 	if (put_status(&lines, in->p, in->left, &em) != DB_OK)
 		FUZZ_CHECK(em.text[0] != '\0');
 	buf_fini(&lines);

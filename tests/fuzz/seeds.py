@@ -325,6 +325,11 @@ def cluster():
         yield "hosts_" + name, b"\x99\x52\0\1\0\0\0\0" + led * 2 + rest + led * 5
     for i, text in enumerate(("status", "switchover", "switchover-result", "stop", "nonsense")):
         yield "ask%d" % i, b"\0" + ('{"command": "%s", "to": "node2", "id": 1}' % text).encode()
+    yield "reports", b"\0" + (
+        b'{"192.0.2.1":{"values":{"lease_ms":"1","roles":"a","archive.url":"#1"},"archive_keys":["1"],'
+        b'"trusted":["1"]},"b":{"values":{"lease_ms":"2","roles":"b","archive.url":""},"issuers":[2],'
+        b'"archive_keys":[],"faults":[{"code":"file_invalid","subject":"tls","text":"t"},7]},'
+        b'"suspension_term":3,"suspension_master":2,"backoff_version":1,"backoff_doublings":64}')
     yield "peers", b"\0db-0.example.org,DB-1:9000,10.0.0.3,[2001:db8::1]:8080,2001:db8::2"
     yield "show", b"\0" + b'{"cluster":"00","term":3,"master":"node1","endpoint":"a:1","failovers":1,"reason":"","nodes":[{"id":"node1","role":"master","state":"up","pid":4,"lag_ms":0}]}'
     for i in range(30):
