@@ -69,7 +69,8 @@ static uint64_t hash_sink_url(const char *url)
 	return XXH3_64bits_withSeed(host, len, XXH3_64bits(url, scheme_len));
 }
 
-static uint64_t hash_public_parts(const struct json *value, bool is_ordered)
+/* The order of a list or an object does not matter. */
+static uint64_t hash_public_parts(const struct json *value)
 {
 	const char *key = json_key(value) != NULL ? json_key(value) : "", *text = json_as_string(value);
 	uint64_t hash = 0;
@@ -81,7 +82,7 @@ static uint64_t hash_public_parts(const struct json *value, bool is_ordered)
 	else if (text != NULL)
 		hash = XXH3_64bits(text, strlen(text));
 	for (const struct json *item = json_first(value); item != NULL; item = json_next(item))
-		hash = hash * (is_ordered ? 31 : 1) + hash_public_parts(item, is_ordered);
+		hash += hash_public_parts(item);
 	return XXH3_64bits_withSeed(key, strlen(key), hash);
 }
 
@@ -117,8 +118,7 @@ static void add_setting(struct json *digest, const struct cluster_config *c, con
 	k->type->add(holder, c, k);
 	value = json_first(holder);
 	if (k->type != &config_extension_files && json_first(value) != NULL) {
-		config_digest_add_hash(digest, name.text,
-				       hash_public_parts(value, strcmp(name.text, "preferred_hosts") == 0));
+		config_digest_add_hash(digest, name.text, hash_public_parts(value));
 	} else {
 		if (k->type == &config_extension_files)
 			config_put_extensions(&text, c);

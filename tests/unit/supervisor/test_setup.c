@@ -68,6 +68,7 @@ UNIT_TEST(a_difference_names_the_setting_and_the_hosts)
 	check_settings("{'archive': {'url': 's3://b/p', 'region': 'r'}}", "{}", "archive_differs", "not set on b");
 	check_settings("{'archive.url': 's3://b/p'}", "{'archive.url': 's3://b/q'}", "archive_differs", "b/q\" on b");
 	check_settings("{'archive.dir': 'd'}", "{}", "archive_differs", "archive.dir");
+	check_settings("{'preferred_hosts': ['g']}", "{'preferred_hosts': ['h']}", "settings_differ", "preferred");
 	check_settings("{}", "{'lease_ms': 900}", "host_misconfigured", "lease_ms is 900 there and 500 here");
 	check_settings("{}", "{'sql.extensions': ['lib/x.so']}", "host_misconfigured", "[x] there and [] here");
 	check_settings("{'remote.nodes': {'h:1': {'token_file': 't'}}}",
@@ -82,6 +83,7 @@ UNIT_TEST(paths_secrets_and_spellings_are_not_compared)
 	check_settings("{'archive': {'url': 's3://b/p', 'key_file': 'k'}}",
 		       "{'archive': {'url': 's3://b/p/', 'key_file': 'l'}, 'http.workers': 7}", "", "");
 	check_settings("{'archive.dir': 'd'}", "{'archive.dir': 'e'}", "", "");
+	check_settings("{'preferred_hosts': ['g', 'h']}", "{'preferred_hosts': ['h', 'g']}", "", "");
 	check_settings("{'remote.allow': ['g:1', 'h:1']}", "{'remote.allow': ['H:1', 'g:1']}", "", "");
 	check_settings("{'remote.nodes': {'h:1': {'token_file': 't'}}}",
 		       "{'remote.nodes': {'h:1': {'token_file': 'u'}}}", "", "");
