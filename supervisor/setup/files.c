@@ -252,6 +252,7 @@ static void check_remotes(struct setup_files *f, const struct cluster_config *c,
 
 		snprintf(name, sizeof(name), "remote.nodes.%s.token_file", node->address);
 		if (is_in_force && token != NULL && json_get(values, name) == NULL &&
+		    strncmp(token, TOKEN_PREFIX, strlen(TOKEN_PREFIX)) == 0 &&
 		    token_id(id, c->cluster_id, token, strlen(token)))
 			config_digest_add_hash(values, name, XXH3_64bits(id, TOKEN_ID_LEN));
 		free_token(token);

@@ -120,7 +120,7 @@ def token_files_are_checked_before_a_start_needs_them(ctx):
     await_findings(hosts, file_invalid=second.address + ": invalid remote.nodes")
     write(second, "remote.token", tokens.add(first, "two", "read"))
     await_findings(hosts, settings_differ="remote.nodes.127.0.0.1:1.token_file")
-    write(second, "remote.token", "a-weak-token-is-not-compared")
+    write(second, "remote.token", "password" * 10)  # It is as long as a generated token, but is not compared.
     write(second, "start.token", Path(first.data_dir, "token").read_text())
     second.kill_all()
     second.start_supervisor("--token-file", second.data_dir + "/start.token")
