@@ -16,5 +16,6 @@ enum {
 unsigned effects_of(const struct numbered_text *n, struct sql_lexer text);
 /* Counts the calls that treat an argument differently if it has the JSON subtype. A sent value loses that. */
 size_t effects_count_subtype_readers(struct sql_lexer text);
+bool effects_have_parameter(struct sql_lexer text);
 
 #endif

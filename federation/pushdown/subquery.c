@@ -37,14 +37,6 @@ static bool has_reducing_clause(struct sql_lexer text)
 	return false;
 }
 
-static bool has_parameter(struct sql_lexer text)
-{
-	for (struct sql_token t; sql_token_next(&text, &t);)
-		if (t.kind == SQL_TOKEN_VARIABLE)
-			return true;
-	return false;
-}
-
 static bool is_union_all(struct sql_lexer text)
 {
 	const struct sql_lexer first = sql_take_until(&text, STOP_AT(CLAUSE_COMPOUND));
@@ -57,7 +49,7 @@ static bool is_plain_selection(const struct candidate *c)
 {
 	const struct select_form *f = &c->scope.f;
 
-	if (c->p->q->is_batch && (has_parameter(c->s->text) || c->s->place == PLACE_STATEMENT))
+	if (c->p->q->is_batch && (effects_have_parameter(c->s->text) || c->s->place == PLACE_STATEMENT))
 		return true;
 	if (c->reduces || (c->s->place != PLACE_TABLE && !c->s->is_operand))
 		return false;

@@ -3,9 +3,11 @@
 
 #include "common/sql/literal.h"
 #include "common/sql/outline.h"
+#include "common/sql/splitter.h"
 #include "common/sql/statement_kind.h"
 #include "engine/probe/parameters.h"
 #include "engine/query/crash_list.h"
+#include "federation/pushdown/effects.h"
 #include "federation/scan/scan_study.h"
 
 /* ---- the text */
@@ -119,23 +121,47 @@ static bool goes_on(const struct remote_query *q, const struct query_conn *c)
 	return !q->abort && q->error.code == QUERY_OK && c->guard.stop == GUARD_GO;
 }
 
-static bool run_script(struct remote_query *q, struct query_conn *c, const struct query_statement *script)
+/* Returns the statements from the first one that cannot be prepared; NULL: there is none. */
+static const char *run_script(struct remote_query *q, struct query_conn *c, const struct query_statement *script)
 {
+	const char *rest = script->sql, *end = rest + script->sql_len;
 	struct script_walk walk;
 	struct binder binder;
 	struct statement *s;
 	int rc = script_walk_begin(&walk, c->cache, script->sql, script->sql_len);
 
 	if (rc != SQLITE_OK)
-		return false;
+		return rest;
 	binder_init(&binder, script);
 	while (goes_on(q, c) && (rc = script_walk_next(&walk, &s)) == SQLITE_OK && s != NULL) {
 		if (remote_study_statement(q, c, s, script))
 			run_statement(c, script, s, &binder);
 		binder.taken += (size_t)sqlite3_bind_parameter_count(s->stmt);
+		rest = sql_statement_end(sql_skip_blank(rest, end), end);
 	}
 	script_walk_end(&walk);
-	return rc == SQLITE_OK;
+	return rc == SQLITE_OK ? NULL : rest;
+}
+
+/* A write to a table that its request creates cannot be prepared yet, but its key query often can. Otherwise a script
+ * that copies many tables would run again for each. Only a prepared statement tells which values it takes. */
+static void run_unprepared(struct remote_query *q, struct query_conn *c, const char *sql, const char *end)
+{
+	while (goes_on(q, c) && (sql = sql_skip_blank(sql, end)) < end) {
+		const char *next = sql_statement_end(sql, end);
+		struct buf select = {0};
+
+		if (!effects_have_parameter((struct sql_lexer){sql, next}))
+			remote_key_query_put(&select, sql, (size_t)(next - sql));
+		buf_put_u8(&select, '\0');
+		if (!select.failed && select.len > 1) {
+			const struct query_statement s = {.sql = (const char *)select.data, .sql_len = select.len - 1};
+
+			run_script(q, c, &s);
+		}
+		buf_fini(&select);
+		sql = next;
+	}
 }
 
 bool remote_key_queries_run(struct remote_query *q, struct query_conn *c, const struct query_request *request)
@@ -143,8 +169,14 @@ bool remote_key_queries_run(struct remote_query *q, struct query_conn *c, const 
 	bool are_prepared = true;
 
 	pace_begin(&c->pace, QUERY_PATIENT, request);
-	for (size_t i = 0; i < request->statement_count && goes_on(q, c); i++)
-		are_prepared &= run_script(q, c, &request->statements[i]);
+	for (size_t i = 0; i < request->statement_count && goes_on(q, c); i++) {
+		const struct query_statement *script = &request->statements[i];
+		const char *rest = run_script(q, c, script);
+
+		are_prepared &= rest == NULL;
+		if (rest != NULL && q->local == NULL)
+			run_unprepared(q, c, rest, script->sql + script->sql_len);
+	}
 	pace_relax(&c->pace);
 	return are_prepared;
 }

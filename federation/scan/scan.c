@@ -179,6 +179,31 @@ static bool needs_order(const struct choice *c, int i, const struct remote_colum
 	return column->affinity != REMOTE_NUMERIC;
 }
 
+/* SQLite checks a single value of an IN without the affinity and collation of the list. */
+static bool may_split_list(const struct remote_query *q, const struct remote_schema *schema, int column)
+{
+	return !q->traits.collates && (column < 0 || schema->columns[column].affinity == REMOTE_NUMERIC);
+}
+
+bool remote_scan_splits_lists(const struct remote_scan *scan)
+{
+	const struct remote_shape *shape = &scan->shape;
+
+	for (size_t i = 0; i < shape->condition_count; i++)
+		if (shape->conditions[i].is_in &&
+		    may_split_list(scan->query, shape->schema, shape->conditions[i].column))
+			return remote_results_are_many(scan);
+	return false;
+}
+
+static bool splits_list(const struct choice *c, int column)
+{
+	for (size_t i = 0; c->q->keeps_rows && i < c->q->scan_count; i++)
+		if (c->q->scans[i]->shape.schema == c->schema && remote_scan_splits_lists(c->q->scans[i]))
+			return may_split_list(c->q, c->schema, column);
+	return false;
+}
+
 /* Returns whether the condition is pushed, and the other node decides it as SQLite would. */
 static bool add_condition(struct choice *c, int i)
 {
@@ -195,7 +220,8 @@ static bool add_condition(struct choice *c, int i)
 	condition->op = from->op;
 	if (needs_order(c, i, column, condition))
 		return false;
-	condition->is_in = from->op == SQLITE_INDEX_CONSTRAINT_EQ && sqlite3_vtab_in(c->info, i, -1) != 0;
+	condition->is_in = from->op == SQLITE_INDEX_CONSTRAINT_EQ && sqlite3_vtab_in(c->info, i, -1) != 0 &&
+			   !splits_list(c, from->iColumn);
 	if (condition->is_in)
 		sqlite3_vtab_in(c->info, i, 1);
 	c->info->aConstraintUsage[i].argvIndex = (int)++c->shape.condition_count;

@@ -53,6 +53,9 @@ static inline void remote_scan_stop_at_miss(struct remote_scan *scan)
 	scan->query->missed = scan->query->abort = true;
 }
 
+/* Whether it has needed a request for each of many lists, so that new plans look up each value of an IN as a key. */
+bool remote_scan_splits_lists(const struct remote_scan *scan);
+
 /* xBestIndex: makes SQLite's offer a remote_scan, whose id is idxNum. An SQLite result code. */
 int remote_choose(struct remote_table *table, sqlite3_index_info *info);
 

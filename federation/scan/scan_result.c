@@ -254,6 +254,15 @@ struct remote_result *remote_result_get(struct remote_scan *scan, const struct r
 	return r;
 }
 
+bool remote_results_are_many(const struct remote_scan *scan)
+{
+	const struct remote_result *r = TAILQ_FIRST(&scan->results);
+
+	for (int i = 0; r != NULL && i < REMOTE_BATCH_MIN; i++)
+		r = TAILQ_NEXT(r, link);
+	return scan->query->keeps_rows && scan->shape.limit < 0 && (r != NULL || scan->misses >= REMOTE_MISSES_MAX);
+}
+
 /* ---- between the passes of statements that run elsewhere */
 
 /* A statement with a LIMIT may have left most of a large table unread. */

@@ -22,6 +22,8 @@ void remote_results_free(struct remote_scan *scan);
  * failed, or a replay has missed it. */
 struct remote_result *remote_result_get(struct remote_scan *scan, const struct remote_argument *arguments,
 					uint64_t limit);
+/* Whether a scan of a write or transaction has needed so many requests that its values are better collected as keys. */
+bool remote_results_are_many(const struct remote_scan *scan);
 /* Asks for what will be needed for certain, a few scans at once: those without values. */
 enum query_code remote_results_prefetch(struct remote_query *q);
 /* Before the thread leaves the query: fetches the results that were missed, and cuts off those that were left unread. */

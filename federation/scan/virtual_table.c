@@ -136,6 +136,12 @@ static enum query_code begin_keyed(struct remote_cursor *c, struct remote_argume
 	return QUERY_OK;
 }
 
+/* Many statements may share a scan that is in no loop. A key cannot hold a list. */
+static bool takes_keys_now(const struct remote_scan *scan)
+{
+	return remote_shape_key_width(&scan->shape) == scan->shape.condition_count && remote_results_are_many(scan);
+}
+
 /* Begins a scan. arguments: one for each condition; borrowed. */
 static enum query_code remote_cursor_filter(struct remote_cursor *c, struct remote_scan *scan,
 					    struct remote_argument *arguments, uint64_t limit)
@@ -146,8 +152,12 @@ static enum query_code remote_cursor_filter(struct remote_cursor *c, struct remo
 	c->scan = scan;
 	if (!ARRAY_RESERVE(c->room, c->room_len, scan->shape.column_count + scan->shape.condition_count))
 		return remote_query_no_memory(scan->query);
-	if (scan->in_loop && scan->keyed)
+	if (scan->keyed && (scan->in_loop || takes_keys_now(scan)))
 		return begin_keyed(c, arguments);
+	if (scan->query->mode == REMOTE_FETCHING && remote_scan_splits_lists(scan)) {
+		remote_scan_stop_at_miss(scan); /* The next pass has another plan. */
+		return QUERY_OK;
+	}
 	result = remote_result_get(scan, arguments, limit);
 	return result != NULL ? begin_result(c, result) : scan->query->error.code;
 }

@@ -59,7 +59,7 @@ federation                     federation/pushdown
 federation                     common/sql common/api common/client engine/query engine/rows federation/plan
 federation                     federation/remote federation/schema federation/scan engine/query/functions engine/probe
 federation/reads               common/sql common/api common/store engine/query engine/probe federation/plan
-federation/reads               federation/scan federation
+federation/reads               federation/scan federation federation/pushdown
 partition/plan                 common/sql common/api common/partition engine/query engine/query/functions
 partition/plan                 engine/probe
 partition/read                 common/sql common/api common/partition engine/query federation/schema federation/scan

@@ -65,6 +65,27 @@ def many_statements_share_their_requests(ctx):
 
 
 @scenario(start=False)
+def many_lists_share_their_requests(ctx):
+    e = Events(ctx)
+    e.ok(numbers(200) + "REPLACE INTO few(id) SELECT i FROM n; CREATE TABLE copy(k)")
+    pairs = [n for i in range(1, 201) for n in (i, str(i), -i)]
+    for sql, params in [("INSERT INTO copy SELECT k FROM few f CROSS JOIN R@event e ON e.id IN (f.id, -f.id)", []),
+                        ("INSERT INTO copy SELECT k FROM R@event WHERE id IN (?, ?, ?);" * 200, pairs)]:
+        assert e.ok("DELETE FROM copy;" + sql, params)["remote"][0]["requests"] < 50
+        assert e.query("SELECT count(*), sum(k) FROM copy").rows == [[200, 201000]]
+    e.assert_no_full_scan()
+
+
+@scenario(start=False)
+def rows_for_a_new_table_are_fetched_in_advance(ctx):
+    e = Events(ctx)
+    copies = "".join("INSERT INTO new SELECT k FROM R@event WHERE id = %d;" % i for i in range(1, 201))
+    assert e.ok("CREATE TABLE new(k);" + copies)["remote"][0]["requests"] < 50
+    assert e.query("SELECT count(*), sum(k) FROM new").rows == [[200, 201000]]
+    e.assert_no_full_scan()
+
+
+@scenario(start=False)
 def a_miss_leaves_no_trace(ctx):
     e = Events(ctx)
     e.ok("CREATE TABLE log(n INTEGER PRIMARY KEY AUTOINCREMENT);"
