@@ -385,7 +385,8 @@ static bool wants_column(const struct choice *c, size_t column)
 		return true;
 	for (i = 0; i < c->shape.condition_count; i++)
 		if (c->shape.conditions[i].column == (int)column &&
-		    c->shape.conditions[i].op == SQLITE_INDEX_CONSTRAINT_EQ)
+		    (c->shape.conditions[i].op == SQLITE_INDEX_CONSTRAINT_EQ ||
+		     c->shape.conditions[i].op == SQLITE_INDEX_CONSTRAINT_IS))
 			return true; /* rows may have to be found by it */
 	for (i = 0; schema->without_rowid && i < schema->key_count; i++)
 		if (schema->key_columns[i] == column)

@@ -1,9 +1,9 @@
 /*
  * scan_whole.c - see scan_whole.h.
  *
- * Rows are found by the hash of what the conditions with = compare; SQLite then compares exactly. Equal values have an
- * equal hash whatever their type (1 = 1.0 = '01') and collation; a value for which that cannot be promised is looked
- * for in all rows.
+ * Rows are found by the hash of what the conditions with = or IS compare; SQLite then compares exactly. Equal values
+ * have an equal hash whatever their type (1 = 1.0 = '01') and collation; a value for which that cannot be promised is
+ * looked for in all rows.
  */
 #include "federation/scan/scan_whole.h"
 
@@ -102,7 +102,7 @@ static uint64_t hash_value(const struct query_value *v, const char *collation)
 
 static bool is_hashed(const struct remote_condition *c)
 {
-	return c->op == SQLITE_INDEX_CONSTRAINT_EQ && !c->is_in;
+	return (c->op == SQLITE_INDEX_CONSTRAINT_EQ || c->op == SQLITE_INDEX_CONSTRAINT_IS) && !c->is_in;
 }
 
 /* Adds the value that a condition compares to the hash. */

@@ -5,7 +5,7 @@ from support import feed
 from support.federation import at, two
 from support.harness import scenario
 from support.hrana import fails, open_stream, transaction
-from support.remote_events import Events, numbers
+from support.remote_events import EVENTS, Events, numbers
 
 LOOK_UP = "(SELECT k FROM R@event e WHERE e.id = few.id)"
 ARE_ALL_SET = "SELECT min(x = 10 * id) FROM few"
@@ -83,6 +83,16 @@ def rows_for_a_new_table_are_fetched_in_advance(ctx):
     assert e.ok("CREATE TABLE new(k);" + copies)["remote"][0]["requests"] < 50
     assert e.query("SELECT count(*), sum(k) FROM new").rows == [[200, 201000]]
     e.assert_no_full_scan()
+
+
+@scenario(start=False)
+def a_join_with_is_finds_its_rows_by_hash(ctx):
+    e = Events(ctx)
+    e.far.ok("UPDATE event SET k = NULL WHERE id = 7")
+    e.ok(numbers(3000) + "REPLACE INTO few(id) SELECT i FROM n; CREATE TABLE copy(id)")
+    copy = "INSERT INTO copy SELECT e.id FROM few f CROSS JOIN R@event e ON e.k IS nullif(10 * f.id, 70)"
+    assert e.ok(copy)["remote"][0]["rows"] == EVENTS
+    assert e.query("SELECT count(*), sum(id) FROM copy").rows == [[3000, 4501500]]
 
 
 @scenario(start=False)
