@@ -97,6 +97,7 @@ static bool send_whole(struct pushdown *p, struct subquery *s, struct outer_scop
 		return true;
 	if (s->sources.is_mixed)
 		return false;
+	p->q->is_batch |= p->q->keeps_rows && p->q->table_count > REMOTE_BATCH_MIN; /* Each needs its own request. */
 	if (outer != NULL && !s->is_operand && (s->place == PLACE_SCALAR || s->place == PLACE_EXISTS) &&
 	    correlated_push(p, s, outer))
 		return true;

@@ -51,6 +51,9 @@ static bool is_plain_selection(const struct candidate *c)
 
 	if (c->p->q->is_batch && (effects_have_parameter(c->s->text) || c->s->place == PLACE_STATEMENT))
 		return true;
+	if (c->p->q->is_batch && c->is_simple && f->table_count == 1 && !c->reduces && !(c->effects & EFFECT_CALL) &&
+	    c->s->place == PLACE_SCALAR)
+		return true;
 	if (c->reduces || (c->s->place != PLACE_TABLE && !c->s->is_operand))
 		return false;
 	if (!c->is_simple)

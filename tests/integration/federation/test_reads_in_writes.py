@@ -96,6 +96,17 @@ def a_join_with_is_finds_its_rows_by_hash(ctx):
 
 
 @scenario(start=False)
+def many_subqueries_share_their_requests(ctx):
+    e = Events(ctx)
+    rows = ["(%d, (SELECT k FROM R@event WHERE id = %d))" % (i, i) for i in range(1, 201)]
+    for separator in (",", "; INSERT INTO few VALUES "):
+        answer = e.ok("DELETE FROM few; INSERT INTO few VALUES " + separator.join(rows))
+        assert answer["remote"][0]["requests"] < 50
+        assert e.query("SELECT count(*) FROM few WHERE x = 10 * id").value == 200
+    e.assert_no_full_scan()
+
+
+@scenario(start=False)
 def a_miss_leaves_no_trace(ctx):
     e = Events(ctx)
     e.ok("CREATE TABLE log(n INTEGER PRIMARY KEY AUTOINCREMENT);"
