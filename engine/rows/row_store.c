@@ -10,7 +10,8 @@
 
 #define CHUNK_FIRST ((size_t)512) /* A transaction may keep thousands of stores with one row. */
 #define CHUNK_MAX   ((size_t)1 << 20)
-#define CHUNK_SPILL ((size_t)16 << 20)
+
+#define SPILL_FACTOR 16 /* by which a chunk on disk is larger, so that there are few files */
 
 struct chunk {
 	uint8_t *data;
@@ -147,7 +148,8 @@ static enum db_err add_chunk(struct row_store *s, size_t size, struct errmsg *em
 			return errmsg_set(em, DB_NOMEM, "out of memory");
 		b->memory_left -= c->size;
 	} else {
-		c->size = size > CHUNK_SPILL ? size : CHUNK_SPILL;
+		want *= SPILL_FACTOR;
+		c->size = size > want ? size : want;
 		if (b->dir == NULL || c->size > b->disk_left)
 			return too_large(em);
 		err = spill_open(&c->file, b->dir, c->size, em);

@@ -393,7 +393,8 @@ static int cursor_rowid(sqlite3_vtab_cursor *base, sqlite3_int64 *rowid)
 		*rowid = values[at].integer;
 		return SQLITE_OK;
 	}
-	if (!q->number_rows) /* OR over several conditions, say: begin again, and number them */
+	/* OR over several conditions, say: begin again, and number them. A replay must keep the plan. */
+	if (!q->number_rows && q->mode != REMOTE_REPLAYING)
 		q->stale = q->number_rows = true;
 	return step_result(base, remote_table_fail(c->scan->table, QUERY_SQL_ERROR, "its rows have no rowid"));
 }
