@@ -475,6 +475,7 @@ void remote_scans_drop_rows(struct remote_query *q)
 		struct remote_scan *scan = q->scans[i];
 
 		row_index_free(scan->whole.index);
+		free(scan->whole.sorted);
 		free(scan->whole.fixed);
 		scan->whole = (struct remote_whole){0};
 		remote_keys_free(scan);

@@ -39,6 +39,7 @@ struct remote_scan {
 	struct remote_whole {                              /* scan_whole.c */
 		struct remote_result *rows;                /* one of the results; NULL: not asked for */
 		struct row_index *index;                   /* NULL: no condition can be found by hash */
+		struct sorted_rows *sorted;                /* scan_range.c; NULL: nor by a binary search */
 		struct remote_argument *fixed;             /* what rows were fetched with */
 		bool has_inexact_numbers;                  /* a text may equal an integer that has another hash */
 	} whole;

@@ -12,6 +12,8 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "federation/scan/scan_range.h"
+
 /* ---- hashing */
 
 /* So that an integer and a real that are equal have the same. */
@@ -169,6 +171,7 @@ bool remote_scan_is_indexed(const struct remote_scan *scan)
 enum query_code remote_whole_start(struct remote_scan *scan, struct remote_argument *fixed)
 {
 	row_index_free(scan->whole.index);
+	free(scan->whole.sorted);
 	free(scan->whole.fixed);
 	scan->whole = (struct remote_whole){.rows = remote_result_start(scan, fixed, UINT64_MAX, true), .fixed = fixed};
 	return scan->whole.rows != NULL ? QUERY_OK : scan->query->error.code;
@@ -180,7 +183,7 @@ enum query_code remote_whole_finish(struct remote_scan *scan)
 	struct row_walk walk = {0};
 	struct query_value *values;
 	struct stored_row *row;
-	bool ok = remote_scan_has_hashed(scan);
+	bool ok = remote_scan_has_hashed(scan), has_memory;
 
 	for (const struct query_value *next; !remote_result_has_ended(scan->whole.rows);)
 		if (remote_result_next(scan->whole.rows, &next) != QUERY_OK)
@@ -192,8 +195,9 @@ enum query_code remote_whole_finish(struct remote_scan *scan)
 		row_store_values(store, row, values);
 		ok = hash_row(scan, values, &row->hash);
 	}
+	has_memory = remote_scan_has_hashed(scan) || remote_range_sort(scan, store, values);
 	free(values);
-	if (ok && row_index_create(&scan->whole.index, store) != DB_OK)
+	if (!has_memory || (ok && row_index_create(&scan->whole.index, store) != DB_OK))
 		return remote_query_no_memory(scan->query);
 	return QUERY_OK;
 }

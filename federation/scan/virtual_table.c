@@ -11,6 +11,7 @@
 #include "common/base/container.h"
 #include "federation/scan/scan.h"
 #include "federation/scan/scan_keys.h"
+#include "federation/scan/scan_range.h"
 #include "federation/scan/scan_result.h"
 #include "federation/scan/scan_whole.h"
 
@@ -28,6 +29,7 @@ struct remote_cursor {
 	struct row_walk walk;         /* of STORE */
 	const struct row_store *store;
 	const struct stored_row *row;
+	const struct stored_row *end;     /* of LIST: the row after its last; may be NULL */
 	const struct query_value *values; /* of the current row, when they are known */
 	struct query_value *room;         /* for them; owned */
 	size_t room_len;
@@ -90,7 +92,7 @@ static void remote_cursor_clear(struct remote_cursor *c)
 		remote_result_leave(c->result);
 	c->source = SOURCE_NONE;
 	c->result = NULL;
-	c->row = NULL;
+	c->row = c->end = NULL;
 	c->values = NULL;
 }
 
@@ -129,9 +131,11 @@ static enum query_code begin_keyed(struct remote_cursor *c, struct remote_argume
 
 	if (code != QUERY_OK || state == REMOTE_KEY_MISSED)
 		return code;
-	if (state == REMOTE_KEY_IN_WHOLE && !remote_whole_find(c->scan, arguments, &c->row))
+	if (state == REMOTE_KEY_IN_WHOLE && c->scan->whole.sorted != NULL)
+		remote_range_find(c->scan, arguments, &c->row, &c->end);
+	else if (state == REMOTE_KEY_IN_WHOLE && !remote_whole_find(c->scan, arguments, &c->row))
 		return begin_result(c, c->scan->whole.rows);
-	c->source = state == REMOTE_KEY_KNOWN ? SOURCE_LIST : SOURCE_INDEX;
+	c->source = state == REMOTE_KEY_KNOWN || c->scan->whole.sorted != NULL ? SOURCE_LIST : SOURCE_INDEX;
 	c->store = state == REMOTE_KEY_KNOWN ? remote_keys_store(c->scan) : remote_result_store(c->scan->whole.rows);
 	return QUERY_OK;
 }
@@ -355,6 +359,8 @@ static int cursor_next(sqlite3_vtab_cursor *base)
 	c->values = NULL;
 	if (c->source == SOURCE_LIST || c->source == SOURCE_INDEX)
 		c->row = c->source == SOURCE_LIST ? c->row->next : row_index_next(c->row);
+	if (c->row == c->end)
+		c->row = NULL;
 	return step_result(base, c->result != NULL ? step_rows(c) : QUERY_OK);
 }
 

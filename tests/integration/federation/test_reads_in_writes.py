@@ -107,6 +107,26 @@ def many_subqueries_share_their_requests(ctx):
 
 
 @scenario(start=False)
+def ranges_are_searched_in_a_table_that_was_fetched_whole(ctx):
+    e = Events(ctx)
+    values = ("(NULL), (-1), (2), (2), (2.5), ('3'), (9007199254740992), (9007199254740993), (1e300), (''), ('a'), "
+              "('ab'), ('2020-01-01'), (x''), (x'01')")
+    for c in (e.near, e.far):
+        c.ok("CREATE TABLE rate(day DATE); CREATE INDEX i ON rate(day); INSERT INTO rate VALUES " + values)
+    e.ok("CREATE TABLE t(v); INSERT INTO t VALUES " + values)
+    for select in ("day FROM R@rate WHERE day <= v ORDER BY day DESC", "day FROM R@rate WHERE day > v ORDER BY day",
+                   "day FROM R@rate WHERE day > v AND day < 'b' ORDER BY day DESC",
+                   "count(*) FROM R@rate WHERE day < v", "count(*) FROM R@rate WHERE day BETWEEN v AND 'a'"):
+        sql = "UPDATE t SET v = v RETURNING (SELECT %s)" % select
+        assert e.query(sql).rows == e.query(sql.replace("R@", "")).rows, sql
+    # A search of all rows for each of these would exceed the time limit.
+    e.ok(numbers(60000) + "REPLACE INTO few(id) SELECT i FROM n")
+    e.ok("INSERT INTO few SELECT * FROM few WHERE true ON CONFLICT DO UPDATE "
+         "SET x = (SELECT k FROM R@event WHERE id <= excluded.id % 1000 + 1 ORDER BY id DESC LIMIT 1)")
+    assert e.query("SELECT min(x = 10 * (id % 1000 + 1)) FROM few").value == 1
+
+
+@scenario(start=False)
 def a_miss_leaves_no_trace(ctx):
     e = Events(ctx)
     e.ok("CREATE TABLE log(n INTEGER PRIMARY KEY AUTOINCREMENT);"
