@@ -11,6 +11,8 @@ from generated.values import literal
 DISTINCT_OPTIMIZATIONS = 0x50  # They are safe without statistics, and Grizzly then uses them.
 ORDINARY = Planner(FAULTY_OPTIMIZATIONS, "")
 REVERSED = Planner(FAULTY_OPTIMIZATIONS, reference.SIMPLE.pragmas + "; PRAGMA reverse_unordered_selects = ON")
+# With `j = 'a'` in WHERE, SQLite may evaluate json_extract(j, …) for that constant, although no row has it.
+WITHOUT_CONSTANT_PROPAGATION = Planner(FAULTY_OPTIMIZATIONS | 0x8000, reference.SIMPLE.pragmas)
 
 
 def other_plans(schema, statistics):

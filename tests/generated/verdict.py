@@ -3,6 +3,7 @@ from generated import reference, sqlite_faults
 from generated.case import Finding
 
 UNDEFINED = "undefined: the result depends on the order of a scan"
+UNDEFINED_ERROR = "undefined: SQLite raises the error for a value that no row has"
 
 
 def results(executed, schema, image, planner):
@@ -26,12 +27,18 @@ def listed_fault(checker, case, finding, image, planner):
     return None
 
 
+def agrees(checker, case, image, planner):
+    try:
+        checker.serial_result(case.schema, image, planner)
+    except Finding:
+        return False
+    return True
+
+
 def fault_of_sqlite(checker, case, finding):
     """A listed fault by which plain SQLite, with some plan, gives the same results as Grizzly."""
     for image, planner in sqlite_faults.other_plans(case.schema, checker.sites.statistics(case.schema)):
-        try:
-            checker.serial_result(case.schema, image, planner)
-        except Finding:
+        if not agrees(checker, case, image, planner):
             continue
         fault = listed_fault(checker, case, finding, image, planner) or listed_fault(
             checker, case, finding, checker.image, reference.SIMPLE)
@@ -50,4 +57,7 @@ def excuse(checker, case, finding):
     arguments = checker.executed, case.schema, checker.image
     if results(*arguments, reference.SIMPLE) != results(*arguments, sqlite_faults.REVERSED):
         return UNDEFINED
+    planner = sqlite_faults.WITHOUT_CONSTANT_PROPAGATION
+    if finding.kind == "wrong error" and agrees(checker, case, checker.image, planner):
+        return UNDEFINED_ERROR
     return fault_of_sqlite(checker, case, finding)
