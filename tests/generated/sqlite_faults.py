@@ -72,7 +72,7 @@ def listed_fault(db, schema, statement):
             r"=\? AND .+=\?.*" + ("" if has_right_join else "LEFT-JOIN"), plan),
         "a row value with IN": (3, 41) <= version < (3, 54) and ") IN (" in text and "=? AND rowid=?" in plan,
         "RIGHT and FULL JOIN": version < (3, 54) and has_right_join and (uses_partial_index or re.search(
-            r"USING|NATURAL|UNION ALL|IN \(VALUES|\) [<>=]+ \(", text)),
+            r"USING|NATURAL|UNION ALL|IN \(VALUES|\) ([<>=]+|IN) \(", text)),
         "a view's subquery": version < (3, 46) and "LEFT-JOIN" in plan and re.search(r" c\d, \(SELECT", text),
         "COLLATE on the right side": re.search(r"IN \(SELECT [^()]* COLLATE", text),
         "different collations": version < (3, 54) and is_collated and re.search(
