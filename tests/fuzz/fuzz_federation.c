@@ -238,7 +238,7 @@ static bool has_odd_length(void *arg, const struct sql_token *name)
 	return (name->end - name->start) % 2 == 1;
 }
 
-/* Whatever the scan takes for a remote table, a node without a schema must suspect too. */
+/* sql_may_have_ref() needs no schema, and must return true for every text in which a scan finds a remote table. */
 static void check_quoted_names(const char *sql, size_t size)
 {
 	struct local_names names = {.exists = has_odd_length};
