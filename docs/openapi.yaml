@@ -804,14 +804,23 @@ x-other-protocols:
       - {path: /parallel/v2/pipeline, methods: [post], role: read}
       - {path: /parallel/v3/pipeline, methods: [post], role: read}
       - {path: /parallel/v3/cursor, methods: [post], role: read}
+      - {path: /read-committed/v2/pipeline, methods: [post], role: read}
+      - {path: /read-committed/v3/pipeline, methods: [post], role: read}
+      - {path: /read-committed/v3/cursor, methods: [post], role: read}
       - {path: /concurrent/cancel, methods: [post], role: read}
       - {path: /parallel/cancel, methods: [post], role: read}
       - {path: /parallel/revoke, methods: [post], role: write}
       - {path: /parallel/v2, methods: [get, head]}
       - {path: /parallel/v3, methods: [get, head]}
+      - {path: /read-committed/cancel, methods: [post], role: read}
+      - {path: /read-committed/revoke, methods: [post], role: write}
+      - {path: /read-committed/v2, methods: [get, head]}
+      - {path: /read-committed/v3, methods: [get, head]}
       # libSQL's Rust driver doubles the final slash of its URL.
       - {path: /parallel//v3/pipeline, methods: [post], role: read}
       - {path: /parallel//v3/cursor, methods: [post], role: read}
+      - {path: /read-committed//v3/pipeline, methods: [post], role: read}
+      - {path: /read-committed//v3/cursor, methods: [post], role: read}
       # The same protocol, with optimistic concurrency for every transaction.
       - {path: /concurrent/v2/pipeline, methods: [post], role: read}
       - {path: /concurrent/v3/pipeline, methods: [post], role: read}

@@ -47,6 +47,7 @@ struct stream_state {
 	enum begin_kind begin;
 	uint32_t turn_ms; /* see turn.h; 0: the default */
 	bool is_parallel; /* the transaction waits for those that use the same rows, instead of failing at COMMIT */
+	bool is_read_committed; /* it is parallel, its plain reads claim nothing, and its writes lock their rows */
 	bool is_closed;
 	bool is_in_group;                          /* the cluster is a partition, so all statements go to PLACE_GROUP */
 	bool began_by_savepoint, began_unenforced; /* the open transaction; the latter: with foreign keys off */
@@ -107,6 +108,7 @@ struct run_options {
 	struct activity *activity; /* may be NULL */
 	enum auth_role role;
 	enum stream_url url;
+	bool is_read_committed;             /* the path is /read-committed/, whose url is URL_PARALLEL */
 	uint64_t turn_ms, turn_max_ms;      /* query.turn_ms and query.timeout_max_ms */
 	struct query_read_limits limits;    /* ops_max: of an HTTP worker; bytes_max is not used */
 	const struct stream_loss *loss;     /* needed to run any step */

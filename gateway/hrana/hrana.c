@@ -14,8 +14,9 @@
 #include "gateway/parsed_size.h"
 #include "gateway/rights.h"
 
-#define CONCURRENT_PREFIX "/concurrent/"
-#define PARALLEL_PREFIX   "/parallel/"
+#define CONCURRENT_PREFIX     "/concurrent/"
+#define PARALLEL_PREFIX       "/parallel/"
+#define READ_COMMITTED_PREFIX "/read-committed/"
 
 #define STREAM_IN_USE "the stream's cursor was not read to its end, or its last request is still running"
 
@@ -73,9 +74,14 @@ static enum pipeline_form form_of(const char *path)
 	return strstr(path, "/cursor") != NULL ? FORM_CURSOR : FORM_V3_PIPELINE;
 }
 
+static bool is_read_committed(const char *path)
+{
+	return strncmp(path, READ_COMMITTED_PREFIX, strlen(READ_COMMITTED_PREFIX)) == 0;
+}
+
 static enum stream_url url_of(const char *path)
 {
-	if (strncmp(path, PARALLEL_PREFIX, strlen(PARALLEL_PREFIX)) == 0)
+	if (strncmp(path, PARALLEL_PREFIX, strlen(PARALLEL_PREFIX)) == 0 || is_read_committed(path))
 		return URL_PARALLEL;
 	return strncmp(path, CONCURRENT_PREFIX, strlen(CONCURRENT_PREFIX)) == 0 ? URL_CONCURRENT : URL_PLAIN;
 }
@@ -274,6 +280,7 @@ static void begin_run(struct hrana *h)
 	const struct run_options options = {.role = query->role,
 					    .activity = query->activity,
 					    .url = h->url,
+					    .is_read_committed = is_read_committed(http_request_path(h->req->http)),
 					    .turn_ms = config->query.turn_ms,
 					    .turn_max_ms = config->query.timeout_max_ms,
 					    .loss = &h->loss,

@@ -191,9 +191,14 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/parallel/v2/pipeline", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_hrana, ROLE_TABLES},
 	    {"/parallel/v3/pipeline", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_hrana, ROLE_TABLES},
 	    {"/parallel/v3/cursor", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_hrana, ROLE_TABLES},
+	    {"/read-committed/v2/pipeline", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_hrana, ROLE_TABLES},
+	    {"/read-committed/v3/pipeline", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_hrana, ROLE_TABLES},
+	    {"/read-committed/v3/cursor", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_hrana, ROLE_TABLES},
 	    /* libSQL's Rust driver appends its path to the final slash, which the JavaScript driver needs. */
 	    {"/parallel//v3/pipeline", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_hrana, ROLE_TABLES},
 	    {"/parallel//v3/cursor", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_hrana, ROLE_TABLES},
+	    {"/read-committed//v3/pipeline", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_hrana, ROLE_TABLES},
+	    {"/read-committed//v3/cursor", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_hrana, ROLE_TABLES},
 	    {"/v1", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health, 0},
 	    {"/v2", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health, 0},
 	    {"/v3", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health, 0},
@@ -201,12 +206,16 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/concurrent/v3", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health, 0},
 	    {"/parallel/v2", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health, 0},
 	    {"/parallel/v3", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health, 0},
+	    {"/read-committed/v2", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health, 0},
+	    {"/read-committed/v3", HTTP_GET | HTTP_HEAD, HTTP_OPEN, AUTH_NONE, on_health, 0},
 	    {"/version", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, on_version, ROLE_MONITOR | ROLE_TABLES},
 	    {"/cancel", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_cancel, ROLE_TABLES},
 	    {"/concurrent/cancel", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_cancel, ROLE_TABLES},
 	    {"/parallel/cancel", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_cancel, ROLE_TABLES},
+	    {"/read-committed/cancel", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_cancel, ROLE_TABLES},
 	    {"/revoke", HTTP_POST, HTTP_TOKEN, AUTH_WRITE, frontend_on_revoke, ROLE_TABLES},
 	    {"/parallel/revoke", HTTP_POST, HTTP_TOKEN, AUTH_WRITE, frontend_on_revoke, ROLE_TABLES},
+	    {"/read-committed/revoke", HTTP_POST, HTTP_TOKEN, AUTH_WRITE, frontend_on_revoke, ROLE_TABLES},
 	    {"/writes/*", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, frontend_on_writes, ROLE_TABLES},
 	    {"/changes", HTTP_GET, HTTP_TOKEN_OR_BODY, AUTH_NONE, on_changes, 0}, /* the token may be in the URL */
 	    {"/watch", HTTP_GET | HTTP_POST, HTTP_TOKEN_OR_BODY, AUTH_NONE, watch_on_request, 0},
@@ -251,7 +260,7 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	/* The gateway refuses the SQL on such a connection, unless it is urgent. */
 	static const char *const spare_paths[] = {"/health", "/ready",     "/master", "/status", "/metrics",     "/cluster",
 						  "/query",  "/partition", "/v2",     "/v3",     "/concurrent/", "/parallel/",
-						  "/cancel", NULL};
+						  "/cancel", "/read-committed/", NULL};
 	const struct http_uploads uploads = {.paths = upload_paths,
 					     .large_path = "/partition",
 					     .dir = env->options.id,
