@@ -2,8 +2,8 @@
 from __future__ import annotations
 
 from workloads.databases import Database
-from workloads.rounds import WORK_S
-from workloads.sessions import Session
+from workloads.rounds import WORK_S, Case
+from workloads.sessions import Mode, Session
 
 TOPICS, MEMBERS, FIRST_POSTS, BODY = 10, 100, 1000, "b" * 100
 READERS, POSTERS = 12, 4
@@ -48,3 +48,8 @@ class Forum:
         counts = "SELECT posts FROM topic ORDER BY id", "SELECT count(*) FROM topic_post GROUP BY topic ORDER BY topic"
         return [sql + " counts the acknowledged posts"
                 for sql in counts if self.db.query(sql) != [[posts] for posts in self.posts]]
+
+
+def posting(forum: Forum, mode: Mode) -> Case:
+    """Measures the posts, while the other clients show pages."""
+    return Case(forum, mode, POSTERS, action=forum.post, other_clients=forum.transact, other_count=READERS)

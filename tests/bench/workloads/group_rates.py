@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from bench_cluster import BenchError
 from workloads.checkout import Checkout
 from workloads.databases import Grizzly
-from workloads.forum import POSTERS, READERS, Forum
+from workloads.forum import Forum, posting
 from workloads.invoices import Invoices
 from workloads.job_queue import JobQueue
 from workloads.logins import Logins
@@ -37,10 +37,6 @@ def at_other_partition(workload: Workload) -> Case:
     return Case(workload, PARALLEL, is_remote=True)
 
 
-def posts(forum: Forum) -> Case:
-    return Case(forum, READ_COMMITTED, POSTERS, action=forum.post, other_clients=forum.transact, other_count=READERS)
-
-
 def producers(queue: JobQueue) -> Case:
     return Case(queue, PARALLEL, CLIENTS // 2, other_clients=queue.consume, other_count=CLIENTS // 2)
 
@@ -51,8 +47,8 @@ class Row(NamedTuple):
     length: int = 1  # multiplies the time of a round
 
 
-ROWS = {"checkout": Row(Checkout), "order entry": Row(OrderEntry, length=3), "posts": Row(Forum, posts),
-        "producers": Row(JobQueue, producers)}
+ROWS = {"checkout": Row(Checkout), "order entry": Row(OrderEntry, length=3),
+        "posts": Row(Forum, partial(posting, mode=READ_COMMITTED)), "producers": Row(JobQueue, producers)}
 COSTLY_ROWS = {"the other URL": Row(Checkout, at_other_partition), "a read without a key": Row(Logins),
                "generated ids": Row(Invoices)}
 
@@ -106,7 +102,7 @@ class GroupRates:
             case = row.case(workloads[name])._replace(delay_s=delay_ms / 1000, retries=False)
             one = Round(case, itertools.count(next(self.first_numbers(name))), seconds, self.args.transactions)
             figures = one.run()
-            if one.errors:
+            if one.failures:
                 first_errors.setdefault(name, one.first_error)
             return figures
 

@@ -79,7 +79,7 @@ class Workloads:
         def measure(name: str) -> Figures:
             one = Round(cases[name], self.numbers, seconds, self.args.transactions)
             figures = one.run()
-            if one.errors and cases[name].mode != CONCURRENT:
+            if one.failures and cases[name].mode != CONCURRENT:
                 first_errors.setdefault(name, one.first_error)
             return figures
 

@@ -53,7 +53,8 @@ class Round:
     def __init__(self, case: Case, numbers: Iterator[int], seconds: float, transactions: int) -> None:
         self.case, self.db, self.numbers = case, case.workload.db, numbers
         self.seconds, self.transactions = seconds, transactions
-        self.completed = self.others_completed = self.errors = self.single_writes_due = 0
+        self.completed = self.others_completed = self.single_writes_due = 0
+        self.failures: collections.Counter[str] = collections.Counter()  # by reason
         self.first_error = ""
         self.samples: list[tuple[float, ...]] = []
         self.next_sample_time, self.next_sample_count = 0.0, case.clients
@@ -68,7 +69,7 @@ class Round:
                 await action(session, client, number)
                 return True
             except Conflict as error:
-                self.errors += 1
+                self.failures[error.reason] += 1
                 self.first_error = self.first_error or str(error)
                 await session.roll_back()
                 if not self.case.retries:
@@ -129,7 +130,7 @@ class Round:
         seconds, count, others, driver_s, cpu_s = (end - start for start, end in zip(*self.samples[:2]))
         figures = {"rate": count / seconds, "cpu_ms": 1000 * cpu_s / count, "driver_ms": 1000 * driver_s / count,
                    "transactions": self.completed + (self.others_completed if self.case.other_clients else 0),
-                   "errors": self.errors, **counters}
+                   "errors": self.failures.total(), **counters}
         if self.case.other_clients or self.case.single_write:
             figures["others_rate"] = others / seconds
         return figures

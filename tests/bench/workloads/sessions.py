@@ -45,6 +45,10 @@ READ_COMMITTED = Mode("READ COMMITTED", "/parallel/", sends_locks=True, begins_l
 class Conflict(BenchError):
     """The client must roll back, and may run the transaction again."""
 
+    def __init__(self, message: str, reason: str) -> None:
+        super().__init__(message)
+        self.reason = reason
+
 
 class Refusal(BenchError):
     """A whole request has failed, for example at its time limit."""
@@ -209,8 +213,9 @@ class HranaSession(Session):
     def receive(self, statements: list[Statement]) -> None:
         for (sql, _, rows), result in zip(statements, self.results()):
             if error := result.get("error"):
-                is_conflict = error["code"] in ("SQLITE_BUSY", "STREAM_EXPIRED")
-                raise (Conflict if is_conflict else BenchError)("%s: %s" % (sql, error))
+                if error["code"] in ("SQLITE_BUSY", "STREAM_EXPIRED", "TIMEOUT"):
+                    raise Conflict("%s: %s" % (sql, error), error.get("reason", error["code"]))
+                raise BenchError("%s: %s" % (sql, error))
             for row in result["response"]["result"]["rows"]:
                 rows.append([int(cell["value"]) if cell["type"] == "integer" else cell.get("value") for cell in row])
 
@@ -252,7 +257,7 @@ class QuerySession(Session):
 
 INT16, INT32 = struct.Struct(">h"), struct.Struct(">i")
 INTEGER_TYPES = {20, 21, 23, 1700}  # int8, int2, int4, and numeric, which is the sum of int8
-SERIALIZATION_FAILURE, DEADLOCK = b"C40001", b"C40P01"
+CONFLICT_REASONS = {b"C40001": "serialization", b"C40P01": "deadlock"}
 
 
 def frame(tag: bytes, payload: bytes = b"") -> bytes:
@@ -288,7 +293,10 @@ class PostgresSession(Session):
                 error = payload.split(b"\0")
             found.append((tag, payload))
         if error:
-            raise (Conflict if SERIALIZATION_FAILURE in error or DEADLOCK in error else BenchError)(error)
+            for field in error:
+                if field in CONFLICT_REASONS:
+                    raise Conflict(str(error), CONFLICT_REASONS[field])
+            raise BenchError(error)
         return found
 
     def prepare(self, sql: str) -> bytes:
