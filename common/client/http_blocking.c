@@ -299,7 +299,7 @@ bool http_url_address(const char *url, char out[CONFIG_ADDRESS_MAX])
 
 size_t http_url_base_len(const char *url, size_t len)
 {
-	static const char *const paths[] = {"/parallel", "/concurrent"};
+	static const char *const paths[] = {"/parallel", "/read-committed", "/concurrent"};
 
 	while (len > 0 && url[len - 1] == '/')
 		len--;

@@ -64,6 +64,8 @@ class Connection:
     def isolation_level(self, level: str | None) -> None:
         if level is None:
             self.commit()
+        elif level.upper() == "READ COMMITTED" and self._session.has_read_committed_path:
+            level = ""
         elif level.upper() not in _ISOLATION_LEVELS:
             raise ValueError(f"isolation_level must be None or one of {_ISOLATION_LEVELS}")
         self._isolation_level = level and level.upper()

@@ -35,6 +35,16 @@ _STATEMENT_ERRORS: dict[str, type[sqlite3.Error]] = {
     "SQL_MANY_STATEMENTS": sqlite3.ProgrammingError,
 }
 
+# Programs that were written for PostgreSQL recognise errors by their SQLSTATE. A key is a reason or a code.
+_SQLSTATES = {
+    "locked": "55P03", "deadlock": "40P01", "too_long": "57014", "TIMEOUT": "57014", "CANCELLED": "57014",
+    INTERRUPTED: "57014", CONNECTION: "08006", "SQLITE_BUSY": "40001", "SQLITE_READONLY": "25006",
+    "SQLITE_AUTH": "42501", "SQLITE_CONSTRAINT": "23000", "SQLITE_CONSTRAINT_NOTNULL": "23502",
+    "SQLITE_CONSTRAINT_FOREIGNKEY": "23503", "SQLITE_CONSTRAINT_UNIQUE": "23505",
+    "SQLITE_CONSTRAINT_PRIMARYKEY": "23505", "SQLITE_CONSTRAINT_ROWID": "23505", "SQLITE_CONSTRAINT_CHECK": "23514",
+}
+_SERIALIZATION_FAILURE, _RESOLUTION_UNKNOWN = "40001", "08007"
+
 
 class TransactionLost(sqlite3.OperationalError):
     """Nothing of the transaction was committed. Roll back, and run all of it again."""
@@ -105,10 +115,18 @@ class Failure(Exception):
             kind = sqlite3.DataError if self.code == "TOO_LARGE" else kind
         suffix = "; the write may have been committed" if kind is OutcomeUnknown else ""
         error = kind(self.message if "may have been committed" in self.message else self.message + suffix)
-        name = self.extended_code or self.code
+        name, sqlstate = self.extended_code or self.code, self._sqlstate(kind)
         vars(error).update(error_code=self.code, error_reason=self.reason or None, sqlite_errorname=name,
-                           sqlite_errorcode=getattr(sqlite3, name, 1))
+                           sqlite_errorcode=getattr(sqlite3, name, 1), pgcode=sqlstate, sqlstate=sqlstate)
         return error
+
+    def _sqlstate(self, kind: type[sqlite3.Error]) -> str | None:
+        if kind is OutcomeUnknown:  # Its cause must not make a program's loop repeat the write.
+            return _RESOLUTION_UNKNOWN
+        for name in self.reason, self.extended_code, self.code:
+            if name in _SQLSTATES:
+                return _SQLSTATES[name]
+        return _SERIALIZATION_FAILURE if kind is TransactionLost else None
 
 
 class ProxyFailure(Failure):

@@ -12,6 +12,7 @@ from urllib.parse import urlsplit
 from .keys import ClockReading
 
 DEFAULT_PATH = "/parallel"
+READ_COMMITTED_PATH = "/read-committed"
 TEMPORARY_URLS = "GRIZZLY_TEMPORARY_URLS"  # `grizzly-supervisor temporary` sets this variable for its command.
 _EXPECTED = "a URL must look like http://host:8080 or https://a:8080,https://b:8080"
 
@@ -55,8 +56,9 @@ class Hosts:
             raise sqlite3.OperationalError("all URLs must have the same path")
         self.addresses = [address for address, _ in parsed]
         self.path = paths.pop() if paths else DEFAULT_PATH
-        self.is_parallel = self.path.endswith(DEFAULT_PATH)
-        self.root = re.sub(r"/(parallel|concurrent)$", "", self.path)  # of the routes that run no SQL
+        self.is_read_committed = self.path.endswith(READ_COMMITTED_PATH)
+        self.is_parallel = self.is_read_committed or self.path.endswith(DEFAULT_PATH)
+        self.root = re.sub(r"/(parallel|read-committed|concurrent)$", "", self.path)  # of the routes that run no SQL
         self.has_choice = len(set(self.addresses)) > 1
         self.preferred = self.addresses[0]
         self.master: Address | None = None  # that the last search has found

@@ -85,14 +85,24 @@ class Response:
     error: Failure | None = None
     is_autocommit = False  # Only a pipeline tells this.
     replay_values: list[str | None]  # one for each statement that has succeeded
+    ends_with_marked_read = False  # The last statement that has run needs no replay. No other is ever a read.
 
     def digest(self) -> bytes:
         """Returns a hash of all that the program can learn from the response."""
         raise NotImplementedError
 
-    def digest_before_error(self) -> bytes:
-        """Returns the digest of a pipeline with only those statements that have succeeded."""
+    def digest_of_first(self, count: int) -> bytes:
+        """Returns the digest of a pipeline with only the first statements, which have succeeded."""
         raise NotImplementedError
+
+    def _take_success(self, result: dict[str, Any]) -> None:
+        value = result.get("replay")
+        self.replay_values.append(value or None)
+        self.ends_with_marked_read = value is False
+
+    def _take_error(self, error: dict[str, Any]) -> None:
+        self.error = Failure.from_json(error)
+        self.ends_with_marked_read = error.get("replay") is False
 
     def _error_text(self) -> bytes:
         return ascii((self.error.code, self.error.message)).encode() if self.error else b""
@@ -111,24 +121,26 @@ class PipelineResponse(Response):
 
     def _read(self, document: dict[str, Any], count: int) -> None:
         self.baton = document["baton"]
-        results = []
+        self.results: list[Result] = []
+        self.replay_values = []
         batch = document["results"][0]
         if batch["type"] == "error":
-            self.error = Failure.from_json(batch["error"])
-        else:
-            steps = batch["response"]["result"]
-            results = [result for result in steps["step_results"] if result is not None]
-            self.is_autocommit = document["results"][1]["response"]["is_autocommit"]
-            if len(results) < count:
-                self.error = Failure.from_json(steps["step_errors"][len(results)])
-        self.results = [Result.from_json(result) for result in results]
-        self.replay_values = [result.get("replay") for result in results]
+            self._take_error(batch["error"])
+            return
+        steps = batch["response"]["result"]
+        self.is_autocommit = document["results"][1]["response"]["is_autocommit"]
+        for result in steps["step_results"]:
+            if result is not None:
+                self.results.append(Result.from_json(result))
+                self._take_success(result)
+        if len(self.results) < count:
+            self._take_error(steps["step_errors"][len(self.results)])
 
     def digest(self) -> bytes:
         return _digest_of(self.results, self._error_text())
 
-    def digest_before_error(self) -> bytes:
-        return _digest_of(self.results)
+    def digest_of_first(self, count: int) -> bytes:
+        return _digest_of(self.results[:count])
 
 
 class CursorResponse(Response):
@@ -169,8 +181,8 @@ class CursorResponse(Response):
         assert self.is_complete
         return self._hash.digest() + self._error_text()
 
-    def digest_before_error(self) -> bytes:
-        return _digest_of([Result((), [], 0, None)] * len(self.replay_values))
+    def digest_of_first(self, count: int) -> bytes:
+        return _digest_of([Result((), [], 0, None)] * count)
 
     def _receive(self) -> None:
         piece = self._transport.read()
@@ -212,9 +224,9 @@ class CursorResponse(Response):
             return
         kind = entry["type"]
         if kind == "step_end":
-            self.replay_values.append(entry.get("replay"))
+            self._take_success(entry)
         elif kind in ("step_error", "error"):
-            self.error = Failure.from_json(entry["error"])
+            self._take_error(entry["error"])
         # Release 0.4.0 has no last line, so the last step counts as the end too.
         if self.error is not None or len(self.replay_values) == self._count:
             self._has_ended = True

@@ -42,7 +42,8 @@ class Session:
         self._stream = Stream(transport)
         self._download: Download | None = None  # may still occupy the connection
         self.insert_count = 0  # of statements that may have changed last_insert_rowid()
-        self.is_read_committed = False  # If so, a plain BEGIN is a late one.
+        self.is_read_committed = False  # A framework has set that level.
+        self.has_read_committed_path = transport.hosts.is_read_committed
         self.foreign_keys = True  # as on a SQLite connection; the server gets a change before the next transaction
         self.default_foreign_keys = True  # the same without the changes in a framework's implicit transactions
 
@@ -57,6 +58,11 @@ class Session:
         if transaction is None or (self._download is not None and self._download.is_running):
             return False
         return transaction.find_loss() is not None
+
+    @property
+    def _begins_late(self) -> bool:
+        """The path needs a late BEGIN too, because a group serves it as /parallel/."""
+        return self.is_read_committed or self.has_read_committed_path
 
     def manage_transaction(self) -> None:
         """For frameworks: if SQLite undoes the open transaction, it counts as lost instead of ended."""
@@ -170,12 +176,15 @@ class Session:
         finally:
             self.rollback()
 
-    # ---- PRAGMA foreign_keys
-
     def _note_dml(self) -> None:
-        """Inside a savepoint sqlite3 sends no BEGIN, so RELEASE would end its transaction."""
-        if (transaction := self._stream.transaction) is not None and not transaction.savepoints:
+        if (transaction := self._stream.transaction) is None:
+            return
+        # The lease must travel with the write, and even an INSERT can lock rows, as an upsert or through a trigger.
+        transaction.has_locks |= self.has_read_committed_path
+        if not transaction.savepoints:  # Inside one sqlite3 sends no BEGIN, so RELEASE would end its transaction.
             transaction.is_open_in_sqlite = True
+
+    # ---- PRAGMA foreign_keys
 
     def _set_foreign_keys(self, is_on: bool) -> None:
         """The setting lasts wherever SQLite would obey it. Elsewhere OFF applies until the end of the transaction."""
@@ -204,14 +213,14 @@ class Session:
             self._join(transaction, statement.argument, bound)
         elif statement.kind is Kind.BEGIN:
             transaction = self._stream.begin(bound)
-            transaction.begins_late = self.is_read_committed and statement.argument in ("", "DEFERRED")
+            transaction.begins_late = self._begins_late and statement.argument in ("", "DEFERRED")
             if statement.argument == "EXCLUSIVE":  # The program expects to hold the lock now.
                 self._send([], Kind.WRITE)
         elif statement.kind is Kind.SAVEPOINT:
             if transaction is None:  # On the server, a transaction that SAVEPOINT began would take the write lock.
                 transaction = self._stream.begin(parse("BEGIN").bind())
                 transaction.began_by_savepoint = True
-                transaction.begins_late = self.is_read_committed
+                transaction.begins_late = self._begins_late
             self._queue(transaction, bound)
             transaction.savepoints.append(statement.argument)
         elif statement.kind in (Kind.RELEASE, Kind.ROLLBACK_TO):

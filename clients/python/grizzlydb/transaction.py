@@ -25,6 +25,16 @@ class LogEntry:
     digest: bytes | None  # None: the program has seen nothing of it.
 
 
+def _entry_of(statements: Sequence[str], response: Response) -> LogEntry | None:
+    """Leaves out a read that the server has marked. It also leaves out a failed NOWAIT, which has shown and changed
+    nothing, and would hardly meet the same lock again."""
+    values, error = response.replay_values, response.error
+    if not response.ends_with_marked_read and not (error is not None and error.is_row_locked):
+        return LogEntry(statements, isinstance(response, CursorResponse), values, response.digest())
+    count = len(values) if error is not None else len(values) - 1
+    return LogEntry(statements[:count], False, values[:count], response.digest_of_first(count)) if count else None
+
+
 class Transaction:
     def __init__(self, begin: str, first_baton: str | None) -> None:
         self.first_baton = first_baton  # of the stream before the transaction
@@ -38,7 +48,7 @@ class Transaction:
         self.is_open_in_sqlite = True  # False: sqlite3 would not have sent the BEGIN yet, even after DDL.
         self.has_started = False  # The server may know it.
         self.has_written = False
-        self.has_locks = False  # It has asked for a lock, which the server may have refused or ignored.
+        self.has_locks = False  # It has sent a statement that may lock rows.
         self.has_heartbeats = False
         self.first_change: str | None = None  # the first statement that has changed rows
         self.log: list[LogEntry] | None = []  # None: it cannot be replayed.
@@ -81,16 +91,11 @@ class Transaction:
         return self.loss
 
     def add_to_log(self, statements: Sequence[str], response: Response) -> None:
-        self._log_bytes += _ENTRY_BYTES + sum(len(text or "") for text in (*statements, *response.replay_values))
+        if self.log is not None and (entry := _entry_of(statements, response)) is not None:
+            self.log.append(entry)
+            self._log_bytes += _ENTRY_BYTES + sum(len(text or "") for text in (*entry.statements, *entry.replay_values))
         if self._log_bytes > LOG_BYTES_MAX:
             self.log = None
-        if self.log is not None and response.error is not None and response.error.is_row_locked:
-            # The failed statement has shown and changed nothing, and a replay would hardly meet the same lock.
-            if succeeded := statements[:len(response.replay_values)]:
-                self.log.append(LogEntry(succeeded, False, response.replay_values, response.digest_before_error()))
-        elif self.log is not None:
-            is_read = isinstance(response, CursorResponse)
-            self.log.append(LogEntry(statements, is_read, response.replay_values, response.digest()))
         self.has_unlogged_request = False
 
     def insert_after_begin(self, statement: str) -> None:

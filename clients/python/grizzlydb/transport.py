@@ -12,7 +12,8 @@ import time
 from collections.abc import Iterator
 
 from .errors import CERTIFICATE, CONNECTION, MALFORMED, NOT_GRIZZLYS, Failure, ProxyFailure
-from .hosts import Address, check_is_allowed, create_context, shared_hosts, trust_environments_ca
+from .hosts import (DEFAULT_PATH, READ_COMMITTED_PATH, Address, check_is_allowed, create_context, shared_hosts,
+                    trust_environments_ca)
 from .http_response import HttpResponse
 from .keys import CLOCK_REQUEST, ClockReading, Key
 from .native_network import background_network
@@ -28,8 +29,11 @@ SLOW_FAILURE_S = 1.0
 TIMEOUT_S_MAX = 86400.0
 _ERROR_BYTES_MAX = 1 << 16
 _CERTIFICATE_ALERT = re.compile(r"ALERT_.*(CERTIFICATE|UNKNOWN_CA)")
-_NEEDS_RELEASE = ("the server has no /parallel/: grizzlydb needs Grizzly 0.5.0 or later on all nodes, or a URL with "
-                  "the path / or /concurrent/")
+_NEEDS_RELEASE = {
+    DEFAULT_PATH: "the server has no /parallel/: grizzlydb needs Grizzly 0.5.0 or later on all nodes, or a URL with "
+                  "the path / or /concurrent/",
+    READ_COMMITTED_PATH: "the server has no /read-committed/: that path needs Grizzly 0.7.0 or later on all nodes",
+}
 
 
 def _setting(value: str | None, name: str, variable: str) -> str:
@@ -304,8 +308,8 @@ class Transport:
         if failure is None:
             return self._foreign_failure(status)
         self.hosts.has_responded = True
-        if status == 404 and self.hosts.path == "/parallel" and "no such path" in failure.message:
-            return Failure(failure.code, f"{self._address}: {_NEEDS_RELEASE}")
+        if status == 404 and self.hosts.path in _NEEDS_RELEASE and "no such path" in failure.message:
+            return Failure(failure.code, f"{self._address}: {_NEEDS_RELEASE[self.hosts.path]}")
         if status in (401, 404):
             return Failure(failure.code, f"{self._address}: {failure.message}")
         return failure

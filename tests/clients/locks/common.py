@@ -9,20 +9,26 @@ import urllib.request
 
 import grizzlydb
 
-FRAMEWORK, LEVEL = sys.argv[1], sys.argv[2] or None
+FRAMEWORK = sys.argv[1]
+PATH = sys.argv[2] if sys.argv[2].startswith("/") else ""
+LEVEL = "READ COMMITTED" if PATH else sys.argv[2] or None
 URL, TOKEN = os.environ["GRIZZLY_URL"], os.environ["GRIZZLY_TOKEN"]
 ROWS_URL = os.environ.get("ROWS_URL", URL)  # of the partition that has the tables
 # The connections of each framework: URL, token and timeout. The shortest timeout is above the cluster's turn_ms.
 ALIASES = {
-    "default": (URL, TOKEN, 60),
-    "impatient": (URL, TOKEN, 1),
+    "default": (URL + PATH, TOKEN, 60),
+    "impatient": (URL + PATH, TOKEN, 1),
     "concurrent": (URL + "/concurrent", TOKEN, 60),
-    "reader": (URL, os.environ.get("READ_TOKEN", TOKEN), 60),
+    "reader": (URL + PATH, os.environ.get("READ_TOKEN", TOKEN), 60),
 }
 JOBS = range(1, 9)
 
 raises = unittest.TestCase().assertRaisesRegex
 outsider = grizzlydb.connect(isolation_level=None)
+
+
+def level_option(url):
+    return None if "/read-committed" in url else LEVEL
 
 
 def fill_tables():

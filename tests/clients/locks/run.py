@@ -1,6 +1,7 @@
 """Usage: run.py django|sqlalchemy|asyncio LEVEL CHECK…
 
 Runs checks of outcomes.py or of the framework's module, each on fresh rows. An empty LEVEL sets no isolation level.
+LEVEL may also be the path /read-committed.
 """
 import importlib
 import sys

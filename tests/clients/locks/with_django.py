@@ -3,15 +3,16 @@ import contextlib
 
 import django
 from django.conf import settings
+from django.core.exceptions import ImproperlyConfigured
 from django.db import DatabaseError, OperationalError, connection, connections, models, transaction  # noqa: F401
 from django.db.models import Count, F, Window
 from django.db.models.functions import RowNumber
 
-from common import ALIASES, LEVEL, committed, locked, raises, start, waiting
+from common import ALIASES, LEVEL, PATH, URL, committed, level_option, locked, raises, start, waiting
 
 settings.configure(DATABASES={
     alias: {"ENGINE": "grizzlydb.django", "HOST": url, "PASSWORD": token,
-            "OPTIONS": {"timeout": timeout, "isolation_level": LEVEL, "transaction_mode": "IMMEDIATE"}}
+            "OPTIONS": {"timeout": timeout, "isolation_level": level_option(url), "transaction_mode": "IMMEDIATE"}}
     for alias, (url, token, timeout) in ALIASES.items()})
 django.setup()
 
@@ -106,6 +107,22 @@ def only_a_level_changes_the_framework():
     assert {getattr(connection.features, name) for name in names} == {bool(LEVEL)}
     with raises(transaction.TransactionManagementError, "outside") if LEVEL else contextlib.nullcontext():
         Job.objects.select_for_update().get(pk=1)
+
+
+def the_path_sets_the_level():
+    def wrapper(**entry):
+        return type(connections["default"])({**connection.settings_dict, **entry})
+
+    with raises(ImproperlyConfigured, "cannot be SERIALIZABLE"):
+        wrapper(OPTIONS={"isolation_level": "serializable"}).ensure_connection()
+    with raises(ImproperlyConfigured, "NAME selects no path"):
+        wrapper(HOST=URL, NAME="read-committed/").ensure_connection()
+    for host, has_level in (["a", "b" + PATH], True), ("http://read-committed/", False):
+        assert wrapper(HOST=host).features.has_select_for_update == has_level
+    for own_path, path in ("", "/read-committed"), ("/parallel", "/parallel"):
+        tests = wrapper(TEST={"HOST": URL + own_path})
+        tests.use_test_target(tests.creation._test_target(), "tests")
+        assert tests.endpoint().urls == URL + path and tests.features.has_select_for_update == (not own_path)
 
 
 def a_lock_begins_a_manual_transaction():

@@ -11,7 +11,7 @@ from sqlalchemy import orm
 from sqlalchemy.exc import DatabaseError, InvalidRequestError, OperationalError  # noqa: F401
 from sqlalchemy.ext.asyncio import create_async_engine
 
-from common import ALIASES, FRAMEWORK, LEVEL, locked, outsider, raises
+from common import ALIASES, FRAMEWORK, LEVEL, PATH, TOKEN, URL, level_option, locked, outsider, raises
 
 local = threading.local()
 
@@ -62,7 +62,8 @@ class Transaction:
 
 def engine(alias="default"):
     if alias not in local.engines:
-        options = {"isolation_level": LEVEL, "connect_args": dict(zip(("url", "token", "timeout"), ALIASES[alias]))}
+        options = {"isolation_level": level_option(ALIASES[alias][0]),
+                   "connect_args": dict(zip(("url", "token", "timeout"), ALIASES[alias]))}
         if FRAMEWORK == "asyncio":
             local.engines[alias] = create_async_engine("grizzly+async://", **options).sync_engine
         else:
@@ -130,6 +131,20 @@ def only_a_level_changes_the_framework():
         with engine().execution_options(isolation_level=level).connect() as connection:
             with raises(error, level) if LEVEL else contextlib.nullcontext():
                 connection.execute(sa.select(Job).with_for_update())
+
+
+def the_path_sets_the_level():
+    for level in None, "EXCLUSIVE", None, "READ COMMITTED":
+        with engine().connect() as connection:
+            if level:
+                connection.execution_options(isolation_level=level)
+            assert connection.get_isolation_level() == (level or LEVEL)
+    url = URL.replace("http://", "grizzly://:%s@" % TOKEN) + PATH
+    for serializable in (engine().execution_options(isolation_level="SERIALIZABLE"),
+                         sa.create_engine(url, isolation_level="SERIALIZABLE"),
+                         sa.create_engine(url + "?isolation_level=serializable")):
+        with raises(sa.exc.ArgumentError, "cannot be SERIALIZABLE"):
+            serializable.connect()
 
 
 def the_pool_and_the_cache_keep_levels_apart():

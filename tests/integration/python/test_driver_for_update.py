@@ -1,4 +1,5 @@
 """FOR UPDATE and the late BEGIN in the Python driver itself."""
+import concurrent.futures
 import random
 from unittest import mock
 
@@ -60,6 +61,32 @@ def a_retry_does_not_meet_the_lock_of_its_lost_attempt(c):
     assert rows(db, "SELECT id FROM t WHERE id = 1 FOR UPDATE") == [(1,)] and claim_metric(c, "waits_total") == 0
     with raises(grizzlydb.OperationalError, "NOWAIT"):
         rows(connect(c), NOWAIT, 1)
+
+
+@scenario(replicas=0)
+def errors_have_the_sqlstate_of_postgresql(c):
+    def sqlstate(db, sql, *parameters):
+        try:
+            rows(db, sql, *parameters)
+        except grizzlydb.Error as error:
+            assert error.pgcode == error.sqlstate
+            return error.pgcode
+        return "ok"
+
+    c.ok(TABLE + "; CREATE TABLE u(x UNIQUE NOT NULL CHECK (x > 0) REFERENCES t); INSERT INTO u VALUES (1)")
+    a, b = connect(c), connect(c)
+    assert [sqlstate(a, "INSERT INTO u VALUES (?)", x) for x in (1, None, 0, 9)] == ["23505", "23502", "23514", "23503"]
+    assert sqlstate(a, "INSERT INTO t VALUES (1, 0)") == "23505" and sqlstate(a, "SELECT nothing") is None
+    a.rollback()
+    assert [sqlstate(db, NOWAIT, key) for db, key in ((a, 1), (b, 2), (b, 1))] == ["ok", "ok", "55P03"]
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        assert set(pool.map(sqlstate, (a, b), [NOWAIT.removesuffix("NOWAIT")] * 2, (2, 1))) == {"ok", "40P01"}
+    a.close(), b.close()
+    outdated = connect(c, isolation_level="CONCURRENT")
+    outdated.execute("UPDATE t SET n = n + 1 RETURNING n")
+    c.ok("UPDATE t SET n = 7")
+    assert sqlstate(outdated, "COMMIT") == "40001"
+    assert grizzlydb.errors.Failure("SQLITE_BUSY", "").to_exception(grizzlydb.OutcomeUnknown).pgcode == "08007"
 
 
 @scenario(start=False, no_asan="runs none of our programs")

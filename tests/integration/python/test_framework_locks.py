@@ -52,6 +52,14 @@ def a_lock_has_one_holder_in(c, framework, level):
     check_all(c, framework, level)
 
 
+@scenario(timeout_s=120, replicas=0, settings=SHORT_TURN, long=["sqlalchemy"], cases={
+    "django": ("django", "/read-committed/"), "sqlalchemy": ("sqlalchemy", "/read-committed/"),
+    "asyncio": ("asyncio", "/read-committed")})
+def the_path_implies_the_level_in(c, framework, path):
+    check(c, framework, path, "the_path_sets_the_level", *LATE_BEGIN, *FULL_LOCKS, *EVERY_LEVEL,
+          READ_TOKEN=tokens.add(c, "reader", "read"))
+
+
 @scenario(timeout_s=120, start=False, cases=CASES, long=all_cases_but("django_read_committed"))
 def a_group_with_claims_does_the_same_in(ctx, framework, level):
     need_python(ctx)

@@ -31,9 +31,9 @@ def balance(c):
 @scenario(replicas=0)
 def the_url_may_have_a_drivers_path(c):
     proxy = start(c)
-    for path in "/parallel", "/parallel/", "/concurrent/":
+    for path in "/parallel", "/parallel/", "/concurrent/", "/read-committed", "/read-committed/":
         shell(c, proxy.url + path, ADD % 1)
-    assert balance(c) == 3
+    assert balance(c) == 5
 
 
 @scenario(replicas=0)

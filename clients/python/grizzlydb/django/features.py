@@ -7,6 +7,8 @@ from typing import Any
 import django
 from django.db.backends.sqlite3 import features
 
+from .settings import has_isolation_level
+
 OLDEST_SERVER_SQLITE = (3, 40, 0)
 
 
@@ -35,7 +37,7 @@ class DatabaseFeatures(features.DatabaseFeatures):
         super().__init__(connection)
         # With these features, Django refuses calls that it ignores on SQLite, and other packages choose other queries.
         # So a project without an isolation level does not get them; see compiler.py.
-        has_level = connection.settings_dict.get("OPTIONS", {}).get("isolation_level") is not None
+        has_level = has_isolation_level(connection.settings_dict)
         self.has_select_for_update = has_level
         self.has_select_for_update_nowait = has_level
         self.has_select_for_update_skip_locked = has_level

@@ -9,6 +9,7 @@ import ssl
 from collections.abc import Mapping
 from typing import Any
 
+from ..hosts import READ_COMMITTED_PATH
 from ..local_settings import FILE_ARGUMENTS
 from ..secret import Secret
 
@@ -17,6 +18,8 @@ from ..secret import Secret
 TEST_TARGET = "GRIZZLY_TEST_TARGET"
 # With TEST["TEMPORARY"], this key has the TEST_TARGET of each parallel worker, by its number as a string.
 WORKER_TARGETS = "GRIZZLY_WORKER_TARGETS"
+# This key of a TEST_TARGET applies if its HOST has no path.
+_INHERITED_PATH = "GRIZZLY_PATH"
 
 DEFAULT_PORT = 8080
 DEFAULT_TIMEOUT_S = 30.0
@@ -73,6 +76,20 @@ def has_host(entry: Mapping[str, Any]) -> bool:
     return bool(entry["HOST"] or os.environ.get("GRIZZLY_URL"))
 
 
+def has_isolation_level(entry: Mapping[str, Any]) -> bool:
+    if entry.get("OPTIONS", {}).get("isolation_level") is not None:
+        return True
+    return _has_read_committed_path(entry.get(TEST_TARGET) or entry)
+
+
+def _has_read_committed_path(entry: Mapping[str, Any]) -> bool:
+    try:
+        urls = _read_urls(entry)
+    except SettingError:  # read_endpoint() reports it, unless only tests run.
+        return False
+    return any(_split_url(url)["path"].rstrip("/").endswith(READ_COMMITTED_PATH) for url in urls)
+
+
 def is_temporary(entry: Mapping[str, Any]) -> bool:
     value = entry["TEST"].get("TEMPORARY", False)
     if not isinstance(value, bool):
@@ -92,11 +109,12 @@ def temporary_target(entry: Mapping[str, Any], url: str, token: str) -> dict[str
 
 
 def _test_target(entry: Mapping[str, Any], test: Mapping[str, Any]) -> dict[str, Any]:
-    """TEST inherits the other settings, but a plain URL gets no options for TLS."""
+    """TEST inherits the other settings and the path /read-committed/, but a plain URL gets no options for TLS."""
     is_plain = "http://" in str(test["HOST"])
     inherited = {name: value for name, value in entry["OPTIONS"].items() if not (is_plain and name in _TLS_OPTIONS)}
     return {
         "HOST": test["HOST"],
+        _INHERITED_PATH: READ_COMMITTED_PATH if _has_read_committed_path(entry) else "",
         "PORT": test.get("PORT") or entry["PORT"],
         "PASSWORD": test.get("PASSWORD") or entry["PASSWORD"],
         "OPTIONS": {**inherited, **test.get("OPTIONS", {})},
@@ -106,11 +124,14 @@ def _test_target(entry: Mapping[str, Any], test: Mapping[str, Any]) -> dict[str,
 def read_endpoint(entry: Mapping[str, Any]) -> Endpoint:
     options = entry["OPTIONS"]
     _check_option_names(options)
+    # dj-database-url moves a URL's path into NAME.
+    if "/" + str(entry.get("NAME")).strip("/") == READ_COMMITTED_PATH and not _has_read_committed_path(entry):
+        raise SettingError("NAME selects no path. Append /read-committed/ to HOST instead.")
     scheme = "https://" if any(options.get(name) for name in _TLS_OPTIONS) else "http://"
     port = _read_port(entry["PORT"])
     ca_file, cert_file, key_file = (_read_path(options, name) for name in _FILE_OPTIONS)
     return Endpoint(
-        urls=",".join(_complete_url(host, scheme, port) for host in _read_hosts(entry["HOST"])),
+        urls=",".join(_complete_url(host, scheme, port) for host in _read_urls(entry)),
         token=_read_token(entry["PASSWORD"]),
         timeout_s=_read_timeout(options.get("timeout", DEFAULT_TIMEOUT_S)),
         ca_file=ca_file,
@@ -129,6 +150,11 @@ def read_session(entry: Mapping[str, Any]) -> Session:
     if not isinstance(command, str):
         raise SettingError("OPTIONS['init_command'] must be a string of SQL.")
     mode, level = mode and mode.upper(), _read_isolation_level(options.get("isolation_level"))
+    if _has_read_committed_path(entry.get(TEST_TARGET) or entry):
+        if level not in (None, READ_COMMITTED):
+            raise SettingError(f"OPTIONS['isolation_level'] cannot be {level}, because the URL has the path "
+                               "/read-committed/. Remove one of them.")
+        level = READ_COMMITTED
     if level == READ_COMMITTED and mode == "IMMEDIATE":  # A late BEGIN is followed by its write or lock at once.
         mode = None
     return Session(mode, command, level)
@@ -148,6 +174,13 @@ def _check_option_names(options: Mapping[str, Any]) -> None:
     for name in options:
         if name not in _OPTIONS and name not in FILE_ARGUMENTS:
             raise SettingError(f"OPTIONS has the unknown key {name!r}. Grizzly's options are {', '.join(_OPTIONS)}.")
+
+
+def _read_urls(entry: Mapping[str, Any]) -> list[str]:
+    hosts = _read_hosts(entry.get("HOST"))
+    if _INHERITED_PATH in entry and not any(_split_url(host)["path"] for host in hosts):
+        return [host + entry[_INHERITED_PATH] for host in hosts]
+    return hosts
 
 
 def _read_hosts(value: object) -> list[str]:
@@ -171,10 +204,15 @@ def _read_port(value: object) -> int | None:
     return int(str(value))
 
 
-def _complete_url(text: str, default_scheme: str, port: int | None) -> str:
-    """Adds the scheme and the port where they are missing. The driver checks the result."""
+def _split_url(text: str) -> re.Match[str]:
     parts = _URL.fullmatch(text)
     assert parts is not None
+    return parts
+
+
+def _complete_url(text: str, default_scheme: str, port: int | None) -> str:
+    """Adds the scheme and the port where they are missing. The driver checks the result."""
+    parts = _split_url(text)
     host = parts["host"]
     if host.count(":") > 1 and not host.startswith("["):
         host = f"[{host}]"

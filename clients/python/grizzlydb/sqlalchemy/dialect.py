@@ -40,13 +40,14 @@ class ExecutionContext(SQLiteExecutionContext):
     statement: str
 
     def pre_exec(self) -> None:
-        """with_for_update() takes full locks if the engine or the connection has READ COMMITTED. Programs with the
-        other levels may rely on its never being refused, so they get advisory locks."""
+        """with_for_update() takes full locks if the URL, the engine or the connection has READ COMMITTED. Programs
+        with the other levels may rely on its never being refused, so they get advisory locks."""
         sql = enforce_lock_hints(self.statement)
         if sql == self.statement:
             return
         connection = self._dbapi_connection
-        if connection._session.is_read_committed or self.dialect.default_isolation_level == _READ_COMMITTED:
+        has_level = connection._session.is_read_committed or self.dialect.default_isolation_level == _READ_COMMITTED
+        if has_level or connection._session.has_read_committed_path:
             if connection.isolation_level is None and not connection.in_transaction:
                 raise exc.InvalidRequestError("with_for_update() needs a transaction, but the level is AUTOCOMMIT")
             self.statement = sql
@@ -120,9 +121,14 @@ class Dialect(SQLiteDialect_pysqlite):
         if dbapi_connection._session.is_read_committed:
             return _READ_COMMITTED
         level = dbapi_connection.isolation_level
-        return level if level is not None and level in _LEVELS else "SERIALIZABLE"
+        if level is not None and level in _LEVELS:
+            return level
+        return _READ_COMMITTED if dbapi_connection._session.has_read_committed_path else "SERIALIZABLE"
 
     def set_isolation_level(self, dbapi_connection: Connection, level: str) -> None:
+        if level == "SERIALIZABLE" and dbapi_connection._session.has_read_committed_path:
+            raise exc.ArgumentError("the level cannot be SERIALIZABLE, because the URL has the path /read-committed/; "
+                                    "use a second engine without that path")
         dbapi_connection.isolation_level = _LEVELS[level]
         dbapi_connection._session.is_read_committed = level == _READ_COMMITTED
 
