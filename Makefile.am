@@ -72,6 +72,7 @@ include tests/support/sources.am
 include tests/runner/sources.am
 include tests/integration/sources.am
 include tests/generated/sources.am
+include tests/interleavings/sources.am
 include tests/clients/sources.am
 include tests/bench/sources.am
 include tests/chaos/sources.am

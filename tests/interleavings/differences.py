@@ -1,0 +1,24 @@
+"""The names under which differences from PostgreSQL are counted. Only those in LISTED pass the test."""
+import collections
+
+PASSED_CLAIM = "SQLITE_BUSY after the claim of a write's read was passed"
+CLAIM_WAIT = "a wait because one write changes what another has read"
+RUNS_AGAIN = "a statement that has waited runs again as a whole"
+LOCKS_AGAIN = "a statement that has waited has only the locks of its last run"
+KEPT_LOCK = "ROLLBACK TO, or a statement's error, releases no lock"
+SURVIVED_ERROR = "a statement's error aborts no transaction"
+NO_SHARED_LOCK = "FOR UPDATE and the writes of child rows do not delay each other"
+WAKE_ORDER = "woken sessions continue in another order that PostgreSQL also allows"
+QUEUE_WAIT = "a wait for a free row that a waiting statement wants"
+
+LISTED = PASSED_CLAIM, CLAIM_WAIT, RUNS_AGAIN, LOCKS_AGAIN, KEPT_LOCK, SURVIVED_ERROR, NO_SHARED_LOCK, WAKE_ORDER
+
+# `at` is an index into the history, and `expected` is PostgreSQL's Result for the session, or None if it waits.
+Difference = collections.namedtuple("Difference", "name at session expected")
+
+
+def describe(statement, actual, expected):
+    """Names a difference that has no known cause."""
+    ours, theirs = ("waits" if result is None else result.error or "succeeds" for result in (actual, expected))
+    subject = statement.kind if statement.kind in ("COMMIT", "stored rows") else statement.role
+    return "%s: %s" % (subject, "another result" if ours == theirs else "%s, but in PostgreSQL: %s" % (ours, theirs))

@@ -1,0 +1,82 @@
+"""Runs seeds, shrinks their findings, and keeps the counts for the summary."""
+import collections
+import contextlib
+
+from interleavings.comparison import Comparison
+from interleavings.differences import LISTED, SURVIVED_ERROR
+from interleavings.grizzly import Grizzly
+from interleavings.history import ABORTS, record, script
+from interleavings.interleaving import draw, smaller
+from interleavings.postgresql import PostgreSQL, has_savepoint
+from support.postgresql import postgresql
+
+READ_COMMITTED, POSTGRESQL = "/read-committed/", "postgresql"
+
+
+class Rounds:
+    def __init__(self, subject, reference):
+        self.subject, self.comparison = subject, Comparison(reference)
+        self.counts, self.kinds = collections.Counter(), collections.Counter()
+        self.seeds = collections.defaultdict(list)  # for the name of each difference
+
+    def play(self, interleaving):
+        """Returns the history, and the first difference of each name."""
+        history = []
+        try:
+            record(self.subject, interleaving, history)
+            return history, {d.name: d for d in reversed(self.comparison.differences(interleaving, history))}
+        except Exception as error:
+            error.add_note(script(interleaving, history))
+            raise
+
+    def shrunk_script(self, interleaving, history, difference):
+        for variant in smaller(interleaving):
+            its_history, differences = self.play(variant)
+            if difference.name in differences:
+                return self.shrunk_script(variant, its_history, differences[difference.name])
+        return "%s\n   -- but %s in PostgreSQL: %s" % (
+            script(interleaving, history[:difference.at + 1]), difference.session, difference.expected or "waits")
+
+    def count(self, seed, history):
+        steps, has_survived_error = {}, False
+        for step, responses, _ in history:
+            steps[step.session] = step
+            self.kinds[step.statement.kind] += 1
+            self.counts["statements"] += 1
+            self.counts["waits"] += step.session not in responses
+            for session, result in responses.items():
+                if result.error:
+                    self.counts[result.error] += 1
+                    has_survived_error |= bool(result.error not in ABORTS and has_savepoint(steps[session]))
+        if has_survived_error:
+            self.seeds[SURVIVED_ERROR].append(seed)
+
+    def run(self, seed, shrunk_max=1, shows_listed=False):
+        """Yields a script for each difference that is among the first of its name."""
+        interleaving = draw(seed)
+        history, differences = self.play(interleaving)
+        self.counts["interleavings"] += 1
+        self.counts["identical"] += not differences
+        self.count(seed, history)
+        for name, difference in differences.items():
+            self.seeds[name].append(seed)
+            if len(self.seeds[name]) <= shrunk_max and (shows_listed or name not in LISTED):
+                yield "-- seed %d: %s\n%s" % (seed, name, self.shrunk_script(interleaving, history, difference))
+
+    def findings(self):
+        return [name for name in self.seeds if name not in LISTED]
+
+    def summary(self):
+        lines = [", ".join("%s: %d" % item for item in self.counts.items())]
+        for title, names in (("listed differences", set(LISTED) & set(self.seeds)), ("findings", self.findings())):
+            lines.append("Interleavings with %s:%s" % (title, "" if names else " none"))
+            lines += ["%7d %s (seeds %s)" % (len(self.seeds[name]), name, " ".join(map(str, self.seeds[name][:6])))
+                      for name in sorted(names, key=lambda name: (-len(self.seeds[name]), name))]
+        return "\n".join(lines)
+
+
+@contextlib.contextmanager
+def open_rounds(c, subject=READ_COMMITTED):
+    """`subject` is a URL path of the cluster c, or POSTGRESQL."""
+    with postgresql(c) as environment, contextlib.closing(PostgreSQL(environment["PGHOST"])) as reference:
+        yield Rounds(reference if subject == POSTGRESQL else Grizzly(c, subject), reference)

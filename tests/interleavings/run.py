@@ -1,0 +1,63 @@
+#!/usr/bin/env python3
+"""Sends seeded interleavings of transactions to Grizzly and to PostgreSQL at READ COMMITTED, and prints a short script
+for each kind of difference that is not listed. The exit code is 1 after such a finding."""
+import argparse
+import os
+import sys
+import tempfile
+
+sys.path[0] = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+sys.dont_write_bytecode = True
+
+from interleavings.grizzly import SETTINGS  # noqa: E402
+from interleavings.rounds import POSTGRESQL, READ_COMMITTED, open_rounds  # noqa: E402
+from support.cluster import Skip, remove_directory  # noqa: E402
+from support.harness import Context, build_sanitizer  # noqa: E402
+
+
+def run(ctx, options):
+    with open_rounds(ctx.cluster(replicas=0, settings=SETTINGS).start(), options.subject) as rounds:
+        for seed in (first + i for first in options.seed for i in range(options.count)):
+            try:
+                for script in rounds.run(seed, options.shrink, options.listed):
+                    print(script + "\n", flush=True)
+            except BaseException:
+                print("%s\nstopped at seed %d" % (rounds.summary(), seed))
+                raise
+        print(rounds.summary())
+        return 1 if rounds.findings() else 0
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--build-dir", default=os.environ.get("GRIZZLY_BUILD_DIR", "build"))
+    parser.add_argument("--seed", type=int, nargs="+", default=[1], help="the first seed, or several (1)")
+    parser.add_argument("--count", type=int, default=1, help="the number of interleavings from each of those on (1)")
+    parser.add_argument("--shrink", type=int, default=2, help="the findings of each kind to shrink and print (2)")
+    parser.add_argument("--listed", action="store_true", help="print scripts for the listed differences too")
+    parser.add_argument("--subject", choices=(READ_COMMITTED, "/parallel/", POSTGRESQL), default=READ_COMMITTED,
+                        help="the server to compare with PostgreSQL; the last two check the test itself")
+    options = parser.parse_args()
+    if "TMPDIR" not in os.environ and has_room_in_memory():
+        tempfile.tempdir = "/dev/shm"
+    build_dir = os.path.abspath(options.build_dir)
+    ctx = Context(build_dir, os.path.dirname(sys.path[0]), tempfile.mkdtemp(prefix="grizzly-interleavings-"),
+                  build_sanitizer(build_dir))
+    try:
+        return run(ctx, options)
+    except Skip as reason:
+        return "cannot run: %s" % reason
+    finally:
+        crash = ctx.find_crash()
+        remove_directory(ctx.directory)
+        assert not crash, crash
+
+
+def has_room_in_memory():
+    """PostgreSQL's programs may be copied there too."""
+    volume = os.statvfs("/dev/shm")
+    return volume.f_bavail * volume.f_frsize >= 4 << 30 and not volume.f_flag & os.ST_NOEXEC
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,127 @@
+"""The schemas: the tables account and entry, with each kind of primary key and each feature that connects rows."""
+import collections
+import itertools
+import re
+
+KEY_KINDS = INTEGER, TEXT, COMPOSITE, NO_KEY = "integer", "text", "composite", "keyless"
+FOREIGN_KEYS = {"restrict": "ON DELETE RESTRICT",
+                "cascade": "ON DELETE CASCADE ON UPDATE CASCADE",
+                "set_null": "ON DELETE SET NULL ON UPDATE SET NULL",
+                "deferred": "DEFERRABLE INITIALLY DEFERRED"}
+FEATURES = ("plain", "index", "unique", "check", "trigger", *FOREIGN_KEYS)
+TABLE_NAME = re.compile(r"\b(account|entry)")
+
+# A write to `columns` of `table` looks for rows of `other_table` with the same values in `other_columns`.
+Lookup = collections.namedtuple("Lookup", "table columns other_table other_columns")
+
+
+def literal(value):
+    return "NULL" if value is None else repr(value)
+
+
+def listed(values):
+    return ", ".join(map(literal, values))
+
+
+def pairs(columns, expressions, separator=" AND "):
+    return separator.join("%s = %s" % pair for pair in zip(columns, expressions))
+
+
+def equals(columns, values, separator=" AND "):
+    return pairs(columns, map(literal, values), separator)
+
+
+class Table:
+    """`number` is a column that is never NULL. `extra` is an account's code, or an entry's reference to an account."""
+
+    def __init__(self, name, key, number, extra, is_key_unique):
+        self.name, self.key, self.number, self.extra = name, key, number, extra
+        self.columns = (*key, number, *extra)
+        self.key_list, self.column_list = ", ".join(key), ", ".join(self.columns)
+        self.is_key_unique = is_key_unique
+        self.unique_keys = [key] if is_key_unique else []
+
+
+class Schema:
+    def __init__(self, key_kind, feature):
+        self.key_kind, self.feature = key_kind, feature
+        width = 2 if key_kind == COMPOSITE else 1
+        self.account = Table("account", ("id", "part")[:width], "balance", ("code",),
+                             key_kind != NO_KEY or feature in FOREIGN_KEYS)
+        self.entry = Table("entry", ("seq", "line")[:width], "amount", ("payer", "payer_part")[:width],
+                           key_kind != NO_KEY)
+        self.tables = self.account, self.entry
+        if feature == "unique":
+            self.account.unique_keys.append(self.account.extra)
+        self.lookups = [Lookup(table, key, table, key) for table in self.tables for key in table.unique_keys]
+        if feature in FOREIGN_KEYS or feature == "trigger":
+            self.lookups.append(Lookup(self.entry, self.entry.extra, self.account, self.account.key))
+        if feature in FOREIGN_KEYS:
+            self.lookups.append(Lookup(self.account, self.account.key, self.entry, self.entry.extra))
+
+    def key(self, number):
+        """The values of the key with that number. Keys sort as their numbers do."""
+        return {TEXT: ("k%d" % number,), COMPOSITE: divmod(number + 1, 2)}.get(self.key_kind, (number,))
+
+    def rename(self, sql):
+        """All schemas share one database, so their names have a prefix there."""
+        return TABLE_NAME.sub(r"%s_%s_\1" % (self.key_kind, self.feature), sql)
+
+    def create_table(self, table):
+        key_type = "TEXT" if self.key_kind == TEXT else "INTEGER"
+        parts = ["%s %s" % (column, "INTEGER" if column in (table.number, "code") else key_type)
+                 for column in table.columns]
+        for key in table.unique_keys:
+            is_primary = key == table.key and self.key_kind != NO_KEY
+            parts.append("%s (%s)" % ("PRIMARY KEY" if is_primary else "UNIQUE", ", ".join(key)))
+        if self.feature == "check":
+            parts.append("CHECK (%s >= 0)" % table.number)
+        if self.feature in FOREIGN_KEYS and table is self.entry:
+            parts.append("FOREIGN KEY (%s) REFERENCES account (%s) %s" % (
+                ", ".join(table.extra), self.account.key_list, FOREIGN_KEYS[self.feature]))
+        return "CREATE TABLE %s (%s)" % (table.name, ", ".join(parts))
+
+    def create_tables(self):
+        sqls = [self.create_table(table) for table in self.tables]
+        if self.feature in ("index", "cascade"):
+            sqls += ["CREATE INDEX account_balance ON account (balance)",
+                     "CREATE INDEX entry_payer ON entry (%s)" % ", ".join(self.entry.extra)]
+        return sqls
+
+    def triggers(self):
+        """The event and the body of each trigger on entry."""
+        add, subtract = ("UPDATE account SET balance = balance %s %s.amount WHERE %s;" % (
+            sign, row, pairs(self.account.key, (row + "." + column for column in self.entry.extra)))
+            for sign, row in (("+", "new"), ("-", "old")))
+        if self.feature != "trigger":
+            return []
+        return [("insert", add), ("delete", subtract), ("update", subtract + " " + add)]
+
+    def for_sqlite(self):
+        sqls = self.create_tables()
+        if self.key_kind == COMPOSITE:
+            sqls[0] += " WITHOUT ROWID"
+        return sqls + [f"CREATE TRIGGER entry_{event} AFTER {event.upper()} ON entry BEGIN {body} END"
+                       for event, body in self.triggers()]
+
+    def for_postgresql(self):
+        sqls = self.create_tables()
+        sqls += ["ALTER TABLE %s SET (autovacuum_enabled = off)" % table.name for table in self.tables]
+        for event, body in self.triggers():
+            sqls += [f"CREATE FUNCTION entry_{event}() RETURNS trigger LANGUAGE plpgsql "
+                     f"AS 'BEGIN {body} RETURN NULL; END'",
+                     f"CREATE TRIGGER entry_{event} AFTER {event} ON entry "
+                     f"FOR EACH ROW EXECUTE FUNCTION entry_{event}()"]
+        return sqls
+
+    def inserts(self, contents):
+        """`contents` has the rows of each table. In this order, no trigger changes them and no foreign key fails."""
+        tables = reversed(self.tables) if self.feature == "trigger" else self.tables
+        return ["INSERT INTO %s VALUES (%s)" % (table.name, "), (".join(map(listed, contents[table])))
+                for table in tables if contents[table]]
+
+    def refill(self, contents):
+        return "; ".join(["DELETE FROM entry", "DELETE FROM account", *self.inserts(contents)])
+
+
+SCHEMAS = list(itertools.starmap(Schema, itertools.product(KEY_KINDS, FEATURES)))
