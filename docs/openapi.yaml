@@ -808,6 +808,7 @@ x-other-protocols:
       - {path: /read-committed/v3/pipeline, methods: [post], role: read}
       - {path: /read-committed/v3/cursor, methods: [post], role: read}
       - {path: /concurrent/cancel, methods: [post], role: read}
+      - {path: /concurrent/revoke, methods: [post], role: write}
       - {path: /parallel/cancel, methods: [post], role: read}
       - {path: /parallel/revoke, methods: [post], role: write}
       - {path: /parallel/v2, methods: [get, head]}

@@ -188,7 +188,7 @@ static enum execution_end end_result(struct statement_run *r, struct execution *
 	if (x->rows != NULL && has_columns(s))
 		typed_rows_put_result_end(x->rows, r->row_count);
 	x->needs_replay_value =
-	    x->is_logged && (store_stopped_clock_was_read() || x->random->read > 0 || x->random->first_rowid != 0);
+	    x->random != NULL && (store_stopped_clock_was_read() || x->random->read > 0 || x->random->first_rowid != 0);
 	if (x->answer == NULL)
 		return EXECUTION_DONE;
 	if (s->alters != NULL && group_warn_of_ids(c, x->statement, &x->answer->warning, x->error) != QUERY_OK)
@@ -455,7 +455,7 @@ enum execution_end execution_run(const struct executor *on, struct execution *x)
 	enum execution_end end;
 
 	assert(c->random == NULL); /* Executions do not nest. */
-	assert(x->is_logged == (x->random != NULL));
+	assert((x->is_logged || x->signer != NULL) == (x->random != NULL));
 	assert(x->locks == NULL || x->remote == NULL);
 	c->random = x->random;
 	c->rowids.leaves_gap = x->leaves_key_gap;
@@ -466,7 +466,7 @@ enum execution_end execution_run(const struct executor *on, struct execution *x)
 			step_answer_take_back(x->answer, mark);
 		if (x->rows != NULL)
 			x->rows->len = rows_mark;
-		if (x->is_logged)
+		if (x->random != NULL)
 			x->random->read = 0;
 		x->shown = 0;
 		call_tape_use(x->may_lock || x->calls.is_replayed ? &x->calls : NULL, c->db);

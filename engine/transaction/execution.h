@@ -46,7 +46,7 @@ struct execution {
 	bool has_write_lock;
 	bool leaves_key_gap; /* see rowid_counters.h */
 	const struct replay_signer
-	    *signer; /* not NULL: if it is logged, the result has a replay value if it needs one */
+	    *signer; /* not NULL: it has `random`, and the result has a replay value if it needs one */
 
 	/* Found. */
 	uint64_t shown;          /* if it is logged: the hash of all that the client learns of it */

@@ -10,6 +10,7 @@
 #include "engine/query/partition_rules/group_priv.h"
 #include "engine/transaction/admission.h"
 #include "engine/transaction/as_query.h"
+#include "engine/transaction/client_replay.h"
 #include "engine/transaction/keyed_run.h"
 #include "engine/transaction/logging.h"
 #include "engine/transaction/private.h"
@@ -339,23 +340,6 @@ static bool has_committed(const struct segment *g, const struct execution *x, en
 	return end == EXECUTION_DONE && x->has_effect && kind != SQL_ROLLBACK;
 }
 
-/* A client may ask for the statement's replay value, and may bring the one from a transaction that it has lost. */
-static void use_replay_value(const struct stream_run *run, struct execution *x)
-{
-	const struct pipeline_step *step = run_current(run);
-
-	if (!x->is_logged || x->answer == NULL || run->options.signer == NULL || run->options.url != URL_PARALLEL ||
-	    !step->wants_replay_value)
-		return;
-	x->signer = run->options.signer;
-	x->random->is_for_client = true;
-	/* At this URL, only BEGIN EXCLUSIVE counts as BEGIN_IMMEDIATE. */
-	x->random->is_under_lock =
-	    x->locks != NULL || claimant_has_locked(x->claimant) || run->at.state.begin == BEGIN_IMMEDIATE;
-	if (step->replay_value != NULL)
-		replay_value_read(step->replay_value, x->signer, x->statement, &x->time_us, x->random);
-}
-
 /* locks may be NULL. */
 static void execute(struct segment *g, const struct query_statement *statement, const struct statement_text *text,
 		    struct statement_locks *locks)
@@ -371,7 +355,7 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 			      .answer = has_result ? &run->answer : NULL,
 			      .step = run->at.step,
 			      .is_logged = logging_is_needed(g, text),
-			      .leaves_key_gap = run->options.url == URL_PARALLEL,
+			      .leaves_key_gap = client_replay_leaves_gap(g),
 			      .finder = finder_for(g, statement, text->kind),
 			      .claimant = &run->stream->claimant,
 			      .locks = locks,
@@ -379,17 +363,19 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 			      .error = &run->error};
 	struct executor on = g->on;
 	const bool was_in_transaction = run->at.state.txn != TXN_NONE;
+	const bool gets_replay_value = client_replay_is_wanted(g);
 	const struct sql_work work_before = c->work;
 	enum execution_end end;
 
 	assert(g->has_entered && !g->is_over && !g->is_lost);
 	assert(health_is_usable(run->at.state.health)); /* (3) */
 	assert(run->at.state.txn != TXN_PRIVATE || g->place == PLACE_PRIVATE || g->place == PLACE_BATCH);
-	x.random = x.is_logged ? &random : NULL;
-	x.time_us = x.is_logged ? clock_wall_us() : 0;
+	x.random = x.is_logged || gets_replay_value ? &random : NULL;
+	x.time_us = x.random != NULL ? clock_wall_us() : 0;
 	if (x.remote != NULL)
 		x.time_us = remote_reads_time(x.remote);
-	use_replay_value(run, &x);
+	if (gets_replay_value)
+		client_replay_begin(g, &x);
 	x.hides_rowids = x.is_logged && run->at.state.begin == BEGIN_CONCURRENT && !g->log->end.has_schema_sql;
 	x.may_lock = x.is_logged && run->options.role >= AUTH_WRITE && !is_readonly(&run->at.state);
 	on.may_write = on.may_write && !is_readonly(&run->at.state);

@@ -139,7 +139,7 @@ static void fail_unparsed(struct front_request *req, const void *body, size_t le
 	front_request_free(req);
 }
 
-/* Only /parallel/ takes a key, because an older node refuses that URL but would ignore the header. */
+/* Outside /parallel/, a key must be a UUIDv7. Any other kind could run again once its record is discarded. */
 static enum query_code read_key(struct hrana *h, struct query_error *error)
 {
 	const char *value = http_request_header(h->req->http, IDEMPOTENCY_KEY_HEADER);
@@ -147,9 +147,13 @@ static enum query_code read_key(struct hrana *h, struct query_error *error)
 	h->has_key = value != NULL;
 	if (value == NULL)
 		return QUERY_OK;
-	if (h->url != URL_PARALLEL || pipeline_is_cursor(&h->pipeline))
+	if (pipeline_is_cursor(&h->pipeline) || pipeline_is_v1(&h->pipeline))
+		return query_error_set(error, QUERY_BAD_REQUEST, IDEMPOTENCY_KEY_HEADER " works only for pipelines");
+	if (h->url != URL_PARALLEL && !key_is_uuid7(value))
 		return query_error_set(error, QUERY_BAD_REQUEST,
-				       IDEMPOTENCY_KEY_HEADER " works only for pipelines at " PARALLEL_PREFIX);
+				       IDEMPOTENCY_KEY_HEADER " must be a UUIDv7 here; other keys work only for "
+							      "pipelines at " PARALLEL_PREFIX
+							      " and " READ_COMMITTED_PREFIX);
 	if (run_key_init(&h->key, value, h->req->query->activity->token, &h->pipeline, &h->baton, error) != QUERY_OK)
 		return error->code;
 	if (h->req->query->role < AUTH_WRITE)
@@ -492,10 +496,10 @@ static bool put_baton(struct hrana *h)
 
 size_t hrana_piece_bytes(const struct hrana *h, size_t usual)
 {
-	bool must_not_break = h->url == URL_PARALLEL ? h->pipeline.baton != NULL || hrana_is_keyed(h)
-						     : h->drops_baton && baton_has_transaction(&h->baton);
+	bool needs_baton =
+	    h->url == URL_PARALLEL ? h->pipeline.baton != NULL : h->drops_baton && baton_has_transaction(&h->baton);
 
-	return must_not_break && !pipeline_is_cursor(&h->pipeline) ? UNBROKEN_BYTES : usual;
+	return (needs_baton || hrana_is_keyed(h)) && !pipeline_is_cursor(&h->pipeline) ? UNBROKEN_BYTES : usual;
 }
 
 bool hrana_prepare_piece(struct hrana *h)

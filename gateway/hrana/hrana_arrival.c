@@ -33,6 +33,12 @@ static bool asks_for_locks(const struct pipeline *p)
 	return false;
 }
 
+/* Outside /parallel/, only the clients that replay transactions themselves pay for the head start. */
+static bool waits_for_replays(const struct hrana *h)
+{
+	return h->url == URL_PARALLEL || h->has_key || h->pipeline.wants_replay_values || asks_for_locks(&h->pipeline);
+}
+
 /* A parked request would keep them from the replays. The partitions delay its row locks instead. */
 static bool may_have_key_locks(const struct hrana *h)
 {
@@ -50,7 +56,7 @@ static enum arrival arrival_of(const struct hrana *h, uint64_t term, bool has_lo
 		return ARRIVAL_LOST_HOLDER;
 	if (p->is_replay)
 		return ARRIVAL_REPLAY;
-	if (h->url != URL_PARALLEL && !asks_for_locks(p))
+	if (!waits_for_replays(h))
 		return ARRIVAL_OTHER;
 	if (!baton_has_transaction(&h->baton)) {
 		if (!asks_for_locks(p) && !pipeline_needs_one_master(p) && !pipeline_may_commit(p, &h->baton))

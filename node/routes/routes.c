@@ -214,6 +214,7 @@ enum db_err endpoints_create_server(struct http_server **out, struct node_env *e
 	    {"/parallel/cancel", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_cancel, ROLE_TABLES},
 	    {"/read-committed/cancel", HTTP_POST, HTTP_TOKEN, AUTH_READ, frontend_on_cancel, ROLE_TABLES},
 	    {"/revoke", HTTP_POST, HTTP_TOKEN, AUTH_WRITE, frontend_on_revoke, ROLE_TABLES},
+	    {"/concurrent/revoke", HTTP_POST, HTTP_TOKEN, AUTH_WRITE, frontend_on_revoke, ROLE_TABLES},
 	    {"/parallel/revoke", HTTP_POST, HTTP_TOKEN, AUTH_WRITE, frontend_on_revoke, ROLE_TABLES},
 	    {"/read-committed/revoke", HTTP_POST, HTTP_TOKEN, AUTH_WRITE, frontend_on_revoke, ROLE_TABLES},
 	    {"/writes/*", HTTP_GET | HTTP_HEAD, HTTP_TOKEN, AUTH_READ, frontend_on_writes, ROLE_TABLES},

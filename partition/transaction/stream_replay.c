@@ -1,4 +1,4 @@
-/* stream_replay.c - see replays.h. As on one cluster, other URLs than /parallel/ get only lock receipts. */
+/* stream_replay.c - see replays.h. */
 #include "partition/transaction/replays.h"
 
 #include <stdlib.h>
@@ -16,8 +16,6 @@ static void read_statement(struct statement_replay *r, const struct pipeline_ste
 		r->had_locks = step->text.locks || replay_value_has_locks(step->replay_value) ||
 			       (step->wants_advisory_lock && r->old.time_us == 0);
 	}
-	if (options->url != URL_PARALLEL)
-		r->old.time_us = 0;
 	if (r->old.time_us != 0 && r->old.seed != 0)
 		r->now.seed = r->old.seed;
 	else /* The client sees this seed, so it must not reveal the transaction's later ones. */
@@ -47,7 +45,7 @@ void batch_replay_format(struct batch_replay *b, const struct stream_run *run)
 	for (size_t i = 0; i < b->count; i++) {
 		struct statement_replay *r = &b->statements[i];
 
-		if (!b->uses_values || run->options.url != URL_PARALLEL)
+		if (!b->uses_values)
 			r->now.time_us = 0;
 		r->now.rowid_term = b->rowid_term;
 		if (r->is_wanted)
@@ -72,7 +70,7 @@ enum execution_end stream_replay_run(const struct stream_run *run, const struct 
 	struct random_tape random = {0};
 	enum execution_end end;
 
-	if (!step->wants_replay_value || run->options.url != URL_PARALLEL || run->at.state.txn == TXN_NONE)
+	if (!step->wants_replay_value || run->at.state.txn == TXN_NONE)
 		return execution_run(on, x);
 	x->is_logged = true;
 	x->signer = run->options.signer;

@@ -2,6 +2,8 @@
 import base64
 import contextlib
 import json
+import os
+import time
 
 CLOSE = {"type": "close"}
 
@@ -61,6 +63,10 @@ def transaction(*sqls, begin="BEGIN"):
     steps.append({"stmt": statement("ROLLBACK"),
                   "condition": {"type": "not", "cond": {"type": "ok", "step": len(steps) - 1}}})
     return {"type": "batch", "batch": {"steps": steps}}
+
+
+def uuid7(time_s=None):
+    return "%012x7%s" % (int((time_s or time.time()) * 1000), os.urandom(10).hex()[1:])
 
 
 class Stream:

@@ -38,6 +38,11 @@ static uint64_t uuid_time_ms(const char *key)
 	return count == UUID_DIGITS ? time_ms : 0;
 }
 
+bool key_is_uuid7(const char *key)
+{
+	return uuid_time_ms(key) != 0;
+}
+
 static void put_id(char out[KEY_ID_SIZE], uint64_t time_ms, XXH128_hash_t hash)
 {
 	snprintf(out, KEY_ID_SIZE, RECEIPTS_PREFIX "%012" PRIx64 "%016" PRIx64 "%016" PRIx64, time_ms & 0xffffffffffff,

@@ -20,6 +20,7 @@ void key_id_of_time(char out[KEY_ID_SIZE], uint64_t time_ms);
 /* Likewise, the id for the row locks that a transaction got at this time. */
 void key_id_of_locks(char out[KEY_ID_SIZE], uint64_t term, uint64_t time_us);
 bool is_key_id(const char *request_id);
+bool key_is_uuid7(const char *key);
 
 /* The time of a UUIDv7, in milliseconds since 1970; 0 for any other key. */
 uint64_t key_id_time_ms(const char *id);

@@ -32,7 +32,7 @@ ROUTES = {
     **{path: (SQL, BATCH) for path in (
         "/v1/batch", "/v3/cursor", "/concurrent/v3/cursor", "/parallel/v3/cursor", "/parallel//v3/cursor")},
     **{url + "/cancel": (SQL, {"cancel_key": "k"}) for url in ("", "/concurrent", "/parallel")},
-    **{url + "/revoke": (WRITERS, {"idempotency_key": "k"}) for url in ("", "/parallel")},
+    **{url + "/revoke": (WRITERS, {"idempotency_key": "k"}) for url in ("", "/concurrent", "/parallel")},
     "/writes/*": (SQL, None, "/writes/some-id"),
     "/changes": (SQL, None, "/changes?follow=0"),
     "/watch": (SQL, SELECT),
@@ -55,6 +55,7 @@ ROUTES = {
         "/master", "/readyz*", "/v3-protobuf*", "/export/*", "/sync/*", "/info", "/console*")},
     **{path: (EVERYBODY, "") for path in ("/wal_log.*", "/proxy.*")},
 }
+ROUTES |= {path.replace("/parallel/", "/read-committed/"): route for path, route in ROUTES.items()}
 
 
 def status_of(client, route, headers=None):

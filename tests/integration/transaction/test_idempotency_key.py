@@ -7,17 +7,13 @@ import time
 from support import tokens
 from support.group import Group
 from support.harness import scenario
-from support.hrana import CLOSE, execute, fails, open_stream, rows_of, statement, transaction
+from support.hrana import CLOSE, execute, fails, open_stream, rows_of, statement, transaction, uuid7
 
 HEADER = "Grizzly-Idempotency-Key"
 TABLE = "CREATE TABLE t(id INTEGER PRIMARY KEY, n);"
 INSERT = "INSERT INTO t(n) VALUES (random()) RETURNING *"
 AUTOCOMMIT = {"type": "get_autocommit"}
 KINDS = {"cluster": (False,), "group": (True,)}
-
-
-def uuid7(time_s=None):
-    return "%012x7%s" % (int((time_s or time.time()) * 1000), os.urandom(10).hex()[1:])
 
 
 def keyed(c, key, node=None, token=None, baton=None, prefix="/parallel/v3"):
