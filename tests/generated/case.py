@@ -5,6 +5,8 @@ from generated.schema import REMOTE, REMOTE_GROUP
 
 QUERY, PLAIN_URL, PARALLEL, CONCURRENT, CURSOR, RQLITE, REPLICA, PROXY, DRIVER = WAYS = (
     "/query", "/", "/parallel/", "/concurrent/", "cursor", "rqlite", "replica", "proxy", "grizzlydb")
+READ_COMMITTED = "/read-committed/"
+WAYS_WITH_PATH = PARALLEL, CURSOR, REPLICA, PROXY, DRIVER  # These use either /parallel/ or that path.
 # One atomic request; a request for each statement, between BEGIN and COMMIT; the same without BEGIN.
 REQUEST, TRANSACTION, AUTOCOMMIT = "one request", "transaction", "autocommit"
 FORMS = dict.fromkeys(WAYS, (REQUEST, TRANSACTION, TRANSACTION, AUTOCOMMIT)) | {
@@ -27,6 +29,7 @@ class Script:
     has_role: bool = False
     kill_before: int = None  # The master is killed before so many last requests.
     spelling: tuple = ()
+    is_read_committed: bool = False
 
     @property
     def tables(self):
@@ -50,6 +53,7 @@ class Script:
 
     def describe(self):
         remarks = {"pipelined": self.is_pipelined, "with a role": self.has_role,
+                   "with the path " + READ_COMMITTED: self.is_read_committed,
                    "at partition %d" % self.partition: self.partition != 1,
                    "%s … %s" % (self.begin, self.end): self.form == TRANSACTION,
                    "kill before the last %s requests" % self.kill_before: self.kill_before is not None}

@@ -1,11 +1,12 @@
 """Draws the cases for an application: the way in, the spelling, the surroundings and the statements. Pure."""
+import copy
 import dataclasses
 import re
 
 from generated import calls, locking_reads, reference, token_edges, writes
 from generated.application import SECRET_TABLE, TEMPORARY_TABLE
 from generated.case import (AUTOCOMMIT, CURSOR, DRIVER, FORMS, PARALLEL, PLAIN_URL, PROXY, REMOTE_PLACES, REPLICA,
-                            REQUEST, TRANSACTION, WAYS, Script)
+                            REQUEST, TRANSACTION, WAYS, WAYS_WITH_PATH, Script)
 from generated.federated_queries import FederatedQueries
 from generated.queries import Queries
 from generated.schema import GROUP, LOCAL, PARTITIONED, PLACES, REFERENCE
@@ -23,6 +24,7 @@ class Drawing:
     def __init__(self, rng, application):
         self.rng, self.application, self.schema = rng, application, application.schema
         self.remote_sites = self.schema.remote_sites()
+        self.path_rng = copy.copy(rng)  # A seed's statements do not depend on their paths.
 
     def chance(self, probability):
         return self.rng.random() < probability
@@ -43,6 +45,13 @@ class Drawing:
                       begin=rng.choice(("BEGIN", "BEGIN IMMEDIATE")), end="ROLLBACK" if self.chance(0.1) else "COMMIT",
                       partition=rng.randint(1, PARTITIONS) if has_choice else 1, has_role=self.chance(0.15),
                       is_pipelined=self.chance(0.3), spelling=tuple(spelling))
+
+    def with_paths(self, scripts):
+        """Moves some scripts to /read-committed/. No serial order need explain the reads of concurrent ones there."""
+        for script in scripts:
+            has_path = script.way in WAYS_WITH_PATH and (script.way, script.form) != (REPLICA, REQUEST)
+            is_serial = len(scripts) == 1 or script.locks or all(s.written_table for s in script.statements)
+            yield dataclasses.replace(script, is_read_committed=has_path and is_serial and self.path_rng.random() < 0.5)
 
     def may_use_remote_tables(self, script):
         return not script.has_role and (script.form != TRANSACTION or self.schema.home != GROUP)

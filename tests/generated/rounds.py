@@ -37,7 +37,7 @@ class Rounds:
         """Yields the shrunk script of each new finding."""
         drawing, self.schema = drawing_class(application.rng, application), application.schema
         for draw in [drawing.scripts] * application.cases + [drawing.scripts_with_kill]:
-            case, finding = self.check(Case(self.schema, tuple(draw())))
+            case, finding = self.check(Case(self.schema, tuple(drawing.with_paths(draw()))))
             if not finding:
                 continue
             seeds = self.seeds_of_findings[signature(finding)]

@@ -2,7 +2,8 @@
 import contextlib
 import sqlite3
 
-from generated.case import CONCURRENT, CURSOR, DRIVER, PLAIN_URL, PROXY, QUERY, REPLICA, REQUEST, RQLITE, TRANSACTION
+from generated.case import (CONCURRENT, CURSOR, DRIVER, PARALLEL, PLAIN_URL, PROXY, QUERY, READ_COMMITTED, REPLICA,
+                            REQUEST, RQLITE, TRANSACTION)
 from generated.statement import Outcome
 from support import driver, hrana
 from support.client import Client
@@ -101,8 +102,8 @@ class CursorSession(StreamSession):
 
 
 class DriverSession:
-    def __init__(self, c, token):
-        self.db = driver.connect(c, token=token, isolation_level=None)
+    def __init__(self, c, token, path):
+        self.db = driver.connect(c, driver.url_of(c) + path, token, isolation_level=None)
         self.close = self.db.close
 
     def pipeline(self, steps):
@@ -121,8 +122,9 @@ class DriverSession:
 
 def new_session(home, script):
     c, token, way = home.clusters[script.partition], home.tokens[script.has_role], script.way
+    path = READ_COMMITTED if script.is_read_committed else PARALLEL
     if way == DRIVER:
-        return DriverSession(c, token)
+        return DriverSession(c, token, path)
     port = {PROXY: home.proxy.port, REPLICA: c.node_port(home.replica)}.get(way, c.port)
     client = Client(c.address, port, token, 60 * c.ctx.slow)
     if way == REPLICA and script.form == REQUEST:
@@ -130,7 +132,7 @@ def new_session(home, script):
         return QuerySession(client, consistency="stale")
     if way in (QUERY, RQLITE):
         return (QuerySession if way == QUERY else RqliteSession)(client)
-    url = way if way in (PLAIN_URL, CONCURRENT) else "/parallel/"
+    url = way if way in (PLAIN_URL, CONCURRENT) else path
     return (CursorSession if way == CURSOR else StreamSession)(client, url)
 
 

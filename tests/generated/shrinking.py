@@ -78,8 +78,10 @@ def simpler_scripts(script):
     yield replace(script, has_role=False)
     yield replace(script, partition=1)
     yield replace(script, is_pipelined=False)
+    yield replace(script, is_read_committed=False)
     if not script.kill_before:
-        yield replace(script, way=PARALLEL) if script.locks else replace(script, way=QUERY, form=REQUEST)
+        needs_stream = script.locks or script.is_read_committed
+        yield replace(script, way=PARALLEL) if needs_stream else replace(script, way=QUERY, form=REQUEST)
 
 
 def shorter_scripts(script):
