@@ -254,6 +254,7 @@ DELETE FROM codes WHERE id = {id}
 TOPICS = {USERS: 5, PRODUCTS: 5, ORDERS: 5, JOBS: 5, CODES: 5, SETTINGS: 2, POSTS: 2, PLANS: 1,
           USERS + PRODUCTS + ORDERS: 2}
 PARALLEL, CONCURRENT, QUERY = "/parallel/v3", "/concurrent/v3", "/query"
+PLAIN, READ_COMMITTED = "/v3", "/read-committed/v3"
 ENDINGS = "COMMIT", "ROLLBACK"
 
 Client = collections.namedtuple("Client", "name url is_transaction")
@@ -320,12 +321,12 @@ def draw_topic(dice):
     return empty, templates, [template for template in templates if Step(None, template).writes]
 
 
-def draw_round(dice):
+def draw_round(dice, urls=None):
     empty, templates, writes = draw_topic(dice)
-    urls = [PARALLEL, PARALLEL] + dice.choice(([], [], [PARALLEL], [PARALLEL], [CONCURRENT]))
+    urls = urls or [PARALLEL, PARALLEL] + dice.choice(([], [], [PARALLEL], [PARALLEL], [CONCURRENT]))
     scripts = [draw_transaction(dice, Client(name, url, True), templates) for name, url in zip("ABC", urls)]
     for name in "XY"[:dice.choice((0, 1, 1, 2))]:
-        scripts.append([draw_step(dice, Client(name, dice.choice((QUERY, "/v3", PARALLEL)), False), writes)])
+        scripts.append([draw_step(dice, Client(name, dice.choice((QUERY, PLAIN, PARALLEL)), False), writes)])
     turns = [script for script in scripts for _ in script]
     dice.shuffle(turns)
     steps = [script.pop(0) for script in turns]
@@ -335,15 +336,24 @@ def draw_round(dice):
     return empty._replace(steps=steps)
 
 
-def draw_focused_round(dice):
+def draw_mixed_round(dice):
+    return draw_round(dice, [READ_COMMITTED, dice.choice((PARALLEL, PLAIN, CONCURRENT)),
+                             dice.choice((READ_COMMITTED, READ_COMMITTED, PARALLEL))])
+
+
+def draw_focused_round(dice, urls=(PARALLEL, PARALLEL)):
     """Several writers try to overtake one statement, whose transaction has no other claim that could protect it.
     That transaction also counts a visit, because a COMMIT without a write compares no results."""
     empty, templates, writes = draw_topic(dice)
-    a, b = (Client(name, PARALLEL, True) for name in "AB")
+    a, b = (Client(name, url, True) for name, url in zip("AB", urls))
     pair = dice.sample([draw_step(dice, a, templates), draw_step(dice, b, writes)], 2)
     singles = [draw_step(dice, Client(name, QUERY, False), writes) for name in "XYZ"]
     return empty._replace(steps=[Step(a, "BEGIN"), Step(b, "BEGIN"), *pair, Step(b, "COMMIT"), *singles,
                                  Step(a, "UPDATE visits SET n = n + 1"), Step(a, "COMMIT")])
+
+
+def draw_focused_mixed_round(dice):
+    return draw_focused_round(dice, dice.sample((READ_COMMITTED, PARALLEL), 2))
 
 
 def smaller_rounds(whole):

@@ -4,6 +4,9 @@ A round interleaves a few clients, request by request. A conflict in a round wit
 wait can time out, so a deadlock that the master overlooks stops the round. Plain SQLite must also give the results and
 the final rows of the committed clients, in some serial order. A failed round is reduced before it is printed.
 
+Mixed rounds add transactions at /read-committed/ and at the plain URL. The serial order must then explain everything
+but the plain reads at /read-committed/. They also run with a short query.turn_ms, so that waiters pass claims.
+
 GRIZZLY_PARALLEL_SEED is the first seed, and GRIZZLY_PARALLEL_COUNT is the number of seeds. Each gives two rounds.
 """
 import collections
@@ -16,7 +19,8 @@ import sqlite3
 
 from support import hrana
 from support.harness import scenario
-from support.parallel_generator import CONCURRENT, QUERY, SCHEMA, draw_focused_round, draw_round, smaller_rounds
+from support.parallel_generator import (CONCURRENT, PLAIN, QUERY, READ_COMMITTED, SCHEMA, draw_focused_mixed_round,
+                                        draw_focused_round, draw_mixed_round, draw_round, smaller_rounds)
 
 SEED = int(os.environ.get("GRIZZLY_PARALLEL_SEED", 1))
 COUNT = int(os.environ.get("GRIZZLY_PARALLEL_COUNT", 20))
@@ -116,6 +120,14 @@ def has_committed(client, results):
     return not client.is_transaction or (step.text == "COMMIT" and not result.code)
 
 
+def is_serial(step):
+    return not step.is_boundary and not (step.client.url == READ_COMMITTED and step.text.startswith(("SELECT", "WITH")))
+
+
+def takes_claims(begin):
+    return begin.client.url != CONCURRENT and (begin.client.url != PLAIN or begin.text == "BEGIN IMMEDIATE")
+
+
 def repeats_step(db, step, result):
     key = None
     if step.generates_key and (result.rows or result.changes):
@@ -136,7 +148,7 @@ def repeats_order(db, order, contents):
     try:
         for results in order:
             db.execute("SAVEPOINT client")
-            if not all(repeats_step(db, step, result) for step, result in results if not step.is_boundary):
+            if not all(repeats_step(db, step, result) for step, result in results if is_serial(step)):
                 return False
             db.execute("RELEASE client")
         return all(ordered(db.execute(sql)) == rows for sql, rows in contents.items())
@@ -145,6 +157,8 @@ def repeats_order(db, order, contents):
 
 
 class Checker:
+    ABORTS = ("SQLITE_BUSY",)
+
     def __init__(self, c):
         self.c, self.pool = c, concurrent.futures.ThreadPoolExecutor(max_workers=8)
         self.db = sqlite3.connect(":memory:", isolation_level=None)
@@ -167,11 +181,11 @@ class Checker:
             codes = [result.code for _, result in results if result.code and not result.code.startswith(SQL_ERRORS)]
             if codes:
                 failures[client] = codes[0]
-        if any(code != "SQLITE_BUSY" or not client.is_transaction for client, code in failures.items()):
+        if any(code not in self.ABORTS or not client.is_transaction for client, code in failures.items()):
             return "an unexpected error"
         if not self.is_serializable(played, results_by_client):
             return "no serial order gives these results"
-        if not had_deadlock and any(client.url != CONCURRENT for client in failures):
+        if not had_deadlock and any(takes_claims(results_by_client[client][0][0]) for client in failures):
             return "a missed claim"
         return None
 
@@ -191,9 +205,17 @@ class Checker:
         return transcript
 
 
-def check_seeds(c, seeds):
-    checker, failures, rounds = Checker(c), [], 2 * len(seeds)
-    for seed, draw in itertools.product(seeds, (draw_round, draw_focused_round)):
+class CheckerWithTimeouts(Checker):
+    """A timeout excuses a conflict as a deadlock does, and it may also end the write lock."""
+    ABORTS = ("SQLITE_BUSY", "STREAM_EXPIRED")
+
+    def find_fault(self, played, results_by_client, had_deadlock):
+        return super().find_fault(played, results_by_client, had_deadlock=True)
+
+
+def check_rounds(checker, seeds, draws):
+    failures = []
+    for seed, draw in itertools.product(seeds, draws):
         played = draw(random.Random(seed))
         fault, transcript = checker.check(played)
         if fault:
@@ -202,6 +224,11 @@ def check_seeds(c, seeds):
             break
     if failures:
         raise AssertionError("\n".join(["%d rounds have failed" % len(failures), *failures]))
+
+
+def check_seeds(c, seeds, draws=(draw_round, draw_focused_round)):
+    checker, rounds = Checker(c), len(draws) * len(seeds)
+    check_rounds(checker, seeds, draws)
     waits = claim_metric(c, "waits_total")
     c.ctx.note("%d waits, %d of %d rounds with a deadlock" % (waits, checker.excused_rounds, rounds))
     assert claim_metric(c, "timeouts_total") == 0
@@ -217,3 +244,14 @@ def only_a_deadlock_causes_a_conflict(c):
 @scenario(replicas=0, settings=SETTINGS, timeout_s=LONG_COUNT, long=True, full_only="it only adds more seeds")
 def many_rounds_miss_no_claim(c):
     check_seeds(c, range(SEED + COUNT, SEED + COUNT + LONG_COUNT))
+
+
+@scenario(replicas=0, settings=SETTINGS, timeout_s=60 + COUNT)
+def other_urls_stay_serializable_beside_read_committed(c):
+    check_seeds(c, range(SEED, SEED + COUNT), (draw_mixed_round, draw_focused_mixed_round))
+
+
+@scenario(replicas=0, settings={"query": {"turn_ms": 20}}, timeout_s=60 + COUNT)
+def other_urls_stay_serializable_when_waits_time_out(c):
+    check_rounds(CheckerWithTimeouts(c), range(SEED, SEED + COUNT), [draw_mixed_round])
+    assert claim_metric(c, "timeouts_total") > 0
