@@ -11,6 +11,7 @@ sys.dont_write_bytecode = True
 
 from interleavings.grizzly import SETTINGS  # noqa: E402
 from interleavings.rounds import POSTGRESQL, READ_COMMITTED, open_rounds  # noqa: E402
+from runner.execution import scratch_parent  # noqa: E402
 from support.cluster import Skip, remove_directory  # noqa: E402
 from support.harness import Context, build_sanitizer  # noqa: E402
 
@@ -38,8 +39,7 @@ def main():
     parser.add_argument("--subject", choices=(READ_COMMITTED, "/parallel/", POSTGRESQL), default=READ_COMMITTED,
                         help="the server to compare with PostgreSQL; the last two check the test itself")
     options = parser.parse_args()
-    if "TMPDIR" not in os.environ and has_room_in_memory():
-        tempfile.tempdir = "/dev/shm"
+    tempfile.tempdir = scratch_parent(prefers_memory=True)
     build_dir = os.path.abspath(options.build_dir)
     ctx = Context(build_dir, os.path.dirname(sys.path[0]), tempfile.mkdtemp(prefix="grizzly-interleavings-"),
                   build_sanitizer(build_dir))
@@ -51,12 +51,6 @@ def main():
         crash = ctx.find_crash()
         remove_directory(ctx.directory)
         assert not crash, crash
-
-
-def has_room_in_memory():
-    """PostgreSQL's programs may be copied there too."""
-    volume = os.statvfs("/dev/shm")
-    return volume.f_bavail * volume.f_frsize >= 4 << 30 and not volume.f_flag & os.ST_NOEXEC
 
 
 if __name__ == "__main__":

@@ -166,11 +166,11 @@ class Processors:
         return has_room
 
 
-def scratch_parent(sanitizer):
+def scratch_parent(prefers_memory):
     """The plain build tests the real file system. The slower builds use memory if there is enough."""
     with contextlib.suppress(FileNotFoundError):
         fs = os.statvfs(TMPFS)
-        if sanitizer and not fs.f_flag & os.ST_NOEXEC and fs.f_bavail * fs.f_frsize >= TMPFS_BYTES_MIN:
+        if prefers_memory and not fs.f_flag & os.ST_NOEXEC and fs.f_bavail * fs.f_frsize >= TMPFS_BYTES_MIN:
             return os.environ.get("TMPDIR", TMPFS)
     return None
 
