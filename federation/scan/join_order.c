@@ -8,7 +8,7 @@
 #include "federation/scan/scan_study.h"
 
 #define LOOKED_UP_MIN    100   /* so many rows are always looked up */
-#define SMALL_ROWS_MAX   20000 /* of a small local table; no more are counted */
+#define LOCAL_ROWS_MAX   20000 /* of a small local table; no more are counted */
 #define LOCAL_PER_REMOTE 64    /* so many local rows are read in the time that one remote row is fetched and joined */
 
 /* ---- local tables */
@@ -26,7 +26,7 @@ static uint64_t count_rows(sqlite3 *db, const char *table, uint64_t limit)
 /* Whether the table of that b-tree has fewer rows than `limit`. If that would take long to find out, it has not. */
 static bool has_fewer_rows(struct query_conn *c, int root, uint64_t limit)
 {
-	const uint64_t counted = MIN(limit, SMALL_ROWS_MAX);
+	const uint64_t counted = MIN(limit, LOCAL_ROWS_MAX);
 	int rc = SQLITE_OK;
 	uint64_t last_rowid;
 	bool has_fewer;
@@ -70,13 +70,13 @@ static bool judge_trial(struct remote_query *q, struct query_conn *c, const stru
 {
 	/* A filter may leave far fewer rows than expected, so little is risked against it. */
 	const bool is_filtered = avoided->shape.condition_count > 0 || avoided->shape.schema->filter != NULL;
-	const uint64_t affordable = is_filtered ? SMALL_ROWS_MAX : avoided->rows * LOCAL_PER_REMOTE;
+	const uint64_t affordable = is_filtered ? LOCAL_ROWS_MAX : avoided->rows * LOCAL_PER_REMOTE;
 
 	if (avoided->chosen)
 		return true;
 	q->trial.table = avoided->table;
 	q->trial.rows_max = MAX(rows_worth_looking_up(avoided), LOOKED_UP_MIN);
-	q->trial.keys_max = is_filtered ? SMALL_ROWS_MAX : UINT64_MAX;
+	q->trial.keys_max = is_filtered ? LOCAL_ROWS_MAX : UINT64_MAX;
 	q->trial.may_hash = !is_filtered && avoided->shape.order_count == 0 && avoided->page_rows == 0;
 	for (const struct local_root *root = q->roots; root < q->roots + q->root_count; root++) {
 		if ((!root->is_scanned && !q->trial.may_hash) || has_fewer_rows(c, root->page, affordable))

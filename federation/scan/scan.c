@@ -16,7 +16,7 @@
 #include <sys/param.h>
 
 #include "common/base/array.h"
-#include "federation/scan/scan_keys.h"
+#include "federation/scan/key_store.h"
 #include "federation/scan/scan_result.h"
 
 #define COST_REQUEST  1000.0
@@ -478,7 +478,7 @@ void remote_scans_drop_rows(struct remote_query *q)
 		free(scan->whole.sorted);
 		free(scan->whole.fixed);
 		scan->whole = (struct remote_whole){0};
-		remote_keys_free(scan);
+		key_store_free(scan);
 		remote_results_free(scan);
 	}
 }

@@ -43,7 +43,7 @@ struct remote_scan {
 		struct remote_argument *fixed;             /* what rows were fetched with */
 		bool has_inexact_numbers;                  /* a text may equal an integer that has another hash */
 	} whole;
-	struct remote_keys *keys; /* scan_keys.c; NULL: none so far */
+	struct remote_keys *keys; /* key_store.c; NULL: none so far */
 
 	int position[]; /* of each column of the table in the scan's rows, the rowid's last; -1: not asked for */
 };

@@ -27,6 +27,5 @@ const struct row_store *remote_keys_store(const struct remote_scan *scan);
 enum query_code remote_keys_fetch(struct remote_query *q);
 /* Whether the next pass may meet keys that are new. */
 bool remote_keys_may_be_missed(const struct remote_scan *scan);
-void remote_keys_free(struct remote_scan *scan);
 
 #endif
