@@ -24,15 +24,16 @@ print_help() {
 	                   failover, restart, add-replica, federation, flood, greedy, guarded, hosts, clients, large,
 	                   peers, bucket, feed, partitions, hops, workloads, overload, queries, vectors (needs npm),
 	                   group-cost, group-rates, move-memory, planner, driver-failover (needs npm),
-	                   django (needs micromamba), temporary, roles, federated-queries, read-committed; may be repeated
+	                   django (needs micromamba), temporary, roles, federated-queries, read-committed,
+	                   cost (counts instructions); may be repeated
 	  --beside REVISION
 	                   build that git revision, and compare it with this tree in alternating rounds (10, or --rounds):
 	                   memory, reads, writes, streams (Hrana statements and transactions, on a cluster and a group),
 	                   scans, failover, idle and archived (writes with the feed and a bucket),
-	                   or those of them that --only names; also hops, partitions, workloads and group-rates,
+	                   or those of them that --only names; also cost, hops, partitions, workloads and group-rates,
 	                   if --only names them
-	  --rounds N       how many rounds --beside, partitions, hops, workloads, group-cost, group-rates, read-committed
-	                   and django take
+	  --rounds N       how many rounds --beside, partitions, hops, workloads, group-cost, group-rates, read-committed,
+	                   cost and django take
 	                   driver-failover: how many kills (50); the other faults take a fifth
 	  --workload NAME  workloads: measure only this: order-entry, checkout, single-writes (checkout beside them),
 	                   whole-rows, job-queue, idle (checkout beside idle transactions), pages, hot-rows, consumers,
@@ -42,7 +43,7 @@ print_help() {
 	                   one round unless --rounds
 	                   group-cost: a round has N transactions or actions
 	  --case NAME      group-cost: measure only this: migration, pages, ordinary or order-entry; may be repeated
-	  --match TEXT     group-cost, group-rates, streams, driver-failover, federated-queries: measure only the lines
+	  --match TEXT     cost, group-cost, group-rates, streams, driver-failover, federated-queries: measure only the lines
 	                   whose title contains TEXT
 	                   read-committed: one of "hot rows", posts, "order entry", checkout and "slow jobs"
 	  --key-locks      group-rates: also measure a group without query.group_claims
@@ -127,6 +128,9 @@ while [ $# -gt 0 ]; do
 done
 
 install_packages "${build_packages[@]}" "${yardstick_packages[@]}" git python3 sqlite3 chromium-driver iproute2 nftables
+if is_measured cost; then
+	install_packages valgrind
+fi
 if is_measured django; then
 	fetch_python "$top_dir/build-tools"
 fi

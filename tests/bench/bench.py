@@ -41,6 +41,7 @@ from django_bench import measure_django  # noqa: E402
 from federated.measure import measure_federated_queries  # noqa: E402
 from feed import Feed  # noqa: E402
 from hops import measure_hops  # noqa: E402
+from instructions import measure_instructions  # noqa: E402
 from overload import measure_overload  # noqa: E402
 from partitions import Partitions  # noqa: E402
 from postgres import Postgres  # noqa: E402
@@ -661,6 +662,9 @@ class Bench:
     def hops(self):
         measure_hops(self)
 
+    def cost(self):
+        measure_instructions(self)
+
     def overload(self):
         measure_overload(self)
 
@@ -684,7 +688,7 @@ class Bench:
     STANDALONE = ("disk", "store", "pipeline", "catchup", "snapshot", "add-replica", "federation", "flood", "hops",
                   "tools", "clients", "greedy", "guarded", "hosts", "peers", "large", "bucket", "feed", "partitions",
                   "workloads", "group-cost", "group-rates", "django", "driver-failover", "overload", "planner",
-                  "move-memory", "temporary", "federated-queries", "read-committed")
+                  "move-memory", "temporary", "federated-queries", "read-committed", "cost")
     CLUSTERED = ("memory", "reads", "writes", "bulk", "lag", "failover", "restart", "import", "queries", "vectors",
                  "roles")
 
@@ -824,7 +828,7 @@ def main():
                         choices=Bench.STANDALONE + Bench.CLUSTERED + ("streams", "scans", "idle", "archived"))
     parser.add_argument("--beside", metavar="BUILD", type=os.path.abspath, help="compare with this other build")
     parser.add_argument("--rounds", type=int,
-                        help="of --beside, partitions, hops, workloads, read-committed, group-*, django and "
+                        help="of --beside, cost, partitions, hops, workloads, read-committed, group-*, django and "
                         "driver-failover")
     parser.add_argument("--postgres", action="store_true", help="compare with PostgreSQL where a section can")
     parser.add_argument("--json", metavar="FILE", help="write everything measured there")
@@ -841,7 +845,7 @@ def main():
                         help="workloads, read-committed, group-*: at least so many in each round")
     parser.add_argument("--case", action="append", choices=GroupCost.PARTS, help="group-cost: measure only this")
     parser.add_argument("--match", default="",
-                        help="read-committed, group-*, streams, driver-failover: only the titles with this text")
+                        help="cost, read-committed, group-*, streams, driver-failover: only the titles with this text")
     parser.add_argument("--key-locks", action="store_true", help="group-rates: also a group without its claims")
     parser.add_argument("--keep", action="store_true", help="keep the databases and logs")
     args = parser.parse_args()

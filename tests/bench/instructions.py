@@ -1,0 +1,110 @@
+"""Counts the master's instructions for common requests. Unlike rates, the counts show a loss of a few per cent."""
+from __future__ import annotations
+
+import collections
+import contextlib
+import statistics
+from collections.abc import Callable, Iterator
+from typing import Any, NamedTuple
+
+from callgrind import Callgrind
+from workloads.checkout import Checkout
+from workloads.databases import Grizzly
+from workloads.sessions import PARALLEL, PLAIN, HranaSession, Mode, run_tasks
+
+TABLE_ROWS, RESULT_ROWS, BULK_ROWS, BATCH_ROWS = 10000, 5000, 1000, 5000
+COLUMNS = "id INTEGER PRIMARY KEY, name TEXT, amount REAL"
+SELECT, INSERT = "SELECT id,name,amount FROM t WHERE ", "INSERT INTO w(name,amount) VALUES"
+READ_COMMITTED_PATH = Mode("/read-committed/", "/read-committed/")
+
+
+class Case(NamedTuple):
+    title: str
+    action: Callable[[int], object]  # takes the number of the repetition
+    repetitions: int  # in each round
+    rows: int = 1  # of each repetition
+
+
+class Requests:
+    def __init__(self, stack: contextlib.ExitStack, db: Grizzly) -> None:
+        self.stack, self.db = stack, db
+        self.client = stack.enter_context(contextlib.closing(db.clusters[0].client()))
+        self.checkout = Checkout(db)
+        db.create("t", COLUMNS)
+        db.create("w", COLUMNS)
+        db.query("INSERT INTO t WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c LIMIT %d) "
+                 "SELECT n, 'name of row ' || n, n * 0.25 FROM c" % TABLE_ROWS)
+
+    def session(self, mode: Mode) -> HranaSession:
+        return self.stack.enter_context(contextlib.closing(self.db.session("t", mode)))
+
+    def write_for_long(self) -> None:
+        """For a minute after a long write, the master does more work for each write."""
+        self.db.query("UPDATE t SET amount = amount + 1")
+
+    def batch_case(self, title: str, rows_per_statement: int) -> Case:
+        s, sql = self.session(PARALLEL), INSERT + ",".join(["(?,?)"] * rows_per_statement)
+
+        def transact(_: int) -> None:
+            s.execute("BEGIN")
+            s.batch(sql, (("name", n) * rows_per_statement for n in range(BATCH_ROWS // rows_per_statement)))
+            s.execute("COMMIT")
+
+        return Case(title, transact, 1, BATCH_ROWS)
+
+    def checkout_case(self, mode: Mode) -> Case:
+        s = self.session(mode)
+        return Case("checkout at " + mode.path,
+                    lambda n: run_tasks(collections.deque([self.checkout.transact(s, 0, n)]), 0), 40)
+
+    def cases(self) -> Iterator[Case]:
+        client, hrana = self.client, self.session(PLAIN)
+        bulk = {"statements": [{"sql": INSERT + "(?,?)", "params": ["name", n + 0.5]} for n in range(BULK_ROWS)]}
+        yield Case("read by key at /query", lambda n: client.query(SELECT + "id=?", [n * 31 + 1]), 200)
+        yield Case("read by key through Hrana", lambda n: hrana.execute(SELECT + "id=?", n * 31 + 1), 200)
+        yield Case("row of a 5,000-row result", lambda _: client.query(SELECT + "id<=?", [RESULT_ROWS]), 1, RESULT_ROWS)
+        self.write_for_long()
+        yield Case("INSERT, with its commit", lambda n: client.query(INSERT + "(?,?)", ["name", n + 0.5]), 100)
+        self.write_for_long()
+        yield Case("row of 1,000 INSERTs at /query", lambda _: client.post(bulk), 2, BULK_ROWS)
+        yield self.checkout_case(PARALLEL)
+        if client.request("GET", READ_COMMITTED_PATH.path + "v2")[0] != 404:
+            yield self.checkout_case(READ_COMMITTED_PATH)
+        yield self.batch_case("row of 5,000 INSERTs at /parallel/", 1)
+        yield self.batch_case("row of 50 INSERTs of 100 rows at /parallel/", 100)
+
+
+def count_round(callgrind: Callgrind, case: Case) -> float:
+    callgrind.reset()
+    for n in range(case.repetitions):
+        case.action(n)
+    return callgrind.count(case.title) / case.repetitions / case.rows
+
+
+def count_build(bench: Any, build_dir: str) -> Iterator[tuple[str, list[float]]]:
+    """Yields each case's title and rounds. The median ignores the first round's cost of filling the caches."""
+    callgrind = Callgrind(build_dir, bench.work_dir)
+    rounds = bench.args.rounds or bench.rounds
+    with contextlib.ExitStack() as stack:
+        db = Grizzly(stack, bench, bench.args.http_port, build_dir=str(callgrind.directory), timeout_ms=120000)
+        for case in Requests(stack, db).cases():
+            if bench.args.match in case.title:
+                yield case.title, [count_round(callgrind, case) for _ in range(rounds)]
+
+
+def measure_instructions(bench: Any) -> None:
+    results = bench.results["cost"] = {}
+    print()
+    bench.line("thousands of the master's instructions", "this build", "other build", "ratio", "least", "most")
+    others = dict(count_build(bench, bench.args.beside)) if bench.args.beside else {}
+    for title, counts in count_build(bench, bench.args.build_dir):
+        results[title] = {"ours": counts, "theirs": others.get(title)}
+        ours, comparison = statistics.median(counts), ("", "")
+        if title in others:
+            theirs = statistics.median(others[title])
+            comparison = thousands(theirs), "%.2f" % (ours / theirs)
+        bench.line(title, thousands(ours), *comparison, thousands(min(counts)), thousands(max(counts)))
+
+
+def thousands(count: float) -> str:
+    return "%.1f" % (count / 1000)
