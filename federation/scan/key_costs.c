@@ -9,11 +9,16 @@
 #define KEYS_FEW         2000 /* up to so many are always asked for by key */
 #define KEYS_FEW_SLOW    100  /* the same when each request makes the other node read the whole table */
 #define KEYS_FEW_QUERY   500  /* the same of a subquery or view */
+#define KEYS_FEW_NESTED  16   /* the same when the other node compares each row with each key */
 #define WIDE_SHARE       20   /* a range is wide if it has more than one in so many rows */
 #define ROUNDS_MAX       8    /* of collecting: a recursive query finds its keys one level at a time */
 #define RANGE_ROUNDS_MAX 100  /* the same for ranges in a group, where a query must not run out of passes */
 #define ROWS_PER_KEY_MAX 30   /* a larger estimate may come from one frequent value */
 #define PAGE_KEYS_MIN    30   /* of the first round for a page; each further round takes 16 times as many */
+
+/* A trial without an index ends after this share of its rows, because they are fetched in vain. */
+#define UNINDEXED_SHARE    16
+#define UNINDEXED_ROWS_MIN 5000
 
 /* A small table is fetched instead of repeating a pass that has run this many of SQLite's operations. */
 #define PASS_OPS_MIN     30000
@@ -21,15 +26,19 @@
 #define FETCHED_ROWS_MAX 50000
 #define SMALL_ROW_BYTES  200 /* on average */
 
+static bool is_table(const struct remote_schema *schema)
+{
+	return schema->rowid_name != NULL || schema->without_rowid;
+}
+
 /* Whether a local search of all rows for each key is faster than fetching that key's rows. A view's size is unknown. */
 static bool has_wide_ranges(const struct remote_scan *scan)
 {
 	const struct remote_schema *schema = scan->shape.schema;
 	const uint64_t rows_per_key = scan->keys->fetched / MAX(scan->keys->found, 1);
 
-	return schema->in_group ||
-	       ((schema->rowid_name != NULL || schema->without_rowid) &&
-		rows_per_key > atomic_load(&schema->rows) / WIDE_SHARE && scan->keys->fetched > KEYS_FEW);
+	return schema->in_group || (is_table(schema) && rows_per_key > atomic_load(&schema->rows) / WIDE_SHARE &&
+				    scan->keys->fetched > KEYS_FEW);
 }
 
 bool keys_repeat_rows(const struct remote_scan *scan)
@@ -61,9 +70,11 @@ bool keys_are_too_many(const struct remote_scan *scan)
 	if (!remote_scan_has_hashed(scan)) /* every key would have to look at every row */
 		return scan->shape.conditions[0].op != SQLITE_INDEX_CONSTRAINT_MATCH &&
 		       ((schema->in_group && scan->keys->rounds >= RANGE_ROUNDS_MAX) || keys_repeat_rows(scan));
-	if (schema->rowid_name == NULL && !schema->without_rowid && !remote_scan_is_indexed(scan))
+	if (!is_table(schema) && !remote_scan_is_indexed(scan))
 		return scan->keys->count > KEYS_FEW_QUERY;
 	if (!remote_scan_is_indexed(scan)) {
+		if (!remote_shape_may_index_keys(&scan->shape) && scan->keys->count > KEYS_FEW_NESTED)
+			return true;
 		few = KEYS_FEW_SLOW;
 		share /= 4;
 	}
@@ -79,6 +90,15 @@ bool keys_fail_trial(const struct remote_scan *scan)
 
 	return q->prefer_keys && scan->table == q->trial.table &&
 	       (expected_rows(scan, REMOTE_SAMPLE_ROWS) > q->trial.rows_max || scan->keys->count > q->trial.keys_max);
+}
+
+bool keys_overflow_trial(const struct remote_scan *scan)
+{
+	const struct remote_query *q = scan->query;
+
+	return q->prefer_keys && scan->table == q->trial.table && !q->sent &&
+	       scan->keys->fetched > MAX(q->trial.rows_max / UNINDEXED_SHARE, UNINDEXED_ROWS_MIN) &&
+	       is_table(scan->shape.schema) && remote_scan_has_hashed(scan) && !remote_scan_is_indexed(scan);
 }
 
 bool keys_may_fill_page(const struct remote_scan *scan)
@@ -108,8 +128,7 @@ bool keys_cost_more_than_table(const struct remote_scan *scan)
 	const uint64_t rows = atomic_load(&schema->rows);
 
 	if (q->ops == NULL || q->group != NULL || rows > FETCHED_ROWS_MAX || scan->keys->tried_whole ||
-	    scan->keys->fetched > rows / 4 || (schema->rowid_name == NULL && !schema->without_rowid) ||
-	    schema->is_virtual || !remote_scan_has_hashed(scan))
+	    scan->keys->fetched > rows / 4 || !is_table(schema) || schema->is_virtual || !remote_scan_has_hashed(scan))
 		return false;
 	if (q->prefer_keys && q->trial.table == scan->table && (!q->trial.may_hash || scan->rows > 1))
 		return false;

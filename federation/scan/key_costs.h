@@ -14,6 +14,8 @@ bool keys_repeat_rows(const struct remote_scan *scan);
 bool keys_are_too_many(const struct remote_scan *scan);
 /* Whether the keys cost about as much as the scan that they were to avoid. */
 bool keys_fail_trial(const struct remote_scan *scan);
+/* The same, judged by the rows that have arrived. Without an index, there is no estimate of the rows per key. */
+bool keys_overflow_trial(const struct remote_scan *scan);
 /* A missed key gives an inner join no row, so its LIMIT never ends a collecting pass. Returns whether the keys may
  * already fill the page. */
 bool keys_may_fill_page(const struct remote_scan *scan);

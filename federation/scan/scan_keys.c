@@ -31,6 +31,11 @@ static enum query_code take_row(const struct key_request *r, const struct query_
 	return key_store_add_row(r->scan, r->first + (size_t)values[0].integer, values + 1);
 }
 
+static bool is_abandoned(const struct remote_scan *scan)
+{
+	return keys_repeat_rows(scan) || keys_overflow_trial(scan);
+}
+
 /* Reads the request's rows to the end or, unless wait, as far as they have come. Returns as remote_taker.take(). */
 static int read_request(struct key_request *r, bool wait)
 {
@@ -38,7 +43,7 @@ static int read_request(struct key_request *r, bool wait)
 	const struct query_value *values;
 	int taken = 0;
 
-	for (; r->ask != NULL && !keys_repeat_rows(r->scan); taken = 1) {
+	for (; r->ask != NULL && !is_abandoned(r->scan); taken = 1) {
 		if (remote_table_next_row(r->scan->table, &r->ask, columns, wait, &values) != QUERY_OK ||
 		    (values != NULL && take_row(r, values) != QUERY_OK))
 			return -1;
@@ -105,7 +110,7 @@ static size_t share_keys(const struct remote_scan *scan)
 	return MIN(MAX(share, KEYS_PER_REQUEST), max);
 }
 
-/* All keys that were not asked for, a few requests at once. If rows repeat, some keys stay unknown. */
+/* All keys that were not asked for, a few requests at once. If that is abandoned, some keys stay unknown. */
 static enum query_code fetch_keys(struct remote_scan *scan)
 {
 	struct key_request requests[REQUESTS_AT_ONCE] = {{0}};
@@ -114,7 +119,7 @@ static enum query_code fetch_keys(struct remote_scan *scan)
 	enum query_code code = QUERY_OK;
 
 	keys->rounds++;
-	while (code == QUERY_OK && !keys_repeat_rows(scan) && (keys->asked < keys->count || ended < begun)) {
+	while (code == QUERY_OK && !is_abandoned(scan) && (keys->asked < keys->count || ended < begun)) {
 		if (keys->asked < keys->count && begun - ended < REQUESTS_AT_ONCE) {
 			struct key_request *r = &requests[begun % REQUESTS_AT_ONCE];
 
@@ -187,9 +192,10 @@ static bool needs_whole(const struct remote_scan *scan)
 	return scan->keys != NULL && (scan->keys->want_whole || (key_store_has_pending(scan) && keys_are_too_many(scan)));
 }
 
-/* The next plan may need none of these keys. */
-static void drop_pending(struct remote_query *q)
+/* It may be better to begin with the other node's table. That plan may need none of the pending keys. */
+static void end_trial(struct remote_query *q)
 {
+	q->replan = true;
 	for (size_t i = 0; i < q->scan_count; i++)
 		if (q->scans[i]->whole.rows == NULL &&
 		    (key_store_has_pending(q->scans[i]) || needs_whole(q->scans[i])))
@@ -207,8 +213,7 @@ enum query_code remote_keys_fetch(struct remote_query *q)
 	}
 	for (i = 0; i < q->scan_count && q->prefer_keys; i++)
 		if (needs_whole(q->scans[i]) || (key_store_has_pending(q->scans[i]) && keys_fail_trial(q->scans[i]))) {
-			q->replan = true; /* it may be better to begin with the other node's table */
-			drop_pending(q);
+			end_trial(q);
 			return QUERY_OK;
 		}
 	for (i = 0; i < q->scan_count && code == QUERY_OK; i++)
@@ -217,9 +222,15 @@ enum query_code remote_keys_fetch(struct remote_query *q)
 			q->scans[i]->keys->asked = q->scans[i]->keys->count;
 			code = start_whole(q->scans[i]);
 		}
-	for (i = 0; i < q->scan_count && code == QUERY_OK; i++)
-		if (key_store_has_pending(q->scans[i]) && !q->scans[i]->keys->is_postponed)
-			code = fetch_keys(q->scans[i]);
+	for (i = 0; i < q->scan_count && code == QUERY_OK; i++) {
+		if (!key_store_has_pending(q->scans[i]) || q->scans[i]->keys->is_postponed)
+			continue;
+		code = fetch_keys(q->scans[i]);
+		if (code == QUERY_OK && keys_overflow_trial(q->scans[i])) {
+			key_store_free(q->scans[i]);
+			end_trial(q);
+		}
+	}
 	for (i = 0; i < q->scan_count && code == QUERY_OK; i++)
 		if (q->scans[i]->keys != NULL && q->scans[i]->keys->want_whole) {
 			q->scans[i]->keys->want_whole = false;

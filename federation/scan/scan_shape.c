@@ -67,6 +67,30 @@ static bool is_function(const struct remote_condition *c)
 	       c->op == SQLITE_INDEX_CONSTRAINT_MATCH;
 }
 
+bool remote_condition_is_equality(const struct remote_condition *c)
+{
+	return (c->op == SQLITE_INDEX_CONSTRAINT_EQ || c->op == SQLITE_INDEX_CONSTRAINT_IS) && !c->is_in;
+}
+
+const char *remote_condition_collation(const struct remote_shape *shape, const struct remote_condition *c)
+{
+	if (c->collation != NULL)
+		return c->collation;
+	return c->column >= 0 ? shape->schema->columns[c->column].collation : "BINARY";
+}
+
+/* Nodes before 0.6.0 use SQLite's Bloom filters, which lose equal texts of different lengths. */
+bool remote_shape_may_index_keys(const struct remote_shape *shape)
+{
+	for (size_t i = 0; i < shape->condition_count; i++) {
+		const struct remote_condition *c = &shape->conditions[i];
+
+		if (remote_condition_is_equality(c) && strcmp(remote_condition_collation(shape, c), "RTRIM") == 0)
+			return false;
+	}
+	return true;
+}
+
 bool remote_condition_is_range(const struct remote_condition *c)
 {
 	return c->op == SQLITE_INDEX_CONSTRAINT_GT || c->op == SQLITE_INDEX_CONSTRAINT_GE ||

@@ -10,6 +10,7 @@
 #define VARIABLES_MAX   30000 /* of one statement; SQLite's own limit is 32766 */
 #define KEYS_MAX        4000
 #define KEYS_SINGLE_MAX 10000 /* of one value each, as a JSON array */
+#define RANGES_FEW      16    /* so many are searched in an index one by one, however wide they may be */
 #define JSON_INT_MAX    ((int64_t)1 << 62)
 
 /* ---- values */
@@ -211,6 +212,7 @@ struct key_batch {
 	uint64_t shared; /* a bit for each of the first conditions */
 	size_t width;    /* of k, without the key's number */
 	bool is_json;    /* k is json_each(?), with an array for each key if width > 1; else it is a VALUES list */
+	bool is_copied;  /* the join reads a copy of k; see put_key_copy() */
 	struct buf sql, params;
 };
 
@@ -248,18 +250,38 @@ static void choose_form(struct key_batch *b)
 	assert(b->width > 0 || b->count == 1);
 }
 
+static bool is_on_index(const struct remote_shape *shape, const struct remote_condition *c)
+{
+	return c->collation == NULL &&
+	       (c->column < 0 || shape->schema->columns[c->column].indexed || c->op == SQLITE_INDEX_CONSTRAINT_MATCH);
+}
+
 /* Whether SQLite there can find a key's rows by an index; else it had better choose the order of the join itself. */
 static bool has_indexed(const struct key_batch *b)
 {
+	for (size_t i = 0; i < b->shape->condition_count; i++)
+		if (varies(b, i) && is_on_index(b->shape, &b->shape->conditions[i]))
+			return true;
+	return false;
+}
+
+/* Whether the remote might compare every row with every key, unless it can build an index of the keys. */
+static bool needs_key_index(const struct key_batch *b)
+{
+	bool has_equality = false;
+
 	for (size_t i = 0; i < b->shape->condition_count; i++) {
 		const struct remote_condition *c = &b->shape->conditions[i];
+		const bool is_equality = remote_condition_is_equality(c);
 
-		if (varies(b, i) && c->collation == NULL &&
-		    (c->column < 0 || b->shape->schema->columns[c->column].indexed ||
-		     c->op == SQLITE_INDEX_CONSTRAINT_MATCH))
-			return true;
+		if (!varies(b, i))
+			continue;
+		if (is_on_index(b->shape, c) &&
+		    (is_equality || (remote_condition_is_range(c) && b->count <= RANGES_FEW)))
+			return false;
+		has_equality |= is_equality;
 	}
-	return false;
+	return has_equality && remote_shape_may_index_keys(b->shape);
 }
 
 static void put_keys_as_json(struct key_batch *b)
@@ -300,6 +322,62 @@ static void put_keys_as_values(struct key_batch *b)
 	buf_puts(&b->sql, ") ");
 }
 
+static void put_key_table(struct key_batch *b)
+{
+	if (b->is_copied)
+		buf_puts(&b->sql, "[key copy] AS ");
+	else if (b->is_json)
+		buf_printf(&b->sql, "json_each(?%zu) AS ", b->shape->schema->param_count + 1);
+	buf_put_u8(&b->sql, 'k');
+}
+
+static void put_key_value(struct key_batch *b, size_t n)
+{
+	if (b->is_copied || !b->is_json)
+		buf_printf(&b->sql, "k.a%zu", n);
+	else if (b->width == 1)
+		buf_puts(&b->sql, "k.value");
+	else
+		buf_printf(&b->sql, "k.value->>%zu", n);
+}
+
+/* An index serves a comparison only if it has the same affinity and collation. A scalar compound has its last operand's
+ * affinity, and unlike a CAST it keeps a text that is no number. */
+static void put_indexable_value(struct key_batch *b, const struct remote_condition *c, size_t n)
+{
+	const bool is_numeric = c->column < 0 || b->shape->schema->columns[c->column].affinity == REMOTE_NUMERIC;
+
+	buf_puts(&b->sql, is_numeric ? "(SELECT " : "(");
+	put_key_value(b, n);
+	buf_puts(&b->sql, is_numeric ? " UNION ALL SELECT CAST(NULL AS NUM))" : ")");
+	buf_printf(&b->sql, " COLLATE %s", remote_condition_collation(b->shape, c));
+}
+
+/*
+ * Copies the keys to a temporary table, because SQLite cannot build an automatic index on json_each(). It also expects
+ * only 25 rows there, which would not repay the index. json_each(0) has one row, but multiplies that estimate by 25.
+ * The join order stays open, since the remote may have an index that is not known here, as below a view.
+ */
+static void put_key_copy(struct key_batch *b)
+{
+	buf_puts(&b->sql, b->is_json ? "WITH " : ",");
+	buf_puts(&b->sql, "[key copy] AS MATERIALIZED (SELECT k.key");
+	for (size_t i = 0, n = 0; i < b->shape->condition_count; i++) {
+		if (!varies(b, i))
+			continue;
+		buf_put_u8(&b->sql, ',');
+		if (remote_condition_is_equality(&b->shape->conditions[i]))
+			put_indexable_value(b, &b->shape->conditions[i], n);
+		else
+			put_key_value(b, n);
+		buf_printf(&b->sql, " a%zu", n++);
+	}
+	buf_puts(&b->sql, " FROM ");
+	put_key_table(b);
+	buf_puts(&b->sql, ",json_each(0)) ");
+	b->is_copied = true;
+}
+
 /* Without statistics, the remote may search the worse of two indexes for every key. likely() keeps it from that. */
 static bool has_better_index(const struct key_batch *b, const struct remote_condition *c)
 {
@@ -330,10 +408,8 @@ static void put_key_conditions(struct key_batch *b)
 			continue;
 		if (!varies(b, i))
 			put_parameter(&b->sql, &b->params, value_of(b, 0, i));
-		else if (b->is_json && b->width == 1)
-			buf_puts(&b->sql, "k.value");
 		else
-			buf_printf(&b->sql, b->is_json ? "k.value->>%zu" : "k.a%zu", n++);
+			put_key_value(b, n++);
 		buf_puts(&b->sql, is_likely ? ")" : "");
 	}
 }
@@ -362,13 +438,14 @@ static void put_join(struct key_batch *b)
 		put_correlated(b);
 		return;
 	}
+	if (needs_key_index(b))
+		put_key_copy(b);
 	buf_puts(&b->sql, b->width > 0 ? "SELECT k.key," : "SELECT 0,");
 	put_columns(&b->sql, b->shape);
 	buf_puts(&b->sql, " FROM ");
 	if (b->width > 0) {
-		if (b->is_json)
-			buf_printf(&b->sql, "json_each(?%zu) AS ", schema->param_count + 1);
-		buf_puts(&b->sql, has_indexed(b) ? "k CROSS JOIN " : "k JOIN ");
+		put_key_table(b);
+		buf_puts(&b->sql, has_indexed(b) && !b->is_copied ? " CROSS JOIN " : " JOIN ");
 	}
 	buf_printf(&b->sql, "%s AS t", schema->from);
 	put_key_conditions(b);

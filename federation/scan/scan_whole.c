@@ -102,19 +102,13 @@ static uint64_t hash_value(const struct query_value *v, const char *collation)
 	return 0;
 }
 
-static bool is_hashed(const struct remote_condition *c)
-{
-	return (c->op == SQLITE_INDEX_CONSTRAINT_EQ || c->op == SQLITE_INDEX_CONSTRAINT_IS) && !c->is_in;
-}
-
 /* Adds the value that a condition compares to the hash. */
 static uint32_t mix(uint32_t hash, const struct remote_scan *scan, const struct remote_condition *c,
 		    const struct query_value *v)
 {
-	const char *own = c->column >= 0 ? scan->shape.schema->columns[c->column].collation : "BINARY";
+	const char *collation = remote_condition_collation(&scan->shape, c);
 
-	return (uint32_t)((hash ^ hash_value(v, c->collation != NULL ? c->collation : own)) * 0x9E3779B97F4A7C15u >>
-			  32);
+	return (uint32_t)((hash ^ hash_value(v, collation)) * 0x9E3779B97F4A7C15u >> 32);
 }
 
 /* Of a row. False: a text that would be compared as a number stands where texts are none. */
@@ -128,7 +122,7 @@ static bool hash_row(struct remote_scan *scan, const struct query_value *values,
 		size_t column = c->column >= 0 ? (size_t)c->column : scan->shape.schema->column_count;
 		const struct query_value *v;
 
-		if (!is_hashed(c))
+		if (!remote_condition_is_equality(c))
 			continue;
 		v = &values[scan->position[column]];
 		if (v->type == QUERY_TEXT && number_in(v, &(int64_t){0}) == TEXT_INEXACT_NUMBER) {
@@ -146,7 +140,7 @@ bool remote_scan_has_hashed(const struct remote_scan *scan)
 	size_t i;
 
 	for (i = 0; i < scan->shape.condition_count; i++)
-		if (is_hashed(&scan->shape.conditions[i]))
+		if (remote_condition_is_equality(&scan->shape.conditions[i]))
 			return true;
 	return false;
 }
@@ -159,7 +153,7 @@ bool remote_scan_is_indexed(const struct remote_scan *scan)
 	for (i = 0; i < shape->condition_count; i++) {
 		const struct remote_condition *c = &shape->conditions[i];
 
-		if (is_hashed(c) && c->collation == NULL &&
+		if (remote_condition_is_equality(c) && c->collation == NULL &&
 		    (c->column < 0 || shape->schema->columns[c->column].indexed))
 			return true;
 	}
@@ -260,7 +254,7 @@ bool remote_whole_find(const struct remote_scan *scan, const struct remote_argum
 	if (scan->whole.index == NULL)
 		return false;
 	for (size_t i = 0; i < scan->shape.condition_count; i++) {
-		if (!is_hashed(&scan->shape.conditions[i]))
+		if (!remote_condition_is_equality(&scan->shape.conditions[i]))
 			continue;
 		if (arguments[i].skip && (arguments[i].value.type != QUERY_INTEGER || scan->whole.has_inexact_numbers))
 			return false;

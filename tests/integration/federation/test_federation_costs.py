@@ -49,6 +49,10 @@ class Pair:
     def ask(self, sql, params=None):
         return self.near.ok(sql.replace("R@", self.proxy.address + "@"), params)
 
+    def remote_steps(self):
+        """The instructions that SQLite has run at the remote so far."""
+        return sum(row["vm_steps"] for row in self.far.ok("SHOW STATEMENTS", format="objects")["rows"])
+
     def cost(self, sql, params=()):
         """Checks the result, and returns the figures of a run that knows the schemas."""
         expected = [list(row) for row in self.sqlite.execute(sql.replace("R@", ""), params)]
@@ -100,6 +104,46 @@ def few_keys_fetch_few_rows(ctx):
         for table in "account", "named":  # There are too many keys, so none is sent.
             cost = p.cost("SELECT count(name) FROM many m JOIN R@%s a ON a.id = m.account" % table)
             assert (cost["rows"], cost["requests"]) == (20000, 1) and cost["sent"] < 600, table
+
+
+@scenario(start=False)
+def the_remote_does_not_compare_each_row_with_each_key(ctx):
+    with pair(ctx) as p:
+        p.change(p.far, """
+            CREATE TABLE flat(id INTEGER PRIMARY KEY, state INT, n INT, day DATE, t TEXT, r TEXT COLLATE RTRIM, b);
+            CREATE INDEX flat_state ON flat(state);
+            CREATE VIEW flat_view AS SELECT id, n FROM flat;
+            INSERT INTO flat SELECT id, 1, nullif(id, 3), date(2450000 + id), name, name || '  ', CAST(name AS BLOB)
+            FROM account WHERE id <= 4000""")
+        p.sqlite.execute("PRAGMA automatic_index = OFF")  # In SQLite 3.40, it loses the rows of an RTRIM column.
+
+        def steps_per_row(join):
+            before = p.remote_steps()
+            p.cost("SELECT m.id, f.id FROM many m CROSS JOIN R@%s WHERE m.id <= 90" % join)
+            return (p.remote_steps() - before) / 2 / 4000
+
+        for condition in ("n = m.id", "n = m.id / 2.0", "n = '0' || m.id", "n IS nullif(m.id, 5)",
+                          "n = m.id AND state = 1", "n = m.id AND f.id >= m.id", "n = m.id AND t = 'name ' || m.id",
+                          "day = date(2450000 + m.id)", "t = 'name ' || m.id", "t COLLATE NOCASE = 'NAME ' || m.id",
+                          "r = 'name ' || m.id", "b = CAST('name ' || m.id AS BLOB)"):
+            assert 1 < steps_per_row("flat f ON " + condition) < 30, condition
+        assert 1 < steps_per_row("flat_view f ON n = m.id") < 30
+        assert steps_per_row("flat_view f ON f.id = m.id") < 2
+
+
+@scenario(start=False)
+def keys_that_match_most_rows_give_way_to_a_scan(ctx):
+    with pair(ctx) as p:
+        p.change(p.far, "CREATE TABLE big(id INTEGER PRIMARY KEY, grp INT, n INT);"
+                        "INSERT INTO big SELECT id, id % 100, id FROM account")
+        p.change(p.near, "CREATE TABLE little(grp INTEGER PRIMARY KEY, word); CREATE TABLE copy(id, word);"
+                         "INSERT INTO little SELECT id - 1, note FROM many WHERE id <= 100")
+        join = "SELECT b.id, l.word FROM R@big b JOIN little l ON l.grp = b."
+        assert p.cost(join + "n")["rows"] == 99
+        assert p.cost(join + "grp")["rows"] < 31000
+        assert b"json_each" not in [body for body in p.bodies if b"big" in body][-1]
+        p.ask("INSERT INTO copy " + join + "grp")
+        assert p.ask("SELECT count(*), count(DISTINCT id) FROM copy")["rows"] == [[20000, 20000]]
 
 
 @scenario(start=False)
@@ -187,5 +231,7 @@ def a_role_with_rights_on_tables_joins_after_analyze(ctx):
         far.ok(change)
         response = near.ok("SELECT name FROM few JOIN %s USING (id)" % at(far, "account"))
         assert response["rows"] == [["name 5"]] and response["remote"][0]["rows"] == 1
+        unindexed = "SELECT name FROM (VALUES ('00005'), ('x')) CROSS JOIN %s ON code = column1"
+        assert near.ok(unindexed % at(far, "account"))["rows"] == [["name 5"]]
         refused = near.query("SELECT n FROM few, %s" % at(far, "entry"))
         assert "FORBIDDEN" in refused.message and '"entry"' in refused.message
