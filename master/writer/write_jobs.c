@@ -14,6 +14,7 @@
 #include "engine/transaction/stream.h"
 
 #define FORM_BYTES_MAX 4096 /* a longer text is mostly data, on whose amount its time depends */
+#define FORMS_MAX      16   /* the same holds for a job with more distinct texts */
 
 #define TO(state) (1u << (state))
 
@@ -362,23 +363,44 @@ bool job_use_stores_reason(struct query_error *error, const struct errmsg *why)
 	return true;
 }
 
-static uint64_t hash_statement(const struct query_statement *s, bool by_form, uint64_t seed)
-{
-	uint64_t form;
+/* Normalizing a text costs more than running a prepared INSERT, and a bulk request repeats a few texts. */
+struct job_forms {
+	struct {
+		uint64_t text, form;
+	} hashes[FORMS_MAX];
+	size_t count;
+};
 
-	if (!by_form || s->sql_len == 0 || s->sql_len > FORM_BYTES_MAX)
-		return XXH3_64bits_withSeed(s->sql, s->sql_len, seed);
-	form = sql_form_hash(s->sql, s->sql_len, 0);
-	return XXH3_64bits_withSeed(&form, sizeof(form), seed);
+/* Returns `text`, which is the hash of the SQL as it is, if the statement is not worth normalizing. */
+static uint64_t find_form(struct job_forms *forms, const struct query_statement *s, uint64_t text)
+{
+	for (size_t i = 0; i < forms->count; i++)
+		if (forms->hashes[i].text == text)
+			return forms->hashes[i].form;
+	if (forms->count == FORMS_MAX || s->sql_len == 0 || s->sql_len > FORM_BYTES_MAX)
+		return text;
+	forms->hashes[forms->count].text = text;
+	forms->hashes[forms->count].form = sql_form_hash(s->sql, s->sql_len, 0);
+	return forms->hashes[forms->count++].form;
+}
+
+static uint64_t hash_statement(const struct query_statement *s, struct job_forms *forms, uint64_t seed)
+{
+	const uint64_t text = XXH3_64bits(s->sql, s->sql_len);
+	const uint64_t hash = forms != NULL ? find_form(forms, s, text) : text;
+
+	return XXH3_64bits_withSeed(&hash, sizeof(hash), seed);
 }
 
 uint64_t job_hash_sql(const struct write_job *job, bool by_form)
 {
+	struct job_forms seen = {0};
+	struct job_forms *forms = by_form ? &seen : NULL;
 	uint64_t hash = 0;
 
 	for (size_t i = 0; job->step != NULL && i < job->step->statement_count; i++)
-		hash = hash_statement(&job->step->statements[i].statement, by_form, hash);
+		hash = hash_statement(&job->step->statements[i].statement, forms, hash);
 	for (size_t i = 0; i < job->request->statement_count; i++)
-		hash = hash_statement(&job->request->statements[i], by_form, hash);
+		hash = hash_statement(&job->request->statements[i], forms, hash);
 	return hash != 0 ? hash : 1;
 }

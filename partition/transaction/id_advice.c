@@ -162,7 +162,8 @@ void partition_by_put_warning(const struct front_request *req, struct buf *out)
 	struct buf text = {0};
 
 	for (size_t i = 0; request->role == AUTH_ADMIN && i < request->statement_count; i++)
-		warn(req->worker->conn, &request->statements[i], &text);
+		if (i == 0 || strcmp(request->statements[i].sql, request->statements[i - 1].sql) != 0)
+			warn(req->worker->conn, &request->statements[i], &text);
 	if (text.len > 0) {
 		buf_puts(out, ",\"warning\":");
 		json_put_string(out, (const char *)text.data, text.len);

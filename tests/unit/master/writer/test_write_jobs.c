@@ -194,3 +194,25 @@ UNIT_TEST(a_failed_open_keeps_its_keys_locked_unless_it_is_lockless)
 	CU_ASSERT(step_judge(&step, &facts).runs);
 	UNIT_EQ(step_refuse(&step, &facts, STEP_STATUS_FAILED).stores, STORED_NOTHING);
 }
+
+/* The hash of 99 INSERTs that alternate between two texts, and one more statement. */
+static uint64_t hash_bulk(const char *last, bool by_form)
+{
+	struct query_statement statements[100];
+	const struct query_request request = {.statements = statements, .statement_count = 100};
+
+	for (size_t i = 0; i < 99; i++) {
+		const char *sql = i % 2 == 0 ? "INSERT INTO a VALUES (?)" : "INSERT INTO b VALUES (?)";
+
+		statements[i] = (struct query_statement){.sql = sql, .sql_len = strlen(sql)};
+	}
+	statements[99] = (struct query_statement){.sql = last, .sql_len = strlen(last)};
+	return job_hash_sql(&(struct write_job){.request = &request}, by_form);
+}
+
+UNIT_TEST(a_statement_after_many_repeated_texts_is_still_normalized)
+{
+	UNIT_EQ(hash_bulk("UPDATE a SET n = 1", true), hash_bulk("UPDATE a SET n = 22", true));
+	CU_ASSERT(hash_bulk("UPDATE a SET n = 1", true) != hash_bulk("UPDATE b SET n = 1", true));
+	CU_ASSERT(hash_bulk("UPDATE a SET n = 1", false) != hash_bulk("UPDATE a SET n = 22", false));
+}
