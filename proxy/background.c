@@ -6,13 +6,14 @@
 #include "common/base/container.h"
 #include "proxy/job.h"
 
-#define PIPELINE_PATH        "/parallel/v3/pipeline"
+#define PIPELINE_PATH        "/v3/pipeline"
 #define ATTEMPTS_MAX         3
 #define HEARTBEAT_MS         200
 #define HEARTBEAT_TOKENS_MAX 16 /* Each needs a request of its own. */
 
 struct background {
 	struct job job;
+	enum path_prefix prefix;
 	const char *path;
 	struct buf body;
 };
@@ -29,8 +30,11 @@ static void on_end(struct upstream *u)
 static void resume(struct job *job, int host)
 {
 	struct background *b = CONTAINER_OF(job, struct background, job);
-	const struct upstream_request request = {
-	    .host = host, .path = b->path, .headers = span_of(&job->headers), .body = span_of(&b->body)};
+	const struct upstream_request request = {.host = host,
+						 .prefix = b->prefix,
+						 .path = b->path,
+						 .headers = span_of(&job->headers),
+						 .body = span_of(&b->body)};
 
 	if (job->headers.failed || b->body.failed || !upstream_start(&job->upstream, job->proxy, &request))
 		job_drop(job);
@@ -51,7 +55,7 @@ static void free_background(struct job *job)
 	free(b);
 }
 
-static struct buf *add(struct proxy *p, struct span headers, const char *path)
+static struct buf *add(struct proxy *p, enum path_prefix prefix, struct span headers, const char *path)
 {
 	static const struct job_kind kind = {resume, expire, free_background, NULL};
 	struct background *b = calloc(1, sizeof(*b));
@@ -60,6 +64,7 @@ static struct buf *add(struct proxy *p, struct span headers, const char *path)
 		return NULL;
 	job_init(&b->job, &kind, p, NULL);
 	b->job.upstream.on_end = on_end;
+	b->prefix = prefix;
 	b->path = path;
 	p->background_count++;
 	span_put(&b->job.headers, headers);
@@ -67,17 +72,17 @@ static struct buf *add(struct proxy *p, struct span headers, const char *path)
 	return &b->body;
 }
 
-void background_cancel(struct proxy *p, struct span headers, const char *cancel_key)
+void background_cancel(struct proxy *p, enum path_prefix prefix, struct span headers, const char *cancel_key)
 {
-	struct buf *body = add(p, headers, "/parallel/cancel");
+	struct buf *body = add(p, prefix, headers, "/cancel");
 
 	if (body != NULL)
 		buf_printf(body, "{\"cancel_key\":\"%s\"}", cancel_key);
 }
 
-void background_close(struct proxy *p, struct span headers, const char *baton)
+void background_close(struct proxy *p, enum path_prefix prefix, struct span headers, const char *baton)
 {
-	struct buf *body = baton_parse(baton).key != 0 ? add(p, headers, PIPELINE_PATH) : NULL;
+	struct buf *body = baton_parse(baton).key != 0 ? add(p, prefix, headers, PIPELINE_PATH) : NULL;
 
 	if (body != NULL) /* A baton with a key has only hexadecimal digits. */
 		buf_printf(body, "{\"baton\":\"%s\",\"requests\":[{\"type\":\"close\"}]}", baton);
@@ -103,7 +108,7 @@ void background_send_heartbeats(struct proxy *p, uint64_t now_ms)
 		if (i < count) {
 			buf_printf(requests[i].body, ",\"%s\"", j->baton);
 		} else if (i < HEARTBEAT_TOKENS_MAX &&
-			   (requests[i].body = add(p, span_of(&j->headers), PIPELINE_PATH)) != NULL) {
+			   (requests[i].body = add(p, j->prefix, span_of(&j->headers), PIPELINE_PATH)) != NULL) {
 			requests[count++].token = j->token;
 			buf_printf(requests[i].body, "{\"requests\":[],\"heartbeats\":[\"%s\"", j->baton);
 		}

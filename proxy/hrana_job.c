@@ -14,7 +14,10 @@
 #include "proxy/replay.h"
 #include "proxy/rules/relay_rules.h"
 
-#define KEY_FOR_READS "reads-only"
+#define KEY_FOR_READS                                                                                                  \
+	"ffffffff-ffff-7fff-bfff-ffffffffffff" /* Some paths take only a UUIDv7. This one is never too old. */
+
+#define OLD_NODES_MS 1000 /* for which the proxy remembers that nodes take no keys, unless the master changes */
 
 /* Without a doubt, a revocation stops only copies that the proxy knows nothing of. A partition that is down must not
  * delay each error for long. */
@@ -91,6 +94,18 @@ static bool has_failed_replay(const struct journal *j)
 	       j->replay_failure.error.code == QUERY_STREAM_EXPIRED;
 }
 
+static bool needs_key_support(const struct hrana_job *h)
+{
+	return h->outcome.plan.key >= KEY_OF_PROXY && !prefix_is_parallel(h->prefix);
+}
+
+/* An older node may have become the master since the proxy has asked. */
+static bool may_have_refused_key(const struct hrana_job *h)
+{
+	return needs_key_support(h) && !h->has_doubted_support && h->failure.kind == FAILURE_REPORTED &&
+	       h->failure.error.code == QUERY_BAD_REQUEST;
+}
+
 static void take_failure(struct hrana_job *h)
 {
 	h->failure = h->job.upstream.failure;
@@ -137,10 +152,15 @@ static void on_attempt(struct upstream *u)
 		take_other_failure(h, &h->journal->replay_failure); /* It says more than the node can. */
 	if (h->next == NEXT_REPLAY_IF_MOVED && p->hosts.chosen != HOST_NONE)
 		hosts_suspect(&p->hosts, p->hosts.chosen);
-	if (h->next >= NEXT_REVOKE)
+	if (h->next >= NEXT_REVOKE) {
 		go_on(h, h->next);
-	else
+	} else if (may_have_refused_key(h)) {
+		h->has_doubted_support = true;
+		p->key_support.generation = 0;
+		job_wait(&h->job);
+	} else {
 		retry(h, u->failed_since_ms);
+	}
 }
 
 static bool is_repeatable(struct upstream *u)
@@ -173,6 +193,7 @@ static void send_attempt(struct hrana_job *h, int host)
 					      plan->wants_values && j->can_replay &&
 					      span_len(h->job.body) < JOURNAL_BYTES_MAX - 32 * h->pipeline.step_count};
 	struct upstream_request request = {.host = host,
+					   .prefix = h->prefix,
 					   .path =
 					       path_of_form(plan->as_pipeline ? FORM_V3_PIPELINE : h->pipeline.form),
 					   .headers = span_of(&h->job.headers),
@@ -195,10 +216,14 @@ static void send_attempt(struct hrana_job *h, int host)
 
 /* ---- the idempotency key */
 
-static void send_side(struct hrana_job *h, int host, const char *path, void (*on_end)(struct upstream *u))
+static void send_side(struct hrana_job *h, int host, enum path_prefix prefix, const char *path,
+		      void (*on_end)(struct upstream *u))
 {
-	const struct upstream_request request = {
-	    .host = host, .path = path, .headers = job_shared_headers(&h->job), .body = span_of(&h->body)};
+	const struct upstream_request request = {.host = host,
+						 .prefix = prefix,
+						 .path = path,
+						 .headers = job_shared_headers(&h->job),
+						 .body = span_of(&h->body)};
 
 	h->side.on_end = on_end;
 	if (!upstream_start(&h->side, h->job.proxy, &request))
@@ -233,17 +258,55 @@ static void on_clock(struct upstream *u)
 	retry(h, u->failed_since_ms);
 }
 
+static void ask_for_time(struct hrana_job *h, int host, enum path_prefix prefix, void (*on_end)(struct upstream *u))
+{
+	buf_clear(&h->body);
+	buf_puts(&h->body, MASTER_CLOCK_REQUEST);
+	send_side(h, host, prefix, path_of_form(FORM_V3_PIPELINE), on_end);
+}
+
+/* A reverse proxy may also forbid the path of the question. */
+static void on_key_support(struct upstream *u)
+{
+	struct hrana_job *h = CONTAINER_OF(u, struct hrana_job, side);
+	const bool lacks_path = u->status == 404 || (u->status == 403 && u->failure.kind == FAILURE_FOREIGN);
+
+	if (u->failure.kind != NO_FAILURE && !lacks_path) {
+		take_other_failure(h, &u->failure);
+		retry(h, u->failed_since_ms);
+		return;
+	}
+	h->job.proxy->key_support = (struct key_support){u->generation, clock_mono_ms(), u->failure.kind == NO_FAILURE};
+	job_wait(&h->job);
+}
+
+/* A node that serves /read-committed/ takes keys at all paths, and so does its master. False: the job waits, or has
+ * ended. */
+static bool check_key_support(struct hrana_job *h, int host)
+{
+	const struct key_support *support = &h->job.proxy->key_support;
+
+	if (support->generation != h->job.proxy->hosts.generation ||
+	    (!support->is_at_all_paths && clock_mono_ms() >= support->asked_ms + OLD_NODES_MS)) {
+		ask_for_time(h, host, PREFIX_READ_COMMITTED, on_key_support);
+		return false;
+	}
+	if (support->is_at_all_paths)
+		return true;
+	go_on(h, outcome_without_key_support(&h->outcome));
+	return false;
+}
+
 static void send_keyed(struct hrana_job *h, int host)
 {
 	const bool lacks_key = h->outcome.plan.key == KEY_OF_PROXY && h->key[0] == '\0';
 
-	if (!lacks_key || (master_clock_is_current(&h->job.proxy->clock, local_time()) && make_key(h))) {
-		send_attempt(h, host);
+	if (needs_key_support(h) && !check_key_support(h, host))
 		return;
-	}
-	buf_clear(&h->body);
-	buf_puts(&h->body, MASTER_CLOCK_REQUEST);
-	send_side(h, host, path_of_form(FORM_V3_PIPELINE), on_clock);
+	if (!lacks_key || (master_clock_is_current(&h->job.proxy->clock, local_time()) && make_key(h)))
+		send_attempt(h, host);
+	else
+		ask_for_time(h, host, h->prefix, on_clock);
 }
 
 static enum revocation revocation_of(const struct upstream *u)
@@ -286,7 +349,8 @@ static void revoke_key(struct hrana_job *h, int host)
 {
 	buf_clear(&h->body);
 	buf_printf(&h->body, "{\"idempotency_key\":\"%s\",\"timeout_ms\":%" PRIu64 "}", h->key, revocation_ms(h));
-	send_side(h, host, "/parallel/revoke", on_revocation);
+	/* Release 0.6.0 has no /concurrent/revoke. */
+	send_side(h, host, h->prefix == PREFIX_CONCURRENT ? PREFIX_NONE : h->prefix, "/revoke", on_revocation);
 }
 
 /* ---- the journal */
@@ -340,7 +404,7 @@ static void stop_rolled_back_journal(const struct hrana_job *h)
 		return;
 	replay_cancel(j);
 	if (journal_hides_stream(j))
-		background_close(p, span_of(&j->headers), j->baton);
+		background_close(p, j->prefix, span_of(&j->headers), j->baton);
 	journal_stop(&p->journals, j);
 }
 
@@ -360,6 +424,8 @@ static bool take_journal(struct hrana_job *h)
 		job_drop(&h->job);
 		return false;
 	}
+	if (!j->is_in_transaction)
+		j->prefix = h->prefix;
 	j->job = &h->job;
 	h->journal = j;
 	h->replay_count = j->replay_count;
@@ -454,18 +520,19 @@ static bool parse(struct hrana_job *h, struct http_request *http, enum pipeline_
 	return h->token != NULL && (h->baton.id == NULL || h->baton.key != 0);
 }
 
-bool hrana_job_start(struct proxy *p, struct http_request *http, enum pipeline_form form)
+bool hrana_job_start(struct proxy *p, struct http_request *http, struct hrana_route route)
 {
 	static const struct job_kind kind = {resume, expire, free_hrana_job, NULL};
 	struct hrana_job *h = calloc(1, sizeof(*h));
 
-	if (h == NULL || !parse(h, http, form)) {
+	if (h == NULL || !parse(h, http, route.form)) {
 		if (h != NULL)
 			pipeline_fini(&h->pipeline);
 		free(h);
 		return false;
 	}
 	job_init(&h->job, &kind, p, http);
+	h->prefix = route.prefix;
 	h->job.began_in_transaction = baton_has_transaction(&h->baton);
 	h->job.may_leave_locks = pipeline_is_heartbeat(&h->pipeline);
 	h->job.upstream.on_body = hrana_response_take;

@@ -12,6 +12,7 @@
 
 struct hrana_job {
 	struct job job;
+	enum path_prefix prefix;
 	struct pipeline pipeline;
 	struct baton baton; /* the client's */
 	const char *token;
@@ -26,6 +27,7 @@ struct hrana_job {
 	unsigned replay_count; /* the journal's, at the last attempt */
 	char key[UUID_SIZE];   /* "": none has been made */
 	uint64_t key_ms;
+	bool has_doubted_support; /* of keys at its path */
 	struct buf body;
 	struct upstream side; /* for the master's time, and for the revocation */
 	struct retries revocation_retries;
@@ -42,7 +44,7 @@ struct hrana_job {
 };
 
 /* False: the body is not valid, or is no work for a journal. The request was not taken then. */
-bool hrana_job_start(struct proxy *p, struct http_request *http, enum pipeline_form form);
+bool hrana_job_start(struct proxy *p, struct http_request *http, struct hrana_route route);
 
 /* Returns the job's journal, which the stream's next request may then take. */
 struct journal *hrana_job_release_journal(struct hrana_job *h);

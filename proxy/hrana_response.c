@@ -53,17 +53,18 @@ static void keep_journal(struct hrana_job *h, bool is_whole)
 	const bool is_lost = keeps_lost_sql(h);
 	const struct plan *plan = &h->outcome.plan;
 	struct journal *j = h->journal;
-	const struct journal_update update = {.body = h->job.body.p,
-					      .len = span_len(h->job.body),
-					      .step_count = h->pipeline.step_count,
-					      .form = h->pipeline.form,
-					      .hash = response_scan_mark(&h->scan).hash,
-					      .hints = &h->scan.hints,
-					      .is_replayable = !plan->may_commit && !plan->as_pipeline &&
-							       !h->scan.is_aborted && is_whole,
-					      .changes_stored_sql = plan->changes_stored_sql,
-					      .baton = h->scan.baton,
-					      .clients_baton = h->has_passed_baton ? h->passed_baton : h->scan.baton};
+	const struct journal_update update = {
+	    .body = h->job.body.p,
+	    .len = span_len(h->job.body),
+	    .step_count = h->pipeline.step_count,
+	    .form = h->pipeline.form,
+	    .hash = response_scan_replay_hash(&h->scan),
+	    .hints = &h->scan.hints,
+	    .is_replayable = !plan->may_commit && !plan->as_pipeline && !h->scan.is_aborted && is_whole,
+	    .is_omitted = j->prefix == PREFIX_READ_COMMITTED && plan_replay_can_omit(plan, &h->pipeline, h->scan.hints),
+	    .changes_stored_sql = plan->changes_stored_sql,
+	    .baton = h->scan.baton,
+	    .clients_baton = h->has_passed_baton ? h->passed_baton : h->scan.baton};
 
 	if (!baton_names_stream(update.baton) || !baton_names_stream(update.clients_baton))
 		return;
@@ -94,6 +95,7 @@ void hrana_response_begin(struct hrana_job *h)
 	response_scan_fini(&h->scan);
 	h->scan.pipeline = &h->pipeline;
 	h->scan.is_cursor = pipeline_is_cursor(&h->pipeline) && !h->outcome.plan.as_pipeline;
+	h->scan.ignores_marks = h->journal->has_script;
 	h->scan.skip = h->passed;
 	for (size_t i = 0; i < h->pipeline.step_count; i++)
 		h->pipeline.steps[i].outcome = STEP_SKIPPED;
@@ -188,6 +190,8 @@ bool hrana_response_take(struct upstream *u, struct span piece)
 /* The node has refused the request before it looked at the stream, as for an expired token. The baton is still valid. */
 static bool has_left_stream(const struct hrana_job *h)
 {
+	if (!prefix_is_parallel(h->prefix) && h->failure.error.code != QUERY_UNAUTHORIZED)
+		return false;
 	return h->job.upstream.status != 200 && h->baton.id != NULL && h->outcome.plan.is_known &&
 	       !h->outcome.is_in_doubt && !h->outcome.plan.changes_stored_sql;
 }
@@ -293,7 +297,7 @@ void hrana_response_end(struct hrana_job *h)
 	error = outcome_error(&h->outcome, &h->failure);
 	/* The client has the baton of another stream, or will get none. */
 	if (h->job.stream != NULL && h->scan.has_baton && strcmp(h->scan.baton, h->passed_baton) != 0)
-		background_close(h->job.proxy, job_shared_headers(&h->job), h->scan.baton);
+		background_close(h->job.proxy, h->prefix, job_shared_headers(&h->job), h->scan.baton);
 	refuse(h, &error);
 }
 
@@ -308,5 +312,5 @@ void hrana_response_drop(struct hrana_job *h)
 	    !h->outcome.plan.may_commit)
 		keep_journal(h, false);
 	else if (strcmp(baton, h->passed_baton) != 0)
-		background_close(h->job.proxy, job_shared_headers(&h->job), baton);
+		background_close(h->job.proxy, h->prefix, job_shared_headers(&h->job), baton);
 }

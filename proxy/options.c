@@ -21,6 +21,8 @@ static const char usage[] =
     "Give the application the URL http://127.0.0.1:8079 and its usual token.\n"
     "\n"
     "  --url URL[,URL]...   the cluster's hosts (or GRIZZLY_URL)\n"
+    "  --path PATH          for an application's URL without a path: /parallel/ (default),\n"
+    "                       /read-committed/, /concurrent/, or / for SQLite's single writer\n"
     "  --ca-file FILE       the authority to trust for https (or GRIZZLY_CA_FILE)\n"
     "  --cert-file FILE, --key-file FILE   a client certificate\n"
     "  --retry-for SECONDS  how long to try again after a failure (30)\n"
@@ -31,7 +33,7 @@ static const char usage[] =
     "Exit code: 0 stopped by a signal, 1 failed, 2 wrong usage.\n";
 
 struct arguments {
-	const char *urls, *listen, *retry;
+	const char *urls, *path, *listen, *retry;
 	bool is_insecure;
 };
 
@@ -44,14 +46,20 @@ static const char *variable(const char *name)
 
 static void read_arguments(struct arguments *a, struct client_tls *tls, int argc, char **argv)
 {
-	static const struct option known[] = {
-	    {"url", required_argument, NULL, 'u'},       {"ca-file", required_argument, NULL, 'a'},
-	    {"cert-file", required_argument, NULL, 'c'}, {"key-file", required_argument, NULL, 'k'},
-	    {"retry-for", required_argument, NULL, 'r'}, {"listen", required_argument, NULL, 'l'},
-	    {"insecure", no_argument, NULL, 'i'},        {"help", no_argument, NULL, 'h'},
-	    {"version", no_argument, NULL, 'V'},         {0}};
-	const char **const values[] = {['u'] = &a->urls,       ['a'] = &tls->ca_file, ['c'] = &tls->cert_file,
-				       ['k'] = &tls->key_file, ['r'] = &a->retry,     ['l'] = &a->listen};
+	static const struct option known[] = {{"url", required_argument, NULL, 'u'},
+					      {"ca-file", required_argument, NULL, 'a'},
+					      {"cert-file", required_argument, NULL, 'c'},
+					      {"key-file", required_argument, NULL, 'k'},
+					      {"retry-for", required_argument, NULL, 'r'},
+					      {"listen", required_argument, NULL, 'l'},
+					      {"insecure", no_argument, NULL, 'i'},
+					      {"help", no_argument, NULL, 'h'},
+					      {"version", no_argument, NULL, 'V'},
+					      {"path", required_argument, NULL, 'p'},
+					      {0}};
+	const char **const values[] = {
+	    ['u'] = &a->urls,  ['a'] = &tls->ca_file, ['c'] = &tls->cert_file, ['k'] = &tls->key_file,
+	    ['r'] = &a->retry, ['l'] = &a->listen,    ['p'] = &a->path};
 	int c;
 
 	for (int word = 1; (c = getopt_long(argc, argv, "+:h", known, NULL)) != -1; word = optind) {
@@ -173,10 +181,13 @@ static void check_tls(struct client_tls *tls)
 
 void proxy_options_parse(struct proxy_options *o, int argc, char **argv)
 {
-	struct arguments a = {.urls = variable("GRIZZLY_URL"), .listen = "127.0.0.1:8079", .retry = "30"};
+	struct arguments a = {
+	    .urls = variable("GRIZZLY_URL"), .path = "/parallel/", .listen = "127.0.0.1:8079", .retry = "30"};
 
 	read_arguments(&a, &o->tls, argc, argv);
 	add_urls(o, a.urls);
+	if (!prefix_parse(a.path, &o->default_prefix))
+		errx(EXIT_CODE_CONFIG, "--path takes /, /parallel/, /read-committed/ or /concurrent/");
 	set_listener(o, &a);
 	if (!time_text_parse_seconds(a.retry, &o->retry_ms))
 		errx(EXIT_CODE_CONFIG, "--retry-for takes seconds from 0 to %d", TIME_TEXT_SECONDS_MAX);

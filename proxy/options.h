@@ -5,6 +5,7 @@
 #include "common/client/client_tls.h"
 #include "common/client/remote_request.h"
 #include "proxy/rules/hosts.h"
+#include "proxy/rules/relay_rules.h"
 
 #define PROXY_URL_MAX 512
 
@@ -18,7 +19,8 @@ struct host_url {
 struct proxy_options {
 	struct host_url urls[HOSTS_MAX];
 	int url_count;
-	struct client_tls tls; /* borrows the arguments */
+	enum path_prefix default_prefix; /* --path */
+	struct client_tls tls;           /* borrows the arguments */
 	char listen_host[REMOTE_ADDRESS_MAX];
 	unsigned listen_port;
 	bool is_insecure;

@@ -69,7 +69,7 @@ static void forget_journals(struct proxy *p, uint64_t now_ms)
 
 	while ((j = journals_find_obsolete(&p->journals, is_closing ? UINT64_MAX : now_ms)) != NULL) {
 		if (journal_hides_stream(j))
-			background_close(p, span_of(&j->headers), j->baton);
+			background_close(p, j->prefix, span_of(&j->headers), j->baton);
 		journal_free(&p->journals, j);
 	}
 	if (is_closing && p->journals.count == 0 && TAILQ_EMPTY(&p->jobs))

@@ -40,22 +40,20 @@ static bool is_repeatable(struct upstream *u)
 
 static bool is_hrana(const struct http_request *http)
 {
-	enum pipeline_form form;
-	bool is_protected;
+	struct hrana_route route;
 
-	return path_is_hrana(http_request_path(http), &form, &is_protected);
+	return path_is_hrana(http_request_path(http), PREFIX_NONE, &route);
 }
 
 static const char *put_unparsed(const struct http_request *http, const void *body, size_t len,
 				const struct query_error *error, struct buf *out)
 {
-	enum pipeline_form form;
-	bool is_protected;
+	struct hrana_route route;
 
-	if (!path_is_hrana(http_request_path(http), &form, &is_protected) ||
-	    !unparsed_put_results(out, form, body, len, error))
+	if (!path_is_hrana(http_request_path(http), PREFIX_NONE, &route) ||
+	    !unparsed_put_results(out, route.form, body, len, error))
 		return NULL;
-	return content_type_of_form(form);
+	return content_type_of_form(route.form);
 }
 
 struct http_refusal_hook relay_refusal_hook(void)
@@ -141,11 +139,13 @@ static void resume(struct job *job, int host)
 					   .options = r->request.options,
 					   .headers = span_of(&job->headers),
 					   .body = job->body};
-	enum pipeline_form form;
-	bool is_protected;
+	struct hrana_route route;
 
-	if (path_is_hrana(request.path, &form, &is_protected) && is_protected) /* The node explains what is wrong. */
-		request.path = path_of_form(form);
+	if (path_is_hrana(request.path, job->proxy->options->default_prefix,
+			  &route)) { /* The node explains the error. */
+		request.prefix = route.prefix;
+		request.path = path_of_form(route.form);
+	}
 	buf_clear(&job->out);
 	if (!upstream_start(&job->upstream, job->proxy, &request))
 		on_end(&job->upstream);

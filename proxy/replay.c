@@ -54,7 +54,8 @@ static void finish(struct replay *r)
 static void close_partial_stream(struct replay *r)
 {
 	if (r->stage == STAGE_ENTRIES)
-		background_close(r->proxy, span_of(&r->journal->headers), r->scan.has_baton ? r->scan.baton : r->baton);
+		background_close(r->proxy, r->journal->prefix, span_of(&r->journal->headers),
+				 r->scan.has_baton ? r->scan.baton : r->baton);
 }
 
 void replay_cancel(struct journal *j)
@@ -125,6 +126,7 @@ static void send_request(struct replay *r, struct span text, enum pipeline_form 
 					  .wants_values = e != NULL,
 					  .hints = e != NULL ? e->hints : NULL};
 	struct upstream_request request = {.host = r->host,
+					   .prefix = r->journal->prefix,
 					   .path = path_of_form(form),
 					   .headers = span_of(&r->journal->headers),
 					   .may_begin = e != NULL && baton_parse(r->baton).key == 0};
@@ -134,8 +136,8 @@ static void send_request(struct replay *r, struct span text, enum pipeline_form 
 	if (pipeline_parse(&r->pipeline, text.p, span_len(text), form, &(struct query_request_limits){0}, &error) ==
 	    QUERY_OK)
 		request_body_put(&r->body, &body);
-	r->scan =
-	    (struct response_scan){.pipeline = &r->pipeline, .is_cursor = form == FORM_CURSOR, .expected = body.hints};
+	r->scan = (struct response_scan){
+	    .pipeline = &r->pipeline, .is_cursor = form == FORM_CURSOR, .ignores_marks = true, .expected = body.hints};
 	request.body = span_of(&r->body);
 	if (r->body.len == 0 || r->body.failed || r->journal->headers.failed)
 		give_up(r, QUERY_REASON_NONE, "out of memory");
@@ -170,7 +172,8 @@ static void close_old_stream(struct replay *r)
 static void compare(struct replay *r)
 {
 	struct journal_entry *e = r->entry;
-	const bool is_same = e->has_hash ? response_scan_mark(&r->scan).hash == e->hash : !r->scan.has_statement_error;
+	const bool is_same =
+	    e->has_hash ? response_scan_replay_hash(&r->scan) == e->hash : !r->scan.has_statement_error;
 
 	if (r->scan.has_lost_lock) {
 		give_up(r, QUERY_REASON_LOCK_LOST, "another client may have had one of its locks");

@@ -83,13 +83,13 @@ static void on_metrics(void *arg, struct http_request *http)
 
 static void on_request(void *arg, struct http_request *http)
 {
-	enum pipeline_form form;
-	bool is_protected;
+	struct proxy *p = arg;
+	struct hrana_route route;
 
 	if (strcmp(http_request_method_name(http), "POST") != 0 ||
-	    !path_is_hrana(http_request_path(http), &form, &is_protected) || !is_protected ||
-	    !hrana_job_start(arg, http, form))
-		relay_start(arg, http);
+	    !path_is_hrana(http_request_path(http), p->options->default_prefix, &route) ||
+	    !hrana_job_start(p, http, route))
+		relay_start(p, http);
 }
 
 static enum db_err start_worker(void *arg, struct http_worker *worker, void **data, struct errmsg *em)

@@ -102,7 +102,7 @@ static void on_end(void *arg, enum db_err err, const struct errmsg *em)
 	if (u->failure.kind == FAILURE_TRUNCATED || failure_is_failover(&u->failure))
 		hosts_suspect(&p->hosts, u->host);
 	if (u->cancel_key[0] != '\0' && failure_is_unanswered(&u->failure))
-		background_cancel(p, u->headers, u->cancel_key);
+		background_cancel(p, u->prefix, u->headers, u->cancel_key);
 	if (p->recovery.is_running) {
 		recovery_note_progress(&p->recovery, clock_mono_ms());
 		proxy_wake(p);
@@ -125,6 +125,7 @@ static void put_head(struct buf *out, const struct upstream *u, const struct ups
 	buf_puts(out, r->method != NULL ? r->method : "POST");
 	buf_puts(out, " ");
 	buf_puts(out, url->prefix);
+	buf_puts(out, prefix_text(r->prefix));
 	buf_puts(out, r->path);
 	if (r->options != NULL)
 		buf_printf(out, "?%s", r->options);
@@ -164,6 +165,7 @@ bool upstream_start(struct upstream *u, struct proxy *p, const struct upstream_r
 	buf_clear(&u->body);
 	u->proxy = p;
 	u->host = r->host;
+	u->prefix = r->prefix;
 	u->headers = r->headers;
 	u->status = 0;
 	u->received_bytes = 0;

@@ -6,6 +6,7 @@
 
 #include "common/json/framer.h"
 #include "proxy/rules/failure.h"
+#include "proxy/rules/relay_rules.h"
 
 #define CANCEL_KEY_SIZE 33
 
@@ -14,6 +15,7 @@ struct proxy;
 struct upstream_request {
 	int host;
 	const char *method; /* NULL: POST */
+	enum path_prefix prefix;
 	const char *path;
 	const char *options;         /* behind the "?"; may be NULL */
 	struct span headers;         /* whole lines */
@@ -47,6 +49,7 @@ struct upstream {
 	int host;
 	uint64_t received_bytes;
 	bool is_abandoned, is_cancelled;
+	enum path_prefix prefix;
 	struct span headers;
 	char cancel_key[CANCEL_KEY_SIZE];
 };

@@ -212,6 +212,7 @@ static void restart(struct journals *t, struct journal *j, bool has_same_entry)
 	strcpy(j->first_baton, j->baton);
 	baton_drop_stream(j->first_baton);
 	j->replay_failure.kind = NO_FAILURE;
+	j->has_script = false;
 	if (has_same_entry)
 		return;
 	clear_entries(j);
@@ -236,10 +237,10 @@ void journal_keep(struct journals *t, struct journal *j, const struct journal_up
 	j->is_in_transaction = baton_has_transaction(&baton);
 	if (!j->is_in_transaction && j->knows_stored_sql && !j->may_have_temporaries)
 		restart(t, j, was_restarted && !u->changes_stored_sql);
-	else if (j->is_in_transaction && j->can_replay && u->is_replayable) /* (1) */
-		add_request(t, j, u);
-	else
+	else if (!j->is_in_transaction || !j->can_replay || !u->is_replayable) /* (1) */
 		journal_stop(t, j);
+	else if (!u->is_omitted)
+		add_request(t, j, u);
 	strcpy(j->clients_baton, u->clients_baton);
 	j->used_ms = now_ms;
 	LIST_INSERT_HEAD(&t->buckets[bucket_of(j->clients_baton)], j, chained);

@@ -13,6 +13,7 @@
 
 #include "engine/transaction/baton.h"
 #include "proxy/rules/failure.h"
+#include "proxy/rules/relay_rules.h"
 #include "proxy/rules/request_body.h"
 
 #define JOURNAL_BYTES_MAX  ((size_t)16 << 20)
@@ -36,11 +37,13 @@ struct journal {
 	char stale_baton[BATON_SIZE]; /* of a stream that an interrupted replay has left; "": none */
 	STAILQ_HEAD(, journal_entry) entries;
 	struct stored_sql stored;
-	struct buf headers; /* for requests on behalf of the client */
+	enum path_prefix prefix; /* of the request that began the transaction */
+	struct buf headers;      /* for requests on behalf of the client */
 
 	bool can_replay; /* The entries are complete. */
 	bool knows_stored_sql, may_have_temporaries;
 	bool is_in_transaction, began_with_begin, has_locks, has_group_locks;
+	bool has_script; /* A `sequence` gets no replay values, so only later reads can verify what it has stored. */
 	uint64_t generation;         /* of the hosts, in which the stream was last seen alive */
 	uint64_t checked_generation; /* in which the proxy has last tried to recover it unasked */
 	uint64_t used_ms, transaction_began_ms;
@@ -96,6 +99,7 @@ struct journal_update {
 	uint64_t hash;
 	struct step_hint **hints; /* are taken if needed */
 	bool is_replayable;       /* It cannot have committed, and no conflict has aborted its transaction. */
+	bool is_omitted;          /* A replay does not need it. */
 	bool changes_stored_sql;
 	const char *baton, *clients_baton; /* after it; they differ if its response was resumed on another stream */
 };

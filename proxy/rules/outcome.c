@@ -103,6 +103,13 @@ enum next_step outcome_give_up(struct outcome *o, const struct failure *f)
 	return may_still_commit || o->must_drop_key ? NEXT_REVOKE : NEXT_RESPOND; /* (3) */
 }
 
+static void drop_key(struct outcome *o)
+{
+	o->plan.key = KEY_NONE;
+	o->plan.as_pipeline = false;
+	*o = (struct outcome){.plan = o->plan};
+}
+
 enum next_step outcome_after_revocation(struct outcome *o, enum revocation state, bool can_replay)
 {
 	assert(o->plan.key == KEY_OF_PROXY && !o->has_revoked);
@@ -115,10 +122,19 @@ enum next_step outcome_after_revocation(struct outcome *o, enum revocation state
 		o->is_in_doubt = false;
 	if (!o->must_drop_key || o->is_in_doubt || !can_replay)
 		return NEXT_RESPOND;
-	o->plan.key = KEY_NONE;
-	o->plan.as_pipeline = false;
-	*o = (struct outcome){.plan = o->plan};
+	drop_key(o);
 	return NEXT_REPLAY;
+}
+
+enum next_step outcome_without_key_support(struct outcome *o)
+{
+	if (!o->has_sent_key) {
+		drop_key(o);
+		return NEXT_SEND;
+	}
+	/* Even a refusal may be that of a second copy, which a forwarding node has sent after a failover. */
+	o->is_in_doubt = o->must_drop_key = true;
+	return o->has_revoked ? NEXT_RESPOND : NEXT_REVOKE;
 }
 
 void outcome_close(struct outcome *o, const struct failure *f)

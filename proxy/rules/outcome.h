@@ -51,6 +51,9 @@ enum revocation { REVOCATION_UNKNOWN, REVOCATION_REVOKED, REVOCATION_COMMITTED }
 
 enum next_step outcome_after_revocation(struct outcome *o, enum revocation state, bool can_replay);
 
+/* Replaces an attempt with the proxy's key, if the nodes take none at the request's path. */
+enum next_step outcome_without_key_support(struct outcome *o);
+
 /* Call it before the response. f is the last failure, which need not be that of an attempt. */
 void outcome_close(struct outcome *o, const struct failure *f);
 

@@ -150,6 +150,7 @@ static void read_steps(struct plan *plan, const struct pipeline *p, struct journ
 		plan->is_federated |= step->text.is_federated || step->text.has_quoted_ref || step->has_sql_id;
 		plan->may_begin |=
 		    step->kind == STEP_SEQUENCE || step->text.kind == SQL_BEGIN || step->text.kind == SQL_SAVEPOINT;
+		j->has_script |= step->kind == STEP_SEQUENCE;
 		j->may_have_temporaries |= may_create_temporary(step);
 	}
 	if (plan->may_begin && pipeline_ends_transaction(p))
@@ -190,6 +191,17 @@ struct plan plan_request(struct pipeline *p, const struct baton *baton, struct j
 	plan.as_pipeline = pipeline_is_cursor(p) && plan.key >= KEY_OF_PROXY;
 	plan.wants_values = j->can_replay && !plan.may_commit && (plan.is_in_transaction || plan.may_begin);
 	return plan;
+}
+
+bool plan_replay_can_omit(const struct plan *plan, const struct pipeline *p, const struct step_hint *hints)
+{
+	for (size_t i = 0; i < p->step_count; i++) {
+		const bool has_run = step_executes(&p->steps[i]) && p->steps[i].outcome != STEP_SKIPPED;
+
+		if (has_run && (hints == NULL || hints[i].substitute == SUBSTITUTE_NONE))
+			return false;
+	}
+	return plan->is_in_transaction && !plan->changes_stored_sql;
 }
 
 bool plan_begins_with_begin(const struct pipeline *p)

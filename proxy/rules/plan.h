@@ -32,4 +32,7 @@ struct plan plan_request(struct pipeline *p, const struct baton *baton, struct j
 /* Whether the first transaction control of a planned request is a BEGIN, so that no RELEASE commits. */
 bool plan_begins_with_begin(const struct pipeline *p);
 
+/* Whether an executed request of an open transaction has run only statements with substitutes. hints may be NULL. */
+bool plan_replay_can_omit(const struct plan *plan, const struct pipeline *p, const struct step_hint *hints);
+
 #endif

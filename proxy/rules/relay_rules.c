@@ -6,13 +6,19 @@
 
 #include "engine/transaction/effects.h"
 
-#define PARALLEL     "/parallel"
 #define RQLITE_QUERY "/db/query" /* A node refuses writes at all paths with this prefix. */
 
+static const char *const prefixes[] = {
+    [PREFIX_NONE] = "",
+    [PREFIX_CONCURRENT] = "/concurrent",
+    [PREFIX_PARALLEL] = "/parallel",
+    [PREFIX_READ_COMMITTED] = "/read-committed",
+};
+
 static const char *const paths[] = {
-    [FORM_V2_PIPELINE] = PARALLEL "/v2/pipeline",
-    [FORM_V3_PIPELINE] = PARALLEL "/v3/pipeline",
-    [FORM_CURSOR] = PARALLEL "/v3/cursor",
+    [FORM_V2_PIPELINE] = "/v2/pipeline",
+    [FORM_V3_PIPELINE] = "/v3/pipeline",
+    [FORM_CURSOR] = "/v3/cursor",
 };
 
 static bool take_prefix(const char **text, const char *prefix)
@@ -23,13 +29,39 @@ static bool take_prefix(const char **text, const char *prefix)
 	return has_prefix;
 }
 
-bool path_is_hrana(const char *path, enum pipeline_form *form, bool *is_protected)
+static enum path_prefix take_path_prefix(const char **path)
 {
-	*is_protected = take_prefix(&path, PARALLEL) || !take_prefix(&path, "/concurrent");
+	for (enum path_prefix prefix = PREFIX_CONCURRENT; prefix <= PREFIX_READ_COMMITTED; prefix++)
+		if (take_prefix(path, prefixes[prefix]))
+			return prefix;
+	return PREFIX_NONE;
+}
+
+const char *prefix_text(enum path_prefix prefix)
+{
+	return prefixes[prefix];
+}
+
+bool prefix_parse(const char *text, enum path_prefix *prefix)
+{
+	*prefix = take_path_prefix(&text);
+	return strcmp(text, "/") == 0 || (text[0] == '\0' && *prefix != PREFIX_NONE);
+}
+
+bool prefix_is_parallel(enum path_prefix prefix)
+{
+	return prefix == PREFIX_PARALLEL || prefix == PREFIX_READ_COMMITTED;
+}
+
+bool path_is_hrana(const char *path, enum path_prefix default_prefix, struct hrana_route *route)
+{
+	route->prefix = take_path_prefix(&path);
+	if (route->prefix == PREFIX_NONE)
+		route->prefix = default_prefix;
 	if (strncmp(path, "//", 2) == 0) /* libSQL's Rust driver appends its path to the URL's final slash. */
 		path++;
-	for (*form = FORM_V2_PIPELINE; *form <= FORM_CURSOR; (*form)++)
-		if (strcmp(path, paths[*form] + strlen(PARALLEL)) == 0)
+	for (route->form = FORM_V2_PIPELINE; route->form <= FORM_CURSOR; route->form++)
+		if (strcmp(path, paths[route->form]) == 0)
 			return true;
 	return false;
 }

@@ -5,9 +5,22 @@
 #include "common/json/framer.h"
 #include "engine/hrana/pipeline.h"
 
-/* Whether the path takes a pipeline or cursor of Hrana 2 or 3. *is_protected: it does not ask for /concurrent/. */
-bool path_is_hrana(const char *path, enum pipeline_form *form, bool *is_protected);
-const char *path_of_form(enum pipeline_form form); /* at /parallel/ */
+/* The path of an application's URL, which chooses the kind of its transactions. */
+enum path_prefix { PREFIX_NONE, PREFIX_CONCURRENT, PREFIX_PARALLEL, PREFIX_READ_COMMITTED };
+
+const char *prefix_text(enum path_prefix prefix);              /* without a final slash */
+bool prefix_parse(const char *text, enum path_prefix *prefix); /* with or without one */
+/* Each node that has such a prefix takes idempotency keys there, and reports a lost stream with status 200. */
+bool prefix_is_parallel(enum path_prefix prefix);
+
+struct hrana_route {
+	enum path_prefix prefix;
+	enum pipeline_form form;
+};
+
+/* Whether the path takes a pipeline or cursor of Hrana 2 or 3. A path without a prefix gets the default. */
+bool path_is_hrana(const char *path, enum path_prefix default_prefix, struct hrana_route *route);
+const char *path_of_form(enum pipeline_form form); /* without a prefix */
 /* Whether its response goes on for as long as the client stays, and must not be delayed. */
 bool path_is_live(const char *path);
 

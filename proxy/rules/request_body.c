@@ -6,8 +6,8 @@
 
 #include "common/json/framer.h"
 
-/* It fails without any effect, so the conditions of later steps hold as they did after the NOWAIT. */
-#define FAILING_STATEMENT "{\"sql\":\"SELECT\"}"
+#define SUCCEEDING_STATEMENT "{\"sql\":\"SELECT 1\"}"
+#define FAILING_STATEMENT    "{\"sql\":\"SELECT\"}"
 
 void step_hints_free(struct step_hint *hints, size_t step_count)
 {
@@ -25,8 +25,8 @@ static void put_statement(struct buf *out, struct span stmt, const struct step_h
 {
 	struct span members = span_inside(stmt), first;
 
-	if (hint != NULL && hint->was_locked) {
-		buf_puts(out, FAILING_STATEMENT);
+	if (hint != NULL && hint->substitute != SUBSTITUTE_NONE) {
+		buf_puts(out, hint->substitute == SUBSTITUTE_SUCCESS ? SUCCEEDING_STATEMENT : FAILING_STATEMENT);
 		return;
 	}
 	buf_puts(out, "{\"replay\":");

@@ -4,10 +4,17 @@
 
 #include "engine/hrana/pipeline.h"
 
+/* A replay sends a substitute with the same outcome, so that the conditions of later steps hold as they did. */
+enum substitute {
+	SUBSTITUTE_NONE,
+	SUBSTITUTE_SUCCESS, /* for a read that the node has marked */
+	SUBSTITUTE_FAILURE, /* for one that has failed, and for a failed NOWAIT, which would hardly meet its lock again */
+};
+
 /* A replay needs this hint to repeat one step of a pipeline. */
 struct step_hint {
-	char *value;     /* its replay value; owned; NULL: it has none */
-	bool was_locked; /* NOWAIT has failed, which a replay would hardly meet again */
+	char *value; /* its replay value; owned; NULL: it has none */
+	enum substitute substitute;
 };
 
 void step_hints_free(struct step_hint *hints, size_t step_count); /* NULL is fine */

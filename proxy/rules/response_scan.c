@@ -73,6 +73,34 @@ static enum key key_of(struct span quoted)
 	return KEY_OTHER;
 }
 
+/* ---- hashes */
+
+static uint64_t add_segment(const struct response_scan *s, uint64_t earlier_hash)
+{
+	const uint64_t hash = s->hash != NULL ? XXH3_64bits_digest(s->hash) : 0;
+
+	return XXH3_64bits_withSeed(&hash, sizeof(hash), earlier_hash);
+}
+
+struct scan_mark response_scan_mark(const struct response_scan *s)
+{
+	return (struct scan_mark){s->position, add_segment(s, s->earlier_hash)};
+}
+
+uint64_t response_scan_replay_hash(const struct response_scan *s)
+{
+	return s->omits_segment ? s->earlier_replay_hash : add_segment(s, s->earlier_replay_hash);
+}
+
+/* Bytes must follow at once, so that each position has one hash. */
+static void begin_segment(struct response_scan *s)
+{
+	s->earlier_hash = response_scan_mark(s).hash;
+	s->earlier_replay_hash = response_scan_replay_hash(s);
+	s->omits_segment = false;
+	XXH3_64bits_reset(s->hash);
+}
+
 /* ---- output */
 
 static void advance(struct response_scan *s, struct span text, enum part part)
@@ -92,7 +120,7 @@ static void emit(struct response_scan *s, struct span text, enum part part, stru
 					     part == PART_STABLE ? text.p + MIN(span_len(text), left) : text.end};
 
 		advance(s, skipped, part);
-		s->differs = s->position == s->skip.position && XXH3_64bits_digest(s->hash) != s->skip.hash;
+		s->differs = s->position == s->skip.position && response_scan_mark(s).hash != s->skip.hash;
 		text.p = skipped.end;
 		if (text.p == text.end)
 			return;
@@ -128,6 +156,21 @@ static struct step_hint *current_hint(struct response_scan *s)
 	return &s->hints[s->step];
 }
 
+static bool expects(const struct response_scan *s, enum substitute substitute)
+{
+	return s->expected != NULL && current_step(s) != NULL && s->expected[s->step].substitute == substitute;
+}
+
+/* An error in a pipeline has no rows before it, and shares its segment with the other errors of its batch. */
+static void set_substitute(struct response_scan *s, enum substitute substitute)
+{
+	struct step_hint *hint = current_hint(s);
+
+	if (hint != NULL)
+		hint->substitute = substitute;
+	s->omits_segment = s->is_cursor || substitute == SUBSTITUTE_SUCCESS;
+}
+
 static void take_baton(struct response_scan *s, struct span value)
 {
 	const struct span text = span_is(value, "null") ? (struct span){value.p, value.p} : span_inside(value);
@@ -156,6 +199,8 @@ static void take_success(struct response_scan *s)
 	if (step == NULL)
 		return;
 	step->outcome = STEP_OK;
+	if (expects(s, SUBSTITUTE_SUCCESS))
+		set_substitute(s, SUBSTITUTE_SUCCESS);
 	s->has_effect |= step->kind == STEP_SEQUENCE || step->has_sql_id ||
 			 (step->text.kind != SQL_READ && step->text.kind != SQL_ROLLBACK);
 }
@@ -178,21 +223,32 @@ static bool is_statements_code(const char *code)
 static enum part take_statement_error(struct response_scan *s, const struct json *error, const char *code)
 {
 	const bool is_busy = strcmp(code, "SQLITE_BUSY") == 0;
-	struct step_hint *hint;
+	const bool is_locked = is_busy && json_string_is(error, "reason", "locked");
+	const bool is_marked = json_get(error, "replay") != NULL && !s->ignores_marks;
 
+	if (current_step(s) != NULL)
+		current_step(s)->outcome = STEP_FAILED;
 	if (!s->has_statement_error && s->error.code == QUERY_OK)
 		query_error_set(&s->error, QUERY_OK, "%s", json_get_string_or(error, "message", ""));
 	s->has_statement_error = true;
 	s->has_lost_lock |= json_string_is(error, "reason", "lock_lost");
-	if (is_busy && json_string_is(error, "reason", "locked")) {
-		if ((hint = current_hint(s)) != NULL)
-			hint->was_locked = true;
-		return PART_VARYING;
-	}
-	s->is_aborted |= is_busy || strcmp(code, "SQLITE_ABORT") == 0;
-	if (s->expected != NULL && current_step(s) != NULL && s->expected[s->step].was_locked)
-		return PART_VARYING;
-	return PART_STABLE;
+	s->is_aborted |= (is_busy && !is_locked) || strcmp(code, "SQLITE_ABORT") == 0;
+	if (!is_locked && !is_marked && !expects(s, SUBSTITUTE_FAILURE))
+		return PART_STABLE;
+	set_substitute(s, SUBSTITUTE_FAILURE);
+	return PART_VARYING;
+}
+
+/* Removes the mark from the pending error. A string cannot contain these bytes, because it escapes its quotes. */
+static void drop_mark(struct response_scan *s)
+{
+	static const char member[] = ",\"replay\":false";
+	uint8_t *at = memmem(s->pending.data, s->pending.len, member, strlen(member));
+
+	if (at == NULL)
+		return;
+	s->pending.len -= strlen(member);
+	memmove(at, at + strlen(member), s->pending.len - (size_t)(at - s->pending.data));
 }
 
 static enum part take_error(struct response_scan *s, struct span text)
@@ -213,6 +269,8 @@ static enum part take_error(struct response_scan *s, struct span text)
 	else
 		s->error.outcome_unknown |= error.outcome_unknown;
 	json_free(json);
+	if (!s->pipeline->wants_replay_values)
+		drop_mark(s);
 	return part;
 }
 
@@ -222,6 +280,7 @@ static enum part take_value(struct response_scan *s, struct span value)
 	case KEY_TYPE:
 		if (span_is(value, "\"sequence\""))
 			take_success(s);
+		s->is_in_result = s->is_cursor && (span_is(value, "\"row\"") || span_is(value, "\"step_begin\""));
 		s->has_ended |= s->is_cursor && span_is(value, "\"error\"");
 		break;
 	case KEY_BATON:
@@ -230,7 +289,10 @@ static enum part take_value(struct response_scan *s, struct span value)
 	case KEY_REPLAY:
 		if (s->pipeline->wants_replay_values)
 			return PART_VARYING;
-		take_replay_value(s, value);
+		if (!span_is(value, "false"))
+			take_replay_value(s, value);
+		else if (!s->ignores_marks)
+			set_substitute(s, SUBSTITUTE_SUCCESS);
 		return PART_DROPPED;
 	case KEY_VARIES:
 		return PART_VARYING;
@@ -284,6 +346,8 @@ static void open_container(struct response_scan *s, char bracket, struct buf *ou
 		enter_request(s);
 	else if (!s->is_cursor && s->depth == DEPTH_OF_STEPS)
 		s->step = s->request;
+	if (!s->is_in_result)
+		begin_segment(s);
 	buf_put_u8(&s->pending, (uint8_t)bracket);
 	emit_pending(s, PART_STABLE, out);
 }
@@ -406,11 +470,6 @@ void response_scan_replace_baton(struct response_scan *s, struct buf *out, const
 bool response_scan_has_resumed(const struct response_scan *s)
 {
 	return s->position >= s->skip.position && !s->differs;
-}
-
-struct scan_mark response_scan_mark(const struct response_scan *s)
-{
-	return (struct scan_mark){s->position, s->hash != NULL ? XXH3_64bits_digest(s->hash) : 0};
 }
 
 void response_scan_fini(struct response_scan *s)

@@ -6,6 +6,9 @@
  *
  * A position counts the bytes that are the same in each run of a request, and one for each member that is not, such as
  * a duration. So a repeated request can skip what the client has already got, if the hashes agree up to there.
+ *
+ * A node marks a read that needs no replay only after its rows. So the hash is taken in segments, of which each has at
+ * most one statement's result, and the hash for replays leaves out those of marked reads.
  */
 #ifndef GRIZZLY_PROXY_RULES_RESPONSE_SCAN_H
 #define GRIZZLY_PROXY_RULES_RESPONSE_SCAN_H
@@ -21,8 +24,9 @@ struct scan_mark {
 
 struct response_scan {
 	/* The caller sets these, and zeroes the rest. */
-	struct pipeline *pipeline; /* borrowed; its steps get their outcomes, as far as they return results */
+	struct pipeline *pipeline; /* borrowed; its steps get their outcomes */
 	bool is_cursor;
+	bool ignores_marks;               /* A marked read counts like any other. */
 	const struct step_hint *expected; /* of the run that is being replayed; may be NULL */
 	struct scan_mark skip;            /* The output begins there. */
 
@@ -41,7 +45,10 @@ struct response_scan {
 	bool is_invalid;          /* also if memory is short */
 
 	/* Private. */
-	void *hash;
+	void *hash;                                 /* of the current segment */
+	uint64_t earlier_hash, earlier_replay_hash; /* of the segments before it */
+	bool omits_segment;
+	bool is_in_result; /* A cursor's next line continues the segment. */
 	uint64_t position;
 	struct buf pending; /* text whose meaning is not known yet */
 	size_t token_at;    /* in pending */
@@ -62,8 +69,10 @@ void response_scan_take_failure(const struct response_scan *s, struct failure *f
 void response_scan_replace_baton(struct response_scan *s, struct buf *out, const char *baton);
 /* Whether the output continues the bytes that were skipped. */
 bool response_scan_has_resumed(const struct response_scan *s);
-/* The end of the output so far. The hash of a complete response is that of its results. */
+/* The end of the output so far. */
 struct scan_mark response_scan_mark(const struct response_scan *s);
+/* The hash of the results that a replay must repeat. */
+uint64_t response_scan_replay_hash(const struct response_scan *s);
 void response_scan_fini(struct response_scan *s);
 
 #endif

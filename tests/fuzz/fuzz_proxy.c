@@ -154,8 +154,7 @@ static void check_others(struct span text, struct span response)
 	struct relayed relayed = {.method = "POST", .path = "/query", .body = text};
 	struct buf path = {0};
 	struct failure failure;
-	enum pipeline_form form;
-	bool is_protected;
+	struct hrana_route route;
 
 	span_put(&path, response);
 	buf_put_u8(&path, '\0');
@@ -165,8 +164,8 @@ static void check_others(struct span text, struct span response)
 	relayed.content_type = "application/sql";
 	relayed.options = span_of(&path).p;
 	relayed_effect_of(&relayed);
-	if (path_is_hrana(relayed.options, &form, &is_protected))
-		FUZZ_CHECK(path_of_form(form) != NULL);
+	if (path_is_hrana(relayed.options, PREFIX_PARALLEL, &route))
+		FUZZ_CHECK(prefix_text(route.prefix) != NULL && path_of_form(route.form) != NULL);
 	failure_of_status(&failure, 503, false, response.p, span_len(response));
 	FUZZ_CHECK(failure.kind != NO_FAILURE && failure.error.code != QUERY_OK);
 	master_clock_read(&(struct master_clock){0}, response, 0, (struct local_time){0});

@@ -45,6 +45,7 @@ def a_wrong_option_is_named_without_its_value(ctx):
              (("--url", "http://127.0.0.1:1/?authToken=" + SECRET), "a query"),
              (("--url", ",".join(["127.0.0.1:1"] * 65)), "64 addresses"),
              ((*url, "--listen", "8079"), "HOST:PORT"), ((*url, "--listen", "0.0.0.0:8079"), "--insecure"),
+             *(((*url, "--path", path), "--path takes /,") for path in ("", "parallel", "/parallel/v2", "/" + SECRET)),
              ((*url, "--retry-for", "-1"), "seconds"), ((*url, "--key-file", junk), "needs --cert-file"),
              ((*url, "--ca-file", junk + "s"), "cannot read"), ((*url, "--ca-file", junk), "no certificate"),
              ((*url, "--cert-file", junk), "a certificate and its key")]

@@ -14,6 +14,7 @@
 			  ",null],\"step_errors\":[null," error "]}}}],\"baton\":\"" baton "\",\"base_url\":null}\n"
 #define ERROR(code, more) "{\"message\":\"m\",\"code\":\"" code "\"" more "}"
 #define LOCKED            ERROR("SQLITE_BUSY", ",\"reason\":\"locked\"")
+#define MARK              ",\"replay\":false"
 
 struct run {
 	struct pipeline pipeline;
@@ -48,7 +49,7 @@ static uint64_t hash_of(const char *response, const struct step_hint *expected)
 
 	scan(&r, response, expected);
 	UNIT_EQ(r.failure.kind, NO_FAILURE);
-	hash = response_scan_mark(&r.scan).hash;
+	hash = response_scan_replay_hash(&r.scan);
 	finish(&r);
 	return hash;
 }
@@ -63,7 +64,7 @@ UNIT_TEST(replay_values_go_to_their_steps_and_not_to_the_client)
 		    RESPONSE(RESULT("[{\"value\":\"\\\",\\\"replay\\\":\"}]", 1, "", 3), LOCKED, "0f"));
 	UNIT_STR_EQ(r.scan.hints[2].value, "ab");
 	UNIT_STR_EQ(r.scan.baton, "0f");
-	CU_ASSERT(r.scan.hints[3].was_locked && r.scan.has_statement_error && !r.scan.is_aborted);
+	CU_ASSERT(r.scan.hints[3].substitute == SUBSTITUTE_FAILURE && r.scan.has_statement_error && !r.scan.is_aborted);
 	finish(&r);
 }
 
@@ -81,11 +82,29 @@ UNIT_TEST(the_hash_has_what_a_program_can_learn)
 
 UNIT_TEST(the_substitute_for_a_failed_nowait_has_its_hash)
 {
-	static const struct step_hint hints[5] = {[3] = {.was_locked = true}};
+	static const struct step_hint hints[5] = {[3] = {.substitute = SUBSTITUTE_FAILURE}};
 	const uint64_t hash = hash_of(RESPONSE("null", LOCKED, ""), NULL);
 
 	UNIT_EQ(hash_of(RESPONSE("null", ERROR("SQLITE_ERROR", ""), ""), hints), hash);
 	UNIT_NE(hash_of(RESPONSE("null", ERROR("SQLITE_ERROR", ""), ""), NULL), hash);
+}
+
+UNIT_TEST(the_substitute_for_a_marked_read_has_its_hash_but_cannot_resume_it)
+{
+	static const char marked[] = RESPONSE(RESULT("[7]", 0, MARK, 3), ERROR("SQLITE_TOOBIG", MARK), "");
+	struct run r, other;
+	uint64_t hash;
+
+	scan(&r, marked, NULL);
+	hash = response_scan_replay_hash(&r.scan);
+	UNIT_STR_EQ((const char *)r.out.data, RESPONSE(RESULT("[7]", 0, "", 3), ERROR("SQLITE_TOOBIG", ""), ""));
+	UNIT_EQ(hash_of(RESPONSE(RESULT("[1]", 0, "", 3), ERROR("SQLITE_ERROR", ""), ""), r.scan.hints), hash);
+	UNIT_NE(hash_of(RESPONSE(RESULT("[1]", 0, "", 3), "null", ""), r.scan.hints), hash);
+	UNIT_NE(hash_of(RESPONSE("null", ERROR("SQLITE_ERROR", ""), ""), r.scan.hints), hash);
+	scan(&other, RESPONSE(RESULT("[8]", 0, MARK, 3), ERROR("SQLITE_TOOBIG", MARK), ""), NULL);
+	UNIT_NE(response_scan_mark(&other.scan).hash, response_scan_mark(&r.scan).hash);
+	finish(&other);
+	finish(&r);
 }
 
 UNIT_TEST(a_failure_of_the_request_is_told_from_that_of_a_statement)
