@@ -1,5 +1,6 @@
 """What a file of scenarios imports: the scenario decorator and the Context a scenario runs in."""
 import glob
+import inspect
 import os
 import re
 import resource
@@ -37,7 +38,7 @@ def scenario(timeout_s=60, shared=False, start=True, replicas=2, settings=None, 
     omitted = full_only if isinstance(full_only, dict) else bool(full_only)
 
     def register(function):
-        listing = function.__globals__.setdefault("SCENARIOS", [])
+        listing = inspect.unwrap(function).__globals__.setdefault("SCENARIOS", [])
         variants = [("_" + suffix, arguments) for suffix, arguments in cases.items()] if cases else [("", ())]
         for suffix, arguments in variants:
             marks = {mark for mark, value in zip(MARKS, (quick, tsan, long, bool(no_asan), omitted))

@@ -28,6 +28,7 @@ OWN_ERRORS = {
     "504": response(504, b'{"code":504,"message":"timeout"}'),
     "504 in our format": response(504, b'{"status":"error","code":"TIMEOUT","message":"gateway"}'),
 }
+NO_ROUTE = response(404, b'{"status":"error","code":"NOT_FOUND","message":"no such path"}')
 
 
 def without_date(message: bytes) -> bytes:
@@ -63,6 +64,11 @@ class Request:
 
 
 Handler = Callable[[Request], bytes | None]  # returns the response, or None to close the connection
+
+
+def forward_like_0_6(request: Request) -> bytes:
+    """Without /read-committed/, clients send idempotency keys only to /parallel/."""
+    return NO_ROUTE if b" /read-committed/" in request.head else request.forward()
 
 
 class Proxy(Listener):

@@ -47,7 +47,7 @@ def _parse_url(url: str) -> tuple[Address, str | None]:
 
 
 class Hosts:
-    """Threads share it without a lock: each field is replaced whole, and an outdated value only costs a retry."""
+    """Threads share it without a lock: each change is atomic, and an outdated value only costs a retry."""
 
     def __init__(self, urls: str) -> None:
         parsed = [_parse_url(url.strip()) for url in urls.split(",")]
@@ -65,6 +65,8 @@ class Hosts:
         self.searched_at = float("-inf")
         self.has_responded = False  # Until then, a failure to connect probably means a wrong URL.
         self.clock: ClockReading | None = None
+        self.with_keys: set[Address] = set()  # They take idempotency keys at all paths.
+        self.lacked_keys_at = float("-inf")  # when a host was last found to take none
         self.sqlite_version: tuple[int, ...] | None = None
 
     def avoid(self, address: Address) -> None:

@@ -45,6 +45,7 @@ class Key:
     """It gets its text when it is first sent."""
 
     text = ""
+    is_dropped = False  # The nodes take no key at the URL's path, so the write goes on without it.
     _made_at = 0.0
 
     def __str__(self) -> str:

@@ -50,6 +50,10 @@ _NOT_RETRYABLE = (CERTIFICATE, "UNAUTHORIZED", "FORBIDDEN", "NOT_FOUND", "BAD_RE
 _UNREACHABLE = (*FAILOVER, CERTIFICATE, "UNAUTHORIZED", "OVERLOADED", "GONE")
 
 
+def _is_in_use(key: Key | None) -> bool:
+    return key is not None and not key.is_dropped
+
+
 class Stream:
     def __init__(self, transport: Transport) -> None:
         self.transport = transport
@@ -137,12 +141,12 @@ class Stream:
     def execute(self, statements: Sequence[str], kind: Kind) -> PipelineResponse:
         transaction = self.transaction
         if transaction is None and kind is not Kind.REPEATABLE:
-            key = self._new_key() if kind is Kind.WRITE else None
+            key = Key() if kind is Kind.WRITE else None
             with self._cancelled_if_interrupted(key):
                 return self._write_alone(statements, key)
 
         def attempt() -> PipelineResponse:
-            if transaction is not None and not transaction.has_written and self.transport.hosts.is_parallel:
+            if transaction is not None and not transaction.has_written and self.transport.takes_keys():
                 self.transport.read_clock()  # for the key of COMMIT, before others wait for the changed rows
             return self._accept(PipelineResponse(self.transport, self._baton, statements, self._replay_values(),
                                                  members=self._lease()))
@@ -213,9 +217,11 @@ class Stream:
 
     def _cancel_lost_lock_request(self, failure: Failure) -> None:
         """Without the response to its first request, a transaction has no baton for ROLLBACK. The retry and all other
-        lockers would wait for the lease of that attempt."""
+        lockers would wait for the lease of that attempt, or for its write lock."""
         transaction = self.transaction
-        if transaction is None or not transaction.has_locks or transaction.log != []:
+        if transaction is None or transaction.log != []:
+            return
+        if self.transport.hosts.is_parallel and not transaction.has_locks:
             return
         if failure.is_unanswered and failure.outcome_unknown and self._baton == transaction.first_baton:
             cancel(self.transport, None)
@@ -292,20 +298,39 @@ class Stream:
                 failure = error
             if not self._renews_key(failure, key, is_in_doubt):
                 is_in_doubt |= failure.outcome_unknown
-            if (is_in_doubt and key is None) or not retries.wait(failure, is_in_doubt=is_in_doubt):
+            if (is_in_doubt and not _is_in_use(key)) or not retries.wait(failure, is_in_doubt=is_in_doubt):
                 return failure, is_in_doubt
 
     def _send_write(self, baton: str | None, statements: Sequence[str], key: Key | None,
                     members: str = "") -> PipelineResponse:
+        if key is not None and not key.is_dropped:
+            if self.transport.takes_keys():
+                try:
+                    return self._post_write(baton, statements, key, members)
+                except Failure as failure:
+                    self.transport.hosts.with_keys.clear()  # An older node may have become the master.
+                    if failure.code != "BAD_REQUEST" or failure.is_unanswered or self.transport.takes_keys():
+                        raise
+            self._drop_key(key, statements)
+        return self._post_write(baton, statements, None, members)
+
+    def _drop_key(self, key: Key, statements: Sequence[str]) -> None:
+        """Even a refusal of the key may be that of a second copy, which a forwarding node has sent after a failover."""
+        if key.text:
+            state = revoke(self.transport, key, is_patient=True)
+            if state is not State.REVOKED or any(map(may_write_remote_table, statements)):
+                raise Failure("BAD_REQUEST", "the master now has a release before 0.7.0, which takes no idempotency "
+                              "key at this URL's path", outcome_unknown=True)
+        key.text, key.is_dropped = "", True
+
+    def _post_write(self, baton: str | None, statements: Sequence[str], key: Key | None,
+                    members: str) -> PipelineResponse:
         """Without a key, only the host that has the request can tell its outcome (2)."""
         try:
             self.transport.is_patient = key is None
             return self._accept(PipelineResponse(self.transport, baton, statements, key=key, members=members))
         finally:
             self.transport.is_patient = False
-
-    def _new_key(self) -> Key | None:
-        return Key() if self.transport.hosts.is_parallel else None
 
     def _renews_key(self, failure: Failure, key: Key | None, is_in_doubt: bool) -> bool:
         """A key that is too old from the start was never used: the master's clock has changed. If the refusal comes
@@ -388,7 +413,7 @@ class Stream:
         if not transaction.has_started:
             self.transaction = None
             return
-        key = self._new_key()
+        key = Key()
         try:
             response = self._commit(transaction, key)
         except sqlite3.Error:
@@ -403,7 +428,7 @@ class Stream:
         if response.error is not None:
             raise response.error.to_exception()
 
-    def _commit(self, transaction: Transaction, key: Key | None) -> PipelineResponse:
+    def _commit(self, transaction: Transaction, key: Key) -> PipelineResponse:
         retries = Retries(self.transport)
         in_doubt: set[str | None] = set()  # the batons whose COMMIT may have taken effect
         while True:
@@ -416,7 +441,7 @@ class Stream:
                 break
             except Failure as error:
                 failure = error
-            if in_doubt and key is None:
+            if in_doubt and key.is_dropped:
                 transaction.log = None  # (2)
             if not self._may_retry(failure, retries, bool(in_doubt)):
                 break
@@ -424,7 +449,7 @@ class Stream:
         self.rollback()
         return self._settle(transaction, key, in_doubt, retries, failure)
 
-    def _send_commit(self, baton: str | None, key: Key | None, in_doubt: set[str | None],
+    def _send_commit(self, baton: str | None, key: Key, in_doubt: set[str | None],
                      has_written: bool) -> PipelineResponse:
         try:
             response = self._send_write(baton, _COMMIT, key, self._lease())
@@ -438,17 +463,19 @@ class Stream:
         in_doubt.discard(baton)
         return response
 
-    def _settle(self, transaction: Transaction, key: Key | None, in_doubt: set[str | None], retries: Retries,
+    def _settle(self, transaction: Transaction, key: Key, in_doubt: set[str | None], retries: Retries,
                 cause: Failure) -> PipelineResponse:
         """The transaction cannot go on. A replay may have failed just because an earlier COMMIT has taken effect."""
         baton_after_rollback, fences = self._baton, 0
-        for baton in list(in_doubt) if key is not None and cause.code != CONNECTION else ():
+        for baton in list(in_doubt) if not key.is_dropped and cause.code != CONNECTION else ():
             while baton in in_doubt:
                 try:
                     response = self._send_commit(baton, key, in_doubt, True)
                     if response.error is None:
                         return response
                 except Failure as failure:
+                    if key.is_dropped:
+                        break
                     if failure.is_key_reused:
                         in_doubt.clear()
                     elif failure.code != "STREAM_EXPIRED":
@@ -463,12 +490,11 @@ class Stream:
         self._baton, self._failed = baton_after_rollback, None
         raise cause.to_exception(OutcomeUnknown if in_doubt else TransactionLost)
 
-    def _fence(self, key: Key | None, change: str | None) -> bool:
+    def _fence(self, key: Key, change: str | None) -> bool:
         """Tries to use the key up, so that no COMMIT with it can follow. After False, a lookup shows the result.
 
         In a group, a missing record proves nothing, because the decision of a failed master may still be on its way.
         """
-        assert key is not None
         state = revoke(self.transport, key, is_patient=False)
         if state is State.UNKNOWN and change is not None:
             self._commit_nothing(key, change)

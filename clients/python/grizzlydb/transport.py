@@ -27,6 +27,7 @@ GRACE_S = 2.0  # The server's own TIMEOUT should arrive first, because it tells 
 CANCEL_GRACE_S = 0.1
 SLOW_FAILURE_S = 1.0
 TIMEOUT_S_MAX = 86400.0
+OLD_NODES_S = 1.0  # for which the process remembers that a host takes no keys
 _ERROR_BYTES_MAX = 1 << 16
 _CERTIFICATE_ALERT = re.compile(r"ALERT_.*(CERTIFICATE|UNKNOWN_CA)")
 _NEEDS_RELEASE = {
@@ -159,7 +160,9 @@ class Transport:
         """Sends a request. Raises Failure unless the response has status 200; read() then returns its body."""
         if key is not None and not key.text:
             key.make(self.read_clock())
-        self._post(route, f"Grizzly-Idempotency-Key: {key}\r\n" if key else "", body)
+        is_at_root = route == "/revoke" and not self.hosts.is_parallel  # Release 0.6.0 has no /concurrent/revoke.
+        path = self.hosts.root if is_at_root else self.hosts.path
+        self._post(path + route, f"Grizzly-Idempotency-Key: {key}\r\n" if key else "", body)
 
     def get(self, route: str) -> None:
         self._send(f"GET {self.hosts.root}{route}", "", b"")
@@ -191,15 +194,39 @@ class Transport:
         clock = self.hosts.clock
         if clock is not None and clock.is_current:
             return clock
+        return self._renew_clock(self.hosts.path)
+
+    def takes_keys(self) -> bool:
+        """Whether the next request may have an idempotency key. Before release 0.7.0, only /parallel/ takes one, and
+        release 0.4.0 ignores it. A node serves /read-committed/ only if neither it nor its master is that old."""
+        hosts = self.hosts
+        if hosts.is_parallel:
+            return True
+        self._open()
+        if self._address in hosts.with_keys:
+            return True
+        if time.monotonic() - hosts.lacked_keys_at < OLD_NODES_S:
+            return False
         try:
-            clock = self.hosts.clock = self._ask_time()
+            self._renew_clock(hosts.root + READ_COMMITTED_PATH)
+        except Failure:
+            if self._response is None or self._response.status not in (403, 404):  # A reverse proxy may forbid it.
+                raise
+            hosts.lacked_keys_at = time.monotonic()
+            return False
+        hosts.with_keys.add(self._address)
+        return True
+
+    def _renew_clock(self, path: str) -> ClockReading:
+        try:
+            clock = self.hosts.clock = self._ask_time(path)
         except Failure as failure:
             failure.outcome_unknown = False  # The caller's write has not been sent.
             raise
         return clock
 
-    def _ask_time(self) -> ClockReading:
-        self._post("/v3/pipeline", "", CLOCK_REQUEST)
+    def _ask_time(self, path: str) -> ClockReading:
+        self._post(path + "/v3/pipeline", "", CLOCK_REQUEST)
         try:
             return ClockReading(self.read_all(), time.monotonic() - self._sent_at)
         except MALFORMED:
@@ -210,9 +237,9 @@ class Transport:
             self._cancel_keys = {pid: os.urandom(16).hex()}
         return self._cancel_keys[pid]
 
-    def _post(self, route: str, headers: str, body: bytes) -> None:
+    def _post(self, path: str, headers: str, body: bytes) -> None:
         headers += f"Grizzly-Cancel-Key: {self._cancel_key()}\r\n"
-        self._send(f"POST {self.hosts.path}{route}", f"{headers}Content-Length: {len(body)}\r\n", body)
+        self._send(f"POST {path}", f"{headers}Content-Length: {len(body)}\r\n", body)
 
     def _refused(self, reason: str) -> Failure:
         self.change_host()

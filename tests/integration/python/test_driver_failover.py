@@ -116,6 +116,7 @@ def a_host_that_is_cut_off_gets_no_second_request(ctx, rolls_back):
 def without_keys_a_write_in_doubt_is_not_repeated(c):
     c.ok(TABLES)
     transport, db = interfering(c, "/", isolation_level=None)
+    transport.takes_keys = lambda: False
     transport.then = lambda: None
     with raises(grizzlydb.OutcomeUnknown):
         db.execute(ADD)

@@ -7,7 +7,7 @@ from unittest import mock
 from support import certs
 from support.driver import connect, grizzlydb, raises, rows, url_of
 from support.harness import scenario
-from support.proxy import OWN_ERRORS, Proxy
+from support.proxy import OWN_ERRORS, Proxy, forward_like_0_6
 
 ADD = "UPDATE account SET n = n + ? WHERE id = ?"
 
@@ -24,6 +24,7 @@ def start(ctx):
 @scenario(start=False)
 def without_keys_a_proxys_error_leaves_the_outcome_unknown(ctx):
     c, proxy, _ = start(ctx)
+    proxy.handle = forward_like_0_6
     db = connect(c, proxy.url + "/", isolation_level=None)
     for error in OWN_ERRORS.values():
         proxy.intercept(b"UPDATE", lambda request: request.forward() and error)

@@ -4,99 +4,18 @@ grizzlydb and grizzly-proxy follow the same rules on retries, clocks, revocation
 both. A relay between them and the cluster disturbs the requests.
 """
 import contextlib
-import time
-from unittest import mock
 
-from support.driver import connect, grizzlydb
-from support.faults import Faults
+from support.driver import connect
+from support.failover_clients import CLIENTS, Failed, fails
 from support.federation import at
 from support.group import Group
 from support.harness import scenario
-from support.hrana import HranaError
-from support.local_proxy import LocalProxy
 from support.lock_replays import LOCK, LOST, NEXT_JOB, TABLES, cancel_all, kill_master
-from support.plain_client import PlainClient
-from support.proxy import INTERIM, OWN_ERRORS, Proxy, response, without_date
+from support.proxy import INTERIM, NO_ROUTE, OWN_ERRORS, Proxy, without_date
 
 ADD = "UPDATE account SET n = n + 1 WHERE id = 1 RETURNING n"
 IDS = range(1, 5)  # in both partitions
-NO_ROUTE = response(404, b'{"status":"error","code":"NOT_FOUND","message":"no such path"}')
-
-
-class Failed(AssertionError):
-    def __init__(self, code, message, is_unknown):
-        super().__init__("%s, %s: %s" % (code, "unknown" if is_unknown else "undone", message))
-        self.code, self.is_unknown = code, is_unknown
-
-
-class Driver:
-    """Like ThroughProxy, it makes connections: functions that run statements, and return the last one's rows."""
-
-    LOSS = "RESULT_CHANGED"
-
-    def __init__(self, c, relay, _cleanup):
-        self.c, self.relay = c, relay
-
-    def connect(self):
-        db = connect(self.c, self.relay.url, isolation_level=None)
-
-        def run(*sqls):
-            try:
-                return [db.execute(sql).fetchall() for sql in sqls][-1]
-            except grizzlydb.Error as e:
-                raise Failed(e.error_code, str(e), isinstance(e, grizzlydb.OutcomeUnknown)) from e
-        return run
-
-    def wrong_clock(self, offset_s):
-        real_time = time.time
-        return mock.patch("time.time", lambda: real_time() + offset_s)
-
-    def held_back(self):
-        """No replay starts in this block."""
-        return contextlib.nullcontext()
-
-
-class ThroughProxy:
-    LOSS = "STREAM_EXPIRED"
-    shape = "pipeline"
-
-    def __init__(self, c, relay, cleanup):
-        self.c, self.faults = c, None
-        self.proxy = cleanup.enter_context(LocalProxy(c, urls=[relay.url]))
-
-    def connect(self):
-        client = PlainClient(self.proxy.client(keep_alive=True), self.shape)
-
-        def run(*sqls):
-            try:
-                return [client.run(sql)["rows"] for sql in sqls][-1]
-            except HranaError as e:
-                raise Failed(e.code, e.message, e.outcome == "unknown") from e
-        return run
-
-    @contextlib.contextmanager
-    def wrong_clock(self, offset_s):
-        """The first use restarts the proxy. A sanitizer allows no preloaded library, so the clock stays right."""
-        if not self.c.ctx.sanitizer:
-            if self.faults is None:
-                self.faults = Faults(self.c.ctx)
-                self.proxy.stop()
-                self.faults.prepare(self.proxy).start()
-            self.faults.wall(offset_s)
-        yield
-
-    @contextlib.contextmanager
-    def held_back(self):
-        pid = self.c.freeze_pid(self.proxy.process.pid)
-        yield
-        self.c.thaw(pid)
-
-
-class CursorsThroughProxy(ThroughProxy):
-    shape = "cursor"
-
-
-CLIENTS = {"driver": Driver, "proxy": ThroughProxy, "proxy_cursors": CursorsThroughProxy}
+PATHS = {"root": "/", "concurrent": "/concurrent/", "read_committed": "/read-committed/"}  # places on a cluster
 
 
 def case(places=("cluster", "group"), replicas=0, settings=None, **marks):
@@ -108,7 +27,7 @@ def case(places=("cluster", "group"), replicas=0, settings=None, **marks):
             c = start(ctx, place == "group", replicas, settings)
             relay = Proxy((c.address, c.port))
             with contextlib.ExitStack() as cleanup:
-                function(c, relay, kind(c, relay, cleanup))
+                function(c, relay, kind(c, relay, cleanup, PATHS.get(place, "")))
 
         run.__name__ = function.__name__
         return scenario(start=False, cases=cases, **marks)(run)
@@ -123,16 +42,6 @@ def start(ctx, is_group, replicas, settings):
         c.ok("ALTER TABLE account PARTITION BY (id)")
     c.ok("INSERT INTO account VALUES (1, 0), (2, 0), (3, 0), (4, 0)")
     return c
-
-
-@contextlib.contextmanager
-def fails(code="", text="", is_unknown=False):
-    try:
-        yield
-    except Failed as e:
-        assert e.code.startswith(code) and text in str(e) and e.is_unknown == is_unknown, e
-    else:
-        raise AssertionError("expected an error, got none")
 
 
 def balance(c, account=1):
@@ -161,7 +70,7 @@ def an_intermediarys_error_hides_no_commit(c, relay, client):
         assert balance(c) == 3 * count
 
 
-@case()
+@case(["cluster", "group", "concurrent"])
 def the_late_copy_of_a_failed_write_has_no_effect(c, relay, client):
     run = client.connect()
     writes = [("SQLITE_CONSTRAINT", "UPDATE account SET n = n - 30 WHERE id = %d" % account) for account in IDS]
@@ -260,7 +169,7 @@ def a_clock_that_falls_behind_fails_no_write(c, _, client):
         assert balance(c) == expected
 
 
-@case(replicas=2)
+@case(["cluster", "group", *PATHS], replicas=2)
 def a_lost_response_applies_nothing_twice(c, relay, client):
     run, total = client.connect(), 0
     for then in (lambda: None), (lambda: kill_master(c)):
@@ -279,7 +188,7 @@ def a_lost_response_applies_nothing_twice(c, relay, client):
         assert caught and balance(c) == total
 
 
-@case(replicas=2)
+@case(["cluster", "group", "root"], replicas=2)
 def a_commit_in_doubt_whose_replay_differs_is_settled(c, relay, client):
     for count, has_committed in enumerate((True, False), 1):
         def fail_over(request):
@@ -344,7 +253,7 @@ def a_transaction_goes_on_after_a_remote_error(c, _, client):
     assert balance(c) == 2
 
 
-@case(["cluster"], replicas=2)
+@case(["cluster", "root"], replicas=2)
 def the_commit_of_reads_needs_no_replay(c, _, client):
     run = client.connect()
     run("BEGIN", "SELECT n FROM account")

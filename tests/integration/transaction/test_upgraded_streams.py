@@ -6,10 +6,12 @@ import os
 
 from support.driver import connect, rows
 from support.driver_load import DriverLoad, count_errors
+from support.failover_clients import CLIENTS
 from support.group import Group
 from support.harness import scenario
 from support.hrana import fails, open_stream
 from support.protocols import COUNTERS, URLS, pipeline
+from support.proxy import Proxy
 from support.releases import last_release, start_build, take
 
 ORDERS = {"cluster": ((1,),), "group_from_the_first": ((1, 2),), "group_from_the_last": ((2, 1),)}
@@ -184,3 +186,18 @@ def the_python_driver_hides_the_upgrade(ctx, order):
     finally:
         calls = load.stop()
     assert not count_errors(calls), load.messages
+
+
+@scenario(start=False, timeout_s=900, long=True, cases={name: (CLIENTS[name],) for name in ("driver", "proxy")})
+def a_transaction_at_the_plain_url_outlasts_each_step_with_the(ctx, kind):
+    g = start(ctx, [1])
+    c, insert = g[1], "INSERT INTO t VALUES (NULL) RETURNING id"
+    c.ok("CREATE TABLE t(id INTEGER PRIMARY KEY)")
+    with contextlib.ExitStack() as cleanup:
+        runs = [kind(c, Proxy((c.address, c.node_port(node))), cleanup, "/").connect() for node in c.replicas()]
+        keys = []
+        for step, _ in upgrade_steps(g, [1]):
+            keys += runs[0]("BEGIN IMMEDIATE", insert)
+            step()
+            keys += runs[0]("SELECT 1", "COMMIT", insert) + runs[1](insert)
+        assert keys == runs[0]("SELECT id FROM t") == [(key,) for key in range(1, 13)]

@@ -1,0 +1,112 @@
+"""grizzlydb and grizzly-proxy hide failovers at / too, and keep the rules of SQLite's single writer there."""
+import concurrent.futures
+import itertools
+
+from support.failover_clients import at_paths, fails
+from support.lock_replays import kill_master, open_transactions
+from support.proxy import forward_like_0_6, response
+
+EVENTS = "CREATE TABLE event(id INTEGER PRIMARY KEY, n)"
+APPEND = "INSERT INTO event(n) VALUES (0)"
+KEY_REFUSED = response(400, b'{"status":"error","code":"BAD_REQUEST","message":"the header needs /parallel/"}')
+
+
+def keys(c):
+    return [key for key, in c.query("SELECT id FROM event").rows]
+
+
+@at_paths("/")
+def programs_for_one_writer_get_no_error_and_miss_no_row(c, _, client):
+    def work(number):
+        run = client.connect()
+        if run("BEGIN IMMEDIATE", "PRAGMA user_version") == [(0,)]:
+            run("CREATE TABLE account AS SELECT value AS id, 0 AS n FROM generate_series(0, 3)",
+                "PRAGMA user_version = 1")
+        run("COMMIT")
+        for _ in range(10):
+            run("BEGIN IMMEDIATE", APPEND)
+            for account, amount in (number, -1), (3 - number, 1):
+                (n,), = run("SELECT n FROM account WHERE id = %d" % account)
+                run("UPDATE account SET n = %d WHERE id = %d" % (n + amount, account))
+            run("COMMIT")
+
+    def poll():
+        is_last = all(worker.done() for worker in workers)
+        seen.extend(key for key, in reader("SELECT id FROM event WHERE id > %d" % max(seen, default=0)))
+        return is_last
+
+    c.ok(EVENTS)
+    reader, seen = client.connect(), []
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        workers = [pool.submit(work, number) for number in range(4)]
+        c.wait(poll, 60, "the writers")
+    assert [worker.exception() for worker in workers] == [None] * 4
+    assert seen == list(range(1, 41)) and reader("SELECT DISTINCT n FROM account") == [(0,)]
+
+
+@at_paths("/", replicas=2)
+def a_replay_keeps_its_key_only_if_that_is_still_the_next(c, _, client):
+    c.ok(EVENTS)
+    run = client.connect()
+    row = run("BEGIN IMMEDIATE", "INSERT INTO event(n) VALUES (random()) RETURNING *")
+    kill_master(c)
+    assert run(APPEND, "COMMIT", APPEND, "SELECT * FROM event") == [*row, (2, 0), (3, 0)]
+    run("BEGIN IMMEDIATE", APPEND)
+    with client.held_back():
+        kill_master(c)
+        c.ok(APPEND)
+    with fails(client.LOSS, "another result"):
+        run("COMMIT")
+    assert keys(c) == [1, 2, 3, 4]
+
+
+@at_paths("/", "/parallel/", "/read-committed/", replicas=2)
+def a_migration_that_inserts_a_row_survives(c, _, client):
+    c.ok(EVENTS)
+    run = client.connect()
+    row = run("BEGIN", "CREATE TABLE a(x)", "INSERT INTO event(n) VALUES (random()) RETURNING *")
+    kill_master(c)
+    assert run("COMMIT", "SELECT * FROM a", "SELECT * FROM event") == row
+
+
+@at_paths("/", "/read-committed/", settings={"query": {"turn_ms": 60000}})
+def a_lost_first_request_leaves_no_lock(c, relay, client):
+    c.ok(EVENTS + ";" + APPEND)
+    caught = relay.intercept(b"BEGIN", lambda request: request.forward() and None)
+    assert client.connect()("BEGIN IMMEDIATE", "UPDATE event SET n = n + 1", "COMMIT", "SELECT n FROM event") == [(1,)]
+    c.wait(lambda: caught and not open_transactions(c), 10, "the first attempt to be cancelled")
+
+
+@at_paths("/", "/concurrent/")
+def older_nodes_get_no_key(c, relay, client):
+    def refuse_keys(request):
+        return KEY_REFUSED if request.has_key else forward_like_0_6(request)
+
+    def upgrade():
+        relay.handle = lambda request: request.forward()
+        c.wait(sends_key, 10, "the client to send keys", interval_s=0.1)
+
+    def sends_key():
+        caught = relay.intercept(b"DELETE", relay.handle)
+        client.connect()("DELETE FROM event WHERE 0")
+        return caught[0].has_key
+
+    def commit_and_refuse(request):
+        """A forwarding node has sent a second copy to the next master, which is older."""
+        request.forward()
+        return KEY_REFUSED
+
+    c.ok(EVENTS)
+    counts = itertools.count(1)
+    for sqls in [APPEND], ["BEGIN", APPEND, "COMMIT"]:
+        upgrade()
+        relay.handle = refuse_keys
+        client.connect()(*sqls)
+        assert len(keys(c)) == next(counts) and not sends_key()
+    for before, handle in (sends_key, lambda request: request.forward() and None), (upgrade, commit_and_refuse):
+        before()
+        relay.handle = refuse_keys
+        relay.intercept(b"INSERT", handle)
+        with fails(is_unknown=True):
+            client.connect()(APPEND)
+        assert len(keys(c)) == next(counts)
