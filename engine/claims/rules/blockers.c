@@ -64,10 +64,9 @@ static enum claim_harm harm_of(const struct claim_owner *o, const struct row_cla
 		return c->shape.table == SCHEMA_TABLE ? HARM_WRITE_LOCK : HARM_COMMIT;
 	if (o->step == STEP_CLAIMS_LOCK || o->request.writes_schema)
 		return HARM_WRITE_LOCK;
-	if (c->shape.kind == CLAIM_GUESS || held->claim->shape.kind == CLAIM_GUESS)
+	/* One rare transaction may have taught an intent, so it gives way before a real write does. */
+	if (c->shape.kind == CLAIM_INTENT || c->shape.kind == CLAIM_GUESS || held->claim->shape.kind == CLAIM_GUESS)
 		return HARM_GUESS;
-	if (c->shape.kind == CLAIM_INTENT)
-		return HARM_INTENT;
 	return c->shape.kind == CLAIM_READ ? HARM_READ : HARM_WRITE;
 }
 

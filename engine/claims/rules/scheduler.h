@@ -53,16 +53,15 @@ enum claim_failure {
 	FAILURE_LOST, /* it is a replay, and another client may have had one of its locks; see claims.h */
 };
 
-/* The risk if a waiter passes its blocker, in ascending order. */
+/* The risk if a waiter passes its blocker, in ascending order. Partitions exchange these numbers. */
 enum claim_harm {
 	HARM_NONE,
 	HARM_QUEUE,      /* the blocker has only waited longer */
 	HARM_WRITE_LOCK, /* the waiter wants the write lock, probably for other rows */
-	HARM_GUESS,      /* one of the claims is a guess */
+	HARM_GUESS,      /* one of the claims is a guess, or the waiter's is an intent */
 	HARM_READ,       /* the waiter reads the old value, so it must commit first */
 	HARM_WRITE,      /* the waiter must commit last */
-	HARM_INTENT,     /* both will probably rewrite what they read */
-	HARM_COMMIT,     /* the blocker's result changes */
+	HARM_COMMIT = 7, /* the blocker's result changes */
 	HARM_WRITTEN,    /* the waiter locks a row that the blocker has written, whose commit must then wait */
 	HARM_LOCK,       /* it cannot pass */
 };
