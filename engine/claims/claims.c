@@ -79,12 +79,23 @@ bool claimant_begin_snapshot(struct claimant *c, uint64_t label)
 	c->owner.passes_claims = c->passes_claims;
 	c->owner.has_key_locks = c->has_key_locks;
 	c->owner.will_lock = c->will_lock;
+	c->owner.is_read_committed = c->is_read_committed;
 	is_granted = c->owner.has_snapshot || scheduler_request(all->scheduler, &c->owner, STEP_CLAIMS_BEGIN, NULL,
 								clock_mono_ms()) == CLAIMS_GRANTED;
 	if (is_granted)
 		scheduler_note_snapshot(all->scheduler, &c->owner);
 	claims_unlock(all);
 	return is_granted;
+}
+
+bool claimant_snapshot_is_outdated(const struct claimant *c, const struct claim_set *set)
+{
+	bool is_outdated;
+
+	pthread_mutex_lock(&c->all->mutex);
+	is_outdated = scheduler_is_outdated(c->all->scheduler, &c->owner, set);
+	pthread_mutex_unlock(&c->all->mutex);
+	return is_outdated;
 }
 
 bool claimant_begin_write(struct claimant *c, uint64_t label)
@@ -164,8 +175,7 @@ static bool check_replay(struct claimant *c)
 {
 	if (!c->is_replaying || !lock_grants_find_other(c->all->grants, &c->locks, &c->replayed))
 		return true;
-	c->failure = FAILURE_LOST;
-	claim_set_clear(&c->locks);
+	claimant_fail_replay(c);
 	return false;
 }
 
@@ -379,6 +389,12 @@ void claimant_begin_replay(struct claimant *c, const struct lock_receipt *old)
 void claimant_end_replay(struct claimant *c)
 {
 	c->is_replaying = false;
+}
+
+void claimant_fail_replay(struct claimant *c)
+{
+	c->failure = FAILURE_LOST;
+	claim_set_clear(&c->locks);
 }
 
 bool claimant_check_replay(struct claimant *c)

@@ -35,6 +35,7 @@ struct claimant {
 	struct lock_receipt receipt; /* of the locks that it has got */
 	bool serves_replay;          /* the caller sets it: the request repeats a part of a lost transaction */
 	bool runs_ddl;               /* the caller sets it before it claims the write lock */
+	bool is_read_committed;      /* the caller sets it before each snapshot */
 	bool may_be_replayed;        /* its client has got such a receipt */
 
 	/* Of a transaction over partitions (group_claims.h). */
@@ -65,6 +66,7 @@ struct intent claims_get_intent(struct claims *all, uint64_t form);
 
 /* Before a parallel transaction takes a snapshot. */
 bool claimant_begin_snapshot(struct claimant *c, uint64_t label);
+bool claimant_snapshot_is_outdated(const struct claimant *c, const struct claim_set *set); /* for these claims */
 /* Before a job goes to the writer. Returns whether the job must claim its writes. */
 bool claimant_begin_write(struct claimant *c, uint64_t label);
 /* Before a write that may change any row, and cannot be undone. */
@@ -137,6 +139,7 @@ static inline bool claimant_has_locked(const struct claimant *c)
 void claimant_begin_replay(struct claimant *c, const struct lock_receipt *old);
 void claimant_end_replay(struct claimant *c);
 bool claimant_check_replay(struct claimant *c); /* for locks that it requests only later; false: it has failed */
+void claimant_fail_replay(struct claimant *c);  /* because its rows have changed */
 
 static inline bool claimant_has_lost_locks(const struct claimant *c)
 {

@@ -65,6 +65,7 @@ struct pipeline_step {
 	enum query_reason reason; /* likewise */
 	bool outcome_unknown;     /* likewise */
 	uint8_t constraint;       /* likewise */
+	bool needs_no_replay;     /* of an error; see struct step_answer */
 };
 
 struct pipeline {

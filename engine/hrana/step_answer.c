@@ -7,6 +7,7 @@
 #include "common/base/clock.h"
 
 #define USUAL_BYTES 1000
+#define NO_REPLAY   ",\"replay\":false"
 
 void step_answer_init(struct step_answer *a, const struct pipeline *pipeline)
 {
@@ -62,6 +63,8 @@ static void put_step_error(struct buf *out, const struct pipeline_step *s)
 		answer_put_error_reason(out, s->reason);
 	answer_put_error_offset(out, s->error_position);
 	answer_put_error_constraint(out, s->constraint);
+	if (s->needs_no_replay)
+		buf_puts(out, NO_REPLAY);
 	buf_puts(out, "}");
 }
 
@@ -221,6 +224,9 @@ void step_answer_end_result(struct step_answer *a, size_t step, int64_t changes,
 	json_put_int(&a->out, changes);
 	if (a->pipeline->form < FORM_CURSOR)
 		put_statistics(a, changes);
+	if (a->needs_no_replay)
+		buf_puts(&a->out, NO_REPLAY);
+	a->needs_no_replay = false;
 	put_optional(a, "replay", &a->replay_value);
 	put_optional(a, "warning", &a->warning);
 	if (last_rowid == NULL) {

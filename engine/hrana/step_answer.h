@@ -18,6 +18,7 @@ struct step_answer {
 	uint64_t last_rows;      /* that the last result has changed, or else returned */
 	uint64_t started_us;     /* of the running statement; the run sets it */
 	struct buf replay_value; /* for the end of the open result, which clears it; may be empty */
+	bool needs_no_replay;    /* likewise, or for the error that takes its place */
 	struct buf warning;      /* likewise */
 };
 

@@ -83,11 +83,6 @@ bool key_query_reads_cte(const struct key_query *q)
 	return found;
 }
 
-static bool has_usable_key(const struct claim_table *t)
-{
-	return !(t->key & COLUMN_BIT(COLUMN_OTHERS)) && (!t->sql.has_rowid || sql_table_rowid(&t->sql) != NULL);
-}
-
 static void add_table(struct key_query *q, const struct from_item *item, const struct claim_schema *schema, sqlite3 *db)
 {
 	const bool is_named = sql_token_is_name(&item->name) && !key_query_has_cte(q, &item->name);
@@ -99,7 +94,7 @@ static void add_table(struct key_query *q, const struct from_item *item, const s
 	if (t == NULL || q->table_count == LOCKED_TABLES_MAX) {
 		key_query_widen(q, KEYS_UNKNOWN,
 				"a view, a subquery, a join in parentheses, or a virtual or temporary table in FROM");
-	} else if (!has_usable_key(t)) {
+	} else if (!claim_table_has_usable_key(t)) {
 		key_query_widen(q, KEYS_UNKNOWN, "a table whose key is hidden, or lies beyond its 61st column");
 	} else {
 		q->tables[q->table_count++] = (struct locked_table){t, item->name, item->alias};
@@ -219,16 +214,11 @@ void key_query_read(struct key_query *q, struct sql_lexer statement, const struc
 
 /* ---- texts */
 
-static const char *name_of(const struct claim_table *t, int column)
-{
-	return column == COLUMN_ROWID ? t->sql.rowid_name : t->sql.all[column].name;
-}
-
 void key_query_put_columns(struct buf *out, const struct locked_table *t, uint64_t columns)
 {
 	while (columns != 0) {
 		buf_put(out, t->alias.start, (size_t)(t->alias.end - t->alias.start));
-		sql_put_name(out, ".", name_of(t->table, columns_take(&columns)));
+		sql_put_name(out, ".", claim_column_name(t->table, columns_take(&columns)));
 		buf_puts(out, columns != 0 ? ", " : "");
 	}
 }
@@ -256,7 +246,7 @@ static void put_key_column(struct buf *out, const struct locked_table *locked, i
 		key_query_put_columns(out, locked, COLUMN_BIT(column));
 		return;
 	}
-	sql_put_name(out, "(SELECT ", name_of(t, column));
+	sql_put_name(out, "(SELECT ", claim_column_name(t, column));
 	sql_put_name(out, " FROM main.", t->sql.name);
 	buf_printf(out, " _grizzly_row WHERE _grizzly_row.%s = ", t->sql.rowid_name);
 	key_query_put_columns(out, locked, COLUMN_BIT(t->rowid));

@@ -22,17 +22,22 @@ struct lock_search {
 	bool is_advisory;      /* its clauses are in comments; without any, its main SELECT locks */
 	bool has_old_snapshot; /* it may lack the rows that a poll is looking for, and can be renewed */
 	bool is_replay;        /* it has had its rows before, so it waits for them whatever its clauses say */
-	struct buf old_picks;  /* `picks` of that time; owned */
+	bool wants_keys;       /* no claim will keep other rows from matching, so a replay needs `locked_keys` */
+	struct buf old_picks;  /* `picks` or `locked_keys` of that time; owned */
 
 	/* Found. */
 	bool is_complete;
-	bool is_empty_poll;    /* the whole statement is a SELECT that has picked no row */
-	struct buf picks;      /* the condition that selects the rows of SKIP LOCKED; else empty */
-	struct buf restricted; /* the text to run, if it has picks or tie breakers; a NUL is outside its length */
+	bool is_empty_poll;     /* the whole statement is a SELECT that has picked no row */
+	struct buf picks;       /* the condition that selects the rows of SKIP LOCKED; else empty */
+	struct buf locked_keys; /* a like condition for any other single clause, if there is an exact one */
+	struct buf restricted;  /* the text to run, if it has picks or tie breakers; a NUL is outside its length */
 };
 
 /* r is admitted, and its statement is the client's without the clauses. */
 enum execution_end locked_rows_find(struct statement_run *r, struct lock_search *search);
+
+/* Checks the statement's parameters and its pace, before a key query runs in its name. */
+enum execution_end locked_rows_admit(struct statement_run *r);
 
 void lock_search_fini(struct lock_search *search);
 

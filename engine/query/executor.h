@@ -27,6 +27,7 @@ enum executor_unit {
 /* A connection, and what statements may do on it. */
 struct executor {
 	struct query_conn *conn;
+	struct query_conn *home; /* the thread's own, if conn is private and has a committed schema; else NULL */
 	enum auth_role role;
 	enum executor_unit unit;
 	enum query_pace pace;

@@ -68,7 +68,8 @@ static bool may_have_claims(const struct stream_run *run)
 
 	if (!state->is_parallel || !stream_has_transaction(state) || is_empty_in_group(run))
 		return false;
-	return state->txn != TXN_OPEN || run->stream->log.end.count > 1 || run->at.step < run->pipeline->step_count;
+	return state->txn != TXN_OPEN || run->stream->log.end.count > 1 ||
+	       claimant_has_locked(&run->stream->claimant) || run->at.step < run->pipeline->step_count;
 }
 
 /* Nothing tells whether a lost transaction had written. After another loss, its COMMIT must not pass for that of a

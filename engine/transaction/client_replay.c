@@ -3,6 +3,9 @@
 
 #include <assert.h>
 
+#include "engine/transaction/lock_replay.h"
+#include "engine/transaction/read_committed.h"
+
 /* A transaction in PLACE_BATCH ends in its request, which a client repeats under its idempotency key instead. */
 bool client_replay_is_wanted(const struct segment *g)
 {
@@ -27,6 +30,17 @@ static bool is_single_writer(const struct stream_state *state)
 	return state->begin == BEGIN_IMMEDIATE || (state->begin == BEGIN_DEFERRED && !state->is_parallel);
 }
 
+/* An invalid value leaves the hash of a write that stores nothing. */
+static void apply_write_part(const struct segment *g, const struct execution *x, const char *value)
+{
+	struct read_committed *level = x->read_committed;
+	struct lock_receipt old;
+
+	level->is_replay = true;
+	if (replay_value_read_write(value, x->signer, level->given, &level->old_hash, &old, &level->picks))
+		lock_replay_use_receipt(x->claimant, g->on.conn, &old);
+}
+
 void client_replay_begin(const struct segment *g, struct execution *x)
 {
 	const char *value = run_current(g->run)->replay_value;
@@ -36,14 +50,48 @@ void client_replay_begin(const struct segment *g, struct execution *x)
 	x->signer = g->run->options.signer;
 	if (value != NULL)
 		replay_value_read(value, x->signer, x->statement, &x->time_us, tape);
+	if (value != NULL && x->read_committed != NULL)
+		apply_write_part(g, x, value);
 	if (!repeats_keys(g)) {
 		tape->first_rowid = 0;
 		tape->has_old_rowids = false;
 		return;
 	}
 	tape->is_for_client = true;
+	if (x->read_committed != NULL) /* Its keys are like those of a sequence. */
+		return;
 	tape->is_under_lock =
 	    x->locks != NULL || claimant_has_locked(x->claimant) || is_single_writer(&g->run->at.state);
+}
+
+static const struct query_statement *given_statement(const struct execution *x)
+{
+	if (x->read_committed != NULL)
+		return x->read_committed->given;
+	return x->locks != NULL ? x->locks->search.statement : x->statement;
+}
+
+void client_replay_put_value(const struct execution *x)
+{
+	const struct query_statement *given = given_statement(x);
+	struct buf *out = &x->answer->replay_value;
+
+	x->answer->needs_no_replay = read_committed_needs_no_replay(x);
+	if (x->answer->needs_no_replay)
+		return;
+	if (x->locks != NULL && x->locks->signer != NULL) {
+		const struct lock_search *search = &x->locks->search;
+
+		replay_value_format_locks(out, x->locks->signer, given, &x->claimant->receipt,
+					  search->picks.len > 0 ? &search->picks : &search->locked_keys);
+	}
+	if (x->signer != NULL && x->read_committed != NULL && x->is_dml)
+		replay_value_format_write(out, x->signer, given, x->stored_hash, &x->claimant->receipt,
+					  &x->read_committed->picks);
+	if (out->len > 0 && x->claimant != NULL)
+		x->claimant->may_be_replayed = claimant_has_locked(x->claimant);
+	if (x->signer != NULL && x->needs_replay_value)
+		replay_value_format(out, x->signer, given, x->time_us, x->random);
 }
 
 /* A script has no replay value, so the gap would move the keys of a migration that is replayed. */

@@ -10,6 +10,7 @@
 /* Whether the current statement gets a value. It then needs a tape and a stopped clock, even if it is not logged. */
 bool client_replay_is_wanted(const struct segment *g);
 void client_replay_begin(const struct segment *g, struct execution *x);
+void client_replay_put_value(const struct execution *x); /* for the end of its result, if it gets one */
 
 /* Whether the statement's new keys leave the gap for other clients' replays (rowid_counters.h). */
 bool client_replay_leaves_gap(const struct segment *g);

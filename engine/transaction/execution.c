@@ -13,6 +13,8 @@
 #include "engine/query/repeatable.h"
 #include "engine/query/response_limits.h"
 #include "engine/query/typed_rows.h"
+#include "engine/transaction/client_replay.h"
+#include "engine/transaction/read_committed.h"
 
 #define OPS_OF_A_STATEMENT 50 /* what it costs beside its operations: a budget ends many small ones, too */
 #define SQL_BYTES_OF_AN_OP 64
@@ -160,15 +162,6 @@ static void update_hidden_rowid(const struct statement_run *r)
 		c->counters.rowid_is_hidden = rowid_is_hidden(c, r->statement);
 }
 
-static void put_lock_receipt(const struct execution *x)
-{
-	const struct lock_search *search = &x->locks->search;
-
-	replay_value_format_locks(&x->answer->replay_value, x->locks->signer, search->statement, &x->claimant->receipt,
-				  &search->picks);
-	x->claimant->may_be_replayed = claimant_has_locked(x->claimant);
-}
-
 static enum execution_end end_result(struct statement_run *r, struct execution *x)
 {
 	struct query_conn *c = r->on->conn;
@@ -193,12 +186,7 @@ static enum execution_end end_result(struct statement_run *r, struct execution *
 		return EXECUTION_DONE;
 	if (s->alters != NULL && group_warn_of_ids(c, x->statement, &x->answer->warning, x->error) != QUERY_OK)
 		return EXECUTION_FATAL;
-	if (x->locks != NULL && x->locks->signer != NULL)
-		put_lock_receipt(x);
-	if (x->signer != NULL && x->needs_replay_value)
-		replay_value_format(&x->answer->replay_value, x->signer,
-				    x->locks != NULL ? x->locks->search.statement : x->statement, x->time_us,
-				    x->random);
+	client_replay_put_value(x);
 	step_answer_end_result(x->answer, x->step, changes, last_rowid);
 	return s->control == CONTROL_NONE ? check_answer(r, x->answer) : EXECUTION_DONE;
 }
@@ -218,11 +206,12 @@ static bool tape_suffices(const struct executor *on, const struct execution *x, 
 
 static bool needs_lock(const struct executor *on, const struct execution *x, struct statement *s)
 {
+	if (x->read_committed != NULL && !s->writes && !x->has_effect) /* No replay repeats it. */
+		return false;
 	return x->may_lock && !x->ignores_data && !tape_suffices(on, x, s) && statement_is_volatile(on->conn, s);
 }
 
-/* The finder's reads may have run out of time or memory, after which SQLite may have rolled the transaction back. */
-static enum execution_end check_after_finder(struct statement_run *r)
+enum execution_end execution_check_after_finder(struct statement_run *r)
 {
 	if (r->on->conn->guard.stop != GUARD_GO)
 		return executor_fail(r, SQLITE_INTERRUPT);
@@ -243,13 +232,13 @@ static enum execution_end run_with_claims(struct statement_run *r, struct execut
 	bool goes_on;
 
 	claim_finder_begin_statement(x->finder, c, r->text, r->statement, may_go_slow);
-	if ((end = check_after_finder(r)) == EXECUTION_DONE && writes)
+	if ((end = execution_check_after_finder(r)) == EXECUTION_DONE && writes)
 		end = executor_run(r);
 	goes_on = (end == EXECUTION_DONE || end == EXECUTION_FAILED) && conn_in_transaction(c);
 	claims = claim_finder_end_statement(x->finder, end == EXECUTION_FAILED);
 	if (!goes_on)
 		return end;
-	if ((check = check_after_finder(r)) != EXECUTION_DONE)
+	if ((check = execution_check_after_finder(r)) != EXECUTION_DONE)
 		return check;
 	if (claimant_request(x->claimant, STEP_CLAIMS_STATEMENT, claims) != CLAIMS_GRANTED)
 		return EXECUTION_WAITS;
@@ -272,6 +261,37 @@ static enum execution_end run_when_granted(struct statement_run *r, struct execu
 	return executor_run(r);
 }
 
+static enum execution_end run_at_level(struct statement_run *r, struct execution *x, const struct stored_rows *stored)
+{
+	if (x->read_committed != NULL && x->finder != NULL)
+		return read_committed_run(r, x, stored);
+	if (x->read_committed != NULL && x->read_committed->has_old_snapshot) /* Nothing tells which rows it reads. */
+		return EXECUTION_WAITS;
+	return run_when_granted(r, x);
+}
+
+static enum execution_end run_hashed(struct statement_run *r, struct execution *x)
+{
+	const struct read_committed *level = x->read_committed;
+	struct stored_rows stored = {0};
+	enum execution_end end;
+
+	if (!x->hashes_rows || !r->statement->dml)
+		return run_at_level(r, x, &stored);
+	if (stored_rows_begin(&stored, r->on->conn, r->on->home, level != NULL ? level->provisional : NULL) !=
+	    SQLITE_OK)
+		return executor_abort(r, QUERY_INTERNAL, "the schema cannot be read");
+	end = run_at_level(r, x, &stored);
+	if (stored_rows_end(&stored) != SQLITE_OK && (end == EXECUTION_DONE || end == EXECUTION_FAILED))
+		return executor_abort(r, QUERY_INTERNAL, "the written rows cannot be read");
+	x->stored_hash = stored.hash;
+	show(x, &stored.hash, sizeof(stored.hash));
+	if (end != EXECUTION_DONE || level == NULL || !level->is_replay || level->old_hash == stored.hash)
+		return end;
+	claimant_fail_replay(x->claimant);
+	return EXECUTION_WAITS;
+}
+
 /* ---- running */
 
 static enum execution_end run_admitted(struct statement_run *r, struct execution *x)
@@ -291,11 +311,13 @@ static enum execution_end run_admitted(struct statement_run *r, struct execution
 	x->has_effect = s->writes || s->control != CONTROL_NONE;
 	x->is_dml = s->dml;
 	pace_begin(&on->conn->pace, on->pace, &(struct query_request){.statements = &statement, .statement_count = 1});
-	end = run_when_granted(r, x);
+	end = run_hashed(r, x);
 	pace_relax(&on->conn->pace);
 	x->has_effect |= r->has_nested_write;
 	x->ignores_data &= !r->has_nested_sql;
 	x->shown = x->ignores_data ? 0 : x->shown + attempt_of(r)->unordered_hash;
+	if (x->read_committed != NULL)
+		read_committed_classify(r, x);
 	return end;
 }
 
@@ -388,7 +410,10 @@ static enum execution_end find_locks(struct statement_run *r, struct execution *
 	c->random = NULL;
 	pace_begin(&c->pace, r->on->pace,
 		   &(struct query_request){.statements = &x->locks->statement, .statement_count = 1});
-	end = locked_rows_find(r, &x->locks->search);
+	if (x->read_committed != NULL)
+		end = read_committed_check_snapshot(r, x);
+	if (end == EXECUTION_DONE)
+		end = locked_rows_find(r, &x->locks->search);
 	pace_relax(&c->pace);
 	c->random = x->random;
 	executor_release(r);
@@ -447,6 +472,14 @@ static enum remote_use remote_use_of(const struct executor *on, const struct exe
 
 /* ---- the whole execution */
 
+static bool restarts(const struct executor *on, const struct execution *x, enum execution_end end)
+{
+	if (x->read_committed == NULL || !x->read_committed->must_restart)
+		return end == EXECUTION_FAILED && runs_again(on);
+	x->read_committed->must_restart = false;
+	return true;
+}
+
 enum execution_end execution_run(const struct executor *on, struct execution *x)
 {
 	const struct answer_mark mark = x->answer != NULL ? step_answer_mark(x->answer) : (struct answer_mark){0};
@@ -461,7 +494,7 @@ enum execution_end execution_run(const struct executor *on, struct execution *x)
 	c->rowids.leaves_gap = x->leaves_key_gap;
 	store_stop_clock(x->time_us);
 	end = x->locks != NULL ? lock_rows(on, x) : attach_remote(on, x, remote_use_of(on, x));
-	for (bool runs = end == EXECUTION_DONE; runs; runs = end == EXECUTION_FAILED && runs_again(on)) {
+	for (bool runs = end == EXECUTION_DONE; runs; runs = restarts(on, x, end)) {
 		if (x->answer != NULL)
 			step_answer_take_back(x->answer, mark);
 		if (x->rows != NULL)
@@ -483,6 +516,8 @@ enum execution_end execution_run(const struct executor *on, struct execution *x)
 	}
 	if (end != EXECUTION_FAILED)
 		return end;
+	if (x->read_committed != NULL && x->read_committed->has_old_snapshot && !x->read_committed->is_checked)
+		return EXECUTION_WAITS; /* It may need a newer schema. */
 	assert(x->code != NULL);
 	show(x, x->error->message, strlen(x->error->message));
 	if (!c->pace.outgrown || on->pace != QUERY_BRISK)

@@ -43,6 +43,8 @@ struct execution {
 	struct claim_finder *finder; /* not NULL: the claimant needs the statement's claims */
 	struct claimant *claimant;
 	struct statement_locks *locks; /* NULL: it takes none. Otherwise its `statement` replaces the one above */
+	struct read_committed *read_committed; /* NULL: it is serializable, or a replay on this master */
+	bool hashes_rows;                      /* stored_rows.h */
 	bool has_write_lock;
 	bool leaves_key_gap; /* see rowid_counters.h */
 	const struct replay_signer
@@ -50,6 +52,7 @@ struct execution {
 
 	/* Found. */
 	uint64_t shown;          /* if it is logged: the hash of all that the client learns of it */
+	uint64_t stored_hash;    /* with hashes_rows; it is part of `shown` */
 	bool has_effect;         /* later statements of the transaction may depend on it */
 	bool is_dml;             /* it is an INSERT, UPDATE or DELETE */
 	bool ignores_data;       /* its rows are not part of `shown`: repeatable.h */
@@ -59,10 +62,14 @@ struct execution {
 	int64_t inserted_rowid;  /* the last one, if the client is shown it; else 0 */
 	bool needs_replay_value; /* it has used the clock, random values or a reserved rowid */
 	struct result_counters counters;
+	struct counter_values counters_after; /* of the connection, if it is an empty write (read_committed.h) */
 	struct query_error *error;
 };
 
 enum execution_end execution_run(const struct executor *on, struct execution *x);
+
+/* The finder's reads may have run out of time or memory, after which SQLite may have rolled the transaction back. */
+enum execution_end execution_check_after_finder(struct statement_run *r);
 
 /* Answers with the statement's parameters and columns, without running it. */
 enum execution_end execution_describe(const struct executor *on, struct execution *x);

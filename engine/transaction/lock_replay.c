@@ -22,13 +22,17 @@ static bool may_be_revoked(struct query_conn *c, const struct lock_receipt *rece
 	return !is_unused;
 }
 
+void lock_replay_use_receipt(struct claimant *claimant, struct query_conn *c, const struct lock_receipt *old)
+{
+	const bool is_valid = old != NULL && (old->term == claims_get_term(claimant->all) || !may_be_revoked(c, old));
+
+	claimant_begin_replay(claimant, is_valid ? old : &(struct lock_receipt){0});
+}
+
 void lock_replay_apply(struct lock_search *search, struct query_conn *c, const struct lock_receipt *old)
 {
-	const bool is_valid =
-	    old != NULL && (old->term == claims_get_term(search->claimant->all) || !may_be_revoked(c, old));
-
 	search->is_replay = true;
-	claimant_begin_replay(search->claimant, is_valid ? old : &(struct lock_receipt){0});
+	lock_replay_use_receipt(search->claimant, c, old);
 }
 
 /* Release 0.5.0 ignores an advisory lock, but may give the statement a value for other reasons. */
@@ -52,6 +56,7 @@ void lock_replay_begin(struct statement_locks *locks, const struct segment *g)
 	if (!step->wants_replay_value || g->run->options.signer == NULL || g->run->at.state.txn == TXN_NONE)
 		return;
 	locks->signer = g->run->options.signer;
+	search->wants_keys = g->run->at.state.is_read_committed;
 	if (step->replay_value == NULL || had_no_locks(step->replay_value, locks))
 		return;
 	is_valid =

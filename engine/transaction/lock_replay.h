@@ -8,6 +8,8 @@
 void lock_replay_begin(struct statement_locks *locks, const struct segment *g);
 /* The same for a receipt that has been read. NULL stands for an invalid one. */
 void lock_replay_apply(struct lock_search *search, struct query_conn *c, const struct lock_receipt *old);
+void lock_replay_use_receipt(struct claimant *claimant, struct query_conn *c,
+			     const struct lock_receipt *old); /* of a write */
 
 /* The idempotency key that a master revokes before it takes the locks from that attempt of the transaction. */
 void lock_replay_format_id(char out[KEY_ID_SIZE], const struct lock_receipt *receipt);

@@ -6,6 +6,7 @@
 
 #include "engine/transaction/as_query.h"
 #include "engine/transaction/private.h"
+#include "engine/transaction/read_committed.h"
 #include "engine/transaction/row_locks.h"
 #include "engine/transaction/txn_entry.h"
 
@@ -56,6 +57,8 @@ static bool log_statement(struct segment *g, const struct execution *x, enum sql
 	/* These results depend on the locks of others, and not on the data. */
 	if (x->locks != NULL && (!x->locks->search.is_complete || x->locks->search.is_empty_poll))
 		return true;
+	if (x->read_committed != NULL && x->read_committed->is_plain_read)
+		return true;
 	if (log->first == NULL) {
 		log->before = g->run->at.state.conn;
 		log->role = g->on.role;
@@ -71,7 +74,7 @@ static bool log_statement(struct segment *g, const struct execution *x, enum sql
 
 static bool wants_proof(const struct segment *g, const struct execution *x, enum sql_kind kind)
 {
-	return g->is_slow && x->finder != NULL && x->locks == NULL && x->remote == NULL &&
+	return g->is_slow && x->finder != NULL && x->locks == NULL && x->remote == NULL && x->read_committed == NULL &&
 	       (kind == SQL_READ || kind == SQL_WITH);
 }
 
@@ -108,6 +111,10 @@ enum execution_end logging_run(struct segment *g, struct executor on, struct exe
 		read_proof_free(proof);
 		return end;
 	}
+	if (kind == SQL_RELEASE && end == EXECUTION_FAILED && g->run->at.state.is_read_committed)
+		return end; /* It has had no effect, and the writer may try it again. */
+	if (x->read_committed != NULL)
+		x->counters_after = counters_get(&c->counters);
 	if (log_statement(g, x, kind, cost, proof))
 		return end;
 	query_error_set(x->error, QUERY_TOO_LARGE, "a transaction that only reads has too many savepoints and PRAGMAs");

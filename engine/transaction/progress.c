@@ -70,6 +70,8 @@ void run_fail_step_with(struct stream_run *run, const char *code, const struct q
 	step->outcome_unknown = error->outcome_unknown;
 	step->reason = error->reason;
 	step->constraint = error->constraint;
+	step->needs_no_replay = run->answer.needs_no_replay;
+	run->answer.needs_no_replay = false;
 	run_apply(run, keeps_open ? ON_ERROR_KEEPS_OPEN : ON_ERROR);
 	stream_run_note(run, pipeline_step_failure(step));
 	run_pass_step(run, STEP_FAILED);

@@ -17,6 +17,7 @@
 #define TERM_SIZE      (sizeof(TERM_TAG) + 8)
 #define LOCK_PREFIX    "lock:"
 #define GROUP_PREFIX   "lock:group:"
+#define WRITE_PREFIX   "lock:write:"
 
 /* Signs all of the value behind its signature. The prefix keeps one kind of value from passing for the other. */
 static bool sign(uint8_t out[EVP_MAX_MD_SIZE], const struct replay_signer *signer, const struct query_statement *s,
@@ -205,6 +206,35 @@ bool replay_value_read_locks(const char *text, const struct replay_signer *signe
 	    read_lock_part(text, signer, s, LOCK_PREFIX, &contents) &&
 	    replay_value_read_receipt((struct rd){.p = contents.data, .left = contents.len}, receipt, picks);
 
+	buf_fini(&contents);
+	return is_taken;
+}
+
+void replay_value_format_write(struct buf *out, const struct replay_signer *signer, const struct query_statement *s,
+			       uint64_t hash, const struct lock_receipt *receipt, const struct buf *picks)
+{
+	struct buf contents = {0};
+
+	buf_put_u64le(&contents, hash);
+	replay_value_put_receipt(&contents, receipt, picks);
+	put_lock_part(out, signer, s, WRITE_PREFIX, &contents);
+	buf_fini(&contents);
+}
+
+bool replay_value_read_write(const char *text, const struct replay_signer *signer, const struct query_statement *s,
+			     uint64_t *hash, struct lock_receipt *receipt, struct buf *picks)
+{
+	const char *part = strstr(text, WRITE_PREFIX);
+	struct buf contents = {0};
+	bool is_taken = part != NULL && read_lock_part(part, signer, s, WRITE_PREFIX, &contents);
+
+	if (is_taken) {
+		struct rd in = {.p = contents.data, .left = contents.len};
+		const uint64_t signed_hash = rd_u64le(&in);
+
+		is_taken = replay_value_read_receipt(in, receipt, picks);
+		*hash = is_taken ? signed_hash : 0;
+	}
 	buf_fini(&contents);
 	return is_taken;
 }

@@ -12,6 +12,10 @@
  *
  *   "lock:", the hex of: signature, struct lock_receipt as five u64, the picks of SKIP LOCKED; ":"
  *
+ * A write at READ COMMITTED always has this part, after any such receipt:
+ *
+ *   "lock:write:", the hex of: signature, u64 hash of its rows, struct lock_receipt, the picks of its WHERE; ":"
+ *
  * Pure, and the text is hostile.
  */
 #ifndef GRIZZLY_ENGINE_TRANSACTION_REPLAY_VALUE_H
@@ -44,6 +48,12 @@ void replay_value_format_locks(struct buf *out, const struct replay_signer *sign
 			       const struct lock_receipt *receipt, const struct buf *picks);
 bool replay_value_read_locks(const char *text, const struct replay_signer *signer, const struct query_statement *s,
 			     struct lock_receipt *receipt, struct buf *picks);
+
+/* The same for a write at READ COMMITTED. */
+void replay_value_format_write(struct buf *out, const struct replay_signer *signer, const struct query_statement *s,
+			       uint64_t hash, const struct lock_receipt *receipt, const struct buf *picks);
+bool replay_value_read_write(const char *text, const struct replay_signer *signer, const struct query_statement *s,
+			     uint64_t *hash, struct lock_receipt *receipt, struct buf *picks);
 
 /* The same for the receipts of a group's partitions (group_value.h), whose prefix is "lock:group:". */
 void replay_value_format_group_locks(struct buf *out, const struct replay_signer *signer,

@@ -84,12 +84,13 @@ bool row_locks_begin(struct statement_locks *locks, const struct segment *g, con
 			      "FOR UPDATE cannot follow a read that cannot be replayed, such as an unfinished cursor");
 		return false;
 	}
-	*locks = (struct statement_locks){
-	    .search = {.statement = statement,
-		       .claimant = claimant,
-		       .is_advisory = !text->locks,
-		       .has_old_snapshot = !is_on_writer && g->run->last_wait <= g->run->at.step},
-	    .are_requested_at_commit = g->place == PLACE_BATCH};
+	*locks = (struct statement_locks){.search = {.statement = statement,
+						     .claimant = claimant,
+						     .is_advisory = !text->locks,
+						     .has_old_snapshot = !is_on_writer &&
+									 !g->run->at.state.is_read_committed &&
+									 g->run->last_wait <= g->run->at.step},
+					  .are_requested_at_commit = g->place == PLACE_BATCH};
 	locks->search.finder = is_on_writer ? claim_finder_for_locks(g->on.conn, claimant->all)
 					    : claim_finder_of(g->reader, claimant->all);
 	sql_put_without_locks(&locks->plain, statement->sql, statement->sql + statement->sql_len);

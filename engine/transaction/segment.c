@@ -11,6 +11,7 @@
 #include "engine/transaction/admission.h"
 #include "engine/transaction/as_query.h"
 #include "engine/transaction/client_replay.h"
+#include "engine/transaction/isolation.h"
 #include "engine/transaction/keyed_run.h"
 #include "engine/transaction/logging.h"
 #include "engine/transaction/private.h"
@@ -41,11 +42,6 @@ static void break_off(struct segment *g, enum execution_end end)
 	assert(end != EXECUTION_DONE && end != EXECUTION_FAILED);
 	g->is_over_budget = end == EXECUTION_OVER_BUDGET;
 	end_segment(g, PLACE_FAILED);
-}
-
-static bool is_on_writer(const struct segment *g)
-{
-	return g->place == PLACE_BATCH || g->place == PLACE_LOCK;
 }
 
 void segment_undo(struct segment *g)
@@ -91,23 +87,6 @@ static void fail_transaction(struct segment *g)
 
 /* ---- a statement */
 
-static bool begins_parallel(const struct stream_run *run, const struct statement_text *text)
-{
-	if (run->options.url != URL_PARALLEL || run->options.role < AUTH_WRITE)
-		return false;
-	return text->kind == SQL_SAVEPOINT ||
-	       (text->kind == SQL_BEGIN && text->begin <= BEGIN_IMMEDIATE && !text->is_exclusive);
-}
-
-static enum begin_kind begin_kind_of(const struct stream_run *run, const struct statement_text *text)
-{
-	if (text->kind != SQL_BEGIN || run->options.role < AUTH_WRITE)
-		return BEGIN_DEFERRED;
-	if (begins_parallel(run, text))
-		return BEGIN_CONCURRENT;
-	return run->options.url == URL_CONCURRENT && text->begin != BEGIN_READONLY ? BEGIN_CONCURRENT : text->begin;
-}
-
 static bool is_readonly(const struct stream_state *state)
 {
 	return state->txn != TXN_NONE && state->begin == BEGIN_READONLY;
@@ -145,50 +124,6 @@ static bool moves_on(struct segment *g, const struct statement_text *text, bool 
 	return place != g->place;
 }
 
-/* A transaction needs no claims if it ends in this request and has only read, or has also begun in it (2). They cannot
- * help it if its log has a gap. */
-static bool takes_claims(const struct segment *g)
-{
-	const struct stream_run *run = g->run;
-
-	if (!run->at.state.is_parallel || run->at.state.txn == TXN_NONE || is_on_writer(g) || g->log->end.has_gap)
-		return false;
-	if (g->place == PLACE_PRIVATE) /* After DDL it needs the write lock, or uses only new tables. */
-		return !g->log->end.has_schema_sql;
-	if (claimant_holds_locks(&run->stream->claimant)) /* It must see all that the last holder has written. */
-		return true;
-	return run->at.step >= run->last_end || (!run->has_begun && run->at.step < run->last_write);
-}
-
-/* Has the connection read the transaction's snapshot, which its first statement that needs one takes. False: the
- * transaction must wait first. */
-static bool use_snapshot(struct segment *g, const struct statement_text *text)
-{
-	struct stream *stream = g->run->stream;
-
-	if (is_on_writer(g) || g->run->at.state.txn == TXN_NONE)
-		return true;
-	if (!stream->snapshot.is_held && !sql_is_control(text->kind)) {
-		if (takes_claims(g) &&
-		    !claimant_begin_snapshot(&stream->claimant, activity_id(g->run->options.activity)))
-			return false;
-		store_hold(stream->holds, &stream->snapshot);
-	}
-	if (stream->snapshot.is_held)
-		store_read_at(g->on.conn->db, &stream->snapshot);
-	return true;
-}
-
-/* NULL: the statement runs without claims. */
-static struct claim_finder *finder_for(const struct segment *g, const struct query_statement *s, enum sql_kind kind)
-{
-	const struct claimant *claimant = &g->run->stream->claimant;
-
-	if (!takes_claims(g) || !claimant_is_transaction(claimant) || !statement_has_claims(s, kind))
-		return NULL;
-	return claim_finder_of(g->reader, claimant->all);
-}
-
 static void conflict(struct segment *g, const struct query_statement *changed, bool is_over_key)
 {
 	struct query_error error;
@@ -217,13 +152,15 @@ static void join_group(struct segment *g)
 {
 	struct stream_state *state = &g->run->at.state;
 
-	if (state->txn != TXN_NONE && ((is_on_writer(g) && g->has_entered) || !logging_has_used_no_rows(g->log))) {
+	if (state->txn != TXN_NONE &&
+	    ((segment_is_on_writer(g) && g->has_entered) || !logging_has_used_no_rows(g->log))) {
 		conflict(g, NULL, false);
 		return;
 	}
 	if (state->txn != TXN_NONE)
 		state->txn = TXN_GROUP;
 	state->is_in_group = true;
+	isolation_join_group(state);
 	end_segment(g, PLACE_GROUP);
 }
 
@@ -251,7 +188,7 @@ static bool enter(struct segment *g)
 {
 	struct stream_run *run = g->run;
 	struct query_conn *c = g->on.conn;
-	const enum replay_scope scope = is_on_writer(g) || g->log->end.has_moved ? REPLAY_ALL : REPLAY_EFFECTS;
+	const enum replay_scope scope = segment_is_on_writer(g) || g->log->end.has_moved ? REPLAY_ALL : REPLAY_EFFECTS;
 	const struct query_statement *changed = NULL;
 	enum execution_end end = EXECUTION_FATAL;
 
@@ -269,7 +206,7 @@ static bool enter(struct segment *g)
 		conflict(g, changed, run->error.code == QUERY_CONFLICT);
 	else if (end != EXECUTION_DONE)
 		break_off(g, end);
-	else if (!is_on_writer(g))
+	else if (!segment_is_on_writer(g))
 		g->log->end.has_moved = false;
 	return end == EXECUTION_DONE;
 }
@@ -330,7 +267,7 @@ static bool may_have_kept_rows(struct query_conn *c)
 static bool has_committed(const struct segment *g, const struct execution *x, enum sql_kind kind,
 			  enum execution_end end, bool was_in_transaction)
 {
-	if (!is_on_writer(g) || g->is_lost || (g->is_over && g->run->next == PLACE_FAILED) ||
+	if (!segment_is_on_writer(g) || g->is_lost || (g->is_over && g->run->next == PLACE_FAILED) ||
 	    stream_has_transaction(&g->run->at.state))
 		return false;
 	if (end == EXECUTION_FAILED)
@@ -338,6 +275,22 @@ static bool has_committed(const struct segment *g, const struct execution *x, en
 	if (kind == SQL_PRAGMA)
 		return end == EXECUTION_DONE && statement_need_of(x->statement) == NEEDS_TO_WRITE;
 	return end == EXECUTION_DONE && x->has_effect && kind != SQL_ROLLBACK;
+}
+
+/* Only running a RELEASE shows that it ends the transaction, which the writer must then commit. */
+static bool is_private_commit(const struct segment *g, enum sql_kind kind, enum execution_end end)
+{
+	if (kind != SQL_RELEASE || g->place != PLACE_PRIVATE || !g->run->at.state.began_by_savepoint)
+		return false;
+	return end == EXECUTION_DONE ? g->on.conn->scope.depth == 0
+				     : end == EXECUTION_FAILED && g->run->error.code == QUERY_CONSTRAINT;
+}
+
+/* As in PostgreSQL, a deferred foreign key ends the transaction. To stay open, it would need the write lock. */
+static bool is_failed_commit(const struct segment *g, enum sql_kind kind, enum execution_end end)
+{
+	return end == EXECUTION_FAILED && (kind == SQL_COMMIT || kind == SQL_RELEASE) &&
+	       g->run->at.state.is_read_committed && g->run->error.code == QUERY_CONSTRAINT;
 }
 
 /* locks may be NULL. */
@@ -356,7 +309,6 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 			      .step = run->at.step,
 			      .is_logged = logging_is_needed(g, text),
 			      .leaves_key_gap = client_replay_leaves_gap(g),
-			      .finder = finder_for(g, statement, text->kind),
 			      .claimant = &run->stream->claimant,
 			      .locks = locks,
 			      .has_write_lock = g->place == PLACE_LOCK,
@@ -365,6 +317,7 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	const bool was_in_transaction = run->at.state.txn != TXN_NONE;
 	const bool gets_replay_value = client_replay_is_wanted(g);
 	const struct sql_work work_before = c->work;
+	struct read_committed level;
 	enum execution_end end;
 
 	assert(g->has_entered && !g->is_over && !g->is_lost);
@@ -374,12 +327,20 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	x.time_us = x.random != NULL ? clock_wall_us() : 0;
 	if (x.remote != NULL)
 		x.time_us = remote_reads_time(x.remote);
+	isolation_begin_statement(g, &x, text, &level);
 	if (gets_replay_value)
 		client_replay_begin(g, &x);
 	x.hides_rowids = x.is_logged && run->at.state.begin == BEGIN_CONCURRENT && !g->log->end.has_schema_sql;
 	x.may_lock = x.is_logged && run->options.role >= AUTH_WRITE && !is_readonly(&run->at.state);
 	on.may_write = on.may_write && !is_readonly(&run->at.state);
 	end = logging_run(g, on, &x, text->kind);
+	isolation_end_statement(g, &x, end);
+	buf_fini(&random.bytes);
+	buf_fini(&x.calls.bytes);
+	if (is_private_commit(g, text->kind, end) && run_go_back(run, &run->at)) {
+		end_segment(g, PLACE_BATCH);
+		return;
+	}
 	if (locks != NULL && end == EXECUTION_DONE)
 		row_locks_keep(locks, g);
 	run->work = sql_work_since(c->work, work_before);
@@ -388,10 +349,10 @@ static void execute(struct segment *g, const struct query_statement *statement, 
 	if (c->capture != NULL && c->scope.depth == 0 && (end == EXECUTION_DONE || end == EXECUTION_FAILED) &&
 	    capture_end_transaction(g->on.conn, NULL, &run->error) != QUERY_OK)
 		end = EXECUTION_FATAL;
-	if (end == EXECUTION_DONE || end == EXECUTION_FAILED)
+	if (is_failed_commit(g, text->kind, end))
+		fail_transaction(g);
+	else if (end == EXECUTION_DONE || end == EXECUTION_FAILED)
 		follow_connection(g);
-	buf_fini(&random.bytes);
-	buf_fini(&x.calls.bytes);
 	if (end != EXECUTION_WRITES) {
 		conclude(g, &x, end);
 		if (run->options.key != NULL && has_committed(g, &x, text->kind, end, was_in_transaction) &&
@@ -438,7 +399,7 @@ static bool has_remote_rows(struct segment *g, const struct query_statement *sta
 	const char *code;
 
 	if (run->stream->snapshot.is_held) /* Its schema decides whether a name is local. */
-		use_snapshot(g, text);
+		isolation_use_snapshot(g, text);
 	if ((step = remote_step_of(g, statement, text)) == REMOTE_STEP_RUNS)
 		return true;
 	if (step != REMOTE_STEP_FAILED)
@@ -464,8 +425,7 @@ static void place_and_run(struct segment *g, struct query_statement statement, s
 	if (run->at.state.txn == TXN_NONE) {
 		run->begun = run->at;
 		run->has_begun = true;
-		run->at.state.begin = begin_kind_of(run, &text);
-		run->at.state.is_parallel = begins_parallel(run, &text);
+		isolation_choose(run, &text);
 		run->at.state.began_by_savepoint = text.kind == SQL_SAVEPOINT;
 		run->at.state.began_unenforced = run->at.state.conn.switched[SWITCH_FOREIGN_KEYS];
 	}
@@ -494,7 +454,11 @@ static void place_and_run(struct segment *g, struct query_statement statement, s
 		end_segment(g, PLACE_LOCK);
 		return;
 	}
-	if (!use_snapshot(g, &text)) {
+	if (isolation_needs_new_segment(g, &text)) {
+		end_segment(g, PLACE_READER);
+		return;
+	}
+	if (!isolation_use_snapshot(g, &text) || !isolation_claim_schema(g, &statement, &text)) {
 		end_segment(g, PLACE_CLAIMS);
 		return;
 	}
@@ -576,7 +540,7 @@ void segment_run(struct segment *g)
 	struct stream_run *run = g->run;
 
 	assert(g->on.conn->guard.armed);
-	assert(g->on.may_write == (is_on_writer(g) || g->place == PLACE_PRIVATE));
+	assert(g->on.may_write == (segment_is_on_writer(g) || g->place == PLACE_PRIVATE));
 	assert(g->on.sink == NULL || !g->on.may_write); /* A segment that writes may have to take back its rows. */
 	run->met_conflict = false;
 	while (!g->is_over && run->at.step < run->pipeline->step_count)

@@ -21,6 +21,11 @@ struct segment {
 	bool can_resume;     /* after that, the connection still has exactly the statements of the log */
 };
 
+static inline bool segment_is_on_writer(const struct segment *g)
+{
+	return g->place == PLACE_BATCH || g->place == PLACE_LOCK;
+}
+
 static inline bool segment_has_temporaries(const struct segment *g)
 {
 	return g->run->stream->temporaries.len > 0 || g->on.conn->scope.temporary;

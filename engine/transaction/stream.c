@@ -131,6 +131,8 @@ void stream_run_go_on(struct stream_run *run)
 		txn_log_clear(&stream->log);
 		store_release(stream->holds, &stream->snapshot);
 	}
+	if (stream->state.is_read_committed && stream->state.txn == TXN_OPEN && stream->conn == NULL)
+		store_release(stream->holds, &stream->snapshot); /* Without writes, a new one costs nothing. */
 	if (run->has_saved) {
 		buf_fini(&stream->temporaries);
 		stream->temporaries = run->temporaries;
@@ -200,7 +202,7 @@ void stream_run_end_early(struct stream_run *run)
 	    activity_is_cancelled(run->options.activity))
 		return;
 	stream_run_note(run, QUERY_OK);
-	run->stream->log.end.has_gap = true;
+	run->stream->log.end.has_gap |= !run->at.state.is_read_committed;
 	run->next = PLACE_DONE;
 }
 
@@ -292,6 +294,7 @@ static void run_privately(struct segment *g, struct query_conn *c, const atomic_
 
 	g->on = (struct executor){
 	    .conn = c, .pace = g->is_slow ? QUERY_PATIENT : QUERY_BRISK, .may_write = true, .may_spend = g->is_slow};
+	g->on.home = g->log->end.has_schema_sql ? NULL : g->reader;
 	limits.ops_max = g->is_slow ? 0 : limits.ops_max * PRIVATE_BUDGETS;
 	limits.bytes_max = g->is_slow ? c->options.result_bytes_max : WORKER_ANSWER_BYTES_MAX;
 	limits.cancelled = g->is_slow ? cancelled : limits.cancelled;
@@ -352,11 +355,13 @@ void stream_run_end_wait(struct stream_run *run)
 	run->last_wait = run->at.step + 1;
 	if (s->state.txn == TXN_LOCK) /* Its wait for a row has interrupted this claim, which is granted at once. */
 		claimant_claim_write_lock(&s->claimant, 0);
-	if (claimant_is_stale(&s->claimant)) {
+	if (claimant_is_stale(&s->claimant) ||
+	    (s->snapshot.is_held && (s->state.is_read_committed || run->awaits_schema))) {
 		txn_log_move(&s->log);
 		store_release(s->holds, &s->snapshot);
 	}
-	if (txn_log_is_replayed_often(&s->log))
+	run->awaits_schema = false;
+	if (txn_log_is_replayed_often(&s->log) && !s->state.is_read_committed)
 		claimant_claim_tables(&s->claimant);
 }
 

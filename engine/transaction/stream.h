@@ -47,7 +47,8 @@ struct stream_state {
 	enum begin_kind begin;
 	uint32_t turn_ms; /* see turn.h; 0: the default */
 	bool is_parallel; /* the transaction waits for those that use the same rows, instead of failing at COMMIT */
-	bool is_read_committed; /* it is parallel, its plain reads claim nothing, and its writes lock their rows */
+	bool is_read_committed; /* see read_committed.h */
+	bool is_immediate;      /* it began with BEGIN IMMEDIATE, whatever `begin` says */
 	bool is_closed;
 	bool is_in_group;                          /* the cluster is a partition, so all statements go to PLACE_GROUP */
 	bool began_by_savepoint, began_unenforced; /* the open transaction; the latter: with foreign keys off */
@@ -149,17 +150,19 @@ struct stream_run {
 	bool is_repeated;   /* the last segment has found the pipeline's record */
 	uint64_t time_limit_ms;
 	struct run_point at;
-	struct sql_work work;   /* of the current statement */
-	uint64_t changed_form;  /* likewise; see struct statement_cost */
-	struct run_point start; /* of the segment */
-	struct run_point begun; /* before the open transaction or the running statement, if has_begun */
-	bool has_begun;         /* the open transaction, if there is one, began in this request */
-	size_t last_write;      /* the last step that may write, plus 1 */
-	size_t last_end;        /* the last step that may end a transaction, plus 1 */
-	size_t last_wait;       /* the last step that has been in PLACE_CLAIMS, plus 1 */
-	struct run_point pause; /* a segment in PLACE_BATCH that comes here ends */
-	struct buf temporaries; /* what the stream has after this segment, if has_saved */
+	struct sql_work work;                  /* of the current statement */
+	uint64_t changed_form;                 /* likewise; see struct statement_cost */
+	struct run_point start;                /* of the segment */
+	struct run_point begun;                /* before the open transaction or the running statement, if has_begun */
+	bool has_begun;                        /* the open transaction, if there is one, began in this request */
+	size_t last_write;                     /* the last step that may write, plus 1 */
+	size_t last_end;                       /* the last step that may end a transaction, plus 1 */
+	size_t last_wait;                      /* the last step that has been in PLACE_CLAIMS, plus 1 */
+	size_t snapshot_step, snapshot_offset; /* of the last statement that has taken a snapshot; the step plus 1 */
+	struct run_point pause;                /* a segment in PLACE_BATCH that comes here ends */
+	struct buf temporaries;                /* what the stream has after this segment, if has_saved */
 	bool has_saved;
+	bool awaits_schema;         /* in PLACE_CLAIMS; see isolation_claim_schema() */
 	bool splits_transactions;   /* in a group, one has failed as a whole (as_query.h) */
 	enum repeat_mode repeat;    /* of the open transaction in a group */
 	struct buf sql;             /* the current statement of a STEP_SEQUENCE */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "engine/query/typed_rows.h"
+#include "engine/transaction/read_committed.h"
 
 #define BLOCK_HEADER_BYTES 16 /* of malloc() */
 
@@ -41,12 +42,16 @@ static bool has_sql(const struct txn_entry *e, const struct query_statement *s)
 struct txn_entry *txn_entry_create(const struct execution *x, size_t call_bytes, const struct txn_entry *earlier)
 {
 	const struct query_statement *s = x->statement;
+	const bool is_empty = x->read_committed != NULL && x->read_committed->is_empty;
 	const bool shares_sql = has_sql(earlier, s);
 	struct txn_entry *e = NULL;
 	struct buf packed = {0};
 	size_t sql_at;
 
-	pack(&packed, x, call_bytes);
+	if (is_empty)
+		buf_put(&packed, &x->counters_after, sizeof(x->counters_after));
+	else
+		pack(&packed, x, call_bytes);
 	sql_at = packed.len;
 	if (!shares_sql)
 		buf_put(&packed, s->sql, s->sql_len + 1);
@@ -57,7 +62,9 @@ struct txn_entry *txn_entry_create(const struct execution *x, size_t call_bytes,
 					.remote = x->remote,
 					.packed_len = (uint32_t)packed.len,
 					.wants_rows = x->wants_rows,
-					.hides_rowids = x->hides_rowids};
+					.hides_rowids = x->hides_rowids,
+					.hashes_rows = x->hashes_rows,
+					.is_empty = is_empty};
 		memcpy(e->packed, packed.data, packed.len);
 		e->statement.sql = shares_sql ? earlier->statement.sql : (const char *)e->packed + sql_at;
 		e->statement.sql_len = s->sql_len;
@@ -120,6 +127,7 @@ static enum execution_end run_again(const struct txn_entry *e, const struct exec
 			      .random = &random,
 			      .calls.is_replayed = true,
 			      .hides_rowids = e->hides_rowids,
+			      .hashes_rows = e->hashes_rows,
 			      .error = error};
 	struct query_param *params;
 	enum execution_end end;
@@ -151,7 +159,14 @@ static enum execution_end run_again(const struct txn_entry *e, const struct exec
 
 enum execution_end txn_entry_replay(const struct txn_entry *e, const struct executor *on, struct query_error *error)
 {
-	const enum execution_end end = e->proof != NULL ? read_proof_check(e->proof, on, error) : EXECUTION_FAILED;
+	struct counter_values counters;
+	enum execution_end end;
 
+	if (e->is_empty) {
+		memcpy(&counters, e->packed, sizeof(counters));
+		counters_set(&on->conn->counters, &counters);
+		return EXECUTION_DONE;
+	}
+	end = e->proof != NULL ? read_proof_check(e->proof, on, error) : EXECUTION_FAILED;
 	return end == EXECUTION_FAILED ? run_again(e, on, error) : end;
 }

@@ -118,7 +118,8 @@ void txn_log_clear(struct txn_log *log)
 	txn_log_truncate(log, &(struct txn_log_mark){0});
 	rowid_holds_release(&log->rowids);
 	new_tables_clear(&log->new_tables);
-	log->is_slow = log->has_left_lock = false;
+	buf_fini(&log->provisional.tables);
+	log->is_slow = log->has_left_lock = log->has_unsigned_write = false;
 }
 
 bool txn_log_is_short(const struct txn_log *log)

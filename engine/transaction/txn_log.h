@@ -62,6 +62,10 @@ struct txn_log {
 	struct rowid_holds rowids; /* until txn_log_clear() */
 	bool is_slow;              /* its private segments run on slow-query threads */
 
+	/* At READ COMMITTED, until txn_log_clear(). */
+	struct provisional_columns provisional;
+	bool has_unsigned_write; /* for which the client has no replay value with a hash */
+
 	/* For a parallel transaction that has taken the write lock. */
 	uint64_t locked_ms;
 	struct new_tables new_tables;

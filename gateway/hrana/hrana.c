@@ -188,6 +188,7 @@ void frontend_on_hrana(void *arg, struct http_request *http)
 		return;
 	}
 	h->url = url_of(path);
+	h->is_read_committed = is_read_committed(path);
 	parsed_size_begin();
 	if (parsed_size_end(http, false, pipeline_parse(&h->pipeline, body, len, form_of(path), &limits, &error),
 			    &error) != QUERY_OK) {
@@ -284,7 +285,7 @@ static void begin_run(struct hrana *h)
 	const struct run_options options = {.role = query->role,
 					    .activity = query->activity,
 					    .url = h->url,
-					    .is_read_committed = is_read_committed(http_request_path(h->req->http)),
+					    .is_read_committed = h->is_read_committed,
 					    .turn_ms = config->query.turn_ms,
 					    .turn_max_ms = config->query.timeout_max_ms,
 					    .loss = &h->loss,

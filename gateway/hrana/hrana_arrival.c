@@ -39,6 +39,19 @@ static bool waits_for_replays(const struct hrana *h)
 	return h->url == URL_PARALLEL || h->has_key || h->pipeline.wants_replay_values || asks_for_locks(&h->pipeline);
 }
 
+static bool writes_with_locks(const struct hrana *h)
+{
+	const struct pipeline *p = &h->pipeline;
+	bool is_in_transaction = baton_has_transaction(&h->baton);
+
+	for (const struct pipeline_step *s = p->steps; h->is_read_committed && s < p->steps + p->step_count; s++) {
+		if (is_in_transaction && step_executes(s) && (s->statement.sql == NULL || sql_may_write(s->text.kind)))
+			return true;
+		is_in_transaction |= step_executes(s) && sql_is_control(s->text.kind);
+	}
+	return false;
+}
+
 /* A parked request would keep them from the replays. The partitions delay its row locks instead. */
 static bool may_have_key_locks(const struct hrana *h)
 {
@@ -69,7 +82,7 @@ static enum arrival arrival_of(const struct hrana *h, uint64_t term, bool has_lo
 	}
 	if (may_have_key_locks(h))
 		return ARRIVAL_OTHER;
-	return asks_for_locks(p) ? ARRIVAL_LOCKS : ARRIVAL_CLAIMS;
+	return asks_for_locks(p) || writes_with_locks(h) ? ARRIVAL_LOCKS : ARRIVAL_CLAIMS;
 }
 
 /* A request keeps half of its time limit. */

@@ -79,9 +79,10 @@ static struct conn_claims *part_of(struct query_conn *c)
 static struct claim_finder *get_finder(struct claim_finder **f, struct claims *claims, bool sees_uncommitted_ddl)
 {
 	if (*f == NULL && (*f = malloc(sizeof(**f))) != NULL)
-		**f = (struct claim_finder){.claims = claims,
-					    .sees_uncommitted_ddl = sees_uncommitted_ddl,
+		**f = (struct claim_finder){.sees_uncommitted_ddl = sees_uncommitted_ddl,
 					    .queries = {.max = QUERIES_MAX, .free_object = probe_query_free}};
+	if (*f != NULL && claims != NULL)
+		(*f)->claims = claims;
 	return *f;
 }
 
@@ -101,6 +102,21 @@ struct lru *claim_finder_statements(const struct query_conn *c)
 }
 
 /* ---- the schema and the probe */
+
+struct schema_access schema_access_begin(struct query_conn *c)
+{
+	const struct schema_access before = {c->authorizer.phase, c->guard.armed};
+
+	c->authorizer.phase = AUTHORIZER_TRUSTED;
+	c->guard.armed = false;
+	return before;
+}
+
+void schema_access_end(struct query_conn *c, struct schema_access before)
+{
+	c->authorizer.phase = before.phase;
+	c->guard.armed = before.was_armed;
+}
 
 static int read_version(struct query_conn *c, int64_t *version)
 {
@@ -268,7 +284,9 @@ static void begin(struct claim_finder *f, struct query_conn *c, const struct que
 	f->source = c;
 	f->statement = statement;
 	f->form = f->assigned = f->written_count = f->fired_count = 0;
-	f->keeps_keys = f->has_met_ties = f->has_stopped_in_ties = false;
+	f->keeps_keys = f->has_met_ties = f->has_stopped_in_ties = f->is_last_scan_unique = false;
+	f->outer_watch = c->row_watch;
+	f->outer_watch_arg = c->row_watch_arg;
 	claim_set_clear(&f->set);
 	c->guard.armed = false;
 	c->authorizer.phase = AUTHORIZER_TRUSTED;
@@ -293,7 +311,8 @@ static void watch_rows(struct claim_finder *f)
 
 static const struct claim_set *end(struct claim_finder *f)
 {
-	capture_watch_rows(f->source, NULL, NULL);
+	capture_watch_rows(f->source, f->outer_watch, f->outer_watch_arg);
+	f->committed = NULL;
 	f->source = NULL;
 	claim_set_add_all(&f->set, &f->keys);
 	buf_fini(&f->keys.bytes);
@@ -346,7 +365,9 @@ static void probe_statement(struct claim_finder *f, bool has_failed)
 		return;
 	if (remote != NULL && remote->ops->lend(remote, f->probe) != SQLITE_OK)
 		claim_everything(f);
-	find_statement_reads(f, &(struct probed_sql){{s->sql, s->sql + s->sql_len}, .has_failed = has_failed});
+	find_statement_reads(f, &(struct probed_sql){{s->sql, s->sql + s->sql_len},
+						     .has_failed = has_failed,
+						     .lists_updated_keys = has_failed && f->committed != NULL});
 	if (remote != NULL)
 		remote->ops->take_back(remote, f->probe);
 }
@@ -365,6 +386,19 @@ void claim_finder_begin_statement(struct claim_finder *f, struct query_conn *c, 
 	leave_probe(f, &before);
 	if (prepared->writes)
 		watch_rows(f);
+}
+
+struct claim_set *claim_finder_begin_committed(struct claim_finder *f, struct query_conn *c,
+					       const struct query_statement *statement,
+					       const struct statement *prepared, struct committed_statement *committed)
+{
+	f->committed = committed;
+	claim_finder_begin_statement(f, c, statement, prepared, false);
+	committed->schema_has_or_fail = !f->has_schema || f->schema.has_or_fail;
+	if (committed->skips_rows)
+		claim_named_tables(f, (struct sql_lexer){statement->sql, statement->sql + statement->sql_len});
+	f->serial++; /* Triggers claim whole tables again, in case the caller clears them. */
+	return &f->set;
 }
 
 const struct claim_set *claim_finder_end_statement(struct claim_finder *f, bool has_failed)

@@ -16,6 +16,7 @@
 #include "common/sql/statement_kind.h"
 #include "common/base/lru.h"
 #include "engine/claims/claims.h"
+#include "engine/claims/finder/stored_rows.h"
 #include "engine/query/conn.h"
 
 struct claim_finder;
@@ -23,9 +24,19 @@ struct claim_schema;
 
 bool statement_has_claims(const struct query_statement *s, enum sql_kind kind); /* false: it needs no finder */
 
-struct claim_finder *claim_finder_of(struct query_conn *home, struct claims *claims); /* NULL: out of memory */
+/* NULL: out of memory. claims may be NULL if the caller needs only the schema. */
+struct claim_finder *claim_finder_of(struct query_conn *home, struct claims *claims);
 /* A second one, for locks on the writer's connection, where the first may be busy and the schema uncommitted. */
 struct claim_finder *claim_finder_for_locks(struct query_conn *writer, struct claims *claims);
+
+/* These enclose our own SQL on the schema, for which the client's budget does not pay. */
+struct schema_access {
+	enum authorizer_phase phase;
+	bool was_armed;
+};
+
+struct schema_access schema_access_begin(struct query_conn *c);
+void schema_access_end(struct query_conn *c, struct schema_access before);
 
 /* The schema that c sees, until the finder's next use. An SQLite result code. c must allow our own SQL. */
 int claim_finder_get_schema(struct claim_finder *f, struct query_conn *c, const struct claim_schema **out);
@@ -42,6 +53,25 @@ const struct claim_set *claim_finder_end_statement(struct claim_finder *f, bool 
 const struct claim_set *claim_finder_find_locked_reads(struct claim_finder *f, struct query_conn *c,
 						       const struct query_statement *statement,
 						       const struct statement *prepared);
+
+/* A statement at READ COMMITTED has no intents, but gets locks for its written rows, and key checks. */
+struct committed_statement {
+	/* Given. */
+	const struct provisional_columns *provisional; /* of its transaction */
+	bool skips_rows; /* SKIP LOCKED reads beyond its LIMIT, so all tables that it names count as read */
+
+	/* Found. */
+	bool uses_provisional;
+	bool schema_has_or_fail;
+	const struct claim_table *target; /* of an UPDATE or DELETE whose WHERE alone selects the rows; else NULL */
+	bool finds_one_row;               /* of that table at most, by a unique key */
+	bool reads_other_rows;            /* than those that it writes, outside its WHERE */
+};
+
+/* Replaces claim_finder_begin_statement(), and returns the reads that the probe has found. The caller may clear them. */
+struct claim_set *claim_finder_begin_committed(struct claim_finder *f, struct query_conn *c,
+					       const struct query_statement *statement,
+					       const struct statement *prepared, struct committed_statement *committed);
 
 /* These enclose any SQL on the writer's connection, and find only its writes. DDL claims everything. */
 void claim_finder_begin_commit(struct claim_finder *f, struct query_conn *c);

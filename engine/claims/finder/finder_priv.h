@@ -45,15 +45,18 @@ struct probe_query {
 	bool checks_foreign_keys;
 	bool may_have_left_join;
 	bool names_collation; /* see comparisons_name_collation() */
-	sqlite3_stmt *select; /* NULL: the probe has nothing to run */
+	bool may_skip_rows;   /* because of an error or IGNORE, so that the hook does not report them */
+	bool selects_targets, reads_other_rows; /* see struct committed_statement */
+	sqlite3_stmt *select;                   /* NULL: the probe has nothing to run */
 	struct scan_plan *plans;
 	size_t plan_count, plan_capacity;
 
 	/* If an INSERT's rows may meet existing ones, the SELECT yields them, with these columns of the target. */
 	int *inserted;
 	size_t inserted_count, inserted_capacity;
-	bool updates_existing;
-	uint64_t assigned;        /* see claim_table_assigned() */
+	bool updates_existing, may_skip_update; /* by DO UPDATE */
+	uint64_t conflict_target;               /* the columns that its upsert names */
+	uint64_t assigned;                      /* see claim_table_assigned() */
 	uint64_t skipped_columns; /* it may have failed to update these, because another row has the key */
 
 	/* In a trigger, each parameter stands for NEW.column or OLD.column. */
@@ -91,10 +94,13 @@ struct claim_finder {
 	struct query_conn *source;
 	const struct query_statement *statement; /* NULL in a commit */
 	const struct statement *prepared;
+	struct committed_statement *committed; /* NULL: it is serializable */
+	conn_row_hook *outer_watch;            /* which the source had before; it gets each row too */
+	void *outer_watch_arg;
 	uint64_t form;
 	uint64_t assigned; /* by the statement itself, in its target */
 	struct claim_set set;
-	struct claim_set keys; /* of the written rows whose claims `set` has merged */
+	struct claim_set keys; /* of the written rows whose claims `set` has merged, and all locks */
 	bool keeps_keys;
 	struct guard guard; /* of the probe, and of the source while it serves the probe */
 	size_t memory_before;
@@ -107,7 +113,7 @@ struct claim_finder {
 
 	/* While the probe prepares or runs it. */
 	struct probe_query *query;
-	bool fetches_rows;
+	bool fetches_rows, is_last_scan_unique;
 };
 
 /* A statement of the client or of a trigger. */
@@ -116,6 +122,7 @@ struct probed_sql {
 	const struct fired_row *row; /* NULL: it is the client's */
 	bool is_condition;           /* the text is a trigger's WHEN */
 	bool has_failed;             /* so the hook may not have reported the rows that decide its result */
+	bool lists_updated_keys;     /* of a failed UPDATE, as `inserted` */
 };
 
 /* ---- finder.c */
@@ -136,6 +143,15 @@ void probe_query_free(void *query);
 
 void find_statement_reads(struct claim_finder *f, const struct probed_sql *sql);
 void find_trigger_reads(struct claim_finder *f, const struct fired_row *row, bool has_failed);
+
+/* ---- constraints.c */
+
+void claim_new_key(struct claim_finder *f, const struct claim_table *t, const struct table_index *x,
+		   const struct row_values *row);
+void claim_reference(struct claim_finder *f, const struct claim_table *t, const struct table_reference *reference,
+		     const struct row_values *row, uint64_t changed);
+/* For a row that the running probe query would insert. An SQLite result code. */
+int claim_proposed_row(struct claim_finder *f, const struct row_values *row);
 
 /* ---- named_tables.c */
 

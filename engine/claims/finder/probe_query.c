@@ -87,13 +87,62 @@ static void put_assignment(struct buf *out, const struct sql_outline *o, const s
 	buf_puts(out, ")");
 }
 
-static void put_change(struct buf *out, const struct sql_outline *o, const struct claim_table *t, bool reads_whole_rows)
+static void add_inserted(struct probe_query *q, int column)
+{
+	if (column >= 0 && ARRAY_RESERVE(q->inserted, q->inserted_capacity, q->inserted_count + 1))
+		q->inserted[q->inserted_count++] = column;
+	else
+		q->is_coarse = true;
+}
+
+/* Lists the new values of an UPDATE like those of an INSERT, as far as constraints use them. */
+static void put_updated_keys(struct buf *out, const struct sql_outline *o, const struct claim_table *t,
+			     struct probe_query *q)
+{
+	uint64_t left = t->constrained & ~(t->generated | COLUMN_BIT(COLUMN_OTHERS) | COLUMN_BIT(COLUMN_ROWID));
+
+	for (struct sql_lexer assignments = o->source, value; sql_take_item(&assignments, &value);) {
+		const uint64_t columns = claim_table_columns_in(t, sql_take_assigned(&value));
+
+		if ((columns & left) != 0 && __builtin_popcountll(columns) == 1) {
+			add_inserted(q, __builtin_ctzll(columns));
+			sql_put_span(out, "(", value);
+			buf_puts(out, "), ");
+		}
+		left &= ~columns;
+	}
+	while (left != 0) {
+		const int column = columns_take(&left);
+
+		add_inserted(q, column);
+		put_token(out, "", &o->alias);
+		sql_put_name(out, ".", claim_column_name(t, column));
+		buf_puts(out, ", ");
+	}
+}
+
+/* Whether an expression has a subquery, or IN with a table. */
+static bool may_read_rows(struct sql_lexer l)
+{
+	for (struct sql_token token; !clause_is_empty(l) && sql_token_next(&l, &token);)
+		if (sql_token_is_word(&token, "SELECT") || (sql_token_is_word(&token, "IN") && !sql_take_mark(&l, '(')))
+			return true;
+	return false;
+}
+
+static void put_change(struct buf *out, const struct sql_outline *o, const struct claim_table *t, bool lists_keys,
+		       struct probe_query *q)
 {
 	struct sql_lexer assignments = o->source, returning = o->returning, assignment;
 
+	q->selects_targets = t != NULL && clause_is_empty(o->from) && clause_is_empty(o->limit);
+	q->reads_other_rows |= (o->verb == VERB_UPDATE && may_read_rows(o->source)) || may_read_rows(o->returning);
 	sql_put_span(out, "", o->with);
-	buf_puts(out, "SELECT 1");
-	if (reads_whole_rows || t == NULL) {
+	buf_puts(out, "SELECT ");
+	if (lists_keys && t != NULL && o->verb == VERB_UPDATE)
+		put_updated_keys(out, o, t, q);
+	buf_puts(out, "1");
+	if (q->may_skip_rows || t == NULL) {
 		put_token(out, ",", &o->alias);
 		buf_puts(out, ".*");
 	}
@@ -110,12 +159,18 @@ static void put_change(struct buf *out, const struct sql_outline *o, const struc
 
 /* ---- INSERT */
 
-static void add_inserted(struct probe_query *q, int column)
+/* The columns in an upsert's conflict targets. A clause without a target counts as all. */
+static uint64_t conflict_target_of(const struct claim_table *t, struct sql_lexer upsert)
 {
-	if (column >= 0 && ARRAY_RESERVE(q->inserted, q->inserted_capacity, q->inserted_count + 1))
-		q->inserted[q->inserted_count++] = column;
-	else
-		q->is_coarse = true;
+	uint64_t columns = 0;
+
+	for (struct sql_token token; sql_token_next_outer(&upsert, &token);) {
+		struct sql_lexer target;
+
+		if (sql_token_is_word(&token, "ON") && sql_take_keyword(&upsert, "CONFLICT"))
+			columns |= sql_take_inside(&upsert, &target) ? claim_table_columns_in(t, target) : ALL_COLUMNS;
+	}
+	return columns;
 }
 
 static void list_inserted(struct probe_query *q, const struct claim_table *t, struct sql_lexer names)
@@ -129,14 +184,17 @@ static void list_inserted(struct probe_query *q, const struct claim_table *t, st
 			add_inserted(q, claim_table_find_column(t, &name));
 }
 
-static void put_insert(struct buf *out, const struct sql_outline *o, const struct claim_table *t, bool may_skip_rows,
-		       struct probe_query *q)
+static void put_insert(struct buf *out, const struct sql_outline *o, const struct claim_table *t, struct probe_query *q)
 {
 	const bool is_upsert = !clause_is_empty(o->upsert);
 
 	q->is_coarse = has_subquery(o->upsert) || has_subquery(o->returning);
 	q->updates_existing = is_upsert && sql_has_token(o->upsert.p, o->upsert.end, "UPDATE");
-	if (t != NULL && (may_skip_rows || is_upsert))
+	q->may_skip_update =
+	    q->updates_existing && (q->may_skip_rows || sql_has_token(o->upsert.p, o->upsert.end, "WHERE"));
+	if (t != NULL && is_upsert)
+		q->conflict_target = conflict_target_of(t, o->upsert);
+	if (t != NULL && (q->may_skip_rows || is_upsert))
 		list_inserted(q, t, o->columns);
 	q->is_coarse |= clause_is_empty(o->source) && q->inserted_count > 0; /* DEFAULT VALUES */
 	if (clause_is_empty(o->source) || (q->inserted_count == 0 && !has_subquery(o->source)))
@@ -154,10 +212,10 @@ static bool inserts_given_rowids(const struct sql_outline *o)
 
 /* ---- any statement */
 
-static bool is_update_that_ignores(const struct schema_object *target, const struct sql_outline *o)
+static bool ignores_conflicts(const struct schema_object *target, const struct sql_outline *o)
 {
-	return o->verb == VERB_UPDATE && (o->conflict == WRITE_OR_IGNORE ||
-					  sql_has_token(target->sql, target->sql + strlen(target->sql), "IGNORE"));
+	return o->conflict == WRITE_OR_IGNORE ||
+	       sql_has_token(target->sql, target->sql + strlen(target->sql), "IGNORE");
 }
 
 static void put_write(struct buf *out, struct claim_finder *f, const struct probed_sql *sql,
@@ -165,7 +223,6 @@ static void put_write(struct buf *out, struct claim_finder *f, const struct prob
 {
 	struct probe_query *q = f->query;
 	const struct claim_table *t;
-	bool may_skip_rows;
 
 	if ((q->target = claim_schema_find_token(&f->schema, &o->name)) == NULL)
 		return;
@@ -175,16 +232,16 @@ static void put_write(struct buf *out, struct claim_finder *f, const struct prob
 		return;
 	}
 	t = claim_table_get(&f->schema, q->target, f->source->db);
-	may_skip_rows =
-	    sql->has_failed || o->conflict == WRITE_OR_IGNORE || strcasestr(q->target->sql, "IGNORE") != NULL;
+	q->may_skip_rows = sql->has_failed || ignores_conflicts(q->target, o);
 	for (size_t i = 0; t != NULL && i < t->trigger_count; i++)
-		may_skip_rows |= t->triggers[i].raises_ignore && t->triggers[i].event == o->verb;
+		q->may_skip_rows |= t->triggers[i].raises_ignore && t->triggers[i].event == o->verb;
+	q->reads_other_rows = q->may_skip_rows;
 	if (o->verb == VERB_INSERT)
-		put_insert(out, o, t, may_skip_rows, q);
+		put_insert(out, o, t, q);
 	else
-		put_change(out, o, t, may_skip_rows);
+		put_change(out, o, t, sql->lists_updated_keys, q);
 	q->assigned = t != NULL ? claim_table_assigned(t, o) : 0;
-	if (sql->has_failed || is_update_that_ignores(q->target, o))
+	if (sql->has_failed || (o->verb == VERB_UPDATE && ignores_conflicts(q->target, o)))
 		q->skipped_columns = q->assigned;
 	q->shows_order = o->verb == VERB_INSERT || !clause_is_empty(o->returning);
 }

@@ -139,12 +139,11 @@ void claim_foreign_key(struct claim_set *set, const struct table_reference *refe
 {
 	union claim_buffer buffer;
 	struct row_claim *c = row_claim_init(&buffer, CLAIM_READ, reference->other->id, 0);
-	uint64_t own_columns = 0;
+	const uint64_t own_columns = reference_columns(reference);
 
 	for (size_t i = 0; i < reference->count; i++) {
 		const int own = reference->own_columns[i], other = reference->other_columns[i];
 
-		own_columns |= COLUMN_BIT(own);
 		c->shape.columns |= COLUMN_BIT(other);
 		if ((row->known & COLUMN_BIT(own)) && !converts_children(reference, row, i))
 			claim_compare(c, reference->other, other, COMPARE_ALIKE, row->at[own]);
@@ -153,4 +152,56 @@ void claim_foreign_key(struct claim_set *set, const struct table_reference *refe
 		return;
 	claim_converted_children(set, c, reference, row);
 	claim_set_add(set, c);
+}
+
+/* ---- key checks and locks */
+
+static bool has_key(const struct row_values *row, uint64_t columns)
+{
+	return (columns & ~row->known) == 0 && !has_null(row, columns);
+}
+
+/* A trigger's rowid may collide with a reserved one by chance, which must cause no deadlock. */
+struct row_claim *claim_unique_check(union claim_buffer *b, const struct claim_table *t, const struct table_index *x,
+				     const struct row_values *row)
+{
+	struct row_claim *c = row_claim_init(b, CLAIM_READ, t->id, x->columns);
+
+	if (!x->is_plain || !has_key(row, x->columns) || (t->trigger_omits_rowid && x->order[0] == t->rowid))
+		return NULL;
+	pin(c, t, row, x->columns, COMPARE_EQUAL);
+	c->shape.key_check = KEY_CHECK_ROWS;
+	return c;
+}
+
+struct row_claim *claim_reference_check(union claim_buffer *b, const struct claim_table *t,
+					const struct table_reference *reference, const struct row_values *row)
+{
+	struct row_claim *c = row_claim_init(b, CLAIM_READ, reference->other->id, 0);
+
+	if (reference->count == KEY_COLUMNS_MAX || !has_key(row, reference_columns(reference)))
+		return NULL;
+	for (size_t i = 0; i < reference->count; i++) {
+		const int own = reference->own_columns[i], other = reference->other_columns[i];
+
+		if (other == COLUMN_OTHERS || converts_children(reference, row, i) ||
+		    t->types[own].collation != reference->other->types[other].collation)
+			return NULL;
+		c->shape.columns |= COLUMN_BIT(other);
+		claim_compare(c, reference->other, other, COMPARE_EQUAL, row->at[own]);
+	}
+	if (reference->is_to_parent)
+		c->shape.key_check = KEY_CHECK_PARENT;
+	else
+		c->shape.key_check = reference->is_deferred ? KEY_CHECK_DEFERRED : KEY_CHECK_ROWS;
+	return c;
+}
+
+struct row_claim *claim_row_lock(union claim_buffer *b, const struct claim_table *t, const struct row_values *row)
+{
+	struct row_claim *c = row_claim_init(b, CLAIM_LOCK, t->id, 0);
+
+	claim_pin_row(c, t, row, t->key);
+	c->key = t->key;
+	return c;
 }

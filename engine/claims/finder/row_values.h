@@ -24,4 +24,20 @@ void claim_unique_key(struct claim_set *set, const struct claim_table *t, const 
 void claim_foreign_key(struct claim_set *set, const struct table_reference *reference, const struct row_values *row,
 		       uint64_t changed);
 
+/* These two make the same reads as key checks (row_claim.h). NULL: the key is not known exactly, or has a NULL. */
+struct row_claim *claim_unique_check(union claim_buffer *b, const struct claim_table *t, const struct table_index *x,
+				     const struct row_values *row);
+struct row_claim *claim_reference_check(union claim_buffer *b, const struct claim_table *t,
+					const struct table_reference *reference, const struct row_values *row);
+struct row_claim *claim_row_lock(union claim_buffer *b, const struct claim_table *t, const struct row_values *row);
+
+static inline uint64_t reference_columns(const struct table_reference *reference)
+{
+	uint64_t columns = 0;
+
+	for (size_t i = 0; i < reference->count; i++)
+		columns |= COLUMN_BIT(reference->own_columns[i]);
+	return columns;
+}
+
 #endif

@@ -5,7 +5,7 @@
 
 static bool has_intents(const struct claim_finder *f)
 {
-	return f->query != NULL && f->query->is_select;
+	return f->query != NULL && f->query->is_select && f->committed == NULL;
 }
 
 struct claim_shape scan_intent(const struct claim_finder *f, uint64_t table, uint64_t reads)

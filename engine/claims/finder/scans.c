@@ -205,6 +205,7 @@ static int begin_scan(sqlite3_vtab_cursor *cursor, int plan, const char *unused,
 	if (s->plan != p)
 		s->intent = scan_intent(s->finder, p->table->id, p->reads);
 	s->plan = p;
+	s->finder->is_last_scan_unique = p->is_unique;
 	s->converting = 0;
 	for (int i = 0; i < count; i++)
 		s->converting |= (unsigned)scan_plan_may_convert(p, s->finder->query, i, values[i]) << i;

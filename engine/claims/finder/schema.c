@@ -15,6 +15,11 @@ static enum object_type type_of(const char *type, bool has_pages)
 	return strcmp(type, "index") == 0 ? OBJECT_INDEX : OBJECT_TRIGGER;
 }
 
+static bool has_keyword(const char *sql, const char *keyword)
+{
+	return strcasestr(sql, keyword) != NULL && sql_has_token(sql, sql + strlen(sql), keyword);
+}
+
 static bool add_object(struct claim_schema *s, struct sql_cursor *row)
 {
 	const char *table_name = sql_text(row, 1);
@@ -29,6 +34,8 @@ static bool add_object(struct claim_schema *s, struct sql_cursor *row)
 	if (o->name == NULL || o->sql == NULL)
 		return false;
 	o->id = XXH3_64bits(table_name, strlen(table_name)) | (uint64_t)1 << 63;
+	s->has_or_fail |= has_keyword(o->sql, "FAIL");
+	s->has_last_rowid_call |= has_keyword(o->sql, "last_insert_rowid");
 	s->first_trigger += o->type != OBJECT_TRIGGER;
 	return true;
 }

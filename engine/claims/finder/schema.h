@@ -19,12 +19,13 @@ struct table_index {
 	uint64_t columns; /* also those in its expressions */
 	uint64_t filter;  /* those in its WHERE */
 	bool is_unique, has_descending;
+	bool is_plain; /* it has all rows, and compares their columns as `=` does */
 };
 
 /* One end of a foreign key. */
 struct table_reference {
 	const struct claim_table *other;
-	bool is_to_parent;
+	bool is_to_parent, is_deferred;
 	int own_columns[KEY_COLUMNS_MAX], other_columns[KEY_COLUMNS_MAX];
 	size_t count;
 };
@@ -75,6 +76,8 @@ struct schema_object {
 struct claim_schema {
 	struct schema_object *objects; /* sorted by name, with the triggers last; none is internal */
 	size_t count, capacity, first_trigger;
+	bool has_or_fail;         /* or RAISE(FAIL), so a failed statement may keep some of its rows */
+	bool has_last_rowid_call; /* of last_insert_rowid(), probably in a trigger */
 };
 
 int claim_schema_read(struct claim_schema *s, sqlite3 *db); /* an SQLite result code; s needs fini in any case */
@@ -97,6 +100,9 @@ int claim_table_column(const struct claim_table *t, int cid);                   
 int claim_table_find_column(const struct claim_table *t, const struct sql_token *name); /* -1: there is none */
 uint64_t claim_table_columns_in(const struct claim_table *t, struct sql_lexer text);    /* by their names alone */
 bool claim_column_is_numeric(const struct claim_table *t, int column);                  /* by its affinity */
+/* Whether SQL can name the columns of its key, and claims can hold their values. */
+bool claim_table_has_usable_key(const struct claim_table *t);
+const char *claim_column_name(const struct claim_table *t, int column);
 /* The columns to which an UPDATE or an upsert may give new values. */
 uint64_t claim_table_assigned(const struct claim_table *t, const struct sql_outline *write);
 enum collation collation_named(const char *name);

@@ -32,21 +32,14 @@ static int bind_truncated(sqlite3_stmt *stmt, int index, struct query_value v)
 	return bind_value(stmt, index, &v);
 }
 
-/* A key that the statement leaves to the rowid, or to a default such as uuidv4(), is assumed to be new. */
-static void claim_inserted_keys(struct claim_finder *f)
+static int claim_inserted_keys(struct claim_finder *f)
 {
 	const struct probe_query *q = f->query;
-	const struct claim_table *t = q->target->table;
 	struct row_values row = {0};
 
 	for (size_t i = 0; i < q->inserted_count; i++)
 		row_values_set(&row, q->inserted[i], sqlite3_column_value(q->select, (int)i));
-	for (const struct table_index *x = t->indexes; x < t->indexes + t->index_count; x++)
-		if (x->is_unique && (x->columns & (row.known | t->generated | t->repeating)) != 0)
-			claim_unique_key(&f->set, t, x, &row, q->updates_existing ? ALL_COLUMNS : 0);
-	for (size_t i = 0; i < t->reference_count; i++)
-		if (t->references[i].is_to_parent)
-			claim_foreign_key(&f->set, &t->references[i], &row, row.known);
+	return claim_proposed_row(f, &row);
 }
 
 /* False: the probe has not come to the end, so claims are missing. */
@@ -64,7 +57,7 @@ static bool run(struct claim_finder *f, const struct fired_row *row, bool fetche
 	}
 	while (sql_next(&rows))
 		if (q->inserted_count > 0)
-			claim_inserted_keys(f);
+			sql_check(&rows, claim_inserted_keys(f));
 	sql_close(&rows);
 	sqlite3_clear_bindings(q->select);
 	return rows.rc == SQLITE_OK;
@@ -119,10 +112,37 @@ static bool may_depend_on_ties(const struct claim_finder *f, struct sql_lexer te
 	       (sql_has_token(text.p, text.end, choosing) || claim_schema_views_have(&f->schema, text, choosing));
 }
 
+static bool uses_provisional(const struct claim_finder *f, struct sql_lexer text)
+{
+	const struct provisional_columns *provisional = f->committed->provisional;
+	const struct probe_query *q = f->query;
+
+	for (size_t i = 0; i < q->plan_count; i++)
+		if (provisional_columns_of(provisional, q->plans[i].table->id) & q->plans[i].used)
+			return true;
+	for (const struct row_claim *c = NULL; q->is_coarse && (c = claim_set_next(&f->set, c)) != NULL;) {
+		const uint64_t columns = provisional_columns_of(provisional, c->shape.table);
+
+		if (columns != 0 && (columns != COLUMN_BIT(COLUMN_ROWID) || sql_has_word(text.p, text.end, "rowid")))
+			return true;
+	}
+	return false;
+}
+
+static void describe_selection(struct claim_finder *f, struct sql_lexer text)
+{
+	const struct probe_query *q = f->query;
+
+	f->committed->uses_provisional = uses_provisional(f, text);
+	f->committed->target = q->selects_targets ? q->target->table : NULL;
+	f->committed->finds_one_row = q->has_one_scan && f->is_last_scan_unique && f->set.count <= 1;
+	f->committed->reads_other_rows = q->reads_other_rows;
+}
+
 void find_statement_reads(struct claim_finder *f, const struct probed_sql *sql)
 {
 	const size_t len = (size_t)(sql->text.end - sql->text.p);
-	const uint64_t seed = (sql->row != NULL ? sql->row->table->id : 0) + sql->has_failed;
+	const uint64_t seed = (sql->row != NULL ? sql->row->table->id : 0) + sql->has_failed + sql->lists_updated_keys;
 	const uint64_t hash = XXH3_64bits_withSeed(sql->text.p, len, seed);
 	struct probe_query *q = lru_take(&f->queries, hash);
 
@@ -143,6 +163,8 @@ void find_statement_reads(struct claim_finder *f, const struct probed_sql *sql)
 		claim_skipped_keys(f, q->target->table, q->skipped_columns);
 	if (q->target != NULL)
 		claim_silent_triggers(f, q->target, sql->has_failed);
+	if (f->committed != NULL && sql->row == NULL && !sql->has_failed)
+		describe_selection(f, sql->text);
 	f->query = NULL;
 	/* Remote tables last for one statement. A guard may have stopped the compilation. */
 	if (len > CACHED_SQL_BYTES_MAX || f->source->remote != NULL ||

@@ -11,8 +11,8 @@
 
 /* The columns of the PRAGMAs table_xinfo, index_list and foreign_key_list. */
 enum { INFO_CID, INFO_DEFAULT = 4 };
-enum { INDEX_NAME = 1, INDEX_IS_UNIQUE };
-enum { REFERENCE_POSITION = 1, REFERENCE_PARENT, REFERENCE_FROM, REFERENCE_TO };
+enum { INDEX_NAME = 1, INDEX_IS_UNIQUE, INDEX_IS_PARTIAL = 4 };
+enum { REFERENCE_ID, REFERENCE_POSITION, REFERENCE_PARENT, REFERENCE_FROM, REFERENCE_TO };
 
 /* ---- columns */
 
@@ -67,6 +67,16 @@ bool claim_column_is_numeric(const struct claim_table *t, int column)
 {
 	return column == t->rowid ||
 	       (t->types[column].affinity != SQL_AFFINITY_TEXT && t->types[column].affinity != SQL_AFFINITY_BLOB);
+}
+
+bool claim_table_has_usable_key(const struct claim_table *t)
+{
+	return !(t->key & COLUMN_BIT(COLUMN_OTHERS)) && (!t->sql.has_rowid || sql_table_rowid(&t->sql) != NULL);
+}
+
+const char *claim_column_name(const struct claim_table *t, int column)
+{
+	return column == COLUMN_ROWID ? sql_table_rowid(&t->sql) : t->sql.all[column].name;
 }
 
 static void describe_columns(struct claim_table *t, sqlite3 *db)
@@ -149,6 +159,18 @@ static void read_index_text(const struct claim_table *t, const char *sql, struct
 	x->filter = claim_table_columns_in(t, l);
 }
 
+static bool compares_like_columns(const struct claim_table *t, const struct sql_index *index)
+{
+	for (const struct sql_index_column *c = index->columns; c < index->columns + index->count; c++) {
+		const enum collation collation = collation_named(c->collation);
+
+		if (c->cid < 0 || c->cid >= COLUMN_OTHERS || collation == COLLATION_UNKNOWN ||
+		    collation != t->types[c->cid].collation)
+			return false;
+	}
+	return true;
+}
+
 static int read_index(const struct claim_schema *s, struct claim_table *t, sqlite3 *db, struct sql_cursor *row)
 {
 	const struct schema_object *object = claim_schema_find(s, sql_text(row, INDEX_NAME));
@@ -164,6 +186,7 @@ static int read_index(const struct claim_schema *s, struct claim_table *t, sqlit
 		if (i < KEY_COLUMNS_MAX)
 			x.order[x.order_count++] = column;
 	}
+	x.is_plain = rc == SQLITE_OK && sql_int(row, INDEX_IS_PARTIAL) == 0 && compares_like_columns(t, &index);
 	sql_index_fini(&index);
 	if (object != NULL)
 		read_index_text(t, object->sql, &x);
@@ -175,7 +198,8 @@ static int read_indexes(const struct claim_schema *s, struct claim_table *t, sql
 	struct sql_cursor q = sql_open(db, "PRAGMA main.index_list(%Q)", t->sql.name);
 
 	if (t->sql.key.count == 0)
-		sql_check(&q, add_index(t, &(struct table_index){{t->rowid}, 1, t->key, .is_unique = true}));
+		sql_check(&q, add_index(t, &(struct table_index){
+					       {t->rowid}, 1, t->key, .is_unique = true, .is_plain = true}));
 	while (sql_next(&q))
 		sql_check(&q, read_index(s, t, db, &q));
 	return sql_close(&q);
@@ -192,8 +216,23 @@ static int referenced_column(const struct claim_table *t, const char *name, int6
 	return COLUMN_OTHERS;
 }
 
+/* No PRAGMA reports this. A table's last foreign key has the id 0. */
+static bool is_deferred(const char *table_sql, int64_t id)
+{
+	struct sql_lexer l = {table_sql, table_sql + strlen(table_sql)};
+	uint64_t deferred = 0;
+
+	for (struct sql_token t, before = {0}; sql_token_next(&l, &t); before = t) {
+		if (sql_token_is_word(&t, "REFERENCES"))
+			deferred <<= 1;
+		else if (sql_token_is_word(&t, "DEFERRABLE") && !sql_token_is_word(&before, "NOT"))
+			deferred |= sql_take_keyword(&l, "INITIALLY") && sql_take_keyword(&l, "DEFERRED");
+	}
+	return id < 64 && (deferred >> id & 1) != 0;
+}
+
 static int add_reference(struct claim_table *t, const struct claim_table *other, bool is_to_parent,
-			 struct sql_cursor *row)
+			 const char *child_sql, struct sql_cursor *row)
 {
 	const int64_t position = sql_int(row, REFERENCE_POSITION);
 	const char *from = sql_text(row, REFERENCE_FROM), *to = sql_text(row, REFERENCE_TO);
@@ -203,7 +242,9 @@ static int add_reference(struct claim_table *t, const struct claim_table *other,
 		if (!ARRAY_RESERVE(t->references, t->reference_capacity, t->reference_count + 1))
 			return SQLITE_NOMEM;
 		t->references[t->reference_count++] =
-		    (struct table_reference){.other = other, .is_to_parent = is_to_parent};
+		    (struct table_reference){.other = other,
+					     .is_to_parent = is_to_parent,
+					     .is_deferred = is_deferred(child_sql, sql_int(row, REFERENCE_ID))};
 	}
 	r = &t->references[t->reference_count - 1];
 	if (r->count == KEY_COLUMNS_MAX)
@@ -218,7 +259,7 @@ static int add_reference(struct claim_table *t, const struct claim_table *other,
 
 /* Reads t's own foreign keys, or those of `child` that refer to t. */
 static int read_references(const struct claim_schema *s, struct claim_table *t, sqlite3 *db,
-			   struct schema_object *child)
+			   struct schema_object *child, const char *child_sql)
 {
 	struct sql_cursor q =
 	    sql_open(db, "PRAGMA main.foreign_key_list(%Q)", child != NULL ? child->name : t->sql.name);
@@ -230,7 +271,7 @@ static int read_references(const struct claim_schema *s, struct claim_table *t, 
 		if (parent == NULL || (child != NULL && parent->table != t))
 			continue;
 		if ((other = get_columns(child != NULL ? child : parent, db)) != NULL)
-			sql_check(&q, add_reference(t, other, child == NULL, &q));
+			sql_check(&q, add_reference(t, other, child == NULL, child_sql, &q));
 	}
 	return sql_close(&q);
 }
@@ -307,14 +348,14 @@ static int complete(const struct claim_schema *s, struct claim_table *t, const c
 
 	t->index_count = t->reference_count = t->trigger_count = 0;
 	if ((rc = read_defaults(t, db)) == SQLITE_OK && (rc = read_indexes(s, t, db)) == SQLITE_OK)
-		rc = read_references(s, t, db, NULL);
+		rc = read_references(s, t, db, NULL, sql);
 	for (struct schema_object *o = s->objects; o < s->objects + s->count && rc == SQLITE_OK; o++) {
 		if (o->type == OBJECT_TRIGGER && strcasestr(o->sql, t->sql.name) != NULL)
 			read_trigger_writes(t, o->sql);
 		if (o->type == OBJECT_TRIGGER && o->id == t->id)
 			rc = add_trigger(t, o->sql);
 		else if (may_refer_to(o, t->sql.name))
-			rc = read_references(s, t, db, o);
+			rc = read_references(s, t, db, o, o->sql);
 	}
 	read_checks(t, sql);
 	t->described |= t->indexed | (t->all & COLUMN_BIT(COLUMN_ROWID));

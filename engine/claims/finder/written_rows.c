@@ -4,24 +4,17 @@
  * A row is claimed with its old and its new values, in the columns that really change. The hook gets some values wrong
  * (engine/query/feed/capture_rows.c); those count as unknown and changed.
  */
-#define SQLITE_ENABLE_PREUPDATE_HOOK /* otherwise sqlite3.h does not declare it */
 #include "engine/claims/finder/finder_priv.h"
 
 #include <stdlib.h>
 
-#pragma weak sqlite3_preupdate_old
-#pragma weak sqlite3_preupdate_new
-#pragma weak sqlite3_preupdate_depth
+#include "engine/claims/finder/hook_values.h"
 
 /* Beyond these, whole tables are claimed. */
 #define WRITTEN_ROWS_MAX 20000
 #define FIRED_ROWS_MAX   256
 
 #define FIRED_VALUE_BYTES_MAX 4096
-
-/* The hook of SQLite 3.46 takes a position in the record, and that of 3.54 a cid. The versions between are untested. */
-#define POSITIONS_BEFORE 3047000
-#define CIDS_SINCE       3054000
 
 struct written_row {
 	const struct claim_table *table;
@@ -34,25 +27,12 @@ struct written_row {
 
 /* ---- values */
 
-/* -1: the hook does not report the column. */
-static int hook_index(const struct claim_table *t, const struct sql_column *c)
-{
-	if (t->virtuals & COLUMN_BIT(c->cid))
-		return -1;
-	if (c->position == c->cid || sqlite3_libversion_number() >= CIDS_SINCE)
-		return c->cid;
-	if (!t->sql.has_rowid || c->position == t->sql.rowid_cid || sqlite3_libversion_number() >= POSITIONS_BEFORE)
-		return -1;
-	return c->position;
-}
-
 static void read_values(struct row_values *row, const struct claim_table *t, sqlite3 *db, bool is_old, int64_t rowid)
 {
 	for (int cid = 0; (size_t)cid < t->sql.all_count && cid < COLUMN_OTHERS; cid++) {
-		const int index = hook_index(t, &t->sql.all[cid]);
-		sqlite3_value *v = NULL;
+		sqlite3_value *v = hook_value(db, t, cid, is_old);
 
-		if (index < 0 || (is_old ? sqlite3_preupdate_old : sqlite3_preupdate_new)(db, index, &v) != SQLITE_OK)
+		if (v == NULL)
 			continue;
 		if (!is_old || !(t->defaulted & COLUMN_BIT(cid)) || sqlite3_value_type(v) != SQLITE_NULL)
 			row_values_set(row, cid, v);
@@ -105,6 +85,11 @@ static uint64_t unsettled_columns(const struct written_row *r)
 	return r->event == VERB_INSERT && r->is_nested && r->table->sql.key.count == 0 ? r->table->key : 0;
 }
 
+static uint64_t intent_key(const struct claim_finder *f, uint64_t table)
+{
+	return f->committed == NULL ? finder_intent_key(f->form, table) : 0;
+}
+
 static void claim_version(struct claim_finder *f, const struct written_row *r, const struct row_claim *unchanged,
 			  const struct row_values *values)
 {
@@ -144,7 +129,7 @@ static void claim_write(struct claim_finder *f, const struct written_row *r)
 	struct row_claim *c = row_claim_init(&buffer, CLAIM_WRITE, r->table->id, r->changed);
 
 	claim_pin_row(c, r->table, &r->new, ~r->changed);
-	c->form = finder_intent_key(f->form, r->table->id);
+	c->form = intent_key(f, r->table->id);
 	c->key = r->table->key;
 	c->unsettled = unsettled_columns(r);
 	c->shape.ignores_locks = r->event != VERB_INSERT && needs_key_claim(f);
@@ -166,8 +151,20 @@ static void claim_all_rows(struct claim_finder *f, struct schema_object *table, 
 		return;
 	*claimed_in = f->serial;
 	c->shape.ignores_locks = is_insert;
-	c->form = finder_intent_key(f->form, table->id);
+	c->form = intent_key(f, table->id);
 	claim_set_add(&f->set, c);
+	if (f->committed != NULL && !is_insert && table->type == OBJECT_TABLE)
+		claim_set_add_exact(&f->keys, row_claim_init(&buffer, CLAIM_LOCK, table->id, 0));
+}
+
+/* As in PostgreSQL, an UPDATE that changes no value still counts as a write of its row. */
+static void lock_row(struct claim_finder *f, struct written_row *r)
+{
+	union claim_buffer buffer;
+
+	claim_set_add_exact(&f->keys, claim_row_lock(&buffer, r->table, &r->old));
+	if (r->changed == 0)
+		r->changed = COLUMN_BIT(COLUMN_OTHERS);
 }
 
 /* ---- the reads of constraints and triggers */
@@ -180,7 +177,7 @@ static void claim_unique_keys(struct claim_finder *f, const struct written_row *
 		const bool is_unseen = r->event == VERB_INSERT && x->columns == unsettled_columns(r);
 
 		if (x->is_unique && ((x->columns | x->filter) & r->changed) != 0 && !is_unseen)
-			claim_unique_key(&f->set, t, x, &r->new, 0);
+			claim_new_key(f, t, x, &r->new);
 	}
 }
 
@@ -193,7 +190,7 @@ static void claim_references(struct claim_finder *f, const struct written_row *r
 		const bool is_child = t->references[i].is_to_parent;
 
 		if (r->event != (is_child ? VERB_DELETE : VERB_INSERT))
-			claim_foreign_key(&f->set, &t->references[i], is_child ? &r->new : &r->old, r->changed);
+			claim_reference(f, t, &t->references[i], is_child ? &r->new : &r->old, r->changed);
 	}
 }
 
@@ -256,7 +253,7 @@ static void claim_implied_reads(struct claim_finder *f, struct written_row *r)
 		fires |= t->triggers[i].event == r->event;
 	if (fires && r->event != VERB_INSERT)
 		deciding |= t->triggered;
-	if (deciding != 0)
+	if (deciding != 0 && f->committed == NULL) /* Otherwise the row is locked. */
 		claim_old_values(f, r, deciding);
 	if (!fires || keep_for_triggers(f, r))
 		return;
@@ -270,17 +267,14 @@ static void claim_implied_reads(struct claim_finder *f, struct written_row *r)
 static const struct claim_table *describe(struct claim_finder *f, struct schema_object *object)
 {
 	struct query_conn *c = f->source;
-	const enum authorizer_phase phase = c->authorizer.phase;
-	const bool was_armed = c->guard.armed;
 	const struct claim_table *t = object->table;
+	struct schema_access access;
 
 	if (object->type != OBJECT_TABLE || (t != NULL && t->is_complete))
 		return t;
-	c->authorizer.phase = AUTHORIZER_TRUSTED;
-	c->guard.armed = false;
+	access = schema_access_begin(c);
 	t = finder_schema_is_current(f) ? claim_table_get(&f->schema, object, c->db) : NULL;
-	c->guard.armed = was_armed;
-	c->authorizer.phase = phase;
+	schema_access_end(c, access);
 	return t;
 }
 
@@ -291,6 +285,8 @@ void claim_written_row(void *arg, sqlite3 *db, int op, const char *schema, const
 	struct schema_object *object = strcmp(schema, "main") == 0 ? claim_schema_find(&f->schema, table) : NULL;
 	struct written_row r;
 
+	if (f->outer_watch != NULL)
+		f->outer_watch(f->outer_watch_arg, db, op, schema, table, old_rowid, new_rowid);
 	if (object == NULL)
 		return;
 	if (op == SQLITE_DROP_TABLE || ++f->written_count > WRITTEN_ROWS_MAX ||
@@ -299,7 +295,7 @@ void claim_written_row(void *arg, sqlite3 *db, int op, const char *schema, const
 		return;
 	}
 	r.event = op == SQLITE_INSERT ? VERB_INSERT : op == SQLITE_UPDATE ? VERB_UPDATE : VERB_DELETE;
-	r.is_nested = sqlite3_preupdate_depth(db) > 0;
+	r.is_nested = hook_row_is_nested(db);
 	r.assigned = r.is_nested ? r.table->assigned_by_triggers : f->assigned;
 	r.old.known = r.new.known = 0;
 	if (r.event != VERB_INSERT)
@@ -307,6 +303,8 @@ void claim_written_row(void *arg, sqlite3 *db, int op, const char *schema, const
 	if (r.event != VERB_DELETE)
 		read_values(&r.new, r.table, db, false, new_rowid);
 	r.changed = changed_columns(&r);
+	if (f->committed != NULL && r.event != VERB_INSERT)
+		lock_row(f, &r);
 	if (r.changed != 0)
 		claim_write(f, &r);
 	else /* It may change the row once the holder of a lock has committed. */

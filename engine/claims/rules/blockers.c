@@ -26,7 +26,20 @@ struct blocker_search {
 
 static bool involves_lock(const struct row_claim *a, const struct row_claim *b)
 {
-	return claim_is_lock(&a->shape) || claim_is_lock(&b->shape);
+	return claim_shapes_exclude(&a->shape, &b->shape);
+}
+
+static bool is_key_check(const struct row_claim *c)
+{
+	return c->shape.key_check != KEY_CHECK_NONE;
+}
+
+static bool check_ignores(const struct row_claim *check, const struct row_claim *write,
+			  const struct claim_owner *writer)
+{
+	if (check->shape.key_check == KEY_CHECK_PARENT)
+		return write->shape.ignores_locks && involves_lock(check, write);
+	return check->shape.key_check == KEY_CHECK_DEFERRED && writer->step < STEP_CLAIMS_COMMIT;
 }
 
 static struct passed_owner *find_passed(const struct claim_owner *o, const struct claim_owner *other)
@@ -55,8 +68,10 @@ bool blockers_pass(struct claim_owner *o, const struct claim_owner *blocker, enu
 static enum claim_harm harm_of(const struct claim_owner *o, const struct row_claim *c, const struct claim_entry *held)
 {
 	if (involves_lock(c, held->claim))
-		return claim_is_lock(&held->claim->shape) || owner_is_committing(held->owner) ? HARM_LOCK
-											      : HARM_WRITTEN;
+		return claim_is_lock(&held->claim->shape) || held->owner->is_read_committed ||
+			       owner_is_committing(held->owner)
+			   ? HARM_LOCK
+			   : HARM_WRITTEN;
 	if (owner_is_committing(held->owner))
 		return HARM_COMMIT;
 	/* A commit with DDL claims its rows separately. */
@@ -85,12 +100,13 @@ static enum claim_visit visit_held(struct claim_search *search, const struct cla
 	if (involves_lock(search->claim, e->claim) != b->is_for_lock)
 		return VISIT_NEXT_GROUP;
 	/* The writer could not commit that write before the holder of the write lock has ended. */
-	if (o->has_write_lock && !claim_is_lock(&e->claim->shape))
+	if (o->has_write_lock && !claim_is_lock(&e->claim->shape) && !is_key_check(e->claim))
 		return VISIT_NEXT_GROUP;
 	if (e->owner == o || (e->owner->is_abandoned && !b->is_for_lock) ||
 	    !row_claims_conflict(search->claim, e->claim))
 		return VISIT_NEXT;
-	if (passes_guess(o, search->claim, e->claim))
+	if (passes_guess(o, search->claim, e->claim) || check_ignores(search->claim, e->claim, e->owner) ||
+	    check_ignores(e->claim, search->claim, o))
 		return VISIT_NEXT;
 	passed = find_passed(o, e->owner);
 	return passed == NULL || passed->harm < harm_of(o, search->claim, e) ? VISIT_FOUND : VISIT_NEXT;
@@ -136,6 +152,9 @@ static enum claim_visit visit_wanted(struct claim_search *search, const struct c
 	if (involves_lock(search->claim, e->claim) != b->is_for_lock)
 		return VISIT_NEXT_GROUP;
 	if (passes_guess(b->waiter, search->claim, e->claim))
+		return VISIT_NEXT_GROUP;
+	/* As in PostgreSQL, a constraint waits only for the keys that others have already written. */
+	if (is_key_check(search->claim) || is_key_check(e->claim))
 		return VISIT_NEXT_GROUP;
 	if (++b->visits > QUEUE_VISITS_MAX) {
 		b->visits = 0;

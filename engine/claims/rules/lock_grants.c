@@ -97,7 +97,7 @@ static void renew(struct lock_grants *g, struct lock_receipt *receipt, uint64_t 
 void lock_grants_add(struct lock_grants *g, const struct claim_set *set, struct lock_receipt *receipt, uint64_t now_us)
 {
 	for (const struct row_claim *c = NULL; (c = claim_set_next(set, c)) != NULL;) {
-		if (claim_is_lock(&c->shape)) {
+		if (claim_is_lock(&c->shape) && !c->shape.is_transient) {
 			renew(g, receipt, now_us);
 			add(g, hash_table(c, ANY_ROW), receipt->holder);
 			add(g, names_one_row(c) ? hash_row(c) : hash_table(c, ALL_ROWS), receipt->holder);

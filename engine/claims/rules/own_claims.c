@@ -32,10 +32,14 @@ static bool is_key_or_lock(const struct row_claim *c)
 	return c->shape.columns == 0;
 }
 
-static void describe_request(struct claim_request *r, const struct row_claim *c)
+static void describe_request(struct claim_request *r, const struct row_claim *c, uint64_t hash)
 {
+	if (claim_is_lock(&c->shape))
+		r->lock_hash += hash;
+	if (c->shape.is_transient)
+		return;
 	r->has_locks |= claim_is_lock(&c->shape);
-	r->excludes_writers |= c->shape.kind == CLAIM_LOCK;
+	r->excludes_writers |= c->shape.kind == CLAIM_LOCK || c->shape.key_check != KEY_CHECK_NONE;
 	r->writes_schema |= c->shape.kind == CLAIM_WRITE && c->shape.table == SCHEMA_TABLE;
 	r->writes_any_table |= c->shape.table == ANY_TABLE;
 	r->key_count += is_key_or_lock(c);
@@ -64,7 +68,7 @@ static void add_entry(struct scheduler *s, struct claim_owner *o, const struct r
 	o->asked = e;
 	o->asked_count++;
 	s->counters.bytes += e->bytes;
-	describe_request(&o->request, c);
+	describe_request(&o->request, c, hash);
 }
 
 /* An import should not claim the whole table of its rows' parent, or that of a row in which it notes its progress. */
@@ -114,6 +118,7 @@ static void add(struct scheduler *s, struct claim_owner *o, const struct row_cla
 	}
 	whole_table = row_claim_init(&table_buffer, c->shape.kind, c->shape.table, widened_columns(c));
 	whole_table->shape.ignores_locks = c->shape.ignores_locks;
+	whole_table->shape.is_transient = c->shape.is_transient;
 	if (s->has_seen_locks && c->shape.kind == CLAIM_WRITE && !c->shape.ignores_locks && !is_key_or_lock(c)) {
 		add(s, o, row_claim_key_of(&key_buffer, c));
 		whole_table->shape.ignores_locks = true;
@@ -186,7 +191,7 @@ static void compare_with_earlier(struct scheduler *s, struct claim_owner *o, con
 			intents_learn(&s->intents, earlier, c);
 		if (opposite == CLAIM_WRITE && meets_moving_rowid(earlier, c) && o->reads_by_key++ < READS_BY_KEY_MAX)
 			settle_rowid(s, o, earlier);
-		else if (opposite == CLAIM_WRITE && needs_read_by_key(earlier, c) &&
+		else if (opposite == CLAIM_WRITE && !o->is_read_committed && needs_read_by_key(earlier, c) &&
 			 o->reads_by_key++ < READS_BY_KEY_MAX)
 			add_read_of(s, o, earlier, (struct intended_read){c->shape.columns, earlier->key});
 	}
@@ -238,11 +243,12 @@ void own_claims_ask(struct scheduler *s, struct claim_owner *o, const struct row
 		return;
 	if (c->shape.kind == CLAIM_LOCK)
 		note_lock(&o->request, c);
-	s->has_seen_locks |= claim_is_lock(&c->shape);
+	s->has_seen_locks |= claim_is_lock(&c->shape) || c->shape.key_check != KEY_CHECK_NONE;
 	add(s, o, c);
-	if (is_key_or_lock(c))
+	if (is_key_or_lock(c) || c->shape.is_transient)
 		return;
-	if (is_new && is_exact && c->shape.kind <= CLAIM_WRITE)
+	if (is_new && is_exact &&
+	    (c->shape.kind == CLAIM_READ || (c->shape.kind == CLAIM_WRITE && !o->is_read_committed)))
 		compare_with_earlier(s, o, c);
 	if (o->step != STEP_CLAIMS_STATEMENT || c->shape.kind != CLAIM_WRITE)
 		return;

@@ -67,8 +67,8 @@ uint64_t row_claim_hash(const struct row_claim *c)
 {
 	const struct claim_shape *s = &c->shape;
 	const uint64_t ranges = XXH3_64bits(c->ranges, range_count(c) * sizeof(c->ranges[0]));
-	const uint64_t fields[] = {s->table,         s->columns, s->ranged,    s->kind, s->is_phantom,
-				   s->ignores_locks, c->form,    c->unsettled, ranges};
+	const uint64_t fields[] = {s->table, s->columns,   s->ranged, s->kind,      s->is_phantom,  s->ignores_locks,
+				   c->form,  c->unsettled, ranges,    s->key_check, s->is_transient};
 
 	return XXH3_64bits(fields, sizeof(fields));
 }
@@ -89,7 +89,8 @@ const struct value_range *row_claim_range(const struct row_claim *c, int column)
 static bool are_similar(const struct claim_shape *a, const struct claim_shape *b)
 {
 	return a->table == b->table && a->kind == b->kind && a->ranged == b->ranged && a->is_phantom == b->is_phantom &&
-	       a->ignores_locks == b->ignores_locks;
+	       a->ignores_locks == b->ignores_locks && a->key_check == b->key_check &&
+	       a->is_transient == b->is_transient;
 }
 
 bool claim_shapes_equal(const struct claim_shape *a, const struct claim_shape *b)
@@ -114,6 +115,17 @@ bool claim_shapes_conflict(const struct claim_shape *a, const struct claim_shape
 	if (read->kind != CLAIM_READ || write->kind == CLAIM_READ)
 		return false;
 	return (a->columns & b->columns) != 0 && !(write->is_phantom && (write->ranged & ~read->ranged) != 0);
+}
+
+static bool checks_key_of(const struct claim_shape *check, const struct claim_shape *write)
+{
+	return check->key_check != KEY_CHECK_NONE && write->kind == CLAIM_WRITE &&
+	       (check->ranged & ~(check->pinned & write->pinned)) == 0;
+}
+
+bool claim_shapes_exclude(const struct claim_shape *a, const struct claim_shape *b)
+{
+	return claim_is_lock(a) || claim_is_lock(b) || checks_key_of(a, b) || checks_key_of(b, a);
 }
 
 bool row_claims_overlap(const struct row_claim *a, const struct row_claim *b, uint64_t columns)

@@ -25,6 +25,8 @@ enum {
 #define SCHEMA_TABLE 0
 /* A write to this table stands for unknown rows, so it waits for all locks. */
 #define ANY_TABLE 1
+/* Transactions that may change the schema after they have read it claim this table, to wait for each other. */
+#define MIGRATION_TABLE 2
 
 #define CLAIM_SET_EXACT_MAX 512
 
@@ -35,6 +37,14 @@ enum row_claim_kind {
 	CLAIM_GUESS,         /* a write that may follow a read of which too little is known */
 	CLAIM_LOCK,          /* FOR UPDATE */
 	CLAIM_ADVISORY_LOCK, /* conflicts only with locks */
+};
+
+/* At READ COMMITTED, the read by which a constraint looks up one key. It excludes the writes of that key like a lock. */
+enum key_check {
+	KEY_CHECK_NONE,
+	KEY_CHECK_ROWS,     /* for a duplicate, or for the children of a deleted parent */
+	KEY_CHECK_PARENT,   /* for a parent, so new rows do not matter */
+	KEY_CHECK_DEFERRED, /* for children by a deferred foreign key, so only their commits matter */
 };
 
 /* The part of a claim that does not depend on values. */
@@ -48,6 +58,8 @@ struct claim_shape {
 	 * by another key. It is limited to the reads that have ranges for the same columns. */
 	bool is_phantom;
 	bool ignores_locks; /* a write of new rows, or of rows that have key claims too */
+	uint8_t key_check;  /* an enum key_check */
+	bool is_transient;  /* its statement waits for it, but does not keep it */
 };
 
 struct row_claim {
@@ -93,7 +105,9 @@ size_t row_claim_size(const struct row_claim *c);
 const struct value_range *row_claim_range(const struct row_claim *c, int column); /* it must have one */
 
 bool claim_shapes_equal(const struct claim_shape *a, const struct claim_shape *b);
-bool claim_shapes_conflict(const struct claim_shape *a, const struct claim_shape *b);            /* for some values */
+bool claim_shapes_conflict(const struct claim_shape *a, const struct claim_shape *b); /* for some values */
+/* Whether a conflict between them cannot be passed. That of a key check can, if either claim is an approximation. */
+bool claim_shapes_exclude(const struct claim_shape *a, const struct claim_shape *b);
 bool row_claims_overlap(const struct row_claim *a, const struct row_claim *b, uint64_t columns); /* in those ranges */
 bool row_claims_conflict(const struct row_claim *a, const struct row_claim *b);
 

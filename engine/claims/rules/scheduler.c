@@ -67,18 +67,42 @@ static void free_chain(struct scheduler *s, struct claim_entry **chain)
 
 /* ---- waits */
 
+static bool is_outdated(const struct scheduler *s, const struct claim_owner *o, const struct row_claim *c)
+{
+	union claim_buffer buffer;
+	struct row_claim *read;
+
+	if (!claim_is_lock(&c->shape))
+		return c->shape.kind == CLAIM_READ && write_history_outdates(&s->history, o->snapshot, c);
+	read = row_claim_copy(&buffer, c, ALL_COLUMNS);
+	read->shape.kind = CLAIM_READ;
+	read->shape.columns = ALL_COLUMNS;
+	return write_history_outdates(&s->history, o->snapshot, read);
+}
+
+bool scheduler_is_outdated(const struct scheduler *s, const struct claim_owner *o, const struct claim_set *set)
+{
+	assert(o->has_snapshot);
+	for (const struct row_claim *c = NULL; (c = claim_set_next(set, c)) != NULL;)
+		if (is_outdated(s, o, c))
+			return true;
+	return set->bytes.failed || o->snapshot < s->history.last_forgotten;
+}
+
 static bool is_stale(const struct scheduler *s, const struct claim_owner *o)
 {
+	const bool has_new_locks = o->is_read_committed && o->request.lock_hash != o->snapshot_locks;
 	const uint64_t polled = o->request.polled_table;
 	union claim_buffer buffer;
 
-	if (!o->has_snapshot)
+	if (!o->has_snapshot || o->step >= STEP_CLAIMS_COMMIT)
 		return false;
-	/* It has held these tables since its snapshot. A long replay could outlast the history again and again. */
-	if (o->has_moved && !o->request.has_locks && o->snapshot < s->history.last_forgotten)
+	/* It has held these claims since its snapshot. A long replay could outlast the history again and again. */
+	if (o->has_moved && !(o->is_read_committed ? has_new_locks : o->request.has_locks) &&
+	    o->snapshot < s->history.last_forgotten)
 		return false;
 	for (const struct claim_entry *e = o->asked; e != NULL; e = e->next)
-		if (e->claim->shape.kind == CLAIM_READ && write_history_outdates(&s->history, o->snapshot, e->claim))
+		if ((has_new_locks || !claim_is_lock(&e->claim->shape)) && is_outdated(s, o, e->claim))
 			return true;
 	return polled != 0 && write_history_outdates(&s->history, o->snapshot,
 						     row_claim_init(&buffer, CLAIM_READ, polled, ALL_COLUMNS));
@@ -150,7 +174,7 @@ static void grant(struct scheduler *s, struct claim_owner *o)
 	end_wait(s, o);
 	note_locks(s, o);
 	o->verdict = is_stale(s, o) ? CLAIMS_STALE : CLAIMS_GRANTED;
-	o->has_moved = o->claims_tables && o->verdict == CLAIMS_STALE;
+	o->has_moved = (o->claims_tables || o->is_read_committed) && o->verdict == CLAIMS_STALE;
 }
 
 static void pass_or_fail(struct scheduler *s, struct claim_owner *victim)
@@ -260,6 +284,7 @@ static void begin_step(struct scheduler *s, struct claim_owner *o, enum claim_st
 	drop_request(s, o);
 	if (!is_repeated) {
 		o->asked_ms = now_ms;
+		o->snapshot_locks = 0;
 		o->has_waited = o->has_deadlocked = o->has_timed_out = false;
 		o->skips_queue = o->is_overtaken = o->yields = false;
 	}
@@ -288,6 +313,31 @@ static void complete_step(struct claim_owner *o)
 		o->held = e;
 		o->held_count++;
 	}
+}
+
+static void drop_transient_claims(struct scheduler *s, struct claim_owner *o)
+{
+	struct claim_entry *dropped = NULL;
+	size_t kept = 0;
+
+	for (size_t i = 0; i < o->asked_count; i++)
+		if (!o->own[o->held_count + i].claim->shape.is_transient)
+			o->own[o->held_count + kept++] = o->own[o->held_count + i];
+	if (kept == o->asked_count)
+		return;
+	o->asked_count = kept;
+	for (struct claim_entry **link = &o->asked, *e; (e = *link) != NULL;) {
+		if (e->claim->shape.is_transient) {
+			*link = e->next;
+			e->next = dropped;
+			dropped = e;
+		} else {
+			link = &e->next;
+		}
+	}
+	free_chain(s, &dropped);
+	scheduler_uncheck_dependents(s, o);
+	scheduler_check_all(s);
 }
 
 static void ask_for_set(struct scheduler *s, struct claim_owner *o, const struct claim_set *set)
@@ -319,8 +369,10 @@ enum claim_verdict scheduler_request(struct scheduler *s, struct claim_owner *o,
 	assert((o->verdict == CLAIMS_WAIT) == (o->blocker != NULL)); /* (1) */
 	if (o->verdict != CLAIMS_WAIT)
 		move_to(o, NULL);
-	if (o->verdict == CLAIMS_GRANTED)
+	if (o->verdict == CLAIMS_GRANTED) {
+		drop_transient_claims(s, o);
 		complete_step(o);
+	}
 	return o->verdict;
 }
 
@@ -354,6 +406,7 @@ void scheduler_note_snapshot(struct scheduler *s, struct claim_owner *o)
 	TAILQ_INSERT_TAIL(&s->by_snapshot, o, by_snapshot);
 	o->has_snapshot = true;
 	o->snapshot = s->history.last_commit;
+	o->snapshot_locks = o->request.lock_hash;
 }
 
 void scheduler_release_write_lock(struct scheduler *s, struct claim_owner *o)

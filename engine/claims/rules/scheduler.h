@@ -13,7 +13,7 @@
  * (1) A waiter has exactly one blocker, and is among that owner's dependents.
  * (2) The blockers form no cycle, so each chain ends at an owner that does not wait.
  * (3) Two owners hold conflicting claims only after a deadlock or a timeout, or if one asked with no_wait.
- * (4) No lock and no write is granted while another owner holds a lock that conflicts with it.
+ * (4) No lock and no write is granted while another owner holds a lock or key check that excludes it.
  * (5) No statement gets a lock while another owner has the write lock, whose earlier writes are unknown. A granted
  *     commit that writes ANY_TABLE counts as such an owner.
  */
@@ -73,13 +73,14 @@ struct claim_owner {
 	enum claim_verdict verdict; /* of its last request */
 	uint64_t asked_ms;          /* when its current step first asked */
 	enum claim_failure failure;
-	uint64_t turn_ms;   /* the caller sets it: others wait so long for this owner, if their limit is shorter */
-	bool claims_tables; /* the caller sets it: all new claims but locks and keys cover whole tables */
-	bool is_replay;     /* the caller sets it: its client repeats a lost transaction in this step */
-	bool passes_claims; /* the caller sets it: this step waits only because of locks */
-	bool will_lock;     /* the caller sets it for the step BEGIN, if DDL or a move would end its locks */
-	bool has_key_locks; /* the caller sets it: others also wait for its locks in a group */
-	bool holds_locks;   /* of complete statements */
+	uint64_t turn_ms;       /* the caller sets it: others wait so long for this owner, if their limit is shorter */
+	bool claims_tables;     /* the caller sets it: all new claims but locks and keys cover whole tables */
+	bool is_replay;         /* the caller sets it: its client repeats a lost transaction in this step */
+	bool passes_claims;     /* the caller sets it: this step waits only because of locks */
+	bool will_lock;         /* the caller sets it for the step BEGIN, if DDL or a move would end its locks */
+	bool has_key_locks;     /* the caller sets it: others also wait for its locks in a group */
+	bool is_read_committed; /* the caller sets it: its writes have locks, and its locks have no reads */
+	bool holds_locks;       /* of complete statements */
 	struct claim_owner *blocker; /* NULL unless it waits */
 	enum claim_harm harm;        /* of passing that */
 
@@ -93,9 +94,10 @@ struct claim_owner {
 	uint64_t lock_wait_ms;    /* when it last waited because of a lock, or of a busy writer */
 	uint64_t write_lock_ms;   /* when it got the write lock */
 	uint64_t lock_ticket;     /* of its last step that got a lock */
+	uint64_t snapshot_locks;  /* the lock_hash that its current step had been granted before the snapshot */
 	enum claim_step step;
 	bool has_snapshot, has_written;
-	bool has_moved; /* with claims_tables: its current step has already had a new snapshot */
+	bool has_moved; /* with claims_tables or is_read_committed: its current step has already had a new snapshot */
 	bool has_waited, has_deadlocked, has_timed_out; /* in its current step */
 	bool is_abandoned;                              /* nobody waits for it until it asks again */
 	bool has_write_lock, excludes_writers;          /* it is in the scheduler's lists of those */
@@ -109,6 +111,7 @@ struct claim_owner {
 		size_t key_count, locked_table_count;
 		uint64_t locked_tables[8]; /* the first in which it excludes writers; locks precede its other claims */
 		uint64_t polled_table;
+		uint64_t lock_hash;       /* of all its locks */
 	} request;                        /* describes `asked` */
 	struct claim_entry *held, *asked; /* those of complete statements, and of the current step */
 	size_t held_count, held_key_count, asked_count, reads_by_key;
@@ -157,6 +160,8 @@ void scheduler_keep_request(struct claim_owner *o);
 void scheduler_note_activity(struct claim_owner *o, uint64_t now_ms);
 /* Call this before the owner takes a snapshot. */
 void scheduler_note_snapshot(struct scheduler *s, struct claim_owner *o);
+/* Whether a commit after the owner's snapshot has changed the schema, or rows that these claims read or lock. */
+bool scheduler_is_outdated(const struct scheduler *s, const struct claim_owner *o, const struct claim_set *set);
 
 /* set is NULL for the step BEGIN, and optional for LOCK. An owner that has the write lock repeats that step with the
  * writes and locks of a statement, and then waits only for the locks of others. */

@@ -1,0 +1,38 @@
+/* hook_values.c - see hook_values.h. */
+#define SQLITE_ENABLE_PREUPDATE_HOOK /* otherwise sqlite3.h does not declare it */
+#include "engine/claims/finder/hook_values.h"
+
+#pragma weak sqlite3_preupdate_old
+#pragma weak sqlite3_preupdate_new
+#pragma weak sqlite3_preupdate_depth
+
+/* The hook of SQLite 3.46 takes a position in the record, and that of 3.54 a cid. The versions between are untested. */
+#define POSITIONS_BEFORE 3047000
+#define CIDS_SINCE       3054000
+
+/* -1: the hook does not report the column. */
+static int hook_index(const struct claim_table *t, const struct sql_column *c)
+{
+	if (t->virtuals & COLUMN_BIT(c->cid < COLUMN_OTHERS ? c->cid : COLUMN_OTHERS))
+		return -1;
+	if (c->position == c->cid || sqlite3_libversion_number() >= CIDS_SINCE)
+		return c->cid;
+	if (!t->sql.has_rowid || c->position == t->sql.rowid_cid || sqlite3_libversion_number() >= POSITIONS_BEFORE)
+		return -1;
+	return c->position;
+}
+
+sqlite3_value *hook_value(sqlite3 *db, const struct claim_table *t, int cid, bool is_old)
+{
+	const int index = hook_index(t, &t->sql.all[cid]);
+	sqlite3_value *v = NULL;
+
+	if (index < 0 || (is_old ? sqlite3_preupdate_old : sqlite3_preupdate_new)(db, index, &v) != SQLITE_OK)
+		return NULL;
+	return v;
+}
+
+bool hook_row_is_nested(sqlite3 *db)
+{
+	return sqlite3_preupdate_depth(db) > 0;
+}

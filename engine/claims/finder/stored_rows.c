@@ -1,0 +1,135 @@
+/* stored_rows.c - see stored_rows.h. */
+#include "engine/claims/finder/stored_rows.h"
+
+#include <xxhash.h>
+
+#include "common/api/typed_value.h"
+#include "engine/claims/finder/finder.h"
+#include "engine/claims/finder/hook_values.h"
+#include "engine/query/feed/capture.h"
+
+/* ---- provisional values */
+
+uint64_t provisional_columns_of(const struct provisional_columns *p, uint64_t table)
+{
+	uint64_t columns = p->tables.failed ? ALL_COLUMNS : 0;
+
+	for (size_t at = 0; at + 16 <= p->tables.len; at += 16)
+		if (load_u64le(p->tables.data + at) == table)
+			columns |= load_u64le(p->tables.data + at + 8);
+	return columns;
+}
+
+static void add_provisional(const struct stored_rows *s, uint64_t table, uint64_t columns)
+{
+	if (s->provisional == NULL || (columns & ~provisional_columns_of(s->provisional, table)) == 0)
+		return;
+	buf_put_u64le(&s->provisional->tables, table);
+	buf_put_u64le(&s->provisional->tables, columns);
+}
+
+static bool may_have_provisional_rowids(const struct claim_table *t)
+{
+	return t->rowid >= 0 && (t->sql.key.count > 0 || t->trigger_omits_rowid);
+}
+
+static void note_insert(struct stored_rows *s, const struct claim_table *t, bool is_nested)
+{
+	if (!may_have_provisional_rowids(t) || (t->sql.key.count == 0 && !is_nested))
+		return;
+	add_provisional(s, t->id, COLUMN_BIT(t->rowid));
+	s->may_copy_rowid |= (t->triggered & COLUMN_BIT(t->rowid)) != 0 || s->schema->has_last_rowid_call;
+}
+
+/* ---- the hash */
+
+/* A NULL does not count, so that ADD COLUMN changes no hash. */
+static uint64_t hash_value(uint64_t hash, int cid, const struct query_value *v)
+{
+	const uint64_t seed = hash + ((uint64_t)cid << 8) + v->type;
+
+	if (v->type == QUERY_NULL)
+		return hash;
+	if (query_value_has_bytes(v))
+		return XXH3_64bits_withSeed(v->data.bytes, v->data.len, seed);
+	return XXH3_64bits_withSeed(&v->integer, sizeof(v->integer), seed);
+}
+
+static uint64_t hash_row(struct stored_rows *s, const struct claim_table *t, bool is_old, int64_t rowid)
+{
+	const int64_t key = t->rowid < 0 || may_have_provisional_rowids(t) ? 0 : rowid;
+	uint64_t hash = XXH3_64bits_withSeed(&key, sizeof(key), t->id + is_old);
+
+	for (int cid = 0; (size_t)cid < t->sql.all_count; cid++) {
+		sqlite3_value *reported = cid != t->sql.rowid_cid ? hook_value(s->conn->db, t, cid, is_old) : NULL;
+		struct query_value v;
+
+		if (reported == NULL)
+			continue;
+		if (query_value_from_sqlite(&v, reported))
+			hash = hash_value(hash, cid, &v);
+		else
+			s->rc = SQLITE_NOMEM;
+	}
+	return hash;
+}
+
+/* NULL: it is a temporary, internal or shadow table, or s->rc is set. */
+static const struct claim_table *find_table(struct stored_rows *s, const char *schema, const char *name)
+{
+	struct schema_object *object = strcmp(schema, "main") == 0 ? claim_schema_find(s->schema, name) : NULL;
+	struct schema_access access;
+	const struct claim_table *t;
+
+	if (object == NULL || object->type != OBJECT_TABLE)
+		return NULL;
+	access = schema_access_begin(s->conn);
+	if ((t = claim_table_get(s->schema, object, s->conn->db)) == NULL)
+		s->rc = SQLITE_NOMEM;
+	schema_access_end(s->conn, access);
+	return t;
+}
+
+static void on_row(void *arg, sqlite3 *db, int op, const char *schema, const char *table, sqlite3_int64 old_rowid,
+		   sqlite3_int64 new_rowid)
+{
+	struct stored_rows *s = arg;
+	const struct claim_table *t;
+
+	if (s->outer_watch != NULL)
+		s->outer_watch(s->outer_watch_arg, db, op, schema, table, old_rowid, new_rowid);
+	s->count++;
+	if (op == SQLITE_DROP_TABLE || (t = find_table(s, schema, table)) == NULL)
+		return;
+	if (s->may_copy_rowid && hook_row_is_nested(db)) {
+		add_provisional(s, t->id, ALL_COLUMNS);
+		return;
+	}
+	if (op == SQLITE_INSERT)
+		note_insert(s, t, hook_row_is_nested(db));
+	else
+		s->hash += hash_row(s, t, true, old_rowid);
+	if (op != SQLITE_DELETE)
+		s->hash += hash_row(s, t, false, new_rowid);
+}
+
+int stored_rows_begin(struct stored_rows *s, struct query_conn *c, struct query_conn *home,
+		      struct provisional_columns *provisional)
+{
+	struct claim_finder *finder = home != NULL ? claim_finder_of(home, NULL) : claim_finder_for_locks(c, NULL);
+	const struct schema_access access = schema_access_begin(c);
+
+	*s = (struct stored_rows){
+	    .conn = c, .provisional = provisional, .outer_watch = c->row_watch, .outer_watch_arg = c->row_watch_arg};
+	s->rc = finder != NULL ? claim_finder_get_schema(finder, c, &s->schema) : SQLITE_NOMEM;
+	schema_access_end(c, access);
+	if (s->rc == SQLITE_OK)
+		capture_watch_rows(c, on_row, s);
+	return s->rc;
+}
+
+int stored_rows_end(const struct stored_rows *s)
+{
+	capture_watch_rows(s->conn, s->outer_watch, s->outer_watch_arg);
+	return s->rc;
+}

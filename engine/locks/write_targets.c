@@ -1,0 +1,121 @@
+/* write_targets.c - see write_targets.h. */
+#include "engine/locks/write_targets.h"
+
+#include "common/sql/literal.h"
+#include "engine/locks/clause_search.h"
+#include "engine/probe/parameters.h"
+
+static bool has_plain_key(const struct claim_table *t)
+{
+	for (const struct table_index *x = t->indexes; x < t->indexes + t->index_count; x++)
+		if (x->is_unique && x->is_plain && x->columns == t->key)
+			return true;
+	return false;
+}
+
+/* INDEXED BY may name a partial index, which only the original WHERE can use. */
+bool write_targets_are_possible(const struct query_statement *s, const struct claim_table *t)
+{
+	return has_plain_key(t) && !sql_has_token(s->sql, s->sql + s->sql_len, "INDEXED");
+}
+
+/* The original condition stays in the text for the sake of its parameters, but is never evaluated. */
+void write_targets_put_restricted(struct buf *out, const struct query_statement *s, const struct buf *picks)
+{
+	struct sql_outline o;
+
+	if (!sql_outline_write(&o, s->sql, s->sql_len) || picks->failed) {
+		out->failed = true;
+		return;
+	}
+	buf_put(out, s->sql, (size_t)(o.where.p - s->sql));
+	buf_puts(out, clause_is_empty(o.where) ? "\nWHERE " : " ");
+	buf_put(out, picks->data, picks->len);
+	if (!clause_is_empty(o.where)) {
+		sql_put_span(out, " AND CASE WHEN 0 = 1 THEN (", o.where);
+		buf_puts(out, ") ELSE 1 END ");
+	}
+	buf_put(out, o.where.end, (size_t)(s->sql + s->sql_len - o.where.end));
+	buf_put_u8(out, '\0');
+	out->len -= !out->failed;
+}
+
+/* Returns the offset of the word SELECT. */
+static size_t put_select(struct buf *out, const struct statement_run *r)
+{
+	struct buf numbered = {0};
+	struct sql_outline o;
+	size_t offset = 0;
+
+	parameters_number(&numbered, r->statement->stmt, r->text->sql, r->text->sql_len);
+	out->failed |= numbered.failed || !sql_outline_write(&o, text_of(&numbered).p, numbered.len - 1);
+	if (!out->failed) {
+		sql_put_span(out, "", o.with);
+		offset = out->len;
+		sql_put_span(out, "SELECT 1 FROM main.", (struct sql_lexer){o.name.start, o.name.end});
+		sql_put_span(out, "AS", (struct sql_lexer){o.alias.start, o.alias.end});
+		sql_put_span(out, "WHERE", o.where);
+	}
+	buf_fini(&numbered);
+	return offset;
+}
+
+static bool is_exact(const struct clause_search *s)
+{
+	return s->lists_keys && s->query.table_count == 1 && s->query.form == KEYS_OF_RESULT;
+}
+
+/* Some versions of SQLite compare a row value with the wrong affinities, so the picks must find their rows again. */
+static enum execution_end verify_picks(struct clause_search *s, const struct buf *picks)
+{
+	const size_t count = s->locks.count;
+	enum execution_end end;
+
+	claim_set_clear(&s->locks);
+	buf_clear(&s->keys[0]);
+	s->query.where = text_of(picks);
+	end = clause_search_run_once(s);
+	s->lists_keys &= s->locks.count == count;
+	return end;
+}
+
+static enum execution_end pick(struct clause_search *s, const char *select, struct buf *picks)
+{
+	const int rc = clause_search_read(s, &(struct lock_clause){.select = select, .policy = LOCK_WAIT});
+	enum execution_end end = rc == SQLITE_OK ? EXECUTION_DONE : executor_fail(s->run, rc);
+
+	if (end != EXECUTION_DONE || !is_exact(s) || (end = clause_search_run_once(s)) != EXECUTION_DONE ||
+	    !is_exact(s))
+		return end;
+	clause_search_put_picks(picks, s);
+	if (picks->failed)
+		return executor_fail(s->run, SQLITE_NOMEM);
+	return s->query.key_count > 1 && s->locks.count > 0 ? verify_picks(s, picks) : EXECUTION_DONE;
+}
+
+/* The key query is not replayed, so its random values stay off the tape. */
+enum execution_end write_targets_find(struct statement_run *r, struct claim_finder *finder, struct claimant *claimant,
+				      struct buf *picks)
+{
+	struct lock_search search = {.finder = finder, .claimant = claimant};
+	struct clause_search s = {.run = r, .search = &search, .policy = LOCK_WAIT, .lists_keys = true};
+	struct random_tape *tape = r->on->conn->random;
+	enum execution_end end = locked_rows_admit(r);
+	struct buf select = {0};
+	size_t offset;
+
+	if (end != EXECUTION_DONE)
+		return end;
+	offset = put_select(&select, r);
+	s.statement = text_of(&select);
+	r->on->conn->random = NULL;
+	end = select.failed ? executor_fail(r, SQLITE_NOMEM) : pick(&s, s.statement.p + offset, picks);
+	r->on->conn->random = tape;
+	if (end == EXECUTION_DONE && is_exact(&s))
+		claim_set_add_all(&claimant->locks, &s.locks);
+	else
+		buf_clear(picks);
+	clause_search_fini(&s);
+	buf_fini(&select);
+	return end;
+}

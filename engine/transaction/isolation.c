@@ -1,0 +1,176 @@
+/* isolation.c - see isolation.h. The numbers refer to the invariants of stream.h. */
+#include "engine/transaction/isolation.h"
+
+#include "engine/query/feed/capture.h"
+#include "engine/query/repeatable.h"
+#include "engine/transaction/as_query.h"
+#include "engine/transaction/row_locks.h"
+
+/* ---- the beginning */
+
+/* EXCLUSIVE, READONLY and CONCURRENT mean the same at each URL. */
+static bool takes_level_of_url(const struct statement_text *text)
+{
+	return text->kind == SQL_SAVEPOINT ||
+	       (text->kind == SQL_BEGIN && text->begin <= BEGIN_IMMEDIATE && !text->is_exclusive);
+}
+
+static enum begin_kind begin_kind_of(const struct stream_run *run, const struct statement_text *text)
+{
+	const struct stream_state *state = &run->at.state;
+
+	if (state->is_parallel && (text->kind == SQL_BEGIN || state->is_read_committed))
+		return BEGIN_CONCURRENT;
+	if (text->kind != SQL_BEGIN || run->options.role < AUTH_WRITE)
+		return BEGIN_DEFERRED;
+	return run->options.url == URL_CONCURRENT && text->begin != BEGIN_READONLY ? BEGIN_CONCURRENT : text->begin;
+}
+
+/* Without the preupdate hook, writes could not lock their rows. */
+void isolation_choose(struct stream_run *run, const struct statement_text *text)
+{
+	const bool is_ordinary = run->options.url == URL_PARALLEL && takes_level_of_url(text);
+	struct stream_state *state = &run->at.state;
+
+	state->is_parallel = is_ordinary && run->options.role >= AUTH_WRITE;
+	state->is_read_committed =
+	    is_ordinary && run->options.is_read_committed && !state->is_in_group && capture_is_possible();
+	state->is_immediate = text->kind == SQL_BEGIN && text->begin == BEGIN_IMMEDIATE;
+	state->begin = begin_kind_of(run, text);
+}
+
+void isolation_join_group(struct stream_state *state)
+{
+	if (state->began_by_savepoint)
+		state->begin = BEGIN_DEFERRED;
+	state->is_read_committed = false;
+}
+
+/* ---- snapshots */
+
+static bool is_read_committed(const struct stream_run *run)
+{
+	return run->at.state.is_read_committed && run->at.state.txn != TXN_NONE;
+}
+
+/* A transaction needs no claims if it ends in this request and has only read, or has also begun in it (2). They cannot
+ * help it if its log has a gap. */
+static bool takes_claims(const struct segment *g, const struct statement_text *text)
+{
+	const struct stream_run *run = g->run;
+
+	if (!run->at.state.is_parallel || run->at.state.txn == TXN_NONE || segment_is_on_writer(g) ||
+	    g->log->end.has_gap)
+		return false;
+	if (g->place == PLACE_PRIVATE) /* After DDL it needs the write lock, or uses only new tables. */
+		return !g->log->end.has_schema_sql;
+	if (claimant_holds_locks(&run->stream->claimant)) /* It must see all that the last holder has written. */
+		return true;
+	if (run->at.state.is_read_committed)
+		return row_locks_are_wanted(run, text);
+	return run->at.step >= run->last_end || (!run->has_begun && run->at.step < run->last_write);
+}
+
+/* A snapshot that the current statement has taken itself is recent enough, so that it need not move for ever. */
+static bool has_old_snapshot(const struct stream_run *run)
+{
+	if (run->snapshot_step == run->at.step + 1 && run->snapshot_offset == run->at.offset)
+		return false;
+	return store_hold_is_outdated(run->stream->holds, &run->stream->snapshot);
+}
+
+bool isolation_needs_new_segment(const struct segment *g, const struct statement_text *text)
+{
+	const struct stream *s = g->run->stream;
+
+	if (!is_read_committed(g->run) || g->on.may_write || !s->snapshot.is_held || sql_is_control(text->kind))
+		return false;
+	return has_old_snapshot(g->run) || (takes_claims(g, text) && !claimant_is_transaction(&s->claimant));
+}
+
+bool isolation_use_snapshot(struct segment *g, const struct statement_text *text)
+{
+	struct stream_run *run = g->run;
+	struct stream *stream = run->stream;
+
+	if (segment_is_on_writer(g) || run->at.state.txn == TXN_NONE)
+		return true;
+	if (!stream->snapshot.is_held && !sql_is_control(text->kind)) {
+		stream->claimant.is_read_committed = run->at.state.is_read_committed;
+		if (takes_claims(g, text) &&
+		    !claimant_begin_snapshot(&stream->claimant, activity_id(run->options.activity)))
+			return false;
+		store_hold(stream->holds, &stream->snapshot);
+		run->snapshot_step = run->at.step + 1;
+		run->snapshot_offset = run->at.offset;
+	}
+	if (stream->snapshot.is_held)
+		store_read_at(g->on.conn->db, &stream->snapshot);
+	return true;
+}
+
+/* ---- reads of the schema */
+
+static bool reads_schema(const struct query_statement *s, enum sql_kind kind)
+{
+	const char *end = s->sql + s->sql_len;
+
+	if (kind == SQL_PRAGMA)
+		return statement_need_of(s) == NEEDS_TO_READ && !pragma_ignores_data(s);
+	return kind <= SQL_WITH && (sql_has_word(s->sql, end, "sqlite_master") ||
+				    sql_has_word(s->sql, end, "sqlite_schema") || sql_has_word(s->sql, end, "pragma_"));
+}
+
+bool isolation_claim_schema(struct segment *g, const struct query_statement *statement,
+			    const struct statement_text *text)
+{
+	struct stream_run *run = g->run;
+	struct claimant *claimant = &run->stream->claimant;
+	union claim_buffer buffer;
+
+	if (!run->at.state.is_immediate || run->at.state.is_read_committed || !takes_claims(g, text) ||
+	    !claimant_is_transaction(claimant) || !reads_schema(statement, text->kind))
+		return true;
+	claim_set_add(&claimant->locks, row_claim_init(&buffer, CLAIM_READ, MIGRATION_TABLE, ALL_COLUMNS));
+	claim_set_add(&claimant->locks, row_claim_init(&buffer, CLAIM_INTENT, MIGRATION_TABLE, ALL_COLUMNS));
+	run->awaits_schema =
+	    claimant_request(claimant, STEP_CLAIMS_STATEMENT, &(struct claim_set){0}) != CLAIMS_GRANTED;
+	return !run->awaits_schema;
+}
+
+/* ---- a statement */
+
+void isolation_begin_statement(const struct segment *g, struct execution *x, const struct statement_text *text,
+			       struct read_committed *level)
+{
+	const bool has_claims = takes_claims(g, text) && claimant_is_transaction(x->claimant);
+
+	if (has_claims && statement_has_claims(x->statement, text->kind))
+		x->finder = claim_finder_of(g->reader, x->claimant->all);
+	if (!is_read_committed(g->run) || g->place == PLACE_BATCH || sql_is_control(text->kind))
+		return;
+	*level = (struct read_committed){.given = x->statement,
+					 .provisional = &g->log->provisional,
+					 .has_old_snapshot =
+					     has_claims && g->place == PLACE_PRIVATE && has_old_snapshot(g->run),
+					 .may_mark = !g->log->has_unsigned_write,
+					 .is_plain_read = true}; /* if it cannot be prepared */
+	x->read_committed = level;
+	x->hashes_rows = x->random != NULL;
+}
+
+void isolation_end_statement(const struct segment *g, const struct execution *x, enum execution_end end)
+{
+	struct read_committed *level = x->read_committed;
+
+	if (level == NULL)
+		return;
+	if (end == EXECUTION_FAILED &&
+	    sql_main_kind_of(level->given->sql, level->given->sql + level->given->sql_len) == SQL_READ)
+		g->run->answer.needs_no_replay = read_committed_needs_no_replay(x);
+	if ((end == EXECUTION_DONE || end == EXECUTION_FAILED) && x->has_effect && !level->is_empty)
+		g->log->has_unsigned_write |= end == EXECUTION_FAILED || x->signer == NULL || !x->is_dml;
+	claim_set_clear(&x->claimant->locks);
+	claimant_end_replay(x->claimant);
+	read_committed_fini(level);
+}

@@ -1,0 +1,276 @@
+/* read_committed.c - see read_committed.h. */
+#include "engine/transaction/read_committed.h"
+
+#include "engine/locks/key_query.h"
+#include "engine/locks/write_targets.h"
+
+static bool has_token(const struct query_statement *s, const char *keywords)
+{
+	return sql_has_token(s->sql, s->sql + s->sql_len, keywords);
+}
+
+static enum execution_end request(const struct execution *x)
+{
+	const enum claim_verdict verdict = claimant_request(x->claimant, STEP_CLAIMS_STATEMENT, &(struct claim_set){0});
+
+	return verdict == CLAIMS_GRANTED ? EXECUTION_DONE : EXECUTION_WAITS;
+}
+
+/* ---- the snapshot */
+
+/* Begins the finder's statement. The SQL of an extension's function has no claims, so any commit may outdate it. */
+static enum execution_end probe(struct statement_run *r, const struct execution *x, const struct query_statement *text,
+				struct claim_set **reads)
+{
+	struct read_committed *level = x->read_committed;
+	const bool needs_check = level->has_old_snapshot && !level->is_checked;
+	enum execution_end end;
+
+	level->facts = (struct committed_statement){.provisional = level->provisional,
+						    .skips_rows = needs_check && x->locks != NULL &&
+								  has_token(level->given, "SKIP")};
+	*reads = claim_finder_begin_committed(x->finder, r->on->conn, text, r->statement, &level->facts);
+	if ((end = execution_check_after_finder(r)) != EXECUTION_DONE || !needs_check)
+		return end;
+	level->is_checked = !(r->statement->calls_extension && !r->statement->writes) &&
+			    !claimant_snapshot_is_outdated(x->claimant, *reads);
+	return level->is_checked ? EXECUTION_DONE : EXECUTION_WAITS;
+}
+
+enum execution_end read_committed_check_snapshot(struct statement_run *r, struct execution *x)
+{
+	enum execution_end end;
+	struct claim_set *reads;
+
+	if (!x->read_committed->has_old_snapshot || x->read_committed->is_checked)
+		return EXECUTION_DONE;
+	if (x->finder == NULL)
+		return EXECUTION_WAITS;
+	end = probe(r, x, r->text, &reads);
+	claim_finder_end_statement(x->finder, false);
+	return end;
+}
+
+/* ---- reads */
+
+static enum execution_end run_read(struct statement_run *r, struct execution *x)
+{
+	const struct read_committed *level = x->read_committed;
+	enum execution_end end;
+	struct claim_set *reads;
+
+	if (provisional_columns_are_empty(level->provisional)) {
+		end = read_committed_check_snapshot(r, x);
+	} else {
+		end = probe(r, x, r->text, &reads);
+		if (level->facts.uses_provisional)
+			claim_set_add_all(&x->claimant->locks, reads);
+		claim_finder_end_statement(x->finder, false);
+	}
+	if (end == EXECUTION_DONE && (x->locks != NULL || level->facts.uses_provisional))
+		end = request(x);
+	return end == EXECUTION_DONE ? executor_run(r) : end;
+}
+
+static bool may_show_provisional(const struct statement_run *r, const struct execution *x)
+{
+	const struct read_committed *level = x->read_committed;
+
+	if (provisional_columns_are_empty(level->provisional))
+		return false;
+	if (x->finder == NULL)
+		return !r->statement->is_pragma;
+	return level->facts.uses_provisional ||
+	       (r->on->conn->counters.rowid_is_hidden && has_token(level->given, "last_insert_rowid"));
+}
+
+/* A statement that only calls an extension may change one of its settings. */
+void read_committed_classify(const struct statement_run *r, const struct execution *x)
+{
+	x->read_committed->is_plain_read =
+	    !x->has_effect && !(x->ignores_data && r->statement->calls_extension) && !may_show_provisional(r, x);
+}
+
+bool read_committed_needs_no_replay(const struct execution *x)
+{
+	const struct read_committed *level = x->read_committed;
+
+	return level != NULL && level->is_plain_read && level->may_mark && x->locks == NULL && x->signer != NULL;
+}
+
+/* ---- the rows that a write selects */
+
+/* Whether the keys of its rows name the same rows in each replay. */
+static bool has_stable_targets(const struct execution *x)
+{
+	const struct read_committed *level = x->read_committed;
+	const struct claim_table *t = level->facts.target;
+
+	return t != NULL && x->remote == NULL && !level->facts.uses_provisional &&
+	       (provisional_columns_of(level->provisional, t->id) & t->key) == 0;
+}
+
+static bool can_pick(const struct statement_run *r, const struct execution *x)
+{
+	const struct read_committed *level = x->read_committed;
+
+	return level->unrestricted == NULL && has_stable_targets(x) &&
+	       write_targets_are_possible(r->text, level->facts.target);
+}
+
+static enum execution_end restrict_to_targets(struct statement_run *r, struct execution *x)
+{
+	struct read_committed *level = x->read_committed;
+	enum execution_end end = EXECUTION_DONE;
+
+	if (level->picks.len == 0)
+		end = write_targets_find(r, x->finder, x->claimant, &level->picks);
+	if (end != EXECUTION_DONE || level->picks.len == 0)
+		return end;
+	write_targets_put_restricted(&level->text, x->statement, &level->picks);
+	if (level->text.failed)
+		return executor_fail(r, SQLITE_NOMEM);
+	level->unrestricted = x->statement;
+	level->restricted = *x->statement;
+	level->restricted.sql = (const char *)level->text.data;
+	level->restricted.sql_len = level->text.len;
+	x->statement = &level->restricted;
+	level->must_restart = true;
+	return EXECUTION_WAITS;
+}
+
+/* Leaves the finder's statement open if it returns EXECUTION_DONE. The finder has cached the unrestricted text, and so
+ * gets that if its reads do not matter. */
+static enum execution_end select_rows(struct statement_run *r, struct execution *x)
+{
+	const struct read_committed *level = x->read_committed;
+	const bool is_restricted = level->unrestricted != NULL;
+	struct claim_set *reads;
+	enum execution_end end =
+	    probe(r, x, is_restricted && !level->facts.reads_other_rows ? level->unrestricted : r->text, &reads);
+
+	if (end == EXECUTION_DONE && (!level->facts.finds_one_row || level->picks.len > 0) && can_pick(r, x)) {
+		claim_finder_end_statement(x->finder, false);
+		if ((end = restrict_to_targets(r, x)) != EXECUTION_DONE)
+			return end;
+		end = probe(r, x, r->text, &reads);
+	}
+	if (end != EXECUTION_DONE)
+		claim_finder_end_statement(x->finder, false);
+	else if ((is_restricted || level->facts.finds_one_row) && has_stable_targets(x) &&
+		 !level->facts.reads_other_rows)
+		claim_set_clear(reads);
+	return end;
+}
+
+/* ---- writes */
+
+static bool has_violated(const struct statement_run *r, int constraint)
+{
+	return r->error->code == QUERY_CONSTRAINT && r->error->constraint == constraint >> 8;
+}
+
+/* PostgreSQL tests CHECK and NOT NULL, and evaluates expressions, before it waits for the row or its keys. */
+static bool has_failed_early(const struct statement_run *r)
+{
+	return r->error->code != QUERY_CONSTRAINT || has_violated(r, SQLITE_CONSTRAINT_CHECK) ||
+	       has_violated(r, SQLITE_CONSTRAINT_NOTNULL);
+}
+
+static bool has_changed_nothing(const struct statement_run *r, const struct execution *x, bool has_failed,
+				const struct stored_rows *stored)
+{
+	if (r->has_nested_write || !r->statement->dml)
+		return false;
+	if (stored->count == 0 && r->counters.total_changes == 0)
+		return true;
+	return has_failed &&
+	       !(r->is_conflict && (x->read_committed->facts.schema_has_or_fail || has_token(r->text, "FAIL")));
+}
+
+/* No replay repeats an empty write, so it only waits for the open transactions that could change its outcome. */
+static void ask_for_empty_write(const struct statement_run *r, const struct claim_set *claims, bool has_failed,
+				struct claim_set *asked)
+{
+	const bool has_reached_keys =
+	    !has_failed || !(has_failed_early(r) || has_violated(r, SQLITE_CONSTRAINT_TRIGGER));
+
+	for (const struct row_claim *c = NULL; (c = claim_set_next(claims, c)) != NULL;)
+		if (claim_is_lock(&c->shape) ||
+		    (c->shape.key_check != KEY_CHECK_NONE && (has_reached_keys || !c->shape.is_transient)))
+			claim_set_add_exact(asked, c);
+	asked->bytes.failed |= claims->bytes.failed;
+}
+
+/* The hook has not reported the row at which the statement has failed. unbound: r before it ran. */
+static enum execution_end await_failed_rows(struct statement_run *unbound, const struct execution *x)
+{
+	const struct claim_set *asked = &x->claimant->locks;
+	enum execution_end end = EXECUTION_DONE;
+	struct buf picks = {0};
+
+	if (!has_failed_early(unbound) && can_pick(unbound, x))
+		end = write_targets_find(unbound, x->finder, x->claimant, &picks);
+	buf_fini(&picks);
+	for (struct row_claim *c = NULL; (c = claim_set_next(asked, c)) != NULL;)
+		c->shape.is_transient = true;
+	return end;
+}
+
+/* Collects the claims of a write that has run. */
+static enum execution_end ask_for_write(const struct statement_run *r, const struct execution *x, bool has_failed,
+					const struct claim_set *claims)
+{
+	struct read_committed *level = x->read_committed;
+
+	if (level->has_old_snapshot && claimant_snapshot_is_outdated(x->claimant, claims))
+		return EXECUTION_WAITS;
+	if (level->is_empty)
+		ask_for_empty_write(r, claims, has_failed, &x->claimant->locks);
+	else
+		claim_set_add_all(&x->claimant->locks, claims);
+	if (level->is_empty && !has_failed && level->picks.len == 0 && level->facts.target != NULL)
+		buf_puts(&level->picks, NO_PICKS); /* for a client's replay */
+	return EXECUTION_DONE;
+}
+
+static enum execution_end run_write(struct statement_run *r, struct execution *x, const struct stored_rows *stored)
+{
+	struct read_committed *level = x->read_committed;
+	struct statement_run unbound = *r;
+	struct binder binder = *r->binder;
+	const struct claim_set *claims;
+	enum execution_end end, check;
+	bool has_failed;
+
+	unbound.binder = &binder;
+	level->is_empty = true;
+	if ((end = select_rows(r, x)) != EXECUTION_DONE)
+		return end;
+	end = executor_run(r);
+	has_failed = end == EXECUTION_FAILED;
+	if ((end != EXECUTION_DONE && !has_failed) || !conn_in_transaction(r->on->conn)) {
+		claim_finder_end_statement(x->finder, has_failed);
+		return has_failed && level->has_old_snapshot ? EXECUTION_WAITS : end;
+	}
+	claims = claim_finder_end_statement(x->finder, has_failed);
+	level->is_empty = has_changed_nothing(r, x, has_failed, stored);
+	if ((check = execution_check_after_finder(r)) == EXECUTION_DONE)
+		check = ask_for_write(r, x, has_failed, claims);
+	if (check == EXECUTION_DONE && has_failed && level->is_empty)
+		check = await_failed_rows(&unbound, x);
+	if (check == EXECUTION_DONE)
+		check = request(x);
+	return check == EXECUTION_DONE ? end : check;
+}
+
+enum execution_end read_committed_run(struct statement_run *r, struct execution *x, const struct stored_rows *stored)
+{
+	return r->statement->writes ? run_write(r, x, stored) : run_read(r, x);
+}
+
+void read_committed_fini(struct read_committed *level)
+{
+	buf_fini(&level->picks);
+	buf_fini(&level->text);
+}
