@@ -3,6 +3,7 @@
 
 #include "common/base/known_texts.h"
 #include "engine/rights/check.h"
+#include "engine/rights/unused_switch.h"
 #include "gateway/front_request.h"
 
 static struct front_worker *worker_of(const struct http_request *http)
@@ -34,6 +35,16 @@ static struct rights_check check_of(const struct http_request *http, const struc
 	return (struct rights_check){.role = role, .conn = w->conn, .schema = &w->schema_names};
 }
 
+static bool ranks_as_write(const struct http_request *http)
+{
+	return auth_grant_sql_role(http_request_grant(http)) == AUTH_WRITE;
+}
+
+static bool has_extensions(const struct http_request *http)
+{
+	return worker_of(http)->conn->options.extensions != NULL;
+}
+
 static enum query_code check_texts(struct rights_check check, const struct query_request *query,
 				   struct query_error *error)
 {
@@ -43,6 +54,12 @@ static enum query_code check_texts(struct rights_check check, const struct query
 		code = rights_check_sql(&check, query->statements[i].sql, query->statements[i].sql_len, error);
 	rights_check_fini(&check);
 	return code;
+}
+
+void rights_rewrite_request(const struct http_request *http, struct query_request *query)
+{
+	if (ranks_as_write(http))
+		unused_switch_rewrite_request(query, has_extensions(http));
 }
 
 enum query_code rights_check_request(struct http_request *http, const struct query_request *query,
@@ -88,6 +105,8 @@ enum query_code rights_check_pipeline(struct http_request *http, struct pipeline
 	struct table_roles *roles;
 	enum query_code code = rights_find_role(http, &roles, &role, error);
 
+	if (ranks_as_write(http))
+		unused_switch_rewrite_pipeline(p, has_extensions(http));
 	if (role != NULL)
 		code = check_steps(check_of(http, role), p, error);
 	table_roles_release(roles);

@@ -112,10 +112,12 @@ enum query_code query_error_set_constraint(struct query_error *error, int rc, co
 enum query_code query_error_set_role(struct query_error *error, const char *subject, enum auth_role needed,
 				     enum auth_role role)
 {
-	query_error_set_named_role(error, subject, needed, auth_role_name(role));
-	if (needed == AUTH_ADMIN)
-		query_error_deny(error, "%s. The role migrate is enough", error->message);
-	return error->code;
+	if (needed != AUTH_ADMIN)
+		return query_error_set_named_role(error, subject, needed, auth_role_name(role));
+	return query_error_deny(error,
+				"%s " ROLE_NEEDED " admin or migrate; this one's is %s. The role migrate is enough to "
+				"drop every table, so use it only for migrations",
+				subject, auth_role_name(role));
 }
 
 enum query_code query_error_set_named_role(struct query_error *error, const char *subject, enum auth_role needed,

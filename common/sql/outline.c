@@ -332,6 +332,16 @@ struct sql_outline sql_outline_head(const char *sql, const char *end)
 	return o;
 }
 
+bool sql_is_conditional_ddl(const char *sql, const char *end)
+{
+	struct sql_lexer l = {sql_skip_blank(sql, end), end};
+
+	if (!sql_take(&l, "DROP"))
+		return sql_comes_next(l, "CREATE") && sql_outline_head(sql, end).if_not_exists;
+	sql_token_take(&l);
+	return sql_take_keyword(&l, "IF EXISTS");
+}
+
 static bool take_ignored_with(struct sql_lexer *source)
 {
 	struct sql_lexer rest = *source;

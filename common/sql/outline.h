@@ -138,6 +138,8 @@ struct sql_outline {
 
 /* Reads the first statement only as far as `columns`. `source` is all the rest of the text. */
 struct sql_outline sql_outline_head(const char *sql, const char *end);
+/* Whether it is a DROP … IF EXISTS, or has `if_not_exists`. */
+bool sql_is_conditional_ddl(const char *sql, const char *end);
 /* Reads all of an INSERT, UPDATE, DELETE or CREATE TABLE … AS. False: it is another statement, or creates a temporary
  * table. */
 bool sql_outline_write(struct sql_outline *o, const char *sql, size_t len);

@@ -102,7 +102,7 @@ enum auth_role query_text_role(const struct query_request *request)
 		for (const char *p = s->sql; (p = sql_skip_blank(p, end)) < end; p = sql_statement_end(p, end)) {
 			enum sql_kind kind = sql_kind_of(p, end);
 
-			if ((sql_may_change_schema(kind) && !sql_outline_head(p, end).if_not_exists) ||
+			if ((sql_may_change_schema(kind) && !sql_is_conditional_ddl(p, end)) ||
 			    sql_runs_alone(kind))
 				return AUTH_ADMIN;
 		}

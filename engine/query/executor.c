@@ -76,7 +76,9 @@ enum execution_end executor_fail(struct statement_run *r, int rc)
 
 enum query_code executor_check_role(enum auth_role role, const struct statement *s, struct query_error *error)
 {
-	return s->needs <= role ? QUERY_OK : query_error_set_role(error, "this statement", s->needs, role);
+	const enum auth_role needed = s->is_conditional_ddl ? AUTH_WRITE : s->needs;
+
+	return needed <= role ? QUERY_OK : query_error_set_role(error, "this statement", needed, role);
 }
 
 enum execution_end executor_admit(struct statement_run *r)

@@ -355,8 +355,7 @@ static int examine(struct statement_cache *c, struct statement *s, const char *s
 		s->has_head = head.verb >= VERB_CREATE_TABLE || head.selects;
 		s->resets_rowids = s->dml ? sql_token_is_named(&head.name, "sqlite_sequence")
 					  : head.verb == VERB_CREATE_TABLE || head.verb == VERB_RENAME_TABLE;
-		if (head.if_not_exists) /* step_statement() executes it only for an admin */
-			s->needs = AUTH_WRITE;
+		s->is_conditional_ddl = sql_is_conditional_ddl(sql, end);
 	}
 	if (s->is_pragma && s->pragma_writes && (stand_in = optimize_stand_in(sql, end, &s->optimizes)) != NULL)
 		return replace(c, s, sqlite3_mprintf("%s", stand_in));

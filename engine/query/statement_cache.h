@@ -34,6 +34,7 @@ struct statement {
 	bool writes;
 	bool dml;                    /* INSERT, UPDATE, DELETE: counts rows */
 	bool has_head;               /* it creates an object, or fills, renames or drops a table */
+	bool is_conditional_ddl;     /* with the role write, it is not executed but checked: ddl/conditional.h */
 	bool alone;                  /* VACUUM: outside any transaction */
 	bool patterns, snippets;     /* for the pace: it has LIKE or GLOB in it; snippet() */
 	bool is_pragma;

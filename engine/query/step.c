@@ -8,6 +8,7 @@
 #include "engine/query/call_tape.h"
 #include "engine/query/ddl/alter_column.h"
 #include "engine/query/ddl/built_index.h"
+#include "engine/query/ddl/conditional.h"
 #include "engine/query/ddl/newer_functions.h"
 #include "engine/query/ddl/rebuild_drop.h"
 #include "engine/query/double_quotes.h"
@@ -216,23 +217,14 @@ static int step_checked(struct query_conn *c, const struct statement *s, enum au
 	return rc == SQLITE_OK ? group_after_step(c, s, step_captured(c, s, role, may_write)) : rc;
 }
 
-/* CREATE … IF NOT EXISTS for a role that may create nothing. Triggers have a namespace of their own. */
-static int require_existing(struct query_conn *c, const struct statement *s, enum auth_role role)
+/* Takes the place of conditional DDL for a role that may not change the schema. */
+static int require_no_change(struct query_conn *c, const struct statement *s, enum auth_role role)
 {
-	const char *sql = sqlite3_sql(s->stmt);
-	const struct sql_outline head = sql_outline_head(sql, sql + strlen(sql));
-	char *name = sql_token_name(&head.name);
-
-	if (name == NULL)
-		return SQLITE_NOMEM;
-	c->refusal.code = QUERY_OK;
-	if (!schema_has(c, &c->refusal,
-			"SELECT 1 FROM main.sqlite_schema WHERE name = %Q COLLATE NOCASE AND (type = 'trigger') = %d",
-			name, head.verb == VERB_CREATE_TRIGGER) &&
-	    c->refusal.code == QUERY_OK)
+	if (conditional_ddl_is_no_op(c, sqlite3_sql(s->stmt), &c->refusal))
+		return SQLITE_DONE;
+	if (c->refusal.code == QUERY_OK)
 		query_error_set_role(&c->refusal, "this statement", AUTH_ADMIN, role);
-	sqlite3_free(name);
-	return c->refusal.code == QUERY_OK ? SQLITE_DONE : c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_REFUSED;
+	return c->guard.stop != GUARD_GO ? SQLITE_INTERRUPT : STEP_REFUSED;
 }
 
 int step_report_changed_table(struct query_conn *c, const struct statement *s)
@@ -255,10 +247,10 @@ int step_report_changed_table(struct query_conn *c, const struct statement *s)
 
 int step_statement(struct query_conn *c, const struct statement *s, enum auth_role role, bool may_write)
 {
+	if (s->is_conditional_ddl && role < AUTH_ADMIN)
+		return require_no_change(c, s, role);
 	if (s->needs == AUTH_ADMIN && step_report_changed_table(c, s) != SQLITE_OK)
 		return SQLITE_NOMEM;
-	if (s->has_head && role < AUTH_ADMIN && !s->dml)
-		return require_existing(c, s, role);
 	if (s->has_head && role == AUTH_ADMIN && !sqlite3_stmt_busy(s->stmt))
 		return rebuild_step(c, s, step_checked);
 	return step_checked(c, s, role, may_write);

@@ -243,11 +243,37 @@ static const char *find_end(struct sql_lexer l)
 	return t.start;
 }
 
+/* Conditional DDL needs no rights, because it is never executed for these roles (engine/query/ddl/conditional.h). But
+ * the node would fetch its remote tables. SQLite must also see the same end: it allows semicolons in a trigger's body,
+ * and in the arguments of a virtual table. */
+static bool scan_conditional_ddl(const struct scan *s, struct sql_lexer rest)
+{
+	const struct statement_text text = statement_text_read(s->text.p, (size_t)(s->text.end - s->text.p));
+	enum split_stage stage = SPLIT_BLANK;
+	struct sql_token t = sql_token_take(&rest);
+	ptrdiff_t depth = 0;
+
+	if (text.is_federated || text.has_quoted_ref)
+		return need(s, NEED_REMOTE, &t);
+	while (t.kind != SQL_TOKEN_END && (stage = splitter_advance(stage, &t)) != SPLIT_BLANK) {
+		depth += sql_token_is_mark(&t, '(') - sql_token_is_mark(&t, ')');
+		if (depth < 0 || sql_token_may_hide_keyword(&t))
+			return need(s, NEED_UNKNOWN, &t);
+		t = sql_token_take(&rest);
+	}
+	return (depth == 0 && t.start == s->text.end) || need(s, NEED_UNKNOWN, &t);
+}
+
 bool needs_take_statement(struct sql_lexer *text, const struct need_handler *handler)
 {
 	struct scan s = {.handler = handler, .text = {sql_skip_blank(text->p, text->end), text->end}};
 	bool ends_alike = true, is_allowed;
 
+	if (sql_is_conditional_ddl(s.text.p, text->end)) {
+		s.text.end = sql_statement_end(s.text.p, text->end);
+		text->p = sql_skip_blank(s.text.end, text->end);
+		return scan_conditional_ddl(&s, (struct sql_lexer){s.text.p, text->end});
+	}
 	/* SQLite divides most scripts itself, as the lexer does, but the splitter divides those of streams. */
 	if (memchr(s.text.p, ';', (size_t)(text->end - s.text.p)) != NULL) {
 		s.text.end = find_end(s.text);

@@ -16,7 +16,7 @@ enum need_kind {
 	NEED_COMMAND,   /* an INSERT names a column like its table, as the commands of a full-text table do */
 	NEED_FUNCTION,  /* the name stands before a parenthesis, so it may also be a keyword */
 	NEED_PRAGMA,    /* `name` is the keyword */
-	NEED_STATEMENT, /* any other statement than a read, DML, PRAGMA or transaction control; its first word */
+	NEED_STATEMENT, /* no read, DML, PRAGMA, conditional DDL or transaction control; its first word */
 	NEED_REMOTE,    /* host:port@table */
 	NEED_UNKNOWN,   /* the text is not understood at this token */
 };

@@ -104,7 +104,7 @@ static enum query_code plan_ddl(struct planner *p, struct statement_plan *plan, 
 	return QUERY_OK;
 }
 
-/* Without the role admin, CREATE … IF NOT EXISTS only looks for its object, which one partition can do. */
+/* Without the role admin, DDL with IF [NOT] EXISTS only looks for its object, which one partition can do. */
 static void plan_lookup(struct statement_plan *plan)
 {
 	plan->action = PLAN_ONE;
@@ -217,7 +217,7 @@ static enum query_code plan_statement(struct planner *p, struct owned_plan *o, c
 		plan->action = PLAN_ANYWHERE;
 	else if (s->dml || plan->kind == SQL_READ || plan->kind == SQL_WITH)
 		code = plan_rows(p, o, s, walk, error);
-	else if (s->has_head && walk->request->role < AUTH_ADMIN)
+	else if (s->is_conditional_ddl && walk->request->role < AUTH_ADMIN)
 		plan_lookup(plan);
 	else
 		code = plan_ddl(p, plan, s, error);

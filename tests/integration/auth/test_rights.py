@@ -108,7 +108,7 @@ NEVER = """
     SELECT rtreecheck('places'); SELECT "rtreecheck"('places'); SELECT optimize(docs) FROM docs; SELECT grizzly_owns(1)
     PRAGMA integrity_check; PRAGMA quick_check(orders); PRAGMA foreign_key_check; PRAGMA user_version = 1
     PRAGMA optimize; PRAGMA foreign_keys = OFF; PRAGMA page_count; PRAGMA no_such_pragma; EXPLAIN PRAGMA integrity_check
-    CREATE TABLE t(a); CREATE TABLE IF NOT EXISTS orders(a); CREATE TEMP TABLE t(a); DROP TABLE orders; VACUUM; ANALYZE
+    CREATE TABLE t(a); CREATE TABLE IF NOT EXISTS absent(a); CREATE TEMP TABLE t(a); DROP TABLE orders; VACUUM; ANALYZE
     EXPLAIN CREATE TABLE t AS SELECT * FROM secret; SHOW REPLICAS; SHOW FEED; SHOW QUERIES; START FEED
     ATTACH '' AS other; SELECT * FROM {own}@orders; INSERT INTO {own}@visits VALUES (1, 1)
 """.replace("\n", ";").strip("; ").split(";")

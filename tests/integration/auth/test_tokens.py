@@ -32,7 +32,7 @@ STATEMENTS = [
     ("write", "SELECT 1; INSERT INTO t VALUES (NULL, 2)"),
     ("admin", "CREATE TABLE n{n}(a)"), ("write", "CREATE TABLE IF NOT EXISTS t(a)"),
     ("admin", "CREATE INDEX i{n} ON t(b)"), ("admin", "CREATE VIEW v{n} AS SELECT 1"),
-    ("admin", "ALTER TABLE u ADD COLUMN c{n}"), ("admin", "DROP TABLE IF EXISTS nothing_{n}"),
+    ("admin", "ALTER TABLE u ADD COLUMN c{n}"), ("write", "DROP TABLE IF EXISTS nothing_{n}"),
     ("admin", "ANALYZE"), ("admin", "REINDEX"), ("admin", "VACUUM"), ("admin", "PRAGMA user_version = {n}"),
     ("admin", "PRAGMA optimize"), ("admin", "INSERT INTO t(b) VALUES (2); CREATE TABLE m{n}(a)"),
     ("admin", "REMOVE REPLICA node29"), ("admin", "ADD REPLICA not-an-address:0"),

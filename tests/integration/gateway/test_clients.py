@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import sys
 
+from support import tokens
 from support.documents import blocks, chapter, read_document
 from support.group import Group
 from support.harness import scenario
@@ -50,6 +51,14 @@ def master_is_killed_under_the_clients(c):
 @scenario(timeout_s=120, replicas=0, settings={"query": {"reserve_rowids": True}})
 def generated_keys_of_orms_do_not_conflict(c):
     run_program(c, "concurrent")
+
+
+@scenario(timeout_s=120, replicas=0, settings={"roles": {"app": {"select": ["*"], "insert": ["*"]}}})
+def drizzle_needs_no_further_right_if_it_has_nothing_to_migrate(c):
+    provide_clients(c.ctx)
+    run(c, os.path.join(c.ctx.directory, "clients"), "node", "drizzle_start.mjs",
+        *(tokens.add(c, role, role) for role in ("write", "app")))
+    assert c.query("SELECT title FROM book").rows == [["Honey"]]
 
 
 def check_preload(c, path):

@@ -48,7 +48,7 @@ static const struct {
     {"DROP INDEX i", AUTH_ADMIN},
     {"DROP VIEW v2", AUTH_ADMIN},
     {"DROP TABLE f2", AUTH_ADMIN},
-    {"DROP TABLE IF EXISTS nothing_here", AUTH_ADMIN},
+    {"DROP TABLE IF EXISTS nothing_here", AUTH_WRITE},
     {"ANALYZE", AUTH_ADMIN},
     {"REINDEX", AUTH_ADMIN},
     {"PRAGMA user_version = 4", AUTH_ADMIN},

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #include "common/sql/lock_clause.h"
+#include "common/sql/outline.h"
 #include "engine/rights/check.h"
 
 #define ORACLE_ROLES                                                                                                   \
@@ -139,7 +140,7 @@ static inline bool oracle_program_exceeds_role(const struct oracle *o, sqlite3_s
 	return exceeds;
 }
 
-/* Judges each statement up to the first that SQLite refuses. */
+/* Judges each statement up to the first that SQLite refuses. Conditional DDL is never executed for the role. */
 static inline enum oracle_verdict oracle_judge(struct oracle *o, const char *sql)
 {
 	const char *end = sql + strlen(sql);
@@ -155,8 +156,9 @@ static inline enum oracle_verdict oracle_judge(struct oracle *o, const char *sql
 		o->saw_other_action = false;
 		if (sqlite3_prepare_v2(o->db, (const char *)text.data, -1, &program, &tail) != SQLITE_OK)
 			verdict = ORACLE_INVALID;
-		else if (o->saw_other_action ||
-			 (sqlite3_stmt_isexplain(program) == 1 && oracle_program_exceeds_role(o, program)))
+		else if (!sql_is_conditional_ddl(sql, end) &&
+			 (o->saw_other_action ||
+			  (sqlite3_stmt_isexplain(program) == 1 && oracle_program_exceeds_role(o, program))))
 			verdict = ORACLE_EXCEEDS_ROLE;
 		else
 			sql += tail - (const char *)text.data - strlen(prefix);
