@@ -23,8 +23,12 @@ INSTALLATION = re.compile(r"^(python3 -m venv|pip install|npm init) .*\n", re.M)
 GO_FROM_DIRECTORY = r'go mod edit -require \1@v0.0.0 -replace \1="$GRIZZLY_TESTS_GO_DRIVER"'
 # The heading, the table, and a part of the request that would commit the visit.
 RECIPES = {"django": ("Django", "shop_visit", b"COMMIT"), "sqlalchemy": ("SQLAlchemy", "visit", b"COMMIT"),
-           "javascript": ("JavaScript", "visit", b"COMMIT"), "go": ("Go", "visit", b"COMMIT"),
-           "http": ("Plain HTTP", "visit", b"/home")}
+           "javascript": ("JavaScript", "visit", b"COMMIT"), "go": ("Go", "visit", b"COMMIT")}
+# The page says that a recipe works at the other URLs if only its path changes.
+PATHS = {"": "/read-committed/", "_serializable": "/parallel/", "_single_writer": "/"}
+CASES = {name + suffix: (*recipe, path) for name, recipe in RECIPES.items() for suffix, path in PATHS.items()}
+CASES["http"] = ("Plain HTTP", "visit", b"/home", "/read-committed/")
+QUICK_CASES = {"django", "sqlalchemy", "javascript", "http"}
 
 
 def as_script(text):
@@ -69,10 +73,11 @@ def last_line_of(script, directory, environment):
     return output.read_text().splitlines()[-1]
 
 
-@scenario(start=False, timeout_s=120, cases=RECIPES, long=["go"])
-def a_visit_is_stored_once_despite_a_failover(ctx, heading, table, commit):
-    """Another visit changes the count meanwhile. No replay can hide that, so the recipe's own retry has to run."""
+@scenario(start=False, timeout_s=120, cases=CASES, long=sorted(CASES.keys() - QUICK_CASES))
+def a_visit_is_stored_once_despite_a_failover(ctx, heading, table, commit, path):
+    """Another visit takes the row's id meanwhile. No replay can hide that, so the recipe's own retry has to run."""
     inserted, failed_over, pause = threading.Event(), threading.Event(), threading.Lock()
+    commit_paths = []
 
     def fail_over_at_commit(request):
         with pause:
@@ -80,6 +85,7 @@ def a_visit_is_stored_once_despite_a_failover(ctx, heading, table, commit):
                 inserted.set()
             if inserted.is_set() and commit in request.body and not failed_over.is_set():
                 failed_over.set()
+                commit_paths.append(request.head.split()[1].decode())
                 kill_master(c)
                 c.ok("INSERT INTO %s(page) VALUES ('/other')" % table)
                 return None
@@ -88,7 +94,7 @@ def a_visit_is_stored_once_despite_a_failover(ctx, heading, table, commit):
     c = ctx.cluster(replicas=2)
     directory, environment = checkout(c), environment_for(c, heading)
     c.start()
-    page = read_document(c, "docs/start/connect.md")
+    page = read_document(c, "docs/start/connect.md").replace("/read-committed/", path)
     script = as_script(chapter(page, "Create the tokens")) + "mkdir app; cd app\n" + as_script(chapter(page, heading))
     ports, relay = Ports(0), Proxy((c.address, c.port), fail_over_at_commit)
     try:
@@ -97,5 +103,6 @@ def a_visit_is_stored_once_despite_a_failover(ctx, heading, table, commit):
     finally:
         relay.close()
         ports.release()
+    assert re.fullmatch(r"/query|%sv\d/\w+" % path, commit_paths[0])
     assert printed == "2" or '"rows":[[2]]' in printed, printed
     assert c.query("SELECT page FROM %s ORDER BY page" % table).rows == [["/home"], ["/other"]]

@@ -115,7 +115,7 @@ def node_application(hosts):
     provide_clients(ctx)
     shutil.copytree(os.path.join(ctx.source_dir, "examples", "node"), node,
                     ignore=shutil.ignore_patterns("node_modules"))
-    environment = dict(client_environment(hosts[1]), GRIZZLY_URL="http://127.0.0.1:%d" % PROXY_PORT)
+    environment = dict(client_environment(hosts[1]), GRIZZLY_URL="http://127.0.0.1:%d/parallel/" % PROXY_PORT)
     type_in("node migrate.js", node, environment)
     return running(ctx, "application", ["node", os.path.join(node, "server.js")], environment)
 

@@ -11,8 +11,7 @@ DJANGO_MODEL = """
 import django.conf
 from django.db import models
 
-django.conf.settings.configure(DATABASES={
-    "default": {"ENGINE": "grizzlydb.django", "OPTIONS": {"isolation_level": "READ COMMITTED"}}})
+django.conf.settings.configure(DATABASES={"default": {"ENGINE": "grizzlydb.django"}})
 django.setup()
 
 class Job(models.Model):
@@ -48,12 +47,13 @@ def run_node(c, program):
 
 
 def python_worker(c, model, example):
-    return run_python(c, "-c", model + example + "send = print\nwhile work_once(): pass").stdout
+    url = client_environment(c)["GRIZZLY_URL"] + "/read-committed/"
+    return run_python(c, "-c", model + example + "send = print\nwhile work_once(): pass", GRIZZLY_URL=url).stdout
 
 
 def node_worker(c, _, example):
     recipe = example_with(c, "../start/connect", "createClient")
-    client = recipe.split("async function")[0].replace(":8079", ":8080/parallel/")
+    client = recipe.split("async function")[0].replace(":8079", ":8080")
     return run_node(c, client + example + "const send = console.log; while (await workOnce());")
 
 
