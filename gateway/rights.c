@@ -3,8 +3,8 @@
 
 #include "common/base/known_texts.h"
 #include "engine/rights/check.h"
-#include "engine/rights/unused_switch.h"
 #include "gateway/front_request.h"
+#include "gateway/unused_switch.h"
 
 static struct front_worker *worker_of(const struct http_request *http)
 {

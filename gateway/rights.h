@@ -11,7 +11,7 @@
 #include "common/http/server.h"
 #include "engine/hrana/pipeline.h"
 
-/* Rewrites the PRAGMAs of engine/rights/unused_switch.h. rights_check_pipeline() does that too. */
+/* Rewrites the PRAGMAs of gateway/unused_switch.h. rights_check_pipeline() does that too. */
 void rights_rewrite_request(const struct http_request *http, struct query_request *query);
 /* Allows all statements of the request, or none. */
 enum query_code rights_check_request(struct http_request *http, const struct query_request *query,

@@ -6,8 +6,8 @@
  * stays as it is, and is refused later. So foreign keys are never off for such a role, whatever this module decides.
  * Pure; any text is safe, and time is linear.
  */
-#ifndef GRIZZLY_ENGINE_RIGHTS_UNUSED_SWITCH_H
-#define GRIZZLY_ENGINE_RIGHTS_UNUSED_SWITCH_H
+#ifndef GRIZZLY_GATEWAY_UNUSED_SWITCH_H
+#define GRIZZLY_GATEWAY_UNUSED_SWITCH_H
 
 #include "engine/hrana/pipeline.h"
 

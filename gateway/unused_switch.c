@@ -1,5 +1,5 @@
 /* unused_switch.c - see unused_switch.h. */
-#include "engine/rights/unused_switch.h"
+#include "gateway/unused_switch.h"
 
 #include <string.h>
 
