@@ -14,6 +14,7 @@
 #include "engine/transaction/isolation.h"
 #include "engine/transaction/keyed_run.h"
 #include "engine/transaction/logging.h"
+#include "engine/transaction/old_schema.h"
 #include "engine/transaction/private.h"
 #include "engine/transaction/lock_replay.h"
 #include "engine/transaction/remote_steps.h"
@@ -228,6 +229,20 @@ static void follow_connection(struct segment *g)
 		end_transaction(g);
 }
 
+static void fail_statement(struct segment *g, const struct execution *x)
+{
+	const enum old_schema_verdict verdict = old_schema_examine(g, x);
+
+	if (verdict == OLD_SCHEMA_IS_THE_CAUSE) {
+		g->run->met_conflict = true;
+		fail_transaction(g);
+	}
+	if (!run_fail_statement(g->run, verdict == OLD_SCHEMA_IS_THE_CAUSE ? "SQLITE_BUSY" : x->code, x->error))
+		end_segment(g, PLACE_FAILED);
+	else if (verdict != OLD_SCHEMA_NOT_SUSPECTED)
+		end_segment(g, PLACE_READER);
+}
+
 static void conclude(struct segment *g, const struct execution *x, enum execution_end end)
 {
 	struct stream_run *run = g->run;
@@ -245,8 +260,8 @@ static void conclude(struct segment *g, const struct execution *x, enum executio
 		end_segment(g, PLACE_FETCH);
 	else if (end != EXECUTION_FAILED)
 		break_off(g, end);
-	else if (!run_fail_statement(run, x->code, x->error))
-		end_segment(g, PLACE_FAILED);
+	else
+		fail_statement(g, x);
 }
 
 /* OR FAIL and RAISE(FAIL) keep the rows before the error, and SQLite does not count those of an unfinished trigger. */

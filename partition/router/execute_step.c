@@ -105,6 +105,19 @@ static enum step_status run_statements(struct execute *x, struct query_conn *c)
 	return is_too_long && !x->reply.can_go_on ? STEP_STATUS_TOO_LONG : STEP_STATUS_FAILED;
 }
 
+/* The router may have planned with a table that the connection's snapshot lacks, before it noticed the new catalog. If
+ * the lookup fails, the statement keeps its own error. */
+static bool has_failed_on_old_schema(const struct execute *x, struct query_conn *own)
+{
+	const uint64_t version = x->job->step->claim.version;
+	const struct catalog *catalog;
+	struct query_error error;
+
+	if (!x->reply.can_go_on || x->reply.error.code != QUERY_SQL_ERROR || version == 0)
+		return false;
+	return group_catalog(own, &catalog, &error) == QUERY_OK && catalog != NULL && catalog->version > version;
+}
+
 static enum step_status run_checked(struct execute *x, struct query_conn *own, struct query_conn *c)
 {
 	const struct step *step = x->job->step;
@@ -163,6 +176,11 @@ static void run_on_connection(struct execute *x, struct query_conn *own)
 		pin_snapshot(x->frontend, step, p);
 	reply->status = p->is_resumed || step->starts_over ? run_checked(x, own, p->conn) : STEP_STATUS_EVICTED;
 	group_end(p->conn);
+	if (has_failed_on_old_schema(x, own)) {
+		reply->status = STEP_STATUS_STALE;
+		reply->can_go_on = false;
+		buf_clear(&x->results);
+	}
 	if (reply->status == STEP_STATUS_OK || reply->can_go_on) {
 		reply->connection = name;
 		conn_pool_keep(pool, p, (step->starts_over ? 0 : step->position) + step->statement_count);
