@@ -8,11 +8,12 @@ from interleavings.history import (ABORTS, CHECK, CONFLICT, DEADLOCK, FOREIGN_KE
                                    sorted_rows)
 from interleavings.interleaving import SESSIONS
 from interleavings.schemas import SCHEMAS
-from interleavings.statements import END, WRITE
+from interleavings.statements import BEGIN, WRITE
 from support import hrana
 from support.claims import PATIENT
 from support.cluster import MissedDeadline
 
+READ_COMMITTED, PARALLEL = "/read-committed/", "/parallel/"
 SETTINGS = {"query": PATIENT, "http": {"idle_timeout_ms": 3600000}}
 POLL_S = 0.002
 ERRORS = {"SQLITE_CONSTRAINT_PRIMARYKEY": UNIQUE, "SQLITE_CONSTRAINT_UNIQUE": UNIQUE, "SQLITE_CONSTRAINT_CHECK": CHECK,
@@ -66,7 +67,7 @@ class Session(Connection):
             return Result(sorted_rows(hrana.rows_of(result)),
                           result["affected_row_count"] if statement.role == WRITE else None)
         error = error_name(response["error"])
-        if error in ABORTS or statement.role == END:  # In SQLite, a transaction outlasts a failed COMMIT.
+        if error in ABORTS:
             self.send_pipeline(hrana.execute("ROLLBACK"), hrana.CLOSE)
             self.receive_pipeline()
         return Result(error=error)
@@ -94,7 +95,10 @@ class Grizzly:
 
     def send(self, step):
         session, had_waiters, deadlocks_before = self.sessions[step.session], bool(self.pending), self.deadlocks
-        session.send_pipeline(hrana.execute(self.schema.rename(step.statement.sql)))
+        sql = step.statement.sql
+        if step.statement.role == BEGIN and session.path == PARALLEL:  # SAVEPOINT would take the write lock there.
+            sql = "BEGIN"
+        session.send_pipeline(hrana.execute(self.schema.rename(sql)))
         self.pending[session] = step
         responses, deadline = {}, time.monotonic() + self.patience_s
         while True:

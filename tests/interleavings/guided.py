@@ -9,7 +9,7 @@ import functools
 import itertools
 
 from interleavings.differences import CLAIM_WAIT, KEPT_LOCK, PASSED_CLAIM, QUEUE_WAIT, Difference, describe
-from interleavings.footprints import Footprint
+from interleavings.footprints import combined
 from interleavings.history import CONFLICT, DEADLOCK, LOCKED
 from interleavings.interleaving import ROLLBACK_TO, SET_SAVEPOINT
 from interleavings.postgresql import is_in_cycle
@@ -28,7 +28,7 @@ class Execution:
 
     def __init__(self, tracer, statement, contents, result):
         self.tracer, self.statement, self.contents = tracer, statement, contents
-        self.is_undone = bool(result and result.error)
+        self.is_undone = False
         self.picks = result.rows if result and not result.error and "SKIP LOCKED" in statement.sql else None
 
     @functools.cached_property
@@ -36,10 +36,8 @@ class Execution:
         return self.tracer.footprint(self.statement, self.contents, self.picks)
 
 
-def combined(executions):
-    prints = [execution.footprint for execution in executions]
-    return Footprint([read for p in prints for read in p.reads], [change for p in prints for change in p.changes],
-                     {lock for p in prints for lock in p.locks})
+def footprint_of(executions):
+    return combined(execution.footprint for execution in executions)
 
 
 class Transaction:
@@ -49,7 +47,7 @@ class Transaction:
         self.has_seen_deadlock = False
 
     def footprint(self, is_undone):
-        return combined(execution for execution in self.executions if execution.is_undone == is_undone)
+        return footprint_of(execution for execution in self.executions if execution.is_undone == is_undone)
 
 
 def without_rows(step, locks):
@@ -111,26 +109,23 @@ class GuidedRun:
 
     def wanted_footprint(self, step):
         if step.statement.sql == "COMMIT":
-            return Footprint([], combined(self.transactions[step.session].executions).changes, set())
-        return combined(self.wanted[step.session])
-
-    def have_conflicting_claims(self, one, other):
-        return self.tracer.changes_reads(one, other) or self.tracer.changes_reads(other, one)
+            return self.transactions[step.session].footprint(is_undone=False)._replace(reads=(), locks=set())
+        return footprint_of(self.wanted[step.session])
 
     def causes_of_wait(self, step):
         """Yields each cause, with the session that it makes the step wait for."""
         wanted = self.wanted_footprint(step)
         for session, transaction in self.others(step).items():
-            if wanted.locks & transaction.footprint(is_undone=False).locks:
+            if self.tracer.have_conflicting_locks(wanted, transaction.footprint(is_undone=False)):
                 yield HELD_LOCK, session
-            if wanted.locks & transaction.footprint(is_undone=True).locks:
+            if self.tracer.have_conflicting_locks(wanted, transaction.footprint(is_undone=True)):
                 yield KEPT_LOCK, session
-            if self.have_conflicting_claims(wanted, combined(transaction.executions)):
+            if self.tracer.have_conflicting_claims(wanted, footprint_of(transaction.executions)):
                 yield CLAIM_WAIT, session
         for earlier in itertools.takewhile(lambda other: other is not step, self.waiting.values()):
-            if wanted.locks & self.wanted_footprint(earlier).locks:
+            if self.tracer.have_conflicting_locks(wanted, self.wanted_footprint(earlier)):
                 yield QUEUE_WAIT, earlier.session
-            elif self.have_conflicting_claims(wanted, self.wanted_footprint(earlier)):
+            elif self.tracer.have_conflicting_claims(wanted, self.wanted_footprint(earlier)):
                 yield CLAIM_WAIT, earlier.session
 
     def explain_wait(self, step, actual, expected, possible_causes):
@@ -160,7 +155,7 @@ class GuidedRun:
             if expected != actual:
                 self.explain_wait(step, actual, expected, (KEPT_LOCK, QUEUE_WAIT))
         else:
-            executions = self.executions(step, actual)
+            executions = [] if actual.error else self.executions(step, actual)
             expected = self.postgresql.execute(self.skip_kept_locks(step, actual))
             if expected != actual:
                 self.fail(step, actual, expected)
@@ -177,7 +172,7 @@ class GuidedRun:
         """No wait times out in this test, so only a deadlock lets a write pass a claim."""
         transaction, expected = self.transactions[step.session], self.try_out(step)
         if not transaction.has_seen_deadlock or not any(
-                self.tracer.changes_reads(combined(theirs), combined(own)) for theirs, own in transaction.overtaken):
+                self.tracer.changes_reads(footprint_of(theirs), footprint_of(own)) for theirs, own in transaction.overtaken):
             self.fail(step, actual, expected)
         self.note(PASSED_CLAIM, step, expected)
 

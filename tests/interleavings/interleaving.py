@@ -23,7 +23,7 @@ def draw_transaction(rng, grammar):
         first, last = sorted(rng.sample(range(len(body) + 1), 2))
         body.insert(last, control(SAVEPOINT, rng.choice((ROLLBACK_TO, ROLLBACK_TO, RELEASE))))
         body.insert(first, control(SAVEPOINT, SET_SAVEPOINT))
-    begin = rng.choice(("BEGIN", "BEGIN", "BEGIN", "BEGIN IMMEDIATE", "BEGIN"))
+    begin = rng.choice(("BEGIN", "BEGIN", "BEGIN", "BEGIN IMMEDIATE", "SAVEPOINT t"))
     return [control(BEGIN, begin), *body, control(END, "COMMIT" if rng.random() < 0.8 else "ROLLBACK")]
 
 

@@ -10,7 +10,7 @@ from interleavings.interleaving import draw, smaller
 from interleavings.postgresql import PostgreSQL, has_savepoint
 from support.postgresql import postgresql
 
-READ_COMMITTED, POSTGRESQL = "/read-committed/", "postgresql"
+POSTGRESQL = "postgresql"
 
 
 class Rounds:
@@ -76,7 +76,7 @@ class Rounds:
 
 
 @contextlib.contextmanager
-def open_rounds(c, subject=READ_COMMITTED):
+def open_rounds(c, subject):
     """`subject` is a URL path of the cluster c, or POSTGRESQL."""
     with postgresql(c) as environment, contextlib.closing(PostgreSQL(environment["PGHOST"])) as reference:
         yield Rounds(reference if subject == POSTGRESQL else Grizzly(c, subject), reference)

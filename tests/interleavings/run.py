@@ -9,8 +9,8 @@ import tempfile
 sys.path[0] = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.dont_write_bytecode = True
 
-from interleavings.grizzly import SETTINGS  # noqa: E402
-from interleavings.rounds import POSTGRESQL, READ_COMMITTED, open_rounds  # noqa: E402
+from interleavings.grizzly import PARALLEL, READ_COMMITTED, SETTINGS  # noqa: E402
+from interleavings.rounds import POSTGRESQL, open_rounds  # noqa: E402
 from runner.execution import scratch_parent  # noqa: E402
 from support.cluster import Skip, remove_directory  # noqa: E402
 from support.harness import Context, build_sanitizer  # noqa: E402
@@ -36,7 +36,7 @@ def main():
     parser.add_argument("--count", type=int, default=1, help="the number of interleavings from each of those on (1)")
     parser.add_argument("--shrink", type=int, default=2, help="the findings of each kind to shrink and print (2)")
     parser.add_argument("--listed", action="store_true", help="print scripts for the listed differences too")
-    parser.add_argument("--subject", choices=(READ_COMMITTED, "/parallel/", POSTGRESQL), default=READ_COMMITTED,
+    parser.add_argument("--subject", choices=(READ_COMMITTED, PARALLEL, POSTGRESQL), default=READ_COMMITTED,
                         help="the server to compare with PostgreSQL; the last two check the test itself")
     options = parser.parse_args()
     tempfile.tempdir = scratch_parent(prefers_memory=True)

@@ -53,11 +53,11 @@ class Schema:
         self.tables = self.account, self.entry
         if feature == "unique":
             self.account.unique_keys.append(self.account.extra)
-        self.lookups = [Lookup(table, key, table, key) for table in self.tables for key in table.unique_keys]
-        if feature in FOREIGN_KEYS or feature == "trigger":
-            self.lookups.append(Lookup(self.entry, self.entry.extra, self.account, self.account.key))
+        to_account = Lookup(self.entry, self.entry.extra, self.account, self.account.key)
+        self.trigger_lookups = [to_account] if feature == "trigger" else []
+        self.key_lookups = [Lookup(table, key, table, key) for table in self.tables for key in table.unique_keys]
         if feature in FOREIGN_KEYS:
-            self.lookups.append(Lookup(self.account, self.account.key, self.entry, self.entry.extra))
+            self.key_lookups += [to_account, Lookup(self.account, self.account.key, self.entry, self.entry.extra)]
 
     def key(self, number):
         """The values of the key with that number. Keys sort as their numbers do."""

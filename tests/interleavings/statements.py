@@ -7,7 +7,8 @@ from interleavings.schemas import TEXT, equals, listed, pairs
 BEGIN, END, SAVEPOINT, READ, LOCK, WRITE = "BEGIN", "COMMIT or ROLLBACK", "savepoint", "read", "FOR UPDATE", "write"
 KEY_COUNT = 5
 
-# `reads` has a Read for each search in a write's text. The rows of a FOR UPDATE begin with the keys of `locked_tables`.
+# `reads` has the searches from which a write computes its values. Only those may keep claims; its WHERE may not.
+# The rows of a FOR UPDATE begin with the keys of `locked_tables`.
 Statement = collections.namedtuple("Statement", "role kind sql reads locked_tables", defaults=[(), ()])
 Read = collections.namedtuple("Read", "table columns condition")
 
@@ -96,8 +97,7 @@ class Grammar:
             ("join", f"SELECT * FROM account {self.pick('JOIN', 'LEFT JOIN')} entry ON {self.join} WHERE {where}")))
 
     def update_where(self, kind, table, assignment, where, *searches):
-        return write(kind, f"UPDATE {table.name} SET {assignment} WHERE {where}{self.returning(table)}",
-                     (table, where), *searches)
+        return write(kind, f"UPDATE {table.name} SET {assignment} WHERE {where}{self.returning(table)}", *searches)
 
     def update_by_key(self, table):
         return self.update_where("UPDATE", table, self.assignment(table), self.by_key(table))
@@ -113,9 +113,9 @@ class Grammar:
 
     def delete(self, table):
         if self.rng.random() < 0.05:
-            return write("DELETE", f"DELETE FROM {table.name}", (table, "true"))
+            return write("DELETE", f"DELETE FROM {table.name}")
         where = self.condition(table)
-        return write("DELETE", f"DELETE FROM {table.name} WHERE {where}{self.returning(table)}", (table, where))
+        return write("DELETE", f"DELETE FROM {table.name} WHERE {where}{self.returning(table)}")
 
     def insert(self, table):
         rows = "), (".join(self.row(table) for _ in range(self.pick(1, 1, 1, 2)))
@@ -145,7 +145,7 @@ class Grammar:
         test = self.pick(f"({links[table]}) IN (SELECT {links[source]} FROM {source.name} WHERE {inner})",
                          f"NOT EXISTS (SELECT 1 FROM {source.name} WHERE {self.join} AND {inner})")
         action = self.pick(f"DELETE FROM {table.name}", f"UPDATE {table.name} SET {self.assignment(table)}")
-        return write(kind, f"{action} WHERE {outer} AND {test}", (table, outer), (source, inner))
+        return write(kind, f"{action} WHERE {outer} AND {test}")
 
     def insert_select(self, table):
         if self.rng.random() < 0.5:
