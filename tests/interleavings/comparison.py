@@ -80,6 +80,8 @@ class Comparison:
         if not first:
             return []
         run, orders = self.best_guided_run(interleaving, history)
-        if run.differences and run.differences[0].at <= first.at:
-            return run.differences
-        return [first._replace(name=self.cause(interleaving, history, orders, first)), *run.differences]
+        # Before the first difference, PostgreSQL has had the same waits, and only the end of the guided run matters.
+        found = [difference for difference in run.differences if difference.at >= min(first.at, run.at)]
+        if found and found[0].at <= first.at:
+            return found
+        return [first._replace(name=self.cause(interleaving, history, orders, first)), *found]

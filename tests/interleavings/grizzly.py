@@ -15,7 +15,7 @@ from support.cluster import MissedDeadline
 
 READ_COMMITTED, PARALLEL = "/read-committed/", "/parallel/"
 SETTINGS = {"query": PATIENT, "http": {"idle_timeout_ms": 3600000}}
-POLL_S = 0.002
+POLL_S = 0.008  # Asking for the waiters costs as much as several statements.
 ERRORS = {"SQLITE_CONSTRAINT_PRIMARYKEY": UNIQUE, "SQLITE_CONSTRAINT_UNIQUE": UNIQUE, "SQLITE_CONSTRAINT_CHECK": CHECK,
           "SQLITE_CONSTRAINT_FOREIGNKEY": FOREIGN_KEY,
           "SQLITE_CONSTRAINT_TRIGGER": FOREIGN_KEY}  # SQLite implements RESTRICT as a trigger.

@@ -171,8 +171,9 @@ class GuidedRun:
     def check_conflict(self, step, actual):
         """No wait times out in this test, so only a deadlock lets a write pass a claim."""
         transaction, expected = self.transactions[step.session], self.try_out(step)
-        if not transaction.has_seen_deadlock or not any(
-                self.tracer.changes_reads(footprint_of(theirs), footprint_of(own)) for theirs, own in transaction.overtaken):
+        is_outdated = any(self.tracer.changes_reads(footprint_of(theirs), footprint_of(own))
+                          for theirs, own in transaction.overtaken)
+        if not (is_outdated and transaction.has_seen_deadlock):
             self.fail(step, actual, expected)
         self.note(PASSED_CLAIM, step, expected)
 

@@ -15,7 +15,7 @@ from interleavings.interleaving import SESSIONS
 from interleavings.schemas import SCHEMAS
 from interleavings.statements import BEGIN, END, SAVEPOINT
 
-POLL_S = 0.001
+POLL_S = 0.004
 INT32 = struct.Struct(">i")
 STARTUP = b"\0\3\0\0user\0postgres\0deadlock_timeout\0001h\0synchronous_commit\0off\0log_min_messages\0fatal\0\0"
 CANCELLED = "cancelled"

@@ -1,7 +1,6 @@
 """The schemas: the tables account and entry, with each kind of primary key and each feature that connects rows."""
 import collections
 import itertools
-import re
 
 KEY_KINDS = INTEGER, TEXT, COMPOSITE, NO_KEY = "integer", "text", "composite", "keyless"
 FOREIGN_KEYS = {"restrict": "ON DELETE RESTRICT",
@@ -9,7 +8,6 @@ FOREIGN_KEYS = {"restrict": "ON DELETE RESTRICT",
                 "set_null": "ON DELETE SET NULL ON UPDATE SET NULL",
                 "deferred": "DEFERRABLE INITIALLY DEFERRED"}
 FEATURES = ("plain", "index", "unique", "check", "trigger", *FOREIGN_KEYS)
-TABLE_NAME = re.compile(r"\b(account|entry)")
 
 # A write to `columns` of `table` looks for rows of `other_table` with the same values in `other_columns`.
 Lookup = collections.namedtuple("Lookup", "table columns other_table other_columns")
@@ -65,7 +63,8 @@ class Schema:
 
     def rename(self, sql):
         """All schemas share one database, so their names have a prefix there."""
-        return TABLE_NAME.sub(r"%s_%s_\1" % (self.key_kind, self.feature), sql)
+        prefix = " %s_%s_" % (self.key_kind, self.feature)
+        return sql.replace(" account", prefix + "account").replace(" entry", prefix + "entry")
 
     def create_table(self, table):
         key_type = "TEXT" if self.key_kind == TEXT else "INTEGER"
